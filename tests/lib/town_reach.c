@@ -99,7 +99,7 @@ void town_reach_met(struct town *t, unsigned node, unsigned other)
 		return;
 	p->met = true;
 	p->until = town_now(t);
-	t->reach->dirty = true;
+	t->reach->dirty |= !p->reach; /* else it moves nobody's end */
 }
 
 /* Who holds a list without it is none of its cluster; who holds none is still to be told. */
