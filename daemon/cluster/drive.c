@@ -224,8 +224,14 @@ int drive_accept_name(struct drive *d, const char *name, const struct peer_id *p
 
 /* ---- questions ----
  *
- * swarm_conn.user is the protocol that the peer took last. What is sent by it again, which is nearly
- * always a heartbeat, is ended at once, and the two ends wake up once less for it. */
+ * swarm_conn.taken has the protocols that the peer took before, by core_speaks_of(). What is sent by one of them
+ * again is ended at once, and the two ends wake up once less for it. Not so a question for its list: that it is refused by
+ * name tells that the peer takes us for no member any more. */
+
+static unsigned bit_of(const char *protocol)
+{
+	return core_speaks_of(bytes_str(protocol)) & ~(CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_STATUS);
+}
 
 static void question_free(struct question *q)
 {
@@ -239,7 +245,7 @@ static void on_asked(void *arg, int err, struct bytes answer)
 
 	q->ask = NULL;
 	if (!err)
-		swarm_set_user(q->d->o.swarm, q->conn, (void *)q->protocol);
+		swarm_note_taken(q->d->o.swarm, q->conn, bit_of(q->protocol));
 	q->on_answer(q, err, answer);
 	question_free(q);
 }
@@ -260,7 +266,7 @@ void question_send(struct drive *d, uint64_t conn, const char *protocol, struct 
 	q->on_answer = on_answer;
 	if (swarm_get(d->o.swarm, conn, &c)) {
 		q->peer = c.peer;
-		opts.is_spoken = !limits && c.user && strcmp(c.user, protocol) == 0;
+		opts.is_spoken = c.taken & bit_of(protocol);
 	}
 	list_append(&d->questions, &q->node);
 	err = ask_send(d->o.streams, &opts, &q->ask);

@@ -9,6 +9,7 @@
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/peers.h"
 #include "proto/p2pos/protocols.h"
+#include "proto/p2pos/roll.h"
 #include "proto/p2pos/suspect.h"
 
 static void on_heartbeat(void *arg, struct ask_call *call, int err, struct bytes json)
@@ -48,6 +49,39 @@ static void on_digest(void *arg, struct ask_call *call, int err, struct bytes js
 	log_refused("heartbeat-digest", call, err);
 	ask_answer(call, BYTES_NONE);
 	drive_wake(d);
+}
+
+static const struct json_limits roll_limits = ROLL_LIMITS;
+
+static void on_roll(void *arg, struct ask_call *call, int err, struct bytes json)
+{
+	struct drive *d = arg;
+	struct buf out = BUF_WITH_MAX(roll_limits.bytes_max);
+
+	(void)err;
+	err = core_roll_in(d->o.core, ask_call_conn(call), json, &out, drive_now(d));
+	log_refused("roll", call, err);
+	if (err)
+		ask_refuse(call);
+	else
+		ask_answer(call, buf_bytes(&out));
+	buf_deinit(&out);
+}
+
+static void on_roll_told(struct question *q, int err, struct bytes json)
+{
+	struct drive *d = q->d;
+
+	if (!err)
+		err = core_roll_told(d->o.core, q->conn, json, drive_wall(d), drive_now(d));
+	if (err)
+		log_debug("NETWORK", "send_failed", kv_peer("peer_id", &q->peer), kv_err("error", err));
+	drive_wake(d);
+}
+
+void roll_call(struct drive *d, uint64_t conn, struct bytes json)
+{
+	question_send(d, conn, PROTOCOL_ROLL, json, &roll_limits, PEERS_MS, on_roll_told);
 }
 
 static void on_suspect(void *arg, struct ask_call *call, int err, struct bytes json)
@@ -104,6 +138,7 @@ void heartbeat_serve(struct drive *d)
 			.on_question = on_heartbeat, .arg = d},
 		{.protocol = PROTOCOL_HEARTBEAT_DIGEST, .limits = &digest, .is_silent = true,
 			.on_question = on_digest, .arg = d},
+		{.protocol = PROTOCOL_ROLL, .limits = &roll_limits, .on_question = on_roll, .arg = d},
 		{.protocol = PROTOCOL_SUSPECT, .limits = &suspect, .is_silent = true,
 			.on_question = on_suspect, .arg = d},
 		{.protocol = PROTOCOL_ASK_THROUGH, .limits = &through, .is_silent = true,

@@ -180,6 +180,7 @@ void tell(struct drive *d, const struct core_decision *x)
 	case CORE_FIND:
 	case CORE_SEND_HEARTBEAT:
 	case CORE_SEND_DIGEST:
+	case CORE_CALL_ROLL:
 	case CORE_SEND_SUSPECT:
 	case CORE_SEND_RESTART:
 	case CORE_SEND_LOST:

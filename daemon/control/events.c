@@ -214,6 +214,7 @@ void control_hear_decision(struct control *c, const struct core_decision *d)
 	case CORE_FIND:
 	case CORE_SEND_HEARTBEAT:
 	case CORE_SEND_DIGEST:
+	case CORE_CALL_ROLL:
 	case CORE_SEND_SUSPECT:
 	case CORE_SEND_RESTART:
 	case CORE_SEND_LOST:

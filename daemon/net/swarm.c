@@ -184,7 +184,7 @@ void swarm_view(const struct swarm_entry *e, struct swarm_conn *ret)
 		.memory = e->memory,
 		.told = e->told,
 		.is_visit = e->is_visit,
-		.user = e->user,
+		.taken = e->taken,
 	};
 	if (e->relayed) {
 		ret->remote = e->relayed->remote;
@@ -437,12 +437,12 @@ void swarm_poke(struct swarm *s, uint64_t conn)
 		carrier_poke(e);
 }
 
-void swarm_set_user(struct swarm *s, uint64_t conn, void *user)
+void swarm_note_taken(struct swarm *s, uint64_t conn, unsigned bits)
 {
 	struct swarm_entry *e = swarm_entry(s, conn);
 
 	if (e)
-		e->user = user;
+		e->taken |= bits;
 }
 
 int swarm_open_stream(struct swarm *s, uint64_t conn, const char *protocol, uint32_t *ret_stream)

@@ -80,7 +80,7 @@ struct swarm_conn {
 	size_t memory;
 	const char *const *told;  /* as granted */
 	bool is_visit;            /* likewise */
-	void *user;               /* swarm_set_user() */
+	unsigned taken;           /* swarm_note_taken() */
 };
 
 /* Who ended it. */
@@ -180,8 +180,8 @@ void swarm_ping(struct swarm *s, uint64_t conn);
  * kernel says so. Over TCP, where it does that unasked, nothing is sent. */
 void swarm_poke(struct swarm *s, uint64_t conn);
 
-/* One pointer of the owner above for each connection, e.g. what the cluster thinks of it. */
-void swarm_set_user(struct swarm *s, uint64_t conn, void *user);
+/* Remembers for the owner above which protocols the peer has taken on it, in bits of the owner's choice. */
+void swarm_note_taken(struct swarm *s, uint64_t conn, unsigned bits);
 
 /* Other bounds than SWARM_MEMORY_SOFT and _HARD. */
 void swarm_set_memory(struct swarm *s, size_t soft, size_t hard);

@@ -46,7 +46,7 @@ struct swarm_entry {
 	mono_t nobody_by;   /* QUIC: somebody must have answered by then; MONO_NEVER = not in doubt */
 	mono_t nobody_since;
 	size_t memory;      /* counted in swarm.stats.memory */
-	void *user;
+	unsigned taken;
 	mono_t leave_at;    /* it is closed then, for `leave_why`; MONO_NEVER = not planned */
 	const char *leave_why;
 	mono_t close_by;    /* our goodbye must have left by then; MONO_NEVER before */

@@ -186,6 +186,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 	tell(c, &d);
 	tell_revoked(c, old);
 	mesh_plan_all(c, now);
+	rolls_soon(c, now);
 	spread_all(c, wall, now);
 	if (c->configured && was_configured)
 		greet_added(c, &d);

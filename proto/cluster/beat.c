@@ -194,12 +194,19 @@ enum heartbeat_reason core_heartbeat_in(
 	return overtaken ? HEARTBEAT_OVERTAKEN : HEARTBEAT_OK;
 }
 
-/* One that many doubt signs often, and each signature costs everybody the same. A node that is starved looks at what is a
- * moment newer than what it has only when somebody waits for it. */
-static bool is_wanted(const struct core *c, const struct peer *p, bool doubted, mono_t now)
+int beat_passed_on(struct core *c, struct peer *p, const struct heartbeat *h, struct link *from, wall_t wall, mono_t now)
 {
-	return doubted || !probe_is_starved(c, now) || p->doubted || !p->online ||
-	       mono_since_ms(now, p->alive.signed_at) >= c->beat_ms / ENOUGH;
+	struct heartbeat_rules rules = {.cluster_id = c->cluster_id, .is_member = true, .now = wall};
+	enum heartbeat_reason reason;
+	int err;
+
+	if (p->is_self || !is_newer(p, h, from))
+		return 0;
+	err = heartbeat_check(h, &rules, &reason);
+	if (!err)
+		accept(c, p, h, from, wall, now);
+	/* An honest node passes on what verified; one with another clock may have taken what is out of our window. */
+	return reason == HEARTBEAT_TIMESTAMP ? 0 : err;
 }
 
 int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
@@ -216,21 +223,10 @@ int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 		return err;
 	for (size_t i = 0; i < d.count && !err; i++) {
 		struct peer *p = peer_find(c, &d.beats[i].peer);
-		struct heartbeat_rules rules = {
-			.cluster_id = c->cluster_id, .is_member = true, .now = wall};
-		enum heartbeat_reason reason;
 
-		if (!p || !p->is_member || !is_wanted(c, p, d.doubted, now))
+		if (!p || !p->is_member)
 			continue;
-		if (!p->is_self && is_newer(p, &d.beats[i], l)) {
-			err = heartbeat_check(&d.beats[i], &rules, &reason);
-			if (!err)
-				accept(c, p, &d.beats[i], l, wall, now);
-			/* An honest node passes on what verified; one with another clock may have taken
-			 * what is out of our window. */
-			if (reason == HEARTBEAT_TIMESTAMP)
-				err = 0;
-		}
+		err = beat_passed_on(c, p, &d.beats[i], l, wall, now);
 		if (d.doubted && !err)
 			doubts_heard(c, p, d.beats[i].ts, l, &answer, wall, now);
 	}

@@ -100,6 +100,7 @@ void core_configure(struct core *c, const struct core_opts *opts, wall_t wall, m
 	mesh_targets(c);
 	gate_review(c, wall, now);
 	mesh_plan_all(c, now);
+	rolls_soon(c, now);
 	core_arm(c, TIMER_BEAT, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 10)));
 	core_arm(c, TIMER_RESOLVE, now);
 	for (struct peer *p = c->peers; p; p = p->hh.next)
@@ -336,6 +337,7 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 	if (first && link_is_member(l)) {
 		beat_to(c, l, wall, now);
 		rumour_greet(c, l, now);
+		rolls_soon(c, now);
 		doubts_catch_up(c, l, now);
 		through_met(c, l, now);
 		seek_by(c, l, now);
@@ -528,6 +530,7 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_JOIN: accept_review(c, true, wall, now); break;
 	case TIMER_APPLY: accept_next(c, now); break;
 	case TIMER_WISH: rumour_wishes(c, now); break;
+	case TIMER_ROLL: rolls_timer(c, now); break;
 	case TIMER_FLUSH: rumour_flush(c, now); break;
 	case TIMER_DOUBTS: doubts_timer(c, now); break;
 	case TIMER_CARDS: cards_flush(c, now); break;

@@ -156,6 +156,7 @@ void core_pong(struct core *c, uint64_t conn, int64_t rtt_ns, wall_t wall, mono_
 #define CORE_SPEAKS_DIGEST    (1u << 7)
 #define CORE_SPEAKS_RESTART   (1u << 8)
 #define CORE_SPEAKS_THROUGH   (1u << 9)
+#define CORE_SPEAKS_ROLL      (1u << 10)
 /* The bit of a protocol name, 0 for others. */
 unsigned core_speaks_of(struct bytes protocol);
 void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall, mono_t now);
@@ -285,6 +286,10 @@ enum heartbeat_reason core_heartbeat_in(
 	struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/heartbeat-digest/1.0.0. 0, P2P_ERR_DENIED (not from a member), or what parsing gives. */
 int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
+/* /p2pos/roll/1.0.0. Appends the answer to send. As above, and P2P_ERR_FULL when the sender is over its rate. */
+int core_roll_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now);
+/* The answer to CORE_CALL_ROLL. */
+int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/suspect/1.0.0. As above, and P2P_ERR_FULL when the sender is over its rate. */
 int core_suspect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
 /* /p2pos/restart/1.0.0: the sender restarts. As above, P2P_ERR_FULL within a minute of the last. */
@@ -341,6 +346,7 @@ enum core_decision_kind {
 	CORE_TELL_CARDS, /* conn, json, on PROTOCOL_PEERS; answered by core_cards_told() or not */
 	CORE_SEND_HEARTBEAT, /* conn, json (whole message with newline, as the next two) */
 	CORE_SEND_DIGEST,    /* conn, json */
+	CORE_CALL_ROLL,      /* conn, json; an answer goes to core_roll_told() */
 	CORE_SEND_SUSPECT,   /* conn, json; u.peer is the suspect */
 	CORE_SEND_RESTART,   /* conn, json */
 	CORE_SEND_ASK,       /* conn, json: a question to a third member, or its answer */

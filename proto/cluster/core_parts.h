@@ -199,9 +199,10 @@ struct link {
 	bool claimed;  /* a guest that showed a list with its name: looked at once */
 	struct bucket forged_rate; /* signatures that it sent and that failed */
 	struct bucket read_rate;   /* KiB of lists that it sent as a guest */
-	struct bucket suspect_rate, through_rate;
+	struct bucket suspect_rate, through_rate, roll_rate;
 
 	mono_t sought_at; /* when it was asked last where others are */
+	mono_t rolled_at; /* …and for newer heartbeats */
 
 	/* cards (cards.c) */
 	uint64_t card_told, card_known; /* our own by its number: sent last, and answered */
@@ -239,7 +240,8 @@ enum core_timer {
 	TIMER_JOIN,    /* enough waited for sources */
 	TIMER_APPLY,   /* the issuer may be applied again */
 	TIMER_WISH,    /* ask about members out of reach */
-	TIMER_FLUSH,   /* pass fresh heartbeats on */
+	TIMER_ROLL,    /* ask a neighbour for newer heartbeats */
+	TIMER_FLUSH,   /* pass fresh ones on to those who do not ask */
 	TIMER_DOUBTS,  /* …and those that are doubted, and answers to that */
 	TIMER_CARDS,   /* tell of cards that changed */
 	TIMER_SPREAD,  /* who has not said that it has the new list gets it */
@@ -343,6 +345,7 @@ struct core {
 	/* heartbeats */
 	struct buf beat_json; /* our newest, printed */
 	mono_t beat_at;
+	mono_t rolled_at; /* a neighbour with our list answered a roll call; MONO_ZERO = never */
 	bool has_skew, skew_alerted, clocks_off;
 	int64_t skew_ms;
 
@@ -389,6 +392,12 @@ void link_heard(struct core *c, struct link *l, mono_t now);
 static inline bool link_is_member(const struct link *l)
 {
 	return l && !l->closing && l->klass == CORE_MEMBER;
+}
+
+/* Is it of a version that calls no roll, and waits for heartbeats to be passed on unasked? */
+static inline bool link_takes_digests_only(const struct link *l)
+{
+	return (l->speaks & (CORE_SPEAKS_DIGEST | CORE_SPEAKS_ROLL)) == CORE_SPEAKS_DIGEST;
 }
 
 /* Picks up to `max` links of members that speak `speaks`, evenly, none of them of `but`. */
@@ -525,6 +534,12 @@ void rumour_beat(struct core *c, struct peer *about, const struct link *from, mo
 void rumour_flush(struct core *c, mono_t now);                 /* TIMER_FLUSH */
 void rumour_greet(struct core *c, struct link *l, mono_t now); /* ask a new one what it knows */
 
+/* ---- rolls.c: heartbeats of members that are no neighbours ---------------------------------- */
+
+void rolls_timer(struct core *c, mono_t now); /* TIMER_ROLL */
+void rolls_soon(struct core *c, mono_t now);  /* they may be wanted from now on, or there is a first one to ask */
+bool rolls_are_answered(const struct core *c, mono_t now);
+
 /* ---- doubts.c: who is missed where not everybody is connected to everybody ------------------- */
 
 void doubts_begin(struct core *c, struct peer *about, mono_t now); /* it does not answer us */
@@ -546,6 +561,8 @@ void doubts_answered(struct core *c, struct peer *about, mono_t now);
 
 void beat_to_all(struct core *c, wall_t wall, mono_t now); /* TIMER_BEAT, TIMER_REFUTE */
 void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now);
+/* `from` passes on a heartbeat of the member `p`. An error: it is forged. */
+int beat_passed_on(struct core *c, struct peer *p, const struct heartbeat *h, struct link *from, wall_t wall, mono_t now);
 /* Somebody who is linked by `to` doubts us: shows that we live, not too often. */
 void beat_refute(struct core *c, struct link *to, wall_t wall, mono_t now);
 

@@ -8,7 +8,7 @@
  * time, the old signature counts no longer.
  *
  * Who comes new, or was away, knows nobody's signature but its neighbours', and would count the others only as they sign,
- * within half a minute. It asks a few neighbours for all that they have.
+ * within half a minute. Where no roll is called (rolls.c) it asks a few neighbours for all that they have.
  *
  * So nobody can talk a living member dead, nor keep a dead one alive. Each signature is doubted once, so what a liar sets
  * off is bounded by how often its victim signs. */
@@ -105,7 +105,7 @@ void doubts_catch_up(struct core *c, const struct link *l, mono_t now)
 	bool is_new = mono_since_ms(now, mono_max(c->born, c->grown)) < 2 * c->beat_ms; /* then all have signed */
 	struct buf json = BUF_INIT;
 
-	if (core_is_mesh(c) || !c->configured || !is_new || !(l->speaks & CORE_SPEAKS_DIGEST) ||
+	if (core_is_mesh(c) || !c->configured || !is_new || !link_takes_digests_only(l) ||
 		c->online * 8 >= c->members.held.member_count * 7 || /* of so few the signatures come soon */
 		!bucket_take(&c->catch_up_rate, REFRESH_FROM, CATCH_UP_MS, now))
 		return;
@@ -142,6 +142,8 @@ void doubts_refresh(struct core *c, mono_t now)
 	if (core_is_mesh(c) || !c->configured)
 		return;
 	core_arm(c, TIMER_WISH, mono_add_ms(now, c->beat_ms / 3));
+	if (rolls_are_answered(c, now))
+		return;
 	(void)digest_begin(&json);
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		if (p->beat && !p->is_self && p->is_member && !link_is_member(p->link) &&

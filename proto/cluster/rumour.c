@@ -7,7 +7,7 @@
  * tell that X lives, and that its addresses are worth trying.
  *
  * In clusters above mesh.full_limit nobody knows everybody; there each fresh heartbeat goes on to
- * a few members, once. */
+ * a few members, once, unless they fetch it themselves (rolls.c). */
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
@@ -291,9 +291,12 @@ void rumour_beat(struct core *c, struct peer *about, const struct link *from, mo
 void rumour_flush(struct core *c, mono_t now)
 {
 	struct link *to[FLUSH_TO];
-	size_t n = links_pick(c, to, FLUSH_TO, CORE_SPEAKS_DIGEST, NULL), beats = 0;
+	size_t picked = links_pick(c, to, FLUSH_TO, CORE_SPEAKS_DIGEST, NULL), n = 0, beats = 0;
 	struct buf json = BUF_INIT;
 
+	for (size_t i = 0; i < picked; i++)
+		if (link_takes_digests_only(to[i]))
+			to[n++] = to[i];
 	(void)digest_begin(&json);
 	list_each (node, &c->fresh_beats) {
 		struct peer *p = list_entry(node, struct peer, fresh);
@@ -301,7 +304,7 @@ void rumour_flush(struct core *c, mono_t now)
 		if (beats == FLUSH_BEATS_MAX)
 			break;
 		list_remove(node);
-		if (p->beat && !digest_add(&json, p->beat, c->members.held.member_count))
+		if (n > 0 && p->beat && !digest_add(&json, p->beat, c->members.held.member_count))
 			beats++;
 	}
 	(void)digest_end(&json);

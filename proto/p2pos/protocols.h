@@ -18,6 +18,7 @@
 #define PROTOCOL_HISTORY          "/p2pos/history/1.0.0"
 #define PROTOCOL_ASK              "/p2pos/ask/1.0.0"
 #define PROTOCOL_HEARTBEAT_DIGEST "/p2pos/heartbeat-digest/1.0.0"
+#define PROTOCOL_ROLL             "/p2pos/roll/1.0.0"
 #define PROTOCOL_MESSAGE          "/p2pos/message/1.0.0"
 #define PROTOCOL_FILE             "/p2pos/file/1.0.0"
 

@@ -42,6 +42,8 @@ bool town_overhears(struct town *t, enum word word, struct bytes m)
 	case PULL_ANSWER: keep(t, PUSH, m); break;
 	case BEAT:
 	case DIGEST:
+	case ROLL:
+	case ROLL_ANSWER:
 	case SUSPECT:
 	case RESTART:
 	case LOST:

@@ -19,6 +19,8 @@ enum word {
 	PONG,
 	BEAT,
 	DIGEST,
+	ROLL,
+	ROLL_ANSWER,
 	SUSPECT,
 	RESTART,
 	ASK,

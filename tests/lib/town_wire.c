@@ -15,7 +15,7 @@
 #define HANDSHAKE_US 15000000
 #define PULL_US      5000000
 #define PUSH_US      8000000
-#define SPEAKS_ALL   0x3ffu
+#define SPEAKS_ALL   0x7ffu
 #define SPEAKS_PLAIN                                                                               \
 	(CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT | CORE_SPEAKS_STATUS)
 
@@ -176,6 +176,13 @@ static bool is_plain(const struct town *t, unsigned node)
 	return node < 64 && (t->o.plain >> node & 1);
 }
 
+static unsigned speaks(const struct town *t, unsigned node)
+{
+	if (is_plain(t, node))
+		return SPEAKS_PLAIN;
+	return node < 64 && (t->o.no_rolls >> node & 1) ? SPEAKS_ALL & ~CORE_SPEAKS_ROLL : SPEAKS_ALL;
+}
+
 static void identified(struct town *t, struct node *n, struct wire *w, struct bytes record)
 {
 	struct maddr a[] = {town_addr(t, w->other, 4100, t->o.quic), town_addr(t, w->other, 4100, true)};
@@ -183,9 +190,7 @@ static void identified(struct town *t, struct node *n, struct wire *w, struct by
 	core_addrs(n->core, &t->nodes[w->other].id, a, t->o.both ? 2 : 1, CORE_ADDR_IDENTIFY,
 		NOW(t, n));
 	(void)core_record(n->core, record, NOW(t, n)); /* guests have none that counts */
-	core_protocols(n->core, w->id,
-		is_plain(t, n->index) || is_plain(t, w->other) ? SPEAKS_PLAIN : SPEAKS_ALL,
-		NOW(t, n));
+	core_protocols(n->core, w->id, speaks(t, n->index) & speaks(t, w->other), NOW(t, n));
 }
 
 /* ---- messages ---- */
@@ -252,6 +257,15 @@ static void answer_cards(struct town *t, struct node *n, struct wire *w, struct 
 	if (core_peers_in(n->core, w->id, m, NOW(t, n)) == 0 &&
 		core_cards_answer(n->core, w->id, &b, town_now(t)))
 		say(w, CARDS_ANSWER, buf_bytes(&b));
+	buf_deinit(&b);
+}
+
+static void answer_roll(struct town *t, struct node *n, struct wire *w, struct bytes m)
+{
+	struct buf b = BUF_INIT;
+
+	if (core_roll_in(n->core, w->id, m, &b, town_now(t)) == 0)
+		say(w, ROLL_ANSWER, buf_bytes(&b));
 	buf_deinit(&b);
 }
 
@@ -325,6 +339,8 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 	case PONG: got_pong(t, n, w, m); break;
 	case BEAT: (void)core_heartbeat_in(n->core, w->id, m, NOW(t, n)); break;
 	case DIGEST: (void)core_digest_in(n->core, w->id, m, NOW(t, n)); break;
+	case ROLL: answer_roll(t, n, w, m); break;
+	case ROLL_ANSWER: (void)core_roll_told(n->core, w->id, m, NOW(t, n)); break;
 	case SUSPECT: (void)core_suspect_in(n->core, w->id, m, NOW(t, n)); break;
 	case RESTART: (void)core_restart_in(n->core, w->id, m, NOW(t, n)); break;
 	case ASK: (void)core_through_in(n->core, w->id, m, NOW(t, n)); break;
@@ -511,6 +527,10 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 		t->count.digests++;
 		if (w)
 			say(w, DIGEST, d->json);
+		break;
+	case CORE_CALL_ROLL:
+		if (w)
+			say(w, ROLL, d->json);
 		break;
 	case CORE_SEND_SUSPECT:
 		t->count.suspects++;

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* rolls.c: how heartbeats get to those who have no conn to their signer (clusters above mesh.full_limit; features.md
+ * N-04).
+ *
+ * Every second or two a node tells one neighbour, each in turn, how new its heartbeat of every member is, and gets those
+ * that are newer there. So each heartbeat comes to each node once, and what was lost on the way, or missed while the node
+ * was down, comes with the next answer. Those who have it double with each round: it is at 200 members after 7 rounds,
+ * at 16,384 after 13, well before the one before it has ceased to count.
+ *
+ * Neighbours of a version that calls no roll are sent heartbeats unasked (rumour.c), and asked for those that are overdue
+ * (doubts.c). */
+#include "proto/cluster/core_parts.h"
+
+#include "proto/p2pos/roll.h"
+
+#define ROUNDS         15  /* in the time of one heartbeat; twice as many where the ways are long: … */
+#define MANY_MEMBERS   512 /* … above so many members, … */
+#define FEW_NEIGHBOURS 8   /* … or below so many neighbours */
+#define STEPS          8   /* of roll_age() in the time of one heartbeat */
+#define AGAIN_MS       100 /* after an answer that was full, and while none has come */
+#define ASKED_BURST    8   /* questions taken of one neighbour at once; further ones are refused, but for four in a round */
+
+bool rolls_are_answered(const struct core *c, mono_t now)
+{
+	return c->rolled_at.ns != MONO_ZERO.ns && mono_since_ms(now, c->rolled_at) < c->beat_ms / 3;
+}
+
+static struct peer *peer_at(const struct core *c, size_t place)
+{
+	const struct snapshot *s = &c->members.held;
+
+	return place < s->member_count ? peer_find(c, &s->members[place].peer) : NULL;
+}
+
+static bool is_our_list(const struct core *c, const struct roll *r)
+{
+	return memcmp(r->list, c->members.held.hash, sizeof(r->list)) == 0;
+}
+
+/* A heartbeat that is in doubt is not passed on as a good one. */
+static bool has_good_beat(const struct peer *p)
+{
+	return p->is_member && p->beat && p->online && !p->doubted;
+}
+
+/* ---- asking ---- */
+
+static struct link *whose_turn(const struct core *c)
+{
+	struct link *best = NULL;
+
+	list_each (node, &c->by_heard) {
+		struct link *l = list_entry(node, struct link, order);
+
+		if ((l->speaks & CORE_SPEAKS_ROLL) && l->peer->link == l && !l->silent && !l->suspected &&
+			(!best || mono_before(l->rolled_at, best->rolled_at)))
+			best = l;
+	}
+	return best;
+}
+
+static void ask(struct core *c, struct link *l, mono_t now)
+{
+	struct roll r = {.step_ms = (c->beat_ms + STEPS - 1) / STEPS};
+	uint8_t *have = buf_grow(&r.bytes, c->members.held.member_count); /* no maximum */
+
+	memcpy(r.list, c->members.held.hash, sizeof(r.list));
+	memset(have, ROLL_NONE, r.bytes.len);
+	for (const struct peer *p = c->peers; p; p = p->hh.next)
+		if (has_good_beat(p))
+			have[p->listed_at] = roll_age(p->beat->ts, r.step_ms);
+	(void)roll_print(&news_link(c, CORE_CALL_ROLL, l, NULL)->bytes, &r);
+	roll_deinit(&r);
+	l->rolled_at = now;
+	probe_ask(c, l, now); /* which goes in the same packet */
+}
+
+void rolls_timer(struct core *c, mono_t now)
+{
+	bool is_far = c->members.held.member_count > MANY_MEMBERS || c->class_count[CORE_MEMBER] < FEW_NEIGHBOURS;
+	struct link *l = whose_turn(c);
+
+	if (!c->configured || core_is_mesh(c))
+		return;
+	core_arm(c, TIMER_ROLL, mono_add_ms(now, rng_jitter(c->rng, 1 + c->beat_ms / (is_far ? 2 * ROUNDS : ROUNDS), 10)));
+	if (l)
+		ask(c, l, now);
+}
+
+void rolls_soon(struct core *c, mono_t now)
+{
+	if (c->configured && !core_is_mesh(c) && !(timer_is_armed(&c->global[TIMER_ROLL]) && rolls_are_answered(c, now)))
+		core_arm_by(c, TIMER_ROLL, mono_add_ms(now, AGAIN_MS));
+}
+
+static int take(struct core *c, struct link *from, const struct roll *r, wall_t wall, mono_t now)
+{
+	struct heartbeat h = {0};
+	int err = 0;
+
+	memcpy(h.cluster_id, c->cluster_id, sizeof(h.cluster_id));
+	for (size_t i = 0; i < roll_count(r) && !err; i++) {
+		struct peer *p = peer_at(c, roll_at(r, i, &h));
+
+		if (!p)
+			return P2P_ERR_INVALID;
+		h.peer = p->id;
+		err = beat_passed_on(c, p, &h, from, wall, now);
+	}
+	return err;
+}
+
+int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
+{
+	struct link *l = link_find(c, conn);
+	size_t online = c->online;
+	struct roll r;
+	int err = link_is_member(l) && c->configured ? roll_parse(json, &r) : P2P_ERR_DENIED;
+
+	if (err)
+		return err;
+	if (r.step_ms) {
+		err = P2P_ERR_INVALID;
+	} else if (is_our_list(c, &r)) {
+		err = take(c, l, &r, wall, now);
+		c->rolled_at = now;
+	}
+	if (c->online > online && roll_count(&r) == ROLL_BEATS_MAX)
+		core_arm_by(c, TIMER_ROLL, mono_add_ms(now, AGAIN_MS));
+	roll_deinit(&r);
+	core_settle(c, wall, now);
+	return err;
+}
+
+/* ---- answering ---- */
+
+/* From anywhere on, so that nobody is always left out of what does not fit. */
+static void add_newer(const struct core *c, const struct peer *asker, const struct roll *asked, struct roll *to)
+{
+	const struct peer *first = peer_at(c, rng_below(c->rng, asked->bytes.len)), *p;
+
+	p = first = first ? first : c->peers;
+	do {
+		if (has_good_beat(p) && p != asker &&
+			roll_is_newer(roll_age(p->beat->ts, asked->step_ms), asked->bytes.data[p->listed_at]))
+			roll_add(to, p->listed_at, p->beat);
+		p = p->hh.next ? p->hh.next : c->peers;
+	} while (p != first && roll_count(to) < ROLL_BEATS_MAX);
+}
+
+int core_roll_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now)
+{
+	struct link *l = link_find(c, conn);
+	struct roll asked, told = {0};
+	int err;
+
+	if (!link_is_member(l) || !c->configured)
+		return P2P_ERR_DENIED;
+	if (!bucket_take(&l->roll_rate, ASKED_BURST, 1 + c->beat_ms / (4 * ROUNDS), now))
+		return P2P_ERR_FULL;
+	err = roll_parse(json, &asked);
+	if (err)
+		return err;
+	memcpy(told.list, c->members.held.hash, sizeof(told.list));
+	if (!asked.step_ms || (is_our_list(c, &asked) && asked.bytes.len != c->members.held.member_count))
+		err = P2P_ERR_INVALID;
+	else if (is_our_list(c, &asked))
+		add_newer(c, l->peer, &asked, &told);
+	if (!err)
+		err = roll_print(answer, &told);
+	roll_deinit(&asked);
+	roll_deinit(&told);
+	return err;
+}
