@@ -77,7 +77,7 @@ struct big {
 };
 
 /* Multiplies it by `factor` and adds `more`; a limb counts up to `radix`. */
-static void big_take(struct big *n, uint64_t radix, uint64_t factor, uint32_t more)
+static inline void big_take(struct big *n, uint64_t radix, uint64_t factor, uint32_t more)
 {
 	uint64_t carry = more;
 
@@ -100,9 +100,9 @@ static uint64_t power(uint64_t base, size_t n)
 }
 
 /* A leading zero byte adds nothing to the number, so each is written as one zero digit. */
-static int encode_big(const struct encoding *e, struct bytes in, struct buf *out)
+static inline __attribute__((always_inline)) int encode_in(uint32_t base, const struct encoding *e, struct bytes in, struct buf *out)
 {
-	const uint64_t radix = power(e->digits, LIMB_DIGITS);
+	const uint64_t radix = (uint64_t)base * base * base * base * base; /* LIMB_DIGITS */
 	size_t zeros = leading(in, 0), len = 0;
 	char digits[LIMBS_MAX * LIMB_DIGITS];
 	struct big n = {.len = 0};
@@ -119,8 +119,8 @@ static int encode_big(const struct encoding *e, struct bytes in, struct buf *out
 		big_take(&n, radix, UINT64_C(1) << 8 * count, group);
 	}
 	for (size_t i = 0; i < n.len; i++)
-		for (uint32_t limb = n.limbs[i], k = 0; k < LIMB_DIGITS && (limb || i + 1 < n.len); k++, limb /= e->digits)
-			digits[len++] = e->alphabet[limb % e->digits];
+		for (uint32_t limb = n.limbs[i], k = 0; k < LIMB_DIGITS && (limb || i + 1 < n.len); k++, limb /= base)
+			digits[len++] = e->alphabet[limb % base];
 	to = buf_grow(out, zeros + len);
 	if (!to)
 		return P2P_ERR_TOO_LARGE;
@@ -128,6 +128,12 @@ static int encode_big(const struct encoding *e, struct bytes in, struct buf *out
 	for (size_t i = 0; i < len; i++)
 		to[zeros + i] = (uint8_t)digits[len - 1 - i];
 	return 0;
+}
+
+/* With a constant the compiler multiplies where it would divide, which takes several times as long. */
+static int encode_big(const struct encoding *e, struct bytes in, struct buf *out)
+{
+	return e->digits == 58 ? encode_in(58, e, in, out) : encode_in(e->digits, e, in, out);
 }
 
 static int decode_big(const struct encoding *e, struct bytes text, struct buf *out)
