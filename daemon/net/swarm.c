@@ -395,7 +395,7 @@ void swarm_close(struct swarm *s, uint64_t conn, const char *why)
 		return;
 	e->is_ours = true;
 	e->close_by = mono_add_ms(now, SWARM_CLOSE_MS);
-	if (e->is_up)
+	if (e->is_up || (e->port && e->side == CONN_DIALER))
 		conn_close(e->conn, why, now);
 	else
 		swarm_abort(e, P2P_ERR_CLOSED, why);

@@ -361,6 +361,10 @@ void conn_ping(struct conn *c, mono_t now)
 void conn_close(struct conn *c, const char *why, mono_t now)
 {
 	if (conn_at(c) < AT_PROVEN) {
+		if (c->is_quic) { /* no kernel tells the other end, which would keep a place for us until its time is over */
+			mux_goodbye(&c->mux, why, now);
+			c->farewell = true;
+		}
 		conn_over(c, P2P_ERR_CLOSED, why, NULL);
 		return;
 	}

@@ -249,8 +249,8 @@ void conn_ping(struct conn *c, mono_t now);
 
 /* A clean goodbye: the muxer's go-away after what is queued, then CONN_CLOSED with P2P_ERR_CLOSED.
  * No other event follows. `why` is a static reason word; "limit", "rate", "violation",
- * "supplanted", "idle", "shutdown" and "gated" travel to the peer. Below `proven` there is nobody
- * to say goodbye to, and the conn just ends; so it does after CONN_STEP_MS_MAX. */
+ * "supplanted", "idle", "shutdown" and "gated" travel to the peer. Below `proven` the conn just
+ * ends, over QUIC with a last datagram; so it does after CONN_STEP_MS_MAX. */
 void conn_close(struct conn *c, const char *why, mono_t now);
 
 /* Without goodbye; nothing leaves any more. */

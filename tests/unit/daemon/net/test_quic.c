@@ -143,6 +143,22 @@ static void somebody_else_at_the_address_is_a_mismatch(void **state)
 	assert_int_equal(a.ups, 0);
 }
 
+static void a_dial_that_is_given_up_frees_its_place_at_the_other_end(void **state)
+{
+	struct maddr to = node_quic_maddr(&b);
+	struct dial_outcome o = {0};
+	struct dial_request req = {.expected = b.id, .addrs = &to, .addr_count = 1, .on_done = on_dial_done, .arg = &o};
+	struct swarm_stats st;
+	struct dial *dial;
+
+	(void)state;
+	assert_ok(dialer_dial(a.dialer, &req, &dial));
+	turn_until(l, (swarm_stats(b.swarm, &st), st.half_open == 1));
+	dial_cancel(dial);
+	turn_until(l, (swarm_stats(b.swarm, &st), st.half_open == 0));
+	assert_int_equal(st.proven + st.handshake_timeout, 0);
+}
+
 static void a_pong_tells_the_round_trip(void **state)
 {
 	struct maddr to = node_quic_maddr(&b);
@@ -461,6 +477,7 @@ int main(void)
 		TEST(a_goodbye_is_ours_here_and_the_peers_there),
 		TEST(a_refused_peer_hears_that_it_is_not_wanted),
 		TEST(somebody_else_at_the_address_is_a_mismatch),
+		TEST(a_dial_that_is_given_up_frees_its_place_at_the_other_end),
 		TEST(a_pong_tells_the_round_trip),
 		TEST(quic_wins_where_both_answer),
 		TEST(udp_that_is_blocked_costs_a_quarter_of_a_second_not_the_connection),

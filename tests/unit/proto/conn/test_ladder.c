@@ -496,7 +496,7 @@ static void opening_a_stream_too_early_or_too_late_is_refused(void **state)
 	pair_events(&p, PAIR_D);
 	pair_assert_closed(&p, PAIR_D, P2P_ERR_CLOSED, "changed_mind");
 	assert_err(conn_open_stream(p.side[PAIR_D].conn, "/x", p.now, &id), P2P_ERR_CLOSED);
-	assert_false(conn_wants_send(p.side[PAIR_D].conn));
+	assert_int_equal(conn_wants_send(p.side[PAIR_D].conn), stack == PAIR_QUIC); /* that it has given up */
 }
 
 /* Bytes in use of the heap; 0 where another allocator (a sanitizer's) does not tell. */
