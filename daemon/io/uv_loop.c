@@ -99,8 +99,7 @@ static void note_wait(struct loop *l)
 		return;
 	len = pread(l->schedstat, text, sizeof(text) - 1, 0);
 	text[len > 0 ? len : 0] = '\0';
-	if (sscanf(text, "%*u %" SCNd64, &l->wait_ns) == 1 && passed_ns < 2 * WAIT_LOOK_MS * NS_PER_MS &&
-		l->wait_ns - before_ns >= LOOP_STALL_MS_MIN * NS_PER_MS)
+	if (sscanf(text, "%*u %" SCNd64, &l->wait_ns) == 1 && l->wait_ns - before_ns >= passed_ns / 2)
 		tell_stall(l, LOOP_STALL_MS_MIN);
 	l->wait_seen_at = l->now;
 }
