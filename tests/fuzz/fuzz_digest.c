@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_digest.c: any text as a heartbeat digest, as a list of peer records and as a suspicion.
+/* fuzz_digest.c: any text as a heartbeat digest, a roll call, a list of peer records and a suspicion.
  * What is read is written again and read alike. */
 #include "proto/p2pos/digest.h"
 
 #include <assert.h>
 
 #include "proto/p2pos/peers.h"
+#include "proto/p2pos/roll.h"
 #include "proto/p2pos/suspect.h"
 
 #define MEMBERS 64
@@ -28,6 +29,25 @@ static void check_digest(struct bytes text)
 	assert(again.count == fit && again.skipped == 0);
 	digest_deinit(&again);
 	digest_deinit(&d);
+	buf_deinit(&out);
+}
+
+static void check_roll(struct bytes text)
+{
+	struct buf out = BUF_INIT;
+	struct roll r, again;
+	struct heartbeat h;
+
+	if (roll_parse(text, &r))
+		return;
+	for (size_t i = 0; i < roll_count(&r); i++) {
+		(void)roll_at(&r, i, &h);
+		assert(roll_age(h.ts, r.step_ms ? r.step_ms : 1) != ROLL_NONE);
+	}
+	assert(roll_print(&out, &r) == 0 && roll_parse(buf_bytes(&out), &again) == 0);
+	assert(again.step_ms == r.step_ms && bytes_eq(buf_bytes(&again.bytes), buf_bytes(&r.bytes)));
+	roll_deinit(&again);
+	roll_deinit(&r);
 	buf_deinit(&out);
 }
 
@@ -57,6 +77,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 	struct maddr twin;
 
 	check_digest(text);
+	check_roll(text);
 	check_peers(text);
 	if (!suspect_parse(text, &suspect, &twin))
 		assert(!peer_id_is_none(&suspect));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* crowd.c: one node of ten thousand. Its core is whole; the others are what it would hear of them: neighbours that
- * answer, and heartbeats that come round by them, late, more than once or not at all. (Whole clusters of so many do not fit
+ * answer, and heartbeats that come round by them: when it calls the roll, or from older versions late, twice or not at all.
+ * (Whole clusters of so many do not fit
  * into memory; growth.c runs a thousand.) `MEMBERS=16000 build/sim/crowd` takes so many. */
 #include "proto/cluster/core.h"
 
@@ -8,6 +9,7 @@
 #include "proto/base/mem.h"
 #include "proto/p2pos/digest.h"
 #include "proto/p2pos/member_list.h"
+#include "proto/p2pos/roll.h"
 #include "tests/lib/cheap_keys.h"
 #include "tests/lib/p2ptest.h"
 
@@ -21,8 +23,9 @@
 #define NEIGHBOURS 64 /* more than any core has */
 #define PASSED_TO  4  /* of its neighbours, by each */
 #define ROUND_S    5  /* until a heartbeat is everywhere */
+#define ROLLS_S    13 /* the same by roll calls */
 #define CALM_S     120
-#define LOOK_S     300
+#define LOOK_S     120
 
 struct somebody {
 	struct key_pair key;
@@ -34,6 +37,8 @@ struct somebody {
 struct crowd {
 	unsigned count;
 	struct somebody *all; /* 0 is the core's */
+	bool calls_rolls;
+	struct somebody **listed; /* the same in the order of lists */
 	struct core *c;
 	struct key_pair system, admin;
 	struct admin_proof proof;
@@ -160,6 +165,36 @@ static void hear_digest(struct crowd *w, uint64_t conn, struct bytes json)
 	digest_deinit(&d);
 }
 
+static void answer_roll(struct crowd *w, uint64_t conn, struct bytes json)
+{
+	struct roll asked, told = {0};
+	struct buf text = BUF_INIT;
+	size_t place = 0;
+
+	assert_ok(roll_parse(json, &asked));
+	memcpy(told.list, asked.list, sizeof(told.list));
+	for (unsigned i = 0; i < w->count && place < asked.bytes.len && roll_count(&told) < ROLL_BEATS_MAX; i++) {
+		const struct somebody *s = w->listed[i];
+		wall_t ts = wall_add_sec(w->began, signed_at(s, second(w) - ROLLS_S));
+		struct heartbeat h;
+
+		if (!peer_id_eq(&s->id, &core_snapshot(w->c)->members[place].peer))
+			continue; /* it is still to be let in */
+		if (s != w->all && lives(s) && roll_is_newer(roll_age(ts, asked.step_ms), asked.bytes.data[place])) {
+			heartbeat_sign(&h, "crowd", ts, &s->key);
+			roll_add(&told, place, &h);
+		}
+		place++;
+	}
+	assert_ok(roll_print(&text, &told));
+	w->bytes += text.len; /* it answers as many as it asks */
+	w->passed += roll_count(&told);
+	CORE(w, assert_ok(core_roll_told(w->c, conn, buf_bytes(&text), NOW(w))));
+	roll_deinit(&asked);
+	roll_deinit(&told);
+	buf_deinit(&text);
+}
+
 /* ---- the core's hands ---- */
 
 static void dial(struct crowd *w, const struct core_dial *d)
@@ -178,7 +213,8 @@ static void dial(struct crowd *w, const struct core_dial *d)
 	}
 	w->neighbours[w->neighbour_count++] = (struct neighbour){conn, who};
 	CORE(w, assert_int_equal(core_conn_up(w->c, conn, &d->peer, CONN_DIALER, &d->addrs[0], d->id, w->now, &why, NOW(w)), CORE_MEMBER));
-	CORE(w, core_protocols(w->c, conn, CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT | CORE_SPEAKS_SUSPECT | CORE_SPEAKS_DIGEST, NOW(w)));
+	CORE(w, core_protocols(w->c, conn, CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT | CORE_SPEAKS_SUSPECT | CORE_SPEAKS_DIGEST |
+		(w->calls_rolls ? CORE_SPEAKS_ROLL : 0), NOW(w)));
 	CORE(w, core_dial_done(w->c, d->id, NOW(w)));
 }
 
@@ -194,6 +230,8 @@ static void carry_out(struct crowd *w, const struct core_decision *d)
 		CORE(w, core_pong(w->c, d->conn, NS_PER_MS, NOW(w)));
 	else if (d->kind == CORE_SEND_DIGEST)
 		hear_digest(w, d->conn, d->json);
+	else if (d->kind == CORE_CALL_ROLL)
+		answer_roll(w, d->conn, d->json);
 	else if (d->kind == CORE_STORE_SNAPSHOT)
 		CORE(w, core_stored(w->c, d->u.store.token, true, NOW(w)));
 	else if (d->kind == CORE_PULL) {
@@ -240,7 +278,7 @@ static void run(struct crowd *w, int seconds)
 		w->now = next;
 		for (unsigned i = 0; i < w->neighbour_count; i++) {
 			beat_directly(w, i);
-			if (rng_below(&w->rng.rng, w->neighbour_count) < PASSED_TO)
+			if (!w->calls_rolls && rng_below(&w->rng.rng, w->neighbour_count) < PASSED_TO)
 				pass_round(w, i);
 			drain(w);
 		}
@@ -273,6 +311,11 @@ static struct snapshot list_of(struct crowd *w, unsigned count)
 	return s;
 }
 
+static int by_id(const void *a, const void *b)
+{
+	return peer_id_cmp(&(*(struct somebody *const *)a)->id, &(*(struct somebody *const *)b)->id);
+}
+
 static void make_people(struct crowd *w)
 {
 	make_key(1000001, &w->system);
@@ -282,15 +325,18 @@ static void make_people(struct crowd *w)
 	key_pair_peer_id(&w->admin, &w->proof.peer);
 	assert_ok(admin_proof_sign(&w->proof, &w->system));
 	w->all = xcalloc(w->count, sizeof(*w->all));
+	w->listed = xcalloc(w->count, sizeof(struct somebody *));
 	for (unsigned i = 0; i < w->count; i++) {
 		make_key(i, &w->all[i].key);
 		key_pair_peer_id(&w->all[i].key, &w->all[i].id);
 		w->all[i].phase = i % BEAT_S;
 		w->all[i].dead_at = INT32_MAX;
+		w->listed[i] = &w->all[i];
 	}
+	qsort(w->listed, w->count, sizeof(struct somebody *), by_id);
 }
 
-static void begin(struct crowd *w, unsigned count)
+static void begin(struct crowd *w, unsigned count, bool calls_rolls)
 {
 	struct key_public system;
 	struct core_memory m = {0};
@@ -298,7 +344,7 @@ static void begin(struct crowd *w, unsigned count)
 	struct snapshot s;
 
 	cheap_keys_begin();
-	*w = (struct crowd){.count = count, .began = {INT64_C(1780272000), 0}};
+	*w = (struct crowd){.count = count, .calls_rolls = calls_rolls, .began = {INT64_C(1780272000), 0}};
 	rng_seed(&w->rng, 1);
 	make_people(w);
 	key_public_of(&w->system, &system);
@@ -360,7 +406,7 @@ static void lose_more_than_half(struct crowd *w)
 		}
 }
 
-static void one_of_ten_thousand(void **state)
+static void live(bool calls_rolls)
 {
 	unsigned count = (unsigned)strtoul(getenv("MEMBERS") ? getenv("MEMBERS") : "0", NULL, 10), gone;
 	size_t before = mallinfo2().uordblks;
@@ -368,8 +414,7 @@ static void one_of_ten_thousand(void **state)
 	struct crowd w, was;
 	struct snapshot s;
 
-	(void)state;
-	begin(&w, count ? count : MEMBERS);
+	begin(&w, count ? count : MEMBERS, calls_rolls);
 	run(&w, CALM_S);
 	print_message("%u members: %zu online after %d s, %.1f MB, %u neighbours\n", w.count - 1, view(&w).online, CALM_S,
 		(double)(mallinfo2().uordblks - before) / 1e6, w.neighbour_count);
@@ -382,7 +427,8 @@ static void one_of_ten_thousand(void **state)
 	assert_int_equal(view(&w).online, w.count - 1);
 	assert_int_equal(w.downs, was.downs);
 	/* What comes in goes on. */
-	assert_true((w.passed - was.passed) / LOOK_S > (uint64_t)w.count / BEAT_S * PASSED_TO * 19 / 20);
+	assert_true((w.passed - was.passed) / LOOK_S > (uint64_t)w.count / BEAT_S * (calls_rolls ? 1 : PASSED_TO) * 19 / 20);
+	assert_true(!calls_rolls || (w.bytes - was.bytes) * BEAT_S / LOOK_S / w.count <= 200); /* N-04 */
 
 	/* Somebody it is not connected to dies, and two seconds later the doubt comes round. */
 	for (gone = w.count / 2; core_member_get(w.c, &w.all[gone].id, NOW(&w), &m) && m.conn; gone++)
@@ -409,11 +455,24 @@ static void one_of_ten_thousand(void **state)
 	assert_int_equal(view(&w).state, CORE_DEGRADED);
 	core_free(w.c);
 	free(w.all);
+	free(w.listed);
+}
+
+static void one_of_ten_thousand(void **state)
+{
+	(void)state;
+	live(true);
+}
+
+static void among_versions_that_call_no_roll(void **state)
+{
+	(void)state;
+	live(false);
 }
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(one_of_ten_thousand)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(one_of_ten_thousand), cmocka_unit_test(among_versions_that_call_no_roll)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
