@@ -137,7 +137,8 @@ static void print_head(struct cli *c, const json_t *r)
 		out_text(cluster, "id"), out_state(c, out_text(node, "state")), out_number(cluster, "online"),
 		out_number(cluster, "members"), out_number(cluster, "quorum"));
 	if (out_number(cluster, "relayed"))
-		printf("          %lld of them heard only through others\n", out_number(cluster, "relayed"));
+		printf("          %lld of them heard only through others, up to %lld s ago\n", out_number(cluster, "relayed"),
+			(out_number(cluster, "relayed_age_ms") + 999) / 1000);
 	if (is_in_no_cluster(r))
 		printf("          in no cluster yet; %s\n", ABSENT_MAKE_ONE);
 	else if (strcmp(out_text(node, "state"), "healthy") != 0 && !json_object_get(r, "explain"))

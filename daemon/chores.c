@@ -170,6 +170,25 @@ void chores_look_at_clock(struct node *n)
 
 /* ---- once a minute ---- */
 
+static bool is_our_relay(const struct node *n, const struct peer_id *peer)
+{
+	struct peer_id relay;
+
+	for (size_t i = 0; relay_client_at(n->relays.client, i, &relay, NULL); i++)
+		if (peer_id_eq(&relay, peer))
+			return true;
+	return false;
+}
+
+static void offer_idle_conns(struct node *n)
+{
+	struct swarm_conn c;
+
+	for (uint64_t id = swarm_next(n->swarm, 0); id; id = swarm_next(n->swarm, id))
+		if (swarm_get(n->swarm, id, &c) && c.is_up && c.streams_in + c.streams_out == 0 && !is_our_relay(n, &c.peer))
+			drive_conn_idle(n->drive, id);
+}
+
 static void on_minute(void *arg, mono_t now)
 {
 	struct node *n = arg;
@@ -182,6 +201,7 @@ static void on_minute(void *arg, mono_t now)
 		nearby_look(n->nearby);
 	node_wss_look(n);
 	node_autotls_look(n);
+	offer_idle_conns(n);
 	warn_of_expiry(n);
 	if (n->config->insecure_accept_any_issuer && n->chores.minutes % RETAIN_MINUTES == 0)
 		log_warn("MEMBERSHIP", "insecure_accept_any_issuer",

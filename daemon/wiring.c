@@ -135,10 +135,20 @@ static void on_other_list(void *arg)
 	(void)drive_sync_now(n->drive);
 }
 
+static void on_voter(void *arg, const struct peer_id *voter)
+{
+	struct node *n = arg;
+	const struct snapshot *s = core_snapshot(n->core);
+
+	if (s && s->member_count <= LEASE_MEMBERS_MAX)
+		drive_need(n->drive, voter);
+}
+
 void wiring_leases(struct node *n, struct lease_opts *ret)
 {
 	*ret = (struct lease_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .store = n->store,
-		.identity = n->key.pair, .arg = n, .on_news = on_lease, .on_other_list = on_other_list};
+		.identity = n->key.pair, .arg = n, .on_news = on_lease, .on_other_list = on_other_list,
+		.on_voter = on_voter};
 }
 
 /* ---- invitations ---- */
@@ -174,12 +184,21 @@ static void on_mail(void *arg, const struct mail_news *news)
 		control_hear_mail(n->control, news);
 }
 
+static void on_wanted(void *arg, const struct peer_id *peer)
+{
+	struct node *n = arg;
+
+	if (!n->is_stopping)
+		drive_need(n->drive, peer);
+}
+
 static void on_waiting(void *arg, const struct peer_id *to)
 {
 	struct node *n = arg;
 
 	if (n->contacts)
 		contacts_wanted(n->contacts, to);
+	on_wanted(n, to);
 }
 
 static void on_contact(void *arg, const struct peer_id *peer)
@@ -223,7 +242,8 @@ void wiring_contacts(struct node *n, struct contacts_opts *ret)
 void wiring_files(struct node *n, struct files_opts *ret)
 {
 	*ret = (struct files_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .core = n->core, .mail = n->mail,
-		.dir = n->paths.data_dir, .accept = n->config->file.accept, .inbox = n->config->msg.inbox, .arg = n, .on_news = on_file};
+		.dir = n->paths.data_dir, .accept = n->config->file.accept, .inbox = n->config->msg.inbox, .arg = n, .on_news = on_file,
+		.on_wanted = on_wanted};
 }
 
 bool wiring_is_reached(void *arg, const struct peer_id *peer)

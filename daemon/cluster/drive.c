@@ -138,10 +138,14 @@ static void on_refused(void *arg, const struct swarm_conn *c, int err, const cha
 static void on_identified(void *arg, const struct identify_news *n)
 {
 	struct drive *d = arg;
+	enum core_class klass = core_conn_class(d->o.core, n->conn);
 	unsigned speaks = 0;
 
 	if (n->err) {
 		log_debug("NETWORK", "identify_failed", kv_peer("peer_id", n->peer), kv_err("error", n->err));
+		/* Until a member has said what it speaks it gets no heartbeat, however long the conn stands. */
+		if (n->err == P2P_ERR_TIMEOUT && !n->is_push && (klass == CORE_MEMBER || klass == CORE_OPEN))
+			(void)identify_ask(d->o.identify, n->conn); /* fails when the conn is gone */
 		return;
 	}
 	for (size_t i = 0; i < n->protocol_count; i++)
@@ -192,6 +196,18 @@ void drive_contact(struct drive *d, const struct peer_id *peer)
 		swarm_close(d->o.swarm, conn, "removed");
 	else
 		core_contact(d->o.core, peer, who == DRIVE_CONTACT, drive_wall(d), drive_now(d));
+	drive_wake(d);
+}
+
+void drive_need(struct drive *d, const struct peer_id *member)
+{
+	core_need(d->o.core, member, drive_now(d));
+	drive_wake(d);
+}
+
+void drive_conn_idle(struct drive *d, uint64_t conn)
+{
+	core_conn_idle(d->o.core, conn, drive_wall(d), drive_now(d));
 	drive_wake(d);
 }
 

@@ -87,6 +87,9 @@ unsigned drive_sync_now(struct drive *d);
  * P2P_ERR_BUSY while an earlier call is under way. */
 int drive_restarting(struct drive *d, void (*on_done)(void *arg, size_t members, size_t told), void *arg);
 void drive_stalled(struct drive *d, int64_t ms);
+/* core_need(), core_conn_idle() */
+void drive_need(struct drive *d, const struct peer_id *member);
+void drive_conn_idle(struct drive *d, uint64_t conn);
 /* who_is() says something else of `peer` from now on. */
 void drive_contact(struct drive *d, const struct peer_id *peer);
 /* The core's options after a reload. */

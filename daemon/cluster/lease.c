@@ -101,6 +101,7 @@ static void send_ask(struct lease_drive *d, const struct peer_id *to, const stru
 		.answer_limits = &limits, .timeout_ms = ANSWER_MS, .on_done = on_answer, .arg = take_a};
 	int err = o.conn ? lease_ask_print(&text, ask) : P2P_ERR_CLOSED;
 
+	d->o.on_voter(d->o.arg, to);
 	take_a->d = d;
 	take_a->conn = o.conn;
 	o.is_spoken = o.conn && d->spoken[o.conn % SPOKEN_MAX] == o.conn;

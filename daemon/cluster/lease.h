@@ -12,6 +12,8 @@
 
 struct lease_drive;
 
+#define LEASE_MEMBERS_MAX 512 /* who wants a lease connects to all members; of more, nobody gets a majority */
+
 struct lease_opts {
 	struct loop *loop; /* all borrowed; all outlive the drive */
 	struct swarm *swarm;
@@ -20,11 +22,13 @@ struct lease_opts {
 	const struct key_pair *identity;
 	const struct leases_kept *kept; /* borrowed for the call */
 	size_t kept_count;
-	void *arg; /* of both functions */
+	void *arg; /* of these functions */
 	/* LEASES_TAKEN, _LOST, _GIVEN, _REFUSED, _WANTED. */
 	void (*on_news)(void *arg, const struct leases_decision *d);
 	/* Some member has another list than this node; at most once a second. */
 	void (*on_other_list)(void *arg);
+	/* This member is asked for its vote, which takes a connection. */
+	void (*on_voter)(void *arg, const struct peer_id *voter);
 };
 
 /* Serves /p2pos/lease/1.0.0. */

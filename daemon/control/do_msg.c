@@ -543,7 +543,8 @@ static void on_counted(void *arg, const struct letters_answer *a)
 
 		json_array_append_new(peers,
 			json_pack("{s:o, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer), "reached",
-				mail_reaches(n->mail, &x->peer), "waiting", (json_int_t)x->out, "waiting_bytes", (json_int_t)x->out_bytes,
+				mail_reaches(n->mail, &x->peer) || core_is_on_call(n->core, &x->peer),
+				"waiting", (json_int_t)x->out, "waiting_bytes", (json_int_t)x->out_bytes,
 				"unread", (json_int_t)x->in, "unread_bytes", (json_int_t)x->in_bytes));
 	}
 	if (a->err) {

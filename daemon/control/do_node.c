@@ -82,9 +82,10 @@ static json_t *proof_part(const struct core_view *view, wall_t now)
 
 static json_t *cluster_part(const struct control_node *n, const struct core_view *view)
 {
-	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:o, s:o}", "id", n->config->cluster_id, "members",
+	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "id", n->config->cluster_id, "members",
 		(json_int_t)view->members, "online", (json_int_t)view->online, "relayed",
-		(json_int_t)view->relayed, "quorum", (json_int_t)view->needed, "snapshot", shape_snapinfo_now(view), "admin_proof",
+		(json_int_t)view->relayed, "relayed_age_ms", (json_int_t)view->relayed_age_ms,
+		"quorum", (json_int_t)view->needed, "snapshot", shape_snapinfo_now(view), "admin_proof",
 		proof_part(view, loop_wall(n->loop)));
 }
 

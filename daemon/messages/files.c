@@ -223,9 +223,10 @@ static void judge(struct look *l, const struct message *m)
 		files_refuse(f, &m->id, &m->from, &offer, "it takes no files");
 	else if (f->accept == FILE_ACCEPT_MEMBERS && !is_accepted && !core_is_member(f->o.core, &m->from))
 		files_refuse(f, &m->id, &m->from, &offer, "it takes files of its cluster alone");
-	else if ((f->accept == FILE_ACCEPT_ASK && !is_accepted) || f->coming_count >= FILES_COMING_MAX ||
-		 (!swarm_find(f->o.swarm, &m->from) && !is_ours))
+	else if ((f->accept == FILE_ACCEPT_ASK && !is_accepted) || f->coming_count >= FILES_COMING_MAX)
 		return; /* its time comes */
+	else if (!swarm_find(f->o.swarm, &m->from) && !is_ours)
+		f->o.on_wanted(f->o.arg, &m->from);
 	else if (files_make_dir(f->inbox))
 		files_refuse(f, &m->id, &m->from, &offer, "its disk does not take it");
 	else

@@ -48,6 +48,8 @@ struct files_opts {
 	const char *inbox; /* copied */
 	void *arg;
 	void (*on_news)(void *arg, const struct files_news *news);
+	/* A file would be fetched from one to which there is no connection. */
+	void (*on_wanted)(void *arg, const struct peer_id *from);
 };
 
 /* Serves the protocol, and goes on with what was left. */

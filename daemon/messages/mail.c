@@ -326,6 +326,7 @@ static void on_counted(void *arg, const struct letters_answer *a)
 				post_waiting(m->post, &t->peer, now(m));
 			if (t->out > t->held + t->kept)
 				box_waits(m->box, &t->peer);
+			m->o.on_waiting(m->o.arg, &t->peer);
 		}
 	mail_wake(m);
 }

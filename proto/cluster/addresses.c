@@ -175,6 +175,15 @@ int core_record(struct core *c, struct bytes sealed, wall_t wall, mono_t now)
 	return err;
 }
 
+/* The record of one that is not to be dialled; seek_records() asks for it later. */
+static bool can_wait(const struct core *c, struct bytes sealed, mono_t now)
+{
+	struct peer_id author;
+	const struct peer *p = core_is_gathering(c, now) && sealed_author(sealed, &author) ? peer_find(c, &author) : NULL;
+
+	return p && !p->target && !p->link;
+}
+
 int core_peers_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
 {
 	struct link *l = link_find(c, conn);
@@ -191,7 +200,8 @@ int core_peers_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall,
 	if (err)
 		return err;
 	for (size_t i = 0; i < records.count; i++)
-		(void)record_learn(c, peers_at(&records, i), true, teller, now); /* each alone */
+		if (!can_wait(c, peers_at(&records, i), now))
+			(void)record_learn(c, peers_at(&records, i), true, teller, now); /* each alone */
 	cards_in(c, l, &records, wall, now);
 	peers_deinit(&records);
 	core_settle(c, wall, now);
@@ -200,11 +210,12 @@ int core_peers_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall,
 
 int core_peers_print(const struct core *c, struct bytes own, struct buf *out)
 {
+	const struct peer *first = core_is_mesh(c) ? c->peers : peer_any(c);
 	int err = peers_begin(out);
 
 	if (!err && own.len)
 		err = peers_add(out, own);
-	for (const struct peer *p = c->peers; p && !err; p = p->hh.next)
+	for (const struct peer *p = first; p && !err; p = peer_after(c, p, first))
 		if (p->is_member && p->record.len)
 			err = peers_add(out, buf_bytes(&p->record));
 	/* Who knows more than fits sends what fits. */

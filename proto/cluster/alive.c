@@ -67,6 +67,11 @@ void alive_lose(struct alive *a, enum alive_loss loss, mono_t at, mono_t now)
 	a->loss = loss;
 }
 
+void alive_part(struct alive *a)
+{
+	a->direct = MONO_ZERO;
+}
+
 void alive_doubt(struct alive *a, mono_t until)
 {
 	a->doubted = until;
@@ -132,7 +137,7 @@ mono_t alive_until(const struct alive *a, const struct alive_terms *terms)
 
 	if (stands(a, a->carried))
 		raise(&until, mono_add_ms(a->carried, terms->carried_ms));
-	if (terms->relayed_ms > 0 && stands(a, a->signed_at))
+	if (terms->relayed_ms > 0 && stands(a, a->signed_at) && !mono_before(a->signed_at, terms->relayed_from))
 		raise(&until, signed_until(a, terms));
 	return until;
 }

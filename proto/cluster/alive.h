@@ -38,6 +38,7 @@ struct alive_terms {
 	int64_t open_ms;    /* on an open connection; probes end it far sooner (probe.c) */
 	int64_t carried_ms; /* since the question */
 	int64_t relayed_ms; /* since the signature; 0: not at all */
+	mono_t relayed_from; /* …and none from before */
 };
 
 struct alive {
@@ -64,6 +65,9 @@ void alive_note(struct alive *a, enum alive_kind kind, mono_t at);
 /* Notes at `now` that the last connection was lost at `at`: when the first question that it left open
  * was asked. */
 void alive_lose(struct alive *a, enum alive_loss loss, mono_t at, mono_t now);
+
+/* The last connection is over because nobody needs it: from now on it counts as one that never had any. */
+void alive_part(struct alive *a);
 
 /* Others miss it: signatures that stand by now count until `until` alone (doubts.c). */
 void alive_doubt(struct alive *a, mono_t until);

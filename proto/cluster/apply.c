@@ -180,7 +180,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 		note_removal_of_self(c);
 	else
 		(void)snprintf(c->trigger, sizeof(c->trigger), "membership_changed");
-	mesh_targets(c);
+	neighbours_choose(c);
 	gate_review(c, wall, now);
 	recount_all(c, wall, now);
 	tell(c, &d);

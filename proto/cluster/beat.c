@@ -14,7 +14,6 @@
 #define REFUTE_STARVED_MS 4000 /* …and there, while we are starved (probe.c) */
 #define REFUTE_TO_ALL_MAX 16   /* conns; with more, only who passed the suspicion on is answered */
 #define MARK_MS           60000
-#define ENOUGH            3 /* signatures in the time of one heartbeat, where each costs everybody the same */
 #define BACKLOG_MS                                                                                 \
 	1000 /* what is read after a stall was sent long before: no clock is told by it */
 
@@ -68,8 +67,8 @@ void beat_to_all(struct core *c, wall_t wall, mono_t now)
 
 void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
-	/* Beyond a full mesh everybody would verify it. */
-	int64_t reuse_ms = core_is_mesh(c) ? BEAT_REUSE_MS : c->beat_ms / ENOUGH;
+	/* Beyond a full mesh everybody would verify it: there the last one does, unless who lost us doubts it. */
+	int64_t reuse_ms = core_is_mesh(c) || mono_before(c->beat_at, c->neighbour_lost_at) ? BEAT_REUSE_MS : c->beat_ms;
 
 	if (!wants_beats(c, l))
 		return;
@@ -129,6 +128,8 @@ static void accept(struct core *c, struct peer *p, const struct heartbeat *h, st
 		p->beat = xcalloc(1, sizeof(*p->beat));
 	*p->beat = *h;
 	p->beat->list = 0; /* which was for us alone */
+	if (!core_is_mesh(c) && !p->link)
+		p->has_offset = false; /* nothing would tell us that its clock was set */
 	if (relayed)
 		alive_note(&p->alive, ALIVE_RELAYED, clocks_instant(p, h->ts, wall, now));
 	else
@@ -152,6 +153,18 @@ static void accept_overtaken(struct core *c, struct peer *p, const struct heartb
 	core_recount(c, p, wall, now);
 }
 
+/* Not one that may have waited: here, or beyond a full mesh at its signer, for a conn to come up (beat_to()). */
+static bool tells_time(const struct core *c, struct link *l, const struct heartbeat *h, wall_t wall, mono_t now)
+{
+	bool may_be_old = (!l->has_beaten && !core_is_mesh(c)) || probe_is_starved(c, now);
+	int64_t age_ms = wall_diff_ms(wall, h->ts);
+
+	l->has_beaten = true;
+	if (may_be_old && age_ms > 0 && age_ms < 2 * c->beat_ms)
+		return false;
+	return c->doubt_from.ns == MONO_ZERO.ns || mono_since_ms(now, c->doubt_from) > BACKLOG_MS;
+}
+
 enum heartbeat_reason core_heartbeat_in(
 	struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
 {
@@ -173,8 +186,7 @@ enum heartbeat_reason core_heartbeat_in(
 		overtaken = wall_cmp(h.ts, p->beat_ts) <= 0;
 		/* Also when it is out of the window: that is what there is to tell. The channel
 		 * proves who says it. One that was overtaken was slow, and tells little. */
-		if (!overtaken && (c->doubt_from.ns == MONO_ZERO.ns ||
-					  mono_since_ms(now, c->doubt_from) > BACKLOG_MS))
+		if (!overtaken && tells_time(c, l, &h, wall, now))
 			clocks_learn(p, h.ts, now);
 	}
 	rules = (struct heartbeat_rules){.cluster_id = c->cluster_id,

@@ -12,8 +12,11 @@
 #include <stdio.h>
 
 #define GATHER_MS      200 /* changes that come together travel together */
+#define PUT_OFF_MS     10000 /* others' cards wait while a large cluster comes together */
 #define PASS_TO        4   /* members that are told of a card of somebody else; where nobody is connected
-			    * to everybody, all neighbours are */
+			    * to everybody, all neighbours are, … */
+#define WIDE_BURST     8   /* … of so many cards at once, … */
+#define WIDE_EACH_MS   4000 /* … then of one in that time */
 #define ALL_BURST      4   /* answers with all cards … */
 #define ALL_EACH_MS    1000 /* … then one each second: at a start everybody lacks everything */
 #define CHANGE_BURST   32   /* new cards taken of one member … */
@@ -364,13 +367,23 @@ static void tell(struct core *c, struct link *l, const struct buf *json, bool ha
 		l->card_told = c->me->card->seq;
 }
 
+static bool goes_wide(struct core *c, size_t cards, mono_t now)
+{
+	return !core_is_mesh(c) && cards > 0 && cards <= WIDE_BURST &&
+	       bucket_take_many(&c->cards_wide_rate, (unsigned)cards, WIDE_BURST, WIDE_EACH_MS, now);
+}
+
 void cards_flush(struct core *c, mono_t now)
 {
 	struct buf json = BUF_WITH_MAX(PEERS_BYTES_MAX);
 	bool own = c->me->card && c->me->card->fresh;
 	struct link *to[PASS_TO];
-	size_t n;
+	size_t n, count = 0;
 
+	if (!own && core_is_gathering(c, now)) {
+		core_arm(c, TIMER_CARDS, mono_add_ms(now, rng_jitter(c->rng, PUT_OFF_MS, 50)));
+		return;
+	}
 	(void)peers_begin_cards(&json); /* fits */
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
 		if (!p->card || !p->card->fresh)
@@ -380,9 +393,10 @@ void cards_flush(struct core *c, mono_t now)
 			break;
 		}
 		p->card->fresh = false;
+		count++;
 	}
 	(void)peers_end_cards(&json, c->cards_sum); /* peers_add() leaves room for it */
-	if (c->configured && (own || !core_is_mesh(c))) {
+	if (c->configured && (own || goes_wide(c, count, now))) {
 		list_each (node, &c->by_heard)
 			tell(c, list_entry(node, struct link, order), &json, true);
 	} else if (c->configured) {
@@ -417,13 +431,9 @@ void cards_in(struct core *c, struct link *l, const struct peers *m, wall_t wall
 /* As many as fit, from anywhere on, so that who asks again gets others. */
 static void add_all(const struct core *c, struct buf *out)
 {
-	size_t from = rng_below(c->rng, HASH_COUNT(c->peers)), at = 0;
-
-	for (unsigned round = 0; round < 2; round++, at = 0)
-		for (const struct peer *p = c->peers; p; p = p->hh.next, at++)
-			if (p->card && (p->is_member || p->is_self) && (at < from) == (round == 1) &&
-				peers_add(out, sealed_of(p->card)) == P2P_ERR_FULL)
-				return;
+	for (const struct peer *first = peer_any(c), *p = first; p; p = peer_after(c, p, first))
+		if (p->card && (p->is_member || p->is_self) && peers_add(out, sealed_of(p->card)) == P2P_ERR_FULL)
+			return;
 }
 
 bool core_cards_answer(struct core *c, uint64_t conn, struct buf *out, mono_t now)
@@ -433,7 +443,7 @@ bool core_cards_answer(struct core *c, uint64_t conn, struct buf *out, mono_t no
 	if (!l || !l->cards_asked)
 		return false;
 	(void)peers_begin_cards(out); /* `out` is empty, and has room for one */
-	if (l->cards_differ && bucket_take(&c->cards_rate, ALL_BURST, ALL_EACH_MS, now))
+	if (l->cards_differ && !core_is_gathering(c, now) && bucket_take(&c->cards_rate, ALL_BURST, ALL_EACH_MS, now))
 		add_all(c, out);
 	else if (l->cards_differ && c->me->card)
 		(void)peers_add(out, sealed_of(c->me->card));

@@ -38,7 +38,7 @@ static size_t median_offset(const struct core *c, int64_t own, int64_t *ret_ns)
 	size_t n = 0, there = 0, votes;
 
 	for (const struct peer *p = c->peers; p && n < SKEW_PEERS_MAX; p = p->hh.next) {
-		if (!p->is_member || p->is_self || !p->online)
+		if (!p->is_member || p->is_self || !p->online || (!p->link && !core_is_mesh(c)))
 			continue;
 		there++;
 		if (p->has_offset)

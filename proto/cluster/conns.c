@@ -105,7 +105,7 @@ static void part(
 	/* Over TCP a kernel tells everyone of an end; of silence all have to find out. */
 	bool untold = loss == LOSS_SILENCE || (l->ends_untold && loss == LOSS_REMOTE);
 
-	if (stood && !(p->rival && is_upgrade(l, p->rival)))
+	if (stood && loss != LOSS_NONE && !(p->rival && is_upgrade(l, p->rival)))
 		signs_conn_over(c, p, l, loss, now);
 	link_detach(c, l);
 	if (!stood) {
@@ -121,13 +121,19 @@ static void part(
 		probe_ask(c, p->link, now); /* nobody did so far */
 		/* Of one that was not asked, silence says nothing: what counts is what came on it since. */
 		if (loss == LOSS_SILENCE) {
-			alive_lose(&p->alive, loss, lost, lost);
+			doubts_lose(c, p, loss, lost, lost, now);
 			core_recount(c, p, wall, now);
 		}
 		return;
 	}
+	if (loss == LOSS_NONE) {
+		alive_part(&p->alive);
+		core_recount(c, p, wall, now);
+		mesh_plan(c, p, now);
+		return;
+	}
 	note_leaving(c, &p->id, loss, wall);
-	alive_lose(&p->alive, loss, lost, now);
+	doubts_lose(c, p, loss, lost, now, now);
 	core_recount(c, p, wall, now);
 	mesh_lost(c, p, now);
 	if (loss == LOSS_REMOTE)
@@ -408,7 +414,9 @@ void core_conn_down(struct core *c, uint64_t conn, enum core_down why, const cha
 		 * confirmed. */
 		mono_t lost = l->asked && l->suspected ? l->asked_at : now;
 
-		if (only_the_way_is_gone(l, loss, detail)) {
+		if (!core_is_mesh(c) && link_is_member(l) && !p->rival && detail && strcmp(detail, "remote_idle") == 0) {
+			loss = LOSS_NONE; /* it has other neighbours */
+		} else if (only_the_way_is_gone(l, loss, detail)) {
 			loss = LOSS_ERROR;
 			alive_excuse_way(&p->alive, mono_add_ms(l->heard, c->dead_ms));
 		} else if (loss == LOSS_REMOTE && detail && strcmp(detail, "remote_close") == 0) {

@@ -97,7 +97,7 @@ void core_configure(struct core *c, const struct core_opts *opts, wall_t wall, m
 	addrs_drop_from(&c->seeds, CORE_ADDR_CONFIG);
 	for (struct peer *p = c->peers; p; p = p->hh.next)
 		addrs_drop_from(&p->addrs, CORE_ADDR_CONFIG);
-	mesh_targets(c);
+	neighbours_choose(c);
 	gate_review(c, wall, now);
 	mesh_plan_all(c, now);
 	rolls_soon(c, now);
@@ -203,7 +203,8 @@ struct alive_terms core_terms(const struct core *c)
 
 	return (struct alive_terms){.open_ms = c->timeout_ms,
 		.carried_ms = c->dead_ms,
-		.relayed_ms = full ? 0 : 2 * c->beat_ms};
+		.relayed_ms = full ? 0 : 2 * c->beat_ms,
+		.relayed_from = c->cut_off_at};
 }
 
 /* Does it count on nothing but the time that it gets beyond the usual? */
@@ -211,13 +212,15 @@ static bool is_overdue(const struct core *c, const struct peer *p, mono_t now)
 {
 	if (p->is_self || mono_since_ms(now, p->alive.carried) <= c->dead_ms)
 		return false;
-	return !p->link || probe_is_overdue(c, p->link, now);
+	return p->link ? probe_is_overdue(c, p->link, now) : core_is_mesh(c) || p->doubted;
 }
 
 bool core_is_close(const struct core *c, mono_t now)
 {
 	size_t sure = 0;
 
+	if (!core_is_mesh(c) && neighbours_are_overdue(c, now))
+		return true;
 	/* One that a new list has put out may not have been counted anew yet. */
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		sure += p->is_member && p->online && !is_overdue(c, p, now);
@@ -271,7 +274,8 @@ void core_recount(struct core *c, struct peer *p, wall_t wall, mono_t now)
 	if (!on && p->is_member) {
 		(void)snprintf(c->trigger, sizeof(c->trigger), "%s:%s", alive_end_name(&p->alive),
 			peer_id_text(&p->id, id));
-		doubts_begin(c, p, now);
+		if (c->cut_off_at.ns == MONO_ZERO.ns || p->target) /* else nothing speaks against this one */
+			doubts_begin(c, p, now);
 	} else if (on && !p->is_self && !p->link) {
 		/* It is back, and others reach it: its addresses may be tried at once. */
 		addrs_wake(&p->addrs, now);
@@ -530,9 +534,10 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_JOIN: accept_review(c, true, wall, now); break;
 	case TIMER_APPLY: accept_next(c, now); break;
 	case TIMER_WISH: rumour_wishes(c, now); break;
-	case TIMER_ROLL: rolls_timer(c, now); break;
+	case TIMER_ROLL: rolls_timer(c, wall, now); break;
 	case TIMER_FLUSH: rumour_flush(c, now); break;
 	case TIMER_DOUBTS: doubts_timer(c, now); break;
+	case TIMER_CUT_OFF: neighbours_review(c, wall, now); break;
 	case TIMER_CARDS: cards_flush(c, now); break;
 	case TIMER_SPREAD: spread_to_members(c); break;
 	case TIMER_REVIEW: review(c, wall, now); break;

@@ -145,6 +145,15 @@ void core_heard(struct core *c, uint64_t conn, wall_t wall, mono_t now);
 /* A CORE_PING was answered. Counts as heard. */
 void core_pong(struct core *c, uint64_t conn, int64_t rtt_ns, wall_t wall, mono_t now);
 
+/* Beyond mesh.full_limit members: there is something to say to this one. It is dialled until a conn has stood for
+ * CORE_IDLE_MS without that being said again. At most three quarters of connections_max are; others have to wait. */
+#define CORE_IDLE_MS 30000
+void core_need(struct core *c, const struct peer_id *member, mono_t now);
+/* Is it online, and not connected just because it is no neighbour? Then core_need() brings a conn in a moment. */
+bool core_is_on_call(const struct core *c, const struct peer_id *member);
+/* Nothing of the owner's goes on or depends on this conn: CORE_CLOSE follows if the cluster can do without it. */
+void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now);
+
 /* What the peer's identify lists. Nothing optional is sent before. */
 #define CORE_SPEAKS_PULL      (1u << 0)
 #define CORE_SPEAKS_PUSH      (1u << 1)
@@ -446,6 +455,7 @@ struct core_view {
 	wall_t state_since;
 	size_t members, online, needed;  /* N, k, majority; 0 without a list */
 	size_t relayed; /* of k: known to live only through others */
+	int64_t relayed_age_ms; /* since the one of those was seen who was seen longest ago */
 	size_t drained;                  /* members that are away after their operators drained them */
 	bool is_member;                  /* this node is in the list in force */
 	const struct snapshot *snapshot; /* in force; NULL = none. Borrowed */

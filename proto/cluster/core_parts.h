@@ -74,6 +74,7 @@ struct peer {
 	bool online;      /* counted in k */
 	bool told_online; /* what the owner was last told */
 	bool target;      /* the mesh wants a conn to it */
+	bool is_needed;   /* …for no other reason than core_need() */
 	uint8_t dialling; /* dials under way */
 	uint8_t upgrades; /* tries of QUIC beside a conn over TCP, since one over QUIC stood */
 	bool was_member; /* in an earlier list of this run: is told of its removal when it knocks */
@@ -108,11 +109,13 @@ struct peer {
 	struct tellers *tellers; /* owned, may be NULL */
 	struct asking *asking;   /* owned; NULL while it can be reached directly */
 	mono_t wished_at;        /* when we last asked others about it */
+	mono_t doubted_at;       /* when `doubted` became true */
 	mono_t told_wide;        /* when many were told that it does not answer */
 	mono_t urged_at;         /* when we last passed a suspicion on to itself */
 
 	struct addrs addrs;
 	mono_t upgraded_at;       /* the last such try */
+	mono_t needed_at;         /* the last core_need() */
 	mono_t dial_from;         /* not dialled before, whatever its addresses say */
 	struct place *seen_at;    /* owned; last remote address, may be NULL */
 	struct place *reached_at; /* owned; last address that a dial reached, may be NULL */
@@ -172,6 +175,7 @@ struct link {
 	bool silent;     /* …for so long that a replacement is sought */
 	bool one_way;    /* so long has it said that it does not hear us that one is sought */
 	bool has_rtt;
+	bool has_beaten; /* a heartbeat of its own came on it */
 	mono_t asked_at; /* of the first unanswered one */
 	mono_t told_at;  /* when we last told others */
 	mono_t met;      /* when it surely heard us last: at the question of the newest pong */
@@ -243,6 +247,7 @@ enum core_timer {
 	TIMER_ROLL,    /* ask a neighbour for newer heartbeats */
 	TIMER_FLUSH,   /* pass fresh ones on to those who do not ask */
 	TIMER_DOUBTS,  /* …and those that are doubted, and answers to that */
+	TIMER_CUT_OFF, /* a neighbour was lost: were nearly all? */
 	TIMER_CARDS,   /* tell of cards that changed */
 	TIMER_SPREAD,  /* who has not said that it has the new list gets it */
 	TIMER_REVIEW,  /* look at periods of validity and clocks */
@@ -316,16 +321,18 @@ struct core {
 
 	/* mesh */
 	struct dial dials[CORE_DIALS_MAX];
-	size_t dial_count, target_count, target_linked;
+	size_t dial_count, target_count, target_linked, needed_count;
+	mono_t cut_off_at; /* nearly all neighbours are lost since then; MONO_ZERO = no */
 	uint64_t dial_ids;
 	struct addrs seeds;
 	bool resolved_once;
 	int64_t peers_wait_ms;
+	size_t records_lacked; /* at the last seek_records() */
 
 	/* cards */
 	struct names names;
 	uint64_t cards_sum; /* over all that are held */
-	struct bucket cards_rate;
+	struct bucket cards_rate, cards_wide_rate;
 
 	/* liveness */
 	size_t suspected;               /* member links that are */
@@ -338,13 +345,15 @@ struct core {
 	bool round_was_wide;            /* …and it was for all */
 	struct bucket refute_rate, greet_rate, peers_rate, ask_rate, through_rate, spare_rate,
 		wide_rate, doubt_rate, doubt_all_rate, starved_rate,
-		catch_up_rate, tell_all_rate;
+		catch_up_rate, tell_all_rate, vain_rate;
+	mono_t wary_until; /* too many doubts were in vain (doubts.c) */
 	mono_t born;
 	mono_t grown; /* members were added last; MONO_ZERO = never */
 
 	/* heartbeats */
 	struct buf beat_json; /* our newest, printed */
 	mono_t beat_at;
+	mono_t neighbour_lost_at; /* beyond a full mesh; MONO_ZERO = never */
 	mono_t rolled_at; /* a neighbour with our list answered a roll call; MONO_ZERO = never */
 	bool has_skew, skew_alerted, clocks_off;
 	int64_t skew_ms;
@@ -375,6 +384,9 @@ struct peer *peer_get(struct core *c, const struct peer_id *id);
 void peer_let_go(struct core *c, struct peer *p);
 /* Does the configuration name it, or DNS? */
 bool peer_is_told_by_us(const struct peer *p);
+/* All peers from any one on, so that what has no room in one message has it in another. NULL after the last. */
+const struct peer *peer_any(const struct core *c);
+const struct peer *peer_after(const struct core *c, const struct peer *p, const struct peer *first);
 void peer_free(struct core *c, struct peer *p);
 
 struct link *link_find(const struct core *c, uint64_t conn); /* none that is closing */
@@ -455,7 +467,7 @@ void twins_sent_away(struct core *c, struct peer *p, mono_t now);
 /* A guest that speaks the protocols of a node asks to join. Who only brings a list, or is an admin,
  * does not. */
 void conn_knock(struct core *c, const struct link *l, wall_t wall);
-/* Says CORE_CLOSE, and draws the conclusions as if it were closed already. */
+/* Says CORE_CLOSE, and draws the conclusions as if it were closed already. LOSS_NONE: both ends go on counting each other. */
 void conn_give_up(struct core *c, struct link *l, const char *why, enum alive_loss loss,
 	mono_t lost, wall_t wall, mono_t now);
 /* One of the two conns of a peer answered a ping that was sent at `asked`. */
@@ -520,6 +532,10 @@ static inline bool core_is_mesh(const struct core *c)
 	return c->members.held.member_count <= c->full_limit;
 }
 
+/* Does a cluster beyond a full mesh come together, with many handshakes and signatures for everybody, or is this node
+ * starved? What can wait does so then. */
+bool core_is_gathering(const struct core *c, mono_t now);
+
 /* ---- rumour.c: suspicions and relayed heartbeats ------------------------------------------- */
 
 /* `is_sure`: silence is rare there, so many are told. */
@@ -529,20 +545,21 @@ void rumour_complain(struct core *c, const struct link *to); /* …that it does 
 void rumour_end(struct core *c, struct peer *about, mono_t now); /* tell up to three, and itself */
 void rumour_wishes(struct core *c, mono_t now);                  /* TIMER_WISH */
 void rumour_beat_to(struct core *c, const struct peer *about, const struct link *to); /* the newest that is known of it */
-void rumour_urge(struct core *c, struct peer *about, mono_t now); /* tells a neighbour that others miss it */
 void rumour_beat(struct core *c, struct peer *about, const struct link *from, mono_t now); /* a newer one of it came */
 void rumour_flush(struct core *c, mono_t now);                 /* TIMER_FLUSH */
 void rumour_greet(struct core *c, struct link *l, mono_t now); /* ask a new one what it knows */
 
 /* ---- rolls.c: heartbeats of members that are no neighbours ---------------------------------- */
 
-void rolls_timer(struct core *c, mono_t now); /* TIMER_ROLL */
+void rolls_timer(struct core *c, wall_t wall, mono_t now); /* TIMER_ROLL */
 void rolls_soon(struct core *c, mono_t now);  /* they may be wanted from now on, or there is a first one to ask */
 bool rolls_are_answered(const struct core *c, mono_t now);
 
 /* ---- doubts.c: who is missed where not everybody is connected to everybody ------------------- */
 
 void doubts_begin(struct core *c, struct peer *about, mono_t now); /* it does not answer us */
+/* alive_lose(); but where its heartbeats count, a conn that fails is only a reason to doubt the newest one. */
+void doubts_lose(struct core *c, struct peer *p, enum alive_loss loss, mono_t lost, mono_t ended, mono_t now);
 void doubts_timer(struct core *c, mono_t now); /* TIMER_DOUBTS */
 /* A newcomer that lacks many asks this neighbour for all signatures that it has … */
 void doubts_catch_up(struct core *c, const struct link *l, mono_t now);
@@ -577,9 +594,14 @@ mono_t clocks_instant(const struct peer *p, wall_t ts, wall_t wall, mono_t now);
 /* Tells of clocks that are wrong. */
 void clocks_review(struct core *c, wall_t wall, mono_t now);
 
+/* ---- neighbours.c ------------------------------------------------------------------------- */
+
+void neighbours_choose(struct core *c); /* a list came into force */
+bool neighbours_are_overdue(const struct core *c, mono_t now); /* half of them: as may be half of all members */
+void neighbours_review(struct core *c, wall_t wall, mono_t now); /* TIMER_CUT_OFF */
+
 /* ---- mesh.c ------------------------------------------------------------------------------- */
 
-void mesh_targets(struct core *c); /* a list came into force */
 void mesh_plan(struct core *c, struct peer *p, mono_t now);
 void mesh_plan_all(struct core *c, mono_t now);
 void mesh_lost(struct core *c, struct peer *p, mono_t now); /* quick redial */
@@ -596,6 +618,7 @@ void mesh_reached_self(struct core *c, uint64_t dial, wall_t wall, mono_t now);
 
 void seek_soon(struct core *c, mono_t now);                /* one was lost */
 void seek_by(struct core *c, struct link *l, mono_t now); /* this one can be asked from now on */
+void seek_records(struct core *c, struct link *l, mono_t now); /* of members that are no neighbours, before they are needed */
 void seek_again(struct core *c, mono_t now);               /* TIMER_PEERS */
 
 /* ---- addresses.c -------------------------------------------------------------------------- */

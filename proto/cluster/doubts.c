@@ -18,7 +18,9 @@
 
 #define ANSWER_MS    1000  /* to the member and back, from node to node */
 #define ROUND_MS     50    /* what comes so close together goes in one message */
-#define ROUND_STARVED_MS 1000 /* …while we are starved (probe.c) */
+#define ROUND_BUSY_MS 200  /* …while core_is_gathering() */
+#define WARY_MS      10000 /* we are wary for so long after more doubts were answered in time … */
+#define VAIN_BURST   3     /* … than so many at once, and one in each half of that time */
 #define REFRESH_MS   600000 /* also of one that counts no longer: perhaps it is missed here alone */
 #define REFRESH_FROM 3     /* neighbours that are asked for what did not come round */
 #define CATCH_UP_MS  10000 /* at first so many are also asked for all that they have, then one each */
@@ -29,6 +31,12 @@
 #define EACH_MS      100   /* … one each, and the others … */
 #define FEW          6     /* … to so many, which leaves out one in four hundred */
 #define AGAIN_MS     30000 /* every member can be doubted once in this; of further ones the signatures count for their minute */
+
+/* Where many doubts are answered, members are slow rather than gone, and each further doubt makes them slower. */
+static bool is_wary(const struct core *c, mono_t now)
+{
+	return core_is_gathering(c, now) || mono_before(now, c->wary_until);
+}
 
 static void hand(struct core *c, const struct link *to, const struct buf *json)
 {
@@ -56,7 +64,7 @@ static void send_round(struct core *c, bool doubted, mono_t now)
 		list_remove(node);
 	}
 	(void)(doubted ? digest_end_doubted : digest_end)(&json);
-	to_all = count > 0 && count <= BURST && !probe_is_starved(c, now) &&
+	to_all = count > 0 && count <= BURST && !core_is_gathering(c, now) &&
 		 bucket_take_many(&c->doubt_all_rate, count, BURST, EACH_MS, now);
 	if (count > 0 && !to_all)
 		left = links_pick(c, few, FEW, CORE_SPEAKS_DIGEST, NULL);
@@ -85,7 +93,7 @@ static void go_round(struct core *c, struct peer *about, mono_t now)
 	list_remove(&about->fresh);
 	list_append(&c->rounds, &about->fresh);
 	core_arm_by(c, TIMER_DOUBTS,
-		mono_max(now, mono_add_ms(c->rounds_at, probe_is_starved(c, now) ? ROUND_STARVED_MS : ROUND_MS)));
+		mono_max(now, mono_add_ms(c->rounds_at, core_is_gathering(c, now) ? ROUND_BUSY_MS : ROUND_MS)));
 }
 
 /* False when it went round already. */
@@ -96,6 +104,9 @@ static bool pass_on(struct core *c, struct peer *about, mono_t now)
 	if (about->doubted || !bucket_take(&c->doubt_rate, most, (AGAIN_MS + most - 1) / most, now))
 		return false;
 	about->doubted = true;
+	about->doubted_at = now;
+	/* Where all are slow the answer is, too; but nobody is taken for healthy by that. */
+	alive_doubt(&about->alive, mono_add_ms(now, is_wary(c, now) && !core_is_close(c, now) ? c->dead_ms : ANSWER_MS));
 	go_round(c, about, now);
 	return true;
 }
@@ -117,17 +128,14 @@ void doubts_catch_up(struct core *c, const struct link *l, mono_t now)
 
 void doubts_tell_all(struct core *c, const struct link *to, mono_t now)
 {
-	size_t from = rng_below(c->rng, HASH_COUNT(c->peers)), at = 0;
 	struct buf json = BUF_INIT;
 
 	if (!(to->speaks & CORE_SPEAKS_DIGEST) || !bucket_take(&c->tell_all_rate, TELL_ALL_BURST, TELL_ALL_MS, now))
 		return;
 	(void)digest_begin(&json); /* no maximum */
-	/* From anywhere on, so that who asks others gets what did not fit. */
-	for (unsigned round = 0; round < 2; round++, at = 0)
-		for (const struct peer *p = c->peers; p; p = p->hh.next, at++)
-			if (p->beat && p->online && (at < from) == (round == 1))
-				(void)digest_add(&json, p->beat, c->members.held.member_count);
+	for (const struct peer *first = peer_any(c), *p = first; p; p = peer_after(c, p, first))
+		if (p->beat && p->online)
+			(void)digest_add(&json, p->beat, c->members.held.member_count); /* what fits */
 	(void)digest_end(&json);
 	hand(c, to, &json);
 	buf_deinit(&json);
@@ -162,10 +170,26 @@ void doubts_refresh(struct core *c, mono_t now)
 
 void doubts_begin(struct core *c, struct peer *about, mono_t now)
 {
-	/* Who has to wait for its turn accuses nobody, unless the majority depends on it. */
-	if (!core_is_mesh(c) && about->beat &&
-		(!probe_is_starved(c, now) || (c->state == CORE_HEALTHY && core_is_close(c, now))))
+	/* Who is wary accuses nobody while a conn stands, unless the majority depends on it. */
+	if (!core_is_mesh(c) && about->is_member && about->beat &&
+		(!about->link || !is_wary(c, now) || (c->state == CORE_HEALTHY && core_is_close(c, now))))
 		(void)pass_on(c, about, now); /* once is enough */
+}
+
+void doubts_lose(struct core *c, struct peer *p, enum alive_loss loss, mono_t lost, mono_t ended, mono_t now)
+{
+	bool is_gone = loss == LOSS_REMOTE && strcmp(p->down_detail, "remote_close") != 0;
+
+	if (!core_is_mesh(c) && !is_gone) {
+		if (!mono_before(lost, p->alive.signed_at))
+			doubts_begin(c, p, now);
+		lost = mono_max(p->alive.lost, mono_min(lost, mono_add_ns(p->alive.signed_at, -1)));
+	}
+	if (!core_is_mesh(c) && p->is_member) {
+		c->neighbour_lost_at = now;
+		core_arm_by(c, TIMER_CUT_OFF, now);
+	}
+	alive_lose(&p->alive, loss, lost, ended);
 }
 
 void doubts_heard(struct core *c, struct peer *about, wall_t ts, struct link *from, struct buf *answer, wall_t wall, mono_t now)
@@ -185,19 +209,13 @@ void doubts_heard(struct core *c, struct peer *about, wall_t ts, struct link *fr
 	}
 	if (!about->beat)
 		return; /* it does not count here */
-	if (link_is_member(about->link) && !about->link->silent) {
-		about->doubted = true; /* others wait for the next one */
-		probe_ask(c, about->link, now);
-		rumour_urge(c, about, now);
-		probe_timer(c, about->link, wall, now);
-		return;
-	}
 	if (!pass_on(c, about, now))
 		return;
-	/* Where all are slow the answer is, too; but nobody is taken for healthy by that. */
-	alive_doubt(&about->alive,
-		mono_add_ms(now, probe_is_starved(c, now) && !core_is_close(c, now) ? c->dead_ms : ANSWER_MS));
 	core_recount(c, about, wall, now);
+	if (link_is_member(about->link) && !about->link->silent) {
+		probe_ask(c, about->link, now);
+		probe_timer(c, about->link, wall, now);
+	}
 }
 
 void doubts_answer(struct core *c, const struct link *to, struct buf *take_answer)
@@ -211,6 +229,9 @@ void doubts_answer(struct core *c, const struct link *to, struct buf *take_answe
 
 void doubts_answered(struct core *c, struct peer *about, mono_t now)
 {
-	if (!core_is_mesh(c))
-		go_round(c, about, now);
+	if (core_is_mesh(c))
+		return;
+	if (mono_since_ms(now, about->doubted_at) < c->dead_ms && !bucket_take(&c->vain_rate, VAIN_BURST, WARY_MS / 2, now))
+		c->wary_until = mono_add_ms(now, WARY_MS);
+	go_round(c, about, now);
 }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* mesh.c: whom to dial and when (p2pos.md section 5; R-38; features.md P-048 to P-050).
  *
- * A configured node wants a conn to every member, or beyond mesh.full_limit members to the
- * mesh.degree of them that a hash of both IDs favours: both ends compute the same, so the choices
- * meet. An unconfigured node wants whoever it has an address of. Of two that want each other, the
+ * A configured node wants a conn to each of its neighbours (neighbours.c).
+ * An unconfigured node wants whoever it has an address of. Of two that want each other, the
  * one with the smaller ID dials a moment earlier, which spares most simultaneous dials.
  *
  * A member that leaves a question open may only have lost the way that its conn takes. So its other
@@ -11,13 +10,14 @@
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
-#include <sodium.h>
 
 #define FIRST_MS       50   /* the first dial of the smaller ID comes within this */
 #define LATER_MS       300  /* …and of the larger one after this */
 #define REDIAL_MS      100  /* after a loss, give or take half */
 #define REDIAL_STARVED_MS 10000 /* …or so late where a handshake takes others their turn (probe.c) … */
 #define DIALS_STARVED  4    /* …and so few are under way at once */
+#define FIRST_LINKS    4    /* while a large cluster comes together; further dials, as those for a better conn, … */
+#define PUT_OFF_MS     10000 /* … wait for up to twice as long, again and again */
 #define BUSY_MS        100  /* all dials are taken: look again */
 #define UNTRIED_MS     1000 /* a dial ended without trying anything: not at once again */
 #define OPEN_LINKS_MAX 16   /* an unconfigured node dials until it has so many conns */
@@ -31,60 +31,6 @@
 #define SPARE_EACH_MS  50     /* … one each: half of a cluster may have vanished */
 
 /* ---- whom ---- */
-
-static uint64_t favour(const struct core *c, const struct peer *p)
-{
-	static const uint8_t key[crypto_shorthash_KEYBYTES] = "p2pos mesh rdv.";
-	bool first = peer_id_cmp(&c->self, &p->id) < 0;
-	struct peer_id pair[2] = {first ? c->self : p->id, first ? p->id : c->self};
-	uint8_t hash[crypto_shorthash_BYTES];
-	uint64_t v;
-
-	crypto_shorthash(hash, (const uint8_t *)pair, sizeof(pair), key);
-	memcpy(&v, hash, sizeof(v));
-	return v;
-}
-
-/* The value that exactly `degree` members reach. */
-static uint64_t favour_floor(const struct core *c)
-{
-	uint64_t *best = xcalloc(c->degree, sizeof(*best)), least;
-	size_t n = 0;
-
-	assert(c->degree > 0);
-	for (const struct peer *p = c->peers; p; p = p->hh.next) {
-		uint64_t v;
-		size_t i;
-
-		if (!p->is_member || p->is_self)
-			continue;
-		v = favour(c, p);
-		if (n == c->degree && v <= best[n - 1])
-			continue;
-		i = n < c->degree ? n++ : n - 1;
-		for (; i > 0 && best[i - 1] < v; i--)
-			best[i] = best[i - 1];
-		best[i] = v;
-	}
-	least = n == c->degree ? best[n - 1] : 0;
-	free(best);
-	return least;
-}
-
-void mesh_targets(struct core *c)
-{
-	bool full = !c->members.has_held || core_is_mesh(c);
-	uint64_t least = full ? 0 : favour_floor(c);
-
-	c->target_count = c->target_linked = 0;
-	for (struct peer *p = c->peers; p; p = p->hh.next) {
-		p->target = c->configured && p->is_member && !p->is_self &&
-			    (full || favour(c, p) >= least);
-		c->target_count += p->target;
-		c->target_linked += p->target && p->link;
-	}
-	assert(c->target_linked <= c->target_count);
-}
 
 bool mesh_needs(const struct core *c)
 {
@@ -305,6 +251,15 @@ static void dial_spare(struct core *c, struct dial *d, struct peer *p, mono_t no
 	d->is_spare = true;
 }
 
+/* A few neighbours bring the heartbeats of all. Where many start at once the others come when that is done. */
+static bool can_wait(const struct core *c, const struct peer *p, mono_t now)
+{
+	if (p->needed_at.ns != MONO_ZERO.ns && mono_since_ms(now, p->needed_at) < CORE_IDLE_MS)
+		return false;
+	return c->class_count[CORE_MEMBER] > 0 && c->class_count[CORE_MEMBER] + c->dial_count >= FIRST_LINKS &&
+	       core_is_gathering(c, now);
+}
+
 void mesh_dial_timer(struct core *c, struct peer *p, mono_t now)
 {
 	struct dial *d = free_dial(c, now);
@@ -312,7 +267,9 @@ void mesh_dial_timer(struct core *c, struct peer *p, mono_t now)
 
 	if (!wanted && !spare && !mono_reached(upgrade_at(c, p), now))
 		return;
-	if (!d)
+	if ((!wanted && !spare && probe_is_starved(c, now)) || can_wait(c, p, now))
+		timer_arm(&c->timers, &p->dial_timer, mono_add_ms(now, rng_jitter(c->rng, PUT_OFF_MS, 100)));
+	else if (!d)
 		timer_arm(&c->timers, &p->dial_timer,
 			mono_add_ms(now, rng_jitter(c->rng, BUSY_MS, 50)));
 	else if (spare && bucket_take(&c->spare_rate, SPARE_BURST, SPARE_EACH_MS, now))

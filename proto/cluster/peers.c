@@ -58,6 +58,21 @@ struct peer *peer_get(struct core *c, const struct peer_id *id)
 	return p;
 }
 
+const struct peer *peer_any(const struct core *c)
+{
+	const struct peer *p = c->peers;
+
+	for (size_t skip = rng_below(c->rng, HASH_COUNT(c->peers)); skip > 0; skip--)
+		p = p->hh.next;
+	return p;
+}
+
+const struct peer *peer_after(const struct core *c, const struct peer *p, const struct peer *first)
+{
+	p = p->hh.next ? p->hh.next : c->peers;
+	return p == first ? NULL : p;
+}
+
 void peer_free(struct core *c, struct peer *p)
 {
 	assert(!p->link && !p->rival);

@@ -456,7 +456,7 @@ static void fell_silent(struct core *c, struct link *l, mono_t lost, mono_t ende
 		until = mono_min(until, mono_add_ms(l->pinged, c->dead_ms));
 	if (deaf)
 		alive_excuse(&l->peer->alive, until);
-	alive_lose(&l->peer->alive, deaf ? LOSS_DEAF : LOSS_SILENCE, lost, ended);
+	doubts_lose(c, l->peer, deaf ? LOSS_DEAF : LOSS_SILENCE, lost, ended, now);
 	core_recount(c, l->peer, wall, now);
 	through_doubt(c, l->peer, now);
 	mesh_lost(c, l->peer, now);
@@ -568,6 +568,21 @@ static mono_t proves_until(const struct core *c, const struct link *l, mono_t no
 		loses_packets(c, now) ? GRACE_MS : 0); /* some are lost several times in a row */
 }
 
+/* Beyond a full mesh few of those whom we tell are its neighbours. There the witness is a doubt that went round and was
+ * not answered (doubts.c). */
+static mono_t doubt_ends_at(const struct core *c, const struct link *l)
+{
+	if (!l->peer->doubted || l->peer->alive.doubted.ns == MONO_ZERO.ns)
+		return MONO_NEVER;
+	return mono_max(l->peer->alive.doubted, mono_add_ms(l->asked_at, c->dead_ms / 5));
+}
+
+static bool others_agree(const struct core *c, const struct link *l, mono_t now)
+{
+	return mono_reached(doubt_ends_at(c, l), now) ||
+	       (mono_reached(agreed_at(c, l, now), now) && probe_witnesses(c, l->peer, now) >= probe_witnesses_needed(c));
+}
+
 void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	mono_t soft_at = mono_add_ms(l->asked_at, soft_ms(c, l, now));
@@ -600,8 +615,7 @@ void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 	if (probe_is_starved(c, now)) /* to connect again would cost far more */
 		dead_at = mono_max(dead_at, mono_add_ms(l->asked_at, 4 * c->dead_ms));
 	if (mono_reached(dead_at, now) ||
-		(!has_signed && mono_reached(patience_at, now) && !many_are_silent(c) && !probe_is_starved(c, now) &&
-			probe_witnesses(c, l->peer, now) >= probe_witnesses_needed(c))) {
+		(!has_signed && !many_are_silent(c) && !probe_is_starved(c, now) && others_agree(c, l, now))) {
 		/* One that signs is alive, even if no other way to it was found in all that time.
 		 */
 		bool lives = has_signed && mono_since_ms(now, signed_at) < c->dead_ms;
@@ -617,6 +631,7 @@ void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 										   : TELL_AGAIN_MS);
 	next = sooner(next, first_limit(c, l), now);
 	next = sooner(next, patience_at, now);
+	next = sooner(next, doubt_ends_at(c, l), now);
 	next = sooner(next, hard_at, now);
 	next = sooner(next, dead_at, now);
 	timer_arm(&c->timers, &l->timer, next);

@@ -59,7 +59,13 @@ static struct link *whose_turn(const struct core *c)
 	return best;
 }
 
-static void ask(struct core *c, struct link *l, mono_t now)
+/* The times of one whose clock was ahead stand nearly still for a while (clocks.c): its next one is no step further. */
+static bool stands_still(const struct core *c, const struct peer *p, wall_t wall, mono_t now)
+{
+	return mono_since_ms(now, p->alive.signed_at) > c->beat_ms && wall_diff_ms(wall, p->beat->ts) < c->beat_ms * 3 / 4;
+}
+
+static void ask(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	struct roll r = {.step_ms = (c->beat_ms + STEPS - 1) / STEPS};
 	uint8_t *have = buf_grow(&r.bytes, c->members.held.member_count); /* no maximum */
@@ -67,7 +73,7 @@ static void ask(struct core *c, struct link *l, mono_t now)
 	memcpy(r.list, c->members.held.hash, sizeof(r.list));
 	memset(have, ROLL_NONE, r.bytes.len);
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		if (has_good_beat(p))
+		if (has_good_beat(p) && !stands_still(c, p, wall, now))
 			have[p->listed_at] = roll_age(p->beat->ts, r.step_ms);
 	(void)roll_print(&news_link(c, CORE_CALL_ROLL, l, NULL)->bytes, &r);
 	roll_deinit(&r);
@@ -75,7 +81,7 @@ static void ask(struct core *c, struct link *l, mono_t now)
 	probe_ask(c, l, now); /* which goes in the same packet */
 }
 
-void rolls_timer(struct core *c, mono_t now)
+void rolls_timer(struct core *c, wall_t wall, mono_t now)
 {
 	bool is_far = c->members.held.member_count > MANY_MEMBERS || c->class_count[CORE_MEMBER] < FEW_NEIGHBOURS;
 	struct link *l = whose_turn(c);
@@ -84,12 +90,13 @@ void rolls_timer(struct core *c, mono_t now)
 		return;
 	core_arm(c, TIMER_ROLL, mono_add_ms(now, rng_jitter(c->rng, 1 + c->beat_ms / (is_far ? 2 * ROUNDS : ROUNDS), 10)));
 	if (l)
-		ask(c, l, now);
+		ask(c, l, wall, now);
 }
 
 void rolls_soon(struct core *c, mono_t now)
 {
-	if (c->configured && !core_is_mesh(c) && !(timer_is_armed(&c->global[TIMER_ROLL]) && rolls_are_answered(c, now)))
+	if (c->configured && !core_is_mesh(c) && (!timer_is_armed(&c->global[TIMER_ROLL]) ||
+		(!rolls_are_answered(c, now) && !probe_is_starved(c, now))))
 		core_arm_by(c, TIMER_ROLL, mono_add_ms(now, AGAIN_MS));
 }
 
@@ -134,18 +141,12 @@ int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 
 /* ---- answering ---- */
 
-/* From anywhere on, so that nobody is always left out of what does not fit. */
 static void add_newer(const struct core *c, const struct peer *asker, const struct roll *asked, struct roll *to)
 {
-	const struct peer *first = peer_at(c, rng_below(c->rng, asked->bytes.len)), *p;
-
-	p = first = first ? first : c->peers;
-	do {
+	for (const struct peer *first = peer_any(c), *p = first; p && roll_count(to) < ROLL_BEATS_MAX; p = peer_after(c, p, first))
 		if (has_good_beat(p) && p != asker &&
 			roll_is_newer(roll_age(p->beat->ts, asked->step_ms), asked->bytes.data[p->listed_at]))
 			roll_add(to, p->listed_at, p->beat);
-		p = p->hh.next ? p->hh.next : c->peers;
-	} while (p != first && roll_count(to) < ROLL_BEATS_MAX);
 }
 
 int core_roll_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now)

@@ -6,8 +6,8 @@
  * X through others (through.c) is owed X's next heartbeats: they do not make X online for it, but they
  * tell that X lives, and that its addresses are worth trying.
  *
- * In clusters above mesh.full_limit nobody knows everybody; there each fresh heartbeat goes on to
- * a few members, once, unless they fetch it themselves (rolls.c). */
+ * In clusters above mesh.full_limit few of our neighbours are X's: there doubts go round instead (doubts.c), and each fresh
+ * heartbeat goes on to a few members, once, unless they fetch it themselves (rolls.c). */
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
@@ -113,7 +113,7 @@ static void tell(struct core *c, struct peer *about, size_t max, bool is_doubt, 
 	size_t n;
 
 	assert(max <= TELL_END_TO);
-	if (!c->configured)
+	if (!c->configured || !core_is_mesh(c))
 		return;
 	n = links_pick(c, to, max, CORE_SPEAKS_SUSPECT, about);
 	for (size_t i = 0; i < n; i++) {
@@ -148,10 +148,7 @@ void rumour_end(struct core *c, struct peer *about, mono_t now)
 /* Is it a member of which we get no direct evidence? */
 static bool is_out_of_reach(const struct core *c, const struct peer *p)
 {
-	if (!p->is_member || p->is_self || (p->link && !p->link->silent))
-		return false;
-	/* Where nobody is linked to everybody, evidence of the others comes unasked. */
-	return p->target || core_is_mesh(c);
+	return core_is_mesh(c) && p->is_member && !p->is_self && (!p->link || p->link->silent);
 }
 
 void rumour_wishes(struct core *c, mono_t now)
@@ -204,7 +201,7 @@ void rumour_beat_to(struct core *c, const struct peer *about, const struct link 
 	(void)digest_end(&n->bytes);
 }
 
-void rumour_urge(struct core *c, struct peer *about, mono_t now)
+static void urge(struct core *c, struct peer *about, mono_t now)
 {
 	if ((about->link->speaks & CORE_SPEAKS_SUSPECT) &&
 		(about->urged_at.ns == MONO_ZERO.ns ||
@@ -230,7 +227,7 @@ static void doubted(struct core *c, struct peer *about, struct link *from, wall_
 		return;
 	}
 	probe_ask(c, about->link, now);
-	rumour_urge(c, about, now);
+	urge(c, about, now);
 	probe_timer(c, about->link, wall, now);
 }
 

@@ -10,7 +10,9 @@
 #include "proto/cluster/core_parts.h"
 
 #define WAIT_MS        1000
+#define WAIT_MS_LARGE  30000
 #define WAIT_MS_MAX    600000
+#define IN_VAIN_ONE_IN 10
 #define ASKED_AT_ONCE  2
 #define BURST          8     /* losses and conns in a row that make it quick again … */
 #define EACH_MS        10000 /* … then one in this time: somebody may come and go for ever */
@@ -49,6 +51,15 @@ void seek_soon(struct core *c, mono_t now)
 	core_arm_by(c, TIMER_PEERS, mono_add_ms(now, rng_jitter(c->rng, wait, 25)));
 }
 
+/* Have records been asked for in vain for so long that dearer ways are taken? Of many neighbours one is hardly missed, and
+ * where all start at once the records of all are late. */
+static bool is_stubborn(const struct core *c, mono_t now)
+{
+	bool can_wait = (!core_is_mesh(c) || probe_is_starved(c, now)) && c->class_count[CORE_MEMBER] > 0;
+
+	return c->peers_wait_ms > (can_wait ? WAIT_MS_LARGE : WAIT_MS);
+}
+
 static void ask(struct core *c, struct link *l, mono_t now)
 {
 	l->sought_at = now;
@@ -56,7 +67,7 @@ static void ask(struct core *c, struct link *l, mono_t now)
 		link_want(c, l, WANT_PEERS);
 	/* A record is better than a rumour, and less to read. */
 	if ((l->speaks & CORE_SPEAKS_STATUS) &&
-		(!(l->speaks & CORE_SPEAKS_PEERS) || c->peers_wait_ms > WAIT_MS))
+		(!(l->speaks & CORE_SPEAKS_PEERS) || is_stubborn(c, now)))
 		link_want(c, l, WANT_STATUS);
 }
 
@@ -67,6 +78,20 @@ void seek_by(struct core *c, struct link *l, mono_t now)
 	if (is_one(c, is_lost) && bucket_take(&c->peers_rate, BURST, EACH_MS, now))
 		ask(c, l, now);
 	seek_soon(c, now);
+}
+
+void seek_records(struct core *c, struct link *l, mono_t now)
+{
+	size_t lacked = 0;
+
+	if (core_is_mesh(c) || core_is_gathering(c, now) || !(l->speaks & CORE_SPEAKS_PEERS))
+		return;
+	for (const struct peer *p = c->peers; p; p = p->hh.next)
+		lacked += p->online && !p->is_self && p->record.len == 0;
+	/* Some may have none: when asking has not helped it is done less often. */
+	if (lacked > 0 && (lacked != c->records_lacked || rng_below(c->rng, IN_VAIN_ONE_IN) == 0))
+		link_want(c, l, WANT_PEERS);
+	c->records_lacked = lacked;
 }
 
 static struct link *longest_not_asked(const struct core *c, mono_t now)
@@ -112,7 +137,7 @@ void seek_again(struct core *c, mono_t now)
 	for (unsigned i = 0; i < ASKED_AT_ONCE && is_one(c, is_lost); i++)
 		if ((l = longest_not_asked(c, now)))
 			ask(c, l, now);
-	if (c->peers_wait_ms > WAIT_MS)
+	if (is_stubborn(c, now))
 		look_further(c);
 	c->peers_wait_ms = c->peers_wait_ms * 2 < WAIT_MS_MAX ? c->peers_wait_ms * 2 : WAIT_MS_MAX;
 	core_arm(c, TIMER_PEERS, mono_add_ms(now, rng_jitter(c->rng, c->peers_wait_ms, 25)));

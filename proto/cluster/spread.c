@@ -21,6 +21,7 @@
 #include "proto/p2pos/exchange.h"
 
 #define SYNC_MS      30000
+#define AGAIN_MS     1000 /* after a question of a node that joins was not answered in time */
 #define SAY_MS       300 /* that moment, and up to twice as long */
 #define SYNC_FROM    3
 #define LATE_FROM    32  /* members that are asked about a snapshot whose proof has expired */
@@ -224,8 +225,10 @@ static void sync_with_some(struct core *c, bool whatever_they_say, mono_t now)
 		return;
 	}
 	n = links_pick(c, from, most, CORE_SPEAKS_PULL, NULL);
-	if (n > 0)
+	if (n > 0) {
 		cards_compare(c, from[0]);
+		seek_records(c, from[n - 1], now);
+	}
 	/* While a second source is wanted, or one for a late list, only a list itself will do. */
 	ours = whatever_they_say || c->members.single_source || c->members.late ? 0 : mark(c);
 	while (n-- > 0)
@@ -337,6 +340,8 @@ void core_pull_done(
 	if (!err) {
 		l->pull_done = true;
 		pulled(c, l, json, wall, now);
+	} else if (err == P2P_ERR_TIMEOUT && !c->configured) { /* many may ask it at once */
+		core_arm_by(c, TIMER_SYNC, mono_add_ms(now, rng_jitter(c->rng, AGAIN_MS, 50)));
 	}
 	spread_pulls(c, now);
 	accept_review(c, false, wall, now);

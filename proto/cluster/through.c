@@ -5,7 +5,8 @@
  * anything to it, it is asked a fresh question about once a second, by way of one or two members. Its
  * answer proves that it lived after the question was made, so it counts for net.dead_after from there:
  * some four questions have their chance, and who is gone is missed as soon as over a connection of our
- * own. Who does not answer is asked less and less often, until there is news of it.
+ * own. Who does not answer is asked less and less often, until there is news of it. (Beyond a full mesh few of our
+ * neighbours could carry a question, and its heartbeats count instead: rolls.c.)
  *
  * Who carries needs no memory: a question about another goes on to that one, an answer for another goes
  * on likewise, and neither goes on twice. What comes faster than the bounds below is dropped, and the
@@ -44,8 +45,7 @@ static bool is_out_of_reach(const struct core *c, const struct peer *p, mono_t n
 {
 	const struct link *l = p->link;
 
-	if (!c->configured || !p->is_member || p->is_self ||
-		(!p->target && !core_is_mesh(c)))
+	if (!c->configured || !p->is_member || p->is_self || !core_is_mesh(c))
 		return false;
 	if (!l || l->silent)
 		return true;

@@ -23,7 +23,7 @@ static bool rings_before(const struct timer *a, const struct timer *b)
 static void put(struct timers *ts, struct timer *t, size_t place)
 {
 	ts->heap[place] = t;
-	t->place = place;
+	t->place = (unsigned)place;
 }
 
 static void sift_up(struct timers *ts, struct timer *t, size_t place)

@@ -19,14 +19,17 @@ static int64_t ms_until(mono_t at, mono_t now)
 	return mono_is_never(at) ? -1 : mono_since_ms(at, now);
 }
 
-static size_t by_others(const struct core *c, mono_t now)
+static void count_by_others(const struct core *c, mono_t now, struct core_view *to)
 {
 	const struct alive_terms terms = core_terms(c);
-	size_t n = 0;
+	mono_t oldest = now;
 
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		n += p->online && !p->is_self && alive_is_by_others(&p->alive, &terms, now);
-	return n;
+		if (p->online && !p->is_self && alive_is_by_others(&p->alive, &terms, now)) {
+			to->relayed++;
+			oldest = mono_min(oldest, p->alive.seen);
+		}
+	to->relayed_age_ms = mono_since_ms(now, oldest);
 }
 
 void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *ret)
@@ -72,7 +75,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 	ret->snapshot = &m->held;
 	ret->members = m->held.member_count;
 	ret->online = c->online;
-	ret->relayed = by_others(c, now);
+	count_by_others(c, now, ret);
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		ret->drained += p->is_member && !p->online && !wall_is_zero(card_drained_at(p));
 	ret->needed = members_quorum(ret->members);

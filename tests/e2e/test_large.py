@@ -27,7 +27,7 @@ def asked(node: Node, method: str, **params: object) -> dict[str, object]:
 
 
 class Neighbours(unittest.TestCase):
-    def test_who_is_gone_is_known_to_those_without_a_connection_to_it(self) -> None:
+    def test_those_without_a_connection_to_each_other_talk_and_know_who_is_gone(self) -> None:
         with Cluster(12) as c:
             c.form()
             for n in c:  # as if there were hundreds
@@ -36,13 +36,30 @@ class Neighbours(unittest.TestCase):
             for n in c:
                 n.start()
             c.wait_full()
-            gone, others = c[-1], c.nodes[:-1]
+            self.talk_with_who_is_no_neighbour(c)
+            gone = min(c, key=lambda n: len(n.json("peer", "list")["peers"]))
+            others = [n for n in c if n is not gone]
             far = [n for n in others if not n.json("explain", gone.peer_id)["peer"]["connected"]]
             self.assertTrue(far)
             began = time.monotonic()
             gone.kill()
             wait_until("all miss it", lambda: all(n.members()[gone.peer_id] == "offline" for n in others), pause=0.05)
             print(f"        {len(far)} of {len(others)} had no connection to it; all miss it after {time.monotonic() - began:.1f} s")
+
+    def talk_with_who_is_no_neighbour(self, c: Cluster) -> None:
+        def far_from(node: Node) -> list[Node]:
+            near = {p["peer_id"] for p in node.json("peer", "list")["peers"]}
+            return [n for n in c.nodes if n is not node and n.peer_id not in near]
+        node = max(c.nodes, key=lambda n: len(far_from(n)))
+        first, second, *_ = far_from(node)
+        self.assertRegex(node.ctl("status").out, r"heard only through others, up to \d+ s ago")
+        node.ctl("msg", "send", first.peer_id, "from afar", "--wait", "delivered")
+        path = c.dir / "far"
+        path.write_text("a file")
+        node.ctl("file", "send", path, second.peer_id)
+        self.assertEqual((second.dir / "inbox" / "far").read_text(), "a file")
+        node.ctl("lease", "run", "far", "--", "true")
+        wait_until("it has asked all for their votes", lambda: not far_from(node))
 
 
 class Size(unittest.TestCase):

@@ -137,8 +137,8 @@ struct snapshot town_list(struct town *t, uint64_t members, unsigned admin, int6
 {
 	struct member_list l = {0};
 
-	for (unsigned i = 0; i < t->o.nodes && i < 64; i++)
-		if (members >> i & 1)
+	for (unsigned i = 0; i < t->o.nodes; i++)
+		if (i >= 64 || (members >> i & 1))
 			(void)member_list_add(&l, &t->nodes[i].id);
 	return sign_list(t, &l, admin, back_ms);
 }
@@ -488,6 +488,23 @@ void town_call(struct town *t, unsigned node, const char *name)
 	town_drain(t, n);
 }
 
+void town_tidy(struct town *t)
+{
+	for (struct node *n = t->nodes; n < t->nodes + t->o.nodes; n++) {
+		if (!n->up || net_is_frozen(t->net, n->index))
+			continue;
+		for (const struct wire *w = n->wires; w; w = w->next)
+			core_conn_idle(n->core, w->id, NOW(t, n));
+		town_drain(t, n);
+	}
+}
+
+void town_need(struct town *t, unsigned node, unsigned other)
+{
+	core_need(t->nodes[node].core, &t->nodes[other].id, town_now(t));
+	town_drain(t, &t->nodes[node]);
+}
+
 void town_skew(struct town *t, unsigned node, int64_t ms)
 {
 	t->nodes[node].skew_ms = ms;
@@ -540,7 +557,7 @@ void town_split(struct town *t, uint64_t side)
 {
 	for (unsigned a = 0; a < t->o.nodes; a++)
 		for (unsigned b = 0; b < a; b++)
-			if ((side >> a & 1) != (side >> b & 1))
+			if ((side >> a % 64 & 1) != (side >> b % 64 & 1))
 				town_cut(t, a, b, true);
 }
 

@@ -73,6 +73,8 @@ void town_restart(struct town *t, unsigned node);
 void town_renumber(struct town *t, unsigned node);
 void town_freeze(struct town *t, unsigned node);
 void town_thaw(struct town *t, unsigned node);
+void town_tidy(struct town *t); /* each node offers its conns as idle, as the daemon does once a minute */
+void town_need(struct town *t, unsigned node, unsigned other); /* core_need() */
 void town_call(struct town *t, unsigned node, const char *name); /* it says so of itself */
 void town_skew(struct town *t, unsigned node, int64_t ms); /* its clock is ahead by that now */
 /* The disk of this node dies or the node is killed, at the n-th store from now: before the write
@@ -86,12 +88,12 @@ struct peer_id town_id(const struct town *t, unsigned node);
 /* Cuts, both ways or one. */
 void town_cut(struct town *t, unsigned a, unsigned b, bool cut);
 void town_cut_one_way(struct town *t, unsigned from, unsigned to, bool cut);
-/* Everyone in `side` (a bit a node, up to 64) from everyone who is not. */
+/* Everyone in `side` (a bit a node, from the 65th on the same bits again) from everyone who is not. */
 void town_split(struct town *t, uint64_t side);
 void town_heal(struct town *t);
 
-/* Lists. `members` is a bit a node. Signed by admin 0 or 1; `back_ms` before now on a true clock.
- */
+/* Lists. `members` is a bit a node; those beyond the 64th are in it. Signed by admin 0 or 1; `back_ms` before now on a
+ * true clock. */
 struct snapshot town_list(struct town *t, uint64_t members, unsigned admin, int64_t back_ms);
 /* All of the first `n` nodes, for more than 64. */
 struct snapshot town_list_of(struct town *t, unsigned n, unsigned admin, int64_t back_ms);

@@ -58,6 +58,7 @@ bool town_overhears(struct town *t, enum word word, struct bytes m)
 	case HELLO_2:
 	case HELLO_3:
 	case WHO:
+	case IDLE:
 	case IDENTIFY:
 	case PING:
 	case PONG:

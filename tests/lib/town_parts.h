@@ -21,6 +21,7 @@ enum word {
 	DIGEST,
 	ROLL,
 	ROLL_ANSWER,
+	IDLE, /* the reason of the goodbye that follows */
 	SUSPECT,
 	RESTART,
 	ASK,
@@ -40,6 +41,7 @@ enum word {
 
 /* One end of a connection, as a daemon would hold it. */
 struct wire {
+	bool was_idle; /* the other end said IDLE */
 	struct wire *next; /* of the node */
 	uint64_t id;
 	struct net_pipe *pipe;

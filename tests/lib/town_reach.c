@@ -33,6 +33,7 @@ struct town_reach {
 	bool dirty;
 	struct pair *pairs; /* nodes x nodes */
 	uint64_t (*direct)[ROW]; /* by node, a bit a node */
+	uint64_t (*far)[ROW];    /* the same; beyond a full mesh by way of any number of others */
 	mono_t looked;
 	mono_t *ends;       /* by node: not healthy after this */
 	mono_t first_end;
@@ -46,6 +47,7 @@ void town_reach_begin(struct town *t)
 
 	r->pairs = xcalloc(n * n, sizeof(*r->pairs));
 	r->direct = xcalloc(n, sizeof(*r->direct));
+	r->far = xcalloc(n, sizeof(*r->far));
 	r->looked = NEVER_MET;
 	r->ends = xcalloc(n, sizeof(*r->ends));
 	r->times = xcalloc(n, sizeof(*r->times));
@@ -59,6 +61,7 @@ void town_reach_end(struct town *t)
 {
 	free(t->reach->pairs);
 	free(t->reach->direct);
+	free(t->reach->far);
 	free(t->reach->ends);
 	free(t->reach->times);
 	free(t->reach);
@@ -139,9 +142,18 @@ static bool is_direct(const struct town *t, unsigned a, unsigned b)
 	return t->reach->direct[a][b / 64] >> b % 64 & 1;
 }
 
+/* Beyond a full mesh heartbeats go on as far as there are ways. */
+static void see_far(struct town *t)
+{
+	for (unsigned by = 0; by < t->o.nodes; by++)
+		for (unsigned a = 0; a < t->o.nodes; a++)
+			for (unsigned k = 0; k * 64 < t->o.nodes && (t->reach->far[a][by / 64] >> by % 64 & 1); k++)
+				t->reach->far[a][k] |= t->reach->far[by][k];
+}
+
 static bool is_reached(const struct town *t, unsigned a, unsigned b)
 {
-	if (is_direct(t, a, b))
+	if (t->reach->far[a][b / 64] >> b % 64 & 1)
 		return true;
 	for (unsigned k = 0; k * 64 < t->o.nodes; k++)
 		if (t->reach->direct[a][k] & t->reach->direct[b][k])
@@ -222,6 +234,9 @@ static void update(struct town *t)
 	r->dirty = false;
 	r->looked = town_now(t);
 	see_direct(t);
+	memcpy(r->far, r->direct, t->o.nodes * sizeof(*r->far));
+	if (t->o.nodes > (t->o.full_limit ? t->o.full_limit : 128))
+		see_far(t);
 	see_pairs(t);
 	r->first_end = MONO_NEVER;
 	for (unsigned i = 0; i < t->o.nodes; i++) {

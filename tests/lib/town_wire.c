@@ -339,6 +339,7 @@ void town_hear(struct town *t, struct node *n, struct wire *w, enum word word, s
 	case PONG: got_pong(t, n, w, m); break;
 	case BEAT: (void)core_heartbeat_in(n->core, w->id, m, NOW(t, n)); break;
 	case DIGEST: (void)core_digest_in(n->core, w->id, m, NOW(t, n)); break;
+	case IDLE: w->was_idle = true; break;
 	case ROLL: answer_roll(t, n, w, m); break;
 	case ROLL_ANSWER: (void)core_roll_told(n->core, w->id, m, NOW(t, n)); break;
 	case SUSPECT: (void)core_suspect_in(n->core, w->id, m, NOW(t, n)); break;
@@ -475,7 +476,11 @@ static void carry_out(struct town *t, struct node *n, const struct core_decision
 	switch (d->kind) {
 	case CORE_DIAL: dial(t, n, d->u.dial); break;
 	case CORE_RESOLVE: resolve(t, n); break;
-	case CORE_CLOSE: close_wire(t, n, d->conn); break;
+	case CORE_CLOSE:
+		if (w && strcmp(d->why, "idle") == 0)
+			say(w, IDLE, BYTES_NONE);
+		close_wire(t, n, d->conn);
+		break;
 	case CORE_GRANT:
 		if (w && d->klass == CORE_MEMBER)
 			say(w, WHO, BYTES_NONE);
@@ -629,12 +634,12 @@ static void on_message(void *of, unsigned host, struct net_pipe *p, unsigned end
 static void wire_ended(struct town *t, struct node *n, struct wire *w, int err)
 {
 	uint64_t id = w->id, dial_id = w->up ? 0 : w->dial;
-	unsigned other = w->other;
+	const char *why = w->was_idle ? "remote_idle" : t->nodes[w->other].up ? "remote_close" : "remote_eof";
 	bool up = w->up;
 
 	drop_wire(n, w);
 	if (up)
-		core_conn_down(n->core, id, CORE_DOWN_REMOTE, t->nodes[other].up ? "remote_close" : "remote_eof", NOW(t, n));
+		core_conn_down(n->core, id, CORE_DOWN_REMOTE, why, NOW(t, n));
 	plan_failed(t, n, dial_id, err, CORE_AT_SECURE);
 	town_drain(t, n);
 }

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CALM_MS   60000  /* who joined asks around for a while */
+#define CALM_MS   210000 /* who joined asks around for a while */
 #define LOOK_MS   60000  /* two rounds of heartbeats */
 #define STEP_MS   20     /* between two looks at who knows */
 #define DEATHS    7
@@ -101,6 +101,7 @@ static struct cost cost_of(unsigned nodes)
 	struct cost c = {.nodes = nodes};
 
 	town_run(t, CALM_MS);
+	town_tidy(t);
 	assert_true(town_all(t, CORE_HEALTHY));
 	look_at_idle(t, &c);
 	change_the_list(t, &c);

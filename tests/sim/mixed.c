@@ -8,8 +8,9 @@
  * (town_reach.c). The reverse is looked at here: when nothing happened for CALM_MS, whoever reaches a majority says
  * `healthy`, and when all is mended all hold one list.
  *
- * SEEDS=1000 runs so many of them, SEEDS=5000-5999 those; SEED=n replays one, and tells what is done to it. NODES=40
- * makes them larger; 60 at most. */
+ * SEEDS=1000 runs so many of them, SEEDS=5000-5999 those; SEED=n replays one, and tells what is done to it. NODES=1000
+ * makes them larger: splits and loss are for all of them, other blows for the first 60. From SPARSE_FROM nodes on they
+ * work as those beyond a full mesh do. */
 #include "proto/base/rfc3339.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
@@ -24,7 +25,8 @@
 #define CALM_MS     60000
 #define RESOLVE_MS  60000 /* names are resolved again after that */
 #define SETTLE_MS   20000 /* of them: from then on nobody misses anybody who lives */
-#define NODES_MAX   60
+#define STRUCK_MAX  60
+#define SPARSE_FROM 24 /* nodes; they have a third of all as neighbours, 24 at most */
 #define ROUNDS      6
 #define RUNS_A_LINE 1000 /* a long run says so often how far it is */
 #define BLOWS_MAX   12 /* of a round */
@@ -32,10 +34,10 @@
 struct run {
 	struct town *t;
 	struct rng *rng;
-	unsigned nodes;
+	unsigned nodes, struck;
 	uint64_t members; /* of the list that was signed last */
 	unsigned admin;   /* who signs; the one before him is revoked, and somebody has his key */
-	bool frozen[NODES_MAX];
+	bool frozen[NET_HOSTS_MAX];
 	bool quic, tells;
 	bool robs; /* half of the changes are about a stolen key */
 	unsigned changes;
@@ -58,6 +60,12 @@ static void tell(const struct run *r, const char *what, unsigned a, unsigned b)
 {
 	if (r->tells)
 		print_message("%10.3f %s %u %u\n", (double)town_now(r->t).ns / 1e9, what, a, b);
+}
+
+/* Nodes beyond the 64th are always members, and in no other set. */
+static bool has(uint64_t set, unsigned node)
+{
+	return node < 64 && (set >> node & 1);
 }
 
 static bool runs(const struct run *r, unsigned node)
@@ -127,7 +135,7 @@ static void steal(struct run *r, unsigned at)
 /* Two admins change the list at one instant, each at another node and knowing nothing of the other. */
 static void change_twice(struct run *r, unsigned at)
 {
-	unsigned other = below(r, r->nodes);
+	unsigned other = below(r, r->struck);
 	const struct snapshot *base = core_snapshot(town_core(r->t, at));
 	bool is_chained = below(r, 2);
 
@@ -135,7 +143,7 @@ static void change_twice(struct run *r, unsigned at)
 		return;
 	tell(r, "two admins sign at", at, other);
 	for (unsigned admin = 0; admin < 2; admin++) {
-		uint64_t next = r->members & ~(UINT64_C(1) << below(r, r->nodes));
+		uint64_t next = r->members & ~(UINT64_C(1) << below(r, r->struck));
 		struct snapshot s = town_list(r->t, next, admin, 0);
 
 		if (is_chained)
@@ -182,7 +190,7 @@ static void hurt_disk(struct run *r, unsigned node)
 
 static void change_list(struct run *r, unsigned at)
 {
-	uint64_t next = r->members ^ UINT64_C(1) << below(r, r->nodes);
+	uint64_t next = r->members ^ UINT64_C(1) << below(r, r->struck);
 	struct snapshot s;
 
 	if (r->robs && ++r->changes % 2) {
@@ -219,8 +227,8 @@ static void strike_node(struct run *r, unsigned node)
 static void strike_network(struct run *r)
 {
 	static const unsigned losses[] = {0, 0, 5, 30};
-	unsigned a = below(r, r->nodes), b = below(r, r->nodes), how = below(r, 6);
-	uint64_t side = rng_below(r->rng, UINT64_C(1) << r->nodes);
+	unsigned a = below(r, r->struck), b = below(r, r->struck), how = below(r, 6);
+	uint64_t side = rng_below(r->rng, UINT64_C(1) << r->struck);
 
 	if (how == 0) {
 		tell(r, "split off", (unsigned)side, 0);
@@ -255,7 +263,7 @@ static void pause_a_little(struct run *r)
 static void no_majority_is_denied(struct run *r)
 {
 	for (unsigned i = 0; i < r->nodes; i++)
-		if (runs(r, i) && !(r->liars >> i & 1) && town_has_majority(r->t, i) &&
+		if (runs(r, i) && !has(r->liars, i) && town_has_majority(r->t, i) &&
 			town_state(r->t, i) != CORE_HEALTHY)
 			town_fail(r->t, i, "not healthy, though it has reached a majority for so long");
 }
@@ -264,7 +272,7 @@ static void print_list(struct run *r, unsigned node, const struct snapshot *s)
 {
 	char at[RFC3339_SIZE];
 
-	print_message("node %u%s holds %02x%02x of %s:", node, r->liars >> node & 1 ? ", who lies," : "", s->hash[0], s->hash[1],
+	print_message("node %u%s holds %02x%02x of %s:", node, has(r->liars, node) ? ", who lies," : "", s->hash[0], s->hash[1],
 		rfc3339_text(s->issued_at, at));
 	for (unsigned i = 0; i < r->nodes; i++)
 		if (town_lists(r->t, node, i))
@@ -278,7 +286,7 @@ static void all_agree(struct run *r)
 	const struct snapshot *first = NULL;
 
 	for (unsigned i = 0; i < r->nodes; i++) {
-		const struct snapshot *s = (r->liars >> i & 1) || !town_lists(r->t, i, i)
+		const struct snapshot *s = has(r->liars, i) || !town_lists(r->t, i, i)
 			? NULL : core_snapshot(town_core(r->t, i));
 
 		if (s && first && memcmp(s->hash, first->hash, sizeof(s->hash)) != 0) {
@@ -311,7 +319,7 @@ static unsigned who_signs(const struct run *r)
 	uint64_t honest = r->members & ~r->liars;
 	unsigned i = (unsigned)__builtin_ctzll(honest);
 
-	while (i < r->nodes && (!(honest >> i & 1) || !core_snapshot(town_core(r->t, i))))
+	while (i < r->nodes && (!has(honest, i) || !core_snapshot(town_core(r->t, i))))
 		i++;
 	return i < r->nodes ? i : (unsigned)__builtin_ctzll(honest);
 }
@@ -328,14 +336,14 @@ static void all_is_well(struct run *r)
 	town_run(r->t, 10000);
 	/* One that moved while it was no member is nowhere until the others ask DNS. */
 	for (unsigned i = 0; i < r->nodes; i++)
-		if ((r->members & r->moved) >> i & 1 && town_state(r->t, i) != CORE_HEALTHY) {
+		if (has(r->members & r->moved, i) && town_state(r->t, i) != CORE_HEALTHY) {
 			town_run(r->t, RESOLVE_MS);
 			break;
 		}
 	for (unsigned i = 0; i < r->nodes; i++) {
-		bool is_member = r->members >> i & 1;
+		bool is_member = i >= 64 || has(r->members, i);
 
-		if (r->liars >> i & 1)
+		if (has(r->liars, i))
 			continue;
 		if (is_member && !town_holds(r->t, i, &s))
 			town_fail(r->t, i, "does not hold the newest list");
@@ -372,27 +380,33 @@ static void run(uint64_t seed)
 {
 	const char *many = getenv("NODES");
 	uint64_t missed;
-	unsigned nodes = many ? (unsigned)strtoul(many, NULL, 10) : 4 + (unsigned)(seed % 6), members = nodes - (unsigned)(seed / 2 % 2);
+	unsigned nodes = many ? (unsigned)strtoul(many, NULL, 10) : 4 + (unsigned)(seed % 6);
+	unsigned members = nodes - (nodes <= STRUCK_MAX && seed / 2 % 2);
+	bool is_sparse = nodes >= SPARSE_FROM;
 	struct run r = {.nodes = nodes,
-		.members = (UINT64_C(1) << members) - 1,
+		.struck = nodes < STRUCK_MAX ? nodes : STRUCK_MAX,
+		.members = members < 64 ? (UINT64_C(1) << members) - 1 : UINT64_MAX,
 		.quic = seed % 3 == 0,
 		.robs = seed % 4 == 3,
-		.liars = seed % 5 == 2 ? UINT64_C(1) << seed / 5 % members : 0,
+		.liars = seed % 5 == 2 ? UINT64_C(1) << seed / 5 % members % STRUCK_MAX : 0,
 		.tells = getenv("SEED") != NULL};
 
-	assert_in_range(nodes, 4, NODES_MAX);
+	assert_in_range(nodes, 4, NET_HOSTS_MAX);
 	r.t = town_new(&(struct town_opts){
-		.nodes = nodes, .members = members, .seed = seed, .quic = r.quic, .bootstraps = nodes, .liars = r.liars});
+		.nodes = nodes, .members = members, .seed = seed, .quic = r.quic, .bootstraps = is_sparse ? 8 : nodes, .liars = r.liars,
+		.full_limit = is_sparse ? SPARSE_FROM / 2 : 0, .degree = is_sparse && nodes < 72 ? nodes / 3 : 0});
 	r.rng = net_rng(town_net(r.t));
 	town_run(r.t, 20000);
 	for (unsigned round = 0; round < ROUNDS; round++) {
 		for (unsigned blows = 1 + below(&r, BLOWS_MAX); blows > 0; blows--) {
 			if (below(&r, 2))
-				strike_node(&r, below(&r, nodes));
+				strike_node(&r, below(&r, r.struck));
 			else
 				strike_network(&r);
 			pause_a_little(&r);
 		}
+		if (is_sparse)
+			town_tidy(r.t);
 		if (round % 2)
 			mend(&r);
 		net_loss(town_net(r.t), 0);
@@ -401,7 +415,8 @@ static void run(uint64_t seed)
 		town_run(r.t, CALM_MS - SETTLE_MS);
 		if (round % 2 && town_false_downs(r.t) != missed)
 			town_fail(r.t, 0, "somebody misses a member that lives, though nothing happened for so long");
-		no_majority_is_denied(&r);
+		if (round % 2 || !is_sparse) /* there nobody counts whose clock is far from ours */
+			no_majority_is_denied(&r);
 		if (round % 2) {
 			all_agree(&r);
 			all_is_well(&r);
@@ -422,10 +437,21 @@ static void healthy_is_true_and_never_missing(void **state)
 	print_all();
 }
 
+static void so_it_is_beyond_a_full_mesh(void **state)
+{
+	if (getenv("NODES") || getenv("SEED") || getenv("SEEDS"))
+		return;
+	(void)state;
+	assert_int_equal(setenv("NODES", "30", 1), 0); /* as the command that runs one again will say */
+	for (uint64_t seed = 1; seed <= 3; seed++)
+		run(seed);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(healthy_is_true_and_never_missing),
+		cmocka_unit_test(so_it_is_beyond_a_full_mesh),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

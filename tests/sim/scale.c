@@ -182,12 +182,11 @@ static size_t online_at(struct town *t, unsigned node)
 	return v.online;
 }
 
-/* Signatures go from neighbour to neighbour, as far as there are any, and nobody's outlives its time. (The
- * invariants know of one go-between, and are not looked at.) */
+/* Signatures go from neighbour to neighbour, as far as there are any, and nobody's outlives its time. */
 static void a_ring_of_ten_with_two_links_each_is_all_healthy(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 10, .members = 10, .seed = 3, .full_limit = 4,
-		.degree = 2, .bootstraps = 10, .dont_start = true, .unchecked = true});
+		.degree = 2, .bootstraps = 10, .dont_start = true});
 
 	(void)state;
 	for (unsigned a = 0; a < 10; a++)

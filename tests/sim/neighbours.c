@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* neighbours.c: clusters beyond a full mesh: what heartbeats cost there, who is connected to whom, and what a node knows
+ * when the network breaks (features.md N-04). Sixty members with twelve neighbours each; NODES=200 for more, with 24. */
+#include "tests/lib/p2ptest.h"
+#include "tests/lib/seeds.h"
+#include "tests/lib/town.h"
+
+#define STEP_MS 50
+
+static unsigned nodes = 60, degree = 12;
+
+static struct core_view view(struct town *t, unsigned node)
+{
+	struct core_view v;
+
+	core_view(town_core(t, node), town_wall(t, node), town_now(t), &v);
+	return v;
+}
+
+static bool is_whole(struct town *t)
+{
+	for (unsigned i = 0; i < nodes; i++)
+		if (view(t, i).online != nodes)
+			return false;
+	return true;
+}
+
+static void becomes_whole(struct town *t, int64_t within_ms)
+{
+	for (int64_t ms = 0; !is_whole(t); ms += STEP_MS) {
+		if (ms >= within_ms)
+			town_fail(t, 0, "not everybody counts everybody");
+		town_run(t, STEP_MS);
+	}
+}
+
+/* All join by one member, and have names. */
+static struct town *settled(uint64_t seed, uint64_t no_rolls)
+{
+	struct town *t = town_new(&(struct town_opts){.nodes = nodes, .members = nodes, .seed = seed, .quic = true,
+		.full_limit = 20, .degree = degree, .bootstraps = 1, .no_rolls = no_rolls});
+	char name[16];
+
+	for (unsigned i = 0; i < nodes; i++) {
+		(void)snprintf(name, sizeof(name), "n%u", i);
+		town_call(t, i, name);
+	}
+	town_run(t, 70000);
+	town_tidy(t);
+	town_run(t, 5000);
+	assert_true(is_whole(t));
+	assert_int_equal(town_count(t).downs, 0);
+	return t;
+}
+
+static void each_member_costs_a_node_some_hundred_bytes_in_half_a_minute(void **state)
+{
+	struct town *t = settled(seeds_first(), 0);
+	uint64_t bytes = net_bytes_sent(town_net(t)), digests = town_count(t).digests;
+
+	(void)state;
+	town_run(t, 120000);
+	bytes = (net_bytes_sent(town_net(t)) - bytes) / 4 / nodes / nodes;
+	print_message("%llu bytes for each member in 30 s\n", (unsigned long long)bytes);
+	assert_in_range(bytes, 100, 130 + 500 * degree / nodes); /* neighbours send theirs in full */
+	assert_int_equal(town_count(t).digests, digests);
+	assert_int_equal(town_count(t).downs, 0);
+	for (unsigned i = 0; i < nodes; i++) {
+		struct peer_id id = town_id(t, i);
+
+		assert_in_range(view(t, i).relayed_age_ms, 20000, 50000);
+		assert_non_null(core_name(town_core(t, nodes - 1), &id));
+	}
+	town_free(t);
+}
+
+static void versions_that_call_no_roll_share_the_cluster(void **state)
+{
+	static const uint64_t older[] = {2, UINT64_C(0xaaaaaaaaaaaaaaaa), ~UINT64_C(6)};
+
+	(void)state;
+	for (size_t i = 0; i < 3; i++) {
+		struct town *t = settled(seeds_first(), older[i]);
+
+		town_run(t, 90000);
+		assert_int_equal(town_count(t).downs, 0);
+		town_free(t);
+	}
+}
+
+static void a_conn_to_who_is_no_neighbour_lasts_while_it_is_needed(void **state)
+{
+	struct town *t = settled(seeds_first(), 0);
+	unsigned far = 2;
+
+	(void)state;
+	assert_in_range(view(t, 0).conns_member, degree, 2 * degree); /* by which all have joined */
+	while (town_is_linked(t, 1, far))
+		far++;
+	for (unsigned i = 0; i < 3; i++) {
+		town_need(t, 1, far);
+		town_run(t, STEP_MS);
+		assert_true(town_is_linked(t, 1, far));
+		town_run(t, CORE_IDLE_MS - 2 * STEP_MS);
+		town_tidy(t);
+		assert_true(town_is_linked(t, 1, far));
+	}
+	town_run(t, STEP_MS);
+	town_tidy(t);
+	town_run(t, 5000);
+	assert_false(town_is_linked(t, 1, far));
+	assert_int_equal(town_count(t).downs, 0);
+	town_crash(t, far); /* what was heard on that conn keeps nobody alive */
+	town_run(t, 3000);
+	assert_false(town_sees(t, 1, far));
+	town_free(t);
+}
+
+static void a_part_that_is_cut_off_knows_it_however_small(void **state)
+{
+	const unsigned parts[] = {1, 2, nodes / 10, nodes / 4, nodes * 2 / 5};
+
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
+		struct town *t = settled(seed, 0);
+
+		for (size_t k = 0; k < sizeof(parts) / sizeof(parts[0]); k++) {
+			mono_t from = town_now(t);
+
+			for (unsigned a = 0; a < parts[k]; a++)
+				for (unsigned b = parts[k]; b < nodes; b++)
+					town_cut(t, a, b, true);
+			for (unsigned i = 0; i < parts[k]; i++)
+				while (town_state(t, i) == CORE_HEALTHY)
+					town_run(t, STEP_MS);
+			print_message("%u of %u: degraded after %lld ms\n", parts[k], nodes, (long long)mono_since_ms(town_now(t), from));
+			assert_in_range(mono_since_ms(town_now(t), from), 0, 4500);
+			for (unsigned s = 0; s < 40; s++) { /* who lost most neighbours by chance counts the others as they sign */
+				town_run(t, 1000);
+				for (unsigned i = 0; i < parts[k]; i++)
+					assert_int_equal(town_state(t, i), CORE_DEGRADED);
+			}
+			for (unsigned i = parts[k]; i < nodes; i++)
+				assert_int_equal(town_state(t, i), CORE_HEALTHY);
+			town_heal(t);
+			becomes_whole(t, 20000);
+			town_run(t, 40000);
+		}
+		town_free(t);
+	}
+}
+
+static void nobody_is_missed_where_three_packets_in_ten_get_lost(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
+		struct town *t = settled(seed, 0);
+
+		net_loss(town_net(t), 30);
+		town_run(t, 120000);
+		assert_int_equal(town_count(t).downs, 0);
+		town_free(t);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(each_member_costs_a_node_some_hundred_bytes_in_half_a_minute),
+		cmocka_unit_test(versions_that_call_no_roll_share_the_cluster),
+		cmocka_unit_test(a_conn_to_who_is_no_neighbour_lasts_while_it_is_needed),
+		cmocka_unit_test(a_part_that_is_cut_off_knows_it_however_small),
+		cmocka_unit_test(nobody_is_missed_where_three_packets_in_ten_get_lost),
+	};
+	const char *many = getenv("NODES");
+
+	if (many) {
+		nodes = (unsigned)strtoul(many, NULL, 10);
+		degree = 24;
+	}
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One node of 130, and two neighbours whose roll calls, answers and doubts are written by hand. */
+#include "proto/base/err.h"
+#include "proto/p2pos/digest.h"
+#include "proto/p2pos/roll.h"
+#include "tests/lib/core_rig.h"
+
+#define MEMBERS 130
+#define FAR     0x20 /* a member to which there is no conn */
+#define STEP_MS 1000
+
+static struct rig r;
+static struct buf text;
+
+static int set_up(void **state)
+{
+	(void)state;
+	rig_begin(&r, MEMBERS);
+	rig_pass(&r, 100000);
+	(void)rig_up(&r, 1, FRIEND);
+	(void)rig_up(&r, 2, THIRD);
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	rig_look(&r);
+	rig_end(&r);
+	buf_deinit(&text);
+	return 0;
+}
+
+/* The neighbours answer meanwhile. */
+static void pass(int64_t ms)
+{
+	for (; ms > 0; ms -= 100) {
+		rig_pass(&r, ms < 100 ? ms : 100);
+		core_pong(r.c, 1, NS_PER_MS, r.wall, r.now);
+		core_pong(r.c, 2, NS_PER_MS, r.wall, r.now);
+	}
+}
+
+static size_t place_of(uint8_t who)
+{
+	struct peer_id id = person_id(who);
+	size_t i = 0;
+
+	while (!peer_id_eq(&core_snapshot(r.c)->members[i].peer, &id))
+		i++;
+	return i;
+}
+
+static bool counts(uint8_t who)
+{
+	struct core_member m;
+
+	return core_member_at(r.c, place_of(who), r.wall, r.now, &m) && m.online;
+}
+
+static struct heartbeat beat_of(uint8_t who, wall_t ts)
+{
+	struct key_pair k = person(who);
+	struct heartbeat h;
+
+	heartbeat_sign(&h, "prod", ts, &k);
+	return h;
+}
+
+static struct bytes printed(struct roll *take, bool of_our_list)
+{
+	if (of_our_list)
+		memcpy(take->list, core_snapshot(r.c)->hash, sizeof(take->list));
+	buf_reset(&text);
+	assert_ok(roll_print(&text, take));
+	roll_deinit(take);
+	return buf_bytes(&text);
+}
+
+static int tell(size_t place, struct heartbeat h, bool of_our_list)
+{
+	struct roll answer = {0};
+
+	roll_add(&answer, place, &h);
+	return core_roll_told(r.c, 1, printed(&answer, of_our_list), r.wall, r.now);
+}
+
+/* How many heartbeats one gets who has that of so many members; or the error. */
+static int ask(uint8_t age, size_t members, bool of_our_list)
+{
+	struct roll roll = {.step_ms = STEP_MS};
+	struct buf answer = BUF_INIT;
+	int got;
+
+	memset(buf_grow(&roll.bytes, members), age, members);
+	got = core_roll_in(r.c, 2, printed(&roll, of_our_list), &answer, r.now);
+	if (got == 0) {
+		assert_ok(roll_parse(buf_bytes(&answer), &roll));
+		got = (int)roll_count(&roll);
+		roll_deinit(&roll);
+	}
+	buf_deinit(&answer);
+	return got;
+}
+
+static void doubt(struct heartbeat h)
+{
+	buf_reset(&text);
+	assert_ok(digest_begin(&text));
+	assert_ok(digest_add(&text, &h, MEMBERS));
+	assert_ok(digest_end_doubted(&text));
+	assert_ok(core_digest_in(r.c, 1, buf_bytes(&text), r.wall, r.now));
+}
+
+static void a_heartbeat_counts_for_a_minute_from_its_own_time_however_often_it_comes(void **state)
+{
+	struct heartbeat h = beat_of(FAR, wall_add_sec(r.wall, -50));
+	struct core_view v;
+
+	(void)state;
+	assert_ok(tell(place_of(FAR), h, true));
+	pass(10000);
+	assert_ok(tell(place_of(FAR), h, true));
+	core_view(r.c, r.wall, r.now, &v);
+	assert_true(v.relayed == 1 && v.relayed_age_ms == 60000);
+	pass(1);
+	assert_false(counts(FAR));
+}
+
+static void nobody_counts_by_another_ones_signature_or_another_list(void **state)
+{
+	(void)state;
+	assert_err(tell(place_of(FAR), beat_of(FRIEND, r.wall), true), P2P_ERR_SIGNATURE);
+	assert_err(tell(MEMBERS, beat_of(FAR, r.wall), true), P2P_ERR_INVALID);
+	assert_ok(tell(place_of(FAR), beat_of(FAR, r.wall), false));
+	assert_ok(tell(place_of(FAR), beat_of(FAR, wall_add_sec(r.wall, 301)), true));
+	assert_false(counts(FAR));
+}
+
+static void who_asks_gets_what_is_newer_and_not_in_doubt(void **state)
+{
+	(void)state;
+	assert_ok(tell(place_of(FAR), beat_of(FAR, r.wall), true));
+	assert_int_equal(ask(ROLL_NONE, MEMBERS, true), 1);
+	assert_int_equal(ask(roll_age(wall_add_sec(r.wall, -1), STEP_MS), MEMBERS, true), 1);
+	assert_int_equal(ask(roll_age(r.wall, STEP_MS), MEMBERS, true), 0);
+	assert_int_equal(ask(ROLL_NONE, 3, false), 0);
+	assert_err(ask(ROLL_NONE, MEMBERS - 1, true), P2P_ERR_INVALID);
+	doubt(beat_of(FAR, r.wall));
+	for (unsigned i = 0; i < 3; i++)
+		assert_int_equal(ask(ROLL_NONE, MEMBERS, true), 0);
+	assert_err(ask(ROLL_NONE, MEMBERS, true), P2P_ERR_FULL);
+}
+
+static void a_conn_that_fails_is_a_doubt_and_a_killed_process_is_gone(void **state)
+{
+	(void)state;
+	(void)rig_up(&r, 3, FAR);
+	(void)rig_up(&r, 4, FAR + 1);
+	for (uint8_t i = 0; i < 2; i++)
+		(void)core_heartbeat_in(r.c, 3 + i, rig_beat(&text, FAR + i, r.wall), r.wall, r.now);
+	pass(10);
+	core_conn_down(r.c, 3, CORE_DOWN_ERROR, "quic_protocol", r.wall, r.now);
+	core_conn_down(r.c, 4, CORE_DOWN_REMOTE, "remote_unreachable", r.wall, r.now);
+	assert_false(counts(FAR + 1));
+	pass(1000);
+	assert_true(counts(FAR));
+	pass(1);
+	assert_false(counts(FAR));
+}
+
+/* It may have been signed long before the conn came up. */
+static void the_first_heartbeat_on_a_conn_tells_of_no_slow_clock(void **state)
+{
+	(void)state;
+	for (unsigned nth = 0; nth < 2; nth++) {
+		(void)core_heartbeat_in(r.c, 1, rig_beat(&text, FRIEND, wall_add_sec(r.wall, -20)), r.wall, r.now);
+		(void)core_heartbeat_in(r.c, 2, rig_beat(&text, THIRD, r.wall), r.wall, r.now);
+		pass(15000);
+		rig_look(&r);
+		assert_string_equal(r.alerts, nth ? "clock_skew " : "");
+	}
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_heartbeat_counts_for_a_minute_from_its_own_time_however_often_it_comes),
+		TEST(nobody_counts_by_another_ones_signature_or_another_list),
+		TEST(who_asks_gets_what_is_newer_and_not_in_doubt),
+		TEST(a_conn_that_fails_is_a_doubt_and_a_killed_process_is_gone),
+		TEST(the_first_heartbeat_on_a_conn_tells_of_no_slow_clock),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
