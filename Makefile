@@ -236,6 +236,7 @@ bench: $(BUILD)/bench all
 	@P2POS_BUILD=$(abspath $(BUILD)) python3 tests/bench/peers.py
 measure: all
 	@P2POS_BUILD=$(abspath $(BUILD)) python3 tests/bench/measure.py
+	@P2POS_BUILD=$(abspath $(BUILD)) python3 tests/bench/members.py
 
 format:
 	@python3 tests/lint/format.py

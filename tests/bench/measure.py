@@ -2,12 +2,11 @@
 """What whole nodes take: real processes on this machine, asked through p2posctl and /proc.
 
     make measure                   everything, one table, each figure beside its goal
-    measure.py start detect        only these parts (start, idle, detect, large)
+    measure.py start               only this part (start, idle)
 
 Times are medians over rounds. The figures of "one of 50" come from 50 processes that are all
 members of one cluster and connected to each other.
 """
-import json
 import os
 import pathlib
 import signal
@@ -16,19 +15,15 @@ import statistics
 import struct
 import subprocess
 import sys
-import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
-from p2pos import P2POSD, P2POSCTL, Cluster, Line, wait_until  # noqa: E402
+from p2pos import P2POSD, Cluster, Line, wait_until  # noqa: E402
 
 START_ROUNDS = 11
-DETECT_ROUNDS = 9
-DETECT_NODES = 5
+FEW = 5
 MEMBERS = 50
 WAVE = 7
-LARGE = 200
-LARGE_WAVE = 16
 IDLE_SECONDS = 60  # two rounds of heartbeats, whole
 CALM_SECONDS = 120  # who joined asks each of the others for its list, one in 300 ms, and for addresses
 ASKED_SECONDS = 1  # until a question about metrics costs a node nothing more
@@ -124,13 +119,13 @@ def counted(nodes):
                        line.ask("node.health")["result"].get("online") == len(nodes), patience=120, pause=0.5)
 
 
-def grow(c, size=WAVE):
+def grow(c):
     """The whole cluster, some servers at a time: they knock, the admin lets them in."""
     first = c[0]
     joined = first.init(c.cluster_id)["join"]
     first.start().wait_state("healthy")
-    for at in range(1, len(c.nodes), size):
-        wave = c.nodes[at:at + size]
+    for at in range(1, len(c.nodes), WAVE):
+        wave = c.nodes[at:at + WAVE]
         for n in wave:
             n.join(joined)
             n.start(wait=False)
@@ -174,11 +169,11 @@ def measure_idle():
     with Cluster(1) as c:
         c.form()
         report_idle("alone", c.nodes, 10, 2.5)
-    with Cluster(DETECT_NODES) as c:
+    with Cluster(FEW) as c:
         c.form()
         connected(c.nodes)
         time.sleep(CALM_SECONDS)
-        report_idle(f"one of {DETECT_NODES}", c.nodes, 12, 4)
+        report_idle(f"one of {FEW}", c.nodes, 12, 4)
     with Cluster(MEMBERS) as c:
         began = time.monotonic()
         grow(c)
@@ -188,90 +183,7 @@ def measure_idle():
         report_idle(f"one of {MEMBERS}", c.nodes, 12, 4)
 
 
-# ---- detection ----
-
-class Listener:
-    """`p2posctl events` of one node; remembers when each member went off or online."""
-
-    def __init__(self, node):
-        self.seen = {}
-        self.proc = subprocess.Popen([str(P2POSCTL), "--json", "--socket", str(node.socket), "events",
-                                      "--filter", "type=member"], stdin=subprocess.DEVNULL,
-                                     stdout=subprocess.PIPE, text=True)
-        threading.Thread(target=self.read, daemon=True).start()
-
-    def read(self):
-        for line in self.proc.stdout:
-            e = json.loads(line)
-            if "error" in e:  # the node is being stopped
-                return
-            self.seen[e["peer_id"], e["state"]] = time.monotonic()
-
-    def stop(self):
-        self.proc.terminate()
-        self.proc.wait()
-
-
-def until_all_say(listeners, peer_id, state, began):
-    wait_until(f"all say {state}", lambda: all(
-        listener.seen.get((peer_id, state), 0) > began for listener in listeners), pause=0.005)
-    return [listener.seen[peer_id, state] - began for listener in listeners]
-
-
-def rounds(c, strike, revive):
-    victim, others, took = c[-1], c.nodes[:-1], []
-    listeners = [Listener(n) for n in others]
-    for _ in range(DETECT_ROUNDS):
-        c.wait_full()
-        connected(c.nodes)
-        time.sleep(1)  # long enough for the last round to be over everywhere
-        began = time.monotonic()
-        strike(victim)
-        took.append(until_all_say(listeners, victim.peer_id, "offline", began))
-        revive(victim)
-    for listener in listeners:
-        listener.stop()
-    return took
-
-
-def measure_large():
-    """More than are connected to each other: most of them are told by neighbours."""
-    # As servers have it, an address for each: of one a node takes only so many connections in a row.
-    with Cluster(LARGE, hosts=[f"127.1.0.{i + 1}" for i in range(LARGE)]) as c:
-        began = time.monotonic()
-        grow(c, LARGE_WAVE)
-        row(f"{LARGE} processes, {LARGE_WAVE} let in at a time: all online", time.monotonic() - began, "s")
-        time.sleep(CALM_SECONDS)
-        report_idle(f"one of {LARGE}", c.nodes, 12, 4)
-        for what, strike in (("killed", lambda n: n.kill()), ("frozen", lambda n: n.freeze())):
-            victim = c.nodes.pop()
-            listeners = [Listener(n) for n in c.nodes]
-            time.sleep(5)  # they say nothing when they have begun to listen
-            began = time.monotonic()
-            strike(victim)
-            report_detection(what, LARGE, [until_all_say(listeners, victim.peer_id, "offline", began)], None)
-            for listener in listeners:
-                listener.stop()
-            victim.kill()
-
-
-def measure_detection():
-    with Cluster(DETECT_NODES) as c:
-        c.form()
-        killed = rounds(c, lambda n: n.kill(), lambda n: n.start())
-        frozen = rounds(c, lambda n: n.freeze(), lambda n: n.thaw())
-    report_detection("killed", DETECT_NODES, killed, 0.3)
-    report_detection("frozen", DETECT_NODES, frozen, 2)
-
-
-def report_detection(what, nodes, took, goal):
-    row(f"{what}, of {nodes} nodes: known to each, median", statistics.median(sum(took, [])), "s")
-    row(f"  known to all, median of {len(took)} rounds", statistics.median(map(max, took)), "s", goal)
-    if len(took) > 1:
-        row("  known to all, the slowest round", max(map(max, took)), "s")
-
-
-PARTS = {"start": measure_start, "idle": measure_idle, "detect": measure_detection, "large": measure_large}
+PARTS = {"start": measure_start, "idle": measure_idle}
 
 
 def main():

@@ -489,6 +489,11 @@ class Net:
         """Host `name` no longer hears `hosts` (one way: what it sends still arrives there)."""
         self.rules(name, *(f"ip saddr {h} drop" for h in hosts))
 
+    def unplug(self, name):
+        """Nothing comes to this host or leaves it, and nobody is told."""
+        run(["nft", "-f", "-"], netns=name, stdin="table inet fault {\n" + "".join(
+            f"chain {way} {{ type filter hook {way} priority 0; policy drop; }}\n" for way in ("input", "output")) + "}\n")
+
     def heal(self, names=None):
         for name in names or self.names:
             run(["nft", "delete", "table", "inet", "fault"], netns=name, check=False)

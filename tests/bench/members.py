@@ -1,0 +1,173 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Clusters of 5, 50 and 200 processes, p2posd and then Serf on the same machines (network namespaces; needs root).
+
+    members.py             how soon they are together, what one takes when nothing happens, how soon a death is known
+    members.py 50          this size alone
+
+All start at once and join by the first. Bytes are those of the interface, with the headers of Ethernet, IP and UDP. Each
+member that is killed, frozen or cut off is another one; a time is the median of the rounds, until
+the last of the others has logged it. Serf (`apt install serf`) is left out where it is missing. Half an hour in all.
+"""
+import os
+import pathlib
+import random
+import re
+import shutil
+import statistics
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
+from measure import cpu_ms, memory_mb  # noqa: E402
+from p2pos import Cluster, Net, Node, wait_until  # noqa: E402
+
+SIZES = [5, 50, 200]
+ROUNDS = int(os.environ.get("ROUNDS", "5"))
+IDLE_S = 30
+LOSS_S = 60
+
+
+class Ours:
+    name = "p2posd"
+    calm_s = 120  # who has just joined still asks around
+    rest_s = 10  # between two deaths: many in a row make nodes patient
+    gone = re.compile(r"action=member_offline .*?peer_id=(\w+)")
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+
+    def prepare(self) -> None:
+        first, *others = self.cluster
+        joined = first.init()["join"]
+        first.start().wait_state("healthy")
+        for node in others:
+            node.join(joined)
+        # None of them runs yet, which it says by its exit code.
+        first.ctl("member", "add", *(n.peer_id for n in others), "--admin-key", self.cluster.admin_key, "--yes", "--force", check=False)
+
+    def start(self, node: Node) -> None:
+        node.start(wait=False)
+
+    def has_majority(self, node: Node) -> bool:
+        return " next=healthy " in node.log()
+
+
+class Serf(Ours):
+    name = "Serf"
+    calm_s, rest_s = 30, 2
+    gone = re.compile(r"EventMemberFailed: (\w+)")
+
+    def prepare(self) -> None:
+        self.start(self.cluster[0])
+        self.cluster[0].wait_log("agent running")
+
+    def start(self, node: Node) -> None:
+        node.peer_id = node.name
+        with open(node.log_path, "ab") as log:
+            node.proc = subprocess.Popen(
+                ["ip", "netns", "exec", node.netns, "serf", "agent", f"-node={node.name}", f"-bind={node.host}",
+                 f"-retry-join={self.cluster[0].host}", "-retry-interval=1s", "-encrypt=" + "A" * 22 + "=="],
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def has_majority(self, node: Node) -> bool:
+        return 2 * node.log().count("EventMemberJoin") > len(self.cluster.nodes)
+
+
+class Logs:
+    """What nodes log from now on."""
+
+    def __init__(self, program: Ours, nodes: list[Node]) -> None:
+        self.gone = program.gone
+        self.begins = {node: node.log_path.stat().st_size for node in nodes}
+
+    def missed(self, node: Node) -> list[str]:
+        with open(node.log_path, "rb") as log:
+            log.seek(self.begins[node])
+            return self.gone.findall(log.read().decode())
+
+    def all_miss(self, victim: Node) -> None:
+        for node in self.begins:
+            wait_until(f"{node.name} misses {victim.name}", lambda node=node: victim.peer_id in self.missed(node), 120, 0.005)
+
+
+def sent(node: Node) -> int:
+    return int(pathlib.Path(f"/proc/{node.proc.pid}/net/dev").read_text().split("eth0:")[1].split()[8])
+
+
+def idle(nodes: list[Node]) -> dict[str, float]:
+    def look() -> tuple[float, float, float]:
+        return time.monotonic(), statistics.mean(cpu_ms(n.proc.pid) for n in nodes), statistics.mean(map(sent, nodes))
+    before = look()
+    time.sleep(IDLE_S)
+    took, cpu, out = (now - then for now, then in zip(look(), before, strict=True))
+    return {"idle: processor time, ms/s": cpu / took, "idle: sent, B/s": out / took,
+            "idle: resident memory, MB": statistics.mean(memory_mb(n.proc.pid)[0] for n in nodes)}
+
+
+def known_after(program: Ours, net: Net, victim: Node, how: str) -> float:
+    time.sleep(program.rest_s + random.random())
+    logs = Logs(program, [n for n in program.cluster if n is not victim and n.running])
+    if how == "cut off":
+        net.unplug(victim.netns)
+    began = time.monotonic()
+    if how == "killed":
+        victim.kill()
+    elif how == "frozen":
+        victim.freeze()
+    logs.all_miss(victim)
+    took = time.monotonic() - began
+    if victim.running:
+        victim.kill()
+    net.heal([victim.netns])
+    if len(net.hosts) < 8 * ROUNDS:  # else enough are left without it
+        program.start(victim)
+    return took
+
+
+def measure(kind: type[Ours], net: Net) -> dict[str, float]:
+    with Cluster(len(net.hosts), hosts=net.hosts, netns=net.names) as cluster:
+        program, nodes = kind(cluster), list(cluster)
+        program.prepare()
+        began = time.monotonic()
+        for node in nodes[1:]:
+            program.start(node)
+        for node in nodes:
+            wait_until(f"{node.name} has a majority", lambda node=node: program.has_majority(node), 300, 0.1)
+        figures = {"all have a majority after, s": time.monotonic() - began}
+        time.sleep(program.calm_s)
+        figures |= idle(nodes)
+        deaths = 0
+        for how in ("killed", "frozen", "cut off"):
+            took = []
+            for _ in range(ROUNDS):
+                took.append(known_after(program, net, nodes[1 + deaths % (len(nodes) - 1)], how))
+                deaths += 1
+            figures[f"{how}: known to all after, s"] = statistics.median(took)
+        time.sleep(IDLE_S)
+        nodes = [n for n in nodes if n.running]
+        logs = Logs(program, nodes)
+        net.loss(30)
+        time.sleep(LOSS_S)
+        figures[f"30 % loss for {LOSS_S} s: members missed"] = len({who for node in nodes for who in logs.missed(node)})
+        for node in nodes:
+            node.kill()
+        net.heal()
+    return figures
+
+
+def main() -> None:
+    if os.geteuid() != 0:
+        print("members.py is left out: its machines need root")
+        return
+    kinds = [Ours, Serf] if shutil.which("serf") else [Ours]
+    for size in [int(a) for a in sys.argv[1:]] or SIZES:
+        with Net(size) as net:
+            found = [measure(kind, net) for kind in kinds]
+        print(f"{f'{size} MEMBERS':<40}" + "".join(f"{kind.name:>10}" for kind in kinds))
+        for what in found[0]:
+            print(f"{what:<40}" + "".join(f"{figures[what]:10.2f}" for figures in found), flush=True)
+
+
+if __name__ == "__main__":
+    main()
