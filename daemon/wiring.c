@@ -273,6 +273,7 @@ static void on_up(void *arg, const struct swarm_conn *c)
 {
 	struct node *n = arg;
 
+	lease_drive_met(n->leases, &c->peer);
 	if (n->contacts)
 		contacts_moved(n->contacts, &c->peer);
 	if (n->control)

@@ -283,6 +283,12 @@ void lease_drive_list(struct lease_drive *d, const struct snapshot *held)
 	wake(d);
 }
 
+void lease_drive_met(struct lease_drive *d, const struct peer_id *peer)
+{
+	leases_met(d->rules, peer, wall(d), now(d));
+	wake(d);
+}
+
 void lease_drive_hear(struct lease_drive *d, const struct core_decision *x)
 {
 	if (x->kind == CORE_MEMBERSHIP) {

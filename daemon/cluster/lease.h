@@ -38,6 +38,8 @@ void lease_drive_free(struct lease_drive *d);
 
 /* Each decision of the core: lists that come into force, members that are two machines. */
 void lease_drive_hear(struct lease_drive *d, const struct core_decision *x);
+/* A connection came up. */
+void lease_drive_met(struct lease_drive *d, const struct peer_id *peer);
 /* The list that was in force at the start. */
 void lease_drive_list(struct lease_drive *d, const struct snapshot *held);
 

@@ -267,6 +267,18 @@ void leases_twins(struct leases *l, const struct peer_id *member, wall_t wall, m
 	leases_tick(l, wall, now);
 }
 
+void leases_met(struct leases *l, const struct peer_id *member, wall_t wall, mono_t now)
+{
+	list_each (node, &l->wants) {
+		struct want *w = list_entry(node, struct want, node);
+
+		for (size_t i = 0; i < w->voter_count; i++)
+			if (peer_id_eq(&w->voters[i].peer, member))
+				w->voters[i].next = now;
+	}
+	leases_tick(l, wall, now);
+}
+
 /* ---- wishes ---- */
 
 static bool is_valid(const char *name, const struct leases_want *w)

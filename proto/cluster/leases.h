@@ -63,6 +63,10 @@ void leases_list(struct leases *l, const struct snapshot *held, wall_t wall, mon
 /* Two machines have the key of this member: from now on its vote counts for nobody. */
 void leases_twins(struct leases *l, const struct peer_id *member, wall_t wall, mono_t now);
 
+/* A connection to this member came up. It may have restarted, and is shown its promises at once: they are lost when this
+ * node restarts next. */
+void leases_met(struct leases *l, const struct peer_id *member, wall_t wall, mono_t now);
+
 /* A member asked. Exactly one LEASES_ANSWER with `ref` (not 0) follows, perhaps after the disk. */
 void leases_asked(struct leases *l, uint64_t ref, const struct peer_id *from,
 	const struct lease_ask *a, wall_t wall, mono_t now);

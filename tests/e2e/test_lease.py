@@ -155,7 +155,7 @@ class Leases(unittest.TestCase):
         holder = Run(a, "keep")
         holder.wait_held()
         token = leases(b)["keep"]["token"]
-        for node in (a, b, c):
+        for node in (b, c, a, b, c):  # the holder after its voters, and before them
             node.ctl("rpc", "call", "node.restarting")  # as the unit does
             node.stop()
             node.start()

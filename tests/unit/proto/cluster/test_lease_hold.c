@@ -710,6 +710,16 @@ static void another_list_is_fetched_from_who_has_it(void **state)
 	assert_int_equal(syncs, 1);
 }
 
+static void a_voter_that_connects_again_is_asked_at_once(void **state)
+{
+	(void)state;
+	held();
+	leases_met(node, &ids[2], wall(), now());
+	hear();
+	assert_true(id[2] && ask[2].what == LEASE_TAKE);
+	assert_false(id[1]);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -727,6 +737,7 @@ int main(void)
 		TEST(it_ends_before_its_promises_do),
 		TEST(after_a_sleep_no_promise_counts),
 		TEST(renewed_it_goes_on),
+		TEST(a_voter_that_connects_again_is_asked_at_once),
 		TEST(promises_hold_when_the_list_changes),
 		TEST(with_a_new_list_it_looks_again_at_once),
 		TEST(a_new_list_spoils_no_round),
