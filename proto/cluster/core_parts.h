@@ -340,12 +340,13 @@ struct core {
 	mono_t stalled_at;              /* our loop stood still last, if only for half a second … */
 	unsigned stalls;                /* … for so many times in a row */
 	mono_t late_at;                 /* the last answer on any conn that had to be sent again */
+	mono_t slow_at, rough_until;    /* …or was slow otherwise; too many were, and no conn is calm */
 	mono_t died_at;                 /* the last time that somebody was given up for silence */
 	mono_t round_at;                /* last round of probes for all */
 	bool round_was_wide;            /* …and it was for all */
 	struct bucket refute_rate, greet_rate, peers_rate, ask_rate, through_rate, spare_rate,
 		wide_rate, doubt_rate, doubt_all_rate, starved_rate,
-		catch_up_rate, tell_all_rate, vain_rate;
+		catch_up_rate, tell_all_rate, vain_rate, slow_rate;
 	mono_t wary_until; /* too many doubts were in vain (doubts.c) */
 	mono_t born;
 	mono_t grown; /* members were added last; MONO_ZERO = never */
@@ -487,6 +488,7 @@ bool probe_may_ask(const struct core *c, const struct link *l); /* nothing is op
 struct link *probe_in_turn(const struct core *c, size_t nth, size_t of, wall_t wall);
 /* Has this node to wait for a processor, again and again, in a cluster of more than a few? */
 bool probe_is_starved(const struct core *c, mono_t now);
+bool probe_is_rough(const struct core *c, mono_t now); /* many answers were slow lately */
 void probe_first(struct core *c, struct link *l); /* it counts as soon as it answers, not before */
 void probe_heard(struct core *c, struct link *l);
 void probe_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mono_t now);

@@ -35,7 +35,7 @@
 /* Where many doubts are answered, members are slow rather than gone, and each further doubt makes them slower. */
 static bool is_wary(const struct core *c, mono_t now)
 {
-	return core_is_gathering(c, now) || mono_before(now, c->wary_until);
+	return core_is_gathering(c, now) || probe_is_rough(c, now) || mono_before(now, c->wary_until);
 }
 
 static void hand(struct core *c, const struct link *to, const struct buf *json)

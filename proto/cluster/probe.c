@@ -47,6 +47,9 @@
 #define SOFT_MS_CALM     300  /* where all answers come at once */
 #define CALM_RTT_MS      100  /* …which is what the last ones took, with room for how they differ */
 #define CALM_AGAIN_MS    30000 /* …and none was late on any conn for so long */
+#define SLOW_BURST       3    /* of many conns: no more than so many in a row were, … */
+#define SLOW_EACH_MS     5000 /* … and one in each such time */
+#define SLOW_TOGETHER_MS 900
 #define SOFT_MS_FIRST    1000 /* before the first round trip was measured */
 #define LATE_QUIC_MS     22 /* it waits for the delay of acknowledgements at least, 25 ms */
 #define LATE_TCP_MS      180
@@ -56,7 +59,7 @@
 #define WITNESSES_MAX    3
 #define TELL_AGAIN_MS    1000
 #define ROUND_AGAIN_MS   1000
-#define ROUND_LINKS_MAX  16 /* asked because one is silent; when two are, all are */
+#define ROUND_LINKS_MAX  16 /* asked because one is silent; when more are than chance explains, all are */
 #define ROUND_HEARD_MS   300 /* who was heard of later need not be asked in a round */
 #define GRACE_MS         2000
 #define URGED_MS         1500 /* who still does not hear us says so every second */
@@ -91,9 +94,23 @@ bool probe_is_starved(const struct core *c, mono_t now)
 	       c->members.held.member_count > CORE_FEW_MEMBERS;
 }
 
+/* Of many conns each is asked so seldom that one slow answer would be held against it for a quarter of an hour, and one of
+ * them has always had one: there all of them are judged together (note_slow()). */
+static bool are_many(const struct core *c)
+{
+	return c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS;
+}
+
+bool probe_is_rough(const struct core *c, mono_t now)
+{
+	return mono_before(now, c->rough_until);
+}
+
 /* Does a moment of silence mean something there? */
 static bool is_calm(const struct core *c, const struct link *l, mono_t now)
 {
+	if (are_many(c))
+		return l->answer_min_ns < CALM_RTT_MS * NS_PER_MS && !probe_is_rough(c, now);
 	return l->has_rtt && l->late == 0 && l->srtt_ns + 4 * l->rttvar_ns < CALM_RTT_MS * NS_PER_MS &&
 	       !loses_packets(c, now);
 }
@@ -112,6 +129,8 @@ static bool is_unsteady(const struct core *c, const struct link *l, mono_t now)
 {
 	int64_t slow_ms = l->late > 1 ? c->dead_ms / 4 : UNSTEADY_MS;
 
+	if (are_many(c))
+		return probe_is_rough(c, now) && l->answer_min_ns < UNSTEADY_MS * NS_PER_MS;
 	return l->has_rtt && l->srtt_ns < slow_ms * NS_PER_MS && (l->late > 1 || soft_ms(c, l, now) > SOFT_MS_MIN);
 }
 
@@ -233,6 +252,16 @@ void probe_heard(struct core *c, struct link *l)
 	timer_stop(&c->timers, &l->timer);
 }
 
+/* Answers that are slow together count as one: something happened, and is over. */
+static void note_slow(struct core *c, mono_t now)
+{
+	if (mono_since_ms(now, c->slow_at) < SLOW_TOGETHER_MS)
+		return;
+	c->slow_at = now;
+	if (!bucket_take(&c->slow_rate, SLOW_BURST, SLOW_EACH_MS, now))
+		c->rough_until = mono_max(c->rough_until, mono_add_ms(now, CALM_AGAIN_MS));
+}
+
 /* A packet that was lost is sent again after a timeout, which an answer that is merely slow does not wait
  * for: neither a busy machine nor a long queue is packet loss. QUIC measures the round trip of the packet that
  * got through, so what is beyond it was spent on waiting; TCP waits for at least a fifth of a second. */
@@ -249,6 +278,8 @@ static void note_lateness(struct core *c, struct link *l, int64_t ns, int64_t rt
 	l->late_bits = (uint16_t)(l->late_bits << 1 | (waited_ms > (l->ends_untold ? LATE_QUIC_MS : LATE_TCP_MS)));
 	if (l->late_bits & 1)
 		c->late_at = now;
+	if ((l->late_bits & 1) || ns - l->answer_min_ns > CALM_RTT_MS * NS_PER_MS)
+		note_slow(c, now);
 	if (l->pongs < LINK_PONGS)
 		l->pongs++;
 	l->late = (uint8_t)__builtin_popcount(l->late_bits);
@@ -371,7 +402,8 @@ void probe_ask(struct core *c, struct link *l, mono_t now)
 /* One is silent: are the others? */
 static void ask_round(struct core *c, mono_t now, int64_t heard_ms)
 {
-	bool wide = c->suspected >= 2 && !probe_is_starved(c, now); /* perhaps they are heard, and do not hear us */
+	size_t by_chance = are_many(c) && probe_is_rough(c, now) ? ROUND_LINKS_MAX / 4 : 1;
+	bool wide = c->suspected > by_chance && !probe_is_starved(c, now); /* perhaps they are heard, and do not hear us */
 	size_t left = c->class_count[CORE_MEMBER], n = wide ? left : ROUND_LINKS_MAX;
 
 	if (c->round_at.ns != MONO_ZERO.ns && c->round_was_wide >= wide &&
@@ -413,6 +445,8 @@ void probe_stalled(struct core *c, int64_t ms, mono_t now)
 {
 	c->stalls = c->stalls > 0 && mono_since_ms(now, c->stalled_at) < STARVED_MS ? c->stalls + 1 : 1;
 	c->stalled_at = now;
+	if (probe_is_starved(c, now)) /* what it has put off is still to be done afterwards */
+		c->rough_until = mono_add_ms(now, 2 * CALM_AGAIN_MS);
 	if (ms < 1000)
 		return;
 	if (just_stalled(c, mono_add_ms(now, -ms))) {
@@ -521,7 +555,7 @@ static void suspect(struct core *c, struct link *l, mono_t now)
 		 * asks about it gets in the way of the answers. */
 		if (!is_unsteady(c, l, now) || l->told_at.ns != MONO_ZERO.ns) {
 			rumour_ask(c, l->peer, is_calm(c, l, now), now);
-			if (!probe_is_starved(c, now))
+			if (!probe_is_starved(c, now) && !(are_many(c) && probe_is_rough(c, now))) /* others are no better */
 				mesh_spare(c, l->peer, now);
 		}
 		l->told_at = now;

@@ -216,7 +216,8 @@ static void doubted(struct core *c, struct peer *about, struct link *from, wall_
 	struct tellers *t = tellers_of(about);
 
 	(void)note(t->list, &t->count, from, now, 0);
-	if (about->beat && mono_since_ms(now, about->alive.signed_at) < c->beat_ms)
+	/* Who can ask through others has no use for a heartbeat from before it missed it. */
+	if (about->beat && mono_since_ms(now, about->alive.signed_at) < (from->speaks & CORE_SPEAKS_THROUGH ? c->dead_ms : c->beat_ms))
 		rumour_beat_to(c, about, from);
 	if (!link_is_member(about->link)) {
 		/* The teller should know that it is not alone, unless we told it lately: that
