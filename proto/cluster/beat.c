@@ -233,9 +233,11 @@ int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 	err = digest_parse(json, c->members.held.member_count, &d);
 	if (err)
 		return err;
+	l->digest_marks = 0;
 	for (size_t i = 0; i < d.count && !err; i++) {
 		struct peer *p = peer_find(c, &d.beats[i].peer);
 
+		l->digest_marks += doubts_mark(&d.beats[i], d.doubted);
 		if (!p || !p->is_member)
 			continue;
 		err = beat_passed_on(c, p, &d.beats[i], l, wall, now);

@@ -189,6 +189,7 @@ struct link {
 				  and again */
 	uint16_t late_bits; /* of the last LINK_PONGS answers, newest lowest: far later than that */
 	uint8_t pongs, late; /* how many there were, and late ones among them */
+	uint32_t digest_marks; /* doubts_mark() of all in its last digest together: the same need not go back to it */
 	wall_t pong_at;
 
 	/* membership (spread.c) */
@@ -562,6 +563,7 @@ bool rolls_are_answered(const struct core *c, mono_t now);
 void doubts_begin(struct core *c, struct peer *about, mono_t now); /* it does not answer us */
 /* alive_lose(); but where its heartbeats count, a conn that fails is only a reason to doubt the newest one. */
 void doubts_lose(struct core *c, struct peer *p, enum alive_loss loss, mono_t lost, mono_t ended, mono_t now);
+uint32_t doubts_mark(const struct heartbeat *h, bool doubted);
 void doubts_timer(struct core *c, mono_t now); /* TIMER_DOUBTS */
 /* A newcomer that lacks many asks this neighbour for all signatures that it has … */
 void doubts_catch_up(struct core *c, const struct link *l, mono_t now);

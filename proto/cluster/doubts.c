@@ -43,12 +43,21 @@ static void hand(struct core *c, const struct link *to, const struct buf *json)
 	(void)buf_put(&news_link(c, CORE_SEND_DIGEST, to, NULL)->bytes, buf_bytes(json));
 }
 
+uint32_t doubts_mark(const struct heartbeat *h, bool doubted)
+{
+	uint32_t mark;
+
+	memcpy(&mark, h->sig.at, sizeof(mark)); /* a signature is as good as a hash */
+	return mark + doubted;
+}
+
 /* The newest heartbeats of those in `rounds` who are doubted, or who have answered. */
 static void send_round(struct core *c, bool doubted, mono_t now)
 {
 	struct buf json = BUF_INIT;
 	struct link *few[FEW];
 	unsigned count = 0;
+	uint32_t marks = 0;
 	size_t left = 0;
 	bool to_all;
 
@@ -61,6 +70,7 @@ static void send_round(struct core *c, bool doubted, mono_t now)
 		if (p->beat && digest_add(&json, p->beat, c->members.held.member_count))
 			break; /* what is too much comes next time */
 		count += p->beat != NULL;
+		marks += p->beat ? doubts_mark(p->beat, doubted) : 0;
 		list_remove(node);
 	}
 	(void)(doubted ? digest_end_doubted : digest_end)(&json);
@@ -73,7 +83,7 @@ static void send_round(struct core *c, bool doubted, mono_t now)
 	list_each (node, &c->by_heard) {
 		const struct link *to = list_entry(node, struct link, order);
 
-		if (to_all && to->peer->link == to && (to->speaks & CORE_SPEAKS_DIGEST))
+		if (to_all && to->peer->link == to && to->digest_marks != marks && (to->speaks & CORE_SPEAKS_DIGEST))
 			hand(c, to, &json);
 	}
 	buf_deinit(&json);
