@@ -26,6 +26,9 @@ Each protocol below is one stream: a question of one JSON object and a newline, 
 */p2pos/heartbeat-digest/1.0.0*
 	Heartbeats of others, passed on as they were signed.
 
+*/p2pos/roll/1.0.0*
+	In large clusters: how new are your heartbeats of the others? Answered with those that are newer.
+
 */p2pos/suspect/1.0.0*
 	This member does not answer me: do you hear it? Signed by nobody and believed by nobody, it only makes others ask.
 
