@@ -1,0 +1,376 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* core_tables.h: what a core knows: the tables of peers and conns, and who owns what. Included by core_parts.h alone. */
+#ifndef P2POS_CLUSTER_CORE_TABLES_H
+#define P2POS_CLUSTER_CORE_TABLES_H
+
+#include "proto/base/err.h"
+#include "proto/base/list.h"
+#include "proto/base/mem.h"
+#include "proto/cluster/addrs.h"
+#include "proto/cluster/alive.h"
+#include "proto/cluster/bucket.h"
+#include "proto/cluster/core.h"
+#include "proto/cluster/members.h"
+#include "proto/cluster/names.h"
+#include "proto/cluster/signs.h"
+#include "proto/cluster/sources.h"
+#include "proto/cluster/timer.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define uthash_malloc(size) xmalloc(size)
+#include <uthash.h>
+
+#define LINK_PONGS           16     /* so many answers are looked at for late ones */
+#define LINK_PONGS_ENOUGH    12     /* fewer prove nothing */
+
+/* What only a node speaks: no admin's browser, no p2posctl. */
+#define CORE_SPEAKS_NODE (CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT)
+
+#define CORE_TELLERS_MAX 16 /* who told us of one silent member; the oldest makes room */
+
+struct link;
+
+/* Somebody told us that a member does not answer (suspect.h). It counts as a witness while fresh,
+ * and is owed news of that member for a while longer. */
+struct teller {
+	uint64_t serial; /* of the peer that told: one peer is one witness */
+	uint64_t conn;   /* where to send news */
+	mono_t at, since; /* the last time, and the first of those that came close together */
+};
+
+struct tellers {
+	size_t count;
+	struct teller list[CORE_TELLERS_MAX];
+	size_t told_count; /* whom we told lately that it does not answer us either */
+	struct teller told[CORE_TELLERS_MAX];
+};
+
+#define ASKING_OPEN_MAX 16 /* questions that may still be answered; the oldest makes room */
+
+/* A member that is asked through others (through.c). */
+struct asking {
+	struct timer timer;
+	mono_t asked_at; /* the newest question; MONO_ZERO = none yet */
+	int64_t wait_ms; /* to the one after the next */
+	bool carrier;    /* somebody carried an answer: … */
+	struct peer_id by; /* … this one did last */
+	size_t next;
+	struct {
+		uint8_t nonce[32];
+		mono_t at; /* MONO_ZERO = free, or answered */
+	} open[ASKING_OPEN_MAX];
+};
+
+struct peer {
+	struct peer_id id; /* key of core.peers; padded with zeros, so hashed whole */
+	bool is_member, is_self;
+	bool is_contact; /* of people here (core_contact()) */
+	bool online;      /* counted in k */
+	bool told_online; /* what the owner was last told */
+	bool target;      /* the mesh wants a conn to it */
+	bool is_needed;   /* …for no other reason than core_need() */
+	uint8_t dialling; /* dials under way */
+	uint8_t upgrades; /* tries of QUIC beside a conn over TCP, since one over QUIC stood */
+	bool was_member; /* in an earlier list of this run: is told of its removal when it knocks */
+	bool doubted;    /* its newest heartbeat is (doubts.c) */
+	bool outside;    /* it has another list, without us: that it is there proves nothing here */
+	bool skew_alerted;
+	bool has_offset;
+	bool offset_doubted; /* the last heartbeat was far slower than that, or its clock went back */
+	uint64_t serial;     /* never used twice */
+	uint64_t list_generation; /* of the last list that named it */
+	size_t listed_at;         /* where that list names it first */
+
+	struct link *link;  /* the conn that stands for it */
+	struct link *rival; /* a second one, until it is settled */
+
+	struct alive alive;
+	wall_t seen_before;     /* newest evidence of an earlier run; WALL_ZERO = none */
+	wall_t changed_at;      /* online or offline since */
+	struct signs signs;     /* of how its conns and dials end, for explain */
+	struct twins {      /* twins.c; of ourselves: how often we were sent away for another one */
+		uint32_t first, told; /* mono_sec() */
+		uint8_t count;
+	} twins;
+	char down_detail[64];   /* what was said when its conn ended last */
+	wall_t beat_ts;         /* of the last heartbeat accepted (own: sent); WALL_ZERO = none */
+	wall_t direct_ts;       /* of the last one that came from itself; never above beat_ts */
+	struct heartbeat *beat; /* owned; the newest accepted one, to be passed on; may be NULL */
+	int64_t offset_ns;   /* its clock minus our monotonic one, as of its quickest heartbeat */
+	mono_t marked_at;    /* last CORE_STORE_MARK; MONO_ZERO = never */
+
+	mono_t restart_at;       /* when it last announced a restart; MONO_ZERO = never */
+	struct tellers *tellers; /* owned, may be NULL */
+	struct asking *asking;   /* owned; NULL while it can be reached directly */
+	mono_t wished_at;        /* when we last asked others about it */
+	mono_t doubted_at;       /* when `doubted` became true */
+	mono_t told_wide;        /* when many were told that it does not answer */
+	mono_t urged_at;         /* when we last passed a suspicion on to itself */
+
+	struct addrs addrs;
+	mono_t upgraded_at;       /* the last such try */
+	mono_t needed_at;         /* the last core_need() */
+	mono_t dial_from;         /* not dialled before, whatever its addresses say */
+	struct place *seen_at;    /* owned; last remote address, may be NULL */
+	struct place *reached_at; /* owned; last address that a dial reached, may be NULL */
+	struct buf record;        /* its sealed peer record */
+	uint64_t record_seq;
+	struct held_card *card;   /* owned; may be NULL (cards.c) */
+	struct bucket card_rate;
+	struct timer dial_timer, expiry;
+	struct list dirty; /* in core.dirty_peers */
+	struct list fresh; /* in core.fresh_beats or core.rounds */
+	UT_hash_handle hh;
+};
+
+/* An address in as many bytes as it needs: there are two of every member. */
+struct place {
+	uint16_t len;
+	uint8_t at[];
+};
+
+/* Copies into `*at`, whose old place is freed. */
+void place_set(struct place **at, const struct maddr *a);
+/* MADDR_NONE for NULL. */
+struct maddr place_get(const struct place *p);
+
+enum link_want { /* decisions that a conn waits for; each at most once */
+	WANT_PING = 1 << 0,
+	WANT_BEAT = 1 << 1,
+	WANT_URGE = 1 << 2, /* send it the suspicion about itself */
+	WANT_PEERS = 1 << 3,
+	WANT_POKE = 1 << 4,
+	WANT_STATUS = 1 << 5,
+	WANT_LOST = 1 << 6, /* show it the list that was replaced unseen */
+};
+
+struct link {
+	uint64_t conn;     /* key of core.links */
+	struct peer *peer; /* NULL once it is closing */
+	enum core_class klass;
+	enum conn_side side;
+	unsigned speaks; /* CORE_SPEAKS_… of identify */
+	unsigned lacks;  /* …that it did not take after all */
+	bool closing;    /* CORE_CLOSE was said; waits for core_conn_down() */
+	bool identified; /* core_protocols() was told */
+	bool wins;       /* of two conns it stays, as soon as it is sure that the peer has it too */
+	bool leaving;    /* its peer was removed: gets the list that says so, and is closed */
+	bool is_spare;        /* dialled because the one that stood did not answer */
+	bool ends_untold;     /* over QUIC: no kernel says goodbye for a process that was killed */
+	struct list untold;   /* in core.untold while it is a member's and ends so */
+	struct place *remote; /* owned */
+	wall_t up_wall;
+	mono_t up, heard;
+	wall_t proven_until;   /* it has shown an admin proof that ends then; WALL_ZERO = none */
+
+	/* liveness (probe.c) */
+	bool asked;      /* a probe is unanswered */
+	bool suspected;  /* …for longer than its patience */
+	bool silent;     /* …for so long that a replacement is sought */
+	bool one_way;    /* so long has it said that it does not hear us that one is sought */
+	bool has_rtt;
+	bool has_beaten; /* a heartbeat of its own came on it */
+	mono_t asked_at; /* of the first unanswered one */
+	mono_t told_at;  /* when we last told others */
+	mono_t met;      /* when it surely heard us last: at the question of the newest pong */
+	mono_t pinged;   /* the first question since that has no pong; MONO_ZERO = none */
+	mono_t urged_at; /* it said that it does not hear us, and no pong has come since; ZERO = no */
+	mono_t urged_again_at; /* …and said so last */
+	mono_t spare_from;     /* another way is sought since then; MONO_ZERO = no */
+	struct timer pong_timer;
+	int64_t srtt_ns, rttvar_ns, last_rtt_ns;
+	int64_t answer_min_ns; /* from question to answer; a path without losses would show it again
+				  and again */
+	uint16_t late_bits; /* of the last LINK_PONGS answers, newest lowest: far later than that */
+	uint8_t pongs, late; /* how many there were, and late ones among them */
+	uint32_t digest_marks; /* doubts_mark() of all in its last digest together: the same need not go back to it */
+	wall_t pong_at;
+
+	/* membership (spread.c) */
+	struct snapshot_stamp has;     /* if has_stamp: newest snapshot that it is known to hold */
+	struct snapshot_stamp offered; /* pushed to it already */
+	bool has_stamp;
+	bool pull_wanted, pulling, pull_done;
+	bool push_wanted, pushing;
+	uint32_t says_list; /* heartbeat_list_mark() of what it holds, by its own last word; 0 = none */
+	bool list_cut; /* one that was sent or asked for did not arrive whole */
+	bool shuns; /* a member that tells us no list: does it take us for none? */
+	bool claimed;  /* a guest that showed a list with its name: looked at once */
+	struct bucket forged_rate; /* signatures that it sent and that failed */
+	struct bucket read_rate;   /* KiB of lists that it sent as a guest */
+	struct bucket suspect_rate, through_rate, roll_rate;
+
+	mono_t sought_at; /* when it was asked last where others are */
+	mono_t rolled_at; /* …and for newer heartbeats */
+
+	/* cards (cards.c) */
+	uint64_t card_told, card_known; /* our own by its number: sent last, and answered */
+	bool no_cards;    /* its version knows none */
+	bool cards_asked; /* the last message on PROTOCOL_PEERS was about them … */
+	bool cards_differ; /* … and its sender has others than we do */
+
+	unsigned wants; /* enum link_want */
+	struct timer timer;
+	struct list order;    /* in core.by_heard while a member, core.guests while a guest, … */
+	struct list dirty;    /* in core.dirty_links */
+	struct list transfer; /* in core.pulls_wanted or core.pushes_wanted */
+	UT_hash_handle hh;
+};
+
+struct dial {
+	uint64_t id;       /* 0 = free slot */
+	struct peer *peer; /* NULL = a bootstrap address without ID */
+	struct maddr seed; /* that address */
+	bool reached;      /* a conn came of it */
+	bool is_spare;     /* beside a conn that did not answer */
+};
+
+struct news;
+
+enum core_timer {
+	TIMER_PROBE,   /* one more member to probe, some to poke */
+	TIMER_BEAT,    /* heartbeat to all */
+	TIMER_REFUTE,  /* somebody doubts us */
+	TIMER_SYNC,    /* pull from a few */
+	TIMER_PULLS,   /* the bucket has a pull for us */
+	TIMER_RESOLVE, /* ask the bootstrap entries */
+	TIMER_PEERS,   /* ask once more for addresses of members */
+	TIMER_SEEDS,   /* dial a bootstrap address without ID */
+	TIMER_JOIN,    /* enough waited for sources */
+	TIMER_APPLY,   /* the issuer may be applied again */
+	TIMER_WISH,    /* ask about members out of reach */
+	TIMER_ROLL,    /* ask a neighbour for newer heartbeats */
+	TIMER_FLUSH,   /* pass fresh ones on to those who do not ask */
+	TIMER_DOUBTS,  /* …and those that are doubted, and answers to that */
+	TIMER_CUT_OFF, /* a neighbour was lost: were nearly all? */
+	TIMER_CARDS,   /* tell of cards that changed */
+	TIMER_SPREAD,  /* who has not said that it has the new list gets it */
+	TIMER_REVIEW,  /* look at periods of validity and clocks */
+	TIMER_GLOBAL_COUNT,
+	TIMER_LINK,   /* of one conn */
+	TIMER_PONG,   /* of one whose peer does not hear us */
+	TIMER_DIAL,   /* of one peer */
+	TIMER_EXPIRY, /* of one peer's evidence */
+	TIMER_ASK,    /* of one peer that is asked through others */
+};
+
+struct core {
+	/* as told */
+	const struct key_pair *identity;
+	struct rng *rng;
+	struct peer_id self;
+	char cluster_id[CLUSTER_ID_SIZE];
+	bool has_system;
+	struct key_public system;
+	bool insecure;
+	int64_t beat_ms, timeout_ms, dead_ms;
+	unsigned full_limit, degree, guests_max, conns_max;
+	struct peer_id admins[CORE_ADMINS_MAX];
+	size_t admin_count;
+
+	struct timers timers;
+	struct timer global[TIMER_GLOBAL_COUNT];
+
+	/* tables */
+	struct peer *peers;
+	struct link *links;
+	struct peer *me; /* our own entry */
+	uint64_t serials;
+	size_t stranger_count; /* peers that are no members */
+	size_t class_count[CORE_MEMBER + 1];
+	struct list untold; /* members' links whose end nobody tells, longest not poked first … */
+	size_t untold_count; /* … and how many they are */
+	size_t accepted_open;
+	struct list by_heard; /* member links, longest unheard first */
+	struct list others;   /* all other links, longest unheard first */
+	struct list dirty_links, dirty_peers, fresh_beats;
+	struct list rounds; /* members whose heartbeats go to all soon … */
+	mono_t rounds_at;   /* … after those that went last */
+	struct sources sources;
+	struct bucket loose_rate; /* CORE_LOOSE_BURST */
+	struct core_knock knocks[CORE_PENDING_MAX];
+	size_t knock_count;
+
+	/* membership */
+	struct members members;
+	bool configured; /* we are in the list in force */
+	uint64_t list_generation;
+	size_t member_peers;  /* entries of `peers` that are members */
+	size_t online;        /* k, with ourselves when configured */
+	size_t pulls, pushes; /* under way */
+	struct list pulls_wanted, pushes_wanted;
+	struct bucket pull_rate;
+	uint32_t said_list; /* heartbeat_list_mark() in our newest heartbeat … */
+	struct snapshot_stamp said_stamp; /* … and which list that was */
+	struct buf lost_json; /* a list whose change was lost, for those who have not met it … */
+	mono_t lost_at;       /* … since then */
+	struct refused {
+		enum snapshot_reason why; /* SNAPSHOT_OK: none was */
+		wall_t at, issued_at, proof_from, proof_to;
+		char cluster_id[CLUSTER_ID_SIZE];
+	} refused;                 /* the last list that was not taken for what it says */
+	wall_t guests_full_at;     /* a guest was turned away; WALL_ZERO = never */
+	struct place *mismatch_at; /* owned; where another peer answered than `mismatched` */
+	struct peer_id mismatched;
+	wall_t mismatched_at;
+
+	/* mesh */
+	struct dial dials[CORE_DIALS_MAX];
+	size_t dial_count, target_count, target_linked, needed_count;
+	mono_t cut_off_at; /* nearly all neighbours are lost since then; MONO_ZERO = no */
+	uint64_t dial_ids;
+	struct addrs seeds;
+	bool resolved_once;
+	int64_t peers_wait_ms;
+	size_t records_lacked; /* at the last seek_records() */
+
+	/* cards */
+	struct names names;
+	uint64_t cards_sum; /* over all that are held */
+	struct bucket cards_rate, cards_wide_rate;
+
+	/* liveness */
+	size_t suspected;               /* member links that are */
+	mono_t doubt_from, doubt_until; /* after a stall (N-09) */
+	mono_t stalled_at;              /* our loop stood still last, if only for half a second … */
+	unsigned stalls;                /* … for so many times in a row */
+	mono_t late_at;                 /* the last answer on any conn that had to be sent again */
+	mono_t slow_at, rough_until;    /* …or was slow otherwise; too many were, and no conn is calm */
+	mono_t died_at;                 /* the last time that somebody was given up for silence */
+	mono_t round_at;                /* last round of probes for all */
+	bool round_was_wide;            /* …and it was for all */
+	struct bucket refute_rate, greet_rate, peers_rate, ask_rate, through_rate, spare_rate,
+		wide_rate, doubt_rate, doubt_all_rate, starved_rate,
+		catch_up_rate, tell_all_rate, vain_rate, slow_rate;
+	mono_t wary_until; /* too many doubts were in vain (doubts.c) */
+	mono_t born;
+	mono_t grown; /* members were added last; MONO_ZERO = never */
+
+	/* heartbeats */
+	struct buf beat_json; /* our newest, printed */
+	mono_t beat_at;
+	mono_t neighbour_lost_at; /* beyond a full mesh; MONO_ZERO = never */
+	mono_t rolled_at; /* a neighbour with our list answered a roll call; MONO_ZERO = never */
+	bool has_skew, skew_alerted, clocks_off;
+	int64_t skew_ms;
+
+	/* state */
+	enum core_state state;
+	char reason[128];
+	char trigger[128]; /* what may have caused the next change */
+	wall_t state_since;
+	bool state_dirty, started;
+	bool proof_expired;    /* of the list in force, when it was looked at last */
+	int proof_warned_days; /* the smallest warning given: 30, 7, 1 days before (P-078) */
+
+	/* decisions */
+	struct list news; /* of struct news */
+	size_t news_count;
+	uint64_t news_dropped;
+	struct news *told;  /* the one that the owner looks at; freed with the next */
+	struct buf scratch; /* bytes of a decision that is made on the spot */
+};
+
+#endif
