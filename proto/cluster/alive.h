@@ -66,7 +66,7 @@ void alive_note(struct alive *a, enum alive_kind kind, mono_t at);
  * was asked. */
 void alive_lose(struct alive *a, enum alive_loss loss, mono_t at, mono_t now);
 
-/* The last connection is over because nobody needs it: from now on it counts as one that never had any. */
+/* What came on connections so far counts no longer, though none was lost. */
 void alive_part(struct alive *a);
 
 /* Others miss it: signatures that stand by now count until `until` alone (doubts.c). */

@@ -72,6 +72,21 @@ static void remove_members(struct core *c, const struct snapshot *old, struct di
 	}
 }
 
+/* Who is no member asks nobody for a sign of life: conns of that time may have been dead for long. */
+static void ask_old_conns(struct core *c, mono_t now)
+{
+	for (struct peer *p = c->peers; p; p = p->hh.next) {
+		if (!link_is_member(p->link))
+			continue;
+		probe_ask(c, p->link, now);
+		if (mono_since_ms(now, p->link->heard) < c->dead_ms / 2)
+			continue;
+		probe_first(c, p->link);
+		alive_part(&p->alive);
+		p->dial_from = mono_add_ms(now, c->dead_ms / 4); /* its answer comes sooner */
+	}
+}
+
 /* Counts everyone anew; conns that are open already are evidence, as of the last byte heard. */
 static void recount_all(struct core *c, wall_t wall, mono_t now)
 {
@@ -182,6 +197,8 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 		(void)snprintf(c->trigger, sizeof(c->trigger), "membership_changed");
 	neighbours_choose(c);
 	gate_review(c, wall, now);
+	if (c->configured && !was_configured)
+		ask_old_conns(c, now);
 	recount_all(c, wall, now);
 	tell(c, &d);
 	tell_revoked(c, old);

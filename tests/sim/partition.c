@@ -241,9 +241,32 @@ static void random_partitions_always_heal(void **state)
 	}
 }
 
+/* While it is no member it asks nobody for a sign of life, and its conns may have died meanwhile. */
+static void who_is_taken_in_again_counts_nobody_by_conns_that_were_cut(void **state)
+{
+	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 1, .bootstraps = 5});
+	struct snapshot s;
+
+	(void)state;
+	town_run(t, 20000);
+	s = town_list(t, 0x0f, 0, 0);
+	(void)town_publish(t, 0, &s);
+	snapshot_deinit(&s);
+	town_run(t, 20000);
+	town_split(t, 0x10);
+	town_run(t, 13000);
+	s = town_list(t, 0x1f, 0, 0);
+	(void)town_publish(t, 4, &s);
+	snapshot_deinit(&s);
+	town_run(t, 100);
+	assert_int_equal(town_state(t, 4), CORE_DEGRADED);
+	town_free(t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(who_is_taken_in_again_counts_nobody_by_conns_that_were_cut),
 		cmocka_unit_test(a_split_is_noticed_in_five_seconds_and_healed_in_ten),
 		cmocka_unit_test(in_a_ring_answers_come_by_way_of_one_neighbour),
 		cmocka_unit_test(a_bridge_node_joins_two_halves),
