@@ -20,7 +20,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 from measure import cpu_ms, memory_mb  # noqa: E402
-from p2pos import Cluster, Net, Node, wait_until  # noqa: E402
+from p2pos import Cluster, Failed, Net, Node, wait_until  # noqa: E402
 
 SIZES = [5, 50, 200]
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
@@ -88,7 +88,11 @@ class Logs:
 
     def all_miss(self, victim: Node) -> None:
         for node in self.begins:
-            wait_until(f"{node.name} misses {victim.name}", lambda node=node: victim.peer_id in self.missed(node), 120, 0.005)
+            try:
+                wait_until(f"{node.name} misses {victim.name}", lambda node=node: victim.peer_id in self.missed(node), 120, 0.005)
+            except Failed as never:  # it may count it still, or have missed it before
+                told = [line for line in node.log().splitlines() if victim.peer_id in line]
+                raise Failed("\n".join([f"{never}; it runs: {node.running}, and said of it:", *told[-10:]])) from None
 
 
 def sent(node: Node) -> int:
