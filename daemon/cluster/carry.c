@@ -309,7 +309,7 @@ void carry_out(struct drive *d, const struct core_decision *x)
 	case CORE_SEND_DIGEST:
 		question_send(d, x->conn, PROTOCOL_HEARTBEAT_DIGEST, x->json, NULL, SEND_MS, on_sent);
 		break;
-	case CORE_CALL_ROLL: roll_call(d, x->conn, x->json); break;
+	case CORE_CALL_ROLL: heartbeat_call_roll(d, x->conn, x->json); break;
 	case CORE_SEND_SUSPECT:
 		question_send(d, x->conn, PROTOCOL_SUSPECT, x->json, NULL, SEND_MS, on_sent);
 		break;

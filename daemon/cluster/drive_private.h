@@ -82,7 +82,7 @@ void lost_send(struct drive *d, uint64_t conn, struct bytes json);
 void push_verdict(struct drive *d, const struct core_verdict *v);
 void push_deinit(struct drive *d);
 void heartbeat_serve(struct drive *d);
-void roll_call(struct drive *d, uint64_t conn, struct bytes json);
+void heartbeat_call_roll(struct drive *d, uint64_t conn, struct bytes json);
 void peers_serve(struct drive *d);
 void peers_ask(struct drive *d, uint64_t conn);
 void peers_tell(struct drive *d, uint64_t conn, struct bytes json); /* about cards */

@@ -79,7 +79,7 @@ static void on_roll_told(struct question *q, int err, struct bytes json)
 	drive_wake(d);
 }
 
-void roll_call(struct drive *d, uint64_t conn, struct bytes json)
+void heartbeat_call_roll(struct drive *d, uint64_t conn, struct bytes json)
 {
 	question_send(d, conn, PROTOCOL_ROLL, json, &roll_limits, PEERS_MS, on_roll_told);
 }

@@ -53,7 +53,7 @@ void seek_soon(struct core *c, mono_t now)
 
 /* Have records been asked for in vain for so long that dearer ways are taken? Of many neighbours one is hardly missed, and
  * where all start at once the records of all are late. */
-static bool is_stubborn(const struct core *c, mono_t now)
+static bool has_asked_in_vain(const struct core *c, mono_t now)
 {
 	bool can_wait = (!core_is_mesh(c) || probe_is_starved(c, now)) && c->class_count[CORE_MEMBER] > 0;
 
@@ -67,7 +67,7 @@ static void ask(struct core *c, struct link *l, mono_t now)
 		link_want(c, l, WANT_PEERS);
 	/* A record is better than a rumour, and less to read. */
 	if ((l->speaks & CORE_SPEAKS_STATUS) &&
-		(!(l->speaks & CORE_SPEAKS_PEERS) || is_stubborn(c, now)))
+		(!(l->speaks & CORE_SPEAKS_PEERS) || has_asked_in_vain(c, now)))
 		link_want(c, l, WANT_STATUS);
 }
 
@@ -137,7 +137,7 @@ void seek_again(struct core *c, mono_t now)
 	for (unsigned i = 0; i < ASKED_AT_ONCE && is_one(c, is_lost); i++)
 		if ((l = longest_not_asked(c, now)))
 			ask(c, l, now);
-	if (is_stubborn(c, now))
+	if (has_asked_in_vain(c, now))
 		look_further(c);
 	c->peers_wait_ms = c->peers_wait_ms * 2 < WAIT_MS_MAX ? c->peers_wait_ms * 2 : WAIT_MS_MAX;
 	core_arm(c, TIMER_PEERS, mono_add_ms(now, rng_jitter(c->rng, c->peers_wait_ms, 25)));
