@@ -6,19 +6,21 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/noise/aes.h"
+#include "proto/keys/aead.h"
 #include "proto/noise/noise.h"
 
 /* The framework reserves the last counter value. */
 #define COUNTER_UNUSABLE UINT64_MAX
 
-_Static_assert(crypto_aead_chacha20poly1305_ietf_ABYTES == NOISE_TAG_BYTES, "tag size");
-_Static_assert(crypto_aead_chacha20poly1305_ietf_KEYBYTES == NOISE_KEY_BYTES, "key size");
+_Static_assert(AEAD_TAG_BYTES == NOISE_TAG_BYTES && AEAD_KEY_BYTES_MAX == NOISE_KEY_BYTES, "the framework's sizes");
 
-_Static_assert(crypto_aead_chacha20poly1305_ietf_NPUBBYTES == NOISE_NONCE_BYTES, "nonce size");
+static enum aead aead_of(const struct noise_cipher *c)
+{
+	return c->is_aes ? AEAD_AES_256 : AEAD_CHACHA20;
+}
 
 /* Four zero bytes, then the counter: for ChaChaPoly its lowest byte first, for AESGCM its highest. */
-static void nonce_of(const struct noise_cipher *c, uint64_t n, uint8_t nonce[NOISE_NONCE_BYTES])
+static void nonce_of(const struct noise_cipher *c, uint64_t n, uint8_t nonce[AEAD_NONCE_BYTES])
 {
 	memset(nonce, 0, 4);
 	for (int i = 0; i < 8; i++)
@@ -29,13 +31,13 @@ static void nonce_of(const struct noise_cipher *c, uint64_t n, uint8_t nonce[NOI
  * next key behind the same message (the framework's Rekey()). */
 static int count(struct noise_cipher *c)
 {
-	uint8_t nonce[NOISE_NONCE_BYTES], next[NOISE_KEY_BYTES + NOISE_TAG_BYTES] = {0};
+	uint8_t nonce[AEAD_NONCE_BYTES], next[NOISE_KEY_BYTES + NOISE_TAG_BYTES] = {0};
 	int err;
 
 	if (++c->n % NOISE_AES_MESSAGES_MAX != 0 || !c->is_aes)
 		return 0;
 	nonce_of(c, COUNTER_UNUSABLE, nonce);
-	err = noise_aes_seal(c->key, nonce, BYTES_NONE, next, NOISE_KEY_BYTES);
+	err = aead_seal(AEAD_AES_256, c->key, nonce, BYTES_NONE, bytes_of(next, NOISE_KEY_BYTES), next);
 	if (!err)
 		memcpy(c->key, next, NOISE_KEY_BYTES);
 	mem_wipe(next, sizeof(next));
@@ -44,35 +46,22 @@ static int count(struct noise_cipher *c)
 
 int noise_cipher_seal(struct noise_cipher *c, struct bytes ad, uint8_t *at, size_t len)
 {
-	uint8_t nonce[NOISE_NONCE_BYTES];
+	uint8_t nonce[AEAD_NONCE_BYTES];
 
 	if (c->n == COUNTER_UNUSABLE)
 		return P2P_ERR_CRYPTO;
 	nonce_of(c, c->n, nonce);
-	if (!c->is_aes)
-		(void)crypto_aead_chacha20poly1305_ietf_encrypt_detached(
-			at, at + len, NULL, at, len, ad.at, ad.len, NULL, nonce, c->key);
-	else if (noise_aes_seal(c->key, nonce, ad, at, len))
-		return P2P_ERR_CRYPTO;
-	return count(c);
+	return aead_seal(aead_of(c), c->key, nonce, ad, bytes_of(at, len), at) ? P2P_ERR_CRYPTO : count(c);
 }
 
 int noise_cipher_open(struct noise_cipher *c, struct bytes ad, struct bytes sealed, uint8_t *to)
 {
-	uint8_t nonce[NOISE_NONCE_BYTES];
-	size_t len;
-	int err;
+	uint8_t nonce[AEAD_NONCE_BYTES];
 
-	if (sealed.len < NOISE_TAG_BYTES || c->n == COUNTER_UNUSABLE)
+	if (c->n == COUNTER_UNUSABLE)
 		return P2P_ERR_CRYPTO;
-	len = sealed.len - NOISE_TAG_BYTES;
 	nonce_of(c, c->n, nonce);
-	if (c->is_aes)
-		err = noise_aes_open(c->key, nonce, ad, sealed, to);
-	else
-		err = crypto_aead_chacha20poly1305_ietf_decrypt_detached(
-			to, NULL, sealed.at, len, sealed.at + len, ad.at, ad.len, nonce, c->key);
-	return err ? P2P_ERR_CRYPTO : count(c);
+	return aead_open(aead_of(c), c->key, nonce, ad, sealed, to) ? P2P_ERR_CRYPTO : count(c);
 }
 
 static void hmac(const uint8_t key[32], struct bytes a, struct bytes b, uint8_t out[32])

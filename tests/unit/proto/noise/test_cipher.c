@@ -3,7 +3,7 @@
  * counter, tampering. */
 #include <sodium.h>
 
-#include "proto/noise/aes.h"
+#include "proto/keys/aead.h"
 #include "proto/noise/noise.h"
 #include "tests/lib/fixed_rng.h"
 #include "tests/lib/p2ptest.h"
@@ -204,7 +204,7 @@ static void the_counter_of_aes_is_64_bits_big_endian(void **state)
 	uint8_t box[3 + NOISE_TAG_BYTES] = "abc", want[3 + NOISE_TAG_BYTES] = "abc";
 
 	(void)state;
-	assert_ok(noise_aes_seal(c.key, nonce, BYTES_NONE, want, 3));
+	assert_ok(aead_seal(AEAD_AES_256, c.key, nonce, BYTES_NONE, bytes_of(want, 3), want));
 	assert_ok(noise_cipher_seal(&c, BYTES_NONE, box, 3));
 	assert_bytes(bytes_of(box, sizeof(box)), bytes_of(want, sizeof(want)));
 }
