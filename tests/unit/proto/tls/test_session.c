@@ -38,8 +38,6 @@ static void two_sides_learn_who_the_other_is(void **state)
 	run(&d, &l, 0);
 	assert_ready(&d, &l);
 	assert_true(d.t.proof.speaks_yamux && l.t.proof.speaks_yamux);
-	assert_string_equal(
-		gnutls_protocol_get_name(gnutls_protocol_get_version(d.t.session)), "TLS1.3");
 	say(&d, &l, BYTES_LIT("hello"));
 	say(&l, &d, BYTES_LIT("hello yourself"));
 	pair_deinit(&d, &l);
@@ -192,9 +190,9 @@ static void without_a_muxer_offered_it_is_asked_for_by_name(void **state)
 
 static void the_listeners_order_of_ciphers_counts(void **state)
 {
-	static const gnutls_cipher_algorithm_t want[2] = {
-		[TLS_AES_FIRST] = GNUTLS_CIPHER_AES_128_GCM,
-		[TLS_CHACHA20_FIRST] = GNUTLS_CIPHER_CHACHA20_POLY1305,
+	static const enum aead want[2] = {
+		[TLS_AES_FIRST] = AEAD_AES_128,
+		[TLS_CHACHA20_FIRST] = AEAD_CHACHA20,
 	};
 	struct side d, l;
 
@@ -206,7 +204,7 @@ static void the_listeners_order_of_ciphers_counts(void **state)
 		pair_begin(&d, &l);
 		run(&d, &l, 0);
 		assert_ready(&d, &l);
-		assert_int_equal(gnutls_cipher_get(d.t.session), want[order]);
+		assert_int_equal(d.t.to.cipher, want[order]);
 	}
 	assert_in_range(tls_order_of_cpu(), TLS_AES_FIRST, TLS_CHACHA20_FIRST);
 	pair_deinit(&d, &l);
@@ -265,7 +263,7 @@ static void an_answer_without_room_ends_the_handshake(void **state)
 	pair_deinit(&d, &l);
 }
 
-static void keys_change_in_the_middle(void **state)
+static void a_key_that_is_worn_is_changed(void **state)
 {
 	struct side d, l;
 
@@ -273,13 +271,78 @@ static void keys_change_in_the_middle(void **state)
 	pair_init(&d, &l);
 	pair_begin(&d, &l);
 	run(&d, &l, 0);
-	d.t.out = &d.out;
-	assert_int_equal(gnutls_session_key_update(d.t.session, GNUTLS_KU_PEER), 0);
-	run(&d, &l, 0);
-	assert_ok(l.err);
+	d.t.to.count = l.t.from.count = TLS_RECORDS_MAX - 1;
+	say(&d, &l, BYTES_LIT("the last one"));
+	assert_true(l.t.from.count == TLS_RECORDS_MAX);
 	say(&d, &l, BYTES_LIT("with new keys"));
-	say(&l, &d, BYTES_LIT("me too"));
-	say(&d, &l, BYTES_LIT("fine"));
+	assert_int_equal(l.t.from.count, 1);
+	say(&l, &d, BYTES_LIT("mine will do"));
+	pair_deinit(&d, &l);
+}
+
+/* One record of the dialer's, under its key, with whatever type. */
+static void slip_in(struct side *d, struct side *l, uint8_t type, struct bytes what)
+{
+	uint8_t *record = buf_grow(&d->out, TLS_HEADER_BYTES + what.len + TLS_BEHIND_BYTES);
+
+	if (what.len)
+		memcpy(record + TLS_HEADER_BYTES, what.at, what.len);
+	assert_ok(tls_way_seal(&d->t.to, type, record, what.len));
+	(void)fly(d, l, 0);
+}
+
+static void what_is_sealed_rightly_may_still_be_out_of_place(void **state)
+{
+	static const uint8_t much[TLS_CONTENT_BYTES_MAX + 1] = {1};
+	static const struct {
+		uint8_t type, alert;
+		struct bytes what;
+	} cases[] = {
+		{0, 10, BYTES_LIT("\0\0")}, /* padding alone */
+		{TLS_CHANGE_CIPHER, 10, BYTES_LIT("\1")},
+		{TLS_ALERT, 10, BYTES_LIT("\2")},
+		{TLS_ALERT, 10, BYTES_LIT("\1\0\1\0")},
+		{TLS_HANDSHAKE, 10, BYTES_LIT("")},
+		{TLS_HANDSHAKE, 10, BYTES_LIT("\x0d\0\0\0")}, /* asks for a certificate */
+		{TLS_HANDSHAKE, 10, BYTES_LIT("\x18\0\0\1\2")},
+		{TLS_HANDSHAKE, 10, BYTES_LIT("\x18\0\0\2\0")},
+		{TLS_HANDSHAKE, 10, BYTES_LIT(TLS_NEW_KEYS TLS_NEW_KEYS)}, /* the second is under the old key */
+		{TLS_APPLICATION, 22, {much, sizeof(much)}},
+	};
+	struct side d, l;
+
+	(void)state;
+	pair_init(&d, &l);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		pair_begin(&d, &l);
+		run(&d, &l, 0);
+		slip_in(&d, &l, cases[i].type, cases[i].what);
+		assert_failed(&l, P2P_ERR_PROTOCOL, "tls_protocol", cases[i].alert, true);
+		assert_int_equal(l.got.len, 0);
+		(void)fly(&l, &d, 0);
+		assert_failed(&d, P2P_ERR_REFUSED, "tls_alert_received", cases[i].alert, false);
+	}
+	pair_deinit(&d, &l);
+}
+
+static void later_messages_may_be_cut_anywhere_but_not_interrupted(void **state)
+{
+	const struct bytes both = BYTES_LIT("\4\0\0\3abc" TLS_NEW_KEYS);
+	struct side d, l;
+
+	(void)state;
+	pair_init(&d, &l);
+	for (size_t cut = 1; cut < both.len; cut++) {
+		pair_begin(&d, &l);
+		run(&d, &l, 0);
+		slip_in(&d, &l, TLS_HANDSHAKE, bytes_head(both, cut));
+		slip_in(&d, &l, TLS_HANDSHAKE, bytes_from(both, cut));
+		assert_ok(tls_way_renew(&d.t.to));
+		say(&d, &l, BYTES_LIT("behind both"));
+		slip_in(&d, &l, TLS_HANDSHAKE, bytes_head(both, cut));
+		slip_in(&d, &l, TLS_APPLICATION, BYTES_LIT("between"));
+		assert_int_equal(l.err, cut == 7 ? 0 : P2P_ERR_PROTOCOL);
+	}
 	pair_deinit(&d, &l);
 }
 
@@ -396,7 +459,7 @@ static void a_session_stays_within_its_memory(void **state)
 	assert_ready(&d, &l);
 	say(&d, &l, BYTES_LIT("x"));
 	idle = heap() - before;
-	WITHIN(idle, (size_t)2 * 24 * 1024);
+	WITHIN(idle, (size_t)2 * 4 * 1024);
 	print_message("two sessions: %zu bytes shaking hands, %zu idle\n", shaking, idle);
 	pair_deinit(&d, &l);
 }
@@ -417,7 +480,9 @@ int main(void)
 		cmocka_unit_test(much_is_sealed_at_once_in_full_records),
 		cmocka_unit_test(without_room_nothing_is_sealed_and_nothing_lost),
 		cmocka_unit_test(an_answer_without_room_ends_the_handshake),
-		cmocka_unit_test(keys_change_in_the_middle),
+		cmocka_unit_test(a_key_that_is_worn_is_changed),
+		cmocka_unit_test(what_is_sealed_rightly_may_still_be_out_of_place),
+		cmocka_unit_test(later_messages_may_be_cut_anywhere_but_not_interrupted),
 		cmocka_unit_test(goodbye_is_heard_and_the_other_direction_goes_on),
 		cmocka_unit_test(a_dead_session_says_so),
 		cmocka_unit_test(records_of_the_wrong_kind_or_size_are_refused_by_their_header),

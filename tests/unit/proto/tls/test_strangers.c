@@ -361,7 +361,7 @@ static void a_server_that_wants_another_group_is_reached_all_the_same(void **sta
 	assert_ok(d.err);
 	assert_true(tls_is_ready(&d.t));
 	assert_true(peer_id_eq(&d.t.proof.peer, &f.id));
-	assert_int_equal(gnutls_group_get(d.t.session), GNUTLS_GROUP_SECP256R1);
+	assert_int_equal(gnutls_group_get(s.session), GNUTLS_GROUP_SECP256R1);
 	stranger_deinit(&s);
 	side_deinit(&d);
 	buf_deinit(&der);
@@ -524,19 +524,71 @@ static void tls_1_2_is_refused(void **state)
 }
 
 /* An established session with a stranger that dials us. */
-static void make_friends(struct stranger *s, struct side *l, struct forge *f)
+static void make_friends(struct stranger *s, struct side *l, struct forge *f, const char *priority)
 {
 	struct buf der = BUF_INIT;
 
 	forge_init(f, 24);
 	side_init(l, 2, false);
 	side_begin(l);
-	stranger_init(s, CLIENT, tls_priority(TLS_AES_FIRST));
+	stranger_init(s, CLIENT, priority);
 	stranger_offer(s, "/yamux/1.0.0");
 	stranger_show(s, forge_make(f, &der), f->key, 1);
 	meet(s, l);
 	assert_true(tls_is_ready(&l->t));
 	buf_deinit(&der);
+}
+
+/* `text` there and back, in records that GnuTLS makes and opens. */
+static void exchange(struct stranger *s, struct side *us, struct bytes text)
+{
+	uint8_t got[TLS_CONTENT_BYTES_MAX];
+	ssize_t n = GNUTLS_E_AGAIN;
+
+	assert_int_equal(gnutls_record_send2(s->session, text.at, text.len, text.len < 100 ? 100 : 0, 0), text.len);
+	buf_reset(&us->got);
+	deliver(us, buf_bytes(&s->out));
+	buf_reset(&s->out);
+	assert_bytes(buf_bytes(&us->got), text);
+	assert_ok(tls_seal(&us->t, text, &s->in));
+	for (int i = 0; i < 2 && n == GNUTLS_E_AGAIN; i++) /* a change of keys may come first */
+		n = gnutls_record_recv(s->session, got, sizeof(got));
+	assert_int_equal(n, text.len);
+	assert_bytes(bytes_of(got, text.len), text);
+}
+
+static void our_records_are_those_of_gnutls_with_each_cipher_and_after_new_keys(void **state)
+{
+	static const char *const priorities[] = {
+		[AEAD_CHACHA20] = "NORMAL:-CIPHER-ALL:+CHACHA20-POLY1305",
+		[AEAD_AES_128] = "NORMAL:-CIPHER-ALL:+AES-128-GCM",
+		[AEAD_AES_256] = "NORMAL:-CIPHER-ALL:+AES-256-GCM",
+	};
+	static const uint8_t much[TLS_CONTENT_BYTES_MAX] = {1, 2, 3}; /* it ends as padding does */
+
+	(void)state;
+	for (enum aead cipher = AEAD_CHACHA20; cipher <= AEAD_AES_256; cipher++) {
+		struct stranger s;
+		struct side l;
+		struct forge f;
+
+		make_friends(&s, &l, &f, priorities[cipher]);
+		assert_int_equal(l.t.to.cipher, cipher);
+		for (int i = 0; i < 300; i++) /* the count has a second byte */
+			exchange(&s, &l, BYTES_LIT("little"));
+		assert_int_equal(gnutls_session_key_update(s.session, 0), 0);
+		exchange(&s, &l, bytes_of(much, sizeof(much)));
+		assert_int_equal(l.t.to.count, 301);
+		assert_int_equal(gnutls_session_key_update(s.session, GNUTLS_KU_PEER), 0);
+		exchange(&s, &l, bytes_of(much, sizeof(much)));
+		exchange(&s, &l, BYTES_LIT("little"));
+		assert_int_equal(l.t.to.count, 2);
+		tls_bye(&l.t, &s.in);
+		assert_int_equal(gnutls_record_recv(s.session, (uint8_t[1]){0}, 1), 0);
+		stranger_deinit(&s);
+		side_deinit(&l);
+		forge_deinit(&f);
+	}
 }
 
 static void records_without_content_are_counted(void **state)
@@ -546,7 +598,7 @@ static void records_without_content_are_counted(void **state)
 	struct forge f;
 
 	(void)state;
-	make_friends(&s, &l, &f);
+	make_friends(&s, &l, &f, tls_priority(TLS_AES_FIRST));
 	for (int i = 0; i < TLS_EMPTY_IN_A_ROW_MAX; i++)
 		assert_true(gnutls_record_send2(s.session, "", 0, 100, 0) >= 0); /* padding alone */
 	deliver(&l, buf_bytes(&s.out));
@@ -618,6 +670,7 @@ int main(void)
 		cmocka_unit_test(a_client_in_compatibility_mode_hears_its_session_id),
 		cmocka_unit_test(a_key_that_shares_no_secret_is_refused),
 		cmocka_unit_test(tls_1_2_is_refused),
+		cmocka_unit_test(our_records_are_those_of_gnutls_with_each_cipher_and_after_new_keys),
 		cmocka_unit_test(records_without_content_are_counted),
 		cmocka_unit_test(a_peer_may_ask_for_small_records),
 	};
