@@ -3,7 +3,9 @@
 
 #include <assert.h>
 
-#define KEEP_BYTES 1024 /* capacity that is not worth giving back while something waits */
+#define KEEP_BYTES  1024 /* capacity that is not worth giving back while something waits */
+#define PIECE_BYTES 2048 /* glibc copies more by an instruction that takes AMD's processors ten times as long where source and
+			  * target are not aligned alike, as the bytes of a packet never are */
 
 void yamux_fifo_put(struct yamux_fifo *q, struct bytes what)
 {
@@ -13,7 +15,9 @@ void yamux_fifo_put(struct yamux_fifo *q, struct bytes what)
 		buf_drop(&q->buf, q->head);
 		q->head = 0;
 	}
-	err = buf_put(&q->buf, what);
+	err = buf_reserve(&q->buf, what.len);
+	for (; !err && what.len; what = bytes_from(what, PIECE_BYTES))
+		err = buf_put(&q->buf, bytes_head(what, PIECE_BYTES));
 	assert(!err);
 	(void)err;
 }
