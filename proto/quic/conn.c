@@ -175,6 +175,8 @@ void quic_free(struct quic_conn *q)
 	buf_deinit(&q->farewell);
 	buf_deinit(&q->held.data);
 	q->ep->stats.conns--;
+	mem_wipe(q->rx_key, sizeof(q->rx_key));
+	mem_wipe(q->tx_key, sizeof(q->tx_key));
 	free(q);
 }
 

@@ -11,6 +11,7 @@
 #include "proto/quic/endpoint.h"
 #include "proto/quic/mtu.h"
 #include "proto/quic/stream.h"
+#include "proto/tls/later.h"
 #include "proto/tls/peer.h"
 
 #define QUIC_KEEP_ALIVE_MS   14000 /* and never more than half of the negotiated idle time */
@@ -28,24 +29,15 @@ struct quic_end {
 	uint64_t code;
 };
 
-/* TLS messages behind the handshake, as far as they are looked at (shake.c). */
-struct quic_tickets {
-	uint32_t bytes; /* in all */
-	uint32_t skip;  /* bytes left of the message at hand */
-	uint8_t head[4];
-	uint8_t head_len;
-};
-
-#define QUIC_KEY_BYTES_MAX 32 /* of the ciphers that QUIC knows (RFC 9001 section 5.3) */
-#define QUIC_KEYS_LATER    6 /* the newest keys, those before, and those after, of both directions */
+#define QUIC_KEYS_LATER 6 /* the newest keys, those before, and those after, of both directions */
 
 /* A key that follows those in use: made ready as QUIC asks for it (RFC 9001 section 6.3), and
  * opened by the first packet that needs it, which on most connections never comes. GnuTLS takes
  * 0.7 KB for it. */
 struct quic_key {
 	bool is_taken;
-	void *open; /* GnuTLS's; NULL: `at` waits */
-	uint8_t at[QUIC_KEY_BYTES_MAX];
+	void *open; /* GnuTLS's; NULL: not yet */
+	uint8_t at[AEAD_KEY_BYTES_MAX];
 };
 
 /* A datagram that did not fit the train at hand: it begins the next one. */
@@ -75,10 +67,13 @@ struct quic_conn {
 	int tls_code; /* of GnuTLS, when it failed */
 	uint32_t crypto_bytes;
 	bool is_confirmed, is_reset;
-	struct quic_tickets tickets;
+	struct tls_later tickets;
+	uint32_t ticket_bytes; /* in all */
 
 	/* Once the peer is proven its packets are looked at on their way (keys.c, seen.c). */
 	void *cipher; /* what GnuTLS calls it */
+	enum aead aead;
+	uint8_t rx_key[AEAD_KEY_BYTES_MAX], tx_key[AEAD_KEY_BYTES_MAX]; /* the first ones for content */
 	struct quic_key later[QUIC_KEYS_LATER];
 	int64_t rx_newest, tx_newest; /* packet numbers; -1: none */
 	uint64_t rx_seen[QUIC_SEEN_WORDS]; /* bits of the newest ones, by number modulo */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Seals and opens packets by GnuTLS, as ngtcp2's own helper does, and shows them to seen.c on the
- * way.
+ * way. Large ones go to proto/keys/aead.h where that is quicker.
  *
  * ngtcp2 does not say for which connection it seals. What it does hand over is its note of the
  * cipher, whose `native_handle` it never looks at: once the handshake is over we put the connection
@@ -11,9 +11,9 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/quic/conn.h"
+#include "proto/tls/record.h"
 
 #define CIPHERS_MAX      4096 /* numbers of GnuTLS's ciphers stay far below */
-#define LABEL_BYTES_MAX  32
 
 static struct quic_conn *conn_of(const ngtcp2_crypto_aead *aead)
 {
@@ -80,7 +80,6 @@ static int open_key(struct quic_conn *q, const ngtcp2_crypto_aead *cipher,
 		if (ngtcp2_crypto_aead_ctx_encrypt_init(ret, cipher, k->at, nonce_len))
 			return NGTCP2_ERR_CALLBACK_FAILURE;
 		k->open = ret->native_handle;
-		mem_wipe(k->at, sizeof(k->at));
 	}
 	ret->native_handle = k->open;
 	return 0;
@@ -98,6 +97,18 @@ void quic_on_delete_key(ngtcp2_conn *wire, ngtcp2_crypto_aead_ctx *key, void *ar
 
 /* ---- Packets ---- */
 
+/* The bytes of `key`, where aead.h is to do this packet; `first` has them unless it is a later one. */
+static const uint8_t *wide_key(struct quic_conn *q, const ngtcp2_crypto_aead_ctx *key, const uint8_t *first, const uint8_t *head,
+	size_t len)
+{
+	const struct quic_key *k;
+
+	if (head[0] & 0x80 || !aead_is_wide(q->aead, len)) /* long headers are of the handshake, which has other keys */
+		return NULL;
+	k = later_of(q, key);
+	return k ? k->at : first;
+}
+
 void quic_keys_watch(struct quic_conn *q)
 {
 	ngtcp2_crypto_ctx ctx = *ngtcp2_conn_get_crypto_ctx(q->wire);
@@ -114,11 +125,14 @@ int quic_on_encrypt(uint8_t *to, const ngtcp2_crypto_aead *aead, const ngtcp2_cr
 {
 	ngtcp2_crypto_aead real = cipher_of(aead);
 	struct quic_conn *q = conn_of(aead);
+	const uint8_t *wide = q ? wide_key(q, key, q->tx_key, head, plain_len) : NULL;
 	ngtcp2_crypto_aead_ctx by;
 
 	/* Before: the plaintext stands where the sealed bytes go. */
 	if (q)
 		quic_seen_out(q, bytes_of(head, head_len), bytes_of(plain, plain_len));
+	if (wide)
+		return aead_seal(q->aead, wide, nonce, bytes_of(head, head_len), bytes_of(plain, plain_len), to) ? NGTCP2_ERR_CALLBACK_FAILURE : 0;
 	if (open_key(q, &real, key, nonce_len, &by))
 		return NGTCP2_ERR_CALLBACK_FAILURE;
 	return ngtcp2_crypto_encrypt_cb(
@@ -131,13 +145,16 @@ int quic_on_decrypt(uint8_t *to, const ngtcp2_crypto_aead *aead, const ngtcp2_cr
 {
 	ngtcp2_crypto_aead real = cipher_of(aead);
 	struct quic_conn *q = conn_of(aead);
+	const uint8_t *wide = q ? wide_key(q, key, q->rx_key, head, sealed_len) : NULL;
 	ngtcp2_crypto_aead_ctx by;
 	int failed;
 
-	if (open_key(q, &real, key, nonce_len, &by))
+	if (wide)
+		failed = aead_open(q->aead, wide, nonce, bytes_of(head, head_len), bytes_of(sealed, sealed_len), to) ? NGTCP2_ERR_DECRYPT : 0;
+	else if (open_key(q, &real, key, nonce_len, &by))
 		return NGTCP2_ERR_CALLBACK_FAILURE;
-	failed = ngtcp2_crypto_decrypt_cb(
-		to, &real, &by, sealed, sealed_len, nonce, nonce_len, head, head_len);
+	else
+		failed = ngtcp2_crypto_decrypt_cb(to, &real, &by, sealed, sealed_len, nonce, nonce_len, head, head_len);
 	if (!q)
 		return failed;
 	if (failed) {
@@ -151,23 +168,6 @@ int quic_on_decrypt(uint8_t *to, const ngtcp2_crypto_aead *aead, const ngtcp2_cr
 
 /* ---- New keys (RFC 9001 section 6.1) ---- */
 
-/* HKDF-Expand-Label with an empty context (RFC 8446 section 7.1). */
-static int expand(const ngtcp2_crypto_md *md, const uint8_t *secret, size_t len, const char *label,
-	uint8_t *to, size_t to_len)
-{
-	uint8_t info[LABEL_BYTES_MAX];
-	size_t label_len = strlen(label);
-
-	assert(10 + label_len <= sizeof(info));
-	info[0] = (uint8_t)(to_len >> 8);
-	info[1] = (uint8_t)to_len;
-	info[2] = (uint8_t)(6 + label_len);
-	memcpy(info + 3, "tls13 ", 6);
-	memcpy(info + 9, label, label_len);
-	info[9 + label_len] = 0;
-	return ngtcp2_crypto_hkdf_expand(to, to_len, md, secret, len, info, 10 + label_len);
-}
-
 /* The secret that follows `now`, the nonce base and the key of it. NULL: it cannot be made. */
 static struct quic_key *next_key(
 	struct quic_conn *q, const uint8_t *now, size_t len, uint8_t *ret_secret, uint8_t *ret_iv)
@@ -176,12 +176,11 @@ static struct quic_key *next_key(
 	ngtcp2_crypto_aead real = cipher_of(&ctx->aead);
 	size_t key_len = ngtcp2_crypto_aead_keylen(&real);
 	struct quic_key *k = NULL;
-	uint8_t key[QUIC_KEY_BYTES_MAX];
+	uint8_t key[AEAD_KEY_BYTES_MAX];
 
-	if (key_len <= sizeof(key) && !expand(&ctx->md, now, len, "quic ku", ret_secret, len) &&
-		!expand(&ctx->md, ret_secret, len, "quic key", key, key_len) &&
-		!expand(&ctx->md, ret_secret, len, "quic iv", ret_iv,
-			ngtcp2_crypto_packet_protection_ivlen(&real)))
+	if (key_len <= sizeof(key) && !tls_expand(bytes_of(now, len), "quic ku", ret_secret, len) &&
+		!tls_expand(bytes_of(ret_secret, len), "quic key", key, key_len) &&
+		!tls_expand(bytes_of(ret_secret, len), "quic iv", ret_iv, ngtcp2_crypto_packet_protection_ivlen(&real)))
 		k = put_by(q, key, key_len);
 	mem_wipe(key, sizeof(key));
 	return k;

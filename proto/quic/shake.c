@@ -10,7 +10,6 @@
 
 #define ALERT_UNEXPECTED 10  /* unexpected_message */
 #define ALERT_NO_ALPN    120 /* no_application_protocol */
-#define TYPE_NEW_TICKET  4   /* NewSessionTicket (RFC 8446 section 4) */
 
 static ngtcp2_conn *wire_of(ngtcp2_crypto_conn_ref *ref)
 {
@@ -41,6 +40,21 @@ static int on_verify(gnutls_session_t session)
 	return tls_peer_confirm(&conn_of(session)->peer, session);
 }
 
+/* As ngtcp2's helper does, but that the keys for content are kept (keys.c). */
+static int on_secrets(
+	gnutls_session_t session, gnutls_record_encryption_level_t of, const void *rx, const void *tx, size_t len)
+{
+	struct quic_conn *q = conn_of(session);
+	ngtcp2_encryption_level level = ngtcp2_crypto_gnutls_from_gnutls_record_encryption_level(of);
+	bool keeps = level == NGTCP2_ENCRYPTION_LEVEL_1RTT;
+
+	if (keeps)
+		q->aead = tls_peer_cipher(session);
+	if (rx && ngtcp2_crypto_derive_and_install_rx_key(q->wire, keeps ? q->rx_key : NULL, NULL, NULL, level, rx, len))
+		return -1;
+	return tx ? ngtcp2_crypto_derive_and_install_tx_key(q->wire, keeps ? q->tx_key : NULL, NULL, NULL, level, tx, len) : 0;
+}
+
 int quic_shake_init(struct quic_conn *q, const struct quic_opts *opts)
 {
 	const gnutls_datum_t libp2p = {(unsigned char *)"libp2p", 6};
@@ -58,10 +72,10 @@ int quic_shake_init(struct quic_conn *q, const struct quic_opts *opts)
 	if (tls_peer_prepare(s, q->ep->opts.tls, q->is_dialer) ||
 		gnutls_alpn_set_protocols(s, &libp2p, 1, GNUTLS_ALPN_MANDATORY) < 0)
 		return P2P_ERR_CRYPTO;
-	return (q->is_dialer ? ngtcp2_crypto_gnutls_configure_client_session(s)
-			     : ngtcp2_crypto_gnutls_configure_server_session(s))
-		? P2P_ERR_CRYPTO
-		: 0;
+	if ((q->is_dialer ? ngtcp2_crypto_gnutls_configure_client_session : ngtcp2_crypto_gnutls_configure_server_session)(s))
+		return P2P_ERR_CRYPTO;
+	gnutls_handshake_set_secret_function(s, on_secrets);
+	return 0;
 }
 
 void quic_shake_deinit(struct quic_conn *q)
@@ -135,35 +149,17 @@ static int shake(struct quic_conn *q)
 	return 0;
 }
 
-/* Behind the handshake GnuTLS is gone. What may come there are tickets, which some servers send
- * unasked and which we have no use for; they are stepped over. Anything else, the update of keys that
- * QUIC forbids among it, ends the connection. */
+/* Behind the handshake GnuTLS is gone. Tickets may come; the update of keys that TLS has is forbidden in QUIC. */
 static int step_over(struct quic_conn *q, struct bytes in)
 {
-	struct quic_tickets *t = &q->tickets;
-
-	assert(t->bytes <= QUIC_TICKET_BYTES_MAX);
-	if (in.len > QUIC_TICKET_BYTES_MAX - t->bytes)
+	assert(q->ticket_bytes <= QUIC_TICKET_BYTES_MAX);
+	if (in.len > QUIC_TICKET_BYTES_MAX - q->ticket_bytes)
 		return quic_fault(q, "quic_churn", "TLS messages without end",
 			NGTCP2_CRYPTO_BUFFER_EXCEEDED);
-	t->bytes += (uint32_t)in.len;
-	while (in.len > 0) {
-		struct bytes piece = bytes_head(in, t->skip);
-
-		t->skip -= (uint32_t)piece.len;
-		in = bytes_from(in, piece.len);
-		while (in.len > 0 && t->skip == 0 && t->head_len < sizeof(t->head)) {
-			t->head[t->head_len++] = in.at[0];
-			in = bytes_from(in, 1);
-		}
-		if (t->head_len > 0 && t->head[0] != TYPE_NEW_TICKET)
-			return quic_fault(q, "tls_protocol", "a TLS message behind the handshake",
-				NGTCP2_CRYPTO_ERROR | ALERT_UNEXPECTED);
-		if (t->head_len < sizeof(t->head))
-			continue;
-		t->skip = (uint32_t)t->head[1] << 16 | (uint32_t)t->head[2] << 8 | t->head[3];
-		t->head_len = 0;
-	}
+	q->ticket_bytes += (uint32_t)in.len;
+	if (tls_later_read(&q->tickets, in) != TLS_LATER_NOTHING)
+		return quic_fault(q, "tls_protocol", "a TLS message behind the handshake",
+			NGTCP2_CRYPTO_ERROR | ALERT_UNEXPECTED);
 	return 0;
 }
 
