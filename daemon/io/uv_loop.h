@@ -22,7 +22,7 @@
 #include "proto/base/clock.h"
 #include "proto/base/list.h"
 
-#define LOOP_READ_BYTES     (64 * 1024) /* the one read buffer that all sockets share */
+#define LOOP_READ_BYTES     (256 * 1024) /* the one read buffer that all sockets share */
 #define LOOP_STALL_MS_MIN   500         /* a shorter standstill is told to nobody */
 
 struct loop;
