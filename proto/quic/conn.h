@@ -73,6 +73,7 @@ struct quic_conn {
 	/* Once the peer is proven its packets are looked at on their way (keys.c, seen.c). */
 	void *cipher; /* what GnuTLS calls it */
 	enum aead aead;
+	uint8_t large_count; /* of packets either way, as far as keys.c counts */
 	uint8_t rx_key[AEAD_KEY_BYTES_MAX], tx_key[AEAD_KEY_BYTES_MAX]; /* the first ones for content */
 	struct quic_key later[QUIC_KEYS_LATER];
 	int64_t rx_newest, tx_newest; /* packet numbers; -1: none */

@@ -14,6 +14,7 @@
 #include "proto/tls/record.h"
 
 #define CIPHERS_MAX      4096 /* numbers of GnuTLS's ciphers stay far below */
+#define WIDE_AFTER       64   /* large packets: the few of an idle node are not worth 0.4 MB of code in its memory */
 
 static struct quic_conn *conn_of(const ngtcp2_crypto_aead *aead)
 {
@@ -105,6 +106,10 @@ static const uint8_t *wide_key(struct quic_conn *q, const ngtcp2_crypto_aead_ctx
 
 	if (head[0] & 0x80 || !aead_is_wide(q->aead, len)) /* long headers are of the handshake, which has other keys */
 		return NULL;
+	if (q->large_count < WIDE_AFTER) {
+		q->large_count++;
+		return NULL;
+	}
 	k = later_of(q, key);
 	return k ? k->at : first;
 }
