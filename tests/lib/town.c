@@ -230,6 +230,15 @@ static void core_died(int number)
 	(void)raise(number);
 }
 
+static uint64_t watched(void)
+{
+	uint64_t nodes = 0;
+
+	for (char *at = getenv("WATCH"); at && *at; at += *at != '\0')
+		nodes |= UINT64_C(1) << strtoul(at, &at, 10) % 64;
+	return nodes;
+}
+
 struct town *town_new(const struct town_opts *o)
 {
 	struct town *t = xcalloc(1, sizeof(*t));
@@ -244,6 +253,7 @@ struct town *town_new(const struct town_opts *o)
 	(void)signal(SIGSEGV, core_died);
 	cheap_keys_begin();
 	t->o = *o;
+	t->watched = watched();
 	t->trace = UINT64_C(0xcbf29ce484222325);
 	town_face(t, &net.face);
 	t->net = net_new(&net);

@@ -74,11 +74,31 @@ static void check_list(struct town *t, struct node *n, const struct snapshot *s)
 		town_broken(t, n, "a list is in force that is not on the disk");
 }
 
+/* For who looks into a seed: what the nodes of WATCH= decide, but for pokes and what they store by the way. */
+static void show(struct town *t, const struct node *n, const struct core_decision *d)
+{
+	static const char *const names[CORE_ALERT + 1] = {[CORE_DIAL] = "dials", [CORE_CLOSE] = "closes", [CORE_GRANT] = "regrants",
+		[CORE_PING] = "pings", [CORE_PULL] = "pulls from", [CORE_PUSH] = "pushes to", [CORE_SEND_HEARTBEAT] = "beats to",
+		[CORE_SEND_DIGEST] = "passes heartbeats to", [CORE_SEND_SUSPECT] = "suspects", [CORE_SEND_ASK] = "asks through",
+		[CORE_SEND_LOST] = "shows a lost list to", [CORE_STATE] = "is", [CORE_MEMBER_UP] = "counts", [CORE_MEMBER_DOWN] = "misses",
+		[CORE_MEMBERSHIP] = "has a list from", [CORE_PUSH_FAILED] = "has failed to push to", [CORE_PULL_REFUSED] = "refuses the list of"};
+
+	if (!names[d->kind])
+		return;
+	if (d->kind == CORE_STATE)
+		print_message("%10.3f   %u is %s: %s\n", (double)town_now(t).ns / 1e9, n->index, core_state_name(d->u.state.next), d->u.state.reason);
+	else
+		print_message("%10.3f   %u %s %d, conn %llu %s\n", (double)town_now(t).ns / 1e9, n->index, names[d->kind],
+			town_index_of(t, &d->peer), (unsigned long long)d->conn, d->why ? d->why : "");
+}
+
 void town_check_decision(struct town *t, struct node *n, const struct core_decision *d)
 {
 	mono_t now = town_now(t);
 	uint32_t head[3] = {n->index, (uint32_t)d->kind, (uint32_t)d->conn};
 
+	if (n->index < 64 && (t->watched >> n->index & 1))
+		show(t, n, d);
 	mix(t, &now.ns, sizeof(now.ns));
 	mix(t, head, sizeof(head));
 	mix(t, d->peer.at, d->peer.len);

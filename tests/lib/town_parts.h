@@ -114,6 +114,7 @@ struct heard { /* by liars */
 };
 
 struct town {
+	uint64_t watched; /* a bit a node */
 	struct town_opts o;
 	struct net *net;
 	struct node *nodes;
