@@ -307,6 +307,7 @@ static void shut_out(struct core *c, struct link *l, wall_t wall, mono_t now)
 		return;
 	l->peer->outside = true;
 	alive_lose(&l->peer->alive, LOSS_OUTSIDE, now, now);
+	alive_part(&l->peer->alive); /* or its goodbye to us, its guest, would be excused as a member's is */
 	core_recount(c, l->peer, wall, now);
 }
 

@@ -450,9 +450,11 @@ static void who_takes_us_for_a_guest_proves_nothing(void **state)
 	assert_int_equal(r.state, CORE_DEGRADED);
 	assert_true(core_member_get(r.c, &friend, r.wall, r.now, &m) && !m.online);
 	assert_string_equal(m.why, "no_member_there");
-	/* Nor when it is connected anew … */
+	/* Nor when it says goodbye to its guest, or is connected anew … */
 	core_heard(r.c, 1, r.wall, r.now);
-	core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "guest_time_over", r.wall, r.now);
+	core_conn_down(r.c, 1, CORE_DOWN_REMOTE, "remote_close", r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.state, CORE_DEGRADED);
 	assert_int_equal(rig_up(&r, 2, FRIEND), CORE_MEMBER);
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_MEMBER_UP], 0);
