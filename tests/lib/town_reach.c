@@ -79,13 +79,17 @@ void town_reach_anew(struct town *t, unsigned node)
 	t->reach->dirty = true;
 }
 
-/* Nobody finds it by a conn of before. */
+/* Nobody finds it by a conn of before, nor does a kernel's word of a killed process. */
 void town_reach_moved(struct town *t, unsigned node)
 {
 	unsigned n = t->o.nodes;
 
-	for (unsigned i = 0; i < n; i++)
-		t->reach->pairs[node * n + i].met = t->reach->pairs[i * n + node].met = false;
+	for (unsigned i = 0; i < n; i++) {
+		struct pair *from = &t->reach->pairs[node * n + i], *to = &t->reach->pairs[i * n + node];
+
+		from->met = from->killed = to->met = to->killed = false;
+	}
+	t->reach->dirty = true;
 }
 
 static bool runs(const struct town *t, unsigned i)

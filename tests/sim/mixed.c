@@ -324,6 +324,22 @@ static unsigned who_signs(const struct run *r)
 	return i < r->nodes ? i : (unsigned)__builtin_ctzll(honest);
 }
 
+/* A disk may have lost the only copy of a revocation, and kept the floor: no later list reaches that. */
+static void wipe_the_stranded(struct run *r, const struct snapshot *s)
+{
+	for (unsigned i = 0; i < r->struck; i++) {
+		struct core_view v;
+
+		core_view(town_core(r->t, i), town_wall(r->t, i), town_now(r->t), &v);
+		if (v.snapshot || v.floor.reset <= s->reset.number)
+			continue;
+		end_process(r, i);
+		town_wipe(r->t, i);
+		town_start(r->t, i);
+		town_run(r->t, SETTLE_MS);
+	}
+}
+
 static void all_is_well(struct run *r)
 {
 	struct snapshot s = town_list(r->t, r->members, r->admin, 0);
@@ -332,6 +348,7 @@ static void all_is_well(struct run *r)
 
 	if (held && held->reset.number)
 		(void)snapshot_put_reset(&s, &held->reset); /* as who signs does; there is room */
+	wipe_the_stranded(r, &s);
 	(void)town_publish(r->t, at, &s);
 	town_run(r->t, 10000);
 	/* One that moved while it was no member is nowhere until the others ask DNS. */
