@@ -176,6 +176,7 @@ static void review_link(struct core *c, struct link *l, wall_t wall, mono_t now)
 	if ((klass == CORE_GUEST || klass == CORE_CONTACT) && l->klass == CORE_ADMIN && !wall_is_zero(l->proven_until) &&
 		!members_is_revoked(&c->members, &l->peer->id))
 		return; /* his proof counts, whoever signed the list */
+	l->leaving &= klass != CORE_MEMBER; /* it is taken in again before it has gone */
 	if (klass == l->klass || l->leaving)
 		return;
 	if ((klass == CORE_GUEST && (was_member || l->peer->was_member)) || (klass == CORE_CONTACT && was_member)) {

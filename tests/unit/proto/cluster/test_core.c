@@ -468,6 +468,24 @@ static void who_takes_us_for_a_guest_proves_nothing(void **state)
 	rig_end(&r);
 }
 
+static void who_is_taken_in_again_before_it_has_gone_keeps_its_conn(void **state)
+{
+	struct snapshot without = snapshot_of("2026-06-01T12:30:00Z", 2), with = snapshot_of("2026-06-01T12:31:00Z", 3);
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 3);
+	assert_int_equal(rig_up(&r, 1, THIRD), CORE_MEMBER);
+	assert_int_equal(rig_push(&r, 0, &without), SNAPSHOT_OK);
+	assert_int_equal(core_conn_class(r.c, 1), CORE_GUEST);
+	assert_int_equal(rig_push(&r, 0, &with), SNAPSHOT_OK);
+	rig_pass(&r, 900);
+	assert_int_equal(core_conn_class(r.c, 1), CORE_MEMBER);
+	rig_end(&r);
+	snapshot_deinit(&without);
+	snapshot_deinit(&with);
+}
+
 /* The list that it shows proves it, and is looked at once; a stranger's is worth nothing. */
 static void a_guest_that_was_a_member_is_told_that_it_is_none(void **state)
 {
@@ -616,6 +634,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(ten_forged_proofs_are_enough),
 		cmocka_unit_test(explain_names_the_cause_first),
 		cmocka_unit_test(who_takes_us_for_a_guest_proves_nothing),
+		cmocka_unit_test(who_is_taken_in_again_before_it_has_gone_keeps_its_conn),
 		cmocka_unit_test(a_guest_that_was_a_member_is_told_that_it_is_none),
 		cmocka_unit_test(dials_are_bounded_and_another_peer_costs_the_address),
 		cmocka_unit_test(what_the_segment_says_moves_nobody_but_members),
