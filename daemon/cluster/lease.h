@@ -12,8 +12,6 @@
 
 struct lease_drive;
 
-#define LEASE_MEMBERS_MAX 512 /* who wants a lease connects to all members; of more, nobody gets a majority */
-
 struct lease_opts {
 	struct loop *loop; /* all borrowed; all outlive the drive */
 	struct swarm *swarm;

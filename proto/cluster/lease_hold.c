@@ -238,7 +238,7 @@ static void judge(struct leases *l, struct want *w, mono_t now)
 	else if (!peer_id_is_none(&w->holder))
 		w->why = LEASES_WHY_HELD;
 	else if (answers < lease_quorum(l))
-		w->why = LEASES_WHY_MAJORITY;
+		w->why = l->member_count > LEASES_MEMBERS_MAX ? LEASES_WHY_LARGE : LEASES_WHY_MAJORITY;
 	tell_refused(l, w, now);
 }
 

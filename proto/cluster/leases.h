@@ -31,6 +31,7 @@
 #define LEASES_WANTS_MAX   64  /* that one node holds or waits for; one more is refused */
 #define LEASES_WAITERS_MAX 16  /* of one name in order; further ones come after them */
 #define LEASES_LATER_MAX   256 /* answers that wait for the disk; the next asker is told to repeat */
+#define LEASES_MEMBERS_MAX 512 /* who wants a name is connected to all members for it; of more, to its neighbours alone */
 #define LEASES_REFUSED_MS  10000 /* a name that is not to be had is told of so often */
 #define LEASES_CONFLICTS_MAX 16 /* members with a twin; the oldest is forgotten */
 
@@ -130,7 +131,8 @@ size_t leases_held(const struct leases *l);
 	X(NO_VOTE, "no_vote", "this node is no member, or another machine has its key")            \
 	X(FULL, "full", "there are as many leases as fit")                                         \
 	X(BUSY, "busy", "others want it at the same moment, or disks are slow")                    \
-	X(DRAINED, "drained", "this node is drained")
+	X(DRAINED, "drained", "this node is drained")                                              \
+	X(LARGE, "large", "of more than 512 members a node is connected to too few for a majority")
 enum leases_why {
 #define X(id, name, text) LEASES_WHY_##id,
 	LEASES_WHYS(X)

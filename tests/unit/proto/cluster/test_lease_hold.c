@@ -527,6 +527,25 @@ static void it_names_who_has_it_or_what_most_say(void **state)
 	}
 }
 
+/* The list has its two entries over and over, which count for the majority all the same. */
+static void of_too_many_members_that_is_the_reason(void **state)
+{
+	struct snapshot many = list_of("2026-06-01T12:30:00Z", 2), two = many;
+	struct snapshot_member members[LEASES_MEMBERS_MAX + 1];
+
+	(void)state;
+	for (size_t i = 0; i <= LEASES_MEMBERS_MAX; i++)
+		members[i] = two.members[i % 2];
+	many.members = members;
+	many.member_count = LEASES_MEMBERS_MAX + 1;
+	leases_list(node, &many, wall(), now());
+	want(TERM, false);
+	pass(2000);
+	assert_int_equal(news.kind, LEASES_REFUSED);
+	assert_int_equal(news.why, LEASES_WHY_LARGE);
+	snapshot_deinit(&two);
+}
+
 static void the_token_is_larger_than_what_its_own_voter_promised(void **state)
 {
 	struct lease_ask take = {.what = LEASE_TAKE, .name = "db", .term_ms = TERM, .list = snapshot_stamp(&list)};
@@ -743,6 +762,7 @@ int main(void)
 		TEST(a_new_list_spoils_no_round),
 		TEST(who_is_named_next_insists_for_a_second),
 		TEST(it_names_who_has_it_or_what_most_say),
+		TEST(of_too_many_members_that_is_the_reason),
 		TEST(the_token_is_larger_than_what_its_own_voter_promised),
 		TEST(a_token_that_was_given_back_is_not_used_again),
 		TEST(promises_that_are_nearly_over_are_renewed_first),
