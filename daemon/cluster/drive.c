@@ -143,7 +143,8 @@ static void on_identified(void *arg, const struct identify_news *n)
 
 	if (n->err) {
 		log_debug("NETWORK", "identify_failed", kv_peer("peer_id", n->peer), kv_err("error", n->err));
-		/* Until a member has said what it speaks it gets no heartbeat, however long the conn stands. */
+		/* Until a member has said what it speaks it gets no heartbeat, however long the conn stands: so it
+		 * is asked for as long, one question in IDENTIFY_MS. */
 		if (n->err == P2P_ERR_TIMEOUT && !n->is_push && (klass == CORE_MEMBER || klass == CORE_OPEN))
 			(void)identify_ask(d->o.identify, n->conn); /* fails when the conn is gone */
 		return;
