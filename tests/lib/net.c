@@ -192,7 +192,7 @@ static void stop(struct net *n, unsigned host, bool say_so)
 			p->end[end].tag = NULL;
 			if (say_so && p->established && p->end[end].open)
 				net_queue(p, end, BYTES_NONE, true);
-			else
+			else if (!say_so || !p->established) /* else its kernel goes on with what was closed before */
 				net_flow_drop(&p->flow[end]);
 			p->end[end].open = false;
 		}
@@ -304,6 +304,11 @@ void net_send(struct net_pipe *p, unsigned end, struct bytes m)
 	p->net->messages++;
 	p->net->bytes += m.len;
 	net_queue(p, end, m, false);
+}
+
+void net_is_quic(struct net_pipe *p)
+{
+	p->is_quic = true;
 }
 
 void net_close(struct net_pipe *p, unsigned end)

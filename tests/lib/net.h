@@ -3,7 +3,7 @@
  *
  * Hosts are numbers. Between them run pipes that behave like TCP connections of a modest kernel:
  * messages arrive in order, a lost segment is sent again after 200 ms, then 200, 400,
- * 800, …, nothing behind it overtakes it, nothing new is sent meanwhile; acknowledgements get lost
+ * 800, … (over QUIC after 26 ms and a round trip), nothing behind it overtakes it, nothing new is sent meanwhile; acknowledgements get lost
  * as well, and ride on whatever goes the other way. A host can be cut off from
  * another in one direction or both, its process can freeze (the kernel goes on acknowledging), be
  * killed (the kernel closes its pipes), or the machine can vanish (whoever sends to it later gets a
@@ -86,6 +86,7 @@ struct net_pipe *net_connect(struct net *n, unsigned from, unsigned to, uint64_t
 void net_send(struct net_pipe *p, unsigned end, struct bytes m);
 /* A packet that asks for nothing and is not sent again. */
 void net_poke(struct net_pipe *p, unsigned end);
+void net_is_quic(struct net_pipe *p); /* from now on */
 /* Closes; nothing more is told to this end. */
 void net_close(struct net_pipe *p, unsigned end);
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #define RTO_US        200000
+#define PTO_US        26000
 #define DOUBT_US  10000 /* SWARM_UNREACHABLE_MS: a report that nobody is there may be forged */
 #define RTO_SHIFT_MAX 9  /* about a hundred seconds, as Linux has it */
 #define RTO_TRIES     12 /* then the kernel gives the pipe up */
@@ -112,9 +113,10 @@ static void start_rto(struct net_pipe *p, unsigned end)
 {
 	struct flow *f = &p->flow[end];
 	unsigned shift = f->backoff < RTO_SHIFT_MAX ? f->backoff : RTO_SHIFT_MAX;
+	int64_t first_us = p->is_quic ? PTO_US + 2 * p->net->o.latency_us_max : RTO_US;
 
 	f->timing = true;
-	net_plan(p->net, (int64_t)RTO_US << shift, EVENT_RTO, p, end)->what = ++f->timer_turn;
+	net_plan(p->net, first_us << shift, EVENT_RTO, p, end)->what = ++f->timer_turn;
 }
 
 /* The timer rings only where something was lost: whether it was is known at once, and a queue without the timers of

@@ -36,6 +36,7 @@ struct net_pipe {
 	struct list node;
 	uint64_t ref;
 	bool established, failed;
+	bool is_quic;
 	bool stranded; /* one of its addresses is gone */
 	unsigned syn_tries;
 	unsigned events; /* out that point here */

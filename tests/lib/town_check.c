@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LOOK_EVERY     16   /* events between two looks at every member of a node; as many as members, if that is more */
+#define LOOK_EVERY     16   /* views of a node between two looks at every member of it */
+#define LOOK_ALWAYS    32   /* nodes; of more a view takes so long that not each event is followed by one */
 #define RELAY_SLACK_MS 6000 /* between a signature and the instant that others give it */
 
 void town_broken(struct town *t, const struct node *n, const char *fmt, ...)
@@ -107,8 +108,11 @@ void town_check_decision(struct town *t, struct node *n, const struct core_decis
 	mix(t, d->json.at, d->json.len);
 	if (d->kind == CORE_STATE)
 		check_state(t, n, &d->u.state);
-	if (d->kind == CORE_MEMBERSHIP)
+	if (d->kind == CORE_MEMBERSHIP) {
 		check_list(t, n, d->u.membership.snapshot);
+		if (n->state == CORE_UNCONFIGURED)
+			n->taken_in = now;
+	}
 }
 
 static void check_member(struct town *t, struct node *n, const struct core_member *m)
@@ -160,7 +164,7 @@ void town_check_node(struct town *t, struct node *n)
 {
 	struct core_view v;
 
-	if (t->o.unchecked)
+	if (t->o.unchecked || (t->o.nodes > LOOK_ALWAYS && n->events++ % (t->o.nodes / 8) != 0))
 		return;
 	core_view(n->core, town_wall(t, n->index), town_now(t), &v);
 	if (snapshot_stamp_cmp(&v.floor, &n->floor_seen) < 0)
@@ -177,6 +181,6 @@ void town_check_node(struct town *t, struct node *n)
 	if (mono_before(core_deadline(n->core), town_now(t)) &&
 		mono_before(n->trouble, town_now(t)))
 		town_broken(t, n, "a deadline has passed unnoticed");
-	if (n->looks++ % (t->o.nodes > LOOK_EVERY ? t->o.nodes : LOOK_EVERY) == 0)
+	if (n->looks++ % LOOK_EVERY == 0)
 		look_at_all(t, n, &v);
 }

@@ -70,6 +70,8 @@ struct disk {
 };
 
 struct node {
+	uint64_t events;
+	mono_t taken_in; /* when a list last came to it as no member: it asks before it counts again */
 	unsigned index;
 	bool up;
 	struct core *core;

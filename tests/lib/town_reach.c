@@ -132,7 +132,7 @@ static void see_direct(struct town *t)
 			bool listed = runs(t, a) && core_is_member(t->nodes[a].core, &t->nodes[a].id) &&
 				      core_is_member(t->nodes[a].core, &t->nodes[b].id);
 
-			p->met &= meets && p->meets;
+			p->met &= meets && p->meets && (p->listed || !listed);
 			/* Who was removed has to be told first. Who is taken in looks whom it reaches. */
 			if ((meets && !p->meets) || (listed && !p->listed))
 				p->until = town_now(t);
@@ -295,6 +295,8 @@ void town_reach_check(struct town *t, mono_t next)
 		return;
 	if (r->dirty && (t->o.nodes <= LARGE || mono_since_ms(town_now(t), r->looked) >= LARGE_MS))
 		update(t);
+	if (r->dirty) /* what was seen last is of another town */
+		return;
 	if (!mono_before(r->first_end, next))
 		return;
 	for (unsigned i = 0; i < t->o.nodes; i++)

@@ -433,7 +433,7 @@ static void note_down(struct town *t, struct node *n, const struct core_decision
 	if (!other || !other->up || net_is_frozen(t->net, other->index) ||
 		strcmp(d->why, "removed") == 0 || !town_lists(t, other->index, n->index) || town_is_liar(t, n->index) || town_is_liar(t, other->index))
 		return;
-	if (mono_before(calm, other->trouble) || mono_before(calm, n->trouble) ||
+	if (mono_reached(town_now(t), n->taken_in) || mono_before(calm, other->trouble) || mono_before(calm, n->trouble) ||
 		mono_before(calm, *town_pair(t, n->index, other->index)))
 		return;
 	if (getenv("SEED"))
@@ -611,6 +611,8 @@ static void on_open(void *of, unsigned host, struct net_pipe *p, unsigned end)
 		w->dial = plan->id;
 		w->quic = maddr_kind(&plan->addrs[plan->at]) == MADDR_QUIC;
 		w->spare = town_is_spare(&plan->addrs[plan->at]);
+		if (w->quic)
+			net_is_quic(w->pipe);
 		say(w, HELLO_1, bytes_of((uint8_t[]){w->quic, w->spare}, 2));
 	}
 }

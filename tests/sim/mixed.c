@@ -24,7 +24,9 @@
 #define SEEDS_IN_CI 24
 #define CALM_MS     60000
 #define RESOLVE_MS  60000 /* names are resolved again after that */
-#define SETTLE_MS   20000 /* of them: from then on nobody misses anybody who lives */
+#define SETTLE_MS   20000 /* of them: from then on nobody misses anybody who lives; … */
+#define SPREAD_MS   50000 /* … beyond a full mesh, when the next heartbeat of each has come round */
+#define KNOCK_MS    2000  /* who has refused a list is shown it again when its minute as a guest is over, and it comes anew */
 #define STRUCK_MAX  60
 #define SPARSE_FROM 24 /* nodes; they have a third of all as neighbours, 24 at most */
 #define ROUNDS      6
@@ -427,7 +429,7 @@ static void run(uint64_t seed)
 		if (round % 2)
 			mend(&r);
 		net_loss(town_net(r.t), 0);
-		town_run(r.t, SETTLE_MS);
+		town_run(r.t, is_sparse ? SPREAD_MS : SETTLE_MS);
 		missed = town_false_downs(r.t);
 		town_run(r.t, CALM_MS - SETTLE_MS);
 		if (round % 2 && town_false_downs(r.t) != missed)
@@ -435,6 +437,7 @@ static void run(uint64_t seed)
 		if (round % 2 || !is_sparse) /* there nobody counts whose clock is far from ours */
 			no_majority_is_denied(&r);
 		if (round % 2) {
+			town_run(r.t, KNOCK_MS);
 			all_agree(&r);
 			all_is_well(&r);
 		}
