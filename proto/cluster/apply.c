@@ -200,6 +200,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 	if (c->configured && !was_configured)
 		ask_old_conns(c, now);
 	recount_all(c, wall, now);
+	probe_review(c, wall, now);
 	tell(c, &d);
 	tell_revoked(c, old);
 	mesh_plan_all(c, now);

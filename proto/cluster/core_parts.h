@@ -126,6 +126,8 @@ void probe_first(struct core *c, struct link *l); /* it counts as soon as it ans
 void probe_heard(struct core *c, struct link *l);
 void probe_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mono_t now);
 void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now);
+/* The majority is another one: it may depend on who was given more time. */
+void probe_review(struct core *c, wall_t wall, mono_t now);
 void probe_ask(struct core *c, struct link *l, mono_t now);
 void probe_stalled(struct core *c, int64_t ms, mono_t now);
 void probe_urged(struct core *c, struct link *l, mono_t now); /* it does not hear us: is it so? */

@@ -176,6 +176,7 @@ struct link {
 	mono_t told_at;  /* when we last told others */
 	mono_t met;      /* when it surely heard us last: at the question of the newest pong */
 	mono_t pinged;   /* the first question since that has no pong; MONO_ZERO = none */
+	mono_t pinged_last; /* the newest question */
 	mono_t urged_at; /* it said that it does not hear us, and no pong has come since; ZERO = no */
 	mono_t urged_again_at; /* …and said so last */
 	mono_t spare_from;     /* another way is sought since then; MONO_ZERO = no */

@@ -29,8 +29,8 @@
  *
  * A kernel sends again what was lost, also for a process that stands still by then. So what is heard may be
  * old, and only an answer tells how old. After one that was late the next question follows at once. Where the
- * majority depends on it, the conn counts for 4.4 s from the question that was answered, whatever is heard;
- * but the next answer may take as long as the last one, and a tenth more: the line may have become slow.
+ * majority depends on it, the conn counts for 4.4 s from the question that was answered, whatever is heard.
+ * As the line may have become slow, nobody waits for one answer to ask again: a question leaves each second.
  *
  * A node that has to wait for a processor again and again, in a cluster of more than 16, says and asks less: where many
  * share a machine each word makes others wait, and they would go on missing each other for ever. It is sure of a silence by
@@ -285,10 +285,11 @@ static void note_lateness(struct core *c, struct link *l, int64_t ns, int64_t rt
 	l->late = (uint8_t)__builtin_popcount(l->late_bits);
 }
 
-/* Did the last answer take far longer than others did? Then what is heard may be as old. */
+/* Did the last answer take far longer than others did, or than a line does? Then what is heard may be as old. */
 static bool was_late(const struct core *c, const struct link *l)
 {
-	return l->answer_min_ns > 0 && l->last_rtt_ns - l->answer_min_ns > c->dead_ms / 4 * NS_PER_MS;
+	return (l->answer_min_ns > 0 && l->last_rtt_ns - l->answer_min_ns > c->dead_ms / 4 * NS_PER_MS) ||
+	       l->last_rtt_ns > c->dead_ms * 3 / 8 * NS_PER_MS;
 }
 
 /* When a pong is late enough to ask through others. */
@@ -307,8 +308,7 @@ bool probe_is_late(const struct link *l, mono_t now)
 static mono_t pong_limit(const struct core *c, const struct link *l)
 {
 	if (was_late(c, l))
-		return mono_max(mono_add_ns(l->pinged, l->last_rtt_ns + l->last_rtt_ns / 10),
-			mono_add_ms(l->met, c->dead_ms * 11 / 10));
+		return mono_add_ms(l->met, c->dead_ms * 11 / 10);
 	return mono_max(mono_add_ms(l->pinged, patience_ms(l, c->dead_ms * 5 / 8, c->dead_ms)),
 		mono_add_ms(l->met, c->dead_ms * 7 / 8));
 }
@@ -329,6 +329,20 @@ static mono_t urge_limit(const struct core *c, const struct link *l)
 	return mono_add_ms(l->urged_at, c->dead_ms * 3 / 4);
 }
 
+static void ping(struct core *c, struct link *l, mono_t now)
+{
+	link_want(c, l, WANT_PING);
+	l->pinged_last = now;
+}
+
+/* Two more follow one that has no answer. */
+static mono_t ask_again_at(const struct core *c, const struct link *l)
+{
+	if (l->pinged.ns == MONO_ZERO.ns || mono_since_ms(l->pinged_last, l->pinged) > c->dead_ms / 3)
+		return MONO_NEVER;
+	return mono_add_ms(l->pinged_last, c->dead_ms / 4);
+}
+
 static void await_pong(struct core *c, struct link *l, mono_t now)
 {
 	mono_t next = MONO_NEVER;
@@ -339,6 +353,7 @@ static void await_pong(struct core *c, struct link *l, mono_t now)
 			next = mono_add_ms(now, CORE_CLOSE_LOOK_MS);
 		if (!mono_reached(pong_soft_at(c, l), now))
 			next = mono_min(next, pong_soft_at(c, l));
+		next = mono_min(next, mono_max(ask_again_at(c, l), now));
 	}
 	if (l->urged_at.ns != MONO_ZERO.ns)
 		next = mono_min(next, urge_limit(c, l));
@@ -361,8 +376,9 @@ void probe_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mon
 	l->last_rtt_ns = rtt_ns;
 	if (was_late(c, l) && l->pinged.ns == MONO_ZERO.ns && c->configured && link_is_member(l) &&
 		l->peer->link == l) {
-		link_want(c, l, WANT_PING);
-		l->pinged = now;
+		if (!mono_before(l->met, l->pinged_last)) /* else the next one is under way */
+			ping(c, l, now);
+		l->pinged = l->pinged_last;
 		await_pong(c, l, now);
 	}
 	if (!l->has_rtt) {
@@ -389,7 +405,7 @@ void probe_ask(struct core *c, struct link *l, mono_t now)
 	l->asked = true;
 	l->asked_at = now;
 	l->told_at = MONO_ZERO;
-	link_want(c, l, WANT_PING);
+	ping(c, l, now);
 	if (l->pinged.ns == MONO_ZERO.ns) {
 		l->pinged = now;
 		await_pong(c, l, now);
@@ -487,7 +503,7 @@ static void fell_silent(struct core *c, struct link *l, mono_t lost, mono_t ende
 	l->silent = true;
 	/* Others have a moment to bring the answer of one that does not hear us, but no more time in all than one that is silent. */
 	if (probe_is_unanswered(c, l, now))
-		until = mono_min(until, mono_add_ms(l->pinged, c->dead_ms));
+		until = mono_min(until, was_late(c, l) && core_is_close(c, now) ? pong_limit(c, l) : mono_add_ms(l->pinged, c->dead_ms));
 	if (deaf)
 		alive_excuse(&l->peer->alive, until);
 	doubts_lose(c, l->peer, deaf ? LOSS_DEAF : LOSS_SILENCE, lost, ended, now);
@@ -525,6 +541,11 @@ void probe_pong_missing(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	bool complains = l->urged_at.ns != MONO_ZERO.ns && mono_reached(urge_limit(c, l), now);
 
+	if (mono_reached(ask_again_at(c, l), now)) {
+		l->pinged_last = now;
+		if (!probe_is_starved(c, now))
+			link_want(c, l, WANT_PING);
+	}
 	if (complains && mono_since_ms(now, l->urged_again_at) > URGED_MS) {
 		l->urged_at = MONO_ZERO;
 		complains = false;
@@ -544,7 +565,7 @@ static void suspect(struct core *c, struct link *l, mono_t now)
 	if (!l->suspected) {
 		l->suspected = true;
 		c->suspected++;
-		link_want(c, l, WANT_PING); /* a datagram may have been lost */
+		ping(c, l, now); /* a datagram may have been lost */
 	}
 	ask_round(c, now, ROUND_HEARD_MS);
 	if (just_stalled(c, now) ||
@@ -638,6 +659,8 @@ void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 			mono_min(c->doubt_until, mono_add_ms(now, SOFT_MS_MIN)));
 		return;
 	}
+	if (!l->peer->asking)
+		through_doubt(c, l->peer, now); /* witnesses may have come since */
 	hard_at = proves_until(c, l, now);
 	if (has_signed)
 		dead_at = mono_min(mono_max(hard_at, mono_add_ms(signed_at, c->dead_ms)),
@@ -669,4 +692,14 @@ void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 	next = sooner(next, hard_at, now);
 	next = sooner(next, dead_at, now);
 	timer_arm(&c->timers, &l->timer, next);
+}
+
+void probe_review(struct core *c, wall_t wall, mono_t now)
+{
+	for (struct peer *p = c->peers; p; p = p->hh.next) {
+		if (link_is_member(p->link) && p->link->asked && !p->link->silent && probe_is_overdue(c, p->link, now))
+			probe_timer(c, p->link, wall, now);
+		if (link_is_member(p->link) && !p->link->silent && probe_is_overdue(c, p->link, now))
+			probe_pong_missing(c, p->link, wall, now);
+	}
 }

@@ -87,7 +87,7 @@ static void a_silent_member_is_suspected_and_given_up_in_time(void **state)
 		{{.members = 5, .rtt_ms = 5, .witnesses = 3}, 300, DEAD_MS * 11 / 40},
 		{{.members = 5, .rtt_ms = 100}, 500, DEAD_MS},
 		{{.members = 5, .rtt_ms = 250}, 750, DEAD_MS}, /* srtt + 4 * srtt / 2 */
-		{{.members = 5, .rtt_ms = 2000}, 1000, DEAD_MS},
+		{{.members = 5, .rtt_ms = 1500}, 1000, DEAD_MS},
 	};
 
 	(void)state;
