@@ -5,11 +5,10 @@
 #include <assert.h>
 
 #define PROBE_MS         1000 /* give or take a tenth, so that nodes do not march in step */
-#define PROBE_FEW_MS     500  /* the same, with few members over QUIC: it costs little then */
-#define PROBE_FEWEST_MS  400  /* …of whom there are but one or two others */
+#define PROBE_FEW_MS     500  /* the same over QUIC with three others, who would leave each other alone for too long … */
+#define PROBE_FEWEST_MS  400  /* … and with one or two */
 #define POKES            3    /* in each of these turns */
-#define POKES_FEW        4
-#define FEWEST_LINKS     2
+#define FEW_LINKS        3
 
 /* Where all are asked within seconds it is the one that was not heard of for longest. Of many it is any
  * that was not heard of in this turn: a heartbeat comes to all at once, and all would come to its sender
@@ -32,6 +31,12 @@ static size_t unheard(const struct core *c, mono_t now, size_t skip, struct link
 	return n;
 }
 
+/* Are there enough that once a second will do, if all keep to an order? */
+static bool takes_turns(const struct core *c)
+{
+	return c->configured && (c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS || c->untold_count > FEW_LINKS);
+}
+
 /* The next but so many in the list, and that grows by one with each second of a clock that all have. Where a clock is
  * wrong, two may come to the same one. */
 struct link *probe_in_turn(const struct core *c, size_t nth, size_t of, wall_t wall)
@@ -40,7 +45,7 @@ struct link *probe_in_turn(const struct core *c, size_t nth, size_t of, wall_t w
 	const struct peer *p;
 	size_t others, step;
 
-	if (!c->configured || c->class_count[CORE_MEMBER] <= CORE_FEW_MEMBERS)
+	if (!takes_turns(c))
 		return NULL;
 	others = s->member_count - 1;
 	step = 1 + ((size_t)(wall.sec % (int64_t)others) + nth * others / of) % others;
@@ -64,11 +69,14 @@ static void ask_one(struct core *c, wall_t wall, mono_t now)
 		probe_ask(c, l, now);
 }
 
-/* The end of an ID is as good as drawn. */
+/* Of few each has its share of the second. Of many those who come to one member stand evenly apart in the list, and any
+ * moment is as good: the end of an ID is as if drawn. */
 static int64_t phase_ns(const struct core *c)
 {
 	uint32_t end;
 
+	if (c->class_count[CORE_MEMBER] <= CORE_FEW_MEMBERS)
+		return (int64_t)c->me->listed_at * NS_PER_SEC / (int64_t)c->members.held.member_count;
 	assert(c->self.len >= sizeof(end));
 	memcpy(&end, c->self.at + c->self.len - sizeof(end), sizeof(end));
 	return end % NS_PER_SEC;
@@ -76,13 +84,12 @@ static int64_t phase_ns(const struct core *c)
 
 void probe_next(struct core *c, wall_t wall, mono_t now)
 {
-	bool few = c->untold_count > 0 && c->untold_count <= CORE_FEW_MEMBERS;
-	int64_t turn_ms = !few ? PROBE_MS : c->untold_count > FEWEST_LINKS ? PROBE_FEW_MS : PROBE_FEWEST_MS;
+	int64_t turn_ms = c->untold_count == 0 ? PROBE_MS : c->untold_count == FEW_LINKS ? PROBE_FEW_MS : PROBE_FEWEST_MS;
 
-	if (c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS) /* once in each second, at a moment of our own */
+	if (takes_turns(c)) /* once in each second, at a moment of our own */
 		core_arm(c, TIMER_PROBE, mono_add_ns(now, NS_PER_SEC + phase_ns(c) - wall.nsec));
 	else
 		core_arm(c, TIMER_PROBE, mono_add_ms(now, rng_jitter(c->rng, turn_ms, 10)));
 	ask_one(c, wall, now);
-	poke_some(c, few ? POKES_FEW : POKES, wall);
+	poke_some(c, POKES, wall);
 }

@@ -285,7 +285,7 @@ static void a_conn_is_overdue_by_silence_or_for_want_of_an_answer(void **state)
 		/* After a late answer the next one decides, on bad lines, too. */
 		{.pinged_ms = 1103, .met_ms = 4400, .late = 4, .last_ms = 1002, .unanswered = true, .overdue = true},
 		{.pinged_ms = 1103, .met_ms = 4400, .late = 4, .last_ms = 1001},
-		{.pinged_ms = 1102, .met_ms = 4400, .late = 4, .last_ms = 1002},
+		{.pinged_ms = 1, .met_ms = 4400, .late = 4, .last_ms = 3000, .unanswered = true, .overdue = true},
 		{.pinged_ms = 1103, .met_ms = 4399, .late = 4, .last_ms = 1002},
 		/* And a question that is open for dead_after counts on every line. */
 		{.pinged_ms = DEAD_MS, .met_ms = DEAD_MS, .late = 2, .unanswered = true, .overdue = true},
@@ -528,17 +528,20 @@ static void all_are_asked_once_a_second_when_one_is_doubted(void **state)
 static void of_few_the_one_unheard_for_longest_is_asked(void **state)
 {
 	(void)state;
-	for (unsigned members = 17; members <= 18; members++) {
-		uint64_t last = 0;
+	for (unsigned members = 4; members <= 5; members++) {
+		uint64_t last = 0, seen = 0;
 		struct rig r;
 
 		meet(&r, members);
-		for (unsigned conn = 1; conn < members; conn++)
-			core_heard(r.c, conn, r.wall, r.now);
-		later(&r, 1000);
-		probe_next(r.c, r.wall, r.now);
-		assert_int_equal(asked(&r, &last), 1);
-		assert_int_equal(last == 1, members == 17); /* of more any that was not heard of in this turn */
+		for (unsigned turn = 1; turn < members; turn++) {
+			for (unsigned conn = 1; conn < members; conn++)
+				core_pong(r.c, conn, MS, r.wall, r.now);
+			later(&r, 1000);
+			probe_next(r.c, r.wall, r.now);
+			assert_int_equal(asked(&r, &last), 1);
+			seen |= UINT64_C(1) << last;
+		}
+		assert_int_equal(seen, members == 4 ? 0x2 : 0x1e); /* of more each in its turn */
 		rig_end(&r);
 	}
 }
@@ -548,7 +551,7 @@ static void few_that_may_end_untold_are_asked_more_often(void **state)
 	static const struct {
 		unsigned members;
 		int64_t turn_ms;
-	} rows[] = {{2, 400}, {3, 400}, {4, 500}, {17, 500}, {18, 0}};
+	} rows[] = {{2, 400}, {3, 400}, {4, 500}, {5, 0}, {18, 0}};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -560,11 +563,60 @@ static void few_that_may_end_untold_are_asked_more_often(void **state)
 		if (turn_ms) {
 			assert_in_range(mono_since_ms(r.c->global[TIMER_PROBE].at, r.now), turn_ms * 9 / 10, turn_ms * 11 / 10);
 		} else {
-			/* Of many, each has a moment of its own in every second. */
+			/* Of more, each has a moment of its own in every second. */
 			later(&r, mono_since_ms(r.c->global[TIMER_PROBE].at, r.now));
 			probe_next(r.c, r.wall, r.now);
 			assert_in_range(mono_since_ms(r.c->global[TIMER_PROBE].at, r.now), 999, 1001);
 		}
+		rig_end(&r);
+	}
+}
+
+static void of_five_each_has_its_fifth_of_the_second(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	meet(&r, 5);
+	for (size_t place = 0; place < 5; place++) {
+		r.c->me->listed_at = place;
+		probe_next(r.c, r.wall, r.now);
+		assert_int_equal(wall_add_ns(r.wall, mono_since_ns(r.c->global[TIMER_PROBE].at, r.now)).nsec, place * 200 * MS);
+	}
+	rig_end(&r);
+}
+
+static void on_a_slow_line_a_question_leaves_each_second(void **state)
+{
+	static const int64_t answers_ms[] = {0, 2500}; /* none; each after so long */
+
+	(void)state;
+	for (size_t i = 0; i < 2; i++) {
+		mono_t sent[16];
+		size_t count = 0, answered = 0;
+		struct link *l;
+		struct rig r;
+
+		meet(&r, 5);
+		timer_stop(&r.c->timers, &r.c->global[TIMER_PROBE]);
+		l = link_find(r.c, 1);
+		probe_ask(r.c, l, r.now);
+		for (int64_t ms = 0; ms < 9900; ms += 100) {
+			probe_heard(r.c, l); /* its silence is another matter */
+			if (answers_ms[i] && answered < count && mono_since_ms(r.now, sent[answered]) == answers_ms[i]) {
+				probe_pong(r.c, l, answers_ms[i] * MS, r.wall, r.now);
+				answered++;
+			}
+			if (timer_is_armed(&l->pong_timer) && mono_reached(l->pong_timer.at, r.now))
+				probe_pong_missing(r.c, l, r.wall, r.now);
+			if (l->wants & WANT_PING) {
+				assert_true(count == 0 || mono_since_ms(r.now, sent[count - 1]) == 1000);
+				sent[count++] = r.now;
+			}
+			rig_look(&r);
+			later(&r, 100);
+		}
+		assert_int_equal(count, answers_ms[i] ? 10 : 3);
 		rig_end(&r);
 	}
 }
@@ -689,6 +741,8 @@ int main(void)
 		cmocka_unit_test(all_are_asked_once_a_second_when_one_is_doubted),
 		cmocka_unit_test(of_few_the_one_unheard_for_longest_is_asked),
 		cmocka_unit_test(few_that_may_end_untold_are_asked_more_often),
+		cmocka_unit_test(of_five_each_has_its_fifth_of_the_second),
+		cmocka_unit_test(on_a_slow_line_a_question_leaves_each_second),
 		cmocka_unit_test(who_alone_is_silent_gets_a_little_longer),
 		cmocka_unit_test(who_signs_lives_until_its_signature_is_old),
 		cmocka_unit_test(who_got_more_time_is_looked_at_often),
