@@ -32,11 +32,13 @@
 #define TAKEN_EACH_MS 2
 
 /* Were everybody to ask a slow member of a large cluster at once, it would only become slower: there it has longer
- * to answer by itself. */
+ * to answer by itself. But not from who is about to give it up, and would ask then. */
 static bool has_time(const struct core *c, const struct link *l, mono_t now)
 {
 	int64_t ms = c->dead_ms * 5 / 8;
 
+	if (!probe_is_rough(c, now) && probe_witnesses(c, l->peer, now) >= probe_witnesses_needed(c))
+		return false;
 	return c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS && mono_since_ms(now, l->heard) < ms &&
 	       (l->pinged.ns == MONO_ZERO.ns || mono_since_ms(now, l->pinged) < ms);
 }

@@ -167,6 +167,21 @@ static void nobody_dies_of_lost_packets(void **state)
 	}
 }
 
+/* Of so many, three that miss one for a moment are soon found. */
+static void nor_does_one_of_fifty(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
+		struct town *t = town_new(&(struct town_opts){.nodes = 50, .members = 50, .seed = seed, .bootstraps = 8, .quic = true});
+
+		town_run(t, 120000);
+		net_loss(town_net(t), 30);
+		town_run(t, 240000);
+		assert_int_equal(town_false_downs(t), 0);
+		town_free(t);
+	}
+}
+
 static void slow_links_kill_nobody(void **state)
 {
 	(void)state;
@@ -296,6 +311,7 @@ int main(void)
 		cmocka_unit_test(a_vanished_machine_is_known_within_seconds),
 		cmocka_unit_test(of_two_and_three_a_frozen_one_is_known_too),
 		cmocka_unit_test(nobody_dies_of_lost_packets),
+		cmocka_unit_test(nor_does_one_of_fifty),
 		cmocka_unit_test(slow_links_kill_nobody),
 		cmocka_unit_test(a_node_that_slept_accuses_nobody),
 		cmocka_unit_test(idle_members_ask_little),
