@@ -33,6 +33,7 @@ class Ours:
     calm_s = 120  # who has just joined still asks around
     rest_s = 10  # between two deaths: many in a row make nodes patient
     gone = re.compile(r"action=member_offline .*?peer_id=(\w+)")
+    back = re.compile(r"action=member_online .*?peer_id=(\w+)")
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -57,6 +58,7 @@ class Serf(Ours):
     name = "Serf"
     calm_s, rest_s = 30, 2
     gone = re.compile(r"EventMemberFailed: (\w+)")
+    back = re.compile(r"EventMemberJoin: (\w+)")
 
     def prepare(self) -> None:
         self.start(self.cluster[0])
@@ -109,9 +111,18 @@ def idle(nodes: list[Node]) -> dict[str, float]:
             "idle: resident memory, MB": statistics.mean(memory_mb(n.proc.pid)[0] for n in nodes)}
 
 
+def counts(program: Ours, node: Node, other: Node) -> bool:
+    said = [line for line in node.log().splitlines() if other.peer_id in line]
+    words = [word for line in said for word in (program.gone, program.back) if other.peer_id in word.findall(line)]
+    return words[-1:] == [program.back]
+
+
 def known_after(program: Ours, net: Net, victim: Node, how: str) -> float:
     time.sleep(program.rest_s + random.random())
-    logs = Logs(program, [n for n in program.cluster if n is not victim and n.running])
+    others = [n for n in program.cluster if n is not victim and n.running]
+    for node in others:  # who misses it already has nothing to log of its death
+        wait_until(f"{node.name} counts {victim.name}", lambda node=node: counts(program, node, victim), 120, 0.5)
+    logs = Logs(program, others)
     if how == "cut off":
         net.unplug(victim.netns)
     began = time.monotonic()
