@@ -49,8 +49,6 @@
 /* What tls_seal() makes of `len` bytes at most: a header, type and tag around each record, a change
  * of keys, and that for records of 511 bytes, the least that a peer may ask for. */
 #define TLS_SEALED_BYTES_MAX(len) ((len) + ((len) / 511 + 1) * 22 + 64)
-/* What one write is to hold, for the best speed: sixteen full records (performance.md D1). */
-#define TLS_SEAL_BYTES_BEST (16 * TLS_CONTENT_BYTES_MAX)
 
 struct tls_opts {
 	bool initiator;
@@ -115,9 +113,9 @@ bool tls_is_ready(const struct tls *t);
  * (Its refusal would come as "tls_alert_received" from tls_open().) */
 bool tls_is_accepted(const struct tls *t);
 
-/* Seals `plain` (at least one byte; not in `out`), as full records, and appends them. Gather:
- * TLS_SEAL_BYTES_BEST at once. P2P_ERR_TOO_LARGE, with nothing appended and nothing lost, when
- * `out` has no room for TLS_SEALED_BYTES_MAX(plain.len). P2P_ERR_CRYPTO "tls_internal". */
+/* Seals `plain` (at least one byte; not in `out`), as full records, and appends them.
+ * P2P_ERR_TOO_LARGE, with nothing appended and nothing lost, when `out` has no room for
+ * TLS_SEALED_BYTES_MAX(plain.len). P2P_ERR_CRYPTO "tls_internal". */
 int tls_seal(struct tls *t, struct bytes plain, struct buf *out);
 
 /* The same in place, for one record: append 1 to `content_max` bytes to `out` between the two. `out` has room for

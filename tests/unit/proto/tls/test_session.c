@@ -220,7 +220,8 @@ static void much_is_sealed_at_once_in_full_records(void **state)
 	pair_init(&d, &l);
 	pair_begin(&d, &l);
 	run(&d, &l, 0);
-	memset(buf_grow(&plain, TLS_SEAL_BYTES_BEST), 'x', TLS_SEAL_BYTES_BEST);
+	for (int i = 0; i < 16; i++)
+		memset(buf_grow(&plain, TLS_CONTENT_BYTES_MAX), 'x', TLS_CONTENT_BYTES_MAX);
 	assert_ok(tls_seal(&d.t, buf_bytes(&plain), &d.out));
 	assert_int_equal(d.out.len, plain.len + (size_t)16 * 22);
 	for (size_t at = 0; at < d.out.len; at += len, records++)
