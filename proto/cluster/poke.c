@@ -6,7 +6,7 @@
  * look at it and no answer. The report alone is no verdict, since anybody can forge it: it makes the
  * owner ask the peer on the spot (swarm.h: SWARM_UNREACHABLE_MS), and conn_down comes of silence only.
  *
- * Whatever the number of members, each is poked by all others together some three to eight times a
+ * Whatever the number of members, each is poked by all others together some three to six times a
  * second, and asked as well (probe.c), which is as good as a poke: the first of them learns of its end within
  * a quarter of a second in the mean, and tells others, who ask it themselves. Each does all its pokes of a
  * turn in one go, because it is waking up that costs.

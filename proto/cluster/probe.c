@@ -61,6 +61,7 @@
 #define ROUND_AGAIN_MS   1000
 #define ROUND_LINKS_MAX  16 /* asked because one is silent; when more are than chance explains, all are */
 #define ROUND_HEARD_MS   300 /* who was heard of later need not be asked in a round */
+#define AGAIN_MS_MIN     500 /* a peer takes four questions a second, and ends the conn of who asks more */
 #define GRACE_MS         2000
 #define URGED_MS         1500 /* who still does not hear us says so every second */
 #define STARVED_MS       10000 /* stalls no farther apart than that … */
@@ -335,12 +336,12 @@ static void ping(struct core *c, struct link *l, mono_t now)
 	l->pinged_last = now;
 }
 
-/* Two more follow one that has no answer. */
+/* One that has no answer is followed by others for half of dead_after. */
 static mono_t ask_again_at(const struct core *c, const struct link *l)
 {
 	if (l->pinged.ns == MONO_ZERO.ns || mono_since_ms(l->pinged_last, l->pinged) > c->dead_ms / 3)
 		return MONO_NEVER;
-	return mono_add_ms(l->pinged_last, c->dead_ms / 4);
+	return mono_add_ms(l->pinged_last, c->dead_ms / 4 > AGAIN_MS_MIN ? c->dead_ms / 4 : AGAIN_MS_MIN);
 }
 
 static void await_pong(struct core *c, struct link *l, mono_t now)
