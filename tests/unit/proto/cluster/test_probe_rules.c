@@ -621,6 +621,27 @@ static void on_a_slow_line_a_question_leaves_each_second(void **state)
 	}
 }
 
+/* Of five, one is missed and one has been silent for longer than it may if it matters. Then a living one is put out. */
+static void a_new_list_ends_the_time_that_a_silent_one_was_given(void **state)
+{
+	struct snapshot s = snapshot_of("2026-06-01T12:30:00Z", 4);
+	struct rig r;
+
+	(void)state;
+	meet(&r, 5);
+	core_conn_down(r.c, 2, CORE_DOWN_REMOTE, "remote_eof", r.wall, r.now);
+	probe_ask(r.c, link_find(r.c, 1), r.now);
+	later(&r, DEAD_MS * 7 / 8);
+	for (unsigned conn = 3; conn <= 4; conn++)
+		core_pong(r.c, conn, MS, r.wall, r.now);
+	rig_look(&r);
+	assert_int_equal(r.c->online, 4);
+	assert_int_equal(rig_push(&r, 0, &s), SNAPSHOT_OK);
+	assert_int_equal(r.c->state, CORE_DEGRADED);
+	rig_end(&r);
+	snapshot_deinit(&s);
+}
+
 /* ---- giving up ---- */
 
 /* After how long without a word conn 1 is closed. */
@@ -741,6 +762,7 @@ int main(void)
 		cmocka_unit_test(all_are_asked_once_a_second_when_one_is_doubted),
 		cmocka_unit_test(of_few_the_one_unheard_for_longest_is_asked),
 		cmocka_unit_test(few_that_may_end_untold_are_asked_more_often),
+		cmocka_unit_test(a_new_list_ends_the_time_that_a_silent_one_was_given),
 		cmocka_unit_test(of_five_each_has_its_fifth_of_the_second),
 		cmocka_unit_test(on_a_slow_line_a_question_leaves_each_second),
 		cmocka_unit_test(who_alone_is_silent_gets_a_little_longer),
