@@ -35,7 +35,7 @@ PLANTED = ROOT / "tests" / "sim" / "planted"
 DECIDE = {
     "acceptance": ["cluster/accept", "cluster/sources", "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check"],
     "state": ["cluster/state"],
-    "evidence": ["cluster/alive", "cluster/beat", "cluster/probe", "cluster/restart", "cluster/through"],
+    "evidence": ["cluster/alive", "cluster/beat", "cluster/probe", "cluster/pongs", "cluster/restart", "cluster/through"],
     "time": ["cluster/clocks"],
     "floor": ["cluster/members"],
     "leases": ["cluster/lease_hold", "cluster/lease_vote", "cluster/leases"],

@@ -23,14 +23,7 @@
  * a moment is left for its signature to come round. Whether it is online meanwhile is another matter:
  * only what it answers through others counts.
  *
- * One way to a member may be cut while the other is whole. Over QUIC it is heard then, and only it can
- * notice: it tells us that we do not answer. If it does not answer us either within 3 s of that (three
- * quarters of dead_after), whatever else of it arrives, the conn does not count here too.
- *
- * A kernel sends again what was lost, also for a process that stands still by then. So what is heard may be
- * old, and only an answer tells how old. After one that was late the next question follows at once. Where the
- * majority depends on it, the conn counts for 4.4 s from the question that was answered, whatever is heard.
- * As the line may have become slow, nobody waits for one answer to ask again: a question leaves each second.
+ * One that is heard and does not answer is the matter of pongs.c.
  *
  * A node that has to wait for a processor again and again, in a cluster of more than 16, says and asks less: where many
  * share a machine each word makes others wait, and they would go on missing each other for ever. It is sure of a silence by
@@ -45,15 +38,7 @@
 
 #define SOFT_MS_MIN      500
 #define SOFT_MS_CALM     300  /* where all answers come at once */
-#define CALM_RTT_MS      100  /* …which is what the last ones took, with room for how they differ */
-#define CALM_AGAIN_MS    30000 /* …and none was late on any conn for so long */
-#define SLOW_BURST       3    /* of many conns: no more than so many in a row were, … */
-#define SLOW_EACH_MS     5000 /* … and one in each such time */
-#define SLOW_TOGETHER_MS 900
 #define SOFT_MS_FIRST    1000 /* before the first round trip was measured */
-#define LATE_QUIC_MS     22 /* it waits for the delay of acknowledgements at least, 25 ms */
-#define LATE_TCP_MS      180
-#define QUICK_MS         200 /* a round trip */
 #define UNSTEADY_MS      300 /* …beyond which a line is slow, rather than one that loses packets */
 #define WITNESS_FRESH_MS 2000
 #define WITNESSES_MAX    3
@@ -61,17 +46,14 @@
 #define ROUND_AGAIN_MS   1000
 #define ROUND_LINKS_MAX  16 /* asked because one is silent; when more are than chance explains, all are */
 #define ROUND_HEARD_MS   300 /* who was heard of later need not be asked in a round */
-#define AGAIN_MS_MIN     500 /* a peer takes four questions a second, and ends the conn of who asks more */
 #define GRACE_MS         2000
-#define URGED_MS         1500 /* who still does not hear us says so every second */
 #define STARVED_MS       10000 /* stalls no farther apart than that … */
 #define STARVED_STALLS   3     /* …and so many of them: this node is starved */
 #define STARVED_BURST    4     /* members of whose silence it tells others at once; further ones … */
 #define STARVED_EACH_MS  1000  /* … one each */
 #define REPLACE_MS_MAX   30000 /* a silent conn is kept for so long while a new one is sought */
 
-/* For how long an answer may well take, within bounds. */
-static int64_t patience_ms(const struct link *l, int64_t least, int64_t most)
+int64_t probe_patience_ms(const struct link *l, int64_t least, int64_t most)
 {
 	int64_t ms = SOFT_MS_FIRST;
 
@@ -86,7 +68,7 @@ static int64_t patience_ms(const struct link *l, int64_t least, int64_t most)
  * everybody. */
 static bool loses_packets(const struct core *c, mono_t now)
 {
-	return c->late_at.ns != MONO_ZERO.ns && mono_since_ms(now, c->late_at) < CALM_AGAIN_MS;
+	return c->late_at.ns != MONO_ZERO.ns && mono_since_ms(now, c->late_at) < CORE_CALM_AGAIN_MS;
 }
 
 bool probe_is_starved(const struct core *c, mono_t now)
@@ -111,8 +93,8 @@ bool probe_is_rough(const struct core *c, mono_t now)
 static bool is_calm(const struct core *c, const struct link *l, mono_t now)
 {
 	if (are_many(c))
-		return l->answer_min_ns < CALM_RTT_MS * NS_PER_MS && !probe_is_rough(c, now);
-	return l->has_rtt && l->late == 0 && l->srtt_ns + 4 * l->rttvar_ns < CALM_RTT_MS * NS_PER_MS &&
+		return l->answer_min_ns < CORE_CALM_RTT_MS * NS_PER_MS && !probe_is_rough(c, now);
+	return l->has_rtt && l->late == 0 && l->srtt_ns + 4 * l->rttvar_ns < CORE_CALM_RTT_MS * NS_PER_MS &&
 	       !loses_packets(c, now);
 }
 
@@ -121,7 +103,7 @@ static int64_t soft_ms(const struct core *c, const struct link *l, mono_t now)
 {
 	if (is_calm(c, l, now)) /* whom others miss is doubted sooner */
 		return probe_witnesses(c, l->peer, now) > 0 ? SOFT_MS_CALM / 2 : SOFT_MS_CALM;
-	return patience_ms(l, SOFT_MS_MIN, c->dead_ms / 4);
+	return probe_patience_ms(l, SOFT_MS_MIN, c->dead_ms / 4);
 }
 
 /* Are its answers quick, but for some that take long, as where packets get lost? Where all take long a
@@ -149,14 +131,14 @@ static bool many_are_silent(const struct core *c)
 	return c->suspected >= 2 && 2 * c->suspected >= c->class_count[CORE_MEMBER];
 }
 
-static bool just_stalled(const struct core *c, mono_t now)
+bool probe_just_stalled(const struct core *c, mono_t now)
 {
 	return mono_before(now, c->doubt_until) && !round_is_over(c);
 }
 
 const char *probe_doubt(const struct core *c, mono_t now)
 {
-	if (just_stalled(c, now))
+	if (probe_just_stalled(c, now))
 		return "stalled";
 	return many_are_silent(c) ? "many_links_silent" : NULL;
 }
@@ -196,7 +178,7 @@ static mono_t agreed_at(const struct core *c, const struct link *l, mono_t now)
 			since = mono_min(since, mono_max(mono_add_ms(t->list[i].since, -SOFT_MS_CALM), l->heard));
 	if (is_calm(c, l, now))
 		return mono_max(mono_add_ms(since, c->dead_ms * 11 / 40), mono_add_ms(l->asked_at, c->dead_ms * 3 / 20));
-	return mono_max(mono_add_ms(since, patience_ms(l, c->dead_ms / 2, c->dead_ms * 3 / 4)),
+	return mono_max(mono_add_ms(since, probe_patience_ms(l, c->dead_ms / 2, c->dead_ms * 3 / 4)),
 		mono_add_ms(l->asked_at, c->dead_ms * 3 / 8));
 }
 
@@ -218,18 +200,9 @@ static void calm(struct core *c, struct link *l)
 	l->silent = l->one_way;
 }
 
-/* It hears us, or is none of our business any more. */
-static void both_ways(struct core *c, struct link *l)
-{
-	l->urged_at = l->pinged = MONO_ZERO;
-	timer_stop(&c->timers, &l->pong_timer);
-	if (l->one_way)
-		l->one_way = l->silent = false;
-}
-
 void probe_forget(struct core *c, struct link *l)
 {
-	both_ways(c, l);
+	pongs_forget(c, l);
 	calm(c, l);
 	timer_stop(&c->timers, &l->timer);
 }
@@ -253,145 +226,10 @@ void probe_heard(struct core *c, struct link *l)
 	timer_stop(&c->timers, &l->timer);
 }
 
-/* Answers that are slow together count as one: something happened, and is over. */
-static void note_slow(struct core *c, mono_t now)
-{
-	if (mono_since_ms(now, c->slow_at) < SLOW_TOGETHER_MS)
-		return;
-	c->slow_at = now;
-	if (!bucket_take(&c->slow_rate, SLOW_BURST, SLOW_EACH_MS, now))
-		c->rough_until = mono_max(c->rough_until, mono_add_ms(now, CALM_AGAIN_MS));
-}
-
-/* A packet that was lost is sent again after a timeout, which an answer that is merely slow does not wait
- * for: neither a busy machine nor a long queue is packet loss. QUIC measures the round trip of the packet that
- * got through, so what is beyond it was spent on waiting; TCP waits for at least a fifth of a second. */
-static void note_lateness(struct core *c, struct link *l, int64_t ns, int64_t rtt_ns, mono_t now)
-{
-	int64_t usual_ns, waited_ms;
-
-	if (ns <= 0 || rtt_ns < 0)
-		return;
-	if (l->answer_min_ns == 0 || ns < l->answer_min_ns)
-		l->answer_min_ns = ns;
-	usual_ns = l->ends_untold ? rtt_ns : l->answer_min_ns;
-	waited_ms = (ns - usual_ns) / NS_PER_MS;
-	l->late_bits = (uint16_t)(l->late_bits << 1 | (waited_ms > (l->ends_untold ? LATE_QUIC_MS : LATE_TCP_MS)));
-	if (l->late_bits & 1)
-		c->late_at = now;
-	if ((l->late_bits & 1) || ns - l->answer_min_ns > CALM_RTT_MS * NS_PER_MS)
-		note_slow(c, now);
-	if (l->pongs < LINK_PONGS)
-		l->pongs++;
-	l->late = (uint8_t)__builtin_popcount(l->late_bits);
-}
-
-/* Did the last answer take far longer than others did, or than a line does? Then what is heard may be as old. */
-static bool was_late(const struct core *c, const struct link *l)
-{
-	return (l->answer_min_ns > 0 && l->last_rtt_ns - l->answer_min_ns > c->dead_ms / 4 * NS_PER_MS) ||
-	       l->last_rtt_ns > c->dead_ms * 3 / 8 * NS_PER_MS;
-}
-
-/* When a pong is late enough to ask through others. */
-static mono_t pong_soft_at(const struct core *c, const struct link *l)
-{
-	return mono_add_ms(l->pinged, patience_ms(l, c->dead_ms / 4, c->dead_ms));
-}
-
 /* Where packets get lost, answers by way of others take long as well: they are asked for early. */
 bool probe_is_late(const struct link *l, mono_t now)
 {
 	return l->asked && l->late > 1 && mono_since_ms(now, l->asked_at) >= SOFT_MS_MIN;
-}
-
-/* Where the majority depends on it, no conn counts for longer without a pong, whatever is heard on it. */
-static mono_t pong_limit(const struct core *c, const struct link *l)
-{
-	if (was_late(c, l))
-		return mono_add_ms(l->met, c->dead_ms * 11 / 10);
-	return mono_max(mono_add_ms(l->pinged, patience_ms(l, c->dead_ms * 5 / 8, c->dead_ms)),
-		mono_add_ms(l->met, c->dead_ms * 7 / 8));
-}
-
-/* On a line that is slow or loses packets a pong is late now and then; there, what is heard has to do for as long
- * as a silent one is given. */
-bool probe_is_unanswered(const struct core *c, const struct link *l, mono_t now)
-{
-	if (l->pinged.ns == MONO_ZERO.ns)
-		return false;
-	if ((was_late(c, l) || mono_since_ms(now, l->pinged) >= c->dead_ms) && mono_reached(pong_limit(c, l), now))
-		return true;
-	return l->late <= 1 && l->srtt_ns < QUICK_MS * NS_PER_MS && mono_reached(pong_soft_at(c, l), now);
-}
-
-static mono_t urge_limit(const struct core *c, const struct link *l)
-{
-	return mono_add_ms(l->urged_at, c->dead_ms * 3 / 4);
-}
-
-static void ping(struct core *c, struct link *l, mono_t now)
-{
-	link_want(c, l, WANT_PING);
-	l->pinged_last = now;
-}
-
-/* One that has no answer is followed by others for half of dead_after. */
-static mono_t ask_again_at(const struct core *c, const struct link *l)
-{
-	if (l->pinged.ns == MONO_ZERO.ns || mono_since_ms(l->pinged_last, l->pinged) > c->dead_ms / 3)
-		return MONO_NEVER;
-	return mono_add_ms(l->pinged_last, c->dead_ms / 4 > AGAIN_MS_MIN ? c->dead_ms / 4 : AGAIN_MS_MIN);
-}
-
-static void await_pong(struct core *c, struct link *l, mono_t now)
-{
-	mono_t next = MONO_NEVER;
-
-	if (l->pinged.ns != MONO_ZERO.ns) {
-		next = pong_limit(c, l);
-		if (mono_reached(next, now))
-			next = mono_add_ms(now, CORE_CLOSE_LOOK_MS);
-		if (!mono_reached(pong_soft_at(c, l), now))
-			next = mono_min(next, pong_soft_at(c, l));
-		next = mono_min(next, mono_max(ask_again_at(c, l), now));
-	}
-	if (l->urged_at.ns != MONO_ZERO.ns)
-		next = mono_min(next, urge_limit(c, l));
-	timer_arm(&c->timers, &l->pong_timer, next);
-}
-
-void probe_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mono_t now)
-{
-	int64_t off;
-
-	/* An answer proves nothing later than its question. */
-	if (rtt_ns < c->dead_ms * NS_PER_MS)
-		both_ways(c, l);
-	l->met = mono_max(l->met, mono_add_ns(now, rtt_ns > 0 ? -rtt_ns : 0));
-	l->pong_at = wall;
-	if (l->asked) /* else it answers somebody else's question, as that of two rivals */
-		note_lateness(c, l, mono_since_ns(now, l->asked_at), rtt_ns, now);
-	if (rtt_ns < 0)
-		return;
-	l->last_rtt_ns = rtt_ns;
-	if (was_late(c, l) && l->pinged.ns == MONO_ZERO.ns && c->configured && link_is_member(l) &&
-		l->peer->link == l) {
-		if (!mono_before(l->met, l->pinged_last)) /* else the next one is under way */
-			ping(c, l, now);
-		l->pinged = l->pinged_last;
-		await_pong(c, l, now);
-	}
-	if (!l->has_rtt) {
-		l->has_rtt = true;
-		l->srtt_ns = rtt_ns;
-		l->rttvar_ns = rtt_ns / 2;
-		return;
-	}
-	/* As TCP does (RFC 6298). */
-	off = l->srtt_ns > rtt_ns ? l->srtt_ns - rtt_ns : rtt_ns - l->srtt_ns;
-	l->rttvar_ns += (off - l->rttvar_ns) / 4;
-	l->srtt_ns += (rtt_ns - l->srtt_ns) / 8;
 }
 
 bool probe_may_ask(const struct core *c, const struct link *l)
@@ -406,11 +244,7 @@ void probe_ask(struct core *c, struct link *l, mono_t now)
 	l->asked = true;
 	l->asked_at = now;
 	l->told_at = MONO_ZERO;
-	ping(c, l, now);
-	if (l->pinged.ns == MONO_ZERO.ns) {
-		l->pinged = now;
-		await_pong(c, l, now);
-	}
+	pongs_ask(c, l, now);
 	timer_arm(&c->timers, &l->timer, mono_add_ms(now, soft_ms(c, l, now)));
 	list_remove(&l->order);
 	list_append(&c->by_heard, &l->order);
@@ -463,10 +297,10 @@ void probe_stalled(struct core *c, int64_t ms, mono_t now)
 	c->stalls = c->stalls > 0 && mono_since_ms(now, c->stalled_at) < STARVED_MS ? c->stalls + 1 : 1;
 	c->stalled_at = now;
 	if (probe_is_starved(c, now)) /* what it has put off is still to be done afterwards */
-		c->rough_until = mono_add_ms(now, 2 * CALM_AGAIN_MS);
+		c->rough_until = mono_add_ms(now, 2 * CORE_CALM_AGAIN_MS);
 	if (ms < 1000)
 		return;
-	if (just_stalled(c, mono_add_ms(now, -ms))) {
+	if (probe_just_stalled(c, mono_add_ms(now, -ms))) {
 		stalled_again(c, ms);
 		return;
 	}
@@ -494,19 +328,15 @@ static void died(struct core *c, struct link *l, mono_t lost, wall_t wall, mono_
 
 /* The conn does not count as one from now on, and another is sought. What others brought since `lost` goes on
  * proving life; what came on conns does so since `ended` alone. */
-static void fell_silent(struct core *c, struct link *l, mono_t lost, mono_t ended, wall_t wall, mono_t now)
+void probe_fell_silent(struct core *c, struct link *l, mono_t lost, mono_t ended, wall_t wall, mono_t now)
 {
 	bool deaf = mono_since_ms(now, l->heard) < c->dead_ms / 2;
-	mono_t until = mono_add_ms(now, c->dead_ms / 10);
 
 	if (l->silent)
 		return;
 	l->silent = true;
-	/* Others have a moment to bring the answer of one that does not hear us, but no more time in all than one that is silent. */
-	if (probe_is_unanswered(c, l, now))
-		until = mono_min(until, was_late(c, l) && core_is_close(c, now) ? pong_limit(c, l) : mono_add_ms(l->pinged, c->dead_ms));
 	if (deaf)
-		alive_excuse(&l->peer->alive, until);
+		alive_excuse(&l->peer->alive, pongs_excused_until(c, l, now));
 	doubts_lose(c, l->peer, deaf ? LOSS_DEAF : LOSS_SILENCE, lost, ended, now);
 	core_recount(c, l->peer, wall, now);
 	through_doubt(c, l->peer, now);
@@ -522,54 +352,15 @@ static bool is_alone_with_it(const struct core *c, const struct link *l, mono_t 
 	       probe_witnesses(c, l->peer, now) == 0;
 }
 
-void probe_urged(struct core *c, struct link *l, mono_t now)
-{
-	/* Over TCP a peer that gets no acknowledgements says no more either, and falls silent here. */
-	if (!l->ends_untold || !link_is_member(l) || l->peer->link != l)
-		return;
-	l->urged_again_at = now;
-	if (l->urged_at.ns != MONO_ZERO.ns)
-		return;
-	l->urged_at = now;
-	link_want(c, l, WANT_PING);
-	await_pong(c, l, now);
-}
-
-/* It may be heard, and does not hear us: an answer to a question of ours would have come long ago, and it
- * goes on saying so, or the majority depends on it. (Of one that fell quiet about it some answer was only
- * lost.) */
-void probe_pong_missing(struct core *c, struct link *l, wall_t wall, mono_t now)
-{
-	bool complains = l->urged_at.ns != MONO_ZERO.ns && mono_reached(urge_limit(c, l), now);
-
-	if (mono_reached(ask_again_at(c, l), now)) {
-		l->pinged_last = now;
-		if (!probe_is_starved(c, now))
-			link_want(c, l, WANT_PING);
-	}
-	if (complains && mono_since_ms(now, l->urged_again_at) > URGED_MS) {
-		l->urged_at = MONO_ZERO;
-		complains = false;
-	}
-	if (!complains && (just_stalled(c, now) || !probe_is_unanswered(c, l, now) ||
-				  !mono_reached(pong_limit(c, l), now) || !core_is_close(c, now))) {
-		through_still_doubt(c, l->peer, now);
-		await_pong(c, l, now);
-		return;
-	}
-	l->one_way = true;
-	fell_silent(c, l, complains ? l->urged_at : now, now, wall, now);
-}
-
 static void suspect(struct core *c, struct link *l, mono_t now)
 {
 	if (!l->suspected) {
 		l->suspected = true;
 		c->suspected++;
-		ping(c, l, now); /* a datagram may have been lost */
+		pongs_ask(c, l, now); /* a datagram may have been lost */
 	}
 	ask_round(c, now, ROUND_HEARD_MS);
-	if (just_stalled(c, now) ||
+	if (probe_just_stalled(c, now) ||
 		(probe_is_starved(c, now) && !bucket_take(&c->starved_rate, STARVED_BURST, STARVED_EACH_MS, now)))
 		return;
 	if (l->told_at.ns == MONO_ZERO.ns || mono_since_ms(now, l->told_at) >= TELL_AGAIN_MS) {
@@ -607,7 +398,7 @@ static mono_t close_limit(const struct core *c, const struct link *l)
 bool probe_is_overdue(const struct core *c, const struct link *l, mono_t now)
 {
 	return l->silent || (l->asked && mono_reached(close_limit(c, l), now)) ||
-	       (probe_is_unanswered(c, l, now) && mono_reached(pong_limit(c, l), now));
+	       pongs_are_overdue(c, l, now);
 }
 
 /* When a silent conn proves nothing any more. */
@@ -655,7 +446,7 @@ void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 		return;
 	}
 	suspect(c, l, now);
-	if (just_stalled(c, now)) {
+	if (probe_just_stalled(c, now)) {
 		timer_arm(&c->timers, &l->timer,
 			mono_min(c->doubt_until, mono_add_ms(now, SOFT_MS_MIN)));
 		return;
@@ -683,7 +474,7 @@ void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 	}
 	/* A second conn may have come up since, and prove what this one does not. */
 	if (mono_reached(hard_at, now))
-		fell_silent(c, l, l->asked_at, l->peer->rival ? l->asked_at : now, wall, now);
+		probe_fell_silent(c, l, l->asked_at, l->peer->rival ? l->asked_at : now, wall, now);
 	/* Given more time than usual, it is looked at often: the majority may come to depend on it. */
 	next = mono_add_ms(now, mono_reached(first_limit(c, l), now) && !l->silent ? CORE_CLOSE_LOOK_MS
 										   : TELL_AGAIN_MS);
