@@ -33,7 +33,7 @@ void town_stored(struct town *t, struct node *n, uint64_t token)
 		return;
 	n->storing = 0;
 	if (strike && n->fail_how == 0) {
-		town_kill(t, n->index);
+		(t->o.quic ? town_crash : town_kill)(t, n->index);
 		return;
 	}
 	if (!strike || n->fail_how == 1) {
@@ -42,7 +42,7 @@ void town_stored(struct town *t, struct node *n, uint64_t token)
 		n->disk.floor = n->store_stamp;
 	}
 	if (strike && n->fail_how == 1) {
-		town_kill(t, n->index);
+		(t->o.quic ? town_crash : town_kill)(t, n->index);
 		return;
 	}
 	core_stored(n->core, token, !strike, NOW(t, n));
