@@ -193,8 +193,14 @@ enum heartbeat_reason core_heartbeat_in(
 		.sender = &p->id,
 		.is_member = c->configured && link_is_member(l),
 		.now = wall};
-	if (heartbeat_check(&h, &rules, &reason))
+	if (heartbeat_check(&h, &rules, &reason)) {
+		/* Whatever its clock says, it sends one to those alone whom it takes for members. */
+		if (reason == HEARTBEAT_TIMESTAMP && link_is_member(l)) {
+			spread_welcomed(c, l, wall, now);
+			core_settle(c, wall, now);
+		}
 		return reason;
+	}
 	spread_said(c, l, h.list, now);
 	if (l->shuns || p->outside)
 		spread_welcomed(c, l, wall, now);

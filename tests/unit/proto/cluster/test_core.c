@@ -425,14 +425,13 @@ static void explain_names_the_cause_first(void **state)
 }
 
 /* It holds a newer list than we do, and lets us in as a guest (p2pos.md section 1: evidence). */
-static void who_takes_us_for_a_guest_proves_nothing(void **state)
+static void a_guest_until_a_heartbeat(int64_t its_clock_sec, enum heartbeat_reason taken)
 {
 	struct peer_id friend = person_id(FRIEND);
 	struct core_member m;
 	struct buf beat = BUF_INIT;
 	struct rig r;
 
-	(void)state;
 	rig_begin(&r, 3);
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
 	core_protocols(r.c, 1, 0x1ff, r.wall, r.now);
@@ -460,12 +459,19 @@ static void who_takes_us_for_a_guest_proves_nothing(void **state)
 	assert_int_equal(r.said[CORE_MEMBER_UP], 0);
 	/* … until it treats us as a member. */
 	rig_pass(&r, 1);
-	assert_int_equal(core_heartbeat_in(r.c, 2, rig_beat(&beat, FRIEND, r.wall), r.wall, r.now),
-		HEARTBEAT_OK);
+	assert_int_equal(core_heartbeat_in(r.c, 2, rig_beat(&beat, FRIEND, wall_add_sec(r.wall, its_clock_sec)), r.wall, r.now),
+		taken);
 	rig_look(&r);
 	assert_int_equal(r.state, CORE_HEALTHY);
 	buf_deinit(&beat);
 	rig_end(&r);
+}
+
+static void who_takes_us_for_a_guest_proves_nothing(void **state)
+{
+	(void)state;
+	a_guest_until_a_heartbeat(0, HEARTBEAT_OK);
+	a_guest_until_a_heartbeat(600, HEARTBEAT_TIMESTAMP);
 }
 
 static void who_is_taken_in_again_before_it_has_gone_keeps_its_conn(void **state)
