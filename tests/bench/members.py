@@ -6,7 +6,8 @@
 
 All start at once and join by the first. Bytes are those of the interface, with the headers of Ethernet, IP and UDP. Each
 member that is killed, frozen or cut off is another one; a time is the median of the rounds, until
-the last of the others has logged it. Serf (`apt install serf`) is left out where it is missing. Half an hour in all.
+the last of the others has logged it. Serf (`apt install serf`) is left out where it is missing. Half an hour in all;
+200 want two cores to themselves.
 """
 import os
 import pathlib
