@@ -32,10 +32,11 @@ __typeof__(aes_gcm_pre_128_avx_gen4) aes_gcm_pre_128_vaes_avx512, aes_gcm_pre_25
 __typeof__(aes_gcm_enc_128_avx_gen4) aes_gcm_enc_128_vaes_avx512, aes_gcm_enc_256_vaes_avx512;
 __typeof__(aes_gcm_dec_128_avx_gen4) aes_gcm_dec_128_vaes_avx512, aes_gcm_dec_256_vaes_avx512;
 
+/* The compiler is asked for AVX512VL: glibc 2.36 shifts an int by 31 for it. Clang 14 does not know VAES. */
 bool aead_is_wide(enum aead cipher, size_t len)
 {
 	return cipher != AEAD_CHACHA20 && len >= WIDE_BYTES_MIN && CPU_FEATURE_ACTIVE(VAES) && CPU_FEATURE_ACTIVE(VPCLMULQDQ) &&
-	       CPU_FEATURE_ACTIVE(AVX512F) && CPU_FEATURE_ACTIVE(AVX512VL) && CPU_FEATURE_ACTIVE(AVX512BW) &&
+	       CPU_FEATURE_ACTIVE(AVX512F) && __builtin_cpu_supports("avx512vl") && CPU_FEATURE_ACTIVE(AVX512BW) &&
 	       CPU_FEATURE_ACTIVE(AVX512DQ);
 }
 
