@@ -51,8 +51,8 @@ class Wires(unittest.TestCase):
         # Over TCP a changed byte ends the connection, which is dialled again.
         with Wire(2) as wire, Cluster(2, hosts=wire.hosts, netns=wire.names) as c:
             set_net_all(c, transports=["tcp"])
-            wire.fate = Fate(changed=0.3)
             since = c[0].json("peer", "list")["peers"][0]["since"]
+            wire.fate = Fate(changed=0.3)
             wait_until("a changed byte has ended the connection", lambda: [p for p in c[0].json("peer", "list")["peers"] if p["since"] != since])
             wire.fate = Fate()
             c.wait_mesh()
