@@ -36,7 +36,7 @@ class Top(unittest.TestCase):
         seen = screen.wait("away: .* for [0-9]+ s")
         self.assertLess(seen.index("away: "), seen.index("MEMBER"))
         screen.wait("demo  healthy  2 of 3 members online, need 2")
-        screen.wait(r"OFFLINE +\d+ s +- +[▁x ]*x ")
+        screen.wait(r"OFFLINE +\d+ s +- +[▁-█x ]*x ")
         screen.wait(r"\d\d:\d\d:\d\d  .* is OFFLINE: ")
         # `status` begins with it, too.
         status = top(a, "status")
