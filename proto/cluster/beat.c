@@ -220,6 +220,8 @@ int beat_passed_on(struct core *c, struct peer *p, const struct heartbeat *h, st
 
 	if (p->is_self || !is_newer(p, h, from))
 		return 0;
+	if (!core_is_mesh(c) && clocks_is_ahead(c, h->ts, wall, now))
+		return 0;
 	err = heartbeat_check(h, &rules, &reason);
 	if (!err)
 		accept(c, p, h, from, wall, now);

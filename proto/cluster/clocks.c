@@ -6,6 +6,7 @@
 #define OWN_AHEAD_SEC  (HEARTBEAT_WINDOW_SEC - 1)
 #define SKEW_MS        2000 /* a clock further off is told about (N-15) */
 #define SKEW_CALM_MS   1000 /* …until it is nearer again */
+#define AHEAD_MS       10000 /* a heartbeat that others pass on may be dated so far ahead */
 #define SKEW_PEERS_MAX 256  /* clocks looked at for the median */
 #define OFFSET_STEP_NS (2 * NS_PER_SEC) /* slower than that is doubted; twice is believed */
 
@@ -102,6 +103,13 @@ mono_t clocks_instant(const struct peer *p, wall_t ts, wall_t wall, mono_t now)
 	return mono_min((mono_t){at}, now);
 }
 
+bool clocks_is_ahead(const struct core *c, wall_t ts, wall_t wall, mono_t now)
+{
+	int64_t ms = wall_diff_ms(ts, wall);
+
+	return ms > AHEAD_MS && (!c->has_skew || ms - (c->others_offset_ns - own_offset(wall, now)) / NS_PER_MS > AHEAD_MS);
+}
+
 /* True when it is time to tell; `*told` remembers until the clock is near again. */
 static bool tells_skew(bool *told, int64_t ms)
 {
@@ -121,6 +129,7 @@ void clocks_review(struct core *c, wall_t wall, mono_t now)
 	size_t n = median_offset(c, own, &median);
 
 	c->has_skew = n > 0;
+	c->others_offset_ns = median;
 	median = (median - own) / NS_PER_MS;
 	c->skew_ms = -median;
 	/* Of two, nobody knows whose clock is wrong: both are told of. */

@@ -243,6 +243,8 @@ wall_t clocks_next_ts(const struct core *c, wall_t wall, mono_t now);
 void clocks_learn(struct peer *p, wall_t ts, mono_t now);
 /* When it signed that, on our clock; never later than now. */
 mono_t clocks_instant(const struct peer *p, wall_t ts, wall_t wall, mono_t now);
+/* Is that time well to come, by our clock and by those of our neighbours? Then nobody knows how old its signature is. */
+bool clocks_is_ahead(const struct core *c, wall_t ts, wall_t wall, mono_t now);
 /* Tells of clocks that are wrong. */
 void clocks_review(struct core *c, wall_t wall, mono_t now);
 

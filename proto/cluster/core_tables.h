@@ -356,6 +356,7 @@ struct core {
 	mono_t rolled_at; /* a neighbour with our list answered a roll call; MONO_ZERO = never */
 	bool has_skew, skew_alerted, clocks_off;
 	int64_t skew_ms;
+	int64_t others_offset_ns; /* with has_skew: the middle one of their clocks minus our monotonic one */
 
 	/* state */
 	enum core_state state;

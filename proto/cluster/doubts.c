@@ -212,6 +212,8 @@ void doubts_heard(struct core *c, struct peer *about, wall_t ts, struct link *fr
 		return;
 	}
 	if (about->beat && wall_cmp(ts, about->beat->ts) < 0) { /* it has answered */
+		if (!about->online) /* and is gone since */
+			return;
 		if (!answer->len)
 			(void)digest_begin(answer); /* no maximum */
 		(void)digest_add(answer, about->beat, c->members.held.member_count); /* no more than were asked about */

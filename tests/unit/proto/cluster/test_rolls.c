@@ -137,6 +137,29 @@ static void nobody_counts_by_another_ones_signature_or_another_list(void **state
 	assert_false(counts(FAR));
 }
 
+static void one_that_is_dated_ahead_does_not_count_unless_our_clock_is_behind(void **state)
+{
+	(void)state;
+	assert_ok(tell(place_of(FAR), beat_of(FAR, wall_add_sec(r.wall, 11)), true));
+	assert_false(counts(FAR));
+	assert_ok(tell(place_of(FAR), beat_of(FAR, wall_add_sec(r.wall, 10)), true));
+	assert_true(counts(FAR));
+
+	for (uint64_t conn = 1; conn <= 2; conn++) {
+		struct heartbeat h = beat_of(conn == 1 ? FRIEND : THIRD, r.wall);
+
+		buf_reset(&text);
+		assert_ok(heartbeat_print(&text, &h));
+		assert_int_equal(core_heartbeat_in(r.c, conn, buf_bytes(&text), r.wall, r.now), HEARTBEAT_OK);
+	}
+	pass(15000);
+	r.wall = wall_add_sec(r.wall, -100);
+	assert_ok(tell(place_of(FAR + 1), beat_of(FAR + 1, wall_add_sec(r.wall, 111)), true));
+	assert_false(counts(FAR + 1));
+	assert_ok(tell(place_of(FAR + 1), beat_of(FAR + 1, wall_add_sec(r.wall, 110)), true));
+	assert_true(counts(FAR + 1));
+}
+
 static void who_asks_gets_what_is_newer_and_not_in_doubt(void **state)
 {
 	(void)state;
@@ -189,6 +212,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_heartbeat_counts_for_a_minute_from_its_own_time_however_often_it_comes),
 		TEST(nobody_counts_by_another_ones_signature_or_another_list),
+		TEST(one_that_is_dated_ahead_does_not_count_unless_our_clock_is_behind),
 		TEST(who_asks_gets_what_is_newer_and_not_in_doubt),
 		TEST(a_conn_that_fails_is_a_doubt_and_a_killed_process_is_gone),
 		TEST(the_first_heartbeat_on_a_conn_tells_of_no_slow_clock),
