@@ -58,11 +58,9 @@ class Lines(Formed):
     def test_an_overlong_line_ends_the_client(self):
         with Line(self.node) as c:
             with contextlib.suppress(OSError):
-                c.send(b'{"jsonrpc":"2.0","id":1,"method":"' + b"x" * (1100 * 1024))
-                c.send(b'"}\n')
-            with contextlib.suppress(OSError):
-                a = c.read()
-                self.assertTrue(a is None or "error" in a, a)
+                c.send(b'{"jsonrpc":"2.0","id":1,"method":"' + b"x" * (1600 * 1024))
+            self.assertEqual(c.read()["error"]["message"], "the line is too long")
+            with contextlib.suppress(ConnectionResetError):
                 self.assertIsNone(c.read())
         self.assertEqual(self.node.state, "healthy")
 
