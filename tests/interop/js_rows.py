@@ -189,7 +189,7 @@ def dialled():
             peer = node.json("peer", "connect", js.addr)["peer"]
             check(peer["peer_id"] == js.peer_id and peer["direction"] == "out", peer)
             check((peer["transport"], peer["security"], peer["muxer"]) == ("tcp", "noise", "yamux"), peer)
-            c = js.do("connections")["connections"]
+            c = wait_until("the peer has accepted it, too", lambda: js.do("connections")["connections"])
             check(len(c) == 1 and c[0]["direction"] == "inbound", c)
         with row(P2POSD, "a wrong peer id in the address is refused") as note:
             wrong = js.addr.replace(js.peer_id, "12D3KooWAk3EiGyYZFb5sbmyJ4Tp2hFSSAyutCLB8m87axnK2ptx")

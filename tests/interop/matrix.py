@@ -94,7 +94,7 @@ class WeDial(Line):
         c = self.node.json("peer", "connect", self.peer.addr)["peer"]
         check(c["peer_id"] == self.peer.peer_id, c)
         self.spoken("out")
-        c = self.peer.do("connections")["connections"]
+        c = wait_until("the peer has accepted it, too", lambda: self.peer.do("connections")["connections"])
         check([(x["direction"], x["stack"]) for x in c] == [("inbound", self.stack)], c)
 
     def identify(self):
