@@ -1,18 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Answers of a certificate authority, one after the other: "HEAD\0BODY\0HEAD\0BODY…". Whatever it says, it ends within
  * its bounds, what it is asked goes to addresses that are some, and what we say of it fits on a line. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/autotls/acme.h"
 #include "proto/base/err.h"
 #include "proto/http/url.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,17 +3,10 @@
  * the data that another's address costs; an asker never sends more than its limit.
  *
  * The first byte chooses who reads (server, asker, version 1, dial-back), the second how the stream is cut. */
-#include <stdlib.h>
-
 #include "proto/base/err.h"
 #include "proto/libp2p/autonat_ask.h"
 #include "proto/libp2p/autonat_serve.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

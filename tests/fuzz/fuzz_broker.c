@@ -1,17 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Answers of a registration broker, one after the other: "HEAD\0BODY\0HEAD\0BODY…". Without the signature over our
  * challenge, which no input has, it learns neither the token nor the addresses, and never counts as done. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/autotls/broker.h"
 #include "proto/base/err.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

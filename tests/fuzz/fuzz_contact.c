@@ -1,15 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What somebody was sent and pastes as an address, or what lies on the disk: what is understood can be kept and means
  * the same. */
-#include <stdlib.h>
-
 #include "proto/messages/contact.h"
-
-#define CHECK(claim)                                                                                                   \
-	do {                                                                                                           \
-		if (!(claim))                                                                                          \
-			abort();                                                                                       \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,16 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as a request to `p2posctl web`. Without the words of this door nobody gets further than the page,
  * and an answer comes at the latest when there is as much as the door takes. The seed has both words. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/http/door.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,15 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a member offers, wants and gives, and a code: what is understood can be said again and means the same. The first byte chooses
  * which of the four it is. */
-#include <stdlib.h>
-
 #include "proto/messages/file_code.h"
-
-#define CHECK(claim)                                                                                                   \
-	do {                                                                                                           \
-		if (!(claim))                                                                                          \
-			abort();                                                                                       \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

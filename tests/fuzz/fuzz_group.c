@@ -1,17 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The list of a group: what is understood is as its creator could have said it. A fuzzer cannot sign: so the input is
  * signed here, and what comes of it parses. */
-#include <stdlib.h>
-
 #include "proto/base/err.h"
 #include "proto/keys/pb.h"
 #include "proto/messages/group.h"
-
-#define CHECK(claim)                                                                                                   \
-	do {                                                                                                           \
-		if (!(claim))                                                                                          \
-			abort();                                                                                       \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

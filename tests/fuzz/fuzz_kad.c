@@ -4,12 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/libp2p/kad_lookup.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

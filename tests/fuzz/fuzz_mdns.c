@@ -1,15 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A packet of multicast DNS from anybody on the segment; what is taken out of it has to be within its
  * limits, and what we would say of it has to be understood again. */
-#include <stdlib.h>
-
 #include "proto/libp2p/mdns.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

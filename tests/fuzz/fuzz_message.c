@@ -2,17 +2,10 @@
 /* A stranger's stream of messages and of answers: what is understood can be said again and means the same.
  *
  * The first byte chooses which of the two it is, the second how the stream is cut. */
-#include <stdlib.h>
-
 #include "proto/base/err.h"
 #include "proto/messages/frames.h"
 #include "proto/messages/message.h"
-
-#define CHECK(claim)                                                                                                   \
-	do {                                                                                                           \
-		if (!(claim))                                                                                          \
-			abort();                                                                                       \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

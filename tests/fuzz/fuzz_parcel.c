@@ -1,16 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a member is told of messages that others keep: whatever stands there opens nothing, and keys of others are signed by
  * them. The first byte chooses. */
-#include <stdlib.h>
-
 #include "proto/base/err.h"
 #include "proto/messages/parcel.h"
-
-#define CHECK(claim)                                                                                                   \
-	do {                                                                                                           \
-		if (!(claim))                                                                                          \
-			abort();                                                                                       \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

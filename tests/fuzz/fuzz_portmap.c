@@ -3,15 +3,8 @@
  * no more, and no promise outlives PORTMAP_SECONDS.
  *
  * Seconds pass between two of them: the byte before the length. */
-#include <stdlib.h>
-
 #include "proto/portmap/portmap.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,17 +3,10 @@
  * the same then.
  *
  * The first byte chooses hop or stop, the second how the bytes are cut. */
-#include <stdlib.h>
-
 #include "proto/base/err.h"
 #include "proto/libp2p/framed.h"
 #include "proto/libp2p/relay.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,19 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The answer of a web server: however it is cut it must come to the same, and no body is longer than it may be.
  * The first byte says where it is cut. A URL is read from the same bytes: what is taken stands in one line. */
-#include <stdlib.h>
-
 #include "proto/base/err.h"
 #include "proto/http/reply.h"
 #include "proto/http/url.h"
+#include "tests/fuzz/check.h"
 
 #define BODY_MAX 200
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static int read_cut(struct reply *r, struct bytes in, size_t cut)

@@ -1,17 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Any text as a request to the HTTP door: its head, its query, the mode that it asks for, and a filter of events out of
  * it. It is judged at the latest when there is as much as a request may have. */
-#include <stdlib.h>
-
 #include "proto/base/err.h"
 #include "proto/http/mode.h"
 #include "proto/rpc/events.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

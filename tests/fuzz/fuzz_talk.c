@@ -1,16 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Anything as the frames of a client of the HTTP door. In one piece and in two it must come to the same, frames and messages
  * stay within their bounds, and one that has ended has a word for the client and reads nothing more. */
-#include <stdlib.h>
-
 #include "proto/base/err.h"
 #include "proto/ws/talk.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

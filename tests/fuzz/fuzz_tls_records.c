@@ -1,15 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Records of a peer that has the keys of a session: for each its type, a length, and so many bytes. Nothing but content is
  * handed on, and all of it until the session ends. */
-#include <stdlib.h>
-
 #include "proto/tls/session.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,16 +6,9 @@
  *
  * Whole and in two pieces it must come to the same, more never comes out than went in, and one that has
  * failed has a word for the peer and reads nothing more. */
-#include <stdlib.h>
-
 #include "proto/base/err.h"
 #include "proto/ws/ws.h"
-
-#define CHECK(claim)                                                                               \
-	do {                                                                                       \
-		if (!(claim))                                                                      \
-			abort();                                                                   \
-	} while (0)
+#include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
