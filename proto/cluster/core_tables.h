@@ -75,6 +75,7 @@ struct peer {
 	uint8_t upgrades; /* tries of QUIC beside a conn over TCP, since one over QUIC stood */
 	bool was_member; /* in an earlier list of this run: is told of its removal when it knocks */
 	bool doubted;    /* its newest heartbeat is (doubts.c) */
+	bool doubted_warily; /* …and it was given dead_after to answer */
 	bool outside;    /* it has another list, without us: that it is there proves nothing here */
 	bool skew_alerted;
 	bool has_offset;

@@ -19,8 +19,8 @@
 #define ANSWER_MS    1000  /* to the member and back, from node to node */
 #define ROUND_MS     50    /* what comes so close together goes in one message */
 #define ROUND_BUSY_MS 200  /* …while core_is_gathering() */
-#define WARY_MS      10000 /* we are wary for so long after more doubts were answered in time … */
-#define VAIN_BURST   3     /* … than so many at once, and one in each half of that time */
+#define VAIN_BURST   3     /* doubts that are answered in time: after more than so many at once, … */
+#define VAIN_EACH_MS 5000  /* … and one in each such time, we are wary until it is calm again */
 #define REFRESH_MS   600000 /* also of one that counts no longer: perhaps it is missed here alone */
 #define REFRESH_FROM 3     /* neighbours that are asked for what did not come round */
 #define CATCH_UP_MS  10000 /* at first so many are also asked for all that they have, then one each */
@@ -59,7 +59,7 @@ static void send_round(struct core *c, bool doubted, mono_t now)
 	unsigned count = 0;
 	uint32_t marks = 0;
 	size_t left = 0;
-	bool to_all;
+	bool is_urgent = doubted, to_all;
 
 	(void)digest_begin(&json); /* no maximum */
 	list_each (node, &c->rounds) {
@@ -70,11 +70,13 @@ static void send_round(struct core *c, bool doubted, mono_t now)
 		if (p->beat && digest_add(&json, p->beat, c->members.held.member_count))
 			break; /* what is too much comes next time */
 		count += p->beat != NULL;
+		is_urgent |= !p->doubted_warily;
 		marks += p->beat ? doubts_mark(p->beat, doubted) : 0;
 		list_remove(node);
 	}
 	(void)(doubted ? digest_end_doubted : digest_end)(&json);
-	to_all = count > 0 && count <= BURST && !core_is_gathering(c, now) &&
+	/* An answer that has seconds to come round is fetched by the few who are left out (rolls.c). */
+	to_all = is_urgent && count > 0 && count <= BURST && !core_is_gathering(c, now) &&
 		 bucket_take_many(&c->doubt_all_rate, count, BURST, EACH_MS, now);
 	if (count > 0 && !to_all)
 		left = links_pick(c, few, FEW, CORE_SPEAKS_DIGEST, NULL);
@@ -116,7 +118,8 @@ static bool pass_on(struct core *c, struct peer *about, mono_t now)
 	about->doubted = true;
 	about->doubted_at = now;
 	/* Where all are slow the answer is, too; but nobody is taken for healthy by that. */
-	alive_doubt(&about->alive, mono_add_ms(now, is_wary(c, now) && !core_is_close(c, now) ? c->dead_ms : ANSWER_MS));
+	about->doubted_warily = is_wary(c, now) && !core_is_close(c, now);
+	alive_doubt(&about->alive, mono_add_ms(now, about->doubted_warily ? c->dead_ms : ANSWER_MS));
 	go_round(c, about, now);
 	return true;
 }
@@ -243,7 +246,7 @@ void doubts_answered(struct core *c, struct peer *about, mono_t now)
 {
 	if (core_is_mesh(c))
 		return;
-	if (mono_since_ms(now, about->doubted_at) < c->dead_ms && !bucket_take(&c->vain_rate, VAIN_BURST, WARY_MS / 2, now))
-		c->wary_until = mono_add_ms(now, WARY_MS);
+	if (mono_since_ms(now, about->doubted_at) < c->dead_ms && !bucket_take(&c->vain_rate, VAIN_BURST, VAIN_EACH_MS, now))
+		c->wary_until = mono_add_ms(now, CORE_CALM_AGAIN_MS);
 	go_round(c, about, now);
 }

@@ -140,7 +140,8 @@ static void beyond_a_full_mesh_all_know_soon_who_is_gone(void **state)
 				town_kill(t, gone);
 			else
 				town_vanish(t, gone);
-			assert_true(town_run_until(t, all_miss, &gone, loss ? 10000 : 5000));
+			/* With loss: a turn, 6 s of silence, 4 s to contradict, and what is lost on the way round. */
+			assert_true(town_run_until(t, all_miss, &gone, loss ? 13000 : 5000));
 			print_message("%u %% lost: all miss it after %lld ms\n", loss, (long long)mono_since_ms(town_now(t), from));
 			assert_true(loss || town_false_downs(t) == 0);
 			town_free(t);

@@ -8,6 +8,7 @@
 #define MEMBERS 130
 #define FAR     0x20 /* a member to which there is no conn */
 #define STEP_MS 1000
+#define NEIGHBOURS_MAX 10
 
 static struct rig r;
 static struct buf text;
@@ -36,8 +37,8 @@ static void pass(int64_t ms)
 {
 	for (; ms > 0; ms -= 100) {
 		rig_pass(&r, ms < 100 ? ms : 100);
-		core_pong(r.c, 1, NS_PER_MS, r.wall, r.now);
-		core_pong(r.c, 2, NS_PER_MS, r.wall, r.now);
+		for (uint64_t conn = 1; conn <= NEIGHBOURS_MAX; conn++)
+			core_pong(r.c, conn, NS_PER_MS, r.wall, r.now);
 	}
 }
 
@@ -192,6 +193,37 @@ static void a_conn_that_fails_is_a_doubt_and_a_killed_process_is_gone(void **sta
 	assert_false(counts(FAR));
 }
 
+/* To how many neighbours goes the answer to a doubt about that member? */
+static unsigned answer_goes_to(uint8_t who)
+{
+	rig_look(&r);
+	doubt(beat_of(who, r.wall));
+	pass(100);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_SEND_DIGEST], NEIGHBOURS_MAX - 1); /* not back to who told us */
+	assert_ok(tell(place_of(who), beat_of(who, r.wall), true));
+	pass(100);
+	rig_look(&r);
+	return r.said[CORE_SEND_DIGEST];
+}
+
+static void after_doubts_in_vain_answers_go_to_few_for_half_a_minute(void **state)
+{
+	(void)state;
+	for (uint8_t conn = 3; conn <= NEIGHBOURS_MAX; conn++)
+		(void)rig_up(&r, conn, THIRD + conn);
+	for (uint64_t conn = 1; conn <= NEIGHBOURS_MAX; conn++)
+		core_protocols(r.c, conn, CORE_SPEAKS_DIGEST | CORE_SPEAKS_ROLL, r.wall, r.now);
+	for (uint8_t who = FAR + 6; who < SELF + MEMBERS; who++) /* so that the majority depends on none */
+		assert_ok(tell(place_of(who), beat_of(who, r.wall), true));
+	for (uint8_t i = 0; i < 4; i++)
+		assert_int_equal(answer_goes_to(FAR + i), NEIGHBOURS_MAX);
+	pass(29000);
+	assert_int_equal(answer_goes_to(FAR + 4), 6);
+	pass(1000);
+	assert_int_equal(answer_goes_to(FAR + 5), NEIGHBOURS_MAX);
+}
+
 /* It may have been signed long before the conn came up. */
 static void the_first_heartbeat_on_a_conn_tells_of_no_slow_clock(void **state)
 {
@@ -215,6 +247,7 @@ int main(void)
 		TEST(one_that_is_dated_ahead_does_not_count_unless_our_clock_is_behind),
 		TEST(who_asks_gets_what_is_newer_and_not_in_doubt),
 		TEST(a_conn_that_fails_is_a_doubt_and_a_killed_process_is_gone),
+		TEST(after_doubts_in_vain_answers_go_to_few_for_half_a_minute),
 		TEST(the_first_heartbeat_on_a_conn_tells_of_no_slow_clock),
 	};
 
