@@ -6,7 +6,7 @@
 
 All start at once and join by the first. Bytes are those of the interface, with the headers of Ethernet, IP and UDP. Each
 member that is killed, frozen or cut off is another one; a time is the median of the rounds, until
-the last of the others has logged it. Serf (`apt install serf`) is left out where it is missing. Half an hour in all;
+the last of the others has logged it. Serf (`apt install serf`) is left out where it is missing, or has too few cores. 40 minutes in all;
 200 want two cores to themselves.
 """
 import os
@@ -27,6 +27,7 @@ SIZES = [5, 50, 200]
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 IDLE_S = 30
 LOSS_S = 60
+SERF_EACH_CORE = 50  # agents; of 100 each calls all others dead once a minute, and they never settle
 
 
 class Ours:
@@ -176,8 +177,8 @@ def main() -> None:
     if os.geteuid() != 0:
         print("members.py is left out: its machines need root")
         return
-    kinds = [Ours, Serf] if shutil.which("serf") else [Ours]
     for size in [int(a) for a in sys.argv[1:]] or SIZES:
+        kinds = [Ours, Serf] if shutil.which("serf") and size <= SERF_EACH_CORE * (os.cpu_count() or 1) else [Ours]
         with Net(size) as net:
             found = [measure(kind, net) for kind in kinds]
         print(f"{f'{size} MEMBERS':<40}" + "".join(f"{kind.name:>10}" for kind in kinds))
