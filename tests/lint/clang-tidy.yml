@@ -1,7 +1,5 @@
 # Each check by name, so that every version of clang-tidy finds the same: mistakes, not taste.
 WarningsAsErrors: '*'
-# A third of the paths that the analyser follows in one function by itself: with all it takes twenty minutes.
-ExtraArgs: [-Xclang, -analyzer-config, -Xclang, max-nodes=75000]
 Checks: >
   -*,
   bugprone-argument-comment,
