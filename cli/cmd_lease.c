@@ -239,7 +239,8 @@ static int turn(struct run *r)
 {
 	struct pollfd p[3] = {{.fd = r->signals, .events = POLLIN}, {.fd = r->keeper.fd, .events = POLLIN},
 		{.fd = r->is_asked ? rpc_fd(r->c) : -1, .events = POLLIN}};
-	int64_t left = r->look_at - cli_clock_ms();
+	bool has_more = r->is_asked && rpc_has_more(r->c);
+	int64_t left = has_more ? 0 : r->look_at - cli_clock_ms();
 	json_t *e;
 	int code = 0;
 
@@ -252,7 +253,7 @@ static int turn(struct run *r)
 		return 128 + r->told;
 	if (r->until && r->keeper.fd < 0 && cli_clock_ms() >= r->until)
 		return too_late(r);
-	while (p[2].revents && (code = rpc_poll_event(r->c, 1, &e)) == 0) {
+	while ((has_more || p[2].revents) && (code = rpc_poll_event(r->c, 1, &e)) == 0) {
 		take_event(r, e);
 		json_decref(e);
 	}

@@ -233,7 +233,7 @@ static void talk(struct chat *h)
 		struct pollfd p[2] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = rpc_fd(h->c), .events = POLLIN}};
 
 		draw(h);
-		if (poll(p, 2, h->waiting || h->is_gone ? LATE_MS : ALIVE_MS) == 0)
+		if (!rpc_has_more(h->c) && poll(p, 2, h->waiting || h->is_gone ? LATE_MS : ALIVE_MS) == 0)
 			look(h, NEWS_MAX);
 		if (p[0].revents && !on_keys(h))
 			return;

@@ -340,6 +340,11 @@ int rpc_fd(const struct cli *c)
 	return c->client ? c->client->fd : -1;
 }
 
+bool rpc_has_more(const struct cli *c)
+{
+	return c->client && (json_array_size(c->client->events) || rpc_lines_is_partial(&c->client->lines));
+}
+
 /* 0, or an error of next_reply(). */
 static int next_event(struct cli *c, int64_t wait_ms, json_t **ret_event)
 {

@@ -44,6 +44,9 @@ int rpc_next_reply(struct cli *c, struct rpc_reply *ret);
 /* For poll(): readable when there is something to read; -1 when nothing is connected. */
 int rpc_fd(const struct cli *c);
 
+/* Something came along with an answer and is not taken yet. poll() knows nothing of it: do not sleep. */
+bool rpc_has_more(const struct cli *c);
+
 /* The open file that came with the answer to the last call, the caller's from now on; -1: none came. */
 int rpc_take_file(struct cli *c);
 

@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Leases: exactly one node at a time, whatever is killed, frozen or cut."""
+import contextlib
+import json
 import os
 import pathlib
 import re
+import select
 import signal
+import socket
 import subprocess
+import threading
 import time
 import unittest
 from typing import Any
@@ -18,12 +23,13 @@ TERM_S = 10.0
 class Run:
     """One `lease run` whose command writes when it begins and ends."""
 
-    def __init__(self, node: Node, lease: str, *more: str, command: str = "exec sleep 1000") -> None:
+    def __init__(self, node: Node, lease: str, *more: str, command: str = "exec sleep 1000",
+                 by: pathlib.Path | None = None) -> None:
         self.node = node
         self.out: pathlib.Path = node.dir / f"run-{lease}"
         self.out.unlink(missing_ok=True)
         script = f"echo $P2POS_LEASE_NAME $P2POS_LEASE_TOKEN $$ >>{self.out}; {command}"
-        argv = [str(P2POSCTL), "--socket", str(node.socket), "lease", "run", lease, *more, "--", "sh", "-c",
+        argv = [str(P2POSCTL), "--socket", str(by or node.socket), "lease", "run", lease, *more, "--", "sh", "-c",
                 script]
         self.proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
@@ -52,6 +58,29 @@ class Run:
         assert self.proc.stderr
         self.proc.stderr.close()
         return code
+
+
+def with_an_answer(door: socket.socket, node: Node, order: str) -> None:
+    """Stands between one client and its node, and lets the event `wanted` arrive in one piece with the next answer."""
+    client, _ = door.accept()
+    event = b""
+    with client, Line(node) as daemon, contextlib.suppress(ConnectionError):
+        while True:
+            if not daemon.waiting and client in select.select([client, daemon.s], [], [])[0]:
+                asked = client.recv(65536)
+                if not asked:
+                    return
+                daemon.send(asked)
+                continue
+            said = daemon.read()
+            line = json.dumps(said).encode() + b"\n"
+            if said.get("params", {}).get("action") == "wanted":
+                event = line
+            elif "id" in said:
+                client.sendall(event + line if order == "before" else line + event)
+                event = b""
+            else:
+                client.sendall(line)
 
 
 def leases(node: Node) -> dict[str, Any]:
@@ -117,6 +146,19 @@ class Leases(unittest.TestCase):
         second.wait_held()
         first.end(0)
         second.end()
+
+    def test_a_holder_hears_what_is_wanted_while_it_awaits_an_answer(self) -> None:
+        a = self.cluster[0]
+        for order in ("before", "behind"):
+            with self.subTest(order), socket.socket(socket.AF_UNIX) as door:
+                door.bind(str(a.dir / order))
+                door.listen()
+                threading.Thread(target=with_an_answer, args=(door, a, order), daemon=True).start()
+                holds = Run(a, order, "--term", "5s", by=a.dir / order)
+                self.addCleanup(holds.end)
+                holds.wait_held()
+                a.ctl("lease", "release", order)
+                self.assertEqual(holds.end(0), 128 + signal.SIGTERM)
 
     def test_the_exit_code_is_that_of_the_command(self) -> None:
         a = self.cluster[0]
