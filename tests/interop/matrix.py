@@ -14,7 +14,7 @@ import os
 from certificates import Authority
 from p2pos import PATIENCE, Cluster, free_port, wait_until
 from peer import KINDS, NET, QUIC, STACKS, TCP_NOISE, TCP_TLS, WS, WSS, Peer, dial_addr, kinds_of, missing
-from rows import Admin, chapter, check, counts, held, same
+from rows import Admin, chapter, check, counts, fail, held, same
 
 PERF_BYTES = int(os.environ.get("P2POS_PERF_BYTES", 64 * 1024 * 1024))
 COLUMNS = ("dial", "identify", "ping", "pull", "status", "up", "down")
@@ -196,7 +196,8 @@ def matrix():
                     cells, wrong, note = one_line(kind, stack, side)
                 except Exception as e:  # the scene of one line
                     cells, wrong, note = {"dial": "FAIL"}, [f"scene: {type(e).__name__}: {e}"], ""
-                counts["failed" if wrong else "passed"] += 1
                 tell(kind, stack, direction, cells, note)
-                for w in wrong:
-                    print("      " + w[:2500].replace("\n", "\n      "), flush=True)
+                if wrong:
+                    fail(f"FAILED  {direction:15} {stack}", *wrong)
+                else:
+                    counts["passed"] += 1

@@ -13,11 +13,18 @@ from p2pos import Failed
 
 counts = {"passed": 0, "failed": 0, "skipped": 0}
 chapters = []
+failures = []  # what was said of each, to be said once more where a log that is cut still has it
 
 
 def chapter(f):
     chapters.append(f)
     return f
+
+
+def fail(headline, *why):
+    counts["failed"] += 1
+    failures.append("\n".join([headline, *("        " + w[:3000].replace("\n", "\n        ") for w in why)]))
+    print(failures[-1], flush=True)
 
 
 @contextlib.contextmanager
@@ -27,9 +34,7 @@ def row(direction, what):
     try:
         yield note.append
     except Exception as e:  # a row must not end the table
-        counts["failed"] += 1
-        print(f"FAILED  {direction:15} {what:58} {time.monotonic() - began:5.1f} s")
-        print("        " + f"{type(e).__name__}: {e}"[:3000].replace("\n", "\n        "), flush=True)
+        fail(f"FAILED  {direction:15} {what:58} {time.monotonic() - began:5.1f} s", f"{type(e).__name__}: {e}")
     else:
         counts["passed"] += 1
         print(f"ok      {direction:15} {what:58} {time.monotonic() - began:5.1f} s  {' '.join(note)}", flush=True)

@@ -21,7 +21,7 @@ import relay  # noqa: E402,F401
 import matrix  # noqa: E402,F401 (last, so that the table stands at the end)
 from p2pos import Failed  # noqa: E402
 from peer import missing  # noqa: E402
-from rows import chapters, counts, row, skip  # noqa: E402
+from rows import chapters, counts, failures, row, skip  # noqa: E402
 
 
 def main(wanted):
@@ -42,6 +42,8 @@ def main(wanted):
         except Exception as e:  # the scene itself
             with row("-", f"the scene of '{f.__name__}'"):
                 raise Failed(str(e)) from e
+    for text in failures:
+        print(text)
     print(f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")
     if counts["skipped"] and os.environ.get("CI"):
         print("interop: nothing may be skipped where CI is set: install what is missing", file=sys.stderr)
