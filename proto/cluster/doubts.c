@@ -29,7 +29,7 @@
 #define BURST        256   /* doubts and answers that go to all neighbours at once; further ones, as when a line between two
 			    * halves of a large cluster breaks, … */
 #define EACH_MS      100   /* … one each, and the others … */
-#define FEW          6     /* … to so many, which leaves out one in four hundred */
+#define FEW          6     /* … to so many, as do answers to wary doubts; that leaves out one in four hundred */
 #define AGAIN_MS     30000 /* every member can be doubted once in this; of further ones the signatures count for their minute */
 
 /* Where many doubts are answered, members are slow rather than gone, and each further doubt makes them slower. */

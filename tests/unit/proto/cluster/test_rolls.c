@@ -176,6 +176,26 @@ static void who_asks_gets_what_is_newer_and_not_in_doubt(void **state)
 	assert_err(ask(ROLL_NONE, MEMBERS, true), P2P_ERR_FULL);
 }
 
+static void an_old_doubt_is_answered_only_while_its_member_counts(void **state)
+{
+	struct heartbeat old = beat_of(FAR, wall_add_sec(r.wall, -1)), last = beat_of(FAR, r.wall);
+
+	(void)state;
+	core_protocols(r.c, 1, CORE_SPEAKS_DIGEST, r.wall, r.now);
+	assert_ok(tell(place_of(FAR), last, true));
+	rig_look(&r);
+	doubt(old);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_SEND_DIGEST], 1);
+	doubt(last);
+	pass(1001);
+	assert_false(counts(FAR));
+	rig_look(&r);
+	doubt(old);
+	rig_look(&r);
+	assert_int_equal(r.said[CORE_SEND_DIGEST], 0);
+}
+
 static void a_conn_that_fails_is_a_doubt_and_a_killed_process_is_gone(void **state)
 {
 	(void)state;
@@ -246,6 +266,7 @@ int main(void)
 		TEST(nobody_counts_by_another_ones_signature_or_another_list),
 		TEST(one_that_is_dated_ahead_does_not_count_unless_our_clock_is_behind),
 		TEST(who_asks_gets_what_is_newer_and_not_in_doubt),
+		TEST(an_old_doubt_is_answered_only_while_its_member_counts),
 		TEST(a_conn_that_fails_is_a_doubt_and_a_killed_process_is_gone),
 		TEST(after_doubts_in_vain_answers_go_to_few_for_half_a_minute),
 		TEST(the_first_heartbeat_on_a_conn_tells_of_no_slow_clock),
