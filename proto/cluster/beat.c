@@ -37,8 +37,7 @@ static void renew(struct core *c, wall_t wall, mono_t now)
 {
 	struct heartbeat h;
 
-	c->me->beat_ts = clocks_next_ts(c, wall, now);
-	heartbeat_sign(&h, c->cluster_id, c->me->beat_ts, c->identity);
+	heartbeat_sign(&h, c->cluster_id, clocks_next_ts(c, wall, now), c->identity);
 	h.list = spread_say(c);
 	buf_reset(&c->beat_json);
 	(void)heartbeat_print(&c->beat_json, &h); /* no maximum, cannot fail */

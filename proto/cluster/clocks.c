@@ -6,7 +6,7 @@
 #define OWN_AHEAD_SEC  (HEARTBEAT_WINDOW_SEC - 1)
 #define SKEW_MS        2000 /* a clock further off is told about (N-15) */
 #define SKEW_CALM_MS   1000 /* …until it is nearer again */
-#define AHEAD_MS       10000 /* a heartbeat that others pass on may be dated so far ahead */
+#define AHEAD_MS       10000 /* clocks should be so near; a heartbeat that others pass on may be dated so far ahead */
 #define SKEW_PEERS_MAX 256  /* clocks looked at for the median */
 #define OFFSET_STEP_NS (2 * NS_PER_SEC) /* slower than that is doubted; twice is believed */
 
@@ -57,20 +57,24 @@ static size_t median_offset(const struct core *c, int64_t own, int64_t *ret_ns)
 	return n;
 }
 
-/* Our ts never goes back, whatever our clock does. But others take nothing that is further ahead
- * of them than their window, so when our clock had run far ahead, as the others' clocks show, that
- * is forgotten, not waited for (FM-12). */
-wall_t clocks_next_ts(const struct core *c, wall_t wall, mono_t now)
+/* Our ts never goes back behind one that others may have taken, whatever our clock does. They take nothing that is
+ * further ahead of them than their window, so what we signed while our clock had run that far, as theirs show, is
+ * forgotten, not waited for (FM-12). */
+wall_t clocks_next_ts(struct core *c, wall_t wall, mono_t now)
 {
 	int64_t own = own_offset(wall, now), median = own;
-	wall_t last = c->me->beat_ts, most;
+	wall_t last = c->me->beat_ts, most, beyond, ts;
 
 	(void)median_offset(c, own, &median); /* with no others, our own */
-	most = wall_add_ns(wall, median - own);
-	most = wall_add_sec(most, OWN_AHEAD_SEC);
-	if (wall_cmp(last, most) > 0)
+	most = wall_add_sec(wall_add_ns(wall, median - own), OWN_AHEAD_SEC);
+	beyond = wall_add_ns(most, AHEAD_MS * NS_PER_MS); /* their clocks differ, too */
+	if (wall_cmp(last, beyond) > 0)
+		last = WALL_ZERO;
+	else if (wall_cmp(last, most) > 0)
 		last = most;
-	return wall_cmp(last, wall) >= 0 ? wall_add_ns(last, 1) : wall;
+	ts = wall_cmp(last, wall) >= 0 ? wall_add_ns(last, 1) : wall;
+	c->me->beat_ts = wall_cmp(ts, beyond) > 0 ? last : ts;
+	return ts;
 }
 
 /* Learns how far its clock is from ours. The quickest heartbeat tells best; slow drift is

@@ -77,7 +77,7 @@ void core_configure(struct core *c, const struct core_opts *opts, wall_t wall, m
 /* What the database and the side file remember. Call once, before any other fact. */
 struct core_stored_mark {
 	struct peer_id peer; /* this node itself too: its own ts never goes back (FM-12) */
-	wall_t heartbeat_ts; /* last accepted (own: last sent) */
+	wall_t heartbeat_ts; /* last accepted (own: last sent that others could take) */
 	wall_t last_seen;    /* for display; WALL_ZERO = never */
 	struct maddr
 		addr; /* where it was reached by a dial; MADDR_NONE = never. Is dialled again */

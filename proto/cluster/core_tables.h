@@ -96,7 +96,7 @@ struct peer {
 		uint8_t count;
 	} twins;
 	char down_detail[64];   /* what was said when its conn ended last */
-	wall_t beat_ts;         /* of the last heartbeat accepted (own: sent); WALL_ZERO = none */
+	wall_t beat_ts;         /* of the last heartbeat accepted (own: sent, of those that others could take); WALL_ZERO = none */
 	wall_t direct_ts;       /* of the last one that came from itself; never above beat_ts */
 	struct heartbeat *beat; /* owned; the newest accepted one, to be passed on; may be NULL */
 	int64_t offset_ns;   /* its clock minus our monotonic one, as of its quickest heartbeat */

@@ -41,7 +41,6 @@ struct run {
 	unsigned admin;   /* who signs; the one before him is revoked, and somebody has his key */
 	bool frozen[NET_HOSTS_MAX];
 	bool quic, tells;
-	bool was_ahead; /* a clock, by minutes, since all was mended */
 	bool robs; /* half of the changes are about a stolen key */
 	unsigned changes;
 	uint64_t liars;
@@ -115,7 +114,6 @@ static void set_clock(struct run *r, unsigned node)
 
 	tell(r, "set the clock of", node, i);
 	town_skew(r->t, node, steps[i]);
-	r->was_ahead |= steps[i] > 10000;
 }
 
 /* Once; from then on the thief signs. What is in force at that node stands. */
@@ -315,9 +313,6 @@ static void mend(struct run *r)
 		if (!runs(r, i))
 			strike_node(r, i);
 	}
-	if (r->was_ahead && r->nodes >= SPARSE_FROM) /* the times of its heartbeats still are (docs/large.md) */
-		town_run(r->t, HEARTBEAT_WINDOW_SEC * 1000);
-	r->was_ahead = false;
 }
 
 /* One that has lost its list has lost the revocations in it, too, and asks the others before it signs. */

@@ -149,23 +149,32 @@ static void the_quickest_heartbeat_tells_best(void **state)
 	assert_int_equal(learn(&p, 7000, 30000), 10 * NS_PER_SEC); /* twice in a row */
 }
 
-/* Ours had run a day ahead: what we sent then counts only as far as the others' clocks would have taken it. */
-static void of_many_members_some_clocks_are_enough(void **state)
+/* Of 400 members, whose clocks are right, some are enough to tell. */
+static void our_time_goes_back_only_behind_what_nobody_took(void **state)
 {
+	static const struct {
+		int64_t clock, signs; /* seconds ahead */
+	} rows[] = {
+		{0, 0}, /* an earlier run had signed a day ahead */
+		{-86400, 0}, {600, 600}, {0, 0},
+		{200, 200}, {86400, 86400}, {0, 200},
+		{HEARTBEAT_WINDOW_SEC + 5, HEARTBEAT_WINDOW_SEC + 5}, {0, HEARTBEAT_WINDOW_SEC - 1}, /* one of them may be 5 s ahead */
+	};
 	static struct peer others[400], me;
 	static struct core c;
-	const wall_t wall = {1000000, 0};
+	const wall_t right = {1000000, 0};
 
 	(void)state;
 	for (size_t i = 0; i < 400; i++) {
 		others[i] = (struct peer){.is_member = true, .online = true, .has_offset = true};
-		others[i].offset_ns = (wall.sec + 60) * NS_PER_SEC;
+		others[i].offset_ns = right.sec * NS_PER_SEC;
 		others[i].hh.next = i + 1 < 400 ? &others[i + 1] : NULL;
 	}
-	me.beat_ts = wall_add_sec(wall, 86400);
+	me.beat_ts = wall_add_sec(right, 86400);
 	c.peers = others;
 	c.me = &me;
-	assert_int_equal(clocks_next_ts(&c, wall, (mono_t){0}).sec, wall.sec + 60 + HEARTBEAT_WINDOW_SEC - 1);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+		assert_int_equal(clocks_next_ts(&c, wall_add_sec(right, rows[i].clock), (mono_t){0}).sec - right.sec, rows[i].signs);
 }
 
 static void the_first_that_is_heard_may_be_the_wrong_one(void **state)
@@ -204,7 +213,7 @@ int main(void)
 		cmocka_unit_test(a_clock_that_was_set_right_is_blamed_no_longer),
 		cmocka_unit_test(the_words_say_how_far_and_which_way),
 		cmocka_unit_test(the_quickest_heartbeat_tells_best),
-		cmocka_unit_test(of_many_members_some_clocks_are_enough),
+		cmocka_unit_test(our_time_goes_back_only_behind_what_nobody_took),
 		cmocka_unit_test(the_first_that_is_heard_may_be_the_wrong_one),
 		cmocka_unit_test(alone_nobody_knows),
 	};
