@@ -5,6 +5,8 @@ package main
 
 import (
 	"context"
+	"errors"
+	"runtime"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/event"
@@ -58,7 +60,13 @@ func (n *node) reachable(p params) (fields, error) {
 	}
 	ctx, stop := context.WithTimeout(context.Background(), patience)
 	defer stop()
-	r, err := n.nat.GetReachability(ctx, []autonatv2.Request{{Addr: a, SendDialData: true}})
+	asked := []autonatv2.Request{{Addr: a, SendDialData: true}}
+	r, err := n.nat.GetReachability(ctx, asked)
+	// It learns of its servers in the background, and tells nobody when it has.
+	for errors.Is(err, autonatv2.ErrNoPeers) && ctx.Err() == nil {
+		runtime.Gosched()
+		r, err = n.nat.GetReachability(ctx, asked)
+	}
 	if err != nil {
 		return nil, err
 	}

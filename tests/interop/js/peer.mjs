@@ -7,6 +7,7 @@
 //
 // It listens on 127.0.0.1 alone and ends with its standard input.
 import { webcrypto } from 'node:crypto'
+import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import readline from 'node:readline'
 
@@ -261,7 +262,13 @@ const deeds = {
 
   async ping ({ peer, count = 1 }) {
     const rtt = []
-    for (let i = 0; i < count; i++) rtt.push(await node.services.ping.ping(peerIdFromString(peer)))
+    const id = peerIdFromString(peer)
+    for (let i = 0; i < count; i++) {
+      // It allows itself one stream, and counts the one before until both ends have closed it.
+      const last = node.getConnections(id).flatMap((c) => c.streams).find((s) => s.protocol === PING && s.direction === 'outbound')
+      if (last) await once(last, 'close', { signal: AbortSignal.timeout(PATIENCE_MS) })
+      rtt.push(await node.services.ping.ping(id))
+    }
     return { rtt_ms: rtt }
   },
 
