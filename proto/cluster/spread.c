@@ -22,6 +22,7 @@
 
 #define SYNC_MS      30000
 #define AGAIN_MS     1000 /* after a question of a node that joins was not answered in time */
+#define SILENT_DEADS 4    /* times dead_after: after so long without a byte it gives that conn up, and dials anew */
 #define SAY_MS       300 /* that moment, and up to twice as long */
 #define SYNC_FROM    3
 #define LATE_FROM    32  /* members that are asked about a snapshot whose proof has expired */
@@ -343,6 +344,9 @@ void core_pull_done(
 		pulled(c, l, json, wall, now);
 	} else if (err == P2P_ERR_TIMEOUT && !c->configured) { /* many may ask it at once */
 		core_arm_by(c, TIMER_SYNC, mono_add_ms(now, rng_jitter(c->rng, AGAIN_MS, 50)));
+		/* Who is no member sends no probes, and TCP keeps a dead conn for a quarter of an hour. */
+		if (mono_since_ms(now, l->heard) >= SILENT_DEADS * c->dead_ms)
+			conn_give_up(c, l, "silence", LOSS_SILENCE, l->heard, wall, now);
 	}
 	spread_pulls(c, now);
 	accept_review(c, false, wall, now);

@@ -293,6 +293,27 @@ static void who_says_that_it_holds_our_list_is_not_asked_for_it(void **state)
 	assert_in_range(pulls_from_one_that_says(1), 6, 11);
 }
 
+static void a_node_that_joins_gives_up_a_conn_on_which_nothing_comes(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	rig_begin(&r, 0);
+	(void)rig_up(&r, 1, FRIEND);
+	core_protocols(r.c, 1, 0xff, r.wall, r.now);
+	for (unsigned second = 1; second <= 36; second++) {
+		rig_pass(&r, 1000);
+		if (second <= 20) /* it is busy, but there */
+			core_heard(r.c, 1, r.wall, r.now);
+		if (second % 6 == 0)
+			core_pull_done(r.c, 1, BYTES_NONE, P2P_ERR_TIMEOUT, r.wall, r.now);
+		rig_look(&r);
+		assert_int_equal(r.said[CORE_CLOSE], second == 36);
+	}
+	assert_string_equal(r.why, "silence");
+	rig_end(&r);
+}
+
 static void signature_checks_of_one_source_have_a_rate(void **state)
 {
 	struct rig r;
@@ -635,6 +656,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_forged_list_blocks_nobody_else_at_its_address),
 		cmocka_unit_test(what_a_pull_brings_is_judged_and_told),
 		cmocka_unit_test(who_says_that_it_holds_our_list_is_not_asked_for_it),
+		cmocka_unit_test(a_node_that_joins_gives_up_a_conn_on_which_nothing_comes),
 		cmocka_unit_test(signature_checks_of_one_source_have_a_rate),
 		cmocka_unit_test(a_proof_makes_a_guest_an_admin),
 		cmocka_unit_test(ten_forged_proofs_are_enough),
