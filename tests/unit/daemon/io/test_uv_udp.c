@@ -465,12 +465,16 @@ static void a_burst_is_read_in_several_turns(void **state)
 
 	(void)state;
 	open_pair(4, &a, &b);
-	for (int i = 0; i < 150; i++)
-		send_train(&a, &b, 20, 20);
-	turn_until(l, b.count == 150);
-	assert_int_equal(b.batch_first, UDP_DATAGRAMS_PER_TURN);
-	assert_int_equal(b.batch_max, UDP_DATAGRAMS_PER_TURN);
-	assert_true(b.batches >= 3);
+	/* A turn in which the processor is taken away ends earlier, by the clock: then once more. */
+	for (int left = 100; b.batch_first < UDP_DATAGRAMS_PER_TURN || b.batch_max < UDP_DATAGRAMS_PER_TURN; left--) {
+		assert_true(left > 0);
+		forget(&b);
+		for (int i = 0; i < 150; i++)
+			send_train(&a, &b, 20, 20);
+		turn_until(l, b.count == 150);
+		assert_true(b.batch_first <= UDP_DATAGRAMS_PER_TURN && b.batch_max <= UDP_DATAGRAMS_PER_TURN);
+		assert_true(b.batches >= 3);
+	}
 	end_deinit(&a);
 	end_deinit(&b);
 }
