@@ -762,16 +762,21 @@ static void a_port_in_use_is_busy(void **state)
 static void both_families_share_a_port(void **state)
 {
 	struct maddr_ip any6 = {.family = 6}, any4 = {.family = 4};
-	struct end six, four;
+	struct udp_socket *four = NULL;
+	struct end six;
+	int err = P2P_ERR_BUSY;
 
 	(void)state;
 	if (!has_family(6))
 		skip();
-	end_open_at(&six, any6);
-	any4.port = six.addr.port;
-	end_open_at(&four, any4);
-	end_deinit(&six);
-	end_deinit(&four);
+	for (int left = 10; left > 0 && err == P2P_ERR_BUSY; left--) { /* another program may have it for IPv4 */
+		end_open_at(&six, any6);
+		any4.port = six.addr.port;
+		err = udp_open(l, &any4, &handler, NULL, &four);
+		end_deinit(&six);
+	}
+	assert_ok(err);
+	udp_close(four);
 }
 
 static void closing_inside_a_callback_is_the_end(void **state)
