@@ -81,8 +81,9 @@ static pid_t parent_of(pid_t pid)
 	return after && strlen(after) > 4 ? (pid_t)strtol(after + 4, NULL, 10) : 0;
 }
 
-/* Signals each child of ours: the command, and what its dead parents left to us. */
-static unsigned signal_children(int signum)
+/* Signals each child of ours (the command, and what its dead parents left to us) that is not in `told`, a group that
+ * has been signalled already: many programs take a second SIGTERM for "at once". */
+static unsigned signal_children(int signum, pid_t told)
 {
 	char path[64], text[4096], *at = text, *end;
 	unsigned count = 0;
@@ -98,7 +99,7 @@ static unsigned signal_children(int signum)
 		return 0;
 	text[n] = '\0';
 	for (long pid = strtol(at, &end, 10); end != at; at = end, pid = strtol(at, &end, 10))
-		if (parent_of((pid_t)pid) == getpid()) {
+		if (parent_of((pid_t)pid) == getpid() && getpgid((pid_t)pid) != told) {
 			(void)kill((pid_t)pid, signum);
 			count++;
 		}
@@ -116,7 +117,7 @@ struct kept {
 static void end_all(const struct kept *k, int signum)
 {
 	(void)kill(-k->command, signum);
-	(void)signal_children(signum);
+	(void)signal_children(signum, k->command);
 	if (signum == SIGTERM) /* whoever is stopped could not hear it */
 		(void)kill(-k->command, SIGCONT);
 }
