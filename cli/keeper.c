@@ -81,12 +81,11 @@ static pid_t parent_of(pid_t pid)
 	return after && strlen(after) > 4 ? (pid_t)strtol(after + 4, NULL, 10) : 0;
 }
 
-/* Signals each child of ours (the command, and what its dead parents left to us) that is not in `told`, a group that
+/* Signals each child of ours (the command, and what its dead parents left to us) but those of the group that
  * has been signalled already: many programs take a second SIGTERM for "at once". */
-static unsigned signal_children(int signum, pid_t told)
+static void signal_children(int signum, pid_t but_group)
 {
 	char path[64], text[4096], *at = text, *end;
-	unsigned count = 0;
 	ssize_t n;
 	int fd;
 
@@ -96,14 +95,11 @@ static unsigned signal_children(int signum, pid_t told)
 	if (fd >= 0)
 		close(fd);
 	if (n <= 0)
-		return 0;
+		return;
 	text[n] = '\0';
 	for (long pid = strtol(at, &end, 10); end != at; at = end, pid = strtol(at, &end, 10))
-		if (parent_of((pid_t)pid) == getpid() && getpgid((pid_t)pid) != told) {
+		if (parent_of((pid_t)pid) == getpid() && getpgid((pid_t)pid) != but_group)
 			(void)kill((pid_t)pid, signum);
-			count++;
-		}
-	return count;
 }
 
 struct kept {
@@ -117,7 +113,7 @@ struct kept {
 static void end_all(const struct kept *k, int signum)
 {
 	(void)kill(-k->command, signum);
-	(void)signal_children(signum, k->command);
+	signal_children(signum, k->command);
 	if (signum == SIGTERM) /* whoever is stopped could not hear it */
 		(void)kill(-k->command, SIGCONT);
 }

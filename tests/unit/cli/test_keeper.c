@@ -7,9 +7,20 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #define LATER (3600 * NS_PER_SEC)
+
+static int terms_fd = -1; /* gets a byte for each SIGTERM that is sent */
+
+/* Stands in front of the C library's: two signals in a row may arrive as one, so the command cannot count them. */
+int kill(pid_t pid, int sig)
+{
+	if (sig == SIGTERM && terms_fd >= 0 && write(terms_fd, "", 1) != 1)
+		abort();
+	return (int)syscall(SYS_kill, pid, sig);
+}
 
 static struct keeper begin(const char *script, int64_t term_ns)
 {
@@ -37,6 +48,23 @@ static void one_whose_time_is_over_was_cut(void **state)
 	(void)state;
 	assert_int_equal(keeper_wait(&k), 128 + 15);
 	assert_true(k.was_cut);
+}
+
+static void it_is_asked_to_end_once(void **state)
+{
+	struct keeper k;
+	char terms[8];
+	int ends[2];
+
+	(void)state;
+	assert_int_equal(pipe(ends), 0);
+	terms_fd = ends[1];
+	k = begin("exec sleep 1000", 0);
+	terms_fd = -1;
+	close(ends[1]);
+	assert_int_equal(keeper_wait(&k), 128 + SIGTERM);
+	assert_int_equal(read(ends[0], terms, sizeof(terms)), 1);
+	close(ends[0]);
 }
 
 /* Its parent has not heard of it yet. */
@@ -91,6 +119,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_that_ends_by_itself_was_not_cut),
 		cmocka_unit_test(one_whose_time_is_over_was_cut),
+		cmocka_unit_test(it_is_asked_to_end_once),
 		cmocka_unit_test(a_later_moment_comes_too_late),
 	};
 
