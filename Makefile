@@ -263,6 +263,8 @@ $(BUILD)/units/%: packaging/systemd/%.in FORCE
 FORCE:
 .PHONY: units FORCE
 
+MANUAL = $(wildcard docs/*.md $(addprefix docs/*/*.,md png svg proto))
+
 # STRIP= keeps the symbols, for packages that split them off.
 STRIP ?= -s
 install: all units
@@ -278,7 +280,7 @@ install: all units
 	install -m 0644 packaging/tmpfiles.d/p2pos.conf $(DESTDIR)$(PREFIX)/lib/tmpfiles.d
 	install -m 0644 packaging/sysctl.d/00-p2pos.conf $(DESTDIR)$(PREFIX)/lib/sysctl.d
 	install -m 0644 README.md LICENSE CHANGELOG.md config/config.example.json $(DESTDIR)$(DOCDIR)
-	install -m 0644 docs/*.md docs/*.png $(DESTDIR)$(DOCDIR)/docs
+	for page in $(MANUAL); do install -D -m 0644 $$page $(DESTDIR)$(DOCDIR)/$$page || exit; done
 	@$(MAKE) --no-print-directory install-reading install-web
 
 # What the tables of p2posctl print: completions, the schema, the manual pages where scdoc is; and what

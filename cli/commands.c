@@ -597,7 +597,7 @@ static const struct cli_command commands[] = {
 			". <(p2posctl completion bash)"},
 		"p2posctl help", {{0}}, cmd_completion},
 	{"help", "[COMMAND]", 0, 2, NULL, "The commands, or one of them",
-		{"p2posctl help member", "p2posctl help --reference > docs/p2posctl.md"},
+		{"p2posctl help member", "p2posctl help --reference > docs/reference/p2posctl.md"},
 		"p2posctl status",
 		{{"reference", NULL, "the whole reference as Markdown", 0, false},
 			{"man", "PART", "a list for the manual pages: commands, config, methods, errors", 0, false}},

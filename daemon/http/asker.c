@@ -201,7 +201,7 @@ static void answer(struct http *h, const struct request *r, struct bytes raw, co
 	else if (http1_field(&r->head, "origin", 0) && !is_same(h, origin, host) && !is_allowed(h, origin, &fields))
 		reply_refuse(take_wire, 403, BYTES_NONE, "origin", "Pages from there may not ask.", "add where the page comes from to http.origins");
 	else if (!page)
-		reply_refuse(take_wire, 404, buf_bytes(&fields), "not_found", "There is no such page.", "what there is: docs/http.md");
+		reply_refuse(take_wire, 404, buf_bytes(&fields), "not_found", "There is no such page.", "what there is: docs/reference/http.md");
 	else if (bytes_eq(r->head.method, BYTES_LIT("OPTIONS"))) {
 		(void)buf_printf(&fields,
 			"Access-Control-Allow-Methods: %s\r\nAccess-Control-Allow-Headers: Authorization, Content-Type, "

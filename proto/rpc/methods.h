@@ -226,7 +226,7 @@
 		(P(to, TEXTS, MUST, "as of msg.send")),                                            \
 		"from peers[] group", (E(NOT_FOUND)))                                                    \
 	X(MSG_SUBMIT, "msg.submit", ADMIN, "messages that an admin signed elsewhere",               \
-		(P(messages, TEXTS, MUST, "each as docs/messages.proto has it, in base64")),        \
+		(P(messages, TEXTS, MUST, "each as messages.proto has it, in base64")),             \
 		"messages[] failed[]", (E(QUEUE_FULL) E(STORAGE)))                                 \
 	X(MSG_LIST, "msg.list", ADMIN, "messages that came and went, newest first",                \
 		(P(peer, PEER, MAY, "with this node alone")                                        \

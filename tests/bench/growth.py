@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a node costs as its cluster grows: the rules themselves, in the simulator (tests/sim/growth.c).
 
-    growth.py                     sizes from 5 to 600; writes docs/growth.svg, prints each exponent beside its law
+    growth.py                     sizes from 5 to 600; writes docs/internals/growth.svg, prints each exponent beside its law
     growth.py 8 16 32             these sizes, and no plot
 
 Up to mesh.full_limit members all are connected to each other, beyond it each to a few: two ways to work, each with
@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build"))
-PLOT = ROOT / "docs" / "growth.svg"
+PLOT = ROOT / "docs" / "internals" / "growth.svg"
 FULL_LIMIT = 128
 SIZES = [5, 16, 64, 150, 300, 600]
 WIDTH, HEIGHT, LEFT, TOP, ACROSS = 300, 190, 52, 46, 3  # of a panel, of its axes in it, panels in a row

@@ -71,7 +71,7 @@ def commands(block: list[str], is_script: bool) -> Iterator[Command]:
 
 
 def pages() -> list[pathlib.Path]:
-    return [ROOT / "README.md", ROOT / "SECURITY.md", *sorted(p for p in (ROOT / "docs").glob("*.md") if p.name != GENERATED)]
+    return [ROOT / "README.md", ROOT / "SECURITY.md", *sorted(p for p in (ROOT / "docs").rglob("*.md") if p.name != GENERATED)]
 
 
 def sections(path: pathlib.Path) -> Iterator[Section]:
@@ -256,10 +256,10 @@ class Docs(unittest.TestCase):
     def test_commands_in_the_text_are_understood(self) -> None:
         """Those between words, and the examples of the reference: none is a usage that there is not."""
         found = {line for path in pages() for line in INLINE.findall(path.read_text()) if not PLACEHOLDER.search(line)}
-        examples = EXAMPLE.findall((ROOT / "docs" / GENERATED).read_text())
+        examples = EXAMPLE.findall((ROOT / "docs" / "reference" / GENERATED).read_text())
         with Site(self.net) as site:
             site.form("demo", 3)
-            site["web1"].do("cd /root/p2pos-demo && mkdir docs && cp /etc/p2pos/config.json . && cp config.json new.json")
+            site["web1"].do("cd /root/p2pos-demo && mkdir -p docs/reference && cp /etc/p2pos/config.json . && cp config.json new.json")
             site["web1"].do(site.fill_in("printf '%s\\n' 12D3KooWweb1 12D3KooWweb2 >members.txt"))
             for line in [*sorted(found), *examples]:
                 with self.subTest(line=line):

@@ -39,8 +39,8 @@ def main() -> int:
             if RULE.search(m[2]) and m[1] not in listed | OTHERS:
                 faults.append(f"{path.relative_to(ROOT)}:{text.count(chr(10), 0, m.start()) + 1}: "
                               f"{m[1]} has no row in daemon/control/bounds.c")
-    rules = re.findall(r"^\| (R-[1-6]\d) \|", (ROOT / "docs/reliability.md").read_text(), re.MULTILINE)
-    faults += [f"docs/reliability.md: {rule} has no row in daemon/control/bounds.c"
+    rules = re.findall(r"^\| (R-[1-6]\d) \|", (ROOT / "docs/internals/reliability.md").read_text(), re.MULTILINE)
+    faults += [f"docs/internals/reliability.md: {rule} has no row in daemon/control/bounds.c"
                for rule in rules if rule not in table and rule not in WITHOUT_FIGURE]
     print("\n".join(faults) or f"bounds: {len(listed)} constants of {len(table)} rules are in the table")
     return 1 if faults else 0

@@ -3,7 +3,8 @@
 
     tests/lint/cites.py
 
-A page (`quic.md`) is one of docs/, a section behind it (`quic.md 7.2`, `operator.md "Metrics"`) one of
+A page (`quic.md`) is found by its file name anywhere under docs/,
+a section behind it (`quic.md 7.2`, `operator.md "Metrics"`) one of
 its headings, an entry (R-14, FM-03, P-041) a row of the page that numbers them, a link's anchor a
 heading, and a manual page (`*p2posd*(8)`) one of packaging/man.
 """
@@ -21,7 +22,7 @@ NUMBERED = {"R": "reliability", "FM": "reliability", "TA": "reliability", "G": "
 CURVES = {"P-256", "P-384", "P-521"}
 
 NUMBER = r"\d+(?:\.\d+)*"
-PAGE = re.compile(r"(?<![\w/.-])(?:docs/)?([a-z0-9-]+)\.md\b")
+PAGE = re.compile(r"(?<![\w/.-])(?:docs/(?:[a-z]+/)?)?([a-z0-9-]+)\.md\b")
 SECTIONS = re.compile(rf",? (?:sections? )?({NUMBER}(?:(?: to |, | and ){NUMBER})*)(?![\w-])")
 TITLE = re.compile(r',? "([A-Z][^"]*)"')
 DESIGN = re.compile(r" (D\d+(?:, D\d+)*)\b")
@@ -45,8 +46,8 @@ def flowing(text: str) -> str:
 
 class Cites:
     def __init__(self) -> None:
-        self.pages = {p.stem: headings(p) for p in (ROOT / "docs").glob("*.md")}
-        self.entries = {entry for p in (ROOT / "docs").glob("*.md")
+        self.pages = {p.stem: headings(p) for p in (ROOT / "docs").rglob("*.md")}
+        self.entries = {entry for p in (ROOT / "docs").rglob("*.md")
                         for entry in re.findall(r"^\| ([A-Z]{1,2}-?\d+) \|", p.read_text(), re.MULTILINE)}
 
     def section(self, page: str, number: str) -> bool:

@@ -14,8 +14,8 @@ offence() {
   bad=1
 }
 
-"$ctl" help --reference | diff -u docs/p2posctl.md - ||
-  offence "docs/p2posctl.md lags behind cli/commands.c: $ctl help --reference > docs/p2posctl.md"
+"$ctl" help --reference | diff -u docs/reference/p2posctl.md - ||
+  offence "docs/reference/p2posctl.md lags behind cli/commands.c: $ctl help --reference > docs/reference/p2posctl.md"
 
 # Folders whose files are explained where they stand need no sheet of their own, nor do empty ones.
 while IFS= read -r dir; do
@@ -33,7 +33,7 @@ done < <(find . -name '*.md' -not -path '*/node_modules/*' -not -path './build*'
 
 # Every command that a page shows, as code or in a transcript, is in the table.
 while read -r noun verb; do
-  grep -qE "^## ($noun( [^a-z]|\$)|$noun $verb( |\$))" docs/p2posctl.md ||
+  grep -qE "^## ($noun( [^a-z]|\$)|$noun $verb( |\$))" docs/reference/p2posctl.md ||
     offence "README.md, SECURITY.md or docs/: p2posctl $noun $verb is no command"
 done < <(find README.md SECURITY.md docs -name '*.md' -not -name p2posctl.md -exec \
   grep -ohE '(`|\$ (sudo )?|build/)p2posctl( --(socket|field|timeout) [^ ]+| --?[a-z-]+(=[^ ]+)?)* [a-z]+( [a-z-]+)?' {} + |
@@ -41,7 +41,7 @@ done < <(find README.md SECURITY.md docs -name '*.md' -not -name p2posctl.md -ex
 
 # The same of the manual pages; and where scdoc is, each of them is made without a complaint.
 while read -r page noun verb; do
-  grep -qE "^## ($noun( [^a-z]|\$)|$noun $verb( |\$))" docs/p2posctl.md ||
+  grep -qE "^## ($noun( [^a-z]|\$)|$noun $verb( |\$))" docs/reference/p2posctl.md ||
     offence "$page: p2posctl $noun $verb is no command"
 done < <(grep -oHE '\*p2posctl [a-z]+( [a-z-]+)?' packaging/man/*.scd | sed -E 's/:\*p2posctl / /' | sort -u)
 if command -v scdoc >/dev/null; then
@@ -55,8 +55,8 @@ fi
 
 # Every key of the configuration has its row with its default, or stands among those without effect.
 while IFS=$'\t' read -r key default; do
-  grep -qF "| \`$key\` | \`$default\` |" docs/configuration.md || sed -n '/^### Without effect/,$p' docs/configuration.md | grep -qF "\`$key\`" ||
-    offence "docs/configuration.md: no row of $key with its default $default"
+  grep -qF "| \`$key\` | \`$default\` |" docs/reference/configuration.md || sed -n '/^### Without effect/,$p' docs/reference/configuration.md | grep -qF "\`$key\`" ||
+    offence "docs/reference/configuration.md: no row of $key with its default $default"
 done < <("$ctl" help --man config | tr -d '\134' | sed -nE '/^\*(.*)\*$/{s//\1/;h}; /^\tDefault: /{s///;H;x;s/\n/\t/p}')
 
 # Dashboard and alert rules ask for metrics that there are.

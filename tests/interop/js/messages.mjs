@@ -6,7 +6,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 const PROTOCOL = '/p2pos/message/1.0.0'
 const WEEK_MS = 7 * 24 * 3600 * 1000
 
-const root = await protobuf.load(new URL('../../../docs/messages.proto', import.meta.url).pathname)
+const root = await protobuf.load(new URL('../../../docs/internals/messages.proto', import.meta.url).pathname)
 const Message = root.lookupType('p2pos.Message')
 const Answer = root.lookupType('p2pos.Answer')
 
