@@ -57,21 +57,22 @@ usage() {
 usage: sudo ./install.sh [--init ID [--dns NAME] | --join STRING|@FILE|-] [OPTION]…
        sudo ./install.sh --uninstall [--purge] [--yes]
 
-  --init ID        make this machine the first node of the new cluster ID
-  --dns NAME       with --init: the domain under which nodes find each other
-  --show-bundle    with --init: print the Web Admin bundle, which is a secret
-  --join STR       make a node that joins the cluster of a join string (or @FILE, or - for stdin)
-  --no-start       install, but do not start the daemon
-  --offline DIR    take packages, and p2pos if it is there, from DIR (packaging/offline.sh makes
-                   one); no network
-  --method HOW     what to take from DIR: deb, tarball, or auto, the first of both that is there
-  --version V      exactly this version, or none (also P2POS_VERSION)
-  --prefix DIR     where to install (default /usr/local; a deb goes to /usr)
-  --uninstall      stop the daemon and remove the programs; configuration, keys and data stay
-  --purge          with --uninstall: remove those, too; asks for the cluster's id unless --yes
-  --yes            no question
-  --json           the last line on standard output is the result as JSON, the talk goes to stderr
-  --dry-run        print the commands, touch nothing
+Install p2posd and p2posctl, and optionally create or join a cluster. It is safe to run again.
+
+  --init ID        Create the cluster ID with this machine as its first node
+  --dns NAME       With --init: set the DNS name through which nodes find each other
+  --show-bundle    With --init: print the Web Admin bundle, which is a secret
+  --join STRING    Ask to join the cluster that the join string names (@FILE reads a file, - stdin)
+  --no-start       Install without starting the daemon
+  --offline DIR    Install without a network, from a directory made by packaging/offline.sh
+  --method METHOD  With --offline: install a deb or a tarball; auto (default) prefers the deb
+  --version V      Install exactly this version, or fail (default: $P2POS_VERSION)
+  --prefix DIR     Install under DIR (default: /usr/local; a deb always installs under /usr)
+  --uninstall      Stop the daemon and remove the programs; keep configuration, keys and data
+  --purge          With --uninstall: also remove configuration, node key and data
+  --yes            Do not ask for confirmation before --purge
+  --json           Print the result as JSON on stdout, and progress messages on stderr
+  --dry-run        Print the commands without running them
 TEXT
 }
 
@@ -120,10 +121,10 @@ clean_up() {
   code=$?
   [ -z "$TMP" ] || rm -rf "$TMP"
   [ "$code" -eq 0 ] || [ "$REPORTED" = yes ] ||
-    die 1 "failed while ${STEP:-starting} (see above); run it again to go on from there"
+    die 1 "failed while ${STEP:-starting} (see above); run install.sh again to resume"
 }
 interrupted() { # exit code
-  die "$1" "interrupted while ${STEP:-starting}; run it again to go on from there"
+  die "$1" "interrupted while ${STEP:-starting}; run install.sh again to resume"
 }
 
 # ---- what is wanted
@@ -162,29 +163,29 @@ parse_arguments() {
 }
 
 check_arguments() {
-  [ -z "$INIT_ID" ] || [ -z "$JOIN" ] || die 64 "--init and --join exclude each other"
+  [ -z "$INIT_ID" ] || [ -z "$JOIN" ] || die 64 "--init and --join cannot be used together"
   case $INIT_ID in
-    *[!A-Za-z0-9._-]*) die 64 "a cluster id has only A-Z a-z 0-9 . _ - : '$INIT_ID'" ;;
+    *[!A-Za-z0-9._-]*) die 64 "--init: invalid cluster id '$INIT_ID': use only A-Z a-z 0-9 . _ -" ;;
   esac
-  [ "${#INIT_ID}" -le 64 ] || die 64 "a cluster id has at most 64 characters"
-  [ -n "$INIT_ID" ] || [ -z "$DNS$SHOW_BUNDLE" ] || die 64 "--dns and --show-bundle belong to --init"
-  [ "$UNINSTALL" = yes ] || [ "$PURGE" = no ] || die 64 "--purge belongs to --uninstall"
+  [ "${#INIT_ID}" -le 64 ] || die 64 "--init: the cluster id must not be longer than 64 characters"
+  [ -n "$INIT_ID" ] || [ -z "$DNS$SHOW_BUNDLE" ] || die 64 "--dns and --show-bundle require --init"
+  [ "$UNINSTALL" = yes ] || [ "$PURGE" = no ] || die 64 "--purge requires --uninstall"
   [ "$UNINSTALL" = no ] || [ -z "$INIT_ID$JOIN$OFFLINE" ] ||
-    die 64 "--uninstall goes with no --init, --join or --offline"
+    die 64 "--uninstall cannot be used with --init, --join or --offline"
   case $PREFIX in
-    *[!A-Za-z0-9._/+-]* | *..*) die 64 "--prefix: only A-Z a-z 0-9 . _ / + - : '$PREFIX'" ;;
+    *[!A-Za-z0-9._/+-]* | *..*) die 64 "--prefix: invalid path '$PREFIX': use only A-Z a-z 0-9 . _ / + - and no '..'" ;;
     /*) ;;
-    *) die 64 "--prefix must be a path from the root: '$PREFIX'" ;;
+    *) die 64 "--prefix must be an absolute path other than /: '$PREFIX'" ;;
   esac
   case $METHOD in
     auto | tarball) ;;
-    deb) [ "$PREFIX_GIVEN" = no ] || [ "$PREFIX" = /usr ] || die 64 "a deb goes to /usr: no --prefix with --method deb" ;;
-    *) die 64 "--method is auto, deb or tarball, not '$METHOD'" ;;
+    deb) [ "$PREFIX_GIVEN" = no ] || [ "$PREFIX" = /usr ] || die 64 "--prefix cannot be used with --method deb: a deb installs under /usr" ;;
+    *) die 64 "--method must be auto, deb or tarball, not '$METHOD'" ;;
   esac
-  [ -n "$OFFLINE" ] || [ "$METHOD" = auto ] || die 64 "--method needs --offline DIR: there is no release site to load from"
-  [ -z "$OFFLINE" ] || [ -d "$OFFLINE" ] || die 66 "--offline: there is no directory $OFFLINE"
+  [ -n "$OFFLINE" ] || [ "$METHOD" = auto ] || die 64 "--method requires --offline DIR: install.sh does not download releases"
+  [ -z "$OFFLINE" ] || [ -d "$OFFLINE" ] || die 66 "--offline: no such directory: $OFFLINE"
   [ -z "$OFFLINE" ] || OFFLINE=$(cd "$OFFLINE" && pwd)
-  case $OFFLINE in *[[:space:]\'\"]*) die 64 "--offline: no blanks or quotes in the path, please: '$OFFLINE'" ;; esac
+  case $OFFLINE in *[[:space:]\'\"]*) die 64 "--offline: the path must not contain spaces or quotes: '$OFFLINE'" ;; esac
 }
 
 # Reads the join string now: later steps have no standard input, and nothing should be installed for
@@ -197,17 +198,17 @@ read_join() {
       [ -n "$JOIN_TEXT" ] || die 66 "--join -: there is no join string on standard input"
       ;;
     @*)
-      [ -f "${JOIN#@}" ] || die 66 "--join: there is no file ${JOIN#@}"
+      [ -f "${JOIN#@}" ] || die 66 "--join: no such file: ${JOIN#@}"
       JOIN_TEXT=$(cat "${JOIN#@}" 2>/dev/null) || die 77 "--join: cannot read ${JOIN#@}"
       ;;
     *) JOIN_TEXT=$JOIN ;;
   esac
   JOIN_TEXT=$(printf '%s' "$JOIN_TEXT" | tr -d ' \t\r\n')
   coded=${JOIN_TEXT#p2pos-join://}
-  [ "$coded" != "$JOIN_TEXT" ] || die 65 "this is no join string: one begins with p2pos-join://"
+  [ "$coded" != "$JOIN_TEXT" ] || die 65 "--join: not a join string: it must start with p2pos-join://"
   while [ $((${#coded} % 4)) -ne 0 ]; do coded="$coded="; done
   printf '%s' "$coded" | tr '_-' '/+' | base64 -d 2>/dev/null | grep -q '^{.*"system_pubkey".*}$' ||
-    die 65 "the join string is damaged: copy the whole of what p2posctl init printed"
+    die 65 "--join: the join string is incomplete or damaged: copy all of it from 'p2posctl node join-string'"
 }
 
 # ---- what is here
@@ -254,21 +255,21 @@ check_writable() { # directories
 why_not() { # directory
   case ,$(findmnt -n -o OPTIONS -T "$1" 2>/dev/null | tail -n 1), in
     *,ro,*) echo "its file system is mounted read-only" ;;
-    *) echo "it is full, or not writable even for root" ;;
+    *) echo "the file system is full, or root has no write permission" ;;
   esac
 }
 
 check_machine() {
-  [ "$DRY_RUN" = yes ] || [ "$(id -u)" -eq 0 ] || die 77 "needs root: sudo ./install.sh"
+  [ "$DRY_RUN" = yes ] || [ "$(id -u)" -eq 0 ] || die 77 "must be run as root: sudo ./install.sh"
   [ "$UNINSTALL" = no ] || return 0
   package=$(installed_version p2pos)
   [ -z "$package" ] || [ "$SOURCE" = deb ] ||
-    die 1 "the package p2pos $package is installed: apt-get remove p2pos first, or install a newer package"
+    die 1 "the package p2pos $package is installed: run 'apt-get remove p2pos' first, or install a newer package"
   bindir=$(installed_bindir)
   if [ -z "$package" ] && [ -n "$bindir" ]; then
-    [ "$SOURCE" != deb ] || die 1 "p2pos is installed in $bindir without a package: --uninstall it first"
+    [ "$SOURCE" != deb ] || die 1 "p2pos is installed in $bindir without a package: remove it with --uninstall first"
     [ "$bindir" = "$PREFIX/bin" ] ||
-      die 1 "p2pos is installed in $bindir: --uninstall it first, or say --prefix ${bindir%/bin}"
+      die 1 "p2pos is installed in $bindir: remove it with --uninstall first, or use --prefix ${bindir%/bin}"
   fi
   [ "$DRY_RUN" = yes ] || check_writable "$PREFIX" /etc /var/lib /run
 }
@@ -318,13 +319,13 @@ find_material() {
       # shellcheck disable=SC2046 # a list of files, whose directory has no blanks (checked)
       try_material archive "$(newest $(sources_in "$OFFLINE"))"
     fi
-    [ "$METHOD" = auto ] || [ -n "$SOURCE" ] || die 66 "--method $METHOD: $OFFLINE has none of p2pos${VERSION:+ $VERSION} for $here"
+    [ "$METHOD" = auto ] || [ -n "$SOURCE" ] || die 66 "--method $METHOD: $OFFLINE contains no $METHOD of p2pos${VERSION:+ $VERSION} for $here"
     check_sums
   fi
   if [ -z "$SOURCE" ]; then
-    [ -n "$HERE" ] || die 66 "run it from the checkout, or name a directory that has p2pos${VERSION:+ $VERSION}: --offline DIR"
+    [ -n "$HERE" ] || die 66 "cannot find p2pos${VERSION:+ $VERSION}: run install.sh from a checkout, or use --offline DIR with a directory that contains it"
     has=$(cat "$HERE/VERSION")
-    [ "${VERSION:-$has}" = "$has" ] || die 66 "version $VERSION is wanted, but this checkout is $has"
+    [ "${VERSION:-$has}" = "$has" ] || die 66 "version $VERSION was requested, but this checkout is version $has"
     SOURCE=checkout VERSION=$has
   fi
   [ "$SOURCE" != deb ] || PREFIX=/usr
@@ -338,9 +339,9 @@ try_material() { # kind, file
 
 # A directory that came on a stick or over a bad line is trusted as far as its list of sums.
 check_sums() {
-  [ -f "$OFFLINE/SHA256SUMS" ] || die 66 "$OFFLINE has no SHA256SUMS (made by: cd $OFFLINE && sha256sum * >SHA256SUMS)"
+  [ -f "$OFFLINE/SHA256SUMS" ] || die 66 "$OFFLINE has no SHA256SUMS (to create it: cd $OFFLINE && sha256sum * >SHA256SUMS)"
   wrong=$(cd "$OFFLINE" && sha256sum -c --quiet SHA256SUMS 2>/dev/null | sed 's/:.*//' | head -n 1) || true
-  [ -z "$wrong" ] || die 65 "$OFFLINE/$wrong is damaged: it differs from SHA256SUMS"
+  [ -z "$wrong" ] || die 65 "$OFFLINE/$wrong is damaged: its checksum does not match SHA256SUMS"
   for file in "$OFFLINE"/*.deb ${MATERIAL:+"$MATERIAL"}; do
     [ ! -f "$file" ] || grep -qF "  $(basename "$file")" "$OFFLINE/SHA256SUMS" ||
       grep -qF " *$(basename "$file")" "$OFFLINE/SHA256SUMS" || die 65 "$file is not in SHA256SUMS"
@@ -374,7 +375,7 @@ apt_offline() {
 }
 
 install_from_directory() { # packages
-  say "packages from $OFFLINE:" "$@"
+  say "installing packages from $OFFLINE:" "$@"
   if [ "$DRY_RUN" = yes ]; then
     run apt-get install -y --no-install-recommends "$@"
     return
@@ -382,7 +383,7 @@ install_from_directory() { # packages
   if ! make_repository >"$TMP/apt.log" 2>&1 ||
     ! apt_offline install -y --no-install-recommends "$@" >>"$TMP/apt.log" 2>&1; then
     tail -n 20 "$TMP/apt.log" >&2
-    die 69 "$OFFLINE does not have all of the packages needed:" "$@"
+    die 69 "$OFFLINE does not contain all required packages:" "$@"
   fi
   CHANGED=yes
 }
@@ -390,7 +391,7 @@ install_from_directory() { # packages
 install_packages() { # packages
   STEP="installing packages"
   command -v apt-get >/dev/null 2>&1 ||
-    die 69 "needs apt-get (Debian 12 or later); elsewhere: --offline DIR with a tarball, or install the libraries README.md names and make install"
+    die 69 "apt-get not found (Debian 12 or later is required); on other systems, use --offline DIR with a tarball, or install the libraries listed in CONTRIBUTING.md and run 'make install'"
   missing=$(missing_of "$@")
   [ -n "$missing" ] || return 0
   if [ -n "$OFFLINE" ]; then
@@ -401,7 +402,7 @@ install_packages() { # packages
   dry=
   [ "$DRY_RUN" = no ] || dry=--dry-run
   # shellcheck disable=SC2086 # lists of words
-  packaging/apt-packages.sh $dry "$@" </dev/null || die 69 "the packages are not all there (see above)"
+  packaging/apt-packages.sh $dry "$@" </dev/null || die 69 "could not install the required packages (see above)"
   CHANGED=yes
 }
 
@@ -416,21 +417,21 @@ stage_sources() { # directory
   say "building"
   build=build
   is_writable "$1" || build=$TMP/build
-  run make -s -C "$1" BUILD="$build" -j "$(nproc)" all || die 1 "it does not build (see above)"
+  run make -s -C "$1" BUILD="$build" -j "$(nproc)" all || die 1 "the build failed (see above)"
   run make -s -C "$1" BUILD="$build" install DESTDIR="$TMP/stage" PREFIX="$PREFIX"
 }
 
 stage_archive() {
   case $MATERIAL in *.xz) command -v xz >/dev/null || install_packages xz-utils ;; esac
   mkdir -p "$TMP/source"
-  tar -xf "$MATERIAL" -C "$TMP/source" --strip-components 1 || die 65 "$MATERIAL is no archive of sources"
+  tar -xf "$MATERIAL" -C "$TMP/source" --strip-components 1 || die 65 "$MATERIAL is not a valid source archive"
   stage_sources "$TMP/source"
 }
 
 # The programs of a tarball were made for /usr/local; only their units name it.
 stage_tarball() {
   mkdir -p "$TMP/stage$PREFIX"
-  tar -xzf "$MATERIAL" -C "$TMP/stage$PREFIX" --no-same-owner || die 65 "$MATERIAL is no archive of programs"
+  tar -xzf "$MATERIAL" -C "$TMP/stage$PREFIX" --no-same-owner || die 65 "$MATERIAL is not a valid binary archive"
   find "$TMP/stage$PREFIX/lib/systemd" -type f -exec sed -i "s|/usr/local/|$PREFIX/|g" {} +
   depends=$TMP/stage$PREFIX/share/doc/p2pos/depends
   if [ -f "$depends" ] && command -v apt-get >/dev/null 2>&1; then
@@ -474,7 +475,7 @@ put() { # staged file, place
 copy_files() {
   STEP="copying files"
   if [ "$DRY_RUN" = yes ]; then
-    printf '  cp what differs from %s to /\n' "$TMP/stage"
+    printf '  copy changed files from %s to /\n' "$TMP/stage"
     return
   fi
   list=$PREFIX/share/p2pos/installed
@@ -538,12 +539,12 @@ apply_sysctl() { # file
   [ -x "$tool" ] || return 0
   sed -n 's/^\([a-z._]*\)=/\1 /p' "$1" | tr . / | while read -r key value; do
     [ "$(cat "/proc/sys/$key" 2>/dev/null || echo 0)" -ge "$value" ] || "$tool" --prefix="/$key" 2>/dev/null ||
-      say "$key cannot be set to $value here; p2posctl doctor tells what it is good for"
+      say "could not set $key to $value; 'p2posctl doctor' explains the effect"
   done
 }
 
 prepare_user() {
-  STEP="making the user p2pos"
+  STEP="creating the user p2pos"
   if ! getent group p2pos >/dev/null; then
     run groupadd --system p2pos
     CHANGED=yes
@@ -567,13 +568,13 @@ make_dir() { # owner, directory
 check_secrets() {
   [ "$DRY_RUN" = no ] || return 0
   [ ! -e "$STATE/node.key" ] || [ "$(stat -c %U:%a "$STATE/node.key")" = p2pos:600 ] ||
-    die 77 "$STATE/node.key is $(stat -c '%U:%G with mode %a' "$STATE/node.key"): if it is yours, chown p2pos:p2pos and chmod 600 it"
+    die 77 "$STATE/node.key is $(stat -c '%U:%G with mode %a' "$STATE/node.key"): if you trust this key, set its owner to p2pos:p2pos and its mode to 600"
   [ ! -e "$CONFIG" ] || [ "$(stat -c %U:%G:%a "$CONFIG")" = root:p2pos:640 ] ||
-    die 77 "$CONFIG is $(stat -c '%U:%G with mode %a' "$CONFIG"): chown root:p2pos and chmod 640 it"
+    die 77 "$CONFIG is $(stat -c '%U:%G with mode %a' "$CONFIG"): set its owner to root:p2pos and its mode to 640"
 }
 
 make_identity() {
-  STEP="making the node"
+  STEP="configuring the node"
   check_secrets
   [ -n "$INIT_ID$JOIN" ] || return 0
   [ -f "$CONFIG" ] || { CHANGED=yes RESTART=yes; }
@@ -607,7 +608,7 @@ start_under_systemd() {
   run systemctl daemon-reload
   run systemctl enable --quiet p2posd.service
   # One step for running and not: after a run that was cut short the old programs may still run.
-  run systemctl restart p2posd.service || die 1 "p2posd does not start: journalctl -u p2posd -n 30 tells why"
+  run systemctl restart p2posd.service || die 1 "p2posd failed to start: see 'journalctl -u p2posd -n 30'"
   [ ! -f "$PREFIX/libexec/p2pos/p2pos-state" ] || run systemctl try-restart p2pos-state.service
   CHANGED=yes
 }
@@ -624,10 +625,10 @@ stop_in_background() {
 start_in_background() {
   if is_answering; then
     [ "$RESTART" = yes ] || return 0
-    say "a daemon runs already; stopping it first"
+    say "p2posd is already running; stopping it first"
     stop_in_background
   fi
-  say "systemd does not run here: starting p2posd in the background, log in $LOG"
+  say "systemd is not running: starting p2posd in the background, logging to $LOG"
   run install -d -o p2pos -g p2pos -m 0755 "$RUN"
   CHANGED=yes
   if [ "$DRY_RUN" = yes ]; then
@@ -642,7 +643,7 @@ start_daemon() {
   STEP="starting p2posd"
   [ "$START" = yes ] || return 0
   if [ "$DRY_RUN" = no ] && [ ! -f "$CONFIG" ]; then
-    say "not started: there is no $CONFIG yet (p2posctl init or p2posctl join makes it)"
+    say "p2posd was not started: $CONFIG does not exist yet (create it with 'p2posctl init' or 'p2posctl join')"
     START=no
   elif has_systemd; then
     start_under_systemd
@@ -656,14 +657,14 @@ show_status() {
   [ "$START" = yes ] || return 0
   if [ -n "$INIT_ID" ]; then
     run "$PREFIX/bin/p2posctl" --wait=30s --timeout 30s -q health --wait-for healthy ||
-      die $? "the node runs, but is not healthy: p2posctl explain tells why"
+      die $? "the node is running but not healthy: see 'p2posctl explain'"
   fi
-  run "$PREFIX/bin/p2posctl" --wait=30s status || die $? "p2posd does not answer (log: journalctl -u p2posd, or $LOG)"
+  run "$PREFIX/bin/p2posctl" --wait=30s status || die $? "p2posd is not responding: see 'journalctl -u p2posd' or $LOG"
 }
 
 show_path() {
   case :$PATH:/usr/bin: in *:"$PREFIX/bin":*) return 0 ;; esac
-  say "p2posctl is in $PREFIX/bin, where your shell does not look; for this session and the next ones:"
+  say "p2posctl is in $PREFIX/bin, which is not in your PATH; to add it for this and future shells:"
   # shellcheck disable=SC2016 # for the reader's shell
   printf '  export PATH="%s/bin:$PATH"\n  echo '\''export PATH="%s/bin:$PATH"'\'' >>~/.profile\n' "$PREFIX" "$PREFIX"
 }
@@ -675,10 +676,10 @@ cluster_here() { sed -n 's/.*"cluster_id"[[:space:]]*:[[:space:]]*"\([^"]*\)".*/
 confirm_purge() {
   id=$(cluster_here)
   [ "$YES" = no ] && [ "$DRY_RUN" = no ] && [ -n "$id" ] || return 0
-  (: </dev/tty) 2>/dev/null || die 64 "--purge removes this node's key and data: without a terminal say --yes"
-  printf '%s' "install.sh: this removes the key and the data of this node of $id for ever. Type the cluster's id: " >/dev/tty
+  (: </dev/tty) 2>/dev/null || die 64 "--purge deletes this node's key and data: use --yes to confirm without a terminal"
+  printf '%s' "install.sh: this permanently deletes the key and data of this node of cluster $id. Type the cluster id to confirm: " >/dev/tty
   read -r answer </dev/tty || answer=
-  [ "$answer" = "$id" ] || die 1 "that is not $id: nothing was changed"
+  [ "$answer" = "$id" ] || die 1 "the input does not match $id: nothing was changed"
 }
 
 stop_daemon() {
@@ -714,7 +715,7 @@ remove_programs() {
     rmdir "$(dirname "$list")" 2>/dev/null || true
     return
   fi
-  say "removing what is installed below $PREFIX"
+  say "removing the files installed under $PREFIX"
   CHANGED=yes
   if [ "$DRY_RUN" = yes ]; then
     sed 's/^/  rm /' "$list"
@@ -742,7 +743,7 @@ purge() {
   ! getent group p2pos >/dev/null || run groupdel p2pos
   secrets=${HOME:-/root}/p2pos-$id
   [ -z "$id" ] || [ ! -d "$secrets" ] ||
-    say "the secrets of the cluster stay: $secrets (whoever has them owns it; remove them yourself)"
+    say "the cluster's secrets were kept: $secrets (they give full control of the cluster; delete them when you no longer need them)"
 }
 
 uninstall() {
@@ -791,7 +792,7 @@ main() {
     HERE=$(cd "$(dirname "$0")" && pwd)
   fi
   cd "${HERE:-/}"
-  TMP=$(mktemp -d) || die 73 "cannot make a temporary directory"
+  TMP=$(mktemp -d) || die 73 "cannot create a temporary directory"
   if [ "$UNINSTALL" = yes ]; then
     check_machine
     lock

@@ -188,23 +188,23 @@ TEXT
 enable_backports() {
   code=$(os_release VERSION_CODENAME)
   if [ "$(os_release ID)" != debian ] || [ -z "$code" ]; then
-    die 1 "ngtcp2 >= $NGTCP2_MIN is not to be had here, and only Debian's backports are known to have it"
+    die 1 "ngtcp2 >= $NGTCP2_MIN is not available from the configured apt sources, and backports can be enabled automatically only on Debian"
   fi
   preferences=$ROOT/etc/apt/preferences.d/p2pos-backports
   source=
   if [ -n "$(ls "$ROOT"/etc/apt/sources.list.d/p2pos-backports.* 2>/dev/null)" ]; then
-    say "ngtcp2 >= $NGTCP2_MIN comes from $code-backports for another architecture, too ($preferences)"
+    say "extending the $code-backports pin for ngtcp2 >= $NGTCP2_MIN to all architectures ($preferences)"
     pin "$code" yes | write "$preferences"
   elif has_backports "$code"; then
-    say "ngtcp2 >= $NGTCP2_MIN comes from $code-backports, which is enabled here already: pinning it alone ($preferences)"
+    say "pinning ngtcp2 >= $NGTCP2_MIN to $code-backports, which is already enabled ($preferences)"
     pin "$code" no | write "$preferences"
   else
     entry=$(distribution_entry "$code")
-    [ -n "$entry" ] || die 1 "apt's sources name no archive of $code: enable $code-backports by hand, ngtcp2 >= $NGTCP2_MIN is there"
+    [ -n "$entry" ] || die 1 "the apt sources have no entry for $code: enable $code-backports manually to get ngtcp2 >= $NGTCP2_MIN"
     # shellcheck disable=SC2086 # its words are what we want
     set -- $entry
     source=$ROOT/etc/apt/sources.list.d/p2pos-backports.$([ "$2" = line ] && echo list || echo sources)
-    say "ngtcp2 >= $NGTCP2_MIN is not in $code: enabling $code-backports from $3 for it alone ($source, $preferences)"
+    say "ngtcp2 >= $NGTCP2_MIN is not in $code: enabling $code-backports from $3 for ngtcp2 only ($source, $preferences)"
     "${2}_for_backports" "$code" "$4" "$5" | write "$source"
     pin "$code" yes | write "$preferences"
   fi
@@ -214,7 +214,7 @@ enable_backports() {
   }
   if ! apt-get update -qq || ! is_new_enough "$(candidate "$NGTCP2")"; then
     rm -f "$preferences" ${source:+"$source"}
-    die 1 "$code-backports gives no ngtcp2 >= $NGTCP2_MIN here; undone"
+    die 1 "$code-backports does not provide ngtcp2 >= $NGTCP2_MIN; the changes to the apt configuration were undone"
   fi
 }
 
@@ -238,7 +238,7 @@ parse_arguments() {
 main() {
   parse_arguments "$@"
   [ -n "$MISSING" ] || return 0
-  [ "$DRY_RUN" = yes ] || [ "$(id -u)" -eq 0 ] || die 77 "missing, run as root to install them:$MISSING"
+  [ "$DRY_RUN" = yes ] || [ "$(id -u)" -eq 0 ] || die 77 "packages are missing; run as root to install them:$MISSING"
   say "installing$MISSING"
   run apt-get update -qq
   case $MISSING in

@@ -27,7 +27,7 @@ architecture=$(dpkg --print-architecture)
 if [ "${3:-$architecture}" != "$architecture" ]; then
   architecture=$3
   if ! dpkg --print-foreign-architectures | grep -qxF "$architecture"; then
-    dpkg --add-architecture "$architecture" || die "as root: dpkg --add-architecture $architecture"
+    dpkg --add-architecture "$architecture" || die "run this as root first: dpkg --add-architecture $architecture"
     apt-get update -qq
   fi
   needs=$(printf '%s\n' "$needs" | grep -v cmocka | sed "s/^lib.*\|^pkgconf/&:$architecture/")
@@ -44,7 +44,7 @@ day=${version%%-*} rest=${version#*-}
 minute=${rest%%-*}
 case $day$minute in
   [0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]) ;;
-  *) die "'$version' is no version of ours (YYYYMMDD-HHMM)" ;;
+  *) die "'$version' is not a valid version (expected YYYYMMDD-HHMM)" ;;
 esac
 upstream=$day.$minute$(printf '%s' "${rest#"$minute"}" | tr - '~')
 

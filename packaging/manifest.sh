@@ -16,9 +16,9 @@ die() {
 dir=$1
 shift
 ctl=$(realpath "${P2POSCTL:-build/p2posctl}")
-files=$(cd "$dir" && ls p2pos-*-linux-*.tar.gz) || die "$dir has no programs"
+files=$(cd "$dir" && ls p2pos-*-linux-*.tar.gz) || die "$dir contains no binary archive (p2pos-VERSION-linux-ARCH.tar.gz)"
 version=$(printf '%s\n' "$files" | sed 's/^p2pos-//; s/-linux-.*//' | sort -u)
-[ "$(printf '%s\n' "$version" | wc -l)" -eq 1 ] || die "$dir has more than one version"
+[ "$(printf '%s\n' "$version" | wc -l)" -eq 1 ] || die "$dir contains more than one version"
 case $version in
   *-dev) channels=develop ;;
   *) channels="stable develop" ;;
@@ -41,4 +41,4 @@ for key; do
   mv "$manifest.signed" "$manifest"
 done
 for channel in $channels; do install -m 0644 "$manifest" "$dir/p2pos-$channel.manifest"; done
-[ $# -ge 2 ] || echo "manifest.sh: $# of 2 signatures; who has another key adds it: p2posctl release sign MANIFEST --key @FILE"
+[ $# -ge 2 ] || echo "manifest.sh: $# of 2 required signatures; to add one with another release key: p2posctl release sign MANIFEST --key @FILE"

@@ -36,7 +36,7 @@ parse_arguments() {
       --no-packages) PACKAGES=no ;;
       -*) die 64 "unknown argument '$1'" ;;
       *)
-        [ -z "$OUT" ] || die 64 "one directory, please"
+        [ -z "$OUT" ] || die 64 "only one output directory can be given"
         OUT=$1
         ;;
     esac
@@ -60,7 +60,7 @@ packages_of_libraries() { # needed or all
 }
 
 make_tarball() {
-  make -s BUILD="$BUILD" all || die 1 "it does not build"
+  make -s BUILD="$BUILD" all || die 1 "the build failed"
   make -s BUILD="$BUILD" install DESTDIR="$TMP/stage" PREFIX=/usr/local
   packages_of_libraries needed >"$TMP/stage/usr/local/share/doc/p2pos/depends"
   tar -C "$TMP/stage/usr/local" --sort=name --owner=0 --group=0 --numeric-owner -czf "$OUT/$1" .
@@ -71,7 +71,7 @@ fetch_packages() {
   mkdir "$TMP/debs"
   # shellcheck disable=SC2046 # a list of words
   (cd "$TMP/debs" && apt-get -qq -o APT::Sandbox::User=root download $(packages_of_libraries all)) ||
-    die 69 "not all packages are to be had (apt-get update?)"
+    die 69 "could not download all packages: run 'apt-get update' and try again"
   cp "$TMP"/debs/*.deb "$OUT/"
 }
 
@@ -85,7 +85,7 @@ main() {
   [ "$PACKAGES" = no ] || fetch_packages
   cp install.sh "$OUT/"
   (cd "$OUT" && rm -f SHA256SUMS && sha256sum -- * >"$TMP/sums" && cp "$TMP/sums" SHA256SUMS)
-  echo "offline.sh: $OUT has p2pos $(cat VERSION) and $(find "$OUT" -name '*.deb' | wc -l) packages, $(du -sh "$OUT" | cut -f 1)"
+  echo "offline.sh: $OUT contains p2pos $(cat VERSION) and $(find "$OUT" -name '*.deb' | wc -l) packages, $(du -sh "$OUT" | cut -f 1)"
 }
 
 main "$@"

@@ -23,11 +23,11 @@ out=$2
 trust=$3
 architectures=$4
 shift 4
-[ -z "$trust" ] || grep -q '^key ' "$trust" || die "$trust names no key"
+[ -z "$trust" ] || grep -q '^key ' "$trust" || die "$trust contains no 'key' line"
 here=$(cd "$(dirname "$0")" && pwd)
 version=$(basename "$tarball" .tar.xz | sed 's/^p2pos-//')
 time=$(printf '%s' "$version" | sed -n 's/^\(....\)\(..\)\(..\)-\(..\)\(..\).*/\1-\2-\3 \4:\5/p')
-SOURCE_DATE_EPOCH=$(date -u -d "$time" +%s) || die "'$version' is no version of ours (YYYYMMDD-HHMM)"
+SOURCE_DATE_EPOCH=$(date -u -d "$time" +%s) || die "'$version' is not a valid version (expected YYYYMMDD-HHMM)"
 export SOURCE_DATE_EPOCH
 export DEB_BUILD_OPTIONS="${DEB_BUILD_OPTIONS-nocheck}"
 "$here/apt-packages.sh" rpm xz-utils
@@ -82,7 +82,7 @@ for architecture in $architectures; do
   say "$architecture: compiling"
   "$here/build-deb.sh" "$tarball" "$tmp/deb" "$architecture" >"$tmp/log" 2>&1 || {
     tail -n 30 "$tmp/log" >&2
-    die "no package for $architecture: see above"
+    die "could not build the package for $architecture (see above)"
   }
   cp "$tmp"/deb/p2pos_*_"$architecture".deb "$out/"
   package=$(ls "$out"/p2pos_*_"$architecture".deb)

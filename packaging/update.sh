@@ -65,31 +65,31 @@ check_machine() {
   SYSTEM=linux-$(architecture)
   if [ ! -f "$PREFIX/share/p2pos/installed" ]; then
     if name=$(dpkg-query -S "$BIN/p2posd" 2>/dev/null); then
-      die 1 "a package brought p2pos here, and updates it: apt-get install --only-upgrade ${name%%:*}"
+      die 1 "p2pos was installed from a package; to update it: apt-get install --only-upgrade ${name%%:*}"
     elif name=$(rpm -qf --qf '%{NAME}' "$BIN/p2posd" 2>/dev/null); then
-      die 1 "a package brought p2pos here, and updates it: dnf upgrade $name"
+      die 1 "p2pos was installed from a package; to update it: dnf upgrade $name"
     fi
-    die 1 "install.sh did not install this p2pos: it is updated the way it came"
+    die 1 "install.sh did not install this p2pos: update it with the method that installed it"
   fi
-  [ "$(id -u)" -eq 0 ] || die 77 "needs root"
+  [ "$(id -u)" -eq 0 ] || die 77 "must be run as root"
   install -d -m 0755 "$STATE"
   exec 9>"$STATE/lock"
-  flock -n 9 || die 75 "another run is at it"
+  flock -n 9 || die 75 "another update is in progress"
 }
 
 # ---- from the release site
 
 
 find_site() {
-  grep -qs '^key ' "$TRUST" || die 1 "this build of p2pos trusts no release key, so nothing is looked for ($TRUST)"
-  command -v curl >/dev/null || die 69 "curl is not here: apt-get install curl"
+  grep -qs '^key ' "$TRUST" || die 1 "this build of p2pos trusts no release key, so it cannot check for updates ($TRUST)"
+  command -v curl >/dev/null || die 69 "curl is not installed: apt-get install curl"
   url=$(setting update_feed_url)
   [ -n "$url" ] || url=$(sed -n 's/^url //p' "$TRUST")
   url=${url%/}
   case $url in
     https://*) ;;
-    "") die 1 "no release site is known: p2posctl config set update_feed_url https://…" ;;
-    *) die 1 "update_feed_url has to begin with https://" ;;
+    "") die 1 "no release site is configured: p2posctl config set update_feed_url https://…" ;;
+    *) die 1 "update_feed_url must start with https://" ;;
   esac
   channel=$(setting update_channel)
   [ -n "$channel" ] || channel=stable
@@ -103,7 +103,7 @@ fetch() { # name, most bytes, file
     curl -q --fail --silent --show-error --location --max-redirs 5 --proto =https --proto-redir =https \
     --connect-timeout 30 --speed-limit 1024 --speed-time "${SLOW:-30}" --max-time 600 -- "$url/$1" 2>"$STATE/curl" || true; } |
     head -c $(($2 + 1)) >"$3"
-  [ "$(stat -c %s "$3")" -le "$2" ] || die 65 "$url/$1 is longer than it may be: $2 bytes"
+  [ "$(stat -c %s "$3")" -le "$2" ] || die 65 "$url/$1 exceeds the size limit of $2 bytes"
   [ ! -s "$STATE/curl" ] || die 69 "$url/$1: $(head -n 1 "$STATE/curl")"
 }
 
@@ -130,7 +130,7 @@ download() {
   file=$STATE/new/p2pos-$VERSION-$SYSTEM.tar.gz
   fetch "$name" "$size" "$file"
   [ "$(sha256sum <"$file" | cut -d ' ' -f 1)" = "$(printf '%s\n' "$said" | sed -n 's/^sha256  *//p')" ] ||
-    die 65 "$url/$name is not the file that was signed"
+    die 65 "$url/$name does not match the checksum in the signed manifest"
 }
 
 # ---- from one version to another
@@ -143,7 +143,7 @@ may_restart() { # options of `can restart`
 
 # Out of the file in $STATE/new, into a place where it can run.
 unpack() {
-  [ -d /run/systemd/system ] || die 69 "systemd does not run here, which would start $VERSION: use install.sh"
+  [ -d /run/systemd/system ] || die 69 "cannot start $VERSION because systemd is not running: update with install.sh"
   rm -rf "$NEXT"
   mkdir -p "$NEXT"
   tar -xzf "$STATE/new/p2pos-$VERSION-$SYSTEM.tar.gz" -C "$NEXT" --no-same-owner || die 1 "$VERSION cannot be unpacked to $NEXT"
@@ -159,7 +159,7 @@ has_proved_itself() { # the state before
 probation() {
   was=$(state)
   end=$(($(now) + PROBATION))
-  say "$VERSION starts on probation"
+  say "starting $VERSION for a trial run"
   keep trying "$VERSION"
   sed "s|$PREFIX/|@next@/|g; s|/usr/local/|@next@/|g; s|@next@|$NEXT|g" "$NEXT/lib/systemd/system/p2posd.service" >"$UNIT.new"
   mv "$UNIT.new" "$UNIT"
@@ -195,7 +195,7 @@ keep_before() {
 install_for_good() {
   (cd "$STATE/new" && sha256sum -- p2pos-* >SHA256SUMS)
   "$NEXT/libexec/p2pos/install.sh" --offline "$STATE/new" --method tarball --version "$VERSION" --prefix "$PREFIX" --no-start >&2 ||
-    die 1 "$VERSION runs, but not all of it is installed: the next run goes on"
+    die 1 "$VERSION is running, but its installation is incomplete: the next update run resumes it"
   sync
   rm -f "$STATE/trying" "$UNIT"
   systemctl daemon-reload
@@ -214,7 +214,7 @@ finish() {
     [ -x "$NEXT/libexec/p2pos/install.sh" ] || unpack
     install_for_good
   elif [ -e "$UNIT" ]; then
-    say "the version on probation was left alone: going back"
+    say "an earlier update was interrupted during its trial run: rolling back"
     go_back
   fi
 }
@@ -228,7 +228,7 @@ change() {
   trap 'exit 1' INT TERM HUP
   if ! probation; then
     printf '%s\n' "$VERSION" >>"$STATE/refused"
-    say "$VERSION did not come up, in $PROBATION s or $STARTS starts: back to $(installed)"
+    say "$VERSION did not come up within $PROBATION s or $STARTS starts: rolling back to $(installed)"
     exit 1
   fi
   keep_before
@@ -243,7 +243,7 @@ apply() {
   check
   [ -n "$VERSION" ] || return 0
   if kept refused | grep -qxF "$VERSION"; then
-    say "$VERSION did not come up here, or was left by rollback: a newer one is waited for; to try it again: rm $STATE/refused"
+    say "skipping $VERSION, which failed to start or was rolled back: waiting for a newer version; to try it again: rm $STATE/refused"
     return 0
   fi
   may_restart
@@ -253,7 +253,7 @@ apply() {
 
 rollback() {
   VERSION=$(version_before)
-  [ -n "$VERSION" ] || die 66 "there is no version before this one here"
+  [ -n "$VERSION" ] || die 66 "there is no previous version to roll back to"
   now=$(installed)
   rm -rf "$STATE/new"
   cp -r "$STATE/before" "$STATE/new"

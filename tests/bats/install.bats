@@ -142,7 +142,7 @@ join_string() {
 @test "without root it says so" {
   run inside setpriv --reuid nobody --regid nogroup --clear-groups /mnt/install.sh --offline /mnt
   exits 77
-  says "needs root"
+  says "must be run as root"
 }
 
 @test "a read-only file system is seen before anything changes" {
@@ -254,7 +254,7 @@ TEXT
   offline --no-start
   run offline --prefix /opt/p2pos
   exits 1
-  says "p2pos is installed in /usr/local/bin: --uninstall it first, or say --prefix /usr/local"
+  says "p2pos is installed in /usr/local/bin: remove it with --uninstall first, or use --prefix /usr/local"
 }
 
 @test "what an administrator has set for the whole machine is never lowered" {
@@ -304,12 +304,12 @@ TEXT
   offline --init demo
   run install_sh --uninstall --purge
   exits 64
-  says "without a terminal say --yes"
+  says "use --yes to confirm without a terminal"
   holds "nothing lost" inside p2posctl health
   shell "echo 'deb http://x y z' >/etc/apt/sources.list.d/p2pos-backports.list"
   run install_sh --uninstall --purge --yes
   exits 0
-  says "the secrets of the cluster stay: /root/p2pos-demo"
+  says "the cluster's secrets were kept: /root/p2pos-demo"
   holds "they do" inside test -f /root/p2pos-demo/system.key
   shell "rm -r /root/p2pos-demo"
   holds "nothing is left" diff <(echo "$clean") <(names)
@@ -319,7 +319,7 @@ TEXT
   offline --init demo
   run shell 'echo other | script -qec "/mnt/install.sh --uninstall --purge" /dev/null'
   exits 1
-  says "Type the cluster's id"
+  says "Type the cluster id to confirm"
   holds "nothing lost" inside p2posctl health
   run shell 'echo demo | script -qec "/mnt/install.sh --uninstall --purge" /dev/null'
   exits 0

@@ -81,7 +81,7 @@ TEXT
   shell 'truncate -s -1 /mnt/p2pos-*.tar.gz'
   run offline
   exits 65
-  says "tar.gz is damaged: it differs from SHA256SUMS"
+  says "tar.gz is damaged: its checksum does not match SHA256SUMS"
   says_one_line
   sums
   shell 'sed -i /tar.gz/d /mnt/SHA256SUMS'
@@ -105,7 +105,7 @@ TEXT
   sums
   run offline
   exits 65
-  says "is no archive of programs"
+  says "is not a valid binary archive"
 }
 
 @test "of several versions it takes the newest, or the one that is wanted" {

@@ -313,14 +313,14 @@ class Updates(unittest.TestCase):
         refused(65, "no file for this system")
         good = site.manifest(self.newer, NEWER)
         self.publish(good)
-        refused(65, "longer than it may be", "endless")
+        refused(65, "exceeds the size limit", "endless")
         refused(69, "curl:", "cut")
         refused(69, "curl:", "silent")
         refused(69, "curl:", "http://127.0.0.1:4444/x")
         refused(69, "curl:", "cut", self.newer.name)
-        refused(65, "longer than it may be", "endless", self.newer.name)
+        refused(65, "exceeds the size limit", "endless", self.newer.name)
         m.do(f"cp /mnt/{self.newer.name} /mnt/kept; printf x | dd of=/mnt/{self.newer.name} conv=notrunc bs=1 seek=5000 2>/dev/null")
-        refused(65, "not the file that was signed")
+        refused(65, "does not match the checksum")
         m.do(f"mv /mnt/kept /mnt/{self.newer.name}")
         self.publish(site.manifest(self.new, NEW))  # NEWER was announced already
         refused(65, "names an older version")
@@ -349,7 +349,7 @@ class Updates(unittest.TestCase):
                 self.is_at(HERE)
                 self.assertIn(version, str(m.status()["refused"]))
                 self.assertEqual(m.do("ls /var/lib/p2pos | grep db.v || true"), "")
-        self.assertIn("a newer one is waited for", m.update("apply --force").err)
+        self.assertIn("waiting for a newer version", m.update("apply --force").err)
 
     def test_a_power_cut_at_any_step_leaves_a_node_that_runs_and_goes_on(self) -> None:
         m = self.machine
