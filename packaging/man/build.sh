@@ -9,7 +9,7 @@ here=$(dirname "$0")
 ctl=$1
 out=$2
 command -v scdoc >/dev/null || {
-  echo "$0: scdoc is not there: apt install scdoc" >&2
+  echo "$0: scdoc is not installed: apt install scdoc" >&2
   exit 69
 }
 mkdir -p "$out"

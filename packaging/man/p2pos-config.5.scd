@@ -2,7 +2,7 @@ p2pos-config(5)
 
 # NAME
 
-p2pos-config - config.json, the configuration of p2posd
+p2pos-config - configuration file of p2posd
 
 # SYNOPSIS
 
@@ -10,22 +10,24 @@ _/etc/p2pos/config.json_
 
 # DESCRIPTION
 
-One JSON object. What is not in it has its default; a file that is not there is made. A dot in a name below is an object inside: *log.level*
-is {"log": {"level": "info"}}. Durations are written as "500ms", "30s", "1m30s", "2h".
+The file contains one JSON object. A key that is omitted has its default value. If the file does not exist, *p2posd*(8)
+creates it. A dot in a key name below stands for a nested object: *log.level* is written as {"log": {"level": "info"}}.
+Durations are strings such as "500ms", "30s", "1m30s" and "2h".
 
-An unknown key is an error that names the nearest known one, except names that begin with x- and $schema. Faults are told with their
-JSON pointer, and where the text itself is broken with line and column; *p2posd --check* and *p2posctl config check* tell them without starting
-anything.
+An unknown key is an error, and the message suggests the closest known key. Keys that start with x- and the key $schema
+are ignored. Each error is reported with its JSON pointer, and a syntax error with its line and column. *p2posd --check*
+and *p2posctl config check* validate the file without starting the daemon.
 
-*p2posctl config set* _KEY_ _VALUE_ changes one key, *p2posctl config apply* _FILE_ the whole file after showing what changes; both let the node read it,
-and put the old file back when the node refuses. What needs a restart stays as it was until then, and *p2posctl config diff* shows it.
+*p2posctl config set* _KEY_ _VALUE_ changes one key. *p2posctl config apply* _FILE_ shows the differences and then
+replaces the whole file. Both commands reload the daemon, and restore the old file if the daemon rejects the new one.
+Some keys take effect only after a restart; *p2posctl config diff* lists the changes that are still pending.
 
 @config@
 
 # FILES
 
 _/usr/share/p2pos/config.schema.json_
-	The JSON schema, for editors; *p2posctl config schema* prints it.
+	The JSON schema, for use in editors. *p2posctl config schema* prints it.
 
 # SEE ALSO
 

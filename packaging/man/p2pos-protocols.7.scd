@@ -2,59 +2,88 @@ p2pos-protocols(7)
 
 # NAME
 
-p2pos-protocols - what p2posd nodes say to each other
+p2pos-protocols - network protocols between p2posd nodes
 
 # DESCRIPTION
 
-Nodes are libp2p peers. They listen on QUIC (quic-v1) and TCP on one port, 4100 if not configured otherwise; TCP is secured by Noise (XX) or
-TLS 1.3 and multiplexed by Yamux. A peer is its Ed25519 public key; its peer id is what a connection has to prove. Nobody is believed for being
-connected: lists, heartbeats and addresses are signed, and the signature is what counts.
+Nodes are libp2p peers. They listen for QUIC (quic-v1) and TCP on the same port number, 4100 by default. TCP connections
+are secured by Noise (XX) or TLS 1.3 and multiplexed by Yamux. A peer is identified by its Ed25519 public key, and every
+connection authenticates that key. A connection alone gives no authority: membership snapshots, heartbeats and addresses
+are signed, and the receiver verifies the signature.
 
-Each protocol below is one stream: a question of one JSON object and a newline, then an answer alike, where there is one.
+Each protocol below runs on its own stream. Unless stated otherwise, a request is one JSON object followed by a newline,
+and so is the response. The message formats are in _docs/internals/p2pos.md_ in the documentation directory.
 
-# PROTOCOLS OF THE CLUSTER
+# CLUSTER PROTOCOLS
 
 */p2pos/membership/1.0.0*
-	Pull: who opens it sends nothing and gets the signed list in force, or an error. Members and admins only.
+	Fetches the current membership snapshot. The client sends nothing.
 
 */p2pos/membership-push/1.0.0*
-	Push: a signed list; answered once it is on disk and in force, or with the reason why not. Open to everybody, because only the signatures decide.
+	Submits a snapshot. The receiver responds after it has stored and applied the snapshot, or with the reason for
+	rejecting it. Any peer may push, because only the signatures matter.
 
 */p2pos/heartbeat/1.0.0*
-	"I am here", signed with a time; every 30 s, and when somebody doubts it. Not answered.
+	Carries a signed timestamp, every 30 s by default and when the sender is suspected. There is no response.
 
 */p2pos/heartbeat-digest/1.0.0*
-	Heartbeats of others, passed on as they were signed.
+	Forwards the signed heartbeats of other members.
 
 */p2pos/roll/1.0.0*
-	In large clusters: how new are your heartbeats of the others? Answered with those that are newer.
+	Synchronizes heartbeats between neighbours in large clusters (anti-entropy).
 
 */p2pos/suspect/1.0.0*
-	This member does not answer me: do you hear it? Signed by nobody and believed by nobody, it only makes others ask.
+	Reports that a member does not respond. The report is not signed. The receiver probes the member itself.
+
+*/p2pos/ask-through/1.0.0*
+	Probes a member indirectly, through a third member. The binary response is signed by the probed member.
+
+*/p2pos/restart/1.0.0*
+	Announces a restart, so that the other members allow a short grace period.
+
+*/p2pos/lease/1.0.0*
+	Acquires, renews and releases leases by the votes of a quorum.
 
 */p2pos/status/1.0.0*
-	What this node knows of each member. Members and admins only.
+	Returns what the node knows about each member.
+
+*/p2pos/history/1.0.0*
+	Returns the state and the recent events of a member, for the timeline.
 
 */p2pos/peers/1.0.0*
-	Signed addresses of members. Members only.
+	Exchanges the signed addresses and metadata of members.
+
+*/p2pos/invite/1.0.0*
+	Presents an invitation, and spreads invitations between members.
 
 */p2pos/admin/1.0.0*
-	An admin shows its proof and may then ask what members may.
+	Presents an admin proof, which opens an admin session.
 
-# PROTOCOLS OF LIBP2P
+*/p2pos/ask/1.0.0*
+	Carries a read-only JSON-RPC request from the Web Admin. Requires a valid admin proof.
 
-*/multistream/1.0.0*, */noise*, */tls/1.0.0*, */yamux/1.0.0*, */ipfs/id/1.0.0*, */ipfs/id/push/1.0.0*, */ipfs/ping/1.0.0*, */perf/1.0.0* (members only).
+*/p2pos/message/1.0.0*, */p2pos/file/1.0.0*
+	Transfer messages and files. Both use protobuf.
 
-# WHO MAY DO WHAT
+# LIBP2P PROTOCOLS
 
-Members: everything above. An admin, by its key or its proof: to pull, push, and ask for the status, ten minutes at a time. Anybody else is a guest: identify, ping,
-push and admin, for a minute; it appears in *p2posctl member pending*. A node that belongs to no cluster yet lets everybody in as an admin would be.
+*/multistream/1.0.0*, */noise*, */tls/1.0.0*, */yamux/1.0.0*, */ipfs/id/1.0.0*, */ipfs/id/push/1.0.0* and
+*/ipfs/ping/1.0.0* are available to every peer. */perf/1.0.0*, circuit relay v2, DCUtR, AutoNAT and the cluster's
+Kademlia DHT are available to members only.
 
-# LISTS AND KEYS
+# ACCESS CONTROL
 
-The system key signs admin proofs: this peer may issue lists of this cluster from then until then. An admin signs lists. Of two lists the one issued later
-prevails, of two issued at the same instant the one whose hash is lower, and that two exist is told as equivocation. A node never goes back
-behind the newest list that it has acknowledged.
+A member may use every protocol above. A guest, that is, any other authenticated peer, may use identify, ping, push,
+invite and admin, and is disconnected after one minute. Guests that want to join appear in *p2posctl member pending*.
+An admin session lasts ten minutes and may also fetch the snapshot and the status. A contact may do what a guest may,
+and exchange messages and files. A node that is not yet a member treats every peer like an admin session.
+
+# SNAPSHOTS AND KEYS
+
+The system key signs admin proofs. A proof allows one key to sign membership snapshots for one cluster during a stated
+period. Of two valid snapshots, the one issued later wins. If both have the same issue time, the one with the lower hash
+wins and the node reports equivocation. A node does not return to a snapshot older than the newest one that it has
+acknowledged, unless the system key signs a reset.
 
 # SEE ALSO
 

@@ -2,30 +2,36 @@ p2pos-rpc(7)
 
 # NAME
 
-p2pos-rpc - the control socket of p2posd
+p2pos-rpc - JSON-RPC interface of the p2posd control socket
 
 # DESCRIPTION
 
-JSON-RPC 2.0 over a Unix stream socket, _/run/p2pos/p2posd.sock_: one compact document a line each way. Parameters go by name; an unknown or
-missing one is refused by its name. A request without an id is carried out and not answered. Up to 32 requests may come as a batch.
+*p2posd*(8) serves JSON-RPC 2.0 on the Unix stream socket _/run/p2pos/p2posd.sock_. Each request and each response is
+one line of JSON. Parameters are passed by name. An unknown or missing parameter is an error that names the parameter.
+A request without an id is executed but not answered. A batch may contain up to 32 requests.
 
-Who may do what is decided by the kernel's word about the caller: root and the service's user may change things (*admin*), as do members of the
-group p2pos. The group that _control.read\_only\_group_ names may ask (*reader*), also when it is that one. The unit hides from p2posd who calls,
-so that another group has a socket of its own there, _/run/p2pos-readers/p2posd.sock_.
+Access depends on the peer credentials of the socket. Root, the service user and members of the group p2pos have the
+role *admin* and may call every method. The group named by _control.read\_only\_group_ has the role *reader* and may
+call only read-only methods, even if that group is p2pos. The systemd sandbox hides other groups from p2posd, so such a
+group connects to a separate socket, _/run/p2pos-readers/p2posd.sock_.
 
-*p2posctl rpc list* and *p2posctl rpc call* _METHOD_ _JSON_ reach every method from a shell.
+From a shell, *p2posctl rpc list* lists the methods and *p2posctl rpc call* _METHOD_ _JSON_ calls one.
 
-Errors carry a stable word in data.reason and a hint; scripts test the word, never the number. Results are objects to which fields may be added.
+Every error has a stable reason code in data.reason, and a hint. Programs should test the reason code, not the number or
+the message. Every result is an object; later versions may add fields to it.
 
 # LIMITS
 
-A line has at most 1 MiB and 64 KiB, 16 levels, 16,896 values. 64 clients at a time, 16 unfinished calls a client. A client that does not read is dropped
-at 8 MiB, an idle one without a subscription after five minutes.
+A line may contain at most 1600 KiB, 16 levels of nesting and 16,896 values. The daemon accepts 64 clients, with 16
+outstanding calls each. It disconnects a client that has 8 MiB of unread responses, and a client without a subscription
+that has been idle for five minutes.
 
 # NOTIFICATIONS
 
-After *events.subscribe* come notifications *event* with subscription, seq, time, type and what belongs to the type: state, member, membership, peer,
-alert, pending, log. A gap in seq tells that this client read too slowly. Long calls send *progress* with id, num, total, stage and message.
+After *events.subscribe*, the daemon sends *event* notifications. Each has the fields subscription, seq, time and type,
+plus the fields of its type. The types include state, member, membership, peer, lease, alert, pending and log. A gap in
+seq means that events were dropped because the client read too slowly. Long-running calls send *progress* notifications
+with the fields id, num, total, stage and message.
 
 @methods@
 

@@ -2,7 +2,7 @@ p2posctl(8)
 
 # NAME
 
-p2posctl - asks and changes a p2posd node and its cluster
+p2posctl - inspect and manage a p2pos node and its cluster
 
 # SYNOPSIS
 
@@ -10,71 +10,78 @@ p2posctl - asks and changes a p2posd node and its cluster
 
 # DESCRIPTION
 
-*p2posctl* talks to *p2posd*(8) over its control socket, prints what it says for people or for programs, and signs with keys that never
-reach a daemon. Without a command it shows *status* on a terminal.
+*p2posctl* connects to *p2posd*(8) through its control socket. It also signs membership changes; admin keys are never
+sent to a daemon. When run on a terminal without a command, it shows *status*.
 
-What it prints for people may change; what it prints with *--json* only grows. Every document of *--json* is one object; an error is
-{"error": {code, reason, message, hint, data}}, also on standard output, with the exit code below.
+The text output may change between versions. Scripts should use *--json*, to which fields are only added. Each JSON
+document is one object. With *--json*, an error is printed on standard output as
+{"error": {code, reason, message, hint, data}}, and the exit status is as listed below.
 
-Secrets are never words of the command line: they come as @_FILE_ or, with -, from standard input.
+Secrets are not accepted as command-line arguments. Pass them as @_FILE_, or as - to read standard input.
 
-Who is wrong? Three commands answer that. *explain* names the cause of the state in its first line, also when no daemon answers.
-*doctor* checks node and machine, each line with its cure. *timeline --cluster* tells what happened to all members, in order.
+Three commands help with troubleshooting. *explain* gives the cause of the node's state in its first line, even if the
+daemon is not running. *doctor* checks the node and the host, and suggests a fix for each problem. *timeline --cluster*
+merges the events of all members in time order.
 
 @commands@
 
-# A CHANGE IN FOUR STEPS ON FOUR MACHINES
+# OFFLINE SIGNING
 
-On a node: *p2posctl member plan --add* _ID_ > draft.json
+A membership change can be planned, reviewed, signed and published on four different machines.
 
-For review, anywhere: *p2posctl member diff* draft.json
+Plan it on a node: *p2posctl member plan --add* _ID_ > draft.json
 
-Where the key is, without network or daemon: *p2posctl member sign* draft.json *--admin-key* @admin.key > signed.json
+Review it anywhere: *p2posctl member diff* draft.json
 
-On a node: *p2posctl member publish* @signed.json, or from anywhere that reaches one: *p2posctl member publish* @signed.json *--to* _ADDR_
+Sign it on the machine that has the admin key, which needs no network and no daemon:
+*p2posctl member sign* draft.json *--admin-key* @admin.key > signed.json
 
-*--expect-hash* _HASH_ refuses when the snapshot in force is not the one that was reviewed.
+Publish it on a node: *p2posctl member publish* @signed.json
 
-Where the key is behind another program (an agent, a smartcard), *--signer* _CMD_ stands in for *--admin-key*: the program gets the text to
-sign on its standard input, and prints the base64 of the 64 bytes of an Ed25519 signature of exactly these bytes. The admin's proof,
-which is no secret, comes with *--admin-proof* or from the snapshot in force.
+Or publish it from any machine that can reach a node: *p2posctl member publish* @signed.json *--to* _ADDR_
+
+With *--expect-hash* _HASH_, publishing fails if the current snapshot is not the one that the review was based on.
+
+If the key is held by another program, such as an agent or a smartcard, use *--signer* _CMD_ instead of *--admin-key*.
+The command receives the text to sign on standard input. It must print the 64-byte Ed25519 signature of exactly those
+bytes in base64. The admin proof is not secret; it is taken from *--admin-proof* or from the current snapshot.
 
 # EXIT STATUS
 
 |[ *0*
-:[ done, or nothing to do
+:[ Success, or nothing to do
 |  *1*
-:  refused or failed; *health*: degraded; *doctor*: a check failed
+:  Refused or failed; for *health*, degraded; for *doctor*, a check failed
 |  *2*
-:  *health* alone: unconfigured
+:  For *health* only: the node is unconfigured
 |  *64*
-:  usage: unknown command or option, a word is missing, a question could not be asked
+:  Usage error, or confirmation is required and there is no terminal
 |  *65*
-:  malformed data, or a signature that does not hold
+:  Malformed data or an invalid signature
 |  *66*
-:  an input file is not there
+:  An input file does not exist
 |  *69*
-:  no daemon at the socket, or a peer out of reach
+:  The daemon is not running, or a peer is unreachable
 |  *70*
-:  a bug
+:  Internal error
 |  *73*, *74*
-:  output or storage failed
+:  Cannot write output; storage error
 |  *75*
-:  timeout, not ready, busy: try again
+:  Temporary failure (timeout, not ready, busy); try again
 |  *76*
-:  a peer broke the protocol or does not speak it
+:  A peer violated the protocol or does not support it
 |  *77*
-:  not allowed
+:  Permission denied
 |  *78*
-:  the configuration is invalid
+:  Invalid configuration
 
 # ENVIRONMENT
 
 _P2POS\_SOCKET_
-	The daemon's socket, where *--socket* does not name it.
+	The path of the control socket. *--socket* overrides it.
 
 _NO\_COLOR_
-	No colours, when it is not empty.
+	If set and not empty, disables colour.
 
 # SEE ALSO
 

@@ -2,7 +2,7 @@ p2posd(8)
 
 # NAME
 
-p2posd - node of a cluster that knows which of its members live
+p2posd - cluster membership, failure detection and failover daemon
 
 # SYNOPSIS
 
@@ -10,80 +10,85 @@ p2posd - node of a cluster that knows which of its members live
 
 # DESCRIPTION
 
-*p2posd* runs on each server of a cluster. It keeps the signed list of members, finds out by itself which of them live, and answers
-whether the majority is here. There is no master: members speak to each other with libp2p, over QUIC and TCP, and believe signatures
-and nothing else.
+*p2posd* runs on every server of a cluster. It stores the membership that an admin has signed, detects failed members,
+and grants leases by quorum, so that a service can run on one server at a time. There is no leader. Members communicate
+with libp2p over QUIC and TCP, and authenticate each other by their keys.
 
-A node is in one of three states. *unconfigured*: it holds no list that names it. *degraded*: half of the members or fewer are online.
-*healthy*: more than half are, itself included. *p2posctl explain* tells why.
+A node is in one of three states. It is *unconfigured* if it has no membership snapshot that includes it. It is
+*healthy* if more than half of the members are online, including itself; this is called quorum. Otherwise it is
+*degraded*. *p2posctl explain* gives the reason for the current state.
 
-It runs in the foreground, logs to standard error (to the journal, with fields, when systemd started it), and ends on SIGTERM or SIGINT. A second
-signal ends it at once. SIGHUP reads the configuration again; one that does not hold changes nothing.
+The daemon runs in the foreground. It logs to standard error, or to the journal when systemd starts it. SIGTERM and
+SIGINT shut it down gracefully, and a second signal stops it immediately. SIGHUP reloads the configuration. If the new
+configuration is invalid, the old one stays in effect.
 
 # OPTIONS
 
 *--config* _FILE_
-	The configuration, */etc/p2pos/config.json* if not given. See *p2pos-config*(5).
+	Read the configuration from _FILE_. The default is */etc/p2pos/config.json*. See *p2pos-config*(5).
 
 *--data-dir* _DIR_
-	Keeps everything in _DIR_: configuration, key, database, socket. So a user without root runs a node, or several.
+	Keep the configuration, key, database and socket in _DIR_. This allows an unprivileged user to run one or more nodes.
 
 *--socket* _PATH_
-	The control socket, */run/p2pos/p2posd.sock* if not given.
+	Create the control socket at _PATH_. The default is */run/p2pos/p2posd.sock*.
 
 *--check*
-	Checks the configuration, says what is wrong with it, and ends.
+	Validate the configuration, print any errors, and exit.
 
 *--log-format* _text|json_
-	The form of the lines on standard error.
+	Set the format of the log lines on standard error.
 
 *--original* _DIR_
-	Takes over the database of a node of the original, lists its members, and ends. *p2posctl migrate* does it.
+	Import the database of a node of the Go implementation, list its members, and exit. Used by *p2posctl migrate*.
 
 # FILES
 
 _/etc/p2pos/config.json_
-	The configuration, readable for the service and nobody else.
+	The configuration. Only root and the group p2pos can read it.
 
 _/var/lib/p2pos/node.key_
-	The key that is this node's identity, made at the first start. It is never replaced; one that cannot be read keeps the node from starting.
+	The node's private key, which is its identity. It is created at the first start and never replaced. If it cannot be
+	read, the daemon does not start.
 
 _/var/lib/p2pos/p2pos.db_
-	Members, snapshots and their history. *p2posctl db check*, *backup* and *compact* look after it.
+	Members, snapshots and history. Use *p2posctl db check*, *backup* and *compact* to maintain it.
 
 _/var/lib/p2pos/p2pos.floor_
-	The newest list ever accepted, apart from the database, so that an old backup brings no old members back.
+	The time and hash of the newest snapshot ever accepted. It is stored outside the database, so that restoring an old
+	backup cannot bring back removed members.
 
 _/var/lib/p2pos/last-failure_
-	Why it could not start the last time; gone after a good start.
+	The reason why the last start failed. A successful start removes it.
 
 _/run/p2pos/p2posd.sock_
 	The control socket. See *p2pos-rpc*(7).
 
 _/run/p2pos-readers/p2posd.sock_
-	The same for the group that *control.read_only_group* names, which may ask and change nothing: the unit hides from p2posd who
-	calls, so that this group has a door of its own. p2posctl takes it where the other one is shut.
+	The read-only control socket for the group named by *control.read_only_group*. p2posctl uses it when it has no access
+	to the main socket.
 
 # METRICS
 
-*p2posctl metrics* prints them as Prometheus text, with *--textfile* for the textfile collector of a node exporter. With _metrics.listen_ set they are served
-over HTTP at */metrics*: to GET and HEAD, under the address itself and no other name, on a loopback address unless _metrics.expose_ is true.
-A dashboard and alert rules are in */usr/share/doc/p2pos/grafana*.
+*p2posctl metrics* prints the metrics in the Prometheus text format; add *--textfile* for the textfile collector of the
+node exporter. If _metrics.listen_ is set, the daemon also serves them over HTTP at */metrics*. It accepts GET and HEAD
+requests whose Host header is the listening address (or localhost, on loopback). The address must be a loopback address
+unless _metrics.expose_ is true. A Grafana dashboard and alert rules are installed in */usr/share/doc/p2pos/grafana*.
 
 # EXIT STATUS
 
 |[ *0*
-:[ ended in good order
+:[ Clean shutdown
 |  *64*
-:  usage
+:  Usage error
 |  *69*
-:  an address is in use, or another p2posd answers at the socket
+:  An address is in use, or another p2posd uses the socket
 |  *70*
-:  a bug, or no memory
+:  Internal error, or out of memory
 |  *73*, *74*
-:  the data directory cannot be used; storage failed
+:  Cannot use the data directory; storage error
 |  *78*
-:  configuration or key invalid: systemd does not try again
+:  Invalid configuration or key; systemd does not restart the service
 
 # SEE ALSO
 

@@ -3,15 +3,16 @@
 Name:           p2pos
 Version:        %{upstream}
 Release:        1
-Summary:        Cluster node that knows which members of its cluster live
+Summary:        Cluster membership, failure detection and failover daemon
 License:        Apache-2.0
 Requires(pre):  shadow-utils
 Recommends:     ca-certificates
 
 %description
-p2posd runs on every server of a cluster, keeps the list of members that the
-cluster's administrators have signed, and finds out who of them is there: over
-libp2p, without a central server. p2posctl asks and changes it.
+p2posd runs on every server of a cluster. It maintains a membership that the
+administrators sign, detects failed members, and grants leases by quorum, so
+that a service or a virtual IP runs on one server at a time. p2posctl is the
+command-line tool that inspects and manages the cluster.
 
 %install
 cp -a %{tree}/. %{buildroot}

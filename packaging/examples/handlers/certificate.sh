@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# /etc/p2pos/handlers.d/certificate: takes the certificate (with its key, in one PEM file) that `p2posctl file send` brought into the
-# inbox, and has the web server read it. Until it is there this ends with an error, and is run again.
+# /etc/p2pos/handlers.d/certificate: installs a certificate and reloads the web server. The message names a PEM
+# file (certificate and key) that `p2posctl file send` delivers to the inbox. If the file has not arrived yet, the
+# handler fails and is retried.
 set -eu
 inbox=/var/lib/p2pos/inbox
 certificate=/etc/ssl/private/site.pem

@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# /etc/p2pos/handlers.d/deploy: runs the release that the message names. `p2posctl file send` brings it into the inbox, before or
-# after the message: until it is there this ends with an error, and is run again.
+# /etc/p2pos/handlers.d/deploy: unpacks and activates a release. The message names an archive that
+# `p2posctl file send` delivers to the inbox. If the archive has not arrived yet, the handler fails and is retried.
 set -eu
 inbox=/var/lib/p2pos/inbox
 releases=/srv/releases

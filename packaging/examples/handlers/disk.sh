@@ -1,4 +1,4 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# /etc/p2pos/handlers.d/disk: how much room this server has.
+# /etc/p2pos/handlers.d/disk: reports the free disk space of this server.
 df -h --output=avail,pcent,target / /var | tail -n +2 | sort -u
