@@ -47,7 +47,7 @@ static void put_option(const struct cli_option *o)
 	}
 	printf("\n\t");
 	put(o->about);
-	puts(o->repeats ? "; may be given again\n" : "\n");
+	puts(o->repeats ? "; repeatable\n" : "\n");
 }
 
 static void put_command(const struct cli_command *cmd)
@@ -72,7 +72,7 @@ static void put_command(const struct cli_command *cmd)
 		}
 		printf(": ");
 		put(o->about);
-		puts(o->repeats ? "; may be given again\n" : "\n");
+		puts(o->repeats ? "; repeatable\n" : "\n");
 	}
 	for (int i = 0; i < CLI_EXAMPLES; i++) {
 		printf("\tExample: ");
@@ -154,7 +154,7 @@ static void print_methods(void)
 		for (const struct rpc_param *p = m->params; p->name; p++) {
 			printf("\t_");
 			put(p->name);
-			printf("_ (%s%s): ", rpc_type_name(p->type), p->must ? "" : ", may be left out");
+			printf("_ (%s%s): ", rpc_type_name(p->type), p->must ? "" : ", optional");
 			put(p->about);
 			puts("\n");
 		}
