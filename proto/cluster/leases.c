@@ -245,6 +245,8 @@ void leases_list(struct leases *l, const struct snapshot *held, wall_t wall, mon
 {
 	read_clocks(l, wall, now);
 	l->list = held ? snapshot_stamp(held) : (struct snapshot_stamp){0};
+	/* The wire format has no reset number. The time and the hash identify the members without it. */
+	l->list.reset = 0;
 	l->member_count = held ? held->member_count : 0;
 	/* A holder under the list before the last may still believe in promises that were given then:
 	 * they are over before a majority of this one votes for somebody new. */

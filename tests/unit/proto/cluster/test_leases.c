@@ -58,11 +58,28 @@ static unsigned seat_of(const struct peer_id *id)
 	return 0;
 }
 
+/* The receiver gets only what survives the codec. */
+static struct leases_decision through_codec(const struct leases_decision *d)
+{
+	struct leases_decision got = *d;
+	struct buf text = BUF_INIT;
+
+	if (d->kind == LEASES_ASK) {
+		assert_ok(lease_ask_print(&text, &d->ask));
+		assert_ok(lease_ask_parse(buf_bytes(&text), &got.ask));
+	} else if (d->kind == LEASES_ANSWER) {
+		assert_ok(lease_answer_print(&text, &d->answer));
+		assert_ok(lease_answer_parse(buf_bytes(&text), &got.answer));
+	}
+	buf_deinit(&text);
+	return got;
+}
+
 static void send(unsigned from, unsigned to, const struct leases_decision *d)
 {
 	for (size_t i = 0; i < POST; i++)
 		if (post[i].at == 0) {
-			post[i] = (struct letter){ms + 1, from, to, *d};
+			post[i] = (struct letter){ms + 1, from, to, through_codec(d)};
 			return;
 		}
 	fail_msg("the post is full");
@@ -170,6 +187,7 @@ static int set_up(void **state)
 	}
 	assert_ok(snapshot_build(&list, "prod", at("2026-06-01T12:00:00Z"), &m, &proof, &admin, NULL));
 	member_list_deinit(&m);
+	list.reset.number = 1; /* as after `admin revoke` or `member recover` */
 	for (unsigned i = 0; i < NODES; i++)
 		sit(i);
 	return 0;
