@@ -10,7 +10,7 @@
 #include "cli/cmd.h"
 #include "cli/out.h"
 #include "cli/rpc.h"
-#include "proto/p2pos/lease.h"
+#include "proto/lease/wire.h"
 
 #define TERM_LOW  5000      /* of a lease */
 #define TERM_HIGH 300000

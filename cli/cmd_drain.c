@@ -9,7 +9,7 @@
 #include "cli/cmd.h"
 #include "cli/out.h"
 #include "cli/rpc.h"
-#include "proto/p2pos/lease.h"
+#include "proto/lease/wire.h"
 
 #define LOOK_MS 100
 

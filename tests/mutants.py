@@ -38,7 +38,7 @@ DECIDE = {
     "evidence": ["cluster/alive", "cluster/beat", "cluster/probe", "cluster/pongs", "cluster/restart", "cluster/through"],
     "time": ["cluster/clocks"],
     "floor": ["cluster/members"],
-    "leases": ["cluster/lease_hold", "cluster/lease_vote", "cluster/leases"],
+    "leases": ["lease/holder", "lease/voter", "lease/leases"],
     "messages": ["messages/detour", "messages/post"],
 }
 SWAPS = {"<": "<=", "<=": "<", ">": ">=", ">=": ">", "==": "!=", "!=": "==", "&&": "||", "||": "&&", "+": "-", "-": "+",

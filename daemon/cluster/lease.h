@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease.h: drives the leases (proto/cluster/leases.h) on real time: questions over the members'
+/* lease.h: drives the leases (proto/lease/leases.h) on real time: questions over the members'
  * connections, promises into the database, one timer. What is decided is decided there. */
 #ifndef P2POS_CLUSTER_LEASE_H
 #define P2POS_CLUSTER_LEASE_H
@@ -8,7 +8,7 @@
 #include "daemon/net/swarm.h"
 #include "daemon/store/store.h"
 #include "proto/cluster/core.h"
-#include "proto/cluster/leases.h"
+#include "proto/lease/leases.h"
 
 struct lease_drive;
 

@@ -22,7 +22,7 @@
 #include "daemon/sys/metrics.h"
 #include "proto/base/buf.h"
 #include "proto/base/clock.h"
-#include "proto/cluster/leases.h"
+#include "proto/lease/leases.h"
 #include "proto/p2pos/invite.h"
 #include "proto/p2pos/snapshot.h"
 

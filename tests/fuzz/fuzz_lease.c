@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Questions and answers about leases: whatever is read prints as something that reads the same. */
-#include "proto/p2pos/lease.h"
+#include "proto/lease/wire.h"
 
 #include <stdlib.h>
 

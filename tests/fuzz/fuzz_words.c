@@ -10,7 +10,7 @@
 #include "proto/messages/message.h"
 #include "proto/multi/ip.h"
 #include "proto/p2pos/cluster_note.h"
-#include "proto/p2pos/lease.h"
+#include "proto/lease/wire.h"
 #include "proto/p2pos/short_id.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lease_town.h: a pretend cluster that does nothing but leases, fast enough for years.
  *
- * Each machine has the daemon's own rules of proto/cluster/leases.h, clocks of its own speed, a disk,
+ * Each machine has the daemon's own rules of proto/lease/leases.h, clocks of its own speed, a disk,
  * and a program that runs while it holds a name. Messages are late, lost and out of order; links are
  * cut, one way too; daemons and machines stop and start, are drained, sleep, get an older disk back or
  * are put back whole into an earlier state; wall clocks are set; members come and go as an admin may let

@@ -6,7 +6,7 @@
 
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/cluster/leases.h"
+#include "proto/lease/leases.h"
 #include "proto/p2pos/member_list.h"
 #include "tests/lib/lease_town.h"
 #include "tests/lib/p2ptest.h"

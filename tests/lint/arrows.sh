@@ -20,7 +20,7 @@ rank() {
     proto/yamux* | proto/noise* | proto/select* | proto/http* | proto/tls* | proto/portmap*) echo 3 ;;
     proto/quic* | proto/ws*) echo 4 ;;
     proto/p2pos* | proto/libp2p* | proto/conn*) echo 5 ;;
-    proto/cluster* | proto/rpc* | proto/release* | proto/autotls* | proto/messages*) echo 6 ;;
+    proto/cluster* | proto/lease* | proto/rpc* | proto/release* | proto/autotls* | proto/messages*) echo 6 ;;
     config*) echo 10 ;;
     daemon/sys*) echo 20 ;;
     daemon/io*) echo 21 ;;

@@ -9,7 +9,7 @@
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/history.h"
 #include "proto/p2pos/invite.h"
-#include "proto/p2pos/lease.h"
+#include "proto/lease/wire.h"
 #include "proto/p2pos/peers.h"
 #include "proto/p2pos/reset.h"
 #include "proto/p2pos/restart.h"

@@ -7,7 +7,7 @@
 #include "proto/base/err.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
-#include "proto/cluster/leases.h"
+#include "proto/lease/leases.h"
 #include "proto/p2pos/member_list.h"
 
 #include <assert.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/p2pos/lease.h"
+#include "proto/lease/wire.h"
 
 #include <assert.h>
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* leases.c: the face of the leases: life, list, clocks, wishes, and questions that stay in the
  * house. */
-#include "proto/cluster/leases.h"
+#include "proto/lease/leases.h"
 
 #include "proto/base/text.h"
-#include "proto/cluster/lease_parts.h"
+#include "proto/lease/internal.h"
 
 #include <sodium.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lease_hold.c: this node as one who wants a name: looks whether it is free, collects promises,
  * renews them, and knows when to stop. */
-#include "proto/cluster/lease_parts.h"
+#include "proto/lease/internal.h"
 
 #define ROUND_MS  2000 /* answers to a look are waited for so long */
 #define TAKE_MS   10000 /* promises are collected for so long; disks may be slow */

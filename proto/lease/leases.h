@@ -25,7 +25,7 @@
 #ifndef P2POS_CLUSTER_LEASES_H
 #define P2POS_CLUSTER_LEASES_H
 
-#include "proto/p2pos/lease.h"
+#include "proto/lease/wire.h"
 
 #define LEASES_NAMES_MAX   256 /* that a voter keeps; one more is refused */
 #define LEASES_WANTS_MAX   64  /* that one node holds or waits for; one more is refused */

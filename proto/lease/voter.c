@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lease_vote.c: this node as a voter: what it promises, to whom, until when. */
-#include "proto/cluster/lease_parts.h"
+#include "proto/lease/internal.h"
 
 #include <sodium.h>
 

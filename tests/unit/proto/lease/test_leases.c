@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A few members on a table: questions take a millisecond each way, the disk one. What must never
  * happen under any fault is searched for in tests/sim/leases.c; here is what people wait for. */
-#include "proto/cluster/leases.h"
+#include "proto/lease/leases.h"
 
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"

@@ -6,7 +6,7 @@
  *    "list":{"issued_at","hash"},"next","promise"}
  *   {"vote":WORD,"token","holder","left_ms","ahead","longest_ms","list":{…},"promise"}
  * Fields that say nothing are left out. What they mean to a voter and to who asks is in
- * proto/cluster/leases.h.
+ * proto/lease/leases.h.
  *
  * A promise is a voter's note to itself: only the voter that made it can read it, so that it needs
  * no memory of its own to know it again after a restart. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One voter, asked by members of its list: what it promises, to whom, and until which millisecond. */
-#include "proto/cluster/leases.h"
+#include "proto/lease/leases.h"
 
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"

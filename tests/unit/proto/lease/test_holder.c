@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One node that wants a name, and four voters whose answers are written by hand: whom it asks for what, when
  * it has the name, and when it must end what runs under it. Its own vote is as ever. */
-#include "proto/cluster/leases.h"
+#include "proto/lease/leases.h"
 
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
