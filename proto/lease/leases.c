@@ -259,9 +259,15 @@ void leases_list(struct leases *l, const struct snapshot *held, wall_t wall, mon
 	leases_tick(l, wall, now);
 }
 
-void leases_twins(struct leases *l, const struct peer_id *member, wall_t wall, mono_t now)
+void leases_set_duplicate(struct leases *l, const struct peer_id *member, bool is_duplicate, wall_t wall, mono_t now)
 {
-	if (!lease_is_twin(l, member)) {
+	size_t kept = 0;
+
+	for (size_t i = 0; i < l->twin_count; i++)
+		if (!peer_id_eq(&l->twins[i], member))
+			l->twins[kept++] = l->twins[i];
+	l->twin_count = kept;
+	if (is_duplicate) {
 		if (l->twin_count == LEASES_CONFLICTS_MAX)
 			memmove(l->twins, l->twins + 1, --l->twin_count * sizeof(*l->twins));
 		l->twins[l->twin_count++] = *member;

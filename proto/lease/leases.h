@@ -61,8 +61,9 @@ void leases_free(struct leases *l);
 /* The list in force; NULL when there is none. */
 void leases_list(struct leases *l, const struct snapshot *held, wall_t wall, mono_t now);
 
-/* Two machines have the key of this member: from now on its vote counts for nobody. */
-void leases_twins(struct leases *l, const struct peer_id *member, wall_t wall, mono_t now);
+/* Reports that two machines run with this member's key (R-17), or that this has ended. Meanwhile the member's vote
+ * does not count and it gets no lease. */
+void leases_set_duplicate(struct leases *l, const struct peer_id *member, bool is_duplicate, wall_t wall, mono_t now);
 
 /* A connection to this member came up. It may have restarted, and is shown its promises at once: they are lost when this
  * node restarts next. */

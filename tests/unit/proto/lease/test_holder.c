@@ -294,7 +294,7 @@ static void why_it_waits_is_told_when_that_changes(void **state)
 static void what_a_node_with_a_twin_says_counts_for_nobody(void **state)
 {
 	(void)state;
-	leases_twins(node, &ids[2], wall(), now());
+	leases_set_duplicate(node, &ids[2], true, wall(), now());
 	want(TERM, false);
 	SAY(1, .vote = LEASE_YES);
 	SAY(2, .vote = LEASE_YES);
@@ -308,7 +308,7 @@ static void what_a_node_with_a_twin_says_counts_for_nobody(void **state)
 	SAY(3, .vote = LEASE_YES);
 	assert_true(holds());
 	/* One is found out later: what it says extends nothing any more. */
-	leases_twins(node, &ids[3], wall(), now());
+	leases_set_duplicate(node, &ids[3], true, wall(), now());
 	pass(4000);
 	for (unsigned i = 1; i <= 3; i++)
 		SAY(i, .vote = LEASE_YES);

@@ -425,7 +425,7 @@ static void two_machines_with_one_key_vote_for_nobody(void **state)
 	(void)state;
 	for (unsigned i = 0; i < NODES; i++)
 		for (unsigned twin = 2; twin < NODES; twin++)
-			leases_twins(seats[i].l, &ids[twin], wall(), now());
+			leases_set_duplicate(seats[i].l, &ids[twin], true, wall(), now());
 	want(0, false);
 	pass(30000);
 	assert_false(holds(0)); /* two votes of five */

@@ -280,10 +280,10 @@ static void others_have_no_vote_here(void **state)
 	assert_int_equal(TAKE(MEMBERS, .token = 5).vote, LEASE_NO_VOTE);
 	assert_int_equal(TAKE(1, .token = 5, .list = snapshot_stamp(&other_list)).vote, LEASE_LIST);
 	assert_int_equal(syncs, 1);
-	leases_twins(voter, &ids[2], wall(), now());
+	leases_set_duplicate(voter, &ids[2], true, wall(), now());
 	assert_int_equal(TAKE(2, .token = 5).vote, LEASE_NO_VOTE);
 	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_YES);
-	leases_twins(voter, &ids[0], wall(), now()); /* the voter itself */
+	leases_set_duplicate(voter, &ids[0], true, wall(), now()); /* the voter itself */
 	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_NO_VOTE);
 	leases_list(voter, NULL, wall(), now());
 	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_NO_VOTE);
