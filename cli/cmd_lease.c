@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
-#include "cli/keeper.h"
+#include "cli/supervisor/supervisor.h"
 #include "cli/out.h"
 #include "cli/rpc.h"
 #include "proto/base/mem.h"

@@ -28,7 +28,8 @@ rank() {
     daemon/cluster* | daemon/discover* | daemon/update* | daemon/messages* | daemon/http*) echo 23 ;;
     daemon/control*) echo 24 ;;
     daemon*) echo 25 ;;
-    cli*) echo 30 ;;
+    cli/supervisor*) echo 30 ;;
+    cli*) echo 31 ;;
     *) echo 99 ;;
   esac
 }
@@ -40,7 +41,7 @@ while IFS=: read -r file line inc; do
   rf=$(rank "$from") rt=$(rank "$to")
   if [ "$rt" -ge "$rf" ]; then
     offence "$file:$line: $from may not include $inc"
-  elif [ "$rf" -ge 30 ] && [ "$rt" -ge 20 ]; then
+  elif [ "$rf" -ge 30 ] && [ "$rt" -ge 20 ] && [ "$rt" -lt 30 ]; then
     offence "$file:$line: the command line knows nothing of the daemon's insides: $inc"
   elif [ "$rf" -lt 10 ] && [ "$rt" -ge 10 ]; then
     offence "$file:$line: the pure code includes nothing outside proto: $inc"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/lib/p2ptest.h"
 
-#include "cli/keeper.h"
+#include "cli/supervisor/supervisor.h"
 #include "proto/base/clock.h"
 
 #include <signal.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/keeper.h"
+#include "cli/supervisor/supervisor.h"
 
 #include <errno.h>
 #include <fcntl.h>
