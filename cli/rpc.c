@@ -11,7 +11,9 @@
 #include <unistd.h>
 
 #include "cli/absent.h"
+#include "cli/commands.h"
 #include "cli/out.h"
+#include "cli/param_error.h"
 #include "config/readers.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -259,11 +261,24 @@ static int exit_of(const struct rpc_reply *r)
 static int fail_reply(struct cli *c, const struct rpc_reply *r)
 {
 	json_t *data = r->data ? json_copy(r->data) : NULL;
+	const char *message = r->message, *advice = r->hint;
+	struct buf restated = BUF_INIT;
+	char hint[128];
+	int code;
 
+	if (r->code == RPC_ERR_PARAMS && param_error_restate(c, data, message, &restated)) {
+		message = buf_cstr(&restated);
+		/* The daemon's general hint describes the RPC method, which the user did not call directly. */
+		snprintf(hint, sizeof(hint), "its options: p2posctl %s --help", c->command->words);
+		if (strcmp(r->hint, rpc_error_find(r->code)->hint) == 0)
+			advice = hint;
+	}
 	/* These two stand beside it already. */
 	json_object_del(data, "reason");
 	json_object_del(data, "hint");
-	return out_fail_reason(c, exit_of(r), r->code, r->reason, r->hint, data, "%s", r->message);
+	code = out_fail_reason(c, exit_of(r), r->code, r->reason, advice, data, "%s", message);
+	buf_deinit(&restated);
+	return code;
 }
 
 /* Asks once or, while --wait lasts, until the daemon is there and ready. */

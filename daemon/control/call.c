@@ -313,7 +313,9 @@ struct answer *call_uint(struct call *c, const char *name, uint64_t low, uint64_
 	uint64_t n = v ? (uint64_t)json_integer_value(v) : otherwise;
 
 	if (n < low || n > high)
-		return call_refuse_param(c, name, "must be %llu to %llu", (unsigned long long)low,
+		return call_fail_with(c, RPC_ERR_PARAMS,
+			json_pack("{s:s, s:I, s:I}", "param", name, "min", (json_int_t)low, "max", (json_int_t)high),
+			NULL, "%s: must be between %llu and %llu", name, (unsigned long long)low,
 			(unsigned long long)high);
 	*ret = n;
 	return NULL;

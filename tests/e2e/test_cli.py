@@ -241,6 +241,21 @@ class Errors(WithNode):
             self.fails(64, *args)
         self.fails(64, "rpc", "call", "node.id", '{"surplus":1}', reason="invalid_params")
 
+    def test_a_rejected_parameter_is_reported_as_the_option_that_was_typed(self):
+        for args, message in ((["invite", "--ttl", "31d"], "--ttl must be between 1s and 30d"),
+                              (["invite", "--uses", "65"], "--uses must be between 1 and 64"),
+                              (["peer", "ping", self.cluster[1].peer_id, "-c", "0"], "--count must be between 1 and "),
+                              (["http", "token", "create", "--scope", "everything"], "--scope: "),
+                              (["msg", "send", self.cluster[1].peer_id, "hi", "--reply", "x"], "--reply: ")):
+            error = self.fails(64, *args, reason="invalid_params")
+            self.assertTrue(error["message"].startswith(message), error)
+            self.assertNotIn(f"{error['data']['param']}: ", error["message"].removeprefix(message))
+            self.assertRegex(error["hint"], rf"p2posctl {args[0]}[a-z ]* --help$")
+        # A direct call has no options: the parameter keeps its name and its unit.
+        error = self.fails(64, "rpc", "call", "invite.make", '{"ttl_s":0}', reason="invalid_params")
+        self.assertEqual(error["message"], "ttl_s: must be between 1 and 2592000")
+        self.assertEqual(error["data"], {"param": "ttl_s", "min": 1, "max": 2592000})
+
     def test_input_that_is_missing_or_malformed(self):
         d = self.cluster.dir
         (d / "bad.json").write_text('{"cluster_id": 7}')

@@ -174,7 +174,7 @@ class Leases(unittest.TestCase):
         for term in ("1s", "6m"):
             odd = a.ctl("--json", "lease", "run", "code", "--term", term, "--", "true", check=False)
             self.assertEqual((odd.code, odd.json["error"]["reason"]), (64, "invalid_params"))
-            self.assertIn("5000 to 300000", odd.json["error"]["message"])
+            self.assertIn("--term must be between 5s and 5m", odd.json["error"]["message"])
         odd = a.ctl("--json", "lease", "run", "a b", "--", "true", check=False)
         self.assertEqual((odd.code, odd.json["error"]["reason"]), (64, "invalid_params"))
 
