@@ -222,7 +222,7 @@ def the_door_is_open(site: Site) -> None:
 STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("README.md", "p2pos"): one_asks_to_join,
     ("http.md", "How a member is reached"): the_door_is_open,
-    ("http.md", "Who may ask"): the_door_is_open,
+    ("http.md", "Authentication"): the_door_is_open,
     ("install.md", "Three nodes on one machine, without root"): in_a_checkout,
     ("membership.md", "Let a server in"): one_asks_to_join,
     ("membership.md", "Two admins"): another_was_faster,
