@@ -5,8 +5,10 @@ and what the page shows of its answer has to be in the answer.
 Each section finds a cluster of its own. Four things are put in: the join string for
 'p2pos-join://…', the invitation for 48075a597e72, the id of a server for 12D3KooWweb2 and the like, and
 the server web1 where a prompt names none. In an answer all ids, times and numbers count as the same, and … stands for anything.
+A p2posctl command without sudo runs as an unprivileged user.
 """
 import json
+import os
 import pathlib
 import re
 import unittest
@@ -18,6 +20,7 @@ from p2pos import ROOT, Net, strangers
 from servers import Site
 
 GENERATED = "p2posctl.md"
+TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py
 # What other tests run, and the file that shows it.
 ELSEWHERE = {
     "./install.sh --init": "tests/fresh-machine",
@@ -36,8 +39,10 @@ PLACEHOLDER = re.compile(r"[A-Z]{2,}|\b[A-Z]\b|…")
 NAME = re.compile(r"p2posctl [a-z-]+( [a-z-]+)?")
 EXAMPLE = re.compile(r"^    (p2posctl .+)", re.MULTILINE)
 EXAMPLE_ID = re.compile(r"12D3KooW(\w|\.\.\.)*")
-PROMPT = re.compile(r"(?:(web\d))?\$ (.+)")
+PROMPT = re.compile(r"(web\d|all|client)?\$ (.+)")
 FENCE = re.compile(r"```(\w*)")
+WITHOUT_SUDO = re.compile(r"(^|\$\()(p2posctl )")
+AS_USER = "setpriv --reuid=65534 --regid=65534 --clear-groups"
 SERVERS = 5
 ADMIN = "--admin-key @/root/p2pos-demo/admin.key"
 
@@ -113,6 +118,13 @@ def missing(shown: list[str], answer: str) -> str | None:
     return None
 
 
+def as_reader_types(section: Section, command: Command) -> str:
+    """The shell on a test server is root's, so a command that lacks sudo must drop its privileges."""
+    if section.page.startswith("lease") or (ROOT / "docs" / "reference" / section.page).exists():
+        return command.line
+    return WITHOUT_SUDO.sub(rf"\1{AS_USER} \2", command.line)
+
+
 # ---- how a section finds the servers ----
 
 def one_asks_to_join(site: Site) -> None:
@@ -125,7 +137,7 @@ def two_were_killed(site: Site) -> None:
     site.form("demo", 3)
     for name in ("web2", "web3"):
         site[name].do("kill -9 $(cat /run/p2posd.pid)")
-    site.wait("web1", "p2posctl explain | grep 'does not run'")
+    site.wait("web1", "p2posctl --json status | grep -q '\"online\":1,'")
 
 
 def one_was_restarted(site: Site) -> None:
@@ -164,6 +176,10 @@ def one_is_away(site: Site) -> None:
     site.form("demo", 3)
     site["web1"].do("tar -czf release.tar.gz /etc/hostname")
     site["web3"].do("systemctl stop p2posd")
+
+
+def two_members(site: Site) -> None:
+    site.form("demo", 2)
 
 
 def two_clusters(site: Site) -> None:
@@ -220,22 +236,23 @@ def the_door_is_open(site: Site) -> None:
 
 
 STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
-    ("README.md", "p2pos"): one_asks_to_join,
+    ("README.md", "Install and try it"): one_asks_to_join,
+    ("SECURITY.md", "A stolen admin key"): a_thief_signed,
+    ("backup.md", "Recover from permanent loss of quorum"): two_were_killed,
     ("http.md", "How a member is reached"): the_door_is_open,
     ("http.md", "Authentication"): the_door_is_open,
     ("install.md", "Three nodes on one machine, without root"): in_a_checkout,
-    ("membership.md", "Let a server in"): one_asks_to_join,
+    ("membership.md", "Add a server"): one_asks_to_join,
+    ("membership.md", "Audit changes"): one_was_removed,
     ("membership.md", "Two admins"): another_was_faster,
-    ("membership.md", "Who changed what"): one_was_removed,
     ("messages.md", "Contacts"): two_clusters,
     ("messages.md", "Files"): one_is_away,
     ("migrate.md", "All at once"): three_of_the_original,
-    ("migrate.md", "One server after the other"): one_of_the_original,
-    ("operations.md", "A lost majority"): two_were_killed,
-    ("operations.md", "By a monitor"): collects_metrics,
-    ("SECURITY.md", "A stolen admin key"): a_thief_signed,
-    ("troubleshooting.md", "explain"): two_were_killed,
-    ("troubleshooting.md", "One story of an incident"): one_was_restarted,
+    ("migrate.md", "One server at a time"): one_of_the_original,
+    ("monitoring.md", "Prometheus"): collects_metrics,
+    ("troubleshooting.md", "A node is not healthy"): two_were_killed,
+    ("troubleshooting.md", "Reconstruct an incident"): one_was_restarted,
+    ("witness.md", "Add the witness"): two_members,
 }
 
 
@@ -246,11 +263,12 @@ class Docs(unittest.TestCase):
     def run_section(self, section: Section) -> None:
         with Site(self.net) as site:
             STAGES.get((section.page, section.title), lambda s: s.form("demo", 3))(site)
+            site["web1"].path("/root").chmod(0o1777)  # the working directory of the unprivileged user, too
             for command in section.commands:
                 if command.line.removeprefix("sudo ").startswith(tuple(ELSEWHERE)):
                     continue
                 fails = any(line.startswith("p2posctl: ") for line in command.answer)
-                answer = site.type(command.server, command.line, fails)
+                answer = site.type(command.server, as_reader_types(section, command), fails)
                 self.assertIsNone(missing(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")
 
     def test_commands_in_the_text_are_understood(self) -> None:
@@ -271,9 +289,11 @@ class Docs(unittest.TestCase):
                     self.assertTrue(code not in (64, 70) or code == 64 and NAME.fullmatch(line), said)
 
     def test_what_the_pages_say_is_typed(self) -> None:
+        """P2POS_PAGES="backup.md witness.md" limits the run to those pages."""
+        only = os.environ.get("P2POS_PAGES", "").split()
         for path in pages():
             for section in sections(path):
-                if section.commands:
+                if section.commands and section.page != TUTORIAL and (not only or section.page in only):
                     with self.subTest(page=section.page, section=section.title):
                         self.run_section(section)
 

@@ -148,11 +148,11 @@ static void lose_web2(void)
 static void the_picture_in_the_docs_is_what_is_drawn(void **state)
 {
 	static char page[65536];
-	FILE *f = fopen("docs/guides/operations.md", "r");
+	FILE *f = fopen("docs/guides/monitoring.md", "r");
 	const char *screen;
 
 	(void)state;
-	assert_that(f != NULL, "docs/guides/operations.md; run this where the Makefile is");
+	assert_that(f != NULL, "docs/guides/monitoring.md; run this where the Makefile is");
 	page[fread(page, 1, sizeof(page) - 1, f)] = '\0';
 	(void)fclose(f);
 	lose_web2();
@@ -160,7 +160,7 @@ static void the_picture_in_the_docs_is_what_is_drawn(void **state)
 	has(screen, "web2 ");
 	if (!strstr(page, screen))
 		puts(screen);
-	assert_that(strstr(page, screen) != NULL, "docs/guides/operations.md has another picture than the one above");
+	assert_that(strstr(page, screen) != NULL, "docs/guides/monitoring.md has another picture than the one above");
 }
 
 static void what_is_wrong_comes_first(void **state)

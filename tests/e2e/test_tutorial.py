@@ -1,0 +1,176 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Follows docs/start/first-failover.md on three containers with a real systemd, the shipped units and nginx.
+
+The commands and the unit file are read from the page. The containers share this machine's /usr read-only and have no
+route out, so two commands are replaced: install.sh (covered by tests/bats) by `make install` and `p2posctl init` or
+`join`, and apt-get by starting the nginx of this machine. Needs root.
+"""
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+import unittest
+import uuid
+from typing import Self
+
+from p2pos import BUILD, PATIENCE, ROOT, Answer, Failed, Net, run, wait_until
+from servers import SUDO
+from test_docs import TUTORIAL, missing, sections
+
+PAGE = ROOT / "docs" / "start" / TUTORIAL
+SERVERS = ("web1", "web2", "web3")
+VIP = "10.77.0.100"
+CGROUP_ROOTS = [top for top in map(pathlib.Path, ("/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified", "/sys/fs/cgroup"))
+                if (top / "cgroup.procs").exists()]
+FILES = {
+    "etc/passwd": "root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n",
+    "etc/group": "root:x:0:\nnogroup:x:65534:\n",
+    "etc/nginx/nginx.conf": "events {}\nhttp { server { listen 80; root /var/www/html; } }\n",
+    "etc/systemd/system/tutorial.target": "[Unit]\nRequires=basic.target\nAfter=basic.target\n",
+    "local/bin/sudo": SUDO,
+}
+REPLACED = {
+    r"\./install\.sh --init (\w+)": r"p2posctl init --cluster \1 && systemctl enable --now p2posd",
+    r"\./install\.sh --join (\S+)": r"p2posctl join \1 && systemctl enable --now p2posd",
+    r"apt-get install .*": "systemd-run -q -p Type=forking nginx",
+}
+
+
+class Container:
+    def __init__(self, name: str, netns: str, root: pathlib.Path, installed: pathlib.Path) -> None:
+        self.name, self.netns, self.root = name, netns, root
+        self.cgroups = [top / f"{root.parent.name}-{name}" for top in CGROUP_ROOTS]
+        self.init = ""  # the PID of its systemd
+        shutil.copytree(installed, root / "local")
+        for folder in ("usr", "var/www/html", "var/log/nginx", "var/lib/nginx"):
+            (root / folder).mkdir(parents=True)
+        for folder in ("bin", "sbin", "lib", "lib64"):
+            (root / folder).symlink_to(f"usr/{folder}")
+        for path, text in {**FILES, "etc/hostname": f"{name}\n", "etc/machine-id": f"{uuid.uuid4().hex}\n"}.items():
+            self.write(path, text)
+        (root / "local/bin/sudo").chmod(0o755)
+        for path in ("os-release", "ld.so.cache"):
+            shutil.copy(f"/etc/{path}", root / "etc")
+        shutil.copytree("/etc/alternatives", root / "etc/alternatives", symlinks=True)
+        shutil.copytree(ROOT / "packaging/examples", root / "root/packaging/examples")
+
+    def write(self, path: str, text: str) -> None:
+        file = self.root / path.lstrip("/")
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text)
+
+    def enter_cgroups(self):
+        """Two instances of systemd in one cgroup would stop each other's services."""
+        for cgroup in self.cgroups:
+            cgroup.mkdir()
+            (cgroup / "cgroup.procs").write_text(str(os.getpid()))
+
+    def __enter__(self) -> Self:
+        with open(self.root / "console", "w") as console:
+            self.nspawn = subprocess.Popen(
+                ["systemd-nspawn", "-q", "-b", "-D", self.root, "--bind-ro=/usr", f"--bind={self.root}/local:/usr/local",
+                 "--register=no", "--keep-unit", "-M", self.netns, "--resolv-conf=off", "--link-journal=no",
+                 "--capability=CAP_NET_ADMIN", f"--network-namespace-path=/run/netns/{self.netns}",
+                 "systemd.unit=tutorial.target"],
+                env={**os.environ, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"}, preexec_fn=self.enter_cgroups,
+                stdin=subprocess.DEVNULL, stdout=console, stderr=console)
+        return self
+
+    def find_init(self) -> str:
+        self.init = run(["pgrep", "-o", "-P", self.nspawn.pid, "-x", "systemd"], check=False).out.strip()
+        return self.init
+
+    def wait_for_boot(self):
+        try:
+            wait_until(f"systemd on {self.name}", self.find_init, pause=0.1)
+        except Failed as e:
+            raise Failed(f"{e}\n{(self.root / 'console').read_text()}") from e
+        self.wait("systemctl is-active tutorial.target")
+
+    def __exit__(self, *_: object) -> None:
+        if self.find_init():
+            os.kill(int(self.init), signal.SIGKILL)  # ends every process in its PID namespace
+        else:
+            self.nspawn.terminate()
+        self.nspawn.wait(PATIENCE)
+        for cgroup in self.cgroups:
+            for folder, _dirs, _files in os.walk(cgroup, topdown=False):
+                with contextlib.suppress(OSError):
+                    os.rmdir(folder)
+
+    def shell(self, line: str) -> Answer:
+        return run(["nsenter", "--target", self.init, "--all", "--root", "/usr/bin/env", "-i", "-C", "/root", "HOME=/root",
+                    "PATH=/usr/local/bin:/usr/sbin:/usr/bin", "/bin/sh", "-c", line], check=False)
+
+    def do(self, line: str) -> str:
+        answer = self.shell(line)
+        if answer.code:
+            journal = self.shell("journalctl -n 60 --no-pager").out
+            raise Failed(f"{self.name}$ {line}\n{answer.out}{answer.err}exit {answer.code}\n{journal}")
+        return answer.out
+
+    def wait(self, line: str) -> None:
+        wait_until(f"{self.name}$ {line}", lambda: self.shell(line).code == 0, pause=0.2)
+
+
+class Tutorial(unittest.TestCase):
+    def setUp(self):
+        self.net = self.enterContext(Net(len(SERVERS) + 1))
+        tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-tutorial-")))
+        for program in ("p2posd", "p2posctl", "p2pos-state"):
+            (tmp / program).symlink_to(BUILD / program)
+        # MAKE=true skips the manual pages and the web UI.
+        run(["make", "-s", "-C", ROOT, "-o", "all", "install", f"BUILD={tmp}", f"DESTDIR={tmp}", "PREFIX=/usr/local", "MAKE=true"])
+        self.servers = {name: self.enterContext(Container(name, netns, tmp / name, tmp / "usr/local"))
+                        for name, netns in zip(SERVERS, self.net.names)}
+        for server in self.servers.values():
+            server.wait_for_boot()
+            server.do("systemd-sysusers p2pos.conf && systemd-tmpfiles --create p2pos.conf")
+        self.join_string = ""
+
+    def type(self, name: str, line: str) -> str:
+        for pattern, replacement in REPLACED.items():
+            line = re.sub(pattern, replacement, line)
+        line = line.replace("p2pos-join://…", self.join_string)
+        for other in re.findall(r"12D3KooW(web\d)", line):
+            peer_id = self.servers[other].do("p2posctl node id --field peer_id").strip()
+            self.servers[name].wait(f"p2posctl member pending | grep {peer_id}")
+            line = line.replace(f"12D3KooW{other}", peer_id)
+        output = self.servers[name].do(line)
+        if found := re.search(r"p2pos-join://[\w-]+", output):
+            self.join_string = found[0]
+        return output
+
+    def owners(self) -> list[str]:
+        return [name for name, server in self.servers.items() if f"{VIP}/" in server.do("ip -brief address show eth0")]
+
+    def test_the_virtual_ip_moves_as_the_tutorial_says(self):
+        path, unit = re.search(r"```ini\n# (\S+)\n(.*?)```", PAGE.read_text(), re.DOTALL).groups()
+        for server in self.servers.values():
+            server.write(path, unit)
+        served_by = []
+        for command in (command for section in sections(PAGE) for command in section.commands):
+            if command.server == "client":
+                served_by.append(run(["sh", "-c", command.line], netns=self.net.names[-1]).out.strip())
+                self.assertIsNone(missing(command.answer, served_by[-1]))
+                self.assertEqual(self.owners(), served_by[-1:])
+                continue
+            if "ip link set eth0 down" in command.line:  # the page has the reader disconnect the holder
+                command = command._replace(server=served_by[-1])
+            elif "ip link set eth0 up" in command.line:
+                command = command._replace(server=served_by[-2])
+            for name in SERVERS if command.server == "all" else [command.server]:
+                self.assertIsNone(missing(command.answer, self.type(name, command.line)))
+            if "--now p2pos-lease@" in command.line:  # a reader does not type the next command within milliseconds
+                self.servers[command.server].wait("p2posctl lease show web --field here | grep -E 'waiting|held'")
+        self.assertEqual(served_by[0], "web1")
+        self.assertNotEqual(served_by[1], served_by[0], "drain")
+        self.assertNotEqual(served_by[2], served_by[1], "failure")
+
+
+if __name__ == "__main__":
+    unittest.main()
