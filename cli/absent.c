@@ -84,7 +84,7 @@ static bool config_is_bad(struct absent *a)
 			"there is no configuration (%s)", a->config);
 	else if (bad)
 		found(a, "config_invalid", "what is wrong with it: p2posctl config check", "%s is not valid: %s", a->config,
-			r->count ? r->faults[0].message : "not usable");
+			r->count ? r->faults[0].message : "invalid");
 	free(r);
 	return bad;
 }
@@ -97,13 +97,13 @@ static bool disk_is_bad(struct absent *a)
 	bool bad = false;
 
 	if (statvfs(a->dir, &fs) == 0 && fs.f_flag & ST_RDONLY)
-		bad = found(a, "database_read_only", "mount it writable, then start p2posd",
+		bad = found(a, "database_read_only", "remount it read-write, then start p2posd",
 			"the database cannot be written: the file system of %s is read-only", a->dir);
 	else if (statvfs(db, &fs) == 0 && fs.f_flag & ST_RDONLY)
-		bad = found(a, "database_read_only", "mount it writable, then start p2posd",
+		bad = found(a, "database_read_only", "remount it read-write, then start p2posd",
 			"the database %s is on a read-only file system", db);
 	else if (statvfs(a->dir, &fs) == 0 && (uint64_t)fs.f_bavail * fs.f_frsize < DISK_BYTES_LEAST)
-		bad = found(a, "disk_full", "make room there, then start p2posd",
+		bad = found(a, "disk_full", "free up disk space, then start p2posd",
 			"the disk is full: nothing can be written to %s", a->dir);
 	free(db);
 	return bad;
@@ -121,8 +121,8 @@ static bool left_words(struct absent *a)
 
 		if (stat(path, &st) == 0)
 			rfc3339_text((wall_t){st.st_mtim.tv_sec, 0}, at);
-		found(a, "start_failed", "when that is cured, start it: systemctl start p2posd",
-			"at its last start (%s) it failed: %.*s", at, (int)(line.len < 300 ? line.len : 300),
+		found(a, "start_failed", "fix that error, then start the daemon: systemctl start p2posd",
+			"its last start (%s) failed: %.*s", at, (int)(line.len < 300 ? line.len : 300),
 			(const char *)line.at);
 	}
 	buf_deinit(&text);
@@ -142,8 +142,8 @@ static bool holds_lock(struct absent *a)
 		return false;
 	held = flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
 	close(fd);
-	return held && found(a, "other_socket", "name its socket: --socket PATH, or P2POS_SOCKET",
-			       "a p2posd runs with %s and answers at another socket", a->dir);
+	return held && found(a, "other_socket", "specify its socket: --socket PATH, or set P2POS_SOCKET",
+			       "a p2posd process is using %s, but listens on a different socket", a->dir);
 }
 
 void absent_find(struct cli *c, char *cause, const char **ret_word, const char **ret_hint)
@@ -152,8 +152,8 @@ void absent_find(struct cli *c, char *cause, const char **ret_word, const char *
 
 	locate(&a);
 	if (!disk_is_bad(&a) && !left_words(&a) && !config_is_bad(&a) && !holds_lock(&a))
-		found(&a, "stopped", "start it: systemctl start p2posd; why it ended: journalctl -u p2posd -n 30",
-			"no failure is known of, so it was stopped or killed");
+		found(&a, "stopped", "start it: systemctl start p2posd; see why it stopped: journalctl -u p2posd -n 30",
+			"no failure was recorded, so it was stopped or killed");
 	free(a.dir);
 	free(a.config);
 	memcpy(cause, a.cause, sizeof(a.cause));

@@ -107,7 +107,7 @@ static int duration_option(struct cli *c, const char *name, const char *text, in
 {
 	if (cli_duration_ms(text, to) == 0)
 		return 0;
-	return out_fail(c, CLI_USAGE, "write it like 500ms, 30s or 5m", "--%s: '%s' is no duration",
+	return out_fail(c, CLI_USAGE, "use a duration such as 500ms, 30s or 5m", "--%s: '%s' is not a valid duration",
 		name, text);
 }
 
@@ -121,7 +121,7 @@ static int set_color(struct cli *c, const char *text)
 			return 0;
 		}
 	}
-	return out_fail(c, CLI_USAGE, "auto, always or never", "--color: '%s' is none of its values", text);
+	return out_fail(c, CLI_USAGE, "use auto, always or never", "--color: invalid value '%s'", text);
 }
 
 static int set_global(struct cli *c, const struct cli_option *o, const char *value)
@@ -178,9 +178,9 @@ static int set_own(struct cli *c, int index, char *value)
 	while (n < CLI_REPEATS_MAX && c->values[index][n])
 		n++;
 	if (n > 0 && !o->repeats)
-		return out_fail(c, CLI_USAGE, NULL, "--%s is given twice", o->name);
+		return out_fail(c, CLI_USAGE, NULL, "--%s was given more than once", o->name);
 	if (n == CLI_REPEATS_MAX)
-		return out_fail(c, CLI_USAGE, NULL, "--%s may be given %d times at most", o->name, n);
+		return out_fail(c, CLI_USAGE, NULL, "--%s can be given at most %d times", o->name, n);
 	c->values[index][n] = is_path(o->value) ? value : without_blanks(value);
 	return 0;
 }
@@ -195,10 +195,10 @@ static const struct cli_option *find_global(const char *name, size_t len, char l
 
 static int unknown_option(struct cli *c, const char *word)
 {
-	char hint[128] = "all options: p2posctl --help";
+	char hint[128] = "list the options: p2posctl --help";
 
 	if (c->command)
-		snprintf(hint, sizeof(hint), "its options: p2posctl %s --help", c->command->words);
+		snprintf(hint, sizeof(hint), "list the options: p2posctl %s --help", c->command->words);
 	return out_fail(c, CLI_USAGE, hint, "unknown option '%s'", word);
 }
 
@@ -272,8 +272,8 @@ static int refuse_encoding(struct cli *c, const char *word)
 	int code;
 
 	(void)text_escape(&shown, bytes_str(word), WORD_SHOWN_MAX);
-	code = out_fail(c, CLI_USAGE, "a terminal in another encoding sends such words: LANG=C.UTF-8 is a cure",
-		"this word of the command line is not in UTF-8: %s", buf_cstr(&shown));
+	code = out_fail(c, CLI_USAGE, "switch the terminal to UTF-8, for example with LANG=C.UTF-8",
+		"this argument is not valid UTF-8: %s", buf_cstr(&shown));
 	buf_deinit(&shown);
 	return code;
 }
@@ -293,7 +293,7 @@ static int check_counts(struct cli *c)
 	if (c->argc < cmd->args_min)
 		return out_fail(c, CLI_USAGE, cmd->examples[0], "%s needs %s", cmd->words, cmd->args);
 	if (c->argc > cmd->args_max)
-		return out_fail(c, CLI_USAGE, cmd->examples[0], "%s: one word too many: '%s'", cmd->words,
+		return out_fail(c, CLI_USAGE, cmd->examples[0], "%s: unexpected argument '%s'", cmd->words,
 			c->argv[cmd->args_max]);
 	return 0;
 }
@@ -354,6 +354,7 @@ int cli_time(struct cli *c, const char *name, wall_t *ret)
 	if (given && cli_duration_ms(given, &ms) == 0)
 		*ret = wall_add_ns(cli_now(), -ms * NS_PER_MS);
 	else if (given && rfc3339_parse(bytes_str(given), ret))
-		return out_fail(c, CLI_USAGE, "write it like 2h or 2026-11-20T02:00:00Z", "--%s: '%s' is no time", name, given);
+		return out_fail(c, CLI_USAGE, "use a duration such as 2h, or a timestamp such as 2026-11-20T02:00:00Z",
+			"--%s: '%s' is not a valid time", name, given);
 	return 0;
 }

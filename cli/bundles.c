@@ -135,11 +135,14 @@ static int bundle_read(struct cli *c, const char *path, struct bundle *ret)
 	if (err == P2P_ERR_DENIED)
 		code = out_fail(c, CLI_NOPERM, NULL, "%s: %s", path, err_text(err));
 	else if (err)
-		code = out_fail(c, CLI_NOINPUT, "bundles are made by: p2posctl debug bundle", "%s: %s", path, err_text(err));
+		code = out_fail(c, CLI_NOINPUT, "create a support bundle: p2posctl debug bundle",
+			"%s: %s", path, err_text(err));
 	else if (tar_unzip(buf_bytes(&file), &archive))
-		code = out_fail(c, CLI_DATAERR, "unpack it first: gunzip FILE", "%s: packed by another program", path);
+		code = out_fail(c, CLI_DATAERR, "decompress it first: gunzip FILE",
+			"%s: cannot read an archive that was compressed by another program", path);
 	else if (bundle_from(buf_bytes(&archive), ret))
-		code = out_fail(c, CLI_DATAERR, "bundles are made by: p2posctl debug bundle", "%s: no support bundle",
+		code = out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
+			"%s is not a support bundle",
 			path);
 	buf_deinit(&file);
 	buf_deinit(&archive);

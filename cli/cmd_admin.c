@@ -46,7 +46,8 @@ static int read_system_key(struct cli *c, struct key_pair *ret)
 	const char *where = cli_value(c, "system-key");
 
 	if (!where)
-		return out_fail(c, CLI_NOPERM, "name its file: --system-key @FILE", "this needs the system key");
+		return out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
+			"this command requires the system key");
 	return secret_read_key(c, "the system key", where, ret);
 }
 
@@ -92,7 +93,8 @@ static int load_proof(struct cli *c, const char *where, struct admin_proof *ret)
 	int code = secret_read(c, "the proof", where, SECRET_PLAIN, &text);
 
 	if (!code && admin_proof_parse(text_trim(buf_bytes(&text)), ret))
-		code = out_fail(c, CLI_DATAERR, "it is the JSON in admin.proof", "%s is no admin proof%s", where,
+		code = out_fail(c, CLI_DATAERR, "use the JSON file admin.proof", "%s is not a valid admin proof%s",
+			where,
 			secret_json_flaw(buf_bytes(&text), flaw));
 	buf_deinit(&text);
 	return code;
@@ -109,7 +111,8 @@ static int verify_proof(struct cli *c, const struct admin_proof *p)
 	int err;
 
 	if (!text || key_public_parse_text(bytes_str(text), &system))
-		return out_fail(c, CLI_USAGE, "it is system_pubkey of the configuration: p2posctl config get system_pubkey",
+		return out_fail(c, CLI_USAGE,
+			"get the key from a node's configuration: p2posctl config get system_pubkey",
 			"admin proof verify needs --system-pubkey KEY");
 	err = admin_proof_check(p, &rules, &why);
 	r = json_pack("{s:b,s:o}", "valid", err == 0, "proof", proof_json(p));
@@ -134,8 +137,8 @@ static int give_proof(struct cli *c, const struct admin_proof *p, const char *ou
 		printf("%s\n", buf_cstr(&json));
 	buf_deinit(&json);
 	if (!code)
-		out_note(c, "Put the present list under the renewed proof:\n"
-			    "  p2posctl member rollback 0 --admin-key @admin.key --admin-proof @%s", out ? out : "FILE");
+		out_note(c, "Sign the current membership with the renewed proof:\n"
+			"  p2posctl member rollback 0 --admin-key @admin.key --admin-proof @%s", out ? out : "FILE");
 	return code;
 }
 
@@ -149,7 +152,8 @@ static int renew_proof(struct cli *c, const struct admin_proof *old)
 	int code;
 
 	if (cli_duration_ms(valid ? valid : "365d", &ms))
-		return out_fail(c, CLI_USAGE, "write it like 365d", "--valid: '%s' is no duration", valid);
+		return out_fail(c, CLI_USAGE, "use a duration such as 365d",
+			"--valid: '%s' is not a valid duration", valid);
 	code = read_system_key(c, &system);
 	if (code)
 		return code;
@@ -169,7 +173,7 @@ int cmd_admin_proof(struct cli *c)
 	int code;
 
 	if (strcmp(what, "show") != 0 && strcmp(what, "verify") != 0 && strcmp(what, "renew") != 0)
-		return out_fail(c, CLI_USAGE, "show, verify or renew", "admin proof: '%s' is not what it does", what);
+		return out_fail(c, CLI_USAGE, "use show, verify or renew", "admin proof: unknown action '%s'", what);
 	if (c->argc < 2)
 		return out_fail(c, CLI_USAGE, c->command->examples[0], "admin proof %s needs @FILE", what);
 	code = load_proof(c, c->argv[1], &p);
@@ -218,11 +222,12 @@ static int fill_bundle(struct cli *c, struct admin_bundle *b)
 	text_copy(b->cluster_id, sizeof(b->cluster_id), bytes_str(a.proof.cluster_id));
 	admin_deinit(&a);
 	if (bootstrap && !bootstrap_is_valid(bytes_str(bootstrap)))
-		return out_fail(c, CLI_USAGE, "write it like example.org or /ip4/192.0.2.7/tcp/4100", "--bootstrap: '%s' is neither", bootstrap);
+		return out_fail(c, CLI_USAGE, "use an address such as example.org or /ip4/192.0.2.7/tcp/4100",
+			"--bootstrap: '%s' is not a domain name or a multiaddr", bootstrap);
 	text_copy(b->bootstrap, sizeof(b->bootstrap), bytes_str(bootstrap ? bootstrap : ""));
 	b->has_system = pub || system_of_node(c, &b->proof, &b->system);
 	if (pub && key_public_parse_text(bytes_str(pub), &b->system))
-		return out_fail(c, CLI_USAGE, NULL, "--system-pubkey: no Ed25519 public key");
+		return out_fail(c, CLI_USAGE, NULL, "--system-pubkey: not a valid Ed25519 public key");
 	return 0;
 }
 
@@ -237,8 +242,8 @@ static int print_text(struct cli *c, const struct admin_bundle *b, struct buf *t
 		err = where ? admin_bundle_seal(text, b, buf_bytes(&words), c->rng) : admin_bundle_print(text, b);
 	buf_deinit(&words);
 	if (err == P2P_ERR_FULL)
-		return out_fail(c, CLI_TEMPFAIL, NULL, "a passphrase takes 64 MiB of memory, which are not free");
-	return err ? out_fail(c, CLI_DATAERR, NULL, "key and proof do not belong together") : code;
+		return out_fail(c, CLI_TEMPFAIL, NULL, "not enough memory: encrypting with a passphrase needs 64 MiB");
+	return err ? out_fail(c, CLI_DATAERR, NULL, "the admin key does not match the admin proof") : code;
 }
 
 int cmd_admin_bundle(struct cli *c)
@@ -251,7 +256,7 @@ int cmd_admin_bundle(struct cli *c)
 
 	if (!out && !cli_given(c, "show-bundle"))
 		return out_fail(c, CLI_USAGE, c->command->examples[0],
-			"the bundle is a secret: say --out FILE, or --show-bundle");
+			"the bundle contains the admin key: use --out FILE to save it, or --show-bundle to print it");
 	code = fill_bundle(c, &b);
 	if (!code)
 		code = print_text(c, &b, &text);

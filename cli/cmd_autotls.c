@@ -63,16 +63,16 @@ static void print_status(struct cli *c, json_t *r)
 {
 	(void)c;
 	if (is(r, "state", "off")) {
-		printf("State     off; to have the node get a certificate: p2posctl config set auto_tls.mode on\n");
+		printf("State     off; to get a certificate automatically: p2posctl config set auto_tls.mode on\n");
 		return;
 	}
 	if (is(r, "state", "own")) {
-		printf("State     not needed: wss.cert names a certificate\n");
+		printf("State     not needed: a certificate is configured in wss.cert\n");
 		return;
 	}
 	printf("State     %s", out_text(r, "state"));
 	if (json_is_string(json_object_get(r, "not_after")))
-		printf(", expires %.10s, is renewed from %.10s on", out_text(r, "not_after"), out_text(r, "renew_at"));
+		printf(", expires %.10s, renewal starts %.10s", out_text(r, "not_after"), out_text(r, "renew_at"));
 	printf("\nDomain    %s\n", out_text(r, "domain"));
 	if (!print_steps(json_object_get(r, "steps")) && json_is_string(json_object_get(r, "last_error")))
 		printf("Last run  %s\n", out_text(r, "last_error"));

@@ -172,11 +172,12 @@ static void print_bundle(struct cli *c, json_t *r)
 	const json_t *f;
 	size_t i;
 
-	printf("%s, %lld bytes, holds:\n", out_text(r, "file"), (long long)json_integer_value(json_object_get(r, "bytes")));
+	printf("Wrote %s (%lld bytes) with these files:\n",
+		out_text(r, "file"), (long long)json_integer_value(json_object_get(r, "bytes")));
 	json_array_foreach(json_object_get(r, "files"), i, f)
 		printf("  %s\n", json_string_value(f));
-	printf("Keys and signatures are left out%s; peer ids, addresses and names are in it.\n",
-		cli_given(c, "lists") ? ", but for those of the lists" : "");
+	printf("It contains peer IDs, addresses and names, but no keys or signatures%s.\n",
+		cli_given(c, "lists") ? " except the public ones in the snapshots" : "");
 }
 
 static int write_out(struct cli *c, struct bundle *b, const char *path)
@@ -186,7 +187,8 @@ static int write_out(struct cli *c, struct bundle *b, const char *path)
 	int code = 0;
 
 	if (tar_end(&b->tar) || tar_gzip(buf_bytes(&b->tar), &packed))
-		code = out_fail(c, CLI_CANTCREAT, NULL, "the bundle grew over %d bytes", BUNDLE_BYTES_MAX);
+		code = out_fail(c, CLI_CANTCREAT, NULL, "the support bundle exceeds the limit of %d bytes",
+			BUNDLE_BYTES_MAX);
 	if (!code)
 		code = secret_write(c, path, buf_bytes(&packed));
 	bytes = packed.len;

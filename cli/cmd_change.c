@@ -53,7 +53,7 @@ void change_show_effect(FILE *to, const json_t *plan)
 
 	print_ids(to, "+", plan, "added", "added_names");
 	print_ids(to, "-", plan, "removed", "removed_names");
-	fprintf(to, "Members %lld -> %lld, quorum %lld -> %lld, online now %lld of the %lld: %s after the change.\n",
+	fprintf(to, "Members %lld -> %lld, quorum %lld -> %lld, online now %lld of %lld: %s after the change.\n",
 		at(plan, "members", "before"), at(plan, "members", "after"), at(plan, "quorum", "before"),
 		at(plan, "quorum", "after"), at(plan, "online", "after"), at(plan, "members", "after"),
 		out_text(plan, "state_after"));
@@ -103,11 +103,11 @@ static int refuse_lock_out(struct cli *c, const json_t *warning)
 	/* A node that holds no list is let in by those who do. */
 	if (strcmp(who, "others") == 0 && rpc_try(c, "node.id", NULL, 0, &self, reason) == 0)
 		snprintf(hint, sizeof(hint),
-			"let this node in, on a member: p2posctl member approve %s --admin-key @admin.key",
+			"approve this node on an existing member: p2posctl member approve %s --admin-key @admin.key",
 			out_text(self, "peer_id"));
 	json_decref(self);
 	return out_fail_error(c, RPC_ERR_WOULD_LOCK_OUT, hint, json_pack("{s:s}", "detail", who),
-		"the change would lock the cluster out: %s", out_text(warning, "text"));
+		"the change would cause a lockout: %s", out_text(warning, "text"));
 }
 
 /* What a clock signs that differs from the others' would come too early or too late among what
@@ -122,7 +122,7 @@ static int check_clock(struct cli *c, const json_t *plan)
 	json_array_foreach(json_object_get(plan, "warnings"), i, w)
 		if (strcmp(out_text(w, "type"), "clock_skew") == 0)
 			return out_fail_reason(c, CLI_FAILED, 0, "clock_skew",
-				"set the clock right, or sign on another machine; to sign all the same: --force",
+				"correct the clock, or sign on another machine; to sign anyway: --force",
 				NULL, "nothing was signed: %s", out_text(w, "text"));
 	return CLI_OK;
 }
@@ -140,7 +140,7 @@ static int confirm(struct cli *c, const json_t *plan)
 	if (!c->json && !c->quiet)
 		show_plan(stderr, plan);
 	if (dangerous) {
-		snprintf(question, sizeof(question), "Type the cluster's name (%.64s) to do it all the same:", cluster);
+		snprintf(question, sizeof(question), "Type the cluster name (%.64s) to proceed anyway:", cluster);
 		yes = out_confirm_word(c, question, cluster, &asked);
 	} else {
 		yes = out_confirm(c, "Publish? [y/N]", &asked);
@@ -151,7 +151,8 @@ static int confirm(struct cli *c, const json_t *plan)
 		return out_fail(c, CLI_FAILED, NULL, "nothing was changed");
 	if (dangerous)
 		return refuse_lock_out(c, dangerous);
-	return out_fail(c, CLI_USAGE, "say --yes, or run it on a terminal", "this needs a yes");
+	return out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
+		"confirmation is required, but prompting is not possible");
 }
 
 /* ---- publishing ---- */
@@ -163,7 +164,7 @@ static void print_published(struct cli *c, json_t *r)
 	size_t i;
 
 	if (json_is_false(json_object_get(r, "changed"))) {
-		printf("nothing to change: this snapshot is in force already\n");
+		printf("nothing to change: this is already the current snapshot\n");
 		return;
 	}
 	printf("Published %s: %s here, pushed to %zu, failed %zu\n",
@@ -172,7 +173,8 @@ static void print_published(struct cli *c, json_t *r)
 		json_array_size(json_object_get(r, "pushed")), json_array_size(failed));
 	json_array_foreach(failed, i, f)
 		printf("  failed  %s  %s%s\n", out_who(c, f, "peer_id", peer), out_text(f, "reason"),
-			strcmp(out_text(f, "reason"), "not_connected") == 0 ? " (it will fetch it on return)" : "");
+			strcmp(out_text(f, "reason"), "not_connected") == 0
+			? " (it will fetch the snapshot when it reconnects)" : "");
 }
 
 /* For who has not been shown the plan. */
@@ -193,7 +195,7 @@ static void print_straight(struct cli *c, json_t *r)
 	size_t i;
 
 	(void)c;
-	printf("Published %s: taken by %zu, failed %zu\n", out_text(json_object_get(r, "snapshot"), "issued_at"),
+	printf("Published %s: accepted by %zu, failed %zu\n", out_text(json_object_get(r, "snapshot"), "issued_at"),
 		json_array_size(json_object_get(r, "pushed")), json_array_size(failed));
 	json_array_foreach(failed, i, f)
 		printf("  failed  %s  %s\n", out_text(f, "address"), out_text(f, "error"));
@@ -237,13 +239,16 @@ int cmd_member_publish(struct cli *c)
 		if (!json_is_object(doc)) {
 			json_decref(doc);
 			doc = NULL;
-			code = out_fail(c, CLI_DATAERR, "to make one: p2posctl member sign DRAFT --admin-key @admin.key", "%s is no signed snapshot%s",
+			code = out_fail(c, CLI_DATAERR,
+				"sign a draft first: p2posctl member sign DRAFT --admin-key @admin.key",
+				"%s is not a signed snapshot%s",
 				c->argv[0], secret_json_flaw(buf_bytes(&text), flaw));
 		}
 	}
 	buf_deinit(&text);
 	if (!code && !cli_given(c, "force"))
-		code = change_check_base(c, doc, "to make both changes: p2posctl member merge @FILE --admin-key @admin.key");
+		code = change_check_base(c, doc,
+			"to keep both changes: p2posctl member merge @FILE --admin-key @admin.key");
 	if (code) {
 		json_decref(doc);
 		return code;
@@ -299,7 +304,7 @@ static int sign_and_publish(struct cli *c, const json_t *plan)
 
 		snapshot_deinit(&s);
 		if (!is_same)
-			code = change_check_base(c, doc, "run it again: it starts from the present list");
+			code = change_check_base(c, doc, "run the command again to start from the current membership");
 		if (code)
 			json_decref(doc);
 		else
@@ -346,7 +351,7 @@ int change_members(struct cli *c, json_t *take_params)
 	}
 	if (!has_key)
 		code = out_fail_error(c, RPC_ERR_ADMIN_KEY_MISSING, "name its file: --admin-key @FILE",
-			NULL, "signing needs the admin key");
+			NULL, "signing requires the admin key");
 	if (!code)
 		code = check_clock(c, plan);
 	if (!code && is_changed(plan))
@@ -378,8 +383,9 @@ int cmd_member_approve(struct cli *c)
 	int code;
 
 	if (!invite == !c->argc)
-		return out_fail(c, CLI_USAGE, "who asks: p2posctl member pending",
-			invite ? "name peers or an invitation, not both" : "member approve needs an ID, or --invite ID");
+		return out_fail(c, CLI_USAGE, "list the join requests: p2posctl member pending",
+			invite ? "give either peer IDs or --invite, not both"
+			: "member approve needs an ID, or --invite ID");
 	code = invite ? invite_pick(c, invite, &ids) : pick_peers(c, "member.pending", "pending", &ids);
 
 	return code ? code : change_members(c, json_pack("{s:o}", "add", ids));

@@ -241,5 +241,5 @@ int cmd_completion(struct cli *c)
 		if (strcmp(what, scripts[i].shell) == 0)
 			return out_result(c, json_pack("{s:s,s:s}", "shell", what, "script", scripts[i].script), CLI_OK,
 				print_script);
-	return out_fail(c, CLI_USAGE, "bash, zsh or fish", "completion: '%s' is no shell that it knows", what);
+	return out_fail(c, CLI_USAGE, "use bash, zsh or fish", "completion: unsupported shell '%s'", what);
 }

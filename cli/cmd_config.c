@@ -52,7 +52,7 @@ static void print_check(struct cli *c, json_t *r)
 	(void)c;
 	config_print_faults(stdout, "ERROR  ", json_object_get(r, "errors"));
 	config_print_faults(stdout, "WARNING", json_object_get(r, "warnings"));
-	printf("%s: %s\n", out_text(r, "file"), json_is_true(json_object_get(r, "valid")) ? "ok" : "not usable");
+	printf("%s: %s\n", out_text(r, "file"), json_is_true(json_object_get(r, "valid")) ? "ok" : "invalid");
 }
 
 /* A proof that is of no use stops no daemon (P-166), so it is a warning. */
@@ -69,7 +69,7 @@ static void review_proof(const struct config *cfg, struct config_report *r)
 	if (!*cfg->admin_proof)
 		return;
 	if (admin_proof_parse(bytes_str(cfg->admin_proof), &p)) {
-		config_warning(r, "/admin_proof", "is malformed, and of no use to this node");
+		config_warning(r, "/admin_proof", "is malformed, so this node cannot use it");
 		return;
 	}
 	own = p.peer; /* without the key here, whose proof it should be is not known */
@@ -78,7 +78,7 @@ static void review_proof(const struct config *cfg, struct config_report *r)
 		key_pair_deinit(&key);
 	}
 	if (admin_proof_check(&p, &rules, &why))
-		config_warning(r, "/admin_proof", "is of no use to this node: %s", admin_proof_reason_text(why));
+		config_warning(r, "/admin_proof", "cannot be used by this node: %s", admin_proof_reason_text(why));
 }
 
 static bool is_in_use(const struct maddr_ip *ip)
@@ -110,7 +110,7 @@ static void review_ports(const struct config *cfg, struct config_report *r)
 		if (!is_in_use(&cfg->listen[i]))
 			continue;
 		snprintf(pointer, sizeof(pointer), "/listen/%zu", i);
-		config_warning(r, pointer, "%s is in use now, by the running node or by another program",
+		config_warning(r, pointer, "%s is already in use, by the running node or by another program",
 			config_endpoint_text(&cfg->listen[i], text));
 	}
 }
@@ -129,7 +129,8 @@ static int check(struct cli *c, const char *path)
 		free(report);
 		config_deinit(cfg);
 		free(cfg);
-		return out_fail(c, CLI_NOINPUT, "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING", "there is no %s", path);
+		return out_fail(c, CLI_NOINPUT, "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING",
+			"%s does not exist", path);
 	}
 	if (!err)
 		review_proof(cfg, report);

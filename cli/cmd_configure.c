@@ -71,8 +71,9 @@ static int locate_of_node(struct cli *c, const json_t *r, char **ret)
 		*ret = xstrdup(path);
 		return 0;
 	}
-	return out_fail(c, CLI_CONFIG, "run it where the node runs; from here, too, works: p2posctl config set KEY VALUE",
-		"the node reads %s as its container sees it, which is another file here, or none", path);
+	return out_fail(c, CLI_CONFIG,
+		"run this inside the node's container; or set a single key from here: p2posctl config set KEY VALUE",
+		"the node reads %s inside its container; here that path is a different file or does not exist", path);
 }
 
 static int locate_without_node(struct cli *c, char **ret)
@@ -84,9 +85,9 @@ static int locate_without_node(struct cli *c, char **ret)
 		return 0;
 	if (c->socket || (env && *env))
 		return out_fail(c, CLI_UNAVAILABLE, strcmp(c->command->words, "config check") == 0
-							    ? "name the file: p2posctl config check FILE"
-							    : "name the file: --file FILE",
-			"no node answers at %s, and no config.json lies beside it", rpc_socket_path(c));
+							    ? "specify the file: p2posctl config check FILE"
+							    : "specify the file: --file FILE",
+			"no daemon responds at %s, and there is no config.json in that directory", rpc_socket_path(c));
 	*ret = xstrdup(CLI_CONFIG_DEFAULT);
 	return 0;
 }
@@ -119,10 +120,11 @@ static int edit_open(struct cli *c, struct edit *e)
 	err = file_read(e->path, &e->before, NULL);
 	e->existed = err == 0;
 	if (err == P2P_ERR_NOT_FOUND)
-		return out_fail(c, CLI_NOINPUT, "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING", "there is no %s", e->path);
+		return out_fail(c, CLI_NOINPUT, "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING",
+			"%s does not exist", e->path);
 	if (err)
 		return out_fail(c, err == P2P_ERR_DENIED ? CLI_NOPERM : CLI_IOERR,
-			"use sudo: the configuration belongs to root", "cannot read %s: %s", e->path, err_text(err));
+			"use sudo: the configuration is owned by root", "cannot read %s: %s", e->path, err_text(err));
 	return 0;
 }
 
@@ -134,7 +136,7 @@ static int fail_faults(struct cli *c, const char *what, const struct config_repo
 
 	return out_fail_error(c, RPC_ERR_CONFIG_INVALID, "what each key takes: p2posctl config schema",
 		json_pack("{s:o}", "errors", config_faults(r, true)), "%s: %s%s%s", what, f ? f->pointer : "",
-		f && f->pointer[0] ? ": " : "", f ? f->message : "not usable");
+		f && f->pointer[0] ? ": " : "", f ? f->message : "invalid");
 }
 
 static int parse(struct cli *c, const char *what, struct bytes text, struct config *ret)
@@ -205,11 +207,11 @@ static void print_edited(struct cli *c, json_t *r)
 	if (!json_array_size(changes))
 		printf("nothing to change in %s\n", out_text(r, "file"));
 	else if (json_is_true(json_object_get(r, "dry_run")))
-		printf("%s was not touched\n", out_text(r, "file"));
+		printf("%s was not changed (dry run)\n", out_text(r, "file"));
 	else
 		printf("%s written%s\n", out_text(r, "file"),
-			json_is_true(json_object_get(r, "reloaded")) ? ", and read by the node"
-								    : "; no node has read it yet");
+			json_is_true(json_object_get(r, "reloaded")) ? " and reloaded by the node"
+								    : "; no node has loaded it yet");
 }
 
 /* ---- writing ---- */
@@ -221,7 +223,7 @@ static int write_back(struct cli *c, const struct edit *e, struct bytes text)
 	if (!err)
 		return 0;
 	return out_fail(c, err == P2P_ERR_DENIED ? CLI_NOPERM : CLI_CANTCREAT,
-		"use sudo: the configuration belongs to root; is the file system writable?",
+		"use sudo: the configuration is owned by root; also check that the file system is writable",
 		"cannot write %s: %s", e->path, err_text(err));
 }
 
@@ -290,10 +292,10 @@ static int apply(struct cli *c, struct edit *e, bool asks)
 				show_changes(stderr, changes);
 				config_print_faults(stderr, "WARNING", warnings);
 			}
-			if (!out_confirm(c, "Write it? [y/N]", &asked))
+			if (!out_confirm(c, "Write the configuration? [y/N]", &asked))
 				code = asked ? out_fail(c, CLI_FAILED, NULL, "nothing was changed")
-					     : out_fail(c, CLI_USAGE, "say --yes, or run it on a terminal",
-						       "this needs a yes");
+					     : out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
+						       "confirmation is required, but prompting is not possible");
 		}
 		if (!code)
 			code = commit(c, e, &reloaded);
@@ -358,7 +360,8 @@ static int set_through_node(struct cli *c, const char *key, const struct buf *va
 	int code;
 
 	if (cli_given(c, "dry-run"))
-		code = out_fail(c, CLI_USAGE, "run it where the node runs", "--dry-run needs the node's file");
+		code = out_fail(c, CLI_USAGE, "run the command where the node runs",
+			"--dry-run needs access to the node's configuration file");
 	else if (!(code = rpc_call(c, "config.effective", json_pack("{s:s}", "key", key), 0, &before)))
 		code = rpc_call(c, "config.set", json_pack("{s:s,s:s%}", "key", key, "value",
 			value->len ? (const char *)value->data : "", value->len), 0, &r);
@@ -422,10 +425,11 @@ int cmd_config_apply(struct cli *c)
 	err = file_read(e.path, &e.before, NULL);
 	e.existed = err == 0;
 	if (err && err != P2P_ERR_NOT_FOUND)
-		code = out_fail(c, CLI_NOPERM, "use sudo: the configuration belongs to root", "cannot read %s: %s",
+		code = out_fail(c, CLI_NOPERM, "use sudo: the configuration is owned by root", "cannot read %s: %s",
 			e.path, err_text(err));
 	else if (strcmp(path, e.path) == 0)
-		code = out_fail(c, CLI_USAGE, "to have it read again: p2posctl node reload", "%s is that file itself", path);
+		code = out_fail(c, CLI_USAGE, "to reload it: p2posctl node reload",
+			"%s is already the node's configuration file", path);
 	else
 		code = apply(c, &e, true);
 	edit_deinit(&e);
@@ -481,9 +485,11 @@ int cmd_config_show(struct cli *c)
 	int code;
 
 	if (cli_given(c, "show-secrets") && cli_given(c, "effective"))
-		return out_fail(c, CLI_USAGE, "leave out one of the two", "--show-secrets shows the file as it is");
+		return out_fail(c, CLI_USAGE, "use only one of the two options",
+			"--show-secrets cannot be combined with --effective");
 	if (cli_given(c, "show-secrets") && !c->tty && !cli_given(c, "force"))
-		return out_fail(c, CLI_USAGE, "say --force, too", "--show-secrets prints keys to what is no terminal");
+		return out_fail(c, CLI_USAGE, "to print them anyway, add --force",
+			"--show-secrets would print keys, and the output is not a terminal");
 	if (cli_given(c, "show-secrets"))
 		return show_with_secrets(c);
 	code = rpc_call(c, cli_given(c, "effective") ? "config.effective" : "config.get", NULL, 0, &r);
@@ -510,7 +516,7 @@ int cmd_config_get(struct cli *c)
 		v = value_of(cfg, c->argv[0]);
 		if (json_is_null(v))
 			code = out_fail_error(c, RPC_ERR_NOT_FOUND, "all keys: p2posctl config schema",
-				NULL, "there is no key %s", c->argv[0]);
+				NULL, "unknown configuration key %s", c->argv[0]);
 		else
 			r = json_pack("{s:s,s:s,s:O}", "file", e.path, "key", c->argv[0], "value", v);
 		json_decref(v);
@@ -584,6 +590,6 @@ int cmd_config_schema(struct cli *c)
 		schema = json_loadb((const char *)text.data, text.len, 0, NULL);
 	buf_deinit(&text);
 	if (!schema)
-		return out_fail(c, CLI_SOFTWARE, NULL, "the schema does not parse");
+		return out_fail(c, CLI_SOFTWARE, NULL, "cannot parse the built-in configuration schema");
 	return out_result(c, json_pack("{s:o}", "schema", schema), CLI_OK, print_schema);
 }

@@ -40,13 +40,14 @@ static void print_one(struct cli *c, json_t *r)
 	struct buf text = BUF_INIT;
 	char time[32];
 
-	printf("Contact      %s\nPeer id      %s\nAddress      %s\n", out_text(o, "name"), out_text(o, "peer_id"), out_text(o, "address"));
+	printf("Contact      %s\nPeer ID      %s\nAddress      %s\n",
+		out_text(o, "name"), out_text(o, "peer_id"), out_text(o, "address"));
 	printf("State        %s", state_of(o));
 	if (json_is_string(json_object_get(o, "error")))
-		printf(", not reached: %s", out_text(o, "error"));
+		printf(", unreachable: %s", out_text(o, "error"));
 	printf("\nLast seen    %s\n", out_time(c, json_string_value(json_object_get(o, "last_seen_at")), time));
-	printf("Its key      known since %s, %s\n", out_time(c, out_text(o, "added_at"), time),
-		json_is_true(json_object_get(o, "verified")) ? "compared" : "not compared yet");
+	printf("Key          known since %s, %s\n", out_time(c, out_text(o, "added_at"), time),
+		json_is_true(json_object_get(o, "verified")) ? "verified" : "not verified yet");
 	msg_print_key(o);
 	if (json_is_string(notes)) {
 		shown(&text, bytes_of(json_string_value(notes), json_string_length(notes)), true);
@@ -132,7 +133,8 @@ static void print_added(struct cli *c, json_t *r)
 
 	printf("%s is a contact\n", out_who(c, json_object_get(r, "contact"), "peer_id", who));
 	if (json_is_string(json_object_get(r, "self")))
-		printf("to be typed there, so that it takes messages of this node:\n  p2posctl contact add %s\n", out_text(r, "self"));
+		printf("Run this on the contact's node so that it accepts messages from this one:\n"
+			"  p2posctl contact add %s\n", out_text(r, "self"));
 }
 
 int cmd_contact_add(struct cli *c)
@@ -145,7 +147,7 @@ int cmd_contact_add(struct cli *c)
 static void print_changed(struct cli *c, json_t *r)
 {
 	(void)c;
-	puts(json_is_true(json_object_get(r, "changed")) ? "done" : "that was so already");
+	puts(json_is_true(json_object_get(r, "changed")) ? "done" : "nothing to change");
 }
 
 int cmd_contact_block(struct cli *c)

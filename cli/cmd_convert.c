@@ -131,7 +131,7 @@ static const struct {
 static void print_done(struct cli *c, json_t *r)
 {
 	(void)c;
-	printf("File      %s\nPeer id   %s\n", out_text(r, "file"), out_text(r, "peer_id"));
+	printf("File      %s\nPeer ID   %s\n", out_text(r, "file"), out_text(r, "peer_id"));
 }
 
 static int put_out(struct cli *c, const struct key_pair *k, struct buf *text)
@@ -149,7 +149,8 @@ static int put_out(struct cli *c, const struct key_pair *k, struct buf *text)
 				CLI_OK, print_done);
 	}
 	if (c->json)
-		return out_fail(c, CLI_USAGE, "say --out FILE", "a private key is no field of a document");
+		return out_fail(c, CLI_USAGE, "write the key to a file: --out FILE",
+			"a private key cannot be printed with --json");
 	fwrite(text->data, 1, text->len, stdout);
 	return CLI_OK;
 }
@@ -165,11 +166,12 @@ int cmd_key_convert(struct cli *c)
 	while (form < sizeof(forms) / sizeof(forms[0]) && strcmp(forms[form].name, to ? to : "base64") != 0)
 		form++;
 	if (form == sizeof(forms) / sizeof(forms[0]))
-		return out_fail(c, CLI_USAGE, "base64, pem, hex or protobuf", "--to: '%s' is no form of a key", to);
+		return out_fail(c, CLI_USAGE, "use base64, pem, hex or protobuf", "--to: unknown key format '%s'", to);
 	code = secret_read_bytes(c, "the key", c->argv[0], SECRET_MARKED, &text);
 	if (!code && parse_any(buf_bytes(&text), &k))
-		code = out_fail(c, CLI_DATAERR, "base64 or bytes of libp2p's protobuf, PKCS#8 PEM, or a seed in hex or bytes",
-			"%s holds no Ed25519 private key", c->argv[0]);
+		code = out_fail(c, CLI_DATAERR,
+			"supported formats: libp2p protobuf (base64 or binary), PKCS#8 PEM, or a seed (hex or binary)",
+			"%s does not contain an Ed25519 private key", c->argv[0]);
 	if (!code) {
 		forms[form].print(&k, &done);
 		code = put_out(c, &k, &done);

@@ -21,7 +21,7 @@ static void print_checked(struct cli *c, json_t *r)
 
 	(void)c;
 	if (json_is_true(json_object_get(r, "ok")))
-		printf("the database holds together\n");
+		printf("the database passed the integrity check\n");
 	json_array_foreach(json_object_get(r, "problems"), i, p)
 		printf("FAIL  %s\n", json_string_value(p));
 }
@@ -78,8 +78,9 @@ int cmd_db_backup(struct cli *c)
 
 	if (to < 0)
 		return out_fail_error(c, RPC_ERR_STORAGE,
-			errno == EEXIST ? "an earlier copy is never written over: take another name" : NULL, NULL,
-			"cannot make %s: %s", path, strerror(errno));
+			errno == EEXIST ? "existing backups are never overwritten: choose another file name"
+			: NULL, NULL,
+			"cannot create %s: %s", path, strerror(errno));
 	code = rpc_call(c, "db.backup", NULL, CHORE_MS, &r);
 	from = code ? -1 : rpc_take_file(c);
 	e = code ? 0 : from < 0 ? EPROTO : copy_file(from, to);

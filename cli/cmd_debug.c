@@ -96,7 +96,7 @@ static void print_streams(struct cli *c, json_t *r)
 			out_last(c, s, "peer_id", last)});
 	out_table_print(t);
 	if (i == 0)
-		printf("no stream is open\n");
+		printf("no open streams\n");
 }
 
 int cmd_debug_streams(struct cli *c)

@@ -74,16 +74,17 @@ static void find_daemon(struct doctor *d)
 
 	d->has_daemon = code == 0;
 	if (code == 0) {
-		doctor_say(d, DOCTOR_OK, "daemon", NULL, "p2posd %s runs, pid %lld", out_text(r, "version"),
+		doctor_say(d, DOCTOR_OK, "daemon", NULL, "p2posd %s is running, pid %lld", out_text(r, "version"),
 			(long long)json_integer_value(json_object_get(r, "pid")));
 	} else if (code == CLI_UNAVAILABLE) {
 		absent_find(d->c, cause, &word, &hint);
 		doctor_say(d, DOCTOR_FAIL, "daemon", hint, "p2posd is not running: %s", cause);
 	} else if (code == CLI_NOPERM) {
 		doctor_say(d, DOCTOR_FAIL, "daemon", "use sudo, or join the group of the service: usermod -aG p2pos YOU",
-			"you may not open %s", rpc_socket_path(d->c));
+			"permission denied: cannot open %s", rpc_socket_path(d->c));
 	} else {
-		doctor_say(d, DOCTOR_FAIL, "daemon", "what it does: systemctl status p2posd", "it does not answer (%s)",
+		doctor_say(d, DOCTOR_FAIL, "daemon", "check the service: systemctl status p2posd",
+			"p2posd does not respond (%s)",
 			reason[0] ? reason : "timeout");
 	}
 	json_decref(r);

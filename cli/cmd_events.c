@@ -68,7 +68,8 @@ static int check_pairs(struct cli *c, const char *option)
 
 	for (int i = 0; (pair = cli_value_at(c, option, i)); i++)
 		if (!strchr(pair, '=') || pair[0] == '=')
-			return out_fail(c, CLI_USAGE, "write it like type=state", "--%s: '%s' is no KEY=VALUE", option,
+			return out_fail(c, CLI_USAGE, "use a pair such as type=state",
+				"--%s: '%s' is not in the form KEY=VALUE", option,
 				pair);
 	return 0;
 }
@@ -107,7 +108,7 @@ int cmd_events(struct cli *c)
 		code = rpc_next_event(c, until < 0 ? -1 : until - cli_clock_ms(), &e);
 		if (code == CLI_TEMPFAIL)
 			return out_fail_error(c, RPC_ERR_TIMEOUT, "allow more time: --timeout 1m", NULL,
-				"the time is over");
+				"timed out waiting for events");
 		if (code)
 			return code;
 		if (matches_all(c, e, "filter")) {
@@ -126,7 +127,7 @@ static void print_timeline(struct cli *c, json_t *r)
 	json_array_foreach(json_object_get(r, "events"), i, e)
 		print_event_as(e, "at", "kind");
 	if (json_is_false(json_object_get(r, "complete")))
-		out_note(c, "older events were left out: --limit");
+		out_note(c, "older events were omitted; see --limit");
 }
 
 /* --since and --until: 0 or the exit code. */

@@ -17,13 +17,13 @@ static void print_absence(struct cli *c, const json_t *m)
 	char peer[OUT_WHO_SIZE], age[32];
 
 	if (json_is_string(json_object_get(m, "drained_at"))) {
-		printf("  %s  drained by its operator since %s\n", out_who(c, m, "peer_id", peer),
+		printf("  %s  drained by an operator since %s\n", out_who(c, m, "peer_id", peer),
 			out_text(m, "drained_at"));
 		return;
 	}
 	printf("  %s  %s", out_who(c, m, "peer_id", peer), out_text(m, "why"));
 	if (json_is_string(json_object_get(m, "since")))
-		printf(", offline since %s", out_age(out_text(m, "since"), age));
+		printf(", went offline %s", out_age(out_text(m, "since"), age));
 	printf("\n    last evidence  %s", out_text(m, "evidence"));
 	if (json_is_string(json_object_get(m, "last_seen_at")))
 		printf(", %s", out_age(out_text(m, "last_seen_at"), age));
@@ -33,7 +33,7 @@ static void print_absence(struct cli *c, const json_t *m)
 	if (json_is_integer(json_object_get(m, "next_dial_in_s")))
 		printf("    next dial      in %lld s\n", out_number(m, "next_dial_in_s"));
 	else if (json_is_integer(json_object_get(m, "addresses")) && out_number(m, "addresses") == 0)
-		printf("    next dial      no address of it is known\n");
+		printf("    next dial      no known address\n");
 }
 
 static void print_lines(const char *heading, const char *indent, const json_t *lines)
@@ -70,12 +70,12 @@ static void print_explain(struct cli *c, json_t *r)
 	print_reason(c, r);
 	printf("  since   %s (%s)\n", out_text(r, "since"), out_age(out_text(r, "since"), age));
 	printf("  rule    %s\n", out_text(r, "rule"));
-	print_lines("\nbesides:\n", "  ", json_object_get(r, "notes"));
+	print_lines("\nnotes:\n", "  ", json_object_get(r, "notes"));
 	if (json_array_size(missing))
-		printf("\nmissing:\n");
+		printf("\noffline members:\n");
 	json_array_foreach(missing, i, m)
 		print_absence(c, m);
-	print_lines("\nwhat would change it:\n", "  ", json_object_get(r, "remedies"));
+	print_lines("\nsuggested fixes:\n", "  ", json_object_get(r, "remedies"));
 }
 
 /* ---- a snapshot ---- */
@@ -92,15 +92,15 @@ static void print_snapshot(struct cli *c, json_t *r)
 		printf("was replaced %s by %.*s, issued at %s\n", out_age(out_text(by, "accepted_at"), age), HASH_SHOWN,
 			out_text(by, "hash"), out_text(by, "issued_at"));
 	else
-		printf("is in force since %s\n", out_age(out_text(s, "accepted_at"), age));
+		printf("is the current snapshot, accepted %s\n", out_age(out_text(s, "accepted_at"), age));
 	printf("  issued   %s by %s\n", out_text(s, "issued_at"), out_text(s, "issuer_peer_id"));
-	printf("  taken    %s, source %s\n", out_text(s, "accepted_at"), out_text(s, "source"));
+	printf("  accepted %s, source %s\n", out_text(s, "accepted_at"), out_text(s, "source"));
 	printf("  members  %lld\n", out_number(s, "members"));
-	printf("  rule     of valid ones the one issued last is in force; of one instant that with the lower hash\n");
+	printf("  rule     the valid snapshot with the latest issue time wins; on a tie, the lower hash wins\n");
 	if (json_is_true(json_object_get(r, "has_earlier")))
-		printf("what it changed:    p2posctl member diff %lld %lld\n", place + 1, place);
+		printf("show its changes:   p2posctl member diff %lld %lld\n", place + 1, place);
 	if (json_is_object(by))
-		printf("to have it again:   p2posctl member rollback %lld --admin-key @admin.key\n", place);
+		printf("restore it:         p2posctl member rollback %lld --admin-key @admin.key\n", place);
 }
 
 static int explain_snapshot(struct cli *c, const char *which)
@@ -119,7 +119,8 @@ static int explain_snapshot(struct cli *c, const char *which)
 
 static int refuse_words(struct cli *c)
 {
-	return out_fail(c, CLI_USAGE, "p2posctl explain snapshot HASH", "explain: one word too many: '%s'", c->argv[1]);
+	return out_fail(c, CLI_USAGE, "p2posctl explain snapshot HASH", "explain: unexpected argument '%s'",
+		c->argv[1]);
 }
 
 int cmd_explain(struct cli *c)
@@ -136,8 +137,9 @@ int cmd_explain(struct cli *c)
 		return absent_explain(c);
 	if (code == CLI_TEMPFAIL && strcmp(reason, "not_ready") != 0)
 		return out_fail_error(c, RPC_ERR_TIMEOUT,
-			"is it stopped (kill -STOP), swapping, or waiting for its disk: systemctl status p2posd; top -b -n 1", NULL,
-			"p2posd stands still: it takes connections at %s and does not answer", rpc_socket_path(c));
+			"check whether it is paused (SIGSTOP), swapping or blocked on disk I/O: systemctl status "
+			"p2posd; top -b -n 1", NULL,
+			"p2posd is stalled: it accepts connections at %s but does not respond", rpc_socket_path(c));
 	if (!code)
 		json_decref(r);
 	if (of_snapshot)

@@ -108,7 +108,7 @@ static int hand_over(struct sending *s, int from, json_t **ret_upload)
 	if (to >= 0)
 		close(to);
 	if (e == EAGAIN)
-		return out_fail(s->c, CLI_TEMPFAIL, NULL, "%s changed while it was read", s->c->argv[0]);
+		return out_fail(s->c, CLI_TEMPFAIL, NULL, "%s changed while it was being read", s->c->argv[0]);
 	return e ? out_fail(s->c, CLI_IOERR, NULL, "cannot copy %s: %s", s->c->argv[0], strerror(e)) : 0;
 }
 
@@ -128,8 +128,8 @@ static void tell(struct sending *s, json_t *m, const char *state, const char *re
 	if (reason)
 		shown(&why, bytes_str(reason), false);
 	printf("%s: %s\n", out_who(s->c, m, "peer_id", who),
-		strcmp(state, "read") == 0	? "has it"
-		: strcmp(state, "pending") == 0 ? "is away, and gets it when it is back"
+		strcmp(state, "read") == 0	? "received"
+		: strcmp(state, "pending") == 0 ? "offline; it will receive the file when it returns"
 						: buf_cstr(&why));
 	(void)fflush(stdout);
 	buf_deinit(&why);
@@ -240,7 +240,7 @@ static int await(struct sending *s)
 		return code;
 	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
 		if (is_open(m))
-			tell(s, m, "delivered", "has not got all of it yet; that goes on by itself");
+			tell(s, m, "delivered", "transfer incomplete; it continues in the background");
 		good &= strcmp(out_text(m, "state"), "read") == 0 || strcmp(out_text(m, "state"), "pending") == 0;
 	}
 	return good ? CLI_OK : CLI_FAILED;
@@ -279,13 +279,16 @@ static int open_source(struct sending *s, int *ret)
 	*ret = fd;
 	s->size = (uint64_t)st.st_size;
 	if (!S_ISREG(st.st_mode))
-		return out_fail(c, CLI_NOINPUT, "several files go as one: tar -czf FILE DIRECTORY", "%s is no file", path);
+		return out_fail(c, CLI_NOINPUT, "to send several files, archive them first: tar -czf FILE DIRECTORY",
+			"%s is not a regular file", path);
 	if (s->size > FILE_BYTES_MAX)
-		return out_fail(c, CLI_DATAERR, "split -b 8G FILE", "%s is too large: a file has at most %llu bytes", path,
+		return out_fail(c, CLI_DATAERR, "split it into parts: split -b 8G FILE",
+			"%s is too large: the limit is %llu bytes", path,
 			(unsigned long long)FILE_BYTES_MAX);
 	if (!file_name_is_safe(bytes_str(s->name)))
-		return out_fail(c, CLI_USAGE, "give it another one there: --name NAME",
-			"its name cannot be taken: at most %d bytes, not with '.' in front", FILE_NAME_MAX);
+		return out_fail(c, CLI_USAGE, "send it under another name: --name NAME",
+			"invalid file name: it must be at most %d bytes long and must not start with '.'",
+			FILE_NAME_MAX);
 	return 0;
 }
 
@@ -333,7 +336,8 @@ static void print_code(struct cli *c, json_t *r)
 	char time[32];
 
 	printf("%s\n", out_text(r, "code"));
-	out_note(c, "any member gets it by this code, with file get, until %s", out_time(c, out_text(r, "expires_at"), time));
+	out_note(c, "any member can download the file with 'file get' and this code until %s",
+		out_time(c, out_text(r, "expires_at"), time));
 }
 
 /* For whoever is told. */
@@ -375,10 +379,12 @@ int cmd_file_send(struct cli *c)
 
 	progress_begin(&s.shown, c);
 	if (by_code == (c->argc > 1))
-		return out_fail(c, CLI_USAGE, "p2posctl file send PATH ID; or for whoever is told a code: p2posctl file send PATH --code",
-			by_code ? "a code is for whoever is told, not for nodes that are named" : "there is nobody to send it to");
+		return out_fail(c, CLI_USAGE, "name a receiver: p2posctl file send PATH ID; or create a download code: "
+			"p2posctl file send PATH --code",
+			by_code ? "--code cannot be combined with receivers"
+			: "no receiver was given");
 	if (life && (cli_duration_ms(life, &life_ms) || life_ms < MESSAGE_LIFE_MS_MIN || life_ms > MESSAGE_LIFE_MS_MAX))
-		return out_fail(c, CLI_USAGE, "from 1m to 30d", "--expires: '%s' is out of range", life);
+		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--expires: '%s' is out of range", life);
 	code = open_source(&s, &fd);
 	if (!code && !by_code)
 		code = check_receivers(c);
@@ -405,8 +411,8 @@ static const char *state_of(const json_t *m, const json_t *file, struct buf *to)
 		(void)buf_printf(to, "%d %%", (int)(out_number(file, "there") * 100 / (out_number(file, "size") + 1)));
 	else
 		(void)buf_printf(to, "%s", strcmp(state, "there") == 0 ? "there"
-			: strcmp(state, "offered") == 0 ? (is_out ? "on its way" : "not accepted yet")
-							: (is_out ? "waits for it" : "waits for its turn"));
+			: strcmp(state, "offered") == 0 ? (is_out ? "offered" : "not accepted yet")
+							: (is_out ? "waiting for receiver" : "queued"));
 	return buf_cstr(to);
 }
 

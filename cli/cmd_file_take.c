@@ -130,7 +130,8 @@ static void print_taken(struct cli *c, json_t *r)
 		printf("%s\n", buf_cstr(&text));
 	} else {
 		shown(&text, bytes_str(out_text(r, "name")), false);
-		printf("%s comes to the inbox of this node when %s is there\n", buf_cstr(&text), out_who(c, r, "peer_id", who));
+		printf("%s will arrive in this node's inbox when %s is online\n",
+			buf_cstr(&text), out_who(c, r, "peer_id", who));
 	}
 	buf_deinit(&text);
 }
@@ -150,11 +151,12 @@ static int follow(struct cli *c, json_t *take_offer, const char *dir)
 	path = done && json_is_string(json_object_get(done, "path")) ? out_text(done, "path") : NULL;
 	why = done && !path ? out_text(done, "reason") : NULL;
 	if (why)
-		code = out_fail(c, CLI_FAILED, NULL, "it does not come: %s", why);
+		code = out_fail(c, CLI_FAILED, NULL, "the transfer failed: %s", why);
 	else if (path && dir)
 		e = carry(path, dir, out_text(take_offer, "name"), to);
 	if (e)
-		code = out_fail(c, CLI_CANTCREAT, NULL, "it lies in %s, and cannot be put into %s: %s", path, dir, strerror(e));
+		code = out_fail(c, CLI_CANTCREAT, NULL, "the file was saved as %s, but cannot be moved to %s: %s",
+			path, dir, strerror(e));
 	if (!code) {
 		json_object_set_new(take_offer, "path", path ? json_string(dir ? to : path) : json_null());
 		code = out_result(c, take_offer, CLI_OK, print_taken);
@@ -170,7 +172,7 @@ static int check_dir(struct cli *c, const char *dir)
 	struct stat st;
 
 	if (dir && (stat(dir, &st) != 0 || !S_ISDIR(st.st_mode) || access(dir, W_OK) != 0))
-		return out_fail(c, CLI_CANTCREAT, NULL, "%s is no directory that can be written to", dir);
+		return out_fail(c, CLI_CANTCREAT, NULL, "%s is not a writable directory", dir);
 	return 0;
 }
 
@@ -198,7 +200,7 @@ int cmd_file_get(struct cli *c)
 	struct file_code unused;
 
 	if (file_code_parse(bytes_str(c->argv[0]), &unused)) /* what was typed is nobody else's business */
-		return out_fail(c, CLI_DATAERR, NULL, "that is no code: one of its letters is missing or wrong");
+		return out_fail(c, CLI_DATAERR, NULL, "invalid code: a character is missing or wrong");
 	return take(c, "file.get", "code");
 }
 
@@ -209,9 +211,9 @@ static void print_cancelled(struct cli *c, json_t *r)
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "peers"), i, m)
-		printf("%s: is told that nothing comes of it\n", out_who(c, m, "peer_id", who));
+		printf("%s: transfer cancelled\n", out_who(c, m, "peer_id", who));
 	if (i == 0)
-		printf("nobody gets it by that code any more\n");
+		printf("the code is no longer valid\n");
 }
 
 int cmd_file_cancel(struct cli *c)

@@ -22,11 +22,11 @@ static void print_list(struct cli *c, json_t *r)
 	size_t i;
 
 	if (!json_array_size(list)) {
-		printf("this node is in no group\n");
+		printf("this node is not in any group\n");
 		return;
 	}
 	json_array_foreach(list, i, group) {
-		printf("%s%%%s (%s), made by %s\n  ", i ? "\n" : "", out_text(group, "name"), out_text(group, "id"),
+		printf("%s%%%s (%s), created by %s\n  ", i ? "\n" : "", out_text(group, "name"), out_text(group, "id"),
 			out_who(c, group, "creator", who));
 		print_members(c, group);
 	}

@@ -60,8 +60,8 @@ int cmd_admin_import(struct cli *c)
 	if (err == P2P_ERR_DENIED)
 		code = passphrase_unseal(c, cli_value(c, "passphrase"), c->argv[0], buf_bytes(&text), &b);
 	else if (err)
-		code = out_fail(c, CLI_DATAERR, "it is the text in admin.bundle",
-			"%s is no bundle, or a damaged one", c->argv[0]);
+		code = out_fail(c, CLI_DATAERR, "use the file admin.bundle",
+			"%s is not an admin bundle, or it is damaged", c->argv[0]);
 	buf_deinit(&text);
 	if (code)
 		return code;
@@ -82,9 +82,9 @@ static void print_rotated(struct cli *c, json_t *r)
 {
 	(void)c;
 	print_files(r);
-	printf("The old proof (%s) holds until %s: nodes take lists of both until then.\n"
-	       "Sign the present list once with the new key, then destroy the old one:\n"
-	       "  p2posctl member rollback 0 --admin-key @%s\n",
+	printf("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\n"
+		"Sign the current membership with the new key, then destroy the old key:\n"
+		"  p2posctl member rollback 0 --admin-key @%s\n",
 		out_text(r, "old_peer_id"), out_text(r, "old_valid_to"),
 		out_text(json_object_get(r, "files"), "admin_key"));
 }
@@ -104,7 +104,8 @@ int cmd_admin_rotate(struct cli *c)
 		return out_fail(c, CLI_USAGE, c->command->examples[0], "admin rotate needs --system-key @FILE and --out DIR");
 	code = secret_read(c, "the old proof", c->argv[0], SECRET_PLAIN, &text);
 	if (!code && admin_proof_parse(text_trim(buf_bytes(&text)), &old))
-		code = out_fail(c, CLI_DATAERR, "it is the JSON in admin.proof", "%s is no admin proof%s", c->argv[0],
+		code = out_fail(c, CLI_DATAERR, "use the JSON file admin.proof", "%s is not a valid admin proof%s",
+			c->argv[0],
 			secret_json_flaw(buf_bytes(&text), flaw));
 	buf_deinit(&text);
 	if (!code)

@@ -9,7 +9,7 @@
 #include "cli/rpc.h"
 #include "proto/base/buf.h"
 
-#define OPEN_DOOR "the door is closed; to open it: p2posctl config set http.listen 127.0.0.1:4103"
+#define OPEN_DOOR "the HTTP API is disabled; to enable it: p2posctl config set http.listen 127.0.0.1:4103"
 
 static void put_scopes(const json_t *token, struct buf *out)
 {
@@ -27,13 +27,15 @@ static void print_made(struct cli *c, json_t *r)
 	char until[32];
 
 	put_scopes(t, &scopes);
-	printf("Name    %s, for %s, until %s\nToken   %s\n\n", out_text(t, "name"), buf_cstr(&scopes), out_time(c, out_text(t, "until"), until),
+	printf("Name    %s, scopes %s, valid until %s\nToken   %s\n\n",
+		out_text(t, "name"), buf_cstr(&scopes), out_time(c, out_text(t, "until"), until),
 		out_text(r, "secret"));
 	if (json_is_string(json_object_get(r, "url")))
-		printf("It is shown this once. To read events with it:\n  curl -N -H 'Authorization: Bearer %s' '%s/events?mode=stream'\n",
+		printf("The token is shown only once. To stream events with it:\n"
+			"  curl -N -H 'Authorization: Bearer %s' '%s/events?mode=stream'\n",
 			out_text(r, "secret"), out_text(r, "url"));
 	else
-		out_note(c, "it is shown this once. " OPEN_DOOR);
+		out_note(c, "the token is shown only once; " OPEN_DOOR);
 	buf_deinit(&scopes);
 }
 
@@ -67,7 +69,7 @@ static void print_list(struct cli *c, json_t *r)
 static void print_revoked(struct cli *c, json_t *r)
 {
 	(void)c;
-	printf("%s lets nobody in any more\n", out_text(r, "name"));
+	printf("token %s is revoked\n", out_text(r, "name"));
 }
 
 static int create(struct cli *c)
@@ -80,7 +82,7 @@ static int create(struct cli *c)
 	if (ttl && (cli_duration_ms(ttl, &ms) || ms < 1000)) {
 		json_decref(params);
 		json_decref(list);
-		return out_fail(c, CLI_USAGE, "write it like 7d", "--ttl: '%s' is no duration", ttl);
+		return out_fail(c, CLI_USAGE, "use a duration such as 7d", "--ttl: '%s' is not a valid duration", ttl);
 	}
 	for (int n = 0; (scopes = cli_value_at(c, "scope", n)); n++)
 		for (size_t len; *scopes; scopes += len + (scopes[len] == ',')) {
@@ -109,8 +111,9 @@ int cmd_http_token(struct cli *c)
 		return code ? code : out_result(c, r, CLI_OK, print_list);
 	}
 	if (strcmp(verb, "revoke") != 0 || c->argc < 2)
-		return out_fail(c, CLI_USAGE, "what there is: p2posctl http token list; what can be done: p2posctl http token --help",
-			strcmp(verb, "revoke") == 0 ? "revoke needs a name" : "'%s' is not what can be done with them", verb);
+		return out_fail(c, CLI_USAGE,
+			"list the tokens: p2posctl http token list; show the usage: p2posctl http token --help",
+			strcmp(verb, "revoke") == 0 ? "revoke needs a token name" : "unknown action '%s'", verb);
 	code = rpc_call(c, "http.token_revoke", json_pack("{s:s}", "name", c->argv[1]), 0, &r);
 	return code ? code : out_result(c, r, CLI_OK, print_revoked);
 }

@@ -40,12 +40,14 @@ static void print_init(struct cli *c, json_t *r)
 	printf("Cluster   %s\n", out_text(json_object_get(r, "cluster"), "id"));
 	printf("Node      %s\n", out_text(json_object_get(r, "node"), "peer_id"));
 	if (json_is_string(json_object_get(files, "system_key")))
-		printf("Secrets   %s\n          %s\n          Move system.key off this machine: whoever has it owns the cluster.\n",
+		printf("Secrets   %s\n"
+			"          %s\n"
+			"          Move system.key off this machine: anyone who has it controls the cluster.\n",
 			out_text(files, "system_key"), out_text(files, "admin_key"));
 	else
 		printf("Secrets   %s\n", out_text(files, "admin_key"));
 	printf("Config    %s\n\n", out_text(files, "config"));
-	printf("Let other servers join with this string (it holds no secret):\n  p2posctl join '%s'\n",
+	printf("To add a server, run this on it (the join string contains no secret):\n  p2posctl join '%s'\n",
 		out_text(r, "join"));
 	place_say_left_out(c, r);
 	if (json_array_size(json_object_get(r, "dns")))
@@ -173,11 +175,12 @@ static int check_existing(struct cli *c, struct founding *f, bool *ret_done)
 	if (strcmp(system, "-") == 0)
 		; /* a file of defaults, as p2posd writes one when there is none */
 	else if (strcmp(out_text(config, "cluster_id"), f->cluster_id) != 0)
-		code = out_fail(c, CLI_CANTCREAT, "nothing was changed; move it away to start over",
-			"%s belongs to a node of another cluster already", f->place.config);
+		code = out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
+			"%s already belongs to a node of another cluster", f->place.config);
 	else if (!out_belongs_to(f, system))
-		code = out_fail(c, CLI_CANTCREAT, "nothing was changed; where its keys are: --out DIR",
-			"%s belongs to a node of a cluster of this name, whose admin's proof is not in %s",
+		code = out_fail(c, CLI_CANTCREAT,
+			"nothing was changed; specify the directory with that cluster's keys: --out DIR",
+			"%s already belongs to a cluster with this name, but its admin proof is not in %s",
 			f->place.config, f->out);
 	else
 		*ret_done = key_public_parse_text(bytes_str(system), &f->system_pub) == 0;
@@ -303,7 +306,8 @@ static int report(struct cli *c, struct founding *f, bool changed)
 	}
 	code = out_result(c, result, CLI_OK, print_init);
 	if (only_here)
-		out_note(c, "\nIt is for servers in this network. One for others, if the router lets them in, once this node runs: p2posctl node join-string");
+		out_note(c, "\nThis join string works only in the local network. If the router forwards the ports, "
+			"start this node and get one for other networks: p2posctl node join-string");
 	return code;
 }
 
@@ -337,11 +341,15 @@ static int check_words(struct cli *c, const struct founding *f)
 	if (!f->cluster_id)
 		return out_fail(c, CLI_USAGE, "p2posctl init --cluster prod", "init needs --cluster ID");
 	if (!cluster_id_is_valid(bytes_str(f->cluster_id)))
-		return out_fail(c, CLI_USAGE, "1 to 64 of A-Z a-z 0-9 . _ -", "'%s' is no cluster id", f->cluster_id);
+		return out_fail(c, CLI_USAGE, "use 1 to 64 characters from A-Z a-z 0-9 . _ -",
+			"--cluster: '%s' is not a valid cluster ID", f->cluster_id);
 	if (dns && !bootstrap_is_valid(bytes_str(dns)))
-		return out_fail(c, CLI_USAGE, "write it like example.org", "--dns: '%s' is no domain", dns);
+		return out_fail(c, CLI_USAGE, "use a domain such as example.org",
+			"--dns: '%s' is not a valid domain name",
+			dns);
 	if (cli_given(c, "join-valid") && (cli_duration_ms(valid, &ms) || ms < 1000))
-		return out_fail(c, CLI_USAGE, "write it like 7d", "--join-valid: '%s' is no duration", valid);
+		return out_fail(c, CLI_USAGE, "use a duration such as 7d",
+			"--join-valid: '%s' is not a valid duration", valid);
 	return admin_validity_ms(c, cli_value(c, "admin-valid"), &ms);
 }
 

@@ -18,12 +18,14 @@ static void print_made(struct cli *c, json_t *r)
 	long long uses = out_number(i, "uses");
 	char until[32];
 
-	printf("Invitation  %s, for %lld node%s, until %s\n", out_text(i, "id"), uses, uses == 1 ? "" : "s",
+	printf("Invitation  %s, for %lld node%s, valid until %s\n", out_text(i, "id"), uses, uses == 1 ? "" : "s",
 		out_time(c, out_text(i, "until"), until));
 	if (json_is_string(json_object_get(i, "tags")))
 		printf("Tags        %s\n", out_text(i, "tags"));
-	printf("\nOn the new server (the string holds a one-time secret):\n  p2posctl join '%s'\n\n"
-	       "Then let in who came by it, on any member:\n  p2posctl member approve --invite %s --admin-key @admin.key\n",
+	printf("\nRun this on the new server (the string contains a one-time secret):\n"
+		"  p2posctl join '%s'\n\n"
+		"Then approve the new server on any member:\n"
+		"  p2posctl member approve --invite %s --admin-key @admin.key\n",
 		out_text(r, "join"), out_text(i, "id"));
 	place_say_left_out(c, r);
 }
@@ -36,7 +38,7 @@ static int read_options(struct cli *c, json_t *params)
 	int64_t ms = 0;
 
 	if (ttl && (cli_duration_ms(ttl, &ms) || ms < 1000))
-		return out_fail(c, CLI_USAGE, "write it like 7d", "--ttl: '%s' is no duration", ttl);
+		return out_fail(c, CLI_USAGE, "use a duration such as 7d", "--ttl: '%s' is not a valid duration", ttl);
 	if (ttl)
 		json_object_set_new(params, "ttl_s", json_integer(ms / 1000));
 	if (uses)
@@ -78,9 +80,9 @@ static void print_revoked(struct cli *c, json_t *r)
 
 	(void)c;
 	if (json_is_true(json_object_get(r, "changed")))
-		printf("%s is revoked; members that are away hear of it when they are back\n", out_text(i, "id"));
+		printf("%s is revoked; offline members will be updated when they reconnect\n", out_text(i, "id"));
 	else
-		printf("%s was revoked already\n", out_text(i, "id"));
+		printf("%s was already revoked\n", out_text(i, "id"));
 }
 
 int cmd_invite_revoke(struct cli *c)
@@ -134,14 +136,15 @@ static int pick_invite(struct cli *c, const char *id, const json_t *list, const 
 		if (strncmp(out_text(i, "id"), id, strlen(id)) != 0)
 			continue;
 		if (found)
-			return out_fail_reason(c, CLI_USAGE, 0, "ambiguous", "write more of it, or the whole id", NULL,
-				"several invitations begin with %s", id);
+			return out_fail_reason(c, CLI_USAGE, 0, "ambiguous", "give a longer prefix, or the full ID",
+				NULL,
+				"several invitation IDs start with %s", id);
 		found = i;
 	}
 	*ret = found;
 	return found ? 0
 		     : out_fail_error(c, RPC_ERR_NOT_FOUND, "those that there are: p2posctl invite list", NULL,
-			       "this node knows no invitation %s", id);
+			       "invitation %s is not known to this node", id);
 }
 
 /* Whoever came by it, unless those are more than were invited: one of them has a stolen string then, and a
@@ -153,22 +156,28 @@ static int take_pending(struct cli *c, const json_t *invite, json_t **ret)
 	long long left = out_number(invite, "uses") - out_number(invite, "used");
 
 	if (strcmp(state, "revoked") == 0)
-		return out_fail_reason(c, CLI_FAILED, 0, "revoked", "who asks: p2posctl member pending", NULL,
-			"the invitation %s was revoked", id);
+		return out_fail_reason(c, CLI_FAILED, 0, "revoked", "list the join requests: p2posctl member pending",
+			NULL,
+			"invitation %s was revoked", id);
 	if (strcmp(state, "used_up") == 0)
-		return out_fail_reason(c, CLI_FAILED, 0, "used_up", "another one like it: p2posctl invite reissue ID", NULL,
-			"the invitation %s is used up", id);
+		return out_fail_reason(c, CLI_FAILED, 0, "used_up", "create a replacement: p2posctl invite reissue ID",
+			NULL,
+			"invitation %s is used up", id);
 	if (json_array_size(pending) == 0 && strcmp(state, "expired") == 0)
-		return out_fail_reason(c, CLI_FAILED, 0, "expired", "another one like it: p2posctl invite reissue ID", NULL,
-			"the invitation %s has ended, and nobody came by it", id);
+		return out_fail_reason(c, CLI_FAILED, 0, "expired", "create a replacement: p2posctl invite reissue ID",
+			NULL,
+			"invitation %s has expired, and no join request used it", id);
 	if (json_array_size(pending) == 0)
-		return out_fail_reason(c, CLI_TEMPFAIL, 0, "nobody", "who asks: p2posctl member pending", NULL,
-			"nobody has come by the invitation %s yet", id);
+		return out_fail_reason(c, CLI_TEMPFAIL, 0, "nobody", "list the join requests: p2posctl member pending",
+			NULL,
+			"no join request has used invitation %s yet", id);
 	if ((long long)json_array_size(pending) > left)
 		return out_fail_reason(c, CLI_FAILED, 0, "too_many",
-			"compare ids with the new servers' screens, and name them: p2posctl member pending",
+			"compare the peer IDs with those shown on the new servers, and approve them by ID: p2posctl "
+			"member pending",
 			json_pack("{s:O}", "pending", pending),
-			"%zu ask by the invitation %s, which has room for %lld", json_array_size(pending), id, left);
+			"%zu nodes request to join with invitation %s, but it allows only %lld more",
+			json_array_size(pending), id, left);
 	*ret = json_incref(pending);
 	return 0;
 }

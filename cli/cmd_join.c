@@ -31,11 +31,11 @@ static void print_join(struct cli *c, json_t *r)
 	if (json_object_get(r, "state"))
 		printf("State     %s\n", out_text(r, "state"));
 	else if (json_object_get(r, "invitation"))
-		printf("\nStart the node, then let it in on a machine that has the admin key:\n"
-		       "  p2posctl member approve --invite %s --admin-key @admin.key\n", out_text(r, "invitation"));
+		printf("\nStart the node, then approve it on a member that has the admin key:\n"
+			"  p2posctl member approve --invite %s --admin-key @admin.key\n", out_text(r, "invitation"));
 	else
-		printf("\nStart the node, then let it in on a machine that has the admin key:\n"
-		       "  p2posctl member approve %.20s --admin-key @admin.key\n", id);
+		printf("\nStart the node, then approve it on a member that has the admin key:\n"
+		"  p2posctl member approve %.20s --admin-key @admin.key\n", id);
 }
 
 static int refuse_expired(struct cli *c, struct join_token *t)
@@ -44,8 +44,8 @@ static int refuse_expired(struct cli *c, struct join_token *t)
 
 	rfc3339_text(t->expires, at);
 	join_token_deinit(t);
-	return out_fail(c, CLI_DATAERR, "ask for a fresh one, on any member: p2posctl node join-string",
-		"the join string has expired at %s", at);
+	return out_fail(c, CLI_DATAERR, "get a new join string on any member: p2posctl node join-string",
+		"the join string expired at %s", at);
 }
 
 /* An invitation is short-lived, so a clock that is off is the likelier reason. */
@@ -65,10 +65,10 @@ static int check_time(struct cli *c, struct join_token *t)
 	join_token_deinit(t);
 	if (is_over)
 		return out_fail_reason(c, CLI_DATAERR, 0, "expired",
-			"ask for a fresh one, on any member: p2posctl invite", NULL,
-			"the invitation has ended at %s, and by this machine's clock it is %s", until, here);
-	return out_fail_reason(c, CLI_DATAERR, 0, "clock", "set the clock of this machine, then join again", NULL,
-		"the clocks are apart: the invitation was made at %s, and by this machine's it is %s", made, here);
+			"create a new invitation on any member: p2posctl invite", NULL,
+			"the invitation expired at %s; this machine's clock shows %s", until, here);
+	return out_fail_reason(c, CLI_DATAERR, 0, "clock", "correct this machine's clock, then join again", NULL,
+		"the clocks differ: the invitation was created at %s, but this machine's clock shows %s", made, here);
 }
 
 static int read_token(struct cli *c, const char *where, struct join_token *ret)
@@ -84,9 +84,10 @@ static int read_token(struct cli *c, const char *where, struct join_token *ret)
 	if (!code) {
 		err = join_token_parse(buf_bytes(&text), ret);
 		if (err)
-			code = out_fail(c, CLI_DATAERR, "copy all of it, or have it printed again, on any member: p2posctl node join-string",
-				err == P2P_ERR_UNSUPPORTED ? "the join string is of a later version"
-							   : "this is no join string, or it is damaged");
+			code = out_fail(c, CLI_DATAERR,
+				"copy the whole string, or print it again on any member: p2posctl node join-string",
+				err == P2P_ERR_UNSUPPORTED ? "the join string was created by a newer version of p2pos"
+							   : "the join string is invalid or damaged");
 		else
 			code = check_time(c, ret);
 	}
@@ -178,8 +179,8 @@ static int check_existing(struct cli *c, const struct place *p, const struct joi
 	*ret_done = strcmp(out_text(config, "cluster_id"), t->cluster_id) == 0 &&
 		    strcmp(out_text(config, "system_pubkey"), key_public_text(&t->system, key)) == 0;
 	json_decref(config);
-	return *ret_done ? 0 : out_fail(c, CLI_CANTCREAT, "nothing was changed; move it away to start over",
-		"%s belongs to a node of another cluster already", p->config);
+	return *ret_done ? 0 : out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
+		"%s already belongs to a node of another cluster", p->config);
 }
 
 /* Does it make sense to wait on? 0, or the exit code: members refuse its invitation, or, when the time is over,
@@ -203,15 +204,17 @@ static int judge_wait(struct cli *c, bool is_over)
 	json_decref(r);
 	if (refused)
 		return out_fail_reason(c, CLI_DATAERR, 0, reason,
-			strcmp(reason, "clock") == 0 ? "set the clock of this machine, then join again"
-						     : "ask for a fresh one, on any member: p2posctl invite",
+			strcmp(reason, "clock") == 0 ? "correct this machine's clock, then join again"
+						     : "create a new invitation on any member: p2posctl invite",
 			NULL, "%s", why);
 	if (is_over && nobody)
-		return out_fail(c, CLI_UNAVAILABLE, "which addresses were tried, and what became of them: p2posctl explain",
-			"no member of the cluster was reached");
+		return out_fail(c, CLI_UNAVAILABLE,
+			"see which addresses were tried and why they failed: p2posctl explain",
+			"could not reach any member of the cluster");
 	if (is_over)
-		return out_fail(c, CLI_TEMPFAIL, "let it in: p2posctl member approve ID --admin-key @admin.key",
-			"no admin has let this node in yet");
+		return out_fail(c, CLI_TEMPFAIL,
+			"approve it on a member: p2posctl member approve ID --admin-key @admin.key",
+			"timed out waiting for an admin to approve this node");
 	return 0;
 }
 
@@ -326,7 +329,8 @@ static int read_wishes(struct cli *c, struct wishes *w)
 	const char *wait = cli_value(c, "wait");
 
 	if (cli_given(c, "wait") && cli_duration_ms(wait, &w->wait_ms))
-		return out_fail(c, CLI_USAGE, "write it like 60s or 5m", "--wait: '%s' is no duration", wait);
+		return out_fail(c, CLI_USAGE, "use a duration such as 60s or 5m",
+			"--wait: '%s' is not a valid duration", wait);
 	return place_add_addresses(c, w->addresses);
 }
 
@@ -339,7 +343,7 @@ int cmd_join(struct cli *c)
 
 	if (!code && cli_given(c, "local") == (c->argc == 1))
 		code = out_fail(c, CLI_USAGE, "p2posctl join 'p2pos-join://...', or: p2posctl join --local",
-			"either a join string, or --local");
+			"join needs either a join string or --local");
 	if (!code)
 		code = cli_given(c, "local") ? nearby_choose(c, &t) : read_token(c, c->argv[0], &t);
 	if (!code)

@@ -27,7 +27,7 @@ static void print_identity(struct cli *c, json_t *r)
 	(void)c;
 	if (json_is_string(json_object_get(r, "file")))
 		printf("File        %s\n", out_text(r, "file"));
-	printf("Peer id     %s\nAs a CID    %s\nPublic key  %s\n", out_text(r, "peer_id"), out_text(r, "peer_id_cid"),
+	printf("Peer ID     %s\nAs a CID    %s\nPublic key  %s\n", out_text(r, "peer_id"), out_text(r, "peer_id_cid"),
 		out_text(r, "public_key"));
 }
 
@@ -72,7 +72,8 @@ int cmd_key_show_id(struct cli *c)
 		key_public_of(&k, &pub);
 		key_pair_deinit(&k);
 	} else if (!code && key_public_parse_text(buf_bytes(&text), &pub) != 0) {
-		code = out_fail(c, CLI_DATAERR, "one line of base64", "%s is no Ed25519 key", c->argv[0]);
+		code = out_fail(c, CLI_DATAERR, "a key file contains one line of base64",
+			"%s is not an Ed25519 key", c->argv[0]);
 	}
 	buf_deinit(&text);
 	return code ? code : out_result(c, identity(&pub), CLI_OK, print_identity);
@@ -139,8 +140,8 @@ static int set_valid_to(struct cli *c, const struct key_pair *system, struct adm
 	if (!text)
 		return 0;
 	if (rfc3339_parse(bytes_str(text), &p->valid_to) || admin_proof_sign(p, system))
-		return out_fail(c, CLI_USAGE, "a time to come, like 2036-01-01T00:00:00Z",
-			"--admin-valid-to: '%s' is no end for a proof", text);
+		return out_fail(c, CLI_USAGE, "use a time in the future, such as 2036-01-01T00:00:00Z",
+			"--admin-valid-to: '%s' is not a valid expiry time", text);
 	return 0;
 }
 
@@ -186,8 +187,8 @@ static int node_key(struct cli *c, struct key_pair *ret)
 		return secret_read_key(c, "the node key", given, ret);
 	if (key_private_parse_text(bytes_str(given), ret) == 0)
 		return 0;
-	return out_fail(c, CLI_DATAERR, "base64 of the libp2p form, as NODE_PRIV_B64 has it",
-		"--node-priv: no Ed25519 private key");
+	return out_fail(c, CLI_DATAERR, "use the base64 libp2p format, as in NODE_PRIV_B64",
+		"--node-priv: not a valid Ed25519 private key");
 }
 
 int cmd_keygen(struct cli *c)

@@ -62,7 +62,7 @@ static void print_member(struct cli *c, json_t *r)
 	printf("RTT       %s\nVia       %s\nAddress   %s\n", out_ms(json_object_get(m, "rtt_ms"), rtt),
 		out_text(m, "transport"), out_text(m, "address"));
 	json_array_foreach(json_object_get(m, "addresses"), i, a)
-		printf("%-10s%s\n", i ? "" : "Known at", json_string_value(a));
+		printf("%-10s%s\n", i ? "" : "Addresses", json_string_value(a));
 	if (json_is_string(json_object_get(m, "error")))
 		printf("Last dial %s\n", out_text(m, "error"));
 }
@@ -94,7 +94,8 @@ static void print_leaving(struct cli *c, const json_t *list)
 	size_t i;
 
 	json_array_foreach(list, i, m)
-		printf("%s asks to be put out. Confirm: p2posctl member remove %s --admin-key @admin.key\n",
+		printf("%s requests to leave the cluster. To confirm: p2posctl member remove %s --admin-key "
+			"@admin.key\n",
 			out_who(c, m, "peer_id", who), out_text(m, "peer_id"));
 }
 
@@ -126,7 +127,7 @@ static void print_pending(struct cli *c, json_t *r)
 
 	print_leaving(c, json_object_get(r, "leaving"));
 	if (!json_array_size(list)) {
-		printf("nobody asks to join\n");
+		printf("no pending join requests\n");
 		return;
 	}
 	t = out_table_new(c, invitation ? invited : plain);
@@ -144,7 +145,8 @@ static void print_pending(struct cli *c, json_t *r)
 	}
 	out_table_print(t);
 	if (invitation)
-		printf("Approve who came by it: p2posctl member approve --invite %s --admin-key @admin.key\n", invitation);
+		printf("Approve by invitation: p2posctl member approve --invite %s --admin-key @admin.key\n",
+			invitation);
 	printf("Approve: p2posctl member approve %.20s --admin-key @admin.key\n",
 		out_text(json_array_get(list, 0), "peer_id"));
 }
@@ -165,11 +167,11 @@ static void print_lost(struct cli *c, const json_t *lost)
 
 	if (!json_array_size(lost))
 		return;
-	printf("\nLost, because another admin changed the same list:\n");
+	printf("\nChanges that lost a conflict with another admin's change:\n");
 	json_array_foreach(lost, i, s)
 		printf("  %s  by %s  %.12s\n", out_text(s, "issued_at"), out_who(c, s, "issuer_peer_id", peer),
 			out_text(s, "hash"));
-	printf("Apply again: p2posctl member merge %.12s --admin-key @admin.key\n",
+	printf("To reapply: p2posctl member merge %.12s --admin-key @admin.key\n",
 		out_text(json_array_get(lost, 0), "hash"));
 }
 
@@ -177,10 +179,10 @@ static void print_leave(struct cli *c, json_t *r)
 {
 	(void)c;
 	if (json_is_true(json_object_get(r, "leaving")))
-		printf("This node asks to be put out, and stays a member until an admin confirms it:\n"
-		       "  p2posctl member remove %s --admin-key @admin.key\n", out_text(r, "peer_id"));
+		printf("This node has requested to leave. It stays a member until an admin removes it:\n"
+			"  p2posctl member remove %s --admin-key @admin.key\n", out_text(r, "peer_id"));
 	else
-		printf("This node does not ask to be put out.\n");
+		printf("This node has no pending request to leave.\n");
 }
 
 int cmd_member_leave(struct cli *c)
@@ -250,7 +252,8 @@ int cmd_member_export(struct cli *c)
 	int code;
 
 	if (cli_given(c, "all"))
-		return c->argc ? out_fail(c, CLI_USAGE, "the one or the other", "--all goes without a hash")
+		return c->argc ? out_fail(c, CLI_USAGE, "use only one of the two",
+			"--all cannot be combined with a hash")
 			       : history_each(c, print_line, NULL);
 	code = rpc_call(c, "member.export", c->argc ? json_pack("{s:s}", "hash", c->argv[0]) : NULL, 0, &r);
 	return code ? code : out_result(c, r, CLI_OK, print_export);
@@ -281,13 +284,15 @@ static void print_verdict(struct cli *c, json_t *r)
 
 	(void)c;
 	if (valid && issuers)
-		printf("proven: two different lists were signed for %s, by %s%s%s\n", out_text(r, "issued_at"),
+		printf("proven: two different snapshots were signed with the timestamp %s, by %s%s%s\n",
+			out_text(r, "issued_at"),
 			json_string_value(json_array_get(issuers, 0)), json_array_size(issuers) > 1 ? " and " : "",
 			json_array_size(issuers) > 1 ? json_string_value(json_array_get(issuers, 1)) : "");
 	else if (issuers)
 		printf("not proven: %s (%s)\n", out_text(r, "message"), out_text(r, "detail"));
 	else if (valid)
-		printf("valid%s\n", json_is_false(json_object_get(r, "newer")) ? ", but not newer than the one held" : "");
+		printf("valid%s\n", json_is_false(json_object_get(r, "newer"))
+			? ", but not newer than the current snapshot" : "");
 	else
 		printf("not valid: %s (%s)\n", out_text(r, "message"), out_text(r, "detail"));
 	if (json_is_object(s))
@@ -372,8 +377,9 @@ int cmd_member_verify(struct cli *c)
 	int code = secret_read(c, "the snapshot", c->argv[0], SECRET_PLAIN, &text);
 
 	if (!code && pub && key_public_parse_text(bytes_str(pub), &system))
-		code = out_fail(c, CLI_USAGE, "it is system_pubkey of the configuration: p2posctl config get system_pubkey",
-			"--system-pubkey: no Ed25519 public key");
+		code = out_fail(c, CLI_USAGE,
+			"get the key from a node's configuration: p2posctl config get system_pubkey",
+			"--system-pubkey: not a valid Ed25519 public key");
 	if (!code && pub) {
 		r = verify_evidence(buf_bytes(&text), &system, cli_value(c, "cluster"));
 		if (!r)
@@ -381,7 +387,7 @@ int cmd_member_verify(struct cli *c)
 	} else if (!code) {
 		doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
 		code = doc ? rpc_call(c, "member.verify", json_pack("{s:o}", "snapshot", doc), 0, &r)
-			   : out_fail(c, CLI_DATAERR, NULL, "%s is no JSON%s", c->argv[0],
+			   : out_fail(c, CLI_DATAERR, NULL, "%s is not valid JSON%s", c->argv[0],
 				     secret_json_flaw(buf_bytes(&text), flaw));
 	}
 	buf_deinit(&text);

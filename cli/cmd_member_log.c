@@ -58,7 +58,8 @@ static int add(struct cli *c, struct chronicle *h, const json_t *doc, const char
 
 	free(text);
 	if (err)
-		return out_fail(c, CLI_DATAERR, "to write them to a file: p2posctl member export --all", "%s: list %zu is none: %s",
+		return out_fail(c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all",
+			"%s: snapshot %zu is invalid: %s",
 			where, h->count + 1, snapshot_reason_text(why));
 	for (size_t i = 0; i < h->count; i++) {
 		struct entry *e = &h->at[i];
@@ -76,7 +77,7 @@ static int add(struct cli *c, struct chronicle *h, const json_t *doc, const char
 	}
 	if (h->count == LISTS_MAX) {
 		snapshot_deinit(&s);
-		return out_fail(c, CLI_DATAERR, "name fewer files", "more than %d lists", LISTS_MAX);
+		return out_fail(c, CLI_DATAERR, "give fewer files", "too many snapshots: the limit is %d", LISTS_MAX);
 	}
 	h->at[h->count++].s = s;
 	return 0;
@@ -93,7 +94,8 @@ static int read_text(struct cli *c, struct chronicle *h, const char *where, stru
 		json_t *doc = json_loadb((const char *)left.at, left.len, JSON_DISABLE_EOF_CHECK, &e);
 
 		code = doc ? add(c, h, doc, where)
-			   : out_fail(c, CLI_DATAERR, "to write them to a file: p2posctl member export --all", "%s holds no signed lists%s",
+			   : out_fail(c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all",
+			"%s contains no signed snapshots%s",
 				     where, secret_json_flaw(left, flaw));
 		json_decref(doc);
 		if (!code)
@@ -111,7 +113,8 @@ static int read_bundle(struct cli *c, struct chronicle *h, const char *where, st
 
 	if (tar_unzip(packed, &archive)) {
 		buf_deinit(&archive);
-		return out_fail(c, CLI_DATAERR, "unpack it first: gunzip FILE", "%s: packed by another program", where);
+		return out_fail(c, CLI_DATAERR, "decompress it first: gunzip FILE",
+			"%s: cannot read an archive that was compressed by another program", where);
 	}
 	left = buf_bytes(&archive);
 	while (tar_next(&left, path, &content))
@@ -120,8 +123,9 @@ static int read_bundle(struct cli *c, struct chronicle *h, const char *where, st
 		else
 			content = BYTES_NONE;
 	code = content.len ? read_text(c, h, where, text_trim(content))
-			   : out_fail(c, CLI_DATAERR, "to make one with them: p2posctl debug bundle --lists",
-				     "%s: a bundle without the signed lists", where);
+			   : out_fail(c, CLI_DATAERR,
+			"create a bundle that includes them: p2posctl debug bundle --lists",
+				     "%s: the support bundle contains no signed snapshots", where);
 	buf_deinit(&archive);
 	return code;
 }
@@ -129,7 +133,7 @@ static int read_bundle(struct cli *c, struct chronicle *h, const char *where, st
 static int read_file(struct cli *c, struct chronicle *h, const char *where)
 {
 	struct buf file = BUF_WITH_MAX(FILE_BYTES_MAX);
-	int code = secret_read_bytes(c, "the lists", where, SECRET_PLAIN, &file);
+	int code = secret_read_bytes(c, "the snapshots", where, SECRET_PLAIN, &file);
 	struct bytes text = buf_bytes(&file);
 	struct plain_flaw flaw;
 
@@ -219,7 +223,7 @@ static struct line_end follow(struct chronicle *h, const struct key_public *syst
 		}
 		if (system && !snapshot_check_chain(s)) {
 			end.detail = "chain_signature";
-			end.message = "its admin did not sign that it was made from that list";
+			end.message = "the signature on its link to the previous snapshot is invalid";
 			return end;
 		}
 		end.proven++;
@@ -234,9 +238,10 @@ static struct line_end follow(struct chronicle *h, const struct key_public *syst
 			if (end.silent)
 				return end;
 			end.detail = !s->chain.is_given ? "unlinked" : end.is_complete ? "first_again" : "missing";
-			end.message = !s->chain.is_given ? "it does not say which list it was made from"
-				      : end.is_complete  ? "it says that it is the first of the cluster, and there are older ones"
-							 : "the list that it was made from is not here";
+			end.message = !s->chain.is_given ? "it does not name its previous snapshot"
+				      : end.is_complete 
+				? "it claims to be the cluster's first snapshot, but older ones exist"
+							 : "its previous snapshot is missing";
 			return end;
 		}
 		end.at = prev;
@@ -309,7 +314,7 @@ static void print_log(struct cli *c, json_t *r)
 
 		printf("%s  %.12s  %lld member%s, by %s%s\n", out_text(e, "issued_at"), out_text(e, "hash"), members,
 			members == 1 ? "" : "s", out_peer(c, out_text(e, "issuer_peer_id"), peer),
-			json_is_true(json_object_get(e, "lost")) ? "; lost" : "");
+			json_is_true(json_object_get(e, "lost")) ? "; lost a conflict" : "");
 		print_ids(c, "+", e, "added");
 		print_ids(c, "-", e, "removed");
 	}
@@ -323,16 +328,18 @@ static void print_proof(struct cli *c, json_t *r)
 
 	(void)c;
 	if (json_is_object(broken)) {
-		printf("broken at %s, hash %.12s: %s\n%lld newer list%s\n", out_text(broken, "issued_at"), out_text(broken, "hash"),
-			out_text(broken, "message"), proven, proven == 1 ? " holds" : "s hold");
+		printf("broken at %s, hash %.12s: %s\n%lld newer snapshot%s\n",
+			out_text(broken, "issued_at"), out_text(broken, "hash"),
+			out_text(broken, "message"), proven, proven == 1 ? " is verified" : "s are verified");
 		return;
 	}
-	printf("proven: %lld list%s, each made from the one before, since %s%s\n", proven, proven == 1 ? "" : "s", out_text(r, "since"),
-		json_is_true(json_object_get(r, "complete")) ? ", the first of the cluster"
+	printf("proven: unbroken chain of %lld snapshot%s since %s%s\n",
+		proven, proven == 1 ? "" : "s", out_text(r, "since"),
+		json_is_true(json_object_get(r, "complete")) ? ", the cluster's first snapshot"
 		: silent				     ? ""
-							     : "; older ones are not here");
+							     : "; older snapshots are not available");
 	if (silent)
-		printf("not proven: %lld older list%s, made by versions that did not write down what %s made from\n", silent,
+		printf("not proven: %lld older snapshot%s from versions that did not record what %s based on\n", silent,
 			silent == 1 ? "" : "s", silent == 1 ? "it was" : "they were");
 }
 
@@ -360,8 +367,9 @@ static int system_key(struct cli *c, struct key_public *ret)
 		text = json_string_value(json_object_get(r, "value"));
 	}
 	if (!code && (!text || key_public_parse_text(bytes_str(text), ret)))
-		code = out_fail(c, CLI_USAGE, "it is system_pubkey of the configuration: p2posctl config get system_pubkey",
-			"--system-pubkey: no Ed25519 public key");
+		code = out_fail(c, CLI_USAGE,
+			"get the key from a node's configuration: p2posctl config get system_pubkey",
+			"--system-pubkey: not a valid Ed25519 public key");
 	json_decref(r);
 	return code;
 }
@@ -382,7 +390,7 @@ int cmd_member_log(struct cli *c)
 	if (!code && !c->argc)
 		code = history_each(c, take_list, &(struct reading){c, h});
 	if (!code && !h->count)
-		code = out_fail_error(c, RPC_ERR_UNCONFIGURED, NULL, NULL, "there is no list yet");
+		code = out_fail_error(c, RPC_ERR_UNCONFIGURED, NULL, NULL, "this node has no membership snapshot yet");
 	if (!code) {
 		qsort(h->at, h->count, sizeof(h->at[0]), newest_first);
 		end = follow(h, verifies ? &system : NULL);

@@ -53,7 +53,7 @@ static int newest_lost(struct cli *c, struct snapshot *ret)
 	lost = json_array_get(json_object_get(r, "lost"), 0);
 	code = lost ? history_fetch(c, out_text(lost, "hash"), ret)
 		    : out_fail_error(c, RPC_ERR_NOT_FOUND, "those that it has: p2posctl member history", NULL,
-			      "no change was lost, as far as this node knows");
+			      "this node knows of no change that lost a conflict");
 	json_decref(r);
 	return code;
 }
@@ -65,8 +65,10 @@ static int read_file(struct cli *c, const char *where, struct snapshot *ret)
 	int code = secret_read(c, "the snapshot", where, SECRET_PLAIN, &text);
 
 	if (!code && snapshot_parse(text_trim(buf_bytes(&text)), ret, &why))
-		code = out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, "to make one: p2posctl member sign DRAFT --admin-key @admin.key",
-			json_pack("{s:s}", "detail", snapshot_reason_name(why)), "%s is no signed snapshot: %s", where,
+		code = out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED,
+			"sign a draft first: p2posctl member sign DRAFT --admin-key @admin.key",
+			json_pack("{s:s}", "detail", snapshot_reason_name(why)), "%s is not a signed snapshot: %s",
+			where,
 			snapshot_reason_text(why));
 	buf_deinit(&text);
 	return code;
@@ -116,7 +118,7 @@ static int fail_changed(struct cli *c, const struct snapshot *s, const struct sn
 	member_diff_deinit(&lost);
 	snapshot_deinit(&base);
 	return out_fail_error(c, RPC_ERR_SNAPSHOT_STALE, hint, data,
-		"base changed: %s signed another list at %s, after this one was planned", issuer, at);
+		"base changed: %s signed another snapshot at %s, after this change was planned", issuer, at);
 }
 
 int change_check_base(struct cli *c, const json_t *list, const char *hint)
@@ -155,7 +157,7 @@ int cmd_member_merge(struct cli *c)
 		code = find_base(c, &change, &held, &base);
 	if (!code && !base.member_count)
 		code = out_fail_error(c, RPC_ERR_SNAPSHOT_STALE, NULL, NULL,
-			"it is not known here from which list that change was made");
+			"this node does not have the snapshot that the change was based on");
 	if (!code) {
 		member_diff_missing(&base, &change, &held, &d);
 		code = change_members(c, json_pack("{s:o,s:o}", "add", ids_of(&d.added), "remove", ids_of(&d.removed)));

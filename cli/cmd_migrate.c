@@ -53,8 +53,9 @@ static int refuse_faults(struct cli *c, const char *path, const struct config_re
 			f = &r->faults[i];
 			break;
 		}
-	return out_fail(c, CLI_CONFIG, "correct it there, then run this again", "%s: %s%s%s", path, f ? f->pointer : "",
-		f && f->pointer[0] ? ": " : "", f ? f->message : "not usable");
+	return out_fail(c, CLI_CONFIG, "correct that file, then run the command again",
+		"%s: %s%s%s", path, f ? f->pointer : "",
+		f && f->pointer[0] ? ": " : "", f ? f->message : "invalid");
 }
 
 static int read_config(struct migration *m)
@@ -68,15 +69,17 @@ static int read_config(struct migration *m)
 
 	if (err)
 		code = out_fail(m->c, err == P2P_ERR_NOT_FOUND ? CLI_NOINPUT : CLI_NOPERM,
-			"name the directory where the original runs: its config.json and sqlite.db lie there",
+			"give the working directory of the Go implementation, which contains config.json and sqlite.db",
 			"cannot read %s: %s", path, err_text(err));
 	else if (config_parse(buf_bytes(&text), m->cfg, report))
 		code = refuse_faults(m->c, path, report);
 	else if (key_private_parse_text(bytes_str(m->cfg->node_private_key), &m->node))
-		code = out_fail(m->c, CLI_DATAERR, "a node that never ran has no identity to keep: join as a new one",
-			"%s holds no node_private_key", path);
+		code = out_fail(m->c, CLI_DATAERR,
+			"a node that has never run has no identity to migrate: join the cluster as a new node",
+			"%s has no node_private_key", path);
 	else if (!m->cfg->has_system_key)
-		code = out_fail(m->c, CLI_CONFIG, "write the system's public key there: p2posd takes no list without it",
+		code = out_fail(m->c, CLI_CONFIG,
+			"add the system public key to that file: p2posd needs it to verify snapshots",
 			"%s has no system_pubkey", path);
 	if (!code && plain_text(buf_bytes(&text), &plain, &flaw) == 0)
 		m->doc = json_loadb((const char *)plain.at, plain.len, 0, NULL);
@@ -105,7 +108,8 @@ static bool is_enabled(const char *from)
 
 static int refuse_running(struct cli *c, const char *what)
 {
-	return out_fail(c, CLI_FAILED, "two nodes with one key disturb each other; end it for good: systemctl disable --now p2pos",
+	return out_fail(c, CLI_FAILED,
+		"two nodes must not share a key; stop and disable the old service: systemctl disable --now p2pos",
 		"%s", what);
 }
 
@@ -207,8 +211,9 @@ static int take_over_database(struct migration *m)
 	if (status == EXIT_IN_USE)
 		code = refuse_running(m->c, first_line(text));
 	else if (status != 0)
-		code = out_fail(m->c, CLI_CANTCREAT, "does p2posd run there already? Then it is stopped first: systemctl stop p2posd",
-			"the database cannot be taken over: %s", text[0] ? first_line(text) : "there is no p2posd");
+		code = out_fail(m->c, CLI_CANTCREAT,
+			"if p2posd is already running, stop it first: systemctl stop p2posd",
+			"cannot import the database: %s", text[0] ? first_line(text) : "cannot run p2posd");
 	else
 		read_members(m, text);
 	free(text);
@@ -232,8 +237,8 @@ static int check_existing(struct migration *m, bool *ret_done)
 	*ret_done = strcmp(out_text(there, "cluster_id"), m->cfg->cluster_id) == 0 &&
 		    strcmp(out_text(there, "system_pubkey"), key_public_text(&m->cfg->system_key, key)) == 0;
 	json_decref(there);
-	return *ret_done ? 0 : out_fail(m->c, CLI_CANTCREAT, "nothing was changed; move it away to start over",
-		"%s belongs to a node of another cluster already", m->place.config);
+	return *ret_done ? 0 : out_fail(m->c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
+		"%s already belongs to a node of another cluster", m->place.config);
 }
 
 static int write_key(struct migration *m)
@@ -299,8 +304,9 @@ static int sign_list(struct migration *m)
 	}
 	if (why != SNAPSHOT_OK)
 		code = out_fail_reason(m->c, CLI_DATAERR, 1103, "admin_proof_invalid",
-			"take the bundle that the installer of the original printed for this cluster", NULL,
-			"this admin cannot sign for the cluster %s: %s", m->cfg->cluster_id, snapshot_reason_text(why));
+			"use the admin bundle that the installer of the Go implementation printed for this cluster",
+			NULL,
+			"this admin cannot sign for cluster %s: %s", m->cfg->cluster_id, snapshot_reason_text(why));
 	member_list_deinit(&members);
 	admin_deinit(&admin);
 	return code;
@@ -356,13 +362,15 @@ static void print_migrated(struct cli *c, json_t *r)
 	const char *from = json_string_value(json_object_get(r, "list_from"));
 
 	(void)c;
-	printf("Cluster   %s, %lld members\nNode      %s, as before\nConfig    %s\n", out_text(json_object_get(r, "cluster"), "id"),
+	printf("Cluster   %s, %lld members\nNode      %s (unchanged)\nConfig    %s\n",
+		out_text(json_object_get(r, "cluster"), "id"),
 		out_number(json_object_get(r, "cluster"), "members"), out_text(json_object_get(r, "node"), "peer_id"),
 		out_text(json_object_get(r, "files"), "config"));
 	if (!from)
-		printf("\nNo member that runs gave the signed list. With the bundle of the admin it is signed again:\n");
+		printf("\nNo running member provided the signed snapshot. Sign a new one with the admin bundle:\n");
 	else
-		printf("List      signed, from %s\n\nLeft to do:\n", strcmp(from, "admin") == 0 ? "this admin" : "a member that runs");
+		printf("Snapshot  signed, from %s\n\nNext step:\n", strcmp(from, "admin") == 0 ? "this admin"
+		: "a running member");
 	printf("  %s\n", out_text(r, "next"));
 }
 
@@ -389,7 +397,7 @@ static int migrate(struct migration *m)
 	int code = read_config(m);
 
 	if (!code && is_enabled(m->from))
-		code = refuse_running(m->c, "p2pos.service would start the original again");
+		code = refuse_running(m->c, "p2pos.service is enabled and would start the Go implementation again");
 	if (!code)
 		code = place_open(m->c, &m->place);
 	if (!code)

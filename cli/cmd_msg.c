@@ -78,7 +78,7 @@ static void print_list(struct cli *c, json_t *r)
 	out_table_print(t);
 	buf_deinit(&text);
 	if (!json_is_null(json_object_get(r, "next")))
-		out_note(c, "older ones: --before %lld", out_number(r, "next"));
+		out_note(c, "to see older messages: --before %lld", out_number(r, "next"));
 }
 
 int cmd_msg_list(struct cli *c)
@@ -111,7 +111,7 @@ void msg_print(struct cli *c, const json_t *m)
 	char who[OUT_WHO_SIZE], time[32];
 
 	printf("%-9s %s\n", strcmp(out_text(m, "direction"), "out") == 0 ? "To" : "From", out_who(c, m, "peer_id", who));
-	printf("Made      %s\n", out_time(c, out_text(m, "created_at"), time));
+	printf("Created   %s\n", out_time(c, out_text(m, "created_at"), time));
 	printf("State     %s", out_text(m, "state"));
 	if (!json_is_null(json_object_get(m, "reason")))
 		printf(": %s", out_text(m, "reason"));
@@ -119,10 +119,10 @@ void msg_print(struct cli *c, const json_t *m)
 	if (json_is_string(json_object_get(m, "topic")))
 		printf("Topic     %s\n", out_text(m, "topic"));
 	if (json_is_string(json_object_get(m, "signed_by")))
-		printf("Signed by %s, an admin\n", out_who(c, m, "signed_by", who));
-	printf("Id        %s\n", out_text(m, "id"));
+		printf("Signed by %s (admin)\n", out_who(c, m, "signed_by", who));
+	printf("ID        %s\n", out_text(m, "id"));
 	if (json_is_string(json_object_get(m, "in_reply_to")))
-		printf("Answers   %s\n", out_text(m, "in_reply_to"));
+		printf("Reply to  %s\n", out_text(m, "in_reply_to"));
 	if (msg_body(m, &body))
 		buf_reset(&body); /* the daemon made it: it is base64 */
 	shown(&text, buf_bytes(&body), true);
@@ -156,7 +156,7 @@ static json_t *words(const struct cli *c, int from)
 static void print_changed(struct cli *c, json_t *r)
 {
 	(void)c;
-	puts(json_is_true(json_object_get(r, "changed")) ? "done" : "that was so already");
+	puts(json_is_true(json_object_get(r, "changed")) ? "done" : "nothing to change");
 }
 
 static int change(struct cli *c, const char *method, int from)
@@ -190,7 +190,7 @@ static int export_dead(struct cli *c)
 			if (code)
 				break;
 			if (json_dumpf(json_object_get(one, "message"), stdout, JSON_COMPACT) || putchar('\n') == EOF)
-				code = out_fail(c, CLI_IOERR, NULL, "it cannot be written");
+				code = out_fail(c, CLI_IOERR, NULL, "cannot write to standard output");
 			json_decref(one);
 		}
 		json_decref(r);
@@ -212,8 +212,9 @@ int cmd_msg_dead(struct cli *c)
 	if (strcmp(verb, "export") == 0)
 		return export_dead(c);
 	if (c->argc < 2 || (strcmp(verb, "retry") != 0 && strcmp(verb, "drop") != 0))
-		return out_fail(c, CLI_USAGE, "what there is: p2posctl msg dead; what can be done: p2posctl msg dead --help",
-			"'%s' is not what can be done with them", verb);
+		return out_fail(c, CLI_USAGE,
+			"list the undeliverable messages: p2posctl msg dead; show the usage: p2posctl msg dead --help",
+			"unknown action '%s'", verb);
 	return change(c, strcmp(verb, "retry") == 0 ? "msg.retry" : "msg.drop", 1);
 }
 
@@ -225,7 +226,7 @@ static void print_queue(struct cli *c, json_t *r)
 	size_t i;
 
 	if (!json_array_size(list)) {
-		printf("nothing waits\n");
+		printf("no queued messages\n");
 		return;
 	}
 	t = out_table_new(c, headings);

@@ -45,7 +45,7 @@ static void draw(struct chat *h)
 
 	screen_size(&width, &height);
 	if (h->is_gone)
-		(void)snprintf(label, sizeof(label), "(p2posd does not answer) > ");
+		(void)snprintf(label, sizeof(label), "(p2posd is not responding) > ");
 	else if (h->waiting && cli_clock_ms() - h->sent_at >= LATE_MS)
 		(void)snprintf(label, sizeof(label), "(%lld not delivered yet) > ", h->waiting);
 	(void)buf_put_str(&h->out, "\r\033[K"); /* no maximum, cannot fail */
@@ -173,7 +173,7 @@ static void send_line(struct chat *h)
 		return;
 	}
 	if (rpc_try(h->c, "msg.send", params, 0, &r, reason)) {
-		note(h, "not sent", reason[0] ? reason : "no answer");
+		note(h, "not sent", reason[0] ? reason : "no response");
 		return;
 	}
 	failed = json_array_get(json_object_get(r, "failed"), 0);
@@ -196,7 +196,7 @@ static void hear(struct chat *h)
 		bool is_with = h->is_group || strcmp(out_text(e, "peer_id"), h->with) == 0;
 
 		if (is_with && strcmp(out_text(e, "type"), "msg.dead") == 0)
-			note(h, "a message was given up", out_text(e, "reason"));
+			note(h, "a message could not be delivered", out_text(e, "reason"));
 		is_new |= is_with;
 		json_decref(e);
 	}
@@ -265,11 +265,13 @@ static int find(struct chat *h)
 	peer = json_array_get(list, 0);
 	if (!h->is_group && json_array_size(list) != 1) {
 		code = out_fail(h->c, CLI_USAGE, NULL,
-			"a chat is with one node or a group, and '%s' is %zu nodes", h->c->argv[0], json_array_size(list));
+			"msg chat needs one node or a group, but '%s' matches %zu nodes",
+			h->c->argv[0], json_array_size(list));
 	} else {
 		(void)snprintf(h->with, sizeof(h->with), "%s%s", h->is_group ? "%" : "",
 			h->is_group ? out_text(r, "group") : out_text(peer, "peer_id"));
-		printf("With %s. Ctrl-D ends it.\n", h->is_group ? h->c->argv[0] : out_who(h->c, peer, "peer_id", who));
+		printf("Chatting with %s. Press Ctrl-D to exit.\n",
+			h->is_group ? h->c->argv[0] : out_who(h->c, peer, "peer_id", who));
 		(void)fflush(stdout);
 	}
 	json_decref(r);
@@ -284,14 +286,15 @@ int cmd_msg_chat(struct cli *c)
 	int code;
 
 	if (c->json || c->field || !screen_is_usable())
-		return out_fail(c, CLI_NOINPUT, "for scripts: p2posctl msg send --help", "a chat needs a terminal, and there is none");
+		return out_fail(c, CLI_NOINPUT, "in scripts, send single messages instead: p2posctl msg send --help",
+			"msg chat requires an interactive terminal");
 	h.day = localtime_r(&now, &today) ? today.tm_yday : 0;
 	code = find(&h);
 	if (code)
 		return code;
 	rpc_close(c); /* is opened again with the news */
 	if (screen_open_line())
-		return out_fail(c, CLI_IOERR, NULL, "the terminal cannot be used");
+		return out_fail(c, CLI_IOERR, NULL, "cannot set up the terminal");
 	look(&h, BEFORE_SHOWN);
 	talk(&h);
 	screen_close();

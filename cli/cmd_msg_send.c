@@ -31,7 +31,8 @@ int msg_put_body(struct cli *c, json_t *params, struct bytes body)
 	struct buf coded = BUF_INIT;
 
 	if (body.len > MESSAGE_BODY_MAX)
-		return out_fail(c, CLI_DATAERR, NULL, "%zu bytes are too many: a message has at most %d", body.len, MESSAGE_BODY_MAX);
+		return out_fail(c, CLI_DATAERR, NULL, "the message is too large: %zu bytes, and the limit is %d",
+			body.len, MESSAGE_BODY_MAX);
 	if (body.len <= PLAIN_MAX && text_is_utf8(body) && !(body.len && memchr(body.at, '\0', body.len))) {
 		json_object_set_new(params, "body", json_stringn((const char *)body.at, body.len));
 		return 0;
@@ -49,12 +50,12 @@ static int read_body(struct cli *c, struct buf *out, int *ret_receivers)
 
 	*ret_receivers = c->argc > 1 ? c->argc - 1 : 1;
 	if (c->argc == 1 && isatty(STDIN_FILENO))
-		return out_fail(c, CLI_USAGE, "p2posctl msg send ID \"the disk is full\"", "there is no text to send");
+		return out_fail(c, CLI_USAGE, "p2posctl msg send ID \"the disk is full\"", "no message text was given");
 	if (c->argc == 1 || strcmp(last, "-") == 0)
 		return secret_read_bytes(c, "the message", "-", SECRET_MARKED, out);
 	if (last[0] == '@')
 		return secret_read_bytes(c, "the message", last, SECRET_MARKED, out);
-	return buf_put_str(out, last) ? out_fail(c, CLI_DATAERR, NULL, "the text is too long") : 0;
+	return buf_put_str(out, last) ? out_fail(c, CLI_DATAERR, NULL, "the message is too long") : 0;
 }
 
 static int read_options(struct cli *c, json_t *params, enum aim *ret_aim)
@@ -68,9 +69,9 @@ static int read_options(struct cli *c, json_t *params, enum aim *ret_aim)
 		if (strcmp(wait, aims[a]) == 0)
 			*ret_aim = a;
 	if (wait && *ret_aim == AIM_KEPT)
-		return out_fail(c, CLI_USAGE, "one of: delivered, read, reply", "--wait: nobody can wait for '%s'", wait);
+		return out_fail(c, CLI_USAGE, "use delivered, read or reply", "--wait: invalid value '%s'", wait);
 	if (life && (cli_duration_ms(life, &ms) || ms < MESSAGE_LIFE_MS_MIN || ms > MESSAGE_LIFE_MS_MAX))
-		return out_fail(c, CLI_USAGE, "from 1m to 30d", "--expires: '%s' is out of range", life);
+		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--expires: '%s' is out of range", life);
 	if (life)
 		json_object_set_new(params, "life_s", json_integer(ms / 1000));
 	if (cli_given(c, "topic"))
@@ -135,8 +136,9 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 	}
 	buf_deinit(&raw);
 	buf_deinit(&text);
-	return err ? out_fail(c, CLI_USAGE, "a topic has 1 to 64 of a-z 0-9 . _ -, a type looks like text/plain",
-			     "no message can be made of this: %s", err_text(err))
+	return err ? out_fail(c, CLI_USAGE,
+		"a topic has 1 to 64 characters from a-z 0-9 . _ -; a media type looks like text/plain",
+			     "cannot create the message: %s", err_text(err))
 		   : 0;
 }
 
@@ -262,9 +264,10 @@ static void tell_rest(struct sent *s)
 		}
 		if (!is_reached(s, m))
 			json_object_set_new(m, "reason", json_string(strcmp(out_text(m, "state"), "pending") == 0
-					? "not reached yet; it is delivered when it can be"
-					: strcmp(out_text(m, "state"), "held") == 0 ? "another member keeps it until it is back"
-					: s->aim == AIM_REPLY ? "no answer yet" : "nobody has read it yet"));
+					? "not delivered yet; delivery will be retried"
+					: strcmp(out_text(m, "state"), "held") == 0
+					? "offline; another member stores the message until it returns"
+					: s->aim == AIM_REPLY ? "no reply yet" : "not read yet"));
 		tell(s, m);
 	}
 }
@@ -302,9 +305,9 @@ static void print_kept(struct cli *c, json_t *r)
 
 	if (!cli_given(c, "wait"))
 		json_array_foreach(list, i, m)
-			printf("kept for %s: %s\n", out_who(c, m, "peer_id", who), out_text(m, "id"));
+			printf("queued for %s: %s\n", out_who(c, m, "peer_id", who), out_text(m, "id"));
 	json_array_foreach(failed, i, m)
-		printf("NOT kept for %s: %s\n", out_who(c, m, "peer_id", who), out_text(m, "reason"));
+		printf("NOT queued for %s: %s\n", out_who(c, m, "peer_id", who), out_text(m, "reason"));
 }
 
 static int subscribe(struct cli *c)

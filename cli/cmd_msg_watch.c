@@ -78,10 +78,11 @@ static enum outcome run_command(struct cli *c, const char *command, const json_t
 	tell_command(m);
 	status = handler_run(&o, &out, &is_cut);
 	if (is_cut)
-		out_note(c, "the command printed more than a message can carry; the rest was dropped");
+		out_note(c, "the command's output exceeds the message size limit; the reply was truncated");
 	if (status > 0)
-		out_note(c, "the command ended with %d; it gets the message again: %s", status, out_text(m, "id"));
-	*ret_code = status < 0	 ? out_fail(c, CLI_SOFTWARE, "let it open more files: ulimit -n 1024", "no process could be started")
+		out_note(c, "the command exited with status %d; message %s will be retried", status, out_text(m, "id"));
+	*ret_code = status < 0	 ? out_fail(c, CLI_SOFTWARE, "let it open more files: ulimit -n 1024",
+		"cannot start the command")
 		    : status == 0 ? answer(c, m, buf_bytes(&out))
 				  : CLI_FAILED;
 	buf_deinit(&body);

@@ -21,10 +21,10 @@ static int ask(struct cli *c, const char *method, json_t *params, out_printer *p
 static void print_id(struct cli *c, json_t *r)
 {
 	(void)c;
-	printf("Peer id     %s\nAs a CID    %s\nPublic key  %s\nCluster     %s\n", out_text(r, "peer_id"),
+	printf("Peer ID     %s\nAs a CID    %s\nPublic key  %s\nCluster     %s\n", out_text(r, "peer_id"),
 		out_text(r, "peer_id_cid"), out_text(r, "public_key"), out_text(r, "cluster_id"));
 	if (json_is_string(json_object_get(r, "cluster_fingerprint")))
-		printf("Its key     %s\n", out_text(r, "cluster_fingerprint"));
+		printf("Cluster key %s\n", out_text(r, "cluster_fingerprint"));
 }
 
 static void print_share(struct cli *c, json_t *r)
@@ -58,7 +58,7 @@ static void print_addresses(struct cli *c, json_t *r)
 	(void)c;
 	print_list("Listen", json_object_get(r, "listen"));
 	print_list("Announce", json_object_get(r, "announce"));
-	print_list("Seen as", json_object_get(r, "observed"));
+	print_list("Observed", json_object_get(r, "observed"));
 	printf("%-10s%s\n", "Network", out_text(r, "network_mode"));
 }
 
@@ -74,11 +74,12 @@ static void print_join_string(struct cli *c, json_t *r)
 	printf("%s\n", out_text(r, "join"));
 	place_say_left_out(c, r);
 	if (strcmp(only_here, "router_asked") == 0)
-		out_note(c, "Only servers in this network can join with it yet: the router is being asked to forward the ports. In half a minute "
-			    "it has answered: p2posctl node join-string");
+		out_note(c, "For now, only servers in the local network can use this string: port mapping on the "
+			"router is still in progress. Try again in 30 seconds: p2posctl node join-string");
 	else if (strcmp(only_here, "no_public_address") == 0)
-		out_note(c, "Only servers in this network can join with it: it has no public address. For others have the router forward the ports of "
-			    "this node, and name the address that they dial: p2posctl config set announce '[\"/ip4/ADDRESS/tcp/PORT\"]'");
+		out_note(c, "Only servers in the local network can use this string, because this node has no public "
+			"address. For other servers, forward this node's ports on the router and announce the public "
+			"address: p2posctl config set announce '[\"/ip4/ADDRESS/tcp/PORT\"]'");
 }
 
 int cmd_node_join_string(struct cli *c)
@@ -153,8 +154,8 @@ int cmd_log_level(struct cli *c)
 	if (is_level)
 		return ask(c, "log.set_level", json_pack("{s:s}", "level", c->argv[0]), print_levels);
 	if (c->argc == 1)
-		return out_fail(c, CLI_USAGE, "error, warn, info or debug; the modules: p2posctl log level",
-			"'%s' is no level", c->argv[0]);
+		return out_fail(c, CLI_USAGE, "use error, warn, info or debug; list the modules: p2posctl log level",
+			"'%s' is not a log level", c->argv[0]);
 	return ask(c, "log.get_level", NULL, print_levels);
 }
 

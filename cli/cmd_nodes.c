@@ -22,9 +22,9 @@ static const char *text_of_error(const char *word)
 		const char *word, *text;
 	} errors[] = {
 		{"not_connected", "not connected"},
-		{"unsupported", "its version cannot tell"},
-		{"timeout", "no answer in time"},
-		{"reset", "it refused"}, /* as when it is asked too often */
+		{"unsupported", "its version does not support this query"},
+		{"timeout", "timed out"},
+		{"reset", "request refused"}, /* as when it is asked too often */
 	};
 
 	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
@@ -40,7 +40,7 @@ void print_silent(const json_t *node)
 	char id[TOP_ID_SIZE], age[32];
 
 	if (error)
-		printf("%s told nothing: %s, %s%s\n", top_name(node, id), text_of_error(error),
+		printf("%s did not report: %s, %s%s\n", top_name(node, id), text_of_error(error),
 			seen ? "last seen " : "never seen", seen ? out_age(seen, age) : "");
 }
 
@@ -96,7 +96,7 @@ static void print_nodes(struct cli *c, json_t *r)
 		print_silent(n);
 	}
 	if (differ)
-		printf("\nNot all hold the same list of members.\n");
+		printf("\nThe members do not all have the same membership snapshot.\n");
 	json_decref(members);
 }
 

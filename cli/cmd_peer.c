@@ -76,14 +76,14 @@ static void print_peer(struct cli *c, json_t *r)
 	char age[32], rtt[32];
 
 	out_whole(c, "Peer        ", p);
-	printf("Connected   %s, %s by %s+%s+%s, %s\n", out_text(p, "address"),
-		strcmp(out_text(p, "direction"), "in") == 0 ? "it dialled us" : "we dialled it",
+	printf("Connected   %s, %s over %s+%s+%s, %s\n", out_text(p, "address"),
+		strcmp(out_text(p, "direction"), "in") == 0 ? "inbound" : "outbound",
 		out_text(p, "transport"), out_text(p, "security"), out_text(p, "muxer"),
 		out_age(out_text(p, "since"), age));
 	printf("RTT         %s\n", out_ms(json_object_get(p, "rtt_ms"), rtt));
 	printf("Agent       %s\n", out_text(p, "agent_version"));
-	print_texts("Speaks", json_object_get(p, "protocols"));
-	print_texts("Listens at", json_object_get(p, "listen_addresses"));
+	print_texts("Protocols", json_object_get(p, "protocols"));
+	print_texts("Listens on", json_object_get(p, "listen_addresses"));
 }
 
 int cmd_peer_show(struct cli *c)
@@ -143,7 +143,7 @@ static void print_perf(struct cli *c, json_t *r)
 
 	long long streams = json_integer_value(json_object_get(r, "streams"));
 
-	printf("%s by %s and %s", out_who(c, r, "peer_id", peer), out_text(r, "transport"),
+	printf("%s over %s and %s", out_who(c, r, "peer_id", peer), out_text(r, "transport"),
 		out_text(r, "security"));
 	if (streams > 1)
 		printf(", %lld streams", streams);
@@ -161,7 +161,8 @@ static int put_bytes(struct cli *c, json_t *params, const char *name)
 	if (!text)
 		return 0;
 	if (cli_bytes(text, &bytes))
-		return out_fail(c, CLI_USAGE, "write it as 64MiB, 1GiB or 5000", "--%s: '%s' is no number of bytes", name,
+		return out_fail(c, CLI_USAGE, "use a size such as 64MiB, 1GiB or 5000",
+			"--%s: '%s' is not a valid size", name,
 			text);
 	json_object_set_new(params, name, json_integer(bytes));
 	return 0;
@@ -201,7 +202,7 @@ int cmd_peer_connect(struct cli *c)
 static void print_disconnected(struct cli *c, json_t *r)
 {
 	(void)c;
-	printf("%s\n", json_is_true(json_object_get(r, "changed")) ? "disconnected" : "there was no connection");
+	printf("%s\n", json_is_true(json_object_get(r, "changed")) ? "disconnected" : "not connected");
 }
 
 int cmd_peer_disconnect(struct cli *c)
@@ -212,10 +213,10 @@ int cmd_peer_disconnect(struct cli *c)
 static void print_identify(struct cli *c, json_t *r)
 {
 	(void)c;
-	printf("Peer        %s\nAgent       %s\nProtocol    %s\nSees us at  %s\n", out_text(r, "peer_id"),
+	printf("Peer        %s\nAgent       %s\nProtocol    %s\nSees us as  %s\n", out_text(r, "peer_id"),
 		out_text(r, "agent_version"), out_text(r, "protocol_version"), out_text(r, "observed_address"));
-	print_texts("Speaks", json_object_get(r, "protocols"));
-	print_texts("Listens at", json_object_get(r, "listen_addresses"));
+	print_texts("Protocols", json_object_get(r, "protocols"));
+	print_texts("Listens on", json_object_get(r, "listen_addresses"));
 }
 
 int cmd_peer_identify(struct cli *c)
@@ -284,14 +285,14 @@ static void print_bootstrap(struct cli *c, json_t *r)
 		if (strcmp(out_text(e, "source"), "added") == 0)
 			printf("  %s", json_is_true(json_object_get(e, "disabled")) ? "disabled" : "added");
 		if (json_is_string(json_object_get(e, "asked_at")))
-			printf("  asked %s", out_age(out_text(e, "asked_at"), age));
+			printf("  queried %s", out_age(out_text(e, "asked_at"), age));
 		if (json_is_string(json_object_get(e, "error")))
 			printf("  error: %s", out_text(e, "error"));
 		putchar('\n');
 		print_texts("", json_object_get(e, "resolved"));
 	}
 	if (i == 0)
-		printf("init_connections is empty: there is nowhere to look\n");
+		printf("no bootstrap entries: init_connections is empty\n");
 	print_known(c, json_object_get(r, "addresses"));
 	printf("%s\n", json_is_string(json_object_get(r, "need")) ? out_text(r, "need") : "nothing is missing");
 }
@@ -304,7 +305,7 @@ int cmd_bootstrap_list(struct cli *c)
 static void print_changed(struct cli *c, json_t *r)
 {
 	(void)c;
-	printf("%s\n", json_is_true(json_object_get(r, "changed")) ? "done" : "it was so already");
+	printf("%s\n", json_is_true(json_object_get(r, "changed")) ? "done" : "nothing to change");
 }
 
 int cmd_bootstrap_add(struct cli *c)
@@ -335,7 +336,7 @@ static void print_resolved(struct cli *c, json_t *r)
 		print_texts("  addresses", json_object_get(n, "addresses"));
 	}
 	if (i == 0)
-		printf("init_connections has no name\n");
+		printf("init_connections contains no DNS names\n");
 }
 
 int cmd_bootstrap_resolve(struct cli *c)
@@ -347,7 +348,7 @@ int cmd_bootstrap_resolve(struct cli *c)
 static void print_run(struct cli *c, json_t *r)
 {
 	(void)c;
-	printf("asking %lld entries\n", (long long)json_integer_value(json_object_get(r, "entries")));
+	printf("trying %lld bootstrap entries\n", (long long)json_integer_value(json_object_get(r, "entries")));
 }
 
 int cmd_bootstrap_run(struct cli *c)

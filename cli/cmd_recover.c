@@ -31,7 +31,7 @@ static int get_held(struct cli *c, struct snapshot *ret)
 	if (code)
 		return code;
 	if (snapshot_from_json(json_object_get(r, "snapshot"), ret, NULL))
-		code = out_fail(c, CLI_PROTOCOL, NULL, "the daemon gave no snapshot");
+		code = out_fail(c, CLI_PROTOCOL, NULL, "the daemon's response contains no valid snapshot");
 	json_decref(r);
 	return code;
 }
@@ -64,8 +64,10 @@ static int check_others(struct cli *c)
 	}
 	json_decref(list);
 	if (!code && other > same)
-		code = out_fail(c, CLI_FAILED, "on one of those members, so that this node follows them: --force",
-			"%zu members hold another list than this node, %zu the same", other, same);
+		code = out_fail(c, CLI_FAILED,
+			"run this on one of those members, so that this node follows them, with --force",
+			"%zu members have a different snapshot than this node, and only %zu have the same",
+			other, same);
 	return code;
 }
 
@@ -129,19 +131,20 @@ static int confirm(struct cli *c, const struct recovery *y)
 
 	if (c->yes)
 		return 0;
-	out_note(c, "Cluster %s: the list dated %s, and every other that is dated ahead, stops counting on all nodes.\n"
-		    "The same %zu members are signed anew with today's date.", y->held.cluster_id,
+	out_note(c, "Cluster %s: the snapshot dated %s and all other future-dated snapshots become void on all nodes.\n"
+		"A new snapshot with the same %zu members is signed with the current time.", y->held.cluster_id,
 		rfc3339_text(y->held.issued_at, at), y->held.member_count);
 	if (out_confirm(c, "Publish? [y/N]", &asked))
 		return 0;
 	return asked ? out_fail(c, CLI_FAILED, NULL, "nothing was changed")
-		     : out_fail(c, CLI_USAGE, "say --yes, or run it on a terminal", "this needs a yes");
+		     : out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
+		"confirmation is required, but prompting is not possible");
 }
 
 static void print_calm(struct cli *c, json_t *r)
 {
 	(void)c;
-	printf("nothing to recover: the list in force is dated %s, which is not ahead of this clock\n",
+	printf("nothing to recover: the current snapshot is dated %s, which is not in the future\n",
 		out_text(r, "issued_at"));
 }
 
@@ -178,7 +181,8 @@ int cmd_member_recover(struct cli *c)
 	int code;
 
 	if (!where)
-		return out_fail(c, CLI_NOPERM, "name its file: --system-key @FILE", "this needs the system key");
+		return out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
+			"this command requires the system key");
 	code = secret_read_key(c, "the system key", where, &y.system);
 	if (!code)
 		code = recover(c, &y);

@@ -24,7 +24,8 @@ int cmd_release_sign(struct cli *c)
 	int code, err;
 
 	if (!where)
-		return out_fail(c, CLI_USAGE, "name the file with the key: --key @FILE", "who signs?");
+		return out_fail(c, CLI_USAGE, "specify the key file: --key @FILE",
+			"release sign needs a release key");
 	code = secret_read_bytes(c, "the manifest", c->argv[0], SECRET_PLAIN, &text);
 	if (!code)
 		code = secret_read_key(c, "the release key", where, &key);
@@ -33,7 +34,8 @@ int cmd_release_sign(struct cli *c)
 		key_pair_deinit(&key);
 		if (err && err != P2P_ERR_EXISTS) /* signed by this key it is as it should be */
 			code = out_fail(c, CLI_DATAERR, NULL, "%s %s", c->argv[0],
-				err == P2P_ERR_INVALID ? "is no manifest of a release" : "has no room for another signature");
+				err == P2P_ERR_INVALID ? "is not a release manifest"
+				: "already has the maximum number of signatures");
 	}
 	if (!code)
 		code = out_result(c, json_pack("{s:s%}", "manifest", buf_bytes(&text).at, buf_bytes(&text).len), CLI_OK, print_manifest);
@@ -56,7 +58,8 @@ static int read_keys(struct cli *c, const char *path, struct release_here *here)
 		if (!bytes_starts(line, BYTES_LIT("key ")))
 			continue;
 		if (here->key_count == RELEASE_KEYS_MAX || key_public_parse_text(bytes_from(line, 4), &here->keys[here->key_count]) != 0)
-			code = out_fail(c, CLI_DATAERR, "up to 8 lines like: key CAESI...", "%s names a key that is none, or too many", path);
+			code = out_fail(c, CLI_DATAERR, "use up to 8 lines of the form: key CAESI...",
+				"%s contains an invalid key, or too many keys", path);
 		else
 			here->key_count++;
 	}
@@ -88,7 +91,8 @@ int cmd_release_verify(struct cli *c)
 	int code;
 
 	if (!cli_given(c, "trust"))
-		return out_fail(c, CLI_USAGE, "with --trust a file names their public halves", "whose signatures count?");
+		return out_fail(c, CLI_USAGE, "use --trust with a file that lists the public release keys",
+			"release verify needs the trusted release keys");
 	code = read_keys(c, cli_value(c, "trust"), &here);
 	if (!code)
 		code = secret_read_bytes(c, "the manifest", c->argv[0], SECRET_PLAIN, &text);

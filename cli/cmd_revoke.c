@@ -91,8 +91,8 @@ static void print_admins(struct cli *c, json_t *r)
 		last = json_object_get(a, "last_issued_at");
 		printf("%-52s  %5lld  %-30s  %s%s\n", out_text(a, "peer_id"),
 			(long long)json_integer_value(json_object_get(a, "lists")), json_is_string(last) ? json_string_value(last) : "-",
-			json_is_true(json_object_get(a, "revoked")) ? "revoked" : "may sign",
-			json_is_true(json_object_get(a, "in_force")) ? ", signed the list in force" : "");
+			json_is_true(json_object_get(a, "revoked")) ? "revoked" : "can sign",
+			json_is_true(json_object_get(a, "in_force")) ? ", signed the current snapshot" : "");
 	}
 }
 
@@ -117,8 +117,8 @@ static int read_admin(struct cli *c, struct revocation *v)
 	int code = pick_from(c, admins, &ids);
 
 	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->admin))
-		code = out_fail(c, CLI_USAGE, "those who signed: p2posctl admin list; of others write the whole id",
-			"'%s' is no admin that this node knows", c->argv[0]);
+		code = out_fail(c, CLI_USAGE, "give the full peer ID, or list the known admins: p2posctl admin list",
+			"'%s' is not an admin known to this node", c->argv[0]);
 	json_decref(ids);
 	json_decref(admins);
 	return code;
@@ -177,8 +177,9 @@ static int choose(struct cli *c, struct revocation *v, const char **ret_hash)
 	}
 	if (!stands)
 		return out_fail(c, CLI_FAILED,
-			"let another admin sign the list first: p2posctl member rollback 0 --admin-key @admin.key",
-			"no list would be left: this node knows none that somebody else signed, or he before that time");
+			"have another admin sign the membership first: p2posctl member rollback 0 --admin-key "
+			"@admin.key",
+			"no valid snapshot would remain: the revocation would void every snapshot that this node has");
 	drop_replaced(v, newest);
 	*ret_hash = stands;
 	return history_fetch(c, stands, &v->stands);
@@ -194,7 +195,7 @@ static int sign(struct cli *c, struct revocation *v)
 
 	if (!reset_revoke(&r, &v->admin))
 		return out_fail(c, CLI_FAILED, NULL,
-			"%d admins are revoked already, as many as can be", RESET_REVOKED_MAX);
+			"cannot revoke another admin: the limit of %d revoked admins is reached", RESET_REVOKED_MAX);
 	/* Programs that know no revocations go by this. */
 	json_array_foreach(v->fallen, i, l) {
 		struct buf hash = BUF_INIT;
@@ -206,7 +207,7 @@ static int sign(struct cli *c, struct revocation *v)
 	reset_keep(&r, &v->held.reset);
 	reset_sign(&r, v->held.cluster_id, &v->system);
 	if (snapshot_put_reset(&v->stands, &r))
-		return out_fail(c, CLI_DATAERR, NULL, "the list is too large to carry it");
+		return out_fail(c, CLI_DATAERR, NULL, "the snapshot is too large to include the revocation");
 	return 0;
 }
 
@@ -226,15 +227,17 @@ static void show(FILE *to, const struct revocation *v)
 	const json_t *l;
 	size_t i;
 
-	fprintf(to, "Cluster %s: no list that %s signs counts any more\n", v->held.cluster_id, peer_id_text(&v->admin, id));
+	fprintf(to, "Cluster %s: nodes will reject new snapshots signed by %s\n",
+		v->held.cluster_id, peer_id_text(&v->admin, id));
 	json_array_foreach(v->fallen, i, l)
-		fprintf(to, "  falls   %s  %.12s  %lld members\n", out_text(l, "issued_at"), out_text(l, "hash"),
+		fprintf(to, "  void    %s  %.12s  %lld members\n", out_text(l, "issued_at"), out_text(l, "hash"),
 			(long long)json_integer_value(json_object_get(l, "members")));
 	fprintf(to, "  %-7s %s  by %s\n", stays ? "stays" : "returns", rfc3339_text(v->stands.issued_at, at),
 		peer_id_text(&v->stands.issuer, id));
 	change_show_effect(to, v->plan);
 	if (v->has_heirs)
-		fprintf(to, "Somebody else signed over earlier lists of his. What they changed stays; to see it: p2posctl member log\n");
+		fprintf(to, "Another admin built on earlier snapshots of this admin, so those changes remain. Review "
+			"them: p2posctl member log\n");
 }
 
 static int confirm(struct cli *c, const struct revocation *v)
@@ -248,13 +251,15 @@ static int confirm(struct cli *c, const struct revocation *v)
 	if (out_confirm(c, "Revoke? [y/N]", &asked))
 		return 0;
 	return asked ? out_fail(c, CLI_FAILED, NULL, "nothing was changed")
-		     : out_fail(c, CLI_USAGE, "say --yes, or run it on a terminal", "this needs a yes");
+		     : out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
+		"confirmation is required, but prompting is not possible");
 }
 
 static void print_known(struct cli *c, json_t *r)
 {
 	(void)c;
-	printf("nothing to change: %s was revoked already, and no list of that time is in force\n", out_text(r, "peer_id"));
+	printf("nothing to change: %s is already revoked, and the current snapshot is not affected\n",
+		out_text(r, "peer_id"));
 }
 
 static int revoke(struct cli *c, struct revocation *v)
@@ -295,8 +300,9 @@ static int check_key(struct cli *c, const struct revocation *v)
 	key_public_of(&v->system, &system);
 	return admin_proof_verify(&v->held.proof, &system) == 0
 		       ? 0
-		       : out_fail(c, CLI_DATAERR, "it is system_pubkey of the configuration: p2posctl config get system_pubkey",
-				 "this is another cluster's system key");
+		       : out_fail(c, CLI_DATAERR,
+		"get the key from a node's configuration: p2posctl config get system_pubkey",
+				 "this system key belongs to a different cluster");
 }
 
 int cmd_admin_revoke(struct cli *c)
@@ -308,7 +314,8 @@ int cmd_admin_revoke(struct cli *c)
 	int code = cli_time(c, "since", &v.since);
 
 	if (!code && !where)
-		code = out_fail(c, CLI_NOPERM, "name its file: --system-key @FILE", "this needs the system key");
+		code = out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
+			"this command requires the system key");
 	if (!code)
 		code = secret_read_key(c, "the system key", where, &v.system);
 	/* So that nothing newer falls with it; without anybody to ask, this node's lists have to do. */

@@ -56,8 +56,8 @@ int cmd_rpc_call(struct cli *c)
 			params = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, &why);
 		buf_deinit(&text);
 		if (!code && !params)
-			code = out_fail(c, CLI_USAGE, "an object, as '{\"peer\":\"12D3KooW...\"}'",
-				"the parameters are no JSON: %s", why.text);
+			code = out_fail(c, CLI_USAGE, "pass a JSON object, such as '{\"peer\":\"12D3KooW...\"}'",
+				"the parameters are not valid JSON: %s", why.text);
 	}
 	if (!code)
 		code = rpc_call(c, c->argv[0], params, 30000, &r);
@@ -69,7 +69,8 @@ int cmd_help(struct cli *c)
 	const char *part = cli_value(c, "man");
 
 	if (part && !man_print(part))
-		return out_fail(c, CLI_USAGE, "commands, config, methods or errors", "--man: there is no part '%s'", part);
+		return out_fail(c, CLI_USAGE, "use commands, config, methods or errors", "--man: unknown section '%s'",
+			part);
 	if (part)
 		return CLI_OK;
 	if (cli_given(c, "reference"))

@@ -25,9 +25,9 @@ static int parse_draft(struct cli *c, const char *name, struct bytes text, struc
 
 	if (draft_parse(text, ret, &why, &index) == 0)
 		return 0;
-	return out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, "to make a fresh one: p2posctl member plan",
+	return out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, "create a new draft: p2posctl member plan",
 		json_pack("{s:s,s:I}", "detail", draft_reason_name(why), "index", (json_int_t)index),
-		"%s is no usable draft: %s%s", name, draft_reason_text(why), secret_json_flaw(text, flaw));
+		"%s is not a valid draft: %s%s", name, draft_reason_text(why), secret_json_flaw(text, flaw));
 }
 
 int draft_read(struct cli *c, const char *where, struct draft *ret)
@@ -45,7 +45,7 @@ int draft_from_plan(struct cli *c, const json_t *plan, struct draft *ret)
 {
 	char *text = json_dumps(json_object_get(plan, "draft"), JSON_COMPACT);
 	int code = text ? parse_draft(c, "the plan", bytes_str(text), ret)
-			: out_fail(c, CLI_PROTOCOL, NULL, "the daemon gave no draft");
+			: out_fail(c, CLI_PROTOCOL, NULL, "the daemon's response contains no draft");
 
 	free(text);
 	return code;
@@ -59,7 +59,7 @@ static int choose_time(struct cli *c, const struct draft *d, wall_t *ret)
 
 	if (behind > CLOCK_BEHIND_MS_MAX)
 		return out_fail(c, CLI_FAILED, RPC_HINT_AHEAD,
-			"this machine's clock is %lld s behind the snapshot that the draft starts from",
+			"this machine's clock is %lld s behind the snapshot that the draft is based on",
 			(long long)(behind / 1000));
 	*ret = d->has_base && wall_cmp(now, d->base.issued_at) <= 0 ? wall_add_ns(d->base.issued_at, 1) : now;
 	return 0;
@@ -85,8 +85,9 @@ static int sign_elsewhere(struct cli *c, const struct draft *d, const struct adm
 	(void)snapshot_signed_text(&text, ret); /* no limit of its own */
 	code = signer_run(c, cli_value(c, "signer"), buf_bytes(&text), sig);
 	if (!code && snapshot_seal(ret, sig))
-		code = out_fail(c, CLI_DATAERR, "the signer has to use the key whose peer id the proof names, on exactly that text",
-			"the signature is not that of the admin");
+		code = out_fail(c, CLI_DATAERR,
+			"the signer must sign the exact input, with the key of the admin named in the proof",
+			"the signature does not match the admin's key");
 	buf_deinit(&text);
 	if (code)
 		snapshot_deinit(ret);
@@ -103,25 +104,26 @@ int draft_sign(struct cli *c, const struct draft *d, struct snapshot *ret)
 	int code;
 
 	if (elsewhere && cli_given(c, "admin-key"))
-		return out_fail(c, CLI_USAGE, "the one or the other", "--signer and --admin-key do not go together");
+		return out_fail(c, CLI_USAGE, "use only one of the two",
+			"--signer cannot be combined with --admin-key");
 	code = elsewhere ? admin_read_proof(c, fallback, &a) : admin_read(c, fallback, &a);
 
 	if (code)
 		return code;
 	code = choose_time(c, d, &at);
 	if (!code && !peer_id_is_none(&d->issuer) && !peer_id_eq(&d->issuer, &a.proof.peer))
-		code = out_fail(c, CLI_DATAERR, "take the key of the admin that the draft names",
-			"the draft is to be signed by another admin");
+		code = out_fail(c, CLI_DATAERR, "use the key of the admin named in the draft",
+			"the draft must be signed by a different admin");
 	if (!code && admin_proof_period(&a.proof, at, 0) != ADMIN_PROOF_OK)
 		code = out_fail_error(c, RPC_ERR_ADMIN_PROOF_INVALID,
-			"to renew it: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof",
+			"renew it: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof",
 			json_pack("{s:s}", "detail",
 				admin_proof_period(&a.proof, at, 0) == ADMIN_PROOF_EXPIRED ? "expired" : "not_yet_valid"),
-			"the admin proof is not valid now");
+			"the admin proof has expired or is not valid yet");
 	if (!code && d->has_snapshot && reset_is_revoked(&d->snapshot.reset, &a.proof.peer))
 		code = out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, RPC_HINT_REVOKED,
 			json_pack("{s:s}", "detail", snapshot_reason_name(SNAPSHOT_ISSUER_REVOKED)),
-			"this admin has been revoked: no node would take the list");
+			"this admin has been revoked: all nodes would reject the snapshot");
 	if (!code && elsewhere)
 		code = sign_elsewhere(c, d, &a.proof, at, ret);
 	else if (!code && snapshot_build(ret, d->cluster_id, at, &d->members, &a.proof, &a.key, &why))
@@ -206,8 +208,8 @@ static int diff_draft(struct cli *c, const char *where)
 		return code;
 	if (draft_diff(&d, &diff)) {
 		draft_deinit(&d);
-		return out_fail(c, CLI_DATAERR, "to make one that carries it: p2posctl member plan",
-			"the draft does not carry the snapshot that it starts from");
+		return out_fail(c, CLI_DATAERR, "create a draft that includes it: p2posctl member plan",
+			"the draft does not include the snapshot that it is based on");
 	}
 	draft_deinit(&d);
 	return show_diff(c, &diff);

@@ -65,12 +65,13 @@ static void print_relay(struct cli *c, const json_t *relay)
 	json_array_foreach(json_object_get(relay, "places"), i, place) {
 		char who[OUT_WHO_SIZE];
 
-		printf("%s%s", i ? ", " : "Reached   through ", out_who(c, place, "peer_id", who));
+		printf("%s%s", i ? ", " : "Relayed   through ", out_who(c, place, "peer_id", who));
 	}
 	if (i)
-		printf(": nobody can dial this node itself\n");
+		printf(": this node is not directly reachable\n");
 	if (out_number(relay, "reservations"))
-		printf("Relays    for %lld members that nobody can dial: %lld connections\n", out_number(relay, "reservations"),
+		printf("Relay     for %lld members that are not directly reachable: %lld connections\n",
+			out_number(relay, "reservations"),
 			out_number(relay, "circuits"));
 }
 
@@ -80,7 +81,7 @@ static void print_address(struct cli *c, const json_t *a, const char *label, con
 
 	printf("%-9s %s", label, what);
 	if (json_is_string(json_object_get(a, "checked_by")))
-		printf(", found by %s %s", out_who(c, a, "checked_by", who), out_age(out_text(a, "checked_at"), age));
+		printf(", checked by %s %s", out_who(c, a, "checked_by", who), out_age(out_text(a, "checked_at"), age));
 	putchar('\n');
 }
 
@@ -97,12 +98,13 @@ static void print_reach(struct cli *c, const json_t *reach)
 		return; /* a network without a way out, or a node that has just begun */
 	json_array_foreach(all, i, a)
 		if (!is_said && strcmp(out_text(a, "state"), now) == 0) {
-			print_address(c, a, "Outside", strcmp(now, "public") == 0 ? "others can dial this node" : "nobody can dial this node");
+			print_address(c, a, "Inbound", strcmp(now, "public") == 0 ? "this node is publicly reachable"
+				: "this node is not publicly reachable");
 			is_said = true;
 		}
 	json_array_foreach(all, i, a)
 		if (strcmp(out_text(a, "state"), "private") == 0 && strcmp(now, "public") == 0) {
-			(void)snprintf(text, sizeof(text), "but not %s", out_text(a, "address"));
+			(void)snprintf(text, sizeof(text), "not reachable at %s", out_text(a, "address"));
 			print_address(c, a, "", text);
 		}
 }
@@ -114,7 +116,7 @@ static void print_mapping(const json_t *mapping)
 	size_t i;
 
 	if (json_is_true(json_object_get(mapping, "silent")))
-		printf("Router    answers to none of PCP, NAT-PMP and UPnP, so it forwards no ports by itself\n");
+		printf("Router    no automatic port mapping: no response to PCP, NAT-PMP or UPnP\n");
 	else
 		json_array_foreach(json_object_get(mapping, "ports"), i, p)
 			if (json_is_string(json_object_get(p, "address")))
@@ -137,14 +139,15 @@ static void print_head(struct cli *c, const json_t *r)
 		out_text(cluster, "id"), out_state(c, out_text(node, "state")), out_number(cluster, "online"),
 		out_number(cluster, "members"), out_number(cluster, "quorum"));
 	if (out_number(cluster, "relayed"))
-		printf("          %lld of them heard only through others, up to %lld s ago\n", out_number(cluster, "relayed"),
+		printf("          %lld of them seen only indirectly through other members, up to %lld s ago\n",
+			out_number(cluster, "relayed"),
 			(out_number(cluster, "relayed_age_ms") + 999) / 1000);
 	if (is_in_no_cluster(r))
-		printf("          in no cluster yet; %s\n", ABSENT_MAKE_ONE);
+		printf("          not in a cluster yet; %s\n", ABSENT_MAKE_ONE);
 	else if (strcmp(out_text(node, "state"), "healthy") != 0 && !json_object_get(r, "explain"))
-		printf("          %s; more of it: p2posctl explain\n", reason_of(node, "state_reason", why));
+		printf("          %s; for details: p2posctl explain\n", reason_of(node, "state_reason", why));
 	if (json_is_string(json_object_get(node, "drained_at")))
-		printf("Drained   by its operator since %s; to end that: p2posctl node undrain\n",
+		printf("Drained   by an operator since %s; to undo: p2posctl node undrain\n",
 			out_text(node, "drained_at"));
 	printf("Version   %-16s Uptime   %s\n", out_text(node, "version"),
 		out_span((int64_t)out_number(node, "uptime_s"), span));
@@ -209,7 +212,7 @@ static void print_status(struct cli *c, json_t *r)
 		print_alerts(r, "\n");
 	if (out_number(r, "pending"))
 		printf("\n%lld server%s to join:  p2posctl member pending\n", out_number(r, "pending"),
-			out_number(r, "pending") == 1 ? " asks" : "s ask");
+			out_number(r, "pending") == 1 ? " is waiting" : "s are waiting");
 }
 
 static int show_status(struct cli *c)
@@ -235,7 +238,9 @@ int cmd_status(struct cli *c)
 	if (!every)
 		return show_status(c);
 	if (*every && (cli_duration_ms(every, &ms) || ms < 100))
-		return out_fail(c, CLI_USAGE, "write it like 2s", "--watch: '%s' is no duration", every);
+		return out_fail(c, CLI_USAGE, "use a duration such as 2s",
+			"--watch: '%s' is not a duration of at least 100ms",
+			every);
 	if (!cli_given(c, "cluster") && top_is_possible(c))
 		return top_run(c, ms);
 	for (;;) {
@@ -284,8 +289,8 @@ static int wait_for_state(struct cli *c, const char *wanted, json_t **ret)
 		left = until - cli_clock_ms();
 		code = left > 0 ? rpc_next_event(c, left, &event) : CLI_TEMPFAIL;
 		if (code == CLI_TEMPFAIL)
-			out_fail_error(c, RPC_ERR_TIMEOUT, "why: p2posctl explain", NULL,
-				"the node is %s, not %s", out_text(*ret, "state"), wanted);
+			out_fail_error(c, RPC_ERR_TIMEOUT, "find out why: p2posctl explain", NULL,
+				"timed out: the node is %s, not %s", out_text(*ret, "state"), wanted);
 		else if (!code)
 			json_decref(event);
 		json_decref(*ret);
@@ -306,8 +311,8 @@ int cmd_health(struct cli *c)
 		if (strcmp(wanted, states[i]) == 0)
 			break;
 		if (i == 2)
-			return out_fail(c, CLI_USAGE, "healthy, degraded or unconfigured",
-				"--wait-for: '%s' is no state", wanted);
+			return out_fail(c, CLI_USAGE, "use healthy, degraded or unconfigured",
+				"--wait-for: unknown state '%s'", wanted);
 	}
 	code = wanted ? wait_for_state(c, wanted, &r) : rpc_call(c, "node.health", NULL, 0, &r);
 	if (code)

@@ -218,8 +218,9 @@ static void say_silence(struct view *v)
 	char span[32];
 
 	if (is_gone || (is_waiting(v) && silent > SILENCE_MS))
-		(void)snprintf(v->top.gone, sizeof(v->top.gone), "p2posd %s for %s (%s); this goes on when it answers",
-			is_gone ? "has been gone" : "has not answered", out_span(silent / 1000, span), "why: p2posctl explain");
+		(void)snprintf(v->top.gone, sizeof(v->top.gone), "p2posd %s for %s (%s); retrying",
+			is_gone ? "has been down" : "has not responded", out_span(silent / 1000, span),
+			"find out why: p2posctl explain");
 }
 
 /* ---- all of it ---- */
@@ -278,7 +279,7 @@ int top_run(struct cli *c, int64_t interval_ms)
 	top_take_status(&v.top, status, v.answered_at);
 	v.signals = open_signals();
 	if (screen_open())
-		v.code = out_fail(c, CLI_IOERR, NULL, "the terminal cannot be used");
+		v.code = out_fail(c, CLI_IOERR, NULL, "cannot set up the terminal");
 	if (v.code < 0) {
 		draw(&v);
 		ask_all(&v, true);
@@ -295,6 +296,7 @@ int top_run(struct cli *c, int64_t interval_ms)
 int cmd_top(struct cli *c)
 {
 	if (!top_is_possible(c))
-		return out_fail(c, CLI_USAGE, "for scripts: p2posctl --json status", "top draws on a terminal, and there is none");
+		return out_fail(c, CLI_USAGE, "in scripts, use: p2posctl --json status",
+			"top requires an interactive terminal");
 	return top_run(c, INTERVAL_MS);
 }

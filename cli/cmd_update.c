@@ -67,15 +67,18 @@ int cmd_update(struct cli *c)
 	pid_t pid;
 
 	if (strcmp(what, "status") != 0 && strcmp(what, "check") != 0 && strcmp(what, "apply") != 0 && strcmp(what, "rollback") != 0)
-		return out_fail(c, CLI_USAGE, "status, check, apply or rollback", "update '%s'?", what);
+		return out_fail(c, CLI_USAGE, "use status, check, apply or rollback",
+			"update: unknown action '%s'", what);
 	if (!program)
-		return out_fail(c, CLI_UNAVAILABLE, "update it the way it came", "this p2pos came without p2pos-update");
+		return out_fail(c, CLI_UNAVAILABLE,
+			"update p2pos the way it was installed, for example with the package manager",
+			"this installation does not include p2pos-update");
 	if (!c->json && !c->field) {
 		(void)execv(program, argv);
-		return out_fail(c, CLI_SOFTWARE, NULL, "%s does not start: %s", program, strerror(errno));
+		return out_fail(c, CLI_SOFTWARE, NULL, "cannot run %s: %s", program, strerror(errno));
 	}
 	if (pipe2(pipes, O_CLOEXEC))
-		return out_fail(c, CLI_SOFTWARE, NULL, "no process could be started: %s", strerror(errno));
+		return out_fail(c, CLI_SOFTWARE, NULL, "cannot start the updater: %s", strerror(errno));
 	pid = fork();
 	if (pid == 0) {
 		(void)dup2(pipes[1], STDOUT_FILENO);
@@ -93,7 +96,8 @@ int cmd_update(struct cli *c)
 	if (pid < 0 || waitpid(pid, &status, 0) != pid || !WIFEXITED(status) || WEXITSTATUS(status) != 0) {
 		json_decref(r);
 		return out_fail(c, pid > 0 && WIFEXITED(status) ? WEXITSTATUS(status) : CLI_SOFTWARE,
-			"how things are: p2posctl update status", "%s", *said ? said : "it was ended");
+			"check the update state: p2posctl update status",
+			"%s", *said ? said : "the updater was terminated");
 	}
 	return out_result(c, r, CLI_OK, print_lines);
 }

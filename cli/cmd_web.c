@@ -37,8 +37,8 @@ static int read_page(struct cli *c, struct buf *out)
 		if (file_read(path, out, NULL) == 0)
 			return 0;
 	}
-	return out_fail(c, CLI_NOINPUT, "build it with Node.js, where p2pos was built: make web",
-		"the page of the Web Admin is not installed (no %s/%s/index.html)", dir, places[0]);
+	return out_fail(c, CLI_NOINPUT, "build it in the source directory (needs Node.js): make web",
+		"the web UI is not installed (%s/%s/index.html not found)", dir, places[0]);
 }
 
 static int read_port(struct cli *c, uint16_t *ret)
@@ -48,7 +48,8 @@ static int read_port(struct cli *c, uint16_t *ret)
 	long port = text ? strtol(text, &end, 10) : 0;
 
 	if (text && (!*text || *end || port < 1 || port > UINT16_MAX))
-		return out_fail(c, CLI_USAGE, "write it like --port 4180", "--port: '%s' is no port", text);
+		return out_fail(c, CLI_USAGE, "use a port from 1 to 65535, such as --port 4180",
+			"--port: '%s' is not a valid port", text);
 	*ret = (uint16_t)port;
 	return 0;
 }
@@ -68,8 +69,8 @@ static int listen_at(struct cli *c, uint16_t *port, int *ret)
 
 		if (fd >= 0)
 			close(fd);
-		return out_fail(c, CLI_UNAVAILABLE, "leave --port out, and a free one is taken",
-			"port %u cannot be used: %s", *port, strerror(e));
+		return out_fail(c, CLI_UNAVAILABLE, "leave out the option to use any free port",
+			"cannot listen on port %u: %s", *port, strerror(e));
 	}
 	*port = ntohs(a.sin_port);
 	*ret = fd;
@@ -82,8 +83,8 @@ static void print_address(struct cli *c, json_t *r)
 
 	(void)c;
 	(void)uname(&u);
-	printf("%s\n\nIt opens once, in one browser on this machine, and ends with Ctrl-C here.\n"
-	       "For a browser elsewhere, first there:  ssh -L %lld:127.0.0.1:%lld %s\n",
+	printf("%s\n\nThis URL works once, in one browser on this machine. Press Ctrl-C to stop the server.\nTo use a "
+		"browser on another machine, first run there:  ssh -L %lld:127.0.0.1:%lld %s\n",
 		out_text(r, "address"), out_number(r, "port"), out_number(r, "port"), u.nodename);
 }
 

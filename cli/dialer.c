@@ -59,7 +59,7 @@ static int connect_to(struct dialer *d, const struct sockaddr *sa, socklen_t len
 
 	d->fd = socket(sa->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (d->fd < 0)
-		return fail(d, P2P_ERR_IO, "connect: no socket");
+		return fail(d, P2P_ERR_IO, "connect: cannot create a socket");
 	(void)setsockopt(d->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)); /* only speed */
 	if (connect(d->fd, sa, len) != 0 && errno != EINPROGRESS)
 		return fail(d, P2P_ERR_UNREACHABLE, "connect: not reachable");
@@ -67,7 +67,7 @@ static int connect_to(struct dialer *d, const struct sockaddr *sa, socklen_t len
 	do {
 		left = d->until - cli_clock_ms();
 		if (left <= 0)
-			return fail(d, P2P_ERR_TIMEOUT, "connect: no answer in time");
+			return fail(d, P2P_ERR_TIMEOUT, "connect: timed out");
 	} while (poll(&p, 1, left > INT32_MAX ? INT32_MAX : (int)left) <= 0);
 	(void)getsockopt(d->fd, SOL_SOCKET, SO_ERROR, &e, &size);
 	if (e)
@@ -96,7 +96,7 @@ static int connect_name(struct dialer *d, const char *address)
 
 	if (sscanf(address, "/dns%*[46]/%255[^/]/tcp/%7[0-9]", name, port) != 2 &&
 		sscanf(address, "/dns/%255[^/]/tcp/%7[0-9]", name, port) != 2)
-		return fail(d, P2P_ERR_UNSUPPORTED, "address: only tcp can be dialled from here");
+		return fail(d, P2P_ERR_UNSUPPORTED, "address: only TCP addresses can be dialled without a daemon");
 	if (strncmp(address, "/dns4/", 6) == 0)
 		hints.ai_family = AF_INET;
 	else if (strncmp(address, "/dns6/", 6) == 0)
@@ -145,18 +145,19 @@ static void take_event(struct dialer *d, const struct conn_event *ev)
 	case CONN_STREAM_IN: break;
 	case CONN_STREAM_ROOM: put_question(d); break;
 	case CONN_STREAM_REFUSED:
-		(void)fail(d, ev->err, ev->err == P2P_ERR_UNSUPPORTED ? "stream: the node does not speak that here"
+		(void)fail(d, ev->err, ev->err == P2P_ERR_UNSUPPORTED
+			? "stream: the node does not support this protocol"
 								    : "stream: refused");
 		break;
 	case CONN_STREAM_DATA:
 		if (ev->stream == d->stream && buf_put(d->answer, ev->data))
-			(void)fail(d, P2P_ERR_TOO_LARGE, "answer: too large");
+			(void)fail(d, P2P_ERR_TOO_LARGE, "response: too large");
 		d->done = d->done || memchr(ev->data.at, '\n', ev->data.len);
 		break;
 	case CONN_STREAM_END: d->done = d->done || ev->stream == d->stream; break;
 	case CONN_STREAM_RESET:
 		if (ev->stream == d->stream && !d->done)
-			(void)fail(d, P2P_ERR_RESET, "answer: the node gave none");
+			(void)fail(d, P2P_ERR_RESET, "response: the node reset the stream");
 		break;
 	case CONN_CLOSED:
 		if (!d->done && !d->err)
@@ -223,7 +224,7 @@ static void converse(struct dialer *d)
 		if (d->done || d->err)
 			return;
 		if (now >= d->until) {
-			(void)fail(d, P2P_ERR_TIMEOUT, "no answer in time");
+			(void)fail(d, P2P_ERR_TIMEOUT, "timed out");
 			return;
 		}
 		if (wake > d->until)
@@ -260,9 +261,10 @@ static int open_conn(struct dialer *d, const char *address, const struct key_pai
 	if (err)
 		return fail(d, err, "address: not a multiaddr");
 	if (!maddr_split_peer(&m, &opts.expected))
-		return fail(d, P2P_ERR_INVALID, "address: it has to end with /p2p/ID, so that nobody else is taken for it");
+		return fail(d, P2P_ERR_INVALID,
+			"address: must end with /p2p/ID, so that the node can be authenticated");
 	if (maddr_kind(&m) == MADDR_QUIC || strstr(address, "/udp/"))
-		return fail(d, P2P_ERR_UNSUPPORTED, "address: only tcp can be dialled from here");
+		return fail(d, P2P_ERR_UNSUPPORTED, "address: only TCP addresses can be dialled without a daemon");
 	err = maddr_to_ip(&m, &ip) == 0 ? connect_ip(d, &ip) : connect_name(d, address);
 	if (err)
 		return err;

@@ -30,9 +30,9 @@ static void look_at_config(struct doctor *d)
 	d->has_config = err == 0;
 	if (err == P2P_ERR_NOT_FOUND)
 		doctor_say(d, DOCTOR_FAIL, "config", "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING",
-			"there is no %s", d->config_path);
+			"%s does not exist", d->config_path);
 	else if (err == P2P_ERR_DENIED)
-		doctor_say(d, DOCTOR_WARN, "config", "use sudo", "you may not read %s", d->config_path);
+		doctor_say(d, DOCTOR_WARN, "config", "use sudo", "permission denied: cannot read %s", d->config_path);
 	else if (err)
 		doctor_say(d, DOCTOR_FAIL, "config", "what is wrong with it: p2posctl config check", "%s: %s", d->config_path,
 			r->count ? r->faults[0].message : err_text(err));
@@ -52,12 +52,13 @@ static void look_at_mode(struct doctor *d, const char *path, mode_t allowed, con
 
 	if (stat(path, &st) != 0) {
 		if (errno == EACCES)
-			doctor_say(d, DOCTOR_WARN, name, "use sudo", "you may not look at %s", path);
+			doctor_say(d, DOCTOR_WARN, name, "use sudo", "permission denied: cannot access %s", path);
 		return; /* what is not there is told of elsewhere */
 	}
 	snprintf(fix, sizeof(fix), "chmod %04o %s", (unsigned)allowed, path);
 	if (st.st_mode & 07777 & ~allowed)
-		doctor_say(d, DOCTOR_FAIL, name, fix, "%s has mode %04o, %04o at most is safe", path,
+		doctor_say(d, DOCTOR_FAIL, name, fix, "%s has mode %04o, but must not be more permissive than %04o",
+			path,
 			(unsigned)(st.st_mode & 07777), (unsigned)allowed);
 	else
 		doctor_say(d, DOCTOR_OK, name, NULL, "%s, mode %04o", path, (unsigned)(st.st_mode & 07777));
@@ -73,7 +74,7 @@ static void look_at_owner(struct doctor *d, const char *path)
 	if (strcmp(d->data_dir, CLI_STATE_DEFAULT) != 0 || !user || stat(path, &st) != 0 || st.st_uid == user->pw_uid)
 		return;
 	snprintf(fix, sizeof(fix), "chown %s %s", PLACE_SERVICE_USER, path);
-	doctor_say(d, DOCTOR_FAIL, "owner", fix, "%s belongs to uid %u, not to %s", path, (unsigned)st.st_uid,
+	doctor_say(d, DOCTOR_FAIL, "owner", fix, "%s is owned by uid %u, not by %s", path, (unsigned)st.st_uid,
 		PLACE_SERVICE_USER);
 }
 
@@ -95,15 +96,16 @@ static void look_at_clock(struct doctor *d)
 	int state = adjtimex(&t);
 
 	if (state < 0)
-		doctor_say(d, DOCTOR_WARN, "clock", NULL, "the kernel does not tell how good it is: %s", strerror(errno));
+		doctor_say(d, DOCTOR_WARN, "clock", NULL, "cannot read the clock status from the kernel: %s",
+			strerror(errno));
 	else if (state == TIME_ERROR || t.status & STA_UNSYNC)
 		doctor_say(d, DOCTOR_WARN, "clock", "timedatectl set-ntp true  (or install chrony)",
-			"not synchronised by NTP; heartbeats allow 5 min, signing 2 s is better");
+			"not synchronised by NTP; heartbeats tolerate 5 min of skew, but signing should be within 2 s");
 	else if (t.maxerror > CLOCK_ERROR_US_WARN)
 		doctor_say(d, DOCTOR_WARN, "clock", "chronyc tracking  (or timedatectl timesync-status)",
 			"synchronised, but it may be off by %.1f s", (double)t.maxerror / 1e6);
 	else
-		doctor_say(d, DOCTOR_OK, "clock", NULL, "synchronised, off by %.3f s at most", (double)t.maxerror / 1e6);
+		doctor_say(d, DOCTOR_OK, "clock", NULL, "synchronised, maximum error %.3f s", (double)t.maxerror / 1e6);
 }
 
 static bool speaks_quic(const struct doctor *d)
@@ -131,7 +133,7 @@ static void look_at_udp(struct doctor *d)
 			access("/usr/lib/sysctl.d/00-p2pos.conf", R_OK) == 0
 				? "sysctl --system  (file /usr/lib/sysctl.d/00-p2pos.conf is installed)"
 				: "sysctl -w net.core.rmem_max=7340032",
-			"net.core.rmem_max is %lld, QUIC wants %d", max, UDP_BUFFER_WANTED);
+			"net.core.rmem_max is %lld, but %d is recommended for QUIC", max, UDP_BUFFER_WANTED);
 	else
 		doctor_say(d, DOCTOR_OK, "udp buffers", NULL, "net.core.rmem_max is %lld", max);
 }
@@ -144,18 +146,21 @@ static void look_at_disk(struct doctor *d)
 	if (statvfs(d->data_dir, &fs) != 0) {
 		doctor_say(d, errno == EACCES ? DOCTOR_WARN : DOCTOR_FAIL, "disk",
 			errno == EACCES ? "use sudo" : "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING",
-			"cannot look at %s: %s", d->data_dir, strerror(errno));
+			"cannot access %s: %s", d->data_dir, strerror(errno));
 		return;
 	}
 	room = (unsigned long long)fs.f_bavail * fs.f_frsize;
 	if (fs.f_flag & ST_RDONLY)
-		doctor_say(d, DOCTOR_FAIL, "disk", "mount it writable", "the file system of %s is read-only", d->data_dir);
+		doctor_say(d, DOCTOR_FAIL, "disk", "remount it read-write",
+			"the file system of %s is read-only", d->data_dir);
 	else if (room < DISK_BYTES_FAIL)
-		doctor_say(d, DOCTOR_FAIL, "disk", "make room there", "%llu MiB free in %s: history stops", room >> 20,
+		doctor_say(d, DOCTOR_FAIL, "disk", "free up disk space",
+			"only %llu MiB free in %s: history cannot be recorded", room >> 20,
 			d->data_dir);
 	else
 		doctor_say(d, room < DISK_BYTES_WARN ? DOCTOR_WARN : DOCTOR_OK, "disk",
-			room < DISK_BYTES_WARN ? "make room there" : NULL, "%llu MiB free in %s", room >> 20, d->data_dir);
+			room < DISK_BYTES_WARN ? "free up disk space"
+			: NULL, "%llu MiB free in %s", room >> 20, d->data_dir);
 }
 
 void doctor_look_at_machine(struct doctor *d)

@@ -61,7 +61,7 @@ static void ask_proof(struct doctor *d, const json_t *status)
 	if (!json_is_object(p))
 		return;
 	if (days < 0)
-		doctor_say(d, DOCTOR_FAIL, "admin proof", fix, "it ended %lld days ago", -days);
+		doctor_say(d, DOCTOR_FAIL, "admin proof", fix, "expired %lld days ago", -days);
 	else
 		doctor_say(d, days < PROOF_DAYS_WARN ? DOCTOR_WARN : DOCTOR_OK, "admin proof",
 			days < PROOF_DAYS_WARN ? fix : NULL, "valid for %lld more days", days);
@@ -78,7 +78,7 @@ static void judge_certificate(struct doctor *d, const json_t *wss)
 		doctor_say(d, DOCTOR_FAIL, "certificate", NULL, "%s", out_text(wss, "fault"));
 	else if (days < PROOF_DAYS_WARN)
 		doctor_say(d, days < 0 ? DOCTOR_FAIL : DOCTOR_WARN, "certificate", NULL,
-			days < 0 ? "it has ended: browsers refuse it" : "it ends within %lld days", days + 1);
+			days < 0 ? "expired: browsers will reject it" : "expires within %lld days", days + 1);
 	else
 		doctor_say(d, DOCTOR_OK, "certificate", NULL, "valid for %lld more days", days);
 }
@@ -126,11 +126,12 @@ static void ask_clocks(struct doctor *d, const json_t *status)
 	qsort(skew, votes, sizeof(skew[0]), by_value);
 	off = -skew[votes / 2];
 	if (off > SKEW_MS_MAX || off < -SKEW_MS_MAX)
-		doctor_say(d, DOCTOR_FAIL, "clock offset", "timedatectl set-ntp true; to set it at once: chronyc makestep",
+		doctor_say(d, DOCTOR_FAIL, "clock offset",
+			"timedatectl set-ntp true; to correct the clock immediately: chronyc makestep",
 			"%.1f s %s %zu other members", (double)(off < 0 ? -off : off) / 1000.0,
 			off < 0 ? "behind" : "ahead of", n);
 	else
-		doctor_say(d, DOCTOR_OK, "clock offset", NULL, "%lld ms against %zu other members", off, n);
+		doctor_say(d, DOCTOR_OK, "clock offset", NULL, "%lld ms relative to %zu other members", off, n);
 }
 
 /* ---- descriptors ---- */
@@ -180,7 +181,7 @@ static const char *own_record(const json_t *addresses, const char *peer_id, char
 
 			if (fix[0] || !a || strncmp(a, "/ip4/0.0.0.0/", 13) == 0 || strncmp(a, "/ip6/::/", 8) == 0)
 				continue;
-			snprintf(fix, size, "add: dnsaddr=%s%s%s", a, strstr(a, "/p2p/") ? "" : "/p2p/",
+			snprintf(fix, size, "add this TXT record: dnsaddr=%s%s%s", a, strstr(a, "/p2p/") ? "" : "/p2p/",
 				strstr(a, "/p2p/") ? "" : peer_id);
 		}
 	return fix;
@@ -202,18 +203,19 @@ static void judge_name(struct doctor *d, const json_t *n, const char *peer_id, c
 		doctor_say(d, DOCTOR_FAIL, "dns", "check dns.servers and /etc/resolv.conf", "%s: %s%s%s", name,
 			out_text(n, "error"), https ? "; over HTTPS: " : "", https ? https : "");
 	else if (https)
-		doctor_say(d, DOCTOR_WARN, "dns", NULL, "%s is found by the name servers alone; over HTTPS: %s", name,
+		doctor_say(d, DOCTOR_WARN, "dns", NULL, "%s resolves only through plain DNS; over HTTPS: %s", name,
 			https);
 	else if (bad)
-		doctor_say(d, DOCTOR_WARN, "dns", "p2posctl bootstrap resolve", "%s: %zu of %zu records are of no use", name,
+		doctor_say(d, DOCTOR_WARN, "dns", "p2posctl bootstrap resolve", "%s: %zu of %zu records are invalid",
+			name,
 			bad, json_array_size(records));
 	else if (!names_us && (d->is_first || !json_array_size(records)))
 		doctor_say(d, DOCTOR_FAIL, "dns", *add ? add : NULL, "_dnsaddr.%s has no record for this node", name);
 	else if (!names_us) /* a few of the members are enough there */
-		doctor_say(d, DOCTOR_OK, "dns", NULL, "_dnsaddr.%s names other nodes, %zu records", name,
+		doctor_say(d, DOCTOR_OK, "dns", NULL, "_dnsaddr.%s lists other nodes, %zu records", name,
 			json_array_size(records));
 	else
-		doctor_say(d, DOCTOR_OK, "dns", NULL, "_dnsaddr.%s names this node, %zu records", name,
+		doctor_say(d, DOCTOR_OK, "dns", NULL, "_dnsaddr.%s lists this node, %zu records", name,
 			json_array_size(records));
 }
 
@@ -231,14 +233,14 @@ static void ask_dns(struct doctor *d, const json_t *addresses, const char *peer_
 		r = ask(d, "bootstrap.resolve", json_pack("{s:s}", "name", out_text(e, "address")), RESOLVE_MS);
 		if (!r)
 			doctor_say(d, DOCTOR_FAIL, "dns", "check dns.servers and /etc/resolv.conf",
-				"%s gives no answer", out_text(e, "address"));
+				"the lookup of %s failed", out_text(e, "address"));
 		json_array_foreach(json_object_get(r, "names"), k, n)
 			judge_name(d, n, peer_id, add);
 		json_decref(r);
 	}
 	if (list && entries == 0)
 		doctor_say(d, DOCTOR_OK, "bootstrap", NULL,
-			"init_connections is empty: members are found at the addresses where they were seen");
+			"init_connections is empty: members are dialled at their last known addresses");
 	json_decref(list);
 }
 
@@ -284,11 +286,11 @@ static bool judge_from_outside(struct doctor *d, const json_t *reach, const char
 	if (!who)
 		who = out_peer(d->c, out_text(a, "checked_by"), peer);
 	if (strcmp(out_text(a, "state"), "public") == 0)
-		doctor_say(d, DOCTOR_OK, name, NULL, "reachable from outside: %s has tried", who);
+		doctor_say(d, DOCTOR_OK, name, NULL, "reachable from outside, checked by %s", who);
 	else if (json_is_true(json_object_get(a, "router")))
-		doctor_say(d, DOCTOR_OK, name, NULL, "open here; the router before this machine lets nobody in");
+		doctor_say(d, DOCTOR_OK, name, NULL, "listening; the router blocks inbound connections");
 	else
-		doctor_say(d, DOCTOR_WARN, name, fix, "open here, but members outside cannot dial it; %s has tried", who);
+		doctor_say(d, DOCTOR_WARN, name, fix, "listening, but not reachable from outside, checked by %s", who);
 	return true;
 }
 
@@ -303,23 +305,24 @@ static void judge_port(struct doctor *d, const char *address, const json_t *peer
 	if (!at)
 		return;
 	snprintf(name, sizeof(name), "port %d/%s", port, quic ? "udp" : "tcp");
-	snprintf(fix, sizeof(fix), "open %s port %d in every firewall before this machine", quic ? "UDP" : "TCP", port);
+	snprintf(fix, sizeof(fix), "open %s port %d in every firewall in front of this machine",
+		quic ? "UDP" : "TCP", port);
 	snprintf(at_port, sizeof(at_port), "/%s/%d", quic ? "udp" : "tcp", port);
 	if (!wss && judge_from_outside(d, reach, name, at_port, fix))
 		return;
 	if (who)
 		doctor_say(d, DOCTOR_OK, name, NULL, "reachable from %s", out_peer(d->c, who, peer));
 	else if (wss)
-		doctor_say(d, DOCTOR_OK, name, NULL, "open here, for browsers");
+		doctor_say(d, DOCTOR_OK, name, NULL, "listening, for browsers");
 	else if (alone)
-		doctor_say(d, DOCTOR_OK, name, NULL, "open here; no other member is connected that could tell more");
+		doctor_say(d, DOCTOR_OK, name, NULL, "listening; not tested, because no other member is connected");
 	else if (came_in(peers, quic ? "tcp" : "quic-v1"))
-		doctor_say(d, DOCTOR_OK, name, NULL, "open; members come in over %s, nobody needed this one yet",
+		doctor_say(d, DOCTOR_OK, name, NULL, "listening; not used yet, because members connect over %s",
 			quic ? "TCP" : "QUIC");
 	else if (d->is_first)
-		doctor_say(d, DOCTOR_WARN, name, fix, "open here, but no member has come in through it");
+		doctor_say(d, DOCTOR_WARN, name, fix, "listening, but no member has connected to this port");
 	else /* whom this node dials has no reason to */
-		doctor_say(d, DOCTOR_OK, name, NULL, "open here; this node dialled all members itself");
+		doctor_say(d, DOCTOR_OK, name, NULL, "listening; all member connections are outbound");
 }
 
 /* What the router before this machine was asked for. Whether it does so is said of each port. */
@@ -329,10 +332,11 @@ static void judge_mapping(struct doctor *d, const json_t *mapping)
 	size_t i;
 
 	if (json_is_true(json_object_get(mapping, "silent")))
-		doctor_say(d, DOCTOR_OK, "port mapping", NULL, "the router answers to none of PCP, NAT-PMP and UPnP");
+		doctor_say(d, DOCTOR_OK, "port mapping", NULL, "the router does not respond to PCP, NAT-PMP or UPnP");
 	json_array_foreach(json_object_get(mapping, "ports"), i, p)
 		if (json_is_string(json_object_get(p, "address")))
-			doctor_say(d, DOCTOR_OK, "port mapping", NULL, "the router forwards %s, by %s", out_text(p, "address"),
+			doctor_say(d, DOCTOR_OK, "port mapping", NULL, "the router forwards %s (%s)",
+				out_text(p, "address"),
 				out_text(mapping, "protocol"));
 		else if (json_is_string(json_object_get(p, "error")))
 			doctor_say(d, DOCTOR_OK, "port mapping", NULL, "the router does not forward port %lld/%s: %s", number(p, "port"),
@@ -359,7 +363,8 @@ void doctor_ask_node(struct doctor *d)
 	const char *peer_id = out_text(json_object_get(status, "node"), "peer_id");
 
 	if (!status) {
-		doctor_say(d, DOCTOR_WARN, "daemon", "once more in a moment: p2posctl doctor", "it is still starting");
+		doctor_say(d, DOCTOR_WARN, "daemon", "try again in a moment: p2posctl doctor",
+			"p2posd is still starting");
 		json_decref(addresses);
 		return;
 	}
@@ -393,8 +398,8 @@ void doctor_try_peer(struct doctor *d, const char *address)
 	size_t i;
 
 	if (!r) {
-		doctor_say(d, DOCTOR_FAIL, "peer", "a multiaddr, as /ip4/192.0.2.7/tcp/4100/p2p/12D3KooW…",
-			"%s cannot be dialled", address);
+		doctor_say(d, DOCTOR_FAIL, "peer", "use a multiaddr such as /ip4/192.0.2.7/tcp/4100/p2p/12D3KooW…",
+			"cannot dial %s", address);
 		return;
 	}
 	json_array_foreach(json_object_get(r, "steps"), i, s) {
@@ -403,10 +408,11 @@ void doctor_try_peer(struct doctor *d, const char *address)
 		snprintf(name, sizeof(name), "peer %.24s", out_text(s, "step"));
 		/* Of two connections to a peer one is closed, perhaps this one in the middle of the question. */
 		if (!ok && strcmp(out_text(s, "step"), "identify") == 0 && is_connected(d, out_text(r, "peer_id"))) {
-			doctor_say(d, DOCTOR_OK, name, NULL, "there is a connection to %s already", out_text(r, "peer_id"));
+			doctor_say(d, DOCTOR_OK, name, NULL, "already connected to %s", out_text(r, "peer_id"));
 			continue;
 		}
-		doctor_say(d, ok ? DOCTOR_OK : DOCTOR_FAIL, name, ok ? NULL : "is it up, and its port open? What is known of it: p2posctl explain",
+		doctor_say(d, ok ? DOCTOR_OK : DOCTOR_FAIL, name, ok ? NULL
+			: "check that the peer is running and its port is open; for details: p2posctl explain",
 			"%s%s%.1f ms%s%s", json_is_string(json_object_get(s, "address")) ? out_text(s, "address") : "",
 			json_is_string(json_object_get(s, "address")) ? "  " : "",
 			json_number_value(json_object_get(s, "ms")), ok ? "" : "  ", ok ? "" : out_text(s, "error"));

@@ -91,11 +91,11 @@ int help_unknown(struct cli *c, const char *first, const char *second)
 		}
 	}
 	if (near && !cli_is_noun(first) && strchr(near, ' ') && text_distance(typed, near, 4) >= 4)
-		snprintf(hint, sizeof(hint), "did you mean '%.*s'? All commands: p2posctl --help",
+		snprintf(hint, sizeof(hint), "did you mean '%.*s'? List the commands: p2posctl --help",
 			(int)strcspn(near, " "), near);
 	else
-		snprintf(hint, sizeof(hint), near ? "did you mean '%s'? All commands: p2posctl --help"
-						  : "%sall commands: p2posctl --help",
+		snprintf(hint, sizeof(hint), near ? "did you mean '%s'? List the commands: p2posctl --help"
+						  : "%slist the commands: p2posctl --help",
 			near ? near : "");
 	return out_fail(c, CLI_USAGE, hint, "unknown command '%s'", typed);
 }

@@ -22,8 +22,9 @@ static bool is_place(const char *which, size_t *ret_at)
 static int fail_unknown(struct cli *c, const char *which)
 {
 	return out_fail_error(c, RPC_ERR_NOT_FOUND,
-		"those that it has: p2posctl member history; would another be taken: p2posctl member verify @FILE", NULL,
-		"this node has accepted no snapshot %s", which);
+		"list the accepted snapshots: p2posctl member history; or check a snapshot file: p2posctl member "
+		"verify @FILE", NULL,
+		"snapshot %s is not in this node's history", which);
 }
 
 /* The list with an entry at that place. */
@@ -83,7 +84,8 @@ int history_find(struct cli *c, const char *which, json_t **ret_list, size_t *re
 		return 0;
 	}
 	json_decref(list);
-	return found ? out_fail(c, CLI_USAGE, "write more of the hash", "%zu snapshots begin with %s", found, which)
+	return found ? out_fail(c, CLI_USAGE, "write more of the hash", "%zu snapshot hashes start with %s",
+		found, which)
 		     : fail_unknown(c, which);
 }
 
@@ -93,7 +95,7 @@ int history_parse(struct cli *c, json_t *take_export, struct snapshot *ret)
 	int code = 0;
 
 	if (!text || snapshot_parse(bytes_str(text), ret, NULL))
-		code = out_fail(c, CLI_PROTOCOL, NULL, "the daemon gave no snapshot");
+		code = out_fail(c, CLI_PROTOCOL, NULL, "the daemon's response contains no valid snapshot");
 	free(text);
 	json_decref(take_export);
 	return code;

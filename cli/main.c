@@ -31,7 +31,7 @@ int main(int argc, char **argv)
 	int code;
 
 	if (sodium_init() < 0) {
-		fprintf(stderr, "p2posctl: no source of randomness\n");
+		fprintf(stderr, "p2posctl: cannot initialise the random number generator\n");
 		return CLI_SOFTWARE;
 	}
 	/* Ending in the middle of a change because nobody reads would be worse than printing in vain. */

@@ -72,7 +72,7 @@ static void show(struct cli *c, const struct nearby_clusters *all)
 	}
 	out_table_print(t);
 	if (all->was_cut)
-		out_note(c, "more than %d clusters answered; the rest is left out", NEARBY_CLUSTERS_MAX);
+		out_note(c, "more than %d clusters responded; the rest are not shown", NEARBY_CLUSTERS_MAX);
 }
 
 static int take(const struct nearby_cluster *n, struct join_token *ret)
@@ -88,7 +88,8 @@ static int take(const struct nearby_cluster *n, struct join_token *ret)
 
 static int choose(struct cli *c, const struct nearby_clusters *all, struct join_token *ret)
 {
-	static const char cure[] = "compare the fingerprint with that of \"p2posctl node id\" on a member, then: p2posctl join --local --yes --key FINGERPRINT";
+	static const char cure[] = "compare the fingerprint with the output of \"p2posctl node id\" on a member, then "
+		"run: p2posctl join --local --yes --key FINGERPRINT";
 	const char *key = cli_value(c, "key");
 	const struct nearby_cluster *meant = all->count == 1 ? &all->at[0] : NULL;
 	bool asked = false;
@@ -97,18 +98,22 @@ static int choose(struct cli *c, const struct nearby_clusters *all, struct join_
 		if (is_meant(&all->at[i], key))
 			meant = &all->at[i];
 	if (key && (!meant || !is_meant(meant, key)))
-		return out_fail_reason(c, CLI_DATAERR, 0, "other_key", cure, as_json(all), "no cluster here has the key %s", key);
+		return out_fail_reason(c, CLI_DATAERR, 0, "other_key", cure, as_json(all),
+			"no cluster on the local network has the key %s", key);
 	if (key && c->yes)
 		return take(meant, ret);
 	show(c, all);
 	/* --yes alone would trust whoever answered first. */
 	if (meant && !c->yes &&
-		out_confirm(c, "Join it, if a member shows the same fingerprint (p2posctl node id)?", &asked))
+		out_confirm(c,
+		"Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]",
+		&asked))
 		return take(meant, ret);
 	if (asked)
 		return out_fail(c, CLI_FAILED, NULL, "nothing was changed");
 	return out_fail_reason(c, CLI_USAGE, 0, "not_compared", cure, as_json(all),
-		meant || c->yes ? "nobody has compared the key" : "there are several clusters: say which one");
+		meant || c->yes ? "the cluster's fingerprint has not been verified"
+		: "several clusters were found: choose one with --key");
 }
 
 int nearby_choose(struct cli *c, struct join_token *ret)
@@ -116,15 +121,16 @@ int nearby_choose(struct cli *c, struct join_token *ret)
 	struct nearby_clusters *all = xcalloc(1, sizeof(*all));
 	int err, code;
 
-	out_note(c, "looking for clusters on this network segment ...");
+	out_note(c, "looking for clusters on the local network ...");
 	err = nearby_ask(all);
 	if (err)
-		code = out_fail(c, CLI_UNAVAILABLE, "join with a string from any member: p2posctl node join-string",
-			"no network interface can be asked: %s", strerror(err));
+		code = out_fail(c, CLI_UNAVAILABLE,
+			"use a join string instead; print it on any member: p2posctl node join-string",
+			"cannot send an mDNS query on any network interface: %s", strerror(err));
 	else if (!all->count)
 		code = out_fail(c, CLI_UNAVAILABLE,
-			"members answer whose configuration has it, which it does after: p2posctl config set discover.mdns on",
-			"no cluster answered on this network segment");
+			"enable mDNS discovery on a member: p2posctl config set discover.mdns on",
+			"no cluster responded on the local network");
 	else
 		code = choose(c, all, ret);
 	free(all);

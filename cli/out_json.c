@@ -58,7 +58,7 @@ static int print_field(struct cli *c, const json_t *result)
 	const json_t *v = value_at(result, c->field);
 
 	if (!v)
-		return out_fail(c, CLI_FAILED, "--json instead of --field shows what there is",
+		return out_fail(c, CLI_FAILED, "use --json instead of --field to see all fields",
 			"the result has no field '%s'", c->field);
 	if (json_is_string(v))
 		puts(json_string_value(v));
@@ -72,7 +72,8 @@ int out_result(struct cli *c, json_t *take_result, int code, out_printer *print)
 	int err = 0;
 
 	if (!take_result) /* jansson makes nothing out of a text that is no UTF-8, such as a path */
-		return out_fail(c, CLI_DATAERR, NULL, "it is done, but a name in the result is not in UTF-8 and cannot be told");
+		return out_fail(c, CLI_DATAERR, NULL, "the command completed, but its result contains a name that is "
+			"not valid UTF-8 and cannot be printed");
 	if (c->field) {
 		err = print_field(c, take_result);
 	} else if (c->json) {
@@ -102,17 +103,18 @@ bool out_line(struct cli *c, json_t *doc, out_printer *print)
 static const char *hint_of(int code)
 {
 	switch (code) {
-	case CLI_USAGE: return "all commands: p2posctl --help; the options of one: p2posctl COMMAND --help";
-	case CLI_DATAERR: return "look into the file or the text that was given: it is not what it should be";
+	case CLI_USAGE: return
+		"list the commands: p2posctl --help; or show the options of one: p2posctl COMMAND --help";
+	case CLI_DATAERR: return "check the contents of the file or argument that you gave";
 	case CLI_NOINPUT: return "check the path; @FILE names a file, - is standard input";
 	case CLI_CANTCREAT:
-	case CLI_IOERR: return "check the directory, its free space and who may write there";
+	case CLI_IOERR: return "check that the directory exists, is writable and has free space";
 	case CLI_TEMPFAIL: return "try again, or allow more time: --timeout 1m";
-	case CLI_PROTOCOL: return "do both programs have one version: p2posctl version";
-	case CLI_NOPERM: return "use sudo, or become a user who may read it";
+	case CLI_PROTOCOL: return "check that p2posd and this client have the same version: p2posctl version";
+	case CLI_NOPERM: return "use sudo, or run this as a user with read access";
 	case CLI_CONFIG: return "what is wrong with it: p2posctl config check";
 	case CLI_SOFTWARE: return "this is a bug: please report it with what this gathers: p2posctl debug bundle";
-	default: return "the state of the node: p2posctl explain";
+	default: return "check the state of the node: p2posctl explain";
 	}
 }
 

@@ -100,7 +100,8 @@ void out_contested(const json_t *members)
 		int len = name ? (int)strcspn(name, "?") : 0;
 
 		if (name && name[len])
-			printf("\n%s: that was another member's name; if it is the right one: p2posctl member accept-name %.*s %s\n",
+			printf("\n%s: this name belonged to another member; if the change is intended: p2posctl member "
+				"accept-name %.*s %s\n",
 				name, len, name, out_text(m, "peer_id"));
 	}
 }

@@ -31,7 +31,7 @@ static int type_line(struct cli *c, const char *question, struct buf *out)
 	ssize_t n = -1;
 
 	if (tcgetattr(STDIN_FILENO, &before))
-		return out_fail(c, CLI_NOINPUT, NULL, "the terminal: %s", strerror(errno));
+		return out_fail(c, CLI_NOINPUT, NULL, "cannot read from the terminal: %s", strerror(errno));
 	(void)sigaction(SIGINT, &ends, &old_int);
 	(void)sigaction(SIGTERM, &ends, &old_term);
 	hidden = before;
@@ -72,15 +72,16 @@ static int read_words(struct cli *c, const char *where, const char *question, st
 int passphrase_new(struct cli *c, const char *where, struct buf *out)
 {
 	struct buf again = BUF_SECRET(PASSPHRASE_TEXT_MAX);
-	int code = read_words(c, where, "Passphrase for the bundle", out);
+	int code = read_words(c, where, "New passphrase for the bundle", out);
 
 	if (!code && !passphrase_is_strong(buf_bytes(out)))
-		return out_fail(c, CLI_USAGE, "take several words, at least 8 characters", "the passphrase is too short, or much too long");
+		return out_fail(c, CLI_USAGE, "use at least 8 characters, preferably several words",
+			"the passphrase is too short or too long");
 	if (!code && strcmp(where, "-") == 0 && isatty(STDIN_FILENO)) {
-		code = type_line(c, "Once more", &again);
+		code = type_line(c, "Repeat the passphrase", &again);
 		cut_line(&again);
 		if (!code && !bytes_eq(buf_bytes(out), buf_bytes(&again)))
-			code = out_fail(c, CLI_USAGE, NULL, "those were two different passphrases; nothing was written");
+			code = out_fail(c, CLI_USAGE, NULL, "the passphrases do not match; nothing was written");
 	}
 	buf_deinit(&again);
 	return code;
@@ -92,15 +93,17 @@ int passphrase_unseal(struct cli *c, const char *where, const char *name, struct
 	int code, err;
 
 	if (!where && (c->no_input || !isatty(STDIN_FILENO)))
-		return out_fail(c, CLI_USAGE, "take the key out of it first: p2posctl admin import BUNDLE --passphrase @FILE --out DIR",
-			"%s is under a passphrase, and nobody is there to type it", name);
-	code = read_words(c, where ? where : "-", "Passphrase of the bundle", &words);
+		return out_fail(c, CLI_USAGE,
+			"extract the key first: p2posctl admin import BUNDLE --passphrase @FILE --out DIR",
+			"%s is encrypted, and prompting for the passphrase is not possible", name);
+	code = read_words(c, where ? where : "-", "Passphrase for the bundle", &words);
 	if (!code) {
 		err = admin_bundle_unseal(text, buf_bytes(&words), ret);
 		if (err == P2P_ERR_CRYPTO)
-			code = out_fail(c, CLI_DATAERR, NULL, "that is not the passphrase of %s, or the bundle was altered", name);
+			code = out_fail(c, CLI_DATAERR, NULL,
+				"cannot decrypt %s: the passphrase is wrong, or the bundle was modified", name);
 		else if (err)
-			code = out_fail(c, CLI_DATAERR, NULL, "%s cannot be opened: %s", name, err_text(err));
+			code = out_fail(c, CLI_DATAERR, NULL, "cannot decrypt %s: %s", name, err_text(err));
 	}
 	buf_deinit(&words);
 	return code;

@@ -27,8 +27,8 @@ static int refuse_several(struct cli *c, const char *word, json_t *take_found)
 
 	json_array_foreach(take_found, i, id)
 		(void)buf_printf(&names, "%s%s", i ? ", " : "", json_string_value(id));
-	code = out_fail_reason(c, CLI_USAGE, 0, "ambiguous", "write more of it, or the whole id",
-		json_pack("{s:o}", "candidates", take_found), "'%s' fits several peers: %s", word, buf_cstr(&names));
+	code = out_fail_reason(c, CLI_USAGE, 0, "ambiguous", "give a longer prefix, or the full ID",
+		json_pack("{s:o}", "candidates", take_found), "'%s' matches several peers: %s", word, buf_cstr(&names));
 	buf_deinit(&names);
 	return code;
 }

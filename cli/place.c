@@ -38,7 +38,7 @@ int place_open(struct cli *c, struct place *ret)
 	if (access(CLI_STATE_DEFAULT, W_OK) == 0)
 		return 0;
 	return out_fail(c, errno == ENOENT ? CLI_CANTCREAT : CLI_NOPERM,
-		"it is there after install.sh, for root; for a node of your own: --data-dir DIR",
+		"install p2pos and run this as root; or set up a standalone node: --data-dir DIR",
 		"cannot write to %s: %s", CLI_STATE_DEFAULT, strerror(errno));
 }
 
@@ -55,7 +55,7 @@ static int refuse_owner(struct cli *c, const char *path)
 	struct buf hint = BUF_INIT;
 	int code;
 
-	(void)buf_printf(&hint, "if it is meant, give it to the service: chown p2pos:p2pos %s", path);
+	(void)buf_printf(&hint, "if this is the right file, change its owner: chown p2pos:p2pos %s", path);
 	code = out_fail(c, CLI_CONFIG, buf_cstr(&hint), "%s belongs to another user", path);
 	buf_deinit(&hint);
 	return code;
@@ -83,14 +83,15 @@ int place_hand_over(struct cli *c, const struct place *p, const char *path)
 		return 0;
 	user = getpwnam(PLACE_SERVICE_USER);
 	if (!user)
-		return out_fail(c, CLI_CANTCREAT, "to make it: ./install.sh", "there is no user " PLACE_SERVICE_USER);
+		return out_fail(c, CLI_CANTCREAT, "run the installer to create it: ./install.sh",
+			"missing system user " PLACE_SERVICE_USER);
 	if (lstat(path, &st) == 0 && st.st_uid == user->pw_uid)
 		return 0;
 	if (lstat(path, &st) == 0 && st.st_uid != 0)
 		return refuse_owner(c, path);
 	if (lchown(path, user->pw_uid, user->pw_gid) == 0)
 		return 0;
-	return out_fail(c, CLI_CANTCREAT, NULL, "cannot give %s to the user %s: %s", path,
+	return out_fail(c, CLI_CANTCREAT, NULL, "cannot change the owner of %s to %s: %s", path,
 		PLACE_SERVICE_USER, strerror(errno));
 }
 
@@ -107,8 +108,8 @@ int place_refuse_json(struct cli *c, const char *path)
 	struct buf hint = BUF_INIT;
 	int code;
 
-	(void)buf_printf(&hint, "where it is wrong: p2posctl config check %s", path);
-	code = out_fail(c, CLI_CONFIG, buf_cstr(&hint), "%s is there, but it is no JSON", path);
+	(void)buf_printf(&hint, "locate the error: p2posctl config check %s", path);
+	code = out_fail(c, CLI_CONFIG, buf_cstr(&hint), "%s exists, but is not valid JSON", path);
 	buf_deinit(&hint);
 	return code;
 }
@@ -142,7 +143,7 @@ int place_hand_over_config(struct cli *c, const struct place *p)
 	user = getpwnam(PLACE_SERVICE_USER);
 	if (user && chown(p->config, 0, user->pw_gid) == 0 && chmod(p->config, 0640) == 0)
 		return 0;
-	return out_fail(c, CLI_CANTCREAT, NULL, "cannot give %s to the group %s: %s", p->config,
+	return out_fail(c, CLI_CANTCREAT, NULL, "cannot change the group of %s to %s: %s", p->config,
 		PLACE_SERVICE_USER, user ? strerror(errno) : "no such user");
 }
 
@@ -172,8 +173,10 @@ int place_add_addresses(struct cli *c, json_t *config)
 
 			if (!good) {
 				json_decref(list);
-				return out_fail(c, CLI_USAGE, k == 0 ? "write HOST:PORT, [IPV6]:PORT or PORT"
-					: "write it like /ip4/192.0.2.7/tcp/4100", "--%s: '%s' is no address", options[k], v);
+				return out_fail(c, CLI_USAGE, k == 0 ? "use HOST:PORT, [IPV6]:PORT or PORT"
+					: "use a multiaddr such as /ip4/192.0.2.7/tcp/4100",
+					"--%s: '%s' is not a valid address",
+					options[k], v);
 			}
 			json_array_append_new(list, json_string(v));
 		}
@@ -304,7 +307,8 @@ void place_say_left_out(const struct cli *c, const json_t *result)
 	size_t i;
 
 	if (json_array_size(list))
-		out_note(c, "Left out, as there is no room (\"announce\" in the configuration chooses):");
+		out_note(c, "These addresses did not fit in the join string (set \"announce\" in the configuration to "
+			"choose):");
 	json_array_foreach(list, i, v)
 		out_note(c, "  %s", json_string_value(v));
 }

@@ -63,7 +63,7 @@ static bool holds_expected(struct publication *p, const char *to, const char *ex
 	} else if (err) {
 		failed(p, to, exit_of(err), err_name(err), why);
 	} else if (pull_answer_parse(buf_bytes(&answer), &a, NULL)) {
-		failed(p, to, CLI_PROTOCOL, "protocol", "its answer is no snapshot");
+		failed(p, to, CLI_PROTOCOL, "protocol", "the response is not a valid snapshot");
 	} else {
 		if (a.has_snapshot)
 			(void)text_hex(&hash, bytes_of(a.snapshot.hash, sizeof(a.snapshot.hash)));
@@ -71,9 +71,11 @@ static bool holds_expected(struct publication *p, const char *to, const char *ex
 		same = expected ? strcasecmp(expected, buf_cstr(&hash)) == 0
 				: !a.has_snapshot || !snapshot_is_unaware(p->s, &a.snapshot);
 		if (!same && !expected)
-			failed(p, to, CLI_FAILED, "snapshot_stale", "base changed: another admin changed the list that this one was made from");
+			failed(p, to, CLI_FAILED, "snapshot_stale",
+				"base changed: another admin changed the membership after this snapshot was planned");
 		else if (!same)
-			failed(p, to, CLI_FAILED, "snapshot_stale", "its current snapshot is another than the one expected");
+			failed(p, to, CLI_FAILED, "snapshot_stale",
+				"its current snapshot does not match --expect-hash");
 		pull_answer_deinit(&a);
 	}
 	buf_deinit(&answer);
@@ -96,7 +98,7 @@ static void push_to(struct publication *p, const char *to)
 	if (err)
 		failed(p, to, exit_of(err), err_name(err), why);
 	else if (push_answer_parse(buf_bytes(&answer), &a))
-		failed(p, to, CLI_PROTOCOL, "protocol", "its answer is none");
+		failed(p, to, CLI_PROTOCOL, "protocol", "invalid response");
 	else if (!a.applied && strcmp(a.result, PUSH_RESULT_BUSY) == 0)
 		failed(p, to, CLI_TEMPFAIL, "busy", a.error);
 	else if (!a.applied)
@@ -129,8 +131,8 @@ static int choose_identity(struct cli *c, struct publication *p)
 	if (cli_given(c, "admin-key"))
 		return secret_read_key(c, "the admin key", cli_value(c, "admin-key"), &p->identity);
 	if (cli_given(c, "expect-hash"))
-		return out_fail(c, CLI_USAGE, "name the admin's key too: --admin-key @FILE",
-			"only an admin may ask a node which snapshot it holds");
+		return out_fail(c, CLI_USAGE, "also specify the admin key: --admin-key @FILE",
+			"--expect-hash with --to requires the admin key, to query the node's current snapshot");
 	key_generate(c->rng, &p->identity);
 	return 0;
 }
@@ -149,8 +151,9 @@ int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 	if (snapshot_parse(text_trim(text), &s, &why)) {
 		json_decref(p.pushed);
 		json_decref(p.failed);
-		return out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, "to make one: p2posctl member sign DRAFT --admin-key @admin.key",
-			json_pack("{s:s}", "detail", snapshot_reason_name(why)), "that is no signed snapshot: %s",
+		return out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED,
+			"sign a draft first: p2posctl member sign DRAFT --admin-key @admin.key",
+			json_pack("{s:s}", "detail", snapshot_reason_name(why)), "not a signed snapshot: %s",
 			snapshot_reason_text(why));
 	}
 	p.s = &s;
@@ -165,8 +168,9 @@ int publish_straight(struct cli *c, struct bytes text, out_printer *print)
 	snapshot_deinit(&s);
 	if (!code && !p.applied) {
 		json_decref(r);
-		code = out_fail_reason(c, p.code, 0, "publish_failed", "is the address right? Would it be taken: p2posctl member verify @FILE",
-			json_pack("{s:O}", "failed", p.failed), "no node took it: %s", p.error);
+		code = out_fail_reason(c, p.code, 0, "publish_failed",
+			"check the address, and verify the snapshot: p2posctl member verify @FILE",
+			json_pack("{s:O}", "failed", p.failed), "no node accepted the snapshot: %s", p.error);
 		r = NULL;
 	}
 	json_decref(p.pushed);

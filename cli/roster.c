@@ -31,8 +31,8 @@ static bool may_be_id(struct bytes word)
 
 static int refuse_line(struct cli *c, const char *where, size_t line, struct bytes text)
 {
-	return out_fail_reason(c, CLI_DATAERR, 0, "data_invalid", "one peer id a line; # begins a comment",
-		json_pack("{s:I}", "line", (json_int_t)line), "%s: line %zu is no peer id: %.*s", where, line,
+	return out_fail_reason(c, CLI_DATAERR, 0, "data_invalid", "write one peer ID per line; # starts a comment",
+		json_pack("{s:I}", "line", (json_int_t)line), "%s: line %zu is not a peer ID: %.*s", where, line,
 		(int)text.len, (const char *)text.at);
 }
 
@@ -73,7 +73,7 @@ int roster_read(struct cli *c, const char *where, json_t **ret)
 {
 	struct buf text = BUF_WITH_MAX(BYTES_MAX);
 	json_t *doc = NULL, *members;
-	int code = secret_read(c, "the list", where, SECRET_PLAIN, &text);
+	int code = secret_read(c, "the member list", where, SECRET_PLAIN, &text);
 
 	if (!code)
 		doc = json_loadb((const char *)text.data, text.len, 0, NULL);

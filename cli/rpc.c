@@ -95,16 +95,16 @@ static int fail_connect(struct cli *c, const char *path, int e)
 	if (e == EACCES || e == EPERM)
 		return out_fail_error(c, RPC_ERR_PERMISSION_DENIED,
 			"use sudo, or join the group of the service: usermod -aG p2pos YOU", NULL,
-			"you may not open %s", path);
+			"permission denied: cannot open %s", path);
 	if (e == ENAMETOOLONG)
-		return out_fail(c, CLI_USAGE, "a socket path has 107 characters at most",
-			"the path of the socket is too long: %s", path);
+		return out_fail(c, CLI_USAGE, "use a socket path of at most 107 characters",
+			"the socket path is too long: %s", path);
 	if (absent_has_no_config(c, config))
 		return out_fail(c, CLI_UNAVAILABLE, ABSENT_MAKE_ONE,
 			"p2posd is not running (no %s at %s): there is no configuration (%s)",
 			e == ENOENT ? "socket" : "answer", path, config);
 	return out_fail(c, CLI_UNAVAILABLE,
-		"start it:  systemctl start p2posd        why it stopped:  journalctl -u p2posd -n 30",
+		"start it: systemctl start p2posd; see why it stopped: journalctl -u p2posd -n 30",
 		"p2posd is not running (no %s at %s)", e == ENOENT ? "socket" : "answer", path);
 }
 
@@ -243,12 +243,13 @@ static int fail_exchange(struct cli *c, int err, const char *method)
 {
 	if (err == P2P_ERR_TIMEOUT)
 		return out_fail_error(c, RPC_ERR_TIMEOUT,
-			"try again, or allow more time: --timeout 1m", NULL, "no answer to %s in time", method);
+			"try again, or allow more time: --timeout 1m", NULL, "timed out waiting for the response to %s",
+			method);
 	if (err == P2P_ERR_PROTOCOL)
-		return out_fail(c, CLI_PROTOCOL, "is this the socket of p2posd?",
-			"nonsense came from %s", rpc_socket_path(c));
-	return out_fail(c, CLI_UNAVAILABLE, "why it stopped:  journalctl -u p2posd -n 30",
-		"p2posd closed the connection while it was asked %s", method);
+		return out_fail(c, CLI_PROTOCOL, "check that this is the control socket of p2posd",
+			"invalid response from %s", rpc_socket_path(c));
+	return out_fail(c, CLI_UNAVAILABLE, "see why it stopped: journalctl -u p2posd -n 30",
+		"p2posd closed the connection during the request %s", method);
 }
 
 static int exit_of(const struct rpc_reply *r)
@@ -269,7 +270,7 @@ static int fail_reply(struct cli *c, const struct rpc_reply *r)
 	if (r->code == RPC_ERR_PARAMS && param_error_restate(c, data, message, &restated)) {
 		message = buf_cstr(&restated);
 		/* The daemon's general hint describes the RPC method, which the user did not call directly. */
-		snprintf(hint, sizeof(hint), "its options: p2posctl %s --help", c->command->words);
+		snprintf(hint, sizeof(hint), "list the options: p2posctl %s --help", c->command->words);
 		if (strcmp(r->hint, rpc_error_find(r->code)->hint) == 0)
 			advice = hint;
 	}

@@ -50,8 +50,8 @@ int secret_read_bytes(struct cli *c, const char *what, const char *where, enum s
 	if (strcmp(where, "-") == 0)
 		return read_fd(c, STDIN_FILENO, "standard input", out);
 	if (where[0] != '@' && form == SECRET_MARKED)
-		return out_fail(c, CLI_USAGE, "write @FILE, or - for standard input",
-			"%s is never given as a word of the command line", what);
+		return out_fail(c, CLI_USAGE, "use @FILE, or - for standard input",
+			"%s cannot be given directly on the command line", what);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return out_fail(c, errno == EACCES ? CLI_NOPERM : CLI_NOINPUT, NULL, "cannot open %s (%s): %s",
@@ -101,19 +101,21 @@ int secret_read_key(struct cli *c, const char *what, const char *where, struct k
 	int code = secret_read(c, what, where, SECRET_MARKED, &text);
 
 	if (!code && key_private_parse_text(buf_bytes(&text), ret))
-		code = out_fail(c, CLI_DATAERR, "it is one line of base64; to make one: p2posctl key generate",
-			"%s: %s is no Ed25519 private key", what, where);
+		code = out_fail(c, CLI_DATAERR,
+			"a key file contains one line of base64; to create one: p2posctl key generate",
+			"%s: %s is not an Ed25519 private key", what, where);
 	buf_deinit(&text);
 	return code;
 }
 
 static int refuse_key_file(struct cli *c, const char *path, int err)
 {
-	const char *hint = "a key is never replaced: restore it, or move it away to get a new one";
+	const char *hint = "keys are never overwritten: restore the file, or move it away to generate a new key";
 
 	if (err == P2P_ERR_INVALID)
-		return out_fail(c, CLI_CONFIG, hint, "%s is there, but it is no Ed25519 private key", path);
-	return out_fail(c, CLI_NOPERM, "a key is a plain file that only its owner may read", "cannot read %s: %s",
+		return out_fail(c, CLI_CONFIG, hint, "%s exists, but is not an Ed25519 private key", path);
+	return out_fail(c, CLI_NOPERM, "a key must be a regular file that only its owner can read",
+		"cannot read %s: %s",
 		path, err_text(err));
 }
 
@@ -122,7 +124,7 @@ static int refuse_open_key(struct cli *c, const char *path)
 	char hint[PATH_MAX + 16];
 
 	(void)snprintf(hint, sizeof(hint), "chmod 600 %s", path);
-	return out_fail(c, CLI_CONFIG, hint, "%s can be read by others", path);
+	return out_fail(c, CLI_CONFIG, hint, "%s is readable by other users", path);
 }
 
 int secret_keep_key(struct cli *c, const char *path, struct key_pair *ret)
@@ -166,7 +168,7 @@ static bool close_to_others(const char *path)
 
 static int refuse_write(struct cli *c, const char *path)
 {
-	return out_fail(c, CLI_CANTCREAT, "is the directory there, and writable for you?",
+	return out_fail(c, CLI_CANTCREAT, "check that the directory exists and that you can write to it",
 		"cannot write %s: %s", path, strerror(errno));
 }
 
@@ -186,8 +188,9 @@ int secret_create(struct cli *c, const char *path, struct bytes content)
 	else if (!close_to_others(path))
 		err = P2P_ERR_DENIED;
 	if (err == P2P_ERR_EXISTS)
-		return out_fail(c, CLI_CANTCREAT, "nothing was changed; name another place, or move it away",
-			"%s is there already, and a key is never replaced", path);
+		return out_fail(c, CLI_CANTCREAT,
+			"nothing was changed; choose another path, or move the existing file away",
+			"%s already exists, and keys are never overwritten", path);
 	return err ? refuse_write(c, path) : 0;
 }
 
@@ -218,7 +221,7 @@ int secret_mkdir(struct cli *c, const char *path)
 {
 	if (mkdir(path, 0700) == 0 || errno == EEXIST)
 		return 0;
-	return out_fail(c, CLI_CANTCREAT, NULL, "cannot make the directory %s: %s", path, strerror(errno));
+	return out_fail(c, CLI_CANTCREAT, NULL, "cannot create the directory %s: %s", path, strerror(errno));
 }
 
 char *secret_path(const char *dir, const char *name)
@@ -236,8 +239,8 @@ static int parse_proof(struct cli *c, const char *name, struct bytes text, struc
 
 	if (admin_proof_parse(text, ret) == 0)
 		return 0;
-	return out_fail(c, CLI_DATAERR, "it is the JSON in admin.proof",
-		"%s is no admin proof%s", name,
+	return out_fail(c, CLI_DATAERR, "use the JSON file admin.proof",
+		"%s is not a valid admin proof%s", name,
 		secret_json_flaw(text, flaw));
 }
 
@@ -283,8 +286,8 @@ static int take_key_text(struct cli *c, const char *where, struct bytes text, st
 		if (code)
 			return code;
 	} else if (err)
-		return out_fail(c, CLI_DATAERR, "give the file admin.key or admin.bundle",
-			"%s holds neither an Ed25519 private key nor a bundle", where);
+		return out_fail(c, CLI_DATAERR, "use the file admin.key or admin.bundle",
+			"%s is neither an Ed25519 private key nor an admin bundle", where);
 	ret->key = b.admin;
 	ret->proof = b.proof;
 	ret->has_proof = true;
@@ -303,7 +306,7 @@ int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *
 	memset(ret, 0, sizeof(*ret));
 	if (!where)
 		return out_fail_error(c, RPC_ERR_ADMIN_KEY_MISSING, "name its file: --admin-key @FILE",
-			NULL, "signing needs the admin key");
+			NULL, "signing requires the admin key");
 	code = secret_read(c, "the admin key", where, SECRET_MARKED, &text);
 	if (!code)
 		code = take_key_text(c, where, buf_bytes(&text), ret);
@@ -323,7 +326,8 @@ int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *
 	}
 	if (!code && !ret->has_proof)
 		code = out_fail_error(c, RPC_ERR_ADMIN_PROOF_INVALID,
-			"name its file: --admin-proof @FILE", NULL, "there is no proof for this admin key");
+			"specify the proof file: --admin-proof @FILE",
+			NULL, "no admin proof was found for this admin key");
 	if (code)
 		admin_deinit(ret);
 	return code;
@@ -340,8 +344,8 @@ int admin_read_proof(struct cli *c, const struct admin_proof *fallback, struct a
 	else if (fallback)
 		ret->proof = *fallback;
 	else
-		code = out_fail_error(c, RPC_ERR_ADMIN_PROOF_INVALID, "name its file: --admin-proof @FILE",
-			NULL, "which admin is to sign? There is no proof at hand");
+		code = out_fail_error(c, RPC_ERR_ADMIN_PROOF_INVALID, "specify the proof file: --admin-proof @FILE",
+			NULL, "--signer needs an admin proof to identify the admin, but none was found");
 	ret->has_proof = code == 0;
 	return code;
 }
@@ -396,7 +400,8 @@ int admin_validity_ms(struct cli *c, const char *valid, int64_t *ret_ms)
 {
 	if (cli_duration_ms(valid ? valid : "365d", ret_ms) == 0 && *ret_ms >= PROOF_VALID_MS_MIN)
 		return 0;
-	return out_fail(c, CLI_USAGE, "write it like 365d or 12h, at least 1m", "'%s' is no validity", valid);
+	return out_fail(c, CLI_USAGE, "use a duration of at least 1m, such as 365d or 12h",
+		"'%s' is not a valid lifetime for an admin proof", valid);
 }
 
 int admin_make_proof(struct cli *c, const struct key_pair *system, const struct key_pair *key,
@@ -416,8 +421,8 @@ int admin_make_proof(struct cli *c, const struct key_pair *system, const struct 
 	ret->valid_from = wall_add_sec(now, -PROOF_BACKDATE_SEC);
 	ret->valid_to = wall_add_sec(now, ms / 1000);
 	if (admin_proof_sign(ret, system))
-		return out_fail(c, CLI_DATAERR, "a cluster id has 1 to 64 of A-Z a-z 0-9 . _ -",
-			"cannot make a proof for the cluster '%s'", cluster_id);
+		return out_fail(c, CLI_DATAERR, "a cluster ID has 1 to 64 characters from A-Z a-z 0-9 . _ -",
+			"cannot create a proof for cluster '%s'", cluster_id);
 	return 0;
 }
 

@@ -42,11 +42,11 @@ static int start(struct signer *s, const char *command)
 	int in[2], out[2];
 
 	if (pipe2(in, O_CLOEXEC) != 0)
-		return out_fail(s->c, CLI_SOFTWARE, NULL, "no pipe for the signer: %s", strerror(errno));
+		return out_fail(s->c, CLI_SOFTWARE, NULL, "cannot create a pipe for the signer: %s", strerror(errno));
 	if (pipe2(out, O_CLOEXEC) != 0) {
 		close(in[0]);
 		close(in[1]);
-		return out_fail(s->c, CLI_SOFTWARE, NULL, "no pipe for the signer: %s", strerror(errno));
+		return out_fail(s->c, CLI_SOFTWARE, NULL, "cannot create a pipe for the signer: %s", strerror(errno));
 	}
 	s->pid = fork();
 	if (s->pid == 0)
@@ -56,7 +56,7 @@ static int start(struct signer *s, const char *command)
 	s->to = in[1];
 	s->from = out[0];
 	if (s->pid < 0)
-		return out_fail(s->c, CLI_SOFTWARE, NULL, "the signer cannot be started: %s", strerror(errno));
+		return out_fail(s->c, CLI_SOFTWARE, NULL, "cannot start the signer: %s", strerror(errno));
 	(void)fcntl(s->to, F_SETFL, O_NONBLOCK); /* a fresh pipe takes it */
 	return 0;
 }
@@ -111,14 +111,14 @@ int signer_run(struct cli *c, const char *command, struct bytes text, uint8_t re
 	}
 	if (!code && !in_time)
 		code = out_fail_error(c, RPC_ERR_TIMEOUT, "allow more time: --timeout 1m", NULL,
-			"the signer gave no signature in time");
+			"timed out waiting for the signer");
 	else if (!code && (!WIFEXITED(status) || WEXITSTATUS(status) != 0))
-		code = out_fail(c, CLI_FAILED, "run it by hand: it gets the text on standard input",
+		code = out_fail(c, CLI_FAILED, "test the signer manually: it receives the text on standard input",
 			"the signer failed (%s %d)", WIFEXITED(status) ? "exit code" : "signal",
 			WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
 	else if (!code && key_signature_parse(text_trim(buf_bytes(&answer)), ret_sig))
-		code = out_fail(c, CLI_DATAERR, "it has to print the base64 of the 64 bytes of an Ed25519 signature",
-			"the signer gave no signature");
+		code = out_fail(c, CLI_DATAERR, "the signer must print a 64-byte Ed25519 signature in base64",
+			"the signer did not print a valid signature");
 	buf_deinit(&answer);
 	return code;
 }

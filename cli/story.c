@@ -159,7 +159,8 @@ int story_show(struct cli *c, json_t *take_params)
 	int code;
 
 	if (limit < 1 || limit > STORY_LIMIT) {
-		code = out_fail(c, CLI_USAGE, "write it like 100", "--limit: must be 1 to %d", STORY_LIMIT);
+		code = out_fail(c, CLI_USAGE, "use a number such as 100",
+			"--limit must be between 1 and %d", STORY_LIMIT);
 	} else if (c->argc > 0) {
 		code = bundles_read(c, &nodes);
 	} else {

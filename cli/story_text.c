@@ -85,21 +85,22 @@ static void print_notes(struct cli *c, json_t *r)
 	json_array_foreach(json_object_get(r, "events"), i, x)
 		unsure = unsure || json_is_true(json_object_get(x, "unsure"));
 	if (unsure)
-		printf("~ may have come before the line above it: the clocks are not known better\n");
+		printf("~ may have happened before the previous line: the order is within the clock uncertainty\n");
 	json_array_foreach(nodes, i, x) {
 		const json_t *clock = json_object_get(x, "clock_ahead_ms");
 		double ahead = json_number_value(clock);
 
 		if (!json_is_number(clock) && !json_is_string(json_object_get(x, "error")))
-			printf("%s: nobody compared its clock; it may be wrong\n", top_name(x, id));
+			printf("%s: its clock offset was not measured, so its times may be wrong\n", top_name(x, id));
 		if (fabs(ahead) >= CLOCK_TOLD_MS)
-			printf("%s: its clock is %.1f s %s; corrected here\n", top_name(x, id), fabs(ahead) / 1000,
+			printf("%s: its clock is %.1f s %s; the times shown are corrected\n",
+				top_name(x, id), fabs(ahead) / 1000,
 				ahead > 0 ? "ahead" : "behind");
 	}
 	json_array_foreach(nodes, i, x)
 		print_silent(x);
 	if (json_is_false(json_object_get(r, "complete")))
-		out_note(c, "older events were left out: --limit");
+		out_note(c, "older events were omitted; see --limit");
 }
 
 void story_print(struct cli *c, json_t *r)

@@ -121,7 +121,7 @@ static void draw_missing(struct page *p)
 		char age[32];
 		size_t before = text.len;
 
-		(void)buf_put_str(&text, i ? ", " : "away: ");
+		(void)buf_put_str(&text, i ? ", " : "offline: ");
 		top_put_sentence(p->t, out_text(m, "peer_id"), &text);
 		(void)buf_printf(&text, " for %s", top_age(p->t, json_string_value(json_object_get(m, "since")), age));
 		if (text.len + 12 > most && i) {
@@ -176,7 +176,7 @@ static void draw_pending(struct page *p)
 
 	if (out_number(p->t->status, "pending") == 0)
 		return;
-	(void)buf_printf(&text, "servers that ask to join: %lld", out_number(p->t->status, "pending"));
+	(void)buf_printf(&text, "pending join requests: %lld", out_number(p->t->status, "pending"));
 	put_line(p, 1, CANVAS_YELLOW, &text);
 }
 
@@ -239,7 +239,7 @@ static const char *address_of(const json_t *m, bool port, char to[64])
 	char family[2], host[46], number[6];
 
 	if (strstr(text, "/p2p-circuit"))
-		(void)snprintf(to, 64, "by %.60s", relay ? relay : "a relay");
+		(void)snprintf(to, 64, "via %.59s", relay ? relay : "a relay");
 	else if (sscanf(text, "/ip%1[46]/%45[^/]/%*3[a-z]/%5[0-9]", family, host, number) != 3)
 		(void)snprintf(to, 64, "%.63s", text);
 	else if (!port)
@@ -363,7 +363,7 @@ static void draw_member(struct page *p, const struct columns *w, size_t at)
 			(void)put_left(p, col, p->c->width - col - 1, CANVAS_RED, error);
 	} else if (strcmp(state, "online") == 0 && !json_is_string(json_object_get(m, "transport")) &&
 		   p->c->width - col > ERROR_LEAST) {
-		(void)put_left(p, col, p->c->width - col - 1, CANVAS_PLAIN, "heard through others");
+		(void)put_left(p, col, p->c->width - col - 1, CANVAS_PLAIN, "seen indirectly");
 	} else {
 		col = put_left(p, col, w->via, CANVAS_PLAIN, via(out_text(m, "transport")));
 		(void)put_left(p, col, w->address, CANVAS_PLAIN, address_of(m, w->port, text));
@@ -436,7 +436,7 @@ static void draw_lease(struct page *p, const json_t *l, int name)
 	char text[32] = "-";
 	int col;
 
-	top_put_sentence(p->t, id ? id : "nobody", &who);
+	top_put_sentence(p->t, id ? id : "none", &who);
 	if (out_number(l, "left_ms") > 0)
 		(void)snprintf(text, sizeof(text), "%lld s", (out_number(l, "left_ms") + 999) / 1000);
 	col = put_left(p, -1, name, CANVAS_PLAIN, out_text(l, "lease"));
@@ -506,7 +506,7 @@ static void draw_events(struct page *p, const char *peer)
 {
 	if (room(p) < 2)
 		return;
-	put_left(p, -1, p->c->width, CANVAS_BOLD, "NEWEST EVENTS");
+	put_left(p, -1, p->c->width, CANVAS_BOLD, "RECENT EVENTS");
 	p->row++;
 	for (size_t i = json_array_size(p->t->events); i-- > 0 && room(p) > 0;) {
 		const json_t *e = json_array_get(p->t->events, i);
@@ -567,7 +567,7 @@ static void draw_member_page(struct page *p)
 	}
 	if (!is_member) {
 		canvas_put(p->c, p->row++, 0, p->c->width, CANVAS_PLAIN, p->t->selected);
-		canvas_put(p->c, p->row++, 0, p->c->width, CANVAS_PLAIN, "is no member any more");
+		canvas_put(p->c, p->row++, 0, p->c->width, CANVAS_PLAIN, "is no longer a member");
 	}
 	gap(p);
 	if (strcmp(out_text(peer, "peer_id"), p->t->selected) == 0)
@@ -583,14 +583,14 @@ static void draw_help(struct page *p)
 {
 	static const char *const lines[] = {
 		"q            quit",
-		"up, down     select a member (page up, page down, home, end, too)",
-		"enter        all that is known of it; escape goes back",
-		"s            sort: trouble first, name, slowest, longest unseen",
-		"space        pause, and go on",
-		"h            this help",
+		"up, down     select a member (also page up, page down, home, end)",
+		"enter        show the member's details; escape goes back",
+		"s            sort by: problems first, name, highest RTT, last seen",
+		"space        pause or resume",
+		"h            show this help",
 		"",
-		"RTT is the last round trip. The plot has the slowest ones of the last 5 min:",
-		"each step up is half as much again as the best; x: away.",
+		"RTT is the latest round-trip time. The plot shows peak RTT over 5 min:",
+		"each step up is about 1.5 times higher; x means offline.",
 		"Times are UTC.",
 	};
 
@@ -605,7 +605,7 @@ static void draw_foot(struct page *p)
 	char text[128];
 
 	(void)snprintf(text, sizeof(text), "%s  h help  s sort: %s  space %s  %s", "q quit", sorts[p->t->sort],
-		p->t->paused ? "goes on" : "pause", p->t->page == TOP_CLUSTER ? "enter details" : "escape back");
+		p->t->paused ? "resume" : "pause", p->t->page == TOP_CLUSTER ? "enter details" : "escape back");
 	canvas_put(p->c, p->c->height - 1, 0, p->c->width, CANVAS_REVERSE, text);
 	canvas_mark_row(p->c, p->c->height - 1, CANVAS_REVERSE);
 }

@@ -138,17 +138,17 @@ static void put_lease(const struct top *t, const char *lease, const char *what, 
 	char name[TOP_ID_SIZE];
 
 	if (strcmp(what, "taken") == 0)
-		(void)buf_printf(out, "lease %s: held here", lease);
+		(void)buf_printf(out, "lease %s: acquired by this node", lease);
 	else if (strcmp(what, "lost") == 0)
-		(void)buf_printf(out, "lease %s: lost here", lease);
+		(void)buf_printf(out, "lease %s: lost by this node", lease);
 	else if (strcmp(what, "given") == 0)
-		(void)buf_printf(out, "lease %s: given back here", lease);
+		(void)buf_printf(out, "lease %s: released by this node", lease);
 	else if (strcmp(what, "refused") == 0 && peer)
-		(void)buf_printf(out, "lease %s: %s has it, this node waits", lease, name_of(t, peer, name));
+		(void)buf_printf(out, "lease %s: held by %s, this node is waiting", lease, name_of(t, peer, name));
 	else if (strcmp(what, "refused") == 0)
 		(void)buf_printf(out, "lease %s%s%s", lease, why ? ": " : "", why ? why : "");
 	else if (strcmp(what, "wanted") == 0 && peer)
-		(void)buf_printf(out, "lease %s: %s is to have it", lease, name_of(t, peer, name));
+		(void)buf_printf(out, "lease %s: handover to %s requested", lease, name_of(t, peer, name));
 	else
 		(void)buf_printf(out, "lease %s: %s", lease, what);
 }
@@ -167,7 +167,7 @@ static void put_presence(const struct top *t, const json_t *e, const char *what,
 		return; /* by whatever it was noticed */
 	}
 	if (strcmp(what, "addr_change") == 0) {
-		(void)buf_printf(out, "%s has another address: %s", who, out_text(e, "address"));
+		(void)buf_printf(out, "%s has a new address: %s", who, out_text(e, "address"));
 		return;
 	}
 	if (strcmp(what, "down") == 0 || strcmp(what, "offline") == 0)
@@ -182,9 +182,9 @@ static void put_presence(const struct top *t, const json_t *e, const char *what,
 static void put_list(const struct top *t, const json_t *e, struct buf *out)
 {
 	if (strcmp(out_text(e, "action"), "applied") == 0)
-		(void)buf_printf(out, "a new list of members: %lld", out_number(e, "members"));
+		(void)buf_printf(out, "new membership snapshot, members: %lld", out_number(e, "members"));
 	else {
-		(void)buf_printf(out, "a list of members was %s", out_text(e, "action"));
+		(void)buf_printf(out, "a membership snapshot was %s", out_text(e, "action"));
 		put_reason(t, e, out);
 	}
 }
@@ -205,7 +205,7 @@ bool top_put_event(const struct top *t, const json_t *e, struct buf *out)
 		put_lease(t, out_text(e, "lease"), out_text(e, "action"), json_string_value(json_object_get(e, "peer_id")),
 			json_string_value(json_object_get(e, "reason")), out);
 	else if (strcmp(kind, "pending") == 0)
-		(void)buf_printf(out, "%s asks to join", who_of(t, e, name));
+		(void)buf_printf(out, "%s requests to join", who_of(t, e, name));
 	else if (strcmp(kind, "alert") == 0)
 		top_put_sentence(t, out_text(e, "text"), out);
 	else if (strcmp(kind, "state") == 0) {

@@ -154,7 +154,7 @@ static void wait_for_news(struct web *w, struct visitor *v, struct bytes heard)
 			json_pack("{s:[s,s,s,s,s,s]}", "types", "msg.received", "msg.delivered", "msg.read", "msg.dead", "file.progress",
 				"file.done"),
 			&n->asked)) {
-		answer_error(v, RPC_ERR_SHUTTING_DOWN, "p2posd does not answer");
+		answer_error(v, RPC_ERR_SHUTTING_DOWN, "p2posd is not responding");
 		return;
 	}
 	v->waits = true;
@@ -173,9 +173,10 @@ static void take_piece(struct web *w, struct visitor *v, const struct door_reque
 	if (!err)
 		answer_json(v, rpc_answer_result(NULL, json_object()));
 	else if (err == P2P_ERR_NOT_FOUND)
-		answer_error(v, RPC_ERR_NOT_FOUND, "this file was given up: another one was begun, or nothing came for a minute");
+		answer_error(v, RPC_ERR_NOT_FOUND,
+			"the upload was cancelled: another upload started, or no data arrived for a minute");
 	else if (err == P2P_ERR_INVALID)
-		answer_error(v, RPC_ERR_PARAMS, "this is no piece of it");
+		answer_error(v, RPC_ERR_PARAMS, "invalid chunk for this upload");
 	else
 		answer_error(v, RPC_ERR_STORAGE, NULL);
 }
@@ -211,11 +212,11 @@ static void pass_on(struct web *w, struct visitor *v, const struct rpc_request *
 	if (!m)
 		answer_error(v, RPC_ERR_METHOD, NULL);
 	else if (!rpc_method_is_for_pages(m) && !rpc_method_is_for_talk(m))
-		answer_error(v, RPC_ERR_PERMISSION_DENIED, "the page may not ask that");
+		answer_error(v, RPC_ERR_PERMISSION_DENIED, "the web UI is not allowed to call this method");
 	else if (m->id == METHOD_FILE_NEW && w->upload_asked)
 		answer_error(v, RPC_ERR_BUSY, NULL);
 	else if (rpc_ask(w->c, m->name, json_incref((json_t *)q->params), &v->asked))
-		answer_error(v, RPC_ERR_SHUTTING_DOWN, "p2posd does not answer");
+		answer_error(v, RPC_ERR_SHUTTING_DOWN, "p2posd is not responding");
 	else {
 		v->until = cli_clock_ms() + (m->id == METHOD_FILE_SEND ? KEEP_MS : ANSWER_MS);
 		mind_question(w, m, q->params, v->asked);
@@ -234,7 +235,7 @@ static void take_question(struct web *w, struct visitor *v, struct bytes body)
 	if (r.count == 1)
 		pass_on(w, v, &r.at[0]);
 	else
-		answer_error(v, RPC_ERR_REQUEST, "one question at a time");
+		answer_error(v, RPC_ERR_REQUEST, "send one valid request at a time");
 	rpc_requests_deinit(&r);
 }
 
@@ -275,7 +276,7 @@ static void on_daemon(struct web *w)
 	w->upload_asked = 0;
 	for (size_t i = 0; i < VISITORS_MAX; i++)
 		if (w->visitors[i].asked || w->visitors[i].waits)
-			answer_error(&w->visitors[i], RPC_ERR_SHUTTING_DOWN, "p2posd has gone");
+			answer_error(&w->visitors[i], RPC_ERR_SHUTTING_DOWN, "p2posd closed the connection");
 }
 
 /* ---- the browser ---- */

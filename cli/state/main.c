@@ -38,12 +38,12 @@ struct arguments {
 static const char usage[] =
 	"usage: p2pos-state [--socket PATH] [--dir DIR] [--up-after SECONDS] [--down-after SECONDS]\n"
 	"       p2pos-state --hold FILE\n\n"
-	"Keeps files in DIR (default " DIR_DEFAULT ") that say what state the node of this machine is\n"
-	"in: unconfigured, degraded or healthy, and configured. With --hold: waits until FILE is gone.\n\n"
-	"  --socket PATH         control socket (default " SOCKET_DEFAULT ")\n"
-	"  --up-after SECONDS    a better state counts after it has lasted so long (default 5)\n"
-	"  --down-after SECONDS  a worse one so long after the better one was left (default 0)\n\n"
-	"p2pos-state.service runs it; see the README of the package.\n";
+	"Maintains marker files in DIR (default " DIR_DEFAULT ") for the state of the local node:\n"
+	"unconfigured, degraded or healthy, and configured. With --hold, waits until FILE is removed.\n\n"
+	"  --socket PATH         use this control socket (default " SOCKET_DEFAULT
+	")\n  --up-after SECONDS    report a better state only after it has lasted this long (default 5)\n"
+	"  --down-after SECONDS  report a worse state this long after the better one ended (default 0)\n\n"
+	"Normally run by p2pos-state.service; see the README of the package.\n";
 
 static int parse_seconds(const char *name, const char *text, long *ret)
 {
@@ -53,7 +53,7 @@ static int parse_seconds(const char *name, const char *text, long *ret)
 	errno = 0;
 	n = strtol(text, &end, 10);
 	if (errno || end == text || *end || n < 0 || n > AFTER_SEC_MAX) {
-		fprintf(stderr, "p2pos-state: --%s is a number of seconds from 0 to %d, not '%s'\n", name,
+		fprintf(stderr, "p2pos-state: --%s must be a number of seconds from 0 to %d, not '%s'\n", name,
 			AFTER_SEC_MAX, text);
 		return EXIT_USAGE;
 	}
@@ -85,11 +85,11 @@ static int parse(int argc, char **argv, struct arguments *a)
 		}
 	}
 	if (!bad && optind < argc) {
-		fprintf(stderr, "p2pos-state: one word too many: '%s'\n", argv[optind]);
+		fprintf(stderr, "p2pos-state: unexpected argument '%s'\n", argv[optind]);
 		bad = EXIT_USAGE;
 	}
 	if (!bad && strlen(a->socket) > PATH_BYTES_MAX) {
-		fprintf(stderr, "p2pos-state: the path of the socket is too long: %s\n", a->socket);
+		fprintf(stderr, "p2pos-state: the socket path is too long: %s\n", a->socket);
 		bad = EXIT_USAGE;
 	}
 	return bad ? bad : -1;
@@ -163,7 +163,7 @@ static int run(const struct arguments *a)
 	int signal_fd, code;
 
 	if (mkdir(a->dir, 0755) != 0 && errno != EEXIST) {
-		fprintf(stderr, "p2pos-state: cannot make %s: %s\n", a->dir, strerror(errno));
+		fprintf(stderr, "p2pos-state: cannot create %s: %s\n", a->dir, strerror(errno));
 		return EXIT_CANTCREAT;
 	}
 	if (marks_clear(a->dir)) {

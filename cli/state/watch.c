@@ -52,7 +52,7 @@ static int say(struct watch *w, const char *method, json_t *take_params)
 static void ask(struct watch *w, mono_t now)
 {
 	if (say(w, "node.health", NULL)) {
-		hang_up(w, "p2posd does not listen", now);
+		hang_up(w, "cannot send a request to p2posd", now);
 		return;
 	}
 	w->is_waiting = true;
@@ -72,7 +72,7 @@ static void call_in(struct watch *w, mono_t now)
 	rpc_lines_init(&w->lines, WATCH_ANSWER_MAX);
 	if (connect(w->fd, (const struct sockaddr *)&to, sizeof(to)) != 0 ||
 		say(w, "events.subscribe", json_pack("{s:[s]}", "types", "state")))
-		hang_up(w, "p2posd does not answer", now);
+		hang_up(w, "p2posd is not responding", now);
 	else
 		ask(w, now);
 }
@@ -138,12 +138,12 @@ static void hear(struct watch *w, mono_t now)
 		if (n < 0 && errno == EAGAIN)
 			return;
 		if (n <= 0) {
-			hang_up(w, "p2posd ended", now);
+			hang_up(w, "p2posd closed the connection", now);
 			return;
 		}
 		rpc_lines_feed(&w->lines, bytes_of(chunk, (size_t)n));
 		if (take_lines(w, now)) {
-			hang_up(w, "nonsense on the control socket", now);
+			hang_up(w, "invalid response on the control socket", now);
 			return;
 		}
 	}
@@ -158,7 +158,7 @@ void watch_turn(struct watch *w, mono_t now)
 	if (w->fd < 0)
 		call_in(w, now);
 	else if (w->is_waiting)
-		hang_up(w, "p2posd does not answer in time", now);
+		hang_up(w, "timed out waiting for p2posd", now);
 	else
 		ask(w, now);
 }

@@ -358,7 +358,7 @@ def database_read_only():
         yield n
 
 
-@fault(r"at its last start .* listen 127\.0\.0\.1:\d+: the port is in use")
+@fault(r"its last start .* listen 127\.0\.0\.1:\d+: the port is in use")
 def port_taken_at_start():
     with Cluster(1) as c, socket.socket() as s:
         s.bind(("127.0.0.1", 0))

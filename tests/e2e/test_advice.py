@@ -19,15 +19,16 @@ from test_membership import stamp
 
 HERE = pathlib.Path(__file__).resolve().parent
 
-LET_OTHERS = "Let other servers join with this string (it holds no secret):\n  p2posctl join '%s'\n"
-LET_IT_IN = "\nStart the node, then let it in on a machine that has the admin key:\n  p2posctl member approve %.20s --admin-key @admin.key\n"
+LET_OTHERS = "To add a server, run this on it (the join string contains no secret):\n  p2posctl join '%s'\n"
+LET_IT_IN = "\nStart the node, then approve it on a member that has the admin key:\n  p2posctl member approve %.20s --admin-key @admin.key\n"
 ASKS = "\n%lld server%s to join:  p2posctl member pending\n"
 APPROVE = "Approve: p2posctl member approve %.20s --admin-key @admin.key\n"
-STRANGER = "let this node in, on a member: p2posctl member approve %s --admin-key @admin.key"
-RENEWED = "Put the present list under the renewed proof:\n  p2posctl member rollback 0 --admin-key @admin.key --admin-proof @%s"
-ROTATED = ("The old proof (%s) holds until %s: nodes take lists of both until then.\nSign the present list once with the new key, "
-           "then destroy the old one:\n  p2posctl member rollback 0 --admin-key @%s\n")
-AHEAD = "set the clock right, or sign on another machine; to sign all the same: --force"
+STRANGER = "approve this node on an existing member: p2posctl member approve %s --admin-key @admin.key"
+RENEWED = "Sign the current membership with the renewed proof:\n  p2posctl member rollback 0 --admin-key @admin.key --admin-proof @%s"
+ROTATED = ("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\nSign the "
+           "current membership with the new key, then destroy the old key:\n  p2posctl member rollback 0 "
+           "--admin-key @%s\n")
+AHEAD = "correct the clock, or sign on another machine; to sign anyway: --force"
 
 
 def followed() -> set[str]:
@@ -63,7 +64,7 @@ class Texts(unittest.TestCase):
 
     def test_a_command_ends_where_the_form_says(self):
         for text, wanted in {
-                "start it: systemctl start p2posd; why it ended: journalctl -u p2posd -n 30":
+                "start it: systemctl start p2posd; see why it stopped: journalctl -u p2posd -n 30":
                     ["systemctl start p2posd", "journalctl -u p2posd -n 30"],
                 "make one: p2posctl init --cluster ID, or p2posctl join STRING":
                     ["p2posctl init --cluster ID", "p2posctl join STRING"],
@@ -86,10 +87,10 @@ class Joining(unittest.TestCase):
         wait_until("it knocks", lambda: n.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
         return n, a
 
-    @runs(LET_OTHERS, LET_IT_IN, ASKS, APPROVE, "let it in: p2posctl member approve ID --admin-key @admin.key",
+    @runs(LET_OTHERS, LET_IT_IN, ASKS, APPROVE, "approve it on a member: p2posctl member approve ID --admin-key @admin.key",
           "an admin lets it in, on a member: p2posctl member approve ID --admin-key @admin.key",
-          "what it speaks: p2posctl peer identify ID", "ask for a fresh one, on any member: p2posctl node join-string",
-          "copy all of it, or have it printed again, on any member: p2posctl node join-string")
+          "what it speaks: p2posctl peer identify ID", "get a new join string on any member: p2posctl node join-string",
+          "copy the whole string, or print it again on any member: p2posctl node join-string")
     def test_four_nodes(self):
         with Cluster() as c:
             first = c.add()
@@ -101,9 +102,9 @@ class Joining(unittest.TestCase):
             second, a = self.enter(c, first, join)
             self.assertIn(second.peer_id, desk.follow(said(ASKS, desk.type("p2posctl status")))[0].out)
             waits = Desk(second, place=second.dir).type(f"{advice.commands(join)[0]} --wait 1s", check=False)
-            self.assertIn("--admin-key", said("let it in: p2posctl member approve ID --admin-key @admin.key", waits))
+            self.assertIn("--admin-key", said("approve it on a member: p2posctl member approve ID --admin-key @admin.key", waits))
             desk.follow(said(LET_IT_IN, a))
-            heeded("let it in: p2posctl member approve ID --admin-key @admin.key")
+            heeded("approve it on a member: p2posctl member approve ID --admin-key @admin.key")
             second.wait_state("healthy")
 
             third, _ = self.enter(c, first, join)
@@ -123,14 +124,14 @@ class Joining(unittest.TestCase):
             member = Desk(second)
             old = desk.type("p2posctl init --cluster demo --data-dir $NODE --join-valid 1s --json").out
             old = json.loads(old)["join"]
-            for text, bad in (("copy all of it, or have it printed again, on any member: p2posctl node join-string", old[:-9]),
-                              ("ask for a fresh one, on any member: p2posctl node join-string", old)):
+            for text, bad in (("copy the whole string, or print it again on any member: p2posctl node join-string", old[:-9]),
+                              ("get a new join string on any member: p2posctl node join-string", old)):
                 refused = wait_until("it is refused", lambda b=bad: [a for a in [member.type(
                     f"p2posctl join {b} --data-dir over", check=False)] if a.code])[0]
                 fresh = member.follow(said(text, refused))[0].out.strip()
                 member.type(f"rm -rf over; p2posctl join {fresh} --data-dir over")
 
-    @runs(STRANGER, "          %s; more of it: p2posctl explain\n")
+    @runs(STRANGER, "          %s; for details: p2posctl explain\n")
     def test_who_was_never_let_in_makes_no_cluster_of_its_own(self):
         with Cluster(3) as c:
             c.form()
@@ -139,7 +140,7 @@ class Joining(unittest.TestCase):
             n.start()
             wait_until("it knocks", lambda: c[0].json("member", "pending")["pending"])
             there = Desk(n, admin=c[0].dir / "admin")
-            why = there.follow(said("          %s; more of it: p2posctl explain\n", there.type("p2posctl status")))[0].out
+            why = there.follow(said("          %s; for details: p2posctl explain\n", there.type("p2posctl status")))[0].out
             self.assertIn(f"on a member: p2posctl member approve {n.peer_id}", why)  # never: make a cluster of your own
             refused = there.type(f"p2posctl member approve {n.peer_id} --admin-key @admin.key --yes </dev/null", check=False)
             self.assertEqual((refused.code, n.state), (1, "unconfigured"))
@@ -176,11 +177,11 @@ class Joining(unittest.TestCase):
             n.start()
             wait_until("it knocks", lambda: c[0].json("member", "pending")["pending"])
             plan = Desk(c[0]).type(f"p2posctl member approve {n.peer_id} --dry-run").out
-            self.assertIn("online now 2 of the 2: healthy after the change", plan)
+            self.assertIn("online now 2 of 2: healthy after the change", plan)
             n.kill()
             wait_until("it is gone", lambda: not c[0].json("peer", "list")["peers"])
             plan = Desk(c[0]).type(f"p2posctl member approve {n.peer_id} --dry-run").out
-            self.assertIn("online now 1 of the 2: degraded after the change", plan)
+            self.assertIn("online now 1 of 2: degraded after the change", plan)
 
     def test_who_brings_a_list_does_not_ask_to_join(self):
         with Cluster(1) as c:
@@ -309,9 +310,9 @@ class Sockets(Formed):
             heeded(c.read()["error"]["data"]["hint"])  # the lines above were shorter
 
 
-START = "start it:  systemctl start p2posd        why it stopped:  journalctl -u p2posd -n 30"
+START = "start it: systemctl start p2posd; see why it stopped: journalctl -u p2posd -n 30"
 KEY_OPEN, KEY_OWNER = "%s can be read by others; run: chmod 600 %s", "%s belongs to another user; run: chown $(id -un) %s"
-ELSEWHERE = "run it where the node runs; from here, too, works: p2posctl config set KEY VALUE"
+ELSEWHERE = "run this inside the node's container; or set a single key from here: p2posctl config set KEY VALUE"
 BUFFER = "sysctl -w net.core.rmem_max=7340032"
 STOP = "systemctl stop p2posd; to stop it all the same: --force"
 BACKUP = "the file must not exist yet, and the service must be allowed to write there"
@@ -355,7 +356,7 @@ class Service(unittest.TestCase):
             heeded(printed)
 
     @unittest.skipUnless(os.geteuid() == 0, "mounts, and becomes another user")
-    @runs(ELSEWHERE, "run it where the node runs")
+    @runs(ELSEWHERE, "run the command where the node runs")
     def test_a_node_in_a_container(self):
         with Cluster(1) as c:
             n = c.form()[0]
@@ -365,7 +366,7 @@ class Service(unittest.TestCase):
             desk = Desk(n, KEY="log.level", VALUE="debug")
             there = f"nsenter --target {n.proc.pid} --mount --wd=/ env P2POS_SOCKET={n.socket} {BUILD}/"
             for text, typed in ((ELSEWHERE, "p2posctl config check"),
-                                ("run it where the node runs", "p2posctl config set log.level info --dry-run")):
+                                ("run the command where the node runs", "p2posctl config set log.level info --dry-run")):
                 printed = said(text, desk.type(typed, check=False))
                 if advice.commands(printed):
                     desk.follow(printed)
@@ -397,19 +398,19 @@ class Service(unittest.TestCase):
                 heeded(BUFFER)  # it was long before
 
     @unittest.skipUnless(os.geteuid() == 0, "mounts")
-    @runs("it is there after install.sh, for root; for a node of your own: --data-dir DIR", "to make it: ./install.sh",
-          "if it is meant, give it to the service: chown p2pos:p2pos %s")
+    @runs("install p2pos and run this as root; or set up a standalone node: --data-dir DIR", "run the installer to create it: ./install.sh",
+          "if this is the right file, change its owner: chown p2pos:p2pos %s")
     def test_the_place_of_the_service(self):
         with Cluster(1) as c:
             c[0].dir.joinpath("admin").mkdir()
             desk = Desk(c[0], machine=True)
             init = f"{BUILD}/p2posctl init --cluster demo"
-            desk.heed(Row("it is there after install.sh, for root; for a node of your own: --data-dir DIR", init, words={"DIR": "own"}))
+            desk.heed(Row("install p2pos and run this as root; or set up a standalone node: --data-dir DIR", init, words={"DIR": "own"}))
             (desk.dir / "machine/var/lib/p2pos").mkdir()
-            desk.heed(Row("to make it: ./install.sh", init, init))
+            desk.heed(Row("run the installer to create it: ./install.sh", init, init))
             key = desk.dir / "machine/var/lib/p2pos/node.key"
             os.chown(key, 65534, 65534)
-            desk.heed(Row("if it is meant, give it to the service: chown p2pos:p2pos %s", init, init))
+            desk.heed(Row("if this is the right file, change its owner: chown p2pos:p2pos %s", init, init))
             self.assertEqual(key.stat().st_uid, 990)
 
     @unittest.skipUnless(os.geteuid() == 0, "mounts")

@@ -160,7 +160,7 @@ ENDS = "look there why it ends: journalctl -u p2posd -n 30"
 ONE_KEY = "stop one of them and give it a key of its own: move node.key away, then join again"
 TWO_LISTS = "find out who holds that admin key; to replace it: p2posctl admin rotate @admin.proof --system-key @system.key --out DIR"
 CLOCK = "to synchronise it: timedatectl set-ntp true; how far it is off: chronyc tracking"
-OFFSET = "timedatectl set-ntp true; to set it at once: chronyc makestep"
+OFFSET = "timedatectl set-ntp true; to correct the clock immediately: chronyc makestep"
 GUESTS = "raise limits.guests, or find out who knocks: p2posctl member pending"
 STAYS, BECOMES = "it stays healthy while %zu more can fail\n", "it becomes healthy when %zu more member%s online\n"
 
@@ -422,11 +422,11 @@ class Newcomers(unittest.TestCase):
 
 
 ROOM, FILES = "make room on that file system; the node goes on by itself", "raise LimitNOFILE= of the unit, or lower limits.connections"
-FULL, READ_ONLY = "make room there, then start p2posd", "mount it writable, then start p2posd"
-CURED = "when that is cured, start it: systemctl start p2posd"
-SOCKET = "name its socket: --socket PATH, or P2POS_SOCKET"
-STOPPED = "start it: systemctl start p2posd; why it ended: journalctl -u p2posd -n 30"
-STANDS = "is it stopped (kill -STOP), swapping, or waiting for its disk: systemctl status p2posd; top -b -n 1"
+FULL, READ_ONLY = "free up disk space, then start p2posd", "remount it read-write, then start p2posd"
+CURED = "fix that error, then start the daemon: systemctl start p2posd"
+SOCKET = "specify its socket: --socket PATH, or set P2POS_SOCKET"
+STOPPED = "start it: systemctl start p2posd; see why it stopped: journalctl -u p2posd -n 30"
+STANDS = "check whether it is paused (SIGSTOP), swapping or blocked on disk I/O: systemctl status p2posd; top -b -n 1"
 
 
 class Machine(unittest.TestCase):

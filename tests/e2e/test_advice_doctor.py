@@ -14,8 +14,8 @@ from signing import Admin
 from test_dns import Server
 
 MAKE = "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING"
-RECORD, NAMES, RESOLVER = "add: dnsaddr=%s%s%s", "p2posctl bootstrap resolve", "check dns.servers and /etc/resolv.conf"
-OWNER, FIREWALL, OFF = "chown %s %s", "open %s port %d in every firewall before this machine", "timedatectl set-ntp true; to set it at once: chronyc makestep"
+RECORD, NAMES, RESOLVER = "add this TXT record: dnsaddr=%s%s%s", "p2posctl bootstrap resolve", "check dns.servers and /etc/resolv.conf"
+OWNER, FIREWALL, OFF = "chown %s %s", "open %s port %d in every firewall in front of this machine", "timedatectl set-ntp true; to correct the clock immediately: chronyc makestep"
 BUFFERS, INSTALLED = "sysctl -w net.core.rmem_max=7340032", "sysctl --system  (file /usr/lib/sysctl.d/00-p2pos.conf is installed)"
 SMALL = "unshare --mount sh -c 'echo 212992 > small; mount --bind small /proc/sys/net/core/rmem_max; mount -t tmpfs t /usr/lib/sysctl.d; %sp2posctl doctor'"
 
@@ -25,10 +25,10 @@ CHECKS = [
     Row("chronyc tracking  (or timedatectl timesync-status)", "env PRELOAD P2POS_NTP=rough p2posctl doctor"),
     Row("what is wrong with it: p2posctl config check", "cp $NODE/config.json good; echo '{' > $NODE/config.json; p2posctl doctor",
         "cat good > $NODE/config.json; p2posctl doctor | grep 'ok *config'", codes=(78,)),
-    Row("a multiaddr, as /ip4/192.0.2.7/tcp/4100/p2p/12D3KooW…", "p2posctl doctor --peer there", "p2posctl doctor --peer ADDR | grep 'ok *peer'"),
-    Row("is it up, and its port open? What is known of it: p2posctl explain", "p2posctl doctor --peer /ip4/127.0.0.1/tcp/1"),
-    Row("why: p2posctl explain", "p2posctl doctor; p2posctl health --wait-for degraded --timeout 200ms"),
-    Row("once more in a moment: p2posctl doctor", "python3 starting.py p2posctl --socket starting.sock doctor", codes=(0, 1)),
+    Row("use a multiaddr such as /ip4/192.0.2.7/tcp/4100/p2p/12D3KooW…", "p2posctl doctor --peer there", "p2posctl doctor --peer ADDR | grep 'ok *peer'"),
+    Row("check that the peer is running and its port is open; for details: p2posctl explain", "p2posctl doctor --peer /ip4/127.0.0.1/tcp/1"),
+    Row("find out why: p2posctl explain", "p2posctl doctor; p2posctl health --wait-for degraded --timeout 200ms"),
+    Row("try again in a moment: p2posctl doctor", "python3 starting.py p2posctl --socket starting.sock doctor", codes=(0, 1)),
 ]
 
 # One that answers hello, and nothing else yet.
@@ -66,7 +66,7 @@ class Doctor(Formed):
                 desk.heed(row)
         # Whoever dialled everybody itself has no proof that others get in.
         printed = wait_until("nobody came in", lambda: [said(FIREWALL, a) for a in [
-            n.ctl("doctor", "--first-node", check=False) for n in self.cluster] if "firewall before" in a.out])[0]
+            n.ctl("doctor", "--first-node", check=False) for n in self.cluster] if "firewall in front of" in a.out])[0]
         for n, other in ((self.node, self.other), (self.other, self.node)):
             n.ctl("peer", "trace", other.addr)
         heeded(printed)
@@ -116,14 +116,14 @@ class Names(unittest.TestCase):
                 self.assertIn("nonsense", Desk(n).follow(checks(n, NAMES))[0].out)
             with Server([("_dnsaddr.init.test", f"dnsaddr={n.addr.replace(n.peer_id, strangers(1)[0])}")], port=port):
                 printed = checks(n, RECORD, "--first-node")
-            with Server([("_dnsaddr.init.test", printed.split()[1])], port=port):
-                self.assertIn("names this node", n.ctl("doctor", "--first-node", check=False).out)
+            with Server([("_dnsaddr.init.test", printed.split()[-1])], port=port):
+                self.assertIn("lists this node", n.ctl("doctor", "--first-node", check=False).out)
             heeded(printed)
 
 
 class Disk(unittest.TestCase):
     @unittest.skipUnless(os.geteuid() == 0, "mounts")
-    @runs("make room there", "mount it writable")
+    @runs("free up disk space", "remount it read-write")
     def test_room(self):
         with small_disk("2g") as (at, n):
             n.init()
@@ -131,15 +131,15 @@ class Disk(unittest.TestCase):
             ballast = pathlib.Path(at, "ballast")
             with ballast.open("wb") as f:
                 os.posix_fallocate(f.fileno(), 0, 1800 << 20)
-            printed = checks(n, "make room there")
+            printed = checks(n, "free up disk space")
             ballast.unlink()
             self.assertIn("MiB free", n.ctl("doctor", check=False).out)
-            self.assertNotIn("make room", n.ctl("doctor", check=False).out)
+            self.assertNotIn("free up disk space", n.ctl("doctor", check=False).out)
             heeded(printed)
             n.stop()
             desk = Desk(n)
             desk.type(f"mount -o remount,ro {at}")
-            printed = checks(n, "mount it writable")
+            printed = checks(n, "remount it read-write")
             desk.type(f"mount -o remount,rw {at}")
             self.assertNotIn("read-only", n.ctl("doctor", check=False).out)
             heeded(printed)

@@ -50,7 +50,7 @@ class Whether(unittest.TestCase):
             first.wait_log(ASKS)
             self.assertIn("/ip4/20.0.0.1/", first.ctl("autotls", "test", check=False).out)
 
-    @runs("State     off; to have the node get a certificate: p2posctl config set auto_tls.mode on\n",
+    @runs("State     off; to get a certificate automatically: p2posctl config set auto_tls.mode on\n",
           "to have the node get a certificate: p2posctl config set auto_tls.mode on",
           "each step of it: p2posctl autotls status",
           "Next try  in %s (attempt %lld)      Try now: p2posctl autotls renew\n",

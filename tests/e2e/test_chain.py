@@ -15,9 +15,9 @@ from p2pos import BUILD, Answer, Formed, Node, ctl, strangers, wait_until
 from test_membership import held, publish
 
 AGAIN = "to apply it again: p2posctl member merge --admin-key @admin.key"
-MERGE = "to make both changes: p2posctl member merge @FILE --admin-key @admin.key"
-RUN_AGAIN = "run it again: it starts from the present list"
-AGAIN_HASH = "Apply again: p2posctl member merge %.12s --admin-key @admin.key\n"
+MERGE = "to keep both changes: p2posctl member merge @FILE --admin-key @admin.key"
+RUN_AGAIN = "run the command again to start from the current membership"
+AGAIN_HASH = "To reapply: p2posctl member merge %.12s --admin-key @admin.key\n"
 
 
 def older(node: Node) -> None:
@@ -131,8 +131,8 @@ class TwoAdmins(Formed):
         self.assertLessEqual({x, y}, set(self.node.members()))
         heeded(printed)
 
-    @runs("to write them to a file: p2posctl member export --all", "name fewer files",
-          "to make one with them: p2posctl debug bundle --lists")
+    @runs("export the signed snapshots: p2posctl member export --all", "give fewer files",
+          "create a bundle that includes them: p2posctl debug bundle --lists")
     def test_the_log_is_proven_without_a_daemon(self) -> None:
         x, y = strangers(8)[-2:]
         n, nowhere = self.node, ["--socket", "/nonexistent.sock"]
@@ -173,16 +173,16 @@ class TwoAdmins(Formed):
 
         bundle = self.cluster.dir / "bundle.tar.gz"
         n.json("debug", "bundle", "--out", bundle)
-        printed = said("to make one with them: p2posctl debug bundle --lists", ctl(
+        printed = said("create a bundle that includes them: p2posctl debug bundle --lists", ctl(
             *nowhere, "member", "log", "--verify", bundle, *key, check=False))
         Desk(n).follow(printed)
         n.json("debug", "bundle", "--out", bundle, "--lists")
         self.assertEqual(ctl("--json", *nowhere, "member", "log", "--verify", bundle, *key).json, whole)
 
         bad, desk = ctl(*nowhere, "member", "log", "-", stdin="{}[", check=False), Desk(n)
-        desk.follow(said("to write them to a file: p2posctl member export --all", bad))
+        desk.follow(said("export the signed snapshots: p2posctl member export --all", bad))
         (desk.dir / "many").write_text("\n".join(json.dumps({**line[0], "issued_at": f"2026-01-01T00:00:00.{i + 1:04}Z"}) for i in range(1025)))
-        printed = said("name fewer files", desk.type("p2posctl member log many", check=False))
+        printed = said("give fewer files", desk.type("p2posctl member log many", check=False))
         desk.type("p2posctl member export --all > all; p2posctl member log all")
         heeded(printed)
 

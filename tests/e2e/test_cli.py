@@ -166,7 +166,7 @@ class Explain(unittest.TestCase):
                 self.assertEqual(len([x for x in lines[1:] if peer in x]), 1, lines)
             self.assertIn("  it becomes healthy when 1 more member is online", lines)
             self.assertEqual(len([x for x in lines if "last dial      connect: refused" in x]), 2, lines)
-            self.assertEqual(len([x for x in lines if "offline since" in x]), 2, lines)
+            self.assertEqual(len([x for x in lines if "went offline" in x]), 2, lines)
             of_one = c[0].ctl("explain", gone[0]).out.splitlines()
             self.assertEqual(len([x for x in of_one if "is offline" in x]), 1, of_one)
 
@@ -177,7 +177,7 @@ class Explain(unittest.TestCase):
             history = n.json("member", "history")["snapshots"]
             a = n.json("explain", "snapshot", "0")
             self.assertEqual((a["snapshot"], a["replaced_by"], a["has_earlier"]), (history[0], None, True))
-            self.assertRegex(n.ctl("explain", "snapshot", history[0]["hash"][:10]).out, rf"^{history[0]['hash'][:12]} is in force since ")
+            self.assertRegex(n.ctl("explain", "snapshot", history[0]["hash"][:10]).out, rf"^{history[0]['hash'][:12]} is the current snapshot, accepted ")
             a = n.json("explain", "snapshot", history[1]["hash"])
             self.assertEqual((a["snapshot"], a["replaced_by"], a["place"]), (history[1], history[0], 1))
             out = n.ctl("explain", "snapshot", "1").out

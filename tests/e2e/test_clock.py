@@ -10,7 +10,7 @@ from p2pos import Cluster, fault_library, strangers, wait_until
 
 AHEAD = ("set this clock right; if it is right, the last signer's was ahead: p2posctl member recover "
          "--system-key @system.key --admin-key @admin.key")
-OTHERS = "on one of those members, so that this node follows them: --force"
+OTHERS = "run this on one of those members, so that this node follows them, with --force"
 
 
 def at(text):

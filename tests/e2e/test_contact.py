@@ -8,7 +8,7 @@ import unittest
 from advice import Desk, commands, heeded, runs, said
 from p2pos import Cluster, Line, Node, strangers, wait_until
 
-THERE = "to be typed there, so that it takes messages of this node:\n  p2posctl contact add %s\n"
+THERE = "Run this on the contact's node so that it accepts messages from this one:\n  p2posctl contact add %s\n"
 LISTED = "what there is: p2posctl contact list"
 PRINTED = "it is printed there by: p2posctl node id --share"
 UNBLOCK = "to end that: p2posctl contact unblock NAME"

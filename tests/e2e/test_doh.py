@@ -161,7 +161,7 @@ class Doh(unittest.TestCase):
             self.assertEqual((r["addresses"], r["error"]), ([maddr(ID[2])], None))
             self.assertIn("sooner", r["doh_error"])
             self.https.fault = "status"
-            self.assertRegex(self.node.ctl("doctor", check=False).out, r"c\.test is found by the name servers alone; over HTTPS: .*500")
+            self.assertRegex(self.node.ctl("doctor", check=False).out, r"c\.test resolves only through plain DNS; over HTTPS: .*500")
 
     def test_what_it_does_not_know_is_not_waited_for_where_name_servers_are_silent(self):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as silent:

@@ -82,7 +82,7 @@ class Drain(unittest.TestCase):
         a.stop()
         wait_until("c sees it go", lambda: rows(c)[a.peer_id] == "away")
         since = answer["drained_at"].rstrip("Z").split(".")[0]
-        self.assertIn(f"{a.peer_id})  drained by its operator since {since}", c.ctl("explain").out)
+        self.assertIn(f"{a.peer_id})  drained by an operator since {since}", c.ctl("explain").out)
         self.assertIsNone(c.json("explain")["finding"])
         self.assertEqual(c.json("status")["alerts"], [])
         self.assertEqual((c.json("health")["online"], c.json("health")["members"]), (SIZE - 1, SIZE))
@@ -92,7 +92,7 @@ class Drain(unittest.TestCase):
         # It lasts over a restart, until its operator ends it.
         a.start()
         self.cluster.wait_full()
-        self.assertIn("Drained   by its operator since", a.ctl("status").out)
+        self.assertIn("Drained   by an operator since", a.ctl("status").out)
         waits = self.run_lease(a, "db")
         wait_until("it takes nothing", lambda: leases(a).get("db", {}).get("reason") == "this node is drained")
         second.end()
@@ -102,7 +102,7 @@ class Drain(unittest.TestCase):
         wait_until("all know it", lambda: all(rows(n)[a.peer_id] == "online" for n in self.cluster[1:]))
 
     @runs("to have it take part again: p2posctl node undrain\n",
-          "Drained   by its operator since %s; to end that: p2posctl node undrain\n")
+          "Drained   by an operator since %s; to undo: p2posctl node undrain\n")
     def test_what_is_printed_ends_it(self) -> None:
         node = self.cluster[-1]
         for print_it in (lambda: node.ctl("node", "drain"), lambda: node.ctl("status")):

@@ -12,7 +12,7 @@ from p2pos import P2POSCTL, Cluster, ctl, run, wait_until
 
 IN_NONE = ("system_pubkey is empty, so this node is in no cluster; for a new cluster: p2posctl init --cluster ID; "
            "for one that is there: p2posctl join STRING")
-STANDS = "what it does: systemctl status p2posd"
+STANDS = "check the service: systemctl status p2posd"
 
 
 class Calm(unittest.TestCase):
@@ -56,7 +56,7 @@ class Local(unittest.TestCase):
             a = n.ctl("--timeout", "500ms", "explain", check=False)
             n.thaw()
             self.assertEqual(a.code, 75)
-            self.assertIn("p2posd stands still", a.err.splitlines()[0])
+            self.assertIn("p2posd is stalled", a.err.splitlines()[0])
 
 
 class NoAnswer(unittest.TestCase):
@@ -76,7 +76,7 @@ class NoAnswer(unittest.TestCase):
                     a = run(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", c.dir / "p2posctl",
                              "--socket", n.socket, *words], check=False)
                     self.assertEqual(a.code, 1 if words == ["doctor"] else 77, a.out + a.err)
-                    self.assertIn(f"you may not open {n.socket}", a.out + a.err)
+                    self.assertIn(f"permission denied: cannot open {n.socket}", a.out + a.err)
                     self.assertNotIn("is not running", a.out + a.err)
 
     @unittest.skipIf(os.path.exists("/etc/p2pos/config.json"), "this machine has a node")

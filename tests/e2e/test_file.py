@@ -63,7 +63,7 @@ class Files(unittest.TestCase):
         c.stop()
         path = self.make("later", PIECE + 7)
         told = a.ctl("file", "send", path, b.peer_id, c.peer_id)
-        self.assertRegex(told.out, rf"{c.peer_id}\)?: is away, and gets it when it is back")
+        self.assertRegex(told.out, rf"{c.peer_id}\)?: offline; it will receive the file when it returns")
         data = path.read_bytes()
         path.unlink()
         a.stop()
@@ -184,7 +184,7 @@ class Files(unittest.TestCase):
         screen = Terminal([P2POSCTL, "--socket", a.socket, "file", "send", path, b.peer_id, c.peer_id], 80)
         screen.wait(f"n2{line}\n.*n3{line}\n")
         self.assertEqual(screen.end(), 0)
-        self.assertEqual(screen.text.count(": has it\n"), 2, screen.text)
+        self.assertEqual(screen.text.count(": received\n"), 2, screen.text)
         self.assertNotIn("%", screen.text)
 
 
@@ -242,7 +242,7 @@ class Accepting(Formed):
         self.node.stop()
         wait_until("the sender is gone", lambda: self.node.peer_id not in [p["peer_id"] for p in self.other.json("peer", "list")["peers"]])
         told = self.other.ctl("file", "accept", m["id"])
-        self.assertRegex(told.out, r"^accepted comes to the inbox of this node when .* is there\n$")
+        self.assertRegex(told.out, r"^accepted will arrive in this node's inbox when .* is online\n$")
         self.other.stop()
         self.other.start()
         self.node.start()
@@ -360,7 +360,7 @@ class Codes(Formed):
         self.assertEqual((place / "told").read_bytes(), data)
         landed = self.cluster[1].json("file", "get", code)["path"]
         self.assertEqual(pathlib.Path(landed).read_bytes(), data)
-        self.assertEqual(self.node.ctl("file", "cancel", code).out, "nobody gets it by that code any more\n")
+        self.assertEqual(self.node.ctl("file", "cancel", code).out, "the code is no longer valid\n")
         self.refused(self.other, code)
         wait_until("it is kept no longer", lambda: not (self.node.dir / "files" / root(data)).exists())
 
@@ -372,7 +372,7 @@ class Codes(Formed):
         code = self.offer(b"x")
         wrong = code[:-1] + ("0" if code[-1] != "0" else "1")
         a = self.other.ctl("file", "get", wrong, check=False)
-        self.assertEqual((a.code, a.err.splitlines()[0]), (65, "p2posctl: that is no code: one of its letters is missing or wrong"))
+        self.assertEqual((a.code, a.err.splitlines()[0]), (65, "p2posctl: invalid code: a character is missing or wrong"))
         self.refused(self.node, code)  # it has the file itself
 
     def test_a_code_ends_in_its_time(self) -> None:

@@ -6,22 +6,22 @@ from typing import Any
 from advice import Desk, commands, heeded, runs, said
 from p2pos import Answer, Cluster, Line, Node, ctl, fault_library, wait_until
 
-MADE = ("\nOn the new server (the string holds a one-time secret):\n  p2posctl join '%s'\n\n"
-        "Then let in who came by it, on any member:\n  p2posctl member approve --invite %s --admin-key @admin.key\n")
-JOINED = ("\nStart the node, then let it in on a machine that has the admin key:\n"
-          "  p2posctl member approve --invite %s --admin-key @admin.key\n")
-PENDING = "Approve who came by it: p2posctl member approve --invite %s --admin-key @admin.key\n"
-FRESH = "ask for a fresh one, on any member: p2posctl invite"
+MADE = ("\nRun this on the new server (the string contains a one-time secret):\n  p2posctl join '%s'\n\nThen approve "
+        "the new server on any member:\n  p2posctl member approve --invite %s --admin-key @admin.key\n")
+JOINED = ("\nStart the node, then approve it on a member that has the admin key:\n  p2posctl member approve "
+          "--invite %s --admin-key @admin.key\n")
+PENDING = "Approve by invitation: p2posctl member approve --invite %s --admin-key @admin.key\n"
+FRESH = "create a new invitation on any member: p2posctl invite"
 LIST = "those that there are: p2posctl invite list"
-AGAIN = "another one like it: p2posctl invite reissue ID"
-WHO = "who asks: p2posctl member pending"
-COMPARE = "compare ids with the new servers' screens, and name them: p2posctl member pending"
-CLOCK = "set the clock of this machine, then join again"
-LEAVES = "%s asks to be put out. Confirm: p2posctl member remove %s --admin-key @admin.key\n"
-LEFT = ("This node asks to be put out, and stays a member until an admin confirms it:\n"
-        "  p2posctl member remove %s --admin-key @admin.key\n")
+AGAIN = "create a replacement: p2posctl invite reissue ID"
+WHO = "list the join requests: p2posctl member pending"
+COMPARE = "compare the peer IDs with those shown on the new servers, and approve them by ID: p2posctl member pending"
+CLOCK = "correct this machine's clock, then join again"
+LEAVES = "%s requests to leave the cluster. To confirm: p2posctl member remove %s --admin-key @admin.key\n"
+LEFT = ("This node has requested to leave. It stays a member until an admin removes it:\n  p2posctl member remove "
+        "%s --admin-key @admin.key\n")
 ROOM = "to make room: p2posctl invite revoke ID"
-NOBODY = "which addresses were tried, and what became of them: p2posctl explain"
+NOBODY = "see which addresses were tried and why they failed: p2posctl explain"
 
 
 def asks(member: Node, newcomer: Node) -> dict[str, Any]:

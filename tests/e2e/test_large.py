@@ -52,7 +52,7 @@ class Neighbours(unittest.TestCase):
             return [n for n in c.nodes if n is not node and n.peer_id not in near]
         node = max(c.nodes, key=lambda n: len(far_from(n)))
         first, second, *_ = far_from(node)
-        self.assertRegex(node.ctl("status").out, r"heard only through others, up to \d+ s ago")
+        self.assertRegex(node.ctl("status").out, r"seen only indirectly through other members, up to \d+ s ago")
         node.ctl("msg", "send", first.peer_id, "from afar", "--wait", "delivered")
         path = c.dir / "far"
         path.write_text("a file")

@@ -18,22 +18,22 @@ from test_docs import one_of_the_original
 
 ENABLED = "[Service]\nWorkingDirectory={}\nExecStart={}/p2pos-linux\n"
 NEXT = "p2posctl migrate %s%s%s --admin-key @admin.bundle"
-IN_USE = "two nodes with one key disturb each other; end it for good: systemctl disable --now p2pos"
+IN_USE = "two nodes must not share a key; stop and disable the old service: systemctl disable --now p2pos"
 REFUSALS = [
-    Row("name the directory where the original runs: its config.json and sqlite.db lie there",
+    Row("give the working directory of the Go implementation, which contains config.json and sqlite.db",
         "p2posctl migrate nowhere --data-dir n", "p2posctl migrate OLD --data-dir ok1"),
-    Row("correct it there, then run this again", "echo '{\"listen\": 7}' >BAD/config.json; p2posctl migrate BAD --data-dir n",
+    Row("correct that file, then run the command again", "echo '{\"listen\": 7}' >BAD/config.json; p2posctl migrate BAD --data-dir n",
         "cp OLD/config.json BAD; p2posctl migrate BAD --data-dir ok2"),
-    Row("a node that never ran has no identity to keep: join as a new one",
+    Row("a node that has never run has no identity to migrate: join the cluster as a new node",
         "grep -v node_private_key OLD/config.json | tr -d '\\n' | sed 's/, *}/}/g' >BAD/config.json; p2posctl migrate BAD --data-dir n",
         "p2posctl join JOIN --data-dir ok3"),
-    Row("write the system's public key there: p2posd takes no list without it",
+    Row("add the system public key to that file: p2posd needs it to verify snapshots",
         "grep -v system_pubkey OLD/config.json | tr -d '\\n' | sed 's/, *}/}/g' >BAD/config.json; p2posctl migrate BAD --data-dir n",
         "cp OLD/config.json BAD; p2posctl migrate BAD --data-dir ok4"),
-    Row("take the bundle that the installer of the original printed for this cluster",
+    Row("use the admin bundle that the installer of the Go implementation printed for this cluster",
         "p2posctl migrate OLD --data-dir n --admin-key @other/admin.key",
         "p2posctl migrate OLD --data-dir ok5 --admin-key @admin.bundle"),
-    Row("nothing was changed; move it away to start over", "p2posctl migrate OLD --data-dir other",
+    Row("nothing was changed; to start over, move that file away", "p2posctl migrate OLD --data-dir other",
         "mv other away && p2posctl migrate OLD --data-dir other"),
 ]
 
@@ -133,7 +133,7 @@ class Migrate(unittest.TestCase):
             (units / "p2pos.service").write_text(ENABLED.format(old, old))
             self.assertIn("systemctl disable --now p2pos", run(argv, check=False).json["error"]["hint"])
 
-    @runs(*[r.text for r in REFUSALS], "does p2posd run there already? Then it is stopped first: systemctl stop p2posd")
+    @runs(*[r.text for r in REFUSALS], "if p2posd is already running, stop it first: systemctl stop p2posd")
     def test_what_cannot_be_taken_over_is_named(self) -> None:
         with Cluster(2) as c:
             c.form()
@@ -149,7 +149,7 @@ class Migrate(unittest.TestCase):
             for row in REFUSALS:
                 with self.subTest(row.text):
                     desk.heed(row)
-            text = "does p2posd run there already? Then it is stopped first: systemctl stop p2posd"
+            text = "if p2posd is already running, stop it first: systemctl stop p2posd"
             a = desk.type(f"p2posctl migrate OLD --data-dir {there.dir}", check=False)
             desk.follow(said(text, a))
             self.assertFalse(there.running)

@@ -186,7 +186,7 @@ class Keys(Scratch):
                      ["key", "convert", system, "--to", "pem", "--out", self.place / "node.key"],
                      ["keygen", "--new-system", "--out-dir", other]):
             with self.subTest(args[:2]):
-                self.refused(ctl("--json", *args, check=False), 73, "is there already")
+                self.refused(ctl("--json", *args, check=False), 73, "already exists")
                 self.assertEqual(content(self.dir), before)
 
     def test_a_damaged_bundle_is_65_and_makes_nothing(self):

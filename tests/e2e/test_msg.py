@@ -89,7 +89,7 @@ class Messages(unittest.TestCase):
         told = a.json("msg", "send", b.peer_id, "x", "--topic", "retry", "--wait", "reply")
         self.assertEqual(told["messages"][0]["answer"], "x")
         p.kill()
-        self.assertIn("ended with 3", p.communicate()[1])
+        self.assertIn("exited with status 3", p.communicate()[1])
 
     def test_a_reader_that_dies_leaves_it_to_the_next(self) -> None:
         a, b, _ = self.cluster
@@ -177,7 +177,7 @@ class Messages(unittest.TestCase):
         b.stop()
         here.press("and now?\r")
         seen(here, "(1 not delivered yet) >")
-        seen(there, "(p2posd does not answer) >")
+        seen(there, "(p2posd is not responding) >")
         b.start()
         seen(there, "and now?")
         seen(here, "and now?\n>")
@@ -292,7 +292,7 @@ class Apart(unittest.TestCase):
             c.wait_mesh()
             a, b = c[0], c[1]
             net.split([1], [0, 3, 4, 5])
-            wait_until("it is heard through another", lambda: "heard only through others" in a.ctl("status").out)
+            wait_until("it is heard through another", lambda: "seen only indirectly through other members" in a.ctl("status").out)
             a.ctl("msg", "send", b.peer_id, "by way of another")
             wait_until("the message is there", lambda: "by way of another" in b.ctl("msg", "list").out)
 

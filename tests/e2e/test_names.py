@@ -8,7 +8,7 @@ from test_service import Supervisor
 
 SEVERAL = "write the id of the one that is meant"
 REFUSED = "if it is the right one: p2posctl member accept-name %.*s %s"
-CONTESTED = "\n%s: that was another member's name; if it is the right one: p2posctl member accept-name %.*s %s\n"
+CONTESTED = "\n%s: this name belonged to another member; if the change is intended: p2posctl member accept-name %.*s %s\n"
 OTHERWISE = "the members and their names: p2posctl member list"
 
 

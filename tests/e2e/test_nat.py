@@ -131,7 +131,7 @@ class Behind(unittest.TestCase):
             return None
         a, b = wait_until("two find no room at a relay", refused)
         self.assertEqual(a.members()[b.peer_id], "online")
-        self.assertIn("heard only through others", a.ctl("status").out)
+        self.assertIn("seen only indirectly through other members", a.ctl("status").out)
         apart = [(x, y) for x, y in itertools.permutations(inside, 2) if y.peer_id not in connections(x)]
         for x, y in apart:
             x.ctl("msg", "send", y.peer_id, f"by way of others, from {x.name}")

@@ -221,14 +221,14 @@ class JoinLocal(unittest.TestCase):
         self.cluster.approve(new.peer_id)
         new.wait_state("healthy")
 
-    @runs("Join it, if a member shows the same fingerprint (p2posctl node id)?")
+    @runs("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]")
     def test_at_a_terminal_it_asks(self) -> None:
         desk = Desk(self.member)
         a = desk.type(f"p2posctl join --local --data-dir {self.cluster.dir / 'new'}")
         self.assertIn(self.shown, a.out)
-        self.assertIn(self.shown, desk.follow(said("Join it, if a member shows the same fingerprint (p2posctl node id)?", a))[0].out)
+        self.assertIn(self.shown, desk.follow(said("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]", a))[0].out)
 
-    @runs("compare the fingerprint with that of \"p2posctl node id\" on a member, then: p2posctl join --local --yes --key FINGERPRINT")
+    @runs("compare the fingerprint with the output of \"p2posctl node id\" on a member, then run: p2posctl join --local --yes --key FINGERPRINT")
     def test_nobody_is_trusted_before_the_key_was_compared(self) -> None:
         with liar(self.net.names[2]):
             for args in ((), ("--yes",), ("--key", self.shown)):
@@ -265,7 +265,7 @@ class JoinLocal(unittest.TestCase):
             self.assertFalse(error["data"]["complete"])
             self.assertIn("more than 16 clusters", self.join().err)
 
-    @runs("members answer whose configuration has it, which it does after: p2posctl config set discover.mdns on")
+    @runs("enable mDNS discovery on a member: p2posctl config set discover.mdns on")
     def test_where_nobody_answers_it_says_what_to_switch_on(self) -> None:
         self.member.ctl("config", "set", "discover.mdns", "off")
         a = self.join()
@@ -274,7 +274,7 @@ class JoinLocal(unittest.TestCase):
         heeded(a.err)
         self.assertEqual(self.join("--yes", "--key", self.shown).code, 0)
 
-    @runs("join with a string from any member: p2posctl node join-string")
+    @runs("use a join string instead; print it on any member: p2posctl node join-string")
     def test_without_a_network_there_is_the_string(self) -> None:
         a = run(["unshare", "-n", BUILD / "p2posctl", "join", "--local"], check=False)
         self.assertEqual(a.code, 69, a.err)

@@ -148,7 +148,7 @@ class Debug(Formed):
         for word in ("WHAT", "connections", "store_queue", "resident"):
             self.assertIn(word, out)
         self.assertIn("DUE IN", n.ctl("debug", "timers").out)
-        self.assertEqual(n.ctl("debug", "streams").out, "no stream is open\n")
+        self.assertEqual(n.ctl("debug", "streams").out, "no open streams\n")
 
     def test_the_bundle_opens_and_holds_no_secret(self):
         n = self.node
@@ -316,22 +316,22 @@ class Keys(unittest.TestCase):
                 code = t.end()
                 return code, t.text
 
-            code, text = typed(make, ("Passphrase for the bundle:", f"{words}\n"), ("Once more:", "other words\n"))
+            code, text = typed(make, ("New passphrase for the bundle:", f"{words}\n"), ("Repeat the passphrase:", "other words\n"))
             self.assertEqual((code, sealed.exists()), (64, False), text)
-            code, text = typed(make, ("Passphrase for the bundle:", "\x03"))
+            code, text = typed(make, ("New passphrase for the bundle:", "\x03"))
             self.assertEqual((code, sealed.exists()), (-signal.SIGINT, False), text)
-            code, text = typed(make, ("Passphrase for the bundle:", f"{words}\n"), ("Once more:", f"{words}\n"))
+            code, text = typed(make, ("New passphrase for the bundle:", f"{words}\n"), ("Repeat the passphrase:", f"{words}\n"))
             self.assertEqual(code, 0, text)
             self.assertNotIn("four", text)
             self.assertEqual(sealed.stat().st_mode & 0o777, 0o600)
 
             back = [P2POSCTL, "admin", "import", f"@{sealed}", "--out", c.dir / "back"]
-            code, text = typed(back, ("Passphrase of the bundle:", "three words of it\n"))
+            code, text = typed(back, ("Passphrase for the bundle:", "three words of it\n"))
             self.assertEqual(code, 65)
-            self.assertIn("that is not the passphrase of", text)
+            self.assertIn("the passphrase is wrong", text)
             # Whatever signs takes it, too.
             add = [P2POSCTL, "--socket", c[0].socket, "--yes", "member", "add", strangers(1)[0], "--force", "--admin-key", f"@{sealed}"]
-            self.assertEqual(typed(add, ("Passphrase of the bundle:", f"{words}\n"))[0], 0)
+            self.assertEqual(typed(add, ("Passphrase for the bundle:", f"{words}\n"))[0], 0)
             (c.dir / "words").write_text(f"{words}\n")
             ctl(*back[1:], "--passphrase", f"@{c.dir}/words")
             self.assertEqual((c.dir / "back/admin.key").read_text(), (c[0].dir / "admin/admin.key").read_text())

@@ -96,9 +96,9 @@ class Outside(unittest.TestCase):
             self.assertIn(a["checked_by"], {n.peer_id for n in c} - {open_.peer_id})
             self.assertFalse(a["router"])
 
-            self.assertIn("Outside   others can dial this node", open_.ctl("status").out)
-            self.assertIn(f"          but not /ip4/{no_udp.host}{UDP}", no_udp.ctl("status").out)
-            self.assertIn("Outside   nobody can dial this node", shut.ctl("status").out)
+            self.assertIn("Inbound   this node is publicly reachable", open_.ctl("status").out)
+            self.assertIn(f"          not reachable at /ip4/{no_udp.host}{UDP}", no_udp.ctl("status").out)
+            self.assertIn("Inbound   this node is not publicly reachable", shut.ctl("status").out)
             self.assertIn("reachable from outside", open_.ctl("doctor", check=False).out)
             self.assertIn("open UDP port 4100 in every firewall", no_udp.ctl("doctor", check=False).out)
             self.assertNotIn("open TCP port 4100 in every firewall", no_udp.ctl("doctor", check=False).out)
@@ -165,11 +165,12 @@ class Router(unittest.TestCase):
                 netns=world.routers[1][0]).out)
 
 
-INIT = "\nIt is for servers in this network. One for others, if the router lets them in, once this node runs: p2posctl node join-string"
-ASKED = ("Only servers in this network can join with it yet: the router is being asked to forward the ports. In half a minute "
-         "it has answered: p2posctl node join-string")
-SHUT = ("Only servers in this network can join with it: it has no public address. For others have the router forward the ports of "
-        "this node, and name the address that they dial: p2posctl config set announce '[\"/ip4/ADDRESS/tcp/PORT\"]'")
+INIT = "\nThis join string works only in the local network. If the router forwards the ports, start this node and get one for other networks: p2posctl node join-string"
+ASKED = ("For now, only servers in the local network can use this string: port mapping on the router is still in "
+         "progress. Try again in 30 seconds: p2posctl node join-string")
+SHUT = ("Only servers in the local network can use this string, because this node has no public address. For "
+        "other servers, forward this node's ports on the router and announce the public address: p2posctl config "
+        "set announce '[\"/ip4/ADDRESS/tcp/PORT\"]'")
 
 
 class Alone(unittest.TestCase):

@@ -13,9 +13,9 @@ from test_membership import held, publish, stamp
 
 OTHER_ADMIN = ("sign as another admin; to make one: p2posctl admin new --cluster NAME --system-key @system.key "
                "--out DIR")
-SIGN_FIRST = "let another admin sign the list first: p2posctl member rollback 0 --admin-key @admin.key"
-SIGNED_OVER = "Somebody else signed over earlier lists of his. What they changed stays; to see it: p2posctl member log\n"
-WHO_SIGNED = "those who signed: p2posctl admin list; of others write the whole id"
+SIGN_FIRST = "have another admin sign the membership first: p2posctl member rollback 0 --admin-key @admin.key"
+SIGNED_OVER = "Another admin built on earlier snapshots of this admin, so those changes remain. Review them: p2posctl member log\n"
+WHO_SIGNED = "give the full peer ID, or list the known admins: p2posctl admin list"
 
 
 class Stolen(unittest.TestCase):
@@ -52,7 +52,7 @@ class Stolen(unittest.TestCase):
             wait_until("all follow him", lambda: all(len(n.members()) == 5 for n in c))
             away.stop()
             plan = self.revoke(c[0], "--dry-run").out
-            self.assertRegex(plan, r"falls +\S+ +\w{12}  5 members\n +returns")
+            self.assertRegex(plan, r"void +\S+ +\w{12}  5 members\n +returns")
             self.assertIn("Members 5 -> 4, quorum 3 -> 3, online now", plan)
             self.assertIn(f"+ {out.peer_id}", plan)
             self.assertEqual(len(c[0].members()), 5)
@@ -125,8 +125,8 @@ class Stolen(unittest.TestCase):
             self.assertIn(thief, desk.follow(said(SIGNED_OVER, answer))[0].out)
             c.wait_full()
             desk.follow(said(WHO_SIGNED, desk.type("p2posctl admin revoke nobody --system-key @system.key", check=False)))
-            states = dict(re.findall(r"^(\S+) .*(revoked|may sign)", c[1].ctl("admin", "list").out, re.MULTILINE))
-            self.assertEqual(states, {thief: "revoked", Admin(desk.dir).peer_id: "may sign"})
+            states = dict(re.findall(r"^(\S+) .*(revoked|can sign)", c[1].ctl("admin", "list").out, re.MULTILINE))
+            self.assertEqual(states, {thief: "revoked", Admin(desk.dir).peer_id: "can sign"})
 
 
 class Bounds(Formed):
@@ -141,7 +141,7 @@ class Bounds(Formed):
         self.assertFalse(self.revoke(eight[0], key).json["changed"])
         refused = self.revoke(last, key)
         self.assertEqual(refused.code, 1)
-        self.assertIn("8 admins are revoked already", refused.out)
+        self.assertIn("the limit of 8 revoked admins is reached", refused.out)
         self.assertEqual({a["peer_id"] for a in self.node.json("admin", "list")["admins"] if a["revoked"]}, set(eight))
         self.assertEqual(len(self.node.json("member", "history")["snapshots"]), 1)
 
@@ -150,7 +150,7 @@ class Bounds(Formed):
         ctl("key", "generate", "--out", key)
         refused = self.revoke(strangers(1)[0], key)
         self.assertEqual(refused.code, 65)
-        self.assertIn("another cluster's system key", refused.out)
+        self.assertIn("system key belongs to a different cluster", refused.out)
 
 
 if __name__ == "__main__":

@@ -119,7 +119,7 @@ class Story(unittest.TestCase):
         alone = self.strip(files[1])
         for bundles, is_known in ([files[0], alone], True), ([alone, files[0]], True), ([self.strip(files[0]), alone], False):
             said = ctl("timeline", *bundles, socket_path=self.cluster.dir / "none").out
-            self.assertEqual("nobody compared its clock" not in said, is_known, said)
+            self.assertEqual("its clock offset was not measured" not in said, is_known, said)
         self.settle()
 
     def test_each_says_how_it_is(self) -> None:
@@ -217,7 +217,7 @@ class Story(unittest.TestCase):
             self.assertTrue(silent["error"] and silent["last_seen_at"] and silent["version"], silent)
             self.assertAlmostEqual(silent["clock_ahead_ms"], AHEAD_S * 1000, delta=2000)
             for command in ["status", "--cluster"], ["timeline", "--cluster"]:
-                self.assertIn("told nothing: not connected, last seen", first.ctl(*command).out)
+                self.assertIn("did not report: not connected, last seen", first.ctl(*command).out)
         finally:
             odd.thaw()
         self.settle()
@@ -227,7 +227,7 @@ class Story(unittest.TestCase):
         self.net.split([0], [1])
         try:
             wait_until("it is heard through the third", lambda: first.status()["cluster"]["relayed"] == 1)
-            self.assertIn("1 of them heard only through others", first.ctl("status").out)
+            self.assertIn("1 of them seen only indirectly through other members", first.ctl("status").out)
             self.assertEqual(first.members()[odd.peer_id], "online")
         finally:
             self.net.heal()
@@ -240,7 +240,7 @@ class Story(unittest.TestCase):
             errors = [n["error"] for _ in range(80) for n in line.ask("status.nodes")["result"]["nodes"]
                       if n["peer_id"] == odd.peer_id]
         self.assertEqual((errors[0], errors[-1]), (None, "reset"))
-        self.assertIn("told nothing: it refused", first.ctl("status", "--cluster").out)
+        self.assertIn("did not report: request refused", first.ctl("status", "--cluster").out)
 
 
 if __name__ == "__main__":

@@ -91,7 +91,7 @@ class Words(Formed):
     def test_a_word_that_is_no_text_is_refused_not_left_out(self) -> None:
         a = typed(self.node.socket, b"--json", b"member", b"plan", b"--remove", self.node.peer_id.encode() + b"\xa0")
         self.assertEqual(a.returncode, 64)
-        self.assertIn("not in UTF-8", json.loads(a.stdout)["error"]["message"])
+        self.assertIn("not valid UTF-8", json.loads(a.stdout)["error"]["message"])
 
     def test_a_result_is_never_left_out(self) -> None:
         """A directory whose name is no text: its path cannot be said in JSON, and that is said."""

@@ -33,14 +33,14 @@ class Top(unittest.TestCase):
         # A round trip that was measured, and its first bar.
         screen.wait(r"online +\d+ s +[\d.]+ ms +▁ +(quic|tcp) +127\.0\.0\.1:\d+")
         c.kill()
-        seen = screen.wait("away: .* for [0-9]+ s")
-        self.assertLess(seen.index("away: "), seen.index("MEMBER"))
+        seen = screen.wait("offline: .* for [0-9]+ s")
+        self.assertLess(seen.index("offline: "), seen.index("MEMBER"))
         screen.wait("demo  healthy  2 of 3 members online, need 2")
         screen.wait(r"OFFLINE +\d+ s +- +[▁-█x ]*x ")
         screen.wait(r"\d\d:\d\d:\d\d  .* is OFFLINE: ")
         # `status` begins with it, too.
         status = top(a, "status")
-        self.assertRegex(status.wait(r"(?m)^Node (.*\n)+MEMBER .*\n(.+\n){3}"), r"(?m)\A(.+\n)*away: .* for \d+ s\n(.+\n)*\nNode ")
+        self.assertRegex(status.wait(r"(?m)^Node (.*\n)+MEMBER .*\n(.+\n){3}"), r"(?m)\A(.+\n)*offline: .* for \d+ s\n(.+\n)*\nNode ")
         self.assertEqual(status.end(), 0)
         # What is known of it: the first row is the one with the trouble.
         screen.press("\x1b[B\r")
@@ -48,17 +48,17 @@ class Top(unittest.TestCase):
         screen.press("\x1b")
         c.start()
         screen.wait("3 of 3 members online")
-        self.assertNotIn("away: ", screen.wait(r"(?m)^\S+ *>online"))
+        self.assertNotIn("offline: ", screen.wait(r"(?m)^\S+ *>online"))
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
     def test_leases_are_there_as_soon_as_somebody_wants_one(self) -> None:
         screen = top(self.cluster[0])
-        screen.wait("NEWEST EVENTS")
+        screen.wait("RECENT EVENTS")
         self.assertNotIn("LEASE", screen.text)
         waits = Run(self.cluster[1], "db-primary")
         # Nobody gets it for one term after a start: then it waits.
-        screen.wait(r"LEASE +HOLDER +LEFT +WAITING\ndb-primary +(nobody +-  1|\S+ +\d+ s  0)")
+        screen.wait(r"LEASE +HOLDER +LEFT +WAITING\ndb-primary +(none +-  1|\S+ +\d+ s  0)")
         screen.press("q")
         self.assertEqual(screen.end(), 0)
         waits.end()
@@ -68,7 +68,7 @@ class Top(unittest.TestCase):
         screen = top(node)
         screen.wait("healthy")
         node.freeze()
-        screen.wait(r"demo  unknown .*\np2posd has not answered for \d+ s")
+        screen.wait(r"demo  unknown .*\np2posd has not responded for \d+ s")
         screen.press("h")  # keys work all the time
         screen.wait("quit\n")
         screen.press("h")
@@ -82,7 +82,7 @@ class Top(unittest.TestCase):
         self.assertLess(time.monotonic() - since, PATIENCE / 2)
         other.start()
         node.stop()
-        screen.wait(r"demo  unknown .*\np2posd has been gone for \d+ s")
+        screen.wait(r"demo  unknown .*\np2posd has been down for \d+ s")
         node.start()
         screen.wait("demo  healthy  3 of 3 members online")
         screen.press("q")
@@ -159,13 +159,13 @@ class Top(unittest.TestCase):
 
     def test_status_watch_is_the_same_on_a_terminal(self) -> None:
         screen = top(self.cluster[0], "status", "--watch=1s")
-        screen.wait("NEWEST EVENTS")
+        screen.wait("RECENT EVENTS")
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
-    @runs("for scripts: p2posctl --json status")
+    @runs("in scripts, use: p2posctl --json status")
     def test_without_a_terminal_it_says_what_to_use(self) -> None:
-        Desk(self.cluster[0]).heed(Row("for scripts: p2posctl --json status", "p2posctl top"))
+        Desk(self.cluster[0]).heed(Row("in scripts, use: p2posctl --json status", "p2posctl top"))
         self.assertEqual(self.cluster[0].ctl("top", check=False).code, 64)
         refused = self.cluster[0].ctl("--json", "top", check=False)
         self.assertEqual((refused.code, "terminal" in refused.json["error"]["message"]), (64, True))

@@ -227,7 +227,7 @@ class Updates(unittest.TestCase):
         self.assertEqual(m.do("p2posd --version; cat /usr/local/share/p2pos/version").split(), ["p2posd", version, version])
         self.assertEqual(m.do("ls -d /run/systemd/system/* /usr/local/libexec/p2pos-next 2>/dev/null || true"), "")
 
-    @advice.runs("how things are: p2posctl update status")
+    @advice.runs("check the update state: p2posctl update status")
     def test_to_a_newer_version_and_back(self) -> None:
         m = self.machine
         self.publish(self.site.manifest(self.new, NEW))

@@ -76,18 +76,18 @@ class Door(unittest.TestCase):
         web.proc.stdout.close()
         self.assertEqual(web.proc.wait(), 0)
 
-    @runs("leave --port out, and a free one is taken", "write it like --port 4180")
+    @runs("leave out the option to use any free port", "use a port from 1 to 65535, such as --port 4180")
     def test_a_port_that_cannot_be_had(self):
         with Served(self.node) as web:
             taken = self.node.ctl("web", "--port", str(web.port), check=False)
-            heeded(said("leave --port out, and a free one is taken", taken))
+            heeded(said("leave out the option to use any free port", taken))
             with Served(self.node) as other:
                 self.assertNotEqual(other.port, web.port)
-        heeded(said("write it like --port 4180", self.node.ctl("web", "--port", "soon", check=False)))
+        heeded(said("use a port from 1 to 65535, such as --port 4180", self.node.ctl("web", "--port", "soon", check=False)))
         with Served(self.node, "--port", str(web.port)) as again:
             self.assertEqual(again.port, web.port)
 
-    @runs("build it with Node.js, where p2pos was built: make web")
+    @runs("build it in the source directory (needs Node.js): make web")
     def test_where_the_page_is_missing_it_is_said_how_to_build_it(self):
         with tempfile.TemporaryDirectory() as tmp:
             program = shutil.copy(P2POSCTL, tmp)

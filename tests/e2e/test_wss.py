@@ -114,7 +114,7 @@ class Secure(unittest.TestCase):
             b.extra_env = {"SSL_CERT_FILE": str(a.authority.path)}
             b.start()
             wait_until("they have met", lambda: any(p["transport"] == "wss" for p in a.json("peer", "list")["peers"]))
-            self.assertIn(f"{addr}, we dialled it by wss+noise+yamux", b.ctl("peer", "show", a.peer_id).out)
+            self.assertIn(f"{addr}, outbound over wss+noise+yamux", b.ctl("peer", "show", a.peer_id).out)
             t = b.json("peer", "trace", f"/dns4/localhost/tcp/{a.wss}/wss/p2p/{a.peer_id}")
             self.assertEqual(t["steps"][-1]["address"], addr)
             c.approve(b.peer_id)

@@ -171,7 +171,7 @@ static void what_is_wrong_comes_first(void **state)
 	lose_web2();
 	screen = look(80, 24);
 	assert_that(strstr(screen, "web2") < strstr(screen, "MEMBER"), screen);
-	has(screen, "\naway: web2 for 40 s\n");
+	has(screen, "\noffline: web2 for 40 s\n");
 	assert_that(strstr(screen, "\nweb2 ") < strstr(screen, "\nweb1 "), screen);
 }
 
@@ -182,8 +182,8 @@ static void a_small_screen_has_the_trouble_and_the_members(void **state)
 	assert_string_equal(look(40, 10),
 		"demo  healthy  2/3 online, need 2\n"
 		"p2posd does not run at web2: it was st..\n"
-		"away: web2 for 40 s\n"
-		"servers that ask to join: 1\n"
+		"offline: web2 for 40 s\n"
+		"pending join requests: 1\n"
 		"MEMBER  STATE     SEEN     RTT 5 MIN\n"
 		"web2    OFFLINE    5 s       - ▁▁▁▅▁x\n"
 		"web1    self         -       -\n"
@@ -303,7 +303,7 @@ static void a_pause_holds_events_back(void **state)
 	lacks(look(80, 24), "news");
 	has(look(80, 24), "PAUSED");
 	assert_int_equal(top_key(&t, ' '), TOP_REFRESH);
-	has(look(80, 24), "NEWEST EVENTS\n11:20:00  news\n");
+	has(look(80, 24), "RECENT EVENTS\n11:20:00  news\n");
 }
 
 static void a_member_is_explained(void **state)
@@ -332,7 +332,7 @@ static void a_member_that_was_put_out_is_said_to_be_none(void **state)
 	(void)top_key(&t, '\r');
 	has(look(80, 24), "\nn009\nid-009\n");
 	top_take_status(&t, large(5), clock_ms);
-	has(look(80, 24), "\nid-009\nis no member any more\n");
+	has(look(80, 24), "\nid-009\nis no longer a member\n");
 }
 
 /* What nobody holds is not the one that is left out. */
@@ -351,7 +351,7 @@ static void leases_without_a_holder_come_first(void **state)
 	}
 	top_take(&t.leases, json_pack("{s:o}", "leases", leases));
 	has(look(80, 24), "\nLEASE 4/9 HOLDER                  LEFT  WAITING\n"
-			  "l8        nobody                     -  0       too few answer\nl0        web2");
+			  "l8        none                       -  0       too few answer\nl0        web2");
 	lacks(look(80, 24), "l3 ");
 }
 
@@ -359,9 +359,9 @@ static void a_daemon_that_is_gone_is_said_above_what_was_known(void **state)
 {
 	(void)state;
 	lose_web2();
-	(void)snprintf(t.gone, sizeof(t.gone), "p2posd has been gone for 4 s");
+	(void)snprintf(t.gone, sizeof(t.gone), "p2posd has been down for 4 s");
 	has(look(80, 24), "demo  unknown ");
-	has(look(80, 24), "\np2posd has been gone for 4 s\n\nMEMBER");
+	has(look(80, 24), "\np2posd has been down for 4 s\n\nMEMBER");
 }
 
 static void a_strangers_text_stays_text(void **state)
@@ -379,8 +379,8 @@ static void events_call_a_node_by_its_name(void **state)
 	top_take_event(&t, parse("{\"type\":\"member\",\"state\":\"online\",\"peer_id\":\"" WEB1 "\"}"));
 	top_take_event(&t, parse("{\"type\":\"pending\",\"peer_id\":\"" WEB2 "\",\"name\":\"web2\"}"));
 	top_take_event(&t, parse("{\"type\":\"pending\",\"peer_id\":\"" WEB3 "\",\"name\":null}"));
-	has(look(80, 24), " 12D3KooWJLo3..hXRXK1a asks to join\n");
-	has(look(80, 24), " web2 asks to join\n");
+	has(look(80, 24), " 12D3KooWJLo3..hXRXK1a requests to join\n");
+	has(look(80, 24), " web2 requests to join\n");
 	has(look(80, 24), " web1 is online\n");
 }
 
