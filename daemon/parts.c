@@ -257,6 +257,7 @@ void node_build_cluster(struct node *n)
 	struct contacts_opts contacts;
 
 	node_core_opts(n, &opts);
+	opts.instance = 1 + (uint32_t)rng_below(opts.rng, UINT32_MAX);
 	n->core = core_new(&opts, loop_wall(n->loop), loop_now(n->loop));
 	load_core(n);
 	dht_protocol(n->config->cluster_id, n->kad_protocol);

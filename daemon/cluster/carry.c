@@ -336,6 +336,7 @@ void carry_out(struct drive *d, const struct core_decision *x)
 	case CORE_PULL_REFUSED:
 	case CORE_MEMBER_DRAINED:
 	case CORE_NAME_CONFLICT:
+	case CORE_DUPLICATE:
 	case CORE_ALERT: break; /* told, nothing to do */
 	}
 }

@@ -293,8 +293,8 @@ void lease_drive_hear(struct lease_drive *d, const struct core_decision *x)
 {
 	if (x->kind == CORE_MEMBERSHIP) {
 		lease_drive_list(d, x->u.membership.snapshot);
-	} else if (x->kind == CORE_ALERT && x->why && strcmp(x->why, "identity_conflict") == 0) {
-		leases_set_duplicate(d->rules, &x->peer, true, wall(d), now(d));
+	} else if (x->kind == CORE_DUPLICATE) {
+		leases_set_duplicate(d->rules, &x->peer, x->u.is_duplicate, wall(d), now(d));
 		wake(d);
 	}
 }

@@ -164,6 +164,10 @@ void tell(struct drive *d, const struct core_decision *x)
 		log_warn("NODE", "name_conflict", kv_text("name", x->text), kv_peer("old", &x->u.old),
 			kv_peer("new", &x->peer));
 		break;
+	case CORE_DUPLICATE:
+		if (!x->u.is_duplicate) /* the begin is logged as an alert */
+			log_info("NODE", "identity_conflict_cleared", kv_peer("peer_id", &x->peer));
+		break;
 	case CORE_CLOSE:
 		log_info("NODE", "close_peer", kv_peer("peer_id", &x->peer), kv_text("reason", x->why));
 		break;

@@ -9,14 +9,14 @@
 
 #define DAY_SEC 86400
 
-/* What is told again while it lasts is over when it is not; whether clocks are off is known. */
+/* The view says whether clocks are still off, and whether a key is still used twice. */
 static bool is_over(const struct alert *x, const struct core_view *view, wall_t now)
 {
-	bool lasts = strcmp(x->kind, "identity_conflict") == 0;
-
+	if (strcmp(x->kind, "identity_conflict") == 0)
+		return view->duplicates == 0;
 	if (strcmp(x->kind, "clock_skew") == 0 && !view->clocks_off)
 		return true;
-	return now.sec - x->at.sec >= (lasts ? ALERTS_LASTING_SEC : ALERTS_SHOWN_SEC);
+	return now.sec - x->at.sec >= ALERTS_SHOWN_SEC;
 }
 
 void alerts_note(struct alerts *a, const char *kind, const char *text, wall_t at)

@@ -11,7 +11,6 @@
 #define ALERTS_KEPT       16   /* the newest; an older one of the same kind is replaced */
 #define ALERTS_TEXT_SIZE  256  /* a longer sentence is cut */
 #define ALERTS_SHOWN_SEC  86400 /* an alert of yesterday is history: timeline and log have it */
-#define ALERTS_LASTING_SEC 1200 /* one that is repeated every ten minutes while its cause lasts */
 #define ALERTS_PROOF_DAYS 30   /* a proof that ends earlier is worth a line */
 
 /* Zero is empty. */

@@ -225,6 +225,7 @@ void control_hear_decision(struct control *c, const struct core_decision *d)
 	case CORE_STORE_NOTE:
 	case CORE_EQUIVOCATION: /* an alert comes with it */
 	case CORE_CHANGE_LOST:  /* likewise */
+	case CORE_DUPLICATE:    /* likewise; the alert is displayed while the view counts a duplicate */
 	case CORE_VERDICT:
 	case CORE_PUSH_FAILED:
 	case CORE_PULL_REFUSED: /* the drive tells it as any other that is refused */

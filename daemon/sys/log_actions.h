@@ -43,6 +43,7 @@
 	X(member_online, ALWAYS, "")                                                               \
 	X(member_offline, ALWAYS, "")                                                              \
 	X(name_conflict, FLOOD, "")                                                                \
+	X(identity_conflict_cleared, FLOOD, "")                                                    \
 	X(member_restarting, FLOOD, "")                                                            \
 	X(member_drained, FLOOD, "")                                                               \
 	X(member_undrained, FLOOD, "")                                                             \

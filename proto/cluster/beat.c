@@ -39,6 +39,7 @@ static void renew(struct core *c, wall_t wall, mono_t now)
 
 	heartbeat_sign(&h, c->cluster_id, clocks_next_ts(c, wall, now), c->identity);
 	h.list = spread_say(c);
+	h.instance = c->instance;
 	buf_reset(&c->beat_json);
 	(void)heartbeat_print(&c->beat_json, &h); /* no maximum, cannot fail */
 	c->beat_at = now;
@@ -127,6 +128,7 @@ static void accept(struct core *c, struct peer *p, const struct heartbeat *h, st
 		p->beat = xcalloc(1, sizeof(*p->beat));
 	*p->beat = *h;
 	p->beat->list = 0; /* which was for us alone */
+	p->beat->instance = 0;
 	if (!core_is_mesh(c) && !p->link)
 		p->has_offset = false; /* nothing would tell us that its clock was set */
 	if (relayed)
@@ -179,6 +181,13 @@ enum heartbeat_reason core_heartbeat_in(
 	if (heartbeat_parse(json, &h, &reason))
 		return reason;
 	p = l->peer;
+	/* Before the checks of its time: the connection proves the sender, and a clone's clock may be behind. */
+	if (link_is_member(l) && peer_id_eq(&h.peer, &p->id)) {
+		conn_instance_named(c, l, h.instance, wall, now);
+		core_settle(c, wall, now);
+		if (l->closing)
+			return HEARTBEAT_REPLAY; /* it was a duplicate conn, and the same one comes on the other */
+	}
 	if (peer_id_eq(&h.peer, &p->id) && !wall_is_zero(h.ts)) {
 		if (wall_cmp(h.ts, p->direct_ts) <= 0)
 			return HEARTBEAT_REPLAY;

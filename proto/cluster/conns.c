@@ -221,6 +221,7 @@ static void begin_rivalry(
 
 	assert(old && old != fresh && !p->rival); /* never more than two */
 	p->rival = fresh;
+	old->answered_as_rival = false;
 	if (fresh->is_spare && mono_since_ms(now, old->up) >= YOUNG_MS) { /* else the peer had the same idea */
 		settle_spare(c, p, old, fresh, wall, now);
 		return;
@@ -257,6 +258,49 @@ static struct link *kept_by_both(const struct core *c, const struct peer *p, str
 	return p->link->side == kept_side(c, p) ? p->link : p->rival;
 }
 
+/* The old conn answered, so the accepted one goes. Before that it has CORE_RIVAL_MS to show which process it is from. */
+static void judge_rival(struct core *c, struct peer *p, wall_t wall, mono_t now)
+{
+	struct link *fresh = p->rival;
+
+	if (fresh->is_clone)
+		return;
+	switch (twins_compare(c, p, now)) {
+	case TWINS_UNDECIDED: break;
+	case TWINS_SAME_PROCESS: settle(c, fresh, "duplicate", wall, now); break; /* no reason for a backoff */
+	case TWINS_OTHER_HOST: settle(c, fresh, "supplanted", wall, now); break;
+	case TWINS_PROVEN: fresh->is_clone = true; break;
+	}
+}
+
+static void accepted_rival_answered(struct core *c, struct link *l, wall_t wall, mono_t now)
+{
+	struct peer *p = l->peer;
+
+	if (l->answered_as_rival)
+		return;
+	l->answered_as_rival = true;
+	if (l == p->link) {
+		if (!link_is_member(l) || !l->has_instance) { /* there is nothing to compare with */
+			settle(c, p->rival, "supplanted", wall, now);
+			return;
+		}
+		link_want(c, p->rival, WANT_PING);
+		timer_arm(&c->timers, &p->rival->timer, mono_add_ms(now, CORE_RIVAL_MS));
+	}
+	judge_rival(c, p, wall, now);
+}
+
+void conn_instance_named(struct core *c, struct link *l, uint32_t instance, wall_t wall, mono_t now)
+{
+	if (l->has_instance)
+		return;
+	l->has_instance = true;
+	l->instance = instance;
+	if (l->peer->rival && l->peer->rival->side == CONN_LISTENER)
+		judge_rival(c, l->peer, wall, now);
+}
+
 void conn_rival_answered(struct core *c, struct link *l, mono_t asked, wall_t wall, mono_t now)
 {
 	struct peer *p = l->peer;
@@ -266,11 +310,7 @@ void conn_rival_answered(struct core *c, struct link *l, mono_t asked, wall_t wa
 	if (mono_before(asked, fresh->up))
 		return;
 	if (fresh->side == CONN_LISTENER) {
-		/* It is ours to judge: the old one answers, so it stays. */
-		if (l == fresh)
-			return;
-		twins_seen(c, p, p->link, fresh, now);
-		settle(c, fresh, "supplanted", wall, now);
+		accepted_rival_answered(c, l, wall, now);
 	} else if (mono_since_ms(asked, fresh->up) >= RIVAL_WAIT_MS) {
 		/* The end of what the peer closed may take long to arrive; an answer does not lie.
 		 */
@@ -286,6 +326,10 @@ void conn_rival_timer(struct core *c, struct link *fresh, wall_t wall, mono_t no
 	struct link *old = fresh->peer->link;
 
 	assert(old && old != fresh && fresh->peer->rival == fresh);
+	if (fresh->side == CONN_LISTENER && old->answered_as_rival) {
+		settle(c, fresh, "supplanted", wall, now);
+		return;
+	}
 	/* The other side had its time to judge; if nothing comes from there, neither of the two may count
 	 * for long, and only the one that stands is asked. */
 	if (fresh->side == CONN_LISTENER || old->silent) {

@@ -34,6 +34,7 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 
 	c->identity = opts->identity;
 	c->rng = opts->rng;
+	c->instance = opts->instance;
 	key_pair_peer_id(opts->identity, &c->self);
 	(void)snprintf(c->cluster_id, sizeof(c->cluster_id), "%s", opts->cluster_id);
 	if (opts->system) {
@@ -84,6 +85,7 @@ void core_free(struct core *c)
 	names_deinit(&c->names);
 	addrs_deinit(&c->seeds);
 	free(c->mismatch_at);
+	free(c->duplicates);
 	buf_deinit(&c->beat_json);
 	buf_deinit(&c->lost_json);
 	buf_deinit(&c->scratch);
@@ -541,6 +543,7 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_CARDS: cards_flush(c, now); break;
 	case TIMER_SPREAD: spread_to_members(c); break;
 	case TIMER_REVIEW: review(c, wall, now); break;
+	case TIMER_DUPLICATES: twins_expire(c, now); break;
 	case TIMER_LINK: ring_link(c, t->of, wall, now); break;
 	case TIMER_PONG: probe_pong_missing(c, t->of, wall, now); break;
 	case TIMER_DIAL: mesh_dial_timer(c, t->of, now); break;

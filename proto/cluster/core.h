@@ -34,6 +34,8 @@
 #define CORE_ADMINS_MAX     8     /* admin sessions; the next stays a guest */
 #define CORE_OPEN_MAX       64    /* accepted conns while unconfigured; the oldest makes room */
 #define CORE_RIVAL_MS       1000  /* for the older of two conns to answer, at the side that accepted the new */
+#define CORE_DUPLICATES_MAX 16     /* peers marked as duplicate identities; the mark that expires first makes room */
+#define CORE_DUPLICATE_MS   120000 /* such a mark is cleared this long after the last proof */
 #define CORE_GUEST_MS       60000 /* a guest's time */
 #define CORE_GUEST_YIELD_MS 10000 /* only a guest idle for this long makes room */
 #define CORE_ADMIN_MS       600000 /* an admin session's time (P-066) */
@@ -63,6 +65,7 @@ struct core_opts {
 	const struct peer_id *admin_peers; /* get an admin session at once (P-066); copied */
 	size_t admin_peer_count;           /* at most CORE_ADMINS_MAX are taken */
 	struct rng *rng;                   /* borrowed, outlives the core */
+	uint32_t instance;                 /* random for each process, read by core_new() only; 0: announces none */
 };
 
 /* Never NULL. */
@@ -379,6 +382,7 @@ enum core_decision_kind {
 	CORE_PULL_REFUSED, /* peer, conn, u.reason: what it gave is no snapshot that may be taken */
 	CORE_MEMBER_DRAINED, /* peer, perhaps this node: why "drained" or "undrained" */
 	CORE_NAME_CONFLICT, /* peer calls itself `text`, which is u.old's */
+	CORE_DUPLICATE,    /* peer, perhaps this node; u.is_duplicate: two processes use its key, or no longer do */
 	CORE_ALERT,        /* why = kind word, text; peer or none */
 };
 
@@ -440,6 +444,7 @@ struct core_decision {
 		enum snapshot_reason reason;
 		uint64_t seq;
 		struct peer_id old;
+		bool is_duplicate;
 	} u;
 };
 
@@ -474,6 +479,7 @@ struct core_view {
 	int64_t resolve_in_ms;             /* when the bootstrap entries are asked next */
 	size_t conns, conns_member, conns_guest, conns_admin, conns_open, conns_contact;
 	size_t pending;
+	size_t duplicates; /* peers whose key two processes use at present (CORE_DUPLICATE) */
 	size_t strangers; /* non-members of whom something is known; CORE_STRANGERS_MAX */
 	size_t sources; /* from where members came lately; SOURCES_KNOWN_MAX */
 	size_t pulls; /* under way */

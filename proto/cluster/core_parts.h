@@ -87,12 +87,18 @@ void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now);
 
 /* ---- twins.c ------------------------------------------------------------------------------ */
 
-/* `stays` answers, and `goes` came up beside it. */
-void twins_seen(struct core *c, struct peer *p, const struct link *stays, const struct link *goes, mono_t now);
-/* A member says that another machine uses our key. */
-void twins_told(struct core *c, const struct maddr *where, mono_t now);
-/* `from` says it of another member. */
-void twins_heard(struct core *c, struct peer *p, const struct peer *from, const struct maddr *where, mono_t now);
+enum twins_verdict {
+	TWINS_UNDECIDED,    /* an answer or a heartbeat is still missing */
+	TWINS_SAME_PROCESS, /* one host, one instance id */
+	TWINS_OTHER_HOST,   /* two hosts, but no proof of two processes */
+	TWINS_PROVEN,
+};
+/* Compares the two conns of `p`. A duplicate identity is marked and reported. */
+enum twins_verdict twins_compare(struct core *c, struct peer *p, mono_t now);
+/* The member `from` has proof that two processes use the key of `p`, which may be this node. */
+void twins_reported(struct core *c, const struct peer *p, const struct peer *from, const struct maddr *where,
+	mono_t now);
+void twins_expire(struct core *c, mono_t now); /* TIMER_DUPLICATES */
 /* The last conn to it has ended: perhaps because it has another one with our peer id. */
 void twins_sent_away(struct core *c, struct peer *p, mono_t now);
 
@@ -110,6 +116,8 @@ void conn_rival_answered(struct core *c, struct link *l, mono_t asked, wall_t wa
 void conn_sure(struct core *c, struct link *winner, wall_t wall, mono_t now);
 /* On `l` its peer says that we do not answer it. If that is a second conn, the first one is useless to it. */
 void conn_complained(struct core *c, struct link *l, wall_t wall, mono_t now);
+/* A heartbeat on `l` named the instance id of the process at its other end. May close `l` or its rival. */
+void conn_instance_named(struct core *c, struct link *l, uint32_t instance, wall_t wall, mono_t now);
 void conn_rival_timer(struct core *c, struct link *fresh, wall_t wall, mono_t now);
 
 /* ---- probe.c ------------------------------------------------------------------------------ */

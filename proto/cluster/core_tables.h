@@ -63,6 +63,20 @@ struct asking {
 	} open[ASKING_OPEN_MAX];
 };
 
+/* Events within one window that hint at a duplicate identity (twins.c). */
+struct twin_counts {
+	uint32_t first;     /* mono_sec() of the first one */
+	uint8_t rejections; /* it closed our connection in favour of another one with our key */
+	uint8_t sightings;  /* it has no instance id, and connected from a second host */
+};
+
+/* A peer whose key two processes use (twins.c). */
+struct duplicate {
+	struct peer_id peer;
+	mono_t until;
+	mono_t alerted_at, reported_at; /* MONO_ZERO = never */
+};
+
 struct peer {
 	struct peer_id id; /* key of core.peers; padded with zeros, so hashed whole */
 	bool is_member, is_self;
@@ -91,10 +105,7 @@ struct peer {
 	wall_t seen_before;     /* newest evidence of an earlier run; WALL_ZERO = none */
 	wall_t changed_at;      /* online or offline since */
 	struct signs signs;     /* of how its conns and dials end, for explain */
-	struct twins {      /* twins.c; of ourselves: how often we were sent away for another one */
-		uint32_t first, told; /* mono_sec() */
-		uint8_t count;
-	} twins;
+	struct twin_counts twins;
 	char down_detail[64];   /* what was said when its conn ended last */
 	wall_t beat_ts;         /* of the last heartbeat accepted (own: sent, of those that others could take); WALL_ZERO = none */
 	wall_t direct_ts;       /* of the last one that came from itself; never above beat_ts */
@@ -146,6 +157,7 @@ enum link_want { /* decisions that a conn waits for; each at most once */
 	WANT_STATUS = 1 << 5,
 	WANT_LOST = 1 << 6, /* show it the list that was replaced unseen */
 };
+_Static_assert(WANT_LOST <= UINT8_MAX, "the last of them fits into link.wants");
 
 struct link {
 	uint64_t conn;     /* key of core.links */
@@ -160,6 +172,8 @@ struct link {
 	bool leaving;    /* its peer was removed: gets the list that says so, and is closed */
 	bool is_spare;        /* dialled because the one that stood did not answer */
 	bool ends_untold;     /* over QUIC: no kernel says goodbye for a process that was killed */
+	bool answered_as_rival; /* it answered a ping that was sent after the peer's second conn came up (twins.c) */
+	bool is_clone;          /* proven; it stays open until its timer fires, so that it receives the report */
 	struct list untold;   /* in core.untold while it is a member's and ends so */
 	struct place *remote; /* owned */
 	wall_t up_wall;
@@ -173,6 +187,7 @@ struct link {
 	bool one_way;    /* so long has it said that it does not hear us that one is sought */
 	bool has_rtt;
 	bool has_beaten; /* a heartbeat of its own came on it */
+	bool has_instance; /* a heartbeat came on it, valid or not, so `instance` is known */
 	mono_t asked_at; /* of the first unanswered one */
 	mono_t told_at;  /* when we last told others */
 	mono_t met;      /* when it surely heard us last: at the question of the newest pong */
@@ -213,7 +228,8 @@ struct link {
 	bool cards_asked; /* the last message on PROTOCOL_PEERS was about them … */
 	bool cards_differ; /* … and its sender has others than we do */
 
-	unsigned wants; /* enum link_want */
+	uint8_t wants;     /* enum link_want */
+	uint32_t instance; /* of the process at the other end; 0: its release has none */
 	struct timer timer;
 	struct list order;    /* in core.by_heard while a member, core.guests while a guest, … */
 	struct list dirty;    /* in core.dirty_links */
@@ -250,6 +266,7 @@ enum core_timer {
 	TIMER_CARDS,   /* tell of cards that changed */
 	TIMER_SPREAD,  /* who has not said that it has the new list gets it */
 	TIMER_REVIEW,  /* look at periods of validity and clocks */
+	TIMER_DUPLICATES, /* the mark of a duplicate identity may have expired */
 	TIMER_GLOBAL_COUNT,
 	TIMER_LINK,   /* of one conn */
 	TIMER_PONG,   /* of one whose peer does not hear us */
@@ -263,6 +280,7 @@ struct core {
 	const struct key_pair *identity;
 	struct rng *rng;
 	struct peer_id self;
+	uint32_t instance;
 	char cluster_id[CLUSTER_ID_SIZE];
 	bool has_system;
 	struct key_public system;
@@ -294,6 +312,8 @@ struct core {
 	struct bucket loose_rate; /* CORE_LOOSE_BURST */
 	struct core_knock knocks[CORE_PENDING_MAX];
 	size_t knock_count;
+	struct duplicate *duplicates; /* owned; CORE_DUPLICATES_MAX of them, or NULL before the first */
+	size_t duplicate_count;
 
 	/* membership */
 	struct members members;

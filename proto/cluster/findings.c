@@ -12,7 +12,6 @@
 #define GUESTS_SEC   600   /* …and guests that were turned away */
 #define STARVED_SEC  600   /* …and a lack of descriptors */
 #define EVENT_SEC    86400 /* equivocation stays a finding for a day */
-#define TWINS_SEC    1200  /* a shared key is told of again while there are two with it */
 #define SKEW_MS_TOLD 2000
 #define BEGINS_MS    2000
 
@@ -82,7 +81,8 @@ static void look_at_alerts(const struct core_view *v, const struct core_surround
 	const struct core_alert *refused = newest(a, "list_refused", REFUSAL_SEC, wall),
 				*lost = newest(a, "change_lost", EVENT_SEC, wall);
 
-	name_alert(f, CAUSE_IDENTITY_CONFLICT, signs, newest(a, "identity_conflict", TWINS_SEC, wall));
+	if (v->duplicates > 0)
+		name_alert(f, CAUSE_IDENTITY_CONFLICT, signs, newest(a, "identity_conflict", EVENT_SEC, wall));
 	name_alert(f, CAUSE_EQUIVOCATION, signs, newest(a, "equivocation", EVENT_SEC, wall));
 	/* With the next list it was seen, or is history. */
 	if (lost && wall_cmp(lost->at, v->applied_at) >= 0)

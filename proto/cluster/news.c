@@ -80,9 +80,9 @@ void news_free_all(struct core *c)
 /* What a conn waits for, one thing at a time. */
 static bool next_of_link(struct core *c, struct link *l, struct core_decision *ret)
 {
-	unsigned what = l->wants & -l->wants;
+	unsigned what = l->wants & -(unsigned)l->wants;
 
-	l->wants &= ~what;
+	l->wants &= (uint8_t)~what;
 	if (!l->wants)
 		list_remove(&l->dirty);
 	if (!what || l->closing || !l->peer)
@@ -97,7 +97,7 @@ static bool next_of_link(struct core *c, struct link *l, struct core_decision *r
 	case WANT_URGE:
 		ret->kind = CORE_SEND_SUSPECT;
 		buf_reset(&c->scratch);
-		(void)suspect_print(&c->scratch, &l->peer->id, NULL); /* no maximum, cannot fail */
+		(void)suspect_print(&c->scratch, &l->peer->id); /* no maximum, cannot fail */
 		ret->json = buf_bytes(&c->scratch);
 		return true;
 	case WANT_PEERS: ret->kind = CORE_ASK_PEERS; return true;

@@ -227,7 +227,7 @@ void link_free(struct core *c, struct link *l)
 void link_want(struct core *c, struct link *l, enum link_want what)
 {
 	assert(!l->closing);
-	l->wants |= what;
+	l->wants |= (uint8_t)what;
 	if (!list_is_linked(&l->dirty))
 		list_append(&c->dirty_links, &l->dirty);
 }

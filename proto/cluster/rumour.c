@@ -40,7 +40,7 @@ static void send_suspect(struct core *c, const struct link *to, const struct pee
 	struct news *n = news_link(c, CORE_SEND_SUSPECT, to, NULL);
 
 	n->d.peer = about->id;
-	(void)suspect_print(&n->bytes, &about->id, NULL); /* no maximum, cannot fail */
+	(void)suspect_print(&n->bytes, &about->id); /* no maximum, cannot fail */
 }
 
 void rumour_complain(struct core *c, const struct link *to)
@@ -238,25 +238,25 @@ int core_suspect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wal
 	struct peer_id id;
 	struct peer *about;
 	struct maddr twin;
+	bool is_proven;
 	int err;
 
 	if (!link_is_member(l) || !c->configured)
 		return P2P_ERR_DENIED;
 	if (!bucket_take(&l->suspect_rate, SUSPECT_BURST, SUSPECT_EACH_MS, now))
 		return P2P_ERR_FULL;
-	err = suspect_parse(json, &id, &twin);
+	err = suspect_parse(json, &id, &twin, &is_proven);
 	if (err)
 		return err;
 	about = peer_find(c, &id);
-	if (about && about->is_self && twin.len) {
-		twins_told(c, &twin, now);
+	if (twin.len) {
+		if (is_proven && about && (about->is_self || about->is_member))
+			twins_reported(c, about, l->peer, &twin, now);
 	} else if (about && about->is_self) {
 		conn_complained(c, l, wall, now);
 		beat_refute(c, l, wall, now);
 		probe_urged(c, l, now);
 		probe_doubted(c, now);
-	} else if (about && about->is_member && about != l->peer && twin.len) {
-		twins_heard(c, about, l->peer, &twin, now);
 	} else if (about && about->is_member && about != l->peer) {
 		doubted(c, about, l, wall, now);
 	}

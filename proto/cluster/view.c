@@ -52,6 +52,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.self_doubt_why = doubt,
 		.has_skew = c->has_skew,
 		.clocks_off = c->clocks_off,
+		.duplicates = c->duplicate_count,
 		.skew_ms = c->skew_ms,
 		.need_open = mesh_needs(c),
 		.resolve_in_ms = timer_is_armed(&c->global[TIMER_RESOLVE])

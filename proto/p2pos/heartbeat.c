@@ -52,9 +52,9 @@ uint32_t heartbeat_list_mark(struct bytes snapshot_text)
 }
 
 /* Anything else than a mark is as good as none: it only spares a question. */
-static uint32_t read_mark(const json_t *o)
+static uint32_t read_mark(const json_t *o, const char *key)
 {
-	const char *text = json_string_value(json_object_get(o, "list"));
+	const char *text = json_string_value(json_object_get(o, key));
 
 	if (!text || strlen(text) != MARK_CHARS || strspn(text, "0123456789abcdef") != MARK_CHARS)
 		return 0;
@@ -92,7 +92,9 @@ int heartbeat_print_object(struct buf *out, const struct heartbeat *h)
 		!buf_put_str(out, ",\"peer_id\":") && !message_put_peer(out, &h->peer) &&
 		!buf_put_str(out, ",\"ts\":") && !message_put_time(out, h->ts) &&
 		!buf_put_str(out, ",\"sig\":") && !message_put_signature(out, &h->sig) &&
-		(!h->list || !buf_printf(out, ",\"list\":\"%08" PRIx32 "\"", h->list)) && !buf_put_u8(out, '}'))
+		(!h->list || !buf_printf(out, ",\"list\":\"%08" PRIx32 "\"", h->list)) &&
+		(!h->instance || !buf_printf(out, ",\"instance\":\"%08" PRIx32 "\"", h->instance)) &&
+		!buf_put_u8(out, '}'))
 		return 0;
 	buf_truncate(out, start);
 	return P2P_ERR_TOO_LARGE;
@@ -116,7 +118,8 @@ int heartbeat_from_json(const struct json_t *o, struct heartbeat *ret)
 		message_peer(o, "peer_id", &h.peer) || message_time(o, "ts", &h.ts) ||
 		message_signature(o, &h.sig))
 		return P2P_ERR_INVALID;
-	h.list = read_mark(o);
+	h.list = read_mark(o, "list");
+	h.instance = read_mark(o, "instance");
 	*ret = h;
 	return 0;
 }

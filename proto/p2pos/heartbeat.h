@@ -3,7 +3,8 @@
  *
  * JSON: {"cluster_id","peer_id","ts","sig"} and a newline. Signed text: cluster_id|peer_id|ts.
  * A node of this implementation says in "list" which list of members it holds; that is not signed, and
- * speaks to nobody but the one at the other end of the connection. */
+ * speaks to nobody but the one at the other end of the connection. The same holds for "instance", which tells two
+ * processes with one key apart. */
 #ifndef P2POS_P2POS_HEARTBEAT_H
 #define P2POS_P2POS_HEARTBEAT_H
 
@@ -24,6 +25,7 @@ struct json_t;
 struct heartbeat {
 	char cluster_id[CLUSTER_ID_SIZE]; /* "" when not there */
 	struct peer_id peer;
+	uint32_t instance;                /* random for each process; 0 when not there */
 	wall_t ts;                        /* WALL_ZERO when not there */
 	struct signature sig;
 	uint32_t list;                    /* heartbeat_list_mark() of what the sender holds; 0 when not there */

@@ -13,18 +13,23 @@ static int put_twin(struct buf *out, const struct maddr *twin)
 	return buf_put_str(out, ",\"twin\":") || message_put_string(out, bytes_str(maddr_text(twin, text)));
 }
 
-int suspect_print(struct buf *out, const struct peer_id *peer, const struct maddr *twin)
+int suspect_print_twin(struct buf *out, const struct peer_id *peer, const struct maddr *twin, bool is_proven)
 {
 	size_t start = out->len;
 
 	if (!buf_put_str(out, "{\"peer_id\":") && !message_put_peer(out, peer) && !put_twin(out, twin) &&
-		!buf_put_str(out, "}\n"))
+		(!is_proven || !buf_put_str(out, ",\"proven\":true")) && !buf_put_str(out, "}\n"))
 		return 0;
 	buf_truncate(out, start);
 	return P2P_ERR_TOO_LARGE;
 }
 
-int suspect_parse(struct bytes json, struct peer_id *ret, struct maddr *ret_twin)
+int suspect_print(struct buf *out, const struct peer_id *peer)
+{
+	return suspect_print_twin(out, peer, NULL, false);
+}
+
+int suspect_parse(struct bytes json, struct peer_id *ret, struct maddr *ret_twin, bool *ret_is_proven)
 {
 	struct bytes twin = BYTES_NONE;
 	struct peer_id peer;
@@ -38,6 +43,7 @@ int suspect_parse(struct bytes json, struct peer_id *ret, struct maddr *ret_twin
 	if (!err && json_object_get(o, "twin") && !message_text(o, "twin", SUSPECT_LIMITS.bytes_max, &twin) &&
 		maddr_parse(twin, ret_twin))
 		*ret_twin = MADDR_NONE;
+	*ret_is_proven = json_is_true(json_object_get(o, "proven"));
 	json_decref(o);
 	if (err || peer_id_is_none(&peer))
 		return P2P_ERR_INVALID;

@@ -2,7 +2,8 @@
 /* suspect.h: "this member did not answer me" (p2pos.md section 3.7): {"peer_id"} and a newline.
  *
  * A reason to probe it oneself, never a verdict. {"peer_id","twin"} says that another machine uses the same key, and
- * where that one is; who does not know the word takes it for a doubt, and answers or asks. */
+ * where that one is; who does not know the word takes it for a doubt, and answers or asks. "proven":true
+ * adds that the sender saw both processes alive at once; releases that leave it out report on mere suspicion. */
 #ifndef P2POS_P2POS_SUSPECT_H
 #define P2POS_P2POS_SUSPECT_H
 
@@ -12,11 +13,11 @@
 
 #define SUSPECT_LIMITS ((struct json_limits){256, 8, 256})
 
-/* `twin` may be NULL. */
-int suspect_print(struct buf *out, const struct peer_id *peer, const struct maddr *twin);
+int suspect_print(struct buf *out, const struct peer_id *peer);
+int suspect_print_twin(struct buf *out, const struct peer_id *peer, const struct maddr *twin, bool is_proven);
 
 /* P2P_ERR_JSON, P2P_ERR_TRUNCATED, P2P_ERR_TOO_LARGE, P2P_ERR_INVALID (no peer ID in it). `*ret_twin` is
  * MADDR_NONE where there is no address in it. */
-int suspect_parse(struct bytes json, struct peer_id *ret, struct maddr *ret_twin);
+int suspect_parse(struct bytes json, struct peer_id *ret, struct maddr *ret_twin, bool *ret_is_proven);
 
 #endif

@@ -181,7 +181,7 @@ ROWS = {
         unit.daemon.store.test_schema.a_newer_schema_is_refused_and_left_alone"""),
     38: row("two machines with one key", """
         test_advice_cures.Nodes.test_two_nodes_with_one_key
-        unit.proto.cluster.test_twins.a_member_says_whose_key_it_is_and_tells_the_one_that_stays
+        unit.proto.cluster.test_twins.two_live_instances_are_proof_at_the_first_visit
         sim.flapping.after_any_storm_the_mesh_is_whole_again"""),
     39: row("two admins publish at once", """
         test_membership.Equivocation.test_two_admins_at_once_end_with_one_list

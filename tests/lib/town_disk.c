@@ -122,6 +122,7 @@ void town_boot(struct town *t, struct node *n)
 		.mesh_degree = t->o.degree ? t->o.degree : 24,
 		.guests_max = t->o.guests ? t->o.guests : 16,
 		.connections_max = 1024,
+		.instance = n->index < 64 && (t->o.plain >> n->index & 1) ? 0 : ++t->boots,
 		.rng = &n->rng.rng};
 	struct core_memory m = {.snapshot = buf_bytes(&n->disk.snapshot),
 		.floor = n->disk.floor,

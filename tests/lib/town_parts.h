@@ -125,6 +125,7 @@ struct town {
 	struct admin_proof proofs[TOWN_ADMINS];
 	struct snapshot first; /* what the first members hold at the start */
 	uint64_t wire_ids, tokens;
+	uint32_t boots; /* numbers the processes, for their instance ids */
 	struct asked asked[TOWN_TOKENS_MAX]; /* ring by token */
 	mono_t *pair_trouble;                /* nodes x nodes: last cut or heal */
 	struct town_reach *reach; /* town_reach.c */

@@ -88,6 +88,36 @@ static void all_restart_at_once_and_mesh_in_fifteen_seconds(void **state)
 	}
 }
 
+/* After each outage, stalled dials complete beside the connections that stand. None of them is from a clone. */
+static void repeated_short_partitions_mark_no_duplicate(void **state)
+{
+	(void)state;
+	for (uint64_t seed = seeds_first(); seed < seeds_end(6); seed++) {
+		unsigned n = 7;
+		struct town *t = town_new(&(struct town_opts){.nodes = n, .members = n, .seed = seed,
+			.quic = seed % 3 == 1, .both = seed % 3 == 2, .spare = seed % 2, .loss_percent = 5});
+		struct rng *rng = net_rng(town_net(t));
+
+		town_run(t, 10000);
+		for (unsigned round = 0; round < 25; round++) {
+			for (unsigned i = 0; i < 9; i++)
+				town_cut(t, i / 3, 4 + i % 3, true);
+			town_run(t, 2000 + (int64_t)rng_below(rng, 8000));
+			town_heal(t);
+			if (round % 5 == 4) { /* a restart brings a new instance id while the old conns still stand */
+				town_vanish(t, round % n);
+				town_start(t, round % n);
+			}
+			town_run(t, 2000 + (int64_t)rng_below(rng, 6000));
+		}
+		assert_true(town_run_until(t, all_linked, &n, 90000));
+		assert_int_equal(town_count(t).duplicates, 0);
+		for (unsigned i = 0; i < n; i++)
+			assert_false(town_alerted(t, i, "identity_conflict"));
+		town_free(t);
+	}
+}
+
 static void strangers_never_crowd_members_out(void **state)
 {
 	/* 40 strangers knock at two members all the time; four guests are room enough. */
@@ -116,6 +146,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(after_any_storm_the_mesh_is_whole_again),
 		cmocka_unit_test(all_restart_at_once_and_mesh_in_fifteen_seconds),
+		cmocka_unit_test(repeated_short_partitions_mark_no_duplicate),
 		cmocka_unit_test(strangers_never_crowd_members_out),
 	};
 

@@ -390,7 +390,7 @@ static void suspicions_are_answered_by_a_signature_and_have_a_rate(void **state)
 	assert_int_equal(rig_up(&r, 1, FRIEND), CORE_MEMBER);
 	core_protocols(r.c, 1, 0xff, r.wall, r.now);
 	rig_look(&r);
-	assert_ok(suspect_print(&json, &self, NULL));
+	assert_ok(suspect_print(&json, &self));
 	for (unsigned i = 0; i < 100; i++)
 		refused += core_suspect_in(r.c, 1, buf_bytes(&json), r.wall, r.now) == P2P_ERR_FULL;
 	rig_look(&r);
@@ -418,7 +418,7 @@ static void heard_for(struct rig *r, int64_t ms, bool complains)
 	struct peer_id self = person_id(SELF);
 	struct buf json = BUF_INIT;
 
-	assert_ok(suspect_print(&json, &self, NULL));
+	assert_ok(suspect_print(&json, &self));
 	for (; ms > 0; ms -= 100) {
 		if (complains && ms % 1000 == 0)
 			assert_ok(core_suspect_in(r->c, 1, buf_bytes(&json), r->wall, r->now));
@@ -475,7 +475,7 @@ static void what_others_brought_since_it_complained_goes_on_counting(void **stat
 	core_protocols(r.c, 1, 0xff, r.wall, r.now);
 	core_protocols(r.c, 2, CORE_SPEAKS_THROUGH, r.wall, r.now);
 	heard_for(&r, 5000, false);
-	assert_ok(suspect_print(&json, &self, NULL));
+	assert_ok(suspect_print(&json, &self));
 	for (ms = 0; ms < 5000 && conn_of_friend(&r); ms += 100) {
 		if (ms % 1000 == 0)
 			assert_ok(core_suspect_in(r.c, 1, buf_bytes(&json), r.wall, r.now));

@@ -36,7 +36,7 @@ static void say_the_same(struct rig *r, const struct silence *s)
 	struct peer_id id = person_id(FRIEND);
 	struct buf json = BUF_INIT;
 
-	assert_ok(suspect_print(&json, &id, NULL));
+	assert_ok(suspect_print(&json, &id));
 	for (unsigned i = 0; i < s->witnesses; i++)
 		(void)core_suspect_in(r->c, 2 + i, buf_bytes(&json), r->wall, r->now);
 	buf_deinit(&json);

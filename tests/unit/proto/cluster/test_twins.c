@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Two machines with one key: what a member sees of them, and what each of the two is told. */
+/* Duplicate identities: what proves one, what does not, who is told, and when the mark is cleared. */
+#include <stdio.h>
+
 #include "proto/p2pos/suspect.h"
 
 #include "tests/lib/core_rig.h"
@@ -7,112 +9,294 @@
 #define HERE  "/ip4/10.0.0.3/udp/4100/quic-v1"
 #define THERE "/ip4/10.0.0.4/udp/4100/quic-v1"
 
-/* Another conn of FRIEND comes up; the first one answers the question that follows. */
-static void visit(struct rig *r, uint64_t conn, const char *from)
-{
-	assert_int_equal(rig_up_from(r, conn, FRIEND, from), CORE_MEMBER);
-	r->now = mono_add_ms(r->now, 10);
-	core_pong(r->c, 1, NS_PER_MS, r->wall, r->now);
-	rig_look(r);
-	assert_int_equal(r->closed, conn);
-	assert_string_equal(r->why, "supplanted");
-	core_conn_down(r->c, conn, CORE_DOWN_OURS, "supplanted", r->wall, r->now);
-}
+#define ORIGINAL 0xaaaa0001 /* instance ids */
+#define CLONE    0xbbbb0002
+#define LEGACY   0 /* a release that has none */
 
-static void a_member_says_whose_key_it_is_and_tells_the_one_that_stays(void **state)
+#define FIRST_CONN 1
+#define THIRD_CONN 99
+
+/* What the core decided about duplicates since the last collect(). */
+struct outcome {
+	unsigned begun, ended, alerts, reports, proven_reports;
+	struct peer_id peer;
+	uint64_t closed;
+	const char *why;
+	char text[512];
+};
+
+static struct outcome collect(struct rig *r)
 {
+	struct outcome o = {.why = ""};
 	struct core_decision d;
-	struct peer_id id, friend = person_id(FRIEND);
-	struct maddr twin;
-	unsigned alerts = 0, told = 0;
-	char text[PEER_ID_TEXT_SIZE];
-	struct rig r;
 
-	(void)state;
-	rig_begin(&r, 3);
-	assert_int_equal(rig_up_from(&r, 1, FRIEND, HERE), CORE_MEMBER);
-	core_protocols(r.c, 1, CORE_SPEAKS_SUSPECT, r.wall, r.now);
-	rig_pass(&r, 1);
-	visit(&r, 2, THERE);
-	visit(&r, 3, THERE);
-	assert_int_equal(r.said[CORE_ALERT], 0); /* once or twice is chance */
-	assert_int_equal(rig_up_from(&r, 4, FRIEND, THERE), CORE_MEMBER);
-	r.now = mono_add_ms(r.now, 10);
-	core_pong(r.c, 1, NS_PER_MS, r.wall, r.now);
-	while (core_next(r.c, &d)) {
-		if (d.kind == CORE_ALERT) {
-			alerts++;
-			assert_string_equal(d.why, "identity_conflict");
-			assert_non_null(strstr(d.text, peer_id_text(&friend, text)));
-			assert_non_null(strstr(d.text, HERE));
-			assert_non_null(strstr(d.text, THERE));
-		}
-		if (d.kind == CORE_SEND_SUSPECT && d.conn == 1 && !suspect_parse(d.json, &id, &twin) && twin.len) {
-			told++;
-			assert_true(peer_id_eq(&id, &friend));
+	while (core_next(r->c, &d)) {
+		struct peer_id id;
+		struct maddr twin;
+		bool is_proven;
+
+		if (d.kind == CORE_DUPLICATE) {
+			o.begun += d.u.is_duplicate;
+			o.ended += !d.u.is_duplicate;
+			o.peer = d.peer;
+		} else if (d.kind == CORE_ALERT && strcmp(d.why, "identity_conflict") == 0) {
+			o.alerts++;
+			(void)snprintf(o.text, sizeof(o.text), "%s", d.text);
+		} else if (d.kind == CORE_CLOSE) {
+			o.closed = d.conn;
+			o.why = d.why;
+		} else if (d.kind == CORE_SEND_SUSPECT && !suspect_parse(d.json, &id, &twin, &is_proven) && twin.len) {
+			o.reports++;
+			o.proven_reports += is_proven;
 		}
 	}
-	assert_int_equal(alerts, 1);
-	assert_int_equal(told, 1);
-	core_conn_down(r.c, 4, CORE_DOWN_OURS, "supplanted", r.wall, r.now);
-	/* It is not told again at every visit. */
-	visit(&r, 5, THERE);
-	assert_int_equal(r.said[CORE_ALERT], 0);
+	return o;
+}
+
+static size_t count_duplicates(const struct rig *r)
+{
+	struct core_view v;
+
+	core_view(r->c, r->wall, r->now, &v);
+	return v.duplicates;
+}
+
+static void send_heartbeat(struct rig *r, uint64_t conn, uint32_t instance)
+{
+	struct key_pair key = person(FRIEND);
+	struct buf json = BUF_INIT;
+	struct heartbeat h;
+
+	heartbeat_sign(&h, "prod", r->wall, &key);
+	h.instance = instance;
+	assert_ok(heartbeat_print(&json, &h));
+	(void)core_heartbeat_in(r->c, conn, buf_bytes(&json), r->wall, r->now); /* a repeated time is refused */
+	buf_deinit(&json);
+}
+
+static void answer_ping(struct rig *r, uint64_t conn)
+{
+	r->now = mono_add_ms(r->now, 10);
+	core_pong(r->c, conn, NS_PER_MS, r->wall, r->now);
+}
+
+/* FRIEND, with this instance id, and THIRD are connected. */
+static void begin(struct rig *r, uint32_t instance)
+{
+	rig_begin(r, 3);
+	assert_int_equal(rig_up_from(r, FIRST_CONN, FRIEND, HERE), CORE_MEMBER);
+	assert_int_equal(rig_up(r, THIRD_CONN, THIRD), CORE_MEMBER);
+	core_protocols(r->c, FIRST_CONN, CORE_SPEAKS_SUSPECT, r->wall, r->now);
+	core_protocols(r->c, THIRD_CONN, CORE_SPEAKS_SUSPECT, r->wall, r->now);
+	send_heartbeat(r, FIRST_CONN, instance);
+	rig_pass(r, 1);
+	rig_look(r);
+}
+
+/* Time passes while both peers keep answering. */
+static void pass_time(struct rig *r, int64_t ms)
+{
+	for (; ms > 0; ms -= 100) {
+		r->now = mono_add_ms(r->now, 100);
+		core_pong(r->c, FIRST_CONN, NS_PER_MS, r->wall, r->now);
+		core_pong(r->c, THIRD_CONN, NS_PER_MS, r->wall, r->now);
+		core_tick(r->c, r->wall, r->now);
+	}
+}
+
+/* A second conn with FRIEND's key comes up, and both conns answer. The second one must be closed. */
+static struct outcome visit(struct rig *r, uint64_t conn, const char *from, uint32_t instance)
+{
+	struct outcome o;
+
+	assert_int_equal(rig_up_from(r, conn, FRIEND, from), CORE_MEMBER);
+	answer_ping(r, FIRST_CONN);
+	answer_ping(r, conn);
+	send_heartbeat(r, conn, instance);
+	pass_time(r, CORE_RIVAL_MS);
+	o = collect(r);
+	assert_int_equal(o.closed, conn);
+	core_conn_down(r->c, conn, CORE_DOWN_OURS, o.why, r->wall, r->now);
+	core_check(r->c);
+	return o;
+}
+
+static void two_live_instances_are_proof_at_the_first_visit(void **state)
+{
+	struct peer_id friend = person_id(FRIEND);
+	char id[PEER_ID_TEXT_SIZE];
+	struct outcome o;
+	struct rig r;
+
+	(void)state;
+	begin(&r, ORIGINAL);
+	o = visit(&r, 2, THERE, CLONE);
+	assert_true(o.begun == 1 && peer_id_eq(&o.peer, &friend));
+	assert_int_equal(o.alerts, 1);
+	assert_true(strstr(o.text, peer_id_text(&friend, id)) && strstr(o.text, HERE) && strstr(o.text, THERE));
+	assert_int_equal(o.proven_reports, 3); /* both processes and the third member */
+	assert_string_equal(o.why, "supplanted");
+	o = visit(&r, 3, THERE, CLONE);
+	assert_true(o.begun == 0 && o.alerts == 0);
+	assert_int_equal(o.proven_reports, 1); /* the rejected process alone, so soon */
 	rig_end(&r);
 }
 
-/* A friend says twice that `who` lives on two machines. */
-static void be_told_twice(struct rig *r, const struct peer_id *who)
+static void a_clone_on_the_same_host_or_of_another_release_is_found(void **state)
 {
-	struct buf out = BUF_INIT;
+	struct rig r;
+
+	(void)state;
+	begin(&r, LEGACY);
+	assert_int_equal(visit(&r, 2, HERE, CLONE).begun, 1);
+	rig_end(&r);
+}
+
+static void second_connections_of_one_process_prove_nothing(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	begin(&r, ORIGINAL);
+	for (uint64_t conn = 2; conn < 12; conn++) {
+		struct outcome o = visit(&r, conn, conn % 2 ? HERE : THERE, ORIGINAL);
+
+		assert_true(o.begun == 0 && o.alerts == 0 && o.reports == 0);
+		assert_string_equal(o.why, conn % 2 ? "duplicate" : "supplanted");
+	}
+	rig_end(&r);
+}
+
+static void a_late_answer_of_a_restarted_process_proves_nothing(void **state)
+{
+	struct outcome o;
+	struct rig r;
+
+	(void)state;
+	begin(&r, ORIGINAL);
+	assert_int_equal(rig_up_from(&r, 2, FRIEND, HERE), CORE_MEMBER);
+	answer_ping(&r, 2);
+	send_heartbeat(&r, 2, CLONE);
+	core_pong(r.c, FIRST_CONN, 500 * NS_PER_MS, r.wall, r.now); /* asked before the second conn came up */
+	r.now = mono_add_ms(r.now, CORE_RIVAL_MS);
+	core_tick(r.c, r.wall, r.now);
+	o = collect(&r);
+	assert_int_equal(o.begun, 0);
+	assert_int_equal(o.closed, FIRST_CONN);
+	rig_end(&r);
+}
+
+static void a_late_handshake_of_an_ended_process_proves_nothing(void **state)
+{
+	struct outcome o;
+	struct rig r;
+
+	(void)state;
+	begin(&r, ORIGINAL);
+	assert_int_equal(rig_up_from(&r, 2, FRIEND, HERE), CORE_MEMBER);
+	send_heartbeat(&r, 2, CLONE);
+	pass_time(&r, 2 * (int64_t)CORE_RIVAL_MS); /* only the first conn answers */
+	o = collect(&r);
+	assert_int_equal(o.begun, 0);
+	assert_int_equal(o.closed, 2);
+	rig_end(&r);
+}
+
+static void the_mark_lasts_while_the_clone_returns_and_is_cleared_afterwards(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	begin(&r, ORIGINAL);
+	assert_int_equal(visit(&r, 2, THERE, CLONE).begun, 1);
+	pass_time(&r, CORE_DUPLICATE_MS * 3 / 4);
+	assert_int_equal(visit(&r, 3, THERE, CLONE).ended, 0);
+	pass_time(&r, CORE_DUPLICATE_MS * 3 / 4);
+	assert_int_equal(collect(&r).ended, 0);
+	assert_int_equal(count_duplicates(&r), 1);
+	pass_time(&r, CORE_DUPLICATE_MS / 4);
+	assert_int_equal(collect(&r).ended, 1);
+	assert_int_equal(count_duplicates(&r), 0);
+	assert_int_equal(visit(&r, 4, THERE, CLONE).alerts, 1);
+	rig_end(&r);
+}
+
+static void a_release_without_instance_ids_is_marked_only_for_visits_from_another_host(void **state)
+{
+	uint64_t conn = 2;
+	struct outcome o;
+	struct rig r;
+
+	(void)state;
+	begin(&r, LEGACY);
+	while (conn < 8)
+		assert_int_equal(visit(&r, conn++, HERE, LEGACY).begun, 0);
+	assert_int_equal(visit(&r, conn++, THERE, LEGACY).begun, 0);
+	assert_int_equal(visit(&r, conn++, THERE, LEGACY).begun, 0);
+	o = visit(&r, conn, THERE, LEGACY);
+	assert_true(o.begun == 1 && o.reports > 0 && o.proven_reports == 0);
+	rig_end(&r);
+}
+
+static struct outcome receive_report(struct rig *r, uint8_t about, bool is_proven)
+{
+	struct peer_id id = person_id(about);
+	struct buf json = BUF_INIT;
 	struct maddr twin;
 
-	rig_begin(r, 3);
-	assert_int_equal(rig_up(r, 1, FRIEND), CORE_MEMBER);
 	assert_ok(maddr_parse(BYTES_LIT(THERE), &twin));
-	assert_ok(suspect_print(&out, who, &twin));
-	rig_look(r);
-	assert_ok(core_suspect_in(r->c, 1, buf_bytes(&out), r->wall, r->now));
-	assert_ok(core_suspect_in(r->c, 1, buf_bytes(&out), r->wall, r->now));
-	buf_deinit(&out);
+	assert_ok(suspect_print_twin(&json, &id, &twin, is_proven));
+	assert_ok(core_suspect_in(r->c, FIRST_CONN, buf_bytes(&json), r->wall, r->now));
+	buf_deinit(&json);
+	return collect(r);
 }
 
-static void who_is_told_of_its_twin_says_so_once(void **state)
+static void a_report_counts_only_with_proof(void **state)
 {
-	struct peer_id self = person_id(SELF);
+	static const uint8_t subjects[] = {SELF, THIRD};
 	struct rig r;
 
 	(void)state;
-	be_told_twice(&r, &self);
-	rig_look(&r);
-	assert_int_equal(r.said[CORE_ALERT], 1);
+	begin(&r, ORIGINAL);
+	for (size_t i = 0; i < sizeof(subjects); i++) {
+		struct peer_id id = person_id(subjects[i]);
+		struct outcome o = receive_report(&r, subjects[i], false);
+		char text[PEER_ID_TEXT_SIZE];
+
+		assert_true(o.begun == 0 && o.alerts == 0);
+		o = receive_report(&r, subjects[i], true);
+		assert_true(o.begun == 1 && o.alerts == 1 && peer_id_eq(&o.peer, &id));
+		assert_true(strstr(o.text, peer_id_text(&id, text)) && strstr(o.text, THERE));
+		o = receive_report(&r, subjects[i], true);
+		assert_true(o.begun == 0 && o.alerts == 0);
+	}
+	assert_int_equal(receive_report(&r, STRANGER, true).begun, 0);
+	pass_time(&r, CORE_DUPLICATE_MS);
+	assert_int_equal(collect(&r).ended, 2);
 	rig_end(&r);
 }
 
-static void a_member_hears_of_two_from_another_one_and_says_who_told_it(void **state)
+static void a_full_table_clears_the_oldest_mark(void **state)
 {
-	struct peer_id friend = person_id(FRIEND), other = person_id(FRIEND + 1);
-	char text[PEER_ID_TEXT_SIZE];
-	struct core_decision d;
-	unsigned alerts = 0;
 	struct rig r;
 
 	(void)state;
-	be_told_twice(&r, &other);
-	while (core_next(r.c, &d))
-		if (d.kind == CORE_ALERT) {
-			alerts++;
-			assert_ptr_equal(strstr(d.text, peer_id_text(&other, text)), d.text);
-			assert_non_null(strstr(d.text, peer_id_text(&friend, text)));
-		}
-	assert_int_equal(alerts, 1);
+	rig_begin(&r, CORE_DUPLICATES_MAX + 3);
+	assert_int_equal(rig_up(&r, FIRST_CONN, FRIEND), CORE_MEMBER);
+	for (unsigned i = 0; i <= CORE_DUPLICATES_MAX; i++) {
+		r.now = mono_add_ms(r.now, 1);
+		assert_int_equal(receive_report(&r, (uint8_t)(THIRD + i), true).ended, i == CORE_DUPLICATES_MAX);
+	}
+	assert_int_equal(count_duplicates(&r), CORE_DUPLICATES_MAX);
+	assert_int_equal(receive_report(&r, THIRD + 1, true).begun, 0);
+	assert_int_equal(receive_report(&r, THIRD, true).begun, 1);
 	rig_end(&r);
 }
 
-static void who_is_sent_away_for_another_one_knows_it_and_comes_more_seldom(void **state)
+static void a_rejected_node_backs_off_but_does_not_accuse_itself(void **state)
 {
 	struct peer_id id = person_id(FRIEND);
-	int64_t rest_ms = 0;
+	int64_t backoff_ms = 0;
 	struct maddr at;
 	struct rig r;
 
@@ -126,10 +310,10 @@ static void who_is_sent_away_for_another_one_knows_it_and_comes_more_seldom(void
 		assert_int_equal(rig_up(&r, conn, FRIEND), CORE_MEMBER);
 		core_conn_down(r.c, conn, CORE_DOWN_REMOTE, "remote_supplanted", r.wall, r.now);
 		rig_look(&r);
-		assert_int_equal(r.said[CORE_ALERT], conn == 3);
+		assert_int_equal(r.said[CORE_ALERT] + r.said[CORE_DUPLICATE], 0);
 		assert_true(core_member_get(r.c, &id, r.wall, r.now, &m));
-		assert_true(m.dial_in_ms > rest_ms);
-		rest_ms = m.dial_in_ms;
+		assert_true(m.dial_in_ms > backoff_ms);
+		backoff_ms = m.dial_in_ms;
 	}
 	rig_end(&r);
 }
@@ -137,10 +321,16 @@ static void who_is_sent_away_for_another_one_knows_it_and_comes_more_seldom(void
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_member_says_whose_key_it_is_and_tells_the_one_that_stays),
-		cmocka_unit_test(who_is_told_of_its_twin_says_so_once),
-		cmocka_unit_test(a_member_hears_of_two_from_another_one_and_says_who_told_it),
-		cmocka_unit_test(who_is_sent_away_for_another_one_knows_it_and_comes_more_seldom),
+		cmocka_unit_test(two_live_instances_are_proof_at_the_first_visit),
+		cmocka_unit_test(a_clone_on_the_same_host_or_of_another_release_is_found),
+		cmocka_unit_test(second_connections_of_one_process_prove_nothing),
+		cmocka_unit_test(a_late_answer_of_a_restarted_process_proves_nothing),
+		cmocka_unit_test(a_late_handshake_of_an_ended_process_proves_nothing),
+		cmocka_unit_test(the_mark_lasts_while_the_clone_returns_and_is_cleared_afterwards),
+		cmocka_unit_test(a_release_without_instance_ids_is_marked_only_for_visits_from_another_host),
+		cmocka_unit_test(a_report_counts_only_with_proof),
+		cmocka_unit_test(a_full_table_clears_the_oldest_mark),
+		cmocka_unit_test(a_rejected_node_backs_off_but_does_not_accuse_itself),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

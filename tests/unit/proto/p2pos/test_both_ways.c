@@ -52,13 +52,14 @@ static void suspicion(struct rng *rng, struct texts *t)
 {
 	struct peer_id v = any_peer(rng), w;
 	struct maddr twin = MADDR_NONE, twin_read;
+	bool proven = coin(rng), proven_read;
 
 	if (coin(rng))
 		assert_ok(maddr_parse(bytes_str("/ip4/192.0.2.7/udp/4100/quic-v1"), &twin));
-	assert_ok(suspect_print(&t->meant, &v, &twin));
-	assert_ok(suspect_parse(buf_bytes(&t->meant), &w, &twin_read));
-	assert_true(peer_id_eq(&v, &w) && maddr_eq(&twin, &twin_read));
-	assert_ok(suspect_print(&t->read, &w, &twin_read));
+	assert_ok(suspect_print_twin(&t->meant, &v, &twin, proven));
+	assert_ok(suspect_parse(buf_bytes(&t->meant), &w, &twin_read, &proven_read));
+	assert_true(peer_id_eq(&v, &w) && proven == proven_read && maddr_eq(&twin, &twin_read));
+	assert_ok(suspect_print_twin(&t->read, &w, &twin_read, proven_read));
 }
 
 static void restart(struct rng *rng, struct texts *t)

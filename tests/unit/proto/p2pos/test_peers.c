@@ -158,30 +158,31 @@ static void a_suspicion_names_one_peer(void **state)
 	struct peer_id n1 = person_id(GOLDEN_N1_SEED), back;
 	struct buf out = BUF_INIT;
 	struct maddr twin, at;
+	bool proven;
 
 	(void)state;
-	assert_ok(suspect_print(&out, &n1, NULL));
+	assert_ok(suspect_print(&out, &n1));
 	assert_bytes(buf_bytes(&out), BYTES_LIT("{\"peer_id\":\"" GOLDEN_N1 "\"}\n"));
-	assert_ok(suspect_parse(buf_bytes(&out), &back, &twin));
+	assert_ok(suspect_parse(buf_bytes(&out), &back, &twin, &proven));
 	assert_true(peer_id_eq(&n1, &back));
 	for (size_t len = 0; len + 1 < out.len; len++)
-		assert_err(suspect_parse(bytes_of(out.data, len), &back, &twin), P2P_ERR_TRUNCATED);
-	assert_err(suspect_parse(BYTES_LIT("{}"), &back, &twin), P2P_ERR_INVALID);
-	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"x\"}"), &back, &twin), P2P_ERR_INVALID);
-	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"\",\"a\":[1,2,3,4,5]}"), &back, &twin),
+		assert_err(suspect_parse(bytes_of(out.data, len), &back, &twin, &proven), P2P_ERR_TRUNCATED);
+	assert_err(suspect_parse(BYTES_LIT("{}"), &back, &twin, &proven), P2P_ERR_INVALID);
+	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"x\"}"), &back, &twin, &proven), P2P_ERR_INVALID);
+	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"\",\"a\":[1,2,3,4,5]}"), &back, &twin, &proven),
 		P2P_ERR_INVALID);
-	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"\",\"a\":[1,2,3,4,5,6]}"), &back, &twin),
+	assert_err(suspect_parse(BYTES_LIT("{\"peer_id\":\"\",\"a\":[1,2,3,4,5,6]}"), &back, &twin, &proven),
 		P2P_ERR_TOO_LARGE);
 
 	/* Where another one with its key is. */
 	assert_ok(maddr_parse(BYTES_LIT("/ip4/10.0.0.4/udp/4100/quic-v1"), &at));
 	buf_reset(&out);
-	assert_ok(suspect_print(&out, &n1, &at));
+	assert_ok(suspect_print_twin(&out, &n1, &at, false));
 	assert_bytes(buf_bytes(&out),
 		BYTES_LIT("{\"peer_id\":\"" GOLDEN_N1 "\",\"twin\":\"/ip4/10.0.0.4/udp/4100/quic-v1\"}\n"));
-	assert_ok(suspect_parse(buf_bytes(&out), &back, &twin));
-	assert_true(maddr_eq(&twin, &at));
-	assert_ok(suspect_parse(BYTES_LIT("{\"peer_id\":\"" GOLDEN_N1 "\",\"twin\":\"there\"}"), &back, &twin));
+	assert_ok(suspect_parse(buf_bytes(&out), &back, &twin, &proven));
+	assert_true(maddr_eq(&twin, &at) && !proven);
+	assert_ok(suspect_parse(BYTES_LIT("{\"peer_id\":\"" GOLDEN_N1 "\",\"twin\":\"there\"}"), &back, &twin, &proven));
 	assert_int_equal(twin.len, 0);
 	buf_deinit(&out);
 }
