@@ -99,6 +99,7 @@ static enum draft_reason read_base(const json_t *o, struct draft *d)
 		memcmp(d->snapshot.hash, d->base.hash, sizeof(d->base.hash)) != 0 ||
 		strcmp(d->snapshot.cluster_id, d->cluster_id) != 0)
 		return DRAFT_BASE_MISMATCH;
+	d->base.reset = d->snapshot.reset.number; /* the document has no field of its own for it */
 	return DRAFT_OK;
 }
 

@@ -2,10 +2,17 @@
 /* both_ways.h: a codec reads what it printed as it was meant, and prints what it read as it was.
  *
  * A kind is a function that makes any value, prints it to `meant`, reads that, compares, and prints what it read to
- * `read`. Values are drawn by a seed; SEED=n and SEEDS=n as in seeds.h. */
+ * `read`. Values are drawn by a seed; SEED=n and SEEDS=n as in seeds.h.
+ *
+ * A comparison proves nothing about a field that the test leaves zero. So each kind also lists the fields of its value:
+ *
+ *	assert_filled(v, FIELD(peer), FIELD(ts), LOCAL_FIELD(skipped));
+ *
+ * The test fails if the struct has a field that is not listed, or if a FIELD is zero for every seed. */
 #ifndef P2POS_TESTS_LIB_BOTH_WAYS_H
 #define P2POS_TESTS_LIB_BOTH_WAYS_H
 
+#include <stddef.h>
 #include <string.h>
 
 #include "tests/lib/p2ptest.h"
@@ -82,8 +89,71 @@ static inline void any_text(struct rng *rng, char *to, size_t size)
 	to[len] = '\0';
 }
 
+struct field {
+	const char *name;
+	size_t offset, size;
+	bool is_encoded;
+	bool was_set;
+};
+
+#define BOTH_WAYS_LISTS_MAX 8 /* uses of assert_filled() in one kind */
+
+/* The lists of fields that the running kind has passed. */
+static struct {
+	struct field *fields;
+	size_t count;
+} field_lists[BOTH_WAYS_LISTS_MAX];
+
+#define FIELD(name)       {#name, offsetof(value_type, name), sizeof(__typeof__(((value_type *)0)->name)), true, false}
+#define LOCAL_FIELD(name) {#name, offsetof(value_type, name), sizeof(__typeof__(((value_type *)0)->name)), false, false}
+
+/* Only GCC can tell padding from a field. With other compilers, an unlisted field goes unnoticed. GCC 12 gets it wrong
+ * behind a large array of padded structs, such as struct maddr. */
+#if __has_builtin(__builtin_clear_padding)
+#define MARK_FIELD_BYTES(p) (memset(p, 0xff, sizeof(*(p))), __builtin_clear_padding(p))
+#else
+#define MARK_FIELD_BYTES(p) memset(p, 0, sizeof(*(p)))
+#endif
+
+#define assert_filled(value, ...)                                                                           \
+	do {                                                                                                \
+		typedef __typeof__(value) value_type;                                                       \
+		static struct field fields[] = {__VA_ARGS__};                                               \
+		value_type unlisted;                                                                        \
+                                                                                                            \
+		MARK_FIELD_BYTES(&unlisted);                                                                \
+		note_fields(fields, sizeof(fields) / sizeof(fields[0]), &(value), &unlisted, sizeof(unlisted)); \
+	} while (0)
+
+static inline void note_fields(struct field *fields, size_t count, const void *value, void *unlisted, size_t size)
+{
+	size_t list = 0;
+
+	while (field_lists[list].fields && field_lists[list].fields != fields)
+		assert_true(++list < BOTH_WAYS_LISTS_MAX);
+	field_lists[list].fields = fields;
+	field_lists[list].count = count;
+	for (struct field *f = fields; f < fields + count; f++) {
+		for (size_t i = 0; i < f->size && !f->was_set; i++)
+			f->was_set = ((const uint8_t *)value)[f->offset + i] != 0;
+		memset((uint8_t *)unlisted + f->offset, 0, f->size);
+	}
+	for (size_t i = 0; i < size; i++)
+		if (((const uint8_t *)unlisted)[i])
+			fail_msg("the field at offset %zu of the struct with '%s' is not listed", i, fields[0].name);
+}
+
+static inline void assert_every_field_was_set(void)
+{
+	for (size_t list = 0; list < BOTH_WAYS_LISTS_MAX; list++)
+		for (size_t i = 0; i < field_lists[list].count; i++)
+			if (field_lists[list].fields[i].is_encoded && !field_lists[list].fields[i].was_set)
+				fail_msg("the field '%s' was zero for every seed", field_lists[list].fields[i].name);
+}
+
 static inline void both_ways(void (*kind)(struct rng *rng, struct texts *t))
 {
+	memset(field_lists, 0, sizeof(field_lists));
 	for (uint64_t seed = seeds_first(); seed < seeds_end(BOTH_WAYS_ROUNDS); seed++) {
 		struct texts t = {BUF_INIT, BUF_INIT};
 		struct rng_seeded rng;
@@ -94,6 +164,8 @@ static inline void both_ways(void (*kind)(struct rng *rng, struct texts *t))
 		buf_deinit(&t.meant);
 		buf_deinit(&t.read);
 	}
+	if (seeds_end(BOTH_WAYS_ROUNDS) - seeds_first() >= BOTH_WAYS_ROUNDS)
+		assert_every_field_was_set();
 }
 
 /* A test for each kind, named after it, and the main() that runs them. */

@@ -6,6 +6,7 @@
 #include "proto/messages/file.h"
 #include "proto/messages/file_code.h"
 #include "proto/messages/group.h"
+#include "proto/messages/message.h"
 #include "proto/messages/parcel.h"
 #include "tests/lib/both_ways.h"
 
@@ -17,6 +18,7 @@ static void offer(struct rng *rng, struct texts *t)
 	any_word(rng, v.name, FILE_NAME_MAX);
 	if (v.name[0] == '.')
 		v.name[0] = '~';
+	assert_filled(v, FIELD(name), FIELD(size), FIELD(root));
 	assert_ok(file_offer_print(&t->meant, &v));
 	assert_ok(file_offer_parse(buf_bytes(&t->meant), &w));
 	assert_string_equal(v.name, w.name);
@@ -30,6 +32,8 @@ static void want(struct rng *rng, struct texts *t)
 		.has = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .there = (uint32_t)rng_below(rng, FILE_PIECES_MAX)}, w;
 
 	rng_fill(rng, v.root.at, sizeof(v.root.at));
+	assert_filled(v, FIELD(has_code), FIELD(root), FIELD(number), FIELD(may_pass_on), FIELD(has),
+		FIELD(there));
 	file_want_print(&t->meant, &v);
 	assert_ok(file_want_parse(buf_bytes(&t->meant), &w));
 	assert_true(v.has_code == w.has_code && v.number == w.number && v.may_pass_on == w.may_pass_on && v.has == w.has &&
@@ -49,6 +53,7 @@ static void part(struct rng *rng, struct texts *t)
 		v.ask = any_peer(rng);
 	else
 		v.data = bytes_of(data, rng_below(rng, sizeof(data) + 1));
+	assert_filled(v, FIELD(number), FIELD(is_gone), FIELD(data), FIELD(ask), FIELD(is_later));
 	file_part_print(&t->meant, &v);
 	assert_ok(file_part_parse(buf_bytes(&t->meant), &w));
 	assert_true(v.number == w.number && v.is_gone == w.is_gone && v.is_later == w.is_later && peer_id_eq(&v.ask, &w.ask));
@@ -63,6 +68,7 @@ static void code(struct rng *rng, struct texts *t)
 	char text[FILE_CODE_TEXT_SIZE];
 
 	file_code_make(&v, &holder, rng);
+	assert_filled(v, FIELD(secret), FIELD(node));
 	assert_ok(buf_put_str(&t->meant, file_code_text(&v, text)));
 	assert_ok(file_code_parse(buf_bytes(&t->meant), &w));
 	assert_memory_equal(v.secret, w.secret, sizeof(v.secret));
@@ -85,6 +91,8 @@ static void contact(struct rng *rng, struct texts *t)
 		v.name = bytes_str(name);
 	if (coin(rng))
 		v.notes = bytes_str(notes);
+	assert_filled(v, FIELD(peer), FIELD(name), FIELD(address), FIELD(notes), FIELD(is_blocked),
+		FIELD(is_removed), FIELD(is_verified), FIELD(added_ms), FIELD(seen_ms));
 	assert_ok(contact_print(&t->meant, &v));
 	assert_ok(contact_parse(buf_bytes(&t->meant), &w));
 	assert_bytes(v.address, w.address);
@@ -106,6 +114,8 @@ static void group(struct rng *rng, struct texts *t)
 	any_name(rng, v.name, GROUP_NAME_MAX);
 	for (size_t i = 0; i < v.count; i++)
 		v.members[i] = person_id((uint8_t)(first + i));
+	assert_filled(v, FIELD(id), FIELD(creator), FIELD(name), FIELD(number), FIELD(count), FIELD(members),
+		LOCAL_FIELD(left));
 	group_print(&t->meant, &v, &creator);
 	assert_ok(group_parse(buf_bytes(&t->meant), &w));
 	assert_string_equal(v.name, w.name);
@@ -142,6 +152,7 @@ static void keys_to_seal(struct rng *rng, struct texts *t)
 		rng_fill(rng, key.at, sizeof(key.at));
 		seal_offer_make(&owner, &key, &v.keys[i]);
 	}
+	assert_filled(v, FIELD(of), FIELD(is_wish), FIELD(count), FIELD(keys));
 	seal_keys_print(&t->meant, &v);
 	assert_ok(seal_keys_parse(buf_bytes(&t->meant), &w));
 	assert_true(peer_id_eq(&v.of, &w.of) && v.is_wish == w.is_wish && v.count == w.count);
@@ -149,6 +160,42 @@ static void keys_to_seal(struct rng *rng, struct texts *t)
 	seal_keys_print(&t->read, &w);
 }
 
-#define KINDS(X) X(offer) X(want) X(part) X(code) X(contact) X(group) X(held_parcel) X(keys_to_seal)
+static void message(struct rng *rng, struct texts *t)
+{
+	uint8_t ids[3 * sizeof(struct message_id)], body[100];
+	struct message v = {.from = any_peer(rng), .to = any_peer(rng), .created_ms = 1 + (int64_t)rng_below(rng, INT64_C(1) << 42),
+		.has_group = coin(rng), .is_reply = coin(rng), .wants_receipt = coin(rng)}, w;
+
+	rng_fill(rng, ids, sizeof(ids));
+	rng_fill(rng, body, sizeof(body));
+	rng_fill(rng, v.id.at, sizeof(v.id.at));
+	rng_fill(rng, v.group.at, v.has_group ? sizeof(v.group.at) : 0);
+	rng_fill(rng, v.in_reply_to.at, v.is_reply ? sizeof(v.in_reply_to.at) : 0);
+	v.expires_ms = v.created_ms + MESSAGE_LIFE_MS_MIN + (int64_t)rng_below(rng, MESSAGE_LIFE_MS_DEFAULT);
+	v.topic = coin(rng) ? BYTES_LIT("deploy") : BYTES_NONE;
+	v.type = coin(rng) ? BYTES_LIT("application/json") : BYTES_NONE;
+	if (coin(rng))
+		v.body = bytes_of(body, 1 + rng_below(rng, sizeof(body)));
+	else
+		v.read = bytes_of(ids, sizeof(ids));
+	/* message_sign() appends the signature later; test_message.c covers it. */
+	assert_filled(v, FIELD(id), FIELD(from), FIELD(to), FIELD(topic), FIELD(type), FIELD(body),
+		FIELD(created_ms), FIELD(expires_ms), FIELD(has_group), FIELD(group), FIELD(is_reply),
+		FIELD(in_reply_to), FIELD(wants_receipt), FIELD(read), LOCAL_FIELD(is_signed),
+		LOCAL_FIELD(before_signature), LOCAL_FIELD(proof), LOCAL_FIELD(sig));
+	assert_ok(message_print(&t->meant, &v));
+	assert_ok(message_parse(buf_bytes(&t->meant), &w));
+	assert_true(message_id_eq(&v.id, &w.id) && peer_id_eq(&v.from, &w.from) && peer_id_eq(&v.to, &w.to));
+	assert_true(v.created_ms == w.created_ms && v.expires_ms == w.expires_ms && v.wants_receipt == w.wants_receipt);
+	assert_true(v.has_group == w.has_group && message_id_eq(&v.group, &w.group));
+	assert_true(v.is_reply == w.is_reply && message_id_eq(&v.in_reply_to, &w.in_reply_to));
+	assert_bytes(v.topic, w.topic);
+	assert_bytes(v.type, w.type);
+	assert_bytes(v.body, w.body);
+	assert_bytes(v.read, w.read);
+	assert_ok(message_print(&t->read, &w));
+}
+
+#define KINDS(X) X(message) X(offer) X(want) X(part) X(code) X(contact) X(group) X(held_parcel) X(keys_to_seal)
 
 BOTH_WAYS_TESTS(KINDS)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whatever a message can say reads as it was meant, and prints as it was read. How: tests/lib/both_ways.h.
- * Heartbeats, lists, status, cards and tokens have such a test in their own files. */
+ * Snapshots, status, rolls and tokens have such a test in their own files. */
 #include "proto/p2pos/ask_through.h"
+#include "proto/p2pos/card.h"
 #include "proto/p2pos/chain.h"
 #include "proto/p2pos/digest.h"
 #include "proto/p2pos/draft.h"
@@ -41,6 +42,7 @@ static void question_through(struct rng *rng, struct texts *t)
 	struct ask_through v = {.asker = any_peer(rng), .peer = any_peer(rng), .sig = any_signature(rng)}, w;
 
 	rng_fill(rng, v.nonce, sizeof(v.nonce));
+	assert_filled(v, FIELD(asker), FIELD(peer), FIELD(nonce), FIELD(sig));
 	assert_ok(ask_through_print(&t->meant, &v));
 	assert_ok(ask_through_parse(buf_bytes(&t->meant), &w));
 	assert_true(peer_id_eq(&v.asker, &w.asker) && peer_id_eq(&v.peer, &w.peer) && is_same_signature(&v.sig, &w.sig));
@@ -67,6 +69,7 @@ static void restart(struct rng *rng, struct texts *t)
 	struct restart_notice v = {.peer = any_peer(rng), .ts = any_time(rng), .until = any_time(rng), .sig = any_signature(rng)}, w;
 
 	any_word(rng, v.cluster_id, CLUSTER_ID_MAX);
+	assert_filled(v, FIELD(cluster_id), FIELD(peer), FIELD(ts), FIELD(until), FIELD(sig));
 	assert_ok(restart_print(&t->meant, &v));
 	assert_ok(restart_parse(buf_bytes(&t->meant), &w));
 	assert_string_equal(v.cluster_id, w.cluster_id);
@@ -123,6 +126,7 @@ static void history_page(struct rng *rng, struct texts *t)
 	struct history_question v = {.since = coin(rng) ? any_time(rng) : WALL_ZERO, .until = coin(rng) ? any_time(rng) : WALL_ZERO,
 		.limit = rng_below(rng, HISTORY_PAGE_EVENTS_MAX + 1), .links = coin(rng)}, w;
 
+	assert_filled(v, FIELD(since), FIELD(until), FIELD(limit), FIELD(links));
 	assert_ok(history_question_print(&t->meant, &v));
 	assert_ok(history_question_parse(buf_bytes(&t->meant), &w));
 	assert_true(is_same_time(v.since, w.since) && is_same_time(v.until, w.until) && v.limit == w.limit && v.links == w.links);
@@ -135,6 +139,7 @@ static void push_verdict(struct rng *rng, struct texts *t)
 
 	any_word(rng, v.result, sizeof(v.result) - 1);
 	any_text(rng, v.error, sizeof(v.error));
+	assert_filled(v, FIELD(applied), FIELD(result), FIELD(error));
 	assert_ok(push_answer_print(&t->meant, &v));
 	assert_ok(push_answer_parse(buf_bytes(&t->meant), &w));
 	assert_int_equal(v.applied, w.applied);
@@ -148,6 +153,7 @@ static void admin_verdict(struct rng *rng, struct texts *t)
 	struct admin_answer v = {.ok = coin(rng)}, w;
 
 	any_text(rng, v.error, sizeof(v.error));
+	assert_filled(v, FIELD(ok), FIELD(error));
 	assert_ok(admin_answer_print(&t->meant, &v));
 	assert_ok(admin_answer_parse(buf_bytes(&t->meant), &w));
 	assert_int_equal(v.ok, w.ok);
@@ -161,6 +167,8 @@ static void admin_proof(struct rng *rng, struct texts *t)
 		.sig = any_signature(rng)}, w;
 
 	any_word(rng, v.cluster_id, CLUSTER_ID_MAX);
+	assert_filled(v, FIELD(cluster_id), FIELD(peer), FIELD(role), FIELD(valid_from), FIELD(valid_to),
+		FIELD(sig));
 	assert_ok(admin_proof_print(&t->meant, &v));
 	assert_ok(admin_proof_parse(buf_bytes(&t->meant), &w));
 	assert_string_equal(v.cluster_id, w.cluster_id);
@@ -186,6 +194,8 @@ static void reset(struct rng *rng, struct texts *t)
 
 	v.until = wall_add_sec(v.from, (int64_t)rng_below(rng, 1000));
 	rng_fill(rng, v.voided, v.void_count * RESET_VOID_BYTES);
+	assert_filled(v, FIELD(number), FIELD(from), FIELD(until), FIELD(void_count), FIELD(voided),
+		FIELD(sig));
 	assert_ok(reset_print(&t->meant, &v));
 	o = loaded(&t->meant);
 	assert_ok(reset_from_json(o, &w));
@@ -206,6 +216,8 @@ static void chain(struct rng *rng, struct texts *t)
 		v.before_count = rng_below(rng, CHAIN_BEFORE_MAX + 1);
 		rng_fill(rng, v.before, v.before_count * CHAIN_BEFORE_BYTES);
 	}
+	assert_filled(v, FIELD(is_given), FIELD(is_first), FIELD(prev), FIELD(before_count), FIELD(before),
+		FIELD(sig));
 	assert_ok(chain_print(&t->meant, &v));
 	o = loaded(&t->meant);
 	assert_ok(chain_from_json(o, &w));
@@ -216,30 +228,86 @@ static void chain(struct rng *rng, struct texts *t)
 	assert_ok(chain_print(&t->read, &w));
 }
 
-static void put_digest(struct buf *out, const struct heartbeat *beats, size_t count)
+static struct heartbeat any_heartbeat(struct rng *rng)
+{
+	struct heartbeat h = {.peer = any_peer(rng), .ts = any_time(rng), .sig = {.form = SIGNATURE_GIVEN}};
+
+	rng_fill(rng, h.sig.at, sizeof(h.sig.at));
+	any_word(rng, h.cluster_id, CLUSTER_ID_MAX);
+	return h;
+}
+
+static void assert_same_heartbeat(const struct heartbeat *a, const struct heartbeat *b)
+{
+	assert_string_equal(a->cluster_id, b->cluster_id);
+	assert_true(peer_id_eq(&a->peer, &b->peer) && is_same_time(a->ts, b->ts) && is_same_signature(&a->sig, &b->sig));
+	assert_true(a->list == b->list && a->instance == b->instance);
+}
+
+static void heartbeat(struct rng *rng, struct texts *t)
+{
+	struct heartbeat v = any_heartbeat(rng), w;
+
+	v.list = coin(rng) ? (uint32_t)rng_u64(rng) : 0;
+	v.instance = coin(rng) ? (uint32_t)rng_u64(rng) : 0;
+	assert_filled(v, FIELD(cluster_id), FIELD(peer), FIELD(ts), FIELD(sig), FIELD(list), FIELD(instance));
+	assert_ok(heartbeat_print(&t->meant, &v));
+	assert_ok(heartbeat_parse(buf_bytes(&t->meant), &w, NULL));
+	assert_same_heartbeat(&v, &w);
+	assert_ok(heartbeat_print(&t->read, &w));
+}
+
+static void put_digest(struct buf *out, const struct digest *d)
 {
 	assert_ok(digest_begin(out));
-	for (size_t i = 0; i < count; i++)
-		assert_ok(digest_add(out, &beats[i], 100));
-	assert_ok(digest_end(out));
+	for (size_t i = 0; i < d->count; i++)
+		assert_ok(digest_add(out, &d->beats[i], 100));
+	assert_ok(d->doubted ? digest_end_doubted(out) : digest_end(out));
 }
 
 static void digest(struct rng *rng, struct texts *t)
 {
 	struct heartbeat beats[8] = {0};
-	size_t count = rng_below(rng, 9);
-	struct digest w;
+	struct digest v = {.count = rng_below(rng, 9), .beats = beats, .doubted = coin(rng)}, w;
 
-	for (size_t i = 0; i < count; i++) {
-		beats[i] = (struct heartbeat){.peer = any_peer(rng), .ts = any_time(rng), .sig = {.form = SIGNATURE_GIVEN}};
-		rng_fill(rng, beats[i].sig.at, sizeof(beats[i].sig.at));
-		any_word(rng, beats[i].cluster_id, CLUSTER_ID_MAX);
-	}
-	put_digest(&t->meant, beats, count);
+	for (size_t i = 0; i < v.count; i++)
+		beats[i] = any_heartbeat(rng);
+	assert_filled(v, FIELD(count), FIELD(beats), FIELD(doubted), LOCAL_FIELD(skipped));
+	put_digest(&t->meant, &v);
 	assert_ok(digest_parse(buf_bytes(&t->meant), 100, &w));
-	assert_true(w.count == count && w.skipped == 0);
-	put_digest(&t->read, w.beats, w.count);
+	assert_true(w.count == v.count && w.skipped == 0 && w.doubted == v.doubted);
+	for (size_t i = 0; i < v.count; i++)
+		assert_same_heartbeat(&beats[i], &w.beats[i]);
+	put_digest(&t->read, &w);
 	digest_deinit(&w);
+}
+
+static void card(struct rng *rng, struct texts *t)
+{
+	uint8_t who = (uint8_t)rng_below(rng, 256);
+	struct key_pair key = person(who);
+	char name[20], value[20];
+	struct card v = {.peer = person_id(who), .seq = 1 + rng_below(rng, UINT64_C(1) << 62), .leaves = coin(rng),
+		.drained_sec = coin(rng) ? any_time(rng).sec : 0, .tag_count = coin(rng)}, w;
+
+	any_name(rng, name, sizeof(name) - 1);
+	any_word(rng, value, sizeof(value) - 1);
+	v.name = coin(rng) ? bytes_str(name) : BYTES_NONE;
+	v.version = coin(rng) ? BYTES_LIT("1.2.3") : BYTES_NONE;
+	v.tags[0] = (struct card_tag){bytes_str(name), bytes_str(value)};
+	assert_filled(v, FIELD(peer), FIELD(seq), FIELD(name), FIELD(version), FIELD(drained_sec),
+		FIELD(leaves), FIELD(tag_count), FIELD(tags));
+	assert_ok(card_seal(&t->meant, &key, &v));
+	assert_ok(card_open(buf_bytes(&t->meant), &w));
+	assert_true(peer_id_eq(&v.peer, &w.peer) && v.seq == w.seq && v.drained_sec == w.drained_sec &&
+		    v.leaves == w.leaves && v.tag_count == w.tag_count);
+	assert_bytes(v.name, w.name);
+	assert_bytes(v.version, w.version);
+	for (size_t i = 0; i < v.tag_count; i++) {
+		assert_bytes(v.tags[i].key, w.tags[i].key);
+		assert_bytes(v.tags[i].value, w.tags[i].value);
+	}
+	assert_ok(card_seal(&t->read, &key, &w));
 }
 
 static void put_peers(struct buf *out, const struct peers *p)
@@ -265,6 +333,8 @@ static void peer_records(struct rng *rng, struct texts *t)
 		assert_ok(buf_put(&v.bytes, bytes_of(envelopes[i], len)));
 		ends[i] = v.bytes.len;
 	}
+	assert_filled(v, FIELD(count), FIELD(card_count), FIELD(about_cards), FIELD(held), FIELD(ends),
+		FIELD(bytes), LOCAL_FIELD(skipped));
 	put_peers(&t->meant, &v);
 	assert_ok(peers_parse(buf_bytes(&t->meant), &w));
 	assert_true(w.count == v.count && w.card_count == v.card_count && w.about_cards == v.about_cards && w.held == v.held &&
@@ -294,7 +364,10 @@ static void invitation(struct rng *rng, struct texts *t)
 	for (size_t i = 0; i < v.knock_count; i++) {
 		knocks[i] = (struct invite_knock){.peer = any_peer(rng), .at = any_time(rng), .sig = v.sig, .admitted = coin(rng)};
 		any_name(rng, knocks[i].name, 20);
+		assert_filled(knocks[i], FIELD(peer), FIELD(at), FIELD(sig), FIELD(name), FIELD(admitted));
 	}
+	assert_filled(v, FIELD(cluster_id), FIELD(key), FIELD(from), FIELD(until), FIELD(uses), FIELD(tags),
+		FIELD(by), FIELD(sig), FIELD(revoked), FIELD(knock_count), FIELD(knocks));
 	assert_ok(invite_list_print(&t->meant, &at, 1));
 	assert_ok(invite_list_parse(buf_bytes(&t->meant), &w));
 	assert_int_equal(w.count, 1);
@@ -303,6 +376,15 @@ static void invitation(struct rng *rng, struct texts *t)
 	assert_string_equal(v.tags, read->tags);
 	assert_true(is_same_time(v.from, read->from) && is_same_time(v.until, read->until) && v.uses == read->uses &&
 		    peer_id_eq(&v.by, &read->by) && v.revoked == read->revoked && v.knock_count == read->knock_count);
+	assert_memory_equal(&v.key, &read->key, sizeof(v.key));
+	assert_true(is_same_signature(&v.sig, &read->sig));
+	for (size_t i = 0; i < v.knock_count; i++) {
+		const struct invite_knock *k = &read->knocks[i];
+
+		assert_string_equal(knocks[i].name, k->name);
+		assert_true(peer_id_eq(&knocks[i].peer, &k->peer) && is_same_time(knocks[i].at, k->at) &&
+			    is_same_signature(&knocks[i].sig, &k->sig) && knocks[i].admitted == k->admitted);
+	}
 	assert_ok(invite_list_print(&t->read, &read, 1));
 	invite_list_deinit(&w);
 }
@@ -330,6 +412,15 @@ static void draft(struct rng *rng, struct texts *t)
 	any_word(rng, v.cluster_id, CLUSTER_ID_MAX);
 	if (v.has_base)
 		v.base = any_stamp(rng);
+	v.base.reset = 0; /* only the base snapshot carries it */
+	v.has_snapshot = v.has_base && coin(rng);
+	if (v.has_snapshot) {
+		v.snapshot = snapshot_of("2026-02-21T11:11:01Z", count);
+		v.snapshot.reset = (struct reset){.number = 1 + (int64_t)rng_below(rng, RESET_NUMBER_MAX),
+			.from = v.snapshot.issued_at, .until = v.snapshot.issued_at, .sig = v.snapshot.sig};
+		v.base = snapshot_stamp(&v.snapshot);
+		memcpy(v.cluster_id, v.snapshot.cluster_id, sizeof(v.cluster_id));
+	}
 	if (coin(rng))
 		v.issuer = any_peer(rng);
 	for (unsigned i = 0; i < count; i++) {
@@ -337,10 +428,13 @@ static void draft(struct rng *rng, struct texts *t)
 
 		assert_ok(member_list_add(&v.members, &member));
 	}
+	assert_filled(v, FIELD(cluster_id), FIELD(has_base), FIELD(base.reset), FIELD(base.issued_at),
+		FIELD(base.hash), FIELD(has_snapshot), FIELD(snapshot), FIELD(issuer), FIELD(members));
 	assert_ok(draft_print(&t->meant, &v));
 	assert_ok(draft_parse(buf_bytes(&t->meant), &w, NULL, NULL));
 	assert_string_equal(v.cluster_id, w.cluster_id);
 	assert_true(v.has_base == w.has_base && peer_id_eq(&v.issuer, &w.issuer) && v.members.count == w.members.count);
+	assert_int_equal(v.has_snapshot, w.has_snapshot);
 	assert_true(!v.has_base || snapshot_stamp_cmp(&v.base, &w.base) == 0);
 	for (size_t i = 0; i < v.members.count; i++)
 		assert_true(peer_id_eq(&v.members.peers[i], &w.members.peers[i]));
@@ -352,6 +446,6 @@ static void draft(struct rng *rng, struct texts *t)
 #define KINDS(X)                                                                                            \
 	X(question_through) X(suspicion) X(restart) X(lease_question) X(lease_vote) X(history_page)           \
 	X(push_verdict) X(admin_verdict) X(admin_proof) X(reset) X(chain) X(digest) X(peer_records) X(invitation) \
-	X(equivocation) X(draft)
+	X(equivocation) X(draft) X(heartbeat) X(card)
 
 BOTH_WAYS_TESTS(KINDS)
