@@ -207,6 +207,8 @@ class Nodes(unittest.TestCase):
     def test_two_nodes_with_one_key(self):
         with made("two_nodes_with_one_key") as (n, of):
             printed, clone, c = told(n, ONE_KEY), of["clone"], of["c"]
+            n.ctl("lease", "run", "job", "--", "true")  # the other two members are a quorum
+            self.assertNotEqual(c[2].ctl("lease", "run", "job", "--timeout", "1s", "--", "true", check=False).code, 0)
             clone.stop()
             (clone.dir / "node.key").rename(clone.dir / "away")
             Desk(clone, place=clone.dir).type(f"p2posctl join {n.json('node', 'join-string')['join']}")
