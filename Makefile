@@ -32,7 +32,7 @@ CLI_PKGS    := libsodium jansson smartcols gnutls libngtcp2 libngtcp2_crypto_gnu
 
 # An older ngtcp2 can be aborted by any peer (rule R-40).
 NGTCP2_MIN := 1.11
-ifneq ($(filter-out clean format units,$(or $(MAKECMDGOALS),all)),)
+ifneq ($(filter-out clean format units dist deb,$(or $(MAKECMDGOALS),all)),)
 ifneq ($(shell $(PKG_CONFIG) --atleast-version=$(NGTCP2_MIN) libngtcp2 libngtcp2_crypto_gnutls 2>/dev/null && echo yes),yes)
 $(error ngtcp2 $(or $(shell $(PKG_CONFIG) --modversion libngtcp2 2>/dev/null),none) found, >= $(NGTCP2_MIN) with \
 its GnuTLS helper needed; Debian 12: apt install -t bookworm-backports libngtcp2-dev libngtcp2-crypto-gnutls-dev)
