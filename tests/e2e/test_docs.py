@@ -34,7 +34,7 @@ ELSEWHERE = {
     "p2posctl update": "tests/e2e/test_update.py",
     "systemctl enable --now p2pos-update.timer": "tests/e2e/test_update.py",
 }
-INLINE = re.compile(r"`((?:sudo )?p2posctl [^`]+)`")
+INLINE = re.compile(r"`(?:sudo )?(p2posctl [^`]+)`")
 PLACEHOLDER = re.compile(r"[A-Z]{2,}|\b[A-Z]\b|…")
 NAME = re.compile(r"p2posctl [a-z-]+( [a-z-]+)?")
 EXAMPLE = re.compile(r"^    (p2posctl .+)", re.MULTILINE)
