@@ -146,7 +146,7 @@ class Router(unittest.TestCase):
                     a["address"] for a in node.status()["reachability"]["addresses"] if a["state"] == "public"})
                 self.assertEqual(node.status()["reachability"]["mapping"]["protocol"], word)
                 self.assertIn(f"forwards /ip4/45.9.{i}.1/tcp/4111 to this node ({word})", node.ctl("status").out)
-                self.assertIn(f"the router forwards /ip4/45.9.{i}.1/tcp/4111, by {word}", node.ctl("doctor", check=False).out)
+                self.assertIn(f"the router forwards /ip4/45.9.{i}.1/tcp/4111 ({word})", node.ctl("doctor", check=False).out)
                 self.assertTrue(mapped <= set(node.json("node", "addresses")["announce"]))
             wait_until("the liar is found out", lambda: len([a for a in liar.status()["reachability"]["addresses"]
                 if "4111" in a["address"] and a["state"] == "private"]) == 2)

@@ -215,7 +215,7 @@ class WebSocket(unittest.TestCase):
             a.wait_state("healthy")
             b.start()
             wait_until("they have met", lambda: links(a).get(b.peer_id) == ("ws", "noise", "yamux"))
-            self.assertRegex(b.ctl("peer", "show", a.peer_id).out, rf"/tcp/{a.port}/ws, .* by ws\+noise\+yamux")
+            self.assertRegex(b.ctl("peer", "show", a.peer_id).out, rf"/tcp/{a.port}/ws, .* over ws\+noise\+yamux")
             self.assertRegex(a.ctl("metrics").out, r'p2pos_connections\{direction="in",transport="ws"\} 1')
             c.approve(b.peer_id)
             c.wait_full()
