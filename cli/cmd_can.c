@@ -29,7 +29,7 @@ static int answer(struct cli *c, bool can, const char *reason)
 
 int can_go(struct cli *c, bool *ret, char *reason, size_t size)
 {
-	long long stay = 0, drained = 0, quorum;
+	long long stay = 0, drained = 0, quorum, cut_off;
 	const json_t *members, *m;
 	json_t *r;
 	size_t i;
@@ -49,12 +49,17 @@ int can_go(struct cli *c, bool *ret, char *reason, size_t size)
 		else
 			stay++;
 	}
-	*ret = quorum > 0 && stay >= quorum;
+	cut_off = out_number(r, "cut_off_by_restart"); /* absent, and so 0, in the reply of an older daemon */
+	*ret = quorum > 0 && stay - cut_off >= quorum;
 	if (quorum == 0)
-		(void)snprintf(reason, size, "this node belongs to no cluster yet");
+		(void)snprintf(reason, size, "this node is not a member of a cluster yet");
+	else if (cut_off > 0)
+		(void)snprintf(reason, size,
+			"no relay would remain, so only %lld of %zu members would stay connected; quorum is %lld",
+			stay - cut_off, json_array_size(members), quorum);
 	else
-		(void)snprintf(reason, size, "%lld of %zu members would stay online%s, and %lld have to", stay,
-			json_array_size(members), drained ? " and are not drained" : "", quorum);
+		(void)snprintf(reason, size, "%lld of %zu members would stay online%s; quorum is %lld", stay,
+			json_array_size(members), drained ? " and not drained" : "", quorum);
 	json_decref(r);
 	return 0;
 }
@@ -72,8 +77,8 @@ static int is_taken(struct cli *c, char *reason, size_t size)
 		return code;
 	holder = out_text(r, "holder");
 	if (strcmp(holder, "-") != 0)
-		(void)snprintf(reason, size, "it is the turn of %s for %lld s more", out_who(c, r, "holder", peer),
-			(out_number(r, "left_ms") + 999) / 1000);
+		(void)snprintf(reason, size, "%s holds the restart lease for another %lld s",
+			out_who(c, r, "holder", peer), (out_number(r, "left_ms") + 999) / 1000);
 	json_decref(r);
 	return 0;
 }
@@ -87,7 +92,7 @@ static int hold_lease(struct cli *c, const char *hold, bool *ret)
 	pid_t pid;
 
 	if (pipe2(pipes, O_CLOEXEC))
-		return out_fail(c, CLI_SOFTWARE, "let it open more files: ulimit -n 1024", "no process could be started");
+		return out_fail(c, CLI_SOFTWARE, "let it open more files: ulimit -n 1024", "cannot start a process");
 	(void)fflush(NULL);
 	pid = fork();
 	if (pid == 0) {
@@ -118,7 +123,8 @@ static int can_restart(struct cli *c)
 	int code;
 
 	if (hold && (cli_duration_ms(hold, &ms) || ms < TERM_LOW || ms > TERM_HIGH))
-		return out_fail(c, CLI_USAGE, "write it like 2m, from 5s to 5m", "--hold: '%s' is no time for that", hold);
+		return out_fail(c, CLI_USAGE, "write it like 2m, from 5s to 5m",
+			"--hold must be a duration between 5s and 5m, not '%s'", hold);
 	code = can_go(c, &can, reason, sizeof(reason));
 	if (code || !can || !hold)
 		return code ? code : answer(c, can, reason);
@@ -129,7 +135,7 @@ static int can_restart(struct cli *c)
 	if (code)
 		return code;
 	if (!held)
-		return answer(c, false, "no majority gave this node the lease '" LEASE_RESTART "' within 15 s");
+		return answer(c, false, "timed out after 15 s waiting for lease '" LEASE_RESTART "'");
 	/* Somebody may have gone down while we waited. */
 	code = can_go(c, &can, reason, sizeof(reason));
 	return code ? code : answer(c, can, reason);
@@ -145,7 +151,7 @@ static int can_remove(struct cli *c)
 	if (code)
 		return code;
 	can = strcmp(out_text(r, "state_after"), "healthy") == 0;
-	(void)snprintf(reason, sizeof(reason), "%lld of %lld members would be online, and %lld have to",
+	(void)snprintf(reason, sizeof(reason), "%lld of %lld members would be online; quorum is %lld",
 		out_number(json_object_get(r, "online"), "after"), out_number(json_object_get(r, "members"), "after"),
 		out_number(json_object_get(r, "quorum"), "after"));
 	json_decref(r);
@@ -160,5 +166,5 @@ int cmd_can(struct cli *c)
 		return can_restart(c);
 	if (c->argc == 2 && strcmp(what, "remove") == 0)
 		return can_remove(c);
-	return out_fail(c, CLI_USAGE, "restart, upgrade or remove ID", "can '%s'?", what);
+	return out_fail(c, CLI_USAGE, "restart, upgrade or remove ID", "cannot check '%s': wrong operation or arguments", what);
 }

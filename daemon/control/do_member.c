@@ -2,6 +2,7 @@
 /* member.list, get, history, pending, export, verify: what is known of the membership. */
 #include <stdlib.h>
 
+#include "daemon/control/departure.h"
 #include "daemon/control/dispatch.h"
 #include "daemon/control/history.h"
 #include "daemon/control/known.h"
@@ -25,9 +26,9 @@ struct answer *do_MEMBER_LIST(struct call *c)
 	struct core_view view = view_of(n);
 
 	return call_ok(c,
-		json_pack("{s:o, s:o, s:I, s:I}", "members", shape_members(n, &view), "snapshot",
+		json_pack("{s:o, s:o, s:I, s:I, s:I}", "members", shape_members(n, &view), "snapshot",
 			shape_snapinfo_now(&view), "online", (json_int_t)view.online, "quorum",
-			(json_int_t)view.needed));
+			(json_int_t)view.needed, "cut_off_by_restart", (json_int_t)departure_cut_off_by_restart(n)));
 }
 
 static json_t *evidence_of(const struct core_member *m)

@@ -2,6 +2,7 @@
 /* member.plan: an unsigned draft and the effect that it would have. Nothing is changed. */
 #include <stdlib.h>
 
+#include "daemon/control/departure.h"
 #include "daemon/control/dispatch.h"
 #include "daemon/control/effect.h"
 #include "daemon/control/history.h"
@@ -57,6 +58,7 @@ static json_t *plan_json(const struct control_node *n, const struct member_list 
 		two("before", diff.quorum_before, "after", diff.quorum_after), "online",
 		two("now", view.online, "after", e.online), "state_after",
 		core_state_name(e.state), "warnings", effect_warnings(&e));
+	departure_warn_of_holders(n, after->peers, after->count, json_object_get(result, "warnings"));
 	member_diff_deinit(&diff);
 	return result;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "daemon/control/departure.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/draft.h"
 
@@ -87,6 +88,8 @@ static struct effect judged(const struct control_node *n, const struct peer_id *
 	has_self = is_listed(sorted, peer_count, &self);
 	for (size_t i = 0; i < peer_count; i++)
 		e.online += peer_id_eq(&sorted[i], &self) || is_present(n, &sorted[i]);
+	e.cut_off = departure_cut_off_by_change(n, sorted, peer_count);
+	e.online -= e.cut_off;
 	has_quorum = 2 * e.online > e.members;
 	e.state = !has_self ? CORE_UNCONFIGURED : has_quorum ? CORE_HEALTHY : CORE_DEGRADED;
 	e.no_spare = has_self && has_quorum && 2 * (e.online - 1) <= e.members;
@@ -165,6 +168,11 @@ json_t *effect_warnings(const struct effect *e)
 			"only %zu of %zu members would be online, and %zu are needed", e->online,
 			e->members, e->quorum);
 		warn(list, "would_lock_out_quorum", text);
+	}
+	if (e->cut_off) {
+		(void)snprintf(text, sizeof(text), "the change removes the only relay: %zu member%s would be cut off",
+			e->cut_off, e->cut_off == 1 ? "" : "s");
+		warn(list, "removes_only_relay", text);
 	}
 	if (e->skew_ms) {
 		(void)snprintf(text, sizeof(text), "this node's clock is %.1f s %s the others'",

@@ -21,6 +21,7 @@
 struct effect {
 	size_t members, quorum;  /* after */
 	size_t online;           /* of them, now: online, connected, or knocking */
+	size_t cut_off;          /* online now, but only through a relay that is removed; not in `online` */
 	enum core_state state;   /* after; of this node */
 	bool locks_out_self;     /* this node is a member and would not be */
 	bool locks_out_issuer;   /* the same of whoever issued the snapshot in force */

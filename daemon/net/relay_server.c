@@ -506,3 +506,21 @@ void relay_server_stats(const struct relay_server *r, struct relay_server_stats 
 	ret->places = relay_book_places(r->book);
 	ret->circuits = relay_book_circuits(r->book);
 }
+
+bool relay_server_has_reservation(const struct relay_server *r, const struct peer_id *peer)
+{
+	return relay_book_find(r->book, peer, loop_now(r->loop)) != 0;
+}
+
+size_t relay_server_list_circuits(const struct relay_server *r, struct relay_circuit *ret, size_t max)
+{
+	size_t count = 0;
+
+	list_each(node, &r->carried) {
+		const struct carried *c = list_entry(node, struct carried, node);
+
+		if (c->is_joined && count < max)
+			ret[count++] = (struct relay_circuit){{c->end[CALLER].peer, c->end[CALLED].peer}};
+	}
+	return count;
+}

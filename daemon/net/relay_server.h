@@ -45,4 +45,8 @@ struct relay_server_stats {
 };
 void relay_server_stats(const struct relay_server *r, struct relay_server_stats *ret);
 
+bool relay_server_has_reservation(const struct relay_server *r, const struct peer_id *peer);
+/* Writes the ends of up to `max` established circuits, and returns how many it wrote. */
+size_t relay_server_list_circuits(const struct relay_server *r, struct relay_circuit *ret, size_t max);
+
 #endif

@@ -24,6 +24,11 @@ struct relay_terms {
 	uint64_t bytes_a_sec;      /* of one that does, in each direction */
 };
 
+/* The two peers of a relayed connection. */
+struct relay_circuit {
+	struct peer_id ends[2];
+};
+
 struct relay_book;
 
 struct relay_book *relay_book_new(const struct relay_terms *terms);

@@ -79,7 +79,7 @@
 		 P(links, BOOL, MAY, "and to which members it is connected itself")),              \
 		"generated_at complete nodes[]", ())                                               \
 	X(MEMBER_LIST, "member.list", READER, "the members and what is known of each", (),         \
-		"members[] snapshot{} online quorum", ())                                          \
+		"members[] snapshot{} online quorum cut_off_by_restart", ())                       \
 	X(MEMBER_GET, "member.get", READER, "one member in full",                                  \
 		(P(peer, PEER, MUST, "the member")), "member{}", (E(NOT_FOUND)))                   \
 	X(MEMBER_HISTORY, "member.history", READER, "the accepted snapshots, newest first",        \

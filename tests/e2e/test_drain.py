@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes that are to go down: leases move on, the majority stays, and nobody misses who was drained."""
+import os
+import signal
 import threading
 import time
 import unittest
 
 from advice import Desk, runs
+from nat import SYMMETRIC, World
 from p2pos import Cluster, Node, wait_until
 from test_lease import Run, leases
 
@@ -101,7 +104,7 @@ class Drain(unittest.TestCase):
         waits.end()
         wait_until("all know it", lambda: all(rows(n)[a.peer_id] == "online" for n in self.cluster[1:]))
 
-    @runs("to have it take part again: p2posctl node undrain\n",
+    @runs("to return it to service: p2posctl node undrain\n",
           "Drained   by an operator since %s; to undo: p2posctl node undrain\n")
     def test_what_is_printed_ends_it(self) -> None:
         node = self.cluster[-1]
@@ -110,6 +113,37 @@ class Drain(unittest.TestCase):
             line = next(text for text in print_it().out.splitlines(True) if "node undrain" in text)
             Desk(node).follow(line)
             self.assertIsNone(node.json("status")["node"]["drained_at"])
+
+    @runs("To hand over first, run on the holder: p2posctl node drain --wait")
+    def test_a_plan_warns_of_a_holder_and_drain_waits_for_its_successor(self) -> None:
+        a, b, c = self.cluster[:3]
+        self.run_lease(a, "planned").wait_held()
+        self.run_lease(b, "planned")
+        wait_until("b waits", lambda: all(leases(n).get("planned", {}).get("waiting") == [b.peer_id] for n in (a, c)))
+
+        def warnings(removed: Node) -> list[str]:
+            plan = c.rpc("member.plan", remove=[removed.peer_id])
+            return [w["text"] for w in plan["warnings"] if w["type"] == "removes_lease_holder"]
+        self.assertEqual(warnings(b), [])
+        [text] = warnings(a)
+        self.assertIn("holds lease 'planned'", text)
+        self.addCleanup(a.ctl, "node", "undrain")
+        Desk(a).follow(text)
+        self.assertEqual(leases(b)["planned"]["here"], "held")
+        self.assertEqual(warnings(a), [])
+
+    def test_drain_does_not_return_while_the_only_candidate_cannot_take_over(self) -> None:
+        a, b = self.cluster[:2]
+        self.run_lease(a, "stuck").wait_held()
+        second = self.run_lease(b, "stuck")
+        wait_until("b waits", lambda: leases(a)["stuck"]["waiting"] == [b.peer_id])
+        self.addCleanup(self.cluster.wait_full)
+        self.addCleanup(b.proc.send_signal, signal.SIGCONT)
+        b.proc.send_signal(signal.SIGSTOP)
+        late = a.ctl("--timeout", "2s", "node", "drain", "--wait", check=False)
+        self.assertEqual(late.code, 75, late.out)
+        self.assertIn("no other node has taken over lease 'stuck'", late.err)
+        self.assertEqual(second.began, [])
 
     def test_its_operators_word_outlives_a_kill(self) -> None:
         a = self.cluster[0]
@@ -130,8 +164,32 @@ class Drain(unittest.TestCase):
         wait_until("a sees it", lambda: a.json("health")["online"] == SIZE - 2)
         late = a.ctl("--json", "--timeout", "1s", "node", "drain", "--wait", check=False)
         self.assertEqual((late.code, late.json["error"]["reason"]), (75, "timeout"))
-        self.assertIn("2 of 5 members would stay online, and 3 have to", late.json["error"]["message"])
+        self.assertIn("2 of 5 members would stay online; quorum is 3", late.json["error"]["message"])
         self.assertIsNone(a.json("status")["node"]["drained_at"])
+
+
+@unittest.skipUnless(os.geteuid() == 0, "needs root")
+class Relays(unittest.TestCase):
+    def test_the_last_relay_between_members_must_stay(self) -> None:
+        world = self.enterContext(World(1, [SYMMETRIC] * 2))
+        cluster = self.enterContext(Cluster())
+        relay = cluster.add(host=world.hosts[0], netns=world.public[0])
+        a, b = (cluster.add(host="0.0.0.0", netns=name) for name in world.private)
+        cluster.form()
+        wait_until("a reaches b through the relay",
+                   lambda: [m for m in a.status()["members"] if m["relay_peer_id"] == relay.peer_id])
+        refused = relay.ctl("can", "restart", check=False)
+        self.assertEqual(refused.code, 1)
+        self.assertIn("no relay would remain, so only 1 of 3 members would stay connected", refused.out)
+        late = relay.ctl("--timeout", "300ms", "node", "drain", "--wait", check=False)
+        self.assertEqual(late.code, 75)
+        self.assertIn("no relay would remain", late.err)
+        self.assertEqual(a.ctl("can", "restart").code, 0)
+
+        self.assertEqual(a.ctl("can", "remove", relay.peer_id, check=False).code, 1)
+        self.assertEqual(a.ctl("can", "remove", b.peer_id).code, 0)
+        warnings = a.rpc("member.plan", remove=[relay.peer_id])["warnings"]
+        self.assertLessEqual({"removes_only_relay", "would_lock_out_quorum"}, {w["type"] for w in warnings})
 
 
 if __name__ == "__main__":

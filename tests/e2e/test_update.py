@@ -276,7 +276,7 @@ class Updates(unittest.TestCase):
 
         # The members have just changed, and voters wait for a term after that.
         wait_until("n2 has the lease", lambda: m.type("p2posctl --socket /root/n2/p2posd.sock can restart --hold 20s").code == 0)
-        refused("the turn of")
+        refused("holds the restart lease")
         m.do("p2posctl lease release restart; kill -STOP $(cat /root/n3.pid)")
         wait_until("two are there", lambda: m.do("p2posctl can restart || true").startswith("no"))
         refused("1 of 3 members would stay online")

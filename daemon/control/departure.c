@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/control/departure.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+#include "proto/cluster/departure.h"
+
+static int compare_ids(const void *a, const void *b)
+{
+	return peer_id_cmp(a, b);
+}
+
+static bool offers_relaying(const struct control_node *n, uint64_t conn)
+{
+	for (const char *p = NULL; (p = identify_next(n->identify, conn, p)) != NULL;)
+		if (strcmp(p, RELAY_HOP_PROTOCOL) == 0)
+			return true;
+	return false;
+}
+
+static struct departure_member describe_member(const struct control_node *n, const struct core_member *m, bool stays)
+{
+	struct departure_member d = {.peer = m->peer, .is_self = m->self, .stays = stays, .via = PEER_ID_NONE};
+	struct relay_server_stats own;
+	struct swarm_conn conn;
+
+	if (m->self) {
+		relay_server_stats(n->relay_server, &own);
+		d.is_relay = own.is_open;
+	} else if (m->conn && swarm_get(n->swarm, m->conn, &conn)) {
+		d.is_relay = offers_relaying(n, m->conn);
+		d.has_reservation = relay_server_has_reservation(n->relay_server, &m->peer);
+		(void)maddr_split_circuit(&conn.remote, NULL, &d.via); /* a direct connection leaves it unset */
+	}
+	return d;
+}
+
+static bool stays_during_restart(const struct core_member *m)
+{
+	return !m->self && m->online && wall_is_zero(m->drained_at) && !(m->why && strcmp(m->why, "restarting") == 0);
+}
+
+/* `sorted` is the next membership, or NULL for a restart of this node. */
+static size_t count_cut_off(const struct control_node *n, const struct peer_id *sorted, size_t sorted_count)
+{
+	const struct snapshot *held = core_snapshot(n->core);
+	struct relay_circuit *circuits;
+	struct departure_member *members;
+	struct relay_server_stats stats;
+	size_t count = 0, circuit_count, cut_off;
+	struct core_member m;
+
+	if (!held || !n->relay_server)
+		return 0;
+	members = xcalloc(held->member_count + 1, sizeof(*members));
+	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++) {
+		bool stays = sorted ? (m.self || m.online) &&
+					      bsearch(&m.peer, sorted, sorted_count, sizeof(*sorted), compare_ids)
+				    : stays_during_restart(&m);
+
+		if (!peer_id_is_none(&m.peer))
+			members[count++] = describe_member(n, &m, stays);
+	}
+	relay_server_stats(n->relay_server, &stats);
+	circuits = xcalloc(stats.circuits + 1, sizeof(*circuits));
+	circuit_count = relay_server_list_circuits(n->relay_server, circuits, stats.circuits);
+	cut_off = departure_count_cut_off(members, count, circuits, circuit_count);
+	free(circuits);
+	free(members);
+	return cut_off;
+}
+
+size_t departure_cut_off_by_restart(const struct control_node *n)
+{
+	return count_cut_off(n, NULL, 0);
+}
+
+size_t departure_cut_off_by_change(const struct control_node *n, const struct peer_id *sorted, size_t count)
+{
+	return count_cut_off(n, sorted, count);
+}
+
+static bool contains_peer(const struct peer_id *peers, size_t count, const struct peer_id *peer)
+{
+	for (size_t i = 0; i < count; i++)
+		if (peer_id_eq(&peers[i], peer))
+			return true;
+	return false;
+}
+
+void departure_warn_of_holders(const struct control_node *n, const struct peer_id *peers, size_t count,
+	json_t *warnings)
+{
+	struct buf text = BUF_INIT; /* has no maximum, so printing cannot fail */
+	struct leases_view v = {0};
+	size_t found = 0;
+
+	for (char name[LEASE_NAME_SIZE] = ""; n->leases && lease_drive_after(n->leases, name, &v);
+		memcpy(name, v.name, sizeof(name))) {
+		char id[PEER_ID_TEXT_SIZE];
+		const char *holder;
+
+		if (!core_is_member(n->core, &v.holder) || contains_peer(peers, count, &v.holder) ||
+			++found > DEPARTURE_LEASES_NAMED)
+			continue;
+		holder = core_name(n->core, &v.holder);
+		(void)buf_printf(&text, "%s%s holds lease '%s'", found > 1 ? ", " : "",
+			holder ? holder : peer_id_text(&v.holder, id), v.name);
+	}
+	if (found > DEPARTURE_LEASES_NAMED)
+		(void)buf_printf(&text, " (and %zu more)", found - DEPARTURE_LEASES_NAMED);
+	if (found)
+		json_array_append_new(warnings, json_pack("{s:s, s:s++}", "type", "removes_lease_holder", "text",
+			buf_cstr(&text), ". Removing a holder interrupts its work. ",
+			"To hand over first, run on the holder: p2posctl node drain --wait"));
+	buf_deinit(&text);
+}
