@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <ifaddrs.h>
+#include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <unistd.h>
@@ -31,13 +32,60 @@ static uint8_t bits_of(const struct sockaddr *mask)
 	return bits;
 }
 
+/* Whether an entry of the kernel's address list is deprecated and has a limited lifetime; `ret` is its address. */
+static bool parse_expiring(const struct nlmsghdr *h, struct maddr_ip *ret)
+{
+	const struct ifaddrmsg *a = NLMSG_DATA(h);
+	size_t size = a->ifa_family == AF_INET ? 4 : 16;
+	int left = (int)IFA_PAYLOAD(h);
+	bool found = false;
+
+	if (!(a->ifa_flags & IFA_F_DEPRECATED) || (a->ifa_flags & IFA_F_PERMANENT))
+		return false;
+	*ret = (struct maddr_ip){.family = a->ifa_family == AF_INET ? 4 : 6};
+	/* On a point-to-point link IFA_ADDRESS is the other end, and IFA_LOCAL is ours. */
+	for (const struct rtattr *t = IFA_RTA(a); RTA_OK(t, left); t = RTA_NEXT(t, left))
+		if ((t->rta_type == IFA_LOCAL || (t->rta_type == IFA_ADDRESS && !found)) && RTA_PAYLOAD(t) == size) {
+			memcpy(ret->ip, RTA_DATA(t), size);
+			found = true;
+		}
+	return found;
+}
+
+/* Lists the addresses that are about to leave this machine: virtual IPs, and IPv6 addresses of an old prefix.
+ * getifaddrs() does not report these flags. The kernel produces each part of the reply within recv(). */
+static size_t list_expiring(struct maddr_ip *ret, size_t max)
+{
+	const struct {
+		struct nlmsghdr header;
+		struct ifaddrmsg body;
+	} request = {.header = {.nlmsg_len = sizeof(request), .nlmsg_type = RTM_GETADDR,
+			     .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP}};
+	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
+	struct nlmsghdr reply[8192 / sizeof(struct nlmsghdr)];
+	size_t count = 0;
+	ssize_t left;
+
+	if (fd < 0)
+		return 0;
+	(void)send(fd, &request, sizeof(request), 0); /* if it fails, there is nothing to receive */
+	while ((left = recv(fd, reply, sizeof(reply), 0)) > 0)
+		for (const struct nlmsghdr *h = reply; NLMSG_OK(h, left); h = NLMSG_NEXT(h, left))
+			if (h->nlmsg_type == RTM_NEWADDR && count < max && parse_expiring(h, &ret[count]))
+				count++;
+	close(fd);
+	return count;
+}
+
 size_t interface_networks(struct maddr_ip *ret, uint8_t *ret_bits, size_t max)
 {
 	struct ifaddrs *all;
-	size_t count = 0;
+	struct maddr_ip expiring[INTERFACE_IPS_MAX];
+	size_t count = 0, expiring_count;
 
 	if (getifaddrs(&all) != 0)
 		return 0;
+	expiring_count = list_expiring(expiring, INTERFACE_IPS_MAX);
 	for (int inner = 0; inner < 2; inner++)
 		for (struct ifaddrs *i = all; i && count < max; i = i->ifa_next) {
 			struct maddr_ip ip;
@@ -46,7 +94,7 @@ size_t interface_networks(struct maddr_ip *ret, uint8_t *ret_bits, size_t max)
 				!ip_from_sockaddr(i->ifa_addr, &ip))
 				continue;
 			ip.port = 0;
-			if (is_among(ret, count, &ip))
+			if (is_among(ret, count, &ip) || is_among(expiring, expiring_count, &ip))
 				continue;
 			ret[count] = ip;
 			ret_bits[count++] = bits_of(i->ifa_netmask);

@@ -8,7 +8,8 @@
 #define INTERFACE_IPS_MAX 64 /* the rest is left out */
 
 /* Addresses of all interfaces that are up, ports 0, in the kernel's order but those of bridges to
- * containers last (netif.h), without duplicates.
+ * containers last (netif.h), without duplicates. Addresses that are deprecated and have a limited lifetime are left
+ * out; that is how a virtual IP is marked, which must not be advertised as this node's own.
  * Returns how many were written (at most `max`); 0 also when the kernel does not say. */
 size_t interface_ips(struct maddr_ip *ret, size_t max);
 
