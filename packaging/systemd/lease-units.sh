@@ -1,54 +1,156 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# p2pos-lease-units TARGET P2POSCTL LEASE: TARGET is active while this runs, and with it all units that
-# are bound to it. `p2posctl lease run` starts it with the lease, and ends it by SIGTERM.
+# p2pos-lease-units: starts and stops the units that are bound to p2pos-lease@NAME.target (docs/guides/lease-units.md).
 #
-# Given back in good order, the units may take their time, because the lease is held until they have
-# stopped. Once it is lost they have two seconds; what has not stopped by then is killed, so that
-# nothing runs when another node begins.
+#   TARGET P2POSCTL LEASE   the command of `lease run`: keeps TARGET active until SIGTERM, then stops the units
+#   --backup TARGET GRACE   its child: stops the units if the parent is killed
+#   --stop TARGET           ExecStop: lets the units stop at their own pace while the lease is still renewed
+#   TARGET                  ExecStopPost: kills the units that outlived `lease run`
+#   --refuse TARGET         p2pos-lease-guard@: reports a start without the lease, and stops what it started
 #
-# p2pos-lease-units TARGET: kills what still runs. Systemd calls it when the rest has ended, however.
-set -u
-target=$1
+# The units run outside the process tree of `lease run`, which releases the lease as soon as that tree is empty. So two
+# processes stay in the tree, and neither exits before the units have stopped.
+set -uf
 
-bound() { systemctl show --value -p BoundBy -p ConsistsOf "$target" | tr ' ' '\n' | sort -u | grep .; }
-run() { # `is-active` says no of a unit whose processes have been asked to end, and still run
-  # shellcheck disable=SC2046 # one word a unit
-  systemctl show --value -p ActiveState "$target" $(bound) | grep -qxvE 'inactive|failed|'
+KILL_MS=1000   # the end of the stop margin is reserved for killing the units
+STRAY_MS=2000  # between SIGTERM and SIGKILL for a unit that started without the lease
+GIVE_UP_MS=5000 # a process that survives SIGKILL for this long is blocked in the kernel
+
+say() { echo "p2pos-lease-units: $*" >&2; }
+
+# Sets `now`, in milliseconds. Unlike the date, the uptime is never stepped.
+read_clock() {
+  read -r now _ </proc/uptime
+  now=$((${now%.*} * 1000 + (1${now#*.} - 100) * 10))
 }
-now() { date +%s%3N; }
-is_held() { "$p2posctl" -q --timeout 1s health --lease "$lease" >/dev/null 2>&1; }
-stop() {
-  # shellcheck disable=SC2046 # one word a unit
-  systemctl stop --no-block "$target" $(bound)
+
+# Prints the unit names in list properties, one per line. systemctl quotes names that contain a backslash.
+show_names() { # properties, units...
+  properties=$1
+  shift
+  systemctl show --value -p "$properties" -- "$@" | tr ' ' '\n' | sed 's/"//g; s/\\\\/\\/g; /^$/d' | sort -u
 }
-kill_rest() {
-  # shellcheck disable=SC2046 # one word a unit
-  systemctl kill --signal=KILL $(bound)
-  until=$(($(now) + 5000)) # no more can be done then: a process hangs in the kernel
-  while run && [ "$(now)" -lt "$until" ]; do sleep 0.1; done
-}
-end() {
-  trap '' TERM
-  until=$(($(now) + 2000))
-  stop
-  while run; do
-    if is_held; then until=$(($(now) + 2000)); fi
-    [ "$(now)" -lt "$until" ] || kill_rest
-    sleep 0.1
+
+# Sets `units` to those that depend on the target, and to their parts at any depth.
+# shellcheck disable=SC2086 # one word per unit
+find_units() {
+  units=
+  found=$(show_names BoundBy,RequiredBy,ConsistsOf,PropagatesStopTo "$target")
+  while [ -n "$found" ]; do
+    units="$units $found"
+    found=$(show_names BoundBy,ConsistsOf,PropagatesStopTo $found | grep -vxF "$(printf '%s\n' "$target" $units)")
   done
-  exit 0
 }
 
-if [ $# = 1 ]; then
-  ! run || { stop && kill_rest; }
-  exit 0
-fi
-p2posctl=$2
-lease=$3
-trap end TERM
-systemctl start --no-block "$target" || exit 1
-while :; do
-  sleep 3600 &
-  wait $!
-done
+# `is-active` would miss a unit that is deactivating. If systemd does not answer, the units count as running.
+# shellcheck disable=SC2086 # one word per unit
+any_running() {
+  [ -n "$units" ] || return 1
+  states=$(systemctl show --value -p ActiveState -- $units) || return 0
+  printf '%s\n' "$states" | grep -qxvE 'inactive|failed|'
+}
+
+# An irreversible stop job cannot be cancelled by `systemctl start` or a timer.
+# shellcheck disable=SC2086 # one word per unit
+request_stop() { # job mode
+  rm -f "$held"
+  systemctl stop --no-block --job-mode="$1" -- "$target"
+  find_units
+  [ -z "$units" ] || systemctl stop --no-block --job-mode="$1" -- $units 2>/dev/null
+}
+
+# This also reaches processes that a stopped unit left behind (KillMode=process).
+# shellcheck disable=SC2086 # one word per unit
+kill_units() { [ -z "$units" ] || systemctl kill --signal=KILL -- $units 2>/dev/null; }
+
+stop_units() { # milliseconds until SIGKILL, job mode
+  read_clock
+  kill_at=$((now + $1))
+  request_stop "$2"
+  while read_clock && [ "$now" -lt "$kill_at" ] && any_running; do sleep 0.05; done
+  kill_units
+  while any_running; do
+    read_clock
+    if [ "$now" -ge $((kill_at + GIVE_UP_MS)) ]; then
+      say "units of $target are still running after SIGKILL"
+      return 1
+    fi
+    sleep 0.05
+    kill_units
+  done
+}
+
+finish() {
+  trap '' TERM INT HUP QUIT
+  stop_units "$grace_ms" replace-irreversibly
+  exit "$1"
+}
+
+# Sets `grace_ms` from the stop margin: the time between the SIGTERM and the SIGKILL of `lease run`.
+find_grace() { # p2posctl, lease
+  state=$("$1" --json --timeout 1s lease show "$2") || return 0
+  left=$(printf '%s\n' "$state" | sed -n 's/.*"left_ms": *\([0-9]*\).*/\1/p')
+  hard=$(printf '%s\n' "$state" | sed -n 's/.*"hard_ms": *\([0-9]*\).*/\1/p')
+  margin=$((${hard:-0} - ${left:-0}))
+  if [ "$margin" -ge "$KILL_MS" ]; then
+    grace_ms=$((margin - KILL_MS))
+  else
+    say "warning: --stop-margin is below 1s, which may be too short to kill the units before the lease moves"
+  fi
+}
+
+hold_target() { # p2posctl, lease
+  grace_ms=0
+  trap 'finish 0' TERM INT HUP QUIT
+  find_grace "$1" "$2"
+  # With another process name and session, one killall or one signal to the group does not end both.
+  setsid sh "$0" --backup "$target" "$grace_ms" &
+  backup=$!
+  : >"$held" || finish 1
+  # A guard that started a moment ago would stop the units again.
+  systemctl stop "p2pos-lease-guard@$2.service" 2>/dev/null
+  systemctl start --no-block "$target" || finish 1
+  wait "$backup"
+  finish 1
+}
+
+# When the parent dies, `lease run` sends SIGTERM to the rest of the tree.
+back_up_parent() {
+  trap 'finish 0' TERM INT HUP QUIT
+  while :; do
+    sleep 3600 &
+    wait $!
+  done
+}
+
+# systemd unsets MAINPID when `lease run` has already exited. The lease is no longer renewed then.
+await_stop() {
+  [ -n "${MAINPID:-}" ] || return 0
+  request_stop replace-irreversibly
+  while [ -e "/proc/$MAINPID" ] && any_running; do sleep 0.05; done
+}
+
+# A unit that a bound unit wants, and that is not bound itself, starts even though the start of the bound unit fails.
+refuse_start() {
+  ! systemctl is-active --quiet "$target" || return 0
+  say "$target cannot start: this node does not hold the lease"
+  find_units
+  ! any_running ||
+    say "stopping units that run without the lease; to keep them from starting, add BindsTo= and After=$target to each"
+  stop_units "$STRAY_MS" replace
+}
+
+case ${1:-} in
+  --*) mode=$1 && shift ;;
+  *) mode= ;;
+esac
+target=${1:-}
+held=/run/$target.held # the target asserts that this file exists
+case $mode:$# in
+  :3) hold_target "$2" "$3" ;;
+  :1) stop_units 0 replace-irreversibly ;;
+  --backup:2) grace_ms=$2 && back_up_parent ;;
+  --stop:1) await_stop ;;
+  --refuse:1) refuse_start ;;
+  *) say "this program is run by p2pos-lease@NAME.service" && exit 64 ;;
+esac
