@@ -12,8 +12,8 @@
 # processes stay in the tree, and neither exits before the units have stopped.
 set -uf
 
-KILL_MS=1000   # the end of the stop margin is reserved for killing the units
-STRAY_MS=2000  # between SIGTERM and SIGKILL for a unit that started without the lease
+KILL_MS=1000    # the end of the stop margin is reserved for killing the units
+STRAY_MS=2000   # between SIGTERM and SIGKILL for a unit that started without the lease
 GIVE_UP_MS=5000 # a process that survives SIGKILL for this long is blocked in the kernel
 
 say() { echo "p2pos-lease-units: $*" >&2; }
@@ -114,9 +114,9 @@ hold_target() { # p2posctl, lease
   finish 1
 }
 
-# When the parent dies, `lease run` sends SIGTERM to the rest of the tree.
+# When the parent dies, `lease run` sends SIGTERM to the rest of the tree. The units are then killed at once.
 back_up_parent() {
-  trap 'finish 0' TERM INT HUP QUIT
+  trap '[ -e "/proc/$PPID" ] || grace_ms=0; finish 0' TERM INT HUP QUIT
   while :; do
     sleep 3600 &
     wait $!
