@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The two examples of packaging/examples that run under a lease, on machines that fail."""
+import itertools
 import os
 import pathlib
 import pwd
+import select
 import shutil
 import signal
 import subprocess
+import tempfile
 import time
 import unittest
 
@@ -14,6 +17,8 @@ from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Net, Node, run, wait_until
 EXAMPLES = pathlib.Path(ROOT) / "packaging" / "examples"
 ADDRESS = "10.98.7.7"
 POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups")
+PORTS = {"one": 55431, "two": 55432}
+TOKENS = itertools.count(1)
 # Somebody is there who refuses: a port that nobody listens on.
 KNOCK = f"""
 import socket
@@ -40,8 +45,81 @@ def end(processes: list[subprocess.Popen[bytes]]) -> None:
         p.wait(timeout=PATIENCE)
 
 
+def children(pid: int) -> list[int]:
+    return [int(word) for word in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+
+
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
 class MovingAddress(unittest.TestCase):
+    def hold(self, netns: str, address: str) -> subprocess.Popen[bytes]:
+        """Runs the script without a lease, and waits until it has added the address."""
+        script = subprocess.Popen(["ip", "netns", "exec", netns, EXAMPLES / "moving-address.sh", address, "eth0"],
+                                  stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.addCleanup(end, [script])
+        wait_until("the address is there", lambda: self.has(netns, address))
+        return script
+
+    def has(self, netns: str, address: str) -> bool:
+        return bool(run(["ip", "-o", "addr", "show", "to", address.split("/")[0]], netns=netns).out)
+
+    def test_the_address_is_removed_when_either_process_is_killed(self) -> None:
+        netns = self.enterContext(Net(1)).names[0]
+        script = self.hold(netns, f"{ADDRESS}/24")
+        os.kill(children(script.pid)[0], signal.SIGKILL)
+        script.wait(timeout=PATIENCE)
+        self.assertFalse(self.has(netns, ADDRESS))
+
+        script = self.hold(netns, f"{ADDRESS}/24")
+        child = os.pidfd_open(children(script.pid)[0])
+        self.addCleanup(os.close, child)
+        script.kill()
+        script.wait()
+        self.assertTrue(select.select([child], [], [], PATIENCE)[0])
+        self.assertFalse(self.has(netns, ADDRESS))
+
+    def test_the_address_is_given_up_without_a_carrier(self) -> None:
+        netns = self.enterContext(Net(1)).names[0]
+        for command in ("del eth0", "add eth0 type veth peer name cable", "set eth0 up", "set cable up"):
+            run(["ip", "link", *command.split()], netns=netns)
+        script = self.hold(netns, f"{ADDRESS}/24")
+        run(["ip", "link", "set", "cable", "down"], netns=netns)
+        self.assertEqual(script.wait(timeout=PATIENCE), 1)
+        self.assertFalse(self.has(netns, ADDRESS))
+        again = run([EXAMPLES / "moving-address.sh", f"{ADDRESS}/24", "eth0"], netns=netns, check=False)
+        self.assertEqual((again.code, again.err), (1, "moving-address.sh: eth0 has no carrier\n"))
+
+    def test_the_servers_own_address_is_never_removed(self) -> None:
+        netns, own = self.enterContext(Net(1)).names[0], "10.98.7.1/24"
+        run(["sysctl", "-qw", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.eth0.promote_secondaries=0"],
+            netns=netns)
+        script = self.hold(netns, f"{ADDRESS}/24")
+        run(["ip", "addr", "add", own, "dev", "eth0"], netns=netns)
+        end([script])
+        self.assertTrue(self.has(netns, own))
+        for address, code, text in ((own, 1, "own addresses"), ("10.98.7.300/24", 64, "is not an address"),
+                                    (f"{ADDRESS}/33", 64, "is not an address")):
+            refused = run([EXAMPLES / "moving-address.sh", address, "eth0"], netns=netns, check=False)
+            self.assertEqual(refused.code, code, refused.err)
+            self.assertIn(text, refused.err)
+        self.assertTrue(self.has(netns, own))
+
+    def test_an_ipv6_address_is_announced_to_neighbours(self) -> None:
+        holder, client = self.enterContext(Net(2)).names
+        address, old_mac = "fd00:98::7", "02:00:00:00:00:99"
+        run(["ip", "neigh", "add", address, "lladdr", old_mac, "nud", "stale", "dev", "eth0"], netns=client)
+        self.hold(holder, f"{address}/64")
+        mac = run(["ip", "-br", "link", "show", "eth0"], netns=holder).out.split()[2]
+        wait_until("the client has the new MAC address", lambda: mac in run(["ip", "neigh"], netns=client).out)
+
+    def test_the_daemon_does_not_advertise_the_address(self) -> None:
+        net = self.enterContext(Net(1))
+        self.hold(net.names[0], f"{ADDRESS}/24")
+        cluster = self.enterContext(Cluster(1, hosts=["0.0.0.0"], netns=net.names))
+        cluster.form()
+        advertised = cluster[0].ctl("node", "addresses").out
+        self.assertIn(f"/{net.hosts[0]}/", advertised)
+        self.assertNotIn(f"/{ADDRESS}/", advertised)
+
     def test_one_machine_has_the_address_also_when_it_is_cut_off(self) -> None:
         with Net(4) as net, Cluster(3, hosts=net.hosts[:3], netns=net.names[:3]) as cluster:
             cluster.form()
@@ -124,6 +202,94 @@ class Postgres(unittest.TestCase):
             print(f"the standby takes writes {time.monotonic() - since:.1f} s after the primary's node was killed")
             end(holders)
             self.assertEqual(writable(), [])
+
+    # The tests below run the script without a lease, one holder after the other.
+
+    def start_pair(self) -> subprocess.Popen[bytes]:
+        """A primary "one" under the script, and a standby "two" that has received its heartbeat."""
+        self.base = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-e2e-")))
+        shutil.chown(self.base, "postgres")
+        self.sockets = str(self.base)
+        self.script = shutil.copy(EXAMPLES / "postgres-primary.sh", self.base)
+        self.pg("initdb", "-D", f"{self.base}/one", "-A", "trust", "-N")
+        self.configure("one")
+        primary = self.hold("one")
+        self.follow("two", "one")
+        return primary
+
+    def configure(self, name: str) -> None:
+        (self.base / name / "postgresql.conf").write_text(
+            f"listen_addresses = ''\nunix_socket_directories = '{self.base}'\nport = {PORTS[name]}\n"
+            "fsync = off\nshared_buffers = 8MB\n")
+
+    def start_server(self, name: str) -> None:
+        data = self.base / name
+        self.addCleanup(run, [*POSTGRES, self.bin / "pg_ctl", "-D", data, "-m", "immediate", "stop"], check=False)
+        self.pg("pg_ctl", "-D", str(data), "-s", "-w", "-l", f"{data}.log", "start")
+
+    def follow(self, name: str, primary: str) -> None:
+        shutil.rmtree(self.base / name, ignore_errors=True)
+        self.pg("pg_basebackup", "-R", "-N", "-c", "fast", "-h", self.sockets, "-p", str(PORTS[primary]),
+                "-D", f"{self.base}/{name}")
+        self.configure(name)
+        self.start_server(name)
+
+    def hold(self, name: str) -> subprocess.Popen[bytes]:
+        """Starts the script, and waits for its first heartbeat."""
+        token = str(next(TOKENS))
+        script = subprocess.Popen([*POSTGRES, self.script, self.base / name], stdin=subprocess.DEVNULL,
+                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                                  env={**os.environ, "P2POS_LEASE_TOKEN": token, "P2POS_PG_MAX_AGE": "3600"})
+        self.addCleanup(end, [script])
+        wait_until(f"{name} is the primary", lambda: self.sql(PORTS[name], "select token from p2pos_heartbeat") == token)
+        return script
+
+    def assert_refuses(self, name: str, reason: str, max_age: int = 3600) -> None:
+        refused = run([*POSTGRES, self.script, self.base / name], check=False, env={"P2POS_PG_MAX_AGE": str(max_age)})
+        self.assertEqual(refused.code, 1, refused.err)
+        self.assertIn(reason, refused.err)
+        self.assertFalse(self.is_writable(name))
+
+    def is_writable(self, name: str) -> bool:
+        return self.sql(PORTS[name], "select pg_is_in_recovery()") == "f"
+
+    def test_a_former_primary_is_refused_until_it_has_followed_its_successor(self) -> None:
+        first = self.start_pair()
+        self.assert_refuses("two", "the primary that it follows still accepts writes")
+        end([first])
+        second = self.hold("two")
+        self.assert_refuses("one", "it is a former primary and has not replicated from a later one")
+        (self.base / "one" / "standby.signal").unlink()
+        self.assert_refuses("one", "it is a former primary, and another copy may have been promoted since")
+        self.follow("one", "two")
+
+        # The standby was started by pg_ctl, outside the script's process tree. It must stop all the same.
+        postmaster = os.pidfd_open(int((self.base / "two" / "postmaster.pid").read_text().split()[0]))
+        self.addCleanup(os.close, postmaster)
+        second.kill()
+        self.assertTrue(select.select([postmaster], [], [], PATIENCE)[0])
+        self.hold("one")
+        self.start_server("two")  # as systemd does after a power cut
+        self.assertEqual(self.sql(PORTS["two"], "select pg_is_in_recovery()"), "t")
+
+    def test_a_stale_standby_is_refused_unless_the_operator_overrides_it(self) -> None:
+        end([self.start_pair()])
+        wait_until("the heartbeat is old", lambda: self.sql(
+            PORTS["two"], "select now() - at > '1 s' from p2pos_heartbeat") == "t")
+        override = self.base / "two" / "p2pos.promote"
+        override.touch()
+        os.utime(override, (0, 0))
+        self.assert_refuses("two", "s old (limit 0 s)", max_age=0)
+
+        (self.base / "one" / "p2pos.promote").touch()
+        self.hold("one")
+        self.assertFalse((self.base / "one" / "p2pos.promote").exists())
+
+        # After a backend crash the server restarts itself as a standby.
+        os.kill(int(self.sql(PORTS["one"], "select pid from pg_stat_activity where backend_type = 'checkpointer'")),
+                signal.SIGKILL)
+        wait_until("it is promoted again", lambda: self.is_writable("one") and
+                   (self.base / "one" / "pg_wal" / "00000003.history").exists())
 
 
 if __name__ == "__main__":
