@@ -41,12 +41,15 @@ check_arguments() {
     '' | *" valid_lft "[0-$LIFETIME]"sec "*) ;;
     *) fail 1 "$address is one of this server's own addresses; remove it from the network configuration first" ;;
   esac
-  has_carrier || fail 1 "$interface has no carrier"
+  ! should_give_up || fail 1 "$interface has no carrier"
   command -v "$announcer" >/dev/null ||
     echo "moving-address.sh: warning: $announcer is missing, so neighbours will be slow to notice a failover" >&2
 }
 
 has_carrier() { ip -o link show dev "$interface" | grep -q '[<,]LOWER_UP[,>]'; }
+
+# Exiting moves the lease only under `lease run`. In a unit that is bound to a lease, the script waits for the carrier.
+should_give_up() { [ -n "${P2POS_LEASE_NAME:-}" ] && ! has_carrier; }
 
 ipv4_subnet() {
   IFS=. read -r a b c d <<TEXT
@@ -97,11 +100,14 @@ keep_address() { # process id of the parent
       renew_address
       # Repeated, because an announcement may be lost and a switch may have been down.
       if [ "$second" -lt 3 ] || [ $((second % 10)) -eq 0 ]; then announce_address & fi
+      second=$((second + 1))
     else
       failures=$((failures + 1))
-      [ "$failures" -lt 3 ] || fail 1 "$interface has had no carrier for 2 s; giving up $address"
+      second=0
+      if [ "$failures" -ge 3 ] && should_give_up; then
+        fail 1 "$interface has had no carrier for 2 s; giving up $address"
+      fi
     fi
-    second=$((second + 1))
     sleep 1 &
     wait $! || true
   done

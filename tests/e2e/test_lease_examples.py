@@ -51,10 +51,11 @@ def children(pid: int) -> list[int]:
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
 class MovingAddress(unittest.TestCase):
-    def hold(self, netns: str, address: str) -> subprocess.Popen[bytes]:
+    def hold(self, netns: str, address: str, **env: str) -> subprocess.Popen[bytes]:
         """Runs the script without a lease, and waits until it has added the address."""
         script = subprocess.Popen(["ip", "netns", "exec", netns, EXAMPLES / "moving-address.sh", address, "eth0"],
-                                  stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                                  stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                                  env={**os.environ, **env})
         self.addCleanup(end, [script])
         wait_until("the address is there", lambda: self.has(netns, address))
         return script
@@ -81,12 +82,18 @@ class MovingAddress(unittest.TestCase):
         netns = self.enterContext(Net(1)).names[0]
         for command in ("del eth0", "add eth0 type veth peer name cable", "set eth0 up", "set cable up"):
             run(["ip", "link", *command.split()], netns=netns)
-        script = self.hold(netns, f"{ADDRESS}/24")
+        script = self.hold(netns, f"{ADDRESS}/24", P2POS_LEASE_NAME="vip")
+        in_unit = self.hold(netns, "10.98.7.8/24")
         run(["ip", "link", "set", "cable", "down"], netns=netns)
         self.assertEqual(script.wait(timeout=PATIENCE), 1)
         self.assertFalse(self.has(netns, ADDRESS))
-        again = run([EXAMPLES / "moving-address.sh", f"{ADDRESS}/24", "eth0"], netns=netns, check=False)
+        again = run([EXAMPLES / "moving-address.sh", f"{ADDRESS}/24", "eth0"], netns=netns, check=False,
+                    env={"P2POS_LEASE_NAME": "vip"})
         self.assertEqual((again.code, again.err), (1, "moving-address.sh: eth0 has no carrier\n"))
+        wait_until("the other address expires", lambda: not self.has(netns, "10.98.7.8"))
+        run(["ip", "link", "set", "cable", "up"], netns=netns)
+        wait_until("the other address returns", lambda: self.has(netns, "10.98.7.8"))
+        self.assertIsNone(in_unit.poll())
 
     def test_the_servers_own_address_is_never_removed(self) -> None:
         netns, own = self.enterContext(Net(1)).names[0], "10.98.7.1/24"
