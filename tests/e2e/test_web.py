@@ -126,25 +126,25 @@ class Page(unittest.TestCase):
 
     def test_a_server_goes_and_comes_back(self):
         b, away = self.browser, self.cluster[2]
-        b.sees("h1", "Healthy. All 3 servers are up, 2 are needed.")
-        b.sees(".lead", "One more loss leaves the majority standing, two end it.")
+        b.sees("h1", "Healthy. All 3 members are online; quorum is 2.")
+        b.sees(".lead", "Tolerates 1 more failure.")
         b.sees(".matrix tbody tr", "fra1-b")
-        b.sees("section", "All 3 servers that answer hold this list.")
+        b.sees("section", "All 3 responding servers have this snapshot.")
         away.kill()
-        b.sees("h1", "Healthy. 2 of 3 servers are up, 2 are needed.")
-        b.sees(".lead", "ams1-a has been away")
-        b.sees(".lead", "One more loss ends the majority.")
+        b.sees("h1", "Healthy. 2 of 3 members are online; quorum is 2.")
+        b.sees(".lead", "ams1-a has been offline")
+        b.sees(".lead", "One more failure loses quorum.")
         b.sees(".missed", "ams1-a")
         b.sees(".matrix .x", "no")
-        b.sees(".events li", "ams1-a is away")
+        b.sees(".events li", "ams1-a went offline")
 
         b.js("await page.click('.lead a')")
         b.sees(".advice", "systemctl start p2posd")
         Desk(away).type(self.shown_command())
-        b.sees("h1", "Healthy. All 3 servers are up")
+        b.sees("h1", "Healthy. All 3 members are online")
         b.js("await page.click('nav a')")
         b.js("await page.click('text=ams1-a')")
-        b.sees("h1", "ams1-a is up.")
+        b.sees("h1", "ams1-a is online.")
         b.sees("dd", away.peer_id)
 
     def test_the_list_is_changed_by_the_commands_that_it_shows(self):
@@ -154,27 +154,27 @@ class Page(unittest.TestCase):
         new.start()
         desk = Desk(first)
 
-        b.sees(".ask", "has been asking to join")
+        b.sees(".ask", "requested to join")
         b.js("await page.click('.ask a')")
-        b.sees(".lead", "Then 4 of 4 servers are up, and 3 are needed: the majority stands.")
+        b.sees(".lead", "After the change, 4 of 4 members will be online and quorum will be 3: the cluster keeps quorum.")
         b.sees("dd", new.peer_id)
         desk.type(self.shown_command())
         b.sees("h1", "is a member.")
         new.wait_state("healthy")
 
         b.js("await page.click('nav a >> nth=1'); await page.click('[aria-label=\"Remove… fra1-b\"]')")
-        b.sees("h1", "Put fra1-b out?")
-        b.sees(".effect", "Needed for a majority")
-        self.assertEqual(b.text(".effect tbody tr:nth-child(2)"), "Needed for a majority 3 2")
+        b.sees("h1", "Remove fra1-b?")
+        b.sees(".effect", "Quorum")
+        self.assertEqual(b.text(".effect tbody tr:nth-child(2)"), "Quorum 3 2")
         desk.type(self.shown_command())
-        b.sees("h1", "fra1-b is no member.")
+        b.sees("h1", "fra1-b is not a member.")
 
         b.js("await page.click('nav >> text=History')")
         b.sees("tbody tr", "−fra1-b")
         b.js("await page.click('tbody tr:nth-child(2) a')")
-        b.sees("dt", "Joins")
+        b.sees("dt", "To add")
         desk.type(self.shown_command())
-        b.sees("h1", "These are the members now.")
+        b.sees("h1", "The membership was rolled back.")
         self.assertIn(self.cluster[1].peer_id, first.members())
 
     def test_several_changes_have_one_command(self):
@@ -182,30 +182,30 @@ class Page(unittest.TestCase):
         b.sees("h1", "Healthy.")
         for draft in f"+{other}/-{self.cluster[1].peer_id}", f"-{other}/+{self.cluster[1].peer_id}":
             b.js("await page.evaluate((to) => { location.hash = to }, to)", to=f"#/change/{draft}")
-            b.sees("h1", "Make these 2 changes?")
+            b.sees("h1", "Apply these 2 changes?")
             Desk(first).type(self.shown_command())
-            b.sees("h1", "The list is changed.")
+            b.sees("h1", "The membership was changed.")
             self.assertEqual(other in first.members(), draft.startswith("+"))
 
     def test_an_admin_comes_and_is_revoked(self):
         b, desk = self.browser, Desk(self.cluster[0])
         b.sees("h1", "Healthy.")
         b.js("await page.click('nav >> text=Admins')")
-        b.sees("h1", "1 admin may sign the list of members.")
+        b.sees("h1", "1 admin can change the membership.")
         b.sees("td", "364 more days")
-        b.js("await page.click('text=Make another admin')")
+        b.js("await page.click('text=Create an admin')")
         desk.type(self.shown_command())
         desk.type("p2posctl member rollback 0 --admin-key @alice/admin.key --yes")
         b.js("await page.click('nav >> text=Admins')")
-        b.sees("h1", "2 admins may sign the list of members.")
-        b.js("await page.click('tr:has-text(\"signed the list in force\") a')")
+        b.sees("h1", "2 admins can change the membership.")
+        b.js("await page.click('tr:has-text(\"signed the current snapshot\") a')")
         b.sees("h1", "Revoke 12D3KooW")
         b.js("await page.selectOption('select', { index: 1 })")
         desk.type(self.shown_command())
         b.sees("h1", "is revoked.")
         b.js("await page.click('main a')")
-        b.sees("td", "no more: revoked")
-        b.sees("h1", "1 admin may sign")
+        b.sees("td", "revoked")
+        b.sees("h1", "1 admin can change")
 
     def test_one_browser_which_keeps_nothing_and_asks_nobody_else(self):
         b = self.browser
@@ -215,13 +215,13 @@ class Page(unittest.TestCase):
         b.js("await page.reload()")
         b.sees("h1", "Healthy.")
         b.js("await page.click('nav a >> nth=1'); await page.reload()")
-        b.sees("h1", "3 members may vote.")
+        b.sees("h1", "The cluster has 3 members.")
         other = b.js("const second = await context.newPage(); await second.goto(address); await second.waitForSelector('h1 + p');"
                      "const text = await second.innerText('main'); await second.close(); return text", address=self.web.address)
-        self.assertIn("opens once", other)
+        self.assertIn("one-time link has already been used", other)
         bare = b.js("const second = await context.newPage(); await second.goto(address); const text = await second.innerText('main');"
                     "await second.close(); return text", address=self.web.address.partition("#")[0])
-        self.assertIn("opens once", bare)  # and no bundle is asked for
+        self.assertIn("one-time link has already been used", bare)  # and no bundle is asked for
         self.assertEqual(b.js("return page.evaluate(async () => [document.cookie, localStorage.length, sessionStorage.length,"
                               "(await indexedDB.databases()).length, (await caches.keys()).length])"), ["", 0, 0, 0, 0])
         self.assertEqual(b.js("return context.cookies()"), [])
@@ -232,21 +232,21 @@ class Page(unittest.TestCase):
         b = self.browser
         b.sees("h1", "Healthy.")
         b.js("await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
-        b.sees("h1", "健康。 全部 3 台服务器在线，需要 2 台。")
+        b.sees("h1", "健康。 全部 3 个成员在线，法定人数为 2。")
         self.assertEqual(b.js("return page.getAttribute('html', 'lang')"), "zh")
         b.js("for (let i = 0; i < 2; i++) await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
-        b.sees("h1", "3 个成员有投票权。")
+        b.sees("h1", "集群共有 3 个成员。")
 
     def test_it_says_when_nobody_answers(self):
         b, first = self.browser, self.cluster[0]
         b.sees("h1", "Healthy.")
         first.stop()
-        b.sees("[role=alert]", "The daemon does not answer")
+        b.sees("[role=alert]", "The daemon is not responding")
         b.sees("h1", "Healthy.")  # as it was known before, faint
         first.start()
         b.misses("[role=alert]")
         self.web.proc.send_signal(signal.SIGINT)
-        b.sees("[role=alert]", "p2posctl web has ended")
+        b.sees("[role=alert]", "p2posctl web has exited")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Web Admin by its second door: a static file that speaks libp2p to real nodes, with an admin's bundle."""
+"""The Web Admin by its second door: a static file that speaks libp2p to real nodes, with an admin bundle."""
 import base64
 import functools
 import http.server
@@ -124,15 +124,15 @@ class Door(Opened):
         text = bundle(first, first.addr)
         self.open(text)
         b.sees("h1", "Open demo?")
-        b.sees("dd", "holds for 364 more days")
+        b.sees("dd", "valid for 364 more days")
         self.assertEqual(b.js("return asked"), [self.host.address])
         took = b.js("const began = Date.now(); await page.click('.go'); await page.locator('h1', { hasText: 'Healthy.' }).waitFor(); return Date.now() - began")
-        b.sees("h1", "Healthy. All 3 servers are up, 2 are needed.")
-        b.sees("header", "seen from fra1-a, over libp2p")
-        b.sees("section", "All 3 servers that answer hold this list.")
+        b.sees("h1", "Healthy. All 3 members are online; quorum is 2.")
+        b.sees("header", "connected to fra1-a via libp2p")
+        b.sees("section", "All 3 responding servers have this snapshot.")
         print(f"\nfrom Connect to the cluster: {took} ms; the page has {PAGE.stat().st_size // 1000} kB")
         b.js("await page.click('nav a >> nth=1')")
-        b.sees("h1", "3 members may vote.")
+        b.sees("h1", "The cluster has 3 members.")
         asked = b.js("return asked")
         self.assertEqual(asked[:2], [self.host.address, f"ws://127.0.0.1:{first.port}/"])
         self.assertLessEqual(set(asked[2:]), {f"ws://127.0.0.1:{node.port}/" for node in self.cluster})
@@ -141,7 +141,7 @@ class Door(Opened):
                               "(await indexedDB.databases()).length, (await caches.keys()).length, JSON.stringify(history.state)])"), ["", 0, 0, 0, 0, "{}"])
         self.assertEqual(b.js("return context.cookies()"), [])
         b.js("await page.click('text=Lock')")
-        b.sees("h1", "Open a cluster with an admin's bundle.")
+        b.sees("h1", "Open a cluster with an admin bundle.")
         self.assertEqual(b.js("return page.inputValue('textarea')"), "")
         self.assertNotIn(text[40:80], b.js("return page.content()"))
 
@@ -149,11 +149,11 @@ class Door(Opened):
         b, first = self.browser, self.cluster[0]
         self.open(bundle(first, first.addr), PAGE.resolve().as_uri())
         self.connect()
-        b.sees("header", "seen from fra1-a")
+        b.sees("header", "connected to fra1-a")
         b.sees("h1", "Healthy. All")
         first.kill()
         self.addCleanup(first.start)
-        b.sees("h1", "Healthy. 2 of 3 servers are up")
+        b.sees("h1", "Healthy. 2 of 3 members are online")
         b.js("await page.click('text=Connection')")
         b.sees("h1", "Connected to ")
         b.sees("td", "connected")
@@ -164,9 +164,9 @@ class Door(Opened):
         words.write_text("four words of it\n")
         sealed = first.ctl("admin", "bundle", "--admin-key", f"@{first.admin_key}", "--bootstrap", first.addr, "--passphrase", f"@{words}", "--show-bundle").out
         self.open(sealed)
-        b.sees("h1", "The bundle is under a passphrase.")
+        b.sees("h1", "The bundle is protected by a passphrase.")
         b.js("await page.fill('.secret', 'four words'); await page.click('.go')")
-        b.sees("[role=alert]", "That is not its passphrase")
+        b.sees("[role=alert]", "The passphrase is wrong")
         b.js("await page.fill('.secret', 'four words of it'); await page.click('.go')")
         b.sees("h1", "Open demo?")
         self.connect()
@@ -178,7 +178,7 @@ class Door(Opened):
         self.open(bundle(first, "demo.example"))
         self.fill(dns=f"{self.host.address}dns-query")
         self.connect()
-        b.sees("header", "seen from ams1-a")
+        b.sees("header", "connected to ams1-a")
         self.assertIn("_dnsaddr.demo.example", self.host.asked)
 
     def test_why_nobody_lets_it_in(self) -> None:
@@ -186,26 +186,26 @@ class Door(Opened):
         made = json.loads(base64.b64decode(bundle(first, first.addr).partition("//")[2]))
         made["admin_proof"] = signing.Admin(first.dir / "admin").prove("2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z")
         self.open(json.dumps(made))
-        b.sees(".bad", "ended on 2021-01-01")
+        b.sees(".bad", "expired on 2021-01-01")
         self.fill(place="/ip4/127.0.0.1/tcp/9")
         b.js("await page.click('button:text-is(\"Connect\")')")
-        b.sees("h1", "No server of demo lets this page in.")
-        b.sees(".missed", "the server does not take this admin")
+        b.sees("h1", "Cannot connect to any server of demo.")
+        b.sees(".missed", "the server rejected this admin")
         b.sees(".missed small", "the proof has expired")
-        b.sees(".missed", "nobody answers there")
+        b.sees(".missed", "connection failed: check that p2posd is running")
         b.js("await page.click('text=Renew a proof')")
-        b.sees("h1", "The admin proof ended on 2021-01-01.")
+        b.sees("h1", "The admin proof expired on 2021-01-01.")
         b.js("await page.fill('[name=system-key]', key); await page.click('.go')", key=(first.dir / "admin" / "system.key").read_text())
-        b.sees("h1", "The admin proof holds for 364 more days")
-        b.sees("header", "seen from fra1-a")
-        b.js("await page.click('text=Sign the list again')")
-        b.sees(".lead", "The list in force has the new proof.")
+        b.sees("h1", "The admin proof is valid for 364 more days")
+        b.sees("header", "connected to fra1-a")
+        b.js("await page.click('text=Sign the membership again')")
+        b.sees(".lead", "The current snapshot contains the new proof.")
         b.js("await page.click('text=Lock')")
         self.open(bundle(first, "/ip4/127.0.0.1/tcp/9"))
         self.connect()
-        b.sees("h1", "No server of demo lets this page in.")
+        b.sees("h1", "Cannot connect to any server of demo.")
         self.fill(place=first.addr)
-        b.js("await page.click('text=Ask this one')")
+        b.js("await page.click('text=Use this address')")
         b.sees("h1", "Healthy.")
 
     def test_whoever_lies_is_called_out_and_another_one_asked(self) -> None:
@@ -219,18 +219,18 @@ class Door(Opened):
                 Peer(**{ADMIN: {"ok": True}, PULL: {"snapshot": held}, ASK: answers}) as sly:
             self.open(bundle(first, bold.addr))
             self.connect()
-            b.sees("h1", "No server of demo lets this page in.")
-            b.sees(".missed", "members whom no admin has signed for")
+            b.sees("h1", "Cannot connect to any server of demo.")
+            b.sees(".missed", "members that no admin has signed")
             self.fill(place=sly.addr)
-            b.js("await page.click('text=Ask this one')")
-            b.sees("h1", "No server of demo lets this page in.")
-            b.sees(".missed", "It shows members who are not in the signed list.")
+            b.js("await page.click('text=Use this address')")
+            b.sees("h1", "Cannot connect to any server of demo.")
+            b.sees(".missed", "It reports members that are not in the signed snapshot.")
             self.fill(place=first.addr)
-            b.js("await page.click('text=Ask this one')")
+            b.js("await page.click('text=Use this address')")
             b.sees("h1", "Healthy. All")
             self.assertNotIn("mallory", b.js("return page.content()"))
             b.js("await page.click('text=Connection')")
-            b.sees("td", "not needed now")
+            b.sees("td", "standby")
 
     def test_a_blocked_resolver_and_a_server_that_says_nothing(self) -> None:
         b, first = self.browser, self.cluster[0]
@@ -238,11 +238,11 @@ class Door(Opened):
             self.open(bundle(first, "demo.invalid"))
             self.fill(dns="https://127.0.0.1:9/dns-query", place=f"/ip4/127.0.0.1/tcp/{mute.getsockname()[1]}")
             self.connect()
-            b.sees(".missed", "the name was not found over HTTPS: look below for another way to ask, or give an address")
-            b.sees(".missed", "no answer in time")
-            b.sees("h1", "No server of demo lets this page in.")
+            b.sees(".missed", "the DNS over HTTPS lookup failed: choose another DNS server below, or enter an address")
+            b.sees(".missed", "timed out")
+            b.sees("h1", "Cannot connect to any server of demo.")
             self.fill(place=first.addr)
-            b.js("await page.click('text=Ask this one')")
+            b.js("await page.click('text=Use this address')")
             b.sees("h1", "Healthy.")
 
     def add_stranger(self) -> None:
@@ -261,16 +261,16 @@ class Door(Opened):
             # Nobody else is in the bundle: it takes the members whom it names to find out.
             self.open(bundle(first, liar.addr))
             self.connect()
-            b.sees("h1", "Healthy. 3 of 4 servers are up")
+            b.sees("h1", "Healthy. 3 of 4 members are online")
             b.js("await page.click('text=Connection')")
             b.sees("h1", "Connected to")
-            b.sees(".missed", "holds on to an old list")
-            b.sees(".lead", "asked, and")
+            b.sees(".missed", "keeps an outdated snapshot")
+            b.sees(".lead", "checked, and")
             self.assertNotIn("mallory", b.js("return page.content()"))
             b.js("await page.click('text=Lock')")
             self.open(bundle(first, liar.addr))
             self.connect()
-            b.sees("h1", "Healthy. 3 of 4 servers are up")
+            b.sees("h1", "Healthy. 3 of 4 members are online")
 
     def test_a_server_that_was_away_gets_the_later_list(self) -> None:
         b, (first, second, third) = self.browser, list(self.cluster)
@@ -279,16 +279,16 @@ class Door(Opened):
         b.sees("h1", "Healthy. All")
         third.kill()
         self.add_stranger()
-        b.sees("h1", "Only 2 of 4 servers are up")
+        b.sees("h1", "Only 2 of 4 members are online")
         for node in (first, second):
             node.kill()
             self.addCleanup(node.start)
-        b.sees("h1", "No server of demo lets this page in.")
+        b.sees("h1", "Cannot connect to any server of demo.")
         third.start()
         self.assertEqual(len(third.members()), 3)
         self.fill(place=third.addr)
-        b.js("await page.click('text=Ask this one')")
-        b.sees("h1", "Only 1 of 4 servers is up")
+        b.js("await page.click('text=Use this address')")
+        b.sees("h1", "Only 1 of 4 members is online")
         self.assertEqual(len(third.members()), 4)
 
     def test_a_server_of_another_version_tells_what_it_can(self) -> None:
@@ -299,9 +299,9 @@ class Door(Opened):
         with Peer(**{PULL: {"snapshot": held}, STATUS: {"peers": records}}) as other:
             self.open(bundle(first, other.addr))
             self.connect()
-            b.sees("h1", "2 of 3 members are up.")
-            b.sees(".lead", "does not tell this page about the majority")
-            b.sees(".missed", "away")
+            b.sees("h1", "2 of 3 members are online.")
+            b.sees(".lead", "does not report quorum")
+            b.sees(".missed", "offline")
 
     def test_it_locks_itself(self) -> None:
         b, first = self.browser, self.cluster[0]
@@ -312,7 +312,7 @@ class Door(Opened):
         b.js("await page.clock.fastForward('14:00'); await page.keyboard.press('Tab'); await page.clock.fastForward('14:00')")
         b.sees("h1", "Healthy.")
         b.js("await page.clock.fastForward('02:00')")
-        b.sees("h1", "Open a cluster with an admin's bundle.")
+        b.sees("h1", "Open a cluster with an admin bundle.")
 
     def test_the_command_for_a_bundle_makes_one(self) -> None:
         b, first = self.browser, self.cluster[0]
@@ -322,7 +322,7 @@ class Door(Opened):
         b.js("await page.setInputFiles('[type=file]', file)", file=str(desk.dir / "admin.bundle"))
         b.sees("h1", "Open demo?")
         b.sees("dd", "example.org")
-        b.js("await page.click('text=Forget it'); await page.fill('textarea', 'p2pos-admin://e30')")
+        b.js("await page.click('text=Discard bundle'); await page.fill('textarea', 'p2pos-admin://e30')")
         b.sees("[role=alert]", ".")
 
 
@@ -358,7 +358,7 @@ class Change(Opened):
                         "await other.goto(address); await other.fill('textarea', text); await other.click('summary'); await other.fill('[name=place]', place); await other.click('.go');"
                         "await other.locator('h1', { hasText: 'Healthy.' }).waitFor(); await other.click('text=Connection'); const said = await other.innerText('main');"
                         "await other.context().close(); return said", address=host.address, text=bundle(first, "/ip4/203.0.113.11/tcp/4100"), place=f"/dns4/localhost/tcp/{port}")
-        self.assertIn("may open only secure addresses", said)
+        self.assertIn("can connect only to secure addresses", said)
         self.assertIn(f"/dns4/localhost/tcp/{port}/tls/ws", said)
 
 

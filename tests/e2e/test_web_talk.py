@@ -47,7 +47,7 @@ class Talk(unittest.TestCase):
     def test_one_is_answered(self) -> None:
         b, other = self.browser, self.cluster[1]
         self.open(other)
-        b.sees("h1", "fra1-b is up.")
+        b.sees("h1", "fra1-b is online.")
         self.write("is it done?")
         b.sees(self.states("is it done?"), "delivered")
         self.assertEqual(b.js("return page.inputValue('textarea')"), "")
@@ -73,7 +73,7 @@ class Talk(unittest.TestCase):
         b.sees(".fresh", "new")
         b.js("await page.click('.below')")
         b.sees("nav .count", "20")  # those that are not in sight
-        b.js("await page.locator('text=Earlier ones').scrollIntoViewIfNeeded()")
+        b.js("await page.locator('text=Earlier messages').scrollIntoViewIfNeeded()")
         b.sees(".pane li", "number 0.")
         b.js("await page.hover('.pane'); await page.mouse.wheel(0, 10000)")
         b.misses("nav .count")
@@ -84,7 +84,7 @@ class Talk(unittest.TestCase):
         b.sees("mark", "number 33")
         b.js("await page.click('td ~ td, th a')")
         b.sees(".pane li:last-child", "number 33.")
-        b.js("await page.click('text=To the newest')")
+        b.js("await page.click('text=Jump to latest')")
         b.sees(".pane li:last-child", "number 69.")
 
     def test_one_for_who_is_away_waits(self) -> None:
@@ -92,9 +92,9 @@ class Talk(unittest.TestCase):
         away.stop()
         self.addCleanup(lambda: away.running or away.start())
         self.open(away)
-        b.sees("h1", "ams1-a is away.")
+        b.sees("h1", "ams1-a is offline.")
         self.write("when you are back")
-        b.sees(self.states("when you are back"), "waits until it is back")
+        b.sees(self.states("when you are back"), "queued")
         away.start()
         b.sees(self.states("when you are back"), "delivered")
         newest = away.json("msg", "list", "--limit", "1")["messages"][0]
@@ -106,7 +106,7 @@ class Talk(unittest.TestCase):
         b = self.browser
         first, here, away = self.cluster
         b.js("await page.click('nav a:has-text(\"Messages\")'); await page.click('text=New group…'); await page.fill('#name', 'ops')")
-        b.js("await page.check('label:has-text(\"fra1-b\") input'); await page.click('text=Make it')")
+        b.js("await page.check('label:has-text(\"fra1-b\") input'); await page.click('text=Create group')")
         b.sees(".lead", "You, fra1-b.")
         wait_until("the other hears of it", lambda: here.json("group", "list")["groups"])
         b.js("await page.click('text=Change…'); await page.check('label:has-text(\"ams1-a\") input'); await page.click('text=Save')")
@@ -115,7 +115,7 @@ class Talk(unittest.TestCase):
         away.stop()
         self.addCleanup(lambda: away.running or away.start())
         self.write("the switch is changed at 22:00")
-        b.sees(self.states("the switch"), "1 delivered, 1 waits until it is back")
+        b.sees(self.states("the switch"), "1 delivered, 1 queued")
         self.assertEqual(b.js("return page.locator('.pane li').count()"), 1)  # once, whoever gets it
         here.ctl("msg", "send", "%ops", "fine with me")
         b.sees(".pane li", "fine with me")
@@ -126,11 +126,11 @@ class Talk(unittest.TestCase):
         b.js("await page.click('nav a:has-text(\"Messages\")')")
         b.sees("tr", "%ops")
         b.js("await page.click('th >> text=%ops'); await page.click('text=Change…'); await page.click('text=Leave the group…')")
-        b.sees(".ask", "You made it: without this server it is over for all.")
-        b.js("await page.click('text=Leave it now')")
+        b.sees(".ask", "This server created the group, so leaving deletes it for all members.")
+        b.js("await page.click('text=Leave now')")
         wait_until("it is over", lambda: not first.json("group", "list")["groups"] + here.json("group", "list")["groups"])
         b.js("await page.click('th a[href*=\"-\"]')")  # what was said there stays
-        b.sees(".lead", "This server is not in that group any more.")
+        b.sees(".lead", "This server is no longer in this group.")
         b.sees(".pane li", "with me, too")
 
     def test_a_contact(self) -> None:
@@ -176,12 +176,12 @@ class Talk(unittest.TestCase):
              "for (const p of document.querySelectorAll('.upload, .pane li')) if (p.innerText.includes('release.tar')) steps.add(p.className + p.innerText.replace(/\\s+/g, ' ')); })"
              ".observe(document.body, { childList: true, subtree: true, characterData: true }) });"
              "await page.setInputFiles('[type=file]', path)", path=str(path))
-        b.sees(self.states("release.tar"), "waits until it is back")
+        b.sees(self.states("release.tar"), "queued")
         other.start()
-        b.sees(self.states("release.tar"), "is there")
+        b.sees(self.states("release.tar"), "transferred")
         self.assertEqual((other.dir / "inbox" / "release.tar").read_bytes(), data)
         steps = b.js("return page.evaluate(() => [...steps])")
-        self.assertTrue([s for s in steps if s.startswith("upload") and " % to this server" in s], steps)
+        self.assertTrue([s for s in steps if s.startswith("upload") and " % uploaded to this server" in s], steps)
         self.assertTrue([s for s in steps if not s.startswith("upload") and re.search(r"\d %$", s)], steps)
         wait_until("nothing is kept", lambda: not list((self.cluster[0].dir / "files").iterdir()))
         # Others come only when somebody says so.
@@ -189,13 +189,13 @@ class Talk(unittest.TestCase):
         self.addCleanup(self.cluster[0].ctl, "config", "set", "file.accept", "members")
         other.ctl("file", "send", path, "fra1-a", "--name", "wanted", "--no-wait")
         other.ctl("file", "send", path, "fra1-a", "--name", "unwanted", "--no-wait")
-        b.js("await page.click('.pane li:has-text(\"unwanted\") >> text=Refuse it')")
+        b.js("await page.click('.pane li:has-text(\"unwanted\") >> text=Decline')")
         b.sees(self.states("unwanted"), "refused")
-        b.js("await page.click('.pane li:has-text(\"wanted\") >> text=Take it')")
-        b.sees(".pane li:has(b:text-is('wanted')) small", "in the inbox here")
+        b.js("await page.click('.pane li:has-text(\"wanted\") >> text=Accept')")
+        b.sees(".pane li:has(b:text-is('wanted')) small", "saved to the inbox")
         self.assertEqual([p.name for p in (self.cluster[0].dir / "inbox").iterdir() if "wanted" in p.name], ["wanted"])
         b.js("await page.setInputFiles('[type=file]', { name: '.hidden', mimeType: '', buffer: Buffer.from('x') })")
-        b.sees("[role=alert]", "Its name cannot be taken")
+        b.sees("[role=alert]", "Invalid file name")
 
     def test_what_was_given_up_gets_another_chance(self) -> None:
         b, first, other = self.browser, self.cluster[0], self.cluster[1]
@@ -211,10 +211,10 @@ class Talk(unittest.TestCase):
         other.start()
         self.cluster.wait_full()
         b.js("await page.click('nav a:has-text(\"Messages\")')")
-        b.sees(".dead tr", "the receiver was connected, but did not answer")
-        b.js("await page.click('tr:has-text(\"no chance\") >> text=Forget…')")
-        b.sees(".ask", "Forget it? fra1-b has not got it, and this is the only copy.")
-        b.js("await page.click('text=Leave it'); await page.click('tr:has-text(\"no chance\") >> text=Forget…'); await page.click('text=Forget it >> nth=-1')")
+        b.sees(".dead tr", "the recipient was connected but did not respond")
+        b.js("await page.click('tr:has-text(\"no chance\") >> text=Delete…')")
+        b.sees(".ask", "Delete this message? fra1-b has not received it, and this is the only copy.")
+        b.js("await page.click('text=Keep it'); await page.click('tr:has-text(\"no chance\") >> text=Delete…'); await page.click('text=Delete message >> nth=-1')")
         b.misses("tr:has-text('no chance')")
         b.js("await page.click('.dead tr:has-text(\"second chance\") >> text=Send again…'); await page.click('.ask .go')")
         b.misses(".dead")

@@ -33,7 +33,7 @@ export async function openLocal(): Promise<Door> {
 		keep({ key: await (await post('/open', secret, '')).text() });
 	}
 	const { key } = kept();
-	if (!key) throw new Refused('closed', 'This address opens once.');
+	if (!key) throw new Refused('closed', 'This one-time link has already been used.');
 	const bring = async <T,>(path: string, body: string | Blob): Promise<T> => {
 		const reply = (await (await post(path, body, key)).json()) as Reply<T>;
 		if (!reply.result) throw new Refused(reply.error?.data?.reason ?? 'unknown', reply.error?.message ?? '');

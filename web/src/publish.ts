@@ -10,14 +10,14 @@ import { type List, readVoid, verifyList } from './signed';
 export async function readList(door: Door, admin: Admin, hash?: string): Promise<List> {
 	const { snapshot } = await door.ask('member.export', hash ? { hash } : {});
 	const list = verifyList(snapshot, admin.proof.cluster_id, admin.system, now());
-	if (hash && list.hash !== hash) throw new Fault('mismatch', 'The node answered with another list than the one asked for.');
+	if (hash && list.hash !== hash) throw new Fault('mismatch', 'The node returned a different snapshot than the one requested.');
 	return list;
 }
 
 /** Somebody else was faster: his list is in force, and nothing of it was undone. */
 export class Overtaken extends Error {
 	constructor(readonly by: List) {
-		super('The list has changed.');
+		super('The membership has changed.');
 	}
 }
 
@@ -29,7 +29,7 @@ export async function publish(door: Door, admin: Admin, base: List, members: Id[
 	const next = admin.sign(members, held);
 	await admin.push(next);
 	const after = await readList(door, admin);
-	if (after.hash === held.hash) throw new Fault('lost', 'The node said that it took the list, and holds the one from before.');
+	if (after.hash === held.hash) throw new Fault('lost', 'The node reported that it accepted the snapshot, but still has the previous one.');
 	if (after.hash !== next.hash) throw new Overtaken(after);
 	return after;
 }
@@ -39,5 +39,5 @@ export async function revoke(door: Door, admin: Admin, id: Id, of: { plan: Revoc
 	await admin.compare?.();
 	const list = signRevocation(id, of.plan, of.stands, of.held, system);
 	await admin.push(list);
-	if (!readVoid((await readList(door, admin)).document.reset).revoked.includes(id)) throw new Fault('lost', 'The node said that it took the list, and holds the one from before.');
+	if (!readVoid((await readList(door, admin)).document.reset).revoked.includes(id)) throw new Fault('lost', 'The node reported that it accepted the snapshot, but still has the previous one.');
 }

@@ -71,7 +71,7 @@ export function loadStack(): Stack {
 /** What is in a bundle under a passphrase. */
 export async function unlocked(sealed: Sealed, passphrase: string): Promise<string> {
 	const text = await loadStack().unseal(sealed, passphrase);
-	if (text === null) throw new Fault('passphrase', 'That is not its passphrase, or the bundle was altered.');
+	if (text === null) throw new Fault('passphrase', 'The passphrase is wrong, or the bundle was modified.');
 	return text;
 }
 
@@ -128,7 +128,7 @@ export class Remote implements Door {
 			},
 			file: (passphrase) => bundleFile({ ...bundle, system }, passphrase),
 			sign: (members, base) => {
-				if (this.#isOld(base)) throw new Fault('old_list', 'This server shows an old list of members: another one is asked. Try again in a moment.');
+				if (this.#isOld(base)) throw new Fault('old_list', 'This server has an outdated snapshot, so the page is switching to another one. Try again in a moment.');
 				return signList(members, base, bundle, now());
 			},
 			push: async (list) => {
@@ -254,7 +254,7 @@ export class Remote implements Door {
 			if (hash && this.#list && this.#isOld(this.#list) && (await this.#pull(way.line))?.hash !== hash) return false;
 			const members = new Set((hash ? this.#list?.document.members : [])?.map(spelled));
 			if (status.members.length !== members.size || !status.members.every((m) => members.has(spelled(m.peer_id))))
-				throw this.#callOut(way.line, 'It shows members who are not in the signed list.');
+				throw this.#callOut(way.line, 'It reports members that are not in the signed snapshot.');
 			this.#seen = status.members.filter((m) => m.state === 'online' && m.address && !isOutgoing(m.address)).slice(0, SEEN_MAX).map((m) => `${m.address ?? ''}/p2p/${m.peer_id}`);
 			return true;
 		} catch (e) {
@@ -266,7 +266,7 @@ export class Remote implements Door {
 	async #export(way: Way, hash: string): Promise<List> {
 		const question = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'member.export', params: { hash } });
 		const list = this.#verified(way.line, (await this.#question<{ snapshot: unknown }>(way, question)).snapshot);
-		if (list.hash !== hash) throw this.#callOut(way.line, 'It shows another list than the one that it names.');
+		if (list.hash !== hash) throw this.#callOut(way.line, 'It returned a snapshot that does not match the hash that it reported.');
 		this.#know(list);
 		return list;
 	}

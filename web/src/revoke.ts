@@ -24,7 +24,7 @@ export function planRevocation(admin: Id, since: Instant, held: List, lists: Hel
 	const good = lists.filter((l) => !said.lists.includes(l.hash.slice(0, 16)) && (!said.revoked.includes(l.issuer_peer_id) || said.standing.includes(l.hash.slice(32))));
 	const isHis = (l: HeldList): boolean => l.issuer_peer_id === admin && at(l) >= since;
 	const [stands] = good.filter((l) => !isHis(l)).sort((a, b) => (at(a) < at(b) ? 1 : -1)), his = good.filter(isHis);
-	if (!stands) throw new Fault('none_left', 'No list would be left: let another admin sign the list first, or leave one of his.');
+	if (!stands) throw new Fault('none_left', 'No valid snapshot would remain. Have another admin sign the membership first, or keep a snapshot of this admin.');
 	const falls = his.filter((l) => at(l) >= at(stands));
 	return { stands, falls, hasHeirs: falls.length < his.length };
 }

@@ -48,16 +48,16 @@ export function periodOf(p: Proof, at: Instant, slack = 0n): 'valid' | 'early' |
 /** A proof for that cluster and that admin. Its signature is looked at by whoever knows the system key. */
 function readProof(of: unknown, cluster: string, admin: Id): Proof {
 	const o = fieldsOf(of);
-	if (!o) throw new Fault('proof_missing', 'There is no admin proof.');
+	if (!o) throw new Fault('proof_missing', 'The admin proof is missing.');
 	const from = instant(textOf(o, 'valid_from')), to = instant(textOf(o, 'valid_to'));
 	const p: Proof = {
 		cluster_id: textOf(o, 'cluster_id'), peer_id: textOf(o, 'peer_id'), role: textOf(o, 'role'),
 		valid_from: from === null ? '' : timeText(from), valid_to: to === null ? '' : timeText(to), sig: textOf(o, 'sig'),
 	};
-	if (p.role !== 'admin') throw new Fault('proof_role', 'The proof is not that of an admin.');
+	if (p.role !== 'admin') throw new Fault('proof_role', 'The proof does not grant the admin role.');
 	if (p.cluster_id !== cluster) throw new Fault('proof_cluster', 'The proof is for another cluster.');
 	if (p.peer_id !== admin) throw new Fault('proof_peer', 'The proof is for another admin.');
-	if (!p.valid_from || !p.valid_to) throw new Fault('proof_window', 'The proof does not say from when until when it holds.');
+	if (!p.valid_from || !p.valid_to) throw new Fault('proof_window', 'The proof has no validity period.');
 	return p;
 }
 
@@ -73,10 +73,10 @@ export function makeProof(cluster: string, admin: Id, from: Instant, to: Instant
 /** The private half of the system key, out of its file. Wipe it behind the one operation that it is for. */
 export function readSystemKey(text: string, system: Uint8Array): KeyPair {
 	const key = readKeyPair(text);
-	if (!key) throw new Fault('no_key', 'That is no private key: it is the one line of system.key.');
+	if (!key) throw new Fault('no_key', 'This is not a valid private key. Paste the content of system.key.');
 	if (publicKeyText(key.public) === publicKeyText(system)) return key;
 	key.seed.fill(0);
-	throw new Fault('system_other', 'That is another key than the system key of this cluster.');
+	throw new Fault('system_other', 'This is not the system key of this cluster.');
 }
 
 /* ---- the bundle of an admin ---- */
@@ -103,14 +103,14 @@ export interface Sealed {
 function readToken(text: string): Fields {
 	const trimmed = text.trim();
 	const bytes = trimmed.startsWith(BUNDLE) ? unbase64(trimmed.slice(BUNDLE.length)) : trimmed.startsWith('{') ? utf8(trimmed) : null;
-	if (!bytes) throw new Fault('bundle_form', `This is no admin bundle: one begins with ${BUNDLE}.`);
+	if (!bytes) throw new Fault('bundle_form', `This is not an admin bundle: a bundle starts with ${BUNDLE}.`);
 	let o: Fields | null = null;
 	try {
 		o = fieldsOf(JSON.parse(new TextDecoder().decode(bytes)));
 	} catch { /* said below */ } finally {
 		bytes.fill(0);
 	}
-	if (!o) throw new Fault('bundle_cut', 'The bundle is damaged: copy all of it again.');
+	if (!o) throw new Fault('bundle_cut', 'The bundle is incomplete or corrupt. Copy the whole bundle again.');
 	return o;
 }
 const tokenText = (json: string): string => BUNDLE + base64(utf8(json));
@@ -120,7 +120,7 @@ export function readSealed(text: string): Sealed | null {
 	const o = readToken(text);
 	if (o.v !== 2) return null;
 	const [salt, nonce, box] = ['salt', 'nonce', 'sealed'].map((name) => unbase64(textOf(o, name)));
-	if (salt?.length !== 16 || nonce?.length !== 24 || !box || box.length < 16) throw new Fault('bundle_cut', 'The bundle is damaged: copy all of it again.');
+	if (salt?.length !== 16 || nonce?.length !== 24 || !box || box.length < 16) throw new Fault('bundle_cut', 'The bundle is incomplete or corrupt. Copy the whole bundle again.');
 	return { salt, nonce, box };
 }
 export const sealedText = (s: Sealed): string => tokenText(JSON.stringify({ v: 2, salt: base64(s.salt), nonce: base64(s.nonce), sealed: base64(s.box) }));
@@ -128,14 +128,14 @@ export const sealedText = (s: Sealed): string => tokenText(JSON.stringify({ v: 2
 /** One that is open. Wipe its key when it is not needed any more. */
 export function readBundle(text: string): Bundle {
 	const o = readToken(text);
-	if (typeof o.v === 'number' && o.v > 1) throw new Fault('bundle_version', 'The bundle is of a later version, which this page cannot read.');
-	if (o.v !== 1) throw new Fault('bundle_form', 'This is no admin bundle: its version is missing.');
+	if (typeof o.v === 'number' && o.v > 1) throw new Fault('bundle_version', 'The bundle has a newer format than this page supports.');
+	if (o.v !== 1) throw new Fault('bundle_form', 'This is not an admin bundle: its version is missing.');
 	const cluster = textOf(o, 'cluster_id'), bootstrap = textOf(o, 'bootstrap'), systemText = textOf(o, 'system_pubkey');
-	if (!CLUSTER_ID.test(cluster)) throw new Fault('bundle_cluster', 'The bundle names no cluster.');
+	if (!CLUSTER_ID.test(cluster)) throw new Fault('bundle_cluster', 'The bundle has no valid cluster ID.');
 	const system = readPublicKey(systemText);
 	if (systemText && !system) throw new Fault('bundle_system', 'The system key in the bundle cannot be read.');
 	const key = readKeyPair(textOf(o, 'admin_priv'));
-	if (!key) throw new Fault('bundle_key', 'There is no admin key in the bundle that can be read.');
+	if (!key) throw new Fault('bundle_key', 'The bundle contains no valid admin key.');
 	try {
 		const admin = idOf(key.public), proof = readProof(o.admin_proof, cluster, admin);
 		if (system) checkProof(proof, system);
@@ -191,9 +191,9 @@ function readReset(of: unknown, cluster: string, system: Uint8Array): Reset | nu
 	const o = fieldsOf(of), number = o?.number, from = instant(o ? textOf(o, 'from') : ''), until = instant(o ? textOf(o, 'until') : '');
 	const digits = Array.isArray(o?.void) ? o.void.map(String).join('').toLowerCase() : '-';
 	if (!o || typeof number !== 'number' || !Number.isSafeInteger(number) || number < 1 || from === null || until === null || !/^([0-9a-f]{16}){0,60}$/.test(digits))
-		throw new Fault('field_invalid', 'The list comes with a reset that cannot be read.');
+		throw new Fault('field_invalid', 'The snapshot contains a malformed reset.');
 	const r: Reset = { number, from: timeText(from), until: timeText(until), void: chunks(digits), sig: textOf(o, 'sig') };
-	if (!isSigned(resetText(cluster, r), r.sig, system)) throw new Fault('reset_signature', 'The list comes with a reset that the system key did not sign.');
+	if (!isSigned(resetText(cluster, r), r.sig, system)) throw new Fault('reset_signature', 'The snapshot contains a reset that is not signed by the system key.');
 	return r;
 }
 
@@ -268,44 +268,44 @@ export function prevails(a: List, b: List): boolean {
 /** Throws a Fault for a list that does not hold under the system key. Whether its proof still holds now is another question: periodOf(). */
 export function verifyList(of: unknown, cluster: string, system: Uint8Array, now: Instant): List {
 	const o = fieldsOf(of);
-	if (!o || !Array.isArray(o.members)) throw new Fault('malformed', 'The node answered with something that is no list.');
+	if (!o || !Array.isArray(o.members)) throw new Fault('malformed', 'The response of the node is not a valid snapshot.');
 	const at = instant(textOf(o, 'issued_at')), issuerKey = keyOf(textOf(o, 'issuer_peer_id'));
 	const members = [...new Set(o.members.map((m) => (typeof m === 'string' ? m.trim() : '|')).filter(Boolean))].sort();
-	if (at === null) throw new Fault('issued_at_missing', 'The list does not say when it was signed.');
-	if (!issuerKey) throw new Fault('issuer_key', 'The list does not say who signed it.');
+	if (at === null) throw new Fault('issued_at_missing', 'The snapshot has no issue time.');
+	if (!issuerKey) throw new Fault('issuer_key', 'The snapshot has no valid issuer.');
 	const issuer = idOf(issuerKey);
-	if (!members.length || members.length > MEMBERS_MAX) throw new Fault('members_empty', `The list has ${members.length} members.`);
+	if (!members.length || members.length > MEMBERS_MAX) throw new Fault('members_empty', `The snapshot has an invalid number of members: ${members.length}.`);
 	// The signed text could be read in two ways.
-	if (members.some((m) => /[,|\x00-\x1f\x7f]/.test(m))) throw new Fault('member_invalid', 'The list has a member that can be none.');
-	if (textOf(o, 'cluster_id') !== cluster) throw new Fault('cluster_mismatch', 'The list is that of another cluster.');
-	if (at > now + CLOCK_SLACK) throw new Fault('future', 'The list was signed in the future: the clock of this machine, or that of its admin, is wrong.');
+	if (members.some((m) => /[,|\x00-\x1f\x7f]/.test(m))) throw new Fault('member_invalid', 'The snapshot contains an invalid member.');
+	if (textOf(o, 'cluster_id') !== cluster) throw new Fault('cluster_mismatch', 'The snapshot is for another cluster.');
+	if (at > now + CLOCK_SLACK) throw new Fault('future', 'The snapshot is dated in the future. Check the clocks of this computer and of the signing host.');
 
 	const d: Document = {
 		cluster_id: cluster, issued_at: timeText(at), issuer_peer_id: issuer, members,
 		admin_proof: readProof(o.admin_proof, cluster, issuer), sig: textOf(o, 'sig'),
 	};
-	if (periodOf(d.admin_proof, at) !== 'valid') throw new Fault('proof_window', 'The list was signed when its admin was none.');
-	if (!isSigned(listText(d), d.sig, issuerKey)) throw new Fault('signature', 'The signature of the list is not that of its admin.');
+	if (periodOf(d.admin_proof, at) !== 'valid') throw new Fault('proof_window', 'The snapshot was signed outside the validity period of its admin proof.');
+	if (!isSigned(listText(d), d.sig, issuerKey)) throw new Fault('signature', 'The signature of the snapshot is invalid.');
 	checkProof(d.admin_proof, system);
 	const hash = sha256Hex(listText(d)), reset = readReset(o.reset, cluster, system), chain = readChain(o.chain, cluster, hash, issuerKey);
 	if (reset) d.reset = reset;
 	if (chain) d.chain = chain;
-	if (isTakenBack(d, at, hash)) throw new Fault('reset', 'The list was taken back with the system key.');
+	if (isTakenBack(d, at, hash)) throw new Fault('reset', 'The snapshot was invalidated with the system key.');
 	return { document: d, at, hash };
 }
 
 /** The next list after `base`, as `p2posctl member sign` makes it. Null for the first of a cluster. */
 export function signList(members: Id[], base: List | null, admin: { key: KeyPair; proof: Proof }, now: Instant): List {
 	const { key, proof } = admin, issuer = idOf(key.public), cluster = proof.cluster_id;
-	if (base && base.at > now + CLOCK_SLACK) throw new Fault('clock', 'The clock of this machine is behind: the list in force was signed later than now.');
+	if (base && base.at > now + CLOCK_SLACK) throw new Fault('clock', 'The clock of this computer is behind: the current snapshot has a later issue time.');
 	const at = base && base.at >= now ? base.at + 1n : now;
 	const period = periodOf(proof, at);
-	if (period === 'early') throw new Fault('proof_early', 'The admin proof does not hold yet.');
-	if (period === 'expired') throw new Fault('proof_expired', 'The admin proof has expired: renew it, under Admins.');
-	if (readVoid(base?.document.reset).revoked.includes(issuer)) throw new Fault('issuer_revoked', 'This admin has been revoked: no node would take the list.');
+	if (period === 'early') throw new Fault('proof_early', 'The admin proof is not valid yet.');
+	if (period === 'expired') throw new Fault('proof_expired', 'The admin proof has expired. Renew it on the Admins page.');
+	if (readVoid(base?.document.reset).revoked.includes(issuer)) throw new Fault('issuer_revoked', 'This admin has been revoked, so every node would reject the snapshot.');
 	const sorted = [...new Set(members)].sort();
-	if (!sorted.length || sorted.length > MEMBERS_MAX) throw new Fault('members_empty', `A list cannot have ${sorted.length} members.`);
-	if (sorted.some((m) => canonical(m) !== m)) throw new Fault('member_invalid', 'A member is no peer id.');
+	if (!sorted.length || sorted.length > MEMBERS_MAX) throw new Fault('members_empty', `A snapshot cannot have ${sorted.length} members.`);
+	if (sorted.some((m) => canonical(m) !== m)) throw new Fault('member_invalid', 'A member is not a valid peer ID.');
 
 	const d: Document = { cluster_id: cluster, issued_at: timeText(at), issuer_peer_id: issuer, members: sorted, admin_proof: proof, sig: '' };
 	d.sig = sign(listText(d), key);
@@ -334,5 +334,5 @@ export function checkPushed(answer: string): void {
 	} catch { /* said below */ }
 	if (o?.applied === true) return;
 	const error = o ? textOf(o, 'error') : '';
-	throw error ? new Fault('refused', `The node did not take the list: ${error}.`, error) : new Fault('not_applied', 'The node did not say that it took the list.');
+	throw error ? new Fault('refused', `The node rejected the snapshot: ${error}.`, error) : new Fault('not_applied', 'The node did not confirm that it applied the snapshot.');
 }

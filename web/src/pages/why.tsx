@@ -9,12 +9,15 @@ import { advice, named } from '../told';
 import { useWords } from '../words';
 import { Headline, Why } from './cluster';
 
+/** The line on failure tolerance; the second form comes from nodes of earlier releases. */
+const TOLERANCE = /^(the cluster tolerates|it stays healthy)/;
+
 export function WhyPage({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
 	const explain = useAsk('node.explain', 2000).data;
 	if (!explain) return <p class="lead">{w.loading}</p>;
 	// How much more it bears stands above.
-	const toDo = explain.findings.length ? explain.remedies.filter((line) => !line.startsWith('it stays healthy')).flatMap(advice) : [];
+	const toDo = explain.findings.length ? explain.remedies.filter((line) => !TOLERANCE.test(line)).flatMap(advice) : [];
 	const said = explain.lines.filter((line) => !explain.remedies.includes(line.trim()));
 	return (
 		<>
