@@ -83,7 +83,7 @@ static bool config_is_bad(struct absent *a)
 		found(a, "no_config", ABSENT_MAKE_ONE,
 			"there is no configuration (%s)", a->config);
 	else if (bad)
-		found(a, "config_invalid", "what is wrong with it: p2posctl config check", "%s is not valid: %s", a->config,
+		found(a, "config_invalid", "show the errors: p2posctl config check", "%s is not valid: %s", a->config,
 			r->count ? r->faults[0].message : "invalid");
 	free(r);
 	return bad;

@@ -7,7 +7,7 @@
 #include "cli/cli.h"
 
 #define ABSENT_CAUSE_SIZE 512
-#define ABSENT_MAKE_ONE	  "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING"
+#define ABSENT_MAKE_ONE	  "create a cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING"
 
 /* Writes the clause that names the cause (ABSENT_CAUSE_SIZE bytes), its word and what to do; both
  * static. */

@@ -97,7 +97,7 @@ static const json_t *locks_out(const json_t *plan)
 static int refuse_lock_out(struct cli *c, const json_t *warning)
 {
 	const char *who = out_text(warning, "type") + strlen(LOCK_OUT);
-	char hint[256] = "to do it all the same: --force", reason[32];
+	char hint[256] = "to proceed anyway: --force", reason[32];
 	json_t *self = NULL;
 
 	/* A node that holds no list is let in by those who do. */
@@ -350,7 +350,7 @@ int change_members(struct cli *c, json_t *take_params)
 		return code;
 	}
 	if (!has_key)
-		code = out_fail_error(c, RPC_ERR_ADMIN_KEY_MISSING, "name its file: --admin-key @FILE",
+		code = out_fail_error(c, RPC_ERR_ADMIN_KEY_MISSING, "specify the key file: --admin-key @FILE",
 			NULL, "signing requires the admin key");
 	if (!code)
 		code = check_clock(c, plan);

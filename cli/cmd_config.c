@@ -129,7 +129,8 @@ static int check(struct cli *c, const char *path)
 		free(report);
 		config_deinit(cfg);
 		free(cfg);
-		return out_fail(c, CLI_NOINPUT, "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING",
+		return out_fail(c, CLI_NOINPUT,
+			"create a cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING",
 			"%s does not exist", path);
 	}
 	if (!err)

@@ -120,7 +120,8 @@ static int edit_open(struct cli *c, struct edit *e)
 	err = file_read(e->path, &e->before, NULL);
 	e->existed = err == 0;
 	if (err == P2P_ERR_NOT_FOUND)
-		return out_fail(c, CLI_NOINPUT, "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING",
+		return out_fail(c, CLI_NOINPUT,
+			"create a cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING",
 			"%s does not exist", e->path);
 	if (err)
 		return out_fail(c, err == P2P_ERR_DENIED ? CLI_NOPERM : CLI_IOERR,
@@ -134,7 +135,7 @@ static int fail_faults(struct cli *c, const char *what, const struct config_repo
 {
 	const struct config_fault *f = r->count ? &r->faults[0] : NULL;
 
-	return out_fail_error(c, RPC_ERR_CONFIG_INVALID, "what each key takes: p2posctl config schema",
+	return out_fail_error(c, RPC_ERR_CONFIG_INVALID, "show the allowed values: p2posctl config schema",
 		json_pack("{s:o}", "errors", config_faults(r, true)), "%s: %s%s%s", what, f ? f->pointer : "",
 		f && f->pointer[0] ? ": " : "", f ? f->message : "invalid");
 }
@@ -515,7 +516,7 @@ int cmd_config_get(struct cli *c)
 	if (!code) {
 		v = value_of(cfg, c->argv[0]);
 		if (json_is_null(v))
-			code = out_fail_error(c, RPC_ERR_NOT_FOUND, "all keys: p2posctl config schema",
+			code = out_fail_error(c, RPC_ERR_NOT_FOUND, "list all keys: p2posctl config schema",
 				NULL, "unknown configuration key %s", c->argv[0]);
 		else
 			r = json_pack("{s:s,s:s,s:O}", "file", e.path, "key", c->argv[0], "value", v);

@@ -80,7 +80,8 @@ static void find_daemon(struct doctor *d)
 		absent_find(d->c, cause, &word, &hint);
 		doctor_say(d, DOCTOR_FAIL, "daemon", hint, "p2posd is not running: %s", cause);
 	} else if (code == CLI_NOPERM) {
-		doctor_say(d, DOCTOR_FAIL, "daemon", "use sudo, or join the group of the service: usermod -aG p2pos YOU",
+		doctor_say(d, DOCTOR_FAIL, "daemon",
+			"use sudo, or add your user to the p2pos group: usermod -aG p2pos YOU",
 			"permission denied: cannot open %s", rpc_socket_path(d->c));
 	} else {
 		doctor_say(d, DOCTOR_FAIL, "daemon", "check the service: systemctl status p2posd",

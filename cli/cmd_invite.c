@@ -143,7 +143,7 @@ static int pick_invite(struct cli *c, const char *id, const json_t *list, const 
 	}
 	*ret = found;
 	return found ? 0
-		     : out_fail_error(c, RPC_ERR_NOT_FOUND, "those that there are: p2posctl invite list", NULL,
+		     : out_fail_error(c, RPC_ERR_NOT_FOUND, "list the invitations: p2posctl invite list", NULL,
 			       "invitation %s is not known to this node", id);
 }
 

@@ -52,7 +52,7 @@ static int newest_lost(struct cli *c, struct snapshot *ret)
 		return code;
 	lost = json_array_get(json_object_get(r, "lost"), 0);
 	code = lost ? history_fetch(c, out_text(lost, "hash"), ret)
-		    : out_fail_error(c, RPC_ERR_NOT_FOUND, "those that it has: p2posctl member history", NULL,
+		    : out_fail_error(c, RPC_ERR_NOT_FOUND, "list the stored snapshots: p2posctl member history", NULL,
 			      "this node knows of no change that lost a conflict");
 	json_decref(r);
 	return code;

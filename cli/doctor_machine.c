@@ -29,15 +29,17 @@ static void look_at_config(struct doctor *d)
 
 	d->has_config = err == 0;
 	if (err == P2P_ERR_NOT_FOUND)
-		doctor_say(d, DOCTOR_FAIL, "config", "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING",
+		doctor_say(d, DOCTOR_FAIL, "config",
+			"create a cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING",
 			"%s does not exist", d->config_path);
 	else if (err == P2P_ERR_DENIED)
 		doctor_say(d, DOCTOR_WARN, "config", "use sudo", "permission denied: cannot read %s", d->config_path);
 	else if (err)
-		doctor_say(d, DOCTOR_FAIL, "config", "what is wrong with it: p2posctl config check", "%s: %s", d->config_path,
+		doctor_say(d, DOCTOR_FAIL, "config", "show the errors: p2posctl config check", "%s: %s", d->config_path,
 			r->count ? r->faults[0].message : err_text(err));
 	else if (r->warnings)
-		doctor_say(d, DOCTOR_WARN, "config", "what is wrong with it: p2posctl config check", "%s, %u warnings: %s", d->config_path,
+		doctor_say(d, DOCTOR_WARN, "config", "show the errors: p2posctl config check",
+			"%s, %u warnings: %s", d->config_path,
 			r->warnings, r->faults[0].message);
 	else
 		doctor_say(d, DOCTOR_OK, "config", NULL, "%s, 0 warnings", d->config_path);
@@ -145,7 +147,8 @@ static void look_at_disk(struct doctor *d)
 
 	if (statvfs(d->data_dir, &fs) != 0) {
 		doctor_say(d, errno == EACCES ? DOCTOR_WARN : DOCTOR_FAIL, "disk",
-			errno == EACCES ? "use sudo" : "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING",
+			errno == EACCES ? "use sudo" :
+			"create a cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING",
 			"cannot access %s: %s", d->data_dir, strerror(errno));
 		return;
 	}

@@ -54,8 +54,9 @@ static void ask_state(struct doctor *d)
 static void ask_proof(struct doctor *d, const json_t *status)
 {
 	const json_t *p = json_object_get(json_object_get(status, "cluster"), "admin_proof");
-	static const char fix[] = "to renew it: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; "
-				  "to put the list under it: p2posctl member rollback 0 --admin-key @admin.key";
+	static const char fix[] =
+		"renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; "
+		"then sign the membership again: p2posctl member rollback 0 --admin-key @admin.key";
 	long long days = number(p, "days_left");
 
 	if (!json_is_object(p))
@@ -87,7 +88,8 @@ static void judge_certificate(struct doctor *d, const json_t *wss)
 static void judge_autotls(struct doctor *d, const json_t *autotls)
 {
 	if (json_is_string(json_object_get(autotls, "last_error")))
-		doctor_say(d, DOCTOR_WARN, "autotls", "each step of it: p2posctl autotls status", "%s", out_text(autotls, "last_error"));
+		doctor_say(d, DOCTOR_WARN, "autotls", "see which step failed: p2posctl autotls status",
+			"%s", out_text(autotls, "last_error"));
 }
 
 /* ---- clocks of others ---- */
@@ -154,7 +156,7 @@ static void ask_descriptors(struct doctor *d)
 	const char *text = r ? out_text(r, "text") : "";
 	long long open = metric(text, "process_open_fds"), max = metric(text, "process_max_fds");
 	long long wanted = number(limit, "value") + FDS_SPARE;
-	static const char fix[] = "raise LimitNOFILE= of the unit, or lower limits.connections";
+	static const char fix[] = "raise LimitNOFILE= in the systemd unit, or lower limits.connections";
 
 	if (max > 0 && open + FDS_SPARE / 4 >= max)
 		doctor_say(d, DOCTOR_FAIL, "descriptors", fix, "%lld of %lld are open", open, max);

@@ -84,7 +84,7 @@ int history_find(struct cli *c, const char *which, json_t **ret_list, size_t *re
 		return 0;
 	}
 	json_decref(list);
-	return found ? out_fail(c, CLI_USAGE, "write more of the hash", "%zu snapshot hashes start with %s",
+	return found ? out_fail(c, CLI_USAGE, "enter more characters of the hash", "%zu snapshot hashes start with %s",
 		found, which)
 		     : fail_unknown(c, which);
 }

@@ -112,8 +112,8 @@ static const char *hint_of(int code)
 	case CLI_TEMPFAIL: return "try again, or allow more time: --timeout 1m";
 	case CLI_PROTOCOL: return "check that p2posd and this client have the same version: p2posctl version";
 	case CLI_NOPERM: return "use sudo, or run this as a user with read access";
-	case CLI_CONFIG: return "what is wrong with it: p2posctl config check";
-	case CLI_SOFTWARE: return "this is a bug: please report it with what this gathers: p2posctl debug bundle";
+	case CLI_CONFIG: return "show the errors: p2posctl config check";
+	case CLI_SOFTWARE: return "this is a bug; please report it and attach a support bundle: p2posctl debug bundle";
 	default: return "check the state of the node: p2posctl explain";
 	}
 }

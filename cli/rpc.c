@@ -94,7 +94,7 @@ static int fail_connect(struct cli *c, const char *path, int e)
 
 	if (e == EACCES || e == EPERM)
 		return out_fail_error(c, RPC_ERR_PERMISSION_DENIED,
-			"use sudo, or join the group of the service: usermod -aG p2pos YOU", NULL,
+			"use sudo, or add your user to the p2pos group: usermod -aG p2pos YOU", NULL,
 			"permission denied: cannot open %s", path);
 	if (e == ENAMETOOLONG)
 		return out_fail(c, CLI_USAGE, "use a socket path of at most 107 characters",

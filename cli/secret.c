@@ -305,7 +305,7 @@ int admin_read(struct cli *c, const struct admin_proof *fallback, struct admin *
 
 	memset(ret, 0, sizeof(*ret));
 	if (!where)
-		return out_fail_error(c, RPC_ERR_ADMIN_KEY_MISSING, "name its file: --admin-key @FILE",
+		return out_fail_error(c, RPC_ERR_ADMIN_KEY_MISSING, "specify the key file: --admin-key @FILE",
 			NULL, "signing requires the admin key");
 	code = secret_read(c, "the admin key", where, SECRET_MARKED, &text);
 	if (!code)

@@ -51,7 +51,7 @@ static void doubt(const struct config_key *k, int i, const struct config_bootstr
 		config_warning(r, pointer, "cannot be dialled: it %s", why);
 	else if (e->type == BOOTSTRAP_DNS && ip4_parse(bytes_str(e->name), ip))
 		config_warning(r, pointer,
-			"is an IP address, not a name: write \"type\":\"multiaddr\" and "
+			"is an IP address, not a DNS name: use \"type\":\"multiaddr\" and "
 			"\"address\":\"/ip4/%s/tcp/4100\"",
 			e->name);
 }
@@ -70,18 +70,18 @@ static bool add_entry(const struct config_key *k, int i, const json_t *item, str
 		if (address.len > 0 && address.at[address.len - 1] == '.')
 			address.len--;
 		if (!is_name(address))
-			return fault(k, i, "address", r, "is no DNS name", address);
+			return fault(k, i, "address", r, "is not a valid DNS name", address);
 		(void)text_copy(entry.name, sizeof(entry.name), address); /* is_name() bounds it */
 	} else if (bytes_eq(type, BYTES_LIT("multiaddr"))) {
 		entry.type = BOOTSTRAP_MULTIADDR;
 		if (maddr_parse(address, &entry.maddr) != 0)
-			return fault(k, i, "address", r, "is no multiaddr that is known here",
+			return fault(k, i, "address", r, "is not a valid or supported multiaddr",
 				address);
 	} else if (type.len == 0) {
 		return fault(k, i, "type", r, "must be \"dns\" or \"multiaddr\"", type);
 	} else {
 		config_warning(r, key_pointer(k, i, pointer),
-			"is skipped: its type \"%.*s\" is neither dns nor multiaddr",
+			"is ignored: its type \"%.*s\" is neither dns nor multiaddr",
 			(int)(type.len > 40 ? 40 : type.len), (const char *)type.at);
 		return true;
 	}

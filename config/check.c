@@ -9,20 +9,19 @@ static void check_times(const struct config *cfg, struct config_report *r)
 {
 	if (cfg->heartbeat.timeout_ms <= cfg->heartbeat.interval_ms)
 		config_error(r, "/heartbeat/timeout",
-			"must be longer than heartbeat.interval, or every member expires between "
-			"two heartbeats");
+			"must be longer than heartbeat.interval, or members would time out between heartbeats");
 	else if (cfg->heartbeat.timeout_ms < 2 * cfg->heartbeat.interval_ms)
 		config_warning(r, "/heartbeat/timeout",
-			"is under two intervals: one lost heartbeat makes a member expire");
+			"is less than twice heartbeat.interval: one lost heartbeat can make a member time out");
 }
 
 static void check_limits(const struct config *cfg, struct config_report *r)
 {
 	if (cfg->limits.guests >= cfg->limits.connections)
-		config_error(r, "/limits/guests", "must be below limits.connections");
+		config_error(r, "/limits/guests", "must be less than limits.connections");
 	if (cfg->mesh.degree >= cfg->mesh.full_limit)
 		config_warning(r, "/mesh/degree",
-			"is not below mesh.full_limit: a larger cluster would not get sparser");
+			"is not less than mesh.full_limit, so a larger cluster would not use fewer connections");
 }
 
 static void check_ports(const struct config *cfg, struct config_report *r)
@@ -34,10 +33,11 @@ static void check_ports(const struct config *cfg, struct config_report *r)
 			/* Asked for, it cannot be given; "auto" does without, as on a private node. */
 			if (cfg->auto_tls.mode == AUTOTLS_ON || *cfg->wss.cert)
 				config_error(r, "/auto_tls/port",
-					"is the port of listen too; secure WebSocket needs its own");
+					"is also used by listen; secure WebSocket needs a separate port");
 			else
 				config_warning(r, "/auto_tls/port",
-					"is the port of listen too: no secure WebSocket without a port of its own");
+					"is also used by listen: secure WebSocket is unavailable until it has a "
+					"separate port");
 			return;
 		}
 }
@@ -47,9 +47,9 @@ static void check_servers(const struct config *cfg, struct config_report *r)
 	struct url url;
 
 	if (url_parse(bytes_str(cfg->auto_tls.broker), &url) || !strchr(url.host, '.') || url.family)
-		config_error(r, "/auto_tls/broker", "must be the address of a broker, as https://registration.example.org");
+		config_error(r, "/auto_tls/broker", "must be a broker URL, such as https://registration.example.org");
 	if (url_parse(bytes_str(cfg->auto_tls.acme), &url))
-		config_error(r, "/auto_tls/acme", "must be an address, as https://acme.example.org/directory");
+		config_error(r, "/auto_tls/acme", "must be a URL, such as https://acme.example.org/directory");
 }
 
 static bool is_exposed(const struct config_endpoint *e)
@@ -66,10 +66,12 @@ static void check_http(const struct config *cfg, struct config_report *r)
 		return;
 	if (!cfg->http.expose)
 		config_error(r, "/http/listen",
-			"is no loopback address: others would reach it; \"expose\": true beside it allows that");
+			"is not a loopback address, so other hosts could reach it; to allow that, set http.expose to "
+			"true");
 	else if (!*cfg->wss.cert && cfg->auto_tls.mode == AUTOTLS_OFF)
 		config_error(r, "/http/listen",
-			"is no loopback address, and needs a certificate there: set wss.cert and wss.key, or auto_tls.mode");
+			"is not a loopback address, so it requires a certificate: set wss.cert and wss.key, or "
+			"auto_tls.mode");
 }
 
 static void check_secrets(const struct config *cfg, struct config_report *r)
@@ -77,19 +79,20 @@ static void check_secrets(const struct config *cfg, struct config_report *r)
 
 	if (*cfg->node_private_key)
 		config_warning(r, "/node_private_key",
-			"is read for the sake of older files; a key is safer in node.key or a credential");
+			"is supported for compatibility; it is safer to store the key in node.key or a systemd "
+			"credential");
 	if (!*cfg->wss.cert != !*cfg->wss.key)
 		config_error(r, *cfg->wss.cert ? "/wss/key" : "/wss/cert",
-			"is missing: certificate and key belong together");
+			"is missing: wss.cert and wss.key must be set together");
 	if (cfg->insecure_accept_any_issuer)
 		config_warning(r, "/insecure_accept_any_issuer",
 			cfg->has_system_key
 				? "has no effect: system_pubkey is set"
-				: "is on: anybody may decide who belongs to this cluster");
+				: "is enabled: anyone can change the membership of this cluster");
 	if (is_exposed(&cfg->metrics.listen) && !cfg->metrics.expose)
 		config_error(r, "/metrics/listen",
-			"is no loopback address: whoever reaches it could read the metrics; "
-			"\"expose\": true beside it allows that");
+			"is not a loopback address, so other hosts could read the metrics; to allow that, set "
+			"metrics.expose to true");
 }
 
 void config_check(const struct config *cfg, struct config_report *report)

@@ -23,7 +23,7 @@ static bool set_public_key(const struct config_key *k, const json_t *v, void *at
 		return key_wrong_type(k, -1, "a string", r);
 	cfg->has_system_key = key_text(v).len > 0;
 	if (cfg->has_system_key && key_public_parse_text(key_text(v), &cfg->system_key) != 0)
-		return key_fault(k, r, "is no Ed25519 public key in base64", key_text(v));
+		return key_fault(k, r, "is not a base64-encoded Ed25519 public key", key_text(v));
 	return true;
 }
 
@@ -55,7 +55,7 @@ static bool set_private_key(const struct config_key *k, const json_t *v, void *a
 	if (*(char *)at == '\0')
 		return true;
 	if (key_private_parse_text(bytes_str(at), &pair) != 0)
-		return key_fault(k, r, "is no Ed25519 private key in base64", BYTES_NONE);
+		return key_fault(k, r, "is not a base64-encoded Ed25519 private key", BYTES_NONE);
 	key_pair_deinit(&pair);
 	return true;
 }
@@ -104,7 +104,7 @@ static bool set_proof(const struct config_key *k, const json_t *v, void *at,
 	}
 	text = json_dumps(kept, JSON_COMPACT);
 	if (ok && !text_copy(at, k->size, bytes_str(is_empty || !text ? "" : text))) {
-		config_warning(r, "/admin_proof", "is too long for a proof; it is ignored");
+		config_warning(r, "/admin_proof", "is too long for an admin proof and is ignored");
 		*(char *)at = '\0';
 	}
 	free(text);

@@ -153,7 +153,7 @@ static bool add_listen(const struct config_key *k, int i, struct bytes text, str
 	int n = config_parse_listen(text, found);
 
 	if (n < 0)
-		return item_fault(k, i, r, "is not host:port, :port or port", text);
+		return item_fault(k, i, r, "must be host:port, :port or port", text);
 	for (int f = 0; f < n; f++) {
 		bool known = false;
 
@@ -162,7 +162,7 @@ static bool add_listen(const struct config_key *k, int i, struct bytes text, str
 		if (known)
 			continue;
 		if (cfg->listen_count >= k->max)
-			return item_fault(k, i, r, "is one address too many", text);
+			return item_fault(k, i, r, "exceeds the maximum number of addresses", text);
 		cfg->listen[cfg->listen_count++] = found[f];
 	}
 	return true;
@@ -221,7 +221,7 @@ static bool add_server(const struct config_key *k, int i, struct bytes text, str
 	if (is_full(k, i, cfg->dns.server_count, r))
 		return false;
 	if (!parse_ip(text, &ip) && (!parse_endpoint(text, &ip) || ip.port == 0))
-		return item_fault(k, i, r, "is no IP address, with or without :port", text);
+		return item_fault(k, i, r, "must be an IP address, optionally with :port", text);
 	cfg->dns.servers[cfg->dns.server_count++] = ip;
 	return true;
 }
@@ -257,7 +257,7 @@ static bool set_endpoint(const struct config_key *k, const json_t *v, void *at,
 		return key_wrong_type(k, -1, "a string", r);
 	*e = (struct config_endpoint){.is_set = key_text(v).len > 0};
 	if (e->is_set && !parse_endpoint(key_text(v), &e->at))
-		return item_fault(k, -1, r, "is not host:port", key_text(v));
+		return item_fault(k, -1, r, "must be host:port", key_text(v));
 	return true;
 }
 
@@ -306,7 +306,7 @@ static bool add_origin(const struct config_key *k, int i, struct bytes text, str
 	if (is_full(k, i, cfg->http.origin_count, r))
 		return false;
 	if (!is_origin(text) || !text_copy(cfg->http.origins[cfg->http.origin_count], CONFIG_ORIGIN_SIZE, text))
-		return item_fault(k, i, r, "is not where pages come from, as https://status.example.org", text);
+		return item_fault(k, i, r, "must be an origin, such as https://status.example.org", text);
 	cfg->http.origin_count++;
 	return true;
 }
@@ -346,11 +346,11 @@ static bool add_multiaddr(const struct config_key *k, int i, struct bytes text,
 	if (is_full(k, i, cfg->announce_count, r))
 		return false;
 	if (maddr_parse(text, a) != 0)
-		return item_fault(k, i, r, "is no multiaddr that is known here", text);
+		return item_fault(k, i, r, "is not a valid or supported multiaddr", text);
 	(void)maddr_split_peer(a, NULL); /* it can only be our own */
 	why = maddr_fault(a);
 	if (why)
-		config_warning(r, key_pointer(k, i, pointer), "is of no use to others: it %s", why);
+		config_warning(r, key_pointer(k, i, pointer), "cannot be used by other nodes: it %s", why);
 	cfg->announce_count++;
 	return true;
 }
@@ -387,7 +387,7 @@ static bool add_peer(const struct config_key *k, int i, struct bytes text, struc
 	if (is_full(k, i, cfg->admin_peer_count, r))
 		return false;
 	if (peer_id_parse(text, &cfg->admin_peers[cfg->admin_peer_count]) != 0)
-		return item_fault(k, i, r, "is no peer id", text);
+		return item_fault(k, i, r, "is not a valid peer ID", text);
 	cfg->admin_peer_count++;
 	return true;
 }
@@ -425,10 +425,10 @@ static bool add_dht(const struct config_key *k, int i, struct bytes text, struct
 	if (is_full(k, i, cfg->discover.dht_count, r))
 		return false;
 	if (maddr_parse(text, a) != 0)
-		return item_fault(k, i, r, "is no multiaddr that is known here", text);
+		return item_fault(k, i, r, "is not a valid or supported multiaddr", text);
 	bare = *a;
 	if (!maddr_split_peer(&bare, NULL) || maddr_fault(&bare))
-		return item_fault(k, i, r, "has to be an address that can be dialled, with /p2p/ID behind it", text);
+		return item_fault(k, i, r, "must be a dialable address that ends with /p2p/ID", text);
 	cfg->discover.dht_count++;
 	return true;
 }

@@ -22,7 +22,8 @@ static bool set_name(const struct config_key *k, const json_t *v, void *at,
 	}
 	if (text.len && !card_name_is_valid(text))
 		return key_fault(k, r,
-			"must be 1 to 63 of A-Z a-z 0-9 . _ -, begin with a letter or digit, and be no peer id", text);
+			"must be 1 to 63 characters from A-Z a-z 0-9 . _ -, start with a letter or digit, and not be "
+			"a peer ID", text);
 	return text_copy(at, k->size, text);
 }
 
@@ -50,9 +51,10 @@ static bool add_tag(const struct config_key *k, struct config_tags *tags, struct
 
 	if (!json_is_string(v) || !card_tag_is_valid(&t))
 		return key_fault(k, r,
-			"each tag is made like a name, with up to 255 printable ASCII characters as its value", t.key);
+			"each tag needs a key in the format of a node name and a value of up to 255 printable ASCII "
+			"characters", t.key);
 	if (!card_has_room(so_far, &t))
-		return key_fault(k, r, "has more than 16 tags, or 1 KiB of them; the first too many", t.key);
+		return key_fault(k, r, "exceeds the limit of 16 tags or 1 KiB at this tag", t.key);
 	(void)text_copy(to->key, sizeof(to->key), t.key);       /* valid ones fit */
 	(void)text_copy(to->value, sizeof(to->value), t.value);
 	tags->count++;
@@ -69,7 +71,7 @@ static bool set_tags(const struct config_key *k, const json_t *v, void *at,
 	json_t *value;
 
 	if (!json_is_object(v))
-		return key_wrong_type(k, -1, "an object, as {\"role\":\"db\"}", r);
+		return key_wrong_type(k, -1, "an object, such as {\"role\":\"db\"}", r);
 	json_object_foreach((json_t *)v, key, value)
 		if (!add_tag(k, &fresh, &so_far, key, value, r))
 			return false;

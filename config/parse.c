@@ -84,7 +84,7 @@ json_t *config_json(struct bytes text, struct config_report *r)
 	err = jsonscan_feed(&scan, text, NULL);
 	if (err == P2P_ERR_TOO_LARGE) {
 		place(text, scan.bytes, &line, &column);
-		note_place(r, line, column, "has too many or too long values");
+		note_place(r, line, column, "has too many values, or a value that is too long");
 		return NULL;
 	}
 	root = json_loadb((const char *)text.at, text.len, JSON_REJECT_DUPLICATES, &error);
@@ -95,7 +95,7 @@ json_t *config_json(struct bytes text, struct config_report *r)
 	if (err || !json_is_object(root)) {
 		place(text, scan.bytes, &line, &column);
 		note_place(r, line, column,
-			json_is_object(root) ? "is JSON that is not allowed here"
+			json_is_object(root) ? "contains JSON that is not allowed in the configuration"
 					     : "must be one JSON object");
 		json_decref(root);
 		return NULL;
@@ -174,7 +174,7 @@ static bool is_tolerated(const char *path, struct config_report *r)
 {
 	if (strcmp(path, "members") == 0) {
 		config_warning(r, "/members",
-			"is ignored: the signed snapshot says who is a member");
+			"is ignored: the signed snapshot defines the membership");
 		return true;
 	}
 	if (strcmp(path, "auto_tls.enabled") == 0) {
@@ -314,10 +314,10 @@ static int check_mode(
 {
 	if (*cfg->auto_tls.forge_auth && mode & 007)
 		config_warning(report, "/auto_tls/forge_auth",
-			"is in a file that everybody can read; run: chmod o= %s", path);
+			"is in a world-readable file; run: chmod o= %s", path);
 	if (*cfg->node_private_key && mode & 077) {
 		config_error(report, "/node_private_key",
-			"is in a file that others can read; run: chmod 600 %s", path);
+			"is in a file that other users can read; run: chmod 600 %s", path);
 		return P2P_ERR_CONFIG;
 	}
 	return 0;
@@ -336,7 +336,7 @@ int config_load(const char *path, struct config *ret, struct config_report *repo
 	}
 	if (err) {
 		if (err != P2P_ERR_NOT_FOUND)
-			config_error(report, "", "%s cannot be read: %s", path, err_text(err));
+			config_error(report, "", "cannot read %s: %s", path, err_text(err));
 		return err;
 	}
 	fresh = xmalloc(sizeof(*fresh));

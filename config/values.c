@@ -82,7 +82,7 @@ static bool set_url(const struct config_key *k, const json_t *v, void *at, struc
 	if (!set_text(k, v, at, r))
 		return false;
 	return url_parse(bytes_str(at), &unused) == 0 ||
-	       key_fault(k, r, "is no address like https://HOST/PATH", key_text(v));
+	       key_fault(k, r, "must be a URL such as https://HOST/PATH", key_text(v));
 }
 
 const struct key_kind kind_url = {set_url, get_text, schema_text};
@@ -101,7 +101,7 @@ static bool set_cluster_id(const struct config_key *k, const json_t *v, void *at
 		return text_copy(at, k->size, BYTES_LIT("default"));
 	}
 	if (cluster_id_parse(text, at) != 0)
-		return key_fault(k, r, "must be 1 to 64 of A-Z a-z 0-9 . _ -", text);
+		return key_fault(k, r, "must be 1 to 64 characters from A-Z a-z 0-9 . _ -", text);
 	return true;
 }
 
@@ -122,11 +122,11 @@ static bool set_uint(const struct config_key *k, const json_t *v, void *at,
 	char what[64];
 
 	if (!json_is_integer(v))
-		return key_wrong_type(k, -1, "a whole number", r);
+		return key_wrong_type(k, -1, "an integer", r);
 	if (n < (json_int_t)k->min || n > (json_int_t)k->max) {
 		if (k->flags & KEY_FALLS_BACK)
 			return key_fall_back(k, v, at, r);
-		snprintf(what, sizeof(what), "must be from %u to %u", k->min, k->max);
+		snprintf(what, sizeof(what), "must be between %u and %u", k->min, k->max);
 		config_error(r, key_pointer(k, -1, (char[CONFIG_POINTER_SIZE]){0}), "%s", what);
 		return false;
 	}
@@ -221,9 +221,9 @@ static bool set_duration(const struct config_key *k, const json_t *v, void *at,
 		return key_wrong_type(k, -1, "a duration in quotes, such as \"30s\"", r);
 	err = config_parse_duration(key_text(v), &ms);
 	if (err == P2P_ERR_INVALID)
-		return key_fault(k, r, "is no duration (write it like 500ms, 30s, 1m)", key_text(v));
+		return key_fault(k, r, "must be a duration such as 500ms, 30s or 1m", key_text(v));
 	if (err || ms < k->min || ms > k->max) {
-		config_error(r, key_pointer(k, -1, pointer), "must be from %s to %s",
+		config_error(r, key_pointer(k, -1, pointer), "must be between %s and %s",
 			duration_text(k->min, low), duration_text(k->max, high));
 		return false;
 	}

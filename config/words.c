@@ -45,7 +45,7 @@ bool key_fall_back(const struct config_key *k, const json_t *v, void *at,
 	char *given = json_dumps(v, JSON_ENCODE_ANY | JSON_COMPACT);
 	json_t *fallback = json_loads(k->fallback, JSON_DECODE_ANY, NULL);
 
-	config_warning(r, key_pointer(k, -1, pointer), "%.60s is not possible here; %s is used",
+	config_warning(r, key_pointer(k, -1, pointer), "%.60s is not a valid value; using %s",
 		given ? given : "the value", k->fallback);
 	(void)k->kind->set(k, fallback, at, r); /* a default is always good */
 	json_decref(fallback);
@@ -120,7 +120,7 @@ static bool set_order(const struct config_key *k, const json_t *v, void *at,
 	size_t i;
 
 	if (!json_is_array(v) || !json_array_size(v))
-		return key_wrong_type(k, -1, "a list with at least one word", r);
+		return key_wrong_type(k, -1, "a non-empty array of strings", r);
 	json_array_foreach (v, i, item) {
 		int word = json_is_string(item) ? find_word(k->words, key_text(item)) : -1;
 
@@ -129,7 +129,7 @@ static bool set_order(const struct config_key *k, const json_t *v, void *at,
 			return key_fault(k, r, list, key_text(item));
 		}
 		if (order_has(&fresh, word))
-			return key_fault(k, r, "names a word twice", key_text(item));
+			return key_fault(k, r, "contains a duplicate entry", key_text(item));
 		fresh.at[fresh.count++] = (uint8_t)word; /* no more than there are words */
 	}
 	*(struct config_order *)at = fresh;

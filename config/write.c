@@ -148,9 +148,9 @@ static void suggest(const char *path, struct config_report *r)
 		}
 	}
 	if (guess)
-		config_error(r, "", "there is no key \"%.64s\"; did you mean \"%s\"?", path, guess);
+		config_error(r, "", "unknown key \"%.64s\"; did you mean \"%s\"?", path, guess);
 	else
-		config_error(r, "", "there is no key \"%.64s\"", path);
+		config_error(r, "", "unknown key \"%.64s\"", path);
 }
 
 int config_set(struct bytes text, const char *path, struct bytes value, struct buf *out,

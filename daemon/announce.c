@@ -17,7 +17,8 @@ static void say(const struct maddr_ip *ip, bool is_here)
 		log_info("NETWORK", "listen_address_here", kv_text("address", text));
 	else
 		log_warn("NETWORK", "listen_address_away", kv_text("address", text),
-			kv_text("text", "this machine does not have it; it is listened on from the moment it does"));
+			kv_text("text",
+				"this host does not have the address yet; p2posd starts listening when it appears"));
 }
 
 static void on_timer(void *arg, mono_t now)

@@ -47,8 +47,8 @@ void node_autotls_look(struct node *n)
 		return;
 	if (n->config->auto_tls.mode == AUTOTLS_AUTO && !reach_dialled(n->reach)->len) {
 		autotls_mark(t, AUTOTLS_REACHABILITY, AUTOTLS_WAITS,
-			"nobody from outside has reached this node yet; where no other server could, "
-			"have it ask all the same: p2posctl config set auto_tls.mode on");
+			"this node has not been reached from outside yet; if no other server can test it, order a "
+			"certificate anyway: p2posctl config set auto_tls.mode on");
 		return;
 	}
 	autotls_begin(t);
@@ -116,7 +116,8 @@ static void forget(struct node *n)
 		autotls_keep_pace(t);
 	}
 	autotls_end_run(t);
-	autotls_tell_end(t, autotls_step_names[AUTOTLS_ORDER], "the node has stopped asking: its configuration has changed, or it ends");
+	autotls_tell_end(t, autotls_step_names[AUTOTLS_ORDER],
+		"the order was cancelled: the configuration changed, or the node is stopping");
 	autotls_probe_cancel(t);
 	fetcher_free(t->fetcher);
 	es256_deinit(&t->account);
@@ -146,7 +147,8 @@ void node_autotls_configure(struct node *n, bool is_changed)
 	/* config_check() has seen that there is a domain in it. */
 	(void)url_parse(bytes_str(n->config->auto_tls.broker), &broker);
 	if (autotls_zone(&n->key.id, broker.host, t->zone)) {
-		log_error("AUTOTLS", "autotls_failed", kv_text("reason", "the broker's domain is too long for a name"));
+		log_error("AUTOTLS", "autotls_failed", kv_text("reason",
+			"the broker's domain is too long to form a DNS name"));
 		forget(n);
 		return;
 	}

@@ -54,7 +54,7 @@ static void on_saved(void *arg, int err)
 	(void)arg;
 	if (err)
 		log_error("AUTOTLS", "autotls_not_kept", kv_err("reason", err),
-			kv_text("text", "auto_tls.cache_dir cannot be written"));
+			kv_text("text", "cannot write to auto_tls.cache_dir"));
 }
 
 static void save(struct autotls *t, const char *name, struct bytes text)
@@ -109,7 +109,7 @@ static int judge(const struct autotls *t, struct bytes chain, struct web_cert **
 	struct buf pem = BUF_SECRET(ES256_PEM_BYTES_MAX);
 	int err = es256_write(&t->key, &pem);
 
-	*ret_why = "the key is of no use";
+	*ret_why = "the key is invalid";
 	if (!err)
 		err = web_cert_server(chain, buf_bytes(&pem), ret, ret_why);
 	buf_deinit(&pem);
@@ -124,7 +124,7 @@ int autotls_take_chain(struct autotls *t, struct bytes chain, struct web_cert **
 		return err;
 	if (strcmp((*ret)->wildcard, t->zone) != 0) {
 		web_cert_release(*ret);
-		*ret_why = "it is for another name";
+		*ret_why = "the certificate is for another name";
 		return P2P_ERR_MISMATCH;
 	}
 	save(t, "cert.pem", chain);

@@ -175,10 +175,10 @@ static void probe_address(struct autotls_probe *p)
 	char text[MADDR_TEXT_MAX + 1];
 
 	if (reached->len)
-		answered(begin(p, "address", maddr_text(reached, text)), true, "was dialled from outside");
+		answered(begin(p, "address", maddr_text(reached, text)), true, "reachable from outside");
 	else
 		answered(begin(p, "address", "this node"), n->config->auto_tls.mode == AUTOTLS_ON,
-			"nobody from outside has dialled it yet");
+			"not reached from outside yet");
 }
 
 int node_autotls_probe(struct node *n, bool names_only,

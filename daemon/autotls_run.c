@@ -135,7 +135,7 @@ static void look_again(struct autotls *t, const char *said)
 	char text[ANSWER_WHY_SIZE];
 	mono_t at = mono_add_ms(loop_now(t->n->loop), t->record_ms);
 
-	(void)snprintf(text, sizeof(text), "the name server still answers %s", said);
+	(void)snprintf(text, sizeof(text), "the name server still returns %s", said);
 	t->record_ms = t->record_ms * 2 < RECORD_MS_MAX ? t->record_ms * 2 : RECORD_MS_MAX;
 	if (mono_before(t->record_by, at)) {
 		fail(t, AUTOTLS_REGISTRATION, text, 0);
@@ -188,7 +188,7 @@ static void register_record(struct autotls *t)
 		.addr_count = t->addr_count};
 
 	autotls_mark(t, AUTOTLS_ORDER, AUTOTLS_OK, "");
-	autotls_mark(t, AUTOTLS_REGISTRATION, AUTOTLS_RUNS, "the broker dials this node");
+	autotls_mark(t, AUTOTLS_REGISTRATION, AUTOTLS_RUNS, "the broker is dialling this node");
 	t->phase = AUTOTLS_AT_BROKER;
 	broker_deinit(&t->broker);
 	broker_init(&t->broker, &opts);
@@ -215,7 +215,7 @@ static void go_on_at_authority(struct autotls *t)
 
 	if (is_ordered && t->steps[AUTOTLS_ORDER].result == AUTOTLS_RUNS) {
 		autotls_mark(t, AUTOTLS_ORDER, AUTOTLS_OK, "");
-		autotls_mark(t, AUTOTLS_REGISTRATION, AUTOTLS_OK, "not needed: the authority remembers this name");
+		autotls_mark(t, AUTOTLS_REGISTRATION, AUTOTLS_OK, "not needed: the CA has already validated this name");
 	}
 	if (is_ordered && t->steps[AUTOTLS_CERTIFICATE].result == AUTOTLS_NONE)
 		autotls_mark(t, AUTOTLS_CERTIFICATE, AUTOTLS_RUNS, "");
@@ -277,14 +277,14 @@ void autotls_begin(struct autotls *t)
 	for (int i = 0; i < AUTOTLS_STEPS; i++)
 		autotls_mark(t, (enum autotls_step)i, AUTOTLS_NONE, "");
 	if (autotls_need_keys(t)) {
-		fail(t, AUTOTLS_ORDER, "no key can be made", 0);
+		fail(t, AUTOTLS_ORDER, "cannot generate a key", 0);
 		return;
 	}
 	t->addr_count = autotls_addrs(t->n, t->addrs);
 	autotls_mark(t, AUTOTLS_REACHABILITY, AUTOTLS_OK,
 		t->addr_count && maddr_reach(&t->addrs[0]) == MADDR_REACH_PUBLIC
 			? ""
-			: "this node knows no public address of its own; announce can name one");
+			: "this node has no known public address; set one in announce");
 	autotls_mark(t, AUTOTLS_ORDER, AUTOTLS_RUNS, "");
 	/* A node that is killed meanwhile, and started again and again, leaves them alone, too. */
 	t->next = wall_add_sec(loop_wall(t->n->loop), pace_after(t->heard + 1, 0));

@@ -54,7 +54,7 @@ char *chores_status_text(struct node *n, char *to)
 		len += snprintf(to + len, NOTIFY_STATUS_MAX - (size_t)len, ", %zu pending join%s", v.pending,
 			v.pending == 1 ? "" : "s");
 	if (n->chores.warned_days && len > 0 && len < NOTIFY_STATUS_MAX)
-		snprintf(to + len, NOTIFY_STATUS_MAX - (size_t)len, ", the admin's proof ends within %d day%s",
+		snprintf(to + len, NOTIFY_STATUS_MAX - (size_t)len, ", admin proof expires within %d day%s",
 			(int)n->chores.warned_days, n->chores.warned_days == 1 ? "" : "s");
 	if (v.online < v.members)
 		put_away(n, to, NOTIFY_STATUS_MAX);
@@ -141,7 +141,7 @@ static void review_proof(struct node *n)
 		return;
 	if (admin_proof_parse(bytes_str(n->config->admin_proof), &p) || admin_proof_check(&p, &rules, &why))
 		log_warn("MEMBERSHIP", "publish_denied", kv_text("reason", admin_proof_reason_name(why)),
-			kv_text("text", "admin_proof of the configuration is of no use to this node"));
+			kv_text("text", "the configured admin_proof is not valid for this node"));
 }
 
 void chores_review(struct node *n)
@@ -205,7 +205,7 @@ static void on_minute(void *arg, mono_t now)
 	warn_of_expiry(n);
 	if (n->config->insecure_accept_any_issuer && n->chores.minutes % RETAIN_MINUTES == 0)
 		log_warn("MEMBERSHIP", "insecure_accept_any_issuer",
-			kv_text("text", "snapshots are taken from ANY issuer"));
+			kv_text("text", "snapshots from ANY issuer are accepted"));
 	if (++n->chores.minutes % RETAIN_MINUTES == 0)
 		store_retain(n->store, loop_wall(n->loop));
 	memory_give_back(); /* what a question on the control socket took for a moment; one that comes often pays for it once a minute */

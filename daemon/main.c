@@ -35,14 +35,14 @@ struct arguments {
 static const char usage[] =
 	"usage: p2posd [--config FILE] [--data-dir DIR] [--socket PATH] [--check]\n"
 	"              [--log-format text|json] [--original DIR] [--version] [--help]\n\n"
-	"  --config FILE      configuration (default " CONFIG_DEFAULT ", or DIR/config.json)\n"
-	"  --data-dir DIR     keep everything in DIR: config.json, node.key, p2pos.db, p2posd.sock\n"
-	"  --socket PATH      control socket (default " SOCKET_DEFAULT ", or DIR/p2posd.sock)\n"
-	"  --check            check the configuration and end: 0 when it is good, 78 when not\n"
-	"  --original DIR     take over the database of a node of the original, list its members and end\n"
-	"                     (p2posctl migrate does it)\n"
-	"  --log-format FORM  text or json (default: the journal under systemd, else text)\n\n"
-	"Runs in the foreground and logs to stderr. Ask it with p2posctl.\n";
+	"  --config FILE      configuration file (default: " CONFIG_DEFAULT ", or DIR/config.json)\n"
+	"  --data-dir DIR     store all files in DIR: config.json, node.key, p2pos.db, p2posd.sock\n"
+	"  --socket PATH      control socket (default: " SOCKET_DEFAULT ", or DIR/p2posd.sock)\n"
+	"  --check            validate the configuration and exit: 0 if it is valid, 78 if not\n"
+	"  --original DIR     import the database of the Go implementation, list its members and exit\n"
+	"                     (used by p2posctl migrate)\n"
+	"  --log-format FORM  text or json (default: the journal under systemd, otherwise text)\n\n"
+	"p2posd runs in the foreground and logs to stderr. Use p2posctl to query and control it.\n";
 
 /* -1: go on. */
 static int parse(int argc, char **argv, struct arguments *a)
@@ -67,7 +67,7 @@ static int parse(int argc, char **argv, struct arguments *a)
 			a->sink = strcmp(optarg, "json") == 0 ? LOG_JSON : LOG_TEXT;
 			a->sink_given = true;
 			if (strcmp(optarg, "json") != 0 && strcmp(optarg, "text") != 0) {
-				fprintf(stderr, "p2posd: --log-format is text or json, not '%s'\n", optarg);
+				fprintf(stderr, "p2posd: --log-format must be text or json, not '%s'\n", optarg);
 				return NODE_EXIT_USAGE;
 			}
 			break;
@@ -77,7 +77,7 @@ static int parse(int argc, char **argv, struct arguments *a)
 		}
 	}
 	if (optind < argc) {
-		fprintf(stderr, "p2posd: one word too many: '%s'\n", argv[optind]);
+		fprintf(stderr, "p2posd: unexpected argument '%s'\n", argv[optind]);
 		return NODE_EXIT_USAGE;
 	}
 	return -1;
@@ -136,11 +136,11 @@ static int load_config(const char *path, bool check_only, struct config *cfg)
 		if (!err)
 			log_info("CONFIG", "config_created", kv_text("path", path));
 		else
-			fprintf(stderr, "p2posd: there is no %s, and it cannot be made: %s\n", path, err_text(err));
+			fprintf(stderr, "p2posd: %s does not exist and cannot be created: %s\n", path, err_text(err));
 		if (!err)
 			err = config_load(path, cfg, report);
 	} else if (err == P2P_ERR_NOT_FOUND) {
-		fprintf(stderr, "p2posd: there is no %s\n", path);
+		fprintf(stderr, "p2posd: %s does not exist\n", path);
 	}
 	if (err || check_only || report->warnings)
 		print_faults(report, path);
@@ -241,7 +241,7 @@ int main(int argc, char **argv)
 	if (a.original)
 		return take_original(&a);
 	if (rng_system_init()) {
-		fprintf(stderr, "p2posd: the kernel gives no randomness; not starting\n");
+		fprintf(stderr, "p2posd: cannot start: the kernel's random number generator is unavailable\n");
 		return NODE_EXIT_SOFTWARE;
 	}
 	return start(&a);

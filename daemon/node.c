@@ -58,9 +58,9 @@ static void note_own_life(struct node *n, enum store_presence_kind kind, const c
 static void note_start(struct node *n)
 {
 	note_own_life(n, STORE_STARTED,
-		n->start.is_new	     ? "for the first time"
-		: n->start.was_clean ? "after a stop"
-				     : "the run before ended without a stop: killed, crashed or without power");
+		n->start.is_new	     ? "first start"
+		: n->start.was_clean ? "after a clean shutdown"
+				     : "after an unclean shutdown (killed, crashed or lost power)");
 }
 
 /* ---- stopping ---- */
@@ -165,7 +165,7 @@ static int build(struct node *n)
 	int code;
 
 	if (loop_new(&n->loop))
-		return node_fail(NODE_EXIT_IOERR, "event loop", "no descriptors left");
+		return node_fail(NODE_EXIT_IOERR, "event loop", "out of file descriptors");
 	n->started = loop_now(n->loop);
 	code = node_load_key(n);
 	if (!code)
@@ -292,9 +292,10 @@ int node_run(const struct node_paths *paths, struct config *cfg)
 		log_warn("MEMBERSHIP", cfg->insecure_accept_any_issuer ? "insecure_accept_any_issuer"
 								       : "no_system_pubkey",
 			kv_text("text", cfg->insecure_accept_any_issuer
-				? "snapshots are taken from ANY issuer: insecure_accept_any_issuer is set"
-				: "system_pubkey is empty, so this node is in no cluster; for a new cluster: p2posctl init "
-				  "--cluster ID; for one that is there: p2posctl join STRING"));
+				? "snapshots from ANY issuer are accepted: insecure_accept_any_issuer is set"
+				:
+					"system_pubkey is empty, so this node is not in a cluster; create a "
+					"cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING"));
 	memory_give_back(); /* of the configuration's text: what is built next touches what it needs */
 	code = build(n);
 	if (!code) {

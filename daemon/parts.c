@@ -44,7 +44,7 @@ int node_load_key(struct node *n)
 			kv_text("source", node_key_source_name(n->key.source)));
 	if (!n->key.is_locked)
 		log_warn("NODE", "node_key_not_locked",
-			kv_text("reason", "the memory lock limit is too low: the key may reach the swap"));
+			kv_text("reason", "the memory lock limit is too low, so the key may be written to swap"));
 	noise_static_init(&n->noise, n->key.pair, rng_system());
 	if (tls_order_of_cpu() == TLS_AES_FIRST)
 		noise_static_offer_aes(&n->noise);
@@ -73,13 +73,13 @@ int node_open_store(struct node *n)
 	char why[STORE_WHY_SIZE];
 
 	if (wake_open(n->loop, on_store_wake, n, &n->store_wake))
-		return node_fail(NODE_EXIT_IOERR, "event loop", "no descriptors left");
+		return node_fail(NODE_EXIT_IOERR, "event loop", "out of file descriptors");
 	if (store_open(&opts, &n->store, &n->start, why))
 		return node_fail(NODE_EXIT_CANTCREAT, n->paths.data_dir, why);
 	if (n->start.was_damaged)
 		log_warn("STORE", "database_damaged", kv_text("moved_to", n->start.moved_to));
 	if (n->start.was_below_floor)
-		log_warn("STORE", "database_below_floor", kv_text("reason", "an older backup was put back"));
+		log_warn("STORE", "database_below_floor", kv_text("reason", "an older backup was restored"));
 	if (n->start.migrated_from >= 0)
 		log_info("STORE", "database_migrated", kv_int("from", n->start.migrated_from),
 			kv_bool("original", n->start.from_original));
@@ -96,7 +96,7 @@ int node_open_dns(struct node *n)
 	for (size_t i = 0; i < opts.server_count; i++)
 		servers[i] = config_endpoint_text(&n->config->dns.servers[i], texts[i]);
 	if (dns_new(n->loop, &opts, &n->dns))
-		return node_fail(NODE_EXIT_CONFIG, "dns.servers", "not usable");
+		return node_fail(NODE_EXIT_CONFIG, "dns.servers", "cannot set up the resolver with these servers");
 	return 0;
 }
 
@@ -117,11 +117,11 @@ int node_make_certificate(struct node *n)
 
 	if (node_speaks(n, NET_QUIC) && quic_library_check(&version))
 		return node_fail(NODE_EXIT_UNAVAILABLE, "QUIC",
-			"ngtcp2 is older than 1.4.0, which any peer can abort: install a newer one, or leave "
-			"\"quic-v1\" out of net.transports");
+			"ngtcp2 is older than 1.4.0, and any peer could crash it: install a newer version, or remove "
+			"\"quic-v1\" from net.transports");
 	if (tls_global_init() ||
 		tls_identity_init(&n->tls, n->key.pair, rng_system(), tls_order_of_cpu()))
-		return node_fail(NODE_EXIT_SOFTWARE, "TLS", "GnuTLS does not start");
+		return node_fail(NODE_EXIT_SOFTWARE, "TLS", "GnuTLS initialisation failed");
 	return 0;
 }
 
@@ -302,8 +302,8 @@ const char *node_listen_error(int err)
 {
 	switch (err) {
 	case P2P_ERR_BUSY: return "the port is in use by another program";
-	case P2P_ERR_DENIED: return "not allowed: ports below 1024 need a capability";
-	case P2P_ERR_UNREACHABLE: return "this machine has that family of addresses switched off";
+	case P2P_ERR_DENIED: return "permission denied: ports below 1024 require CAP_NET_BIND_SERVICE";
+	case P2P_ERR_UNREACHABLE: return "this address family is disabled on this host";
 	default: return err_text(err);
 	}
 }
@@ -376,9 +376,10 @@ int node_open_control(struct node *n)
 	wiring_face(n);
 	err = control_open(&opts, &n->control);
 	if (err == P2P_ERR_BUSY)
-		return node_fail(NODE_EXIT_UNAVAILABLE, n->paths.socket, "another p2posd answers there");
+		return node_fail(NODE_EXIT_UNAVAILABLE, n->paths.socket,
+			"another p2posd is already listening on this socket");
 	if (err == P2P_ERR_CONFIG)
-		return node_fail(NODE_EXIT_CONFIG, "/control/read_only_group", "there is no such group");
+		return node_fail(NODE_EXIT_CONFIG, "/control/read_only_group", "the group does not exist");
 	if (err)
 		return node_fail(NODE_EXIT_CANTCREAT, n->paths.socket, err_text(err));
 	wiring_control(n);

@@ -72,7 +72,7 @@ int node_reload(struct node *n, struct config_report *report, struct config_chan
 	err = config_load(n->paths.config, fresh, report);
 	if (!err && strcmp(fresh->cluster_id, n->config->cluster_id) != 0) {
 		/* Another cluster is another life: its floor and its list are not ours. */
-		config_error(report, "/cluster_id", "changing the cluster needs a restart");
+		config_error(report, "/cluster_id", "changing cluster_id requires a restart");
 		err = P2P_ERR_CONFIG;
 	}
 	if (!err) {

@@ -42,8 +42,8 @@ static void tell(struct node *n, const char fault[WSS_FAULT_SIZE])
 	memcpy(n->wss.fault, fault, WSS_FAULT_SIZE);
 	if (*fault)
 		log_error("NETWORK", "certificate_failed", kv_text("reason", fault),
-			kv_text("text", n->wss.cert ? "what was read before stays in use"
-						    : "no secure WebSocket until that is mended"));
+			kv_text("text", n->wss.cert ? "the previous certificate stays in use"
+						    : "secure WebSocket is unavailable until this is fixed"));
 }
 
 /* A new pair in place of the old one, if it is good. */

@@ -90,7 +90,7 @@ static void tell_drained(struct drive *d, const struct core_decision *x)
 {
 	bool is_drained = strcmp(x->why, "drained") == 0;
 	struct store_presence row = {.at = drive_wall(d), .peer = x->peer, .rtt_ms = -1,
-		.kind = is_drained ? STORE_DRAINED : STORE_UNDRAINED, .reason = "by its operator"};
+		.kind = is_drained ? STORE_DRAINED : STORE_UNDRAINED, .reason = "by an operator"};
 
 	store_put_presence(d->o.store, &row);
 	log_info("NODE", is_drained ? "member_drained" : "member_undrained", kv_peer("peer_id", &x->peer));

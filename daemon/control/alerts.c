@@ -54,10 +54,11 @@ static void add_proof(json_t *list, const struct core_view *view, wall_t now)
 		return;
 	if (view->proof_now == ADMIN_PROOF_EXPIRED) {
 		add(list, "admin_proof_expired",
-			"the admin proof has expired: the members stay, but nobody can change them with it",
+			"the admin proof has expired: the membership stays valid, but this proof can no longer sign "
+			"changes",
 			proof->valid_to);
 	} else if (view->proof_now == ADMIN_PROOF_OK && days < ALERTS_PROOF_DAYS) {
-		(void)snprintf(text, sizeof(text), "the admin proof ends in %lld days",
+		(void)snprintf(text, sizeof(text), "the admin proof expires in %lld days",
 			(long long)days);
 		add(list, "admin_proof_ends", text, WALL_ZERO);
 	}
@@ -71,26 +72,27 @@ static void add_standing(json_t *list, const struct core_view *view, wall_t now)
 		add_proof(list, view, now);
 	if (view->snapshot && view->snapshot->odd_count > 0) {
 		(void)snprintf(text, sizeof(text),
-			"%zu entries of the snapshot are no members that can ever be online",
+			"%zu entries of the snapshot are invalid and can never be online",
 			view->snapshot->odd_count);
 		add(list, "member_invalid", text, WALL_ZERO);
 	}
 	if (view->insecure)
 		add(list, "insecure_accept_any_issuer",
-			"snapshots are taken from ANY issuer: insecure_accept_any_issuer is set",
+			"snapshots from ANY issuer are accepted: insecure_accept_any_issuer is set",
 			WALL_ZERO);
 	if (view->single_source)
 		add(list, "single_source",
-			"the first list of members came from one source that nobody else has confirmed yet",
+			"the first membership snapshot came from a single source, and no other member has confirmed "
+			"it yet",
 			WALL_ZERO);
 	if (view->self_doubt)
 		add(list, "self_doubt",
 			view->self_doubt_why && strcmp(view->self_doubt_why, "stalled") == 0
-				? "this node stood still a moment ago and counts nobody as lost for now"
-				: "many links went silent at once: the fault may be on this side",
+				? "this node recently stalled, so it temporarily does not declare members dead"
+				: "many connections stopped responding at once: the problem may be on this node",
 			WALL_ZERO);
 	if (view->has_skew && (view->skew_ms > 2000 || view->skew_ms < -2000)) {
-		(void)snprintf(text, sizeof(text), "this node's clock is %lld ms %s the others",
+		(void)snprintf(text, sizeof(text), "this node's clock is %lld ms %s the other members",
 			(long long)(view->skew_ms < 0 ? -view->skew_ms : view->skew_ms),
 			view->skew_ms < 0 ? "behind" : "ahead of");
 		add(list, "clock_skew", text, WALL_ZERO);

@@ -38,58 +38,58 @@ static const struct {
 	const char *past;
 } each[] = {
 	{"R-10", "cluster_id_bytes", CLUSTER_ID_MAX, "refused"},
-	{"R-13", "first_list_ms", MEMBERS_JOIN_MS, "what came by then counts"},
-	{"R-14", "lists_of_issuer", MEMBERS_APPLY_BURST, "the newest one waits"},
-	{"R-14", "next_list_ms", MEMBERS_APPLY_MS, "the newest one waits"},
-	{"R-14", "signatures_of_source", SOURCES_CHECK_BURST, "told to come again"},
-	{"R-14", "next_signature_ms", SOURCES_CHECK_MS, "told to come again"},
-	{"R-14", "signatures_of_all", SOURCES_CHECKS_BURST, "told to come again"},
-	{"R-14", "next_of_all_ms", SOURCES_CHECKS_MS, "told to come again"},
-	{"R-14", "forged_of_connection", MEMBERS_FORGED_BURST, "told to come again"},
-	{"R-14", "next_forged_ms", MEMBERS_FORGED_MS, "told to come again"},
-	{"R-14", "read_of_guest_kib", MEMBERS_READ_KIB, "told to come again"},
-	{"R-14", "next_kib_ms", MEMBERS_READ_MS, "told to come again"},
-	{"R-15", "heartbeat_off_s", HEARTBEAT_WINDOW_SEC, "does not count"},
-	{"R-16", "revoked_admins", RESET_REVOKED_MAX, "no further one"},
-	{"R-17", "older_twin_ms", CORE_RIVAL_MS, "the new connection stays"},
+	{"R-13", "first_list_ms", MEMBERS_JOIN_MS, "partial results are used"},
+	{"R-14", "lists_of_issuer", MEMBERS_APPLY_BURST, "the newest is deferred"},
+	{"R-14", "next_list_ms", MEMBERS_APPLY_MS, "the newest is deferred"},
+	{"R-14", "signatures_of_source", SOURCES_CHECK_BURST, "asked to retry later"},
+	{"R-14", "next_signature_ms", SOURCES_CHECK_MS, "asked to retry later"},
+	{"R-14", "signatures_of_all", SOURCES_CHECKS_BURST, "asked to retry later"},
+	{"R-14", "next_of_all_ms", SOURCES_CHECKS_MS, "asked to retry later"},
+	{"R-14", "forged_of_connection", MEMBERS_FORGED_BURST, "asked to retry later"},
+	{"R-14", "next_forged_ms", MEMBERS_FORGED_MS, "asked to retry later"},
+	{"R-14", "read_of_guest_kib", MEMBERS_READ_KIB, "asked to retry later"},
+	{"R-14", "next_kib_ms", MEMBERS_READ_MS, "asked to retry later"},
+	{"R-15", "heartbeat_off_s", HEARTBEAT_WINDOW_SEC, "ignored"},
+	{"R-16", "revoked_admins", RESET_REVOKED_MAX, "further ones refused"},
+	{"R-17", "older_twin_ms", CORE_RIVAL_MS, "the new connection is kept"},
 	{"R-18", "sources_asked", MEMBERS_JOIN_FROM, "others wait"},
-	{"R-20", "unproven_of_source", SLOTS_PER_SOURCE_MAX, "closed at once"},
+	{"R-20", "unproven_of_source", SLOTS_PER_SOURCE_MAX, "closed immediately"},
 	{"R-20", "unproven_crowd", SLOTS_EARLY_DROP, "closed at random"},
 	{"R-21", "proof_ms", CONN_READY_MS_MAX, "closed"},
 	{"R-21", "first_byte_ms", CONN_FIRST_BYTE_MS, "closed"},
 	{"R-21", "layer_ms", CONN_STEP_MS_MAX, "closed"},
-	{"R-22", "kept_for_members", SLOTS_RESERVED, "members share the others"},
-	{"R-22", "member_seen_s", SOURCES_KNOWN_SEC, "a source like others"},
-	{"R-23", "connects_of_source", BUCKETS_SOURCE_BURST, "closed at once"},
-	{"R-23", "next_connect_ms", BUCKETS_SOURCE_MS, "closed at once"},
-	{"R-23", "connects_of_ipv6_48", BUCKETS_WIDE_BURST, "closed at once"},
-	{"R-23", "next_of_ipv6_48_ms", BUCKETS_WIDE_MS, "closed at once"},
-	{"R-23", "connects_of_loopback", BUCKETS_LOOPBACK_BURST, "closed at once"},
-	{"R-23", "next_of_loopback_ms", BUCKETS_LOOPBACK_MS, "closed at once"},
-	{"R-23", "connects_of_all", BUCKETS_WORLD_BURST, "closed at once"},
-	{"R-23", "connects_a_second", BUCKETS_WORLD_PER_SEC, "closed at once"},
+	{"R-22", "kept_for_members", SLOTS_RESERVED, "members share other slots"},
+	{"R-22", "member_seen_s", SOURCES_KNOWN_SEC, "treated as any source"},
+	{"R-23", "connects_of_source", BUCKETS_SOURCE_BURST, "closed immediately"},
+	{"R-23", "next_connect_ms", BUCKETS_SOURCE_MS, "closed immediately"},
+	{"R-23", "connects_of_ipv6_48", BUCKETS_WIDE_BURST, "closed immediately"},
+	{"R-23", "next_of_ipv6_48_ms", BUCKETS_WIDE_MS, "closed immediately"},
+	{"R-23", "connects_of_loopback", BUCKETS_LOOPBACK_BURST, "closed immediately"},
+	{"R-23", "next_of_loopback_ms", BUCKETS_LOOPBACK_MS, "closed immediately"},
+	{"R-23", "connects_of_all", BUCKETS_WORLD_BURST, "closed immediately"},
+	{"R-23", "connects_a_second", BUCKETS_WORLD_PER_SEC, "closed immediately"},
 	{"R-24", "unproven_bytes", CONN_UNPROVEN_BYTES_MAX, "closed"},
 	{"R-24", "tls_hello_bytes", WEB_HELLO_BYTES_MAX, "closed"},
-	{"R-25", "unread_from_bytes", SWARM_MEMORY_SOFT, "the largest is not read"},
+	{"R-25", "unread_from_bytes", SWARM_MEMORY_SOFT, "reading the largest pauses"},
 	{"R-25", "guest_ms", CORE_GUEST_MS, "closed"},
-	{"R-25", "guest_yields_ms", CORE_GUEST_YIELD_MS, "makes room for another one"},
+	{"R-25", "guest_yields_ms", CORE_GUEST_YIELD_MS, "evicted for another guest"},
 	{"R-25", "guest_streams", DRIVE_GUEST_STREAMS, "reset"},
 	{"R-25", "contact_streams", DRIVE_CONTACT_STREAMS, "reset"},
 	{"R-25", "member_streams", DRIVE_MEMBER_STREAMS, "reset"},
 	{"R-25", "streams_of_protocol", DRIVE_PROTOCOL_STREAMS, "reset"},
 	{"R-26", "frame_bytes", YAMUX_BODY_BYTES_MAX, "closed"},
-	{"R-27", "opens", YAMUX_OPENS_BURST, "closed, kept out"},
-	{"R-27", "opens_a_second", YAMUX_OPENS_PER_SEC, "closed, kept out"},
-	{"R-27", "resets_of_200", YAMUX_OPENS_RESET_MAX, "closed, kept out"},
-	{"R-27", "pings", YAMUX_PINGS_BURST, "closed, kept out"},
-	{"R-27", "pings_a_second", YAMUX_PINGS_PER_SEC, "closed, kept out"},
-	{"R-27", "idle_window_updates", YAMUX_UPDATES_BURST, "closed, kept out"},
-	{"R-27", "kept_out_ms", LISTEN_CHURN_MS, "let in again"},
+	{"R-27", "opens", YAMUX_OPENS_BURST, "closed and blocked"},
+	{"R-27", "opens_a_second", YAMUX_OPENS_PER_SEC, "closed and blocked"},
+	{"R-27", "resets_of_200", YAMUX_OPENS_RESET_MAX, "closed and blocked"},
+	{"R-27", "pings", YAMUX_PINGS_BURST, "closed and blocked"},
+	{"R-27", "pings_a_second", YAMUX_PINGS_PER_SEC, "closed and blocked"},
+	{"R-27", "idle_window_updates", YAMUX_UPDATES_BURST, "closed and blocked"},
+	{"R-27", "kept_out_ms", LISTEN_CHURN_MS, "unblocked"},
 	{"R-28", "handshake_bytes", NOISE_HANDSHAKE_BYTES_MAX, "closed"},
 	{"R-28", "extension_bytes", NOISE_EXTENSIONS_MAX, "closed"},
 	{"R-28", "empty_messages", NOISE_EMPTY_IN_A_ROW_MAX, "closed"},
-	{"R-30", "unsent_to_guest_bytes", DRIVE_GUEST_BYTES, "takes no more"},
-	{"R-30", "unsent_bytes", DRIVE_MEMBER_BYTES, "takes no more"},
+	{"R-30", "unsent_to_guest_bytes", DRIVE_GUEST_BYTES, "further data refused"},
+	{"R-30", "unsent_bytes", DRIVE_MEMBER_BYTES, "further data refused"},
 	{"R-30", "unread_by_peer_ms", SWARM_STALL_MS, "closed"},
 	{"R-31", "heartbeat_bytes", HEARTBEAT_BYTES_MAX, "refused"},
 	{"R-31", "snapshot_bytes", SNAPSHOT_BYTES_MAX, "refused"},
@@ -105,44 +105,44 @@ static const struct {
 	{"R-33", "web_frames_of_message", WS_FRAGMENTS_MAX, "closed"},
 	{"R-34", "public_key_bytes", KEY_PUBLIC_PB_MAX, "refused"},
 	{"R-36", "record_bytes", PEER_RECORD_BYTES_MAX, "refused"},
-	{"R-36", "record_addresses", PEER_RECORD_ADDRS_MAX, "left out"},
-	{"R-37", "status_age_ms", DRIVE_STATUS_KEEP_MS, "gathered anew"},
-	{"R-38", "failed_address_ms", ADDR_REST_MS_MIN, "tried again, then twice"},
-	{"R-38", "failing_address_ms", ADDR_REST_MS_MAX, "tried again"},
+	{"R-36", "record_addresses", PEER_RECORD_ADDRS_MAX, "omitted"},
+	{"R-37", "status_age_ms", DRIVE_STATUS_KEEP_MS, "collected again"},
+	{"R-38", "failed_address_ms", ADDR_REST_MS_MIN, "retried with backoff"},
+	{"R-38", "failing_address_ms", ADDR_REST_MS_MAX, "retried"},
 	{"R-38", "addresses_of_dial", CORE_DIAL_ADDRS_MAX, "wait for the next dial"},
-	{"R-39", "same_log_line_ms", LOG_FLOOD_WINDOW_MS, "printed again, with a count"},
+	{"R-39", "same_log_line_ms", LOG_FLOOD_WINDOW_MS, "logged again, with a count"},
 	{"R-39", "stranger_text_bytes", LOG_VALUE_BYTES_MAX, "cut"},
-	{"R-41", "unproven_for_retry", LISTEN_RETRY_FROM, "QUIC proves its address"},
+	{"R-41", "unproven_for_retry", LISTEN_RETRY_FROM, "QUIC validates the address"},
 	{"R-41", "retry_token_ms", QUIC_TOKEN_MS, "refused"},
-	{"R-41", "answers_a_second", QUIC_ANSWERS_PER_SEC, "no answer"},
+	{"R-41", "answers_a_second", QUIC_ANSWERS_PER_SEC, "no response"},
 	{"R-42", "quic_window_bytes", QUIC_CONN_WINDOW_BYTES, "closed"},
 	{"R-42", "stream_window_bytes", QUIC_WINDOW_BYTES, "closed"},
 	{"R-42", "quic_first_streams", QUIC_STREAMS_FIRST, "closed"},
 	{"R-42", "connection_ids", QUIC_CIDS_MAX, "closed"},
-	{"R-42", "path_challenges_in_10s", QUIC_CHALLENGES_PER_10S, "closed, kept out"},
-	{"R-42", "new_ids_in_10s", QUIC_NEW_CIDS_PER_10S, "closed, kept out"},
-	{"R-42", "empty_frames_in_10s", QUIC_IDLE_PER_10S, "closed, kept out"},
-	{"R-42", "gaps_in_stream", QUIC_GAPS_MAX, "closed, kept out"},
-	{"R-43", "datagram_floor_bytes", QUIC_PAYLOAD_BYTES_MIN, "never made smaller"},
-	{"R-43", "large_ones_lost", QUIC_MTU_LOST_MAX, "small ones for a while"},
-	{"R-44", "datagrams_a_turn", UDP_DATAGRAMS_PER_TURN, "wait for the next turn"},
-	{"R-44", "turn_us", UDP_NS_PER_TURN / 1000, "wait for the next turn"},
+	{"R-42", "path_challenges_in_10s", QUIC_CHALLENGES_PER_10S, "closed and blocked"},
+	{"R-42", "new_ids_in_10s", QUIC_NEW_CIDS_PER_10S, "closed and blocked"},
+	{"R-42", "empty_frames_in_10s", QUIC_IDLE_PER_10S, "closed and blocked"},
+	{"R-42", "gaps_in_stream", QUIC_GAPS_MAX, "closed and blocked"},
+	{"R-43", "datagram_floor_bytes", QUIC_PAYLOAD_BYTES_MIN, "never reduced"},
+	{"R-43", "large_ones_lost", QUIC_MTU_LOST_MAX, "small datagrams for a while"},
+	{"R-44", "datagrams_a_turn", UDP_DATAGRAMS_PER_TURN, "deferred to the next turn"},
+	{"R-44", "turn_us", UDP_NS_PER_TURN / 1000, "deferred to the next turn"},
 	{"R-45", "certificate_bytes", TLS_CERT_BYTES_MAX, "closed"},
-	{"R-46", "dns_ms", RESOLVE_MS, "what came by then counts"},
-	{"R-46", "dns_questions", DNSADDR_LOOKUPS_MAX, "left out"},
-	{"R-46", "dns_addresses", DNSADDR_RECORDS_MAX, "left out"},
-	{"R-46", "dns_levels", DNSADDR_DEPTH_MAX, "left out"},
-	{"R-52", "disk_free_from_bytes", STORE_FREE_MIN, "less: history is cut"},
-	{"R-52", "disk_used_bytes", STORE_OWN_MAX, "history is cut"},
-	{"R-52", "disk_reserve_bytes", STORE_RESERVE_BYTES, "given up for a list"},
-	{"R-60", "calls_of_client", CLIENT_CALLS_MAX, "told busy"},
+	{"R-46", "dns_ms", RESOLVE_MS, "partial results are used"},
+	{"R-46", "dns_questions", DNSADDR_LOOKUPS_MAX, "omitted"},
+	{"R-46", "dns_addresses", DNSADDR_RECORDS_MAX, "omitted"},
+	{"R-46", "dns_levels", DNSADDR_DEPTH_MAX, "omitted"},
+	{"R-52", "disk_free_from_bytes", STORE_FREE_MIN, "below: history is pruned"},
+	{"R-52", "disk_used_bytes", STORE_OWN_MAX, "history is pruned"},
+	{"R-52", "disk_reserve_bytes", STORE_RESERVE_BYTES, "released for a snapshot"},
+	{"R-60", "calls_of_client", CLIENT_CALLS_MAX, "busy error"},
 	{"R-60", "line_ms", CLIENT_LINE_MS, "closed"},
 	{"R-60", "line_bytes", RPC_LINE_BYTES_MAX, "closed"},
 	{"R-60", "unread_by_client_bytes", CLIENT_BACKLOG_BYTES_MAX, "closed"},
 	{"R-61", "metrics_clients", METRICS_HTTP_CLIENTS_MAX, "closed"},
 	{"R-61", "metrics_ms", METRICS_HTTP_MS, "closed"},
-	{"R-64", "late_turn_ms", NOTIFY_LATE_MS, "the watchdog is not fed"},
-	{"R-64", "slow_commit_ms", NOTIFY_COMMIT_MS, "the watchdog is not fed"},
+	{"R-64", "late_turn_ms", NOTIFY_LATE_MS, "no watchdog notification"},
+	{"R-64", "slow_commit_ms", NOTIFY_COMMIT_MS, "no watchdog notification"},
 };
 
 static void add(json_t *list, const char *rule, const char *name, uint64_t used, uint64_t max, const char *past)
@@ -170,19 +170,20 @@ static void add_net(const struct control_node *n, json_t *list)
 	swarm_stats(n->swarm, &swarm);
 	dialer_stats(n->dialer, &dialer);
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
-	add(list, "R-20", "unproven", n->listener ? listener_unproven(n->listener) : 0, SLOTS_MAX, "closed at once");
-	add(list, "R-22", "member_sources", view.sources, SOURCES_KNOWN_MAX, "the oldest goes");
+	add(list, "R-20", "unproven", n->listener ? listener_unproven(n->listener) : 0, SLOTS_MAX,
+		"closed immediately");
+	add(list, "R-22", "member_sources", view.sources, SOURCES_KNOWN_MAX, "the oldest is evicted");
 	add(list, "R-23", "connecting_sources", n->listener ? listener_sources(n->listener) : 0, BUCKETS_MAX,
-		"the idle go, or share a rate");
-	add(list, "R-25", "connections", swarm.conns, n->config->limits.connections, "strangers are closed");
-	add(list, "R-25", "connection_memory_bytes", swarm.memory, SWARM_MEMORY_HARD, "guests go, then the largest");
+		"idle evicted, or rate shared");
+	add(list, "R-25", "connections", swarm.conns, n->config->limits.connections, "non-members are closed");
+	add(list, "R-25", "connection_memory_bytes", swarm.memory, SWARM_MEMORY_HARD, "guests, then largest closed");
 	add(list, "R-25", "streams", streams_open(n), STREAMS_MAX, "reset");
-	add(list, "R-25", "guests", view.conns_guest, n->config->limits.guests, "an idle one goes");
-	add(list, "R-25", "admin_sessions", view.conns_admin, CORE_ADMINS_MAX, "stays a guest");
-	add(list, "R-25", "contacts", view.conns_contact, CORE_CONTACTS_MAX, "the longest there goes");
-	add(list, "R-29", "pending", view.pending, CORE_PENDING_MAX, "the oldest goes");
-	add(list, "R-29", "known_peers", view.strangers, CORE_STRANGERS_MAX, "one not connected goes");
-	add(list, "R-29", "members", view.members, MEMBERS_MAX, "the list is refused");
+	add(list, "R-25", "guests", view.conns_guest, n->config->limits.guests, "an idle one is evicted");
+	add(list, "R-25", "admin_sessions", view.conns_admin, CORE_ADMINS_MAX, "remains a guest");
+	add(list, "R-25", "contacts", view.conns_contact, CORE_CONTACTS_MAX, "the oldest is evicted");
+	add(list, "R-29", "pending", view.pending, CORE_PENDING_MAX, "the oldest is evicted");
+	add(list, "R-29", "known_peers", view.strangers, CORE_STRANGERS_MAX, "a disconnected one is evicted");
+	add(list, "R-29", "members", view.members, MEMBERS_MAX, "the snapshot is rejected");
 	add(list, "R-38", "dials", dialer.dialling, DIAL_DIALS_MAX, "refused");
 	add(list, "R-38", "dials_of_members", view.dials, CORE_DIALS_MAX, "wait");
 }
@@ -197,7 +198,7 @@ json_t *bounds_of_all(const struct control *c)
 	add_net(n, list);
 	store_figures(n->store, &store);
 	add(list, "R-53", "store_queue", store.queued, STORE_QUEUE_MAX, "observations are dropped");
-	add(list, "R-60", "control_clients", c->client_count, CONTROL_CLIENTS_MAX, "told busy");
+	add(list, "R-60", "control_clients", c->client_count, CONTROL_CLIENTS_MAX, "busy error");
 	add(list, "R-60", "control_backlog_bytes", server_backlog(c), CONTROL_BACKLOG_BYTES_MAX, "the largest is closed");
 	add(list, "R-65", "http_readers", readers, HTTP_READERS_MAX, "told 503");
 	add(list, "R-65", "http_tokens", n->http ? http_tokens(n->http)->count : 0, TOKENS_MAX, "refused");

@@ -327,7 +327,7 @@ struct answer *call_time(struct call *c, const char *name, wall_t *ret)
 	wall_t t = WALL_ZERO;
 
 	if (text && rfc3339_parse(bytes_str(text), &t) != 0)
-		return call_refuse_param(c, name, "must be a time as 2026-11-20T11:20:31Z");
+		return call_refuse_param(c, name, "must be a timestamp such as 2026-11-20T11:20:31Z");
 	*ret = t;
 	return NULL;
 }
@@ -338,7 +338,7 @@ struct answer *call_addr(struct call *c, const char *name, struct maddr *ret)
 
 	if (err)
 		return call_refuse_param(c, name,
-			"must be a multiaddr as /ip4/203.0.113.11/tcp/4100/p2p/12D3KooW…: %s",
+			"must be a multiaddr such as /ip4/203.0.113.11/tcp/4100/p2p/12D3KooW…: %s",
 			err_text(err));
 	return NULL;
 }
@@ -362,9 +362,9 @@ static struct answer *unknown_method(struct call *c, const char *name)
 	const char *near = rpc_method_nearest(name);
 
 	if (near)
-		return call_fail(c, RPC_ERR_METHOD, "there is no method %.64s; did you mean %s?", name,
+		return call_fail(c, RPC_ERR_METHOD, "unknown method %.64s; did you mean %s?", name,
 			near);
-	return call_fail(c, RPC_ERR_METHOD, "there is no method %.64s", name);
+	return call_fail(c, RPC_ERR_METHOD, "unknown method %.64s", name);
 }
 
 /* Who changed something. Messages are traffic, and have a history of their own; and whoever only looks changes nothing. */
@@ -387,7 +387,8 @@ static struct answer *run(struct call *c, const struct rpc_request *req)
 		return unknown_method(c, req->method);
 	c->ticket->method = c->method;
 	if (c->client->role < c->method->role)
-		return call_fail(c, RPC_ERR_PERMISSION_DENIED, "%s is for admins of this node; you are %s",
+		return call_fail(c, RPC_ERR_PERMISSION_DENIED,
+			"%s requires the admin role on this node; your role is %s",
 			c->method->name, rpc_role_name(c->client->role));
 	if (rpc_params_check(c->method, req->params, &fault) != 0)
 		return call_refuse_param(c, fault.param, "%s", fault.message);
@@ -395,7 +396,7 @@ static struct answer *run(struct call *c, const struct rpc_request *req)
 	if (refused)
 		return refused;
 	if (c->client->calls >= CLIENT_CALLS_MAX)
-		return call_fail(c, RPC_ERR_BUSY, "%d calls of yours are unfinished", CLIENT_CALLS_MAX);
+		return call_fail(c, RPC_ERR_BUSY, "this client already has %d requests in progress", CLIENT_CALLS_MAX);
 	if (c->method->role == RPC_ROLE_ADMIN && is_told(c->method->name))
 		log_info("CONTROL", "admin_call", kv_text("method", c->method->name),
 			kv_uint("uid", c->client->who.uid), kv_int("pid", c->client->who.pid));

@@ -22,9 +22,9 @@ static void look_at_end(const struct web_cert *c, wall_t now, json_t *alerts)
 	if (days >= CERTIFICATE_DAYS)
 		return;
 	if (c->until.sec <= now.sec)
-		(void)snprintf(text, sizeof(text), "the certificate of secure WebSocket has ended: browsers refuse it");
+		(void)snprintf(text, sizeof(text), "the secure WebSocket certificate has expired: browsers reject it");
 	else
-		(void)snprintf(text, sizeof(text), "the certificate of secure WebSocket ends in %lld days", days);
+		(void)snprintf(text, sizeof(text), "the secure WebSocket certificate expires in %lld days", days);
 	add(alerts, text);
 }
 

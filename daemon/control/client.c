@@ -68,9 +68,9 @@ static struct buf printed(const json_t *doc, size_t max)
 	if (rpc_put(&out, doc) != 0) {
 		json_t *sorry;
 
-		(void)snprintf(sentence, sizeof(sentence), "the answer is longer than %zu MiB", max >> 20);
+		(void)snprintf(sentence, sizeof(sentence), "the response is larger than %zu MiB", max >> 20);
 		sorry = rpc_answer_error(
-			json_object_get(doc, "id"), RPC_ERR_UNSUPPORTED, sentence, "ask for less at a time", NULL);
+			json_object_get(doc, "id"), RPC_ERR_UNSUPPORTED, sentence, "request less data at a time", NULL);
 
 		(void)rpc_put(&out, sorry); /* a few hundred bytes: it fits */
 		json_decref(sorry);
@@ -179,8 +179,8 @@ static void run_line(struct client *c, struct bytes line)
 
 static void refuse_line(struct client *c)
 {
-	client_send(c, rpc_answer_error(NULL, RPC_ERR_REQUEST, "the line is too long",
-		"a line has at most 1600 KiB", NULL));
+	client_send(c, rpc_answer_error(NULL, RPC_ERR_REQUEST, "the request line is too long",
+		"a request line must not exceed 1600 KiB", NULL));
 	client_doom(c, "long_line", CLIENT_LINGER_MS);
 }
 

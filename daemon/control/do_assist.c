@@ -195,6 +195,7 @@ struct answer *do_ASSIST_GET(struct call *c)
 	if (err == P2P_ERR_FULL)
 		ticket_fail(t, RPC_ERR_BUSY, NULL);
 	else if (err)
-		ticket_fail_with(t, RPC_ERR_NOT_FOUND, NULL, "who belongs to the cluster: p2posctl member list", "that is no member");
+		ticket_fail_with(t, RPC_ERR_NOT_FOUND, NULL, "list the members: p2posctl member list",
+			"that peer is not a member");
 	return answer;
 }

@@ -41,11 +41,11 @@ struct answer *do_AUTOTLS_STATUS(struct call *c)
 static void refuse(struct ticket *t, int err)
 {
 	if (err == P2P_ERR_BUSY)
-		ticket_fail(t, RPC_ERR_BUSY, "somebody else waits for the same");
+		ticket_fail(t, RPC_ERR_BUSY, "the same request is already in progress");
 	else
 		ticket_fail_with(t, RPC_ERR_UNSUPPORTED, NULL,
-			"to have the node get a certificate: p2posctl config set auto_tls.mode on",
-			"this node gets no certificate by itself");
+			"enable AutoTLS: p2posctl config set auto_tls.mode on",
+			"AutoTLS is disabled on this node");
 }
 
 static void on_step(void *arg, unsigned num, const char *step, const char *said)

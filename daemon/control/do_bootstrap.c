@@ -15,7 +15,7 @@ static const char *need_of(const struct core_view *view)
 	if (!view->need_open)
 		return NULL;
 	if (view->state == CORE_UNCONFIGURED)
-		return "a snapshot that names this node";
+		return "a snapshot that includes this node";
 	return "connections to members";
 }
 
@@ -95,14 +95,16 @@ static struct answer *change(struct call *c, bool on)
 	switch (n->seed_change(n->arg, bytes_str(address), on, &changed)) {
 	case 0: return call_ok(c, json_pack("{s:b, s:s}", "changed", changed, "address", address));
 	case P2P_ERR_NOT_FOUND:
-		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "what was added: p2posctl bootstrap list",
-			"%s was not added", address);
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the added addresses: p2posctl bootstrap list",
+			"%s is not among the added addresses", address);
 	case P2P_ERR_DENIED:
-		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL, "what the configuration has: p2posctl config get init_connections",
-			"%s stands in the configuration, and is changed there", address);
+		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
+			"show the configured addresses: p2posctl config get init_connections",
+			"%s is set in the configuration file and must be changed there", address);
 	case P2P_ERR_FULL:
 		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
-			"which one is not needed any more? p2posctl bootstrap list", "as many as are kept were added already");
+			"disable an address that is no longer needed; list them: p2posctl bootstrap list",
+			"the limit of added bootstrap addresses is reached");
 	default: return call_refuse_param(c, "address", "must be a multiaddr or a DNS name");
 	}
 }

@@ -35,7 +35,7 @@ static struct answer *answer_value(struct call *c, const char *key, json_t *take
 {
 	if (!take_value)
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL,
-			"all keys: p2posctl config schema", "there is no key %.64s",
+			"list all keys: p2posctl config schema", "unknown configuration key %.64s",
 			key ? key : "");
 	return call_ok(c, json_pack("{s:o, s:o, s:o, s:o}", "file", file_name(call_node(c)->config_path),
 				  "file_id", file_id(call_node(c)->config_path), "key", shape_text(key),
@@ -78,9 +78,9 @@ struct answer *do_CONFIG_GET(struct call *c)
 	buf_deinit(&text);
 	buf_deinit(&shown);
 	if (err == P2P_ERR_CONFIG || (!err && !doc))
-		return call_fail(c, RPC_ERR_CONFIG_INVALID, "the file is not JSON");
+		return call_fail(c, RPC_ERR_CONFIG_INVALID, "the configuration file is not valid JSON");
 	if (err)
-		return call_fail(c, RPC_ERR_NOT_FOUND, "the file cannot be read: %s", err_text(err));
+		return call_fail(c, RPC_ERR_NOT_FOUND, "cannot read the configuration file: %s", err_text(err));
 	answer = answer_value(c, key, value_at(doc, key));
 	json_decref(doc);
 	return answer;
@@ -109,7 +109,7 @@ struct answer *do_CONFIG_SCHEMA(struct call *c)
 		schema = loaded(&text);
 	buf_deinit(&text);
 	if (!schema)
-		return call_fail(c, RPC_ERR_INTERNAL, "the schema does not parse");
+		return call_fail(c, RPC_ERR_INTERNAL, "cannot parse the schema");
 	return call_ok(c, json_pack("{s:o}", "schema", schema));
 }
 
@@ -127,8 +127,8 @@ struct answer *do_CONFIG_CHECK(struct call *c)
 		err = config_load(call_node(c)->config_path, checked, report);
 	if (err == P2P_ERR_NOT_FOUND)
 		answer = call_fail_with(c, RPC_ERR_NOT_FOUND, NULL,
-			"for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING",
-			"there is no file %s", call_node(c)->config_path);
+			"create a cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING",
+			"%s does not exist", call_node(c)->config_path);
 	else
 		answer = call_ok(c, json_pack("{s:b, s:o, s:o}", "valid", err ? 0 : 1, "errors",
 					    shape_faults(report, true), "warnings",

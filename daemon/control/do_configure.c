@@ -17,7 +17,7 @@ static struct answer *refuse_faults(struct call *c, const struct config_report *
 {
 	return call_fail_with(c, RPC_ERR_CONFIG_INVALID,
 		json_pack("{s:o}", "errors", shape_faults(r, true)),
-		"what each key takes: p2posctl config schema", "nothing was changed: %s",
+		"show the allowed values: p2posctl config schema", "nothing was changed: %s",
 		r->count ? r->faults[0].message : err_text(err));
 }
 
@@ -25,10 +25,10 @@ static struct answer *refuse_write(struct call *c, int err)
 {
 	if (err == P2P_ERR_DENIED)
 		return call_fail_with(c, RPC_ERR_PERMISSION_DENIED, NULL,
-			"the service may only read it: sudo p2posctl config set KEY VALUE",
-			"%s cannot be written", call_node(c)->config_path);
-	return call_fail_with(c, RPC_ERR_STORAGE, NULL, "is its file system full or read-only?",
-		"%s cannot be written: %s", call_node(c)->config_path, err_text(err));
+			"the service has read-only access to the file, so run: sudo p2posctl config set KEY VALUE",
+			"cannot write %s", call_node(c)->config_path);
+	return call_fail_with(c, RPC_ERR_STORAGE, NULL, "check whether its file system is full or read-only",
+		"cannot write %s: %s", call_node(c)->config_path, err_text(err));
 }
 
 static json_t *keys_of(const struct config_change *changes, size_t count, bool needs_restart)
@@ -82,7 +82,7 @@ struct answer *do_CONFIG_SET(struct call *c)
 		answer = refuse_faults(c, report, err);
 	} else {
 		answer = call_fail(
-			c, RPC_ERR_NOT_FOUND, "the file cannot be read: %s", err_text(err));
+			c, RPC_ERR_NOT_FOUND, "cannot read the configuration file: %s", err_text(err));
 	}
 	buf_deinit(&before);
 	buf_deinit(&after);

@@ -97,8 +97,10 @@ static const struct contact *find(struct call *c, bool removed, struct answer **
 	count = known_contacts(call_node(c), word, found, KNOWN_CANDIDATES_MAX);
 	if (count == 1)
 		return contacts_get(all, &found[0]);
-	*ret_refused = count ? call_refuse_param(c, "contact", "fits several: %s", known_names(found, count, names))
-			     : call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "what there is: p2posctl contact list", "%.64s is no contact", word);
+	*ret_refused = count ? call_refuse_param(c, "contact", "matches several contacts: %s",
+		known_names(found, count, names))
+			     : call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the contacts: p2posctl contact list",
+			       "%.64s is not a contact", word);
 	return NULL;
 }
 
@@ -154,8 +156,9 @@ static struct answer *put(struct call *c, const struct contact *what, const stru
 	if (!err)
 		return later;
 	if (err == P2P_ERR_FULL)
-		ticket_fail_with(x->ticket, RPC_ERR_QUEUE_FULL, NULL, "to make room: p2posctl contact remove NAME --purge",
-			"there are %d contacts, and no more are kept", CONTACTS_MAX);
+		ticket_fail_with(x->ticket, RPC_ERR_QUEUE_FULL, NULL,
+			"remove a contact first: p2posctl contact remove NAME --purge",
+			"the limit of %d contacts is reached", CONTACTS_MAX);
 	else
 		ticket_fail(x->ticket, RPC_ERR_PARAMS, "the address is too long");
 	json_decref(x->result);
@@ -173,17 +176,19 @@ static struct answer *read_address(struct call *c, char text[MADDR_TEXT_MAX + 1]
 
 	key_pair_peer_id(call_node(c)->identity, &self);
 	if (err == P2P_ERR_UNSUPPORTED)
-		return call_refuse_param(c, "address", "%s", maddr_fault(&addr) ? maddr_fault(&addr) : "is none that can be dialled");
+		return call_refuse_param(c, "address", "%s", maddr_fault(&addr) ? maddr_fault(&addr)
+			: "cannot be dialled");
 	if (!err)
 		err = maddr_append_peer(&addr, ret);
 	if (err)
 		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", "address"),
-			"it is printed there by: p2posctl node id --share",
-			"%.200s is no address of a node, as /ip4/192.0.2.7/tcp/4100/p2p/ID or ID@/ip4/192.0.2.7/tcp/4100", typed);
+			"to print the address, run on that node: p2posctl node id --share",
+			"%.200s is not a node address such as /ip4/192.0.2.7/tcp/4100/p2p/ID or "
+			"ID@/ip4/192.0.2.7/tcp/4100", typed);
 	if (peer_id_eq(ret, &self))
-		return call_refuse_param(c, "address", "is this node itself");
+		return call_refuse_param(c, "address", "refers to this node");
 	if (core_is_member(call_node(c)->core, ret))
-		return call_refuse_param(c, "address", "is that of a member, who needs not be a contact");
+		return call_refuse_param(c, "address", "belongs to a member, which does not need to be a contact");
 	(void)maddr_text(&addr, text);
 	return NULL;
 }
@@ -196,13 +201,13 @@ static struct answer *refuse_key(struct call *c, const struct contact *known, co
 	contact_fingerprint(other, groups, words);
 	(void)text_copy(name, sizeof(name), known->name);
 	(void)snprintf(hint, sizeof(hint),
-		"compare them, on the telephone, with what is printed there by: p2posctl node id --share; if they are the same: "
+		"compare the words by phone with the output on that node: p2posctl node id --share; if they match: "
 		"p2posctl contact verify %s %s",
 		name, address);
 	return call_fail_with(c, RPC_ERR_PEER_ID_MISMATCH,
 		json_pack("{s:o, s:o, s:s, s:s}", "known_peer_id", shape_peer(&known->peer), "peer_id", shape_peer(other), "fingerprint",
 			groups, "words", words),
-		hint, "%s has had another key so far; the words of this one are %s", name, words);
+		hint, "%s previously had a different key; the fingerprint words of the new key are %s", name, words);
 }
 
 static struct answer *read_name(struct call *c, const struct peer_id *peer, const char *address, struct bytes *ret)
@@ -216,9 +221,10 @@ static struct answer *read_name(struct call *c, const struct peer_id *peer, cons
 		return NULL;
 	*ret = text_trim(bytes_str(name));
 	if (!card_name_is_valid(*ret))
-		return call_refuse_param(c, "name", "a name has 1 to 63 of A-Z a-z 0-9 . _ -, the first a letter or digit");
+		return call_refuse_param(c, "name",
+			"must be 1 to 63 characters from A-Z a-z 0-9 . _ - and start with a letter or digit");
 	if (core_named(n->core, *ret, &member, 1))
-		return call_refuse_param(c, "name", "is that of a member");
+		return call_refuse_param(c, "name", "is already used by a member");
 	known = contacts_named(n->contacts, *ret);
 	return known && !peer_id_eq(&known->peer, peer) ? refuse_key(c, known, peer, address) : NULL;
 }
@@ -254,7 +260,7 @@ struct answer *do_CONTACT_ADD(struct call *c)
 		what = *old;
 	answer = read_name(c, &peer, address, &what.name);
 	if (!answer && notes && !contact_notes_are_valid(bytes_str(notes)))
-		answer = call_refuse_param(c, "notes", "at most %d bytes of text", CONTACT_NOTES_MAX);
+		answer = call_refuse_param(c, "notes", "must be text of at most %d bytes", CONTACT_NOTES_MAX);
 	if (answer)
 		return answer;
 	what.peer = peer;

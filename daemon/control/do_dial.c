@@ -123,8 +123,8 @@ static void on_traced(void *arg, const struct dial_result *r)
 static struct answer *refuse_dial(struct call *c, int err)
 {
 	if (err == P2P_ERR_INVALID)
-		return call_refuse_param(c, "address", "is this node itself");
-	return call_fail(c, RPC_ERR_BUSY, "too many dials are under way");
+		return call_refuse_param(c, "address", "refers to this node");
+	return call_fail(c, RPC_ERR_BUSY, "too many dials are in progress");
 }
 
 static struct answer *start_dial(struct call *c, bool is_trace)

@@ -36,7 +36,7 @@ static void answer(struct search *s, const struct snapshot *second)
 		ticket_ok(s->t, json_pack("{s:o, s:o}", "evidence", doc, "issued_at",
 					shape_stamp(second->issued_at)));
 	else
-		ticket_fail(s->t, RPC_ERR_STORAGE, "the two snapshots do not contradict each other");
+		ticket_fail(s->t, RPC_ERR_STORAGE, "the two snapshots do not conflict");
 }
 
 static bool fetch(struct search *s, const uint8_t *hash, store_rows_fn *fn)
@@ -60,7 +60,7 @@ static bool read_row(struct search *s, int err, const struct store_row *rows, si
 {
 	if (!err && count == 1 && snapshot_parse(rows[0].raw, ret, NULL) == 0)
 		return true;
-	ticket_fail(s->t, RPC_ERR_STORAGE, "a snapshot of the pair cannot be read any more");
+	ticket_fail(s->t, RPC_ERR_STORAGE, "one of the two snapshots can no longer be read");
 	return false;
 }
 
@@ -113,8 +113,8 @@ static void on_list(void *arg, int err, const struct store_row *rows, size_t cou
 	if (err)
 		ticket_fail(s->t, RPC_ERR_STORAGE, NULL);
 	else
-		ticket_fail_with(s->t, RPC_ERR_NOT_FOUND, NULL, "what happened: p2posctl timeline",
-			"no two snapshots for one instant are known");
+		ticket_fail_with(s->t, RPC_ERR_NOT_FOUND, NULL, "show recent events: p2posctl timeline",
+			"this node knows no conflicting snapshots");
 	search_free(s);
 }
 

@@ -21,11 +21,12 @@ static void on_made(void *arg, int err, int take_fd, const char *name)
 	struct ticket *t = arg;
 
 	if (err == P2P_ERR_FULL)
-		ticket_fail(t, RPC_ERR_STORAGE, "there is no room for it: a tenth of the disk stays free");
+		ticket_fail(t, RPC_ERR_STORAGE, "not enough disk space: 10%% of the disk must stay free");
 	else if (err)
 		ticket_fail(t, RPC_ERR_STORAGE, NULL);
 	else if (ticket_give_file(t, take_fd) != 0)
-		ticket_fail(t, RPC_ERR_BUSY, "the file could not be handed over: earlier answers are unread");
+		ticket_fail(t, RPC_ERR_BUSY,
+			"cannot pass the file descriptor: the client has not read earlier responses");
 	else
 		ticket_ok(t, json_pack("{s:s}", "upload", name));
 	if (take_fd >= 0)
@@ -64,7 +65,7 @@ static void on_kept(void *arg, int err, const struct file_offer *offer)
 
 	(void)text_copy(whole.name, sizeof(whole.name), bytes_str(o->name));
 	if (err == P2P_ERR_NOT_FOUND || err == P2P_ERR_INVALID) {
-		ticket_fail(o->ticket, RPC_ERR_NOT_FOUND, "there is no such upload");
+		ticket_fail(o->ticket, RPC_ERR_NOT_FOUND, "upload not found");
 	} else if (err) {
 		ticket_fail(o->ticket, RPC_ERR_STORAGE, NULL);
 	} else {
@@ -82,7 +83,9 @@ struct answer *mailbox_check_name(struct call *c, const char *name)
 {
 	if (file_name_is_safe(bytes_str(name)))
 		return NULL;
-	return call_refuse_param(c, "name", "has to be a name of at most %d bytes, without '/' and not with '.' in front", FILE_NAME_MAX);
+	return call_refuse_param(c, "name",
+		"must be a file name of at most %d bytes that contains no '/' and does not start with '.'",
+		FILE_NAME_MAX);
 }
 
 struct answer *do_FILE_SEND(struct call *c)
@@ -224,7 +227,7 @@ static void decided(struct deciding *d)
 
 static void no_such(struct deciding *d, const char *why)
 {
-	ticket_fail_with(d->ticket, RPC_ERR_NOT_FOUND, NULL, "what there is: p2posctl file list", "%s", why);
+	ticket_fail_with(d->ticket, RPC_ERR_NOT_FOUND, NULL, "list the files: p2posctl file list", "%s", why);
 	free(d);
 }
 
@@ -254,7 +257,7 @@ static void on_taken_back(void *arg, int err, const struct files_offer *ended, s
 	}
 	if (err || count == 0) {
 		json_decref(peers);
-		no_such(d, "nobody waits for that file any more");
+		no_such(d, "no recipient is still waiting for that file");
 		return;
 	}
 	d->result = json_pack("{s:b, s:o}", "changed", 1, "peers", peers);
@@ -279,7 +282,8 @@ static void decide(struct deciding *d, const struct message *m, const struct fil
 	if (files_accept(n->files, &m->id, on_accepted, d) == 0)
 		return;
 	json_decref(d->result);
-	ticket_fail(d->ticket, RPC_ERR_BUSY, "%d accepted files have not come yet", FILES_ACCEPTED_MAX);
+	ticket_fail(d->ticket, RPC_ERR_BUSY, "the limit of %d accepted but unfinished downloads is reached",
+		FILES_ACCEPTED_MAX);
 	free(d);
 }
 
@@ -291,11 +295,11 @@ static void on_offer(void *arg, const struct letters_answer *a)
 
 	if (a->err || message_parse(a->rows[0].raw, &m) || !bytes_eq(m.topic, BYTES_LIT(FILE_TOPIC)) || m.is_reply ||
 		(d->accepts && a->rows[0].is_out))
-		no_such(d, "there is no such offer here");
+		no_such(d, "file offer not found on this node");
 	else if (a->rows[0].is_out)
 		files_take_back(ticket_node(d->ticket)->files, m.body, on_taken_back, d);
 	else if (a->rows[0].state != LETTER_DELIVERED || file_offer_parse(m.body, &o))
-		no_such(d, "that file is here already, or was refused");
+		no_such(d, "that file has already been received or refused");
 	else
 		decide(d, &m, &o);
 }
@@ -310,7 +314,7 @@ static struct answer *find_offer(struct call *c, bool accepts)
 	if (!answer && !accepts && file_code_parse(bytes_str(call_text(c, "id")), &code) == 0 && files_code_drop(call_node(c)->files, &code))
 		return call_ok(c, json_pack("{s:b, s:[]}", "changed", 1, "peers"));
 	if (!answer && !mailbox_query(call_text(c, "id"), &q))
-		answer = call_refuse_param(c, "id", "is neither the id of an offer nor a number of file list");
+		answer = call_refuse_param(c, "id", "must be an offer ID or a number from the file list");
 	if (answer)
 		return answer;
 	d = xcalloc(1, sizeof(*d));

@@ -49,9 +49,9 @@ static void on_kept(void *arg, int err, const struct file_offer *offer)
 	if (!err)
 		return;
 	if (err == P2P_ERR_FULL)
-		ticket_fail(m->ticket, RPC_ERR_QUEUE_FULL, "%d codes are good already", FILES_CODES_MAX);
+		ticket_fail(m->ticket, RPC_ERR_QUEUE_FULL, "the limit of %d active codes is reached", FILES_CODES_MAX);
 	else if (err == P2P_ERR_NOT_FOUND || err == P2P_ERR_INVALID)
-		ticket_fail(m->ticket, RPC_ERR_NOT_FOUND, "there is no such upload");
+		ticket_fail(m->ticket, RPC_ERR_NOT_FOUND, "upload not found");
 	else
 		ticket_fail(m->ticket, RPC_ERR_STORAGE, NULL);
 	free(m);
@@ -101,18 +101,21 @@ static void on_accepted(void *arg, const struct letters_answer *a)
 
 static void fail(struct getting *g, int err)
 {
-	static const char another[] = "another one is made by: p2posctl file send PATH --code";
+	static const char another[] = "create a new code: p2posctl file send PATH --code";
 
 	if (err == P2P_ERR_EXISTS)
-		ticket_fail_with(g->ticket, RPC_ERR_NOT_FOUND, NULL, another, "that code is for other nodes: this one has the file");
+		ticket_fail_with(g->ticket, RPC_ERR_NOT_FOUND, NULL, another,
+			"this node created that code and already has the file");
 	else if (err == P2P_ERR_UNREACHABLE)
-		ticket_fail(g->ticket, RPC_ERR_NOT_CONNECTED, "the node that has the file is away");
+		ticket_fail(g->ticket, RPC_ERR_NOT_CONNECTED, "the node that has the file is offline");
 	else if (err == P2P_ERR_BUSY)
-		ticket_fail(g->ticket, RPC_ERR_BUSY, "too many wrong codes came from this node: it has to wait for a minute");
+		ticket_fail(g->ticket, RPC_ERR_BUSY,
+			"this node sent too many wrong codes: wait a minute and try again");
 	else if (err == P2P_ERR_FULL)
-		ticket_fail(g->ticket, RPC_ERR_BUSY, "%d accepted files have not come yet", FILES_ACCEPTED_MAX);
+		ticket_fail(g->ticket, RPC_ERR_BUSY, "the limit of %d accepted but unfinished downloads is reached",
+			FILES_ACCEPTED_MAX);
 	else
-		ticket_fail_with(g->ticket, RPC_ERR_NOT_FOUND, NULL, another, "no file waits under that code, or not any more");
+		ticket_fail_with(g->ticket, RPC_ERR_NOT_FOUND, NULL, another, "the code is unknown or has expired");
 	free(g);
 }
 
@@ -140,7 +143,7 @@ struct answer *do_FILE_GET(struct call *c)
 	struct getting *g;
 
 	if (!answer && file_code_parse(bytes_str(call_text(c, "code")), &code))
-		answer = call_refuse_param(c, "code", "is no code: one of its letters is missing or wrong");
+		answer = call_refuse_param(c, "code", "is not a valid code: a character is missing or wrong");
 	if (answer)
 		return answer;
 	g = xcalloc(1, sizeof(*g));

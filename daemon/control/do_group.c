@@ -11,7 +11,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define GROUPS_HINT "those of this node: p2posctl group list"
+#define GROUPS_HINT "list this node's groups: p2posctl group list"
 
 struct answer *call_group(struct call *c, const char *param, const struct group_list **ret)
 {
@@ -22,8 +22,9 @@ struct answer *call_group(struct call *c, const char *param, const struct group_
 	case 0: return NULL;
 	case P2P_ERR_EXISTS:
 		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", param), GROUPS_HINT,
-			"several groups are called %.64s: write the id of one", word);
-	default: return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, GROUPS_HINT, "this node is in no group called %.64s", word);
+			"several groups are named %.64s: use the group ID", word);
+	default: return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, GROUPS_HINT,
+		"this node is not in a group named %.64s", word);
 	}
 }
 
@@ -86,19 +87,21 @@ static struct answer *outcome(struct call *c, int err, struct changing *take_w)
 	free(take_w);
 	switch (err) {
 	case P2P_ERR_EXISTS:
-		refused = call_refuse_param(c, "name", "is that of another group of this node");
+		refused = call_refuse_param(c, "name", "is already used by another group of this node");
 		break;
 	case P2P_ERR_FULL:
-		refused = call_refuse_param(c, "to", "a group has at most %d members, and a node at most %d groups", GROUP_MEMBERS_MAX,
+		refused = call_refuse_param(c, "to",
+			"a group can have at most %d members, and a node at most %d groups", GROUP_MEMBERS_MAX,
 			GROUPS_MAX);
 		break;
 	case P2P_ERR_INVALID:
-		refused = call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", "to"), "to end the group: p2posctl group leave NAME",
-			"a group cannot be without the node that made it");
+		refused = call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", "to"),
+			"to delete the group: p2posctl group leave NAME",
+			"the node that created a group cannot be removed from it");
 		break;
 	case P2P_ERR_DENIED:
 		refused = call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", "group"), GROUPS_HINT,
-			"only the node that made a group changes who is in it");
+			"only the node that created a group can change its members");
 		break;
 	default: refused = call_fail(c, RPC_ERR_BUSY, NULL);
 	}
@@ -115,7 +118,7 @@ struct answer *do_GROUP_CREATE(struct call *c)
 
 	name += name[0] == '%';
 	if (!answer && !message_topic_is_valid(bytes_str(name)))
-		answer = call_refuse_param(c, "name", "the name of a group has 1 to 64 of a-z 0-9 . _ -");
+		answer = call_refuse_param(c, "name", "must be 1 to 64 characters from a-z 0-9 . _ -");
 	if (!answer)
 		answer = call_members(c, "to", &to, &count);
 	if (answer)

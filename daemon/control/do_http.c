@@ -44,10 +44,10 @@ static struct answer *read_scopes(struct call *c, unsigned *ret)
 		unsigned bit = token_scope_parse(word);
 
 		if (!bit)
-			return call_refuse_param(c, "scopes", "%.32s is none of events, assist, relay", word);
+			return call_refuse_param(c, "scopes", "%.32s is not one of events, assist, relay", word);
 		*ret |= bit;
 	}
-	return *ret ? NULL : call_refuse_param(c, "scopes", "is empty: leave it out for events");
+	return *ret ? NULL : call_refuse_param(c, "scopes", "must not be empty; omit it to get the events scope");
 }
 
 /* One that nobody has taken, for who does not care. */
@@ -73,17 +73,19 @@ struct answer *do_HTTP_TOKEN_CREATE(struct call *c)
 	if (!name)
 		make_name(n, t.name);
 	else if (!text_copy(t.name, sizeof(t.name), bytes_str(name)))
-		return call_refuse_param(c, "name", "has 1 to %d of A-Z a-z 0-9 . _ -", TOKEN_NAME_SIZE - 1);
+		return call_refuse_param(c, "name", "must be 1 to %d characters from A-Z a-z 0-9 . _ -",
+			TOKEN_NAME_SIZE - 1);
 	t.made_at = (wall_t){loop_wall(n->loop).sec, 0};
 	t.until = wall_add_sec(t.made_at, (int64_t)ttl);
 	err = http_token_make(n->http, &t, word);
 	if (err == P2P_ERR_INVALID)
-		return call_refuse_param(c, "name", "has 1 to %d of A-Z a-z 0-9 . _ -", TOKEN_NAME_SIZE - 1);
+		return call_refuse_param(c, "name", "must be 1 to %d characters from A-Z a-z 0-9 . _ -",
+			TOKEN_NAME_SIZE - 1);
 	if (err == P2P_ERR_EXISTS)
-		return call_refuse_param(c, "name", "%s is taken", t.name);
+		return call_refuse_param(c, "name", "%s is already in use", t.name);
 	if (err)
-		return call_fail_with(c, RPC_ERR_BUSY, NULL, "those that there are: p2posctl http token list",
-			"there are %d tokens already", TOKENS_MAX);
+		return call_fail_with(c, RPC_ERR_BUSY, NULL, "list the tokens: p2posctl http token list",
+			"the limit of %d tokens is reached", TOKENS_MAX);
 	return call_ok(c, json_pack("{s:o, s:s, s:o}", "token", shape_token(n, &t), "secret", word, "url", shape_url(n)));
 }
 
@@ -103,7 +105,7 @@ struct answer *do_HTTP_TOKEN_REVOKE(struct call *c)
 	const char *name = call_text(c, "name");
 
 	if (!http_token_revoke(call_node(c)->http, name))
-		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "those that there are: p2posctl http token list",
-			"there is no token %.64s", name);
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the tokens: p2posctl http token list",
+			"token %.64s not found", name);
 	return call_ok(c, json_pack("{s:b, s:s}", "changed", 1, "name", name));
 }

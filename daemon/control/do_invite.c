@@ -34,17 +34,17 @@ static struct answer *find(struct call *c, const char *param, const struct invit
 	char id[INVITE_ID_SIZE];
 
 	if (strlen(typed) < ID_TEXT_MIN)
-		return call_refuse_param(c, param, "must have %d characters or more", ID_TEXT_MIN);
+		return call_refuse_param(c, param, "must have at least %d characters", ID_TEXT_MIN);
 	for (size_t at = 0; (i = invites_at(book, at)); at++) {
 		if (strncmp(invite_id(&i->key, id), typed, strlen(typed)) != 0)
 			continue;
 		if (found)
-			return call_refuse_param(c, param, "several invitations begin with %.16s", typed);
+			return call_refuse_param(c, param, "several invitation IDs start with %.16s", typed);
 		found = i;
 	}
 	if (!found)
-		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "those that there are: p2posctl invite list",
-			"this node knows no invitation %.16s", typed);
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the invitations: p2posctl invite list",
+			"invitation %.16s not found on this node", typed);
 	*ret = found;
 	return NULL;
 }
@@ -91,8 +91,8 @@ static struct answer *fill(struct call *c, const struct invite *old, struct invi
 		tags = old ? old->tags : "";
 	if (!invite_tags_are_valid(bytes_str(tags)))
 		return call_refuse_param(c, "tags",
-			"must be NAME=VALUE with commas between them, at most %d characters of a-z A-Z 0-9 . _ - "
-			"(in a value also : / @ +)",
+			"must be comma-separated NAME=VALUE pairs, at most %d characters from a-z A-Z 0-9 . _ - "
+			"(values may also contain : / @ +)",
 			INVITE_TAGS_SIZE - 1);
 	/* To the second, as the join string's own end is. */
 	ret->from = (wall_t){loop_wall(call_node(c)->loop).sec, 0};
@@ -112,8 +112,8 @@ static struct answer *make(struct call *c, const struct invite *old, struct join
 		(void)invite_drive_revoke(n->invites, old); /* it may be revoked already */
 	if (invite_drive_make(n->invites, &t->invite)) {
 		json_decref(take_left_out);
-		return call_fail_with(c, RPC_ERR_BUSY, NULL, "to make room: p2posctl invite revoke ID",
-			"%d invitations are open already", INVITES_MAX);
+		return call_fail_with(c, RPC_ERR_BUSY, NULL, "revoke an invitation first: p2posctl invite revoke ID",
+			"the limit of %d open invitations is reached", INVITES_MAX);
 	}
 	(void)join_token_print(&text, t); /* all of it is valid, and the buffer has no limit */
 	answer = call_ok(c, json_pack("{s:o, s:s, s:o}", "invite", shape_invite(n, &t->invite), "join",

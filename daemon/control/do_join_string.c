@@ -116,7 +116,7 @@ struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t *
 
 	key_pair_peer_id(n->identity, &self);
 	if (!config->has_system_key || !core_is_member(n->core, &self))
-		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is no member: ask one that is");
+		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is not a member; run the command on a member");
 	(void)snprintf(t.cluster_id, sizeof(t.cluster_id), "%s", config->cluster_id);
 	for (size_t i = 0; i < config->bootstrap_count; i++)
 		if (config->bootstrap[i].type == BOOTSTRAP_DNS)

@@ -41,7 +41,7 @@ struct answer *do_LOG_SET_LEVEL(struct call *c)
 	if (log_level_parse(call_text(c, "level"), &level) != 0)
 		return call_refuse_param(c, "level", "must be error, warn, info or debug");
 	if (log_get_level(module, &before) != 0 || log_set_level(module, level) != 0)
-		return call_refuse_param(c, "module", "there is no such module; log.get_level names them");
+		return call_refuse_param(c, "module", "unknown module; log.get_level lists the modules");
 	result = levels();
 	/* Setting all at once may change modules even if the general level was this one. */
 	json_object_set_new(result, "changed", json_boolean(before != level));
@@ -78,7 +78,7 @@ struct answer *do_METRICS_GET(struct call *c)
 					    "content_type",
 					    "text/plain; version=0.0.4; charset=utf-8"));
 	else
-		answer = call_fail(c, RPC_ERR_INTERNAL, "the metrics do not fit");
+		answer = call_fail(c, RPC_ERR_INTERNAL, "the metrics output is too large");
 	buf_deinit(&text);
 	return answer;
 }

@@ -61,8 +61,8 @@ struct answer *do_MEMBER_GET(struct call *c)
 		return refused;
 	if (!core_member_get(n->core, &peer, loop_wall(n->loop), loop_now(n->loop), &m))
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL,
-			"the members: p2posctl member list; who asks to join: p2posctl member pending",
-			"that peer is no member");
+			"list the members: p2posctl member list; list the join requests: p2posctl member pending",
+			"that peer is not a member");
 	member = shape_member(n, &m);
 	json_object_set_new(member, "why", shape_text(m.why));
 	json_object_set_new(member, "since", shape_time(m.since));
@@ -95,7 +95,7 @@ struct answer *do_MEMBER_LEAVE(struct call *c)
 
 	key_pair_peer_id(n->identity, &self);
 	if (!core_is_member(n->core, &self))
-		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is no member, so it has nothing to leave");
+		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is not a member, so it cannot leave");
 	return call_ok(c, json_pack("{s:b, s:b}", "changed", n->leave(n->arg, on) ? 1 : 0, "leaving", on ? 1 : 0));
 }
 
@@ -121,12 +121,13 @@ struct answer *do_MEMBER_ACCEPT_NAME(struct call *c)
 	if (refused)
 		return refused;
 	if (!card_name_is_valid(bytes_str(name)))
-		return call_refuse_param(c, "name", "'%.64s' is no name", name);
+		return call_refuse_param(c, "name", "'%.64s' is not a valid name", name);
 	had = core_name_owner(n->core, bytes_str(name), loop_wall(n->loop), &owner) && peer_id_eq(&owner, &peer);
 	was = core_name(n->core, &peer);
 	if (n->accept_name(n->arg, name, &peer))
-		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "the members and their names: p2posctl member list",
-			"that peer does not call itself %.64s%s%s", name, was ? ", but " : "", was ? was : "");
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL,
+			"list the members and their names: p2posctl member list",
+			"that peer's name is not %.64s%s%s", name, was ? ", but " : "", was ? was : "");
 	return call_ok(c, json_pack("{s:b, s:s, s:o}", "changed", !had, "name", name, "peer_id", shape_peer(&peer)));
 }
 
@@ -226,7 +227,7 @@ struct answer *do_MEMBER_EXPORT(struct call *c)
 	struct ticket *t;
 
 	if (!hash && !held)
-		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node holds no snapshot yet");
+		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node has no snapshot yet");
 	if (!hash)
 		return call_ok(c, exported(buf_bytes(&held->raw), held->hash));
 	if (!history_is_hash(hash))

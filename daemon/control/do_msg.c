@@ -20,8 +20,8 @@ struct answer *mailbox_check_mode(struct call *c)
 {
 	return call_node(c)->mail ? NULL
 				  : call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
-					    "to switch them on: p2posctl config set msg.mode on, then restart the node",
-					    "this node takes no part in messages: msg.mode is off");
+					    "enable messaging: p2posctl config set msg.mode on, then restart the node",
+					    "messaging is disabled on this node: msg.mode is off");
 }
 
 /* ---- to whom ---- */
@@ -45,9 +45,10 @@ static struct answer *refuse_word(struct call *c, const char *word, const struct
 	const struct control_node *n = call_node(c);
 
 	if (contacts && n->contacts && contacts_is(n->contacts, peer) == CONTACTS_BLOCKED)
-		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "to end that: p2posctl contact unblock NAME", "%.64s is blocked", word);
-	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "who belongs to the cluster: p2posctl member list",
-		contacts ? "%.64s is neither a member nor a contact" : "%.64s is no member", word);
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "unblock it: p2posctl contact unblock NAME",
+			"%.64s is blocked", word);
+	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the members: p2posctl member list",
+		contacts ? "%.64s is neither a member nor a contact" : "%.64s is not a member", word);
 }
 
 /* Whom one word means. */
@@ -93,7 +94,7 @@ static struct answer *receivers(struct call *c, const char *param, bool contacts
 	}
 	known_deinit(&known);
 	if (!refused && *ret_count == 0)
-		refused = call_refuse_param(c, param, "names nobody");
+		refused = call_refuse_param(c, param, "matches no node");
 	if (refused) {
 		free(*ret);
 		*ret = NULL;
@@ -228,22 +229,23 @@ static struct answer *message_param(struct call *c, struct message *ret, struct 
 	const json_t *text = call_param(c, "body");
 
 	if (raw && text)
-		return call_refuse_param(c, "body_base64", "not together with body");
+		return call_refuse_param(c, "body_base64", "cannot be combined with body");
 	if (raw && text_unbase64(body, bytes_str(raw)))
-		return call_refuse_param(c, "body_base64", "is not base64");
+		return call_refuse_param(c, "body_base64", "is not valid base64");
 	if (topic && !message_topic_is_valid(bytes_str(topic)))
-		return call_refuse_param(c, "topic", "a topic has 1 to 64 of a-z 0-9 . _ -");
+		return call_refuse_param(c, "topic", "must be 1 to 64 characters from a-z 0-9 . _ -");
 	if (type && !message_type_is_valid(bytes_str(type)))
-		return call_refuse_param(c, "type", "is no media type, such as application/json");
+		return call_refuse_param(c, "type", "must be a media type, such as application/json");
 	if (reply && message_id_parse(bytes_str(reply), &ret->in_reply_to))
-		return call_refuse_param(c, "in_reply_to", "is not the id of a message");
+		return call_refuse_param(c, "in_reply_to", "is not a valid message ID");
 	ret->body = raw ? buf_bytes(body) : text ? bytes_of(json_string_value(text), json_string_length(text)) : BYTES_NONE;
 	ret->topic = topic ? bytes_str(topic) : BYTES_NONE;
 	ret->type = type ? bytes_str(type) : BYTES_NONE;
 	ret->is_reply = reply != NULL;
 	ret->wants_receipt = call_flag(c, "receipt");
 	if (ret->body.len > MESSAGE_BODY_MAX)
-		return call_refuse_param(c, "body", "has %zu bytes, and a message has at most %d", ret->body.len, MESSAGE_BODY_MAX);
+		return call_refuse_param(c, "body", "is %zu bytes long, but the limit is %d",
+			ret->body.len, MESSAGE_BODY_MAX);
 	return NULL;
 }
 
@@ -323,7 +325,7 @@ struct answer *do_MSG_SEND(struct call *c)
 	if (!answer)
 		mailbox_address(c, &m, to, &count);
 	if (!answer && count == 0)
-		answer = call_refuse_param(c, "to", "names nobody but this node");
+		answer = call_refuse_param(c, "to", "matches only this node");
 	if (!answer) {
 		answer = call_later(c, &t);
 		mailbox_send(t, &m, to, count, life_s, call_flag(c, "lazy"));
@@ -339,9 +341,9 @@ static struct answer *read_made(struct call *c, const json_t *text, struct buf *
 	struct message m;
 
 	if (text_unbase64(ret, bytes_str(json_string_value(text))) || message_parse(buf_bytes(ret), &m))
-		return call_refuse_param(c, "messages", "holds what is no message");
+		return call_refuse_param(c, "messages", "contains an invalid message");
 	if (!may_get(call_node(c), &m.to, true))
-		return call_refuse_param(c, "messages", "messages go to members and contacts alone");
+		return call_refuse_param(c, "messages", "recipients must be members or contacts");
 	*ret_to = m.to;
 	return NULL;
 }
@@ -510,7 +512,8 @@ static void on_get(void *arg, const struct letters_answer *a)
 	struct ticket *t = arg;
 
 	if (a->err == P2P_ERR_NOT_FOUND)
-		ticket_fail_with(t, RPC_ERR_NOT_FOUND, NULL, "what there is: p2posctl msg list", "there is no such message here");
+		ticket_fail_with(t, RPC_ERR_NOT_FOUND, NULL, "list the messages: p2posctl msg list",
+			"message not found on this node");
 	else if (a->err)
 		ticket_fail(t, RPC_ERR_STORAGE, NULL);
 	else
@@ -524,7 +527,7 @@ struct answer *do_MSG_GET(struct call *c)
 	struct ticket *t;
 
 	if (!answer && !mailbox_query(call_text(c, "id"), &q))
-		answer = call_refuse_param(c, "id", "is neither the id of a message nor a number of msg list");
+		answer = call_refuse_param(c, "id", "must be a message ID or a number from the message list");
 	if (answer)
 		return answer;
 	answer = call_later(c, &t);
@@ -587,7 +590,7 @@ static void each_done(struct each_call *e)
 		return;
 	if (e->err == P2P_ERR_NOT_FOUND)
 		ticket_fail_with(e->ticket, RPC_ERR_NOT_FOUND, json_pack("{s:b}", "changed", e->changed),
-			"what there is: p2posctl msg list", "there is no such message here");
+			"list the messages: p2posctl msg list", "message not found on this node");
 	else if (e->err)
 		ticket_fail(e->ticket, RPC_ERR_STORAGE, NULL);
 	else
@@ -637,7 +640,8 @@ struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
 
 	json_array_foreach(ids, i, id)
 		if (!answer && !mailbox_query(json_string_value(id), &q))
-			answer = call_refuse_param(c, "ids", "%.64s is neither the id of a message nor a number of msg list",
+			answer = call_refuse_param(c, "ids",
+				"%.64s is not a message ID or a number from the message list",
 				json_string_value(id));
 	if (answer)
 		return answer;

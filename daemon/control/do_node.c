@@ -192,7 +192,8 @@ struct answer *do_NODE_STOP(struct call *c)
 
 	if (n->under_systemd && !call_flag(c, "force"))
 		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
-			"systemctl stop p2posd; to stop it all the same: --force", "systemd runs this node");
+			"stop the service instead: systemctl stop p2posd; to stop the node anyway: --force",
+			"this node is managed by systemd");
 	/* Answered first: from here on the loop is on its way out. */
 	answer = call_ok(c, json_pack("{s:b}", "stopping", 1));
 	n->stop(n->arg);
@@ -211,7 +212,7 @@ struct answer *do_NODE_RESTARTING(struct call *c)
 	struct answer *later = call_later(c, &t);
 
 	if (n->restarting(n->arg, on_restart_told, t))
-		ticket_fail(t, RPC_ERR_BUSY, "it is being announced already");
+		ticket_fail(t, RPC_ERR_BUSY, "a restart announcement is already in progress");
 	return later;
 }
 
@@ -241,7 +242,7 @@ static struct answer *drain(struct call *c, bool on)
 
 	x->changed = on == wall_is_zero(n->drained_at(n->arg));
 	if (n->drain(n->arg, on, on_drain_told, x)) {
-		ticket_fail(x->t, RPC_ERR_BUSY, "the members are being told already");
+		ticket_fail(x->t, RPC_ERR_BUSY, "a drain announcement is already in progress");
 		free(x);
 	}
 	return later;
@@ -287,9 +288,9 @@ static json_t *rule_of(const struct core_view *view)
 	char text[160];
 
 	if (view->state == CORE_UNCONFIGURED)
-		return json_string("a node is configured once it holds a snapshot that names it");
+		return json_string("a node is configured once it has a snapshot that includes it");
 	(void)snprintf(text, sizeof(text),
-		"healthy takes more than half of the members, this node included: %zu of %zu; %zu are online",
+		"quorum requires more than half of the members, including this node: %zu of %zu; %zu are online",
 		view->needed, view->members, view->online);
 	return json_string(text);
 }
@@ -387,9 +388,11 @@ static void add_invitation(const struct control_node *n, json_t *notes)
 		return;
 	if (own.verdict == INVITES_VERDICT_COUNT)
 		json_array_append_new(notes,
-			json_sprintf("it asks by the invitation %s, which no member has seen yet", own.id));
+			json_sprintf("this node requests to join with invitation %s, which no member has seen yet",
+				own.id));
 	else
-		json_array_append_new(notes, json_sprintf("it asks by the invitation %s, and %s says: %s", own.id,
+		json_array_append_new(notes, json_sprintf(
+			"this node requests to join with invitation %s, and %s replied: %s", own.id,
 						     peer_id_text(&own.by, peer), invites_verdict_text(own.verdict)));
 }
 

@@ -135,7 +135,7 @@ static void on_echo(void *arg, unsigned number, int err, int64_t rtt_ns)
 		p->received++;
 	}
 	if (lost)
-		ticket_progress(p->t, number, p->count, "ping", "no answer");
+		ticket_progress(p->t, number, p->count, "ping", "no response");
 	else
 		ticket_progress(p->t, number, p->count, "ping", "%.3f ms", (double)rtt_ns / 1e6);
 }
@@ -261,9 +261,9 @@ static void on_identified(struct wait *w, const struct identify_news *news)
 	else if (news->err == P2P_ERR_UNSUPPORTED)
 		ticket_fail(q->t, RPC_ERR_PROTOCOL_UNSUPPORTED, NULL);
 	else if (news->err == P2P_ERR_CLOSED)
-		ticket_fail(q->t, RPC_ERR_NOT_CONNECTED, "the connection went away meanwhile");
+		ticket_fail(q->t, RPC_ERR_NOT_CONNECTED, "the connection closed during the request");
 	else
-		ticket_fail(q->t, RPC_ERR_TIMEOUT, "the peer did not say who it is: %s",
+		ticket_fail(q->t, RPC_ERR_TIMEOUT, "the identify request failed: %s",
 			err_text(news->err));
 	identify_call_free(q);
 }

@@ -91,13 +91,14 @@ static void fail_run(struct perf_call *p, int err)
 	if (err == P2P_ERR_UNSUPPORTED)
 		fail(p, RPC_ERR_PROTOCOL_UNSUPPORTED, "the peer does not serve /perf/1.0.0 to this node");
 	else if (err == P2P_ERR_RESET)
-		fail(p, RPC_ERR_BUSY, "the peer broke it off: it is measuring already, or it moves no such amount");
+		fail(p, RPC_ERR_BUSY,
+			"the peer aborted the test: another test is running, or the size exceeds its limit");
 	else if (err == P2P_ERR_CLOSED)
-		fail(p, RPC_ERR_NOT_CONNECTED, "the connection went away meanwhile");
+		fail(p, RPC_ERR_NOT_CONNECTED, "the connection closed during the request");
 	else if (err == P2P_ERR_TIMEOUT)
-		fail(p, RPC_ERR_TIMEOUT, "nothing moved for 10 s, or it took more than 5 min");
+		fail(p, RPC_ERR_TIMEOUT, "the test made no progress for 10 s, or took more than 5 min");
 	else
-		fail(p, RPC_ERR_PROTOCOL_UNSUPPORTED, "the peer sent other bytes than were asked for");
+		fail(p, RPC_ERR_PROTOCOL_UNSUPPORTED, "the peer did not send the requested number of bytes");
 }
 
 static void on_done(void *arg, int err, const struct perf_result *r)
@@ -162,7 +163,7 @@ static struct answer *find_target(struct call *c, struct peer_id *ret_peer, stru
 
 	*ret_addr = MADDR_NONE;
 	if (!peer == !address)
-		return call_refuse_param(c, "peer", "either this or address has to be there");
+		return call_refuse_param(c, "peer", "specify exactly one of peer and address");
 	return address ? call_addr(c, "address", ret_addr) : call_peer(c, "peer", ret_peer);
 }
 
@@ -171,7 +172,7 @@ static struct answer *refuse(struct call *c, int err)
 	if (err == P2P_ERR_CLOSED)
 		return call_fail(c, RPC_ERR_NOT_CONNECTED, NULL);
 	if (err == P2P_ERR_INVALID)
-		return call_refuse_param(c, "address", "is this node itself");
+		return call_refuse_param(c, "address", "refers to this node");
 	return call_fail(c, RPC_ERR_BUSY, NULL);
 }
 

@@ -69,7 +69,7 @@ static struct answer *refuse_member(struct call *c, size_t index, const char *te
 {
 	return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED,
 		json_pack("{s:s, s:I}", "detail", "member_invalid", "index", (json_int_t)index),
-		"peer ids start with 12D3KooW or Qm and have 46 to 52 characters",
+		"peer IDs start with 12D3KooW or Qm and have 46 to 52 characters",
 		"member %zu %s: %.80s", index + 1, why, text);
 }
 
@@ -89,7 +89,7 @@ struct named {
 static struct answer *refuse_too_many(struct call *c)
 {
 	return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "members_too_many"), NULL,
-		"a cluster has at most %d members", MEMBERS_MAX);
+		"a cluster can have at most %d members", MEMBERS_MAX);
 }
 
 /* Appends whom a word means. NULL, or the refusal. */
@@ -103,12 +103,13 @@ static struct answer *read_word(struct call *c, const struct known *known, const
 
 	known_choose(known, text, &ch);
 	if (ch.count == 0 && (!*text || strcmp(param, "remove") != 0 || !may_name(bytes_str(text))))
-		refused = refuse_member(c, index, text, "is not a peer id");
+		refused = refuse_member(c, index, text, "is not a valid peer ID");
 	else if (ch.count > 1 && !may_name(bytes_str(text)))
 		refused = call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED,
 			json_pack("{s:s, s:I, s:o}", "detail", "member_invalid", "index", (json_int_t)index,
 				"candidates", shape_peers(ch.peers, ch.count)),
-			"write a few more characters of the id", "member %zu, %.24s, fits several: %s", index + 1, text,
+			"enter more characters of the peer ID", "member %zu, %.24s, matches several peers: %s",
+			index + 1, text,
 			known_names(ch.peers, ch.count, names));
 	else
 		refused = known_refuse(c, known, param, text, &ch);
@@ -178,7 +179,7 @@ static struct answer *answer_plan(struct call *c, struct member_list *after)
 	if (after->count == 0)
 		answer = call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED,
 			json_pack("{s:s}", "detail", "members_empty"), NULL,
-			"a cluster has at least one member");
+			"a cluster must have at least one member");
 	else
 		answer = call_ok(c, plan_json(call_node(c), after));
 	member_list_deinit(after);
@@ -191,7 +192,7 @@ static void on_rollback(struct ticket *t, const struct store_row *row)
 	struct snapshot s;
 
 	if (!ticket_is_wanted(t) || snapshot_parse(row->raw, &s, NULL) != 0) {
-		ticket_fail(t, RPC_ERR_STORAGE, "the snapshot cannot be read any more");
+		ticket_fail(t, RPC_ERR_STORAGE, "the snapshot can no longer be read");
 		return;
 	}
 	member_list_from_snapshot(&after, &s, NULL);
@@ -223,12 +224,12 @@ struct answer *do_MEMBER_PLAN(struct call *c)
 
 	if (call_param(c, "rollback"))
 		return edits || call_param(c, "set")
-			       ? call_refuse_param(c, "rollback", "goes alone")
+			       ? call_refuse_param(c, "rollback", "cannot be combined with other parameters")
 			       : rollback(c);
 	if (call_param(c, "set") && edits)
-		return call_refuse_param(c, "set", "does not go with add or remove");
+		return call_refuse_param(c, "set", "cannot be combined with add or remove");
 	if (!held && !call_param(c, "set") && !call_param(c, "add"))
-		return call_fail(c, RPC_ERR_UNCONFIGURED, "there are no members yet to start from");
+		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node has no membership to change yet");
 	known_init(&known, call_node(c));
 	if (call_param(c, "set")) {
 		refused = add_members(c, &known, "set", &after);

@@ -228,7 +228,7 @@ static struct answer *check_expected(struct call *c, const struct snapshot *held
 		shape_hash_text(held->hash, hash);
 	if (strcasecmp(expected, hash) == 0)
 		return NULL;
-	return refuse_stale(c, held, "the current snapshot is another than the one expected");
+	return refuse_stale(c, held, "the current snapshot is not the expected one");
 }
 
 /* Somebody else changed the list that this one was made from: that change would be lost. */
@@ -242,7 +242,8 @@ static struct answer *check_base(struct call *c, const struct snapshot *s, const
 		json_pack("{s:s, s:o, s:o, s:o}", "detail", "base_changed", "current_issued_at",
 			shape_stamp(held->issued_at), "current_hash", shape_hash(held->hash), "current_issuer",
 			shape_peer(&held->issuer)),
-		NULL, "base changed: the list in force is another than the one that this was made from; %s signed it at %s",
+		NULL,
+		"base changed: the current snapshot is not the one that this change was based on; %s signed it at %s",
 		peer_id_text(&held->issuer, issuer), rfc3339_text(held->issued_at, at));
 }
 
@@ -276,9 +277,9 @@ static struct answer *check_effect(struct call *c, const struct snapshot *s, jso
 	key_pair_peer_id(n->identity, &self);
 	if (view.state == CORE_UNCONFIGURED && !snapshot_has_member(s, &self))
 		return call_fail(c, RPC_ERR_UNCONFIGURED,
-			"this node is in no cluster, and the snapshot does not name it either");
+			"this node is not in a cluster, and the snapshot does not include it");
 	if (view.state == CORE_DEGRADED)
-		return call_fail(c, RPC_ERR_NO_QUORUM, "%zu of %zu members are online, %zu are needed",
+		return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: %zu of %zu members are online, %zu are needed",
 			view.online, view.members, view.needed);
 	peers = xcalloc(s->member_count + 1, sizeof(*peers));
 	for (size_t i = 0; i < s->member_count; i++)
@@ -308,7 +309,7 @@ static struct answer *check_snapshot(struct call *c, const struct snapshot *s,
 		return refuse_rule(c, reason, s);
 	/* Another one of the same instant goes on, though it may lose: it is evidence (p2pos.md 3.5). */
 	if (held && s->reset.number <= held->reset.number && wall_cmp(s->issued_at, held->issued_at) < 0)
-		return refuse_stale(c, held, "the snapshot held is newer");
+		return refuse_stale(c, held, "the node already has a newer snapshot");
 	if (call_flag(c, "force") || (held && memcmp(s->hash, held->hash, sizeof(s->hash)) == 0))
 		return NULL;
 	changed = check_base(c, s, held);
@@ -435,7 +436,7 @@ struct answer *do_MEMBER_SYNC(struct call *c)
 	s->is_asking = false;
 	if (s->asked == 0) {
 		sync_free(s);
-		return call_fail(c, RPC_ERR_NOT_CONNECTED, "no connected member can be asked");
+		return call_fail(c, RPC_ERR_NOT_CONNECTED, "no member is connected");
 	}
 	answer = call_later(c, &s->t);
 	loop_timer_in_ms(control->loop, &s->deadline, SYNC_MS);

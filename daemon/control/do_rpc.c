@@ -61,8 +61,8 @@ struct answer *do_RPC_DESCRIBE(struct call *c)
 	const struct rpc_method *m = rpc_method_find(name);
 
 	if (!m)
-		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "all methods: p2posctl rpc list",
-			"there is no method %.64s", name);
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the available methods: p2posctl rpc list",
+			"unknown method %.64s", name);
 	return call_ok(c,
 		json_pack("{s:s, s:s, s:s, s:o, s:s, s:o}", "name", m->name, "role",
 			rpc_role_name(m->role), "about", m->about, "params", params_of(m), "result",
@@ -81,12 +81,12 @@ static struct answer *types_of(struct call *c, unsigned *ret)
 
 		if (event_type_parse(word, &type) != 0)
 			return call_refuse_param(c, "types",
-				"%.32s is none of state, member, membership, peer, alert, log, pending",
+				"%.32s is not one of state, member, membership, peer, alert, log, pending",
 				word);
 		*ret |= EVENT_BIT(type);
 	}
 	if (*ret == 0)
-		return call_refuse_param(c, "types", "is empty: leave it out for all but log");
+		return call_refuse_param(c, "types", "must not be empty; omit it to get all types except log");
 	return NULL;
 }
 
@@ -100,7 +100,7 @@ struct answer *do_EVENTS_SUBSCRIBE(struct call *c)
 		return refused;
 	number = events_subscribe(call_client(c), types);
 	if (number == 0)
-		return call_fail(c, RPC_ERR_BUSY, "this client has %d subscriptions already",
+		return call_fail(c, RPC_ERR_BUSY, "this client has reached the limit of %d subscriptions",
 			CLIENT_SUBSCRIPTIONS_MAX);
 	words = json_array();
 	for (unsigned i = 0; i < EVENT_TYPE_COUNT; i++)

@@ -79,7 +79,7 @@ static void on_checked(void *arg, int err, const char *text)
 
 	if (err)
 		json_array_append_new(problems,
-			shape_text(text && text[0] ? text : "the check could not be made"));
+			shape_text(text && text[0] ? text : "the check could not be run"));
 	ticket_ok(t, json_pack("{s:b, s:o}", "ok", err ? 0 : 1, "problems", problems));
 }
 
@@ -105,7 +105,7 @@ static void on_backed_up(void *arg, int err, const char *text)
 
 	if (err)
 		ticket_fail_with(b->t, RPC_ERR_STORAGE, NULL,
-			"the file must not exist yet, and the service must be allowed to write there",
+			"choose a file that does not exist yet, in a directory that the service can write to",
 			"%s", text && text[0] ? text : err_text(err));
 	else
 		ticket_ok(b->t, json_pack("{s:b, s:o, s:n}", "changed", 1, "path",
@@ -125,7 +125,8 @@ static void on_copied(void *arg, int err, const char *text, int fd)
 	if (err)
 		ticket_fail(t, RPC_ERR_STORAGE, "%s", text && text[0] ? text : err_text(err));
 	else if (ticket_give_file(t, fd) != 0)
-		ticket_fail(t, RPC_ERR_BUSY, "the copy could not be handed over: earlier answers are unread");
+		ticket_fail(t, RPC_ERR_BUSY,
+			"cannot pass the backup's file descriptor: the client has not read earlier responses");
 	else
 		ticket_ok(t, json_pack("{s:b, s:n, s:I}", "changed", 1, "path", "bytes", (json_int_t)st.st_size));
 	if (fd >= 0)
@@ -154,7 +155,7 @@ struct answer *do_DB_BACKUP(struct call *c)
 
 	/* Our own directory is another than the caller's: a relative path would surprise him. */
 	if (path[0] != '/' || strlen(path) >= CONFIG_PATH_SIZE)
-		return call_refuse_param(c, "path", "must be absolute");
+		return call_refuse_param(c, "path", "must be an absolute path");
 	b = xcalloc(1, sizeof(*b));
 	b->path = xstrdup(path);
 	answer = call_later(c, &b->t);

@@ -149,20 +149,20 @@ json_t *effect_warnings(const struct effect *e)
 
 	if (e->left_out) {
 		(void)snprintf(text, sizeof(text),
-			"this node holds no list of members, and leaves out %zu node%s that it knows (%s): a list that "
-			"they have would be replaced",
+			"this node has no snapshot, and the change omits %zu known node%s (%s): it would replace any "
+			"membership that they have",
 			e->left_out, e->left_out == 1 ? "" : "s", peer_id_text(&e->stranger, id));
 		warn(list, "would_lock_out_others", text);
 	}
 	if (e->is_alone)
 		warn(list, "would_lock_out_others",
-			"this node holds no list of members and has met nobody yet: a list that others have would be "
-			"replaced");
+			"this node has no snapshot and has not contacted any other node yet: the change would "
+			"replace any membership that other nodes have");
 	if (e->locks_out_self)
 		warn(list, "would_lock_out_self", "this node would no longer be a member");
 	if (e->locks_out_issuer)
 		warn(list, "would_lock_out_issuer",
-			"the issuer of the current members would no longer be one");
+			"the issuer of the current snapshot would no longer be a member");
 	if (e->locks_out_quorum) {
 		(void)snprintf(text, sizeof(text),
 			"only %zu of %zu members would be online, and %zu are needed", e->online,
@@ -175,7 +175,7 @@ json_t *effect_warnings(const struct effect *e)
 		warn(list, "removes_only_relay", text);
 	}
 	if (e->skew_ms) {
-		(void)snprintf(text, sizeof(text), "this node's clock is %.1f s %s the others'",
+		(void)snprintf(text, sizeof(text), "this node's clock is %.1f s %s the other members",
 			(double)(e->skew_ms < 0 ? -e->skew_ms : e->skew_ms) / 1000.0,
 			e->skew_ms < 0 ? "behind" : "ahead of");
 		warn(list, "clock_skew", text);
@@ -187,6 +187,7 @@ json_t *effect_warnings(const struct effect *e)
 		warn(list, "leases_majorities",
 			"so many members change at once that two nodes could hold one lease until all have the list");
 	if (e->no_spare)
-		warn(list, "no_spare", "there is no member to spare: one more loss ends the majority");
+		warn(list, "no_spare",
+			"the cluster would tolerate no failure: losing one more member would lose quorum");
 	return list;
 }

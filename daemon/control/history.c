@@ -30,7 +30,7 @@ static void on_row(void *arg, int err, const struct store_row *rows, size_t coun
 	if (err)
 		ticket_fail(s->t, RPC_ERR_STORAGE, NULL);
 	else if (count == 0) /* pruned in the moment between the two questions */
-		ticket_fail(s->t, RPC_ERR_NOT_FOUND, "that snapshot is kept no longer");
+		ticket_fail(s->t, RPC_ERR_NOT_FOUND, "that snapshot is no longer stored");
 	else
 		s->on_found(s->t, &rows[0]);
 	free(s);
@@ -54,11 +54,11 @@ static void on_list(void *arg, int err, const struct store_row *rows, size_t cou
 	if (err)
 		ticket_fail(s->t, RPC_ERR_STORAGE, NULL);
 	else if (found == 0)
-		ticket_fail_with(s->t, RPC_ERR_NOT_FOUND, NULL, "those that it has: p2posctl member history",
+		ticket_fail_with(s->t, RPC_ERR_NOT_FOUND, NULL, "list the stored snapshots: p2posctl member history",
 			"no accepted snapshot has the hash %s", s->prefix);
 	else if (found > 1)
-		ticket_fail_with(s->t, RPC_ERR_NOT_FOUND, NULL, "write more of the hash",
-			"%zu snapshots have hashes that begin with %s", found, s->prefix);
+		ticket_fail_with(s->t, RPC_ERR_NOT_FOUND, NULL, "enter more characters of the hash",
+			"%zu snapshots have a hash that starts with %s", found, s->prefix);
 	else if (!ticket_is_wanted(s->t))
 		ticket_fail(s->t, RPC_ERR_SHUTTING_DOWN, NULL);
 	else if (store_query(ticket_node(s->t)->store, &q, on_row, s) == 0)

@@ -266,11 +266,11 @@ static struct answer *refuse_nobody(struct call *c, const struct known *k, const
 	size_t i;
 
 	json_array_foreach(names, i, name)
-		(void)buf_printf(&hint, "%s%s", i ? ", " : "the nearest names: ", json_string_value(name));
+		(void)buf_printf(&hint, "%s%s", i ? ", " : "similar names: ", json_string_value(name));
 	refused = call_fail_with(c, RPC_ERR_NOT_FOUND, json_pack("{s:o}", "nearest", names),
 		hint.len ? buf_cstr(&hint) : NULL,
-		is_selector ? "no member fits %.64s"
-			    : "no peer that this node knows is called %.64s, or has an id that begins so",
+		is_selector ? "no member matches %.64s"
+			    : "no known peer has the name or peer ID prefix %.64s",
 		typed);
 	buf_deinit(&hint);
 	return refused;
@@ -284,8 +284,9 @@ static struct answer *refuse_several(struct call *c, const char *param, const ch
 
 	return call_fail_with(c, RPC_ERR_PARAMS,
 		json_pack("{s:s, s:o}", "param", param, "candidates", shape_peers(ch->peers, count)),
-		is_name ? "write the id of the one that is meant" : "write a few more characters of the id",
-		is_name && !ch->may_be_many ? "several peers are called %.64s: %s" : "several peers fit %.64s: %s", typed,
+		is_name ? "use the peer ID instead of the name" : "enter more characters of the peer ID",
+		is_name && !ch->may_be_many ? "several peers are named %.64s: %s" : "several peers match %.64s: %s",
+		typed,
 		known_names(ch->peers, count, names));
 }
 
@@ -295,12 +296,14 @@ static struct answer *refuse_contested(struct call *c, const char *param, const 
 	char id[PEER_ID_TEXT_SIZE], owner[PEER_ID_TEXT_SIZE], hint[192];
 	int len = (int)strcspn(typed, "?");
 
-	(void)snprintf(hint, sizeof(hint), "if it is the right one: p2posctl member accept-name %.*s %s", len, typed,
+	(void)snprintf(hint, sizeof(hint), "if this is the intended node: p2posctl member accept-name %.*s %s",
+		len, typed,
 		peer_id_text(&ch->peers[0], id));
 	return call_fail_with(c, RPC_ERR_PARAMS,
 		json_pack("{s:s, s:o, s:o}", "param", param, "candidates", shape_peers(ch->peers, 1), "owner",
 			shape_peer(&ch->owner)),
-		hint, "%.*s calls itself %.*s, which was the name of %s within 30 days", PEER_ID_TEXT_SIZE, id, len,
+		hint, "%.*s announces the name %.*s, which belonged to %s within the last 30 days",
+		PEER_ID_TEXT_SIZE, id, len,
 		typed, peer_id_text(&ch->owner, owner));
 }
 
@@ -311,12 +314,12 @@ struct answer *known_refuse(struct call *c, const struct known *k, const char *p
 		     bytes_starts(BYTES_LIT(ID_BEGINNING), bytes_str(typed));
 
 	if (ch->count == 0 && typed[0] == '%')
-		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "those of this node: p2posctl group list",
-			"no group, or more than one, is called %.64s", typed + 1);
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list this node's groups: p2posctl group list",
+			"the group name %.64s is unknown or ambiguous", typed + 1);
 	if (ch->count == 0 && is_id && strlen(typed) < SHORT_ID_HEAD_MIN)
 		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", param),
-			"write a few more characters of the id",
-			"%s: is no peer id, and too short to be the beginning of one (%d characters)", param,
+			"enter more characters of the peer ID",
+			"%s: is not a peer ID, and a prefix needs at least %d characters", param,
 			SHORT_ID_HEAD_MIN);
 	if (ch->count == 0)
 		return refuse_nobody(c, k, typed, ch->may_be_many);

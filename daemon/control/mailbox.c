@@ -252,11 +252,11 @@ struct answer *do_MSG_TAKE(struct call *c)
 	struct taker *k;
 
 	if (!answer && !call_node(c)->mail)
-		answer = call_fail(c, RPC_ERR_UNSUPPORTED, "this node takes no part in messages: msg.mode is off");
+		answer = call_fail(c, RPC_ERR_UNSUPPORTED, "messaging is disabled on this node: msg.mode is off");
 	if (!answer)
 		answer = call_uint(c, "wait_ms", 0, WAIT_MS_MAX, 0, &wait_ms);
 	if (!answer && topic && !message_topic_is_valid(bytes_str(topic)))
-		answer = call_refuse_param(c, "topic", "a topic has 1 to 64 of a-z 0-9 . _ -");
+		answer = call_refuse_param(c, "topic", "must be 1 to 64 characters from a-z 0-9 . _ -");
 	if (answer)
 		return answer;
 	k = xcalloc(1, sizeof(*k));

@@ -33,7 +33,7 @@ static void take(struct pages *p, struct ask_call *call, const struct rpc_reques
 	if (q->error || !q->id)
 		refuse(call, q, RPC_ERR_REQUEST, NULL);
 	else if (m && !rpc_method_is_for_pages(m))
-		refuse(call, q, RPC_ERR_PERMISSION_DENIED, "the page may not ask that");
+		refuse(call, q, RPC_ERR_PERMISSION_DENIED, "this method is not available to the web UI");
 	else if (c->client_count >= PAGES_CLIENTS_MAX ||
 		 !bucket_take(&p->pace, PAGES_BURST, PAGES_EACH_MS, loop_now(c->loop)))
 		refuse(call, q, RPC_ERR_BUSY, NULL);
@@ -52,7 +52,7 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 		return;
 	}
 	if (!core_conn_is_proven(p->control->node->core, ask_call_conn(call), loop_wall(p->control->loop))) {
-		refuse(call, NULL, RPC_ERR_PERMISSION_DENIED, "show an admin proof that holds first");
+		refuse(call, NULL, RPC_ERR_PERMISSION_DENIED, "present a valid admin proof first");
 		return;
 	}
 	if (err || rpc_requests_parse(question, &r, &code)) {

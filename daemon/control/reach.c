@@ -66,7 +66,8 @@ void reach_explain(const struct control_node *n, json_t *notes)
 
 	for (size_t i = 0; n->reach && (a = reach_at(n->reach, i)) != NULL; i++)
 		if (a->state == REACH_PRIVATE && is_here(a))
-			json_array_append_new(notes, json_sprintf("members outside cannot dial %s: a firewall is before it",
+			json_array_append_new(notes, json_sprintf(
+				"members outside this network cannot dial %s: a firewall blocks it",
 							     maddr_text(&a->addr, addr)));
 }
 

@@ -88,7 +88,7 @@ static void let_in(struct control *c, struct flow *take_flow, const struct pipe_
 	} else if (c->client_count >= CONTROL_CLIENTS_MAX) {
 		log_warn("CONTROL", "client_refused", kv_text("reason", "busy"),
 			kv_uint("uid", who->uid), kv_int("pid", who->pid));
-		turn_away(take_flow, RPC_ERR_BUSY, "no further client fits; try again when one has left");
+		turn_away(take_flow, RPC_ERR_BUSY, "too many clients are connected; try again later");
 	} else {
 		client_open(c, take_flow, who, role);
 	}
@@ -125,7 +125,8 @@ static void open_readers(struct control *c, const struct control_opts *opts)
 
 	if (err)
 		log_warn("CONTROL", "readers_shut_out", kv_text("path", path), kv_err("reason", err),
-			kv_text("text", "the unit makes the directory for control.read_only_group when p2posd starts"));
+			kv_text("text",
+				"restart p2posd so that the unit creates the directory for control.read_only_group"));
 }
 
 /* The table of metrics is the process's, and takes the words of a label once. */

@@ -264,7 +264,8 @@ json_t *shape_failed(const struct peer_id *peer, int err)
 {
 	return json_pack("{s:o, s:s, s:o}", "peer_id", shape_peer(peer), "reason",
 		err == P2P_ERR_UNREACHABLE ? "not_connected" : err_name(err), "error",
-		err == P2P_ERR_UNREACHABLE ? json_string("it will fetch on return") : shape_err(err));
+		err == P2P_ERR_UNREACHABLE ? json_string(
+			"it will fetch the snapshot when it reconnects") : shape_err(err));
 }
 
 json_t *shape_records(const struct status_answer *a)

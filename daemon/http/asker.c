@@ -175,18 +175,19 @@ static void ask_who(const struct asked *a, const struct page *p, struct bytes ho
 
 	while (!(p->scope & 1u << scope))
 		scope++;
-	(void)snprintf(hint, sizeof(hint), "to get a token, on the node: p2posctl http token create --scope %s",
+	(void)snprintf(hint, sizeof(hint), "to create a token, run on the node: p2posctl http token create --scope %s",
 		token_scope_name((enum token_scope)scope));
 	if (a->who.scopes || *a->who.name) {
 		(void)buf_put(fields, a->fields);
 		reply_refuse(take_wire, 403, buf_bytes(fields), "permission_denied",
-			a->who.scopes ? "This token is not good for that." : "This peer is neither member nor contact nor admin.", hint);
+			a->who.scopes ? "This token lacks the required scope."
+			: "This peer is not a member, contact or admin.", hint);
 		return;
 	}
 	peer_check_ask(&a->http->peers, host, loop_now(a->http->o.loop), fields);
 	(void)buf_put_str(fields, "WWW-Authenticate: Bearer\r\n");
 	reply_refuse(take_wire, 401, buf_bytes(fields), "unauthorized",
-		"Say who you are: Authorization: Bearer TOKEN, or libp2p-PeerID.", hint);
+		"Authentication is required: use Authorization: Bearer TOKEN, or libp2p-PeerID.", hint);
 }
 
 static void answer(struct http *h, const struct request *r, struct bytes raw, const struct maddr_ip *from, struct wire *take_wire)
@@ -197,11 +198,14 @@ static void answer(struct http *h, const struct request *r, struct bytes raw, co
 	struct buf fields = BUF_INIT;
 
 	if (!host_is_own(&h->at, h->is_tls ? h->o.cert(h->o.arg) : NULL, host))
-		reply_refuse(take_wire, 421, BYTES_NONE, "host", "This node has another name.", "ask for the address in http.listen");
+		reply_refuse(take_wire, 421, BYTES_NONE, "host", "The Host header does not match this node.",
+			"use the address in http.listen as the host");
 	else if (http1_field(&r->head, "origin", 0) && !is_same(h, origin, host) && !is_allowed(h, origin, &fields))
-		reply_refuse(take_wire, 403, BYTES_NONE, "origin", "Pages from there may not ask.", "add where the page comes from to http.origins");
+		reply_refuse(take_wire, 403, BYTES_NONE, "origin", "Requests from this origin are not allowed.",
+			"add the page's origin to http.origins");
 	else if (!page)
-		reply_refuse(take_wire, 404, buf_bytes(&fields), "not_found", "There is no such page.", "what there is: docs/reference/http.md");
+		reply_refuse(take_wire, 404, buf_bytes(&fields), "not_found", "Page not found.",
+			"the endpoints are listed in docs/reference/http.md");
 	else if (bytes_eq(r->head.method, BYTES_LIT("OPTIONS"))) {
 		(void)buf_printf(&fields,
 			"Access-Control-Allow-Methods: %s\r\nAccess-Control-Allow-Headers: Authorization, Content-Type, "
@@ -210,7 +214,8 @@ static void answer(struct http *h, const struct request *r, struct bytes raw, co
 		reply_send(take_wire, &(struct reply){.status = 204, .fields = buf_bytes(&fields), .is_endless = true}, BYTES_NONE);
 	} else if (!takes(page, r->head.method)) {
 		(void)buf_printf(&fields, "Allow: %s, OPTIONS\r\n", page->methods);
-		reply_refuse(take_wire, 405, buf_bytes(&fields), "method", "This page takes another method.", NULL);
+		reply_refuse(take_wire, 405, buf_bytes(&fields), "method",
+			"This method is not allowed for this endpoint.", NULL);
 	} else if (page->scope && (!find_out_who(h, r, host, &fields, &a.who) || !(a.who.scopes & page->scope))) {
 		ask_who(&a, page, host, &fields, take_wire);
 	} else {

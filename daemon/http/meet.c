@@ -286,11 +286,11 @@ void meet_open(const struct asked *a, struct wire *take_wire)
 	size_t len;
 
 	if (!request_lists(a->request, "upgrade", "websocket")) {
-		reply_refuse(take_wire, 400, a->fields, "upgrade", "Clients meet over a WebSocket.", NULL);
+		reply_refuse(take_wire, 400, a->fields, "upgrade", "This endpoint requires a WebSocket.", NULL);
 		return;
 	}
 	if (h->guest_count == HTTP_GUESTS_MAX) {
-		reply_refuse(take_wire, 503, a->fields, "busy", "Too many meet here already.", NULL);
+		reply_refuse(take_wire, 503, a->fields, "busy", "Too many relay clients are connected.", NULL);
 		return;
 	}
 	if (ws_answer(a->raw, &out, &len)) {
@@ -352,11 +352,13 @@ void meet_make(const struct asked *a, struct wire *take_wire)
 
 	json_decref(doc);
 	if (!is_read || err == P2P_ERR_INVALID)
-		reply_refuse(take_wire, 400, a->fields, "invalid", "That names no two clients: {\"peers\":[\"A\",\"B\"]}.", NULL);
+		reply_refuse(take_wire, 400, a->fields, "invalid",
+			"The request must name two clients: {\"peers\":[\"A\",\"B\"]}.", NULL);
 	else if (err == P2P_ERR_DENIED)
-		reply_refuse(take_wire, 403, a->fields, "not_one_of_them", "Only one of the two can ask for that.", NULL);
+		reply_refuse(take_wire, 403, a->fields, "not_one_of_them",
+			"Only one of the two clients can request this session.", NULL);
 	else if (err)
-		reply_refuse(take_wire, 503, a->fields, "busy", "Too many of them are open already.", NULL);
+		reply_refuse(take_wire, 503, a->fields, "busy", "Too many relay sessions are open.", NULL);
 	else
 		answer_made(a, made, take_wire);
 	set_sweep(h);

@@ -153,7 +153,8 @@ static void refuse_poll(struct reader *r, const struct feed_item *gap)
 {
 	char body[256];
 	int len = snprintf(body, sizeof(body),
-		"{\"error\":{\"reason\":\"gap\",\"message\":\"Events after %llu are not kept any more.\"},\"after\":%llu}\n",
+		"{\"error\":{\"reason\":\"gap\",\"message\":\"Events after %llu are no longer "
+		"stored.\"},\"after\":%llu}\n",
 		(unsigned long long)gap->first - 1, (unsigned long long)gap->number);
 
 	reply_send(r->wire, &(struct reply){.status = 409, .fields = buf_bytes(&r->fields)}, bytes_of(body, (size_t)len));
@@ -440,8 +441,9 @@ void reader_open(const struct asked *a, struct wire *take_wire)
 	struct reader *r;
 
 	if (http_mode_of(a->request, &mode) == 0 && mode == HTTP_WEBSOCKET && !request_lists(a->request, "upgrade", "websocket")) {
-		reply_refuse(take_wire, 400, a->fields, "upgrade", "A WebSocket begins with Upgrade: websocket.",
-			"is there a proxy in between that does not pass it on?");
+		reply_refuse(take_wire, 400, a->fields, "upgrade",
+			"WebSocket mode requires the header Upgrade: websocket.",
+			"check whether a proxy removes the Upgrade header");
 		return;
 	}
 	if (http_mode_of(a->request, &mode)) {
@@ -449,16 +451,17 @@ void reader_open(const struct asked *a, struct wire *take_wire)
 		return;
 	}
 	if (read_after(a->request, &after)) {
-		reply_refuse(take_wire, 400, a->fields, "after", "That is no number of an event.", NULL);
+		reply_refuse(take_wire, 400, a->fields, "after", "The event number is invalid.", NULL);
 		return;
 	}
 	if (h->reader_count == HTTP_READERS_MAX) {
-		reply_refuse(take_wire, 503, a->fields, "busy", "Too many read events already.", NULL);
+		reply_refuse(take_wire, 503, a->fields, "busy", "Too many clients are reading events.", NULL);
 		return;
 	}
 	if (read_filter(a->request, &filter)) {
-		reply_refuse(take_wire, 400, a->fields, "filter", "That is no filter: there is no such type, or it is too long.",
-			"the types of events: proto/rpc/README.md");
+		reply_refuse(take_wire, 400, a->fields, "filter",
+			"The filter is invalid: it has an unknown event type or is too long.",
+			"the event types are listed in proto/rpc/README.md");
 		return;
 	}
 	r = xcalloc(1, sizeof(*r));

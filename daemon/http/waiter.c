@@ -63,14 +63,15 @@ json_t *request_object(const struct request *r)
 static void refuse(const struct asked *a, struct wire *take_wire, int err)
 {
 	if (err == P2P_ERR_DENIED)
-		reply_refuse(take_wire, 403, a->fields, "foreign_address", "Only your own addresses are tried for you.",
-			"name a member, or the address from which you ask");
+		reply_refuse(take_wire, 403, a->fields, "foreign_address", "You can test only your own addresses.",
+			"specify a member, or the address that your request comes from");
 	else if (err == P2P_ERR_NOT_FOUND)
-		reply_refuse(take_wire, 404, a->fields, "not_found", "There is no such member.", NULL);
+		reply_refuse(take_wire, 404, a->fields, "not_found", "Member not found.", NULL);
 	else if (err == P2P_ERR_FULL)
-		reply_refuse(take_wire, 503, a->fields, "busy", "Too many ask already.", NULL);
+		reply_refuse(take_wire, 503, a->fields, "busy", "Too many requests are in progress.", NULL);
 	else
-		reply_refuse(take_wire, 400, a->fields, "invalid", "That is no question: an object with \"peer\", or \"addresses\".", NULL);
+		reply_refuse(take_wire, 400, a->fields, "invalid",
+			"The body must be a JSON object with \"peer\" or \"addresses\".", NULL);
 }
 
 void waiter_open(const struct asked *a, struct wire *take_wire)

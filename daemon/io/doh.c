@@ -106,16 +106,16 @@ static int judge(struct doh *d, const struct fetched *a)
 	if (a->err) /* that the server's name does not exist says nothing of the one that is looked up */
 		return fail(d, a->err == P2P_ERR_NOT_FOUND ? P2P_ERR_UNREACHABLE : a->err, a->why);
 	if (a->head->status != 200) {
-		(void)snprintf(why, sizeof(why), "the web server answers with status %u", a->head->status);
+		(void)snprintf(why, sizeof(why), "the DoH server returned HTTP status %u", a->head->status);
 		return fail(d, P2P_ERR_REFUSED, why);
 	}
 	type = http1_field(a->head, "content-type", 0);
 	if (!type || !http1_lists(type->value, MESSAGE) || a->body.len < HEAD_BYTES || !(a->body.at[2] & 0x80))
-		return fail(d, P2P_ERR_PROTOCOL, "the answer of the web server is no DNS message (" MESSAGE ")");
+		return fail(d, P2P_ERR_PROTOCOL, "the DoH response is not a DNS message (" MESSAGE ")");
 	switch (a->body.at[3] & 0x0f) {
 	case 0: return 0;
 	case 3: return P2P_ERR_NOT_FOUND;
-	default: return fail(d, P2P_ERR_REFUSED, "the resolver behind the web server says that it failed");
+	default: return fail(d, P2P_ERR_REFUSED, "the DoH resolver reported a failure");
 	}
 }
 
@@ -130,7 +130,7 @@ static void on_fetched(void *arg, const struct fetched *a)
 	if (!err) {
 		err = p->type == TYPE_TXT ? dns_txt_parse(a->body, q->name, &txt) : take_addresses(q, p->type, a->body);
 		if (err == P2P_ERR_PROTOCOL)
-			(void)fail(q->doh, err, "the answer of the web server is a damaged DNS message");
+			(void)fail(q->doh, err, "the DoH response is a malformed DNS message");
 	}
 	if (!err || err == P2P_ERR_NOT_FOUND)
 		doh_forget(q->doh);
@@ -212,7 +212,7 @@ void doh_forget(struct doh *d)
 
 void doh_is_silent(struct doh *d)
 {
-	(void)fail(d, P2P_ERR_TIMEOUT, "the name servers answer sooner than the web server");
+	(void)fail(d, P2P_ERR_TIMEOUT, "the name servers responded before the DoH server");
 }
 
 int doh_new(struct loop *l, const struct dns_opts *opts, struct doh **ret)

@@ -15,11 +15,11 @@
 enum fetch_step { STEP_WAIT, STEP_RESOLVE, STEP_CONNECT, STEP_SECURE, STEP_ANSWER };
 
 static const char *const faults[] = {
-	[STEP_WAIT] = "too many other questions are under way",
-	[STEP_RESOLVE] = "the name of the web server is not resolved",
-	[STEP_CONNECT] = "no connection to the web server",
-	[STEP_SECURE] = "no TLS with the web server",
-	[STEP_ANSWER] = "no usable answer of the web server",
+	[STEP_WAIT] = "too many other requests are in progress",
+	[STEP_RESOLVE] = "cannot resolve the server's name",
+	[STEP_CONNECT] = "cannot connect to the server",
+	[STEP_SECURE] = "TLS handshake with the server failed",
+	[STEP_ANSWER] = "no valid response from the server",
 };
 
 struct fetcher {
@@ -125,7 +125,7 @@ static void end_insecurely(struct fetch *f, int err)
 	char why[FETCH_WHY_SIZE / 2];
 
 	if (err == P2P_ERR_SIGNATURE) {
-		end(f, err, "its certificate is not for this name, has ended, or is signed by nobody we trust");
+		end(f, err, "its certificate is for another name, has expired, or is not signed by a trusted CA");
 		return;
 	}
 	(void)snprintf(why, sizeof(why), "%s%s%s", err_text(err), f->web.detail ? ", " : "",
@@ -169,7 +169,7 @@ static void begin_tls(struct fetch *f)
 
 	f->step = STEP_SECURE;
 	if (!trusted) {
-		end(f, P2P_ERR_UNSUPPORTED, "this machine has no list of authorities (ca-certificates)");
+		end(f, P2P_ERR_UNSUPPORTED, "this host has no trusted CA certificates (install ca-certificates)");
 		return;
 	}
 	web_init(&f->web, trusted, f->url.host);

@@ -68,7 +68,8 @@ static const char *add(const struct UPNPUrls *urls, const struct IGDdatas *data,
 	err = UPNP_AddPortMapping(urls->controlURL, data->first.servicetype, outside, inside, lan, ABOUT, protocol, NULL, seconds);
 	if (err == ONLY_FOR_EVER)
 		err = UPNP_AddPortMapping(urls->controlURL, data->first.servicetype, outside, inside, lan, ABOUT, protocol, NULL, "0");
-	return err == 0 ? NULL : err == 718 ? "the port is taken" : err == 606 ? "not allowed" : "it refuses";
+	return err == 0 ? NULL : err == 718 ? "the port is already in use" : err == 606 ? "not allowed"
+		: "the router rejected the request";
 }
 
 static void take_back(const struct UPNPUrls *urls, const struct IGDdatas *data, const struct portmap_given *p)

@@ -159,7 +159,7 @@ static void end_offer(struct files *f, const struct message_id *id, const struct
 void files_decline(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
 {
 	end_offer(f, id, from);
-	files_refuse(f, id, from, offer, "it is not wanted there");
+	files_refuse(f, id, from, offer, "the recipient declined it");
 }
 
 /* The other side says why nothing comes of an offer: of one of ours, or of its own. */
@@ -214,21 +214,21 @@ static void judge(struct look *l, const struct message *m)
 	else if (m->expires_ms <= files_unix_ms(f) && !coming_exists(f, &m->id))
 		end_offer(f, &m->id, &m->from); /* its sender keeps it no longer */
 	else if (is_bad)
-		files_refuse(f, &m->id, &m->from, &offer, "its name or size cannot be taken");
+		files_refuse(f, &m->id, &m->from, &offer, "its name or size is not allowed");
 	else if (!has_room(l, &m->from, offer.size) && !is_accepted && !coming_exists(f, &m->id))
-		files_refuse(f, &m->id, &m->from, &offer, "too many files of this sender wait there");
+		files_refuse(f, &m->id, &m->from, &offer, "the recipient has too many pending files from this sender");
 	else if (coming_exists(f, &m->id) || (!is_accepted && codes_claim(f, &m->from)))
 		return;
 	else if (f->accept == FILE_ACCEPT_OFF && !is_accepted)
-		files_refuse(f, &m->id, &m->from, &offer, "it takes no files");
+		files_refuse(f, &m->id, &m->from, &offer, "the recipient does not accept files");
 	else if (f->accept == FILE_ACCEPT_MEMBERS && !is_accepted && !core_is_member(f->o.core, &m->from))
-		files_refuse(f, &m->id, &m->from, &offer, "it takes files of its cluster alone");
+		files_refuse(f, &m->id, &m->from, &offer, "the recipient accepts files only from cluster members");
 	else if ((f->accept == FILE_ACCEPT_ASK && !is_accepted) || f->coming_count >= FILES_COMING_MAX)
 		return; /* its time comes */
 	else if (!swarm_find(f->o.swarm, &m->from) && !is_ours)
 		f->o.on_wanted(f->o.arg, &m->from);
 	else if (files_make_dir(f->inbox))
-		files_refuse(f, &m->id, &m->from, &offer, "its disk does not take it");
+		files_refuse(f, &m->id, &m->from, &offer, "the recipient cannot write it to disk");
 	else
 		coming_new(f, &m->id, &m->from, &offer);
 }

@@ -143,7 +143,7 @@ static int take(struct source *x, const struct file_part *p)
 	uint32_t i = p->number - 1;
 
 	if (p->is_gone && is_sender(x)) {
-		coming_refuse(c, "its sender has it no more");
+		coming_refuse(c, "the sender no longer has it");
 		return P2P_ERR_CLOSED;
 	}
 	if (p->is_gone)
@@ -154,7 +154,7 @@ static int take(struct source *x, const struct file_part *p)
 		x->asked--;
 		if (coming_take_list(c, p->data))
 			return 0;
-		coming_refuse(c, "what came is not what was offered");
+		coming_refuse(c, "the received data does not match the offer");
 		return P2P_ERR_CLOSED;
 	}
 	if (i >= c->count || c->pieces[i].state != ASKED || &c->sources[c->pieces[i].by] != x)

@@ -88,7 +88,8 @@ void coming_refuse(struct coming *c, const char *why)
 
 static void refuse_disk(struct coming *c, int err)
 {
-	coming_refuse(c, err == P2P_ERR_FULL ? "no room: a tenth of its disk stays free" : "its disk does not take it");
+	coming_refuse(c, err == P2P_ERR_FULL ? "not enough disk space: 10% of the recipient's disk must stay free"
+		: "the recipient cannot write it to disk");
 }
 
 /* ---- complete ---- */
@@ -194,7 +195,7 @@ void coming_fail(struct coming *c, int err)
 
 	log_debug("MESSAGE", "file_interrupted", kv_peer("peer_id", coming_sender(c)), kv_err("reason", err));
 	if (c->failures == FAILURES_MAX) {
-		coming_refuse(c, "it could not be fetched");
+		coming_refuse(c, "the download failed");
 		return;
 	}
 	source_close(&c->sources[0]);
@@ -263,7 +264,7 @@ static void on_written(void *arg)
 		c->spare = w;
 	}
 	if (err == P2P_ERR_MISMATCH) {
-		coming_refuse(c, "what came is not what was offered");
+		coming_refuse(c, "the received data does not match the offer");
 		return;
 	}
 	if (err) {

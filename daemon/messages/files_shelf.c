@@ -267,7 +267,7 @@ static void end_offer(struct taking_back *t, const struct letter_row *row, const
 
 	letters_mark(mail_letters(t->f->o.mail), &mark, NULL, NULL);
 	if (is_there)
-		files_answer(t->f, &m->id, &m->to, "its sender took it back");
+		files_answer(t->f, &m->id, &m->to, "the sender cancelled it");
 	t->offers = xrealloc(t->offers, (t->count + 1) * sizeof(*t->offers));
 	t->offers[t->count++] = (struct files_offer){m->id, m->to};
 }

@@ -19,9 +19,9 @@ static void check(struct store *s, struct job *j)
 	char found[200] = "";
 	int rc = db_check(&s->db, true, found, sizeof(found));
 
-	say(j, rc, "the database holds together");
+	say(j, rc, "the database passed the integrity check");
 	if (rc != SQLITE_OK)
-		snprintf(j->text, STORE_WHY_SIZE, "the database is damaged: %s", found);
+		snprintf(j->text, STORE_WHY_SIZE, "the database is corrupt: %s", found);
 }
 
 /* A copy that holds together at one instant, while the node goes on. */
@@ -64,7 +64,7 @@ static void backup(struct store *s, struct job *j)
 	}
 	if (access(j->path, F_OK) == 0) {
 		j->err = P2P_ERR_EXISTS;
-		snprintf(j->text, STORE_WHY_SIZE, "%.300s exists already", j->path);
+		snprintf(j->text, STORE_WHY_SIZE, "%.300s already exists", j->path);
 		return;
 	}
 	rc = copy_to(s, j->path);

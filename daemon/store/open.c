@@ -44,10 +44,10 @@ static int lock(struct store *s, char *why)
 	open_path(s, STORE_LOCK_NAME, path);
 	s->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (s->lock_fd < 0)
-		return fail(P2P_ERR_STORAGE, why, "%s cannot be opened: %s", path, strerror(errno));
+		return fail(P2P_ERR_STORAGE, why, "cannot open %s: %s", path, strerror(errno));
 	if (flock(s->lock_fd, LOCK_EX | LOCK_NB) != 0) {
 		n = (int)pread(s->lock_fd, pid, sizeof(pid) - 1, 0);
-		return fail(P2P_ERR_BUSY, why, "another p2posd (process %.*s) uses %s",
+		return fail(P2P_ERR_BUSY, why, "another p2posd (process %.*s) is using %s",
 			n > 0 ? (int)strcspn(pid, "\n") : 1, n > 0 ? pid : "?", s->dir);
 	}
 	n = snprintf(pid, sizeof(pid), "%d\n", getpid());
@@ -177,9 +177,8 @@ int open_database(struct store *s, struct schema_result *ret, char moved_to[256]
 		}
 		if (rc == SQLITE_OK)
 			(void)fail(0, why,
-				"%s/" STORE_DB_NAME " has schema %d and this program knows up to %d: "
-				"run the newer program, or move the file away and let the node join "
-				"again",
+				"%s/" STORE_DB_NAME " has schema version %d, but this p2posd supports only up to %d: "
+				"run a newer p2posd, or move the file away and join the cluster again",
 				s->dir, version, DB_SCHEMA_VERSION);
 		else
 			(void)fail(0, why, "%s/" STORE_DB_NAME " cannot be used: %s", s->dir,
@@ -276,7 +275,7 @@ static int open_files(struct store *s, struct store_start *st, char *why)
 		return err;
 	open_path(s, STORE_FLOOR_NAME, path);
 	if (floor_open(&s->floor, path) != 0)
-		return fail(P2P_ERR_STORAGE, why, "%s cannot be opened: %s", path, strerror(errno));
+		return fail(P2P_ERR_STORAGE, why, "cannot open %s: %s", path, strerror(errno));
 	err = open_database(s, &schema, st->moved_to, why);
 	if (err)
 		return err;
@@ -339,7 +338,7 @@ int store_open(const struct store_opts *opts, struct store **ret, struct store_s
 	if (!err)
 		err = open_files(s, &st, why);
 	if (!err && writer_start(s) != 0)
-		err = fail(P2P_ERR_STORAGE, why, "the writer thread cannot start");
+		err = fail(P2P_ERR_STORAGE, why, "cannot start the database writer thread");
 	if (err) {
 		store_start_deinit(&st);
 		close_files(s);

@@ -94,7 +94,7 @@ int store_take_original(const char *dir, const char *from, char why[STORE_WHY_SI
 	if (access(ours, F_OK) == 0)
 		return 0; /* taken over already, or the node has lived since */
 	if (is_in_use(db)) {
-		(void)snprintf(why, STORE_WHY_SIZE, "%.300s is in use: that node still runs", db);
+		(void)snprintf(why, STORE_WHY_SIZE, "%.300s is in use: stop that node first", db);
 		return P2P_ERR_BUSY;
 	}
 	/* The name that counts comes last: what is cut short before is done anew. */

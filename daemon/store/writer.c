@@ -83,8 +83,8 @@ static void tell_full(struct store *s, bool is_full)
 	s->figures.is_disk_full = is_full;
 	pthread_mutex_unlock(&s->mutex);
 	writer_news(s, is_full ? STORE_NEWS_DISK_FULL : STORE_NEWS_DISK_OK, NULL, 0,
-		is_full ? "the disk is full: history is not kept, membership still is"
-			: "there is room again: history goes on");
+		is_full ? "the disk is full: history is not recorded, but membership changes are still stored"
+			: "disk space is available again: history is being recorded");
 }
 
 /* Gives the reserve up so that a snapshot fits. */
@@ -117,7 +117,7 @@ static bool reopen(struct store *s)
 		return false;
 	if (*moved_to)
 		writer_news(s, STORE_NEWS_REPLACED, moved_to, 0,
-			"the database was damaged and moved aside; a new one has begun");
+			"the database was corrupt and has been moved aside; a new one was created");
 	return true;
 }
 
@@ -358,7 +358,7 @@ static void tell_dropped(struct store *s)
 	if (dropped == s->dropped_told)
 		return;
 	s->dropped_told = dropped;
-	writer_news(s, STORE_NEWS_DROPPED, NULL, dropped, "observations were lost");
+	writer_news(s, STORE_NEWS_DROPPED, NULL, dropped, "history records were dropped");
 }
 
 /* Carries the WAL into the database when nobody waits for us. */

@@ -11,97 +11,98 @@
 	X(BUILD_INFO, "p2pos_build_info", GAUGE, VERSION, REVISION, NONE,                          \
 		"Always 1; version and revision are labels")                                       \
 	X(NODE_STATE, "p2pos_node_state", GAUGE, STATE, NONE, NONE,                                \
-		"1 for the state the node is in")                                                  \
+		"1 for the node's current state, otherwise 0")                                     \
 	X(NODE_STATE_CHANGES, "p2pos_node_state_changes", COUNTER, FROM, TO, NONE,                 \
 		"State changes")                                                                   \
-	X(MEMBERS, "p2pos_members", GAUGE, NONE, NONE, NONE, "Members of the snapshot in force")   \
+	X(MEMBERS, "p2pos_members", GAUGE, NONE, NONE, NONE, "Members in the current snapshot")    \
 	X(MEMBERS_ONLINE, "p2pos_members_online", GAUGE, NONE, NONE, NONE,                         \
-		"Members online, this node too")                                                   \
+		"Members online, including this node")                                             \
 	X(MEMBERS_DRAINED, "p2pos_members_drained", GAUGE, NONE, NONE, NONE,                       \
-		"Members that are away after their operators drained them")                        \
+		"Members that are offline after being drained")                                    \
 	X(MEMBERS_PENDING, "p2pos_members_pending", GAUGE, NONE, NONE, NONE,                       \
-		"Peers that ask to join")                                                          \
+		"Pending join requests")                                                           \
 	X(MEMBERSHIP_ISSUED, "p2pos_membership_issued_timestamp_seconds", GAUGE, NONE, NONE, NONE, \
-		"When the snapshot in force was issued")                                           \
+		"Issue time of the current snapshot")                                              \
 	X(SNAPSHOTS, "p2pos_membership_snapshots", COUNTER, SOURCE, SNAP_RESULT, NONE,             \
-		"Snapshots seen")                                                                  \
+		"Snapshots processed, by source and result")                                       \
 	X(SNAPSHOT_REJECTS, "p2pos_membership_rejects", COUNTER, REJECT, NONE, NONE,               \
 		"Snapshots rejected, by reason")                                                   \
 	X(PROOF_EXPIRY, "p2pos_admin_proof_expiry_timestamp_seconds", GAUGE, NONE, NONE, NONE,     \
-		"When the admin proof behind the snapshot ends")                                   \
+		"Expiry time of the current snapshot's admin proof")                               \
 	X(HEARTBEATS_SENT, "p2pos_heartbeats_sent", COUNTER, SENT, NONE, NONE, "Heartbeats sent")  \
 	X(HEARTBEATS_RECEIVED, "p2pos_heartbeats_received", COUNTER, HB_RESULT, NONE, NONE,        \
 		"Heartbeats received")                                                             \
 	X(CONNECTIONS, "p2pos_connections", GAUGE, DIRECTION, TRANSPORT, NONE, "Open connections") \
 	X(CONNECTIONS_OPENED, "p2pos_connections_opened", COUNTER, DIRECTION, TRANSPORT, NONE,     \
-		"Connections that became ready")                                                   \
+		"Connections established")                                                         \
 	X(CONNECTIONS_CLOSED, "p2pos_connections_closed", COUNTER, CONN_REASON, NONE, NONE,        \
-		"Connections that ended, by reason")                                               \
+		"Connections closed, by reason")                                                   \
 	X(DIALS, "p2pos_dials", COUNTER, TRANSPORT, TRIED, NONE, "Addresses dialled")              \
 	X(PEERS_REJECTED, "p2pos_peers_rejected", COUNTER, CONN_REASON, NONE, NONE,                \
-		"Peers turned away, by reason")                                                    \
+		"Peers rejected, by reason")                                                       \
 	X(HANDSHAKE, "p2pos_handshake_duration_seconds", HISTOGRAM, TRANSPORT, NONE, NONE,         \
-		"From the first byte to a ready connection")                                       \
+		"Time from the first byte to an established connection")                           \
 	X(STREAMS, "p2pos_streams", GAUGE, DIRECTION, NONE, NONE, "Open streams")                  \
 	X(STREAMS_OPENED, "p2pos_streams_opened", COUNTER, PROTOCOL, DIRECTION, RESULT,            \
 		"Streams opened")                                                                  \
 	X(NETWORK_BYTES, "p2pos_network_bytes", COUNTER, TRANSPORT, DIRECTION, NONE,               \
-		"Bytes on the wire")                                                               \
+		"Bytes sent and received")                                                         \
 	X(QUIC_LOST, "p2pos_quic_packets_lost", COUNTER, NONE, NONE, NONE, "QUIC packets lost")    \
 	X(UDP_BUFFER, "p2pos_udp_receive_buffer_bytes", GAUGE, NONE, NONE, NONE,                   \
-		"UDP receive buffer that the kernel granted")                                      \
+		"UDP receive buffer size granted by the kernel")                                   \
 	X(UDP_ERRORS, "p2pos_udp_receive_errors", COUNTER, NONE, NONE, NONE,                       \
-		"UDP datagrams that were no QUIC, or for nobody here")                             \
-	X(PING_RTT, "p2pos_ping_rtt_seconds", HISTOGRAM, NONE, NONE, NONE, "Round trips measured") \
+		"UDP datagrams that were not QUIC or matched no connection")                       \
+	X(PING_RTT, "p2pos_ping_rtt_seconds", HISTOGRAM, NONE, NONE, NONE, "Ping round-trip time") \
 	X(RELAY_RESERVATIONS, "p2pos_relay_reservations", GAUGE, NONE, NONE, NONE,                 \
-		"Relay slots in use")                                                              \
-	X(HOLEPUNCH, "p2pos_holepunch", COUNTER, TRIED, NONE, NONE, "Hole punches tried")          \
+		"Relay reservations in use")                                                       \
+	X(HOLEPUNCH, "p2pos_holepunch", COUNTER, TRIED, NONE, NONE, "Hole punching attempts")      \
 	X(NAT_REACHABILITY, "p2pos_nat_reachability", GAUGE, REACH, NONE, NONE,                    \
-		"1 for the reachability found")                                                    \
-	X(DNS_LOOKUPS, "p2pos_dns_lookups", COUNTER, RESOLVER, TRIED, NONE, "DNS questions")       \
+		"1 for the detected reachability, otherwise 0")                                    \
+	X(DNS_LOOKUPS, "p2pos_dns_lookups", COUNTER, RESOLVER, TRIED, NONE, "DNS lookups")         \
 	X(DNS_DURATION, "p2pos_dns_lookup_duration_seconds", HISTOGRAM, NONE, NONE, NONE,          \
-		"DNS questions, time to the answer")                                               \
+		"DNS lookup duration")                                                             \
 	X(AUTOTLS_EXPIRY, "p2pos_autotls_certificate_expiry_timestamp_seconds", GAUGE, NONE, NONE, \
-		NONE, "When the certificate ends")                                                 \
-	X(AUTOTLS_ATTEMPTS, "p2pos_autotls_attempts", COUNTER, STEP, TRIED, NONE, "AutoTLS steps") \
-	X(RPC_REQUESTS, "p2pos_rpc_requests", COUNTER, METHOD, TRIED, NONE, "Control calls")       \
+		NONE, "Expiry time of the certificate")                                            \
+	X(AUTOTLS_ATTEMPTS, "p2pos_autotls_attempts", COUNTER, STEP, TRIED, NONE,                  \
+		"AutoTLS attempts, by step and result")                                            \
+	X(RPC_REQUESTS, "p2pos_rpc_requests", COUNTER, METHOD, TRIED, NONE, "RPC requests on the control socket") \
 	X(RPC_DURATION, "p2pos_rpc_request_duration_seconds", HISTOGRAM, METHOD, NONE, NONE,       \
-		"Control calls, time to the answer")                                               \
+		"RPC request duration")                                                            \
 	X(DB_WRITE, "p2pos_db_write_duration_seconds", HISTOGRAM, NONE, NONE, NONE,                \
 		"Transactions")                                                                    \
-	X(DB_ERRORS, "p2pos_db_errors", COUNTER, DB_REASON, NONE, NONE, "Failed database work")    \
+	X(DB_ERRORS, "p2pos_db_errors", COUNTER, DB_REASON, NONE, NONE, "Failed database operations") \
 	X(DB_SIZE, "p2pos_db_size_bytes", GAUGE, NONE, NONE, NONE, "Size of the database files")   \
 	X(UPDATE_AVAILABLE, "p2pos_update_available", GAUGE, NONE, NONE, NONE,                     \
-		"1 when a newer version may be installed")                                         \
+		"1 if a newer version is available")                                               \
 	X(UPDATE_CHECK, "p2pos_update_last_check_timestamp_seconds", GAUGE, NONE, NONE, NONE,      \
-		"When the release site last gave a manifest that holds")                           \
+		"Time of the last valid manifest from the release site")                           \
 	X(LEASES_HELD, "p2pos_leases_held", GAUGE, NONE, NONE, NONE, "Leases that this node holds") \
 	X(LEASES_WAITED, "p2pos_leases_waited", GAUGE, NONE, NONE, NONE,                           \
 		"Leases that this node waits for")                                                 \
 	X(LEASES_TAKEN, "p2pos_leases_taken", COUNTER, NONE, NONE, NONE,                           \
-		"Leases that this node came to hold")                                              \
+		"Leases acquired by this node")                                                    \
 	X(LEASES_LOST, "p2pos_leases_lost", COUNTER, NONE, NONE, NONE,                             \
-		"Leases that ran out because no majority renewed them")                            \
+		"Leases that expired because no quorum renewed them")                              \
 	X(HTTP_REQUESTS, "p2pos_http_requests", COUNTER, HTTP_RESULT, NONE, NONE,                  \
-		"Requests to http.listen that were answered")                                      \
+		"HTTP API requests answered")                                                      \
 	X(HTTP_READERS, "p2pos_http_readers", GAUGE, NONE, NONE, NONE,                             \
-		"Who reads events over HTTP")                                                      \
+		"Clients reading events over HTTP")                                                \
 	X(HTTP_SESSIONS, "p2pos_http_sessions", GAUGE, NONE, NONE, NONE,                           \
-		"Pairs of clients that meet at this node")                                         \
+		"Open relay sessions between HTTP clients")                                        \
 	X(HTTP_RELAYED, "p2pos_http_relayed_bytes", COUNTER, NONE, NONE, NONE,                     \
-		"Bytes from one of them to the other")                                             \
+		"Bytes relayed between HTTP clients")                                              \
 	X(LOOP_LAG, "p2pos_event_loop_lag_seconds", HISTOGRAM, NONE, NONE, NONE,                   \
-		"How late the loop runs its timers")                                               \
-	X(LOG_MESSAGES, "p2pos_log_messages", COUNTER, LEVEL, NONE, NONE, "Log lines printed")     \
+		"Delay of event loop timers")                                                      \
+	X(LOG_MESSAGES, "p2pos_log_messages", COUNTER, LEVEL, NONE, NONE, "Log lines written")     \
 	X(LOG_SUPPRESSED, "p2pos_log_suppressed", COUNTER, NONE, NONE, NONE,                       \
-		"Log lines held back by the flood rule")                                           \
+		"Log lines suppressed by rate limiting")                                           \
 	X(LOG_LOST, "p2pos_log_lost", COUNTER, NONE, NONE, NONE,                                   \
-		"Log lines that the sink did not take")                                            \
-	X(CPU, "process_cpu_seconds", COUNTER, NONE, NONE, NONE, "User and system time")           \
+		"Log lines dropped because the output did not accept them")                        \
+	X(CPU, "process_cpu_seconds", COUNTER, NONE, NONE, NONE, "User and system CPU time")       \
 	X(RSS, "process_resident_memory_bytes", GAUGE, NONE, NONE, NONE, "Resident memory")        \
-	X(FDS, "process_open_fds", GAUGE, NONE, NONE, NONE, "Open files")                          \
-	X(FDS_MAX, "process_max_fds", GAUGE, NONE, NONE, NONE, "Limit of open files")              \
-	X(START, "process_start_time_seconds", GAUGE, NONE, NONE, NONE, "When the process started")
+	X(FDS, "process_open_fds", GAUGE, NONE, NONE, NONE, "Open file descriptors")               \
+	X(FDS_MAX, "process_max_fds", GAUGE, NONE, NONE, NONE, "Maximum number of open file descriptors") \
+	X(START, "process_start_time_seconds", GAUGE, NONE, NONE, NONE, "Start time of the process")
 
 enum metric {
 #define X(id, name, kind, l1, l2, l3, help) M_##id,

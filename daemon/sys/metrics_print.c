@@ -176,7 +176,7 @@ static void put_members(struct print *p)
 
 	if (!member_count)
 		return;
-	put_head(p, name, METRIC_GAUGE, "When a member was last seen");
+	put_head(p, name, METRIC_GAUGE, "Time when a member was last seen");
 	for (size_t i = 0; i < member_count; i++) {
 		bool any = false;
 

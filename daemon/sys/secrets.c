@@ -53,8 +53,8 @@ static int take_text(struct bytes text, const char *where, enum node_key_source 
 
 	if (plain_word(text, &text) || key_private_parse_text(text, &pair) != 0)
 		return fail(why,
-			"%s holds no valid Ed25519 node key (base64 of the libp2p form); it is never "
-			"replaced by a new one, restore it or move it away",
+			"%s does not contain a valid Ed25519 node key (libp2p format, base64); p2posd never "
+			"overwrites it, so restore it or move it away",
 			where);
 	hold(ret, &pair, source);
 	key_pair_deinit(&pair);
@@ -66,7 +66,7 @@ static int check_file(const char *path, const struct file_info *info, char *why)
 	if (info->owner != geteuid() && info->owner != 0)
 		return fail(why, "%s belongs to another user; run: chown $(id -un) %s", path, path);
 	if (info->mode & 077)
-		return fail(why, "%s can be read by others; run: chmod 600 %s", path, path);
+		return fail(why, "%s is accessible to other users; run: chmod 600 %s", path, path);
 	return 0;
 }
 
@@ -81,9 +81,9 @@ static int load_file(const char *path, enum node_key_source source, bool is_cred
 	if (err == P2P_ERR_NOT_FOUND)
 		return err;
 	if (err == P2P_ERR_MISMATCH)
-		err = fail(why, "%s is a symbolic link; a key must be a file of its own", path);
+		err = fail(why, "%s is a symbolic link; the key must be a regular file", path);
 	else if (err)
-		err = fail(why, "%s cannot be read: %s", path, err_text(err));
+		err = fail(why, "cannot read %s: %s", path, err_text(err));
 	/* systemd made the credential for us alone; its mode and owner are systemd's business. */
 	if (!err && !is_credential)
 		err = check_file(path, &info, why);
@@ -112,7 +112,7 @@ static int create(const char *path, struct rng *rng, struct node_key *ret, char 
 	if (err == P2P_ERR_EXISTS) /* somebody was faster: that one counts */
 		return load_file(path, NODE_KEY_FILE, false, ret, why);
 	if (err) {
-		(void)fail(why, "%s cannot be written: %s", path, err_text(err));
+		(void)fail(why, "cannot write %s: %s", path, err_text(err));
 		return P2P_ERR_IO;
 	}
 	return 0;
@@ -136,7 +136,7 @@ static int load(const struct secrets_opts *o, struct rng *rng, struct node_key *
 			return err;
 	}
 	if (o->config_key && *o->config_key)
-		return take_text(bytes_str(o->config_key), "node_private_key of the configuration",
+		return take_text(bytes_str(o->config_key), "node_private_key in the configuration",
 			NODE_KEY_CONFIG, ret, why);
 	if (!join_path(path, o->data_dir, KEY_FILE_NAME))
 		return fail(why, "the path of %s is too long", KEY_FILE_NAME);
@@ -151,7 +151,7 @@ int secrets_load_node_key(const struct secrets_opts *opts, struct rng *rng, stru
 	int err;
 
 	if (sodium_init() < 0) {
-		(void)fail(why, "libsodium cannot start");
+		(void)fail(why, "libsodium initialisation failed");
 		return P2P_ERR_IO;
 	}
 	err = load(opts, rng, &fresh, why);

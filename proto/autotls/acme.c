@@ -19,16 +19,16 @@ static const struct json_limits limits = {64 * 1024, 1024, 8192};
 static void fail(struct acme *a, const char *why)
 {
 	static const char *const steps[] = {
-		[ACME_DIRECTORY] = "the directory of the certificate authority",
-		[ACME_NONCE] = "a nonce of the certificate authority",
-		[ACME_ACCOUNT] = "an account at the certificate authority",
-		[ACME_ORDER] = "the order at the certificate authority",
-		[ACME_AUTHORIZATION] = "the authority's question for the name",
-		[ACME_RESPONSE] = "the authority's look at the name",
-		[ACME_VALIDATION] = "the authority's look at the name",
-		[ACME_FINALIZATION] = "the request for the certificate",
-		[ACME_ISSUE] = "the signature of the certificate",
-		[ACME_DOWNLOAD] = "the download of the certificate",
+		[ACME_DIRECTORY] = "fetching the ACME directory",
+		[ACME_NONCE] = "fetching an ACME nonce",
+		[ACME_ACCOUNT] = "creating the ACME account",
+		[ACME_ORDER] = "creating the ACME order",
+		[ACME_AUTHORIZATION] = "fetching the DNS challenge",
+		[ACME_RESPONSE] = "validating the DNS challenge",
+		[ACME_VALIDATION] = "validating the DNS challenge",
+		[ACME_FINALIZATION] = "submitting the certificate request",
+		[ACME_ISSUE] = "waiting for the certificate to be issued",
+		[ACME_DOWNLOAD] = "downloading the certificate",
 	};
 
 	a->state = ACME_FAILED;
@@ -89,7 +89,7 @@ static bool take_url(struct acme *a, enum acme_url which, const json_t *o, const
 
 	if (message_text(o, key, ACME_URL_SIZE - 1, &text) == 0 && keep_url(a, which, text))
 		return true;
-	fail(a, "its answer lacks an address");
+	fail(a, "the response lacks a required URL");
 	return false;
 }
 
@@ -99,7 +99,7 @@ static bool take_location(struct acme *a, enum acme_url which, const struct http
 
 	if (f && keep_url(a, which, f->value))
 		return true;
-	fail(a, "its answer lacks an address");
+	fail(a, "the response lacks a required URL");
 	return false;
 }
 
@@ -134,7 +134,7 @@ static void take_order(struct acme *a, const struct http1_head *h, const json_t 
 	if (json_is_string(first) && keep_url(a, ACME_URL_AUTHORIZATION, bytes_str(json_string_value(first))))
 		go(a, ACME_AUTHORIZATION);
 	else
-		fail(a, "its answer lacks an address");
+		fail(a, "the response lacks a required URL");
 }
 
 /* The challenge that we can meet; NULL when there is none. */
@@ -162,13 +162,13 @@ static void take_authorization(struct acme *a, const struct http1_head *h, const
 		return;
 	}
 	if (!challenge || message_text(challenge, "token", 256, &token) || !token.len) {
-		fail(a, "it does not take a TXT record for an answer");
+		fail(a, "the CA does not offer the dns-01 challenge");
 		return;
 	}
 	if (!take_url(a, ACME_URL_CHALLENGE, challenge, "url"))
 		return;
 	if (jws_thumbprint(a->o.account, thumbprint)) {
-		fail(a, "the account's key is of no use");
+		fail(a, "the account key is invalid");
 		return;
 	}
 	jws_dns01(token, thumbprint, a->value);
@@ -192,7 +192,7 @@ static void wait(struct acme *a, const struct http1_head *h, mono_t now)
 	a->poll_ms *= 2;
 	a->until = mono_add_ms(now, ms);
 	if (mono_before(a->give_up, a->until))
-		fail(a, "it has not decided within three minutes");
+		fail(a, "the CA did not finish within three minutes");
 	else
 		a->state = ACME_WAITS;
 }
@@ -206,7 +206,7 @@ static void take_validation(struct acme *a, const struct http1_head *h, const js
 	else if (is_status(o, "pending") || is_status(o, "processing"))
 		wait(a, h, now);
 	else
-		fail_quoting(a, json_object_get(challenge, "error"), "it does not accept the record");
+		fail_quoting(a, json_object_get(challenge, "error"), "the CA rejected the TXT record");
 }
 
 static void take_issue(struct acme *a, const struct http1_head *h, const json_t *o, mono_t now)
@@ -217,7 +217,7 @@ static void take_issue(struct acme *a, const struct http1_head *h, const json_t 
 	} else if (is_status(o, "processing") || is_status(o, "ready")) {
 		wait(a, h, now);
 	} else {
-		fail_quoting(a, json_object_get(o, "error"), "it refuses");
+		fail_quoting(a, json_object_get(o, "error"), "the CA rejected the request");
 	}
 }
 
@@ -225,7 +225,7 @@ static void take_chain(struct acme *a, struct bytes pem)
 {
 	buf_reset(&a->chain);
 	if (buf_put(&a->chain, pem) || !pem.len)
-		fail(a, "there is none in its answer");
+		fail(a, "the response is empty");
 	else
 		a->state = ACME_DONE;
 }
@@ -301,9 +301,9 @@ void acme_answer(struct acme *a, const struct web_answer *answer, mono_t now)
 		if (a->nonce[0])
 			go(a, ACME_ACCOUNT);
 		else
-			fail(a, "there is none in its answer");
+			fail(a, "the response is empty");
 	} else if (message_load(answer->body, &limits, &o)) {
-		fail(a, "its answer is not the JSON that belongs there");
+		fail(a, "the response is not the expected JSON");
 	} else {
 		take(a, answer->head, o, now);
 		json_decref(o);
@@ -407,7 +407,7 @@ void acme_init(struct acme *a, const struct acme_opts *opts)
 {
 	*a = (struct acme){.o = *opts, .chain = BUF_WITH_MAX(WEB_PEM_BYTES_MAX)};
 	if (!keep_url(a, ACME_URL_DIRECTORY, bytes_str(opts->directory)))
-		fail(a, "its address is no URL that begins with https://");
+		fail(a, "the URL must start with https://");
 }
 
 void acme_deinit(struct acme *a)

@@ -25,7 +25,7 @@ void broker_init(struct broker *b, const struct broker_opts *opts)
 		len--;
 	if (len + sizeof(PATH) > sizeof(b->url) || url_parse(bytes_of(opts->url, len), &url) ||
 		!text_copy(b->host, sizeof(b->host), url.authority)) {
-		fail(b, "the broker", "its address is no URL that begins with https://");
+		fail(b, "the broker", "the URL must start with https://");
 		return;
 	}
 	(void)snprintf(b->url, sizeof(b->url), "%.*s" PATH, (int)len, opts->url);
@@ -97,7 +97,7 @@ static void refused(struct broker *b, const struct web_answer *a)
 	web_answer_quote(&text, each.len ? each : is_dial ? said : a->body, QUOTE_MAX);
 	if (!text.len)
 		(void)buf_printf(&text, "HTTP status %u", a->head->status);
-	fail(b, is_dial ? "the broker could not dial this node" : "the broker refuses", buf_cstr(&text));
+	fail(b, is_dial ? "the broker could not dial this node" : "the broker rejected the request", buf_cstr(&text));
 	buf_deinit(&text);
 }
 
@@ -115,7 +115,7 @@ void broker_answer(struct broker *b, const struct web_answer *a)
 	if (err == P2P_ERR_AGAIN)
 		return;
 	if (err)
-		fail(b, "the broker does not agree with us on who is who", err_text(err));
+		fail(b, "peer ID authentication with the broker failed", err_text(err));
 	else if (a->head->status == 200 && was_asked)
 		b->state = BROKER_DONE;
 	else

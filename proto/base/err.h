@@ -9,30 +9,30 @@
 
 #define P2P_ERR_LIST(X)                                                                            \
 	X(INVALID, "invalid", "malformed value")                                                   \
-	X(TRUNCATED, "truncated", "ends too early")                                                \
-	X(TOO_LARGE, "too_large", "over its limit")                                                \
-	X(PROTOCOL, "protocol", "the peer broke the protocol")                                     \
+	X(TRUNCATED, "truncated", "truncated data")                                                \
+	X(TOO_LARGE, "too_large", "size limit exceeded")                                           \
+	X(PROTOCOL, "protocol", "protocol violation by the peer")                                  \
 	X(UNSUPPORTED, "unsupported", "not supported")                                             \
-	X(SIGNATURE, "signature", "the signature does not verify")                                 \
-	X(MISMATCH, "mismatch", "not the one that was expected")                                   \
+	X(SIGNATURE, "signature", "invalid signature")                                             \
+	X(MISMATCH, "mismatch", "does not match the expected value")                               \
 	X(NOT_FOUND, "not_found", "not found")                                                     \
-	X(EXISTS, "exists", "exists already")                                                      \
-	X(FULL, "full", "no room left")                                                            \
+	X(EXISTS, "exists", "already exists")                                                      \
+	X(FULL, "full", "no space left")                                                           \
 	X(CLOSED, "closed", "closed")                                                              \
 	X(RESET, "reset", "reset by the peer")                                                     \
-	X(TIMEOUT, "timeout", "no answer in time")                                                 \
-	X(AGAIN, "again", "not now, try again")                                                    \
+	X(TIMEOUT, "timeout", "timed out")                                                         \
+	X(AGAIN, "again", "temporarily unavailable")                                               \
 	X(CRYPTO, "crypto", "a cryptographic check failed")                                        \
-	X(JSON, "json", "not the JSON that is allowed here")                                       \
-	X(STALE, "stale", "older than what is held")                                               \
+	X(JSON, "json", "invalid or unexpected JSON")                                              \
+	X(STALE, "stale", "older than the current version")                                        \
 	X(FUTURE, "future", "too far in the future")                                               \
 	X(REFUSED, "refused", "refused")                                                           \
 	X(UNREACHABLE, "unreachable", "not reachable")                                             \
 	X(DENIED, "denied", "permission denied")                                                   \
 	X(BUSY, "busy", "in use")                                                                  \
 	X(CONFIG, "config", "the configuration is invalid")                                        \
-	X(STORAGE, "storage", "the database failed")                                               \
-	X(IO, "io", "input or output failed")
+	X(STORAGE, "storage", "database error")                                                    \
+	X(IO, "io", "input/output error")
 
 enum p2p_err_index {
 #define X(id, name, text) P2P_ERR_INDEX_##id,

@@ -12,7 +12,7 @@
 void mem_is_out(void)
 {
 	/* stdio may allocate; write(2) does not. Nothing can be done if it fails. */
-	static const char line[] = "p2pos: out of memory, ending\n";
+	static const char line[] = "p2pos: out of memory, exiting\n";
 	ssize_t ignored = write(STDERR_FILENO, line, sizeof(line) - 1);
 
 	(void)ignored;

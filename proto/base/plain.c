@@ -77,9 +77,9 @@ static int check_lines(struct bytes in, struct plain_flaw *ret_flaw)
 		struct bytes one = bytes_head(in, end ? (size_t)(end - in.at) + 1 : in.len);
 
 		if (memchr(one.at, 0, one.len))
-			return flawed(ret_flaw, "holds a zero byte and is no text", line);
+			return flawed(ret_flaw, "contains a NUL byte and is not a text file", line);
 		if (!text_is_utf8(one))
-			return flawed(ret_flaw, "is in another encoding than UTF-8, as Latin-1 or Windows-1252", line);
+			return flawed(ret_flaw, "is not UTF-8 (it may be Latin-1 or Windows-1252)", line);
 		in = bytes_from(in, one.len);
 	}
 	return 0;
@@ -91,7 +91,7 @@ int plain_text(struct bytes in, struct bytes *ret, struct plain_flaw *ret_flaw)
 	int err;
 
 	if (is_utf16(in))
-		return flawed(ret_flaw, "is in UTF-16, not in UTF-8", 0);
+		return flawed(ret_flaw, "is encoded in UTF-16 instead of UTF-8", 0);
 	err = check_lines(in, ret_flaw);
 	if (err)
 		return err;

@@ -150,8 +150,7 @@ void core_stored(struct core *c, uint64_t token, bool ok, wall_t wall, mono_t no
 		j = m->storing;
 		m->storing = NULL;
 		news_alert(c, "storage_failed", NULL,
-			"a new membership list was not stored, and is "
-			"not in force");
+			"a new membership snapshot could not be stored and was not applied");
 		answer_all(c, j, SNAPSHOT_OK, STORE_FAILED);
 	} else {
 		j = members_commit(m, &old, wall);
@@ -182,7 +181,7 @@ static void tell_conflict(struct core *c, const struct snapshot *one, const stru
 	if (evidence_print(&n->bytes, one, other))
 		buf_reset(&n->bytes); /* two lists of a megabyte each: the alert has to do */
 	news_alert(c, "equivocation", &loser->issuer,
-		"two valid lists were issued for %s, one of them by %s; all nodes keep the same "
+		"two valid snapshots have the same issue time %s, one of them signed by %s; all nodes choose the same "
 		"one",
 		rfc3339_text(loser->issued_at, at), peer_id_text(&loser->issuer, id));
 }
@@ -335,7 +334,7 @@ static void blame(struct core *c, struct link *from, enum snapshot_reason reason
 			     reason != SNAPSHOT_RESET))
 		return;
 	note_forged(from, now);
-	news_alert(c, "bad_signature", &from->peer->id, "it sent a list that does not verify: %s",
+	news_alert(c, "bad_signature", &from->peer->id, "the peer sent a snapshot that failed verification: %s",
 		snapshot_reason_text(reason));
 }
 
@@ -370,7 +369,7 @@ static int check(struct core *c, const struct snapshot *s, enum snapshot_source 
 		char at[RFC3339_SIZE];
 
 		news_alert(c, "snapshot_from_future", &s->issuer,
-			"a list is dated %s, more than 5 minutes ahead of this clock",
+			"a snapshot is dated %s, more than 5 minutes ahead of this node's clock",
 			rfc3339_text(s->issued_at, at));
 	}
 	return err;

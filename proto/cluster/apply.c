@@ -114,9 +114,7 @@ static void tell(struct core *c, struct diff *d)
 		.removed = d->removed};
 	if (m->held.odd_count)
 		news_alert(c, "member_invalid", NULL,
-			"%zu of the %zu entries of the membership list can never be online: no "
-			"peer ID, "
-			"or one that is listed twice",
+			"%zu of the %zu membership entries can never be online: they are invalid or duplicate peer IDs",
 			m->held.odd_count, m->held.member_count);
 }
 
@@ -130,7 +128,8 @@ static void tell_revoked(struct core *c, const struct snapshot *old)
 	for (size_t i = 0; m->held_source != SNAPSHOT_STORED && reset_revoked_at(&m->held.reset, i, &admin); i++)
 		if (!reset_is_revoked(&old->reset, &admin))
 			news_alert(c, "admin_revoked", &admin,
-				"%s may change the list no more: the system key ended that", peer_id_text(&admin, id));
+				"admin %s was revoked with the system key and can no longer change the membership",
+				peer_id_text(&admin, id));
 }
 
 static void note_removal_of_self(struct core *c)

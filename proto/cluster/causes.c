@@ -13,195 +13,199 @@
 
 static const struct cause causes[CAUSE_COUNT] = {
 	[CAUSE_DISK_FULL] = {.word = "disk_full",
-		.text = "the disk of the data directory is full: history is not recorded any more",
-		.fix = "make room on that file system; the node goes on by itself"},
+		.text = "the disk of the data directory is full: history is no longer recorded",
+		.fix = "free up space on that file system; the node recovers automatically"},
 	[CAUSE_NO_DESCRIPTORS] = {.word = "no_descriptors",
-		.text = "this process ran out of file descriptors: new connections were turned away",
-		.fix = "raise LimitNOFILE= of the unit, or lower limits.connections"},
+		.text = "p2posd ran out of file descriptors and rejected new connections",
+		.fix = "raise LimitNOFILE= in the systemd unit, or lower limits.connections"},
 	[CAUSE_REMOVED] = {.word = "removed",
 		.against = SIGN_CONFIGURED,
-		.text = "an admin has removed this node: the list issued at %t by %q does not name it any more",
-		.fix = "if that was a mistake, on a member: p2posctl member add %p --admin-key @admin.key"},
+		.text = "an admin has removed this node: it is not in the snapshot issued at %t by %q",
+		.fix = "to add it back, run on a member: p2posctl member add %p --admin-key @admin.key"},
 	[CAUSE_IDENTITY_CONFLICT] = {.word = "identity_conflict",
-		.text = "two nodes use one key: %s",
-		.fix = "stop one of them and give it a key of its own: move node.key away, then join again"},
+		.text = "two nodes use the same key: %s",
+		.fix = "stop one of them and give it a new key: move its node.key away, then join again"},
 	[CAUSE_EQUIVOCATION] = {.word = "equivocation",
-		.text = "an admin signed two different lists for one instant (equivocation): %s",
-		.fix = "find out who holds that admin key; to replace it: p2posctl admin rotate @admin.proof --system-key @system.key --out DIR"},
+		.text = "an admin signed two different snapshots with the same issue time (equivocation): %s",
+		.fix = "find out who has that admin key; to replace the key: p2posctl admin rotate @admin.proof "
+		       "--system-key @system.key --out DIR"},
 	[CAUSE_CLOCK_BEHIND] = {.word = "clock_skew",
-		.text = "this node's clock is %s s behind the others'",
-		.fix = "to synchronise it: timedatectl set-ntp true; how far it is off: chronyc tracking"},
+		.text = "this node's clock is %s s behind the other members",
+		.fix = "enable time synchronisation: timedatectl set-ntp true; check the offset: chronyc tracking"},
 	[CAUSE_CLOCK_AHEAD] = {.word = "clock_skew",
-		.text = "this node's clock is %s s ahead of the others'",
-		.fix = "to synchronise it: timedatectl set-ntp true; how far it is off: chronyc tracking"},
+		.text = "this node's clock is %s s ahead of the other members",
+		.fix = "enable time synchronisation: timedatectl set-ntp true; check the offset: chronyc tracking"},
 
 	/* A list that this node has verified proves its own cluster id and system key: then it is the other
 	 * one who is wrong. */
 	[CAUSE_WRONG_CLUSTER_ID] = {.word = "wrong_cluster_id",
 		.against = SIGN_CONFIGURED,
-		.text = "others offer a list of the cluster \"%s\", and cluster_id of this node is \"%q\"",
-		.fix = "correct cluster_id in the configuration, or init_connections if this is the wrong cluster"},
+		.text = "other nodes offer a snapshot for cluster \"%s\", but this node's cluster_id is \"%q\"",
+		.fix = "correct cluster_id in the configuration, or correct init_connections if it points to the "
+		       "wrong cluster"},
 	[CAUSE_WRONG_SYSTEM_KEY] = {.word = "wrong_system_key",
 		.against = SIGN_CONFIGURED,
-		.text = "the list that others offer does not verify with system_pubkey of this node: the key is "
-			"that of another cluster, or the list is forged",
-		.fix = "compare system_pubkey with that of a member: p2posctl config get system_pubkey"},
+		.text = "the snapshot from other nodes fails verification with this node's system_pubkey: the key "
+			"belongs to another cluster, or the snapshot is forged",
+		.fix = "compare system_pubkey on this node and on a member: p2posctl config get system_pubkey"},
 	[CAUSE_SNAPSHOT_FROM_FUTURE] = {.word = "snapshot_from_future",
-		.text = "a list was refused because it is dated in the future: %t, and it is %u here",
-		.fix = "set the clock right where it was signed, or here; then put that list out of force: "
-			"p2posctl member recover --force --system-key @system.key --admin-key @admin.key"},
+		.text = "a snapshot was rejected because it is dated in the future: it was issued at %t, and the "
+			"local time is %u",
+		.fix = "correct the clock on the signing host or on this one; then supersede that snapshot: p2posctl "
+		       "member recover --force --system-key @system.key --admin-key @admin.key"},
 	[CAUSE_PROOF_BEGINS_LATER] = {.word = "proof_not_yet_valid",
-		.text = "a list was refused because its admin proof is not valid yet: it begins at %t",
-		.fix = "sign again after that, or with a proof that is valid now"},
+		.text = "a snapshot was rejected because its admin proof is not valid yet: it is valid from %t",
+		.fix = "sign again after that time, or sign with a proof that is valid now"},
 	[CAUSE_PROOF_WAS_OVER] = {.word = "proof_expired",
-		.text = "a list was refused because its admin proof has expired at %t",
-		.fix = "to renew it: p2posctl admin proof renew @admin.proof --system-key @system.key "
-		       "--out admin.proof; "
-		       "to put the list under it: p2posctl member rollback 0 --admin-key @admin.key"},
+		.text = "a snapshot was rejected because its admin proof expired at %t",
+		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
+		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
+		       "@admin.key"},
 	[CAUSE_SIGNED_TOO_EARLY] = {.word = "proof_not_yet_valid",
-		.text = "a list was refused because its admin proof was not valid yet when it was signed: it "
-			"begins at %t",
-		.fix = "sign again after that, or with a proof that is valid now"},
+		.text = "a snapshot was rejected because its admin proof was not valid yet when it was signed: it is "
+			"valid from %t",
+		.fix = "sign again after that time, or sign with a proof that is valid now"},
 	[CAUSE_SIGNED_TOO_LATE] = {.word = "proof_expired",
-		.text = "a list was refused because its admin proof had expired at %t when it was signed",
-		.fix = "to renew it: p2posctl admin proof renew @admin.proof --system-key @system.key "
-		       "--out admin.proof; "
-		       "to put the list under it: p2posctl member rollback 0 --admin-key @admin.key"},
-	[CAUSE_LIST_REFUSED] = {.word = "list_refused", .text = "a list was refused: %s"},
+		.text = "a snapshot was rejected because it was signed after its admin proof expired at %t",
+		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
+		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
+		       "@admin.key"},
+	[CAUSE_LIST_REFUSED] = {.word = "list_refused", .text = "a snapshot was rejected: %s"},
 	[CAUSE_PROOF_EXPIRED] = {.word = "proof_expired",
-		.text = "the admin proof behind the list has expired at %t; the members stay, and nobody can "
-			"change them with it",
-		.fix = "to renew it: p2posctl admin proof renew @admin.proof --system-key @system.key "
-		       "--out admin.proof; "
-		       "to put the list under it: p2posctl member rollback 0 --admin-key @admin.key"},
+		.text = "the admin proof of the current snapshot expired at %t: the membership stays valid, but this "
+			"proof can no longer sign changes",
+		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
+		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
+		       "@admin.key"},
 	[CAUSE_PROOF_NOT_YET_VALID] = {.word = "proof_not_yet_valid",
-		.text = "the admin proof behind the list is not valid yet: it begins at %t",
-		.fix = "check the clock of this machine and of the one that signed"},
+		.text = "the admin proof of the current snapshot is not valid yet: it is valid from %t",
+		.fix = "check the clocks of this host and of the signing host"},
 
 	[CAUSE_OTHER_PEER_ID] = {.word = "other_peer_id",
 		.against = INSIDE,
-		.text = "another peer id answers at %a than %p, which the configuration or DNS names there",
-		.fix = "correct the /p2p/ID of that address in init_connections or in the TXT record"},
+		.text = "the node at %a has a different peer ID than %p, which the configuration or DNS specifies",
+		.fix = "correct the /p2p/ID part of that address in init_connections or in the TXT record"},
 	[CAUSE_DNS_FAILED] = {.word = "dns_failed",
 		.against = INSIDE,
-		.text = "DNS gives no answer for %a (%s), and this node finds the cluster by that name",
-		.fix = "check dns.servers and /etc/resolv.conf: p2posctl bootstrap resolve %a"},
+		.text = "the DNS lookup of bootstrap name %a failed (%s)",
+		.fix = "check dns.servers and /etc/resolv.conf, then test the lookup: p2posctl bootstrap resolve %a"},
 	[CAUSE_NO_BOOTSTRAP] = {.word = "no_bootstrap",
 		.against = INSIDE | SIGN_BEGINS,
-		.text = "no bootstrap is configured: init_connections is empty and no other node is known",
-		.fix = "to learn where others are: p2posctl join STRING; then: p2posctl node reload"},
+		.text = "no bootstrap address is configured: init_connections is empty and no other node is known",
+		.fix = "add the cluster's addresses from a join string: p2posctl join STRING; then reload: p2posctl "
+		       "node reload"},
 	[CAUSE_DNS_HOST] = {.word = "dns_host",
 		.signs = SIGN_FROM_HOST,
 		.against = INSIDE,
-		.text = "%q has no TXT record that names a node, and at %a, the address of that host, %s",
-		.fix = "start p2posd there, or name the port where it listens in init_connections: "
+		.text = "%q has no TXT record with a node address, and connecting to the host itself at %a failed: %s",
+		.fix = "start p2posd on that host, or specify its port in init_connections: "
 		       "{\"type\":\"multiaddr\",\"address\":\"/dns/%q/tcp/PORT\"}"},
 	/* A node that restarts is away for some seconds too; its record is right all the same. */
 	[CAUSE_STALE_DNS] = {.word = "stale_dns",
 		.signs = SIGN_FROM_DNS | SIGN_AGAIN,
 		.against = INSIDE,
-		.text = "the TXT record in DNS seems to be stale: it names %a, where %s",
-		.fix = "correct the record, or start the node that it names"},
+		.text = "the TXT record in DNS seems to be stale: connecting to its address %a failed: %s",
+		.fix = "correct the record, or start the node that it points to"},
 	[CAUSE_ENTRY_FROZEN] = {.word = "frozen",
 		.signs = SIGN_STUCK,
 		.against = INSIDE,
-		.text = "p2posd does not answer at the bootstrap address %a, though somebody takes connections there",
-		.fix = "start it there, or name another node in init_connections"},
+		.text = "p2posd does not respond at the bootstrap address %a, although the port accepts connections",
+		.fix = "start p2posd on that host, or add another node to init_connections"},
 	[CAUSE_ENTRY_DOWN] = {.word = "peer_down",
 		.signs = SIGN_REFUSED,
 		.against = INSIDE,
-		.text = "p2posd does not answer at the bootstrap address %a: nobody listens there",
-		.fix = "start it there, or name another node in init_connections"},
+		.text = "p2posd does not respond at the bootstrap address %a: connection refused",
+		.fix = "start p2posd on that host, or add another node to init_connections"},
 	[CAUSE_ENTRY_FIREWALLED] = {.word = "firewalled",
 		.signs = SIGN_NO_REPLY | SIGN_AGAIN,
 		.against = INSIDE,
-		.text = "no packet comes back from the bootstrap address %a: a firewall drops TCP, or nobody is there",
-		.fix = "is that machine up, and its port open: p2posctl peer trace %a"},
+		.text = "no reply from the bootstrap address %a: a firewall drops TCP, or the host is down",
+		.fix = "check that the host is up and the port is open: p2posctl peer trace %a"},
 	[CAUSE_ENTRY_AWAY] = {.word = "away",
 		.signs = SIGN_NO_ROUTE,
 		.against = INSIDE,
-		.text = "there is no machine at the bootstrap address %a at the moment",
-		.fix = "start it there, or name another node in init_connections"},
+		.text = "the host at the bootstrap address %a is unreachable",
+		.fix = "start p2posd on that host, or add another node to init_connections"},
 
 	[CAUSE_KEEPS_ENDING] = {.word = "keeps_ending",
 		.signs = SIGN_ENDS,
 		.against = SIGN_STEADY,
-		.text = "p2posd at %p%m keeps ending: %n times within %s, and never by a stop",
-		.fix = "look there why it ends: journalctl -u p2posd -n 30"},
+		.text = "p2posd on %p%m keeps crashing: it exited %n times within %s without a clean shutdown",
+		.fix = "check the log on that host: journalctl -u p2posd -n 30"},
 	[CAUSE_MTU_HOLE] = {.word = "mtu_hole",
 		.signs = SIGN_LISTS_LOST,
 		.against = NO_HOLE,
-		.text = "connections to %p%m come up and fall silent as soon as the list of members is on its way: "
-			"small packets arrive and large ones are lost, as in an MTU hole",
-		.fix = "let ICMP \"fragmentation needed\" through; else lower the MTU of the interface: ip link set dev "
-		       "IF mtu 1280"},
+		.text = "connections to %p%m stall as soon as the membership snapshot is sent: small packets arrive "
+			"but large packets are lost, which indicates an MTU black hole",
+		.fix = "allow ICMP \"fragmentation needed\" along the path; otherwise lower the MTU of the "
+		       "interface: ip link set dev IF mtu 1280"},
 	[CAUSE_PATH_CUT] = {.word = "path_cut",
 		.signs = SIGN_LIVES | SIGN_NO_REPLY,
 		.against = SIGN_LINKED,
-		.text = "the path between this node and %p%m is cut in one direction or both: others prove that it "
-			"lives, and nothing of it arrives here",
-		.fix = "compare firewalls and routes of both machines: p2posctl peer trace %a"},
+		.text = "the network path between this node and %p%m is broken in one or both directions: other "
+			"members confirm that it is alive, but its packets do not arrive here",
+		.fix = "compare the firewall rules and routes of both hosts: p2posctl peer trace %a"},
 	[CAUSE_MOVED] = {.word = "moved",
 		.signs = SIGN_LIVES | SIGN_NO_ROUTE,
 		.against = SIGN_LINKED,
-		.text = "others prove that %p%m lives, and there is no machine at %a: it has another address, or a "
-			"route is missing here"},
+		.text = "other members confirm that %p%m is alive, but %a is unreachable: its address has changed, "
+			"or this host lacks a route"},
 	[CAUSE_CUT_OFF] = {.word = "cut_off",
 		.signs = SIGN_NOBODY | SIGN_NO_ROUTE,
-		.text = "this machine reaches none of the %o other members: it has lost its network, or they are all off",
-		.fix = "look at its cable, its Wi-Fi and its routes: p2posctl doctor"},
+		.text = "this host cannot reach any of the %o other members: its network is down, or they are all "
+			"powered off",
+		.fix = "check this host's cable, Wi-Fi and routes: p2posctl doctor"},
 	[CAUSE_SHUT_IN] = {.word = "firewalled",
 		.signs = SIGN_NOBODY | SIGN_NO_REPLY | SIGN_NEAR | SIGN_LONG,
-		.text = "no packet comes back from any of the %o other members, though their machines are there: a "
-			"firewall drops TCP on this one, as it seems",
-		.fix = "open its port in the firewall here; see how far a packet comes: p2posctl peer trace %a"},
+		.text = "no reply from any of the %o other members, although their hosts are up: a firewall drops "
+			"TCP, probably on this host",
+		.fix = "open the p2posd port in this host's firewall; trace the connection: p2posctl peer trace %a"},
 	[CAUSE_FROZEN] = {.word = "frozen",
 		.signs = SIGN_STUCK,
 		.against = SIGN_LINKED | SIGN_RESTARTS,
-		.text = "%p%m stands still: %a takes connections and p2posd there does not answer (frozen, swapping "
+		.text = "%p%m is unresponsive: %a accepts connections, but p2posd does not respond (paused, swapping "
 			"or overloaded)",
-		.fix = "look at that machine, its load and its memory: systemctl status p2posd"},
+		.fix = "check the load and memory on that host: systemctl status p2posd"},
 	[CAUSE_PEER_DOWN] = {.word = "peer_down",
 		.signs = SIGN_REFUSED,
 		.against = SIGN_LINKED | SIGN_RESTARTS | SIGN_LIVES,
-		.text = "p2posd does not run at %p%m: it was stopped or killed, and its machine refuses connections "
-			"to %a",
-		.fix = "start it there: systemctl start p2posd; why it ended: journalctl -u p2posd -n 30"},
+		.text = "p2posd does not run on %p%m: it was stopped or killed, and the host refuses connections to %a",
+		.fix = "start it on that host: systemctl start p2posd; find out why it exited: journalctl -u p2posd "
+		       "-n 30"},
 	[CAUSE_AWAY] = {.word = "away",
 		.signs = SIGN_NO_ROUTE,
 		.against = SIGN_LINKED,
-		.text = "the machine of %p%m is off, asleep or in another network: nobody is at %a"},
+		.text = "the host of %p%m is powered off, suspended or on another network: %a is unreachable"},
 	/* A machine that is off does not answer for its address either, and then the network says so. */
 	[CAUSE_FIREWALLED] = {.word = "firewalled",
 		.signs = SIGN_NO_REPLY | SIGN_NEAR | SIGN_LONG,
 		.against = SIGN_LINKED,
-		.text = "no packet comes back from %p%m at %a, though its machine is there: a firewall drops TCP",
-		.fix = "open its port in the firewall there; see how far it comes: p2posctl peer trace %a"},
+		.text = "no reply from %p%m at %a, although the host is up: a firewall drops TCP",
+		.fix = "open the p2posd port in that host's firewall; trace the connection: p2posctl peer trace %a"},
 	[CAUSE_NO_REPLY] = {.word = "no_reply",
 		.signs = SIGN_NO_REPLY,
 		.against = SIGN_LINKED,
-		.text = "no packet comes back from %p%m at %a: its machine is off or away, or a firewall drops TCP",
-		.fix = "if that machine is up, see how far it comes: p2posctl peer trace %a"},
+		.text = "no reply from %p%m at %a: the host is down or disconnected, or a firewall drops TCP",
+		.fix = "if that host is up, trace the connection: p2posctl peer trace %a"},
 	[CAUSE_SILENT] = {.word = "silent",
 		.signs = SIGN_SILENT,
 		.against = SIGN_DOUBTS | SIGN_RESTARTS,
-		.text = "%p%m does not answer any more; why is not known yet"},
+		.text = "%p%m has stopped responding, and the cause is not known yet"},
 
 	[CAUSE_CHANGE_LOST] = {.word = "change_lost",
-		.text = "two admins changed the same list, and one of the changes was lost: %s",
-		.fix = "to apply it again: p2posctl member merge --admin-key @admin.key"},
+		.text = "two admins changed the membership concurrently, and one change was lost: %s",
+		.fix = "apply the lost change again: p2posctl member merge --admin-key @admin.key"},
 	[CAUSE_PACKET_LOSS] = {.word = "packet_loss",
 		.against = SIGN_DOUBTS,
-		.text = "packet loss on the way to %n of %o peers: %s probes were answered only after they had been "
-			"sent again",
-		.fix = "look for a bad link or a full one; what this machine counts: ip -s link"},
+		.text = "packet loss on the path to %n of %o peers: %s probes were answered only after retransmission",
+		.fix = "look for a faulty or saturated link; show this host's error counters: ip -s link"},
 	[CAUSE_UDP_BLOCKED] = {.word = "udp_blocked",
-		.text = "UDP seems to be blocked by a firewall: %n of %o members are reached over TCP only, though both "
-			"sides speak QUIC",
-		.fix = "open the UDP port of the same number on both machines"},
+		.text = "UDP seems to be blocked by a firewall: %n of %o members are reachable only over TCP, "
+			"although both sides support QUIC",
+		.fix = "open the same port number for UDP on both hosts"},
 	[CAUSE_GUESTS_FULL] = {.word = "guests_full",
-		.text = "the guest limit is reached (%n): newcomers are turned away and cannot ask to join",
-		.fix = "raise limits.guests, or find out who knocks: p2posctl member pending"},
+		.text = "the guest limit is reached (%n): new nodes are rejected and cannot request to join",
+		.fix = "raise limits.guests, or review the join requests: p2posctl member pending"},
 };
 
 const struct cause *cause_get(enum cause_id id)
@@ -238,7 +242,7 @@ static void put(struct buf *out, char letter, const struct cause_words *w)
 	case 'o': (void)buf_printf(out, "%zu", w->o); return;
 	case 'm':
 		if (w->m)
-			(void)buf_printf(out, " (and of %zu more)", w->m);
+			(void)buf_printf(out, " (and %zu more)", w->m);
 		return;
 	default: break;
 	}

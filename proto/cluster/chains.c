@@ -82,7 +82,8 @@ void chains_tell(struct core *c, const struct snapshot *s, const struct snapshot
 	n = news_add(c, CORE_CHANGE_LOST);
 	n->d.peer = lost->issuer;
 	(void)snapshot_print(&n->bytes, lost); /* no maximum */
-	news_alert(c, "change_lost", &lost->issuer, "the change that %s signed at %s is not in the list that prevails%s",
+	news_alert(c, "change_lost", &lost->issuer,
+		"the change that %s signed at %s is missing from the current snapshot%s",
 		peer_id_text(&lost->issuer, issuer), rfc3339_text((wall_t){lost->issued_at.sec, 0}, at), what);
 }
 

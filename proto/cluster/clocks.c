@@ -152,7 +152,7 @@ void clocks_review(struct core *c, wall_t wall, mono_t now)
 			continue;
 		off = (p->offset_ns - own) / NS_PER_MS - median;
 		if (tells_skew(&p->skew_alerted, off))
-			news_alert(c, "clock_skew", &p->id, "its clock is %.1f s %s the others'",
+			news_alert(c, "clock_skew", &p->id, "the peer's clock is %.1f s %s the other members",
 				(double)(off < 0 ? -off : off) / 1000.0,
 				off < 0 ? "behind" : "ahead of");
 		c->clocks_off |= p->skew_alerted;

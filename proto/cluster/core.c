@@ -128,7 +128,7 @@ static void load_snapshot(struct core *c, struct bytes json, wall_t wall)
 		/* Taken by a version that knew no revocations: in force until a newer one comes. */
 		(snapshot_check(&s, &rules, &reason) && reason != SNAPSHOT_ISSUER_REVOKED)) {
 		news_alert(c, "stored_snapshot_refused", NULL,
-			"the stored membership list is refused: %s", snapshot_reason_text(reason));
+			"the stored membership snapshot was rejected: %s", snapshot_reason_text(reason));
 		snapshot_deinit(&s);
 		return;
 	}
@@ -136,8 +136,7 @@ static void load_snapshot(struct core *c, struct bytes json, wall_t wall)
 	stamp = snapshot_stamp(&s);
 	if (snapshot_stamp_cmp(&stamp, &m->floor) < 0) {
 		news_alert(c, "stored_snapshot_refused", NULL,
-			"the stored membership list is older than the newest that this node has "
-			"held");
+			"the stored membership snapshot is older than one that this node has already applied");
 		snapshot_deinit(&s);
 		return;
 	}
@@ -146,8 +145,8 @@ static void load_snapshot(struct core *c, struct bytes json, wall_t wall)
 	m->held_source = SNAPSHOT_STORED;
 	if (reason == SNAPSHOT_ISSUER_REVOKED)
 		news_alert(c, "admin_revoked", &m->held.issuer,
-			"the list in force is of an admin who was revoked before: it ends with the next one that "
-			"another admin signs");
+			"the current snapshot was signed by a revoked admin: it stays in effect until another admin "
+			"signs a new one");
 	members_raise_floor(m, &stamp);
 }
 
@@ -480,8 +479,7 @@ static void warn_of_expiry(struct core *c, wall_t wall)
 			continue;
 		if (c->proof_warned_days == 0 || days[i] < c->proof_warned_days)
 			news_alert(c, "admin_proof_expiring", &c->members.held.issuer,
-				"the admin proof behind the membership list ends in %d day%s or "
-				"less",
+				"the admin proof of the current snapshot expires within %d day%s",
 				days[i], days[i] == 1 ? "" : "s");
 		c->proof_warned_days = days[i];
 		return;
@@ -504,9 +502,8 @@ static void review(struct core *c, wall_t wall, mono_t now)
 		c->state_dirty = true;
 		if (expired_now)
 			news_alert(c, "admin_proof_expired", &c->members.held.issuer,
-				"the admin proof behind the membership list has ended; the list "
-				"stays in "
-				"force until a newer one comes");
+				"the admin proof of the current snapshot has expired; the membership stays valid "
+				"until a newer snapshot replaces it");
 	}
 	if (!expired_now)
 		warn_of_expiry(c, wall);

@@ -74,14 +74,14 @@ static const char *loss_text(const char *why)
 	static const struct {
 		const char *word, *text;
 	} texts[] = {
-		{"remote_close", "its connection was closed from there"},
-		{"our_close", "this node closed its connection"},
-		{"conn_error", "its connection failed"},
+		{"remote_close", "it closed the connection"},
+		{"our_close", "this node closed the connection"},
+		{"conn_error", "the connection failed"},
 		{"silence", "it did not answer probes"},
-		{"no_member_there", "it holds another list, in which this node is no member"},
-		{"out_of_reach", "it answers this node neither directly nor through others"},
-		{"heartbeat_expired", "nothing was heard of it for longer than heartbeat.timeout"},
-		{"never", "nothing was heard of it since this node started"},
+		{"no_member_there", "it has a different snapshot, in which this node is not a member"},
+		{"out_of_reach", "it does not answer direct or indirect probes"},
+		{"heartbeat_expired", "no heartbeat arrived within heartbeat.timeout"},
+		{"never", "it has not been seen since this node started"},
 	};
 
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
@@ -100,11 +100,11 @@ static void say_dial(struct explain *e, const struct core_member *m, wall_t wall
 			ago(m->dial_at, wall, when, sizeof(when)), err_text(m->dial_err),
 			m->dial_failures);
 	if (m->addr_count == 0)
-		SAY(e, "    no address of it is known: add one to init_connections or to DNS, or "
-		       "wait "
-		       "until it connects\n");
+		SAY(e,
+			"    no address is known for it: add one to init_connections or DNS, or wait for it to "
+			"connect\n");
 	else if (m->dialling)
-		SAY(e, "    a dial is under way\n");
+		SAY(e, "    a dial is in progress\n");
 	else if (m->dial_in_ms >= 0)
 		SAY(e, "    next dial in %.1f s, %zu address%s known\n",
 			(double)m->dial_in_ms / 1000.0, m->addr_count,
@@ -116,12 +116,12 @@ static void say_offline(struct explain *e, const struct core_member *m, wall_t w
 	char when[40], at[RFC3339_SIZE];
 
 	if (peer_id_is_none(&m->peer)) {
-		ADVISE(e, "%s is no peer ID and can never be online; sign a list without it\n",
+		ADVISE(e, "%s is not a valid peer ID and can never be online; remove it from the membership\n",
 			m->text);
 		return;
 	}
 	if (!wall_is_zero(m->drained_at)) {
-		SAY(e, "  %s is away: drained by its operator since %s\n", m->text,
+		SAY(e, "  %s is offline: drained by an operator since %s\n", m->text,
 			rfc3339_text(m->drained_at, at));
 		return;
 	}
@@ -179,7 +179,7 @@ static void say_sources(const struct core *c, wall_t wall, struct explain *e)
 	}
 	if (peers == 0 && c->seeds.count == 0)
 		ADVISE(e,
-			"no address of any other node is known; to look again: p2posctl bootstrap run\n");
+			"no address of any other node is known; retry discovery: p2posctl bootstrap run\n");
 }
 
 static void explain_unconfigured(
@@ -189,9 +189,8 @@ static void explain_unconfigured(
 
 	if (!c->has_system && !c->insecure) {
 		e->cause = "no_system_pubkey";
-		HEAD(e, "no system_pubkey is set, so no membership list can be "
-			"verified\n");
-		ADVISE(e, "the string of any member has it: p2posctl join STRING\n");
+		HEAD(e, "system_pubkey is not set, so this node cannot verify membership snapshots\n");
+		ADVISE(e, "set it from the join string of any member: p2posctl join STRING\n");
 		return;
 	}
 	if (!v->snapshot) {
@@ -200,28 +199,28 @@ static void explain_unconfigured(
 		e->cause = lost ? "list_lost" : "no_snapshot";
 		if (lost)
 			HEAD(e,
-				"the membership list was lost; only one issued at %s "
-				"or "
-				"later will be taken\n",
+				"the membership snapshot was lost; this node accepts only a snapshot issued at %s or "
+				"later\n",
 				rfc3339_text(v->floor.issued_at, at));
 		else
-			HEAD(e, "this node has no membership list yet\n");
+			HEAD(e, "this node has no membership snapshot yet\n");
 		if (c->members.late)
-			NOTE(e, "a list is known whose admin proof has expired; at least 2 "
-				"sources must give the same one\n");
+			NOTE(e,
+				"a snapshot with an expired admin proof was received; it is accepted only if at "
+				"least 2 sources provide it\n");
 		say_sources(c, wall, e);
 		ADVISE(e,
-			"an admin lets it in, on a member: p2posctl member approve %s "
-			"--admin-key @admin.key\n",
+			"to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n",
 			peer_id_text(&c->self, id));
 		return;
 	}
 	e->cause = strncmp(c->reason, "removed_by", 10) == 0 ? "removed" : "not_a_member";
-	HEAD(e, "the list issued at %s names %zu members, and not this node\n",
+	HEAD(e, "the snapshot issued at %s has %zu members, and this node is not one of them\n",
 		rfc3339_text(v->snapshot->issued_at, at), v->members);
 	if (strncmp(c->reason, "removed_by", 10) == 0)
 		NOTE(e, "%s\n", c->reason);
-	ADVISE(e, "an admin can add it, on a member: p2posctl member add %s --admin-key @admin.key\n", peer_id_text(&c->self, id));
+	ADVISE(e, "to add this node, run on a member: p2posctl member add %s --admin-key @admin.key\n",
+		peer_id_text(&c->self, id));
 }
 
 /* ---- configured ---- */
@@ -230,13 +229,13 @@ static void say_doubts(const struct core_view *v, wall_t wall, struct explain *e
 {
 	if (v->self_doubt)
 		NOTE(e,
-			"this node doubts itself (%s) and accuses nobody until it has heard "
-			"everyone\n",
+			"this node suspects a local problem (%s) and does not declare members dead until it has "
+			"probed them again\n",
 			v->self_doubt_why);
 	if (v->single_source)
-		NOTE(e, "only one source gave this list so far\n");
+		NOTE(e, "only one source has provided this snapshot so far\n");
 	if (wall_cmp(wall, v->snapshot->issued_at) < 0)
-		NOTE(e, "the list is dated later than this node's clock\n");
+		NOTE(e, "the snapshot's issue time is ahead of this node's clock\n");
 }
 
 /* "silence:12D3…" with the name of whom it is about. */
@@ -260,16 +259,17 @@ static void explain_configured(
 
 	e->cause = v->state == CORE_HEALTHY ? "quorum" : "too_few_online";
 	if (e->lines.len == 0)
-		SAY(e, "%s since %s: %zu of %zu members are online, and a majority is %zu (%s)\n",
-			core_state_name(v->state), ago(v->state_since, wall, when, sizeof(when)),
-			v->online, v->members, v->needed, reason_called(c, why, sizeof(why)));
+		SAY(e, "%s: %zu of %zu members are online, quorum is %zu; last state change %s (%s)\n",
+			core_state_name(v->state), v->online, v->members, v->needed,
+			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, why, sizeof(why)));
 	say_doubts(v, wall, e);
 	offline = say_offline_members(c, wall, now, e);
 	if (v->state == CORE_DEGRADED)
-		ADVISE(e, "it becomes healthy when %zu more member%s online\n",
+		ADVISE(e, "the node becomes healthy when %zu more member%s online\n",
 			v->needed - v->online, v->needed - v->online == 1 ? " is" : "s are");
 	else if (offline > 0)
-		ADVISE(e, "it stays healthy while %zu more can fail\n", v->online - v->needed);
+		ADVISE(e, "the cluster tolerates %zu more failure%s\n", v->online - v->needed,
+			v->online - v->needed == 1 ? "" : "s");
 }
 
 /* The most telling finding is the first line. */
@@ -282,8 +282,7 @@ static void say_finding(const struct core *c, const struct core_view *v, const s
 		SAY(e, "unconfigured: %s\n", f->text);
 	else
 		SAY(e,
-			"%s: %s; %zu of %zu members are online, and a majority is %zu, since %s "
-			"(%s)\n",
+			"%s: %s; %zu of %zu members are online, quorum is %zu; last state change %s (%s)\n",
 			core_state_name(v->state), f->text, v->online, v->members, v->needed,
 			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, why, sizeof(why)));
 }
@@ -346,33 +345,35 @@ static void explain_member(
 	}
 	if (!m->online && !wall_is_zero(m->drained_at)) {
 		e->cause = "drained";
-		SAY(e, "%s is away: drained by its operator since %s; last seen %s\n", id,
+		SAY(e, "%s is offline: drained by an operator since %s; last seen %s\n", id,
 			rfc3339_text(m->drained_at, at), ago(m->last_seen, wall, seen, sizeof(seen)));
 		return;
 	}
 	if (!wall_is_zero(m->drained_at))
-		SAY(e, "%s is drained by its operator since %s: it takes no leases, and may go at any time\n", id,
+		SAY(e,
+			"%s has been drained by an operator since %s: it acquires no leases and may shut down at any "
+			"time\n", id,
 			rfc3339_text(m->drained_at, at));
 	e->cause = m->online ? (m->conn ? "online" : "online_relayed") : m->why;
 	if (!m->online)
 		SAY(e, "%s is offline: %s; last seen %s\n", id, loss_text(m->why),
 			ago(m->last_seen, wall, seen, sizeof(seen)));
 	else if (m->conn)
-		SAY(e, "%s is online since %s, connected at %s, last seen %s (%s)\n", id,
+		SAY(e, "%s is online: came online %s, connected at %s, last seen %s (%s)\n", id,
 			ago(m->since, wall, when, sizeof(when)), maddr_text(&m->addr, addr),
 			ago(m->last_seen, wall, seen, sizeof(seen)), m->why);
 	else
 		SAY(e,
-			"%s is online through others: its own signature of %s came through another "
-			"member, no connection of ours reaches it\n",
+			"%s is online indirectly: another member forwarded its signed heartbeat from %s, but this "
+			"node has no connection to it\n",
 			id, ago(m->last_seen, wall, seen, sizeof(seen)));
 	if (m->suspected)
-		SAY(e, "  it does not answer at the moment; %zu other member%s the same\n",
-			m->witnesses, m->witnesses == 1 ? " says" : "s say");
+		SAY(e, "  it is suspected because it does not respond; %zu other member%s this\n",
+			m->witnesses, m->witnesses == 1 ? " confirms" : "s confirm");
 	if (!m->conn)
 		say_dial(e, m, wall);
 	if (m->has_skew && (m->skew_ms > 2000 || m->skew_ms < -2000))
-		SAY(e, "  its clock is %.1f s %s ours\n",
+		SAY(e, "  its clock is %.1f s %s this node's\n",
 			(double)(m->skew_ms < 0 ? -m->skew_ms : m->skew_ms) / 1000.0,
 			m->skew_ms < 0 ? "behind" : "ahead of");
 }
@@ -392,16 +393,16 @@ void core_explain_peer(const struct core *c, const struct peer_id *peer, wall_t 
 		explain_member(&m, called, wall, ret);
 	} else if (p && p->link) {
 		ret->cause = core_class_name(p->link->klass);
-		SAY(ret, "%s is no member; it is connected as %s\n", id, ret->cause);
+		SAY(ret, "%s is not a member; it is connected as %s\n", id, ret->cause);
 	} else {
 		ret->cause = "not_a_member";
-		SAY(ret, "%s is no member of the list in force\n", id);
+		SAY(ret, "%s is not a member of the cluster\n", id);
 	}
 	for (size_t i = 0; i < c->knock_count; i++)
 		if (peer_id_eq(&c->knocks[i].peer, peer))
 			SAY(ret,
-				"  it asked to join %u time%s; to let it in: p2posctl member approve "
-				"%s --admin-key @admin.key\n",
+				"  it requested to join %u time%s; to approve it: p2posctl member approve %s "
+				"--admin-key @admin.key\n",
 				c->knocks[i].tries, c->knocks[i].tries == 1 ? "" : "s", id);
 	if (p && p->down_detail[0])
 		SAY(ret, "  its last connection ended with: %s\n", p->down_detail);

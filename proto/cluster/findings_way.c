@@ -290,8 +290,8 @@ void way_seeds(const struct core *c, const struct core_surroundings *a, uint32_t
 	finding_name(f, best.id, signs,
 		&(struct cause_words){.a = maddr_text(&m, addr),
 			.q = a->dns_host,
-			.s = best.reach == REACH_REFUSED ? "nobody listens"
-			     : best.reach == REACH_STUCK ? "nobody answers"
-			     : best.reach == REACH_NO_ROUTE ? "there is no machine"
-							    : "no packet comes back"});
+			.s = best.reach == REACH_REFUSED ? "connection refused"
+			     : best.reach == REACH_STUCK ? "no response from p2posd"
+			     : best.reach == REACH_NO_ROUTE ? "host unreachable"
+							    : "no reply"});
 }

@@ -40,7 +40,7 @@ const char *invites_verdict_name(enum invites_verdict v)
 
 const char *invites_verdict_text(enum invites_verdict v)
 {
-	return v < INVITES_VERDICT_COUNT ? verdicts[v].text : "the invitation was refused";
+	return v < INVITES_VERDICT_COUNT ? verdicts[v].text : "the invitation was rejected";
 }
 
 enum invites_verdict invites_verdict_of(struct bytes name)

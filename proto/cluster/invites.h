@@ -20,14 +20,14 @@
 
 /* What a newcomer is told. */
 #define INVITES_VERDICTS(X)                                                                                            \
-	X(TAKEN, "taken", "the invitation is good: an admin is asked to let this node in")                            \
-	X(EXPIRED, "expired", "the invitation has ended")                                                             \
-	X(USED_UP, "used_up", "the invitation is used up")                                                            \
+	X(TAKEN, "taken", "the invitation is valid, and the join request awaits approval by an admin")                \
+	X(EXPIRED, "expired", "the invitation has expired")                                                           \
+	X(USED_UP, "used_up", "the invitation has no uses left")                                                      \
 	X(REVOKED, "revoked", "the invitation was revoked")                                                           \
-	X(FOREIGN, "foreign", "the invitation is one of another cluster")                                             \
-	X(FORGED, "forged", "no member of this cluster made this invitation for this node")                           \
-	X(CLOCK, "clock", "this machine's clock was more than 5 minutes off when it joined")                          \
-	X(CROWDED, "crowded", "too many ask by invitations already")
+	X(FOREIGN, "foreign", "the invitation is for another cluster")                                                \
+	X(FORGED, "forged", "the invitation was not issued for this node by a member of this cluster")                \
+	X(CLOCK, "clock", "this host's clock was off by more than 5 minutes when it joined")                          \
+	X(CROWDED, "crowded", "too many join requests with invitations are pending")
 
 enum invites_verdict {
 #define X(id, name, text) INVITES_##id,

@@ -89,9 +89,9 @@ static struct door_request refuse(unsigned status, const char *text)
 static struct door_request open_door(struct door *d, struct bytes said)
 {
 	if (!d->secret[0])
-		return refuse(403, "This address was opened already, and it opens once.");
+		return refuse(403, "This one-time link has already been used.");
 	if (!is_word(said, d->secret))
-		return refuse(403, "This is not the address that was printed.");
+		return refuse(403, "This is not the link that was printed in the terminal.");
 	sodium_memzero(d->secret, sizeof(d->secret));
 	return (struct door_request){.kind = DOOR_OPEN, .status = 200, .text = "OK"};
 }
@@ -134,21 +134,21 @@ static bool judge(struct door *d, const struct http1_head *h, struct bytes in, s
 	size_t length = has_body ? length_of(only(h, "content-length")) : 0;
 
 	if (!is_own_host(host))
-		*ret = refuse(421, "This page is served to its own machine alone.");
+		*ret = refuse(421, "This page is available only on localhost.");
 	else if (http1_field(h, "origin", 0) ? !is_own_origin(origin, host) : is_post)
-		*ret = refuse(403, "Another page asked.");
+		*ret = refuse(403, "Cross-origin requests are not allowed.");
 	else if (http1_field(h, "transfer-encoding", 0) || (is_post && !has_body))
-		*ret = refuse(411, "A body needs its length.");
+		*ret = refuse(411, "A request with a body needs a Content-Length header.");
 	else if (length > DOOR_BODY_BYTES_MAX)
-		*ret = refuse(413, "The question is too long.");
+		*ret = refuse(413, "The request body is too large.");
 	else if (is_post ? kind_of(h->target) == DOOR_REFUSED : !bytes_eq(h->target, BYTES_LIT("/")))
-		*ret = refuse(404, "There is no such page.");
+		*ret = refuse(404, "Page not found.");
 	else if (!is_post && (!bytes_eq(h->method, BYTES_LIT("GET")) || length))
-		*ret = refuse(405, "There is nothing else to be done with this page.");
+		*ret = refuse(405, "This method is not allowed for this page.");
 	else if (!is_post)
 		*ret = (struct door_request){.kind = DOOR_PAGE, .status = 200, .text = "OK"};
 	else if (kind_of(h->target) != DOOR_OPEN && !is_of_visit(d, h))
-		*ret = refuse(403, "This visit is over."); /* before its body takes room */
+		*ret = refuse(403, "This session has ended."); /* before its body takes room */
 	else if (in.len - h->len < length)
 		return false;
 	else
@@ -165,8 +165,8 @@ bool door_read(struct door *d, struct bytes in, struct door_request *ret)
 		return false;
 	if (!err)
 		return judge(d, &h, in, ret);
-	*ret = err == P2P_ERR_TOO_LARGE	    ? refuse(431, "The head of the request is too long.")
-	       : err == P2P_ERR_UNSUPPORTED ? refuse(505, "This is spoken in HTTP/1.1.")
-					    : refuse(400, "This is no HTTP.");
+	*ret = err == P2P_ERR_TOO_LARGE	    ? refuse(431, "The request headers are too large.")
+	       : err == P2P_ERR_UNSUPPORTED ? refuse(505, "Only HTTP/1.1 is supported.")
+					    : refuse(400, "This is not a valid HTTP request.");
 	return true;
 }

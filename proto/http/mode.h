@@ -13,7 +13,7 @@ enum http_mode {
 	HTTP_WEBSOCKET,
 };
 
-#define HTTP_MODES_SENTENCE "The mode is one of binary, sse, long-poll and websocket."
+#define HTTP_MODES_SENTENCE "The mode must be binary, sse, long-poll or websocket."
 
 /* What the answer calls it: "binary" of the first two. */
 const char *http_mode_name(enum http_mode mode);

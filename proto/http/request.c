@@ -49,15 +49,15 @@ int request_read(struct bytes in, struct request *ret, struct refusal *ret_refus
 	if (err == P2P_ERR_AGAIN)
 		return err;
 	if (err)
-		return err == P2P_ERR_TOO_LARGE	    ? refuse(ret_refusal, 431, "The head of the request is too long.")
-		       : err == P2P_ERR_UNSUPPORTED ? refuse(ret_refusal, 505, "This is spoken in HTTP/1.1.")
-						    : refuse(ret_refusal, 400, "This is no HTTP.");
+		return err == P2P_ERR_TOO_LARGE	    ? refuse(ret_refusal, 431, "The request headers are too large.")
+		       : err == P2P_ERR_UNSUPPORTED ? refuse(ret_refusal, 505, "Only HTTP/1.1 is supported.")
+						    : refuse(ret_refusal, 400, "This is not a valid HTTP request.");
 	if (http1_field(&ret->head, "transfer-encoding", 0))
-		return refuse(ret_refusal, 411, "A body needs its length.");
+		return refuse(ret_refusal, 411, "A request with a body needs a Content-Length header.");
 	if (http1_field(&ret->head, "content-length", 0))
 		length = length_of(request_field(ret, "content-length"));
 	if (length > REQUEST_BODY_BYTES_MAX)
-		return refuse(ret_refusal, 413, "A body has at most 16 KiB.");
+		return refuse(ret_refusal, 413, "The request body must not exceed 16 KiB.");
 	if (in.len - ret->head.len < length)
 		return P2P_ERR_AGAIN;
 	mark = memchr(ret->head.target.at, '?', ret->head.target.len);

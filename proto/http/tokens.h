@@ -17,8 +17,8 @@
 
 #define TOKEN_SCOPE_LIST(X)                                                                        \
 	X(EVENTS, "events", "read events")                                                         \
-	X(ASSIST, "assist", "ask how a member is reached")                                         \
-	X(RELAY, "relay", "meet other clients")
+	X(ASSIST, "assist", "look up the addresses of a member")                                   \
+	X(RELAY, "relay", "relay data to other clients")
 
 enum token_scope {
 #define X(id, name, about) TOKEN_SCOPE_##id,

@@ -73,14 +73,14 @@ int message_parse(struct bytes raw, struct message *ret);
 /* Why a receiver does not take a message: X(id, number on the wire, "word", "sentence"). */
 #define MESSAGE_REFUSALS(X)                                                                                            \
 	X(NONE, 0, "", "")                                                                                             \
-	X(FULL, 1, "receiver_full", "the receiver has no room for more")                                               \
-	X(EXPIRED, 2, "expired", "it was not delivered in time")                                                       \
-	X(INVALID, 3, "invalid", "the receiver could not make sense of it")                                            \
-	X(DENIED, 4, "denied", "the receiver does not take this from this node")                                       \
+	X(FULL, 1, "receiver_full", "the recipient's queue is full")                                                   \
+	X(EXPIRED, 2, "expired", "it expired before it could be delivered")                                            \
+	X(INVALID, 3, "invalid", "the recipient rejected it as invalid")                                               \
+	X(DENIED, 4, "denied", "the recipient does not accept it from this node")                                      \
 	/* Never on the wire. */                                                                                       \
-	X(NO_ANSWER, 5, "no_answer", "the receiver was connected, but did not answer")                                 \
-	X(NOT_KEPT, 6, "not_kept", "it could not be written down: too much waits, or the disk is full") \
-	X(CANCELLED, 7, "cancelled", "its sender took it back")
+	X(NO_ANSWER, 5, "no_answer", "the recipient was connected but did not respond")                                \
+	X(NOT_KEPT, 6, "not_kept", "it could not be stored: the queue or the disk is full")             \
+	X(CANCELLED, 7, "cancelled", "the sender cancelled it")
 
 enum message_refusal {
 #define X(id, number, name, text) MESSAGE_##id = (number),

@@ -182,15 +182,15 @@ static const char *fault_behind(struct maddr_walk w)
 	bool has_port = maddr_next(&w, &port) && (port.code == MULTI_TCP || port.code == MULTI_UDP);
 
 	if (!has_port)
-		return "has no port: /tcp/PORT or /udp/PORT/quic-v1 belongs behind the host";
+		return "has no port: add /tcp/PORT or /udp/PORT/quic-v1 after the host";
 	if (port.value.at[0] == 0 && port.value.at[1] == 0)
-		return "has port 0, where nobody listens";
+		return "has port 0, which cannot be dialled";
 	if (kind != MADDR_OTHER)
 		return NULL;
 	if (port.code == MULTI_UDP && (!maddr_next(&w, &next) || next.code == MULTI_P2P))
-		return "does not say what is spoken over UDP: /quic-v1 belongs behind the port";
+		return "has no protocol after the UDP port: add /quic-v1";
 	if (port.code == MULTI_UDP && next.code == MULTI_QUIC)
-		return "names a draft of QUIC that nobody speaks any more: write quic-v1 for quic";
+		return "uses an obsolete QUIC draft: replace quic with quic-v1";
 	return NULL; /* a relay, WebRTC: somebody may */
 }
 
@@ -204,13 +204,12 @@ const char *maddr_fault(const struct maddr *a)
 		return "is empty";
 	next = w;
 	if (host.code == MULTI_IP6ZONE || (maddr_next(&next, &behind) && behind.code == MULTI_IP6ZONE))
-		return "has a zone, which means something on one machine alone: name an address that others "
-		       "can use as it is";
+		return "has an IPv6 zone, which is valid only on one host: use an address without a zone";
 	if (is_ip(host.code) && is_any(&host))
-		return "is no address of anybody: name the one at which others reach that machine";
+		return "is a wildcard address: use the address at which other nodes reach that host";
 	if (is_ip(host.code) || host.code == MULTI_DNS || host.code == MULTI_DNS4 || host.code == MULTI_DNS6)
 		return fault_behind(w);
-	return host.code == MULTI_DNSADDR ? NULL : "begins with no IP address and no name";
+	return host.code == MULTI_DNSADDR ? NULL : "does not start with an IP address or a DNS name";
 }
 
 static struct maddr_ip unmapped(const struct maddr_ip *ip)

@@ -30,13 +30,13 @@ void draft_deinit(struct draft *d);
 
 #define DRAFT_REASONS(X)                                                                           \
 	X(OK, "ok", "valid")                                                                       \
-	X(MALFORMED, "malformed", "not the JSON of a draft")                                       \
-	X(FIELD_INVALID, "field_invalid", "a field is missing or has the wrong form")              \
+	X(MALFORMED, "malformed", "not a valid JSON draft")                                        \
+	X(FIELD_INVALID, "field_invalid", "a field is missing or invalid")                         \
 	X(MEMBERS_EMPTY, "members_empty", "members is empty")                                      \
 	X(MEMBER_INVALID, "member_invalid", "a member is not an Ed25519 peer ID")                  \
-	X(MEMBER_TWICE, "member_twice", "a member is listed in two spellings")                     \
+	X(MEMBER_TWICE, "member_twice", "a member is listed twice, in different encodings")        \
 	X(MEMBERS_TOO_MANY, "members_too_many", "more than 16384 members")                         \
-	X(BASE_MISMATCH, "base_mismatch", "the base snapshot is not the one that base_hash names")
+	X(BASE_MISMATCH, "base_mismatch", "the base snapshot does not match base_hash")
 
 enum draft_reason {
 #define X(id, name, text) DRAFT_##id,

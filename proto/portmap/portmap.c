@@ -184,7 +184,7 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 	p->silences = 0;
 	port->tries = 0;
 	if (a.refusal || !a.outside || !a.seconds) {
-		port->refusal = a.refusal ? a.refusal : "it promises nothing";
+		port->refusal = a.refusal ? a.refusal : "the router granted no mapping";
 		port->outside = (struct maddr_ip){0};
 		port->next = mono_add_ms(now, PORTMAP_REST_MS);
 	} else {
@@ -275,7 +275,7 @@ struct maddr portmap_addr(const struct portmap_port *port)
 const char *portmap_why_not(const struct portmap_port *port)
 {
 	if (port->outside.family && maddr_ip_reach(&port->outside) != MADDR_REACH_PUBLIC)
-		return "it has no public address itself, as behind a second router";
+		return "the router has no public address, which suggests double NAT";
 	return port->refusal;
 }
 

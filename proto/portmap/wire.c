@@ -94,15 +94,17 @@ static void take_ip(struct bytes in, size_t at, struct maddr_ip *ret)
 
 static int read_pcp(struct bytes in, struct portmap_answer *ret)
 {
-	static const char *const refusals[] = {NULL, "another version", "not allowed", "malformed", "it cannot forward ports",
-		"an unknown option", "a malformed option", "it has no network itself", "no room left", "it does not forward this protocol",
-		"too many ports of this machine", "the port is taken", "there is another router in between", "too many partners"};
+	static const char *const refusals[] = {NULL, "unsupported protocol version", "not allowed", "malformed",
+		"the router does not support port mapping", "unsupported option", "malformed option",
+		"the router has no upstream connection", "the router is out of resources",
+		"the router does not forward this protocol", "this host has too many port mappings",
+		"the port is already in use", "address mismatch, which suggests double NAT", "too many remote peers"};
 	uint8_t result = in.at[3];
 
 	if (in.len < PCP_BYTES || in.at[1] != (IS_ANSWER | PCP_MAP) || (in.at[36] != UDP && in.at[36] != TCP))
 		return P2P_ERR_INVALID;
 	ret->protocol = PORTMAP_PCP;
-	ret->refusal = result < sizeof(refusals) / sizeof(refusals[0]) ? refusals[result] : "an unknown reason";
+	ret->refusal = result < sizeof(refusals) / sizeof(refusals[0]) ? refusals[result] : "unknown error";
 	ret->seconds = u32(in, 4);
 	ret->epoch = u32(in, 8);
 	memcpy(ret->nonce, in.at + 24, sizeof(ret->nonce));
@@ -115,12 +117,13 @@ static int read_pcp(struct bytes in, struct portmap_answer *ret)
 
 static int read_nat_pmp(struct bytes in, struct portmap_answer *ret)
 {
-	static const char *const refusals[] = {
-		NULL, "another version", "not allowed", "it has no network itself", "no room left", "it cannot forward ports"};
+	static const char *const refusals[] = {NULL, "unsupported protocol version", "not allowed",
+		"the router has no upstream connection", "the router is out of resources",
+		"the router does not support port mapping"};
 	unsigned op = in.at[1] & 0x7f, result = u16(in, 2);
 
 	ret->protocol = PORTMAP_NAT_PMP;
-	ret->refusal = result < sizeof(refusals) / sizeof(refusals[0]) ? refusals[result] : "an unknown reason";
+	ret->refusal = result < sizeof(refusals) / sizeof(refusals[0]) ? refusals[result] : "unknown error";
 	ret->is_other_version = result == 1;
 	if (ret->is_other_version)
 		return 0; /* as long as whoever wrote it pleased */

@@ -105,7 +105,7 @@ void quic_failed(struct quic_conn *q, int liberr)
 		quic_end(q, P2P_ERR_CLOSED, "quic_exhausted", "packet numbers", 0);
 		return;
 	case NGTCP2_ERR_AEAD_LIMIT_REACHED:
-		quic_fail(q, P2P_ERR_CLOSED, "quic_exhausted", "uses of a key",
+		quic_fail(q, P2P_ERR_CLOSED, "quic_exhausted", "AEAD key usage limit",
 			NGTCP2_AEAD_LIMIT_REACHED);
 		return;
 	case NGTCP2_ERR_RETRY:

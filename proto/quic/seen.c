@@ -60,7 +60,7 @@ static bool is_fresh(struct quic_conn *q, int64_t number)
 /* A frame that is there for nothing. */
 static const char *idle(struct quic_conn *q)
 {
-	return quic_churn_idle(&q->churn, q->now) ? NULL : "too many frames that change nothing";
+	return quic_churn_idle(&q->churn, q->now) ? NULL : "too many frames without effect";
 }
 
 static void note_pong(struct quic_conn *q, int64_t acked)
@@ -190,7 +190,8 @@ int quic_seen_in(struct quic_conn *q, struct bytes head, struct bytes plain)
 	if (fault)
 		return quic_fault(q, "quic_churn", fault, NGTCP2_INTERNAL_ERROR);
 	return quic_mtu_is_narrow(&q->least, q->acked_newest, q->tx_newest)
-		? quic_fault(q, "path_too_narrow", "datagrams of 1,200 bytes vanish, small ones do not", NGTCP2_NO_ERROR)
+		? quic_fault(q, "path_too_narrow", "1,200-byte datagrams are lost, but small ones arrive",
+			NGTCP2_NO_ERROR)
 		: 0;
 }
 

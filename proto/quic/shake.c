@@ -154,11 +154,11 @@ static int step_over(struct quic_conn *q, struct bytes in)
 {
 	assert(q->ticket_bytes <= QUIC_TICKET_BYTES_MAX);
 	if (in.len > QUIC_TICKET_BYTES_MAX - q->ticket_bytes)
-		return quic_fault(q, "quic_churn", "TLS messages without end",
+		return quic_fault(q, "quic_churn", "too much post-handshake TLS data",
 			NGTCP2_CRYPTO_BUFFER_EXCEEDED);
 	q->ticket_bytes += (uint32_t)in.len;
 	if (tls_later_read(&q->tickets, in) != TLS_LATER_NOTHING)
-		return quic_fault(q, "tls_protocol", "a TLS message behind the handshake",
+		return quic_fault(q, "tls_protocol", "unexpected TLS message after the handshake",
 			NGTCP2_CRYPTO_ERROR | ALERT_UNEXPECTED);
 	return 0;
 }
@@ -177,7 +177,7 @@ int quic_on_crypto(ngtcp2_conn *wire, ngtcp2_encryption_level level, uint64_t of
 		return 0; /* repeated bytes of a handshake that is over */
 	q->crypto_bytes += (uint32_t)len;
 	if (q->crypto_bytes > TLS_HANDSHAKE_BYTES_MAX)
-		return quic_fault(q, "tls_protocol", "a handshake without end",
+		return quic_fault(q, "tls_protocol", "handshake too large",
 			NGTCP2_CRYPTO_BUFFER_EXCEEDED);
 	code = gnutls_handshake_write(
 		q->tls, ngtcp2_crypto_gnutls_from_ngtcp2_encryption_level(level), data, len);

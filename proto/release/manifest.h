@@ -50,24 +50,24 @@ struct release {
 
 /* Word, text, and what can be done. */
 #define RELEASE_VERDICTS(X) \
-	X(NEWER, "newer", "it may be installed", "") \
-	X(CURRENT, "current", "there is nothing newer", "") \
-	X(UNSIGNED, "unsigned", "it is not signed by two of the keys that are trusted here", \
-		"nothing of it was read; whoever publishes it signs it with two of them") \
-	X(MALFORMED, "malformed", "it is signed, but no manifest that this version understands", \
-		"a newer p2pos may understand it: install that by hand") \
-	X(CHANNEL, "channel", "it is not for the channel that was asked for", \
-		"a version with -dev is for the channel develop alone") \
-	X(EXPIRED, "expired", "its time is over", \
-		"either nobody has signed it again in time, or somebody holds back what is new") \
-	X(EARLY, "early", "its time has not begun", \
-		"set the clock of this machine right") \
-	X(OLDER, "older", "it names an older version than one that was announced before", \
-		"somebody shows what is past: ask whoever publishes it") \
-	X(GAP, "gap", "it is not for versions as old as the one here", \
-		"install it by hand") \
-	X(SYSTEM, "system", "it has no file for this system", \
-		"whoever publishes it builds one for this processor")
+	X(NEWER, "newer", "it can be installed", "") \
+	X(CURRENT, "current", "no newer version is available", "") \
+	X(UNSIGNED, "unsigned", "it is not signed by two trusted release keys",              \
+		"the manifest was ignored; the publisher must sign it with two trusted keys") \
+	X(MALFORMED, "malformed", "it is signed, but this version cannot parse the manifest",    \
+		"a newer p2pos may support it: install that version manually") \
+	X(CHANNEL, "channel", "it is not for the requested channel",          \
+		"-dev versions are available only on the develop channel") \
+	X(EXPIRED, "expired", "it has expired",   \
+		"either the publisher did not sign it again in time, or a newer manifest is being withheld") \
+	X(EARLY, "early", "it is not valid yet",    \
+		"correct the clock of this host")      \
+	X(OLDER, "older", "it offers an older version than one announced earlier",        \
+		"the site serves an outdated manifest: contact the publisher") \
+	X(GAP, "gap", "it does not support upgrading from a version as old as the installed one", \
+		"install it manually") \
+	X(SYSTEM, "system", "it has no package for this platform", \
+		"ask the publisher for a build for this CPU architecture")
 
 enum release_verdict {
 #define X(id, word, text, hint) RELEASE_##id,

@@ -88,7 +88,7 @@ int rpc_params_check(const struct rpc_method *m, const json_t *params,
 	json_t *value;
 
 	if (params && !json_is_object(params) && !json_is_null(params))
-		return fault(ret_fault, "", "parameters go by name: %s takes %s", m->name,
+		return fault(ret_fault, "", "parameters must be passed by name: %s takes %s", m->name,
 			names_of(m, names, sizeof(names)));
 	json_object_foreach(object, key, value) {
 		const struct rpc_param *p = param_find(m, key);
@@ -102,7 +102,7 @@ int rpc_params_check(const struct rpc_method *m, const json_t *params,
 	for (const struct rpc_param *p = m->params; p->name; p++) {
 		value = json_object_get(params, p->name);
 		if (p->must && (!value || json_is_null(value)))
-			return fault(ret_fault, p->name, "is missing: %s", p->about);
+			return fault(ret_fault, p->name, "is required: %s", p->about);
 	}
 	return 0;
 }

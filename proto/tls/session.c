@@ -308,7 +308,7 @@ int tls_message_len(struct tls *t, struct bytes in, size_t *ret_len)
 	if (t->state == STATE_DEAD)
 		return P2P_ERR_CLOSED;
 	if (in.len > 0 && !may_come(t, in.at[0]))
-		return fail_protocol(t, "a record of another type");
+		return fail_protocol(t, "unexpected record type");
 	if (in.len < TLS_HEADER_BYTES) {
 		*ret_len = TLS_HEADER_BYTES;
 		return 0;
@@ -317,7 +317,7 @@ int tls_message_len(struct tls *t, struct bytes in, size_t *ret_len)
 	is_sealed = in.at[0] == TLS_APPLICATION;
 	if (in.at[1] != 3 || body > TLS_BODY_BYTES_MAX ||
 		body < (is_sealed ? TLS_TAG_BYTES + 1 : 1))
-		return fail_protocol(t, "a record of another version or size");
+		return fail_protocol(t, "invalid record version or size");
 	*ret_len = TLS_HEADER_BYTES + body;
 	return 0;
 }
@@ -331,13 +331,13 @@ int tls_handshake(struct tls *t, struct bytes record, struct buf *out)
 	assert(t->state == STATE_SHAKING);
 	t->handshake_bytes += (uint32_t)record.len;
 	if (t->handshake_bytes > TLS_HANDSHAKE_BYTES_MAX)
-		return fail_protocol(t, "a handshake without end");
+		return fail_protocol(t, "handshake too large");
 	t->in = record;
 	err = shake(t, out);
 	/* The change of keys is between records: one that is not read to its end hides something.
 	 */
 	if (!err && t->in.len > 0)
-		err = fail_protocol(t, "more than a record");
+		err = fail_protocol(t, "extra data after a record");
 	t->in = BYTES_NONE;
 	return err;
 }
@@ -416,7 +416,7 @@ static int take_later(struct tls *t, struct bytes message)
 	enum tls_later_news news = tls_later_read(&t->later, message);
 
 	if (news == TLS_LATER_FAULT)
-		return unexpected(t, "a TLS message behind the handshake");
+		return unexpected(t, "unexpected TLS message after the handshake");
 	t->owes_keys |= news == TLS_LATER_KEYS_BOTH;
 	return news != TLS_LATER_NOTHING && tls_way_renew(&t->from) ? fail_to_seal(t) : 0;
 }
@@ -425,14 +425,14 @@ static int take_later(struct tls *t, struct bytes message)
 static int take(struct tls *t, uint8_t type, struct bytes what)
 {
 	if (what.len > TLS_CONTENT_BYTES_MAX)
-		return die_loudly(t, GNUTLS_A_RECORD_OVERFLOW, P2P_ERR_PROTOCOL, "tls_protocol", "a record that is too long");
+		return die_loudly(t, GNUTLS_A_RECORD_OVERFLOW, P2P_ERR_PROTOCOL, "tls_protocol", "record too long");
 	if (type == TLS_HANDSHAKE && what.len > 0)
 		return take_later(t, what);
 	if (type == TLS_ALERT && what.len == 2)
 		return what.at[1] == GNUTLS_A_CLOSE_NOTIFY ? die(t, P2P_ERR_CLOSED, "tls_closed", NULL)
 							   : die_alerted(t, (gnutls_alert_description_t)what.at[1]);
 	if (type != TLS_APPLICATION || tls_later_is_cut(&t->later))
-		return unexpected(t, "a record of another type");
+		return unexpected(t, "unexpected record type");
 	return 0;
 }
 

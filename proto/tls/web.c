@@ -148,7 +148,7 @@ int web_recv(struct web *w, struct bytes in, struct buf *out)
 		w->handshake_bytes += (uint32_t)bytes_head(in, WEB_HANDSHAKE_BYTES_MAX).len;
 		err = shake(w);
 		if (!err && !w->is_ready && w->handshake_bytes > WEB_HANDSHAKE_BYTES_MAX)
-			err = die(w, P2P_ERR_TOO_LARGE, "web_protocol", "a handshake without end");
+			err = die(w, P2P_ERR_TOO_LARGE, "web_protocol", "handshake too large");
 	}
 	while (!err && w->is_ready) {
 		size_t left = w->in.len;

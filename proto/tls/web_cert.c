@@ -111,16 +111,16 @@ int web_cert_server(struct bytes cert, struct bytes key, struct web_cert **ret, 
 	int code;
 
 	if (!c)
-		return fail(NULL, P2P_ERR_CRYPTO, "GnuTLS fails", ret_why);
+		return fail(NULL, P2P_ERR_CRYPTO, "GnuTLS initialisation failed", ret_why);
 	if (look_inside(c, cert))
-		return fail(c, P2P_ERR_INVALID, "the certificate is no PEM certificate", ret_why);
+		return fail(c, P2P_ERR_INVALID, "the certificate is not in PEM format", ret_why);
 	if (!is_key(key))
-		return fail(c, P2P_ERR_INVALID, "the key is no PEM key without a passphrase", ret_why);
+		return fail(c, P2P_ERR_INVALID, "the key is not an unencrypted PEM key", ret_why);
 	code = gnutls_certificate_set_x509_key_mem2(c->credentials, &c_pem, &k_pem, GNUTLS_X509_FMT_PEM, NULL, 0);
 	if (code == GNUTLS_E_CERTIFICATE_KEY_MISMATCH)
-		return fail(c, P2P_ERR_MISMATCH, "certificate and key do not belong together", ret_why);
+		return fail(c, P2P_ERR_MISMATCH, "the certificate does not match the key", ret_why);
 	if (code < 0)
-		return fail(c, P2P_ERR_INVALID, "the chain behind the certificate is damaged", ret_why);
+		return fail(c, P2P_ERR_INVALID, "the certificate chain is invalid", ret_why);
 	*ret = c;
 	return 0;
 }

@@ -84,7 +84,7 @@ int ws_answer(struct bytes in, struct buf *out, size_t *ret_len)
 		return refuse(out, err, "400 Bad Request", "");
 	if (!lists(&h, "upgrade", "websocket"))
 		return refuse(out, P2P_ERR_UNSUPPORTED, "426 Upgrade Required",
-			"libp2p over WebSocket is spoken here\n");
+			"this port serves libp2p over WebSocket\n");
 	key = only(&h, "sec-websocket-key");
 	version = only(&h, "sec-websocket-version");
 	if (!bytes_eq(h.method, BYTES_LIT("GET")) || h.minor == 0 || !only(&h, "host") || has_body(&h) ||

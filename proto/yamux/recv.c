@@ -30,7 +30,7 @@ static void note(struct yamux *y, enum yamux_note what, uint32_t stream, uint32_
 static void idle_frame(struct yamux *y)
 {
 	if (!yamux_churn_idle_frame(&y->churn, y->now))
-		churn_error(y, "too many frames that change nothing");
+		churn_error(y, "too many frames without effect");
 }
 
 /* Decides on a frame with SYN. Returns the new stream, or NULL when there is none: refused, reset
@@ -44,7 +44,7 @@ static struct yamux_stream *on_syn(struct yamux *y, const struct yamux_frame *f)
 	uint32_t number;
 
 	if ((f->stream & 1) == (y->is_client ? 1 : 0)) {
-		protocol_error(y, "stream id of the wrong side");
+		protocol_error(y, "stream ID has the wrong parity");
 		return NULL;
 	}
 	if (*used == f->stream || yamux_stream_find(y, f->stream)) {
@@ -53,12 +53,12 @@ static struct yamux_stream *on_syn(struct yamux *y, const struct yamux_frame *f)
 	}
 	/* The first body and the first credit obey the window before the stream exists [1, 2]. */
 	if (f->type == YAMUX_FRAME_DATA && f->length > YAMUX_INITIAL_WINDOW) {
-		protocol_error(y, "first data beyond the window");
+		protocol_error(y, "initial data exceeds the window");
 		return NULL;
 	}
 	if (f->type == YAMUX_FRAME_WINDOW && !(f->flags & YAMUX_FLAG_RST) &&
 		f->length > UINT32_MAX - YAMUX_INITIAL_WINDOW) {
-		protocol_error(y, "first credit beyond 32 bits");
+		protocol_error(y, "initial window exceeds 32 bits");
 		return NULL;
 	}
 	if (!yamux_churn_open(&y->churn, y->now, &number)) {
@@ -100,7 +100,7 @@ static void on_window(struct yamux *y, const struct yamux_frame *f, struct yamux
 	bool first_ack = !yamux_stream_is_inbound(y, s) && (f->flags & YAMUX_FLAG_ACK) && !s->acked;
 
 	if (allowed > UINT32_MAX) {
-		protocol_error(y, "credit beyond 32 bits");
+		protocol_error(y, "window exceeds 32 bits");
 		return;
 	}
 	/* Opening, accepting and ending a stream happen once each. */
@@ -117,7 +117,7 @@ static void on_window(struct yamux *y, const struct yamux_frame *f, struct yamux
 static void on_data(struct yamux *y, const struct yamux_frame *f, struct yamux_stream *s)
 {
 	if (f->length > 0 && s->fin_received) {
-		protocol_error(y, "data behind the end of its stream");
+		protocol_error(y, "data after the end of the stream");
 		return;
 	}
 	if (f->length == 0 && !(f->flags & (YAMUX_FLAG_SYN | YAMUX_FLAG_ACK | YAMUX_FLAG_FIN))) {
@@ -150,7 +150,7 @@ static void on_stream_frame(struct yamux *y, const struct yamux_frame *f)
 		}
 	}
 	if (f->type == YAMUX_FRAME_DATA && f->length > s->recv_credit) {
-		protocol_error(y, "data beyond the window");
+		protocol_error(y, "data exceeds the window");
 		return;
 	}
 	if (f->flags & YAMUX_FLAG_RST) {

@@ -95,7 +95,7 @@ void yamux_end(struct yamux *y)
 	if (y->state.state == YAMUX_ENDING) {
 		forget_all(y);
 		y->why = YAMUX_WHY_LOCAL;
-		y->reason = "ended by this side";
+		y->reason = "closed locally";
 	}
 	assert(!y->goaway_owed);
 	sm_move(&y->state, YAMUX_ENDED);
@@ -132,7 +132,7 @@ void yamux_reply_reset(struct yamux *y, uint32_t stream, uint32_t code)
 	if (!yamux_is_running(y))
 		return;
 	if (y->reply_count == YAMUX_REPLIES_MAX) {
-		yamux_fail(y, YAMUX_WHY_SLOW, YAMUX_GOAWAY_RATE, "answers pile up unread");
+		yamux_fail(y, YAMUX_WHY_SLOW, YAMUX_GOAWAY_RATE, "the peer does not read replies");
 		return;
 	}
 	if (y->reply_count == y->reply_cap) {
@@ -210,7 +210,7 @@ int yamux_tick(struct yamux *y, mono_t now)
 		y->waiting_since = now;
 	if (!mono_reached(yamux_deadline(y), now))
 		return 0;
-	yamux_fail(y, YAMUX_WHY_SLOW, YAMUX_GOAWAY_NORMAL, "output waited too long");
+	yamux_fail(y, YAMUX_WHY_SLOW, YAMUX_GOAWAY_NORMAL, "send timed out");
 	/* A farewell would wait just as long. */
 	y->goaway_owed = false;
 	yamux_end(y);

@@ -86,28 +86,28 @@ def udp_firewalled():
         yield c[0]
 
 
-@fault(r"no packet comes back .* a firewall drops TCP")
+@fault(r"no reply from .* a firewall drops TCP")
 def tcp_firewalled():
     with hosts(3, transports=["tcp"]) as (net, c):
         net.rules(net.names[2], "meta l4proto tcp drop")
         yield c[0]
 
 
-@fault(r"the path between this node and \S+ is cut in one direction or both")
+@fault(r"the network path between this node and \S+ is broken in one or both directions")
 def one_way_partition():
     with hosts(3) as (net, c):
         net.cut(net.names[0], [net.hosts[1]])
         yield c[0]
 
 
-@fault(r"packet loss on the way to [12] of 2 peers")
+@fault(r"packet loss on the path to [12] of 2 peers")
 def thirty_percent_loss():
     with hosts(3) as (net, c):
         net.loss(30)
         yield c[0]
 
 
-@fault(r"small packets arrive and large ones are lost, as in an MTU hole")
+@fault(r"small packets arrive but large packets are lost, which indicates an MTU black hole")
 def mtu_hole():
     with hosts(3, transports=["tcp"]) as (net, c):
         net.rules(net.names[2], "meta length > 1300 drop")
@@ -118,7 +118,7 @@ def mtu_hole():
 
 # ---- other nodes
 
-@fault(r"stands still: \S+ takes connections and p2posd there does not answer")
+@fault(r"is unresponsive: \S+ accepts connections, but p2posd does not respond")
 def node_frozen():
     with Cluster(3) as c:
         c.form()
@@ -127,7 +127,7 @@ def node_frozen():
         yield c[0]
 
 
-@fault(r"p2posd does not run at \S+: it was stopped or killed")
+@fault(r"p2posd does not run on \S+: it was stopped or killed")
 def node_killed():
     with Cluster(3) as c:
         c.form()
@@ -136,7 +136,7 @@ def node_killed():
         yield c[0]
 
 
-@fault(r"two nodes use one key")
+@fault(r"two nodes use the same key")
 def two_nodes_with_one_key():
     with Net(4, hosts=["10.77.0.1", "10.77.0.2", "10.77.3.3", "10.77.4.4"]) as net, \
             Cluster(3, hosts=net.hosts[:3], netns=net.names[:3]) as c:
@@ -150,7 +150,7 @@ def two_nodes_with_one_key():
         yield c[0]
 
 
-@fault(r"signed two different lists for one instant \(equivocation\)")
+@fault(r"signed two different snapshots with the same issue time \(equivocation\)")
 def equivocation():
     with Cluster(3) as c:
         c.form()
@@ -215,20 +215,20 @@ def mistaken(**changes):
         yield n
 
 
-@fault(r'others offer a list of the cluster "demo", and cluster_id of this node is "dmeo"')
+@fault(r'other nodes offer a snapshot for cluster "demo", but this node.s cluster_id is "dmeo"')
 def wrong_cluster_id():
     with mistaken(cluster_id="dmeo") as n:
         yield n
 
 
-@fault(r"does not verify with system_pubkey of this node")
+@fault(r"fails verification with this node's system_pubkey")
 def wrong_system_key():
     other = re.search(r"SYSTEM_PUB_B64=(\S+)", ctl("keygen", "--new-system").out).group(1)
     with mistaken(system_pubkey=other) as n:
         yield n
 
 
-@fault(r"the admin proof behind the list has expired")
+@fault(r"the admin proof of the current snapshot expired")
 def proof_expired():
     with Cluster(1) as c:
         c.form()
@@ -248,7 +248,7 @@ def proof_not_yet_valid():
         yield c[0]
 
 
-@fault(r"this node's clock is \d+\.\d s behind the others'")
+@fault(r"this node's clock is \d+\.\d s behind the other members")
 def clock_off():
     with Cluster(3) as c:
         c.form()
@@ -273,7 +273,7 @@ def newcomer(*bootstrap, **changes):
         yield c, n
 
 
-@fault(r"DNS gives no answer for init\.test")
+@fault(r"the DNS lookup of bootstrap name init\.test failed")
 def dns_gone():
     with newcomer("init.test", dns={"servers": [f"127.0.0.1:{free_port()}"]}) as (_, n):
         yield n
@@ -292,13 +292,13 @@ def stale_txt():
             yield n
 
 
-@fault(r"no bootstrap is configured: init_connections is empty")
+@fault(r"no bootstrap address is configured: init_connections is empty")
 def no_bootstrap_configured():
     with newcomer("x.test", init_connections=[]) as (_, n):
         yield n
 
 
-@fault(r"another peer id answers at \S+ than")
+@fault(r"the node at \S+ has a different peer ID than")
 def bootstrap_answers_with_another_id():
     with Cluster(2) as c:
         c.form()
@@ -370,7 +370,7 @@ def port_taken_at_start():
         yield c[0]
 
 
-@fault(r"this process ran out of file descriptors")
+@fault(r"p2posd ran out of file descriptors")
 def descriptors_exhausted():
     with Cluster(1) as c:
         n = c.form()[0]

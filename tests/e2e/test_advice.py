@@ -88,8 +88,8 @@ class Joining(unittest.TestCase):
         return n, a
 
     @runs(LET_OTHERS, LET_IT_IN, ASKS, APPROVE, "approve it on a member: p2posctl member approve ID --admin-key @admin.key",
-          "an admin lets it in, on a member: p2posctl member approve ID --admin-key @admin.key",
-          "what it speaks: p2posctl peer identify ID", "get a new join string on any member: p2posctl node join-string",
+          "to approve this node, run on a member: p2posctl member approve ID --admin-key @admin.key",
+          "list its protocols: p2posctl peer identify ID", "get a new join string on any member: p2posctl node join-string",
           "copy the whole string, or print it again on any member: p2posctl node join-string")
     def test_four_nodes(self):
         with Cluster() as c:
@@ -113,10 +113,10 @@ class Joining(unittest.TestCase):
 
             fourth, _ = self.enter(c, first, join)
             there = Desk(fourth)
-            text = "what it speaks: p2posctl peer identify ID"
+            text = "list its protocols: p2posctl peer identify ID"
             refused = there.type(f"p2posctl peer perf {first.peer_id}", check=False)
             self.assertIn("/ipfs/id", there.follow(said(text, refused), words={"ID": first.peer_id})[0].out)
-            text = "an admin lets it in, on a member: p2posctl member approve ID --admin-key @admin.key"
+            text = "to approve this node, run on a member: p2posctl member approve ID --admin-key @admin.key"
             desk.follow(said(text, there.type("p2posctl member export", check=False)), words={"ID": fourth.peer_id})
             fourth.wait_state("healthy")
 
@@ -276,8 +276,8 @@ class Admins(unittest.TestCase):
 class Sockets(Formed):
     """Programs that speak to the socket themselves are told what to do as well."""
 
-    @runs("send one JSON-RPC 2.0 object or batch per line, UTF-8, at most 16 levels deep", "a line has at most 1600 KiB",
-          'send {"jsonrpc":"2.0","id":1,"method":"node.status"}', "wait for earlier answers, then try again", "ask for less at a time")
+    @runs("send one JSON-RPC 2.0 object or batch per line, UTF-8, at most 16 levels deep", "a request line must not exceed 1600 KiB",
+          'send {"jsonrpc":"2.0","id":1,"method":"node.status"}', "wait for earlier requests to finish, then try again", "request less data at a time")
     def test_hints(self):
         with Line(self.node) as c:
             def hint(sent: object) -> str:
@@ -311,11 +311,11 @@ class Sockets(Formed):
 
 
 START = "start it: systemctl start p2posd; see why it stopped: journalctl -u p2posd -n 30"
-KEY_OPEN, KEY_OWNER = "%s can be read by others; run: chmod 600 %s", "%s belongs to another user; run: chown $(id -un) %s"
+KEY_OPEN, KEY_OWNER = "%s is accessible to other users; run: chmod 600 %s", "%s belongs to another user; run: chown $(id -un) %s"
 ELSEWHERE = "run this inside the node's container; or set a single key from here: p2posctl config set KEY VALUE"
 BUFFER = "sysctl -w net.core.rmem_max=7340032"
-STOP = "systemctl stop p2posd; to stop it all the same: --force"
-BACKUP = "the file must not exist yet, and the service must be allowed to write there"
+STOP = "stop the service instead: systemctl stop p2posd; to stop the node anyway: --force"
+BACKUP = "choose a file that does not exist yet, in a directory that the service can write to"
 
 
 class Service(unittest.TestCase):
@@ -336,7 +336,7 @@ class Service(unittest.TestCase):
                     os.chown(n.dir / "node.key", 65534, 65534)
             n.start().wait_state("healthy")
 
-    @runs("is its file system full or read-only?", BACKUP)
+    @runs("check whether its file system is full or read-only", BACKUP)
     def test_a_disk_that_takes_nothing(self):
         with Cluster(1) as c:
             n = c.form()[0]
@@ -346,7 +346,7 @@ class Service(unittest.TestCase):
             desk = Desk(n)
             change = """p2posctl rpc call config.set '{"key":"log.level","value":"\\"debug\\""}'"""
             faults.order(ENOSPC)
-            printed = said("is its file system full or read-only?", desk.type(change, check=False))
+            printed = said("check whether its file system is full or read-only", desk.type(change, check=False))
             faults.off()
             desk.type(change)
             heeded(printed)
@@ -375,7 +375,7 @@ class Service(unittest.TestCase):
             self.assertEqual(n.ctl("config", "get", "log.level").out, "debug\n")
 
     @unittest.skipUnless(os.geteuid() == 0, "becomes another user")
-    @runs("the service may only read it: sudo p2posctl config set KEY VALUE", BUFFER)
+    @runs("the service has read-only access to the file, so run: sudo p2posctl config set KEY VALUE", BUFFER)
     def test_a_service_that_may_not_write_its_configuration(self):
         with Cluster(1) as c, tempfile.TemporaryDirectory() as etc:
             n = c.form()[0]
@@ -390,7 +390,7 @@ class Service(unittest.TestCase):
             n.start(args=("--config", f"{etc}/config.json"))
             desk = Desk(n, KEY="log.level", VALUE="debug")
             a = desk.type("""p2posctl rpc call config.set '{"key":"log.level","value":"\\"debug\\""}'""", check=False)
-            desk.follow(said("the service may only read it: sudo p2posctl config set KEY VALUE", a))
+            desk.follow(said("the service has read-only access to the file, so run: sudo p2posctl config set KEY VALUE", a))
             self.assertEqual(n.ctl("config", "get", "log.level").out, "debug\n")
             if int(pathlib.Path("/proc/sys/net/core/rmem_max").read_text()) < 7340032:
                 desk.heed(Row(BUFFER, "cat $NODE/p2posd.log"))

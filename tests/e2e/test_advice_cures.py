@@ -53,15 +53,15 @@ def knocks(first: Node, node: Node) -> None:
     wait_until("it knocks", lambda: node.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
 
 
-OPEN_THERE = "open its port in the firewall there; see how far it comes: p2posctl peer trace %a"
-IF_UP = "if that machine is up, see how far it comes: p2posctl peer trace %a"
-OPEN_HERE = "open its port in the firewall here; see how far a packet comes: p2posctl peer trace %a"
-COMPARE = "compare firewalls and routes of both machines: p2posctl peer trace %a"
-CABLE = "look at its cable, its Wi-Fi and its routes: p2posctl doctor"
-OPEN_UDP = "open the UDP port of the same number on both machines"
-LOSS = "look for a bad link or a full one; what this machine counts: ip -s link"
-MTU = 'let ICMP "fragmentation needed" through; else lower the MTU of the interface: ip link set dev IF mtu 1280'
-ENTRY = "is that machine up, and its port open: p2posctl peer trace %a"
+OPEN_THERE = "open the p2posd port in that host's firewall; trace the connection: p2posctl peer trace %a"
+IF_UP = "if that host is up, trace the connection: p2posctl peer trace %a"
+OPEN_HERE = "open the p2posd port in this host's firewall; trace the connection: p2posctl peer trace %a"
+COMPARE = "compare the firewall rules and routes of both hosts: p2posctl peer trace %a"
+CABLE = "check this host's cable, Wi-Fi and routes: p2posctl doctor"
+OPEN_UDP = "open the same port number for UDP on both hosts"
+LOSS = "look for a faulty or saturated link; show this host's error counters: ip -s link"
+MTU = 'allow ICMP "fragmentation needed" along the path; otherwise lower the MTU of the interface: ip link set dev IF mtu 1280'
+ENTRY = "check that the host is up and the port is open: p2posctl peer trace %a"
 
 
 class Network(unittest.TestCase):
@@ -154,15 +154,15 @@ class SideBySide(unittest.TestCase):
         self.assertEqual(run_all("test_advice_cures", names), len(names))
 
 
-START = "start it there: systemctl start p2posd; why it ended: journalctl -u p2posd -n 30"
-FROZEN = "look at that machine, its load and its memory: systemctl status p2posd"
-ENDS = "look there why it ends: journalctl -u p2posd -n 30"
-ONE_KEY = "stop one of them and give it a key of its own: move node.key away, then join again"
-TWO_LISTS = "find out who holds that admin key; to replace it: p2posctl admin rotate @admin.proof --system-key @system.key --out DIR"
-CLOCK = "to synchronise it: timedatectl set-ntp true; how far it is off: chronyc tracking"
+START = "start it on that host: systemctl start p2posd; find out why it exited: journalctl -u p2posd -n 30"
+FROZEN = "check the load and memory on that host: systemctl status p2posd"
+ENDS = "check the log on that host: journalctl -u p2posd -n 30"
+ONE_KEY = "stop one of them and give it a new key: move its node.key away, then join again"
+TWO_LISTS = "find out who has that admin key; to replace the key: p2posctl admin rotate @admin.proof --system-key @system.key --out DIR"
+CLOCK = "enable time synchronisation: timedatectl set-ntp true; check the offset: chronyc tracking"
 OFFSET = "timedatectl set-ntp true; to correct the clock immediately: chronyc makestep"
-GUESTS = "raise limits.guests, or find out who knocks: p2posctl member pending"
-STAYS, BECOMES = "it stays healthy while %zu more can fail\n", "it becomes healthy when %zu more member%s online\n"
+GUESTS = "raise limits.guests, or review the join requests: p2posctl member pending"
+STAYS, BECOMES = "the cluster tolerates %zu more failure%s\n", "the node becomes healthy when %zu more member%s online\n"
 
 
 class Nodes(unittest.TestCase):
@@ -171,12 +171,12 @@ class Nodes(unittest.TestCase):
         with made("node_killed") as (n, of):
             printed = told(n, START)
             self.assertIn("0 more", told(n, STAYS))
-            heeded("it stays healthy while 0 more can fail")
+            heeded("the cluster tolerates 0 more failures")
             of["c"][1].kill()
             self.assertIn("1 more", told(n, BECOMES))
             Desk(of["c"][1]).type("systemctl start p2posd")
             n.wait_state("healthy")
-            heeded("it becomes healthy when 1 more member is online")
+            heeded("the node becomes healthy when 1 more member is online")
             Desk(of["c"][2]).follow(printed)
             gone(n, printed)
 
@@ -241,20 +241,20 @@ class Nodes(unittest.TestCase):
             self.assertTrue([x for x in of["c"] if x.peer_id in who])
 
 
-REMOVED = "if that was a mistake, on a member: p2posctl member add %p --admin-key @admin.key"
-ADD = "an admin can add it, on a member: p2posctl member add %s --admin-key @admin.key\n"
-LET_IN = "an admin lets it in, on a member: p2posctl member approve %s --admin-key @admin.key\n"
-ASKED = "  it asked to join %u time%s; to let it in: p2posctl member approve %s --admin-key @admin.key\n"
-ODD = "%s is no peer ID and can never be online; sign a list without it\n"
-CLUSTER_ID = "correct cluster_id in the configuration, or init_connections if this is the wrong cluster"
-SYSTEM_KEY = "compare system_pubkey with that of a member: p2posctl config get system_pubkey"
-NO_KEY = "the string of any member has it: p2posctl join STRING\n"
-RENEW = ("to renew it: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; "
-         "to put the list under it: p2posctl member rollback 0 --admin-key @admin.key")
-SIGN_AGAIN = "sign again after that, or with a proof that is valid now"
-SET_CLOCK = ("set the clock right where it was signed, or here; then put that list out of force: "
-             "p2posctl member recover --force --system-key @system.key --admin-key @admin.key")
-CHECK_CLOCK = "check the clock of this machine and of the one that signed"
+REMOVED = "to add it back, run on a member: p2posctl member add %p --admin-key @admin.key"
+ADD = "to add this node, run on a member: p2posctl member add %s --admin-key @admin.key\n"
+LET_IN = "to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n"
+ASKED = "  it requested to join %u time%s; to approve it: p2posctl member approve %s --admin-key @admin.key\n"
+ODD = "%s is not a valid peer ID and can never be online; remove it from the membership\n"
+CLUSTER_ID = "correct cluster_id in the configuration, or correct init_connections if it points to the wrong cluster"
+SYSTEM_KEY = "compare system_pubkey on this node and on a member: p2posctl config get system_pubkey"
+NO_KEY = "set it from the join string of any member: p2posctl join STRING\n"
+RENEW = ("renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; "
+         "then sign the membership again: p2posctl member rollback 0 --admin-key @admin.key")
+SIGN_AGAIN = "sign again after that time, or sign with a proof that is valid now"
+SET_CLOCK = ("correct the clock on the signing host or on this one; then supersede that snapshot: p2posctl member "
+             "recover --force --system-key @system.key --admin-key @admin.key")
+CHECK_CLOCK = "check the clocks of this host and of the signing host"
 
 
 class Lists(unittest.TestCase):
@@ -345,14 +345,14 @@ class Lists(unittest.TestCase):
             gone(n, printed)
 
 
-DNS = "check dns.servers and /etc/resolv.conf: p2posctl bootstrap resolve %a"
-RECORD = "correct the record, or start the node that it names"
-OTHER_ID = "correct the /p2p/ID of that address in init_connections or in the TXT record"
-NOWHERE = "to learn where others are: p2posctl join STRING; then: p2posctl node reload"
-DOWN = "start it there, or name another node in init_connections"
-HOST = ('start p2posd there, or name the port where it listens in init_connections: '
+DNS = "check dns.servers and /etc/resolv.conf, then test the lookup: p2posctl bootstrap resolve %a"
+RECORD = "correct the record, or start the node that it points to"
+OTHER_ID = "correct the /p2p/ID part of that address in init_connections or in the TXT record"
+NOWHERE = "add the cluster's addresses from a join string: p2posctl join STRING; then reload: p2posctl node reload"
+DOWN = "start p2posd on that host, or add another node to init_connections"
+HOST = ('start p2posd on that host, or specify its port in init_connections: '
         '{"type":"multiaddr","address":"/dns/%q/tcp/PORT"}')
-LOOK_AGAIN = "no address of any other node is known; to look again: p2posctl bootstrap run\n"
+LOOK_AGAIN = "no address of any other node is known; retry discovery: p2posctl bootstrap run\n"
 
 
 class Newcomers(unittest.TestCase):
@@ -423,7 +423,7 @@ class Newcomers(unittest.TestCase):
             heeded(printed)
 
 
-ROOM, FILES = "make room on that file system; the node goes on by itself", "raise LimitNOFILE= of the unit, or lower limits.connections"
+ROOM, FILES = "free up space on that file system; the node recovers automatically", "raise LimitNOFILE= in the systemd unit, or lower limits.connections"
 FULL, READ_ONLY = "free up disk space, then start p2posd", "remount it read-write, then start p2posd"
 CURED = "fix that error, then start the daemon: systemctl start p2posd"
 SOCKET = "specify its socket: --socket PATH, or set P2POS_SOCKET"

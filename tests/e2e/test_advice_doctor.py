@@ -13,7 +13,7 @@ from p2pos import BUILD, Cluster, Formed, Node, fault_library, free_port, strang
 from signing import Admin
 from test_dns import Server
 
-MAKE = "for a new cluster: p2posctl init --cluster ID; for one that is there: p2posctl join STRING"
+MAKE = "create a cluster: p2posctl init --cluster ID; or join one: p2posctl join STRING"
 RECORD, NAMES, RESOLVER = "add this TXT record: dnsaddr=%s%s%s", "p2posctl bootstrap resolve", "check dns.servers and /etc/resolv.conf"
 OWNER, FIREWALL, OFF = "chown %s %s", "open %s port %d in every firewall in front of this machine", "timedatectl set-ntp true; to correct the clock immediately: chronyc makestep"
 BUFFERS, INSTALLED = "sysctl -w net.core.rmem_max=7340032", "sysctl --system  (file /usr/lib/sysctl.d/00-p2pos.conf is installed)"
@@ -23,7 +23,7 @@ CHECKS = [
     Row("chmod %04o %s", "chmod 644 $NODE/node.key; p2posctl doctor", "p2posctl doctor | grep 'ok *node key'"),
     Row("timedatectl set-ntp true  (or install chrony)", "env PRELOAD P2POS_NTP=off p2posctl doctor"),
     Row("chronyc tracking  (or timedatectl timesync-status)", "env PRELOAD P2POS_NTP=rough p2posctl doctor"),
-    Row("what is wrong with it: p2posctl config check", "cp $NODE/config.json good; echo '{' > $NODE/config.json; p2posctl doctor",
+    Row("show the errors: p2posctl config check", "cp $NODE/config.json good; echo '{' > $NODE/config.json; p2posctl doctor",
         "cat good > $NODE/config.json; p2posctl doctor | grep 'ok *config'", codes=(78,)),
     Row("use a multiaddr such as /ip4/192.0.2.7/tcp/4100/p2p/12D3KooW…", "p2posctl doctor --peer there", "p2posctl doctor --peer ADDR | grep 'ok *peer'"),
     Row("check that the peer is running and its port is open; for details: p2posctl explain", "p2posctl doctor --peer /ip4/127.0.0.1/tcp/1"),

@@ -51,10 +51,10 @@ class Whether(unittest.TestCase):
             self.assertIn("/ip4/20.0.0.1/", first.ctl("autotls", "test", check=False).out)
 
     @runs("State     off; to get a certificate automatically: p2posctl config set auto_tls.mode on\n",
-          "to have the node get a certificate: p2posctl config set auto_tls.mode on",
-          "each step of it: p2posctl autotls status",
+          "enable AutoTLS: p2posctl config set auto_tls.mode on",
+          "see which step failed: p2posctl autotls status",
           "Next try  in %s (attempt %lld)      Try now: p2posctl autotls renew\n",
-          "nobody from outside has reached this node yet; where no other server could, have it ask all the same: "
+          "this node has not been reached from outside yet; if no other server can test it, order a certificate anyway: "
           "p2posctl config set auto_tls.mode on")
     def test_it_says_how_to_switch_it_on_and_to_try_again(self):
         with Cluster(1) as c:
@@ -77,7 +77,7 @@ class Whether(unittest.TestCase):
             wait_until("it is tried", lambda: n.json("autotls", "status")["state"] == "failed")
             desk.follow(desk.type("p2posctl autotls renew", check=False).err)
             status = desk.type("p2posctl autotls status").out
-            self.assertRegex(status, r"order FAIL -> registration - (?s:.*)\n +order: the directory .*refused\n")
+            self.assertRegex(status, r"order FAIL -> registration - (?s:.*)\n +order: fetching the ACME directory.*refused\n")
             desk.follow(status, codes=(1,))  # nobody is there
             self.assertRegex(desk.type("p2posctl doctor", check=False).out, r"WARN +autotls +order: the directory")
 

@@ -58,12 +58,12 @@ class Bootstrap(Formed):
         self.assertTrue(entry(n, address)["disabled"])
         self.assertNotIn(bare, [x["address"] for x in known(n, self.other)])
 
-    @runs("which one is not needed any more? p2posctl bootstrap list")
+    @runs("disable an address that is no longer needed; list them: p2posctl bootstrap list")
     def test_thirty_two_are_kept_and_a_disabled_one_makes_room(self) -> None:
         n = self.node
         for i in range(32):
             n.ctl("bootstrap", "add", f"n{i}.invalid")
-        Desk(n).heed(Row("which one is not needed any more? p2posctl bootstrap list", "p2posctl bootstrap add more.invalid"))
+        Desk(n).heed(Row("disable an address that is no longer needed; list them: p2posctl bootstrap list", "p2posctl bootstrap add more.invalid"))
         n.ctl("bootstrap", "disable", "n7.invalid")
         n.ctl("bootstrap", "add", "more.invalid")
         self.assertEqual(entry(n, "n7.invalid"), {})
@@ -71,15 +71,15 @@ class Bootstrap(Formed):
             n.ctl("bootstrap", "disable", f"n{i}.invalid", check=False)
         n.ctl("bootstrap", "disable", "more.invalid")
 
-    @runs("what the configuration has: p2posctl config get init_connections", "what was added: p2posctl bootstrap list")
+    @runs("show the configured addresses: p2posctl config get init_connections", "list the added addresses: p2posctl bootstrap list")
     def test_the_configuration_stays_the_operators(self) -> None:
         n = self.other
         mine = n.config["init_connections"] or [{"type": "dns", "address": "mine.invalid"}]
         n.configure(init_connections=mine)
         n.ctl("node", "reload")
         desk = Desk(n)
-        desk.heed(Row("what the configuration has: p2posctl config get init_connections",
+        desk.heed(Row("show the configured addresses: p2posctl config get init_connections",
                       f"p2posctl bootstrap disable {mine[0]['address']}"))
-        desk.heed(Row("what was added: p2posctl bootstrap list", "p2posctl bootstrap disable nobody.invalid"))
+        desk.heed(Row("list the added addresses: p2posctl bootstrap list", "p2posctl bootstrap disable nobody.invalid"))
         self.assertEqual(n.config["init_connections"], mine)
         self.fails(64, "bootstrap", "add", "/ip4/nonsense", reason="invalid_params")

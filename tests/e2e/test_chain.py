@@ -14,7 +14,7 @@ from advice import Desk, heeded, runs, said
 from p2pos import BUILD, Answer, Formed, Node, ctl, strangers, wait_until
 from test_membership import held, publish
 
-AGAIN = "to apply it again: p2posctl member merge --admin-key @admin.key"
+AGAIN = "apply the lost change again: p2posctl member merge --admin-key @admin.key"
 MERGE = "to keep both changes: p2posctl member merge @FILE --admin-key @admin.key"
 RUN_AGAIN = "run the command again to start from the current membership"
 AGAIN_HASH = "To reapply: p2posctl member merge %.12s --admin-key @admin.key\n"
@@ -207,7 +207,7 @@ class Leases(Formed):
         cls.cluster.wait_full()
         cls.cluster.wait_mesh()
 
-    @runs("change fewer members at a time; to do it all the same: --force",
+    @runs("change fewer members at a time; to proceed anyway: --force",
           "wait until most members have it, then run this again; to do it all the same: --force")
     def test_a_change_that_could_make_two_holders_is_refused(self) -> None:
         n, desk = self.node, Desk(self.node)
@@ -221,7 +221,7 @@ class Leases(Formed):
             wait_until("the lease is held", lambda: n.ctl("health", "--lease", "db", check=False).code == 0)
             refused = desk.type(many, check=False)
             self.assertEqual(refused.code, 1, refused.err)
-            printed = said("change fewer members at a time; to do it all the same: --force", refused)
+            printed = said("change fewer members at a time; to proceed anyway: --force", refused)
             desk.type(f"p2posctl member add {x} --admin-key @admin.key --yes")
             heeded(printed)
 

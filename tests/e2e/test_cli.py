@@ -164,7 +164,7 @@ class Explain(unittest.TestCase):
             lines = c[0].ctl("explain").out.splitlines()
             for peer in gone:
                 self.assertEqual(len([x for x in lines[1:] if peer in x]), 1, lines)
-            self.assertIn("  it becomes healthy when 1 more member is online", lines)
+            self.assertIn("  the node becomes healthy when 1 more member is online", lines)
             self.assertEqual(len([x for x in lines if "last dial      connect: refused" in x]), 2, lines)
             self.assertEqual(len([x for x in lines if "went offline" in x]), 2, lines)
             of_one = c[0].ctl("explain", gone[0]).out.splitlines()

@@ -8,7 +8,7 @@ import unittest.mock
 from advice import Desk, runs, said
 from p2pos import Cluster, fault_library, strangers, wait_until
 
-AHEAD = ("set this clock right; if it is right, the last signer's was ahead: p2posctl member recover "
+AHEAD = ("correct this host's clock; if it is correct, the previous signer's clock was ahead: p2posctl member recover "
          "--system-key @system.key --admin-key @admin.key")
 OTHERS = "run this on one of those members, so that this node follows them, with --force"
 

@@ -110,7 +110,7 @@ class Check(Dir):
 
     def test_a_missing_file_is_made_private_with_the_defaults(self):
         """Only --check: the defaults listen where another daemon may live."""
-        self.starts_not(78, "there is no", args=["--check"])
+        self.starts_not(78, "does not exist", args=["--check"])
         (self.dir / "config.json").parent.mkdir(exist_ok=True)
         with socket.socket() as s:
             s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

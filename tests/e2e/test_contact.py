@@ -9,11 +9,11 @@ from advice import Desk, commands, heeded, runs, said
 from p2pos import Cluster, Line, Node, strangers, wait_until
 
 THERE = "Run this on the contact's node so that it accepts messages from this one:\n  p2posctl contact add %s\n"
-LISTED = "what there is: p2posctl contact list"
-PRINTED = "it is printed there by: p2posctl node id --share"
-UNBLOCK = "to end that: p2posctl contact unblock NAME"
-ROOM = "to make room: p2posctl contact remove NAME --purge"
-COMPARE = ("compare them, on the telephone, with what is printed there by: p2posctl node id --share; if they are the same: "
+LISTED = "list the contacts: p2posctl contact list"
+PRINTED = "to print the address, run on that node: p2posctl node id --share"
+UNBLOCK = "unblock it: p2posctl contact unblock NAME"
+ROOM = "remove a contact first: p2posctl contact remove NAME --purge"
+COMPARE = ("compare the words by phone with the output on that node: p2posctl node id --share; if they match: "
            "p2posctl contact verify %s %s")
 
 
@@ -144,7 +144,7 @@ class Contacts(unittest.TestCase):
         b.ctl("msg", "send", "alice", "ls", "--topic", "deploy", "--wait", "delivered")
         self.assertEqual(a.rpc("msg.take", topic="deploy", **{"from": ["bob"]})["messages"][0]["body"], "ls")
         told = b.json("file", "send", b.socket.parent / "config.json", "alice", check=False)
-        self.assertEqual(told["messages"][0]["reason"], "it takes files of its cluster alone")
+        self.assertEqual(told["messages"][0]["reason"], "the recipient accepts files only from cluster members")
         peer = a.json("peer", "identify", "bob")
         self.assertIn("/p2pos/message/1.0.0", peer["protocols"])
         self.assertTrue(a.rpc("peer.get", peer=b.peer_id)["peer"]["contact"])

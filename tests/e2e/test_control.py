@@ -59,7 +59,7 @@ class Lines(Formed):
         with Line(self.node) as c:
             with contextlib.suppress(OSError):
                 c.send(b'{"jsonrpc":"2.0","id":1,"method":"' + b"x" * (1600 * 1024))
-            self.assertEqual(c.read()["error"]["message"], "the line is too long")
+            self.assertEqual(c.read()["error"]["message"], "the request line is too long")
             with contextlib.suppress(ConnectionResetError):
                 self.assertIsNone(c.read())
         self.assertEqual(self.node.state, "healthy")

@@ -181,9 +181,9 @@ class Doh(unittest.TestCase):
             self.assertEqual((r["addresses"], r["doh_error"]), ([maddr(ID[2])], None))
 
     def test_each_fault_has_its_words(self):
-        faults = {"status": "the web server answers with status 500", "another type": "is no DNS message",
-                  "too much": "no usable answer of the web server: over its limit", "damage": "is a damaged DNS message",
-                  "failure": "the resolver behind the web server says that it failed"}
+        faults = {"status": "the DoH server returned HTTP status 500", "another type": "is not a DNS message",
+                  "too much": "no valid response from the server: size limit exceeded", "damage": "is a malformed DNS message",
+                  "failure": "the DoH resolver reported a failure"}
         with Server() as s:
             self.start("prefer", s.address)
             for self.https.fault, words in faults.items():
@@ -198,7 +198,7 @@ class Doh(unittest.TestCase):
             self.assertEqual(len(re.findall(r"action=doh_failed", self.node.log())), 1)
         self.start("fallback")
         self.https.fault = "silence"
-        self.assertIn("no usable answer of the web server: no answer in time", self.resolve()["doh_error"])
+        self.assertIn("no valid response from the server: timed out", self.resolve()["doh_error"])
 
     def test_a_certificate_for_somebody_else_is_said_wherever_dns_is_told(self):
         newcomer = self.cluster.add()
@@ -213,7 +213,7 @@ class Doh(unittest.TestCase):
             for command in (["bootstrap", "resolve"], ["doctor"], ["explain"]):
                 with self.subTest(command):
                     self.assertRegex(newcomer.ctl(*command, check=False).out,
-                                     r"over HTTPS: no TLS with the web server: its certificate is not for this name")
+                                     r"over HTTPS: TLS handshake with the server failed: its certificate is for another name")
             self.assertEqual(other.asked, [])
 
 

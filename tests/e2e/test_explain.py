@@ -10,8 +10,8 @@ from advice import Desk, pattern, runs, said
 from p2pos import P2POSCTL, Cluster, ctl, run, wait_until
 
 
-IN_NONE = ("system_pubkey is empty, so this node is in no cluster; for a new cluster: p2posctl init --cluster ID; "
-           "for one that is there: p2posctl join STRING")
+IN_NONE = ("system_pubkey is empty, so this node is not in a cluster; create a cluster: p2posctl init --cluster ID; "
+           "or join one: p2posctl join STRING")
 STANDS = "check the service: systemctl status p2posd"
 
 
@@ -44,8 +44,8 @@ class Timeline(unittest.TestCase):
             own = [(e["what"], e["reason"]) for e in n.json("timeline")["events"]
                    if e["kind"] == "presence" and e["peer_id"] == n.peer_id]
             self.assertEqual([w for w, _ in own], ["started", "stopped", "started", "started"])
-            self.assertEqual([own[0][1], own[1][1], own[2][1]], ["for the first time", "sigterm", "after a stop"])
-            self.assertIn("ended without a stop", own[3][1])
+            self.assertEqual([own[0][1], own[1][1], own[2][1]], ["first start", "sigterm", "after a clean shutdown"])
+            self.assertIn("after an unclean shutdown", own[3][1])
 
 
 class Local(unittest.TestCase):

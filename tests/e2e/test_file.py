@@ -109,8 +109,8 @@ class Files(unittest.TestCase):
     def test_what_is_offered_is_not_trusted(self) -> None:
         a, b, c = self.cluster
         data = b"never sent"
-        for offer, why in ((f"{root(data)} 10 ../../escaped", "its name or size cannot be taken"), ("nonsense", "its name or size cannot be taken"),
-                           (f"{root(data)} 10 ghost", "its sender has it no more")):
+        for offer, why in ((f"{root(data)} 10 ../../escaped", "its name or size is not allowed"), ("nonsense", "its name or size is not allowed"),
+                           (f"{root(data)} 10 ghost", "the sender no longer has it")):
             told = a.json("msg", "send", b.peer_id, offer, "--topic", "p2pos.file", "--wait", "reply")
             self.assertEqual(told["messages"][0]["answer"], why)
         # Another size than that of the file with this root; it is kept because somebody is away.
@@ -118,14 +118,14 @@ class Files(unittest.TestCase):
         path = self.make("true", 3 * PIECE)
         a.ctl("file", "send", path, b.peer_id, c.peer_id)
         told = a.json("msg", "send", b.peer_id, f"{root(path.read_bytes())} {2 * PIECE} false", "--topic", "p2pos.file", "--wait", "reply")
-        self.assertEqual(told["messages"][0]["answer"], "what came is not what was offered")
+        self.assertEqual(told["messages"][0]["answer"], "the received data does not match the offer")
         # Bytes that changed on the sender's disk.
         kept = a.dir / "files" / root(path.read_bytes())
         with kept.open("r+b") as f:
             f.seek(PIECE + 5)
             f.write(b"damage")
         c.start()
-        wait_until("it is refused", lambda: "is not what was offered" in a.ctl("file", "list", "--with", c.peer_id).out)
+        wait_until("it is refused", lambda: "does not match the offer" in a.ctl("file", "list", "--with", c.peer_id).out)
         self.assertEqual(inbox(c), {})
         self.assertEqual(list(inbox(b)), ["true"])
         self.assertFalse(list(b.dir.parent.glob("escaped")))
@@ -255,7 +255,7 @@ class Accepting(Formed):
         self.assertEqual(self.other.json("file", "cancel", m["id"])["peers"][0]["peer_id"], self.node.peer_id)
         for node in (self.node, self.other):
             m = wait_until("both know", lambda node=node: (x := self.listed(node, "unwanted")) and x["file"]["state"] == "ended" and x)
-            self.assertEqual(m["file"]["reason"], "it is not wanted there")
+            self.assertEqual(m["file"]["reason"], "the recipient declined it")
         for what in ("accept", "cancel"):
             self.fails(1, "file", what, str(m["number"] if what == "accept" else self.listed(self.node, "unwanted")["number"]), reason="not_found")
 
@@ -273,8 +273,8 @@ class Accepting(Formed):
         told = self.node.json("file", "cancel", self.listed(self.node, "mistake")["id"])
         self.assertEqual({p["peer_id"] for p in told["peers"]}, {self.other.peer_id, away.peer_id})
         wait_until("it is told", lambda: self.state(self.other, "mistake") == "ended")
-        self.assertEqual(self.listed(self.other, "mistake")["file"]["reason"], "its sender took it back")
-        self.assertEqual(self.node.ctl("file", "list").out.count("its sender took it back"), 2)
+        self.assertEqual(self.listed(self.other, "mistake")["file"]["reason"], "the sender cancelled it")
+        self.assertEqual(self.node.ctl("file", "list").out.count("the sender cancelled it"), 2)
         away.start()
         self.cluster.wait_full()
         self.assertIsNone(self.listed(away, "mistake"))
@@ -299,7 +299,7 @@ class Accepting(Formed):
         path = self.cluster.dir / "refused"
         path.write_text("x")
         told = self.node.ctl("file", "send", path, self.other.peer_id, check=False)
-        self.assertEqual((told.code, told.out.split(": ")[1]), (1, "it takes no files\n"))
+        self.assertEqual((told.code, told.out.split(": ")[1]), (1, "the recipient does not accept files\n"))
 
     def test_nobody_can_pile_up_offers(self) -> None:
         """Eight of 8 GiB are as much as one sender may have waiting, or a hundred small ones."""
@@ -313,7 +313,7 @@ class Accepting(Formed):
             send(f"large{i}", 8 << 30)
         send("one more", 1)
         m = wait_until("it is refused", lambda: (x := self.listed(self.other, "one more")) and x["file"]["state"] == "ended" and x)
-        self.assertEqual(m["file"]["reason"], "too many files of this sender wait there")
+        self.assertEqual(m["file"]["reason"], "the recipient has too many pending files from this sender")
         self.assertEqual(self.state(self.other, "large7"), "offered")
         data = self.offer("of another")
         m = wait_until("others are not touched", lambda: self.listed(self.other, "of another"))

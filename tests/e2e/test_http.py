@@ -333,7 +333,7 @@ class Meeting(Opened):
 
 
 class Rights(Opened):
-    @runs("to get a token, on the node: p2posctl http token create --scope %s")
+    @runs("to create a token, run on the node: p2posctl http token create --scope %s")
     def test_whoever_has_no_token_is_told_how_to_get_one(self):
         a = Door(self.door.port).ask("/events")
         self.assertEqual(a.status, 401)

@@ -12,7 +12,7 @@ JOINED = ("\nStart the node, then approve it on a member that has the admin key:
           "--invite %s --admin-key @admin.key\n")
 PENDING = "Approve by invitation: p2posctl member approve --invite %s --admin-key @admin.key\n"
 FRESH = "create a new invitation on any member: p2posctl invite"
-LIST = "those that there are: p2posctl invite list"
+LIST = "list the invitations: p2posctl invite list"
 AGAIN = "create a replacement: p2posctl invite reissue ID"
 WHO = "list the join requests: p2posctl member pending"
 COMPARE = "compare the peer IDs with those shown on the new servers, and approve them by ID: p2posctl member pending"
@@ -20,7 +20,7 @@ CLOCK = "correct this machine's clock, then join again"
 LEAVES = "%s requests to leave the cluster. To confirm: p2posctl member remove %s --admin-key @admin.key\n"
 LEFT = ("This node has requested to leave. It stays a member until an admin removes it:\n  p2posctl member remove "
         "%s --admin-key @admin.key\n")
-ROOM = "to make room: p2posctl invite revoke ID"
+ROOM = "revoke an invitation first: p2posctl invite revoke ID"
 NOBODY = "see which addresses were tried and why they failed: p2posctl explain"
 
 

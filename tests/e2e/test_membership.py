@@ -201,7 +201,7 @@ class Equivocation(unittest.TestCase):
             told = [n.name for n in c if any("equivocation" in str(x) for x in n.status()["alerts"])]
             self.assertTrue(told, [n.status()["alerts"] for n in c])
             self.assertTrue(any("membership_conflict" in n.log() for n in c))
-            self.assertTrue(any("two valid lists" in x for n in c for x in n.json("explain")["notes"]))
+            self.assertTrue(any("two valid snapshots" in x for n in c for x in n.json("explain")["notes"]))
             # And no more of it after a restart.
             c[1].kill()
             c[1].start()

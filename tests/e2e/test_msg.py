@@ -17,8 +17,8 @@ from advice import Desk, runs, said
 from p2pos import P2POSCTL, Cluster, Failed, Line, Net, Node, wait_until
 from terminal import Terminal
 
-QUEUE = "what waits for whom: p2posctl msg queue"
-SWITCH = "to switch them on: p2posctl config set msg.mode on, then restart the node"
+QUEUE = "show the queues: p2posctl msg queue"
+SWITCH = "enable messaging: p2posctl config set msg.mode on, then restart the node"
 KILLS = int(os.environ.get("KILLS", "30"))
 
 

@@ -6,10 +6,10 @@ from advice import Desk, heeded, runs, said
 from p2pos import Cluster, Formed, Line, Node, wait_until
 from test_service import Supervisor
 
-SEVERAL = "write the id of the one that is meant"
-REFUSED = "if it is the right one: p2posctl member accept-name %.*s %s"
+SEVERAL = "use the peer ID instead of the name"
+REFUSED = "if this is the intended node: p2posctl member accept-name %.*s %s"
 CONTESTED = "\n%s: this name belonged to another member; if the change is intended: p2posctl member accept-name %.*s %s\n"
-OTHERWISE = "the members and their names: p2posctl member list"
+OTHERWISE = "list the members and their names: p2posctl member list"
 
 
 class Names(Formed):
@@ -86,7 +86,7 @@ class Names(Formed):
         self.assertEqual(a.json("explain", "FRA1-C")["peer"]["peer_id"], c.peer_id)
         self.assertTrue(a.json("can", "remove", "fra1-c")["can"])
         self.fails(1, "member", "show", "fra1-x", reason="not_found")
-        self.assertRegex(a.ctl("member", "show", "fra1-x", check=False).err, r"nearest names: fra1-[bc], fra1-[bc]\b")
+        self.assertRegex(a.ctl("member", "show", "fra1-x", check=False).err, r"similar names: fra1-[bc], fra1-[bc]\b")
         self.fails(1, "member", "remove", "role=web", "--dry-run", reason="not_found")
         self.fails(64, "member", "show", "role=db", reason="invalid_params")
         self.assertEqual(sorted(a.ctl("completion", "words", "--", "peer", "ping", "fra1").out.split()), ["fra1-b", "fra1-c"])

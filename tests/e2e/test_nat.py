@@ -126,7 +126,7 @@ class Behind(unittest.TestCase):
 
         def refused() -> tuple[Node, Node] | None:
             for a, b in itertools.permutations(inside, 2):
-                if b.peer_id not in connections(a) and "no room left" in a.ctl("explain", b.peer_id, check=False).out:
+                if b.peer_id not in connections(a) and "no space left" in a.ctl("explain", b.peer_id, check=False).out:
                     return a, b
             return None
         a, b = wait_until("two find no room at a relay", refused)

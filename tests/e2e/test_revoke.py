@@ -11,7 +11,7 @@ from signing import Admin, hash_of
 from test_chain import older
 from test_membership import held, publish, stamp
 
-OTHER_ADMIN = ("sign as another admin; to make one: p2posctl admin new --cluster NAME --system-key @system.key "
+OTHER_ADMIN = ("sign with another admin key; to create one: p2posctl admin new --cluster NAME --system-key @system.key "
                "--out DIR")
 SIGN_FIRST = "have another admin sign the membership first: p2posctl member rollback 0 --admin-key @admin.key"
 SIGNED_OVER = "Another admin built on earlier snapshots of this admin, so those changes remain. Review them: p2posctl member log\n"

@@ -48,7 +48,7 @@ class Lists(Formed):
         ids = [*self.node.members(), *strangers(3)]
         text = "\n".join(ids)
         bad = {
-            "latin1": (text.replace(ids[2], ids[2] + " Z\xfcrich").encode("latin-1"), "line 3 is in another encoding"),
+            "latin1": (text.replace(ids[2], ids[2] + " Z\xfcrich").encode("latin-1"), "line 3 is not UTF-8"),
             "utf8": (text.replace(ids[2], ids[2] + " Z\xfcrich").encode(), "line 3"),
             "utf16": (text.encode("utf-16"), "UTF-16"),
             "utf16be": (text.encode("utf-16-be"), "UTF-16"),
@@ -71,7 +71,7 @@ class Configurations(unittest.TestCase):
             path = pathlib.Path(tmp) / "config.json"
             for name, data, fault in (
                     ("plain", text.encode(), None), ("windows", BOM + text.replace("\n", "\r\n").encode(), None),
-                    ("utf16", text.encode("utf-16"), (1, "UTF-16")), ("latin1", text.encode("latin-1"), (2, "another encoding")),
+                    ("utf16", text.encode("utf-16"), (1, "UTF-16")), ("latin1", text.encode("latin-1"), (2, "is not UTF-8")),
                     ("empty", b"", (1, "empty")), ("blank", BOM + b" \r\n", (1, "empty"))):
                 with self.subTest(name):
                     path.write_bytes(data)

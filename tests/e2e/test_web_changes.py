@@ -102,7 +102,7 @@ class Changes(Opened):
             desk.type(command)
         self.assertIn(first.addr, desk.type("p2posctl admin import @alice.bundle --out again").out)
         b.js("await page.fill('[name=passphrase]', 'four words of it')")
-        self.system_key("The bundle is made.")
+        self.system_key("The bundle was created.")
         with tempfile.TemporaryDirectory() as tmp:
             file, words = pathlib.Path(tmp) / "new.bundle", pathlib.Path(tmp) / "words"
             words.write_text("four words of it")

@@ -63,7 +63,7 @@ class Secure(unittest.TestCase):
             good = n.key.read_bytes()
             n.authority.sign(n.dir / "other.pem", n.key)
             wait_until("the pair is refused", lambda: n.status()["wss"]["fault"])
-            self.assertIn("do not belong together", n.log())
+            self.assertIn("the certificate does not match the key", n.log())
             self.assertEqual(self.browse(n), first)
             self.assertEqual(self.certificate(n)["result"], "fail")
             n.key.write_bytes(good)
@@ -84,7 +84,7 @@ class Secure(unittest.TestCase):
             self.prepare(c, n)
             n.authority.sign(n.cert, n.key, days=5)
             n.start()
-            self.assertRegex(n.ctl("status").out, r"certificate of secure WebSocket ends in [45] days")
+            self.assertRegex(n.ctl("status").out, r"secure WebSocket certificate expires in [45] days")
             self.assertEqual(self.certificate(n)["result"], "warn")
 
     def test_without_tcp_there_is_none(self):

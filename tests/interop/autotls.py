@@ -79,7 +79,7 @@ def autotls() -> None:
         with row(WITH, "a new one when somebody asks for it"):
             be_unknown(forge, n)
             steps = n.ctl("-v", "autotls", "renew").err
-            check("registration: the broker dials this node\n" in steps and "certificate: ok\n" in steps, steps)
+            check("registration: the broker is dialling this node\n" in steps and "certificate: ok\n" in steps, steps)
             second = shown(forge, n)
             check(second and second != first)
         refusals(forge, n)
@@ -88,7 +88,7 @@ def autotls() -> None:
             n.configure(dns={"servers": [f"127.0.0.1:{forge.lagging_name_server()}"]})
             restart(forge, n)
             change(n, cache_dir="empty")
-            wait_until("it is waited for", lambda: "the name server still answers 'not set yet'" in
+            wait_until("it is waited for", lambda: "the name server still returns 'not set yet'" in
                        n.ctl("autotls", "status").out)
             n.configure(dns=ordinary)
             change(n, cache_dir="autotls")

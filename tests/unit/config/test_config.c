@@ -139,9 +139,9 @@ static void four_keys_fall_back_with_a_warning(void **state)
 	assert_ok(parse("{\"network_mode\":\"lan\",\"update_channel\":\"nightly\","
 			"\"auto_tls\":{\"mode\":\"maybe\",\"port\":70000}}"));
 	assert_int_equal(report.warnings, 4);
-	assert_true(reported(false, "/network_mode", "\"lan\" is not possible here; \"auto\""));
-	assert_true(reported(false, "/update_channel", "\"stable\" is used"));
-	assert_true(reported(false, "/auto_tls/mode", "\"off\" is used"));
+	assert_true(reported(false, "/network_mode", "\"lan\" is not a valid value; using \"auto\""));
+	assert_true(reported(false, "/update_channel", "using \"stable\""));
+	assert_true(reported(false, "/auto_tls/mode", "using \"off\""));
 	assert_true(reported(false, "/auto_tls/port", "70000"));
 	assert_int_equal(cfg.auto_tls.port, 4101);
 	assert_int_equal(cfg.network_mode, NETWORK_AUTO);
@@ -149,7 +149,7 @@ static void four_keys_fall_back_with_a_warning(void **state)
 	assert_int_equal(report.warnings, 2);
 	assert_string_equal(cfg.cluster_id, "default");
 	/* A wrong type is an error all the same. */
-	assert_refused("{\"auto_tls\":{\"port\":\"4101\"}}", "/auto_tls/port", "whole number");
+	assert_refused("{\"auto_tls\":{\"port\":\"4101\"}}", "/auto_tls/port", "an integer");
 	assert_refused("{\"network_mode\":7}", "/network_mode", "string");
 }
 
@@ -278,7 +278,7 @@ static void durations_have_units_and_ranges(void **state)
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
 		assert_that(config_parse_duration(bytes_str(bad[i]), &ms) != 0, bad[i]);
 	assert_err(config_parse_duration(BYTES_LIT("25h"), &ms), P2P_ERR_TOO_LARGE);
-	assert_refused("{\"net\":{\"dead_after\":\"2m\"}}", "/net/dead_after", "from 1s to 60s");
+	assert_refused("{\"net\":{\"dead_after\":\"2m\"}}", "/net/dead_after", "between 1s and 60s");
 	assert_refused("{\"net\":{\"dead_after\":4}}", "/net/dead_after", "\"30s\"");
 	assert_refused("{\"perf\":{\"serve\":\"all\"}}", "/perf/serve", "members|off");
 	assert_ok(parse("{\"perf\":{\"serve\":\"off\"}}"));
@@ -292,16 +292,16 @@ static void contradictions_are_named(void **state)
 	(void)state;
 	assert_refused("{\"heartbeat\":{\"interval\":\"30s\",\"timeout\":\"30s\"}}",
 		"/heartbeat/timeout", "longer");
-	assert_refused("{\"limits\":{\"connections\":16,\"guests\":16}}", "/limits/guests", "below");
+	assert_refused("{\"limits\":{\"connections\":16,\"guests\":16}}", "/limits/guests", "less than");
 	assert_refused("{\"wss\":{\"cert\":\"/c.pem\"}}", "/wss/key", "missing");
-	assert_refused("{\"listen\":\"4101\",\"auto_tls\":{\"mode\":\"on\"}}", "/auto_tls/port", "its own");
+	assert_refused("{\"listen\":\"4101\",\"auto_tls\":{\"mode\":\"on\"}}", "/auto_tls/port", "a separate port");
 	assert_ok(parse("{\"listen\":\"4101\",\"auto_tls\":{\"mode\":\"off\"}}"));
 	assert_refused("{\"auto_tls\":{\"broker\":\"http://registration.example.org\"}}", "/auto_tls/broker", "https://");
 	assert_refused("{\"auto_tls\":{\"broker\":\"https://localhost\"}}", "/auto_tls/broker", "https://");
 	assert_refused("{\"auto_tls\":{\"broker\":\"https://192.0.2.1\"}}", "/auto_tls/broker", "https://");
 	assert_refused("{\"auto_tls\":{\"acme\":\"\"}}", "/auto_tls/acme", "https://");
 	assert_ok(parse("{\"insecure_accept_any_issuer\":true}"));
-	assert_true(reported(false, "/insecure_accept_any_issuer", "anybody"));
+	assert_true(reported(false, "/insecure_accept_any_issuer", "anyone"));
 	assert_refused("{\"metrics\":{\"listen\":\"192.0.2.1:4102\"}}", "/metrics/listen", "loopback");
 	assert_ok(parse("{\"metrics\":{\"listen\":\"192.0.2.1:4102\",\"expose\":true}}"));
 	assert_ok(parse("{\"metrics\":{\"listen\":\"[::1]:4102\"}}"));
@@ -353,7 +353,7 @@ static void bootstrap_entries_are_judged_one_by_one(void **state)
 			"{\"type\":\"dns\",\"address\":\"a.example.\"}]}"));
 	assert_int_equal(cfg.bootstrap_count, 1);
 	assert_string_equal(cfg.bootstrap[0].name, "a.example");
-	assert_true(reported(false, "/init_connections/0", "skipped"));
+	assert_true(reported(false, "/init_connections/0", "is ignored"));
 	assert_refused("{\"init_connections\":[{\"type\":\"multiaddr\",\"address\":\"/ip4/1\"}]}",
 		"/init_connections/0/address", "/ip4/1");
 	assert_refused("{\"init_connections\":[{\"type\":\"dns\",\"address\":\"a b\"}]}",
@@ -373,11 +373,11 @@ static void an_address_that_nobody_can_dial_is_warned_of(void **state)
 		{"/ip4/192.0.2.7", "no port"},
 		{"/dns4/example.org/p2p/" PEER, "no port"},
 		{"/ip4/192.0.2.7/tcp/0", "port 0"},
-		{"/ip4/0.0.0.0/tcp/4100", "no address of anybody"},
-		{"/ip6/::/udp/4100/quic-v1", "no address of anybody"},
+		{"/ip4/0.0.0.0/tcp/4100", "is a wildcard address"},
+		{"/ip6/::/udp/4100/quic-v1", "is a wildcard address"},
 		{"/ip6zone/eth0/ip6/fe80::1/tcp/4100", "zone"},
 		{"/ip6/fe80::1/ip6zone/eth0/tcp/4100", "zone"},
-		{"/p2p/" PEER, "no IP address and no name"},
+		{"/p2p/" PEER, "does not start with an IP address"},
 	};
 	static const char *const fine[] = {"/ip4/192.0.2.7/tcp/4100", "/ip4/192.0.2.7/udp/4100/quic-v1/p2p/" PEER,
 		"/dns/example.org/tcp/4100", "/dnsaddr/example.org", "/dns4/example.org/tcp/443/wss",

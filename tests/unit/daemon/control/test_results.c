@@ -133,7 +133,7 @@ static void explain_names_who_is_missing(void **state)
 	/* Who is absent stands in `missing`; a remedy is what would change that. */
 	assert_int_equal(json_array_size(rig_result(doc, "remedies")), 1);
 	assert_string_equal(json_string_value(json_array_get(rig_result(doc, "remedies"), 0)),
-		"it becomes healthy when 1 more member is online");
+		"the node becomes healthy when 1 more member is online");
 	assert_int_equal(json_array_size(rig_result(doc, "notes")), 0);
 	rig_assert_result(doc, "node.explain");
 

@@ -283,8 +283,8 @@ static void one_that_does_not_is_told_nothing(void **state)
 	show("example.org");
 	ask("web.test", &g);
 	assert_err(g.err, P2P_ERR_SIGNATURE);
-	assert_string_equal(g.why, "no TLS with the web server: its certificate is not for this name, has ended, or is "
-				   "signed by nobody we trust");
+	assert_string_equal(g.why, "TLS handshake with the server failed: its certificate is for another name, has expired, "
+				   "or is not signed by a trusted CA");
 	turn_until(l, server.left == 1);
 	assert_int_equal(server.visitors[0].said.len, 0);
 
@@ -292,7 +292,7 @@ static void one_that_does_not_is_told_nothing(void **state)
 	trusted = NULL;
 	ask("web.test", &g);
 	assert_err(g.err, P2P_ERR_UNSUPPORTED);
-	assert_non_null(strstr(g.why, "authorities"));
+	assert_non_null(strstr(g.why, "no trusted CA certificates"));
 }
 
 static void each_step_that_fails_is_named(void **state)
@@ -303,19 +303,19 @@ static void each_step_that_fails_is_named(void **state)
 	(void)state;
 	assert_ok(ask_of("nobody.test", 443, &g, &f));
 	turn_until(l, g.dones);
-	assert_non_null(strstr(g.why, "the name of the web server is not resolved: "));
+	assert_non_null(strstr(g.why, "cannot resolve the server's name: "));
 	assert_ok(ask_of("web.test", 1, &g, &f));
 	turn_until(l, g.dones);
-	assert_string_equal(g.why, "no connection to the web server: refused");
+	assert_string_equal(g.why, "cannot connect to the server: refused");
 	server.answer = "SSH-2.0-OpenSSH\r\n";
 	ask("web.test", &g);
-	assert_string_equal(g.why, "no usable answer of the web server: the peer broke the protocol");
+	assert_string_equal(g.why, "no valid response from the server: protocol violation by the peer");
 	server.answer = NULL;
 	assert_ok(ask_of("web.test", server.at.port, &g, &f));
 	turn_until(l, server.visitors[1].said.len);
 	loop_skip_ms(l, 4000);
 	turn_until(l, g.dones);
-	assert_string_equal(g.why, "no usable answer of the web server: no answer in time");
+	assert_string_equal(g.why, "no valid response from the server: timed out");
 	assert_err(ask_of("a b", 443, &g, &f), P2P_ERR_INVALID);
 }
 
@@ -332,7 +332,7 @@ static void an_answer_without_length_needs_the_last_word_of_tls(void **state)
 	server.ending = HANGS_UP;
 	ask("web.test", &g);
 	assert_true(g.err);
-	assert_non_null(strstr(g.why, "no usable answer of the web server: "));
+	assert_non_null(strstr(g.why, "no valid response from the server: "));
 }
 
 static void eight_are_on_their_way_and_others_wait(void **state)
@@ -353,7 +353,7 @@ static void eight_are_on_their_way_and_others_wait(void **state)
 	assert_int_equal(server.count, FETCH_OPEN_MAX);
 	loop_skip_ms(l, 1000);
 	turn_until(l, got[FETCH_MAX - 2].dones);
-	assert_string_equal(got[FETCH_MAX - 2].why, "too many other questions are under way: no answer in time");
+	assert_string_equal(got[FETCH_MAX - 2].why, "too many other requests are in progress: timed out");
 	server.answer = HELLO;
 	fetch_cancel(f[0]);
 	fetch_cancel(f[FETCH_MAX - 1]);

@@ -114,8 +114,8 @@ static void a_newer_schema_is_refused_and_left_alone(void **state)
 	sql("PRAGMA journal_mode=DELETE;PRAGMA user_version=2%s%s", "", "");
 	before = tempdir_read(tempdir_path(&b.dir, "p2pos.db"));
 	assert_err(bench_open(&b), P2P_ERR_STORAGE);
-	assert_non_null(strstr(b.why, "schema 2"));
-	assert_non_null(strstr(b.why, "newer program"));
+	assert_non_null(strstr(b.why, "schema version 2"));
+	assert_non_null(strstr(b.why, "newer p2posd"));
 	after = tempdir_read(tempdir_path(&b.dir, "p2pos.db"));
 	assert_memory_equal(before, after, 1 << 16);
 	free(before);

@@ -144,18 +144,18 @@ static void what_it_refuses_is_told_in_its_words(void **state)
 	assert_int_equal(r.a.state, ACME_FAILED);
 	assert_int_equal(r.a.retry_after, 7200);
 	assert_string_equal(r.a.why,
-		"the order at the certificate authority: rateLimited: too many certificates \\x1b[31m");
+		"creating the ACME order: rateLimited: too many certificates \\x1b[31m");
 	end(&r);
 
 	play_until(&r, ACME_VALIDATION);
 	answer(&r, "200 OK\r\nReplay-Nonce: 1",
 		"{\"status\":\"invalid\",\"challenges\":[{\"type\":\"dns-01\",\"error\":" PROBLEM("dns", "no TXT") "}]}");
-	assert_string_equal(r.a.why, "the authority's look at the name: dns: no TXT");
+	assert_string_equal(r.a.why, "validating the DNS challenge: dns: no TXT");
 	end(&r);
 
 	play_until(&r, ACME_ACCOUNT);
 	answer(&r, "500 Oops\r\nX: y", "<html>");
-	assert_string_equal(r.a.why, "an account at the certificate authority: HTTP status 500");
+	assert_string_equal(r.a.why, "creating the ACME account: HTTP status 500");
 	end(&r);
 }
 
@@ -212,13 +212,13 @@ static void answers_that_lack_something_end_it(void **state)
 
 static void no_answer_and_no_address_end_it(void **state)
 {
-	const struct web_answer none = {.why = "no connection to the web server: refused"};
+	const struct web_answer none = {.why = "cannot connect to the server: refused"};
 	struct run r;
 
 	(void)state;
 	begin(&r, "https://ca.test/dir");
 	acme_answer(&r.a, &none, t0);
-	assert_string_equal(r.a.why, "the directory of the certificate authority: no connection to the web server: refused");
+	assert_string_equal(r.a.why, "fetching the ACME directory: cannot connect to the server: refused");
 	end(&r);
 	begin(&r, "http://ca.test/dir");
 	assert_int_equal(r.a.state, ACME_FAILED);

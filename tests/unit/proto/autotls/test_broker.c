@@ -192,9 +192,9 @@ static void what_it_refuses_is_told_in_its_words(void **state)
 			"the broker could not dial this node: [/ip4/203.0.113.5/tcp/4100] timeout"},
 		{"400 Bad\r\nX: y", "error testing addresses: invalid multiaddr", "the broker could not dial this node: invalid multiaddr"},
 		{"403 No\r\nX: y", "403 Forbidden: Missing Forge-Authorization header.",
-			"the broker refuses: 403 Forbidden: Missing Forge-Authorization header."},
-		{"500 Oops\r\nX: y", "", "the broker refuses: HTTP status 500"},
-		{"401 Who\r\nX: y", "", "the broker does not agree with us on who is who: refused"},
+			"the broker rejected the request: 403 Forbidden: Missing Forge-Authorization header."},
+		{"500 Oops\r\nX: y", "", "the broker rejected the request: HTTP status 500"},
+		{"401 Who\r\nX: y", "", "peer ID authentication with the broker failed: refused"},
 	};
 	struct run r;
 

@@ -39,8 +39,8 @@ static void what_cannot_be_read_is_named_with_its_line(void **state)
 		{BYTES_LIT("\xfe\xff\0{\0}"), "UTF-16", 0},
 		{BYTES_LIT("{\0}\0"), "UTF-16", 0}, /* without a mark */
 		{BYTES_LIT("\0{\0}"), "UTF-16", 0},
-		{BYTES_LIT("one\ntwo\r\nZ\xfcrich\n"), "another encoding", 3},
-		{BYTES_LIT("one\nt\0wo"), "zero byte", 2},
+		{BYTES_LIT("one\ntwo\r\nZ\xfcrich\n"), "is not UTF-8", 3},
+		{BYTES_LIT("one\nt\0wo"), "NUL byte", 2},
 	};
 	struct plain_flaw flaw;
 	struct bytes got;

@@ -61,7 +61,7 @@ static void every_code_has_a_name_and_a_sentence_of_its_own(void **state)
 	(void)state;
 	assert_string_equal(err_name(0), "ok");
 	assert_string_equal(err_name(P2P_ERR_SIGNATURE), "signature");
-	assert_string_equal(err_text(P2P_ERR_SIGNATURE), "the signature does not verify");
+	assert_string_equal(err_text(P2P_ERR_SIGNATURE), "invalid signature");
 	for (int e = -1; e >= -P2P_ERR_COUNT; e--) {
 		assert_true(*err_name(e) && *err_text(e));
 		assert_string_not_equal(err_name(e), "unknown");

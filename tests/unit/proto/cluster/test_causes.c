@@ -52,7 +52,7 @@ static void texts_are_written_with_their_words(void **state)
 
 	(void)state;
 	cause_write(text, sizeof(text), "%p%m at %a: %n%s", &w);
-	assert_string_equal(text, "P (and of 2 more) at A: 7");
+	assert_string_equal(text, "P (and 2 more) at A: 7");
 	cause_write(text, sizeof(text), "%p%m.", &(struct cause_words){.p = "P"});
 	assert_string_equal(text, "P.");
 	cause_write(cut, sizeof(cut), "%a and %a", &w);

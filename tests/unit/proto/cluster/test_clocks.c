@@ -110,8 +110,8 @@ static void the_words_say_how_far_and_which_way(void **state)
 		{3, {60, 60}, "this node's clock is 60.0 s behind the median of 2 others"},
 		{3, {-60, -60}, "this node's clock is 60.0 s ahead of the median of 2 others"},
 		{2, {60}, "this node's clock is 60.0 s behind the median of 1 other"},
-		{3, {0, 60}, "its clock is 60.0 s ahead of the others'"},
-		{3, {0, -60}, "its clock is 60.0 s behind the others'"},
+		{3, {0, 60}, "the peer's clock is 60.0 s ahead of the other members"},
+		{3, {0, -60}, "the peer's clock is 60.0 s behind the other members"},
 	};
 
 	(void)state;

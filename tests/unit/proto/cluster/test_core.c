@@ -431,12 +431,12 @@ static void explain_names_the_cause_first(void **state)
 	core_explain(r.c, NULL, r.wall, r.now, &e);
 	assert_string_equal(e.cause, "too_few_online");
 	assert_string_equal(e.finding, "peer_down");
-	assert_int_equal(strncmp(buf_cstr(&e.lines), "degraded: p2posd does not run at ", 33), 0);
+	assert_int_equal(strncmp(buf_cstr(&e.lines), "degraded: p2posd does not run on ", 33), 0);
 	assert_non_null(
-		strstr(buf_cstr(&e.lines), "2 of 5 members are online, and a majority is 3"));
+		strstr(buf_cstr(&e.lines), "2 of 5 members are online, quorum is 3"));
 	assert_non_null(strstr(buf_cstr(&e.lines), "10.0.0.13/tcp/4100 failed at connect"));
-	assert_non_null(strstr(buf_cstr(&e.lines), "\n  it becomes healthy when 1 more member is online"));
-	assert_non_null(strstr(buf_cstr(&e.remedies), "\nit becomes healthy when 1 more member is online\n"));
+	assert_non_null(strstr(buf_cstr(&e.lines), "\n  the node becomes healthy when 1 more member is online"));
+	assert_non_null(strstr(buf_cstr(&e.remedies), "\nthe node becomes healthy when 1 more member is online\n"));
 	assert_string_equal(buf_cstr(&e.notes), "");
 	explain_deinit(&e);
 	core_explain_peer(r.c, &third, r.wall, r.now, &e);

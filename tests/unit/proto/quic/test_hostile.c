@@ -123,7 +123,7 @@ static void pings_are_answered_until_they_are_too_many(void **state)
 	for (int i = 0; i < 1010; i++)
 		PUT("\x01");
 	say();
-	assert_churn("too many frames that change nothing");
+	assert_churn("too many frames without effect");
 	part();
 }
 
@@ -214,7 +214,7 @@ static void empty_frames_are_bounded(void **state)
 			put_stream(0, 1, BYTES_NONE, false);
 		say();
 	}
-	assert_churn("too many frames that change nothing");
+	assert_churn("too many frames without effect");
 	part();
 }
 
@@ -245,7 +245,7 @@ static void repeated_bytes_are_bounded_but_paid_for_by_new_ones(void **state)
 		quic_pair_pass(&p, 1);
 	}
 	quic_pair_pass(&p, 100);
-	assert_churn("too many frames that change nothing");
+	assert_churn("too many frames without effect");
 	part();
 }
 
@@ -258,7 +258,7 @@ static void acknowledgements_of_nothing_new_are_bounded(void **state)
 			PUT("\x02\x00\x00\x00\x00");
 		say();
 	}
-	assert_churn("too many frames that change nothing");
+	assert_churn("too many frames without effect");
 	part();
 }
 

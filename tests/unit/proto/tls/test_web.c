@@ -174,11 +174,11 @@ static void a_pair_of_no_use_says_why(void **state)
 	authority_sign(&ca, "example.org", 30, &cert, &key);
 	authority_sign(&ca, "example.org", 30, &other, &other);
 	assert_err(web_cert_server(buf_bytes(&key), buf_bytes(&key), &c, &why), P2P_ERR_INVALID);
-	assert_string_equal(why, "the certificate is no PEM certificate");
+	assert_string_equal(why, "the certificate is not in PEM format");
 	assert_err(web_cert_server(buf_bytes(&cert), buf_bytes(&cert), &c, &why), P2P_ERR_INVALID);
-	assert_string_equal(why, "the key is no PEM key without a passphrase");
+	assert_string_equal(why, "the key is not an unencrypted PEM key");
 	assert_err(web_cert_server(buf_bytes(&cert), buf_bytes(&other), &c, &why), P2P_ERR_MISMATCH);
-	assert_string_equal(why, "certificate and key do not belong together");
+	assert_string_equal(why, "the certificate does not match the key");
 	assert_err(web_cert_server(BYTES_NONE, BYTES_NONE, &c, &why), P2P_ERR_INVALID);
 	assert_err(web_cert_client(BYTES_LIT("nobody"), &c), P2P_ERR_INVALID);
 	buf_deinit(&cert);
