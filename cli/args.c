@@ -128,6 +128,7 @@ static int set_global(struct cli *c, const struct cli_option *o, const char *val
 {
 	const char *n = o->name;
 
+	c->has_timeout |= strcmp(n, "timeout") == 0;
 	if (strcmp(n, "json") == 0)
 		c->json = true;
 	else if (strcmp(n, "quiet") == 0)

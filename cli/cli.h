@@ -49,6 +49,7 @@ struct cli {
 	const char *field;   /* NULL, or the path of the one value to print */
 	const char *socket;  /* where the daemon listens */
 	int64_t timeout_ms;  /* of one call; 0: each command's own */
+	bool has_timeout;    /* --timeout was given, perhaps as 0 */
 	int64_t wait_ms;     /* for the daemon to answer; 0: not at all */
 	enum cli_color color;
 
@@ -61,6 +62,10 @@ struct cli {
 	struct rpc_client *client; /* NULL until the first call */
 	struct rng *rng;
 	bool tty; /* standard output is a terminal */
+
+	/* As inherited, before main() changed them. `lease run` passes them on to its command. */
+	unsigned caller_umask;
+	bool caller_ignores_sigpipe;
 };
 
 /* The value of an option of the command: NULL when it was not given, "" for one without a value.

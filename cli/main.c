@@ -35,9 +35,9 @@ int main(int argc, char **argv)
 		return CLI_SOFTWARE;
 	}
 	/* Ending in the middle of a change because nobody reads would be worse than printing in vain. */
-	signal(SIGPIPE, SIG_IGN);
+	c.caller_ignores_sigpipe = signal(SIGPIPE, SIG_IGN) == SIG_IGN;
 	/* Files made here hold keys more often than not. */
-	umask(077);
+	c.caller_umask = umask(077);
 	code = cli_parse(&c, argc, argv);
 	if (code == 0)
 		code = c.command->run(&c);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/rpc.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -259,7 +260,7 @@ static int exit_of(const struct rpc_reply *r)
 	return info ? info->exit_code : CLI_FAILED;
 }
 
-static int fail_reply(struct cli *c, const struct rpc_reply *r)
+int rpc_fail(struct cli *c, const struct rpc_reply *r)
 {
 	json_t *data = r->data ? json_copy(r->data) : NULL;
 	const char *message = r->message, *advice = r->hint;
@@ -314,7 +315,7 @@ static int call(struct cli *c, const char *method, json_t *params, int64_t own_m
 			(void)poll(NULL, 0, RETRY_MS);
 			continue;
 		}
-		code = print ? fail_reply(c, &r) : exit_of(&r);
+		code = print ? rpc_fail(c, &r) : exit_of(&r);
 		if (ret_reason)
 			snprintf(ret_reason, 32, "%s", r.reason);
 		rpc_reply_deinit(&r);
@@ -412,6 +413,26 @@ int rpc_ask(struct cli *c, const char *method, json_t *take_params, long long *r
 		*ret_id = c->client->last_id;
 	json_decref(take_params);
 	return code;
+}
+
+int rpc_ask_with_files(struct cli *c, const char *method, json_t *take_params, const int *files, size_t count,
+	long long *ret_id)
+{
+	char control[CMSG_SPACE(RPC_FILES_MAX * sizeof(int))] __attribute__((aligned(sizeof(size_t)))) = {0};
+	struct iovec space = {(char[]){' '}, 1}; /* descriptors need a byte to travel with */
+	struct msghdr m = {.msg_iov = &space, .msg_iovlen = 1, .msg_control = control,
+		.msg_controllen = CMSG_SPACE(count * sizeof(int))};
+	struct cmsghdr *header = (struct cmsghdr *)control;
+
+	assert(count <= RPC_FILES_MAX);
+	*header = (struct cmsghdr){.cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS,
+		.cmsg_len = CMSG_LEN(count * sizeof(int))};
+	memcpy(CMSG_DATA(header), files, count * sizeof(int));
+	if (count > 0 && (ensure_connected(c, 0, false) || sendmsg(c->client->fd, &m, MSG_NOSIGNAL) != 1)) {
+		json_decref(take_params);
+		return CLI_UNAVAILABLE;
+	}
+	return rpc_ask(c, method, take_params, ret_id);
 }
 
 int rpc_next_reply(struct cli *c, struct rpc_reply *ret)

@@ -37,6 +37,14 @@ struct rpc_reply;
  * the answer will bear, or an exit code without a word. */
 int rpc_ask(struct cli *c, const char *method, json_t *take_params, long long *ret_id);
 
+/* Like rpc_ask(), and passes up to RPC_FILES_MAX open descriptors with the request. They stay the caller's. */
+#define RPC_FILES_MAX 2
+int rpc_ask_with_files(struct cli *c, const char *method, json_t *take_params, const int *files, size_t count,
+	long long *ret_id);
+
+/* Prints an error reply as rpc_call() does, and returns its exit code. */
+int rpc_fail(struct cli *c, const struct rpc_reply *r);
+
 /* The next answer or notification that has arrived, to be freed by rpc_reply_deinit(). CLI_TEMPFAIL when there is
  * none, CLI_UNAVAILABLE when the daemon is gone. */
 int rpc_next_reply(struct cli *c, struct rpc_reply *ret);

@@ -8,7 +8,7 @@
 #include "daemon/control/assist.h"
 #include "daemon/control/events.h"
 #include "daemon/control/mailbox.h"
-#include "daemon/control/tenants.h"
+#include "daemon/control/lease_clients.h"
 #include "daemon/io/interfaces.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/last_words.h"

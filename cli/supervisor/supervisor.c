@@ -3,257 +3,284 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
-#include <signal.h>
+#include <limits.h>
+#include <linux/capability.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "proto/base/clock.h"
-#include "proto/base/err.h"
+#include "cli/supervisor/helper_process.h"
 
-#define REST_NS (NS_PER_SEC / 2) /* for what the command left behind, between SIGTERM and SIGKILL */
-
-int64_t keeper_now(void)
+int64_t supervisor_now(void)
 {
 	struct timespec t;
 
-	(void)clock_gettime(CLOCK_BOOTTIME, &t); /* Linux has it since 2.6.39 */
+	(void)clock_gettime(CLOCK_BOOTTIME, &t);
 	return t.tv_sec * NS_PER_SEC + t.tv_nsec;
 }
 
-/* ---- the command itself ---- */
-
-/* A group that has the terminal hands it to another. */
-static void hand_terminal(pid_t from, pid_t to)
+static bool has_terminal(void)
 {
-	int tty = open("/dev/tty", O_RDWR | O_CLOEXEC);
+	int fd = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 
-	if (tty >= 0 && tcgetpgrp(tty) == from)
-		(void)tcsetpgrp(tty, to); /* SIGTTOU is ignored here */
-	if (tty >= 0)
-		close(tty);
-}
-
-static _Noreturn void run_command(char *const *argv)
-{
-	static const int usual[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGTTOU, SIGTTIN, SIGPIPE, SIGCHLD};
-
-	sigset_t none;
-
-	sigemptyset(&none);
-	(void)setpgid(0, 0);
-	hand_terminal(getpgid(getppid()), getpid());
-	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-	for (size_t i = 0; i < sizeof(usual) / sizeof(usual[0]); i++)
-		(void)signal(usual[i], SIG_DFL);
-	(void)sigprocmask(SIG_SETMASK, &none, NULL);
-	execvp(argv[0], argv);
-	fprintf(stderr, "p2posctl: %s: %s\n", argv[0], strerror(errno));
-	_exit(errno == ENOENT ? 127 : 126);
-}
-
-/* ---- everything that it started ---- */
-
-/* The parent of a process; 0 when there is none such. */
-static pid_t parent_of(pid_t pid)
-{
-	char path[40], text[512], *after;
-	ssize_t n;
-	int fd;
-
-	(void)snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return 0;
-	n = read(fd, text, sizeof(text) - 1);
-	close(fd);
-	if (n <= 0)
-		return 0;
-	text[n] = '\0';
-	after = strrchr(text, ')'); /* a name may have spaces and brackets */
-	return after && strlen(after) > 4 ? (pid_t)strtol(after + 4, NULL, 10) : 0;
-}
-
-/* Signals each child of ours (the command, and what its dead parents left to us) but those of the group that
- * has been signalled already: many programs take a second SIGTERM for "at once". */
-static void signal_children(int signum, pid_t but_group)
-{
-	char path[64], text[4096], *at = text, *end;
-	ssize_t n;
-	int fd;
-
-	(void)snprintf(path, sizeof(path), "/proc/self/task/%d/children", (int)getpid());
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	n = fd >= 0 ? read(fd, text, sizeof(text) - 1) : -1;
 	if (fd >= 0)
 		close(fd);
-	if (n <= 0)
-		return;
-	text[n] = '\0';
-	for (long pid = strtol(at, &end, 10); end != at; at = end, pid = strtol(at, &end, 10))
-		if (parent_of((pid_t)pid) == getpid() && getpgid((pid_t)pid) != but_group)
-			(void)kill((pid_t)pid, signum);
+	return fd >= 0;
 }
 
-struct kept {
-	pid_t command;
-	int status;
-	bool is_over, is_told; /* the command has ended; all were asked to end */
-	bool was_cut;          /* …while the command ran */
-	struct keeper_times t;
-};
-
-static void end_all(const struct kept *k, int signum)
+void supervisor_init(struct supervisor *s, const struct supervisor_opts *o)
 {
-	(void)kill(-k->command, signum);
-	signal_children(signum, k->command);
-	if (signum == SIGTERM) /* whoever is stopped could not hear it */
-		(void)kill(-k->command, SIGCONT);
+	*s = (struct supervisor){.opts = *o, .fd = -1, .stop_by = INT64_MAX, .shares_group = has_terminal()};
+	s->cgroup = o->name ? cgroup_create(o->name) : CGROUP_NONE;
 }
 
-/* Returns whether children are left. */
-static bool reap(struct kept *k)
+void supervisor_deinit(struct supervisor *s)
 {
-	int status;
-	pid_t pid;
-
-	while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
-		if (pid == k->command) {
-			k->status = status;
-			k->is_over = true;
-			k->is_told = false;
-			/* What it left behind ends, too. */
-			k->t.term_at = 0;
-			if (k->t.kill_at > keeper_now() + REST_NS)
-				k->t.kill_at = keeper_now() + REST_NS;
-		}
-	return pid == 0;
+	cgroup_remove(&s->cgroup);
+	tree_deinit(&s->foreign);
 }
 
-static void mind(struct kept *k)
-{
-	int64_t now = keeper_now();
+/* ---- permission to kill ---- */
 
-	if (now >= k->t.kill_at)
-		end_all(k, SIGKILL);
-	else if (now >= k->t.term_at && !k->is_told)
-		end_all(k, SIGTERM);
-	k->is_told = now >= k->t.term_at;
-	k->was_cut |= k->is_told && !k->is_over;
+static bool has_capability(unsigned capability)
+{
+	struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3] = {{0}};
+
+	return syscall(SYS_capget, &header, data) == 0 && (data[0].effective & 1u << capability);
 }
 
-static int wait_ms(const struct kept *k)
+/* Finds the file that execvp() would run. */
+static bool stat_program(const char *name, struct stat *ret)
 {
-	int64_t at = k->is_told ? k->t.kill_at : k->t.term_at, left = at - keeper_now();
+	const char *dirs = getenv("PATH");
+	char path[PATH_MAX];
 
-	if (left <= 0)
-		return 10; /* killed, and not reaped yet */
-	return left > 3600 * NS_PER_SEC ? 3600 * 1000 : (int)(left / NS_PER_MS) + 1;
-}
+	if (strchr(name, '/'))
+		return stat(name, ret) == 0;
+	for (dirs = dirs ? dirs : "/bin:/usr/bin";; dirs++) {
+		int len = (int)strcspn(dirs, ":");
 
-static _Noreturn void keep(int fd, char *const *argv, struct keeper_times t)
-{
-	struct kept k = {.t = t};
-	struct pollfd p[2] = {{.fd = fd, .events = POLLIN}};
-	struct signalfd_siginfo told;
-	sigset_t child, all;
-	bool left = true;
-
-	/* Whatever a terminal or a service manager sends to all of us is for our parent to judge. */
-	for (int s = 1; s < 32; s++)
-		if (s != SIGCHLD)
-			(void)signal(s, SIG_IGN);
-	(void)signal(SIGCHLD, SIG_DFL);
-	sigemptyset(&child);
-	sigaddset(&child, SIGCHLD);
-	(void)sigprocmask(SIG_SETMASK, &child, NULL);
-	p[1] = (struct pollfd){.fd = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK), .events = POLLIN};
-	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
-	sigfillset(&all);
-	(void)sigprocmask(SIG_SETMASK, &all, NULL); /* what it is told before it listens waits for it */
-	k.command = fork();
-	if (k.command == 0)
-		run_command(argv);
-	(void)sigprocmask(SIG_SETMASK, &child, NULL);
-	if (k.command < 0)
-		_exit(126);
-	(void)setpgid(k.command, k.command);
-	while (left) {
-		struct keeper_times fresh;
-		ssize_t n;
-
-		mind(&k);
-		(void)poll(p, 2, wait_ms(&k));
-		n = p[0].revents ? read(fd, &fresh, sizeof(fresh)) : -1;
-		if (n == sizeof(fresh) && !k.is_over) {
-			k.t = fresh;
-		} else if (n == 0) { /* our parent is gone: nobody knows any more what may run */
-			k.t = (struct keeper_times){0, 0};
-			p[0].fd = -1;
-		}
-		while (read(p[1].fd, &told, sizeof(told)) > 0)
-			;
-		left = reap(&k);
+		if (snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len ? "/" : "", name) < (int)sizeof(path) &&
+			access(path, X_OK) == 0 && stat(path, ret) == 0 && S_ISREG(ret->st_mode))
+			return true;
+		dirs += len;
+		if (!*dirs)
+			return false;
 	}
-	hand_terminal(k.command, getpgrp());
-	if (k.was_cut)
-		(void)!write(fd, "", 1); /* whoever started us may be gone */
-	_exit(WIFEXITED(k.status) ? WEXITSTATUS(k.status) : 128 + WTERMSIG(k.status));
 }
 
-/* ---- the parent ---- */
-
-int keeper_start(struct keeper *k, char *const *argv, struct keeper_times t)
+const char *supervisor_kill_obstacle(const struct supervisor *s)
 {
-	sigset_t all, before;
-	int pair[2];
+	struct stat st;
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
-		return P2P_ERR_IO;
+	if (s->cgroup.path || has_capability(CAP_KILL))
+		return NULL;
+	if (has_capability(CAP_SETUID))
+		return "it can switch to another user, and this process lacks CAP_KILL";
+	if (stat_program(s->opts.argv[0], &st) && (st.st_mode & S_ISUID) && st.st_uid != geteuid())
+		return "it is set-user-ID and runs as another user";
+	return NULL;
+}
+
+/* ---- start ---- */
+
+/* A shell that executes us can leave us children, such as the reader of `2> >(logger)`. They are not our work. */
+static void note_foreign_children(struct supervisor *s)
+{
+	siginfo_t info;
+
+	if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0)
+		s->foreign = tree_scan(NULL);
+}
+
+/* The helper outlives a killed caller, and must not keep the caller's connections open. */
+static void close_private_sockets(int except)
+{
+	struct stat st;
+
+	/* Descriptors are allocated from the lowest free number, and `except` is the newest. */
+	for (int fd = 0; fd < except; fd++)
+		if (fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode) && (fcntl(fd, F_GETFD) & FD_CLOEXEC))
+			close(fd);
+}
+
+int supervisor_start(struct supervisor *s, struct supervisor_deadlines d)
+{
+	struct helper_report report = {0};
+	sigset_t all, before;
+	int pair[2], err;
+
+	if (prctl(PR_SET_CHILD_SUBREAPER, 1) || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+		return errno;
+	s->deadlines = d;
+	s->ignores_sigchld = signal(SIGCHLD, SIG_DFL) == SIG_IGN; /* ignoring it would discard exit statuses */
+	note_foreign_children(s);
 	(void)fflush(NULL);
 	sigfillset(&all);
-	(void)sigprocmask(SIG_SETMASK, &all, &before); /* a signal must not find it half made */
-	k->pid = fork();
-	if (k->pid == 0) {
-		close(pair[0]);
-		keep(pair[1], argv, t);
+	(void)sigprocmask(SIG_SETMASK, &all, &before);
+	s->helper = fork();
+	if (s->helper == 0) {
+		close_private_sockets(pair[1]);
+		helper_run(s, pair[1]);
 	}
+	err = s->helper < 0 ? errno : 0;
 	(void)sigprocmask(SIG_SETMASK, &before, NULL);
 	close(pair[1]);
-	if (k->pid < 0) {
-		close(pair[0]);
-		return P2P_ERR_IO;
+	/* If the helper dies without a report, the command may be running. supervisor_next() handles that. */
+	if (!err && recv(pair[0], &report, sizeof(report), 0) == sizeof(report) && report.error) {
+		err = report.error;
+		(void)waitpid(s->helper, NULL, 0);
 	}
-	k->fd = pair[0];
+	if (err) {
+		close(pair[0]);
+		return err;
+	}
+	s->fd = pair[0];
+	s->is_running = true;
 	return 0;
 }
 
-void keeper_set(struct keeper *k, struct keeper_times t)
+/* ---- while the command runs ---- */
+
+static void send_order(const struct supervisor *s, int signum)
 {
-	/* It fails when the command has just ended, which keeper_wait() finds out. */
-	(void)send(k->fd, &t, sizeof(t), MSG_NOSIGNAL | MSG_DONTWAIT);
+	struct helper_order order;
+
+	memset(&order, 0, sizeof(order));
+	order.deadlines = s->deadlines;
+	order.signum = signum;
+	if (s->stop_by != INT64_MAX)
+		order.deadlines.term_at = 0;
+	if (!s->helper)
+		return;
+	/* This fails if the helper has just exited, which supervisor_next() finds out. */
+	(void)send(s->fd, &order, sizeof(order), MSG_NOSIGNAL | MSG_DONTWAIT);
+	(void)kill(s->helper, SIGCONT); /* in case it was stopped */
 }
 
-int keeper_wait(struct keeper *k)
+void supervisor_set_deadlines(struct supervisor *s, struct supervisor_deadlines d)
 {
-	int status = 0;
-	ssize_t n;
-	char cut;
+	s->deadlines = d;
+	send_order(s, 0);
+}
 
-	while (waitpid(k->pid, &status, 0) < 0 && errno == EINTR)
+void supervisor_stop(struct supervisor *s)
+{
+	if (s->stop_by == INT64_MAX)
+		s->stop_by = supervisor_now() + s->opts.stop_ns;
+	send_order(s, 0);
+}
+
+void supervisor_forward(struct supervisor *s, int signum, int code)
+{
+	/* The terminal signals the whole foreground group, except that a hangup may reach only the session leader. */
+	if (code != SI_KERNEL || !s->shares_group || signum == SIGHUP || signum == SIGALRM)
+		send_order(s, signum);
+}
+
+/* Reaps what the dead helper left to us, and kills the rest. Returns whether processes are left. */
+static bool kill_orphans(struct supervisor *s)
+{
+	struct tree t;
+	bool is_alive;
+	pid_t pid;
+
+	cgroup_kill(&s->cgroup);
+	while ((pid = waitpid(-1, NULL, WNOHANG | __WALL)) > 0)
 		;
-	do /* that it left new times unread is said first */
-		n = read(k->fd, &cut, sizeof(cut));
-	while (n < 0 && (errno == ECONNRESET || errno == EINTR));
-	k->was_cut = n == sizeof(cut);
-	close(k->fd);
-	k->fd = -1;
+	t = tree_scan(&s->foreign);
+	tree_signal(&t, 0, SIGKILL);
+	/* waitpid() also sees children that /proc hides, but cannot tell them from foreign ones. */
+	is_alive = s->foreign.count ? t.count > 0 : pid == 0;
+	tree_deinit(&t);
+	return is_alive || cgroup_is_populated(&s->cgroup);
+}
+
+static void reap_helper(struct supervisor *s)
+{
+	close(s->fd);
+	s->fd = -1;
+	while (waitpid(s->helper, NULL, 0) < 0 && errno == EINTR)
+		;
+	s->helper = 0;
+	if (!s->has_result)
+		s->result = (struct supervisor_result){.status = SIGKILL, .was_killed = true, .helper_died = true};
+}
+
+static enum supervisor_event read_reports(struct supervisor *s)
+{
+	struct helper_report r;
+
+	while (s->helper) {
+		ssize_t n = recv(s->fd, &r, sizeof(r), MSG_DONTWAIT);
+
+		if (n < 0 && errno == EAGAIN)
+			break;
+		if (n < 0 && errno == ECONNRESET) /* it exited with unread orders; its reports are still queued */
+			continue;
+		if (n != sizeof(r)) {
+			reap_helper(s);
+			break;
+		}
+		switch (r.kind) {
+		case HELPER_STARTED: break;
+		case HELPER_LEFTOVERS: return SUPERVISOR_LEFTOVERS;
+		case HELPER_STUCK: s->reported_stuck = true; return SUPERVISOR_STUCK;
+		case HELPER_DONE:
+			s->result = r.result;
+			s->has_result = true;
+			break;
+		}
+	}
+	return SUPERVISOR_NOTHING;
+}
+
+enum supervisor_event supervisor_next(struct supervisor *s)
+{
+	enum supervisor_event e = s->is_running ? read_reports(s) : SUPERVISOR_NOTHING;
+	int64_t now = supervisor_now();
+
+	if (e != SUPERVISOR_NOTHING || !s->is_running)
+		return e;
+	if (s->helper) {
+		if (now >= s->deadlines.kill_at || now >= s->stop_by)
+			send_order(s, 0); /* wakes a helper that was stopped */
+		return SUPERVISOR_NOTHING;
+	}
+	if (s->has_result || !kill_orphans(s)) {
+		s->is_running = false;
+		return SUPERVISOR_DONE;
+	}
+	if (!s->killed_at)
+		s->killed_at = now;
+	if (s->reported_stuck || now - s->killed_at < SUPERVISOR_STUCK_MS * NS_PER_MS)
+		return SUPERVISOR_NOTHING;
+	s->reported_stuck = true;
+	return SUPERVISOR_STUCK;
+}
+
+int64_t supervisor_wakeup(const struct supervisor *s)
+{
+	int64_t now = supervisor_now(), at = s->stop_by < s->deadlines.kill_at ? s->stop_by : s->deadlines.kill_at;
+
+	if (!s->is_running)
+		return INT64_MAX;
+	if (s->helper && at > now)
+		return at;
+	return now + (s->reported_stuck ? KILL_STUCK_NS : KILL_AGAIN_NS);
+}
+
+int supervisor_exit_code(const struct supervisor *s)
+{
+	int status = s->result.status;
+
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

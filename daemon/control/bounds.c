@@ -198,7 +198,7 @@ json_t *bounds_of_all(const struct control *c)
 	add_net(n, list);
 	store_figures(n->store, &store);
 	add(list, "R-53", "store_queue", store.queued, STORE_QUEUE_MAX, "observations are dropped");
-	add(list, "R-60", "control_clients", c->client_count, CONTROL_CLIENTS_MAX, "busy error");
+	add(list, "R-60", "control_clients", server_counted_clients(c), CONTROL_CLIENTS_MAX, "busy error");
 	add(list, "R-60", "control_backlog_bytes", server_backlog(c), CONTROL_BACKLOG_BYTES_MAX, "the largest is closed");
 	add(list, "R-65", "http_readers", readers, HTTP_READERS_MAX, "told 503");
 	add(list, "R-65", "http_tokens", n->http ? http_tokens(n->http)->count : 0, TOKENS_MAX, "refused");

@@ -8,52 +8,18 @@
 #include "daemon/control/dispatch.h"
 #include "daemon/control/events.h"
 #include "daemon/control/known.h"
+#include "daemon/control/lease_clients.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
-#include "daemon/control/tenants.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-#define MARGIN_MS     3000 /* unless the client says otherwise */
-#define EXPLAINED_MAX 16   /* leases of which explain tells; lease.list has all */
+#define MARGIN_MS       3000 /* default of margin_ms */
+#define PROGRESS_MS_MIN 100
+#define EXPLAINED_MAX   16 /* leases that explain mentions; lease.list has all */
 
-struct tenant {
-	struct list node;
-	const struct client *client;
-	char name[LEASE_NAME_SIZE];
-};
-
-static struct tenant *tenant_of(const struct control *c, const char *name)
-{
-	list_each (node, &c->tenants) {
-		struct tenant *t = list_entry(node, struct tenant, node);
-
-		if (strcmp(t->name, name) == 0)
-			return t;
-	}
-	return NULL;
-}
-
-static void tenant_free(struct tenant *t)
-{
-	list_remove(&t->node);
-	free(t);
-}
-
-void tenants_gone(struct control *c, const struct client *client)
-{
-	list_each (node, &c->tenants) {
-		struct tenant *t = list_entry(node, struct tenant, node);
-
-		if (t->client != client)
-			continue;
-		lease_drive_abandon(c->node->leases, t->name);
-		tenant_free(t);
-	}
-}
-
-/* ---- news ---- */
+/* ---- events ---- */
 
 static const char *action_of(enum leases_decision_kind kind)
 {
@@ -73,6 +39,7 @@ static const char *action_of(enum leases_decision_kind kind)
 
 void control_hear_lease(struct control *c, const struct leases_decision *d)
 {
+	lease_clients_notify(c, d->name);
 	if (events_wanted(c, EVENT_LEASE))
 		events_send(c, EVENT_LEASE,
 			json_pack("{s:s, s:s, s:o, s:o, s:o}", "lease", d->name, "action",
@@ -82,7 +49,7 @@ void control_hear_lease(struct control *c, const struct leases_decision *d)
 				d->why == LEASES_WHY_NONE ? json_null() : json_string(leases_why_text(d->why))));
 }
 
-/* ---- asking ---- */
+/* ---- reading ---- */
 
 static const char *state_of(const struct leases_view *v)
 {
@@ -116,14 +83,15 @@ static json_t *since_of(const struct leases_view *v, wall_t now)
 	return peer_id_is_none(&v->holder) || wall_cmp(at, now) > 0 ? json_null() : shape_time(at);
 }
 
-static json_t *shape_lease(const struct control_node *n, const struct leases_view *v)
+static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 {
-	json_t *waiting = json_array();
+	const struct control_node *n = c->node;
+	json_t *waiting = json_array(), *lease;
 	struct peer_id peer;
 
 	for (size_t i = 0; lease_drive_waiter_at(n->leases, v->name, i, &peer); i++)
 		json_array_append_new(waiting, shape_peer(&peer));
-	return json_pack("{s:s, s:o, s:o, s:o, s:s, s:o, s:I, s:I, s:I, s:o, s:I, s:I, s:I, s:I, s:o}", "lease",
+	lease = json_pack("{s:s, s:o, s:o, s:o, s:s, s:o, s:I, s:I, s:I, s:o, s:I, s:I, s:I, s:I, s:o}", "lease",
 		v->name, "since", since_of(v, loop_wall(n->loop)), "holder", shape_peer(&v->holder), "token",
 		v->token ? json_integer((json_int_t)v->token) : json_null(), "here", state_of(v), "reason",
 		v->why == LEASES_WHY_NONE ? json_null() : json_string(leases_why_text(v->why)), "left_ms",
@@ -131,6 +99,10 @@ static json_t *shape_lease(const struct control_node *n, const struct leases_vie
 		(json_int_t)v->fresh_ms, "waiting", waiting, "yes", (json_int_t)v->yes, "answers",
 		(json_int_t)v->answers, "members", (json_int_t)v->members, "needed", (json_int_t)v->needed,
 		"promise", promise_text(&v->own));
+	json_object_update_new(lease,
+		json_pack("{s:s?, s:s?}", "reason_code", v->why == LEASES_WHY_NONE ? NULL : leases_why_name(v->why),
+			"supervision", lease_clients_supervision(c, v->name)));
+	return lease;
 }
 
 static void explain_one(const struct control_node *n, const struct leases_view *v, json_t *lines)
@@ -144,18 +116,18 @@ static void explain_one(const struct control_node *n, const struct leases_view *
 	if (v->state == LEASES_HELD)
 		(void)snprintf(line, sizeof(line), "lease %s: held here%s", v->name, from);
 	else if (v->state == LEASES_ENDING)
-		(void)snprintf(line, sizeof(line), "lease %s: lost; what runs under it ends now", v->name);
+		(void)snprintf(line, sizeof(line), "lease %s: lost; its command is being stopped", v->name);
 	else if (v->why == LEASES_WHY_HELD && !peer_id_is_none(&v->holder))
-		(void)snprintf(line, sizeof(line), "lease %s: this node waits, because %s%s%s%s has it%s", v->name,
+		(void)snprintf(line, sizeof(line), "lease %s: this node is waiting: held by %s%s%s%s%s", v->name,
 			name ? name : "", name ? " (" : "", peer_id_text(&v->holder, peer), name ? ")" : "", from);
 	else
-		(void)snprintf(line, sizeof(line), "lease %s: this node waits: %s", v->name,
+		(void)snprintf(line, sizeof(line), "lease %s: this node is waiting: %s", v->name,
 			leases_why_text(v->why));
 	json_array_append_new(lines, json_string(line));
 	json_decref(since);
 }
 
-void tenants_explain(const struct control_node *n, json_t *lines)
+void control_explain_leases(const struct control_node *n, json_t *lines)
 {
 	struct leases_view v = {0};
 	size_t left = n->leases ? EXPLAINED_MAX : 0;
@@ -176,7 +148,7 @@ struct answer *do_LEASE_LIST(struct call *c)
 	char name[LEASE_NAME_SIZE] = "";
 
 	while (lease_drive_after(n->leases, name, &v)) {
-		json_array_append_new(list, shape_lease(n, &v));
+		json_array_append_new(list, shape_lease(call_client(c)->control, &v));
 		memcpy(name, v.name, sizeof(name));
 	}
 	return call_ok(c, json_pack("{s:o}", "leases", list));
@@ -187,7 +159,7 @@ static struct answer *name_param(struct call *c, const char **ret)
 {
 	*ret = call_text(c, "lease");
 	if (!lease_name_is_valid(bytes_str(*ret)))
-		return call_refuse_param(c, "lease", "a lease has 1 to 64 of A-Z a-z 0-9 . _ - as its name");
+		return call_refuse_param(c, "lease", "the name must be 1 to 64 characters from A-Z a-z 0-9 . _ -");
 	return NULL;
 }
 
@@ -197,11 +169,14 @@ struct answer *do_LEASE_GET(struct call *c)
 	struct leases_view v;
 	const char *name;
 	struct answer *refused = name_param(c, &name);
+	json_t *lease;
 
 	if (refused)
 		return refused;
 	(void)lease_drive_get(n->leases, name, &v);
-	return call_ok(c, shape_lease(n, &v));
+	lease = shape_lease(call_client(c)->control, &v);
+	json_object_set_new(lease, "mine", json_boolean(lease_clients_note_progress(call_client(c), name)));
+	return call_ok(c, lease);
 }
 
 /* ---- taking ---- */
@@ -224,7 +199,7 @@ static struct answer *want_param(struct call *c, struct leases_want *ret)
 	ret->term_ms = (int64_t)term;
 	ret->margin_ms = (int64_t)margin;
 	ret->prefer = call_flag(c, "prefer");
-	/* One that does not read is as good as none. */
+	/* A promise that cannot be decoded counts as absent. */
 	if (promise && text_unbase64(&raw, bytes_str(promise)) == 0 && raw.len == LEASE_PROMISE_BYTES)
 		memcpy(ret->own.at, raw.data, LEASE_PROMISE_BYTES);
 	buf_deinit(&raw);
@@ -237,34 +212,65 @@ static struct answer *refuse_twice(struct call *c, const char *name)
 
 	(void)lease_drive_get(call_node(c)->leases, name, &v);
 	return call_fail_with(c, RPC_ERR_BUSY, json_pack("{s:I}", "free_in_ms", (json_int_t)v.hard_ms),
-		"who has which: p2posctl lease list",
-		"something on this node has the lease '%s' already", name);
+		"list the leases: p2posctl lease list",
+		"another client on this node holds or waits for lease '%s'", name);
+}
+
+static struct answer *client_params(struct call *c, struct lease_client_opts *o)
+{
+	const char *supervision = call_text(c, "supervision");
+	struct answer *refused = NULL;
+	uint64_t progress_ms = 0;
+
+	if (call_param(c, "progress_ms"))
+		refused = call_uint(c, "progress_ms", PROGRESS_MS_MIN, LEASE_TERM_MS_MAX, 0, &progress_ms);
+	o->progress_ms = (int64_t)progress_ms;
+	if (refused || !supervision)
+		return refused;
+	if (strcmp(supervision, "subreaper") == 0) {
+		o->supervision = "subreaper";
+		cgroup_files_close(&o->cgroup);
+	} else if (strcmp(supervision, "cgroup") != 0) {
+		return call_refuse_param(c, "supervision", "must be cgroup or subreaper");
+	} else if (!cgroup_files_are_valid(&o->cgroup)) {
+		return call_refuse_param(c, "supervision", "cgroup needs open descriptors of cgroup.kill and cgroup.events");
+	} else {
+		o->supervision = "cgroup";
+	}
+	return NULL;
 }
 
 struct answer *do_LEASE_TAKE(struct call *c)
 {
-	const struct control_node *n = call_node(c);
-	struct control *control = call_client(c)->control;
+	struct client *client = call_client(c);
+	struct lease_client_opts o = {.cgroup = CGROUP_FILES_NONE};
 	struct leases_want want = {0};
-	struct tenant *t;
 	const char *name;
-	struct answer *refused = name_param(c, &name);
+	struct answer *refused;
 	int err;
 
+	if (!client->flow) /* dropped earlier in the same batch: nothing would ever end its claim */
+		return call_fail(c, RPC_ERR_UNSUPPORTED, NULL);
+	if (call_text(c, "supervision")) {
+		o.cgroup.kill_fd = flow_take_file(client->flow);
+		o.cgroup.events_fd = flow_take_file(client->flow);
+	}
+	refused = name_param(c, &name);
 	if (!refused)
 		refused = want_param(c, &want);
-	if (refused)
+	if (!refused)
+		refused = client_params(c, &o);
+	if (refused) {
+		cgroup_files_close(&o.cgroup);
 		return refused;
-	err = lease_drive_take(n->leases, name, &want);
+	}
+	err = lease_clients_add(client, name, &want, &o);
 	if (err == P2P_ERR_EXISTS)
 		return refuse_twice(c, name);
 	if (err)
-		return call_fail_with(c, RPC_ERR_BUSY, NULL, "who has which: p2posctl lease list",
-			"this node has %d leases, and no more fit", LEASES_WANTS_MAX);
-	t = xcalloc(1, sizeof(*t));
-	t->client = call_client(c);
-	(void)text_copy(t->name, sizeof(t->name), bytes_str(name));
-	list_append(&control->tenants, &t->node);
+		return call_fail_with(c, RPC_ERR_BUSY, json_pack("{s:i}", "limit", LEASES_WANTS_MAX),
+			"list the leases: p2posctl lease list",
+			"this node already holds or waits for %d leases, which is the limit", LEASES_WANTS_MAX);
 	return call_ok(c, json_pack("{s:b}", "changed", 1));
 }
 
@@ -277,39 +283,43 @@ static struct answer *next_param(struct call *c, struct peer_id *ret)
 
 struct answer *do_LEASE_LEAVE(struct call *c)
 {
-	const struct control_node *n = call_node(c);
-	struct tenant *t;
 	struct peer_id next;
 	const char *name;
 	struct answer *refused = name_param(c, &name);
+	bool changed = false;
 
 	if (!refused)
 		refused = next_param(c, &next);
 	if (refused)
 		return refused;
-	t = tenant_of(call_client(c)->control, name);
-	if (!t || t->client != call_client(c))
-		return call_ok(c, json_pack("{s:b}", "changed", 0));
-	tenant_free(t);
-	(void)lease_drive_leave(n->leases, name, peer_id_is_none(&next) ? NULL : &next);
-	return call_ok(c, json_pack("{s:b}", "changed", 1));
+	if (call_flag(c, "stuck"))
+		lease_clients_report_stuck(call_client(c), name);
+	else
+		changed = lease_clients_leave(call_client(c), name, &next);
+	return call_ok(c, json_pack("{s:b}", "changed", changed));
 }
 
 /* ---- moving ---- */
 
+struct move {
+	struct ticket *ticket;
+	struct peer_id next;
+	char name[LEASE_NAME_SIZE];
+};
+
 static void on_moved(void *arg, int err)
 {
-	struct ticket *t = arg;
+	struct move *m = arg;
 
 	if (!err)
-		ticket_ok(t, json_pack("{s:b}", "asked", 1));
+		ticket_ok(m->ticket, json_pack("{s:b, s:o}", "asked", 1, "peer_id", shape_peer(&m->next)));
 	else if (err == P2P_ERR_NOT_FOUND || err == P2P_ERR_REFUSED)
-		ticket_fail_with(t, RPC_ERR_NOT_FOUND, NULL, "who has which: p2posctl lease list",
-			"nobody holds that lease at the moment");
+		ticket_fail_with(m->ticket, RPC_ERR_NOT_FOUND, NULL, "list the leases: p2posctl lease list",
+			"lease '%s' has no holder", m->name);
 	else
-		ticket_fail_with(t, RPC_ERR_NOT_CONNECTED, NULL,
-			"who has which: p2posctl lease list",
-			"the holder of that lease does not answer this node");
+		ticket_fail_with(m->ticket, RPC_ERR_NOT_CONNECTED, NULL, "list the leases: p2posctl lease list",
+			"the holder of lease '%s' is not reachable from this node", m->name);
+	free(m);
 }
 
 static bool waits(const struct control_node *n, const char *name, const struct peer_id *who)
@@ -327,18 +337,25 @@ struct answer *do_LEASE_MOVE(struct call *c)
 	const struct control_node *n = call_node(c);
 	struct peer_id next;
 	const char *name;
-	struct ticket *t;
+	struct leases_view v;
+	struct move *m;
 	struct answer *refused = name_param(c, &name), *later;
 
 	if (!refused)
 		refused = next_param(c, &next);
 	if (refused)
 		return refused;
+	if (!lease_drive_get(n->leases, name, &v))
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the leases: p2posctl lease list",
+			"unknown lease '%s': it has no holder and no waiting node", name);
 	if (!peer_id_is_none(&next) && !waits(n, name, &next))
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL,
-			"who has which: p2posctl lease list",
-			"that node does not wait for the lease '%s'", name);
-	later = call_later(c, &t);
-	lease_drive_move(n->leases, name, &next, on_moved, t);
+			"list the leases: p2posctl lease list",
+			"%s is not waiting for lease '%s'", call_text(c, "peer"), name);
+	m = xcalloc(1, sizeof(*m));
+	m->next = next;
+	memcpy(m->name, v.name, sizeof(m->name));
+	later = call_later(c, &m->ticket);
+	lease_drive_move(n->leases, name, &next, on_moved, m);
 	return later;
 }

@@ -12,7 +12,7 @@
 #include "daemon/control/relay.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
-#include "daemon/control/tenants.h"
+#include "daemon/control/lease_clients.h"
 #include "daemon/control/client.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -424,7 +424,7 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	explain_deinit(&e);
 	add_alerts(c, &view, json_object_get(result, "notes"));
 	add_invitation(n, json_object_get(result, "notes"));
-	tenants_explain(n, json_object_get(result, "notes"));
+	control_explain_leases(n, json_object_get(result, "notes"));
 	reach_explain(n, json_object_get(result, "notes"));
 	if (call_text(c, "peer"))
 		json_object_set_new(result, "peer", peer_part(n, &peer));

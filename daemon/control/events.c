@@ -11,6 +11,7 @@
 #include "daemon/http/http.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
+#include "proto/lease/leases.h"
 
 /* ---- subscriptions ---- */
 
@@ -102,7 +103,7 @@ static void send_one(struct client *c, struct subscription *s, enum event_type t
 
 void events_send(struct control *c, enum event_type type, json_t *take_fields)
 {
-	struct client *all[CONTROL_CLIENTS_MAX];
+	struct client *all[CONTROL_CLIENTS_MAX + LEASES_WANTS_MAX];
 	json_t *time = shape_time(loop_wall(c->loop));
 	size_t count = 0;
 

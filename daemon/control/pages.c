@@ -34,7 +34,7 @@ static void take(struct pages *p, struct ask_call *call, const struct rpc_reques
 		refuse(call, q, RPC_ERR_REQUEST, NULL);
 	else if (m && !rpc_method_is_for_pages(m))
 		refuse(call, q, RPC_ERR_PERMISSION_DENIED, "this method is not available to the web UI");
-	else if (c->client_count >= PAGES_CLIENTS_MAX ||
+	else if (server_counted_clients(c) >= PAGES_CLIENTS_MAX ||
 		 !bucket_take(&p->pace, PAGES_BURST, PAGES_EACH_MS, loop_now(c->loop)))
 		refuse(call, q, RPC_ERR_BUSY, NULL);
 	else

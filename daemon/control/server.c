@@ -7,6 +7,7 @@
 
 #include "config/readers.h"
 #include "daemon/control/client.h"
+#include "daemon/control/lease_clients.h"
 #include "daemon/control/pages.h"
 #include "daemon/control/mailbox.h"
 #include "daemon/io/inherited.h"
@@ -14,6 +15,11 @@
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+
+unsigned server_counted_clients(const struct control *c)
+{
+	return c->client_count - lease_clients_connections(c);
+}
 
 size_t server_backlog(const struct control *c)
 {
@@ -85,7 +91,7 @@ static void let_in(struct control *c, struct flow *take_flow, const struct pipe_
 		log_warn("CONTROL", "client_refused", kv_text("reason", "permission_denied"),
 			kv_uint("uid", who->uid), kv_int("pid", who->pid));
 		turn_away(take_flow, RPC_ERR_PERMISSION_DENIED, NULL);
-	} else if (c->client_count >= CONTROL_CLIENTS_MAX) {
+	} else if (server_counted_clients(c) >= CONTROL_CLIENTS_MAX) {
 		log_warn("CONTROL", "client_refused", kv_text("reason", "busy"),
 			kv_uint("uid", who->uid), kv_int("pid", who->pid));
 		turn_away(take_flow, RPC_ERR_BUSY, "too many clients are connected; try again later");
@@ -161,7 +167,7 @@ int control_open(const struct control_opts *opts, struct control **ret)
 	list_init(&c->clients);
 	list_init(&c->doomed);
 	list_init(&c->waits);
-	list_init(&c->tenants);
+	list_init(&c->lease_clients);
 	err = role_rules_init(&c->roles, opts->group, opts->read_only_group, opts->sees_users);
 	if (!err) {
 		listen.mode = role_socket_mode(&c->roles);
@@ -212,6 +218,7 @@ void control_close(struct control *c)
 	assert(list_is_empty(&c->waits));
 	mailbox_free(c->mailbox);
 	c->mailbox = NULL;
+	lease_clients_close(c);
 	list_each (node, &c->clients)
 		client_doom(list_entry(node, struct client, node), NULL, CLIENT_LINGER_MS);
 	loop_turn_end_cancel(&c->chores);

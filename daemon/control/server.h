@@ -27,7 +27,7 @@ struct control {
 	struct alerts alerts;      /* the recent ones */
 	uint64_t starved_seen;     /* times that descriptors ran out, as seen last … */
 	wall_t starved_at;         /* … and when that grew; WALL_ZERO = never */
-	struct list tenants;       /* struct tenant: who runs what under which lease */
+	struct list lease_clients; /* lease_clients.h */
 	struct observed observed;  /* how others see our address */
 	struct pages *pages;       /* questions over libp2p; NULL while there is no network */
 	struct mailbox *mailbox;   /* who reads messages */
@@ -39,6 +39,9 @@ void server_bury(struct control *c, struct client *client);
 /* At the end of this turn: while all backlogs together are over their limit, closes the client
  * with the largest. Not at once, because somebody may be walking along the clients. */
 void server_mind_backlog(struct control *c);
+
+/* The clients that count against CONTROL_CLIENTS_MAX. Those that own a lease have their own limit. */
+unsigned server_counted_clients(const struct control *c);
 
 /* The unread bytes of all clients. */
 size_t server_backlog(const struct control *c);

@@ -5,8 +5,10 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "daemon/io/loop_private.h"
 #include "proto/base/err.h"
@@ -48,7 +50,7 @@ struct flow *flow_new_pipe(struct loop *l)
 {
 	struct flow *f = flow_new(l);
 
-	(void)uv_pipe_init(loop_uv(l), &f->uv.pipe, 0); /* likewise */
+	(void)uv_pipe_init(loop_uv(l), &f->uv.pipe, 1); /* likewise; 1: it receives open files */
 	f->uv.handle.data = f;
 	return f;
 }
@@ -58,6 +60,8 @@ static void on_closed(uv_handle_t *h)
 	struct flow *f = h->data;
 
 	assert(!f->write);
+	while (f->file_count)
+		close(flow_take_file(f));
 	buf_deinit(&f->queue);
 	free(f);
 }
@@ -115,6 +119,37 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
 	*ret = uv_buf_init((char *)loop_read_buffer(f->loop), LOOP_READ_BYTES);
 }
 
+static void free_handle(uv_handle_t *h)
+{
+	free(h);
+}
+
+/* libuv hands out a received descriptor only inside a new handle, so a duplicate is kept and the handle closed. */
+static void collect_files(struct flow *f)
+{
+	while (f->uv.handle.type == UV_NAMED_PIPE && uv_pipe_pending_count(&f->uv.pipe) > 0) {
+		uv_pipe_t *carrier = xcalloc(1, sizeof(*carrier));
+		uv_os_fd_t fd;
+
+		(void)uv_pipe_init(loop_uv(f->loop), carrier, 0);
+		if (uv_accept(&f->uv.stream, (uv_stream_t *)carrier) == 0 && f->file_count < FLOW_FILES_MAX &&
+			uv_fileno((uv_handle_t *)carrier, &fd) == 0 && (fd = fcntl(fd, F_DUPFD_CLOEXEC, 0)) >= 0)
+			f->files[f->file_count++] = fd;
+		uv_close((uv_handle_t *)carrier, free_handle);
+	}
+}
+
+int flow_take_file(struct flow *f)
+{
+	int fd;
+
+	if (!f->file_count)
+		return -1;
+	fd = f->files[0];
+	memmove(f->files, f->files + 1, --f->file_count * sizeof(*f->files));
+	return fd;
+}
+
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *in)
 {
 	struct flow *f = s->data;
@@ -125,6 +160,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *in)
 		return;
 	}
 	f->bytes_in += (uint64_t)n;
+	collect_files(f);
 	if (n > 0 && f->handler)
 		f->handler->on_data(f->arg, bytes_of(in->base, (size_t)n));
 }

@@ -12,6 +12,7 @@
 
 #define FLOW_SOON_BYTES_MAX  (64u * 1024)        /* gathered during a turn */
 #define FLOW_QUEUE_BYTES_MAX (16u * 1024 * 1024) /* kept for one flow; beyond: flow_write() fails */
+#define FLOW_FILES_MAX       2                   /* received and not taken yet; further ones are closed */
 
 struct flow;
 
@@ -39,6 +40,9 @@ int flow_write_soon(struct flow *f, struct bytes data);
 /* Hands an open file over a Unix socket, with a space in front of what is written next. The file stays
  * the caller's, too. P2P_ERR_BUSY while bytes are kept, P2P_ERR_IO. */
 int flow_give_file(struct flow *f, int fd);
+
+/* The oldest open file that the other side passed over a Unix socket, now the caller's; -1 if there is none. */
+int flow_take_file(struct flow *f);
 
 /* The kernel takes about so many bytes that the other side has not, and no more: for one that may stop reading and stay. */
 void flow_limit_unread(struct flow *f, int bytes);

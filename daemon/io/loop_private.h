@@ -47,6 +47,8 @@ struct flow {
 	uint64_t bytes_taken;     /* from the owner, whether they have left yet or not */
 	int err;                  /* sticks; told by on_end */
 	bool is_reading, is_lingering;
+	uint8_t file_count;
+	int files[FLOW_FILES_MAX]; /* received, oldest first */
 };
 
 /* Zeroed with its loop set; the caller initialises the handle and then hands it out, or gives it

@@ -52,6 +52,9 @@
 	X(lease_lost, ALWAYS, "")                                                                  \
 	X(lease_given, ALWAYS, "")                                                                 \
 	X(lease_refused, FLOOD, "")                                                                \
+	X(lease_client_stalled, ALWAYS, "")                                                        \
+	X(lease_work_killed, ALWAYS, "")                                                           \
+	X(lease_stuck, ALWAYS, "")                                                                 \
 	X(message_dead, FLOOD, "")                                                                 \
 	X(contact_dialled, FLOOD, "")                                                              \
 	X(file_landed, FLOOD, "")                                                                  \

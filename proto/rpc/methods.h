@@ -170,28 +170,31 @@
 		"names[]", (E(NOT_FOUND) E(TIMEOUT)))                                              \
 	X(BOOTSTRAP_RUN, "bootstrap.run", ADMIN, "Resolve and dial the bootstrap addresses now", (), \
 		"started entries", ())                                                             \
-	X(LEASE_LIST, "lease.list", READER, "the leases that somebody holds or waits for", (),      \
+	X(LEASE_LIST, "lease.list", READER, "List the leases that have a holder or a waiting node", (), \
 		"leases[]", ())                                                                    \
-	X(LEASE_GET, "lease.get", READER, "one lease as this node knows it",                       \
-		(P(lease, TEXT, MUST, "the method name")),                                         \
-		"lease holder since token here reason left_ms hard_ms fresh_ms waiting[] yes answers members needed promise", ()) \
+	X(LEASE_GET, "lease.get", READER, "Show one lease as this node sees it; counts as progress of its client", \
+		(P(lease, TEXT, MUST, "the lease name")),                                          \
+		"lease holder since token here mine reason reason_code supervision left_ms hard_ms fresh_ms waiting[] yes answers members needed promise", ()) \
 	X(LEASE_TAKE, "lease.take", ADMIN,                                                         \
-		"wait for a lease, and hold it until lease.leave or the end of this connection; events tell", \
-		(P(lease, TEXT, MUST, "the method name")                                           \
-		 P(term_ms, UINT, MAY, "5000 to 300000; 10000 if left out")                        \
-		 P(margin_ms, UINT, MAY, "that what runs under it needs to end; at most half of the term, and 5000; 3000 if left out") \
-		 P(prefer, BOOL, MAY, "this node comes first")                                     \
-		 P(token, UINT, MAY, "it was held under this one when the daemon restarted")       \
-		 P(promise, TEXT, MAY, "of lease.get of then")),                                   \
+		"Wait for a lease and hold it until lease.leave or the end of this connection; events report changes", \
+		(P(lease, TEXT, MUST, "the lease name")                                            \
+		 P(term_ms, UINT, MAY, "5000 to 300000; default: 10000")                           \
+		 P(margin_ms, UINT, MAY, "time to stop the work before expiry; at most half the term and 5000; default: 3000") \
+		 P(prefer, BOOL, MAY, "take precedence over nodes without it")                     \
+		 P(token, UINT, MAY, "to resume after a daemon restart: the token from lease.get") \
+		 P(promise, TEXT, MAY, "to resume after a daemon restart: the promise from lease.get") \
+		 P(progress_ms, UINT, MAY, "renew only while this connection calls lease.get this often; 100 to 300000") \
+		 P(supervision, TEXT, MAY, "subreaper, or cgroup with descriptors of cgroup.kill and cgroup.events")), \
 		"changed", (E(BUSY)))                                                              \
-	X(LEASE_LEAVE, "lease.leave", ADMIN, "give a lease back that this connection has, or wait no longer", \
-		(P(lease, TEXT, MUST, "the method name")                                           \
-		 P(peer, PEER, MAY, "who is to have it next; who waited longest if left out")),    \
+	X(LEASE_LEAVE, "lease.leave", ADMIN, "Release a lease of this connection, or stop waiting for it", \
+		(P(lease, TEXT, MUST, "the lease name")                                            \
+		 P(peer, PEER, MAY, "the next holder; default: the node that has waited longest")  \
+		 P(stuck, BOOL, MAY, "the work could not be killed: keep the lease and raise an alert")), \
 		"changed", (E(NOT_FOUND)))                                                         \
-	X(LEASE_MOVE, "lease.move", ADMIN, "ask the holder, on whatever node, to give a lease away", \
-		(P(lease, TEXT, MUST, "the method name")                                           \
-		 P(peer, PEER, MAY, "who is to have it next, and waits for it")),                  \
-		"asked", (E(NOT_FOUND) E(NOT_CONNECTED)))                                          \
+	X(LEASE_MOVE, "lease.move", ADMIN, "Ask the holder, on any node, to release a lease",      \
+		(P(lease, TEXT, MUST, "the lease name")                                            \
+		 P(peer, PEER, MAY, "the next holder, which must be waiting for the lease")),      \
+		"asked peer_id", (E(NOT_FOUND) E(NOT_CONNECTED)))                                  \
 	X(INVITE_MAKE, "invite.make", ADMIN,                                                       \
 		"Create an invitation: a join string with a secret that identifies the resulting join request", \
 		(P(ttl_s, UINT, MAY, "validity period, 1 to 2592000; default: 86400")               \

@@ -24,14 +24,14 @@ class Run:
     """One `lease run` whose command writes when it begins and ends."""
 
     def __init__(self, node: Node, lease: str, *more: str, command: str = "exec sleep 1000",
-                 by: pathlib.Path | None = None) -> None:
+                 by: pathlib.Path | None = None, prefix: list[str] | None = None) -> None:
         self.node = node
         self.out: pathlib.Path = node.dir / f"run-{lease}"
         self.out.unlink(missing_ok=True)
         script = f"echo $P2POS_LEASE_NAME $P2POS_LEASE_TOKEN $$ >>{self.out}; {command}"
         argv = [str(P2POSCTL), "--socket", str(by or node.socket), "lease", "run", lease, *more, "--", "sh", "-c",
                 script]
-        self.proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        self.proc = subprocess.Popen([*(prefix or []), *argv], stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
     @property
     def began(self) -> list[list[str]]:
@@ -124,8 +124,8 @@ class Leases(unittest.TestCase):
         line.s.close()
         self.assertEqual((event["action"], event["lease"], event["peer_id"], event["reason"]), ("refused", "tell", a.peer_id, "another node has it"))
         self.assertIn("lease tell: held here since 2", a.ctl("explain").out)
-        self.assertIn(f"({a.peer_id}) has it since 2", b.ctl("explain").out)
-        self.assertIn("this node waits: another node has it", b.ctl("lease", "show", "tell").out)
+        self.assertIn(f"({a.peer_id}) since 2", b.ctl("explain").out)
+        self.assertIn("this node is waiting: another node has it", b.ctl("lease", "show", "tell").out)
         first.end()
         second.wait_held()
         second.end()
@@ -170,7 +170,7 @@ class Leases(unittest.TestCase):
         late = self.cluster[1].ctl("--json", "--timeout", "1s", "lease", "run", "code", "--", "true", check=False)
         self.assertEqual((late.code, late.json["error"]["reason"]), (75, "timeout"))
         holds.end()
-        self.assertIn("another node has it", late.json["error"]["message"])
+        self.assertIn("timed out waiting for lease 'code': it is held by", late.json["error"]["message"])
         for term in ("1s", "6m"):
             odd = a.ctl("--json", "lease", "run", "code", "--term", term, "--", "true", check=False)
             self.assertEqual((odd.code, odd.json["error"]["reason"]), (64, "invalid_params"))
@@ -223,11 +223,11 @@ class Leases(unittest.TestCase):
         a.start()
         self.cluster.wait_full()
 
-    @runs("who has which: p2posctl lease list", "write it like 10s", "let it open more files: ulimit -n 1024")
+    @runs("list the leases: p2posctl lease list", "see the options: p2posctl lease run --help", "let it open more files: ulimit -n 1024")
     def test_hints(self) -> None:
         desk = Desk(self.cluster[0])
-        for row in (Row("who has which: p2posctl lease list", "p2posctl lease release nobody-has-it"),
-                    Row("write it like 10s", "p2posctl lease run a --term soon -- true",
+        for row in (Row("list the leases: p2posctl lease list", "p2posctl lease release nobody-has-it"),
+                    Row("see the options: p2posctl lease run --help", "p2posctl lease run a --term soon -- true",
                         "p2posctl lease run a --term 10s -- true"),
                     Row("let it open more files: ulimit -n 1024", "prlimit --nofile=6 $BUILD/p2posctl lease run a -- true",
                         "ulimit -n 1024; p2posctl lease run a -- true")):
@@ -286,8 +286,8 @@ class Faults(unittest.TestCase):
             first.wait_held()
             second = Run(b, "db")
             command = int(first.began[0][2])
-            keeper = int(re.findall(r"PPid:\t(\d+)", pathlib.Path(f"/proc/{command}/status").read_text())[0])
-            machine = [keeper, first.proc.pid, a.proc.pid]  # the command may be dead before its turn comes
+            helper = int(re.findall(r"PPid:\t(\d+)", pathlib.Path(f"/proc/{command}/status").read_text())[0])
+            machine = [helper, first.proc.pid, a.proc.pid]  # the command may be dead before its turn comes
             for pid in (command, *reversed(machine)):
                 os.kill(pid, signal.SIGSTOP)
             second.wait_held()

@@ -4,124 +4,289 @@
 #include "cli/supervisor/supervisor.h"
 #include "proto/base/clock.h"
 
-#include <signal.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define LATER (3600 * NS_PER_SEC)
+#define OUT_FD 8 /* the scripts write to it */
+#define IN_FD  9 /* and block by reading from it */
 
-static int terms_fd = -1; /* gets a byte for each SIGTERM that is sent */
+static int term_log = -1;  /* gets a byte for each SIGTERM that is sent */
+static int deny_kill = -1; /* SIGKILL fails with EPERM until this descriptor is readable */
+static int from_script, to_script;
 
-/* Stands in front of the C library's: two signals in a row may arrive as one, so the command cannot count them. */
+/* Replaces the C library's: two signals in a row may arrive as one, so the command cannot count them. */
 int kill(pid_t pid, int sig)
 {
-	if (sig == SIGTERM && terms_fd >= 0 && write(terms_fd, "", 1) != 1)
+	if (sig == SIGTERM && term_log >= 0 && write(term_log, "", 1) != 1)
 		abort();
+	if (sig == SIGKILL && deny_kill >= 0 && poll(&(struct pollfd){deny_kill, POLLIN, 0}, 1, 0) == 0) {
+		errno = EPERM;
+		return -1;
+	}
 	return (int)syscall(SYS_kill, pid, sig);
 }
 
-static struct keeper begin(const char *script, int64_t term_ns)
+static void open_pipe(int ends[2])
 {
-	char *argv[] = {(char *)"sh", (char *)"-c", (char *)script, NULL};
-	int64_t now = keeper_now();
-	struct keeper k;
+	int low[2];
 
-	assert_int_equal(keeper_start(&k, argv, (struct keeper_times){now + term_ns, now + LATER}), 0);
-	return k;
+	assert_int_equal(pipe(low), 0);
+	for (int i = 0; i < 2; i++)
+		ends[i] = fcntl(low[i], F_DUPFD_CLOEXEC, IN_FD + 1);
+	close(low[0]);
+	close(low[1]);
 }
 
-static void one_that_ends_by_itself_was_not_cut(void **state)
+static int connect_scripts(void **state)
 {
-	struct keeper k = begin("exit 3", LATER);
+	int out[2], in[2];
 
 	(void)state;
-	assert_int_equal(keeper_wait(&k), 3);
-	assert_false(k.was_cut);
+	open_pipe(out);
+	open_pipe(in);
+	from_script = out[0];
+	to_script = in[1];
+	return dup2(out[1], OUT_FD) < 0 || dup2(in[0], IN_FD) < 0;
 }
 
-static void one_whose_time_is_over_was_cut(void **state)
+static long read_number(void)
 {
-	struct keeper k = begin("exec sleep 1000", 0);
+	char line[32] = "";
+
+	for (size_t i = 0; i < sizeof(line) - 1 && !strchr(line, '\n'); i++)
+		assert_int_equal(read(from_script, line + i, 1), 1);
+	return strtol(line, NULL, 10);
+}
+
+static struct supervisor_opts options(const char *script)
+{
+	static char *argv[] = {(char *)"sh", (char *)"-c", NULL, NULL};
+	struct supervisor_opts o = {.argv = argv, .stop_ns = LATER, .umask = 027};
+
+	argv[2] = (char *)script;
+	sigemptyset(&o.signal_mask);
+	return o;
+}
+
+static struct supervisor_deadlines far_away(void)
+{
+	return (struct supervisor_deadlines){supervisor_now() + LATER, supervisor_now() + LATER};
+}
+
+static void start(struct supervisor *s, struct supervisor_opts o)
+{
+	supervisor_init(s, &o);
+	assert_int_equal(supervisor_start(s, far_away()), 0);
+}
+
+static enum supervisor_event await_event(struct supervisor *s)
+{
+	enum supervisor_event e;
+
+	while ((e = supervisor_next(s)) == SUPERVISOR_NOTHING) {
+		int64_t ms = (supervisor_wakeup(s) - supervisor_now()) / NS_PER_MS;
+
+		(void)poll(&(struct pollfd){s->fd, POLLIN, 0}, 1, ms > 0 ? (int)ms : 0);
+	}
+	return e;
+}
+
+static int finish(struct supervisor *s)
+{
+	assert_int_equal(await_event(s), SUPERVISOR_DONE);
+	supervisor_deinit(s);
+	return supervisor_exit_code(s);
+}
+
+static bool exists(long pid)
+{
+	return kill((pid_t)pid, 0) == 0;
+}
+
+static void the_exit_code_and_the_umask_are_the_commands(void **state)
+{
+	struct supervisor s;
 
 	(void)state;
-	assert_int_equal(keeper_wait(&k), 128 + 15);
-	assert_true(k.was_cut);
+	start(&s, options("exit $(($(umask)))"));
+	assert_int_equal(finish(&s), 027);
+	assert_false(s.result.was_stopped || s.result.was_killed);
 }
 
-static void it_is_asked_to_end_once(void **state)
+static void the_deadline_sends_one_sigterm(void **state)
 {
-	struct keeper k;
+	struct supervisor s;
 	char terms[8];
 	int ends[2];
 
 	(void)state;
-	assert_int_equal(pipe(ends), 0);
-	terms_fd = ends[1];
-	k = begin("exec sleep 1000", 0);
-	terms_fd = -1;
+	open_pipe(ends);
+	term_log = ends[1];
+	start(&s, options("exec sleep 1000"));
+	term_log = -1;
 	close(ends[1]);
-	assert_int_equal(keeper_wait(&k), 128 + SIGTERM);
+	supervisor_set_deadlines(&s, (struct supervisor_deadlines){0, supervisor_now() + LATER});
+	supervisor_stop(&s);
+	assert_int_equal(finish(&s), 128 + SIGTERM);
+	assert_true(s.result.was_stopped);
 	assert_int_equal(read(ends[0], terms, sizeof(terms)), 1);
 	close(ends[0]);
 }
 
-/* Its parent has not heard of it yet. */
-static void until_it_has_ended(int pid)
+static void a_detached_grandchild_gets_sigterm_and_outlasts_its_wrapper(void **state)
 {
-	char path[40], text[200];
-	size_t n;
-
-	(void)snprintf(path, sizeof(path), "/proc/%d/stat", pid);
-	do {
-		FILE *f = fopen(path, "r");
-
-		assert_non_null(f);
-		n = fread(text, 1, sizeof(text) - 1, f);
-		text[n] = '\0';
-		(void)fclose(f);
-	} while (!strstr(text, ") Z "));
-}
-
-/* A lease is looked at again while its command ends, and the answer may name a moment that is a little later. */
-static void a_later_moment_comes_too_late(void **state)
-{
-	int told[2], go[2];
-	char script[200], pid[16] = "", byte;
-	struct keeper k;
+	struct supervisor s;
+	long wrapper;
 
 	(void)state;
-	assert_int_equal(pipe(told) | pipe(go), 0);
-	(void)snprintf(script, sizeof(script),
-		"trap 'echo >&%d; read x <&%d; exit 4' TERM; echo $$ >&%d; while :; do sleep 0.05; done", told[1], go[0], told[1]);
-	k = begin(script, LATER);
-	assert_true(read(told[0], pid, sizeof(pid) - 1) > 1);
-	keeper_set(&k, (struct keeper_times){0, keeper_now() + LATER});
-	assert_int_equal(read(told[0], &byte, 1), 1);
-	/* The keeper does not come to read them all. */
-	assert_int_equal(kill(k.pid, SIGSTOP), 0);
-	for (int i = 0; i < 4; i++)
-		keeper_set(&k, (struct keeper_times){keeper_now() + LATER, keeper_now() + LATER});
-	assert_int_equal(write(go[1], "\n", 1), 1);
-	until_it_has_ended((int)strtol(pid, NULL, 10));
-	assert_int_equal(kill(k.pid, SIGCONT), 0);
-	assert_int_equal(keeper_wait(&k), 4);
-	assert_true(k.was_cut);
-	for (int i = 0; i < 2; i++) {
-		close(told[i]);
-		close(go[i]);
-	}
+	start(&s, options("setsid sh -c \"trap 'echo 1 >&8; read x <&9; echo 2 >&8; exit' TERM; echo $$ >&8; read x <&9\"; true"));
+	wrapper = read_number();
+	supervisor_stop(&s);
+	assert_int_equal(read_number(), 1);
+	while (exists(wrapper))
+		(void)poll(NULL, 0, 1);
+	supervisor_set_deadlines(&s, far_away()); /* does not undo the stop */
+	assert_int_equal(supervisor_next(&s), SUPERVISOR_NOTHING);
+	assert_int_equal(write(to_script, "\n", 1), 1);
+	assert_int_equal(read_number(), 2);
+	assert_int_equal(finish(&s), 128 + SIGTERM);
+	assert_true(s.result.was_stopped);
+}
+
+static void a_command_that_ignores_sigterm_is_killed_while_the_lease_lasts(void **state)
+{
+	struct supervisor_opts o = options("trap '' TERM; echo 0 >&8; sleep 1000");
+	struct supervisor s;
+
+	(void)state;
+	o.stop_ns = 10 * NS_PER_MS;
+	start(&s, o);
+	(void)read_number();
+	supervisor_stop(&s);
+	assert_int_equal(finish(&s), 128 + SIGKILL);
+	assert_false(s.result.was_killed);
+}
+
+static void an_expired_lease_gets_sigkill_without_sigterm(void **state)
+{
+	struct supervisor s;
+
+	(void)state;
+	start(&s, options("exec sleep 1000"));
+	assert_int_equal(kill(s.helper, SIGSTOP), 0); /* not even a stopped helper prevents it */
+	supervisor_set_deadlines(&s, (struct supervisor_deadlines){0, 0});
+	assert_int_equal(finish(&s), 128 + SIGKILL);
+}
+
+static void leftover_processes_are_reported_and_stopped(void **state)
+{
+	struct supervisor s;
+
+	(void)state;
+	start(&s, options("sleep 1000 & echo $! >&8; exit 3"));
+	assert_int_equal(await_event(&s), SUPERVISOR_LEFTOVERS);
+	assert_int_equal(finish(&s), 3);
+	assert_false(exists(read_number()));
+	assert_false(s.result.was_stopped);
+}
+
+static void a_dead_helper_is_replaced_and_foreign_children_are_spared(void **state)
+{
+	pid_t foreign = fork();
+	struct supervisor s;
+	long server;
+
+	(void)state;
+	if (foreign == 0)
+		_exit(pause());
+	start(&s, options("setsid sleep 1000 & echo $! >&8; wait"));
+	server = read_number();
+	assert_int_equal(kill(s.helper, SIGKILL), 0);
+	assert_int_equal(finish(&s), 128 + SIGKILL);
+	assert_true(s.result.helper_died && s.result.was_killed);
+	(void)waitpid((pid_t)server, NULL, WNOHANG);
+	assert_false(exists(server));
+	assert_int_equal(waitpid(foreign, NULL, WNOHANG), 0);
+	assert_int_equal(kill(foreign, SIGKILL), 0);
+	assert_int_equal(waitpid(foreign, NULL, 0), foreign);
+}
+
+static void a_signal_is_forwarded(void **state)
+{
+	struct supervisor s;
+
+	(void)state;
+	start(&s, options("trap 'exit 5' USR1; echo 0 >&8; while :; do sleep 0.01; done"));
+	(void)read_number();
+	supervisor_forward(&s, SIGUSR1, SI_USER);
+	assert_int_equal(finish(&s), 5);
+}
+
+static void work_that_survives_sigkill_is_reported_and_awaited(void **state)
+{
+	struct supervisor s;
+	int allow[2];
+
+	(void)state;
+	open_pipe(allow);
+	deny_kill = allow[0];
+	start(&s, options("exec sleep 1000"));
+	deny_kill = -1;
+	supervisor_set_deadlines(&s, (struct supervisor_deadlines){0, 0});
+	assert_int_equal(await_event(&s), SUPERVISOR_STUCK);
+	assert_true(s.is_running);
+	assert_int_equal(write(allow[1], "", 1), 1);
+	assert_int_equal(finish(&s), 128 + SIGKILL);
+	close(allow[0]);
+	close(allow[1]);
+}
+
+static void the_cgroup_kills_what_signals_cannot(void **state)
+{
+	struct supervisor_opts o = options("exec sleep 1000");
+	struct supervisor s;
+	char path[4096];
+	int never[2];
+
+	(void)state;
+	o.name = "test";
+	supervisor_init(&s, &o);
+	if (!s.cgroup.path)
+		skip();
+	(void)snprintf(path, sizeof(path), "%s", s.cgroup.path);
+	open_pipe(never);
+	deny_kill = never[0];
+	assert_int_equal(supervisor_start(&s, far_away()), 0);
+	deny_kill = -1;
+	assert_true(cgroup_is_populated(&s.cgroup));
+	supervisor_set_deadlines(&s, (struct supervisor_deadlines){0, 0});
+	assert_int_equal(finish(&s), 128 + SIGKILL);
+	assert_int_equal(access(path, F_OK), -1);
+	close(never[0]);
+	close(never[1]);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(one_that_ends_by_itself_was_not_cut),
-		cmocka_unit_test(one_whose_time_is_over_was_cut),
-		cmocka_unit_test(it_is_asked_to_end_once),
-		cmocka_unit_test(a_later_moment_comes_too_late),
+		cmocka_unit_test(the_exit_code_and_the_umask_are_the_commands),
+		cmocka_unit_test(the_deadline_sends_one_sigterm),
+		cmocka_unit_test(a_detached_grandchild_gets_sigterm_and_outlasts_its_wrapper),
+		cmocka_unit_test(a_command_that_ignores_sigterm_is_killed_while_the_lease_lasts),
+		cmocka_unit_test(an_expired_lease_gets_sigkill_without_sigterm),
+		cmocka_unit_test(leftover_processes_are_reported_and_stopped),
+		cmocka_unit_test(a_dead_helper_is_replaced_and_foreign_children_are_spared),
+		cmocka_unit_test(a_signal_is_forwarded),
+		cmocka_unit_test(work_that_survives_sigkill_is_reported_and_awaited),
+		cmocka_unit_test(the_cgroup_kills_what_signals_cannot),
 	};
 
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return cmocka_run_group_tests(tests, connect_scripts, NULL);
 }

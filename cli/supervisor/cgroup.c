@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/cgroup.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <limits.h>
+#include <linux/magic.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "proto/base/mem.h"
+
+#define PREFIX "p2pos-lease-"
+
+static bool join_path(char ret[PATH_MAX], const char *dir, const char *name)
+{
+	return snprintf(ret, PATH_MAX, "%s/%s", dir, name) < PATH_MAX;
+}
+
+static int open_file(const char *dir, const char *name, int flags)
+{
+	char path[PATH_MAX];
+
+	return join_path(path, dir, name) ? open(path, flags | O_CLOEXEC) : -1;
+}
+
+/* In a container, the mount and /proc/self/cgroup can have different roots. The path then names a foreign cgroup. */
+static bool contains_this_process(const char *dir)
+{
+	char path[PATH_MAX], line[32];
+	FILE *f = join_path(path, dir, "cgroup.procs") ? fopen(path, "re") : NULL;
+	bool found = false;
+
+	if (!f)
+		return false;
+	while (!found && fgets(line, sizeof(line), f))
+		found = strtol(line, NULL, 10) == getpid();
+	(void)fclose(f);
+	return found;
+}
+
+static bool find_own_cgroup(char ret[PATH_MAX])
+{
+	static const char *const mounts[] = {"/sys/fs/cgroup", "/sys/fs/cgroup/unified"};
+	FILE *f = fopen("/proc/self/cgroup", "re");
+	char line[PATH_MAX];
+	bool found = false;
+	struct statfs fs;
+
+	if (!f)
+		return false;
+	while (!found && fgets(line, sizeof(line), f))
+		found = strncmp(line, "0::/", 4) == 0;
+	(void)fclose(f);
+	if (!found)
+		return false;
+	line[strcspn(line, "\n")] = '\0';
+	for (size_t i = 0; i < sizeof(mounts) / sizeof(mounts[0]); i++)
+		if (statfs(mounts[i], &fs) == 0 && fs.f_type == CGROUP2_SUPER_MAGIC)
+			return join_path(ret, mounts[i], line + 4) && contains_this_process(ret);
+	return false;
+}
+
+static int remove_directory(const char *path, const struct stat *st, int type, struct FTW *where)
+{
+	(void)st;
+	(void)where;
+	return type == FTW_DP ? rmdir(path) : 0;
+}
+
+/* The command may have created cgroups of its own. The kernel refuses to remove one that has processes. */
+static void remove_tree(const char *path)
+{
+	if (rmdir(path) != 0)
+		(void)nftw(path, remove_directory, 4, FTW_DEPTH | FTW_PHYS);
+}
+
+static void remove_stale_cgroups(const char *parent)
+{
+	DIR *dir = opendir(parent);
+	const struct dirent *e;
+	char path[PATH_MAX];
+
+	if (!dir)
+		return;
+	while ((e = readdir(dir))) {
+		long owner;
+
+		if (strncmp(e->d_name, PREFIX, strlen(PREFIX)) != 0)
+			continue;
+		owner = strtol(e->d_name + strlen(PREFIX), NULL, 10);
+		if (owner > 0 && kill((pid_t)owner, 0) != 0 && errno == ESRCH && join_path(path, parent, e->d_name))
+			remove_tree(path);
+	}
+	(void)closedir(dir);
+}
+
+/* Below a threaded cgroup, a new one cannot take processes. */
+static bool is_domain(const char *dir)
+{
+	char type[16] = "";
+	int fd = open_file(dir, "cgroup.type", O_RDONLY);
+
+	if (fd < 0)
+		return false;
+	(void)!read(fd, type, sizeof(type) - 1);
+	close(fd);
+	return strcmp(type, "domain\n") == 0;
+}
+
+struct cgroup cgroup_create(const char *name)
+{
+	char parent[PATH_MAX], path[PATH_MAX];
+	struct cgroup g = CGROUP_NONE;
+
+	/* Moving a process needs write access to cgroup.procs of the common ancestor. */
+	if (!find_own_cgroup(parent) || !join_path(path, parent, "cgroup.procs") || access(path, W_OK) != 0)
+		return g;
+	remove_stale_cgroups(parent);
+	if (snprintf(path, sizeof(path), "%s/" PREFIX "%d-%s", parent, (int)getpid(), name) >= (int)sizeof(path) ||
+		mkdir(path, 0755) != 0)
+		return g;
+	(void)chmod(path, 0755); /* despite our umask: runtimes read their limits from their own cgroup */
+	g.path = xstrdup(path);
+	if (is_domain(path)) {
+		g.kill_fd = open_file(path, "cgroup.kill", O_WRONLY);
+		g.events_fd = open_file(path, "cgroup.events", O_RDONLY);
+	}
+	if (g.kill_fd < 0 || g.events_fd < 0)
+		cgroup_remove(&g);
+	return g;
+}
+
+int cgroup_add(const struct cgroup *g, pid_t pid)
+{
+	int fd, err;
+
+	if (!g->path)
+		return 0;
+	fd = open_file(g->path, "cgroup.procs", O_WRONLY);
+	if (fd < 0)
+		return errno;
+	err = dprintf(fd, "%d", (int)pid) < 0 ? errno : 0;
+	close(fd);
+	return err;
+}
+
+void cgroup_kill(const struct cgroup *g)
+{
+	if (g->path)
+		(void)!write(g->kill_fd, "1", 1); /* cgroup_is_populated() shows whether it worked */
+}
+
+bool cgroup_is_populated(const struct cgroup *g)
+{
+	char text[128] = "";
+
+	if (!g->path)
+		return false;
+	if (pread(g->events_fd, text, sizeof(text) - 1, 0) < 0)
+		return errno != ENODEV; /* removed, which only an empty cgroup can be */
+	return !strstr(text, "populated 0");
+}
+
+void cgroup_remove(struct cgroup *g)
+{
+	if (g->kill_fd >= 0)
+		close(g->kill_fd);
+	if (g->events_fd >= 0)
+		close(g->events_fd);
+	if (g->path)
+		remove_tree(g->path);
+	free(g->path);
+	*g = CGROUP_NONE;
+}

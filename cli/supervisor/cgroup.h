@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cgroup.h: a cgroup (v2) for one supervised command.
+ *
+ * It is created below the caller's own cgroup, so a systemd unit still owns, limits and stops the command. Writing to
+ * cgroup.kill (Linux 5.14) kills every process in it, whatever user it runs as. The kernel checks permissions when the
+ * file is opened, so the open descriptor also works in the sandboxed daemon. */
+#ifndef P2POS_SUPERVISOR_CGROUP_H
+#define P2POS_SUPERVISOR_CGROUP_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+struct cgroup {
+	char *path;    /* owned; NULL: there is no cgroup, and the functions below do nothing */
+	int kill_fd;   /* cgroup.kill, open for writing */
+	int events_fd; /* cgroup.events, open for reading */
+};
+
+#define CGROUP_NONE ((struct cgroup){NULL, -1, -1})
+
+/* Creates the cgroup "p2pos-lease-PID-NAME", and removes empty ones that killed supervisors left beside it.
+ * Returns CGROUP_NONE if the kernel, the mounts or the permissions do not allow it. */
+struct cgroup cgroup_create(const char *name);
+
+/* Moves a process into it. Returns 0 or an errno value. */
+int cgroup_add(const struct cgroup *g, pid_t pid);
+
+void cgroup_kill(const struct cgroup *g);
+bool cgroup_is_populated(const struct cgroup *g);
+
+/* Removes the cgroup if it is empty, closes the descriptors and leaves CGROUP_NONE. */
+void cgroup_remove(struct cgroup *g);
+
+#endif

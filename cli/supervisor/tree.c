@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/supervisor/tree.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "proto/base/mem.h"
+
+#define FIELDS_TO_THREADS 15 /* in /proc/PID/stat, from the field after pgrp to num_threads */
+
+static bool read_process(pid_t pid, struct process *ret)
+{
+	char path[40], text[512], *at;
+	long threads = 0;
+	ssize_t n;
+	int fd;
+
+	(void)snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	n = read(fd, text, sizeof(text) - 1);
+	close(fd);
+	text[n > 0 ? n : 0] = '\0';
+	at = strrchr(text, ')'); /* the name may contain spaces and parentheses */
+	if (!at || strlen(at) < 4)
+		return false;
+	ret->pid = pid;
+	ret->state = at[2];
+	ret->parent = (pid_t)strtol(at + 3, &at, 10);
+	ret->group = (pid_t)strtol(at, &at, 10);
+	for (int i = 0; i < FIELDS_TO_THREADS; i++)
+		threads = strtol(at, &at, 10);
+	/* A process whose main thread has exited shows as a zombie while its other threads run. */
+	if (ret->state == 'Z' && threads > 1)
+		ret->state = 'S';
+	return true;
+}
+
+static bool is_own_proc(void)
+{
+	char link[16] = "";
+
+	return readlink("/proc/self", link, sizeof(link) - 1) > 0 && strtol(link, NULL, 10) == getpid();
+}
+
+static struct tree read_all_processes(void)
+{
+	DIR *dir = is_own_proc() ? opendir("/proc") : NULL;
+	const struct dirent *e;
+	struct tree all = {0};
+	size_t size = 0;
+
+	if (!dir)
+		return all;
+	while ((e = readdir(dir))) {
+		pid_t pid = (pid_t)strtol(e->d_name, NULL, 10);
+
+		if (all.count == size) {
+			size = size ? 2 * size : 256;
+			all.at = xrealloc(all.at, size * sizeof(*all.at));
+		}
+		if (pid > 0 && read_process(pid, &all.at[all.count]))
+			all.count++;
+	}
+	(void)closedir(dir);
+	return all;
+}
+
+static bool contains(const struct tree *t, pid_t pid)
+{
+	for (size_t i = 0; t && i < t->count; i++)
+		if (t->at[i].pid == pid)
+			return true;
+	return false;
+}
+
+struct tree tree_scan(const struct tree *except)
+{
+	struct tree t = read_all_processes();
+	size_t found = 0, live = 0;
+
+	/* Breadth-first search in place: descendants move to the front of the array. */
+	for (size_t visited = 0; visited <= found; visited++) {
+		pid_t parent = visited == 0 ? getpid() : t.at[visited - 1].pid;
+
+		for (size_t i = found; i < t.count; i++) {
+			struct process p = t.at[i];
+
+			if (p.parent == parent && !contains(except, p.pid)) {
+				t.at[i] = t.at[found];
+				t.at[found++] = p;
+			}
+		}
+	}
+	for (size_t i = 0; i < found; i++)
+		if (t.at[i].state != 'Z')
+			t.at[live++] = t.at[i];
+	t.count = live;
+	return t;
+}
+
+void tree_signal(const struct tree *t, pid_t group, int signum)
+{
+	/* Errors are ignored: callers wait until the processes are gone, and report those that stay. */
+	if (group)
+		(void)kill(-group, signum);
+	for (size_t i = 0; i < t->count; i++)
+		if (!group || t->at[i].group != group)
+			(void)kill(t->at[i].pid, signum);
+}
+
+void tree_deinit(struct tree *t)
+{
+	free(t->at);
+	*t = (struct tree){0};
+}
