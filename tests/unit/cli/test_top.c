@@ -126,10 +126,10 @@ static void lose_web2(void)
 	for (int i = 0; i < 8; i++, clock_ms += RECENT_SLOT_MS)
 		top_take_status(&t, status(-1), clock_ms);
 	top_take(&t.explain,
-		parse("{\"state\":\"healthy\",\"finding\":\"peer_down\",\"reason\":\"healthy: p2posd does not run at " WEB2
-		      ": it was stopped or killed, and its machine refuses connections to /ip4/203.0.113.12/udp/4100/quic-v1; 2 of 3 members are online, and a majority is 2 (quorum)\","
+		parse("{\"state\":\"healthy\",\"finding\":\"peer_down\",\"reason\":\"healthy: p2posd does not run on " WEB2
+		      ": it was stopped or killed, and the host refuses connections to /ip4/203.0.113.12/udp/4100/quic-v1; 2 of 3 members are online, quorum is 2; last state change 5 min ago (quorum)\","
 		      "\"missing\":[{\"peer_id\":\"" WEB2 "\",\"since\":\"2026-11-20T11:19:50Z\"}],"
-		      "\"remedies\":[\"start it there: systemctl start p2posd; why it ended: journalctl -u p2posd -n 30\",\"more\"]}"));
+		      "\"remedies\":[\"start it on that host: systemctl start p2posd; find out why it exited: journalctl -u p2posd -n 30\",\"more\"]}"));
 	top_take(&t.leases,
 		parse("{\"leases\":[{\"lease\":\"db-primary\",\"holder\":\"" WEB1 "\",\"left_ms\":7300,\"waiting\":[\"" WEB3 "\"]},"
 		      "{\"lease\":\"ip\",\"holder\":null,\"left_ms\":0,\"waiting\":[]}]}"));
@@ -181,7 +181,7 @@ static void a_small_screen_has_the_trouble_and_the_members(void **state)
 	lose_web2();
 	assert_string_equal(look(40, 10),
 		"demo  healthy  2/3 online, need 2\n"
-		"p2posd does not run at web2: it was st..\n"
+		"p2posd does not run on web2: it was st..\n"
 		"offline: web2 for 40 s\n"
 		"pending join requests: 1\n"
 		"MEMBER  STATE     SEEN     RTT 5 MIN\n"
