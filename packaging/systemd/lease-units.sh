@@ -2,19 +2,22 @@
 # SPDX-License-Identifier: Apache-2.0
 # p2pos-lease-units: starts and stops the units that are bound to p2pos-lease@NAME.target (docs/guides/lease-units.md).
 #
-#   TARGET P2POSCTL LEASE   the command of `lease run`: keeps TARGET active until SIGTERM, then stops the units
-#   --backup TARGET GRACE   its child: stops the units if the parent is killed
-#   --stop TARGET           ExecStop: lets the units stop at their own pace while the lease is still renewed
-#   TARGET                  ExecStopPost: kills the units that outlived `lease run`
-#   --refuse TARGET         p2pos-lease-guard@: reports a start without the lease, and stops what it started
+#   [--patient] TARGET P2POSCTL LEASE   the command of `lease run`: keeps TARGET active until SIGTERM
+#   --backup TARGET                     its child: kills the units if the parent dies
+#   TARGET                              ExecStopPost: kills the units that outlived `lease run`
+#   --refuse TARGET                     p2pos-lease-guard@: reports a start without the lease, and undoes it
+#
+# --patient lets the units stop at their own pace while the lease is held. It requires a `lease run --stop-timeout`
+# that is longer than PATIENCE_MS.
 #
 # The units run outside the process tree of `lease run`, which releases the lease as soon as that tree is empty. So two
-# processes stay in the tree, and neither exits before the units have stopped.
+# processes stay in the tree until the units have stopped, and either of them can stop the units alone.
 set -uf
 
-KILL_MS=1000    # the end of the stop margin is reserved for killing the units
-STRAY_MS=2000   # between SIGTERM and SIGKILL for a unit that started without the lease
-GIVE_UP_MS=5000 # a process that survives SIGKILL for this long is blocked in the kernel
+KILL_MS=1000        # the end of the stop margin is reserved for killing the units
+STRAY_MS=2000       # between SIGTERM and SIGKILL for a unit that started without the lease
+PATIENCE_MS=3600000 # the longest stop with --patient
+GIVE_UP_MS=5000     # a process that survives SIGKILL for this long is blocked in the kernel
 
 say() { echo "p2pos-lease-units: $*" >&2; }
 
@@ -63,11 +66,22 @@ request_stop() { # job mode
 # shellcheck disable=SC2086 # one word per unit
 kill_units() { [ -z "$units" ] || systemctl kill --signal=KILL -- $units 2>/dev/null; }
 
+# Whether this process is sure of a full stop margin from now on. A suspended `lease run` no longer extends the
+# deadline at which its helper kills this process, even though p2posd may still hold the lease.
+has_full_margin() {
+  [ "$mode" = --patient ] && grep -qs '^State:.[RS]' "/proc/${SYSTEMD_EXEC_PID:-none}/status" &&
+    "$p2posctl" -q --timeout 250ms health --lease "$lease" >/dev/null 2>&1
+}
+
 stop_units() { # milliseconds until SIGKILL, job mode
   read_clock
+  began=$now
   kill_at=$((now + $1))
   request_stop "$2"
-  while read_clock && [ "$now" -lt "$kill_at" ] && any_running; do sleep 0.05; done
+  while read_clock && [ "$now" -lt "$kill_at" ] && any_running; do
+    if [ $((now - began)) -lt "$PATIENCE_MS" ] && has_full_margin; then kill_at=$((now + $1)); fi
+    sleep 0.05
+  done
   kill_units
   while any_running; do
     read_clock
@@ -83,12 +97,13 @@ stop_units() { # milliseconds until SIGKILL, job mode
 finish() {
   trap '' TERM INT HUP QUIT
   stop_units "$grace_ms" replace-irreversibly
+  [ -z "$backup" ] || kill -s KILL -- "-$backup" "$backup" 2>/dev/null
   exit "$1"
 }
 
 # Sets `grace_ms` from the stop margin: the time between the SIGTERM and the SIGKILL of `lease run`.
-find_grace() { # p2posctl, lease
-  state=$("$1" --json --timeout 1s lease show "$2") || return 0
+find_grace() {
+  state=$("$p2posctl" --json --timeout 1s lease show "$lease") || return 0
   left=$(printf '%s\n' "$state" | sed -n 's/.*"left_ms": *\([0-9]*\).*/\1/p')
   hard=$(printf '%s\n' "$state" | sed -n 's/.*"hard_ms": *\([0-9]*\).*/\1/p')
   margin=$((${hard:-0} - ${left:-0}))
@@ -99,35 +114,27 @@ find_grace() { # p2posctl, lease
   fi
 }
 
-hold_target() { # p2posctl, lease
-  grace_ms=0
+hold_target() {
   trap 'finish 0' TERM INT HUP QUIT
-  find_grace "$1" "$2"
+  find_grace
   # With another process name and session, one killall or one signal to the group does not end both.
-  setsid sh "$0" --backup "$target" "$grace_ms" &
+  setsid sh "$0" --backup "$target" &
   backup=$!
   : >"$held" || finish 1
   # A guard that started a moment ago would stop the units again.
-  systemctl stop "p2pos-lease-guard@$2.service" 2>/dev/null
+  systemctl stop "p2pos-lease-guard@$lease.service" 2>/dev/null
   systemctl start --no-block "$target" || finish 1
   wait "$backup"
   finish 1
 }
 
-# When the parent dies, `lease run` sends SIGTERM to the rest of the tree. The units are then killed at once.
+# `lease run` sends SIGTERM to the whole tree when the lease ends, and also when the parent dies. A parent that has
+# stopped the units kills this process.
 back_up_parent() {
-  trap '[ -e "/proc/$PPID" ] || grace_ms=0; finish 0' TERM INT HUP QUIT
-  while :; do
-    sleep 3600 &
-    wait $!
-  done
-}
-
-# systemd unsets MAINPID when `lease run` has already exited. The lease is no longer renewed then.
-await_stop() {
-  [ -n "${MAINPID:-}" ] || return 0
-  request_stop replace-irreversibly
-  while [ -e "/proc/$MAINPID" ] && any_running; do sleep 0.05; done
+  trap : TERM INT HUP QUIT
+  while sleep 3600 & wait $!; do :; done
+  while [ -e "/proc/$PPID" ]; do sleep 0.05; done
+  stop_units 0 replace-irreversibly
 }
 
 # A unit that a bound unit wants, and that is not bound itself, starts even though the start of the bound unit fails.
@@ -146,11 +153,12 @@ case ${1:-} in
 esac
 target=${1:-}
 held=/run/$target.held # the target asserts that this file exists
+grace_ms=0
+backup=
 case $mode:$# in
-  :3) hold_target "$2" "$3" ;;
+  :3 | --patient:3) p2posctl=$2 lease=$3 && hold_target ;;
   :1) stop_units 0 replace-irreversibly ;;
-  --backup:2) grace_ms=$2 && back_up_parent ;;
-  --stop:1) await_stop ;;
+  --backup:1) back_up_parent ;;
   --refuse:1) refuse_start ;;
   *) say "this program is run by p2pos-lease@NAME.service" && exit 64 ;;
 esac
