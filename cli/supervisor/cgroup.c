@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -82,6 +83,18 @@ static void remove_tree(const char *path)
 		(void)nftw(path, remove_directory, 4, FTW_DEPTH | FTW_PHYS);
 }
 
+/* An owner in another PID namespace looks dead, so the lock on cgroup.kill decides. */
+static void remove_if_unlocked(const char *path)
+{
+	int fd = open_file(path, "cgroup.kill", O_WRONLY);
+
+	if (fd < 0)
+		return;
+	if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+		remove_tree(path);
+	close(fd);
+}
+
 static void remove_stale_cgroups(const char *parent)
 {
 	DIR *dir = opendir(parent);
@@ -97,7 +110,7 @@ static void remove_stale_cgroups(const char *parent)
 			continue;
 		owner = strtol(e->d_name + strlen(PREFIX), NULL, 10);
 		if (owner > 0 && kill((pid_t)owner, 0) != 0 && errno == ESRCH && join_path(path, parent, e->d_name))
-			remove_tree(path);
+			remove_if_unlocked(path);
 	}
 	(void)closedir(dir);
 }
@@ -129,11 +142,9 @@ struct cgroup cgroup_create(const char *name)
 		return g;
 	(void)chmod(path, 0755); /* despite our umask: runtimes read their limits from their own cgroup */
 	g.path = xstrdup(path);
-	if (is_domain(path)) {
-		g.kill_fd = open_file(path, "cgroup.kill", O_WRONLY);
-		g.events_fd = open_file(path, "cgroup.events", O_RDONLY);
-	}
-	if (g.kill_fd < 0 || g.events_fd < 0)
+	g.kill_fd = open_file(path, "cgroup.kill", O_WRONLY);
+	g.events_fd = open_file(path, "cgroup.events", O_RDONLY);
+	if (g.kill_fd < 0 || g.events_fd < 0 || flock(g.kill_fd, LOCK_EX | LOCK_NB) != 0 || !is_domain(path))
 		cgroup_remove(&g);
 	return g;
 }
