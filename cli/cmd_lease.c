@@ -54,7 +54,8 @@ static void print_leases(struct cli *c, json_t *r)
 	json_array_foreach(all, i, l) {
 		const char *holder = out_text(l, "holder");
 		char first[OUT_WHO_SIZE], last[OUT_WHO_SIZE], left[24], token[24], waiting[24];
-		const char *cells[] = {out_text(l, "lease"), strcmp(holder, "-") ? out_first(c, l, "holder", first) : "-",
+		const char *cells[] = {out_text(l, "lease"),
+			strcmp(holder, "-") ? out_first(c, l, "holder", first) : "-",
 			lease_left(l, left, sizeof(left)), token, waiting, out_last(c, l, "holder", last)};
 
 		(void)snprintf(token, sizeof(token), "%lld", out_number(l, "token"));

@@ -30,7 +30,7 @@
 #define WAITING_MS  1000 /* between checks while the daemon waits for the lease */
 #define POLL_MS_MIN 50
 #define TRY_ONCE_MS 5000 /* --timeout 0: the longest wait for the first vote */
-#define LEAVE_MS    3000 /* for the reply to lease.leave; without it the lease expires */
+#define FINAL_MS    3000 /* for a reply after the command has ended; an unreleased lease expires */
 #define KEEP_GOING  (-1) /* in place of an exit code */
 
 enum link_state {
@@ -93,8 +93,10 @@ static int fail_timeout(struct run *r)
 	const char *reason = r->reason[0] ? r->reason : "the vote is not complete";
 
 	if (r->try_once)
-		return out_fail_error(r->c, RPC_ERR_TIMEOUT, hint, NULL, "lease '%s' is not available: %s", r->lease, reason);
-	return out_fail_error(r->c, RPC_ERR_TIMEOUT, hint, NULL, "timed out waiting for lease '%s': %s", r->lease, reason);
+		return out_fail_error(r->c, RPC_ERR_TIMEOUT, hint, NULL, "lease '%s' is not available: %s",
+			r->lease, reason);
+	return out_fail_error(r->c, RPC_ERR_TIMEOUT, hint, NULL, "timed out waiting for lease '%s': %s", r->lease,
+		reason);
 }
 
 static int keep_waiting(struct run *r, const json_t *l)
@@ -235,7 +237,8 @@ static void send_request(struct run *r)
 		code = send_plain(r, REQUEST_LEAVE, "lease.leave", make_leave_params(r));
 	} else if (is_registered && r->needs_alert && !r->is_old_daemon) {
 		r->needs_alert = false;
-		code = send_plain(r, REQUEST_LEAVE, "lease.leave", json_pack("{s:s, s:b}", "lease", r->lease, "stuck", 1));
+		code = send_plain(r, REQUEST_LEAVE, "lease.leave",
+			json_pack("{s:s, s:b}", "lease", r->lease, "stuck", 1));
 	} else {
 		code = send_plain(r, REQUEST_GET, "lease.get", json_pack("{s:s}", "lease", r->lease));
 	}
@@ -258,8 +261,9 @@ static int handle_take_error(struct run *r, const struct rpc_reply *reply)
 		return KEEP_GOING;
 	if (reply->code != RPC_ERR_BUSY && reply->code != RPC_ERR_NOT_READY && reply->code != RPC_ERR_SHUTTING_DOWN)
 		return rpc_fail(r->c, reply);
+	/* This wait may never end by itself, so it is also reported without a terminal. */
 	if (is_full && !r->warned_of_limit && !r->try_once && !isatty(STDERR_FILENO))
-		out_note(r->c, "waiting for lease '%s': %s", r->lease, reply->message); /* it may never end by itself */
+		out_note(r->c, "waiting for lease '%s': %s", r->lease, reply->message);
 	r->warned_of_limit |= is_full;
 	set_reason(r, reply->message);
 	if (is_full)
@@ -428,15 +432,30 @@ static int read_signals(struct run *r)
 	return KEEP_GOING;
 }
 
+/* The daemon kills the cgroup of a lost lease, and may do so before this process has heard of the loss. */
+static bool is_lease_lost(struct run *r)
+{
+	json_t *l = NULL;
+	char reason[32];
+	bool is_lost;
+
+	if (r->link != LINK_REGISTERED ||
+		rpc_try(r->c, "lease.get", json_pack("{s:s}", "lease", r->lease), FINAL_MS, &l, reason))
+		return false;
+	is_lost = strcmp(out_text(l, "here"), "ending") == 0 || json_is_false(json_object_get(l, "mine"));
+	json_decref(l);
+	return is_lost;
+}
+
 static int finish_command(struct run *r)
 {
 	const struct supervisor_result *result = &r->supervisor.result;
 
 	if (result->helper_died)
 		out_note(r->c, "the helper process died, so the command was killed; lease '%s' will expire", r->lease);
-	else if (result->was_killed)
+	else if (result->was_killed && !is_lease_lost(r))
 		out_note(r->c, "the command was killed; lease '%s' will expire", r->lease);
-	else if (result->was_stopped && !r->was_signalled && !r->is_wanted)
+	else if (result->was_killed || (result->was_stopped && !r->was_signalled && !r->is_wanted))
 		out_note(r->c, "the lease '%s' was lost, so the command was stopped", r->lease);
 	return supervisor_exit_code(&r->supervisor);
 }
@@ -454,7 +473,8 @@ static int read_supervisor(struct run *r)
 		case SUPERVISOR_STUCK:
 			r->is_stuck = r->needs_alert = true;
 			r->send_at = 0;
-			out_note(r->c, "warning: cannot kill the command; lease '%s' is not released until it ends", r->lease);
+			out_note(r->c, "warning: cannot kill the command; lease '%s' is not released until it ends",
+				r->lease);
 			break;
 		}
 }
@@ -512,7 +532,7 @@ static void release_lease(struct run *r)
 	char reason[32];
 
 	if (r->link != LINK_DOWN && !r->supervisor.result.was_killed)
-		(void)rpc_try(r->c, "lease.leave", make_leave_params(r), LEAVE_MS, &result, reason);
+		(void)rpc_try(r->c, "lease.leave", make_leave_params(r), FINAL_MS, &result, reason);
 	json_decref(result);
 }
 
@@ -603,7 +623,8 @@ static void die_of(int signum)
 int cmd_lease_run(struct cli *c)
 {
 	struct run r = {.c = c, .lease = c->argv[0], .try_once = c->has_timeout && c->timeout_ms == 0};
-	struct supervisor_opts o = {.name = r.lease, .umask = c->caller_umask, .ignores_sigpipe = c->caller_ignores_sigpipe};
+	struct supervisor_opts o = {.name = r.lease, .umask = c->caller_umask,
+		.ignores_sigpipe = c->caller_ignores_sigpipe};
 	int64_t stop_ms = 0, timeout_ms = r.try_once ? TRY_ONCE_MS : c->timeout_ms, began = supervisor_now();
 	int code = parse_options(&r, &stop_ms);
 	char **argv;
@@ -613,7 +634,9 @@ int cmd_lease_run(struct cli *c)
 		code = connect_first(&r);
 	if (code)
 		return code;
-	r.give_up_at = timeout_ms && timeout_ms < (INT64_MAX - began) / NS_PER_MS ? began + timeout_ms * NS_PER_MS : INT64_MAX;
+	r.give_up_at = INT64_MAX;
+	if (timeout_ms > 0 && timeout_ms < (INT64_MAX - began) / NS_PER_MS)
+		r.give_up_at = began + timeout_ms * NS_PER_MS;
 	argv = xcalloc((size_t)c->argc, sizeof(*argv));
 	memcpy(argv, c->argv + 1, ((size_t)c->argc - 1) * sizeof(*argv));
 	o.argv = argv;

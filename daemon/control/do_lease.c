@@ -233,7 +233,8 @@ static struct answer *client_params(struct call *c, struct lease_client_opts *o)
 	} else if (strcmp(supervision, "cgroup") != 0) {
 		return call_refuse_param(c, "supervision", "must be cgroup or subreaper");
 	} else if (!cgroup_files_are_valid(&o->cgroup)) {
-		return call_refuse_param(c, "supervision", "cgroup needs open descriptors of cgroup.kill and cgroup.events");
+		return call_refuse_param(c, "supervision",
+			"cgroup needs open descriptors of cgroup.kill and cgroup.events");
 	} else {
 		o->supervision = "cgroup";
 	}

@@ -73,7 +73,7 @@ static void raise_stuck_alert(struct record *r)
 		return;
 	r->is_stuck = true;
 	(void)snprintf(text, sizeof(text),
-		"the command under lease '%s' could not be killed; this node keeps the lease while it can, until the command ends",
+		"the command under lease '%s' could not be killed; the lease is not released until it ends",
 		r->name);
 	alerts_note(&c->alerts, "lease_stuck", text, loop_wall(c->loop));
 	log_warn("LEASE", "lease_stuck", kv_text("lease", r->name), kv_text("text", text));

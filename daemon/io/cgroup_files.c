@@ -15,7 +15,8 @@ static bool is_cgroup_file(int fd, int access_mode)
 {
 	struct statfs fs;
 
-	return fstatfs(fd, &fs) == 0 && fs.f_type == CGROUP2_SUPER_MAGIC && (fcntl(fd, F_GETFL) & O_ACCMODE) == access_mode;
+	return fstatfs(fd, &fs) == 0 && fs.f_type == CGROUP2_SUPER_MAGIC &&
+	       (fcntl(fd, F_GETFL) & O_ACCMODE) == access_mode;
 }
 
 bool cgroup_files_are_valid(const struct cgroup_files *g)
@@ -35,8 +36,9 @@ bool cgroup_files_kill(const struct cgroup_files *g)
 
 	if (g->kill_fd < 0)
 		return false;
-	/* ENODEV: the cgroup was removed, which only an empty one can be. */
-	if (pread(g->events_fd, events, sizeof(events) - 1, 0) < 0 ? errno == ENODEV : strstr(events, "populated 0") != NULL)
+	if (pread(g->events_fd, events, sizeof(events) - 1, 0) < 0 && errno == ENODEV)
+		return false; /* removed, which only an empty cgroup can be */
+	if (strstr(events, "populated 0"))
 		return false;
 	(void)!write(g->kill_fd, "1", 1); /* the next call shows whether it worked */
 	return true;

@@ -4,8 +4,9 @@
 static void extend_progress(struct lease_client *c, mono_t now)
 {
 	bool is_capped = !c->may_have_work && c->progress_ms > LEASE_CLIENT_WAITING_MS;
+	int64_t ms = is_capped ? LEASE_CLIENT_WAITING_MS : c->progress_ms;
 
-	c->progress_by = c->progress_ms ? mono_add_ms(now, is_capped ? LEASE_CLIENT_WAITING_MS : c->progress_ms) : MONO_NEVER;
+	c->progress_by = ms ? mono_add_ms(now, ms) : MONO_NEVER;
 }
 
 void lease_client_init(struct lease_client *c, int64_t progress_ms, bool resumes, mono_t now)

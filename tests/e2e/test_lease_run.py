@@ -192,6 +192,7 @@ class LeaseRun(unittest.TestCase):
         self.assertIn("action=lease_client_stalled lease=frozen", self.a.log())
         self.assertFalse(is_alive(server))
         run.proc.send_signal(signal.SIGCONT)
+        self.assertIn("the lease 'frozen' was lost", run.said())
         self.assertEqual(run.end(0), 128 + signal.SIGKILL)
 
     def test_a_stopped_waiter_does_not_keep_the_lease_and_waits_again_later(self) -> None:
@@ -203,6 +204,16 @@ class LeaseRun(unittest.TestCase):
         self.assertFalse(paused.began)
         paused.proc.send_signal(signal.SIGCONT)
         paused.wait_held()
+
+    def test_a_waiter_keeps_its_cgroup_when_another_pid_namespace_cleans_up(self) -> None:
+        self.need_root()
+        first, _ = self.hold("cleanup", "echo >{ready}; exec sleep 1000")
+        self.need_cgroup("cleanup")
+        waiter = self.wait_behind("cleanup")
+        subprocess.run(["unshare", "-pf", "--mount-proc", *self.argv("inside", "true")], check=True, timeout=PATIENCE)
+        first.end()
+        wait_until("it runs or fails", lambda: waiter.runs or waiter.proc.poll() is not None)
+        self.assertTrue(waiter.runs)
 
     def test_a_command_that_signals_cannot_reach_is_refused_or_killed_through_its_cgroup(self) -> None:
         self.need_root()

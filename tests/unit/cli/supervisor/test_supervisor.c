@@ -146,7 +146,8 @@ static void a_detached_grandchild_gets_sigterm_and_outlasts_its_wrapper(void **s
 	long wrapper;
 
 	(void)state;
-	start(&s, options("setsid sh -c \"trap 'echo 1 >&8; read x <&9; echo 2 >&8; exit' TERM; echo $$ >&8; read x <&9\"; true"));
+	start(&s, options("setsid sh -c \"trap 'echo 1 >&8; read x <&9; echo 2 >&8; exit' TERM; "
+			  "echo $$ >&8; read x <&9\"; true"));
 	wrapper = read_number();
 	supervisor_stop(&s);
 	assert_int_equal(read_number(), 1);
