@@ -92,7 +92,8 @@ static int hold_lease(struct cli *c, const char *hold, bool *ret)
 	pid_t pid;
 
 	if (pipe2(pipes, O_CLOEXEC))
-		return out_fail(c, CLI_SOFTWARE, "let it open more files: ulimit -n 1024", "cannot start a process");
+		return out_fail(c, CLI_SOFTWARE, "raise the limit on open files: ulimit -n 1024",
+			"cannot start a process");
 	(void)fflush(NULL);
 	pid = fork();
 	if (pid == 0) {

@@ -136,7 +136,7 @@ static struct supervisor_deadlines deadlines_of(const struct run *r, const json_
 
 static int fail_start(struct run *r, int err)
 {
-	return out_fail(r->c, CLI_SOFTWARE, err == EMFILE ? "let it open more files: ulimit -n 1024" : NULL,
+	return out_fail(r->c, CLI_SOFTWARE, err == EMFILE ? "raise the limit on open files: ulimit -n 1024" : NULL,
 		"cannot start the command: %s", strerror(err));
 }
 

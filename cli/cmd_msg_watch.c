@@ -81,7 +81,7 @@ static enum outcome run_command(struct cli *c, const char *command, const json_t
 		out_note(c, "the command's output exceeds the message size limit; the reply was truncated");
 	if (status > 0)
 		out_note(c, "the command exited with status %d; message %s will be retried", status, out_text(m, "id"));
-	*ret_code = status < 0	 ? out_fail(c, CLI_SOFTWARE, "let it open more files: ulimit -n 1024",
+	*ret_code = status < 0	 ? out_fail(c, CLI_SOFTWARE, "raise the limit on open files: ulimit -n 1024",
 		"cannot start the command")
 		    : status == 0 ? answer(c, m, buf_bytes(&out))
 				  : CLI_FAILED;
