@@ -79,7 +79,7 @@ class Whether(unittest.TestCase):
             status = desk.type("p2posctl autotls status").out
             self.assertRegex(status, r"order FAIL -> registration - (?s:.*)\n +order: fetching the ACME directory.*refused\n")
             desk.follow(status, codes=(1,))  # nobody is there
-            self.assertRegex(desk.type("p2posctl doctor", check=False).out, r"WARN +autotls +order: the directory")
+            self.assertRegex(desk.type("p2posctl doctor", check=False).out, r"WARN +autotls +order: fetching the ACME directory")
 
     def switch_off(self, n: Node) -> None:
         n.ctl("config", "set", "auto_tls.mode", "off")

@@ -159,7 +159,7 @@ class Doh(unittest.TestCase):
             self.https.fault = "silence"
             r = self.resolve()
             self.assertEqual((r["addresses"], r["error"]), ([maddr(ID[2])], None))
-            self.assertIn("sooner", r["doh_error"])
+            self.assertIn("responded before the DoH server", r["doh_error"])
             self.https.fault = "status"
             self.assertRegex(self.node.ctl("doctor", check=False).out, r"c\.test resolves only through plain DNS; over HTTPS: .*500")
 
