@@ -155,7 +155,7 @@
 		"peer_id agent_version protocol_version listen_addresses[] observed_address protocols[]", \
 		(E(NOT_CONNECTED) E(PROTOCOL_UNSUPPORTED) E(TIMEOUT)))                             \
 	X(PEER_TRACE, "peer.trace", ADMIN, "Dial an address and show the duration or error of each step", \
-		(P(address, ADDR, MUST, "where")                                                   \
+		(P(address, ADDR, MUST, "the address to dial")                                     \
 		 P(timeout_ms, UINT, MAY, "100 to 120000; default: 15000")),                       \
 		"ok peer_id steps[]", ())                                                          \
 	X(BOOTSTRAP_LIST, "bootstrap.list", READER, "List the bootstrap addresses", (),            \
