@@ -15,6 +15,7 @@
 #include "cli/secret.h"
 #include "config/config.h"
 #include "config/file.h"
+#include "config/new_key.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
@@ -97,7 +98,14 @@ int place_hand_over(struct cli *c, const struct place *p, const char *path)
 
 int place_node_key(struct cli *c, const struct place *p, struct key_pair *ret)
 {
+	bool is_new = access(p->node_key, F_OK) != 0;
 	int code = secret_keep_key(c, p->node_key, ret);
+	struct peer_id id;
+
+	if (!code && is_new) {
+		key_pair_peer_id(ret, &id);
+		new_key_mark(p->dir, &id);
+	}
 
 	/* Also one that is there: the run that made it may have ended before it was handed over. */
 	return code ? code : place_hand_over(c, p, p->node_key);
