@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/new_key.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/inherited.h"
 #include "daemon/io/rng_sodium.h"
@@ -243,6 +244,17 @@ static void load_core(struct node *n)
 	free(notes);
 }
 
+/* Can this node have made lease promises that its database does not show? */
+static enum leases_origin find_lease_origin(const struct node *n)
+{
+	const struct store_start *st = &n->start;
+
+	if (new_key_consume(n->paths.data_dir, &n->key.id) || n->key.source == NODE_KEY_CREATED)
+		return st->is_new ? LEASES_ORIGIN_NEW_KEY : LEASES_ORIGIN_LOST;
+	return st->is_new || st->was_damaged || st->was_below_floor || st->is_backup ? LEASES_ORIGIN_LOST
+										     : LEASES_ORIGIN_STORED;
+}
+
 void node_build_cluster(struct node *n)
 {
 	const struct bootstrap_opts boot = {.loop = n->loop, .dns = n->dns, .on_addr = wiring_addr,
@@ -272,6 +284,8 @@ void node_build_cluster(struct node *n)
 	wiring_leases(n, &leases);
 	leases.kept = n->start.leases;
 	leases.kept_count = n->start.lease_count;
+	leases.record = buf_bytes(&n->start.lease_voters);
+	leases.origin = find_lease_origin(n);
 	n->leases = lease_drive_new(&leases);
 	lease_drive_list(n->leases, core_snapshot(n->core));
 	wiring_invites(n, &invites);

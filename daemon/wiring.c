@@ -95,11 +95,18 @@ static bool expects(void *arg, const struct swarm_conn *c, struct swarm_grant *r
 	return reach_expects(n->reach, c, ret_grant) || (n->dht && dht_expects(n->dht, c, ret_grant));
 }
 
+static bool is_voter(void *arg, const struct peer_id *peer)
+{
+	const struct node *n = arg;
+
+	return n->leases && lease_drive_is_voter(n->leases, peer);
+}
+
 struct drive_watch wiring_drive(struct node *n)
 {
 	return (struct drive_watch){.arg = n, .on_decision = on_decision, .on_rejected = on_rejected,
 		.on_push = on_push, .on_pull = on_pull, .on_resolve = on_resolve, .who_is = who_is,
-		.expects = expects};
+		.expects = expects, .is_voter = is_voter};
 }
 
 /* ---- leases ---- */

@@ -38,7 +38,8 @@ DECIDE = {
     "evidence": ["cluster/alive", "cluster/beat", "cluster/probe", "cluster/pongs", "cluster/restart", "cluster/through"],
     "time": ["cluster/clocks"],
     "floor": ["cluster/members"],
-    "leases": ["lease/holder", "lease/voter", "lease/leases"],
+    "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
+               "lease/table", "lease/voter", "lease/voters", "lease/want"],
     "messages": ["messages/detour", "messages/post"],
 }
 SWAPS = {"<": "<=", "<=": "<", ">": ">=", ">=": ">", "==": "!=", "!=": "==", "&&": "||", "||": "&&", "+": "-", "-": "+",

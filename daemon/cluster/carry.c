@@ -259,11 +259,11 @@ static void on_heartbeat_sent(struct question *q, int err, struct bytes answer)
 	on_sent(q, err, answer);
 }
 
-static void regrant(struct drive *d, uint64_t conn, enum core_class klass)
+static void regrant(struct drive *d, uint64_t conn, const struct peer_id *peer, enum core_class klass)
 {
 	struct swarm_grant g;
 
-	grant_of(d, klass, &g);
+	grant_of(d, peer, klass, &g);
 	swarm_regrant(d->o.swarm, conn, &g);
 	/* What it said of itself before it was a member was not kept; others will ask for it. */
 	if (klass == CORE_MEMBER)
@@ -295,7 +295,7 @@ void carry_out(struct drive *d, const struct core_decision *x)
 		break;
 	case CORE_FIND: break; /* those above hear of it, as of each */
 	case CORE_CLOSE: close_conn(d, x->conn, x->why); break;
-	case CORE_GRANT: regrant(d, x->conn, x->klass); break;
+	case CORE_GRANT: regrant(d, x->conn, &x->peer, x->klass); break;
 	case CORE_PING: swarm_ping(d->o.swarm, x->conn); break;
 	case CORE_POKE: swarm_poke(d->o.swarm, x->conn); break;
 	case CORE_PULL: pull_ask(d, x->conn); break;

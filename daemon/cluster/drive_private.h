@@ -54,7 +54,7 @@ void drive_wake(struct drive *d);
 
 /* grant.c: what a class may do. */
 void grant_init(struct drive *d);
-void grant_of(const struct drive *d, enum core_class klass, struct swarm_grant *ret);
+void grant_of(const struct drive *d, const struct peer_id *peer, enum core_class klass, struct swarm_grant *ret);
 
 /* carry.c: one decision. */
 void carry_out(struct drive *d, const struct core_decision *x);

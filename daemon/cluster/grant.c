@@ -16,6 +16,8 @@
 #define ADMIN_PROTOCOLS GUEST_PROTOCOLS, PROTOCOL_MEMBERSHIP, PROTOCOL_STATUS, PROTOCOL_ASK
 
 static const char *const guest_protocols[] = {GUEST_PROTOCOLS};
+/* A removed member votes on leases until the next voter set has taken over. */
+static const char *const former_voter_protocols[] = {GUEST_PROTOCOLS, PROTOCOL_LEASE, PROTOCOL_LEASE_VOTERS};
 static const char *const admin_protocols[] = {ADMIN_PROTOCOLS};
 static const char *const contact_protocols[] = {GUEST_PROTOCOLS, PROTOCOL_MESSAGE, PROTOCOL_FILE};
 /* To a contact this node is no server that asks to join (CORE_SPEAKS_NODE). */
@@ -29,6 +31,8 @@ static const char *const member_protocols[] = {
 	PROTOCOL_SUSPECT,
 	PROTOCOL_RESTART,
 	PROTOCOL_LEASE,
+	PROTOCOL_LEASE_VOTERS,
+	PROTOCOL_LEASE_FORWARD,
 	PROTOCOL_ASK_THROUGH,
 	PROTOCOL_HISTORY,
 	PROTOCOL_MESSAGE,
@@ -66,9 +70,13 @@ void grant_init(struct drive *d)
 	d->member_protocols = streams_keep(d->o.streams, all, count * sizeof(*all));
 }
 
-void grant_of(const struct drive *d, enum core_class klass, struct swarm_grant *ret)
+void grant_of(const struct drive *d, const struct peer_id *peer, enum core_class klass, struct swarm_grant *ret)
 {
 	*ret = grants[klass];
+	if (klass == CORE_GUEST && d->watch.is_voter && d->watch.is_voter(d->watch.arg, peer)) {
+		ret->conn.protocols = former_voter_protocols;
+		ret->conn.protocol_count = COUNT(former_voter_protocols);
+	}
 	if (klass != CORE_MEMBER)
 		return;
 	ret->conn.protocols = d->member_protocols;

@@ -19,6 +19,7 @@
 			   * forgotten, which costs a packet */
 
 static const struct json_limits limits = {ASK_BYTES, 24, 256};
+static const struct json_limits voters_limits = {VOTERS_BYTES_MAX, VOTERS_VALUES_MAX, 256};
 
 /* A question of ours that is under way. */
 struct asked {
@@ -96,15 +97,17 @@ static void on_answer(void *arg, int err, struct bytes json)
 static void send_ask(struct lease_drive *d, const struct peer_id *to, const struct lease_ask *ask,
 	struct asked *take_a)
 {
+	/* The previous release would ignore `to` and `origin` and vote, so these requests have a protocol that it lacks. */
+	bool is_forwarded = !peer_id_is_none(&ask->to) || !peer_id_is_none(&ask->origin);
 	struct buf text = BUF_WITH_MAX(ASK_BYTES);
-	struct ask_opts o = {.conn = swarm_find(d->o.swarm, to), .protocol = PROTOCOL_LEASE,
+	struct ask_opts o = {.conn = swarm_find(d->o.swarm, to), .protocol = is_forwarded ? PROTOCOL_LEASE_FORWARD : PROTOCOL_LEASE,
 		.answer_limits = &limits, .timeout_ms = ANSWER_MS, .on_done = on_answer, .arg = take_a};
 	int err = o.conn ? lease_ask_print(&text, ask) : P2P_ERR_CLOSED;
 
 	d->o.on_voter(d->o.arg, to);
 	take_a->d = d;
-	take_a->conn = o.conn;
-	o.is_spoken = o.conn && d->spoken[o.conn % SPOKEN_MAX] == o.conn;
+	take_a->conn = is_forwarded ? 0 : o.conn;
+	o.is_spoken = take_a->conn && d->spoken[o.conn % SPOKEN_MAX] == o.conn;
 	list_append(&d->asked, &take_a->node);
 	o.question = buf_bytes(&text);
 	if (!err)
@@ -122,49 +125,102 @@ static void ask_voter(struct lease_drive *d, const struct leases_decision *x)
 	send_ask(d, &x->peer, &x->ask, a);
 }
 
-/* ---- questions of others ---- */
-
-static void on_question(void *arg, struct ask_call *call, int err, struct bytes json)
+static void on_voters_answer(void *arg, int err, struct bytes json)
 {
-	struct lease_drive *d = arg;
-	struct lease_ask ask;
+	struct asked *a = arg;
+	struct lease_drive *d = a->d;
+
+	list_remove(&a->node);
+	leases_voters_answered(d->rules, a->id, err, json, wall(d), now(d));
+	free(a);
+	wake(d);
+}
+
+static void send_voters_request(struct lease_drive *d, const struct leases_decision *x)
+{
+	struct asked *a = xcalloc(1, sizeof(*a));
+	const struct ask_opts o = {.conn = swarm_find(d->o.swarm, &x->peer), .protocol = PROTOCOL_LEASE_VOTERS,
+		.question = x->text, .answer_limits = &voters_limits, .timeout_ms = ANSWER_MS, .on_done = on_voters_answer,
+		.arg = a};
+	int err;
+
+	a->d = d;
+	a->id = x->id;
+	list_append(&d->asked, &a->node);
+	/* A cluster that uses no leases does not connect beyond its mesh for them. */
+	if (leases_are_used(d->rules, now(d)))
+		d->o.on_voter(d->o.arg, &x->peer);
+	err = o.conn ? ask_send(d->o.streams, &o, &a->ask) : P2P_ERR_CLOSED;
+	if (err)
+		on_voters_answer(a, err, BYTES_NONE);
+}
+
+/* ---- requests of other nodes ---- */
+
+/* Returns the reference for the answer, or 0 if the request was refused. */
+static uint64_t open_call(struct lease_drive *d, struct ask_call *call, int err)
+{
 	struct call_open *c;
 
-	if (!err)
-		err = lease_ask_parse(json, &ask);
 	if (err || d->call_count == CALLS_MAX) {
 		log_info("LEASE", "message_refused", kv_peer("peer_id", ask_call_peer(call)),
 			kv_text("protocol", "lease"), kv_err("reason", err ? err : P2P_ERR_FULL));
 		ask_refuse(call);
-		return;
+		return 0;
 	}
 	c = xcalloc(1, sizeof(*c));
 	c->ref = ++d->refs;
 	c->call = call;
 	list_append(&d->calls, &c->node);
 	d->call_count++;
-	leases_asked(d->rules, c->ref, ask_call_peer(call), &ask, wall(d), now(d));
 	wake(d);
+	return c->ref;
+}
+
+/* An empty text refuses the request. */
+static void close_call(struct lease_drive *d, uint64_t ref, struct bytes text)
+{
+	list_each(node, &d->calls) {
+		struct call_open *c = list_entry(node, struct call_open, node);
+
+		if (c->ref != ref)
+			continue;
+		if (text.len)
+			ask_answer(c->call, text);
+		else
+			ask_refuse(c->call);
+		list_remove(node);
+		free(c);
+		d->call_count--;
+		return;
+	}
+}
+
+static void on_request(void *arg, struct ask_call *call, int err, struct bytes json)
+{
+	struct lease_drive *d = arg;
+	struct lease_ask ask;
+	uint64_t ref = open_call(d, call, err ? err : lease_ask_parse(json, &ask));
+
+	if (ref)
+		leases_asked(d->rules, ref, ask_call_peer(call), &ask, wall(d), now(d));
+}
+
+static void on_voters_request(void *arg, struct ask_call *call, int err, struct bytes json)
+{
+	struct lease_drive *d = arg;
+	uint64_t ref = open_call(d, call, err);
+
+	if (ref)
+		leases_voters_asked(d->rules, ref, ask_call_peer(call), json, wall(d), now(d));
 }
 
 static void answer(struct lease_drive *d, const struct leases_decision *x)
 {
 	struct buf text = BUF_WITH_MAX(ASK_BYTES);
 
-	list_each(node, &d->calls) {
-		struct call_open *c = list_entry(node, struct call_open, node);
-
-		if (c->ref != x->id)
-			continue;
-		if (lease_answer_print(&text, &x->answer) == 0)
-			ask_answer(c->call, buf_bytes(&text));
-		else
-			ask_refuse(c->call);
-		list_remove(node);
-		free(c);
-		d->call_count--;
-		break;
-	}
+	(void)lease_answer_print(&text, &x->answer); /* on failure the text stays empty */
+	close_call(d, x->id, buf_bytes(&text));
 	buf_deinit(&text);
 }
 
@@ -199,7 +255,8 @@ static void keep(struct lease_drive *d, const struct leases_decision *x)
 	s->d = d;
 	s->id = x->id;
 	list_append(&d->stores, &s->node);
-	err = store_put_lease(d->o.store, &x->kept, on_stored, s);
+	err = x->kind == LEASES_STORE ? store_put_lease(d->o.store, &x->kept, on_stored, s)
+				      : store_put_lease_voters(d->o.store, x->text, on_stored, s);
 	if (err)
 		on_stored(s, err);
 }
@@ -256,7 +313,10 @@ static void pump(void *arg)
 		switch (x.kind) {
 		case LEASES_ASK: ask_voter(d, &x); break;
 		case LEASES_ANSWER: answer(d, &x); break;
-		case LEASES_STORE: keep(d, &x); break;
+		case LEASES_VOTERS_ASK: send_voters_request(d, &x); break;
+		case LEASES_VOTERS_ANSWER: close_call(d, x.id, x.text); break;
+		case LEASES_STORE:
+		case LEASES_STORE_VOTERS: keep(d, &x); break;
 		case LEASES_SYNC: other_list(d); break;
 		case LEASES_TAKEN:
 		case LEASES_LOST:
@@ -299,7 +359,23 @@ void lease_drive_hear(struct lease_drive *d, const struct core_decision *x)
 	}
 }
 
-/* ---- wishes ---- */
+void lease_drive_force(struct lease_drive *d)
+{
+	leases_force(d->rules, wall(d), now(d));
+	wake(d);
+}
+
+bool lease_drive_is_voter(const struct lease_drive *d, const struct peer_id *peer)
+{
+	return leases_is_voter(d->rules, peer);
+}
+
+void lease_drive_status(const struct lease_drive *d, struct leases_status *ret)
+{
+	leases_status(d->rules, ret);
+}
+
+/* ---- requests of local clients ---- */
 
 int lease_drive_take(struct lease_drive *d, const char *name, const struct leases_want *w)
 {
@@ -387,9 +463,12 @@ struct lease_drive *lease_drive_new(const struct lease_opts *o)
 {
 	struct lease_drive *d = xcalloc(1, sizeof(*d));
 	const struct leases_opts rules = {.identity = o->identity, .rng = swarm_rng(o->swarm),
-		.kept = o->kept, .kept_count = o->kept_count};
-	const struct ask_service s = {.protocol = PROTOCOL_LEASE, .limits = &limits,
-		.on_question = on_question, .arg = d};
+		.kept = o->kept, .kept_count = o->kept_count, .record = o->record, .origin = o->origin};
+	const struct ask_service services[] = {
+		{.protocol = PROTOCOL_LEASE, .limits = &limits, .on_question = on_request, .arg = d},
+		{.protocol = PROTOCOL_LEASE_FORWARD, .limits = &limits, .on_question = on_request, .arg = d},
+		{.protocol = PROTOCOL_LEASE_VOTERS, .limits = &voters_limits, .on_question = on_voters_request, .arg = d},
+	};
 
 	d->o = *o;
 	d->pump = (struct turn_end){.run = pump, .arg = d};
@@ -398,7 +477,8 @@ struct lease_drive *lease_drive_new(const struct lease_opts *o)
 	list_init(&d->calls);
 	list_init(&d->stores);
 	d->rules = leases_new(&rules, wall(d), now(d));
-	(void)ask_serve(o->streams, &s);
+	for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++)
+		(void)ask_serve(o->streams, &services[i]);
 	return d;
 }
 

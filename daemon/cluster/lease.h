@@ -20,6 +20,8 @@ struct lease_opts {
 	const struct key_pair *identity;
 	const struct leases_kept *kept; /* borrowed for the call */
 	size_t kept_count;
+	struct bytes record; /* borrowed for the call */
+	enum leases_origin origin;
 	void *arg; /* of these functions */
 	/* LEASES_TAKEN, _LOST, _GIVEN, _REFUSED, _WANTED. */
 	void (*on_news)(void *arg, const struct leases_decision *d);
@@ -29,7 +31,7 @@ struct lease_opts {
 	void (*on_voter)(void *arg, const struct peer_id *voter);
 };
 
-/* Serves /p2pos/lease/1.0.0. */
+/* Serves the three lease protocols. */
 struct lease_drive *lease_drive_new(const struct lease_opts *o);
 /* Before streams_free(). NULL is fine. */
 void lease_drive_free(struct lease_drive *d);
@@ -42,6 +44,9 @@ void lease_drive_met(struct lease_drive *d, const struct peer_id *peer);
 void lease_drive_list(struct lease_drive *d, const struct snapshot *held);
 
 /* As the functions of leases.h, at this moment. */
+void lease_drive_force(struct lease_drive *d);
+bool lease_drive_is_voter(const struct lease_drive *d, const struct peer_id *peer);
+void lease_drive_status(const struct lease_drive *d, struct leases_status *ret);
 int lease_drive_take(struct lease_drive *d, const char *name, const struct leases_want *w);
 int lease_drive_leave(struct lease_drive *d, const char *name, const struct peer_id *next);
 /* Whoever held it is gone without a word: it is not renewed, and free when its time is over. */

@@ -32,6 +32,9 @@ static const char *action_of(enum leases_decision_kind kind)
 	case LEASES_ASK:
 	case LEASES_ANSWER:
 	case LEASES_STORE:
+	case LEASES_VOTERS_ASK:
+	case LEASES_VOTERS_ANSWER:
+	case LEASES_STORE_VOTERS:
 	case LEASES_SYNC: break;
 	}
 	return "other";

@@ -34,6 +34,7 @@ struct publish {
 	json_t *info, *pushed, *failed, *warnings; /* owned until handed into the result */
 	struct peer_id *open;           /* owned: members that have not answered yet */
 	size_t open_count;
+	bool is_forced;
 };
 
 static void publish_free(struct publish *p)
@@ -162,6 +163,9 @@ static void on_verdict(void *arg, const struct core_verdict *v)
 {
 	struct publish *p = arg;
 
+	/* The control socket may be gone if the ticket is no longer wanted. */
+	if (v->applied && p->is_forced && ticket_is_wanted(p->t))
+		lease_drive_force(p->control->node->leases);
 	if (!v->applied)
 		fail_verdict(p, v);
 	else if (v->unchanged)
@@ -254,13 +258,14 @@ static struct answer *check_leases(struct call *c, const struct effect *e)
 
 	if (!detail)
 		return NULL;
-	if (e->has_list)
+	if (e->lease_risks.is_spreading)
 		return call_fail_with(c, RPC_ERR_LEASES_AT_RISK, json_pack("{s:s}", "detail", detail),
-			"wait until most members have it, then run this again; to do it all the same: --force",
-			"two nodes could hold one lease: only %zu members have the list of before yet", e->has_list);
+			"wait until most members have it, then run this again; to proceed anyway: --force",
+			"two nodes could hold one lease: only %zu members have the previous change so far",
+			e->members_up_to_date);
 	return call_fail_with(c, RPC_ERR_LEASES_AT_RISK, json_pack("{s:s}", "detail", detail), NULL,
-		"two nodes could hold one lease: with so many members changed at once a majority of before and one of "
-		"after need not share any");
+		"two nodes could hold one lease: so many members change at once that the old and the new majority "
+		"need not overlap");
 }
 
 /* Would it leave the cluster worse off than its operator may want? If not, `warnings` may still say something. */
@@ -342,6 +347,8 @@ struct answer *do_MEMBER_PUBLISH(struct call *c)
 		p->pushed = json_array();
 		p->failed = json_array();
 		p->warnings = json_incref(warnings);
+		/* `admin revoke` and `member recover` always set the flag, without the operator asking for it. */
+		p->is_forced = call_flag(c, "force") && (!held || s.reset.number == held->reset.number);
 		answer = call_later(c, &p->t);
 		n->publish(n->arg, buf_bytes(&s.raw), on_verdict, p);
 	}

@@ -54,22 +54,25 @@ static void judge_first_list(
 	free(seed);
 }
 
-/* A majority of the list before this one may still go by the one before that, and know nothing of it. */
-static void judge_majorities(const struct control_node *n, const struct snapshot *held, const struct peer_id *sorted,
+static void find_lease_risks(const struct control_node *n, const struct snapshot *held, const struct peer_id *sorted,
 	size_t peer_count, struct effect *e)
 {
-	struct member_list after = {.count = peer_count, .peers = (struct peer_id *)sorted};
-	struct member_diff diff;
+	const struct member_list after = {.count = peer_count, .peers = (struct peer_id *)sorted};
+	struct lease_change change = {.before = held, .after = &after};
+	struct leases_status status;
 	struct core_member m;
-	size_t have = 0;
 
-	member_diff_make(held, &after, &diff);
-	e->may_split = member_diff_may_split(&diff);
-	member_diff_deinit(&diff);
+	if (!n->leases)
+		return;
+	lease_drive_status(n->leases, &status);
+	change.voters = status.voters;
+	for (size_t i = 0; i < status.voters->count; i++)
+		change.voters_online += is_present(n, &status.voters->ids[i]);
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
-		have += m.self || (m.online && !m.has_other);
-	e->has_list = 2 * have > held->member_count ? 0 : have;
-	e->uses_leases = n->leases && lease_drive_is_used(n->leases);
+		change.members_up_to_date += m.self || (m.online && !m.has_other);
+	e->lease_risks = lease_change_risks(&change);
+	e->members_up_to_date = change.members_up_to_date;
+	e->uses_leases = lease_drive_is_used(n->leases);
 }
 
 static struct effect judged(const struct control_node *n, const struct peer_id *sorted,
@@ -98,7 +101,7 @@ static struct effect judged(const struct control_node *n, const struct peer_id *
 		e.locks_out_issuer = snapshot_has_member(held, &held->issuer) &&
 				     !is_listed(sorted, peer_count, &held->issuer);
 		e.locks_out_quorum = !has_quorum;
-		judge_majorities(n, held, sorted, peer_count, &e);
+		find_lease_risks(n, held, sorted, peer_count, &e);
 	} else {
 		judge_first_list(n, sorted, peer_count, &e);
 	}
@@ -134,7 +137,7 @@ const char *effect_on_leases(const struct effect *e)
 {
 	if (!e->uses_leases)
 		return NULL;
-	return e->has_list ? "spreading" : e->may_split ? "majorities" : NULL;
+	return e->lease_risks.is_spreading ? "spreading" : e->lease_risks.splits_majority ? "majorities" : NULL;
 }
 
 static void warn(json_t *list, const char *type, const char *text)
@@ -180,12 +183,16 @@ json_t *effect_warnings(const struct effect *e)
 			e->skew_ms < 0 ? "behind" : "ahead of");
 		warn(list, "clock_skew", text);
 	}
-	if (e->has_list)
+	if (e->lease_risks.is_spreading)
 		warn(list, "leases_spreading",
-			"most members do not have the list of before yet: until they do, two nodes could hold one lease");
-	if (e->may_split)
+			"the previous change has not reached a majority yet: until then, two nodes could hold one lease");
+	if (e->lease_risks.splits_majority)
 		warn(list, "leases_majorities",
-			"so many members change at once that two nodes could hold one lease until all have the list");
+			"too many members change at once: until all have the snapshot, two nodes could hold one lease");
+	if (e->lease_risks.needs_reset && e->uses_leases)
+		warn(list, "leases_reset",
+			"no quorum of the lease voters is online: --force resets them, and two nodes could hold one lease "
+			"if the offline members are still running");
 	if (e->no_spare)
 		warn(list, "no_spare",
 			"the cluster would tolerate no failure: losing one more member would lose quorum");

@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "daemon/control/face.h"
+#include "proto/lease/change.h"
 
 /* A server that asks to join is sent away after a minute and comes again at once. Between the two it
  * counts as present, unless it went by itself. */
@@ -30,9 +31,9 @@ struct effect {
 	struct peer_id stranger; /* …would be none: one of them */
 	bool is_alone;           /* likewise, but it met nobody yet: there may be a cluster already */
 	bool no_spare;           /* healthy, but not with one less */
-	bool may_split;          /* a majority before and one after may have no member in common */
-	size_t has_list;         /* that may have the list in force already, if they are no majority of it; else 0 */
-	bool uses_leases;        /* then these two may give one lease to two nodes (rule L-04) */
+	struct lease_risks lease_risks;
+	size_t members_up_to_date; /* members that are online and hold the current snapshot */
+	bool uses_leases;          /* otherwise the lease risks do not refuse the change */
 	int64_t skew_ms;         /* of this clock, when it is off; 0 = it is not. Positive: ahead */
 };
 

@@ -31,6 +31,8 @@ static int copy_to(struct store *s, const char *path)
 	int rc = db_exec(&s->db, sql);
 
 	sqlite3_free(sql);
+	if (rc == SQLITE_OK)
+		rc = rows_mark_backup(path);
 	if (rc != SQLITE_OK)
 		(void)unlink(path); /* half a copy would look like one */
 	return rc;

@@ -34,6 +34,7 @@ enum job_kind {
 	JOB_EVIDENCE,
 	JOB_STATE,
 	JOB_LEASE,
+	JOB_LEASE_VOTERS,
 	JOB_INVITE,
 	JOB_NOTE_AT_ONCE,
 	JOB_RETAIN,
@@ -122,7 +123,13 @@ int rows_put_presence(struct db *db, const struct store_presence *row);
 int rows_put_peer(struct db *db, const struct store_peer *row);
 int rows_put_mark(struct db *db, const struct store_mark *row);
 int rows_put_record(struct db *db, const struct store_record *row);
+/* leases.c */
 int rows_put_lease(struct db *db, const struct leases_kept *row);
+int rows_put_lease_voters(struct db *db, struct bytes record); /* in a transaction */
+/* Returns false if the row is not a valid lease record. */
+bool rows_read_lease(const char *name, const char *value, struct leases_kept *ret);
+int rows_mark_backup(const char *path);
+
 int rows_put_invite(struct db *db, const char *id, struct bytes json);
 int rows_put_note(struct db *db, const struct store_note *row);
 /* The checksum of a snapshot row. */

@@ -58,22 +58,6 @@ int rows_put_invite(struct db *db, const char *id, struct bytes json)
 	return db_run(db, what);
 }
 
-/* In `meta`, which every release can read and leaves alone. */
-int rows_put_lease(struct db *db, const struct leases_kept *row)
-{
-	enum db_statement id = row->token ? DB_META_PUT : DB_META_DROP;
-	sqlite3_stmt *st = db_statement(db, id);
-	char key[sizeof("lease:") + LEASE_NAME_SIZE], value[48];
-
-	(void)snprintf(key, sizeof(key), "lease:%s", row->name);
-	(void)snprintf(value, sizeof(value), "%llu %lld", (unsigned long long)row->token,
-		(long long)row->term_ms);
-	sqlite3_bind_text(st, 1, key, -1, SQLITE_TRANSIENT);
-	if (row->token)
-		sqlite3_bind_text(st, 2, value, -1, SQLITE_TRANSIENT);
-	return db_run(db, id);
-}
-
 int rows_put_note(struct db *db, const struct store_note *row)
 {
 	enum db_statement id = row->value.len ? DB_META_PUT : DB_META_DROP;

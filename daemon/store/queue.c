@@ -212,6 +212,17 @@ int store_put_lease(struct store *s, const struct leases_kept *row, store_done_f
 	return enqueue(s, j);
 }
 
+int store_put_lease_voters(struct store *s, struct bytes record, store_done_fn *done, void *arg)
+{
+	struct job *j = job_new(JOB_LEASE_VOTERS);
+
+	reserve(j, record.len);
+	(void)buf_put(&j->bytes, record); /* fits: reserved */
+	j->done = done;
+	j->arg = arg;
+	return enqueue(s, j);
+}
+
 int store_put_invite(struct store *s, const char *id, struct bytes json)
 {
 	struct job *j = job_new(JOB_INVITE);
@@ -344,6 +355,7 @@ static void answer(struct store *s, struct job *j)
 	case JOB_EVIDENCE:
 	case JOB_STATE:
 	case JOB_LEASE:
+	case JOB_LEASE_VOTERS:
 	case JOB_INVITE:
 	case JOB_NOTE_AT_ONCE:
 		if (j->done)

@@ -16,6 +16,7 @@ void store_start_deinit(struct store_start *st)
 	free(st->marks);
 	free(st->records);
 	free(st->leases);
+	buf_deinit(&st->lease_voters);
 	buf_deinit(&st->invites);
 	free(st->notes);
 	buf_deinit(&st->note_bytes);
@@ -116,20 +117,23 @@ static int take_record(struct store_start *st, sqlite3_stmt *row)
 	return SQLITE_OK;
 }
 
-/* meta: 'lease:NAME' has "TOKEN TERM_MS", as rows_put_lease() wrote it. */
 static int take_lease(struct store_start *st, sqlite3_stmt *row)
 {
-	struct leases_kept *k;
-	char *end;
+	st->leases = grown(st->leases, st->lease_count, sizeof(*st->leases));
+	st->lease_count += rows_read_lease(db_column_text(row, 0), db_column_text(row, 1), &st->leases[st->lease_count]);
+	return SQLITE_OK;
+}
 
-	st->leases = grown(st->leases, st->lease_count, sizeof(*k));
-	k = &st->leases[st->lease_count];
-	*k = (struct leases_kept){0};
-	if (text_copy(k->name, sizeof(k->name), bytes_str(db_column_text(row, 0)))) {
-		k->token = strtoull(db_column_text(row, 1), &end, 10);
-		k->term_ms = strtoll(end, NULL, 10);
-		st->lease_count++;
-	}
+static int take_lease_voters(struct store_start *st, sqlite3_stmt *row)
+{
+	(void)buf_put_str(&st->lease_voters, db_column_text(row, 0)); /* no maximum; bounded when it was written */
+	return SQLITE_OK;
+}
+
+static int take_backup_mark(struct store_start *st, sqlite3_stmt *row)
+{
+	(void)row;
+	st->is_backup = true;
 	return SQLITE_OK;
 }
 
@@ -191,6 +195,8 @@ int start_load(struct db *db, bool was_clean, struct store_start *st)
 		{"SELECT peer_id,sec,nsec FROM heartbeat_marks", take_mark},
 		{"SELECT peer_id,seq,envelope,at FROM peer_records", take_record},
 		{"SELECT substr(key,7),value FROM meta WHERE key GLOB 'lease:*'", take_lease},
+		{"SELECT value FROM meta WHERE key='lease_voters'", take_lease_voters},
+		{"SELECT value FROM meta WHERE key='is_backup'", take_backup_mark},
 		{"SELECT '{\"invites\":['||group_concat(value,',')||']}' FROM meta WHERE key GLOB 'invite:*'",
 			take_invites},
 		{"SELECT substr(key,6),value FROM meta WHERE key GLOB 'note:*'", take_note},

@@ -176,6 +176,8 @@ struct store_start {
 	struct buf record_bytes;
 	struct leases_kept *leases; /* what this node promised */
 	size_t lease_count;
+	struct buf lease_voters; /* the last text of store_put_lease_voters(); may be empty */
+	bool is_backup;          /* the database is a restored backup, until the next store_put_lease_voters() */
 	struct buf invites; /* the invitations it knew, as one message of invite.h; may be empty */
 	struct store_note *notes; /* keys and values lie in `note_bytes` */
 	size_t note_count;
@@ -223,6 +225,9 @@ int store_put_state(struct store *s, const struct store_state *row, store_done_f
 
 /* Remembers what this node promised of a name, at once; a token of 0 forgets it. */
 int store_put_lease(struct store *s, const struct leases_kept *row, store_done_fn *done, void *arg);
+
+/* Stores the record of the lease voter set, at once. */
+int store_put_lease_voters(struct store *s, struct bytes record, store_done_fn *done, void *arg);
 
 /* Remembers an invitation, its JSON, under its id, at once; an empty text forgets it. P2P_ERR_FULL. */
 int store_put_invite(struct store *s, const char *id, struct bytes json);

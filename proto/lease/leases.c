@@ -1,88 +1,131 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* leases.c: the face of the leases: life, list, clocks, wishes, and questions that stay in the
- * house. */
+/* leases.c: the entry points of the lease module: they read the clocks, pass each fact to the role that needs it, and
+ * deliver the messages that the node sends to itself. */
 #include "proto/lease/leases.h"
-
-#include "proto/base/text.h"
-#include "proto/lease/internal.h"
 
 #include <sodium.h>
 
-const char *leases_why_name(enum leases_why why)
-{
-	static const char *const names[] = {
-#define X(id, name, text) name,
-		LEASES_WHYS(X)
-#undef X
-	};
+#include "proto/lease/internal.h"
 
-	return names[why];
-}
+/* ---- decisions ---- */
 
-const char *leases_why_text(enum leases_why why)
-{
-	static const char *const texts[] = {
-#define X(id, name, text) text,
-		LEASES_WHYS(X)
-#undef X
-	};
-
-	return texts[why];
-}
-
-struct leases_decision *lease_tell(struct told *to, enum leases_decision_kind kind)
+static struct leases_decision *push(struct decision_queue *q, enum leases_decision_kind kind)
 {
 	struct leases_decision *d;
 
-	if (to->end == to->size) {
-		to->size = to->size ? to->size * 2 : 16;
-		to->at = xrealloc(to->at, to->size * sizeof(*to->at));
+	if (q->end == q->size) {
+		q->size = q->size ? q->size * 2 : 4;
+		q->at = xrealloc(q->at, q->size * sizeof(*q->at));
 	}
-	d = &to->at[to->end++];
+	d = &q->at[q->end++];
 	*d = (struct leases_decision){.kind = kind};
 	return d;
 }
 
-/* The oldest one; when all are pulled, the room is used anew. */
-static bool pull(struct told *from, struct leases_decision *ret)
+static bool pull(struct decision_queue *q, struct leases_decision *ret)
 {
-	if (from->first == from->end)
+	if (q->first == q->end)
 		return false;
-	*ret = from->at[from->first++];
-	if (from->first == from->end)
-		from->first = from->end = 0;
+	*ret = q->at[q->first++];
+	if (q->first == q->end)
+		q->first = q->end = 0;
 	return true;
 }
 
-/* ---- clocks ---- */
+static void free_queue(struct decision_queue *q)
+{
+	struct leases_decision d;
 
-static int64_t offset_ns(wall_t wall, mono_t now)
+	while (pull(q, &d))
+		free((void *)d.text.at);
+	free(q->at);
+}
+
+struct leases_decision *queue_event(struct leases *l, enum leases_decision_kind kind)
+{
+	return push(&l->out, kind);
+}
+
+struct leases_decision *queue_request(struct leases *l, enum leases_decision_kind kind, const struct peer_id *to)
+{
+	struct leases_decision *d = push(peer_id_eq(to, &l->self) ? &l->to_self : &l->out, kind);
+
+	d->id = ++l->last_id;
+	d->peer = *to;
+	return d;
+}
+
+struct leases_decision *queue_answer(struct leases *l, enum leases_decision_kind kind, uint64_t ref)
+{
+	struct leases_decision *d = push(ref & LEASE_OWN_REF ? &l->to_self : &l->out, kind);
+
+	d->id = ref & ~LEASE_OWN_REF;
+	return d;
+}
+
+void decision_set_text(struct leases_decision *d, struct bytes text)
+{
+	d->text = bytes_of(memcpy(xmalloc(text.len), text.at, text.len), text.len);
+}
+
+bool leases_next(struct leases *l, struct leases_decision *ret)
+{
+	free(l->pulled_text);
+	l->pulled_text = NULL;
+	if (!pull(&l->out, ret))
+		return false;
+	l->pulled_text = (uint8_t *)ret->text.at;
+	return true;
+}
+
+/* ---- the two steps around every fact ---- */
+
+static int64_t clock_offset_ns(wall_t wall, mono_t now)
 {
 	return wall.sec * NS_PER_SEC + wall.nsec - now.ns;
 }
 
-/* More passed on the wall clock than on ours: the machine went back to an earlier state, or the
- * wall clock was set. 0 for what clocks do by themselves. */
-static int64_t jump_ns(const struct leases *l, wall_t wall, mono_t now)
-{
-	int64_t jump = offset_ns(wall, now) - l->offset_ns;
-
-	return jump > CLOCK_STEP_NS || jump < -CLOCK_STEP_NS ? jump : 0;
-}
-
+/* A clock step looks the same as a machine that was paused or restored from a snapshot. So the voter admits no new
+ * holder for a term, and the holder asks the voters whether it has been superseded (L-03). */
 static void read_clocks(struct leases *l, wall_t wall, mono_t now)
 {
-	int64_t jump = jump_ns(l, wall, now);
+	int64_t step = clock_offset_ns(wall, now) - l->offset_ns;
 
-	l->offset_ns = offset_ns(wall, now);
-	if (jump == 0)
-		return;
-	vote_refresh(l, true, now);
-	if (jump > 0)
-		want_void(l);
+	l->offset_ns += step;
+	if (step > CLOCK_STEP_NS || step < -CLOCK_STEP_NS) {
+		voter_start_hold_off(l, now);
+		wants_wake(l, NULL, now);
+	}
 }
 
-/* ---- life ---- */
+static void deliver_to_self(struct leases *l, const struct leases_decision *d, mono_t now)
+{
+	if (d->kind == LEASES_ASK)
+		voter_handle_request(l, d->id | LEASE_OWN_REF, &l->self, &d->ask, now);
+	else if (d->kind == LEASES_ANSWER)
+		wants_handle_answer(l, d->id, 0, &d->answer, now);
+	else if (d->kind == LEASES_VOTERS_ASK)
+		voters_handle_request(l, d->id | LEASE_OWN_REF, &l->self, d->text, now);
+	else
+		round_handle_reply(l, d->id, 0, d->text, now);
+	free((void *)d->text.at);
+}
+
+/* Lets every role act, until none has anything more to say to another. */
+static void advance(struct leases *l, wall_t wall, mono_t now)
+{
+	struct leases_decision d;
+
+	do {
+		while (pull(&l->to_self, &d))
+			deliver_to_self(l, &d, now);
+		table_tick(l, now);
+		voters_tick(l, wall, now);
+		wants_tick(l, wall, now);
+	} while (l->to_self.end > 0);
+}
+
+/* ---- life cycle ---- */
 
 struct leases *leases_new(const struct leases_opts *o, wall_t wall, mono_t now)
 {
@@ -90,14 +133,14 @@ struct leases *leases_new(const struct leases_opts *o, wall_t wall, mono_t now)
 	struct leases *l = xcalloc(1, sizeof(*l));
 
 	key_pair_peer_id(o->identity, &l->self);
-	crypto_generichash(l->secret, sizeof(l->secret), purpose, sizeof(purpose), o->identity->secret,
-		sizeof(o->identity->secret));
+	crypto_generichash(
+		l->secret, sizeof(l->secret), purpose, sizeof(purpose), o->identity->secret, sizeof(o->identity->secret));
 	l->rng = o->rng;
-	l->offset_ns = offset_ns(wall, now);
-	list_init(&l->wants);
+	l->offset_ns = clock_offset_ns(wall, now);
+	list_init(&l->wants.all);
 	for (size_t i = 0; i < o->kept_count; i++)
-		vote_load(l, &o->kept[i]);
-	vote_refresh(l, true, now);
+		table_load(l, &o->kept[i], now);
+	voters_init(l, o, now);
 	return l;
 }
 
@@ -105,233 +148,273 @@ void leases_free(struct leases *l)
 {
 	if (!l)
 		return;
-	list_each (node, &l->wants)
+	list_each (node, &l->wants.all)
 		want_free(l, list_entry(node, struct want, node));
-	free(l->out.at);
-	free(l->to_self.at);
-	vote_free(l);
-	free(l->ids);
+	voters_deinit(l);
+	table_free(l);
+	free_queue(&l->out);
+	free_queue(&l->to_self);
+	free(l->pulled_text);
+	free(l->members);
 	mem_wipe(l->secret, sizeof(l->secret));
 	free(l);
-}
-
-/* ---- what is told ---- */
-
-bool leases_next(struct leases *l, struct leases_decision *ret)
-{
-	return pull(&l->out, ret);
-}
-
-/* Our own vote goes the way of all others, but over no wire. */
-static void settle(struct leases *l, wall_t wall, mono_t now)
-{
-	struct leases_decision d;
-
-	while (pull(&l->to_self, &d))
-		if (d.kind == LEASES_ASK)
-			vote_asked(l, d.id | LEASE_OWN_REF, &l->self, &d.ask, now);
-		else
-			want_answered(l, d.id & ~LEASE_OWN_REF, 0, &d.answer, wall, now);
-}
-
-void leases_asked(struct leases *l, uint64_t ref, const struct peer_id *from,
-	const struct lease_ask *a, wall_t wall, mono_t now)
-{
-	assert(ref && !(ref & LEASE_OWN_REF));
-	read_clocks(l, wall, now);
-	if (a->what == LEASE_MOVE) {
-		struct leases_decision *d = lease_tell(&l->out, LEASES_ANSWER);
-
-		d->id = ref;
-		d->answer.vote = lease_is_member(l, from) && leases_move(l, a->name, &a->next) == 0
-					 ? LEASE_YES
-					 : LEASE_NO_VOTE;
-		return;
-	}
-	vote_asked(l, ref, from, a, now);
-	if (a->what == LEASE_GIVE && peer_id_eq(&a->next, &l->self))
-		want_offered(l, a->name, wall, now);
-	settle(l, wall, now);
-}
-
-void leases_answered(struct leases *l, uint64_t id, int err, const struct lease_answer *a,
-	wall_t wall, mono_t now)
-{
-	read_clocks(l, wall, now);
-	want_answered(l, id, err, a, wall, now);
-	settle(l, wall, now);
 }
 
 void leases_tick(struct leases *l, wall_t wall, mono_t now)
 {
 	read_clocks(l, wall, now);
-	vote_tick(l, now);
-	list_each (node, &l->wants)
-		want_tick(l, list_entry(node, struct want, node), wall, now);
-	settle(l, wall, now);
+	advance(l, wall, now);
 }
 
 mono_t leases_deadline(const struct leases *l)
 {
-	mono_t at = vote_deadline(l);
-
-	list_each (node, &l->wants)
-		at = mono_min(at, want_deadline(list_entry(node, struct want, node)));
-	return at;
+	return mono_min(table_deadline(l), mono_min(voters_deadline(l), wants_deadline(l)));
 }
 
-/* ---- members ---- */
+/* ---- the membership ---- */
 
-static bool has(const struct peer_id *ids, size_t count, const struct peer_id *id)
-{
-	size_t low = 0, high = count;
-
-	while (low < high) {
-		size_t mid = (low + high) / 2;
-		int c = peer_id_cmp(&ids[mid], id);
-
-		if (c == 0)
-			return true;
-		if (c < 0)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return false;
-}
-
-bool lease_is_member(const struct leases *l, const struct peer_id *id)
-{
-	return has(l->ids, l->id_count, id);
-}
-
-bool lease_is_twin(const struct leases *l, const struct peer_id *id)
-{
-	for (size_t i = 0; i < l->twin_count; i++)
-		if (peer_id_eq(&l->twins[i], id))
-			return true;
-	return false;
-}
-
-static int by_bytes(const void *a, const void *b)
+static int compare_ids(const void *a, const void *b)
 {
 	return peer_id_cmp(a, b);
 }
 
-/* Returns whether other members vote than before. */
-static bool take_members(struct leases *l, const struct snapshot *held)
+bool lease_is_member(const struct leases *l, const struct peer_id *id)
 {
-	size_t members = held ? held->member_count : 0, count = 0;
-	struct peer_id *ids = xcalloc(members ? members : 1, sizeof(*ids));
-	bool differs;
+	return l->member_count > 0 && bsearch(id, l->members, l->member_count, sizeof(*id), compare_ids) != NULL;
+}
 
-	for (size_t i = 0; i < members; i++)
+bool lease_is_duplicate(const struct leases *l, const struct peer_id *id)
+{
+	for (size_t i = 0; i < l->duplicate_count; i++)
+		if (peer_id_eq(&l->duplicates[i], id))
+			return true;
+	return false;
+}
+
+struct electorate lease_electorate(const struct leases *l)
+{
+	const struct voter_set *set = &l->voters.config.voters;
+
+	if (set->count > 0)
+		return (struct electorate){set->ids, set->count, set->count, members_quorum(set->count)};
+	return (struct electorate){l->members, l->member_count, l->listed_count, members_quorum(l->listed_count)};
+}
+
+/* Returns whether the set of members has changed. */
+static bool copy_members(struct leases *l, const struct snapshot *held)
+{
+	struct peer_id *ids = xcalloc(l->listed_count + 1, sizeof(*ids));
+	size_t found = 0, count = 0;
+	bool has_changed;
+
+	for (size_t i = 0; held && i < held->member_count; i++)
 		if (!peer_id_is_none(&held->members[i].peer))
-			ids[count++] = held->members[i].peer;
-	qsort(ids, count, sizeof(*ids), by_bytes);
-	members = count;
-	count = 0;
-	for (size_t i = 0; i < members; i++)
+			ids[found++] = held->members[i].peer;
+	qsort(ids, found, sizeof(*ids), compare_ids);
+	for (size_t i = 0; i < found; i++)
 		if (count == 0 || !peer_id_eq(&ids[count - 1], &ids[i]))
 			ids[count++] = ids[i];
-	differs = count != l->id_count || (count > 0 && memcmp(ids, l->ids, count * sizeof(*ids)) != 0);
-	free(l->ids);
-	l->ids = ids;
-	l->id_count = count;
-	return differs;
+	has_changed = count != l->member_count || (count > 0 && memcmp(ids, l->members, count * sizeof(*ids)) != 0);
+	free(l->members);
+	l->members = ids;
+	l->member_count = count;
+	return has_changed;
 }
 
 void leases_list(struct leases *l, const struct snapshot *held, wall_t wall, mono_t now)
 {
+	bool has_changed;
+
 	read_clocks(l, wall, now);
-	l->list = held ? snapshot_stamp(held) : (struct snapshot_stamp){0};
-	/* The wire format has no reset number. The time and the hash identify the members without it. */
-	l->list.reset = 0;
-	l->member_count = held ? held->member_count : 0;
-	/* A holder under the list before the last may still believe in promises that were given then:
-	 * they are over before a majority of this one votes for somebody new. */
-	if (take_members(l, held)) {
-		vote_refresh(l, false, now);
-		list_each (node, &l->wants)
-			want_voters(l, list_entry(node, struct want, node), now);
-	}
-	l->votes = lease_is_member(l, &l->self);
-	leases_tick(l, wall, now);
+	l->stamp = held ? snapshot_stamp(held) : (struct snapshot_stamp){0};
+	l->list = held ? lease_list_of(held) : (struct lease_list){0};
+	l->is_first_list = held && held->chain.is_given && held->chain.is_first;
+	l->is_later_list = held && held->chain.is_given && !held->chain.is_first;
+	l->listed_count = held ? held->member_count : 0;
+	has_changed = copy_members(l, held);
+	if (has_changed)
+		l->members_since = now;
+	voters_handle_list(l, has_changed, now);
+	advance(l, wall, now);
+}
+
+void leases_force(struct leases *l, wall_t wall, mono_t now)
+{
+	read_clocks(l, wall, now);
+	l->voters.is_forced = true;
+	l->voters.forced_at = now;
+	voters_mark_changed(l);
+	proposer_wake(l, now);
+	advance(l, wall, now);
 }
 
 void leases_set_duplicate(struct leases *l, const struct peer_id *member, bool is_duplicate, wall_t wall, mono_t now)
 {
 	size_t kept = 0;
 
-	for (size_t i = 0; i < l->twin_count; i++)
-		if (!peer_id_eq(&l->twins[i], member))
-			l->twins[kept++] = l->twins[i];
-	l->twin_count = kept;
+	read_clocks(l, wall, now);
+	for (size_t i = 0; i < l->duplicate_count; i++)
+		if (!peer_id_eq(&l->duplicates[i], member))
+			l->duplicates[kept++] = l->duplicates[i];
+	/* The other machine may have made promises under this key. */
+	if (kept < l->duplicate_count && !is_duplicate && peer_id_eq(member, &l->self))
+		voter_start_hold_off(l, now);
+	l->duplicate_count = kept;
 	if (is_duplicate) {
-		if (l->twin_count == LEASES_CONFLICTS_MAX)
-			memmove(l->twins, l->twins + 1, --l->twin_count * sizeof(*l->twins));
-		l->twins[l->twin_count++] = *member;
+		if (l->duplicate_count == LEASES_CONFLICTS_MAX)
+			memmove(l->duplicates, l->duplicates + 1, --l->duplicate_count * sizeof(*l->duplicates));
+		l->duplicates[l->duplicate_count++] = *member;
 	}
-	leases_tick(l, wall, now);
+	advance(l, wall, now);
 }
 
-void leases_met(struct leases *l, const struct peer_id *member, wall_t wall, mono_t now)
+void leases_met(struct leases *l, const struct peer_id *peer, wall_t wall, mono_t now)
 {
-	list_each (node, &l->wants) {
-		struct want *w = list_entry(node, struct want, node);
+	if (!lease_is_member(l, peer) && !leases_is_voter(l, peer))
+		return;
+	read_clocks(l, wall, now);
+	wants_wake(l, peer, now);
+	proposer_wake(l, now);
+	advance(l, wall, now);
+}
 
-		for (size_t i = 0; i < w->voter_count; i++)
-			if (peer_id_eq(&w->voters[i].peer, member))
-				w->voters[i].next = now;
+/* ---- messages ---- */
+
+static void answer_briefly(struct leases *l, uint64_t ref, enum lease_vote vote)
+{
+	queue_answer(l, LEASES_ANSWER, ref)->answer = (struct lease_answer){.vote = vote, .version = LEASE_WIRE_VERSION};
+}
+
+/* L-12. A request is forwarded once at most. */
+static void forward_request(struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a)
+{
+	struct leases_decision *d;
+
+	if (!(lease_is_member(l, &a->to) || leases_is_voter(l, &a->to)) || peer_id_eq(&a->to, &l->self) ||
+		!peer_id_is_none(&a->origin) || l->forward_count == LEASES_FORWARDS_MAX) {
+		answer_briefly(l, ref, LEASE_UNREACHABLE);
+		return;
 	}
-	leases_tick(l, wall, now);
+	d = queue_request(l, LEASES_ASK, &a->to);
+	d->ask = *a;
+	d->ask.to = PEER_ID_NONE;
+	d->ask.origin = *from;
+	l->forwards[l->forward_count++] = (struct forward){d->id, ref};
 }
 
-/* ---- wishes ---- */
-
-static bool is_valid(const char *name, const struct leases_want *w)
+/* Returns false if `id` is not a forwarded request. */
+static bool forward_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a)
 {
-	return lease_name_is_valid(bytes_str(name)) && w->term_ms >= LEASE_TERM_MS_MIN &&
-	       w->term_ms <= LEASE_TERM_MS_MAX && w->margin_ms >= 0 && w->margin_ms <= w->term_ms / 2 &&
-	       w->margin_ms <= LEASE_TERM_MS / 2;
+	for (size_t i = 0; i < l->forward_count; i++) {
+		if (l->forwards[i].id != id)
+			continue;
+		if (err)
+			answer_briefly(l, l->forwards[i].ref, LEASE_UNREACHABLE);
+		else
+			queue_answer(l, LEASES_ANSWER, l->forwards[i].ref)->answer = *a;
+		l->forwards[i] = l->forwards[--l->forward_count];
+		return true;
+	}
+	return false;
 }
 
-int leases_take(
-	struct leases *l, const char *name, const struct leases_want *how, wall_t wall, mono_t now)
+void leases_asked(
+	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, wall_t wall, mono_t now)
+{
+	bool is_forwarded = !peer_id_is_none(&a->to) || !peer_id_is_none(&a->origin);
+
+	assert(ref && !(ref & LEASE_OWN_REF));
+	read_clocks(l, wall, now);
+	if (is_forwarded && (!lease_is_member(l, from) || lease_is_duplicate(l, from) || peer_id_eq(&a->origin, &l->self))) {
+		answer_briefly(l, ref, LEASE_UNREACHABLE);
+	} else if (!peer_id_is_none(&a->to)) {
+		forward_request(l, ref, from, a);
+	} else if (a->what == LEASE_MOVE) {
+		answer_briefly(
+			l, ref, lease_is_member(l, from) && leases_move(l, a->name, &a->next) == 0 ? LEASE_YES : LEASE_NO_VOTE);
+	} else {
+		const struct peer_id *sender = is_forwarded ? &a->origin : from;
+
+		voter_handle_request(l, ref, sender, a, now);
+		if (a->what == LEASE_GIVE && peer_id_eq(&a->next, &l->self) &&
+			(lease_is_member(l, sender) || leases_is_voter(l, sender)))
+			candidate_handle_offer(l, a, wall, now);
+	}
+	advance(l, wall, now);
+}
+
+void leases_answered(struct leases *l, uint64_t id, int err, const struct lease_answer *a, wall_t wall, mono_t now)
+{
+	read_clocks(l, wall, now);
+	if (!forward_answer(l, id, err, a) && !round_handle_probe(l, id, err, a))
+		wants_handle_answer(l, id, err, a, now);
+	advance(l, wall, now);
+}
+
+void leases_voters_asked(
+	struct leases *l, uint64_t ref, const struct peer_id *from, struct bytes text, wall_t wall, mono_t now)
+{
+	assert(ref && !(ref & LEASE_OWN_REF));
+	read_clocks(l, wall, now);
+	voters_handle_request(l, ref, from, text, now);
+	advance(l, wall, now);
+}
+
+void leases_voters_answered(struct leases *l, uint64_t id, int err, struct bytes text, wall_t wall, mono_t now)
+{
+	read_clocks(l, wall, now);
+	round_handle_reply(l, id, err, text, now);
+	advance(l, wall, now);
+}
+
+void leases_stored(struct leases *l, uint64_t id, bool ok, wall_t wall, mono_t now)
+{
+	read_clocks(l, wall, now);
+	voter_handle_stored(l, id, ok);
+	voters_handle_stored(l, id, ok, now);
+	advance(l, wall, now);
+}
+
+/* ---- requests of local clients ---- */
+
+static bool is_valid_want(const char *name, const struct leases_want *w)
+{
+	return lease_name_is_valid(bytes_str(name)) && w->term_ms >= LEASE_TERM_MS_MIN && w->term_ms <= LEASE_TERM_MS_MAX &&
+	       w->margin_ms >= 0 && w->margin_ms <= min_ms(w->term_ms, LEASE_TERM_MS) / 2 &&
+	       w->token <= (uint64_t)LEASE_NUMBER_MAX;
+}
+
+int leases_take(struct leases *l, const char *name, const struct leases_want *how, wall_t wall, mono_t now)
 {
 	struct want *w;
 
-	if (!is_valid(name, how))
+	if (!is_valid_want(name, how))
 		return P2P_ERR_INVALID;
 	if (want_find(l, name))
 		return P2P_ERR_EXISTS;
-	if (l->want_count == LEASES_WANTS_MAX)
+	if (l->wants.count == LEASES_WANTS_MAX)
 		return P2P_ERR_FULL;
 	read_clocks(l, wall, now);
-	w = xcalloc(1, sizeof(*w));
-	(void)text_copy(w->name, sizeof(w->name), bytes_str(name));
-	w->how = *how;
-	w->since = w->at = now;
-	w->state = WANT_READY;
-	list_append(&l->wants, &w->node);
-	l->want_count++;
-	want_voters(l, w, now);
+	w = want_new(l, name, how, now);
 	if (how->token)
-		want_resume(l, w, now);
-	leases_tick(l, wall, now);
+		candidate_resume(l, w, now);
+	advance(l, wall, now);
 	return 0;
 }
 
-int leases_leave(
-	struct leases *l, const char *name, const struct peer_id *next, wall_t wall, mono_t now)
+int leases_leave(struct leases *l, const char *name, const struct peer_id *next, wall_t wall, mono_t now)
 {
 	struct want *w = want_find(l, name);
 
 	if (!w)
 		return P2P_ERR_NOT_FOUND;
 	read_clocks(l, wall, now);
-	want_leave(l, w, next, now);
-	settle(l, wall, now);
+	if (want_is_held(w))
+		holder_leave(l, w, next, now);
+	else
+		candidate_withdraw(l, w, now);
+	want_free(l, w);
+	advance(l, wall, now);
 	return 0;
 }
 
@@ -341,161 +424,41 @@ void leases_abandon(struct leases *l, const char *name, wall_t wall, mono_t now)
 
 	if (!w)
 		return;
-	read_clocks(l, wall, now);
-	if (w->state == WANT_HELD)
-		want_lose(l, w);
-	if (w->state == WANT_LOST) {
-		w->is_abandoned = true;
-	} else {
-		want_leave(l, w, NULL, now);
+	/* The work of a client that was resuming may be running too. */
+	if (!want_is_held(w) && !w->how.token) {
+		(void)leases_leave(l, name, NULL, wall, now);
+		return;
 	}
-	settle(l, wall, now);
+	read_clocks(l, wall, now);
+	if (w->state != WANT_LOST)
+		holder_lose(l, w);
+	w->is_abandoned = true;
+	advance(l, wall, now);
 }
 
 int leases_move(struct leases *l, const char *name, const struct peer_id *next)
 {
 	struct want *w = want_find(l, name);
-	struct leases_decision *d;
 
-	if (!w || (w->state != WANT_HELD && w->state != WANT_LOST))
+	if (!w || !want_is_held(w))
 		return P2P_ERR_NOT_FOUND;
-	d = lease_tell(&l->out, LEASES_WANTED);
-	memcpy(d->name, w->name, sizeof(w->name));
-	d->peer = *next;
+	w->transfer_to = *next;
+	holder_ask_to_go(l, w, next);
 	return 0;
 }
 
 void leases_drain(struct leases *l, bool on, wall_t wall, mono_t now)
 {
 	read_clocks(l, wall, now);
-	l->is_drained = on;
-	list_each (node, &l->wants) {
+	l->wants.is_drained = on;
+	list_each (node, &l->wants.all) {
 		struct want *w = list_entry(node, struct want, node);
 
-		w->told_wanted = false;
-		if (want_is_drained(l, w))
-			want_withdraw(l, w, now);
+		w->was_asked_to_go = false;
+		if (want_is_drained(l, w) && !want_is_held(w) && !w->how.token)
+			candidate_withdraw(l, w, now);
 		else if (w->state == WANT_READY)
 			w->at = now;
 	}
-	leases_tick(l, wall, now);
-}
-
-size_t leases_held(const struct leases *l)
-{
-	size_t count = 0;
-
-	list_each (node, &l->wants) {
-		const struct want *w = list_entry(node, struct want, node);
-
-		count += (w->state == WANT_HELD || w->state == WANT_LOST) && strcmp(w->name, LEASE_RESTART) != 0;
-	}
-	return count;
-}
-
-bool leases_holds(const struct leases *l, const char *name, wall_t wall, mono_t now)
-{
-	const struct want *w = want_find(l, name);
-
-	return w && (w->state == WANT_HELD || w->state == WANT_LOST) && jump_ns(l, wall, now) <= 0 &&
-	       mono_before(now, w->until);
-}
-
-/* ---- views ---- */
-
-static void view_voter(const struct leases *l, const struct lease_name *n, mono_t now,
-	struct leases_view *ret)
-{
-	ret->fresh_ms = mono_since_ms(l->fresh_until, now);
-	if (!n)
-		return;
-	ret->token = n->token;
-	if (vote_is_promised(n, now)) {
-		ret->holder = n->holder;
-		ret->left_ms = mono_since_ms(n->end, now);
-	}
-	for (size_t i = 0; i < n->waiter_count; i++)
-		ret->waiting += mono_before(now, n->waiters[i].until);
-}
-
-static void view_want(const struct leases *l, const struct want *w, mono_t now,
-	struct leases_view *ret)
-{
-	ret->yes = want_yes(l, w, now);
-	for (size_t i = 0; i < w->voter_count; i++) {
-		ret->answers += w->voters[i].answered;
-		if (peer_id_eq(&w->voters[i].peer, &l->self))
-			ret->own = w->voters[i].promise;
-	}
-	if (w->state != WANT_HELD && w->state != WANT_LOST) {
-		ret->state = LEASES_WAITING;
-		if (peer_id_is_none(&ret->holder))
-			ret->holder = w->holder;
-		ret->why = w->why;
-		return;
-	}
-	ret->state = w->state == WANT_HELD ? LEASES_HELD : LEASES_ENDING;
-	ret->token = w->token;
-	ret->holder = l->self;
-	ret->hard_ms = mono_since_ms(w->until, now);
-	ret->left_ms = ret->hard_ms > w->how.margin_ms ? ret->hard_ms - w->how.margin_ms : 0;
-}
-
-bool leases_get(const struct leases *l, const char *name, mono_t now, struct leases_view *ret)
-{
-	const struct lease_name *n = vote_find(l, name);
-	const struct want *w = want_find(l, name);
-
-	*ret = (struct leases_view){.members = l->member_count, .needed = lease_quorum(l)};
-	(void)text_copy(ret->name, sizeof(ret->name), bytes_str(name));
-	view_voter(l, n, now, ret);
-	if (w)
-		view_want(l, w, now, ret);
-	return w || (n && (vote_is_promised(n, now) || ret->waiting > 0));
-}
-
-bool leases_waiter_at(
-	const struct leases *l, const char *name, size_t i, mono_t now, struct peer_id *ret)
-{
-	const struct lease_name *n = vote_find(l, name);
-
-	for (size_t k = 0; n && k < n->waiter_count; k++)
-		if (mono_before(now, n->waiters[k].until) && i-- == 0) {
-			*ret = n->waiters[k].peer;
-			return true;
-		}
-	return false;
-}
-
-bool leases_after(
-	const struct leases *l, const char *name, mono_t now, struct leases_view *ret)
-{
-	const char *next;
-
-	do {
-		next = NULL;
-		for (size_t i = 0; i < l->name_count && !next; i++)
-			if (strcmp(l->names[i]->name, name) > 0)
-				next = l->names[i]->name;
-		list_each (node, &l->wants) {
-			const char *other = list_entry(node, struct want, node)->name;
-
-			if (strcmp(other, name) > 0 && (!next || strcmp(other, next) < 0))
-				next = other;
-		}
-		name = next;
-	} while (next && !leases_get(l, next, now, ret));
-	return next != NULL;
-}
-
-bool leases_are_used(const struct leases *l, mono_t now)
-{
-	struct leases_view v;
-
-	if (leases_after(l, "", now, &v) || (l->name_count && mono_before(now, l->fresh_until)))
-		return true;
-	for (size_t i = 0; i < l->name_count; i++)
-		if (l->names[i]->term_ms && mono_before(now, l->names[i]->term_until))
-			return true;
-	return false;
+	advance(l, wall, now);
 }

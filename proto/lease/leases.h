@@ -1,159 +1,148 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* leases.h: a name that at most one member holds at any instant.
  *
- * Every member is a voter: for each name it has promised its vote to at most one member, until a
- * moment on its own clock. Who has the promises of more than half of the members of the list holds
- * the name, for a little less than the shortest of them lasts, counted from before it asked. No
- * node decides for others, and no clock is compared with another; they must only run at the same
- * speed within a percent.
+ * The protocol is a variant of PaxosLease. For each name, a voter promises its vote to at most one client, until a time
+ * on its own clock. A client that has promises from a majority of the voters holds the lease, for slightly less than the
+ * term, counted from before it asked. There is no leader. Clocks are never compared; their rates must agree within 1 %.
+ * Each new holder gets a larger fencing token.
  *
- * What keeps two from holding one name:
- *   - a voter that forgot its promises (it was started, or its machine went back to an earlier
- *     state) promises nothing to a new holder until all that it may have promised is over;
- *   - so does one whose list of members changed, and votes pass only between nodes with the same
- *     list: a majority of an older list is over before one of the next counts;
- *   - a term above LEASE_TERM_MS counts only once every member knows of it, so that no restored
- *     disk can make a voter wait too shortly;
- *   - a holder whose wall clock leapt ahead holds nothing any more: its machine may have gone back to
- *     a state of before it gave the name away.
- * What guards a resource against a holder that was frozen at the worst moment is the token: each
- * new holder has a larger one.
+ * The voters follow the membership by agreement: each voter set is decided by a quorum of the previous one, and its
+ * voters import the previous voters' promises before they vote. The holder keeps its lease meanwhile.
+ * lease-protocol.md has the rules, and tests/model checks them.
  *
- * The face is that of core.h: facts go in with the time at which they were seen, decisions are
- * pulled with leases_next() until it says false, one timer is armed at leases_deadline(). `now`
- * goes on while the machine sleeps. */
-#ifndef P2POS_CLUSTER_LEASES_H
-#define P2POS_CLUSTER_LEASES_H
+ * The module is pure. The owner reports facts with the time at which it saw them, pulls decisions with leases_next()
+ * until that returns false, and arms one timer at leases_deadline(). `now` must advance while the machine is suspended. */
+#ifndef P2POS_LEASE_LEASES_H
+#define P2POS_LEASE_LEASES_H
 
-#include "proto/lease/wire.h"
+#include "proto/lease/voters_wire.h"
 
-#define LEASES_NAMES_MAX   256 /* that a voter keeps; one more is refused */
-#define LEASES_WANTS_MAX   64  /* that one node holds or waits for; one more is refused */
-#define LEASES_WAITERS_MAX 16  /* of one name in order; further ones come after them */
-#define LEASES_LATER_MAX   256 /* answers that wait for the disk; the next asker is told to repeat */
-#define LEASES_MEMBERS_MAX 512 /* who wants a name is connected to all members for it; of more, to its neighbours alone */
-#define LEASES_REFUSED_MS  10000 /* a name that is not to be had is told of so often */
-#define LEASES_CONFLICTS_MAX 16 /* members with a twin; the oldest is forgotten */
+#define LEASES_WANTS_MAX     64    /* that one node holds or waits for; one more is refused */
+#define LEASES_WAITERS_MAX   16    /* queued in order for one name; further candidates come after them */
+#define LEASES_LATER_MAX     256   /* answers that wait for the disk; the next sender is told to try again */
+#define LEASES_FORWARDS_MAX  256   /* requests being forwarded for others; the next is answered as unreachable */
+#define LEASES_MEMBERS_MAX   512   /* a candidate connects to all members; beyond, only to its neighbours */
+#define LEASES_REFUSED_MS    10000 /* the shortest interval between two LEASES_REFUSED for one name */
+#define LEASES_CONFLICTS_MAX 16    /* duplicate identities; the oldest is forgotten */
 
 struct leases;
 
-/* What a node has to remember of one name that it promised. */
+/* What a voter stores about one name. */
 struct leases_kept {
 	char name[LEASE_NAME_SIZE];
-	uint64_t token;  /* the largest; 0 = forget the name */
-	int64_t term_ms; /* the longest term above LEASE_TERM_MS that may still run; 0 = none */
+	uint64_t token;  /* the largest promised; 0 = delete the record */
+	int64_t term_ms; /* the longest term above LEASE_TERM_MS that is in use; 0 = none */
+
+	bool is_detailed; /* false in a record of wire version 1, which lacks the fields below */
+	uint64_t granted;
+	struct peer_id holder; /* of the promise; none if it is unknown */
+	uint64_t promised_token;
+	int64_t promised_ms; /* the term of the promise; 0 = it has ended */
+};
+
+/* Where the node's stored state comes from. */
+enum leases_origin {
+	LEASES_ORIGIN_STORED,  /* an intact database; without `record`, one that wire version 1 wrote */
+	LEASES_ORIGIN_NEW_KEY, /* the key has provably never been used */
+	LEASES_ORIGIN_LOST,    /* the database is missing, damaged, or a restored backup */
 };
 
 struct leases_opts {
 	const struct key_pair *identity; /* borrowed for the call */
-	struct rng *rng;                 /* borrowed, outlives it */
-	const struct leases_kept *kept;  /* borrowed for the call; further ones than LEASES_NAMES_MAX
-					  * are not read */
+	struct rng *rng;                 /* borrowed; outlives the module */
+	const struct leases_kept *kept;  /* borrowed for the call; at most LEASES_NAMES_MAX are read */
 	size_t kept_count;
+	struct bytes record; /* the text of the last LEASES_STORE_VOTERS; may be empty */
+	enum leases_origin origin;
 };
 
-/* Never NULL. Without a list nobody votes. */
+/* Never returns NULL. */
 struct leases *leases_new(const struct leases_opts *o, wall_t wall, mono_t now);
 void leases_free(struct leases *l);
 
-/* ---- facts -------------------------------------------------------------------------------- */
+/* ---- facts ---- */
 
-/* The list in force; NULL when there is none. */
+/* Reports the current membership; NULL if there is none. */
 void leases_list(struct leases *l, const struct snapshot *held, wall_t wall, mono_t now);
+
+/* Reports that an operator forced the current membership. If a quorum of the present voters then does not answer, the
+ * voter set is reset without it. */
+void leases_force(struct leases *l, wall_t wall, mono_t now);
 
 /* Reports that two machines run with this member's key (R-17), or that this has ended. Meanwhile the member's vote
  * does not count and it gets no lease. */
 void leases_set_duplicate(struct leases *l, const struct peer_id *member, bool is_duplicate, wall_t wall, mono_t now);
 
-/* A connection to this member came up. It may have restarted, and is shown its promises at once: they are lost when this
- * node restarts next. */
-void leases_met(struct leases *l, const struct peer_id *member, wall_t wall, mono_t now);
+/* Reports a new connection. The peer may have restarted, so it is asked again at once. */
+void leases_met(struct leases *l, const struct peer_id *peer, wall_t wall, mono_t now);
 
-/* A member asked. Exactly one LEASES_ANSWER with `ref` (not 0) follows, perhaps after the disk. */
-void leases_asked(struct leases *l, uint64_t ref, const struct peer_id *from,
-	const struct lease_ask *a, wall_t wall, mono_t now);
+/* Reports a request. Exactly one LEASES_ANSWER with `ref` (not 0, below 2^63) follows. */
+void leases_asked(
+	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, wall_t wall, mono_t now);
 
-/* The outcome of a LEASES_ASK: an answer with err 0, or an error and no answer. Every question
- * has one, within a few seconds. */
-void leases_answered(struct leases *l, uint64_t id, int err, const struct lease_answer *a,
-	wall_t wall, mono_t now);
+/* Reports the outcome of a LEASES_ASK: an answer, or an error and NULL. Every request must have an outcome within a few
+ * seconds. P2P_ERR_UNSUPPORTED means that the peer does not speak the protocol. */
+void leases_answered(struct leases *l, uint64_t id, int err, const struct lease_answer *a, wall_t wall, mono_t now);
 
-/* The outcome of the LEASES_STORE `id`: it is on the disk, or failed. */
+/* The same two for the voter set protocol. Exactly one LEASES_VOTERS_ANSWER follows a request. */
+void leases_voters_asked(
+	struct leases *l, uint64_t ref, const struct peer_id *from, struct bytes text, wall_t wall, mono_t now);
+void leases_voters_answered(struct leases *l, uint64_t id, int err, struct bytes text, wall_t wall, mono_t now);
+
+/* Reports the outcome of a LEASES_STORE or LEASES_STORE_VOTERS. Writes must reach the disk in the order given. */
 void leases_stored(struct leases *l, uint64_t id, bool ok, wall_t wall, mono_t now);
 
 void leases_tick(struct leases *l, wall_t wall, mono_t now);
 mono_t leases_deadline(const struct leases *l);
 
-/* ---- this node's wishes ------------------------------------------------------------------- */
+/* ---- requests of local clients ---- */
 
 struct leases_want {
-	int64_t term_ms;   /* LEASE_TERM_MS_MIN to LEASE_TERM_MS_MAX */
-	int64_t margin_ms; /* that whatever runs under it needs to end; at most half of the term */
-	bool prefer;       /* this node comes first, and is given the name by one that does not */
-	uint64_t token;    /* it was held under this one by an earlier run of this node; 0 = no */
-	struct lease_promise own; /* …and this node's promise to itself of then */
+	int64_t term_ms;          /* LEASE_TERM_MS_MIN to LEASE_TERM_MS_MAX */
+	int64_t margin_ms;        /* the time that the work needs to stop; at most half of the term */
+	bool prefer;              /* this node comes first, and a holder without `prefer` hands over to it */
+	uint64_t token;           /* under which the client held the lease before this daemon started; 0 = it did not */
+	struct lease_promise own; /* the local voter's receipt from that time */
 };
 
-/* Waits for the name until leases_leave(). 0, P2P_ERR_INVALID (name or numbers), P2P_ERR_EXISTS
- * (wanted already), P2P_ERR_FULL. */
-int leases_take(struct leases *l, const char *name, const struct leases_want *w, wall_t wall,
-	mono_t now);
+/* Competes for the lease until leases_leave(). Returns 0, P2P_ERR_INVALID (name or numbers), P2P_ERR_EXISTS (already
+ * wanted on this node) or P2P_ERR_FULL. */
+int leases_take(struct leases *l, const char *name, const struct leases_want *w, wall_t wall, mono_t now);
 
-/* Gives it back, or waits no longer; nothing that needs it runs any more. `next` is to have it
- * first (NULL: who waited longest). 0 or P2P_ERR_NOT_FOUND. */
-int leases_leave(struct leases *l, const char *name, const struct peer_id *next, wall_t wall,
-	mono_t now);
+/* Gives the lease back, or stops waiting. The work must have stopped. `next` is the successor; NULL chooses the first
+ * in the queue. Returns 0 or P2P_ERR_NOT_FOUND. */
+int leases_leave(struct leases *l, const char *name, const struct peer_id *next, wall_t wall, mono_t now);
 
-/* Whoever ran under it is gone without a word: it is not renewed, and may be wanted here again when
- * nothing of it can run any more. */
+/* The client has disappeared, and its work may still run. The lease is neither renewed nor given back. It can be wanted
+ * here again after it has expired. */
 void leases_abandon(struct leases *l, const char *name, wall_t wall, mono_t now);
 
-/* An operator wants this node to give it to `next` (none: to who waits): LEASES_WANTED follows.
- * P2P_ERR_NOT_FOUND when it is not held here. */
+/* An operator asks this node to hand the lease to `next` (none: to the first in the queue). LEASES_WANTED follows.
+ * Returns P2P_ERR_NOT_FOUND if it is not held here. */
 int leases_move(struct leases *l, const char *name, const struct peer_id *next);
 
-/* While it is drained a node gives away what it holds, and takes nothing: LEASES_WANTED follows for each
- * name that is held here, and who waits here goes on waiting. LEASE_RESTART aside, under which a node is
- * taken down. */
+/* A drained node hands over what it holds (LEASES_WANTED follows for each) and takes nothing except LEASE_RESTART. */
 void leases_drain(struct leases *l, bool on, wall_t wall, mono_t now);
-/* How many names are held here, or end, that a drained node gives away. */
+/* The number of leases that this node would still have to hand over to be drained. */
 size_t leases_held(const struct leases *l);
 
-/* ---- decisions ---------------------------------------------------------------------------- */
-
-/* Why a node that wants a name does not have it. */
-#define LEASES_WHYS(X)                                                                             \
-	X(NONE, "none", "it has only just been asked for")                                         \
-	X(HELD, "held", "another node has it")                                                     \
-	X(MAJORITY, "majority", "no majority of the members answers")                              \
-	X(FRESH, "fresh",                                                                          \
-		"after a start and a change of members nobody new gets a lease for one term")      \
-	X(LIST, "list", "the members have another list than this node")                            \
-	X(NO_VOTE, "no_vote", "this node is no member, or another machine has its key")            \
-	X(FULL, "full", "there are as many leases as fit")                                         \
-	X(BUSY, "busy", "others want it at the same moment, or disks are slow")                    \
-	X(DRAINED, "drained", "this node is drained")                                              \
-	X(LARGE, "large", "of more than 512 members a node is connected to too few for a majority")
-enum leases_why {
-#define X(id, name, text) LEASES_WHY_##id,
-	LEASES_WHYS(X)
-#undef X
-};
-const char *leases_why_name(enum leases_why why);
-const char *leases_why_text(enum leases_why why); /* for people */
+/* ---- decisions ---- */
 
 enum leases_decision_kind {
-	LEASES_ASK,    /* send `ask` to `peer`; leases_answered() with `id` */
-	LEASES_ANSWER, /* answer the question `id` with `answer` */
-	LEASES_STORE,  /* keep `kept` for good; leases_stored() with `id` */
-	LEASES_SYNC,   /* `peer` has another list of members than this node */
-	LEASES_TAKEN,  /* this node holds `name` under `token` */
-	LEASES_LOST,   /* what runs under `name` must end now; at the latest when the margin ends */
-	LEASES_REFUSED, /* this node wants `name` and does not get it, because of `why`; `peer` has it, or
-			 * nobody. Told when that changes, and once in LEASES_REFUSED_MS */
-	LEASES_GIVEN,  /* this node had `name`, and gave it back; `peer` is to have it, or nobody waits */
-	LEASES_WANTED, /* `peer` is to have `name`, which is held here: end what runs, and leave it to
-			* `peer` (none: to who waits) */
+	/* For the owner to carry out. */
+	LEASES_ASK,           /* send `ask` to `peer`; report with leases_answered() and `id` */
+	LEASES_ANSWER,        /* answer the request `id` with `answer` */
+	LEASES_STORE,         /* write `kept`; report with leases_stored() and `id` */
+	LEASES_SYNC,          /* `peer` has a different membership than this node */
+	LEASES_VOTERS_ASK,    /* send `text` to `peer`; report with leases_voters_answered() and `id` */
+	LEASES_VOTERS_ANSWER, /* answer the request `id` with `text`; refuse it if that is empty */
+	LEASES_STORE_VOTERS,  /* write `text`; report with leases_stored() and `id` */
+	/* Events. */
+	LEASES_TAKEN,   /* this node holds `name` under `token` */
+	LEASES_LOST,    /* the work must stop, within leases_view.hard_ms; repeated if that drops to 0 */
+	LEASES_REFUSED, /* this node does not get `name`, because of `why`; `peer` holds it, if anyone does */
+	LEASES_GIVEN,   /* this node gave `name` back; `peer` is the successor, if there is one */
+	LEASES_WANTED,  /* stop the work and call leases_leave() with `peer` */
 };
 
 struct leases_decision {
@@ -166,48 +155,73 @@ struct leases_decision {
 	struct leases_kept kept;
 	struct lease_ask ask;
 	struct lease_answer answer;
+	struct bytes text; /* valid until the next call of leases_next() */
 };
 
-/* The next decision; false when there is none for now. */
+/* Pulls the next decision; returns false if there is none. */
 bool leases_next(struct leases *l, struct leases_decision *ret);
 
-/* ---- questions ---------------------------------------------------------------------------- */
+/* ---- views ---- */
 
 enum leases_state {
 	LEASES_NOT_WANTED,
 	LEASES_WAITING,
 	LEASES_HELD,
-	LEASES_ENDING, /* lost; within the margin */
+	LEASES_ENDING, /* lost; the work is being stopped */
 };
 
 struct leases_view {
 	char name[LEASE_NAME_SIZE];
-	enum leases_state state;  /* of this node */
-	enum leases_why why;      /* it waits; NONE: it has only begun to */
-	uint64_t token;           /* of its holder, as far as this node knows */
-	struct peer_id holder;    /* none: nobody that this voter knows of */
-	int64_t left_ms;          /* this node: until it has to end; else until the promise is over */
-	int64_t hard_ms;          /* this node: until somebody else may hold it */
-	int64_t fresh_ms;         /* this voter votes for no new holder for so long */
-	size_t waiting;           /* nodes that this voter knows to wait */
-	/* Of a name that this node wants: voters that promised it or answered at all, … */
-	size_t yes, answers;
-	size_t members, needed; /* … of all, and how many must */
+	enum leases_state state; /* of this node */
+	enum leases_why why;     /* why this node waits; without a holder, why the first candidate does */
+	uint64_t token;          /* of the holder, or of the last one, as far as this node knows */
+	struct peer_id holder;   /* none if this node knows of no holder */
+	int64_t left_ms;         /* on the holder: until the work must begin to stop; elsewhere: until the promise ends */
+	int64_t hard_ms;         /* on the holder: until another node may hold it */
+	int64_t fresh_ms;        /* this voter admits no new holder for so long */
+	size_t waiting;          /* candidates that this voter knows of */
+	size_t yes, answers;     /* if it is wanted here: voters that have promised it, and that have answered */
+	size_t members, needed;  /* the number of voters, and their quorum */
 	struct lease_promise own; /* for leases_want.own */
 };
 
-/* Does this node hold it at this moment? */
-bool leases_holds(const struct leases *l, const char *name, wall_t wall, mono_t now);
-/* What this node knows of one name; false when nobody that it knows of holds it or waits for it:
- * `ret` is written all the same. */
+/* Does this node hold the lease at this moment? */
+bool leases_holds(const struct leases *l, const char *name, mono_t now);
+/* Fills `ret` in any case. Returns false if this node knows of no holder and no candidate. */
 bool leases_get(const struct leases *l, const char *name, mono_t now, struct leases_view *ret);
-/* Who waits for it, as far as this voter knows, i from 0; false beyond. */
-bool leases_waiter_at(
-	const struct leases *l, const char *name, size_t i, mono_t now, struct peer_id *ret);
-/* The next such name after `name` in byte order ("" for the first); false when there is none. */
+/* The candidate number `i`, from 0, that this voter knows of. Returns false beyond the last. */
+bool leases_waiter_at(const struct leases *l, const char *name, size_t i, mono_t now, struct peer_id *ret);
+/* The next lease after `name` in byte order ("" for the first) that has a holder or a candidate. */
 bool leases_after(const struct leases *l, const char *name, mono_t now, struct leases_view *ret);
 
-/* Does this cluster use leases, as far as this voter can tell? Also true while it has forgotten who has what. */
+/* Does the cluster use leases? Also true while a restarted voter cannot tell. */
 bool leases_are_used(const struct leases *l, mono_t now);
+
+/* The state of the voter set, as this node sees it. */
+#define LEASES_PHASES(X)                                                                                               \
+	X(AGREED, "agreed", "the voters are the members")                                                              \
+	X(CHANGING, "changing", "the voters are following a membership change")                                        \
+	X(LEGACY, "legacy", "the members vote by the rules of the previous release")                                   \
+	X(RECOVERING, "recovering", "this node has no voter state and has not reached enough other voters yet")        \
+	X(BLOCKED, "blocked", "a quorum of the previous voters does not answer, so the membership change cannot take effect")
+enum leases_phase {
+#define X(id, name, text) LEASES_PHASE_##id,
+	LEASES_PHASES(X)
+#undef X
+};
+const char *leases_phase_name(enum leases_phase phase);
+const char *leases_phase_text(enum leases_phase phase); /* for people */
+
+struct leases_status {
+	enum leases_phase phase;
+	uint64_t epoch;
+	const struct voter_set *voters; /* borrowed until the next call; empty without an agreed set */
+	struct peer_id old_node;        /* LEGACY: a member known to run the previous release; may be none */
+	bool disk_failed;               /* this voter's last write failed */
+};
+void leases_status(const struct leases *l, struct leases_status *ret);
+
+/* Is this peer a present or previous voter? It must be able to reach this node even if it is no longer a member. */
+bool leases_is_voter(const struct leases *l, const struct peer_id *peer);
 
 #endif

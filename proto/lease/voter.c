@@ -1,168 +1,54 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease_vote.c: this node as a voter: what it promises, to whom, until when. */
-#include "proto/lease/internal.h"
-
+/* voter.c: decides how this node votes on a request. */
 #include <sodium.h>
 
-#define MAC_BYTES 20
+#include "proto/lease/internal.h"
 
-/* ---- names ---- */
+#define RECEIPT_TIMES_BYTES 16
+#define RECEIPT_MAC_BYTES   (LEASE_PROMISE_BYTES - RECEIPT_TIMES_BYTES)
 
-/* The place of `name`, or where it would be. */
-static size_t place_of(const struct leases *l, const char *name, bool *ret_there)
+/* ---- waiting periods ---- */
+
+void voter_start_wait(struct leases *l, mono_t from)
 {
-	size_t low = 0, high = l->name_count;
+	struct voter *v = &l->voter;
 
-	*ret_there = false;
-	while (low < high) {
-		size_t mid = (low + high) / 2;
-		int c = strcmp(l->names[mid]->name, name);
+	v->wait_from = mono_max(v->wait_from, from);
+	v->wait_until = mono_max(v->wait_until, mono_add_ms(from, table_longest_ms(l)));
+	/* A restart during the wait must find the long terms on disk. */
+	for (size_t i = 0; i < v->name_count; i++) {
+		struct lease_name *n = v->names[i];
 
-		if (c == 0) {
-			*ret_there = true;
-			return mid;
-		}
-		if (c < 0)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return low;
-}
-
-struct lease_name *vote_find(const struct leases *l, const char *name)
-{
-	bool there;
-	size_t i = place_of(l, name, &there);
-
-	return there ? l->names[i] : NULL;
-}
-
-bool vote_is_promised(const struct lease_name *n, mono_t now)
-{
-	return !peer_id_is_none(&n->holder) && mono_before(now, n->end);
-}
-
-static void forget_waiters(struct lease_name *n, mono_t now)
-{
-	size_t kept = 0;
-
-	for (size_t i = 0; i < n->waiter_count; i++)
-		if (mono_before(now, n->waiters[i].until))
-			n->waiters[kept++] = n->waiters[i];
-	n->waiter_count = kept;
-}
-
-/* Makes room: of the names that nobody holds or waits for, the one whose token is oldest goes. The
- * next holder's token is larger all the same, because tokens follow the clock (lease_hold.c). */
-static bool forget_one(struct leases *l, mono_t now)
-{
-	size_t oldest = l->name_count;
-	struct lease_name *n;
-
-	for (size_t i = 0; i < l->name_count; i++) {
-		n = l->names[i];
-		forget_waiters(n, now);
-		if (n->waiter_count == 0 && n->term_ms == 0 && !n->storing && !vote_is_promised(n, now) &&
-			(oldest == l->name_count || n->token < l->names[oldest]->token))
-			oldest = i;
-	}
-	if (oldest == l->name_count)
-		return false;
-	n = l->names[oldest];
-	if (n->kept_token > 0) {
-		struct leases_decision *d = lease_tell(&l->out, LEASES_STORE);
-
-		d->id = ++l->stores;
-		memcpy(d->kept.name, n->name, sizeof(n->name));
-	}
-	l->name_count--;
-	memmove(&l->names[oldest], &l->names[oldest + 1],
-		(l->name_count - oldest) * sizeof(struct lease_name *));
-	free(n);
-	return true;
-}
-
-static struct lease_name *name_get(struct leases *l, const char *name, mono_t now)
-{
-	struct lease_name *n;
-	bool there;
-	size_t i = place_of(l, name, &there);
-
-	if (there)
-		return l->names[i];
-	if (l->name_count == LEASES_NAMES_MAX) {
-		if (!forget_one(l, now))
-			return NULL;
-		i = place_of(l, name, &there);
-	}
-	n = xcalloc(1, sizeof(*n));
-	memcpy(n->name, name, strlen(name) + 1);
-	memmove(&l->names[i + 1], &l->names[i], (l->name_count - i) * sizeof(struct lease_name *));
-	l->names[i] = n;
-	l->name_count++;
-	return n;
-}
-
-void vote_load(struct leases *l, const struct leases_kept *k)
-{
-	struct lease_name *n;
-
-	if (!lease_name_is_valid(bytes_str(k->name)) || l->name_count == LEASES_NAMES_MAX)
-		return;
-	n = name_get(l, k->name, MONO_ZERO);
-	n->token = n->kept_token = k->token;
-	n->term_ms = n->kept_term_ms = k->term_ms;
-}
-
-void vote_free(struct leases *l)
-{
-	for (size_t i = 0; i < l->name_count; i++)
-		free(l->names[i]);
-	l->name_count = 0;
-}
-
-/* ---- terms ---- */
-
-int64_t vote_longest_ms(const struct leases *l)
-{
-	int64_t ms = LEASE_TERM_MS;
-
-	for (size_t i = 0; i < l->name_count; i++)
-		if (l->names[i]->term_ms > ms)
-			ms = l->names[i]->term_ms;
-	return ms;
-}
-
-int64_t vote_kept_ms(const struct leases *l)
-{
-	int64_t ms = LEASE_TERM_MS;
-
-	for (size_t i = 0; i < l->name_count; i++)
-		if (l->names[i]->kept_term_ms > ms)
-			ms = l->names[i]->kept_term_ms;
-	return ms;
-}
-
-void vote_refresh(struct leases *l, bool forgets, mono_t now)
-{
-	int64_t longest = vote_longest_ms(l);
-
-	l->fresh_from = now;
-	l->fresh_until = mono_max(l->fresh_until, mono_add_ms(now, longest));
-	for (size_t i = 0; i < l->name_count; i++) {
-		struct lease_name *n = l->names[i];
-
-		n->term_until = mono_max(n->term_until, mono_add_ms(now, n->term_ms));
-		if (!forgets)
-			continue;
-		n->holder = n->next = PEER_ID_NONE;
-		n->given = 0;
-		n->waiter_count = 0;
+		n->long_term_until = mono_max(n->long_term_until, mono_add_ms(from, n->long_term_ms));
 	}
 }
 
-/* ---- who waits ---- */
+void voter_extend_wait(struct leases *l, int64_t longest_ms)
+{
+	struct voter *v = &l->voter;
+
+	if (v->wait_until.ns)
+		v->wait_until = mono_max(v->wait_until, mono_add_ms(v->wait_from, longest_ms));
+}
+
+void voter_start_hold_off(struct leases *l, mono_t now)
+{
+	l->voter.has_hold_off = true;
+	l->voter.hold_off_from = now;
+	for (size_t i = 0; i < l->voter.name_count; i++)
+		l->voter.names[i]->is_confirmed = false;
+}
+
+mono_t voter_admits_at(const struct leases *l, const struct lease_name *n, int64_t term_ms)
+{
+	const struct voter *v = &l->voter;
+
+	if (!v->has_hold_off || (n && n->is_confirmed))
+		return v->wait_until;
+	return mono_max(v->wait_until, mono_add_ms(v->hold_off_from, term_ms));
+}
+
+/* ---- the queue of candidates ---- */
 
 static bool comes_before(const struct waiter *a, const struct waiter *b)
 {
@@ -173,27 +59,29 @@ static bool comes_before(const struct waiter *a, const struct waiter *b)
 	return peer_id_cmp(&a->peer, &b->peer) < 0;
 }
 
-static void drop_waiter(struct lease_name *n, const struct peer_id *peer)
+/* A `client` of 0 means any. */
+static void drop_waiter(struct lease_name *n, const struct peer_id *peer, uint64_t client)
 {
 	for (size_t i = 0; i < n->waiter_count; i++)
-		if (peer_id_eq(&n->waiters[i].peer, peer)) {
+		if (peer_id_eq(&n->waiters[i].peer, peer) && (!client || n->waiters[i].client == client)) {
 			n->waiters[i] = n->waiters[--n->waiter_count];
 			return;
 		}
 }
 
-/* Notes that it waits; answers how many others come first. */
-static unsigned queue(
-	struct lease_name *n, const struct peer_id *peer, const struct lease_ask *a, mono_t now)
+/* Returns the number of candidates that come first. */
+static unsigned enqueue_waiter(struct lease_name *n, const struct peer_id *peer, const struct lease_ask *a, mono_t now)
 {
-	struct waiter w = {.peer = *peer,
+	const struct waiter w = {.peer = *peer,
+		.client = a->client,
 		.since = mono_add_ms(now, -a->waited_ms),
 		.until = mono_add_ms(now, a->term_ms),
-		.prefer = a->prefer};
+		.prefer = a->prefer,
+		.why = a->why};
 	unsigned ahead = 0;
 
-	drop_waiter(n, peer);
-	forget_waiters(n, now);
+	drop_waiter(n, peer, 0);
+	table_drop_stale_waiters(n, now);
 	for (size_t i = 0; i < n->waiter_count; i++)
 		ahead += comes_before(&n->waiters[i], &w);
 	if (n->waiter_count < LEASES_WAITERS_MAX)
@@ -201,14 +89,14 @@ static unsigned queue(
 	return ahead;
 }
 
-const struct waiter *vote_first(const struct lease_name *n, const struct peer_id *but, mono_t now)
+const struct waiter *voter_first_waiter(const struct lease_name *n, const struct peer_id *except, mono_t now)
 {
 	const struct waiter *best = NULL;
 
-	for (size_t i = 0; i < n->waiter_count; i++) {
+	for (size_t i = 0; n && i < n->waiter_count; i++) {
 		const struct waiter *w = &n->waiters[i];
 
-		if ((but && peer_id_eq(&w->peer, but)) || mono_reached(w->until, now))
+		if ((except && peer_id_eq(&w->peer, except)) || mono_reached(w->until, now))
 			continue;
 		if (!best || comes_before(w, best))
 			best = w;
@@ -216,277 +104,268 @@ const struct waiter *vote_first(const struct lease_name *n, const struct peer_id
 	return best;
 }
 
-/* ---- promises that were forgotten ---- */
+/* ---- receipts: they let a voter recognise its promise after an upgrade, when the record lacks the holder ---- */
 
-static void mac(const struct leases *l, const char *name, const struct peer_id *to, uint64_t token,
-	const uint8_t times[16], uint8_t ret[MAC_BYTES])
+static void authenticate(const struct leases *l, const char *name, const struct peer_id *to, uint64_t token,
+	const uint8_t times[RECEIPT_TIMES_BYTES], uint8_t ret[RECEIPT_MAC_BYTES])
 {
 	crypto_generichash_state h;
 
-	crypto_generichash_init(&h, l->secret, sizeof(l->secret), MAC_BYTES);
+	crypto_generichash_init(&h, l->secret, sizeof(l->secret), RECEIPT_MAC_BYTES);
 	crypto_generichash_update(&h, (const uint8_t *)name, strlen(name) + 1);
 	crypto_generichash_update(&h, (const uint8_t *)to, sizeof(*to));
 	crypto_generichash_update(&h, (const uint8_t *)&token, sizeof(token));
-	crypto_generichash_update(&h, times, 16);
-	crypto_generichash_final(&h, ret, MAC_BYTES);
+	crypto_generichash_update(&h, times, RECEIPT_TIMES_BYTES);
+	crypto_generichash_final(&h, ret, RECEIPT_MAC_BYTES);
 }
 
-static struct lease_promise write_down(const struct leases *l, const struct lease_name *n)
+static struct lease_promise issue_receipt(const struct leases *l, const struct lease_name *n)
 {
-	struct lease_promise p;
+	struct lease_promise r;
 
-	memcpy(p.at, &n->end.ns, 8);
-	memcpy(p.at + 8, &l->offset_ns, 8);
-	mac(l, n->name, &n->holder, n->token, p.at, p.at + 16);
-	return p;
+	memcpy(r.at, &n->promise.end.ns, 8);
+	memcpy(r.at + 8, &l->offset_ns, 8);
+	authenticate(l, n->name, &n->promise.holder, n->promise.token, r.at, r.at + RECEIPT_TIMES_BYTES);
+	return r;
 }
 
-/* Is that the promise of `token` that this voter gave to `from`, in whatever life? */
-static bool was_promised(const struct leases *l, const struct lease_name *n,
-	const struct peer_id *from, const struct lease_ask *a)
+static bool has_valid_receipt(const struct leases *l, const struct peer_id *from, const struct lease_ask *a)
 {
-	uint8_t want[MAC_BYTES];
+	uint8_t expected[RECEIPT_MAC_BYTES];
 
-	mac(l, n->name, from, a->token, a->promise.at, want);
-	return sodium_memcmp(want, a->promise.at + 16, MAC_BYTES) == 0;
+	authenticate(l, a->name, from, a->token, a->promise.at, expected);
+	return sodium_memcmp(expected, a->promise.at + RECEIPT_TIMES_BYTES, RECEIPT_MAC_BYTES) == 0;
 }
 
-/* It shows what we promised before we were started: that still holds, if our clocks are the same. */
-static void recall(struct leases *l, struct lease_name *n, const struct peer_id *from,
-	const struct lease_ask *a, mono_t now)
+static void restore_promise(
+	struct leases *l, struct lease_name *n, const struct peer_id *from, const struct lease_ask *a, mono_t now)
 {
 	int64_t offset, apart;
 	mono_t end;
 
-	if (a->token < n->token || a->token <= n->given || !was_promised(l, n, from, a))
+	if (a->token < n->token || a->token <= n->withdrawn || a->token <= n->released || !has_valid_receipt(l, from, a))
 		return;
 	memcpy(&end.ns, a->promise.at, 8);
 	memcpy(&offset, a->promise.at + 8, 8);
-	/* Of an earlier boot, or from before a clock was set: how much of it is left is unknown. */
-	if (__builtin_sub_overflow(offset, l->offset_ns, &apart) || apart > CLOCK_STEP_NS ||
-		apart < -CLOCK_STEP_NS || !mono_before(now, end) ||
-		mono_since_ms(end, now) > LEASE_TERM_MS_MAX)
+	/* After a reboot or a clock step, the end on the receipt means nothing. */
+	if (__builtin_sub_overflow(offset, l->offset_ns, &apart) || apart > CLOCK_STEP_NS || apart < -CLOCK_STEP_NS ||
+		!mono_before(now, end) || mono_since_ms(end, now) > LEASE_TERM_MS_MAX)
 		return;
-	n->holder = *from;
+	n->promise = (struct promise){.holder = *from, .token = a->token, .end = end, .term_ms = a->term_ms};
 	n->token = a->token;
-	n->end = end;
 }
 
-/* ---- what the disk has ---- */
+/* ---- answers ---- */
 
-/* Puts a name on the disk as it is now. Returns what to wait for; 0 when it is there. */
-static uint64_t keep(struct leases *l, struct lease_name *n)
+static void send_answer(struct leases *l, uint64_t ref, const struct lease_answer *a)
 {
-	struct leases_decision *d;
+	struct leases_decision *d = queue_answer(l, LEASES_ANSWER, ref);
 
-	if (n->storing ? n->storing_token == n->token && n->storing_term_ms == n->term_ms
-		       : n->kept_token == n->token && n->kept_term_ms == n->term_ms)
-		return n->storing;
-	d = lease_tell(&l->out, LEASES_STORE);
-	d->id = n->storing = ++l->stores;
-	memcpy(d->kept.name, n->name, sizeof(n->name));
-	d->kept.token = n->storing_token = n->token;
-	d->kept.term_ms = n->storing_term_ms = n->term_ms;
-	return n->storing;
-}
-
-static void say(struct leases *l, uint64_t ref, const struct lease_answer *a)
-{
-	struct leases_decision *d =
-		lease_tell(ref & LEASE_OWN_REF ? &l->to_self : &l->out, LEASES_ANSWER);
-
-	d->id = ref;
 	d->answer = *a;
-	d->answer.longest_ms = vote_kept_ms(l);
+	d->answer.left_ms = min_ms(a->left_ms, LEASE_TERM_MS_MAX);
+	d->answer.longest_ms = table_longest_stored_ms(l);
+	d->answer.disk_failed = l->voter.disk_failed;
 }
 
-static void say_when_kept(struct leases *l, uint64_t ref, struct lease_answer *a, uint64_t store)
+static void send_answer_when_stored(struct leases *l, uint64_t ref, struct lease_answer *a, uint64_t store_id)
 {
-	if (store && l->later_count < LEASES_LATER_MAX) {
-		l->later[l->later_count++] =
-			(struct lease_later){.ref = ref, .store = store, .answer = *a};
+	struct voter *v = &l->voter;
+
+	if (store_id && v->deferred_count < LEASES_LATER_MAX) {
+		v->deferred[v->deferred_count++] = (struct deferred_answer){ref, store_id, *a};
 		return;
 	}
-	if (store)
+	if (store_id)
 		a->vote = LEASE_BUSY;
-	say(l, ref, a);
+	send_answer(l, ref, a);
 }
 
-static void name_stored(struct leases *l, uint64_t id, bool ok)
+void voter_handle_stored(struct leases *l, uint64_t id, bool ok)
 {
-	for (size_t i = 0; i < l->name_count; i++) {
-		struct lease_name *n = l->names[i];
-
-		if (n->storing != id)
-			continue;
-		n->storing = 0;
-		if (ok) {
-			n->kept_token = n->storing_token;
-			n->kept_term_ms = n->storing_term_ms;
-		}
-	}
-}
-
-void leases_stored(struct leases *l, uint64_t id, bool ok, wall_t wall, mono_t now)
-{
+	struct voter *v = &l->voter;
 	size_t kept = 0;
 
-	name_stored(l, id, ok);
-	for (size_t i = 0; i < l->later_count; i++) {
-		struct lease_later x = l->later[i];
+	v->disk_failed = !ok;
+	table_handle_stored(l, id, ok);
+	for (size_t i = 0; i < v->deferred_count; i++) {
+		struct deferred_answer x = v->deferred[i];
 
-		if (x.store != id) {
-			l->later[kept++] = x;
+		if (x.store_id != id) {
+			v->deferred[kept++] = x;
 			continue;
 		}
-		/* What was promised in vain ends by itself. */
-		if (!ok)
+		if (!ok) /* the promise stays in memory until the candidate gives it back or it expires */
 			x.answer.vote = LEASE_BUSY;
-		say(l, x.ref, &x.answer);
+		send_answer(l, x.ref, &x.answer);
 	}
-	l->later_count = kept;
-	leases_tick(l, wall, now);
+	v->deferred_count = kept;
 }
 
 /* ---- votes ---- */
 
-/* Somebody uses a term that a voter has to know of after its next start. */
-static void note_term(struct leases *l, struct lease_name *n, const struct lease_ask *a, mono_t now)
+static bool is_renewal(const struct promise *p, const struct peer_id *from, const struct lease_ask *a)
 {
-	if (a->longest_ms > LEASE_TERM_MS)
-		l->fresh_until = mono_max(l->fresh_until, mono_add_ms(l->fresh_from, a->longest_ms));
-	if (a->what != LEASE_TAKE || a->term_ms <= LEASE_TERM_MS)
-		return;
-	if (a->term_ms > n->term_ms)
-		n->term_ms = a->term_ms;
-	n->term_until = mono_max(n->term_until, mono_add_ms(now, a->term_ms));
+	return peer_id_eq(&p->holder, from) && a->token == p->token && (!p->is_imported || a->holding || a->resumed);
 }
 
-/* Says why nobody new may have it; YES when somebody may. */
-static enum lease_vote is_free(const struct leases *l, const struct lease_name *n,
-	const struct peer_id *from, mono_t now, struct lease_answer *ret)
+/* A promise belongs to one client (L-01). Version 1 does not name its clients, so there it belongs to the node. */
+static bool is_own_promise(const struct promise *p, const struct peer_id *from, const struct lease_ask *a)
 {
-	if (vote_is_promised(n, now)) {
-		if (peer_id_eq(&n->holder, from))
+	return is_renewal(p, from, a) ||
+	       (peer_id_eq(&p->holder, from) && (a->version < LEASE_WIRE_VERSION || (a->client && a->client == p->client)));
+}
+
+static enum lease_vote refuse_until(enum lease_vote vote, mono_t until, mono_t now, struct lease_answer *ret)
+{
+	ret->left_ms = mono_since_ms(until, now) + 1;
+	return vote;
+}
+
+/* Returns LEASE_YES if the sender may have a promise, and otherwise the reason. */
+static enum lease_vote check_free(const struct leases *l, const struct lease_name *n, const struct peer_id *from,
+	const struct lease_ask *a, mono_t now, struct lease_answer *ret)
+{
+	const struct promise *p = &n->promise;
+	/* A long term that no voter has stored cannot be running. */
+	mono_t admits_at = voter_admits_at(l, n, min_ms(a->term_ms, max_ms(a->longest_ms, LEASE_TERM_MS)));
+
+	if (promise_is_live(p, now)) {
+		if (is_own_promise(p, from, a))
 			return LEASE_YES;
-		ret->holder = n->holder;
-		ret->left_ms = mono_since_ms(n->end, now) + 1;
-		return LEASE_HELD;
+		/* The sender has been granted a larger token, so the promised one can never win (L-07). */
+		if (!a->holding || a->token < p->token) {
+			if (p->is_assumed || peer_id_is_none(&p->holder))
+				return refuse_until(LEASE_FRESH, mono_max(p->end, admits_at), now, ret);
+			ret->holder = p->holder;
+			return refuse_until(LEASE_HELD, p->end, now, ret);
+		}
 	}
-	if (mono_before(now, l->fresh_until)) {
-		ret->left_ms = mono_since_ms(l->fresh_until, now) + 1;
-		return LEASE_FRESH;
-	}
-	if (!peer_id_is_none(&n->next) && !peer_id_eq(&n->next, from) &&
-		mono_before(now, n->next_until)) {
+	if (a->holding)
+		admits_at = l->voter.wait_until;
+	if (mono_before(now, admits_at))
+		return refuse_until(LEASE_FRESH, admits_at, now, ret);
+	if (!a->holding && mono_before(now, n->next_until) && !peer_id_eq(&n->next, from)) {
 		ret->holder = n->next;
-		ret->left_ms = mono_since_ms(n->next_until, now) + 1;
-		return LEASE_HELD;
+		return refuse_until(LEASE_HELD, n->next_until, now, ret);
 	}
 	return LEASE_YES;
 }
 
-/* A token that was promised to one node is no other's. */
-static bool is_new_enough(const struct leases *l, const struct lease_name *n,
-	const struct peer_id *from, const struct lease_ask *a)
-{
-	if (a->token <= n->given || a->token < n->token)
-		return false;
-	return a->token > n->token || peer_id_eq(&n->holder, from) || was_promised(l, n, from, a);
-}
-
-static void take(struct leases *l, struct lease_name *n, const struct peer_id *from,
-	const struct lease_ask *a, mono_t now, struct lease_answer *ret)
-{
-	mono_t end = mono_add_ms(now, a->term_ms);
-
-	if (!vote_is_promised(n, now))
-		recall(l, n, from, a, now);
-	ret->vote = is_free(l, n, from, now, ret);
-	if (ret->vote != LEASE_YES)
-		return;
-	if (!is_new_enough(l, n, from, a)) {
-		ret->vote = LEASE_TOKEN;
-		return;
-	}
-	/* An earlier promise to the same node is never made shorter. */
-	n->end = vote_is_promised(n, now) ? mono_max(n->end, end) : end;
-	n->holder = *from;
-	n->token = a->token;
-	n->next = PEER_ID_NONE;
-	drop_waiter(n, from);
-	ret->promise = write_down(l, n);
-}
-
-static void give(
-	struct leases *l, const struct peer_id *from, const struct lease_ask *a, mono_t now)
-{
-	struct lease_name *n = vote_find(l, a->name);
-
-	if (n)
-		drop_waiter(n, from);
-	if (!n || a->token < n->token || (vote_is_promised(n, now) && !peer_id_eq(&n->holder, from)))
-		return;
-	/* A promise that is still asked for on the way here comes too late. */
-	n->given = a->token;
-	n->end = now;
-	n->next = a->next;
-	n->next_until = mono_add_ms(now, peer_id_is_none(&a->next) ? 0 : LEASE_NEXT_MS);
-}
-
-void vote_asked(struct leases *l, uint64_t ref, const struct peer_id *from,
+/* A new holder needs a larger token than any that this voter has promised (L-05). */
+static bool is_token_acceptable(const struct leases *l, const struct lease_name *n, const struct peer_id *from,
 	const struct lease_ask *a, mono_t now)
 {
-	struct lease_answer answer = {.list = l->list, .vote = LEASE_YES};
+	bool renews = is_renewal(&n->promise, from, a);
+
+	if (a->token < n->granted || a->token <= n->released)
+		return false;
+	/* A rival's failed attempt with a larger token must not lock the holder out. */
+	if (a->holding || (renews && promise_is_live(&n->promise, now)))
+		return true;
+	if (a->token <= n->withdrawn || a->token < n->token)
+		return false;
+	return a->token > max_u64(n->token, l->voter.token_floor) || renews || has_valid_receipt(l, from, a);
+}
+
+static void handle_take(struct leases *l, struct lease_name *n, const struct peer_id *from, const struct lease_ask *a,
+	mono_t now, struct lease_answer *ret)
+{
+	struct promise next = {.holder = *from,
+		.client = a->client,
+		.token = a->token,
+		.end = mono_add_ms(now, a->term_ms),
+		.term_ms = a->term_ms};
+
+	if (!promise_is_live(&n->promise, now) || (n->promise.is_assumed && peer_id_is_none(&n->promise.holder)))
+		restore_promise(l, n, from, a, now);
+	ret->vote = check_free(l, n, from, a, now, ret);
+	if (ret->vote == LEASE_YES && !is_token_acceptable(l, n, from, a, now))
+		ret->vote = LEASE_TOKEN;
+	if (ret->vote != LEASE_YES)
+		return;
+	if (promise_is_live(&n->promise, now) && is_own_promise(&n->promise, from, a)) { /* never shortened */
+		next.end = mono_max(next.end, n->promise.end);
+		next.term_ms = max_ms(next.term_ms, min_ms(n->promise.term_ms, mono_since_ms(next.end, now)));
+	}
+	n->promise = next;
+	n->token = max_u64(n->token, a->token);
+	n->next_until = MONO_ZERO;
+	if (a->holding) {
+		n->granted = a->token;
+		n->is_confirmed = true;
+	}
+	drop_waiter(n, from, 0);
+	ret->promise = issue_receipt(l, n);
+}
+
+static void handle_give(struct leases *l, const struct peer_id *from, const struct lease_ask *a, mono_t now)
+{
+	/* A holder's release is remembered even for an unknown name, because an import may still bring its promise. */
+	struct lease_name *n = a->holding ? table_get(l, a->name, now) : table_find(l, a->name);
+
+	if (!n)
+		return;
+	drop_waiter(n, from, a->client); /* the node's next client may have overtaken this request */
+	if (a->holding) {
+		n->is_confirmed |= a->token >= n->granted && a->token > n->released;
+		n->token = max_u64(n->token, a->token);
+		n->granted = max_u64(n->granted, a->token);
+		n->released = max_u64(n->released, a->token);
+	}
+	if (a->token < n->promise.token ||
+		(promise_is_live(&n->promise, now) && !a->holding && !is_own_promise(&n->promise, from, a)))
+		return;
+	/* A delayed request with this token must not revive the promise. */
+	n->withdrawn = max_u64(n->withdrawn, a->token);
+	n->promise.end = mono_min(n->promise.end, now);
+	n->next = a->next;
+	n->next_until = peer_id_is_none(&a->next) ? MONO_ZERO : mono_add_ms(now, LEASE_NEXT_MS);
+}
+
+/* A voter that loses its disk learns the long terms from the others, so every voter stores them (L-03). */
+static void note_long_term(struct leases *l, struct lease_name *n, const struct lease_ask *a, mono_t now)
+{
+	if (!voters_are_agreed(l))
+		voter_extend_wait(l, a->longest_ms);
+	if (a->what != LEASE_TAKE || a->term_ms <= LEASE_TERM_MS)
+		return;
+	n->long_term_ms = max_ms(n->long_term_ms, a->term_ms);
+	n->long_term_until = mono_max(n->long_term_until, mono_add_ms(now, a->term_ms));
+}
+
+void voter_handle_request(
+	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, mono_t now)
+{
+	struct lease_answer answer = {.list = l->list, .vote = LEASE_YES, .version = LEASE_WIRE_VERSION};
 	struct lease_name *n = NULL;
-	uint64_t store = 0;
+	uint64_t store_id = 0;
+	bool may_ask = lease_is_member(l, from) || (a->what == LEASE_GIVE && leases_is_voter(l, from));
 
-	if (!l->votes || !lease_is_member(l, from) || lease_is_twin(l, &l->self) ||
-		lease_is_twin(l, from)) {
+	if (!may_ask || lease_is_duplicate(l, &l->self) || lease_is_duplicate(l, from))
 		answer.vote = LEASE_NO_VOTE;
-	} else if (a->what == LEASE_GIVE) {
-		give(l, from, a, now);
-	} else if (snapshot_stamp_cmp(&a->list, &l->list) != 0) {
-		answer.vote = LEASE_LIST;
-		if (!peer_id_eq(from, &l->self))
-			lease_tell(&l->out, LEASES_SYNC)->peer = *from;
-	} else if (!(n = name_get(l, a->name, now))) {
+	else if (a->what == LEASE_GIVE)
+		handle_give(l, from, a, now);
+	else
+		answer.vote = voters_check_request(l, from, a, now, &answer.left_ms);
+	if (a->what != LEASE_GIVE && answer.vote == LEASE_YES && !(n = table_get(l, a->name, now)))
 		answer.vote = LEASE_FULL;
-	} else {
-		note_term(l, n, a, now);
+	if (n) {
+		note_long_term(l, n, a, now);
 		if (a->what == LEASE_TAKE) {
-			take(l, n, from, a, now, &answer);
+			handle_take(l, n, from, a, now, &answer);
 		} else {
-			answer.vote = is_free(l, n, from, now, &answer);
-			answer.ahead = queue(n, from, a, now);
+			answer.vote = check_free(l, n, from, a, now, &answer);
+			answer.ahead = enqueue_waiter(n, from, a, now);
 		}
-		answer.token = n->token;
-		/* A refusal needs no disk; that this voter knows of the term is said with the next answer. */
-		store = keep(l, n);
-		if (a->what != LEASE_TAKE || answer.vote != LEASE_YES)
-			store = 0;
+		store_id = n->token ? table_store(l, n) : 0;
+	} else if (may_ask) {
+		n = table_find(l, a->name);
 	}
-	say_when_kept(l, ref, &answer, store);
-}
-
-void vote_tick(struct leases *l, mono_t now)
-{
-	for (size_t i = 0; i < l->name_count; i++) {
-		struct lease_name *n = l->names[i];
-
-		if (n->term_ms == 0 || !mono_reached(n->term_until, now))
-			continue;
-		n->term_ms = 0;
-		keep(l, n);
+	if (n) {
+		answer.token = max_u64(n->token, l->voter.token_floor);
+		answer.granted = n->granted;
+		answer.released = n->released;
 	}
-}
-
-mono_t vote_deadline(const struct leases *l)
-{
-	mono_t at = MONO_NEVER;
-
-	for (size_t i = 0; i < l->name_count; i++)
-		if (l->names[i]->term_ms > 0)
-			at = mono_min(at, l->names[i]->term_until);
-	return at;
+	/* Only a promise has to wait for the disk. */
+	send_answer_when_stored(l, ref, &answer, a->what == LEASE_TAKE && answer.vote == LEASE_YES ? store_id : 0);
 }

@@ -5,24 +5,48 @@
 
 #include "proto/base/err.h"
 #include "proto/base/text.h"
-#include "proto/p2pos/json.h"
+#include "proto/lease/fields.h"
 
-#define NUMBER_MAX (INT64_C(1) << 53) /* of JSON, where every reader agrees */
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define AHEAD_MAX    1024
+#define VERSION_MAX  1000
 
-static const char *const deeds[] = {
+static const char *const request_names[] = {
 	[LEASE_LOOK] = "look", [LEASE_TAKE] = "take", [LEASE_GIVE] = "give", [LEASE_MOVE] = "move"};
 
-_Static_assert(sizeof(struct lease_promise) == LEASE_PROMISE_BYTES, "compared byte by byte, without gaps");
+static const char *const vote_names[] = {
+#define X(id, name) name,
+	LEASE_VOTES(X)
+#undef X
+};
+
+static const char *const why_names[] = {
+#define X(id, name, text) name,
+	LEASES_WHYS(X)
+#undef X
+};
+
+static const char *const why_texts[] = {
+#define X(id, name, text) text,
+	LEASES_WHYS(X)
+#undef X
+};
+
+_Static_assert(sizeof(struct lease_promise) == LEASE_PROMISE_BYTES, "compared byte by byte, without padding");
 
 const char *lease_vote_name(enum lease_vote v)
 {
-	static const char *const names[] = {
-#define X(id, name) name,
-		LEASE_VOTES(X)
-#undef X
-	};
+	return v < LEASE_VOTE_COUNT ? vote_names[v] : "no_vote";
+}
 
-	return v < LEASE_VOTE_COUNT ? names[v] : "no_vote";
+const char *leases_why_name(enum leases_why why)
+{
+	return why_names[why];
+}
+
+const char *leases_why_text(enum leases_why why)
+{
+	return why_texts[why];
 }
 
 bool lease_name_is_valid(struct bytes name)
@@ -32,154 +56,91 @@ bool lease_name_is_valid(struct bytes name)
 	for (size_t i = 0; i < name.len; i++) {
 		uint8_t c = name.at[i];
 
-		if (!((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-			    c == '.' || c == '_' || c == '-'))
+		if (!((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
+			    c == '_' || c == '-'))
 			return false;
 	}
 	return true;
 }
 
-/* ---- printing: every member but the first begins with a comma ---- */
-
-static int put_number(struct buf *out, const char *key, int64_t v)
+struct lease_list lease_list_of(const struct snapshot *s)
 {
-	return v > 0 ? buf_printf(out, ",\"%s\":%lld", key, (long long)v) : 0;
+	struct lease_list list = {.issued_at = s->issued_at};
+
+	memcpy(list.hash, s->hash, sizeof(list.hash));
+	return list;
 }
 
-static int put_peer(struct buf *out, const char *key, const struct peer_id *id)
+bool lease_list_eq(const struct lease_list *a, const struct lease_list *b)
 {
-	if (peer_id_is_none(id))
-		return 0;
-	return buf_printf(out, ",\"%s\":", key) || message_put_peer(out, id) ? P2P_ERR_TOO_LARGE : 0;
+	return wall_cmp(a->issued_at, b->issued_at) == 0 && memcmp(a->hash, b->hash, sizeof(a->hash)) == 0;
 }
 
-static int put_list(struct buf *out, const struct snapshot_stamp *s)
-{
-	if (s->issued_at.sec == 0)
-		return 0;
-	return buf_put_str(out, ",\"list\":{\"issued_at\":") || message_put_time(out, s->issued_at) ||
-			       buf_put_str(out, ",\"hash\":\"") ||
-			       text_hex(out, bytes_of(s->hash, sizeof(s->hash))) ||
-			       buf_put_str(out, "\"}")
-		       ? P2P_ERR_TOO_LARGE
-		       : 0;
-}
+/* ---- encoding ---- */
 
-static bool is_none(const struct lease_promise *p)
+static int put_receipt(struct buf *out, const struct lease_promise *p)
 {
 	static const struct lease_promise none;
 
-	return memcmp(p, &none, sizeof(none)) == 0;
-}
-
-static int put_promise(struct buf *out, const struct lease_promise *p)
-{
-	if (is_none(p))
+	if (memcmp(p, &none, sizeof(none)) == 0)
 		return 0;
 	return buf_put_str(out, ",\"promise\":\"") || text_base64(out, bytes_of(p->at, sizeof(p->at))) ||
-			       buf_put_str(out, "\"")
-		       ? P2P_ERR_TOO_LARGE
-		       : 0;
+	       buf_put_str(out, "\"");
+}
+
+static int put_ms(struct buf *out, const char *key, int64_t ms)
+{
+	return ms > 0 ? field_put_number(out, key, (uint64_t)ms) : 0;
 }
 
 int lease_ask_print(struct buf *out, const struct lease_ask *a)
 {
 	size_t start = out->len;
 
-	/* Both go into the text as they are. */
-	assert(a->what < sizeof(deeds) / sizeof(deeds[0]) && lease_name_is_valid(bytes_str(a->name)));
-	if (!buf_printf(out, "{\"do\":\"%s\",\"name\":\"%s\"", deeds[a->what], a->name) &&
-		!put_number(out, "token", (int64_t)a->token) && !put_number(out, "term_ms", a->term_ms) &&
-		!put_number(out, "longest_ms", a->longest_ms) &&
-		!put_number(out, "waited_ms", a->waited_ms) &&
-		(!a->prefer || !buf_put_str(out, ",\"prefer\":true")) && !put_list(out, &a->list) &&
-		!put_peer(out, "next", &a->next) && !put_promise(out, &a->promise) &&
-		!buf_put_str(out, "}\n"))
-		return 0;
-	buf_truncate(out, start);
-	return P2P_ERR_TOO_LARGE;
+	/* Both go into the text without escaping. */
+	assert(a->what < COUNT(request_names) && lease_name_is_valid(bytes_str(a->name)));
+	if (buf_printf(out, "{\"do\":\"%s\",\"name\":\"%s\"", request_names[a->what], a->name) ||
+		field_put_number(out, "token", a->token) || put_ms(out, "term_ms", a->term_ms) ||
+		put_ms(out, "longest_ms", a->longest_ms) || put_ms(out, "waited_ms", a->waited_ms) ||
+		field_put_flag(out, "prefer", a->prefer) || field_put_list(out, &a->list) ||
+		field_put_peer(out, "next", &a->next) || put_receipt(out, &a->promise) ||
+		field_put_number(out, "v", a->version) || field_put_number(out, "epoch", a->epoch) ||
+		field_put_number(out, "client", a->client) || field_put_flag(out, "holding", a->holding) ||
+		field_put_flag(out, "resumed", a->resumed) || field_put_flag(out, "pinned", a->pinned) ||
+		(a->why != LEASES_WHY_NONE && buf_printf(out, ",\"why\":\"%s\"", why_names[a->why])) ||
+		field_put_peer(out, "to", &a->to) || field_put_peer(out, "origin", &a->origin) ||
+		buf_put_str(out, "}\n")) {
+		buf_truncate(out, start);
+		return P2P_ERR_TOO_LARGE;
+	}
+	return 0;
 }
 
 int lease_answer_print(struct buf *out, const struct lease_answer *a)
 {
 	size_t start = out->len;
 
-	if (!buf_printf(out, "{\"vote\":\"%s\"", lease_vote_name(a->vote)) &&
-		!put_number(out, "token", (int64_t)a->token) && !put_peer(out, "holder", &a->holder) &&
-		!put_number(out, "left_ms", a->left_ms) && !put_number(out, "ahead", a->ahead) &&
-		!put_number(out, "longest_ms", a->longest_ms) && !put_list(out, &a->list) &&
-		!put_promise(out, &a->promise) && !buf_put_str(out, "}\n"))
-		return 0;
-	buf_truncate(out, start);
-	return P2P_ERR_TOO_LARGE;
-}
-
-/* ---- reading ---- */
-
-/* A whole number from 0 to `max`; 0 when it is not there. */
-static int number(const json_t *o, const char *key, int64_t max, int64_t *ret)
-{
-	const json_t *v = json_object_get(o, key);
-
-	*ret = 0;
-	if (!v || json_is_null(v))
-		return 0;
-	if (!json_is_integer(v) || json_integer_value(v) < 0 || json_integer_value(v) > max)
-		return P2P_ERR_INVALID;
-	*ret = json_integer_value(v);
+	if (buf_printf(out, "{\"vote\":\"%s\"", lease_vote_name(a->vote)) || field_put_number(out, "token", a->token) ||
+		field_put_peer(out, "holder", &a->holder) || put_ms(out, "left_ms", a->left_ms) ||
+		field_put_number(out, "ahead", a->ahead) || put_ms(out, "longest_ms", a->longest_ms) ||
+		field_put_list(out, &a->list) || put_receipt(out, &a->promise) ||
+		field_put_number(out, "v", a->version) || field_put_number(out, "granted", a->granted) ||
+		field_put_number(out, "released", a->released) || field_put_flag(out, "disk_failed", a->disk_failed) ||
+		buf_put_str(out, "}\n")) {
+		buf_truncate(out, start);
+		return P2P_ERR_TOO_LARGE;
+	}
 	return 0;
 }
 
-static int word(const json_t *o, const char *key, const char *(*name)(unsigned), unsigned count,
-	unsigned *ret)
-{
-	struct bytes text;
+/* ---- decoding ---- */
 
-	if (message_text(o, key, JSON_TEXT_MAX, &text))
-		return P2P_ERR_INVALID;
-	for (*ret = 0; *ret < count; ++*ret)
-		if (bytes_eq(text, bytes_str(name(*ret))))
-			return 0;
-	return P2P_ERR_INVALID;
-}
-
-static const char *deed_name(unsigned i)
-{
-	return deeds[i];
-}
-
-static const char *vote_name(unsigned i)
-{
-	return lease_vote_name((enum lease_vote)i);
-}
-
-static int list_stamp(const json_t *o, struct snapshot_stamp *ret)
-{
-	const json_t *list = json_object_get(o, "list");
-	struct buf hash = BUF_WITH_MAX(SNAPSHOT_HASH_BYTES);
-	struct bytes text;
-	int err;
-
-	*ret = (struct snapshot_stamp){0};
-	if (!list || json_is_null(list))
-		return 0;
-	if (!json_is_object(list) || message_time(list, "issued_at", &ret->issued_at) ||
-		wall_is_zero(ret->issued_at) || message_text(list, "hash", JSON_TEXT_MAX, &text))
-		return P2P_ERR_INVALID;
-	err = text_unhex(&hash, text) || hash.len != SNAPSHOT_HASH_BYTES ? P2P_ERR_INVALID : 0;
-	if (!err)
-		memcpy(ret->hash, hash.data, SNAPSHOT_HASH_BYTES);
-	buf_deinit(&hash);
-	return err;
-}
-
-static int promise(const json_t *o, struct lease_promise *ret)
+static int get_receipt(const json_t *o, struct lease_promise *ret)
 {
 	struct buf raw = BUF_WITH_MAX(LEASE_PROMISE_BYTES);
 	struct bytes text;
 	int err;
 
-	*ret = (struct lease_promise){0};
 	if (message_text(o, "promise", JSON_TEXT_MAX, &text))
 		return P2P_ERR_INVALID;
 	if (text.len == 0)
@@ -191,24 +152,35 @@ static int promise(const json_t *o, struct lease_promise *ret)
 	return err;
 }
 
+static int get_count(const json_t *o, const char *key, int64_t max, unsigned *ret)
+{
+	int64_t value;
+	int err = field_get_ms(o, key, max, &value);
+
+	*ret = (unsigned)value;
+	return err;
+}
+
 static int read_ask(const json_t *o, struct lease_ask *a)
 {
-	struct bytes name;
-	unsigned what;
-	int64_t token;
+	unsigned what, why = LEASES_WHY_NONE;
 
-	if (word(o, "do", deed_name, sizeof(deeds) / sizeof(deeds[0]), &what) || message_text(o, "name", JSON_TEXT_MAX, &name) ||
-		!lease_name_is_valid(name) || number(o, "token", NUMBER_MAX, &token) ||
-		number(o, "term_ms", LEASE_TERM_MS_MAX, &a->term_ms) ||
-		number(o, "longest_ms", LEASE_TERM_MS_MAX, &a->longest_ms) ||
-		number(o, "waited_ms", NUMBER_MAX, &a->waited_ms) ||
-		message_bool(o, "prefer", false, &a->prefer) || list_stamp(o, &a->list) ||
-		message_peer(o, "next", &a->next) || promise(o, &a->promise))
+	if (field_get_word(o, "do", request_names, COUNT(request_names), &what) || field_get_name(o, a->name) ||
+		field_get_number(o, "token", &a->token) || field_get_ms(o, "term_ms", LEASE_TERM_MS_MAX, &a->term_ms) ||
+		field_get_ms(o, "longest_ms", LEASE_TERM_MS_MAX, &a->longest_ms) ||
+		field_get_ms(o, "waited_ms", LEASE_NUMBER_MAX, &a->waited_ms) ||
+		message_bool(o, "prefer", false, &a->prefer) || field_get_list(o, &a->list) ||
+		message_peer(o, "next", &a->next) || get_receipt(o, &a->promise) ||
+		get_count(o, "v", VERSION_MAX, &a->version) || field_get_number(o, "epoch", &a->epoch) ||
+		field_get_number(o, "client", &a->client) || message_bool(o, "holding", false, &a->holding) ||
+		message_bool(o, "resumed", false, &a->resumed) ||
+		message_bool(o, "pinned", false, &a->pinned) || message_peer(o, "to", &a->to) ||
+		message_peer(o, "origin", &a->origin))
 		return P2P_ERR_INVALID;
+	/* The reason is only displayed, and a later version may have more of them. */
+	(void)field_get_word(o, "why", why_names, COUNT(why_names), &why);
 	a->what = (enum lease_do)what;
-	a->token = (uint64_t)token;
-	(void)text_copy(a->name, sizeof(a->name), name);
-	/* A token of nothing and a term out of range promise nothing. */
+	a->why = (enum leases_why)why;
 	if (a->what != LEASE_LOOK && a->token == 0)
 		return P2P_ERR_INVALID;
 	return (a->what == LEASE_LOOK || a->what == LEASE_TAKE) && a->term_ms < LEASE_TERM_MS_MIN ? P2P_ERR_INVALID : 0;
@@ -231,19 +203,17 @@ int lease_ask_parse(struct bytes json, struct lease_ask *ret)
 
 static int read_answer(const json_t *o, struct lease_answer *a)
 {
-	int64_t token, ahead;
 	unsigned vote;
 
-	if (word(o, "vote", vote_name, LEASE_VOTE_COUNT, &vote) ||
-		number(o, "token", NUMBER_MAX, &token) || message_peer(o, "holder", &a->holder) ||
-		number(o, "left_ms", LEASE_TERM_MS_MAX, &a->left_ms) ||
-		number(o, "ahead", 1024, &ahead) ||
-		number(o, "longest_ms", LEASE_TERM_MS_MAX, &a->longest_ms) ||
-		list_stamp(o, &a->list) || promise(o, &a->promise))
+	if (field_get_word(o, "vote", vote_names, COUNT(vote_names), &vote) || field_get_number(o, "token", &a->token) ||
+		message_peer(o, "holder", &a->holder) || field_get_ms(o, "left_ms", LEASE_TERM_MS_MAX, &a->left_ms) ||
+		get_count(o, "ahead", AHEAD_MAX, &a->ahead) ||
+		field_get_ms(o, "longest_ms", LEASE_TERM_MS_MAX, &a->longest_ms) || field_get_list(o, &a->list) ||
+		get_receipt(o, &a->promise) || get_count(o, "v", VERSION_MAX, &a->version) ||
+		field_get_number(o, "granted", &a->granted) || field_get_number(o, "released", &a->released) ||
+		message_bool(o, "disk_failed", false, &a->disk_failed))
 		return P2P_ERR_INVALID;
 	a->vote = (enum lease_vote)vote;
-	a->token = (uint64_t)token;
-	a->ahead = (unsigned)ahead;
 	return 0;
 }
 

@@ -1,17 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease.h: what members say to each other about leases, on /p2pos/lease/1.0.0.
+/* wire.h: the requests that a candidate or holder sends to a voter, and the voter's answers.
  *
- * One question, one answer, each a JSON object and a newline:
- *   {"do":"look"|"take"|"give"|"move","name","token","term_ms","longest_ms","waited_ms","prefer",
- *    "list":{"issued_at","hash"},"next","promise"}
- *   {"vote":WORD,"token","holder","left_ms","ahead","longest_ms","list":{…},"promise"}
- * Fields that say nothing are left out. What they mean to a voter and to who asks is in
- * proto/lease/leases.h.
- *
- * A promise is a voter's note to itself: only the voter that made it can read it, so that it needs
- * no memory of its own to know it again after a restart. */
-#ifndef P2POS_P2POS_LEASE_H
-#define P2POS_P2POS_LEASE_H
+ * Each is one JSON object and a newline. Fields with a zero value are left out, and unknown fields are ignored, so
+ * nodes of wire version 1 read these messages too. lease-protocol.md describes every field. */
+#ifndef P2POS_LEASE_WIRE_H
+#define P2POS_LEASE_WIRE_H
 
 #include "proto/base/jsonscan.h"
 #include "proto/p2pos/snapshot.h"
@@ -20,21 +13,53 @@
 #define LEASE_NAME_SIZE     65 /* 1 to 64 of A-Za-z0-9._- and a NUL */
 #define LEASE_TERM_MS_MIN   5000
 #define LEASE_TERM_MS_MAX   300000
-#define LEASE_TERM_MS       10000 /* when nothing else is asked for */
+#define LEASE_TERM_MS       10000 /* the default */
 #define LEASE_PROMISE_BYTES 36
-#define LEASE_RESTART       "restart" /* whoever takes its node down holds it: one goes at a time */
+#define LEASE_NUMBER_MAX    (INT64_C(1) << 53) /* the largest integer that every JSON reader keeps exactly */
+#define LEASE_WIRE_VERSION  2                  /* version 1 sends no version field, which reads as 0 */
+#define LEASE_RESTART       "restart" /* held by a node that goes down, so that only one does at a time */
 
-/* All zero: none. */
+/* A receipt for a promise. Only the voter that issued it can verify it. All zero means none. */
 struct lease_promise {
 	uint8_t at[LEASE_PROMISE_BYTES];
 };
 
 enum lease_do {
-	LEASE_LOOK, /* is it free? I wait for it */
-	LEASE_TAKE, /* promise it to me; the same token again renews */
-	LEASE_GIVE, /* I have it no more, and do not wait for it */
-	LEASE_MOVE, /* you have it: end what runs under it, and give it to `next` */
+	LEASE_LOOK, /* asks whether the lease is free, and joins the queue for it */
+	LEASE_TAKE, /* asks for a promise; the same token again renews it */
+	LEASE_GIVE, /* gives the promise back and leaves the queue */
+	LEASE_MOVE, /* asks the holder to stop its work and hand over to `next` */
 };
+
+/* Why a candidate does not hold the lease. */
+#define LEASES_WHYS(X)                                                                                                 \
+	X(NONE, "none", "it has only just been requested")                                                             \
+	X(HELD, "held", "another node holds it")                                                                       \
+	X(MAJORITY, "majority", "no quorum: a majority of the voters does not answer")                                 \
+	X(FRESH, "fresh", "the voters wait one term after a restart, a clock step or a forced change")                 \
+	X(LIST, "list", "the voters have a different membership than this node")                                       \
+	X(NO_VOTE, "no_vote", "this node is not a member, or another machine uses its key")                            \
+	X(FULL, "full", "the cluster already has its maximum of 256 leases")                                           \
+	X(BUSY, "busy", "other nodes request it at the same moment, or the voters' disks are slow")                    \
+	X(DRAINED, "drained", "this node is drained")                                                                  \
+	X(LARGE, "large", "leases are not available in a cluster of more than 512 members")                            \
+	X(DISK, "disk", "too many voters cannot write to their disks")                                                 \
+	X(RECOVERING, "recovering", "voters that lost their database have not reached enough other voters yet")
+enum leases_why {
+#define X(id, name, text) LEASES_WHY_##id,
+	LEASES_WHYS(X)
+#undef X
+};
+const char *leases_why_name(enum leases_why why);
+const char *leases_why_text(enum leases_why why); /* for people */
+
+/* Identifies a membership. This is not a snapshot_stamp, because the reset number is not sent. */
+struct lease_list {
+	wall_t issued_at;
+	uint8_t hash[SNAPSHOT_HASH_BYTES];
+};
+struct lease_list lease_list_of(const struct snapshot *s);
+bool lease_list_eq(const struct lease_list *a, const struct lease_list *b);
 
 struct lease_ask {
 	enum lease_do what;
@@ -44,20 +69,35 @@ struct lease_ask {
 	int64_t longest_ms; /* the longest term that the sender knows of */
 	int64_t waited_ms;
 	bool prefer;
-	struct snapshot_stamp list; /* in force at the sender */
-	struct peer_id next;        /* of a give or move: who is to have it first; may be none */
-	struct lease_promise promise; /* the receiver's own last one to the sender */
+	struct lease_list list;       /* the sender's membership */
+	struct peer_id next;          /* of a give or move: the successor; may be none */
+	struct lease_promise promise; /* the receiver's last receipt to the sender */
+
+	/* Since version 2. */
+	unsigned version;
+	uint64_t epoch;        /* of the sender's voter set; 0 if there is no agreed one */
+	uint64_t client;       /* random; distinguishes two clients on one node */
+	bool holding;          /* the sender has been granted the lease under this token */
+	bool resumed;          /* it was granted before the sender restarted, and its work still runs */
+	bool pinned;           /* of a give: an operator chose `next` */
+	enum leases_why why;   /* of a look: why the sender is still waiting */
+	struct peer_id to;     /* the receiver is to forward the request to this voter */
+	struct peer_id origin; /* the sender forwards the request for this node */
 };
 
-#define LEASE_VOTES(X)                                                                             \
-	X(YES, "yes")         /* it is free, promised, or given back */                            \
-	X(HELD, "held")       /* promised to `holder` for `left_ms` more */                        \
-	X(FRESH, "fresh")     /* this voter votes for no new holder for `left_ms` more */          \
-	X(TOKEN, "token")     /* a larger one was seen */                                          \
-	X(LIST, "list")       /* another list is in force here */                                  \
-	X(NO_VOTE, "no_vote") /* it is no voter, or the sender none that may ask */                \
-	X(FULL, "full")       /* too many names */                                                 \
-	X(BUSY, "busy")       /* ask again at once: its disk is slow, or failed */
+#define LEASE_VOTES(X)                                                                                                 \
+	X(YES, "yes")         /* it is free, promised, or given back */                                                \
+	X(HELD, "held")       /* promised to `holder` for `left_ms` more */                                            \
+	X(FRESH, "fresh")     /* this voter admits no new holder for `left_ms` more */                                 \
+	X(TOKEN, "token")     /* the voter has seen a larger token */                                                  \
+	X(LIST, "list")       /* the voter has a different membership */                                               \
+	X(NO_VOTE, "no_vote") /* the receiver is not a voter, or the sender is not a member */                         \
+	X(FULL, "full")       /* too many names */                                                                     \
+	X(BUSY, "busy")       /* try again: the disk is slow or failed, or the voter is importing */                   \
+	/* Sent only to nodes of version 2. */                                                                         \
+	X(EPOCH, "epoch")             /* the voter has a different voter set */                                        \
+	X(RECOVERING, "recovering")   /* the voter lost its state */                                                   \
+	X(UNREACHABLE, "unreachable") /* a forwarded request got no answer */
 
 enum lease_vote {
 #define X(id, name) LEASE_##id,
@@ -69,13 +109,19 @@ const char *lease_vote_name(enum lease_vote v);
 
 struct lease_answer {
 	enum lease_vote vote;
-	uint64_t token;        /* the largest that the voter knows of for this name */
+	uint64_t token;        /* the largest that the voter has promised for this name */
 	struct peer_id holder; /* of a HELD */
 	int64_t left_ms;
-	unsigned ahead;        /* of a look: how many others wait that come first */
+	unsigned ahead; /* of a look: how many other candidates come first */
 	int64_t longest_ms;
-	struct snapshot_stamp list;
+	struct lease_list list;
 	struct lease_promise promise; /* of a YES to a take */
+
+	/* Since version 2. */
+	unsigned version;
+	uint64_t granted;  /* the largest token known to have been granted */
+	uint64_t released; /* the largest token that its holder gave back */
+	bool disk_failed;  /* the voter's last write failed */
 };
 
 bool lease_name_is_valid(struct bytes name);
@@ -84,7 +130,7 @@ bool lease_name_is_valid(struct bytes name);
 int lease_ask_print(struct buf *out, const struct lease_ask *a);
 int lease_answer_print(struct buf *out, const struct lease_answer *a);
 
-/* Grammar and ranges. P2P_ERR_JSON, P2P_ERR_TRUNCATED, P2P_ERR_TOO_LARGE, P2P_ERR_INVALID. */
+/* Each checks grammar and ranges. P2P_ERR_JSON, P2P_ERR_TRUNCATED, P2P_ERR_TOO_LARGE, P2P_ERR_INVALID. */
 int lease_ask_parse(struct bytes json, struct lease_ask *ret);
 int lease_answer_parse(struct bytes json, struct lease_answer *ret);
 

@@ -193,22 +193,27 @@ class TwoAdmins(Formed):
 
 
 class Leases(Formed):
-    """While leases are used no two majorities may pass each other by."""
+    """Without an agreed voter set, a change that could give a lease two holders is refused."""
 
-    SIZE = 3
+    SIZE = 4
 
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
-        for n in cls.cluster:  # frozen for a moment nobody is given up
-            n.configure(net={"dead_after": "60s"})
+        # As after an upgrade from the previous release, with one member that has been offline since.
+        Desk(cls.node).type(f"p2posctl member add {strangers(4)[3]} --admin-key @admin.key --yes")
+        wait_until("all have the snapshot", lambda: all(held(n) == held(cls.node) for n in cls.cluster))
+        for n in cls.cluster:
+            n.configure(net={"dead_after": "60s"})  # a short freeze is not a failure
             n.stop()
+        for n in cls.cluster:
+            with contextlib.closing(sqlite3.connect(n.dir / "p2pos.db")) as db, db:
+                db.execute("DELETE FROM meta WHERE key='lease_voters'")
             n.start()
-        cls.cluster.wait_full()
-        cls.cluster.wait_mesh()
+        wait_until("all are online", lambda: all(list(n.members().values()).count("online") == cls.SIZE - 1 for n in cls.cluster))
 
     @runs("change fewer members at a time; to proceed anyway: --force",
-          "wait until most members have it, then run this again; to do it all the same: --force")
+          "wait until most members have it, then run this again; to proceed anyway: --force")
     def test_a_change_that_could_make_two_holders_is_refused(self) -> None:
         n, desk = self.node, Desk(self.node)
         x, y, z = strangers(3)
@@ -232,7 +237,7 @@ class Leases(Formed):
                                       "--admin-key", self.cluster.admin_key])
             wait_until("it is in force here", lambda: held(n) != before)
             again = f"p2posctl member add {z} --admin-key @admin.key --yes"
-            printed = said("wait until most members have it, then run this again; to do it all the same: --force",
+            printed = said("wait until most members have it, then run this again; to proceed anyway: --force",
                            desk.type(again, check=False))
             for other in self.cluster.nodes[1:]:
                 other.thaw()

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Questions and answers about leases: whatever is read prints as something that reads the same. */
-#include "proto/lease/wire.h"
+/* The lease messages: whatever parses must encode to something that parses to the same values. */
+#include "proto/lease/voters_wire.h"
 
 #include <stdlib.h>
 
@@ -16,6 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct lease_ask ask, ask_again;
 	struct lease_answer answer, answer_again;
+	struct voters_message *m = NULL, *m_again = NULL;
 	struct buf text = BUF_INIT;
 
 	if (lease_ask_parse(bytes_of(data, size), &ask) == 0) {
@@ -29,6 +30,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		must(lease_answer_print(&text, &answer) == 0);
 		must(lease_answer_parse(buf_bytes(&text), &answer_again) == 0);
 		must(answer_again.vote == answer.vote && answer_again.left_ms == answer.left_ms);
+	}
+	buf_reset(&text);
+	if (voters_message_parse(bytes_of(data, size), &m) == 0) {
+		must(voters_message_print(&text, m) == 0);
+		must(voters_message_parse(buf_bytes(&text), &m_again) == 0);
+		must(m_again->kind == m->kind && m_again->config.voters.count == m->config.voters.count &&
+			m_again->export_count == m->export_count && m_again->ballot == m->ballot);
+		voters_message_free(m);
+		voters_message_free(m_again);
 	}
 	buf_deinit(&text);
 	return 0;

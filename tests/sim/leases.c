@@ -1,126 +1,275 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* leases.c: never two holders of one name, whatever happens to machines, clocks, disks and links;
- * and a broken rule is noticed. LEASE_YEARS=100 lets that many years pass, from the town SEED on, and
- * LEASE_JOBS=2 shares them out to two processes. */
-#include "tests/lib/lease_town.h"
+/* leases.c: random faults and admin operations against the lease protocol. No two holders may overlap, fencing tokens
+ * must grow, and when the faults are over every member must get a lease again.
+ *
+ * LEASE_SEEDS=10000 runs more clusters; SEED=N repeats one, and LEASE_TRACE=1 prints its messages. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "tests/lib/lease_sim.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 
-#include <stdio.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#define SEEDS  60
+#define FAULTS 120 /* in each cluster */
 
-#define TOWNS        20
-#define TOWNS_A_LINE 1000 /* a long run says so often how far it is */
+struct run {
+	struct lease_sim *s;
+	struct leases_want wants[SIM_NAMES];
+	int64_t reset;
+	int wiped; /* the node that lost its disk and has not recovered yet; -1 = none */
+};
 
-/* Every `step`th town from `seed` on; returns whether none had two holders. */
-static bool live(uint64_t seed, uint64_t end, uint64_t step)
+static bool is_up(const struct lease_sim *s, unsigned node)
 {
-	struct lease_town_tally all = {0};
-
-	for (uint64_t lived = 1; seed < end; seed += step, lived++) {
-		struct lease_town_opts o = {.seed = seed, .days = 1, .stop_at_fault = true};
-		struct lease_town_tally t;
-
-		lease_town_live(&o, &t);
-		if (t.doubles) {
-			printf("%s\nTo see it again: " SEEDS_AGAIN "\n", t.first, SEEDS_AGAIN_OF(seed));
-			return false;
-		}
-		all.events += t.events;
-		all.faults += t.faults;
-		all.taken += t.taken;
-		all.lost += t.lost;
-		if (lived % TOWNS_A_LINE == 0) {
-			printf("%llu towns, SEED=%llu was the last\n", (unsigned long long)lived, (unsigned long long)seed);
-			fflush(stdout);
-		}
-	}
-	printf("%llu events, %llu faults, %llu times taken, %llu times lost\n",
-		(unsigned long long)all.events, (unsigned long long)all.faults,
-		(unsigned long long)all.taken, (unsigned long long)all.lost);
-	return all.taken > all.lost;
+	return s->nodes[node].leases && !s->nodes[node].is_frozen;
 }
 
-static void one_holder_at_a_time(void **state)
+/* Admins act on both sides of a partition and change any number of members at once. They never force, so the node that
+ * publishes is a member before and after. */
+static void change_members(struct run *r, unsigned node)
 {
-	const char *years = getenv("LEASE_YEARS"), *jobs = getenv("LEASE_JOBS");
-	uint64_t first = seeds_first(), step = jobs ? strtoull(jobs, NULL, 10) : 1;
-	uint64_t towns = years ? (uint64_t)(strtod(years, NULL) * 365.25) + 1 : getenv("SEED") ? 1 : TOWNS;
-	bool good;
+	struct lease_sim *s = r->s;
+	unsigned mask;
 
-	(void)state;
-	if (step < 1 || step > towns)
-		step = 1;
-	fflush(stdout);
-	for (uint64_t i = 1; i < step; i++) {
-		pid_t pid = fork();
+	if (!is_up(s, node) || s->nodes[node].list < 0 || s->list_count == SIM_LISTS - 1)
+		return;
+	mask = s->masks[s->nodes[node].list];
+	if (!(mask >> node & 1) || sim_phase(s, node) == LEASES_PHASE_RECOVERING)
+		return;
+	for (uint64_t changes = sim_random(s, 4); changes > 0; changes--)
+		mask ^= 1u << sim_random(s, SIM_NODES);
+	r->reset += sim_random(s, 4) == 0; /* a revocation */
+	sim_publish(s, node, mask | 1u << node, r->reset, false);
+}
 
-		assert_true(pid >= 0);
-		if (pid > 0)
+/* One disk at a time is lost, and never that of the only voter. */
+static void wipe_disk(struct run *r, unsigned node)
+{
+	struct lease_sim *s = r->s;
+	struct leases_status status;
+
+	if (r->wiped >= 0 || !is_up(s, node))
+		return;
+	for (unsigned i = 0; i < SIM_NODES; i++) {
+		if (!is_up(s, i))
 			continue;
-		good = live(first + i, first + towns, step);
-		fflush(stdout);
-		_exit(!good);
+		leases_status(s->nodes[i].leases, &status);
+		if (status.voters->count == 1)
+			return;
 	}
-	good = live(first, first + towns, step);
-	for (uint64_t i = 1; i < step; i++) {
-		int status;
+	for (int i = 0; i < s->list_count; i++)
+		if (s->masks[i] == 1u << node)
+			return;
+	sim_power_off(s, node);
+	sim_wipe(s, node);
+	r->wiped = (int)node;
+}
 
-		assert_true(wait(&status) > 0);
-		good = good && status == 0;
+static void toggle_client(struct run *r, unsigned node)
+{
+	unsigned name = (unsigned)sim_random(r->s, SIM_NAMES);
+	struct leases_want want = r->wants[name];
+
+	want.prefer = sim_random(r->s, 8) == 0;
+	if (r->s->nodes[node].is_frozen)
+		return;
+	if (r->s->nodes[node].clients[name].state == CLIENT_IDLE)
+		sim_take(r->s, node, name, want, true);
+	else
+		sim_leave(r->s, node, name);
+}
+
+static void repair_node(struct lease_sim *s, unsigned node)
+{
+	s->nodes[node].is_frozen = s->nodes[node].disk_fails = false;
+	sim_start(s, node);
+	sim_drain(s, node, false);
+}
+
+static void inject_fault(struct run *r)
+{
+	struct lease_sim *s = r->s;
+	unsigned node = (unsigned)sim_random(s, SIM_NODES);
+	struct sim_node *n = &s->nodes[node];
+	unsigned kind = (unsigned)sim_random(s, 30);
+
+	if (s->traces)
+		printf("%.3f fault %u on %u\n", (double)s->now / 1e9, kind, node);
+	switch (kind) {
+	case 0: sim_stop(s, node); break;
+	case 1: sim_power_off(s, node); break;
+	case 2:
+		sim_stop(s, node);
+		sim_run(s, (int64_t)sim_random(s, 500));
+		sim_start(s, node);
+		break;
+	case 3: wipe_disk(r, node); break;
+	case 4: n->is_frozen = n->leases != NULL; break;
+	case 5: n->wall_offset += ((int64_t)sim_random(s, 120) - 60) * NS_PER_SEC; break;
+	case 6:
+	case 7: sim_partition(s, (unsigned)sim_random(s, 1u << SIM_NODES)); break;
+	case 8: s->cut[node][(node + 1 + sim_random(s, SIM_NODES - 1)) % SIM_NODES] = true; break;
+	case 9:
+		s->loss_percent = sim_random(s, 2) ? (unsigned)sim_random(s, 30) : 0;
+		s->delay_ms = 1 + (int64_t)sim_random(s, 80);
+		break;
+	case 10: n->disk_fails = true; break;
+	case 11:
+		if (is_up(s, node))
+			sim_drain(s, node, true);
+		break;
+	case 12:
+	case 13:
+	case 14:
+	case 15: change_members(r, node); break;
+	case 16:
+	case 17: toggle_client(r, node); break;
+	case 18:
+	case 19:
+	case 20: sim_heal(s); break;
+	default:
+		if (kind >= 25)
+			sim_heal(s);
+		for (unsigned i = 0; i < SIM_NODES; i++)
+			if (sim_random(s, 3))
+				repair_node(s, i);
+		break;
 	}
-	assert_true(good);
+	/* Faults come in bursts, so that they hit the protocol in the middle of a round. */
+	sim_run(s, (int64_t)sim_random(s, (uint64_t[]){20, 300, 5000, 25000}[sim_random(s, 4)]));
+	if (r->wiped >= 0 && buf_bytes(&s->nodes[r->wiped].disk.record).len &&
+		strstr(buf_cstr(&s->nodes[r->wiped].disk.record), "\"standing\":\"known\""))
+		r->wiped = -1;
 }
 
-static void notices(enum lease_flaw flaw)
+static bool knows_voters(const struct lease_sim *s, unsigned members)
 {
-	struct lease_town_tally t = {0};
+	for (unsigned i = 0; i < SIM_NODES; i++) {
+		struct leases_status status;
 
-	for (uint64_t seed = 1; seed <= 50 && !t.doubles; seed++) {
-		struct lease_town_opts o = {
-			.seed = seed, .flaw = flaw, .days = 1, .stop_at_fault = true};
-
-		lease_town_live(&o, &t);
-		if (t.doubles)
-			printf("town %llu, %s\n", (unsigned long long)seed, t.first);
+		leases_status(s->nodes[i].leases, &status);
+		if (members >> i & 1 && status.epoch)
+			return true;
 	}
-	assert_true(t.doubles);
+	return false;
 }
 
-static void two_promises_are_noticed(void **state)
+/* Returns what is wrong, or NULL. */
+static const char *check_calm_cluster(struct run *r)
 {
-	(void)state;
-	notices(LEASE_FLAW_TWO_PROMISES);
+	struct lease_sim *s = r->s;
+	unsigned members;
+
+	s->loss_percent = 0;
+	s->delay_ms = 2;
+	sim_heal(s);
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		repair_node(s, i);
+	for (unsigned i = 0; i < SIM_NODES * SIM_NAMES; i++)
+		sim_leave(s, i / SIM_NAMES, i % SIM_NAMES);
+	sim_run(s, 3 * (int64_t)(r->wants[0].term_ms + r->wants[1].term_ms + LEASE_TERM_MS));
+	members = s->masks[s->nodes[0].list];
+	/* If the only member that knew the voters has lost its disk, the operator has to force the membership. */
+	if (r->wiped >= 0 && members >> r->wiped & 1 && !knows_voters(s, members)) {
+		sim_publish(s, (unsigned)r->wiped, members, r->reset, true);
+		sim_run(s, 2 * (int64_t)LEASE_TERM_MS + r->wants[0].term_ms + r->wants[1].term_ms);
+	}
+	for (unsigned i = 0; i < SIM_NODES; i++) {
+		if (!(members >> i & 1))
+			continue;
+		if (sim_phase(s, i) != LEASES_PHASE_AGREED)
+			return "the voters do not follow the membership";
+		sim_take(s, i, 0, r->wants[0], false);
+		if (sim_await_holder(s, 0, 500) < 0)
+			return "a member gets no lease in a calm cluster";
+		sim_leave(s, i, 0);
+		sim_run(s, 50);
+	}
+	return NULL;
 }
 
-static void a_late_start_is_noticed(void **state)
+/* Returns whether the run was clean. */
+static bool run_cluster(uint64_t seed, enum sim_bug bug, uint64_t *grants)
 {
-	(void)state;
-	notices(LEASE_FLAW_LATE_START);
+	struct run r = {.s = sim_new(seed, (1u << (1 + seed % 5)) - 1), .wiped = -1};
+	struct lease_sim *s = r.s;
+	const char *problem;
+
+	sim_run(s, 1000);
+	s->bug = bug;
+	for (unsigned name = 0; name < SIM_NAMES; name++) {
+		int64_t term_ms = (int64_t[]){5000, 10000, 10000, 30000}[sim_random(s, 4)];
+
+		r.wants[name] = (struct leases_want){.term_ms = term_ms, .margin_ms = (int64_t)sim_random(s, 2500)};
+		for (unsigned i = 0; i < SIM_NODES; i++)
+			if (sim_random(s, 2))
+				sim_take(s, i, name, r.wants[name], true);
+	}
+	for (int i = 0; i < FAULTS && !s->violation[0]; i++)
+		inject_fault(&r);
+	problem = s->violation[0] || bug ? NULL : check_calm_cluster(&r);
+	if (s->violation[0])
+		problem = s->violation;
+	if (problem)
+		printf("%s: %s\nTo see it again: " SEEDS_AGAIN "\n", bug ? "seeded bug found" : "FAILED", problem,
+			SEEDS_AGAIN_OF(seed));
+	*grants += s->grants;
+	sim_free(s);
+	return !problem;
 }
 
-static void a_voter_that_does_not_wait_is_noticed(void **state)
+static void one_holder_at_a_time_and_never_stuck(void **state)
 {
+	const char *more = getenv("LEASE_SEEDS");
+	uint64_t count = more ? strtoull(more, NULL, 10) : getenv("SEED") ? 1 : SEEDS;
+	uint64_t first = seeds_first(), grants = 0, failed = 0;
+
 	(void)state;
-	notices(LEASE_FLAW_NO_WAIT);
+	for (uint64_t seed = first; seed < first + count; seed++)
+		failed += !run_cluster(seed, SIM_BUG_NONE, &grants);
+	printf("%llu clusters, %llu grants\n", (unsigned long long)count, (unsigned long long)grants);
+	assert_int_equal(failed, 0);
+	assert_true(grants > count);
 }
 
-static void votes_under_any_list_are_noticed(void **state)
+static void expect_to_find(enum sim_bug bug)
+{
+	uint64_t seed = 1, grants = 0;
+
+	while (seed <= 300 && run_cluster(seed, bug, &grants))
+		seed++;
+	assert_true(seed <= 300);
+}
+
+static void a_double_promise_is_found(void **state)
 {
 	(void)state;
-	notices(LEASE_FLAW_ANY_LIST);
+	expect_to_find(SIM_BUG_DOUBLE_PROMISE);
+}
+
+static void a_voter_that_forgets_its_promises_is_found(void **state)
+{
+	(void)state;
+	expect_to_find(SIM_BUG_FORGETFUL_DISK);
+}
+
+static void a_change_without_import_is_found(void **state)
+{
+	(void)state;
+	expect_to_find(SIM_BUG_NO_IMPORT);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(one_holder_at_a_time),
-		cmocka_unit_test(two_promises_are_noticed),
-		cmocka_unit_test(a_late_start_is_noticed),
-		cmocka_unit_test(a_voter_that_does_not_wait_is_noticed),
-		cmocka_unit_test(votes_under_any_list_are_noticed),
+		cmocka_unit_test(one_holder_at_a_time_and_never_stuck),
+		cmocka_unit_test(a_double_promise_is_found),
+		cmocka_unit_test(a_voter_that_forgets_its_promises_is_found),
+		cmocka_unit_test(a_change_without_import_is_found),
 	};
 
+	if (getenv("SEED") || getenv("LEASE_SEEDS"))
+		cmocka_set_test_filter("one_holder*");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

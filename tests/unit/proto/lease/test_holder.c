@@ -49,16 +49,20 @@ static void hear(void)
 
 		while (to <= VOTERS && !peer_id_eq(&ids[to], &d.peer))
 			to++;
-		if (d.kind == LEASES_ASK) {
+		if (d.kind == LEASES_ASK && !peer_id_is_none(&d.ask.to)) { /* test_voters.c covers forwarding */
+			leases_answered(node, d.id, P2P_ERR_CLOSED, NULL, wall(), now());
+		} else if (d.kind == LEASES_ASK) {
 			assert_in_range(to, 1, VOTERS);
 			ask[to] = d.ask;
 			id[to] = d.id;
 			asks++;
 		} else if (d.kind == LEASES_STORE) {
 			leases_stored(node, d.id, true, wall(), now());
+		} else if (d.kind == LEASES_VOTERS_ASK) { /* so the cluster never has an agreed voter set */
+			leases_voters_answered(node, d.id, P2P_ERR_CLOSED, BYTES_NONE, wall(), now());
 		} else if (d.kind == LEASES_SYNC) {
 			syncs++;
-		} else if (d.kind != LEASES_ANSWER) {
+		} else if (d.kind >= LEASES_TAKEN) {
 			news = d;
 		}
 	}
@@ -89,7 +93,7 @@ static void say(unsigned who, struct lease_answer a)
 
 static bool holds(void)
 {
-	return leases_holds(node, "db", wall(), now());
+	return leases_holds(node, "db", now());
 }
 
 static struct leases_view view(void)
@@ -200,8 +204,7 @@ static void the_token_is_larger_than_all_that_were_seen(void **state)
 	uint64_t large = wall_ms() + 100000;
 
 	(void)state;
-	want(TERM, true);
-	assert_true(ask[1].prefer);
+	want(TERM, false);
 	SAY(1, .vote = LEASE_YES, .token = large);
 	SAY(2, .vote = LEASE_YES, .token = 7);
 	assert_int_equal(ask[1].what, LEASE_TAKE);
@@ -256,10 +259,10 @@ static void it_looks_again_when_a_majority_may_be_free(void **state)
 		{{{.vote = LEASE_HELD, .left_ms = 9000}, {.vote = LEASE_HELD, .left_ms = 9000},
 			 {.vote = LEASE_HELD, .left_ms = 9000}, {.vote = LEASE_HELD, .left_ms = 9000}}, TERM / 3},
 		/* Nothing that a majority says: it is asked soon. */
-		{{{.vote = LEASE_LIST}, {.vote = LEASE_LIST}, {.vote = LEASE_LIST}, {.vote = LEASE_YES}}, 1000},
+		{{{.vote = LEASE_LIST}, {.vote = LEASE_LIST}, {.vote = LEASE_LIST}, {.vote = LEASE_YES}}, 400},
 		/* Those that say nothing are waited for, for two seconds in all. */
 		{{{.vote = LEASE_YES}, {.vote = LEASE_BUSY}, {.vote = LEASE_BUSY}, {.vote = LEASE_VOTE_COUNT}},
-			2000 - 10 + 1000},
+			2000 - 10 + 400},
 	};
 
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -392,14 +395,17 @@ static void it_ends_before_its_promises_do(void **state)
 	assert_false(holds());
 }
 
-static void after_a_sleep_no_promise_counts(void **state)
+static void after_a_clock_step_it_asks_whether_it_is_superseded(void **state)
 {
 	(void)state;
 	held();
 	leases_tick(node, wall_add_ns(wall(), 10000 * NS_PER_MS), now());
 	hear();
-	assert_int_equal(view().yes, 0);
+	assert_true(holds());
+	assert_true(id[1] && id[2] && ask[1].what == LEASE_TAKE && ask[1].holding);
+	SAY(1, .vote = LEASE_TOKEN, .version = LEASE_WIRE_VERSION, .granted = view().token + 1);
 	assert_int_equal(news.kind, LEASES_LOST);
+	assert_int_equal(view().hard_ms, 0);
 }
 
 static void renewed_it_goes_on(void **state)
@@ -548,7 +554,7 @@ static void of_too_many_members_that_is_the_reason(void **state)
 
 static void the_token_is_larger_than_what_its_own_voter_promised(void **state)
 {
-	struct lease_ask take = {.what = LEASE_TAKE, .name = "db", .term_ms = TERM, .list = snapshot_stamp(&list)};
+	struct lease_ask take = {.what = LEASE_TAKE, .name = "db", .term_ms = TERM, .list = lease_list_of(&list)};
 
 	(void)state;
 	take.token = wall_ms() + 100000;
@@ -564,7 +570,7 @@ static void the_token_is_larger_than_what_its_own_voter_promised(void **state)
 /* What it gave back may still be on its way to a voter, and would take the new promise with it. */
 static void a_token_that_was_given_back_is_not_used_again(void **state)
 {
-	const struct lease_ask other = {.what = LEASE_TAKE, .name = "db", .token = 5, .term_ms = TERM, .list = snapshot_stamp(&list)};
+	const struct lease_ask other = {.what = LEASE_TAKE, .name = "db", .token = 5, .term_ms = TERM, .list = lease_list_of(&list)};
 	uint64_t large = wall_ms() + 100000, first = 0;
 
 	(void)state;
@@ -670,7 +676,7 @@ static void it_goes_to_who_still_waits(void **state)
 	} rows[] = {{2999, false, true}, {3000, false, false}, {0, true, false}};
 
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		struct lease_ask a = {.what = LEASE_LOOK, .name = "db", .term_ms = 3000, .list = snapshot_stamp(&list)};
+		struct lease_ask a = {.what = LEASE_LOOK, .name = "db", .term_ms = 3000, .list = lease_list_of(&list)};
 
 		held();
 		leases_asked(node, 1, &ids[3], &a, wall(), now());
@@ -754,7 +760,7 @@ int main(void)
 		TEST(promises_are_collected_for_ten_seconds),
 		TEST(a_long_term_that_it_did_not_tell_of_spoils_the_round),
 		TEST(it_ends_before_its_promises_do),
-		TEST(after_a_sleep_no_promise_counts),
+		TEST(after_a_clock_step_it_asks_whether_it_is_superseded),
 		TEST(renewed_it_goes_on),
 		TEST(a_voter_that_connects_again_is_asked_at_once),
 		TEST(promises_hold_when_the_list_changes),

@@ -108,7 +108,7 @@ static void pump(unsigned i)
 		} else if (d.kind == LEASES_STORE) {
 			keep(&seats[i], &d.kept);
 			send(i, i, &d);
-		} else if (d.kind != LEASES_SYNC) {
+		} else if (d.kind >= LEASES_TAKEN) {
 			seats[i].told = d.kind;
 			seats[i].about = d.peer;
 			seats[i].told_at = ms;
@@ -218,7 +218,7 @@ static void give(unsigned i, const struct peer_id *next)
 
 static bool holds(unsigned i)
 {
-	return seats[i].l && leases_holds(seats[i].l, "db", wall(), now());
+	return seats[i].l && leases_holds(seats[i].l, "db", now());
 }
 
 /* Runs until node `i` holds it; how long that took. */
@@ -401,7 +401,7 @@ static void a_drained_node_may_still_be_the_one_that_restarts(void **state)
 	assert_ok(leases_take(seats[0].l, LEASE_RESTART, &w, wall(), now()));
 	pump(0);
 	pass(LEASE_TERM_MS + 300);
-	assert_true(leases_holds(seats[0].l, LEASE_RESTART, wall(), now()));
+	assert_true(leases_holds(seats[0].l, LEASE_RESTART, now()));
 	assert_int_equal(seats[0].told, LEASES_TAKEN);
 	assert_int_equal(leases_held(seats[0].l), 0);
 }

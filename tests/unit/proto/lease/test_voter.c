@@ -82,7 +82,7 @@ static bool try_ask(unsigned from, const struct lease_ask *a, struct lease_answe
 	if (!full.name[0])
 		strcpy(full.name, "db");
 	if (full.list.issued_at.sec == 0)
-		full.list = snapshot_stamp(&list);
+		full.list = lease_list_of(&list);
 	if (full.term_ms == 0 && full.what != LEASE_GIVE)
 		full.term_ms = TERM;
 	leases_asked(voter, ++refs, &ids[from], &full, wall(), now());
@@ -278,7 +278,7 @@ static void others_have_no_vote_here(void **state)
 {
 	(void)state;
 	assert_int_equal(TAKE(MEMBERS, .token = 5).vote, LEASE_NO_VOTE);
-	assert_int_equal(TAKE(1, .token = 5, .list = snapshot_stamp(&other_list)).vote, LEASE_LIST);
+	assert_int_equal(TAKE(1, .token = 5, .list = lease_list_of(&other_list)).vote, LEASE_LIST);
 	assert_int_equal(syncs, 1);
 	leases_set_duplicate(voter, &ids[2], true, wall(), now());
 	assert_int_equal(TAKE(2, .token = 5).vote, LEASE_NO_VOTE);
@@ -354,7 +354,7 @@ static void a_long_term_is_known_after_the_next_start(void **state)
 	assert_int_equal(leases_deadline(voter).ns, now().ns);
 	leases_tick(voter, wall(), now());
 	(void)hear(0, &a);
-	assert_true(mono_is_never(leases_deadline(voter)));
+	assert_true(kept[0].term_ms == 0 && kept[0].promised_ms == 0);
 	assert_int_equal(TAKE(2, .token = 5).vote, LEASE_TOKEN);
 	a = TAKE(2, .token = 6);
 	assert_int_equal(a.vote, LEASE_YES);
@@ -377,6 +377,18 @@ static void others_tell_of_terms_that_it_forgot(void **state)
 
 /* ---- after a start ---- */
 
+/* The previous release stored neither the holder nor the term of a promise. */
+static void start_after_upgrade(void)
+{
+	for (size_t i = 0; i < kept_count; i++) {
+		struct leases_kept old = {.token = kept[i].token, .term_ms = kept[i].term_ms};
+
+		memcpy(old.name, kept[i].name, sizeof(old.name));
+		kept[i] = old;
+	}
+	start();
+}
+
 static void the_holder_shows_what_was_promised(void **state)
 {
 	struct lease_promise promise = TAKE(1, .token = 5).promise, wrong = promise;
@@ -385,7 +397,7 @@ static void the_holder_shows_what_was_promised(void **state)
 	wrong.at[LEASE_PROMISE_BYTES - 1] ^= 1;
 	leases_free(voter);
 	ms += 1000;
-	start();
+	start_after_upgrade();
 	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_FRESH);
 	assert_int_equal(TAKE(1, .token = 5, .promise = wrong).vote, LEASE_FRESH);
 	assert_int_equal(TAKE(1, .token = 6, .promise = promise).vote, LEASE_FRESH);
@@ -403,7 +415,7 @@ static void a_promise_that_is_over_means_nothing(void **state)
 	for (unsigned left = 0; left <= 1; left++) {
 		leases_free(voter);
 		ms = 2 * TERM - left;
-		start();
+		start_after_upgrade();
 		assert_int_equal(TAKE(1, .token = 5, .promise = promise).vote, left ? LEASE_YES : LEASE_FRESH);
 	}
 }
@@ -420,14 +432,14 @@ static void a_promise_from_before_the_clock_was_set_means_nothing(void **state)
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		leases_free(voter);
 		set_ms = rows[i].set_ms;
-		start();
+		start_after_upgrade();
 		assert_int_equal(TAKE(1, .token = 5, .promise = promise).vote, rows[i].vote);
 	}
 }
 
 static void a_new_list_ends_no_promise(void **state)
 {
-	const struct lease_ask look = {.what = LEASE_LOOK, .list = snapshot_stamp(&other_list)};
+	const struct lease_ask look = {.what = LEASE_LOOK, .list = lease_list_of(&other_list)};
 
 	(void)state;
 	assert_int_equal(TAKE(1, .token = 5).vote, LEASE_YES);
@@ -469,7 +481,9 @@ static void the_oldest_free_name_makes_room(void **state)
 	}
 	ms += TERM;
 	assert_int_equal(LOOK(2, .name = "n249").vote, LEASE_YES); /* the oldest, 745: somebody waits for it */
-	assert_int_equal(TAKE(1, .token = 5, .name = "one-more").vote, LEASE_YES);
+	/* The evicted name's token, 746, becomes the floor. */
+	assert_int_equal(TAKE(1, .token = 746, .name = "one-more").vote, LEASE_TOKEN);
+	assert_int_equal(TAKE(1, .token = 747, .name = "one-more").vote, LEASE_YES);
 	(void)leases_get(voter, "n249", now(), &v);
 	assert_int_equal(v.token, 745);
 	(void)leases_get(voter, "n242", now(), &v); /* so the next oldest went, from the disk, too */

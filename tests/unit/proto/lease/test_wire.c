@@ -42,7 +42,7 @@ static void what_is_printed_is_read_again(void **state)
 	assert_int_equal(out.data[out.len - 1], '\n');
 	assert_ok(lease_ask_parse(buf_bytes(&out), &ask));
 	assert_memory_equal(&a.promise, &ask.promise, sizeof(a.promise));
-	assert_int_equal(snapshot_stamp_cmp(&a.list, &ask.list), 0);
+	assert_true(lease_list_eq(&a.list, &ask.list));
 	assert_true(ask.what == a.what && ask.token == a.token && ask.term_ms == a.term_ms &&
 		    ask.longest_ms == a.longest_ms && ask.waited_ms == a.waited_ms && ask.prefer &&
 		    peer_id_eq(&ask.next, &a.next));

@@ -78,45 +78,62 @@ static void restart(struct rng *rng, struct texts *t)
 	assert_ok(restart_print(&t->read, &w));
 }
 
+static uint64_t any_number(struct rng *rng)
+{
+	return 1 + rng_below(rng, (uint64_t)LEASE_NUMBER_MAX);
+}
+
+static int64_t any_term(struct rng *rng)
+{
+	return LEASE_TERM_MS_MIN + (int64_t)rng_below(rng, LEASE_TERM_MS_MAX - LEASE_TERM_MS_MIN + 1);
+}
+
+static struct lease_list any_list(struct rng *rng)
+{
+	struct lease_list list = {.issued_at = any_time(rng)};
+
+	rng_fill(rng, list.hash, sizeof(list.hash));
+	return list;
+}
+
 static void lease_question(struct rng *rng, struct texts *t)
 {
-	struct lease_ask v = {.what = (enum lease_do)rng_below(rng, 4), .token = rng_below(rng, UINT64_C(1) << 53),
-		.term_ms = LEASE_TERM_MS_MIN + (int64_t)rng_below(rng, LEASE_TERM_MS_MAX - LEASE_TERM_MS_MIN + 1),
-		.longest_ms = LEASE_TERM_MS_MIN + (int64_t)rng_below(rng, LEASE_TERM_MS_MAX - LEASE_TERM_MS_MIN + 1),
-		.waited_ms = (int64_t)rng_below(rng, 1000000), .prefer = coin(rng), .list = any_stamp(rng)}, w;
+	struct lease_ask v = {.what = (enum lease_do)rng_below(rng, 4), .token = any_number(rng), .term_ms = any_term(rng),
+		.longest_ms = any_term(rng), .waited_ms = (int64_t)rng_below(rng, 1000000), .prefer = coin(rng),
+		.list = any_list(rng), .next = any_peer(rng), .version = LEASE_WIRE_VERSION, .epoch = any_number(rng),
+		.client = any_number(rng), .holding = coin(rng), .resumed = coin(rng), .pinned = coin(rng),
+		.why = (enum leases_why)rng_below(rng, LEASES_WHY_RECOVERING + 1), .to = any_peer(rng), .origin = any_peer(rng)}, w;
 
 	any_word(rng, v.name, LEASE_NAME_SIZE - 1);
-	if (v.what >= LEASE_GIVE && coin(rng))
-		v.next = any_peer(rng);
-	if (coin(rng))
-		rng_fill(rng, v.promise.at, sizeof(v.promise.at));
+	rng_fill(rng, v.promise.at, sizeof(v.promise.at));
 	assert_ok(lease_ask_print(&t->meant, &v));
 	assert_ok(lease_ask_parse(buf_bytes(&t->meant), &w));
 	assert_string_equal(v.name, w.name);
 	assert_true(v.what == w.what && v.token == w.token && v.term_ms == w.term_ms && v.longest_ms == w.longest_ms &&
 		    v.waited_ms == w.waited_ms && v.prefer == w.prefer && peer_id_eq(&v.next, &w.next));
-	assert_int_equal(snapshot_stamp_cmp(&v.list, &w.list), 0);
+	assert_true(v.version == w.version && v.epoch == w.epoch && v.client == w.client && v.holding == w.holding &&
+		    v.resumed == w.resumed && v.pinned == w.pinned && v.why == w.why && peer_id_eq(&v.to, &w.to) &&
+		    peer_id_eq(&v.origin, &w.origin));
+	assert_true(lease_list_eq(&v.list, &w.list));
 	assert_memory_equal(&v.promise, &w.promise, sizeof(v.promise));
 	assert_ok(lease_ask_print(&t->read, &w));
 }
 
 static void lease_vote(struct rng *rng, struct texts *t)
 {
-	struct lease_answer v = {.vote = (enum lease_vote)rng_below(rng, LEASE_VOTE_COUNT),
-		.token = rng_below(rng, UINT64_C(1) << 53), .left_ms = (int64_t)rng_below(rng, LEASE_TERM_MS_MAX),
-		.ahead = (unsigned)rng_below(rng, 16),
-		.longest_ms = LEASE_TERM_MS_MIN + (int64_t)rng_below(rng, LEASE_TERM_MS_MAX - LEASE_TERM_MS_MIN + 1),
-		.list = any_stamp(rng)}, w;
+	struct lease_answer v = {.vote = (enum lease_vote)rng_below(rng, LEASE_VOTE_COUNT), .token = any_number(rng),
+		.holder = any_peer(rng), .left_ms = any_term(rng), .ahead = (unsigned)rng_below(rng, 16),
+		.longest_ms = any_term(rng), .list = any_list(rng), .version = LEASE_WIRE_VERSION, .granted = any_number(rng),
+		.released = any_number(rng), .disk_failed = coin(rng)}, w;
 
-	if (coin(rng))
-		v.holder = any_peer(rng);
-	if (coin(rng))
-		rng_fill(rng, v.promise.at, sizeof(v.promise.at));
+	rng_fill(rng, v.promise.at, sizeof(v.promise.at));
 	assert_ok(lease_answer_print(&t->meant, &v));
 	assert_ok(lease_answer_parse(buf_bytes(&t->meant), &w));
 	assert_true(v.vote == w.vote && v.token == w.token && v.left_ms == w.left_ms && v.ahead == w.ahead &&
 		    v.longest_ms == w.longest_ms && peer_id_eq(&v.holder, &w.holder));
-	assert_int_equal(snapshot_stamp_cmp(&v.list, &w.list), 0);
+	assert_true(v.version == w.version && v.granted == w.granted && v.released == w.released &&
+		    v.disk_failed == w.disk_failed);
+	assert_true(lease_list_eq(&v.list, &w.list));
 	assert_memory_equal(&v.promise, &w.promise, sizeof(v.promise));
 	assert_ok(lease_answer_print(&t->read, &w));
 }

@@ -1,0 +1,286 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* candidate.c: waits until a lease is free, and collects the promises for it. */
+#include "proto/lease/internal.h"
+
+#define LOOK_MS      2000  /* the longest wait for the answers to a look */
+#define TAKE_MS      10000 /* the longest time to collect promises; disks may be slow */
+#define TURN_MS      60    /* the head start of each candidate that comes first */
+#define NO_QUORUM_MS 400   /* between two looks while no quorum says when the lease will be free */
+#define DISK_MS      1000  /* between two attempts while too many disks fail */
+
+static bool counts(const struct leases *l, const struct want_voter *v)
+{
+	return v->has_answered && !lease_is_duplicate(l, &v->peer);
+}
+
+/* ---- why it waits ---- */
+
+static void report_refusal(struct leases *l, struct want *w, mono_t now)
+{
+	struct leases_decision *d;
+
+	if (w->why == w->reported_why && peer_id_eq(&w->holder, &w->reported_holder))
+		return;
+	if (w->reported_why != LEASES_WHY_NONE && mono_since_ms(now, w->reported_at) < LEASES_REFUSED_MS)
+		return; /* the next look finds the reason again */
+	w->reported_why = w->why;
+	w->reported_holder = w->holder;
+	w->reported_at = now;
+	d = want_report(l, w, LEASES_REFUSED);
+	d->peer = w->holder;
+	d->why = w->why;
+}
+
+static enum leases_why reason_for(const struct lease_answer *a)
+{
+	switch (a->vote) {
+	case LEASE_HELD: return LEASES_WHY_HELD;
+	case LEASE_FRESH: return LEASES_WHY_FRESH;
+	case LEASE_LIST:
+	case LEASE_EPOCH: return LEASES_WHY_LIST;
+	case LEASE_NO_VOTE: return LEASES_WHY_NO_VOTE;
+	case LEASE_FULL: return LEASES_WHY_FULL;
+	case LEASE_RECOVERING: return LEASES_WHY_RECOVERING;
+	case LEASE_YES:
+	case LEASE_TOKEN:
+	case LEASE_BUSY:
+	case LEASE_UNREACHABLE:
+	case LEASE_VOTE_COUNT: break;
+	}
+	return LEASES_WHY_BUSY;
+}
+
+/* Derives the holder, and the most frequent reason for refusal, from the answers of this round. */
+static void find_reason(struct leases *l, struct want *w, mono_t now)
+{
+	size_t quorum = lease_electorate(l).quorum, answers = 0, writable = 0, most = 0;
+	size_t refusals[LEASE_VOTE_COUNT] = {0};
+	int64_t left_ms = -1;
+
+	w->holder = PEER_ID_NONE;
+	w->why = LEASES_WHY_BUSY;
+	for (size_t i = 0; i < w->voter_count; i++) {
+		const struct lease_answer *a = &w->voters[i].answer;
+
+		if (!counts(l, &w->voters[i]))
+			continue;
+		answers++;
+		writable += !a->disk_failed;
+		if (a->vote != LEASE_YES && ++refusals[a->vote] > most) {
+			most = refusals[a->vote];
+			w->why = reason_for(a);
+		}
+		if (a->vote == LEASE_HELD && a->left_ms > left_ms) {
+			left_ms = a->left_ms;
+			w->holder = a->holder;
+			w->holder_token = a->version < LEASE_WIRE_VERSION ? a->token : a->granted;
+		}
+	}
+	w->has_quorum = answers >= quorum;
+	w->had_rival |= !peer_id_is_none(&w->holder);
+	if (!lease_is_member(l, &l->self))
+		w->why = LEASES_WHY_NO_VOTE;
+	else if (!peer_id_is_none(&w->holder))
+		w->why = LEASES_WHY_HELD;
+	else if (!w->has_quorum)
+		w->why = l->listed_count > LEASES_MEMBERS_MAX ? LEASES_WHY_LARGE : LEASES_WHY_MAJORITY;
+	else if (writable < quorum)
+		w->why = LEASES_WHY_DISK;
+	report_refusal(l, w, now);
+}
+
+static void wait_until(struct want *w, mono_t at, bool takes_next)
+{
+	w->state = WANT_READY;
+	w->at = at;
+	w->takes_next = takes_next;
+}
+
+void candidate_withdraw(struct leases *l, struct want *w, mono_t now)
+{
+	if (w->state != WANT_TAKING)
+		w->token = 1; /* no promise has this token, so the request only leaves the queue */
+	want_give_back(l, w, NULL, now);
+	wait_until(w, MONO_NEVER, false);
+	w->holder = PEER_ID_NONE;
+	w->why = LEASES_WHY_DRAINED;
+	if (want_is_drained(l, w))
+		report_refusal(l, w, now);
+}
+
+/* ---- taking ---- */
+
+static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t insists_until, mono_t now)
+{
+	const struct lease_name *n = table_find(l, w->name);
+	/* A release of this node's last token may still be on its way, and must not end the new promise. */
+	uint64_t used = max_u64(max_u64(w->seen_token, l->wants.last_token), n ? n->token : 0);
+
+	/* Tokens follow the wall clock, so that they keep growing when every voter has forgotten the name. */
+	w->token = l->wants.last_token = max_u64(max_u64(used, l->voter.token_floor) + 1, wall_to_ms(wall));
+	w->state = WANT_TAKING;
+	w->is_spoiled = false;
+	w->insists_until = insists_until;
+	w->at = insists_until.ns ? insists_until : mono_add_ms(now, TAKE_MS);
+	for (size_t i = 0; i < w->voter_count; i++)
+		w->voters[i].receipt = (struct lease_promise){{0}};
+	want_ask_all(l, w, LEASE_TAKE, now);
+}
+
+void candidate_handle_offer(struct leases *l, const struct lease_ask *give, wall_t wall, mono_t now)
+{
+	struct want *w = want_find(l, give->name);
+
+	if (!w || want_is_drained(l, w) || w->how.token)
+		return;
+	w->is_pinned = give->pinned;
+	w->seen_token = max_u64(w->seen_token, give->token);
+	if (w->state == WANT_LOOKING || w->state == WANT_READY)
+		start_taking(l, w, wall, mono_add_ms(now, LEASE_NEXT_MS), now);
+}
+
+void candidate_resume(struct leases *l, struct want *w, mono_t now)
+{
+	w->token = w->how.token;
+	w->state = WANT_TAKING;
+	w->at = w->insists_until = mono_add_ms(now, w->how.term_ms);
+	for (size_t i = 0; i < w->voter_count; i++)
+		if (peer_id_eq(&w->voters[i].peer, &l->self))
+			w->voters[i].receipt = w->how.own;
+	want_ask_all(l, w, LEASE_TAKE, now);
+}
+
+/* A request that has been unanswered for a while does not keep a contested round open. */
+static bool can_still_win(const struct leases *l, const struct want *w, mono_t now)
+{
+	size_t possible = 0;
+	bool is_contested = false;
+
+	for (size_t i = 0; i < w->voter_count; i++)
+		is_contested |= w->voters[i].has_answered && w->voters[i].answer.vote != LEASE_YES;
+	for (size_t i = 0; i < w->voter_count; i++) {
+		const struct want_voter *v = &w->voters[i];
+
+		possible += !lease_is_duplicate(l, &v->peer) &&
+			    (mono_before(now, v->until) || (v->id != 0 && !(is_contested && v->is_unreachable)));
+	}
+	return possible >= lease_electorate(l).quorum;
+}
+
+static void give_up(struct leases *l, struct want *w, mono_t now)
+{
+	size_t failed_disks = 0;
+
+	if (w->how.token) { /* the client's work is running and must stop */
+		holder_lose(l, w);
+		return;
+	}
+	for (size_t i = 0; i < w->voter_count; i++)
+		failed_disks += w->voters[i].has_answered && w->voters[i].answer.disk_failed;
+	if (failed_disks > 0)
+		find_reason(l, w, now);
+	want_give_back(l, w, NULL, now);
+	/* It looks again soon in any case, which keeps it in the voters' queues and tells them why it waits. */
+	w->takes_after = mono_add_ms(now, w->why == LEASES_WHY_DISK ? DISK_MS : 0);
+	wait_until(w, mono_add_ms(now, WANT_SOON_MS + (int64_t)rng_below(l->rng, WANT_RETRY_MS)), false);
+}
+
+static void check_promises(struct leases *l, struct want *w, mono_t now)
+{
+	bool insists = mono_before(now, w->insists_until);
+	int64_t needed_ms = w->how.margin_ms + min_ms(w->how.term_ms, LEASE_TERM_MS) / 3;
+
+	/* The work needs time to start, so promises that waited for slow disks are renewed first. */
+	if (!w->is_spoiled && mono_before(mono_add_ms(now, needed_ms), w->until)) {
+		holder_start(l, w, now);
+		return;
+	}
+	for (size_t i = 0; !w->is_spoiled && i < w->voter_count; i++) {
+		struct want_voter *v = &w->voters[i];
+
+		if (mono_reached(v->next, now) && (insists || v->until.ns))
+			want_ask(l, w, v, LEASE_TAKE, now);
+	}
+	if (w->is_spoiled || mono_reached(w->at, now) || (!insists && !can_still_win(l, w, now)))
+		give_up(l, w, now);
+}
+
+/* ---- looking ---- */
+
+/* The time at which a quorum expects to be free; MONO_ZERO if too few voters have said so. */
+static mono_t expected_free_at(const struct leases *l, const struct want *w)
+{
+	mono_t *times = xmalloc((w->voter_count + 1) * sizeof(*times));
+	size_t count = 0;
+	mono_t at;
+
+	for (size_t i = 0; i < w->voter_count; i++) {
+		const struct want_voter *v = &w->voters[i];
+		enum lease_vote vote = v->answer.vote;
+
+		/* Negated, because the earliest ones count. */
+		if (counts(l, v) && (vote == LEASE_YES || vote == LEASE_HELD || vote == LEASE_FRESH))
+			times[count++].ns = -mono_add_ms(v->answered_at, v->answer.left_ms).ns;
+	}
+	at = nth_latest(times, count, lease_electorate(l).quorum);
+	free(times);
+	return (mono_t){-at.ns};
+}
+
+static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t now)
+{
+	size_t free_count = 0, pending = 0;
+	unsigned ahead = 0;
+	mono_t free_at;
+
+	for (size_t i = 0; i < w->voter_count; i++) {
+		const struct want_voter *v = &w->voters[i];
+
+		pending += v->id != 0;
+		if (counts(l, v) && v->answer.vote == LEASE_YES) {
+			free_count++;
+			ahead = v->answer.ahead > ahead ? v->answer.ahead : ahead;
+		}
+	}
+	if (free_count >= lease_electorate(l).quorum) {
+		int64_t turn_ms = ahead ? (int64_t)ahead * TURN_MS + (int64_t)rng_below(l->rng, WANT_SOON_MS) : 0;
+		mono_t at = mono_max(w->takes_after, mono_add_ms(now, turn_ms));
+
+		if (mono_reached(at, now))
+			start_taking(l, w, wall, MONO_ZERO, now);
+		else
+			wait_until(w, at, true);
+		return;
+	}
+	free_at = expected_free_at(l, w);
+	if (pending > 0 && mono_before(now, w->at)) {
+		if (free_at.ns) /* a dead voter must not delay the next look */
+			w->at = mono_min(w->at, mono_max(free_at, mono_add_ms(now, WANT_SOON_MS)));
+		return;
+	}
+	find_reason(l, w, now);
+	if (free_at.ns == 0)
+		wait_until(w, mono_add_ms(now, NO_QUORUM_MS), false);
+	else
+		wait_until(w, mono_min(mono_max(free_at, mono_add_ms(now, WANT_SOON_MS)), mono_add_ms(now, want_term_ms(w) / 3)),
+			false);
+}
+
+void candidate_tick(struct leases *l, struct want *w, wall_t wall, mono_t now)
+{
+	if (w->state == WANT_TAKING) {
+		check_promises(l, w, now);
+	} else if (w->state == WANT_LOOKING) {
+		check_answers(l, w, wall, now);
+	} else if (!mono_reached(w->at, now)) {
+		return;
+	} else if (want_is_drained(l, w)) {
+		candidate_withdraw(l, w, now);
+	} else if (w->takes_next) {
+		start_taking(l, w, wall, MONO_ZERO, now);
+	} else {
+		w->state = WANT_LOOKING;
+		w->at = mono_add_ms(now, LOOK_MS);
+		want_ask_all(l, w, LEASE_LOOK, now);
+	}
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* change.h: whether a membership change can give one lease two holders.
+ *
+ * With an agreed voter set, only a forced reset can. Without one, the operator must change the membership in small steps
+ * (L-04). */
+#ifndef P2POS_LEASE_CHANGE_H
+#define P2POS_LEASE_CHANGE_H
+
+#include "proto/lease/leases.h"
+#include "proto/p2pos/member_list.h"
+
+struct lease_change {
+	const struct snapshot *before;
+	const struct member_list *after;
+	const struct voter_set *voters; /* the agreed set; may be empty */
+	size_t voters_online;
+	size_t members_up_to_date; /* members that are online and hold `before` */
+};
+
+struct lease_risks {
+	bool is_spreading;     /* no majority has received the previous change yet */
+	bool splits_majority;  /* a majority before and a majority after need not share a member */
+	bool needs_reset;      /* no quorum of the agreed voters is online */
+};
+
+struct lease_risks lease_change_risks(const struct lease_change *c);
+
+#endif

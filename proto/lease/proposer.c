@@ -1,0 +1,407 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* proposer.c: decides which round of the voter set protocol to run, and acts on its replies. */
+#include "proto/lease/internal.h"
+
+#define TURN_MS         100   /* between the turns of two proposers, so that they rarely compete */
+#define RETRY_MS        50    /* after the first failed round; doubles up to one of the next three */
+#define IMPORT_RETRY_MS 400   /* leases are unavailable meanwhile */
+#define CHANGE_RETRY_MS 2000  /* for each eight members */
+#define LEGACY_RETRY_MS 30000 /* for each eight members; a new connection ends the pause anyway */
+#define LATE_REPLY_MS   200   /* a successful poll waits so long for the other replies, to notice old versions */
+#define RESET_AFTER_MS  3000  /* a forced change tries the ordinary way for so long */
+
+static bool is_recovering(const struct voters *v)
+{
+	return v->standing == VOTER_NEW || (v->standing == VOTER_LOST && !v->is_recovered);
+}
+
+static bool must_fetch(const struct leases *l)
+{
+	return l->voters.standing == VOTER_KNOWN && voters_must_import(l) && l->voters.config.previous.count > 0;
+}
+
+static bool must_propose(const struct leases *l)
+{
+	if (!lease_is_member(l, &l->self))
+		return false;
+	/* An accepted value is settled now. Otherwise it would be decided at the next change, however outdated. */
+	if (voters_are_agreed(l))
+		return !voters_are_members(l) || l->voters.accepted_ballot;
+	return l->member_count <= LEASES_VOTERS_MAX;
+}
+
+bool proposer_has_work(const struct leases *l)
+{
+	const struct voters *v = &l->voters;
+
+	if (!lease_is_member(l, &l->self) && !voter_set_has(&v->config.voters, &l->self))
+		return v->may_be_behind; /* it may be a voter without knowing it */
+	return is_recovering(v) || v->may_be_behind || must_fetch(l) || must_propose(l);
+}
+
+/* The present voters take their turns first, because they are connected to each other. */
+static int64_t turn_ms(const struct leases *l)
+{
+	const struct voter_set *set = &l->voters.config.voters;
+	bool is_voter = voter_set_has(set, &l->self);
+	int64_t turn = 0;
+
+	for (size_t i = 0; i < l->member_count && i < LEASES_VOTERS_MAX; i++) {
+		bool other_is_voter = voter_set_has(set, &l->members[i]);
+
+		turn += other_is_voter != is_voter ? other_is_voter : peer_id_cmp(&l->members[i], &l->self) < 0;
+	}
+	return turn * TURN_MS;
+}
+
+void proposer_wake(struct leases *l, mono_t now)
+{
+	struct voters *v = &l->voters;
+
+	v->attempts = 0;
+	if (!proposer_has_work(l))
+		v->next_round = now;
+	else if (is_recovering(v) || must_fetch(l))
+		v->next_round = mono_min(mono_max(v->next_round, now), mono_add_ms(now, RETRY_MS / 5));
+	else if (mono_reached(v->next_round, now) || mono_since_ms(v->next_round, now) > turn_ms(l))
+		v->next_round = mono_add_ms(now, turn_ms(l));
+}
+
+static void retry_later(struct leases *l, mono_t now)
+{
+	struct voters *v = &l->voters;
+	int64_t limit = voters_are_agreed(l) || is_recovering(v) ? CHANGE_RETRY_MS : LEGACY_RETRY_MS;
+	int64_t pause = (int64_t)RETRY_MS << (v->attempts < 16 ? v->attempts : 16);
+
+	pause = min_ms(pause, must_fetch(l) ? IMPORT_RETRY_MS : limit * (int64_t)(1 + l->member_count / 8));
+	v->attempts++;
+	v->next_round = mono_add_ms(now, pause / 2 + (int64_t)rng_below(l->rng, (uint64_t)pause / 2));
+	if (mono_before(now, l->voter.wait_until))
+		v->next_round = mono_min(v->next_round, l->voter.wait_until);
+	round_stop(l);
+}
+
+/* ---- counting replies ---- */
+
+typedef bool reply_test(const struct round *r, const struct round_peer *p);
+
+static size_t count_replies(const struct round *r, const struct peer_id *ids, size_t count, reply_test *test)
+{
+	size_t passed = 0;
+
+	for (size_t i = 0; i < count; i++) {
+		const struct round_peer *p = round_reply_of(r, &ids[i]);
+
+		passed += p && test(r, p);
+	}
+	return passed;
+}
+
+static bool has_quorum(const struct round *r, const struct peer_id *ids, size_t count, reply_test *test)
+{
+	return count_replies(r, ids, count, test) >= members_quorum(count);
+}
+
+static bool has_state(const struct round *r, const struct round_peer *p)
+{
+	(void)r;
+	return p->standing == VOTER_KNOWN;
+}
+
+static bool will_be_ready(const struct round *r, const struct round_peer *p)
+{
+	return has_state(r, p) || p->standing == VOTER_NEW || p->is_recovered;
+}
+
+static bool agrees(const struct round *r, const struct round_peer *p)
+{
+	return r->kind == VOTERS_POLL ? p->is_ready : p->is_ok;
+}
+
+static bool agrees_with_same_list(const struct round *r, const struct round_peer *p)
+{
+	return agrees(r, p) && p->has_same_list;
+}
+
+static const struct round_peer *find_outcome(const struct leases *l, enum peer_outcome outcome)
+{
+	const struct round *r = &l->voters.round;
+
+	for (size_t i = 0; i < r->peer_count; i++)
+		if (r->peers[i].outcome == outcome && lease_is_member(l, &r->peers[i].id))
+			return &r->peers[i];
+	return NULL;
+}
+
+/* ---- recovery (L-10) ---- */
+
+static bool all_have_answered(const struct leases *l, mono_t now)
+{
+	const struct round *r = &l->voters.round;
+	/* By then a peer that still refuses the protocol has had time to learn of this member. */
+	bool foreign_counts = mono_since_ms(now, l->members_since) >= LEASE_TERM_MS;
+
+	for (size_t i = 0; i < r->peer_count; i++)
+		if (r->peers[i].outcome == PEER_PENDING || r->peers[i].outcome == PEER_FAILED ||
+			(r->peers[i].outcome == PEER_FOREIGN && !foreign_counts))
+			return false;
+	return r->is_complete;
+}
+
+/* The first agreed set needs a promised ballot from every member, so one member without it rules that set out. */
+static bool shows_no_agreed_set(const struct leases *l)
+{
+	const struct round *r = &l->voters.round;
+
+	for (size_t i = 0; i < r->peer_count; i++) {
+		const struct round_peer *p = &r->peers[i];
+
+		if (p->outcome == PEER_OLD || (p->outcome == PEER_REPLIED && p->standing == VOTER_KNOWN &&
+						      (p->ballot == 0 || l->voters.standing == VOTER_NEW)))
+			return true;
+	}
+	return false;
+}
+
+/* Has the poll seen everything that this node may have promised or accepted before it lost its state? */
+static bool has_seen_enough(const struct leases *l, mono_t now)
+{
+	const struct voters *v = &l->voters;
+	const struct round *r = &v->round;
+	struct electorate e = lease_electorate(l);
+
+	/* If no member has any state, the voters may be former members that this node cannot know of. */
+	if (!voters_are_agreed(l) && l->is_later_list && count_replies(r, e.ids, e.count, has_state) == 0 &&
+		!find_outcome(l, PEER_FOREIGN))
+		return false;
+	/* During the wait, a round or a candidate may still count on a forgotten answer. */
+	if (mono_before(r->began, l->voter.wait_until))
+		return all_have_answered(l, now) && v->highest_ballot == 0;
+	/* So many other voters include one of every quorum that this node was part of. */
+	return all_have_answered(l, now) || count_replies(r, e.ids, e.count, has_state) > e.count - members_quorum(e.count);
+}
+
+static void try_to_recover(struct leases *l, mono_t now)
+{
+	struct voters *v = &l->voters;
+	const struct round *r = &v->round;
+	bool is_agreed = voters_are_agreed(l);
+
+	if (!(!is_agreed && shows_no_agreed_set(l)) && !has_seen_enough(l, now))
+		return;
+	v->promised_ballot = max_u64(v->promised_ballot, v->highest_ballot);
+	if (r->accepted_ballot > v->accepted_ballot) {
+		v->accepted_ballot = r->accepted_ballot;
+		v->accepted = r->value;
+	}
+	if (is_agreed)
+		v->is_recovered = true;
+	else
+		voters_assume_legacy(l, now);
+}
+
+/* ---- changing the voter set ---- */
+
+static void copy_members(const struct leases *l, struct voter_set *ret)
+{
+	assert(l->member_count <= LEASES_VOTERS_MAX);
+	ret->count = l->member_count;
+	memcpy(ret->ids, l->members, l->member_count * sizeof(*l->members));
+}
+
+/* A chain that starts anew outranks every older chain, of which some node may still have a link. */
+static uint64_t starting_epoch(const struct leases *l, wall_t wall)
+{
+	uint64_t by_clock = wall_to_ms(wall) * 1000;
+
+	return max_u64(l->voters.config.epoch + 1, by_clock < (uint64_t)LEASE_NUMBER_MAX / 2 ? by_clock : 0);
+}
+
+/* Can the change go on to its next phase? */
+static bool has_both_quorums(const struct leases *l)
+{
+	const struct voter_set *voters = &l->voters.config.voters;
+	const struct round *r = &l->voters.round;
+
+	if (!voters_are_agreed(l)) /* the first agreed set needs every member */
+		return count_replies(r, l->members, l->member_count, agrees_with_same_list) == l->member_count;
+	return has_quorum(r, voters->ids, voters->count, agrees) &&
+	       (r->drops_agreement || has_quorum(r, l->members, l->member_count, agrees_with_same_list));
+}
+
+static void announce(struct leases *l, mono_t now)
+{
+	voters_adopt(l, &l->voters.round.value, now);
+	round_start(l, VOTERS_FETCH, true, now);
+}
+
+/* L-11. Returns whether the voter set was reset. */
+static bool try_to_reset(struct leases *l, wall_t wall, mono_t now)
+{
+	struct voters *v = &l->voters;
+	struct round *r = &v->round;
+
+	if (!v->is_forced || mono_since_ms(r->began, v->forced_at) < RESET_AFTER_MS)
+		return false;
+	r->value = (struct voter_config){.epoch = starting_epoch(l, wall)};
+	if (!r->drops_agreement)
+		copy_members(l, &r->value.voters);
+	v->is_forced = false;
+	v->is_recovered = v->standing == VOTER_LOST;
+	announce(l, now);
+	return true;
+}
+
+static void finish_poll(struct leases *l, wall_t wall, mono_t now)
+{
+	struct voters *v = &l->voters;
+	struct round *r = &v->round;
+	const struct voter_set *voters = &v->config.voters;
+	const struct round_peer *old = find_outcome(l, PEER_OLD);
+
+	v->may_be_behind = false;
+	v->old_node = old ? old->id : PEER_ID_NONE;
+	r->drops_agreement = old || l->member_count > LEASES_VOTERS_MAX;
+	if (is_recovering(v)) {
+		try_to_recover(l, now);
+		if (!is_recovering(v)) {
+			round_stop(l);
+			return;
+		}
+	}
+	if (r->is_complete) {
+		v->is_blocked = voters_are_agreed(l) && !voters_are_members(l) &&
+				!has_quorum(r, voters->ids, voters->count, will_be_ready);
+		if ((v->is_blocked || is_recovering(v)) && lease_is_member(l, &l->self) && try_to_reset(l, wall, now))
+			return;
+	}
+	if (!r->is_complete || !must_propose(l) || !has_both_quorums(l)) {
+		retry_later(l, now);
+		return;
+	}
+	r->ballot = max_u64(v->highest_ballot, v->promised_ballot) + 1;
+	round_start(l, VOTERS_PREPARE, true, now);
+}
+
+static void check_poll(struct leases *l, wall_t wall, mono_t now)
+{
+	struct round *r = &l->voters.round;
+
+	if (round_is_over(r, now))
+		finish_poll(l, wall, now);
+	else if (r->is_complete && must_propose(l) && !is_recovering(&l->voters) && has_both_quorums(l))
+		r->ends = mono_min(r->ends, mono_add_ms(now, LATE_REPLY_MS));
+}
+
+static void check_prepare(struct leases *l, wall_t wall, mono_t now)
+{
+	const struct voter_config *current = &l->voters.config;
+	struct round *r = &l->voters.round;
+
+	if (mono_reached(r->ends, now) || !has_both_quorums(l)) {
+		if (round_is_over(r, now))
+			retry_later(l, now);
+		return;
+	}
+	/* A value that an acceptor has may already be decided, so it takes the place of our own. */
+	if (r->accepted_ballot == 0) {
+		r->value = (struct voter_config){.epoch = current->epoch + 1, .previous = current->voters};
+		if (!r->drops_agreement)
+			copy_members(l, &r->value.voters);
+		if (voters_are_agreed(l)) {
+			r->value.previous_epoch = current->epoch;
+		} else {
+			r->value.epoch = starting_epoch(l, wall);
+			r->value.previous = r->value.voters;
+		}
+	}
+	round_start(l, VOTERS_ACCEPT, true, now);
+}
+
+static void check_accept(struct leases *l, mono_t now)
+{
+	const struct round *r = &l->voters.round;
+
+	if (has_quorum(r, r->value.previous.ids, r->value.previous.count, agrees))
+		announce(l, now);
+	else if (round_is_over(r, now))
+		retry_later(l, now);
+}
+
+/* ---- import (L-09) ---- */
+
+static bool has_all_promises(const struct leases *l)
+{
+	const struct voter_config *c = &l->voters.config;
+	const struct round *r = &l->voters.round;
+	bool has_earlier_ones = c->previous_epoch == 0;
+
+	for (size_t i = 0; i < r->peer_count; i++) {
+		const struct round_peer *p = &r->peers[i];
+
+		if (p->outcome != PEER_REPLIED || !p->is_ok)
+			continue;
+		if (p->imported >= c->epoch)
+			return true;
+		has_earlier_ones |= p->imported == c->previous_epoch;
+	}
+	return has_earlier_ones && has_quorum(r, c->previous.ids, c->previous.count, agrees);
+}
+
+static void check_fetch(struct leases *l, wall_t wall, mono_t now)
+{
+	struct voters *v = &l->voters;
+
+	if (!must_fetch(l)) { /* it only announced the new set */
+		round_stop(l);
+	} else if (has_all_promises(l)) {
+		v->is_importing = true;
+		v->is_blocked = false;
+		import_store(l);
+		retry_later(l, now); /* in case a write fails */
+	} else if (round_is_over(&v->round, now)) {
+		const struct voter_set *previous = &v->config.previous;
+
+		if (v->round.is_complete)
+			v->is_blocked = !has_quorum(&v->round, previous->ids, previous->count, will_be_ready);
+		v->round.drops_agreement = l->member_count > LEASES_VOTERS_MAX;
+		if (!v->is_blocked || !lease_is_member(l, &l->self) || !try_to_reset(l, wall, now))
+			retry_later(l, now);
+	}
+}
+
+static void start_due_round(struct leases *l, mono_t now)
+{
+	struct voters *v = &l->voters;
+
+	v->round.drops_agreement = false;
+	if (v->is_importing) {
+		import_store(l);
+		retry_later(l, now);
+	} else if (must_fetch(l)) {
+		round_start(l, VOTERS_FETCH, false, now);
+	} else {
+		round_start(l, VOTERS_POLL, v->standing == VOTER_LOST || (v->standing == VOTER_KNOWN && must_propose(l)), now);
+	}
+}
+
+void proposer_tick(struct leases *l, wall_t wall, mono_t now)
+{
+	struct voters *v = &l->voters;
+
+	switch (v->round.kind) {
+	case VOTERS_STATE:
+		if (mono_reached(v->next_round, now) && proposer_has_work(l))
+			start_due_round(l, now);
+		break;
+	case VOTERS_POLL: check_poll(l, wall, now); break;
+	case VOTERS_PREPARE: check_prepare(l, wall, now); break;
+	case VOTERS_ACCEPT: check_accept(l, now); break;
+	case VOTERS_FETCH: check_fetch(l, wall, now); break;
+	}
+	/* The permission to reset ends with the change that it was given for. */
+	if (v->is_forced && !is_recovering(v) && !voters_must_import(l) && (voters_are_members(l) || !voters_are_agreed(l))) {
+		v->is_forced = false;
+		voters_mark_changed(l);
+	}
+}

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* table.c: the voter's table of lease names, and its copy on disk. */
+#include "proto/lease/internal.h"
+
+/* The index of `name`, or the index at which it would be inserted. */
+static size_t find_index(const struct voter *v, const char *name, bool *ret_found)
+{
+	size_t low = 0, high = v->name_count;
+
+	*ret_found = false;
+	while (low < high) {
+		size_t mid = (low + high) / 2;
+		int order = strcmp(v->names[mid]->name, name);
+
+		if (order == 0) {
+			*ret_found = true;
+			return mid;
+		}
+		if (order < 0)
+			low = mid + 1;
+		else
+			high = mid;
+	}
+	return low;
+}
+
+struct lease_name *table_find(const struct leases *l, const char *name)
+{
+	bool found;
+	size_t i = find_index(&l->voter, name, &found);
+
+	return found ? l->voter.names[i] : NULL;
+}
+
+void table_drop_stale_waiters(struct lease_name *n, mono_t now)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < n->waiter_count; i++)
+		if (mono_before(now, n->waiters[i].until))
+			n->waiters[kept++] = n->waiters[i];
+	n->waiter_count = kept;
+}
+
+/* Evicts the unused name with the oldest token. The token floor keeps its next token larger. */
+static bool evict_name(struct leases *l, mono_t now)
+{
+	struct voter *v = &l->voter;
+	size_t oldest = v->name_count;
+	struct lease_name *n;
+
+	for (size_t i = 0; i < v->name_count; i++) {
+		n = v->names[i];
+		table_drop_stale_waiters(n, now);
+		if (n->waiter_count == 0 && n->long_term_ms == 0 && !n->store_id && !promise_is_live(&n->promise, now) &&
+			(oldest == v->name_count || n->token < v->names[oldest]->token))
+			oldest = i;
+	}
+	if (oldest == v->name_count)
+		return false;
+	n = v->names[oldest];
+	if (n->token > v->token_floor) {
+		v->token_floor = n->token;
+		voters_mark_changed(l);
+	}
+	if (n->kept.token > 0) {
+		struct leases_decision *d = queue_event(l, LEASES_STORE);
+
+		d->id = ++l->last_id;
+		memcpy(d->kept.name, n->name, sizeof(n->name));
+	}
+	v->name_count--;
+	memmove(&v->names[oldest], &v->names[oldest + 1], (v->name_count - oldest) * sizeof(struct lease_name *));
+	free(n);
+	return true;
+}
+
+struct lease_name *table_get(struct leases *l, const char *name, mono_t now)
+{
+	struct voter *v = &l->voter;
+	struct lease_name *n;
+	bool found;
+	size_t i = find_index(v, name, &found);
+
+	if (found)
+		return v->names[i];
+	if (v->name_count == LEASES_NAMES_MAX) {
+		if (!evict_name(l, now))
+			return NULL;
+		i = find_index(v, name, &found);
+	}
+	n = xcalloc(1, sizeof(*n));
+	memcpy(n->name, name, strlen(name) + 1);
+	memmove(&v->names[i + 1], &v->names[i], (v->name_count - i) * sizeof(struct lease_name *));
+	v->names[i] = n;
+	v->name_count++;
+	return n;
+}
+
+void table_load(struct leases *l, const struct leases_kept *k, mono_t now)
+{
+	struct lease_name *n;
+
+	if (!lease_name_is_valid(bytes_str(k->name)) || l->voter.name_count == LEASES_NAMES_MAX)
+		return;
+	n = table_get(l, k->name, now);
+	n->kept = *k;
+	if (!k->is_detailed) {
+		n->kept.promised_token = k->token;
+		n->kept.promised_ms = max_ms(k->term_ms, LEASE_TERM_MS);
+	}
+	n->token = k->token;
+	n->granted = k->granted;
+	n->long_term_ms = k->term_ms;
+	n->long_term_until = mono_add_ms(now, k->term_ms);
+	/* Renewals are not written, so the promise may have been renewed just before the restart. */
+	n->promise = (struct promise){.holder = n->kept.holder,
+		.token = n->kept.promised_token,
+		.end = mono_add_ms(now, n->kept.promised_ms),
+		.term_ms = n->kept.promised_ms,
+		.is_assumed = true};
+}
+
+void table_free(struct leases *l)
+{
+	for (size_t i = 0; i < l->voter.name_count; i++)
+		free(l->voter.names[i]);
+	l->voter.name_count = 0;
+}
+
+/* ---- the disk ---- */
+
+static const struct peer_id *holder_to_store(const struct promise *p)
+{
+	static const struct peer_id none;
+
+	return p->is_imported ? &none : &p->holder;
+}
+
+/* Would a restart from this record keep the name's promise? */
+static bool covers(const struct leases_kept *k, const struct lease_name *n)
+{
+	return k->token >= n->promise.token && k->promised_token == n->promise.token &&
+	       k->promised_ms >= n->promise.term_ms && k->term_ms >= n->long_term_ms &&
+	       peer_id_eq(&k->holder, holder_to_store(&n->promise));
+}
+
+/* `granted` is not worth a write of its own: the holder repeats it with every renewal. */
+static bool is_current(const struct leases_kept *k, const struct lease_name *n)
+{
+	return covers(k, n) && k->token == n->token && k->promised_ms == n->promise.term_ms &&
+	       k->term_ms == n->long_term_ms;
+}
+
+bool table_is_on_disk(const struct lease_name *n)
+{
+	return covers(&n->kept, n) && (!n->store_id || (covers(&n->storing, n) && !n->writes_overlap));
+}
+
+uint64_t table_store(struct leases *l, struct lease_name *n)
+{
+	if (!is_current(n->store_id ? &n->storing : &n->kept, n)) {
+		struct leases_decision *d = queue_event(l, LEASES_STORE);
+
+		n->storing = (struct leases_kept){.token = n->token,
+			.term_ms = n->long_term_ms,
+			.is_detailed = true,
+			.granted = n->granted,
+			.holder = *holder_to_store(&n->promise),
+			.promised_token = n->promise.token,
+			.promised_ms = n->promise.term_ms};
+		memcpy(n->storing.name, n->name, sizeof(n->name));
+		n->writes_overlap = n->store_id != 0;
+		d->id = n->store_id = ++l->last_id;
+		d->kept = n->storing;
+	}
+	return table_is_on_disk(n) ? 0 : n->store_id;
+}
+
+void table_handle_stored(struct leases *l, uint64_t id, bool ok)
+{
+	for (size_t i = 0; i < l->voter.name_count; i++) {
+		struct lease_name *n = l->voter.names[i];
+
+		if (n->store_id != id)
+			continue;
+		n->store_id = 0;
+		if (ok)
+			n->kept = n->storing;
+		else if (n->writes_overlap) /* the disk has one of the earlier writes, and we do not know which */
+			n->kept.promised_token = 0;
+	}
+}
+
+/* ---- terms ---- */
+
+int64_t table_longest_ms(const struct leases *l)
+{
+	int64_t ms = LEASE_TERM_MS;
+
+	for (size_t i = 0; i < l->voter.name_count; i++)
+		ms = max_ms(ms, l->voter.names[i]->long_term_ms);
+	return ms;
+}
+
+int64_t table_longest_stored_ms(const struct leases *l)
+{
+	int64_t ms = LEASE_TERM_MS;
+
+	for (size_t i = 0; i < l->voter.name_count; i++)
+		ms = max_ms(ms, l->voter.names[i]->kept.term_ms);
+	return ms;
+}
+
+/* What has expired is written, so that the next restart does not wait for it. */
+void table_tick(struct leases *l, mono_t now)
+{
+	for (size_t i = 0; i < l->voter.name_count; i++) {
+		struct lease_name *n = l->voter.names[i];
+		bool promise_ended = n->promise.term_ms && !promise_is_live(&n->promise, now);
+		bool long_term_ended = n->long_term_ms && mono_reached(n->long_term_until, now);
+
+		if (promise_ended)
+			n->promise.term_ms = 0;
+		if (long_term_ended)
+			n->long_term_ms = 0;
+		if (promise_ended || long_term_ended)
+			(void)table_store(l, n);
+	}
+}
+
+mono_t table_deadline(const struct leases *l)
+{
+	mono_t at = MONO_NEVER;
+
+	for (size_t i = 0; i < l->voter.name_count; i++) {
+		const struct lease_name *n = l->voter.names[i];
+
+		if (n->promise.term_ms)
+			at = mono_min(at, n->promise.end);
+		if (n->long_term_ms)
+			at = mono_min(at, n->long_term_until);
+	}
+	return at;
+}

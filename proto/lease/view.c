@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* view.c: what this node knows about each lease, for the control socket. */
+#include "proto/base/text.h"
+#include "proto/lease/internal.h"
+
+size_t leases_held(const struct leases *l)
+{
+	size_t count = 0;
+
+	list_each (node, &l->wants.all) {
+		const struct want *w = list_entry(node, struct want, node);
+
+		count += want_is_held(w) && strcmp(w->name, LEASE_RESTART) != 0;
+	}
+	return count;
+}
+
+bool leases_holds(const struct leases *l, const char *name, mono_t now)
+{
+	const struct want *w = want_find(l, name);
+
+	return w && want_is_held(w) && mono_before(now, w->until);
+}
+
+/* A promise shows a holder only when that holder has confirmed it; until then it may be a losing candidate's. A holder
+ * of wire version 1 names no client and confirms nothing. */
+static bool shows_holder(const struct lease_name *n, mono_t now)
+{
+	const struct promise *p = &n->promise;
+
+	return promise_is_live(p, now) && !p->is_assumed && !peer_id_is_none(&p->holder) &&
+	       (p->token == n->granted || p->client == 0);
+}
+
+static bool is_waiting(const struct lease_name *n, const struct waiter *w, mono_t now)
+{
+	return mono_before(now, w->until) && !(shows_holder(n, now) && peer_id_eq(&w->peer, &n->promise.holder));
+}
+
+static void view_as_voter(const struct lease_name *n, mono_t now, struct leases_view *ret)
+{
+	const struct waiter *first = voter_first_waiter(n, NULL, now);
+
+	ret->token = n->granted ? n->granted : n->token;
+	if (shows_holder(n, now)) {
+		ret->holder = n->promise.holder;
+		ret->token = n->promise.token;
+		ret->left_ms = mono_since_ms(n->promise.end, now);
+	} else if (first && first->why != LEASES_WHY_HELD) {
+		ret->why = first->why;
+	}
+	for (size_t i = 0; i < n->waiter_count; i++)
+		ret->waiting += is_waiting(n, &n->waiters[i], now);
+}
+
+static void view_as_client(const struct leases *l, const struct want *w, mono_t now, struct leases_view *ret)
+{
+	ret->yes = want_count_promises(l, w, now);
+	for (size_t i = 0; i < w->voter_count; i++) {
+		ret->answers += w->voters[i].has_answered;
+		if (peer_id_eq(&w->voters[i].peer, &l->self))
+			ret->own = w->voters[i].receipt;
+	}
+	ret->why = w->why;
+	if (!want_is_held(w)) {
+		ret->state = LEASES_WAITING;
+		if (peer_id_is_none(&ret->holder) && !peer_id_is_none(&w->holder)) {
+			ret->holder = w->holder;
+			ret->token = w->holder_token;
+		}
+		return;
+	}
+	ret->state = w->state == WANT_HELD ? LEASES_HELD : LEASES_ENDING;
+	ret->token = w->token;
+	ret->holder = l->self;
+	ret->hard_ms = mono_since_ms(w->until, now);
+	ret->left_ms = max_ms(ret->hard_ms - w->how.margin_ms, 0);
+}
+
+bool leases_get(const struct leases *l, const char *name, mono_t now, struct leases_view *ret)
+{
+	const struct lease_name *n = table_find(l, name);
+	const struct want *w = want_find(l, name);
+	struct electorate e = lease_electorate(l);
+
+	*ret = (struct leases_view){.members = e.size, .needed = e.quorum};
+	(void)text_copy(ret->name, sizeof(ret->name), bytes_str(name));
+	ret->fresh_ms = mono_since_ms(voter_admits_at(l, n, w ? w->how.term_ms : LEASE_TERM_MS), now);
+	if (n)
+		view_as_voter(n, now, ret);
+	if (w)
+		view_as_client(l, w, now, ret);
+	return w || !peer_id_is_none(&ret->holder) || ret->waiting > 0;
+}
+
+bool leases_waiter_at(const struct leases *l, const char *name, size_t i, mono_t now, struct peer_id *ret)
+{
+	const struct lease_name *n = table_find(l, name);
+
+	for (size_t k = 0; n && k < n->waiter_count; k++)
+		if (is_waiting(n, &n->waiters[k], now) && i-- == 0) {
+			*ret = n->waiters[k].peer;
+			return true;
+		}
+	return false;
+}
+
+static const char *next_name(const struct leases *l, const char *name)
+{
+	const char *next = NULL;
+
+	for (size_t i = 0; i < l->voter.name_count && !next; i++)
+		if (strcmp(l->voter.names[i]->name, name) > 0)
+			next = l->voter.names[i]->name;
+	list_each (node, &l->wants.all) {
+		const char *other = list_entry(node, struct want, node)->name;
+
+		if (strcmp(other, name) > 0 && (!next || strcmp(other, next) < 0))
+			next = other;
+	}
+	return next;
+}
+
+bool leases_after(const struct leases *l, const char *name, mono_t now, struct leases_view *ret)
+{
+	do
+		name = next_name(l, name);
+	while (name && !leases_get(l, name, now, ret));
+	return name != NULL;
+}
+
+bool leases_are_used(const struct leases *l, mono_t now)
+{
+	struct leases_view v;
+
+	if (leases_after(l, "", now, &v) || (l->voter.name_count && mono_before(now, l->voter.wait_until)))
+		return true;
+	for (size_t i = 0; i < l->voter.name_count; i++)
+		if (promise_is_live(&l->voter.names[i]->promise, now) || l->voter.names[i]->long_term_ms)
+			return true;
+	return false;
+}

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* voter.h: this node as a voter. Private to proto/lease.
+ *
+ * voter.c decides each vote, table.c keeps the table of names and its copy on disk, and import.c moves the table to
+ * the next voter set. */
+#ifndef P2POS_LEASE_VOTER_H
+#define P2POS_LEASE_VOTER_H
+
+#include "proto/lease/leases.h"
+
+#define LEASE_NEXT_MS 1000 /* a lease that was given back is reserved for the named successor for so long */
+
+struct waiter {
+	struct peer_id peer;
+	uint64_t client;
+	mono_t since;
+	mono_t until; /* it is dropped from the queue unless it asks again before */
+	bool prefer;
+	enum leases_why why;
+};
+
+/* The voter's last promise for a name. It is live until `end`. */
+struct promise {
+	struct peer_id holder; /* none: the holder is unknown, so the promise only blocks others */
+	uint64_t client, token;
+	mono_t end;
+	int64_t term_ms; /* 0 once its end has been noticed */
+	bool is_assumed; /* read from disk; it may have ended before the restart */
+	bool is_imported; /* it may be a losing candidate's, which must not collect a quorum from copies (L-09) */
+};
+
+struct lease_name {
+	char name[LEASE_NAME_SIZE];
+	struct promise promise;
+	uint64_t token;     /* the largest promised */
+	uint64_t granted;   /* the largest that a holder has used */
+	uint64_t released;  /* the largest that a holder gave back */
+	uint64_t withdrawn; /* the largest that a candidate gave back */
+	bool is_confirmed;  /* a holder has spoken since the last start or clock step */
+
+	int64_t long_term_ms; /* the longest term above LEASE_TERM_MS in use; 0 = none */
+	mono_t long_term_until;
+	struct peer_id next; /* the successor that the last holder named */
+	mono_t next_until;
+
+	struct leases_kept kept;    /* on disk */
+	struct leases_kept storing; /* in the last write, if `store_id` is not 0 */
+	uint64_t store_id;
+	bool writes_overlap; /* an earlier write was under way when the last one began */
+
+	size_t waiter_count;
+	struct waiter waiters[LEASES_WAITERS_MAX];
+};
+
+/* A yes that is sent when its promise is on disk. */
+struct deferred_answer {
+	uint64_t ref, store_id;
+	struct lease_answer answer;
+};
+
+struct voter {
+	/* The voter may not know some live promises at all, and admits no new holder for the longest term. */
+	mono_t wait_from, wait_until;
+	/* The last start or clock step. The disk or the machine may have been rolled back unnoticed, so each name waits
+	 * one term unless its holder speaks. */
+	mono_t hold_off_from;
+	bool has_hold_off;
+	bool disk_failed;
+	uint64_t token_floor; /* learned from other voters; a new holder of any name needs a larger token */
+
+	size_t deferred_count;
+	struct deferred_answer deferred[LEASES_LATER_MAX];
+	size_t name_count;
+	struct lease_name *names[LEASES_NAMES_MAX]; /* in byte order */
+};
+
+static inline bool promise_is_live(const struct promise *p, mono_t now)
+{
+	return mono_before(now, p->end);
+}
+
+/* ---- voter.c ---- */
+
+void voter_handle_request(
+	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, mono_t now);
+void voter_handle_stored(struct leases *l, uint64_t id, bool ok);
+
+/* Admits no new holder for the longest known term, counted from `from`. */
+void voter_start_wait(struct leases *l, mono_t from);
+/* Another node reports a longer term than this voter knew of when its wait began. */
+void voter_extend_wait(struct leases *l, int64_t longest_ms);
+void voter_start_hold_off(struct leases *l, mono_t now);
+/* The time until which a new holder with this term is refused. `n` may be NULL. */
+mono_t voter_admits_at(const struct leases *l, const struct lease_name *n, int64_t term_ms);
+
+/* The first candidate in the queue other than `except`; NULL if there is none. `n` may be NULL. */
+const struct waiter *voter_first_waiter(const struct lease_name *n, const struct peer_id *except, mono_t now);
+
+/* ---- table.c ---- */
+
+struct lease_name *table_find(const struct leases *l, const char *name);
+/* Finds or adds the name. Returns NULL if the table is full of names that are in use. */
+struct lease_name *table_get(struct leases *l, const char *name, mono_t now);
+void table_load(struct leases *l, const struct leases_kept *k, mono_t now);
+void table_free(struct leases *l);
+void table_drop_stale_waiters(struct lease_name *n, mono_t now);
+
+/* Writes the name if it has changed. Returns the write that a yes must wait for; 0 if the promise is on disk. */
+uint64_t table_store(struct leases *l, struct lease_name *n);
+void table_handle_stored(struct leases *l, uint64_t id, bool ok);
+bool table_is_on_disk(const struct lease_name *n);
+
+/* The longest term in use, at least LEASE_TERM_MS: as known, and as stored on disk. */
+int64_t table_longest_ms(const struct leases *l);
+int64_t table_longest_stored_ms(const struct leases *l);
+
+void table_tick(struct leases *l, mono_t now);
+mono_t table_deadline(const struct leases *l);
+
+/* ---- import.c ---- */
+
+void import_export(const struct leases *l, struct voters_message *m, mono_t now);
+/* The largest token that this node has promised, learned, or used as a candidate. */
+uint64_t import_highest_token(const struct leases *l);
+void import_merge(struct leases *l, const struct voters_message *m, mono_t now);
+/* Writes every name that has changed. */
+void import_store(struct leases *l);
+/* Are all live promises on disk? */
+bool import_is_stored(const struct leases *l, mono_t now);
+
+#endif

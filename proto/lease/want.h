@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* want.h: a lease that a local client holds or waits for. Private to proto/lease.
+ *
+ *   LOOKING <-> READY          asks the voters whether it is free, and waits between the rounds
+ *      \         / ^
+ *       v       v  | no quorum
+ *         TAKING --+           collects promises; a resumed lease starts here
+ *           |
+ *          HELD                renews them
+ *           |
+ *          LOST                the work is being stopped
+ *
+ * want.c talks to the voters, candidate.c has the first three states, and holder.c the last two. */
+#ifndef P2POS_LEASE_WANT_H
+#define P2POS_LEASE_WANT_H
+
+#include "proto/base/list.h"
+#include "proto/lease/leases.h"
+
+#define WANT_RETRY_MS 250 /* until a voter that did not answer is asked again */
+#define WANT_SOON_MS  20  /* until a voter that is about to agree is asked again */
+
+/* One voter, as a want sees it. */
+struct want_voter {
+	struct peer_id peer;
+
+	/* The last request. */
+	uint64_t id; /* 0 once it has an outcome */
+	enum lease_do what;
+	bool was_holding, was_forwarded;
+	int64_t longest_ms;
+	mono_t asked_at;
+
+	mono_t next;  /* it is not asked again before */
+	mono_t until; /* its promise counts until then, on our clock */
+	bool has_answered; /* in this round, with `answer` */
+	struct lease_answer answer;
+	mono_t answered_at;
+	int64_t stored_term_ms; /* the longest term that it has on disk */
+	struct lease_promise receipt;
+	bool is_unreachable; /* the last direct request got no answer */
+	unsigned forwards;   /* requests sent through other voters; chooses the next of them */
+};
+
+enum want_state { WANT_LOOKING, WANT_READY, WANT_TAKING, WANT_HELD, WANT_LOST };
+
+struct want {
+	struct list node;
+	char name[LEASE_NAME_SIZE];
+	struct leases_want how;
+	uint64_t client;
+	enum want_state state;
+	uint64_t token;
+	uint64_t seen_token; /* the largest that a voter reported */
+	mono_t since;        /* it began to wait */
+	mono_t at;           /* the next step, or the end of this round */
+	bool takes_next;     /* READY: the next step is to take, not to look */
+	mono_t takes_after;  /* failing disks are not tried again before */
+	mono_t insists_until; /* TAKING: voters that refuse are asked again until then */
+	bool is_spoiled;      /* TAKING: this round's promises do not count */
+	bool has_quorum;      /* a quorum answered the last look */
+
+	mono_t held_since;
+	mono_t until; /* a quorum of promises counts until then */
+	bool was_granted;
+	bool is_abandoned;    /* it is freed when it has expired */
+	bool is_pinned;       /* an operator moved it here, so it does not yield to a preferred node */
+	bool had_rival;       /* another node held it while this one waited */
+	bool was_asked_to_go; /* LEASES_WANTED has been reported */
+	struct peer_id transfer_to;
+
+	/* Why it is not held here, and what the last LEASES_REFUSED said. */
+	struct peer_id holder, reported_holder;
+	uint64_t holder_token;
+	enum leases_why why, reported_why;
+	mono_t reported_at;
+
+	size_t voter_count;
+	struct want_voter *voters; /* owned; in the order of the electorate */
+};
+
+/* A name for which this node's work failed soon after it had evicted another holder. */
+struct prefer_backoff {
+	char name[LEASE_NAME_SIZE];
+	int64_t pause_ms;
+	mono_t until;
+};
+
+struct wants {
+	struct list all;
+	size_t count;
+	bool is_drained;
+	uint64_t last_token; /* the largest that this node has asked for */
+	struct prefer_backoff backoffs[LEASES_WANTS_MAX]; /* a new name replaces the one whose pause ends first */
+};
+
+/* ---- want.c ---- */
+
+struct want *want_find(const struct leases *l, const char *name);
+struct want *want_new(struct leases *l, const char *name, const struct leases_want *how, mono_t now);
+void want_free(struct leases *l, struct want *w);
+bool want_is_drained(const struct leases *l, const struct want *w);
+bool want_is_held(const struct want *w); /* HELD or LOST */
+
+/* The term that a promise counts for. */
+int64_t want_term_ms(const struct want *w);
+size_t want_count_promises(const struct leases *l, const struct want *w, mono_t now);
+
+void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now);
+void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t now);
+/* `next` may be NULL. */
+void want_give_back(struct leases *l, struct want *w, const struct peer_id *next, mono_t now);
+struct leases_decision *want_report(struct leases *l, const struct want *w, enum leases_decision_kind kind);
+
+void wants_handle_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a, mono_t now);
+/* The electorate has changed. Promises of different epochs never count together (L-08). */
+void wants_change_voters(struct leases *l, bool is_new_epoch, mono_t now);
+/* Asks this voter again at once; NULL means all. */
+void wants_wake(struct leases *l, const struct peer_id *peer, mono_t now);
+void wants_tick(struct leases *l, wall_t wall, mono_t now);
+mono_t wants_deadline(const struct leases *l);
+
+/* The `rank`th latest of the times, from 1; MONO_ZERO if there are fewer. Reorders them. */
+mono_t nth_latest(mono_t *times, size_t count, size_t rank);
+
+/* ---- candidate.c ---- */
+
+void candidate_tick(struct leases *l, struct want *w, wall_t wall, mono_t now);
+/* Continues a lease that the client held before this daemon started. */
+void candidate_resume(struct leases *l, struct want *w, mono_t now);
+/* The holder has given the lease back and named this node. */
+void candidate_handle_offer(struct leases *l, const struct lease_ask *give, wall_t wall, mono_t now);
+/* Leaves the voters' queues. */
+void candidate_withdraw(struct leases *l, struct want *w, mono_t now);
+
+/* ---- holder.c ---- */
+
+void holder_start(struct leases *l, struct want *w, mono_t now);
+void holder_tick(struct leases *l, struct want *w, mono_t now);
+void holder_lose(struct leases *l, struct want *w);
+void holder_ask_to_go(struct leases *l, struct want *w, const struct peer_id *next);
+/* Gives the lease back. `next` may be NULL. */
+void holder_leave(struct leases *l, struct want *w, const struct peer_id *next, mono_t now);
+/* Does this want claim its preference at the moment? */
+bool holder_may_evict(const struct leases *l, const struct want *w, mono_t now);
+
+#endif

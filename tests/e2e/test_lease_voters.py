@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lease voters follow the membership: admin operations, lost databases and forced recovery, on real nodes."""
+import contextlib
+import json
+import shutil
+import sqlite3
+import unittest
+from collections.abc import Iterator
+from typing import Any
+
+from p2pos import Cluster, Node, ctl, wait_until
+from test_lease import Run
+
+
+def record(node: Node) -> dict[str, Any]:
+    """The node's stored voter record."""
+    with contextlib.closing(sqlite3.connect(f"file:{node.dir}/p2pos.db?mode=ro", uri=True)) as db:
+        row = db.execute("SELECT value FROM meta WHERE key='lease_voters'").fetchone()
+    return json.loads(row[0]) if row else {}
+
+
+def wait_voters(*nodes: Node) -> None:
+    """Until exactly these nodes are the voters, and each can vote."""
+    def votes(node: Node) -> bool:
+        r = record(node)
+        return (set(r.get("config", {}).get("voters", [])) == {n.peer_id for n in nodes}
+                and r.get("imported") == r["epoch"] and r["standing"] == "known")
+    wait_until("the voters are the members", lambda: all(votes(n) for n in nodes))
+
+
+@contextlib.contextmanager
+def holding(node: Node, lease: str = "db") -> Iterator[Run]:
+    run = Run(node, lease, "--term", "5s", "--stop-margin", "500ms")
+    try:
+        run.wait_held()
+        yield run
+    finally:
+        run.end()
+
+
+class Voters(unittest.TestCase):
+    def assert_renewed(self, run: Run) -> None:
+        """The holder outlives every promise that it has now, with the command that it started first."""
+        for _ in range(4):
+            last = [run.node.rpc("lease.get", lease="db")["hard_ms"]]
+
+            def renewed(last: list[int] = last) -> bool:
+                self.assertTrue(run.runs, "the holder lost its lease")
+                last.append(run.node.rpc("lease.get", lease="db")["hard_ms"])
+                return last[-1] > last[-2]
+            wait_until("the lease is renewed", renewed)
+        self.assertEqual(len(run.began), 1)
+
+    def test_the_holder_goes_on_through_a_replacement_and_a_revocation(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            first, holder, dead = c.nodes
+            with holding(holder) as run:
+                dead.kill()
+                new = c.add()
+                new.join(c.join_string)
+                new.start()
+                c.approve(new.peer_id)
+                first.json("member", "remove", dead.peer_id, "--admin-key", c.admin_key, "--yes")
+                wait_voters(first, holder, new)
+
+                admin = first.dir / "admin"
+                ctl("admin", "rotate", f"@{admin}/admin.proof", "--system-key", f"@{admin}/system.key",
+                    "--out", c.dir / "second")
+                first.json("member", "rollback", "0", "--admin-key", f"@{c.dir}/second/admin.key", "--yes")
+                old_admin = ctl("key", "show-id", c.admin_key, "--field", "peer_id").out.strip()
+                first.json("admin", "revoke", old_admin, "--system-key", f"@{admin}/system.key", "--yes")
+                first.stop()  # from here on the new member's vote is needed
+                self.assert_renewed(run)
+            with holding(new):
+                pass
+
+    def test_a_removed_member_votes_until_the_change_is_complete(self) -> None:
+        with Cluster(2) as c:
+            c.form()
+            stays, goes = c.nodes
+            wait_voters(stays, goes)
+            stays.configure(net={"dead_after": "60s"})
+            stays.stop()
+            stays.start()
+            c.wait_full()
+            # It misses the change, and the connection that it had as a member.
+            goes.kill()
+            stays.json("member", "remove", goes.peer_id, "--admin-key", c.admin_key, "--yes", "--force")
+            goes.start()
+            wait_voters(stays)
+            self.assertEqual(len(record(stays)["config"]["previous"]), 2, "agreed by both, not reset")
+
+    def test_a_forced_change_recovers_from_a_lost_quorum(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            last, *lost = c.nodes
+            wait_voters(*c.nodes)
+            with holding(last):
+                for n in lost:
+                    n.kill()
+                last.wait_state("degraded")
+                plan = last.json("member", "remove", *[n.peer_id for n in lost], "--admin-key", c.admin_key, "--yes",
+                                 "--force")
+            self.assertIn("snapshot", plan)
+            with holding(last):
+                self.assertNotIn("previous", record(last)["config"])
+
+    def test_a_restored_backup_and_a_missing_database_count_as_lost_state(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            wait_voters(*c.nodes)
+            c[1].ctl("db", "backup", c.dir / "backup.db")
+            for node in c[1], c[2]:
+                node.stop()
+                for file in node.dir.glob("p2pos.db*"):
+                    file.unlink()
+            shutil.copy(c.dir / "backup.db", c[1].dir / "p2pos.db")
+            for node in c[1], c[2]:
+                node.start()
+                wait_until("the loss is on record", lambda node=node: record(node).get("standing") == "lost")
+            wait_voters(*c.nodes)
+            c[0].stop()
+            with holding(c[1]):
+                pass
+
+    def test_only_the_original_marker_proves_that_a_key_is_new(self) -> None:
+        with Cluster(2) as c:
+            for node in c:
+                node.init()
+            marker = c[1].dir / "node.key.new"
+            shutil.copy(marker, c.dir / "copy")
+            (c.dir / "copy").replace(marker)
+            for node in c:
+                node.start()
+                node.wait_state("healthy")
+                self.assertFalse((node.dir / "node.key.new").exists())
+            self.assertEqual([n.rpc("lease.get", lease="db")["fresh_ms"] > 0 for n in c], [False, True])
+
+
+if __name__ == "__main__":
+    unittest.main()
