@@ -44,6 +44,12 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 */p2pos/lease/1.0.0*
 	Acquires, renews and releases leases by the votes of a quorum.
 
+*/p2pos/lease-voters/1.0.0*
+	Agrees on the set of lease voters after a membership change.
+
+*/p2pos/lease-forward/1.0.0*
+	Forwards lease requests between members that have no direct connection.
+
 */p2pos/status/1.0.0*
 	Returns what the node knows about each member.
 
