@@ -122,10 +122,10 @@ class Leases(unittest.TestCase):
         second = Run(b, "tell")
         event = line.read()["params"]
         line.s.close()
-        self.assertEqual((event["action"], event["lease"], event["peer_id"], event["reason"]), ("refused", "tell", a.peer_id, "another node has it"))
+        self.assertEqual((event["action"], event["lease"], event["peer_id"], event["reason"]), ("refused", "tell", a.peer_id, "another node holds it"))
         self.assertIn("lease tell: held here since 2", a.ctl("explain").out)
         self.assertIn(f"({a.peer_id}) since 2", b.ctl("explain").out)
-        self.assertIn("this node is waiting: another node has it", b.ctl("lease", "show", "tell").out)
+        self.assertIn("this node is waiting: another node holds it", b.ctl("lease", "show", "tell").out)
         first.end()
         second.wait_held()
         second.end()
@@ -276,7 +276,7 @@ class Faults(unittest.TestCase):
             self.assertEqual(second.end(), 128 + signal.SIGTERM)
             alone = b.ctl("--json", "--timeout", "3s", "lease", "run", "other", "--", "true", check=False)
             self.assertEqual(alone.code, 75)
-            self.assertIn("no majority of the members answers", alone.json["error"]["message"])
+            self.assertIn("a majority of the voters does not answer", alone.json["error"]["message"])
 
     def test_a_machine_that_sleeps_while_it_holds_stops_when_it_wakes(self) -> None:
         with Cluster(3) as cluster:
