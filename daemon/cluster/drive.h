@@ -60,7 +60,7 @@ struct drive_watch {
 	enum drive_stranger (*who_is)(void *arg, const struct peer_id *peer);
 	/* Does it come to prove one of our addresses? Then it is let in with `ret_grant`, and the core hears nothing of it. */
 	bool (*expects)(void *arg, const struct swarm_conn *c, struct swarm_grant *ret_grant);
-	/* Is the peer a present or previous lease voter? It may then use the lease protocols as a guest. */
+	/* Is the peer a present or previous lease voter? It may then use the lease protocols without being a member. */
 	bool (*is_voter)(void *arg, const struct peer_id *peer);
 	/* The core wants all bootstrap entries asked. */
 	void (*on_resolve)(void *arg);

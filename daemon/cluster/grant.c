@@ -16,8 +16,10 @@
 #define ADMIN_PROTOCOLS GUEST_PROTOCOLS, PROTOCOL_MEMBERSHIP, PROTOCOL_STATUS, PROTOCOL_ASK
 
 static const char *const guest_protocols[] = {GUEST_PROTOCOLS};
-/* A removed member votes on leases until the next voter set has taken over. */
-static const char *const former_voter_protocols[] = {GUEST_PROTOCOLS, PROTOCOL_LEASE, PROTOCOL_LEASE_VOTERS};
+/* A removed member votes on leases until the next voter set has taken over. The others see it as a guest, and it sees
+ * them as an unconfigured node does. */
+static const char *const guest_voter_protocols[] = {GUEST_PROTOCOLS, PROTOCOL_LEASE, PROTOCOL_LEASE_VOTERS};
+static const char *const open_voter_protocols[] = {ADMIN_PROTOCOLS, PROTOCOL_LEASE, PROTOCOL_LEASE_VOTERS};
 static const char *const admin_protocols[] = {ADMIN_PROTOCOLS};
 static const char *const contact_protocols[] = {GUEST_PROTOCOLS, PROTOCOL_MESSAGE, PROTOCOL_FILE};
 /* To a contact this node is no server that asks to join (CORE_SPEAKS_NODE). */
@@ -73,9 +75,9 @@ void grant_init(struct drive *d)
 void grant_of(const struct drive *d, const struct peer_id *peer, enum core_class klass, struct swarm_grant *ret)
 {
 	*ret = grants[klass];
-	if (klass == CORE_GUEST && d->watch.is_voter && d->watch.is_voter(d->watch.arg, peer)) {
-		ret->conn.protocols = former_voter_protocols;
-		ret->conn.protocol_count = COUNT(former_voter_protocols);
+	if ((klass == CORE_GUEST || klass == CORE_OPEN) && d->watch.is_voter && d->watch.is_voter(d->watch.arg, peer)) {
+		ret->conn.protocols = klass == CORE_GUEST ? guest_voter_protocols : open_voter_protocols;
+		ret->conn.protocol_count = klass == CORE_GUEST ? COUNT(guest_voter_protocols) : COUNT(open_voter_protocols);
 	}
 	if (klass != CORE_MEMBER)
 		return;
