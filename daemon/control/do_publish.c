@@ -268,14 +268,27 @@ static struct answer *check_leases(struct call *c, const struct effect *e)
 		"need not overlap");
 }
 
+static struct effect find_effect(const struct control_node *n, const struct snapshot *s)
+{
+	struct peer_id *peers = xcalloc(s->member_count + 1, sizeof(*peers));
+	struct effect e;
+	size_t count = 0;
+
+	for (size_t i = 0; i < s->member_count; i++)
+		if (!peer_id_is_none(&s->members[i].peer))
+			peers[count++] = s->members[i].peer;
+	e = effect_of(n, peers, count, s->member_count);
+	free(peers);
+	return e;
+}
+
 /* Would it leave the cluster worse off than its operator may want? If not, `warnings` may still say something. */
 static struct answer *check_effect(struct call *c, const struct snapshot *s, json_t *warnings)
 {
 	const struct control_node *n = call_node(c);
-	struct peer_id *peers, self;
+	struct peer_id self;
 	struct core_view view;
 	struct effect e;
-	size_t count = 0;
 	json_t *found;
 
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
@@ -286,12 +299,7 @@ static struct answer *check_effect(struct call *c, const struct snapshot *s, jso
 	if (view.state == CORE_DEGRADED)
 		return call_fail(c, RPC_ERR_NO_QUORUM, "no quorum: %zu of %zu members are online, %zu are needed",
 			view.online, view.members, view.needed);
-	peers = xcalloc(s->member_count + 1, sizeof(*peers));
-	for (size_t i = 0; i < s->member_count; i++)
-		if (!peer_id_is_none(&s->members[i].peer))
-			peers[count++] = s->members[i].peer;
-	e = effect_of(n, peers, count, s->member_count);
-	free(peers);
+	e = find_effect(n, s);
 	found = effect_warnings(&e);
 	json_array_extend(warnings, found);
 	json_decref(found);
@@ -349,6 +357,11 @@ struct answer *do_MEMBER_PUBLISH(struct call *c)
 		p->warnings = json_incref(warnings);
 		/* `admin revoke` and `member recover` always set the flag, without the operator asking for it. */
 		p->is_forced = call_flag(c, "force") && (!held || s.reset.number == held->reset.number);
+		if (p->is_forced) {
+			const struct effect e = find_effect(n, &s);
+
+			effect_warn_of_reset(&e, warnings);
+		}
 		answer = call_later(c, &p->t);
 		n->publish(n->arg, buf_bytes(&s.raw), on_verdict, p);
 	}

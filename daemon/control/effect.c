@@ -145,6 +145,14 @@ static void warn(json_t *list, const char *type, const char *text)
 	json_array_append_new(list, json_pack("{s:s, s:s}", "type", type, "text", text));
 }
 
+void effect_warn_of_reset(const struct effect *e, json_t *list)
+{
+	if (e->lease_risks.needs_reset && e->uses_leases)
+		warn(list, "leases_reset",
+			"no quorum of the lease voters is online: --force resets them, and two nodes could hold one lease "
+			"if the offline members are still running");
+}
+
 json_t *effect_warnings(const struct effect *e)
 {
 	json_t *list = json_array();
@@ -189,10 +197,7 @@ json_t *effect_warnings(const struct effect *e)
 	if (e->lease_risks.splits_majority)
 		warn(list, "leases_majorities",
 			"too many members change at once: until all have the snapshot, two nodes could hold one lease");
-	if (e->lease_risks.needs_reset && e->uses_leases)
-		warn(list, "leases_reset",
-			"no quorum of the lease voters is online: --force resets them, and two nodes could hold one lease "
-			"if the offline members are still running");
+	effect_warn_of_reset(e, list);
 	if (e->no_spare)
 		warn(list, "no_spare",
 			"the cluster would tolerate no failure: losing one more member would lose quorum");

@@ -50,5 +50,7 @@ const char *effect_on_leases(const struct effect *e);
 
 /* [{"type","text"}] */
 json_t *effect_warnings(const struct effect *e);
+/* Appends the one warning that --force does not silence, if it applies. */
+void effect_warn_of_reset(const struct effect *e, json_t *list);
 
 #endif

@@ -75,15 +75,22 @@ class Voters(unittest.TestCase):
             with holding(new):
                 pass
 
+    def test_the_holder_goes_on_when_the_other_of_two_members_is_removed(self) -> None:
+        with Cluster(2) as c:
+            c.form()
+            stays, goes = c.nodes
+            wait_voters(stays, goes)
+            with holding(stays) as run:
+                stays.json("member", "remove", goes.peer_id, "--admin-key", c.admin_key, "--yes")
+                wait_voters(stays)
+                goes.stop()
+                self.assert_renewed(run)
+
     def test_a_removed_member_votes_until_the_change_is_complete(self) -> None:
         with Cluster(2) as c:
             c.form()
             stays, goes = c.nodes
             wait_voters(stays, goes)
-            stays.configure(net={"dead_after": "60s"})
-            stays.stop()
-            stays.start()
-            c.wait_full()
             # It misses the change, and the connection that it had as a member.
             goes.kill()
             stays.json("member", "remove", goes.peer_id, "--admin-key", c.admin_key, "--yes", "--force")
@@ -100,9 +107,9 @@ class Voters(unittest.TestCase):
                 for n in lost:
                     n.kill()
                 last.wait_state("degraded")
-                plan = last.json("member", "remove", *[n.peer_id for n in lost], "--admin-key", c.admin_key, "--yes",
-                                 "--force")
-            self.assertIn("snapshot", plan)
+                remove = ["member", "remove", *[n.peer_id for n in lost], "--admin-key", c.admin_key]
+                self.assertIn("leases_reset", [w["type"] for w in last.json(*remove, "--dry-run")["warnings"]])
+                self.assertIn("two nodes could hold one lease", last.ctl(*remove, "--yes", "--force").out)
             with holding(last):
                 self.assertNotIn("previous", record(last)["config"])
 
