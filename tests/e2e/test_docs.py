@@ -118,10 +118,8 @@ def missing(shown: list[str], answer: str) -> str | None:
     return None
 
 
-def as_reader_types(section: Section, command: Command) -> str:
+def as_reader_types(command: Command) -> str:
     """The shell on a test server is root's, so a command that lacks sudo must drop its privileges."""
-    if section.page.startswith("lease") or (ROOT / "docs" / "reference" / section.page).exists():
-        return command.line
     return WITHOUT_SUDO.sub(rf"\1{AS_USER} \2", command.line)
 
 
@@ -268,7 +266,7 @@ class Docs(unittest.TestCase):
                 if command.line.removeprefix("sudo ").startswith(tuple(ELSEWHERE)):
                     continue
                 fails = any(line.startswith("p2posctl: ") for line in command.answer)
-                answer = site.type(command.server, as_reader_types(section, command), fails)
+                answer = site.type(command.server, as_reader_types(command), fails)
                 self.assertIsNone(missing(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")
 
     def test_commands_in_the_text_are_understood(self) -> None:
