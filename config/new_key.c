@@ -50,7 +50,8 @@ bool new_key_consume(const char *dir, const struct peer_id *id)
 
 	if (fd < 0)
 		return false;
-	is_valid = describe_marker(fd, id, expected) && read(fd, text, sizeof(text) - 1) > 0 && strcmp(text, expected) == 0;
+	is_valid = describe_marker(fd, id, expected) && read(fd, text, sizeof(text) - 1) > 0 &&
+		   strcmp(text, expected) == 0;
 	close(fd);
 	return unlink(path) == 0 && file_sync_dir(dir) == 0 && is_valid;
 }

@@ -30,7 +30,8 @@ int rows_put_lease(struct db *db, const struct leases_kept *row)
 	if (row->is_detailed)
 		(void)snprintf(value + len, sizeof(value) - (size_t)len, " %llu %llu %lld %s",
 			(unsigned long long)row->granted, (unsigned long long)row->promised_token,
-			(long long)row->promised_ms, peer_id_is_none(&row->holder) ? "-" : peer_id_text(&row->holder, holder));
+			(long long)row->promised_ms,
+			peer_id_is_none(&row->holder) ? "-" : peer_id_text(&row->holder, holder));
 	(void)snprintf(key, sizeof(key), "lease:%s", row->name);
 	return put_text(db, key, row->token ? bytes_str(value) : BYTES_NONE);
 }
@@ -66,8 +67,8 @@ int rows_mark_backup(const char *path)
 
 	/* The caller deletes the copy if this fails, so it needs no journal. */
 	if (rc == SQLITE_OK)
-		rc = sqlite3_exec(copy, "PRAGMA journal_mode=OFF; INSERT OR REPLACE INTO meta VALUES('is_backup',1)", NULL,
-			NULL, NULL);
+		rc = sqlite3_exec(copy, "PRAGMA journal_mode=OFF; INSERT OR REPLACE INTO meta VALUES('is_backup',1)",
+			NULL, NULL, NULL);
 	sqlite3_close(copy);
 	return rc;
 }

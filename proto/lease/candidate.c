@@ -262,7 +262,9 @@ static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t 
 	if (free_at.ns == 0)
 		wait_until(w, mono_add_ms(now, NO_QUORUM_MS), false);
 	else
-		wait_until(w, mono_min(mono_max(free_at, mono_add_ms(now, WANT_SOON_MS)), mono_add_ms(now, want_term_ms(w) / 3)),
+		wait_until(w,
+			mono_min(mono_max(free_at, mono_add_ms(now, WANT_SOON_MS)),
+				mono_add_ms(now, want_term_ms(w) / 3)),
 			false);
 }
 

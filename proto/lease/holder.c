@@ -2,9 +2,9 @@
 /* holder.c: renews a lease, and decides when it is lost or should be handed over. */
 #include "proto/lease/internal.h"
 
-#define PROVEN_MS         60000   /* work that ends earlier than this after an eviction counts as failed */
-#define FIRST_PAUSE_MS    10000   /* the preference is suspended for so long after a failure; doubles each time */
-#define LONGEST_PAUSE_MS  3600000
+#define PROVEN_MS        60000 /* work that ends earlier than this after an eviction counts as failed */
+#define FIRST_PAUSE_MS   10000 /* the preference is suspended for so long after a failure; doubles each time */
+#define LONGEST_PAUSE_MS 3600000
 
 /* ---- the preference ---- */
 
@@ -22,7 +22,8 @@ bool holder_may_evict(const struct leases *l, const struct want *w, mono_t now)
 {
 	size_t i = find_backoff(&l->wants, w->name);
 
-	return w->how.prefer && w->has_quorum && (i == LEASES_WANTS_MAX || mono_reached(l->wants.backoffs[i].until, now));
+	return w->how.prefer && w->has_quorum &&
+	       (i == LEASES_WANTS_MAX || mono_reached(l->wants.backoffs[i].until, now));
 }
 
 static void update_backoff(struct wants *wants, const struct want *w, mono_t now)

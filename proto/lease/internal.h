@@ -45,7 +45,7 @@ struct leases {
 	struct snapshot_stamp stamp;
 	struct lease_list list;
 	bool is_first_list, is_later_list; /* as its chain says; a snapshot without a chain is neither */
-	size_t listed_count; /* entries of the snapshot, including those that are not peer ids */
+	size_t listed_count;               /* entries of the snapshot, including those that are not peer ids */
 	size_t member_count;
 	struct peer_id *members; /* in byte order, each once */
 	mono_t members_since;

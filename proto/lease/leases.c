@@ -133,8 +133,8 @@ struct leases *leases_new(const struct leases_opts *o, wall_t wall, mono_t now)
 	struct leases *l = xcalloc(1, sizeof(*l));
 
 	key_pair_peer_id(o->identity, &l->self);
-	crypto_generichash(
-		l->secret, sizeof(l->secret), purpose, sizeof(purpose), o->identity->secret, sizeof(o->identity->secret));
+	crypto_generichash(l->secret, sizeof(l->secret), purpose, sizeof(purpose), o->identity->secret,
+		sizeof(o->identity->secret));
 	l->rng = o->rng;
 	l->offset_ns = clock_offset_ns(wall, now);
 	list_init(&l->wants.all);
@@ -282,7 +282,8 @@ void leases_met(struct leases *l, const struct peer_id *peer, wall_t wall, mono_
 
 static void answer_briefly(struct leases *l, uint64_t ref, enum lease_vote vote)
 {
-	queue_answer(l, LEASES_ANSWER, ref)->answer = (struct lease_answer){.vote = vote, .version = LEASE_WIRE_VERSION};
+	queue_answer(l, LEASES_ANSWER, ref)->answer =
+		(struct lease_answer){.vote = vote, .version = LEASE_WIRE_VERSION};
 }
 
 /* L-12. A request is forwarded once at most. */
@@ -325,13 +326,14 @@ void leases_asked(
 
 	assert(ref && !(ref & LEASE_OWN_REF));
 	read_clocks(l, wall, now);
-	if (is_forwarded && (!lease_is_member(l, from) || lease_is_duplicate(l, from) || peer_id_eq(&a->origin, &l->self))) {
+	if (is_forwarded &&
+		(!lease_is_member(l, from) || lease_is_duplicate(l, from) || peer_id_eq(&a->origin, &l->self))) {
 		answer_briefly(l, ref, LEASE_UNREACHABLE);
 	} else if (!peer_id_is_none(&a->to)) {
 		forward_request(l, ref, from, a);
 	} else if (a->what == LEASE_MOVE) {
-		answer_briefly(
-			l, ref, lease_is_member(l, from) && leases_move(l, a->name, &a->next) == 0 ? LEASE_YES : LEASE_NO_VOTE);
+		answer_briefly(l, ref,
+			lease_is_member(l, from) && leases_move(l, a->name, &a->next) == 0 ? LEASE_YES : LEASE_NO_VOTE);
 	} else {
 		const struct peer_id *sender = is_forwarded ? &a->origin : from;
 
@@ -379,9 +381,9 @@ void leases_stored(struct leases *l, uint64_t id, bool ok, wall_t wall, mono_t n
 
 static bool is_valid_want(const char *name, const struct leases_want *w)
 {
-	return lease_name_is_valid(bytes_str(name)) && w->term_ms >= LEASE_TERM_MS_MIN && w->term_ms <= LEASE_TERM_MS_MAX &&
-	       w->margin_ms >= 0 && w->margin_ms <= min_ms(w->term_ms, LEASE_TERM_MS) / 2 &&
-	       w->token <= (uint64_t)LEASE_NUMBER_MAX;
+	return lease_name_is_valid(bytes_str(name)) && w->term_ms >= LEASE_TERM_MS_MIN &&
+	       w->term_ms <= LEASE_TERM_MS_MAX && w->margin_ms >= 0 &&
+	       w->margin_ms <= min_ms(w->term_ms, LEASE_TERM_MS) / 2 && w->token <= (uint64_t)LEASE_NUMBER_MAX;
 }
 
 int leases_take(struct leases *l, const char *name, const struct leases_want *how, wall_t wall, mono_t now)

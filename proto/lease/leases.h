@@ -2,16 +2,17 @@
 /* leases.h: a name that at most one member holds at any instant.
  *
  * The protocol is a variant of PaxosLease. For each name, a voter promises its vote to at most one client, until a time
- * on its own clock. A client that has promises from a majority of the voters holds the lease, for slightly less than the
- * term, counted from before it asked. There is no leader. Clocks are never compared; their rates must agree within 1 %.
- * Each new holder gets a larger fencing token.
+ * on its own clock. A client that has promises from a majority of the voters holds the lease, for slightly less than
+ * the term, counted from before it asked. There is no leader. Clocks are never compared; their rates must agree within
+ * 1 %. Each new holder gets a larger fencing token.
  *
  * The voters follow the membership by agreement: each voter set is decided by a quorum of the previous one, and its
  * voters import the previous voters' promises before they vote. The holder keeps its lease meanwhile.
  * lease-protocol.md has the rules, and tests/model checks them.
  *
  * The module is pure. The owner reports facts with the time at which it saw them, pulls decisions with leases_next()
- * until that returns false, and arms one timer at leases_deadline(). `now` must advance while the machine is suspended. */
+ * until that returns false, and arms one timer at leases_deadline(). `now` must advance while the machine is suspended.
+ */
 #ifndef P2POS_LEASE_LEASES_H
 #define P2POS_LEASE_LEASES_H
 
@@ -176,12 +177,12 @@ struct leases_view {
 	enum leases_why why;     /* why this node waits; without a holder, why the first candidate does */
 	uint64_t token;          /* of the holder, or of the last one, as far as this node knows */
 	struct peer_id holder;   /* none if this node knows of no holder */
-	int64_t left_ms;         /* on the holder: until the work must begin to stop; elsewhere: until the promise ends */
-	int64_t hard_ms;         /* on the holder: until another node may hold it */
-	int64_t fresh_ms;        /* this voter admits no new holder for so long */
-	size_t waiting;          /* candidates that this voter knows of */
-	size_t yes, answers;     /* if it is wanted here: voters that have promised it, and that have answered */
-	size_t members, needed;  /* the number of voters, and their quorum */
+	int64_t left_ms;     /* on the holder: until the work must begin to stop; elsewhere: until the promise ends */
+	int64_t hard_ms;     /* on the holder: until another node may hold it */
+	int64_t fresh_ms;    /* this voter admits no new holder for so long */
+	size_t waiting;      /* candidates that this voter knows of */
+	size_t yes, answers; /* if it is wanted here: voters that have promised it, and that have answered */
+	size_t members, needed;   /* the number of voters, and their quorum */
 	struct lease_promise own; /* for leases_want.own */
 };
 
@@ -203,7 +204,8 @@ bool leases_are_used(const struct leases *l, mono_t now);
 	X(CHANGING, "changing", "the voters are following a membership change")                                        \
 	X(LEGACY, "legacy", "the members vote by the rules of the previous release")                                   \
 	X(RECOVERING, "recovering", "this node has no voter state and has not reached enough other voters yet")        \
-	X(BLOCKED, "blocked", "a quorum of the previous voters does not answer, so the membership change cannot take effect")
+	X(BLOCKED, "blocked",                                                                                          \
+		"a quorum of the previous voters does not answer, so the membership change cannot take effect")
 enum leases_phase {
 #define X(id, name, text) LEASES_PHASE_##id,
 	LEASES_PHASES(X)

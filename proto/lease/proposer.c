@@ -178,7 +178,8 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 	if (mono_before(r->began, l->voter.wait_until))
 		return all_have_answered(l, now) && v->highest_ballot == 0;
 	/* So many other voters include one of every quorum that this node was part of. */
-	return all_have_answered(l, now) || count_replies(r, e.ids, e.count, has_state) > e.count - members_quorum(e.count);
+	return all_have_answered(l, now) ||
+	       count_replies(r, e.ids, e.count, has_state) > e.count - members_quorum(e.count);
 }
 
 static void try_to_recover(struct leases *l, mono_t now)
@@ -381,7 +382,8 @@ static void start_due_round(struct leases *l, mono_t now)
 	} else if (must_fetch(l)) {
 		round_start(l, VOTERS_FETCH, false, now);
 	} else {
-		round_start(l, VOTERS_POLL, v->standing == VOTER_LOST || (v->standing == VOTER_KNOWN && must_propose(l)), now);
+		round_start(l, VOTERS_POLL,
+			v->standing == VOTER_LOST || (v->standing == VOTER_KNOWN && must_propose(l)), now);
 	}
 }
 
@@ -400,7 +402,8 @@ void proposer_tick(struct leases *l, wall_t wall, mono_t now)
 	case VOTERS_FETCH: check_fetch(l, wall, now); break;
 	}
 	/* The permission to reset ends with the change that it was given for. */
-	if (v->is_forced && !is_recovering(v) && !voters_must_import(l) && (voters_are_members(l) || !voters_are_agreed(l))) {
+	if (v->is_forced && !is_recovering(v) && !voters_must_import(l) &&
+		(voters_are_members(l) || !voters_are_agreed(l))) {
 		v->is_forced = false;
 		voters_mark_changed(l);
 	}

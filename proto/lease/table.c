@@ -52,7 +52,8 @@ static bool evict_name(struct leases *l, mono_t now)
 	for (size_t i = 0; i < v->name_count; i++) {
 		n = v->names[i];
 		table_drop_stale_waiters(n, now);
-		if (n->waiter_count == 0 && n->long_term_ms == 0 && !n->store_id && !promise_is_live(&n->promise, now) &&
+		if (n->waiter_count == 0 && n->long_term_ms == 0 && !n->store_id &&
+			!promise_is_live(&n->promise, now) &&
 			(oldest == v->name_count || n->token < v->names[oldest]->token))
 			oldest = i;
 	}

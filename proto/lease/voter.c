@@ -143,7 +143,8 @@ static void restore_promise(
 	int64_t offset, apart;
 	mono_t end;
 
-	if (a->token < n->token || a->token <= n->withdrawn || a->token <= n->released || !has_valid_receipt(l, from, a))
+	if (a->token < n->token || a->token <= n->withdrawn || a->token <= n->released ||
+		!has_valid_receipt(l, from, a))
 		return;
 	memcpy(&end.ns, a->promise.at, 8);
 	memcpy(&offset, a->promise.at + 8, 8);
@@ -212,7 +213,8 @@ static bool is_renewal(const struct promise *p, const struct peer_id *from, cons
 static bool is_own_promise(const struct promise *p, const struct peer_id *from, const struct lease_ask *a)
 {
 	return is_renewal(p, from, a) ||
-	       (peer_id_eq(&p->holder, from) && (a->version < LEASE_WIRE_VERSION || (a->client && a->client == p->client)));
+	       (peer_id_eq(&p->holder, from) &&
+		       (a->version < LEASE_WIRE_VERSION || (a->client && a->client == p->client)));
 }
 
 static enum lease_vote refuse_until(enum lease_vote vote, mono_t until, mono_t now, struct lease_answer *ret)

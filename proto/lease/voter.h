@@ -24,8 +24,8 @@ struct promise {
 	struct peer_id holder; /* none: the holder is unknown, so the promise only blocks others */
 	uint64_t client, token;
 	mono_t end;
-	int64_t term_ms; /* 0 once its end has been noticed */
-	bool is_assumed; /* read from disk; it may have ended before the restart */
+	int64_t term_ms;  /* 0 once its end has been noticed */
+	bool is_assumed;  /* read from disk; it may have ended before the restart */
 	bool is_imported; /* it may be a losing candidate's, which must not collect a quorum from copies (L-09) */
 };
 

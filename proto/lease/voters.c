@@ -124,7 +124,8 @@ void voters_init(struct leases *l, const struct leases_opts *o, mono_t now)
 	voter_start_hold_off(l, now);
 	/* The wait after a membership change or a reset is not stored, so it may have been running. */
 	if (v->standing == VOTER_LOST ||
-		(v->standing == VOTER_KNOWN && (!voters_are_agreed(l) || (voters_must_import(l) && !v->config.previous.count))))
+		(v->standing == VOTER_KNOWN &&
+			(!voters_are_agreed(l) || (voters_must_import(l) && !v->config.previous.count))))
 		voter_start_wait(l, now);
 }
 
@@ -202,7 +203,8 @@ void voters_suspect_lag(struct leases *l, const struct peer_id *peer, mono_t now
 	v->informer = *peer;
 	v->may_be_behind = true;
 	/* The bound keeps a stream of mismatched requests from causing a stream of polls. */
-	v->next_round = mono_min(v->next_round, mono_max(mono_add_ms(now, LAG_POLL_MS), mono_add_ms(v->round.began, 200)));
+	v->next_round =
+		mono_min(v->next_round, mono_max(mono_add_ms(now, LAG_POLL_MS), mono_add_ms(v->round.began, 200)));
 }
 
 void voters_learn(struct leases *l, const struct peer_id *from, const struct voters_message *m, mono_t now)
@@ -231,7 +233,8 @@ enum lease_vote voters_check_request(
 	}
 	if (is_agreed ? !voter_set_has(&v->config.voters, &l->self) : !lease_is_member(l, &l->self))
 		return LEASE_NO_VOTE;
-	/* A node without an epoch counts a majority of its membership, which must be the set that this node votes in. */
+	/* A node without an epoch counts a majority of its membership, which must be the set that this node votes in.
+	 */
 	if (a->epoch == 0 && !lease_list_eq(&a->list, &l->list)) {
 		if (!peer_id_eq(from, &l->self))
 			queue_event(l, LEASES_SYNC)->peer = *from;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* voters.h: how the voter set follows the membership. Private to proto/lease.
  *
- * Voter sets form a chain. Each link is decided by single-decree Paxos among the voters of the previous link. Any member
- * whose snapshot differs from the voter set proposes the next link, in rounds:
+ * Voter sets form a chain. Each link is decided by single-decree Paxos among the voters of the previous link. Any
+ * member whose snapshot differs from the voter set proposes the next link, in rounds:
  *
  *   POLL     are a quorum of the present voters and a quorum of the members ready?
  *   PREPARE  Paxos phase 1; the members also show that they can write to their disks
@@ -19,7 +19,7 @@
 
 /* Later replies do not count. This is well below LEASE_TERM_MS, so a voter that lost its disk has no part in any round
  * when its wait ends. */
-#define VOTERS_ROUND_MS 3000
+#define VOTERS_ROUND_MS     3000
 #define VOTERS_DEFERRED_MAX 256 /* replies that wait for the disk; the next request is answered with "not ok" */
 
 enum peer_outcome {

@@ -97,9 +97,9 @@ int voters_message_print(struct buf *out, const struct voters_message *m)
 		put_stamp(out, &m->stamp) || field_put_number(out, "ballot", m->ballot) ||
 		field_put_number(out, "accepted_ballot", m->accepted_ballot) || put_config(out, "value", &m->value) ||
 		field_put_number(out, "imported", m->imported) ||
-		field_put_number(out, "highest_token", m->highest_token) || field_put_flag(out, "forced", m->is_forced) ||
-		field_put_flag(out, "ok", m->is_ok) || field_put_flag(out, "ready", m->is_ready) ||
-		field_put_flag(out, "recovered", m->is_recovered) ||
+		field_put_number(out, "highest_token", m->highest_token) ||
+		field_put_flag(out, "forced", m->is_forced) || field_put_flag(out, "ok", m->is_ok) ||
+		field_put_flag(out, "ready", m->is_ready) || field_put_flag(out, "recovered", m->is_recovered) ||
 		field_put_number(out, "longest_ms", (uint64_t)m->longest_ms) || put_exports(out, m) ||
 		buf_put_str(out, "}\n")) {
 		buf_truncate(out, start);
@@ -188,8 +188,9 @@ static int read_message(const json_t *o, struct voters_message *m)
 		get_stamp(o, &m->stamp) || field_get_number(o, "ballot", &m->ballot) ||
 		field_get_number(o, "accepted_ballot", &m->accepted_ballot) || get_config(o, "value", &m->value) ||
 		field_get_number(o, "imported", &m->imported) ||
-		field_get_number(o, "highest_token", &m->highest_token) || message_bool(o, "forced", false, &m->is_forced) ||
-		message_bool(o, "ok", false, &m->is_ok) || message_bool(o, "ready", false, &m->is_ready) ||
+		field_get_number(o, "highest_token", &m->highest_token) ||
+		message_bool(o, "forced", false, &m->is_forced) || message_bool(o, "ok", false, &m->is_ok) ||
+		message_bool(o, "ready", false, &m->is_ready) ||
 		message_bool(o, "recovered", false, &m->is_recovered) ||
 		field_get_ms(o, "longest_ms", LEASE_TERM_MS_MAX, &m->longest_ms) || get_exports(o, m))
 		return P2P_ERR_INVALID;

@@ -64,12 +64,12 @@ struct voters_message {
 
 	/* Of VOTERS_STATE only. */
 	enum voter_standing standing;
-	uint64_t imported; /* the last epoch for which the node finished importing */
+	uint64_t imported;      /* the last epoch for which the node finished importing */
 	uint64_t highest_token; /* reply: the largest that the node has seen or used; record: its token floor */
-	bool is_forced;    /* record: an operator forced the pending membership change */
-	bool is_ok;        /* reply: the request was carried out, and is on disk */
-	bool is_ready;     /* reply: the node can take part in a change now */
-	bool is_recovered; /* reply: the node is LOST, and only has its waiting period left */
+	bool is_forced;         /* record: an operator forced the pending membership change */
+	bool is_ok;             /* reply: the request was carried out, and is on disk */
+	bool is_ready;          /* reply: the node can take part in a change now */
+	bool is_recovered;      /* reply: the node is LOST, and only has its waiting period left */
 	int64_t longest_ms;
 	size_t export_count;
 	struct lease_export *exports; /* owned */

@@ -389,7 +389,8 @@ static mono_t want_deadline(const struct want *w)
 	if (w->state == WANT_LOST)
 		return w->is_abandoned ? w->until : MONO_NEVER;
 	for (size_t i = 0; i < w->voter_count; i++)
-		if (w->state == WANT_HELD || (w->state == WANT_TAKING && (w->insists_until.ns || w->voters[i].until.ns)))
+		if (w->state == WANT_HELD ||
+			(w->state == WANT_TAKING && (w->insists_until.ns || w->voters[i].until.ns)))
 			at = mono_min(at, w->voters[i].next);
 	return at;
 }

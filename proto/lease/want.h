@@ -31,8 +31,8 @@ struct want_voter {
 	int64_t longest_ms;
 	mono_t asked_at;
 
-	mono_t next;  /* it is not asked again before */
-	mono_t until; /* its promise counts until then, on our clock */
+	mono_t next;       /* it is not asked again before */
+	mono_t until;      /* its promise counts until then, on our clock */
 	bool has_answered; /* in this round, with `answer` */
 	struct lease_answer answer;
 	mono_t answered_at;
@@ -51,11 +51,11 @@ struct want {
 	uint64_t client;
 	enum want_state state;
 	uint64_t token;
-	uint64_t seen_token; /* the largest that a voter reported */
-	mono_t since;        /* it began to wait */
-	mono_t at;           /* the next step, or the end of this round */
-	bool takes_next;     /* READY: the next step is to take, not to look */
-	mono_t takes_after;  /* failing disks are not tried again before */
+	uint64_t seen_token;  /* the largest that a voter reported */
+	mono_t since;         /* it began to wait */
+	mono_t at;            /* the next step, or the end of this round */
+	bool takes_next;      /* READY: the next step is to take, not to look */
+	mono_t takes_after;   /* failing disks are not tried again before */
 	mono_t insists_until; /* TAKING: voters that refuse are asked again until then */
 	bool is_spoiled;      /* TAKING: this round's promises do not count */
 	bool has_quorum;      /* a quorum answered the last look */
@@ -90,7 +90,7 @@ struct wants {
 	struct list all;
 	size_t count;
 	bool is_drained;
-	uint64_t last_token; /* the largest that this node has asked for */
+	uint64_t last_token;                              /* the largest that this node has asked for */
 	struct prefer_backoff backoffs[LEASES_WANTS_MAX]; /* a new name replaces the one whose pause ends first */
 };
 

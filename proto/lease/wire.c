@@ -173,9 +173,8 @@ static int read_ask(const json_t *o, struct lease_ask *a)
 		message_peer(o, "next", &a->next) || get_receipt(o, &a->promise) ||
 		get_count(o, "v", VERSION_MAX, &a->version) || field_get_number(o, "epoch", &a->epoch) ||
 		field_get_number(o, "client", &a->client) || message_bool(o, "holding", false, &a->holding) ||
-		message_bool(o, "resumed", false, &a->resumed) ||
-		message_bool(o, "pinned", false, &a->pinned) || message_peer(o, "to", &a->to) ||
-		message_peer(o, "origin", &a->origin))
+		message_bool(o, "resumed", false, &a->resumed) || message_bool(o, "pinned", false, &a->pinned) ||
+		message_peer(o, "to", &a->to) || message_peer(o, "origin", &a->origin))
 		return P2P_ERR_INVALID;
 	/* The reason is only displayed, and a later version may have more of them. */
 	(void)field_get_word(o, "why", why_names, COUNT(why_names), &why);
@@ -205,8 +204,9 @@ static int read_answer(const json_t *o, struct lease_answer *a)
 {
 	unsigned vote;
 
-	if (field_get_word(o, "vote", vote_names, COUNT(vote_names), &vote) || field_get_number(o, "token", &a->token) ||
-		message_peer(o, "holder", &a->holder) || field_get_ms(o, "left_ms", LEASE_TERM_MS_MAX, &a->left_ms) ||
+	if (field_get_word(o, "vote", vote_names, COUNT(vote_names), &vote) ||
+		field_get_number(o, "token", &a->token) || message_peer(o, "holder", &a->holder) ||
+		field_get_ms(o, "left_ms", LEASE_TERM_MS_MAX, &a->left_ms) ||
 		get_count(o, "ahead", AHEAD_MAX, &a->ahead) ||
 		field_get_ms(o, "longest_ms", LEASE_TERM_MS_MAX, &a->longest_ms) || field_get_list(o, &a->list) ||
 		get_receipt(o, &a->promise) || get_count(o, "v", VERSION_MAX, &a->version) ||

@@ -17,7 +17,7 @@
 #define LEASE_PROMISE_BYTES 36
 #define LEASE_NUMBER_MAX    (INT64_C(1) << 53) /* the largest integer that every JSON reader keeps exactly */
 #define LEASE_WIRE_VERSION  2                  /* version 1 sends no version field, which reads as 0 */
-#define LEASE_RESTART       "restart" /* held by a node that goes down, so that only one does at a time */
+#define LEASE_RESTART       "restart"          /* held by a node that goes down, so that only one does at a time */
 
 /* A receipt for a promise. Only the voter that issued it can verify it. All zero means none. */
 struct lease_promise {
@@ -103,7 +103,7 @@ enum lease_vote {
 #define X(id, name) LEASE_##id,
 	LEASE_VOTES(X)
 #undef X
-	LEASE_VOTE_COUNT
+		LEASE_VOTE_COUNT
 };
 const char *lease_vote_name(enum lease_vote v);
 

@@ -254,8 +254,8 @@ static void start_write(struct lease_sim *s, unsigned node, const struct leases_
 	struct sim_node *n = &s->nodes[node];
 	struct sim_event *e;
 
-	n->disk_free_at = (n->disk_free_at > s->now ? n->disk_free_at : s->now) + 50000 +
-			  (int64_t)sim_random(s, 4 * NS_PER_MS);
+	n->disk_free_at =
+		(n->disk_free_at > s->now ? n->disk_free_at : s->now) + 50000 + (int64_t)sim_random(s, 4 * NS_PER_MS);
 	e = schedule(s, n->disk_free_at - s->now,
 		(struct sim_event){.kind = EVENT_STORED,
 			.to = node,
@@ -350,7 +350,8 @@ static void finish_write(struct lease_sim *s, const struct sim_event *e)
 		disk->count += i == disk->count;
 		disk->names[i] = e->kept;
 		if (n->is_old)
-			memset(&disk->names[i].is_detailed, 0, sizeof(e->kept) - offsetof(struct leases_kept, is_detailed));
+			memset(&disk->names[i].is_detailed, 0,
+				sizeof(e->kept) - offsetof(struct leases_kept, is_detailed));
 	}
 	leases_stored(n->leases, e->id, !n->disk_fails, CLOCKS(s, n));
 }
@@ -474,7 +475,8 @@ int64_t sim_await_holder(struct lease_sim *s, unsigned name, int64_t limit_ms)
 
 static void connect_nodes(struct lease_sim *s, unsigned a, unsigned b)
 {
-	for (unsigned k = 0; k < 2 && a != b && !s->cut[a][b] && is_awake(&s->nodes[a]) && is_awake(&s->nodes[b]); k++) {
+	for (unsigned k = 0; k < 2 && a != b && !s->cut[a][b] && is_awake(&s->nodes[a]) && is_awake(&s->nodes[b]);
+		k++) {
 		unsigned node = k ? a : b;
 
 		leases_met(s->nodes[node].leases, &s->nodes[k ? b : a].id, CLOCKS(s, &s->nodes[node]));
@@ -498,7 +500,8 @@ void sim_start(struct lease_sim *s, unsigned node)
 	if (early_ms)
 		o.kept_count = 0;
 	n->life = (n->life + 1) & 0xFFFF;
-	n->leases = leases_new(&o, wall_add_ns(wall_of(s, n), -early_ms * NS_PER_MS), mono_add_ms(mono_of(s, n), -early_ms));
+	n->leases = leases_new(
+		&o, wall_add_ns(wall_of(s, n), -early_ms * NS_PER_MS), mono_add_ms(mono_of(s, n), -early_ms));
 	/* Until the record is written, the database is as empty as it was. */
 	n->origin = n->origin == LEASES_ORIGIN_NEW_KEY && !n->is_old ? LEASES_ORIGIN_LOST : o.origin;
 	set_list(s, node, n->list);
@@ -507,7 +510,8 @@ void sim_start(struct lease_sim *s, unsigned node)
 
 		/* Work that has been asked to stop keeps its lease until that runs out. */
 		if (c->state == CLIENT_STOPPING ||
-			(c->state == CLIENT_RUNNING && !mono_before(mono_add_ms(mono_of(s, n), c->want.margin_ms), c->until))) {
+			(c->state == CLIENT_RUNNING &&
+				!mono_before(mono_add_ms(mono_of(s, n), c->want.margin_ms), c->until))) {
 			c->losses += c->state == CLIENT_RUNNING;
 			c->state = c->restarts ? CLIENT_WAITING : CLIENT_IDLE;
 		}

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lease_sim.h: a simulated cluster that runs only the lease protocol, on encoded bytes.
  *
- * Each node has the daemon's lease module, clocks with their own rate, a disk, and clients that run work while they hold
- * a lease. Whenever work starts, the simulator checks that it runs nowhere else and that its fencing token has grown.
- * Tests inject faults by calling the functions below and by setting the fields marked "fault". */
+ * Each node has the daemon's lease module, clocks with their own rate, a disk, and clients that run work while they
+ * hold a lease. Whenever work starts, the simulator checks that it runs nowhere else and that its fencing token has
+ * grown. Tests inject faults by calling the functions below and by setting the fields marked "fault". */
 #ifndef P2POS_TESTS_LIB_LEASE_SIM_H
 #define P2POS_TESTS_LIB_LEASE_SIM_H
 
@@ -24,8 +24,8 @@ enum sim_bug {
 struct sim_client {
 	enum { CLIENT_IDLE, CLIENT_WAITING, CLIENT_RUNNING, CLIENT_STOPPING } state;
 	struct leases_want want;
-	bool restarts;   /* it asks for the lease again after it has ended, as a systemd unit does */
-	mono_t until;    /* while its daemon is down: its supervisor kills the work then */
+	bool restarts; /* it asks for the lease again after it has ended, as a systemd unit does */
+	mono_t until;  /* while its daemon is down: its supervisor kills the work then */
 	struct peer_id successor;
 	unsigned starts, losses;
 	int64_t started_at;
