@@ -45,7 +45,7 @@ class Lines(unittest.TextTestResult):
 
 MEASURE = ("test_faults", "test_perf", "test_large", "test_meeting", "test_explain", "test_drill")
 APART = ("test_web", "test_web_door", "test_web_changes", "test_web_talk", "test_web_events")  # takes a browser: tests/run web
-LONG = ("test_advice_cures", "test_durability", "test_docs", "test_clock", "test_lease")  # begin first
+LONG = ("test_chaos", "test_advice_cures", "test_durability", "test_docs", "test_clock", "test_lease")  # begin first
 
 
 def run_module(name):

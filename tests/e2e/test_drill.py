@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Seven machines and what happens to machines: no node is `healthy` beside a majority that it does not reach, and
-no two hold one lease.
+"""Seven machines and what happens to machines: no node is `healthy` beside a majority that it does not reach.
+test_chaos.py does the same for leases.
 
 Machines are cut apart, cut one way, killed and frozen at random, several at a time. Meanwhile their admins restart and
 upgrade them, and put members in and out. All the while each is asked for its state, and what it may say follows from what
 was done to the network: it and more than half of the members of its list have to reach each other, directly or through a
-third. The longest time for which a node was healthy after it had lost them is printed, and bounded. All of them want one
-lease; who has it locks a file, which two cannot. Two machines are never killed: neither their memory nor their
-descriptors may grow.
+third. The longest time for which a node was healthy after it had lost them is printed, and bounded.
+Two machines are never killed: neither their memory nor their descriptors may grow.
 
 DRILL_S=3600 for an hour; DRILL_SEED repeats a run's faults. P2POS_OLDER names the build of an older version, which all begin with.
 """
@@ -24,7 +23,6 @@ from collections.abc import Callable
 from p2pos import BUILD, Cluster, Line, Net, Node, run, strangers, wait_until
 from test_chain import older
 from test_hostile import descriptors, rss
-from test_lease import Run
 
 SIZE = 7
 SECONDS = float(os.environ.get("DRILL_S", "150"))
@@ -261,40 +259,9 @@ class Size:
         return [(int(statistics.median(kib[quarter:2 * quarter])), int(statistics.median(kib[-quarter:]))) for kib in self.kib]
 
 
-class Turns:
-    """What runs under the lease on each machine, for a while, and then waits for it again."""
-
-    def __init__(self, cluster: Cluster, rng: random.Random) -> None:
-        self.nodes, self.rng = list(cluster), rng
-        self.lock, self.doubles = cluster.dir / "turn", cluster.dir / "doubles"
-        self.runs: list[Run | None] = [None] * SIZE
-        self.again = [0.0] * SIZE
-        self.taken = 0
-
-    def go_on(self) -> None:
-        for i, node in enumerate(self.nodes):
-            run = self.runs[i]
-            if run and run.proc.poll() is not None:
-                self.end(i)
-                self.again[i] = time.monotonic() + 1
-            elif not run and node.running and time.monotonic() > self.again[i]:
-                self.runs[i] = Run(node, "drill", command=f"flock -n -E 99 {self.lock} sleep {self.rng.randint(5, 60)}; "
-                                                          f"[ $? != 99 ] || echo $P2POS_LEASE_TOKEN >>{self.doubles}")
-
-    def end_all(self) -> None:
-        for i in range(SIZE):
-            self.end(i)
-
-    def end(self, i: int) -> None:
-        if run := self.runs[i]:
-            run.end()
-            self.taken += len(run.began)
-        self.runs[i] = None
-
-
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
 class Drill(unittest.TestCase):
-    def test_nobody_is_healthy_beside_the_majority_and_one_has_the_lease(self) -> None:
+    def test_nobody_is_healthy_beside_the_majority(self) -> None:
         seed = int(os.environ.get("DRILL_SEED", str(random.randrange(10**6))))
         with Net(SIZE) as net, Cluster(SIZE, hosts=net.hosts, netns=net.names) as cluster:
             cluster.form()
@@ -302,9 +269,8 @@ class Drill(unittest.TestCase):
                 older(cluster[i])
             cluster.wait_mesh()
             town = Town(net, cluster, random.Random(seed))
-            watches, turns = [Watch(n) for n in cluster], Turns(cluster, random.Random(seed))
+            watches = [Watch(n) for n in cluster]
             work, size = Work(town, cluster, random.Random(seed)), Size(town)
-            self.addCleanup(turns.end_all)
             woke = [0.0] * SIZE  # one that stands still says nothing; it has as long as any from when it goes on
             whole = time.monotonic()  # since then
             worst = {"cut": 0.0, "killed": 0.0}
@@ -316,9 +282,8 @@ class Drill(unittest.TestCase):
                     told = [*told[-8:], f"{time.monotonic() - started:.1f} {town.something()}"]
                     due = time.monotonic() + town.rng.uniform(0.5, 12)
                     faults += 1
-                for part in (turns, work, size):
+                for part in (work, size):
                     part.go_on()
-                self.assertFalse(turns.doubles.exists(), f"two have the lease; DRILL_SEED={seed}; {told}")
                 if not town.is_whole:
                     whole = time.monotonic()
                 town.meet([town.reached(i) for i in range(SIZE)])
@@ -344,13 +309,9 @@ class Drill(unittest.TestCase):
                 lag = max(0.98 * lag, time.monotonic() - rest - 0.05, time.monotonic() - last - 0.3)
                 last = time.monotonic()
             town.thaw()
-            turns.end_all()
             print(f"{faults} faults in {SECONDS:.0f} s on {SIZE} nodes (seed {seed}): healthy without a majority for "
-                  f"{worst['cut']:.1f} s at most, {worst['killed']:.1f} s after processes were killed; "
-                  f"a lease was taken {turns.taken} times, never by two at once")
+                  f"{worst['cut']:.1f} s at most, {worst['killed']:.1f} s after processes were killed")
             self.all_is_well_again(cluster, town, work)
-            if not turns.taken:  # a short run may have no calm that is long enough
-                cluster[0].ctl("lease", "run", "drill", "--", "true")
             self.nothing_has_grown(size)
 
     def all_is_well_again(self, cluster: Cluster, town: Town, work: Work) -> None:
