@@ -142,6 +142,7 @@ void candidate_handle_offer(struct leases *l, const struct lease_ask *give, wall
 void candidate_resume(struct leases *l, struct want *w, mono_t now)
 {
 	w->token = w->how.token;
+	w->was_resumed = true;
 	w->state = WANT_TAKING;
 	w->at = w->insists_until = mono_add_ms(now, w->how.term_ms);
 	for (size_t i = 0; i < w->voter_count; i++)

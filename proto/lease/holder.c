@@ -97,6 +97,8 @@ void holder_tick(struct leases *l, struct want *w, mono_t now)
 	for (size_t i = 0; i < w->voter_count; i++)
 		if (mono_reached(w->voters[i].next, now))
 			want_ask(l, w, &w->voters[i], LEASE_TAKE, now);
+	/* A restart forgets the pin. A preferred node that was waiting before it shows that there was one. */
+	w->is_pinned |= w->was_resumed && first && first->prefer && mono_before(first->since, w->since);
 	if (!w->was_asked_to_go && (want_is_drained(l, w) || !lease_is_member(l, &l->self) ||
 					   (first && first->prefer && !w->how.prefer && !w->is_pinned)))
 		holder_ask_to_go(l, w, first ? &first->peer : &PEER_ID_NONE);

@@ -101,7 +101,7 @@ static void read_clocks(struct leases *l, wall_t wall, mono_t now)
 static void deliver_to_self(struct leases *l, const struct leases_decision *d, mono_t now)
 {
 	if (d->kind == LEASES_ASK)
-		voter_handle_request(l, d->id | LEASE_OWN_REF, &l->self, &d->ask, now);
+		(void)voter_handle_request(l, d->id | LEASE_OWN_REF, &l->self, &d->ask, now);
 	else if (d->kind == LEASES_ANSWER)
 		wants_handle_answer(l, d->id, 0, &d->answer, now);
 	else if (d->kind == LEASES_VOTERS_ASK)
@@ -337,9 +337,8 @@ void leases_asked(
 	} else {
 		const struct peer_id *sender = is_forwarded ? &a->origin : from;
 
-		voter_handle_request(l, ref, sender, a, now);
-		if (a->what == LEASE_GIVE && peer_id_eq(&a->next, &l->self) &&
-			(lease_is_member(l, sender) || leases_is_voter(l, sender)))
+		if (voter_handle_request(l, ref, sender, a, now) && a->what == LEASE_GIVE &&
+			peer_id_eq(&a->next, &l->self))
 			candidate_handle_offer(l, a, wall, now);
 	}
 	advance(l, wall, now);

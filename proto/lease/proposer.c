@@ -273,6 +273,11 @@ static void finish_poll(struct leases *l, wall_t wall, mono_t now)
 	if (r->is_complete) {
 		v->is_blocked = voters_are_agreed(l) && !voters_are_members(l) &&
 				!has_quorum(r, voters->ids, voters->count, will_be_ready);
+		/* The permission must not linger until some later outage. */
+		if (v->is_forced && !v->is_blocked && !is_recovering(v)) {
+			v->is_forced = false;
+			voters_mark_changed(l);
+		}
 		if ((v->is_blocked || is_recovering(v)) && lease_is_member(l, &l->self) && try_to_reset(l, wall, now))
 			return;
 	}

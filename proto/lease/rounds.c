@@ -49,7 +49,7 @@ static void choose_peers(struct leases *l, struct round *r)
 		return;
 	}
 	add_peers(r, &l->self, 1);
-	if (lease_is_member(l, &v->informer) || leases_is_voter(l, &v->informer))
+	if (voters_trust(l, &v->informer))
 		add_peers(r, &v->informer, 1);
 	fixed = r->peer_count;
 	add_peers(r, v->config.voters.ids, v->config.voters.count);

@@ -335,13 +335,23 @@ static void note_long_term(struct leases *l, struct lease_name *n, const struct 
 	n->long_term_until = mono_max(n->long_term_until, mono_add_ms(now, a->term_ms));
 }
 
-void voter_handle_request(
+/* This is all that a holder may still do after it has been removed from the membership. */
+static bool gives_back_own_promise(
+	const struct leases *l, const struct peer_id *from, const struct lease_ask *a, mono_t now)
+{
+	const struct lease_name *n = table_find(l, a->name);
+
+	return a->what == LEASE_GIVE && n && promise_is_live(&n->promise, now) && a->token == n->promise.token &&
+	       peer_id_eq(&n->promise.holder, from);
+}
+
+bool voter_handle_request(
 	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, mono_t now)
 {
 	struct lease_answer answer = {.list = l->list, .vote = LEASE_YES, .version = LEASE_WIRE_VERSION};
 	struct lease_name *n = NULL;
 	uint64_t store_id = 0;
-	bool may_ask = lease_is_member(l, from) || (a->what == LEASE_GIVE && leases_is_voter(l, from));
+	bool may_ask = lease_is_member(l, from) || gives_back_own_promise(l, from, a, now);
 
 	if (!may_ask || lease_is_duplicate(l, &l->self) || lease_is_duplicate(l, from))
 		answer.vote = LEASE_NO_VOTE;
@@ -370,4 +380,5 @@ void voter_handle_request(
 	}
 	/* Only a promise has to wait for the disk. */
 	send_answer_when_stored(l, ref, &answer, a->what == LEASE_TAKE && answer.vote == LEASE_YES ? store_id : 0);
+	return may_ask;
 }

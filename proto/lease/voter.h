@@ -81,7 +81,8 @@ static inline bool promise_is_live(const struct promise *p, mono_t now)
 
 /* ---- voter.c ---- */
 
-void voter_handle_request(
+/* Queues the answer. Returns whether the sender was entitled to make the request. */
+bool voter_handle_request(
 	struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a, mono_t now);
 void voter_handle_stored(struct leases *l, uint64_t id, bool ok);
 

@@ -34,6 +34,11 @@ bool leases_is_voter(const struct leases *l, const struct peer_id *peer)
 	return voter_set_has(&l->voters.config.voters, peer) || voter_set_has(&l->voters.config.previous, peer);
 }
 
+bool voters_trust(const struct leases *l, const struct peer_id *peer)
+{
+	return lease_is_member(l, peer) || voter_set_has(&l->voters.config.voters, peer);
+}
+
 static bool is_ready(const struct leases *l, mono_t now)
 {
 	return l->voters.standing == VOTER_KNOWN && !voters_must_import(l) && mono_reached(l->voter.wait_until, now);
@@ -309,8 +314,10 @@ void voters_handle_request(struct leases *l, uint64_t ref, const struct peer_id 
 		queue_answer(l, LEASES_VOTERS_ANSWER, ref);
 		return;
 	}
-	voters_learn(l, from, m, now);
-	is_ok = v->deferred_count < VOTERS_DEFERRED_MAX && carry_out(l, m, now);
+	/* A previous voter may still read the state, and so learn that it has been replaced. */
+	if (voters_trust(l, from))
+		voters_learn(l, from, m, now);
+	is_ok = voters_trust(l, from) && v->deferred_count < VOTERS_DEFERRED_MAX && carry_out(l, m, now);
 	must_wait = is_ok && v->stored_revision != v->revision;
 	print_reply(l, m, is_ok, now, &reply);
 	voters_message_free(m);

@@ -104,6 +104,8 @@ mono_t voters_deadline(const struct leases *l);
 bool voters_are_agreed(const struct leases *l);
 /* Is the agreed voter set equal to the membership? */
 bool voters_are_members(const struct leases *l);
+/* Is the peer a member or a present voter? A removed member has no say once the next voter set has taken over. */
+bool voters_trust(const struct leases *l, const struct peer_id *peer);
 bool voters_must_import(const struct leases *l);
 
 /* May this node vote on the request? Returns LEASE_YES or the refusal. */

@@ -589,6 +589,12 @@ void sim_heal(struct lease_sim *s)
 			}
 }
 
+void sim_send(struct lease_sim *s, unsigned from, unsigned to, bool is_voters, struct bytes text)
+{
+	transmit(s, (struct sim_event){.kind = EVENT_REQUEST, .from = from, .to = to, .id = 1, .is_voters = is_voters},
+		text);
+}
+
 /* ---- operators and clients ---- */
 
 static int build_list(struct lease_sim *s, unsigned mask, int64_t reset)

@@ -102,6 +102,9 @@ void sim_pause(struct lease_sim *s, unsigned node, int64_t ms);
 void sim_partition(struct lease_sim *s, unsigned mask);
 void sim_heal(struct lease_sim *s);
 
+/* Sends a request that the node's own module did not make. Its answer is dropped. */
+void sim_send(struct lease_sim *s, unsigned from, unsigned to, bool is_voters, struct bytes text);
+
 /* Publishes a membership at one node, from which it spreads. `reset` is the number that revocations raise. */
 void sim_publish(struct lease_sim *s, unsigned node, unsigned mask, int64_t reset, bool force);
 

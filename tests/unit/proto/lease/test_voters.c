@@ -204,6 +204,45 @@ static void force_waives_nothing_while_the_old_quorum_answers(void **state)
 	assert_int_equal(sim_phase(s, 1), LEASES_PHASE_BLOCKED);
 }
 
+static void a_forced_change_that_stays_pending_resets_nothing_in_a_later_outage(void **state)
+{
+	(void)state;
+	form(3);
+	for (unsigned i = 3; i < SIM_NODES; i++)
+		sim_power_off(s, i);
+	sim_publish(s, 0, NODE(SIM_NODES) - 1, 0, true);
+	sim_run(s, TERM);
+	assert_int_equal(sim_phase(s, 0), LEASES_PHASE_CHANGING);
+	sim_partition(s, NODE(0));
+	sim_run(s, 6 * (int64_t)TERM);
+	sim_heal(s);
+	hold(0, DB, plain); /* the three are still the voters */
+}
+
+static void a_removed_member_can_neither_end_a_lease_nor_change_the_voters(void **state)
+{
+	struct lease_ask give = {.what = LEASE_GIVE, .name = "db", .version = LEASE_WIRE_VERSION, .holding = true};
+	struct voters_message *m = voters_message_new(VOTERS_FETCH);
+	struct buf text = BUF_INIT;
+
+	(void)state;
+	form(3);
+	hold(0, DB, plain);
+	sim_publish(s, 0, NODE(0) | NODE(1), 0, false);
+	sim_run(s, 2000);
+	give.token = sim_view(s, 0, DB).token + 1;
+	assert_ok(lease_ask_print(&text, &give));
+	sim_send(s, 2, 1, false, buf_bytes(&text));
+	m->epoch = m->config.epoch = (uint64_t)LEASE_NUMBER_MAX;
+	m->config.voters = (struct voter_set){.count = 1, .ids = {s->nodes[2].id}};
+	buf_truncate(&text, 0);
+	assert_ok(voters_message_print(&text, m));
+	sim_send(s, 2, 1, true, buf_bytes(&text));
+	voters_message_free(m);
+	buf_deinit(&text);
+	assert_never_interrupted(0);
+}
+
 /* ---- restarts, disks and clocks ---- */
 
 static void a_dead_holder_is_replaced_within_one_term(void **state)
@@ -391,6 +430,8 @@ static void a_transfer_away_from_the_preferred_node_lasts(void **state)
 	sim_run(s, MOMENT);
 	sim_transfer(s, 0, DB, 2);
 	assert_never_interrupted(2);
+	restart(2);
+	assert_never_interrupted(2);
 }
 
 /* ---- the previous release ---- */
@@ -470,6 +511,8 @@ int main(void)
 		TEST(a_holder_that_is_removed_hands_over),
 		TEST(a_lost_quorum_needs_a_forced_change_and_the_longest_term),
 		TEST(force_waives_nothing_while_the_old_quorum_answers),
+		TEST(a_forced_change_that_stays_pending_resets_nothing_in_a_later_outage),
+		TEST(a_removed_member_can_neither_end_a_lease_nor_change_the_voters),
 		TEST(a_dead_holder_is_replaced_within_one_term),
 		TEST(a_rolling_restart_neither_interrupts_nor_delays_the_handover),
 		TEST(after_a_restart_each_lease_waits_for_its_own_term),
