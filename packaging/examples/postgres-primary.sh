@@ -134,8 +134,8 @@ record_primary() {
   sync "$data"
 }
 
-# PostgreSQL reads standby.signal only when it starts. With the file in place, whoever starts this copy next, for
-# example systemd after a power cut, gets a read-only server.
+# PostgreSQL reads standby.signal only when it starts. With the file in place, the next start of this copy, for
+# example by systemd after a power cut, gives a read-only server.
 promote_server() {
   if in_recovery; then interruptibly pg_ctl -D "$data" -s -w -t 3600 promote; fi
   touch "$data/standby.signal"
