@@ -53,9 +53,11 @@ struct lease_drive {
 	mono_t synced; /* on_other_list was told */
 };
 
+/* Not the start of the turn: a promise must be counted from after its request arrived, and a slow turn would look like
+ * a step of the wall clock. */
 static mono_t now(const struct lease_drive *d)
 {
-	return loop_now(d->o.loop);
+	return loop_clock(d->o.loop);
 }
 
 static wall_t wall(const struct lease_drive *d)
@@ -331,7 +333,8 @@ static void on_timer(void *arg, mono_t at)
 {
 	struct lease_drive *d = arg;
 
-	leases_tick(d->rules, wall(d), at);
+	(void)at;
+	leases_tick(d->rules, wall(d), now(d));
 	wake(d);
 }
 
