@@ -292,8 +292,10 @@ static int sign_and_publish(struct cli *c, const json_t *plan)
 		expect = buf_cstr(&base);
 	}
 	if (!code && !is_changed(plan)) {
-		/* The same members are worth a new list when another proof is behind it. */
-		is_same = d.has_snapshot && memcmp(d.snapshot.proof.sig.at, s.proof.sig.at, sizeof(s.proof.sig.at)) == 0;
+		/* The same members are worth a new list when another proof is behind it.
+		 * --force always publishes, because that is how blocked lease voters are reset. */
+		is_same = !cli_given(c, "force") && d.has_snapshot &&
+			  memcmp(d.snapshot.proof.sig.at, s.proof.sig.at, sizeof(s.proof.sig.at)) == 0;
 		code = is_same ? 0 : confirm(c, plan);
 		if (code)
 			snapshot_deinit(&s);
