@@ -169,6 +169,7 @@ static void record_reply(struct leases *l, struct round_peer *p, const struct vo
 	p->is_ready = m->is_ready;
 	p->is_recovered = m->is_recovered;
 	p->has_same_list = order == 0;
+	v->has_heard_of_leases |= m->highest_token > 0;
 	if (order > 0)
 		queue_event(l, LEASES_SYNC)->peer = p->id;
 	if (m->epoch == r->epoch) {

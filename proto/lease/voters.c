@@ -232,6 +232,7 @@ enum lease_vote voters_check_request(
 	const struct voters *v = &l->voters;
 	bool is_current = a->version >= LEASE_WIRE_VERSION, is_agreed = voters_are_agreed(l);
 
+	l->voters.has_heard_of_leases = true;
 	if (is_current && a->epoch != (is_agreed ? v->config.epoch : 0)) { /* L-08 */
 		voters_suspect_lag(l, from, now);
 		return LEASE_EPOCH;

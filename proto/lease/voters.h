@@ -84,6 +84,7 @@ struct voters {
 	struct peer_id old_node;
 	struct peer_id informer; /* the last peer that showed a different epoch; it is asked first */
 	bool may_be_behind;
+	bool has_heard_of_leases; /* a lease request or a token has arrived; only problems.c reads this */
 
 	struct round round;
 	mono_t next_round;
