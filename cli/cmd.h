@@ -28,6 +28,9 @@ int cmd_lease_list(struct cli *c);
 int cmd_lease_show(struct cli *c);
 int cmd_lease_release(struct cli *c); /* and transfer */
 int lease_health(struct cli *c, const char *lease);
+/* Describes the voters of a `lease_status` object in one line, and returns `to`. */
+#define LEASE_VOTERS_TEXT_SIZE 400
+const char *lease_describe_voters(const struct cli *c, const json_t *status, char to[LEASE_VOTERS_TEXT_SIZE]);
 int cmd_explain(struct cli *c);
 int cmd_version(struct cli *c);
 /* cmd_top.c */

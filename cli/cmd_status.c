@@ -126,6 +126,15 @@ static void print_mapping(const json_t *mapping)
 					out_number(p, "port"), out_text(p, "error"));
 }
 
+/* Problems appear among the alerts. This line is shown only while the voter set is not in its normal phase. */
+static void print_lease_voters(struct cli *c, const json_t *status)
+{
+	char text[LEASE_VOTERS_TEXT_SIZE];
+
+	if (json_is_true(json_object_get(status, "used")) && strcmp(out_text(status, "phase"), "agreed") != 0)
+		printf("Leases    %s\n", lease_describe_voters(c, status, text));
+}
+
 static void print_head(struct cli *c, const json_t *r)
 {
 	const json_t *node = json_object_get(r, "node"), *cluster = json_object_get(r, "cluster");
@@ -159,6 +168,7 @@ static void print_head(struct cli *c, const json_t *r)
 	if (json_is_object(proof))
 		printf("Admin     proof valid until %.10s (%lld d)\n", out_text(proof, "valid_to"),
 			out_number(proof, "days_left"));
+	print_lease_voters(c, json_object_get(r, "lease_status"));
 	autotls_print_line(json_object_get(r, "autotls"));
 	printf("Listen    ");
 	json_array_foreach(json_object_get(node, "listen"), i, a)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/cmd.h"
 #include "cli/doctor.h"
 #include "cli/out.h"
 #include "cli/rpc.h"
@@ -90,6 +91,25 @@ static void judge_autotls(struct doctor *d, const json_t *autotls)
 	if (json_is_string(json_object_get(autotls, "last_error")))
 		doctor_say(d, DOCTOR_WARN, "autotls", "see which step failed: p2posctl autotls status",
 			"%s", out_text(autotls, "last_error"));
+}
+
+static void check_leases(struct doctor *d, const json_t *status)
+{
+	const json_t *problem = json_object_get(status, "problem");
+	const json_t *vacancies = json_object_get(status, "without_holder"), *v;
+	char voters[LEASE_VOTERS_TEXT_SIZE];
+	size_t i;
+
+	if (!json_is_true(json_object_get(status, "used")))
+		return;
+	if (json_is_object(problem))
+		doctor_say(d, DOCTOR_FAIL, "leases", json_string_value(json_object_get(problem, "fix")),
+			"leases are unavailable on this node: %s", out_text(problem, "reason"));
+	else if (json_array_size(vacancies) == 0)
+		doctor_say(d, DOCTOR_OK, "leases", NULL, "%s", lease_describe_voters(d->c, status, voters));
+	json_array_foreach(vacancies, i, v)
+		doctor_say(d, DOCTOR_WARN, "leases", NULL, "lease '%s' has no known holder: %s", out_text(v, "lease"),
+			out_text(v, "reason"));
 }
 
 /* ---- clocks of others ---- */
@@ -371,6 +391,7 @@ void doctor_ask_node(struct doctor *d)
 		return;
 	}
 	ask_state(d);
+	check_leases(d, json_object_get(status, "lease_status"));
 	ask_proof(d, status);
 	judge_certificate(d, json_object_get(status, "wss"));
 	judge_autotls(d, json_object_get(status, "autotls"));

@@ -149,6 +149,14 @@ static void put_lease(const struct top *t, const char *lease, const char *what, 
 		(void)buf_printf(out, "lease %s%s%s", lease, why ? ": " : "", why ? why : "");
 	else if (strcmp(what, "wanted") == 0 && peer)
 		(void)buf_printf(out, "lease %s: handover to %s requested", lease, name_of(t, peer, name));
+	else if (strcmp(what, "vacant") == 0 && why)
+		(void)buf_printf(out, "lease %s has no known holder: %s", lease, why);
+	else if (strcmp(what, "vacancy_ended") == 0)
+		(void)buf_printf(out, "lease %s has a holder again, or is no longer wanted", lease);
+	else if (strcmp(what, "unavailable") == 0 && why)
+		(void)buf_printf(out, "leases are unavailable: %s", why);
+	else if (strcmp(what, "available") == 0)
+		(void)buf_put_str(out, "leases are available again");
 	else
 		(void)buf_printf(out, "lease %s: %s", lease, what);
 }

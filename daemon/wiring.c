@@ -9,6 +9,7 @@
 #include "daemon/control/events.h"
 #include "daemon/control/mailbox.h"
 #include "daemon/control/lease_clients.h"
+#include "daemon/control/lease_status.h"
 #include "daemon/io/interfaces.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/last_words.h"
@@ -135,6 +136,14 @@ static void on_lease(void *arg, const struct leases_decision *d)
 		control_hear_lease(n->control, d);
 }
 
+static void on_lease_problem(void *arg, const struct lease_problem_event *e)
+{
+	struct node *n = arg;
+
+	if (n->control)
+		lease_status_send_event(n->control, e);
+}
+
 static void on_other_list(void *arg)
 {
 	struct node *n = arg;
@@ -155,7 +164,7 @@ void wiring_leases(struct node *n, struct lease_opts *ret)
 {
 	*ret = (struct lease_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .store = n->store,
 		.identity = n->key.pair, .arg = n, .on_news = on_lease, .on_other_list = on_other_list,
-		.on_voter = on_voter};
+		.on_voter = on_voter, .on_problem = on_lease_problem, .core = n->core};
 }
 
 /* ---- invitations ---- */

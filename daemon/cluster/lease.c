@@ -13,27 +13,26 @@
 
 #define ANSWER_MS    3000 /* a voter that takes longer is asked again */
 #define ASK_BYTES    1024
-#define CALLS_MAX    1024 /* questions of others that wait for our disk; beyond: reset */
+#define CALLS_MAX    1024 /* requests of other nodes that wait for an answer; the next is refused */
 #define SYNC_MS      1000
-#define SPOKEN_MAX   256  /* connections whose peer is known to speak it; of two with one place the older is
-			   * forgotten, which costs a packet */
+#define SPOKEN_MAX   256  /* connections that have negotiated the protocol; a collision costs one packet */
 
 static const struct json_limits limits = {ASK_BYTES, 24, 256};
 static const struct json_limits voters_limits = {VOTERS_BYTES_MAX, VOTERS_VALUES_MAX, 256};
 
-/* A question of ours that is under way. */
-struct asked {
+/* A request of this node that waits for its answer. */
+struct request {
 	struct list node;
 	struct lease_drive *d;
 	uint64_t conn;
-	uint64_t id; /* 0: it is no question of the rules, `on_done` wants to know */
+	uint64_t id; /* 0 for a request of lease_drive_move(), whose outcome goes to `on_done` */
 	struct ask *ask;
 	void (*on_done)(void *arg, int err);
 	void *arg;
 };
 
-/* A question of a member that waits for its answer. */
-struct call_open {
+/* A request of another node that waits for its answer. */
+struct pending_call {
 	struct list node;
 	uint64_t ref;
 	struct ask_call *call;
@@ -41,16 +40,17 @@ struct call_open {
 
 struct lease_drive {
 	struct lease_opts o;
-	struct leases *rules;
+	struct leases *leases;
+	struct lease_monitor monitor;
 	struct turn_end pump;
 	struct timer timer;
-	struct list asked; /* struct asked */
-	struct list calls; /* struct call_open */
-	struct list stores; /* struct stored */
+	struct list requests; /* struct request */
+	struct list calls; /* struct pending_call */
+	struct list stores; /* struct pending_write */
 	size_t call_count;
 	uint64_t refs;
 	uint64_t spoken[SPOKEN_MAX];
-	mono_t synced; /* on_other_list was told */
+	mono_t synced; /* when on_other_list was called last */
 };
 
 /* Not the start of the turn: a promise must be counted from after its request arrived, and a slow turn would look like
@@ -70,15 +70,15 @@ static void wake(struct lease_drive *d)
 	loop_at_turn_end(d->o.loop, &d->pump);
 }
 
-/* ---- our questions ---- */
+/* ---- requests of this node ---- */
 
-static void asked_end(struct asked *a, int err, const struct lease_answer *answer)
+static void finish_request(struct request *a, int err, const struct lease_answer *answer)
 {
 	struct lease_drive *d = a->d;
 
 	list_remove(&a->node);
 	if (a->id)
-		leases_answered(d->rules, a->id, err, answer, wall(d), now(d));
+		leases_answered(d->leases, a->id, err, answer, wall(d), now(d));
 	else
 		a->on_done(a->arg, err ? err : answer->vote == LEASE_YES ? 0 : P2P_ERR_REFUSED);
 	free(a);
@@ -87,17 +87,17 @@ static void asked_end(struct asked *a, int err, const struct lease_answer *answe
 
 static void on_answer(void *arg, int err, struct bytes json)
 {
-	const struct asked *a = arg;
+	const struct request *a = arg;
 	struct lease_answer answer;
 
 	a->d->spoken[a->conn % SPOKEN_MAX] = err ? 0 : a->conn;
 	if (!err)
 		err = lease_answer_parse(json, &answer);
-	asked_end(arg, err, err ? NULL : &answer);
+	finish_request(arg, err, err ? NULL : &answer);
 }
 
 static void send_ask(struct lease_drive *d, const struct peer_id *to, const struct lease_ask *ask,
-	struct asked *take_a)
+	struct request *take_a)
 {
 	/* The previous release would ignore `to` and `origin` and vote, so these requests have a protocol that it lacks. */
 	bool is_forwarded = !peer_id_is_none(&ask->to) || !peer_id_is_none(&ask->origin);
@@ -110,18 +110,18 @@ static void send_ask(struct lease_drive *d, const struct peer_id *to, const stru
 	take_a->d = d;
 	take_a->conn = is_forwarded ? 0 : o.conn;
 	o.is_spoken = take_a->conn && d->spoken[o.conn % SPOKEN_MAX] == o.conn;
-	list_append(&d->asked, &take_a->node);
+	list_append(&d->requests, &take_a->node);
 	o.question = buf_bytes(&text);
 	if (!err)
 		err = ask_send(d->o.streams, &o, &take_a->ask);
 	buf_deinit(&text);
 	if (err)
-		asked_end(take_a, err, NULL);
+		finish_request(take_a, err, NULL);
 }
 
 static void ask_voter(struct lease_drive *d, const struct leases_decision *x)
 {
-	struct asked *a = xcalloc(1, sizeof(*a));
+	struct request *a = xcalloc(1, sizeof(*a));
 
 	a->id = x->id;
 	send_ask(d, &x->peer, &x->ask, a);
@@ -129,18 +129,18 @@ static void ask_voter(struct lease_drive *d, const struct leases_decision *x)
 
 static void on_voters_answer(void *arg, int err, struct bytes json)
 {
-	struct asked *a = arg;
+	struct request *a = arg;
 	struct lease_drive *d = a->d;
 
 	list_remove(&a->node);
-	leases_voters_answered(d->rules, a->id, err, json, wall(d), now(d));
+	leases_voters_answered(d->leases, a->id, err, json, wall(d), now(d));
 	free(a);
 	wake(d);
 }
 
 static void send_voters_request(struct lease_drive *d, const struct leases_decision *x)
 {
-	struct asked *a = xcalloc(1, sizeof(*a));
+	struct request *a = xcalloc(1, sizeof(*a));
 	const struct ask_opts o = {.conn = swarm_find(d->o.swarm, &x->peer), .protocol = PROTOCOL_LEASE_VOTERS,
 		.question = x->text, .answer_limits = &voters_limits, .timeout_ms = ANSWER_MS, .on_done = on_voters_answer,
 		.arg = a};
@@ -148,9 +148,9 @@ static void send_voters_request(struct lease_drive *d, const struct leases_decis
 
 	a->d = d;
 	a->id = x->id;
-	list_append(&d->asked, &a->node);
+	list_append(&d->requests, &a->node);
 	/* A cluster that uses no leases does not connect beyond its mesh for them. */
-	if (leases_are_used(d->rules, now(d)))
+	if (leases_are_used(d->leases, now(d)))
 		d->o.on_voter(d->o.arg, &x->peer);
 	err = o.conn ? ask_send(d->o.streams, &o, &a->ask) : P2P_ERR_CLOSED;
 	if (err)
@@ -162,7 +162,7 @@ static void send_voters_request(struct lease_drive *d, const struct leases_decis
 /* Returns the reference for the answer, or 0 if the request was refused. */
 static uint64_t open_call(struct lease_drive *d, struct ask_call *call, int err)
 {
-	struct call_open *c;
+	struct pending_call *c;
 
 	if (err || d->call_count == CALLS_MAX) {
 		log_info("LEASE", "message_refused", kv_peer("peer_id", ask_call_peer(call)),
@@ -183,7 +183,7 @@ static uint64_t open_call(struct lease_drive *d, struct ask_call *call, int err)
 static void close_call(struct lease_drive *d, uint64_t ref, struct bytes text)
 {
 	list_each(node, &d->calls) {
-		struct call_open *c = list_entry(node, struct call_open, node);
+		struct pending_call *c = list_entry(node, struct pending_call, node);
 
 		if (c->ref != ref)
 			continue;
@@ -205,7 +205,7 @@ static void on_request(void *arg, struct ask_call *call, int err, struct bytes j
 	uint64_t ref = open_call(d, call, err ? err : lease_ask_parse(json, &ask));
 
 	if (ref)
-		leases_asked(d->rules, ref, ask_call_peer(call), &ask, wall(d), now(d));
+		leases_asked(d->leases, ref, ask_call_peer(call), &ask, wall(d), now(d));
 }
 
 static void on_voters_request(void *arg, struct ask_call *call, int err, struct bytes json)
@@ -214,10 +214,10 @@ static void on_voters_request(void *arg, struct ask_call *call, int err, struct 
 	uint64_t ref = open_call(d, call, err);
 
 	if (ref)
-		leases_voters_asked(d->rules, ref, ask_call_peer(call), json, wall(d), now(d));
+		leases_voters_asked(d->leases, ref, ask_call_peer(call), json, wall(d), now(d));
 }
 
-static void answer(struct lease_drive *d, const struct leases_decision *x)
+static void send_answer(struct lease_drive *d, const struct leases_decision *x)
 {
 	struct buf text = BUF_WITH_MAX(ASK_BYTES);
 
@@ -228,30 +228,30 @@ static void answer(struct lease_drive *d, const struct leases_decision *x)
 
 /* ---- the disk ---- */
 
-/* It outlives the drive: the store answers to its last moment. */
-struct stored {
+/* A write in progress. It may outlive the driver, because the store completes its writes when it closes. */
+struct pending_write {
 	struct list node;
-	struct lease_drive *d; /* NULL: nobody wants to know any more */
+	struct lease_drive *d; /* NULL after the driver has been freed */
 	uint64_t id;
 };
 
 static void on_stored(void *arg, int err)
 {
-	struct stored *s = arg;
+	struct pending_write *s = arg;
 
 	if (err)
 		log_warn("STORE", "write_failed", kv_text("what", "lease"), kv_err("reason", err));
 	if (s->d) {
-		leases_stored(s->d->rules, s->id, err == 0, wall(s->d), now(s->d));
+		leases_stored(s->d->leases, s->id, err == 0, wall(s->d), now(s->d));
 		wake(s->d);
 	}
 	list_remove(&s->node);
 	free(s);
 }
 
-static void keep(struct lease_drive *d, const struct leases_decision *x)
+static void start_write(struct lease_drive *d, const struct leases_decision *x)
 {
-	struct stored *s = xcalloc(1, sizeof(*s));
+	struct pending_write *s = xcalloc(1, sizeof(*s));
 	int err;
 
 	s->d = d;
@@ -265,13 +265,12 @@ static void keep(struct lease_drive *d, const struct leases_decision *x)
 
 /* ---- decisions ---- */
 
-/* What this node wants changed, or became of it. */
-static void measure(const struct lease_drive *d)
+static void update_gauges(const struct lease_drive *d)
 {
 	struct leases_view v = {0};
 	double held = 0, waited = 0;
 
-	for (char name[LEASE_NAME_SIZE] = ""; leases_after(d->rules, name, now(d), &v);
+	for (char name[LEASE_NAME_SIZE] = ""; leases_after(d->leases, name, now(d), &v);
 		memcpy(name, v.name, sizeof(name))) {
 		held += v.state == LEASES_HELD;
 		waited += v.state == LEASES_WAITING;
@@ -280,7 +279,7 @@ static void measure(const struct lease_drive *d)
 	metric_set(M_LEASES_WAITED, waited);
 }
 
-static void tell(struct lease_drive *d, const struct leases_decision *x)
+static void report_event(struct lease_drive *d, const struct leases_decision *x)
 {
 	if (x->kind == LEASES_TAKEN) {
 		metric_inc(M_LEASES_TAKEN);
@@ -294,11 +293,11 @@ static void tell(struct lease_drive *d, const struct leases_decision *x)
 		log_info("LEASE", "lease_refused", kv_text("lease", x->name),
 			kv_text("reason", leases_why_name(x->why)), kv_peer("peer_id", &x->peer));
 	}
-	measure(d);
+	update_gauges(d);
 	d->o.on_news(d->o.arg, x);
 }
 
-static void other_list(struct lease_drive *d)
+static void request_sync(struct lease_drive *d)
 {
 	if (d->synced.ns && mono_since_ms(now(d), d->synced) < SYNC_MS)
 		return;
@@ -311,22 +310,23 @@ static void pump(void *arg)
 	struct lease_drive *d = arg;
 	struct leases_decision x;
 
-	while (leases_next(d->rules, &x))
+	while (leases_next(d->leases, &x))
 		switch (x.kind) {
 		case LEASES_ASK: ask_voter(d, &x); break;
-		case LEASES_ANSWER: answer(d, &x); break;
+		case LEASES_ANSWER: send_answer(d, &x); break;
 		case LEASES_VOTERS_ASK: send_voters_request(d, &x); break;
 		case LEASES_VOTERS_ANSWER: close_call(d, x.id, x.text); break;
 		case LEASES_STORE:
-		case LEASES_STORE_VOTERS: keep(d, &x); break;
-		case LEASES_SYNC: other_list(d); break;
+		case LEASES_STORE_VOTERS: start_write(d, &x); break;
+		case LEASES_SYNC: request_sync(d); break;
 		case LEASES_TAKEN:
 		case LEASES_LOST:
 		case LEASES_REFUSED:
 		case LEASES_GIVEN:
-		case LEASES_WANTED: tell(d, &x); break;
+		case LEASES_WANTED: report_event(d, &x); break;
 		}
-	loop_timer_set(d->o.loop, &d->timer, leases_deadline(d->rules));
+	loop_timer_set(d->o.loop, &d->timer, leases_deadline(d->leases));
+	lease_monitor_notify(&d->monitor);
 }
 
 static void on_timer(void *arg, mono_t at)
@@ -334,7 +334,7 @@ static void on_timer(void *arg, mono_t at)
 	struct lease_drive *d = arg;
 
 	(void)at;
-	leases_tick(d->rules, wall(d), now(d));
+	leases_tick(d->leases, wall(d), now(d));
 	wake(d);
 }
 
@@ -342,13 +342,13 @@ static void on_timer(void *arg, mono_t at)
 
 void lease_drive_list(struct lease_drive *d, const struct snapshot *held)
 {
-	leases_list(d->rules, held, wall(d), now(d));
+	leases_list(d->leases, held, wall(d), now(d));
 	wake(d);
 }
 
 void lease_drive_met(struct lease_drive *d, const struct peer_id *peer)
 {
-	leases_met(d->rules, peer, wall(d), now(d));
+	leases_met(d->leases, peer, wall(d), now(d));
 	wake(d);
 }
 
@@ -357,32 +357,39 @@ void lease_drive_hear(struct lease_drive *d, const struct core_decision *x)
 	if (x->kind == CORE_MEMBERSHIP) {
 		lease_drive_list(d, x->u.membership.snapshot);
 	} else if (x->kind == CORE_DUPLICATE) {
-		leases_set_duplicate(d->rules, &x->peer, x->u.is_duplicate, wall(d), now(d));
+		leases_set_duplicate(d->leases, &x->peer, x->u.is_duplicate, wall(d), now(d));
 		wake(d);
+	} else if (x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN) {
+		lease_monitor_notify(&d->monitor);
 	}
 }
 
 void lease_drive_force(struct lease_drive *d)
 {
-	leases_force(d->rules, wall(d), now(d));
+	leases_force(d->leases, wall(d), now(d));
 	wake(d);
 }
 
 bool lease_drive_is_voter(const struct lease_drive *d, const struct peer_id *peer)
 {
-	return leases_is_voter(d->rules, peer);
+	return leases_is_voter(d->leases, peer);
 }
 
 void lease_drive_status(const struct lease_drive *d, struct leases_status *ret)
 {
-	leases_status(d->rules, ret);
+	leases_status(d->leases, ret);
+}
+
+const struct lease_monitor *lease_drive_monitor(const struct lease_drive *d)
+{
+	return &d->monitor;
 }
 
 /* ---- requests of local clients ---- */
 
 int lease_drive_take(struct lease_drive *d, const char *name, const struct leases_want *w)
 {
-	int err = leases_take(d->rules, name, w, wall(d), now(d));
+	int err = leases_take(d->leases, name, w, wall(d), now(d));
 
 	wake(d);
 	return err;
@@ -390,49 +397,49 @@ int lease_drive_take(struct lease_drive *d, const char *name, const struct lease
 
 int lease_drive_leave(struct lease_drive *d, const char *name, const struct peer_id *next)
 {
-	int err = leases_leave(d->rules, name, next, wall(d), now(d));
+	int err = leases_leave(d->leases, name, next, wall(d), now(d));
 
-	measure(d);
+	update_gauges(d);
 	wake(d);
 	return err;
 }
 
 void lease_drive_abandon(struct lease_drive *d, const char *name)
 {
-	leases_abandon(d->rules, name, wall(d), now(d));
+	leases_abandon(d->leases, name, wall(d), now(d));
 	wake(d);
 }
 
 bool lease_drive_get(const struct lease_drive *d, const char *name, struct leases_view *ret)
 {
-	return leases_get(d->rules, name, now(d), ret);
+	return leases_get(d->leases, name, now(d), ret);
 }
 
 bool lease_drive_after(const struct lease_drive *d, const char *name, struct leases_view *ret)
 {
-	return leases_after(d->rules, name, now(d), ret);
+	return leases_after(d->leases, name, now(d), ret);
 }
 
 bool lease_drive_is_used(const struct lease_drive *d)
 {
-	return leases_are_used(d->rules, now(d));
+	return leases_are_used(d->leases, now(d));
 }
 
 bool lease_drive_waiter_at(
 	const struct lease_drive *d, const char *name, size_t i, struct peer_id *ret)
 {
-	return leases_waiter_at(d->rules, name, i, now(d), ret);
+	return leases_waiter_at(d->leases, name, i, now(d), ret);
 }
 
 void lease_drive_drain(struct lease_drive *d, bool on)
 {
-	leases_drain(d->rules, on, wall(d), now(d));
+	leases_drain(d->leases, on, wall(d), now(d));
 	wake(d);
 }
 
 bool lease_drive_is_drained(const struct lease_drive *d)
 {
-	return leases_held(d->rules) == 0 && list_is_empty(&d->asked);
+	return leases_held(d->leases) == 0 && list_is_empty(&d->requests);
 }
 
 void lease_drive_move(struct lease_drive *d, const char *name, const struct peer_id *next,
@@ -440,15 +447,15 @@ void lease_drive_move(struct lease_drive *d, const char *name, const struct peer
 {
 	struct leases_view v;
 	struct lease_ask ask = {.what = LEASE_MOVE, .next = *next};
-	struct asked *a;
+	struct request *a;
 
-	(void)leases_get(d->rules, name, now(d), &v);
+	(void)leases_get(d->leases, name, now(d), &v);
 	if (peer_id_is_none(&v.holder)) {
 		on_done(arg, P2P_ERR_NOT_FOUND);
 		return;
 	}
 	if (v.state == LEASES_HELD || v.state == LEASES_ENDING) {
-		on_done(arg, leases_move(d->rules, name, next));
+		on_done(arg, leases_move(d->leases, name, next));
 		wake(d);
 		return;
 	}
@@ -460,12 +467,12 @@ void lease_drive_move(struct lease_drive *d, const char *name, const struct peer
 	send_ask(d, &v.holder, &ask, a);
 }
 
-/* ---- life ---- */
+/* ---- life cycle ---- */
 
 struct lease_drive *lease_drive_new(const struct lease_opts *o)
 {
 	struct lease_drive *d = xcalloc(1, sizeof(*d));
-	const struct leases_opts rules = {.identity = o->identity, .rng = swarm_rng(o->swarm),
+	const struct leases_opts opts = {.identity = o->identity, .rng = swarm_rng(o->swarm),
 		.kept = o->kept, .kept_count = o->kept_count, .record = o->record, .origin = o->origin};
 	const struct ask_service services[] = {
 		{.protocol = PROTOCOL_LEASE, .limits = &limits, .on_question = on_request, .arg = d},
@@ -476,10 +483,12 @@ struct lease_drive *lease_drive_new(const struct lease_opts *o)
 	d->o = *o;
 	d->pump = (struct turn_end){.run = pump, .arg = d};
 	d->timer = TIMER(on_timer, d);
-	list_init(&d->asked);
+	list_init(&d->requests);
 	list_init(&d->calls);
 	list_init(&d->stores);
-	d->rules = leases_new(&rules, wall(d), now(d));
+	d->leases = leases_new(&opts, wall(d), now(d));
+	lease_monitor_init(&d->monitor, &(struct lease_monitor_opts){.loop = o->loop, .swarm = o->swarm, .core = o->core,
+		.leases = d->leases, .on_problem = o->on_problem, .arg = o->arg});
 	for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++)
 		(void)ask_serve(o->streams, &services[i]);
 	return d;
@@ -491,8 +500,8 @@ void lease_drive_free(struct lease_drive *d)
 		return;
 	loop_timer_stop(d->o.loop, &d->timer);
 	loop_turn_end_cancel(&d->pump);
-	list_each(node, &d->asked) {
-		struct asked *a = list_entry(node, struct asked, node);
+	list_each(node, &d->requests) {
+		struct request *a = list_entry(node, struct request, node);
 
 		if (a->ask)
 			ask_cancel(a->ask);
@@ -500,16 +509,17 @@ void lease_drive_free(struct lease_drive *d)
 		free(a);
 	}
 	list_each(node, &d->calls) {
-		struct call_open *c = list_entry(node, struct call_open, node);
+		struct pending_call *c = list_entry(node, struct pending_call, node);
 
 		ask_refuse(c->call);
 		list_remove(node);
 		free(c);
 	}
 	list_each(node, &d->stores) {
-		list_entry(node, struct stored, node)->d = NULL;
+		list_entry(node, struct pending_write, node)->d = NULL;
 		list_remove(node);
 	}
-	leases_free(d->rules);
+	lease_monitor_deinit(&d->monitor);
+	leases_free(d->leases);
 	free(d);
 }

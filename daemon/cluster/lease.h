@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease.h: drives the leases (proto/lease/leases.h) on real time: questions over the members'
- * connections, promises into the database, one timer. What is decided is decided there. */
+/* lease.h: the driver of proto/lease/leases.h. It sends and serves lease requests, writes promises to the database and
+ * runs the timer. It makes no decisions. */
 #ifndef P2POS_CLUSTER_LEASE_H
 #define P2POS_CLUSTER_LEASE_H
 
+#include "daemon/cluster/lease_monitor.h"
 #include "daemon/net/streams.h"
 #include "daemon/net/swarm.h"
 #include "daemon/store/store.h"
@@ -13,43 +14,45 @@
 struct lease_drive;
 
 struct lease_opts {
-	struct loop *loop; /* all borrowed; all outlive the drive */
+	struct loop *loop; /* all borrowed; all outlive the driver */
 	struct swarm *swarm;
 	struct streams *streams;
 	struct store *store;
+	const struct core *core;
 	const struct key_pair *identity;
 	const struct leases_kept *kept; /* borrowed for the call */
 	size_t kept_count;
 	struct bytes record; /* borrowed for the call */
 	enum leases_origin origin;
-	void *arg; /* of these functions */
+	void *arg; /* passed to the callbacks */
 	/* LEASES_TAKEN, _LOST, _GIVEN, _REFUSED, _WANTED. */
 	void (*on_news)(void *arg, const struct leases_decision *d);
-	/* Some member has another list than this node; at most once a second. */
+	/* An outage or a vacancy has begun or ended. */
+	void (*on_problem)(void *arg, const struct lease_problem_event *e);
+	/* A member has a different membership than this node. Called at most once a second. */
 	void (*on_other_list)(void *arg);
-	/* This member is asked for its vote, which takes a connection. */
+	/* A request is about to be sent to this voter, so a connection to it is needed. */
 	void (*on_voter)(void *arg, const struct peer_id *voter);
 };
 
 /* Serves the three lease protocols. */
 struct lease_drive *lease_drive_new(const struct lease_opts *o);
-/* Before streams_free(). NULL is fine. */
+/* Call it before streams_free(). Accepts NULL. */
 void lease_drive_free(struct lease_drive *d);
 
-/* Each decision of the core: lists that come into force, members that are two machines. */
+/* Reports a decision of the core. The driver needs new memberships, duplicate identities and changes of liveness. */
 void lease_drive_hear(struct lease_drive *d, const struct core_decision *x);
-/* A connection came up. */
+/* Reports a new connection. */
 void lease_drive_met(struct lease_drive *d, const struct peer_id *peer);
-/* The list that was in force at the start. */
+/* Reports the membership that was loaded at start-up. */
 void lease_drive_list(struct lease_drive *d, const struct snapshot *held);
 
-/* As the functions of leases.h, at this moment. */
+/* These call the matching functions of leases.h with the current time. */
 void lease_drive_force(struct lease_drive *d);
 bool lease_drive_is_voter(const struct lease_drive *d, const struct peer_id *peer);
 void lease_drive_status(const struct lease_drive *d, struct leases_status *ret);
 int lease_drive_take(struct lease_drive *d, const char *name, const struct leases_want *w);
 int lease_drive_leave(struct lease_drive *d, const char *name, const struct peer_id *next);
-/* Whoever held it is gone without a word: it is not renewed, and free when its time is over. */
 void lease_drive_abandon(struct lease_drive *d, const char *name);
 bool lease_drive_get(const struct lease_drive *d, const char *name, struct leases_view *ret);
 bool lease_drive_after(const struct lease_drive *d, const char *name, struct leases_view *ret);
@@ -57,13 +60,15 @@ bool lease_drive_is_used(const struct lease_drive *d); /* leases_are_used() */
 bool lease_drive_waiter_at(
 	const struct lease_drive *d, const char *name, size_t i, struct peer_id *ret);
 
-/* As leases_drain(): from now on this node gives away what it holds. */
+const struct lease_monitor *lease_drive_monitor(const struct lease_drive *d);
+
+/* See leases_drain(). */
 void lease_drive_drain(struct lease_drive *d, bool on);
-/* Has it given all away, and have the others heard of it? */
+/* Has this node released all its leases, and has every request to the voters ended? */
 bool lease_drive_is_drained(const struct lease_drive *d);
 
-/* Asks the holder, wherever it is, to give `name` to `next` (none: to who waits). `on_done` is told
- * once, now or later: 0, or why it was not asked. */
+/* Asks the holder, on any node, to hand `name` to `next` (none: to the first in the queue). `on_done` is called once,
+ * possibly before this returns, with 0 or the reason why the holder did not accept the request. */
 void lease_drive_move(struct lease_drive *d, const char *name, const struct peer_id *next,
 	void (*on_done)(void *arg, int err), void *arg);
 

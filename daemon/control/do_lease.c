@@ -9,6 +9,7 @@
 #include "daemon/control/events.h"
 #include "daemon/control/known.h"
 #include "daemon/control/lease_clients.h"
+#include "daemon/control/lease_status.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
@@ -154,7 +155,7 @@ struct answer *do_LEASE_LIST(struct call *c)
 		json_array_append_new(list, shape_lease(call_client(c)->control, &v));
 		memcpy(name, v.name, sizeof(name));
 	}
-	return call_ok(c, json_pack("{s:o}", "leases", list));
+	return call_ok(c, json_pack("{s:o, s:o}", "leases", list, "lease_status", lease_status_json(n)));
 }
 
 /* A name, or the answer that refuses it. */

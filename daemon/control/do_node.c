@@ -13,6 +13,7 @@
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "daemon/control/lease_clients.h"
+#include "daemon/control/lease_status.h"
 #include "daemon/control/client.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -100,13 +101,14 @@ struct answer *do_NODE_STATUS(struct call *c)
 
 	around_look(call_client(c)->control, &around);
 	around_add_alerts(call_client(c)->control, &around, alerts);
+	lease_status_add_alerts(n, alerts);
 	return call_ok(c,
-		json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:n, s:o, s:I, s:o}", "generated_at",
+		json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:n, s:o, s:I, s:o, s:o}", "generated_at",
 			shape_time(wall), "complete", 1, "node", node_part(n, &view), "cluster",
 			cluster_part(n, &view), "wss", wss, "autotls", autotls_json(n), "relay", relay_json(n),
 			"reachability", reach_json(n), "update", "members",
 			shape_members(n, &view), "pending", (json_int_t)view.pending, "alerts",
-			alerts));
+			alerts, "lease_status", lease_status_json(n)));
 }
 
 struct answer *do_NODE_HEALTH(struct call *c)
@@ -424,6 +426,7 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	explain_deinit(&e);
 	add_alerts(c, &view, json_object_get(result, "notes"));
 	add_invitation(n, json_object_get(result, "notes"));
+	lease_status_explain(n, result);
 	control_explain_leases(n, json_object_get(result, "notes"));
 	reach_explain(n, json_object_get(result, "notes"));
 	if (call_text(c, "peer"))

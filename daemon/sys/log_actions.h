@@ -55,6 +55,11 @@
 	X(lease_client_stalled, ALWAYS, "")                                                        \
 	X(lease_work_killed, ALWAYS, "")                                                           \
 	X(lease_stuck, ALWAYS, "")                                                                 \
+	X(lease_vacant, ALWAYS, "")                                                                \
+	X(lease_vacancy_ended, ALWAYS, "")                                                         \
+	X(leases_unavailable, ALWAYS, "")                                                          \
+	X(leases_available, ALWAYS, "")                                                            \
+	X(lease_voters_changed, ALWAYS, "")                                                        \
 	X(message_dead, FLOOD, "")                                                                 \
 	X(contact_dialled, FLOOD, "")                                                              \
 	X(file_landed, FLOOD, "")                                                                  \

@@ -79,6 +79,10 @@
 	X(LEASES_HELD, "p2pos_leases_held", GAUGE, NONE, NONE, NONE, "Leases that this node holds") \
 	X(LEASES_WAITED, "p2pos_leases_waited", GAUGE, NONE, NONE, NONE,                           \
 		"Leases that this node waits for")                                                 \
+	X(LEASES_AVAILABLE, "p2pos_leases_available", GAUGE, NONE, NONE, NONE,                     \
+		"0 if the cluster uses leases and this node cannot get any, otherwise 1")          \
+	X(LEASES_WITHOUT_HOLDER, "p2pos_leases_without_holder", GAUGE, NONE, NONE, NONE,           \
+		"Leases that are wanted and have no holder known to this node")                    \
 	X(LEASES_TAKEN, "p2pos_leases_taken", COUNTER, NONE, NONE, NONE,                           \
 		"Leases acquired by this node")                                                    \
 	X(LEASES_LOST, "p2pos_leases_lost", COUNTER, NONE, NONE, NONE,                             \

@@ -11,6 +11,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has had no quorum for 2 minutes"
           description: "Services that require quorum are stopped on this node. To find the cause, run there: p2posctl explain"
+      - alert: P2posLeasesUnavailable
+        expr: p2pos_leases_available == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has been unable to get leases for 1 minute"
+          description: "To find the cause and the fix, run there: p2posctl explain"
+      - alert: P2posLeaseWithoutHolder
+        expr: p2pos_leases_without_holder > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has known no holder of a wanted lease for 1 minute"
+          description: "To find the lease and the cause, run there: p2posctl lease list"
       - alert: P2posMemberDown
         expr: p2pos_members_online + p2pos_members_drained < p2pos_members
         for: 10m

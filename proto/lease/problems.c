@@ -56,7 +56,8 @@ const char *lease_outage_fix(enum lease_outage outage)
 
 bool leases_were_used(const struct leases *l)
 {
-	return l->voter.name_count > 0 || l->voter.token_floor > 0 || l->wants.count > 0 || l->voters.has_heard_of_leases;
+	return l->voter.name_count > 0 || l->voter.token_floor > 0 || l->wants.count > 0 ||
+	       l->voters.has_heard_of_leases;
 }
 
 bool leases_voter_at(const struct leases *l, size_t i, struct peer_id *ret)
@@ -199,7 +200,9 @@ void lease_problems_update(struct lease_problems *p, const struct leases *l, con
 
 mono_t lease_problems_deadline(const struct lease_problems *p)
 {
-	return p->found != LEASE_OUTAGE_NONE || p->vacancy_count > 0 ? mono_add_ms(p->updated_at, RECHECK_MS) : MONO_NEVER;
+	if (p->found == LEASE_OUTAGE_NONE && p->vacancy_count == 0)
+		return MONO_NEVER;
+	return mono_add_ms(p->updated_at, RECHECK_MS);
 }
 
 static bool next_outage_event(struct lease_problems *p, struct lease_problem_event *ret)

@@ -6,8 +6,8 @@
  * membership change or handover. A node that has never seen a lease reports nothing and needs no timer.
  *
  * The module is pure and only reads the lease state. The owner calls lease_problems_update() soon after that state or
- * the set of online voters has changed, and at lease_problems_deadline(). Then it pulls lease_problems_next() until that
- * returns false. */
+ * the set of online voters has changed, and at lease_problems_deadline(). Then it pulls lease_problems_next()
+ * until that returns false. */
 #ifndef P2POS_LEASE_PROBLEMS_H
 #define P2POS_LEASE_PROBLEMS_H
 
@@ -65,7 +65,7 @@ void lease_problems_deinit(struct lease_problems *p);
 /* Has this node seen any sign of a lease, now or before its last start? */
 bool leases_were_used(const struct leases *l);
 
-/* The voter number `i`, from 0: of the agreed set, or of the members if there is none. Returns false beyond the last. */
+/* The voter number `i`, from 0, of the agreed set or else of the members. Returns false beyond the last. */
 bool leases_voter_at(const struct leases *l, size_t i, struct peer_id *ret);
 size_t leases_quorum(const struct leases *l);
 

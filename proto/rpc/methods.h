@@ -43,7 +43,7 @@
 		(P(method, TEXT, MUST, "the method name")), "name role about params[] result errors[]", \
 		(E(NOT_FOUND)))                                                                    \
 	X(NODE_STATUS, "node.status", READER, "Show a summary of this node and the cluster", (),   \
-		"generated_at complete node{} cluster{} wss{} autotls{} relay{} reachability{} update{} members[] pending alerts[]", ()) \
+		"generated_at complete node{} cluster{} wss{} autotls{} relay{} reachability{} update{} members[] pending alerts[] lease_status{}", ()) \
 	X(NODE_HEALTH, "node.health", READER, "Show the health state and the quorum", (),          \
 		"state healthy members online quorum since reason", ())                            \
 	X(NODE_ID, "node.id", READER, "Show this node's identity",                                 \
@@ -171,7 +171,7 @@
 	X(BOOTSTRAP_RUN, "bootstrap.run", ADMIN, "Resolve and dial the bootstrap addresses now", (), \
 		"started entries", ())                                                             \
 	X(LEASE_LIST, "lease.list", READER, "List the leases that have a holder or a waiting node", (), \
-		"leases[]", ())                                                                    \
+		"leases[] lease_status{}", ())                                                     \
 	X(LEASE_GET, "lease.get", READER, "Show one lease as this node sees it; counts as progress of its client", \
 		(P(lease, TEXT, MUST, "the lease name")),                                          \
 		"lease holder since token here mine reason reason_code supervision left_ms hard_ms fresh_ms waiting[] yes answers members needed promise", ()) \

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lease_monitor.h: drives proto/lease/problems.h, and reports its findings to the log, the metrics and the owner. */
+#ifndef P2POS_CLUSTER_LEASE_MONITOR_H
+#define P2POS_CLUSTER_LEASE_MONITOR_H
+
+#include "daemon/net/swarm.h"
+#include "proto/cluster/core.h"
+#include "proto/lease/problems.h"
+
+struct lease_monitor_opts {
+	struct loop *loop; /* all borrowed; all outlive the monitor */
+	struct swarm *swarm;
+	const struct core *core;
+	const struct leases *leases;
+	void (*on_problem)(void *arg, const struct lease_problem_event *e);
+	void *arg;
+};
+
+struct lease_monitor {
+	struct lease_monitor_opts o;
+	struct lease_problems problems;
+	struct timer timer;
+	uint64_t epoch; /* of the voter set that was logged last */
+};
+
+void lease_monitor_init(struct lease_monitor *m, const struct lease_monitor_opts *o);
+void lease_monitor_deinit(struct lease_monitor *m);
+
+/* The lease state or the set of online members may have changed. */
+void lease_monitor_notify(struct lease_monitor *m);
+
+/* The voter number `i` of leases_voter_at(), and whether it is online. Returns false beyond the last. */
+bool lease_monitor_voter_at(const struct lease_monitor *m, size_t i, struct peer_id *ret, bool *ret_is_online);
+
+#endif

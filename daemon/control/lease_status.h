@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lease_status.h: shows the lease voters and the problems of proto/lease/problems.h on the control socket. */
+#ifndef P2POS_CONTROL_LEASE_STATUS_H
+#define P2POS_CONTROL_LEASE_STATUS_H
+
+#include <jansson.h>
+
+#include "daemon/control/control.h"
+#include "proto/lease/problems.h"
+
+#define LEASE_STATUS_VACANCIES_SHOWN 8 /* as alerts and notes; further ones are only counted there */
+
+/* LEASE_STATUS of proto/rpc/README.md; null on a node without the lease module. */
+json_t *lease_status_json(const struct control_node *n);
+
+/* Appends one alert of node.status for each problem. */
+void lease_status_add_alerts(const struct control_node *n, json_t *alerts);
+
+/* Adds the problems and their fix to a result of node.explain. */
+void lease_status_explain(const struct control_node *n, json_t *result);
+
+void lease_status_send_event(struct control *c, const struct lease_problem_event *e);
+
+#endif
