@@ -127,7 +127,7 @@ static void on_lease(void *arg, const struct leases_decision *d)
 	if (d->kind == LEASES_REFUSED) {
 		(void)snprintf(why, sizeof(why), "%s: %s%s", d->name,
 			peer_id_is_none(&d->peer) ? leases_why_text(d->why) : peer_id_text(&d->peer, peer),
-			peer_id_is_none(&d->peer) ? "" : " has it");
+			peer_id_is_none(&d->peer) ? "" : " holds it");
 		row.reason = why;
 	}
 	if (d->kind != LEASES_WANTED)

@@ -131,7 +131,7 @@ class Leases(unittest.TestCase):
         second.end()
         told = [(e["what"], e["reason"]) for e in b.json("timeline")["events"]
                 if e["kind"] == "presence" and e["what"].startswith("lease_") and "tell" in e["reason"]]
-        self.assertEqual(told, [("lease_refused", f"tell: {a.peer_id} has it"), ("lease_taken", "tell"),
+        self.assertEqual(told, [("lease_refused", f"tell: {a.peer_id} holds it"), ("lease_taken", "tell"),
                                 ("lease_given", "tell")])
 
     def test_a_lease_is_transferred_to_who_waits_and_to_nobody_else(self) -> None:
