@@ -108,6 +108,12 @@ static bool has_state(const struct round *r, const struct round_peer *p)
 	return p->standing == VOTER_KNOWN;
 }
 
+static bool has_lost_state(const struct round *r, const struct round_peer *p)
+{
+	(void)r;
+	return p->standing == VOTER_LOST;
+}
+
 static bool will_be_ready(const struct round *r, const struct round_peer *p)
 {
 	return has_state(r, p) || p->standing == VOTER_NEW || p->is_recovered;
@@ -170,9 +176,10 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 	const struct round *r = &v->round;
 	struct electorate e = lease_electorate(l);
 
-	/* If no member has any state, the voters may be former members that this node cannot know of. */
+	/* If no member has any state, the voters may be former members that this node cannot know of. A cluster in which
+	 * every member has lost its database starts anew. */
 	if (!voters_are_agreed(l) && l->is_later_list && count_replies(r, e.ids, e.count, has_state) == 0 &&
-		!find_outcome(l, PEER_FOREIGN))
+		count_replies(r, e.ids, e.count, has_lost_state) < e.count && !find_outcome(l, PEER_FOREIGN))
 		return false;
 	/* During the wait, a round or a candidate may still count on a forgotten answer. */
 	if (mono_before(r->began, l->voter.wait_until))

@@ -333,6 +333,20 @@ static void a_wiped_voter_does_not_form_a_quorum_with_one_that_may_be_behind(voi
 	assert_granted_within(DB, 3 * (int64_t)TERM);
 }
 
+static void a_cluster_that_loses_every_database_grants_leases_once_it_has_its_snapshot(void **state)
+{
+	(void)state;
+	form(3);
+	for (unsigned i = 0; i < 3; i++) {
+		sim_power_off(s, i);
+		sim_wipe(s, i);
+	}
+	for (unsigned i = 0; i < 3; i++)
+		sim_start(s, i);
+	sim_take(s, 1, DB, plain, false);
+	assert_in_range(sim_await_holder(s, DB, 2 * (int64_t)TERM), TERM - TERM / 100, 2 * (int64_t)TERM);
+}
+
 static void full_disks_are_named_on_every_node(void **state)
 {
 	(void)state;
@@ -519,6 +533,7 @@ int main(void)
 		TEST(a_second_client_does_not_inherit_its_nodes_promise),
 		TEST(a_wiped_voter_counts_again_after_it_has_heard_the_others_and_waited),
 		TEST(a_wiped_voter_does_not_form_a_quorum_with_one_that_may_be_behind),
+		TEST(a_cluster_that_loses_every_database_grants_leases_once_it_has_its_snapshot),
 		TEST(full_disks_are_named_on_every_node),
 		TEST(a_clock_step_does_not_interrupt_the_holder),
 		TEST(a_paused_holder_stops_at_its_first_contact),
