@@ -169,8 +169,8 @@ static const struct cli_command commands[] = {
 		"p2posctl explain",
 		{{"hold", "TIME", "also hold the lease 'restart' for this long, so that other nodes must wait", 0, false}}, cmd_can},
 
-	{"lease run", "NAME -- CMD...", 2, MANY, "lease.take", "Run a command on exactly one node at a time",
-		{"p2posctl lease run db-primary -- /usr/local/bin/promote",
+	{"lease run", "NAME -- CMD...", 2, MANY, "lease.take", "Run a command on one node at a time, holding a lease until it exits",
+		{"p2posctl lease run db-primary -- /usr/local/bin/server",
 			"p2posctl lease run report --timeout 0 -- /usr/local/bin/report"},
 		"p2posctl lease list",
 		{{"term", "TIME", "failover time if the holder dies (default 10s)", 0, false},
