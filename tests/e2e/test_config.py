@@ -342,7 +342,7 @@ class Shutdown(Dir):
         n.start()
         for sig in (signal.SIGPIPE, signal.SIGCHLD):
             n.proc.send_signal(sig)
-        self.assertEqual(n.state, "healthy")
+        n.wait_state("healthy")
         n.proc.send_signal(signal.SIGTERM)
         n.proc.send_signal(signal.SIGTERM)
         # In order, or at once when the second one comes too soon for that.
