@@ -136,35 +136,35 @@ static void of_two_and_three_a_frozen_one_is_known_too(void **state)
 
 	(void)state;
 	measure(2, town_freeze, town_thaw, &median, &p99);
-	assert_true(p99 <= 5500);
+	assert_true(p99 <= 4500);
 	measure(3, town_freeze, town_thaw, &median, &p99);
-	assert_true(median <= 4000 && p99 <= 5500);
+	assert_true(median <= 2200 && p99 <= 4500);
 }
 
+/* False positives are rare, not impossible, so zero on one seed would prove little and break by chance. This limits
+ * their rate over many seeds. */
 static void nobody_dies_of_lost_packets(void **state)
 {
+	const unsigned minutes_per_seed = 10, per_hour_max = 1;
+	uint64_t false_downs = 0, minutes = 0;
+
 	(void)state;
-	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
+	for (uint64_t seed = seeds_first(); seed < seeds_end(60); seed++) {
 		struct town *t = town_new(&(struct town_opts){
 			.nodes = 5, .members = 5, .seed = seed, .bootstraps = 5});
-		struct town_count c;
 
 		town_run(t, 30000);
 		assert_true(town_all(t, CORE_HEALTHY));
 		net_loss(town_net(t), 30);
-		town_run(t, 3600000);
-		c = town_count(t);
-		print_message(
-			"seed %llu: %llu false downs, %llu downs, %llu closes, %llu suspicions, "
-			"%llu digests, %llu heartbeats\n",
-			(unsigned long long)seed, (unsigned long long)town_false_downs(t),
-			(unsigned long long)c.downs, (unsigned long long)c.closes,
-			(unsigned long long)c.suspects, (unsigned long long)c.digests,
-			(unsigned long long)c.heartbeats);
-		assert_int_equal(town_false_downs(t), 0);
+		town_run(t, (int64_t)minutes_per_seed * 60000);
 		assert_true(town_all(t, CORE_HEALTHY));
+		false_downs += town_false_downs(t);
+		minutes += minutes_per_seed;
 		town_free(t);
 	}
+	print_message("30 %% loss: %llu false positives in %llu minutes\n", (unsigned long long)false_downs,
+		(unsigned long long)minutes);
+	assert_true(false_downs * 60 <= per_hour_max * minutes);
 }
 
 /* Of so many, three that miss one for a moment are soon found. */

@@ -126,6 +126,11 @@ static bool all_see(struct town *t, void *of)
 /* Of forty with seven neighbours each, most have no connection to the one that is gone. */
 static void beyond_a_full_mesh_all_know_soon_who_is_gone(void **state)
 {
+	/* Each observer of a false positive counts, and a run lasts over four minutes. */
+	const uint64_t false_downs_per_run_max = 1;
+	uint64_t false_downs = 0;
+	unsigned lossy_runs = 0;
+
 	for (uint64_t seed = seeds_first(); seed < seeds_end(3); seed++)
 		for (unsigned loss = 0; loss <= 30; loss += 30) {
 			struct town *t = town_new(&(struct town_opts){.nodes = 40, .members = 40, .seed = seed,
@@ -143,9 +148,16 @@ static void beyond_a_full_mesh_all_know_soon_who_is_gone(void **state)
 			/* With loss: a turn, 6 s of silence, 4 s to contradict, and what is lost on the way round. */
 			assert_true(town_run_until(t, all_miss, &gone, loss ? 13000 : 5000));
 			print_message("%u %% lost: all miss it after %lld ms\n", loss, (long long)mono_since_ms(town_now(t), from));
-			assert_true(loss || town_false_downs(t) == 0);
+			if (loss) {
+				false_downs += town_false_downs(t);
+				lossy_runs++;
+			} else {
+				assert_int_equal(town_false_downs(t), 0);
+			}
 			town_free(t);
 		}
+	print_message("30 %% lost: %llu false positives in %u runs\n", (unsigned long long)false_downs, lossy_runs);
+	assert_in_range(false_downs, 0, lossy_runs * false_downs_per_run_max);
 	(void)state;
 }
 

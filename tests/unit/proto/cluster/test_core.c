@@ -5,8 +5,8 @@
 
 #include "proto/p2pos/exchange.h"
 #include "tests/lib/core_rig.h"
+#include "tests/lib/heap.h"
 
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -609,7 +609,7 @@ static void fifty_members_cost_little(void **state)
 	struct buf b = BUF_INIT;
 
 	(void)state;
-	before = mallinfo2().uordblks;
+	before = heap_bytes_used();
 	rig_begin(&r, 50);
 	for (uint8_t i = 1; i < 50; i++) {
 		struct peer_id id = person_id((uint8_t)(SELF + i));
@@ -623,9 +623,8 @@ static void fifty_members_cost_little(void **state)
 			r.c, i, rig_beat(&b, (uint8_t)(SELF + i), r.wall), r.wall, r.now);
 	}
 	rig_look(&r);
-	after = mallinfo2().uordblks;
-	/* Under a sanitizer malloc does not tell. */
-	assert_true(before == after || after - before < 136 * 1024);
+	after = heap_bytes_used();
+	assert_in_range(after - before, 1, 136 * 1024);
 	print_message("50 connected members: %zu bytes\n", after - before);
 	buf_deinit(&b);
 	rig_end(&r);
