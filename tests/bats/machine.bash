@@ -56,16 +56,27 @@ stub() { # name, with the script on standard input
   inside chmod 755 "/usr/local/stubs/$1"
 }
 
+# Lists the files that the machine has written below /etc and /var, from the upper layer of its overlay. The lower layer
+# is the host's file system, which unrelated services may change at any time.
+list_written() { # format of find
+  (cd "$machine/up" && find . -regextype egrep -regex '\./(etc|var/(lib|cache|log))(/.*)?' -printf "$1")
+}
 # What lies where the installer may write, with times and sizes: equal before and after what changes
 # nothing. What the daemon itself writes is left out.
 traces() {
-  inside find /etc /usr/local /opt /root /var/lib /var/cache /run \( -path '/var/lib/p2pos/*' -o -path /usr/local/stubs \
-    -o -path '/run/p2pos*' -o -path /run/mount \) -prune -o -printf '%y %m %U:%G %s %t %p\n' | sort
+  {
+    inside find /usr/local /opt /root /run \( -path /usr/local/stubs -o -path '/run/p2pos*' -o -path /run/mount \) \
+      -prune -o -printf '%y %m %U:%G %s %t %p\n'
+    list_written '%y %m %U:%G %s %t /%P\n' | grep -vE ' /var/(lib/p2pos/|log)'
+  } | sort
 }
 # The same by name, with owners and modes: equal before coming and after going.
 names() {
-  inside find /etc /usr/local /opt /root /var/lib /var/cache /var/log /run -path /usr/local/stubs -prune -o \
+  inside find /usr/local /opt /root /run -path /usr/local/stubs -prune -o \
     ! -path /run/p2pos-install.lock -printf '%y %m %U:%G %p\n' | sort
+  # A file that was only rewritten has the same entry on the host.
+  comm -23 <(list_written '%y %m %U:%G /%P\n' | sort) \
+    <(list_written '/%P\0' | xargs -0 sh -c 'find "$@" -maxdepth 0 -printf "%y %m %U:%G %p\n"' - 2>/dev/null | sort)
   inside sort /etc/passwd /etc/group
 }
 

@@ -32,6 +32,7 @@ make_p2pos_deb() { # version
     printf "Package: p2pos\nVersion: %s\nArchitecture: %s\nMaintainer: none <none@example.org>\nDescription: none\n" "$1" "$(dpkg --print-architecture)" >/tmp/d/DEBIAN/control
     dpkg-deb --root-owner-group -b /tmp/d "/mnt/p2pos_$1_$(dpkg --print-architecture).deb" >/dev/null; rm -r /tmp/d' "$1"
 }
+apt_state() { traces | awk '/ \/(var\/lib\/apt\/lists|etc\/apt)/'; }
 has_package() { [ "$(inside dpkg-query -W -f '${db:Status-Status} ${Version}' "$1" 2>/dev/null)" = "installed $2" ]; }
 
 @test "packages that are missing come from the directory, with what they need; others do not" {
@@ -40,14 +41,14 @@ has_package() { [ "$(inside dpkg-query -W -f '${db:Status-Status} ${Version}' "$
   make_deb p2pos-test-other 1.0 "" /usr/share/p2pos-test-other <<<other
   depend_on libc6 p2pos-test-outer
   sums
-  lists=$(inside find /var/lib/apt/lists /etc/apt -printf '%p %s %t\n')
+  lists=$(apt_state)
   run --separate-stderr offline --init demo --json
   exits 0
   holds "healthy" test "$(result state)" = healthy
   holds "the one that is needed" has_package p2pos-test-outer 1.0
   holds "what that needs" has_package p2pos-test-inner 1.0
   holds "not the other" inside sh -c '! dpkg-query -W p2pos-test-other 2>/dev/null'
-  holds "apt's own lists and sources are as they were" test "$(inside find /var/lib/apt/lists /etc/apt -printf '%p %s %t\n')" = "$lists"
+  holds "apt's own lists and sources are as they were" test "$(apt_state)" = "$lists"
   run --separate-stderr offline --init demo --json
   holds "a second run changes nothing" test "$(result changed)" = false
 }
