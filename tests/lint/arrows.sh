@@ -12,33 +12,34 @@ offence() {
 
 # Rank of a folder: a file may include headers of its own folder and of folders of lower rank.
 # Folders of one rank are neighbours and do not include each other.
-rank() {
+set_rank() { # a variable, because a subshell for each include is slow
   case $1 in
-    proto/base*) echo 0 ;;
-    proto/multi*) echo 1 ;;
-    proto/keys*) echo 2 ;;
-    proto/yamux* | proto/noise* | proto/select* | proto/http* | proto/tls* | proto/portmap*) echo 3 ;;
-    proto/quic* | proto/ws*) echo 4 ;;
-    proto/p2pos* | proto/libp2p* | proto/conn*) echo 5 ;;
-    proto/cluster* | proto/lease* | proto/rpc* | proto/release* | proto/autotls* | proto/messages*) echo 6 ;;
-    config*) echo 10 ;;
-    daemon/sys*) echo 20 ;;
-    daemon/io*) echo 21 ;;
-    daemon/net* | daemon/store*) echo 22 ;;
-    daemon/cluster* | daemon/discover* | daemon/update* | daemon/messages* | daemon/http*) echo 23 ;;
-    daemon/control*) echo 24 ;;
-    daemon*) echo 25 ;;
-    cli/supervisor*) echo 30 ;;
-    cli*) echo 31 ;;
-    *) echo 99 ;;
+    proto/base*) rank=0 ;;
+    proto/multi*) rank=1 ;;
+    proto/keys*) rank=2 ;;
+    proto/yamux* | proto/noise* | proto/select* | proto/http* | proto/tls* | proto/portmap*) rank=3 ;;
+    proto/quic* | proto/ws*) rank=4 ;;
+    proto/p2pos* | proto/libp2p* | proto/conn*) rank=5 ;;
+    proto/cluster* | proto/lease* | proto/rpc* | proto/release* | proto/autotls* | proto/messages*) rank=6 ;;
+    config*) rank=10 ;;
+    daemon/sys*) rank=20 ;;
+    daemon/io*) rank=21 ;;
+    daemon/net* | daemon/store*) rank=22 ;;
+    daemon/cluster* | daemon/discover* | daemon/update* | daemon/messages* | daemon/http*) rank=23 ;;
+    daemon/control*) rank=24 ;;
+    daemon*) rank=25 ;;
+    cli/supervisor*) rank=30 ;;
+    cli*) rank=31 ;;
+    *) rank=99 ;;
   esac
 }
 
 while IFS=: read -r file line inc; do
-  from=$(dirname "$file")
-  to=$(dirname "$inc")
+  from=${file%/*}
+  to=${inc%/*}
   [ "$from" = "$to" ] && continue
-  rf=$(rank "$from") rt=$(rank "$to")
+  set_rank "$from" && rf=$rank
+  set_rank "$to" && rt=$rank
   if [ "$rt" -ge "$rf" ]; then
     offence "$file:$line: $from may not include $inc"
   elif [ "$rf" -ge 30 ] && [ "$rt" -ge 20 ] && [ "$rt" -lt 30 ]; then
