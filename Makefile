@@ -88,6 +88,7 @@ TEST_BIN := $(patsubst tests/unit/%.c,$(BUILD)/tests/%,$(TEST_SRC))
 SIM_BIN  := $(patsubst tests/sim/%.c,$(BUILD)/sim/%,$(SIM_SRC))
 SIM_LONG := %/scale %/liveness # which begin first
 FUZZ_BIN := $(patsubst tests/fuzz/%.c,$(BUILD)/fuzz/%,$(FUZZ_SRC))
+REPLAY_BIN := $(patsubst tests/fuzz/%.c,$(BUILD)/replay/%,$(FUZZ_SRC))
 
 .PHONY: all check check-unit check-sim check-asan check-e2e fuzz-smoke lint format bench measure \
         install clean
@@ -140,12 +141,13 @@ $(BUILD)/sim/%: $(BUILD)/obj/tests/sim/%.o $(BUILD)/libtest.a $(BUILD)/libproto.
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS_) $(SIM_WRAP) -o $@ $< -Wl,--start-group $(BUILD)/libtest.a $(BUILD)/libproto.a -Wl,--end-group $(TEST_LIBS)
 
-check: check-unit check-sim
+SIM_ORDER := $(filter $(SIM_LONG),$(SIM_BIN)) $(filter-out $(SIM_LONG),$(SIM_BIN))
+check: $(SIM_BIN) $(TEST_BIN)
+	@tests/lib/run-programs "$(BUILD)/tests" $(SIM_ORDER) $(TEST_BIN)
 check-unit: $(TEST_BIN)
 	@tests/lib/run-programs "$(BUILD)/tests" $(TEST_BIN)
 check-sim: $(SIM_BIN)
-	@tests/lib/run-programs "$(BUILD)/sim" $(filter $(SIM_LONG),$(SIM_BIN)) $(filter-out $(SIM_LONG),$(SIM_BIN))
-	@$(if $(SAN),,$(MAKE) --no-print-directory planted)
+	@tests/lib/run-programs "$(BUILD)/sim" $(SIM_ORDER)
 check-asan:
 	$(MAKE) BUILD=$(BUILD)/asan OPT="-O1 -g" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer" check
 
@@ -197,7 +199,13 @@ $(BUILD)/fuzz/fuzz_core: private DAEMON_LIBS += -lcmocka
 $(BUILD)/fuzz/%: $(BUILD)/obj/tests/fuzz/%.o $(BUILD)/libconfig.a $(BUILD)/libproto.a
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS_) -fsanitize=fuzzer -o $@ $(filter %.o,$^) $(filter %.a,$^) $(DAEMON_LIBS)
-.PHONY: fuzz fuzz-build fuzz-programs
+# The same targets without libFuzzer: they replay their corpus, with any compiler and the objects of the normal build.
+$(BUILD)/replay/%: $(call obj,tests/fuzz/%.c tests/fuzz/replay.c) $(BUILD)/libtest.a $(ARCHIVES)
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(LDFLAGS_) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(TEST_LIBS)
+check-corpus: $(REPLAY_BIN)
+	@tests/lib/run-programs "$(BUILD)/replay" $(REPLAY_BIN)
+.PHONY: fuzz fuzz-build fuzz-programs check-corpus
 fuzz-smoke: fuzz-build
 	tests/fuzz/smoke $(BUILD)/fuzzing/fuzz
 # What it finds is kept from run to run.
@@ -205,13 +213,15 @@ fuzz: fuzz-build
 	FUZZ_KEEP=$(BUILD)/fuzzing/corpus FUZZ_RUNS=-1 FUZZ_SECONDS=$${FUZZ_SECONDS:-600} FUZZ_SEED=0 \
 		tests/fuzz/smoke $(BUILD)/fuzzing/fuzz $(TARGETS)
 
-lint: $(BUILD)/p2posctl
+lint: lint-quick lint-new
+lint-quick: $(BUILD)/p2posctl
 	tests/lint/arrows.sh
 	tests/lint/headers.sh $(CC)
 	tests/lint/words.sh
 	tests/lint/docs.sh $(BUILD)/p2posctl
 	python3 tests/lint/cites.py
 	python3 tests/lint/bounds.py
+lint-new:
 	@$(MAKE) --no-print-directory -k $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) lint-c lint-python \
 		NEW_C="$(shell tests/lint/newer.sh '*.c')" NEW_PYTHON="$(shell tests/lint/newer.sh '*.py' 2>/dev/null)"
 
@@ -229,7 +239,7 @@ $(BUILD)/tidy/%: $(BUILD)/obj/%.o tests/lint/clang-tidy.yml
 	@mkdir -p $(@D)
 	@found=$$(clang-tidy --quiet --config-file=tests/lint/clang-tidy.yml $*.c -- $(CFLAGS_) -Wno-error 2>&1) && touch $@ || \
 		{ echo "$$found"; exit 1; }
-.PHONY: lint-c lint-python
+.PHONY: lint-quick lint-new lint-c lint-python
 
 # Costs of the pure code as ratios of one run, and p2posd beside go- and rust-libp2p, some four minutes; what
 # whole nodes take, of real processes.

@@ -28,6 +28,8 @@ P2POSD = BUILD / "p2posd"
 P2POSCTL = BUILD / "p2posctl"
 # Generous: a slow machine under the sanitizers must not fail a test that is only slow.
 PATIENCE = float(os.environ.get("P2POS_PATIENCE", "60"))
+# Each probe starts a process. When tests share the CPU, a long wait polls less often, down to once per this many seconds.
+POLL_MAX = float(os.environ.get("P2POS_POLL_MAX", "0"))
 
 
 class Failed(AssertionError):
@@ -36,7 +38,8 @@ class Failed(AssertionError):
 
 def wait_until(what, probe, patience=None, pause=0.02):
     """Calls `probe` until it gives something true, which is returned. `what` names it on failure."""
-    deadline = time.monotonic() + (patience or PATIENCE)
+    began = time.monotonic()
+    deadline = began + (patience or PATIENCE)
     last = None
     while True:
         try:
@@ -47,7 +50,7 @@ def wait_until(what, probe, patience=None, pause=0.02):
             return last
         if time.monotonic() > deadline:
             raise Failed(f"never came: {what} (last: {last!r})")
-        time.sleep(pause)
+        time.sleep(max(pause, min((time.monotonic() - began) / 5, POLL_MAX)))
 
 
 given_ports = set()
@@ -96,6 +99,8 @@ class Answer:
 
 def run(argv, netns=None, stdin=None, env=None, check=True, patience=None):
     argv = [str(a) for a in argv]
+    if argv[:3] == ["ip", "netns", "add"] and os.geteuid() != 0:
+        raise unittest.SkipTest("network namespaces need root")
     if netns:
         argv = ["ip", "netns", "exec", netns, *argv]
     done = subprocess.run(argv, input=stdin, capture_output=True, text=True, check=False,

@@ -1,16 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the end-to-end tests: every test_*.py beside this file, or those whose names are given.
+"""Runs the end-to-end tests, which are unittest modules.
 
-Each is a unittest module. One line a test, its time, and a closing line that counts them. A test
-that needs root (network namespaces) fails with a plain sentence where there is none.
+    run.py            every test_*.py beside this file, except those of the web UI
+    run.py --main     the main paths, for the quick tier
+    run.py NAME...    these files, classes or tests, one after the other
 
-All of them run some modules at a time, each where nothing but loopback exists: they wait more than they
-work. Those that measure time come last, one after the other.
+It prints one line per test and a closing line that counts them. Skipped tests are listed and not counted.
+
+Tests mostly wait, so several modules run in parallel, as root each in its own network namespace. Modules that measure
+time run last, with little or nothing beside them.
 """
 import concurrent.futures
 import os
 import pathlib
 import re
+import signal
 import subprocess
 import sys
 import time
@@ -21,6 +25,9 @@ sys.path.insert(0, str(HERE))
 
 
 class Lines(unittest.TextTestResult):
+    began = time.monotonic()  # for errors in setUpClass, which come before any startTest
+    passed = 0
+
     def startTest(self, test):
         self.began = time.monotonic()
         super().startTest(test)
@@ -32,7 +39,12 @@ class Lines(unittest.TextTestResult):
 
     def addSuccess(self, test):
         unittest.TestResult.addSuccess(self, test)
+        self.passed += 1
         self.report("ok", test)
+
+    def addSkip(self, test, reason):
+        unittest.TestResult.addSkip(self, test, reason)
+        self.stream.writeln(f"skipped {test.id()}: {reason}")
 
     def addFailure(self, test, err):
         unittest.TestResult.addFailure(self, test, err)
@@ -43,38 +55,46 @@ class Lines(unittest.TextTestResult):
         self.report("ERROR", test)
 
 
-MEASURE = ("test_faults", "test_perf", "test_large", "test_meeting", "test_explain", "test_drill")
+MAIN = ("test_lease", "test_cluster", "test_membership", "test_cli", "test_invite", "test_control")
 APART = ("test_web", "test_web_door", "test_web_changes", "test_web_talk", "test_web_events")  # takes a browser: tests/run web
-LONG = ("test_chaos", "test_advice_cures", "test_durability", "test_docs", "test_clock", "test_lease")  # begin first
+# These start first, so that the short ones fill the gaps.
+LONG = ("test_chaos", "test_advice_cures", "test_durability", "test_docs", "test_clock", "test_lease")
+# These measure time and need little CPU. Two run at a time.
+MEASURE = ("test_drill", "test_faults", "test_hostile", "test_meeting")
+# These measure time and use the whole CPU. Each runs alone.
+EXCLUSIVE = ("test_perf", "test_large", "test_explain")
+PARALLEL = int(os.environ.get("P2POS_JOBS", "0")) or 2 * len(os.sched_getaffinity(0)) + 1
 
 
-def run_module(name):
+def run_module(name, env):
     """(passed, failed, what it printed)"""
     alone = ["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$@"', "-"] if os.geteuid() == 0 else []
+    began = time.monotonic()
     done = subprocess.run([*alone, sys.executable, __file__, name], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
+                          stderr=subprocess.STDOUT, text=True, errors="replace", check=False, env={**os.environ, **env})
     count = re.search(r"^(\d+) passed, (\d+) failed$", done.stdout, re.M)
     passed, failed = map(int, count.groups()) if count else (0, 1)
-    return passed, max(failed, int(done.returncode != 0)), done.stdout
+    text = f"{done.stdout}{name} took {time.monotonic() - began:.0f} s\n"
+    return passed, max(failed, int(done.returncode != 0)), text
 
 
-def run_all():
-    names = [p.stem for p in sorted(HERE.glob("test_*.py")) if p.stem not in APART]
-    rest = sorted((n for n in names if n not in MEASURE), key=lambda n: n not in LONG)
+def run_all(names):
+    shared = sorted((n for n in names if n not in MEASURE + EXCLUSIVE), key=lambda n: (*LONG, n).index(n))
+    groups = [(shared, PARALLEL, {"P2POS_POLL_MAX": "0.2"}), (MEASURE, 2, {}), (EXCLUSIVE, 1, {})]
     counts, why = [], []
 
     def show(good, bad, text):
-        # Of a module that passed: its lines, and the figures that some print.
-        print(text if bad else re.sub(r"^(-+|Ran .*|OK.*|\d+ passed.*|)\n", "", text, flags=re.M), end="", flush=True)
         counts.append((good, bad))
+        # Of a module that passed: its lines, and the figures that some print.
+        lines = text if bad else re.sub(r"^(-+|Ran .*|OK.*|\d+ passed.*|)\n", "", text, flags=re.M)
+        print(f"{lines.rstrip()} ({len(counts)} of {len(names)} files)", flush=True)
         if bad:
             why.append(text[max(text.find("=" * 70), 0):])
 
-    with concurrent.futures.ThreadPoolExecutor((os.cpu_count() or 1) + 1) as pool:
-        for job in concurrent.futures.as_completed([pool.submit(run_module, n) for n in rest]):
-            show(*job.result())
-    for name in MEASURE:
-        show(*run_module(name))
+    for group, at_once, env in groups:
+        with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
+            for job in concurrent.futures.as_completed([pool.submit(run_module, n, env) for n in group if n in names]):
+                show(*job.result())
     print("".join(why), end="")  # once more, where a log that is cut still has it
     passed, failed = (sum(c) for c in zip(*counts))
     print(f"{passed} passed, {failed} failed")
@@ -82,9 +102,14 @@ def run_all():
 
 
 def main():
+    # Tests send these signals, and a runner that was started in the background would pass on that they are ignored.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.signal(signal.SIGQUIT, signal.SIG_DFL)
     names = sys.argv[1:]
     if not names:
-        return run_all()
+        return run_all([p.stem for p in sorted(HERE.glob("test_*.py")) if p.stem not in APART])
+    if names == ["--main"]:
+        return run_all(MAIN)
     loader = unittest.TestLoader()
     suite = unittest.TestSuite()
     for path in sorted(HERE.glob("test_*.py")):
@@ -97,8 +122,8 @@ def main():
     runner = unittest.TextTestRunner(stream=sys.stdout, resultclass=Lines, verbosity=0)
     result = runner.run(suite)
     bad = len(result.failures) + len(result.errors)
-    print(f"{result.testsRun - bad} passed, {bad} failed")
-    return 0 if bad == 0 and result.testsRun else 1
+    print(f"{result.passed} passed, {bad} failed")
+    return 0 if bad == 0 and (result.testsRun or result.skipped) else 1
 
 
 if __name__ == "__main__":

@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: Apache-2.0
+# stages.bash: the stages of tests/run, and what each needs installed. Stage NAME is the function stage_NAME.
+# shellcheck shell=bash
+
+# shellcheck source=tests/lib/node.sh
+. tests/lib/node.sh
+
+PREVIOUS_RELEASE=96d1df0
+BUILD_PACKAGES="gcc make pkg-config libc6-dev git libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
+  libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev uthash-dev zlib1g-dev
+  libcmocka-dev python3 procps util-linux"
+NETWORK_PACKAGES="iproute2 nftables sqlite3 openssl curl"
+E2E_PACKAGES="$NETWORK_PACKAGES iputils-arping postgresql miniupnpd dnsmasq-base nginx-light xz-utils rpm scdoc
+  debootstrap systemd-container"
+
+has() { command -v "$1" >/dev/null; }
+build() { echo "make $*" && make -s -j "$(nproc)" "$@"; }
+
+list_packages() { # stage
+  echo "$BUILD_PACKAGES"
+  case $1 in
+    build | quick-lint | unit | corpus | planted | sanitizers | seeds | mutants) ;;
+    smoke) ! is_root || echo "$NETWORK_PACKAGES" ;;
+    lint | tidy) echo clang-tidy python3-pip ;;
+    clang | fuzz | long-fuzz) echo clang libclang-rt-dev ;;
+    model | large-model) echo spin ;;
+    count) echo valgrind ;;
+    shell) echo shellcheck ;;
+    installer) echo "$E2E_PACKAGES" bats ;;
+    web) echo "$E2E_PACKAGES" chromium ;;
+    *) echo "$E2E_PACKAGES" ;;
+  esac
+}
+
+# Installs what does not come from a fixed Debian package.
+install_tools() { # stage
+  case $1 in
+    lint | tidy) # Debian has no ruff, and its mypy is old.
+      [ -x build/tools/bin/ruff ] ||
+        python3 -m pip install -q --root-user-action ignore --target build/tools ruff==0.17.7 mypy==2.4.1
+      ;;
+    e2e) tests/lib/promtool build/promtool ;;
+    installer | packages | web) install_node ;;
+    peers | interop) install_node && install_go ;;
+  esac
+}
+install_node() { { has node && has npm; } || tests/lib/install-packages nodejs npm; }
+# Go 1.21 and later download the release that go.mod names. With an older one, the interop stage skips Go's rows.
+install_go() {
+  local version
+  ! has go || return 0
+  apt-get update -qq || return 1
+  version=$(LC_ALL=C apt-cache policy golang-go | sed -n 's/^  Candidate: \([0-9].*\)/\1/p')
+  ! dpkg --compare-versions "${version#*:}" ge 1.21~ || tests/lib/install-packages golang-go
+}
+
+# ---- the quick tier
+
+# This also builds what later stages share, because they run make in parallel.
+stage_build() {
+  local size
+  build all build/libtest.a build/libfault.so build/libnomem.so || return 1
+  strip -o build/p2posd.stripped build/p2posd
+  size=$(stat -c %s build/p2posd.stripped)
+  echo "stripped p2posd: $size bytes"
+  [ "$size" -lt 2000000 ]
+}
+stage_quick_lint() { make -s lint-quick; }
+stage_unit() { build check; }
+stage_corpus() { build check-corpus; }
+stage_smoke() { build all build/libfault.so && P2POS_BUILD=$PWD/build python3 tests/e2e/run.py --main; }
+
+# ---- the system tier
+
+stage_lint() { make -s lint; }
+stage_tidy() { make -s lint-new; }
+# Clang's warnings do not depend on optimization, and the fuzz stage runs its optimized code.
+stage_clang() { build CC=clang BUILD=build/clang OPT=-O0 all; }
+stage_model() { python3 tests/model/run.py; }
+stage_count() { build build/bench && python3 tests/bench/fixed.py; }
+stage_planted() { build planted; }
+stage_sanitizers() { build check-asan; }
+stage_fuzz() { build fuzz-build && make -s fuzz-smoke; }
+stage_shell() {
+  shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,systemd}/*.sh tests/{run,fresh-machine,packages} \
+    tests/lint/*.sh tests/lib/{*.sh,*.bash,install-packages,promtool,run-programs} tests/fuzz/smoke tests/shell/*-packages \
+    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site} &&
+    tests/shell/apt-packages && tests/shell/install-packages && echo "shell: clean"
+}
+
+host_suite() { sed -n 's/^VERSION_CODENAME=//p' /etc/os-release; }
+stage_fleet() { tests/e2e/fleet --machines 3 --suite "$(host_suite)"; }
+stage_packages() { tests/packages "$(host_suite)"; }
+stage_installer() { build all && bats tests/bats; }
+
+# Builds the previous release once and exports P2POS_OLDER, so that the mixed-version tests run it.
+use_previous_release() {
+  local source=$PWD/build/release-$PREVIOUS_RELEASE
+  [ -z "${P2POS_OLDER:-}" ] || return 0
+  if [ ! -d "$source" ]; then
+    git cat-file -e "$PREVIOUS_RELEASE^{commit}" 2>/dev/null || {
+      echo "skipped mixed-version tests: commit $PREVIOUS_RELEASE is missing; in a shallow clone, run git fetch --unshallow"
+      return 0
+    }
+    rm -rf "$source.new" && mkdir -p "$source.new" && git archive "$PREVIOUS_RELEASE" | tar -x -C "$source.new" &&
+      build -C "$source.new" OPT=-O0 WARN=-w all && mv "$source.new" "$source" || return 1
+  fi
+  export P2POS_OLDER=$source/build
+}
+stage_e2e() {
+  build asan-programs && use_previous_release && P2POS_BUILD=$PWD/build/asan python3 tests/e2e/run.py
+}
+# Most rows of the fault matrix run in other stages. This runs the rest, and checks that every row has tests.
+stage_faults() { build all && P2POS_BUILD=$PWD/build python3 tests/faults/run.py --new; }
+stage_web() {
+  use_node build/node 20.19 || { echo "web: Node.js 20.19 or later is required, and npm could not download it" && return 1; }
+  make -s web || { echo "web: the page could not be built; npm needs access to its registry" && return 1; }
+  (cd build/web && sha256sum -c --quiet ../../web/index.html.sha256) || {
+    echo "web: the page differs from web/index.html.sha256. If that is intended, run:"
+    echo "  (cd build/web && sha256sum index.html) >web/index.html.sha256"
+    return 1
+  }
+  build all && make -s check-web && python3 tests/e2e/run.py web web_door web_changes web_talk web_events
+}
+# The lock makes the interop stage wait for peers that are still being built.
+stage_peers() { mkdir -p build && flock --close build/peers.lock tests/interop/run --build; }
+stage_interop() {
+  build asan-programs && P2POS_BUILD=$PWD/build/asan flock --close build/peers.lock tests/interop/run
+}
+
+# ---- the long tier
+
+stage_seeds() {
+  local first=$((RANDOM * 32768 + RANDOM))
+  echo "SEEDS=$first-$((first + 3999))"
+  build build/sim/mixed && SEEDS=$first-$((first + 3999)) build/sim/mixed
+}
+stage_large_model() { python3 tests/model/run.py --large; }
+stage_long_faults() { P2POS_LONG=1 make -s faults; }
+stage_chaos() { build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill; }
+stage_debian() { tests/packages bookworm trixie && tests/fresh-machine && tests/fresh-machine --suite trixie; }
+stage_mutants() { build mutants; }
+stage_long_fuzz() { build fuzz; }
