@@ -39,10 +39,6 @@ its GnuTLS helper needed; Debian 12: apt install -t bookworm-backports libngtcp2
 endif
 endif
 
-# Intel's AES for processors with VAES (proto/keys/aead.h), where it is installed; IPSEC_MB=no goes without.
-IPSEC_MB ?= $(shell $(CC) -include intel-ipsec-mb.h -include sys/platform/x86.h -shared -xc /dev/null -o /dev/null -lIPSec_MB 2>/dev/null && echo yes)
-AEAD_LIBS := $(if $(filter yes,$(IPSEC_MB)),-lIPSec_MB)
-
 WARN     := -Wall -Wextra -Wshadow -Werror -Wstrict-prototypes -Wmissing-prototypes -Wvla
 HARDEN   := -fstack-protector-strong -D_FORTIFY_SOURCE=2 -fPIE
 OPT      ?= -O2 -g
@@ -59,8 +55,8 @@ CFLAGS_  += -ffunction-sections -fdata-sections
 # has another name in each release of Debian.
 ngtcp2_libs  = $(if $(filter static,$(NGTCP2)),-l:libngtcp2_crypto_gnutls.a -l:libngtcp2.a \
 	$(patsubst -lminiupnpc,-l:libminiupnpc.a,$(filter-out -lngtcp2%,$(1))),$(1))
-DAEMON_LIBS := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(PKGS))) $(AEAD_LIBS) -lpthread -lm
-CLI_LIBS    := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(CLI_PKGS))) $(AEAD_LIBS) -lm
+DAEMON_LIBS := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(PKGS))) -lpthread -lm
+CLI_LIBS    := $(call ngtcp2_libs,$(shell $(PKG_CONFIG) --libs $(CLI_PKGS))) -lm
 
 ifdef ONLY
 LIB_DIRS := $(ONLY)
@@ -94,13 +90,11 @@ REPLAY_BIN := $(patsubst tests/fuzz/%.c,$(BUILD)/replay/%,$(FUZZ_SRC))
         install clean
 all: $(BUILD)/p2posd $(BUILD)/p2posctl $(BUILD)/p2pos-state
 
-# The one thing that changes with each commit is compiled where it is shown, and so is what changes with the machine.
+# The one thing that changes with each commit is compiled where it is shown.
 $(BUILD)/gen/daemon/sys/revision.h: LINE = P2POS_REVISION "$(REVISION)"
-$(BUILD)/gen/proto/keys/libraries.h: LINE = P2POS_IPSEC_MB $(if $(AEAD_LIBS),1,0)
-$(BUILD)/gen/daemon/sys/revision.h $(BUILD)/gen/proto/keys/libraries.h: FORCE
+$(BUILD)/gen/daemon/sys/revision.h: FORCE
 	@mkdir -p $(@D)
 	@echo '#define $(LINE)' | cmp -s - $@ || echo '#define $(LINE)' >$@
-$(call obj,proto/keys/aead.c): $(BUILD)/gen/proto/keys/libraries.h
 $(call obj,daemon/sys/metrics.c daemon/sys/metrics_process.c): $(BUILD)/gen/daemon/sys/revision.h
 
 # So does the version, which they get by the command line.

@@ -40,7 +40,7 @@ LOCK=/run/p2pos-install.lock
 NGTCP2_MIN=1.11 # as the Makefile says
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev
-  uthash-dev scdoc $([ "$(dpkg --print-architecture 2>/dev/null)" != amd64 ] || echo libipsec-mb-dev)"
+  uthash-dev scdoc"
 
 HERE=
 SOURCE=    # checkout, archive (of sources), tarball (of programs) or deb
@@ -410,7 +410,6 @@ install_packages() { # packages
 
 # Builds, and lays out in a directory of its own what belongs on the machine.
 stage_sources() { # directory
-  [ -z "$OFFLINE" ] || BUILD_PACKAGES=${BUILD_PACKAGES%libipsec-mb-dev} # it makes AES quicker, no more
   # shellcheck disable=SC2086 # a list of words
   install_packages $BUILD_PACKAGES
   STEP=building

@@ -47,8 +47,6 @@ int node_load_key(struct node *n)
 		log_warn("NODE", "node_key_not_locked",
 			kv_text("reason", "the memory lock limit is too low, so the key may be written to swap"));
 	noise_static_init(&n->noise, n->key.pair, rng_system());
-	if (tls_order_of_cpu() == TLS_AES_FIRST)
-		noise_static_offer_aes(&n->noise);
 	return 0;
 }
 

@@ -182,14 +182,10 @@ static size_t next_content(const struct conn *c, const struct buf *out, size_t s
 }
 
 /* One message from the muxer, made where it is sealed. P2P_ERR_AGAIN when nothing came of it. */
-static int gather(struct conn *c, struct buf *out, size_t content)
+static int gather_in_place(struct conn *c, struct buf *out, size_t content)
 {
-	size_t begin, empty;
-	int err = security_begin_in_place(&c->security, out, &begin);
+	size_t begin = security_begin_in_place(out), empty = out->len;
 
-	if (err)
-		return err;
-	empty = out->len;
 	mux_send(&c->mux, out, content, c->now);
 	if (out->len > empty)
 		return security_end_in_place(&c->security, out, begin);
@@ -197,13 +193,24 @@ static int gather(struct conn *c, struct buf *out, size_t content)
 	return P2P_ERR_AGAIN;
 }
 
+/* TLS seals from one memory into another: the content is made in the processor's cache. */
+static int gather(struct conn *c, struct buf *out, size_t content)
+{
+	uint8_t room[TLS_CONTENT_BYTES_MAX];
+	struct buf plain = {.data = room, .cap = sizeof(room), .max = sizeof(room)};
+
+	mux_send(&c->mux, &plain, content, c->now);
+	return plain.len ? security_seal(&c->security, buf_bytes(&plain), out) : P2P_ERR_AGAIN;
+}
+
 void sealed_send(struct conn *c, struct buf *out, size_t budget)
 {
+	bool is_noise = c->security.kind == CONN_NOISE;
 	size_t start = out->len, content;
 
 	while (mux_has_output(&c->mux) && (content = next_content(c, out, start, budget))) {
 		size_t begin = out->len;
-		int err = gather(c, out, content);
+		int err = is_noise ? gather_in_place(c, out, content) : gather(c, out, content);
 
 		if (err == P2P_ERR_AGAIN)
 			return;

@@ -110,8 +110,8 @@ bool security_has_muxer(const struct security *s)
 int security_open(struct security *s, struct bytes message, uint8_t *to, struct buf *out,
 	struct bytes *ret_plain)
 {
-	if (to == message.at)
-		to += security_header_bytes(s); /* where the body stands */
+	if (!is_tls(s) && to == message.at)
+		to += NOISE_LENGTH_BYTES; /* where the body stands */
 	ret_plain->at = to;
 	if (is_tls(s))
 		return tls_open(&s->tls, message, to, out, &ret_plain->len);
@@ -120,7 +120,7 @@ int security_open(struct security *s, struct bytes message, uint8_t *to, struct 
 
 size_t security_content_max(const struct security *s)
 {
-	return is_tls(s) ? s->tls.content_max : NOISE_CONTENT_BYTES;
+	return is_tls(s) ? TLS_CONTENT_BYTES_MAX : NOISE_CONTENT_BYTES;
 }
 
 size_t security_content_in(const struct security *s, size_t room)
@@ -134,21 +134,19 @@ size_t security_content_in(const struct security *s, size_t room)
 	return is_tls(s) ? room - room / 24 : room;
 }
 
-int security_begin_in_place(struct security *s, struct buf *out, size_t *ret_begin)
+size_t security_begin_in_place(struct buf *out)
 {
-	if (is_tls(s))
-		return tls_begin_record(&s->tls, out, ret_begin);
-	*ret_begin = out->len;
-	return buf_put_u16be(out, 0);
+	size_t begin = out->len;
+
+	(void)buf_put_u16be(out, 0); /* the caller has made sure of the room */
+	return begin;
 }
 
 int security_end_in_place(struct security *s, struct buf *out, size_t begin)
 {
 	size_t len = out->len - begin - NOISE_LENGTH_BYTES;
 
-	if (is_tls(s))
-		return tls_end_record(&s->tls, out, begin);
-	assert(out->len > begin + NOISE_LENGTH_BYTES);
+	assert(!is_tls(s) && out->len > begin + NOISE_LENGTH_BYTES);
 	if (!buf_grow(out, NOISE_TAG_BYTES)) {
 		buf_truncate(out, begin);
 		return P2P_ERR_TOO_LARGE;
@@ -164,8 +162,8 @@ int security_seal(struct security *s, struct bytes plain, struct buf *out)
 		return tls_seal(&s->tls, plain, out);
 	if (buf_reserve(out, plain.len + NOISE_AROUND_BYTES))
 		return P2P_ERR_TOO_LARGE;
-	(void)security_begin_in_place(s, out, &begin); /* there is room for both */
-	(void)buf_put(out, plain);
+	begin = security_begin_in_place(out);
+	(void)buf_put(out, plain); /* there is room */
 	return security_end_in_place(s, out, begin);
 }
 

@@ -56,8 +56,9 @@ size_t security_content_in(const struct security *s, size_t room);
 /* Seals `plain` (1 to security_content_max() bytes, not in `out`) and appends it. */
 int security_seal(struct security *s, struct bytes plain, struct buf *out);
 
-/* The same in place: append the content to `out` between the two, or cut `out` back to `begin` when there is none. */
-int security_begin_in_place(struct security *s, struct buf *out, size_t *ret_begin);
+/* The same in place, which Noise can and TLS cannot: append the content to `out` behind the room
+ * that security_begin_in_place() left, then end. */
+size_t security_begin_in_place(struct buf *out);
 int security_end_in_place(struct security *s, struct buf *out, size_t begin);
 
 /* Our word that we have ended, where there is one. Nothing is sealed after it. */

@@ -1,67 +1,50 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The framework's CipherState and SymmetricState, for SHA-256 and ChaChaPoly, and behind the handshake also for
- * AESGCM. */
+/* The framework's CipherState and SymmetricState, for SHA-256 and ChaChaPoly. */
 #include <assert.h>
 #include <sodium.h>
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/keys/aead.h"
 #include "proto/noise/noise.h"
 
 /* The framework reserves the last counter value. */
 #define COUNTER_UNUSABLE UINT64_MAX
 
-_Static_assert(AEAD_TAG_BYTES == NOISE_TAG_BYTES && AEAD_KEY_BYTES_MAX == NOISE_KEY_BYTES, "the framework's sizes");
+#define NONCE_BYTES crypto_aead_chacha20poly1305_ietf_NPUBBYTES
 
-static enum aead aead_of(const struct noise_cipher *c)
-{
-	return c->is_aes ? AEAD_AES_256 : AEAD_CHACHA20;
-}
+_Static_assert(crypto_aead_chacha20poly1305_ietf_ABYTES == NOISE_TAG_BYTES, "tag size");
+_Static_assert(crypto_aead_chacha20poly1305_ietf_KEYBYTES == NOISE_KEY_BYTES, "key size");
 
-/* Four zero bytes, then the counter: for ChaChaPoly its lowest byte first, for AESGCM its highest. */
-static void nonce_of(const struct noise_cipher *c, uint64_t n, uint8_t nonce[AEAD_NONCE_BYTES])
+/* Four zero bytes, then the counter in little-endian order. */
+static void nonce_of(uint64_t n, uint8_t nonce[NONCE_BYTES])
 {
 	memset(nonce, 0, 4);
 	for (int i = 0; i < 8; i++)
-		nonce[c->is_aes ? 11 - i : 4 + i] = (uint8_t)(n >> (8 * i));
-}
-
-/* Counts a message. GCM wears out its key after some 2^36 blocks, as ChaChaPoly does not: both sides go on with the
- * next key behind the same message (the framework's Rekey()). */
-static int count(struct noise_cipher *c)
-{
-	uint8_t nonce[AEAD_NONCE_BYTES], next[NOISE_KEY_BYTES + NOISE_TAG_BYTES] = {0};
-	int err;
-
-	if (++c->n % NOISE_AES_MESSAGES_MAX != 0 || !c->is_aes)
-		return 0;
-	nonce_of(c, COUNTER_UNUSABLE, nonce);
-	err = aead_seal(AEAD_AES_256, c->key, nonce, BYTES_NONE, bytes_of(next, NOISE_KEY_BYTES), next);
-	if (!err)
-		memcpy(c->key, next, NOISE_KEY_BYTES);
-	mem_wipe(next, sizeof(next));
-	return err;
+		nonce[4 + i] = (uint8_t)(n >> (8 * i));
 }
 
 int noise_cipher_seal(struct noise_cipher *c, struct bytes ad, uint8_t *at, size_t len)
 {
-	uint8_t nonce[AEAD_NONCE_BYTES];
+	uint8_t nonce[NONCE_BYTES];
 
 	if (c->n == COUNTER_UNUSABLE)
 		return P2P_ERR_CRYPTO;
-	nonce_of(c, c->n, nonce);
-	return aead_seal(aead_of(c), c->key, nonce, ad, bytes_of(at, len), at) ? P2P_ERR_CRYPTO : count(c);
+	nonce_of(c->n++, nonce);
+	(void)crypto_aead_chacha20poly1305_ietf_encrypt(at, NULL, at, len, ad.at, ad.len, NULL, nonce, c->key); /* returns 0 */
+	return 0;
 }
 
 int noise_cipher_open(struct noise_cipher *c, struct bytes ad, struct bytes sealed, uint8_t *to)
 {
-	uint8_t nonce[AEAD_NONCE_BYTES];
+	uint8_t nonce[NONCE_BYTES];
 
-	if (c->n == COUNTER_UNUSABLE)
+	if (c->n == COUNTER_UNUSABLE || sealed.len < NOISE_TAG_BYTES)
 		return P2P_ERR_CRYPTO;
-	nonce_of(c, c->n, nonce);
-	return aead_open(aead_of(c), c->key, nonce, ad, sealed, to) ? P2P_ERR_CRYPTO : count(c);
+	nonce_of(c->n, nonce);
+	if (crypto_aead_chacha20poly1305_ietf_decrypt(to, NULL, NULL, sealed.at, sealed.len, ad.at, ad.len, nonce, c->key))
+		return P2P_ERR_CRYPTO;
+	c->n++;
+	return 0;
 }
 
 static void hmac(const uint8_t key[32], struct bytes a, struct bytes b, uint8_t out[32])
@@ -158,5 +141,4 @@ void noise_split(
 {
 	hkdf(s->ck, BYTES_NONE, ret_first->key, ret_second->key);
 	ret_first->n = ret_second->n = 0;
-	ret_first->is_aes = ret_second->is_aes = false;
 }

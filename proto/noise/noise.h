@@ -28,8 +28,7 @@
 #define NOISE_EXTENSIONS_MAX      1024  /* bytes of them in a payload; more fails the handshake */
 #define NOISE_MUXERS_MAX          100   /* names in the extensions; more count as none, as in go */
 #define NOISE_EMPTY_IN_A_ROW_MAX  16    /* transport messages without content; the next one fails */
-#define NOISE_PAYLOAD_MAX         160   /* our own payload: key, signature, one muxer name, a cipher's */
-#define NOISE_AES_MESSAGES_MAX    (UINT64_C(1) << 22) /* under one AES key; the next one has a new key */
+#define NOISE_PAYLOAD_MAX         160   /* our own payload: key, signature, one muxer name */
 
 /* ---- Once per process ---- */
 
@@ -41,23 +40,17 @@ struct noise_static {
 	uint8_t payload[NOISE_PAYLOAD_MAX]; /* key, signature, and that we speak /yamux/1.0.0 */
 	uint8_t payload_len;
 	uint8_t proof_len; /* how much of it is key and signature: the payload without extensions */
-	bool offers_aes;
 };
 
 void noise_static_init(struct noise_static *s, const struct key_pair *identity, struct rng *rng);
 void noise_static_deinit(struct noise_static *s);
-
-/* From now on peers are told that messages behind the handshake may be sealed with AES. For a CPU that has
- * instructions for it, where that takes a third of the time. */
-void noise_static_offer_aes(struct noise_static *s);
 
 /* ---- The primitives (cipher.c) ---- */
 
 /* One direction's key and message counter. */
 struct noise_cipher {
 	uint8_t key[NOISE_KEY_BYTES];
-	uint64_t n;  /* of the next message */
-	bool is_aes; /* AESGCM, not ChaChaPoly */
+	uint64_t n; /* of the next message */
 };
 
 /* Seals `len` bytes at `at` in place and writes the tag behind them. P2P_ERR_CRYPTO when the
@@ -118,7 +111,6 @@ struct noise_proof {
 	struct key_public key;
 	struct peer_id peer;
 	bool speaks_yamux; /* its extensions list /yamux/1.0.0 */
-	bool offers_aes;   /* and AESGCM */
 };
 
 /* Verifies a handshake payload against the static key of that handshake. `ret_why` (a static reason

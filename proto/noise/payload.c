@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What libp2p puts into messages 2 and 3: the identity key, its signature over the static key of
- * this handshake, the muxers that the sender speaks, and of p2posd the cipher that it would rather have (tcp-stack.md
- * sections 4 and 7). */
+ * this handshake, and the muxers that the sender speaks (tcp-stack.md sections 4 and 7). */
 #include <assert.h>
 #include <sodium.h>
 
@@ -12,11 +11,10 @@
 
 /* Field numbers of NoiseHandshakePayload and of NoiseExtensions in it. */
 enum { FIELD_KEY = 1, FIELD_SIGNATURE = 2, FIELD_EXTENSIONS = 4 };
-enum { FIELD_MUXERS = 2, FIELD_CIPHER = 1024 }; /* libp2p leaves the numbers from 1024 on to experiments */
+enum { FIELD_MUXERS = 2 };
 
 static const struct bytes signature_prefix = BYTES_LIT("noise-libp2p-static-key:");
 static const struct bytes yamux_name = BYTES_LIT("/yamux/1.0.0");
-static const struct bytes aes_name = BYTES_LIT("AESGCM"); /* as in the names of the Noise framework */
 
 #define SIGNED_BYTES (24 + NOISE_KEY_BYTES)
 
@@ -59,8 +57,6 @@ static void write_extensions(struct noise_static *s)
 	struct buf out = {.data = s->payload, .len = s->proof_len, .cap = sizeof(s->payload), .max = sizeof(s->payload)};
 	int err = pb_put_bytes(&inside, FIELD_MUXERS, yamux_name);
 
-	if (!err && s->offers_aes)
-		err = pb_put_bytes(&inside, FIELD_CIPHER, aes_name);
 	if (!err)
 		err = pb_put_bytes(&out, FIELD_EXTENSIONS, buf_bytes(&inside));
 	assert(!err);
@@ -77,12 +73,6 @@ void noise_static_init(struct noise_static *s, const struct key_pair *identity, 
 	write_extensions(s);
 }
 
-void noise_static_offer_aes(struct noise_static *s)
-{
-	s->offers_aes = true;
-	write_extensions(s);
-}
-
 void noise_static_deinit(struct noise_static *s)
 {
 	mem_wipe(s, sizeof(*s));
@@ -93,7 +83,7 @@ struct claims {
 	struct bytes key, signature;
 	size_t extension_bytes;
 	unsigned muxers;
-	bool yamux, aes;
+	bool yamux;
 };
 
 static int read_extensions(struct bytes message, struct claims *c)
@@ -105,8 +95,6 @@ static int read_extensions(struct bytes message, struct claims *c)
 	if (c->extension_bytes > NOISE_EXTENSIONS_MAX)
 		return P2P_ERR_TOO_LARGE;
 	while (pb_next(&r, &f)) {
-		if (pb_is(&f, FIELD_CIPHER, PB_BYTES) && bytes_eq(f.data, aes_name))
-			c->aes = true;
 		if (!pb_is(&f, FIELD_MUXERS, PB_BYTES))
 			continue;
 		c->muxers++;
@@ -189,7 +177,6 @@ int noise_payload_verify(struct bytes payload, const uint8_t peer_static[32],
 	}
 	key_peer_id(&proof.key, &proof.peer);
 	proof.speaks_yamux = c.yamux && c.muxers <= NOISE_MUXERS_MAX;
-	proof.offers_aes = c.aes;
 	*ret = proof;
 	return 0;
 }

@@ -110,8 +110,6 @@ static int judge(struct noise *n, struct bytes payload)
 static void become_ready(struct noise *n)
 {
 	noise_xx_split(&n->xx, &n->tx, &n->rx);
-	/* Each has heard the other's offer inside the handshake, which nobody between them can change. */
-	n->tx.is_aes = n->rx.is_aes = n->opts.own->offers_aes && n->proof.offers_aes;
 	noise_xx_deinit(&n->xx);
 	n->state = STATE_READY;
 }

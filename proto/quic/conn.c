@@ -12,7 +12,7 @@
 /* GnuTLS says nothing about its memory: measured for a session in its handshake, and for the keys of
  * packets that stay behind. */
 #define TLS_SESSION_BYTES 12000
-#define TLS_KEYS_BYTES    4000
+#define TLS_KEYS_BYTES    5400
 
 static const struct sm_state states[] = {
 	[QUIC_SHAKING] = {"shaking", SM_TO(QUIC_LIVE) | SM_TO(QUIC_CLOSING) | SM_TO(QUIC_OVER)},
@@ -175,8 +175,6 @@ void quic_free(struct quic_conn *q)
 	buf_deinit(&q->farewell);
 	buf_deinit(&q->held.data);
 	q->ep->stats.conns--;
-	mem_wipe(q->rx_key, sizeof(q->rx_key));
-	mem_wipe(q->tx_key, sizeof(q->tx_key));
 	free(q);
 }
 

@@ -29,17 +29,6 @@ struct quic_end {
 	uint64_t code;
 };
 
-#define QUIC_KEYS_LATER 6 /* the newest keys, those before, and those after, of both directions */
-
-/* A key that follows those in use: made ready as QUIC asks for it (RFC 9001 section 6.3), and
- * opened by the first packet that needs it, which on most connections never comes. GnuTLS takes
- * 0.7 KB for it. */
-struct quic_key {
-	bool is_taken;
-	void *open; /* GnuTLS's; NULL: not yet */
-	uint8_t at[AEAD_KEY_BYTES_MAX];
-};
-
 /* A datagram that did not fit the train at hand: it begins the next one. */
 struct quic_held {
 	struct buf data;
@@ -72,10 +61,6 @@ struct quic_conn {
 
 	/* Once the peer is proven its packets are looked at on their way (keys.c, seen.c). */
 	void *cipher; /* what GnuTLS calls it */
-	enum aead aead;
-	uint8_t large_count; /* of packets either way, as far as keys.c counts */
-	uint8_t rx_key[AEAD_KEY_BYTES_MAX], tx_key[AEAD_KEY_BYTES_MAX]; /* the first ones for content */
-	struct quic_key later[QUIC_KEYS_LATER];
 	int64_t rx_newest, tx_newest; /* packet numbers; -1: none */
 	uint64_t rx_seen[QUIC_SEEN_WORDS]; /* bits of the newest ones, by number modulo */
 	int64_t acked_newest;
@@ -179,7 +164,7 @@ const char *quic_alert_name(uint8_t alert);
 int quic_on_crypto(ngtcp2_conn *wire, ngtcp2_encryption_level level, uint64_t offset,
 	const uint8_t *data, size_t len, void *arg);
 
-/* ---- keys.c: seals and opens packets, and shows them to seen.c ---- */
+/* ---- keys.c: wraps the packet protection of ngtcp2's helper, and shows packets to seen.c ---- */
 
 int quic_on_encrypt(uint8_t *to, const ngtcp2_crypto_aead *aead, const ngtcp2_crypto_aead_ctx *key,
 	const uint8_t *plain, size_t plain_len, const uint8_t *nonce, size_t nonce_len,
@@ -190,7 +175,6 @@ int quic_on_decrypt(uint8_t *to, const ngtcp2_crypto_aead *aead, const ngtcp2_cr
 int quic_on_update_key(ngtcp2_conn *wire, uint8_t *rx_secret, uint8_t *tx_secret,
 	ngtcp2_crypto_aead_ctx *rx_key, uint8_t *rx_iv, ngtcp2_crypto_aead_ctx *tx_key,
 	uint8_t *tx_iv, const uint8_t *rx_now, const uint8_t *tx_now, size_t len, void *arg);
-void quic_on_delete_key(ngtcp2_conn *wire, ngtcp2_crypto_aead_ctx *key, void *arg);
 
 /* From now on packets are shown. */
 void quic_keys_watch(struct quic_conn *q);

@@ -40,21 +40,6 @@ static int on_verify(gnutls_session_t session)
 	return tls_peer_confirm(&conn_of(session)->peer, session);
 }
 
-/* As ngtcp2's helper does, but that the keys for content are kept (keys.c). */
-static int on_secrets(
-	gnutls_session_t session, gnutls_record_encryption_level_t of, const void *rx, const void *tx, size_t len)
-{
-	struct quic_conn *q = conn_of(session);
-	ngtcp2_encryption_level level = ngtcp2_crypto_gnutls_from_gnutls_record_encryption_level(of);
-	bool keeps = level == NGTCP2_ENCRYPTION_LEVEL_1RTT;
-
-	if (keeps)
-		q->aead = tls_peer_cipher(session);
-	if (rx && ngtcp2_crypto_derive_and_install_rx_key(q->wire, keeps ? q->rx_key : NULL, NULL, NULL, level, rx, len))
-		return -1;
-	return tx ? ngtcp2_crypto_derive_and_install_tx_key(q->wire, keeps ? q->tx_key : NULL, NULL, NULL, level, tx, len) : 0;
-}
-
 int quic_shake_init(struct quic_conn *q, const struct quic_opts *opts)
 {
 	const gnutls_datum_t libp2p = {(unsigned char *)"libp2p", 6};
@@ -74,7 +59,6 @@ int quic_shake_init(struct quic_conn *q, const struct quic_opts *opts)
 		return P2P_ERR_CRYPTO;
 	if ((q->is_dialer ? ngtcp2_crypto_gnutls_configure_client_session : ngtcp2_crypto_gnutls_configure_server_session)(s))
 		return P2P_ERR_CRYPTO;
-	gnutls_handshake_set_secret_function(s, on_secrets);
 	return 0;
 }
 
@@ -157,7 +141,7 @@ static int step_over(struct quic_conn *q, struct bytes in)
 		return quic_fault(q, "quic_churn", "too much post-handshake TLS data",
 			NGTCP2_CRYPTO_BUFFER_EXCEEDED);
 	q->ticket_bytes += (uint32_t)in.len;
-	if (tls_later_read(&q->tickets, in) != TLS_LATER_NOTHING)
+	if (!tls_later_skip_tickets(&q->tickets, in))
 		return quic_fault(q, "tls_protocol", "unexpected TLS message after the handshake",
 			NGTCP2_CRYPTO_ERROR | ALERT_UNEXPECTED);
 	return 0;

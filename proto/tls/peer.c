@@ -59,15 +59,6 @@ int tls_peer_confirm(const struct tls_peer *p, gnutls_session_t session)
 	return p->is_judged && count == 1 ? 0 : GNUTLS_E_CERTIFICATE_ERROR;
 }
 
-enum aead tls_peer_cipher(gnutls_session_t session)
-{
-	switch (gnutls_cipher_get(session)) { /* tls_priority() has three */
-	case GNUTLS_CIPHER_AES_128_GCM: return AEAD_AES_128;
-	case GNUTLS_CIPHER_AES_256_GCM: return AEAD_AES_256;
-	default: return AEAD_CHACHA20;
-	}
-}
-
 int tls_peer_failure(int code, const char **ret_why)
 {
 	switch (code) { /* of some hundred codes; the rest are broken rules */

@@ -7,7 +7,6 @@
 #ifndef P2POS_TLS_PEER_H
 #define P2POS_TLS_PEER_H
 
-#include "proto/keys/aead.h"
 #include "proto/tls/cert.h"
 #include "proto/tls/tls.h"
 
@@ -41,9 +40,6 @@ int tls_peer_look(struct tls_peer *p, struct gnutls_session_int *session, unsign
  * build a chain here; all there is to say was said before, and this makes sure that it was. 0, or
  * what the function returns. */
 int tls_peer_confirm(const struct tls_peer *p, struct gnutls_session_int *session);
-
-/* The one that was agreed upon. */
-enum aead tls_peer_cipher(struct gnutls_session_int *session);
 
 /* What a failure of GnuTLS is called here: a result code, and the reason word of session.h. */
 int tls_peer_failure(int code, const char **ret_why);

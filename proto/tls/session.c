@@ -6,10 +6,8 @@
 #include <gnutls/gnutls.h>
 
 #include "proto/base/err.h"
-#include "proto/base/mem.h"
 
-#define ALERT_NO_ALPN     120
-#define CONTENT_BYTES_MIN 511 /* GnuTLS lets no peer ask for smaller records */
+#define ALERT_NO_ALPN 120
 
 /*   dialer:    start ──► shaking ──► ready
  *   listener:  shaking ────────────► ready       ready ──► ended       any ──► dead   */
@@ -69,6 +67,11 @@ static int on_message(gnutls_session_t session, unsigned type, unsigned when, un
 	struct tls *t = gnutls_session_get_ptr(session);
 
 	(void)when;
+	/* After the handshake only tickets and key updates are legal (RFC 8446 section 4.6). */
+	if (tls_is_ready(t))
+		return type == GNUTLS_HANDSHAKE_NEW_SESSION_TICKET || type == GNUTLS_HANDSHAKE_KEY_UPDATE
+			       ? 0
+			       : GNUTLS_E_UNEXPECTED_HANDSHAKE_PACKET;
 	return tls_peer_look(
 		&t->peer, session, type, incoming, bytes_of(message->data, message->size));
 }
@@ -80,36 +83,7 @@ static int on_verify(gnutls_session_t session)
 	return tls_peer_confirm(&t->peer, session);
 }
 
-/* Those for content are ours to use. */
-static int on_secrets(
-	gnutls_session_t session, gnutls_record_encryption_level_t level, const void *from, const void *to, size_t len)
-{
-	struct tls *t = gnutls_session_get_ptr(session);
-	enum aead cipher = tls_peer_cipher(session);
-
-	if (level != GNUTLS_ENCRYPTION_LEVEL_APPLICATION)
-		return 0;
-	if ((from && tls_way_begin(&t->from, cipher, bytes_of(from, len))) || (to && tls_way_begin(&t->to, cipher, bytes_of(to, len))))
-		return GNUTLS_E_INTERNAL_ERROR;
-	return 0;
-}
-
 /* ---- Failing ---- */
-
-/* A short record that is no content. */
-static int say(struct tls *t, enum tls_type type, struct bytes what, struct buf *out)
-{
-	uint8_t *record = buf_grow(out, TLS_HEADER_BYTES + what.len + TLS_BEHIND_BYTES);
-	int err;
-
-	if (!record)
-		return P2P_ERR_TOO_LARGE;
-	memcpy(record + TLS_HEADER_BYTES, what.at, what.len);
-	err = tls_way_seal(&t->to, type, record, what.len);
-	if (err)
-		buf_truncate(out, (size_t)(record - out->data));
-	return err;
-}
 
 /* Ends it; what GnuTLS held is freed at once. */
 static int die(struct tls *t, int err, const char *why, const char *detail)
@@ -117,8 +91,6 @@ static int die(struct tls *t, int err, const char *why, const char *detail)
 	if (t->session)
 		gnutls_deinit(t->session);
 	t->session = NULL;
-	mem_wipe(&t->from, sizeof(t->from));
-	mem_wipe(&t->to, sizeof(t->to));
 	t->in = BYTES_NONE;
 	t->out = NULL;
 	t->state = STATE_DEAD;
@@ -132,15 +104,14 @@ static int die_loudly(struct tls *t, uint8_t alert, int err, const char *why, co
 {
 	t->alert = alert;
 	t->alert_is_ours = true;
-	if (t->session)
-		(void)gnutls_alert_send(t->session, GNUTLS_AL_FATAL, (gnutls_alert_description_t)alert);
-	else if (t->state == STATE_READY && t->out)
-		(void)say(t, TLS_ALERT, bytes_of((uint8_t[]){GNUTLS_AL_FATAL, alert}, 2), t->out);
+	(void)gnutls_alert_send(t->session, GNUTLS_AL_FATAL, (gnutls_alert_description_t)alert);
 	return die(t, err, why, detail);
 }
 
-static int die_alerted(struct tls *t, gnutls_alert_description_t alert)
+static int die_alerted(struct tls *t)
 {
+	gnutls_alert_description_t alert = gnutls_alert_get(t->session);
+
 	t->alert = (uint8_t)alert;
 	return die(t, P2P_ERR_REFUSED, "tls_alert_received", gnutls_alert_get_strname(alert));
 }
@@ -152,7 +123,7 @@ static int fail(struct tls *t, int code)
 	int err, level, alert;
 
 	if (code == GNUTLS_E_FATAL_ALERT_RECEIVED || code == GNUTLS_E_WARNING_ALERT_RECEIVED)
-		return die_alerted(t, gnutls_alert_get(t->session));
+		return die_alerted(t);
 	if (t->is_out_full)
 		return die(t, P2P_ERR_TOO_LARGE, "tls_output", NULL);
 	if (t->peer.refusal)
@@ -185,7 +156,6 @@ static int set_up(struct tls *t)
 	gnutls_transport_set_push_function(s, push);
 	gnutls_handshake_set_hook_function(s, GNUTLS_HANDSHAKE_ANY, GNUTLS_HOOK_PRE, on_message);
 	gnutls_session_set_verify_function(s, on_verify);
-	gnutls_handshake_set_secret_function(s, on_secrets);
 	if (tls_peer_prepare(s, t->opts.own, t->opts.initiator) ||
 		gnutls_alpn_set_protocols(s, protocols + skip, 2 - skip,
 			t->opts.initiator ? 0 : GNUTLS_ALPN_MANDATORY) < 0)
@@ -207,7 +177,7 @@ void tls_deinit(struct tls *t)
 {
 	if (t->session)
 		gnutls_deinit(t->session);
-	mem_wipe(t, sizeof(*t));
+	*t = (struct tls){0};
 }
 
 /* ---- The handshake ---- */
@@ -228,37 +198,6 @@ static int read_alpn(struct tls *t)
 	return die_loudly(t, ALERT_NO_ALPN, P2P_ERR_UNSUPPORTED, "tls_alpn", NULL);
 }
 
-static ssize_t discard(gnutls_transport_ptr_t arg, const void *at, size_t len)
-{
-	(void)arg;
-	(void)at;
-	return (ssize_t)len;
-}
-
-/* A peer may have asked for small records, and GnuTLS tells of that in one way alone: by how much it takes for one. That
- * record goes nowhere, so its nonce is still unused. */
-static ssize_t content_max(gnutls_session_t session)
-{
-	uint8_t zeros[TLS_CONTENT_BYTES_MAX] = {0};
-
-	gnutls_transport_set_push_function(session, discard);
-	return gnutls_record_send(session, zeros, sizeof(zeros));
-}
-
-/* GnuTLS has done its part, and nothing has left under the keys for content: it sends no tickets. */
-static int take_over(struct tls *t)
-{
-	ssize_t most = content_max(t->session);
-
-	if (!t->from.secret_len || !t->to.secret_len || most < CONTENT_BYTES_MIN)
-		return die(t, P2P_ERR_CRYPTO, "tls_internal", NULL);
-	t->content_max = (uint16_t)most;
-	gnutls_deinit(t->session);
-	t->session = NULL;
-	t->state = STATE_READY;
-	return 0;
-}
-
 /* As far as the bytes go. */
 static int shake(struct tls *t, struct buf *out)
 {
@@ -275,7 +214,7 @@ static int shake(struct tls *t, struct buf *out)
 		err = fail(t, code);
 	}
 	if (!err && code == GNUTLS_E_SUCCESS)
-		err = take_over(t);
+		t->state = STATE_READY;
 	t->out = NULL;
 	return err;
 }
@@ -354,113 +293,55 @@ bool tls_is_accepted(const struct tls *t)
 
 /* ---- Content ---- */
 
-static int fail_to_seal(struct tls *t)
-{
-	return die(t, P2P_ERR_CRYPTO, "tls_internal", NULL);
-}
-
-int tls_begin_record(struct tls *t, struct buf *out, size_t *ret_begin)
-{
-	if (t->state != STATE_READY)
-		return P2P_ERR_CLOSED;
-	if (t->owes_keys || t->to.count >= TLS_RECORDS_MAX) {
-		if (say(t, TLS_HANDSHAKE, BYTES_LIT(TLS_NEW_KEYS), out) || tls_way_renew(&t->to))
-			return fail_to_seal(t);
-		t->owes_keys = false;
-	}
-	*ret_begin = out->len;
-	return buf_grow(out, TLS_HEADER_BYTES) ? 0 : fail_to_seal(t);
-}
-
-int tls_end_record(struct tls *t, struct buf *out, size_t begin)
-{
-	size_t len = out->len - begin - TLS_HEADER_BYTES;
-
-	assert(t->state == STATE_READY && len > 0 && len <= t->content_max);
-	if (buf_grow(out, TLS_BEHIND_BYTES) && !tls_way_seal(&t->to, TLS_APPLICATION, out->data + begin, len))
-		return 0;
-	buf_truncate(out, begin);
-	return fail_to_seal(t);
-}
-
 int tls_seal(struct tls *t, struct bytes plain, struct buf *out)
 {
-	int err = 0;
-
 	if (t->state != STATE_READY)
 		return P2P_ERR_CLOSED;
 	assert(plain.len > 0);
 	if (buf_reserve(out, TLS_SEALED_BYTES_MAX(plain.len)))
 		return P2P_ERR_TOO_LARGE;
-	while (!err && plain.len > 0) {
-		struct bytes piece = bytes_head(plain, t->content_max);
-		size_t begin;
+	t->out = out;
+	while (plain.len > 0) {
+		/* Each call sends one record of the largest size that the peer accepts. GnuTLS sends a key update first
+		 * if the peer requested one, or if an AES key has protected 2^24 records. */
+		ssize_t n = gnutls_record_send(t->session, plain.at, plain.len);
 
-		plain = bytes_from(plain, piece.len);
-		err = tls_begin_record(t, out, &begin);
-		if (!err) {
-			(void)buf_put(out, piece); /* there is room */
-			err = tls_end_record(t, out, begin);
-		}
+		if (n <= 0)
+			return fail(t, (int)n);
+		plain = bytes_from(plain, (size_t)n);
 	}
-	return err;
-}
-
-static int unexpected(struct tls *t, const char *detail)
-{
-	return die_loudly(t, GNUTLS_A_UNEXPECTED_MESSAGE, P2P_ERR_PROTOCOL, "tls_protocol", detail);
-}
-
-static int take_later(struct tls *t, struct bytes message)
-{
-	enum tls_later_news news = tls_later_read(&t->later, message);
-
-	if (news == TLS_LATER_FAULT)
-		return unexpected(t, "unexpected TLS message after the handshake");
-	t->owes_keys |= news == TLS_LATER_KEYS_BOTH;
-	return news != TLS_LATER_NOTHING && tls_way_renew(&t->from) ? fail_to_seal(t) : 0;
-}
-
-/* What a record holds. Only content is left to the caller. */
-static int take(struct tls *t, uint8_t type, struct bytes what)
-{
-	if (what.len > TLS_CONTENT_BYTES_MAX)
-		return die_loudly(t, GNUTLS_A_RECORD_OVERFLOW, P2P_ERR_PROTOCOL, "tls_protocol", "record too long");
-	if (type == TLS_HANDSHAKE && what.len > 0)
-		return take_later(t, what);
-	if (type == TLS_ALERT && what.len == 2)
-		return what.at[1] == GNUTLS_A_CLOSE_NOTIFY ? die(t, P2P_ERR_CLOSED, "tls_closed", NULL)
-							   : die_alerted(t, (gnutls_alert_description_t)what.at[1]);
-	if (type != TLS_APPLICATION || tls_later_is_cut(&t->later))
-		return unexpected(t, "unexpected record type");
+	t->out = NULL;
 	return 0;
 }
 
 int tls_open(struct tls *t, struct bytes record, uint8_t *to, struct buf *out, size_t *ret_len)
 {
-	uint8_t type = 0;
-	size_t len = 0;
-	int err;
+	ssize_t n;
+	int err = 0;
 
 	if (!tls_is_ready(t))
 		return P2P_ERR_CLOSED;
+	t->in = record;
 	t->out = out;
-	if (tls_way_open(&t->from, record, to, &type, &len))
-		err = die_loudly(t, GNUTLS_A_BAD_RECORD_MAC, P2P_ERR_CRYPTO, "tls_decrypt", NULL);
-	else
-		err = take(t, type, bytes_of(to, len));
-	if (type != TLS_APPLICATION)
-		len = 0;
-	if (!err && len == 0 && t->empties++ == TLS_EMPTY_IN_A_ROW_MAX)
+	n = gnutls_record_recv(t->session, to, record.len);
+	if (n == GNUTLS_E_AGAIN)
+		n = 0; /* a key update, a ticket or an empty record */
+	else if (n == 0)
+		err = die(t, P2P_ERR_CLOSED, "tls_closed", NULL);
+	else if (n < 0)
+		err = fail(t, (int)n);
+	if (!err && n == 0 && t->empties++ == TLS_EMPTY_IN_A_ROW_MAX)
 		err = die_loudly(t, GNUTLS_A_UNEXPECTED_MESSAGE, P2P_ERR_PROTOCOL, "tls_empty", NULL);
+	t->in = BYTES_NONE;
 	t->out = NULL;
 	if (err)
 		return err;
-	if (len > 0) {
+	assert((size_t)n <= record.len);
+	if (n > 0) {
 		t->empties = 0;
 		t->is_heard = true;
 	}
-	*ret_len = len;
+	*ret_len = (size_t)n;
 	return 0;
 }
 
@@ -468,7 +349,9 @@ void tls_bye(struct tls *t, struct buf *out)
 {
 	if (t->state != STATE_READY)
 		return;
-	/* Best effort: the connection ends anyway. */
-	(void)say(t, TLS_ALERT, bytes_of((uint8_t[]){GNUTLS_AL_WARNING, GNUTLS_A_CLOSE_NOTIFY}, 2), out);
+	assert(t->session && !t->out);
+	t->out = out;
+	(void)gnutls_bye(t->session, GNUTLS_SHUT_WR); /* best effort: the connection ends anyway */
+	t->out = NULL;
 	t->state = STATE_ENDED;
 }

@@ -35,20 +35,27 @@
 #ifndef P2POS_TLS_SESSION_H
 #define P2POS_TLS_SESSION_H
 
-#include "proto/tls/later.h"
 #include "proto/tls/peer.h"
-#include "proto/tls/record.h"
 
+#define TLS_HEADER_BYTES        5
+#define TLS_TAG_BYTES           16
 #define TLS_CONTENT_BYTES_MAX   16384                         /* of one record */
 #define TLS_BODY_BYTES_MAX      (TLS_CONTENT_BYTES_MAX + 256) /* as received; more fails */
 #define TLS_RECORD_BYTES_MAX    (TLS_HEADER_BYTES + TLS_BODY_BYTES_MAX)
 #define TLS_HANDSHAKE_BYTES_MAX 32768 /* of all that a peer sends to shake hands; more fails */
-#define TLS_SESSION_BYTES       11264 /* of the heap that GnuTLS holds while it shakes hands, measured */
+#define TLS_SESSION_BYTES       11264 /* of the heap that GnuTLS holds for an idle session, measured */
 #define TLS_EMPTY_IN_A_ROW_MAX  16    /* records without content; the next one fails */
 
 /* What tls_seal() makes of `len` bytes at most: a header, type and tag around each record, a change
  * of keys, and that for records of 511 bytes, the least that a peer may ask for. */
 #define TLS_SEALED_BYTES_MAX(len) ((len) + ((len) / 511 + 1) * 22 + 64)
+
+enum tls_type {
+	TLS_CHANGE_CIPHER = 20, /* no effect in TLS 1.3; sent for compatibility with middleboxes */
+	TLS_ALERT = 21,
+	TLS_HANDSHAKE = 22,
+	TLS_APPLICATION = 23, /* also the outer type of every encrypted record */
+};
 
 struct tls_opts {
 	bool initiator;
@@ -70,17 +77,13 @@ struct gnutls_session_int;
 struct tls {
 	struct tls_opts opts;
 	struct tls_proof proof;             /* who the peer is; valid once tls_is_ready() */
-	struct gnutls_session_int *session; /* owned; NULL once the handshake is over */
-	struct tls_way from, to;            /* the peer; they take its place then */
-	struct tls_later later;
-	uint16_t content_max;               /* of a record that the peer takes */
+	struct gnutls_session_int *session; /* owned; NULL after a failure */
 	struct bytes in;                    /* during a call: what is not taken yet of the record */
 	struct buf *out;                    /* during a call: where bytes for the peer go */
 	uint32_t handshake_bytes;           /* received so far */
 	uint8_t state;                      /* private to session.c */
 	uint8_t empties;                    /* records without content in a row */
 	bool is_heard, is_out_full;
-	bool owes_keys;     /* the peer wants ours changed before we say more */
 	bool alert_is_ours; /* `alert` was sent, not received */
 	uint8_t alert;      /* of the failure; 0 when there was none */
 	struct tls_peer peer; /* its certificate */
@@ -118,12 +121,7 @@ bool tls_is_accepted(const struct tls *t);
  * TLS_SEALED_BYTES_MAX(plain.len). P2P_ERR_CRYPTO "tls_internal". */
 int tls_seal(struct tls *t, struct bytes plain, struct buf *out);
 
-/* The same in place, for one record: append 1 to `content_max` bytes to `out` between the two. `out` has room for
- * TLS_SEALED_BYTES_MAX() of them. Cut back to `begin`, the record is not made after all. */
-int tls_begin_record(struct tls *t, struct buf *out, size_t *ret_begin);
-int tls_end_record(struct tls *t, struct buf *out, size_t begin);
-
-/* Opens exactly one record into `to` (may be where its body stands; needs room for it) and writes the
+/* Opens exactly one record into `to` (may overlap the record; needs room for all of it) and writes the
  * length of its content, which may be 0. Only when it is ready. On a failure the alert for the peer
  * is appended to `out`. P2P_ERR_CLOSED "tls_closed", P2P_ERR_CRYPTO "tls_decrypt", P2P_ERR_REFUSED
  * "tls_alert_received", P2P_ERR_PROTOCOL "tls_empty", "tls_protocol". */

@@ -102,11 +102,8 @@ void bench_fixed(void)
 
 	bench_need(k != NULL);
 	tie_pair_init(&k->pair);
-	count_talk(k, "bytes, Noise with ChaCha20", 1, WRITE_BYTES, BULK_BYTES);
-	noise_static_offer_aes(&k->pair.end[0].noise);
-	noise_static_offer_aes(&k->pair.end[1].noise);
-	count_talk(k, "bytes, Noise with AES", 1, WRITE_BYTES, BULK_BYTES);
-	count_talk(k, "bytes, eight streams, Noise with AES", STREAMS_MAX, WRITE_BYTES, BULK_BYTES);
+	count_talk(k, "bytes, Noise", 1, WRITE_BYTES, BULK_BYTES);
+	count_talk(k, "bytes, eight streams, Noise", STREAMS_MAX, WRITE_BYTES, BULK_BYTES);
 	count_talk(k, "messages of 64 bytes", 1, MESSAGE_BYTES, MESSAGE_BYTES * MESSAGES);
 	k->pair.stack = TIE_TLS;
 	count_talk(k, "bytes, TLS", 1, WRITE_BYTES, BULK_BYTES);

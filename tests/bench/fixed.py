@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ten fixed workloads of the pure code (fixed.c), counted in instructions: a change that makes one of them dearer shows
+"""Nine fixed workloads of the pure code (fixed.c), counted in instructions: a change that makes one of them dearer shows
 here, however busy the machine is.
 
     fixed.py          compares with fixed.txt; exits with 1 when one is 3 % away from it

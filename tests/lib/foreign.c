@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/lib/foreign.h"
 
+#include <gnutls/gnutls.h>
 
 #include "proto/yamux/frame.h"
 #include "tests/lib/p2ptest.h"
@@ -158,8 +159,9 @@ void foreign_say_nothing(struct foreign *f, mono_t now)
 	struct buf sealed = {.data = room, .cap = sizeof(room), .max = sizeof(room)};
 
 	if (is_tls(f)) {
-		assert_non_null(buf_grow(&sealed, TLS_HEADER_BYTES + TLS_BEHIND_BYTES));
-		assert_ok(tls_way_seal(&f->tls.to, TLS_APPLICATION, room, 0));
+		f->tls.out = &sealed;
+		assert_true(gnutls_record_send2(f->tls.session, "", 0, 1, 0) >= 0); /* padding */
+		f->tls.out = NULL;
 	} else {
 		assert_ok(buf_put_u16be(&sealed, NOISE_TAG_BYTES));
 		assert_non_null(buf_grow(&sealed, NOISE_TAG_BYTES));

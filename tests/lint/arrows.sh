@@ -67,8 +67,7 @@ room '#include <miniupnpc/' 'miniupnpc' daemon/io/
 room '#include <ares(\.h|_)' 'c-ares' daemon/io/
 room '#include <sqlite3\.h>' 'SQLite' daemon/store/
 room '#include <ngtcp2' 'ngtcp2' proto/quic/
-room '#include <gnutls' 'GnuTLS' proto/tls/ proto/quic/ proto/keys/aead.c
-room '#include <intel-ipsec-mb' 'IPsec-MB' proto/keys/aead.c
+room '#include <gnutls' 'GnuTLS' proto/tls/ proto/quic/
 room '#include <curl/' 'libcurl' cli/updater/
 room '#include <libsmartcols' 'libsmartcols' cli/out_text.c
 room '#include <systemd/' 'libsystemd' daemon/sys/

@@ -3,7 +3,6 @@
  * counter, tampering. */
 #include <sodium.h>
 
-#include "proto/keys/aead.h"
 #include "proto/noise/noise.h"
 #include "tests/lib/fixed_rng.h"
 #include "tests/lib/p2ptest.h"
@@ -179,53 +178,6 @@ static void a_box_opens_where_it_stands(void **state)
 	assert_bytes(bytes_of(box, sizeof(want)), bytes_of(want, sizeof(want)));
 }
 
-/* Test case 14 of the specification of GCM: key, nonce and content are zeros. */
-static void aes_gives_the_published_bytes(void **state)
-{
-	static const char want[] = "\xce\xa7\x40\x3d\x4d\x60\x6b\x6e\x07\x4e\xc5\xd3\xba\xf3\x9d\x18"
-				   "\xd0\xd1\xc8\xa7\x99\x99\x6b\xf0\x26\x5b\x98\xb5\xd4\x8a\xb9\x19";
-	struct noise_cipher tx = {.is_aes = true}, rx = {.is_aes = true};
-	uint8_t box[16 + NOISE_TAG_BYTES] = {0}, zeros[16] = {0};
-
-	(void)state;
-	assert_ok(noise_cipher_seal(&tx, BYTES_NONE, box, 16));
-	assert_bytes(bytes_of(box, sizeof(box)), bytes_of(want, sizeof(want) - 1));
-	box[3] ^= 1;
-	assert_err(noise_cipher_open(&rx, BYTES_NONE, bytes_of(box, sizeof(box)), box), P2P_ERR_CRYPTO);
-	memcpy(box, want, sizeof(box));
-	assert_ok(noise_cipher_open(&rx, BYTES_NONE, bytes_of(box, sizeof(box)), box));
-	assert_bytes(bytes_of(box, 16), bytes_of(zeros, 16));
-}
-
-static void the_counter_of_aes_is_64_bits_big_endian(void **state)
-{
-	struct noise_cipher c = {.n = UINT64_C(0x0102030405060708), .is_aes = true};
-	static const uint8_t nonce[12] = {0, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8};
-	uint8_t box[3 + NOISE_TAG_BYTES] = "abc", want[3 + NOISE_TAG_BYTES] = "abc";
-
-	(void)state;
-	assert_ok(aead_seal(AEAD_AES_256, c.key, nonce, BYTES_NONE, bytes_of(want, 3), want));
-	assert_ok(noise_cipher_seal(&c, BYTES_NONE, box, 3));
-	assert_bytes(bytes_of(box, sizeof(box)), bytes_of(want, sizeof(want)));
-}
-
-static void both_sides_change_a_worn_key_of_aes_at_the_same_message(void **state)
-{
-	for (int is_aes = 0; is_aes < 2; is_aes++) {
-		struct noise_cipher tx = {.key = {3}, .n = NOISE_AES_MESSAGES_MAX - 1, .is_aes = is_aes}, rx = tx;
-		uint8_t box[1 + NOISE_TAG_BYTES] = {9}, before[NOISE_KEY_BYTES];
-
-		(void)state;
-		memcpy(before, tx.key, sizeof(before));
-		for (int i = 0; i < 3; i++) {
-			assert_ok(noise_cipher_seal(&tx, BYTES_NONE, box, 1));
-			assert_ok(noise_cipher_open(&rx, BYTES_NONE, bytes_of(box, sizeof(box)), box));
-			assert_int_equal(box[0], 9);
-			assert_int_equal(memcmp(tx.key, before, sizeof(before)) != 0, is_aes);
-		}
-	}
-}
-
 /* Each Diffie-Hellman of the pattern with a hostile point: ee for both sides here; the static keys
  * (es, se) are tested with whole sessions. */
 static void points_of_small_order_end_the_handshake(void **state)
@@ -322,9 +274,6 @@ int main(void)
 		cmocka_unit_test(the_counter_is_64_bits_little_endian),
 		cmocka_unit_test(a_changed_bit_or_a_repeated_box_is_not_authentic),
 		cmocka_unit_test(a_box_opens_where_it_stands),
-		cmocka_unit_test(aes_gives_the_published_bytes),
-		cmocka_unit_test(the_counter_of_aes_is_64_bits_big_endian),
-		cmocka_unit_test(both_sides_change_a_worn_key_of_aes_at_the_same_message),
 		cmocka_unit_test(points_of_small_order_end_the_handshake),
 		cmocka_unit_test(a_static_point_of_small_order_ends_the_handshake),
 	};

@@ -319,31 +319,6 @@ static void messages_of_every_size_pass_and_keep_their_order(void **state)
 	}
 }
 
-/* Who does not know the offer, or does not make it, gets what libp2p has. */
-static void aes_is_taken_when_both_offer_it(void **state)
-{
-	(void)state;
-	for (int offers = 0; offers < 4; offers++) {
-		uint8_t box[2 + 5 + 16] = "..hello";
-		struct side d, l;
-		size_t len;
-
-		side_init(&d, 1, true);
-		side_init(&l, 2, false);
-		if (offers & 1)
-			noise_static_offer_aes(&d.own);
-		if (offers & 2)
-			noise_static_offer_aes(&l.own);
-		assert_ok(shake(&d, &l));
-		assert_true(d.n.proof.speaks_yamux && l.n.proof.speaks_yamux);
-		assert_int_equal(d.n.tx.is_aes && l.n.rx.is_aes, offers == 3);
-		assert_int_equal(d.n.rx.is_aes || l.n.tx.is_aes, offers == 3);
-		assert_ok(noise_seal(&d.n, box, 5));
-		assert_ok(noise_open(&l.n, bytes_of(box + 2, 5 + 16), box + 2, &len));
-		assert_bytes(bytes_of(box + 2, len), BYTES_LIT("hello"));
-	}
-}
-
 static void a_body_shorter_than_its_tag_is_fatal(void **state)
 {
 	struct side d, l;
@@ -438,7 +413,6 @@ int main(void)
 		cmocka_unit_test(a_first_message_with_a_payload_is_taken_and_the_payload_ignored),
 		cmocka_unit_test(every_changed_bit_of_a_handshake_ends_it),
 		cmocka_unit_test(messages_of_every_size_pass_and_keep_their_order),
-		cmocka_unit_test(aes_is_taken_when_both_offer_it),
 		cmocka_unit_test(a_body_shorter_than_its_tag_is_fatal),
 		cmocka_unit_test(a_message_that_does_not_open_is_fatal),
 		cmocka_unit_test(sixteen_empty_messages_in_a_row_are_the_bound),

@@ -42,6 +42,36 @@ static void an_honest_stranger_is_welcome(void **state)
 	}
 }
 
+/* The foreign side derives its next keys with ngtcp2's helper, and ours in keys.c. */
+static void updated_keys_match_those_of_the_stock_helper(void **state)
+{
+	static const char *const priorities[] = {
+		"NORMAL:-VERS-ALL:+VERS-TLS1.3:-CIPHER-ALL:+AES-128-GCM:%DISABLE_TLS13_COMPAT_MODE",
+		"NORMAL:-VERS-ALL:+VERS-TLS1.3:-CIPHER-ALL:+AES-256-GCM:%DISABLE_TLS13_COMPAT_MODE",
+		"NORMAL:-VERS-ALL:+VERS-TLS1.3:-CIPHER-ALL:+CHACHA20-POLY1305:%DISABLE_TLS13_COMPAT_MODE",
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(priorities) / sizeof(priorities[0]); i++) {
+		quic_pair_init(&p, 1);
+		quic_foreign_init(&f, &p, QUIC_D);
+		f.priority = priorities[i];
+		meet(QUIC_D);
+		for (int updates = 1; updates <= 3; updates++) {
+			quic_pair_pass(&p, 2000);
+			assert_int_equal(ngtcp2_conn_initiate_key_update(f.wire, (ngtcp2_tstamp)p.now.ns), 0);
+			assert_ok(quic_ping(p.side[QUIC_L].conn));
+			quic_pair_pass(&p, 1000);
+			/* This ping is sent and acknowledged under the new keys. */
+			assert_ok(quic_ping(p.side[QUIC_L].conn));
+			quic_pair_pass(&p, 1000);
+			assert_int_equal(quic_pair_count(&p, QUIC_L, QUIC_PONG), 2 * updates);
+		}
+		quic_foreign_deinit(&f);
+		quic_pair_deinit(&p);
+	}
+}
+
 /* Another server gave it for its next visit there, and it happens to begin like ours. */
 static void a_dialer_that_brings_a_token_of_somebody_else_is_welcome(void **state)
 {
@@ -277,6 +307,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_honest_stranger_is_welcome),
+		cmocka_unit_test(updated_keys_match_those_of_the_stock_helper),
 		cmocka_unit_test(a_dialer_that_brings_a_token_of_somebody_else_is_welcome),
 		cmocka_unit_test(a_listener_that_wants_another_group_is_reached_all_the_same),
 		cmocka_unit_test(what_we_announce_is_what_the_rules_say),

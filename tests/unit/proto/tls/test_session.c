@@ -2,6 +2,7 @@
 /* Whole sessions, back to back in memory. */
 #include "proto/tls/session.h"
 
+#include <gnutls/crypto.h>
 #include <malloc.h>
 
 #include "tests/unit/proto/tls/side.h"
@@ -190,9 +191,9 @@ static void without_a_muxer_offered_it_is_asked_for_by_name(void **state)
 
 static void the_listeners_order_of_ciphers_counts(void **state)
 {
-	static const enum aead want[2] = {
-		[TLS_AES_FIRST] = AEAD_AES_128,
-		[TLS_CHACHA20_FIRST] = AEAD_CHACHA20,
+	static const gnutls_cipher_algorithm_t want[2] = {
+		[TLS_AES_FIRST] = GNUTLS_CIPHER_AES_128_GCM,
+		[TLS_CHACHA20_FIRST] = GNUTLS_CIPHER_CHACHA20_POLY1305,
 	};
 	struct side d, l;
 
@@ -204,7 +205,7 @@ static void the_listeners_order_of_ciphers_counts(void **state)
 		pair_begin(&d, &l);
 		run(&d, &l, 0);
 		assert_ready(&d, &l);
-		assert_int_equal(d.t.to.cipher, want[order]);
+		assert_int_equal(gnutls_cipher_get(d.t.session), want[order]);
 	}
 	assert_in_range(tls_order_of_cpu(), TLS_AES_FIRST, TLS_CHACHA20_FIRST);
 	pair_deinit(&d, &l);
@@ -264,32 +265,54 @@ static void an_answer_without_room_ends_the_handshake(void **state)
 	pair_deinit(&d, &l);
 }
 
+#define KEY_UPDATE "\x18\0\0\1\0" /* does not ask the peer to update its key */
+
 static void a_key_that_is_worn_is_changed(void **state)
 {
+	static const uint8_t worn[8] = {0, 0, 0, 0, 0, 0xff, 0xff, 0xf0}; /* 16 records before 2^24 */
+	uint8_t sequence[8];
 	struct side d, l;
 
 	(void)state;
 	pair_init(&d, &l);
 	pair_begin(&d, &l);
 	run(&d, &l, 0);
-	d.t.to.count = l.t.from.count = TLS_RECORDS_MAX - 1;
-	say(&d, &l, BYTES_LIT("the last one"));
-	assert_true(l.t.from.count == TLS_RECORDS_MAX);
-	say(&d, &l, BYTES_LIT("with new keys"));
-	assert_int_equal(l.t.from.count, 1);
+	assert_int_equal(gnutls_record_set_state(d.t.session, 0, worn), 0);
+	assert_int_equal(gnutls_record_set_state(l.t.session, 1, worn), 0);
+	for (int i = 0; i < 17; i++)
+		say(&d, &l, BYTES_LIT("one more"));
+	assert_int_equal(gnutls_record_get_state(l.t.session, 1, NULL, NULL, NULL, sequence), 0);
+	assert_memory_equal(sequence, "\0\0\0\0\0\0\0", 7); /* a new key counts from zero */
 	say(&l, &d, BYTES_LIT("mine will do"));
 	pair_deinit(&d, &l);
 }
 
-/* One record of the dialer's, under its key, with whatever type. */
-static void slip_in(struct side *d, struct side *l, uint8_t type, struct bytes what)
+/* Delivers one correctly encrypted record of any type, which GnuTLS would refuse to send. */
+static void slip_in(struct side *from, struct side *to, uint8_t type, struct bytes what)
 {
-	uint8_t *record = buf_grow(&d->out, TLS_HEADER_BYTES + what.len + TLS_BEHIND_BYTES);
+	size_t len = what.len + 1 + TLS_TAG_BYTES;
+	const uint8_t header[TLS_HEADER_BYTES] = {TLS_APPLICATION, 3, 3, (uint8_t)(len >> 8), (uint8_t)len};
+	uint8_t sequence[8], nonce[12], *body;
+	gnutls_aead_cipher_hd_t cipher;
+	gnutls_datum_t iv, key;
 
+	assert_int_equal(gnutls_record_get_state(from->t.session, 0, NULL, &iv, &key, sequence), 0);
+	assert_int_equal(iv.size, sizeof(nonce));
+	memcpy(nonce, iv.data, sizeof(nonce));
+	for (size_t i = 0; i < sizeof(sequence); i++)
+		nonce[4 + i] ^= sequence[i];
+	assert_ok(buf_put(&from->out, bytes_of(header, sizeof(header))));
+	body = buf_grow(&from->out, len);
 	if (what.len)
-		memcpy(record + TLS_HEADER_BYTES, what.at, what.len);
-	assert_ok(tls_way_seal(&d->t.to, type, record, what.len));
-	(void)fly(d, l, 0);
+		memcpy(body, what.at, what.len);
+	body[what.len] = type;
+	assert_int_equal(gnutls_aead_cipher_init(&cipher, gnutls_cipher_get(from->t.session), &key), 0);
+	assert_int_equal(gnutls_aead_cipher_encrypt(cipher, nonce, sizeof(nonce), header, sizeof(header), TLS_TAG_BYTES,
+				 body, what.len + 1, body, &len), 0);
+	gnutls_aead_cipher_deinit(cipher);
+	assert_true(++sequence[7] != 0);
+	assert_int_equal(gnutls_record_set_state(from->t.session, 0, sequence), 0);
+	(void)fly(from, to, 0);
 }
 
 static void what_is_sealed_rightly_may_still_be_out_of_place(void **state)
@@ -298,17 +321,15 @@ static void what_is_sealed_rightly_may_still_be_out_of_place(void **state)
 	static const struct {
 		uint8_t type, alert;
 		struct bytes what;
+		const char *why;
 	} cases[] = {
-		{0, 10, BYTES_LIT("\0\0")}, /* padding alone */
-		{TLS_CHANGE_CIPHER, 10, BYTES_LIT("\1")},
-		{TLS_ALERT, 10, BYTES_LIT("\2")},
-		{TLS_ALERT, 10, BYTES_LIT("\1\0\1\0")},
-		{TLS_HANDSHAKE, 10, BYTES_LIT("")},
-		{TLS_HANDSHAKE, 10, BYTES_LIT("\x0d\0\0\0")}, /* asks for a certificate */
-		{TLS_HANDSHAKE, 10, BYTES_LIT("\x18\0\0\1\2")},
-		{TLS_HANDSHAKE, 10, BYTES_LIT("\x18\0\0\2\0")},
-		{TLS_HANDSHAKE, 10, BYTES_LIT(TLS_NEW_KEYS TLS_NEW_KEYS)}, /* the second is under the old key */
-		{TLS_APPLICATION, 22, {much, sizeof(much)}},
+		{0, 20, BYTES_LIT("\0\0"), "tls_decrypt"}, /* padding alone */
+		{TLS_CHANGE_CIPHER, 10, BYTES_LIT("\1"), "tls_protocol"},
+		{TLS_ALERT, 10, BYTES_LIT("\2"), "tls_protocol"},
+		{TLS_HANDSHAKE, 10, BYTES_LIT("\x0d\0\0\0"), "tls_protocol"}, /* asks for a certificate */
+		{TLS_HANDSHAKE, 10, BYTES_LIT("\x0b\0\0\4\0\0\0\0"), "tls_protocol"}, /* another certificate */
+		{TLS_HANDSHAKE, 47, BYTES_LIT("\x18\0\0\1\2"), "tls_protocol"},
+		{TLS_APPLICATION, 22, {much, sizeof(much)}, "tls_protocol"},
 	};
 	struct side d, l;
 
@@ -318,7 +339,7 @@ static void what_is_sealed_rightly_may_still_be_out_of_place(void **state)
 		pair_begin(&d, &l);
 		run(&d, &l, 0);
 		slip_in(&d, &l, cases[i].type, cases[i].what);
-		assert_failed(&l, P2P_ERR_PROTOCOL, "tls_protocol", cases[i].alert, true);
+		assert_failed(&l, cases[i].alert == 20 ? P2P_ERR_CRYPTO : P2P_ERR_PROTOCOL, cases[i].why, cases[i].alert, true);
 		assert_int_equal(l.got.len, 0);
 		(void)fly(&l, &d, 0);
 		assert_failed(&d, P2P_ERR_REFUSED, "tls_alert_received", cases[i].alert, false);
@@ -326,23 +347,50 @@ static void what_is_sealed_rightly_may_still_be_out_of_place(void **state)
 	pair_deinit(&d, &l);
 }
 
-static void later_messages_may_be_cut_anywhere_but_not_interrupted(void **state)
+/* GnuTLS does not refuse these records at once. They must not deliver content or keep a session busy. */
+static void repeating_a_malformed_record_ends_the_session(void **state)
 {
-	const struct bytes both = BYTES_LIT("\4\0\0\3abc" TLS_NEW_KEYS);
+	static const struct {
+		uint8_t type;
+		struct bytes what;
+	} cases[] = {
+		{TLS_ALERT, BYTES_LIT("\1\0\1\0")},
+		{TLS_HANDSHAKE, BYTES_LIT("")},
+		{TLS_HANDSHAKE, BYTES_LIT("\x18\0\0\2\0")},
+		{TLS_HANDSHAKE, BYTES_LIT(KEY_UPDATE KEY_UPDATE)}, /* the second is under the old key */
+	};
 	struct side d, l;
 
 	(void)state;
 	pair_init(&d, &l);
-	for (size_t cut = 1; cut < both.len; cut++) {
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		pair_begin(&d, &l);
 		run(&d, &l, 0);
-		slip_in(&d, &l, TLS_HANDSHAKE, bytes_head(both, cut));
-		slip_in(&d, &l, TLS_HANDSHAKE, bytes_from(both, cut));
-		assert_ok(tls_way_renew(&d.t.to));
-		say(&d, &l, BYTES_LIT("behind both"));
-		slip_in(&d, &l, TLS_HANDSHAKE, bytes_head(both, cut));
-		slip_in(&d, &l, TLS_APPLICATION, BYTES_LIT("between"));
-		assert_int_equal(l.err, cut == 7 ? 0 : P2P_ERR_PROTOCOL);
+		for (int n = 0; n <= TLS_EMPTY_IN_A_ROW_MAX && !l.err; n++)
+			slip_in(&d, &l, cases[i].type, cases[i].what);
+		assert_true(l.err < 0 && !tls_is_ready(&l.t));
+		assert_int_equal(l.got.len, 0);
+	}
+	pair_deinit(&d, &l);
+}
+
+static void later_messages_may_be_cut_anywhere_but_not_interrupted(void **state)
+{
+	/* Lifetime, age offset, an empty nonce, a ticket of three bytes, no extensions. */
+	const struct bytes ticket = BYTES_LIT("\4\0\0\x10" "\0\0\0\1" "\0\0\0\0" "\0" "\0\3xyz" "\0\0");
+	struct side d, l;
+
+	(void)state;
+	pair_init(&d, &l);
+	for (size_t cut = 1; cut < ticket.len; cut++) {
+		pair_begin(&d, &l);
+		run(&d, &l, 0);
+		slip_in(&l, &d, TLS_HANDSHAKE, bytes_head(ticket, cut));
+		slip_in(&l, &d, TLS_HANDSHAKE, bytes_from(ticket, cut));
+		say(&l, &d, BYTES_LIT("after the ticket"));
+		slip_in(&l, &d, TLS_HANDSHAKE, bytes_head(ticket, cut));
+		slip_in(&l, &d, TLS_APPLICATION, BYTES_LIT("between"));
+		assert_err(d.err, P2P_ERR_PROTOCOL);
 	}
 	pair_deinit(&d, &l);
 }
@@ -460,7 +508,7 @@ static void a_session_stays_within_its_memory(void **state)
 	assert_ready(&d, &l);
 	say(&d, &l, BYTES_LIT("x"));
 	idle = heap() - before;
-	WITHIN(idle, (size_t)2 * 4 * 1024);
+	WITHIN(idle, (size_t)2 * 16 * 1024);
 	print_message("two sessions: %zu bytes shaking hands, %zu idle\n", shaking, idle);
 	pair_deinit(&d, &l);
 }
@@ -483,6 +531,7 @@ int main(void)
 		cmocka_unit_test(an_answer_without_room_ends_the_handshake),
 		cmocka_unit_test(a_key_that_is_worn_is_changed),
 		cmocka_unit_test(what_is_sealed_rightly_may_still_be_out_of_place),
+		cmocka_unit_test(repeating_a_malformed_record_ends_the_session),
 		cmocka_unit_test(later_messages_may_be_cut_anywhere_but_not_interrupted),
 		cmocka_unit_test(goodbye_is_heard_and_the_other_direction_goes_on),
 		cmocka_unit_test(a_dead_session_says_so),

@@ -557,32 +557,46 @@ static void exchange(struct stranger *s, struct side *us, struct bytes text)
 	assert_bytes(bytes_of(got, text.len), text);
 }
 
-static void our_records_are_those_of_gnutls_with_each_cipher_and_after_new_keys(void **state)
+static uint64_t records_sent(gnutls_session_t session)
 {
-	static const char *const priorities[] = {
-		[AEAD_CHACHA20] = "NORMAL:-CIPHER-ALL:+CHACHA20-POLY1305",
-		[AEAD_AES_128] = "NORMAL:-CIPHER-ALL:+AES-128-GCM",
-		[AEAD_AES_256] = "NORMAL:-CIPHER-ALL:+AES-256-GCM",
+	uint8_t sequence[8];
+	uint64_t n = 0;
+
+	assert_int_equal(gnutls_record_get_state(session, 0, NULL, NULL, NULL, sequence), 0);
+	for (size_t i = 0; i < sizeof(sequence); i++)
+		n = n << 8 | sequence[i];
+	return n;
+}
+
+static void each_cipher_works_before_and_after_key_updates(void **state)
+{
+	static const struct {
+		gnutls_cipher_algorithm_t cipher;
+		const char *priority;
+	} cases[] = {
+		{GNUTLS_CIPHER_CHACHA20_POLY1305, "NORMAL:-CIPHER-ALL:+CHACHA20-POLY1305"},
+		{GNUTLS_CIPHER_AES_128_GCM, "NORMAL:-CIPHER-ALL:+AES-128-GCM"},
+		{GNUTLS_CIPHER_AES_256_GCM, "NORMAL:-CIPHER-ALL:+AES-256-GCM"},
 	};
 	static const uint8_t much[TLS_CONTENT_BYTES_MAX] = {1, 2, 3}; /* it ends as padding does */
 
 	(void)state;
-	for (enum aead cipher = AEAD_CHACHA20; cipher <= AEAD_AES_256; cipher++) {
+	for (size_t k = 0; k < sizeof(cases) / sizeof(cases[0]); k++) {
 		struct stranger s;
 		struct side l;
 		struct forge f;
 
-		make_friends(&s, &l, &f, priorities[cipher]);
-		assert_int_equal(l.t.to.cipher, cipher);
+		make_friends(&s, &l, &f, cases[k].priority);
+		assert_int_equal(gnutls_cipher_get(l.t.session), cases[k].cipher);
 		for (int i = 0; i < 300; i++) /* the count has a second byte */
 			exchange(&s, &l, BYTES_LIT("little"));
 		assert_int_equal(gnutls_session_key_update(s.session, 0), 0);
 		exchange(&s, &l, bytes_of(much, sizeof(much)));
-		assert_int_equal(l.t.to.count, 301);
+		assert_int_equal(records_sent(l.t.session), 301);
 		assert_int_equal(gnutls_session_key_update(s.session, GNUTLS_KU_PEER), 0);
 		exchange(&s, &l, bytes_of(much, sizeof(much)));
 		exchange(&s, &l, BYTES_LIT("little"));
-		assert_int_equal(l.t.to.count, 2);
+		assert_int_equal(records_sent(l.t.session), 2);
 		tls_bye(&l.t, &s.in);
 		assert_int_equal(gnutls_record_recv(s.session, (uint8_t[1]){0}, 1), 0);
 		stranger_deinit(&s);
@@ -670,7 +684,7 @@ int main(void)
 		cmocka_unit_test(a_client_in_compatibility_mode_hears_its_session_id),
 		cmocka_unit_test(a_key_that_shares_no_secret_is_refused),
 		cmocka_unit_test(tls_1_2_is_refused),
-		cmocka_unit_test(our_records_are_those_of_gnutls_with_each_cipher_and_after_new_keys),
+		cmocka_unit_test(each_cipher_works_before_and_after_key_updates),
 		cmocka_unit_test(records_without_content_are_counted),
 		cmocka_unit_test(a_peer_may_ask_for_small_records),
 	};

@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""This build and the previous release connect over every transport, whichever of them dials.
+
+P2POS_OLDER names the build directory of the previous release.
+"""
+import os
+import unittest
+
+from certificates import Authority
+from p2pos import Cluster, free_port, wait_until
+from test_transports import NOISE, QUIC, TLS, links
+
+OLDER = os.environ.get("P2POS_OLDER")
+BYTES = 2**20  # many records and packets in each direction
+
+
+@unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
+class PreviousRelease(unittest.TestCase):
+    def connect(self, link, address, **net):
+        for older in ("listener", "dialer"):
+            with self.subTest(older=older), Cluster(2) as c:
+                listener, dialer = c
+                dialer.join(listener.init(c.cluster_id)["join"])
+                (listener if older == "listener" else dialer).runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+                for n in c:
+                    n.configure(net=net, perf={"serve": "members"})
+                port = self.serve_wss(c, listener, dialer) if link[0] == "wss" else listener.port
+                dialer.configure(init_connections=[
+                    {"type": "multiaddr", "address": f"/ip4/127.0.0.1/{address.format(port)}/p2p/{listener.peer_id}"}])
+                self.exchange(c, link)
+
+    def serve_wss(self, c, listener, dialer):
+        authority, port = Authority(c.dir), free_port()
+        authority.sign(listener.dir / "cert.pem", listener.dir / "key.pem")
+        listener.configure(wss={"cert": "cert.pem", "key": "key.pem"},
+                           auto_tls={**listener.config.get("auto_tls", {}), "port": port})
+        dialer.extra_env = {"SSL_CERT_FILE": str(authority.path)}
+        return port
+
+    def exchange(self, c, link):
+        listener, dialer = c
+        listener.start()
+        listener.wait_state("healthy")
+        dialer.start()
+        wait_until(f"both report {link}",
+                   lambda: links(listener).get(dialer.peer_id) == links(dialer).get(listener.peer_id) == link)
+        c.approve(dialer.peer_id)
+        c.wait_full()
+        c.wait_mesh()
+        dialer.json("peer", "perf", listener.peer_id, "--up", str(BYTES), "--down", str(BYTES))
+
+    def test_quic(self):
+        self.connect(QUIC, "udp/{}/quic-v1", transports=["quic-v1"])
+
+    def test_tcp_with_noise(self):
+        """The previous release offers AES-GCM, and falls back to ChaCha20 when the offer is not returned."""
+        self.connect(NOISE, "tcp/{}", transports=["tcp"], security=["noise"])
+
+    def test_tcp_with_tls(self):
+        self.connect(TLS, "tcp/{}", transports=["tcp"], security=["tls"])
+
+    def test_websocket(self):
+        self.connect(("ws", "noise", "yamux"), "tcp/{}/ws", transports=["tcp"])
+
+    def test_secure_websocket(self):
+        self.connect(("wss", "noise", "yamux"), "tcp/{}/tls/sni/localhost/ws", transports=["tcp"])
+
+
+if __name__ == "__main__":
+    unittest.main()
