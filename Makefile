@@ -28,7 +28,7 @@ REVISION := $(shell grep -v Format packaging/REVISION || git rev-parse --short H
 
 PKGS        := libuv libsodium sqlite3 libcares jansson miniupnpc gnutls libngtcp2 libngtcp2_crypto_gnutls
 # The last three come with proto/conn, by which p2posctl publishes straight to a node.
-CLI_PKGS    := libsodium jansson smartcols gnutls libngtcp2 libngtcp2_crypto_gnutls
+CLI_PKGS    := libsodium jansson smartcols zlib gnutls libngtcp2 libngtcp2_crypto_gnutls
 
 # An older ngtcp2 can be aborted by any peer (rule R-40).
 NGTCP2_MIN := 1.11
@@ -188,6 +188,7 @@ fuzz-programs: $(FUZZ_BIN)
 # Parsers of the programs themselves that stand alone.
 $(BUILD)/fuzz/fuzz_dns_txt: $(BUILD)/obj/daemon/io/dns_txt.o
 $(BUILD)/fuzz/fuzz_tar: $(BUILD)/obj/cli/tar.o
+$(BUILD)/fuzz/fuzz_tar: private DAEMON_LIBS += -lz
 $(BUILD)/fuzz/fuzz_core: $(patsubst %,$(BUILD)/obj/tests/lib/%.o,core_rig people p2ptest)
 $(BUILD)/fuzz/fuzz_core: private DAEMON_LIBS += -lcmocka
 $(BUILD)/fuzz/%: $(BUILD)/obj/tests/fuzz/%.o $(BUILD)/libconfig.a $(BUILD)/libproto.a

@@ -138,8 +138,8 @@ static int bundle_read(struct cli *c, const char *path, struct bundle *ret)
 		code = out_fail(c, CLI_NOINPUT, "create a support bundle: p2posctl debug bundle",
 			"%s: %s", path, err_text(err));
 	else if (tar_unzip(buf_bytes(&file), &archive))
-		code = out_fail(c, CLI_DATAERR, "decompress it first: gunzip FILE",
-			"%s: cannot read an archive that was compressed by another program", path);
+		code = out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
+			"%s: the archive is damaged, or larger than %d bytes when decompressed", path, FILE_BYTES_MAX);
 	else if (bundle_from(buf_bytes(&archive), ret))
 		code = out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
 			"%s is not a support bundle",

@@ -113,8 +113,8 @@ static int read_bundle(struct cli *c, struct chronicle *h, const char *where, st
 
 	if (tar_unzip(packed, &archive)) {
 		buf_deinit(&archive);
-		return out_fail(c, CLI_DATAERR, "decompress it first: gunzip FILE",
-			"%s: cannot read an archive that was compressed by another program", where);
+		return out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
+			"%s: the archive is damaged, or larger than %d bytes when decompressed", where, FILE_BYTES_MAX);
 	}
 	left = buf_bytes(&archive);
 	while (tar_next(&left, path, &content))

@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/tar.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#define ZLIB_CONST
+#include <zlib.h>
 
 #include "proto/base/err.h"
 
 #define BLOCK        512
-#define STORED_MAX   65535
+#define GZIP_WINDOW  (MAX_WBITS + 16) /* the added 16 selects the gzip format */
+#define MEMORY_LEVEL 8                /* zlib's default */
 
 /* Offsets and sizes of the ustar header (POSIX pax, "ustar Interchange Format"). */
 static void field(char *head, size_t at, size_t size, const char *fmt, unsigned long long v)
@@ -59,77 +63,52 @@ int tar_end(struct buf *out)
 	return buf_put(out, bytes_of(zeros, sizeof(zeros)));
 }
 
-static uint32_t crc32_of(struct bytes in)
+/* Runs deflate() or inflate() over `in` until the gzip stream ends. */
+static int run_stream(z_stream *z, int (*step)(z_streamp, int), int flush, struct bytes in, struct buf *out)
 {
-	uint32_t crc = 0xffffffffu;
+	uint8_t piece[16384];
+	int code;
 
-	for (size_t i = 0; i < in.len; i++) {
-		crc ^= in.at[i];
-		for (int bit = 0; bit < 8; bit++)
-			crc = crc >> 1 ^ (crc & 1 ? 0xedb88320u : 0);
-	}
-	return ~crc;
-}
-
-static int put_le(struct buf *out, uint32_t v, size_t bytes)
-{
-	int err = 0;
-
-	for (size_t i = 0; i < bytes && !err; i++)
-		err = buf_put_u8(out, (uint8_t)(v >> 8 * i));
-	return err;
+	if (in.len > UINT_MAX)
+		return P2P_ERR_TOO_LARGE;
+	z->next_in = in.at;
+	z->avail_in = (uInt)in.len;
+	do {
+		z->next_out = piece;
+		z->avail_out = sizeof(piece);
+		code = step(z, flush);
+		if (code != Z_OK && code != Z_STREAM_END)
+			return P2P_ERR_INVALID;
+		if (buf_put(out, bytes_of(piece, sizeof(piece) - z->avail_out)))
+			return P2P_ERR_TOO_LARGE;
+	} while (code != Z_STREAM_END);
+	return 0;
 }
 
 int tar_gzip(struct bytes in, struct buf *out)
 {
-	/* Magic, deflate, no flags, no time, no hint, "unknown" system. */
-	static const uint8_t head[] = {0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255};
-	const uint32_t crc = crc32_of(in), size = (uint32_t)in.len;
-	int err = buf_put(out, bytes_of(head, sizeof(head)));
+	z_stream z = {0};
+	int err;
 
-	do {
-		struct bytes piece = bytes_head(in, in.len < STORED_MAX ? in.len : STORED_MAX);
-
-		in = bytes_from(in, piece.len);
-		if (!err)
-			err = buf_put_u8(out, in.len == 0); /* the last block has its first bit set */
-		if (!err)
-			err = put_le(out, (uint32_t)piece.len, 2);
-		if (!err)
-			err = put_le(out, ~(uint32_t)piece.len, 2);
-		if (!err)
-			err = buf_put(out, piece);
-	} while (in.len > 0 && !err);
-	if (!err)
-		err = put_le(out, crc, 4);
-	if (!err)
-		err = put_le(out, size, 4);
+	if (deflateInit2(&z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, GZIP_WINDOW, MEMORY_LEVEL, Z_DEFAULT_STRATEGY) != Z_OK)
+		return P2P_ERR_TOO_LARGE; /* out of memory */
+	err = run_stream(&z, deflate, Z_FINISH, in, out);
+	(void)deflateEnd(&z); /* only reports an unfinished stream */
 	return err;
 }
 
-static uint32_t get_le(const uint8_t *at)
-{
-	return (uint32_t)at[0] | (uint32_t)at[1] << 8;
-}
-
-/* gzip pads nothing and knows no blocks of ours: only its first ten bytes and stored blocks are read. */
 int tar_unzip(struct bytes in, struct buf *out)
 {
-	const size_t head = 10, block = 5;
-	bool last = false;
+	z_stream z = {0};
+	int err;
 
 	if (in.len < 2 || in.at[0] != 0x1f || in.at[1] != 0x8b)
 		return buf_put(out, in);
-	if (in.len < head || in.at[3] != 0)
-		return P2P_ERR_UNSUPPORTED; /* a name or a comment: another program's */
-	for (in = bytes_from(in, head); !last; in = bytes_from(in, block + get_le(in.at + 1))) {
-		if (in.len < block || (in.at[0] & ~1) != 0 || in.len - block < get_le(in.at + 1))
-			return P2P_ERR_UNSUPPORTED;
-		last = in.at[0] == 1;
-		if (buf_put(out, bytes_of(in.at + block, get_le(in.at + 1))))
-			return P2P_ERR_TOO_LARGE;
-	}
-	return 0;
+	if (inflateInit2(&z, GZIP_WINDOW) != Z_OK)
+		return P2P_ERR_TOO_LARGE; /* out of memory */
+	err = run_stream(&z, inflate, Z_NO_FLUSH, in, out);
+	(void)inflateEnd(&z); /* fails only for an uninitialized stream */
+	return err;
 }
 
 bool tar_next(struct bytes *archive, char *name, struct bytes *ret_content)

@@ -14,12 +14,11 @@ int tar_put(struct buf *out, const char *name, struct bytes content, int64_t mti
 /* Appends the two empty blocks that end an archive. */
 int tar_end(struct buf *out);
 
-/* Appends `in` as a gzip file of stored blocks (RFC 1951 3.2.4, RFC 1952): every gunzip reads it, and
- * it needs no library of its own. A bundle is small; who mails it may press it further. */
+/* Appends `in`, compressed as a gzip file (RFC 1952). P2P_ERR_TOO_LARGE when `out` is full. */
 int tar_gzip(struct bytes in, struct buf *out);
 
-/* The archive in `in`, which may be as tar_gzip() makes it or plain. P2P_ERR_UNSUPPORTED when it was pressed;
- * P2P_ERR_TOO_LARGE. */
+/* Appends the archive in `in`, which is plain or compressed with gzip. P2P_ERR_INVALID when the compressed data is
+ * damaged or truncated; P2P_ERR_TOO_LARGE when `out` is full, so give it a maximum. */
 int tar_unzip(struct bytes in, struct buf *out);
 
 /* The next plain file of an archive; false at its end, and where it is none. `name` has TAR_NAME_MAX + 1

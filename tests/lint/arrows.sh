@@ -69,6 +69,7 @@ room '#include <sqlite3\.h>' 'SQLite' daemon/store/
 room '#include <ngtcp2' 'ngtcp2' proto/quic/
 room '#include <gnutls' 'GnuTLS' proto/tls/ proto/quic/
 room '#include <curl/' 'libcurl' cli/updater/
+room '#include <zlib' 'zlib' cli/tar.c
 room '#include <libsmartcols' 'libsmartcols' cli/out_text.c
 room '#include <systemd/' 'libsystemd' daemon/sys/
 

@@ -36,21 +36,27 @@ static void what_does_not_fit_leaves_the_archive_as_it_was(void **state)
 	buf_deinit(&out);
 }
 
-static void more_than_one_stored_block_is_cut_and_the_last_one_marked(void **state)
+static void an_archive_is_compressed_and_its_expansion_is_limited(void **state)
 {
 	static uint8_t in[70000];
+	struct buf packed = BUF_INIT, out = BUF_WITH_MAX(sizeof(in) - 1);
+
+	(void)state;
+	assert_ok(tar_gzip(bytes_of(in, sizeof(in)), &packed));
+	assert_in_range(packed.len, 18, sizeof(in) / 100);
+	assert_err(tar_unzip(buf_bytes(&packed), &out), P2P_ERR_TOO_LARGE);
+	buf_deinit(&packed);
+	buf_deinit(&out);
+}
+
+/* Releases up to 96d1df0 wrote stored blocks. */
+static void a_bundle_of_an_earlier_release_is_read(void **state)
+{
 	struct buf out = BUF_INIT;
 
 	(void)state;
-	assert_ok(tar_gzip(bytes_of(in, sizeof(in)), &out));
-	assert_int_equal(out.len, 10 + 5 + 65535 + 5 + (70000 - 65535) + 8);
-	assert_int_equal(out.data[10], 0);
-	assert_int_equal(out.data[10 + 5 + 65535], 1);
-	buf_deinit(&out);
-	/* Nothing at all is a file too: one empty block. */
-	assert_ok(tar_gzip(BYTES_NONE, &out));
-	assert_int_equal(out.len, 10 + 5 + 8);
-	assert_int_equal(out.data[10], 1);
+	assert_ok(tar_unzip(BYTES_LIT("\x1f\x8b\x08\0\0\0\0\0\0\xff\1\3\0\xfc\xffxyz\x67\xba\x8e\xeb\3\0\0\0"), &out));
+	assert_bytes(buf_bytes(&out), BYTES_LIT("xyz"));
 	buf_deinit(&out);
 }
 
@@ -77,19 +83,21 @@ static void what_was_packed_is_found_again(void **state)
 	assert_bytes(content, bytes_str("x"));
 	assert_false(tar_next(&rest, name, &content));
 	/* Cut anywhere it is read as far as it goes, and no further. */
-	for (size_t cut = 0; cut < packed.len; cut += 997) {
-		buf_reset(&out);
-		(void)tar_unzip(bytes_head(buf_bytes(&packed), cut), &out);
+	for (size_t cut = 0; cut < tar.len; cut += 997) {
 		rest = bytes_head(buf_bytes(&tar), cut);
 		while (tar_next(&rest, name, &content))
 			assert_true(content.len <= cut);
 	}
-	/* A plain archive is taken as it is; one that was pressed is not ours to open. */
+	for (size_t cut = 2; cut < packed.len; cut++) {
+		buf_reset(&out);
+		assert_err(tar_unzip(bytes_head(buf_bytes(&packed), cut), &out), P2P_ERR_INVALID);
+	}
+	/* A plain archive is accepted. A wrong checksum is not. */
 	buf_reset(&out);
 	assert_ok(tar_unzip(buf_bytes(&tar), &out));
 	assert_int_equal(out.len, tar.len);
-	packed.data[10] = 3;
-	assert_int_equal(tar_unzip(buf_bytes(&packed), &out), P2P_ERR_UNSUPPORTED);
+	packed.data[packed.len - 8] ^= 1;
+	assert_int_equal(tar_unzip(buf_bytes(&packed), &out), P2P_ERR_INVALID);
 	buf_deinit(&tar);
 	buf_deinit(&packed);
 	buf_deinit(&out);
@@ -101,7 +109,8 @@ int main(void)
 		cmocka_unit_test(what_was_packed_is_found_again),
 		cmocka_unit_test(a_file_takes_a_head_and_whole_blocks),
 		cmocka_unit_test(what_does_not_fit_leaves_the_archive_as_it_was),
-		cmocka_unit_test(more_than_one_stored_block_is_cut_and_the_last_one_marked),
+		cmocka_unit_test(an_archive_is_compressed_and_its_expansion_is_limited),
+		cmocka_unit_test(a_bundle_of_an_earlier_release_is_read),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
