@@ -142,13 +142,14 @@ check-unit: $(TEST_BIN)
 	@tests/lib/run-programs "$(BUILD)/tests" $(TEST_BIN)
 check-sim: $(SIM_BIN)
 	@tests/lib/run-programs "$(BUILD)/sim" $(SIM_ORDER)
-check-asan:
-	$(MAKE) BUILD=$(BUILD)/asan OPT="-O1 -g" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer" check
+ASAN_BUILD := BUILD=$(BUILD)/asan OPT="-O1 -g" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer"
+check-asan check-asan-unit check-asan-sim:
+	$(MAKE) $(ASAN_BUILD) $(subst -asan,,$@)
 
 # The whole program under the sanitizers; for clusters of real processes.
 asan-programs:
-	$(MAKE) BUILD=$(BUILD)/asan OPT="-O1 -g" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer" all
-.PHONY: asan-programs
+	$(MAKE) $(ASAN_BUILD) all
+.PHONY: asan-programs check-asan-unit check-asan-sim
 
 # Of the unit tests and the simulator, and what they are linked with.
 mutants: $(filter $(addprefix $(BUILD)/tests/proto/,cluster/% lease/% messages/% p2pos/%),$(TEST_BIN)) $(SIM_BIN)

@@ -19,7 +19,7 @@ build() { echo "make $*" && make -s -j "$(nproc)" "$@"; }
 list_packages() { # stage
   echo "$BUILD_PACKAGES"
   case $1 in
-    build | quick-lint | unit | corpus | planted | sanitizers | seeds | mutants) ;;
+    build | quick-lint | unit | corpus | planted | sanitizers | asan-* | seeds | mutants) ;;
     smoke) ! is_root || echo "$NETWORK_PACKAGES" ;;
     lint | tidy) echo clang-tidy python3-pip ;;
     clang | fuzz | long-fuzz) echo clang libclang-rt-dev ;;
@@ -78,9 +78,11 @@ stage_tidy() { make -s lint-new; }
 stage_clang() { build CC=clang BUILD=build/clang OPT=-O0 all; }
 stage_model() { python3 tests/model/run.py; }
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
-stage_planted() { build planted; }
 stage_sanitizers() { build check-asan; }
-stage_fuzz() { build fuzz-build && make -s fuzz-smoke; }
+stage_asan_unit() { build asan-programs && build check-asan-unit; }
+# At idle priority, a simulation may wait for the CPU as long as the end-to-end tests run.
+stage_asan_sim() { P2POS_PROGRAM_SECONDS=3600 build check-asan-sim; }
+stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-4} make -s fuzz-smoke; }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,systemd}/*.sh tests/{run,fresh-machine,packages} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,install-packages,promtool,run-programs} tests/fuzz/smoke tests/shell/*-packages \
@@ -90,8 +92,10 @@ stage_shell() {
 
 host_suite() { sed -n 's/^VERSION_CODENAME=//p' /etc/os-release; }
 stage_fleet() { tests/e2e/fleet --machines 3 --suite "$(host_suite)"; }
-stage_packages() { tests/packages "$(host_suite)"; }
-stage_installer() { build all && bats tests/bats; }
+# The next two stages both need the page, and must not run npm in one directory at the same time.
+build_page() { mkdir -p build && flock --close build/web.lock make -s web-where-possible; }
+stage_packages() { build_page && tests/packages "$(host_suite)"; }
+stage_installer() { build all && build_page && bats tests/bats; }
 
 # Builds the previous release once and exports P2POS_OLDER, so that the mixed-version tests run it.
 use_previous_release() {
@@ -139,5 +143,6 @@ stage_large_model() { python3 tests/model/run.py --large; }
 stage_long_faults() { P2POS_LONG=1 make -s faults; }
 stage_chaos() { build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill; }
 stage_debian() { tests/packages bookworm trixie && tests/fresh-machine && tests/fresh-machine --suite trixie; }
+stage_planted() { build planted; }
 stage_mutants() { build mutants; }
 stage_long_fuzz() { build fuzz; }
