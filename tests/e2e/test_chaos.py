@@ -16,6 +16,7 @@ from chaos_actions import Faults, Operations, expose
 from chaos_judge import Judge
 from chaos_site import MEMBERS, TERMS, Site
 from p2pos import BUILD, Cluster, Net
+from test_lease_voters import record
 
 SECONDS = float(os.environ.get("CHAOS_S", "0"))
 OLDER = os.environ.get("P2POS_OLDER")
@@ -101,6 +102,8 @@ class Driver:
             self.operations.restart(m, site.members)
             site.pass_time(max(TERMS.values()))  # the holder must outlast its term
             self.settle()
+        # The older rules apply until all members have agreed on the first voter set.
+        site.wait("the voters are agreed", lambda: all("imported" in record(m.node) for m in site.members))
 
     def check_calm_cluster(self) -> None:
         site = self.site
