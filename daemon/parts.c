@@ -248,9 +248,8 @@ static enum leases_origin find_lease_origin(const struct node *n)
 	const struct store_start *st = &n->start;
 
 	if (new_key_consume(n->paths.data_dir, &n->key.id) || n->key.source == NODE_KEY_CREATED)
-		return st->is_new ? LEASES_ORIGIN_NEW_KEY : LEASES_ORIGIN_LOST;
-	return st->is_new || st->was_damaged || st->was_below_floor || st->is_backup ? LEASES_ORIGIN_LOST
-										     : LEASES_ORIGIN_STORED;
+		return LEASES_ORIGIN_NEW_KEY;
+	return st->lacks_lease_state || st->was_below_floor ? LEASES_ORIGIN_LOST : LEASES_ORIGIN_STORED;
 }
 
 void node_build_cluster(struct node *n)

@@ -4,7 +4,8 @@
  *   lease:NAME    "TOKEN LONG_TERM_MS GRANTED PROMISED_TOKEN PROMISED_MS HOLDER"; HOLDER may be "-".
  *                 Lease wire version 1 writes and reads only the first two fields.
  *   lease_voters  the record of the voter set
- *   is_backup     present in a backup, whose promises are out of date when it is restored */
+ *   lacks_lease_state
+ *                 present in a new database and in a backup, until the voter record is first written */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -57,7 +58,7 @@ int rows_put_lease_voters(struct db *db, struct bytes record)
 {
 	int rc = put_text(db, "lease_voters", record);
 
-	return rc == SQLITE_OK ? put_text(db, "is_backup", BYTES_NONE) : rc;
+	return rc == SQLITE_OK ? put_text(db, "lacks_lease_state", BYTES_NONE) : rc;
 }
 
 int rows_mark_backup(const char *path)
@@ -67,7 +68,7 @@ int rows_mark_backup(const char *path)
 
 	/* The caller deletes the copy if this fails, so it needs no journal. */
 	if (rc == SQLITE_OK)
-		rc = sqlite3_exec(copy, "PRAGMA journal_mode=OFF; INSERT OR REPLACE INTO meta VALUES('is_backup',1)",
+		rc = sqlite3_exec(copy, "PRAGMA journal_mode=OFF; INSERT OR REPLACE INTO meta VALUES('lacks_lease_state',1)",
 			NULL, NULL, NULL);
 	sqlite3_close(copy);
 	return rc;

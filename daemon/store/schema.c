@@ -226,6 +226,9 @@ int schema_migrate(struct db *db, int version, struct schema_result *ret)
 		rc = db_exec(db, "BEGIN EXCLUSIVE");
 	for (int v = version; v < DB_SCHEMA_VERSION && rc == SQLITE_OK; v++)
 		rc = steps[v](db, ret);
+	/* In the same transaction, because this start may fail before the lease module can record the loss. */
+	if (rc == SQLITE_OK && ret->is_new)
+		rc = db_exec(db, "INSERT INTO meta VALUES('lacks_lease_state',1)");
 	snprintf(sql, sizeof(sql), "PRAGMA user_version=%d", DB_SCHEMA_VERSION);
 	if (rc == SQLITE_OK)
 		rc = db_exec(db, sql);

@@ -130,10 +130,10 @@ static int take_lease_voters(struct store_start *st, sqlite3_stmt *row)
 	return SQLITE_OK;
 }
 
-static int take_backup_mark(struct store_start *st, sqlite3_stmt *row)
+static int take_lost_state_mark(struct store_start *st, sqlite3_stmt *row)
 {
 	(void)row;
-	st->is_backup = true;
+	st->lacks_lease_state = true;
 	return SQLITE_OK;
 }
 
@@ -196,7 +196,7 @@ int start_load(struct db *db, bool was_clean, struct store_start *st)
 		{"SELECT peer_id,seq,envelope,at FROM peer_records", take_record},
 		{"SELECT substr(key,7),value FROM meta WHERE key GLOB 'lease:*'", take_lease},
 		{"SELECT value FROM meta WHERE key='lease_voters'", take_lease_voters},
-		{"SELECT value FROM meta WHERE key='is_backup'", take_backup_mark},
+		{"SELECT value FROM meta WHERE key='lacks_lease_state'", take_lost_state_mark},
 		{"SELECT '{\"invites\":['||group_concat(value,',')||']}' FROM meta WHERE key GLOB 'invite:*'",
 			take_invites},
 		{"SELECT substr(key,6),value FROM meta WHERE key GLOB 'note:*'", take_note},

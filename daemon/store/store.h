@@ -177,7 +177,7 @@ struct store_start {
 	struct leases_kept *leases; /* what this node promised */
 	size_t lease_count;
 	struct buf lease_voters; /* the last text of store_put_lease_voters(); may be empty */
-	bool is_backup;          /* the database is a restored backup, until the next store_put_lease_voters() */
+	bool lacks_lease_state;  /* it began empty or as a backup, and store_put_lease_voters() has not run since */
 	struct buf invites; /* the invitations it knew, as one message of invite.h; may be empty */
 	struct store_note *notes; /* keys and values lie in `note_bytes` */
 	size_t note_count;

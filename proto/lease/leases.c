@@ -382,7 +382,8 @@ static bool is_valid_want(const char *name, const struct leases_want *w)
 {
 	return lease_name_is_valid(bytes_str(name)) && w->term_ms >= LEASE_TERM_MS_MIN &&
 	       w->term_ms <= LEASE_TERM_MS_MAX && w->margin_ms >= 0 &&
-	       w->margin_ms <= min_ms(w->term_ms, LEASE_TERM_MS) / 2 && w->token <= (uint64_t)LEASE_NUMBER_MAX;
+	       w->margin_ms <= min_ms(w->term_ms, LEASE_TERM_MS) / 2 &&
+	       w->token <= (uint64_t)LEASE_NUMBER_MAX / 2; /* later tokens must fit too */
 }
 
 int leases_take(struct leases *l, const char *name, const struct leases_want *how, wall_t wall, mono_t now)

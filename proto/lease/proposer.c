@@ -162,8 +162,8 @@ static bool shows_no_agreed_set(const struct leases *l)
 	for (size_t i = 0; i < r->peer_count; i++) {
 		const struct round_peer *p = &r->peers[i];
 
-		if (p->outcome == PEER_OLD || (p->outcome == PEER_REPLIED && p->standing == VOTER_KNOWN &&
-						      (p->ballot == 0 || l->voters.standing == VOTER_NEW)))
+		if (p->outcome == PEER_OLD ||
+			(p->outcome == PEER_REPLIED && p->standing == VOTER_KNOWN && p->ballot == 0))
 			return true;
 	}
 	return false;
@@ -176,8 +176,8 @@ static bool has_seen_enough(const struct leases *l, mono_t now)
 	const struct round *r = &v->round;
 	struct electorate e = lease_electorate(l);
 
-	/* If no member has any state, the voters may be former members that this node cannot know of. A cluster in which
-	 * every member has lost its database starts anew. */
+	/* If no member has any state, the voters may be former members that this node cannot know of. A cluster in
+	 * which every member has lost its database starts anew. */
 	if (!voters_are_agreed(l) && l->is_later_list && count_replies(r, e.ids, e.count, has_state) == 0 &&
 		count_replies(r, e.ids, e.count, has_lost_state) < e.count && !find_outcome(l, PEER_FOREIGN))
 		return false;
@@ -375,8 +375,10 @@ static void check_fetch(struct leases *l, wall_t wall, mono_t now)
 	} else if (round_is_over(&v->round, now)) {
 		const struct voter_set *previous = &v->config.previous;
 
+		/* A quorum that has answered without completing the import lacks the earlier promises. */
 		if (v->round.is_complete)
-			v->is_blocked = !has_quorum(&v->round, previous->ids, previous->count, will_be_ready);
+			v->is_blocked = !has_quorum(&v->round, previous->ids, previous->count, will_be_ready) ||
+					has_quorum(&v->round, previous->ids, previous->count, agrees);
 		v->round.drops_agreement = l->member_count > LEASES_VOTERS_MAX;
 		if (!v->is_blocked || !lease_is_member(l, &l->self) || !try_to_reset(l, wall, now))
 			retry_later(l, now);

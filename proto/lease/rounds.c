@@ -87,6 +87,7 @@ void round_start(struct leases *l, enum voters_kind kind, bool is_complete, mono
 	choose_peers(l, r);
 
 	m->stamp = l->stamp;
+	voters_describe_leases(l, m, now);
 	if (kind != VOTERS_POLL)
 		m->config = v->config;
 	if (kind == VOTERS_PREPARE || kind == VOTERS_ACCEPT)

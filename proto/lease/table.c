@@ -102,7 +102,10 @@ void table_load(struct leases *l, const struct leases_kept *k, mono_t now)
 {
 	struct lease_name *n;
 
-	if (!lease_name_is_valid(bytes_str(k->name)) || l->voter.name_count == LEASES_NAMES_MAX)
+	/* Peers would reject every message that repeated a damaged row's numbers. The hold-off covers its name. */
+	if (!lease_name_is_valid(bytes_str(k->name)) || l->voter.name_count == LEASES_NAMES_MAX ||
+		(uint64_t)k->term_ms > LEASE_TERM_MS_MAX || (uint64_t)k->promised_ms > LEASE_TERM_MS_MAX ||
+		max_u64(k->token, max_u64(k->granted, k->promised_token)) >= (uint64_t)LEASE_NUMBER_MAX)
 		return;
 	n = table_get(l, k->name, now);
 	n->kept = *k;

@@ -123,7 +123,6 @@ void voters_init(struct leases *l, const struct leases_opts *o, mono_t now)
 	}
 	if (o->origin == LEASES_ORIGIN_LOST || is_damaged) {
 		v->standing = VOTER_LOST;
-		v->imported = 0;
 		voters_mark_changed(l);
 	}
 	voter_start_hold_off(l, now);
@@ -214,14 +213,25 @@ void voters_suspect_lag(struct leases *l, const struct peer_id *peer, mono_t now
 
 void voters_learn(struct leases *l, const struct peer_id *from, const struct voters_message *m, mono_t now)
 {
-	if (m->epoch <= l->voters.config.epoch)
-		return;
-	if (m->config.epoch) {
+	const struct voter_config *config = &l->voters.config;
+
+	if (m->epoch > config->epoch && m->config.epoch) {
 		l->voters.informer = *from;
 		voters_adopt(l, &m->config, now);
-	} else {
+	} else if (m->epoch > config->epoch) {
 		voters_suspect_lag(l, from, now);
 	}
+	/* After a reset there is no import, and a new member knows nothing of the leases that may still run. */
+	if (voters_must_import(l) && config->previous.count == 0) {
+		voter_extend_wait(l, m->longest_ms);
+		l->voter.token_floor = max_u64(l->voter.token_floor, m->highest_token);
+	}
+}
+
+void voters_describe_leases(const struct leases *l, struct voters_message *m, mono_t now)
+{
+	m->longest_ms = max_ms(table_longest_ms(l), min_ms(mono_since_ms(l->voter.wait_until, now), LEASE_TERM_MS_MAX));
+	m->highest_token = import_highest_token(l);
 }
 
 /* ---- lease requests ---- */
@@ -295,8 +305,7 @@ static void print_reply(
 	m->is_ready = is_ready(l, now);
 	m->is_recovered = l->voters.is_recovered;
 	m->stamp = l->stamp;
-	m->longest_ms = table_longest_ms(l);
-	m->highest_token = import_highest_token(l);
+	voters_describe_leases(l, m, now);
 	if (is_ok && request && request->kind == VOTERS_FETCH)
 		import_export(l, m, now);
 	(void)voters_message_print(out, m); /* the buffer has no maximum */

@@ -115,6 +115,8 @@ enum lease_vote voters_check_request(
 
 /* Takes over a newer configuration that `m` carries, and notes one that it only mentions. */
 void voters_learn(struct leases *l, const struct peer_id *from, const struct voters_message *m, mono_t now);
+/* Fills in the longest term and the highest token. */
+void voters_describe_leases(const struct leases *l, struct voters_message *m, mono_t now);
 void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now);
 /* The peer has a different epoch, so one of the two is behind. */
 void voters_suspect_lag(struct leases *l, const struct peer_id *peer, mono_t now);

@@ -61,16 +61,16 @@ struct voters_message {
 	uint64_t ballot;             /* of a request: the proposal's; otherwise the highest promised */
 	uint64_t accepted_ballot;    /* under which `value` was accepted; 0 = none was */
 	struct voter_config value;   /* of an accept: the proposal; otherwise the accepted one */
+	uint64_t highest_token;      /* the largest that the sender has seen or used; in the record, its token floor */
+	int64_t longest_ms;          /* the longest time for which a lease may still run */
 
 	/* Of VOTERS_STATE only. */
 	enum voter_standing standing;
-	uint64_t imported;      /* the last epoch for which the node finished importing */
-	uint64_t highest_token; /* reply: the largest that the node has seen or used; record: its token floor */
-	bool is_forced;         /* record: an operator forced the pending membership change */
-	bool is_ok;             /* reply: the request was carried out, and is on disk */
-	bool is_ready;          /* reply: the node can take part in a change now */
-	bool is_recovered;      /* reply: the node is LOST, and only has its waiting period left */
-	int64_t longest_ms;
+	uint64_t imported; /* the last epoch for which the node finished importing */
+	bool is_forced;    /* record: an operator forced the pending membership change */
+	bool is_ok;        /* reply: the request was carried out, and is on disk */
+	bool is_ready;     /* reply: the node can take part in a change now */
+	bool is_recovered; /* reply: the node is LOST, and only has its waiting period left */
 	size_t export_count;
 	struct lease_export *exports; /* owned */
 };

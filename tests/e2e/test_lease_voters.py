@@ -3,6 +3,7 @@
 import contextlib
 import json
 import shutil
+import socket
 import sqlite3
 import unittest
 from collections.abc import Iterator
@@ -123,6 +124,10 @@ class Voters(unittest.TestCase):
                 for file in node.dir.glob("p2pos.db*"):
                     file.unlink()
             shutil.copy(c.dir / "backup.db", c[1].dir / "p2pos.db")
+            # A start that creates the database and then fails must not hide the loss from the next one.
+            with socket.create_server((c[2].host, c[2].port)):
+                self.assertNotEqual(c[2].start(wait=False).proc.wait(), 0)
+            self.assertTrue((c[2].dir / "p2pos.db").exists())
             for node in c[1], c[2]:
                 node.start()
                 wait_until("the loss is on record", lambda node=node: record(node).get("standing") == "lost")

@@ -190,6 +190,20 @@ static void a_lost_quorum_needs_a_forced_change_and_the_longest_term(void **stat
 	assert_in_range(sim_await_holder(s, DB, 60000), 30000, 45000);
 }
 
+static void new_members_wait_for_the_longest_term_after_a_reset(void **state)
+{
+	(void)state;
+	form(3);
+	hold(1, DB, (struct leases_want){.term_ms = 60000});
+	sim_run(s, TERM); /* every voter has stored the term, so it counts in full */
+	sim_power_off(s, 2);
+	sim_partition(s, NODE(1));
+	sim_publish(s, 0, NODE(0) | NODE(3) | NODE(4), 0, true);
+	sim_take(s, 3, DB, plain, false);
+	sim_run(s, 90000);
+	assert_int_equal(sim_holder(s, DB), 3);
+}
+
 static void force_waives_nothing_while_the_old_quorum_answers(void **state)
 {
 	(void)state;
@@ -345,6 +359,20 @@ static void a_cluster_that_loses_every_database_grants_leases_once_it_has_its_sn
 		sim_start(s, i);
 	sim_take(s, 1, DB, plain, false);
 	assert_in_range(sim_await_holder(s, DB, 2 * (int64_t)TERM), TERM - TERM / 100, 2 * (int64_t)TERM);
+}
+
+static void a_cluster_that_is_restored_from_backups_grants_leases_again(void **state)
+{
+	(void)state;
+	form(3);
+	for (unsigned i = 0; i < 3; i++) {
+		sim_power_off(s, i);
+		s->nodes[i].origin = LEASES_ORIGIN_LOST;
+	}
+	for (unsigned i = 0; i < 3; i++)
+		sim_start(s, i);
+	sim_take(s, 1, DB, plain, false);
+	assert_in_range(sim_await_holder(s, DB, FAILOVER), TERM - TERM / 100, FAILOVER);
 }
 
 static void full_disks_are_named_on_every_node(void **state)
@@ -524,6 +552,7 @@ int main(void)
 		TEST(a_change_waits_for_a_quorum_of_the_new_members),
 		TEST(a_holder_that_is_removed_hands_over),
 		TEST(a_lost_quorum_needs_a_forced_change_and_the_longest_term),
+		TEST(new_members_wait_for_the_longest_term_after_a_reset),
 		TEST(force_waives_nothing_while_the_old_quorum_answers),
 		TEST(a_forced_change_that_stays_pending_resets_nothing_in_a_later_outage),
 		TEST(a_removed_member_can_neither_end_a_lease_nor_change_the_voters),
@@ -534,6 +563,7 @@ int main(void)
 		TEST(a_wiped_voter_counts_again_after_it_has_heard_the_others_and_waited),
 		TEST(a_wiped_voter_does_not_form_a_quorum_with_one_that_may_be_behind),
 		TEST(a_cluster_that_loses_every_database_grants_leases_once_it_has_its_snapshot),
+		TEST(a_cluster_that_is_restored_from_backups_grants_leases_again),
 		TEST(full_disks_are_named_on_every_node),
 		TEST(a_clock_step_does_not_interrupt_the_holder),
 		TEST(a_paused_holder_stops_at_its_first_contact),
