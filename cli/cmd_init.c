@@ -306,8 +306,11 @@ static int report(struct cli *c, struct founding *f, bool changed)
 	}
 	code = out_result(c, result, CLI_OK, print_init);
 	if (only_here)
-		out_note(c, "\nThis join string works only in the local network. If the router forwards the ports, "
-			"start this node and get one for other networks: p2posctl node join-string");
+		out_note(c, "\nThis join string works only in the local network. If servers in other networks must join, "
+			"start this node and let it ask the router to open its port to the internet: "
+			"p2posctl config set port_mapping on\n"
+			"The default (auto) opens the port only when members in other networks cannot dial this node; "
+			"off never opens it.");
 	return code;
 }
 

@@ -49,7 +49,7 @@ enum doh_mode { DOH_OFF, DOH_FALLBACK, DOH_PREFER };
 enum net_transport { NET_QUIC, NET_TCP };
 enum net_security { NET_NOISE, NET_TLS };
 enum perf_serve { PERF_SERVE_MEMBERS, PERF_SERVE_OFF };
-enum port_mapping { PORT_MAPPING_AUTO, PORT_MAPPING_OFF };
+enum port_mapping { PORT_MAPPING_AUTO, PORT_MAPPING_OFF, PORT_MAPPING_ON };
 enum relay_serve { RELAY_SERVE_MEMBERS, RELAY_SERVE_OFF };
 enum relay_use { RELAY_USE_AUTO, RELAY_USE_ON, RELAY_USE_OFF };
 enum msg_mode { MSG_MODE_ON, MSG_MODE_OFF };

@@ -94,9 +94,9 @@ const struct config_key config_keys[] = {
 	{"perf.serve", &kind_word, FIELD(perf.serve), 0, 0, "members|off", "\"members\"", 0,
 		"Whether members may run throughput tests against this node (p2posctl peer perf); non-members never "
 		"may"},
-	{"port_mapping", &kind_word, FIELD(port_mapping), 0, 0, "auto|off", "\"auto\"", KEY_LIVE,
-		"Request port forwarding from the router when outside members cannot dial this node, or while it is "
-		"the only member (auto), or never (off)"},
+	{"port_mapping", &kind_word, FIELD(port_mapping), 0, 0, "auto|off|on", "\"auto\"", KEY_LIVE,
+		"Ask the router to open this node's ports to the internet: when members in other networks cannot "
+		"dial this node (auto), always (on), or never (off)"},
 	{"relay.serve", &kind_word, FIELD(relay.serve), 0, 0, "members|off", "\"members\"", KEY_LIVE,
 		"Whether this node, if publicly reachable, relays connections to members that cannot be dialled; it "
 		"never relays to non-members"},

@@ -115,6 +115,7 @@ struct node {
 	struct perfs *perfs;
 	struct paths *routes;
 	struct reach *reach;
+	bool was_mapping_on; /* a mapping made under port_mapping `on` is not kept under `auto` */
 	struct router *router;
 	struct turn_end outside; /* outside.c: what others are told has changed */
 	struct relays relays;

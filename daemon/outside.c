@@ -4,9 +4,10 @@
  *
  * An address of a router is told as soon as somebody has reached us there, and no more once nobody can. Those of this
  * machine are told in any case: members beside it may be able to dial what others cannot. */
+#include <sodium.h>
+
 #include "daemon/control/reach.h"
 #include "daemon/io/interfaces.h"
-#include "daemon/io/rng_sodium.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
@@ -85,24 +86,24 @@ static bool has_promise(const struct portmap *map)
 	return false;
 }
 
-/* The only member of its cluster: whoever joins needs a way in, and there is nobody to find out whether there is one. */
-static bool is_alone(const struct node *n)
+/* Under `auto`, the router is asked only after members in other networks have failed to dial this node. A cluster
+ * within one network, or with a single member, therefore never opens a port to the internet. */
+static bool needs_mapping(const struct node *n)
 {
-	const struct snapshot *s = n->core ? core_snapshot(n->core) : NULL;
-
-	return s && s->member_count == 1 && core_is_member(n->core, &n->key.id);
+	if (n->config->port_mapping == PORT_MAPPING_ON)
+		return true;
+	return n->config->port_mapping == PORT_MAPPING_AUTO && !n->config->announce_count &&
+	       (reach_now(n->reach) == REACH_PRIVATE || (!n->was_mapping_on && has_promise(router_view(n->router))));
 }
 
-/* With others nothing is asked of a router before members outside have found that it lets nobody in: a cluster within one
- * network has no use for it. */
 void outside_look_at_router(struct node *n)
 {
 	struct listen_door doors[LISTEN_DOORS_MAX];
 	struct maddr_ip ips[INTERFACE_IPS_MAX];
 	size_t count = n->listener ? listener_doors(n->listener, doors, LISTEN_DOORS_MAX) : 0;
-	bool is_wanted = n->config->port_mapping == PORT_MAPPING_AUTO && !n->config->announce_count && !n->is_stopping &&
-			 (reach_now(n->reach) == REACH_PRIVATE || is_alone(n) || has_promise(router_view(n->router)));
+	bool is_wanted = !n->is_stopping && needs_mapping(n);
 
+	n->was_mapping_on = n->config->port_mapping == PORT_MAPPING_ON;
 	if (is_wanted)
 		is_wanted = config_network_mode(n->config->network_mode, ips, interface_ips(ips, INTERFACE_IPS_MAX)) == NETWORK_PRIVATE;
 	if (!is_wanted && has_promise(router_view(n->router)))
@@ -133,8 +134,10 @@ void outside_build(struct node *n)
 	const struct reach_opts opts = {.swarm = n->swarm, .streams = n->streams, .identify = n->identify, .self = n->self,
 		.speaks_tcp = node_speaks(n, NET_TCP), .speaks_quic = node_speaks(n, NET_QUIC), .is_member = is_member,
 		.on_address = on_address, .arg = n};
-	const struct router_opts router = {.loop = n->loop, .rng = rng_system(), .on_changed = on_router, .arg = n};
+	struct router_opts router = {.loop = n->loop, .on_changed = on_router, .arg = n};
 
+	/* Derived from the node key, so that it survives a crash without being stored. The sizes are valid. */
+	(void)crypto_kdf_derive_from_key(router.secret, sizeof(router.secret), 1, "p2pospcp", n->key.pair->secret);
 	n->outside = (struct turn_end){.run = tell, .arg = n};
 	n->reach = reach_new(&opts);
 	reach_listen(n->reach, on_reach, n);

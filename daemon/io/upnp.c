@@ -66,8 +66,9 @@ static const char *add(const struct UPNPUrls *urls, const struct IGDdatas *data,
 	(void)snprintf(outside, sizeof(outside), "%u", p->outside);
 	(void)snprintf(seconds, sizeof(seconds), "%u", PORTMAP_SECONDS);
 	err = UPNP_AddPortMapping(urls->controlURL, data->first.servicetype, outside, inside, lan, ABOUT, protocol, NULL, seconds);
+	/* A permanent mapping would keep the port open after a crash or an uninstall, so none is requested. */
 	if (err == ONLY_FOR_EVER)
-		err = UPNP_AddPortMapping(urls->controlURL, data->first.servicetype, outside, inside, lan, ABOUT, protocol, NULL, "0");
+		return "the router supports only permanent mappings; forward the port manually";
 	return err == 0 ? NULL : err == 718 ? "the port is already in use" : err == 606 ? "not allowed"
 		: "the router rejected the request";
 }

@@ -165,7 +165,7 @@ static void stop(struct router *r)
 	udp_close(r->udp);
 	r->udp = NULL;
 	loop_timer_stop(r->o.loop, &r->timer);
-	portmap_init(&r->map, r->o.rng);
+	portmap_init(&r->map, r->o.secret);
 }
 
 struct router *router_new(const struct router_opts *opts)
@@ -174,7 +174,7 @@ struct router *router_new(const struct router_opts *opts)
 
 	r->o = *opts;
 	r->timer = TIMER(on_timer, r);
-	portmap_init(&r->map, opts->rng);
+	portmap_init(&r->map, opts->secret);
 	return r;
 }
 

@@ -10,8 +10,8 @@
 struct router;
 
 struct router_opts {
-	struct loop *loop; /* borrowed, as the next */
-	struct rng *rng;
+	struct loop *loop; /* borrowed */
+	uint8_t secret[PORTMAP_SECRET_BYTES]; /* see portmap_init() */
 	/* The router promises something else than before. */
 	void (*on_changed)(void *arg);
 	void *arg;

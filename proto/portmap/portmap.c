@@ -1,9 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/portmap/portmap.h"
 
-void portmap_init(struct portmap *p, struct rng *rng)
+#include <sodium.h>
+
+void portmap_init(struct portmap *p, const uint8_t secret[PORTMAP_SECRET_BYTES])
 {
-	*p = (struct portmap){.rng = rng};
+	*p = (struct portmap){0};
+	memcpy(p->secret, secret, sizeof(p->secret));
+}
+
+/* Each router and port gets its own nonce, so a nonce seen in one network is useless in another. */
+static void derive_nonce(const struct portmap *p, const struct portmap_port *port, uint8_t ret[PORTMAP_NONCE_BYTES])
+{
+	uint8_t in[3 + sizeof(p->router.ip)] = {port->is_udp, (uint8_t)(port->inside >> 8), (uint8_t)port->inside};
+	uint8_t hash[crypto_generichash_BYTES];
+
+	memcpy(in + 3, p->router.ip, sizeof(p->router.ip));
+	(void)crypto_generichash(hash, sizeof(hash), in, sizeof(in), p->secret, sizeof(p->secret)); /* valid sizes */
+	memcpy(ret, hash, PORTMAP_NONCE_BYTES);
 }
 
 static bool is_same_ip(const struct maddr_ip *a, const struct maddr_ip *b)
@@ -61,7 +75,6 @@ void portmap_set_ports(struct portmap *p, const struct portmap_port *ports, size
 			continue;
 		}
 		*port = (struct portmap_port){.is_udp = ports[i].is_udp, .inside = ports[i].inside, .next = now};
-		rng_fill(p->rng, port->nonce, sizeof(port->nonce));
 	}
 	*p = fresh;
 }
@@ -70,7 +83,7 @@ static void request_of(const struct portmap *p, const struct portmap_port *port,
 {
 	*ret = (struct portmap_request){.is_udp = port->is_udp, .inside = port->inside,
 		.outside = port->outside.family ? port->outside.port : port->inside, .seconds = seconds, .client = p->client};
-	memcpy(ret->nonce, port->nonce, sizeof(ret->nonce));
+	derive_nonce(p, port, ret->nonce);
 }
 
 static int64_t rest_ms(unsigned before)
@@ -121,7 +134,8 @@ bool portmap_send(struct portmap *p, struct buf *out, mono_t now)
 			return portmap_send(p, out, now); /* the other protocol, or nothing */
 		}
 		port->next = mono_add_ms(now, (int64_t)PORTMAP_FIRST_MS << port->tries++);
-		if (p->protocol == PORTMAP_NAT_PMP && !p->ip.family) {
+		/* A NAT-PMP mapping reply does not contain the external address, which may have changed. */
+		if (p->protocol == PORTMAP_NAT_PMP && (!p->ip.family || mono_since_ms(now, p->ip_at) >= PORTMAP_ADDRESS_MS)) {
 			portmap_put_address(out);
 			return true;
 		}
@@ -159,6 +173,7 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 {
 	struct portmap_answer a;
 	struct portmap_port *port, before;
+	uint8_t nonce[PORTMAP_NONCE_BYTES];
 
 	if (portmap_read(in, &a))
 		return false;
@@ -170,14 +185,19 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 	if (a.protocol != p->protocol || a.is_other_version)
 		return false;
 	if (a.is_address) {
-		if (!a.refusal)
+		if (!a.refusal) {
 			p->ip = a.ip;
+			p->ip_at = now;
+		}
 		begin_again(p, a.refusal ? mono_add_ms(now, PORTMAP_REST_MS) : now);
 		return false;
 	}
 	port = find(p, a.is_udp, a.inside);
-	if (!port || !port->tries || (a.protocol == PORTMAP_PCP && memcmp(port->nonce, a.nonce, sizeof(a.nonce)) != 0))
+	if (!port || !port->tries)
 		return false; /* nobody has asked */
+	derive_nonce(p, port, nonce);
+	if (a.protocol == PORTMAP_PCP && memcmp(nonce, a.nonce, sizeof(nonce)) != 0)
+		return false;
 	before = *port;
 	p->has_answered = true;
 	p->is_silent = false;
@@ -246,6 +266,7 @@ bool portmap_take_upnp(struct portmap *p, const struct maddr_ip *ip, const struc
 			port->outside = (struct maddr_ip){0};
 			port->next = mono_add_ms(now, PORTMAP_REST_MS);
 		} else {
+			is_news |= !is_same_ip(&port->outside, ip);
 			take_promise(port, &a, ip, now);
 		}
 	}

@@ -8,12 +8,13 @@
 #define P2POS_PORTMAP_PORTMAP_H
 
 #include "proto/base/clock.h"
-#include "proto/base/rng.h"
 #include "proto/portmap/wire.h"
 
 #define PORTMAP_PORTS_MAX  8       /* further ones are not forwarded */
 #define PORTMAP_SECONDS    1200    /* asked for; renewed at half of what the router gives, which also tells one that forgot */
 #define PORTMAP_SECONDS_MIN 120    /* a router that gives less is asked no oftener than that */
+#define PORTMAP_ADDRESS_MS 30000   /* NAT-PMP: an external address older than this is requested again before a renewal */
+#define PORTMAP_SECRET_BYTES 32
 #define PORTMAP_FIRST_MS   250     /* for an answer; then twice as long, and so on … */
 #define PORTMAP_TRIES      5       /* …nearly eight seconds in all */
 #define PORTMAP_AGAIN_MS   60000   /* a router that does not answer may be starting: asked again after that, twice as long … */
@@ -25,26 +26,28 @@ struct portmap_port {
 	struct maddr_ip outside; /* what the router promises; family 0: nothing */
 	const char *refusal;     /* static; NULL: none */
 	mono_t until;            /* the promise holds */
-	uint8_t nonce[PORTMAP_NONCE_BYTES];
 	unsigned tries;          /* unanswered */
 	mono_t next;             /* to be asked for, again or anew */
 };
 
 struct portmap {
-	struct rng *rng;
+	uint8_t secret[PORTMAP_SECRET_BYTES];
 	struct maddr_ip router, client; /* family 0: there is none */
 	enum portmap_protocol protocol;
 	bool has_answered;   /* the router speaks it */
 	bool is_silent;      /* it speaks none */
 	unsigned silences;   /* in a row */
 	struct maddr_ip ip;  /* of the router outside, by NAT-PMP */
+	mono_t ip_at;        /* when the router reported it */
 	uint32_t epoch;
 	mono_t epoch_at;
 	struct portmap_port ports[PORTMAP_PORTS_MAX];
 	size_t count;
 };
 
-void portmap_init(struct portmap *p, struct rng *rng);
+/* PCP nonces are derived from `secret`, which must be the same after a restart: a router lets only the original nonce
+ * renew or delete a mapping (RFC 6887, 11.3). */
+void portmap_init(struct portmap *p, const uint8_t secret[PORTMAP_SECRET_BYTES]);
 
 /* Whom to ask, and who we are to it; another router begins anew. */
 void portmap_set_router(struct portmap *p, const struct maddr_ip *router, const struct maddr_ip *client, mono_t now);

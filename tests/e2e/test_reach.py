@@ -165,7 +165,9 @@ class Router(unittest.TestCase):
                 netns=world.routers[1][0]).out)
 
 
-INIT = "\nThis join string works only in the local network. If the router forwards the ports, start this node and get one for other networks: p2posctl node join-string"
+INIT = ("\nThis join string works only in the local network. If servers in other networks must join, start this node and "
+        "let it ask the router to open its port to the internet: p2posctl config set port_mapping on\nThe default (auto) "
+        "opens the port only when members in other networks cannot dial this node; off never opens it.")
 ASKED = ("For now, only servers in the local network can use this string: port mapping on the router is still in "
          "progress. Try again in 30 seconds: p2posctl node join-string")
 SHUT = ("Only servers in the local network can use this string, because this node has no public address. For "
@@ -197,7 +199,8 @@ class Alone(unittest.TestCase):
         with World(1, [PORT]) as world, Cluster() as c:
             home, made = self.found_cluster(c, world.private[0])
             desk = Desk(home)
-            self.assertIn("p2pos-join://", desk.follow(said(INIT, made))[0].out)
+            self.assertIsNone(home.status()["reachability"]["mapping"], "the default must not ask the router")
+            desk.follow(said(INIT, made))
             desk.follow(said(ASKED, desk.type("p2posctl node join-string")))
             with real_router(world, 0, c.dir, also_pcp=True):
                 self.assertEqual(home.stop(), 0)  # while it looks for one
@@ -208,10 +211,27 @@ class Alone(unittest.TestCase):
                 self.enter(c, world, string.out)
                 settle(home, udp="public", tcp="public")
 
+    def test_a_mapping_survives_a_crash_and_ends_when_the_setting_returns_to_auto(self):
+        with World(1, [PORT]) as world, Cluster() as c, real_router(world, 0, c.dir, also_pcp=True):
+            home, _ = self.found_cluster(c, world.private[0])
+            home.ctl("config", "set", "port_mapping", "on")
+
+            def is_mapped() -> bool:
+                return "forwards /ip4/45.9.1.1/tcp/4100 to this node (PCP)" in home.ctl("status").out
+
+            wait_until("the port is mapped", is_mapped)
+            home.kill()
+            home.start()
+            wait_until("the router accepts the nonce again", is_mapped)
+            home.ctl("config", "set", "port_mapping", "auto")
+            wait_until("the router has deleted the mapping", lambda: "dnat" not in run(
+                ["nft", "list", "table", "inet", "filter"], netns=world.routers[0][0]).out)
+
     @runs(SHUT)
     def test_a_router_that_forwards_nothing_is_told_and_what_to_do(self):
         with World(1, [PORT]) as world, Cluster() as c:
             home, _ = self.found_cluster(c, world.private[0])
+            home.ctl("config", "set", "port_mapping", "on")
             wait_until("the router is given up", lambda: home.json("node", "join-string")["only_here"] == "no_public_address")
             run(["nft", "-f", "-"], netns=world.routers[0][0], stdin=FORWARDS)
             desk = Desk(home, ADDRESS="45.9.1.1", PORT=4100)

@@ -11,7 +11,8 @@ static const struct portmap_port wanted[] = {{.is_udp = true, .inside = 4100}, {
 
 /* A router by the RFCs: written anew here, from their figures, so that both sides are not wrong together. */
 struct box {
-	struct rng_seeded rng;
+	uint8_t secret[PORTMAP_SECRET_BYTES];
+	uint8_t renumbered; /* added to the last byte of the external address */
 	struct portmap p;
 	mono_t now;
 	bool is_mute, speaks_pcp, speaks_pmp;
@@ -61,7 +62,7 @@ static size_t answer(struct box *b, struct bytes q, uint8_t *a)
 	a[3] = b->refuses;
 	put32(a + 4, epoch);
 	if (q.at[1] == 0) {
-		memcpy(a + 8, (uint8_t[]){45, 9, 1, 1}, 4);
+		memcpy(a + 8, (uint8_t[]){45, 9, 1, (uint8_t)(1 + b->renumbered)}, 4);
 		return 12;
 	}
 	assert_int_equal(q.len, 12);
@@ -74,10 +75,9 @@ static size_t answer(struct box *b, struct bytes q, uint8_t *a)
 
 static void begin(struct box *b)
 {
-	rng_seed(&b->rng, 1);
 	b->now = t0;
 	b->seconds = b->seconds ? b->seconds : PORTMAP_SECONDS;
-	portmap_init(&b->p, &b->rng.rng);
+	portmap_init(&b->p, b->secret);
 	portmap_set_ports(&b->p, wanted, 2, t0);
 	portmap_set_router(&b->p, &gateway, &client, t0);
 }
@@ -307,10 +307,52 @@ static void at_the_end_each_port_is_given_up(void **state)
 	for (size_t i = 0; i < 2; i++) {
 		assert_true(portmap_end(&b.p, i, &out));
 		assert_memory_equal(out.data + 4, "\0\0\0\0", 4);
-		assert_memory_equal(out.data + 24, b.p.ports[i].nonce, PORTMAP_NONCE_BYTES);
 	}
+	assert_memory_equal(out.data + 24, b.last + 24, PORTMAP_NONCE_BYTES);
 	assert_false(portmap_end(&b.p, 2, &out));
 	buf_deinit(&out);
+}
+
+static void the_pcp_nonce_is_the_same_after_a_restart_and_differs_between_nodes(void **state)
+{
+	struct box first = {.speaks_pcp = true}, restarted = first, other = {.speaks_pcp = true, .secret = {1}};
+	struct box *boxes[] = {&first, &restarted, &other};
+
+	(void)state;
+	for (size_t i = 0; i < 3; i++) {
+		begin(boxes[i]);
+		run(boxes[i], 1000);
+	}
+	assert_memory_equal(first.last + 24, restarted.last + 24, PORTMAP_NONCE_BYTES);
+	assert_memory_not_equal(first.last + 24, other.last + 24, PORTMAP_NONCE_BYTES);
+}
+
+static void a_new_external_address_is_noticed_at_the_next_nat_pmp_renewal(void **state)
+{
+	struct box b = {.speaks_pmp = true};
+
+	(void)state;
+	begin(&b);
+	run(&b, 1000);
+	assert_promised(&b, 4100);
+	b.renumbered = 1;
+	run(&b, PORTMAP_SECONDS * 500);
+	assert_int_equal(b.p.ports[0].outside.ip[3], 2);
+	assert_int_equal(b.p.ports[1].outside.ip[3], 2);
+}
+
+static void a_new_external_address_is_reported_under_upnp(void **state)
+{
+	struct box b = {.is_mute = true, .speaks_upnp = true};
+	const struct portmap_given given = {.inside = 4100, .outside = 4100};
+	struct maddr_ip outside = {.family = 4, .ip = {45, 9, 1, 1}};
+
+	(void)state;
+	begin(&b);
+	run(&b, 20000);
+	assert_false(portmap_take_upnp(&b.p, &outside, &given, 1, b.now));
+	outside.ip[3] = 2;
+	assert_true(portmap_take_upnp(&b.p, &outside, &given, 1, b.now));
 }
 
 int main(void)
@@ -328,6 +370,9 @@ int main(void)
 		cmocka_unit_test(a_promise_ends_when_nobody_renews_it),
 		cmocka_unit_test(what_nobody_asked_for_changes_nothing),
 		cmocka_unit_test(at_the_end_each_port_is_given_up),
+		cmocka_unit_test(the_pcp_nonce_is_the_same_after_a_restart_and_differs_between_nodes),
+		cmocka_unit_test(a_new_external_address_is_noticed_at_the_next_nat_pmp_renewal),
+		cmocka_unit_test(a_new_external_address_is_reported_under_upnp),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
