@@ -32,7 +32,7 @@ CLI_PKGS    := libsodium jansson smartcols zlib gnutls libngtcp2 libngtcp2_crypt
 
 # An older ngtcp2 can be aborted by any peer (rule R-40).
 NGTCP2_MIN := 1.11
-ifneq ($(filter-out clean format units dist deb,$(or $(MAKECMDGOALS),all)),)
+ifneq ($(filter-out clean format units dist deb web web-update check-web,$(or $(MAKECMDGOALS),all)),)
 ifneq ($(shell $(PKG_CONFIG) --atleast-version=$(NGTCP2_MIN) libngtcp2 libngtcp2_crypto_gnutls 2>/dev/null && echo yes),yes)
 $(error ngtcp2 $(or $(shell $(PKG_CONFIG) --modversion libngtcp2 2>/dev/null),none) found, >= $(NGTCP2_MIN) with \
 its GnuTLS helper needed; Debian 12: apt install -t bookworm-backports libngtcp2-dev libngtcp2-crypto-gnutls-dev)
@@ -270,6 +270,7 @@ FORCE:
 .PHONY: units FORCE
 
 MANUAL = $(wildcard docs/*.md $(addprefix docs/*/*.,md png svg proto))
+EXAMPLES = $(shell cd packaging && find examples -type f)
 
 # STRIP= keeps the symbols, for packages that split them off.
 STRIP ?= -s
@@ -287,6 +288,8 @@ install: all units
 	install -m 0644 packaging/sysctl.d/00-p2pos.conf $(DESTDIR)$(PREFIX)/lib/sysctl.d
 	install -m 0644 README.md LICENSE CHANGELOG.md config/config.example.json $(DESTDIR)$(DOCDIR)
 	for page in $(MANUAL); do install -D -m 0644 $$page $(DESTDIR)$(DOCDIR)/$$page || exit; done
+	for file in $(EXAMPLES); do install -D -m $$([ -x packaging/$$file ] && echo 0755 || echo 0644) packaging/$$file \
+		$(DESTDIR)$(DOCDIR)/$$file || exit; done
 	@$(MAKE) --no-print-directory install-reading install-web
 
 # What the tables of p2posctl print: completions, the schema, the manual pages where scdoc is; and what
@@ -316,9 +319,10 @@ man: $(CTL)
 # and with more, and something else with one.
 DIST := p2pos-$(VERSION)
 dist: $(BUILD)/$(DIST).tar.xz
-$(BUILD)/$(DIST).tar.xz: FORCE web-where-possible
+$(BUILD)/$(DIST).tar.xz: FORCE
 	@mkdir -p $(@D)
-	$(Q)git archive --format=tar $$([ ! -f $(WEB) ] || echo --prefix=$(DIST)/web/built/ --add-file=$(WEB)) --prefix=$(DIST)/ HEAD | xz -T2 >$@.new && mv $@.new $@
+	@command -v xz >/dev/null || packaging/apt-packages.sh xz-utils >&2
+	$(Q)git archive --format=tar --prefix=$(DIST)/ -o $@.tar HEAD && xz -T2 <$@.tar >$@.new && rm $@.tar && mv $@.new $@
 	@echo $@
 
 # Debian packages of what is committed, with debhelper. DEB_BUILD_OPTIONS= runs the unit tests, too.
@@ -333,32 +337,28 @@ release: dist $(BUILD)/p2posctl
 	@P2POSCTL=$(BUILD)/p2posctl packaging/release.sh $(BUILD)/$(DIST).tar.xz $(BUILD)/release "$(TRUST)" "$(ARCHITECTURES)" $(KEYS)
 .PHONY: dist deb release
 
-# The page of the Web Admin, one file. `make dist` carries it built; else it takes Node.js, and where that is
-# missing everything else is made all the same.
+# The web UI is one file. A built copy is committed, so that installing needs no Node.js. `make web` builds the page
+# from its source, `make web-update` replaces the committed copy, and `make check-web` fails if the two differ.
 WEB := $(BUILD)/web/index.html
-ifneq ($(wildcard web/built/index.html),)
-$(WEB): web/built/index.html
-	@install -D -m 0644 $< $@
-else
 $(WEB): $(shell find web/src -type f 2>/dev/null) web/index.html web/vite.config.ts web/node_modules/.from-lock.json
 	$(Q)cd web && node_modules/.bin/vite build --logLevel warn --outDir $(abspath $(@D))
 	@sha256sum $@
-endif
 web/node_modules/.from-lock.json: web/package-lock.json
 	$(Q)cd web && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error && cp package-lock.json node_modules/.from-lock.json
 web: $(WEB)
-web-where-possible:
-	@{ [ -f web/built/index.html ] || command -v npm >/dev/null; } && npm_config_fetch_retries=0 $(MAKE) --no-print-directory web >&2 || \
-		echo "the page of the Web Admin is left out: it is built with Node.js 20.19 or later, and npm" >&2
-install-web: web-where-possible
-	[ ! -f $(WEB) ] || install -D -m 0644 $(WEB) $(SHAREDIR)/p2pos/web/index.html
+web-update: $(WEB)
+	install -D -m 0644 $(WEB) web/built/index.html
+	cd web/built && sha256sum index.html >../index.html.sha256
+install-web:
+	install -D -m 0644 web/built/index.html $(SHAREDIR)/p2pos/web/index.html
 
 # Types, rules and unit tests of the page; and that it is the same text whenever it is built.
 check-web: $(WEB)
+	@cmp $(WEB) web/built/index.html || { echo "web: web/built/index.html does not match its source: run make web-update"; exit 1; }
 	@cd web && npm run --silent lint && npm run --silent test
 	@cd web && node_modules/.bin/vite build --logLevel warn --outDir $(abspath $(BUILD))/web-again
 	@cmp $(WEB) $(BUILD)/web-again/index.html && echo "web: built twice, the same page ($$(wc -c <$(WEB)) bytes)"
-.PHONY: web web-where-possible install-web check-web
+.PHONY: web web-update install-web check-web
 
 clean:
 	rm -rf $(BUILD)

@@ -32,6 +32,7 @@ UNINSTALL=no
 PURGE=no
 
 CONFIG=/etc/p2pos/config.json
+HANDLERS=/etc/p2pos/handlers.d
 STATE=/var/lib/p2pos
 CACHE=/var/cache/p2pos
 RUN=/run/p2pos
@@ -554,6 +555,10 @@ prepare_user() {
   fi
   make_dir root "$(dirname "$CONFIG")"
   make_dir p2pos "$STATE"
+  if [ ! -d "$HANDLERS" ]; then
+    run install -d -o root -g root -m 0755 "$HANDLERS"
+    CHANGED=yes
+  fi
 }
 make_dir() { # owner, directory
   [ "$(stat -c %U:%G:%a "$2" 2>/dev/null)" != "$1:p2pos:750" ] || return 0

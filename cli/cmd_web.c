@@ -25,7 +25,7 @@
 /* As installed, and as built; seen from where p2posctl lies. */
 static int read_page(struct cli *c, struct buf *out)
 {
-	static const char *const places[] = {"../share/p2pos/web", "web", "../web"};
+	static const char *const places[] = {"../share/p2pos/web", "web", "../web/built", "../web"};
 	char self[PATH_SIZE], path[PATH_SIZE + 64];
 	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
 	const char *dir;

@@ -79,10 +79,17 @@ check_machine() {
 
 # ---- from the release site
 
+# Only the updater needs curl, so it is installed on first use and not on every server.
+install_curl() {
+  command -v apt-get >/dev/null || die 69 "curl is not installed: install it with the system's package manager"
+  echo "p2pos-update: installing curl" >&2
+  apt-get update -qq </dev/null >&2 || true # the existing package lists may be good enough
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=300 \
+    curl ca-certificates </dev/null >/dev/null || die 69 "could not install curl (see above): apt-get install curl"
+}
 
 find_site() {
   grep -qs '^key ' "$TRUST" || die 1 "this build of p2pos trusts no release key, so it cannot check for updates ($TRUST)"
-  command -v curl >/dev/null || die 69 "curl is not installed: apt-get install curl"
   url=$(setting update_feed_url)
   [ -n "$url" ] || url=$(sed -n 's/^url //p' "$TRUST")
   url=${url%/}
@@ -93,6 +100,7 @@ find_site() {
   esac
   channel=$(setting update_channel)
   [ -n "$channel" ] || channel=stable
+  command -v curl >/dev/null || install_curl
   getent passwd "$USER_OF_CURL" >/dev/null ||
     useradd --system --user-group --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin "$USER_OF_CURL"
 }

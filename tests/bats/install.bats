@@ -46,6 +46,14 @@ join_string() {
   says "Web Admin bundle (a secret):"
 }
 
+@test "the web UI, the examples and handlers.d are installed" {
+  offline --init demo
+  holds "the committed page" test "$(shell 'cd /usr/local/share/p2pos/web && sha256sum index.html')" = \
+    "$(cat "$BATS_TEST_DIRNAME/../../web/index.html.sha256")"
+  holds "an example" inside test -x /usr/local/share/doc/p2pos/examples/handlers/disk.sh
+  holds "handlers.d, for root alone" test "$(inside stat -c %U:%a /etc/p2pos/handlers.d)" = root:755
+}
+
 @test "a second run changes nothing" {
   offline --init demo
   before=$(traces) pid=$(inside pgrep -x p2posd)
