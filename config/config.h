@@ -173,6 +173,7 @@ struct config {
 	struct {
 		struct config_endpoint listen;
 		bool expose;     /* `listen` may be an address that others reach */
+		char host[256];  /* one more name under which it may be scraped */
 		bool per_member; /* a gauge per member id (operator.md, Metrics) */
 	} metrics;
 	struct {

@@ -160,6 +160,8 @@ const struct config_key config_keys[] = {
 		"host:port for the metrics endpoint, such as 127.0.0.1:4102; if empty, the endpoint is disabled"},
 	{"metrics.expose", &kind_bool, FIELD(metrics.expose), 0, 0, NULL, "false", 0,
 		"Allow metrics.listen on a non-loopback address; the endpoint has no authentication"},
+	{"metrics.host", &kind_text, FIELD(metrics.host), 0, 0, NULL, "\"\"", KEY_LIVE,
+		"DNS name under which the metrics may be scraped, in addition to the host name and the IP address"},
 	{"metrics.per_member", &kind_bool, FIELD(metrics.per_member), 0, 0, NULL, "false", KEY_LIVE,
 		"Export one time series per member; off by default to limit label cardinality"},
 	{"log.level", &kind_word, FIELD(log.level), 0, 0, LOG_LEVEL_WORDS, "\"info\"", KEY_LIVE,

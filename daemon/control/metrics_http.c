@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/utsname.h>
 
 #include "daemon/http/host.h"
 #include "daemon/http/http.h"
@@ -52,12 +53,27 @@ struct reply {
 	bool openmetrics, head_only;
 };
 
+/* Only exact names are accepted: anyone can register HOSTNAME.example.com and use it for DNS rebinding. */
+static bool is_allowed_host(const struct metrics_http *m, struct bytes host)
+{
+	struct utsname machine;
+
+	if (host_is_own(&m->at, NULL, host) || host_is_named(&m->at, m->node->config->metrics.host, host))
+		return true;
+	if (uname(&machine) != 0)
+		return false;
+	if (host_is_named(&m->at, machine.nodename, host))
+		return true;
+	machine.nodename[strcspn(machine.nodename, ".")] = '\0';
+	return host_is_named(&m->at, machine.nodename, host);
+}
+
 static struct reply judge(const struct metrics_http *m, const struct http1_head *h)
 {
 	const struct http1_field *host = http1_field(h, "host", 0), *accept;
 	struct reply r = {.code = 200, .text = "OK"};
 
-	if (!host || http1_field(h, "host", 1) || !host_is_own(&m->at, NULL, host->value))
+	if (!host || http1_field(h, "host", 1) || !is_allowed_host(m, host->value))
 		return (struct reply){421, "Misdirected Request", false, false};
 	if (http1_field(h, "content-length", 0) || http1_field(h, "transfer-encoding", 0))
 		return (struct reply){400, "Bad Request", false, false};

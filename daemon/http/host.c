@@ -36,6 +36,15 @@ static bool is_certified(const struct web_cert *cert, uint16_t port, struct byte
 	return is_below(host, cert->wildcard);
 }
 
+bool host_is_named(const struct maddr_ip *at, const char *name, struct bytes host)
+{
+	size_t len = strlen(name);
+	char port[8];
+
+	(void)snprintf(port, sizeof(port), ":%u", at->port);
+	return host.len > len && is_name(bytes_head(host, len), name) && is_name(bytes_from(host, len), port);
+}
+
 bool host_is_own(const struct maddr_ip *at, const struct web_cert *cert, struct bytes host)
 {
 	static const uint8_t any[16];

@@ -12,4 +12,7 @@
  * With a certificate (may be NULL) also its names; else never a name. */
 bool host_is_own(const struct maddr_ip *at, const struct web_cert *cert, struct bytes host);
 
+/* True if `host` is `name`, in any letter case, followed by the port of `at`. An empty name matches nothing. */
+bool host_is_named(const struct maddr_ip *at, const char *name, struct bytes host);
+
 #endif

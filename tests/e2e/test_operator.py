@@ -546,7 +546,13 @@ class Metrics(unittest.TestCase):
             n.configure(metrics={"listen": f"0.0.0.0:{port}", "expose": True})
             n.start()
             self.assertEqual(self.get(port, host=f"127.0.0.1:{port}")[0][0], "HTTP/1.1 200 OK")
-            self.assertEqual(self.get(port, host=f"evil.example:{port}")[0][0].split()[1], "421")
+            own = socket.gethostname()
+            for code, host in (("200", f"{own}:{port}"), ("200", f"{own.upper()}:{port}"), ("421", f"{own}:1"),
+                               ("421", f"{own}.evil.example:{port}"), ("421", f"evil.example:{port}"),
+                               ("421", f":{port}"), ("421", f"db.example.org:{port}")):
+                self.assertEqual(self.get(port, host=host)[0][0].split()[1], code, host)
+            n.ctl("config", "set", "metrics.host", "db.example.org")
+            self.assertEqual(self.get(port, host=f"db.example.org:{port}")[0][0], "HTTP/1.1 200 OK")
 
     def test_a_port_that_is_taken_is_said_by_name(self):
         with Cluster(1) as c, socket.socket() as s:
