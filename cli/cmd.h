@@ -103,6 +103,7 @@ int cmd_member_list(struct cli *c);
 int cmd_member_show(struct cli *c);
 int cmd_member_accept_name(struct cli *c);
 int cmd_member_pending(struct cli *c);
+int cmd_member_reject(struct cli *c);
 int cmd_member_leave(struct cli *c);
 int cmd_member_history(struct cli *c);
 int cmd_member_export(struct cli *c);
@@ -164,6 +165,11 @@ int cmd_config_schema(struct cli *c);
  * would answer at the socket, else the system's. 0 with `ret`, or the exit code; to be freed either way. */
 int config_locate(struct cli *c, const char *given, char **ret, bool *ret_of_node);
 /* The faults of a configuration as JSON: its errors, or its warnings; and a line for each. */
+/* Appends multiaddrs of members to init_connections in the node's file, if it has few entries. The first server of a
+ * cluster has none, so its restored backup could not find the others. Does nothing if the file cannot be written. */
+#define CONFIG_BOOTSTRAP_WANTED 3 /* no entry is added beyond this many */
+void config_add_bootstrap(struct cli *c, const json_t *addrs);
+
 struct config_report;
 json_t *config_faults(const struct config_report *r, bool errors);
 void config_print_faults(FILE *to, const char *word, const json_t *list);

@@ -16,6 +16,7 @@
 #include "cli/sign.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/multi/maddr.h"
 
 #define PUBLISH_MS 30000 /* the node waits 10 s for members that do not answer */
 
@@ -373,6 +374,67 @@ static json_t *words(int n, char **v)
 	return a;
 }
 
+/* False for a relayed or loopback address, which is useless to another machine. */
+static bool parse_direct(const char *text, struct maddr_ip *ret)
+{
+	struct maddr addr;
+
+	return !strstr(text, "/p2p") && maddr_parse(bytes_str(text), &addr) == 0 && maddr_to_ip(&addr, ret) == 0 &&
+	       maddr_ip_reach(ret) != MADDR_REACH_LOOPBACK;
+}
+
+/* The multiaddr at which the sender of a join request can be dialled, or NULL. QUIC sends from the port on which it
+ * listens. TCP does not, so the peer is asked for its listening address on the same IP. */
+static json_t *find_address(struct cli *c, const json_t *request)
+{
+	const char *from = out_text(request, "address"), *id = out_text(request, "peer_id");
+	json_t *r = NULL, *found = NULL, *addr;
+	struct maddr_ip ip, other;
+	char reason[32];
+	size_t i;
+
+	if (!parse_direct(from, &ip))
+		return NULL;
+	if (strstr(from, "/quic-v1"))
+		return json_sprintf("%s/p2p/%s", from, id);
+	if (rpc_try(c, "peer.identify", json_pack("{s:s,s:i}", "peer", id, "timeout_ms", 2000), 2000, &r, reason))
+		return NULL;
+	json_array_foreach(json_object_get(r, "listen_addresses"), i, addr)
+		if (!found && json_is_string(addr) && parse_direct(json_string_value(addr), &other) &&
+			other.family == ip.family && memcmp(other.ip, ip.ip, sizeof(ip.ip)) == 0)
+			found = json_sprintf("%s/p2p/%s", json_string_value(addr), id);
+	json_decref(r);
+	return found;
+}
+
+/* The addresses of the first CONFIG_BOOTSTRAP_WANTED peers in `ids` that have asked to join. */
+static json_t *find_addresses(struct cli *c, const json_t *ids)
+{
+	json_t *r = NULL, *found = json_array(), *request;
+	char reason[32];
+	size_t i;
+
+	if (rpc_try(c, "member.pending", NULL, 0, &r, reason))
+		return found;
+	for (size_t k = 0; k < json_array_size(ids) && k < CONFIG_BOOTSTRAP_WANTED; k++)
+		json_array_foreach(json_object_get(r, "pending"), i, request)
+			if (json_equal(json_array_get(ids, k), json_object_get(request, "peer_id")))
+				(void)json_array_append_new(found, find_address(c, request)); /* NULL is not appended */
+	json_decref(r);
+	return found;
+}
+
+static int approve_peers(struct cli *c, json_t *take_ids)
+{
+	json_t *addrs = find_addresses(c, take_ids);
+	int code = change_members(c, json_pack("{s:o}", "add", take_ids));
+
+	if (!code && !cli_given(c, "dry-run"))
+		config_add_bootstrap(c, addrs);
+	json_decref(addrs);
+	return code;
+}
+
 int cmd_member_add(struct cli *c)
 {
 	return change_members(c, json_pack("{s:o}", "add", words(c->argc, c->argv)));
@@ -388,9 +450,9 @@ int cmd_member_approve(struct cli *c)
 		return out_fail(c, CLI_USAGE, "list the join requests: p2posctl member pending",
 			invite ? "give either peer IDs or --invite, not both"
 			: "member approve needs an ID, or --invite ID");
-	code = invite ? invite_pick(c, invite, &ids) : pick_peers(c, "member.pending", "pending", &ids);
+	code = invite ? invite_pick(c, invite, &ids) : pick_requests(c, &ids);
 
-	return code ? code : change_members(c, json_pack("{s:o}", "add", ids));
+	return code ? code : approve_peers(c, ids);
 }
 
 int cmd_member_remove(struct cli *c)

@@ -166,7 +166,7 @@ static void offer_argument(struct cli *c, const struct cli_command *cmd, const c
 	const char *w = cmd->words;
 
 	/* What a newcomer calls itself is no way to choose it. */
-	if (strcmp(w, "member approve") == 0)
+	if (strcmp(w, "member approve") == 0 || strcmp(w, "member reject") == 0)
 		offer_each(c, "member.pending", "pending", "peer_id", partial);
 	else if (strncmp(w, "invite ", 7) == 0)
 		offer_each(c, "invite.list", "invites", "id", partial);

@@ -536,43 +536,110 @@ static void print_diff(struct cli *c, json_t *r)
 		printf("no difference\n");
 }
 
+/* The changes from the answer to config.effective to `file`. */
+static json_t *changes_since_load(const json_t *effective, const struct config *file)
+{
+	struct config *force = xcalloc(1, sizeof(*force));
+	json_t *value = json_object_get(effective, "value"), *changes;
+	struct config_report ignored = {0};
+	char *text;
+
+	config_init(force);
+	/* "(set)" is no key: the file's own stands in, so that it does not differ. */
+	json_object_del(value, "node_private_key");
+	text = json_dumps(value, JSON_COMPACT);
+	(void)config_parse(bytes_str(text ? text : ""), force, &ignored);
+	memcpy(force->node_private_key, file->node_private_key, sizeof(force->node_private_key));
+	memcpy(force->auto_tls.forge_auth, file->auto_tls.forge_auth, sizeof(force->auto_tls.forge_auth));
+	changes = changes_of(force, file);
+	free(text);
+	config_deinit(force);
+	free(force);
+	return changes;
+}
+
 /* In force against the file: what a reload or a restart would change. A secret that differs from
  * another one cannot be seen this way: neither side shows it. */
 int cmd_config_diff(struct cli *c)
 {
-	struct config *file = xcalloc(1, sizeof(*file)), *force = xcalloc(1, sizeof(*force));
+	struct config *file = xcalloc(1, sizeof(*file));
 	struct edit e;
 	json_t *r = NULL, *result = NULL;
-	char *text = NULL;
 	int code = edit_open(c, &e);
 
 	config_init(file);
-	config_init(force);
 	if (!code)
 		code = rpc_call(c, "config.effective", NULL, 0, &r);
-	if (!code) {
-		json_t *value = json_object_get(r, "value");
-		struct config_report ignored = {0};
-
-		/* "(set)" is no key: the file's own stands in, so that it does not differ. */
-		json_object_del(value, "node_private_key");
-		text = json_dumps(value, JSON_COMPACT);
-		(void)config_parse(bytes_str(text), force, &ignored);
+	if (!code)
 		code = parse(c, e.path, buf_bytes(&e.before), file);
-	}
-	if (!code) {
-		memcpy(force->node_private_key, file->node_private_key, sizeof(force->node_private_key));
-		memcpy(force->auto_tls.forge_auth, file->auto_tls.forge_auth, sizeof(force->auto_tls.forge_auth));
-		result = json_pack("{s:s,s:o}", "file", e.path, "changes", changes_of(force, file));
-	}
-	free(text);
+	if (!code)
+		result = json_pack("{s:s,s:o}", "file", e.path, "changes", changes_since_load(r, file));
 	json_decref(r);
 	config_deinit(file);
-	config_deinit(force);
 	free(file);
-	free(force);
 	edit_deinit(&e);
 	return code ? code : out_result(c, result, CLI_OK, print_diff);
+}
+
+/* ---- bootstrap entries for a restore ---- */
+
+/* The entries of `cfg` followed by `addrs`, as JSON text. NULL if `cfg` has a DNS entry or enough entries. */
+static char *extend_bootstrap(const struct config *cfg, const json_t *addrs)
+{
+	json_t *entries;
+	char *text;
+
+	for (size_t i = 0; i < cfg->bootstrap_count; i++)
+		if (cfg->bootstrap[i].type != BOOTSTRAP_MULTIADDR)
+			return NULL;
+	if (cfg->bootstrap_count >= CONFIG_BOOTSTRAP_WANTED)
+		return NULL;
+	entries = value_of(cfg, "init_connections");
+	for (size_t i = 0; i < json_array_size(addrs) && cfg->bootstrap_count + i < CONFIG_BOOTSTRAP_WANTED; i++)
+		json_array_append_new(entries,
+			json_pack("{s:s,s:O}", "type", "multiaddr", "address", json_array_get(addrs, i)));
+	text = json_dumps(entries, JSON_COMPACT);
+	json_decref(entries);
+	return text;
+}
+
+static bool is_loaded(const json_t *effective, const struct config *file)
+{
+	json_t *changes = changes_since_load(effective, file);
+	bool is_same = json_array_size(changes) == 0;
+
+	json_decref(changes);
+	return is_same;
+}
+
+void config_add_bootstrap(struct cli *c, const json_t *addrs)
+{
+	struct edit e = {.before = BUF_SECRET(CONFIG_BYTES_MAX), .after = BUF_SECRET(CONFIG_BYTES_MAX)};
+	struct config_report *report = xcalloc(1, sizeof(*report));
+	struct config *cfg = xcalloc(1, sizeof(*cfg));
+	json_t *r = NULL, *reloaded = NULL;
+	char reason[32], *entries = NULL;
+
+	config_init(cfg);
+	if (json_array_size(addrs) && rpc_try(c, "config.effective", NULL, 0, &r, reason) == 0 && sees_its_file(r) &&
+		file_read(out_text(r, "file"), &e.before, NULL) == 0 &&
+		config_parse(buf_bytes(&e.before), cfg, report) == 0)
+		entries = extend_bootstrap(cfg, addrs);
+	if (entries && config_set(buf_bytes(&e.before), "init_connections", bytes_str(entries), &e.after, report) == 0 &&
+		file_replace(out_text(r, "file"), buf_bytes(&e.after), FILE_MODE) == 0) {
+		out_note(c, "Added the new members to init_connections in %s, so that a restored backup of this "
+			"node finds the cluster.", out_text(r, "file"));
+		/* A reload would also apply edits that the operator has not loaded yet. */
+		if (is_loaded(r, cfg))
+			(void)rpc_try(c, "config.reload", NULL, 0, &reloaded, reason); /* only a restore needs them */
+	}
+	json_decref(reloaded);
+	json_decref(r);
+	free(entries);
+	config_deinit(cfg);
+	free(cfg);
+	free(report);
+	edit_deinit(&e);
 }
 
 static void print_schema(struct cli *c, json_t *r)

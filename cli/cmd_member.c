@@ -7,6 +7,7 @@
 #include "cli/cmd.h"
 #include "cli/history.h"
 #include "cli/out.h"
+#include "cli/pick.h"
 #include "cli/rpc.h"
 #include "cli/secret.h"
 #include "proto/base/rfc3339.h"
@@ -118,7 +119,7 @@ int cmd_member_accept_name(struct cli *c)
 
 static void print_pending(struct cli *c, json_t *r)
 {
-	static const char *const plain[] = {"PEER", "FROM", "?FIRST SEEN", "?TRIES", NULL};
+	static const char *const plain[] = {"PEER", "FROM", "?FIRST SEEN", "?TRIES", "NAME", NULL};
 	static const char *const invited[] = {"PEER", "NAME", "INVITED", "?TAGS", "?FIRST SEEN", "?FROM", NULL};
 	const json_t *list = json_object_get(r, "pending"), *p;
 	const char *invitation = first_invitation(list);
@@ -141,7 +142,8 @@ static void print_pending(struct cli *c, json_t *r)
 			out_table_row(t, (const char *const[]){out_text(p, "peer_id"), out_text(p, "name"), out_text(p, "invitation"),
 						 out_text(p, "tags"), age, out_text(p, "address")});
 		else
-			out_table_row(t, (const char *const[]){out_text(p, "peer_id"), out_text(p, "address"), age, tries});
+			out_table_row(t, (const char *const[]){out_text(p, "peer_id"), out_text(p, "address"), age, tries,
+						 out_text(p, "name")});
 	}
 	out_table_print(t);
 	if (invitation)
@@ -157,6 +159,24 @@ int cmd_member_pending(struct cli *c)
 	int code = rpc_call(c, "member.pending", NULL, 0, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print_pending);
+}
+
+static void print_rejected(struct cli *c, json_t *r)
+{
+	(void)c;
+	printf("Rejected %s. This node ignores its join requests until p2posd restarts.\n", out_text(r, "peer_id"));
+}
+
+int cmd_member_reject(struct cli *c)
+{
+	json_t *ids, *r;
+	int code = pick_requests(c, &ids);
+
+	if (code)
+		return code;
+	code = rpc_call(c, "member.reject", json_pack("{s:O}", "peer", json_array_get(ids, 0)), 0, &r);
+	json_decref(ids);
+	return code ? code : out_result(c, r, CLI_OK, print_rejected);
 }
 
 static void print_lost(struct cli *c, const json_t *lost)

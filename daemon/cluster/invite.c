@@ -210,8 +210,11 @@ void invite_drive_own(struct invite_drive *d, struct invite_own *ret)
 static void show_own(struct invite_drive *d, const struct identify_news *news)
 {
 	struct buf text = BUF_WITH_MAX(GUEST_BYTES);
+	struct card own;
 
 	read_own(d, &text);
+	if (!text.len && core_card(d->o.core, swarm_self(d->o.swarm), &own) && own.name.len)
+		(void)invite_name_print(&text, own.name); /* far below the limit */
 	if (text.len)
 		say(d, news->peer, news->conn, buf_bytes(&text), d->own.id);
 	buf_deinit(&text);
@@ -240,15 +243,21 @@ void invite_drive_met(struct invite_drive *d, const struct identify_news *news)
 
 /* ---- listening ---- */
 
-static enum invites_verdict hear_guest(struct invite_drive *d, const struct peer_id *guest, struct bytes json)
+static enum invites_verdict hear_guest(
+	struct invite_drive *d, const struct peer_id *guest, uint64_t conn, struct bytes json)
 {
 	enum invites_verdict v = INVITES_FORGED;
+	char name[CARD_NAME_SIZE];
 	struct invite_list l;
 
 	if (json.len > GUEST_BYTES || invite_list_parse(json, &l))
 		return v;
 	if (l.count == 1)
 		v = invites_knock(d->book, &l.at[0], guest, core_snapshot(d->o.core), wall(d));
+	if (l.count == 0 && invite_name_parse(json, name) == 0) {
+		core_knock_named(d->o.core, conn, bytes_str(name), wall(d));
+		v = INVITES_TAKEN;
+	}
 	invite_list_deinit(&l);
 	return v;
 }
@@ -286,7 +295,7 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 	if (from_member)
 		hear_member(d, ask_call_peer(call), ask_call_conn(call), json);
 	else
-		v = hear_guest(d, ask_call_peer(call), json);
+		v = hear_guest(d, ask_call_peer(call), ask_call_conn(call), json);
 	answer.ok = v == INVITES_TAKEN;
 	if (!answer.ok)
 		(void)text_copy(answer.error, sizeof(answer.error), bytes_str(invites_verdict_name(v)));

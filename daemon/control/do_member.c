@@ -99,6 +99,20 @@ struct answer *do_MEMBER_LEAVE(struct call *c)
 	return call_ok(c, json_pack("{s:b, s:b}", "changed", n->leave(n->arg, on) ? 1 : 0, "leaving", on ? 1 : 0));
 }
 
+struct answer *do_MEMBER_REJECT(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	struct peer_id peer;
+	struct answer *refused = call_peer(c, "peer", &peer);
+
+	if (refused)
+		return refused;
+	if (!core_knock_reject(n->core, &peer))
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the join requests: p2posctl member pending",
+			"that peer has no pending join request");
+	return call_ok(c, json_pack("{s:o}", "peer_id", shape_peer(&peer)));
+}
+
 struct answer *do_MEMBER_PENDING(struct call *c)
 {
 	const struct control_node *n = call_node(c);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* conns.c: connections come and go; of two to one peer, one is kept. */
+#include "proto/base/mem.h"
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
@@ -25,7 +26,10 @@ static void knock_put(struct core *c, struct core_knock k)
 {
 	size_t at = knock_find(c, &k.peer);
 
+	if (core_is_rejected(c, &k.peer))
+		return;
 	if (at < c->knock_count) {
+		memcpy(k.name, c->knocks[at].name, sizeof(k.name));
 		k.first_seen = c->knocks[at].first_seen;
 		k.tries = c->knocks[at].tries + (c->knocks[at].tries < UINT32_MAX);
 	} else if (c->knock_count < CORE_PENDING_MAX) {
@@ -49,6 +53,44 @@ void core_knock_heard(struct core *c, const struct peer_id *peer, wall_t at)
 
 	if (knock_find(c, peer) == c->knock_count && !(p && (p->is_member || p->is_self)))
 		knock_put(c, (struct core_knock){.peer = *peer, .first_seen = at, .last_seen = at});
+}
+
+void core_knock_named(struct core *c, uint64_t conn, struct bytes name, wall_t wall)
+{
+	const struct link *l = link_find(c, conn);
+	size_t at;
+
+	if (!l || !l->peer || !card_name_is_valid(name))
+		return;
+	/* The name can arrive before identify has finished. The request is counted as a try only then. */
+	if (!l->identified && l->klass == CORE_GUEST && knock_find(c, &l->peer->id) == c->knock_count)
+		knock_put(c, (struct core_knock){.peer = l->peer->id, .from = place_get(l->remote),
+				     .first_seen = wall, .last_seen = wall});
+	at = knock_find(c, &l->peer->id);
+	if (at < c->knock_count)
+		(void)text_copy(c->knocks[at].name, sizeof(c->knocks[at].name), name); /* a valid name fits */
+}
+
+bool core_is_rejected(const struct core *c, const struct peer_id *peer)
+{
+	for (size_t i = 0; i < c->rejected_count; i++)
+		if (peer_id_eq(&c->rejected[i], peer))
+			return true;
+	return false;
+}
+
+bool core_knock_reject(struct core *c, const struct peer_id *peer)
+{
+	size_t at = knock_find(c, peer);
+
+	if (at == c->knock_count)
+		return core_is_rejected(c, peer);
+	if (c->rejected_count == CORE_REJECTED_MAX)
+		memmove(c->rejected, c->rejected + 1, --c->rejected_count * sizeof(*c->rejected));
+	c->rejected = xrealloc(c->rejected, (c->rejected_count + 1) * sizeof(*c->rejected));
+	c->rejected[c->rejected_count++] = *peer;
+	memmove(&c->knocks[at], &c->knocks[at + 1], (--c->knock_count - at) * sizeof(c->knocks[0]));
+	return true;
 }
 
 /* Whom we send away comes again soon; who goes by itself may be gone for good. */

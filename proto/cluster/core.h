@@ -30,6 +30,7 @@
 #define CORE_PEER_ADDRS_MAX 24    /* kept of one peer; the one that failed longest makes room */
 #define CORE_SEEDS_MAX      128   /* bootstrap addresses without /p2p; further ones are dropped */
 #define CORE_STRANGERS_MAX  1024  /* non-members with addresses; one that is not connected makes room */
+#define CORE_REJECTED_MAX   256   /* rejected join requests; beyond it the oldest rejection is forgotten */
 #define CORE_PENDING_MAX    64    /* guests that knocked; the oldest makes room */
 #define CORE_ADMINS_MAX     8     /* admin sessions; the next stays a guest */
 #define CORE_OPEN_MAX       64    /* accepted conns while unconfigured; the oldest makes room */
@@ -561,12 +562,19 @@ struct core_knock {
 	wall_t first_seen, last_seen;
 	unsigned tries;
 	bool left; /* it ended its last connection itself, or that broke off */
+	char name[CARD_NAME_SIZE]; /* as the peer states it, unverified; "" if it has not */
 };
 bool core_pending_at(const struct core *c, size_t i, struct core_knock *ret);
 
 /* Another member says that `peer` knocked there, by an invitation. Nothing changes for one who knocked here
  * already, or who need not. */
 void core_knock_heard(struct core *c, const struct peer_id *peer, wall_t at);
+/* The non-member on `conn` states its name. An invalid name is ignored. */
+void core_knock_named(struct core *c, uint64_t conn, struct bytes name, wall_t wall);
+/* Drops the join request of `peer` and ignores its further ones for as long as this core lives. False if it has no
+ * pending request. A rejection does not prevent an admin from adding the peer by its ID. */
+bool core_knock_reject(struct core *c, const struct peer_id *peer);
+bool core_is_rejected(const struct core *c, const struct peer_id *peer);
 
 /* Other nodes that this one is or was connected to, or was told to look for by the
  * configuration or DNS: up to `max` of them into `ret`; returns how many. */

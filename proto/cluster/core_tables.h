@@ -312,6 +312,8 @@ struct core {
 	struct bucket loose_rate; /* CORE_LOOSE_BURST */
 	struct core_knock knocks[CORE_PENDING_MAX];
 	size_t knock_count;
+	struct peer_id *rejected; /* owned; oldest first */
+	size_t rejected_count;
 	struct duplicate *duplicates; /* owned; CORE_DUPLICATES_MAX of them, or NULL before the first */
 	size_t duplicate_count;
 

@@ -316,3 +316,26 @@ int invite_list_parse(struct bytes json, struct invite_list *ret)
 		*ret = l;
 	return err;
 }
+
+int invite_name_print(struct buf *out, struct bytes name)
+{
+	if (buf_put_str(out, "{\"invites\":[],\"name\":") || message_put_string(out, name) || buf_put_u8(out, '}'))
+		return P2P_ERR_TOO_LARGE;
+	return 0;
+}
+
+int invite_name_parse(struct bytes json, char ret[CARD_NAME_SIZE])
+{
+	struct bytes name;
+	json_t *o;
+	int err = message_load(json, &INVITES_LIMITS, &o);
+
+	if (err)
+		return err;
+	if (message_text(o, "name", CARD_NAME_SIZE - 1, &name) || !card_name_is_valid(name))
+		err = P2P_ERR_INVALID;
+	else
+		(void)text_copy(ret, CARD_NAME_SIZE, name); /* its length was checked */
+	json_decref(o);
+	return err;
+}

@@ -84,6 +84,11 @@ int invite_knock_sign(struct invite *i, const struct peer_id *peer, wall_t at, c
 /* P2P_ERR_SIGNATURE. */
 int invite_knock_verify(const struct invite *i, const struct invite_knock *k);
 
+/* The request of a guest without an invitation: an empty list and the guest's name. Parsing returns P2P_ERR_INVALID
+ * if there is no valid name. */
+int invite_name_print(struct buf *out, struct bytes name);
+int invite_name_parse(struct bytes json, char ret[CARD_NAME_SIZE]);
+
 /* Appends the object. P2P_ERR_TOO_LARGE. */
 int invite_print(struct buf *out, const struct invite *i);
 

@@ -90,6 +90,8 @@
 		(E(STORAGE)))                                                                      \
 	X(MEMBER_PENDING, "member.pending", READER, "List pending join requests and leave requests", (),               \
 		"pending[] leaving[]", ())                                                                 \
+	X(MEMBER_REJECT, "member.reject", ADMIN, "Reject a pending join request on this node",     \
+		(P(peer, PEER, MUST, "the peer that asks to join")), "peer_id", (E(NOT_FOUND)))    \
 	X(MEMBER_LEAVE, "member.leave", ADMIN, "Ask the admins to remove this node from the cluster", \
 		(P(cancel, BOOL, MAY, "withdraw the request")), "changed leaving", (E(UNCONFIGURED))) \
 	X(MEMBER_EXPORT, "member.export", READER, "Export a signed snapshot exactly as it was received", \

@@ -184,9 +184,9 @@ class Site:
     def type(self, name: str, line: str, fails: bool = False) -> str:
         """As a page has it; what it says."""
         line = self.fill_in(line)
-        if approval := re.match(r"(.*p2posctl .*)member approve ((?:12D3KooW\w+ )+)", line):
+        if approval := re.match(r"(.*p2posctl .*)member approve ((?:(?:12D3KooW|web)\w+ )+)", line):
             for knocks in approval[2].split():  # a reader is not as fast as that
-                self.wait(name, f"{approval[1]} member pending | grep {knocks}")
+                self.wait(name, f"{approval[1]} member pending | grep -w {knocks}")
         if approval := re.match(r"(.*p2posctl .*)member approve --invite (\w+)", line):
             self.wait(name, f"{approval[1]} member pending | grep {approval[2]}")
         said = self[name].do(line, fails)

@@ -44,6 +44,7 @@ class EveryCommand(WithNode):
             "join": [self.cluster.join_string, "--data-dir", d / "joined"],
             "events": ["--until", "type=pending"],
             "member show": [self.other.peer_id], "member approve": [strangers(1)[0], "--admin-key", key, "--dry-run"],
+            "member reject": [strangers(1)[0]],
             "member add": [strangers(1)[0], "--dry-run"], "member remove": [self.other.peer_id, "--dry-run"],
             "member set": [f"@{members}", "--dry-run"], "member rollback": ["1", "--dry-run"],
             "member plan": ["--add", strangers(1)[0]], "member diff": [draft],

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Join requests by name, their rejection, and the restore of the first server at another address."""
+import os
+import shutil
+import unittest
+
+from p2pos import Answer, Cluster, Net, Node, strangers, wait_until
+
+
+def requests(member: Node) -> dict[str, str | None]:
+    return {p["peer_id"]: p["name"] for p in member.json("member", "pending")["pending"]}
+
+
+def ask_to_join(c: Cluster, name: str, **where: str) -> Node:
+    node = c.add(**where)
+    node.join(c.join_string)
+    node.configure(node={"name": name})
+    node.start()
+    wait_until(f"the request of {name} is listed", lambda: requests(c[0]).get(node.peer_id) == name)
+    return node
+
+
+def approve(c: Cluster, *words: str) -> Answer:
+    return c[0].ctl("member", "approve", *words, "--admin-key", c.admin_key, "--yes", check=False)
+
+
+class Requests(unittest.TestCase):
+    def setUp(self) -> None:
+        self.c = self.enterContext(Cluster(1))
+        self.c.form()
+
+    def test_a_request_is_approved_by_a_name_only_if_the_name_is_unique(self) -> None:
+        c = self.c
+        real, other = ask_to_join(c, "web2"), ask_to_join(c, "WEB2")
+        self.assertRegex(c[0].ctl("member", "pending").out, rf"{real.peer_id} +/ip4/127.0.0.1/.* web2\n")
+        refused = approve(c, "web2")
+        self.assertEqual(refused.code, 64)
+        self.assertIn(real.peer_id, refused.err)
+        self.assertIn(other.peer_id, refused.err)
+        other.stop()
+        self.assertIn(other.peer_id, c[0].ctl("member", "reject", other.peer_id[:20]).out)
+        self.assertIn(f"web2 is {real.peer_id}", approve(c, "web2").err)
+        real.wait_state("healthy")
+        ask_to_join(c, "web2")
+        self.assertEqual(approve(c, "web2").code, 64, "a member already has this name")
+        self.assertEqual(set(c[0].members()), {c[0].peer_id, real.peer_id})
+
+    def test_a_name_that_looks_like_a_peer_id_is_not_taken_for_that_peer(self) -> None:
+        name = f"12D3Koo..{strangers(1)[0][-7:]}"
+        node = ask_to_join(self.c, name)
+        plan = approve(self.c, name, "--dry-run")
+        self.assertNotEqual(plan.code, 0)
+        self.assertNotIn(node.peer_id, plan.out + plan.err)
+
+    def test_a_rejected_request_stays_hidden_but_the_peer_can_be_added_by_id(self) -> None:
+        c = self.c
+        node = ask_to_join(c, "web9")
+        self.assertEqual(c[0].json("member", "reject", "web9")["peer_id"], node.peer_id)
+        node.stop()
+        node.start()
+        wait_until("it has connected again", lambda: c[0].ctl("peer", "identify", node.peer_id, check=False).code == 0)
+        self.assertEqual(requests(c[0]), {})
+        self.assertEqual(c[0].status()["pending"], 0)
+        unknown = c[0].ctl("--json", "member", "reject", strangers(1)[0], check=False)
+        self.assertEqual(unknown.json["error"]["reason"], "not_found")
+        self.assertEqual(approve(c, node.peer_id).code, 0)
+        node.wait_state("healthy")
+
+    def test_a_rejected_request_is_not_approved_with_its_invitation(self) -> None:
+        c = self.c
+        made = c[0].json("invite")
+        node = c.add()
+        node.join(made["join"])
+        node.start()
+        wait_until("the invitation is used", lambda: c[0].json("invite", "list")["invites"][0]["pending"])
+        c[0].ctl("member", "reject", node.peer_id)
+        self.assertEqual(approve(c, "--invite", made["invite"]["id"]).code, 75)
+
+
+@unittest.skipUnless(os.geteuid() == 0, "needs network namespaces")
+class Restore(unittest.TestCase):
+    def test_the_first_server_is_restored_at_another_address(self) -> None:
+        with Net(3) as net, Cluster(1, hosts=net.hosts[:1], netns=net.names[:1]) as c:
+            c.form()
+            first = c[0]
+            second = ask_to_join(c, "web2", host=net.hosts[1], netns=net.names[1])
+            self.assertIn("init_connections", approve(c, "web2").err)
+            second.wait_state("healthy")
+            self.assertEqual(first.json("config", "diff")["changes"], [])
+            first.kill()
+            restored = c.add(host=net.hosts[2], netns=net.names[2])
+            restored.dir.mkdir(mode=0o700, exist_ok=True)
+            for name in ("config.json", "node.key"):
+                shutil.copy(first.dir / name, restored.dir)
+            restored.configure(listen=[restored.listen])
+            restored.start().wait_state("healthy")
+
+
+if __name__ == "__main__":
+    unittest.main()
