@@ -176,6 +176,10 @@ void config_print_faults(FILE *to, const char *word, const json_t *list);
 /* cmd_log.c, cmd_convert.c, cmd_handover.c, cmd_completion.c */
 int cmd_log_tail(struct cli *c);
 int cmd_key_convert(struct cli *c);
+struct bytes;
+struct key_pair;
+/* Parses a PKCS#8 PEM as `key convert` writes it. P2P_ERR_INVALID, P2P_ERR_UNSUPPORTED. */
+int convert_parse_pem(struct bytes text, struct key_pair *ret);
 int cmd_admin_import(struct cli *c);
 int cmd_admin_rotate(struct cli *c);
 int cmd_completion(struct cli *c);

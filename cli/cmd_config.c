@@ -144,6 +144,12 @@ static int check(struct cli *c, const char *path)
 	config_deinit(cfg);
 	free(cfg);
 	free(report);
+	/* --quiet suppresses the result, but not the reasons for a failure. */
+	if (!valid && c->quiet && !c->json) {
+		config_print_faults(stderr, "ERROR  ", json_object_get(r, "errors"));
+		if (cli_given(c, "strict"))
+			config_print_faults(stderr, "WARNING", json_object_get(r, "warnings"));
+	}
 	return out_result(c, r, valid ? CLI_OK : CLI_CONFIG, print_check);
 }
 

@@ -50,6 +50,13 @@ static int parse_pem(struct bytes text, struct key_pair *ret)
 	return err;
 }
 
+int convert_parse_pem(struct bytes text, struct key_pair *ret)
+{
+	struct bytes word;
+
+	return plain_word(text, &word) == 0 && is_pem(word) ? parse_pem(word, ret) : P2P_ERR_INVALID;
+}
+
 static int parse_hex(struct bytes text, struct key_pair *ret)
 {
 	struct buf raw = BUF_SECRET(128);

@@ -68,7 +68,7 @@ int cmd_key_show_id(struct cli *c)
 	struct key_public pub;
 	int code = secret_read(c, "the key", c->argv[0], SECRET_MARKED, &text);
 
-	if (!code && key_private_parse_text(buf_bytes(&text), &k) == 0) {
+	if (!code && (key_private_parse_text(buf_bytes(&text), &k) == 0 || convert_parse_pem(buf_bytes(&text), &k) == 0)) {
 		key_public_of(&k, &pub);
 		key_pair_deinit(&k);
 	} else if (!code && key_public_parse_text(buf_bytes(&text), &pub) != 0) {

@@ -16,6 +16,33 @@ static void print_manifest(struct cli *c, json_t *r)
 	fputs(out_text(r, "manifest"), stdout);
 }
 
+/* Copies the manifest with LF line endings; true if it had CRLF. The copy only serves to explain a failure. */
+static bool strip_crlf(struct bytes manifest, struct buf *out)
+{
+	for (size_t i = 0; i < manifest.len; i++)
+		if (!bytes_starts(bytes_from(manifest, i), BYTES_LIT("\r\n")))
+			(void)buf_put_u8(out, manifest.at[i]); /* no longer than the original */
+	return out->len < manifest.len;
+}
+
+static const char *explain_unsignable(struct bytes manifest)
+{
+	return bytes_starts(manifest, BYTES_LIT("p2pos release 1\r\n"))
+		       ? "has CRLF line endings, but a release manifest needs LF"
+		       : "is not a release manifest";
+}
+
+static const char *explain_unsigned(struct bytes manifest, const struct release_here *here)
+{
+	struct buf fixed = BUF_INIT;
+	bool is_crlf = strip_crlf(manifest, &fixed) &&
+		       manifest_signers(buf_bytes(&fixed), here->keys, here->key_count) >= MANIFEST_SIGNERS_MIN;
+
+	buf_deinit(&fixed);
+	return is_crlf ? "its line endings were changed to CRLF after it was signed; with LF, the signatures are valid"
+		       : release_words(RELEASE_UNSIGNED).text;
+}
+
 int cmd_release_sign(struct cli *c)
 {
 	const char *where = cli_value(c, "key");
@@ -34,7 +61,7 @@ int cmd_release_sign(struct cli *c)
 		key_pair_deinit(&key);
 		if (err && err != P2P_ERR_EXISTS) /* signed by this key it is as it should be */
 			code = out_fail(c, CLI_DATAERR, NULL, "%s %s", c->argv[0],
-				err == P2P_ERR_INVALID ? "is not a release manifest"
+				err == P2P_ERR_INVALID ? explain_unsignable(buf_bytes(&text))
 				: "already has the maximum number of signatures");
 	}
 	if (!code)
@@ -99,6 +126,8 @@ int cmd_release_verify(struct cli *c)
 	if (!code) {
 		verdict = release_judge(buf_bytes(&text), &here, &r);
 		words = release_words(verdict);
+		if (verdict == RELEASE_UNSIGNED)
+			words.text = explain_unsigned(buf_bytes(&text), &here);
 		if (verdict == RELEASE_NEWER || verdict == RELEASE_CURRENT)
 			code = out_result(c,
 				json_pack("{s:s, s:s, s:s%, s:s%, s:I, s:s%}", "verdict", words.word, "text", words.text,

@@ -20,14 +20,19 @@
 static int parse_draft(struct cli *c, const char *name, struct bytes text, struct draft *ret)
 {
 	char flaw[JSON_FLAW_SIZE];
+	char field[64] = "";
 	enum draft_reason why;
 	size_t index = 0;
 
 	if (draft_parse(text, ret, &why, &index) == 0)
 		return 0;
+	if (why == DRAFT_FIELD_INVALID)
+		(void)snprintf(field, sizeof(field), ": \"%s\"", draft_invalid_field(text));
+	else if (why == DRAFT_MEMBER_INVALID || why == DRAFT_MEMBER_TWICE)
+		(void)snprintf(field, sizeof(field), ": \"members\", entry %zu", index + 1);
 	return out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED, "create a new draft: p2posctl member plan",
 		json_pack("{s:s,s:I}", "detail", draft_reason_name(why), "index", (json_int_t)index),
-		"%s is not a valid draft: %s%s", name, draft_reason_text(why), secret_json_flaw(text, flaw));
+		"%s is not a valid draft: %s%s%s", name, draft_reason_text(why), field, secret_json_flaw(text, flaw));
 }
 
 int draft_read(struct cli *c, const char *where, struct draft *ret)

@@ -83,12 +83,20 @@ static int read_hash(const json_t *o, struct draft *d)
 	return err;
 }
 
-static enum draft_reason read_base(const json_t *o, struct draft *d)
+static enum draft_reason read_base(const json_t *o, struct draft *d, const char **field)
 {
 	const json_t *snapshot = json_object_get(o, "base");
-	if (read_hash(o, d) || message_time(o, "base_issued_at", &d->base.issued_at) ||
-		d->has_base == wall_is_zero(d->base.issued_at))
+
+	*field = "base_hash";
+	if (read_hash(o, d))
 		return DRAFT_FIELD_INVALID;
+	*field = "base_issued_at";
+	if (message_time(o, "base_issued_at", &d->base.issued_at))
+		return DRAFT_FIELD_INVALID;
+	*field = d->has_base ? "base_issued_at" : "base_hash"; /* one requires the other */
+	if (d->has_base == wall_is_zero(d->base.issued_at))
+		return DRAFT_FIELD_INVALID;
+	*field = "base";
 	if (!snapshot || json_is_null(snapshot))
 		return DRAFT_OK;
 	if (snapshot_from_json(snapshot, &d->snapshot, NULL))
@@ -103,18 +111,26 @@ static enum draft_reason read_base(const json_t *o, struct draft *d)
 	return DRAFT_OK;
 }
 
-static enum draft_reason from_json(const json_t *o, struct draft *d, size_t *index)
+/* `field` names the field that was read last. */
+static enum draft_reason from_json(const json_t *o, struct draft *d, size_t *index, const char **field)
 {
 	const json_t *version = json_object_get(o, "draft");
 	enum draft_reason reason;
 
-	if (!json_is_integer(version) || json_integer_value(version) != VERSION ||
-		message_cluster_id(o, d->cluster_id) || !d->cluster_id[0] ||
-		message_peer(o, "issuer_peer_id", &d->issuer))
+	*field = "draft";
+	if (!json_is_integer(version) || json_integer_value(version) != VERSION)
 		return DRAFT_FIELD_INVALID;
-	reason = read_base(o, d);
-	return reason == DRAFT_OK ? read_members(json_object_get(o, "members"), &d->members, index)
-				  : reason;
+	*field = "cluster_id";
+	if (message_cluster_id(o, d->cluster_id) || !d->cluster_id[0])
+		return DRAFT_FIELD_INVALID;
+	*field = "issuer_peer_id";
+	if (message_peer(o, "issuer_peer_id", &d->issuer))
+		return DRAFT_FIELD_INVALID;
+	reason = read_base(o, d, field);
+	if (reason != DRAFT_OK)
+		return reason;
+	*field = "members";
+	return read_members(json_object_get(o, "members"), &d->members, index);
 }
 
 int draft_parse(struct bytes json, struct draft *ret, enum draft_reason *ret_reason,
@@ -122,12 +138,13 @@ int draft_parse(struct bytes json, struct draft *ret, enum draft_reason *ret_rea
 {
 	enum draft_reason reason = DRAFT_MALFORMED;
 	struct draft d = {0};
+	const char *field;
 	size_t index = 0;
 	json_t *o;
 	int err = message_load(json, &DRAFT_LIMITS, &o);
 
 	if (!err) {
-		reason = from_json(o, &d, &index);
+		reason = from_json(o, &d, &index, &field);
 		json_decref(o);
 		if (reason != DRAFT_OK) {
 			draft_deinit(&d);
@@ -142,6 +159,22 @@ int draft_parse(struct bytes json, struct draft *ret, enum draft_reason *ret_rea
 				 reason == DRAFT_MEMBERS_TOO_MANY))
 		*ret_index = index;
 	return err;
+}
+
+const char *draft_invalid_field(struct bytes json)
+{
+	struct draft d = {0};
+	const char *field = NULL;
+	size_t index;
+	json_t *o;
+
+	if (message_load(json, &DRAFT_LIMITS, &o))
+		return NULL;
+	if (from_json(o, &d, &index, &field) != DRAFT_FIELD_INVALID)
+		field = NULL;
+	draft_deinit(&d);
+	json_decref(o);
+	return field;
 }
 
 static int print_members(struct buf *out, const struct member_list *l)

@@ -53,6 +53,9 @@ const char *draft_reason_text(enum draft_reason reason);
 int draft_parse(struct bytes json, struct draft *ret, enum draft_reason *ret_reason,
 	size_t *ret_index);
 
+/* The field for which draft_parse() gives DRAFT_FIELD_INVALID; static. NULL for any other result. */
+const char *draft_invalid_field(struct bytes json);
+
 /* Appends the document with its newline. P2P_ERR_TOO_LARGE. */
 int draft_print(struct buf *out, const struct draft *d);
 

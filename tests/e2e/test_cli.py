@@ -319,11 +319,42 @@ class Errors(WithNode):
             self.assertIn("@FILE", a.out)
             self.assertNotIn(secret, a.out + a.err)
 
+    def test_a_rejected_draft_names_the_field(self):
+        draft = json.loads(self.node.ctl("member", "plan", "--add", strangers(1)[0]).out)
+        for field in ("draft", "cluster_id", "issuer_peer_id", "base_hash", "base_issued_at", "base", "members"):
+            a = ctl("member", "diff", "-", stdin=json.dumps(draft | {field: 7}), check=False)
+            self.assertIn(f'invalid: "{field}"', a.err)
+        a = ctl("member", "diff", "-", stdin=json.dumps(draft | {"members": [self.node.peer_id, "x"]}), check=False)
+        self.assertIn('"members", entry 2', a.err)
+
+    def test_show_id_reads_the_pem_that_convert_writes(self):
+        pem = self.cluster.dir / "node.pem"
+        ctl("key", "convert", f"@{self.node.dir}/node.key", "--to", "pem", "--out", pem)
+        self.assertEqual(ctl("key", "show-id", f"@{pem}", "--field", "peer_id").out.strip(), self.node.peer_id)
+
+    def test_a_manifest_that_fails_only_because_of_crlf_says_so(self):
+        d = self.cluster.dir
+        manifest, trust = d / "manifest", d / "trust"
+        manifest.write_text("p2pos release 1\nversion 20260101-0000\n")
+        keys = [ctl("key", "generate", "--out", d / f"release{n}.key", "--field", "public_key").out for n in (1, 2)]
+        trust.write_text("".join(f"key {key}" for key in keys))
+        for n in (1, 2):
+            manifest.write_text(ctl("release", "sign", manifest, "--key", f"@{d}/release{n}.key").out)
+        crlf = manifest.read_bytes().replace(b"\n", b"\r\n")
+        for text, is_only_crlf in ((crlf.replace(b"2026", b"2027", 1), False), (crlf, True)):
+            manifest.write_bytes(text)
+            a = ctl("release", "verify", manifest, "--trust", trust, check=False)
+            self.assertEqual((a.code, "CRLF" in a.err), (65, is_only_crlf), a.err)
+        self.assertIn("CRLF", ctl("release", "sign", manifest, "--key", f"@{d}/release1.key", check=False).err)
+
     def test_config_errors_are_78(self):
         path = self.cluster.dir / "bad-config.json"
         path.write_text('{"listen": 7}')
         a = ctl("--json", "config", "check", path, check=False)
         self.assertEqual((a.code, a.json["valid"], a.json["errors"][0]["pointer"]), (78, False, "/listen"))
+        quiet = ctl("-q", "config", "check", path, check=False)
+        self.assertEqual((quiet.code, quiet.out), (78, ""))
+        self.assertIn("/listen", quiet.err)
         # Without a file it is that of the node that is asked.
         a = self.node.json("config", "check")
         self.assertEqual((a["file"], a["valid"]), (str(self.node.dir / "config.json"), True))
