@@ -7,6 +7,7 @@
 #include "daemon/sys/log_recent.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
 #include <stdio.h>
@@ -209,7 +210,7 @@ static void add_names(struct log_record *r, struct names *to)
 /* Gives the line to the sink; false = it is lost. */
 static bool carry(const struct log_record *r)
 {
-	char prefix[8];
+	char prefix[8], time[RFC3339_SIZE];
 
 	buf_reset(&the.form);
 	switch (the.sink) {
@@ -227,7 +228,11 @@ static bool carry(const struct log_record *r)
 	case LOG_AUTO:
 	case LOG_TEXT: break;
 	}
-	return log_sink_stream(the.opts.fd, buf_bytes(&the.text));
+	/* The journal and the other forms have a timestamp of their own. */
+	(void)buf_put(&the.form, buf_bytes(&the.text)); /* the buffer is empty and large */
+	if (!wall_is_zero(r->at))
+		(void)buf_printf(&the.form, " time=%s", rfc3339_text(r->at, time));
+	return log_sink_stream(the.opts.fd, buf_bytes(&the.form));
 }
 
 static void print(struct log_record *r)

@@ -56,13 +56,15 @@ static ssize_t write_now(int fd, const void *at, size_t len)
 	return write(fd, at, len);
 }
 
+#define STREAM_LINE_MAX (LOG_LINE_BYTES_MAX + 48) /* room for the time= key; still below PIPE_BUF */
+
 bool log_sink_stream(int fd, struct bytes line)
 {
-	char whole[LOG_LINE_BYTES_MAX + 8];
+	char whole[STREAM_LINE_MAX + 8];
 	size_t n = 0;
 	ssize_t done;
 
-	line = bytes_head(line, LOG_LINE_BYTES_MAX);
+	line = bytes_head(line, STREAM_LINE_MAX);
 	if (is_torn)
 		whole[n++] = '\n';
 	memcpy(whole + n, line.at, line.len);

@@ -34,7 +34,13 @@ static void open_as(enum log_sink sink)
 	assert_int_equal(pipe(pipes), 0);
 	assert_int_equal(fcntl(pipes[0], F_SETFL, O_NONBLOCK), 0);
 	now_mono = t0;
-	log_open(&(struct log_opts){.sink = sink, .fd = pipes[1], .mono = mono, .wall = wall});
+	log_open(&(struct log_opts){.sink = sink, .fd = pipes[1], .mono = mono, .wall = sink == LOG_TEXT ? NULL : wall});
+}
+
+static void open_with_clock(void)
+{
+	open_as(LOG_TEXT);
+	log_open(&(struct log_opts){.sink = LOG_TEXT, .fd = pipes[1], .mono = mono, .wall = wall});
 }
 
 /* Everything printed so far. */
@@ -163,6 +169,20 @@ static void strangers_text_is_cut_and_so_is_a_long_line(void **state)
 		assert_non_null(o); /* cut at a pair, so that it is JSON still */
 		json_decref(o);
 	}
+}
+
+static void a_text_line_ends_with_its_time_even_if_it_is_cut(void **state)
+{
+	static char huge[3000];
+
+	(void)state;
+	open_with_clock();
+	log_info("NODE", "start", kv_text("z", "last"));
+	assert_string_equal(printed(), "[NODE] action=start z=last time=2026-02-21T11:11:01.508Z\n");
+	memset(huge, 'x', sizeof(huge) - 1);
+	log_info("NODE", "start", kv_text("a", huge), kv_text("b", huge), kv_text("c", huge), kv_text("d", huge),
+		kv_text("e", huge));
+	assert_non_null(strstr(printed(), "... time=2026-02-21T11:11:01.508Z\n"));
 }
 
 static void json_lines_have_types_time_and_cluster(void **state)
@@ -441,7 +461,7 @@ static void on_line(void *arg, const struct log_line *line)
 static void a_listener_hears_each_line_once(void **state)
 {
 	(void)state;
-	open_as(LOG_TEXT);
+	open_with_clock();
 	log_set_listener(on_line, &heard);
 	log_warn("NODE", "start", kv_int("n", 1));
 	assert_int_equal(heard, 1); /* its own line is not told to it */
@@ -480,6 +500,7 @@ int main(void)
 		TEST(values_cannot_break_out_of_their_line),
 		TEST(random_bytes_stay_one_line),
 		TEST(strangers_text_is_cut_and_so_is_a_long_line),
+		TEST(a_text_line_ends_with_its_time_even_if_it_is_cut),
 		TEST(json_lines_have_types_time_and_cluster),
 		TEST(levels_are_set_per_module),
 		TEST(the_same_reason_prints_once_a_minute),
