@@ -164,7 +164,7 @@ static void on_verdict(void *arg, const struct core_verdict *v)
 	struct publish *p = arg;
 
 	/* The control socket may be gone if the ticket is no longer wanted. */
-	if (v->applied && p->is_forced && ticket_is_wanted(p->t))
+	if (v->applied && p->is_forced && ticket_is_wanted(p->t) && p->control->node->leases)
 		lease_drive_force(p->control->node->leases);
 	if (!v->applied)
 		fail_verdict(p, v);
