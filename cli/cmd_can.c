@@ -120,7 +120,7 @@ static int can_restart(struct cli *c)
 	const char *hold = cli_value(c, "hold");
 	char reason[320];
 	int64_t ms = TERM_LOW;
-	bool can = false, held;
+	bool can = false, held = false;
 	int code;
 
 	if (hold && (cli_duration_ms(hold, &ms) || ms < TERM_LOW || ms > TERM_HIGH))
