@@ -12,7 +12,7 @@
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
-#include "proto/base/jsontree.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 
@@ -155,7 +155,7 @@ void ticket_ok_text(struct ticket *t, struct bytes result)
 	struct client *client = t->client;
 
 	if (!client || !client->flow || !t->id || t->batch || rpc_put_result(&line, t->id, result)) {
-		succeed(t, jsontree(result)); /* all that is not one answer in one line */
+		succeed(t, jsontext_parse(result)); /* all that is not one answer in one line */
 	} else {
 		count_result(t, "ok");
 		let_go(t);

@@ -11,7 +11,7 @@
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
-#include "proto/base/jsontree.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
@@ -169,7 +169,7 @@ static void tell_sent(struct send_call *s)
 	(void)buf_put_str(&result, "{\"messages\":[");
 	(void)buf_put(&result, buf_bytes(&s->messages));
 	(void)buf_put_str(&result, "],\"failed\":");
-	(void)jsontree_print(&result, s->failed);
+	(void)jsontext_put(&result, s->failed);
 	(void)buf_put_str(&result, "}");
 	ticket_ok_text(s->ticket, buf_bytes(&result));
 	buf_deinit(&result);
@@ -198,7 +198,7 @@ static void put_sent(struct send_call *s, const struct message_id *id, const str
 		peer_id_text(to, peer));
 	if (name) {
 		(void)buf_put_str(&s->messages, ",\"name\":");
-		(void)jsontree_print_text(&s->messages, bytes_str(name));
+		(void)jsontext_put_string(&s->messages, bytes_str(name));
 	}
 	(void)buf_put_str(&s->messages, "}");
 }

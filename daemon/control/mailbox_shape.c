@@ -5,7 +5,7 @@
 
 #include "daemon/control/mailbox.h"
 #include "daemon/control/naming.h"
-#include "proto/base/jsontree.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
@@ -13,13 +13,13 @@
 static void put_text(struct buf *out, const char *key, const char *text)
 {
 	(void)buf_put_str(out, key);
-	(void)(text ? jsontree_print_text(out, bytes_str(text)) : buf_put_str(out, "null"));
+	(void)(text ? jsontext_put_string(out, bytes_str(text)) : buf_put_str(out, "null"));
 }
 
 static void put_int(struct buf *out, const char *key, int64_t n)
 {
 	(void)buf_put_str(out, key);
-	(void)jsontree_print_int(out, n);
+	(void)buf_printf(out, "%lld", (long long)n);
 }
 
 static void put_time(struct buf *out, const char *key, int64_t unix_ms)
@@ -63,7 +63,7 @@ static void put_body(struct buf *out, struct bytes body)
 {
 	if (is_text(body)) {
 		(void)buf_put_str(out, ",\"body\":");
-		(void)jsontree_print_text(out, body);
+		(void)jsontext_put_string(out, body);
 		return;
 	}
 	(void)buf_put_str(out, ",\"body_base64\":\"");
@@ -79,7 +79,7 @@ static void put_preview(struct buf *out, struct bytes body, size_t preview)
 	while (len < body.len && len > 0 && (body.at[len] & 0xc0) == 0x80)
 		len--;
 	(void)buf_put_str(out, ",\"preview\":");
-	(void)(is_text(bytes_head(body, len)) ? jsontree_print_text(out, bytes_head(body, len)) : buf_put_str(out, "null"));
+	(void)(is_text(bytes_head(body, len)) ? jsontext_put_string(out, bytes_head(body, len)) : buf_put_str(out, "null"));
 }
 
 bool mailbox_signer(const struct control_node *n, const struct message *m, struct peer_id *ret)
@@ -109,7 +109,7 @@ static void put_message(struct buf *out, const struct message *m, const struct l
 	put_peer(out, ",\"peer_id\":", row->is_out ? &m->to : &m->from);
 	put_text(out, ",\"state\":", letter_state_name(row->state));
 	(void)buf_put_str(out, ",\"topic\":");
-	(void)(m->topic.len ? jsontree_print_text(out, m->topic) : buf_put_str(out, "null"));
+	(void)(m->topic.len ? jsontext_put_string(out, m->topic) : buf_put_str(out, "null"));
 	put_type(out, m->type);
 	put_time(out, ",\"created_at\":", m->created_ms);
 	put_time(out, ",\"expires_at\":", m->expires_ms);
@@ -144,7 +144,7 @@ json_t *mailbox_shape(const struct control_node *n, const struct letter_row *row
 		put_preview(&text, m.body, preview);
 	}
 	(void)buf_put_str(&text, "}");
-	o = jsontree(buf_bytes(&text));
+	o = jsontext_parse(buf_bytes(&text));
 	buf_deinit(&text);
 	return o;
 }

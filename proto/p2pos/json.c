@@ -4,7 +4,7 @@
 #include <assert.h>
 
 #include "proto/base/err.h"
-#include "proto/base/jsontree.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include "proto/p2pos/cluster_id.h"
@@ -16,7 +16,7 @@ int message_load(struct bytes text, const struct json_limits *limits, json_t **r
 
 	if (err)
 		return err;
-	o = jsontree(text);
+	o = jsontext_parse(text);
 	if (!o)
 		return P2P_ERR_JSON; /* a key twice; all else the scanner has seen */
 	*ret = o;

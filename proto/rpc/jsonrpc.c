@@ -6,7 +6,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/jsonscan.h"
-#include "proto/base/jsontree.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/text.h"
 
 _Static_assert(RPC_STRING_BYTES_MAX < RPC_LINE_BYTES_MAX, "a line has room for its longest string");
@@ -138,7 +138,7 @@ int rpc_requests_parse(struct bytes line, struct rpc_requests *ret, int *ret_err
 	*ret_error = RPC_ERR_PARSE;
 	if (scan_request(line, is_batch) != 0)
 		return P2P_ERR_JSON;
-	r.doc = jsontree(line);
+	r.doc = jsontext_parse(line);
 	if (!r.doc)
 		return P2P_ERR_JSON;
 	if (is_batch)
@@ -234,7 +234,7 @@ int rpc_put(struct buf *out, const json_t *doc)
 {
 	size_t before = out->len;
 
-	if (jsontree_print(out, doc) == 0 && buf_put_u8(out, '\n') == 0)
+	if (jsontext_put(out, doc) == 0 && buf_put_u8(out, '\n') == 0)
 		return 0;
 	buf_truncate(out, before);
 	return P2P_ERR_TOO_LARGE;
@@ -248,7 +248,7 @@ int rpc_put_result(struct buf *out, const json_t *id, struct bytes result)
 	if (!err)
 		err = buf_put(out, BYTES_LIT("{\"jsonrpc\":\"2.0\",\"id\":"));
 	if (!err)
-		err = id ? jsontree_print(out, id) : buf_put(out, BYTES_LIT("null"));
+		err = id ? jsontext_put(out, id) : buf_put(out, BYTES_LIT("null"));
 	if (!err)
 		err = buf_put(out, BYTES_LIT(",\"result\":"));
 	if (!err)
@@ -329,7 +329,7 @@ int rpc_reply_parse(struct bytes line, struct rpc_reply *ret)
 
 	if (jsonscan_text(line, &limits) != 0)
 		return P2P_ERR_JSON;
-	r.doc = jsontree(line);
+	r.doc = jsontext_parse(line);
 	if (!r.doc)
 		return P2P_ERR_JSON;
 	err = read_reply(r.doc, &r);

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_jsonscan.c: any text, whole and cut in two, before the scanner. What passes must be JSON to
- * jansson too, and the cut may change nothing; our own reader finds in it what jansson does. */
+ * jansson too, and the cut may change nothing. */
 #include "proto/base/jsonscan.h"
-#include "proto/base/jsontree.h"
 
 #include <assert.h>
 #include <jansson.h>
-#include <stdlib.h>
-#include <string.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len);
 
@@ -35,26 +32,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 	if (json_reader_is_complete(&whole)) {
 		struct bytes text = json_reader_text(&whole);
 		json_error_t why;
-		json_t *o, *tree;
+		json_t *o;
 
 		assert(bytes_eq(text, json_reader_text(&parts)));
 		assert(jsonscan_text(text, &limits) == 0);
 		o = json_loadb((const char *)text.at, text.len, 0, &why);
 		/* Numbers with an exponent may still be too large for a double. */
 		assert(o || json_error_code(&why) == json_error_numeric_overflow);
-		tree = jsontree(text);
-		json_decref(o);
-		o = json_loadb((const char *)text.at, text.len, JSON_REJECT_DUPLICATES, &why);
-		assert(json_equal(tree, o) || (!tree && !o));
-		if (o) {
-			char *theirs = json_dumps(o, JSON_COMPACT | JSON_REAL_PRECISION(12));
-			struct buf ours = BUF_INIT;
-
-			assert(jsontree_print(&ours, o) == 0 && strcmp(buf_cstr(&ours), theirs) == 0);
-			buf_deinit(&ours);
-			free(theirs);
-		}
-		json_decref(tree);
 		json_decref(o);
 	}
 	json_reader_deinit(&whole);

@@ -5,7 +5,7 @@
 #include "daemon/control/mailbox.h"
 #include "daemon/control/naming.h"
 #include "daemon/control/shape.h"
-#include "proto/base/jsontree.h"
+#include "proto/base/jsontext.h"
 #include "proto/base/text.h"
 #include "tests/lib/p2ptest.h"
 
@@ -89,7 +89,7 @@ static void same_as_the_tree(const struct message *m)
 	assert_true(json_equal(shape, tree));
 	json_decref(shape);
 	naming_add(&node, tree);
-	assert_ok(jsontree_print(&wanted, tree));
+	assert_ok(jsontext_put(&wanted, tree));
 	mailbox_print(&text, &node, &row);
 	assert_string_equal(buf_cstr(&text), buf_cstr(&wanted));
 	json_decref(tree);

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* jsontext.h: jansson's parser and printer for `struct bytes` and `struct buf`, with the flags that p2pos uses. */
+#ifndef P2POS_BASE_JSONTEXT_H
+#define P2POS_BASE_JSONTEXT_H
+
+#include <jansson.h>
+
+#include "proto/base/buf.h"
+
+/* Parses an object or an array, which the caller then owns. Returns NULL for invalid JSON or a duplicate key.
+ * Check the limits of untrusted text with jsonscan.h first. */
+json_t *jsontext_parse(struct bytes text);
+
+/* Appends a value as compact JSON. Real numbers have at most 12 digits. Returns P2P_ERR_TOO_LARGE if `out` is full;
+ * a part of the text may have been appended. */
+int jsontext_put(struct buf *out, const json_t *v);
+
+/* Like jsontext_put(), for a string. `text` must be valid UTF-8. */
+int jsontext_put_string(struct buf *out, struct bytes text);
+
+#endif
