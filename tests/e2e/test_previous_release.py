@@ -7,7 +7,7 @@ import os
 import unittest
 
 from certificates import Authority
-from p2pos import Cluster, free_port, wait_until
+from p2pos import Cluster, Node, free_port, wait_until
 from test_transports import NOISE, QUIC, TLS, links
 
 OLDER = os.environ.get("P2POS_OLDER")
@@ -16,7 +16,7 @@ BYTES = 2**20  # many records and packets in each direction
 
 @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
 class PreviousRelease(unittest.TestCase):
-    def connect(self, link, address, **net):
+    def connect(self, link: tuple[str, str, str], address: str, **net: list[str]) -> None:
         for older in ("listener", "dialer"):
             with self.subTest(older=older), Cluster(2) as c:
                 listener, dialer = c
@@ -29,7 +29,7 @@ class PreviousRelease(unittest.TestCase):
                     {"type": "multiaddr", "address": f"/ip4/127.0.0.1/{address.format(port)}/p2p/{listener.peer_id}"}])
                 self.exchange(c, link)
 
-    def serve_wss(self, c, listener, dialer):
+    def serve_wss(self, c: Cluster, listener: Node, dialer: Node) -> int:
         authority, port = Authority(c.dir), free_port()
         authority.sign(listener.dir / "cert.pem", listener.dir / "key.pem")
         listener.configure(wss={"cert": "cert.pem", "key": "key.pem"},
@@ -37,7 +37,7 @@ class PreviousRelease(unittest.TestCase):
         dialer.extra_env = {"SSL_CERT_FILE": str(authority.path)}
         return port
 
-    def exchange(self, c, link):
+    def exchange(self, c: Cluster, link: tuple[str, str, str]) -> None:
         listener, dialer = c
         listener.start()
         listener.wait_state("healthy")
