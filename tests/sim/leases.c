@@ -87,6 +87,17 @@ static void repair_node(struct lease_sim *s, unsigned node)
 	sim_drain(s, node, false);
 }
 
+/* If the isolated node holds a lease, only the memory of the restarted voters protects it. */
+static void isolate_and_restart_others(struct lease_sim *s, unsigned node)
+{
+	sim_partition(s, 1u << node);
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if (i != node && is_up(s, i)) {
+			sim_stop(s, i);
+			sim_start(s, i);
+		}
+}
+
 static void inject_fault(struct run *r)
 {
 	struct lease_sim *s = r->s;
@@ -107,7 +118,7 @@ static void inject_fault(struct run *r)
 	case 3: wipe_disk(r, node); break;
 	case 4: n->is_frozen = n->leases != NULL; break;
 	case 5: n->wall_offset += ((int64_t)sim_random(s, 120) - 60) * NS_PER_SEC; break;
-	case 6:
+	case 6: isolate_and_restart_others(s, node); break;
 	case 7: sim_partition(s, (unsigned)sim_random(s, 1u << SIM_NODES)); break;
 	case 8: s->cut[node][(node + 1 + sim_random(s, SIM_NODES - 1)) % SIM_NODES] = true; break;
 	case 9:
