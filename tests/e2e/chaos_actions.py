@@ -216,6 +216,7 @@ class Operations:
     def admit(self, at: Machine, by_invitation: bool) -> None:
         made = at.json("invite") if by_invitation else at.json("node", "join-string")
         m = self.site.add_machine(made["join"])
+        self.site.put_beside(m, at)
         self.site.change_members(at, "approve", *(["--invite", made["invite"]["id"]] if by_invitation else [m.id]))
         self.site.wait(f"{m} is a healthy member", lambda: m.ctl("health", check=False).code == 0)
         m.votes_from = time.monotonic()

@@ -156,6 +156,8 @@ class Site:
         self.machines: list[Machine] = []
         self.members: list[Machine] = []
         self.exposed: list[Machine] = []  # their faults have ended in this episode
+        self.deaf: dict[Machine, list[Machine]] = {}
+        self.loss_percent = 0
         self.is_judging = True
         self.is_over = threading.Event()
         self.monitor = threading.Thread(target=self.run_monitor)
@@ -201,6 +203,7 @@ class Site:
 
     def set_deaf(self, deaf: dict[Machine, list[Machine]], loss_percent: int = 0) -> None:
         """Replaces all network faults: each key of `deaf` stops receiving from the machines listed for it."""
+        self.deaf, self.loss_percent = deaf, loss_percent
         for slot, netns in enumerate(self.net.names):
             rules = [f"ip saddr {x.node.host} drop" for m, sources in deaf.items() if m.slot == slot for x in sources]
             if loss_percent:
@@ -208,6 +211,14 @@ class Site:
             run(["nft", "-f", "-"], netns=netns, stdin="\n".join([
                 "table inet fault", "delete table inet fault", "table inet fault {", "chain input {",
                 "type filter hook input priority 0;", *rules, "}", "}", ""]))
+
+    def put_beside(self, newcomer: Machine, member: Machine) -> None:
+        """Gives a new machine the member's network faults. Otherwise it would bridge a partition by forwarding votes."""
+        deaf = {m: [*sources, newcomer] if member in sources else sources for m, sources in self.deaf.items()}
+        if member in deaf:
+            deaf[newcomer] = deaf[member]
+        if deaf:
+            self.set_deaf(deaf, self.loss_percent)
 
     # -- waiting
 
