@@ -37,6 +37,8 @@ static void knock_put(struct core *c, struct core_knock k)
 	} else {
 		at = CORE_PENDING_MAX - 1; /* the oldest makes room */
 	}
+	if (!c->knocks)
+		c->knocks = xcalloc(CORE_PENDING_MAX, sizeof(*c->knocks));
 	memmove(&c->knocks[1], &c->knocks[0], at * sizeof(k));
 	c->knocks[0] = k;
 }

@@ -86,6 +86,7 @@ void core_free(struct core *c)
 	addrs_deinit(&c->seeds);
 	free(c->mismatch_at);
 	free(c->duplicates);
+	free(c->knocks);
 	free(c->rejected);
 	buf_deinit(&c->beat_json);
 	buf_deinit(&c->lost_json);

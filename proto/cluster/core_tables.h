@@ -310,7 +310,7 @@ struct core {
 	mono_t rounds_at;   /* … after those that went last */
 	struct sources sources;
 	struct bucket loose_rate; /* CORE_LOOSE_BURST */
-	struct core_knock knocks[CORE_PENDING_MAX];
+	struct core_knock *knocks; /* owned; CORE_PENDING_MAX of them, or NULL before the first */
 	size_t knock_count;
 	struct peer_id *rejected; /* owned; oldest first */
 	size_t rejected_count;
