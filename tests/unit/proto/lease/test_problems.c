@@ -177,7 +177,7 @@ static void report_waiting(enum leases_why why)
 	leases_status(n->leases, &status);
 	look.epoch = status.epoch;
 	memcpy(look.name, sim_names[DB], strlen(sim_names[DB]) + 1);
-	leases_asked(n->leases, 1, &s->nodes[1].id, &look, WALL_ZERO, seen[2].problems.updated_at);
+	leases_asked(n->leases, 1, &s->nodes[1].id, &look, (wall_t){1800000000, 0}, seen[2].problems.updated_at);
 	assert_true(leases_next(n->leases, &d));
 	assert_int_equal(d.kind, LEASES_ANSWER);
 }
