@@ -40,7 +40,7 @@ install_tools() { # stage
         python3 -m pip install -q --root-user-action ignore --target build/tools ruff==0.17.7 mypy==2.4.1
       ;;
     e2e) tests/lib/promtool build/promtool ;;
-    installer | packages | web) install_node ;;
+    web) install_node ;;
     peers | interop) install_node && install_go ;;
   esac
 }
@@ -92,10 +92,8 @@ stage_shell() {
 
 host_suite() { sed -n 's/^VERSION_CODENAME=//p' /etc/os-release; }
 stage_fleet() { tests/e2e/fleet --machines 3 --suite "$(host_suite)"; }
-# The next two stages both need the page, and must not run npm in one directory at the same time.
-build_page() { mkdir -p build && flock --close build/web.lock make -s web-where-possible; }
-stage_packages() { build_page && tests/packages "$(host_suite)"; }
-stage_installer() { build all && build_page && bats tests/bats; }
+stage_packages() { tests/packages "$(host_suite)"; }
+stage_installer() { build all && bats tests/bats; }
 
 # Builds the previous release once and exports P2POS_OLDER, so that the mixed-version tests run it.
 use_previous_release() {
@@ -120,8 +118,7 @@ stage_web() {
   use_node build/node 20.19 || { echo "web: Node.js 20.19 or later is required, and npm could not download it" && return 1; }
   make -s web || { echo "web: the page could not be built; npm needs access to its registry" && return 1; }
   (cd build/web && sha256sum -c --quiet ../../web/index.html.sha256) || {
-    echo "web: the page differs from web/index.html.sha256. If that is intended, run:"
-    echo "  (cd build/web && sha256sum index.html) >web/index.html.sha256"
+    echo "web: the page differs from web/index.html.sha256. If that is intended, run: make web-update"
     return 1
   }
   build all && make -s check-web && python3 tests/e2e/run.py web web_door web_changes web_talk web_events
