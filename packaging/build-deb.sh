@@ -22,7 +22,7 @@ die() {
 [ $# -eq 2 ] || [ $# -eq 3 ] || die "usage: build-deb.sh TARBALL DIR [ARCHITECTURE]"
 tarball=$(realpath "$1")
 here=$(cd "$(dirname "$0")" && pwd)
-needs=$(tar -xOf "$tarball" --wildcards '*/packaging/debian/control' | sed -n '/^Build-Depends/,/^$/s/^ \(lib[a-z0-9-]*\|pkgconf\|scdoc\|uthash-dev\)[ ,].*/\1/p')
+needs=$(tar -xOf "$tarball" --wildcards '*/packaging/debian/control' | sed -n '/^Build-Depends/,/^$/s/^ \(z\?lib[a-z0-9-]*\|pkgconf\|scdoc\|uthash-dev\)[ ,].*/\1/p')
 architecture=$(dpkg --print-architecture)
 if [ "${3:-$architecture}" != "$architecture" ]; then
   architecture=$3
@@ -30,7 +30,7 @@ if [ "${3:-$architecture}" != "$architecture" ]; then
     dpkg --add-architecture "$architecture" || die "run this as root first: dpkg --add-architecture $architecture"
     apt-get update -qq
   fi
-  needs=$(printf '%s\n' "$needs" | grep -v cmocka | sed "s/^lib.*\|^pkgconf/&:$architecture/")
+  needs=$(printf '%s\n' "$needs" | grep -v cmocka | sed "s/^z\?lib.*\|^pkgconf/&:$architecture/")
   needs="$needs crossbuild-essential-$architecture"
   set -- "$1" "$2" -d "-a$architecture" -Pcross,nocheck
 else
