@@ -7,6 +7,7 @@
 #include "tests/lib/p2ptest.h"
 
 #define DB      0
+#define ANY_WALL ((wall_t){1800000000, 0}) /* looks like a clock step, which these tests can ignore */
 #define TERM    LEASE_TERM_MS
 #define STEP    100
 #define SETTLE  (LEASE_OUTAGE_AFTER_MS + 2 * TERM)
@@ -177,7 +178,7 @@ static void report_waiting(enum leases_why why)
 	leases_status(n->leases, &status);
 	look.epoch = status.epoch;
 	memcpy(look.name, sim_names[DB], strlen(sim_names[DB]) + 1);
-	leases_asked(n->leases, 1, &s->nodes[1].id, &look, (wall_t){1800000000, 0}, seen[2].problems.updated_at);
+	leases_asked(n->leases, 1, &s->nodes[1].id, &look, ANY_WALL, seen[2].problems.updated_at);
 	assert_true(leases_next(n->leases, &d));
 	assert_int_equal(d.kind, LEASES_ANSWER);
 }
@@ -284,7 +285,7 @@ static void a_duplicate_key_is_an_outage_and_its_vote_does_not_count(void **stat
 	for (unsigned i = 0; i < 2; i++) {
 		const struct sim_node *n = &s->nodes[i];
 
-		leases_set_duplicate(n->leases, &s->nodes[1].id, true, WALL_ZERO, seen[i].problems.updated_at);
+		leases_set_duplicate(n->leases, &s->nodes[1].id, true, ANY_WALL, seen[i].problems.updated_at);
 	}
 	run(SETTLE);
 	assert_int_equal(seen[0].problems.outage, LEASE_OUTAGE_NO_QUORUM);
