@@ -28,7 +28,7 @@ REVISION := $(shell grep -v Format packaging/REVISION || git rev-parse --short H
 
 PKGS        := libuv libsodium sqlite3 libcares jansson miniupnpc gnutls libngtcp2 libngtcp2_crypto_gnutls
 # The last three come with proto/conn, by which p2posctl publishes straight to a node.
-CLI_PKGS    := libsodium jansson smartcols zlib gnutls libngtcp2 libngtcp2_crypto_gnutls
+CLI_PKGS    := libsodium jansson smartcols zlib libmnl libnftnl libsystemd gnutls libngtcp2 libngtcp2_crypto_gnutls
 
 # An older ngtcp2 can be aborted by any peer (rule R-40).
 NGTCP2_MIN := 1.11

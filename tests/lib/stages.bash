@@ -8,7 +8,7 @@
 PREVIOUS_RELEASE=96d1df0
 BUILD_PACKAGES="gcc make pkg-config libc6-dev git libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev uthash-dev zlib1g-dev
-  libcmocka-dev python3 procps util-linux"
+  libmnl-dev libnftnl-dev libsystemd-dev libcmocka-dev python3 procps util-linux"
 NETWORK_PACKAGES="iproute2 nftables sqlite3 openssl curl"
 E2E_PACKAGES="$NETWORK_PACKAGES iputils-arping postgresql miniupnpd dnsmasq-base nginx-light xz-utils rpm scdoc
   debootstrap systemd-container"

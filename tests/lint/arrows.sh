@@ -21,6 +21,7 @@ set_rank() { # a variable, because a subshell for each include is slow
     proto/quic* | proto/ws*) rank=4 ;;
     proto/p2pos* | proto/libp2p* | proto/conn*) rank=5 ;;
     proto/cluster* | proto/lease* | proto/rpc* | proto/release* | proto/autotls* | proto/messages*) rank=6 ;;
+    proto/service*) rank=7 ;;
     config*) rank=10 ;;
     daemon/sys*) rank=20 ;;
     daemon/io*) rank=21 ;;
@@ -29,6 +30,7 @@ set_rank() { # a variable, because a subshell for each include is slow
     daemon/control*) rank=24 ;;
     daemon*) rank=25 ;;
     cli/supervisor*) rank=30 ;;
+    cli/service*) rank=32 ;;
     cli*) rank=31 ;;
     *) rank=99 ;;
   esac
@@ -71,7 +73,8 @@ room '#include <gnutls' 'GnuTLS' proto/tls/ proto/quic/
 room '#include <curl/' 'libcurl' cli/updater/
 room '#include <zlib' 'zlib' cli/tar.c
 room '#include <libsmartcols' 'libsmartcols' cli/out_text.c
-room '#include <systemd/' 'libsystemd' daemon/sys/
+room '#include <systemd/' 'libsystemd' daemon/sys/ cli/service/
+room '#include <lib(mnl|nftnl)/' 'libmnl and libnftnl' cli/service/
 
 # proto/ is pure: no sockets, clocks, files, threads, printing.
 pure='#include <(sys/socket|netinet/|arpa/|netdb|sys/un|poll|sys/epoll|pthread|threads|fcntl|sys/stat|dirent|signal|time|sys/time|uv|unistd)'
