@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* resource.h: one part of a service, such as a virtual IP or a systemd unit.
+ *
+ *   STOPPED -> STARTING -> RUNNING
+ *      ^          |           |
+ *      |          +-> FAILED <+       any state but STOPPED may be stopped
+ *      |                |
+ *      +---------- STOPPING <-> STUCK
+ *
+ * Only a constructor and `free` may block. A constructor validates its argument and changes nothing, so `service add`
+ * can use it too. The owner polls `fd`, calls `step` when that is readable or `wakeup` is due, and reads `state` after
+ * every call. Times are on the clock of supervisor_now(). */
+#ifndef P2POS_SERVICE_RESOURCE_H
+#define P2POS_SERVICE_RESOURCE_H
+
+#include "cli/cli.h"
+#include "cli/supervisor/supervisor.h"
+
+#define RESOURCE_TEXT_SIZE 256
+
+enum resource_state {
+	RESOURCE_STOPPED, /* confirmed; the lease may be given back */
+	RESOURCE_STARTING,
+	RESOURCE_RUNNING,
+	RESOURCE_FAILED, /* it did not start or no longer works, and parts of it may still run */
+	RESOURCE_STOPPING,
+	RESOURCE_STUCK, /* the stop failed, and is being repeated */
+};
+
+/* What all resources of a service share. It outlives them. */
+struct resource_context {
+	const char *service;
+	int64_t term_ms, margin_ms;
+	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms;
+};
+
+/* Why a constructor refused. */
+struct resource_error {
+	enum cli_exit code;
+	char message[RESOURCE_TEXT_SIZE];
+	char hint[RESOURCE_TEXT_SIZE]; /* may be empty */
+};
+
+struct resource;
+
+struct resource_ops {
+	/* Called once before the first start. Takes what the resource needs from the system, and begins to stop
+	 * whatever an earlier supervisor left running. Returns false if the resource cannot be used. May be NULL. */
+	bool (*claim)(struct resource *r, struct resource_error *ret);
+	/* The lease is held under `token`. The resource must have ended by `d.kill_at`, unless that is extended. */
+	void (*start)(struct resource *r, uint64_t token, struct supervisor_deadlines d);
+	/* The deadlines have moved, in either direction. Called in every state but STOPPED. */
+	void (*set_deadlines)(struct resource *r, struct supervisor_deadlines d);
+	void (*stop)(struct resource *r);
+	void (*step)(struct resource *r);
+	void (*free)(struct resource *r);
+};
+
+struct resource {
+	const struct resource_ops *ops;
+	char label[RESOURCE_TEXT_SIZE]; /* for messages: "address 192.0.2.10/24" */
+	enum resource_state state;
+	bool is_ready;                   /* it could start here; an address needs carrier, for example */
+	char reason[RESOURCE_TEXT_SIZE]; /* why it has FAILED, is STUCK or is not ready */
+	int fd;                          /* poll it for POLLIN; may be -1, and may change with any call */
+	int64_t wakeup;                  /* INT64_MAX: none */
+};
+
+#endif
