@@ -31,7 +31,7 @@ enum cli_exit {
 #define CLI_CONFIG_DEFAULT "/etc/p2pos/config.json"
 #define CLI_STATE_DEFAULT  "/var/lib/p2pos"
 #define CLI_ARGS_MAX       16640 /* words after the command: every member of the largest cluster */
-#define CLI_OPTIONS_MAX    12    /* options of one command */
+#define CLI_OPTIONS_MAX    24    /* options of one command */
 #define CLI_REPEATS_MAX    8     /* of one option that may be given again */
 
 struct cli_command;
