@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* check.h: one health check, for a program with a poll loop. The caller decides when to run it and counts the results.
+ *
+ *   http://HOST[:PORT][/PATH]    passes if GET is answered with a status from 200 to 399
+ *   https://HOST[:PORT][/PATH]   the same over TLS; the certificate is not verified
+ *   tcp://HOST:PORT              passes if the connection is accepted
+ *   anything else                a shell command; passes if it exits with 0
+ *
+ * Network checks create no process, except to look up a host name now and then. --rank and --on-change commands use
+ * child.h directly. Times are on the clock of supervisor_now(). */
+#ifndef P2POS_SERVICE_CHECK_H
+#define P2POS_SERVICE_CHECK_H
+
+#include <poll.h>
+
+#include "cli/service/child.h"
+
+enum check_result {
+	CHECK_NOTHING, /* no run is in progress, or it has not finished */
+	CHECK_PASSED,
+	CHECK_FAILED,
+};
+
+struct check;
+
+/* Validates `text` and does nothing else. `option` ("--check") is named in the error. Returns NULL on an error. */
+struct check *check_new(const char *option, const char *text, int64_t timeout_ms, struct resource_error *ret);
+/* A command that needs no shell. `argv` is borrowed until check_free(). */
+struct check *check_new_command(char *const *argv, int64_t timeout_ms);
+/* NULL is allowed. */
+void check_free(struct check *c);
+
+/* Begins a run, and cancels one that is in progress. `env` is as in struct child_opts. */
+void check_start(struct check *c, char *const *env);
+void check_cancel(struct check *c);
+bool check_is_running(const struct check *c);
+
+/* Poll check_pollfd() until check_wakeup(), also between runs, and then call check_step(). Both may change with any
+ * call, and the descriptor may be -1. check_step() returns each result once, and may be called at any time. */
+struct pollfd check_pollfd(const struct check *c);
+int64_t check_wakeup(const struct check *c);
+enum check_result check_step(struct check *c);
+
+/* Why the last run failed, in printable ASCII and without the check's text: "connection refused", "HTTP status 503". */
+const char *check_reason(const struct check *c);
+
+#endif

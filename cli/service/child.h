@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* child.h: runs a short command with a timeout, without blocking: a check, --rank, --on-change or an OCF agent.
+ *
+ *   caller ── helper ── command ── ...
+ *
+ * The helper is a child subreaper. It reads the output and enforces the timeout, so neither costs the caller anything,
+ * and it kills the process tree if the caller dies. The caller waits only for its own helpers, and needs no SIGCHLD.
+ * The command gets /dev/null as input, no other descriptor of the caller, default signal handling and umask 022.
+ *
+ * Poll `fd` for POLLIN until `wakeup`, then call child_step(). Times are on the clock of supervisor_now(). */
+#ifndef P2POS_SERVICE_CHILD_H
+#define P2POS_SERVICE_CHILD_H
+
+#include <sys/types.h>
+
+#include "cli/service/resource.h"
+
+#define CHILD_OUTPUT_SIZE 1024          /* of standard output that is kept, with a NUL */
+#define CHILD_FLOOD_BYTES (1024 * 1024) /* of all output; see `may_daemonize` */
+
+struct child_opts {
+	/* One of these three. */
+	const char *shell; /* for /bin/sh -c */
+	char *const *argv;
+	int (*function)(const void *arg); /* runs in the new process, and returns its exit code */
+	const void *arg;
+
+	char *const *env; /* "KEY=VALUE" entries that are added to the environment, ended by NULL; may be NULL */
+	int64_t timeout_ms;
+	/* For hooks and agents: processes that the command leaves behind keep running, and excess output is discarded.
+	 * Otherwise they are killed, and a command that prints more than CHILD_FLOOD_BYTES fails. */
+	bool may_daemonize;
+};
+
+struct child_result {
+	int code; /* the exit code; -1 if the command timed out, was killed or could not be started */
+	/* Unless the code is 0: a phrase in printable ASCII, such as "exited with code 1: no such table". */
+	char reason[RESOURCE_TEXT_SIZE];
+	char output[CHILD_OUTPUT_SIZE]; /* the beginning of standard output, as it was printed */
+	size_t output_len;
+};
+
+struct child {
+	bool is_running; /* from child_start() until child_step() returns true, or child_cancel() */
+	int fd;          /* may be -1 */
+	int64_t wakeup;
+	struct child_result result;
+
+	/* Private. */
+	pid_t helper;
+	int64_t timeout_ms;
+};
+
+#define CHILD_INIT ((struct child){.fd = -1, .wakeup = INT64_MAX})
+
+/* Cancels a run that is in progress. The options are borrowed for the call. Errors are reported by child_step(). */
+void child_start(struct child *c, const struct child_opts *o);
+/* Returns true once for each run, when `result` is valid. May be called at any time. */
+bool child_step(struct child *c);
+/* Kills the command and its descendants without waiting for them. No result follows. Also call it before exiting. */
+void child_cancel(struct child *c);
+/* Kills the command and its descendants. child_step() returns true when they are gone. */
+void child_abort(struct child *c);
+
+/* Reads the result of a --rank command: one decimal 64-bit integer. If it returns false, `result.reason` says why. */
+bool child_read_rank(struct child *c, int64_t *ret);
+
+#endif
