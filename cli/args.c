@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command line: global options anywhere, the words of a command, its own options, its words. */
-#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +13,7 @@
 #include "cli/out.h"
 #include "proto/base/err.h"
 #include "proto/base/plain.h"
+#include "proto/base/quantity.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
@@ -40,41 +40,14 @@ void cli_pause_ms(int ms)
 	(void)poll(NULL, 0, ms);
 }
 
-struct unit {
-	const char *name; /* NULL ends a list */
-	int64_t is;
-};
-
-/* A whole number from 0 on with one of the units. */
-static int number_with_unit(const char *text, const struct unit *units, int64_t *ret)
-{
-	char *end;
-	long long n;
-
-	errno = 0;
-	n = strtoll(text, &end, 10);
-	if (end == text || errno || n < 0)
-		return P2P_ERR_INVALID;
-	for (; units->name; units++)
-		if (strcmp(end, units->name) == 0)
-			return __builtin_mul_overflow(n, units->is, ret) ? P2P_ERR_INVALID : 0;
-	return P2P_ERR_INVALID;
-}
-
 int cli_duration_ms(const char *text, int64_t *ret_ms)
 {
-	static const struct unit units[] = {{"ms", 1}, {"s", 1000}, {"", 1000}, {"m", 60000}, {"h", 3600000},
-		{"d", 86400000}, {NULL, 0}};
-
-	return number_with_unit(text, units, ret_ms);
+	return quantity_parse_ms(text, ret_ms);
 }
 
 int cli_bytes(const char *text, int64_t *ret_bytes)
 {
-	static const struct unit units[] = {{"", 1}, {"B", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30},
-		{NULL, 0}};
-
-	return number_with_unit(text, units, ret_bytes);
+	return quantity_parse_bytes(text, ret_bytes);
 }
 
 /* By its letter, if that is none of 0, or by its name. */
@@ -96,6 +69,11 @@ const char *cli_value_at(const struct cli *c, const char *name, int n)
 	int i = option_index(c->command, name, strlen(name), 0);
 
 	return i < 0 || n >= CLI_REPEATS_MAX ? NULL : c->values[i][n];
+}
+
+int cli_position_at(const struct cli *c, const char *name, int n)
+{
+	return c->positions[option_index(c->command, name, strlen(name), 0)][n];
 }
 
 const char *cli_value(const struct cli *c, const char *name)
@@ -171,7 +149,7 @@ static char *without_blanks(char *word)
 	return from;
 }
 
-static int set_own(struct cli *c, int index, char *value)
+static int set_own(struct cli *c, int index, char *value, int position)
 {
 	const struct cli_option *o = &c->command->options[index];
 	int n = 0;
@@ -183,6 +161,7 @@ static int set_own(struct cli *c, int index, char *value)
 	if (n == CLI_REPEATS_MAX)
 		return out_fail(c, CLI_USAGE, NULL, "--%s can be given at most %d times", o->name, n);
 	c->values[index][n] = is_path(o->value) ? value : without_blanks(value);
+	c->positions[index][n] = position;
 	return 0;
 }
 
@@ -230,7 +209,7 @@ static int parse_option(struct cli *c, char **argv, int argc, int *at)
 	}
 	if (!value)
 		value = (char *)(uintptr_t)word + strlen(word); /* an empty one */
-	return own >= 0 ? set_own(c, own, value) : set_global(c, o, value);
+	return own >= 0 ? set_own(c, own, value, *at) : set_global(c, o, value);
 }
 
 static bool wants(int argc, char **argv, const char *name, const char *letter)

@@ -58,6 +58,7 @@ struct cli {
 	int argc;
 	char **argv; /* words that are no options; borrowed from main() */
 	const char *values[CLI_OPTIONS_MAX][CLI_REPEATS_MAX]; /* of command->options, in its order */
+	int positions[CLI_OPTIONS_MAX][CLI_REPEATS_MAX];      /* of those values on the command line */
 
 	struct rpc_client *client; /* NULL until the first call */
 	struct rng *rng;
@@ -73,6 +74,8 @@ struct cli {
 const char *cli_value(const struct cli *c, const char *name);
 /* The n-th value of an option that may be given again, NULL past the last. */
 const char *cli_value_at(const struct cli *c, const char *name, int n);
+/* Where that value stood on the command line, for options whose order matters. It must exist. */
+int cli_position_at(const struct cli *c, const char *name, int n);
 static inline bool cli_given(const struct cli *c, const char *name)
 {
 	return cli_value(c, name) != NULL;

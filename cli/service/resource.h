@@ -15,17 +15,9 @@
 
 #include "cli/cli.h"
 #include "cli/supervisor/supervisor.h"
+#include "proto/service/resource_state.h"
 
 #define RESOURCE_TEXT_SIZE 256
-
-enum resource_state {
-	RESOURCE_STOPPED, /* confirmed; the lease may be given back */
-	RESOURCE_STARTING,
-	RESOURCE_RUNNING,
-	RESOURCE_FAILED, /* it did not start or no longer works, and parts of it may still run */
-	RESOURCE_STOPPING,
-	RESOURCE_STUCK, /* the stop failed, and is being repeated */
-};
 
 /* What all resources of a service share. It outlives them. */
 struct resource_context {

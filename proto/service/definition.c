@@ -1,0 +1,556 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/service/definition.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/err.h"
+#include "proto/base/jsontext.h"
+#include "proto/base/mem.h"
+#include "proto/base/plain.h"
+#include "proto/base/quantity.h"
+#include "proto/base/text.h"
+#include "proto/lease/wire.h"
+
+#define SECOND_MS          INT64_C(1000)
+#define HOUR_MS            (3600 * SECOND_MS)
+#define TERM_MS_MIN        300
+#define ADDRESS_TERM_MS    SECOND_MS
+#define ADDRESS_MARGIN_MS  10 /* the kernel silences an address on time, so no process needs time to react */
+#define SHORT_TERM_MS      (5 * SECOND_MS)
+#define SHORT_MARGIN_SHARE 30 /* percent of a short term */
+#define MARGIN_MS          (3 * SECOND_MS)
+#define STOP_TIMEOUT_MS    (60 * SECOND_MS)
+#define UNSET              (-1)
+#define NAME_SIZE          64 /* of a field or option in an error; a longer one is cut */
+
+enum field_type { FIELD_RESOURCES, FIELD_CHECKS, FIELD_TEXT, FIELD_BOOL, FIELD_NUMBER, FIELD_DURATION, FIELD_SIZE };
+
+struct field {
+	const char *key;
+	enum field_type type;
+	size_t offset;
+	int64_t min, max;
+};
+
+#define AT(member) offsetof(struct definition, member)
+static const struct field fields[] = {
+	{"resources", FIELD_RESOURCES, 0, 0, 0},
+	{"check", FIELD_CHECKS, AT(checks), 0, 0},
+	{"ready", FIELD_CHECKS, AT(ready), 0, 0},
+	{"check_interval", FIELD_DURATION, AT(check_interval_ms), 10, HOUR_MS},
+	{"check_timeout", FIELD_DURATION, AT(check_timeout_ms), 10, HOUR_MS},
+	{"fall", FIELD_NUMBER, AT(fall), 1, 100},
+	{"rise", FIELD_NUMBER, AT(rise), 1, 100},
+	{"start_timeout", FIELD_DURATION, AT(start_timeout_ms), 100, 24 * HOUR_MS},
+	{"rank", FIELD_TEXT, AT(rank), 0, 0},
+	{"priority", FIELD_NUMBER, AT(priority), 0, 1000},
+	{"failback", FIELD_DURATION, AT(failback_ms), SECOND_MS, 24 * HOUR_MS},
+	{"on_change", FIELD_TEXT, AT(on_change), 0, 0},
+	{"term", FIELD_DURATION, AT(term_ms), TERM_MS_MIN, LEASE_TERM_MS_MAX},
+	{"stop_margin", FIELD_DURATION, AT(margin_ms), 0, LEASE_TERM_MS / 2},
+	{"stop_timeout", FIELD_DURATION, AT(stop_timeout_ms), 0, 24 * HOUR_MS},
+	{"watchdog", FIELD_TEXT, AT(watchdog), 0, 0},
+	{"no_fencing", FIELD_BOOL, AT(no_fencing), 0, 0},
+	{"synchronous", FIELD_NUMBER, AT(synchronous), 0, 8},
+	{"max_lag", FIELD_SIZE, AT(max_lag), 0, INT64_MAX},
+};
+#define FIELD_COUNT (sizeof(fields) / sizeof(fields[0]))
+
+static const struct definition defaults = {
+	.term_ms = UNSET,
+	.margin_ms = UNSET,
+	.stop_timeout_ms = STOP_TIMEOUT_MS,
+	.check_interval_ms = 500,
+	.check_timeout_ms = 2 * SECOND_MS,
+	.start_timeout_ms = 60 * SECOND_MS,
+	.fall = 2,
+	.rise = 2,
+	.max_lag = 1 << 20,
+};
+
+struct reader {
+	struct definition d;
+	bool has_options; /* errors name options, not fields */
+	struct definition_error *error;
+};
+
+struct name {
+	char text[NAME_SIZE];
+};
+
+const char *definition_kind_name(enum definition_kind kind)
+{
+	static const char *const names[DEFINITION_KINDS] = {"address", "unit", "ocf", "postgres", "command"};
+
+	return names[kind];
+}
+
+static enum definition_kind find_kind(const char *name)
+{
+	enum definition_kind kind = 0;
+
+	while (kind < DEFINITION_KINDS && strcmp(definition_kind_name(kind), name) != 0)
+		kind++;
+	return kind;
+}
+
+static const struct field *find_field(const char *key)
+{
+	for (size_t i = 0; i < FIELD_COUNT; i++)
+		if (strcmp(fields[i].key, key) == 0)
+			return &fields[i];
+	return NULL;
+}
+
+const char *definition_check_name(const char *name)
+{
+	if (!lease_name_is_valid(bytes_str(name)) || name[0] == '.' || name[0] == '-')
+		return "it must be 1 to 64 characters from A-Z a-z 0-9 . _ - and must not begin with . or -";
+	if (strcmp(name, LEASE_RESTART) == 0)
+		return "the lease of that name is reserved for rolling restarts";
+	if (strncmp(name, "job.", 4) == 0)
+		return "names that begin with job. are reserved for scheduled jobs";
+	return NULL;
+}
+
+/* ---- errors ---- */
+
+static void replace_char(char *text, char from, char to)
+{
+	while ((text = strchr(text, from)))
+		*text = to;
+}
+
+static void copy_escaped(char *to, size_t size, const char *text)
+{
+	struct buf b = BUF_INIT;
+
+	(void)text_escape(&b, bytes_str(text), size);
+	(void)text_copy(to, size, buf_bytes(&b));
+	buf_deinit(&b);
+}
+
+static struct name escape_name(const char *text)
+{
+	struct name n;
+
+	copy_escaped(n.text, sizeof(n.text), text);
+	return n;
+}
+
+/* The setting as the user wrote it: --check-interval or "check_interval". */
+static struct name name_of(const struct reader *r, const char *key)
+{
+	struct name n;
+
+	if (r->has_options && strcmp(key, "command") == 0)
+		return (struct name){"the command after --"};
+	(void)snprintf(n.text, sizeof(n.text), r->has_options ? "--%s" : "\"%s\"", key);
+	if (r->has_options)
+		replace_char(n.text, '_', '-');
+	return n;
+}
+
+__attribute__((format(printf, 2, 3))) static int refuse(const struct reader *r, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	(void)vsnprintf(r->error->text, sizeof(r->error->text), format, args);
+	va_end(args);
+	return P2P_ERR_INVALID;
+}
+
+static int refuse_unknown(const struct reader *r, const char *key)
+{
+	if (find_kind(key) != DEFINITION_KINDS)
+		return refuse(r, "\"%s\" belongs in the list \"resources\"", key);
+	for (size_t i = 0; i < FIELD_COUNT; i++)
+		if (text_distance(key, fields[i].key, 3) < 3)
+			return refuse(r, "unknown field \"%s\"; did you mean \"%s\"?", escape_name(key).text,
+				fields[i].key);
+	return refuse(r, "unknown field \"%s\"", escape_name(key).text);
+}
+
+/* ---- values ---- */
+
+static int read_text(const struct reader *r, const char *key, const json_t *v, const char **ret)
+{
+	if (!json_is_string(v))
+		return refuse(r, "%s must be a string", name_of(r, key).text);
+	if (text_trim(bytes_str(json_string_value(v))).len == 0)
+		return refuse(r, "%s must not be empty", name_of(r, key).text);
+	if (json_string_length(v) > DEFINITION_TEXT_MAX)
+		return refuse(r, "%s is longer than %d bytes", name_of(r, key).text, DEFINITION_TEXT_MAX);
+	*ret = json_string_value(v);
+	return 0;
+}
+
+static int read_checks(const struct reader *r, const char *key, const json_t *v, struct definition_checks *ret)
+{
+	int err = 0;
+
+	if (!json_is_array(v) && !json_is_string(v))
+		return refuse(r, "%s must be a string or a list of strings", name_of(r, key).text);
+	ret->count = json_is_array(v) ? json_array_size(v) : 1;
+	if (ret->count > DEFINITION_CHECKS_MAX)
+		return refuse(r, "%s can have at most %d checks", name_of(r, key).text, DEFINITION_CHECKS_MAX);
+	for (size_t i = 0; i < ret->count && !err; i++)
+		err = read_text(r, key, json_is_array(v) ? json_array_get(v, i) : v, &ret->at[i]);
+	return err;
+}
+
+static int read_duration(const struct reader *r, const struct field *f, const json_t *v, int64_t *ret)
+{
+	char min[QUANTITY_TEXT_SIZE], max[QUANTITY_TEXT_SIZE];
+
+	if (!json_is_string(v) || quantity_parse_ms(json_string_value(v), ret))
+		return refuse(r, "%s must be a duration such as %s", name_of(r, f->key).text,
+			r->has_options ? "500ms or 10s" : "\"500ms\" or \"10s\"");
+	if (*ret < f->min || *ret > f->max)
+		return refuse(r, "%s must be between %s and %s", name_of(r, f->key).text,
+			quantity_format_ms(f->min, min), quantity_format_ms(f->max, max));
+	return 0;
+}
+
+static int read_command(const struct reader *r, const json_t *words, struct definition_resource *ret)
+{
+	size_t count = json_array_size(words);
+
+	if (count == 0 || count > DEFINITION_WORDS_MAX)
+		return refuse(r, "%s must be a list of 1 to %d words", name_of(r, "command").text,
+			DEFINITION_WORDS_MAX);
+	for (size_t i = 0; i < count; i++) {
+		const json_t *word = json_array_get(words, i);
+
+		if (!json_is_string(word) || json_string_length(word) > DEFINITION_TEXT_MAX)
+			return refuse(r, "each word of %s must be a string of at most %d bytes",
+				name_of(r, "command").text, DEFINITION_TEXT_MAX);
+	}
+	ret->words = words;
+	return read_text(r, "command", json_array_get(words, 0), &ret->argument);
+}
+
+static int read_resource(const struct reader *r, json_t *entry, struct definition_resource *ret)
+{
+	const char *key = json_object_iter_key(json_object_iter(entry));
+
+	if (json_object_size(entry) != 1)
+		return refuse(r, "each entry of \"resources\" must be an object with one field, such as "
+				 "{\"unit\": \"nginx.service\"}");
+	ret->kind = find_kind(key);
+	if (ret->kind == DEFINITION_KINDS)
+		return refuse(r, "unknown resource \"%s\"; use address, unit, ocf, postgres or command",
+			escape_name(key).text);
+	if (ret->kind == DEFINITION_COMMAND)
+		return read_command(r, json_object_get(entry, key), ret);
+	return read_text(r, key, json_object_get(entry, key), &ret->argument);
+}
+
+static int read_resources(struct reader *r, const json_t *list)
+{
+	if (!json_is_array(list))
+		return refuse(r, "\"resources\" must be a list");
+	if (json_array_size(list) > DEFINITION_RESOURCES_MAX)
+		return refuse(r, "a service can have at most %d resources", DEFINITION_RESOURCES_MAX);
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		struct definition_resource *one = &r->d.resources[r->d.resource_count++];
+		int err = read_resource(r, json_array_get(list, i), one);
+
+		if (err)
+			return err;
+		for (size_t k = 0; k < i; k++)
+			if (json_equal(json_array_get(list, k), json_array_get(list, i)))
+				return refuse(r, "%s %s is given twice", name_of(r, definition_kind_name(one->kind)).text,
+					escape_name(one->argument).text);
+	}
+	return 0;
+}
+
+static int read_field(struct reader *r, const struct field *f, const json_t *v)
+{
+	void *to = (char *)&r->d + f->offset;
+	int64_t *number = to;
+
+	switch (f->type) {
+	case FIELD_RESOURCES: return read_resources(r, v);
+	case FIELD_CHECKS: return read_checks(r, f->key, v, to);
+	case FIELD_TEXT: return read_text(r, f->key, v, to);
+	case FIELD_DURATION: return read_duration(r, f, v, number);
+	case FIELD_BOOL:
+		if (!json_is_boolean(v))
+			return refuse(r, "%s must be true or false", name_of(r, f->key).text);
+		*(bool *)to = json_is_true(v);
+		break;
+	case FIELD_NUMBER:
+		*number = json_integer_value(v);
+		if (!json_is_integer(v) || *number < f->min || *number > f->max)
+			return refuse(r, "%s must be a whole number from %lld to %lld", name_of(r, f->key).text,
+				(long long)f->min, (long long)f->max);
+		break;
+	case FIELD_SIZE:
+		*number = json_is_integer(v) ? json_integer_value(v) : UNSET;
+		if (json_is_string(v) ? quantity_parse_bytes(json_string_value(v), number) != 0 : *number < 0)
+			return refuse(r, "%s must be a size such as 1MiB", name_of(r, f->key).text);
+		break;
+	}
+	return 0;
+}
+
+/* ---- the whole definition ---- */
+
+size_t definition_count(const struct definition *d, enum definition_kind kind)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < d->resource_count; i++)
+		count += d->resources[i].kind == kind;
+	return count;
+}
+
+static int check_combinations(const struct reader *r)
+{
+	static const char *const postgres_keys[] = {"synchronous", "max_lag"};
+	const struct definition *d = &r->d;
+	size_t databases = definition_count(d, DEFINITION_POSTGRES);
+
+	if (d->resource_count == 0)
+		return refuse(r, r->has_options ? "a service needs --address, --unit, --ocf, --postgres or a command"
+						: "\"resources\" must list at least one resource");
+	/* A process can supervise one command (cli/supervisor), and a database runs as one. */
+	if (databases + definition_count(d, DEFINITION_COMMAND) > 1)
+		return refuse(r, "a service can have one command or one %s; run further programs with %s",
+			name_of(r, "postgres").text, name_of(r, "unit").text);
+	if (definition_count(d, DEFINITION_OCF) && !d->watchdog && !d->no_fencing)
+		return refuse(r, "%s needs %s, because an agent's effects outlast a frozen or killed supervisor; "
+				 "%s accepts the risk of two active nodes",
+			name_of(r, "ocf").text, name_of(r, "watchdog").text, name_of(r, "no_fencing").text);
+	if (d->watchdog && d->no_fencing)
+		return refuse(r, "%s contradicts %s", name_of(r, "no_fencing").text, name_of(r, "watchdog").text);
+	if (databases && d->rank)
+		return refuse(r, "%s cannot be combined with %s, which ranks by replication position",
+			name_of(r, "rank").text, name_of(r, "postgres").text);
+	for (size_t i = 0; i < 2 && !databases; i++)
+		if (json_object_get(d->json, postgres_keys[i]))
+			return refuse(r, "%s needs %s", name_of(r, postgres_keys[i]).text, name_of(r, "postgres").text);
+	return 0;
+}
+
+static int complete_times(struct reader *r)
+{
+	struct definition *d = &r->d;
+	bool is_kernel_fenced = definition_has_only_addresses(d) && !d->watchdog;
+	char limit[QUANTITY_TEXT_SIZE];
+
+	if (d->term_ms == UNSET)
+		d->term_ms = is_kernel_fenced ? ADDRESS_TERM_MS : LEASE_TERM_MS;
+	if (d->margin_ms > d->term_ms / 2)
+		return refuse(r, "%s must be at most half of the term, which is %s", name_of(r, "stop_margin").text,
+			quantity_format_ms(d->term_ms, limit));
+	if (d->margin_ms == UNSET && is_kernel_fenced)
+		d->margin_ms = ADDRESS_MARGIN_MS;
+	else if (d->margin_ms == UNSET && d->term_ms < SHORT_TERM_MS)
+		d->margin_ms = d->term_ms * SHORT_MARGIN_SHARE / 100;
+	else if (d->margin_ms == UNSET)
+		d->margin_ms = d->term_ms / 2 < MARGIN_MS ? d->term_ms / 2 : MARGIN_MS;
+	if (d->stop_timeout_ms < d->margin_ms)
+		return refuse(r, "%s must be at least the stop margin, which is %s", name_of(r, "stop_timeout").text,
+			quantity_format_ms(d->margin_ms, limit));
+	return 0;
+}
+
+static int read_object(struct reader *r, json_t *take_json, struct definition *ret)
+{
+	const char *key;
+	json_t *v;
+	int err = 0;
+
+	r->d = defaults;
+	r->d.json = take_json;
+	json_object_foreach(take_json, key, v)
+	{
+		const struct field *f = find_field(key);
+
+		err = f ? read_field(r, f, v) : refuse_unknown(r, key);
+		if (err)
+			break;
+	}
+	if (!err)
+		err = check_combinations(r);
+	if (!err)
+		err = complete_times(r);
+	if (err)
+		json_decref(take_json);
+	else
+		*ret = r->d;
+	return err;
+}
+
+int definition_parse(struct bytes text, struct definition *ret, struct definition_error *ret_error)
+{
+	struct reader r = {.error = ret_error};
+	char shown[JSON_ERROR_TEXT_LENGTH];
+	struct plain_flaw flaw;
+	json_error_t error;
+	json_t *json;
+
+	if (text.len > DEFINITION_BYTES_MAX)
+		return refuse(&r, "the file is larger than %d bytes", DEFINITION_BYTES_MAX);
+	if (plain_text(text, &text, &flaw))
+		return flaw.line ? refuse(&r, "line %zu %s", flaw.line, flaw.what)
+				 : refuse(&r, "the file %s", flaw.what);
+	json = json_loadb((const char *)text.at, text.len, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &error);
+	if (!json) {
+		copy_escaped(shown, sizeof(shown), error.text);
+		return refuse(&r, "invalid JSON in line %d, column %d: %s", error.line, error.column, shown);
+	}
+	if (json_is_object(json))
+		return read_object(&r, json, ret);
+	json_decref(json);
+	return refuse(&r, "the file must contain a JSON object");
+}
+
+/* A value that is no number stays a string, which read_field() then refuses. */
+static json_t *convert_number(const char *text)
+{
+	char *end;
+	long long n;
+
+	errno = 0;
+	n = strtoll(text, &end, 10);
+	return errno || end == text || *end ? json_string(text) : json_integer(n);
+}
+
+static void add_option(json_t *json, const struct definition_option *o)
+{
+	struct name key = escape_name(o->name);
+	const struct field *f;
+
+	replace_char(key.text, '-', '_');
+	f = find_field(key.text);
+	if (find_kind(o->name) != DEFINITION_KINDS) {
+		json_array_append_new(json_object_get(json, "resources"), json_pack("{s:s}", o->name, o->value));
+	} else if (f && f->type == FIELD_CHECKS) {
+		if (!json_object_get(json, key.text))
+			json_object_set_new(json, key.text, json_array());
+		json_array_append_new(json_object_get(json, key.text), json_string(o->value));
+	} else if (f && f->type == FIELD_BOOL) {
+		json_object_set_new(json, key.text, json_true());
+	} else if (f && f->type == FIELD_NUMBER) {
+		bool is_bare = !o->value[0] && f->offset == AT(synchronous);
+
+		json_object_set_new(json, key.text, is_bare ? json_integer(1) : convert_number(o->value));
+	} else {
+		json_object_set_new(json, key.text, json_string(o->value));
+	}
+}
+
+int definition_from_options(const struct definition_option *options, size_t count, char *const *command,
+	size_t word_count, struct definition *ret, struct definition_error *ret_error)
+{
+	struct reader r = {.has_options = true, .error = ret_error};
+	json_t *json = json_pack("{s:[]}", "resources"), *words = json_array();
+
+	for (size_t i = 0; i < count; i++)
+		add_option(json, &options[i]);
+	for (size_t i = 0; i < word_count; i++)
+		json_array_append_new(words, json_string(command[i]));
+	if (word_count)
+		json_array_append_new(json_object_get(json, "resources"), json_pack("{s:O}", "command", words));
+	json_decref(words);
+	if (json_dumpb(json, NULL, 0, JSON_INDENT(2)) < DEFINITION_BYTES_MAX)
+		return read_object(&r, json, ret);
+	json_decref(json);
+	return refuse(&r, "the options are larger than the %d bytes of a service file", DEFINITION_BYTES_MAX);
+}
+
+void definition_deinit(struct definition *d)
+{
+	json_decref(d->json);
+	*d = (struct definition){0};
+}
+
+int definition_print(struct buf *out, const struct definition *d)
+{
+	size_t len = json_dumpb(d->json, NULL, 0, JSON_INDENT(2));
+	uint8_t *to = buf_grow(out, len + 1);
+
+	if (!to)
+		return P2P_ERR_TOO_LARGE;
+	(void)json_dumpb(d->json, (char *)to, len, JSON_INDENT(2));
+	to[len] = '\n';
+	return 0;
+}
+
+/* ---- hash and summary ---- */
+
+static void put_setting(struct buf *b, const char *key, const char *text, size_t len)
+{
+	(void)buf_printf(b, "%s %zu %.*s\n", key, len, (int)len, text);
+}
+
+static void put_field(struct buf *b, const struct definition *d, const struct field *f)
+{
+	const void *at = (const char *)d + f->offset;
+	const struct definition_checks *checks = at;
+	const char *const *text = at;
+
+	switch (f->type) {
+	case FIELD_RESOURCES:
+		for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
+			put_setting(b, definition_kind_name(r->kind), r->argument,
+				strcspn(r->argument, r->kind == DEFINITION_ADDRESS ? "@" : ""));
+			if (r->words)
+				(void)jsontext_put(b, r->words);
+		}
+		break;
+	case FIELD_CHECKS:
+		for (size_t i = 0; i < checks->count; i++)
+			put_setting(b, f->key, checks->at[i], strlen(checks->at[i]));
+		break;
+	case FIELD_TEXT:
+		if (*text)
+			put_setting(b, f->key, *text, f->offset == AT(watchdog) ? 0 : strlen(*text));
+		break;
+	case FIELD_BOOL: (void)buf_printf(b, "%s %d\n", f->key, *(const bool *)at); break;
+	case FIELD_NUMBER:
+	case FIELD_DURATION:
+	case FIELD_SIZE: (void)buf_printf(b, "%s %lld\n", f->key, (long long)*(const int64_t *)at); break;
+	}
+}
+
+void definition_hash(const struct definition *d, char ret[DEFINITION_HASH_SIZE])
+{
+	uint8_t hash[crypto_hash_sha256_BYTES];
+	struct buf b = BUF_INIT;
+
+	for (size_t i = 0; i < FIELD_COUNT; i++)
+		if (fields[i].offset != AT(priority))
+			put_field(&b, d, &fields[i]);
+	crypto_hash_sha256(hash, b.data, b.len);
+	sodium_bin2hex(ret, DEFINITION_HASH_SIZE, hash, (DEFINITION_HASH_SIZE - 1) / 2);
+	buf_deinit(&b);
+}
+
+void definition_summarize(const struct definition *d, char ret[DEFINITION_SUMMARY_SIZE])
+{
+	struct buf b = BUF_INIT;
+
+	for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
+		struct bytes shown = bytes_str(r->argument);
+
+		if (r->kind == DEFINITION_OCF)
+			shown.len = strcspn(r->argument, ",");
+		(void)buf_printf(&b, "%s%s ", b.len ? ", " : "", definition_kind_name(r->kind));
+		(void)text_escape(&b, shown, DEFINITION_SUMMARY_SIZE);
+	}
+	if (!text_copy(ret, DEFINITION_SUMMARY_SIZE, buf_bytes(&b)))
+		memcpy(ret + DEFINITION_SUMMARY_SIZE - sizeof("..."), "...", sizeof("..."));
+	buf_deinit(&b);
+}

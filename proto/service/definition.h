@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* definition.h: the settings of one service, from a service file or from command-line options.
+ *
+ * Both are the same JSON object: the option --check-interval is the field "check_interval", and the resources form an
+ * ordered list. This module checks types, ranges and combinations, and fills in the defaults. The argument of a
+ * resource or check is validated by its constructor in cli/service. docs/guides/services.md describes the format. */
+#ifndef P2POS_SERVICE_DEFINITION_H
+#define P2POS_SERVICE_DEFINITION_H
+
+#include <jansson.h>
+
+#include "proto/base/buf.h"
+
+/* A definition that exceeds one of these limits is refused. */
+#define DEFINITION_BYTES_MAX     65536
+#define DEFINITION_RESOURCES_MAX 16
+#define DEFINITION_CHECKS_MAX    8    /* of each of "check" and "ready" */
+#define DEFINITION_WORDS_MAX     256  /* of a command */
+#define DEFINITION_TEXT_MAX      4096 /* bytes of one string */
+
+#define DEFINITION_HASH_SIZE    17
+#define DEFINITION_SUMMARY_SIZE 160 /* a longer summary is cut */
+#define DEFINITION_ERROR_SIZE   256
+
+enum definition_kind {
+	DEFINITION_ADDRESS,
+	DEFINITION_UNIT,
+	DEFINITION_OCF,
+	DEFINITION_POSTGRES,
+	DEFINITION_COMMAND,
+	DEFINITION_KINDS,
+};
+/* The name of the field and of the option. */
+const char *definition_kind_name(enum definition_kind kind);
+
+struct definition_resource {
+	enum definition_kind kind;
+	const char *argument; /* of a command: its first word */
+	const json_t *words;  /* of a command: an array of strings */
+};
+
+struct definition_checks {
+	const char *at[DEFINITION_CHECKS_MAX];
+	size_t count;
+};
+
+/* The pointers are borrowed from `json`. A text that was not given is NULL. */
+struct definition {
+	json_t *json; /* owned; what was given, without the defaults */
+	struct definition_resource resources[DEFINITION_RESOURCES_MAX];
+	size_t resource_count;
+	struct definition_checks checks, ready;
+	const char *rank, *on_change, *watchdog;
+	int64_t term_ms, margin_ms, stop_timeout_ms;
+	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms, fall, rise;
+	int64_t priority;
+	int64_t failback_ms; /* 0: never */
+	int64_t synchronous; /* standbys that must acknowledge a commit; 0: replication is asynchronous */
+	int64_t max_lag;     /* bytes */
+	bool no_fencing;
+};
+
+/* One sentence that names the option or the field. */
+struct definition_error {
+	char text[DEFINITION_ERROR_SIZE];
+};
+
+/* An option as it was typed. */
+struct definition_option {
+	const char *name;  /* without the dashes */
+	const char *value; /* "" if it has none */
+};
+
+/* Why a service cannot have this name, as a phrase; NULL if it can. */
+const char *definition_check_name(const char *name);
+
+/* Each returns 0, or P2P_ERR_INVALID with `ret_error`. The options are in the order of the command line, and
+ * `command` has `word_count` words, perhaps none. */
+int definition_from_options(const struct definition_option *options, size_t count, char *const *command,
+	size_t word_count, struct definition *ret, struct definition_error *ret_error);
+int definition_parse(struct bytes text, struct definition *ret, struct definition_error *ret_error);
+void definition_deinit(struct definition *d);
+
+/* Appends the text of the service file. */
+int definition_print(struct buf *out, const struct definition *d);
+
+size_t definition_count(const struct definition *d, enum definition_kind kind);
+static inline bool definition_has_only_addresses(const struct definition *d)
+{
+	return definition_count(d, DEFINITION_ADDRESS) == d->resource_count;
+}
+
+/* Identifies the settings that must be equal on all nodes: all but the priority, the names of interfaces and the path
+ * of the watchdog. A default counts as if it had been given. */
+void definition_hash(const struct definition *d, char ret[DEFINITION_HASH_SIZE]);
+/* The resources as one line of printable ASCII: "address 192.0.2.10/24, unit nginx.service". A command's arguments and
+ * an agent's parameters are left out, because every member can read the summary. */
+void definition_summarize(const struct definition *d, char ret[DEFINITION_SUMMARY_SIZE]);
+
+#endif
