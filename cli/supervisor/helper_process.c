@@ -144,7 +144,10 @@ static void begin_stop(struct helper *h, int64_t now)
 	if (!h->command && t.count > 0 && WIFEXITED(h->result.status))
 		send_report(h, (struct helper_report){.kind = HELPER_LEFTOVERS});
 	if (now < h->s->deadlines.kill_at) {
-		signal_all(h, &t, SIGTERM);
+		if (h->command && h->s->opts.terminates_command_only)
+			forward_signal(h, SIGTERM);
+		else
+			signal_all(h, &t, SIGTERM);
 		signal_all(h, &t, SIGCONT); /* a stopped process cannot handle SIGTERM */
 	}
 	tree_deinit(&t);

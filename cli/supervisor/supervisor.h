@@ -29,6 +29,8 @@ struct supervisor_opts {
 	const char *name;  /* part of the cgroup's name; NULL: use no cgroup */
 	char *const *argv; /* borrowed until supervisor_deinit() */
 	int64_t stop_ns;   /* the longest time between SIGTERM and SIGKILL */
+	/* SIGTERM goes to the command alone, which stops its own children in order. SIGKILL still goes to all. */
+	bool terminates_command_only;
 	/* What the caller inherited and has changed since. The command gets it back. */
 	mode_t umask;
 	sigset_t signal_mask;
