@@ -17,6 +17,7 @@
 
 #define CHILD_OUTPUT_SIZE 1024          /* of standard output that is kept, with a NUL */
 #define CHILD_FLOOD_BYTES (1024 * 1024) /* of all output; see `may_daemonize` */
+#define CHILD_UNKILLED_MAX 16           /* commands that survive SIGKILL; beyond it, checks fail without running */
 
 struct child_opts {
 	/* One of these three. */
@@ -28,7 +29,8 @@ struct child_opts {
 	char *const *env; /* "KEY=VALUE" entries that are added to the environment, ended by NULL; may be NULL */
 	int64_t timeout_ms;
 	/* For hooks and agents: processes that the command leaves behind keep running, and excess output is discarded.
-	 * Otherwise they are killed, and a command that prints more than CHILD_FLOOD_BYTES fails. */
+	 * After a timeout, the result waits until all processes are dead. Without this option, processes that are left
+	 * behind are killed, and a command that prints more than CHILD_FLOOD_BYTES fails. */
 	bool may_daemonize;
 };
 
@@ -38,6 +40,8 @@ struct child_result {
 	char reason[RESOURCE_TEXT_SIZE];
 	char output[CHILD_OUTPUT_SIZE]; /* the beginning of standard output, as it was printed */
 	size_t output_len;
+	char errors[CHILD_OUTPUT_SIZE]; /* the end of standard error, as it was printed */
+	size_t errors_len;
 };
 
 struct child {
@@ -49,6 +53,7 @@ struct child {
 	/* Private. */
 	pid_t helper;
 	int64_t timeout_ms;
+	bool may_daemonize, has_result;
 };
 
 #define CHILD_INIT ((struct child){.fd = -1, .wakeup = INT64_MAX})
@@ -59,8 +64,13 @@ void child_start(struct child *c, const struct child_opts *o);
 bool child_step(struct child *c);
 /* Kills the command and its descendants without waiting for them. No result follows. Also call it before exiting. */
 void child_cancel(struct child *c);
-/* Kills the command and its descendants. child_step() returns true when they are gone. */
+/* Kills the command and its descendants. With `may_daemonize`, child_step() returns true once they are dead. */
 void child_abort(struct child *c);
+/* Blocks until the result is valid. For constructors. */
+void child_wait(struct child *c);
+
+/* Appends ": " and the line to `reason`, in printable ASCII and cut to fit. Does nothing for an empty line. */
+void child_quote_line(char reason[RESOURCE_TEXT_SIZE], const char *line, size_t len);
 
 /* Reads the result of a --rank command: one decimal 64-bit integer. If it returns false, `result.reason` says why. */
 bool child_read_rank(struct child *c, int64_t *ret);

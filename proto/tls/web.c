@@ -73,12 +73,13 @@ static int shake(struct web *w)
 }
 
 /* Who is asked for and has to be proven. An IP address is no name for the server to choose by. */
-static int expect(gnutls_session_t s, const char *host)
+static int expect(gnutls_session_t s, const struct web_cert *cert, const char *host)
 {
 	uint8_t ip[16];
 	bool is_ip = ip4_parse(bytes_str(host), ip) || ip6_parse(bytes_str(host), ip);
 
-	gnutls_session_set_verify_cert(s, host, 0);
+	if (!cert->trusts_any)
+		gnutls_session_set_verify_cert(s, host, 0);
 	return is_ip ? 0 : gnutls_server_name_set(s, GNUTLS_NAME_DNS, host, strlen(host));
 }
 
@@ -103,7 +104,7 @@ void web_init(struct web *w, struct web_cert *cert, const char *host)
 	gnutls_handshake_set_max_packet_length(s, host ? WEB_HANDSHAKE_BYTES_MAX : WEB_HELLO_BYTES_MAX);
 	if (gnutls_priority_set(s, cert->priority) < 0 ||
 		gnutls_credentials_set(s, GNUTLS_CRD_CERTIFICATE, cert->credentials) < 0 ||
-		gnutls_alpn_set_protocols(s, &http, 1, 0) < 0 || (host && expect(s, host) < 0))
+		gnutls_alpn_set_protocols(s, &http, 1, 0) < 0 || (host && expect(s, cert, host) < 0))
 		(void)die(w, P2P_ERR_CRYPTO, "web_protocol", NULL);
 	else if (host)
 		(void)shake(w);

@@ -125,6 +125,15 @@ int web_cert_server(struct bytes cert, struct bytes key, struct web_cert **ret, 
 	return 0;
 }
 
+struct web_cert *web_cert_unverified_client(void)
+{
+	struct web_cert *c = begin();
+
+	if (c)
+		c->trusts_any = true;
+	return c;
+}
+
 int web_cert_client(struct bytes authorities, struct web_cert **ret)
 {
 	gnutls_datum_t pem = datum(authorities);

@@ -18,6 +18,7 @@ struct gnutls_priority_st;
 
 struct web_cert {
 	unsigned holders;
+	bool trusts_any; /* a client's: it does not verify the server */
 	struct gnutls_certificate_credentials_st *credentials; /* owned */
 	struct gnutls_priority_st *priority;                   /* owned */
 	wall_t from, until;                  /* a server's: its certificate is valid between */
@@ -33,6 +34,9 @@ int web_cert_server(struct bytes cert, struct bytes key, struct web_cert **ret, 
 
 /* A client's: the authorities that it trusts, as PEM. P2P_ERR_INVALID when there is none. */
 int web_cert_client(struct bytes authorities, struct web_cert **ret);
+
+/* For health checks: a client that accepts any certificate. NULL if GnuTLS fails. */
+struct web_cert *web_cert_unverified_client(void);
 
 struct web_cert *web_cert_hold(struct web_cert *c);
 /* NULL is fine. */

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/refuse.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+void resource_refuse(struct resource_error *ret, enum cli_exit code, const char *format, ...)
+{
+	va_list args;
+
+	*ret = (struct resource_error){.code = code};
+	va_start(args, format);
+	(void)vsnprintf(ret->message, sizeof(ret->message), format, args);
+	va_end(args);
+}
+
+void resource_format(char ret[RESOURCE_TEXT_SIZE], const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	(void)vsnprintf(ret, RESOURCE_TEXT_SIZE, format, args);
+	va_end(args);
+}
