@@ -24,6 +24,7 @@ struct resource_context {
 	const char *service;
 	int64_t term_ms, margin_ms;
 	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms;
+	bool runs_elsewhere; /* another node holds the service now; the owner keeps this current */
 };
 
 /* Why a constructor refused. */
@@ -56,6 +57,10 @@ struct resource {
 	char reason[RESOURCE_TEXT_SIZE]; /* why it has FAILED, is STUCK or is not ready */
 	int fd;                          /* poll it for POLLIN; may be -1, and may change with any call */
 	int64_t wakeup;                  /* INT64_MAX: none */
+
+	/* Set by the constructor. The owner logs the warning, and raises a default term before it calls `claim`. */
+	int64_t min_term_ms; /* 0: any term is safe */
+	char warning[RESOURCE_TEXT_SIZE];
 };
 
 #endif

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* address_link.h: reads interfaces and sets a virtual IP over rtnetlink.
+ *
+ * A virtual IP is a host address (/32 or /128) that is deprecated and has a limited lifetime:
+ *
+ * - With its real prefix an IPv4 address could become the primary address of the subnet, and removing it would then
+ *   remove the server's own address too, unless promote_secondaries is set.
+ * - IPv6 does not choose a deprecated address as a source address.
+ * - p2posd recognizes this mark without privileges, and does not advertise the address (daemon/io/interfaces.h).
+ *
+ * The kernel handles a request within the system call, so nothing here waits. Functions return 0 or an errno value. */
+#ifndef P2POS_SERVICE_ADDRESS_LINK_H
+#define P2POS_SERVICE_ADDRESS_LINK_H
+
+#include <net/ethernet.h>
+#include <net/if.h>
+#include <netinet/in.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct mnl_socket;
+
+struct vip {
+	int family; /* AF_INET or AF_INET6 */
+	uint8_t bytes[16];
+	unsigned size;   /* 4 or 16 */
+	unsigned prefix; /* of its subnet, in bits */
+	char text[INET6_ADDRSTRLEN];
+};
+
+struct link_state {
+	unsigned index; /* 0: there is no such interface */
+	bool is_up, has_carrier;
+	bool has_neighbors; /* Ethernet with ARP and neighbor discovery */
+	uint8_t mac[ETH_ALEN];
+};
+
+/* What the addresses of this server say about a virtual IP. */
+struct address_survey {
+	unsigned own_index;     /* an interface that has the address without the mark; 0: none */
+	unsigned virtual_index; /* an interface that has it with the mark; 0: none */
+	unsigned subnet_index;  /* the interface with the narrowest subnet that contains it; 0: none */
+	unsigned subnet_prefix;
+	unsigned rival_index; /* another interface with an equally narrow subnet; 0: none */
+};
+
+/* A socket for the requests below. NULL with errno on failure. */
+struct mnl_socket *link_open(void);
+/* A socket that becomes readable when an interface or an address changes, but not when a virtual IP is renewed. */
+struct mnl_socket *link_open_events(int family);
+/* Discards the pending events. Returns whether there were any. */
+bool link_drain_events(struct mnl_socket *events);
+
+int link_read_state(struct mnl_socket *s, const char *name, struct link_state *ret);
+/* With `index` other than 0, only subnets of that interface count. */
+int link_survey_addresses(struct mnl_socket *s, const struct vip *ip, unsigned index, struct address_survey *ret);
+
+/* Adds the address, or replaces its lifetime. */
+int link_set_address(struct mnl_socket *s, const struct vip *ip, unsigned index, uint32_t lifetime_s);
+/* Succeeds if the address is not there. */
+int link_remove_address(struct mnl_socket *s, const struct vip *ip, unsigned index);
+
+/* The route to the subnet, for an interface that has no address of its own there. It ends with the address. */
+int link_set_route(struct mnl_socket *s, const struct vip *ip, unsigned index, uint32_t lifetime_s);
+void link_remove_route(struct mnl_socket *s, const struct vip *ip, unsigned index);
+
+#endif
