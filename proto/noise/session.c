@@ -147,7 +147,7 @@ static int after_third(struct noise *n, struct bytes payload)
 int noise_handshake(struct noise *n, struct bytes body, struct buf *out)
 {
 	uint8_t room[NOISE_HANDSHAKE_BYTES_MAX];
-	struct bytes payload = bytes_of(room, 0);
+	struct bytes payload = {.at = room};
 	int err;
 
 	assert(n->state != STATE_START && n->state != STATE_READY);
