@@ -50,6 +50,8 @@ CFLAGS_  := -std=gnu11 $(OPT) $(WARN) $(HARDEN) $(SAN) -I. -I$(BUILD)/gen \
             -D_GNU_SOURCE -DP2POS_VERSION='"$(VERSION)"' $(shell $(PKG_CONFIG) --cflags $(PKGS) $(CLI_PKGS)) $(CFLAGS)
 LDFLAGS_ := -pie -Wl,-z,relro,-z,now -Wl,--as-needed -Wl,--gc-sections $(SAN) $(LDFLAGS)
 CFLAGS_  += -ffunction-sections -fdata-sections
+# Hundreds of test programs are linked, and gold does that in half the time.
+FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 
 # NGTCP2=static takes the library into the programs, for machines whose own one is too old; and miniupnpc, which
 # has another name in each release of Debian.
@@ -100,6 +102,9 @@ $(call obj,daemon/sys/metrics.c daemon/sys/metrics_process.c): $(BUILD)/gen/daem
 # So does the version, which they get by the command line.
 $(call obj,$(shell grep -rl --include='*.c' P2POS_VERSION proto config daemon cli tests)): VERSION
 
+# Unit tests spend their time in the code under test, so optimizing them costs more than it saves.
+$(BUILD)/obj/tests/unit/%.o: CFLAGS_ += -O0 -U_FORTIFY_SOURCE
+
 $(BUILD)/obj/%.o: %.c
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CFLAGS_) -MMD -MP -c -o $@ $<
@@ -125,7 +130,7 @@ $(BUILD)/p2pos-state: $(BUILD)/obj/cli/state/main.o $(BUILD)/libcli.a $(BUILD)/l
 	$(Q)$(CC) $(LDFLAGS_) -o $@ $^ $(CLI_LIBS)
 
 # A test program sees everything; the linker takes what it calls.
-TEST_LIBS := $(DAEMON_LIBS) $(CLI_LIBS) -lcmocka
+TEST_LIBS := $(FAST_LINKER) $(DAEMON_LIBS) $(CLI_LIBS) -lcmocka
 $(BUILD)/tests/%: $(BUILD)/obj/tests/unit/%.o $(BUILD)/libtest.a $(ARCHIVES)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS_) -o $@ $< -Wl,--start-group $(BUILD)/libtest.a $(ARCHIVES) -Wl,--end-group $(TEST_LIBS)
@@ -142,7 +147,11 @@ check-unit: $(TEST_BIN)
 	@tests/lib/run-programs "$(BUILD)/tests" $(TEST_BIN)
 check-sim: $(SIM_BIN)
 	@tests/lib/run-programs "$(BUILD)/sim" $(SIM_ORDER)
-ASAN_BUILD := BUILD=$(BUILD)/asan OPT="-O1 -g" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer"
+# -g1 is enough for stack traces with line numbers. A program without relocations and with one copy of the sanitizer
+# runtime starts and ends faster; Clang links the runtime statically by default.
+ASAN_LINK  := -no-pie $(FAST_LINKER) $(if $(findstring clang,$(CC)),,-static-libasan -static-libubsan)
+ASAN_BUILD := BUILD=$(BUILD)/asan OPT="-O1 -g1" LDFLAGS="$(ASAN_LINK) $(LDFLAGS)" \
+	SAN="-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer"
 check-asan check-asan-unit check-asan-sim:
 	$(MAKE) $(ASAN_BUILD) $(subst -asan,,$@)
 
@@ -184,7 +193,7 @@ check-e2e: all $(BUILD)/libfault.so
 # libFuzzer comes with clang; objects are built apart because they carry its instrumentation.
 FUZZ_FLAGS := -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 fuzz-build:
-	$(MAKE) BUILD=$(BUILD)/fuzzing CC=clang OPT="-O1 -g" SAN="$(FUZZ_FLAGS)" fuzz-programs
+	$(MAKE) BUILD=$(BUILD)/fuzzing CC=clang OPT="-O1 -g1" SAN="$(FUZZ_FLAGS)" LDFLAGS="$(FAST_LINKER)" fuzz-programs
 fuzz-programs: $(FUZZ_BIN)
 # Parsers of the programs themselves that stand alone.
 $(BUILD)/fuzz/fuzz_dns_txt: $(BUILD)/obj/daemon/io/dns_txt.o

@@ -10,7 +10,7 @@ import time
 import typing
 import unittest
 
-from p2pos import P2POSCTL, Cluster, Formed, Line, Net, Node, fault_library, run, wait_until
+from p2pos import BUILD, P2POSCTL, Cluster, Formed, Line, Net, Node, fault_library, run, wait_until
 from terminal import Terminal
 
 PIECE = 256 * 1024
@@ -485,7 +485,7 @@ class Speed(unittest.TestCase):
                 most = [max(m, g) for m, g in zip(most, self.growth(nodes, before))]
         speed = (seen[-1][1] - seen[0][1]) / (seen[-1][0] - seen[0][0])
         self.assertGreater(speed, 0.8 * line["up_bytes"] / line["up_s"])
-        if "libasan" not in pathlib.Path(f"/proc/{a.proc.pid}/maps").read_text():
+        if "asan" not in BUILD.parts:  # the sanitizers keep freed memory for a while
             self.assertLess(max(most), 2 << 20)
 
 
