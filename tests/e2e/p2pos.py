@@ -7,7 +7,9 @@ process that is started is remembered by its pid and ended with the test; waitin
 (a line of p2posctl or of the log), never for a time to pass.
 """
 import base64
+import collections
 import contextlib
+import functools
 import hashlib
 import json
 import os
@@ -30,6 +32,10 @@ P2POSCTL = BUILD / "p2posctl"
 PATIENCE = float(os.environ.get("P2POS_PATIENCE", "60"))
 # Each probe starts a process. When tests share the CPU, a long wait polls less often, down to once per this many seconds.
 POLL_MAX = float(os.environ.get("P2POS_POLL_MAX", "0"))
+# A p2posctl without sanitizers, which starts six times faster. See choose_ctl.
+PLAIN_CTL = os.environ.get("P2POS_PLAIN_CTL")
+SANITIZER_REPORT = re.compile(r"^.*(Sanitizer|runtime error:)", re.M)
+REPORT_LINES_MAX = 60
 
 
 class Failed(AssertionError):
@@ -72,10 +78,16 @@ def free_port(host="127.0.0.1"):
     raise Failed("no port is free")
 
 
-def fault_library():
-    """The environment under which a node obeys tests/e2e/fault.c; builds it where it is not there."""
+@functools.cache
+def build_fault_library():
     path = BUILD / "libfault.so"
     subprocess.run(["make", "-s", "-C", ROOT, f"BUILD={BUILD}", str(path)], check=True, capture_output=True)
+    return path
+
+
+def fault_library():
+    """The environment under which a node obeys tests/e2e/fault.c; builds it where it is not there."""
+    path = build_fault_library()
     # A preloaded library comes before the sanitizers' own, which they complain of.
     asan = os.environ.get("ASAN_OPTIONS", "")
     return {"LD_PRELOAD": str(path), "ASAN_OPTIONS": f"{asan}:verify_asan_link_order=0".lstrip(":")}
@@ -111,8 +123,30 @@ def run(argv, netns=None, stdin=None, env=None, check=True, patience=None):
     return answer
 
 
+json_runs = collections.Counter()
+
+
+def choose_ctl(args):
+    """The program that runs these arguments.
+
+    Tests poll with the same few --json commands thousands of times, and p2posctl takes the same path each time. The
+    build under test gets runs 1, 2, 4, 8... of each such command line, and PLAIN_CTL gets the others.
+    """
+    if not PLAIN_CTL or "--json" not in args:
+        return P2POSCTL
+    key = tuple(map(str, args))
+    json_runs[key] += 1
+    return P2POSCTL if json_runs[key].bit_count() == 1 else PLAIN_CTL
+
+
+def find_sanitizer_report(text):
+    """The start of the first sanitizer report in a log, or None."""
+    found = SANITIZER_REPORT.search(text)
+    return found and "\n".join(text[found.start():].splitlines()[:REPORT_LINES_MAX])
+
+
 def ctl(*args, socket_path=None, netns=None, stdin=None, check=True, env=None, patience=None):
-    argv = [P2POSCTL]
+    argv = [choose_ctl(args)]
     if socket_path:
         argv += ["--socket", socket_path]
     return run(argv + list(args), netns=netns, stdin=stdin, check=check, env=env, patience=patience)
@@ -213,7 +247,7 @@ class Node:
         def ready():
             if not self.running:
                 raise AssertionError(f"{self.name} ended with {self.proc.returncode}:\n{self.log()}")
-            return self.ctl("rpc", "call", "rpc.hello", check=False).code == 0
+            return self.ctl("--json", "rpc", "call", "rpc.hello", check=False).code == 0
         wait_until(f"{self.name} answers", ready)
 
     def log(self):
@@ -346,13 +380,14 @@ class Cluster:
         for n in self.nodes:
             with contextlib.suppress(Failed):
                 codes[n.name] = n.stop()
-        reports = [n for n in self.nodes if "Sanitizer" in n.log() or "runtime error:" in n.log()]
+        reports = "\n".join(f"sanitizer report in the log of {n.name}:\n{report}"
+                            for n in self.nodes if (report := find_sanitizer_report(n.log())))
         if failed or reports:
             for n in self.nodes:
                 print(f"--- log of {n.name}\n{n.log()[-6000:]}")
         shutil.rmtree(self.dir, ignore_errors=True)
-        if reports and not failed:
-            raise Failed(f"sanitizer report in {[n.name for n in reports]}")
+        if reports:
+            raise Failed(reports) from exc
 
     def form(self):
         """init, join, start, approve all at once, and wait until everybody is healthy."""

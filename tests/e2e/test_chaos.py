@@ -15,7 +15,7 @@ import unittest
 from chaos_actions import Faults, Operations, expose
 from chaos_judge import Judge
 from chaos_site import MEMBERS, TERMS, Site
-from p2pos import BUILD, Cluster, Net
+from p2pos import BUILD, Cluster, Net, find_sanitizer_report
 from test_lease_voters import record
 
 SECONDS = float(os.environ.get("CHAOS_S", "0"))
@@ -137,7 +137,8 @@ class Chaos(unittest.TestCase):
                 if keep := os.environ.get("CHAOS_KEEP"):
                     shutil.copytree(cluster.dir, keep, ignore=shutil.ignore_patterns("*.sock"), dirs_exist_ok=True)
             for path in cluster.dir.glob("*/clients.log"):
-                self.assertNotRegex(path.read_text(errors="replace"), "Sanitizer|runtime error:")
+                if report := find_sanitizer_report(path.read_text(errors="replace")):
+                    self.fail(f"sanitizer report in {path}:\n{report}")
 
     def run_site(self, site: Site, seed: int) -> None:
         driver = Driver(site, seed)

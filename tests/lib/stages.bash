@@ -109,9 +109,11 @@ use_previous_release() {
   fi
   export P2POS_OLDER=$source/build
 }
-stage_e2e() {
-  build asan-programs && use_previous_release && P2POS_BUILD=$PWD/build/asan python3 tests/e2e/run.py
+# Builds the programs with sanitizers, and selects them for the tests that follow.
+use_sanitizers() {
+  build all asan-programs && export P2POS_BUILD=$PWD/build/asan P2POS_PLAIN_CTL=$PWD/build/p2posctl
 }
+stage_e2e() { use_sanitizers && use_previous_release && python3 tests/e2e/run.py; }
 # Most rows of the fault matrix run in other stages. This runs the rest, and checks that every row has tests.
 stage_faults() { build all && P2POS_BUILD=$PWD/build python3 tests/faults/run.py --new; }
 stage_web() {
@@ -125,9 +127,7 @@ stage_web() {
 }
 # The lock makes the interop stage wait for peers that are still being built.
 stage_peers() { mkdir -p build && flock --close build/peers.lock tests/interop/run --build; }
-stage_interop() {
-  build asan-programs && P2POS_BUILD=$PWD/build/asan flock --close build/peers.lock tests/interop/run
-}
+stage_interop() { use_sanitizers && flock --close build/peers.lock tests/interop/run; }
 
 # ---- the long tier
 
