@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease list, show, release and transfer. `lease run` is in cmd_lease_run.c. */
+/* lease list, show, release and transfer. `lease run` is in lease_run.c. */
 #include <stdio.h>
 #include <string.h>
 

@@ -136,6 +136,14 @@ static void on_lease(void *arg, const struct leases_decision *d)
 		control_hear_lease(n->control, d);
 }
 
+static void on_lease_renewal(void *arg)
+{
+	struct node *n = arg;
+
+	if (n->control)
+		lease_clients_check_renewals(n->control);
+}
+
 static void on_lease_problem(void *arg, const struct lease_problem_event *e)
 {
 	struct node *n = arg;
@@ -164,7 +172,7 @@ void wiring_leases(struct node *n, struct lease_opts *ret)
 {
 	*ret = (struct lease_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .store = n->store,
 		.identity = n->key.pair, .arg = n, .on_news = on_lease, .on_other_list = on_other_list,
-		.on_voter = on_voter, .on_problem = on_lease_problem, .core = n->core};
+		.on_voter = on_voter, .on_renewal = on_lease_renewal, .on_problem = on_lease_problem, .core = n->core};
 }
 
 /* ---- invitations ---- */

@@ -326,6 +326,7 @@ static void pump(void *arg)
 		case LEASES_WANTED: report_event(d, &x); break;
 		}
 	loop_timer_set(d->o.loop, &d->timer, leases_deadline(d->leases));
+	d->o.on_renewal(d->o.arg);
 	lease_monitor_notify(&d->monitor);
 }
 

@@ -27,6 +27,8 @@ struct lease_opts {
 	void *arg; /* passed to the callbacks */
 	/* LEASES_TAKEN, _LOST, _GIVEN, _REFUSED, _WANTED. */
 	void (*on_news)(void *arg, const struct leases_decision *d);
+	/* A lease of this node may have been renewed. */
+	void (*on_renewal)(void *arg);
 	/* An outage or a vacancy has begun or ended. */
 	void (*on_problem)(void *arg, const struct lease_problem_event *e);
 	/* A member has a different membership than this node. Called at most once a second. */

@@ -16,8 +16,8 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-#define MARGIN_MS       3000 /* default of margin_ms */
 #define PROGRESS_MS_MIN 100
+#define WAIT_MS_MAX     30000
 #define EXPLAINED_MAX   16 /* leases that explain mentions; lease.list has all */
 
 /* ---- events ---- */
@@ -104,8 +104,8 @@ static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 		(json_int_t)v->answers, "members", (json_int_t)v->members, "needed", (json_int_t)v->needed,
 		"promise", promise_text(&v->own));
 	json_object_update_new(lease,
-		json_pack("{s:s?, s:s?}", "reason_code", v->why == LEASES_WHY_NONE ? NULL : leases_why_name(v->why),
-			"supervision", lease_clients_supervision(c, v->name)));
+		json_pack("{s:s?, s:s?, s:b}", "reason_code", v->why == LEASES_WHY_NONE ? NULL : leases_why_name(v->why),
+			"supervision", lease_clients_supervision(c, v->name), "pinned", v->is_pinned));
 	return lease;
 }
 
@@ -167,20 +167,34 @@ static struct answer *name_param(struct call *c, const char **ret)
 	return NULL;
 }
 
-struct answer *do_LEASE_GET(struct call *c)
+json_t *control_shape_lease(const struct control *c, const char *name, bool is_mine, int64_t waited_ms)
 {
-	const struct control_node *n = call_node(c);
 	struct leases_view v;
-	const char *name;
-	struct answer *refused = name_param(c, &name);
 	json_t *lease;
 
-	if (refused)
-		return refused;
-	(void)lease_drive_get(n->leases, name, &v);
-	lease = shape_lease(call_client(c)->control, &v);
-	json_object_set_new(lease, "mine", json_boolean(lease_clients_note_progress(call_client(c), name)));
-	return call_ok(c, lease);
+	(void)lease_drive_get(c->node->leases, name, &v);
+	lease = shape_lease(c, &v);
+	json_object_set_new(lease, "mine", json_boolean(is_mine));
+	json_object_set_new(lease, "waited_ms", json_integer(waited_ms));
+	return lease;
+}
+
+struct answer *do_LEASE_GET(struct call *c)
+{
+	struct client *client = call_client(c);
+	const char *name;
+	struct answer *answer = name_param(c, &name);
+	uint64_t wait_ms;
+	bool is_mine;
+
+	if (!answer)
+		answer = call_uint(c, "wait_ms", 0, WAIT_MS_MAX, 0, &wait_ms);
+	if (answer)
+		return answer;
+	if (wait_ms > 0 && (answer = lease_clients_await_renewal(c, name, (int64_t)wait_ms)))
+		return answer;
+	is_mine = lease_clients_note_progress(client, name);
+	return call_ok(c, control_shape_lease(client->control, name, is_mine, 0));
 }
 
 /* ---- taking ---- */
@@ -189,19 +203,22 @@ static struct answer *want_param(struct call *c, struct leases_want *ret)
 {
 	const char *promise = call_text(c, "promise");
 	struct buf raw = BUF_WITH_MAX(LEASE_PROMISE_BYTES);
-	uint64_t term, margin;
+	uint64_t term, margin, priority;
 	struct answer *refused =
 		call_uint(c, "term_ms", LEASE_TERM_MS_MIN, LEASE_TERM_MS_MAX, LEASE_TERM_MS, &term);
 
 	if (!refused)
-		refused = call_uint(c, "margin_ms", 0, term < LEASE_TERM_MS ? term / 2 : LEASE_TERM_MS / 2,
-			term / 2 < MARGIN_MS ? term / 2 : MARGIN_MS, &margin);
+		refused = call_uint(c, "margin_ms", 0, (uint64_t)lease_longest_margin_ms((int64_t)term),
+			(uint64_t)lease_default_margin_ms((int64_t)term), &margin);
+	if (!refused)
+		refused = call_uint(c, "priority", 0, LEASE_PRIORITY_MAX, 0, &priority);
 	if (!refused)
 		refused = call_uint(c, "token", 0, INT64_MAX, 0, &ret->token);
 	if (refused)
 		return refused;
 	ret->term_ms = (int64_t)term;
 	ret->margin_ms = (int64_t)margin;
+	ret->priority = (unsigned)priority;
 	ret->prefer = call_flag(c, "prefer");
 	/* A promise that cannot be decoded counts as absent. */
 	if (promise && text_unbase64(&raw, bytes_str(promise)) == 0 && raw.len == LEASE_PROMISE_BYTES)
@@ -265,6 +282,8 @@ struct answer *do_LEASE_TAKE(struct call *c)
 		refused = want_param(c, &want);
 	if (!refused)
 		refused = client_params(c, &o);
+	if (!refused && lease_term_is_short(want.term_ms) && !want.token)
+		refused = lease_status_refuse_old_node(c, "a term below 5 s");
 	if (refused) {
 		cgroup_files_close(&o.cgroup);
 		return refused;

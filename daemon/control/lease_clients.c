@@ -17,6 +17,7 @@
 
 #define STUCK_MS 2000 /* work that survives SIGKILL for this long raises an alert */
 #define LATE_MS  250  /* a timer that fires this late shows that the daemon itself stalled */
+#define RENEWED_MS 5 /* a smaller extension of the lease may be a rounding error */
 
 struct record {
 	struct list node; /* in control.lease_clients */
@@ -30,6 +31,10 @@ struct record {
 	mono_t due;       /* of the timer */
 	mono_t killed_at; /* MONO_NEVER: the daemon has not had to kill anything */
 	bool is_stuck;
+
+	mono_t told_until;     /* the end of the lease, as the client last read it */
+	struct ticket *ticket; /* a lease.get that waits for a later end; may be NULL */
+	mono_t asked_at, answer_by;
 };
 
 static struct record *find_record(const struct control *c, const char *name)
@@ -50,8 +55,32 @@ static struct record *find_own_record(const struct client *client, const char *n
 	return r && r->client == client ? r : NULL;
 }
 
+static void note_progress(struct record *r, const struct leases_view *v, mono_t now)
+{
+	lease_client_note_progress(&r->rules, v, now);
+	r->told_until = mono_add_ms(now, v->hard_ms);
+}
+
+/* The waiting time is rounded down, and taken before the lease is read, because the client adds the two. */
+static void answer_waiting_get(struct record *r)
+{
+	struct ticket *ticket = r->ticket;
+	int64_t waited_ms = mono_since_ms(loop_clock(r->control->loop), r->asked_at);
+
+	r->ticket = NULL;
+	if (ticket)
+		ticket_ok(ticket, control_shape_lease(r->control, r->name, r->client != NULL, waited_ms));
+}
+
+static bool has_news(const struct record *r, const struct leases_view *v, mono_t now)
+{
+	return v->state != LEASES_HELD || mono_since_ms(mono_add_ms(now, v->hard_ms), r->told_until) >= RENEWED_MS;
+}
+
 static void free_record(struct record *r)
 {
+	r->client = NULL;
+	answer_waiting_get(r);
 	loop_timer_stop(r->control->loop, &r->timer);
 	cgroup_files_close(&r->opts.cgroup);
 	list_remove(&r->node);
@@ -103,8 +132,14 @@ static void review_record(struct record *r)
 	struct leases_view v;
 
 	(void)lease_drive_get(leases, r->name, &v);
+	if (r->ticket) /* the client has nothing to do until it gets the answer */
+		lease_client_note_progress(&r->rules, &v, now);
+	if (r->ticket && (has_news(r, &v, now) || mono_reached(r->answer_by, now))) {
+		note_progress(r, &v, now);
+		answer_waiting_get(r);
+	}
 	action = lease_client_decide(&r->rules, &v, now, &next);
-	schedule_review(r, next);
+	schedule_review(r, r->ticket ? mono_min(next, r->answer_by) : next);
 	switch (action) {
 	case LEASE_CLIENT_WAIT: return;
 	case LEASE_CLIENT_KILL:
@@ -202,9 +237,41 @@ bool lease_clients_note_progress(struct client *client, const char *name)
 	if (!r)
 		return false;
 	(void)lease_drive_get(r->control->node->leases, name, &v);
-	lease_client_note_progress(&r->rules, &v, loop_now(r->control->loop));
+	note_progress(r, &v, loop_now(r->control->loop));
 	schedule_review(r, loop_now(r->control->loop));
 	return true;
+}
+
+struct answer *lease_clients_await_renewal(struct call *c, const char *name, int64_t wait_ms)
+{
+	struct record *r = find_own_record(call_client(c), name);
+	struct leases_view v;
+	struct answer *later;
+
+	if (!r || r->ticket)
+		return NULL;
+	r->asked_at = loop_clock(r->control->loop);
+	(void)lease_drive_get(r->control->node->leases, name, &v);
+	if (has_news(r, &v, r->asked_at))
+		return NULL;
+	r->answer_by = mono_add_ms(r->asked_at, wait_ms);
+	later = call_later(c, &r->ticket);
+	schedule_review(r, mono_min(r->due, r->answer_by));
+	return later;
+}
+
+void lease_clients_check_renewals(struct control *c)
+{
+	list_each (node, &c->lease_clients) {
+		struct record *r = list_entry(node, struct record, node);
+		struct leases_view v;
+
+		if (!r->ticket)
+			continue;
+		(void)lease_drive_get(c->node->leases, r->name, &v);
+		if (has_news(r, &v, loop_now(c->loop)))
+			schedule_review(r, loop_now(c->loop));
+	}
 }
 
 void lease_clients_report_stuck(struct client *client, const char *name)
@@ -241,8 +308,14 @@ void lease_clients_notify(struct control *c, const char *name)
 
 void lease_clients_close(struct control *c)
 {
-	list_each (node, &c->lease_clients)
-		free_record(list_entry(node, struct record, node));
+	list_each (node, &c->lease_clients) {
+		struct record *r = list_entry(node, struct record, node);
+
+		if (r->ticket) /* the usual answer would tell the client that it has lost the lease */
+			ticket_fail(r->ticket, RPC_ERR_SHUTTING_DOWN, NULL);
+		r->ticket = NULL;
+		free_record(r);
+	}
 }
 
 const char *lease_clients_supervision(const struct control *c, const char *name)

@@ -7,6 +7,7 @@
 #ifndef P2POS_CONTROL_LEASE_CLIENTS_H
 #define P2POS_CONTROL_LEASE_CLIENTS_H
 
+#include "daemon/control/call.h"
 #include "daemon/control/control.h"
 #include "daemon/io/cgroup_files.h"
 
@@ -32,6 +33,12 @@ bool lease_clients_leave(struct client *client, const char *name, const struct p
 /* The client is about to read the state of the lease, which counts as progress. Returns whether it owns the name. */
 bool lease_clients_note_progress(struct client *client, const char *name);
 
+/* Holds the answer to lease.get until the caller's lease has been renewed or lost, for `wait_ms` at most. The wait
+ * counts as progress. Returns NULL if there is nothing to wait for. */
+struct answer *lease_clients_await_renewal(struct call *c, const char *name, int64_t wait_ms);
+/* A lease may have been renewed. */
+void lease_clients_check_renewals(struct control *c);
+
 /* The client cannot kill its work: raises the alert, if it owns the name. */
 void lease_clients_report_stuck(struct client *client, const char *name);
 
@@ -54,6 +61,9 @@ unsigned lease_clients_connections(const struct control *c);
 
 /* Passes LEASES_TAKEN, _LOST, _GIVEN, _REFUSED and _WANTED on to subscribers. */
 void control_hear_lease(struct control *c, const struct leases_decision *d);
+
+/* The result of lease.get. */
+json_t *control_shape_lease(const struct control *c, const char *name, bool is_mine, int64_t waited_ms);
 
 /* For explain: one line for each lease that this node holds or waits for. */
 void control_explain_leases(const struct control_node *n, json_t *lines);

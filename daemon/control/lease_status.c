@@ -103,6 +103,22 @@ void lease_status_explain(const struct control_node *n, json_t *result)
 	json_array_append_new(json_object_get(result, "lines"), json_sprintf("to restore leases, %s", fix));
 }
 
+struct answer *lease_status_refuse_old_node(struct call *c, const char *feature)
+{
+	const struct control_node *n = call_node(c);
+	char peer[PEER_ID_TEXT_SIZE];
+	struct leases_status s;
+	const char *name;
+
+	lease_drive_status(n->leases, &s);
+	if (s.phase != LEASES_PHASE_LEGACY || peer_id_is_none(&s.old_node))
+		return NULL;
+	name = core_name(n->core, &s.old_node);
+	return call_fail_with(c, RPC_ERR_UNSUPPORTED, json_pack("{s:o}", "old_node", shape_peer(&s.old_node)),
+		"list the leases: p2posctl lease list", "%s needs a newer p2posd on every member; upgrade %s", feature,
+		name ? name : peer_id_text(&s.old_node, peer));
+}
+
 void lease_status_send_event(struct control *c, const struct lease_problem_event *e)
 {
 	static const char *const actions[] = {[LEASE_OUTAGE_BEGAN] = "unavailable",

@@ -7,6 +7,7 @@
 #define TURN_MS      60    /* the head start of each candidate that comes first */
 #define NO_QUORUM_MS 400   /* between two looks while no quorum says when the lease will be free */
 #define DISK_MS      1000  /* between two attempts while too many disks fail */
+#define QUEUE_MS     (LEASE_TERM_MS_SHORT / 3) /* a look at least this often keeps a short term's place in the queues */
 
 static bool counts(const struct leases *l, const struct want_voter *v)
 {
@@ -127,16 +128,21 @@ static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t i
 	want_ask_all(l, w, LEASE_TAKE, now);
 }
 
-void candidate_handle_offer(struct leases *l, const struct lease_ask *give, wall_t wall, mono_t now)
+void candidate_handle_release(struct leases *l, const struct lease_ask *give, wall_t wall, mono_t now)
 {
 	struct want *w = want_find(l, give->name);
 
 	if (!w || want_is_drained(l, w) || w->how.token)
 		return;
+	if (!peer_id_eq(&give->next, &l->self)) {
+		if (give->holding && w->state == WANT_READY && !w->takes_next)
+			w->at = mono_min(w->at, mono_add_ms(now, want_retry_ms(w)));
+		return;
+	}
 	w->is_pinned = give->pinned;
 	w->seen_token = max_u64(w->seen_token, give->token);
 	if (w->state == WANT_LOOKING || w->state == WANT_READY)
-		start_taking(l, w, wall, mono_add_ms(now, LEASE_NEXT_MS), now);
+		start_taking(l, w, wall, mono_add_ms(now, lease_reservation_ms(w->how.term_ms)), now);
 }
 
 void candidate_resume(struct leases *l, struct want *w, mono_t now)
@@ -170,6 +176,7 @@ static bool can_still_win(const struct leases *l, const struct want *w, mono_t n
 
 static void give_up(struct leases *l, struct want *w, mono_t now)
 {
+	int64_t pause_ms = want_soon_ms(w) + (int64_t)rng_below(l->rng, (uint64_t)want_retry_ms(w));
 	size_t failed_disks = 0;
 
 	if (w->how.token) { /* the client's work is running and must stop */
@@ -183,7 +190,7 @@ static void give_up(struct leases *l, struct want *w, mono_t now)
 	want_give_back(l, w, NULL, now);
 	/* It looks again soon in any case, which keeps it in the voters' queues and tells them why it waits. */
 	w->takes_after = mono_add_ms(now, w->why == LEASES_WHY_DISK ? DISK_MS : 0);
-	wait_until(w, mono_add_ms(now, WANT_SOON_MS + (int64_t)rng_below(l->rng, WANT_RETRY_MS)), false);
+	wait_until(w, mono_add_ms(now, pause_ms), false);
 }
 
 static void check_promises(struct leases *l, struct want *w, mono_t now)
@@ -228,6 +235,14 @@ static mono_t expected_free_at(const struct leases *l, const struct want *w)
 	return (mono_t){-at.ns};
 }
 
+/* The time that is left to the candidates that come first. */
+static int64_t head_start_ms(struct leases *l, const struct want *w, unsigned ahead)
+{
+	if (ahead == 0)
+		return 0;
+	return ahead * min_ms(TURN_MS, w->how.term_ms / 15) + (int64_t)rng_below(l->rng, (uint64_t)want_soon_ms(w));
+}
+
 static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t now)
 {
 	size_t free_count = 0, pending = 0;
@@ -244,8 +259,7 @@ static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t 
 		}
 	}
 	if (free_count >= lease_electorate(l).quorum) {
-		int64_t turn_ms = ahead ? (int64_t)ahead * TURN_MS + (int64_t)rng_below(l->rng, WANT_SOON_MS) : 0;
-		mono_t at = mono_max(w->takes_after, mono_add_ms(now, turn_ms));
+		mono_t at = mono_max(w->takes_after, mono_add_ms(now, head_start_ms(l, w, ahead)));
 
 		if (mono_reached(at, now))
 			start_taking(l, w, wall, MONO_ZERO, now);
@@ -256,17 +270,48 @@ static void check_answers(struct leases *l, struct want *w, wall_t wall, mono_t 
 	free_at = expected_free_at(l, w);
 	if (pending > 0 && mono_before(now, w->at)) {
 		if (free_at.ns) /* a dead voter must not delay the next look */
-			w->at = mono_min(w->at, mono_max(free_at, mono_add_ms(now, WANT_SOON_MS)));
+			w->at = mono_min(w->at, mono_max(free_at, mono_add_ms(now, want_soon_ms(w))));
 		return;
 	}
 	find_reason(l, w, now);
 	if (free_at.ns == 0)
-		wait_until(w, mono_add_ms(now, NO_QUORUM_MS), false);
+		wait_until(w, mono_add_ms(now, min_ms(NO_QUORUM_MS, w->how.term_ms / 3)), false);
 	else
 		wait_until(w,
-			mono_min(mono_max(free_at, mono_add_ms(now, WANT_SOON_MS)),
+			mono_min(mono_max(free_at, mono_add_ms(now, want_soon_ms(w))),
 				mono_add_ms(now, want_term_ms(w) / 3)),
 			false);
+}
+
+/* Looking every third of a short term would cost more than the renewals do. So while the local voter hears from the
+ * holder, the candidate relies on that. Returns the time of the next look; MONO_ZERO if it is due. */
+static mono_t postpone_look(const struct leases *l, const struct want *w, mono_t now)
+{
+	const struct lease_name *n = table_find(l, w->name);
+	mono_t latest = mono_add_ms(w->looked_at, QUEUE_MS);
+
+	if (!lease_term_is_short(w->how.term_ms) || w->why != LEASES_WHY_HELD || !n || !name_shows_holder(n, now) ||
+		!peer_id_eq(&n->promise.holder, &w->holder) || mono_reached(latest, now))
+		return MONO_ZERO;
+	return mono_min(n->promise.end, latest);
+}
+
+static void start_looking(struct leases *l, struct want *w, mono_t now)
+{
+	w->at = postpone_look(l, w, now);
+	if (w->at.ns)
+		return;
+	if (lease_term_is_short(w->how.term_ms) && !voters_are_agreed(l)) { /* the first voter set wakes it */
+		w->why = LEASES_WHY_LEGACY;
+		w->holder = PEER_ID_NONE;
+		report_refusal(l, w, now);
+		w->at = mono_add_ms(now, LOOK_MS);
+		return;
+	}
+	w->state = WANT_LOOKING;
+	w->looked_at = now;
+	w->at = mono_add_ms(now, min_ms(LOOK_MS, w->how.term_ms));
+	want_ask_all(l, w, LEASE_LOOK, now);
 }
 
 void candidate_tick(struct leases *l, struct want *w, wall_t wall, mono_t now)
@@ -282,8 +327,6 @@ void candidate_tick(struct leases *l, struct want *w, wall_t wall, mono_t now)
 	} else if (w->takes_next) {
 		start_taking(l, w, wall, MONO_ZERO, now);
 	} else {
-		w->state = WANT_LOOKING;
-		w->at = mono_add_ms(now, LOOK_MS);
-		want_ask_all(l, w, LEASE_LOOK, now);
+		start_looking(l, w, now);
 	}
 }

@@ -3,8 +3,7 @@
 
 static void extend_progress(struct lease_client *c, mono_t now)
 {
-	bool is_capped = !c->may_have_work && c->progress_ms > LEASE_CLIENT_WAITING_MS;
-	int64_t ms = is_capped ? LEASE_CLIENT_WAITING_MS : c->progress_ms;
+	int64_t ms = c->progress_ms && !c->may_have_work ? LEASE_CLIENT_WAITING_MS : c->progress_ms;
 
 	c->progress_by = ms ? mono_add_ms(now, ms) : MONO_NEVER;
 }

@@ -337,9 +337,8 @@ void leases_asked(
 	} else {
 		const struct peer_id *sender = is_forwarded ? &a->origin : from;
 
-		if (voter_handle_request(l, ref, sender, a, now) && a->what == LEASE_GIVE &&
-			peer_id_eq(&a->next, &l->self))
-			candidate_handle_offer(l, a, wall, now);
+		if (voter_handle_request(l, ref, sender, a, now) && a->what == LEASE_GIVE)
+			candidate_handle_release(l, a, wall, now);
 	}
 	advance(l, wall, now);
 }
@@ -382,7 +381,7 @@ static bool is_valid_want(const char *name, const struct leases_want *w)
 {
 	return lease_name_is_valid(bytes_str(name)) && w->term_ms >= LEASE_TERM_MS_MIN &&
 	       w->term_ms <= LEASE_TERM_MS_MAX && w->margin_ms >= 0 &&
-	       w->margin_ms <= min_ms(w->term_ms, LEASE_TERM_MS) / 2 &&
+	       w->margin_ms <= lease_longest_margin_ms(w->term_ms) && w->priority <= LEASE_PRIORITY_MAX &&
 	       w->token <= (uint64_t)LEASE_NUMBER_MAX / 2; /* later tokens must fit too */
 }
 

@@ -102,6 +102,7 @@ struct leases_want {
 	int64_t term_ms;          /* LEASE_TERM_MS_MIN to LEASE_TERM_MS_MAX */
 	int64_t margin_ms;        /* the time that the work needs to stop; at most half of the term */
 	bool prefer;              /* this node comes first, and a holder without `prefer` hands over to it */
+	unsigned priority;        /* up to LEASE_PRIORITY_MAX; orders the queue, and evicts no holder */
 	uint64_t token;           /* under which the client held the lease before this daemon started; 0 = it did not */
 	struct lease_promise own; /* the local voter's receipt from that time */
 };
@@ -183,6 +184,7 @@ struct leases_view {
 	size_t waiting;      /* candidates that this voter knows of */
 	size_t yes, answers; /* if it is wanted here: voters that have promised it, and that have answered */
 	size_t members, needed;   /* the number of voters, and their quorum */
+	bool is_pinned;           /* on the holder: an operator moved the lease here */
 	struct lease_promise own; /* for leases_want.own */
 };
 

@@ -22,19 +22,9 @@ bool leases_holds(const struct leases *l, const char *name, mono_t now)
 	return w && want_is_held(w) && mono_before(now, w->until);
 }
 
-/* A promise shows a holder only when that holder has confirmed it; until then it may be a losing candidate's. A holder
- * of wire version 1 names no client and confirms nothing. */
-static bool shows_holder(const struct lease_name *n, mono_t now)
-{
-	const struct promise *p = &n->promise;
-
-	return promise_is_live(p, now) && !p->is_assumed && !peer_id_is_none(&p->holder) &&
-	       (p->token == n->granted || p->client == 0);
-}
-
 static bool is_waiting(const struct lease_name *n, const struct waiter *w, mono_t now)
 {
-	return mono_before(now, w->until) && !(shows_holder(n, now) && peer_id_eq(&w->peer, &n->promise.holder));
+	return mono_before(now, w->until) && !(name_shows_holder(n, now) && peer_id_eq(&w->peer, &n->promise.holder));
 }
 
 static void view_as_voter(const struct lease_name *n, mono_t now, struct leases_view *ret)
@@ -42,7 +32,7 @@ static void view_as_voter(const struct lease_name *n, mono_t now, struct leases_
 	const struct waiter *first = voter_first_waiter(n, NULL, now);
 
 	ret->token = n->granted ? n->granted : n->token;
-	if (shows_holder(n, now)) {
+	if (name_shows_holder(n, now)) {
 		ret->holder = n->promise.holder;
 		ret->token = n->promise.token;
 		ret->left_ms = mono_since_ms(n->promise.end, now);
@@ -73,6 +63,7 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 	ret->state = w->state == WANT_HELD ? LEASES_HELD : LEASES_ENDING;
 	ret->token = w->token;
 	ret->holder = l->self;
+	ret->is_pinned = w->is_pinned;
 	ret->hard_ms = mono_since_ms(w->until, now);
 	ret->left_ms = max_ms(ret->hard_ms - w->how.margin_ms, 0);
 }

@@ -54,6 +54,8 @@ static bool comes_before(const struct waiter *a, const struct waiter *b)
 {
 	if (a->prefer != b->prefer)
 		return a->prefer;
+	if (a->priority != b->priority)
+		return a->priority > b->priority;
 	if (a->since.ns != b->since.ns)
 		return a->since.ns < b->since.ns;
 	return peer_id_cmp(&a->peer, &b->peer) < 0;
@@ -75,8 +77,9 @@ static unsigned enqueue_waiter(struct lease_name *n, const struct peer_id *peer,
 	const struct waiter w = {.peer = *peer,
 		.client = a->client,
 		.since = mono_add_ms(now, -a->waited_ms),
-		.until = mono_add_ms(now, a->term_ms),
+		.until = mono_add_ms(now, max_ms(a->term_ms, LEASE_TERM_MS_SHORT)),
 		.prefer = a->prefer,
+		.priority = a->priority,
 		.why = a->why};
 	unsigned ahead = 0;
 
@@ -321,7 +324,8 @@ static void handle_give(struct leases *l, const struct peer_id *from, const stru
 	n->withdrawn = max_u64(n->withdrawn, a->token);
 	n->promise.end = mono_min(n->promise.end, now);
 	n->next = a->next;
-	n->next_until = peer_id_is_none(&a->next) ? MONO_ZERO : mono_add_ms(now, LEASE_NEXT_MS);
+	n->next_until =
+		peer_id_is_none(&a->next) ? MONO_ZERO : mono_add_ms(now, lease_reservation_ms(n->promise.term_ms));
 }
 
 /* A voter that loses its disk learns the long terms from the others, so every voter stores them (L-03). */

@@ -8,7 +8,12 @@
 
 #include "proto/lease/leases.h"
 
-#define LEASE_NEXT_MS 1000 /* a lease that was given back is reserved for the named successor for so long */
+#define LEASE_NEXT_MS 1000 /* a lease that was given back is reserved for the named successor for at most so long */
+
+static inline int64_t lease_reservation_ms(int64_t term_ms)
+{
+	return term_ms > 0 && term_ms / 2 < LEASE_NEXT_MS ? term_ms / 2 : LEASE_NEXT_MS;
+}
 
 struct waiter {
 	struct peer_id peer;
@@ -16,6 +21,7 @@ struct waiter {
 	mono_t since;
 	mono_t until; /* it is dropped from the queue unless it asks again before */
 	bool prefer;
+	unsigned priority;
 	enum leases_why why;
 };
 
@@ -77,6 +83,16 @@ struct voter {
 static inline bool promise_is_live(const struct promise *p, mono_t now)
 {
 	return mono_before(now, p->end);
+}
+
+/* A promise shows a holder only when that holder has confirmed it; until then it may be a losing candidate's. A holder
+ * of wire version 1 names no client and confirms nothing. */
+static inline bool name_shows_holder(const struct lease_name *n, mono_t now)
+{
+	const struct promise *p = &n->promise;
+
+	return promise_is_live(p, now) && !p->is_assumed && !peer_id_is_none(&p->holder) &&
+	       (p->token == n->granted || p->client == 0);
 }
 
 /* ---- voter.c ---- */

@@ -4,6 +4,8 @@
 #include "proto/lease/internal.h"
 
 #define DISK_RETRY_MS 1000 /* until a voter with a failing disk is asked again */
+#define RETRY_MS      250  /* the longest want_retry_ms() */
+#define SOON_MS       20   /* the longest want_soon_ms() */
 
 struct want *want_find(const struct leases *l, const char *name)
 {
@@ -26,6 +28,16 @@ bool want_is_held(const struct want *w)
 	return w->state == WANT_HELD || w->state == WANT_LOST;
 }
 
+int64_t want_retry_ms(const struct want *w)
+{
+	return min_ms(RETRY_MS, w->how.term_ms / 6);
+}
+
+int64_t want_soon_ms(const struct want *w)
+{
+	return min_ms(SOON_MS, 2 + w->how.term_ms / 250);
+}
+
 static void follow_electorate(struct leases *l, struct want *w, bool is_new_epoch, mono_t now)
 {
 	struct electorate e = lease_electorate(l);
@@ -40,7 +52,7 @@ static void follow_electorate(struct leases *l, struct want *w, bool is_new_epoc
 		voters[i].peer = e.ids[i];
 		voters[i].next = now;
 		if (is_new_epoch) {
-			voters[i].id = 0;
+			voters[i].id = voters[i].late_id = 0;
 			voters[i].until = MONO_ZERO;
 			voters[i].has_answered = false;
 		}
@@ -180,15 +192,27 @@ static void note_failure(struct want_voter *v)
 	v->is_unreachable = true;
 }
 
+/* The last request is about to be replaced. One that is replaced at once has not had the time to fail. */
+static void give_up_request(const struct want *w, struct want_voter *v, mono_t now)
+{
+	bool has_failed = mono_since_ms(now, v->late_id ? v->late_asked_at : v->asked_at) >= 2 * want_retry_ms(w);
+
+	if (has_failed)
+		note_failure(v);
+	if (w->state == WANT_HELD && v->what == LEASE_TAKE && (!v->late_id || has_failed)) {
+		v->late_id = v->id;
+		v->late_asked_at = v->asked_at;
+	}
+}
+
 static struct lease_ask *send_request(
 	struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now)
 {
 	const struct peer_id *forwarder;
 	struct leases_decision *d;
 
-	/* A request that is replaced at once has not had the time to fail. */
-	if (v->id && mono_since_ms(now, v->asked_at) >= 2 * (int64_t)WANT_RETRY_MS && !peer_id_eq(&v->peer, &l->self))
-		note_failure(v);
+	if (v->id && !peer_id_eq(&v->peer, &l->self))
+		give_up_request(w, v, now);
 	forwarder = choose_forwarder(l, w, v);
 	d = queue_request(l, LEASES_ASK, forwarder ? forwarder : &v->peer);
 	v->id = d->id;
@@ -197,7 +221,7 @@ static struct lease_ask *send_request(
 	v->was_forwarded = forwarder != NULL;
 	v->longest_ms = longest_known_ms(l, w);
 	v->asked_at = now;
-	v->next = mono_add_ms(now, want_term_ms(w) / 6); /* a later answer is not waited for */
+	v->next = mono_add_ms(now, want_term_ms(w) / 6); /* unless it answers before */
 
 	d->ask = (struct lease_ask){.what = what,
 		.longest_ms = v->longest_ms > LEASE_TERM_MS ? v->longest_ms : 0,
@@ -224,6 +248,7 @@ void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease
 	} else {
 		a->waited_ms = mono_since_ms(now, w->since);
 		a->prefer = holder_may_evict(l, w, now);
+		a->priority = w->how.priority;
 		a->why = w->why;
 	}
 }
@@ -264,9 +289,10 @@ void wants_wake(struct leases *l, const struct peer_id *peer, mono_t now)
 			if (peer) { /* a request on the old connection is given up, and is no failure of the new one */
 				v->is_unreachable = false;
 				v->id = w->state == WANT_HELD ? 0 : v->id;
+				v->late_id = 0;
 			}
 			if (w->state == WANT_READY && !w->takes_next && w->why != LEASES_WHY_DRAINED)
-				w->at = mono_min(w->at, mono_add_ms(now, WANT_SOON_MS));
+				w->at = mono_min(w->at, mono_add_ms(now, want_soon_ms(w)));
 		}
 	}
 }
@@ -283,13 +309,11 @@ static mono_t next_renewal(const struct leases *l, mono_t asked_at, int64_t term
 	return mono_add_ns(asked_at, period - (phase < 0 ? phase + period : phase));
 }
 
-static void count_promise(struct leases *l, struct want *w, struct want_voter *v, mono_t now)
+static void count_promise(struct leases *l, struct want *w, struct want_voter *v, mono_t asked_at, mono_t now)
 {
 	int64_t term_ms = want_term_ms(w);
 
-	v->receipt = v->answer.promise;
-	v->until = mono_max(v->until, mono_add_ms(v->asked_at, term_ms - term_ms / 100)); /* L-02 */
-	v->next = next_renewal(l, v->asked_at, term_ms);
+	v->until = mono_max(v->until, mono_add_ms(asked_at, term_ms - term_ms / 100)); /* L-02 */
 	/* A lease that has run out is never revived: voters rely on a holder having held without a gap (L-07). */
 	if (w->state == WANT_TAKING)
 		w->until = quorum_until(l, w);
@@ -303,8 +327,8 @@ static int64_t refusal_pause_ms(const struct want *w, const struct lease_answer 
 		return DISK_RETRY_MS;
 	/* A successor can be faster than the release that names it. */
 	if (w->state == WANT_TAKING && a->vote == LEASE_HELD)
-		return WANT_SOON_MS;
-	return max_ms(WANT_RETRY_MS, min_ms(a->left_ms, want_term_ms(w) / 3));
+		return want_soon_ms(w);
+	return max_ms(want_retry_ms(w), min_ms(a->left_ms, want_term_ms(w) / 3));
 }
 
 static void record_answer(
@@ -329,10 +353,13 @@ static void record_answer(
 	if (a->vote == LEASE_EPOCH)
 		voters_suspect_lag(l, &v->peer, now);
 
-	if (v->what == LEASE_TAKE && v->answer.vote == LEASE_YES)
-		count_promise(l, w, v, now);
-	else
+	if (v->what == LEASE_TAKE && v->answer.vote == LEASE_YES) {
+		v->receipt = a->promise;
+		v->next = next_renewal(l, v->asked_at, want_term_ms(w));
+		count_promise(l, w, v, v->asked_at, now);
+	} else {
 		v->next = mono_add_ms(now, refusal_pause_ms(w, a));
+	}
 	if (w->state == WANT_HELD && is_current && !v->was_holding) /* the voter does not know yet who has won */
 		v->next = now;
 
@@ -352,14 +379,21 @@ void wants_handle_answer(struct leases *l, uint64_t id, int err, const struct le
 		for (size_t i = 0; i < w->voter_count; i++) {
 			struct want_voter *v = &w->voters[i];
 
+			if (v->late_id == id) {
+				v->late_id = 0;
+				if (!err && a->vote == LEASE_YES && w->state == WANT_HELD &&
+					lease_term_is_short(w->how.term_ms))
+					count_promise(l, w, v, v->late_asked_at, now);
+				return;
+			}
 			if (v->id != id)
 				continue;
-			v->id = 0;
+			v->id = v->late_id = 0;
 			if (v->what == LEASE_GIVE)
 				return;
 			if (err || a->vote == LEASE_UNREACHABLE) {
 				note_failure(v);
-				v->next = mono_add_ms(now, WANT_RETRY_MS);
+				v->next = mono_add_ms(now, want_retry_ms(w));
 			} else {
 				record_answer(l, w, v, a, now);
 			}

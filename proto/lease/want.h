@@ -17,9 +17,6 @@
 #include "proto/base/list.h"
 #include "proto/lease/leases.h"
 
-#define WANT_RETRY_MS 250 /* until a voter that did not answer is asked again */
-#define WANT_SOON_MS  20  /* until a voter that is about to agree is asked again */
-
 /* One voter, as a want sees it. */
 struct want_voter {
 	struct peer_id peer;
@@ -30,6 +27,10 @@ struct want_voter {
 	bool was_holding, was_forwarded;
 	int64_t longest_ms;
 	mono_t asked_at;
+	/* An earlier renewal that is still unanswered; 0 = none. A short term is asked for again faster than a slow
+	 * voter answers, so that answer must count too. */
+	uint64_t late_id;
+	mono_t late_asked_at;
 
 	mono_t next;       /* it is not asked again before */
 	mono_t until;      /* its promise counts until then, on our clock */
@@ -55,6 +56,7 @@ struct want {
 	mono_t since;         /* it began to wait */
 	mono_t at;            /* the next step, or the end of this round */
 	bool takes_next;      /* READY: the next step is to take, not to look */
+	mono_t looked_at;     /* the start of the last look */
 	mono_t takes_after;   /* failing disks are not tried again before */
 	mono_t insists_until; /* TAKING: voters that refuse are asked again until then */
 	bool is_spoiled;      /* TAKING: this round's promises do not count */
@@ -105,6 +107,9 @@ bool want_is_held(const struct want *w); /* HELD or LOST */
 
 /* The term that a promise counts for. */
 int64_t want_term_ms(const struct want *w);
+/* The pauses until a voter is asked again: one that did not answer, and one that is about to agree. */
+int64_t want_retry_ms(const struct want *w);
+int64_t want_soon_ms(const struct want *w);
 size_t want_count_promises(const struct leases *l, const struct want *w, mono_t now);
 
 void want_ask(struct leases *l, struct want *w, struct want_voter *v, enum lease_do what, mono_t now);
@@ -129,8 +134,8 @@ mono_t nth_latest(mono_t *times, size_t count, size_t rank);
 void candidate_tick(struct leases *l, struct want *w, wall_t wall, mono_t now);
 /* Continues a lease that the client held before this daemon started. */
 void candidate_resume(struct leases *l, struct want *w, mono_t now);
-/* The holder has given the lease back and named this node. */
-void candidate_handle_offer(struct leases *l, const struct lease_ask *give, wall_t wall, mono_t now);
+/* Another node has given the lease back, and may have named this node. */
+void candidate_handle_release(struct leases *l, const struct lease_ask *give, wall_t wall, mono_t now);
 /* Leaves the voters' queues. */
 void candidate_withdraw(struct leases *l, struct want *w, mono_t now);
 

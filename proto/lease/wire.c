@@ -107,6 +107,7 @@ int lease_ask_print(struct buf *out, const struct lease_ask *a)
 		field_put_number(out, "v", a->version) || field_put_number(out, "epoch", a->epoch) ||
 		field_put_number(out, "client", a->client) || field_put_flag(out, "holding", a->holding) ||
 		field_put_flag(out, "resumed", a->resumed) || field_put_flag(out, "pinned", a->pinned) ||
+		field_put_number(out, "priority", a->priority) ||
 		(a->why != LEASES_WHY_NONE && buf_printf(out, ",\"why\":\"%s\"", why_names[a->why])) ||
 		field_put_peer(out, "to", &a->to) || field_put_peer(out, "origin", &a->origin) ||
 		buf_put_str(out, "}\n")) {
@@ -174,7 +175,8 @@ static int read_ask(const json_t *o, struct lease_ask *a)
 		get_count(o, "v", VERSION_MAX, &a->version) || field_get_number(o, "epoch", &a->epoch) ||
 		field_get_number(o, "client", &a->client) || message_bool(o, "holding", false, &a->holding) ||
 		message_bool(o, "resumed", false, &a->resumed) || message_bool(o, "pinned", false, &a->pinned) ||
-		message_peer(o, "to", &a->to) || message_peer(o, "origin", &a->origin))
+		get_count(o, "priority", LEASE_PRIORITY_MAX, &a->priority) || message_peer(o, "to", &a->to) ||
+		message_peer(o, "origin", &a->origin))
 		return P2P_ERR_INVALID;
 	/* The reason is only displayed, and a later version may have more of them. */
 	(void)field_get_word(o, "why", why_names, COUNT(why_names), &why);

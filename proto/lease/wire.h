@@ -11,13 +11,34 @@
 
 #define LEASE_LIMITS        ((struct json_limits){1024, 24, 256})
 #define LEASE_NAME_SIZE     65 /* 1 to 64 of A-Za-z0-9._- and a NUL */
-#define LEASE_TERM_MS_MIN   5000
+#define LEASE_TERM_MS_MIN   300
+#define LEASE_TERM_MS_SHORT 5000 /* wire version 1 refuses a term below this */
 #define LEASE_TERM_MS_MAX   300000
 #define LEASE_TERM_MS       10000 /* the default */
+#define LEASE_MARGIN_MS     3000  /* the default, if the term is long enough */
+#define LEASE_PRIORITY_MAX  1000
 #define LEASE_PROMISE_BYTES 36
 #define LEASE_NUMBER_MAX    (INT64_C(1) << 53) /* the largest integer that every JSON reader keeps exactly */
 #define LEASE_WIRE_VERSION  2                  /* version 1 sends no version field, which reads as 0 */
 #define LEASE_RESTART       "restart"          /* held by a node that goes down, so that only one does at a time */
+
+static inline bool lease_term_is_short(int64_t term_ms)
+{
+	return term_ms < LEASE_TERM_MS_SHORT;
+}
+
+/* The margin is the time that the work has to stop before its lease expires. */
+static inline int64_t lease_longest_margin_ms(int64_t term_ms)
+{
+	return (term_ms < LEASE_TERM_MS ? term_ms : LEASE_TERM_MS) / 2;
+}
+
+static inline int64_t lease_default_margin_ms(int64_t term_ms)
+{
+	if (lease_term_is_short(term_ms))
+		return term_ms * 3 / 10;
+	return term_ms / 2 < LEASE_MARGIN_MS ? term_ms / 2 : LEASE_MARGIN_MS;
+}
 
 /* A receipt for a promise. Only the voter that issued it can verify it. All zero means none. */
 struct lease_promise {
@@ -44,7 +65,8 @@ enum lease_do {
 	X(DRAINED, "drained", "this node is drained")                                                                  \
 	X(LARGE, "large", "leases are not available in a cluster of more than 512 members")                            \
 	X(DISK, "disk", "too many voters cannot write to their disks")                                                 \
-	X(RECOVERING, "recovering", "voters that lost their database have not reached enough other voters yet")
+	X(RECOVERING, "recovering", "voters that lost their database have not reached enough other voters yet")        \
+	X(LEGACY, "old_node", "a term below 5 s needs an agreed voter set, which not every member has joined yet")
 enum leases_why {
 #define X(id, name, text) LEASES_WHY_##id,
 	LEASES_WHYS(X)
@@ -79,6 +101,7 @@ struct lease_ask {
 	uint64_t client;       /* random; distinguishes two clients on one node */
 	bool holding;          /* the sender has been granted the lease under this token */
 	bool resumed;          /* it was granted before the sender restarted, and its work still runs */
+	unsigned priority;     /* of a look: the highest comes first in the queue */
 	bool pinned;           /* of a give: an operator chose `next` */
 	enum leases_why why;   /* of a look: why the sender is still waiting */
 	struct peer_id to;     /* the receiver is to forward the request to this voter */

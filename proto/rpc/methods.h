@@ -175,19 +175,21 @@
 	X(LEASE_LIST, "lease.list", READER, "List the leases that have a holder or a waiting node", (), \
 		"leases[] lease_status{}", ())                                                     \
 	X(LEASE_GET, "lease.get", READER, "Show one lease as this node sees it; counts as progress of its client", \
-		(P(lease, TEXT, MUST, "the lease name")),                                          \
-		"lease holder since token here mine reason reason_code supervision left_ms hard_ms fresh_ms waiting[] yes answers members needed promise", ()) \
+		(P(lease, TEXT, MUST, "the lease name")                                            \
+		 P(wait_ms, UINT, MAY, "for its holder: wait this long for a renewal or a loss; at most 30000")), \
+		"lease holder since token here mine pinned waited_ms reason reason_code supervision left_ms hard_ms fresh_ms waiting[] yes answers members needed promise", ()) \
 	X(LEASE_TAKE, "lease.take", ADMIN,                                                         \
 		"Wait for a lease and hold it until lease.leave or the end of this connection; events report changes", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
-		 P(term_ms, UINT, MAY, "5000 to 300000; default: 10000")                           \
+		 P(term_ms, UINT, MAY, "300 to 300000; default: 10000")                            \
 		 P(margin_ms, UINT, MAY, "time to stop the work before expiry; at most half the term and 5000; default: 3000") \
 		 P(prefer, BOOL, MAY, "take precedence over nodes without it")                     \
+		 P(priority, UINT, MAY, "0 to 1000; the highest waiting node gets the lease next")  \
 		 P(token, UINT, MAY, "to resume after a daemon restart: the token from lease.get") \
 		 P(promise, TEXT, MAY, "to resume after a daemon restart: the promise from lease.get") \
 		 P(progress_ms, UINT, MAY, "renew only while this connection calls lease.get this often; 100 to 300000") \
 		 P(supervision, TEXT, MAY, "subreaper, or cgroup with descriptors of cgroup.kill and cgroup.events")), \
-		"changed", (E(BUSY)))                                                              \
+		"changed", (E(BUSY) E(UNSUPPORTED)))                                               \
 	X(LEASE_LEAVE, "lease.leave", ADMIN, "Release a lease of this connection, or stop waiting for it", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(peer, PEER, MAY, "the next holder; default: the node that has waited longest")  \

@@ -171,10 +171,10 @@ class Leases(unittest.TestCase):
         self.assertEqual((late.code, late.json["error"]["reason"]), (75, "timeout"))
         holds.end()
         self.assertIn("timed out waiting for lease 'code': it is held by", late.json["error"]["message"])
-        for term in ("1s", "6m"):
+        for term in ("299ms", "6m"):
             odd = a.ctl("--json", "lease", "run", "code", "--term", term, "--", "true", check=False)
             self.assertEqual((odd.code, odd.json["error"]["reason"]), (64, "invalid_params"))
-            self.assertIn("--term must be between 5s and 5m", odd.json["error"]["message"])
+            self.assertIn("--term must be between 300ms and 5m", odd.json["error"]["message"])
         odd = a.ctl("--json", "lease", "run", "a b", "--", "true", check=False)
         self.assertEqual((odd.code, odd.json["error"]["reason"]), (64, "invalid_params"))
 

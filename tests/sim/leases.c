@@ -211,8 +211,13 @@ static bool run_cluster(uint64_t seed, enum sim_bug bug, uint64_t *grants)
 	s->bug = bug;
 	for (unsigned name = 0; name < SIM_NAMES; name++) {
 		int64_t term_ms = (int64_t[]){5000, 10000, 10000, 30000}[sim_random(s, 4)];
+		int64_t margin_ms = (int64_t)sim_random(s, 2500);
 
-		r.wants[name] = (struct leases_want){.term_ms = term_ms, .margin_ms = (int64_t)sim_random(s, 2500)};
+		if (name == 1 && seed % 8 == 0) { /* few, because their renewals take most of the time */
+			term_ms = seed % 32 ? 1000 : LEASE_TERM_MS_MIN;
+			margin_ms = lease_default_margin_ms(term_ms);
+		}
+		r.wants[name] = (struct leases_want){.term_ms = term_ms, .margin_ms = margin_ms};
 		for (unsigned i = 0; i < SIM_NODES; i++)
 			if (sim_random(s, 2))
 				sim_take(s, i, name, r.wants[name], true);

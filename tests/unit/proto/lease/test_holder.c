@@ -673,10 +673,10 @@ static void it_goes_to_who_still_waits(void **state)
 	static const struct {
 		int64_t pass_ms;
 		bool withdraws, gets_it;
-	} rows[] = {{2999, false, true}, {3000, false, false}, {0, true, false}};
+	} rows[] = {{4999, false, true}, {5000, false, false}, {0, true, false}};
 
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		struct lease_ask a = {.what = LEASE_LOOK, .name = "db", .term_ms = 3000, .list = lease_list_of(&list)};
+		struct lease_ask a = {.what = LEASE_LOOK, .name = "db", .term_ms = 5000, .list = lease_list_of(&list)};
 
 		held();
 		leases_asked(node, 1, &ids[3], &a, wall(), now());

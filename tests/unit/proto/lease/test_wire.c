@@ -77,7 +77,7 @@ static void what_promises_nothing_is_refused(void **state)
 	static const char *const odd[] = {
 		"{\"do\":\"steal\",\"name\":\"a\"}",
 		"{\"do\":\"take\",\"name\":\"a\",\"term_ms\":10000}",               /* no token */
-		"{\"do\":\"take\",\"name\":\"a\",\"token\":1,\"term_ms\":4999}",    /* too short */
+		"{\"do\":\"take\",\"name\":\"a\",\"token\":1,\"term_ms\":299}",     /* too short */
 		"{\"do\":\"take\",\"name\":\"a\",\"token\":1,\"term_ms\":300001}",  /* too long */
 		"{\"do\":\"take\",\"name\":\"a b\",\"token\":1,\"term_ms\":10000}", /* no name */
 		"{\"do\":\"look\",\"name\":\"a\",\"term_ms\":-1}",
