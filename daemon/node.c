@@ -27,7 +27,10 @@
 
 static void on_first_snapshot(void *arg, const struct core_verdict *v)
 {
-	(void)arg;
+	struct node *n = arg;
+
+	if (n->control)
+		control_hold_clients(n->control, false);
 	if (!v->applied)
 		log_warn("MEMBERSHIP", "first_snapshot_refused", kv_text("reason", v->error));
 }
@@ -39,8 +42,11 @@ static void take_first_snapshot(struct node *n)
 	if (n->start.has_snapshot || n->start.has_floor)
 		return;
 	(void)buf_printf(&path, "%s/%s", n->paths.data_dir, FIRST_SNAPSHOT);
-	if (file_read(buf_cstr(&path), &text, NULL) == 0)
+	if (file_read(buf_cstr(&path), &text, NULL) == 0) {
+		/* The snapshot applies only once it is on disk. Until then the node would report `unconfigured`. */
+		control_hold_clients(n->control, true);
 		drive_publish(n->drive, buf_bytes(&text), on_first_snapshot, n);
+	}
 	buf_deinit(&path);
 	buf_deinit(&text);
 }

@@ -30,6 +30,8 @@ struct control_opts {
 int control_open(const struct control_opts *opts, struct control **ret);
 
 void control_set_ready(struct control *c);
+/* While held, new clients wait for their first answer instead of seeing a state that is about to change. */
+void control_hold_clients(struct control *c, bool is_held);
 /* From now on changing calls are refused with `shutting_down`. */
 void control_set_stopping(struct control *c);
 

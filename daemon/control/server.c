@@ -95,9 +95,21 @@ static void let_in(struct control *c, struct flow *take_flow, const struct pipe_
 		log_warn("CONTROL", "client_refused", kv_text("reason", "busy"),
 			kv_uint("uid", who->uid), kv_int("pid", who->pid));
 		turn_away(take_flow, RPC_ERR_BUSY, "too many clients are connected; try again later");
+	} else if (c->is_held && c->held_count < CONTROL_HELD_MAX) {
+		c->held[c->held_count++] = (struct held_client){take_flow, *who, role};
 	} else {
 		client_open(c, take_flow, who, role);
 	}
+}
+
+void control_hold_clients(struct control *c, bool is_held)
+{
+	c->is_held = is_held;
+	if (is_held)
+		return;
+	for (size_t i = 0; i < c->held_count; i++)
+		let_in(c, c->held[i].flow, &c->held[i].who, c->held[i].role);
+	c->held_count = 0;
 }
 
 static void on_accept(void *arg, struct flow *take_flow, const struct pipe_caller *who)
@@ -206,6 +218,7 @@ void control_close(struct control *c)
 {
 	if (!c)
 		return;
+	control_hold_clients(c, false);
 	pipe_listener_close(c->listener);
 	pipe_listener_close(c->readers);
 	pages_close(c);

@@ -11,6 +11,14 @@
 
 struct client;
 
+#define CONTROL_HELD_MAX 16 /* clients that wait during control_hold_clients(); further ones are served at once */
+
+struct held_client {
+	struct flow *flow; /* owned; not read from yet */
+	struct pipe_caller who;
+	enum rpc_role role;
+};
+
 struct control {
 	struct control_node *node; /* borrowed */
 	struct loop *loop;         /* the node's */
@@ -22,6 +30,9 @@ struct control {
 	struct list doomed;        /* freed at the end of the turn */
 	struct turn_end chores;    /* backlogs, and the doomed */
 	bool is_ready, is_stopping;
+	bool is_held;
+	struct held_client held[CONTROL_HELD_MAX];
+	size_t held_count;
 	bool hears_log;            /* our listener is set */
 	struct list waits;         /* struct wait.node: calls that wait for news */
 	struct alerts alerts;      /* the recent ones */

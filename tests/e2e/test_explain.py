@@ -7,7 +7,7 @@ import unittest
 import explain_score
 import ordinary_score
 from advice import Desk, pattern, runs, said
-from p2pos import P2POSCTL, Cluster, ctl, run, wait_until
+from p2pos import P2POSCTL, Cluster, Line, ctl, run, wait_until
 
 
 IN_NONE = ("system_pubkey is empty, so this node is not in a cluster; create a cluster: p2posctl init --cluster ID; "
@@ -30,6 +30,21 @@ class Calm(unittest.TestCase):
                 self.assertIn(e["finding"], (None, "packet_loss"), e["lines"])
                 self.assertTrue(e["reason"].startswith("healthy"), e)
                 self.assertEqual(e["missing"], [])
+
+    def test_a_new_cluster_is_healthy_in_its_first_answer(self):
+        def connect():
+            try:
+                return Line(n)
+            except OSError:
+                return None
+
+        with Cluster(1) as c:
+            n = c[0]
+            n.init()
+            n.start(wait=False)
+            # The request arrives before the first snapshot is on disk.
+            with wait_until("the socket accepts connections", connect, pause=0) as line:
+                self.assertEqual(line.ask("node.health")["result"]["state"], "healthy")
 
 
 class Timeline(unittest.TestCase):
