@@ -2,6 +2,7 @@
 #include "proto/cluster/causes.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "proto/base/text.h"
 
@@ -11,12 +12,19 @@
 /* Says that small packets are lost too, or that nobody was there to take the large ones. */
 #define NO_HOLE (NO_WAY | SIGN_REFUSED | SIGN_STUCK | SIGN_ENDS | SIGN_HAS_LIST | SIGN_STEADY)
 
+/* Where a fix is applied. */
+#define ON_SELF  "on %i, "
+#define ON_PEER  "on %p, "
+#define ON_ADMIN "on the server that has the admin key, "
+
 static const struct cause causes[CAUSE_COUNT] = {
 	[CAUSE_DISK_FULL] = {.word = "disk_full",
 		.text = "the disk of the data directory is full: history is no longer recorded",
+		.where = ON_SELF,
 		.fix = "free up space on that file system; the node recovers automatically"},
 	[CAUSE_NO_DESCRIPTORS] = {.word = "no_descriptors",
 		.text = "p2posd ran out of file descriptors and rejected new connections",
+		.where = ON_SELF,
 		.fix = "raise LimitNOFILE= in the systemd unit, or lower limits.connections"},
 	[CAUSE_REMOVED] = {.word = "removed",
 		.against = SIGN_CONFIGURED,
@@ -31,9 +39,11 @@ static const struct cause causes[CAUSE_COUNT] = {
 		       "--system-key @system.key --out DIR"},
 	[CAUSE_CLOCK_BEHIND] = {.word = "clock_skew",
 		.text = "this node's clock is %s s behind the other members",
+		.where = ON_SELF,
 		.fix = "enable time synchronisation: timedatectl set-ntp true; check the offset: chronyc tracking"},
 	[CAUSE_CLOCK_AHEAD] = {.word = "clock_skew",
 		.text = "this node's clock is %s s ahead of the other members",
+		.where = ON_SELF,
 		.fix = "enable time synchronisation: timedatectl set-ntp true; check the offset: chronyc tracking"},
 
 	/* A list that this node has verified proves its own cluster id and system key: then it is the other
@@ -41,32 +51,37 @@ static const struct cause causes[CAUSE_COUNT] = {
 	[CAUSE_WRONG_CLUSTER_ID] = {.word = "wrong_cluster_id",
 		.against = SIGN_CONFIGURED,
 		.text = "other nodes offer a snapshot for cluster \"%s\", but this node's cluster_id is \"%q\"",
+		.where = ON_SELF,
 		.fix = "correct cluster_id in the configuration, or correct init_connections if it points to the "
 		       "wrong cluster"},
 	[CAUSE_WRONG_SYSTEM_KEY] = {.word = "wrong_system_key",
 		.against = SIGN_CONFIGURED,
 		.text = "the snapshot from other nodes fails verification with this node's system_pubkey: the key "
 			"belongs to another cluster, or the snapshot is forged",
-		.fix = "compare system_pubkey on this node and on a member: p2posctl config get system_pubkey"},
+		.fix = "compare system_pubkey on %i and on a member: p2posctl config get system_pubkey"},
 	[CAUSE_SNAPSHOT_FROM_FUTURE] = {.word = "snapshot_from_future",
 		.text = "a snapshot was rejected because it is dated in the future: it was issued at %t, and the "
 			"local time is %u",
-		.fix = "correct the clock on the signing host or on this one; then supersede that snapshot: p2posctl "
+		.fix = "correct the clock on the signing host or on %i; then supersede that snapshot: p2posctl "
 		       "member recover --force --system-key @system.key --admin-key @admin.key"},
 	[CAUSE_PROOF_BEGINS_LATER] = {.word = "proof_not_yet_valid",
 		.text = "a snapshot was rejected because its admin proof is not valid yet: it is valid from %t",
+		.where = ON_ADMIN,
 		.fix = "sign again after that time, or sign with a proof that is valid now"},
 	[CAUSE_PROOF_WAS_OVER] = {.word = "proof_expired",
 		.text = "a snapshot was rejected because its admin proof expired at %t",
+		.where = ON_ADMIN,
 		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
 		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
 		       "@admin.key"},
 	[CAUSE_SIGNED_TOO_EARLY] = {.word = "proof_not_yet_valid",
 		.text = "a snapshot was rejected because its admin proof was not valid yet when it was signed: it is "
 			"valid from %t",
+		.where = ON_ADMIN,
 		.fix = "sign again after that time, or sign with a proof that is valid now"},
 	[CAUSE_SIGNED_TOO_LATE] = {.word = "proof_expired",
 		.text = "a snapshot was rejected because it was signed after its admin proof expired at %t",
+		.where = ON_ADMIN,
 		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
 		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
 		       "@admin.key"},
@@ -74,31 +89,35 @@ static const struct cause causes[CAUSE_COUNT] = {
 	[CAUSE_PROOF_EXPIRED] = {.word = "proof_expired",
 		.text = "the admin proof of the current snapshot expired at %t: the membership stays valid, but this "
 			"proof can no longer sign changes",
+		.where = ON_ADMIN,
 		.fix = "renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out "
 		       "admin.proof; then sign the membership again: p2posctl member rollback 0 --admin-key "
 		       "@admin.key"},
 	[CAUSE_PROOF_NOT_YET_VALID] = {.word = "proof_not_yet_valid",
 		.text = "the admin proof of the current snapshot is not valid yet: it is valid from %t",
-		.fix = "check the clocks of this host and of the signing host"},
+		.fix = "check the clocks of %i and of the signing host"},
 
 	[CAUSE_OTHER_PEER_ID] = {.word = "other_peer_id",
 		.against = INSIDE,
 		.text = "the node at %a has a different peer ID than %p, which the configuration or DNS specifies",
+		.where = ON_SELF,
 		.fix = "correct the /p2p/ID part of that address in init_connections or in the TXT record"},
 	[CAUSE_DNS_FAILED] = {.word = "dns_failed",
 		.against = INSIDE,
 		.text = "the DNS lookup of bootstrap name %a failed (%s)",
+		.where = ON_SELF,
 		.fix = "check dns.servers and /etc/resolv.conf, then test the lookup: p2posctl bootstrap resolve %a"},
 	[CAUSE_NO_BOOTSTRAP] = {.word = "no_bootstrap",
 		.against = INSIDE | SIGN_BEGINS,
 		.text = "no bootstrap address is configured: init_connections is empty and no other node is known",
+		.where = ON_SELF,
 		.fix = "add the cluster's addresses from a join string: p2posctl join STRING; then reload: p2posctl "
 		       "node reload"},
 	[CAUSE_DNS_HOST] = {.word = "dns_host",
 		.signs = SIGN_FROM_HOST,
 		.against = INSIDE,
 		.text = "%q has no TXT record with a node address, and connecting to the host itself at %a failed: %s",
-		.fix = "start p2posd on that host, or specify its port in init_connections: "
+		.fix = "start p2posd on %q, or specify its port in init_connections on %i: "
 		       "{\"type\":\"multiaddr\",\"address\":\"/dns/%q/tcp/PORT\"}"},
 	/* A node that restarts is away for some seconds too; its record is right all the same. */
 	[CAUSE_STALE_DNS] = {.word = "stale_dns",
@@ -110,33 +129,36 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.signs = SIGN_STUCK,
 		.against = INSIDE,
 		.text = "p2posd does not respond at the bootstrap address %a, although the port accepts connections",
-		.fix = "start p2posd on that host, or add another node to init_connections"},
+		.fix = "start p2posd on the host at %a, or add another node to init_connections on %i"},
 	[CAUSE_ENTRY_DOWN] = {.word = "peer_down",
 		.signs = SIGN_REFUSED,
 		.against = INSIDE,
 		.text = "p2posd does not respond at the bootstrap address %a: connection refused",
-		.fix = "start p2posd on that host, or add another node to init_connections"},
+		.fix = "start p2posd on the host at %a, or add another node to init_connections on %i"},
 	[CAUSE_ENTRY_FIREWALLED] = {.word = "firewalled",
 		.signs = SIGN_NO_REPLY | SIGN_AGAIN,
 		.against = INSIDE,
 		.text = "no reply from the bootstrap address %a: a firewall drops TCP, or the host is down",
+		.where = ON_SELF,
 		.fix = "check that the host is up and the port is open: p2posctl peer trace %a"},
 	[CAUSE_ENTRY_AWAY] = {.word = "away",
 		.signs = SIGN_NO_ROUTE,
 		.against = INSIDE,
 		.text = "the host at the bootstrap address %a is unreachable",
-		.fix = "start p2posd on that host, or add another node to init_connections"},
+		.fix = "start p2posd on the host at %a, or add another node to init_connections on %i"},
 
 	[CAUSE_KEEPS_ENDING] = {.word = "keeps_ending",
 		.signs = SIGN_ENDS,
 		.against = SIGN_STEADY,
 		.text = "p2posd on %p%m keeps crashing: it exited %n times within %s without a clean shutdown",
-		.fix = "check the log on that host: journalctl -u p2posd -n 30"},
+		.where = ON_PEER,
+		.fix = "check the log: journalctl -u p2posd -n 30"},
 	[CAUSE_MTU_HOLE] = {.word = "mtu_hole",
 		.signs = SIGN_LISTS_LOST,
 		.against = NO_HOLE,
 		.text = "connections to %p%m stall as soon as the membership snapshot is sent: small packets arrive "
 			"but large packets are lost, which indicates an MTU black hole",
+		.where = ON_SELF,
 		.fix = "allow ICMP \"fragmentation needed\" along the path; otherwise lower the MTU of the "
 		       "interface: ip link set dev IF mtu 1280"},
 	[CAUSE_PATH_CUT] = {.word = "path_cut",
@@ -144,7 +166,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.against = SIGN_LINKED,
 		.text = "the network path between this node and %p%m is broken in one or both directions: other "
 			"members confirm that it is alive, but its packets do not arrive here",
-		.fix = "compare the firewall rules and routes of both hosts: p2posctl peer trace %a"},
+		.fix = "compare the firewall rules and routes of %i and %p: p2posctl peer trace %a"},
 	[CAUSE_MOVED] = {.word = "moved",
 		.signs = SIGN_LIVES | SIGN_NO_ROUTE,
 		.against = SIGN_LINKED,
@@ -154,23 +176,27 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.signs = SIGN_NOBODY | SIGN_NO_ROUTE,
 		.text = "this host cannot reach any of the %o other members: its network is down, or they are all "
 			"powered off",
-		.fix = "check this host's cable, Wi-Fi and routes: p2posctl doctor"},
+		.where = ON_SELF,
+		.fix = "check the cable, Wi-Fi and routes: p2posctl doctor"},
 	[CAUSE_SHUT_IN] = {.word = "firewalled",
 		.signs = SIGN_NOBODY | SIGN_NO_REPLY | SIGN_NEAR | SIGN_LONG,
 		.text = "no reply from any of the %o other members, although their hosts are up: a firewall drops "
 			"TCP, probably on this host",
-		.fix = "open the p2posd port in this host's firewall; trace the connection: p2posctl peer trace %a"},
+		.where = ON_SELF,
+		.fix = "open the p2posd port in the firewall; trace the connection: p2posctl peer trace %a"},
 	[CAUSE_FROZEN] = {.word = "frozen",
 		.signs = SIGN_STUCK,
 		.against = SIGN_LINKED | SIGN_RESTARTS,
 		.text = "%p%m is unresponsive: %a accepts connections, but p2posd does not respond (paused, swapping "
 			"or overloaded)",
-		.fix = "check the load and memory on that host: systemctl status p2posd"},
+		.where = ON_PEER,
+		.fix = "check the load and memory: systemctl status p2posd"},
 	[CAUSE_PEER_DOWN] = {.word = "peer_down",
 		.signs = SIGN_REFUSED,
 		.against = SIGN_LINKED | SIGN_RESTARTS | SIGN_LIVES,
 		.text = "p2posd does not run on %p%m: it was stopped or killed, and the host refuses connections to %a",
-		.fix = "start it on that host: systemctl start p2posd; find out why it exited: journalctl -u p2posd "
+		.where = ON_PEER,
+		.fix = "start p2posd: systemctl start p2posd; find out why it exited: journalctl -u p2posd "
 		       "-n 30"},
 	[CAUSE_AWAY] = {.word = "away",
 		.signs = SIGN_NO_ROUTE,
@@ -181,12 +207,12 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.signs = SIGN_NO_REPLY | SIGN_NEAR | SIGN_LONG,
 		.against = SIGN_LINKED,
 		.text = "no reply from %p%m at %a, although the host is up: a firewall drops TCP",
-		.fix = "open the p2posd port in that host's firewall; trace the connection: p2posctl peer trace %a"},
+		.fix = "open the p2posd port in the firewall of %p; trace the connection from %i: p2posctl peer trace %a"},
 	[CAUSE_NO_REPLY] = {.word = "no_reply",
 		.signs = SIGN_NO_REPLY,
 		.against = SIGN_LINKED,
 		.text = "no reply from %p%m at %a: the host is down or disconnected, or a firewall drops TCP",
-		.fix = "if that host is up, trace the connection: p2posctl peer trace %a"},
+		.fix = "if %p is up, trace the connection from %i: p2posctl peer trace %a"},
 	[CAUSE_SILENT] = {.word = "silent",
 		.signs = SIGN_SILENT,
 		.against = SIGN_DOUBTS | SIGN_RESTARTS,
@@ -194,17 +220,20 @@ static const struct cause causes[CAUSE_COUNT] = {
 
 	[CAUSE_CHANGE_LOST] = {.word = "change_lost",
 		.text = "two admins changed the membership concurrently, and one change was lost: %s",
+		.where = ON_ADMIN,
 		.fix = "apply the lost change again: p2posctl member merge --admin-key @admin.key"},
 	[CAUSE_PACKET_LOSS] = {.word = "packet_loss",
 		.against = SIGN_DOUBTS,
 		.text = "packet loss on the path to %n of %o peers: %s probes were answered only after retransmission",
-		.fix = "look for a faulty or saturated link; show this host's error counters: ip -s link"},
+		.where = ON_SELF,
+		.fix = "look for a faulty or saturated link; show the error counters: ip -s link"},
 	[CAUSE_UDP_BLOCKED] = {.word = "udp_blocked",
 		.text = "UDP seems to be blocked by a firewall: %n of %o members are reachable only over TCP, "
 			"although both sides support QUIC",
-		.fix = "open the same port number for UDP on both hosts"},
+		.fix = "open the same port number for UDP on %i and on the other servers"},
 	[CAUSE_GUESTS_FULL] = {.word = "guests_full",
 		.text = "the guest limit is reached (%n): new nodes are rejected and cannot request to join",
+		.where = ON_SELF,
 		.fix = "raise limits.guests, or review the join requests: p2posctl member pending"},
 };
 
@@ -232,6 +261,7 @@ static void put(struct buf *out, char letter, const struct cause_words *w)
 	const char *text = NULL;
 
 	switch (letter) {
+	case 'i': text = w->i; break;
 	case 'p': text = w->p; break;
 	case 'q': text = w->q; break;
 	case 'a': text = w->a; break;
@@ -262,4 +292,25 @@ void cause_write(char *to, size_t size, const char *text, const struct cause_wor
 	}
 	(void)text_copy(to, size, buf_bytes(&out));
 	buf_deinit(&out);
+}
+
+const char *cause_describe_loss(const char *why)
+{
+	static const struct {
+		const char *word, *text;
+	} texts[] = {
+		{"remote_close", "it closed the connection"},
+		{"our_close", "this node closed the connection"},
+		{"conn_error", "the connection failed"},
+		{"silence", "it did not answer probes"},
+		{"no_member_there", "it has a different snapshot, in which this node is not a member"},
+		{"out_of_reach", "it does not answer direct or indirect probes"},
+		{"heartbeat_expired", "no heartbeat arrived within heartbeat.timeout"},
+		{"never", "it has not been seen since this node started"},
+	};
+
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		if (strcmp(why, texts[i].word) == 0)
+			return texts[i].text;
+	return why;
 }

@@ -102,6 +102,7 @@ struct cause {
 	const char *word;       /* for scripts; several sentences may share one */
 	uint32_t signs, against; /* of enum sign */
 	const char *text;
+	const char *where;      /* precedes the fix; NULL if the fix names the server itself */
 	const char *fix;        /* what to do about it; NULL = nothing */
 };
 
@@ -115,11 +116,15 @@ enum cause_id cause_weigh(enum cause_id first, enum cause_id last, uint32_t sign
 
 /* What stands for the letters in a text; what is not there is left out. */
 struct cause_words {
+	const char *i; /* the name of this node */
 	const char *p, *q, *a, *s, *t, *u;
 	size_t n, o;
 	size_t m; /* more than the one that is named */
 };
 /* Writes a text with its words; cut at `size`. */
 void cause_write(char *to, size_t size, const char *text, const struct cause_words *w);
+
+/* Why a member counts as offline, as a clause. An unknown code is returned as it is. */
+const char *cause_describe_loss(const char *why);
 
 #endif

@@ -6,6 +6,7 @@
 #include "proto/cluster/findings.h"
 
 #include "proto/base/rfc3339.h"
+#include "proto/cluster/causes.h"
 #include "proto/cluster/core_parts.h"
 #include <stdio.h>
 
@@ -68,28 +69,6 @@ static const char *ago(wall_t then, wall_t now, char *to, size_t size)
 	return to;
 }
 
-/* What the reason words of a loss mean. */
-static const char *loss_text(const char *why)
-{
-	static const struct {
-		const char *word, *text;
-	} texts[] = {
-		{"remote_close", "it closed the connection"},
-		{"our_close", "this node closed the connection"},
-		{"conn_error", "the connection failed"},
-		{"silence", "it did not answer probes"},
-		{"no_member_there", "it has a different snapshot, in which this node is not a member"},
-		{"out_of_reach", "it does not answer direct or indirect probes"},
-		{"heartbeat_expired", "no heartbeat arrived within heartbeat.timeout"},
-		{"never", "it has not been seen since this node started"},
-	};
-
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-		if (strcmp(why, texts[i].word) == 0)
-			return texts[i].text;
-	return why;
-}
-
 static void say_dial(struct explain *e, const struct core_member *m, wall_t wall)
 {
 	char addr[MADDR_TEXT_MAX + 1], when[40];
@@ -125,7 +104,7 @@ static void say_offline(struct explain *e, const struct core_member *m, wall_t w
 			rfc3339_text(m->drained_at, at));
 		return;
 	}
-	SAY(e, "  %s is offline: %s; last seen %s\n", m->text, loss_text(m->why),
+	SAY(e, "  %s is offline: %s; last seen %s\n", m->text, cause_describe_loss(m->why),
 		ago(m->last_seen, wall, when, sizeof(when)));
 	say_dial(e, m, wall);
 }
@@ -356,7 +335,7 @@ static void explain_member(
 			rfc3339_text(m->drained_at, at));
 	e->cause = m->online ? (m->conn ? "online" : "online_relayed") : m->why;
 	if (!m->online)
-		SAY(e, "%s is offline: %s; last seen %s\n", id, loss_text(m->why),
+		SAY(e, "%s is offline: %s; last seen %s\n", id, cause_describe_loss(m->why),
 			ago(m->last_seen, wall, seen, sizeof(seen)));
 	else if (m->conn)
 		SAY(e, "%s is online: came online %s, connected at %s, last seen %s (%s)\n", id,

@@ -32,7 +32,9 @@ uint32_t findings_signs(const struct core *c, mono_t now)
 void finding_name(struct findings *f, enum cause_id id, uint32_t signs, const struct cause_words *w)
 {
 	const struct cause *cause = cause_get(id);
+	struct cause_words named = *w;
 	struct finding *x;
+	size_t len;
 
 	if (f->count == FINDINGS_MAX || !cause_stands(id, signs | cause->signs))
 		return;
@@ -40,7 +42,10 @@ void finding_name(struct findings *f, enum cause_id id, uint32_t signs, const st
 	x = &f->list[f->count++];
 	x->cause = cause->word;
 	cause_write(x->text, sizeof(x->text), cause->text, w);
-	cause_write(x->remedy, sizeof(x->remedy), cause->fix ? cause->fix : "", w);
+	named.i = f->self;
+	cause_write(x->remedy, sizeof(x->remedy), cause->where ? cause->where : "", &named);
+	len = strlen(x->remedy);
+	cause_write(x->remedy + len, sizeof(x->remedy) - len, cause->fix ? cause->fix : "", &named);
 }
 
 /* ---- the machine ---- */
@@ -213,6 +218,7 @@ void findings_make(const struct core *c, const struct core_view *v,
 	struct findings *f = ret;
 
 	f->count = 0;
+	f->self = core_name(c, &c->self) ? core_name(c, &c->self) : "this node";
 	look_at_machine(a, signs, wall, f);
 	look_at_removal(c, v, signs, f);
 	look_at_alerts(v, a, signs, wall, f);

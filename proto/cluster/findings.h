@@ -16,6 +16,7 @@ struct finding {
 };
 
 struct findings {
+	const char *self; /* what the remedies call this node; borrowed from the core */
 	size_t count;
 	struct finding list[FINDINGS_MAX];
 };

@@ -53,13 +53,13 @@ def knocks(first: Node, node: Node) -> None:
     wait_until("it knocks", lambda: node.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
 
 
-OPEN_THERE = "open the p2posd port in that host's firewall; trace the connection: p2posctl peer trace %a"
-IF_UP = "if that host is up, trace the connection: p2posctl peer trace %a"
-OPEN_HERE = "open the p2posd port in this host's firewall; trace the connection: p2posctl peer trace %a"
-COMPARE = "compare the firewall rules and routes of both hosts: p2posctl peer trace %a"
-CABLE = "check this host's cable, Wi-Fi and routes: p2posctl doctor"
-OPEN_UDP = "open the same port number for UDP on both hosts"
-LOSS = "look for a faulty or saturated link; show this host's error counters: ip -s link"
+OPEN_THERE = "open the p2posd port in the firewall of %p; trace the connection from %i: p2posctl peer trace %a"
+IF_UP = "if %p is up, trace the connection from %i: p2posctl peer trace %a"
+OPEN_HERE = "open the p2posd port in the firewall; trace the connection: p2posctl peer trace %a"
+COMPARE = "compare the firewall rules and routes of %i and %p: p2posctl peer trace %a"
+CABLE = "check the cable, Wi-Fi and routes: p2posctl doctor"
+OPEN_UDP = "open the same port number for UDP on %i and on the other servers"
+LOSS = "look for a faulty or saturated link; show the error counters: ip -s link"
 MTU = 'allow ICMP "fragmentation needed" along the path; otherwise lower the MTU of the interface: ip link set dev IF mtu 1280'
 ENTRY = "check that the host is up and the port is open: p2posctl peer trace %a"
 
@@ -154,9 +154,9 @@ class SideBySide(unittest.TestCase):
         self.assertEqual(run_all("test_advice_cures", names), len(names))
 
 
-START = "start it on that host: systemctl start p2posd; find out why it exited: journalctl -u p2posd -n 30"
-FROZEN = "check the load and memory on that host: systemctl status p2posd"
-ENDS = "check the log on that host: journalctl -u p2posd -n 30"
+START = "start p2posd: systemctl start p2posd; find out why it exited: journalctl -u p2posd -n 30"
+FROZEN = "check the load and memory: systemctl status p2posd"
+ENDS = "check the log: journalctl -u p2posd -n 30"
 ONE_KEY = "stop one of them and give it a new key: move its node.key away, then join again"
 TWO_LISTS = "find out who has that admin key; to replace the key: p2posctl admin rotate @admin.proof --system-key @system.key --out DIR"
 CLOCK = "enable time synchronisation: timedatectl set-ntp true; check the offset: chronyc tracking"
@@ -247,14 +247,14 @@ LET_IN = "to approve this node, run on a member: p2posctl member approve %s --ad
 ASKED = "  it requested to join %u time%s; to approve it: p2posctl member approve %s --admin-key @admin.key\n"
 ODD = "%s is not a valid peer ID and can never be online; remove it from the membership\n"
 CLUSTER_ID = "correct cluster_id in the configuration, or correct init_connections if it points to the wrong cluster"
-SYSTEM_KEY = "compare system_pubkey on this node and on a member: p2posctl config get system_pubkey"
+SYSTEM_KEY = "compare system_pubkey on %i and on a member: p2posctl config get system_pubkey"
 NO_KEY = "set it from the join string of any member: p2posctl join STRING\n"
 RENEW = ("renew the proof: p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof; "
          "then sign the membership again: p2posctl member rollback 0 --admin-key @admin.key")
 SIGN_AGAIN = "sign again after that time, or sign with a proof that is valid now"
-SET_CLOCK = ("correct the clock on the signing host or on this one; then supersede that snapshot: p2posctl member "
+SET_CLOCK = ("correct the clock on the signing host or on %i; then supersede that snapshot: p2posctl member "
              "recover --force --system-key @system.key --admin-key @admin.key")
-CHECK_CLOCK = "check the clocks of this host and of the signing host"
+CHECK_CLOCK = "check the clocks of %i and of the signing host"
 
 
 class Lists(unittest.TestCase):
@@ -349,8 +349,8 @@ DNS = "check dns.servers and /etc/resolv.conf, then test the lookup: p2posctl bo
 RECORD = "correct the record, or start the node that it points to"
 OTHER_ID = "correct the /p2p/ID part of that address in init_connections or in the TXT record"
 NOWHERE = "add the cluster's addresses from a join string: p2posctl join STRING; then reload: p2posctl node reload"
-DOWN = "start p2posd on that host, or add another node to init_connections"
-HOST = ('start p2posd on that host, or specify its port in init_connections: '
+DOWN = "start p2posd on the host at %a, or add another node to init_connections on %i"
+HOST = ('start p2posd on %q, or specify its port in init_connections on %i: '
         '{"type":"multiaddr","address":"/dns/%q/tcp/PORT"}')
 LOOK_AGAIN = "no address of any other node is known; retry discovery: p2posctl bootstrap run\n"
 
