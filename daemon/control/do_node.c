@@ -18,6 +18,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/service/verdict.h"
 
 #define DAY_SEC 86400
 
@@ -97,18 +98,21 @@ struct answer *do_NODE_STATUS(struct call *c)
 	wall_t wall = loop_wall(n->loop);
 	json_t *alerts = alerts_json(&call_client(c)->control->alerts, &view, wall);
 	json_t *wss = certificate_json(n, alerts);
+	json_t *status;
 	struct around around;
 
 	around_look(call_client(c)->control, &around);
 	around_add_alerts(call_client(c)->control, &around, alerts);
 	lease_status_add_alerts(n, alerts);
-	return call_ok(c,
+	status =
 		json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:n, s:o, s:I, s:o, s:o}", "generated_at",
 			shape_time(wall), "complete", 1, "node", node_part(n, &view), "cluster",
 			cluster_part(n, &view), "wss", wss, "autotls", autotls_json(n), "relay", relay_json(n),
 			"reachability", reach_json(n), "update", "members",
 			shape_members(n, &view), "pending", (json_int_t)view.pending, "alerts",
-			alerts, "lease_status", lease_status_json(n)));
+			alerts, "lease_status", lease_status_json(n));
+	json_object_set_new(status, "verdict", verdict_decide(status, NULL));
+	return call_ok(c, status);
 }
 
 struct answer *do_NODE_HEALTH(struct call *c)

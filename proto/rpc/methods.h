@@ -43,7 +43,7 @@
 		(P(method, TEXT, MUST, "the method name")), "name role about params[] result errors[]", \
 		(E(NOT_FOUND)))                                                                    \
 	X(NODE_STATUS, "node.status", READER, "Show a summary of this node and the cluster", (),   \
-		"generated_at complete node{} cluster{} wss{} autotls{} relay{} reachability{} update{} members[] pending alerts[] lease_status{}", ()) \
+		"generated_at complete node{} cluster{} wss{} autotls{} relay{} reachability{} update{} members[] pending alerts[] lease_status{} verdict{}", ()) \
 	X(NODE_HEALTH, "node.health", READER, "Show the health state and the quorum", (),          \
 		"state healthy members online quorum since reason", ())                            \
 	X(NODE_ID, "node.id", READER, "Show this node's identity",                                 \

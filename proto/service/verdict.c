@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/service/verdict.h"
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "proto/base/buf.h"
+
+/* The most serious comes first and becomes the verdict. `one` follows a name, `many` a name and "and N more". */
+enum code {
+	UNCONFIGURED,
+	NO_QUORUM,
+	LEASES_UNAVAILABLE,
+	NO_HOLDER,
+	FAILING,
+	LEASE_VACANT,
+	STARTING,
+	NO_STANDBY,
+	PAUSED,
+	DEFINITIONS_DIFFER,
+	NO_TOLERANCE,
+	ALL_WELL,
+	CODE_COUNT
+};
+
+static const struct {
+	const char *word, *level, *one, *many;
+} codes[CODE_COUNT] = {
+	[UNCONFIGURED] = {"unconfigured", "warning", NULL, NULL},
+	[NO_QUORUM] = {"no_quorum", "critical", NULL, NULL},
+	[LEASES_UNAVAILABLE] = {"leases_unavailable", "critical", NULL, NULL},
+	[NO_HOLDER] = {"no_holder", "critical", "has no holder", "have no holder"},
+	[FAILING] = {"service_failing", "critical", "is failing", "are failing"},
+	[LEASE_VACANT] = {"lease_vacant", "critical", "has no holder", "have no holder"},
+	[STARTING] = {"service_starting", "warning", "is starting", "are starting"},
+	[NO_STANDBY] = {"no_standby", "warning", "has no ready standby", "have no ready standby"},
+	[PAUSED] = {"service_paused", "warning", "is paused", "are paused"},
+	[DEFINITIONS_DIFFER] = {"definitions_differ", "warning", "is not defined identically on all servers",
+		"are not defined identically on all servers"},
+	[NO_TOLERANCE] = {"no_tolerance", "warning", NULL, NULL},
+	[ALL_WELL] = {"ok", "ok", NULL, NULL},
+};
+
+struct facts {
+	json_int_t members, online, quorum;
+	json_int_t tolerates; /* failures of any server that leave the quorum and every service intact */
+	size_t services;
+	const char *outage;
+	size_t count[CODE_COUNT];        /* how often each code applies */
+	const char *subject[CODE_COUNT]; /* the first service or lease that it applies to */
+};
+
+static const char *get_text(const json_t *o, const char *key)
+{
+	const char *text = json_string_value(json_object_get(o, key));
+
+	return text ? text : "";
+}
+
+static bool has_text(const json_t *o, const char *key, const char *text)
+{
+	return strcmp(get_text(o, key), text) == 0;
+}
+
+static json_int_t get_number(const json_t *o, const char *key)
+{
+	return json_integer_value(json_object_get(o, key));
+}
+
+static void note_code(struct facts *f, enum code code, const char *subject)
+{
+	if (f->count[code]++ == 0)
+		f->subject[code] = subject;
+}
+
+static void limit_tolerance(struct facts *f, json_int_t most)
+{
+	if (most < f->tolerates)
+		f->tolerates = most > 0 ? most : 0;
+}
+
+static void read_leases(struct facts *f, const json_t *status, const json_t *services)
+{
+	const json_t *problem = json_object_get(status, "problem"), *x, *service;
+	json_int_t online = 0;
+	size_t i, k;
+
+	if (!json_is_true(json_object_get(status, "used")))
+		return;
+	/* During a membership change the voters are not the members, and may have less to spare. */
+	json_array_foreach(json_object_get(status, "voters"), i, x)
+		online += json_is_true(json_object_get(x, "online"));
+	limit_tolerance(f, online - get_number(status, "quorum"));
+	if (json_is_object(problem)) {
+		f->outage = get_text(problem, "reason");
+		note_code(f, LEASES_UNAVAILABLE, NULL);
+		limit_tolerance(f, 0);
+	}
+	json_array_foreach(json_object_get(status, "without_holder"), i, x) {
+		bool is_service = false;
+
+		json_array_foreach(services, k, service)
+			is_service = is_service || has_text(service, "service", get_text(x, "lease"));
+		if (!is_service)
+			note_code(f, LEASE_VACANT, get_text(x, "lease"));
+	}
+}
+
+static void read_service(struct facts *f, const json_t *service)
+{
+	const char *name = get_text(service, "service");
+
+	f->services++;
+	if (has_text(service, "state", "no_holder"))
+		note_code(f, NO_HOLDER, name);
+	if (has_text(service, "state", "failing"))
+		note_code(f, FAILING, name);
+	if (has_text(service, "state", "starting"))
+		note_code(f, STARTING, name);
+	if (get_number(service, "standbys") == 0)
+		note_code(f, NO_STANDBY, name);
+	if (json_is_true(json_object_get(service, "paused")))
+		note_code(f, PAUSED, name);
+	if (json_is_true(json_object_get(service, "definitions_differ")))
+		note_code(f, DEFINITIONS_DIFFER, name);
+	limit_tolerance(f, get_number(service, "standbys"));
+}
+
+static void put_running(const struct facts *f, const json_t *services, struct buf *out)
+{
+	if (f->services == 1)
+		(void)buf_printf(out, "service %s is running", get_text(json_array_get(services, 0), "service"));
+	else if (f->services > 1)
+		(void)buf_printf(out, "%s %zu services are running", f->services == 2 ? "the" : "all", f->services);
+	else
+		(void)buf_put_str(out, "the cluster has quorum");
+}
+
+static json_t *write_headline(const struct facts *f, enum code code, const json_t *services)
+{
+	struct buf out = BUF_INIT;
+	json_t *text;
+
+	if (codes[code].one) {
+		(void)buf_printf(&out, "%s %s ", code == LEASE_VACANT ? "lease" : "service", f->subject[code]);
+		if (f->count[code] > 1)
+			(void)buf_printf(&out, "and %zu more ", f->count[code] - 1);
+		(void)buf_put_str(&out, f->count[code] > 1 ? codes[code].many : codes[code].one);
+	} else if (code == UNCONFIGURED) {
+		(void)buf_put_str(&out, "this server is not a member of a cluster");
+	} else if (code == NO_QUORUM) {
+		(void)buf_printf(&out, "this server has no quorum%s", f->services ? " and can run no service" : "");
+	} else if (code == LEASES_UNAVAILABLE) {
+		(void)buf_printf(&out, "leases are unavailable, because %s", f->outage);
+	} else {
+		put_running(f, services, &out);
+		if (code == NO_TOLERANCE)
+			(void)buf_put_str(&out, ", but no server may fail");
+	}
+	text = json_string(buf_cstr(&out));
+	buf_deinit(&out);
+	return text;
+}
+
+static json_t *write_tolerance(const struct facts *f, enum code code)
+{
+	json_int_t lacking = f->quorum - f->online;
+
+	if (code == UNCONFIGURED)
+		return json_null();
+	if (code == NO_QUORUM && lacking > 0)
+		return json_sprintf("%lld more server%s must come online", lacking, lacking == 1 ? "" : "s");
+	if (f->tolerates > 0)
+		return json_sprintf("tolerates %lld more failure%s", f->tolerates, f->tolerates == 1 ? "" : "s");
+	if (lacking < 0 && f->count[NO_STANDBY])
+		return json_sprintf("quorum tolerates %lld more failure%s, but service %s does not", -lacking,
+			lacking == -1 ? "" : "s", f->subject[NO_STANDBY]);
+	return json_string("tolerates no more failures");
+}
+
+json_t *verdict_decide(const json_t *status, const json_t *services)
+{
+	const json_t *node = json_object_get(status, "node"), *cluster = json_object_get(status, "cluster"), *service;
+	struct facts f = {.members = get_number(cluster, "members"), .online = get_number(cluster, "online"),
+		.quorum = get_number(cluster, "quorum")};
+	enum code code = UNCONFIGURED;
+	size_t i;
+
+	if (has_text(node, "state", "healthy"))
+		f.tolerates = f.online > f.quorum ? f.online - f.quorum : 0;
+	else
+		note_code(&f, has_text(node, "state", "degraded") ? NO_QUORUM : UNCONFIGURED, NULL);
+	read_leases(&f, json_object_get(status, "lease_status"), services);
+	json_array_foreach(services, i, service)
+		read_service(&f, service);
+	if (f.tolerates == 0)
+		note_code(&f, NO_TOLERANCE, NULL);
+	while (code < ALL_WELL && f.count[code] == 0)
+		code++;
+	return json_pack("{s:s, s:s, s:s?, s:I, s:I, s:I, s:o, s:o}", "level", codes[code].level, "code",
+		codes[code].word, "subject", f.subject[code], "count",
+		(json_int_t)(f.subject[code] ? f.count[code] : 0), "services", (json_int_t)f.services, "tolerates",
+		f.tolerates, "text", write_headline(&f, code, services), "tolerance_text", write_tolerance(&f, code));
+}

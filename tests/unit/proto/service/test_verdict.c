@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/service/verdict.h"
+
+#include <stdio.h>
+
+#include "tests/lib/p2ptest.h"
+
+#define SERVICE(name, state, standbys, more) "{'service':'" name "','state':'" state "','standbys':" #standbys more "}"
+#define WEB(standbys)                        SERVICE("web", "running", standbys, "")
+
+/* JSON with single quotes. */
+static json_t *parse(const char *text)
+{
+	char json[1024];
+	json_t *v;
+
+	(void)snprintf(json, sizeof(json), "%s", text);
+	for (char *c = json; *c; c++)
+		if (*c == '\'')
+			*c = '"';
+	v = json_loads(json, JSON_DECODE_ANY, NULL);
+	assert_non_null(v);
+	return v;
+}
+
+/* Returns "LEVEL CODE TOLERATES: TEXT; TOLERANCE". */
+static const char *decide(const char *state, int online, int members, const char *leases, const char *services)
+{
+	static char line[512];
+	json_t *list = parse(services);
+	json_t *status = json_pack("{s:{s:s}, s:{s:i, s:i, s:i}, s:o}", "node", "state", state, "cluster", "online", online,
+		"members", members, "quorum", members / 2 + 1, "lease_status", parse(leases));
+	json_t *v = verdict_decide(status, list);
+	const char *tolerance = json_string_value(json_object_get(v, "tolerance_text"));
+
+	(void)snprintf(line, sizeof(line), "%s %s %d: %s; %s", json_string_value(json_object_get(v, "level")),
+		json_string_value(json_object_get(v, "code")), (int)json_integer_value(json_object_get(v, "tolerates")),
+		json_string_value(json_object_get(v, "text")), tolerance ? tolerance : "-");
+	json_decref(v);
+	json_decref(status);
+	json_decref(list);
+	return line;
+}
+
+static void without_services_the_quorum_decides(void **state)
+{
+	(void)state;
+	assert_string_equal(decide("healthy", 4, 5, "null", "null"),
+		"ok ok 1: the cluster has quorum; tolerates 1 more failure");
+	assert_string_equal(decide("healthy", 2, 3, "null", "null"),
+		"warning no_tolerance 0: the cluster has quorum, but no server may fail; tolerates no more failures");
+	assert_string_equal(decide("degraded", 1, 5, "null", "null"),
+		"critical no_quorum 0: this server has no quorum; 2 more servers must come online");
+	assert_string_equal(decide("unconfigured", 0, 0, "null", "null"),
+		"warning unconfigured 0: this server is not a member of a cluster; -");
+}
+
+static void standbys_limit_the_tolerance(void **state)
+{
+	(void)state;
+	assert_string_equal(decide("healthy", 7, 7, "null", "[" WEB(5) "]"),
+		"ok ok 3: service web is running; tolerates 3 more failures");
+	assert_string_equal(decide("healthy", 7, 7, "null", "[" WEB(5) "," SERVICE("db", "running", 1, "") "]"),
+		"ok ok 1: the 2 services are running; tolerates 1 more failure");
+	assert_string_equal(decide("healthy", 3, 3, "null", "[" WEB(0) "]"),
+		"warning no_standby 0: service web has no ready standby; "
+		"quorum tolerates 1 more failure, but service web does not");
+}
+
+static void the_most_serious_problem_is_the_verdict(void **state)
+{
+	static const char services[] = "[" SERVICE("a", "starting", 1, "") "," SERVICE("b", "no_holder", 1, "") ","
+		SERVICE("c", "failing", 1, "") "," SERVICE("d", "no_holder", 1, "") "]";
+
+	(void)state;
+	assert_string_equal(decide("healthy", 3, 3, "null", services),
+		"critical no_holder 1: service b and 1 more have no holder; tolerates 1 more failure");
+	assert_string_equal(decide("degraded", 1, 3, "null", services),
+		"critical no_quorum 0: this server has no quorum and can run no service; 1 more server must come online");
+	assert_string_equal(decide("healthy", 3, 3, "null", "[" SERVICE("web", "running", 2, ",'paused':true") "]"),
+		"warning service_paused 1: service web is paused; tolerates 1 more failure");
+}
+
+static void lease_problems_are_critical_on_a_healthy_node(void **state)
+{
+	(void)state;
+	assert_string_equal(decide("healthy", 3, 3, "{'used':true,'problem':{'reason':'disks fail'}}", "[]"),
+		"critical leases_unavailable 0: leases are unavailable, because disks fail; tolerates no more failures");
+	assert_string_equal(decide("healthy", 2, 3, "{'used':true,'without_holder':[{'lease':'web'},{'lease':'ip'}]}",
+				    "[" WEB(1) "]"),
+		"critical lease_vacant 0: lease ip has no holder; tolerates no more failures");
+}
+
+static void the_voters_may_tolerate_less_than_the_members(void **state)
+{
+	static const char voters[] = "{'used':true,'quorum':2,'voters':[{'online':true},{'online':true},{'online':false}]}";
+
+	(void)state;
+	assert_string_equal(decide("healthy", 4, 5, voters, "[" WEB(3) "]"),
+		"warning no_tolerance 0: service web is running, but no server may fail; tolerates no more failures");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(without_services_the_quorum_decides),
+		cmocka_unit_test(standbys_limit_the_tolerance),
+		cmocka_unit_test(the_most_serious_problem_is_the_verdict),
+		cmocka_unit_test(lease_problems_are_critical_on_a_healthy_node),
+		cmocka_unit_test(the_voters_may_tolerate_less_than_the_members),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
