@@ -30,11 +30,12 @@ static void on_timer(void *arg, mono_t now)
 void node_announce(struct node *n)
 {
 	struct listen_door doors[LISTEN_DOORS_MAX];
-	size_t count = listener_doors(n->listener, doors, LISTEN_DOORS_MAX), here = 0;
+	size_t count, here = 0;
 	uint32_t away = 0;
 
-	if (n->is_stopping)
+	if (n->is_stopping) /* the listener may be gone */
 		return;
+	count = listener_doors(n->listener, doors, LISTEN_DOORS_MAX);
 	for (size_t i = 0; i < count; i++) {
 		bool is_here = interface_has(&doors[i].ip);
 		uint32_t bit = UINT32_C(1) << i;

@@ -107,6 +107,8 @@ static void open_doors(struct node *n, char fault[WSS_FAULT_SIZE])
 	size_t count = 0;
 	int err;
 
+	if (n->is_stopping) /* a certificate can still arrive when the listener is gone */
+		return;
 	for (size_t i = 0; i < c->listen_count; i++) {
 		size_t k = 0;
 
