@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/service/address.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <libmnl/libmnl.h>
 #include <linux/capability.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "cli/service/address_argument.h"
 #include "cli/service/address_neighbor.h"
 #include "cli/service/fence.h"
 #include "proto/base/mem.h"
@@ -53,19 +52,6 @@ struct address {
 	int64_t announce_at;
 };
 
-__attribute__((format(printf, 4, 5))) static bool refuse(
-	struct resource_error *ret, enum cli_exit code, const char *hint, const char *format, ...)
-{
-	va_list args;
-
-	ret->code = code;
-	snprintf(ret->hint, sizeof(ret->hint), "%s", hint);
-	va_start(args, format);
-	vsnprintf(ret->message, sizeof(ret->message), format, args);
-	va_end(args);
-	return false;
-}
-
 static void fail(struct address *a, const char *action, int error)
 {
 	a->base.state = RESOURCE_FAILED;
@@ -76,8 +62,8 @@ static void describe_answerer(const struct address *a, char ret[RESOURCE_TEXT_SI
 {
 	const uint8_t *m = a->answerer;
 
-	snprintf(ret, RESOURCE_TEXT_SIZE, "%s is already in use by %02x:%02x:%02x:%02x:%02x:%02x on %s", a->ip.text, m[0],
-		m[1], m[2], m[3], m[4], m[5], a->interface);
+	snprintf(ret, RESOURCE_TEXT_SIZE, "%s is already in use by %02x:%02x:%02x:%02x:%02x:%02x on %s", a->ip.text,
+		m[0], m[1], m[2], m[3], m[4], m[5], a->interface);
 }
 
 /* Holding the address */
@@ -272,13 +258,13 @@ static bool claim_address(struct resource *r, struct resource_error *ret)
 	int error = r->min_term_ms ? 0 : fence_new(&a->ip, &a->fence);
 
 	if (a->context->term_ms < r->min_term_ms)
-		return refuse(ret, CLI_USAGE, "use --term 5s or longer, or a kernel with nftables", "%s", r->warning);
+		return address_refuse(ret, CLI_USAGE, "", "%s", r->warning);
 	if (error == EBUSY)
-		return refuse(ret, CLI_TEMPFAIL, "see 'p2posctl service list'",
+		return address_refuse(ret, CLI_TEMPFAIL, "",
 			"--address %s: another service on this server already manages this address", a->ip.text);
 	if (error)
-		return refuse(ret, CLI_FAILED, "", "--address %s: cannot install its nftables rules: %s", a->ip.text,
-			strerror(error));
+		return address_refuse(ret, CLI_FAILED, "", "--address %s: cannot install its nftables rules: %s",
+			a->ip.text, strerror(error));
 	a->events = link_open_events(a->ip.family);
 	error = a->events ? survey_server(a) : errno;
 	if (!error) {
@@ -286,8 +272,8 @@ static bool claim_address(struct resource *r, struct resource_error *ret)
 		error = remove_address(a);
 	}
 	if (error)
-		return refuse(ret, CLI_FAILED, "", "--address %s: cannot manage the addresses of %s: %s", a->ip.text,
-			a->interface, strerror(error));
+		return address_refuse(ret, CLI_FAILED, "", "--address %s: cannot manage the addresses of %s: %s",
+			a->ip.text, a->interface, strerror(error));
 	r->fd = mnl_socket_get_fd(a->events);
 	probe_network(a);
 	publish_state(a);
@@ -400,96 +386,20 @@ static const struct resource_ops address_ops = {
 	.free = free_address,
 };
 
-/* Validation */
+/* Construction */
 
-static bool parse_prefix(const char *text, size_t length, struct vip *ip)
+static bool read_argument(struct address *a, const char *argument, struct resource_error *ret)
 {
-	if (length == 0 || length > 3 || text[0] == '0' || strspn(text, "0123456789") != length)
-		return false;
-	ip->prefix = (unsigned)strtoul(text, NULL, 10);
-	return ip->prefix <= 8 * ip->size;
-}
-
-static bool is_unicast(const struct vip *ip)
-{
-	struct in6_addr v6;
-
-	if (ip->family == AF_INET)
-		return ip->bytes[0] != 0 && ip->bytes[0] != IN_LOOPBACKNET && ip->bytes[0] < 224;
-	memcpy(&v6, ip->bytes, sizeof(v6));
-	return ip->bytes[0] != 0 && !IN6_IS_ADDR_MULTICAST(&v6) && !IN6_IS_ADDR_LINKLOCAL(&v6);
-}
-
-static bool parse_argument(struct address *a, const char *argument, struct resource_error *ret)
-{
-	static const char example[] = "write it like 192.0.2.10/24, 2001:db8::10/64 or 192.0.2.10/24@eth0";
-	size_t length = strcspn(argument, "/@"), cidr_length = strcspn(argument, "@");
-	const char *interface = argument[cidr_length] ? argument + cidr_length + 1 : NULL;
-	struct vip *ip = &a->ip;
-
-	if (length < sizeof(ip->text))
-		memcpy(ip->text, argument, length);
-	ip->family = strchr(ip->text, ':') ? AF_INET6 : AF_INET;
-	ip->size = ip->family == AF_INET ? 4 : 16;
-	ip->prefix = 8 * ip->size;
-	if (inet_pton(ip->family, ip->text, ip->bytes) != 1)
-		return refuse(ret, CLI_USAGE, example, "--address %.100s: not an IPv4 or IPv6 address", argument);
-	inet_ntop(ip->family, ip->bytes, ip->text, sizeof(ip->text));
-	if (length < cidr_length && !parse_prefix(argument + length + 1, cidr_length - length - 1, ip))
-		return refuse(ret, CLI_USAGE, example, "--address %.100s: the prefix length must be between 1 and %u",
-			argument, 8 * ip->size);
-	if (!is_unicast(ip))
-		return refuse(ret, CLI_USAGE, "",
-			"--address %s: a loopback, multicast, reserved or IPv6 link-local address cannot be a virtual IP",
-			ip->text);
-	if (interface && (!*interface || strlen(interface) >= sizeof(a->interface)))
-		return refuse(ret, CLI_USAGE, example, "--address %.100s: not a valid interface name", argument);
-	if (interface)
-		snprintf(a->interface, sizeof(a->interface), "%s", interface);
-	return true;
-}
-
-static bool is_network_or_broadcast(const struct vip *ip, unsigned prefix)
-{
-	uint32_t host, mask;
-
-	if (ip->family != AF_INET || prefix > 30)
-		return false;
-	memcpy(&host, ip->bytes, sizeof(host));
-	mask = UINT32_MAX >> prefix;
-	host = ntohl(host) & mask;
-	return host == 0 || host == mask;
-}
-
-static bool choose_interface(struct address *a, struct resource_error *ret)
-{
-	const struct address_survey *s = &a->survey;
-	const char *text = a->ip.text;
-	char name[IF_NAMESIZE] = "?";
-	int error;
+	struct address_argument resolved;
 
 	a->requests = link_open();
 	if (!a->requests)
-		error = errno;
-	else
-		error = a->interface[0] ? survey_server(a) : link_survey_addresses(a->requests, &a->ip, 0, &a->survey);
-	if (error)
-		return refuse(ret, CLI_FAILED, "", "--address %s: cannot list the interfaces: %s", text, strerror(error));
-	if (s->own_index) {
-		(void)if_indextoname(s->own_index, name);
-		return refuse(ret, CLI_CONFIG, "choose an unused address, or stop the program that has configured this one",
-			"--address %s: it is this server's own address on %s", text, name);
-	}
-	if (a->interface[0] && !a->link.index)
-		return refuse(ret, CLI_CONFIG, "", "--address %s: interface %s does not exist", text, a->interface);
-	if (!a->interface[0] && s->rival_index)
-		return refuse(ret, CLI_CONFIG, "name the interface: ADDRESS/PREFIX@INTERFACE",
-			"--address %s: more than one interface is on its subnet", text);
-	if (!a->interface[0] && (!s->subnet_index || !if_indextoname(s->subnet_index, a->interface)))
-		return refuse(ret, CLI_CONFIG, "check the address, or name the interface: ADDRESS/PREFIX@INTERFACE",
-			"--address %s: it is outside every subnet of this server", text);
-	if (is_network_or_broadcast(&a->ip, s->subnet_index ? s->subnet_prefix : a->ip.prefix))
-		return refuse(ret, CLI_CONFIG, "", "--address %s: it is the network or broadcast address of its subnet", text);
+		return address_refuse(
+			ret, CLI_FAILED, "", "--address: cannot open a netlink socket: %s", strerror(errno));
+	if (!address_resolve(a->requests, argument, &resolved, ret))
+		return false;
+	a->ip = resolved.ip;
+	memcpy(a->interface, resolved.interface, sizeof(a->interface));
 	return true;
 }
 
@@ -501,10 +411,10 @@ static bool check_privileges(struct address *a, struct resource_error *ret)
 
 	a->announcer = is_admin ? neighbor_open() : -1;
 	if (!is_admin || (a->announcer < 0 && errno == EPERM))
-		return refuse(ret, CLI_NOPERM, "run the command as root",
+		return address_refuse(ret, CLI_NOPERM, "run the command as root",
 			"--address %s: a virtual IP needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW", a->ip.text);
 	if (a->announcer < 0)
-		return refuse(ret, CLI_FAILED, "", "--address %s: cannot open a packet socket: %s", a->ip.text,
+		return address_refuse(ret, CLI_FAILED, "", "--address %s: cannot open a packet socket: %s", a->ip.text,
 			strerror(errno));
 	return true;
 }
@@ -515,9 +425,12 @@ struct resource *address_new(const struct resource_context *context, const char 
 	struct resource *r = &a->base;
 	int error;
 
-	*a = (struct address){.base = {.ops = &address_ops, .fd = -1, .wakeup = INT64_MAX}, .context = context,
-		.announcer = -1, .listener = -1, .survey_at = INT64_MAX};
-	if (!parse_argument(a, argument, ret) || !choose_interface(a, ret) || !check_privileges(a, ret)) {
+	*a = (struct address){.base = {.ops = &address_ops, .fd = -1, .wakeup = INT64_MAX},
+		.context = context,
+		.announcer = -1,
+		.listener = -1,
+		.survey_at = INT64_MAX};
+	if (!read_argument(a, argument, ret) || !check_privileges(a, ret)) {
 		free_address(r);
 		return NULL;
 	}
@@ -527,7 +440,8 @@ struct resource *address_new(const struct resource_context *context, const char 
 		r->min_term_ms = ADDRESS_LIFETIME_TERM_MS;
 		snprintf(r->warning, sizeof(r->warning),
 			"--address %s: nftables is not available (%s), so only the lifetime of the address ends it, "
-			"and the term must be at least 5s", a->ip.text, strerror(error));
+			"and the term must be at least 5s",
+			a->ip.text, strerror(error));
 	}
 	return r;
 }
@@ -547,5 +461,6 @@ bool address_check_unused(struct resource *r, struct resource_error *ret)
 	if (!a->answers)
 		return true;
 	describe_answerer(a, text);
-	return refuse(ret, CLI_CONFIG, "choose an unused address, or remove this one from that host", "--address %.200s", text);
+	return address_refuse(ret, CLI_CONFIG, "choose an unused address, or remove this one from that host",
+		"--address %.200s", text);
 }

@@ -29,7 +29,7 @@
 #define SET_NAME       "held"
 #define SET_TYPE_IPV4  7 /* how nft(8) prints the elements */
 #define SET_TYPE_IPV6  8
-#define SET_GC_MS      60000 /* an expired element matches nothing, so collecting it is not urgent */
+#define SET_GC_MS      60000  /* an expired element matches nothing, so collecting it is not urgent */
 #define PRIORITY_FIRST (-350) /* before connection tracking and destination NAT */
 #define PRIORITY_LAST  350    /* after source NAT */
 #define TABLES_MAX     4
@@ -277,7 +277,8 @@ static void put_ruleset(struct batch *b, const struct table *t, const struct vip
 	put_chain(b, t, ip,
 		(struct chain){"prerouting", NF_INET_PRE_ROUTING, PRIORITY_FIRST, destination, NFTA_FIB_F_DADDR});
 	put_chain(b, t, ip, (struct chain){"output", NF_INET_LOCAL_OUT, PRIORITY_FIRST, source, 0});
-	put_chain(b, t, ip, (struct chain){"postrouting", NF_INET_POST_ROUTING, PRIORITY_LAST, source, NFTA_FIB_F_SADDR});
+	put_chain(
+		b, t, ip, (struct chain){"postrouting", NF_INET_POST_ROUTING, PRIORITY_LAST, source, NFTA_FIB_F_SADDR});
 }
 
 static void add_tables(struct fence *f, uint16_t family, const char *prefix)
