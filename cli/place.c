@@ -239,6 +239,28 @@ struct open_ports {
 	uint16_t v4, v6;
 };
 
+/* A host address (/32 or /128) within a subnet of its interface. Another server may have it tomorrow. */
+static bool is_virtual_ip(const struct ifaddrs *all, const struct ifaddrs *entry, const struct maddr_ip *ip)
+{
+	size_t size = ip->family == 4 ? 4 : 16;
+	struct maddr_ip mask, other;
+
+	if (!ip_of(entry->ifa_netmask, &mask) || mask.ip[size - 1] != 0xff)
+		return false;
+	for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
+		size_t same = 0;
+
+		if (strcmp(i->ifa_name, entry->ifa_name) != 0 || !ip_of(i->ifa_addr, &other) ||
+			other.family != ip->family || !ip_of(i->ifa_netmask, &mask) || mask.ip[size - 1] == 0xff)
+			continue;
+		while (same < size && !((other.ip[same] ^ ip->ip[same]) & mask.ip[same]))
+			same++;
+		if (same == size)
+			return true;
+	}
+	return false;
+}
+
 static void add_interfaces(const struct open_ports *ports, const struct peer_id *peer, json_t *to)
 {
 	/* Loopback only if nothing else is there. */
@@ -255,7 +277,7 @@ static void add_interfaces(const struct open_ports *ports, const struct peer_id 
 		for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
 			struct maddr_ip ip;
 
-			if (!(i->ifa_flags & IFF_UP) || !ip_of(i->ifa_addr, &ip))
+			if (!(i->ifa_flags & IFF_UP) || !ip_of(i->ifa_addr, &ip) || is_virtual_ip(all, i, &ip))
 				continue;
 			ip.port = ip.family == 4 ? ports->v4 : ports->v6;
 			if (ip.port && maddr_ip_reach(&ip) == order[k].reach &&

@@ -77,15 +77,25 @@ static size_t list_expiring(struct maddr_ip *ret, size_t max)
 	return count;
 }
 
+void interface_list_expiring(struct expiring_ips *ret)
+{
+	ret->count = list_expiring(ret->at, INTERFACE_IPS_MAX);
+}
+
+bool interface_is_expiring(const struct expiring_ips *list, const struct maddr_ip *ip)
+{
+	return is_among(list->at, list->count, ip);
+}
+
 size_t interface_networks(struct maddr_ip *ret, uint8_t *ret_bits, size_t max)
 {
 	struct ifaddrs *all;
-	struct maddr_ip expiring[INTERFACE_IPS_MAX];
-	size_t count = 0, expiring_count;
+	struct expiring_ips expiring;
+	size_t count = 0;
 
 	if (getifaddrs(&all) != 0)
 		return 0;
-	expiring_count = list_expiring(expiring, INTERFACE_IPS_MAX);
+	interface_list_expiring(&expiring);
 	for (int inner = 0; inner < 2; inner++)
 		for (struct ifaddrs *i = all; i && count < max; i = i->ifa_next) {
 			struct maddr_ip ip;
@@ -94,7 +104,7 @@ size_t interface_networks(struct maddr_ip *ret, uint8_t *ret_bits, size_t max)
 				!ip_from_sockaddr(i->ifa_addr, &ip))
 				continue;
 			ip.port = 0;
-			if (is_among(ret, count, &ip) || is_among(expiring, expiring_count, &ip))
+			if (is_among(ret, count, &ip) || interface_is_expiring(&expiring, &ip))
 				continue;
 			ret[count] = ip;
 			ret_bits[count++] = bits_of(i->ifa_netmask);

@@ -16,6 +16,14 @@ size_t interface_ips(struct maddr_ip *ret, size_t max);
 /* The same with the number of bits of each that belong to its network. */
 size_t interface_networks(struct maddr_ip *ret, uint8_t *ret_bits, size_t max);
 
+/* The addresses that are left out above because they are deprecated and have a limited lifetime. */
+struct expiring_ips {
+	struct maddr_ip at[INTERFACE_IPS_MAX];
+	size_t count;
+};
+void interface_list_expiring(struct expiring_ips *ret);
+bool interface_is_expiring(const struct expiring_ips *list, const struct maddr_ip *ip);
+
 /* Whether this machine has the address now; "any" it always has. */
 bool interface_has(const struct maddr_ip *ip);
 

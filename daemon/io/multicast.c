@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "daemon/io/interfaces.h"
 #include "daemon/io/loop_private.h"
 #include "proto/base/mem.h"
 #include "proto/multi/netif.h"
@@ -52,17 +53,19 @@ static uint8_t bits_of(const struct sockaddr *mask)
 size_t multicast_links(struct multicast_link ret[MULTICAST_LINKS_MAX])
 {
 	struct ifaddrs *all;
+	struct expiring_ips expiring;
 	size_t count = 0;
 
 	if (getifaddrs(&all) != 0)
 		return 0;
+	interface_list_expiring(&expiring);
 	for (struct ifaddrs *i = all; i; i = i->ifa_next) {
 		const unsigned wanted = IFF_UP | IFF_MULTICAST;
 		struct multicast_link *link;
 		struct maddr_ip ip;
 
 		if (!i->ifa_addr || (i->ifa_flags & (wanted | IFF_LOOPBACK)) != wanted || netif_is_inner(i->ifa_name) ||
-			!ip_from_sockaddr(i->ifa_addr, &ip))
+			!ip_from_sockaddr(i->ifa_addr, &ip) || interface_is_expiring(&expiring, &ip))
 			continue;
 		link = link_of(ret, &count, if_nametoindex(i->ifa_name), ip.family);
 		if (!link || link->ip_count == MULTICAST_IPS_MAX)
