@@ -22,3 +22,12 @@ void resource_format(char ret[RESOURCE_TEXT_SIZE], const char *format, ...)
 	(void)vsnprintf(ret, RESOURCE_TEXT_SIZE, format, args);
 	va_end(args);
 }
+
+uint32_t resource_hash(const char *text)
+{
+	uint32_t hash = 2166136261u;
+
+	for (; *text; text++)
+		hash = (hash ^ (unsigned char)*text) * 16777619u;
+	return hash;
+}
