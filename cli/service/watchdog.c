@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/watchdog.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/watchdog.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "cli/service/refuse.h"
+#include "proto/base/mem.h"
+
+#define RETRY_NS     (2 * NS_PER_SEC) /* of opening the device, and of disarming it */
+#define FEED_NS      (500 * NS_PER_MS)
+#define FEED_SOON_NS (50 * NS_PER_MS) /* once the reset is less than SOON_NS away */
+#define SOON_NS      (1600 * NS_PER_MS)
+
+struct watchdog {
+	struct resource r;
+	const struct resource_context *context;
+	char *path;
+	char name[NAME_MAX + 1]; /* in /sys/class/watchdog */
+	int device;              /* -1 unless it is usable */
+	int original_timeout;
+	uint64_t timeouts;
+	bool is_armed;
+	int64_t kill_at, reset_at;
+};
+
+int watchdog_choose_timeout(uint64_t timeouts, int64_t left_ns)
+{
+	int64_t longest = (left_ns - WATCHDOG_SLACK_MS * NS_PER_MS) / (2 * NS_PER_SEC);
+
+	for (int t = longest < WATCHDOG_TIMEOUT_MAX ? (int)longest : WATCHDOG_TIMEOUT_MAX; t > 0; t--)
+		if (timeouts >> t & 1)
+			return t;
+	return 0;
+}
+
+/* With the shortest timeout T, the reset comes T before the deadline. That must be within the stop margin. A renewal
+ * must also leave room for 2 T; the margin is at most half of the term, so this follows. */
+static int find_longest_usable_timeout(const struct resource_context *c)
+{
+	return (int)((c->margin_ms - 2 * WATCHDOG_SLACK_MS) / 1000);
+}
+
+/* ---- the device ---- */
+
+/* Returns the first character of the attribute, or 0. */
+static char read_attribute(const struct watchdog *w, const char *attribute)
+{
+	char path[PATH_MAX], first = 0;
+	int fd;
+
+	(void)snprintf(path, sizeof(path), "/sys/class/watchdog/%s/%s", w->name, attribute);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return 0;
+	if (read(fd, &first, 1) != 1)
+		first = 0;
+	close(fd);
+	return first;
+}
+
+static bool set_option(const struct watchdog *w, int option)
+{
+	return ioctl(w->device, WDIOC_SETOPTIONS, &option) == 0;
+}
+
+/* This also restarts the timer. Returns false unless the device takes the timeout exactly. */
+static bool set_timeout(const struct watchdog *w, int seconds)
+{
+	int actual = seconds;
+
+	return ioctl(w->device, WDIOC_SETTIMEOUT, &actual) == 0 && actual == seconds;
+}
+
+static void close_device(struct watchdog *w)
+{
+	if (w->device < 0)
+		return;
+	if (!w->is_armed)
+		(void)!write(w->device, "V", 1); /* the magic close */
+	close(w->device);
+	w->device = -1;
+}
+
+/* Opening a watchdog arms it, so these are checked first. */
+static bool is_safe_to_open(struct watchdog *w)
+{
+	char nowayout = read_attribute(w, "nowayout");
+
+	if (!nowayout)
+		resource_format(w->r.reason, "not a watchdog, or the kernel does not describe it in /sys/class/watchdog/%s",
+			w->name);
+	else if (nowayout != '0')
+		resource_format(w->r.reason, "the driver has nowayout set, so the watchdog could never be disarmed");
+	else if (read_attribute(w, "state") != 'i') /* "inactive" */
+		resource_format(w->r.reason, "the device is armed by another program, or by a supervisor that was killed");
+	else
+		return true;
+	return false;
+}
+
+static bool probe_device(struct watchdog *w)
+{
+	struct watchdog_info info = {0};
+	int shortest = 0;
+
+	if (!set_option(w, WDIOS_DISABLECARD) || ioctl(w->device, WDIOC_GETSUPPORT, &info) ||
+		ioctl(w->device, WDIOC_GETTIMEOUT, &w->original_timeout)) {
+		resource_format(w->r.reason, "cannot control the device: %s", strerror(errno));
+		return false;
+	}
+	if (!(info.options & WDIOF_MAGICCLOSE) || (info.options & WDIOF_ALARMONLY)) {
+		resource_format(w->r.reason, "the device would not reset the machine after the supervisor is killed");
+		return false;
+	}
+	w->timeouts = 0;
+	for (int t = WATCHDOG_TIMEOUT_MAX; t > 0; t--)
+		if (set_timeout(w, t)) {
+			w->timeouts |= UINT64_C(1) << t;
+			shortest = t;
+		}
+	(void)set_timeout(w, w->original_timeout);
+	if (!shortest)
+		resource_format(w->r.reason, "the device accepts no timeout from 1 to %d s", WATCHDOG_TIMEOUT_MAX);
+	else if (shortest > find_longest_usable_timeout(w->context))
+		resource_format(w->r.reason,
+			"the device's shortest timeout is %d s, which needs a --stop-margin of %d s and a --term of %d s",
+			shortest, shortest + 1, 2 * (shortest + 1));
+	else
+		return true;
+	return false;
+}
+
+static void open_device(struct watchdog *w)
+{
+	w->r.is_ready = false;
+	w->r.wakeup = supervisor_now() + RETRY_NS;
+	if (!is_safe_to_open(w))
+		return;
+	w->device = open(w->path, O_WRONLY | O_CLOEXEC);
+	if (w->device < 0) {
+		resource_format(w->r.reason, "cannot open the device: %s",
+			errno == EBUSY ? "another program or service uses it" : strerror(errno));
+		return;
+	}
+	w->r.wakeup = INT64_MAX; /* what the probe finds does not change */
+	w->r.is_ready = probe_device(w);
+	if (w->r.is_ready)
+		w->r.reason[0] = '\0';
+	else
+		close_device(w);
+}
+
+/* ---- while the lease is held ---- */
+
+static void fail(struct watchdog *w, const char *what)
+{
+	if (w->r.state != RESOURCE_RUNNING)
+		return;
+	w->r.state = RESOURCE_FAILED;
+	resource_format(w->r.reason, "%s", what);
+}
+
+static void feed(struct watchdog *w)
+{
+	int64_t now = supervisor_now();
+	int timeout = watchdog_choose_timeout(w->timeouts, w->kill_at - now);
+
+	if (timeout && now + timeout * NS_PER_SEC > w->reset_at) {
+		if (set_timeout(w, timeout))
+			w->reset_at = now + timeout * NS_PER_SEC;
+		else
+			fail(w, "the device refused a timeout that it accepted before");
+	}
+	w->r.wakeup = now + (w->reset_at - now < SOON_NS ? FEED_SOON_NS : FEED_NS);
+}
+
+static void start(struct resource *r, uint64_t token, struct supervisor_deadlines d)
+{
+	struct watchdog *w = (struct watchdog *)r;
+
+	(void)token;
+	r->state = RESOURCE_FAILED;
+	if (w->device < 0)
+		return;
+	r->state = RESOURCE_RUNNING;
+	w->kill_at = d.kill_at;
+	w->reset_at = 0;
+	feed(w);
+	if (!w->reset_at) {
+		fail(w, "too little of the term is left to arm the watchdog");
+		return;
+	}
+	w->is_armed = true;
+	if (!set_option(w, WDIOS_ENABLECARD))
+		fail(w, "the device cannot be armed");
+	else if (supervisor_now() >= w->reset_at) /* enabling started the timer, later than it was computed for */
+		fail(w, "the supervisor was paused while it armed the watchdog");
+}
+
+static void set_deadlines(struct resource *r, struct supervisor_deadlines d)
+{
+	struct watchdog *w = (struct watchdog *)r;
+
+	w->kill_at = d.kill_at;
+	if (w->is_armed)
+		feed(w);
+}
+
+static void stop(struct resource *r)
+{
+	struct watchdog *w = (struct watchdog *)r;
+
+	if (w->is_armed && !set_option(w, WDIOS_DISABLECARD)) {
+		r->state = RESOURCE_STUCK;
+		resource_format(r->reason, "cannot disarm the device: %s", strerror(errno));
+		feed(w);
+		return;
+	}
+	w->is_armed = false;
+	r->state = RESOURCE_STOPPED;
+	if (w->device >= 0) {
+		(void)set_timeout(w, w->original_timeout);
+		r->wakeup = INT64_MAX;
+	}
+}
+
+static void step(struct resource *r)
+{
+	struct watchdog *w = (struct watchdog *)r;
+
+	if (supervisor_now() < r->wakeup)
+		return;
+	if (r->state == RESOURCE_STUCK)
+		stop(r);
+	else if (w->is_armed)
+		feed(w);
+	else if (w->device < 0)
+		open_device(w);
+	else
+		r->wakeup = INT64_MAX;
+}
+
+static bool claim(struct resource *r, struct resource_error *ret)
+{
+	(void)ret;
+	open_device((struct watchdog *)r);
+	return true;
+}
+
+/* An armed device stays armed. */
+static void free_watchdog(struct resource *r)
+{
+	struct watchdog *w = (struct watchdog *)r;
+
+	close_device(w);
+	free(w->path);
+	free(w);
+}
+
+struct resource *watchdog_new(const struct resource_context *context, const char *argument, struct resource_error *ret)
+{
+	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, free_watchdog};
+	char path[PATH_MAX];
+	const char *name;
+	struct watchdog *w;
+
+	if (find_longest_usable_timeout(context) < 1) {
+		resource_refuse(ret, CLI_USAGE,
+			"--watchdog needs a --stop-margin of at least 1500ms, because its timeout is in whole seconds");
+		return NULL;
+	}
+	if (!realpath(argument, path) || access(path, W_OK) != 0) {
+		resource_refuse(ret, errno == EACCES ? CLI_NOPERM : CLI_NOINPUT, "--watchdog %s: %s", argument,
+			strerror(errno));
+		return NULL;
+	}
+	w = xcalloc(1, sizeof(*w));
+	w->r = (struct resource){.ops = &ops, .fd = -1, .wakeup = INT64_MAX};
+	resource_format(w->r.label, "watchdog %s", argument);
+	w->context = context;
+	w->path = xstrdup(path);
+	w->device = -1;
+	name = strrchr(path, '/') + 1;
+	(void)snprintf(w->name, sizeof(w->name), "%.255s", strcmp(name, "watchdog") == 0 ? "watchdog0" : name);
+	return &w->r;
+}
