@@ -25,6 +25,7 @@ struct resource_context {
 	int64_t term_ms, margin_ms;
 	int64_t check_interval_ms, check_timeout_ms, start_timeout_ms;
 	bool runs_elsewhere; /* another node holds the service now; the owner keeps this current */
+	bool is_installed;   /* it comes from a service file, so its units stay bound to it while no supervisor runs */
 };
 
 /* Why a constructor refused. */

@@ -1,0 +1,575 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/unit.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/service/refuse.h"
+#include "cli/service/unit_guard.h"
+#include "proto/base/mem.h"
+#include "proto/service/definition.h"
+
+/* Signals trigger a reading at once. These intervals cover what has no signal, such as the end of a leftover process
+ * or a new part of the group. */
+#define READ_IDLE_NS      (30 * NS_PER_SEC)
+#define READ_UNRELATED_NS NS_PER_SEC
+#define READ_BUSY_NS      (250 * NS_PER_MS)
+#define READ_KILLING_NS   (50 * NS_PER_MS)
+#define SOON_NS           (5 * NS_PER_MS)   /* for what cannot be polled with `fd` */
+#define KILL_EARLY_NS     (500 * NS_PER_MS) /* before the deadline, because the kill goes through systemd */
+#define STOP_AGAIN_NS     NS_PER_SEC
+#define STUCK_NS          (SUPERVISOR_STUCK_MS * NS_PER_MS)
+
+enum phase {
+	PHASE_IDLE,
+	PHASE_GUARDING, /* waits for the guard to run */
+	PHASE_STARTED,  /* the resource is STARTING, RUNNING or FAILED */
+	PHASE_STOPPING, /* if the resource is STOPPED, these are members that started without the lease */
+};
+
+struct unit {
+	struct resource r;
+	const struct resource_context *context;
+	struct unit_group group;
+	struct unit_guard guard;
+	enum phase phase;
+	bool is_claimed;
+
+	sd_bus *bus;               /* NULL while it is lost */
+	bool is_reading, is_stale; /* a reading is stale if we changed something after it began */
+	int64_t read_at;           /* of the next reading */
+	int64_t unreachable_since; /* 0: the last reading was complete */
+
+	int64_t kill_at;
+	int64_t stop_sent_at, killed_at; /* 0: not yet */
+	bool has_new_expiry;             /* the guard has not been told */
+};
+
+static int64_t earliest(int64_t a, int64_t b)
+{
+	return a < b ? a : b;
+}
+
+static void read_within(struct unit *u, int64_t delay_ns)
+{
+	u->read_at = earliest(u->read_at, supervisor_now() + delay_ns);
+}
+
+static bool is_starting_or_running(const struct unit *u)
+{
+	return u->r.state == RESOURCE_STARTING || u->r.state == RESOURCE_RUNNING;
+}
+
+static void fail(struct unit *u, const char *what, const char *detail)
+{
+	if (!is_starting_or_running(u))
+		return;
+	u->r.state = RESOURCE_FAILED;
+	resource_format(u->r.reason, "%s%s", what, detail);
+}
+
+/* ---- the bus ---- */
+
+static int on_signal(sd_bus_message *m, void *arg, sd_bus_error *ret)
+{
+	struct unit *u = arg;
+
+	(void)ret;
+	read_within(u, unit_group_has_path(&u->group, sd_bus_message_get_path(m)) ? 0 : READ_UNRELATED_NS);
+	return 0;
+}
+
+/* For calls whose effect the next reading shows. */
+static int ignore_reply(sd_bus_message *reply, void *arg, sd_bus_error *ret)
+{
+	(void)reply;
+	(void)arg;
+	(void)ret;
+	return 0;
+}
+
+static int on_start_reply(sd_bus_message *reply, void *arg, sd_bus_error *ret)
+{
+	const sd_bus_error *e = sd_bus_message_get_error(reply);
+
+	(void)ret;
+	if (e)
+		fail(arg, "cannot start: ", e->message ? e->message : e->name);
+	return 0;
+}
+
+/* systemd handles the calls of a connection in order, so a reading that begins after this call shows its effect. */
+#define CALL_MANAGER(u, on_reply, method, ...) \
+	note_change(u, !(u)->bus ? -ENOTCONN : sd_bus_call_method_async((u)->bus, NULL, SYSTEMD_NAME, SYSTEMD_PATH, \
+						       SYSTEMD_MANAGER, method, on_reply, u, __VA_ARGS__))
+
+static void note_change(struct unit *u, int result)
+{
+	if (result < 0)
+		fail(u, "cannot reach systemd: ", strerror(-result));
+	u->is_stale = true;
+	read_within(u, u->bus ? 0 : READ_BUSY_NS);
+}
+
+static void subscribe(struct unit *u)
+{
+	(void)sd_bus_add_match_async(u->bus, NULL,
+		"type='signal',sender='" SYSTEMD_NAME "',interface='org.freedesktop.DBus.Properties',"
+		"member='PropertiesChanged',arg0='" SYSTEMD_NAME ".Unit'",
+		on_signal, NULL, u); /* if this fails, the connection is closed or the readings remain periodic */
+	CALL_MANAGER(u, ignore_reply, "Subscribe", "");
+}
+
+static void process_bus(struct unit *u)
+{
+	int err = 0;
+
+	while (u->bus && (err = sd_bus_process(u->bus, NULL)) > 0)
+		;
+	if (err >= 0)
+		return;
+	u->bus = sd_bus_close_unref(u->bus);
+	u->group.pending = 0;
+	resource_format(u->group.error, "lost the connection to systemd: %s", strerror(-err));
+	u->is_reading = true;
+}
+
+static void begin_reading(struct unit *u)
+{
+	int err = u->bus ? 0 : sd_bus_open_system(&u->bus);
+
+	if (err < 0) {
+		resource_format(u->group.error, "cannot reach systemd: %s", strerror(-err));
+	} else {
+		if (sd_bus_is_ready(u->bus) <= 0)
+			subscribe(u);
+		unit_group_read(&u->group, u->bus);
+	}
+	u->read_at = INT64_MAX;
+	u->is_reading = true;
+	u->is_stale = false;
+}
+
+/* ---- starting and running ---- */
+
+static void update_guard(struct unit *u)
+{
+	int err;
+
+	if (!u->guard.pid)
+		return;
+	if (u->group.has_changed) {
+		u->group.has_changed = false;
+		err = unit_guard_set_members(&u->guard, &u->group);
+		if (err)
+			fail(u, "cannot update its guard: ", strerror(err));
+	}
+	if (u->has_new_expiry) {
+		err = unit_guard_set_expiry(&u->guard, u->kill_at - u->context->margin_ms * NS_PER_MS);
+		u->has_new_expiry = err == EAGAIN;
+		if (err && err != EAGAIN)
+			fail(u, "cannot extend its guard: ", err == EPERM ? "CAP_SYS_ADMIN is missing" : strerror(err));
+	}
+}
+
+static void start_members(struct unit *u)
+{
+	u->group.has_changed = u->has_new_expiry = true;
+	update_guard(u);
+	if (u->r.state != RESOURCE_STARTING || u->has_new_expiry)
+		return;
+	u->phase = PHASE_STARTED;
+	/* This clears earlier failures, the start rate limit and the count of restarts. */
+	for (size_t i = 0; i < u->group.count; i++)
+		if (u->group.members[i].is_part)
+			CALL_MANAGER(u, ignore_reply, "ResetFailedUnit", "s", u->group.members[i].name);
+	CALL_MANAGER(u, on_start_reply, "StartUnit", "ss", u->group.members[0].name, "replace");
+}
+
+/* A restart by an administrator is no failure: the unit has a job meanwhile. */
+static void check_part(struct unit *u, const struct unit_member *m)
+{
+	char what[RESOURCE_TEXT_SIZE];
+
+	if (strncmp(m->sub_state, "auto-restart", strlen("auto-restart")) == 0)
+		resource_format(what, "%s ended, and systemd restarts it (result: %s)", m->name, m->result);
+	else if (strcmp(m->state, "failed") == 0 && !m->has_job)
+		resource_format(what, "%s failed (result: %s)", m->name, m->result);
+	else if (m == &u->group.members[0] && unit_member_is_down(m) && !m->has_job)
+		resource_format(what, "%s %s", m->name,
+			u->r.state == RESOURCE_RUNNING
+				? "has stopped"
+				: "is not active after its start: it has exited, or a dependency or condition failed");
+	else if (m->restarts > m->restarts_before && u->r.state == RESOURCE_RUNNING)
+		resource_format(what, "%s ended, and systemd restarted it", m->name);
+	else
+		return;
+	fail(u, what, "");
+}
+
+static void check_running(struct unit *u)
+{
+	bool is_settled = true;
+
+	if (strcmp(u->group.guard.state, "active") != 0)
+		fail(u, "its guard has ended: ", u->guard.name);
+	for (size_t i = 0; i < u->group.count; i++) {
+		struct unit_member *m = &u->group.members[i];
+
+		if (!m->is_part)
+			continue;
+		check_part(u, m);
+		m->restarts_before = m->restarts;
+		is_settled &= !m->has_job;
+	}
+	if (u->r.state == RESOURCE_STARTING && is_settled)
+		u->r.state = RESOURCE_RUNNING;
+}
+
+/* ---- stopping ---- */
+
+static const struct unit_member *find_live_member(const struct unit *u, bool counts_jobs)
+{
+	for (size_t i = 0; i < u->group.count; i++) {
+		const struct unit_member *m = &u->group.members[i];
+
+		if (!unit_member_is_down(m) || m->has_leftovers || (counts_jobs && m->has_job))
+			return m;
+	}
+	return NULL;
+}
+
+/* An irreversible job cannot be cancelled by `systemctl start` or a timer. */
+static void send_stop(struct unit *u)
+{
+	for (size_t i = 0; i < u->group.count; i++)
+		CALL_MANAGER(u, ignore_reply, "StopUnit", "ss", u->group.members[i].name, "replace-irreversibly");
+	u->stop_sent_at = supervisor_now();
+}
+
+static void send_kill(struct unit *u)
+{
+	for (size_t i = 0; i < u->group.count; i++)
+		CALL_MANAGER(u, ignore_reply, "KillUnit", "ssi", u->group.members[i].name, "all", SIGKILL);
+	if (!u->killed_at)
+		u->killed_at = supervisor_now();
+}
+
+static void begin_stop(struct unit *u)
+{
+	u->phase = PHASE_STOPPING;
+	u->killed_at = 0;
+	unit_guard_forbid_start(&u->guard);
+	send_stop(u);
+}
+
+static void mark_stuck(struct unit *u, const char *what, const char *detail)
+{
+	if (u->r.state != RESOURCE_STOPPED)
+		u->r.state = RESOURCE_STUCK;
+	resource_format(u->r.reason, "%s%s", what, detail);
+}
+
+static bool are_all_down(const struct unit *u)
+{
+	for (size_t i = 0; i < u->group.count; i++)
+		if (!unit_member_is_down(&u->group.members[i]))
+			return false;
+	return true;
+}
+
+static void check_stopping(struct unit *u)
+{
+	const struct unit_member *m = find_live_member(u, true);
+	int64_t now = supervisor_now();
+
+	if (!m) {
+		/* The next start needs the guard's name. */
+		unit_guard_end(&u->guard, true);
+		if (unit_member_is_down(&u->group.guard) && !u->group.guard.has_job) {
+			u->phase = PHASE_IDLE;
+			u->r.state = RESOURCE_STOPPED;
+			u->r.is_ready = true;
+		}
+		return;
+	}
+	if (u->killed_at && now - u->killed_at >= STUCK_NS)
+		mark_stuck(u, m->name, " is still active or has processes after SIGKILL");
+	if (!unit_member_is_down(m) && !m->has_job && now - u->stop_sent_at >= STOP_AGAIN_NS) {
+		mark_stuck(u, m->name, " is still active after its stop");
+		send_stop(u);
+	}
+	if (u->killed_at || are_all_down(u))
+		send_kill(u);
+	/* Our own calls must not cause a busy loop. */
+	if (u->is_stale)
+		u->read_at = now + (u->r.state == RESOURCE_STUCK ? READ_BUSY_NS : READ_KILLING_NS);
+}
+
+/* A member that had no drop-in yet has started without the lease. */
+static void check_idle(struct unit *u)
+{
+	const struct unit_member *m = find_live_member(u, false);
+
+	u->r.is_ready = !m;
+	if (!m)
+		return;
+	resource_format(u->r.reason, "%s runs without the lease, and is being stopped", m->name);
+	u->kill_at = supervisor_now() + u->context->margin_ms * NS_PER_MS;
+	begin_stop(u);
+}
+
+/* ---- the resource ---- */
+
+static void note_unreachable(struct unit *u)
+{
+	int64_t now = supervisor_now();
+
+	u->read_at = now + READ_BUSY_NS;
+	if (!u->unreachable_since)
+		u->unreachable_since = now;
+	if (now - u->unreachable_since < STUCK_NS) /* systemd or the bus may be restarting */
+		return;
+	if (u->phase == PHASE_STOPPING) {
+		unit_guard_end(&u->guard, false); /* it does not need the bus */
+		mark_stuck(u, "cannot confirm the stop: ", u->group.error);
+	} else if (u->phase == PHASE_IDLE) {
+		u->r.is_ready = false;
+		resource_format(u->r.reason, "%s", u->group.error);
+	}
+}
+
+static void finish_reading(struct unit *u)
+{
+	u->is_reading = false;
+	if (u->group.error[0]) {
+		note_unreachable(u);
+		return;
+	}
+	if (u->unreachable_since && u->phase == PHASE_STOPPING)
+		send_stop(u);
+	u->unreachable_since = 0;
+	if (u->is_stale)
+		return;
+	switch (u->phase) {
+	case PHASE_IDLE: check_idle(u); break;
+	case PHASE_GUARDING:
+		if (unit_member_is_down(&u->group.guard) && !u->group.guard.has_job)
+			fail(u, "its guard did not start: ", u->guard.name);
+		break;
+	case PHASE_STARTED: check_running(u); break;
+	case PHASE_STOPPING: check_stopping(u); break;
+	}
+	read_within(u, u->phase == PHASE_STOPPING || u->r.state == RESOURCE_STARTING ? READ_BUSY_NS : READ_IDLE_NS);
+}
+
+static bool awaits_guard(const struct unit *u)
+{
+	return u->phase == PHASE_GUARDING && u->r.state == RESOURCE_STARTING;
+}
+
+static int64_t find_kill_time(const struct unit *u)
+{
+	return u->phase == PHASE_STOPPING && !u->killed_at ? u->kill_at - KILL_EARLY_NS : INT64_MAX;
+}
+
+static void update_poll(struct unit *u)
+{
+	int64_t now = supervisor_now();
+	int64_t at = earliest(find_kill_time(u), !u->is_reading ? u->read_at : u->group.pending ? now + NS_PER_SEC : now);
+	uint64_t timeout_us = UINT64_MAX;
+
+	if (awaits_guard(u) || (u->has_new_expiry && u->guard.pid) || (u->bus && (sd_bus_get_events(u->bus) & POLLOUT)))
+		at = earliest(at, now + SOON_NS);
+	if (u->bus && sd_bus_get_timeout(u->bus, &timeout_us) >= 0 && timeout_us == 0) /* messages are queued */
+		at = now;
+	u->r.fd = u->bus ? sd_bus_get_fd(u->bus) : -1;
+	u->r.wakeup = at;
+}
+
+static void step(struct resource *r)
+{
+	struct unit *u = (struct unit *)r;
+
+	if (!u->is_claimed)
+		return;
+	process_bus(u);
+	if (u->is_reading && !u->group.pending)
+		finish_reading(u);
+	if (awaits_guard(u) && unit_guard_is_running(&u->guard))
+		start_members(u);
+	update_guard(u);
+	if (supervisor_now() >= find_kill_time(u))
+		send_kill(u);
+	if (!u->is_reading && supervisor_now() >= u->read_at)
+		begin_reading(u);
+	update_poll(u);
+}
+
+static void start(struct resource *r, uint64_t token, struct supervisor_deadlines d)
+{
+	struct unit *u = (struct unit *)r;
+	int64_t margin_ms = u->context->margin_ms;
+	sd_bus_message *call = NULL;
+	int err = -ENOTCONN;
+
+	(void)token;
+	r->state = RESOURCE_STARTING;
+	u->phase = PHASE_GUARDING;
+	u->kill_at = d.kill_at;
+	if (u->bus)
+		err = unit_guard_prepare(&u->guard, u->bus, &u->group, margin_ms, d.kill_at - margin_ms * NS_PER_MS, &call);
+	if (err >= 0)
+		err = sd_bus_call_async(u->bus, NULL, call, on_start_reply, u, 0);
+	sd_bus_message_unref(call);
+	note_change(u, err);
+	update_poll(u);
+}
+
+static void set_deadlines(struct resource *r, struct supervisor_deadlines d)
+{
+	struct unit *u = (struct unit *)r;
+
+	u->has_new_expiry |= d.kill_at != u->kill_at;
+	u->kill_at = d.kill_at;
+	update_guard(u);
+	update_poll(u);
+}
+
+static void stop(struct resource *r)
+{
+	struct unit *u = (struct unit *)r;
+
+	if (r->state == RESOURCE_STOPPING || r->state == RESOURCE_STUCK)
+		return;
+	r->state = RESOURCE_STOPPING;
+	begin_stop(u);
+	update_poll(u);
+}
+
+/* No lease sets a deadline for this stop, so the members' own timeouts apply. */
+static bool claim(struct resource *r, struct resource_error *ret)
+{
+	struct unit *u = (struct unit *)r;
+	bool needs_reload = false;
+
+	u->is_claimed = true;
+	for (size_t i = 0; i < u->group.count; i++) {
+		const struct unit_member *m = &u->group.members[i];
+		int result = unit_guard_bind(&u->guard, m->name, u->context->is_installed);
+
+		if (result < 0) {
+			resource_refuse(ret, CLI_CANTCREAT, "--%s: cannot write a drop-in for %s: %s", r->label, m->name,
+				strerror(-result));
+			return false;
+		}
+		needs_reload |= result > 0 || m->needs_reload;
+	}
+	subscribe(u);
+	if (needs_reload)
+		CALL_MANAGER(u, ignore_reply, "Reload", "");
+	stop(r);
+	return true;
+}
+
+static void reload_systemd(void)
+{
+	sd_bus *bus = NULL;
+
+	if (sd_bus_open_system(&bus) >= 0)
+		(void)sd_bus_call_method(bus, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "Reload", NULL, NULL, "");
+	sd_bus_close_unref(bus);
+}
+
+static bool is_own_hash(uint32_t hash, const void *guard)
+{
+	return hash == ((const struct unit_guard *)guard)->hash;
+}
+
+static void free_unit(struct resource *r)
+{
+	struct unit *u = (struct unit *)r;
+
+	unit_guard_end(&u->guard, false);
+	sd_bus_close_unref(u->bus);
+	if (u->is_claimed && !u->context->is_installed && r->state == RESOURCE_STOPPED &&
+		unit_guard_unbind(u->context->service, is_own_hash, &u->guard))
+		reload_systemd();
+	free(u);
+}
+
+static bool is_unused_hash(uint32_t hash, const void *definition)
+{
+	const struct definition *d = definition;
+
+	for (size_t i = 0; d && i < d->resource_count; i++)
+		if (d->resources[i].kind == DEFINITION_UNIT && resource_hash(d->resources[i].argument) == hash)
+			return false;
+	return true;
+}
+
+void unit_unbind(const char *service, const struct definition *keep)
+{
+	if (unit_guard_unbind(service, is_unused_hash, keep))
+		reload_systemd();
+}
+
+/* ---- construction ---- */
+
+static bool parse_name(const char *argument, char ret[UNIT_NAME_SIZE])
+{
+	static const char *const types[] = {
+		".service", ".target", ".mount", ".automount", ".socket", ".timer", ".path", ".swap"};
+	const char *suffix = strrchr(argument, '.');
+	size_t len = strspn(argument, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@");
+	bool has_type = false;
+
+	for (size_t i = 0; suffix && i < sizeof(types) / sizeof(types[0]); i++)
+		has_type |= strcmp(suffix, types[i]) == 0;
+	resource_format(ret, "%s%s", argument, has_type ? "" : ".service");
+	return len > 0 && !argument[len] && len < UNIT_NAME_SIZE - sizeof(".service") && !strstr(ret, "@.");
+}
+
+static bool connect_and_validate(struct unit *u, const char *name, struct resource_error *ret)
+{
+	int err;
+
+	if (u->context->margin_ms < UNIT_GUARD_KILL_MS)
+		resource_refuse(ret, CLI_USAGE, "--unit needs a --stop-margin of at least 1s, and so a --term of 2s or more");
+	else if (access("/run/systemd/system", F_OK) != 0)
+		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: this machine was not booted with systemd", name);
+	else if (geteuid() != 0)
+		resource_refuse(ret, CLI_NOPERM, "--unit %s needs root", name);
+	else if ((err = sd_bus_open_system(&u->bus)) < 0)
+		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: cannot connect to the system bus (package dbus): %s", name,
+			strerror(-err));
+	else
+		return unit_group_validate(&u->group, u->bus, ret);
+	return false;
+}
+
+struct resource *unit_new(const struct resource_context *context, const char *argument, struct resource_error *ret)
+{
+	static const struct resource_ops ops = {claim, start, set_deadlines, stop, step, free_unit};
+	char name[UNIT_NAME_SIZE];
+	struct unit *u;
+
+	if (!parse_name(argument, name)) {
+		resource_refuse(ret, CLI_USAGE, "--unit must name a unit or an instance of a template, not '%s'", argument);
+		return NULL;
+	}
+	u = xcalloc(1, sizeof(*u));
+	u->r = (struct resource){.ops = &ops, .is_ready = true, .fd = -1, .wakeup = INT64_MAX};
+	resource_format(u->r.label, "unit %s", name);
+	u->context = context;
+	u->kill_at = u->read_at = INT64_MAX;
+	unit_guard_init(&u->guard, context->service, argument);
+	unit_group_init(&u->group, name, u->guard.name);
+	if (connect_and_validate(u, name, ret))
+		return &u->r;
+	free_unit(&u->r);
+	return NULL;
+}

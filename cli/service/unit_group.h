@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unit_group.h: a systemd unit, and the units that systemd stops together with it. Private to unit.c. */
+#ifndef P2POS_SERVICE_UNIT_GROUP_H
+#define P2POS_SERVICE_UNIT_GROUP_H
+
+#include <systemd/sd-bus.h>
+
+#include "cli/service/resource.h"
+
+#define UNIT_GROUP_MAX 64 /* with more, the unit is refused, or its stop cannot be confirmed */
+#define UNIT_NAME_SIZE 256
+#define UNIT_WORD_SIZE 32
+
+#define SYSTEMD_NAME    "org.freedesktop.systemd1"
+#define SYSTEMD_PATH    "/org/freedesktop/systemd1"
+#define SYSTEMD_MANAGER "org.freedesktop.systemd1.Manager"
+
+struct unit_group;
+
+struct unit_member {
+	struct unit_group *group;
+	char name[UNIT_NAME_SIZE];
+	bool is_part;       /* the unit itself, or PartOf= it at any depth: its failure is a failure of the resource */
+	bool is_referenced; /* by another member, in the last reading */
+
+	char load_state[UNIT_WORD_SIZE], state[UNIT_WORD_SIZE], sub_state[UNIT_WORD_SIZE], result[UNIT_WORD_SIZE];
+	bool has_job, has_cgroup;
+	bool has_leftovers; /* it is inactive, and processes remain (KillMode=process) */
+	bool refuses_control, needs_reload;
+	uint32_t restarts, restarts_before; /* automatic ones; the owner keeps the second */
+};
+
+/* Does not move after unit_group_init(). */
+struct unit_group {
+	struct unit_member members[UNIT_GROUP_MAX]; /* the first is the unit itself */
+	size_t count;
+	struct unit_member guard;
+	bool has_changed;               /* members were added or removed; the owner clears it */
+	unsigned pending;               /* calls of the reading in progress */
+	char error[RESOURCE_TEXT_SIZE]; /* why the last reading is incomplete; empty if it is complete */
+};
+
+void unit_group_init(struct unit_group *g, const char *unit, const char *guard);
+
+/* Begins to read the state of all members, and to find new ones. The reading is over when `pending` is 0. */
+void unit_group_read(struct unit_group *g, sd_bus *bus);
+
+/* Blocks. Reads the group, and checks that p2pos can control it. */
+bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_error *ret);
+
+/* Whether a D-Bus object path belongs to a member or the guard. */
+bool unit_group_has_path(const struct unit_group *g, const char *path);
+
+/* Its state is "inactive" or "failed". */
+bool unit_member_is_down(const struct unit_member *m);
+
+#endif

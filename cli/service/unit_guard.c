@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/unit_guard.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/service/refuse.h"
+#include "proto/base/text.h"
+
+#define DROP_IN_SUFFIX_LEN (sizeof("01234567.conf") - 1)
+#define KILL_FOR_US        (30 * UINT64_C(1000000)) /* then the guard gives up on processes that survive SIGKILL */
+#define PAUSED_NS          (50 * NS_PER_MS)
+
+/* $1 is the list of members. */
+static const char start_script[] =
+	"cd \"$RUNTIME_DIRECTORY\" && printf '%s\\n' \"$1\" >units && : >held && echo \"$$ $NOTIFY_SOCKET\" >&0 && "
+	"{ read -r line || :; }";
+
+/* $1 is the time until SIGKILL, and $2 the program that talks to systemd. An irreversible job cannot be cancelled by
+ * a start. The loop also kills the ExecStop= commands of the members, and processes that KillMode= spares. */
+static const char stop_script[] =
+	"set -f; cd \"$RUNTIME_DIRECTORY\" && rm -f held && [ -e units ] && units=$(cat units) || exit 0; "
+	"echo \"the supervisor no longer confirms the lease: stopping $units\" >&2; "
+	"stop=\"$2 stop --job-mode=replace-irreversibly\"; timeout \"$1\" $stop -- $units; "
+	"while $2 kill --signal=KILL -- $units 2>/dev/null; "
+	"$2 show --value -p ActiveState -- $units | grep -qvxE 'inactive|failed|'; "
+	"do $stop --no-block -- $units; sleep 0.05; done";
+
+void unit_guard_init(struct unit_guard *g, const char *service, const char *argument)
+{
+	*g = (struct unit_guard){.service = service, .hash = resource_hash(argument), .fd = -1};
+	resource_format(g->directory, "p2pos-guard-%s-%08" PRIx32, service, g->hash);
+	resource_format(g->name, "%s.service", g->directory);
+}
+
+/* ---- files ---- */
+
+static bool has_content(const char *path, const char *text)
+{
+	char found[1024];
+	FILE *f = fopen(path, "re");
+	size_t len;
+
+	if (!f)
+		return false;
+	len = fread(found, 1, sizeof(found), f);
+	(void)fclose(f);
+	return bytes_eq(bytes_of(found, len), bytes_str(text));
+}
+
+/* Returns 0 or an errno value. */
+static int replace_file(const char *path, const char *text)
+{
+	char temporary[PATH_MAX + 8];
+	FILE *f;
+	int err;
+
+	(void)snprintf(temporary, sizeof(temporary), "%s.new", path);
+	f = fopen(temporary, "we");
+	if (!f)
+		return errno;
+	err = fchmod(fileno(f), 0644) || fputs(text, f) < 0 || fflush(f) || fsync(fileno(f)) ? errno : 0;
+	(void)fclose(f);
+	if (!err && rename(temporary, path))
+		err = errno;
+	if (err)
+		(void)unlink(temporary);
+	return err;
+}
+
+int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_permanent)
+{
+	char path[PATH_MAX], text[1024];
+	int len = snprintf(path, sizeof(path), "/%s/systemd/system/%s.d", is_permanent ? "etc" : "run", member), err;
+
+	if (mkdir(path, 0755) == 0)
+		(void)chmod(path, 0755); /* despite our umask */
+	(void)snprintf(path + len, sizeof(path) - (size_t)len, "/p2pos-%s@%08" PRIx32 ".conf", g->service, g->hash);
+	(void)snprintf(text, sizeof(text),
+		"# Written by p2pos. This unit starts only while this node holds the service %s.\n"
+		"[Unit]\nAssertPathExists=/run/%s/held\n",
+		g->service, g->directory);
+	if (has_content(path, text))
+		return 0;
+	err = replace_file(path, text);
+	return err ? -err : 1;
+}
+
+bool unit_guard_unbind(const char *service, bool (*should_remove)(uint32_t hash, const void *arg), const void *arg)
+{
+	char pattern[PATH_MAX];
+	bool has_removed = false;
+	glob_t found = {0};
+
+	(void)snprintf(pattern, sizeof(pattern), "/{etc,run}/systemd/system/*.d/p2pos-%s@????????.conf", service);
+	(void)glob(pattern, GLOB_BRACE, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		char *path = found.gl_pathv[i];
+
+		if (!should_remove((uint32_t)strtoul(path + strlen(path) - DROP_IN_SUFFIX_LEN, NULL, 16), arg) ||
+			unlink(path) != 0)
+			continue;
+		has_removed = true;
+		*strrchr(path, '/') = '\0';
+		(void)rmdir(path); /* fails if the administrator has drop-ins there */
+	}
+	globfree(&found);
+	return has_removed;
+}
+
+static void remove_runtime_file(const struct unit_guard *g, const char *name)
+{
+	char path[PATH_MAX];
+
+	(void)snprintf(path, sizeof(path), "/run/%s/%s", g->directory, name);
+	(void)unlink(path);
+}
+
+static const char *list_members(const struct unit_group *group, struct buf *out)
+{
+	for (size_t i = 0; i < group->count; i++)
+		(void)buf_printf(out, "%s%s", i ? " " : "", group->members[i].name);
+	return buf_cstr(out);
+}
+
+int unit_guard_set_members(const struct unit_guard *g, const struct unit_group *group)
+{
+	struct buf list = BUF_INIT;
+	char path[PATH_MAX];
+	int err;
+
+	(void)snprintf(path, sizeof(path), "/run/%s/units", g->directory);
+	err = replace_file(path, list_members(group, &list));
+	buf_deinit(&list);
+	return err;
+}
+
+void unit_guard_forbid_start(const struct unit_guard *g)
+{
+	remove_runtime_file(g, "held");
+}
+
+/* ---- the transient service ---- */
+
+/* At least 1, because 0 turns the timer off. */
+static uint64_t microseconds_until(int64_t at, int64_t now)
+{
+	return at > now + 1000 ? (uint64_t)(at - now) / 1000 : 1;
+}
+
+int unit_guard_prepare(struct unit_guard *g, sd_bus *bus, const struct unit_group *group, int64_t margin_ms,
+	int64_t expires_at, sd_bus_message **ret)
+{
+	char description[RESOURCE_TEXT_SIZE], grace[32];
+	int64_t grace_ms = margin_ms > UNIT_GUARD_KILL_MS ? margin_ms - UNIT_GUARD_KILL_MS : 1;
+	struct buf members = BUF_INIT;
+	sd_bus_message *m = NULL;
+	int pair[2], err;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
+		return -errno;
+	resource_format(description, "Guard that stops %s when the p2pos service %s is not held",
+		group->members[0].name, g->service);
+	(void)snprintf(grace, sizeof(grace), "%" PRId64 ".%03d", grace_ms / 1000, (int)(grace_ms % 1000));
+	err = sd_bus_message_new_method_call(bus, &m, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "StartTransientUnit");
+	/* Without default dependencies, a shutdown leaves it running until the supervisor has stopped the members. */
+	if (err >= 0)
+		err = sd_bus_message_append(m, "ssa(sv)a(sa(sv))", g->name, "fail", 13,
+			"Description", "s", description,
+			"DefaultDependencies", "b", 0,
+			"IgnoreOnIsolate", "b", 1,
+			"CollectMode", "s", "inactive-or-failed",
+			"RuntimeDirectory", "as", 1, g->directory,
+			"StandardInputFileDescriptor", "h", pair[1],
+			"StandardError", "s", "journal",
+			"NotifyAccess", "s", "main",
+			"WatchdogUSec", "t", microseconds_until(expires_at, supervisor_now()),
+			"WatchdogSignal", "i", SIGKILL,
+			"TimeoutStopUSec", "t", (uint64_t)margin_ms * 1000 + KILL_FOR_US,
+			"ExecStartEx", "a(sasas)", 1, "/bin/sh",
+				5, "sh", "-c", start_script, "guard", list_members(group, &members), 1, "no-env-expand",
+			"ExecStopPostEx", "a(sasas)", 1, "/bin/sh",
+				6, "sh", "-c", stop_script, "guard", grace, "systemctl", 1, "no-env-expand",
+			0);
+	buf_deinit(&members);
+	close(pair[1]);
+	if (err < 0) {
+		sd_bus_message_unref(m);
+		close(pair[0]);
+		return err;
+	}
+	g->fd = pair[0];
+	*ret = m;
+	return 0;
+}
+
+bool unit_guard_is_running(struct unit_guard *g)
+{
+	char line[sizeof(g->notify.sun_path) + 16], *path;
+	ssize_t n = g->pid || g->fd < 0 ? 0 : recv(g->fd, line, sizeof(line) - 1, MSG_DONTWAIT);
+
+	if (n > 0) {
+		line[n] = '\0';
+		g->pid = (pid_t)strtol(line, &path, 10);
+		g->notify.sun_family = AF_UNIX;
+		(void)text_copy(g->notify.sun_path, sizeof(g->notify.sun_path), text_trim(bytes_str(path)));
+	}
+	return g->pid > 0;
+}
+
+/* The protocol of sd_pid_notify(), which could block and reads the address from our own environment. */
+static int notify_as_guard(const struct unit_guard *g, const char *text)
+{
+	struct ucred sender = {g->pid, getuid(), getgid()};
+	union {
+		struct cmsghdr header;
+		char space[CMSG_SPACE(sizeof(struct ucred))];
+	} control = {.space = {0}};
+	struct msghdr m = {.msg_name = (void *)&g->notify, .msg_namelen = sizeof(g->notify),
+		.msg_iov = &(struct iovec){(void *)text, strlen(text)}, .msg_iovlen = 1, .msg_control = &control,
+		.msg_controllen = sizeof(control)};
+	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0), err;
+
+	if (fd < 0)
+		return errno;
+	control.header.cmsg_level = SOL_SOCKET;
+	control.header.cmsg_type = SCM_CREDENTIALS;
+	control.header.cmsg_len = CMSG_LEN(sizeof(sender));
+	memcpy(CMSG_DATA(&control.header), &sender, sizeof(sender));
+	err = sendmsg(fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? errno : 0;
+	close(fd);
+	return err;
+}
+
+int unit_guard_set_expiry(const struct unit_guard *g, int64_t expires_at)
+{
+	char text[64];
+	int64_t now;
+	int err;
+
+	do { /* the time is relative, so it is wrong if this process was paused before it sent it */
+		now = supervisor_now();
+		(void)snprintf(text, sizeof(text), "WATCHDOG_USEC=%" PRIu64, microseconds_until(expires_at, now));
+		err = notify_as_guard(g, text);
+	} while (!err && supervisor_now() - now > PAUSED_NS);
+	return err;
+}
+
+void unit_guard_end(struct unit_guard *g, bool are_stopped)
+{
+	if (g->fd < 0)
+		return;
+	if (are_stopped)
+		remove_runtime_file(g, "units");
+	(void)shutdown(g->fd, SHUT_RDWR); /* a process that we forked may have a copy */
+	close(g->fd);
+	g->fd = -1;
+	g->pid = 0;
+}

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unit_guard.h: makes systemd enforce the lease on a group of units. Private to unit.c.
+ *
+ * A drop-in lets the members start only while the file /run/GUARD/held exists. GUARD is a transient service that runs
+ * while the lease is held. Its process only waits for the supervisor's socket to close, and the supervisor moves its
+ * watchdog timer to the beginning of the stop margin. So it ends if the supervisor dies or freezes, or if the guard
+ * is killed. Its ExecStopPost= then removes the file, stops the members, and kills them before the margin is over. */
+#ifndef P2POS_SERVICE_UNIT_GUARD_H
+#define P2POS_SERVICE_UNIT_GUARD_H
+
+#include <sys/un.h>
+
+#include "cli/service/unit_group.h"
+
+/* The end of the stop margin that is reserved for SIGKILL. systemd's timers may be 250 ms late. */
+#define UNIT_GUARD_KILL_MS 1000
+
+struct unit_guard {
+	const char *service;
+	uint32_t hash;                  /* of the argument of --unit */
+	char name[UNIT_NAME_SIZE];      /* of the transient service */
+	char directory[UNIT_NAME_SIZE]; /* its RuntimeDirectory= */
+	int fd;                         /* its standard input; -1 if it was not started */
+	pid_t pid;                      /* 0 until it runs */
+	struct sockaddr_un notify;
+};
+
+void unit_guard_init(struct unit_guard *g, const char *service, const char *argument);
+
+/* Writes the drop-in of a member, below /etc or /run. Returns 1 if it changed, 0, or a negative errno value. */
+int unit_guard_bind(const struct unit_guard *g, const char *member, bool is_permanent);
+/* Removes the drop-ins of a service whose hash `should_remove` selects. Returns whether there were any. */
+bool unit_guard_unbind(const char *service, bool (*should_remove)(uint32_t hash, const void *arg), const void *arg);
+
+/* Builds the call that starts the guard. Returns 0 or a negative errno value. */
+int unit_guard_prepare(struct unit_guard *g, sd_bus *bus, const struct unit_group *group, int64_t margin_ms,
+	int64_t expires_at, sd_bus_message **ret);
+/* Whether it has reported that it runs. Never blocks. */
+bool unit_guard_is_running(struct unit_guard *g);
+/* Each returns 0 or an errno value. */
+int unit_guard_set_expiry(const struct unit_guard *g, int64_t expires_at);
+int unit_guard_set_members(const struct unit_guard *g, const struct unit_group *group);
+
+/* From now on, the members cannot start. */
+void unit_guard_forbid_start(const struct unit_guard *g);
+/* Ends the guard. It stops the members, unless `are_stopped`. */
+void unit_guard_end(struct unit_guard *g, bool are_stopped);
+
+#endif
