@@ -225,6 +225,8 @@ static void tear_down(struct node *n)
 	n->contacts = NULL;
 	groups_free(n->groups);
 	invite_drive_free(n->invites);
+	service_drive_free(n->services);
+	n->services = NULL; /* connections still close */
 	lease_drive_free(n->leases);
 	dht_free(n->dht);
 	n->dht = NULL;

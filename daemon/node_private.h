@@ -6,6 +6,7 @@
 #include "daemon/cluster/drive.h"
 #include "daemon/cluster/invite.h"
 #include "daemon/cluster/lease.h"
+#include "daemon/cluster/services.h"
 #include "daemon/control/control.h"
 #include "daemon/control/metrics_http.h"
 #include "daemon/discover/bootstrap.h"
@@ -122,6 +123,7 @@ struct node {
 	struct core *core;
 	struct drive *drive;
 	struct lease_drive *leases;
+	struct service_drive *services;
 	struct invite_drive *invites;
 	struct mail *mail;
 	struct files *files;
@@ -262,6 +264,7 @@ void node_was_put_out(struct node *n);
 /* wiring.c: who hears which news. */
 struct drive_watch wiring_drive(struct node *n);
 void wiring_leases(struct node *n, struct lease_opts *ret);
+void wiring_services(struct node *n, struct service_opts *ret);
 void wiring_invites(struct node *n, struct invite_opts *ret);
 void wiring_mail(struct node *n, struct mail_opts *ret);
 void wiring_contacts(struct node *n, struct contacts_opts *ret);

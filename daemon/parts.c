@@ -260,6 +260,7 @@ void node_build_cluster(struct node *n)
 	struct core_opts opts;
 	struct drive_opts drive;
 	struct lease_opts leases;
+	struct service_opts services;
 	struct invite_opts invites;
 	struct mail_opts mail;
 	struct files_opts files;
@@ -285,6 +286,8 @@ void node_build_cluster(struct node *n)
 	leases.origin = find_lease_origin(n);
 	n->leases = lease_drive_new(&leases);
 	lease_drive_list(n->leases, core_snapshot(n->core));
+	wiring_services(n, &services);
+	n->services = service_drive_new(&services);
 	wiring_invites(n, &invites);
 	n->invites = invite_drive_new(&invites);
 	if (n->config->msg.mode == MSG_MODE_ON) {

@@ -8,8 +8,6 @@
 #include "daemon/control/assist.h"
 #include "daemon/control/events.h"
 #include "daemon/control/mailbox.h"
-#include "daemon/control/lease_clients.h"
-#include "daemon/control/lease_status.h"
 #include "daemon/io/interfaces.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/last_words.h"
@@ -28,6 +26,8 @@ static void on_decision(void *arg, const struct core_decision *x)
 	if (x->kind == CORE_STATE || x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN || x->kind == CORE_MEMBERSHIP)
 		chores_look_at_clock(n);
 	lease_drive_hear(n->leases, x);
+	if (x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN || x->kind == CORE_MEMBERSHIP || x->kind == CORE_MEMBER_DRAINED)
+		service_drive_notify_members(n->services);
 	invite_drive_hear(n->invites, x);
 	if (n->mail)
 		mail_hear(n->mail, x);
@@ -108,71 +108,6 @@ struct drive_watch wiring_drive(struct node *n)
 	return (struct drive_watch){.arg = n, .on_decision = on_decision, .on_rejected = on_rejected,
 		.on_push = on_push, .on_pull = on_pull, .on_resolve = on_resolve, .who_is = who_is,
 		.expects = expects, .is_voter = is_voter};
-}
-
-/* ---- leases ---- */
-
-static void on_lease(void *arg, const struct leases_decision *d)
-{
-	struct node *n = arg;
-	char peer[PEER_ID_TEXT_SIZE], why[256];
-	struct store_presence row = {.peer = n->key.id, .rtt_ms = -1, .reason = d->name};
-
-	chores_look_at_clock(n);
-	row.at = loop_wall(n->loop);
-	row.kind = d->kind == LEASES_TAKEN     ? STORE_LEASE_TAKEN
-		   : d->kind == LEASES_LOST    ? STORE_LEASE_LOST
-		   : d->kind == LEASES_REFUSED ? STORE_LEASE_REFUSED
-					       : STORE_LEASE_GIVEN;
-	if (d->kind == LEASES_REFUSED) {
-		(void)snprintf(why, sizeof(why), "%s: %s%s", d->name,
-			peer_id_is_none(&d->peer) ? leases_why_text(d->why) : peer_id_text(&d->peer, peer),
-			peer_id_is_none(&d->peer) ? "" : " holds it");
-		row.reason = why;
-	}
-	if (d->kind != LEASES_WANTED)
-		store_put_presence(n->store, &row);
-	if (n->control)
-		control_hear_lease(n->control, d);
-}
-
-static void on_lease_renewal(void *arg)
-{
-	struct node *n = arg;
-
-	if (n->control)
-		lease_clients_check_renewals(n->control);
-}
-
-static void on_lease_problem(void *arg, const struct lease_problem_event *e)
-{
-	struct node *n = arg;
-
-	if (n->control)
-		lease_status_send_event(n->control, e);
-}
-
-static void on_other_list(void *arg)
-{
-	struct node *n = arg;
-
-	(void)drive_sync_now(n->drive);
-}
-
-static void on_voter(void *arg, const struct peer_id *voter)
-{
-	struct node *n = arg;
-	const struct snapshot *s = core_snapshot(n->core);
-
-	if (s && s->member_count <= LEASES_MEMBERS_MAX)
-		drive_need(n->drive, voter);
-}
-
-void wiring_leases(struct node *n, struct lease_opts *ret)
-{
-	*ret = (struct lease_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .store = n->store,
-		.identity = n->key.pair, .arg = n, .on_news = on_lease, .on_other_list = on_other_list,
-		.on_voter = on_voter, .on_renewal = on_lease_renewal, .on_problem = on_lease_problem, .core = n->core};
 }
 
 /* ---- invitations ---- */
@@ -311,6 +246,7 @@ static void on_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, i
 
 	(void)how;
 	(void)err;
+	service_drive_notify_members(n->services);
 	if (n->mail)
 		mail_gone(n->mail, &c->peer);
 	if (n->contacts)
@@ -325,6 +261,7 @@ static void on_identified(void *arg, const struct identify_news *news)
 	struct node *n = arg;
 
 	invite_drive_met(n->invites, news);
+	service_drive_notify_members(n->services);
 	/* A punch was let in as an answer: nobody else would be. */
 	if (!punches_made(n->relays.punches, news->conn) && reach_met(n->reach, news))
 		node_autotls_reached(n);
@@ -656,7 +593,7 @@ void wiring_face(struct node *n)
 
 	n->face = (struct control_node){.loop = n->loop, .core = n->core, .store = n->store, .swarm = n->swarm,
 		.streams = n->streams, .dialer = n->dialer, .pings = n->pings, .perfs = n->perfs, .reach = n->reach, .router = n->router, .identify = n->identify,
-		.self = n->self, .leases = n->leases, .invites = n->invites, .mail = n->mail, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
+		.self = n->self, .leases = n->leases, .services = n->services, .invites = n->invites, .mail = n->mail, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
 		.relay_server = n->relays.server, .relay_client = n->relays.client, .punches = n->relays.punches,
 		.http = n->http, .paths = n->routes,
 		.identity = n->key.pair, .config_path = n->paths.config, .version = P2POS_VERSION,

@@ -506,6 +506,8 @@ void lease_drive_free(struct lease_drive *d)
 
 		if (a->ask)
 			ask_cancel(a->ask);
+		if (a->on_done)
+			a->on_done(a->arg, P2P_ERR_CLOSED);
 		list_remove(node);
 		free(a);
 	}

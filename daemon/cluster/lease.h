@@ -27,7 +27,7 @@ struct lease_opts {
 	void *arg; /* passed to the callbacks */
 	/* LEASES_TAKEN, _LOST, _GIVEN, _REFUSED, _WANTED. */
 	void (*on_news)(void *arg, const struct leases_decision *d);
-	/* A lease of this node may have been renewed. */
+	/* A lease of any node may have been renewed, granted or released. */
 	void (*on_renewal)(void *arg);
 	/* An outage or a vacancy has begun or ended. */
 	void (*on_problem)(void *arg, const struct lease_problem_event *e);

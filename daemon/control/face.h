@@ -125,6 +125,7 @@ struct control_node {
 	struct identify_service *identify;
 	struct self *self;
 	struct lease_drive *leases;
+	struct service_drive *services;
 	struct invite_drive *invites;
 	struct mail *mail;              /* NULL: this node takes no messages */
 	struct files *files;            /* likewise */

@@ -8,6 +8,7 @@
 #include "config/readers.h"
 #include "daemon/control/client.h"
 #include "daemon/control/lease_clients.h"
+#include "daemon/control/service_clients.h"
 #include "daemon/control/pages.h"
 #include "daemon/control/mailbox.h"
 #include "daemon/io/inherited.h"
@@ -180,6 +181,8 @@ int control_open(const struct control_opts *opts, struct control **ret)
 	list_init(&c->doomed);
 	list_init(&c->waits);
 	list_init(&c->lease_clients);
+	list_init(&c->service_clients);
+	list_init(&c->service_moves);
 	err = role_rules_init(&c->roles, opts->group, opts->read_only_group, opts->sees_users);
 	if (!err) {
 		listen.mode = role_socket_mode(&c->roles);
@@ -232,6 +235,7 @@ void control_close(struct control *c)
 	mailbox_free(c->mailbox);
 	c->mailbox = NULL;
 	lease_clients_close(c);
+	service_clients_close(c);
 	list_each (node, &c->clients)
 		client_doom(list_entry(node, struct client, node), NULL, CLIENT_LINGER_MS);
 	loop_turn_end_cancel(&c->chores);

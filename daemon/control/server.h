@@ -39,6 +39,7 @@ struct control {
 	uint64_t starved_seen;     /* times that descriptors ran out, as seen last … */
 	wall_t starved_at;         /* … and when that grew; WALL_ZERO = never */
 	struct list lease_clients; /* lease_clients.h */
+	struct list service_clients, service_moves; /* service_clients.h */
 	struct observed observed;  /* how others see our address */
 	struct pages *pages;       /* questions over libp2p; NULL while there is no network */
 	struct mailbox *mailbox;   /* who reads messages */

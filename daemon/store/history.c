@@ -203,6 +203,13 @@ const char *store_presence_name(enum store_presence_kind kind)
 	case STORE_LEASE_REFUSED: return "lease_refused";
 	case STORE_DRAINED: return "drained";
 	case STORE_UNDRAINED: return "undrained";
+	case STORE_SERVICE_STARTED: return "service_started";
+	case STORE_SERVICE_MOVED: return "service_moved";
+	case STORE_SERVICE_NO_HOLDER: return "service_no_holder";
+	case STORE_SERVICE_PAUSED: return "service_paused";
+	case STORE_SERVICE_RESUMED: return "service_resumed";
+	case STORE_LEASE_MOVED: return "lease_moved";
+	case STORE_LEASE_NO_HOLDER: return "lease_no_holder";
 	}
 	return "unknown";
 }

@@ -113,6 +113,13 @@ enum store_presence_kind {
 	STORE_LEASE_REFUSED,
 	STORE_DRAINED, /* by its operator; this node, too */
 	STORE_UNDRAINED,
+	STORE_SERVICE_STARTED, /* from here on, `reason` is a history_change_text() */
+	STORE_SERVICE_MOVED,
+	STORE_SERVICE_NO_HOLDER,
+	STORE_SERVICE_PAUSED,
+	STORE_SERVICE_RESUMED,
+	STORE_LEASE_MOVED,
+	STORE_LEASE_NO_HOLDER,
 };
 
 struct store_presence {

@@ -9,7 +9,7 @@
 
 #define LOG_MODULES(X)                                                                             \
 	X(NODE) X(CONFIG) X(MEMBERSHIP) X(NETWORK) X(HEARTBEAT) X(STATUS) X(BOOTSTRAP) X(DNS)      \
-	X(STORE) X(CONTROL) X(UPDATE) X(METRICS) X(LOG) X(AUTOTLS) X(LEASE) X(MESSAGE) X(HTTP)
+	X(STORE) X(CONTROL) X(UPDATE) X(METRICS) X(LOG) X(AUTOTLS) X(LEASE) X(MESSAGE) X(HTTP) X(SERVICE)
 
 /* X(action, FLOOD or ALWAYS, message id): ALWAYS lines are never suppressed, because each is a
  * fact of its own that no stranger can bring about at will. A message id is a fixed UUID for the
@@ -60,6 +60,12 @@
 	X(leases_unavailable, ALWAYS, "")                                                          \
 	X(leases_available, ALWAYS, "")                                                            \
 	X(lease_voters_changed, ALWAYS, "")                                                        \
+	X(service_started, ALWAYS, "")                                                             \
+	X(service_moved, ALWAYS, "")                                                               \
+	X(service_no_holder, ALWAYS, "")                                                           \
+	X(service_paused, ALWAYS, "")                                                              \
+	X(service_resumed, ALWAYS, "")                                                             \
+	X(service_record_unreadable, ALWAYS, "")                                                   \
 	X(message_dead, FLOOD, "")                                                                 \
 	X(contact_dialled, FLOOD, "")                                                              \
 	X(file_landed, FLOOD, "")                                                                  \

@@ -50,6 +50,9 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 */p2pos/lease-forward/1.0.0*
 	Forwards lease requests between members that have no direct connection.
 
+*/p2pos/services/1.0.0*
+	Replicates the state of services to all members.
+
 */p2pos/status/1.0.0*
 	Returns what the node knows about each member.
 

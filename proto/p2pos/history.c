@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/p2pos/history.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -75,6 +76,43 @@ static int read_uint(const json_t *o, const char *key, uint64_t *ret)
 
 /* ---- events ---- */
 
+const char *history_change_text(const struct history_change *c, char to[HISTORY_CHANGE_SIZE])
+{
+	char id[PEER_ID_TEXT_SIZE], gap[32] = "";
+	int len = snprintf(to, HISTORY_CHANGE_SIZE, "%.64s token=%llu", c->subject, (unsigned long long)c->token);
+
+	if (c->gap_ms >= 0)
+		(void)snprintf(gap, sizeof(gap), " gap_ms=%lld", (long long)c->gap_ms);
+	if (!peer_id_is_none(&c->previous))
+		(void)snprintf(to + len, HISTORY_CHANGE_SIZE - (size_t)len, " from=%s cause=%s%s",
+			peer_id_text(&c->previous, id), c->cause, gap);
+	return to;
+}
+
+static json_t *change_field(const char *reason, const char *prefix, bool is_number)
+{
+	const char *at = strstr(reason, prefix);
+
+	if (!at)
+		return json_null();
+	at += strlen(prefix);
+	return is_number ? json_integer(strtoll(at, NULL, 10)) : json_stringn(at, strcspn(at, " "));
+}
+
+/* Reads the event's own `reason`, which is already safe to print. */
+static void add_change_fields(json_t *event)
+{
+	const char *what = text_in(event, "what"), *reason = text_in(event, "reason");
+
+	if (!what || !reason ||
+		(strncmp(what, "service_", 8) != 0 && strcmp(what, "lease_moved") != 0 && strcmp(what, "lease_no_holder") != 0))
+		return;
+	json_object_update_new(event,
+		json_pack("{s:o, s:o, s:o, s:o, s:o}", "subject", change_field(reason, "", false), "token",
+			change_field(reason, " token=", true), "previous", change_field(reason, " from=", false), "cause",
+			change_field(reason, " cause=", false), "gap_ms", change_field(reason, " gap_ms=", true)));
+}
+
 json_t *history_event_json(const struct history_event *e, bool exact)
 {
 	json_t *at = time_value(e->at, exact), *o;
@@ -89,6 +127,7 @@ json_t *history_event_json(const struct history_event *e, bool exact)
 			peer_value(&e->peer), "what", text_value(e->what), "address", text_value(e->address),
 			"rtt_ms", e->rtt_ms < 0 ? json_null() : json_real(e->rtt_ms), "reason",
 			text_value(e->reason));
+		add_change_fields(o);
 		if (e->seq)
 			json_object_set_new(o, "seq", json_integer((json_int_t)e->seq));
 		return o;

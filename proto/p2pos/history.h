@@ -48,6 +48,19 @@ json_t *history_event_json(const struct history_event *e, bool exact);
 /* Texts are borrowed from `o`. P2P_ERR_INVALID for what is no event of a known kind. */
 int history_event_read(const json_t *o, struct history_event *ret);
 
+/* The facts of a presence event about a service or about the holder of a lease. They are kept in its `reason`, which
+ * every release stores and passes on, and history_event_json() adds them as fields. */
+#define HISTORY_CHANGE_SIZE HISTORY_TEXT_MAX
+struct history_change {
+	const char *subject; /* the name of the service or lease */
+	uint64_t token;
+	struct peer_id previous; /* the previous holder; without one, the next two are left out */
+	const char *cause;
+	int64_t gap_ms; /* negative: unknown */
+};
+/* "SUBJECT token=N[ from=ID cause=WORD[ gap_ms=N]]". Returns `to`. */
+const char *history_change_text(const struct history_change *c, char to[HISTORY_CHANGE_SIZE]);
+
 struct history_question {
 	wall_t since, until; /* WALL_ZERO: no bound */
 	size_t limit;        /* events; 0: none */

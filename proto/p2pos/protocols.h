@@ -16,6 +16,7 @@
 #define PROTOCOL_LEASE            "/p2pos/lease/1.0.0"
 #define PROTOCOL_LEASE_VOTERS     "/p2pos/lease-voters/1.0.0"
 #define PROTOCOL_LEASE_FORWARD    "/p2pos/lease-forward/1.0.0"
+#define PROTOCOL_SERVICES         "/p2pos/services/1.0.0"
 #define PROTOCOL_INVITE           "/p2pos/invite/1.0.0"
 #define PROTOCOL_HISTORY          "/p2pos/history/1.0.0"
 #define PROTOCOL_ASK              "/p2pos/ask/1.0.0"

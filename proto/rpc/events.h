@@ -20,6 +20,7 @@
 	X(LOG, "log")                                                                              \
 	X(PENDING, "pending")                                                                      \
 	X(LEASE, "lease")                                                                          \
+	X(SERVICE, "service")                                                                      \
 	X(DRAIN, "drain")                                                                          \
 	X(NAME_CONFLICT, "name_conflict")                                                          \
 	X(MSG_RECEIVED, "msg.received")                                                            \

@@ -30,9 +30,14 @@
 	X(ADDR, "addr", "a multiaddr")                                                             \
 	X(TIME, "time", "an RFC 3339 timestamp")                                                   \
 	X(UINT, "uint", "a non-negative integer")                                                  \
+	X(INT, "int", "an integer")                                                                \
 	X(BOOL, "bool", "true or false")                                                           \
 	X(TEXTS, "texts", "an array of strings")                                                   \
 	X(OBJECT, "object", "an object")
+
+#define RPC_SERVICE_FIELDS                                                                         \
+	"service state level reason holder token since paused definitions_differ standbys summary " \
+	"candidates[] failovers[]"
 
 #define RPC_METHOD_LIST(X)                                                                         \
 	X(RPC_HELLO, "rpc.hello", READER, "Show the server's version and this client's role",      \
@@ -199,6 +204,38 @@
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(peer, PEER, MAY, "the next holder, which must be waiting for the lease")),      \
 		"asked peer_id", (E(NOT_FOUND) E(NOT_CONNECTED)))                                  \
+	X(SERVICE_LIST, "service.list", READER, "List the services of the cluster", (), "services[]", ()) \
+	X(SERVICE_GET, "service.get", READER, "Show a service with its candidates and recent failovers", \
+		(P(service, TEXT, MUST, "the service name")), RPC_SERVICE_FIELDS, (E(NOT_FOUND)))  \
+	X(SERVICE_REPORT, "service.report", ADMIN,                                                 \
+		"Report the state of a service on this node; the report lasts until the end of this connection", \
+		(P(service, TEXT, MUST, "the service name")                                        \
+		 P(state, TEXT, MUST, "standby, not_ready, backoff, electing, starting, running, failing, stopping, " \
+			"stuck or stopped")                                                        \
+		 P(reason, TEXT, MAY, "why it is in this state")                                   \
+		 P(definition, TEXT, MAY, "a hash of the settings that must be equal on all nodes") \
+		 P(summary, TEXT, MAY, "the service in one line")                                  \
+		 P(priority, UINT, MAY, "0 to 1000; default: 0")                                   \
+		 P(term_ms, UINT, MAY, "the term of its lease")                                    \
+		 P(token, UINT, MAY, "the fencing token, while this node has the lease")           \
+		 P(rank, INT, MAY, "this node's rank in an election; the highest wins")            \
+		 P(rank_token, UINT, MAY, "the fencing token of the election that rank answers")   \
+		 P(cause, TEXT, MAY, "why this node gave up the lease: moved, drained, check_failed, " \
+			"resource_failed, failback, outranked, stopped or lease_lost")             \
+		 P(cause_token, UINT, MAY, "the fencing token of the lease that it gave up")       \
+		 P(details, OBJECT, MAY, "up to 8 strings for the other candidates, such as a port")), \
+		RPC_SERVICE_FIELDS, (E(BUSY)))                                                     \
+	X(SERVICE_MOVE, "service.move", ADMIN, "Move a service to another node and wait until it runs there", \
+		(P(service, TEXT, MUST, "the service name")                                        \
+		 P(peer, PEER, MAY, "a ready standby; default: the next one")),                    \
+		"changed service{}", (E(NOT_FOUND) E(NOT_CONNECTED) E(TIMEOUT)))                   \
+	X(SERVICE_PAUSE, "service.pause", ADMIN, "Suspend the checks and voluntary moves of a service on all nodes", \
+		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND))) \
+	X(SERVICE_RESUME, "service.resume", ADMIN, "Resume a paused service",                      \
+		(P(service, TEXT, MUST, "the service name")), "changed service{}", (E(NOT_FOUND))) \
+	X(SERVICE_FORGET, "service.forget", ADMIN, "Remove a stopped or offline candidate from a service", \
+		(P(service, TEXT, MUST, "the service name")                                        \
+		 P(peer, PEER, MAY, "the candidate; default: this node")), "changed", (E(NOT_FOUND) E(BUSY))) \
 	X(INVITE_MAKE, "invite.make", ADMIN,                                                       \
 		"Create an invitation: a join string with a secret that identifies the resulting join request", \
 		(P(ttl_s, UINT, MAY, "validity period, 1 to 2592000; default: 86400")               \

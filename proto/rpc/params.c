@@ -60,6 +60,8 @@ static bool has_type(const json_t *v, enum rpc_type type)
 		return json_is_string(v);
 	case RPC_TYPE_UINT:
 		return json_is_integer(v) && json_integer_value(v) >= 0;
+	case RPC_TYPE_INT:
+		return json_is_integer(v);
 	case RPC_TYPE_BOOL:
 		return json_is_boolean(v);
 	case RPC_TYPE_TEXTS:

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* services.h: the driver of proto/service/registry.h. It feeds the registry with members and leases, sends and stores
+ * its records, and writes its events to the log and the timeline. Without services it does nothing. */
+#ifndef P2POS_CLUSTER_SERVICES_H
+#define P2POS_CLUSTER_SERVICES_H
+
+#include "daemon/cluster/lease.h"
+#include "daemon/net/identify.h"
+#include "proto/service/registry.h"
+
+struct service_drive;
+
+struct service_opts {
+	struct loop *loop; /* all borrowed; all outlive the driver */
+	struct swarm *swarm;
+	struct streams *streams;
+	struct identify_service *identify;
+	struct store *store;
+	const struct core *core;
+	struct lease_drive *leases;
+	const struct store_start *start; /* borrowed for the call */
+	void (*on_event)(void *arg, const struct registry_decision *d);
+	void *arg;
+};
+
+struct service_drive *service_drive_new(const struct service_opts *o);
+/* Call it before lease_drive_free(). Accepts NULL. */
+void service_drive_free(struct service_drive *d);
+
+/* The membership, a member's liveness or a connection may have changed. Accepts NULL. */
+void service_drive_notify_members(struct service_drive *d);
+/* A lease may have changed. Accepts NULL. */
+void service_drive_notify_leases(struct service_drive *d);
+
+/* The registry, with the leases as they are at this moment. Read it before the next call of this driver. */
+const struct registry *service_drive_read(struct service_drive *d);
+
+/* These call the matching functions of registry.h with the current time. */
+int service_drive_report(struct service_drive *d, const char *name, const struct report *report);
+void service_drive_detach(struct service_drive *d, const char *name);
+int service_drive_pause(struct service_drive *d, const char *name, bool on);
+int service_drive_forget(struct service_drive *d, const char *name, const struct peer_id *peer);
+int service_drive_dismiss(struct service_drive *d, const char *lease, uint64_t token);
+
+#endif

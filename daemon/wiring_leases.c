@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* wiring_leases.c: connects the lease and service drivers to the rest of the node. */
+#include <stdio.h>
+
+#include "daemon/control/lease_clients.h"
+#include "daemon/control/lease_status.h"
+#include "daemon/control/service_clients.h"
+#include "daemon/node_private.h"
+
+/* ---- leases ---- */
+
+static void on_lease(void *arg, const struct leases_decision *d)
+{
+	struct node *n = arg;
+	char peer[PEER_ID_TEXT_SIZE], why[256];
+	struct store_presence row = {.peer = n->key.id, .rtt_ms = -1, .reason = d->name};
+
+	chores_look_at_clock(n);
+	row.at = loop_wall(n->loop);
+	row.kind = d->kind == LEASES_TAKEN     ? STORE_LEASE_TAKEN
+		   : d->kind == LEASES_LOST    ? STORE_LEASE_LOST
+		   : d->kind == LEASES_REFUSED ? STORE_LEASE_REFUSED
+					       : STORE_LEASE_GIVEN;
+	if (d->kind == LEASES_REFUSED) {
+		(void)snprintf(why, sizeof(why), "%s: %s%s", d->name,
+			peer_id_is_none(&d->peer) ? leases_why_text(d->why) : peer_id_text(&d->peer, peer),
+			peer_id_is_none(&d->peer) ? "" : " holds it");
+		row.reason = why;
+	}
+	if (d->kind != LEASES_WANTED)
+		store_put_presence(n->store, &row);
+	if (n->control)
+		control_hear_lease(n->control, d);
+}
+
+static void on_lease_renewal(void *arg)
+{
+	struct node *n = arg;
+
+	service_drive_notify_leases(n->services);
+	if (n->control)
+		lease_clients_check_renewals(n->control);
+}
+
+static void on_lease_problem(void *arg, const struct lease_problem_event *e)
+{
+	struct node *n = arg;
+
+	if (n->control)
+		lease_status_send_event(n->control, e);
+}
+
+static void on_other_list(void *arg)
+{
+	struct node *n = arg;
+
+	(void)drive_sync_now(n->drive);
+}
+
+static void on_voter(void *arg, const struct peer_id *voter)
+{
+	struct node *n = arg;
+	const struct snapshot *s = core_snapshot(n->core);
+
+	if (s && s->member_count <= LEASES_MEMBERS_MAX)
+		drive_need(n->drive, voter);
+}
+
+void wiring_leases(struct node *n, struct lease_opts *ret)
+{
+	*ret = (struct lease_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .store = n->store,
+		.identity = n->key.pair, .arg = n, .on_news = on_lease, .on_other_list = on_other_list,
+		.on_voter = on_voter, .on_renewal = on_lease_renewal, .on_problem = on_lease_problem, .core = n->core};
+}
+
+/* ---- services ---- */
+
+static void on_service(void *arg, const struct registry_decision *d)
+{
+	const struct node *n = arg;
+
+	if (n->control)
+		service_clients_notify(n->control, d);
+}
+
+void wiring_services(struct node *n, struct service_opts *ret)
+{
+	*ret = (struct service_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .identify = n->identify,
+		.store = n->store, .core = n->core, .leases = n->leases, .start = &n->start, .on_event = on_service, .arg = n};
+}

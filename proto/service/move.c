@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/service/move.h"
+
+#include <string.h>
+
+static const struct move_outcome pending = {.is_pending = true, .detail = ""}, done = {.detail = ""};
+
+static struct move_outcome fail(const struct peer_id *peer, const char *problem, const char *detail)
+{
+	return (struct move_outcome){.peer = peer ? *peer : PEER_ID_NONE, .problem = problem, .detail = detail};
+}
+
+struct move move_begin(const struct registry_view *v, const struct peer_id *target)
+{
+	struct move m = {.from = v->holder, .target = *target, .token = v->token};
+
+	memcpy(m.name, v->name, sizeof(m.name));
+	return m;
+}
+
+struct move_outcome move_validate(const struct move *m, const struct registry *r, mono_t now)
+{
+	struct registry_candidate c;
+	struct registry_view v;
+
+	if (!registry_get(r, m->name, now, &v))
+		return fail(NULL, "it has been removed", "");
+	if (peer_id_eq(&m->target, &v.holder) && v.state == REGISTRY_STATE_RUNNING)
+		return done;
+	if (v.is_paused)
+		return fail(NULL, "it is paused", "");
+	if (v.state == REGISTRY_STATE_NO_HOLDER)
+		return fail(NULL, "it has no holder", v.problem);
+	if (peer_id_is_none(&m->target))
+		return v.standby_count > 0 ? pending : fail(NULL, "no standby is ready", "");
+	if (!registry_find_candidate(r, m->name, &m->target, now, &c))
+		return fail(&m->target, "is not a candidate for it", "");
+	if (peer_id_eq(&m->target, &v.holder))
+		return fail(&m->target, "already holds it, but does not run it", c.reason);
+	return c.state == REPORT_STANDBY ? pending : fail(&m->target, "is not a ready standby", c.reason);
+}
+
+static bool has_given_up(const struct registry_candidate *c)
+{
+	/* The reported state, because the corrected one lags while the news of the lease is on its way. */
+	enum report_state state = c->report->state;
+
+	return !c->is_online || state == REPORT_NOT_READY || state == REPORT_BACKOFF || state == REPORT_STOPPED ||
+	       state == REPORT_FAILING || state == REPORT_STUCK;
+}
+
+struct move_outcome move_check(const struct move *m, const struct registry *r, mono_t now)
+{
+	struct registry_candidate c;
+	struct registry_view v;
+	const struct peer_id *next = &m->target;
+
+	if (!registry_get(r, m->name, now, &v))
+		return fail(NULL, "it has been removed", "");
+	if (v.token > m->token && peer_id_is_none(next) && !peer_id_eq(&v.holder, &m->from))
+		next = &v.holder;
+	if (v.token > m->token && v.state == REGISTRY_STATE_RUNNING && peer_id_eq(next, &v.holder))
+		return done;
+	if (registry_find_candidate(r, m->name, next, now, &c) && has_given_up(&c))
+		return fail(next, "could not start it", c.reason);
+	if (v.token > m->token && v.state == REGISTRY_STATE_RUNNING)
+		return fail(&v.holder, peer_id_eq(&v.holder, &m->from) ? "has taken it again" : "has taken it instead", "");
+	if (registry_find_candidate(r, m->name, &m->from, now, &c) && c.state == REPORT_STUCK)
+		return fail(&m->from, "cannot stop it", c.reason);
+	if (v.is_paused && v.token == m->token && v.state == REGISTRY_STATE_RUNNING)
+		return fail(NULL, "it is paused", "");
+	return pending;
+}

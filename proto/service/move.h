@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* move.h: when an operator's request to move a service is refused, has succeeded, or has failed. */
+#ifndef P2POS_SERVICE_MOVE_H
+#define P2POS_SERVICE_MOVE_H
+
+#include "proto/service/registry.h"
+
+struct move {
+	char name[LEASE_NAME_SIZE];
+	struct peer_id from, target; /* without a target, any other node will do */
+	uint64_t token;              /* of `from` */
+};
+
+/* A failure reads as the name of `peer`, if there is one, then `problem`, then `detail`. */
+struct move_outcome {
+	bool is_pending;
+	struct peer_id peer;
+	const char *problem; /* static; NULL unless the move has failed */
+	const char *detail;  /* borrowed from the registry; may be empty */
+};
+
+struct move move_begin(const struct registry_view *v, const struct peer_id *target);
+
+/* Before the holder is asked. The outcome is pending if the move may go ahead. */
+struct move_outcome move_validate(const struct move *m, const struct registry *r, mono_t now);
+
+/* After each change of the service. */
+struct move_outcome move_check(const struct move *m, const struct registry *r, mono_t now);
+
+#endif

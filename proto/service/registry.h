@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* registry.h: what every member knows about every service.
+ *
+ * The registry is a set of last-writer-wins records (record.h) that spreads by flooding. A node sends each new record
+ * to every connected member, and all records over each new connection, until the receiver has acknowledged them. There
+ * is no periodic traffic. A node that receives a report about itself that would win over its own issues its own again
+ * with a larger number, like a SWIM member that refutes a suspicion. So the order of reports depends neither on clocks
+ * nor on the database. service-protocol.md has the rules.
+ *
+ * The registry is only informative: the lease decides which node holds a service, and the views follow the lease.
+ *
+ * The module is pure. The owner reports facts, calls registry_tick(), pulls registry_next() until that returns false,
+ * and arms one timer at registry_deadline(). An empty registry needs no facts. */
+#ifndef P2POS_SERVICE_REGISTRY_H
+#define P2POS_SERVICE_REGISTRY_H
+
+#include "proto/service/record.h"
+
+#define REGISTRY_SERVICES_MAX   64   /* in the cluster; the first report of one more is refused */
+#define REGISTRY_CANDIDATES_MAX 32   /* of one service; the first report of one more is refused */
+#define REGISTRY_RECORDS_MAX    4096 /* the oldest tombstone makes room; without one, the record is dropped */
+#define REGISTRY_MESSAGE_BYTES  32768 /* further records go into the next message */
+#define REGISTRY_LIMITS         {REGISTRY_MESSAGE_BYTES + 64, REGISTRY_MESSAGE_BYTES / 2, RECORD_BYTES_MAX}
+#define REGISTRY_FORWARD_MS     100  /* records of other nodes wait so long, and then travel together */
+#define REGISTRY_RESUME_MS      3000 /* after a start, a supervisor has so long to repeat its report */
+#define REGISTRY_VACANCY_MS     2000 /* REGISTRY_NO_HOLDER is not reported for a shorter gap */
+#define REGISTRY_TOMBSTONE_MS   (INT64_C(30) * 24 * 3600 * 1000)
+#define REGISTRY_KEY_SIZE       (16 + LEASE_NAME_SIZE + PEER_ID_TEXT_SIZE)
+
+struct registry;
+
+/* Never returns NULL. */
+struct registry *registry_new(const struct peer_id *self);
+void registry_free(struct registry *r);
+bool registry_is_empty(const struct registry *r);
+
+/* ---- facts ---- */
+
+/* Restores the text of a REGISTRY_STORE. Returns 0, or the reason why it is unreadable. */
+int registry_load(struct registry *r, struct bytes text, wall_t wall, mono_t now);
+
+struct registry_member {
+	struct peer_id peer;
+	bool is_online, is_drained;
+	mono_t heard_at; /* the last sign of life; MONO_ZERO if there was none */
+	uint64_t conn;   /* a connection on which it accepts records; 0 if there is none */
+};
+
+/* Reports all members. The reports of other nodes are deleted. Call it before registry_report() and, for an empty
+ * registry, before registry_receive(), and whenever membership, liveness or connections have changed. */
+void registry_set_members(struct registry *r, const struct registry_member *members, size_t count, mono_t now);
+
+struct registry_lease {
+	struct peer_id holder; /* none if the lease module knows of no holder */
+	uint64_t token;        /* of the holder, or of the last one */
+	int64_t left_ms;       /* until the lease ends, unless it is renewed; 0 if that is unknown */
+	int64_t unsure_ms;     /* this node has just started, and may not hear of a holder for so long */
+	const char *why;       /* static: why the first candidate does not get the lease; may be NULL */
+};
+
+/* Reports the lease of a service, whenever it may have changed and at registry_deadline(). */
+void registry_set_lease(struct registry *r, const char *name, const struct registry_lease *lease, mono_t now);
+
+/* Takes a message that a member sent on `conn`. Returns 0 or a parse error. Invalid records in it are skipped. */
+int registry_receive(
+	struct registry *r, const struct peer_id *from, uint64_t conn, struct bytes text, wall_t wall, mono_t now);
+
+/* Reports the outcome of a REGISTRY_SEND. Every send must have one within a few seconds. */
+void registry_sent(struct registry *r, uint64_t conn, bool ok, mono_t now);
+
+void registry_tick(struct registry *r, mono_t now);
+mono_t registry_deadline(const struct registry *r);
+
+/* ---- requests of local clients ---- */
+
+/* Publishes the report of this node's supervisor. Returns 0, P2P_ERR_FULL (too many services), P2P_ERR_REFUSED (too
+ * many candidates) or P2P_ERR_TOO_LARGE. */
+int registry_report(struct registry *r, const char *name, const struct report *report, wall_t wall, mono_t now);
+
+/* The supervisor has disconnected, so this node's candidate is stopped. */
+void registry_detach(struct registry *r, const char *name, mono_t now);
+
+/* Each returns 0, P2P_ERR_NOT_FOUND, P2P_ERR_EXISTS if nothing changes, or P2P_ERR_FULL. */
+int registry_pause(struct registry *r, const char *name, bool on, wall_t wall, mono_t now);
+/* Also P2P_ERR_BUSY while the candidate's supervisor runs. The service disappears with its last candidate. */
+int registry_forget(struct registry *r, const char *name, const struct peer_id *peer, wall_t wall, mono_t now);
+
+/* Tells all members to stop listing the plain lease that expired with `token`. Returns 0 or P2P_ERR_FULL. */
+int registry_dismiss(struct registry *r, const char *lease, uint64_t token, wall_t wall, mono_t now);
+
+/* ---- decisions ---- */
+
+enum registry_decision_kind {
+	/* For the owner to carry out. */
+	REGISTRY_SEND,  /* send `text` on `conn`; report with registry_sent() */
+	REGISTRY_STORE, /* store `text` under `key`, or delete the key if it is empty */
+	/* Events about `name`. */
+	REGISTRY_CHANGED, /* the view has changed, or the service has disappeared */
+	REGISTRY_STARTED, /* it runs on `failover.to` for the first time, or again */
+	REGISTRY_MOVED,
+	REGISTRY_NO_HOLDER, /* `failover.from` and `failover.token` are those of the last holder, if there was one */
+	REGISTRY_PAUSED,    /* `failover.to` is the operator's node, and `failover.token` identifies the change */
+	REGISTRY_RESUMED,
+	REGISTRY_DISMISSED, /* the plain lease that expired with `failover.token` */
+};
+
+struct registry_decision {
+	enum registry_decision_kind kind;
+	char name[LEASE_NAME_SIZE];
+	struct failover failover; /* `time_ms` is 0 if the event happens now */
+	uint64_t conn;
+	char key[REGISTRY_KEY_SIZE];
+	bool is_urgent;    /* the write must survive an immediate crash */
+	struct bytes text; /* valid until the next call */
+};
+
+bool registry_next(struct registry *r, mono_t now, struct registry_decision *ret);
+
+/* ---- views ---- */
+
+enum registry_state { REGISTRY_STATE_NO_HOLDER, REGISTRY_STATE_STARTING, REGISTRY_STATE_RUNNING, REGISTRY_STATE_FAILING };
+enum registry_level { REGISTRY_LEVEL_OK, REGISTRY_LEVEL_WARNING, REGISTRY_LEVEL_CRITICAL };
+const char *registry_state_name(enum registry_state state);
+const char *registry_level_name(enum registry_level level);
+
+/* Pointers in a view are borrowed until the next call that changes the registry. */
+struct registry_view {
+	char name[LEASE_NAME_SIZE];
+	enum registry_state state;
+	enum registry_level level;
+	/* Why the level is not ok: the name of the holder if `names_holder`, then `problem`, then `detail`. */
+	bool names_holder;
+	const char *problem, *detail; /* either may be NULL */
+	struct peer_id holder;
+	uint64_t token;    /* 0 without a holder */
+	uint64_t since_ms; /* Unix time at which the holder started the service; 0 if it has not */
+	bool is_paused, definitions_differ;
+	size_t candidate_count, standby_count;
+	const char *summary;
+	size_t failover_count;
+	const struct failover *failovers; /* newest first */
+	uint64_t failovers_seen;          /* since this registry was created */
+};
+
+struct registry_candidate {
+	struct peer_id peer;
+	bool is_self, is_online;
+	enum report_state state; /* as reported, but corrected by the lease and by the node's liveness */
+	const char *reason;      /* may be empty */
+	int64_t ready_ms;        /* how long this node has seen it as a standby */
+	const struct report *report;
+};
+
+/* Returns false if the service has no candidate. */
+bool registry_get(const struct registry *r, const char *name, mono_t now, struct registry_view *ret);
+/* The name of the next service after `name` in byte order ("" for the first); NULL after the last. */
+const char *registry_after(const struct registry *r, const char *name);
+/* The candidate number `i`, from 0, in the order of peer ids. Returns false beyond the last. */
+bool registry_candidate_at(const struct registry *r, const char *name, size_t i, mono_t now, struct registry_candidate *ret);
+bool registry_find_candidate(
+	const struct registry *r, const char *name, const struct peer_id *peer, mono_t now, struct registry_candidate *ret);
+
+#endif

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* registry_private.h: the state of the registry. registry.c keeps the records, registry_sync.c exchanges them with
+ * other members, and registry_view.c combines them with the lease. */
+#ifndef P2POS_SERVICE_REGISTRY_PRIVATE_H
+#define P2POS_SERVICE_REGISTRY_PRIVATE_H
+
+#include "proto/base/list.h"
+#include "proto/service/registry.h"
+
+struct registry_entry {
+	struct list node; /* in registry.changes */
+	struct registry_service *service;
+	struct record record;
+	uint64_t change;    /* its number in registry.changes */
+	uint64_t source;    /* the connection on which it came; 0 if it did not */
+	mono_t send_at;     /* it causes no message before */
+	mono_t ready_since; /* MONO_NEVER unless it is a ready standby */
+	mono_t resume_by;   /* an own report from the disk counts as stopped from then on; otherwise MONO_NEVER */
+	bool is_attached;   /* an own report whose supervisor is connected */
+};
+
+struct registry_service {
+	char name[LEASE_NAME_SIZE];
+	size_t entry_count;
+	struct registry_entry **entries; /* in the order of kind and peer */
+	bool has_changed;                /* REGISTRY_CHANGED is due */
+	uint64_t failovers_seen;
+
+	struct registry_lease lease;
+	mono_t lease_until, unsure_until;
+	uint64_t running_token; /* under which it was last seen running; 0 if it was not */
+	bool is_running;
+	mono_t renewed_at; /* the last renewal under `running_token` */
+	mono_t stopped_at; /* when it stopped running under `running_token`, or its lease was found to have ended */
+	mono_t vacant_at;  /* when REGISTRY_NO_HOLDER is due; MONO_NEVER if it is not */
+	bool is_vacant;
+};
+
+struct registry_link {
+	struct registry_member member;
+	uint64_t acknowledged; /* the member has all changes up to this one */
+	uint64_t sending;      /* the last change of the message in flight */
+	bool is_busy;
+	mono_t retry_at;
+	int64_t backoff_ms;
+	bool has_skipped;  /* a record from it was dropped because its author was not a member yet */
+	bool wants_resend; /* the next message asks it for all records */
+	bool is_asking;    /* the message in flight does */
+};
+
+struct registry_pending {
+	struct list node;
+	struct registry_decision decision;
+	char *text; /* owned; may be NULL */
+};
+
+struct registry {
+	struct peer_id self;
+	size_t service_count;
+	struct registry_service **services; /* in byte order */
+	struct list changes;                /* struct registry_entry, oldest change first */
+	size_t entry_count;
+	uint64_t last_change;
+	size_t link_count;
+	struct registry_link *links; /* one for each member, in the order of peer ids */
+	struct list pending;         /* struct registry_pending; emptied after every fact */
+	struct buf text;             /* of the last decision */
+};
+
+/* ---- registry.c ---- */
+
+struct registry_service *registry_find_service(const struct registry *r, const char *name);
+/* `peer` matters only for RECORD_CANDIDATE. `s` may be NULL. */
+struct registry_entry *registry_find_entry(const struct registry_service *s, enum record_kind kind, const struct peer_id *peer);
+/* The same, but NULL also for a tombstone. */
+const struct record *registry_find_record(const struct registry_service *s, enum record_kind kind, const struct peer_id *peer);
+bool registry_is_candidate(const struct registry_entry *e);
+size_t registry_count_candidates(const struct registry_service *s);
+/* Takes a record of another node if it wins. */
+void registry_merge(struct registry *r, struct record *take_record, uint64_t conn, wall_t wall, mono_t now);
+void registry_drop_former_members(struct registry *r);
+struct registry_decision *registry_queue(struct registry *r, enum registry_decision_kind kind, const char *name);
+
+/* ---- registry_sync.c ---- */
+
+struct registry_link *registry_find_link(const struct registry *r, const struct peer_id *peer);
+bool registry_next_send(struct registry *r, mono_t now, struct registry_decision *ret);
+mono_t registry_send_deadline(const struct registry *r);
+
+/* ---- registry_view.c ---- */
+
+/* Follows a change of the records, the lease or the members. */
+void registry_track(struct registry *r, struct registry_service *s, mono_t now);
+/* Fills in the cause and the gap of a failover away from the holder in `last`. */
+void registry_explain_failover(
+	const struct registry *r, const struct registry_service *s, const struct record *last, mono_t now, struct failover *f);
+
+#endif

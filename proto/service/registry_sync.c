@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* registry_sync.c: exchanges records with the connected members.
+ *
+ * Changes are numbered locally. For each connection this node remembers up to which change the other side has
+ * acknowledged them, and keeps at most one message in flight. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/p2pos/json.h"
+#include "proto/service/registry_private.h"
+
+#define FIRST_RETRY_MS   100 /* doubles with each failure, for as long as the connection lasts */
+#define LONGEST_RETRY_MS 10000
+
+/* ---- members ---- */
+
+/* A link begins with its peer id. */
+static int compare_links(const void *a, const void *b)
+{
+	return peer_id_cmp(a, b);
+}
+
+struct registry_link *registry_find_link(const struct registry *r, const struct peer_id *peer)
+{
+	return r->link_count ? bsearch(peer, r->links, r->link_count, sizeof(*r->links), compare_links) : NULL;
+}
+
+static void mark_changed(struct registry *r, const struct peer_id *peer)
+{
+	for (size_t i = 0; i < r->service_count; i++)
+		r->services[i]->has_changed |= registry_find_record(r->services[i], RECORD_CANDIDATE, peer) != NULL;
+}
+
+void registry_set_members(struct registry *r, const struct registry_member *members, size_t count, mono_t now)
+{
+	struct registry_link *links = xcalloc(count + 1, sizeof(*links));
+	bool has_grown = false;
+
+	for (size_t i = 0; i < count; i++) {
+		const struct registry_member *m = &members[i];
+		const struct registry_link *old = registry_find_link(r, &m->peer);
+
+		if (old && old->member.conn == m->conn)
+			links[i] = *old;
+		else if (old) /* a member may send before this node has learned that it also receives */
+			links[i].has_skipped = old->has_skipped;
+		if (!old || old->member.is_online != m->is_online || old->member.is_drained != m->is_drained)
+			mark_changed(r, &m->peer);
+		links[i].member = *m;
+		has_grown |= !old;
+	}
+	qsort(links, count, sizeof(*links), compare_links);
+	free(r->links);
+	r->links = links;
+	r->link_count = count;
+	for (size_t i = 0; has_grown && i < count; i++) {
+		links[i].wants_resend |= links[i].has_skipped;
+		links[i].has_skipped = false;
+	}
+	registry_drop_former_members(r);
+	for (size_t i = 0; i < r->service_count; i++)
+		registry_track(r, r->services[i], now);
+}
+
+/* ---- receiving ---- */
+
+int registry_receive(
+	struct registry *r, const struct peer_id *from, uint64_t conn, struct bytes text, wall_t wall, mono_t now)
+{
+	static const struct json_limits limits = REGISTRY_LIMITS;
+	struct registry_link *link = registry_find_link(r, from);
+	json_t *message, *object;
+	size_t i;
+	int err = link ? message_load(text, &limits, &message) : P2P_ERR_REFUSED;
+
+	if (err)
+		return err;
+	if (json_is_true(json_object_get(message, "resend")))
+		link->acknowledged = link->sending = 0;
+	json_array_foreach(json_object_get(message, "records"), i, object) {
+		struct record record;
+
+		if (record_parse(object, &record))
+			continue;
+		if (record.kind == RECORD_CANDIDATE && !registry_find_link(r, &record.peer)) {
+			link->has_skipped = true;
+			record_deinit(&record);
+			continue;
+		}
+		registry_merge(r, &record, conn, wall, now);
+	}
+	json_decref(message);
+	return 0;
+}
+
+/* ---- sending ---- */
+
+static const struct registry_entry *entry_of(const struct list *node)
+{
+	return list_entry(node, struct registry_entry, node);
+}
+
+/* The oldest change that the member has not acknowledged, or else the head of the list. */
+static const struct list *find_unacknowledged(const struct registry *r, const struct registry_link *link)
+{
+	const struct list *node = &r->changes;
+
+	while (node->prev != &r->changes && entry_of(node->prev)->change > link->acknowledged)
+		node = node->prev;
+	return node;
+}
+
+static mono_t find_send_time(const struct registry *r, const struct registry_link *link)
+{
+	mono_t at = link->wants_resend ? MONO_ZERO : MONO_NEVER;
+
+	if (link->member.conn == 0 || link->is_busy)
+		return MONO_NEVER;
+	for (const struct list *node = find_unacknowledged(r, link); node != &r->changes; node = node->next)
+		if (entry_of(node)->source != link->member.conn)
+			at = mono_min(at, entry_of(node)->send_at);
+	return mono_max(at, link->retry_at);
+}
+
+/* The buffer has no maximum, so appending cannot fail. */
+static void write_message(struct registry *r, struct registry_link *link)
+{
+	const char *separator = "";
+
+	(void)buf_put_str(&r->text, link->wants_resend ? "{\"resend\":true,\"records\":[" : "{\"records\":[");
+	link->sending = link->acknowledged;
+	for (const struct list *node = find_unacknowledged(r, link); node != &r->changes; node = node->next) {
+		const struct registry_entry *e = entry_of(node);
+
+		if (e->source != link->member.conn) {
+			if (r->text.len + strlen(e->record.text) > REGISTRY_MESSAGE_BYTES)
+				break;
+			(void)buf_printf(&r->text, "%s%s", separator, e->record.text);
+			separator = ",";
+		}
+		link->sending = e->change;
+	}
+	(void)buf_put_str(&r->text, "]}");
+}
+
+bool registry_next_send(struct registry *r, mono_t now, struct registry_decision *ret)
+{
+	for (size_t i = 0; i < r->link_count; i++) {
+		struct registry_link *link = &r->links[i];
+
+		if (!mono_reached(find_send_time(r, link), now))
+			continue;
+		write_message(r, link);
+		link->is_busy = true;
+		link->is_asking = link->wants_resend;
+		link->wants_resend = false;
+		*ret = (struct registry_decision){.kind = REGISTRY_SEND, .conn = link->member.conn, .text = buf_bytes(&r->text)};
+		return true;
+	}
+	return false;
+}
+
+void registry_sent(struct registry *r, uint64_t conn, bool ok, mono_t now)
+{
+	for (size_t i = 0; i < r->link_count; i++) {
+		struct registry_link *link = &r->links[i];
+
+		if (link->member.conn != conn || !link->is_busy)
+			continue;
+		link->is_busy = false;
+		if (ok) {
+			link->acknowledged = link->sending;
+			link->backoff_ms = 0;
+			continue;
+		}
+		link->wants_resend |= link->is_asking;
+		link->backoff_ms = link->backoff_ms ? 2 * link->backoff_ms : FIRST_RETRY_MS;
+		if (link->backoff_ms > LONGEST_RETRY_MS)
+			link->backoff_ms = LONGEST_RETRY_MS;
+		link->retry_at = mono_add_ms(now, link->backoff_ms);
+	}
+}
+
+mono_t registry_send_deadline(const struct registry *r)
+{
+	mono_t deadline = MONO_NEVER;
+
+	for (size_t i = 0; i < r->link_count; i++)
+		deadline = mono_min(deadline, find_send_time(r, &r->links[i]));
+	return deadline;
+}

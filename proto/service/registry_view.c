@@ -1,0 +1,329 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* registry_view.c: combines the reports with the lease and with the liveness of the members.
+ *
+ * A report may be arbitrarily old: its node may have died right after sending it. So a service counts as running only
+ * while the lease names an online holder whose report says `running` under the same fencing token. */
+#include <string.h>
+
+#include "proto/service/registry_private.h"
+
+#define RENEWAL_MS 5 /* a lease whose end moves by less has not been renewed: times are rounded */
+
+const char *registry_state_name(enum registry_state state)
+{
+	static const char *const names[] = {[REGISTRY_STATE_NO_HOLDER] = "no_holder", [REGISTRY_STATE_STARTING] = "starting",
+		[REGISTRY_STATE_RUNNING] = "running", [REGISTRY_STATE_FAILING] = "failing"};
+
+	return names[state];
+}
+
+const char *registry_level_name(enum registry_level level)
+{
+	static const char *const names[] = {
+		[REGISTRY_LEVEL_OK] = "ok", [REGISTRY_LEVEL_WARNING] = "warning", [REGISTRY_LEVEL_CRITICAL] = "critical"};
+
+	return names[level];
+}
+
+/* ---- candidates ---- */
+
+static bool is_online(const struct registry *r, const struct peer_id *peer)
+{
+	const struct registry_link *link = registry_find_link(r, peer);
+
+	return peer_id_eq(peer, &r->self) || (link && link->member.is_online);
+}
+
+static bool claims_lease(enum report_state state)
+{
+	return state == REPORT_ELECTING || state == REPORT_STARTING || state == REPORT_RUNNING || state == REPORT_FAILING;
+}
+
+static void correct_state(struct registry_candidate *c, enum report_state state, const char *reason)
+{
+	c->state = state;
+	c->reason = reason;
+}
+
+static struct registry_candidate describe_candidate(const struct registry *r, const struct registry_entry *e, mono_t now)
+{
+	const struct registry_link *link = registry_find_link(r, &e->record.peer);
+	const struct registry_lease *lease = &e->service->lease;
+	const struct report *report = &e->record.report;
+	struct registry_candidate c = {.peer = e->record.peer, .is_self = peer_id_eq(&e->record.peer, &r->self),
+		.is_online = is_online(r, &e->record.peer), .state = report->state, .reason = report->reason,
+		.ready_ms = mono_since_ms(now, e->ready_since), .report = report};
+	bool holds = peer_id_eq(&lease->holder, &c.peer) && lease->token == report->token;
+
+	if (!c.is_online)
+		correct_state(&c, REPORT_STOPPED, "the node is offline");
+	else if (c.is_self && !e->is_attached && c.state != REPORT_STOPPED)
+		correct_state(&c, REPORT_NOT_READY, "its supervisor has not reconnected yet");
+	else if (c.state == REPORT_STANDBY && link && link->member.is_drained)
+		correct_state(&c, REPORT_NOT_READY, "the node is drained");
+	else if (claims_lease(c.state) && !holds && report->token <= lease->token)
+		correct_state(&c, REPORT_NOT_READY, "this node knows of no valid lease for it");
+	else if (c.state == REPORT_RUNNING && !holds) /* the report has overtaken the news of the lease */
+		correct_state(&c, REPORT_STARTING, "");
+	return c;
+}
+
+bool registry_candidate_at(const struct registry *r, const char *name, size_t i, mono_t now, struct registry_candidate *ret)
+{
+	const struct registry_service *s = registry_find_service(r, name);
+
+	for (size_t k = 0; s && k < s->entry_count; k++)
+		if (registry_is_candidate(s->entries[k]) && i-- == 0) {
+			*ret = describe_candidate(r, s->entries[k], now);
+			return true;
+		}
+	return false;
+}
+
+bool registry_find_candidate(
+	const struct registry *r, const char *name, const struct peer_id *peer, mono_t now, struct registry_candidate *ret)
+{
+	const struct registry_entry *e = registry_find_entry(registry_find_service(r, name), RECORD_CANDIDATE, peer);
+
+	if (!e || !registry_is_candidate(e))
+		return false;
+	*ret = describe_candidate(r, e, now);
+	return true;
+}
+
+/* ---- services ---- */
+
+/* A stopped candidate may have an outdated definition, which does no harm until it runs. */
+static void sum_up_candidates(const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	const char *definition = NULL;
+
+	for (size_t i = 0; i < s->entry_count; i++) {
+		struct registry_candidate c;
+
+		if (!registry_is_candidate(s->entries[i]))
+			continue;
+		c = describe_candidate(r, s->entries[i], now);
+		v->candidate_count++;
+		v->standby_count += c.state == REPORT_STANDBY && !peer_id_eq(&c.peer, &v->holder);
+		if (!v->summary || peer_id_eq(&c.peer, &v->holder))
+			v->summary = c.report->summary;
+		if (c.state == REPORT_STOPPED)
+			continue;
+		v->definitions_differ |= definition && strcmp(definition, c.report->definition) != 0;
+		definition = c.report->definition;
+	}
+}
+
+static void set_state(struct registry_view *v, enum registry_state state, const char *problem, const char *detail)
+{
+	v->state = state;
+	v->level = state == REGISTRY_STATE_STARTING ? REGISTRY_LEVEL_WARNING : REGISTRY_LEVEL_CRITICAL;
+	v->names_holder = state != REGISTRY_STATE_NO_HOLDER;
+	v->problem = problem;
+	v->detail = detail && detail[0] ? detail : NULL;
+}
+
+static void describe_running(struct registry_view *v)
+{
+	v->state = REGISTRY_STATE_RUNNING;
+	if (v->is_paused)
+		v->problem = "paused: checks and voluntary moves are suspended";
+	else if (v->standby_count == 0)
+		v->problem = "no standby is ready to take over";
+	else if (v->definitions_differ)
+		v->problem = "the definition differs between the nodes";
+	v->level = v->problem ? REGISTRY_LEVEL_WARNING : REGISTRY_LEVEL_OK;
+}
+
+static void describe_holder(const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	struct registry_candidate c = {.state = REPORT_STOPPED};
+
+	if (!is_online(r, &v->holder)) {
+		set_state(v, REGISTRY_STATE_FAILING, "is offline, and its lease has not expired yet", NULL);
+		return;
+	}
+	(void)registry_find_candidate(r, s->name, &v->holder, now, &c); /* a plain lease client counts as stopped */
+	switch (c.state) {
+	case REPORT_RUNNING: describe_running(v); break;
+	case REPORT_STANDBY: /* its next report is on the way */
+	case REPORT_STARTING: set_state(v, REGISTRY_STATE_STARTING, "is starting the service", c.reason); break;
+	case REPORT_ELECTING: set_state(v, REGISTRY_STATE_STARTING, "is comparing the ranks of the candidates", NULL); break;
+	case REPORT_STOPPING: set_state(v, REGISTRY_STATE_STARTING, "is stopping the service", c.reason); break;
+	case REPORT_FAILING: set_state(v, REGISTRY_STATE_FAILING, "holds the service, but it is failing", c.reason); break;
+	case REPORT_STUCK: set_state(v, REGISTRY_STATE_FAILING, "cannot stop the service", c.reason); break;
+	case REPORT_NOT_READY:
+	case REPORT_BACKOFF:
+	case REPORT_STOPPED:
+		set_state(v, REGISTRY_STATE_FAILING, "holds the lease, but does not report the service as running", c.reason);
+		break;
+	}
+}
+
+/* A node that has just started hears of the holder with the next renewal. */
+static bool awaits_renewal(const struct registry_service *s, mono_t now)
+{
+	for (size_t i = 0; mono_before(now, s->unsure_until) && i < s->entry_count; i++) {
+		const struct report *report = &s->entries[i]->record.report;
+
+		if (registry_is_candidate(s->entries[i]) && claims_lease(report->state) && report->token >= s->lease.token)
+			return true;
+	}
+	return false;
+}
+
+static void describe_vacancy(const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	if (awaits_renewal(s, now)) {
+		set_state(v, REGISTRY_STATE_NO_HOLDER, "this node has just started and has not heard from a holder yet", NULL);
+		v->level = REGISTRY_LEVEL_WARNING;
+	} else if (s->lease.why) {
+		set_state(v, REGISTRY_STATE_NO_HOLDER, "the lease cannot be granted", s->lease.why);
+	} else if (v->standby_count == 0) {
+		set_state(v, REGISTRY_STATE_NO_HOLDER, "no candidate is ready", NULL);
+	} else {
+		set_state(v, REGISTRY_STATE_NO_HOLDER, "no standby has taken over yet", NULL);
+	}
+}
+
+static void describe_service(const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	const struct record *pause = registry_find_record(s, RECORD_PAUSE, NULL);
+	const struct record *start = registry_find_record(s, RECORD_START, NULL);
+
+	*v = (struct registry_view){
+		.holder = s->lease.holder, .is_paused = pause && pause->is_paused, .failovers_seen = s->failovers_seen};
+	memcpy(v->name, s->name, sizeof(v->name));
+	sum_up_candidates(r, s, now, v);
+	if (peer_id_is_none(&v->holder)) {
+		describe_vacancy(s, now, v);
+	} else {
+		v->token = s->lease.token;
+		describe_holder(r, s, now, v);
+	}
+	if (!start)
+		return;
+	v->since_ms = start->token == v->token ? start->time_ms : 0;
+	v->failovers = start->failovers;
+	v->failover_count = start->failover_count;
+}
+
+bool registry_get(const struct registry *r, const char *name, mono_t now, struct registry_view *ret)
+{
+	const struct registry_service *s = registry_find_service(r, name);
+
+	if (registry_count_candidates(s) == 0)
+		return false;
+	describe_service(r, s, now, ret);
+	return true;
+}
+
+const char *registry_after(const struct registry *r, const char *name)
+{
+	for (size_t i = 0; i < r->service_count; i++)
+		if (strcmp(r->services[i]->name, name) > 0 && registry_count_candidates(r->services[i]) > 0)
+			return r->services[i]->name;
+	return NULL;
+}
+
+/* ---- changes over time ---- */
+
+static void track_readiness(const struct registry *r, struct registry_service *s, mono_t now)
+{
+	for (size_t i = 0; i < s->entry_count; i++) {
+		struct registry_entry *e = s->entries[i];
+		bool is_ready = registry_is_candidate(e) && describe_candidate(r, e, now).state == REPORT_STANDBY;
+
+		e->ready_since = is_ready ? mono_min(e->ready_since, now) : MONO_NEVER;
+	}
+}
+
+static void track_vacancy(struct registry *r, struct registry_service *s, const struct registry_view *v, mono_t now)
+{
+	const struct record *start = registry_find_record(s, RECORD_START, NULL);
+	struct registry_decision *d;
+
+	if (v->candidate_count == 0 || v->state != REGISTRY_STATE_NO_HOLDER) {
+		s->is_vacant = false;
+		s->vacant_at = MONO_NEVER;
+	} else if (!s->is_vacant) {
+		s->is_vacant = true;
+		s->vacant_at = mono_add_ms(now, REGISTRY_VACANCY_MS);
+	} else if (mono_reached(s->vacant_at, now) && awaits_renewal(s, now)) {
+		s->vacant_at = s->unsure_until;
+	} else if (mono_reached(s->vacant_at, now)) {
+		s->vacant_at = MONO_NEVER;
+		s->has_changed = true;
+		d = registry_queue(r, REGISTRY_NO_HOLDER, s->name);
+		d->failover = (struct failover){.token = start ? start->token : 0, .gap_ms = -1};
+		d->failover.from = start ? start->peer : PEER_ID_NONE;
+	}
+}
+
+void registry_track(struct registry *r, struct registry_service *s, mono_t now)
+{
+	struct registry_view v;
+
+	track_readiness(r, s, now);
+	describe_service(r, s, now, &v);
+	if (v.state == REGISTRY_STATE_RUNNING && v.token != s->running_token) {
+		s->running_token = v.token;
+		s->renewed_at = now;
+	}
+	if (s->is_running && v.state != REGISTRY_STATE_RUNNING)
+		s->stopped_at = now;
+	s->is_running = v.state == REGISTRY_STATE_RUNNING;
+	if (v.candidate_count == 0)
+		s->lease_until = MONO_NEVER; /* its lease is no longer reported */
+	track_vacancy(r, s, &v, now);
+}
+
+void registry_set_lease(struct registry *r, const char *name, const struct registry_lease *lease, mono_t now)
+{
+	struct registry_service *s = registry_find_service(r, name);
+	bool has_holder = !peer_id_is_none(&lease->holder), has_changed;
+	mono_t until = has_holder && lease->left_ms > 0 ? mono_add_ms(now, lease->left_ms + 1) : MONO_NEVER;
+
+	if (!s)
+		return;
+	has_changed = !peer_id_eq(&lease->holder, &s->lease.holder) ||
+		      (has_holder ? lease->token != s->lease.token : lease->why != s->lease.why);
+	if (lease->token == s->running_token && !mono_is_never(until) && mono_since_ms(until, s->lease_until) >= RENEWAL_MS)
+		s->renewed_at = now;
+	s->lease = *lease;
+	s->lease_until = until;
+	s->unsure_until = mono_add_ms(now, lease->unsure_ms);
+	s->has_changed |= has_changed;
+	if (has_changed)
+		registry_track(r, s, now);
+}
+
+/* A short lease expires before the failure detector declares its holder dead. A holder whose daemon still runs answers
+ * the candidates throughout the term, whereas a dead one is last heard before it misses a renewal. */
+static bool fell_silent(const struct registry_service *s, const struct registry_member *m)
+{
+	return mono_before(m->heard_at, mono_add_ms(s->renewed_at, mono_since_ms(s->stopped_at, s->renewed_at) / 2));
+}
+
+void registry_explain_failover(
+	const struct registry *r, const struct registry_service *s, const struct record *last, mono_t now, struct failover *f)
+{
+	const struct record *old = registry_find_record(s, RECORD_CANDIDATE, &last->peer);
+	const struct registry_link *link = registry_find_link(r, &last->peer);
+	bool was_seen = s->running_token == last->token;
+	bool said_nothing = old && old->report.state == REPORT_RUNNING && old->report.token == last->token;
+	mono_t stopped_at = s->stopped_at;
+
+	if (old && old->report.cause != REPORT_CAUSE_NONE && old->report.cause_token >= last->token) {
+		f->cause = old->report.cause;
+	} else if (link && (!link->member.is_online || (was_seen && said_nothing && fell_silent(s, &link->member)))) {
+		f->cause = REPORT_CAUSE_OFFLINE;
+		stopped_at = mono_min(stopped_at, mono_max(s->renewed_at, link->member.heard_at));
+	} else if (said_nothing) {
+		f->cause = REPORT_CAUSE_LEASE_LOST;
+	} else {
+		f->cause = REPORT_CAUSE_NONE;
+	}
+	f->gap_ms = was_seen ? mono_since_ms(now, stopped_at) : -1;
+}

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/service/report.h"
+
+#include <string.h>
+
+#include "proto/base/err.h"
+#include "proto/lease/wire.h"
+#include "proto/p2pos/json.h"
+
+static const char *const state_names[] = {
+#define X(id, name) name,
+	REPORT_STATES(X)
+#undef X
+};
+
+static const struct {
+	const char *name, *text;
+} causes[] = {
+#define X(id, name, text) {name, text},
+	REPORT_CAUSES(X)
+#undef X
+};
+
+const char *report_state_name(enum report_state state)
+{
+	return state_names[state];
+}
+
+const char *report_cause_name(enum report_cause cause)
+{
+	return causes[cause].name;
+}
+
+const char *report_cause_text(enum report_cause cause)
+{
+	return causes[cause].text;
+}
+
+bool report_state_parse(const char *name, enum report_state *ret)
+{
+	for (size_t i = 0; name && i < sizeof(state_names) / sizeof(state_names[0]); i++)
+		if (strcmp(name, state_names[i]) == 0) {
+			*ret = (enum report_state)i;
+			return true;
+		}
+	return false;
+}
+
+bool report_cause_parse(const char *name, enum report_cause *ret)
+{
+	for (size_t i = 0; name && i < sizeof(causes) / sizeof(causes[0]); i++)
+		if (strcmp(name, causes[i].name) == 0) {
+			*ret = (enum report_cause)i;
+			return true;
+		}
+	return false;
+}
+
+static json_t *get_field(const json_t *object, const char *key)
+{
+	json_t *value = json_object_get(object, key);
+
+	return json_is_null(value) ? NULL : value;
+}
+
+static int refuse(struct report_error *error, const char *field, const char *message)
+{
+	*error = (struct report_error){field, message};
+	return P2P_ERR_INVALID;
+}
+
+/* A reason often quotes the output of a failed check, so control characters are replaced and not refused. */
+static int read_line(const json_t *object, const char *key, char *to, size_t size, struct report_error *error)
+{
+	if (message_text_cut(object, key, to, size))
+		return refuse(error, key, "must be a string");
+	for (; *to; to++)
+		if ((unsigned char)*to < ' ' || *to == '\x7f')
+			*to = ' ';
+	return 0;
+}
+
+static bool read_number(const json_t *object, const char *key, int64_t max, uint64_t *ret)
+{
+	const json_t *value = get_field(object, key);
+
+	if (value && (!json_is_integer(value) || json_integer_value(value) < 0 || json_integer_value(value) > max))
+		return false;
+	*ret = (uint64_t)json_integer_value(value);
+	return true;
+}
+
+static int read_numbers(const json_t *object, struct report *r, struct report_error *error)
+{
+	static const char not_a_token[] = "must be a fencing token";
+	const json_t *rank = get_field(object, "rank");
+
+	if (!read_number(object, "priority", REPORT_PRIORITY_MAX, &r->priority))
+		return refuse(error, "priority", "must be between 0 and 1000");
+	if (!read_number(object, "term_ms", LEASE_TERM_MS_MAX, &r->term_ms))
+		return refuse(error, "term_ms", "must be at most 300000");
+	if (!read_number(object, "token", LEASE_NUMBER_MAX, &r->token))
+		return refuse(error, "token", not_a_token);
+	if (!read_number(object, "rank_token", LEASE_NUMBER_MAX, &r->rank_token))
+		return refuse(error, "rank_token", not_a_token);
+	if (!read_number(object, "cause_token", LEASE_NUMBER_MAX, &r->cause_token))
+		return refuse(error, "cause_token", not_a_token);
+	if (rank && !json_is_integer(rank))
+		return refuse(error, "rank", "must be an integer");
+	r->has_rank = rank != NULL;
+	r->rank = json_integer_value(rank);
+	return 0;
+}
+
+static bool are_valid_details(json_t *details)
+{
+	const char *key;
+	json_t *value;
+	size_t bytes = 0;
+
+	if (!json_is_object(details) || json_object_size(details) > REPORT_DETAILS_MAX)
+		return false;
+	json_object_foreach(details, key, value) {
+		if (!json_is_string(value))
+			return false;
+		bytes += strlen(key) + json_string_length(value);
+	}
+	return bytes <= REPORT_DETAILS_BYTES;
+}
+
+int report_parse(const json_t *object, bool is_lenient, struct report *ret, struct report_error *ret_error)
+{
+	const json_t *state = get_field(object, "state"), *cause = get_field(object, "cause");
+	struct report r = {.state = REPORT_NOT_READY, .details = get_field(object, "details")};
+
+	if (!report_state_parse(json_string_value(state), &r.state) && !(is_lenient && json_is_string(state)))
+		return refuse(ret_error, "state",
+			"must be standby, not_ready, backoff, electing, starting, running, failing, stopping, stuck or stopped");
+	if (cause && !report_cause_parse(json_string_value(cause), &r.cause) && !is_lenient)
+		return refuse(ret_error, "cause",
+			"must be moved, drained, check_failed, resource_failed, failback, outranked, stopped or lease_lost");
+	if (json_string_length(get_field(object, "definition")) >= sizeof(r.definition))
+		return refuse(ret_error, "definition", "must be at most 128 bytes");
+	if (r.details && !are_valid_details(r.details))
+		return refuse(ret_error, "details", "must be an object of at most 8 strings and 512 bytes");
+	if (read_line(object, "reason", r.reason, sizeof(r.reason), ret_error) ||
+		read_line(object, "summary", r.summary, sizeof(r.summary), ret_error) ||
+		read_line(object, "definition", r.definition, sizeof(r.definition), ret_error) ||
+		read_numbers(object, &r, ret_error))
+		return P2P_ERR_INVALID;
+	*ret = r;
+	return 0;
+}
+
+static json_t *encode_number(uint64_t value)
+{
+	return value ? json_integer((json_int_t)value) : NULL;
+}
+
+json_t *report_encode(const struct report *r)
+{
+	return json_pack("{s:s, s:s*, s:s*, s:s*, s:o*, s:o*, s:o*, s:o*, s:o*, s:s*, s:o*, s:o*}", "state",
+		report_state_name(r->state), "reason", r->reason[0] ? r->reason : NULL, "summary",
+		r->summary[0] ? r->summary : NULL, "definition", r->definition[0] ? r->definition : NULL, "priority",
+		encode_number(r->priority), "term_ms", encode_number(r->term_ms), "token", encode_number(r->token),
+		"rank", r->has_rank ? json_integer(r->rank) : NULL, "rank_token", encode_number(r->rank_token), "cause",
+		r->cause == REPORT_CAUSE_NONE ? NULL : report_cause_name(r->cause), "cause_token",
+		encode_number(r->cause_token), "details", json_deep_copy(r->details));
+}

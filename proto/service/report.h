@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* report.h: what the supervisor of a service says about its own node.
+ *
+ * The same JSON fields are the parameters of service.report and the body of a candidate record (record.h). */
+#ifndef P2POS_SERVICE_REPORT_H
+#define P2POS_SERVICE_REPORT_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define REPORT_TEXT_SIZE       256 /* of the reason and the summary, with the NUL; longer ones are cut */
+#define REPORT_DEFINITION_SIZE 129 /* a longer one is refused */
+#define REPORT_DETAILS_MAX     8   /* keys; more are refused */
+#define REPORT_DETAILS_BYTES   512 /* of all keys and values; more are refused */
+#define REPORT_PRIORITY_MAX    1000
+
+#define REPORT_STATES(X)                                                                                               \
+	X(STOPPED, "stopped")                                                                                          \
+	X(STANDBY, "standby") /* ready to take over */                                                                 \
+	X(NOT_READY, "not_ready")                                                                                      \
+	X(BACKOFF, "backoff")                                                                                          \
+	X(ELECTING, "electing") /* has the lease and collects ranks */                                                 \
+	X(STARTING, "starting")                                                                                        \
+	X(RUNNING, "running")                                                                                          \
+	X(FAILING, "failing")                                                                                          \
+	X(STOPPING, "stopping")                                                                                        \
+	X(STUCK, "stuck")
+enum report_state {
+#define X(id, name) REPORT_##id,
+	REPORT_STATES(X)
+#undef X
+};
+
+/* Why a service left a node. The text completes a sentence that begins with the name of that node. */
+#define REPORT_CAUSES(X)                                                                                               \
+	X(NONE, "unknown", "gave up the service")                                                                      \
+	X(MOVED, "moved", "handed over at an operator's request")                                                      \
+	X(DRAINED, "drained", "was drained")                                                                           \
+	X(CHECK_FAILED, "check_failed", "failed its health check")                                                     \
+	X(RESOURCE_FAILED, "resource_failed", "had a failed resource")                                                 \
+	X(FAILBACK, "failback", "handed back to a node with a higher priority")                                        \
+	X(OUTRANKED, "outranked", "handed over to a node with a higher rank")                                          \
+	X(STOPPED, "stopped", "stopped the service")                                                                   \
+	X(LEASE_LOST, "lease_lost", "lost the lease")                                                                  \
+	X(OFFLINE, "offline", "went offline")
+enum report_cause {
+#define X(id, name, text) REPORT_CAUSE_##id,
+	REPORT_CAUSES(X)
+#undef X
+};
+
+const char *report_state_name(enum report_state state);
+const char *report_cause_name(enum report_cause cause);
+const char *report_cause_text(enum report_cause cause);
+/* Each returns false for NULL and for an unknown name. */
+bool report_state_parse(const char *name, enum report_state *ret);
+bool report_cause_parse(const char *name, enum report_cause *ret);
+
+struct report {
+	enum report_state state;
+	char reason[REPORT_TEXT_SIZE], summary[REPORT_TEXT_SIZE]; /* UTF-8 without control characters */
+	char definition[REPORT_DEFINITION_SIZE];
+	uint64_t priority, term_ms;
+	uint64_t token; /* 0 unless the node has the lease */
+	bool has_rank;
+	int64_t rank;
+	uint64_t rank_token; /* the election that `rank` answers */
+	enum report_cause cause;
+	uint64_t cause_token; /* the lease that `cause` ended */
+	json_t *details;      /* borrowed from the parsed object; may be NULL */
+};
+
+struct report_error {
+	const char *field, *message; /* static */
+};
+
+/* Reads the fields of `object` and ignores unknown ones. With `is_lenient`, a state or cause of a later release reads
+ * as not_ready or as no cause. Returns 0, or P2P_ERR_INVALID with `ret_error`. */
+int report_parse(const json_t *object, bool is_lenient, struct report *ret, struct report_error *ret_error);
+
+/* A new object with the fields that are set. */
+json_t *report_encode(const struct report *r);
+
+#endif
