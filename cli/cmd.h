@@ -38,6 +38,11 @@ int cmd_top(struct cli *c);
 /* Can the live view be shown? Then it asks the daemon so often, or when something happens. */
 bool top_is_possible(const struct cli *c);
 int top_run(struct cli *c, int64_t interval_ms);
+/* service/add.c, service/run.c */
+int cmd_service_add(struct cli *c);
+int cmd_service_remove(struct cli *c);
+int cmd_service_run(struct cli *c);
+
 /* cmd_release.c, cmd_update.c */
 int cmd_release_sign(struct cli *c);
 int cmd_release_verify(struct cli *c);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/commands_service.h"
 
 #define MANY CLI_ARGS_MAX
 
@@ -168,6 +169,17 @@ static const struct cli_command commands[] = {
 		{"p2posctl can restart && systemctl restart p2posd", "p2posctl can upgrade --hold 2m"},
 		"p2posctl explain",
 		{{"hold", "TIME", "also hold the lease 'restart' for this long, so that other nodes must wait", 0, false}}, cmd_can},
+
+	{"service add", "NAME [-- CMD...]", 1, MANY, NULL, "Define a service that fails over, and start it with systemd",
+		{"p2posctl service add web --address 192.0.2.10/24 --check http://127.0.0.1/",
+			"p2posctl service add app --address 192.0.2.11/24 --unit app.service"},
+		"p2posctl status", {OPTS_SERVICE}, cmd_service_add},
+	{"service run", "NAME [-- CMD...]", 1, MANY, "service.report", "Supervise a service in the foreground",
+		{"p2posctl service run web --address 192.0.2.10/24", "p2posctl service run app -- /usr/local/bin/server"},
+		"p2posctl status", {OPTS_SERVICE}, cmd_service_run},
+	{"service remove", "NAME", 1, 1, "service.forget", "Stop a service on this server and delete its definition",
+		{"p2posctl service remove web", "p2posctl --json service remove web"},
+		"p2posctl status", {OPT_SERVICE_DIR}, cmd_service_remove},
 
 	{"lease run", "NAME -- CMD...", 2, MANY, "lease.take", "Run a command on one node at a time, holding a lease until it exits",
 		{"p2posctl lease run db-primary -- /usr/local/bin/server",

@@ -23,6 +23,28 @@ static struct detached {
 } *detached;
 static size_t detached_count;
 
+/* The helpers of runs in progress. */
+static pid_t *running;
+static size_t running_count;
+
+static void forget_running(pid_t pid)
+{
+	for (size_t i = running_count; i-- > 0;)
+		if (running[i] == pid)
+			running[i] = running[--running_count];
+}
+
+bool child_is_helper(pid_t pid)
+{
+	for (size_t i = 0; i < running_count; i++)
+		if (running[i] == pid)
+			return true;
+	for (size_t i = 0; i < detached_count; i++)
+		if (detached[i].pid == pid)
+			return true;
+	return false;
+}
+
 /* Returns the number of helpers that are still trying to kill a command. */
 static unsigned reap_detached(void)
 {
@@ -43,6 +65,7 @@ static void end_run(struct child *c)
 		close(c->fd);
 	}
 	if (c->helper) {
+		forget_running(c->helper);
 		detached = xrealloc(detached, (detached_count + 1) * sizeof(*detached));
 		detached[detached_count++] = (struct detached){c->helper, c->may_daemonize};
 	}
@@ -85,6 +108,8 @@ static int start_helper(struct child *c, const struct child_opts *o)
 		close(pair[0]);
 		return err;
 	}
+	running = xrealloc(running, (running_count + 1) * sizeof(*running));
+	running[running_count++] = pid;
 	c->helper = pid;
 	c->fd = pair[0];
 	c->wakeup = supervisor_now() + o->timeout_ms * NS_PER_MS + HELPER_LATE_NS;
@@ -125,6 +150,7 @@ static bool read_report(struct child *c)
 	/* The helper's socket closes only when it exits, so this does not wait. */
 	while (waitpid(c->helper, NULL, 0) < 0 && errno == EINTR)
 		;
+	forget_running(c->helper);
 	c->helper = 0;
 	if (!c->has_result)
 		(void)snprintf(c->result.reason, RESOURCE_TEXT_SIZE, "was killed together with its helper process");

@@ -72,6 +72,9 @@ void child_wait(struct child *c);
 /* Appends ": " and the line to `reason`, in printable ASCII and cut to fit. Does nothing for an empty line. */
 void child_quote_line(char reason[RESOURCE_TEXT_SIZE], const char *line, size_t len);
 
+/* Did this module start the process? For supervisor_opts.is_foreign_child. */
+bool child_is_helper(pid_t pid);
+
 /* Reads the result of a --rank command: one decimal 64-bit integer. If it returns false, `result.reason` says why. */
 bool child_read_rank(struct child *c, int64_t *ret);
 

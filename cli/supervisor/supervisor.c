@@ -18,6 +18,8 @@
 
 #include "cli/supervisor/helper_process.h"
 
+#define OWN_FILES_MAX 128 /* more than any caller has open at once */
+
 int64_t supervisor_now(void)
 {
 	struct timespec t;
@@ -77,6 +79,13 @@ static bool stat_program(const char *name, struct stat *ret)
 	}
 }
 
+bool supervisor_finds_program(const char *name)
+{
+	struct stat st;
+
+	return stat_program(name, &st) && S_ISREG(st.st_mode) && (!strchr(name, '/') || access(name, X_OK) == 0);
+}
+
 const char *supervisor_kill_obstacle(const struct supervisor *s)
 {
 	struct stat st;
@@ -97,6 +106,7 @@ static void note_foreign_children(struct supervisor *s)
 {
 	siginfo_t info;
 
+	tree_deinit(&s->foreign);
 	if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0)
 		s->foreign = tree_scan(NULL);
 }
@@ -106,9 +116,9 @@ static void close_private_sockets(int except)
 {
 	struct stat st;
 
-	/* Descriptors are allocated from the lowest free number, and `except` is the newest. */
-	for (int fd = 0; fd < except; fd++)
-		if (fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode) && (fcntl(fd, F_GETFD) & FD_CLOEXEC))
+	/* Descriptors are allocated from the lowest free number. `except` is the newest, but may have filled a gap. */
+	for (int fd = 0; fd < except + OWN_FILES_MAX; fd++)
+		if (fd != except && fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode) && (fcntl(fd, F_GETFD) & FD_CLOEXEC))
 			close(fd);
 }
 
@@ -121,6 +131,9 @@ int supervisor_start(struct supervisor *s, struct supervisor_deadlines d)
 	if (prctl(PR_SET_CHILD_SUBREAPER, 1) || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
 		return errno;
 	s->deadlines = d;
+	s->stop_by = INT64_MAX;
+	s->killed_at = 0;
+	s->has_result = s->reported_stuck = false;
 	s->ignores_sigchld = signal(SIGCHLD, SIG_DFL) == SIG_IGN; /* ignoring it would discard exit statuses */
 	note_foreign_children(s);
 	(void)fflush(NULL);
@@ -196,10 +209,10 @@ static bool kill_orphans(struct supervisor *s)
 	cgroup_kill(&s->cgroup);
 	while ((pid = waitpid(-1, NULL, WNOHANG | __WALL)) > 0)
 		;
-	t = tree_scan(&s->foreign);
+	t = tree_scan_except(&s->foreign, s->opts.is_foreign_child);
 	tree_signal(&t, 0, SIGKILL);
 	/* waitpid() also sees children that /proc hides, but cannot tell them from foreign ones. */
-	is_alive = s->foreign.count ? t.count > 0 : pid == 0;
+	is_alive = s->foreign.count || s->opts.is_foreign_child ? t.count > 0 : pid == 0;
 	tree_deinit(&t);
 	return is_alive || cgroup_is_populated(&s->cgroup);
 }

@@ -31,6 +31,8 @@ struct supervisor_opts {
 	int64_t stop_ns;   /* the longest time between SIGTERM and SIGKILL */
 	/* SIGTERM goes to the command alone, which stops its own children in order. SIGKILL still goes to all. */
 	bool terminates_command_only;
+	/* Names the children that the caller starts meanwhile, which are not part of the command. May be NULL. */
+	bool (*is_foreign_child)(pid_t pid);
 	/* What the caller inherited and has changed since. The command gets it back. */
 	mode_t umask;
 	sigset_t signal_mask;
@@ -80,10 +82,14 @@ void supervisor_init(struct supervisor *s, const struct supervisor_opts *o);
 /* Only while nothing runs. */
 void supervisor_deinit(struct supervisor *s);
 
+/* Would execvp() find this program? */
+bool supervisor_finds_program(const char *name);
+
 /* Why the command could not be killed once it runs, as a phrase; NULL if no reason is known. */
 const char *supervisor_kill_obstacle(const struct supervisor *s);
 
-/* Returns 0 or an errno value. A command that cannot be executed exits with 126, or 127 if it is not found. */
+/* Returns 0 or an errno value. A command that cannot be executed exits with 126, or 127 if it is not found.
+ * It may be called again after SUPERVISOR_DONE. */
 int supervisor_start(struct supervisor *s, struct supervisor_deadlines d);
 
 void supervisor_set_deadlines(struct supervisor *s, struct supervisor_deadlines d);

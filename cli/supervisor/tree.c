@@ -83,6 +83,11 @@ static bool contains(const struct tree *t, pid_t pid)
 
 struct tree tree_scan(const struct tree *except)
 {
+	return tree_scan_except(except, NULL);
+}
+
+struct tree tree_scan_except(const struct tree *except, bool (*is_excepted)(pid_t pid))
+{
 	struct tree t = read_all_processes();
 	size_t found = 0, live = 0;
 
@@ -93,7 +98,7 @@ struct tree tree_scan(const struct tree *except)
 		for (size_t i = found; i < t.count; i++) {
 			struct process p = t.at[i];
 
-			if (p.parent == parent && !contains(except, p.pid)) {
+			if (p.parent == parent && !contains(except, p.pid) && !(is_excepted && is_excepted(p.pid))) {
 				t.at[i] = t.at[found];
 				t.at[found++] = p;
 			}

@@ -6,6 +6,7 @@
 #ifndef P2POS_SUPERVISOR_TREE_H
 #define P2POS_SUPERVISOR_TREE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -23,6 +24,8 @@ struct tree {
 /* The descendants of this process, without zombies. The processes in `except` (may be NULL) and their descendants are
  * left out. Empty if /proc is missing or belongs to another PID namespace. */
 struct tree tree_scan(const struct tree *except);
+/* Also leaves out the processes that `is_excepted` (may be NULL) names, and their descendants. */
+struct tree tree_scan_except(const struct tree *except, bool (*is_excepted)(pid_t pid));
 
 /* Sends the signal once to each process. `group`, if not 0, is a process group that contains only descendants. It is
  * signalled as a whole, which includes members that were forked after the scan. */

@@ -75,7 +75,10 @@ void holder_lose(struct leases *l, struct want *w)
 
 void holder_ask_to_go(struct leases *l, struct want *w, const struct peer_id *next)
 {
-	want_report(l, w, LEASES_WANTED)->peer = *next;
+	struct leases_decision *d = want_report(l, w, LEASES_WANTED);
+
+	d->peer = *next;
+	d->why = want_is_drained(l, w) ? LEASES_WHY_DRAINED : LEASES_WHY_NONE;
 	w->was_asked_to_go = true;
 }
 

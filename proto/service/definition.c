@@ -25,7 +25,7 @@
 #define SHORT_TERM_MS      (5 * SECOND_MS)
 #define SHORT_MARGIN_SHARE 30 /* percent of a short term */
 #define MARGIN_MS          (3 * SECOND_MS)
-#define STOP_TIMEOUT_MS    (60 * SECOND_MS)
+#define POSTGRES_STOP_MS   (60 * SECOND_MS) /* for its shutdown checkpoint */
 #define UNSET              (-1)
 #define NAME_SIZE          64 /* of a field or option in an error; a longer one is cut */
 
@@ -65,7 +65,7 @@ static const struct field fields[] = {
 static const struct definition defaults = {
 	.term_ms = UNSET,
 	.margin_ms = UNSET,
-	.stop_timeout_ms = STOP_TIMEOUT_MS,
+	.stop_timeout_ms = UNSET,
 	.check_interval_ms = 500,
 	.check_timeout_ms = 2 * SECOND_MS,
 	.start_timeout_ms = 60 * SECOND_MS,
@@ -359,6 +359,8 @@ static int complete_times(struct reader *r)
 		d->margin_ms = d->term_ms * SHORT_MARGIN_SHARE / 100;
 	else if (d->margin_ms == UNSET)
 		d->margin_ms = d->term_ms / 2 < MARGIN_MS ? d->term_ms / 2 : MARGIN_MS;
+	if (d->stop_timeout_ms == UNSET)
+		d->stop_timeout_ms = definition_count(d, DEFINITION_POSTGRES) ? POSTGRES_STOP_MS : d->margin_ms;
 	if (d->stop_timeout_ms < d->margin_ms)
 		return refuse(r, "%s must be at least the stop margin, which is %s", name_of(r, "stop_timeout").text,
 			quantity_format_ms(d->margin_ms, limit));

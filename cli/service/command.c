@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/command.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+
+#include "cli/service/child.h"
+#include "proto/base/mem.h"
+
+struct command {
+	struct resource base;
+	struct supervisor supervisor;
+};
+
+static struct supervisor *supervisor_of(struct resource *r)
+{
+	return &((struct command *)r)->supervisor;
+}
+
+static void update_wakeup(struct resource *r)
+{
+	r->fd = supervisor_of(r)->fd;
+	r->wakeup = supervisor_wakeup(supervisor_of(r));
+}
+
+static bool claim_command(struct resource *r, struct resource_error *ret)
+{
+	struct supervisor *s = supervisor_of(r);
+	struct supervisor_opts o = s->opts;
+	const char *obstacle;
+
+	supervisor_init(s, &o);
+	obstacle = supervisor_kill_obstacle(s);
+	if (!obstacle)
+		return true;
+	*ret = (struct resource_error){.code = CLI_NOPERM};
+	(void)snprintf(ret->message, sizeof(ret->message),
+		"refusing to run %.100s, because it could not be killed when the lease is lost: %s", o.argv[0], obstacle);
+	return false;
+}
+
+static void start_command(struct resource *r, uint64_t token, struct supervisor_deadlines d)
+{
+	int err = supervisor_start(supervisor_of(r), d);
+
+	(void)token; /* it is in the environment */
+	r->state = err ? RESOURCE_FAILED : RESOURCE_RUNNING;
+	(void)snprintf(r->reason, sizeof(r->reason), "%s", err ? strerror(err) : "");
+	update_wakeup(r);
+}
+
+static void set_command_deadlines(struct resource *r, struct supervisor_deadlines d)
+{
+	if (supervisor_of(r)->is_running)
+		supervisor_set_deadlines(supervisor_of(r), d);
+	update_wakeup(r);
+}
+
+static void stop_command(struct resource *r)
+{
+	struct supervisor *s = supervisor_of(r);
+
+	r->state = s->is_running ? RESOURCE_STOPPING : RESOURCE_STOPPED;
+	if (s->is_running)
+		supervisor_stop(s);
+	update_wakeup(r);
+}
+
+static void finish_command(struct resource *r)
+{
+	const struct supervisor_result *result = &supervisor_of(r)->result;
+
+	if (r->state == RESOURCE_STOPPING || r->state == RESOURCE_STUCK)
+		r->state = RESOURCE_STOPPED;
+	if (r->state != RESOURCE_RUNNING)
+		return;
+	r->state = RESOURCE_FAILED;
+	if (result->helper_died)
+		(void)snprintf(r->reason, sizeof(r->reason), "its helper process died, so it was killed");
+	else if (WIFEXITED(result->status))
+		(void)snprintf(r->reason, sizeof(r->reason), "it exited with code %d", WEXITSTATUS(result->status));
+	else
+		(void)snprintf(r->reason, sizeof(r->reason), "it was ended by signal %d", WTERMSIG(result->status));
+}
+
+static void step_command(struct resource *r)
+{
+	enum supervisor_event e;
+
+	while ((e = supervisor_next(supervisor_of(r))) != SUPERVISOR_NOTHING) {
+		if (e == SUPERVISOR_DONE) {
+			finish_command(r);
+		} else if (e == SUPERVISOR_STUCK) {
+			r->state = RESOURCE_STUCK;
+			(void)snprintf(r->reason, sizeof(r->reason), "its processes survive SIGKILL");
+		} else if (r->state == RESOURCE_RUNNING) {
+			r->state = RESOURCE_FAILED;
+			(void)snprintf(r->reason, sizeof(r->reason),
+				"it exited and left processes running; a command must stay in the foreground");
+		}
+	}
+	update_wakeup(r);
+}
+
+static void free_command(struct resource *r)
+{
+	supervisor_deinit(supervisor_of(r));
+	free(r);
+}
+
+struct resource *command_new(const struct supervisor_opts *o, struct resource_error *ret)
+{
+	static const struct resource_ops ops = {.claim = claim_command, .start = start_command,
+		.set_deadlines = set_command_deadlines, .stop = stop_command, .step = step_command, .free = free_command};
+	struct command *c;
+
+	if (!supervisor_finds_program(o->argv[0])) {
+		*ret = (struct resource_error){.code = CLI_NOINPUT};
+		(void)snprintf(ret->message, sizeof(ret->message), "the command '%.150s' was not found or is not executable",
+			o->argv[0]);
+		return NULL;
+	}
+	c = xcalloc(1, sizeof(*c));
+	c->base = (struct resource){.ops = &ops, .is_ready = true, .fd = -1, .wakeup = INT64_MAX};
+	c->supervisor = (struct supervisor){.opts = *o, .cgroup = CGROUP_NONE, .fd = -1};
+	c->supervisor.opts.is_foreign_child = child_is_helper;
+	(void)snprintf(c->base.label, sizeof(c->base.label), "command %s", o->argv[0]);
+	return &c->base;
+}
+
+const struct cgroup *command_cgroup(const struct resource *r)
+{
+	return &((const struct command *)r)->supervisor.cgroup;
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/run_notify.h"
+
+#include <stdlib.h>
+#include <systemd/sd-daemon.h>
+
+#include "proto/base/mem.h"
+
+#define PINGS_PER_TIMEOUT 3
+
+void notifier_init(struct notifier *n)
+{
+	const char *socket = getenv("NOTIFY_SOCKET");
+	uint64_t timeout_us = 0;
+
+	*n = (struct notifier){.wakeup = INT64_MAX, .socket = socket ? xstrdup(socket) : NULL};
+	(void)unsetenv("NOTIFY_SOCKET");
+	if (sd_watchdog_enabled(1, &timeout_us) > 0 && timeout_us < INT64_MAX / 2000) {
+		n->interval_ns = (int64_t)timeout_us * 1000 / PINGS_PER_TIMEOUT;
+		n->wakeup = 0;
+	}
+}
+
+void notifier_deinit(struct notifier *n)
+{
+	free(n->socket);
+	n->socket = NULL;
+}
+
+void notifier_send(const struct notifier *n, const char *text)
+{
+	if (n->socket && setenv("NOTIFY_SOCKET", n->socket, 1) == 0)
+		(void)sd_notify(1, text); /* the 1 removes the variable again */
+}
+
+void notifier_step(struct notifier *n, int64_t now)
+{
+	if (now < n->wakeup)
+		return;
+	n->wakeup = now + n->interval_ns;
+	notifier_send(n, "WATCHDOG=1");
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* run_notify.h: reports readiness and status to systemd, and feeds its watchdog. Without systemd it does nothing. */
+#ifndef P2POS_SERVICE_RUN_NOTIFY_H
+#define P2POS_SERVICE_RUN_NOTIFY_H
+
+#include <stdint.h>
+
+struct notifier {
+	int64_t wakeup; /* call notifier_step() then */
+
+	/* Private. */
+	char *socket;
+	int64_t interval_ns;
+};
+
+/* Removes systemd's variables from the environment, so that the service's commands do not speak for this process. */
+void notifier_init(struct notifier *n);
+void notifier_deinit(struct notifier *n);
+
+/* `text` is as for sd_notify(3). */
+void notifier_send(const struct notifier *n, const char *text);
+void notifier_step(struct notifier *n, int64_t now);
+
+#endif

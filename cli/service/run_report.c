@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/run_report.h"
+
+#include <string.h>
+
+#include "cli/out.h"
+#include "proto/base/text.h"
+#include "proto/rpc/jsonrpc.h"
+
+#define RETRY_NS (500 * NS_PER_MS) /* after the daemon refused a request, as it does while it starts */
+
+static json_t *make_report(const struct reporter *r, const struct policy_status *s)
+{
+	const struct plan *plan = r->plan;
+	json_t *p = json_pack("{s:s, s:s, s:s, s:s, s:i, s:I}", "service", plan->name, "state",
+		report_state_name(s->state), "definition", plan->hash, "summary", plan->summary, "priority",
+		plan->policy.priority, "term_ms", (json_int_t)plan->context.term_ms);
+	struct buf reason = BUF_INIT;
+
+	(void)text_escape(&reason, bytes_str(s->reason), POLICY_TEXT_SIZE);
+	if (reason.len)
+		json_object_set_new(p, "reason",
+			json_stringn((const char *)reason.data, bytes_head(buf_bytes(&reason), REPORT_TEXT_SIZE - 1).len));
+	buf_deinit(&reason);
+	if (s->token)
+		json_object_set_new(p, "token", json_integer((json_int_t)s->token));
+	if (s->rank_token) {
+		json_object_set_new(p, "rank", json_integer(s->rank));
+		json_object_set_new(p, "rank_token", json_integer((json_int_t)s->rank_token));
+	}
+	if (s->cause_token) {
+		json_object_set_new(p, "cause", json_string(report_cause_name(s->cause)));
+		json_object_set_new(p, "cause_token", json_integer((json_int_t)s->cause_token));
+	}
+	return p;
+}
+
+static bool is_same_status(const struct policy_status *a, const struct policy_status *b)
+{
+	return a->state == b->state && a->token == b->token && a->rank == b->rank && a->rank_token == b->rank_token &&
+	       a->cause_token == b->cause_token && strcmp(a->reason, b->reason) == 0;
+}
+
+int reporter_init(struct reporter *r, struct cli *c, const struct plan *plan)
+{
+	static const struct policy_status first = {.state = REPORT_NOT_READY, .reason = "readiness is not known yet"};
+
+	*r = (struct reporter){.c = c, .plan = plan};
+	return rpc_call(c, "service.report", make_report(r, &first), 0, &r->view);
+}
+
+void reporter_deinit(struct reporter *r)
+{
+	json_decref(r->view);
+	r->view = NULL;
+}
+
+void reporter_set_connected(struct reporter *r, bool is_connected)
+{
+	r->is_connected = is_connected;
+	r->has_sent = false;
+	r->request_id = 0;
+	r->retry_at = 0;
+}
+
+bool reporter_receive(struct reporter *r, const struct rpc_reply *reply)
+{
+	if (reply->kind == RPC_REPLY_NOTIFICATION) {
+		r->is_outdated |= strcmp(out_text(reply->params, "type"), "service") == 0 &&
+				  strcmp(out_text(reply->params, "service"), r->plan->name) == 0;
+		return false;
+	}
+	if (reply->id != r->request_id)
+		return false;
+	r->request_id = 0;
+	if (reply->kind == RPC_REPLY_ERROR) {
+		r->has_sent = false;
+		r->retry_at = supervisor_now() + RETRY_NS;
+		return false;
+	}
+	json_decref(r->view);
+	r->view = json_incref(reply->result);
+	return true;
+}
+
+void reporter_send(struct reporter *r, const struct policy_status *status)
+{
+	bool is_new = !r->has_sent || !is_same_status(&r->sent, status);
+
+	if (!r->is_connected || rpc_fd(r->c) < 0 || r->retry_at > supervisor_now())
+		return;
+	r->retry_at = 0;
+	/* A new state does not wait for the previous reply, so that the cause of a handover precedes the release. */
+	if (!is_new && (!r->is_outdated || r->request_id))
+		return;
+	r->sent = *status;
+	r->has_sent = true;
+	r->is_outdated = false;
+	if (is_new ? rpc_ask(r->c, "service.report", make_report(r, status), &r->request_id)
+		   : rpc_ask(r->c, "service.get", json_pack("{s:s}", "service", r->plan->name), &r->request_id))
+		rpc_close(r->c); /* the lease link notices this, and reconnects */
+}
+
+int64_t reporter_wakeup(const struct reporter *r)
+{
+	if (r->is_connected && rpc_fd(r->c) < 0)
+		return 0;
+	return r->retry_at ? r->retry_at : INT64_MAX;
+}
+
+void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_view *ret)
+{
+	const json_t *candidates = json_object_get(r->view, "candidates");
+
+	ret->is_paused = json_is_true(json_object_get(r->view, "paused"));
+	ret->count = 0;
+	for (size_t i = 0; i < json_array_size(candidates) && ret->count < POLICY_PEERS_MAX; i++) {
+		const json_t *c = json_array_get(candidates, i);
+		struct policy_peer *to = &ret->peers[ret->count];
+
+		if (json_is_true(json_object_get(c, "self")) || !json_is_true(json_object_get(c, "online")))
+			continue;
+		*to = (struct policy_peer){.priority = (int)out_number(c, "priority"),
+			.ready_since = mono_add_ms(now, -out_number(c, "ready_ms")),
+			.token = (uint64_t)out_number(c, "token"), .rank = out_number(c, "rank"),
+			.rank_token = (uint64_t)out_number(c, "rank_token")};
+		(void)text_copy(to->id, sizeof(to->id), bytes_str(out_text(c, "peer_id")));
+		if (report_state_parse(out_text(c, "state"), &to->state))
+			ret->count++;
+	}
+}
+
+const json_t *reporter_find_self(const struct reporter *r)
+{
+	const json_t *candidates = json_object_get(r->view, "candidates");
+
+	for (size_t i = 0; i < json_array_size(candidates); i++)
+		if (json_is_true(json_object_get(json_array_get(candidates, i), "self")))
+			return json_array_get(candidates, i);
+	return NULL;
+}
+
+const json_t *reporter_find_holder(const struct reporter *r)
+{
+	const json_t *candidates = json_object_get(r->view, "candidates"), *holder = json_object_get(r->view, "holder");
+
+	for (size_t i = 0; i < json_array_size(candidates); i++) {
+		const json_t *c = json_array_get(candidates, i);
+
+		/* An elector may still pass the lease on, so it does not count yet. */
+		if (json_equal(json_object_get(c, "peer_id"), holder) && !json_is_true(json_object_get(c, "self")) &&
+			strcmp(out_text(c, "state"), report_state_name(REPORT_ELECTING)) != 0)
+			return c;
+	}
+	return NULL;
+}

@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* policy.h: decides when one node competes for a service, starts it, stops it and hands it over.
+ *
+ *   WAITING -> ELECTING -> STARTING -> RUNNING
+ *      ^          |          ^   |      ^   |
+ *      |          |          |   v      |   |        ELECTING only with a rank
+ *      |          |          FAILING <--+---+
+ *      |          v
+ *      +------ STOPPING  <- any phase with the lease
+ *
+ * Safety needs only two rules: a resource starts only under a valid lease, and the lease is given back only after every
+ * resource is confirmed stopped. Everything else is about availability, and tolerates a stale view of the other nodes.
+ *
+ * A node that fails a --ready check never takes the service. A node that only fails --check, or is in backoff, takes it
+ * as a last resort, so that a failing check does not take a service down everywhere.
+ *
+ * The module is pure. The owner reports facts, calls policy_next() until it returns false, and arms one timer at
+ * policy_deadline(). After a decision about a resource, it reports that resource's state before the next call. */
+#ifndef P2POS_SERVICE_POLICY_H
+#define P2POS_SERVICE_POLICY_H
+
+#include <stddef.h>
+
+#include "proto/service/health.h"
+#include "proto/service/report.h"
+#include "proto/service/resource_state.h"
+
+#define POLICY_RESOURCES_MAX 17 /* those of a definition, and a watchdog */
+#define POLICY_CHECKS_MAX    18 /* those of a definition, and two of a database */
+#define POLICY_PEERS_MAX     64 /* other candidates; further ones are not chosen as successors */
+#define POLICY_ID_SIZE       64
+#define POLICY_TEXT_SIZE     256
+
+#define POLICY_BACKOFF_MS     5000
+#define POLICY_BACKOFF_MS_MAX 300000 /* after this long without a failure, the backoff starts from the beginning */
+#define POLICY_ELECTION_MS    1000   /* added to the rank's timeout, for the reports to arrive */
+#define POLICY_ELECTIONS_MAX  3      /* lost in a row without any node starting; this node then wins the next one */
+#define POLICY_OVERDUE_MS     2000   /* added to the term; a standby that has not taken over by then is ignored */
+
+enum policy_resource_kind {
+	POLICY_WORK,    /* restarted when a check fails */
+	POLICY_ADDRESS, /* a restart would not help a failing check */
+	POLICY_FENCE,   /* the first resource; it stops only after all others, even when time runs out */
+};
+
+enum policy_check_kind {
+	POLICY_READY,      /* on every candidate that runs nothing */
+	POLICY_EVERYWHERE, /* --check of a service that has only addresses */
+	POLICY_SERVICE,    /* on the holder, once all resources run */
+	POLICY_RESOURCE,   /* on the holder; the resource after `resource` starts only once it passes */
+};
+
+/* The labels are borrowed for the life of the policy. */
+struct policy_opts {
+	struct {
+		enum policy_resource_kind kind;
+		const char *label;
+	} resources[POLICY_RESOURCES_MAX];
+	struct {
+		enum policy_check_kind kind;
+		size_t resource;
+		const char *label;
+	} checks[POLICY_CHECKS_MAX];
+	size_t resource_count, check_count;
+	struct health_opts health;
+	int64_t term_ms, start_timeout_ms;
+	int64_t rank_timeout_ms; /* 0: the service has no rank */
+	int64_t failback_ms;     /* 0: never */
+	int priority;
+};
+
+/* Another candidate that is online. */
+struct policy_peer {
+	char id[POLICY_ID_SIZE];
+	enum report_state state;
+	int priority;
+	mono_t ready_since;
+	uint64_t token, rank_token;
+	int64_t rank;
+};
+
+struct policy_view {
+	bool is_paused;
+	struct policy_peer peers[POLICY_PEERS_MAX];
+	size_t count;
+};
+
+/* What the node tells the others. */
+struct policy_status {
+	enum report_state state;
+	char reason[POLICY_TEXT_SIZE]; /* may be empty */
+	bool competes;                 /* it wants the lease */
+	uint64_t token;                /* 0 without the lease */
+	int64_t rank;
+	uint64_t rank_token; /* 0: no rank */
+	enum report_cause cause;
+	uint64_t cause_token; /* 0: no cause */
+};
+
+enum policy_decision_kind {
+	POLICY_START,        /* the resource `index` */
+	POLICY_STOP,         /* the resource `index` */
+	POLICY_RUN_CHECK,    /* the check `index`; report with policy_finish_check() */
+	POLICY_CANCEL_CHECK, /* the check `index`; report nothing */
+	POLICY_RUN_RANK,     /* in place of a run in progress; report with policy_finish_rank() */
+	POLICY_ALERT,        /* a resource does not stop; keep renewing the lease */
+	POLICY_RELEASE,      /* nothing runs; apply `competes` of the status, then give the lease to `successor` */
+};
+
+struct policy_decision {
+	enum policy_decision_kind kind;
+	size_t index;
+	uint64_t token;        /* of the election that the rank is for */
+	const char *successor; /* NULL: the lease chooses; valid until the next call */
+};
+
+struct policy;
+
+struct policy *policy_new(const struct policy_opts *o);
+void policy_free(struct policy *p);
+
+/* ---- facts ---- */
+
+void policy_set_resource(struct policy *p, size_t index, enum resource_state state, bool is_ready, const char *reason);
+void policy_finish_check(struct policy *p, size_t index, bool passed, const char *reason);
+/* `error` is NULL if `rank` is valid. */
+void policy_finish_rank(struct policy *p, int64_t rank, const char *error, mono_t now);
+/* The node does not compete before the first view. */
+void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now);
+/* Why the lease cannot be granted to this node, which is drained, for example; NULL if it can. */
+void policy_set_obstacle(struct policy *p, const char *reason);
+
+struct policy_grant {
+	uint64_t token;
+	bool is_pinned;          /* an operator moved the lease here */
+	mono_t stop_at, kill_at; /* the stop must begin, and be complete */
+};
+/* The lease was granted or renewed. POLICY_RELEASE follows sooner or later. */
+void policy_hold_lease(struct policy *p, const struct policy_grant *g, mono_t now);
+void policy_lose_lease(struct policy *p, mono_t kill_at, mono_t now);
+/* An operator or a drain asks for the lease. */
+void policy_yield_lease(struct policy *p, enum report_cause cause);
+/* Stops the service and hands it over. The state then becomes `stopped`. */
+void policy_shut_down(struct policy *p);
+
+/* ---- decisions ---- */
+
+bool policy_next(struct policy *p, mono_t now, struct policy_decision *ret);
+/* Both are as of the last call of policy_next(). */
+const struct policy_status *policy_status(const struct policy *p);
+mono_t policy_deadline(const struct policy *p);
+
+#endif
