@@ -695,6 +695,10 @@ stop_daemon() {
       run systemctl disable --quiet --now "$unit"
     done
     run systemctl stop 'p2pos*'
+    # These drop-ins would keep the units of a service from ever starting again.
+    for dropin in /etc/systemd/system/*.d/p2pos-*@????????.conf /run/systemd/system/*.d/p2pos-*@????????.conf; do
+      [ ! -f "$dropin" ] || run rm -f "$dropin"
+    done
   elif [ -x "$PREFIX/bin/p2posctl" ] && is_answering; then
     stop_in_background
   fi
