@@ -343,7 +343,8 @@ static bool validate(struct ocf *o, struct resource_error *ret)
 	if (code == OCF_SUCCESS || code == OCF_ERR_UNIMPLEMENTED)
 		return true;
 	describe_failure(o, ACTION_VALIDATE, reason);
-	resource_refuse(ret, code == OCF_ERR_PERM ? CLI_NOPERM : CLI_CONFIG, "--%s: %s", o->r.label, reason);
+	/* Not CLI_CONFIG, after which systemd gives up: the agent may only be missing a device that appears later. */
+	resource_refuse(ret, code == OCF_ERR_PERM ? CLI_NOPERM : CLI_UNAVAILABLE, "--%s: %s", o->r.label, reason);
 	return false;
 }
 
