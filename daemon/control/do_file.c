@@ -159,7 +159,7 @@ static void add_file(json_t *list, const struct control_node *n, const struct le
 	state = state_of(n, row, m, why.len != 0, &there);
 	message = mailbox_shape(n, row, MAILBOX_PREVIEW);
 	json_object_set_new(message, "file",
-		json_pack("{s:o, s:I, s:s, s:I, s:o}", "name", shape_text(o.name), "size", (json_int_t)o.size, "state", state, "there",
+		json_pack("{s:o, s:I, s:s, s:I, s:o}", "name", shape_file_name(o.name), "size", (json_int_t)o.size, "state", state, "there",
 			(json_int_t)there, "reason",
 			why.len			   ? shape_bytes(why)
 			: row->state == LETTER_DEAD ? json_string(message_refusal_text(row->why))
@@ -277,7 +277,7 @@ static void decide(struct deciding *d, const struct message *m, const struct fil
 		return;
 	}
 	d->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id", message_id_text(&m->id, id), "peer_id",
-		shape_peer(&m->from), "root", file_hash_text(&o->root, root), "name", shape_text(o->name), "size", (json_int_t)o->size,
+		shape_peer(&m->from), "root", file_hash_text(&o->root, root), "name", shape_file_name(o->name), "size", (json_int_t)o->size,
 		"reached", mail_reaches(n->mail, &m->from) || core_is_on_call(n->core, &m->from));
 	if (files_accept(n->files, &m->id, on_accepted, d) == 0)
 		return;
@@ -347,8 +347,8 @@ void control_hear_file(struct control *c, const struct files_news *news)
 	if (!events_wanted(c, type))
 		return;
 	if (is_over)
-		e = json_pack("{s:o, s:o, s:I, s:o, s:o}", "peer_id", shape_peer(news->peer), "name", shape_text(news->offer->name), "size",
-			(json_int_t)news->offer->size, "path", news->path ? shape_text(news->path) : json_null(), "reason",
+		e = json_pack("{s:o, s:o, s:I, s:o, s:o}", "peer_id", shape_peer(news->peer), "name", shape_file_name(news->offer->name), "size",
+			(json_int_t)news->offer->size, "path", news->path ? shape_file_name(news->path) : json_null(), "reason",
 			news->why ? shape_text(news->why) : json_null());
 	else
 		e = json_pack("{s:s, s:o, s:s, s:I, s:I}", "direction", news->kind == FILES_GIVEN ? "out" : "in", "peer_id",

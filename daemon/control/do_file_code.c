@@ -126,7 +126,7 @@ static void on_claimed(void *arg, int err, const struct message_id *id, const st
 
 	if (!err) {
 		g->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id", message_id_text(id, id_text), "peer_id",
-			shape_peer(from), "root", file_hash_text(&offer->root, root), "name", shape_text(offer->name), "size",
+			shape_peer(from), "root", file_hash_text(&offer->root, root), "name", shape_file_name(offer->name), "size",
 			(json_int_t)offer->size, "reached", 1);
 		err = files_accept(ticket_node(g->ticket)->files, id, on_accepted, g);
 		if (err)

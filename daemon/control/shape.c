@@ -27,6 +27,13 @@ json_t *shape_bytes(struct bytes text)
 	return value;
 }
 
+json_t *shape_file_name(const char *name)
+{
+	json_t *value = name && name[0] ? json_string(name) : NULL;
+
+	return value ? value : shape_text(name);
+}
+
 json_t *shape_time(wall_t t)
 {
 	t.nsec -= t.nsec % NS_PER_MS;

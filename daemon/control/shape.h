@@ -12,6 +12,7 @@
 /* Each makes a new JSON value. */
 json_t *shape_text(const char *text);         /* null for NULL and "" */
 json_t *shape_bytes(struct bytes text);       /* a stranger's text, made printable; null when empty */
+json_t *shape_file_name(const char *name);    /* unescaped if it is UTF-8, so that a client can open the file */
 json_t *shape_time(wall_t t);  /* to the millisecond; null for WALL_ZERO */
 json_t *shape_stamp(wall_t t); /* exact, for what is signed; null for WALL_ZERO */
 json_t *shape_mono(const struct control_node *n, mono_t t); /* as wall time; null for MONO_ZERO */
