@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/shown.h"
+#include "cli/wrap.h"
 #include "proto/base/mem.h"
 
-#define BAR      0x80
+#define BAR      0x2581 /* the lowest block; the next seven are higher */
 #define COLOR_OF 3 /* the bits of a style that are its colour */
 
 static int clamp(int n, int max)
@@ -35,63 +37,75 @@ static const struct canvas_cell *row_at(const struct canvas *c, int row)
 	return c->cells + (size_t)row * (size_t)c->width;
 }
 
-static void put_cell(struct canvas *c, int row, int col, unsigned style, uint8_t glyph)
+/* Overwriting one half of a wide character blanks the other. */
+static void put_cell(struct canvas *c, int row, int col, unsigned style, uint32_t glyph)
 {
-	if (row >= 0 && row < c->height && col >= 0 && col < c->width)
-		c->cells[(size_t)row * (size_t)c->width + (size_t)col] = (struct canvas_cell){glyph, (uint8_t)style};
+	struct canvas_cell *cell;
+
+	if (row < 0 || row >= c->height || col < 0 || col >= c->width)
+		return;
+	cell = &c->cells[(size_t)row * (size_t)c->width + (size_t)col];
+	if (glyph && !cell->glyph && col > 0)
+		cell[-1].glyph = ' ';
+	if (col + 1 < c->width && !cell[1].glyph)
+		cell[1].glyph = ' ';
+	*cell = (struct canvas_cell){glyph, style};
 }
 
-/* The next character as ASCII; the rest of one that takes several bytes is skipped. */
-static uint8_t next_glyph(const char **text)
+static uint32_t next_glyph(struct bytes *text)
 {
-	uint8_t c = (uint8_t) * (*text)++;
+	size_t len;
+	unsigned c = shown_char(*text, &len);
 
-	while (c >= 0xc0 && ((uint8_t) * *text & 0xc0) == 0x80)
-		(*text)++;
-	return c >= 0x20 && c < 0x7f ? c : '?';
+	*text = bytes_from(*text, len);
+	return shown_is_control(c) || (len == 1 && c >= 0x80) ? '?' : c;
 }
 
-static int glyphs(const char *text)
+static int measure(struct bytes text)
 {
 	int n = 0;
 
-	for (; *text; n++)
-		(void)next_glyph(&text);
+	while (text.len)
+		n += shown_width(next_glyph(&text));
 	return n;
 }
 
-int canvas_put(struct canvas *c, int row, int col, int room, unsigned style, const char *text)
+/* Combining marks have no cell of their own and are dropped. */
+static int put_bytes(struct canvas *c, int row, int col, int room, unsigned style, struct bytes text)
 {
-	int len = glyphs(text), shown;
+	int len = measure(text), end, last;
 
 	room = room < c->width - col ? room : c->width - col;
-	shown = len <= room ? len : room > 4 ? room - 2 : room;
-	for (int i = 0; i < shown; i++)
-		put_cell(c, row, col++, style, next_glyph(&text));
-	for (int i = shown; i < room && shown < len; i++)
+	end = col + room;
+	last = len > room && room > 4 ? end - 2 : end;
+	while (text.len) {
+		uint32_t glyph = next_glyph(&text);
+		int width = shown_width(glyph);
+
+		if (col + width > last)
+			break;
+		for (int i = 0; i < width; i++)
+			put_cell(c, row, col++, style, i ? 0 : glyph);
+	}
+	while (len > room && col < end)
 		put_cell(c, row, col++, style, '.');
 	return col;
 }
 
+int canvas_put(struct canvas *c, int row, int col, int room, unsigned style, const char *text)
+{
+	return put_bytes(c, row, col, room, style, bytes_str(text));
+}
+
 int canvas_put_wrapped(struct canvas *c, int row, int col, int rows, unsigned style, const char *text)
 {
-	size_t width = c->width > col ? (size_t)(c->width - col) : 1;
-	int used = 0;
+	int width = c->width > col ? c->width - col : 1, used = 0;
 
 	while (*text && used < rows) {
-		size_t len = strlen(text), n = width;
-		char line[CANVAS_WIDTH_MAX + 1];
+		/* What is too long for the last row gets its dots. */
+		size_t n = used == rows - 1 ? strlen(text) : wrap_find_break(text, width, true);
 
-		if (used == rows - 1 || len <= width) { /* what is too long gets its dots */
-			canvas_put(c, row + used, col, (int)width, style, text);
-			return used + 1;
-		}
-		while (n > 0 && text[n] != ' ')
-			n--;
-		n = n ? n : width;
-		memcpy(line, text, n);
-		line[n] = '\0';
-		canvas_put(c, row + used++, col, (int)width, style, line);
+		put_bytes(c, row + used++, col, width, style, bytes_of(text, n));
 		text += n;
 		text += strspn(text, " ");
 	}
@@ -101,27 +115,36 @@ int canvas_put_wrapped(struct canvas *c, int row, int col, int rows, unsigned st
 void canvas_put_bar(struct canvas *c, int row, int col, unsigned style, int height)
 {
 	assert(height >= 0 && height < CANVAS_BARS);
-	put_cell(c, row, col, style, (uint8_t)(BAR + height));
+	put_cell(c, row, col, style, (uint32_t)(BAR + height));
 }
 
 void canvas_mark_row(struct canvas *c, int row, unsigned style)
 {
 	for (int i = 0; row >= 0 && row < c->height && i < c->width; i++)
-		c->cells[(size_t)row * (size_t)c->width + (size_t)i].style |= (uint8_t)style;
+		c->cells[(size_t)row * (size_t)c->width + (size_t)i].style |= style;
 }
 
 /* ---- out of it ---- */
 
-static void put_glyph(struct buf *out, uint8_t glyph, bool utf8)
+static void put_utf8(struct buf *out, uint32_t c)
+{
+	int more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
+
+	(void)buf_put_u8(out, (uint8_t)(0xff80u >> more | c >> (6 * more)));
+	while (more-- > 0)
+		(void)buf_put_u8(out, (uint8_t)(0x80 | (c >> (6 * more) & 0x3f)));
+}
+
+static void put_glyph(struct buf *out, uint32_t glyph, bool utf8)
 {
 	static const char ascii[CANVAS_BARS + 1] = "_.:-=+*#";
 
-	if (glyph < BAR)
-		(void)buf_put_u8(out, glyph);
-	else if (utf8) /* U+2581, a low block, to U+2588, a full one */
-		(void)buf_put(out, bytes_of((const uint8_t[]){0xe2, 0x96, (uint8_t)(0x81 + glyph - BAR)}, 3));
-	else
-		(void)buf_put_u8(out, (uint8_t)ascii[glyph - BAR]);
+	if (glyph && glyph < 0x80)
+		(void)buf_put_u8(out, (uint8_t)glyph);
+	else if (!utf8)
+		(void)buf_put_u8(out, glyph >= BAR && glyph < BAR + CANVAS_BARS ? (uint8_t)ascii[glyph - BAR] : '?');
+	else if (glyph)
+		put_utf8(out, glyph);
 }
 
 /* Without the plain blanks at its end. */

@@ -2,8 +2,8 @@
 /* canvas.h: a screen of text in memory: drawn anywhere, cut at its edges, and then told to a terminal as the rows
  * that changed.
  *
- * A cell holds a printable ASCII character or a bar. Whatever else stands in a text becomes '?', so that no
- * stranger's text can move the cursor or colour the screen. */
+ * A cell holds a printable character; a wide one takes two cells. Control characters and invalid UTF-8 become '?', so
+ * that no stranger's text can move the cursor or colour the screen. */
 #ifndef P2POS_CLI_CANVAS_H
 #define P2POS_CLI_CANVAS_H
 
@@ -25,8 +25,8 @@ enum canvas_style {
 };
 
 struct canvas_cell {
-	uint8_t glyph; /* ASCII, or 0x80 + the height of a bar */
-	uint8_t style;
+	uint32_t glyph; /* a code point; 0 for the right half of a wide character */
+	uint32_t style;
 };
 
 struct canvas {
@@ -36,7 +36,7 @@ struct canvas {
 
 /* What the terminal can show. */
 struct canvas_look {
-	bool utf8;  /* else bars are made of ASCII */
+	bool utf8;  /* else bars are made of ASCII, and other characters beyond it become '?' */
 	bool color; /* else only bold, faint and reverse */
 };
 

@@ -12,6 +12,10 @@
 
 /* cmd_status.c */
 int cmd_status(struct cli *c);
+/* The parts of `status` that a pipe and a terminal have in common. */
+void status_print_node(struct cli *c, const json_t *status);
+void status_print_members(struct cli *c, const json_t *members);
+void status_print_pending(const json_t *status, const char *before);
 /* cmd_nodes.c */
 int show_nodes(struct cli *c);
 void print_silent(const json_t *node); /* why one of `status.nodes` told nothing, if so */

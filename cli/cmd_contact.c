@@ -58,7 +58,7 @@ static void print_one(struct cli *c, json_t *r)
 
 static void print_list(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"CONTACT", "STATE", "?SEEN", "KEY", "?ADDRESS", OUT_LAST, NULL};
+	static const char *const headings[] = {"CONTACT|NODE", "STATE", "?SEEN", "KEY", "?ADDRESS", OUT_LAST, NULL};
 	const json_t *list = json_object_get(r, "contacts"), *o;
 	struct out_table *t;
 	size_t i;

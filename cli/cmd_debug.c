@@ -84,7 +84,7 @@ int cmd_debug_memory(struct cli *c)
 
 static void print_streams(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"PEER", "DIR", "SINCE", "PROTOCOL", OUT_LAST, NULL};
+	static const char *const headings[] = {"PEER|NODE", "DIR", "SINCE", "PROTOCOL", OUT_LAST, NULL};
 	struct out_table *t = out_table_new(c, headings);
 	char first[OUT_WHO_SIZE], last[OUT_WHO_SIZE], age[32];
 	const json_t *s;
@@ -106,7 +106,7 @@ int cmd_debug_streams(struct cli *c)
 
 static void print_timers(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"TIMER", "DUE IN", "FOR", NULL};
+	static const char *const headings[] = {"TIMER", "DUE IN", "FOR|PURPOSE", NULL};
 	struct out_table *t = out_table_new(c, headings);
 	const json_t *x;
 	size_t i;

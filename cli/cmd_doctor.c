@@ -13,9 +13,22 @@
 #include "cli/out.h"
 #include "cli/rpc.h"
 #include "cli/secret.h"
+#include "cli/wrap.h"
 #include "proto/base/mem.h"
 
 static const char *const words[] = {[DOCTOR_OK] = "ok", [DOCTOR_WARN] = "warn", [DOCTOR_FAIL] = "fail"};
+
+/* Does one of the first `count` checks have this `value` under `key`, and this name unless `name` is NULL? */
+static bool is_repeated(const json_t *checks, size_t count, const char *name, const char *key, const char *value)
+{
+	for (size_t i = 0; i < count; i++) {
+		const json_t *x = json_array_get(checks, i);
+
+		if ((!name || strcmp(out_text(x, "name"), name) == 0) && strcmp(out_text(x, key), value) == 0)
+			return true;
+	}
+	return false;
+}
 
 void doctor_say(struct doctor *d, enum doctor_result result, const char *name, const char *fix,
 	const char *fmt, ...)
@@ -26,6 +39,9 @@ void doctor_say(struct doctor *d, enum doctor_result result, const char *name, c
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
+	/* A port, for example, is checked once for each of its addresses. */
+	if (is_repeated(d->checks, json_array_size(d->checks), name, "text", text))
+		return;
 	d->failures += result == DOCTOR_FAIL;
 	d->warnings += result == DOCTOR_WARN;
 	json_array_append_new(d->checks, json_pack("{s:s,s:s,s:s,s:o}", "name", name, "result", words[result], "text",
@@ -34,17 +50,25 @@ void doctor_say(struct doctor *d, enum doctor_result result, const char *name, c
 
 static void print_checks(struct cli *c, json_t *r)
 {
-	const json_t *x;
+	const json_t *checks = json_object_get(r, "checks"), *x;
 	size_t i;
 
-	(void)c;
-	json_array_foreach(json_object_get(r, "checks"), i, x) {
-		const char *result = out_text(x, "result");
+	json_array_foreach(checks, i, x) {
+		const char *result = out_text(x, "result"), *fix = json_string_value(json_object_get(x, "fix"));
+		char lead[64];
 
-		printf("%-5s %-14s %s\n", strcmp(result, "ok") == 0 ? "ok" : strcmp(result, "warn") == 0 ? "WARN" : "FAIL",
-			out_text(x, "name"), out_text(x, "text"));
-		if (json_is_string(json_object_get(x, "fix")))
-			printf("%-20s fix: %s\n", "", out_text(x, "fix"));
+		(void)snprintf(lead, sizeof(lead), "%-5s %-14s ",
+			strcmp(result, "ok") == 0 ? "ok" : strcmp(result, "warn") == 0 ? "WARN" : "FAIL", out_text(x, "name"));
+		if (c->tty)
+			wrap_print(lead, out_text(x, "text"));
+		else
+			printf("%s%s\n", lead, out_text(x, "text"));
+		if (!fix || is_repeated(checks, i, NULL, "fix", fix))
+			continue;
+		if (c->tty)
+			wrap_print_advice("      fix: ", fix);
+		else
+			printf("%-20s fix: %s\n", "", fix);
 	}
 	printf("%lld failure%s, %lld warning%s\n", (long long)json_integer_value(json_object_get(r, "failures")),
 		json_integer_value(json_object_get(r, "failures")) == 1 ? "" : "s",

@@ -7,6 +7,7 @@
 #include "cli/cmd.h"
 #include "cli/out.h"
 #include "cli/rpc.h"
+#include "cli/shown.h"
 #include "cli/story.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
@@ -15,8 +16,11 @@
 static void print_value(const json_t *v)
 {
 	char *text = json_is_string(v) ? NULL : json_dumps(v, JSON_COMPACT | JSON_ENCODE_ANY);
+	struct buf safe = BUF_INIT;
 
-	fputs(text ? text : json_string_value(v), stdout);
+	shown(&safe, bytes_str(text ? text : json_string_value(v)), false);
+	fputs(buf_cstr(&safe), stdout);
+	buf_deinit(&safe);
 	free(text);
 }
 
@@ -119,13 +123,26 @@ int cmd_events(struct cli *c)
 	return CLI_OK;
 }
 
+static void print_sentences(struct cli *c, const json_t *events)
+{
+	struct top names = {0};
+	char reason[32];
+
+	(void)rpc_try(c, "node.status", NULL, 0, &names.status, reason); /* without it, ids stand for the names */
+	story_print_days(c, &names, events);
+	top_deinit(&names);
+}
+
 static void print_timeline(struct cli *c, json_t *r)
 {
 	json_t *e;
 	size_t i;
 
-	json_array_foreach(json_object_get(r, "events"), i, e)
-		print_event_as(e, "at", "kind");
+	if (c->tty)
+		print_sentences(c, json_object_get(r, "events"));
+	else
+		json_array_foreach(json_object_get(r, "events"), i, e)
+			print_event_as(e, "at", "kind");
 	if (json_is_false(json_object_get(r, "complete")))
 		out_note(c, "older events were omitted; see --limit");
 }

@@ -418,7 +418,7 @@ static const char *state_of(const json_t *m, const json_t *file, struct buf *to)
 
 static void print_list(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"NO", "?AGE", "", "NODE", "STATE", "SIZE", "NAME", NULL};
+	static const char *const headings[] = {"NO", "?AGE", "|DIR", "^NODE", "STATE", "SIZE", "NAME|FILE", NULL};
 	const json_t *list = json_object_get(r, "messages"), *m;
 	struct buf name = BUF_INIT, state = BUF_INIT;
 	struct out_table *t;

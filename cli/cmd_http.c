@@ -41,7 +41,7 @@ static void print_made(struct cli *c, json_t *r)
 
 static void print_list(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"NAME", "FOR", "STATE", "UNTIL", "?USED", NULL};
+	static const char *const headings[] = {"NAME", "FOR|SCOPES", "STATE", "UNTIL", "?USED", NULL};
 	const json_t *list = json_object_get(r, "tokens"), *o;
 	struct out_table *t;
 	size_t i;

@@ -76,7 +76,7 @@ static void print_lease_problems(struct cli *c, const json_t *status)
 
 static void print_lease_table(struct cli *c, const json_t *r)
 {
-	static const char *const headings[] = {"LEASE", "HOLDER", "FOR", "TOKEN", "WAITING", OUT_LAST, NULL};
+	static const char *const headings[] = {"LEASE", "HOLDER", "FOR|LEFT", "TOKEN", "WAITING|STANDBYS", OUT_LAST, NULL};
 	const json_t *all = json_object_get(r, "leases");
 	struct out_table *t;
 	json_t *l;
@@ -91,7 +91,7 @@ static void print_lease_table(struct cli *c, const json_t *r)
 		const char *holder = out_text(l, "holder");
 		char first[OUT_WHO_SIZE], last[OUT_WHO_SIZE], left[24], token[24], waiting[24];
 		const char *cells[] = {out_text(l, "lease"),
-			strcmp(holder, "-") ? out_first(c, l, "holder", first) : "-",
+			strcmp(holder, "-") ? out_first(c, l, "holder", first) : c->tty ? "NO HOLDER" : "-",
 			lease_left(l, left, sizeof(left)), token, waiting, out_last(c, l, "holder", last)};
 
 		(void)snprintf(token, sizeof(token), "%lld", out_number(l, "token"));

@@ -22,7 +22,8 @@ static long long number(const json_t *o, const char *key)
 
 static void print_list(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"MEMBER", "STATE", "SEEN", "?RTT", "?VIA", "ADDRESS", "LAST DIAL", OUT_LAST, NULL};
+	static const char *const headings[] = {"MEMBER|NODE", "STATE", "SEEN", "?RTT", "?VIA", "ADDRESS",
+		"LAST DIAL|ERROR", OUT_LAST, NULL};
 	struct out_table *t = out_table_new(c, headings);
 	const json_t *m;
 	size_t i;
@@ -119,8 +120,10 @@ int cmd_member_accept_name(struct cli *c)
 
 static void print_pending(struct cli *c, json_t *r)
 {
-	static const char *const plain[] = {"PEER", "FROM", "?FIRST SEEN", "?TRIES", "NAME", NULL};
-	static const char *const invited[] = {"PEER", "NAME", "INVITED", "?TAGS", "?FIRST SEEN", "?FROM", NULL};
+	static const char *const plain[] = {"PEER|PEER ID", "?FROM|ADDRESS", "?FIRST SEEN", "?TRIES", "^NAME|NODE",
+		NULL};
+	static const char *const invited[] = {"PEER|PEER ID", "^NAME|NODE", "INVITED", "?TAGS", "?FIRST SEEN",
+		"?FROM|ADDRESS", NULL};
 	const json_t *list = json_object_get(r, "pending"), *p;
 	const char *invitation = first_invitation(list);
 	struct out_table *t;
@@ -224,7 +227,8 @@ int cmd_member_leave(struct cli *c)
 
 static void print_history(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"N", "ISSUED AT", "MEMBERS", "ISSUER", "?SOURCE", "HASH", NULL};
+	static const char *const headings[] = {"N|NO", "ISSUED AT", "MEMBERS", "ISSUER", "?SOURCE", "HASH|SNAPSHOT",
+		NULL};
 	struct out_table *t = out_table_new(c, headings);
 	const json_t *s;
 	size_t i;

@@ -54,7 +54,7 @@ static const char *first_line(const json_t *m, struct buf *to)
 
 static void print_list(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"NO", "?AGE", "", "NODE", "STATE", "?TOPIC", "TEXT", NULL};
+	static const char *const headings[] = {"NO", "?AGE", "|DIR", "^NODE", "STATE", "?TOPIC", "TEXT", NULL};
 	const json_t *list = json_object_get(r, "messages"), *m;
 	struct buf text = BUF_INIT;
 	struct out_table *t;
@@ -220,7 +220,8 @@ int cmd_msg_dead(struct cli *c)
 
 static void print_queue(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"NODE", "REACHED", "WAIT TO GO", "?BYTES", "TO BE READ", "?BYTES", OUT_LAST, NULL};
+	static const char *const headings[] = {"NODE", "REACHED", "WAIT TO GO|OUTBOX", "?BYTES",
+		"TO BE READ|UNREAD", "?BYTES", OUT_LAST, NULL};
 	const json_t *list = json_object_get(r, "peers"), *p;
 	struct out_table *t;
 	size_t i;

@@ -74,7 +74,8 @@ static void print_reason(const struct top *names, const json_t *n)
 
 static void print_nodes(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"MEMBER", "STATE", "UPTIME", "VERSION", "LIST", OUT_LAST, NULL};
+	static const char *const headings[] = {"MEMBER|NODE", "STATE", "UPTIME", "VERSION", "LIST|SNAPSHOT",
+		OUT_LAST, NULL};
 	const json_t *nodes = json_object_get(r, "nodes"), *n;
 	const char *first = hash_of(json_array_get(nodes, 0));
 	json_t *members = json_pack("{s:O}", "members", nodes);

@@ -33,7 +33,7 @@ static json_t *address_param(struct cli *c)
 
 static void print_peers(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"PEER", "DIR", "VIA", "SINCE", "?RTT", "?STREAMS", "?IN", "?OUT",
+	static const char *const headings[] = {"PEER|NODE", "DIR", "VIA", "SINCE", "?RTT", "?STREAMS", "?IN", "?OUT",
 		"MEMBER", "ADDRESS", OUT_LAST, NULL};
 	struct out_table *t = out_table_new(c, headings);
 	const json_t *p;
@@ -256,7 +256,7 @@ int cmd_peer_trace(struct cli *c)
 /* Where others are, as far as this node knows, and who says so. */
 static void print_known(struct cli *c, const json_t *list)
 {
-	static const char *const headings[] = {"PEER", "ADDRESS", "SOURCE", "WORKED", "FAILED", "?ERROR", OUT_LAST, NULL};
+	static const char *const headings[] = {"PEER|NODE", "ADDRESS", "SOURCE", "WORKED", "FAILED", "?ERROR", OUT_LAST, NULL};
 	char peer[OUT_WHO_SIZE], last[OUT_WHO_SIZE], good[32], bad[32];
 	struct out_table *t;
 	const json_t *a;

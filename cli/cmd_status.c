@@ -7,8 +7,8 @@
 #include "cli/absent.h"
 #include "cli/cmd.h"
 #include "cli/out.h"
+#include "cli/overview.h"
 #include "cli/rpc.h"
-#include "cli/screen.h"
 #include "cli/top.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
@@ -20,29 +20,13 @@ static bool is_in_no_cluster(const json_t *r)
 	return strcmp(out_text(json_object_get(r, "node"), "state_reason"), "no_system_pubkey") == 0;
 }
 
-static void print_alerts(const json_t *r, const char *before)
+static void print_alerts(const json_t *r)
 {
 	const json_t *a;
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "alerts"), i, a)
-		printf("%s! %s: %s\n", i ? "" : before, out_text(a, "type"), out_text(a, "text"));
-}
-
-/* On a terminal what is wrong comes first, in words; programs find everything at its place. */
-static void print_trouble(const json_t *r, const json_t *explain)
-{
-	struct buf text = BUF_INIT;
-	int width, height;
-
-	screen_size(&width, &height);
-	if (!is_in_no_cluster(r))
-		top_put_trouble(r, explain, cli_now(), width, &text);
-	fputs(buf_cstr(&text), stdout);
-	print_alerts(r, "");
-	if (text.len || json_array_size(json_object_get(r, "alerts")))
-		putchar('\n');
-	buf_deinit(&text);
+		printf("%s! %s: %s\n", i ? "" : "\n", out_text(a, "type"), out_text(a, "text"));
 }
 
 /* "silence:12D3…" with the name of whom it is about. */
@@ -135,7 +119,7 @@ static void print_lease_voters(struct cli *c, const json_t *status)
 		printf("Leases    %s\n", lease_describe_voters(c, status, text));
 }
 
-static void print_head(struct cli *c, const json_t *r)
+void status_print_node(struct cli *c, const json_t *r)
 {
 	const json_t *node = json_object_get(r, "node"), *cluster = json_object_get(r, "cluster");
 	const json_t *snap = json_object_get(cluster, "snapshot");
@@ -144,16 +128,19 @@ static void print_head(struct cli *c, const json_t *r)
 	size_t i;
 
 	out_whole(c, "Node      ", node);
-	printf("Cluster   %-16s State    %s  (%lld of %lld members online, need %lld)\n",
-		out_text(cluster, "id"), out_state(c, out_text(node, "state")), out_number(cluster, "online"),
-		out_number(cluster, "members"), out_number(cluster, "quorum"));
+	if (c->tty) /* the verdict has the rest */
+		printf("Cluster   %s\n", out_text(cluster, "id"));
+	else
+		printf("Cluster   %-16s State    %s  (%lld of %lld members online, need %lld)\n",
+			out_text(cluster, "id"), out_state(c, out_text(node, "state")), out_number(cluster, "online"),
+			out_number(cluster, "members"), out_number(cluster, "quorum"));
 	if (out_number(cluster, "relayed"))
-		printf("          %lld of them seen only indirectly through other members, up to %lld s ago\n",
-			out_number(cluster, "relayed"),
+		printf("          %lld %s seen only indirectly through other members, up to %lld s ago\n",
+			out_number(cluster, "relayed"), c->tty ? "online but" : "of them",
 			(out_number(cluster, "relayed_age_ms") + 999) / 1000);
 	if (is_in_no_cluster(r))
 		printf("          not in a cluster yet; %s\n", ABSENT_MAKE_ONE);
-	else if (strcmp(out_text(node, "state"), "healthy") != 0 && !json_object_get(r, "explain"))
+	else if (strcmp(out_text(node, "state"), "healthy") != 0 && !c->tty)
 		printf("          %s; for details: p2posctl explain\n", reason_of(node, "state_reason", why));
 	if (json_is_string(json_object_get(node, "drained_at")))
 		printf("Drained   by an operator since %s; to undo: p2posctl node undrain\n",
@@ -184,9 +171,10 @@ static const char *via(const char *transport)
 	return strcmp(transport, "quic-v1") == 0 ? "quic" : transport;
 }
 
-static void print_members(struct cli *c, const json_t *members)
+void status_print_members(struct cli *c, const json_t *members)
 {
-	static const char *const headings[] = {"MEMBER", "STATE", "SEEN", "?RTT", "?VIA", "ADDRESS", OUT_LAST, NULL};
+	static const char *const headings[] = {"MEMBER|NODE", "STATE", "SEEN", "?RTT", "?VIA", "ADDRESS", OUT_LAST,
+		NULL};
 	struct out_table *t;
 	const json_t *m;
 	size_t i;
@@ -207,35 +195,38 @@ static void print_members(struct cli *c, const json_t *members)
 	}
 	putchar('\n');
 	out_table_print(t);
-	out_contested(members);
+}
+
+void status_print_pending(const json_t *r, const char *before)
+{
+	if (!out_number(r, "pending"))
+		return;
+	fputs(before, stdout);
+	printf("%lld server%s to join:  p2posctl member pending\n", out_number(r, "pending"),
+		out_number(r, "pending") == 1 ? " is waiting" : "s are waiting");
 }
 
 static void print_status(struct cli *c, json_t *r)
 {
-	const json_t *explain = json_object_get(r, "explain");
-
-	if (explain)
-		print_trouble(r, explain);
-	print_head(c, r);
-	print_members(c, json_object_get(r, "members"));
-	if (!explain)
-		print_alerts(r, "\n");
-	if (out_number(r, "pending"))
-		printf("\n%lld server%s to join:  p2posctl member pending\n", out_number(r, "pending"),
-			out_number(r, "pending") == 1 ? " is waiting" : "s are waiting");
+	if (c->tty) {
+		overview_print_status(c, r);
+		return;
+	}
+	status_print_node(c, r);
+	status_print_members(c, json_object_get(r, "members"));
+	out_contested(json_object_get(r, "members"));
+	print_alerts(r);
+	status_print_pending(r, "\n");
 }
 
 static int show_status(struct cli *c)
 {
-	json_t *r, *explain;
-	char reason[32];
+	json_t *r;
 	int code;
 
 	if (cli_given(c, "cluster"))
 		return show_nodes(c);
 	code = rpc_call(c, "node.status", NULL, 0, &r);
-	if (!code && c->tty && !c->json && !c->field && rpc_try(c, "node.explain", NULL, 0, &explain, reason) == 0)
-		json_object_set_new(r, "explain", explain);
 	return code ? code : out_result(c, r, CLI_OK, print_status);
 }
 

@@ -26,7 +26,9 @@
 #define KEYS_MAX    32   /* in one turn */
 #define EVENTS_SHOWN 50  /* of the history, at the start */
 
-enum question { ASK_STATUS, ASK_EXPLAIN, ASK_LEASES, ASK_MEMBER, ASK_TIMELINE, ASK_PEERS, ASK_EVENTS, QUESTIONS };
+enum question {
+	ASK_STATUS, ASK_EXPLAIN, ASK_LEASES, ASK_SERVICES, ASK_MEMBER, ASK_TIMELINE, ASK_PEERS, ASK_EVENTS, QUESTIONS
+};
 
 struct view {
 	struct cli *c;
@@ -155,7 +157,7 @@ static void ask_all(struct view *v, bool is_new)
 	if (ok && v->top.page == TOP_MEMBER)
 		ok = ask(v, ASK_MEMBER, "node.explain", json_pack("{s:s}", "peer", v->top.selected));
 	if (!ok || !ask(v, ASK_EXPLAIN, "node.explain", NULL) || !ask(v, ASK_LEASES, "lease.list", NULL) ||
-		!ask(v, ASK_STATUS, "node.status", NULL))
+		!ask(v, ASK_SERVICES, "service.list", NULL) || !ask(v, ASK_STATUS, "node.status", NULL))
 		lose(v);
 }
 
@@ -165,6 +167,7 @@ static void take_answer(struct view *v, enum question q, json_t *take_answer)
 	case ASK_STATUS: top_take_status(&v->top, take_answer, cli_clock_ms()); return;
 	case ASK_EXPLAIN: top_take(&v->top.explain, take_answer); return;
 	case ASK_LEASES: top_take(&v->top.leases, take_answer); return;
+	case ASK_SERVICES: top_take(&v->top.services, take_answer); return;
 	case ASK_MEMBER: top_take(&v->top.member, take_answer); return;
 	case ASK_TIMELINE: top_take_timeline(&v->top, take_answer); return;
 	case ASK_PEERS: top_take_peers(&v->top, take_answer); return;

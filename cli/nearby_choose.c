@@ -57,7 +57,7 @@ static json_t *as_json(const struct nearby_clusters *all)
 
 static void show(struct cli *c, const struct nearby_clusters *all)
 {
-	static const char *const headings[] = {"CLUSTER", "FINGERPRINT OF ITS KEY", "A MEMBER'S ADDRESS", NULL};
+	static const char *const headings[] = {"CLUSTER", "FINGERPRINT OF ITS KEY", "A MEMBER'S ADDRESS|ADDRESS", NULL};
 	struct out_table *t;
 
 	if (c->json)

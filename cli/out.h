@@ -88,7 +88,10 @@ const char *out_ms(const json_t *v, char *to);
 
 /* A table of rows of text; NULL cells print "-". Where it is wider than the terminal, addresses, hashes and
  * times are shortened, then columns whose heading begins with '?' are left out, the last one first, then the
- * widest one is wrapped. Elsewhere all of it is printed. */
+ * widest one is wrapped. Elsewhere all of it is printed.
+ *
+ * Piped tables keep their released headings and order. For a terminal, "OLD|NEW" gives a column another heading,
+ * and a leading '^' moves it to the front. Cells may hold untrusted text. */
 struct out_table;
 struct out_table *out_table_new(const struct cli *c, const char *const *headings);
 void out_table_row(struct out_table *t, const char *const *cells);
@@ -97,6 +100,8 @@ void out_table_print(struct out_table *t);
 
 /* Is colour wanted: --color, NO_COLOR, TERM, a terminal. */
 bool out_has_color(const struct cli *c);
+/* The escape sequence for the colour of a state, which only repeats what the word says; NULL for other words. */
+const char *out_color(const char *state);
 
 /* "online", "self", "OFFLINE"; "drained" and "away" of a member that its operator drained. */
 const char *out_member_state(const json_t *m);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Text for people: tables by libsmartcols, ages, short peer ids, colour, questions. */
+#include <assert.h>
 #include <libsmartcols/libsmartcols.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/out.h"
+#include "cli/wrap.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
@@ -14,6 +16,8 @@
 #include "proto/rpc/events.h"
 
 #define ANSWER_MAX       128
+#define COLUMNS_MAX      16
+#define HEADING_SIZE     32
 #define COLUMN_WIDTH_MIN 8 /* below that a terminal is too narrow for tables */
 
 const char *out_peer(const struct cli *c, const char *peer_id, char *to)
@@ -174,7 +178,8 @@ const char *out_ms(const json_t *v, char *to)
 
 struct out_table {
 	struct libscols_table *table;
-	const char *const *headings;
+	const char *headings[COLUMNS_MAX]; /* in the order shown */
+	size_t source[COLUMNS_MAX];        /* the place of each among the cells of a row */
 	size_t columns;
 	bool color, fits; /* to the terminal; in a pipe nothing is cut */
 };
@@ -188,14 +193,15 @@ bool out_has_color(const struct cli *c)
 	return c->tty && !(no && *no) && !(term && strcmp(term, "dumb") == 0);
 }
 
-/* The colour repeats what the word says. */
-static const char *color_of(const char *state)
+const char *out_color(const char *state)
 {
 	static const struct {
 		const char *state, *color;
 	} colors[] = {
 		{"healthy", "\033[32m"}, {"online", "\033[32m"}, {"degraded", "\033[31m"},
-		{"OFFLINE", "\033[31m"}, {"unconfigured", "\033[33m"},
+		{"OFFLINE", "\033[31m"}, {"unconfigured", "\033[33m"}, {"at risk", "\033[33m"},
+		{"critical", "\033[31m"}, {"running", "\033[32m"}, {"held", "\033[32m"}, {"starting", "\033[33m"},
+		{"paused", "\033[33m"}, {"NO HOLDER", "\033[31m"}, {"FAILING", "\033[31m"},
 	};
 
 	for (size_t i = 0; i < sizeof(colors) / sizeof(colors[0]); i++)
@@ -209,27 +215,48 @@ static bool is_optional(const char *heading)
 	return heading[0] == '?';
 }
 
-static const char *heading_of(const struct out_table *t, size_t column)
+static const char *heading_of(const struct out_table *t, size_t column, char to[HEADING_SIZE])
 {
-	const char *h = t->headings[column];
+	const char *h = t->headings[column], *other = strchr(h, '|');
 
 	if (strcmp(h, OUT_LAST) == 0)
 		return t->fits ? "PEER ID" : "NAME";
-	return h + is_optional(h);
+	if (other && t->fits)
+		return other + 1;
+	h += strspn(h, "?^");
+	(void)snprintf(to, HEADING_SIZE, "%.*s", (int)strcspn(h, "|"), h);
+	return to;
+}
+
+static void order_columns(struct out_table *t, const char *const *headings)
+{
+	for (; headings[t->columns]; t->columns++) {
+		size_t at = t->columns;
+
+		assert(at < COLUMNS_MAX);
+		for (; at > 0 && t->fits && headings[t->columns][0] == '^'; at--)
+			t->source[at] = t->source[at - 1];
+		t->source[at] = t->columns;
+	}
+	for (size_t i = 0; i < t->columns; i++)
+		t->headings[i] = headings[t->source[i]];
 }
 
 struct out_table *out_table_new(const struct cli *c, const char *const *headings)
 {
 	struct out_table *t = xcalloc(1, sizeof(*t));
+	char heading[HEADING_SIZE];
 
 	t->table = scols_new_table();
-	t->headings = headings;
 	t->color = out_has_color(c);
 	t->fits = c->tty;
-	for (; headings[t->columns]; t->columns++)
-		scols_table_new_column(t->table, heading_of(t, t->columns), 0, 0);
+	order_columns(t, headings);
+	for (size_t i = 0; i < t->columns; i++)
+		scols_table_new_column(t->table, heading_of(t, i, heading), 0, 0);
 	scols_table_enable_colors(t->table, t->color);
 	scols_table_set_column_separator(t->table, "  ");
+	/* The cells are escaped here, because the library lets bidirectional controls pass. */
+	scols_table_enable_noencoding(t->table, 1);
 	/* In a pipe every cell is printed in full: a cut peer id would be worth nothing there. */
 	if (!c->tty)
 		scols_table_set_termforce(t->table, SCOLS_TERMFORCE_NEVER);
@@ -239,15 +266,20 @@ struct out_table *out_table_new(const struct cli *c, const char *const *headings
 void out_table_row(struct out_table *t, const char *const *cells)
 {
 	struct libscols_line *line = scols_table_new_line(t->table, NULL);
+	struct buf safe = BUF_INIT;
 
 	for (size_t i = 0; line && i < t->columns; i++) {
-		const char *text = cells[i] && *cells[i] ? cells[i] : "-";
-		const char *color = t->color ? color_of(text) : NULL;
+		const char *cell = cells[t->source[i]], *text = cell && *cell ? cell : "-";
+		const char *color = t->color ? out_color(text) : NULL;
 
-		scols_line_set_data(line, i, text);
+		buf_reset(&safe);
+		wrap_escape(&safe, text);
+		(void)wrap_measure(buf_cstr(&safe)); /* sets the locale in which the library measures it, too */
+		scols_line_set_data(line, i, buf_cstr(&safe));
 		if (color)
 			scols_cell_set_color(scols_line_get_cell(line, i), color);
 	}
+	buf_deinit(&safe);
 }
 
 /* What a cell may be cut to without becoming useless: "/ip4/192.0.2.7/tcp/4100" to "192.0.2.7:4100", a hash to
@@ -289,11 +321,12 @@ static void shorten_cells(struct out_table *t)
 static size_t width_of(const struct out_table *t, size_t column)
 {
 	struct libscols_iter *i = scols_new_iter(SCOLS_ITER_FORWARD);
-	size_t width = strlen(heading_of(t, column));
+	char heading[HEADING_SIZE];
+	size_t width = strlen(heading_of(t, column, heading));
 	struct libscols_line *line;
 
 	while (i && scols_table_next_line(t->table, i, &line) == 0) {
-		size_t len = strlen(scols_cell_get_data(scols_line_get_cell(line, column)));
+		size_t len = (size_t)wrap_measure(scols_cell_get_data(scols_line_get_cell(line, column)));
 
 		width = len > width ? len : width;
 	}
@@ -301,8 +334,8 @@ static size_t width_of(const struct out_table *t, size_t column)
 	return width;
 }
 
-/* By how much the table is wider than the terminal; `ret_widest` is the widest column but the first, which
- * names what a line is about. */
+/* By how much the table is wider than the terminal; `ret_widest` is the widest column but the first in a
+ * pipe, which identifies the row. */
 static size_t excess(const struct out_table *t, size_t *ret_widest)
 {
 	size_t room = scols_table_get_termwidth(t->table), need = 0, widest = 0;
@@ -313,7 +346,7 @@ static size_t excess(const struct out_table *t, size_t *ret_widest)
 		if (scols_column_is_hidden(scols_table_get_column(t->table, k)))
 			continue;
 		need += width + (need ? 2 : 0);
-		if (k > 0 && width >= widest) {
+		if (t->source[k] > 0 && width >= widest) {
 			widest = width;
 			*ret_widest = k;
 		}
@@ -324,13 +357,11 @@ static size_t excess(const struct out_table *t, size_t *ret_widest)
 /* Lines of at most `width`, broken between words where there are some. */
 static void fold(char *text, size_t width, struct buf *out)
 {
-	while (strlen(text) > width) {
-		size_t n = width;
+	while ((size_t)wrap_measure(text) > width) {
+		size_t n = wrap_find_break(text, (int)width, true);
 
-		while (n > 0 && text[n] != ' ')
-			n--;
-		(void)buf_printf(out, "%.*s\n", (int)(n ? n : width), text);
-		text += n ? n + 1 : width;
+		(void)buf_printf(out, "%.*s\n", (int)n, text);
+		text += n + strspn(text + n, " ");
 	}
 	(void)buf_put_str(out, text);
 }
@@ -409,7 +440,7 @@ const char *out_state(const struct cli *c, const char *state)
 {
 	static char colored[64]; /* one at a time is printed */
 	const char *word = strcmp(state, "offline") == 0 ? "OFFLINE" : state;
-	const char *color = out_has_color(c) ? color_of(word) : NULL;
+	const char *color = out_has_color(c) ? out_color(word) : NULL;
 
 	if (!color)
 		return word;

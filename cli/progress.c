@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include "cli/out.h"
+#include "cli/wrap.h"
 
+#define LABEL_COLUMNS 26
 #define DRAW_MS   100
 #define FIRST_MS  300 /* what is over before is not worth a line */
 #define ROWS_LESS 3   /* than the terminal has */
@@ -50,6 +52,23 @@ static void go_up(struct progress *p)
 		(void)buf_printf(&p->out, "\033[%dA", p->shown);
 }
 
+/* A file name is a peer's text, and may have wide characters. */
+static void put_label(struct buf *out, const char *what)
+{
+	struct buf label = BUF_INIT;
+
+	wrap_escape(&label, what);
+	while (wrap_measure(buf_cstr(&label)) > LABEL_COLUMNS) {
+		size_t len = label.len - 1;
+
+		while ((label.data[len] & 0xc0) == 0x80)
+			len--;
+		buf_truncate(&label, len);
+	}
+	(void)buf_printf(out, "\r\033[K%s%*s", buf_cstr(&label), LABEL_COLUMNS - wrap_measure(buf_cstr(&label)), "");
+	buf_deinit(&label);
+}
+
 void progress_row(struct progress *p, const char *what, uint64_t done, uint64_t all)
 {
 	int64_t ms = cli_clock_ms() - p->began;
@@ -62,7 +81,8 @@ void progress_row(struct progress *p, const char *what, uint64_t done, uint64_t 
 		return;
 	}
 	p->rows++;
-	(void)buf_printf(&p->out, "\r\033[K%-26.26s %9s %4d %%", what, progress_amount(done, amount), (int)(done * 100 / (all ? all : 1)));
+	put_label(&p->out, what);
+	(void)buf_printf(&p->out, " %9s %4d %%", progress_amount(done, amount), (int)(done * 100 / (all ? all : 1)));
 	if (done && done < all)
 		(void)buf_printf(&p->out, "  %8s/s  %s left", progress_amount(done * 1000 / (uint64_t)ms, rate),
 			out_span((int64_t)((double)(all - done) * (double)ms / (double)done / 1000) + 1, left));

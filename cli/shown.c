@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/shown.h"
 
+#include <locale.h>
+#include <wchar.h>
+
 #include "proto/base/text.h"
 
 unsigned shown_char(struct bytes in, size_t *ret_len)
@@ -18,8 +21,22 @@ unsigned shown_char(struct bytes in, size_t *ret_len)
 	return c;
 }
 
-/* Controls, and what changes the direction of the text around it. */
-static bool steers(unsigned c)
+int shown_width(unsigned c)
+{
+	static bool is_set;
+	int n;
+
+	if (c < 0x80)
+		return 1;
+	/* The user's own locale may not be installed. This one always is, and it knows every script. */
+	if (!is_set)
+		(void)setlocale(LC_CTYPE, "C.UTF-8");
+	is_set = true;
+	n = wcwidth((wchar_t)c);
+	return n < 0 ? 1 : n;
+}
+
+bool shown_is_control(unsigned c)
 {
 	return c < 0x20 || (c >= 0x7f && c < 0xa0) || c == 0x61c || c == 0x200e || c == 0x200f || (c >= 0x2028 && c <= 0x202e) ||
 	       (c >= 0x2066 && c <= 0x2069);
@@ -36,7 +53,7 @@ void shown(struct buf *out, struct bytes text, bool lines)
 		/* No maximum, cannot fail. */
 		if (lines && (c == '\n' || c == '\t'))
 			(void)buf_put_u8(out, (uint8_t)c);
-		else if (steers(c) || (len == 1 && c >= 0x80))
+		else if (shown_is_control(c) || (len == 1 && c >= 0x80))
 			(void)buf_printf(out, "<%02X>", c);
 		else
 			(void)buf_put(out, bytes_head(rest, len));

@@ -95,7 +95,7 @@ static json_t *told(const struct story_event *e, const json_t *nodes)
 }
 
 /* The newest `limit` events between the two times. */
-static json_t *choose(const struct story_event *events, size_t count, const json_t *nodes, const json_t *params,
+static json_t *choose(struct story_event *events, size_t count, const json_t *nodes, const json_t *params,
 	bool *ret_all)
 {
 	const size_t limit = (size_t)json_integer_value(json_object_get(params, "limit"));
@@ -112,8 +112,14 @@ static json_t *choose(const struct story_event *events, size_t count, const json
 	*ret_all = count - first <= limit;
 	if (!*ret_all)
 		first = count - limit;
-	for (size_t i = first; i < count; i++)
-		json_array_append_new(list, told(&events[i], nodes));
+	story_find_repeats(events + first, count - first);
+	for (size_t i = first; i < count; i++) {
+		json_t *e = told(&events[i], nodes);
+
+		json_object_set_new(e, "same_as",
+			events[i].first == i - first ? json_null() : json_integer((json_int_t)events[i].first));
+		json_array_append_new(list, e);
+	}
 	return list;
 }
 

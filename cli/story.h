@@ -7,6 +7,7 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
+#include "cli/top.h"
 
 #define STORY_LIMIT 1000 /* events shown at most, and unless asked otherwise */
 
@@ -21,5 +22,8 @@ int story_show(struct cli *c, json_t *take_params);
 
 /* Prints the result of story_show() for people. */
 void story_print(struct cli *c, json_t *result);
+
+/* Prints events for a terminal, as a table of sentences for each day. `names` needs only its status. */
+void story_print_days(struct cli *c, const struct top *names, const json_t *events);
 
 #endif

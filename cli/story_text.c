@@ -10,6 +10,7 @@
 #include "cli/top.h"
 #include "proto/base/rfc3339.h"
 
+#define RECORDERS_BYTES_MAX 12 /* longer lists of names are counted */
 #define CLOCK_TOLD_MS 1000 /* a clock that is further off is named */
 
 /* On a terminal the time alone, below its day. */
@@ -25,54 +26,85 @@ static const char *time_of(const struct cli *c, const json_t *e, char to[40])
 	return to;
 }
 
-/* What a node did itself needs no second name. */
-static void put_event(const struct top *names, const json_t *e, struct buf *out)
+static bool is_repeat(const json_t *e)
 {
-	static const char *const own[] = {"started", "stopped", "clock_jump"};
-	const char *what = out_text(e, "what");
-
-	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
-		if (strcmp(own[i], what) == 0) {
-			top_put_reason(names, what, out);
-			(void)buf_put_str(out, ": ");
-			top_put_sentence(names, out_text(e, "reason"), out);
-			return;
-		}
-	(void)top_put_event(names, e, out);
+	return json_is_integer(json_object_get(e, "same_as"));
 }
 
-static void add_row(struct cli *c, struct out_table *t, const struct top *names, const json_t *e)
+/* The nodes that recorded the event at `at`: "web1", "web1, web3" or "12 nodes". */
+static void put_recorders(struct cli *c, const json_t *events, size_t at, struct buf *out)
 {
-	struct buf what = BUF_INIT;
-	char at[40], first[OUT_WHO_SIZE], last[OUT_WHO_SIZE];
-	const json_t *node = json_object_get(e, "node");
+	size_t count = 0;
 
-	put_event(names, e, &what);
-	out_table_row(t, (const char *const[]){time_of(c, e, at), out_first(c, node, "peer_id", first),
-				 buf_cstr(&what), out_last(c, node, "peer_id", last)});
-	buf_deinit(&what);
+	for (size_t i = at; i < json_array_size(events); i++) {
+		const json_t *e = json_array_get(events, i);
+		char name[OUT_WHO_SIZE];
+
+		if (i == at || (is_repeat(e) && (size_t)out_number(e, "same_as") == at))
+			(void)buf_printf(out, "%s%s", count++ ? ", " : "",
+				out_first(c, json_object_get(e, "node"), "peer_id", name));
+	}
+	if (count > 1 && out->len > RECORDERS_BYTES_MAX) {
+		buf_reset(out);
+		(void)buf_printf(out, "%zu nodes", count);
+	}
+}
+
+/* A pipe gets every record, with the node that wrote it. */
+static void print_records(struct cli *c, const struct top *names, const json_t *events)
+{
+	static const char *const headings[] = {" TIME", "NODE", "WHAT", OUT_LAST, NULL};
+	struct out_table *t = out_table_new(c, headings);
+	const json_t *e;
+	size_t i;
+
+	json_array_foreach(events, i, e) {
+		const json_t *node = json_object_get(e, "node");
+		char at[40], first[OUT_WHO_SIZE], last[OUT_WHO_SIZE];
+		struct buf what = BUF_INIT;
+
+		(void)top_put_event(names, e, &what);
+		out_table_row(t, (const char *const[]){time_of(c, e, at), out_first(c, node, "peer_id", first),
+					 buf_cstr(&what), out_last(c, node, "peer_id", last)});
+		buf_deinit(&what);
+	}
+	out_table_print(t);
 }
 
 /* Prints the events of one day and returns the place of the next. */
 static size_t print_day(struct cli *c, const struct top *names, const json_t *events, size_t i)
 {
-	/* On a terminal the ids beside the names would be the same few again and again. */
-	const char *const headings[] = {" TIME", "NODE", "WHAT", c->tty ? NULL : OUT_LAST, NULL};
+	bool is_merged = json_object_get(json_array_get(events, i), "node") != NULL;
+	const char *const headings[] = {" TIME", "EVENT", is_merged ? "SEEN BY" : NULL, NULL};
 	char day[sizeof("2026-11-20")];
 	struct out_table *t = out_table_new(c, headings);
 
 	snprintf(day, sizeof(day), "%s", out_text(json_array_get(events, i), "at"));
-	if (c->tty)
-		printf("%s%s, UTC\n", i ? "\n" : "", day);
+	printf("%s%s, UTC\n", i ? "\n" : "", day);
 	for (; i < json_array_size(events); i++) {
 		const json_t *e = json_array_get(events, i);
+		struct buf what = BUF_INIT, recorders = BUF_INIT;
+		char at[40];
 
-		if (c->tty && strncmp(out_text(e, "at"), day, strlen(day)) != 0)
+		if (is_repeat(e))
+			continue;
+		if (strncmp(out_text(e, "at"), day, strlen(day)) != 0)
 			break;
-		add_row(c, t, names, e);
+		if (is_merged)
+			put_recorders(c, events, i, &recorders);
+		if (top_put_event(names, e, &what))
+			out_table_row(t, (const char *const[]){time_of(c, e, at), buf_cstr(&what), buf_cstr(&recorders)});
+		buf_deinit(&what);
+		buf_deinit(&recorders);
 	}
 	out_table_print(t);
 	return i;
+}
+
+void story_print_days(struct cli *c, const struct top *names, const json_t *events)
+{
+	for (size_t i = 0; i < json_array_size(events);)
+		i = print_day(c, names, events, i);
 }
 
 static void print_notes(struct cli *c, json_t *r)
@@ -83,9 +115,9 @@ static void print_notes(struct cli *c, json_t *r)
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "events"), i, x)
-		unsure = unsure || json_is_true(json_object_get(x, "unsure"));
+		unsure = unsure || (json_is_true(json_object_get(x, "unsure")) && !(c->tty && is_repeat(x)));
 	if (unsure)
-		printf("~ may have happened before the previous line: the order is within the clock uncertainty\n");
+		printf("~ may have happened before the previous line, given the clock uncertainty\n");
 	json_array_foreach(nodes, i, x) {
 		const json_t *clock = json_object_get(x, "clock_ahead_ms");
 		double ahead = json_number_value(clock);
@@ -109,8 +141,10 @@ void story_print(struct cli *c, json_t *r)
 	json_t *members = json_pack("{s:O}", "members", json_object_get(r, "nodes"));
 	const struct top names = {.status = members};
 
-	for (size_t i = 0; i < json_array_size(events);)
-		i = print_day(c, &names, events, i);
+	if (c->tty)
+		story_print_days(c, &names, events);
+	else if (json_array_size(events))
+		print_records(c, &names, events);
 	if (json_array_size(events))
 		putchar('\n');
 	print_notes(c, r);

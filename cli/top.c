@@ -23,6 +23,7 @@ void top_deinit(struct top *t)
 	json_decref(t->status);
 	json_decref(t->explain);
 	json_decref(t->leases);
+	json_decref(t->services);
 	json_decref(t->member);
 	json_decref(t->events);
 	json_decref(t->later);
@@ -135,21 +136,21 @@ static int by_place(const struct place *a, const struct place *b)
 	return (a->at > b->at) - (a->at < b->at);
 }
 
+static int by_name(const void *a, const void *b)
+{
+	const struct place *x = a, *y = b;
+	char one[TOP_ID_SIZE], other[TOP_ID_SIZE];
+	int d = strverscmp(top_name(x->member, one), top_name(y->member, other));
+
+	return d ? d : by_place(x, y);
+}
+
 static int by_trouble(const void *a, const void *b)
 {
 	const struct place *x = a, *y = b;
 	int d = trouble_of(x->member) - trouble_of(y->member);
 
-	return d ? d : by_place(x, y);
-}
-
-static int by_name(const void *a, const void *b)
-{
-	const struct place *x = a, *y = b;
-	char one[TOP_ID_SIZE], other[TOP_ID_SIZE];
-	int d = strcmp(top_name(x->member, one), top_name(y->member, other));
-
-	return d ? d : by_place(x, y);
+	return d ? d : by_name(a, b);
 }
 
 static int by_rtt(const void *a, const void *b)
@@ -203,6 +204,11 @@ void top_take_event(struct top *t, json_t *take_event)
 {
 	json_t *to = t->paused ? t->later : t->events;
 
+	/* These only ask for a refresh, and would push the events that are shown out of the list. */
+	if (strcmp(out_text(take_event, "action"), "changed") == 0) {
+		json_decref(take_event);
+		return;
+	}
 	if (json_array_size(to) >= TOP_EVENTS_MAX)
 		json_array_remove(to, 0);
 	json_array_append_new(to, take_event);

@@ -12,6 +12,7 @@
 
 #define TOP_EVENTS_MAX 200 /* older ones go */
 #define TOP_ID_SIZE    64
+#define TOP_MOMENT_SIZE 16
 
 enum top_page { TOP_CLUSTER, TOP_MEMBER, TOP_HELP };
 enum top_sort { TOP_BY_TROUBLE, TOP_BY_NAME, TOP_BY_RTT, TOP_BY_SEEN };
@@ -32,6 +33,7 @@ struct top {
 	json_t *status;  /* node.status */
 	json_t *explain; /* node.explain */
 	json_t *leases;  /* lease.list */
+	json_t *services; /* service.list; stays NULL with a daemon that lacks it */
 	json_t *member;  /* node.explain of the selected one; of another one for a moment after a change */
 	json_t *events;  /* of timeline.get and events.subscribe, oldest first */
 	json_t *later;   /* events that came during a pause */
@@ -69,9 +71,6 @@ enum top_wish top_key(struct top *t, int key);
 /* Draws all of it on an empty canvas. */
 void top_draw(struct top *t, struct canvas *c);
 
-/* What is wrong, as lines of at most `width`, and nothing when all is well: for `status`, out of the same answers. */
-void top_put_trouble(const json_t *status, const json_t *explain, wall_t now, int width, struct buf *out);
-
 /* --- within top_*.c --- */
 
 /* A member as a word: its name, else its id as tables show it. `to` has TOP_ID_SIZE bytes. */
@@ -80,9 +79,11 @@ const char *top_name(const json_t *member, char *to);
 void top_put_sentence(const struct top *t, const char *text, struct buf *out);
 /* The same of a reason, which is words_like_this. */
 void top_put_reason(const struct top *t, const char *reason, struct buf *out);
-/* One event as a sentence; false for one that is not shown. */
+/* One event as a sentence; false for one that is not shown. It was recorded by `event.node`, or else by this node. */
 bool top_put_event(const struct top *t, const json_t *event, struct buf *out);
 /* How long ago, in two words at most: "4 s", "3 d"; "-" for no time. `to` has 32 bytes. */
 const char *top_age(const struct top *t, const char *time, char *to);
+/* The time of day of an event, or the date of an older one: "12:30:11", "Nov 19". */
+const char *top_moment(const struct top *t, const json_t *event, char to[TOP_MOMENT_SIZE]);
 
 #endif

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The pictures of the live view. What is wrong comes first and always has room; then the members; leases and events
- * get what is left. */
+/* The pictures of the live view. The verdict and the problems come first and always have room. Services, leases
+ * and members follow, and the events get what is left. */
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/out.h"
+#include "cli/overview.h"
 #include "cli/top.h"
 #include "proto/base/rfc3339.h"
 
@@ -14,10 +15,11 @@
 #define VIA_WIDTH   4
 #define PLOT_LEAST  10
 #define ERROR_LEAST 12 /* in less room an error says nothing */
-#define HOLDER_WIDTH 22
+#define CELL_WIDTH_MAX 24 /* in the tables of services and leases */
+#define ROWS_KEPT   6  /* for their heading, a gap and the first members */
+#define MEMBERS_LEAST 4 /* rows, with the heading, that go before the events */
 #define ALERTS_SHOWN 2
-#define TROUBLE_HEIGHT 24 /* of `status`, which has nothing else to leave room for */
-#define LOW_HEIGHT  16 /* below that there are no leases and events */
+#define LOW_HEIGHT  16 /* below that there are no services, leases and events */
 
 /* A picture from its top to its last line. */
 struct page {
@@ -49,20 +51,20 @@ static void put_line(struct page *p, int rows, unsigned style, struct buf *text)
 
 static unsigned style_of(const char *state)
 {
-	if (strcmp(state, "healthy") == 0 || strcmp(state, "online") == 0)
+	if (strcmp(state, "healthy") == 0 || strcmp(state, "online") == 0 || strcmp(state, "ok") == 0)
 		return CANVAS_GREEN;
-	if (strcmp(state, "degraded") == 0 || strcmp(state, "offline") == 0)
+	if (strcmp(state, "critical") == 0 || strcmp(state, "offline") == 0)
 		return CANVAS_RED | CANVAS_BOLD;
 	return strcmp(state, "self") == 0 ? CANVAS_PLAIN : CANVAS_YELLOW;
 }
 
 /* ---- what is wrong ---- */
 
-static void draw_head(struct page *p)
+static void draw_head(struct page *p, const json_t *verdict)
 {
 	const json_t *node = json_object_get(p->t->status, "node"), *cluster = json_object_get(p->t->status, "cluster");
-	const char *state = p->t->gone[0] ? "unknown" : out_text(node, "state");
-	char text[128], right[128], at[RFC3339_SIZE], age[32];
+	const char *state = p->t->gone[0] ? "unknown" : overview_get_label(verdict);
+	char text[128], right[128], at[RFC3339_SIZE];
 	int width = p->c->width, col = canvas_put(p->c, p->row, 0, 24, CANVAS_BOLD, out_text(cluster, "id")) + 2, len;
 
 	rfc3339_text(p->t->now, at);
@@ -70,84 +72,51 @@ static void draw_head(struct page *p)
 
 	col = canvas_put(p->c, p->row, col, 16, style_of(state) | CANVAS_BOLD, state) + 2;
 	(void)snprintf(text, sizeof(text),
-		width < 72 ? "%lld/%lld online, need %lld" : "%lld of %lld members online, need %lld",
+		width < 72 ? "%lld/%lld online, need %lld" : "%lld of %lld servers online, need %lld",
 		out_number(cluster, "online"), out_number(cluster, "members"), out_number(cluster, "quorum"));
 	if (!p->t->gone[0] && out_number(cluster, "members"))
-		col = canvas_put(p->c, p->row, col, width, CANVAS_PLAIN, text) + 2;
-	(void)snprintf(text, sizeof(text), "for %s", top_age(p->t, json_string_value(json_object_get(node, "state_since")), age));
-	if (!p->t->gone[0] && col + (int)strlen(text) + 2 + len <= width)
 		col = canvas_put(p->c, p->row, col, width, CANVAS_PLAIN, text) + 2;
 	if (col + len <= width)
 		canvas_put(p->c, p->row, width - len, len, p->t->paused ? CANVAS_REVERSE : CANVAS_PLAIN, right);
 	p->row++;
 }
 
-/* "degraded: it is so; 1 of 3 members are online, … (its_word)" without what the first line has. */
-static struct bytes core_of(const char *reason, const char *state)
+static void draw_verdict(struct page *p, const json_t *verdict)
 {
-	size_t len = strlen(state);
-	struct bytes in = bytes_str(strncmp(reason, state, len) == 0 && reason[len] == ':' ? reason + len + 2 : reason);
-
-	for (size_t i = in.len; i-- > 1;)
-		if (in.at[i - 1] == ';' && in.at[i] == ' ' && i + 1 < in.len && in.at[i + 1] >= '0' && in.at[i + 1] <= '9')
-			return bytes_head(in, i - 1);
-	return in;
-}
-
-static void draw_reason(struct page *p)
-{
-	const json_t *e = p->t->explain;
-	const char *state = out_text(e, "state");
-	struct buf text = BUF_INIT, core = BUF_INIT;
-
-	if (!e || (strcmp(state, "healthy") == 0 && !json_is_string(json_object_get(e, "finding"))))
-		return;
-	(void)buf_put(&core, core_of(out_text(e, "reason"), state));
-	top_put_sentence(p->t, buf_cstr(&core), &text);
-	buf_deinit(&core);
-	put_line(p, 3, style_of(state), &text);
-}
-
-/* Who is away, and for how long; as many as two lines hold. */
-static void draw_missing(struct page *p)
-{
-	const json_t *missing = json_object_get(p->t->explain, "missing"), *m;
-	size_t i, count = json_array_size(missing), most = (size_t)p->c->width * (p->c->height <= LOW_HEIGHT ? 1 : 2);
+	const char *level = out_text(verdict, "level"), *code = out_text(verdict, "code");
 	struct buf text = BUF_INIT;
 
-	if (!count)
-		return;
-	json_array_foreach(missing, i, m) {
-		char age[32];
-		size_t before = text.len;
-
-		(void)buf_put_str(&text, i ? ", " : "offline: ");
-		top_put_sentence(p->t, out_text(m, "peer_id"), &text);
-		(void)buf_printf(&text, " for %s", top_age(p->t, json_string_value(json_object_get(m, "since")), age));
-		if (text.len + 12 > most && i) {
-			buf_truncate(&text, before);
-			(void)buf_printf(&text, " and %zu more", count - i);
-			break;
-		}
-	}
-	put_line(p, 2, CANVAS_RED, &text);
+	(void)buf_put_str(&text, out_text(verdict, "text"));
+	/* The text of no_tolerance says it already. */
+	if (json_is_string(json_object_get(verdict, "tolerance_text")) && strcmp(code, "no_tolerance") != 0)
+		(void)buf_printf(&text, "; %s", out_text(verdict, "tolerance_text"));
+	put_line(p, 2, strcmp(level, "ok") == 0 ? CANVAS_PLAIN : style_of(level), &text);
 }
 
 static void draw_cure(struct page *p)
 {
-	const json_t *cures = json_object_get(p->t->explain, "remedies");
 	struct buf text = BUF_INIT;
+	const json_t *cure;
+	size_t i;
 
-	if (!json_array_size(cures) || (p->c->height <= LOW_HEIGHT && p->t->members))
+	if (p->c->height <= LOW_HEIGHT && p->t->members)
 		return;
-	top_put_sentence(p->t, json_string_value(json_array_get(cures, 0)), &text);
-	put_line(p, 2, CANVAS_PLAIN, &text);
+	json_array_foreach(json_object_get(p->t->explain, "remedies"), i, cure)
+		if (overview_is_advice(json_string_value(cure))) {
+			(void)buf_put_str(&text, json_string_value(cure));
+			put_line(p, 2, CANVAS_PLAIN, &text);
+			return;
+		}
 }
 
 static void draw_trouble(struct page *p)
 {
-	draw_reason(p);
-	draw_missing(p);
+	struct buf cause = BUF_INIT, offline = BUF_INIT;
+
+	if (overview_put_cause(p->t, &cause))
+		put_line(p, 3, CANVAS_YELLOW, &cause);
+	if (overview_put_offline(p->t, (size_t)p->c->width * (p->c->height <= LOW_HEIGHT ? 1 : 2), &offline))
+		put_line(p, 2, CANVAS_RED, &offline);
 	draw_cure(p);
 }
 
@@ -178,22 +147,6 @@ static void draw_pending(struct page *p)
 		return;
 	(void)buf_printf(&text, "pending join requests: %lld", out_number(p->t->status, "pending"));
 	put_line(p, 1, CANVAS_YELLOW, &text);
-}
-
-void top_put_trouble(const json_t *status, const json_t *explain, wall_t now, int width, struct buf *out)
-{
-	struct top t = {.status = json_incref((json_t *)(uintptr_t)status),
-		.explain = json_incref((json_t *)(uintptr_t)explain), .now = now};
-	struct canvas c;
-	struct page p = {.t = &t, .c = &c, .end = TROUBLE_HEIGHT};
-
-	canvas_init(&c, width, TROUBLE_HEIGHT);
-	draw_trouble(&p);
-	c.height = p.row;
-	canvas_text(&c, (struct canvas_look){0}, out);
-	canvas_deinit(&c);
-	json_decref(t.status);
-	json_decref(t.explain);
 }
 
 /* ---- members ---- */
@@ -407,7 +360,7 @@ static void scroll_to(struct top *t, size_t shown)
 static void draw_members(struct page *p, int rows)
 {
 	size_t shown = rows < 2 ? 0 : (size_t)rows - 1;
-	char title[64] = "MEMBER";
+	char title[64] = "NODE";
 	struct columns w;
 	int least = 6;
 
@@ -417,8 +370,8 @@ static void draw_members(struct page *p, int rows)
 	p->t->rows = shown;
 	scroll_to(p->t, shown);
 	if (shown < p->t->members) { /* as wide on each page */
-		least = snprintf(title, sizeof(title), "MEMBER %zu-%zu/%zu", p->t->members, p->t->members, p->t->members);
-		(void)snprintf(title, sizeof(title), "MEMBER %zu-%zu/%zu", p->t->first + 1, p->t->first + shown,
+		least = snprintf(title, sizeof(title), "NODE %zu-%zu/%zu", p->t->members, p->t->members, p->t->members);
+		(void)snprintf(title, sizeof(title), "NODE %zu-%zu/%zu", p->t->first + 1, p->t->first + shown,
 			p->t->members);
 	}
 	w = columns_for(p->t, p->c->width, least);
@@ -427,79 +380,57 @@ static void draw_members(struct page *p, int rows)
 		draw_member(p, &w, p->t->order[p->t->first + i]);
 }
 
-/* ---- leases ---- */
+/* ---- services and leases ---- */
 
-static void draw_lease(struct page *p, const json_t *l, int name)
+enum { ROW_NAME, ROW_STATE, ROW_HOLDER, ROW_STANDBYS, ROW_SINCE, ROW_COLUMNS };
+
+static const char *const row_keys[ROW_COLUMNS] = {"name", "state", "holder", "standbys", "since"};
+
+static int measure_column(const json_t *rows, size_t shown, const char *key, const char *heading)
 {
-	const char *id = json_string_value(json_object_get(l, "holder"));
-	struct buf who = BUF_INIT;
-	char text[32] = "-";
-	int col;
+	size_t width = strlen(heading);
 
-	top_put_sentence(p->t, id ? id : "none", &who);
-	if (out_number(l, "left_ms") > 0)
-		(void)snprintf(text, sizeof(text), "%lld s", (out_number(l, "left_ms") + 999) / 1000);
-	col = put_left(p, -1, name, CANVAS_PLAIN, out_text(l, "lease"));
-	col = put_left(p, col, HOLDER_WIDTH, id ? CANVAS_PLAIN : CANVAS_YELLOW, buf_cstr(&who));
-	(void)put_right(p, col, 5, CANVAS_PLAIN, text);
-	(void)snprintf(text, sizeof(text), "%zu", json_array_size(json_object_get(l, "waiting")));
-	(void)put_left(p, col + 7, 7, CANVAS_PLAIN, text);
-	if (json_is_string(json_object_get(l, "reason")))
-		(void)put_left(p, col + 15, p->c->width, CANVAS_FAINT, out_text(l, "reason"));
-	buf_deinit(&who);
-	p->row++;
+	for (size_t i = 0; i < shown; i++) {
+		size_t len = strlen(out_text(json_array_get(rows, i), key));
+
+		width = len > width ? len : width;
+	}
+	return width < CELL_WIDTH_MAX ? (int)width : CELL_WIDTH_MAX;
 }
 
-/* Those that nobody holds come first: where there is room for some alone, they are the ones to be seen. */
-static void draw_leases(struct page *p, int rows)
+/* Problems come first in `take_rows`, so they are the ones that get the room. */
+static void draw_rows(struct page *p, const char *noun, json_t *take_rows)
 {
-	const json_t *leases = json_object_get(p->t->leases, "leases"), *l;
-	size_t i, shown = rows < 2 ? 0 : (size_t)rows - 1, count = json_array_size(leases);
-	char title[32] = "LEASE";
-	int name = 5, col;
+	size_t count = json_array_size(take_rows), most = (size_t)p->c->height / 8, shown = count < most ? count : most;
+	char title[64];
+	const char *const headings[ROW_COLUMNS] = {title, "STATE", "HOLDER", "STANDBYS", "SINCE"};
+	int widths[ROW_COLUMNS], col = -1;
 
-	if (!shown)
+	if (!shown || p->c->height <= LOW_HEIGHT || room(p) < (int)shown + ROWS_KEPT) {
+		json_decref(take_rows);
 		return;
-	if (shown < count)
-		name = snprintf(title, sizeof(title), "LEASE %zu/%zu", shown, count);
-	json_array_foreach(leases, i, l) {
-		int len = (int)strlen(out_text(l, "lease"));
-
-		name = len > name ? len < 24 ? len : 24 : name;
 	}
-	col = put_left(p, -1, name, CANVAS_BOLD, title);
-	col = put_left(p, col, HOLDER_WIDTH, CANVAS_BOLD, "HOLDER");
-	(void)put_right(p, col, 5, CANVAS_BOLD, "LEFT");
-	(void)put_left(p, col + 7, 7, CANVAS_BOLD, "WAITING");
+	(void)snprintf(title, sizeof(title), shown < count ? "%s %zu/%zu" : "%s", noun, shown, count);
+	for (int k = 0; k < ROW_COLUMNS; k++) {
+		widths[k] = measure_column(take_rows, shown, row_keys[k], headings[k]);
+		col = put_left(p, col, widths[k], CANVAS_BOLD, headings[k]) + 1;
+	}
 	p->row++;
-	for (int held = 0; held < 2; held++)
-		json_array_foreach(leases, i, l)
-			if (json_is_string(json_object_get(l, "holder")) == held && shown > 0) {
-				draw_lease(p, l, name);
-				shown--;
-			}
+	for (size_t i = 0; i < shown; i++, p->row++) {
+		const json_t *row = json_array_get(take_rows, i);
+
+		col = -1;
+		for (int k = 0; k < ROW_COLUMNS; k++)
+			col = put_left(p, col, widths[k], k == ROW_STATE ? style_of(out_text(row, "level")) : CANVAS_PLAIN,
+				      out_text(row, row_keys[k])) + 1;
+		if (json_is_string(json_object_get(row, "reason")))
+			(void)put_left(p, col, p->c->width, CANVAS_PLAIN, out_text(row, "reason"));
+	}
+	gap(p);
+	json_decref(take_rows);
 }
 
 /* ---- events ---- */
-
-/* The time of day, or the day of an older one: "12:30:11", "Nov 19". */
-static const char *moment(const struct top *t, const json_t *e, char to[16])
-{
-	static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
-	const char *text = json_string_value(json_object_get(e, "at"));
-	wall_t at;
-	int month;
-
-	text = text ? text : out_text(e, "time");
-	if (rfc3339_parse(bytes_str(text), &at))
-		return "-";
-	month = (text[5] - '0') * 10 + text[6] - '0';
-	if (wall_diff_ms(t->now, at) < INT64_C(86400000))
-		(void)snprintf(to, 16, "%.8s", text + 11);
-	else
-		(void)snprintf(to, 16, "%.3s %.2s", months + (size_t)(month - 1) * 3, text + 8);
-	return to;
-}
 
 /* Newest first; of one peer alone unless `peer` is NULL. */
 static void draw_events(struct page *p, const char *peer)
@@ -511,10 +442,10 @@ static void draw_events(struct page *p, const char *peer)
 	for (size_t i = json_array_size(p->t->events); i-- > 0 && room(p) > 0;) {
 		const json_t *e = json_array_get(p->t->events, i);
 		struct buf text = BUF_INIT;
-		char at[16];
+		char at[TOP_MOMENT_SIZE];
 
 		if ((!peer || strcmp(out_text(e, "peer_id"), peer) == 0) && top_put_event(p->t, e, &text)) {
-			(void)put_left(p, -1, 8, CANVAS_FAINT, moment(p->t, e, at));
+			(void)put_left(p, -1, 8, CANVAS_FAINT, top_moment(p->t, e, at));
 			(void)put_left(p, 9, p->c->width - 10, CANVAS_PLAIN, buf_cstr(&text));
 			p->row++;
 		}
@@ -524,20 +455,17 @@ static void draw_events(struct page *p, const char *peer)
 
 /* ---- the pages ---- */
 
-/* On a low screen nothing is kept free for leases and events: they get what the members leave. */
+/* On a low screen nothing is kept free for events: they get what the members leave. */
 static void draw_cluster(struct page *p)
 {
-	int leases = (int)json_array_size(json_object_get(p->t->leases, "leases")), most = p->c->height / 6;
-	int events = p->c->height / 8 + 1, kept;
+	int kept = p->c->height > LOW_HEIGHT ? p->c->height / 8 + 2 : 0;
 
-	leases = leases ? (leases < most ? leases : most) + 1 : 0;
-	kept = p->c->height > LOW_HEIGHT ? (leases ? leases + 1 : 0) + events + 1 : 0;
 	gap(p);
-	draw_members(p, room(p) - kept);
-	if (leases && room(p) > leases) {
-		p->row++;
-		draw_leases(p, leases);
-	}
+	draw_rows(p, "SERVICE", overview_list_services(p->t));
+	draw_rows(p, "LEASE", overview_list_leases(p->t));
+	draw_members(p, room(p) - kept >= MEMBERS_LEAST ? room(p) - kept
+			: room(p) < MEMBERS_LEAST       ? room(p)
+							: MEMBERS_LEAST);
 	p->row++;
 	draw_events(p, NULL);
 }
@@ -613,14 +541,16 @@ static void draw_foot(struct page *p)
 void top_draw(struct top *t, struct canvas *c)
 {
 	struct page p = {.t = t, .c = c, .end = c->height - 1};
+	json_t *verdict = overview_get_verdict(t);
 
-	draw_head(&p);
+	draw_head(&p, verdict);
 	if (t->gone[0]) {
 		struct buf text = BUF_INIT;
 
 		(void)buf_put_str(&text, t->gone);
 		put_line(&p, 3, CANVAS_RED | CANVAS_BOLD, &text);
 	} else if (t->page != TOP_HELP) {
+		draw_verdict(&p, verdict);
 		draw_trouble(&p);
 		draw_alerts(&p);
 		draw_pending(&p);
@@ -635,4 +565,5 @@ void top_draw(struct top *t, struct canvas *c)
 	for (int row = 2; t->gone[0] && row < c->height - 1; row++)
 		canvas_mark_row(c, row, CANVAS_FAINT);
 	draw_foot(&p);
+	json_decref(verdict);
 }

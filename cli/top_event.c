@@ -6,6 +6,7 @@
 #include "cli/out.h"
 #include "cli/top.h"
 #include "proto/base/rfc3339.h"
+#include "proto/cluster/causes.h"
 #include "proto/p2pos/short_id.h"
 
 #define ID_CHARS_MIN 46 /* the shortest peer id in base58 */
@@ -36,6 +37,24 @@ const char *top_age(const struct top *t, const char *time, char *to)
 	second = second ? strchr(second + 1, ' ') : NULL;
 	if (second)
 		*second = '\0';
+	return to;
+}
+
+const char *top_moment(const struct top *t, const json_t *e, char to[TOP_MOMENT_SIZE])
+{
+	static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
+	const char *text = json_string_value(json_object_get(e, "at"));
+	wall_t at;
+	int month;
+
+	text = text ? text : out_text(e, "time");
+	if (rfc3339_parse(bytes_str(text), &at))
+		return "-";
+	month = (text[5] - '0') * 10 + text[6] - '0';
+	if (wall_diff_ms(t->now, at) < INT64_C(86400000))
+		(void)snprintf(to, TOP_MOMENT_SIZE, "%.8s", text + 11);
+	else
+		(void)snprintf(to, TOP_MOMENT_SIZE, "%.3s %.2s", months + (size_t)(month - 1) * 3, text + 8);
 	return to;
 }
 
@@ -132,23 +151,39 @@ static void put_reason(const struct top *t, const json_t *e, struct buf *out)
 
 /* ---- one kind each ---- */
 
-static void put_lease(const struct top *t, const char *lease, const char *what, const char *peer,
-	const char *why, struct buf *out)
+/* The node that recorded an event. */
+static const char *name_recorder(const struct top *t, const json_t *e, char *to)
 {
-	char name[TOP_ID_SIZE];
+	const json_t *node = json_object_get(e, "node");
+
+	node = node ? node : json_object_get(t->status, "node");
+	return node ? top_name(node, to) : "this node";
+}
+
+/* In the history, `lease` also contains the reason of a refusal. */
+static void put_lease(const struct top *t, const json_t *e, const char *lease, const char *what, struct buf *out)
+{
+	bool is_live = json_object_get(e, "lease") != NULL;
+	const char *peer = is_live ? json_string_value(json_object_get(e, "peer_id")) : NULL;
+	const char *why = is_live ? json_string_value(json_object_get(e, "reason")) : NULL;
+	char name[TOP_ID_SIZE], other[TOP_ID_SIZE];
+	const char *self = name_recorder(t, e, name);
 
 	if (strcmp(what, "taken") == 0)
-		(void)buf_printf(out, "lease %s: acquired by this node", lease);
+		(void)buf_printf(out, "%s acquired lease %s", self, lease);
 	else if (strcmp(what, "lost") == 0)
-		(void)buf_printf(out, "lease %s: lost by this node", lease);
+		(void)buf_printf(out, "%s lost lease %s", self, lease);
 	else if (strcmp(what, "given") == 0)
-		(void)buf_printf(out, "lease %s: released by this node", lease);
+		(void)buf_printf(out, "%s released lease %s", self, lease);
 	else if (strcmp(what, "refused") == 0 && peer)
-		(void)buf_printf(out, "lease %s: held by %s, this node is waiting", lease, name_of(t, peer, name));
-	else if (strcmp(what, "refused") == 0)
-		(void)buf_printf(out, "lease %s%s%s", lease, why ? ": " : "", why ? why : "");
-	else if (strcmp(what, "wanted") == 0 && peer)
-		(void)buf_printf(out, "lease %s: handover to %s requested", lease, name_of(t, peer, name));
+		(void)buf_printf(out, "%s is waiting for lease %s: %s holds it", self, lease, name_of(t, peer, other));
+	else if (strcmp(what, "refused") == 0) {
+		(void)buf_printf(out, "%s is waiting for lease ", self);
+		top_put_sentence(t, lease, out);
+		(void)buf_printf(out, "%s%s", why ? ": " : "", why ? why : "");
+	} else if (strcmp(what, "wanted") == 0)
+		(void)buf_printf(out, "%s was asked to release lease %s%s%s", self, lease, peer ? " to " : "",
+			peer ? name_of(t, peer, other) : "");
 	else if (strcmp(what, "vacant") == 0 && why)
 		(void)buf_printf(out, "lease %s has no known holder: %s", lease, why);
 	else if (strcmp(what, "vacancy_ended") == 0)
@@ -163,38 +198,64 @@ static void put_lease(const struct top *t, const char *lease, const char *what, 
 
 static void put_presence(const struct top *t, const json_t *e, const char *what, struct buf *out)
 {
+	const char *reason = json_string_value(json_object_get(e, "reason"));
 	char name[TOP_ID_SIZE];
 	const char *who = who_of(t, e, name);
 
-	if (strncmp(what, "lease_", 6) == 0) {
-		put_lease(t, out_text(e, "reason"), what + 6, NULL, NULL, out);
-		return;
-	}
-	if (strcmp(what, "up") == 0 || strcmp(what, "online") == 0) {
-		(void)buf_printf(out, "%s is online", who);
-		return; /* by whatever it was noticed */
-	}
-	if (strcmp(what, "addr_change") == 0) {
+	if (strncmp(what, "lease_", 6) == 0)
+		put_lease(t, e, out_text(e, "reason"), what + 6, out);
+	else if (strcmp(what, "up") == 0 || strcmp(what, "online") == 0)
+		(void)buf_printf(out, "%s came online", who);
+	else if (strcmp(what, "down") == 0 || strcmp(what, "offline") == 0)
+		(void)buf_printf(out, "%s went offline%s%s", who, reason ? ": " : "",
+			reason ? cause_describe_loss(reason) : "");
+	else if (strcmp(what, "addr_change") == 0)
 		(void)buf_printf(out, "%s has a new address: %s", who, out_text(e, "address"));
-		return;
-	}
-	if (strcmp(what, "down") == 0 || strcmp(what, "offline") == 0)
-		(void)buf_printf(out, "%s is OFFLINE", who);
+	else if (strcmp(what, "started") == 0 && reason)
+		(void)buf_printf(out, "%s started %s", who, strcmp(reason, "first start") ? reason : "for the first time");
+	else if (strcmp(what, "stopped") == 0 && reason)
+		(void)buf_printf(out, "%s stopped (%s)", who, reason);
+	else if (strcmp(what, "clock_jump") == 0)
+		(void)buf_printf(out, "the clock of %s was stepped by %s", who, out_text(e, "reason"));
+	else if (strcmp(what, "drained") == 0 || strcmp(what, "undrained") == 0)
+		(void)buf_printf(out, "%s was %s by an operator", who, what);
 	else {
 		(void)buf_printf(out, "%s ", who);
 		put_text(t, what, ' ', out);
+		put_reason(t, e, out);
 	}
-	put_reason(t, e, out);
 }
 
 static void put_list(const struct top *t, const json_t *e, struct buf *out)
 {
+	long long members = out_number(e, "members");
+
 	if (strcmp(out_text(e, "action"), "applied") == 0)
-		(void)buf_printf(out, "new membership snapshot, members: %lld", out_number(e, "members"));
+		(void)buf_printf(out, "a new membership snapshot has %lld member%s", members, members == 1 ? "" : "s");
+	else if (strcmp(out_text(e, "action"), "evidence") == 0)
+		(void)buf_put_str(out, "a conflicting membership snapshot was kept as evidence");
 	else {
 		(void)buf_printf(out, "a membership snapshot was %s", out_text(e, "action"));
 		put_reason(t, e, out);
 	}
+}
+
+static void put_state(const struct top *t, const json_t *e, struct buf *out)
+{
+	const char *to = out_text(e, "to");
+	char name[TOP_ID_SIZE];
+
+	(void)buf_put_str(out, name_recorder(t, e, name));
+	if (strcmp(to, "unconfigured") == 0) {
+		(void)buf_put_str(out, " is not a member");
+		put_reason(t, e, out);
+		return;
+	}
+	(void)buf_printf(out, " %s: %lld of %lld servers online",
+		strcmp(to, "healthy") == 0                     ? "has quorum"
+		: strcmp(out_text(e, "from"), "healthy") == 0 ? "lost quorum"
+							       : "has no quorum",
+		out_number(e, "online"), out_number(e, "members"));
 }
 
 bool top_put_event(const struct top *t, const json_t *e, struct buf *out)
@@ -210,17 +271,14 @@ bool top_put_event(const struct top *t, const json_t *e, struct buf *out)
 	else if (strcmp(kind, "snapshot") == 0 || strcmp(kind, "membership") == 0)
 		put_list(t, e, out);
 	else if (strcmp(kind, "lease") == 0)
-		put_lease(t, out_text(e, "lease"), out_text(e, "action"), json_string_value(json_object_get(e, "peer_id")),
-			json_string_value(json_object_get(e, "reason")), out);
+		put_lease(t, e, out_text(e, "lease"), out_text(e, "action"), out);
 	else if (strcmp(kind, "pending") == 0)
 		(void)buf_printf(out, "%s requests to join", who_of(t, e, name));
 	else if (strcmp(kind, "alert") == 0)
 		top_put_sentence(t, out_text(e, "text"), out);
-	else if (strcmp(kind, "state") == 0) {
-		(void)buf_printf(out, "this node is %s", out_text(e, "to"));
-		put_reason(t, e, out);
-	} else {
+	else if (strcmp(kind, "state") == 0)
+		put_state(t, e, out);
+	else
 		return false; /* connections come and go; their lines show the result */
-	}
 	return true;
 }

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/typed.h"
 
-#include <locale.h>
-#include <wchar.h>
-
 #include "cli/shown.h"
 
 enum { CTRL_D = 4, BACKSPACE = 8, CTRL_U = 21, CTRL_W = 23, ESCAPE = 27, DELETE = 127 };
@@ -62,26 +59,13 @@ enum typed_event typed_take(struct typed *t, struct bytes *in)
 	return TYPED_MORE;
 }
 
-static int columns_of(unsigned c)
-{
-	static bool is_set;
-	int n;
-
-	/* Whatever the language is: only this one is sure to be there, and knows them all. */
-	if (!is_set)
-		(void)setlocale(LC_CTYPE, "C.UTF-8");
-	is_set = true;
-	n = wcwidth((wchar_t)c);
-	return n < 0 ? 1 : n;
-}
-
 int typed_columns(struct bytes text)
 {
 	int n = 0;
 	size_t len;
 
 	for (; text.len; text = bytes_from(text, len))
-		n += columns_of(shown_char(text, &len));
+		n += shown_width(shown_char(text, &len));
 	return n;
 }
 
@@ -95,7 +79,7 @@ void typed_draw(const struct typed *t, const char *label, int width, struct buf 
 	shown(&text, buf_bytes(&t->text), false);
 	rest = buf_bytes(&text);
 	for (columns = typed_columns(rest); columns > room && rest.len; rest = bytes_from(rest, len))
-		columns -= columns_of(shown_char(rest, &len));
+		columns -= shown_width(shown_char(rest, &len));
 	(void)buf_put_str(out, label); /* no maximum, cannot fail */
 	(void)buf_put(out, rest);
 	buf_deinit(&text);
@@ -145,7 +129,7 @@ void typed_wrap(struct bytes text, int indent, int width, struct buf *out)
 		blanks = BYTES_NONE;
 		/* A word that is longer than a line is cut. */
 		for (; piece.len; piece = bytes_from(piece, len)) {
-			columns = columns_of(shown_char(piece, &len));
+			columns = shown_width(shown_char(piece, &len));
 			if (at + columns > width && at > indent)
 				new_line(indent, &at, out);
 			(void)buf_put(out, bytes_head(piece, len));

@@ -410,3 +410,51 @@ void story_tell(const struct story_node *nodes, size_t node_count, struct story_
 	free(s.lines);
 	free(s.runs);
 }
+
+/* ---- records of the same event ---- */
+
+#define REPEAT_MS 30000 /* nodes notice a member's change within this time; a later record is another event */
+
+static bool has_same_subject(const struct history_event *a, const struct history_event *b)
+{
+	if (a->kind != b->kind || a->kind == HISTORY_STATE || !is_same(a->what, b->what))
+		return false;
+	if (a->kind == HISTORY_SNAPSHOT)
+		return is_same(a->hash, b->hash);
+	/* What a node records about itself, such as a start or a lease, has itself as the peer and so matches no other. */
+	return peer_id_eq(&a->peer, &b->peer);
+}
+
+/* Two losses of a member are two events if it came back in between, and vice versa. */
+static bool is_reversal(const struct history_event *a, const struct history_event *b)
+{
+	return peer_id_eq(&a->peer, &b->peer) && ((is_same(a->what, "up") && is_same(b->what, "down")) ||
+							 (is_same(a->what, "down") && is_same(b->what, "up")));
+}
+
+static size_t find_first(const struct story_event *events, size_t at)
+{
+	const struct story_event *e = &events[at];
+	size_t first = at;
+
+	for (size_t i = at; i-- > 0;) {
+		if (e->e.kind != HISTORY_SNAPSHOT && wall_diff_ms(e->at, events[i].at) > REPEAT_MS)
+			break;
+		if (is_reversal(&events[i].e, &e->e))
+			break;
+		if (!has_same_subject(&events[i].e, &e->e))
+			continue;
+		if (first == at)
+			first = events[i].first;
+		/* A node records an event once, so its second record is a new event. */
+		if (events[i].first == first && events[i].node == e->node)
+			return at;
+	}
+	return first;
+}
+
+void story_find_repeats(struct story_event *events, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		events[i].first = find_first(events, i);
+}

@@ -30,10 +30,16 @@ struct story_event {
 	wall_t at;              /* by the reader's clock */
 	int64_t within_us;
 	bool is_unsure;         /* it may have come before the one above it */
+	/* Written by story_find_repeats(): */
+	size_t first;           /* the place of the first record of the same event, which may be its own */
 };
 
 /* Puts the events in order. Those of one node must come in the order in which it wrote them. */
 void story_tell(const struct story_node *nodes, size_t node_count, struct story_event *events, size_t count);
+
+/* Several nodes record the same event, such as the loss of a member. This finds the records that repeat an earlier one
+ * of another node. `events` are in the order of story_tell(). */
+void story_find_repeats(struct story_event *events, size_t count);
 
 /* How a clock was set, for the reason of a `clock_jump`: "+90.000 s". `to` has 32 bytes. */
 const char *story_jump_text(int64_t us, char *to);

@@ -21,7 +21,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 
 LET_OTHERS = "To add a server, run this on it (the join string contains no secret):\n  p2posctl join '%s'\n"
 LET_IT_IN = "\nStart the node, then approve it on a member that has the admin key:\n  p2posctl member approve %.20s --admin-key @admin.key\n"
-ASKS = "\n%lld server%s to join:  p2posctl member pending\n"
+ASKS = "%lld server%s to join:  p2posctl member pending\n"
 APPROVE = "Approve: p2posctl member approve %.20s --admin-key @admin.key\n"
 STRANGER = "approve this node on an existing member: p2posctl member approve %s --admin-key @admin.key"
 RENEWED = "Sign the current membership with the renewed proof:\n  p2posctl member rollback 0 --admin-key @admin.key --admin-proof @%s"

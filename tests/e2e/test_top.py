@@ -29,26 +29,22 @@ class Top(unittest.TestCase):
     def test_what_happens_is_seen(self) -> None:
         a, _, c = self.cluster
         screen = top(a)
-        screen.wait("demo  healthy  3 of 3 members online, need 2")
+        screen.wait("demo  healthy  3 of 3 servers online, need 2")
         # A round trip that was measured, and its first bar.
         screen.wait(r"online +\d+ s +[\d.]+ ms +▁ +(quic|tcp) +127\.0\.0\.1:\d+")
         c.kill()
         seen = screen.wait("offline: .* for [0-9]+ s")
-        self.assertLess(seen.index("offline: "), seen.index("MEMBER"))
-        screen.wait("demo  healthy  2 of 3 members online, need 2")
+        self.assertLess(seen.index("offline: "), seen.index("NODE "))
+        screen.wait("demo  at risk  2 of 3 servers online, need 2")
         screen.wait(r"OFFLINE +\d+ s +- +[▁-█x ]*x ")
-        screen.wait(r"\d\d:\d\d:\d\d  .* is OFFLINE: ")
-        # `status` begins with it, too.
-        status = top(a, "status")
-        self.assertRegex(status.wait(r"(?m)^Node (.*\n)+MEMBER .*\n(.+\n){3}"), r"(?m)\A(.+\n)*offline: .* for \d+ s\n(.+\n)*\nNode ")
-        self.assertEqual(status.end(), 0)
+        screen.wait(r"\d\d:\d\d:\d\d  .* went offline: ")
         # What is known of it: the first row is the one with the trouble.
         screen.press("\x1b[B\r")
         screen.wait(f"{c.peer_id}\n(.*\n)+.*is offline: ")
         screen.press("\x1b")
         c.start()
-        screen.wait("3 of 3 members online")
-        self.assertNotIn("offline: ", screen.wait(r"(?m)^\S+ *>online"))
+        screen.wait("3 of 3 servers online")
+        self.assertNotIn("\noffline: ", screen.wait(r"(?m)^\S+ *>online"))
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
@@ -58,7 +54,7 @@ class Top(unittest.TestCase):
         self.assertNotIn("LEASE", screen.text)
         waits = Run(self.cluster[1], "db-primary")
         # Nobody gets it for one term after a start: then it waits.
-        screen.wait(r"LEASE +HOLDER +LEFT +WAITING\ndb-primary +(none +-  1|\S+ +\d+ s  0)")
+        screen.wait(r"LEASE +STATE +HOLDER +STANDBYS +SINCE\ndb-primary +(NO HOLDER +- +\S+|held +\S+ +none)")
         screen.press("q")
         self.assertEqual(screen.end(), 0)
         waits.end()
@@ -78,13 +74,13 @@ class Top(unittest.TestCase):
         other = self.cluster[1]
         since = time.monotonic()
         other.kill()
-        screen.wait("2 of 3 members online")
+        screen.wait("2 of 3 servers online")
         self.assertLess(time.monotonic() - since, PATIENCE / 2)
         other.start()
         node.stop()
         screen.wait(r"demo  unknown .*\np2posd has been down for \d+ s")
         node.start()
-        screen.wait("demo  healthy  3 of 3 members online")
+        screen.wait("demo  healthy  3 of 3 servers online")
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
@@ -135,7 +131,7 @@ class Top(unittest.TestCase):
         screen = top(self.cluster[0], width=40, height=10)
         screen.wait("3/3 online(.*\n)+q quit")
         screen.resize(200, 60)
-        self.assertEqual(len(screen.wait("3 of 3 members online(.*\n)+q quit").splitlines()), 60)
+        self.assertEqual(len(screen.wait("3 of 3 servers online(.*\n)+q quit").splitlines()), 60)
         screen.press(" ")
         screen.wait("PAUSED")
         screen.press(" ")

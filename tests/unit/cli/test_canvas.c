@@ -42,13 +42,24 @@ static void text_is_cut_at_the_edges(void **state)
 	shows("012345..\n       abc\n abc\n", full);
 }
 
-static void what_is_no_printable_ascii_never_reaches_a_terminal(void **state)
+static void control_characters_never_reach_a_terminal(void **state)
 {
 	(void)state;
 	canvas_put(&c, 0, 0, 10, CANVAS_PLAIN, "a\033[31m\r\n\x07" "b");
 	canvas_put(&c, 1, 0, 10, CANVAS_PLAIN, "\xc3\xbc \xe2\x82\xac \x9b[2J");
 	canvas_put(&c, 2, 0, 10, CANVAS_PLAIN, "cut \xe2\x82");
-	shows("a?[31m???b\n? ? ?[2J\ncut ?\n", full);
+	shows("a?[31m???b\nü € ?[2J\ncut ??\n", full);
+	shows("a?[31m???b\n? ? ?[2J\ncut ??\n", poor);
+}
+
+static void wide_characters_take_two_cells(void **state)
+{
+	(void)state;
+	assert_int_equal(canvas_put(&c, 0, 0, 10, CANVAS_PLAIN, "你好я"), 5);
+	assert_int_equal(canvas_put(&c, 1, 0, 7, CANVAS_PLAIN, "一二三四五"), 7);
+	canvas_put(&c, 2, 0, 10, CANVAS_PLAIN, "一二三");
+	canvas_put(&c, 2, 1, 10, CANVAS_PLAIN, "ab");
+	shows("你好я\n一二...\n ab 三\n", full);
 }
 
 static void long_text_breaks_between_words(void **state)
@@ -128,7 +139,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(text_is_cut_at_the_edges, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(what_is_no_printable_ascii_never_reaches_a_terminal, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(control_characters_never_reach_a_terminal, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(wide_characters_take_two_cells, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(long_text_breaks_between_words, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(bars_are_blocks_or_ascii, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(only_rows_that_changed_are_painted, set_up, tear_down),

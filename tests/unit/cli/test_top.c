@@ -129,15 +129,19 @@ static void lose_web2(void)
 		parse("{\"state\":\"healthy\",\"finding\":\"peer_down\",\"reason\":\"healthy: p2posd does not run on " WEB2
 		      ": it was stopped or killed, and the host refuses connections to /ip4/203.0.113.12/udp/4100/quic-v1; 2 of 3 members are online, quorum is 2; last state change 5 min ago (quorum)\","
 		      "\"missing\":[{\"peer_id\":\"" WEB2 "\",\"since\":\"2026-11-20T11:19:50Z\"}],"
-		      "\"remedies\":[\"start it on that host: systemctl start p2posd; find out why it exited: journalctl -u p2posd -n 30\",\"more\"]}"));
+		      "\"remedies\":[\"on web2, start p2posd: systemctl start p2posd; find out why it exited: journalctl -u p2posd -n 30\",\"more\"]}"));
 	top_take(&t.leases,
-		parse("{\"leases\":[{\"lease\":\"db-primary\",\"holder\":\"" WEB1 "\",\"left_ms\":7300,\"waiting\":[\"" WEB3 "\"]},"
-		      "{\"lease\":\"ip\",\"holder\":null,\"left_ms\":0,\"waiting\":[]}]}"));
+		parse("{\"leases\":[{\"lease\":\"db-primary\",\"holder\":\"" WEB1 "\",\"since\":\"2026-11-20T11:16:02Z\","
+		      "\"waiting\":[\"" WEB3 "\"]},{\"lease\":\"web\",\"holder\":\"" WEB3 "\"}]}"));
+	top_take(&t.services,
+		parse("{\"services\":[{\"service\":\"web\",\"state\":\"running\",\"level\":\"ok\",\"holder\":\"" WEB3 "\","
+		      "\"since\":\"2026-11-20T11:19:51Z\",\"standbys\":1,\"candidates\":[{\"peer_id\":\"" WEB1 "\","
+		      "\"state\":\"standby\",\"online\":true}]}]}"));
 	top_take_timeline(&t,
 		parse("{\"events\":[{\"at\":\"2026-11-12T10:00:00Z\",\"kind\":\"presence\",\"what\":\"started\",\"peer_id\":\"" WEB1
 		      "\"},{\"at\":\"2026-11-20T11:00:00Z\",\"kind\":\"snapshot\",\"action\":\"applied\",\"members\":3},"
 		      "{\"at\":\"2026-11-20T11:00:09Z\",\"kind\":\"presence\",\"what\":\"up\",\"peer_id\":\"" WEB2 "\"},"
-		      "{\"at\":\"2026-11-20T11:15:00Z\",\"kind\":\"state\",\"to\":\"healthy\",\"reason\":\"quorum\"},"
+		      "{\"at\":\"2026-11-20T11:15:00Z\",\"kind\":\"state\",\"to\":\"healthy\",\"online\":2,\"members\":3},"
 		      "{\"at\":\"2026-11-20T11:16:02Z\",\"kind\":\"presence\",\"what\":\"lease_taken\",\"reason\":\"db-primary\"}]}"));
 	top_take_event(&t, parse("{\"time\":\"2026-11-20T11:19:50Z\",\"type\":\"member\",\"state\":\"offline\",\"peer_id\":\"" WEB2
 				 "\",\"reason\":\"remote_close\"}"));
@@ -170,7 +174,7 @@ static void what_is_wrong_comes_first(void **state)
 	(void)state;
 	lose_web2();
 	screen = look(80, 24);
-	assert_that(strstr(screen, "web2") < strstr(screen, "MEMBER"), screen);
+	assert_that(strstr(screen, "web2") < strstr(screen, "NODE"), screen);
 	has(screen, "\noffline: web2 for 40 s\n");
 	assert_that(strstr(screen, "\nweb2 ") < strstr(screen, "\nweb1 "), screen);
 }
@@ -180,15 +184,15 @@ static void a_small_screen_has_the_trouble_and_the_members(void **state)
 	(void)state;
 	lose_web2();
 	assert_string_equal(look(40, 10),
-		"demo  healthy  2/3 online, need 2\n"
+		"demo  at risk  2/3 online, need 2\n"
+		"service web is running, but no server ..\n"
 		"p2posd does not run on web2: it was st..\n"
 		"offline: web2 for 40 s\n"
 		"pending join requests: 1\n"
-		"MEMBER  STATE     SEEN     RTT 5 MIN\n"
+		"NODE    STATE     SEEN     RTT 5 MIN\n"
 		"web2    OFFLINE    5 s       - ▁▁▁▅▁x\n"
 		"web1    self         -       -\n"
 		"web3    online     1 s 8.10 ms ▁▁▁▁▁▁\n"
-		"\n"
 		"q quit  h help  s sort: trouble  space..\n");
 }
 
@@ -229,15 +233,15 @@ static void two_hundred_members_are_scrolled(void **state)
 {
 	(void)state;
 	top_take_status(&t, large(200), clock_ms);
-	has(look(80, 24), "MEMBER 1-15/200");
+	has(look(80, 24), "NODE 1-14/200");
 	has(look(80, 24), "\nn009"); /* the first one that is away */
 	lacks(look(80, 24), "\nn000");
 	(void)top_key(&t, KEY_END);
-	has(look(80, 24), "MEMBER 186-200/200");
+	has(look(80, 24), "NODE 187-200/200");
 	is_marked("n198");
 	(void)top_key(&t, KEY_PAGE_UP);
 	(void)top_key(&t, KEY_PAGE_UP);
-	has(look(80, 24), "MEMBER 172-186/200");
+	has(look(80, 24), "NODE 174-187/200");
 	(void)top_key(&t, KEY_HOME);
 	is_marked("n009");
 	/* Some leave: what is selected stays so. */
@@ -350,8 +354,8 @@ static void leases_without_a_holder_come_first(void **state)
 			"reason", i < 8 ? NULL : "too few answer"));
 	}
 	top_take(&t.leases, json_pack("{s:o}", "leases", leases));
-	has(look(80, 24), "\nLEASE 4/9 HOLDER                  LEFT  WAITING\n"
-			  "l8        none                       -  0       too few answer\nl0        web2");
+	has(look(80, 24), "\nLEASE 3/9  STATE      HOLDER  STANDBYS  SINCE\n"
+			  "l8         NO HOLDER  -       none      -      too few answer\nl0         held       web2");
 	lacks(look(80, 24), "l3 ");
 }
 
@@ -361,7 +365,7 @@ static void a_daemon_that_is_gone_is_said_above_what_was_known(void **state)
 	lose_web2();
 	(void)snprintf(t.gone, sizeof(t.gone), "p2posd has been down for 4 s");
 	has(look(80, 24), "demo  unknown ");
-	has(look(80, 24), "\np2posd has been down for 4 s\n\nMEMBER");
+	has(look(80, 24), "\np2posd has been down for 4 s\n\nSERVICE");
 }
 
 static void a_strangers_text_stays_text(void **state)
@@ -381,7 +385,7 @@ static void events_call_a_node_by_its_name(void **state)
 	top_take_event(&t, parse("{\"type\":\"pending\",\"peer_id\":\"" WEB3 "\",\"name\":null}"));
 	has(look(80, 24), " 12D3KooWJLo3..hXRXK1a requests to join\n");
 	has(look(80, 24), " web2 requests to join\n");
-	has(look(80, 24), " web1 is online\n");
+	has(look(80, 24), " web1 came online\n");
 }
 
 static void a_name_is_not_said_twice(void **state)

@@ -298,6 +298,47 @@ static void nonsense_harms_nobody(void **state)
 	story_tell(t.nodes, 3, t.events, 0);
 }
 
+static void assert_firsts(struct tale *t, const char *wanted)
+{
+	char firsts[EVENTS + 1] = "";
+
+	story_tell(t->nodes, 3, t->events, t->count);
+	story_find_repeats(t->events, t->count);
+	for (size_t i = 0; i < t->count; i++)
+		firsts[i] = (char)('0' + t->events[i].first);
+	assert_string_equal(firsts, wanted);
+}
+
+static void records_of_one_event_point_to_the_first(void **state)
+{
+	struct tale t;
+
+	(void)state;
+	begin(&t);
+	list(&t, 0, 0, "local");
+	presence(&t, 0, 1000, "down", 2, "silence");
+	state_became(&t, 0, 1500, "degraded", NULL);
+	presence(&t, 1, 2000, "down", 2, "conn_error");
+	state_became(&t, 1, 2500, "degraded", NULL);
+	list(&t, 2, 900000, "push"); /* it was offline */
+	assert_firsts(&t, "012140");
+}
+
+static void a_second_loss_is_another_event(void **state)
+{
+	struct tale t;
+
+	(void)state;
+	begin(&t);
+	presence(&t, 0, 1000, "down", 2, "silence");
+	presence(&t, 0, 2000, "up", 2, "bytes");
+	presence(&t, 1, 3000, "down", 2, "silence");
+	presence(&t, 0, 60000, "down", 2, "silence");
+	presence(&t, 0, 61000, "drained", 1, NULL);
+	presence(&t, 0, 62000, "drained", 1, NULL);
+	assert_firsts(&t, "012345");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -313,6 +354,8 @@ int main(void)
 		cmocka_unit_test(what_is_written_together_stays_together),
 		cmocka_unit_test(of_two_clocks_that_nobody_compared_the_later_event_moves),
 		cmocka_unit_test(nonsense_harms_nobody),
+		cmocka_unit_test(records_of_one_event_point_to_the_first),
+		cmocka_unit_test(a_second_loss_is_another_event),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The layouts of status, explain, timeline, doctor and the tables on an 80-column terminal, and that pipes keep theirs."""
+import re
+import unicodedata
+import unittest
+
+from advice import Desk, runs
+from p2pos import P2POSCTL, Cluster, Formed, Node, strangers, wait_until
+from test_text import on_terminal
+
+MORE = "and %zu more; to list all: p2posctl member list\n"
+
+
+def measure(line: str) -> int:
+    return sum(2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in line)
+
+
+def show(node: Node, *words: str, locale: str = "C.UTF-8") -> str:
+    """What an 80-column terminal gets. No line may be wider."""
+    lines = on_terminal(80, "/usr/bin/env", f"LC_ALL={locale}", P2POSCTL, "--socket", node.socket, *words)
+    assert all(measure(line) <= 80 for line in lines), "\n".join(lines)
+    return "".join(f"{line.rstrip()}\n" for line in lines)
+
+
+def unwrap(text: str) -> str:
+    return " ".join(text.split())
+
+
+def name_nodes(cluster: Cluster) -> None:
+    """web1, web2, ..."""
+    for i, node in enumerate(cluster):
+        node.ctl("config", "set", "node.name", f"web{i + 1}")
+    for node in cluster:
+        wait_until("the names have spread", lambda node=node: all(
+            (m["name"] or "").startswith("web") for m in node.status()["members"]))
+
+
+class Tables(Formed):
+    SIZE = 2
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        name_nodes(cls.cluster)
+
+    def test_messages_start_with_the_name_and_show_every_script(self) -> None:
+        for text in ("Привет, мир", "你好，世界", "a\u202eb\x1b[31m\x9b"):
+            self.node.ctl("msg", "send", "web2", "--topic", "scripts", text)
+        table = show(self.node, "msg", "list", "--topic", "scripts")
+        self.assertRegex(table, r"\ANODE +NO .*TEXT\nweb2 .* a<202E>b<1B>\[31m<9B>\nweb2 .* 你好，世界\nweb2 .* Привет, мир\n\Z")
+        self.assertIn(r"\xd0\x9f", show(self.node, "msg", "list", "--topic", "scripts", locale="C"))
+        self.assertRegex(self.node.ctl("msg", "list").out, rf"\ANO +AGE +NODE +STATE +TOPIC +TEXT\n\d+ .* {self.cluster[1].peer_id} ")
+
+    def test_a_file_keeps_its_name_and_wide_text_wraps_in_its_column(self) -> None:
+        name = "отчёт " + "报告" * 30 + "\u202e.txt"
+        path = self.cluster.dir / name
+        path.write_text("x")
+        self.node.ctl("file", "send", path, "web2")
+        other = self.cluster[1]
+        heading, first, *rest = show(other, "file", "list").splitlines()
+        self.assertRegex(first, r"^web1 .* отчёт 报告")
+        self.assertEqual({heading.index("FILE")}, {first.index("отчёт"), *(len(x) - len(x.lstrip()) for x in rest)})
+        self.assertTrue(rest[-1].endswith("<202E>.txt"), rest)
+        self.assertEqual(other.json("file", "list")["messages"][0]["file"]["name"], name)
+
+    def test_the_column_of_names_has_one_heading(self) -> None:
+        stranger = self.cluster.add()
+        stranger.join(self.cluster.join_string)
+        stranger.start()
+        wait_until("it asks to join", lambda: self.node.json("member", "pending")["pending"])
+        for words, piped in (("member list", "MEMBER"), ("peer list", "PEER"), ("status --cluster", "MEMBER"),
+                             ("member pending", "PEER")):
+            self.assertRegex(show(self.node, *words.split()), r"\ANODE ")
+            self.assertEqual(self.node.ctl(*words.split()).out.split()[0], piped)
+        self.assertIn(f" {stranger.peer_id}", show(self.node, "member", "pending"))
+
+
+class Servers(unittest.TestCase):
+    def test_the_loss_of_a_server_in_every_view(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            c.wait_mesh()
+            name_nodes(c)
+            a, b, lost = c
+            self.assertRegex(show(a, "explain"), r"\AHealthy: the cluster has quorum.\n3 of 3 .* tolerates 1 more failure.\n")
+            lost.kill()
+            wait_until("the cause is known", lambda: a.json("explain")["finding"] == "peer_down")
+            wait_until("both have noticed", lambda: b.members()[lost.peer_id] == "offline")
+
+            self.assertRegex(show(a, "status"), r"(?s)\AAt risk: the cluster has quorum, but no server may fail.\n"
+                             r".*\nNODE .*\nweb3 +OFFLINE .*\nweb1 +self .*\nRECENT EVENTS\n.*web3 went offline")
+            self.assertRegex(a.ctl("status").out, r"\ANode .*\nCluster +demo +State +healthy")
+            self.assertEqual(a.ctl("health").code, 0)
+
+            explained = show(a, "explain")
+            self.assertRegex(explained, r"\AAt risk: ")
+            self.assertIn("What to do:\n- on web3, start p2posd:\n    systemctl start p2posd\n", explained)
+            self.assertIn("p2posd does not run on web3: it was stopped or killed, and the host refuses connections",
+                          unwrap(explained))
+            self.assertRegex(a.ctl("explain").out, r"\Ahealthy: ")
+
+            self.assertRegex(show(a, "timeline"), r"\d\d:\d\d:\d\d\.\d{3}  web1 started for the first time\n")
+            merged = show(a, "timeline", "--cluster")
+            self.assertEqual(len(re.findall("snapshot has 3 members", merged)), 1, merged)
+            self.assertRegex(merged, "snapshot has 3 members +web1, web2\n")
+            records = [e for e in a.json("timeline", "--cluster")["events"] if e.get("members") == 3 and e["kind"] == "snapshot"]
+            self.assertEqual([e["same_as"] is None for e in records], [True, False])
+            self.assertEqual(a.ctl("timeline", "--cluster").out.count("snapshot has 3 members"), 2)
+
+    @runs(MORE)
+    def test_many_servers_leave_the_verdict_on_the_screen(self) -> None:
+        with Cluster(1) as c:
+            node = c.form()[0]
+            node.json("member", "add", *strangers(199), "--admin-key", c.admin_key, "--yes", "--force")
+            status = show(node, "status")
+            self.assertRegex(status, r"\ACritical: this server has no quorum.\n1 of 200 .*: 100 more servers must come online.\n")
+            self.assertLess(len(status.splitlines()), 40, status)
+            self.assertLess(len(show(node, "explain").splitlines()), 40)
+            listed = Desk(node).follow(re.search(r"and 188 more; .*\n", status)[0])[0]
+            self.assertEqual(listed.out.count("OFFLINE"), 199)
+
+    def test_doctor_prints_no_line_twice(self) -> None:
+        with Cluster(1) as c:
+            node = c[0]
+            node.init()
+            node.configure(listen=[f"127.0.0.1:{node.port}", f"127.0.0.2:{node.port}"])
+            node.start()
+            self.assertEqual(len(node.rpc("node.addresses")["listen"]), 4)
+            lines = node.ctl("doctor", check=False).out.splitlines()
+            self.assertEqual(sum(f"port {node.port}/tcp" in line for line in lines), 1, lines)
+            self.assertEqual(len(lines), len(set(lines)), lines)
+            self.assertIn("ok    daemon", show(node, "doctor"))
+
+
+if __name__ == "__main__":
+    unittest.main()
