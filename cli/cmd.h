@@ -35,6 +35,7 @@ int lease_health(struct cli *c, const char *lease);
 /* Describes the voters of a `lease_status` object in one line, and returns `to`. */
 #define LEASE_VOTERS_TEXT_SIZE 400
 const char *lease_describe_voters(const struct cli *c, const json_t *status, char to[LEASE_VOTERS_TEXT_SIZE]);
+int cmd_service_postgres(struct cli *c); /* service/postgres.c */
 int cmd_explain(struct cli *c);
 int cmd_version(struct cli *c);
 /* cmd_top.c */

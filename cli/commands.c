@@ -202,6 +202,13 @@ static const struct cli_command commands[] = {
 	{"lease transfer", "NAME NODE", 2, 2, "lease.move", "Stop the holder's command and pass the lease to NODE",
 		{"p2posctl lease transfer db-primary 12D3KooWEyop", "p2posctl lease transfer ip 12D3KooWEyop"},
 		"p2posctl lease list", {{0}}, cmd_lease_release},
+	{"service postgres", "verify|force DATADIR", 2, 2, NULL,
+		"Check the prerequisites of --postgres, or allow the promotion of a copy that lacks data",
+		{"sudo p2posctl service postgres verify /var/lib/postgresql/15/main",
+			"sudo p2posctl service postgres force /var/lib/postgresql/15/main"},
+		"p2posctl lease list",
+		{{"synchronous", "=W", "as for service add", 0, false}, {"max-lag", "SIZE", "as for service add", 0, false}},
+		cmd_service_postgres},
 
 	{"msg send", "TO... [TEXT|-|@FILE]", 1, MANY, "msg.send", "Send a message; offline nodes receive it when they return",
 		{"p2posctl msg send web2 \"the disk is full\"", "p2posctl msg send role=web @release.txt --topic deploy --wait reply"},

@@ -8,7 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/cmd.h"
 #include "cli/out.h"
+#include "cli/service/postgres_node.h"
 #include "proto/base/mem.h"
 
 static bool check_datadir(const char *datadir, struct resource_error *ret)
@@ -53,10 +55,78 @@ struct postgres_commands *postgres_expand(const struct definition *d, const char
 	return p;
 }
 
-int postgres_verify(struct cli *c, const char *datadir, int64_t synchronous)
-{
-	struct resource_error error;
+/* ---- p2posctl service postgres ---- */
 
-	(void)synchronous;
-	return check_datadir(datadir, &error) ? 0 : out_fail(c, (int)error.code, NULL, "%s", error.message);
+static bool allow_promotion(struct pg_node *n)
+{
+	struct pg_server *s = &n->server;
+
+	if (!pg_create_statedir(s) || !pg_write_file(s, s->statedir, "force", bytes_str("")))
+		return false;
+	out_note(n->c, "for the next %d minutes, %s is promoted if the service has no primary, even if it lacks data",
+		PG_FORCE_SEC / 60, s->datadir);
+	return true;
+}
+
+static const struct action {
+	const char *name;
+	bool (*run)(struct pg_node *n);
+	bool needs_service, needs_token;
+} actions[] = {
+	{"ready", pg_do_ready, true, false},
+	{"rank", pg_do_rank, true, true},
+	{"follow", pg_do_follow, true, false},
+	{"check", pg_do_check, true, true},
+	{"primary", pg_do_primary, true, true},
+	{"force", allow_promotion, false, false},
+};
+
+static int read_options(struct cli *c, struct pg_node *n)
+{
+	const char *quorum = cli_value(c, "synchronous"), *max_lag = cli_value(c, "max-lag");
+	const char *token = getenv("P2POS_LEASE_TOKEN");
+	int64_t bytes = 1 << 20;
+
+	if (quorum && quorum[0] && (quorum[0] < '0' || quorum[0] > '8' || quorum[1]))
+		return out_fail(c, CLI_USAGE, NULL, "--synchronous must be between 0 and 8");
+	if (max_lag && cli_bytes(max_lag, &bytes))
+		return out_fail(c, CLI_USAGE, "use a size such as 1MiB", "--max-lag: '%s' is not a valid size", max_lag);
+	n->quorum = !quorum ? 0 : quorum[0] ? (uint32_t)(quorum[0] - '0') : 1;
+	n->max_lag = (uint64_t)bytes;
+	n->service = getenv("P2POS_SERVICE");
+	n->token = token ? strtoull(token, NULL, 10) : 0;
+	return 0;
+}
+
+int cmd_service_postgres(struct cli *c)
+{
+	const struct action *action = NULL;
+	struct pg_node n = {.c = c};
+	int code = read_options(c, &n);
+	bool asked, ok;
+
+	if (code)
+		return code;
+	if (strcmp(c->argv[0], "verify") == 0) {
+		code = postgres_verify(c, c->argv[1], n.quorum);
+		if (code == 0)
+			out_note(c, "%s meets the prerequisites of --postgres", c->argv[1]);
+		return code;
+	}
+	for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
+		if (strcmp(c->argv[0], actions[i].name) == 0)
+			action = &actions[i];
+	if (!action)
+		return out_fail(c, CLI_USAGE, NULL, "unknown action '%s'; use verify or force", c->argv[0]);
+	if ((action->needs_service && !n.service) || (action->needs_token && !n.token))
+		return out_fail(c, CLI_USAGE, NULL, "only a service with --postgres can run '%s': %s is not set", action->name,
+			n.service ? "P2POS_LEASE_TOKEN" : "P2POS_SERVICE");
+	if (action->run == allow_promotion && !c->yes &&
+		!out_confirm(c, "Commits that this copy lacks will be lost on every server. Continue?", &asked))
+		return out_fail(c, asked ? CLI_FAILED : CLI_USAGE, NULL,
+			asked ? "cancelled" : "commits that this copy lacks would be lost on every server; confirm with --yes");
+	ok = pg_server_open(&n.server, c->argv[1]) && action->run(&n);
+	pg_server_close(&n.server);
+	json_decref(n.view);
+	return ok ? CLI_OK : out_fail(c, CLI_FAILED, NULL, "%s", n.server.error);
 }

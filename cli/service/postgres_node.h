@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* postgres_node.h: one run of `p2posctl service postgres`: what the cluster has recorded, and the local copy.
+ *
+ * The files in DATADIR.p2pos:
+ *
+ *   lock           held while a process starts, stops, rewinds or reconfigures the server
+ *   primary        locked for as long as `primary` runs
+ *   election       the token of the last election that this copy answered. It exists once the copy is managed.
+ *   force          written by `force`
+ *   rewinding      pg_control as it was before pg_rewind; the configuration files are saved beside it
+ *   rewind-failed  why pg_rewind refused
+ *
+ * A function that returns false has written `server.error`. */
+#ifndef P2POS_SERVICE_POSTGRES_NODE_H
+#define P2POS_SERVICE_POSTGRES_NODE_H
+
+#include <jansson.h>
+
+#include "cli/cli.h"
+#include "cli/service/postgres_server.h"
+
+#define PG_FORCE_SEC     600 /* a forgotten `force` must not take effect weeks later */
+#define PG_DETACHED_HOST "/p2pos-detached"
+#define PG_POLL_MS       20
+
+struct pg_node {
+	struct cli *c;
+	const char *service;
+	uint64_t token; /* from the environment; 0: none */
+	uint32_t quorum;
+	uint64_t max_lag;
+	struct pg_server server;
+
+	json_t *view;           /* owned; the reply to service.get */
+	const json_t *self;     /* this node among its candidates */
+	struct pg_record *last; /* NULL, or `record` once one was read or stored */
+	struct pg_record record;
+	uint64_t record_token; /* of its writer */
+	struct pg_copy copy;
+};
+
+/* What a running server says about its recovery. */
+struct pg_recovery {
+	bool is_standby;
+	bool is_idle; /* it has replayed all the WAL that it has */
+	bool has_receiver, is_streaming;
+	uint64_t received; /* 0 until it has first run out of local WAL */
+	uint64_t replayed;
+	const char *conninfo; /* valid until the next program runs */
+};
+
+bool pg_load_view(struct pg_node *n);
+bool pg_load_record(struct pg_node *n);
+bool pg_store_record(struct pg_node *n, int timeout_ms);
+/* Fills `copy` from the files, except for its position. Needs the view. */
+bool pg_load_copy(struct pg_node *n);
+/* Also updates `copy`. */
+bool pg_load_recovery(struct pg_node *n, struct pg_recovery *ret);
+
+/* Waits for the lock. Returns the descriptor to close, or -1 with the error. */
+int pg_lock(struct pg_node *n, const char *name);
+bool pg_is_primary_running(const struct pg_node *n);
+
+/* These need the lock. */
+/* Points primary_conninfo at this server. */
+bool pg_redirect(struct pg_node *n, const char *host, uint32_t port);
+/* Points it nowhere, and keeps `follow` from undoing that before the holder of `token` has stored a record. */
+bool pg_detach(struct pg_node *n);
+/* Stops a server that accepts writes, and makes sure that the next one will not. */
+bool pg_demote(struct pg_node *n);
+
+/* postgres_standby.c and postgres_primary.c */
+bool pg_do_ready(struct pg_node *n);
+bool pg_do_rank(struct pg_node *n);
+bool pg_do_follow(struct pg_node *n);
+bool pg_do_check(struct pg_node *n);
+bool pg_do_primary(struct pg_node *n);
+
+#endif

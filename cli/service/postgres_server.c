@@ -1,0 +1,599 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/service/postgres_server.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <grp.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <pwd.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/cli.h"
+#include "proto/base/text.h"
+
+#define AUTO_CONF       "postgresql.auto.conf"
+#define SEGMENT_DIGITS  24
+#define TIMELINE_DIGITS 8
+#define STOP_POLL_MS    10
+#define PSQL            "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1"
+
+bool pg_fail(struct pg_server *s, const char *fmt, ...)
+{
+	char text[sizeof(s->error)]; /* an argument may be the previous error */
+	va_list args;
+
+	va_start(args, fmt);
+	(void)vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	(void)snprintf(s->error, sizeof(s->error), "%s", text);
+	return false;
+}
+
+/* ---- files ---- */
+
+struct pg_path pg_path_in(const char *dir, const char *name)
+{
+	struct pg_path path;
+
+	(void)snprintf(path.text, sizeof(path.text), "%.3000s/%.1000s", dir, name);
+	return path;
+}
+
+bool pg_has_file(const char *dir, const char *name)
+{
+	struct stat st;
+
+	return stat(pg_path_in(dir, name).text, &st) == 0;
+}
+
+/* Returns 0 or an errno value. */
+static int read_path(const char *path, struct buf *ret)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), err = 0;
+	uint8_t block[4096];
+	ssize_t n = 0;
+
+	if (fd < 0)
+		return errno;
+	buf_reset(ret);
+	while (!err && (n = read(fd, block, sizeof(block))) > 0)
+		if (ret->len + (size_t)n > PG_FILE_MAX || buf_put(ret, bytes_of(block, (size_t)n)))
+			err = EFBIG;
+	if (n < 0)
+		err = errno;
+	close(fd);
+	return err;
+}
+
+bool pg_read_file(struct pg_server *s, const char *dir, const char *name, struct buf *ret)
+{
+	int err = read_path(pg_path_in(dir, name).text, ret);
+
+	return !err || pg_fail(s, "cannot read %s/%s: %s", dir, name, strerror(err));
+}
+
+static bool sync_directory(const char *dir)
+{
+	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	bool ok = fd >= 0 && fsync(fd) == 0;
+
+	if (fd >= 0)
+		close(fd);
+	return ok;
+}
+
+bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struct bytes content)
+{
+	struct pg_path draft = pg_path_in(dir, "pgsql_tmp.p2pos"); /* pg_basebackup skips this prefix */
+	int fd = open(draft.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	bool ok;
+
+	if (fd >= 0)
+		errno = ENOSPC; /* the cause of a short write */
+	ok = fd >= 0 && (content.len == 0 || write(fd, content.at, content.len) == (ssize_t)content.len) &&
+	     fsync(fd) == 0 && rename(draft.text, pg_path_in(dir, name).text) == 0 && sync_directory(dir);
+	if (!ok)
+		(void)pg_fail(s, "cannot write %s/%s: %s", dir, name, strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	return ok;
+}
+
+void pg_remove_file(const char *dir, const char *name)
+{
+	if (unlink(pg_path_in(dir, name).text) == 0)
+		(void)sync_directory(dir);
+}
+
+bool pg_is_recent(const char *dir, const char *name, int seconds)
+{
+	struct stat st;
+
+	return stat(pg_path_in(dir, name).text, &st) == 0 && llabs(cli_now().sec - st.st_mtime) < seconds;
+}
+
+bool pg_create_statedir(struct pg_server *s)
+{
+	int err = pg_has_file(s->statedir, ".") || mkdir(s->statedir, 0700) == 0 || errno == EEXIST ? 0 : errno;
+
+	/* The owner cannot write to the parent directory, so it cannot replace what root creates there. */
+	if (err == EACCES && s->is_root) {
+		pg_act_as_owner(s, false);
+		err = mkdir(s->statedir, 0700) || lchown(s->statedir, s->uid, s->gid) ? errno : 0;
+		pg_act_as_owner(s, true);
+	}
+	return !err || pg_fail(s, "cannot create %s: %s", s->statedir, strerror(err));
+}
+
+/* The identifier is the first field of pg_control in every version, and reading it costs no process. */
+bool pg_read_system(struct pg_server *s, uint64_t *ret)
+{
+	if (!pg_read_file(s, s->datadir, "global/pg_control", &s->output))
+		return false;
+	if (s->output.len < sizeof(*ret))
+		return pg_fail(s, "%s/global/pg_control is truncated", s->datadir);
+	memcpy(ret, s->output.data, sizeof(*ret));
+	return true;
+}
+
+/* The timeline in the name of a WAL file that has `digits` digits and then `suffix`; 0 for any other file. */
+static uint32_t parse_wal_name(const char *name, size_t digits, const char *suffix)
+{
+	char timeline[TIMELINE_DIGITS + 1];
+
+	if (strspn(name, "0123456789ABCDEF") != digits || strcmp(name + digits, suffix) != 0)
+		return 0;
+	(void)text_copy(timeline, sizeof(timeline), bytes_str(name));
+	return (uint32_t)strtoul(timeline, NULL, 16);
+}
+
+uint32_t pg_read_timeline(const struct pg_server *s)
+{
+	DIR *dir = opendir(pg_path_in(s->datadir, "pg_wal").text);
+	uint32_t newest = 0;
+
+	for (struct dirent *e; dir && (e = readdir(dir));) {
+		uint32_t timeline = parse_wal_name(e->d_name, SEGMENT_DIGITS, "");
+		char history[32];
+
+		(void)snprintf(history, sizeof(history), "pg_wal/%08" PRIX32 ".history", timeline);
+		if (timeline > newest && (timeline == 1 || pg_has_file(s->datadir, history)))
+			newest = timeline;
+	}
+	if (dir)
+		closedir(dir);
+	return newest;
+}
+
+/* A standby that has diverged still fetches the primary's history files. With them it would refuse to start, and
+ * pg_rewind needs a clean shutdown. A standby that can follow fetches them again. */
+void pg_forget_unused_timelines(const struct pg_server *s)
+{
+	uint32_t newest = pg_has_file(s->datadir, "backup_label") ? 0 : pg_read_timeline(s);
+	DIR *dir = newest ? opendir(pg_path_in(s->datadir, "pg_wal").text) : NULL;
+
+	for (struct dirent *e; dir && (e = readdir(dir));)
+		if (parse_wal_name(e->d_name, TIMELINE_DIGITS, ".history") > newest)
+			(void)unlinkat(dirfd(dir), e->d_name, 0);
+	if (dir)
+		closedir(dir);
+}
+
+/* ---- opening ---- */
+
+void pg_act_as_owner(const struct pg_server *s, bool as_owner)
+{
+	pid_t parent = getppid();
+	int signum = 0;
+
+	if (!s->is_root)
+		return;
+	/* A change of the user clears the signal that ends this process together with its supervisor. */
+	(void)prctl(PR_GET_PDEATHSIG, &signum);
+	if (as_owner ? setegid(s->gid) || seteuid(s->uid) : seteuid(0) || setegid(getgid()))
+		abort(); /* root may always do this, and going on as the wrong user is not safe */
+	(void)prctl(PR_SET_PDEATHSIG, signum);
+	if (signum && getppid() != parent)
+		(void)raise(signum);
+}
+
+static bool is_same_file(const char *a, const char *b)
+{
+	struct stat x, y;
+
+	return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+static bool names_datadir(struct pg_server *s, const char *config)
+{
+	char *rest, *line, path[PG_PATH_SIZE];
+
+	if (read_path(config, &s->output))
+		return false;
+	for (rest = (char *)buf_cstr(&s->output); (line = strsep(&rest, "\n"));)
+		if (sscanf(line, " data_directory%*[ \t=]'%1023[^']", path) == 1 && is_same_file(path, s->datadir))
+			return true;
+	return false;
+}
+
+static bool find_config(struct pg_server *s)
+{
+	char pattern[64];
+	glob_t found = {0};
+
+	(void)snprintf(pattern, sizeof(pattern), "/etc/postgresql/%s/*/postgresql.conf", s->version);
+	(void)glob(pattern, 0, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc && !s->cluster[0]; i++)
+		if (names_datadir(s, found.gl_pathv[i]) &&
+			sscanf(found.gl_pathv[i], "/etc/postgresql/%*[^/]/%255[^/]", s->cluster) == 1) {
+			(void)snprintf(s->config.text, PATH_MAX, "%s", found.gl_pathv[i]);
+			(void)snprintf(s->log.text, PATH_MAX, "/var/log/postgresql/postgresql-%s-%s.log", s->version,
+				s->cluster);
+		}
+	globfree(&found);
+	if (s->cluster[0])
+		return true;
+	s->config = pg_path_in(s->datadir, "postgresql.conf");
+	s->log = pg_path_in(s->statedir, "postgresql.log");
+	return pg_has_file(s->datadir, "postgresql.conf") ||
+	       pg_fail(s, "%s has no postgresql.conf, and is not a cluster in /etc/postgresql/%s", s->datadir, s->version);
+}
+
+static bool find_programs(struct pg_server *s)
+{
+	char places[2 * PATH_MAX], *rest = places, *dir;
+
+	(void)snprintf(places, sizeof(places), "/usr/lib/postgresql/%s/bin:/usr/pgsql-%s/bin:%s", s->version, s->version,
+		getenv("PATH") ? getenv("PATH") : "/usr/bin");
+	while ((dir = strsep(&rest, ":")))
+		if (dir[0] == '/' && pg_has_file(dir, "postgres") && text_copy(s->bindir, PG_PATH_SIZE, bytes_str(dir)))
+			return true;
+	return pg_fail(s, "the programs of PostgreSQL %s are not installed, or not in PATH", s->version);
+}
+
+bool pg_server_open(struct pg_server *s, const char *datadir)
+{
+	char path[PATH_MAX];
+	struct passwd *owner;
+	struct stat st;
+
+	*s = (struct pg_server){.output = BUF_SECRET(PG_FILE_MAX), .errors = BUF_WITH_MAX(PG_FILE_MAX)};
+	if (!realpath(datadir, path) || stat(path, &st))
+		return pg_fail(s, "%s: %s", datadir, strerror(errno));
+	if (!text_copy(s->datadir, sizeof(s->datadir), bytes_str(path)))
+		return pg_fail(s, "the path of the data directory is longer than %d bytes", PG_PATH_SIZE - 1);
+	(void)snprintf(s->statedir, sizeof(s->statedir), "%s.p2pos", s->datadir);
+	owner = getpwuid(st.st_uid);
+	if (!owner || st.st_uid == 0 || !S_ISDIR(st.st_mode))
+		return pg_fail(s, "%s is not a PostgreSQL data directory that belongs to a user other than root", datadir);
+	if (geteuid() != 0 && geteuid() != st.st_uid)
+		return pg_fail(s, "%s belongs to %s; run this as root or as that user", datadir, owner->pw_name);
+	(void)text_copy(s->user, sizeof(s->user), bytes_str(owner->pw_name));
+	(void)text_copy(s->home, sizeof(s->home), bytes_str(owner->pw_dir));
+	s->uid = owner->pw_uid;
+	s->gid = owner->pw_gid;
+	s->is_root = geteuid() == 0;
+	pg_act_as_owner(s, true);
+	if (!pg_read_file(s, s->datadir, "PG_VERSION", &s->output))
+		return pg_fail(s, "%s is not a PostgreSQL data directory: %s", datadir, s->error);
+	if (sscanf(buf_cstr(&s->output), "%8[0-9]", s->version) != 1 || strtol(s->version, NULL, 10) < PG_VERSION_MIN)
+		return pg_fail(s, "%s needs an upgrade to PostgreSQL %d or later", datadir, PG_VERSION_MIN);
+	return find_config(s) && find_programs(s);
+}
+
+void pg_server_close(struct pg_server *s)
+{
+	pg_act_as_owner(s, false);
+	buf_deinit(&s->output);
+	buf_deinit(&s->errors);
+}
+
+/* ---- programs ---- */
+
+static _Noreturn void exec_program(const struct pg_server *s, const struct pg_program *p, int out, int err, pid_t parent)
+{
+	/* PostgreSQL would report to systemd in the supervisor's name, and libpq would connect somewhere else. */
+	static const char *const unwanted[] = {"NOTIFY_SOCKET", "PGHOST", "PGHOSTADDR", "PGPORT", "PGUSER", "PGSERVICE",
+		"PGOPTIONS", "PGDATABASE", "PGDATA", "PGPASSWORD", "LC_ALL", "LANGUAGE"};
+	int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+	sigset_t none;
+
+	if (null < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(out, STDOUT_FILENO) < 0 || dup2(err, STDERR_FILENO) < 0)
+		_exit(126);
+	pg_act_as_owner(s, false);
+	if (s->is_root && !p->is_system &&
+		(initgroups(s->user, s->gid) || setresgid(s->gid, s->gid, s->gid) || setresuid(s->uid, s->uid, s->uid)))
+		_exit(126);
+	if (prctl(PR_SET_PDEATHSIG, SIGQUIT) || getppid() != parent || chdir("/"))
+		_exit(126);
+	sigemptyset(&none);
+	(void)sigprocmask(SIG_SETMASK, &none, NULL);
+	(void)signal(SIGPIPE, SIG_DFL);
+	(void)signal(SIGQUIT, SIG_DFL);
+	for (size_t i = 0; i < sizeof(unwanted) / sizeof(unwanted[0]); i++)
+		(void)unsetenv(unwanted[i]);
+	(void)setenv("LC_MESSAGES", "C", 1);
+	if (p->password && p->password[0])
+		(void)setenv("PGPASSWORD", p->password, 1);
+	if (!p->is_system)
+		(void)setenv("HOME", s->home, 1);
+	execvp(p->is_system ? p->argv[0] : pg_path_in(s->bindir, p->argv[0]).text, (char *const *)p->argv);
+	fprintf(stderr, "cannot run %s: %s\n", p->argv[0], strerror(errno));
+	_exit(127);
+}
+
+static pid_t start_program(struct pg_server *s, const struct pg_program *p, int out, int err)
+{
+	pid_t parent = getpid(), pid = fork();
+
+	if (pid == 0)
+		exec_program(s, p, out, err, parent);
+	if (pid < 0)
+		(void)pg_fail(s, "cannot run %s: %s", p->argv[0], strerror(errno));
+	return pid;
+}
+
+pid_t pg_spawn(struct pg_server *s, const char *const *argv)
+{
+	int log = open(s->log.text, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+	pid_t pid;
+
+	if (log < 0) {
+		(void)pg_fail(s, "cannot write %s: %s", s->log.text, strerror(errno));
+		return -1;
+	}
+	pid = start_program(s, &(struct pg_program){.argv = argv}, log, log);
+	close(log);
+	return pid;
+}
+
+/* Returns false if the time ran out. Output beyond PG_FILE_MAX is dropped. */
+static bool collect_output(struct pg_server *s, int out, int err, int timeout_ms)
+{
+	struct pollfd fds[] = {{out, POLLIN, 0}, {err, POLLIN, 0}};
+	int64_t until = cli_clock_ms() + timeout_ms;
+
+	while (fds[0].fd >= 0 || fds[1].fd >= 0) {
+		int64_t left = until - cli_clock_ms();
+
+		if (timeout_ms != PG_NO_TIMEOUT && left <= 0)
+			return false;
+		if (poll(fds, 2, timeout_ms == PG_NO_TIMEOUT ? -1 : (int)left) <= 0)
+			continue;
+		for (int i = 0; i < 2; i++) {
+			uint8_t block[4096];
+			ssize_t n = fds[i].revents ? read(fds[i].fd, block, sizeof(block)) : -1;
+
+			if (n > 0)
+				(void)buf_put(i ? &s->errors : &s->output, bytes_of(block, (size_t)n));
+			else if (n == 0)
+				fds[i].fd = -1;
+		}
+	}
+	return true;
+}
+
+static bool fail_with_output(struct pg_server *s, const char *program)
+{
+	const char *all = buf_cstr(&s->errors), *error = strstr(all, "error: ");
+	size_t len = 0;
+	char line[PG_REASON_SIZE];
+
+	for (const char *p = error ? error + strlen("error: ") : all; *p && *p != '\n' && len < sizeof(line) - 1; p++)
+		line[len++] = *p >= ' ' && *p <= '~' ? *p : '?';
+	return pg_fail(s, "%s failed%s%.*s", program, len ? ": " : "", (int)len, line);
+}
+
+bool pg_run(struct pg_server *s, const struct pg_program *p)
+{
+	int out[2] = {-1, -1}, err[2] = {-1, -1}, status = -1;
+	bool in_time;
+	pid_t pid = -1;
+
+	if (pipe2(out, O_CLOEXEC) || pipe2(err, O_CLOEXEC))
+		(void)pg_fail(s, "cannot run %s: %s", p->argv[0], strerror(errno));
+	else
+		pid = start_program(s, p, out[1], err[1]);
+	if (out[1] >= 0)
+		close(out[1]);
+	if (err[1] >= 0)
+		close(err[1]);
+	buf_reset(&s->output); /* only now, because an argument may point into it */
+	buf_reset(&s->errors);
+	in_time = pid < 0 || collect_output(s, out[0], err[0], p->timeout_ms);
+	if (out[0] >= 0)
+		close(out[0]);
+	if (err[0] >= 0)
+		close(err[0]);
+	if (pid < 0)
+		return false;
+	if (!in_time)
+		(void)kill(pid, SIGKILL);
+	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		;
+	if (s->output.len && s->output.data[s->output.len - 1] == '\n')
+		buf_truncate(&s->output, s->output.len - 1);
+	if (!in_time)
+		return pg_fail(s, "%s did not finish within %d s", p->argv[0], p->timeout_ms / 1000);
+	return status == 0 || fail_with_output(s, p->argv[0]);
+}
+
+/* Runs the query if `ret_pid` is NULL, and otherwise only starts it. */
+static bool query_locally(struct pg_server *s, const char *sql, int timeout_ms, pid_t *ret_pid)
+{
+	struct pg_postmaster m = pg_find_postmaster(s);
+	char port[16];
+	/* The options keep a role's or a database's own settings from changing or cancelling the query. */
+	const char *argv[] = {PSQL, "-h", m.host[0] ? m.host : "localhost", "-p", port, "-d",
+		"dbname=postgres application_name=p2pos options='-csearch_path=pg_catalog -cstatement_timeout=0'", "-c", sql,
+		NULL};
+
+	if (!m.accepts_connections)
+		return pg_fail(s, m.pid ? "PostgreSQL is starting or shutting down" : "PostgreSQL is not running");
+	(void)snprintf(port, sizeof(port), "%" PRIu32, m.port);
+	if (!ret_pid)
+		return pg_run(s, &(struct pg_program){.argv = argv, .timeout_ms = timeout_ms});
+	*ret_pid = pg_spawn(s, argv);
+	return *ret_pid > 0;
+}
+
+bool pg_query(struct pg_server *s, const char *sql, int timeout_ms)
+{
+	return query_locally(s, sql, timeout_ms, NULL);
+}
+
+pid_t pg_spawn_query(struct pg_server *s, const char *sql)
+{
+	pid_t pid;
+
+	return query_locally(s, sql, PG_NO_TIMEOUT, &pid) ? pid : -1;
+}
+
+bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const char *options, const char *sql)
+{
+	struct buf conninfo = BUF_INIT, password = BUF_SECRET(0);
+	bool ok = pg_read_setting(s, "primary_conninfo") &&
+		  (pg_conninfo_redirect(&conninfo, &password, buf_cstr(&s->output), host, port, "p2pos") == 0 ||
+			  pg_fail(s, "primary_conninfo is not a list of keyword=value pairs"));
+
+	(void)buf_printf(&conninfo, " connect_timeout=3 dbname=postgres %s", options);
+	ok = ok && pg_run(s, &(struct pg_program){(const char *[]){PSQL, "-d", buf_cstr(&conninfo), "-c", sql, NULL},
+				     .password = buf_cstr(&password), .timeout_ms = PG_QUERY_MS});
+	buf_deinit(&conninfo);
+	buf_deinit(&password);
+	return ok;
+}
+
+bool pg_read_setting(struct pg_server *s, const char *name)
+{
+	char config[PATH_MAX + 16];
+
+	(void)snprintf(config, sizeof(config), "config_file=%s", s->config.text);
+	return pg_run(s, &(struct pg_program){(const char *[]){"postgres", "-C", name, "-D", s->datadir, "-c", config, NULL},
+				 .timeout_ms = PG_QUERY_MS});
+}
+
+bool pg_read_control(struct pg_server *s, const char *label)
+{
+	const char *all, *value;
+
+	if (!pg_run(s, &(struct pg_program){(const char *[]){"pg_controldata", s->datadir, NULL}, .timeout_ms = PG_QUERY_MS}))
+		return false;
+	all = buf_cstr(&s->output);
+	value = strstr(all, label);
+	if (!value)
+		return pg_fail(s, "pg_controldata did not print \"%s\"", label);
+	value += strlen(label) + strspn(value + strlen(label), ": ");
+	buf_truncate(&s->output, (size_t)(value - all) + strcspn(value, "\n"));
+	buf_drop(&s->output, (size_t)(value - all));
+	return true;
+}
+
+/* ALTER SYSTEM would need a running server, and would put a password into its log. */
+bool pg_write_setting(struct pg_server *s, const char *name, const char *value)
+{
+	struct buf before = BUF_SECRET(0), after = BUF_SECRET(0);
+	bool ok = !pg_has_file(s->datadir, AUTO_CONF) || pg_read_file(s, s->datadir, AUTO_CONF, &before);
+	char *rest = (char *)buf_cstr(&before), *line;
+	size_t len = strlen(name);
+	pid_t pid;
+
+	while (before.len && (line = strsep(&rest, "\n")))
+		if (line[0] && (strncasecmp(line, name, len) != 0 || !strchr(" \t=", line[len])))
+			(void)buf_printf(&after, "%s\n", line);
+	(void)buf_printf(&after, "%s = '", name);
+	for (const char *p = value; *p; p++) {
+		if (*p == '\'' || *p == '\\' || *p == '\n')
+			(void)buf_put_u8(&after, *p == '\'' ? '\'' : '\\');
+		(void)buf_put_u8(&after, *p == '\n' ? 'n' : (uint8_t)*p);
+	}
+	(void)buf_put_str(&after, "'\n");
+	ok = ok && pg_write_file(s, s->datadir, AUTO_CONF, buf_bytes(&after));
+	pid = ok ? pg_find_postmaster(s).pid : 0;
+	if (pid)
+		(void)kill(pid, SIGHUP);
+	buf_deinit(&before);
+	buf_deinit(&after);
+	return ok;
+}
+
+/* ---- the server ---- */
+
+/* After a crash the pid file stays, and its number may belong to a zombie or to another process. */
+static bool is_postmaster(const struct pg_server *s, long pid)
+{
+	char cwd[64];
+
+	(void)snprintf(cwd, sizeof(cwd), "/proc/%ld/cwd", pid);
+	return pid > 1 && is_same_file(cwd, s->datadir);
+}
+
+struct pg_postmaster pg_find_postmaster(const struct pg_server *s)
+{
+	enum { PID, PORT = 3, SOCKET_DIR, STATUS = 7, LINES };
+	struct pg_postmaster m = {0};
+	struct buf text = BUF_INIT;
+	char *rest = read_path(pg_path_in(s->datadir, "postmaster.pid").text, &text) ? NULL : (char *)buf_cstr(&text);
+	const char *lines[LINES];
+
+	for (int i = 0; i < LINES; i++)
+		lines[i] = rest && text.len ? strsep(&rest, "\n") : "";
+	if (is_postmaster(s, strtol(lines[PID], NULL, 10))) {
+		m.pid = (pid_t)strtol(lines[PID], NULL, 10);
+		m.port = (uint32_t)strtoul(lines[PORT], NULL, 10);
+		(void)text_copy(m.host, sizeof(m.host), bytes_str(lines[SOCKET_DIR]));
+		m.accepts_connections = strncmp(lines[STATUS], "ready", strlen("ready")) == 0;
+	}
+	buf_deinit(&text);
+	return m;
+}
+
+bool pg_start_standby(struct pg_server *s)
+{
+	const char *debian[] = {"pg_ctlcluster", s->version, s->cluster, "start", NULL};
+	const char *plain[] = {"pg_ctl", "start", "-s", "-D", s->datadir, "-l", s->log.text, NULL};
+
+	/* Everything else relies on this: only `service postgres primary` starts a server that accepts writes. */
+	if (!pg_has_file(s->datadir, "standby.signal"))
+		return pg_fail(s, "%s has no standby.signal", s->datadir);
+	pg_forget_unused_timelines(s);
+	return pg_run(s, &(struct pg_program){s->cluster[0] ? debian : plain, .is_system = s->cluster[0] != '\0'}) ||
+	       pg_find_postmaster(s).pid || pg_fail(s, "the standby did not start (%s); see %s", s->error, s->log.text);
+}
+
+/* A unit whose server has exited runs its ExecStop, which could hit the next server. So the unit is stopped. */
+static void stop_unit(struct pg_server *s, pid_t pid)
+{
+	char path[64], unit[NAME_MAX + 1];
+	const char *found;
+
+	(void)snprintf(path, sizeof(path), "/proc/%d/cgroup", (int)pid);
+	found = s->is_root && read_path(path, &s->output) == 0 ? strstr(buf_cstr(&s->output), "/postgresql") : NULL;
+	if (found && sscanf(found, "/%255[^/\n]", unit) == 1 && strstr(unit, ".service"))
+		(void)pg_run(s, &(struct pg_program){(const char *[]){"systemctl", "stop", unit, NULL}, .is_system = true});
+}
+
+bool pg_stop(struct pg_server *s)
+{
+	pid_t pid = pg_find_postmaster(s).pid;
+
+	if (!pid)
+		return true;
+	stop_unit(s, pid);
+	if (is_postmaster(s, pid) && kill(pid, SIGINT) && errno != ESRCH)
+		return pg_fail(s, "cannot stop PostgreSQL: %s", strerror(errno));
+	while (is_postmaster(s, pid))
+		cli_pause_ms(STOP_POLL_MS);
+	return true;
+}

@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* postgres_server.h: one PostgreSQL data directory, its files and its server. Everything here blocks.
+ *
+ * The owner of the directory controls the paths in it. So a root process takes the owner's effective user id while
+ * the server is open, and PostgreSQL's programs run as the owner. Our own files are in DATADIR.p2pos, where pg_rewind
+ * and pg_basebackup neither copy nor delete them.
+ *
+ * A function that returns false has written `error`. */
+#ifndef P2POS_SERVICE_POSTGRES_SERVER_H
+#define P2POS_SERVICE_POSTGRES_SERVER_H
+
+#include <limits.h>
+#include <sys/types.h>
+
+#include "proto/service/postgres.h"
+
+#define PG_VERSION_MIN 13 /* the first that reloads primary_conninfo */
+#define PG_PATH_SIZE   1024
+#define PG_FILE_MAX    (1024 * 1024) /* bytes of a file or of a program's output; a larger file is an error */
+#define PG_NO_TIMEOUT  0
+#define PG_QUERY_MS    10000
+
+struct pg_path {
+	char text[PATH_MAX];
+};
+
+struct pg_server {
+	char datadir[PG_PATH_SIZE], statedir[PG_PATH_SIZE + 8], bindir[PG_PATH_SIZE];
+	struct pg_path config, log;
+	char version[16];
+	char cluster[NAME_MAX + 1]; /* in Debian's layout; otherwise empty */
+	char user[LOGIN_NAME_MAX], home[PG_PATH_SIZE];
+	uid_t uid;
+	gid_t gid;
+	bool is_root;
+	struct buf output; /* standard output of the last program, without the final line break */
+	struct buf errors; /* its standard error */
+	char error[2 * PG_REASON_SIZE];
+};
+
+/* Changes nothing on disk. Close the server even if this fails. */
+bool pg_server_open(struct pg_server *s, const char *datadir);
+void pg_server_close(struct pg_server *s);
+/* Switches between the owner and the user who started this process. */
+void pg_act_as_owner(const struct pg_server *s, bool as_owner);
+bool pg_fail(struct pg_server *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+/* ---- files ---- */
+
+struct pg_path pg_path_in(const char *dir, const char *name);
+bool pg_has_file(const char *dir, const char *name);
+bool pg_read_file(struct pg_server *s, const char *dir, const char *name, struct buf *ret);
+/* Atomic, and on disk when it returns. */
+bool pg_write_file(struct pg_server *s, const char *dir, const char *name, struct bytes content);
+void pg_remove_file(const char *dir, const char *name);
+/* Was it written in the last `seconds`? */
+bool pg_is_recent(const char *dir, const char *name, int seconds);
+bool pg_create_statedir(struct pg_server *s);
+
+bool pg_read_system(struct pg_server *s, uint64_t *ret);
+/* The newest timeline of which pg_wal has a segment and a history file; 0 if there is none. Unlike the timeline of the
+ * replay, it includes WAL that was only received. */
+uint32_t pg_read_timeline(const struct pg_server *s);
+
+/* ---- programs ---- */
+
+struct pg_program {
+	const char *const *argv; /* argv[0] is a program of PostgreSQL, unless `is_system` */
+	bool is_system;          /* found in PATH, and run as the user who started this process */
+	const char *password;    /* for PGPASSWORD; may be NULL */
+	int timeout_ms;
+};
+
+/* Runs it to its end. The error quotes what it printed. */
+bool pg_run(struct pg_server *s, const struct pg_program *p);
+/* Starts it with its output in the log. It gets SIGQUIT, an immediate shutdown, if this process dies. Returns the
+ * process id, or -1 with `error`. */
+pid_t pg_spawn(struct pg_server *s, const char *const *argv);
+
+/* These leave their result in `output`. Columns are separated by '|'. */
+bool pg_query(struct pg_server *s, const char *sql, int timeout_ms);
+pid_t pg_spawn_query(struct pg_server *s, const char *sql);
+/* Connects to `host` with the credentials of primary_conninfo and the further `options`. */
+bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const char *options, const char *sql);
+bool pg_read_setting(struct pg_server *s, const char *name); /* from the configuration files */
+bool pg_read_control(struct pg_server *s, const char *label); /* a line of pg_controldata */
+
+/* Sets it in postgresql.auto.conf, and has a running server reload. */
+bool pg_write_setting(struct pg_server *s, const char *name, const char *value);
+
+/* ---- the server ---- */
+
+struct pg_postmaster {
+	pid_t pid; /* 0: it does not run */
+	uint32_t port;
+	char host[PG_PATH_SIZE];
+	bool accepts_connections;
+};
+
+struct pg_postmaster pg_find_postmaster(const struct pg_server *s);
+/* Call it before a standby starts. */
+void pg_forget_unused_timelines(const struct pg_server *s);
+/* Outside the supervised process tree: with pg_ctlcluster, which uses systemd, or with pg_ctl. */
+bool pg_start_standby(struct pg_server *s);
+/* A fast shutdown of the server, if it runs. */
+bool pg_stop(struct pg_server *s);
+
+#endif

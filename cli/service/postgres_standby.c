@@ -1,0 +1,320 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* postgres_standby.c: `service postgres ready`, `rank` and `follow`. */
+#include <dirent.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/out.h"
+#include "cli/service/postgres_node.h"
+
+#define DETACH_MS        10000
+#define FOLLOW_MS        10000 /* `follow` waits this long for a new primary; it runs again while `ready` fails */
+#define FOLLOW_POLL_MS   100
+#define REWIND_RETRY_SEC 10
+#define ADDRESS_LETTERS  "0123456789abcdefghijklmnopqrstuvwxyzABCDEF.:%-_"
+
+static uint64_t read_election(struct pg_server *s)
+{
+	struct buf text = BUF_INIT;
+	uint64_t token = pg_read_file(s, s->statedir, "election", &text) ? strtoull(buf_cstr(&text), NULL, 10) : 0;
+
+	buf_deinit(&text);
+	return token;
+}
+
+/* The address of the primary that this copy should follow now; NULL if there is none. */
+static const char *find_upstream(struct pg_node *n)
+{
+	const json_t *candidate;
+	size_t i;
+
+	if (!n->last || n->last->is_stopped || n->last->system != n->copy.system ||
+		n->record_token != (uint64_t)out_number(n->view, "token") || n->record_token < read_election(&n->server))
+		return NULL;
+	json_array_foreach(json_object_get(n->view, "candidates"), i, candidate) {
+		const char *address = json_string_value(json_object_get(candidate, "address"));
+
+		if (candidate != n->self && json_is_true(json_object_get(candidate, "online")) && address && address[0] &&
+			!address[strspn(address, ADDRESS_LETTERS)] &&
+			strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, n->last->primary.text) == 0)
+			return address;
+	}
+	return NULL;
+}
+
+static bool points_at(const struct pg_node *n, const char *conninfo, const char *host, uint32_t port)
+{
+	struct buf wanted = BUF_SECRET(0);
+	bool is_equal = pg_conninfo_redirect(&wanted, NULL, conninfo, host, port, n->copy.name.text) == 0 &&
+			strcmp(buf_cstr(&wanted), conninfo) == 0;
+
+	buf_deinit(&wanted);
+	return is_equal;
+}
+
+/* ---- ready and rank ---- */
+
+static bool check_ready(struct pg_node *n)
+{
+	struct pg_server *s = &n->server;
+	struct pg_reason why;
+
+	if (pg_is_ready(n->last, &n->copy, n->max_lag, &why))
+		return true;
+	if (pg_is_recent(s->statedir, "rewind-failed", 2 * REWIND_RETRY_SEC) &&
+		pg_read_file(s, s->statedir, "rewind-failed", &s->output))
+		return pg_fail(s, "%s", buf_cstr(&s->output));
+	return pg_fail(s, "%s", why.text);
+}
+
+bool pg_do_ready(struct pg_node *n)
+{
+	struct pg_recovery r;
+	const char *upstream;
+
+	if (pg_is_primary_running(n))
+		return true;
+	if (!pg_load_view(n) || !pg_load_copy(n) || !pg_load_record(n))
+		return false;
+	if (n->copy.is_writable)
+		return check_ready(n);
+	if (!pg_load_recovery(n, &r))
+		return false;
+	upstream = find_upstream(n);
+	if (upstream && n->copy.timeline == n->last->timeline && !points_at(n, r.conninfo, upstream, n->last->port))
+		return pg_fail(&n->server, "this copy does not follow the primary at %s yet", upstream);
+	return check_ready(n);
+}
+
+/* Afterwards the position is final: nothing more is received, and no local WAL is still to be discovered. */
+static bool wait_until_detached(struct pg_node *n)
+{
+	for (int64_t until = cli_clock_ms() + DETACH_MS; cli_clock_ms() < until; cli_pause_ms(PG_POLL_MS)) {
+		struct pg_recovery r;
+
+		if (!pg_load_recovery(n, &r))
+			return false;
+		if (!r.is_standby || (points_at(n, r.conninfo, PG_DETACHED_HOST, 1) && !r.has_receiver &&
+					     (r.received || r.is_idle) && n->copy.timeline == pg_read_timeline(&n->server)))
+			return true;
+	}
+	return pg_fail(&n->server, "the standby did not detach from the old primary within %d s", DETACH_MS / 1000);
+}
+
+bool pg_do_rank(struct pg_node *n)
+{
+	int lock = pg_lock(n, "lock");
+	bool ok = lock >= 0 && (!pg_is_primary_running(n) || pg_fail(&n->server, "this copy is the primary"));
+
+	ok = ok && pg_load_view(n) && pg_load_copy(n) && pg_load_record(n);
+	/* Without a record, the standbys still replicate as the operator has set them up. With the elector's record, the
+	 * election is over, and this copy may already follow the new primary. */
+	if (ok && !n->copy.is_writable && n->last && n->record_token == n->token)
+		ok = pg_load_recovery(n, &(struct pg_recovery){0});
+	else if (ok && !n->copy.is_writable && (n->copy.is_forced || (n->last && n->last->system == n->copy.system)))
+		ok = pg_detach(n) && wait_until_detached(n);
+	ok = ok && check_ready(n);
+	if (ok)
+		printf("%" PRId64 "\n", pg_rank(&n->copy));
+	if (lock >= 0)
+		close(lock);
+	return ok;
+}
+
+/* ---- rewind ---- */
+
+static bool is_configuration(const char *name)
+{
+	const char *dot = strrchr(name, '.');
+
+	return dot && (strcmp(dot, ".conf") == 0 || strcmp(dot, ".crt") == 0 || strcmp(dot, ".key") == 0);
+}
+
+/* pg_rewind replaces this server's configuration with the primary's. Without `to`, the files are removed. */
+static bool copy_configuration(struct pg_server *s, const char *from, const char *to)
+{
+	DIR *dir = opendir(from);
+	bool ok = dir || pg_fail(s, "cannot list %s", from);
+
+	for (struct dirent *e; dir && ok && (e = readdir(dir));) {
+		if (!is_configuration(e->d_name) || e->d_type == DT_DIR || e->d_type == DT_LNK)
+			continue;
+		if (to)
+			ok = pg_read_file(s, from, e->d_name, &s->output) &&
+			     pg_write_file(s, to, e->d_name, buf_bytes(&s->output));
+		else
+			pg_remove_file(from, e->d_name);
+	}
+	if (dir)
+		closedir(dir);
+	return ok;
+}
+
+/* pg_rewind writes pg_control last. If that is unchanged, the directory is a mixture of two timelines. */
+static bool finish_rewind(struct pg_server *s)
+{
+	struct buf before = BUF_INIT;
+	bool ok;
+
+	if (!pg_has_file(s->statedir, "rewinding"))
+		return true;
+	ok = pg_read_file(s, s->statedir, "rewinding", &before) &&
+	     pg_read_file(s, s->datadir, "global/pg_control", &s->output);
+	if (ok && bytes_eq(buf_bytes(&before), buf_bytes(&s->output)))
+		ok = pg_fail(s, "pg_rewind was interrupted; replace %s with a new copy from pg_basebackup", s->datadir);
+	if (ok && pg_read_file(s, s->datadir, "backup_label", &before) && strstr(buf_cstr(&before), "pg_rewind"))
+		ok = copy_configuration(s, s->statedir, s->datadir) &&
+		     pg_write_file(s, s->datadir, "standby.signal", bytes_str(""));
+	if (ok) {
+		pg_remove_file(s->statedir, "rewinding");
+		ok = copy_configuration(s, s->statedir, NULL);
+	}
+	buf_deinit(&before);
+	return ok;
+}
+
+static bool run_rewind(struct pg_node *n, const char *upstream, bool is_dry)
+{
+	struct pg_server *s = &n->server;
+	struct buf source = BUF_INIT, password = BUF_SECRET(0);
+	bool ok = pg_read_setting(s, "primary_conninfo");
+
+	(void)pg_conninfo_redirect(&source, &password, buf_cstr(&s->output), upstream, n->last->port, "p2pos");
+	/* A primary that loses power must not leave pg_rewind waiting for hours. */
+	(void)buf_put_str(&source, " dbname=postgres connect_timeout=5 keepalives_idle=10 keepalives_interval=5 "
+				   "keepalives_count=4 tcp_user_timeout=30000");
+	ok = ok && pg_run(s, &(struct pg_program){(const char *[]){"pg_rewind", "-D", s->datadir, "--no-ensure-shutdown",
+							  "--source-server", buf_cstr(&source), is_dry ? "-n" : NULL, NULL},
+				     .password = buf_cstr(&password)});
+	buf_deinit(&source);
+	buf_deinit(&password);
+	return ok;
+}
+
+/* The dry run finds missing WAL and missing privileges while the directory is still whole. */
+static bool rewind_copy(struct pg_node *n, const char *upstream)
+{
+	struct pg_server *s = &n->server;
+	char reason[sizeof(s->error)];
+
+	if (!pg_stop(s))
+		return false;
+	if (!run_rewind(n, upstream, true) || (strstr(buf_cstr(&s->errors), "no rewind required") &&
+						      !pg_fail(s, "this copy needs no rewind, but does not stream; see %s", s->log.text))) {
+		(void)snprintf(reason, sizeof(reason), "%s", s->error);
+		return pg_write_file(s, s->statedir, "rewind-failed", bytes_str(reason)) && pg_start_standby(s) &&
+		       pg_fail(s, "%s", reason);
+	}
+	pg_remove_file(s->statedir, "rewind-failed");
+	out_note(n->c, "rewinding %s to timeline %" PRIu32 " of the primary at %s", s->datadir, n->last->timeline, upstream);
+	return copy_configuration(s, s->datadir, s->statedir) &&
+	       pg_read_file(s, s->datadir, "global/pg_control", &s->output) &&
+	       pg_write_file(s, s->statedir, "rewinding", buf_bytes(&s->output)) && run_rewind(n, upstream, false) &&
+	       finish_rewind(s) && pg_start_standby(s);
+}
+
+/* pg_rewind reads the primary's timeline from its last checkpoint, and would find nothing to do before that. */
+static bool has_checkpoint(struct pg_node *n, const char *upstream)
+{
+	struct pg_server *s = &n->server;
+
+	return pg_query_remote(s, upstream, n->last->port, "",
+		       "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery()") &&
+	       (strtoul(buf_cstr(&s->output), NULL, 10) == n->last->timeline ||
+		       pg_fail(s, "the primary has not finished its first checkpoint"));
+}
+
+/* ---- follow ---- */
+
+enum progress { FOLLOW_DONE, FOLLOW_WAITING, FOLLOW_FAILED };
+
+static enum progress join_timeline(struct pg_node *n, const char *upstream)
+{
+	struct pg_server *s = &n->server;
+	struct pg_recovery r;
+
+	if (!pg_load_recovery(n, &r))
+		return FOLLOW_WAITING;
+	/* An earlier run may have died between writing the setting and the reload. */
+	if (!points_at(n, r.conninfo, upstream, n->last->port)) {
+		pid_t pid = pg_find_postmaster(s).pid;
+
+		if (pid)
+			(void)kill(pid, SIGHUP);
+		(void)pg_fail(s, "the standby does not load primary_conninfo from its configuration files");
+		return FOLLOW_WAITING;
+	}
+	n->copy.position = r.replayed;
+	if (n->copy.timeline >= n->last->timeline || pg_is_recent(s->statedir, "rewind-failed", REWIND_RETRY_SEC))
+		return FOLLOW_DONE;
+	if (!r.is_idle || r.is_streaming || !pg_may_have_diverged(n->last, &n->copy)) {
+		(void)pg_fail(s, "the standby has not reached timeline %" PRIu32 "; see %s", n->last->timeline, s->log.text);
+		return FOLLOW_WAITING;
+	}
+	if (!has_checkpoint(n, upstream))
+		return FOLLOW_WAITING;
+	return rewind_copy(n, upstream) ? FOLLOW_DONE : FOLLOW_FAILED;
+}
+
+/* Needs the lock. `has_record` is false if the stored value could not be read. */
+static enum progress follow_once(struct pg_node *n, bool has_record)
+{
+	struct pg_server *s = &n->server;
+	struct pg_recovery r;
+	const char *upstream;
+
+	if (!finish_rewind(s) || !pg_load_copy(n))
+		return FOLLOW_FAILED;
+	if (!n->copy.is_writable)
+		(void)pg_load_recovery(n, &r); /* finds a server that outlived `primary` */
+	if (n->copy.is_writable && (!has_record || !n->last || n->last->system != n->copy.system))
+		return FOLLOW_DONE;
+	if (n->copy.is_writable && !pg_demote(n))
+		return FOLLOW_FAILED;
+	upstream = has_record ? find_upstream(n) : NULL;
+	if (upstream && !pg_has_file(s->statedir, "election") && !pg_write_file(s, s->statedir, "election", bytes_str("0")))
+		return FOLLOW_FAILED;
+	if ((upstream && !pg_redirect(n, upstream, n->last->port)) || (!pg_find_postmaster(s).pid && !pg_start_standby(s)))
+		return FOLLOW_FAILED;
+	if (upstream)
+		return join_timeline(n, upstream);
+	/* Another node has the lease and is about to store its record. */
+	s->error[0] = '\0';
+	return has_record && json_is_string(json_object_get(n->view, "holder")) &&
+			       strcmp(out_text(n->view, "holder"), out_text(n->self, "peer_id")) != 0 &&
+			       n->record_token != (uint64_t)out_number(n->view, "token")
+		       ? FOLLOW_WAITING
+		       : FOLLOW_DONE;
+}
+
+bool pg_do_follow(struct pg_node *n)
+{
+	int64_t until = cli_clock_ms() + FOLLOW_MS;
+
+	while (!pg_is_primary_running(n)) {
+		enum progress progress;
+		bool has_record;
+		int lock;
+
+		if (!pg_load_view(n))
+			return false;
+		if (json_is_true(json_object_get(n->view, "paused")))
+			return true;
+		has_record = pg_load_record(n);
+		lock = pg_lock(n, "lock");
+		if (lock < 0)
+			return false;
+		progress = pg_is_primary_running(n) ? FOLLOW_DONE : follow_once(n, has_record);
+		close(lock);
+		if (progress != FOLLOW_WAITING)
+			return progress == FOLLOW_DONE;
+		if (cli_clock_ms() >= until)
+			return n->server.error[0] == '\0';
+		cli_pause_ms(FOLLOW_POLL_MS);
+	}
+	return true;
+}

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* postgres.h: the decisions of PostgreSQL failover. cli/service/postgres*.c carries them out.
+ *
+ * The lease holder keeps a record in the lease's stored value. These rules make it safe to rely on:
+ *
+ * 1. A promotion is recorded before it happens, with a timeline that no copy has used. Timelines therefore form one
+ *    chain. After a crash between the two steps, only the recorded primary can continue.
+ * 2. A standby is promoted only on the recorded timeline, at or after the fork. It then has every commit that was
+ *    acknowledged on an earlier timeline, so each timeline can start with an empty set of synchronous standbys.
+ * 3. Every commit that was acknowledged on the recorded timeline is on W of the N recorded standbys. A standby is
+ *    recorded before it may acknowledge. It is forgotten only after it can no longer acknowledge, and W of the others
+ *    have flushed everything up to that moment.
+ * 4. A candidate answers an election after it has detached from the old primary, and stays detached until the elector
+ *    has written a record. Any N - W + 1 answers of recorded standbys include one with every acknowledged commit, and
+ *    leave the old primary too few standbys to acknowledge another.
+ *
+ * Rules 3 and 4 are the read and write quorums of Patroni's quorum commit mode. Positions are WAL locations (LSNs). */
+#ifndef P2POS_SERVICE_PROTO_POSTGRES_H
+#define P2POS_SERVICE_PROTO_POSTGRES_H
+
+#include "proto/base/buf.h"
+
+#define PG_NAME_PREFIX  "p2pos_"
+#define PG_NAME_SIZE    19
+#define PG_STANDBYS_MAX 16 /* further standbys replicate asynchronously */
+#define PG_LSN_SIZE     18
+#define PG_REASON_SIZE  256
+#define PG_RANK_FORCED  (INT64_C(1) << 62) /* above every position */
+
+/* A node's application_name: the prefix and the end of its peer id, in lower case. */
+struct pg_name {
+	char text[PG_NAME_SIZE];
+};
+struct pg_name pg_name_of_peer(const char *peer_id);
+
+struct pg_set {
+	struct pg_name at[PG_STANDBYS_MAX];
+	size_t count;
+};
+bool pg_set_has(const struct pg_set *s, const char *name);
+
+/* "16/B374D848" */
+bool pg_lsn_parse(const char *text, uint64_t *ret);
+const char *pg_lsn_print(uint64_t lsn, char to[PG_LSN_SIZE]);
+
+/* ---- the stored value ---- */
+
+struct pg_record {
+	struct pg_name primary;
+	uint64_t system; /* the database system identifier */
+	uint32_t port;
+	uint32_t timeline;
+	uint32_t parent;   /* the timeline that it forked from; 0: it was adopted as it was */
+	uint64_t fork;     /* where it forked or was adopted */
+	uint64_t position; /* recent; with a quorum, what W standbys have flushed */
+	bool is_stopped;   /* the primary shut down cleanly, and only a copy that reached `position` has all its WAL */
+	uint32_t quorum;   /* W; 0: replication is asynchronous */
+	struct pg_set standbys;
+};
+
+/* One line of JSON, well below 1 KiB. Decoding ignores unknown fields, and returns 0 or P2P_ERR_INVALID. */
+void pg_record_encode(struct buf *out, const struct pg_record *r);
+int pg_record_decode(struct bytes text, struct pg_record *ret);
+
+/* ---- candidates ---- */
+
+/* One node's data directory. */
+struct pg_copy {
+	struct pg_name name;
+	uint64_t system;
+	uint32_t timeline; /* the newest of which it has WAL */
+	uint64_t position; /* the end of its WAL */
+	bool is_writable;  /* it would start as a primary; `timeline` and `position` are then unknown */
+	bool is_forced;    /* an operator accepts the loss of data */
+};
+
+struct pg_reason {
+	char text[PG_REASON_SIZE];
+};
+
+/* In the following, `r` is NULL if nothing is recorded, and `ret_why` is written if the result is false. */
+
+/* May it become the primary, provided that it wins the election? */
+bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why);
+/* Does it take part in elections? A recorded standby does even if it lags, because its answer may be needed. */
+bool pg_is_ready(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why);
+/* Of a copy that is ready and detached. */
+int64_t pg_rank(const struct pg_copy *c);
+
+struct pg_answer {
+	struct pg_name name;
+	int64_t rank;
+	bool is_failing; /* the service has just failed on that node */
+};
+
+enum pg_verdict { PG_PROMOTE, PG_REFUSE, PG_NEED_ANSWERS };
+
+/* May the lease holder's copy become the primary? `answers` are those of the other nodes to this holder's election. */
+enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag,
+	const struct pg_answer *answers, size_t count, struct pg_reason *ret_why);
+
+/* The record to store before a standby is promoted. `c->position` is the end of its replay. */
+struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_copy *c, uint32_t port, uint32_t quorum);
+
+/* May a standby that has replayed all its WAL have some that the recorded primary lacks? Then it needs pg_rewind. */
+bool pg_may_have_diverged(const struct pg_record *r, const struct pg_copy *c);
+
+/* ---- the primary ---- */
+
+/* A row of pg_stat_replication. */
+struct pg_sender {
+	struct pg_name name;
+	uint64_t sent, flushed;
+	bool is_streaming;
+	bool can_acknowledge; /* its sync_priority is not 0 */
+	bool can_answer;      /* its node is online and runs the service */
+};
+
+struct pg_observation {
+	bool has_setting; /* the server had loaded the text of pg_sync_print() before the rows were read */
+	const struct pg_sender *senders;
+	size_t count;
+	uint64_t flushed; /* by the primary, after the rows were read */
+};
+
+/* Zeroed at the promotion. */
+struct pg_sync {
+	struct pg_set active; /* the standbys that may acknowledge; a subset of the recorded ones */
+	uint64_t barrier;     /* no other standby has acknowledged a commit beyond this; 0: not known yet */
+};
+
+/* Updates the record's position and standbys, and the active set. The caller then stores the record, and only after
+ * that configures the active set. If storing fails, it must repeat that and not call this function. */
+void pg_sync_step(struct pg_sync *s, struct pg_record *r, const struct pg_observation *o, uint64_t max_lag);
+
+/* Appends the value of synchronous_standby_names. With fewer than `quorum` standbys it blocks commits. */
+void pg_sync_print(struct buf *out, const struct pg_sync *s, uint32_t quorum);
+
+/* ---- primary_conninfo ---- */
+
+/* Appends `conninfo` with these values in place of host, hostaddr, port and application_name. Returns 0, or
+ * P2P_ERR_INVALID if it is not a list of keyword=value pairs. Unless `password` is NULL, the password goes there
+ * instead of into `out`, so that it stays off a command line. */
+int pg_conninfo_redirect(struct buf *out, struct buf *password, const char *conninfo, const char *host, uint32_t port,
+	const char *name);
+
+#endif

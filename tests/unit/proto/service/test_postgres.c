@@ -1,0 +1,358 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/base/err.h"
+#include "proto/base/rng.h"
+#include "proto/service/postgres.h"
+
+#define MAX_LAG 1000
+
+static const struct pg_record synchronous = {.primary = {"p"}, .system = 7, .port = 5432, .timeline = 3, .parent = 2,
+	.fork = 5000, .position = 9000, .quorum = 1, .standbys = {{{"a"}, {"b"}}, 2}};
+
+static struct pg_copy copy_of(const char *name, uint32_t timeline, uint64_t position)
+{
+	struct pg_copy c = {.system = 7, .timeline = timeline, .position = position};
+
+	(void)snprintf(c.name.text, sizeof(c.name.text), "%s", name);
+	return c;
+}
+
+static void expect_refusal(const struct pg_record *r, struct pg_copy c, const char *words)
+{
+	struct pg_reason why;
+
+	assert_false(pg_is_eligible(r, &c, MAX_LAG, &why));
+	assert_non_null(strstr(why.text, words));
+}
+
+static bool is_eligible(const struct pg_record *r, struct pg_copy c)
+{
+	return pg_is_eligible(r, &c, MAX_LAG, &(struct pg_reason){""});
+}
+
+static void the_largest_record_fits_and_reads_back(void **state)
+{
+	struct pg_record r = {pg_name_of_peer("12D3KooWEyopABCDEFGH"), UINT64_MAX, 65535, 2000000000, 1999999999, UINT64_MAX,
+				     UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}}, back;
+	struct buf text = BUF_INIT;
+
+	(void)state;
+	assert_string_equal(r.primary.text, "p2pos_eyopabcdefgh");
+	for (int i = 0; i < PG_STANDBYS_MAX; i++)
+		(void)snprintf(r.standbys.at[i].text, PG_NAME_SIZE, "p2pos_%012d", i);
+	pg_record_encode(&text, &r);
+	assert_in_range(text.len, 500, 1024);
+	assert_int_equal(pg_record_decode(buf_bytes(&text), &back), 0);
+	assert_true(back.system == r.system && back.position == r.position && back.is_stopped && back.quorum == 8);
+	assert_memory_equal(&back.standbys, &r.standbys, sizeof(r.standbys));
+	buf_deinit(&text);
+}
+
+static void a_record_is_validated_and_may_have_new_fields(void **state)
+{
+	static const char format[] = "{\"postgres\":%d,\"primary\":\"p\",\"system\":\"7\",\"port\":1,\"timeline\":2,"
+				     "\"parent\":1,\"fork\":\"0/1\",\"position\":\"%s\",\"stopped\":false,\"quorum\":1,"
+				     "\"standbys\":[%s],\"later\":1}";
+	static const struct {
+		int format;
+		const char *position, *standbys;
+		int result;
+	} cases[] = {{1, "A/B", "\"a\"", 0}, {2, "A/B", "", P2P_ERR_INVALID}, {1, "A/", "", P2P_ERR_INVALID},
+		{1, "A/B", "\"a\",\"a\"", P2P_ERR_INVALID}, {1, "A/B", "\"a'\"", P2P_ERR_INVALID}, {1, "A/B", "1", P2P_ERR_INVALID}};
+	struct pg_record r;
+	char text[300];
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		(void)snprintf(text, sizeof(text), format, cases[i].format, cases[i].position, cases[i].standbys);
+		assert_int_equal(pg_record_decode(bytes_str(text), &r), cases[i].result);
+	}
+	assert_int_equal(pg_record_decode(bytes_str("hello"), &r), P2P_ERR_INVALID);
+}
+
+static void only_the_existing_primary_starts_a_new_service(void **state)
+{
+	struct pg_copy c = copy_of("a", 1, 100);
+
+	(void)state;
+	expect_refusal(NULL, c, "no primary is recorded");
+	c.is_writable = true;
+	assert_true(is_eligible(NULL, c));
+	expect_refusal(&synchronous, c, "not a standby");
+}
+
+static void a_stale_copy_is_refused_unless_forced(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_copy other = copy_of("a", 3, 9000), old = copy_of("a", 2, 20000);
+
+	(void)state;
+	assert_true(is_eligible(&r, copy_of("a", 3, 8000)));
+	expect_refusal(&r, copy_of("a", 3, 7999), "1001 bytes behind");
+	expect_refusal(&r, old, "on timeline 2");
+	expect_refusal(&r, copy_of("a", 4, 20000), "on timeline 4");
+	other.system = 8;
+	expect_refusal(&r, other, "another database");
+	r.position = r.fork;
+	expect_refusal(&r, copy_of("a", 3, 4999), "has not received");
+	old.is_forced = true;
+	assert_true(is_eligible(&r, old));
+	assert_true(pg_rank(&old) > pg_rank(&(struct pg_copy){.position = UINT64_MAX}));
+	assert_int_equal(pg_record_promotion(&r, &old, 1, 0).timeline, 4);
+}
+
+static void a_clean_shutdown_allows_no_lag_and_needs_no_quorum(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_copy c = copy_of("a", 3, 9000);
+
+	(void)state;
+	r.is_stopped = true;
+	expect_refusal(&r, copy_of("a", 3, 8999), "shut down cleanly");
+	assert_int_equal(pg_judge_election(&r, &c, MAX_LAG, NULL, 0, &(struct pg_reason){""}), PG_PROMOTE);
+}
+
+static void only_the_recorded_primary_finishes_a_promotion(void **state)
+{
+	struct pg_record r = synchronous;
+
+	(void)state;
+	expect_refusal(&r, copy_of("p", 2, 5000), "on timeline 2"); /* it has run since: this is an old backup */
+	r.position = r.fork;
+	assert_true(is_eligible(&r, copy_of("p", 2, 5000)));
+	expect_refusal(&r, copy_of("a", 2, 5000), "on timeline 2");
+	assert_false(pg_may_have_diverged(&r, &(struct pg_copy){.timeline = 2, .position = 5000}));
+	assert_true(pg_may_have_diverged(&r, &(struct pg_copy){.timeline = 2, .position = 5001}));
+	assert_true(pg_may_have_diverged(&r, &(struct pg_copy){.timeline = 1, .position = 1}));
+}
+
+static void a_synchronous_failover_needs_enough_answers(void **state)
+{
+	static const struct {
+		struct pg_answer answer;
+		enum pg_verdict verdict;
+	} cases[] = {{{{"b"}, 6000, false}, PG_PROMOTE}, {{{"p"}, 9000, true}, PG_PROMOTE}, {{{"b"}, 9001, true}, PG_REFUSE},
+		{{{"p"}, 9001, false}, PG_REFUSE}, {{{"p"}, 9001, true}, PG_NEED_ANSWERS}, {{{"c"}, 1, false}, PG_NEED_ANSWERS}};
+	struct pg_copy a = copy_of("a", 3, 9000), lagging = copy_of("b", 3, 6000);
+	struct pg_reason why;
+
+	(void)state;
+	assert_true(pg_is_ready(&synchronous, &lagging, MAX_LAG, &why));
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+		assert_int_equal(pg_judge_election(&synchronous, &a, MAX_LAG, &cases[i].answer, 1, &why), cases[i].verdict);
+	assert_non_null(strstr(why.text, "1 of the 2 synchronous standbys answered, and 2 are needed"));
+}
+
+static void a_standby_on_the_old_timeline_never_acknowledges(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_sender x = {{"a"}, r.fork, 20000, true, false, true};
+	struct pg_observation o = {true, &x, 1, 9000};
+	struct pg_sync sync = {0};
+	struct buf text = BUF_INIT;
+
+	(void)state;
+	r.standbys.count = 0;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	pg_sync_print(&text, &sync, 1);
+	x.sent = x.flushed = 9000;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	pg_sync_print(&text, &sync, 1);
+	assert_string_equal(buf_cstr(&text), "ANY 1 (p2pos_none)ANY 1 (a)");
+	buf_deinit(&text);
+}
+
+static void a_conninfo_keeps_everything_but_its_target(void **state)
+{
+	static const char given[] = " user = repl host='a b' password='x\\' y' hostaddr=::1 port=1 sslmode=require";
+	struct buf out = BUF_INIT, password = BUF_INIT;
+
+	(void)state;
+	assert_int_equal(pg_conninfo_redirect(&out, NULL, given, "h", 2, "n"), 0);
+	assert_string_equal(buf_cstr(&out), "user=repl password='x\\' y' sslmode=require host=h port=2 application_name=n");
+	buf_reset(&out);
+	assert_int_equal(pg_conninfo_redirect(&out, &password, given, "h", 2, "n"), 0);
+	assert_string_equal(buf_cstr(&out), "user=repl sslmode=require host=h port=2 application_name=n");
+	assert_string_equal(buf_cstr(&password), "x' y");
+	assert_int_equal(pg_conninfo_redirect(&out, NULL, "postgresql://db/x?a=b", "h", 2, "n"), P2P_ERR_INVALID);
+	assert_int_equal(pg_conninfo_redirect(&out, NULL, "user='open", "h", 2, "n"), P2P_ERR_INVALID);
+	buf_deinit(&out);
+	buf_deinit(&password);
+}
+
+/* ---- a model of a replicated database, with every step at a random time ---- */
+
+#define NODES 5
+#define SEEDS 300
+#define STEPS 4000
+
+/* One commit takes one position. The model's lease works: there is one primary at a time. */
+struct world {
+	struct rng_seeded random;
+	struct pg_copy copies[NODES];
+	bool is_connected[NODES];
+	int primary;             /* -1: none */
+	struct pg_record stored; /* at the voters */
+	struct pg_record wanted; /* in the primary's memory */
+	struct pg_sync sync;
+	bool must_store;
+	struct pg_set written, loaded; /* the setting in the file, and in the postmaster */
+	bool can_acknowledge[NODES];   /* each WAL sender reloads by itself */
+	uint64_t acknowledged;
+	unsigned failovers, removals, refusals;
+};
+
+static bool happens(struct world *w, unsigned one_in)
+{
+	return rng_below(&w->random.rng, one_in) == 0;
+}
+
+static void replicate(struct world *w, int i)
+{
+	struct pg_copy *c = &w->copies[i], *p = &w->copies[w->primary];
+	uint64_t best = 0;
+
+	if (pg_may_have_diverged(&w->wanted, c))
+		c->position = 0; /* rewound */
+	c->timeline = p->timeline;
+	c->position += rng_below(&w->random.rng, p->position - c->position + 1);
+	for (int k = 0; k < NODES; k++) {
+		uint32_t count = 0;
+
+		for (int m = 0; m < NODES; m++)
+			count += w->is_connected[m] && w->can_acknowledge[m] && w->copies[m].timeline == p->timeline &&
+				 w->copies[m].position >= w->copies[k].position;
+		if (count >= w->wanted.quorum && w->copies[k].position > best)
+			best = w->copies[k].position;
+	}
+	if (best > w->acknowledged)
+		w->acknowledged = best;
+}
+
+static void keep_record(struct world *w)
+{
+	struct pg_sender senders[NODES];
+	struct pg_observation o = {.senders = senders, .flushed = w->copies[w->primary].position};
+	size_t before = w->wanted.standbys.count;
+
+	o.has_setting = w->loaded.count == w->sync.active.count;
+	for (size_t i = 0; i < w->loaded.count; i++)
+		o.has_setting &= pg_set_has(&w->sync.active, w->loaded.at[i].text);
+	for (int i = 0; i < NODES; i++) {
+		const struct pg_copy *c = &w->copies[i];
+
+		if (w->is_connected[i])
+			senders[o.count++] = (struct pg_sender){c->name,
+				c->timeline == w->wanted.timeline ? c->position : w->wanted.fork, c->position, true,
+				w->can_acknowledge[i], !happens(w, 6)};
+	}
+	if (!w->must_store)
+		pg_sync_step(&w->sync, &w->wanted, &o, 20);
+	w->removals += w->wanted.standbys.count < before;
+	w->must_store = happens(w, 8);
+	if (!w->must_store || happens(w, 2)) /* a store that timed out may have taken effect */
+		w->stored = w->wanted;
+	if (!w->must_store)
+		w->written = w->sync.active;
+}
+
+static void hold_election(struct world *w, int elector)
+{
+	struct pg_copy *c = &w->copies[elector];
+	struct pg_answer answers[NODES];
+	struct pg_reason why;
+	size_t count = 0;
+
+	for (int i = 0; i < NODES; i++)
+		if (i != elector && happens(w, 2) && pg_is_ready(&w->stored, &w->copies[i], MAX_LAG, &why))
+			answers[count++] = (struct pg_answer){w->copies[i].name, pg_rank(&w->copies[i]), happens(w, 4)};
+	if (pg_judge_election(&w->stored, c, MAX_LAG, answers, count, &why) != PG_PROMOTE) {
+		w->refusals++;
+		return;
+	}
+	assert_true(c->position >= w->acknowledged);
+	assert_true(c->timeline == w->stored.timeline || c->timeline == w->stored.parent);
+	w->failovers += strcmp(c->name.text, w->stored.primary.text) != 0;
+	w->wanted = w->stored = pg_record_promotion(&w->stored, c, 5432, w->stored.quorum);
+	if (happens(w, 5)) /* it crashed before the promotion */
+		return;
+	c->timeline = w->stored.timeline;
+	c->position++;
+	w->primary = elector;
+	w->sync = (struct pg_sync){0};
+	w->written = w->loaded = w->sync.active;
+	w->must_store = false;
+	memset(w->is_connected, 0, sizeof(w->is_connected));
+}
+
+static void take_step(struct world *w)
+{
+	int i = (int)rng_below(&w->random.rng, NODES);
+	uint64_t choice = rng_below(&w->random.rng, 100);
+
+	if (w->primary < 0) {
+		hold_election(w, i);
+	} else if (choice < 1) {
+		w->primary = -1;
+	} else if (choice < 25) {
+		w->copies[w->primary].position++;
+	} else if (choice < 45) {
+		keep_record(w);
+	} else if (choice < 55) {
+		w->loaded = w->written;
+	} else if (choice < 70 && i != w->primary) { /* a standby disconnects or connects, or its sender reloads */
+		w->is_connected[i] = !happens(w, 4);
+		w->can_acknowledge[i] = pg_set_has(&w->loaded, w->copies[i].name.text);
+	} else if (w->is_connected[i]) {
+		replicate(w, i);
+	}
+}
+
+static void no_acknowledged_commit_is_lost(void **state)
+{
+	unsigned failovers = 0, removals = 0, refusals = 0, acknowledging = 0;
+
+	(void)state;
+	for (uint64_t seed = 0; seed < SEEDS; seed++) {
+		struct world w = {.stored = {.primary = {"a"}, .system = 7, .timeline = 1, .quorum = 1 + seed % 2}};
+
+		rng_seed(&w.random, seed);
+		w.wanted = w.stored;
+		for (int i = 0; i < NODES; i++)
+			w.copies[i] = copy_of((char[]){(char)('a' + i), '\0'}, 1, 0);
+		for (int step = 0; step < STEPS; step++)
+			take_step(&w);
+		failovers += w.failovers;
+		removals += w.removals;
+		refusals += w.refusals;
+		acknowledging += w.acknowledged > 0;
+	}
+	/* The run proves something only if all of this happened. */
+	assert_true(failovers > SEEDS && removals > SEEDS && refusals > SEEDS && acknowledging == SEEDS);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_largest_record_fits_and_reads_back),
+		cmocka_unit_test(a_record_is_validated_and_may_have_new_fields),
+		cmocka_unit_test(only_the_existing_primary_starts_a_new_service),
+		cmocka_unit_test(a_stale_copy_is_refused_unless_forced),
+		cmocka_unit_test(a_clean_shutdown_allows_no_lag_and_needs_no_quorum),
+		cmocka_unit_test(only_the_recorded_primary_finishes_a_promotion),
+		cmocka_unit_test(a_synchronous_failover_needs_enough_answers),
+		cmocka_unit_test(a_standby_on_the_old_timeline_never_acknowledges),
+		cmocka_unit_test(a_conninfo_keeps_everything_but_its_target),
+		cmocka_unit_test(no_acknowledged_commit_is_lost),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
