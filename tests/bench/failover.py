@@ -204,7 +204,7 @@ class Site:
         if self.contender.advert_s:
             self.programs[server].terminate()  # it resigns with an advertisement of priority 0
         else:
-            self.cluster[server].ctl("service", "move", "web")
+            self.cluster[server].rpc("service.move", service="web")
 
 
 FAULTS: dict[str, Callable[[Site, int], None]] = {

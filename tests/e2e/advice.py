@@ -48,7 +48,7 @@ Path = pathlib.Path | str | None
 Words = typing.Mapping[str, object] | None
 
 # Functions that take advice, and as which argument.
-HINTS = {"out_fail": 2, "out_fail_reason": 4, "out_fail_error": 2, "call_fail_with": 3, "ticket_fail_with": 3,
+HINTS = {"address_refuse": 2, "out_fail": 2, "out_fail_reason": 4, "out_fail_error": 2, "call_fail_with": 3, "ticket_fail_with": 3,
          "finding_cure": 1, "change_check_base": 2, "ADVISE": 1, "doctor_say": 3, "found": 2, "rpc_answer_error": 3}
 # Functions that return it, and arrays that keep it.
 RETURNS = {"hint_of"}

@@ -1,0 +1,390 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The virtual IP of `p2posctl service run`, as its neighbors see it. Needs root.
+
+Each guarantee is tested for IPv4 and IPv6. A test of the nftables fence first gives the address a long lifetime, so that
+only the fence can silence it.
+"""
+import base64
+import contextlib
+import errno
+import os
+import platform
+import re
+import select
+import signal
+import socket
+import subprocess
+import sys
+import time
+import unittest
+from collections.abc import Iterable
+
+from advice import heeded, runs
+from namespaces import Prober, mac_of, open_socket
+from p2pos import P2POSCTL, PATIENCE, Cluster, Net, run, wait_until
+
+Process = subprocess.Popen[bytes]
+
+V4, V6 = "10.77.0.100", "fd00:77::100"
+CIDR = {V4: f"{V4}/16", V6: f"{V6}/64"}
+BOTH = ("--address", CIDR[V4], "--address", CIDR[V6])
+LONG_TERM = ("--term", "20s")  # no stall of a busy test host ends the lease
+SHORT_TERM = ("--term", "2s")
+ANSWER_S = 0.05  # a missed answer only repeats a wait
+SYS_SOCKET = {"x86_64": 41, "aarch64": 198}
+# Runs a command as on a kernel without nftables: a seccomp filter fails socket(AF_NETLINK, *, NETLINK_NETFILTER).
+WITHOUT_NFTABLES = f"""
+import ctypes, os, struct, sys
+code = [(0x20, 0, 0, 0), (0x15, 0, 5, {SYS_SOCKET.get(platform.machine())}), (0x20, 0, 0, 16), (0x15, 0, 3, 16),
+        (0x20, 0, 0, 32), (0x15, 0, 1, 12), (6, 0, 0, 0x50000 | {errno.EPROTONOSUPPORT}), (6, 0, 0, 0x7FFF0000)]
+program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in code))
+assert ctypes.CDLL(None).prctl(22, 2, struct.pack("HP", len(code), ctypes.addressof(program))) == 0
+os.execv(sys.argv[1], sys.argv[1:])
+"""
+
+
+class Site(unittest.TestCase):
+    """SERVERS members and a client. The cluster uses eth1, so that the tests may break eth0."""
+
+    SERVERS = 1
+
+    @classmethod
+    def setUpClass(cls):
+        cls.net = cls.enterClassContext(Net(cls.SERVERS + 1))
+        hosts = cls.net.second()
+        cls.client = cls.net.names[-1]
+        cls.macs = [mac_of(name) for name in cls.net.names]
+        for i, name in enumerate(cls.net.names):
+            run(["ip", "-n", name, "address", "add", f"fd00:77::{i + 1}/64", "dev", "eth0", "nodad"])
+        cls.cluster = cls.enterClassContext(Cluster(cls.SERVERS, hosts=hosts, netns=cls.net.names))
+        cls.cluster.form()
+
+    def setUp(self):
+        self.service = f"s{sorted(dir(self)).index(self._testMethodName)}"  # an earlier test's lease may not have expired
+        self.addCleanup(self.assert_no_sanitizer_report)
+
+    def ip(self, server: int, line: str) -> str:
+        return run(["ip", "-n", self.net.names[server], *line.split()]).out
+
+    def nft(self, server: int, line: str) -> str:
+        return run(["nft", line], netns=self.net.names[server]).out
+
+    def command(self, server: int, *options: str, service: str = "") -> list[object]:
+        return [P2POSCTL, "--socket", self.cluster[server].socket, "service", "run", service or self.service, *options]
+
+    def supervise(self, server: int, *options: str, through: Iterable[str] = ()) -> Process:
+        argv = ["ip", "netns", "exec", self.net.names[server], *through, *self.command(server, *options)]
+        with open(self.cluster[server].dir / f"{self.service}.log", "ab") as log:
+            process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.addCleanup(self.end, process)
+        return process
+
+    def end(self, process: Process) -> int:
+        process.send_signal(signal.SIGCONT)
+        process.terminate()
+        return process.wait(PATIENCE)
+
+    def log(self, server: int) -> str:
+        path = self.cluster[server].dir / f"{self.service}.log"
+        return path.read_text() if path.exists() else ""
+
+    def assert_no_sanitizer_report(self):
+        for server in range(self.SERVERS):
+            self.assertNotRegex(self.log(server), "Sanitizer|runtime error:")
+
+    def wait_candidate(self, server: int, state: str, reason: str = ""):
+        node = self.cluster[server]
+
+        def matches() -> bool:
+            own = [c for c in node.rpc("service.get", service=self.service)["candidates"] if c["self"]]
+            return bool(own) and own[0]["state"] == state and reason in (own[0]["reason"] or "")
+        wait_until(f"{node.name} is {state}: {reason}", matches, pause=0.1)
+
+    def answerers(self, address: str) -> list[int]:
+        """The servers that answer the client's ARP request or neighbor solicitation."""
+        with contextlib.closing(Prober(self.client, address)) as prober:
+            prober.ask()
+            select.select([prober.socket], [], [], ANSWER_S)
+            return sorted(self.macs.index(mac) for mac in prober.read_answerers())
+
+    def accepts_traffic(self, address: str, source: str = "") -> bool:
+        """A closed port refuses a connection. The sender's neighbor cache is used as it is."""
+        with open_socket(source or self.client, socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_STREAM) as s:
+            s.settimeout(ANSWER_S)
+            return s.connect_ex((address, 9)) == errno.ECONNREFUSED
+
+    def wait_served(self, server: int, addresses: Iterable[str] = (V4, V6)):
+        for address in addresses:
+            wait_until(f"server {server} serves {address}",
+                       lambda a=address: server in self.answerers(a) and self.accepts_traffic(a))
+
+    def configured(self, server: int) -> list[str]:
+        listed = self.ip(server, "-o address")
+        return [address for address in (V4, V6) if f" {address}/" in listed]
+
+    def assert_nothing_is_left(self, server: int):
+        self.assertEqual(self.configured(server), [])
+        self.assertNotIn("p2pos", self.nft(server, "list tables"))
+
+    def prolong_addresses(self, server: int):
+        self.addCleanup(self.remove_leftovers, server)
+        self.ip(server, f"address replace {V4}/32 dev eth0 valid_lft 600 preferred_lft 0")
+        self.ip(server, f"address replace {V6}/128 dev eth0 valid_lft 600 preferred_lft 0 nodad")
+
+    def remove_leftovers(self, server: int):
+        for address in (V4, V6):
+            self.ip(server, f"address flush to {address}")
+        self.nft(server, "flush ruleset")
+
+    def freeze(self, process: Process):
+        process.send_signal(signal.SIGSTOP)
+        os.waitpid(process.pid, os.WUNTRACED)
+
+    def kill(self, process: Process):
+        process.kill()
+        process.wait()
+
+
+class OneServer(Site):
+    def refusal(self, *options: str, through: Iterable[str] = (), service: str = "") -> tuple[int, str]:
+        answer = run([*through, *self.command(0, *options, service=service)], netns=self.net.names[0], check=False)
+        return answer.code, answer.err
+
+    def test_the_address_is_served_restored_and_removed_without_a_trace(self):
+        routes = self.ip(0, "route")
+        supervisor = self.supervise(0, *BOTH, "--term", "5m")  # only an event can restore the address in time
+        self.wait_served(0)
+        for address in (V4, V6):
+            self.ip(0, f"address flush to {address}")
+            self.wait_served(0, [address])
+        code, error = self.refusal("--address", CIDR[V4], service="other")
+        self.assertEqual(code, 75, error)
+        self.assertIn("another service on this server already manages this address", error)
+        self.wait_served(0)
+        self.end(supervisor)
+        self.assert_nothing_is_left(0)
+        self.assertEqual(self.ip(0, "route"), routes)
+
+    def test_the_address_is_announced_repeatedly(self):
+        self.supervise(0, *BOTH, *LONG_TERM)
+        for _ in range(2):
+            for address in (V4, V6):
+                self.ip(-1, f"neighbor replace {address} lladdr 02:00:00:00:00:99 nud stale dev eth0")
+            wait_until("the client has learned both addresses", lambda: all(
+                self.macs[0] in self.ip(-1, f"neighbor show {address}") for address in (V4, V6)))
+
+    def test_renewals_drop_no_packet_and_repair_a_flushed_ruleset(self):
+        self.supervise(0, *BOTH, "--term", "300ms")
+        self.wait_served(0)
+        self.nft(0, "flush ruleset")
+        wait_until("all six tables are back", lambda: self.nft(0, "list tables").count("p2pos") == 6)
+        receiver = self.enterContext(open_socket(self.net.names[0], socket.AF_INET, socket.SOCK_DGRAM))
+        sender = self.enterContext(open_socket(self.client, socket.AF_INET, socket.SOCK_DGRAM))
+        receiver.bind(("", 0))
+        receiver.settimeout(0.2)
+
+        def passes_three_renewals() -> bool:
+            """A busy host may lose so short a lease, so the test waits for one such run."""
+            end = time.monotonic() + 0.35
+            with contextlib.suppress(OSError):
+                while time.monotonic() < end:
+                    sender.sendto(b"x", (V4, receiver.getsockname()[1]))
+                    receiver.recv(1)
+                return True
+            return False
+        wait_until("every packet arrives", passes_three_renewals)
+
+    def test_the_servers_own_address_stays_primary_and_the_source(self):
+        run(["sysctl", "-qw", "net.ipv4.conf.all.promote_secondaries=0", "net.ipv4.conf.eth0.promote_secondaries=0"],
+            netns=self.net.names[0])
+        supervisor = self.supervise(0, *BOTH, *LONG_TERM)
+        self.wait_served(0)
+        self.ip(0, "-4 address flush dev eth0")  # as when the network is restarted and DHCP is slow
+        self.wait_served(0)
+        self.ip(0, "address add 10.77.0.1/16 dev eth0")
+        self.assertIn("src 10.77.0.1 ", self.ip(0, "route get 10.77.0.101"))
+        self.assertIn("src fd00:77::1 ", self.ip(0, "route get fd00:77::101"))
+        self.end(supervisor)
+        self.assertIn(" 10.77.0.1/16 ", self.ip(0, "address show dev eth0"))
+
+    def test_the_daemon_does_not_advertise_the_address(self):
+        self.supervise(0, *BOTH, *LONG_TERM)
+        self.wait_served(0)
+        node = self.enterContext(Cluster()).add(host="0.0.0.0", port=4200, netns=self.net.names[0])
+        encoded = node.init("other")["join"].removeprefix("p2pos-join://")
+        node.start()
+        for text in (base64.urlsafe_b64decode(encoded + "==").decode(), node.ctl("node", "addresses").out):
+            self.assertIn("/10.77.0.1/", text)
+            self.assertNotIn(V4, text)
+
+    def test_a_killed_supervisors_address_is_silenced_and_then_removed_by_the_next(self):
+        supervisor = self.supervise(0, *BOTH, *SHORT_TERM)
+        self.wait_served(0)
+        self.kill(supervisor)
+        self.prolong_addresses(0)
+        for address in (V4, V6):
+            wait_until(f"{address} is silent", lambda a=address: not self.answerers(a) and not self.accepts_traffic(a))
+        self.assertEqual(self.configured(0), [V4, V6])
+        supervisor = self.supervise(0, *BOTH, *SHORT_TERM, "--ready", "false")
+        wait_until("the addresses are removed", lambda: not self.configured(0))
+        self.wait_candidate(0, "not_ready")
+        self.end(supervisor)
+        self.assert_nothing_is_left(0)
+
+    def test_the_lifetime_ends_an_address_after_a_kill_and_a_flush(self):
+        supervisor = self.supervise(0, *BOTH, "--term", "1s")
+        self.wait_served(0)
+        self.kill(supervisor)
+        self.nft(0, "flush ruleset")
+        self.assertEqual([n for n in re.findall(r"valid_lft (\d+)sec", self.ip(0, "address")) if int(n) > 1], [])
+        wait_until("the addresses are gone", lambda: not self.configured(0))
+
+    @runs("check the address, or name the interface: ADDRESS/PREFIX@INTERFACE")
+    def test_an_address_outside_every_subnet_needs_an_interface_and_gets_a_route(self):
+        cidrs = {"10.66.0.100": "10.66.0.100/24", "fd00:66::100": "fd00:66::100/64"}
+        for cidr in cidrs.values():
+            code, error = self.refusal("--address", cidr)
+            self.assertEqual(code, 78, error)
+            self.assertIn("outside every subnet", error)
+        self.ip(-1, "address add 10.66.0.2/24 dev eth0")
+        self.ip(-1, "address add fd00:66::2/64 dev eth0 nodad")
+        supervisor = self.supervise(0, *(f"--address={cidr}@eth0" for cidr in cidrs.values()), *LONG_TERM)
+        heeded(error)
+        self.wait_served(0, cidrs)
+        self.end(supervisor)
+        self.assertNotRegex(self.ip(0, "-4 route") + self.ip(0, "-6 route"), "[.:]66[.:]")
+
+    @runs("choose an unused address, or remove this one from that host")
+    def test_an_address_in_use_is_not_taken_until_it_is_free(self):
+        for address in (V4, V6):
+            self.ip(-1, f"address add {CIDR[address]} dev eth0 {'nodad' if address == V6 else ''}")
+            self.addCleanup(self.ip, -1, f"address flush to {address}")
+            reason = f"{address} is already in use by {self.macs[-1]} on eth0"
+            add = ("service", "add", self.service, "--address", CIDR[address], "--dir", self.cluster.dir)
+            refused = self.cluster[0].ctl(*add, check=False)
+            self.assertEqual(refused.code, 78, refused.err)
+            self.assertIn(reason, refused.err)
+            supervisor = self.supervise(0, "--address", CIDR[address], *LONG_TERM)
+            self.wait_candidate(0, "not_ready", reason)
+            self.assertEqual(self.configured(0), [])
+            self.assertIn(reason, self.log(0))
+            self.ip(-1, f"address flush to {address}")
+            heeded(refused.err)
+            self.wait_served(0, [address])
+            self.cluster[0].ctl(*add)
+            self.end(supervisor)
+            self.service += "-next"
+
+    @runs("write it like 192.0.2.10/24, 2001:db8::10/64 or 192.0.2.10/24@eth0", "run the command as root",
+          "choose an unused address, or stop the program that has configured this one",
+          "name the interface: ADDRESS/PREFIX@INTERFACE")
+    def test_bad_input_is_refused_with_its_cause(self):
+        self.ip(0, "address add 10.77.9.1/16 dev eth1 noprefixroute")
+        self.addCleanup(self.ip, 0, "address del 10.77.9.1/16 dev eth1")
+        for argument, wanted, text in (
+                ("10.77.0.300/16", 64, "not an IPv4 or IPv6 address"), ("x" * 300, 64, "not an IPv4 or IPv6 address"),
+                (f"{V4}/33", 64, "between 1 and 32"), (f"{V6}/", 64, "between 1 and 128"),
+                (f"{V4}/16@", 64, "not a valid interface name"), ("224.0.0.18/24", 64, "cannot be a virtual IP"),
+                ("fe80::100/64@eth0", 64, "cannot be a virtual IP"), (f"{V4}/16@eth9", 78, "eth9 does not exist"),
+                ("10.77.0.1/16", 78, "own address on eth0"), ("fd00:77::1/64", 78, "own address on eth0"),
+                ("10.77.255.255/16@eth0", 78, "broadcast address"), (CIDR[V4], 78, "more than one interface")):
+            code, error = self.refusal("--address", argument)
+            self.assertEqual(code, wanted, error)
+            self.assertRegex(error, f"--address .*{text}")
+            heeded(error)
+        for capability in ("net_admin", "net_raw"):
+            code, error = self.refusal("--address", CIDR[V6], through=("setpriv", f"--bounding-set=-{capability}"))
+            self.assertEqual(code, 77, error)
+            self.assertIn("CAP_NET_ADMIN and CAP_NET_RAW", error)
+            heeded(error)
+        self.assert_nothing_is_left(0)
+        self.supervise(0, "--address", f"{V4}/16@eth0", *LONG_TERM)
+        self.wait_served(0, [V4])
+
+    @unittest.skipUnless(platform.machine() in SYS_SOCKET, "the seccomp filter does not know this architecture")
+    def test_without_nftables_the_term_is_longer_and_the_lifetime_ends_before_it(self):
+        through = (sys.executable, "-c", WITHOUT_NFTABLES)
+        code, error = self.refusal(*BOTH, "--term", "1s", through=through)
+        self.assertEqual(code, 64, error)
+        self.assertRegex(error, "nftables is not available .* at least 5s")
+        supervisor = self.supervise(0, *BOTH, through=through)
+        self.wait_served(0)
+        self.assertIn("nftables is not available", self.log(0))
+        self.assertNotIn("p2pos", self.nft(0, "list tables"))
+        self.assertEqual([n for n in re.findall(r"valid_lft (\d+)sec", self.ip(0, "address")) if int(n) > 3], [])
+        self.end(supervisor)
+        self.assert_nothing_is_left(0)
+
+
+class ThreeServers(Site):
+    """The third server is a witness."""
+
+    SERVERS = 3
+
+    def start_pair(self, *options: str) -> Process:
+        """Returns the supervisor of the holder, server 0. On a busy host a short lease may move before the fault."""
+        first = self.supervise(0, *BOTH, *options, "--priority", "1", "--failback", "1s")
+        self.wait_served(0)
+        self.supervise(1, *BOTH, *options, "--failback", "1s")
+        self.wait_candidate(1, "standby")
+        self.wait_served(0)
+        return first
+
+    def assert_takes_over_alone(self):
+        for address in (V4, V6):
+            self.assertEqual(wait_until(f"server 1 answers for {address}",
+                                        lambda a=address: 1 in (found := self.answerers(a)) and found), [1])
+        self.wait_served(1)
+
+    def assert_holder_is_fenced(self):
+        self.prolong_addresses(0)
+        self.assert_takes_over_alone()
+        for address in (V4, V6):
+            self.ip(-1, f"neighbor replace {address} lladdr {self.macs[0]} nud permanent dev eth0")
+            accepts = self.accepts_traffic(address)
+            self.ip(-1, f"neighbor del {address} dev eth0")
+            self.assertFalse(accepts, address)
+        self.assertEqual(self.configured(0), [V4, V6])
+
+    def test_clients_and_the_standby_follow_a_move(self):
+        self.start_pair(*LONG_TERM)
+        for address in (V4, V6):
+            wait_until("the standby reaches the holder", lambda a=address: self.accepts_traffic(a, self.net.names[1]))
+        self.cluster[0].rpc("service.move", service=self.service)
+        self.assertEqual((self.configured(0), self.configured(1)), ([], [V4, V6]))
+        self.wait_served(1)
+        for address in (V4, V6):
+            wait_until("the former holder reaches it", lambda a=address: self.accepts_traffic(a, self.net.names[0]))
+
+    def test_the_address_leaves_an_interface_without_carrier(self):
+        self.start_pair(*LONG_TERM)
+        run(["ip", "-n", self.net.hub, "link", "set", "v0", "down"])
+        self.addCleanup(run, ["ip", "-n", self.net.hub, "link", "set", "v0", "up"])
+        self.wait_served(1)
+        self.assertEqual(self.configured(0), [])
+        self.wait_candidate(0, "not_ready", "eth0 has no carrier")
+
+    def test_a_frozen_holder_is_fenced_although_the_ruleset_is_flushed(self):
+        self.freeze(self.start_pair(*SHORT_TERM))
+        self.cluster[0].freeze()
+        self.addCleanup(self.cluster[0].thaw)
+        self.nft(0, "flush ruleset")
+        self.assert_holder_is_fenced()
+
+    def test_a_killed_supervisor_is_fenced_before_its_lease_moves(self):
+        """The IPv4 port is forwarded by NAT, as to a container, so its packets lose the address on their way."""
+        self.nft(0, "table ip nat { chain pre { type nat hook prerouting priority dstnat; "
+                    f"ip daddr {V4} dnat to 10.77.0.1; }}; }}")
+        self.kill(self.start_pair(*SHORT_TERM))
+        self.assert_holder_is_fenced()
+
+    def test_a_holder_that_is_cut_off_from_the_members_gives_way(self):
+        self.start_pair(*SHORT_TERM)
+        self.addCleanup(self.net.heal)
+        self.net.split([0], [1, 2], hosts=[node.host for node in self.cluster])
+        self.assert_takes_over_alone()
+        wait_until("it has removed the addresses", lambda: not self.configured(0))
+
+
+if __name__ == "__main__":
+    unittest.main()
