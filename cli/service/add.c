@@ -227,13 +227,12 @@ int cmd_service_remove(struct cli *c)
 		code = fail_write(c, "remove", path, true, "");
 	if (!code && manages_unit(c))
 		code = run_systemctl(c, "disable", unit, "--now");
-	if (!code) {
-		is_changed = unlink(path) == 0;
-		if (!is_changed && errno != ENOENT)
-			code = fail_write(c, "remove", path, errno == EACCES, strerror(errno));
-	}
 	if (!code)
 		code = forget_candidate(c, service, &is_changed);
+	if (!code && unlink(path) == 0)
+		is_changed = true;
+	else if (!code && errno != ENOENT)
+		code = fail_write(c, "remove", path, errno == EACCES, strerror(errno));
 	if (!code && manages_unit(c))
 		unit_unbind(service, NULL);
 	if (!code)

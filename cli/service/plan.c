@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/commands.h"
 #include "cli/out.h"
@@ -66,7 +68,8 @@ static int read_file(struct plan *p, struct cli *c)
 {
 	struct buf text = BUF_WITH_MAX(DEFINITION_BYTES_MAX);
 	struct definition_error error;
-	int err = file_read(p->path, &text, NULL), code = 0;
+	struct file_info info;
+	int err = file_read(p->path, &text, &info), code = 0;
 
 	if (err == P2P_ERR_NOT_FOUND)
 		code = out_fail(c, CLI_NOINPUT, NULL, "the service '%s' is not defined: no option is given, and %s does "
@@ -76,6 +79,9 @@ static int read_file(struct plan *p, struct cli *c)
 	else if (err)
 		code = out_fail(c, err == P2P_ERR_DENIED ? CLI_NOPERM : CLI_NOINPUT, NULL, "cannot read %s: %s", p->path,
 			err == P2P_ERR_IO ? "it is not a readable regular file" : err_text(err));
+	else if ((info.mode & S_IWOTH) || (info.owner != 0 && info.owner != geteuid()))
+		code = out_fail(c, CLI_CONFIG, NULL, "refusing %s, because it names commands to run and other users can "
+			"change it; it must belong to root and must not be writable by everyone", p->path);
 	else if (definition_parse(buf_bytes(&text), &p->definition, &error))
 		code = out_fail(c, CLI_CONFIG, NULL, "%s: %s", p->path, error.text);
 	buf_deinit(&text);

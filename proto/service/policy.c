@@ -43,6 +43,7 @@ struct policy {
 	struct check checks[POLICY_CHECKS_MAX];
 	struct policy_view view;
 	bool has_view, is_shutting_down;
+	bool is_view_current; /* it arrived after the grant */
 	mono_t vacant_since; /* no candidate has had the lease since then; MONO_NEVER: one has it */
 	char obstacle[POLICY_TEXT_SIZE];
 
@@ -345,6 +346,7 @@ static void accept_grant(struct policy *p)
 		return;
 	}
 	p->keep_until = MONO_ZERO;
+	p->is_view_current = false;
 	if (standby && !p->grant.is_pinned && assess_standby(p, reason) != REPORT_STANDBY) {
 		if (!is_takeover_overdue(p)) {
 			begin_stop(p, REPORT_CAUSE_NONE, standby, reason);
@@ -363,7 +365,7 @@ static void advance_election(struct policy *p)
 	struct policy_peer self = {.rank = p->status.rank, .priority = p->o.priority};
 	const struct policy_peer *best = &self;
 	char reason[POLICY_TEXT_SIZE];
-	bool is_complete = true;
+	bool is_complete = p->is_view_current;
 
 	if (!is_eligible(p, reason)) {
 		begin_stop(p, REPORT_CAUSE_CHECK_FAILED, find_best_standby(p), reason);
@@ -733,7 +735,7 @@ void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now)
 	p->view.is_paused = v->is_paused;
 	p->view.count = v->count;
 	memcpy(p->view.peers, v->peers, v->count * sizeof(v->peers[0]));
-	p->has_view = true;
+	p->has_view = p->is_view_current = true;
 	for (const struct policy_peer *c = v->peers; c < v->peers + v->count; c++) {
 		is_held |= c->token != 0;
 		if (c->state == REPORT_STARTING || c->state == REPORT_RUNNING)
