@@ -138,7 +138,8 @@ static void stop_work(struct lease_sim *s, unsigned node, unsigned name)
 	if (c->state != CLIENT_RUNNING)
 		return;
 	c->state = CLIENT_STOPPING;
-	schedule(s, in_ns, (struct sim_event){.kind = EVENT_CLIENT, .to = node, .id = name});
+	if (!c->is_external)
+		schedule(s, in_ns, (struct sim_event){.kind = EVENT_CLIENT, .to = node, .id = name});
 }
 
 /* ---- carrying out decisions ---- */

@@ -25,6 +25,7 @@ struct sim_client {
 	enum { CLIENT_IDLE, CLIENT_WAITING, CLIENT_RUNNING, CLIENT_STOPPING } state;
 	struct leases_want want;
 	bool restarts; /* it asks for the lease again after it has ended, as a systemd unit does */
+	bool is_external; /* the test stops the work, and then calls sim_leave() */
 	mono_t until;  /* while its daemon is down: its supervisor kills the work then */
 	struct peer_id successor;
 	unsigned starts, losses;

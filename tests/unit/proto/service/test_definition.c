@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/service/definition.h"
+
+#include <string.h>
+
+#include "tests/lib/p2ptest.h"
+
+#define ADDRESS "\"resources\": [{\"address\": \"192.0.2.10/24\"}]"
+#define UNIT    "\"resources\": [{\"unit\": \"a\"}]"
+
+static struct definition parse(const char *text)
+{
+	struct definition_error error = {""};
+	struct definition d = {0};
+
+	assert_that(definition_parse(bytes_str(text), &d, &error) == 0, error.text);
+	return d;
+}
+
+static void expect_times(const char *text, int64_t term_ms, int64_t margin_ms, int64_t stop_timeout_ms)
+{
+	struct definition d = parse(text);
+
+	assert_int_equal(d.term_ms, term_ms);
+	assert_int_equal(d.margin_ms, margin_ms);
+	assert_int_equal(d.stop_timeout_ms, stop_timeout_ms);
+	definition_deinit(&d);
+}
+
+static bool has_same_hash(const char *a, const char *b)
+{
+	struct definition first = parse(a), second = parse(b);
+	char hashes[2][DEFINITION_HASH_SIZE];
+
+	definition_hash(&first, hashes[0]);
+	definition_hash(&second, hashes[1]);
+	definition_deinit(&first);
+	definition_deinit(&second);
+	return strcmp(hashes[0], hashes[1]) == 0;
+}
+
+static void the_default_times_depend_on_the_resources(void **state)
+{
+	(void)state;
+	expect_times("{" ADDRESS "}", 1000, 10, 10);
+	expect_times("{" ADDRESS ", \"watchdog\": \"/dev/watchdog\"}", 10000, 3000, 3000);
+	expect_times("{" UNIT "}", 10000, 3000, 3000);
+	expect_times("{" UNIT ", \"term\": \"5s\"}", 5000, 2500, 2500);
+	expect_times("{" UNIT ", \"term\": \"2s\"}", 2000, 600, 600);
+	expect_times("{\"resources\": [{\"postgres\": \"/db\"}]}", 10000, 3000, 60000);
+}
+
+static void options_keep_their_order_and_survive_the_file(void **state)
+{
+	const struct definition_option options[] = {{"ocf", "heartbeat:X,password=secret"}, {"check", "true"},
+		{"address", "192.0.2.1"}, {"no-fencing", ""}, {"unit", "b"}, {"check-interval", "2s"}, {"check", "false"},
+		{"priority", "7"}};
+	char *const command[] = {"run", "secret"};
+	char summary[DEFINITION_SUMMARY_SIZE];
+	struct definition_error error;
+	struct definition given, read;
+	struct buf text = BUF_INIT;
+
+	(void)state;
+	assert_ok(definition_from_options(options, 8, command, 2, &given, &error));
+	assert_ok(definition_print(&text, &given));
+	read = parse(buf_cstr(&text));
+	definition_summarize(&read, summary);
+	assert_string_equal(summary, "ocf heartbeat:X, address 192.0.2.1, unit b, command run");
+	assert_int_equal(read.checks.count, 2);
+	assert_string_equal(read.checks.at[1], "false");
+	assert_int_equal(read.check_interval_ms, 2000);
+	assert_int_equal(read.priority, 7);
+	assert_true(read.no_fencing);
+	definition_deinit(&given);
+	definition_deinit(&read);
+	buf_deinit(&text);
+}
+
+static void synchronous_without_a_number_means_one_standby(void **state)
+{
+	const struct definition_option options[] = {{"postgres", "/db"}, {"synchronous", ""}, {"max-lag", "2KiB"}};
+	struct definition_error error;
+	struct definition d;
+
+	(void)state;
+	assert_ok(definition_from_options(options, 3, NULL, 0, &d, &error));
+	assert_int_equal(d.synchronous, 1);
+	assert_int_equal(d.max_lag, 2048);
+	definition_deinit(&d);
+}
+
+static void the_hash_covers_what_must_be_equal(void **state)
+{
+	(void)state;
+	assert_true(has_same_hash("{" ADDRESS "}", "\xef\xbb\xbf{\r\n" ADDRESS "\r\n}\r\n"));
+	assert_true(has_same_hash("{" ADDRESS "}", "{" ADDRESS ", \"priority\": 5, \"term\": \"1000ms\"}"));
+	assert_true(has_same_hash("{" ADDRESS "}", "{\"resources\": [{\"address\": \"192.0.2.10/24@eth1\"}]}"));
+	assert_true(has_same_hash("{" UNIT ", \"check\": \"x\"}", "{\"check\": [\"x\"], " UNIT "}"));
+	assert_true(has_same_hash("{" UNIT ", \"watchdog\": \"/a\"}", "{" UNIT ", \"watchdog\": \"/b\"}"));
+	assert_false(has_same_hash("{" UNIT "}", "{" UNIT ", \"watchdog\": \"/a\"}"));
+	assert_false(has_same_hash("{" ADDRESS "}", "{" ADDRESS ", \"term\": \"2s\"}"));
+	assert_false(has_same_hash("{" UNIT ", \"check\": \"x\"}", "{" UNIT ", \"ready\": \"x\"}"));
+	assert_false(has_same_hash("{\"resources\": [{\"unit\": \"a\"}, {\"unit\": \"b\"}]}",
+		"{\"resources\": [{\"unit\": \"b\"}, {\"unit\": \"a\"}]}"));
+	assert_false(has_same_hash("{\"resources\": [{\"command\": [\"a\", \"b\"]}]}",
+		"{\"resources\": [{\"command\": [\"a\", \"c\"]}]}"));
+}
+
+static void an_error_in_a_file_names_the_field(void **state)
+{
+	static const char *const cases[][2] = {
+		{"", "the file is empty"},
+		{"[]", "must contain a JSON object"},
+		{"{\n" UNIT ",\n}", "invalid JSON in line 3"},
+		{"{" UNIT ", " UNIT "}", "duplicate"},
+		{"{}", "\"resources\" must list at least one"},
+		{"{\"unit\": \"a\"}", "\"unit\" belongs in the list \"resources\""},
+		{"{\"resources\": [\"a\"]}", "an object with one field"},
+		{"{\"resources\": [{\"vip\\u001b\": \"a\"}]}", "unknown resource \"vip\\x1b\""},
+		{"{\"resources\": [{\"unit\": \" \"}]}", "\"unit\" must not be empty"},
+		{"{\"resources\": [{\"unit\": \"a\"}, {\"unit\": \"a\"}]}", "\"unit\" a is given twice"},
+		{"{\"resources\": [{\"command\": \"a b\"}]}", "\"command\" must be a list"},
+		{"{\"resources\": [{\"command\": [\"a\", 1]}]}", "each word of \"command\""},
+		{"{\"resources\": [{\"postgres\": \"/db\"}, {\"command\": [\"a\"]}]}", "one command or one \"postgres\""},
+		{"{\"resources\": [{\"postgres\": \"/db\"}], \"rank\": \"x\"}", "\"rank\" cannot be combined"},
+		{"{\"resources\": [{\"ocf\": \"a:b\"}]}", "\"ocf\" needs \"watchdog\""},
+		{"{" UNIT ", \"check-interval\": \"1s\"}", "did you mean \"check_interval\"?"},
+		{"{" UNIT ", \"term\": 10}", "\"term\" must be a duration"},
+		{"{" UNIT ", \"term\": \"299ms\"}", "\"term\" must be between 300ms and 5m"},
+		{"{" UNIT ", \"term\": \"1s\", \"stop_margin\": \"501ms\"}", "\"stop_margin\" must be at most half"},
+		{"{" UNIT ", \"stop_timeout\": \"1s\"}", "\"stop_timeout\" must be at least the stop margin"},
+		{"{" UNIT ", \"fall\": 0}", "\"fall\" must be a whole number from 1 to 100"},
+		{"{" UNIT ", \"check\": true}", "\"check\" must be a string or a list"},
+		{"{" UNIT ", \"no_fencing\": 1}", "\"no_fencing\" must be true or false"},
+		{"{" UNIT ", \"max_lag\": -1}", "\"max_lag\" must be a size"},
+		{"{" UNIT ", \"synchronous\": 1}", "\"synchronous\" needs \"postgres\""},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct definition_error error = {""};
+		struct definition d;
+
+		assert_that(definition_parse(bytes_str(cases[i][0]), &d, &error) != 0, cases[i][0]);
+		assert_that(strstr(error.text, cases[i][1]) != NULL, error.text);
+	}
+}
+
+static void an_error_in_an_option_names_the_option(void **state)
+{
+	static const char *const cases[][3] = {
+		{"check-interval", "soon", "--check-interval must be a duration such as 500ms or 10s"},
+		{"priority", "1e3", "--priority must be a whole number from 0 to 1000"},
+		{"priority", "99999999999999999999", "--priority must be a whole number from 0 to 1000"},
+		{"on-change", "", "--on-change must not be empty"},
+		{"max-lag", "1MiB", "--max-lag needs --postgres"},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		const struct definition_option options[] = {{"unit", "a"}, {cases[i][0], cases[i][1]}};
+		struct definition_error error = {""};
+		struct definition d;
+
+		assert_int_not_equal(definition_from_options(options, 2, NULL, 0, &d, &error), 0);
+		assert_string_equal(error.text, cases[i][2]);
+	}
+}
+
+static void names_of_paths_and_of_reserved_leases_are_refused(void **state)
+{
+	static const char *const names[] = {"", "..", "a/b", "-a", "restart", "job.backup"};
+
+	(void)state;
+	assert_null(definition_check_name("db-1.main"));
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		assert_that(definition_check_name(names[i]) != NULL, names[i]);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_default_times_depend_on_the_resources),
+		cmocka_unit_test(options_keep_their_order_and_survive_the_file),
+		cmocka_unit_test(synchronous_without_a_number_means_one_standby),
+		cmocka_unit_test(the_hash_covers_what_must_be_equal),
+		cmocka_unit_test(an_error_in_a_file_names_the_field),
+		cmocka_unit_test(an_error_in_an_option_names_the_option),
+		cmocka_unit_test(names_of_paths_and_of_reserved_leases_are_refused),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
