@@ -33,12 +33,11 @@ class Start(unittest.TestCase):
         """The daemon looks for the address every 2 s, and waits 3 s for a frozen peer to close its connection."""
         with Net(2) as net, Cluster(2, netns=net.names, hosts=net.hosts) as c:
             node, peer = c[0], c[1]
-            peer.join(node.init()["join"])
-            peer.configure(bootstrap=[])
+            net.rules(net.names[0], "udp dport 4100 drop", "udp sport 4100 drop")  # QUIC closes without waiting
+            c.form()
             node.configure(listen=[node.listen, "10.77.0.50:4100"])
-            node.start()
-            peer.start()
-            peer.ctl("peer", "connect", f"/ip4/{node.host}/tcp/4100/p2p/{node.peer_id}")
+            node.ctl("reload")
+            node.wait_log("listen_address_away")
             peer.freeze()
             try:
                 self.assertEqual(node.stop(), 0)
