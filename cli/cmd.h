@@ -30,6 +30,7 @@ int cmd_node_undrain(struct cli *c);
 int cmd_lease_run(struct cli *c);
 int cmd_lease_list(struct cli *c);
 int cmd_lease_show(struct cli *c);
+int cmd_lease_value(struct cli *c);
 int cmd_lease_release(struct cli *c); /* and transfer */
 int lease_health(struct cli *c, const char *lease);
 /* Describes the voters of a `lease_status` object in one line, and returns `to`. */

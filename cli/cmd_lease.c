@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease list, show, release and transfer. `lease run` is in lease_run.c. */
+/* lease list, show, value, release and transfer. `lease run` is in lease_run.c. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/cmd.h"
 #include "cli/out.h"
 #include "cli/rpc.h"
+#include "cli/shown.h"
+#include "proto/base/text.h"
+#include "proto/lease/value_wire.h"
 
 #define MOVE_MS      30000 /* default of --timeout for release and transfer */
 #define SUCCESSOR_MS 3000  /* after a release, a waiting node gets this long to show up as the holder */
@@ -160,6 +164,51 @@ int lease_health(struct cli *c, const char *lease)
 		return code;
 	code = strcmp(out_text(r, "here"), "held") == 0 ? CLI_OK : CLI_FAILED;
 	return out_result(c, r, code, print_lease);
+}
+
+/* ---- value ---- */
+
+/* A script gets the text unchanged; a terminal gets it escaped. */
+static void print_value(struct cli *c, json_t *r)
+{
+	const char *value = json_string_value(json_object_get(r, "value"));
+	struct buf text = BUF_INIT;
+
+	if (!value) {
+		out_note(c, "lease '%s' has no stored value", c->argv[0]);
+		return;
+	}
+	if (c->tty)
+		shown(&text, bytes_str(value), true);
+	printf("%s\n", c->tty ? buf_cstr(&text) : value);
+	buf_deinit(&text);
+}
+
+/* A command under a lease must not write under the token of a later client on the same node. */
+static json_t *inherited_token(const char *lease)
+{
+	const char *name = getenv("P2POS_LEASE_NAME"), *token = getenv("P2POS_LEASE_TOKEN");
+
+	return name && token && strcmp(name, lease) == 0 ? json_integer(strtoll(token, NULL, 10)) : NULL;
+}
+
+int cmd_lease_value(struct cli *c)
+{
+	const char *text = cli_value(c, "set"), *hint = "see the options: p2posctl lease value --help";
+	json_t *params, *r;
+	int code;
+
+	if (!text && !cli_given(c, "delete")) {
+		code = rpc_call(c, "lease.value", json_pack("{s:s}", "lease", c->argv[0]), 0, &r);
+		return code ? code : out_result(c, r, CLI_OK, print_value);
+	}
+	if (text && cli_given(c, "delete"))
+		return out_fail(c, CLI_USAGE, hint, "--set and --delete cannot be combined");
+	if (text && (strlen(text) > LEASE_VALUE_BYTES_MAX || !text_is_utf8(bytes_str(text))))
+		return out_fail(c, CLI_USAGE, hint, "--set needs UTF-8 text of at most %d bytes", LEASE_VALUE_BYTES_MAX);
+	params = json_pack("{s:s, s:s*, s:o*}", "lease", c->argv[0], "value", text, "token", inherited_token(c->argv[0]));
+	code = rpc_call(c, "lease.store", params, 0, &r);
+	return code ? code : out_result(c, r, CLI_OK, NULL);
 }
 
 /* ---- release and transfer ---- */

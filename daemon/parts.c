@@ -283,6 +283,7 @@ void node_build_cluster(struct node *n)
 	leases.kept = n->start.leases;
 	leases.kept_count = n->start.lease_count;
 	leases.record = buf_bytes(&n->start.lease_voters);
+	leases.values = buf_bytes(&n->start.lease_values);
 	leases.origin = find_lease_origin(n);
 	n->leases = lease_drive_new(&leases);
 	lease_drive_list(n->leases, core_snapshot(n->core));

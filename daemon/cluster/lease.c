@@ -18,7 +18,7 @@
 #define SPOKEN_MAX   256  /* connections that have negotiated the protocol; a collision costs one packet */
 
 static const struct json_limits limits = {ASK_BYTES, 24, 256};
-static const struct json_limits voters_limits = {VOTERS_BYTES_MAX, VOTERS_VALUES_MAX, 256};
+static const struct json_limits voters_limits = VOTERS_REQUEST_LIMITS, value_limits = LEASE_VALUE_LIMITS;
 
 /* A request of this node that waits for its answer. */
 struct request {
@@ -26,6 +26,7 @@ struct request {
 	struct lease_drive *d;
 	uint64_t conn;
 	uint64_t id; /* 0 for a request of lease_drive_move(), whose outcome goes to `on_done` */
+	bool is_for_value;
 	struct ask *ask;
 	void (*on_done)(void *arg, int err);
 	void *arg;
@@ -38,6 +39,14 @@ struct pending_call {
 	struct ask_call *call;
 };
 
+/* A read or write of a stored value for a local client. */
+struct value_call {
+	struct list node;
+	uint64_t id;
+	lease_value_done_fn *on_done;
+	void *arg;
+};
+
 struct lease_drive {
 	struct lease_opts o;
 	struct leases *leases;
@@ -47,6 +56,7 @@ struct lease_drive {
 	struct list requests; /* struct request */
 	struct list calls; /* struct pending_call */
 	struct list stores; /* struct pending_write */
+	struct list value_calls;
 	size_t call_count;
 	uint64_t refs;
 	uint64_t spoken[SPOKEN_MAX];
@@ -127,34 +137,40 @@ static void ask_voter(struct lease_drive *d, const struct leases_decision *x)
 	send_ask(d, &x->peer, &x->ask, a);
 }
 
-static void on_voters_answer(void *arg, int err, struct bytes json)
+static void on_text_answer(void *arg, int err, struct bytes json)
 {
 	struct request *a = arg;
 	struct lease_drive *d = a->d;
 
 	list_remove(&a->node);
-	leases_voters_answered(d->leases, a->id, err, json, wall(d), now(d));
+	if (a->is_for_value)
+		leases_value_answered(d->leases, a->id, err, json, wall(d), now(d));
+	else
+		leases_voters_answered(d->leases, a->id, err, json, wall(d), now(d));
 	free(a);
 	wake(d);
 }
 
-static void send_voters_request(struct lease_drive *d, const struct leases_decision *x)
+static void send_text_request(struct lease_drive *d, const struct leases_decision *x)
 {
 	struct request *a = xcalloc(1, sizeof(*a));
-	const struct ask_opts o = {.conn = swarm_find(d->o.swarm, &x->peer), .protocol = PROTOCOL_LEASE_VOTERS,
-		.question = x->text, .answer_limits = &voters_limits, .timeout_ms = ANSWER_MS, .on_done = on_voters_answer,
-		.arg = a};
+	bool is_for_value = x->kind == LEASES_VALUE_ASK;
+	const struct ask_opts o = {.conn = swarm_find(d->o.swarm, &x->peer),
+		.protocol = is_for_value ? PROTOCOL_LEASE_VALUE : PROTOCOL_LEASE_VOTERS, .question = x->text,
+		.answer_limits = is_for_value ? &value_limits : &VOTERS_REPLY_LIMITS, .timeout_ms = ANSWER_MS,
+		.on_done = on_text_answer, .arg = a};
 	int err;
 
 	a->d = d;
 	a->id = x->id;
+	a->is_for_value = is_for_value;
 	list_append(&d->requests, &a->node);
 	/* A cluster that uses no leases does not connect beyond its mesh for them. */
-	if (leases_are_used(d->leases, now(d)))
+	if (is_for_value || leases_are_used(d->leases, now(d)))
 		d->o.on_voter(d->o.arg, &x->peer);
 	err = o.conn ? ask_send(d->o.streams, &o, &a->ask) : P2P_ERR_CLOSED;
 	if (err)
-		on_voters_answer(a, err, BYTES_NONE);
+		on_text_answer(a, err, BYTES_NONE);
 }
 
 /* ---- requests of other nodes ---- */
@@ -217,6 +233,15 @@ static void on_voters_request(void *arg, struct ask_call *call, int err, struct 
 		leases_voters_asked(d->leases, ref, ask_call_peer(call), json, wall(d), now(d));
 }
 
+static void on_value_request(void *arg, struct ask_call *call, int err, struct bytes json)
+{
+	struct lease_drive *d = arg;
+	uint64_t ref = open_call(d, call, err);
+
+	if (ref)
+		leases_value_asked(d->leases, ref, ask_call_peer(call), json, wall(d), now(d));
+}
+
 static void send_answer(struct lease_drive *d, const struct leases_decision *x)
 {
 	struct buf text = BUF_WITH_MAX(ASK_BYTES);
@@ -257,8 +282,12 @@ static void start_write(struct lease_drive *d, const struct leases_decision *x)
 	s->d = d;
 	s->id = x->id;
 	list_append(&d->stores, &s->node);
-	err = x->kind == LEASES_STORE ? store_put_lease(d->o.store, &x->kept, on_stored, s)
-				      : store_put_lease_voters(d->o.store, x->text, on_stored, s);
+	if (x->kind == LEASES_STORE)
+		err = store_put_lease(d->o.store, &x->kept, on_stored, s);
+	else if (x->kind == LEASES_STORE_VALUE)
+		err = store_put_lease_value(d->o.store, x->name, x->text, on_stored, s);
+	else
+		err = store_put_lease_voters(d->o.store, x->text, on_stored, s);
 	if (err)
 		on_stored(s, err);
 }
@@ -305,6 +334,20 @@ static void request_sync(struct lease_drive *d)
 	d->o.on_other_list(d->o.arg);
 }
 
+/* NULL ends every call. */
+static void finish_value_calls(struct lease_drive *d, const struct leases_decision *x)
+{
+	list_each (node, &d->value_calls) {
+		struct value_call *c = list_entry(node, struct value_call, node);
+
+		if (x && c->id != x->id)
+			continue;
+		list_remove(node);
+		c->on_done(c->arg, x);
+		free(c);
+	}
+}
+
 static void pump(void *arg)
 {
 	struct lease_drive *d = arg;
@@ -314,9 +357,13 @@ static void pump(void *arg)
 		switch (x.kind) {
 		case LEASES_ASK: ask_voter(d, &x); break;
 		case LEASES_ANSWER: send_answer(d, &x); break;
-		case LEASES_VOTERS_ASK: send_voters_request(d, &x); break;
+		case LEASES_VALUE_ASK:
+		case LEASES_VOTERS_ASK: send_text_request(d, &x); break;
+		case LEASES_VALUE_DONE: finish_value_calls(d, &x); break;
+		case LEASES_VALUE_ANSWER:
 		case LEASES_VOTERS_ANSWER: close_call(d, x.id, x.text); break;
 		case LEASES_STORE:
+		case LEASES_STORE_VALUE:
 		case LEASES_STORE_VOTERS: start_write(d, &x); break;
 		case LEASES_SYNC: request_sync(d); break;
 		case LEASES_TAKEN:
@@ -432,6 +479,28 @@ bool lease_drive_waiter_at(
 	return leases_waiter_at(d->leases, name, i, now(d), ret);
 }
 
+const struct value_record *lease_drive_value_at(const struct lease_drive *d, size_t i)
+{
+	return leases_value_at(d->leases, i);
+}
+
+int lease_drive_use_value(struct lease_drive *d, const struct leases_value_op *op, lease_value_done_fn *on_done, void *arg)
+{
+	struct leases_value_op numbered = *op;
+	struct value_call *c;
+	int err;
+
+	numbered.id = ++d->refs;
+	err = leases_use_value(d->leases, &numbered, wall(d), now(d));
+	wake(d);
+	if (err)
+		return err;
+	c = xcalloc(1, sizeof(*c));
+	*c = (struct value_call){.id = numbered.id, .on_done = on_done, .arg = arg};
+	list_append(&d->value_calls, &c->node);
+	return 0;
+}
+
 void lease_drive_drain(struct lease_drive *d, bool on)
 {
 	leases_drain(d->leases, on, wall(d), now(d));
@@ -474,11 +543,12 @@ struct lease_drive *lease_drive_new(const struct lease_opts *o)
 {
 	struct lease_drive *d = xcalloc(1, sizeof(*d));
 	const struct leases_opts opts = {.identity = o->identity, .rng = swarm_rng(o->swarm),
-		.kept = o->kept, .kept_count = o->kept_count, .record = o->record, .origin = o->origin};
+		.kept = o->kept, .kept_count = o->kept_count, .record = o->record, .values = o->values, .origin = o->origin};
 	const struct ask_service services[] = {
 		{.protocol = PROTOCOL_LEASE, .limits = &limits, .on_question = on_request, .arg = d},
 		{.protocol = PROTOCOL_LEASE_FORWARD, .limits = &limits, .on_question = on_request, .arg = d},
 		{.protocol = PROTOCOL_LEASE_VOTERS, .limits = &voters_limits, .on_question = on_voters_request, .arg = d},
+		{.protocol = PROTOCOL_LEASE_VALUE, .limits = &value_limits, .on_question = on_value_request, .arg = d},
 	};
 
 	d->o = *o;
@@ -487,6 +557,7 @@ struct lease_drive *lease_drive_new(const struct lease_opts *o)
 	list_init(&d->requests);
 	list_init(&d->calls);
 	list_init(&d->stores);
+	list_init(&d->value_calls);
 	d->leases = leases_new(&opts, wall(d), now(d));
 	lease_monitor_init(&d->monitor, &(struct lease_monitor_opts){.loop = o->loop, .swarm = o->swarm, .core = o->core,
 		.leases = d->leases, .on_problem = o->on_problem, .arg = o->arg});
@@ -501,6 +572,7 @@ void lease_drive_free(struct lease_drive *d)
 		return;
 	loop_timer_stop(d->o.loop, &d->timer);
 	loop_turn_end_cancel(&d->pump);
+	finish_value_calls(d, NULL);
 	list_each(node, &d->requests) {
 		struct request *a = list_entry(node, struct request, node);
 

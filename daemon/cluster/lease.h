@@ -22,7 +22,7 @@ struct lease_opts {
 	const struct key_pair *identity;
 	const struct leases_kept *kept; /* borrowed for the call */
 	size_t kept_count;
-	struct bytes record; /* borrowed for the call */
+	struct bytes record, values; /* borrowed for the call */
 	enum leases_origin origin;
 	void *arg; /* passed to the callbacks */
 	/* LEASES_TAKEN, _LOST, _GIVEN, _REFUSED, _WANTED. */
@@ -37,7 +37,7 @@ struct lease_opts {
 	void (*on_voter)(void *arg, const struct peer_id *voter);
 };
 
-/* Serves the three lease protocols. */
+/* Serves the lease protocols. */
 struct lease_drive *lease_drive_new(const struct lease_opts *o);
 /* Call it before streams_free(). Accepts NULL. */
 void lease_drive_free(struct lease_drive *d);
@@ -61,6 +61,13 @@ bool lease_drive_after(const struct lease_drive *d, const char *name, struct lea
 bool lease_drive_is_used(const struct lease_drive *d); /* leases_are_used() */
 bool lease_drive_waiter_at(
 	const struct lease_drive *d, const char *name, size_t i, struct peer_id *ret);
+
+const struct value_record *lease_drive_value_at(const struct lease_drive *d, size_t i);
+
+/* See leases_use_value(); `op->id` is ignored. If this returns 0, `on_done` is called once, later, with the
+ * LEASES_VALUE_DONE, or with NULL when the driver is freed. */
+typedef void lease_value_done_fn(void *arg, const struct leases_decision *done);
+int lease_drive_use_value(struct lease_drive *d, const struct leases_value_op *op, lease_value_done_fn *on_done, void *arg);
 
 const struct lease_monitor *lease_drive_monitor(const struct lease_drive *d);
 

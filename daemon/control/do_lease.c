@@ -36,6 +36,10 @@ static const char *action_of(enum leases_decision_kind kind)
 	case LEASES_VOTERS_ASK:
 	case LEASES_VOTERS_ANSWER:
 	case LEASES_STORE_VOTERS:
+	case LEASES_VALUE_ASK:
+	case LEASES_VALUE_ANSWER:
+	case LEASES_STORE_VALUE:
+	case LEASES_VALUE_DONE:
 	case LEASES_SYNC: break;
 	}
 	return "other";
@@ -158,8 +162,7 @@ struct answer *do_LEASE_LIST(struct call *c)
 	return call_ok(c, json_pack("{s:o, s:o}", "leases", list, "lease_status", lease_status_json(n)));
 }
 
-/* A name, or the answer that refuses it. */
-static struct answer *name_param(struct call *c, const char **ret)
+struct answer *control_lease_name_param(struct call *c, const char **ret)
 {
 	*ret = call_text(c, "lease");
 	if (!lease_name_is_valid(bytes_str(*ret)))
@@ -183,7 +186,7 @@ struct answer *do_LEASE_GET(struct call *c)
 {
 	struct client *client = call_client(c);
 	const char *name;
-	struct answer *answer = name_param(c, &name);
+	struct answer *answer = control_lease_name_param(c, &name);
 	uint64_t wait_ms;
 	bool is_mine;
 
@@ -277,7 +280,7 @@ struct answer *do_LEASE_TAKE(struct call *c)
 		o.cgroup.kill_fd = flow_take_file(client->flow);
 		o.cgroup.events_fd = flow_take_file(client->flow);
 	}
-	refused = name_param(c, &name);
+	refused = control_lease_name_param(c, &name);
 	if (!refused)
 		refused = want_param(c, &want);
 	if (!refused)
@@ -309,7 +312,7 @@ struct answer *do_LEASE_LEAVE(struct call *c)
 {
 	struct peer_id next;
 	const char *name;
-	struct answer *refused = name_param(c, &name);
+	struct answer *refused = control_lease_name_param(c, &name);
 	bool changed = false;
 
 	if (!refused)
@@ -363,7 +366,7 @@ struct answer *do_LEASE_MOVE(struct call *c)
 	const char *name;
 	struct leases_view v;
 	struct move *m;
-	struct answer *refused = name_param(c, &name), *later;
+	struct answer *refused = control_lease_name_param(c, &name), *later;
 
 	if (!refused)
 		refused = next_param(c, &next);

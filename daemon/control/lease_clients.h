@@ -62,6 +62,9 @@ unsigned lease_clients_connections(const struct control *c);
 /* Passes LEASES_TAKEN, _LOST, _GIVEN, _REFUSED and _WANTED on to subscribers. */
 void control_hear_lease(struct control *c, const struct leases_decision *d);
 
+/* Reads the parameter `lease`. Returns NULL, or the answer that refuses it. */
+struct answer *control_lease_name_param(struct call *c, const char **ret);
+
 /* The result of lease.get. */
 json_t *control_shape_lease(const struct control *c, const char *name, bool is_mine, int64_t waited_ms);
 

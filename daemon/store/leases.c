@@ -4,6 +4,8 @@
  *   lease:NAME    "TOKEN LONG_TERM_MS GRANTED PROMISED_TOKEN PROMISED_MS HOLDER"; HOLDER may be "-".
  *                 Lease wire version 1 writes and reads only the first two fields.
  *   lease_voters  the record of the voter set
+ *   lease_value:NAME
+ *                 the record of the stored value
  *   lacks_lease_state
  *                 present in a new database and in a backup, until the voter record is first written */
 #include <stdio.h>
@@ -59,6 +61,14 @@ int rows_put_lease_voters(struct db *db, struct bytes record)
 	int rc = put_text(db, "lease_voters", record);
 
 	return rc == SQLITE_OK ? put_text(db, "lacks_lease_state", BYTES_NONE) : rc;
+}
+
+int rows_put_lease_value(struct db *db, const char *name, struct bytes record)
+{
+	char key[sizeof("lease_value:") + LEASE_NAME_SIZE];
+
+	(void)snprintf(key, sizeof(key), "lease_value:%s", name);
+	return put_text(db, key, record);
 }
 
 int rows_mark_backup(const char *path)

@@ -35,6 +35,7 @@ enum job_kind {
 	JOB_STATE,
 	JOB_LEASE,
 	JOB_LEASE_VOTERS,
+	JOB_LEASE_VALUE, /* `lease` has the name, and `bytes` the record */
 	JOB_INVITE,
 	JOB_NOTE_AT_ONCE,
 	JOB_RETAIN,
@@ -126,6 +127,7 @@ int rows_put_record(struct db *db, const struct store_record *row);
 /* leases.c */
 int rows_put_lease(struct db *db, const struct leases_kept *row);
 int rows_put_lease_voters(struct db *db, struct bytes record); /* in a transaction */
+int rows_put_lease_value(struct db *db, const char *name, struct bytes record);
 /* Returns false if the row is not a valid lease record. */
 bool rows_read_lease(const char *name, const char *value, struct leases_kept *ret);
 int rows_mark_backup(const char *path);

@@ -223,6 +223,18 @@ int store_put_lease_voters(struct store *s, struct bytes record, store_done_fn *
 	return enqueue(s, j);
 }
 
+int store_put_lease_value(struct store *s, const char *name, struct bytes record, store_done_fn *done, void *arg)
+{
+	struct job *j = job_new(JOB_LEASE_VALUE);
+
+	(void)text_copy(j->lease.name, sizeof(j->lease.name), bytes_str(name));
+	reserve(j, record.len);
+	(void)buf_put(&j->bytes, record); /* fits: reserved */
+	j->done = done;
+	j->arg = arg;
+	return enqueue(s, j);
+}
+
 int store_put_invite(struct store *s, const char *id, struct bytes json)
 {
 	struct job *j = job_new(JOB_INVITE);
@@ -356,6 +368,7 @@ static void answer(struct store *s, struct job *j)
 	case JOB_STATE:
 	case JOB_LEASE:
 	case JOB_LEASE_VOTERS:
+	case JOB_LEASE_VALUE:
 	case JOB_INVITE:
 	case JOB_NOTE_AT_ONCE:
 		if (j->done)

@@ -17,6 +17,7 @@ void store_start_deinit(struct store_start *st)
 	free(st->records);
 	free(st->leases);
 	buf_deinit(&st->lease_voters);
+	buf_deinit(&st->lease_values);
 	buf_deinit(&st->invites);
 	free(st->notes);
 	buf_deinit(&st->note_bytes);
@@ -130,6 +131,12 @@ static int take_lease_voters(struct store_start *st, sqlite3_stmt *row)
 	return SQLITE_OK;
 }
 
+static int take_lease_value(struct store_start *st, sqlite3_stmt *row)
+{
+	(void)buf_put_str(&st->lease_values, db_column_text(row, 0)); /* no maximum; bounded when it was written */
+	return SQLITE_OK;
+}
+
 static int take_lost_state_mark(struct store_start *st, sqlite3_stmt *row)
 {
 	(void)row;
@@ -196,6 +203,7 @@ int start_load(struct db *db, bool was_clean, struct store_start *st)
 		{"SELECT peer_id,seq,envelope,at FROM peer_records", take_record},
 		{"SELECT substr(key,7),value FROM meta WHERE key GLOB 'lease:*'", take_lease},
 		{"SELECT value FROM meta WHERE key='lease_voters'", take_lease_voters},
+		{"SELECT value FROM meta WHERE key GLOB 'lease_value:*'", take_lease_value},
 		{"SELECT value FROM meta WHERE key='lacks_lease_state'", take_lost_state_mark},
 		{"SELECT '{\"invites\":['||group_concat(value,',')||']}' FROM meta WHERE key GLOB 'invite:*'",
 			take_invites},

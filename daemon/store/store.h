@@ -184,6 +184,7 @@ struct store_start {
 	struct leases_kept *leases; /* what this node promised */
 	size_t lease_count;
 	struct buf lease_voters; /* the last text of store_put_lease_voters(); may be empty */
+	struct buf lease_values; /* the last record of store_put_lease_value() for each name */
 	bool lacks_lease_state;  /* it began empty or as a backup, and store_put_lease_voters() has not run since */
 	struct buf invites; /* the invitations it knew, as one message of invite.h; may be empty */
 	struct store_note *notes; /* keys and values lie in `note_bytes` */
@@ -232,6 +233,9 @@ int store_put_state(struct store *s, const struct store_state *row, store_done_f
 
 /* Remembers what this node promised of a name, at once; a token of 0 forgets it. */
 int store_put_lease(struct store *s, const struct leases_kept *row, store_done_fn *done, void *arg);
+
+/* Stores this voter's record of a lease's value, at once. The record is one line. */
+int store_put_lease_value(struct store *s, const char *name, struct bytes record, store_done_fn *done, void *arg);
 
 /* Stores the record of the lease voter set, at once. */
 int store_put_lease_voters(struct store *s, struct bytes record, store_done_fn *done, void *arg);

@@ -161,6 +161,7 @@ static int write_urgent(struct store *s, const struct job *j)
 	case JOB_STATE: rc = rows_put_state(&s->db, &j->state); break;
 	case JOB_LEASE: rc = rows_put_lease(&s->db, &j->lease); break;
 	case JOB_LEASE_VOTERS: rc = rows_put_lease_voters(&s->db, buf_bytes(&j->bytes)); break;
+	case JOB_LEASE_VALUE: rc = rows_put_lease_value(&s->db, j->lease.name, buf_bytes(&j->bytes)); break;
 	case JOB_INVITE: rc = rows_put_invite(&s->db, j->invite, buf_bytes(&j->bytes)); break;
 	case JOB_NOTE_AT_ONCE: rc = rows_put_note(&s->db, &j->note); break;
 	case JOB_RETAIN: rc = retain_run(s, j->now); break;
@@ -238,6 +239,7 @@ static int write_observation(struct store *s, const struct job *j, bool has_room
 	case JOB_STATE:
 	case JOB_LEASE:
 	case JOB_LEASE_VOTERS:
+	case JOB_LEASE_VALUE:
 	case JOB_INVITE:
 	case JOB_NOTE_AT_ONCE:
 	case JOB_RETAIN:

@@ -47,6 +47,9 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 */p2pos/lease-voters/1.0.0*
 	Agrees on the set of lease voters after a membership change.
 
+*/p2pos/lease-value/1.0.0*
+	Reads and writes the value that is stored with a lease.
+
 */p2pos/lease-forward/1.0.0*
 	Forwards lease requests between members that have no direct connection.
 

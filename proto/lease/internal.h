@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* internal.h: the state of the lease module. Private to proto/lease.
  *
- * A node plays three roles, each with its own header and its own part of the state:
+ * A node plays four roles, each with its own header and its own part of the state:
  *   voter.h   makes promises to candidates
  *   want.h    collects and renews promises for local clients
- *   voters.h  agrees with the other nodes on the voter set */
+ *   voters.h  agrees with the other nodes on the voter set
+ *   values.h  stores a value with each lease */
 #ifndef P2POS_LEASE_INTERNAL_H
 #define P2POS_LEASE_INTERNAL_H
 
@@ -14,6 +15,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/lease/values.h"
 #include "proto/lease/voter.h"
 #include "proto/lease/voters.h"
 #include "proto/lease/want.h"
@@ -55,6 +57,7 @@ struct leases {
 	struct voter voter;
 	struct wants wants;
 	struct voters voters;
+	struct values values;
 
 	size_t forward_count;
 	struct forward forwards[LEASES_FORWARDS_MAX];
@@ -71,6 +74,7 @@ struct leases_decision *queue_request(struct leases *l, enum leases_decision_kin
 struct leases_decision *queue_answer(struct leases *l, enum leases_decision_kind kind, uint64_t ref);
 /* Gives the decision a copy of `text`. */
 void decision_set_text(struct leases_decision *d, struct bytes text);
+void decision_set_value_message(struct leases_decision *d, const struct value_message *m);
 
 bool lease_is_member(const struct leases *l, const struct peer_id *id);
 bool lease_is_duplicate(const struct leases *l, const struct peer_id *id);

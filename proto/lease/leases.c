@@ -65,7 +65,17 @@ struct leases_decision *queue_answer(struct leases *l, enum leases_decision_kind
 
 void decision_set_text(struct leases_decision *d, struct bytes text)
 {
-	d->text = bytes_of(memcpy(xmalloc(text.len), text.at, text.len), text.len);
+	if (text.len > 0)
+		d->text = bytes_of(memcpy(xmalloc(text.len), text.at, text.len), text.len);
+}
+
+void decision_set_value_message(struct leases_decision *d, const struct value_message *m)
+{
+	struct buf text = BUF_INIT;
+
+	(void)value_message_print(&text, m); /* the buffer has no maximum */
+	decision_set_text(d, buf_bytes(&text));
+	buf_deinit(&text);
 }
 
 bool leases_next(struct leases *l, struct leases_decision *ret)
@@ -100,14 +110,20 @@ static void read_clocks(struct leases *l, wall_t wall, mono_t now)
 
 static void deliver_to_self(struct leases *l, const struct leases_decision *d, mono_t now)
 {
+	struct value_message m;
+
 	if (d->kind == LEASES_ASK)
 		(void)voter_handle_request(l, d->id | LEASE_OWN_REF, &l->self, &d->ask, now);
 	else if (d->kind == LEASES_ANSWER)
 		wants_handle_answer(l, d->id, 0, &d->answer, now);
 	else if (d->kind == LEASES_VOTERS_ASK)
 		voters_handle_request(l, d->id | LEASE_OWN_REF, &l->self, d->text, now);
-	else
+	else if (d->kind == LEASES_VOTERS_ANSWER)
 		round_handle_reply(l, d->id, 0, d->text, now);
+	else if (d->kind == LEASES_VALUE_ANSWER)
+		value_ops_handle_reply(l, d->id, 0, d->text, now);
+	else if (value_message_parse(d->text, &m) == 0)
+		values_handle_request(l, d->id | LEASE_OWN_REF, &m);
 	free((void *)d->text.at);
 }
 
@@ -122,6 +138,7 @@ static void advance(struct leases *l, wall_t wall, mono_t now)
 		table_tick(l, now);
 		voters_tick(l, wall, now);
 		wants_tick(l, wall, now);
+		value_ops_tick(l, now);
 	} while (l->to_self.end > 0);
 }
 
@@ -140,6 +157,7 @@ struct leases *leases_new(const struct leases_opts *o, wall_t wall, mono_t now)
 	list_init(&l->wants.all);
 	for (size_t i = 0; i < o->kept_count; i++)
 		table_load(l, &o->kept[i], now);
+	values_init(l, o);
 	voters_init(l, o, now);
 	return l;
 }
@@ -151,6 +169,7 @@ void leases_free(struct leases *l)
 	list_each (node, &l->wants.all)
 		want_free(l, list_entry(node, struct want, node));
 	voters_deinit(l);
+	values_deinit(l);
 	table_free(l);
 	free_queue(&l->out);
 	free_queue(&l->to_self);
@@ -168,7 +187,7 @@ void leases_tick(struct leases *l, wall_t wall, mono_t now)
 
 mono_t leases_deadline(const struct leases *l)
 {
-	return mono_min(table_deadline(l), mono_min(voters_deadline(l), wants_deadline(l)));
+	return mono_min(mono_min(table_deadline(l), value_ops_deadline(l)), mono_min(voters_deadline(l), wants_deadline(l)));
 }
 
 /* ---- the membership ---- */
@@ -286,37 +305,58 @@ static void answer_briefly(struct leases *l, uint64_t ref, enum lease_vote vote)
 		(struct lease_answer){.vote = vote, .version = LEASE_WIRE_VERSION};
 }
 
-/* L-12. A request is forwarded once at most. */
-static void forward_request(struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a)
+/* L-12. Returns the request to fill in, or NULL if it cannot be forwarded. */
+static struct leases_decision *start_forward(
+	struct leases *l, enum leases_decision_kind kind, uint64_t ref, const struct peer_id *to)
 {
 	struct leases_decision *d;
 
-	if (!(lease_is_member(l, &a->to) || leases_is_voter(l, &a->to)) || peer_id_eq(&a->to, &l->self) ||
-		!peer_id_is_none(&a->origin) || l->forward_count == LEASES_FORWARDS_MAX) {
+	if (!(lease_is_member(l, to) || leases_is_voter(l, to)) || peer_id_eq(to, &l->self) ||
+		l->forward_count == LEASES_FORWARDS_MAX)
+		return NULL;
+	d = queue_request(l, kind, to);
+	l->forwards[l->forward_count++] = (struct forward){d->id, ref};
+	return d;
+}
+
+/* Returns the reference to answer; 0 if `id` is not a forwarded request. */
+static uint64_t finish_forward(struct leases *l, uint64_t id)
+{
+	for (size_t i = 0; i < l->forward_count; i++) {
+		uint64_t ref = l->forwards[i].ref;
+
+		if (l->forwards[i].id != id)
+			continue;
+		l->forwards[i] = l->forwards[--l->forward_count];
+		return ref;
+	}
+	return 0;
+}
+
+/* A request is forwarded once at most. */
+static void forward_request(struct leases *l, uint64_t ref, const struct peer_id *from, const struct lease_ask *a)
+{
+	struct leases_decision *d = peer_id_is_none(&a->origin) ? start_forward(l, LEASES_ASK, ref, &a->to) : NULL;
+
+	if (!d) {
 		answer_briefly(l, ref, LEASE_UNREACHABLE);
 		return;
 	}
-	d = queue_request(l, LEASES_ASK, &a->to);
 	d->ask = *a;
 	d->ask.to = PEER_ID_NONE;
 	d->ask.origin = *from;
-	l->forwards[l->forward_count++] = (struct forward){d->id, ref};
 }
 
 /* Returns false if `id` is not a forwarded request. */
 static bool forward_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a)
 {
-	for (size_t i = 0; i < l->forward_count; i++) {
-		if (l->forwards[i].id != id)
-			continue;
-		if (err)
-			answer_briefly(l, l->forwards[i].ref, LEASE_UNREACHABLE);
-		else
-			queue_answer(l, LEASES_ANSWER, l->forwards[i].ref)->answer = *a;
-		l->forwards[i] = l->forwards[--l->forward_count];
-		return true;
-	}
-	return false;
+	uint64_t ref = finish_forward(l, id);
+
+	if (ref && err)
+		answer_briefly(l, ref, LEASE_UNREACHABLE);
+	else if (ref)
+		queue_answer(l, LEASES_ANSWER, ref)->answer = *a;
+	return ref != 0;
 }
 
 void leases_asked(
@@ -367,11 +407,47 @@ void leases_voters_answered(struct leases *l, uint64_t id, int err, struct bytes
 	advance(l, wall, now);
 }
 
+void leases_value_asked(
+	struct leases *l, uint64_t ref, const struct peer_id *from, struct bytes text, wall_t wall, mono_t now)
+{
+	struct leases_decision *d;
+	struct value_message m;
+	bool is_valid = lease_is_member(l, from) && !lease_is_duplicate(l, from) && !lease_is_duplicate(l, &l->self) &&
+			value_message_parse(text, &m) == 0 && m.kind <= VALUE_ACCEPT;
+
+	assert(ref && !(ref & LEASE_OWN_REF));
+	read_clocks(l, wall, now);
+	if (is_valid && peer_id_is_none(&m.to)) {
+		if (m.epoch > l->voters.config.epoch)
+			voters_suspect_lag(l, from, now);
+		values_handle_request(l, ref, &m);
+	} else if (is_valid && (d = start_forward(l, LEASES_VALUE_ASK, ref, &m.to))) {
+		m.to = PEER_ID_NONE;
+		decision_set_value_message(d, &m);
+	} else {
+		queue_answer(l, LEASES_VALUE_ANSWER, ref);
+	}
+	advance(l, wall, now);
+}
+
+void leases_value_answered(struct leases *l, uint64_t id, int err, struct bytes text, wall_t wall, mono_t now)
+{
+	uint64_t ref = finish_forward(l, id);
+
+	read_clocks(l, wall, now);
+	if (ref)
+		decision_set_text(queue_answer(l, LEASES_VALUE_ANSWER, ref), err ? BYTES_NONE : text);
+	else
+		value_ops_handle_reply(l, id, err, text, now);
+	advance(l, wall, now);
+}
+
 void leases_stored(struct leases *l, uint64_t id, bool ok, wall_t wall, mono_t now)
 {
 	read_clocks(l, wall, now);
 	voter_handle_stored(l, id, ok);
 	voters_handle_stored(l, id, ok, now);
+	values_handle_stored(l, id, ok);
 	advance(l, wall, now);
 }
 
@@ -446,6 +522,16 @@ int leases_move(struct leases *l, const char *name, const struct peer_id *next)
 	w->transfer_to = *next;
 	holder_ask_to_go(l, w, next);
 	return 0;
+}
+
+int leases_use_value(struct leases *l, const struct leases_value_op *op, wall_t wall, mono_t now)
+{
+	int err;
+
+	read_clocks(l, wall, now);
+	err = value_ops_add(l, op, now);
+	advance(l, wall, now);
+	return err;
 }
 
 void leases_drain(struct leases *l, bool on, wall_t wall, mono_t now)

@@ -24,6 +24,8 @@
 #define LEASES_FORWARDS_MAX  256   /* requests being forwarded for others; the next is answered as unreachable */
 #define LEASES_MEMBERS_MAX   512   /* a candidate connects to all members; beyond, only to its neighbours */
 #define LEASES_REFUSED_MS    10000 /* the shortest interval between two LEASES_REFUSED for one name */
+#define LEASES_VALUE_OPS_MAX 64    /* reads and writes of stored values that are under way; one more is refused */
+#define LEASES_VALUE_MS      5000  /* each of them ends after so long */
 #define LEASES_CONFLICTS_MAX 16    /* duplicate identities; the oldest is forgotten */
 
 struct leases;
@@ -54,6 +56,7 @@ struct leases_opts {
 	const struct leases_kept *kept;  /* borrowed for the call; at most LEASES_NAMES_MAX are read */
 	size_t kept_count;
 	struct bytes record; /* the text of the last LEASES_STORE_VOTERS; may be empty */
+	struct bytes values; /* for each name, the text of its last LEASES_STORE_VALUE */
 	enum leases_origin origin;
 };
 
@@ -90,7 +93,12 @@ void leases_voters_asked(
 	struct leases *l, uint64_t ref, const struct peer_id *from, struct bytes text, wall_t wall, mono_t now);
 void leases_voters_answered(struct leases *l, uint64_t id, int err, struct bytes text, wall_t wall, mono_t now);
 
-/* Reports the outcome of a LEASES_STORE or LEASES_STORE_VOTERS. Writes must reach the disk in the order given. */
+/* The same two for stored values. Exactly one LEASES_VALUE_ANSWER follows a request. */
+void leases_value_asked(
+	struct leases *l, uint64_t ref, const struct peer_id *from, struct bytes text, wall_t wall, mono_t now);
+void leases_value_answered(struct leases *l, uint64_t id, int err, struct bytes text, wall_t wall, mono_t now);
+
+/* Reports the outcome of a LEASES_STORE, _STORE_VOTERS or _STORE_VALUE. Writes must reach the disk in the order given. */
 void leases_stored(struct leases *l, uint64_t id, bool ok, wall_t wall, mono_t now);
 
 void leases_tick(struct leases *l, wall_t wall, mono_t now);
@@ -128,6 +136,28 @@ void leases_drain(struct leases *l, bool on, wall_t wall, mono_t now);
 /* The number of leases that this node would still have to hand over to be drained. */
 size_t leases_held(const struct leases *l);
 
+struct leases_value_op {
+	uint64_t id; /* the owner's, for LEASES_VALUE_DONE */
+	enum { LEASES_VALUE_READ, LEASES_VALUE_WRITE, LEASES_VALUE_DELETE } what;
+	const char *name;
+	struct bytes text; /* to write; at most LEASE_VALUE_BYTES_MAX */
+	uint64_t token;    /* not 0: change the value only if the lease is held under this token */
+};
+
+/* Reads or changes the stored value. Any member may read; only the holder may change it. Returns 0, and exactly one
+ * LEASES_VALUE_DONE follows; or P2P_ERR_INVALID, P2P_ERR_REFUSED (not the holder) or P2P_ERR_FULL. */
+int leases_use_value(struct leases *l, const struct leases_value_op *op, wall_t wall, mono_t now);
+
+enum leases_value_outcome {
+	LEASES_VALUE_OK,
+	LEASES_VALUE_UNKNOWN, /* the change was not confirmed, and may still take effect */
+	/* With these, nothing was changed. */
+	LEASES_VALUE_NOT_HOLDER,
+	LEASES_VALUE_NO_QUORUM,
+	LEASES_VALUE_LEGACY, /* there is no agreed voter set */
+	LEASES_VALUE_FULL,   /* LEASES_VALUES_MAX */
+};
+
 /* ---- decisions ---- */
 
 enum leases_decision_kind {
@@ -139,6 +169,10 @@ enum leases_decision_kind {
 	LEASES_VOTERS_ASK,    /* send `text` to `peer`; report with leases_voters_answered() and `id` */
 	LEASES_VOTERS_ANSWER, /* answer the request `id` with `text`; refuse it if that is empty */
 	LEASES_STORE_VOTERS,  /* write `text`; report with leases_stored() and `id` */
+	LEASES_VALUE_ASK,     /* send `text` to `peer`; report with leases_value_answered() and `id` */
+	LEASES_VALUE_ANSWER,  /* answer the request `id` with `text`; refuse it if that is empty */
+	LEASES_STORE_VALUE,   /* write `text` for `name`; report with leases_stored() and `id` */
+	LEASES_VALUE_DONE,    /* the operation `id` has `outcome`; a value has `text`, and its writer's `token` */
 	/* Events. */
 	LEASES_TAKEN,   /* this node holds `name` under `token` */
 	LEASES_LOST,    /* the work must stop, within leases_view.hard_ms; repeated if that drops to 0 */
@@ -154,6 +188,7 @@ struct leases_decision {
 	char name[LEASE_NAME_SIZE];
 	uint64_t token;
 	enum leases_why why;
+	enum leases_value_outcome outcome;
 	struct leases_kept kept;
 	struct lease_ask ask;
 	struct lease_answer answer;
@@ -196,6 +231,9 @@ bool leases_get(const struct leases *l, const char *name, mono_t now, struct lea
 bool leases_waiter_at(const struct leases *l, const char *name, size_t i, mono_t now, struct peer_id *ret);
 /* The next lease after `name` in byte order ("" for the first) that has a holder or a candidate. */
 bool leases_after(const struct leases *l, const char *name, mono_t now, struct leases_view *ret);
+
+/* The local voter's copy of the stored value number `i`, from 0, which may be outdated. NULL beyond the last. */
+const struct value_record *leases_value_at(const struct leases *l, size_t i);
 
 /* Does the cluster use leases? Also true while a restarted voter cannot tell. */
 bool leases_are_used(const struct leases *l, mono_t now);

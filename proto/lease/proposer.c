@@ -20,6 +20,11 @@ static bool must_fetch(const struct leases *l)
 	return l->voters.standing == VOTER_KNOWN && voters_must_import(l) && l->voters.config.previous.count > 0;
 }
 
+static bool must_copy(const struct leases *l)
+{
+	return value_copy_is_due(l, l->values.copy_after);
+}
+
 static bool must_propose(const struct leases *l)
 {
 	if (!lease_is_member(l, &l->self))
@@ -36,7 +41,7 @@ bool proposer_has_work(const struct leases *l)
 
 	if (!lease_is_member(l, &l->self) && !voter_set_has(&v->config.voters, &l->self))
 		return v->may_be_behind; /* it may be a voter without knowing it */
-	return is_recovering(v) || v->may_be_behind || must_fetch(l) || must_propose(l);
+	return is_recovering(v) || v->may_be_behind || must_fetch(l) || must_copy(l) || must_propose(l);
 }
 
 /* The present voters take their turns first, because they are connected to each other. */
@@ -61,7 +66,7 @@ void proposer_wake(struct leases *l, mono_t now)
 	v->attempts = 0;
 	if (!proposer_has_work(l))
 		v->next_round = now;
-	else if (is_recovering(v) || must_fetch(l))
+	else if (is_recovering(v) || must_fetch(l) || must_copy(l))
 		v->next_round = mono_min(mono_max(v->next_round, now), mono_add_ms(now, RETRY_MS / 5));
 	else if (mono_reached(v->next_round, now) || mono_since_ms(v->next_round, now) > turn_ms(l))
 		v->next_round = mono_add_ms(now, turn_ms(l));
@@ -116,7 +121,7 @@ static bool has_lost_state(const struct round *r, const struct round_peer *p)
 
 static bool will_be_ready(const struct round *r, const struct round_peer *p)
 {
-	return has_state(r, p) || p->standing == VOTER_NEW || p->is_recovered;
+	return (has_state(r, p) || p->standing == VOTER_NEW || p->is_recovered) && !p->is_copy_blocked;
 }
 
 static bool agrees(const struct round *r, const struct round_peer *p)
@@ -365,13 +370,18 @@ static void check_fetch(struct leases *l, wall_t wall, mono_t now)
 {
 	struct voters *v = &l->voters;
 
-	if (!must_fetch(l)) { /* it only announced the new set */
-		round_stop(l);
-	} else if (has_all_promises(l)) {
+	if (must_fetch(l) && !v->is_importing && has_all_promises(l)) {
 		v->is_importing = true;
 		v->is_blocked = false;
 		import_store(l);
-		retry_later(l, now); /* in case a write fails */
+	}
+	value_copy_check_round(l, now); /* second, so that the promises reach the disk first */
+	if (!must_fetch(l) && !must_copy(l)) { /* it only announced the new set */
+		round_stop(l);
+	} else if (!must_fetch(l) || v->is_importing) {
+		/* The retry also repeats a write that fails. */
+		if (!must_copy(l) || l->values.is_storing || round_is_over(&v->round, now))
+			retry_later(l, now);
 	} else if (round_is_over(&v->round, now)) {
 		const struct voter_set *previous = &v->config.previous;
 
@@ -385,16 +395,23 @@ static void check_fetch(struct leases *l, wall_t wall, mono_t now)
 	}
 }
 
+/* A copy of the values that cannot complete takes turns with polls, so that it does not hold up a change. */
 static void start_due_round(struct leases *l, mono_t now)
 {
 	struct voters *v = &l->voters;
+	bool may_copy = value_copy_is_due(l, now) && !l->values.is_storing;
+	bool must_poll = is_recovering(v) || v->may_be_behind || must_propose(l);
 
 	v->round.drops_agreement = false;
+	if (l->values.is_storing)
+		values_store(l);
 	if (v->is_importing) {
 		import_store(l);
 		retry_later(l, now);
-	} else if (must_fetch(l)) {
-		round_start(l, VOTERS_FETCH, false, now);
+	} else if (must_fetch(l) || (may_copy && !(must_poll && v->attempts % 2 == 1))) {
+		round_start(l, VOTERS_FETCH, l->values.has_amnesia, now);
+	} else if (!must_poll) {
+		retry_later(l, now);
 	} else {
 		round_start(l, VOTERS_POLL,
 			v->standing == VOTER_LOST || (v->standing == VOTER_KNOWN && must_propose(l)), now);

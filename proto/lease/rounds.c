@@ -170,6 +170,10 @@ static void record_reply(struct leases *l, struct round_peer *p, const struct vo
 	p->is_ready = m->is_ready;
 	p->is_recovered = m->is_recovered;
 	p->has_same_list = order == 0;
+	p->values_epoch = m->values_epoch;
+	p->has_amnesia = m->has_amnesia;
+	p->is_copy_blocked = m->is_copy_blocked;
+	p->gave_values = r->kind == VOTERS_FETCH && m->is_ok && value_copy_is_missing(l) && value_copy_merge(l, m);
 	v->has_heard_of_leases |= m->highest_token > 0;
 	if (order > 0)
 		queue_event(l, LEASES_SYNC)->peer = p->id;
@@ -185,7 +189,7 @@ static void record_reply(struct leases *l, struct round_peer *p, const struct vo
 	/* The floor reaches the disk with the change that ends the recovery or the import. */
 	if (v->standing == VOTER_LOST || r->kind == VOTERS_FETCH)
 		l->voter.token_floor = max_u64(l->voter.token_floor, m->highest_token);
-	if (r->kind == VOTERS_FETCH && v->standing == VOTER_KNOWN && voters_must_import(l) &&
+	if (r->kind == VOTERS_FETCH && v->standing == VOTER_KNOWN && voters_must_import(l) && !v->is_importing &&
 		!peer_id_eq(&p->id, &l->self))
 		import_merge(l, m, now);
 }

@@ -120,6 +120,14 @@ bool leases_after(const struct leases *l, const char *name, mono_t now, struct l
 	return name != NULL;
 }
 
+const struct value_record *leases_value_at(const struct leases *l, size_t i)
+{
+	list_each (node, &l->values.slots)
+		if (i-- == 0)
+			return &list_entry(node, struct value_slot, node)->record;
+	return NULL;
+}
+
 bool leases_are_used(const struct leases *l, mono_t now)
 {
 	struct leases_view v;

@@ -41,7 +41,8 @@ bool voters_trust(const struct leases *l, const struct peer_id *peer)
 
 static bool is_ready(const struct leases *l, mono_t now)
 {
-	return l->voters.standing == VOTER_KNOWN && !voters_must_import(l) && mono_reached(l->voter.wait_until, now);
+	return l->voters.standing == VOTER_KNOWN && !voters_must_import(l) && !value_copy_is_missing(l) &&
+	       mono_reached(l->voter.wait_until, now);
 }
 
 /* ---- the record ---- */
@@ -62,6 +63,8 @@ static struct voters_message *describe_state(const struct leases *l, bool with_c
 	if (with_config)
 		m->config = v->config;
 	m->imported = v->imported;
+	m->values_epoch = l->values.epoch;
+	m->has_amnesia = l->values.has_amnesia;
 	m->ballot = v->promised_ballot;
 	m->accepted_ballot = v->accepted_ballot;
 	if (v->accepted_ballot)
@@ -106,6 +109,8 @@ static bool load_record(struct leases *l, struct bytes text, mono_t now)
 	v->is_forced = m->is_forced;
 	v->forced_at = now;
 	l->voter.token_floor = m->highest_token;
+	l->values.epoch = m->values_epoch;
+	l->values.has_amnesia |= m->has_amnesia;
 	voters_message_free(m);
 	return true;
 }
@@ -123,7 +128,12 @@ void voters_init(struct leases *l, const struct leases_opts *o, mono_t now)
 	}
 	if (o->origin == LEASES_ORIGIN_LOST || is_damaged) {
 		v->standing = VOTER_LOST;
+		l->values.has_amnesia = true;
 		voters_mark_changed(l);
+	}
+	if (l->values.has_amnesia) {
+		l->values.epoch = 0;
+		l->values.copy_after = mono_add_ms(now, VALUES_ROUND_MS + VALUES_ROUND_MS / 10);
 	}
 	voter_start_hold_off(l, now);
 	/* The wait after a membership change or a reset is not stored, so it may have been running. */
@@ -187,6 +197,7 @@ void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 	v->config = *c;
 	v->promised_ballot = v->accepted_ballot = v->highest_ballot = 0;
 	v->is_importing = v->is_blocked = v->may_be_behind = false;
+	l->values.is_storing = l->values.is_blocked = false;
 	/* Without previous voters to import from, their promises are waited out (L-11). */
 	if (voters_are_agreed(l) ? c->previous.count == 0 : was_agreed || v->standing != VOTER_KNOWN)
 		voter_start_wait(l, now);
@@ -306,8 +317,11 @@ static void print_reply(
 	m->is_recovered = l->voters.is_recovered;
 	m->stamp = l->stamp;
 	voters_describe_leases(l, m, now);
-	if (is_ok && request && request->kind == VOTERS_FETCH)
+	m->is_copy_blocked = l->values.is_blocked;
+	if (is_ok && request && request->kind == VOTERS_FETCH) {
 		import_export(l, m, now);
+		value_copy_export(l, m);
+	}
 	(void)voters_message_print(out, m); /* the buffer has no maximum */
 	voters_message_free(m);
 }
@@ -404,6 +418,8 @@ void voters_tick(struct leases *l, wall_t wall, mono_t now)
 	proposer_tick(l, wall, now);
 	if (v->is_importing && import_is_stored(l, now))
 		finish_import(l, now);
+	if (value_copy_finish(l))
+		proposer_wake(l, now);
 	store_record(l, now);
 }
 
@@ -462,6 +478,6 @@ void leases_status(const struct leases *l, struct leases_status *ret)
 		ret->phase = LEASES_PHASE_RECOVERING;
 	else if (!voters_are_agreed(l))
 		ret->phase = LEASES_PHASE_LEGACY;
-	else if (voters_are_members(l) && !voters_must_import(l))
+	else if (voters_are_members(l) && !voters_must_import(l) && (!value_copy_is_missing(l) || l->values.has_amnesia))
 		ret->phase = LEASES_PHASE_AGREED;
 }

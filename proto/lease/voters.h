@@ -8,6 +8,7 @@
  *   PREPARE  Paxos phase 1; the members also show that they can write to their disks
  *   ACCEPT   Paxos phase 2
  *   FETCH    announces the new link, which makes the previous voters stop voting, and copies their promises
+ *            and stored values
  *
  * A node without voter state also uses POLL to learn the chain. Nothing is sent while the voters are the members.
  *
@@ -38,6 +39,8 @@ struct round_peer {
 	enum voter_standing standing;
 	uint64_t epoch, imported, ballot;
 	bool is_ok, is_ready, is_recovered, has_same_list;
+	uint64_t values_epoch;
+	bool gave_values, has_amnesia, is_copy_blocked;
 };
 
 struct round {

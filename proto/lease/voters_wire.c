@@ -35,8 +35,10 @@ struct voters_message *voters_message_new(enum voters_kind kind)
 
 void voters_message_free(struct voters_message *m)
 {
-	if (m)
-		free(m->exports);
+	if (!m)
+		return;
+	free(m->exports);
+	free(m->values);
 	free(m);
 }
 
@@ -88,6 +90,18 @@ static int put_exports(struct buf *out, const struct voters_message *m)
 	return m->export_count ? buf_put_str(out, "]") : 0;
 }
 
+static int put_values(struct buf *out, const struct voters_message *m)
+{
+	if (field_put_number(out, "values_epoch", m->values_epoch) || field_put_flag(out, "amnesia", m->has_amnesia) ||
+		field_put_flag(out, "copy_blocked", m->is_copy_blocked))
+		return P2P_ERR_TOO_LARGE;
+	for (size_t i = 0; i < m->value_count; i++)
+		if (buf_put_str(out, i == 0 ? ",\"values\":[{" : ",{") || value_record_put_fields(out, &m->values[i]) ||
+			buf_put_str(out, "}"))
+			return P2P_ERR_TOO_LARGE;
+	return m->value_count ? buf_put_str(out, "]") : 0;
+}
+
 int voters_message_print(struct buf *out, const struct voters_message *m)
 {
 	size_t start = out->len;
@@ -101,7 +115,7 @@ int voters_message_print(struct buf *out, const struct voters_message *m)
 		field_put_flag(out, "forced", m->is_forced) || field_put_flag(out, "ok", m->is_ok) ||
 		field_put_flag(out, "ready", m->is_ready) || field_put_flag(out, "recovered", m->is_recovered) ||
 		field_put_number(out, "longest_ms", (uint64_t)m->longest_ms) || put_exports(out, m) ||
-		buf_put_str(out, "}\n")) {
+		put_values(out, m) || buf_put_str(out, "}\n")) {
 		buf_truncate(out, start);
 		return P2P_ERR_TOO_LARGE;
 	}
@@ -178,6 +192,25 @@ static int get_exports(const json_t *o, struct voters_message *m)
 	return 0;
 }
 
+static int get_values(const json_t *o, struct voters_message *m)
+{
+	const json_t *all = json_object_get(o, "values");
+
+	if (field_get_number(o, "values_epoch", &m->values_epoch) || message_bool(o, "amnesia", false, &m->has_amnesia) ||
+		message_bool(o, "copy_blocked", false, &m->is_copy_blocked))
+		return P2P_ERR_INVALID;
+	if (!all)
+		return 0;
+	if (!json_is_array(all) || json_array_size(all) > LEASES_COPIES_MAX)
+		return P2P_ERR_INVALID;
+	m->value_count = json_array_size(all);
+	m->values = xcalloc(m->value_count + 1, sizeof(*m->values));
+	for (size_t i = 0; i < m->value_count; i++)
+		if (value_record_get_fields(json_array_get(all, i), &m->values[i]))
+			return P2P_ERR_INVALID;
+	return 0;
+}
+
 static int read_message(const json_t *o, struct voters_message *m)
 {
 	unsigned kind, standing;
@@ -192,7 +225,8 @@ static int read_message(const json_t *o, struct voters_message *m)
 		message_bool(o, "forced", false, &m->is_forced) || message_bool(o, "ok", false, &m->is_ok) ||
 		message_bool(o, "ready", false, &m->is_ready) ||
 		message_bool(o, "recovered", false, &m->is_recovered) ||
-		field_get_ms(o, "longest_ms", LEASE_TERM_MS_MAX, &m->longest_ms) || get_exports(o, m))
+		field_get_ms(o, "longest_ms", LEASE_TERM_MS_MAX, &m->longest_ms) || get_exports(o, m) ||
+		get_values(o, m))
 		return P2P_ERR_INVALID;
 	m->kind = (enum voters_kind)kind;
 	m->standing = (enum voter_standing)standing;
@@ -204,10 +238,9 @@ static int read_message(const json_t *o, struct voters_message *m)
 
 int voters_message_parse(struct bytes json, struct voters_message **ret)
 {
-	const struct json_limits limits = {VOTERS_BYTES_MAX, VOTERS_VALUES_MAX, JSON_TEXT_MAX};
 	struct voters_message *m;
 	json_t *o;
-	int err = message_load(json, &limits, &o);
+	int err = message_load(json, &VOTERS_REPLY_LIMITS, &o);
 
 	if (err)
 		return err;

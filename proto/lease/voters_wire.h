@@ -6,14 +6,15 @@
 #ifndef P2POS_LEASE_VOTERS_WIRE_H
 #define P2POS_LEASE_VOTERS_WIRE_H
 
-#include "proto/lease/wire.h"
+#include "proto/lease/value_wire.h"
 
 #define LEASES_VOTERS_MAX 128 /* a larger cluster has no agreed voter set */
 #define LEASES_NAMES_MAX  256 /* that a voter keeps; one more is refused */
 
-/* Room for four full voter sets and a full table of promises. */
-#define VOTERS_BYTES_MAX  131072
-#define VOTERS_VALUES_MAX 4096
+/* Room for four full voter sets and a full table of promises. A reply may also have all stored values. */
+#define VOTERS_REQUEST_LIMITS ((struct json_limits){131072, 4096, 256})
+#define VOTERS_REPLY_LIMITS \
+	((struct json_limits){131072 + LEASES_COPIES_MAX * 1664, 4096 + LEASES_COPIES_MAX * 16, LEASE_VALUE_TEXT_MAX})
 
 struct voter_set {
 	size_t count;
@@ -40,7 +41,7 @@ enum voters_kind {
 	VOTERS_POLL,    /* asks for the receiver's state */
 	VOTERS_PREPARE, /* Paxos phase 1 */
 	VOTERS_ACCEPT,  /* Paxos phase 2 */
-	VOTERS_FETCH,   /* announces `config` and asks for the receiver's promises */
+	VOTERS_FETCH,   /* announces `config` and asks for the receiver's promises and values */
 };
 
 /* What one voter knows about one name. */
@@ -73,6 +74,12 @@ struct voters_message {
 	bool is_recovered; /* reply: the node is LOST, and only has its waiting period left */
 	size_t export_count;
 	struct lease_export *exports; /* owned */
+
+	uint64_t values_epoch; /* the last epoch for which the node has a complete copy of the stored values */
+	bool has_amnesia;      /* it may have accepted values that it no longer has */
+	bool is_copy_blocked;  /* reply: too few voters answer for it to complete the copy */
+	size_t value_count;
+	struct value_record *values; /* owned */
 };
 
 bool voter_set_has(const struct voter_set *set, const struct peer_id *id);

@@ -15,6 +15,7 @@
 #define PROTOCOL_ASK_THROUGH      "/p2pos/ask-through/1.0.0"
 #define PROTOCOL_LEASE            "/p2pos/lease/1.0.0"
 #define PROTOCOL_LEASE_VOTERS     "/p2pos/lease-voters/1.0.0"
+#define PROTOCOL_LEASE_VALUE      "/p2pos/lease-value/1.0.0"
 #define PROTOCOL_LEASE_FORWARD    "/p2pos/lease-forward/1.0.0"
 #define PROTOCOL_SERVICES         "/p2pos/services/1.0.0"
 #define PROTOCOL_INVITE           "/p2pos/invite/1.0.0"

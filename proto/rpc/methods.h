@@ -204,6 +204,16 @@
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(peer, PEER, MAY, "the next holder, which must be waiting for the lease")),      \
 		"asked peer_id", (E(NOT_FOUND) E(NOT_CONNECTED)))                                  \
+	X(LEASE_VALUE, "lease.value", READER, "Read the value that is stored with a lease, from a quorum", \
+		(P(lease, TEXT, MUST, "the lease name")),                                          \
+		"lease value token", (E(BUSY) E(NOT_READY) E(NO_QUORUM) E(UNSUPPORTED) E(STORAGE))) \
+	X(LEASE_VALUES, "lease.values", READER, "List this node's copies of the stored values, which may be outdated", \
+		(), "values[]", ())                                                                \
+	X(LEASE_STORE, "lease.store", ADMIN, "On the holder's node: store a value with the lease, on a quorum", \
+		(P(lease, TEXT, MUST, "the lease name")                                            \
+		 P(value, TEXT, MAY, "at most 1024 bytes; without it, the value is deleted")       \
+		 P(token, UINT, MAY, "refuse unless the lease is held under this fencing token")), \
+		"lease token", (E(BUSY) E(NOT_READY) E(NO_QUORUM) E(UNSUPPORTED) E(STORAGE) E(NOT_FOUND) E(TIMEOUT))) \
 	X(SERVICE_LIST, "service.list", READER, "List the services of the cluster", (), "services[]", ()) \
 	X(SERVICE_GET, "service.get", READER, "Show a service with its candidates and recent failovers", \
 		(P(service, TEXT, MUST, "the service name")), RPC_SERVICE_FIELDS, (E(NOT_FOUND)))  \

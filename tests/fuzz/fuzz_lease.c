@@ -17,6 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct lease_ask ask, ask_again;
 	struct lease_answer answer, answer_again;
 	struct voters_message *m = NULL, *m_again = NULL;
+	struct value_message value, value_again;
 	struct buf text = BUF_INIT;
 
 	if (lease_ask_parse(bytes_of(data, size), &ask) == 0) {
@@ -39,6 +40,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			m_again->export_count == m->export_count && m_again->ballot == m->ballot);
 		voters_message_free(m);
 		voters_message_free(m_again);
+	}
+	buf_reset(&text);
+	if (value_message_parse(bytes_of(data, size), &value) == 0) {
+		must(value_message_print(&text, &value) == 0);
+		must(value_message_parse(buf_bytes(&text), &value_again) == 0);
+		must(value_again.kind == value.kind && value_again.record.value.len == value.record.value.len &&
+			value_ballot_cmp(value_again.record.promised, value.record.promised) == 0);
 	}
 	buf_deinit(&text);
 	return 0;

@@ -23,7 +23,7 @@ struct sim_event {
 	enum event_kind kind;
 	unsigned from, to, life; /* `life` is that of the node which sent the request or the write */
 	uint64_t id;
-	bool is_voters; /* it belongs to the voter set protocol */
+	bool is_voters, is_value; /* it belongs to one of these two protocols */
 	int err;
 	struct leases_kept kept;
 	struct buf text;
@@ -34,18 +34,18 @@ uint64_t sim_random(struct lease_sim *s, uint64_t below)
 	return below ? rng_below(&s->rng.rng, below) : 0;
 }
 
-static mono_t mono_of(const struct lease_sim *s, const struct sim_node *n)
+mono_t sim_mono(const struct lease_sim *s, const struct sim_node *n)
 {
 	return (mono_t){n->mono_offset + (int64_t)((double)s->now * n->rate)};
 }
 
-static wall_t wall_of(const struct lease_sim *s, const struct sim_node *n)
+wall_t sim_wall(const struct lease_sim *s, const struct sim_node *n)
 {
 	/* Follows the monotonic clock, so that only `wall_offset` makes a step. */
 	return wall_add_ns((wall_t){1800000000, 0}, (int64_t)((double)s->now * n->rate) + n->wall_offset);
 }
 
-#define CLOCKS(s, n) wall_of(s, n), mono_of(s, n)
+#define CLOCKS(s, n) sim_wall(s, n), sim_mono(s, n)
 
 /* ---- the event queue ---- */
 
@@ -96,8 +96,8 @@ static bool is_running(const struct lease_sim *s, const struct sim_node *n, unsi
 
 	if (c->state != CLIENT_RUNNING && c->state != CLIENT_STOPPING)
 		return false;
-	return (n->leases && leases_holds(n->leases, sim_names[name], mono_of(s, n))) ||
-	       mono_before(mono_of(s, n), c->until);
+	return (n->leases && leases_holds(n->leases, sim_names[name], sim_mono(s, n))) ||
+	       mono_before(sim_mono(s, n), c->until);
 }
 
 int sim_holder(const struct lease_sim *s, unsigned name)
@@ -169,6 +169,7 @@ static void fail_request(struct lease_sim *s, const struct sim_event *request, u
 			.life = request->life,
 			.id = request->id,
 			.is_voters = request->is_voters,
+			.is_value = request->is_value,
 			.err = err});
 }
 
@@ -200,8 +201,9 @@ static void send_request(struct lease_sim *s, unsigned node, const struct leases
 		.to = find_node(s, &d->peer),
 		.life = n->life,
 		.id = d->id,
-		.is_voters = d->kind == LEASES_VOTERS_ASK};
-	bool needs_version_2 = e.is_voters || !peer_id_is_none(&d->ask.to) || !peer_id_is_none(&d->ask.origin);
+		.is_voters = d->kind == LEASES_VOTERS_ASK,
+		.is_value = d->kind == LEASES_VALUE_ASK};
+	bool needs_version_2 = d->kind != LEASES_ASK || !peer_id_is_none(&d->ask.to) || !peer_id_is_none(&d->ask.origin);
 	struct lease_ask ask = n->is_old || s->nodes[e.to].is_old ? as_version_1(d->ask) : d->ask;
 	struct buf text = BUF_INIT;
 
@@ -209,9 +211,9 @@ static void send_request(struct lease_sim *s, unsigned node, const struct leases
 		fail_request(s, &e, node, n->is_old || s->cut[node][e.to] ? P2P_ERR_TIMEOUT : P2P_ERR_UNSUPPORTED);
 		return;
 	}
-	if (!e.is_voters)
+	if (d->kind == LEASES_ASK)
 		assert_ok(lease_ask_print(&text, &ask));
-	transmit(s, e, e.is_voters ? d->text : buf_bytes(&text));
+	transmit(s, e, d->kind == LEASES_ASK ? buf_bytes(&text) : d->text);
 	buf_deinit(&text);
 }
 
@@ -228,7 +230,8 @@ static void send_answer(struct lease_sim *s, unsigned node, const struct leases_
 		.to = (unsigned)(d->id >> 56),
 		.life = (unsigned)(d->id >> 40) & 0xFFFF,
 		.id = d->id & ((UINT64_C(1) << 40) - 1),
-		.is_voters = d->kind == LEASES_VOTERS_ANSWER};
+		.is_voters = d->kind == LEASES_VOTERS_ANSWER,
+		.is_value = d->kind == LEASES_VALUE_ANSWER};
 	struct lease_answer a = d->answer;
 	struct buf text = BUF_INIT;
 	struct voters_message *m;
@@ -237,10 +240,10 @@ static void send_answer(struct lease_sim *s, unsigned node, const struct leases_
 		memset(&a.version, 0, sizeof(a) - offsetof(struct lease_answer, version));
 	if (s->bug == SIM_BUG_DOUBLE_PROMISE && a.vote == LEASE_HELD)
 		a.vote = LEASE_YES;
-	if (!e.is_voters) {
+	if (d->kind == LEASES_ANSWER) {
 		assert_ok(lease_answer_print(&text, &a));
-	} else if (s->bug == SIM_BUG_NO_IMPORT && voters_message_parse(d->text, &m) == 0) {
-		m->export_count = 0;
+	} else if (s->bug >= SIM_BUG_NO_IMPORT && e.is_voters && voters_message_parse(d->text, &m) == 0) {
+		*(s->bug == SIM_BUG_NO_IMPORT ? &m->export_count : &m->value_count) = 0;
 		assert_ok(voters_message_print(&text, m));
 		voters_message_free(m);
 	} else {
@@ -263,7 +266,9 @@ static void start_write(struct lease_sim *s, unsigned node, const struct leases_
 			.life = n->life,
 			.id = d->id,
 			.is_voters = d->kind == LEASES_STORE_VOTERS,
+			.is_value = d->kind == LEASES_STORE_VALUE,
 			.kept = d->kept});
+	memcpy(e->kept.name, e->is_value ? d->name : d->kept.name, sizeof(d->name));
 	assert_ok(buf_put(&e->text, d->text));
 }
 
@@ -271,7 +276,11 @@ static void handle_event_of_module(struct lease_sim *s, unsigned node, const str
 {
 	unsigned name = strcmp(d->name, sim_names[0]) != 0;
 	struct sim_client *c = &s->nodes[node].clients[name];
+	const char *problem = d->kind == LEASES_VALUE_DONE ? value_history_end(&s->histories[name], d->id, d) : NULL;
 
+	if (problem && !s->violation[0])
+		(void)snprintf(s->violation, sizeof(s->violation), "at %.3f s: %s on %u: %s", (double)s->now / 1e9,
+			d->name, node, problem);
 	if (d->kind == LEASES_TAKEN)
 		start_work(s, node, name, d->token);
 	if (d->kind == LEASES_WANTED)
@@ -288,17 +297,17 @@ static void pump(struct lease_sim *s, unsigned node)
 	mono_t at;
 
 	while (leases_next(n->leases, &d))
-		if (d.kind == LEASES_ASK || d.kind == LEASES_VOTERS_ASK)
+		if (d.kind == LEASES_ASK || d.kind == LEASES_VOTERS_ASK || d.kind == LEASES_VALUE_ASK)
 			send_request(s, node, &d);
-		else if (d.kind == LEASES_ANSWER || d.kind == LEASES_VOTERS_ANSWER)
+		else if (d.kind == LEASES_ANSWER || d.kind == LEASES_VOTERS_ANSWER || d.kind == LEASES_VALUE_ANSWER)
 			send_answer(s, node, &d);
-		else if (d.kind == LEASES_STORE || d.kind == LEASES_STORE_VOTERS)
+		else if (d.kind == LEASES_STORE || d.kind == LEASES_STORE_VOTERS || d.kind == LEASES_STORE_VALUE)
 			start_write(s, node, &d);
 		else if (d.kind != LEASES_SYNC)
 			handle_event_of_module(s, node, &d);
 	at = leases_deadline(n->leases);
 	/* A deadline that stays in the past would make the daemon spin. */
-	n->overdue_ticks = mono_before(mono_of(s, n), at) ? 0 : n->overdue_ticks + 1;
+	n->overdue_ticks = mono_before(sim_mono(s, n), at) ? 0 : n->overdue_ticks + 1;
 	assert_true(n->overdue_ticks < 20);
 	n->tick_at = mono_is_never(at) ? NEVER : (int64_t)((double)(at.ns - n->mono_offset) / n->rate) + 1000;
 	if (n->tick_at <= s->now)
@@ -312,8 +321,9 @@ static void handle_request(struct lease_sim *s, const struct sim_event *e)
 	struct sim_node *n = &s->nodes[e->to];
 	struct lease_ask ask;
 
-	if (e->is_voters) {
-		leases_voters_asked(n->leases, make_ref(e), &s->nodes[e->from].id, buf_bytes(&e->text), CLOCKS(s, n));
+	if (e->is_voters || e->is_value) {
+		(e->is_value ? leases_value_asked : leases_voters_asked)(
+			n->leases, make_ref(e), &s->nodes[e->from].id, buf_bytes(&e->text), CLOCKS(s, n));
 		return;
 	}
 	assert_ok(lease_ask_parse(buf_bytes(&e->text), &ask));
@@ -325,8 +335,9 @@ static void handle_answer(struct lease_sim *s, const struct sim_event *e)
 	struct sim_node *n = &s->nodes[e->to];
 	struct lease_answer answer;
 
-	if (e->is_voters) {
-		leases_voters_answered(n->leases, e->id, e->err, buf_bytes(&e->text), CLOCKS(s, n));
+	if (e->is_voters || e->is_value) {
+		(e->is_value ? leases_value_answered : leases_voters_answered)(
+			n->leases, e->id, e->err, buf_bytes(&e->text), CLOCKS(s, n));
 		return;
 	}
 	if (!e->err)
@@ -344,6 +355,11 @@ static void finish_write(struct lease_sim *s, const struct sim_event *e)
 		buf_truncate(&disk->record, 0);
 		assert_ok(buf_put(&disk->record, buf_bytes(&e->text)));
 		n->origin = LEASES_ORIGIN_STORED;
+	} else if (!n->disk_fails && e->is_value) {
+		struct buf *row = &disk->values[strcmp(e->kept.name, sim_names[0]) != 0];
+
+		buf_truncate(row, 0);
+		assert_ok(buf_put(row, buf_bytes(&e->text)));
 	} else if (!n->disk_fails && !e->is_voters) {
 		while (i < disk->count && strcmp(disk->names[i].name, e->kept.name) != 0)
 			i++;
@@ -495,14 +511,19 @@ void sim_start(struct lease_sim *s, unsigned node)
 		.record = n->is_old ? BYTES_NONE : buf_bytes(&n->disk.record),
 		.origin = n->is_old ? LEASES_ORIGIN_STORED : n->origin};
 	int64_t early_ms = s->bug == SIM_BUG_FORGETFUL_DISK ? LEASE_TERM_MS_MAX : 0;
+	struct buf values = BUF_INIT;
 
 	if (n->leases)
 		return;
+	for (unsigned name = 0; name < SIM_NAMES; name++)
+		assert_ok(buf_put(&values, buf_bytes(&n->disk.values[name])));
+	o.values = buf_bytes(&values);
 	if (early_ms)
 		o.kept_count = 0;
 	n->life = (n->life + 1) & 0xFFFF;
 	n->leases = leases_new(
-		&o, wall_add_ns(wall_of(s, n), -early_ms * NS_PER_MS), mono_add_ms(mono_of(s, n), -early_ms));
+		&o, wall_add_ns(sim_wall(s, n), -early_ms * NS_PER_MS), mono_add_ms(sim_mono(s, n), -early_ms));
+	buf_deinit(&values);
 	/* Until the record is written, the database is as empty as it was. */
 	n->origin = n->origin == LEASES_ORIGIN_NEW_KEY && !n->is_old ? LEASES_ORIGIN_LOST : o.origin;
 	set_list(s, node, n->list);
@@ -512,7 +533,7 @@ void sim_start(struct lease_sim *s, unsigned node)
 		/* Work that has been asked to stop keeps its lease until that runs out. */
 		if (c->state == CLIENT_STOPPING ||
 			(c->state == CLIENT_RUNNING &&
-				!mono_before(mono_add_ms(mono_of(s, n), c->want.margin_ms), c->until))) {
+				!mono_before(mono_add_ms(sim_mono(s, n), c->want.margin_ms), c->until))) {
 			c->losses += c->state == CLIENT_RUNNING;
 			c->state = c->restarts ? CLIENT_WAITING : CLIENT_IDLE;
 		}
@@ -531,7 +552,7 @@ void sim_stop(struct lease_sim *s, unsigned node)
 		struct leases_view v = sim_view(s, node, name);
 
 		if (v.hard_ms > 0) {
-			n->clients[name].until = mono_add_ms(mono_of(s, n), v.hard_ms);
+			n->clients[name].until = mono_add_ms(sim_mono(s, n), v.hard_ms);
 			n->clients[name].want.own = v.own;
 		}
 	}
@@ -555,6 +576,8 @@ void sim_wipe(struct lease_sim *s, unsigned node)
 	assert_null(n->leases);
 	n->disk.count = 0;
 	buf_truncate(&n->disk.record, 0);
+	for (unsigned name = 0; name < SIM_NAMES; name++)
+		buf_truncate(&n->disk.values[name], 0);
 	n->origin = LEASES_ORIGIN_LOST;
 	n->list = -1;
 }
@@ -664,11 +687,30 @@ void sim_transfer(struct lease_sim *s, unsigned node, unsigned name, unsigned to
 	pump(s, node);
 }
 
+int sim_use_value(struct lease_sim *s, unsigned node, unsigned name, bool is_write)
+{
+	struct sim_node *n = &s->nodes[node];
+	struct value_history *h = &s->histories[name];
+	uint64_t token = leases_holds(n->leases, sim_names[name], sim_mono(s, n)) ? sim_view(s, node, name).token : 0;
+	struct leases_value_op op = {.id = value_history_begin(h, is_write, token),
+		.what = is_write ? LEASES_VALUE_WRITE : LEASES_VALUE_READ,
+		.name = sim_names[name]};
+	char text[24];
+	int err;
+
+	(void)snprintf(text, sizeof(text), "%llu", (unsigned long long)op.id);
+	op.text = bytes_str(text);
+	err = leases_use_value(n->leases, &op, CLOCKS(s, n));
+	h->count -= err != 0;
+	pump(s, node);
+	return err;
+}
+
 struct leases_view sim_view(const struct lease_sim *s, unsigned node, unsigned name)
 {
 	struct leases_view v;
 
-	(void)leases_get(s->nodes[node].leases, sim_names[name], mono_of(s, &s->nodes[node]), &v);
+	(void)leases_get(s->nodes[node].leases, sim_names[name], sim_mono(s, &s->nodes[node]), &v);
 	return v;
 }
 
@@ -709,7 +751,11 @@ void sim_free(struct lease_sim *s)
 	for (unsigned i = 0; i < SIM_NODES; i++) {
 		leases_free(s->nodes[i].leases);
 		buf_deinit(&s->nodes[i].disk.record);
+		for (unsigned name = 0; name < SIM_NAMES; name++)
+			buf_deinit(&s->nodes[i].disk.values[name]);
 	}
+	for (unsigned name = 0; name < SIM_NAMES; name++)
+		free(s->histories[name].events);
 	for (int i = 0; i < s->list_count; i++)
 		snapshot_deinit(&s->lists[i]);
 	for (size_t i = 0; i < s->event_count; i++) {

@@ -8,6 +8,7 @@
 #define P2POS_TESTS_LIB_LEASE_SIM_H
 
 #include "proto/lease/leases.h"
+#include "tests/lib/value_history.h"
 
 #define SIM_NODES 7
 #define SIM_NAMES 2
@@ -19,6 +20,7 @@ enum sim_bug {
 	SIM_BUG_DOUBLE_PROMISE, /* a voter says yes although another node has its promise */
 	SIM_BUG_FORGETFUL_DISK, /* a restarted voter has no records and does not wait */
 	SIM_BUG_NO_IMPORT,      /* new voters receive no promises */
+	SIM_BUG_NO_COPY,        /* voters receive no stored values */
 };
 
 struct sim_client {
@@ -36,6 +38,7 @@ struct sim_disk {
 	struct leases_kept names[SIM_NAMES + 1];
 	size_t count;
 	struct buf record;
+	struct buf values[SIM_NAMES];
 };
 
 struct sim_node {
@@ -73,6 +76,7 @@ struct lease_sim {
 	int list_count;
 
 	uint64_t last_token[SIM_NAMES];
+	struct value_history histories[SIM_NAMES];
 	uint64_t grants, messages, voters_messages;
 	char violation[160]; /* the first; empty if there was none */
 
@@ -88,6 +92,9 @@ struct lease_sim *sim_new(uint64_t seed, unsigned mask);
 void sim_free(struct lease_sim *s);
 uint64_t sim_random(struct lease_sim *s, uint64_t below);
 void sim_run(struct lease_sim *s, int64_t ms);
+/* The clocks of a node. */
+mono_t sim_mono(const struct lease_sim *s, const struct sim_node *n);
+wall_t sim_wall(const struct lease_sim *s, const struct sim_node *n);
 
 void sim_start(struct lease_sim *s, unsigned node);
 /* Stops the daemon. Its clients' work goes on for as long as the lease allows. */
@@ -114,6 +121,9 @@ void sim_take(struct lease_sim *s, unsigned node, unsigned name, struct leases_w
 void sim_leave(struct lease_sim *s, unsigned node, unsigned name);
 void sim_drain(struct lease_sim *s, unsigned node, bool on);
 void sim_transfer(struct lease_sim *s, unsigned node, unsigned name, unsigned to);
+
+/* Starts a read or a write of the stored value. Its outcome goes to `histories`. Returns as leases_use_value(). */
+int sim_use_value(struct lease_sim *s, unsigned node, unsigned name, bool is_write);
 
 /* The node on which the work runs; -1 if there is none. */
 int sim_holder(const struct lease_sim *s, unsigned name);

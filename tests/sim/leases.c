@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* leases.c: random faults and admin operations against the lease protocol. No two holders may overlap, fencing tokens
- * must grow, and when the faults are over every member must get a lease again.
+ * must grow, stored values must be linearizable, and when the faults are over every member must get a lease again.
  *
  * LEASE_SEEDS=10000 runs more clusters; SEED=N repeats one, and LEASE_TRACE=1 prints its messages. */
 #include <stdio.h>
@@ -98,6 +98,19 @@ static void isolate_and_restart_others(struct lease_sim *s, unsigned node)
 		}
 }
 
+/* They start just before the next fault, so that it often finds them half done. */
+static void use_values(struct lease_sim *s)
+{
+	for (uint64_t count = sim_random(s, 4); count > 0; count--) {
+		int holder = sim_holder(s, 0);
+		unsigned node = holder >= 0 && sim_random(s, 3) ? (unsigned)holder : (unsigned)sim_random(s, SIM_NODES);
+
+		if (is_up(s, node))
+			(void)sim_use_value(s, node, 0, sim_random(s, 2));
+		sim_run(s, (int64_t)sim_random(s, 6 + 3 * (uint64_t)s->delay_ms));
+	}
+}
+
 static void inject_fault(struct run *r)
 {
 	struct lease_sim *s = r->s;
@@ -150,8 +163,10 @@ static void inject_fault(struct run *r)
 	/* Faults come in bursts, so that they hit the protocol in the middle of a round. */
 	sim_run(s, (int64_t)sim_random(s, (uint64_t[]){20, 300, 5000, 25000}[sim_random(s, 4)]));
 	if (r->wiped >= 0 && buf_bytes(&s->nodes[r->wiped].disk.record).len &&
-		strstr(buf_cstr(&s->nodes[r->wiped].disk.record), "\"standing\":\"known\""))
+		strstr(buf_cstr(&s->nodes[r->wiped].disk.record), "\"standing\":\"known\"") &&
+		!strstr(buf_cstr(&s->nodes[r->wiped].disk.record), "amnesia"))
 		r->wiped = -1;
+	use_values(s);
 }
 
 static bool knows_voters(const struct lease_sim *s, unsigned members)
@@ -171,6 +186,7 @@ static const char *check_calm_cluster(struct run *r)
 {
 	struct lease_sim *s = r->s;
 	unsigned members;
+	uint64_t done;
 
 	s->loss_percent = 0;
 	s->delay_ms = 2;
@@ -184,6 +200,7 @@ static const char *check_calm_cluster(struct run *r)
 	/* If the only member that knew the voters has lost its disk, the operator has to force the membership. */
 	if (r->wiped >= 0 && members >> r->wiped & 1 && !knows_voters(s, members)) {
 		sim_publish(s, (unsigned)r->wiped, members, r->reset, true);
+		s->histories[0].floor = 0;
 		sim_run(s, 2 * (int64_t)LEASE_TERM_MS + r->wants[0].term_ms + r->wants[1].term_ms);
 	}
 	for (unsigned i = 0; i < SIM_NODES; i++) {
@@ -194,6 +211,12 @@ static const char *check_calm_cluster(struct run *r)
 		sim_take(s, i, 0, r->wants[0], false);
 		if (sim_await_holder(s, 0, 500) < 0)
 			return "a member gets no lease in a calm cluster";
+		done = s->histories[0].reads + s->histories[0].writes;
+		(void)sim_use_value(s, i, 0, false);
+		(void)sim_use_value(s, i, 0, true);
+		sim_run(s, 200);
+		if (s->histories[0].reads + s->histories[0].writes != done + 2)
+			return "a holder cannot use the stored value in a calm cluster";
 		sim_leave(s, i, 0);
 		sim_run(s, 50);
 	}
@@ -276,6 +299,12 @@ static void a_change_without_import_is_found(void **state)
 	expect_to_find(SIM_BUG_NO_IMPORT);
 }
 
+static void a_change_without_a_copy_of_the_values_is_found(void **state)
+{
+	(void)state;
+	expect_to_find(SIM_BUG_NO_COPY);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -283,6 +312,7 @@ int main(void)
 		cmocka_unit_test(a_double_promise_is_found),
 		cmocka_unit_test(a_voter_that_forgets_its_promises_is_found),
 		cmocka_unit_test(a_change_without_import_is_found),
+		cmocka_unit_test(a_change_without_a_copy_of_the_values_is_found),
 	};
 
 	if (getenv("SEED") || getenv("LEASE_SEEDS"))

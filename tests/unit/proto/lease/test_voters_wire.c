@@ -26,7 +26,8 @@ static void the_largest_message_fits_and_every_field_survives(void **state)
 	const uint64_t large = (uint64_t)LEASE_NUMBER_MAX;
 	struct voters_message *m = voters_message_new(VOTERS_FETCH), *read;
 	struct lease_export *exports;
-	struct buf text = BUF_WITH_MAX(VOTERS_BYTES_MAX);
+	struct value_record *values;
+	struct buf text = BUF_INIT;
 
 	(void)state;
 	m->epoch = m->config.epoch = large - 1;
@@ -63,13 +64,31 @@ static void the_largest_message_fits_and_every_field_survives(void **state)
 		e->left_ms = LEASE_TERM_MS_MAX - 1;
 		e->term_ms = LEASE_TERM_MS_MAX;
 	}
+	m->values_epoch = large - 5;
+	m->has_amnesia = m->is_copy_blocked = true;
+	m->value_count = LEASES_COPIES_MAX;
+	m->values = xcalloc(m->value_count, sizeof(*m->values));
+	for (size_t i = 0; i < m->value_count; i++) {
+		struct value_record *r = &m->values[i];
+
+		(void)snprintf(r->name, sizeof(r->name), "%064zu", i);
+		r->promised = (struct value_ballot){large, large - 1};
+		r->accepted = (struct value_ballot){large - 2, large - 3};
+		r->value.writer = large - 4;
+		r->value.len = LEASE_VALUE_BYTES_MAX;
+		memset(r->value.text, (int)i, LEASE_VALUE_BYTES_MAX);
+	}
 	assert_ok(voters_message_print(&text, m));
 	assert_ok(voters_message_parse(buf_bytes(&text), &read));
+	assert_memory_equal(read->values, m->values, m->value_count * sizeof(*m->values));
+	values = read->values;
+	read->values = m->values;
 	assert_memory_equal(read->exports, m->exports, m->export_count * sizeof(*m->exports));
 	exports = read->exports;
 	read->exports = m->exports;
 	assert_memory_equal(read, m, sizeof(*m));
 	read->exports = exports;
+	read->values = values;
 	voters_message_free(read);
 	voters_message_free(m);
 	buf_deinit(&text);

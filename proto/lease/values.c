@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* values.c: a voter's table of stored values, and its answers to reads and writes. */
+#include "proto/lease/internal.h"
+
+/* ---- the table ---- */
+
+struct value_slot *values_find(const struct leases *l, const char *name)
+{
+	list_each (node, &l->values.slots) {
+		struct value_slot *s = list_entry(node, struct value_slot, node);
+
+		if (strcmp(s->record.name, name) == 0)
+			return s;
+	}
+	return NULL;
+}
+
+static struct value_slot *find_or_add(struct leases *l, const char *name, size_t limit)
+{
+	struct value_slot *s = values_find(l, name);
+
+	if (s || l->values.slot_count >= limit)
+		return s;
+	s = xcalloc(1, sizeof(*s));
+	memcpy(s->record.name, name, strlen(name) + 1);
+	list_append(&l->values.slots, &s->node);
+	l->values.slot_count++;
+	return s;
+}
+
+bool values_merge(struct leases *l, const struct value_record *r)
+{
+	struct value_slot *s = find_or_add(l, r->name, LEASES_COPIES_MAX);
+
+	if (!s)
+		return false;
+	if (value_ballot_cmp(r->promised, s->record.promised) > 0) {
+		s->record.promised = r->promised;
+		s->is_dirty = true;
+	}
+	if (value_ballot_cmp(r->accepted, s->record.accepted) > 0) {
+		s->record.accepted = r->accepted;
+		s->record.value = r->value;
+		s->is_dirty = true;
+	}
+	return true;
+}
+
+static void load_records(struct leases *l, struct bytes lines)
+{
+	while (lines.len > 0) {
+		const uint8_t *end = memchr(lines.at, '\n', lines.len);
+		size_t len = end ? (size_t)(end - lines.at) + 1 : lines.len;
+		struct value_message m;
+
+		if (value_message_parse(bytes_of(lines.at, len), &m) != 0 || !values_merge(l, &m.record))
+			l->values.has_amnesia = true;
+		lines = bytes_from(lines, len);
+	}
+	list_each (node, &l->values.slots)
+		list_entry(node, struct value_slot, node)->is_dirty = false;
+}
+
+void values_init(struct leases *l, const struct leases_opts *o)
+{
+	list_init(&l->values.slots);
+	list_init(&l->values.deferred);
+	list_init(&l->values.ops);
+	load_records(l, o->values);
+}
+
+void values_deinit(struct leases *l)
+{
+	value_ops_free(l);
+	list_each (node, &l->values.slots)
+		free(list_entry(node, struct value_slot, node));
+	list_each (node, &l->values.deferred)
+		free(list_entry(node, struct value_reply, node));
+}
+
+/* ---- the disk ---- */
+
+static void store_slot(struct leases *l, struct value_slot *s)
+{
+	struct leases_decision *d;
+
+	if (!s->is_dirty)
+		return;
+	d = queue_event(l, LEASES_STORE_VALUE);
+	d->id = s->store_id = ++l->last_id;
+	memcpy(d->name, s->record.name, sizeof(d->name));
+	decision_set_value_message(d, &(struct value_message){.kind = VALUE_OK, .record = s->record});
+	s->is_dirty = false;
+}
+
+void values_store(struct leases *l)
+{
+	list_each (node, &l->values.slots)
+		store_slot(l, list_entry(node, struct value_slot, node));
+}
+
+bool values_are_stored(const struct leases *l)
+{
+	list_each (node, &l->values.slots) {
+		const struct value_slot *s = list_entry(node, struct value_slot, node);
+
+		if (s->is_dirty || s->store_id)
+			return false;
+	}
+	return true;
+}
+
+void values_handle_stored(struct leases *l, uint64_t id, bool ok)
+{
+	list_each (node, &l->values.slots) {
+		struct value_slot *s = list_entry(node, struct value_slot, node);
+
+		if (s->store_id == id) {
+			s->store_id = 0;
+			s->is_dirty |= !ok;
+		}
+	}
+	list_each (node, &l->values.deferred) {
+		struct value_reply *r = list_entry(node, struct value_reply, node);
+
+		if (r->store_id != id)
+			continue;
+		if (!ok)
+			r->message.kind = VALUE_BUSY;
+		decision_set_value_message(queue_answer(l, LEASES_VALUE_ANSWER, r->ref), &r->message);
+		list_remove(node);
+		l->values.deferred_count--;
+		free(r);
+	}
+}
+
+/* ---- requests ---- */
+
+static bool may_answer(const struct leases *l, uint64_t epoch)
+{
+	const struct voters *v = &l->voters;
+
+	return epoch == v->config.epoch && v->standing == VOTER_KNOWN && voter_set_has(&v->config.voters, &l->self) &&
+	       !voters_must_import(l) && !value_copy_is_missing(l) && l->values.deferred_count < VALUES_DEFERRED_MAX;
+}
+
+/* This stops a former holder even if its successors have not touched the value. */
+static bool is_superseded(const struct leases *l, const char *name, uint64_t token)
+{
+	const struct lease_name *n = table_find(l, name);
+
+	return n && (n->promise.token > token || n->granted > token || n->released >= token);
+}
+
+static enum value_kind carry_out(struct leases *l, const struct value_message *m)
+{
+	struct value_ballot ballot = m->record.promised;
+	struct value_slot *s;
+	int order;
+
+	if (m->kind == VALUE_READ)
+		return VALUE_OK;
+	if (m->is_write && is_superseded(l, m->record.name, ballot.token))
+		return VALUE_FENCED;
+	s = find_or_add(l, m->record.name, LEASES_VALUES_MAX);
+	if (!s)
+		return VALUE_FULL;
+	/* Two proposers may choose the same ballot. Only one of them can get a quorum of promises for it. */
+	order = value_ballot_cmp(ballot, s->record.promised);
+	if (order < 0 || (order == 0 && m->kind == VALUE_PREPARE))
+		return VALUE_OUTBID;
+	s->record.promised = ballot;
+	if (m->kind == VALUE_ACCEPT) {
+		s->record.accepted = ballot;
+		s->record.value = m->record.value;
+	}
+	s->is_dirty = true;
+	return VALUE_OK;
+}
+
+/* Even a read waits for the disk: a reader must not return a value that a crash could take back. */
+void values_handle_request(struct leases *l, uint64_t ref, const struct value_message *m)
+{
+	struct value_reply reply = {.ref = ref, .message = {.kind = VALUE_BUSY, .epoch = l->voters.config.epoch}};
+	struct value_reply *copy;
+	struct value_slot *s;
+
+	memcpy(reply.message.record.name, m->record.name, sizeof(m->record.name));
+	if (may_answer(l, m->epoch))
+		reply.message.kind = carry_out(l, m);
+	s = values_find(l, m->record.name);
+	if (s && reply.message.kind != VALUE_BUSY)
+		reply.message.record = s->record;
+	if (s && reply.message.kind == VALUE_OK) {
+		store_slot(l, s);
+		reply.store_id = s->store_id;
+	}
+	if (!reply.store_id) {
+		decision_set_value_message(queue_answer(l, LEASES_VALUE_ANSWER, ref), &reply.message);
+		return;
+	}
+	copy = xmalloc(sizeof(*copy));
+	*copy = reply;
+	list_append(&l->values.deferred, &copy->node);
+	l->values.deferred_count++;
+}
