@@ -174,6 +174,9 @@ planted: export LINK = $(LDFLAGS_) $(SIM_WRAP) -Wl,--start-group $(BUILD)/libtes
 .PHONY: mutants planted
 
 # Preloaded into nodes by tests/e2e/test_durability.py; never under the sanitizers.
+build/linearizable: $(wildcard tests/linearizable/*)
+	$(Q)cd tests/linearizable && go build -buildvcs=false -o $(abspath $@) .
+
 $(BUILD)/libfault.so: tests/e2e/fault.c tests/e2e/fault_watchdog.c
 	@mkdir -p $(@D)
 	$(Q)$(CC) -std=gnu11 -D_GNU_SOURCE -O2 -g $(WARN) -fPIC -shared -o $@ $^

@@ -39,7 +39,7 @@ install_tools() { # stage
       [ -x build/tools/bin/ruff ] ||
         python3 -m pip install -q --root-user-action ignore --target build/tools ruff==0.17.7 mypy==2.4.1
       ;;
-    e2e) tests/lib/promtool build/promtool ;;
+    e2e) tests/lib/promtool build/promtool && { has go || tests/lib/install-packages golang-go; } ;;
     web) install_node ;;
     peers | interop) install_node && install_go ;;
   esac
@@ -113,7 +113,9 @@ use_previous_release() {
 use_sanitizers() {
   build all asan-programs && export P2POS_BUILD=$PWD/build/asan P2POS_PLAIN_CTL=$PWD/build/p2posctl
 }
-stage_e2e() { use_sanitizers && use_previous_release && python3 tests/e2e/run.py; }
+stage_e2e() {
+  use_sanitizers && use_previous_release && { ! has go || build build/linearizable; } && python3 tests/e2e/run.py
+}
 # Most rows of the fault matrix run in other stages. This runs the rest, and checks that every row has tests.
 stage_faults() { build all && P2POS_BUILD=$PWD/build python3 tests/faults/run.py --new; }
 stage_web() {
