@@ -71,6 +71,7 @@ static void print_explain(struct cli *c, json_t *r)
 	print_reason(c, r);
 	printf("  since   %s (%s)\n", out_text(r, "since"), out_age(out_text(r, "since"), age));
 	printf("  rule    %s\n", out_text(r, "rule"));
+	print_lines("\nservices:\n", "  ", json_object_get(r, "service_problems"));
 	print_lines("\nnotes:\n", "  ", json_object_get(r, "notes"));
 	if (json_array_size(missing))
 		printf("\noffline members:\n");

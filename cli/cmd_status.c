@@ -22,11 +22,15 @@ static bool is_in_no_cluster(const json_t *r)
 
 static void print_alerts(const json_t *r)
 {
-	const json_t *a;
+	const json_t *a, *verdict = json_object_get(r, "verdict");
+	const char *code = out_text(verdict, "code");
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "alerts"), i, a)
 		printf("%s! %s: %s\n", i ? "" : "\n", out_text(a, "type"), out_text(a, "text"));
+	/* The other critical verdicts have an alert, or show in the state. */
+	if (strcmp(code, "no_holder") == 0 || strcmp(code, "service_failing") == 0)
+		printf("%s! %s: %s\n", i ? "" : "\n", code, out_text(verdict, "text"));
 }
 
 /* "silence:12D3…" with the name of whom it is about. */

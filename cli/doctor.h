@@ -30,6 +30,8 @@ void doctor_say(struct doctor *d, enum doctor_result result, const char *name, c
 void doctor_look_at_machine(struct doctor *d);
 /* What the daemon tells: state, descriptors, DNS, ports, members' clocks, proof. */
 void doctor_ask_node(struct doctor *d);
+/* Services, their files, and the systemd units of services and leases (service/doctor.c). */
+void doctor_check_services(struct doctor *d);
 /* --peer ADDR: each step of a dial. */
 void doctor_try_peer(struct doctor *d, const char *address);
 

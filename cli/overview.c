@@ -47,23 +47,6 @@ static json_t *name_peers(const struct top *t, const json_t *text)
 	return v ? v : json_null();
 }
 
-static json_t *name_standbys(const struct top *t, const json_t *ids)
-{
-	size_t count = json_array_size(ids);
-	struct buf text = BUF_INIT;
-	json_t *v;
-
-	for (size_t i = 0; i < count && i < STANDBYS_NAMED_MAX; i++) {
-		(void)buf_put_str(&text, i ? ", " : "");
-		top_put_sentence(t, json_string_value(json_array_get(ids, i)), &text);
-	}
-	if (count > STANDBYS_NAMED_MAX)
-		(void)buf_printf(&text, " +%zu", count - STANDBYS_NAMED_MAX);
-	v = json_string(count ? buf_cstr(&text) : "none");
-	buf_deinit(&text);
-	return v;
-}
-
 static int rank_level(const json_t *row)
 {
 	return has_text(row, "level", "critical") ? 0 : has_text(row, "level", "warning") ? 1 : 2;
@@ -92,6 +75,25 @@ static json_t *sort_rows(json_t *take_rows)
 	return sorted;
 }
 
+static json_t *name_standbys(const struct top *t, const json_t *ids)
+{
+	json_t *rows = json_array(), *v;
+	struct buf text = BUF_INIT;
+	size_t i, count = json_array_size(ids);
+
+	json_array_foreach(ids, i, v)
+		json_array_append_new(rows, json_pack("{s:o}", "name", name_peers(t, v)));
+	rows = sort_rows(rows);
+	for (i = 0; i < count && i < STANDBYS_NAMED_MAX; i++)
+		(void)buf_printf(&text, "%s%s", i ? ", " : "", out_text(json_array_get(rows, i), "name"));
+	if (count > STANDBYS_NAMED_MAX)
+		(void)buf_printf(&text, " +%zu", count - STANDBYS_NAMED_MAX);
+	v = json_string(count ? buf_cstr(&text) : "none");
+	buf_deinit(&text);
+	json_decref(rows);
+	return v;
+}
+
 static json_t *make_row(const struct top *t, const json_t *o, const char *key, const char *state, const char *level,
 	const json_t *standbys)
 {
@@ -106,7 +108,7 @@ static json_t *make_row(const struct top *t, const json_t *o, const char *key, c
 static const char *describe_state(const json_t *service)
 {
 	if (has_text(service, "state", "no_holder"))
-		return OVERVIEW_NO_HOLDER;
+		return has_text(service, "level", "warning") ? "unknown" : OVERVIEW_NO_HOLDER;
 	if (has_text(service, "state", "failing"))
 		return "FAILING";
 	return json_is_true(json_object_get(service, "paused")) ? "paused" : out_text(service, "state");

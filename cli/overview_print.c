@@ -205,10 +205,16 @@ static void print_offline(const struct top *t, const json_t *m)
 
 static void print_causes(const struct top *t)
 {
-	const json_t *missing = json_object_get(t->explain, "missing");
-	size_t count = json_array_size(missing);
+	const json_t *missing = json_object_get(t->explain, "missing"), *problem;
+	size_t k, count = json_array_size(missing);
 	struct buf text = BUF_INIT;
 
+	json_array_foreach(json_object_get(t->explain, "service_problems"), k, problem) {
+		if (k == 0)
+			printf("\nServices:\n");
+		top_put_sentence(t, json_string_value(problem), &text);
+		print_text("- ", &text);
+	}
 	if (overview_put_cause(t, &text)) {
 		printf("\nMost likely cause:\n");
 		print_text("- ", &text);

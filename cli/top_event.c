@@ -8,6 +8,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/cluster/causes.h"
 #include "proto/p2pos/short_id.h"
+#include "proto/service/report.h"
 
 #define ID_CHARS_MIN 46 /* the shortest peer id in base58 */
 
@@ -196,13 +197,49 @@ static void put_lease(const struct top *t, const json_t *e, const char *lease, c
 		(void)buf_printf(out, "lease %s: %s", lease, what);
 }
 
+static void put_move(const struct top *t, const json_t *e, const char *from, const char *to, struct buf *out)
+{
+	const json_t *gap = json_object_get(e, "gap_ms");
+	char old[TOP_ID_SIZE], new[TOP_ID_SIZE];
+	enum report_cause cause;
+
+	from = name_of(t, from, old);
+	(void)buf_printf(out, " moved from %s to %s", from, name_of(t, to, new));
+	if (report_cause_parse(out_text(e, "cause"), &cause) && cause != REPORT_CAUSE_NONE)
+		(void)buf_printf(out, ": %s %s", from, report_cause_text(cause));
+	if (json_is_integer(gap) && json_integer_value(gap) < 100)
+		(void)buf_printf(out, ", %lld ms without a holder", out_number(e, "gap_ms"));
+	else if (json_is_integer(gap))
+		(void)buf_printf(out, ", %.1f s without a holder", json_number_value(gap) / 1000);
+}
+
+/* A change of a service, or of the holder of a lease. The history and live events name its fields differently. */
+static void put_change(const struct top *t, const json_t *e, const char *what, struct buf *out)
+{
+	bool is_live = json_object_get(e, "subject") == NULL;
+	const char *to = out_text(e, is_live ? "to" : "peer_id");
+	char name[TOP_ID_SIZE];
+
+	(void)buf_put_str(out, out_text(e, is_live ? "service" : "subject"));
+	if (strcmp(what, "moved") == 0)
+		put_move(t, e, out_text(e, is_live ? "from" : "previous"), to, out);
+	else if (strcmp(what, "started") == 0)
+		(void)buf_printf(out, " started on %s", name_of(t, to, name));
+	else if (strcmp(what, "no_holder") == 0)
+		(void)buf_put_str(out, " has no holder");
+	else
+		(void)buf_printf(out, " was %s", what);
+}
+
 static void put_presence(const struct top *t, const json_t *e, const char *what, struct buf *out)
 {
 	const char *reason = json_string_value(json_object_get(e, "reason"));
 	char name[TOP_ID_SIZE];
 	const char *who = who_of(t, e, name);
 
-	if (strncmp(what, "lease_", 6) == 0)
+	if (json_is_string(json_object_get(e, "subject")) && strchr(what, '_'))
+		put_change(t, e, strchr(what, '_') + 1, out);
+	else if (strncmp(what, "lease_", 6) == 0)
 		put_lease(t, e, out_text(e, "reason"), what + 6, out);
 	else if (strcmp(what, "up") == 0 || strcmp(what, "online") == 0)
 		(void)buf_printf(out, "%s came online", who);
@@ -272,6 +309,8 @@ bool top_put_event(const struct top *t, const json_t *e, struct buf *out)
 		put_list(t, e, out);
 	else if (strcmp(kind, "lease") == 0)
 		put_lease(t, e, out_text(e, "lease"), out_text(e, "action"), out);
+	else if (strcmp(kind, "service") == 0)
+		put_change(t, e, out_text(e, "action"), out);
 	else if (strcmp(kind, "pending") == 0)
 		(void)buf_printf(out, "%s requests to join", who_of(t, e, name));
 	else if (strcmp(kind, "alert") == 0)

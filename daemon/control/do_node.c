@@ -11,6 +11,7 @@
 #include "daemon/control/reach.h"
 #include "daemon/control/relay.h"
 #include "daemon/control/server.h"
+#include "daemon/control/service_status.h"
 #include "daemon/control/shape.h"
 #include "daemon/control/lease_clients.h"
 #include "daemon/control/lease_status.h"
@@ -98,7 +99,7 @@ struct answer *do_NODE_STATUS(struct call *c)
 	wall_t wall = loop_wall(n->loop);
 	json_t *alerts = alerts_json(&call_client(c)->control->alerts, &view, wall);
 	json_t *wss = certificate_json(n, alerts);
-	json_t *status;
+	json_t *status, *services = n->services ? service_status_list(n) : NULL;
 	struct around around;
 
 	around_look(call_client(c)->control, &around);
@@ -111,7 +112,8 @@ struct answer *do_NODE_STATUS(struct call *c)
 			"reachability", reach_json(n), "update", "members",
 			shape_members(n, &view), "pending", (json_int_t)view.pending, "alerts",
 			alerts, "lease_status", lease_status_json(n));
-	json_object_set_new(status, "verdict", verdict_decide(status, NULL));
+	json_object_set_new(status, "verdict", verdict_decide(status, services));
+	json_decref(services);
 	return call_ok(c, status);
 }
 
@@ -402,6 +404,26 @@ static void add_invitation(const struct control_node *n, json_t *notes)
 						     peer_id_text(&own.by, peer), invites_verdict_text(own.verdict)));
 }
 
+static void explain_services(const struct control_node *n, json_t *result)
+{
+	json_t *services = n->services ? service_status_list(n) : NULL, *problems = json_array(), *advice = json_array(), *s;
+	size_t i;
+
+	json_array_foreach(services, i, s) {
+		const char *reason = json_string_value(json_object_get(s, "reason"));
+
+		if (reason)
+			json_array_append_new(problems,
+				json_sprintf("%s: %s", json_string_value(json_object_get(s, "service")), reason));
+		verdict_advise(s, advice);
+	}
+	json_object_set_new(result, "service_problems", problems);
+	json_array_extend(json_object_get(result, "remedies"), advice);
+	json_array_extend(json_object_get(result, "lines"), advice);
+	json_decref(advice);
+	json_decref(services);
+}
+
 struct answer *do_NODE_EXPLAIN(struct call *c)
 {
 	const struct control_node *n = call_node(c);
@@ -431,6 +453,7 @@ struct answer *do_NODE_EXPLAIN(struct call *c)
 	add_alerts(c, &view, json_object_get(result, "notes"));
 	add_invitation(n, json_object_get(result, "notes"));
 	lease_status_explain(n, result);
+	explain_services(n, result);
 	control_explain_leases(n, json_object_get(result, "notes"));
 	reach_explain(n, json_object_get(result, "notes"));
 	if (call_text(c, "peer"))

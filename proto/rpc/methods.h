@@ -74,7 +74,7 @@
 		(), "changed drained_at members told", (E(BUSY)))                                  \
 	X(NODE_EXPLAIN, "node.explain", READER, "Explain the current state and what would change it",    \
 		(P(peer, PEER, MAY, "explain the state of this member instead")),                  \
-		"state since reason cause finding findings[] rule lines[] notes[] remedies[] members online quorum missing[] peer{}?",      \
+		"state since reason cause finding findings[] rule lines[] notes[] remedies[] service_problems[] members online quorum missing[] peer{}?", \
 		(E(NOT_FOUND)))                                                                    \
 	X(STATUS_LOCAL, "status.local", READER, "Show this node's record of each member", (),      \
 		"generated_at peers[]", (E(UNCONFIGURED)))                                         \

@@ -111,8 +111,9 @@ static void read_service(struct facts *f, const json_t *service)
 	const char *name = get_text(service, "service");
 
 	f->services++;
+	/* A missing holder is only a warning on a node that has just started, and has not heard from it yet. */
 	if (has_text(service, "state", "no_holder"))
-		note_code(f, NO_HOLDER, name);
+		note_code(f, has_text(service, "level", "warning") ? STARTING : NO_HOLDER, name);
 	if (has_text(service, "state", "failing"))
 		note_code(f, FAILING, name);
 	if (has_text(service, "state", "starting"))
@@ -201,4 +202,27 @@ json_t *verdict_decide(const json_t *status, const json_t *services)
 		codes[code].word, "subject", f.subject[code], "count",
 		(json_int_t)(f.subject[code] ? f.count[code] : 0), "services", (json_int_t)f.services, "tolerates",
 		f.tolerates, "text", write_headline(&f, code, services), "tolerance_text", write_tolerance(&f, code));
+}
+
+void verdict_advise(const json_t *service, json_t *advice)
+{
+	const json_t *candidates = json_object_get(service, "candidates"), *x;
+	const char *name = get_text(service, "service");
+	size_t i, most = json_array_size(advice) + VERDICT_ADVICE_MAX;
+
+	json_array_foreach(candidates, i, x) {
+		const char *server = *get_text(x, "name") ? get_text(x, "name") : get_text(x, "peer_id");
+
+		if (!json_is_true(json_object_get(x, "online")) || json_array_size(advice) == most)
+			continue;
+		if (has_text(x, "state", "stopped"))
+			json_array_append_new(advice,
+				json_sprintf("on %s, start the supervisor of %s: systemctl start p2pos-service@%s", server,
+					name, name));
+		else if (has_text(x, "state", "failing") || has_text(x, "state", "stuck") ||
+			 has_text(x, "state", "backoff") || has_text(x, "state", "not_ready"))
+			json_array_append_new(advice,
+				json_sprintf("on %s, find out why %s cannot run there: journalctl -u p2pos-service@%s -n 30",
+					server, name, name));
+	}
 }

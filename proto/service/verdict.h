@@ -12,4 +12,10 @@
  * `services` is an array of service views, or NULL. */
 json_t *verdict_decide(const json_t *status, const json_t *services);
 
+/* Appends one piece of advice to `advice` for each candidate that keeps the service from being fully available.
+ * Each names its server. Offline candidates are left out, because the diagnosis of the member covers them. */
+void verdict_advise(const json_t *service, json_t *advice);
+
+#define VERDICT_ADVICE_MAX 4 /* pieces for one service; further candidates are not mentioned */
+
 #endif

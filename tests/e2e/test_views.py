@@ -1,14 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 """The layouts of status, explain, timeline, doctor and the tables on an 80-column terminal, and that pipes keep theirs."""
+import os
 import re
 import unicodedata
 import unittest
 
-from advice import Desk, runs
+from advice import Desk, runs, said
+from candidate import Candidate, wait_service
 from p2pos import P2POSCTL, Cluster, Formed, Node, strangers, wait_until
+from terminal import Terminal
 from test_text import on_terminal
 
+OLDER = os.environ.get("P2POS_OLDER")
 MORE = "and %zu more; to list all: p2posctl member list\n"
+START = "on %s, start the supervisor of %s: systemctl start p2pos-service@%s"
+READ_LOG = "on %s, find out why %s cannot run there: journalctl -u p2pos-service@%s -n 30"
+ENABLE = "start it now and at every boot: systemctl enable --now %s"
+UNIT_LOG = "find out why it does not run: journalctl -u %s -n 30"
+# Answers `systemctl show` with what the test has written down for the unit.
+SHOW = '[ "$1" != show ] || exec cat "$DESK/$3"\n'
 
 
 def measure(line: str) -> int:
@@ -119,6 +129,21 @@ class Servers(unittest.TestCase):
             listed = Desk(node).follow(re.search(r"and 188 more; .*\n", status)[0])[0]
             self.assertEqual(listed.out.count("OFFLINE"), 199)
 
+    @unittest.skipUnless(OLDER, "P2POS_OLDER is not set")
+    def test_the_views_work_with_the_previous_daemon(self) -> None:
+        with Cluster(1) as c:
+            node = c[0]
+            node.runner = ["sh", "-c", f'shift; exec {OLDER}/p2posd "$@"', "-"]
+            c.form()
+            for view in ("status", "explain"):
+                self.assertRegex(show(node, view), r"\AAt risk: the cluster has quorum, but no server may fail.\n")
+            self.assertIn(" started for the first time", show(node, "timeline", "--cluster"))
+            self.assertIn("ok    admin proof", show(node, "doctor"))
+            screen = Terminal([P2POSCTL, "--socket", node.socket, "top"])
+            screen.wait(r"(?s)demo  at risk .*started for the first time")
+            screen.press("q")
+            self.assertEqual(screen.end(), 0)
+
     def test_doctor_prints_no_line_twice(self) -> None:
         with Cluster(1) as c:
             node = c[0]
@@ -130,6 +155,91 @@ class Servers(unittest.TestCase):
             self.assertEqual(sum(f"port {node.port}/tcp" in line for line in lines), 1, lines)
             self.assertEqual(len(lines), len(set(lines)), lines)
             self.assertIn("ok    daemon", show(node, "doctor"))
+
+
+class Services(unittest.TestCase):
+    @runs(START, READ_LOG)
+    def test_a_failover_and_then_the_loss_of_the_last_holder(self) -> None:
+        with Cluster(3) as c:
+            c.form()
+            c.wait_mesh()
+            name_nodes(c)
+            first, second, witness = c
+            holder = self.enterContext(Candidate(first, "db"))
+            wait_service(c, "db", state="running")
+            self.assertRegex(show(witness, "status"), r"\AAt risk: service db has no ready standby.\n")
+            standby = self.enterContext(Candidate(second, "db"))
+            wait_service(c, "db", level="ok")
+            self.assertRegex(show(witness, "status"), r"\AHealthy: service db is running.\n.* tolerates 1 more failure.\n(.+\n)*\n"
+                             r"SERVICE +STATE +HOLDER +STANDBYS +SINCE\ndb +running +web1 +web2 .*\n\nNODE ")
+            self.assertIn("ok    service        db is running on web1; standbys: web2\n", witness.ctl("doctor", check=False).out)
+            screen = Terminal([P2POSCTL, "--socket", witness.socket, "top"])
+            self.addCleanup(screen.proc.kill)
+            screen.wait(r"demo  healthy .*\nservice db is running; tolerates 1 more failure\n")
+
+            first.kill()
+            holder.close()
+            wait_service((second, witness), "db", state="running", holder=second.peer_id)
+            moved = r"db moved from web1 to web2: web1 went offline, [\d.]+ m?s without a holder"
+            screen.wait(r"(?s)demo  at risk .*\ndb +running +web2 +none .*db moved from web1 to web2")
+            self.assertRegex(unwrap(show(witness, "timeline")), moved)
+            merged = show(witness, "timeline", "--cluster")
+            self.assertEqual(len(re.findall("db moved", merged)), 1, merged)
+            self.assertRegex(merged, "db moved from web1 to web2.* web[23], web[23]\n")
+
+            standby.report("failing", reason="disk is full")
+            wait_service([witness], "db", state="failing")
+            self.assertRegex(unwrap(show(witness, "explain")),
+                             r"\ACritical: service db is failing.* Services: - db: web2 .*disk is full")
+            Desk(second).follow(said(READ_LOG, witness.ctl("doctor", check=False)).rpartition("fix: ")[2])
+
+            standby.close()
+            wait_service([witness], "db", state="no_holder")
+            self.assertRegex(show(witness, "status"), r"(?s)\ACritical: service db has no holder.\n.*\ndb +NO HOLDER +- +none ")
+            self.assertIn("! no_holder: service db has no holder\n", witness.ctl("status").out)
+            self.assertIn("FAIL  service        db: no candidate is ready\n", witness.ctl("doctor", check=False).out)
+            self.assertEqual(witness.ctl("health").code, 0)
+            screen.wait(r"(?s)demo  critical .*\ndb +NO HOLDER")
+            screen.press("q")
+            self.assertEqual(screen.end(), 0)
+            advice = witness.json("explain")["remedies"][-1]
+            self.assertEqual(advice, "on web2, start the supervisor of db: systemctl start p2pos-service@db")
+            Desk(second).follow(advice)
+
+    @unittest.skipUnless(os.geteuid() == 0, "needs an /etc of its own")
+    @runs(ENABLE, UNIT_LOG)
+    def test_doctor_checks_service_files_and_units(self) -> None:
+        with Cluster(1) as c:
+            node = c.form()[0]
+            desk = Desk(node, machine=True)
+            root = desk.dir / "machine"
+            wants = root / "etc/systemd/system/multi-user.target.wants"
+            for directory in (wants, root / "etc/p2pos/services", root / "run/systemd/system"):
+                directory.mkdir(parents=True)
+            (root / "run/p2pos/p2posd.sock").symlink_to(node.socket)
+            desk.env["P2POS_SOCKET"] = "/run/p2pos/p2posd.sock"
+            systemctl = desk.dir / "bin/systemctl"
+            systemctl.write_text(systemctl.read_text().replace("\n", f"\n{SHOW}", 1))
+            for name, text in (("good", '{"resources": [{"command": ["true"]}]}'), ("typo", '{"comand": ["true"]}')):
+                (root / f"etc/p2pos/services/{name}.json").write_text(text)
+            for unit, active, enabled in (("service@good", "active", "enabled"), ("service@typo", "inactive", "disabled"),
+                                          ("lease@ip", "failed", "enabled")):
+                (desk.dir / f"p2pos-{unit}").write_text(f"LoadState=loaded\nActiveState={active}\nUnitFileState={enabled}\n")
+                if enabled == "enabled":
+                    (wants / f"p2pos-{unit}.service").touch()
+
+            answer = desk.type("p2posctl doctor", check=False)
+            lines = [unwrap(line) for line in answer.out.splitlines()]
+            for line in ("ok unit p2pos-service@good is active and enabled",
+                         "FAIL service good is defined on this server, but its supervisor has never run",
+                         "FAIL unit p2pos-service@typo is inactive and not enabled",
+                         "FAIL unit p2pos-lease@ip is enabled, but its state is 'failed'"):
+                self.assertIn(line, lines)
+            self.assertEqual([line.split(": ")[0] for line in lines if "service file" in line],
+                             ["FAIL service file /etc/p2pos/services/typo.json"])
+            self.assertEqual(len(lines), len(set(lines)), answer.out)
+            desk.follow(said(ENABLE, answer))
+            desk.follow(said(UNIT_LOG, answer))
 
 
 if __name__ == "__main__":

@@ -388,6 +388,20 @@ static void events_call_a_node_by_its_name(void **state)
 	has(look(80, 24), " web1 came online\n");
 }
 
+static void a_failover_is_a_sentence_live_and_in_the_history(void **state)
+{
+	(void)state;
+	top_take_status(&t, status(0.5), clock_ms);
+	top_take_event(&t, parse("{\"kind\":\"presence\",\"what\":\"service_moved\",\"subject\":\"db\",\"peer_id\":\"" WEB2
+				 "\",\"previous\":\"" WEB1 "\",\"cause\":\"offline\",\"gap_ms\":912}"));
+	top_take_event(&t, parse("{\"type\":\"service\",\"action\":\"changed\",\"service\":\"db\"}"));
+	top_take_event(&t, parse("{\"type\":\"service\",\"action\":\"moved\",\"service\":\"db\",\"from\":\"" WEB2
+				 "\",\"to\":\"" WEB3 "\",\"cause\":\"drained\",\"gap_ms\":12}"));
+	has(look(100, 24), " db moved from web1 to web2: web1 went offline, 0.9 s without a holder\n");
+	has(look(100, 24), " db moved from web2 to web3: web2 was drained, 12 ms without a holder\n");
+	lacks(look(100, 24), "changed");
+}
+
 static void a_name_is_not_said_twice(void **state)
 {
 	static const struct {
@@ -445,6 +459,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_daemon_that_is_gone_is_said_above_what_was_known, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_strangers_text_stays_text, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(events_call_a_node_by_its_name, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_failover_is_a_sentence_live_and_in_the_history, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_name_is_not_said_twice, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(odd_answers_do_no_harm, set_up, tear_down),
 	};

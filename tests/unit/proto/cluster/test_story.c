@@ -339,6 +339,19 @@ static void a_second_loss_is_another_event(void **state)
 	assert_firsts(&t, "012345");
 }
 
+static void a_failover_is_identified_by_its_name_and_token(void **state)
+{
+	struct tale t;
+
+	(void)state;
+	begin(&t);
+	presence(&t, 0, 1000, "service_moved", 1, "web token=7 from=X cause=offline gap_ms=900");
+	presence(&t, 1, 1100, "service_moved", 1, "db token=7 from=X cause=offline gap_ms=900");
+	presence(&t, 1, 1200, "service_moved", 1, "web token=7 from=X cause=offline gap_ms=910");
+	presence(&t, 2, 1300, "service_moved", 1, "web token=71 from=X cause=offline");
+	assert_firsts(&t, "0103");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -355,6 +368,7 @@ int main(void)
 		cmocka_unit_test(of_two_clocks_that_nobody_compared_the_later_event_moves),
 		cmocka_unit_test(nonsense_harms_nobody),
 		cmocka_unit_test(records_of_one_event_point_to_the_first),
+		cmocka_unit_test(a_failover_is_identified_by_its_name_and_token),
 		cmocka_unit_test(a_second_loss_is_another_event),
 	};
 

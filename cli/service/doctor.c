@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The checks of `doctor` for services, their files, and the systemd units of services and leases. */
+#include <errno.h>
+#include <glob.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/doctor.h"
+#include "cli/out.h"
+#include "cli/overview.h"
+#include "cli/rpc.h"
+#include "cli/service/child.h"
+#include "cli/service/plan.h"
+#include "config/file.h"
+#include "proto/base/err.h"
+#include "proto/service/definition.h"
+#include "proto/service/verdict.h"
+
+#define ENABLED_UNITS "/etc/systemd/system/*.wants/"
+#define FILE_BYTES    (1024 * 1024) /* a larger file is reported as unreadable */
+#define NAME_SIZE     256           /* of a file */
+#define SYSTEMCTL_MS  10000
+
+static const json_t *find_service(const json_t *list, const char *name)
+{
+	const json_t *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(list, "services"), i, s)
+		if (strcmp(out_text(s, "service"), name) == 0)
+			return s;
+	return NULL;
+}
+
+static void check_service(struct doctor *d, const json_t *row, const json_t *service)
+{
+	const char *level = out_text(row, "level");
+	json_t *advice = json_array();
+
+	verdict_advise(service, advice);
+	if (strcmp(level, "ok") == 0)
+		doctor_say(d, DOCTOR_OK, "service", NULL, "%s is running on %s; standbys: %s", out_text(row, "name"),
+			out_text(row, "holder"), out_text(row, "standbys"));
+	else
+		doctor_say(d, strcmp(level, "warning") == 0 ? DOCTOR_WARN : DOCTOR_FAIL, "service",
+			json_string_value(json_array_get(advice, 0)), "%s: %s", out_text(row, "name"),
+			out_text(row, "reason"));
+	json_decref(advice);
+}
+
+/* ---- units ---- */
+
+/* Reads KEY=VALUE from the output of systemctl. */
+static const char *read_property(const char *output, const char *key, char to[32])
+{
+	const char *at = strstr(output, key);
+
+	at = at ? at + strlen(key) : "";
+	(void)snprintf(to, 32, "%.*s", (int)strcspn(at, "\n"), at);
+	return to;
+}
+
+static void report_unit(struct doctor *d, const char *unit, const char *output)
+{
+	char active[32], enabled[32], load[32], fix[NAME_SIZE + 128];
+	bool is_active = strcmp(read_property(output, "ActiveState=", active), "active") == 0;
+	bool is_enabled = strncmp(read_property(output, "UnitFileState=", enabled), "enabled", strlen("enabled")) == 0;
+
+	if (strcmp(read_property(output, "LoadState=", load), "loaded") != 0) {
+		doctor_say(d, DOCTOR_FAIL, "unit", NULL, "systemd cannot load %s (%s)", unit, load);
+	} else if (!is_enabled) {
+		(void)snprintf(fix, sizeof(fix), "start it now and at every boot: systemctl enable --now %s", unit);
+		doctor_say(d, is_active ? DOCTOR_WARN : DOCTOR_FAIL, "unit", fix, "%s is %s and not enabled", unit, active);
+	} else if (!is_active) {
+		(void)snprintf(fix, sizeof(fix), "find out why it does not run: journalctl -u %s -n 30", unit);
+		doctor_say(d, DOCTOR_FAIL, "unit", fix, "%s is enabled, but its state is '%s'", unit, active);
+	} else {
+		doctor_say(d, DOCTOR_OK, "unit", NULL, "%s is active and enabled", unit);
+	}
+}
+
+static void check_unit(struct doctor *d, char *unit)
+{
+	char *const argv[] = {"systemctl", "show", "--property=LoadState,ActiveState,UnitFileState", unit, NULL};
+	struct child child = CHILD_INIT;
+
+	if (access("/run/systemd/system", F_OK) != 0)
+		return;
+	child_start(&child, &(struct child_opts){.argv = argv, .timeout_ms = SYSTEMCTL_MS});
+	child_wait(&child);
+	if (child.result.code == 0)
+		report_unit(d, unit, child.result.output);
+	else
+		doctor_say(d, DOCTOR_WARN, "unit", NULL, "the query for %s %s", unit, child.result.reason);
+	child_cancel(&child);
+}
+
+/* The file name of `path` up to its last dot. */
+static char *get_stem(const char *path, char to[NAME_SIZE])
+{
+	const char *name = strrchr(path, '/') + 1;
+
+	(void)snprintf(to, NAME_SIZE, "%.*s", (int)(strrchr(name, '.') - name), name);
+	return to;
+}
+
+/* A unit that also has a service file is reported once, because doctor_say() drops repetitions. */
+static void check_enabled_units(struct doctor *d)
+{
+	glob_t found = {0};
+	char unit[NAME_SIZE];
+
+	if (glob(ENABLED_UNITS "p2pos-{service,lease}@*.service", GLOB_BRACE, NULL, &found) == 0)
+		for (size_t i = 0; i < found.gl_pathc; i++)
+			check_unit(d, get_stem(found.gl_pathv[i], unit));
+	globfree(&found);
+}
+
+/* ---- service files ---- */
+
+static void check_definition(struct doctor *d, const char *path)
+{
+	struct buf text = BUF_WITH_MAX(FILE_BYTES);
+	struct definition_error error = {0};
+	struct definition definition = {0};
+	int err = file_read(path, &text, NULL);
+
+	if (err)
+		doctor_say(d, err == P2P_ERR_DENIED ? DOCTOR_WARN : DOCTOR_FAIL, "service file", NULL,
+			"cannot read %s: %s", path, err_text(err));
+	else if (definition_parse(buf_bytes(&text), &definition, &error))
+		doctor_say(d, DOCTOR_FAIL, "service file", NULL, "%s: %s", path, error.text);
+	else
+		definition_deinit(&definition);
+	buf_deinit(&text);
+}
+
+static void check_file(struct doctor *d, const char *path, const json_t *list)
+{
+	char name[NAME_SIZE], unit[NAME_SIZE + 16];
+	const char *flaw = definition_check_name(get_stem(path, name));
+
+	if (flaw) {
+		doctor_say(d, DOCTOR_FAIL, "service file", NULL, "a file in %s has an invalid name: %s", PLAN_DIR, flaw);
+		return;
+	}
+	check_definition(d, path);
+	if (d->has_daemon && !find_service(list, name))
+		doctor_say(d, DOCTOR_FAIL, "service", NULL, "%s is defined on this server, but %s", name,
+			list ? "its supervisor has never run" : "the running p2posd does not support services");
+	(void)snprintf(unit, sizeof(unit), "p2pos-service@%s", name);
+	check_unit(d, unit);
+}
+
+static void check_files(struct doctor *d, const json_t *list)
+{
+	glob_t found = {0};
+
+	if (access(PLAN_DIR, R_OK | X_OK) != 0 && errno == EACCES)
+		doctor_say(d, DOCTOR_WARN, "service file", "use sudo", "permission denied: cannot read %s", PLAN_DIR);
+	if (glob(PLAN_DIR "/*.json", 0, NULL, &found) == 0)
+		for (size_t i = 0; i < found.gl_pathc; i++)
+			check_file(d, found.gl_pathv[i], list);
+	globfree(&found);
+}
+
+void doctor_check_services(struct doctor *d)
+{
+	struct top t = {0};
+	char reason[32];
+	json_t *rows, *row;
+	size_t i;
+
+	if (d->has_daemon && rpc_try(d->c, "service.list", NULL, 0, &t.services, reason) == 0)
+		(void)rpc_try(d->c, "node.status", NULL, 0, &t.status, reason); /* only for the names */
+	rows = overview_list_services(&t);
+	json_array_foreach(rows, i, row)
+		check_service(d, row, find_service(t.services, out_text(row, "name")));
+	/* The files and units of the system do not belong to a node that has a data directory of its own. */
+	if (strcmp(d->data_dir, CLI_STATE_DEFAULT) == 0) {
+		check_files(d, t.services);
+		check_enabled_units(d);
+	}
+	json_decref(rows);
+	top_deinit(&t);
+}
