@@ -8,6 +8,7 @@
 # make lint           the rules of the tree           make bench        figures, as ratios of one run
 # make release        what is published               make deb          Debian packages
 # make web            the page of the Web Admin       make check-web    its types, rules and unit tests
+# make demo           a failover among three temporary nodes on loopback, without root
 # make format         the C lines that are changed, not committed
 #
 # BUILD=dir keeps the output of differently configured builds apart. ONLY="proto/base proto/yamux"
@@ -262,6 +263,10 @@ bench: $(BUILD)/bench all
 measure: all
 	@P2POS_BUILD=$(abspath $(BUILD)) python3 tests/bench/measure.py
 	@P2POS_BUILD=$(abspath $(BUILD)) python3 tests/bench/members.py
+
+.PHONY: demo
+demo: all
+	$(Q)packaging/demo.sh $(BUILD)
 
 format:
 	@python3 tests/lint/format.py

@@ -29,6 +29,7 @@ DRY_RUN=no
 YES=no
 JSON=no
 UNINSTALL=no
+DEMO=no
 PURGE=no
 
 CONFIG=/etc/p2pos/config.json
@@ -57,6 +58,7 @@ usage() {
   cat <<'TEXT'
 usage: sudo ./install.sh [--init ID [--dns NAME] | --join STRING|@FILE|-] [OPTION]…
        sudo ./install.sh --uninstall [--purge] [--yes]
+       sudo ./install.sh --demo
 
 Install p2posd and p2posctl, and optionally create or join a cluster. It is safe to run again.
 
@@ -69,6 +71,7 @@ Install p2posd and p2posctl, and optionally create or join a cluster. It is safe
   --method METHOD  With --offline: install a deb or a tarball; auto (default) prefers the deb
   --version V      Install exactly this version, or fail (default: $P2POS_VERSION)
   --prefix DIR     Install under DIR (default: /usr/local; a deb always installs under /usr)
+  --demo           Build, then show a failover among three temporary nodes; install only the build packages
   --uninstall      Stop the daemon and remove the programs; keep configuration, keys and data
   --purge          With --uninstall: also remove configuration, node key and data
   --yes            Do not ask for confirmation before --purge
@@ -125,6 +128,7 @@ clean_up() {
     die 1 "failed while ${STEP:-starting} (see above); run install.sh again to resume"
 }
 interrupted() { # exit code
+  [ "$DEMO" = no ] || die "$1" "interrupted while ${STEP:-starting}"
   die "$1" "interrupted while ${STEP:-starting}; run install.sh again to resume"
 }
 
@@ -153,6 +157,7 @@ parse_arguments() {
       --json) JSON=yes ;;
       --uninstall) UNINSTALL=yes ;;
       --purge) PURGE=yes ;;
+      --demo) DEMO=yes ;;
       -h | --help)
         usage
         exit 0
@@ -164,6 +169,8 @@ parse_arguments() {
 }
 
 check_arguments() {
+  [ "$DEMO" = no ] || [ "$INIT_ID$JOIN$OFFLINE$UNINSTALL$JSON$PREFIX_GIVEN" = nonono ] ||
+    die 64 "--demo cannot be used with --init, --join, --offline, --prefix, --uninstall or --json"
   [ -z "$INIT_ID" ] || [ -z "$JOIN" ] || die 64 "--init and --join cannot be used together"
   case $INIT_ID in
     *[!A-Za-z0-9._-]*) die 64 "--init: invalid cluster id '$INIT_ID': use only A-Z a-z 0-9 . _ -" ;;
@@ -409,8 +416,8 @@ install_packages() { # packages
 
 # ---- files
 
-# Builds, and lays out in a directory of its own what belongs on the machine.
-stage_sources() { # directory
+# Sets $build to the directory of the programs.
+build_sources() { # directory
   # shellcheck disable=SC2086 # a list of words
   install_packages $BUILD_PACKAGES
   STEP=building
@@ -418,6 +425,11 @@ stage_sources() { # directory
   build=build
   is_writable "$1" || build=$TMP/build
   run make -s -C "$1" BUILD="$build" -j "$(nproc)" all || die 1 "the build failed (see above)"
+}
+
+# Builds, and lays out in a directory of its own what belongs on the machine.
+stage_sources() { # directory
+  build_sources "$1"
   run make -s -C "$1" BUILD="$build" install DESTDIR="$TMP/stage" PREFIX="$PREFIX"
 }
 
@@ -673,6 +685,17 @@ show_path() {
   printf '  export PATH="%s/bin:$PATH"\n  echo '\''export PATH="%s/bin:$PATH"'\'' >>~/.profile\n' "$PREFIX" "$PREFIX"
 }
 
+# Builds in the checkout, so that a later installation need not build again.
+run_demo() {
+  [ -n "$HERE" ] || die 66 "--demo: run install.sh from a checkout"
+  # shellcheck disable=SC2086 # a list of words
+  [ "$DRY_RUN" = yes ] || [ "$(id -u)" -eq 0 ] || [ -z "$(missing_of $BUILD_PACKAGES)" ] ||
+    die 77 "--demo must be run as root to install the build packages: sudo ./install.sh --demo"
+  build_sources "$HERE"
+  STEP="running the demo"
+  run packaging/demo.sh "$build" || leave $?
+}
+
 # ---- the other way
 
 cluster_here() { sed -n 's/.*"cluster_id"[[:space:]]*:[[:space:]]*"\([^"]*\)".*/\1/p' "$CONFIG" 2>/dev/null | head -n 1; }
@@ -801,7 +824,9 @@ main() {
   fi
   cd "${HERE:-/}"
   TMP=$(mktemp -d) || die 73 "cannot create a temporary directory"
-  if [ "$UNINSTALL" = yes ]; then
+  if [ "$DEMO" = yes ]; then
+    run_demo
+  elif [ "$UNINSTALL" = yes ]; then
     check_machine
     lock
     uninstall

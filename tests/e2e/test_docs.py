@@ -24,6 +24,7 @@ TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py
 # What other tests run, and the file that shows it.
 ELSEWHERE = {
     "./install.sh --init": "tests/fresh-machine",
+    "./install.sh --demo": "tests/e2e/test_demo.py",
     "./install.sh --join": "tests/bats/install.bats",
     "./tests/run": "tests/fresh-machine",
     "packaging/offline.sh": "tests/e2e/fleet",
