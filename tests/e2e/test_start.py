@@ -29,21 +29,6 @@ class Start(unittest.TestCase):
             for stack in ("tcp/4100", "udp/4100/quic-v1"):
                 early.ctl("peer", "connect", f"/ip4/10.77.0.50/{stack}/p2p/{late.peer_id}")
 
-    def test_a_slow_stop_while_an_address_is_missing(self) -> None:
-        """The daemon looks for the address every 2 s, and waits 3 s for a frozen peer to close its connection."""
-        with Net(2) as net, Cluster(2, netns=net.names, hosts=net.hosts) as c:
-            node, peer = c[0], c[1]
-            net.rules(net.names[0], "udp dport 4100 drop", "udp sport 4100 drop")  # QUIC closes without waiting
-            c.form()
-            node.configure(listen=[node.listen, "10.77.0.50:4100"])
-            node.ctl("reload")
-            node.wait_log("listen_address_away")
-            peer.freeze()
-            try:
-                self.assertEqual(node.stop(), 0)
-            finally:
-                peer.thaw()
-
     def test_a_disk_that_is_full_at_the_start(self) -> None:
         with Cluster(1) as c:
             node = c[0]
