@@ -15,6 +15,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/http/http1.h"
+#include "proto/tls/tls.h"
 #include "proto/tls/web.h"
 
 #define RESPONSE_BYTES_MAX (1024 * 1024) /* then the connection is closed */
@@ -129,7 +130,7 @@ struct check *check_new(const char *option, const char *text, int64_t timeout_ms
 			c->kind == KIND_TCP ? ":PORT" : "[:PORT][/PATH]", text);
 		goto fail;
 	}
-	if (c->kind == KIND_HTTPS && !(c->cert = web_cert_unverified_client())) {
+	if (c->kind == KIND_HTTPS && (tls_global_init() || !(c->cert = web_cert_unverified_client()))) {
 		resource_refuse(ret, CLI_SOFTWARE, "%s: cannot initialize TLS", option);
 		goto fail;
 	}

@@ -174,7 +174,7 @@ static bool claim(struct resource *r, struct resource_error *ret)
 	/* The agents keep their state here, and expect the cluster manager or tmpfiles.d to create it. */
 	if (!getenv("HA_RSCTMP"))
 		(void)mkdir("/run/resource-agents", 0755);
-	stop(r);
+	r->state = RESOURCE_FAILED;
 	return true;
 }
 

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ocf.h: an OCF resource agent as a resource (OCF resource agent API 1.0).
  *
- * The agent's `stop` runs at the claim, because an earlier supervisor may have left the resource running. A `stop`
- * that fails is repeated, and the resource is STUCK meanwhile. Nothing here can enforce the lease's deadline: that is
- * the job of the watchdog. */
+ * The resource is FAILED after the claim, because an earlier supervisor may have left it running. A `stop` that fails
+ * is repeated, and the resource is STUCK meanwhile. Only the watchdog can enforce the lease's deadline. */
 #ifndef P2POS_SERVICE_OCF_H
 #define P2POS_SERVICE_OCF_H
 

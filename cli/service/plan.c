@@ -94,8 +94,10 @@ static int read_definition(struct plan *p, struct cli *c, bool may_read_file)
 	size_t count = collect_options(c, options);
 	struct definition_error error;
 
-	if (may_read_file && count == 0 && c->argc == 1)
+	if (may_read_file && count == 0 && c->argc == 1) {
+		p->context.is_installed = !cli_given(c, "dir");
 		return read_file(p, c);
+	}
 	if (definition_from_options(options, count, c->argv + 1, (size_t)c->argc - 1, &p->definition, &error))
 		return out_fail(c, CLI_USAGE, NULL, "%s", error.text);
 	return 0;
@@ -241,7 +243,7 @@ int plan_init(struct plan *p, struct cli *c, bool may_read_file)
 	definition_summarize(d, p->summary);
 	p->context = (struct resource_context){.service = p->name, .term_ms = d->term_ms, .margin_ms = d->margin_ms,
 		.check_interval_ms = d->check_interval_ms, .check_timeout_ms = d->check_timeout_ms,
-		.start_timeout_ms = d->start_timeout_ms};
+		.start_timeout_ms = d->start_timeout_ms, .is_installed = p->context.is_installed};
 	code = add_parts(p, c, &error) ? fit_term(p, c) : plan_fail(c, &error);
 	p->policy.health = (struct health_opts){d->check_interval_ms, (unsigned)d->fall, (unsigned)d->rise};
 	p->policy.term_ms = p->context.term_ms;

@@ -12,6 +12,9 @@ void resource_refuse(struct resource_error *ret, enum cli_exit code, const char 
 	va_start(args, format);
 	(void)vsnprintf(ret->message, sizeof(ret->message), format, args);
 	va_end(args);
+	/* The default hints of these codes are about the node and its configuration. */
+	if (code == CLI_NOINPUT || code == CLI_CONFIG || code == CLI_UNAVAILABLE)
+		(void)snprintf(ret->hint, sizeof(ret->hint), "the requirements are in docs/guides/service-resources.md");
 }
 
 void resource_format(char ret[RESOURCE_TEXT_SIZE], const char *format, ...)

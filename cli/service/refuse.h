@@ -5,7 +5,7 @@
 
 #include "cli/service/resource.h"
 
-/* Sets the code and the message, and clears the hint. */
+/* Sets the code, the message and a general hint. */
 void resource_refuse(struct resource_error *ret, enum cli_exit code, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 

@@ -39,7 +39,8 @@ struct resource;
 
 struct resource_ops {
 	/* Called once before the first start. Takes what the resource needs from the system, and begins to stop
-	 * whatever an earlier supervisor left running. Returns false if the resource cannot be used. May be NULL. */
+	 * whatever an earlier supervisor left running. A resource that must stop in its turn becomes FAILED instead,
+	 * and the owner stops it. Returns false if the resource cannot be used. May be NULL. */
 	bool (*claim)(struct resource *r, struct resource_error *ret);
 	/* The lease is held under `token`. The resource must have ended by `d.kill_at`, unless that is extended. */
 	void (*start)(struct resource *r, uint64_t token, struct supervisor_deadlines d);

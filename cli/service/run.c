@@ -19,6 +19,7 @@
 #include "cli/service/run_hooks.h"
 #include "cli/service/run_notify.h"
 #include "cli/service/run_report.h"
+#include "cli/service/unit.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"
 #include "proto/rpc/jsonrpc.h"
@@ -406,6 +407,8 @@ static void run_loop(struct run *r)
 /* Last to first, which is the order in which leftovers must stop. */
 static int claim_resources(struct run *r)
 {
+	if (r->plan.context.is_installed) /* configuration management may have removed a unit from the file */
+		unit_unbind(r->plan.name, &r->plan.definition);
 	for (size_t i = r->plan.policy.resource_count; i-- > 0;) {
 		struct resource *res = r->plan.resources[i];
 		struct resource_error error = {0};

@@ -109,7 +109,7 @@ static int on_start_reply(sd_bus_message *reply, void *arg, sd_bus_error *ret)
 static void note_change(struct unit *u, int result)
 {
 	if (result < 0)
-		fail(u, "cannot reach systemd: ", strerror(-result));
+		fail(u, "cannot send a request to systemd: ", strerror(-result));
 	u->is_stale = true;
 	read_within(u, u->bus ? 0 : READ_BUSY_NS);
 }
@@ -290,6 +290,7 @@ static void check_stopping(struct unit *u)
 		/* The next start needs the guard's name. */
 		unit_guard_end(&u->guard, true);
 		if (unit_member_is_down(&u->group.guard) && !u->group.guard.has_job) {
+			unit_guard_remove_directory(&u->guard);
 			u->phase = PHASE_IDLE;
 			u->r.state = RESOURCE_STOPPED;
 			u->r.is_ready = true;
@@ -450,7 +451,7 @@ static void stop(struct resource *r)
 	update_poll(u);
 }
 
-/* No lease sets a deadline for this stop, so the members' own timeouts apply. */
+/* No lease sets a deadline for the stop that follows, so the members' own timeouts apply. */
 static bool claim(struct resource *r, struct resource_error *ret)
 {
 	struct unit *u = (struct unit *)r;
@@ -471,7 +472,9 @@ static bool claim(struct resource *r, struct resource_error *ret)
 	subscribe(u);
 	if (needs_reload)
 		CALL_MANAGER(u, ignore_reply, "Reload", "");
-	stop(r);
+	u->phase = PHASE_STARTED;
+	r->state = RESOURCE_FAILED;
+	update_poll(u);
 	return true;
 }
 

@@ -19,20 +19,26 @@
 #define KILL_FOR_US        (30 * UINT64_C(1000000)) /* then the guard gives up on processes that survive SIGKILL */
 #define PAUSED_NS          (50 * NS_PER_MS)
 
-/* $1 is the list of members. */
-static const char start_script[] =
-	"cd \"$RUNTIME_DIRECTORY\" && printf '%s\\n' \"$1\" >units && : >held && echo \"$$ $NOTIFY_SOCKET\" >&0 && "
-	"{ read -r line || :; }";
+/* The scripts are files in the guard's directory, because a reload of systemd 252 loses transient commands that
+ * switch off the expansion of variables. */
+static const char start_script[] = "cd \"$RUNTIME_DIRECTORY\" && : >held && echo \"$$ $NOTIFY_SOCKET\" >&0 || exit 1\n"
+				   "read -r line || :\n";
 
-/* $1 is the time until SIGKILL, and $2 the program that talks to systemd. An irreversible job cannot be cancelled by
- * a start. The loop also kills the ExecStop= commands of the members, and processes that KillMode= spares. */
+/* $1 is the time until SIGKILL. An irreversible job cannot be cancelled by a start. The loop also kills the ExecStop=
+ * commands of the members, and processes that KillMode= spares. */
 static const char stop_script[] =
-	"set -f; cd \"$RUNTIME_DIRECTORY\" && rm -f held && [ -e units ] && units=$(cat units) || exit 0; "
-	"echo \"the supervisor no longer confirms the lease: stopping $units\" >&2; "
-	"stop=\"$2 stop --job-mode=replace-irreversibly\"; timeout \"$1\" $stop -- $units; "
-	"while $2 kill --signal=KILL -- $units 2>/dev/null; "
-	"$2 show --value -p ActiveState -- $units | grep -qvxE 'inactive|failed|'; "
-	"do $stop --no-block -- $units; sleep 0.05; done";
+	"set -f\n"
+	"cd \"$RUNTIME_DIRECTORY\" && rm -f held && [ -e units ] && units=$(cat units) || exit 0\n"
+	"echo \"the supervisor no longer confirms the lease: stopping $units\" >&2\n"
+	"ctl=systemctl\n"
+	"timeout \"$1\" $ctl stop --job-mode=replace-irreversibly -- $units\n"
+	"while\n"
+	"  $ctl kill --signal=KILL -- $units 2>/dev/null\n"
+	"  $ctl show --value -p ActiveState -- $units | grep -qvxE 'inactive|failed|'\n"
+	"do\n"
+	"  $ctl stop --job-mode=replace-irreversibly --no-block -- $units\n"
+	"  sleep 0.05\n"
+	"done\n";
 
 void unit_guard_init(struct unit_guard *g, const char *service, const char *argument)
 {
@@ -124,23 +130,50 @@ static void remove_runtime_file(const struct unit_guard *g, const char *name)
 	(void)unlink(path);
 }
 
-static const char *list_members(const struct unit_group *group, struct buf *out)
+static int write_runtime_file(const struct unit_guard *g, const char *name, const char *text)
 {
-	for (size_t i = 0; i < group->count; i++)
-		(void)buf_printf(out, "%s%s", i ? " " : "", group->members[i].name);
-	return buf_cstr(out);
+	char path[PATH_MAX];
+
+	(void)snprintf(path, sizeof(path), "/run/%s/%s", g->directory, name);
+	return replace_file(path, text);
 }
 
 int unit_guard_set_members(const struct unit_guard *g, const struct unit_group *group)
 {
 	struct buf list = BUF_INIT;
+	int err;
+
+	for (size_t i = 0; i < group->count; i++)
+		(void)buf_printf(&list, "%s%s", i ? " " : "", group->members[i].name);
+	err = write_runtime_file(g, "units", buf_cstr(&list));
+	buf_deinit(&list);
+	return err;
+}
+
+/* systemd takes the directory over, and removes it when the guard has ended. Returns 0 or an errno value. */
+static int create_directory(const struct unit_guard *g, const struct unit_group *group)
+{
 	char path[PATH_MAX];
 	int err;
 
-	(void)snprintf(path, sizeof(path), "/run/%s/units", g->directory);
-	err = replace_file(path, list_members(group, &list));
-	buf_deinit(&list);
-	return err;
+	(void)snprintf(path, sizeof(path), "/run/%s", g->directory);
+	if (mkdir(path, 0755) != 0 && errno != EEXIST)
+		return errno;
+	err = write_runtime_file(g, "start", start_script);
+	if (!err)
+		err = write_runtime_file(g, "stop", stop_script);
+	return err ? err : unit_guard_set_members(g, group);
+}
+
+void unit_guard_remove_directory(const struct unit_guard *g)
+{
+	char path[PATH_MAX];
+
+	remove_runtime_file(g, "start");
+	remove_runtime_file(g, "stop");
+	remove_runtime_file(g, "units");
+	(void)snprintf(path, sizeof(path), "/run/%s", g->directory);
+	(void)rmdir(path);
 }
 
 void unit_guard_forbid_start(const struct unit_guard *g)
@@ -159,16 +192,20 @@ static uint64_t microseconds_until(int64_t at, int64_t now)
 int unit_guard_prepare(struct unit_guard *g, sd_bus *bus, const struct unit_group *group, int64_t margin_ms,
 	int64_t expires_at, sd_bus_message **ret)
 {
-	char description[RESOURCE_TEXT_SIZE], grace[32];
-	int64_t grace_ms = margin_ms > UNIT_GUARD_KILL_MS ? margin_ms - UNIT_GUARD_KILL_MS : 1;
-	struct buf members = BUF_INIT;
+	char description[RESOURCE_TEXT_SIZE], start[RESOURCE_TEXT_SIZE], stop[RESOURCE_TEXT_SIZE], grace[32];
+	int64_t reserved_ms = margin_ms / 2 > UNIT_GUARD_KILL_MS ? margin_ms / 2 : UNIT_GUARD_KILL_MS;
+	int64_t grace_ms = margin_ms > reserved_ms ? margin_ms - reserved_ms : 1;
 	sd_bus_message *m = NULL;
-	int pair[2], err;
+	int pair[2], err = create_directory(g, group);
 
+	if (err)
+		return -err;
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
 		return -errno;
 	resource_format(description, "Guard that stops %s when the p2pos service %s is not held",
 		group->members[0].name, g->service);
+	resource_format(start, "/run/%s/start", g->directory);
+	resource_format(stop, "/run/%s/stop", g->directory);
 	(void)snprintf(grace, sizeof(grace), "%" PRId64 ".%03d", grace_ms / 1000, (int)(grace_ms % 1000));
 	err = sd_bus_message_new_method_call(bus, &m, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "StartTransientUnit");
 	/* Without default dependencies, a shutdown leaves it running until the supervisor has stopped the members. */
@@ -185,12 +222,9 @@ int unit_guard_prepare(struct unit_guard *g, sd_bus *bus, const struct unit_grou
 			"WatchdogUSec", "t", microseconds_until(expires_at, supervisor_now()),
 			"WatchdogSignal", "i", SIGKILL,
 			"TimeoutStopUSec", "t", (uint64_t)margin_ms * 1000 + KILL_FOR_US,
-			"ExecStartEx", "a(sasas)", 1, "/bin/sh",
-				5, "sh", "-c", start_script, "guard", list_members(group, &members), 1, "no-env-expand",
-			"ExecStopPostEx", "a(sasas)", 1, "/bin/sh",
-				6, "sh", "-c", stop_script, "guard", grace, "systemctl", 1, "no-env-expand",
+			"ExecStart", "a(sasb)", 1, "/bin/sh", 2, "/bin/sh", start, 0,
+			"ExecStopPost", "a(sasb)", 1, "/bin/sh", 3, "/bin/sh", stop, grace, 0,
 			0);
-	buf_deinit(&members);
 	close(pair[1]);
 	if (err < 0) {
 		sd_bus_message_unref(m);

@@ -12,7 +12,7 @@
 
 #include "cli/service/unit_group.h"
 
-/* The end of the stop margin that is reserved for SIGKILL. systemd's timers may be 250 ms late. */
+/* Half of the stop margin, and at least this much, is reserved for SIGKILL. systemd's timers may be 250 ms late. */
 #define UNIT_GUARD_KILL_MS 1000
 
 struct unit_guard {
@@ -45,5 +45,7 @@ int unit_guard_set_members(const struct unit_guard *g, const struct unit_group *
 void unit_guard_forbid_start(const struct unit_guard *g);
 /* Ends the guard. It stops the members, unless `are_stopped`. */
 void unit_guard_end(struct unit_guard *g, bool are_stopped);
+/* For a guard that is not running. Needed only if systemd never started it. */
+void unit_guard_remove_directory(const struct unit_guard *g);
 
 #endif

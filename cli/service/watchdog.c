@@ -13,11 +13,13 @@
 
 #include "cli/service/refuse.h"
 #include "proto/base/mem.h"
+#include "proto/lease/wire.h"
 
 #define RETRY_NS     (2 * NS_PER_SEC) /* of opening the device, and of disarming it */
 #define FEED_NS      (500 * NS_PER_MS)
 #define FEED_SOON_NS (50 * NS_PER_MS) /* once the reset is less than SOON_NS away */
 #define SOON_NS      (1600 * NS_PER_MS)
+#define SHORTEST_MAX ((int)((lease_longest_margin_ms(LEASE_TERM_MS_MAX) - 2 * WATCHDOG_SLACK_MS) / 1000))
 
 struct watchdog {
 	struct resource r;
@@ -42,10 +44,12 @@ int watchdog_choose_timeout(uint64_t timeouts, int64_t left_ns)
 }
 
 /* With the shortest timeout T, the reset comes T before the deadline. That must be within the stop margin. A renewal
- * must also leave room for 2 T; the margin is at most half of the term, so this follows. */
+ * must leave 2 T even if it is slow, or the timer could not be restarted. */
 static int find_longest_usable_timeout(const struct resource_context *c)
 {
-	return (int)((c->margin_ms - 2 * WATCHDOG_SLACK_MS) / 1000);
+	int64_t by_margin_ms = c->margin_ms - 2 * WATCHDOG_SLACK_MS, by_term_ms = c->term_ms / 3;
+
+	return (int)((by_margin_ms < by_term_ms ? by_margin_ms : by_term_ms) / 1000);
 }
 
 /* ---- the device ---- */
@@ -129,10 +133,13 @@ static bool probe_device(struct watchdog *w)
 	(void)set_timeout(w, w->original_timeout);
 	if (!shortest)
 		resource_format(w->r.reason, "the device accepts no timeout from 1 to %d s", WATCHDOG_TIMEOUT_MAX);
+	else if (shortest > SHORTEST_MAX)
+		resource_format(w->r.reason, "the device's shortest timeout is %d s, and at most %d s fit in a stop margin",
+			shortest, SHORTEST_MAX);
 	else if (shortest > find_longest_usable_timeout(w->context))
 		resource_format(w->r.reason,
-			"the device's shortest timeout is %d s, which needs a --stop-margin of %d s and a --term of %d s",
-			shortest, shortest + 1, 2 * (shortest + 1));
+			"the device's shortest timeout is %d s, which needs --stop-margin %ds and --term %ds",
+			shortest, shortest + 1, 3 * shortest);
 	else
 		return true;
 	return false;
@@ -170,7 +177,7 @@ static void fail(struct watchdog *w, const char *what)
 
 static void feed(struct watchdog *w)
 {
-	int64_t now = supervisor_now();
+	int64_t now = supervisor_now(), last_chance;
 	int timeout = watchdog_choose_timeout(w->timeouts, w->kill_at - now);
 
 	if (timeout && now + timeout * NS_PER_SEC > w->reset_at) {
@@ -180,6 +187,9 @@ static void feed(struct watchdog *w)
 			fail(w, "the device refused a timeout that it accepted before");
 	}
 	w->r.wakeup = now + (w->reset_at - now < SOON_NS ? FEED_SOON_NS : FEED_NS);
+	last_chance = w->kill_at - WATCHDOG_SLACK_MS * NS_PER_MS - 2 * NS_PER_SEC * timeout - FEED_SOON_NS;
+	if (timeout && last_chance > now && last_chance < w->r.wakeup)
+		w->r.wakeup = last_chance;
 }
 
 static void start(struct resource *r, uint64_t token, struct supervisor_deadlines d)
@@ -274,7 +284,7 @@ struct resource *watchdog_new(const struct resource_context *context, const char
 
 	if (find_longest_usable_timeout(context) < 1) {
 		resource_refuse(ret, CLI_USAGE,
-			"--watchdog needs a --stop-margin of at least 1500ms, because its timeout is in whole seconds");
+			"--watchdog needs a --stop-margin of at least 1500ms and a --term of at least 3s");
 		return NULL;
 	}
 	if (!realpath(argument, path) || access(path, W_OK) != 0) {

@@ -258,7 +258,7 @@ static bool is_eligible(struct policy *p, char ret_reason[POLICY_TEXT_SIZE])
 		if (r->state == RESOURCE_STOPPED && r->is_ready)
 			continue;
 		describe(ret_reason, p->o.resources[i].label,
-			r->state == RESOURCE_STOPPED ? "is not usable" : "was left running, and is stopping",
+			r->state == RESOURCE_STOPPED ? "is not usable" : "is being stopped, in case it runs",
 			r->state == RESOURCE_STOPPED ? r->reason : "");
 		return false;
 	}
