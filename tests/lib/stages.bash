@@ -11,7 +11,7 @@ BUILD_PACKAGES="gcc make pkg-config libc6-dev git libuv1-dev libsodium-dev libsq
   libmnl-dev libnftnl-dev libsystemd-dev libcmocka-dev python3 procps util-linux"
 NETWORK_PACKAGES="iproute2 nftables sqlite3 openssl curl"
 E2E_PACKAGES="$NETWORK_PACKAGES iputils-arping postgresql miniupnpd dnsmasq-base nginx-light xz-utils rpm scdoc
-  debootstrap systemd-container"
+  debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc"
 
 has() { command -v "$1" >/dev/null; }
 build() { echo "make $*" && make -s -j "$(nproc)" "$@"; }
@@ -25,6 +25,7 @@ list_packages() { # stage
     clang | fuzz | long-fuzz) echo clang libclang-rt-dev ;;
     model | large-model) echo spin ;;
     count) echo valgrind ;;
+    watchdog) echo qemu-system-x86 busybox-static xz-utils ;;
     shell) echo shellcheck ;;
     installer) echo "$E2E_PACKAGES" bats ;;
     web) echo "$E2E_PACKAGES" chromium ;;
@@ -141,6 +142,16 @@ stage_seeds() {
 stage_large_model() { python3 tests/model/run.py --large; }
 stage_long_faults() { P2POS_LONG=1 make -s faults; }
 stage_chaos() { build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill; }
+# The kernel is unpacked, not installed.
+stage_watchdog() {
+  [ "$(dpkg --print-architecture)" = amd64 ] || { echo "skipped watchdog: needs amd64" && return 0; }
+  if [ ! -d build/kernel/boot ]; then
+    mkdir -p build/kernel && (cd build/kernel &&
+      apt-get download "$(apt-cache depends linux-image-amd64 | grep -om 1 'linux-image-[0-9].*')" &&
+      dpkg-deb -x ./*.deb . && rm ./*.deb) || return 1
+  fi
+  build all && python3 tests/e2e/watchdog_vm.py build/kernel
+}
 stage_debian() { tests/packages bookworm trixie && tests/fresh-machine && tests/fresh-machine --suite trixie; }
 stage_planted() { build planted; }
 stage_mutants() { build mutants; }
