@@ -437,7 +437,16 @@ int rpc_ask_with_files(struct cli *c, const char *method, json_t *take_params, c
 
 int rpc_next_reply(struct cli *c, struct rpc_reply *ret)
 {
-	int err = next_reply(c->client, cli_clock_ms() + 1, ret);
+	json_t *event = json_array_get(c->client->events, 0);
+	int err;
 
+	/* It arrived during a blocking call. While it is held, rpc_has_more() keeps the caller from sleeping. */
+	if (event) {
+		*ret = (struct rpc_reply){.kind = RPC_REPLY_NOTIFICATION, .id = -1, .method = "event", .params = event,
+			.doc = json_pack("{s:s, s:s, s:O}", "jsonrpc", "2.0", "method", "event", "params", event)};
+		json_array_remove(c->client->events, 0);
+		return 0;
+	}
+	err = next_reply(c->client, cli_clock_ms() + 1, ret);
 	return err == P2P_ERR_TIMEOUT ? CLI_TEMPFAIL : err ? CLI_UNAVAILABLE : 0;
 }
