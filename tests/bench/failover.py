@@ -344,7 +344,11 @@ def soak(seconds: float, has_idle_spinners: bool) -> None:
         for _ in os.sched_getaffinity(0):
             spinner = [*(["chrt", "--idle", "0"] if has_idle_spinners else []), "timeout", str(seconds + 120),
                        "sh", "-c", "while :; do :; done"]
-            stack.callback(end_program, subprocess.Popen(spinner, process_group=0))
+            process = subprocess.Popen(spinner, start_new_session=True)
+            stack.callback(end_program, process)
+            autogroup = pathlib.Path(f"/proc/{process.pid}/autogroup")
+            if has_idle_spinners and autogroup.exists():  # a session has its own share, whatever its processes' priority
+                autogroup.write_text("19")
         rows = [pool.submit(count_failovers, contender, seconds) for contender in P2POS]
         loads = [os.getloadavg()[0]]
         while concurrent.futures.wait(rows, timeout=10).not_done:
