@@ -234,6 +234,18 @@ def the_door_is_open(site: Site) -> None:
     site.wait("web1", "p2posctl http token list")
 
 
+def on_the_example_subnet(site: Site) -> None:
+    site.form("demo", 3)
+    site["web1"].do("ip address add 192.0.2.1/24 dev $(ip -o -4 route show scope link | cut -d ' ' -f 3)")
+
+
+def a_service_runs(site: Site) -> None:
+    site.form("demo", 3)
+    for name, state in (("web1", "running"), ("web2", "standby")):
+        site[name].do("(p2posctl service run web --term 30s -- sleep 1000 >/dev/null 2>&1 &)")
+        site.wait("web1", f"p2posctl --json service show web | grep -q '\"state\":\"{state}\"'")
+
+
 STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("README.md", "Install and try it"): one_asks_to_join,
     ("SECURITY.md", "A stolen admin key"): a_thief_signed,
@@ -249,6 +261,8 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("migrate.md", "All at once"): three_of_the_original,
     ("migrate.md", "One server at a time"): one_of_the_original,
     ("monitoring.md", "Prometheus"): collects_metrics,
+    ("services.md", "Add a service"): on_the_example_subnet,
+    ("services.md", "Move, pause and remove"): a_service_runs,
     ("troubleshooting.md", "A node is not healthy"): two_were_killed,
     ("troubleshooting.md", "Reconstruct an incident"): one_was_restarted,
     ("witness.md", "Add the witness"): two_members,

@@ -7,40 +7,35 @@ import signal
 import socket
 import subprocess
 import unittest
+from typing import Any
 
-from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, find_sanitizer_report, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, Node, find_sanitizer_report, wait_until
+from test_lease_run import is_alive
 
 # The lock shows an overlap. Each start appends the node, the fencing token and the process id.
 APPLICATION = ('exec 9>>{dir}/lock; flock -n 9 || echo overlap >>{dir}/overlap; '
                'echo {node} $P2POS_LEASE_TOKEN $$ >>{dir}/starts; exec sleep 1000')
 
 
-def is_alive(pid):
-    try:
-        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
-
-
-def read_lines(path):
+def read_lines(path: pathlib.Path) -> list[list[str]]:
     return [line.split() for line in path.read_text().splitlines()] if path.exists() else []
 
 
 class Supervisor:
-    def __init__(self, node, name, args, env=None):
+    def __init__(self, node: Node, name: str, args: list[Any], env: dict[str, str] | None = None):
         self.log_path = node.dir / f"{name}.log"
         with open(self.log_path, "wb") as log:
             self.proc = subprocess.Popen([P2POSCTL, "--socket", node.socket, "service", "run", name, *map(str, args)],
                                          stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
                                          env={**os.environ, **(env or {})})
 
-    def log(self):
+    def log(self) -> str:
         return self.log_path.read_text()
 
-    def wait_log(self, text):
+    def wait_log(self, text: str):
         wait_until(f"the supervisor logs {text!r}", lambda: text in self.log())
 
-    def end(self, sig=signal.SIGTERM):
+    def end(self, sig: int = signal.SIGTERM) -> int:
         self.proc.send_signal(sig)
         return self.proc.wait(PATIENCE)
 
@@ -48,31 +43,32 @@ class Supervisor:
 class Service:
     """One service of a test, with its supervisors and the record of its starts."""
 
-    def __init__(self, test, name):
+    def __init__(self, test: Any, name: str):
         self.test, self.cluster, self.name = test, test.cluster, name
         self.dir = self.cluster.dir / name
         self.dir.mkdir()
         self.supervisors = []
         test.addCleanup(self.end)
 
-    def run(self, node, *options, command=APPLICATION, term="30s", env=None):
+    def run(self, node: Node, *options: str, command: str = APPLICATION, term: str = "30s",
+            env: dict[str, str] | None = None) -> Supervisor:
         args = [*(o.format(dir=self.dir, node=node.name) for o in options), "--term", term, "--",
                 "sh", "-c", command.format(dir=self.dir, node="$NODE")]
         self.supervisors.append(Supervisor(node, self.name, args, {"NODE": node.name, **(env or {})}))
         return self.supervisors[-1]
 
-    def add(self, node, state, *options, **kw):
+    def add(self, node: Node, state: str, *options: str, **kw: Any) -> Supervisor:
         supervisor = self.run(node, *options, **kw)
         self.wait(node, state)
         return supervisor
 
-    def view(self, node):
+    def view(self, node: Node) -> Any:
         answer = node.ctl("--json", "rpc", "call", "service.get", json.dumps({"service": self.name}), check=False)
         return answer.json if answer.code == 0 else {"candidates": []}
 
-    def wait(self, node, state):
+    def wait(self, node: Node, state: str) -> Any:
         """Until every running daemon knows that the node is in this state. Returns the candidate."""
-        def find(observer):
+        def find(observer: Node) -> Any:
             return next((c for c in self.view(observer)["candidates"]
                          if c["peer_id"] == node.peer_id and c["state"] == state), None)
         try:
@@ -81,14 +77,14 @@ class Service:
             print(*(s.log() for s in self.supervisors), sep="---\n")
             raise
 
-    def wait_starts(self, *nodes):
+    def wait_starts(self, *nodes: Node) -> int:
         """Until the application has started on exactly these nodes in turn. Returns its last process id."""
         starts = wait_until("the application starts",
                             lambda: len(s := read_lines(self.dir / "starts")) >= len(nodes) and s)
         self.test.assertEqual([s[0] for s in starts], [n.name for n in nodes])
         return int(starts[-1][2])
 
-    def wait_cause(self, node, cause):
+    def wait_cause(self, node: Node, cause: str) -> Any:
         return wait_until(cause, lambda: next((f for f in self.view(node)["failovers"][:1] if f["cause"] == cause), None))
 
     def end(self):
@@ -206,10 +202,10 @@ class Failover(unittest.TestCase):
 
     def test_a_killed_helper_leaves_the_children_of_hooks_alone(self):
         s = Service(self, "helper")
-        hook = '[ $P2POS_ROLE = standby ] || {{ sleep 60 >/dev/null 2>&1 & echo $! >{dir}/daemon; }}'
+        hook = '[ $P2POS_ROLE = standby ] || {{ sleep 300 >/dev/null 2>&1 & echo $! >{dir}/daemon; }}'
         first = s.add(self.a, "running", "--on-change", hook)
         daemon = int(wait_until("the hook ran", lambda: read_lines(s.dir / "daemon"))[0][0])
-        self.addCleanup(lambda: is_alive(daemon) and os.kill(daemon, signal.SIGKILL))
+        self.addCleanup(lambda: os.kill(daemon, signal.SIGKILL) if is_alive(daemon) else None)
         s.add(self.b, "standby")
         self.assertTrue(s.view(self.a)["definitions_differ"])
         first.wait_log("warning: the definitions of this service differ")
@@ -274,10 +270,10 @@ class Files(Formed):
     def setUp(self):
         self.dir = self.cluster.dir / self.id().rpartition(".")[2][:40]
 
-    def add(self, *args):
+    def add(self, *args: str) -> Any:
         return self.node.json("service", "add", "web", "--dir", str(self.dir), *args)
 
-    def refuses(self, code, text, *args):
+    def refuses(self, code: int, text: str, *args: str):
         error = self.node.ctl("--json", "service", *args[:2], "--dir", str(self.dir), *args[2:], check=False)
         self.assertEqual(error.code, code, error.out)
         self.assertIn(text, error.json["error"]["message"])
