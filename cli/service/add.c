@@ -93,8 +93,10 @@ static int verify_resources(struct cli *c, const struct plan *p)
 		else if (r->kind == DEFINITION_POSTGRES)
 			code = postgres_verify(c, r->argument, d->synchronous);
 		else if (r->kind == DEFINITION_COMMAND && r->argument[0] != '/' && strchr(r->argument, '/'))
-			code = out_fail(c, CLI_USAGE, NULL, "the command '%s' needs an absolute path, because the "
-				"service does not run in this directory", r->argument);
+			code = out_fail(c, CLI_USAGE, NULL,
+				"the command '%s' needs an absolute path, because the "
+				"service does not run in this directory",
+				r->argument);
 	}
 	return code;
 }
@@ -160,7 +162,8 @@ static void print_added(struct cli *c, json_t *r)
 		printf("%s is enabled. Add the service on every server that may run it.\n", out_text(r, "unit"));
 	else if (!cli_given(c, "dir"))
 		printf("Nothing was started, because systemd does not run here. Have your init system run "
-		       "'service run %s'.\n", out_text(r, "service"));
+		       "'service run %s'.\n",
+			out_text(r, "service"));
 }
 
 int cmd_service_add(struct cli *c)
@@ -206,11 +209,15 @@ static int forget_candidate(struct cli *c, const char *service, bool *is_changed
 	if (rpc_try(c, "service.forget", json_pack("{s:s}", "service", service), DAEMON_MS, &result, reason) == 0)
 		*is_changed |= json_is_true(json_object_get(result, "changed"));
 	else if (strcmp(reason, "busy") == 0)
-		return out_fail(c, CLI_FAILED, NULL, "the service '%s' still has a supervisor on this server; stop "
-			"that process, then repeat this command", service);
+		return out_fail(c, CLI_FAILED, NULL,
+			"the service '%s' still has a supervisor on this server; stop "
+			"that process, then repeat this command",
+			service);
 	else if (strcmp(reason, "not_found") != 0)
-		out_note(c, "warning: p2posd was not told (%s), so the cluster still lists this candidate; repeat "
-			"this command later", reason);
+		out_note(c,
+			"warning: p2posd was not told (%s), so the cluster still lists this candidate; repeat "
+			"this command later",
+			reason);
 	json_decref(result);
 	return 0;
 }
@@ -236,8 +243,9 @@ int cmd_service_remove(struct cli *c)
 	if (!code && manages_unit(c))
 		unit_unbind(service, NULL);
 	if (!code)
-		code = out_result(c, json_pack("{s:s, s:s, s:b}", "service", service, "file", path, "changed", is_changed),
-			CLI_OK, print_removed);
+		code = out_result(c,
+			json_pack("{s:s, s:s, s:b}", "service", service, "file", path, "changed", is_changed), CLI_OK,
+			print_removed);
 	free(path);
 	return code;
 }

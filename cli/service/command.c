@@ -37,7 +37,8 @@ static bool claim_command(struct resource *r, struct resource_error *ret)
 		return true;
 	*ret = (struct resource_error){.code = CLI_NOPERM};
 	(void)snprintf(ret->message, sizeof(ret->message),
-		"refusing to run %.100s, because it could not be killed when the lease is lost: %s", o.argv[0], obstacle);
+		"refusing to run %.100s, because it could not be killed when the lease is lost: %s", o.argv[0],
+		obstacle);
 	return false;
 }
 
@@ -112,14 +113,18 @@ static void free_command(struct resource *r)
 
 struct resource *command_new(const struct supervisor_opts *o, struct resource_error *ret)
 {
-	static const struct resource_ops ops = {.claim = claim_command, .start = start_command,
-		.set_deadlines = set_command_deadlines, .stop = stop_command, .step = step_command, .free = free_command};
+	static const struct resource_ops ops = {.claim = claim_command,
+		.start = start_command,
+		.set_deadlines = set_command_deadlines,
+		.stop = stop_command,
+		.step = step_command,
+		.free = free_command};
 	struct command *c;
 
 	if (!supervisor_finds_program(o->argv[0])) {
 		*ret = (struct resource_error){.code = CLI_NOINPUT};
-		(void)snprintf(ret->message, sizeof(ret->message), "the command '%.150s' was not found or is not executable",
-			o->argv[0]);
+		(void)snprintf(ret->message, sizeof(ret->message),
+			"the command '%.150s' was not found or is not executable", o->argv[0]);
 		return NULL;
 	}
 	c = xcalloc(1, sizeof(*c));

@@ -72,16 +72,20 @@ static int read_file(struct plan *p, struct cli *c)
 	int err = file_read(p->path, &text, &info), code = 0;
 
 	if (err == P2P_ERR_NOT_FOUND)
-		code = out_fail(c, CLI_NOINPUT, NULL, "the service '%s' is not defined: no option is given, and %s does "
-			"not exist", p->name, p->path);
+		code = out_fail(c, CLI_NOINPUT, NULL,
+			"the service '%s' is not defined: no option is given, and %s does "
+			"not exist",
+			p->name, p->path);
 	else if (err == P2P_ERR_TOO_LARGE)
 		code = out_fail(c, CLI_CONFIG, NULL, "%s is larger than %d bytes", p->path, DEFINITION_BYTES_MAX);
 	else if (err)
-		code = out_fail(c, err == P2P_ERR_DENIED ? CLI_NOPERM : CLI_NOINPUT, NULL, "cannot read %s: %s", p->path,
-			err == P2P_ERR_IO ? "it is not a readable regular file" : err_text(err));
+		code = out_fail(c, err == P2P_ERR_DENIED ? CLI_NOPERM : CLI_NOINPUT, NULL, "cannot read %s: %s",
+			p->path, err == P2P_ERR_IO ? "it is not a readable regular file" : err_text(err));
 	else if ((info.mode & S_IWOTH) || (info.owner != 0 && info.owner != geteuid()))
-		code = out_fail(c, CLI_CONFIG, NULL, "refusing %s, because it names commands to run and other users can "
-			"change it; it must belong to root and must not be writable by everyone", p->path);
+		code = out_fail(c, CLI_CONFIG, NULL,
+			"refusing %s, because it names commands to run and other users can "
+			"change it; it must belong to root and must not be writable by everyone",
+			p->path);
 	else if (definition_parse(buf_bytes(&text), &p->definition, &error))
 		code = out_fail(c, CLI_CONFIG, NULL, "%s: %s", p->path, error.text);
 	buf_deinit(&text);
@@ -122,7 +126,8 @@ static bool add_checks(
 	for (size_t i = 0; i < list->count; i++) {
 		const char *text = list->at[i];
 		bool is_ready = kind == POLICY_READY, is_url = strstr(text, "://") && !strpbrk(text, " ?@");
-		struct check *check = check_new(is_ready ? "--ready" : "--check", text, p->context.check_timeout_ms, ret);
+		struct check *check =
+			check_new(is_ready ? "--ready" : "--check", text, p->context.check_timeout_ms, ret);
 		char label[RESOURCE_TEXT_SIZE];
 
 		if (!check)
@@ -137,8 +142,11 @@ static bool add_checks(
 
 static struct resource *make_command(struct plan *p, const struct cli *c, char *const *argv, struct resource_error *ret)
 {
-	struct supervisor_opts o = {.name = p->name, .argv = argv, .stop_ns = p->definition.stop_timeout_ms * NS_PER_MS,
-		.umask = c->caller_umask, .ignores_sigpipe = c->caller_ignores_sigpipe,
+	struct supervisor_opts o = {.name = p->name,
+		.argv = argv,
+		.stop_ns = p->definition.stop_timeout_ms * NS_PER_MS,
+		.umask = c->caller_umask,
+		.ignores_sigpipe = c->caller_ignores_sigpipe,
 		.terminates_command_only = p->postgres != NULL};
 	struct resource *r;
 
@@ -241,9 +249,13 @@ int plan_init(struct plan *p, struct cli *c, bool may_read_file)
 		return code;
 	definition_hash(d, p->hash);
 	definition_summarize(d, p->summary);
-	p->context = (struct resource_context){.service = p->name, .term_ms = d->term_ms, .margin_ms = d->margin_ms,
-		.check_interval_ms = d->check_interval_ms, .check_timeout_ms = d->check_timeout_ms,
-		.start_timeout_ms = d->start_timeout_ms, .is_installed = p->context.is_installed};
+	p->context = (struct resource_context){.service = p->name,
+		.term_ms = d->term_ms,
+		.margin_ms = d->margin_ms,
+		.check_interval_ms = d->check_interval_ms,
+		.check_timeout_ms = d->check_timeout_ms,
+		.start_timeout_ms = d->start_timeout_ms,
+		.is_installed = p->context.is_installed};
 	code = add_parts(p, c, &error) ? fit_term(p, c) : plan_fail(c, &error);
 	p->policy.health = (struct health_opts){d->check_interval_ms, (unsigned)d->fall, (unsigned)d->rise};
 	p->policy.term_ms = p->context.term_ms;

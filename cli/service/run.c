@@ -131,13 +131,23 @@ static void update_environment(struct run *r)
 		r->hooks[HOOK_ON_CHANGE].is_due = r->hooks[HOOK_FOLLOW].is_due = true;
 }
 
+/* The database's hook is repeated for as long as this node is not ready. */
+static void schedule_follow(struct run *r)
+{
+	const struct hook *follow = &r->hooks[HOOK_FOLLOW];
+
+	if (!r->plan.postgres || policy_status(r->policy)->state != REPORT_NOT_READY || follow->child.is_running ||
+		r->stop_signals)
+		r->follow_at = INT64_MAX;
+	else if (r->follow_at == INT64_MAX)
+		r->follow_at = supervisor_now() + POSTGRES_FOLLOW_RETRY_MS * NS_PER_MS;
+}
+
 static void step_hooks(struct run *r)
 {
 	static const char *const names[HOOK_COUNT] = {"the --on-change command", "attaching the PostgreSQL standby"};
 	struct hook *follow = &r->hooks[HOOK_FOLLOW];
 
-	if (!r->plan.postgres || policy_status(r->policy)->state != REPORT_NOT_READY || follow->child.is_running)
-		r->follow_at = INT64_MAX;
 	follow->is_due = (follow->is_due || r->follow_at <= supervisor_now()) && !r->stop_signals;
 	for (size_t i = 0; i < HOOK_COUNT; i++) {
 		const char *error = hook_step(&r->hooks[i]);
@@ -149,10 +159,7 @@ static void step_hooks(struct run *r)
 		(void)text_copy(r->hook_errors[i], RESOURCE_TEXT_SIZE, bytes_str(error));
 		(void)hook_step(&r->hooks[i]);
 	}
-	if (follow->child.is_running || r->stop_signals)
-		r->follow_at = INT64_MAX;
-	else if (r->plan.postgres && policy_status(r->policy)->state == REPORT_NOT_READY && r->follow_at == INT64_MAX)
-		r->follow_at = supervisor_now() + POSTGRES_FOLLOW_RETRY_MS * NS_PER_MS;
+	schedule_follow(r);
 }
 
 static void start_rank(struct run *r, uint64_t token)
@@ -161,11 +168,10 @@ static void start_rank(struct run *r, uint64_t token)
 	char *env[] = {variable, NULL};
 
 	(void)snprintf(variable, sizeof(variable), "P2POS_LEASE_TOKEN=%" PRIu64, token);
-	child_start(&r->rank,
-		&(struct child_opts){.shell = r->plan.definition.rank,
-			.argv = r->plan.postgres ? r->plan.postgres->rank : NULL,
-			.env = env,
-			.timeout_ms = r->plan.policy.rank_timeout_ms});
+	child_start(&r->rank, &(struct child_opts){.shell = r->plan.definition.rank,
+				      .argv = r->plan.postgres ? r->plan.postgres->rank : NULL,
+				      .env = env,
+				      .timeout_ms = r->plan.policy.rank_timeout_ms});
 }
 
 /* ---- the daemon ---- */
@@ -202,8 +208,10 @@ static void note_waiting(struct run *r, const struct lease_link_event *e)
 
 static void hold_lease(struct run *r, struct supervisor_deadlines d)
 {
-	struct policy_grant g = {.token = lease_link_token(r->link), .is_pinned = lease_link_is_pinned(r->link),
-		.stop_at = {d.term_at}, .kill_at = {d.kill_at}};
+	struct policy_grant g = {.token = lease_link_token(r->link),
+		.is_pinned = lease_link_is_pinned(r->link),
+		.stop_at = {d.term_at},
+		.kill_at = {d.kill_at}};
 
 	/* The link counts an election as work too, so that it neither gives the lease back nor hides its loss. */
 	lease_link_begin_work(r->link);
@@ -452,8 +460,12 @@ static int supervise(struct run *r)
 static int connect_and_supervise(struct run *r)
 {
 	const struct plan *p = &r->plan;
-	struct lease_link_opts o = {.c = r->c, .lease = p->name, .term_ms = p->context.term_ms,
-		.margin_ms = p->context.margin_ms, .priority = p->policy.priority, .event_type = "service",
+	struct lease_link_opts o = {.c = r->c,
+		.lease = p->name,
+		.term_ms = p->context.term_ms,
+		.margin_ms = p->context.margin_ms,
+		.priority = p->policy.priority,
+		.event_type = "service",
 		.cgroup = p->cgroup};
 	int code = lease_link_open(&o, &r->link);
 
@@ -470,7 +482,11 @@ static int connect_and_supervise(struct run *r)
 
 int cmd_service_run(struct cli *c)
 {
-	struct run r = {.c = c, .rank = CHILD_INIT, .follow_at = INT64_MAX, .signal_fd = -1, .timer_fd = -1,
+	struct run r = {.c = c,
+		.rank = CHILD_INIT,
+		.follow_at = INT64_MAX,
+		.signal_fd = -1,
+		.timer_fd = -1,
 		.logged_state = REPORT_STOPPED};
 	int code;
 

@@ -20,7 +20,8 @@ static json_t *make_report(const struct reporter *r, const struct policy_status 
 	(void)text_escape(&reason, bytes_str(s->reason), POLICY_TEXT_SIZE);
 	if (reason.len)
 		json_object_set_new(p, "reason",
-			json_stringn((const char *)reason.data, bytes_head(buf_bytes(&reason), REPORT_TEXT_SIZE - 1).len));
+			json_stringn(
+				(const char *)reason.data, bytes_head(buf_bytes(&reason), REPORT_TEXT_SIZE - 1).len));
 	buf_deinit(&reason);
 	if (s->token)
 		json_object_set_new(p, "token", json_integer((json_int_t)s->token));
@@ -122,7 +123,8 @@ void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_vie
 			continue;
 		*to = (struct policy_peer){.priority = (int)out_number(c, "priority"),
 			.ready_since = mono_add_ms(now, -out_number(c, "ready_ms")),
-			.token = (uint64_t)out_number(c, "token"), .rank = out_number(c, "rank"),
+			.token = (uint64_t)out_number(c, "token"),
+			.rank = out_number(c, "rank"),
 			.rank_token = (uint64_t)out_number(c, "rank_token")};
 		(void)text_copy(to->id, sizeof(to->id), bytes_str(out_text(c, "peer_id")));
 		if (report_state_parse(out_text(c, "state"), &to->state))

@@ -173,8 +173,8 @@ static int refuse_unknown(const struct reader *r, const char *key)
 		return refuse(r, "\"%s\" belongs in the list \"resources\"", key);
 	for (size_t i = 0; i < FIELD_COUNT; i++)
 		if (text_distance(key, fields[i].key, 3) < 3)
-			return refuse(r, "unknown field \"%s\"; did you mean \"%s\"?", escape_name(key).text,
-				fields[i].key);
+			return refuse(
+				r, "unknown field \"%s\"; did you mean \"%s\"?", escape_name(key).text, fields[i].key);
 	return refuse(r, "unknown field \"%s\"", escape_name(key).text);
 }
 
@@ -224,8 +224,8 @@ static int read_command(const struct reader *r, const json_t *words, struct defi
 	size_t count = json_array_size(words);
 
 	if (count == 0 || count > DEFINITION_WORDS_MAX)
-		return refuse(r, "%s must be a list of 1 to %d words", name_of(r, "command").text,
-			DEFINITION_WORDS_MAX);
+		return refuse(
+			r, "%s must be a list of 1 to %d words", name_of(r, "command").text, DEFINITION_WORDS_MAX);
 	for (size_t i = 0; i < count; i++) {
 		const json_t *word = json_array_get(words, i);
 
@@ -267,7 +267,8 @@ static int read_resources(struct reader *r, const json_t *list)
 			return err;
 		for (size_t k = 0; k < i; k++)
 			if (json_equal(json_array_get(list, k), json_array_get(list, i)))
-				return refuse(r, "%s %s is given twice", name_of(r, definition_kind_name(one->kind)).text,
+				return refuse(r, "%s %s is given twice",
+					name_of(r, definition_kind_name(one->kind)).text,
 					escape_name(one->argument).text);
 	}
 	return 0;
@@ -328,8 +329,9 @@ static int check_combinations(const struct reader *r)
 		return refuse(r, "a service can have one command or one %s; run further programs with %s",
 			name_of(r, "postgres").text, name_of(r, "unit").text);
 	if (definition_count(d, DEFINITION_OCF) && !d->watchdog && !d->no_fencing)
-		return refuse(r, "%s needs %s, because an agent's effects outlast a frozen or killed supervisor; "
-				 "%s accepts the risk of two active nodes",
+		return refuse(r,
+			"%s needs %s, because an agent's effects outlast a frozen or killed supervisor; "
+			"%s accepts the risk of two active nodes",
 			name_of(r, "ocf").text, name_of(r, "watchdog").text, name_of(r, "no_fencing").text);
 	if (d->watchdog && d->no_fencing)
 		return refuse(r, "%s contradicts %s", name_of(r, "no_fencing").text, name_of(r, "watchdog").text);

@@ -18,7 +18,8 @@ void health_finish(struct health *h, const struct health_opts *o, bool passed, b
 		if (h->retry_ms > o->interval_ms)
 			h->retry_ms = o->interval_ms;
 		h->due = mono_add_ms(h->started_at, h->retry_ms);
-	} else if (h->verdict == HEALTH_UNKNOWN || h->verdict == result || ++h->streak >= (passed ? o->rise : o->fall)) {
+	} else if (h->verdict == HEALTH_UNKNOWN || h->verdict == result ||
+		   ++h->streak >= (passed ? o->rise : o->fall)) {
 		h->verdict = result;
 		h->streak = 0;
 	}

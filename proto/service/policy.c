@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The policy is level-triggered. Each call of policy_next() moves the phase as far as the facts allow, and then takes
- * one step towards the state that the phase asks for: the first `target` resources run, and no others. */
+ * one step towards the state that the phase asks for (group.h). */
 #include "proto/service/policy.h"
 
 #include <stdio.h>
@@ -8,48 +8,25 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
-#include "proto/base/quantity.h"
 #include "proto/base/text.h"
-
-#define NO_RESTART SIZE_MAX
+#include "proto/service/group.h"
 
 enum phase { PHASE_WAITING, PHASE_ELECTING, PHASE_STARTING, PHASE_RUNNING, PHASE_FAILING, PHASE_STOPPING };
-
-struct resource {
-	enum resource_state state;
-	bool is_ready;
-	enum { ORDER_NONE, ORDER_START, ORDER_STOP } order; /* the last one, until the resource has stopped */
-	char reason[POLICY_TEXT_SIZE];
-};
-
-struct check {
-	struct health health;
-	char reason[POLICY_TEXT_SIZE]; /* of the last failed run */
-};
-
-struct fault {
-	enum report_cause cause;
-	size_t restart_from; /* the first resource that a restart must include */
-	bool must_stop;      /* from there on, without waiting for the restart */
-	char text[POLICY_TEXT_SIZE];
-};
 
 struct policy {
 	struct policy_opts o;
 	struct policy_status status;
 	mono_t now, deadline;
 
-	struct resource resources[POLICY_RESOURCES_MAX];
-	struct check checks[POLICY_CHECKS_MAX];
+	struct group group;
 	struct policy_view view;
 	bool has_view, is_shutting_down;
 	bool is_view_current; /* it arrived after the grant */
-	mono_t vacant_since; /* no candidate has had the lease since then; MONO_NEVER: one has it */
+	mono_t vacant_since;  /* no candidate has had the lease since then; MONO_NEVER: one has it */
 	char obstacle[POLICY_TEXT_SIZE];
 
 	enum phase phase;
 	mono_t phase_since;
-	size_t target;
 	struct policy_grant grant;
 	bool has_alerted;
 	char successor[POLICY_ID_SIZE];
@@ -73,6 +50,7 @@ struct policy *policy_new(const struct policy_opts *o)
 
 	assert(o->resource_count <= POLICY_RESOURCES_MAX && o->check_count <= POLICY_CHECKS_MAX);
 	p->o = *o;
+	group_init(&p->group, &p->o);
 	p->status.state = REPORT_NOT_READY;
 	p->vacant_since = MONO_NEVER;
 	return p;
@@ -88,13 +66,6 @@ static void set_text(char to[POLICY_TEXT_SIZE], const char *text)
 	(void)text_copy(to, POLICY_TEXT_SIZE, bytes_str(text ? text : ""));
 }
 
-/* A long label, such as a shell command, must leave room for the reason. */
-static void describe(char to[POLICY_TEXT_SIZE], const char *label, const char *verb, const char *reason)
-{
-	(void)snprintf(to, POLICY_TEXT_SIZE, "%.64s%s %.38s%s%.147s", label, strlen(label) > 64 ? "..." : "", verb,
-		reason[0] ? ": " : "", reason);
-}
-
 /* Every comparison with the clock goes through here, so that the deadline is always the next time that matters. */
 static bool is_due(struct policy *p, mono_t at)
 {
@@ -108,141 +79,7 @@ static void enter_phase(struct policy *p, enum phase phase)
 {
 	p->phase = phase;
 	p->phase_since = p->now;
-}
-
-/* ---- resources and checks ---- */
-
-static bool is_resource_up(const struct policy *p, size_t i)
-{
-	if (p->resources[i].order != ORDER_START || p->resources[i].state != RESOURCE_RUNNING)
-		return false;
-	for (size_t k = 0; k < p->o.check_count; k++)
-		if (p->o.checks[k].kind == POLICY_RESOURCE && p->o.checks[k].resource == i &&
-			p->checks[k].health.verdict == HEALTH_UNKNOWN)
-			return false;
-	return true;
-}
-
-static size_t count_resources_up(const struct policy *p)
-{
-	size_t i = 0;
-
-	while (i < p->target && is_resource_up(p, i))
-		i++;
-	return i;
-}
-
-static bool is_stopped_from(const struct policy *p, size_t first)
-{
-	for (size_t i = first; i < p->o.resource_count; i++)
-		if (p->resources[i].state != RESOURCE_STOPPED || p->resources[i].order != ORDER_NONE)
-			return false;
-	return true;
-}
-
-/* Returns the number of resources if none is stuck. */
-static size_t find_stuck(const struct policy *p)
-{
-	size_t i = 0;
-
-	while (i < p->o.resource_count && p->resources[i].state != RESOURCE_STUCK)
-		i++;
-	return i;
-}
-
-static bool is_stuck(const struct policy *p)
-{
-	return find_stuck(p) < p->o.resource_count;
-}
-
-static bool is_holder_check(const struct policy *p, size_t k)
-{
-	return p->o.checks[k].kind == POLICY_SERVICE || p->o.checks[k].kind == POLICY_RESOURCE;
-}
-
-/* Does the check's verdict mean anything at present? */
-static bool is_check_relevant(const struct policy *p, size_t k)
-{
-	size_t i = p->o.checks[k].resource;
-
-	switch (p->o.checks[k].kind) {
-	case POLICY_READY: return p->phase == PHASE_WAITING || p->phase == PHASE_ELECTING;
-	case POLICY_EVERYWHERE: return true;
-	case POLICY_SERVICE: return count_resources_up(p) == p->o.resource_count;
-	case POLICY_RESOURCE: return i < p->target && p->resources[i].state == RESOURCE_RUNNING;
-	}
-	return false;
-}
-
-/* Returns the number of checks if no --ready check (or no other check) has this verdict. */
-static size_t find_check(const struct policy *p, bool is_ready_check, enum health_verdict verdict)
-{
-	size_t k = 0;
-
-	while (k < p->o.check_count &&
-		((p->o.checks[k].kind == POLICY_READY) != is_ready_check || !is_check_relevant(p, k) ||
-			p->checks[k].health.verdict != verdict))
-		k++;
-	return k;
-}
-
-static size_t find_restart_point(const struct policy *p, size_t k)
-{
-	if (p->o.checks[k].kind == POLICY_RESOURCE)
-		return p->o.checks[k].resource;
-	for (size_t i = 0; i < p->o.resource_count; i++)
-		if (p->o.resources[i].kind == POLICY_WORK)
-			return i;
-	return NO_RESTART;
-}
-
-static bool find_fault(const struct policy *p, struct fault *ret)
-{
-	size_t k = find_check(p, false, HEALTH_FAILING);
-
-	for (size_t i = 0; i < p->target; i++) {
-		const struct resource *r = &p->resources[i];
-
-		if (r->order == ORDER_START && r->state != RESOURCE_STARTING && r->state != RESOURCE_RUNNING) {
-			*ret = (struct fault){REPORT_CAUSE_RESOURCE_FAILED, i, true, ""};
-			describe(ret->text, p->o.resources[i].label, "failed", r->reason);
-			return true;
-		}
-	}
-	for (size_t i = 0; i < p->target; i++)
-		if (!p->resources[i].is_ready && p->resources[i].state == RESOURCE_RUNNING) {
-			*ret = (struct fault){REPORT_CAUSE_RESOURCE_FAILED, NO_RESTART, false, ""};
-			describe(ret->text, p->o.resources[i].label, "is not usable", p->resources[i].reason);
-			return true;
-		}
-	if (k == p->o.check_count)
-		return false;
-	*ret = (struct fault){REPORT_CAUSE_CHECK_FAILED, find_restart_point(p, k), false, ""};
-	describe(ret->text, p->o.checks[k].label, "failed", p->checks[k].reason);
-	return true;
-}
-
-static bool is_service_up(const struct policy *p)
-{
-	return count_resources_up(p) == p->o.resource_count && find_check(p, false, HEALTH_UNKNOWN) == p->o.check_count;
-}
-
-static struct fault describe_timeout(const struct policy *p)
-{
-	size_t i = count_resources_up(p), k = find_check(p, false, HEALTH_UNKNOWN);
-	char verb[POLICY_TEXT_SIZE], time[QUANTITY_TEXT_SIZE];
-	bool is_check = k < p->o.check_count;
-	struct fault f = {REPORT_CAUSE_RESOURCE_FAILED, i, i < p->o.resource_count, ""};
-
-	(void)snprintf(verb, sizeof(verb), "did not %s within %s", is_check ? "pass" : "start",
-		quantity_format_ms(p->o.start_timeout_ms, time));
-	if (is_check) {
-		f.cause = REPORT_CAUSE_CHECK_FAILED;
-		f.restart_from = find_restart_point(p, k);
-	}
-	describe(f.text, is_check ? p->o.checks[k].label : p->o.resources[i].label, verb,
-		is_check ? p->checks[k].reason : "");
-	return f;
+	p->group.needs_ready_checks = phase == PHASE_WAITING || phase == PHASE_ELECTING;
 }
 
 /* ---- readiness ---- */
@@ -250,24 +87,11 @@ static struct fault describe_timeout(const struct policy *p)
 /* May this node run the service at all? Otherwise `ret_reason` says why not. */
 static bool is_eligible(struct policy *p, char ret_reason[POLICY_TEXT_SIZE])
 {
-	size_t k = find_check(p, true, HEALTH_FAILING);
-
-	for (size_t i = 0; i < p->o.resource_count; i++) {
-		const struct resource *r = &p->resources[i];
-
-		if (r->state == RESOURCE_STOPPED && r->is_ready)
-			continue;
-		describe(ret_reason, p->o.resources[i].label,
-			r->state == RESOURCE_STOPPED ? "is not usable" : "is being stopped, in case it runs",
-			r->state == RESOURCE_STOPPED ? r->reason : "");
+	if (!group_can_start(&p->group, ret_reason))
 		return false;
-	}
-	if (k < p->o.check_count)
-		describe(ret_reason, p->o.checks[k].label, "failed", p->checks[k].reason);
-	else if (!is_due(p, p->unranked_until))
-		describe(ret_reason, "the rank command", "failed", p->rank_error);
-	else if (!p->has_view || find_check(p, true, HEALTH_UNKNOWN) < p->o.check_count ||
-		 find_check(p, false, HEALTH_UNKNOWN) < p->o.check_count)
+	if (!is_due(p, p->unranked_until))
+		(void)snprintf(ret_reason, POLICY_TEXT_SIZE, "the rank command failed: %.220s", p->rank_error);
+	else if (!p->has_view || !group_has_verdicts(&p->group))
 		set_text(ret_reason, "readiness is not known yet");
 	else
 		return true;
@@ -277,10 +101,10 @@ static bool is_eligible(struct policy *p, char ret_reason[POLICY_TEXT_SIZE])
 /* The state of an eligible node without the lease. */
 static enum report_state assess_standby(struct policy *p, char ret_reason[POLICY_TEXT_SIZE])
 {
-	size_t k = find_check(p, false, HEALTH_FAILING);
+	struct fault f;
 
-	if (k < p->o.check_count) {
-		describe(ret_reason, p->o.checks[k].label, "failed", p->checks[k].reason);
+	if (group_find_fault(&p->group, &f)) {
+		set_text(ret_reason, f.text);
 		return REPORT_NOT_READY;
 	}
 	if (!is_due(p, p->backoff_until)) {
@@ -293,7 +117,8 @@ static enum report_state assess_standby(struct policy *p, char ret_reason[POLICY
 
 static bool is_peer_before(const struct policy_peer *a, const struct policy_peer *b)
 {
-	return !b || (a->priority != b->priority ? a->priority > b->priority : mono_before(a->ready_since, b->ready_since));
+	return !b ||
+	       (a->priority != b->priority ? a->priority > b->priority : mono_before(a->ready_since, b->ready_since));
 }
 
 static const struct policy_peer *find_best_standby(const struct policy *p)
@@ -317,14 +142,14 @@ static bool is_takeover_overdue(struct policy *p)
 static void begin_start(struct policy *p)
 {
 	enter_phase(p, PHASE_STARTING);
-	p->target = p->o.resource_count;
+	p->group.target = p->o.resource_count;
 	p->lost_elections = 0;
 }
 
 static void begin_stop(struct policy *p, enum report_cause cause, const struct policy_peer *to, const char *reason)
 {
 	enter_phase(p, PHASE_STOPPING);
-	p->target = 0;
+	p->group.target = 0;
 	p->status.cause = cause;
 	p->status.cause_token = cause == REPORT_CAUSE_NONE ? 0 : p->grant.token;
 	(void)text_copy(p->successor, sizeof(p->successor), bytes_str(to ? to->id : ""));
@@ -420,12 +245,12 @@ static void advance_start(struct policy *p)
 	struct fault f;
 
 	/* A fault that no restart would repair does not keep the remaining resources from starting. */
-	if (find_fault(p, &f) && (f.restart_from != NO_RESTART || is_service_up(p))) {
+	if (group_find_fault(&p->group, &f) && (f.restart_from != GROUP_NO_RESTART || group_is_up(&p->group))) {
 		begin_failing(p, &f);
-	} else if (is_service_up(p)) {
+	} else if (group_is_up(&p->group)) {
 		begin_running(p);
 	} else if (is_due(p, mono_add_ms(p->phase_since, p->o.start_timeout_ms))) {
-		f = describe_timeout(p);
+		f = group_describe_timeout(&p->group);
 		begin_failing(p, &f);
 	}
 }
@@ -435,7 +260,7 @@ static void advance_running(struct policy *p)
 	const struct policy_peer *best = NULL;
 	struct fault f;
 
-	if (find_fault(p, &f)) {
+	if (group_find_fault(&p->group, &f)) {
 		begin_failing(p, &f);
 		return;
 	}
@@ -450,42 +275,36 @@ static void advance_running(struct policy *p)
 		begin_stop(p, REPORT_CAUSE_FAILBACK, best, "a candidate with a higher priority is ready");
 }
 
-static void lower_target(struct policy *p, size_t to)
-{
-	if (to < p->target)
-		p->target = to;
-}
-
 static void advance_failing(struct policy *p)
 {
 	const struct policy_peer *standby = find_best_standby(p);
 	struct fault f;
 
-	if (find_fault(p, &f)) {
-		if (f.must_stop || count_resources_up(p) == p->o.resource_count)
+	if (group_find_fault(&p->group, &f)) {
+		if (f.must_stop || group_has_started(&p->group))
 			p->fault = f;
-	} else if (is_service_up(p)) {
+	} else if (group_is_up(&p->group)) {
 		begin_running(p);
 		return;
 	}
 	/* Even during a pause, nothing may run without its fence. */
 	if (p->fault.must_stop && (!p->view.is_paused || p->o.resources[p->fault.restart_from].kind == POLICY_FENCE))
-		lower_target(p, p->fault.restart_from);
+		group_stop_from(&p->group, p->fault.restart_from);
 	if (p->view.is_paused)
 		return;
 	/* What an operator stopped during maintenance is no reason to move. It is started again in place. */
-	if (p->failed_in_pause && p->fault.restart_from == NO_RESTART) {
+	if (p->failed_in_pause && p->fault.restart_from == GROUP_NO_RESTART) {
 		f = p->fault;
 		begin_failing(p, &f);
 	}
-	if (!p->failed_in_pause && ((standby && is_due(p, p->keep_until)) || is_stuck(p))) {
+	if (!p->failed_in_pause && ((standby && is_due(p, p->keep_until)) || group_is_stuck(&p->group, NULL))) {
 		p->backoff_until = mono_add_ms(p->now, p->backoff_ms);
 		begin_stop(p, p->fault.cause, standby, p->fault.text);
-	} else if (p->fault.restart_from != NO_RESTART && (p->failed_in_pause || is_due(p, p->backoff_until))) {
-		lower_target(p, p->fault.restart_from);
-		if (is_stopped_from(p, p->target))
+	} else if (p->fault.restart_from != GROUP_NO_RESTART && (p->failed_in_pause || is_due(p, p->backoff_until))) {
+		group_stop_from(&p->group, p->fault.restart_from);
+		if (group_is_stopped_from(&p->group, p->group.target))
 			begin_start(p);
-		else if (is_stuck(p))
+		else if (group_is_stuck(&p->group, NULL))
 			begin_stop(p, p->fault.cause, standby, p->fault.text);
 	}
 }
@@ -513,12 +332,6 @@ static void advance_phase(struct policy *p)
 
 /* ---- decisions ---- */
 
-static bool decide(struct policy_decision *ret, enum policy_decision_kind kind, size_t index)
-{
-	*ret = (struct policy_decision){.kind = kind, .index = index};
-	return true;
-}
-
 /* With half of the stop margin gone, the order no longer matters as much as stopping in time. */
 static bool is_time_running_out(struct policy *p)
 {
@@ -526,51 +339,6 @@ static bool is_time_running_out(struct policy *p)
 
 	return p->phase == PHASE_STOPPING &&
 	       is_due(p, mono_min(g->kill_at, mono_add_ns(g->stop_at, mono_since_ns(g->kill_at, g->stop_at) / 2)));
-}
-
-static bool step_resources(struct policy *p, struct policy_decision *ret)
-{
-	bool is_blocked = false; /* a later resource has not stopped yet */
-	size_t next = count_resources_up(p);
-
-	for (size_t i = p->o.resource_count; i-- > p->target;) {
-		struct resource *r = &p->resources[i];
-
-		if (r->state == RESOURCE_STOPPED)
-			continue;
-		if (is_blocked && (p->o.resources[i].kind == POLICY_FENCE || !is_time_running_out(p)))
-			break;
-		is_blocked = true;
-		if (r->order != ORDER_STOP && r->state != RESOURCE_STOPPING && r->state != RESOURCE_STUCK) {
-			r->order = ORDER_STOP;
-			return decide(ret, POLICY_STOP, i);
-		}
-	}
-	if (p->phase != PHASE_STARTING || next == p->target || p->resources[next].order != ORDER_NONE)
-		return false;
-	p->resources[next].order = ORDER_START;
-	return decide(ret, POLICY_START, next);
-}
-
-static bool step_checks(struct policy *p, struct policy_decision *ret)
-{
-	for (size_t k = 0; k < p->o.check_count; k++) {
-		struct health *h = &p->checks[k].health;
-		bool was_running = h->is_running;
-
-		if (!is_check_relevant(p, k) || p->is_shutting_down) {
-			*h = (struct health){0};
-			p->checks[k].reason[0] = '\0';
-		} else if (p->view.is_paused && p->o.checks[k].kind != POLICY_READY && h->verdict != HEALTH_UNKNOWN) {
-			h->is_running = false;
-		} else if (!h->is_running && is_due(p, h->due)) {
-			health_begin(h, p->now);
-			return decide(ret, POLICY_RUN_CHECK, k);
-		}
-		if (was_running && !h->is_running)
-			return decide(ret, POLICY_CANCEL_CHECK, k);
-	}
-	return false;
 }
 
 static bool step_rank(struct policy *p, struct policy_decision *ret)
@@ -594,7 +362,8 @@ static void update_waiting_status(struct policy *p)
 
 	s->state = REPORT_NOT_READY;
 	if (p->is_shutting_down) {
-		s->state = is_stopped_from(p, 0) || is_stuck(p) ? REPORT_STOPPED : REPORT_NOT_READY;
+		s->state = group_is_stopped_from(&p->group, 0) || group_is_stuck(&p->group, NULL) ? REPORT_STOPPED
+												  : REPORT_NOT_READY;
 	} else if (is_eligible(p, s->reason)) {
 		s->state = assess_standby(p, s->reason);
 		s->competes = s->state == REPORT_STANDBY || !find_best_standby(p) || is_takeover_overdue(p);
@@ -610,7 +379,6 @@ static void update_waiting_status(struct policy *p)
 static void update_status(struct policy *p)
 {
 	struct policy_status *s = &p->status;
-	size_t stuck = find_stuck(p);
 
 	s->reason[0] = '\0';
 	s->competes = p->phase != PHASE_WAITING;
@@ -629,10 +397,8 @@ static void update_status(struct policy *p)
 		set_text(s->reason, p->stop_reason);
 		break;
 	}
-	if (stuck < p->o.resource_count) {
-		s->state = p->phase == PHASE_WAITING ? s->state : REPORT_STUCK;
-		describe(s->reason, p->o.resources[stuck].label, "does not stop", p->resources[stuck].reason);
-	}
+	if (group_is_stuck(&p->group, s->reason) && p->phase != PHASE_WAITING)
+		s->state = REPORT_STUCK;
 }
 
 /* A stop can take long, and the successor may have changed meanwhile. */
@@ -652,11 +418,12 @@ static bool step_lease(struct policy *p, struct policy_decision *ret)
 {
 	if (p->phase != PHASE_STOPPING)
 		return false;
-	if (is_stuck(p) && !p->has_alerted) {
+	if (group_is_stuck(&p->group, NULL) && !p->has_alerted) {
 		p->has_alerted = true;
-		return decide(ret, POLICY_ALERT, find_stuck(p));
+		*ret = (struct policy_decision){.kind = POLICY_ALERT};
+		return true;
 	}
-	if (!is_stopped_from(p, 0))
+	if (!group_is_stopped_from(&p->group, 0))
 		return false;
 	enter_phase(p, PHASE_WAITING);
 	p->has_alerted = false;
@@ -666,13 +433,6 @@ static bool step_lease(struct policy *p, struct policy_decision *ret)
 	return true;
 }
 
-static void forget_stopped(struct policy *p)
-{
-	for (size_t i = p->target; i < p->o.resource_count; i++)
-		if (p->resources[i].state == RESOURCE_STOPPED)
-			p->resources[i].order = ORDER_NONE;
-}
-
 bool policy_next(struct policy *p, mono_t now, struct policy_decision *ret)
 {
 	size_t target;
@@ -680,12 +440,17 @@ bool policy_next(struct policy *p, mono_t now, struct policy_decision *ret)
 	p->now = now;
 	p->deadline = MONO_NEVER;
 	do {
-		target = p->target;
-		forget_stopped(p);
+		target = p->group.target;
+		group_forget_stopped(&p->group);
 		advance_phase(p);
-	} while (p->target != target);
+	} while (p->group.target != target);
 	update_status(p);
-	return step_checks(p, ret) || step_resources(p, ret) || step_lease(p, ret) || step_rank(p, ret);
+	if (group_step_checks(&p->group, p->view.is_paused, p->is_shutting_down, now, ret))
+		return true;
+	p->deadline = mono_min(p->deadline, p->group.next_check_at);
+	return group_stop_next(&p->group, is_time_running_out(p), ret) ||
+	       (p->phase == PHASE_STARTING && group_start_next(&p->group, ret)) || step_lease(p, ret) ||
+	       step_rank(p, ret);
 }
 
 const struct policy_status *policy_status(const struct policy *p)
@@ -702,18 +467,12 @@ mono_t policy_deadline(const struct policy *p)
 
 void policy_set_resource(struct policy *p, size_t index, enum resource_state state, bool is_ready, const char *reason)
 {
-	p->resources[index].state = state;
-	p->resources[index].is_ready = is_ready;
-	set_text(p->resources[index].reason, reason);
+	group_set_resource(&p->group, index, state, is_ready, reason);
 }
 
 void policy_finish_check(struct policy *p, size_t index, bool passed, const char *reason)
 {
-	struct check *c = &p->checks[index];
-
-	if (!passed)
-		set_text(c->reason, reason);
-	health_finish(&c->health, &p->o.health, passed, is_holder_check(p, index));
+	group_finish_check(&p->group, index, passed, reason);
 }
 
 void policy_finish_rank(struct policy *p, int64_t rank, const char *error, mono_t now)

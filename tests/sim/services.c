@@ -100,9 +100,13 @@ static void update_view(struct cluster *c, unsigned i)
 		if (k != i && c->nodes[k].policy && !c->s->cut[k][i]) {
 			const struct policy_status *s = policy_status(c->nodes[k].policy);
 
-			n->seen[k] = (struct policy_peer){.id = {(char)('0' + k)}, .state = s->state, .priority = (int)k,
+			n->seen[k] = (struct policy_peer){.id = {(char)('0' + k)},
+				.state = s->state,
+				.priority = (int)k,
 				.ready_since = s->state == n->seen[k].state ? n->seen[k].ready_since : read_clock(c, i),
-				.token = s->token, .rank = s->rank, .rank_token = s->rank_token};
+				.token = s->token,
+				.rank = s->rank,
+				.rank_token = s->rank_token};
 			n->seen_at[k] = c->s->now;
 		}
 		if (n->seen[k].id[0] && c->s->now - n->seen_at[k] < OFFLINE_MS * NS_PER_MS)
@@ -126,7 +130,8 @@ static void update_lease(struct cluster *c, unsigned i)
 	if (v.state == LEASES_HELD) {
 		n->has_lease = true;
 		policy_hold_lease(n->policy,
-			&(struct policy_grant){client->want.token, v.is_pinned, mono_add_ms(now, v.left_ms), n->kill_at},
+			&(struct policy_grant){
+				client->want.token, v.is_pinned, mono_add_ms(now, v.left_ms), n->kill_at},
 			now);
 		if (client->state == CLIENT_STOPPING)
 			policy_yield_lease(n->policy, REPORT_CAUSE_MOVED);
@@ -293,8 +298,12 @@ static void start_cluster(struct cluster *c, uint64_t seed)
 	c->opts = (struct policy_opts){
 		.resources = {{POLICY_ADDRESS, "address"}, {seed % 2 ? POLICY_ADDRESS : POLICY_WORK, "work"}},
 		.checks = {{seed % 2 ? POLICY_EVERYWHERE : POLICY_SERVICE, 0, "check"}, {POLICY_READY, 0, "ready"}},
-		.resource_count = RESOURCES, .check_count = CHECKS, .health = {500, 2, 2},
-		.term_ms = seed % 5 ? 5000 : 1000, .start_timeout_ms = 3000, .rank_timeout_ms = seed % 3 ? 0 : 500,
+		.resource_count = RESOURCES,
+		.check_count = CHECKS,
+		.health = {500, 2, 2},
+		.term_ms = seed % 5 ? 5000 : 1000,
+		.start_timeout_ms = 3000,
+		.rank_timeout_ms = seed % 3 ? 0 : 500,
 		.failback_ms = seed % 4 ? 0 : 2000};
 	for (unsigned i = 0; i < MEMBERS; i++) {
 		c->s->nodes[i].clients[0].is_external = true;

@@ -53,8 +53,8 @@ static void the_default_times_depend_on_the_resources(void **state)
 static void options_keep_their_order_and_survive_the_file(void **state)
 {
 	const struct definition_option options[] = {{"ocf", "heartbeat:X,password=secret"}, {"check", "true"},
-		{"address", "192.0.2.1"}, {"no-fencing", ""}, {"unit", "b"}, {"check-interval", "2s"}, {"check", "false"},
-		{"priority", "7"}};
+		{"address", "192.0.2.1"}, {"no-fencing", ""}, {"unit", "b"}, {"check-interval", "2s"},
+		{"check", "false"}, {"priority", "7"}};
 	char *const command[] = {"run", "secret"};
 	char summary[DEFINITION_SUMMARY_SIZE];
 	struct definition_error error;
@@ -122,7 +122,8 @@ static void an_error_in_a_file_names_the_field(void **state)
 		{"{\"resources\": [{\"unit\": \"a\"}, {\"unit\": \"a\"}]}", "\"unit\" a is given twice"},
 		{"{\"resources\": [{\"command\": \"a b\"}]}", "\"command\" must be a list"},
 		{"{\"resources\": [{\"command\": [\"a\", 1]}]}", "each word of \"command\""},
-		{"{\"resources\": [{\"postgres\": \"/db\"}, {\"command\": [\"a\"]}]}", "one command or one \"postgres\""},
+		{"{\"resources\": [{\"postgres\": \"/db\"}, {\"command\": [\"a\"]}]}",
+			"one command or one \"postgres\""},
 		{"{\"resources\": [{\"postgres\": \"/db\"}], \"rank\": \"x\"}", "\"rank\" cannot be combined"},
 		{"{\"resources\": [{\"ocf\": \"a:b\"}]}", "\"ocf\" needs \"watchdog\""},
 		{"{" UNIT ", \"check-interval\": \"1s\"}", "did you mean \"check_interval\"?"},

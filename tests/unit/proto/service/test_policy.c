@@ -25,8 +25,13 @@ static struct rig {
 } rig;
 
 static const struct policy_opts application = {.resources = {{POLICY_ADDRESS, "address"}, {POLICY_WORK, "unit"}},
-	.checks = {{POLICY_SERVICE, 0, "check"}, {POLICY_READY, 0, "ready"}}, .resource_count = 2, .check_count = 2,
-	.health = {500, 2, 2}, .term_ms = TERM_MS, .start_timeout_ms = 60000, .priority = 5};
+	.checks = {{POLICY_SERVICE, 0, "check"}, {POLICY_READY, 0, "ready"}},
+	.resource_count = 2,
+	.check_count = 2,
+	.health = {500, 2, 2},
+	.term_ms = TERM_MS,
+	.start_timeout_ms = 60000,
+	.priority = 5};
 
 static void execute(const struct policy_decision *d)
 {

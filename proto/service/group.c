@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/service/group.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/base/quantity.h"
+#include "proto/base/text.h"
+
+void group_init(struct group *g, const struct policy_opts *o)
+{
+	*g = (struct group){.o = o, .needs_ready_checks = true};
+}
+
+void group_set_resource(struct group *g, size_t index, enum resource_state state, bool is_ready, const char *reason)
+{
+	g->resources[index].state = state;
+	g->resources[index].is_ready = is_ready;
+	(void)text_copy(g->resources[index].reason, POLICY_TEXT_SIZE, bytes_str(reason));
+}
+
+void group_finish_check(struct group *g, size_t index, bool passed, const char *reason)
+{
+	enum policy_check_kind kind = g->o->checks[index].kind;
+	struct group_check *c = &g->checks[index];
+
+	if (!passed)
+		(void)text_copy(c->reason, POLICY_TEXT_SIZE, bytes_str(reason));
+	health_finish(&c->health, &g->o->health, passed, kind == POLICY_SERVICE || kind == POLICY_RESOURCE);
+}
+
+/* ---- questions ---- */
+
+/* A long label, such as a shell command, must leave room for the reason. */
+static void describe(char to[POLICY_TEXT_SIZE], const char *label, const char *verb, const char *reason)
+{
+	(void)snprintf(to, POLICY_TEXT_SIZE, "%.64s%s %.42s%s%.143s", label, strlen(label) > 64 ? "..." : "", verb,
+		reason[0] ? ": " : "", reason);
+}
+
+static bool is_resource_up(const struct group *g, size_t i)
+{
+	if (g->resources[i].order != GROUP_ORDER_START || g->resources[i].state != RESOURCE_RUNNING)
+		return false;
+	for (size_t k = 0; k < g->o->check_count; k++)
+		if (g->o->checks[k].kind == POLICY_RESOURCE && g->o->checks[k].resource == i &&
+			g->checks[k].health.verdict == HEALTH_UNKNOWN)
+			return false;
+	return true;
+}
+
+static size_t count_resources_up(const struct group *g)
+{
+	size_t i = 0;
+
+	while (i < g->target && is_resource_up(g, i))
+		i++;
+	return i;
+}
+
+bool group_is_stopped_from(const struct group *g, size_t first)
+{
+	for (size_t i = first; i < g->o->resource_count; i++)
+		if (g->resources[i].state != RESOURCE_STOPPED || g->resources[i].order != GROUP_ORDER_NONE)
+			return false;
+	return true;
+}
+
+bool group_is_stuck(const struct group *g, char *ret_reason)
+{
+	for (size_t i = 0; i < g->o->resource_count; i++) {
+		if (g->resources[i].state != RESOURCE_STUCK)
+			continue;
+		if (ret_reason)
+			describe(ret_reason, g->o->resources[i].label, "does not stop", g->resources[i].reason);
+		return true;
+	}
+	return false;
+}
+
+bool group_has_started(const struct group *g)
+{
+	return count_resources_up(g) == g->o->resource_count;
+}
+
+/* Does the check's verdict mean anything at present? */
+static bool is_check_relevant(const struct group *g, size_t k)
+{
+	size_t i = g->o->checks[k].resource;
+
+	switch (g->o->checks[k].kind) {
+	case POLICY_READY: return g->needs_ready_checks;
+	case POLICY_EVERYWHERE: return true;
+	case POLICY_SERVICE: return group_has_started(g);
+	case POLICY_RESOURCE: return i < g->target && g->resources[i].state == RESOURCE_RUNNING;
+	}
+	return false;
+}
+
+/* Returns the number of checks if no --ready check (or no other check) has this verdict. */
+static size_t find_check(const struct group *g, bool is_ready_check, enum health_verdict verdict)
+{
+	size_t k = 0;
+
+	while (k < g->o->check_count && ((g->o->checks[k].kind == POLICY_READY) != is_ready_check ||
+						!is_check_relevant(g, k) || g->checks[k].health.verdict != verdict))
+		k++;
+	return k;
+}
+
+static size_t find_restart_point(const struct group *g, size_t k)
+{
+	if (g->o->checks[k].kind == POLICY_RESOURCE)
+		return g->o->checks[k].resource;
+	for (size_t i = 0; i < g->o->resource_count; i++)
+		if (g->o->resources[i].kind == POLICY_WORK)
+			return i;
+	return GROUP_NO_RESTART;
+}
+
+bool group_find_fault(const struct group *g, struct fault *ret)
+{
+	size_t k = find_check(g, false, HEALTH_FAILING);
+
+	for (size_t i = 0; i < g->target; i++) {
+		const struct group_resource *r = &g->resources[i];
+
+		if (r->order == GROUP_ORDER_START && r->state != RESOURCE_STARTING && r->state != RESOURCE_RUNNING) {
+			*ret = (struct fault){REPORT_CAUSE_RESOURCE_FAILED, i, true, ""};
+			describe(ret->text, g->o->resources[i].label, "failed", r->reason);
+			return true;
+		}
+	}
+	for (size_t i = 0; i < g->target; i++)
+		if (!g->resources[i].is_ready && g->resources[i].state == RESOURCE_RUNNING) {
+			*ret = (struct fault){REPORT_CAUSE_RESOURCE_FAILED, GROUP_NO_RESTART, false, ""};
+			describe(ret->text, g->o->resources[i].label, "is not usable", g->resources[i].reason);
+			return true;
+		}
+	if (k == g->o->check_count)
+		return false;
+	*ret = (struct fault){REPORT_CAUSE_CHECK_FAILED, find_restart_point(g, k), false, ""};
+	describe(ret->text, g->o->checks[k].label, "failed", g->checks[k].reason);
+	return true;
+}
+
+bool group_is_up(const struct group *g)
+{
+	return group_has_started(g) && find_check(g, false, HEALTH_UNKNOWN) == g->o->check_count;
+}
+
+struct fault group_describe_timeout(const struct group *g)
+{
+	size_t i = count_resources_up(g), k = find_check(g, false, HEALTH_UNKNOWN);
+	char verb[POLICY_TEXT_SIZE], time[QUANTITY_TEXT_SIZE];
+	bool is_check = k < g->o->check_count;
+	struct fault f = {REPORT_CAUSE_RESOURCE_FAILED, i, i < g->o->resource_count, ""};
+
+	(void)snprintf(verb, sizeof(verb), "did not %s within %s", is_check ? "pass" : "start",
+		quantity_format_ms(g->o->start_timeout_ms, time));
+	if (is_check) {
+		f.cause = REPORT_CAUSE_CHECK_FAILED;
+		f.restart_from = find_restart_point(g, k);
+	}
+	describe(f.text, is_check ? g->o->checks[k].label : g->o->resources[i].label, verb,
+		is_check ? g->checks[k].reason : "");
+	return f;
+}
+
+bool group_can_start(const struct group *g, char ret_reason[POLICY_TEXT_SIZE])
+{
+	size_t k = find_check(g, true, HEALTH_FAILING);
+
+	for (size_t i = 0; i < g->o->resource_count; i++) {
+		const struct group_resource *r = &g->resources[i];
+
+		if (r->state != RESOURCE_STOPPED)
+			describe(ret_reason, g->o->resources[i].label, "is being stopped, in case it runs", "");
+		else if (!r->is_ready)
+			describe(ret_reason, g->o->resources[i].label, "is not usable", r->reason);
+		else
+			continue;
+		return false;
+	}
+	if (k < g->o->check_count)
+		describe(ret_reason, g->o->checks[k].label, "failed", g->checks[k].reason);
+	return k == g->o->check_count;
+}
+
+bool group_has_verdicts(const struct group *g)
+{
+	return find_check(g, true, HEALTH_UNKNOWN) == g->o->check_count &&
+	       find_check(g, false, HEALTH_UNKNOWN) == g->o->check_count;
+}
+
+/* ---- steps ---- */
+
+static bool decide(struct policy_decision *ret, enum policy_decision_kind kind, size_t index)
+{
+	*ret = (struct policy_decision){.kind = kind, .index = index};
+	return true;
+}
+
+void group_stop_from(struct group *g, size_t first)
+{
+	if (first < g->target)
+		g->target = first;
+}
+
+void group_forget_stopped(struct group *g)
+{
+	for (size_t i = g->target; i < g->o->resource_count; i++)
+		if (g->resources[i].state == RESOURCE_STOPPED)
+			g->resources[i].order = GROUP_ORDER_NONE;
+}
+
+bool group_stop_next(struct group *g, bool is_urgent, struct policy_decision *ret)
+{
+	bool is_blocked = false; /* a later resource has not stopped yet */
+
+	for (size_t i = g->o->resource_count; i-- > g->target;) {
+		struct group_resource *r = &g->resources[i];
+
+		if (r->state == RESOURCE_STOPPED)
+			continue;
+		if (is_blocked && (g->o->resources[i].kind == POLICY_FENCE || !is_urgent))
+			break;
+		is_blocked = true;
+		if (r->order != GROUP_ORDER_STOP && r->state != RESOURCE_STOPPING && r->state != RESOURCE_STUCK) {
+			r->order = GROUP_ORDER_STOP;
+			return decide(ret, POLICY_STOP, i);
+		}
+	}
+	return false;
+}
+
+bool group_start_next(struct group *g, struct policy_decision *ret)
+{
+	size_t next = count_resources_up(g);
+
+	if (next == g->target || g->resources[next].order != GROUP_ORDER_NONE)
+		return false;
+	g->resources[next].order = GROUP_ORDER_START;
+	return decide(ret, POLICY_START, next);
+}
+
+bool group_step_checks(struct group *g, bool is_paused, bool is_ending, mono_t now, struct policy_decision *ret)
+{
+	g->next_check_at = MONO_NEVER;
+	for (size_t k = 0; k < g->o->check_count; k++) {
+		struct health *h = &g->checks[k].health;
+		bool was_running = h->is_running;
+
+		if (!is_check_relevant(g, k) || is_ending) {
+			*h = (struct health){0};
+			g->checks[k].reason[0] = '\0';
+		} else if (is_paused && g->o->checks[k].kind != POLICY_READY && h->verdict != HEALTH_UNKNOWN) {
+			h->is_running = false;
+		} else if (!h->is_running && mono_reached(h->due, now)) {
+			health_begin(h, now);
+			return decide(ret, POLICY_RUN_CHECK, k);
+		} else if (!h->is_running) {
+			g->next_check_at = mono_min(g->next_check_at, h->due);
+		}
+		if (was_running && !h->is_running)
+			return decide(ret, POLICY_CANCEL_CHECK, k);
+	}
+	return false;
+}
