@@ -446,8 +446,7 @@ static void draw_events(struct page *p, const char *peer)
 
 		if ((!peer || strcmp(out_text(e, "peer_id"), peer) == 0) && top_put_event(p->t, e, &text)) {
 			(void)put_left(p, -1, 8, CANVAS_FAINT, top_moment(p->t, e, at));
-			(void)put_left(p, 9, p->c->width - 10, CANVAS_PLAIN, buf_cstr(&text));
-			p->row++;
+			p->row += canvas_put_wrapped(p->c, p->row, 10, room(p) < 2 ? 1 : 2, CANVAS_PLAIN, buf_cstr(&text));
 		}
 		buf_deinit(&text);
 	}
