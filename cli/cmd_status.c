@@ -10,6 +10,7 @@
 #include "cli/overview.h"
 #include "cli/rpc.h"
 #include "cli/top.h"
+#include "cli/wrap.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
@@ -119,7 +120,11 @@ static void print_lease_voters(struct cli *c, const json_t *status)
 {
 	char text[LEASE_VOTERS_TEXT_SIZE];
 
-	if (json_is_true(json_object_get(status, "used")) && strcmp(out_text(status, "phase"), "agreed") != 0)
+	if (!json_is_true(json_object_get(status, "used")) || strcmp(out_text(status, "phase"), "agreed") == 0)
+		return;
+	if (c->tty)
+		wrap_print("Leases    ", lease_describe_voters(c, status, text));
+	else
 		printf("Leases    %s\n", lease_describe_voters(c, status, text));
 }
 

@@ -97,14 +97,14 @@ static void print_problems(const struct top *t)
 		}
 }
 
-static void print_rows(struct cli *c, const char *heading, json_t *take_rows)
+static void print_rows(struct cli *c, const char *heading, const json_t *rows)
 {
 	const char *const headings[] = {heading, "STATE", "HOLDER", "STANDBYS", "?SINCE", NULL};
-	size_t count = json_array_size(take_rows);
+	size_t count = json_array_size(rows);
 	struct out_table *table = count ? out_table_new(c, headings) : NULL;
 
 	for (size_t i = 0; i < count && i < ROWS_SHOWN_MAX; i++) {
-		const json_t *row = json_array_get(take_rows, i);
+		const json_t *row = json_array_get(rows, i);
 
 		out_table_row(table, (const char *const[]){out_text(row, "name"), out_text(row, "state"),
 					     out_text(row, "holder"), out_text(row, "standbys"), out_text(row, "since")});
@@ -115,8 +115,6 @@ static void print_rows(struct cli *c, const char *heading, json_t *take_rows)
 	}
 	if (count > ROWS_SHOWN_MAX)
 		printf("and %zu more\n", count - ROWS_SHOWN_MAX);
-	print_reasons(take_rows);
-	json_decref(take_rows);
 }
 
 static void print_servers(struct cli *c, const struct top *t)
@@ -153,6 +151,7 @@ static void print_events(const struct top *t)
 
 void overview_print_status(struct cli *c, json_t *status)
 {
+	json_t *services, *leases;
 	struct top t;
 
 	top_init(&t);
@@ -165,12 +164,17 @@ void overview_print_status(struct cli *c, json_t *status)
 	print_verdict(c, &t);
 	print_problems(&t);
 	status_print_pending(status, "");
-	print_rows(c, "SERVICE", overview_list_services(&t));
-	print_rows(c, "LEASE", overview_list_leases(&t));
+	services = overview_list_services(&t);
+	leases = overview_list_leases(&t);
+	print_rows(c, "SERVICE", services);
+	print_reasons(services);
+	print_rows(c, "LEASE", leases); /* their reasons are among the alerts */
 	print_servers(c, &t);
 	print_events(&t);
 	putchar('\n');
 	status_print_node(c, status);
+	json_decref(services);
+	json_decref(leases);
 	top_deinit(&t);
 }
 

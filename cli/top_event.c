@@ -161,6 +161,44 @@ static const char *name_recorder(const struct top *t, const json_t *e, char *to)
 	return node ? top_name(node, to) : "this node";
 }
 
+static void put_move(const struct top *t, const json_t *e, const char *from, const char *to, struct buf *out)
+{
+	const json_t *gap = json_object_get(e, "gap_ms");
+	char old[TOP_ID_SIZE], new[TOP_ID_SIZE];
+	enum report_cause cause;
+
+	from = name_of(t, from, old);
+	(void)buf_printf(out, " moved from %s to %s", from, name_of(t, to, new));
+	if (report_cause_parse(out_text(e, "cause"), &cause) && cause != REPORT_CAUSE_NONE)
+		(void)buf_printf(out, ": %s %s", from, report_cause_text(cause));
+	else if (strcmp(out_text(e, "cause"), "released") == 0)
+		(void)buf_printf(out, ": %s released it", from);
+	else if (strcmp(out_text(e, "cause"), "expired") == 0)
+		(void)buf_printf(out, ": it expired on %s", from);
+	if (json_is_integer(gap) && json_integer_value(gap) < 100)
+		(void)buf_printf(out, ", %lld ms without a holder", out_number(e, "gap_ms"));
+	else if (json_is_integer(gap))
+		(void)buf_printf(out, ", %.1f s without a holder", json_number_value(gap) / 1000);
+}
+
+/* A change of a service, or of the holder of a lease. The history and live events name its fields differently. */
+static void put_change(const struct top *t, const json_t *e, const char *what, struct buf *out)
+{
+	bool is_live = json_object_get(e, "subject") == NULL;
+	const char *to = out_text(e, json_object_get(e, "to") ? "to" : "peer_id");
+	char name[TOP_ID_SIZE];
+
+	(void)buf_put_str(out, out_text(e, !is_live ? "subject" : json_object_get(e, "lease") ? "lease" : "service"));
+	if (strcmp(what, "moved") == 0)
+		put_move(t, e, out_text(e, is_live ? "from" : "previous"), to, out);
+	else if (strcmp(what, "started") == 0)
+		(void)buf_printf(out, " started on %s", name_of(t, to, name));
+	else if (strcmp(what, "no_holder") == 0)
+		(void)buf_put_str(out, " has no holder");
+	else
+		(void)buf_printf(out, " was %s", what);
+}
+
 /* In the history, `lease` also contains the reason of a refusal. */
 static void put_lease(const struct top *t, const json_t *e, const char *lease, const char *what, struct buf *out)
 {
@@ -170,7 +208,10 @@ static void put_lease(const struct top *t, const json_t *e, const char *lease, c
 	char name[TOP_ID_SIZE], other[TOP_ID_SIZE];
 	const char *self = name_recorder(t, e, name);
 
-	if (strcmp(what, "taken") == 0)
+	if (strcmp(what, "moved") == 0 || strcmp(what, "no_holder") == 0) {
+		(void)buf_put_str(out, "lease ");
+		put_change(t, e, what, out);
+	} else if (strcmp(what, "taken") == 0)
 		(void)buf_printf(out, "%s acquired lease %s", self, lease);
 	else if (strcmp(what, "lost") == 0)
 		(void)buf_printf(out, "%s lost lease %s", self, lease);
@@ -197,48 +238,14 @@ static void put_lease(const struct top *t, const json_t *e, const char *lease, c
 		(void)buf_printf(out, "lease %s: %s", lease, what);
 }
 
-static void put_move(const struct top *t, const json_t *e, const char *from, const char *to, struct buf *out)
-{
-	const json_t *gap = json_object_get(e, "gap_ms");
-	char old[TOP_ID_SIZE], new[TOP_ID_SIZE];
-	enum report_cause cause;
-
-	from = name_of(t, from, old);
-	(void)buf_printf(out, " moved from %s to %s", from, name_of(t, to, new));
-	if (report_cause_parse(out_text(e, "cause"), &cause) && cause != REPORT_CAUSE_NONE)
-		(void)buf_printf(out, ": %s %s", from, report_cause_text(cause));
-	if (json_is_integer(gap) && json_integer_value(gap) < 100)
-		(void)buf_printf(out, ", %lld ms without a holder", out_number(e, "gap_ms"));
-	else if (json_is_integer(gap))
-		(void)buf_printf(out, ", %.1f s without a holder", json_number_value(gap) / 1000);
-}
-
-/* A change of a service, or of the holder of a lease. The history and live events name its fields differently. */
-static void put_change(const struct top *t, const json_t *e, const char *what, struct buf *out)
-{
-	bool is_live = json_object_get(e, "subject") == NULL;
-	const char *to = out_text(e, is_live ? "to" : "peer_id");
-	char name[TOP_ID_SIZE];
-
-	(void)buf_put_str(out, out_text(e, is_live ? "service" : "subject"));
-	if (strcmp(what, "moved") == 0)
-		put_move(t, e, out_text(e, is_live ? "from" : "previous"), to, out);
-	else if (strcmp(what, "started") == 0)
-		(void)buf_printf(out, " started on %s", name_of(t, to, name));
-	else if (strcmp(what, "no_holder") == 0)
-		(void)buf_put_str(out, " has no holder");
-	else
-		(void)buf_printf(out, " was %s", what);
-}
-
 static void put_presence(const struct top *t, const json_t *e, const char *what, struct buf *out)
 {
 	const char *reason = json_string_value(json_object_get(e, "reason"));
 	char name[TOP_ID_SIZE];
 	const char *who = who_of(t, e, name);
 
-	if (json_is_string(json_object_get(e, "subject")) && strchr(what, '_'))
-		put_change(t, e, strchr(what, '_') + 1, out);
+	if (strncmp(what, "service_", 8) == 0)
+		put_change(t, e, what + 8, out);
 	else if (strncmp(what, "lease_", 6) == 0)
 		put_lease(t, e, out_text(e, "reason"), what + 6, out);
 	else if (strcmp(what, "up") == 0 || strcmp(what, "online") == 0)

@@ -14,6 +14,7 @@ enum code {
 	NO_HOLDER,
 	FAILING,
 	LEASE_VACANT,
+	HOLDER_UNKNOWN,
 	STARTING,
 	NO_STANDBY,
 	PAUSED,
@@ -32,6 +33,7 @@ static const struct {
 	[NO_HOLDER] = {"no_holder", "critical", "has no holder", "have no holder"},
 	[FAILING] = {"service_failing", "critical", "is failing", "are failing"},
 	[LEASE_VACANT] = {"lease_vacant", "critical", "has no holder", "have no holder"},
+	[HOLDER_UNKNOWN] = {"holder_unknown", "warning", "has no known holder yet", "have no known holder yet"},
 	[STARTING] = {"service_starting", "warning", "is starting", "are starting"},
 	[NO_STANDBY] = {"no_standby", "warning", "has no ready standby", "have no ready standby"},
 	[PAUSED] = {"service_paused", "warning", "is paused", "are paused"},
@@ -113,7 +115,7 @@ static void read_service(struct facts *f, const json_t *service)
 	f->services++;
 	/* A missing holder is only a warning on a node that has just started, and has not heard from it yet. */
 	if (has_text(service, "state", "no_holder"))
-		note_code(f, has_text(service, "level", "warning") ? STARTING : NO_HOLDER, name);
+		note_code(f, has_text(service, "level", "warning") ? HOLDER_UNKNOWN : NO_HOLDER, name);
 	if (has_text(service, "state", "failing"))
 		note_code(f, FAILING, name);
 	if (has_text(service, "state", "starting"))
@@ -174,7 +176,7 @@ static json_t *write_tolerance(const struct facts *f, enum code code)
 	if (f->tolerates > 0)
 		return json_sprintf("tolerates %lld more failure%s", f->tolerates, f->tolerates == 1 ? "" : "s");
 	if (lacking < 0 && f->count[NO_STANDBY])
-		return json_sprintf("quorum tolerates %lld more failure%s, but service %s does not", -lacking,
+		return json_sprintf("quorum tolerates %lld more failure%s, service %s none", -lacking,
 			lacking == -1 ? "" : "s", f->subject[NO_STANDBY]);
 	return json_string("tolerates no more failures");
 }

@@ -400,6 +400,11 @@ static void a_failover_is_a_sentence_live_and_in_the_history(void **state)
 	has(look(100, 24), " db moved from web1 to web2: web1 went offline, 0.9 s without a holder\n");
 	has(look(100, 24), " db moved from web2 to web3: web2 was drained, 12 ms without a holder\n");
 	lacks(look(100, 24), "changed");
+	top_take_event(&t, parse("{\"type\":\"lease\",\"action\":\"moved\",\"lease\":\"ip\",\"from\":\"" WEB2
+				 "\",\"peer_id\":\"" WEB3 "\",\"cause\":\"expired\"}"));
+	top_take_event(&t, parse("{\"kind\":\"presence\",\"what\":\"lease_no_holder\",\"subject\":\"ip\"}"));
+	has(look(100, 24), " lease ip moved from web2 to web3: it expired on web2\n");
+	has(look(100, 24), " lease ip has no holder\n");
 }
 
 static void a_name_is_not_said_twice(void **state)

@@ -64,7 +64,7 @@ static void standbys_limit_the_tolerance(void **state)
 		"ok ok 1: the 2 services are running; tolerates 1 more failure");
 	assert_string_equal(decide("healthy", 3, 3, "null", "[" WEB(0) "]"),
 		"warning no_standby 0: service web has no ready standby; "
-		"quorum tolerates 1 more failure, but service web does not");
+		"quorum tolerates 1 more failure, service web none");
 }
 
 static void the_most_serious_problem_is_the_verdict(void **state)
@@ -79,6 +79,8 @@ static void the_most_serious_problem_is_the_verdict(void **state)
 		"critical no_quorum 0: this server has no quorum and can run no service; 1 more server must come online");
 	assert_string_equal(decide("healthy", 3, 3, "null", "[" SERVICE("web", "running", 2, ",'paused':true") "]"),
 		"warning service_paused 1: service web is paused; tolerates 1 more failure");
+	assert_string_equal(decide("healthy", 3, 3, "null", "[" SERVICE("web", "no_holder", 2, ",'level':'warning'") "]"),
+		"warning holder_unknown 1: service web has no known holder yet; tolerates 1 more failure");
 }
 
 static void lease_problems_are_critical_on_a_healthy_node(void **state)
