@@ -33,17 +33,23 @@ static bool manages_unit(const struct cli *c)
 	return !cli_given(c, "dir") && sd_booted() > 0;
 }
 
-/* `option` may be NULL. Returns 0, or the exit code of an error that has been printed. */
-static int run_systemctl(struct cli *c, const char *verb, const char *unit, const char *option)
+/* `option` may be NULL. */
+static struct child_result try_systemctl(const char *verb, const char *unit, const char *option)
 {
 	char *argv[] = {"systemctl", (char *)verb, (char *)unit, (char *)option, NULL};
 	struct child child = CHILD_INIT;
 
 	child_start(&child, &(struct child_opts){.argv = argv, .timeout_ms = SYSTEMCTL_MS});
 	child_wait(&child);
-	if (child.result.code == 0)
-		return 0;
-	return out_fail(c, CLI_FAILED, NULL, "systemd could not %s %s: %s", verb, unit, child.result.reason);
+	return child.result;
+}
+
+/* Returns 0, or the exit code of an error that has been printed. */
+static int run_systemctl(struct cli *c, const char *verb, const char *unit, const char *option)
+{
+	struct child_result r = try_systemctl(verb, unit, option);
+
+	return r.code ? out_fail(c, CLI_FAILED, NULL, "systemd could not %s %s: %s", verb, unit, r.reason) : 0;
 }
 
 static int fail_write(struct cli *c, const char *verb, const char *path, bool is_denied, const char *reason)
@@ -93,7 +99,7 @@ static int verify_resources(struct cli *c, const struct plan *p)
 		else if (r->kind == DEFINITION_POSTGRES)
 			code = postgres_verify(c, r->argument, d->synchronous);
 		else if (r->kind == DEFINITION_COMMAND && r->argument[0] != '/' && strchr(r->argument, '/'))
-			code = out_fail(c, CLI_USAGE, NULL,
+			code = out_fail(c, CLI_USAGE, plan_hint,
 				"the command '%s' needs an absolute path, because the "
 				"service does not run in this directory",
 				r->argument);
@@ -101,24 +107,24 @@ static int verify_resources(struct cli *c, const struct plan *p)
 	return code;
 }
 
-static int write_file(struct cli *c, const struct plan *p, bool *ret_is_changed)
+/* `old` receives the previous text of the file, and stays empty if there was none. */
+static int write_file(struct cli *c, const struct plan *p, struct buf *old, bool *ret_is_changed)
 {
 	const char *dir = cli_given(c, "dir") ? cli_value(c, "dir") : PLAN_DIR;
-	struct buf text = BUF_INIT, old = BUF_WITH_MAX(DEFINITION_BYTES_MAX);
+	struct buf text = BUF_INIT;
 	struct definition_error error;
 	struct definition before = {0};
 	int err = 0;
 
 	if (mkdir(dir, 0755) && errno != EEXIST)
 		return fail_write(c, "create", dir, errno == EACCES, strerror(errno));
-	*ret_is_changed = file_read(p->path, &old, NULL) || definition_parse(buf_bytes(&old), &before, &error) ||
+	*ret_is_changed = file_read(p->path, old, NULL) || definition_parse(buf_bytes(old), &before, &error) ||
 			  !json_equal(before.json, p->definition.json);
 	(void)definition_print(&text, &p->definition);
 	if (*ret_is_changed)
 		err = file_replace(p->path, buf_bytes(&text), 0600); /* a command's arguments may be secret */
 	definition_deinit(&before);
 	buf_deinit(&text);
-	buf_deinit(&old);
 	return err ? fail_write(c, "write", p->path, err == P2P_ERR_DENIED, err_text(err)) : 0;
 }
 
@@ -137,12 +143,44 @@ static bool runs_other_definition(const json_t *view, const struct plan *p)
 	return false;
 }
 
-static int start_unit(struct cli *c, const struct plan *p, const char *unit, bool is_changed)
+/* Otherwise systemd would retry a definition that cannot work for ever. The error has been printed. */
+static void undo_add(struct cli *c, const struct plan *p, const char *unit, struct bytes old)
+{
+	json_t *result = NULL;
+	char reason[32];
+
+	if (old.len > 0) {
+		if (file_replace(p->path, old, 0600) == 0)
+			(void)try_systemctl("restart", unit, "--no-block");
+		return;
+	}
+	(void)try_systemctl("disable", unit, "--now");
+	(void)try_systemctl("reset-failed", unit, NULL);
+	(void)unlink(p->path);
+	unit_unbind(p->name, NULL);
+	(void)rpc_try(c, "service.forget", json_pack("{s:s}", "service", p->name), DAEMON_MS, &result, reason);
+	json_decref(result);
+}
+
+/* A supervisor that cannot use a resource leaves the reason as the status of its unit. */
+static int fail_start(struct cli *c, const char *unit, const char *reason)
+{
+	struct child_result status = try_systemctl("show", unit, "--property=StatusText");
+	const char *text = strchr(status.output, '=');
+	int len = text ? (int)strcspn(++text, "\n") : 0;
+
+	if (len > 0)
+		return out_fail(c, CLI_FAILED, plan_hint, "%s did not start: %.*s", unit, len, text);
+	return out_fail(c, CLI_FAILED, NULL, "%s did not start: %s", unit, reason);
+}
+
+static int start_unit(struct cli *c, const struct plan *p, const char *unit, struct bytes old, bool is_changed)
 {
 	bool is_up;
 	json_t *view = fetch_view(c, p->name, &is_up);
 	bool must_restart = is_changed || runs_other_definition(view, p);
 	int code = run_systemctl(c, "enable", unit, NULL);
+	struct child_result start = {0};
 
 	json_decref(view);
 	if (!code && !is_up)
@@ -151,7 +189,13 @@ static int start_unit(struct cli *c, const struct plan *p, const char *unit, boo
 		code = run_systemctl(c, "stop", unit, NULL);
 	if (!code && must_restart)
 		unit_unbind(p->name, &p->definition);
-	return code ? code : run_systemctl(c, "start", unit, is_up ? NULL : "--no-block");
+	if (!code)
+		start = try_systemctl("start", unit, is_up ? NULL : "--no-block");
+	if (start.code)
+		code = fail_start(c, unit, start.reason);
+	if (code && is_changed)
+		undo_add(c, p, unit, old);
+	return code;
 }
 
 static void print_added(struct cli *c, json_t *r)
@@ -168,6 +212,7 @@ static void print_added(struct cli *c, json_t *r)
 
 int cmd_service_add(struct cli *c)
 {
+	struct buf old = BUF_WITH_MAX(DEFINITION_BYTES_MAX);
 	struct plan p;
 	char unit[UNIT_SIZE];
 	bool is_changed = false;
@@ -177,15 +222,16 @@ int cmd_service_add(struct cli *c)
 	if (!code)
 		code = verify_resources(c, &p);
 	if (!code)
-		code = write_file(c, &p, &is_changed);
+		code = write_file(c, &p, &old, &is_changed);
 	if (!code && manages_unit(c))
-		code = start_unit(c, &p, unit, is_changed);
+		code = start_unit(c, &p, unit, buf_bytes(&old), is_changed);
 	if (!code)
 		code = out_result(c,
 			json_pack("{s:s, s:s, s:s, s:b, s:s?}", "service", p.name, "summary", p.summary, "file", p.path,
 				"changed", is_changed, "unit", manages_unit(c) ? unit : NULL),
 			CLI_OK, print_added);
 	plan_deinit(&p);
+	buf_deinit(&old);
 	return code;
 }
 

@@ -21,9 +21,13 @@
 
 #define OPTIONS_MAX (CLI_OPTIONS_MAX * CLI_REPEATS_MAX)
 
+const char plan_hint[] = "see the options: p2posctl service add --help";
+
 int plan_fail(struct cli *c, const struct resource_error *e)
 {
-	return out_fail(c, (int)e->code, e->hint[0] ? e->hint : NULL, "%s", e->message);
+	const char *fallback = e->code == CLI_NOPERM || e->code == CLI_TEMPFAIL ? NULL : plan_hint;
+
+	return out_fail(c, (int)e->code, e->hint[0] ? e->hint : fallback, "%s", e->message);
 }
 
 int plan_find_file(struct cli *c, char **ret_path)
@@ -32,9 +36,9 @@ int plan_find_file(struct cli *c, char **ret_path)
 	struct buf path = BUF_INIT;
 
 	if (flaw)
-		return out_fail(c, CLI_USAGE, NULL, "invalid service name: %s", flaw);
+		return out_fail(c, CLI_USAGE, plan_hint, "invalid service name: %s", flaw);
 	if (dir && !dir[0])
-		return out_fail(c, CLI_USAGE, NULL, "--dir must not be empty");
+		return out_fail(c, CLI_USAGE, plan_hint, "--dir must not be empty");
 	(void)buf_printf(&path, "%s/%s.json", dir ? dir : PLAN_DIR, c->argv[0]);
 	*ret_path = xstrdup(buf_cstr(&path));
 	buf_deinit(&path);
@@ -72,22 +76,22 @@ static int read_file(struct plan *p, struct cli *c)
 	int err = file_read(p->path, &text, &info), code = 0;
 
 	if (err == P2P_ERR_NOT_FOUND)
-		code = out_fail(c, CLI_NOINPUT, NULL,
+		code = out_fail(c, CLI_NOINPUT, plan_hint,
 			"the service '%s' is not defined: no option is given, and %s does "
 			"not exist",
 			p->name, p->path);
 	else if (err == P2P_ERR_TOO_LARGE)
-		code = out_fail(c, CLI_CONFIG, NULL, "%s is larger than %d bytes", p->path, DEFINITION_BYTES_MAX);
+		code = out_fail(c, CLI_CONFIG, plan_hint, "%s is larger than %d bytes", p->path, DEFINITION_BYTES_MAX);
 	else if (err)
 		code = out_fail(c, err == P2P_ERR_DENIED ? CLI_NOPERM : CLI_NOINPUT, NULL, "cannot read %s: %s",
 			p->path, err == P2P_ERR_IO ? "it is not a readable regular file" : err_text(err));
 	else if ((info.mode & S_IWOTH) || (info.owner != 0 && info.owner != geteuid()))
-		code = out_fail(c, CLI_CONFIG, NULL,
+		code = out_fail(c, CLI_CONFIG, plan_hint,
 			"refusing %s, because it names commands to run and other users can "
 			"change it; it must belong to root and must not be writable by everyone",
 			p->path);
 	else if (definition_parse(buf_bytes(&text), &p->definition, &error))
-		code = out_fail(c, CLI_CONFIG, NULL, "%s: %s", p->path, error.text);
+		code = out_fail(c, CLI_CONFIG, plan_hint, "%s: %s", p->path, error.text);
 	buf_deinit(&text);
 	return code;
 }
@@ -103,7 +107,7 @@ static int read_definition(struct plan *p, struct cli *c, bool may_read_file)
 		return read_file(p, c);
 	}
 	if (definition_from_options(options, count, c->argv + 1, (size_t)c->argc - 1, &p->definition, &error))
-		return out_fail(c, CLI_USAGE, NULL, "%s", error.text);
+		return out_fail(c, CLI_USAGE, plan_hint, "%s", error.text);
 	return 0;
 }
 
@@ -225,7 +229,7 @@ static int fit_term(struct plan *p, struct cli *c)
 		const struct resource *r = p->resources[i];
 
 		if (r->min_term_ms > p->context.term_ms && json_object_get(p->definition.json, "term"))
-			return out_fail(c, CLI_USAGE, NULL, "--term must be at least %s on this server: %s",
+			return out_fail(c, CLI_USAGE, plan_hint, "--term must be at least %s on this server: %s",
 				quantity_format_ms(r->min_term_ms, term), r->warning);
 		if (r->min_term_ms > p->context.term_ms)
 			p->context.term_ms = r->min_term_ms;
@@ -238,7 +242,6 @@ static int fit_term(struct plan *p, struct cli *c)
 int plan_init(struct plan *p, struct cli *c, bool may_read_file)
 {
 	const struct definition *d = &p->definition;
-	struct resource_error error = {0};
 	int code;
 
 	*p = (struct plan){.name = c->argv[0]};
@@ -256,7 +259,7 @@ int plan_init(struct plan *p, struct cli *c, bool may_read_file)
 		.check_timeout_ms = d->check_timeout_ms,
 		.start_timeout_ms = d->start_timeout_ms,
 		.is_installed = p->context.is_installed};
-	code = add_parts(p, c, &error) ? fit_term(p, c) : plan_fail(c, &error);
+	code = add_parts(p, c, &p->error) ? fit_term(p, c) : plan_fail(c, &p->error);
 	p->policy.health = (struct health_opts){d->check_interval_ms, (unsigned)d->fall, (unsigned)d->rise};
 	p->policy.term_ms = p->context.term_ms;
 	p->policy.start_timeout_ms = d->start_timeout_ms;

@@ -24,6 +24,7 @@ struct plan {
 	struct check *checks[POLICY_CHECKS_MAX];
 	const struct cgroup *cgroup;        /* of the command; may be NULL */
 	struct postgres_commands *postgres; /* may be NULL */
+	struct resource_error error;        /* of the resource or check that was refused, if any */
 
 	/* Private. */
 	char *check_labels[POLICY_CHECKS_MAX];
@@ -38,6 +39,9 @@ int plan_find_file(struct cli *c, char **ret_path);
  * an error that has been printed. Call plan_deinit() in either case. */
 int plan_init(struct plan *p, struct cli *c, bool may_read_file);
 void plan_deinit(struct plan *p);
+
+/* For an error in a definition. */
+extern const char plan_hint[];
 
 /* Prints a resource's error, and returns its exit code. */
 int plan_fail(struct cli *c, const struct resource_error *e);

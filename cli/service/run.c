@@ -256,17 +256,16 @@ static void log_status(struct run *r)
 {
 	const struct policy_status *s = policy_status(r->policy);
 	char text[LINE_SIZE], token[48] = "";
-	const char *line = text + strlen("STATUS=");
 
 	if (s->state == r->logged_state && s->token == r->logged_token && strcmp(s->reason, r->logged_reason) == 0)
 		return;
 	if (s->token)
 		(void)snprintf(token, sizeof(token), " (fencing token %" PRIu64 ")", s->token);
-	(void)snprintf(text, sizeof(text), "STATUS=%s%s%s%s",
+	(void)snprintf(text, sizeof(text), "%s%s%s%s",
 		s->state == REPORT_NOT_READY ? "not ready" : report_state_name(s->state), token,
 		s->reason[0] ? ": " : "", s->reason);
-	log_line(r, "%s", line);
-	notifier_send(&r->notifier, text);
+	log_line(r, "%s", text);
+	notifier_set_status(&r->notifier, text);
 	r->logged_state = s->state;
 	r->logged_token = s->token;
 	memcpy(r->logged_reason, s->reason, sizeof(s->reason));
@@ -419,10 +418,9 @@ static int claim_resources(struct run *r)
 		unit_unbind(r->plan.name, &r->plan.definition);
 	for (size_t i = r->plan.policy.resource_count; i-- > 0;) {
 		struct resource *res = r->plan.resources[i];
-		struct resource_error error = {0};
 
-		if (res->ops->claim && !res->ops->claim(res, &error))
-			return plan_fail(r->c, &error);
+		if (res->ops->claim && !res->ops->claim(res, &r->plan.error))
+			return plan_fail(r->c, &r->plan.error);
 		note_resource(r, i);
 	}
 	return 0;
@@ -494,6 +492,8 @@ int cmd_service_run(struct cli *c)
 	code = plan_init(&r.plan, c, true);
 	if (!code)
 		code = connect_and_supervise(&r);
+	if (code)
+		notifier_set_status(&r.notifier, r.plan.error.message); /* for `service add` */
 	plan_deinit(&r.plan);
 	notifier_deinit(&r.notifier);
 	if (r.signal_fd >= 0)

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/service/run_notify.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <systemd/sd-daemon.h>
 
 #include "proto/base/mem.h"
 
 #define PINGS_PER_TIMEOUT 3
+#define STATUS_SIZE       512
 
 void notifier_init(struct notifier *n)
 {
@@ -31,6 +34,15 @@ void notifier_send(const struct notifier *n, const char *text)
 {
 	if (n->socket && setenv("NOTIFY_SOCKET", n->socket, 1) == 0)
 		(void)sd_notify(1, text); /* the 1 removes the variable again */
+}
+
+void notifier_set_status(const struct notifier *n, const char *line)
+{
+	char text[STATUS_SIZE];
+
+	/* A second line would be read as another assignment. */
+	(void)snprintf(text, sizeof(text), "STATUS=%.*s", (int)strcspn(line, "\n"), line);
+	notifier_send(n, text);
 }
 
 void notifier_step(struct notifier *n, int64_t now)

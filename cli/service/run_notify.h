@@ -19,6 +19,8 @@ void notifier_deinit(struct notifier *n);
 
 /* `text` is as for sd_notify(3). */
 void notifier_send(const struct notifier *n, const char *text);
+/* Shown by `systemctl status`. */
+void notifier_set_status(const struct notifier *n, const char *line);
 void notifier_step(struct notifier *n, int64_t now);
 
 #endif

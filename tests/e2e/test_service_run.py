@@ -9,6 +9,7 @@ import subprocess
 import unittest
 from typing import Any
 
+from advice import Desk, Row, runs
 from p2pos import P2POSCTL, PATIENCE, Cluster, Formed, Node, find_sanitizer_report, wait_until
 from test_lease_run import is_alive
 
@@ -312,6 +313,12 @@ class Files(Formed):
                 (66, "'no-such-program' was not found", "web", "--", "no-such-program")):
             self.refuses(code, text, "add", *args)
         self.assertFalse(self.dir.exists())
+
+    @runs("see the options: p2posctl service add --help")
+    def test_the_hint_leads_to_the_options(self):
+        Desk(self.node).heed(Row("see the options: p2posctl service add --help",
+                                 "p2posctl service add web --dir services --term soon -- true",
+                                 "p2posctl service add web --dir services --term 10s -- true"))
 
     def test_a_bad_file_is_named(self):
         path = self.dir / "web.json"
