@@ -49,6 +49,16 @@ int cmd_service_add(struct cli *c);
 int cmd_service_remove(struct cli *c);
 int cmd_service_run(struct cli *c);
 
+/* cmd_service.c */
+int cmd_service_list(struct cli *c);
+int cmd_service_show(struct cli *c);
+int cmd_service_move(struct cli *c);
+int cmd_service_pause(struct cli *c);
+int cmd_service_resume(struct cli *c);
+/* Each returns true, with a sentence in `reason`, if it applies to a service of this node. */
+bool service_lacks_standby(struct cli *c, char *reason, size_t size);
+bool service_is_changing_holder(struct cli *c, char *reason, size_t size);
+
 /* cmd_release.c, cmd_update.c */
 int cmd_release_sign(struct cli *c);
 int cmd_release_verify(struct cli *c);

@@ -127,6 +127,9 @@ static int can_restart(struct cli *c)
 		return out_fail(c, CLI_USAGE, "write it like 2m, from 5s to 5m",
 			"--hold must be a duration between 5s and 5m, not '%s'", hold);
 	code = can_go(c, &can, reason, sizeof(reason));
+	/* An upgrade restarts only the daemon, which does not interrupt a service. */
+	if (!code && can && strcmp(c->argv[0], "restart") == 0)
+		can = !service_lacks_standby(c, reason, sizeof(reason));
 	if (code || !can || !hold)
 		return code ? code : answer(c, can, reason);
 	code = is_taken(c, reason, sizeof(reason));

@@ -168,6 +168,8 @@ static void offer_argument(struct cli *c, const struct cli_command *cmd, const c
 	/* What a newcomer calls itself is no way to choose it. */
 	if (strcmp(w, "member approve") == 0 || strcmp(w, "member reject") == 0)
 		offer_each(c, "member.pending", "pending", "peer_id", partial);
+	else if (strncmp(w, "service ", 8) == 0 && strncmp(cmd->args, "NAME", 4) == 0)
+		offer_each(c, "service.list", "services", "service", partial);
 	else if (strncmp(w, "invite ", 7) == 0)
 		offer_each(c, "invite.list", "invites", "id", partial);
 	else if (strcmp(w, "peer disconnect") == 0 || strcmp(w, "peer show") == 0 || strcmp(w, "peer ping") == 0 ||

@@ -220,6 +220,8 @@ static int is_free(struct drain *d, bool *ret)
 	if (!*ret)
 		(void)snprintf(d->reason, sizeof(d->reason), "no other node has taken over lease '%s' yet",
 			d->handovers[0].lease);
+	else if (!code)
+		*ret = !service_is_changing_holder(d->c, d->reason, sizeof(d->reason));
 	return code;
 }
 
@@ -230,6 +232,8 @@ static int look(struct drain *d, bool *ret)
 {
 	int code = can_go(d->c, ret, d->reason, sizeof(d->reason));
 
+	if (!code && *ret && !d->drained)
+		*ret = !service_lacks_standby(d->c, d->reason, sizeof(d->reason));
 	if (!code && *ret)
 		code = has_turn(d, ret);
 	if (!code && *ret) /* once more: somebody else may have gone before */

@@ -20,6 +20,11 @@ static bool has_holder(const json_t *l)
 	return json_is_string(json_object_get(l, "holder"));
 }
 
+static bool is_orphaned(const json_t *l)
+{
+	return json_is_string(json_object_get(l, "last_holder"));
+}
+
 static size_t count_waiting(const json_t *l)
 {
 	return json_array_size(json_object_get(l, "waiting"));
@@ -130,6 +135,9 @@ static void print_lease(struct cli *c, json_t *l)
 	if (has_holder(l))
 		printf("%s: held by %s%s%s, fencing token %lld\n", name, out_who(c, l, "holder", peer),
 			since ? " since " : "", since ? out_age(since, age) : "", out_number(l, "token"));
+	else if (is_orphaned(l))
+		printf("%s: no holder; %s last renewed it %s\n", name, out_who(c, l, "last_holder", peer),
+			out_age(out_text(l, "vacant_since"), age));
 	else if (count_waiting(l) == 0 && strcmp(here, "none") == 0)
 		printf("%s: unknown lease (no holder and no waiting node)\n", name);
 	else
@@ -288,12 +296,30 @@ static int report_move(struct cli *c, const struct move *m, bool has_waited)
 	return out_result(c, json_incref(m->result), CLI_OK, print_move);
 }
 
+static void print_dismissal(struct cli *c, json_t *r)
+{
+	(void)r;
+	printf("%s: had no holder, and is no longer listed\n", c->argv[0]);
+}
+
+static int dismiss_lease(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "lease.dismiss", json_pack("{s:s}", "lease", c->argv[0]), 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_dismissal);
+}
+
 int cmd_lease_release(struct cli *c)
 {
 	struct move m = {.is_transfer = c->argc > 1};
 	int64_t timeout_ms = c->has_timeout ? c->timeout_ms : MOVE_MS;
 	int code = get_lease(c, c->argv[0], &m.before);
 
+	if (!code && !m.is_transfer && is_orphaned(m.before) && count_waiting(m.before) == 0) {
+		json_decref(m.before);
+		return dismiss_lease(c);
+	}
 	if (!code)
 		code = rpc_call(c, "lease.move",
 			json_pack("{s:s, s:s*}", "lease", c->argv[0], "peer", m.is_transfer ? c->argv[1] : NULL), 0,

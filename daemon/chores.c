@@ -6,12 +6,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "daemon/control/service_metrics.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/uv_udp.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/memory.h"
 #include "daemon/sys/metrics.h"
+#include "daemon/sys/metrics_named.h"
 #include "daemon/sys/notify.h"
 #include "proto/cluster/story.h"
 
@@ -387,6 +389,8 @@ void chores_measure(struct node *n)
 	measure_start(n);
 	measure_cluster(n);
 	measure_members(n);
+	metrics_named_begin();
+	service_metrics_measure(&n->face);
 	measure_conns(n);
 	measure_udp(n);
 	measure_relay(n);

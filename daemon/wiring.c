@@ -8,6 +8,7 @@
 #include "daemon/control/assist.h"
 #include "daemon/control/events.h"
 #include "daemon/control/mailbox.h"
+#include "daemon/control/probes.h"
 #include "daemon/io/interfaces.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/last_words.h"
@@ -341,13 +342,20 @@ static int assist(void *arg, const json_t *wishes, const struct peer_id *asker, 
 	return assist_ask(&n->face, &(struct assist_question){wishes, asker, from}, on_done, done_arg);
 }
 
+static bool passes_probe(void *arg, const struct probe *p)
+{
+	const struct node *n = arg;
+
+	return probe_passes(&n->face, p);
+}
+
 static void face_measure(void *arg);
 
 void wiring_http(struct node *n, struct http_opts *ret)
 {
 	*ret = (struct http_opts){.loop = n->loop, .store = n->store, .rng = swarm_rng(n->swarm), .identity = n->key.pair,
 		.config = n->config, .start = &n->start, .arg = n, .is_known = is_known, .cert = own_cert,
-		.want_log = want_log, .assist = assist, .measure = face_measure};
+		.want_log = want_log, .assist = assist, .measure = face_measure, .passes = passes_probe};
 }
 
 /* ---- what the control socket asks of the node ---- */

@@ -6,6 +6,8 @@
 #include "daemon/control/lease_status.h"
 #include "daemon/control/service_clients.h"
 #include "daemon/node_private.h"
+#include "daemon/sys/log.h"
+#include "proto/p2pos/history.h"
 
 /* ---- leases ---- */
 
@@ -50,6 +52,31 @@ static void on_lease_problem(void *arg, const struct lease_problem_event *e)
 		lease_status_send_event(n->control, e);
 }
 
+/* A service has events of its own, and stays listed without the help of its lease. */
+static void on_lease_change(void *arg, const struct holder_change *c)
+{
+	struct node *n = arg;
+	bool has_moved = c->kind == HOLDER_CHANGE_MOVED;
+	const struct history_change facts = {.subject = c->name, .token = c->token, .gap_ms = c->gap_ms,
+		.previous = has_moved ? c->from : PEER_ID_NONE, .cause = c->was_released ? "released" : "expired"};
+	char text[HISTORY_CHANGE_SIZE];
+
+	if (service_drive_knows(n->services, c->name)) {
+		if (!has_moved)
+			lease_drive_dismiss(n->leases, c->name, c->token);
+		return;
+	}
+	if (has_moved)
+		log_info("LEASE", "lease_moved", kv_text("lease", c->name), kv_peer("from", &c->from), kv_peer("peer_id", &c->to),
+			kv_uint("token", c->token), kv_text("reason", facts.cause), kv_int("gap_ms", c->gap_ms));
+	else
+		log_warn("LEASE", "lease_no_holder", kv_text("lease", c->name), kv_peer("from", &c->from), kv_uint("token", c->token));
+	store_put_presence(n->store, &(struct store_presence){.at = loop_wall(n->loop), .peer = has_moved ? c->to : c->from,
+		.kind = has_moved ? STORE_LEASE_MOVED : STORE_LEASE_NO_HOLDER, .rtt_ms = -1, .reason = history_change_text(&facts, text)});
+	if (n->control)
+		lease_status_send_change(n->control, c);
+}
+
 static void on_other_list(void *arg)
 {
 	struct node *n = arg;
@@ -70,7 +97,8 @@ void wiring_leases(struct node *n, struct lease_opts *ret)
 {
 	*ret = (struct lease_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .store = n->store,
 		.identity = n->key.pair, .arg = n, .on_news = on_lease, .on_other_list = on_other_list,
-		.on_voter = on_voter, .on_renewal = on_lease_renewal, .on_problem = on_lease_problem, .core = n->core};
+		.on_voter = on_voter, .on_renewal = on_lease_renewal, .on_problem = on_lease_problem,
+		.on_change = on_lease_change, .core = n->core};
 }
 
 /* ---- services ---- */

@@ -433,6 +433,11 @@ const struct lease_monitor *lease_drive_monitor(const struct lease_drive *d)
 	return &d->monitor;
 }
 
+void lease_drive_dismiss(struct lease_drive *d, const char *name, uint64_t token)
+{
+	lease_holders_dismiss(&d->monitor.holders, name, token);
+}
+
 /* ---- requests of local clients ---- */
 
 int lease_drive_take(struct lease_drive *d, const char *name, const struct leases_want *w)
@@ -560,7 +565,7 @@ struct lease_drive *lease_drive_new(const struct lease_opts *o)
 	list_init(&d->value_calls);
 	d->leases = leases_new(&opts, wall(d), now(d));
 	lease_monitor_init(&d->monitor, &(struct lease_monitor_opts){.loop = o->loop, .swarm = o->swarm, .core = o->core,
-		.leases = d->leases, .on_problem = o->on_problem, .arg = o->arg});
+		.leases = d->leases, .on_problem = o->on_problem, .on_change = o->on_change, .arg = o->arg});
 	for (size_t i = 0; i < sizeof(services) / sizeof(services[0]); i++)
 		(void)ask_serve(o->streams, &services[i]);
 	return d;

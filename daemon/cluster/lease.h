@@ -31,6 +31,8 @@ struct lease_opts {
 	void (*on_renewal)(void *arg);
 	/* An outage or a vacancy has begun or ended. */
 	void (*on_problem)(void *arg, const struct lease_problem_event *e);
+	/* A lease has moved to another node, or has expired without a successor. */
+	void (*on_change)(void *arg, const struct holder_change *c);
 	/* A member has a different membership than this node. Called at most once a second. */
 	void (*on_other_list)(void *arg);
 	/* A request is about to be sent to this voter, so a connection to it is needed. */
@@ -70,6 +72,8 @@ typedef void lease_value_done_fn(void *arg, const struct leases_decision *done);
 int lease_drive_use_value(struct lease_drive *d, const struct leases_value_op *op, lease_value_done_fn *on_done, void *arg);
 
 const struct lease_monitor *lease_drive_monitor(const struct lease_drive *d);
+/* See lease_holders_dismiss(). */
+void lease_drive_dismiss(struct lease_drive *d, const char *name, uint64_t token);
 
 /* See leases_drain(). */
 void lease_drive_drain(struct lease_drive *d, bool on);

@@ -47,6 +47,7 @@ static void check_problems(void *arg, mono_t now)
 {
 	struct lease_monitor *m = arg;
 	struct lease_problem_event e;
+	struct holder_change change;
 	struct peer_id voter;
 	size_t count = 0;
 	bool *is_online;
@@ -63,7 +64,11 @@ static void check_problems(void *arg, mono_t now)
 		m->o.on_problem(m->o.arg, &e);
 	}
 	set_metrics(&m->problems);
-	loop_timer_set(m->o.loop, &m->timer, lease_problems_deadline(&m->problems));
+	lease_holders_update(&m->holders, m->o.leases, now);
+	while (lease_holders_next(&m->holders, &change))
+		m->o.on_change(m->o.arg, &change);
+	loop_timer_set(m->o.loop, &m->timer,
+		mono_min(lease_problems_deadline(&m->problems), lease_holders_deadline(&m->holders)));
 }
 
 static void log_voter_change(struct lease_monitor *m)
@@ -100,4 +105,5 @@ void lease_monitor_deinit(struct lease_monitor *m)
 {
 	loop_timer_stop(m->o.loop, &m->timer);
 	lease_problems_deinit(&m->problems);
+	lease_holders_deinit(&m->holders);
 }

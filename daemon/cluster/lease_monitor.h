@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease_monitor.h: drives proto/lease/problems.h, and reports its findings to the log, the metrics and the owner. */
+/* lease_monitor.h: drives problems.h and holders.h of proto/lease, and reports their findings to the log, the metrics
+ * and the owner. */
 #ifndef P2POS_CLUSTER_LEASE_MONITOR_H
 #define P2POS_CLUSTER_LEASE_MONITOR_H
 
 #include "daemon/net/swarm.h"
 #include "proto/cluster/core.h"
+#include "proto/lease/holders.h"
 #include "proto/lease/problems.h"
 
 struct lease_monitor_opts {
@@ -13,12 +15,14 @@ struct lease_monitor_opts {
 	const struct core *core;
 	const struct leases *leases;
 	void (*on_problem)(void *arg, const struct lease_problem_event *e);
+	void (*on_change)(void *arg, const struct holder_change *c);
 	void *arg;
 };
 
 struct lease_monitor {
 	struct lease_monitor_opts o;
 	struct lease_problems problems;
+	struct lease_holders holders;
 	struct timer timer;
 	uint64_t epoch; /* of the voter set that was logged last */
 };

@@ -204,7 +204,7 @@ static void execute(struct service_drive *d, const struct registry_decision *x)
 	switch (x->kind) {
 	case REGISTRY_SEND: send_records(d, x); return;
 	case REGISTRY_STORE: store_record(d, x); return;
-	case REGISTRY_DISMISSED: return;
+	case REGISTRY_DISMISSED: lease_drive_dismiss(d->o.leases, x->name, f->token); return;
 	case REGISTRY_CHANGED: break;
 	case REGISTRY_STARTED:
 		log_info("SERVICE", "service_started", kv_text("service", x->name), kv_peer("peer_id", &f->to),
@@ -260,15 +260,21 @@ const struct registry *service_drive_read(struct service_drive *d)
 	return d->registry;
 }
 
-int service_drive_report(struct service_drive *d, const char *name, const struct report *report)
+bool service_drive_knows(const struct service_drive *d, const char *name)
 {
 	struct registry_view unused;
+
+	return d && registry_get(d->registry, name, now(d), &unused);
+}
+
+int service_drive_report(struct service_drive *d, const char *name, const struct report *report)
+{
 	int err = 0;
 
 	update_members(d); /* the cause of a failover depends on when the last holder was heard */
 	wake(d);
 	/* The registry follows the lease only of a service that it knows. */
-	if (!registry_get(d->registry, name, now(d), &unused))
+	if (!service_drive_knows(d, name))
 		err = registry_report(d->registry, name, report, wall(d), now(d));
 	update_lease(d, name);
 	return err ? err : registry_report(d->registry, name, report, wall(d), now(d));

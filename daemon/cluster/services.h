@@ -35,6 +35,9 @@ void service_drive_notify_leases(struct service_drive *d);
 /* The registry, with the leases as they are at this moment. Read it before the next call of this driver. */
 const struct registry *service_drive_read(struct service_drive *d);
 
+/* Is there a service with this name? Accepts NULL. */
+bool service_drive_knows(const struct service_drive *d, const char *name);
+
 /* These call the matching functions of registry.h with the current time. */
 int service_drive_report(struct service_drive *d, const char *name, const struct report *report);
 void service_drive_detach(struct service_drive *d, const char *name);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/cluster/services.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/departure.h"
 
@@ -106,8 +107,9 @@ void departure_warn_of_holders(const struct control_node *n, const struct peer_i
 			++found > DEPARTURE_LEASES_NAMED)
 			continue;
 		holder = core_name(n->core, &v.holder);
-		(void)buf_printf(&text, "%s%s holds lease '%s'", found > 1 ? ", " : "",
-			holder ? holder : peer_id_text(&v.holder, id), v.name);
+		(void)buf_printf(&text, "%s%s holds %s '%s'", found > 1 ? ", " : "",
+			holder ? holder : peer_id_text(&v.holder, id),
+			service_drive_knows(n->services, v.name) ? "service" : "lease", v.name);
 	}
 	if (found > DEPARTURE_LEASES_NAMED)
 		(void)buf_printf(&text, " (and %zu more)", found - DEPARTURE_LEASES_NAMED);

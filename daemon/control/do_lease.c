@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "daemon/cluster/lease.h"
+#include "daemon/cluster/services.h"
 #include "daemon/control/client.h"
 #include "daemon/control/dispatch.h"
 #include "daemon/control/events.h"
@@ -94,6 +95,7 @@ static json_t *since_of(const struct leases_view *v, wall_t now)
 static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 {
 	const struct control_node *n = c->node;
+	const struct lease_holder *orphan = lease_status_find_orphan(n, v->name);
 	json_t *waiting = json_array(), *lease;
 	struct peer_id peer;
 
@@ -110,6 +112,10 @@ static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 	json_object_update_new(lease,
 		json_pack("{s:s?, s:s?, s:b}", "reason_code", v->why == LEASES_WHY_NONE ? NULL : leases_why_name(v->why),
 			"supervision", lease_clients_supervision(c, v->name), "pinned", v->is_pinned));
+	json_object_update_new(lease,
+		json_pack("{s:b, s:o, s:o}", "service", service_drive_knows(n->services, v->name), "last_holder",
+			orphan ? shape_peer(&orphan->peer) : json_null(), "vacant_since",
+			orphan ? shape_mono(n, orphan->seen_at) : json_null()));
 	return lease;
 }
 
@@ -155,7 +161,7 @@ struct answer *do_LEASE_LIST(struct call *c)
 	struct leases_view v = {0};
 	char name[LEASE_NAME_SIZE] = "";
 
-	while (lease_drive_after(n->leases, name, &v)) {
+	while (lease_status_after(n, name, &v)) {
 		json_array_append_new(list, shape_lease(call_client(c)->control, &v));
 		memcpy(name, v.name, sizeof(name));
 	}
@@ -324,6 +330,23 @@ struct answer *do_LEASE_LEAVE(struct call *c)
 	else
 		changed = lease_clients_leave(call_client(c), name, &next);
 	return call_ok(c, json_pack("{s:b}", "changed", changed));
+}
+
+struct answer *do_LEASE_DISMISS(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	const struct lease_holder *orphan;
+	const char *name;
+	struct answer *refused = control_lease_name_param(c, &name);
+
+	if (refused)
+		return refused;
+	orphan = lease_status_find_orphan(n, name);
+	if (orphan) {
+		(void)service_drive_dismiss(n->services, name, orphan->token); /* without room, the others still list it */
+		lease_drive_dismiss(n->leases, name, orphan->token);
+	}
+	return call_ok(c, json_pack("{s:b}", "changed", orphan != NULL));
 }
 
 /* ---- moving ---- */

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "daemon/control/lease_status.h"
 
+#include <string.h>
+
+#include "daemon/cluster/services.h"
 #include "daemon/control/events.h"
+#include "daemon/control/service_status.h"
 #include "daemon/control/shape.h"
 
 static const struct lease_problems *get_problems(const struct control_node *n)
@@ -31,6 +35,22 @@ static json_t *describe_outage(const struct control_node *n)
 		shape_mono(n, p->outage_since));
 }
 
+/* A lease that is wanted again is reported as a vacancy, with the reason why it is not granted. */
+static void list_orphans(const struct control_node *n, json_t *list)
+{
+	const struct lease_monitor *m = lease_drive_monitor(n->leases);
+	const struct lease_holder *h;
+	struct leases_view v;
+	char id[PEER_ID_TEXT_SIZE];
+
+	for (const char *name = ""; (h = lease_holders_next_orphan(&m->holders, m->o.leases, name, loop_clock(n->loop))); name = h->name)
+		if (h->is_reported && !lease_drive_get(n->leases, h->name, &v) && !service_drive_knows(n->services, h->name))
+			json_array_append_new(list,
+				json_pack("{s:s, s:s, s:o, s:o}", "lease", h->name, "reason_code", "expired", "reason",
+					json_sprintf("it expired on %s, and no other node waits for it", service_status_name(n, &h->peer, id)),
+					"since", shape_mono(n, h->seen_at)));
+}
+
 static json_t *list_vacancies(const struct control_node *n)
 {
 	json_t *list = json_array();
@@ -40,6 +60,7 @@ static json_t *list_vacancies(const struct control_node *n)
 		json_array_append_new(list,
 			json_pack("{s:s, s:s, s:s, s:o}", "lease", v->name, "reason_code", leases_why_name(v->why),
 				"reason", leases_why_text(v->why), "since", shape_mono(n, v->since)));
+	list_orphans(n, list);
 	return list;
 }
 
@@ -67,7 +88,8 @@ static void add_alert(const struct control_node *n, json_t *alerts, const char *
 void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 {
 	const struct lease_problems *p;
-	const struct lease_vacancy *v;
+	json_t *vacancies, *v;
+	size_t i;
 
 	if (!n->leases)
 		return;
@@ -76,15 +98,19 @@ void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 		add_alert(n, alerts, "leases_unavailable",
 			json_sprintf("leases are unavailable on this node: %s", lease_outage_text(p->outage)),
 			p->outage_since);
-	for (size_t i = 0; i < LEASE_STATUS_VACANCIES_SHOWN && (v = lease_problems_vacancy_at(p, i)); i++)
-		add_alert(n, alerts, "lease_vacant",
-			json_sprintf("lease '%s' has no known holder: %s", v->name, leases_why_text(v->why)), v->since);
-	v = lease_problems_vacancy_at(p, LEASE_STATUS_VACANCIES_SHOWN);
-	if (v)
-		add_alert(n, alerts, "lease_vacant",
-			json_sprintf("further leases without a known holder: %zu",
-				lease_problems_count_vacancies(p) - LEASE_STATUS_VACANCIES_SHOWN),
-			v->since);
+	vacancies = list_vacancies(n);
+	json_array_foreach(vacancies, i, v) {
+		json_t *text = i < LEASE_STATUS_VACANCIES_SHOWN
+				       ? json_sprintf("lease '%s' has no known holder: %s", json_string_value(json_object_get(v, "lease")),
+						 json_string_value(json_object_get(v, "reason")))
+				       : json_sprintf("further leases without a known holder: %zu", json_array_size(vacancies) - i);
+
+		json_array_append_new(alerts,
+			json_pack("{s:s, s:o, s:O}", "type", "lease_vacant", "text", text, "since", json_object_get(v, "since")));
+		if (i == LEASE_STATUS_VACANCIES_SHOWN)
+			break;
+	}
+	json_decref(vacancies);
 }
 
 void lease_status_explain(const struct control_node *n, json_t *result)
@@ -130,4 +156,39 @@ void lease_status_send_event(struct control *c, const struct lease_problem_event
 		events_send(c, EVENT_LEASE,
 			json_pack("{s:s, s:s, s:n, s:n, s:s?, s:s?}", "lease", e->name, "action", actions[e->kind],
 				"token", "peer_id", "reason", e->text, "reason_code", e->code));
+}
+
+void lease_status_send_change(struct control *c, const struct holder_change *change)
+{
+	if (events_wanted(c, EVENT_LEASE))
+		events_send(c, EVENT_LEASE,
+			json_pack("{s:s, s:s, s:I, s:o, s:n, s:o, s:s, s:I}", "lease", change->name, "action",
+				change->kind == HOLDER_CHANGE_MOVED ? "moved" : "no_holder", "token", (json_int_t)change->token,
+				"peer_id", shape_peer(&change->to), "reason", "from", shape_peer(&change->from), "cause",
+				change->was_released ? "released" : "expired", "gap_ms", (json_int_t)change->gap_ms));
+}
+
+const struct lease_holder *lease_status_find_orphan(const struct control_node *n, const char *name)
+{
+	const struct lease_monitor *m = lease_drive_monitor(n->leases);
+
+	if (service_drive_knows(n->services, name))
+		return NULL;
+	return lease_holders_find_orphan(&m->holders, m->o.leases, name, loop_clock(n->loop));
+}
+
+bool lease_status_after(const struct control_node *n, const char *name, struct leases_view *ret)
+{
+	const struct lease_monitor *m = lease_drive_monitor(n->leases);
+	bool is_found = lease_drive_after(n->leases, name, ret);
+	const struct lease_holder *orphan;
+
+	/* The clock is read later here, so a lease that expires in between is not missed. */
+	while ((orphan = lease_holders_next_orphan(&m->holders, m->o.leases, name, loop_clock(n->loop))) &&
+		service_drive_knows(n->services, orphan->name))
+		name = orphan->name;
+	if (!orphan || (is_found && strcmp(ret->name, orphan->name) <= 0))
+		return is_found;
+	(void)lease_drive_get(n->leases, orphan->name, ret);
+	return true;
 }

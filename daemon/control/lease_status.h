@@ -25,4 +25,12 @@ struct answer *lease_status_refuse_old_node(struct call *c, const char *feature)
 
 void lease_status_send_event(struct control *c, const struct lease_problem_event *e);
 
+void lease_status_send_change(struct control *c, const struct holder_change *change);
+
+/* The last holder of a plain lease that has expired and is not dismissed; otherwise NULL. */
+const struct lease_holder *lease_status_find_orphan(const struct control_node *n, const char *name);
+
+/* Like lease_drive_after(), but it includes such leases. */
+bool lease_status_after(const struct control_node *n, const char *name, struct leases_view *ret);
+
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/utsname.h>
 
+#include "daemon/control/probes.h"
 #include "daemon/http/host.h"
 #include "daemon/http/http.h"
 #include "daemon/io/uv_tcp.h"
@@ -50,7 +51,7 @@ static void hang_up(struct asker *a)
 struct reply {
 	unsigned code;
 	const char *text;
-	bool openmetrics, head_only;
+	bool openmetrics, head_only, is_probe;
 };
 
 /* Only exact names are accepted: anyone can register HOSTNAME.example.com and use it for DNS rebinding. */
@@ -71,17 +72,20 @@ static bool is_allowed_host(const struct metrics_http *m, struct bytes host)
 static struct reply judge(const struct metrics_http *m, const struct http1_head *h)
 {
 	const struct http1_field *host = http1_field(h, "host", 0), *accept;
-	struct reply r = {.code = 200, .text = "OK"};
+	struct reply r = {.code = 200, .text = "OK", .head_only = bytes_eq(h->method, BYTES_LIT("HEAD"))};
+	struct probe probe;
 
+	r.is_probe = probe_parse(h, &probe);
+	if (r.is_probe)
+		return probe_passes(m->node, &probe) ? r : (struct reply){503, "Service Unavailable", false, r.head_only, true};
 	if (!host || http1_field(h, "host", 1) || !is_allowed_host(m, host->value))
-		return (struct reply){421, "Misdirected Request", false, false};
+		return (struct reply){421, "Misdirected Request", false, false, false};
 	if (http1_field(h, "content-length", 0) || http1_field(h, "transfer-encoding", 0))
-		return (struct reply){400, "Bad Request", false, false};
-	r.head_only = bytes_eq(h->method, BYTES_LIT("HEAD"));
+		return (struct reply){400, "Bad Request", false, false, false};
 	if (!r.head_only && !bytes_eq(h->method, BYTES_LIT("GET")))
-		return (struct reply){405, "Method Not Allowed", false, false};
+		return (struct reply){405, "Method Not Allowed", false, false, false};
 	if (!bytes_eq(h->target, BYTES_LIT("/metrics")))
-		return (struct reply){404, "Not Found", false, r.head_only};
+		return (struct reply){404, "Not Found", false, r.head_only, false};
 	for (size_t n = 0; (accept = http1_field(h, "accept", n)); n++)
 		r.openmetrics =
 			r.openmetrics || http1_lists(accept->value, "application/openmetrics-text");
@@ -90,7 +94,7 @@ static struct reply judge(const struct metrics_http *m, const struct http1_head 
 
 static const char *type_of(const struct reply *r)
 {
-	if (r->code != 200)
+	if (r->code != 200 || r->is_probe)
 		return "text/plain; charset=utf-8";
 	return metrics_type(r->openmetrics);
 }
@@ -103,17 +107,17 @@ static void answer(struct asker *a, struct reply r)
 	struct buf body = BUF_WITH_MAX(BODY_BYTES_MAX), out = BUF_INIT;
 	struct flow *flow = a->flow;
 
-	if (r.code == 200) {
+	if (r.code == 200 && !r.is_probe) {
 		n->measure(n->arg);
 		if (metrics_print(&body, r.openmetrics))
-			r = (struct reply){500, "Internal Server Error", false, r.head_only};
+			r = (struct reply){500, "Internal Server Error", false, r.head_only, false};
 	}
-	if (r.code != 200)
+	if (r.code != 200 || r.is_probe)
 		(void)buf_printf(&body, "%u %s\n", r.code, r.text);
 	(void)buf_printf(&out,
 		"HTTP/1.1 %u %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\nConnection: "
 		"close\r\n%s\r\n",
-		r.code, r.text, type_of(&r), body.len, r.code == 405 ? "Allow: GET, HEAD\r\n" : "");
+		r.code, r.text, type_of(&r), body.len, r.code == 405 ? "Allow: GET, HEAD\r\n" : r.is_probe ? "Cache-Control: no-store\r\n" : "");
 	if (!r.head_only)
 		(void)buf_put(&out, buf_bytes(&body));
 	(void)flow_write(flow, buf_bytes(&out)); /* if it cannot, it is closed all the same */
@@ -126,9 +130,9 @@ static void answer(struct asker *a, struct reply r)
 
 static void on_data(void *arg, struct bytes in)
 {
-	static const struct reply bad = {400, "Bad Request", false, false};
-	static const struct reply large = {431, "Request Header Fields Too Large", false, false};
-	static const struct reply version = {505, "HTTP Version Not Supported", false, false};
+	static const struct reply bad = {400, "Bad Request", false, false, false};
+	static const struct reply large = {431, "Request Header Fields Too Large", false, false, false};
+	static const struct reply version = {505, "HTTP Version Not Supported", false, false, false};
 	struct asker *a = arg;
 	struct http1_head h;
 	int err;

@@ -4,7 +4,7 @@
  * Off unless metrics.listen says where. It answers GET and HEAD of /metrics and nothing else, and
  * only under the name that it has: a Host that is no address of it is refused, so that no page in
  * somebody's browser can read it through a name of its own (DNS rebinding). One question a
- * connection. */
+ * connection. The health checks of probes.h are the exception: they are answered under any name. */
 #ifndef P2POS_CONTROL_METRICS_HTTP_H
 #define P2POS_CONTROL_METRICS_HTTP_H
 

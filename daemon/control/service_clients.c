@@ -121,6 +121,16 @@ struct answer *service_clients_move(struct call *c, const struct registry_view *
 	struct waiting_move *m = xcalloc(1, sizeof(*m));
 	struct answer *later = call_later(c, &m->ticket);
 
+	/* A holder that ignores the request causes no event, so abandoned calls end here. */
+	list_each (node, &call_client(c)->control->service_moves) {
+		struct waiting_move *old = list_entry(node, struct waiting_move, node);
+
+		if (old->ticket && !ticket_is_wanted(old->ticket)) {
+			ticket_fail(old->ticket, RPC_ERR_TIMEOUT, NULL);
+			old->ticket = NULL;
+			release_move(old);
+		}
+	}
 	ticket_limit(m->ticket, SERVICE_MOVE_MS);
 	m->move = move_begin(from, target);
 	m->is_asking = true;

@@ -138,6 +138,15 @@ static void give_metrics(const struct asked *a, struct wire *take_wire)
 	buf_deinit(&body);
 }
 
+static void give_probe(const struct http *h, const struct request *r, const struct probe *p, struct wire *take_wire)
+{
+	bool passes = h->o.passes(h->o.arg, p);
+	const struct reply reply = {.status = passes ? 200 : 503, .type = "text/plain; charset=utf-8",
+		.is_head = bytes_eq(r->head.method, BYTES_LIT("HEAD"))};
+
+	reply_send(take_wire, &reply, passes ? BYTES_LIT("200 OK\n") : BYTES_LIT("503 Service Unavailable\n"));
+}
+
 static const struct page {
 	const char *path, *methods;
 	unsigned scope; /* bit; 0: anybody may */
@@ -196,8 +205,11 @@ static void answer(struct http *h, const struct request *r, struct bytes raw, co
 	const struct page *page = find_page(h, r);
 	struct asked a = {.http = h, .request = r, .raw = raw, .from = *from};
 	struct buf fields = BUF_INIT;
+	struct probe probe;
 
-	if (!host_is_own(&h->at, h->is_tls ? h->o.cert(h->o.arg) : NULL, host))
+	if (http_has_metrics(h->o.config) && probe_parse(&r->head, &probe))
+		give_probe(h, r, &probe, take_wire);
+	else if (!host_is_own(&h->at, h->is_tls ? h->o.cert(h->o.arg) : NULL, host))
 		reply_refuse(take_wire, 421, BYTES_NONE, "host", "The Host header does not match this node.",
 			"use the address in http.listen as the host");
 	else if (http1_field(&r->head, "origin", 0) && !is_same(h, origin, host) && !is_allowed(h, origin, &fields))

@@ -10,6 +10,7 @@
 #include "config/config.h"
 #include "daemon/io/uv_loop.h"
 #include "daemon/store/store.h"
+#include "proto/http/probe.h"
 #include "proto/http/tokens.h"
 #include "proto/keys/key.h"
 #include "proto/rpc/events.h"
@@ -43,6 +44,8 @@ struct http_opts {
 		void (*on_done)(void *arg, json_t *take_result), void *done_arg);
 	/* Counts what is counted on demand, before metrics are printed. */
 	void (*measure)(void *arg);
+	/* Answers a health check of a load balancer. */
+	bool (*passes)(void *arg, const struct probe *p);
 };
 
 struct http *http_new(const struct http_opts *opts);

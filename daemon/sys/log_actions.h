@@ -60,6 +60,8 @@
 	X(leases_unavailable, ALWAYS, "")                                                          \
 	X(leases_available, ALWAYS, "")                                                            \
 	X(lease_voters_changed, ALWAYS, "")                                                        \
+	X(lease_moved, ALWAYS, "")                                                                 \
+	X(lease_no_holder, ALWAYS, "")                                                             \
 	X(service_started, ALWAYS, "")                                                             \
 	X(service_moved, ALWAYS, "")                                                               \
 	X(service_no_holder, ALWAYS, "")                                                           \

@@ -5,6 +5,7 @@
 #include "daemon/sys/metrics_parts.h"
 #include "daemon/sys/metrics_words.h"
 #include "daemon/sys/revision.h"
+#include "daemon/sys/metrics_named.h"
 #include "proto/base/mem.h"
 
 #include <assert.h>
@@ -233,4 +234,5 @@ void metrics_reset(void)
 		label_words[i] = (struct words){0};
 	}
 	metrics_members_begin();
+	metrics_named_begin();
 }

@@ -2,6 +2,7 @@
 /* metrics_print.c: the table as OpenMetrics 1.0 text, or in the older Prometheus form. */
 #include "daemon/sys/metrics_parts.h"
 
+#include "daemon/sys/metrics_named.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
@@ -32,6 +33,28 @@ void metrics_member_seen(const char *peer_id, double unix_seconds)
 		members = xrealloc(members, member_cap * sizeof(*members));
 	}
 	members[member_count++] = (struct member){xstrdup(peer_id), unix_seconds};
+}
+
+static struct named_series {
+	enum named_metric metric;
+	char *name;
+	double value;
+} *named;
+static size_t named_count;
+
+void metrics_named_begin(void)
+{
+	for (size_t i = 0; i < named_count; i++)
+		free(named[i].name);
+	free(named);
+	named = NULL;
+	named_count = 0;
+}
+
+void metric_named(enum named_metric m, const char *name, double value)
+{
+	named = xrealloc(named, (named_count + 1) * sizeof(*named));
+	named[named_count++] = (struct named_series){m, xstrdup(name), value};
 }
 
 /* The printing stops at the first error, which the caller looks at once. */
@@ -188,6 +211,28 @@ static void put_members(struct print *p)
 	}
 }
 
+static void put_named(struct print *p, enum named_metric m, const char *name, enum metric_kind kind, const char *label,
+	const char *help)
+{
+	bool has_head = false;
+
+	for (size_t i = 0; i < named_count; i++) {
+		bool any = false;
+
+		if (named[i].metric != m)
+			continue;
+		if (!has_head)
+			put_head(p, name, kind, help);
+		has_head = true;
+		put_str(p, name);
+		put_str(p, kind == METRIC_COUNTER ? "_total" : "");
+		put_label(p, &any, label, named[i].name);
+		put_str(p, "} ");
+		put_number(p, named[i].value);
+		put_str(p, "\n");
+	}
+}
+
 const char *metrics_type(bool openmetrics)
 {
 	return openmetrics ? "application/openmetrics-text; version=1.0.0; charset=utf-8"
@@ -203,6 +248,9 @@ int metrics_print(struct buf *out, bool openmetrics)
 	for (enum metric m = 0; m < METRIC_COUNT; m++)
 		put_metric(&p, m);
 	put_members(&p);
+#define X(id, name, kind, label, help) put_named(&p, NAMED_##id, name, METRIC_##kind, label, help);
+	METRICS_NAMED(X)
+#undef X
 	put_str(&p, "# EOF\n");
 	if (p.err)
 		buf_truncate(out, start);

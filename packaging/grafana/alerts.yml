@@ -27,6 +27,53 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has known no holder of a wanted lease for 1 minute"
           description: "To find the lease and the cause, run there: p2posctl lease list"
+      - alert: P2posLeaseHolderLost
+        expr: max without (instance) (p2pos_lease_has_holder) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "lease {{ $labels.lease }} has had no holder for 1 minute"
+          description: "To find its last holder: p2posctl lease list; if it is no longer needed: p2posctl lease release NAME"
+      - alert: P2posServiceWithoutHolder
+        expr: max without (instance) (p2pos_service_has_holder) == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "service {{ $labels.service }} has had no holder for 30 seconds"
+          description: "To find the cause: p2posctl service show NAME"
+      - alert: P2posServiceDown
+        expr: max without (instance) (p2pos_service_up) == 0 unless max without (instance) (p2pos_service_has_holder) == 0 unless max without (instance) (p2pos_service_paused) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "service {{ $labels.service }} has a holder, but has not been running for 2 minutes"
+          description: "To find the cause: p2posctl service show NAME"
+      - alert: P2posServiceWithoutStandby
+        expr: max without (instance) (p2pos_service_standbys) == 0 and max without (instance) (p2pos_service_up) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "service {{ $labels.service }} has had no ready standby for 10 minutes"
+          description: "To find the cause: p2posctl service show NAME"
+      - alert: P2posServiceFlapping
+        expr: max without (instance) (increase(p2pos_service_failovers_total[15m])) > 3.5
+        labels:
+          severity: warning
+        annotations:
+          summary: "service {{ $labels.service }} changed its holder 4 times or more in 15 minutes"
+          description: "To list the failovers and their causes: p2posctl service show NAME"
+      - alert: P2posServiceDefinitionsDiffer
+        expr: max without (instance) (p2pos_service_definitions_differ) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "the definition of service {{ $labels.service }} has differed between the nodes for 1 hour"
+          description: "To compare them: p2posctl service show NAME"
       - alert: P2posMemberDown
         expr: p2pos_members_online + p2pos_members_drained < p2pos_members
         for: 10m

@@ -177,12 +177,12 @@
 		"names[]", (E(NOT_FOUND) E(TIMEOUT)))                                              \
 	X(BOOTSTRAP_RUN, "bootstrap.run", ADMIN, "Resolve and dial the bootstrap addresses now", (), \
 		"started entries", ())                                                             \
-	X(LEASE_LIST, "lease.list", READER, "List the leases that have a holder or a waiting node", (), \
+	X(LEASE_LIST, "lease.list", READER, "List the leases that are held, wanted or have lost their holder", (), \
 		"leases[] lease_status{}", ())                                                     \
 	X(LEASE_GET, "lease.get", READER, "Show one lease as this node sees it; counts as progress of its client", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(wait_ms, UINT, MAY, "for its holder: wait this long for a renewal or a loss; at most 30000")), \
-		"lease holder since token here mine pinned waited_ms reason reason_code supervision left_ms hard_ms fresh_ms waiting[] yes answers members needed promise", ()) \
+		"lease service last_holder vacant_since holder since token here mine pinned waited_ms reason reason_code supervision left_ms hard_ms fresh_ms waiting[] yes answers members needed promise", ()) \
 	X(LEASE_TAKE, "lease.take", ADMIN,                                                         \
 		"Wait for a lease and hold it until lease.leave or the end of this connection; events report changes", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
@@ -214,6 +214,8 @@
 		 P(value, TEXT, MAY, "at most 1024 bytes; without it, the value is deleted")       \
 		 P(token, UINT, MAY, "refuse unless the lease is held under this fencing token")), \
 		"lease token", (E(BUSY) E(NOT_READY) E(NO_QUORUM) E(UNSUPPORTED) E(STORAGE) E(NOT_FOUND) E(TIMEOUT))) \
+	X(LEASE_DISMISS, "lease.dismiss", ADMIN, "Stop listing a lease that expired without a successor, on all nodes", \
+		(P(lease, TEXT, MUST, "the lease name")), "changed", ())                           \
 	X(SERVICE_LIST, "service.list", READER, "List the services of the cluster", (), "services[]", ()) \
 	X(SERVICE_GET, "service.get", READER, "Show a service with its candidates and recent failovers", \
 		(P(service, TEXT, MUST, "the service name")), RPC_SERVICE_FIELDS, (E(NOT_FOUND)))  \

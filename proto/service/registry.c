@@ -380,23 +380,42 @@ static bool is_same_report(const struct report *a, const struct report *b)
 }
 
 /* The new holder describes the failover, so that all nodes show the same cause and gap. */
-static void publish_start(struct registry *r, const struct registry_service *s, uint64_t token, wall_t wall, mono_t now)
+static void note_start(struct registry *r, struct registry_service *s, uint64_t token, wall_t wall, mono_t now)
 {
 	const struct record *last = registry_find_record(s, RECORD_START, NULL);
-	struct record draft = draft_record(r, RECORD_START, s->name, wall);
 
-	if (last && last->token >= token)
+	if ((last && last->token >= token) || s->start.token == token)
 		return;
-	draft.seq = draft.token = token;
-	draft.time_ms = to_unix_ms(wall);
-	if (last && !peer_id_eq(&last->peer, &r->self)) {
-		draft.failovers[0] = (struct failover){.token = token, .time_ms = draft.time_ms, .from = last->peer, .to = r->self};
-		registry_explain_failover(r, s, last, now, &draft.failovers[0]);
-		draft.failover_count = 1;
-	}
+	s->start = (struct failover){.token = token, .time_ms = to_unix_ms(wall), .to = r->self};
+	s->start_by = now;
+	if (!last || peer_id_eq(&last->peer, &r->self))
+		return;
+	s->start.from = last->peer;
+	registry_explain_failover(r, s, last, now, &s->start);
+	/* The lease may have overtaken the report in which the old holder gives its reason. */
+	if (s->start.cause != REPORT_CAUSE_OFFLINE)
+		s->start_by = mono_add_ms(now, REGISTRY_CAUSE_MS);
+}
+
+static void publish_start(struct registry *r, struct registry_service *s, mono_t now)
+{
+	const struct record *last = registry_find_record(s, RECORD_START, NULL);
+	enum report_cause cause = registry_find_cause(s, last);
+	struct record draft = {.kind = RECORD_START, .peer = r->self, .seq = s->start.token, .token = s->start.token,
+		.time_ms = s->start.time_ms};
+
+	if (s->start.token == 0 || (cause == REPORT_CAUSE_NONE && mono_before(now, s->start_by)))
+		return;
+	memcpy(draft.name, s->name, sizeof(draft.name));
+	if (cause != REPORT_CAUSE_NONE)
+		s->start.cause = cause;
+	if (!peer_id_is_none(&s->start.from))
+		draft.failovers[draft.failover_count++] = s->start;
 	for (size_t i = 0; last && i < last->failover_count && draft.failover_count < RECORD_FAILOVERS_MAX; i++)
 		draft.failovers[draft.failover_count++] = last->failovers[i];
-	(void)publish(r, draft, now, now); /* without room, only the history is missing */
+	s->start.token = 0;
+	if (!last || last->token < draft.token)
+		(void)publish(r, draft, now, now); /* without room, only the history is missing */
 }
 
 int registry_report(struct registry *r, const char *name, const struct report *report, wall_t wall, mono_t now)
@@ -409,8 +428,10 @@ int registry_report(struct registry *r, const char *name, const struct report *r
 
 	if (err)
 		return err;
-	if (s && report->state == REPORT_RUNNING && report->token == s->lease.token && peer_id_eq(&s->lease.holder, &r->self))
-		publish_start(r, s, report->token, wall, now);
+	if (s && report->state == REPORT_RUNNING && report->token == s->lease.token && peer_id_eq(&s->lease.holder, &r->self)) {
+		note_start(r, s, report->token, wall, now);
+		publish_start(r, s, now);
+	}
 	draft.report = *report;
 	if (!old || !is_same_report(&old->report, report))
 		err = publish(r, draft, now, now);
@@ -510,6 +531,8 @@ void registry_tick(struct registry *r, mono_t now)
 
 		if (own && mono_reached(own->resume_by, now))
 			registry_detach(r, s->name, now);
+		if (s->start.token)
+			publish_start(r, s, now);
 		if (mono_reached(s->vacant_at, now))
 			registry_track(r, s, now);
 	}
@@ -524,6 +547,8 @@ mono_t registry_deadline(const struct registry *r)
 		const struct registry_entry *own = find_own_entry(r, s);
 
 		deadline = mono_min(deadline, mono_min(s->vacant_at, s->lease_until));
+		if (s->start.token)
+			deadline = mono_min(deadline, s->start_by);
 		if (own)
 			deadline = mono_min(deadline, own->resume_by);
 	}

@@ -23,6 +23,7 @@
 #define REGISTRY_LIMITS         {REGISTRY_MESSAGE_BYTES + 64, REGISTRY_MESSAGE_BYTES / 2, RECORD_BYTES_MAX}
 #define REGISTRY_FORWARD_MS     100  /* records of other nodes wait so long, and then travel together */
 #define REGISTRY_RESUME_MS      3000 /* after a start, a supervisor has so long to repeat its report */
+#define REGISTRY_CAUSE_MS       1000 /* the description of a failover waits so long for the old holder's report */
 #define REGISTRY_VACANCY_MS     2000 /* REGISTRY_NO_HOLDER is not reported for a shorter gap */
 #define REGISTRY_TOMBSTONE_MS   (INT64_C(30) * 24 * 3600 * 1000)
 #define REGISTRY_KEY_SIZE       (16 + LEASE_NAME_SIZE + PEER_ID_TEXT_SIZE)

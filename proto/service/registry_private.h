@@ -25,6 +25,8 @@ struct registry_service {
 	struct registry_entry **entries; /* in the order of kind and peer */
 	bool has_changed;                /* REGISTRY_CHANGED is due */
 	uint64_t failovers_seen;
+	struct failover start; /* this node's start that is not published yet, unless its token is 0 */
+	mono_t start_by;
 
 	struct registry_lease lease;
 	mono_t lease_until, unsure_until;
@@ -91,6 +93,8 @@ mono_t registry_send_deadline(const struct registry *r);
 
 /* Follows a change of the records, the lease or the members. */
 void registry_track(struct registry *r, struct registry_service *s, mono_t now);
+/* The cause that the holder in `last` has reported for giving up the service, if any. `last` may be NULL. */
+enum report_cause registry_find_cause(const struct registry_service *s, const struct record *last);
 /* Fills in the cause and the gap of a failover away from the holder in `last`. */
 void registry_explain_failover(
 	const struct registry *r, const struct registry_service *s, const struct record *last, mono_t now, struct failover *f);

@@ -306,6 +306,13 @@ static bool fell_silent(const struct registry_service *s, const struct registry_
 	return mono_before(m->heard_at, mono_add_ms(s->renewed_at, mono_since_ms(s->stopped_at, s->renewed_at) / 2));
 }
 
+enum report_cause registry_find_cause(const struct registry_service *s, const struct record *last)
+{
+	const struct record *old = last ? registry_find_record(s, RECORD_CANDIDATE, &last->peer) : NULL;
+
+	return old && old->report.cause_token >= last->token ? old->report.cause : REPORT_CAUSE_NONE;
+}
+
 void registry_explain_failover(
 	const struct registry *r, const struct registry_service *s, const struct record *last, mono_t now, struct failover *f)
 {
@@ -315,15 +322,13 @@ void registry_explain_failover(
 	bool said_nothing = old && old->report.state == REPORT_RUNNING && old->report.token == last->token;
 	mono_t stopped_at = s->stopped_at;
 
-	if (old && old->report.cause != REPORT_CAUSE_NONE && old->report.cause_token >= last->token) {
-		f->cause = old->report.cause;
-	} else if (link && (!link->member.is_online || (was_seen && said_nothing && fell_silent(s, &link->member)))) {
+	f->cause = registry_find_cause(s, last);
+	if (f->cause == REPORT_CAUSE_NONE && link &&
+		(!link->member.is_online || (was_seen && said_nothing && fell_silent(s, &link->member)))) {
 		f->cause = REPORT_CAUSE_OFFLINE;
 		stopped_at = mono_min(stopped_at, mono_max(s->renewed_at, link->member.heard_at));
-	} else if (said_nothing) {
+	} else if (f->cause == REPORT_CAUSE_NONE && said_nothing) {
 		f->cause = REPORT_CAUSE_LEASE_LOST;
-	} else {
-		f->cause = REPORT_CAUSE_NONE;
 	}
 	f->gap_ms = was_seen ? mono_since_ms(now, stopped_at) : -1;
 }

@@ -62,7 +62,7 @@ done < <("$ctl" help --man config | tr -d '\134' | sed -nE '/^\*(.*)\*$/{s//\1/;
 # Dashboard and alert rules ask for metrics that there are.
 while IFS=: read -r file name; do
   base=$(echo "$name" | sed -E 's/_(total|bucket|sum|count)$//')
-  grep -qE "\"($name|$base)\"" daemon/sys/metrics_list.h || offence "$file: there is no metric $name"
+  grep -qE "\"($name|$base)\"" daemon/sys/metrics_{list,named}.h || offence "$file: there is no metric $name"
 done < <(grep -oHE '\b(p2pos|process)_[a-z_]+' packaging/grafana/grafana-dashboard.json packaging/grafana/alerts.yml | sort -u)
 
 [ "$bad" -eq 0 ] && echo "docs: the reference is current, links and commands exist"

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/control/probes.h"
+
+#include "daemon/cluster/services.h"
+
+static bool is_healthy(const struct control_node *n)
+{
+	struct core_view view;
+
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	return view.state == CORE_HEALTHY;
+}
+
+static bool holds_lease(const struct control_node *n, const char *name)
+{
+	struct leases_view v;
+
+	return lease_drive_get(n->leases, name, &v) && v.state == LEASES_HELD && v.left_ms > 0;
+}
+
+static bool has_state(const struct control_node *n, const char *name, enum report_state state)
+{
+	struct registry_candidate c;
+
+	return registry_find_candidate(service_drive_read(n->services), name, swarm_self(n->swarm), loop_now(n->loop), &c) &&
+	       c.state == state;
+}
+
+bool probe_passes(const struct control_node *n, const struct probe *p)
+{
+	if (!n->services)
+		return false; /* the node is still starting */
+	switch (p->kind) {
+	case PROBE_HEALTH: return is_healthy(n);
+	case PROBE_LEASE: return holds_lease(n, p->name);
+	case PROBE_SERVICE: return has_state(n, p->name, REPORT_RUNNING) && holds_lease(n, p->name);
+	case PROBE_STANDBY: return has_state(n, p->name, REPORT_STANDBY) && is_healthy(n);
+	}
+	return false;
+}

@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+# Unit tests of the alert rules for leases and services, for `promtool test rules`. Node b is cut off, so its view alone
+# must raise no service alert.
+rule_files:
+  - ../../packaging/grafana/alerts.yml
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'p2pos_service_has_holder{instance="a",service="fine"}'
+        values: 1x70
+      - series: 'p2pos_service_up{instance="a",service="fine"}'
+        values: 1x70
+      - series: 'p2pos_service_standbys{instance="a",service="fine"}'
+        values: 1x70
+      - series: 'p2pos_service_failovers_total{instance="a",service="fine"}'
+        values: 0x60 1 2 3x8
+      - series: 'p2pos_service_has_holder{instance="b",service="fine"}'
+        values: 0x70
+      - series: 'p2pos_service_up{instance="b",service="fine"}'
+        values: 0x70
+      - series: 'p2pos_service_standbys{instance="b",service="fine"}'
+        values: 0x70
+      - series: 'p2pos_leases_available{instance="a"}'
+        values: 1x70
+      - series: 'p2pos_leases_available{instance="b"}'
+        values: 0x70
+      - series: 'p2pos_service_has_holder{instance="a",service="vacant"}'
+        values: 0x70
+      - series: 'p2pos_service_up{instance="a",service="vacant"}'
+        values: 0x70
+      - series: 'p2pos_service_standbys{instance="a",service="vacant"}'
+        values: 0x70
+      - series: 'p2pos_service_has_holder{instance="a",service="failing"}'
+        values: 1x70
+      - series: 'p2pos_service_up{instance="a",service="failing"}'
+        values: 0x70
+      - series: 'p2pos_service_up{instance="a",service="paused"}'
+        values: 0x70
+      - series: 'p2pos_service_paused{instance="a",service="paused"}'
+        values: 1x70
+      - series: 'p2pos_service_up{instance="a",service="alone"}'
+        values: 1x70
+      - series: 'p2pos_service_standbys{instance="a",service="alone"}'
+        values: 0x70
+      - series: 'p2pos_service_failovers_total{instance="a",service="flapping"}'
+        values: 0x60 1 2 3 4x7
+      - series: 'p2pos_service_definitions_differ{instance="a",service="mixed"}'
+        values: 1x70
+      - series: 'p2pos_lease_has_holder{instance="a",lease="orphan"}'
+        values: 0x70
+      - series: 'p2pos_lease_has_holder{instance="a",lease="held"}'
+        values: 1x70
+      - series: 'p2pos_lease_has_holder{instance="b",lease="held"}'
+        values: 0x70
+    promql_expr_test:
+      - expr: count by (alertname, instance, service, lease) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{alertname="P2posLeasesUnavailable",instance="b"}'
+            value: 1
+          - labels: '{alertname="P2posLeaseHolderLost",lease="orphan"}'
+            value: 1
+          - labels: '{alertname="P2posServiceWithoutHolder",service="vacant"}'
+            value: 1
+          - labels: '{alertname="P2posServiceDown",service="failing"}'
+            value: 1
+          - labels: '{alertname="P2posServiceWithoutStandby",service="alone"}'
+            value: 1
+          - labels: '{alertname="P2posServiceFlapping",service="flapping"}'
+            value: 1
+          - labels: '{alertname="P2posServiceDefinitionsDiffer",service="mixed"}'
+            value: 1

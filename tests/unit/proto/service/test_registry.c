@@ -1,0 +1,499 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Registries that exchange encoded messages over a network that the test controls. */
+#include "proto/service/registry.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/base/err.h"
+#include "proto/service/move.h"
+#include "tests/lib/p2ptest.h"
+
+#define NODES     5
+#define DISK_ROWS 256
+#define YEAR_MS   (INT64_C(365) * 24 * 3600 * 1000)
+
+static struct node {
+	struct registry *r;
+	struct peer_id id;
+	bool is_member, is_online;
+	bool lacks[NODES]; /* its membership is behind, and does not have these nodes yet */
+	int64_t skew_ms;
+	mono_t heard_at;
+	unsigned events[REGISTRY_DISMISSED + 1];
+	struct {
+		char key[REGISTRY_KEY_SIZE], text[RECORD_BYTES_MAX + 1];
+	} disk[DISK_ROWS];
+} nodes[NODES];
+static uint64_t conns[NODES][NODES], last_conn, random_state;
+static unsigned loss_percent, messages;
+static mono_t now;
+
+static unsigned pick(unsigned below)
+{
+	random_state = random_state * 6364136223846793005U + 1442695040888963407U;
+	return (unsigned)(random_state >> 33) % below;
+}
+
+static wall_t wall_of(size_t i)
+{
+	return wall_add_ns((wall_t){1800000000, 0}, now.ns + nodes[i].skew_ms * NS_PER_MS);
+}
+
+static struct peer_id make_id(unsigned number)
+{
+	uint8_t hash[34] = {0x12, 32, (uint8_t)(number + 1)};
+	struct peer_id id;
+
+	assert_ok(peer_id_from_bytes(bytes_of(hash, sizeof(hash)), &id));
+	return id;
+}
+
+static void announce_members(void)
+{
+	for (size_t i = 0; i < NODES; i++) {
+		struct registry_member members[NODES];
+		size_t count = 0;
+
+		for (size_t k = 0; k < NODES; k++)
+			if (nodes[k].is_member && !nodes[i].lacks[k])
+				members[count++] = (struct registry_member){.peer = nodes[k].id,
+					.is_online = nodes[k].is_online, .heard_at = nodes[k].heard_at, .conn = conns[i][k]};
+		registry_set_members(nodes[i].r, members, count, now);
+	}
+}
+
+static void link_nodes(size_t a, size_t b)
+{
+	conns[a][b] = conns[b][a] = ++last_conn;
+	announce_members();
+}
+
+static void link_all(void)
+{
+	for (size_t a = 0; a < NODES; a++)
+		for (size_t b = 0; b < a; b++)
+			link_nodes(a, b);
+}
+
+static void write_row(struct node *n, const struct registry_decision *d)
+{
+	size_t i = 0;
+
+	while (n->disk[i].key[0] && strcmp(n->disk[i].key, d->key) != 0)
+		assert_true(++i < DISK_ROWS);
+	memcpy(n->disk[i].key, d->key, sizeof(d->key));
+	(void)snprintf(n->disk[i].text, sizeof(n->disk[i].text), "%.*s", (int)d->text.len, d->text.len ? (const char *)d->text.at : "");
+}
+
+/* Either the message or its acknowledgement may be lost. */
+static void deliver(size_t from, const struct registry_decision *d)
+{
+	bool ok = pick(100) >= loss_percent;
+
+	messages++;
+	for (size_t to = 0; ok && to < NODES; to++)
+		if (conns[from][to] == d->conn)
+			ok = registry_receive(nodes[to].r, &nodes[from].id, d->conn, d->text, wall_of(to), now) == 0;
+	registry_sent(nodes[from].r, d->conn, ok && pick(100) >= loss_percent, now);
+}
+
+static void run_for(int64_t ms)
+{
+	mono_t end = mono_add_ms(now, ms), next = now;
+
+	for (; mono_reached(next, end); now = mono_min(next, end)) {
+		struct registry_decision d;
+		bool was_busy = false;
+
+		for (size_t i = 0; i < NODES; i++) {
+			registry_tick(nodes[i].r, now);
+			for (; registry_next(nodes[i].r, now, &d); was_busy = true)
+				if (d.kind == REGISTRY_SEND)
+					deliver(i, &d);
+				else if (d.kind == REGISTRY_STORE)
+					write_row(&nodes[i], &d);
+				else
+					nodes[i].events[d.kind]++;
+		}
+		next = was_busy ? now : MONO_NEVER;
+		for (size_t i = 0; !was_busy && i < NODES; i++)
+			next = mono_min(next, registry_deadline(nodes[i].r));
+		assert_true(was_busy || mono_before(now, next));
+	}
+}
+
+static void restart(size_t i, bool keeps_disk)
+{
+	struct node *n = &nodes[i];
+
+	registry_free(n->r);
+	n->r = registry_new(&n->id);
+	if (!keeps_disk)
+		memset(n->disk, 0, sizeof(n->disk));
+	for (size_t k = 0; k < DISK_ROWS; k++)
+		if (n->disk[k].text[0])
+			assert_ok(registry_load(n->r, bytes_str(n->disk[k].text), wall_of(i), now));
+	for (size_t k = 0; k < NODES; k++)
+		if (conns[i][k])
+			conns[i][k] = conns[k][i] = ++last_conn;
+	announce_members();
+}
+
+static int set_up(void **state)
+{
+	(void)state;
+	memset(nodes, 0, sizeof(nodes));
+	memset(conns, 0, sizeof(conns));
+	loss_percent = messages = 0;
+	now = (mono_t){NS_PER_SEC};
+	for (unsigned i = 0; i < NODES; i++) {
+		nodes[i].id = make_id(i);
+		nodes[i].is_member = nodes[i].is_online = true;
+		nodes[i].r = registry_new(&nodes[i].id);
+	}
+	announce_members();
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	for (size_t i = 0; i < NODES; i++)
+		registry_free(nodes[i].r);
+	return 0;
+}
+
+#define REPORT(i, ...) assert_ok(registry_report(nodes[i].r, "web", &(struct report){__VA_ARGS__}, wall_of(i), now))
+
+/* `holder` NODES means none. */
+static void set_lease(size_t holder, uint64_t token, int64_t left_ms)
+{
+	const struct registry_lease lease = {
+		.holder = holder < NODES ? nodes[holder].id : PEER_ID_NONE, .token = token, .left_ms = left_ms};
+
+	for (size_t i = 0; i < NODES; i++)
+		registry_set_lease(nodes[i].r, "web", &lease, now);
+}
+
+static struct registry_view view_at(size_t i)
+{
+	struct registry_view v;
+
+	assert_true(registry_get(nodes[i].r, "web", now, &v));
+	return v;
+}
+
+static struct registry_candidate candidate_at(size_t i, size_t of)
+{
+	struct registry_candidate c;
+
+	assert_true(registry_find_candidate(nodes[i].r, "web", &nodes[of].id, now, &c));
+	return c;
+}
+
+/* Node 0 runs the service under token 10, and node 1 is its standby. */
+static void start_service(void)
+{
+	link_all();
+	REPORT(0, .state = REPORT_STANDBY);
+	REPORT(1, .state = REPORT_STANDBY);
+	run_for(1000);
+	set_lease(0, 10, 0);
+	REPORT(0, .state = REPORT_RUNNING, .token = 10);
+	run_for(1000);
+	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_OK);
+}
+
+static void there_is_no_traffic_without_a_change(void **state)
+{
+	(void)state;
+	link_all();
+	run_for(100000);
+	assert_int_equal(messages, 0);
+	start_service();
+	messages = 0;
+	REPORT(1, .state = REPORT_STANDBY);
+	run_for(100000);
+	assert_int_equal(messages, 0);
+	assert_true(mono_is_never(registry_deadline(nodes[1].r)));
+	assert_int_equal(candidate_at(4, 1).ready_ms, 102000);
+}
+
+static void reports_cross_a_chain_of_lossy_links(void **state)
+{
+	(void)state;
+	for (size_t i = 1; i < NODES; i++)
+		link_nodes(i - 1, i);
+	loss_percent = 40;
+	for (uint64_t round = 1; round <= 200; round++) {
+		size_t author = pick(NODES), other = pick(NODES);
+
+		nodes[author].skew_ms = (int64_t)pick(3) * YEAR_MS - YEAR_MS;
+		if (pick(2))
+			restart(author, pick(2));
+		REPORT(author, .state = REPORT_STANDBY, .priority = round);
+		run_for(pick(300));
+		if (other != author)
+			restart(other, pick(2));
+		run_for(1000000);
+		for (size_t i = 0; i < NODES; i++)
+			assert_int_equal(candidate_at(i, author).report->priority, round);
+	}
+}
+
+static void a_restarted_node_waits_for_its_supervisor(void **state)
+{
+	(void)state;
+	start_service();
+	restart(1, true);
+	run_for(REGISTRY_RESUME_MS - 1);
+	assert_int_equal(candidate_at(2, 1).state, REPORT_STANDBY);
+	assert_int_equal(candidate_at(1, 1).state, REPORT_NOT_READY);
+	run_for(1);
+	assert_int_equal(candidate_at(2, 1).state, REPORT_STOPPED);
+	restart(0, false);
+	run_for(1000);
+	assert_int_equal(candidate_at(2, 0).state, REPORT_STOPPED);
+}
+
+static void only_the_lease_makes_a_report_running(void **state)
+{
+	(void)state;
+	start_service();
+	nodes[0].is_online = false;
+	announce_members();
+	assert_int_equal(view_at(2).state, REGISTRY_STATE_FAILING);
+	nodes[0].is_online = true;
+	announce_members();
+	set_lease(0, 11, 0);
+	assert_int_equal(view_at(2).state, REGISTRY_STATE_FAILING);
+	set_lease(NODES, 11, 0);
+	assert_int_equal(view_at(2).state, REGISTRY_STATE_NO_HOLDER);
+	assert_int_equal(candidate_at(2, 0).state, REPORT_NOT_READY);
+	run_for(REGISTRY_VACANCY_MS - 1);
+	assert_int_equal(nodes[2].events[REGISTRY_NO_HOLDER], 0);
+	run_for(100000);
+	assert_int_equal(nodes[2].events[REGISTRY_NO_HOLDER], 1);
+}
+
+/* The holder stops renewing a 1 s lease, and its daemon is last heard `heard_ms` after its last renewal. */
+static struct failover expire_lease(int64_t heard_ms)
+{
+	start_service();
+	set_lease(0, 10, 1000);
+	run_for(300);
+	set_lease(0, 10, 1000);
+	nodes[0].heard_at = mono_add_ms(now, heard_ms);
+	run_for(1000);
+	set_lease(1, 20, 0);
+	run_for(50);
+	announce_members();
+	REPORT(1, .state = REPORT_RUNNING, .token = 20);
+	run_for(2000);
+	for (size_t i = 0; i < NODES; i++)
+		assert_int_equal(nodes[i].events[REGISTRY_MOVED], 1);
+	return view_at(4).failovers[0];
+}
+
+static void a_silent_holder_counts_as_offline_before_it_is_declared_dead(void **state)
+{
+	struct failover f = expire_lease(200);
+
+	(void)state;
+	assert_int_equal(f.cause, REPORT_CAUSE_OFFLINE);
+	assert_int_equal(f.gap_ms, 850);
+}
+
+static void a_holder_whose_daemon_answers_has_lost_the_lease(void **state)
+{
+	(void)state;
+	assert_int_equal(expire_lease(900).cause, REPORT_CAUSE_LEASE_LOST);
+}
+
+static void a_cause_that_arrives_after_the_lease_is_used(void **state)
+{
+	(void)state;
+	start_service();
+	nodes[0].heard_at = now;
+	announce_members();
+	set_lease(1, 20, 0);
+	REPORT(1, .state = REPORT_RUNNING, .token = 20);
+	run_for(100);
+	REPORT(0, .state = REPORT_STANDBY, .cause = REPORT_CAUSE_DRAINED, .cause_token = 10);
+	run_for(200);
+	assert_int_equal(view_at(4).failovers[0].cause, REPORT_CAUSE_DRAINED);
+}
+
+static void a_node_that_was_down_learns_each_failover_once(void **state)
+{
+	(void)state;
+	start_service();
+	for (size_t k = 0; k < NODES; k++)
+		conns[4][k] = conns[k][4] = 0;
+	announce_members();
+	for (uint64_t token = 11; token <= 22; token++) {
+		REPORT((token - 1) % 2, .state = REPORT_STANDBY, .cause = REPORT_CAUSE_MOVED, .cause_token = token - 1);
+		run_for(7);
+		set_lease(token % 2, token, 0);
+		REPORT(token % 2, .state = REPORT_RUNNING, .token = token);
+		run_for(1000);
+	}
+	link_all();
+	run_for(1000);
+	restart(4, true);
+	run_for(1000);
+	assert_int_equal(nodes[4].events[REGISTRY_MOVED], RECORD_FAILOVERS_MAX);
+	assert_int_equal(view_at(4).failovers[0].token, 22);
+	assert_int_equal(view_at(4).failovers[0].gap_ms, 7);
+	assert_int_equal(view_at(4).failovers[0].cause, REPORT_CAUSE_MOVED);
+}
+
+static void a_report_that_overtakes_the_membership_is_asked_for_again(void **state)
+{
+	struct registry_view v;
+
+	(void)state;
+	nodes[2].lacks[0] = true;
+	link_nodes(0, 1);
+	link_nodes(1, 2);
+	REPORT(0, .state = REPORT_STANDBY);
+	run_for(1000);
+	assert_false(registry_get(nodes[2].r, "web", now, &v));
+	nodes[2].lacks[0] = false;
+	announce_members();
+	run_for(1000);
+	assert_int_equal(candidate_at(2, 0).state, REPORT_STANDBY);
+}
+
+static void a_service_ends_with_its_last_candidate(void **state)
+{
+	(void)state;
+	start_service();
+	assert_ok(registry_pause(nodes[3].r, "web", true, wall_of(3), now));
+	assert_err(registry_forget(nodes[3].r, "web", &nodes[1].id, wall_of(3), now), P2P_ERR_BUSY);
+	nodes[0].is_member = false;
+	announce_members();
+	registry_detach(nodes[1].r, "web", now);
+	run_for(1000);
+	assert_int_equal(view_at(2).candidate_count, 1);
+	assert_true(view_at(2).is_paused);
+	assert_ok(registry_forget(nodes[3].r, "web", &nodes[1].id, wall_of(3), now));
+	run_for(1000);
+	restart(2, true);
+	assert_null(registry_after(nodes[2].r, ""));
+	nodes[4].skew_ms = YEAR_MS;
+	restart(4, true);
+	run_for(1000);
+	assert_true(registry_is_empty(nodes[4].r));
+	REPORT(1, .state = REPORT_STANDBY);
+	run_for(1000);
+	assert_false(view_at(2).is_paused);
+	assert_int_equal(view_at(2).since_ms, 0);
+}
+
+static void the_limit_of_services_is_enforced_and_all_of_them_spread(void **state)
+{
+	struct report report = {.state = REPORT_STANDBY};
+	char name[16];
+	size_t count = 0;
+
+	(void)state;
+	memset(report.reason, '"', sizeof(report.reason) - 1);
+	memset(report.summary, '"', sizeof(report.summary) - 1);
+	for (unsigned i = 0; i <= REGISTRY_SERVICES_MAX; i++) {
+		(void)snprintf(name, sizeof(name), "s%u", i);
+		assert_int_equal(registry_report(nodes[0].r, name, &report, wall_of(0), now), i < REGISTRY_SERVICES_MAX ? 0 : P2P_ERR_FULL);
+	}
+	link_nodes(0, 1);
+	run_for(1000);
+	for (const char *at = ""; (at = registry_after(nodes[1].r, at)) != NULL;)
+		count++;
+	assert_int_equal(count, REGISTRY_SERVICES_MAX);
+	assert_int_equal(messages, 3);
+}
+
+static void the_limit_of_candidates_is_enforced(void **state)
+{
+	struct registry_member members[REGISTRY_CANDIDATES_MAX];
+	char text[256], id[PEER_ID_TEXT_SIZE];
+
+	(void)state;
+	for (unsigned i = 0; i < REGISTRY_CANDIDATES_MAX; i++)
+		members[i] = (struct registry_member){.peer = make_id(i + 1)};
+	registry_set_members(nodes[0].r, members, REGISTRY_CANDIDATES_MAX, now);
+	for (size_t i = 0; i < REGISTRY_CANDIDATES_MAX; i++) {
+		(void)snprintf(text, sizeof(text),
+			"{\"records\":[{\"kind\":\"later\"},{\"kind\":\"candidate\",\"service\":\"web\",\"peer\":\"%s\",\"seq\":1,"
+			"\"state\":\"later\"}]}", peer_id_text(&members[i].peer, id));
+		assert_ok(registry_receive(nodes[0].r, &members[i].peer, 1, bytes_str(text), wall_of(0), now));
+	}
+	assert_err(registry_report(nodes[0].r, "web", &(struct report){0}, wall_of(0), now), P2P_ERR_REFUSED);
+}
+
+static void an_invalid_report_names_its_field(void **state)
+{
+	static const char *const cases[][2] = {{"{}", "state"}, {"{\"state\":\"up\"}", "state"},
+		{"{\"state\":\"standby\",\"cause\":\"rain\"}", "cause"}, {"{\"state\":\"standby\",\"priority\":1001}", "priority"},
+		{"{\"state\":\"standby\",\"rank\":1.5}", "rank"}, {"{\"state\":\"standby\",\"token\":-1}", "token"},
+		{"{\"state\":\"standby\",\"details\":{\"port\":1}}", "details"}, {"{\"state\":\"standby\",\"reason\":1}", "reason"}};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		json_t *object = json_loads(cases[i][0], 0, NULL);
+		struct report_error error;
+		struct report report;
+
+		assert_err(report_parse(object, false, &report, &error), P2P_ERR_INVALID);
+		assert_string_equal(error.field, cases[i][1]);
+		json_decref(object);
+	}
+}
+
+static void a_move_ends_when_the_target_runs_or_another_node_does(void **state)
+{
+	struct registry_view v;
+	struct move to_standby, to_any, to_witness;
+
+	(void)state;
+	start_service();
+	v = view_at(4);
+	to_standby = move_begin(&v, &nodes[1].id);
+	to_any = move_begin(&v, &PEER_ID_NONE);
+	to_witness = move_begin(&v, &nodes[2].id);
+	assert_true(move_validate(&to_standby, nodes[4].r, now).is_pending);
+	assert_string_equal(move_validate(&to_witness, nodes[4].r, now).problem, "is not a candidate for it");
+	set_lease(2, 11, 0);
+	REPORT(2, .state = REPORT_STARTING, .token = 11);
+	run_for(1000);
+	assert_true(move_check(&to_any, nodes[4].r, now).is_pending);
+	REPORT(2, .state = REPORT_RUNNING, .token = 11);
+	run_for(1000);
+	assert_false(move_check(&to_any, nodes[4].r, now).is_pending);
+	assert_null(move_check(&to_any, nodes[4].r, now).problem);
+	assert_string_equal(move_check(&to_standby, nodes[4].r, now).problem, "has taken it instead");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(there_is_no_traffic_without_a_change),
+		TEST(reports_cross_a_chain_of_lossy_links),
+		TEST(a_restarted_node_waits_for_its_supervisor),
+		TEST(only_the_lease_makes_a_report_running),
+		TEST(a_silent_holder_counts_as_offline_before_it_is_declared_dead),
+		TEST(a_holder_whose_daemon_answers_has_lost_the_lease),
+		TEST(a_cause_that_arrives_after_the_lease_is_used),
+		TEST(a_node_that_was_down_learns_each_failover_once),
+		TEST(a_report_that_overtakes_the_membership_is_asked_for_again),
+		TEST(a_service_ends_with_its_last_candidate),
+		TEST(the_limit_of_services_is_enforced_and_all_of_them_spread),
+		TEST(the_limit_of_candidates_is_enforced),
+		TEST(an_invalid_report_names_its_field),
+		TEST(a_move_ends_when_the_target_runs_or_another_node_does),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
