@@ -220,6 +220,8 @@ int cmd_service_add(struct cli *c)
 
 	name_unit(c->argv[0], unit);
 	if (!code)
+		code = plan_check_daemon(c);
+	if (!code)
 		code = verify_resources(c, &p);
 	if (!code)
 		code = write_file(c, &p, &old, &is_changed);

@@ -9,6 +9,7 @@
 
 #include "cli/commands.h"
 #include "cli/out.h"
+#include "cli/rpc.h"
 #include "cli/service/address.h"
 #include "cli/service/command.h"
 #include "cli/service/ocf.h"
@@ -28,6 +29,18 @@ int plan_fail(struct cli *c, const struct resource_error *e)
 	const char *fallback = e->code == CLI_NOPERM || e->code == CLI_TEMPFAIL ? NULL : plan_hint;
 
 	return out_fail(c, (int)e->code, e->hint[0] ? e->hint : fallback, "%s", e->message);
+}
+
+int plan_check_daemon(struct cli *c)
+{
+	json_t *result = NULL;
+	char reason[32] = "";
+
+	(void)rpc_try(c, "service.list", NULL, 0, &result, reason);
+	json_decref(result);
+	if (strcmp(reason, "method_not_found") != 0)
+		return 0;
+	return out_fail(c, CLI_PROTOCOL, NULL, "the running p2posd is too old for services; upgrade and restart it");
 }
 
 int plan_find_file(struct cli *c, char **ret_path)

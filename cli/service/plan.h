@@ -40,6 +40,10 @@ int plan_find_file(struct cli *c, char **ret_path);
 int plan_init(struct plan *p, struct cli *c, bool may_read_file);
 void plan_deinit(struct plan *p);
 
+/* A daemon of an earlier release may still run after an upgrade. Returns 0, also if no daemon answers, or the exit
+ * code of an error that has been printed. */
+int plan_check_daemon(struct cli *c);
+
 /* For an error in a definition. */
 extern const char plan_hint[];
 

@@ -465,8 +465,14 @@ static int connect_and_supervise(struct run *r)
 		.priority = p->policy.priority,
 		.event_type = "service",
 		.cgroup = p->cgroup};
-	int code = lease_link_open(&o, &r->link);
+	json_t *hello = NULL;
+	int code = rpc_call(r->c, "rpc.hello", NULL, 0, &hello); /* honours --wait */
 
+	json_decref(hello);
+	if (!code)
+		code = plan_check_daemon(r->c);
+	if (!code)
+		code = lease_link_open(&o, &r->link);
 	if (code)
 		return code;
 	/* Before any resource is claimed, because a second supervisor would stop what the first one runs. */
