@@ -90,7 +90,7 @@ static int read_options(struct cli *c, struct pg_node *n)
 	if (quorum && quorum[0] && (quorum[0] < '0' || quorum[0] > '8' || quorum[1]))
 		return out_fail(c, CLI_USAGE, NULL, "--synchronous must be between 0 and 8");
 	if (max_lag && cli_bytes(max_lag, &bytes))
-		return out_fail(c, CLI_USAGE, "use a size such as 1MiB", "--max-lag: '%s' is not a valid size", max_lag);
+		return out_fail(c, CLI_USAGE, NULL, "--max-lag must be a size such as 1MiB, not '%s'", max_lag);
 	n->quorum = !quorum ? 0 : quorum[0] ? (uint32_t)(quorum[0] - '0') : 1;
 	n->max_lag = (uint64_t)bytes;
 	n->service = getenv("P2POS_SERVICE");

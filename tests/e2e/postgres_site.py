@@ -1,0 +1,255 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A PostgreSQL primary and its streaming standbys, one beside each node of a cluster. Needs root."""
+import contextlib
+import functools
+import json
+import os
+import pathlib
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import tempfile
+import threading
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, Node, find_sanitizer_report, free_port, run, wait_until
+
+BIN = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), key=lambda p: int(p.parent.name), default=None)
+AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups")
+PASSWORD = "it's secret"
+REWIND_GRANT = ("grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), "
+                "pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to repl")
+
+
+class Session:
+    """A client for simple queries over a Unix socket without a password. A psql for each would cost too much CPU."""
+
+    def __init__(self, directory: pathlib.Path, port: int, timeout: float = PATIENCE) -> None:
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(timeout)
+        self.stream = self.socket.makefile("rb")
+        hello = struct.pack("!I", 3 << 16) + b"user\0postgres\0\0"
+        try:
+            self.socket.connect(f"{directory}/.s.PGSQL.{port}")
+            self.socket.sendall(struct.pack("!I", len(hello) + 4) + hello)
+            self.read_rows()
+        except (OSError, Failed) as e:
+            self.close()
+            raise Failed(f"cannot connect: {e}") from e
+
+    def send(self, sql: str) -> None:
+        self.socket.sendall(b"Q" + struct.pack("!I", len(sql) + 5) + sql.encode() + b"\0")
+
+    def read_rows(self) -> list[str]:
+        """The first column of each row."""
+        rows, error = [], ""
+        while len(head := self.stream.read(5)) == 5:
+            body = self.stream.read(struct.unpack("!I", head[1:])[0] - 4)
+            if head[:1] == b"D":
+                rows.append(body[6:6 + max(struct.unpack_from("!i", body, 2)[0], 0)].decode())
+            elif head[:1] == b"E":
+                error = body.replace(b"\0", b" ").decode(errors="replace")
+            elif head[:1] == b"Z" and not error:
+                return rows
+            elif head[:1] == b"Z":
+                break
+        raise Failed(error or "the server closed the connection")
+
+    def query(self, sql: str) -> list[str]:
+        try:
+            self.send(sql)
+            return self.read_rows()
+        except OSError as e:
+            raise Failed(str(e)) from e
+
+    def close(self) -> None:
+        self.stream.close()
+        self.socket.close()
+
+
+class Writer(threading.Thread):
+    """Inserts into the table `log` of one server whenever that accepts it, in one session for as long as that lasts."""
+
+    def __init__(self, directory: pathlib.Path, port: int, number: int, pause: float) -> None:
+        super().__init__(daemon=True)
+        self.directory, self.port, self.number, self.pause = directory, port, number, pause
+        self.commits: list[tuple[int, float, float]] = []  # the row, and when it was sent and acknowledged
+        self.writable: list[tuple[float, float]] = []  # the same times of writes that did not wait for a standby
+        self.is_done = threading.Event()
+        self.start()
+
+    def run(self) -> None:
+        row = self.number << 40
+        while not self.is_done.wait(self.pause * 10):
+            with contextlib.suppress(Failed), contextlib.closing(Session(self.directory, self.port, 5)) as session:
+                while not self.is_done.wait(self.pause):
+                    row, sent = row + 1, time.monotonic()
+                    if session.query("select pg_is_in_recovery()") == ["t"]:
+                        self.is_done.wait(self.pause * 4)
+                        continue
+                    session.query("set local synchronous_commit = off; select pg_current_xact_id()")
+                    self.writable.append((sent, time.monotonic()))
+                    session.query(f"insert into log values ({row})")
+                    self.commits.append((row, sent, time.monotonic()))
+
+    def stop(self) -> None:
+        self.is_done.set()
+        self.join()
+
+
+def count_overlaps(writers: list[Writer]) -> int:
+    """How often a server accepted a write between two that another one accepted within a second.
+
+    A failover restarts PostgreSQL, so that two of them cannot fit into that second.
+    """
+    writes = sorted((sent, done, w.number) for w in writers for sent, done in w.writable)
+    overlaps, last = 0, {}
+    for sent, _, server in writes:
+        before = last.get(server)
+        overlaps += before is not None and sent - before < 1 and any(at > before for at in last.values())
+        last[server] = sent
+    return overlaps
+
+
+def list_processes_in(directory: pathlib.Path) -> Iterator[int]:
+    """Every process of a PostgreSQL server has its data directory as its working directory."""
+    for entry in pathlib.Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if pathlib.Path(os.readlink(entry / "cwd")).is_relative_to(directory):
+                yield int(entry.name)
+
+
+def kill_processes_in(directory: pathlib.Path) -> None:
+    """Asks for an immediate shutdown, which frees the shared memory that SIGKILL would leave behind."""
+    while pids := list(list_processes_in(directory)):
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGQUIT)
+                os.kill(pid, signal.SIGCONT)
+        time.sleep(0.05)
+
+
+def make_directory(stack: contextlib.ExitStack) -> pathlib.Path:
+    base = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="p2pos-pg-")))
+    shutil.chown(base, "postgres")
+    stack.callback(kill_processes_in, base)
+    return base
+
+
+@functools.cache
+def make_template() -> tempfile.TemporaryDirectory[str]:
+    base = tempfile.TemporaryDirectory(prefix="p2pos-pg-")
+    shutil.chown(base.name, "postgres")
+    run([*AS_POSTGRES, f"{BIN}/initdb", "-D", f"{base.name}/data", "-N", "--wal-segsize=1", "--no-locale", "-A", "trust"])
+    return base
+
+
+class Copy:
+    """One data directory, and the `service run` that manages it."""
+
+    def __init__(self, base: pathlib.Path, node: Node, settings: str) -> None:
+        self.base, self.node = base, node
+        self.dir = base / node.name
+        self.port = free_port()
+        self.log_path = base / f"{node.name}-service.log"
+        self.supervisor: subprocess.Popen[bytes] | None = None
+        self.settings = (f"listen_addresses = '{node.host}'\nport = {self.port}\nunix_socket_directories = '{base}'\n"
+                         f"wal_log_hints = on\nwal_keep_size = 128MB\ndynamic_shared_memory_type = mmap\n{settings}")
+
+    def run_program(self, program: str, *args: object) -> None:
+        run([*AS_POSTGRES, f"{BIN}/{program}", *args], netns=self.node.netns, env={"PGPASSWORD": PASSWORD})
+
+    def start_postgres(self) -> None:
+        (self.dir / "postgresql.conf").write_text(self.settings)
+        self.run_program("pg_ctl", "start", "-s", "-D", self.dir, "-l", self.base / f"{self.node.name}.log")
+
+    def start_service(self, *options: str) -> None:
+        enter = ["nsenter", f"--net=/run/netns/{self.node.netns}"] if self.node.netns else []
+        with open(self.log_path, "ab") as log:
+            self.supervisor = subprocess.Popen(
+                [*enter, P2POSCTL, "--socket", self.node.socket, "service", "run", "db", "--postgres", self.dir, *options],
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+
+    def stop_service(self, signum: int = signal.SIGKILL) -> None:
+        if self.supervisor:
+            self.supervisor.send_signal(signum)
+            self.supervisor.wait(PATIENCE)
+            self.supervisor = None
+
+    def connect(self) -> contextlib.closing[Session]:
+        return contextlib.closing(Session(self.base, self.port))
+
+    def query(self, sql: str) -> list[str]:
+        with self.connect() as session:
+            return session.query(sql)
+
+    @property
+    def name(self) -> str:
+        return f"p2pos_{self.node.peer_id[-12:].lower()}"
+
+    def log(self) -> str:
+        return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
+
+
+class Site:
+    """The first copy is the primary. Leaving `stack` removes everything."""
+
+    def __init__(self, stack: contextlib.ExitStack, cluster: Cluster, settings: str = "") -> None:
+        self.cluster = cluster
+        self.base = make_directory(stack)
+        self.copies = [Copy(self.base, node, settings) for node in cluster]
+        stack.push(self.close)
+        first = self.copies[0]
+        run(["cp", "-a", f"{make_template().name}/data", first.dir])
+        (first.dir / "pg_hba.conf").write_text(
+            "local all all trust\nhost replication repl all scram-sha-256\nhost postgres repl all scram-sha-256\n")
+        first.start_postgres()
+        first.query(f"create role repl login replication password $${PASSWORD}$$; {REWIND_GRANT};"
+                    "create table log (x bigint)")
+        quoted = PASSWORD.replace("'", "\\'")
+        first.query(f"alter system set primary_conninfo = $$user=repl password='{quoted}'$$")
+        for copy in self.copies[1:]:
+            copy.run_program("pg_basebackup", "-RN", "-c", "fast", "-h", first.node.host, "-p", first.port, "-U", "repl",
+                             "-D", copy.dir)
+            copy.start_postgres()
+
+    def close(self, failure: object, *_: object) -> None:
+        for copy in self.copies:
+            copy.stop_service()
+        reports = [report for copy in self.copies if (report := find_sanitizer_report(copy.log()))]
+        for path in sorted([*self.base.glob("*.log"), *self.base.glob("*.p2pos/*.log")]) if failure or reports else ():
+            print(f"--- {path}\n{path.read_text(errors='replace')[-4000:]}")
+        if reports:
+            raise Failed("\n".join(reports))
+
+    def read_view(self, observer: Copy) -> dict[str, Any]:
+        return dict(observer.node.rpc("service.get", service="db"))
+
+    def read_candidate(self, copy: Copy) -> dict[str, Any]:
+        return dict(next((c for c in self.read_view(copy)["candidates"] if c["self"]), {"state": "", "reason": ""}))
+
+    def read_record(self, observer: Copy) -> dict[str, Any]:
+        return dict(json.loads(observer.node.rpc("lease.value", lease="db")["value"] or "{}"))
+
+    def wait_state(self, copy: Copy, state: str, reason: str = "") -> None:
+        def has_state() -> bool:
+            found = self.read_candidate(copy)
+            if found["state"] != state or reason not in (found["reason"] or ""):
+                raise Failed(f"{found['state']}: {found['reason']}")
+            return True
+        wait_until(f"{copy.node.name} is {state} {reason}", has_state, pause=0.2)
+
+    def wait_settled(self, primary: Copy, standbys: list[Copy], is_synchronous: bool = False) -> None:
+        """Until the standbys stream from this primary, and every node knows that they are ready."""
+        names = sorted(copy.name for copy in standbys)
+        self.wait_state(primary, "running")
+        wait_until("the standbys stream", lambda: names == sorted(primary.query(
+            "select application_name from pg_stat_replication where state = 'streaming'"
+            + (" and sync_state = 'quorum'" if is_synchronous else ""))), pause=0.2)
+        for copy in (*standbys, primary):
+            wait_until("the standbys are ready", lambda copy=copy: self.read_view(copy)["standbys"] == len(standbys),
+                       pause=0.2)

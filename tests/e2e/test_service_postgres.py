@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`service run --postgres` with real PostgreSQL servers. tests/e2e/fleet-postgres has Debian's layout and systemd."""
+import contextlib
+import functools
+import os
+import select
+import signal
+import unittest
+
+from p2pos import Cluster, Failed, ctl, wait_until
+from postgres_site import BIN, REWIND_GRANT, Site, Writer
+
+SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
+# A slow machine must not fail a check.
+OPTIONS = ("--check-timeout", "60s", "--check-interval", "1s", "--rise", "1", "--fall", "1")
+
+
+def with_stack(test):
+    """Unlike a cleanup function, the stack sees the failure, and prints the logs."""
+    @functools.wraps(test)
+    def wrapped(self):
+        with contextlib.ExitStack() as self.stack:
+            test(self)
+    return wrapped
+
+
+@unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
+class Postgres(unittest.TestCase):
+    def make_site(self, size=3):
+        self.site = Site(self.stack, self.stack.enter_context(Cluster(size)).form(), SMALL)
+        return self.site.copies
+
+    def stall(self, primary, *standbys):
+        """The standbys stay connected and receive nothing more."""
+        for standby in standbys:
+            pid, = primary.query(f"select pid from pg_stat_replication where application_name = '{standby.name}'")
+            os.kill(int(pid), signal.SIGSTOP)
+
+    def wait_rows(self, copy, count):
+        wait_until(f"{copy.node.name} has {count} rows", lambda: copy.query("select count(*) from log") == [str(count)],
+                   pause=0.1)
+
+    @with_stack
+    def test_the_most_advanced_standby_wins_and_the_old_primary_is_rewound(self):
+        a, b, c = self.make_site()
+        options = (*OPTIONS, "--max-lag", "1GiB")
+        a.query("insert into log select generate_series(1, 100); create unlogged table cache as select 1")
+        b.start_service(*options)
+        self.site.wait_state(b, "not_ready", "no primary is recorded yet")
+        c.start_service(*options, "--priority", "9")
+        a.start_service(*options)
+        self.site.wait_settled(a, [b, c])
+        self.assertEqual(a.query("table cache"), ["1"])
+
+        self.wait_rows(c, 100)
+        self.stall(a, c)
+        a.query("insert into log select generate_series(101, 100100)")
+        self.wait_rows(b, 100100)
+        self.stall(a, b)
+        with a.connect() as session:
+            session.query("insert into log values (-1)")
+            a.stop_service()
+            self.site.wait_state(b, "running")
+            self.assertRaises(Failed, session.query, "insert into log values (-2)")
+        self.assertEqual(b.query("select count(*) from log"), ["100100"])
+
+        a.start_postgres()  # as an init system would
+        self.assertEqual(a.query("select pg_is_in_recovery()"), ["t"])
+        a.start_service(*options)
+        self.site.wait_settled(b, [a, c])
+        self.wait_rows(c, 100100)
+        self.assertEqual(a.query("select min(x) from log"), ["1"])
+        self.assertEqual((a.dir / "postgresql.conf").read_text(), a.settings)
+
+        # A planned move loses nothing, although replication is asynchronous.
+        writers = [Writer(copy.base, copy.port, i + 1, 0.02) for i, copy in enumerate((a, b))]
+        for writer in writers:
+            self.stack.callback(writer.stop)
+        wait_until("the primary commits", lambda: writers[1].commits)
+        b.node.ctl("service", "move", "db", a.node.peer_id, "--timeout", "100s")
+        wait_until("the new primary commits", lambda: writers[0].commits)
+        for writer in writers:
+            writer.stop()
+        self.assertLessEqual({str(row) for w in writers for row, *_ in w.commits},
+                             set(a.query("select x from log where x > 100100")))
+        self.assertLess(writers[1].writable[-1][0], writers[0].writable[0][1])
+        self.assertEqual(self.site.read_record(a)["timeline"], 3)
+
+    @with_stack
+    def test_a_lagging_standby_is_promoted_only_by_force(self):
+        a, b = self.make_site(2)
+        for copy in (a, b):
+            copy.start_service(*OPTIONS)
+        self.site.wait_settled(a, [b])
+        self.stall(a, b)
+        a.query("insert into log select generate_series(1, 30000)")
+        self.site.wait_state(b, "not_ready", "bytes behind the last primary, and --max-lag is 1048576")
+        a.stop_service()
+        wait_until("the lease is free", lambda: not b.node.rpc("lease.get", lease="db")["holder"], pause=0.2)
+        self.assertEqual(self.site.read_candidate(b)["state"], "not_ready")
+        self.assertEqual(b.query("select pg_is_in_recovery()"), ["t"])
+
+        refused = ctl("service", "postgres", "force", b.dir, "--no-input", check=False)
+        self.assertIn("would be lost on every server; confirm with --yes", refused.err)
+        ctl("service", "postgres", "force", b.dir, "--yes")
+        self.site.wait_state(b, "running")
+        b.query("insert into log values (1)")
+        self.assertFalse((self.site.base / f"{b.node.name}.p2pos" / "force").exists())
+
+    @with_stack
+    def test_a_synchronous_failover_waits_for_the_standby_with_the_commit(self):
+        a, b, c = self.make_site()
+        options = (*OPTIONS, "--synchronous")
+        a.start_service(*options)
+        self.site.wait_state(a, "running")
+        with a.connect() as session:  # no standby runs the service yet
+            session.send("insert into log values (1)")
+            wait_until("the commit blocks", lambda: a.query("select 1 from pg_stat_activity where wait_event = 'SyncRep'"))
+            self.assertFalse(select.select([session.socket], [], [], 0)[0])
+            for copy in (b, c):
+                copy.start_service(*options)
+            session.read_rows()
+        self.site.wait_settled(a, [b, c], is_synchronous=True)
+        self.assertCountEqual(self.site.read_record(b)["standbys"], [b.name, c.name])
+
+        self.stall(a, b)
+        a.query("insert into log values (2)")
+        postmaster = (a.dir / "postmaster.pid").read_text().split()[0]
+        with open(f"/proc/{postmaster}/stat") as stat:  # keeps its parent from dropping c from the record
+            os.kill(int(stat.read().split()[3]), signal.SIGSTOP)
+        c.stop_service()
+        a.stop_service()
+        wait_until("the promotion is refused", lambda: "1 of the 2 synchronous standbys answered" in b.log(), pause=0.1)
+        self.assertEqual(b.query("select pg_is_in_recovery()"), ["t"])
+        c.start_service(*options)
+        self.site.wait_settled(c, [b], is_synchronous=True)
+        c.query("insert into log values (3)")
+        self.assertEqual(c.query("select x from log order by x"), ["1", "2", "3"])
+
+    @with_stack
+    def test_each_missing_prerequisite_is_named_with_its_fix(self):
+        a, = self.make_site(1)
+        a.query(REWIND_GRANT.replace("grant", "revoke").replace(" to ", " from "))
+        with open(a.dir / "postgresql.conf", "a") as settings:
+            settings.write("wal_log_hints = off\nwal_keep_size = 0\nsynchronous_commit = local\n")
+        verify = ("service", "postgres", "verify", a.dir, "--synchronous")
+        answer = ctl(*verify, check=False)
+        self.assertEqual(answer.code, 78)
+        self.assertIn("does not meet 4 prerequisites", answer.err)
+        for line in answer.err.splitlines():
+            if "ALTER SYSTEM" in line or "GRANT" in line:
+                a.query(line.split(": ")[-1].split(";")[0].replace("TO USER", "TO repl"))
+        ctl(*verify)
+
+        (a.dir / "pg_hba.conf").write_text("local all all trust\n")
+        a.run_program("pg_ctl", "restart", "-s", "-D", a.dir, "-l", a.base / "restart.log")
+        self.assertRegex(ctl(*verify, check=False).err, "(?s)no pg_hba.conf entry.*host replication.*host postgres")
+        self.assertIn("not a PostgreSQL data directory", ctl("service", "postgres", "verify", a.base, check=False).err)
