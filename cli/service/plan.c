@@ -277,6 +277,7 @@ int plan_init(struct plan *p, struct cli *c, bool may_read_file)
 	p->policy.term_ms = p->context.term_ms;
 	p->policy.start_timeout_ms = d->start_timeout_ms;
 	p->policy.rank_timeout_ms = d->rank || p->postgres ? d->check_timeout_ms : 0;
+	p->policy.needs_all_ranks = p->postgres && d->synchronous > 0;
 	p->policy.failback_ms = d->failback_ms;
 	p->policy.priority = (int)d->priority;
 	return code;

@@ -345,9 +345,11 @@ static bool step_rank(struct policy *p, struct policy_decision *ret)
 {
 	uint64_t token = p->phase == PHASE_ELECTING ? p->grant.token : 0;
 
-	if (p->o.rank_timeout_ms && p->status.state == REPORT_STANDBY)
+	if (p->o.rank_timeout_ms &&
+		(p->status.state == REPORT_STANDBY || (p->o.needs_all_ranks && p->status.state == REPORT_BACKOFF)))
 		for (const struct policy_peer *c = p->view.peers; c < p->view.peers + p->view.count; c++)
-			if (c->state == REPORT_ELECTING && c->token > token)
+			if ((c->state == REPORT_ELECTING || (p->o.needs_all_ranks && c->state == REPORT_STARTING)) &&
+				c->token > token)
 				token = c->token;
 	if (!token || token == p->ranking_token)
 		return false;

@@ -65,6 +65,7 @@ struct policy_opts {
 	struct health_opts health;
 	int64_t term_ms, start_timeout_ms;
 	int64_t rank_timeout_ms; /* 0: the service has no rank */
+	bool needs_all_ranks;    /* the work counts the ranks, so candidates also answer late and during a backoff */
 	int64_t failback_ms;     /* 0: never */
 	int priority;
 };

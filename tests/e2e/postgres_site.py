@@ -78,7 +78,7 @@ class Writer(threading.Thread):
         super().__init__(daemon=True)
         self.directory, self.port, self.number, self.pause = directory, port, number, pause
         self.commits: list[tuple[int, float, float]] = []  # the row, and when it was sent and acknowledged
-        self.writable: list[tuple[float, float]] = []  # the same times of writes that did not wait for a standby
+        self.writable: list[tuple[int, float, float]] = []  # the timeline and times of writes that wait for no standby
         self.is_done = threading.Event()
         self.start()
 
@@ -91,8 +91,9 @@ class Writer(threading.Thread):
                     if session.query("select pg_is_in_recovery()") == ["t"]:
                         self.is_done.wait(self.pause * 4)
                         continue
-                    session.query("set local synchronous_commit = off; select pg_current_xact_id()")
-                    self.writable.append((sent, time.monotonic()))
+                    wal, = session.query("set local synchronous_commit = off; "
+                                         "select pg_walfile_name(pg_current_wal_lsn()), pg_current_xact_id()")
+                    self.writable.append((int(wal[:8], 16), sent, time.monotonic()))
                     session.query(f"insert into log values ({row})")
                     self.commits.append((row, sent, time.monotonic()))
 
@@ -102,17 +103,13 @@ class Writer(threading.Thread):
 
 
 def count_overlaps(writers: list[Writer]) -> int:
-    """How often a server accepted a write between two that another one accepted within a second.
-
-    A failover restarts PostgreSQL, so that two of them cannot fit into that second.
-    """
-    writes = sorted((sent, done, w.number) for w in writers for sent, done in w.writable)
-    overlaps, last = 0, {}
-    for sent, _, server in writes:
-        before = last.get(server)
-        overlaps += before is not None and sent - before < 1 and any(at > before for at in last.values())
-        last[server] = sent
-    return overlaps
+    """The writes that a server accepted although another one had accepted a write on the same or a later timeline."""
+    first: dict[tuple[int, int], float] = {}
+    for w in writers:
+        for timeline, _, done in w.writable:
+            first.setdefault((timeline, w.number), done)
+    return sum(any(other >= timeline and server != w.number and at < sent for (other, server), at in first.items())
+               for w in writers for timeline, sent, _ in w.writable)
 
 
 def list_processes_in(directory: pathlib.Path) -> Iterator[int]:

@@ -8,7 +8,7 @@ import signal
 import unittest
 
 from p2pos import Cluster, Failed, ctl, wait_until
-from postgres_site import BIN, REWIND_GRANT, Site, Writer
+from postgres_site import BIN, REWIND_GRANT, Site, Writer, count_overlaps
 
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
 # A slow machine must not fail a check.
@@ -83,7 +83,7 @@ class Postgres(unittest.TestCase):
             writer.stop()
         self.assertLessEqual({str(row) for w in writers for row, *_ in w.commits},
                              set(a.query("select x from log where x > 100100")))
-        self.assertLess(writers[1].writable[-1][0], writers[0].writable[0][1])
+        self.assertEqual(count_overlaps(writers), 0)
         self.assertEqual(self.site.read_record(a)["timeline"], 3)
 
     @with_stack
