@@ -128,5 +128,11 @@ int cmd_service_postgres(struct cli *c)
 	ok = pg_server_open(&n.server, c->argv[1]) && action->run(&n);
 	pg_server_close(&n.server);
 	json_decref(n.view);
-	return ok ? CLI_OK : out_fail(c, CLI_FAILED, NULL, "%s", n.server.error);
+	if (ok)
+		return CLI_OK;
+	if (!action->needs_service)
+		return out_fail(c, CLI_FAILED, NULL, "%s", n.server.error);
+	/* The supervisor shows the last line as the reason, so no hint may follow it. */
+	fprintf(stderr, "%s\n", n.server.error);
+	return CLI_FAILED;
 }

@@ -21,6 +21,7 @@ from servers import Site
 
 GENERATED = "p2posctl.md"
 TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py
+POSTGRES = "postgresql.md"  # likewise: fleet-postgres
 # What other tests run, and the file that shows it.
 ELSEWHERE = {
     "./install.sh --init": "tests/fresh-machine",
@@ -306,7 +307,7 @@ class Docs(unittest.TestCase):
         only = os.environ.get("P2POS_PAGES", "").split()
         for path in pages():
             for section in sections(path):
-                if section.commands and section.page != TUTORIAL and (not only or section.page in only):
+                if section.commands and section.page not in (TUTORIAL, POSTGRES) and (not only or section.page in only):
                     with self.subTest(page=section.page, section=section.title):
                         self.run_section(section)
 
