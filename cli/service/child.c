@@ -14,6 +14,7 @@
 #include "proto/base/text.h"
 
 #define HELPER_LATE_NS (2 * NS_PER_SEC) /* a helper that has not reported this long after the timeout is stopped */
+#define RANK_MAX       (1LL << 53) /* the largest number that JSON-RPC carries */
 #define RANK_QUOTE_MAX 40
 
 /* Helpers that outlive their run. Each has a live process below it, or is about to exit. */
@@ -197,12 +198,14 @@ bool child_read_rank(struct child *c, int64_t *ret)
 	}
 	errno = 0;
 	rank = strtoll((const char *)text.at, &end, 10);
+	if (rank > RANK_MAX || rank < -RANK_MAX)
+		errno = ERANGE;
 	if (!errno && end == (const char *)text.at + text.len && r->output_len < CHILD_OUTPUT_SIZE - 1) {
 		*ret = rank;
 		return true;
 	}
 	(void)snprintf(r->reason, sizeof(r->reason), "printed %s",
-		errno == ERANGE ? "a number that does not fit in 64 bits" : "something that is not a whole number");
+		errno == ERANGE ? "a number that is outside -2^53 to 2^53" : "something that is not a whole number");
 	child_quote_line(r->reason, (const char *)text.at, bytes_head(text, RANK_QUOTE_MAX).len);
 	return false;
 }

@@ -75,7 +75,7 @@ void child_quote_line(char reason[RESOURCE_TEXT_SIZE], const char *line, size_t 
 /* Did this module start the process? For supervisor_opts.is_foreign_child. */
 bool child_is_helper(pid_t pid);
 
-/* Reads the result of a --rank command: one decimal 64-bit integer. If it returns false, `result.reason` says why. */
+/* Reads the result of a --rank command: one decimal integer up to 2^53. If it returns false, `result.reason` says why. */
 bool child_read_rank(struct child *c, int64_t *ret);
 
 #endif

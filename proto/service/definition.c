@@ -509,7 +509,7 @@ static void put_field(struct buf *b, const struct definition *d, const struct fi
 	case FIELD_RESOURCES:
 		for (const struct definition_resource *r = d->resources; r < d->resources + d->resource_count; r++) {
 			put_setting(b, definition_kind_name(r->kind), r->argument,
-				strcspn(r->argument, r->kind == DEFINITION_ADDRESS ? "@" : ""));
+				r->kind == DEFINITION_POSTGRES ? 0 : strcspn(r->argument, r->kind == DEFINITION_ADDRESS ? "@" : ""));
 			if (r->words)
 				(void)jsontext_put(b, r->words);
 		}

@@ -90,8 +90,8 @@ static inline bool definition_has_only_addresses(const struct definition *d)
 	return definition_count(d, DEFINITION_ADDRESS) == d->resource_count;
 }
 
-/* Identifies the settings that must be equal on all nodes: all but the priority, the names of interfaces and the path
- * of the watchdog. A default counts as if it had been given. */
+/* Identifies the settings that must be equal on all nodes: all but the priority, the names of interfaces and the paths
+ * of the watchdog and the data directory. A default counts as if it had been given. */
 void definition_hash(const struct definition *d, char ret[DEFINITION_HASH_SIZE]);
 /* The resources as one line of printable ASCII: "address 192.0.2.10/24, unit nginx.service". A command's arguments and
  * an agent's parameters are left out, because every member can read the summary. */

@@ -25,7 +25,7 @@
 #define PG_STANDBYS_MAX 16 /* further standbys replicate asynchronously */
 #define PG_LSN_SIZE     18
 #define PG_REASON_SIZE  256
-#define PG_RANK_FORCED  (INT64_C(1) << 62) /* above every position */
+#define PG_RANK_FORCED  ((INT64_C(1) << 53) - 1) /* the largest number in JSON-RPC, above every position */
 
 /* A node's application_name: the prefix and the end of its peer id, in lower case. */
 struct pg_name {

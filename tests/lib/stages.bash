@@ -87,7 +87,7 @@ stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-4} make -s fuzz-
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,systemd}/*.sh tests/{run,fresh-machine,packages} \
     tests/lint/*.sh tests/lib/{*.sh,*.bash,install-packages,promtool,run-programs} tests/fuzz/smoke tests/shell/*-packages \
-    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site} &&
+    tests/bats/{*.ba*,machine-init} tests/e2e/{fleet,fleet-site,fleet-postgres} &&
     tests/shell/apt-packages && tests/shell/install-packages && echo "shell: clean"
 }
 
@@ -140,6 +140,7 @@ stage_seeds() {
   build build/sim/mixed && SEEDS=$first-$((first + 3999)) build/sim/mixed
 }
 stage_large_model() { python3 tests/model/run.py --large; }
+stage_postgres() { build all && tests/e2e/fleet-postgres && python3 tests/bench/postgres.py failovers --term 3s; }
 stage_long_faults() { P2POS_LONG=1 make -s faults; }
 stage_chaos() { build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill; }
 # The kernel is unpacked, not installed.

@@ -166,8 +166,9 @@ static void a_rank_is_one_whole_number(void **state)
 		int64_t rank;
 	} cases[] = {
 		{"echo ' -42 '; echo note >&2", NULL, -42},
-		{"echo 9223372036854775807", NULL, INT64_MAX},
-		{"echo 9223372036854775808", "does not fit in 64 bits: 9223372036854775808", 0},
+		{"echo 9007199254740992", NULL, INT64_C(1) << 53},
+		{"echo -9007199254740993", "outside -2^53 to 2^53", 0},
+		{"echo 9223372036854775808", "outside -2^53 to 2^53: 9223372036854775808", 0},
 		{"echo 0/3000060", "not a whole number: 0/3000060", 0},
 		{"echo 1; echo 2", "not a whole number: 1\\x0a2", 0},
 		{"printf '1\\0002'", "not a whole number: 1\\x002", 0},
