@@ -307,6 +307,7 @@ struct upkeep {
 	struct buf stored; /* the record as it was last confirmed */
 	bool must_store;   /* a store failed, and may or may not have taken effect */
 	bool is_configured;
+	bool was_configured; /* at the previous tick */
 };
 
 static bool update_record(struct pg_node *n, struct upkeep *u)
@@ -321,6 +322,16 @@ static bool update_record(struct pg_node *n, struct upkeep *u)
 		buf_swap(&text, &u->stored);
 	buf_deinit(&text);
 	return !u->must_store && (u->is_configured || write_standbys(n, &u->sync));
+}
+
+/* After a reload, PostgreSQL releases waiting commits only on a standby's next reply, which may be ten seconds away.
+ * A WAL record provokes one. It is repeated on the next tick, in case it overtook the reload. */
+static void provoke_replies(struct pg_node *n, struct upkeep *u)
+{
+	if (n->quorum && (!u->is_configured || !u->was_configured))
+		(void)pg_query(&n->server, "set synchronous_commit = local; select pg_logical_emit_message(true, 'p2pos', '')",
+			PG_QUERY_MS);
+	u->was_configured = u->is_configured;
 }
 
 static void run_primary(struct pg_node *n)
@@ -341,6 +352,8 @@ static void run_primary(struct pg_node *n)
 		if (!ok && was_ok)
 			out_note(n->c, "cannot update the stored position and standbys: %s", s->error);
 		was_ok = ok;
+		if (ok)
+			provoke_replies(n, &u);
 		if (checkpoint > 0 && waitpid(checkpoint, NULL, WNOHANG) != 0)
 			checkpoint = -1;
 		cli_pause_ms(u.sync.active.count < n->quorum && cli_clock_ms() - began < FAST_TICKS_MS ? FAST_TICK_MS : TICK_MS);

@@ -160,7 +160,7 @@ static void verify_access(struct cli *c, struct verifier *v)
 	buf_deinit(&conninfo);
 	if (!is_usable)
 		add_problem(v, "primary_conninfo must name the replication user as keyword=value pairs, on the primary too",
-			"ALTER SYSTEM SET primary_conninfo = 'user=USER password=PASSWORD';");
+			"ALTER SYSTEM SET primary_conninfo = 'user=USER'; and put the password into ~/.pgpass of %s", s->user);
 	list_addresses(v, &addresses);
 	if (addresses.count == 0)
 		add_problem(v, "PostgreSQL does not listen on an address that the other servers can reach",
