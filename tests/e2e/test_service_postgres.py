@@ -87,7 +87,7 @@ class Postgres(unittest.TestCase):
         self.assertEqual(self.site.read_record(a)["timeline"], 3)
 
     @with_stack
-    def test_a_lagging_standby_is_promoted_only_by_force(self):
+    def test_a_stale_standby_is_promoted_only_by_force(self):
         a, b = self.make_site(2)
         for copy in (a, b):
             copy.start_service(*OPTIONS)
@@ -100,12 +100,27 @@ class Postgres(unittest.TestCase):
         self.assertEqual(self.site.read_candidate(b)["state"], "not_ready")
         self.assertEqual(b.query("select pg_is_in_recovery()"), ["t"])
 
+        # The last primary may restart. The standby misses the new timeline.
+        b.stop_service()
+        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
+        a.start_service(*OPTIONS)
+        self.site.wait_state(a, "running")
+        self.assertEqual(a.query("select count(*) from log"), ["30000"])
+        a.stop_service(signal.SIGTERM)
+        self.assertTrue(self.site.read_record(b)["stopped"])
+        b.start_service(*OPTIONS)
+        self.site.wait_state(b, "not_ready", "is on timeline 1, and the last primary on timeline 2")
+
         refused = ctl("service", "postgres", "force", b.dir, "--no-input", check=False)
         self.assertIn("would be lost on every server; confirm with --yes", refused.err)
         ctl("service", "postgres", "force", b.dir, "--yes")
         self.site.wait_state(b, "running")
         b.query("insert into log values (1)")
         self.assertFalse((self.site.base / f"{b.node.name}.p2pos" / "force").exists())
+        self.assertEqual(self.site.read_record(b)["timeline"], 3)
+        a.start_service(*OPTIONS)
+        self.site.wait_settled(b, [a])
+        self.wait_rows(a, 1)
 
     @with_stack
     def test_a_synchronous_failover_waits_for_the_standby_with_the_commit(self):
