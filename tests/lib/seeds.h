@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* seeds.h: which seeds a simulation runs: in the environment SEED=n means that one alone, SEEDS=n so many
- * of them, SEEDS=5000-5999 those. */
+ * of them, SEEDS=5000-5999 those. SAMPLE=1 shortens the default run, for slow builds. */
 #ifndef P2POS_TESTS_LIB_SEEDS_H
 #define P2POS_TESTS_LIB_SEEDS_H
 
 #include <errno.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,6 +34,17 @@ static inline uint64_t seeds_first(void)
 	return only ? strtoull(only, NULL, 10) : many && strchr(many, '-') ? strtoull(many, NULL, 10) : 1;
 }
 
+static inline bool sample_only(void)
+{
+	return getenv("SAMPLE") != NULL;
+}
+
+/* How many of `count` seeds, cases or nodes this run uses: all, or a quarter with SAMPLE=1. */
+static inline unsigned sample_count(unsigned count)
+{
+	return sample_only() ? (count + 3) / 4 : count;
+}
+
 /* One behind the last of `count`. */
 static inline uint64_t seeds_end(unsigned count)
 {
@@ -40,7 +52,9 @@ static inline uint64_t seeds_end(unsigned count)
 
 	if (getenv("SEED"))
 		return seeds_first() + 1;
-	return last ? strtoull(last + 1, NULL, 10) + 1 : seeds_first() + (many ? strtoull(many, NULL, 10) : count);
+	if (last)
+		return strtoull(last + 1, NULL, 10) + 1;
+	return seeds_first() + (many ? strtoull(many, NULL, 10) : sample_count(count));
 }
 
 #endif

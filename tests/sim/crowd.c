@@ -12,6 +12,7 @@
 #include "proto/p2pos/roll.h"
 #include "tests/lib/cheap_keys.h"
 #include "tests/lib/p2ptest.h"
+#include "tests/lib/seeds.h"
 
 #include <malloc.h>
 #include <stdio.h>
@@ -414,7 +415,7 @@ static void live(bool calls_rolls)
 	struct crowd w, was;
 	struct snapshot s;
 
-	begin(&w, count ? count : MEMBERS, calls_rolls);
+	begin(&w, count ? count : sample_count(MEMBERS), calls_rolls);
 	run(&w, CALM_S);
 	print_message("%u members: %zu online after %d s, %.1f MB, %u neighbours\n", w.count - 1, view(&w).online, CALM_S,
 		(double)(mallinfo2().uordblks - before) / 1e6, w.neighbour_count);

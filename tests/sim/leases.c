@@ -261,7 +261,7 @@ static bool run_cluster(uint64_t seed, enum sim_bug bug, uint64_t *grants)
 static void one_holder_at_a_time_and_never_stuck(void **state)
 {
 	const char *more = getenv("LEASE_SEEDS");
-	uint64_t count = more ? strtoull(more, NULL, 10) : getenv("SEED") ? 1 : SEEDS;
+	uint64_t count = more ? strtoull(more, NULL, 10) : getenv("SEED") ? 1 : sample_count(SEEDS);
 	uint64_t first = seeds_first(), grants = 0, failed = 0;
 
 	(void)state;
@@ -315,7 +315,7 @@ int main(void)
 		cmocka_unit_test(a_change_without_a_copy_of_the_values_is_found),
 	};
 
-	if (getenv("SEED") || getenv("LEASE_SEEDS"))
+	if (getenv("SEED") || getenv("LEASE_SEEDS") || sample_only())
 		cmocka_set_test_filter("one_holder*");
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -88,7 +88,7 @@ static void a_killed_process_is_known_at_once_over_quic_too(void **state)
 	(void)state;
 	measure_over(true, 5, town_crash, town_start, &median, &p99);
 	assert_true(median <= 200 && p99 <= 1000);
-	measure_over(true, 50, town_crash, town_start, &median, &p99);
+	measure_over(true, sample_count(50), town_crash, town_start, &median, &p99);
 	assert_true(median <= 200 && p99 <= 1000);
 }
 
@@ -172,7 +172,9 @@ static void nor_does_one_of_fifty(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
-		struct town *t = town_new(&(struct town_opts){.nodes = 50, .members = 50, .seed = seed, .bootstraps = 8, .quic = true});
+		unsigned nodes = sample_count(50);
+		struct town *t = town_new(
+			&(struct town_opts){.nodes = nodes, .members = nodes, .seed = seed, .bootstraps = 8, .quic = true});
 
 		town_run(t, 120000);
 		net_loss(town_net(t), 30);

@@ -463,7 +463,7 @@ static void so_it_is_beyond_a_full_mesh(void **state)
 		return;
 	(void)state;
 	assert_int_equal(setenv("NODES", "30", 1), 0); /* as the command that runs one again will say */
-	for (uint64_t seed = 1; seed <= 3; seed++)
+	for (uint64_t seed = 1; seed <= sample_count(3); seed++)
 		run(seed);
 }
 

@@ -79,7 +79,7 @@ static void versions_that_call_no_roll_share_the_cluster(void **state)
 	static const uint64_t older[] = {2, UINT64_C(0xaaaaaaaaaaaaaaaa), ~UINT64_C(6)};
 
 	(void)state;
-	for (size_t i = 0; i < 3; i++) {
+	for (size_t i = 0; i < sample_count(3); i++) {
 		struct town *t = settled(seeds_first(), older[i]);
 
 		town_run(t, 90000);
@@ -124,7 +124,7 @@ static void a_part_that_is_cut_off_knows_it_however_small(void **state)
 	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
 		struct town *t = settled(seed, 0);
 
-		for (size_t k = 0; k < sizeof(parts) / sizeof(parts[0]); k++) {
+		for (size_t k = 0; k < sample_count(sizeof(parts) / sizeof(parts[0])); k++) {
 			mono_t from = town_now(t);
 
 			for (unsigned a = 0; a < parts[k]; a++)

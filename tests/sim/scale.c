@@ -28,7 +28,7 @@ static void any_size_becomes_healthy_and_takes_a_list(void **state)
 	const unsigned sizes[] = {5, 20, 50, 100};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+	for (size_t i = 0; i < sample_count(sizeof(sizes) / sizeof(sizes[0])); i++) {
 		unsigned n = sizes[i];
 		struct town *t = town_new(
 			&(struct town_opts){.nodes = n, .members = n, .seed = n, .bootstraps = 3});
@@ -173,7 +173,7 @@ static bool sees_all(struct town *t, void *arg)
 static void beyond_a_full_mesh_who_restarts_soon_knows_all(void **state)
 {
 	(void)state;
-	for (uint64_t seed = 1; seed <= 5; seed++) {
+	for (uint64_t seed = 1; seed <= sample_count(5); seed++) {
 		struct town *t = town_new(&(struct town_opts){.nodes = 40, .members = 40, .seed = seed, .full_limit = 20,
 			.degree = 7, .bootstraps = 3});
 		unsigned who = 20 + (unsigned)seed;
