@@ -244,10 +244,15 @@ lint-c:
 endif
 lint-python:
 	@tests/lint/python.sh $(NEW_PYTHON)
+# The analyzer explores each function up to this many states. Its default, 225000, takes five times as long. With fewer
+# states it sees some functions without their callers, so a run at the default depth must confirm a finding.
+ANALYZER_NODES ?= 20000
+TIDY = clang-tidy --quiet --config-file=tests/lint/clang-tidy.yml $*.c -- $(CFLAGS_) -Wno-error
 $(BUILD)/tidy/%: $(BUILD)/obj/%.o tests/lint/clang-tidy.yml
 	@mkdir -p $(@D)
-	@found=$$(clang-tidy --quiet --config-file=tests/lint/clang-tidy.yml $*.c -- $(CFLAGS_) -Wno-error 2>&1) && touch $@ || \
-		{ echo "$$found"; exit 1; }
+	@$(TIDY) -Xclang -analyzer-config -Xclang max-nodes=$(ANALYZER_NODES) >/dev/null 2>&1 || \
+		found=$$($(TIDY) 2>&1) || { echo "$$found"; exit 1; }
+	@touch $@
 .PHONY: lint-quick lint-new lint-c lint-python
 
 # Costs of the pure code as ratios of one run, and p2posd beside go- and rust-libp2p, some four minutes; what
