@@ -19,9 +19,9 @@ build() { echo "make $*" && make -s -j "$(nproc)" "$@"; }
 list_packages() { # stage
   echo "$BUILD_PACKAGES"
   case $1 in
-    build | quick-lint | unit | corpus | planted | sanitizers | asan-* | seeds | mutants) ;;
+    build | quick-lint | unit | corpus | planted | sanitizers | *asan-* | seeds | mutants) ;;
     smoke) ! is_root || echo "$NETWORK_PACKAGES" ;;
-    lint | tidy) echo clang-tidy python3-pip ;;
+    lint | tidy | deep-tidy) echo clang-tidy python3-pip ;;
     clang | fuzz | long-fuzz) echo clang libclang-rt-dev ;;
     model | large-model) echo spin ;;
     count) echo valgrind ;;
@@ -36,7 +36,7 @@ list_packages() { # stage
 # Installs what does not come from a fixed Debian package.
 install_tools() { # stage
   case $1 in
-    lint | tidy) # Debian has no ruff, and its mypy is old.
+    lint | tidy | deep-tidy) # Debian has no ruff, and its mypy is old.
       [ -x build/tools/bin/ruff ] ||
         python3 -m pip install -q --root-user-action ignore --target build/tools ruff==0.17.7 mypy==2.4.1
       ;;
@@ -81,8 +81,9 @@ stage_model() { python3 tests/model/run.py; }
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
 stage_sanitizers() { build check-asan; }
 stage_asan_unit() { build asan-programs && build check-asan-unit; }
-# At idle priority, a simulation may wait for the CPU as long as the end-to-end tests run.
-stage_asan_sim() { P2POS_PROGRAM_SECONDS=3600 build check-asan-sim; }
+# The unit stage runs every seed without sanitizers, and long-asan-sim with them. At idle priority, a simulation may wait
+# for the CPU as long as the end-to-end tests run.
+stage_asan_sim() { SAMPLE=1 P2POS_PROGRAM_SECONDS=3600 build check-asan-sim; }
 stage_fuzz() { build fuzz-build && FUZZ_SECONDS=${FUZZ_SECONDS:-4} make -s fuzz-smoke; }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers,systemd}/*.sh tests/{run,fresh-machine,packages} \
@@ -93,7 +94,8 @@ stage_shell() {
 
 host_suite() { sed -n 's/^VERSION_CODENAME=//p' /etc/os-release; }
 stage_fleet() { tests/e2e/fleet --machines 3 --suite "$(host_suite)"; }
-stage_packages() { tests/packages "$(host_suite)"; }
+# The fleet's trees are completed first, so that they do not change while this stage uses them.
+stage_packages() { tests/e2e/fleet --trees-only --suite "$(host_suite)" && tests/packages --quick "$(host_suite)"; }
 stage_installer() { build all && bats tests/bats; }
 
 # Builds the previous release once and exports P2POS_OLDER, so that the mixed-version tests run it.
@@ -139,6 +141,8 @@ stage_seeds() {
   echo "SEEDS=$first-$((first + 3999))"
   build build/sim/mixed && SEEDS=$first-$((first + 3999)) build/sim/mixed
 }
+stage_long_asan_sim() { build check-asan-sim; }
+stage_deep_tidy() { rm -rf build/tidy && make -s lint-new ANALYZER_NODES=225000; }
 stage_large_model() { python3 tests/model/run.py --large; }
 stage_postgres() { build all && tests/e2e/fleet-postgres && python3 tests/bench/postgres.py failovers --term 3s; }
 stage_long_faults() { P2POS_LONG=1 make -s faults; }
