@@ -455,7 +455,7 @@ bool pg_query(struct pg_server *s, const char *sql, int timeout_ms)
 
 pid_t pg_spawn_query(struct pg_server *s, const char *sql)
 {
-	pid_t pid;
+	pid_t pid = -1;
 
 	return query_locally(s, sql, PG_NO_TIMEOUT, &pid) ? pid : -1;
 }
