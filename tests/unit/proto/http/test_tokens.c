@@ -80,6 +80,12 @@ static void there_is_room_for_so_many(void **state)
 	tokens_deinit(&all);
 }
 
+static void assert_same_time(wall_t a, wall_t b)
+{
+	assert_int_equal(a.sec, b.sec);
+	assert_int_equal(a.nsec, b.nsec);
+}
+
 static void what_is_stored_is_loaded(void **state)
 {
 	struct rng_seeded rng;
@@ -95,7 +101,11 @@ static void what_is_stored_is_loaded(void **state)
 	token_store(&all.at[0], stored);
 	assert_err(tokens_load(&again, "one", bytes_of(stored, sizeof(stored) - 1)), P2P_ERR_INVALID);
 	assert_ok(tokens_load(&again, "one", bytes_of(stored, sizeof(stored))));
-	assert_memory_equal(&again.at[0], &all.at[0], sizeof(struct token));
+	assert_string_equal(again.at[0].name, all.at[0].name);
+	assert_memory_equal(again.at[0].hash, all.at[0].hash, TOKEN_HASH_BYTES);
+	assert_same_time(again.at[0].made_at, all.at[0].made_at);
+	assert_same_time(again.at[0].until, all.at[0].until);
+	assert_same_time(again.at[0].used_at, all.at[0].used_at);
 	assert_int_equal(tokens_find(&again, bytes_str(word), now)->scopes, 1u << TOKEN_SCOPE_RELAY);
 	tokens_deinit(&all);
 	tokens_deinit(&again);
