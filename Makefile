@@ -150,7 +150,7 @@ check-sim: $(SIM_BIN)
 	@tests/lib/run-programs "$(BUILD)/sim" $(SIM_ORDER)
 # -g1 is enough for stack traces with line numbers. A program without relocations and with one copy of the sanitizer
 # runtime starts and ends faster; Clang links the runtime statically by default.
-ASAN_LINK  := -no-pie $(FAST_LINKER) $(if $(findstring clang,$(CC)),,-static-libasan -static-libubsan)
+ASAN_LINK  := -no-pie $(if $(findstring clang,$(CC)),,$(FAST_LINKER) -static-libasan -static-libubsan)
 ASAN_BUILD := BUILD=$(BUILD)/asan OPT="-O1 -g1" LDFLAGS="$(ASAN_LINK) $(LDFLAGS)" \
 	SAN="-fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer"
 check-asan check-asan-unit check-asan-sim:
@@ -197,7 +197,7 @@ check-e2e: all $(BUILD)/libfault.so
 # libFuzzer comes with clang; objects are built apart because they carry its instrumentation.
 FUZZ_FLAGS := -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 fuzz-build:
-	$(MAKE) BUILD=$(BUILD)/fuzzing CC=clang OPT="-O1 -g1" SAN="$(FUZZ_FLAGS)" LDFLAGS="$(FAST_LINKER)" fuzz-programs
+	$(MAKE) BUILD=$(BUILD)/fuzzing CC=clang OPT="-O1 -g1" SAN="$(FUZZ_FLAGS)" fuzz-programs
 fuzz-programs: $(FUZZ_BIN)
 # Parsers of the programs themselves that stand alone.
 $(BUILD)/fuzz/fuzz_dns_txt: $(BUILD)/obj/daemon/io/dns_txt.o
