@@ -121,8 +121,8 @@ struct check *check_new(const char *option, const char *text, int64_t timeout_ms
 		if (strlen(schemes[k]) == len && strncasecmp(text, schemes[k], len) == 0)
 			c->kind = k;
 	if (c->kind == KIND_COMMAND) {
-		resource_refuse(ret, CLI_USAGE, "%s must be an http://, https:// or tcp:// URL or a shell command, not %s",
-			option, text);
+		resource_refuse(ret, CLI_USAGE,
+			"%s must be an http://, https:// or tcp:// URL or a shell command, not %s", option, text);
 		goto fail;
 	}
 	if (!parse_url(c, text + len + 3)) {
@@ -367,7 +367,8 @@ void check_start(struct check *c, char *const *env)
 	if (c->kind == KIND_COMMAND) {
 		c->phase = PHASE_COMMAND;
 		child_start(&c->child,
-			&(struct child_opts){.shell = c->shell, .argv = c->argv, .env = env, .timeout_ms = c->timeout_ms});
+			&(struct child_opts){.shell = c->shell, .argv = c->argv, .env = env,
+				.timeout_ms = c->timeout_ms});
 		return;
 	}
 	c->deadline = supervisor_now() + c->timeout_ms * NS_PER_MS;

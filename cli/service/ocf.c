@@ -356,8 +356,8 @@ struct resource *ocf_new(const struct resource_context *context, const char *arg
 	bool is_valid;
 
 	*o = (struct ocf){.r = {.ops = &ops, .is_ready = true, .fd = -1, .wakeup = INT64_MAX}, .context = context,
-		.monitor_interval_ms = 10000, .monitor_timeout_ms = 20000, .stop_timeout_ms = 60000, .child = CHILD_INIT,
-		.due_at = INT64_MAX};
+		.monitor_interval_ms = 10000, .monitor_timeout_ms = 20000, .stop_timeout_ms = 60000,
+		.child = CHILD_INIT, .due_at = INT64_MAX};
 	is_valid = parse_argument(o, copy, ret) && check_parameter_names(o, ret) && validate(o, ret);
 	free(copy);
 	if (is_valid)

@@ -380,7 +380,8 @@ static int64_t find_kill_time(const struct unit *u)
 static void update_poll(struct unit *u)
 {
 	int64_t now = supervisor_now();
-	int64_t at = earliest(find_kill_time(u), !u->is_reading ? u->read_at : u->group.pending ? now + NS_PER_SEC : now);
+	int64_t reading_at = u->group.pending ? now + NS_PER_SEC : now; /* calls time out in sd_bus_process() */
+	int64_t at = earliest(find_kill_time(u), u->is_reading ? reading_at : u->read_at);
 	uint64_t timeout_us = UINT64_MAX;
 
 	if (awaits_guard(u) || (u->has_new_expiry && u->guard.pid) || (u->bus && (sd_bus_get_events(u->bus) & POLLOUT)))
@@ -422,7 +423,8 @@ static void start(struct resource *r, uint64_t token, struct supervisor_deadline
 	u->phase = PHASE_GUARDING;
 	u->kill_at = d.kill_at;
 	if (u->bus)
-		err = unit_guard_prepare(&u->guard, u->bus, &u->group, margin_ms, d.kill_at - margin_ms * NS_PER_MS, &call);
+		err = unit_guard_prepare(&u->guard, u->bus, &u->group, margin_ms, d.kill_at - margin_ms * NS_PER_MS,
+			&call);
 	if (err >= 0)
 		err = sd_bus_call_async(u->bus, NULL, call, on_start_reply, u, 0);
 	sd_bus_message_unref(call);
@@ -463,8 +465,8 @@ static bool claim(struct resource *r, struct resource_error *ret)
 		int result = unit_guard_bind(&u->guard, m->name, u->context->is_installed);
 
 		if (result < 0) {
-			resource_refuse(ret, CLI_CANTCREAT, "--%s: cannot write a drop-in for %s: %s", r->label, m->name,
-				strerror(-result));
+			resource_refuse(ret, CLI_CANTCREAT, "--%s: cannot write a drop-in for %s: %s", r->label,
+				m->name, strerror(-result));
 			return false;
 		}
 		needs_reload |= result > 0 || m->needs_reload;
@@ -541,14 +543,14 @@ static bool connect_and_validate(struct unit *u, const char *name, struct resour
 	int err;
 
 	if (u->context->margin_ms < UNIT_GUARD_KILL_MS)
-		resource_refuse(ret, CLI_USAGE, "--unit needs a --stop-margin of at least 1s, and so a --term of 2s or more");
+		resource_refuse(ret, CLI_USAGE, "--unit needs a --stop-margin of at least 1s");
 	else if (access("/run/systemd/system", F_OK) != 0)
 		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: this machine was not booted with systemd", name);
 	else if (geteuid() != 0)
 		resource_refuse(ret, CLI_NOPERM, "--unit %s needs root", name);
 	else if ((err = sd_bus_open_system(&u->bus)) < 0)
-		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: cannot connect to the system bus (package dbus): %s", name,
-			strerror(-err));
+		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: cannot connect to the system bus (package dbus): %s",
+			name, strerror(-err));
 	else
 		return unit_group_validate(&u->group, u->bus, ret);
 	return false;
@@ -561,7 +563,8 @@ struct resource *unit_new(const struct resource_context *context, const char *ar
 	struct unit *u;
 
 	if (!parse_name(argument, name)) {
-		resource_refuse(ret, CLI_USAGE, "--unit must name a unit or an instance of a template, not '%s'", argument);
+		resource_refuse(ret, CLI_USAGE, "--unit must name a unit or an instance of a template, not '%s'",
+			argument);
 		return NULL;
 	}
 	u = xcalloc(1, sizeof(*u));

@@ -201,8 +201,8 @@ static void request_properties(struct unit_member *m, sd_bus *bus)
 	int err = sd_bus_path_encode(SYSTEMD_PATH "/unit", m->name, &path);
 
 	if (err >= 0)
-		err = sd_bus_call_method_async(bus, NULL, SYSTEMD_NAME, path, "org.freedesktop.DBus.Properties", "GetAll",
-			on_properties, m, "s", "");
+		err = sd_bus_call_method_async(bus, NULL, SYSTEMD_NAME, path, "org.freedesktop.DBus.Properties",
+			"GetAll", on_properties, m, "s", "");
 	note_call(m, err);
 	free(path);
 }
@@ -348,15 +348,18 @@ bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_erro
 		resource_refuse(ret, CLI_CONFIG, "--unit %s: %s starts at boot, but only the lease holder may start it",
 			unit, enabled);
 		if (strstr(enabled, ".mount"))
-			resource_refuse(ret, CLI_CONFIG, "--unit %s: %s is mounted at boot; it must be disabled, or have "
-				"noauto in /etc/fstab", unit, enabled);
+			resource_refuse(ret, CLI_CONFIG,
+				"--unit %s: %s is mounted at boot; it must be disabled, or have noauto in /etc/fstab",
+				unit, enabled);
 		else
-			(void)snprintf(ret->hint, sizeof(ret->hint), "disable it: sudo systemctl disable %.200s", enabled);
+			(void)snprintf(ret->hint, sizeof(ret->hint), "disable it: sudo systemctl disable %.200s",
+				enabled);
 		return false;
 	}
-	(void)sd_bus_get_property_trivial(bus, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "ServiceWatchdogs", NULL, 'b',
-		&has_watchdogs);
+	(void)sd_bus_get_property_trivial(bus, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "ServiceWatchdogs", NULL,
+		'b', &has_watchdogs);
 	if (!has_watchdogs)
-		resource_refuse(ret, CLI_CONFIG, "--unit %s needs systemd's service watchdogs, which are turned off", unit);
+		resource_refuse(ret, CLI_CONFIG, "--unit %s needs systemd's service watchdogs, which are turned off",
+			unit);
 	return has_watchdogs;
 }

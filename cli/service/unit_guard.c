@@ -207,7 +207,8 @@ int unit_guard_prepare(struct unit_guard *g, sd_bus *bus, const struct unit_grou
 	resource_format(start, "/run/%s/start", g->directory);
 	resource_format(stop, "/run/%s/stop", g->directory);
 	(void)snprintf(grace, sizeof(grace), "%" PRId64 ".%03d", grace_ms / 1000, (int)(grace_ms % 1000));
-	err = sd_bus_message_new_method_call(bus, &m, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER, "StartTransientUnit");
+	err = sd_bus_message_new_method_call(bus, &m, SYSTEMD_NAME, SYSTEMD_PATH, SYSTEMD_MANAGER,
+		"StartTransientUnit");
 	/* Without default dependencies, a shutdown leaves it running until the supervisor has stopped the members. */
 	if (err >= 0)
 		err = sd_bus_message_append(m, "ssa(sv)a(sa(sv))", g->name, "fail", 13,

@@ -85,11 +85,8 @@ static bool set_timeout(const struct watchdog *w, int seconds)
 
 static void close_device(struct watchdog *w)
 {
-	if (w->device < 0)
-		return;
-	if (!w->is_armed)
-		(void)!write(w->device, "V", 1); /* the magic close */
-	close(w->device);
+	if (w->device >= 0)
+		close(w->device);
 	w->device = -1;
 }
 
@@ -99,12 +96,13 @@ static bool is_safe_to_open(struct watchdog *w)
 	char nowayout = read_attribute(w, "nowayout");
 
 	if (!nowayout)
-		resource_format(w->r.reason, "not a watchdog, or the kernel does not describe it in /sys/class/watchdog/%s",
-			w->name);
+		resource_format(w->r.reason,
+			"not a watchdog, or the kernel does not describe it in /sys/class/watchdog/%s", w->name);
 	else if (nowayout != '0')
 		resource_format(w->r.reason, "the driver has nowayout set, so the watchdog could never be disarmed");
 	else if (read_attribute(w, "state") != 'i') /* "inactive" */
-		resource_format(w->r.reason, "the device is armed by another program, or by a supervisor that was killed");
+		resource_format(w->r.reason,
+			"the device is armed by another program, or by a supervisor that was killed");
 	else
 		return true;
 	return false;
@@ -115,9 +113,12 @@ static bool probe_device(struct watchdog *w)
 	struct watchdog_info info = {0};
 	int shortest = 0;
 
-	if (!set_option(w, WDIOS_DISABLECARD) || ioctl(w->device, WDIOC_GETSUPPORT, &info) ||
-		ioctl(w->device, WDIOC_GETTIMEOUT, &w->original_timeout)) {
+	/* The kernel remembers a "V" (the magic close) that an earlier user wrote to the disabled device, and would
+	 * disarm the device when this process is killed. Any other write clears that. */
+	if (!set_option(w, WDIOS_DISABLECARD) || write(w->device, "\n", 1) != 1 ||
+		ioctl(w->device, WDIOC_GETSUPPORT, &info) || ioctl(w->device, WDIOC_GETTIMEOUT, &w->original_timeout)) {
 		resource_format(w->r.reason, "cannot control the device: %s", strerror(errno));
+		(void)!write(w->device, "V", 1); /* in case it is still armed */
 		return false;
 	}
 	if (!(info.options & WDIOF_MAGICCLOSE) || (info.options & WDIOF_ALARMONLY)) {
@@ -134,8 +135,9 @@ static bool probe_device(struct watchdog *w)
 	if (!shortest)
 		resource_format(w->r.reason, "the device accepts no timeout from 1 to %d s", WATCHDOG_TIMEOUT_MAX);
 	else if (shortest > SHORTEST_MAX)
-		resource_format(w->r.reason, "the device's shortest timeout is %d s, and at most %d s fit in a stop margin",
-			shortest, SHORTEST_MAX);
+		resource_format(w->r.reason,
+			"the device's shortest timeout is %d s, and at most %d s fit in a stop margin", shortest,
+			SHORTEST_MAX);
 	else if (shortest > find_longest_usable_timeout(w->context))
 		resource_format(w->r.reason,
 			"the device's shortest timeout is %d s, which needs --stop-margin %ds and --term %ds",

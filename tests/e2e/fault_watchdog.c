@@ -3,7 +3,8 @@
  *
  * P2POS_FAULT_WATCHDOG names a directory. Its files replace those of /sys/class/watchdog/emulated, and its regular
  * file "emulated" is the device. Each request is appended to that file with the time, so the test can compute when a
- * real device would reset the machine. P2POS_FAULT_WATCHDOG_MIN is the shortest timeout; shorter ones are rounded up. */
+ * real device would reset the machine. P2POS_FAULT_WATCHDOG_MIN is the shortest timeout; shorter ones are
+ * rounded up. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>

@@ -276,13 +276,14 @@ class Watchdog(Case):
 
     def feeds(self) -> list[tuple[int, float]]:
         """The timeout and the time of each restart of the timer."""
-        rows = [line.split() for line in self.device.read_text().split("\n")[:-1]]
+        rows = [line.split() for line in self.device.read_text().split("\n")[:-1] if line]
         return [(int(row[1]), float(row[2])) for row in rows if row[0] in ("feed", "enable")]
 
     def assert_reset_precedes(self, uptime: str) -> None:
         """Also if the device is closed just before the reset, which restarts the timer."""
         timeout, fed_at = self.feeds()[-1]
         self.assertTrue(self.is_armed())
+        self.assertIn("\n\n", self.device.read_text(), "a write must cancel the magic close of an earlier user")
         self.assertLess(fed_at + 2 * timeout, float(uptime.split()[0]))
 
     def test_it_is_armed_before_the_start_and_until_a_confirmed_stop(self):
@@ -298,7 +299,6 @@ class Watchdog(Case):
         (self.tmp / "fail-stop").unlink()
         self.assertEqual(self.supervisor.wait(PATIENCE), 0)
         self.assertFalse(self.is_armed())
-        self.assertTrue(self.device.read_text().endswith("V"))
 
     def test_a_frozen_and_then_killed_supervisor_resets_the_machine_in_time(self):
         options = ("--watchdog", self.device, "--ocf", self.install_agent())
