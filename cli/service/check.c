@@ -377,6 +377,8 @@ void check_start(struct check *c, char *const *env)
 	check_host_step(&c->host);
 	check_host_refresh(&c->host, c->reason[0], c->timeout_ms > LOOKUP_MS_MIN ? c->timeout_ms : LOOKUP_MS_MIN);
 	await_addresses(c);
+	if (c->phase == PHASE_CONNECTING && !c->result) /* on loopback the outcome is known already */
+		connect_socket(c);
 }
 
 bool check_is_running(const struct check *c)
