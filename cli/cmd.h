@@ -32,6 +32,11 @@ int cmd_lease_list(struct cli *c);
 int cmd_lease_show(struct cli *c);
 int cmd_lease_value(struct cli *c);
 int cmd_lease_release(struct cli *c); /* and transfer */
+int cmd_once(struct cli *c);
+int once_list(struct cli *c);
+struct peer_id;
+/* Like out_who(); asks the daemon for the name. `to` has OUT_WHO_SIZE bytes. */
+const char *once_describe_node(struct cli *c, const struct peer_id *node, char *to);
 int lease_health(struct cli *c, const char *lease);
 /* Describes the voters of a `lease_status` object in one line, and returns `to`. */
 #define LEASE_VOTERS_TEXT_SIZE 400

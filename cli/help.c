@@ -32,7 +32,7 @@ static void show_command(const struct cli_command *cmd)
 	printf("\nglobal options: p2posctl --help\n");
 	printf("exit codes: 0 success, 1 refused or failed, 64 usage error, 65 invalid data, 69 daemon unavailable,\n"
 		"            75 temporary failure, 77 permission denied, 78 invalid configuration\n");
-	if (strcmp(cmd->words, "lease run") == 0)
+	if (strcmp(cmd->words, "lease run") == 0 || strcmp(cmd->words, "once") == 0)
 		printf("            75 also if --timeout ends the wait for the lease; once CMD has run, its exit code\n");
 	printf("see also: %s\n", cmd->next);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The lease messages: whatever parses must encode to something that parses to the same values. */
 #include "proto/lease/voters_wire.h"
+#include "proto/service/job.h"
 
 #include <stdlib.h>
 
@@ -18,6 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct lease_answer answer, answer_again;
 	struct voters_message *m = NULL, *m_again = NULL;
 	struct value_message value, value_again;
+	struct job_runs runs, runs_again;
 	struct buf text = BUF_INIT;
 
 	if (lease_ask_parse(bytes_of(data, size), &ask) == 0) {
@@ -47,6 +49,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		must(value_message_parse(buf_bytes(&text), &value_again) == 0);
 		must(value_again.kind == value.kind && value_again.record.value.len == value.record.value.len &&
 			value_ballot_cmp(value_again.record.promised, value.record.promised) == 0);
+	}
+	buf_reset(&text);
+	if (job_runs_parse(bytes_of(data, size), &runs)) {
+		job_runs_print(&text, &runs);
+		must(text.len <= LEASE_VALUE_BYTES_MAX && job_runs_parse(buf_bytes(&text), &runs_again));
+		must(job_summarize(&runs_again).longest_gap_ms == job_summarize(&runs).longest_gap_ms);
 	}
 	buf_deinit(&text);
 	return 0;

@@ -10,7 +10,7 @@ BUILD_PACKAGES="gcc make pkg-config libc6-dev git libuv1-dev libsodium-dev libsq
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev uthash-dev zlib1g-dev
   libmnl-dev libnftnl-dev libsystemd-dev libcmocka-dev python3 procps util-linux"
 NETWORK_PACKAGES="iproute2 nftables sqlite3 openssl curl"
-E2E_PACKAGES="$NETWORK_PACKAGES iputils-arping postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm scdoc
+E2E_PACKAGES="$NETWORK_PACKAGES iputils-arping cron postgresql miniupnpd dnsmasq-base nginx-light haproxy xz-utils rpm scdoc
   debootstrap systemd-container dbus resource-agents e2fsprogs kmod psmisc"
 
 has() { command -v "$1" >/dev/null; }

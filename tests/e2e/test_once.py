@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`p2posctl once`: the same line on every node runs the job on one of them. tests/e2e/fleet has systemd timers."""
+import os
+import re
+import shutil
+import signal
+import subprocess
+import unittest
+
+from advice import Desk, runs
+from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, wait_until
+from test_lease_voters import wait_voters
+
+
+class Once(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(3))
+        cls.cluster.form()
+        wait_voters(*cls.cluster)
+
+    def setUp(self):
+        self.job = self._testMethodName[5:45]
+        self.log = self.cluster.dir / self.job
+
+    def start(self, node, *options, then="true"):
+        argv = [P2POSCTL, "--socket", node.socket, "once", self.job, "--term", "5s", *options, "--", "sh", "-c",
+                f"echo {node.name} >>{self.log}; {then}"]
+        proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.addCleanup(proc.communicate)
+        self.addCleanup(proc.kill)
+        return proc
+
+    @staticmethod
+    def finish(*procs):
+        texts = [p.communicate(timeout=PATIENCE)[0] for p in procs]
+        return [p.returncode for p in procs], texts
+
+    def runners(self):
+        return self.log.read_text().split() if self.log.exists() else []
+
+    def listed(self):
+        return next((j for j in self.cluster[2].json("once", "--list")["jobs"] if j["job"] == self.job), None)
+
+    def interrupt(self, sig, *options):
+        """The first node is interrupted while it runs the job. Returns all three invocations."""
+        first, *others = self.cluster
+        runner = self.start(first, *options, then="trap 'exit 0' TERM; sleep 1000 & wait")
+        wait_until("the job runs", self.runners)
+        waiting = [self.start(node, *options) for node in others]
+        wait_until("it is listed as running", lambda: (self.listed() or {}).get("outcome") == "running")
+        runner.send_signal(sig)
+        return runner, *waiting
+
+    def test_one_node_runs_it_and_a_late_one_does_not(self):
+        *punctual, late = self.cluster
+        self.assertEqual(self.finish(*[self.start(n, "--within", "1h") for n in punctual]), ([0, 0], ["", ""]))
+        self.assertEqual(self.finish(self.start(late, "--within", "1h")), ([0], [""]))
+        [runner] = [n for n in self.cluster if [n.name] == self.runners()]
+        job = self.listed()
+        self.assertEqual((job["outcome"], job["exit_code"], job["node"]), ("succeeded", 0, runner.peer_id))
+        self.assertTrue(job["node_name"].endswith(runner.name))
+
+        self.assertEqual(self.finish(self.start(late, "--key", "another"))[0], [0])
+        self.assertEqual(len(self.runners()), 2)
+        late.ctl("once", self.job, "--forget")
+        self.assertIsNone(self.listed())
+
+    @runs("list the jobs: p2posctl once --list")
+    def test_a_failure_is_retried_only_on_request_and_fails_everywhere(self):
+        codes, texts = self.finish(*[self.start(n, "--key", "a", then="exit 7") for n in self.cluster])
+        self.assertEqual((codes, len(self.runners())), ([7] * 3, 1))
+        self.assertRegex(max(texts), r"failed on \S+ \(\S+\) with exit code 7")
+        self.assertRegex(Desk(self.cluster[0]).follow(max(texts).splitlines()[-1])[0].out, r"\s7\s+failed")
+
+        codes, _ = self.finish(*[self.start(n, "--key", "b", "--retries", "4", then="exit 7") for n in self.cluster])
+        self.assertEqual((codes, len(self.runners())), ([7] * 3, 6))
+        second_works = f"test $(wc -l <{self.log}) = 8"
+        codes, _ = self.finish(*[self.start(n, "--key", "c", "--retries", "4", then=second_works) for n in self.cluster])
+        self.assertEqual((codes, len(self.runners())), ([0] * 3, 8))
+
+    def test_another_node_takes_over_from_a_dead_runner(self):
+        self.assertEqual(self.finish(*self.interrupt(signal.SIGKILL, "--within", "1h"))[0], [-9, 0, 0])
+        self.assertEqual(len(set(self.runners())), 2)
+
+    def test_at_most_once_reports_an_unknown_outcome(self):
+        codes, texts = self.finish(*self.interrupt(signal.SIGTERM, "--key", "a", "--at-most-once"))
+        self.assertEqual(codes, [75, 1, 1], "a stopped command has not succeeded, although it exits with 0")
+        self.assertIn("outcome unknown", texts[1])
+        self.assertEqual((self.runners(), self.listed()["outcome"]), ([self.cluster[0].name], "unknown"))
+
+    @runs("see the options: p2posctl once --help")
+    def test_bad_input_runs_nothing(self):
+        node, command = self.cluster[0], ["--", "touch", self.log]
+        node.ctl("lease", "run", "job.taken", "--", P2POSCTL, "--socket", node.socket, "lease", "value", "job.taken",
+                 "--set", "something else")
+        for args, code, text in ((["x", *command], 64, "either --within or --key"),
+                                 (["x", "--within", "1h", "--key", "a", *command], 64, "either --within or --key"),
+                                 (["x", "--key", "", *command], 64, "--key is empty"),
+                                 (["x", "--within", "soon", *command], 64, "--within must be a duration"),
+                                 (["x", "--key", "a", "--retries", "101", *command], 64, "--retries must be a number"),
+                                 (["x" * 61, "--key", "a", *command], 64, "a job name must be"),
+                                 (["x", "--key", "a"], 64, "the command is missing"),
+                                 (["taken", "--key", "a", *command], 65, "is not a list of runs")):
+            answer = node.ctl("once", *args, check=False)
+            self.assertEqual(answer.code, code, answer.err)
+            self.assertIn(text, answer.err)
+        self.assertIn("--within", Desk(node).follow(answer.err.splitlines()[-1])[0].out)
+        self.assertFalse(self.log.exists())
+
+    @unittest.skipUnless(os.geteuid() == 0 and shutil.which("cron"), "needs root and cron")
+    def test_the_documented_line_under_a_real_cron(self):
+        line = re.search(r"^0 3 \* \* \*(.* once .*)$", (ROOT / "docs/guides/scheduled-jobs.md").read_text(), re.M)[1]
+        line = line.replace("/usr/local/bin/p2posctl", str(P2POSCTL)).replace("/usr/local/bin/backup", f"sh -c 'echo ran >>{self.log}'")
+        results, crontab = self.cluster.dir / "results", self.cluster.dir / "crontab"
+        crontab.write_text("".join(f"P2POS_SOCKET={n.socket}\n* * * * *{line}; echo $? >>{results}\n" for n in self.cluster))
+        crontab.chmod(0o644)
+        # This cron sees none of the machine's own jobs.
+        private = ("for d in /etc/cron.d /var/spool/cron /run; do mount -t tmpfs -o mode=755 tmpfs $d; done; "
+                   f"mkdir /var/spool/cron/crontabs; mount --bind {crontab} /etc/crontab; exec cron -f")
+        with subprocess.Popen(["unshare", "--mount", "sh", "-ec", private], stdin=subprocess.DEVNULL) as cron:
+            try:
+                wait_until("the next minute's invocations have ended", patience=60 + PATIENCE, pause=0.25,
+                           probe=lambda: results.exists() and len(results.read_text().split()) >= 3)
+            finally:
+                cron.terminate()
+        self.assertEqual((results.read_text().split()[:3], self.runners()), (["0"] * 3, ["ran"]))
+
+
+if __name__ == "__main__":
+    unittest.main()

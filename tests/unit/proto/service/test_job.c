@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "proto/service/job.h"
+#include "tests/lib/p2ptest.h"
+#include "tests/lib/people.h"
+
+#define HOUR  INT64_C(3600000)
+#define NIGHT INT64_C(1800000000000)
+
+static struct job_runs runs;
+
+static int set_up(void **state)
+{
+	(void)state;
+	runs = (struct job_runs){0};
+	return 0;
+}
+
+static struct job_invocation within_an_hour(int64_t invoked_ms)
+{
+	return (struct job_invocation){.key = "-", .invoked_ms = invoked_ms, .within_ms = HOUR};
+}
+
+static struct job_invocation with_key(int number)
+{
+	struct job_invocation i = {.invoked_ms = NIGHT};
+	char text[16];
+
+	(void)snprintf(text, sizeof(text), "%d", number);
+	job_make_key(text, i.key);
+	return i;
+}
+
+/* Does what an invocation does when it gets the lease. An `exit_code` of -1 means that the runner dies. */
+static enum job_verdict invoke(struct job_invocation i, int64_t now_ms, int exit_code)
+{
+	struct job_run *run = job_find_run(&runs, &i, now_ms);
+	enum job_verdict verdict = job_judge(run, &i);
+	struct peer_id node = person_id(1);
+	struct buf text = BUF_WITH_MAX(LEASE_VALUE_BYTES_MAX);
+
+	if (verdict == JOB_RUN)
+		run = job_start(&runs, run, &i, &node, now_ms);
+	if (verdict == JOB_RUN && exit_code >= 0)
+		job_end(run, exit_code, 1000 * HOUR);
+	job_runs_print(&text, &runs);
+	assert_true(job_runs_parse(buf_bytes(&text), &runs));
+	buf_deinit(&text);
+	return verdict;
+}
+
+static void the_window_counts_from_the_start_and_is_compared_with_the_invocation(void **state)
+{
+	(void)state;
+	assert_int_equal(invoke(within_an_hour(NIGHT - 500), NIGHT, 0), JOB_RUN);
+	assert_int_equal(invoke(within_an_hour(NIGHT - 900), NIGHT + 5 * HOUR, 0), JOB_SUCCEEDED);
+	assert_int_equal(invoke(within_an_hour(NIGHT + HOUR - 1), NIGHT + 5 * HOUR, 0), JOB_SUCCEEDED);
+	assert_int_equal(invoke(within_an_hour(NIGHT + HOUR), NIGHT + 5 * HOUR, 3), JOB_RUN);
+	assert_int_equal(invoke(within_an_hour(NIGHT + 2 * HOUR), NIGHT + 5 * HOUR, 0), JOB_FAILED);
+	assert_int_equal(invoke(within_an_hour(NIGHT), NIGHT + 6 * HOUR, 0), JOB_SUCCEEDED); /* its own run */
+}
+
+static void a_run_from_the_far_future_suppresses_nothing(void **state)
+{
+	(void)state;
+	assert_int_equal(invoke(within_an_hour(NIGHT + 9000 * HOUR), NIGHT + 9000 * HOUR, 0), JOB_RUN);
+	assert_int_equal(invoke(within_an_hour(NIGHT), NIGHT, 0), JOB_RUN);
+	assert_int_equal(invoke(within_an_hour(NIGHT - 60000), NIGHT - 60000, 0), JOB_SUCCEEDED); /* a slow clock */
+}
+
+static void the_last_eight_keys_are_remembered(void **state)
+{
+	(void)state;
+	for (int k = 0; k <= JOB_RUNS_MAX; k++)
+		assert_int_equal(invoke(with_key(k), NIGHT, 255), JOB_RUN);
+	assert_int_equal(runs.count, JOB_RUNS_MAX);
+	assert_int_equal(invoke(with_key(1), NIGHT + 9000 * HOUR, 0), JOB_FAILED);
+	assert_int_equal(invoke(with_key(0), NIGHT, 0), JOB_RUN);
+}
+
+static void failures_use_up_the_retries_and_deaths_do_not(void **state)
+{
+	struct job_invocation i = with_key(1);
+
+	(void)state;
+	i.retries = 1;
+	assert_int_equal(invoke(i, NIGHT, 1), JOB_RUN);
+	assert_int_equal(invoke(i, NIGHT + 1, -1), JOB_RUN);
+	assert_int_equal(invoke(i, NIGHT + 2, 1), JOB_RUN);
+	assert_int_equal(invoke(i, NIGHT + 3, 0), JOB_FAILED);
+	assert_int_equal(runs.at[0].started_ms, NIGHT);
+}
+
+static void at_most_once_does_not_repeat_an_abandoned_run(void **state)
+{
+	struct job_invocation i = with_key(1);
+
+	(void)state;
+	i.is_at_most_once = true;
+	assert_int_equal(invoke(i, NIGHT, -1), JOB_RUN);
+	assert_int_equal(invoke(i, NIGHT, 0), JOB_OUTCOME_UNKNOWN);
+	runs.at[0].state = JOB_UNKNOWN;
+	assert_int_equal(invoke(with_key(1), NIGHT, 0), JOB_OUTCOME_UNKNOWN);
+}
+
+static void the_summary_has_the_last_outcomes_and_the_longest_gap(void **state)
+{
+	static const int days[] = {0, 1, 4, 5}, codes[] = {0, 1, 0, -1};
+	struct job_summary s;
+
+	(void)state;
+	for (size_t k = 0; k < 4; k++) {
+		int64_t at = NIGHT + 24 * HOUR * days[k];
+
+		assert_int_equal(job_summarize(&runs).longest_gap_ms > 0, k == 3);
+		(void)invoke(within_an_hour(at), at, codes[k]);
+	}
+	s = job_summarize(&runs);
+	assert_int_equal(s.succeeded_ms, NIGHT + 96 * HOUR);
+	assert_int_equal(s.failed_ms, NIGHT + 24 * HOUR);
+	assert_int_equal(s.longest_gap_ms, 72 * HOUR);
+	(void)invoke(with_key(1), NIGHT + 200 * HOUR, 0);
+	assert_int_equal(job_summarize(&runs).longest_gap_ms, 0);
+}
+
+static void other_text_is_refused(void **state)
+{
+	static const char *const heads[] = {"- 1 done 1 0 0", "- -1 ended 1 0 0", "- 1 ended 1 256 0", "- 1 ended 1 0",
+		"- 99999999999999999999 ended 1 0 0", "0123456789abcdef0 1 ended 1 0 0", "\n- 1 ended 1 0 0", "- 1 ended 1 0 0"};
+	const size_t count = sizeof(heads) / sizeof(heads[0]);
+	struct peer_id node = person_id(1);
+	char id[PEER_ID_TEXT_SIZE], text[160];
+
+	(void)state;
+	for (size_t k = 0; k < count; k++) {
+		(void)snprintf(text, sizeof(text), "%s %s", heads[k], peer_id_text(&node, id));
+		assert_int_equal(job_runs_parse(bytes_str(text), &runs), k == count - 1);
+	}
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup(name, set_up)
+	const struct CMUnitTest tests[] = {
+		TEST(the_window_counts_from_the_start_and_is_compared_with_the_invocation),
+		TEST(a_run_from_the_far_future_suppresses_nothing),
+		TEST(the_last_eight_keys_are_remembered),
+		TEST(failures_use_up_the_retries_and_deaths_do_not),
+		TEST(at_most_once_does_not_repeat_an_abandoned_run),
+		TEST(the_summary_has_the_last_outcomes_and_the_longest_gap),
+		TEST(other_text_is_refused),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
