@@ -29,6 +29,8 @@ CONFIGURATIONS = {
     "competing-changes": "chain BALLOTS=2",
     "import-and-wipe": "chain BALLOTS=1 WIPES=1",
     "second-change": "chain CHANGES=2 BALLOTS=2 WIPES=1 WIPEABLE=8 UNTIL_DECISION",
+    "value-and-change": "value CHANGES=1",
+    "value-and-wipe": "value CHANGES=0 WIPES=1 WIPEABLE=2",
 }
 
 # These are too slow for every test run. They run with --large or by name.
@@ -41,6 +43,8 @@ LARGE_CONFIGURATIONS = {
     "large-ballots": "chain BALLOTS=3 WIPES=1 UNTIL_DECISION",
     "large-chain": "chain BALLOTS=2 WIPES=1",
     "large-second-change": "chain CHANGES=2 BALLOTS=2 WIPES=1 UNTIL_DECISION",
+    "large-value-two-readers": "value CHANGES=0 READERS=2",
+    "large-value-change-wipe": "value CHANGES=1 WIPES=1 WIPEABLE=14",
     "large-no-granted": "lease CHANGES=1 NO_GRANTED",
     "large-no-ready-acceptors": f"{CONFIGURATIONS['two-changes']} NO_READY_ACCEPTORS",
     "large-no-complete-source": f"{CONFIGURATIONS['two-changes']} NO_COMPLETE_SOURCE",
@@ -57,6 +61,8 @@ GOALS = [
     ("HOLDER_KEEPS_LEASE", "change", "TOKENS=1"),
     ("FIRST_CHANGE_WINS", "competing-changes", ""),
     ("SECOND_CHANGE_WINS", "competing-changes", ""),
+    ("READ_AFTER_CHANGE", "value-and-change", ""),
+    ("READ_AFTER_WIPE", "value-and-wipe", ""),
 ]
 
 # The switch that removes a rule, a configuration, the assertion that must then fail, and further definitions.
@@ -98,6 +104,14 @@ RULES = [
     ("NO_RECOVER_PROMISED", "ballots-and-wipe", "one_successor", "WIPEABLE=4"),
     ("NO_RECOVER_ACCEPTED", "ballots-and-wipe", "one_successor", "WIPEABLE=1"),
     ("NO_IMPORT_TIMEOUT", "import-and-wipe", "old_epoch_sealed", ""),
+    ("NO_WRITE_BACK", "value-and-wipe", "read_is_fresh", ""),
+    ("NO_HOLDER_ROUND", "value-and-wipe", "writer_is_fenced", ""),
+    ("NO_SETTLED_PROMISE", "value-and-wipe", "read_is_fresh", "READERS=2"),
+    ("NO_COPY_QUORUM", "value-and-change", "read_is_fresh", ""),
+    ("NO_COPY_PROMISED", "value-and-change", "read_is_fresh", ""),
+    ("NO_SEALED_VALUES", "value-and-change", "read_is_fresh", ""),
+    ("NO_WIPED_COPY_QUORUM", "value-and-wipe", "read_is_fresh", ""),
+    ("NO_ROUND_WAIT", "value-and-wipe", "read_is_fresh", ""),
 ]
 
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Definitions that both models share. Nodes A, B, C and D are numbered 0 to 3. A set of nodes is a bit mask. */
+/* Definitions that the models share. Nodes A, B, C and D are numbered 0 to 3. A set of nodes is a bit mask. */
 
 #ifndef CHANGES
 #define CHANGES 1 /* The number of membership changes, which is also the last epoch. */
