@@ -66,7 +66,7 @@ static struct registry_service *get_service(struct registry *r, const char *name
 	s = xcalloc(1, sizeof(*s));
 	(void)text_copy(s->name, sizeof(s->name), bytes_str(name));
 	s->vacant_at = s->lease_until = MONO_NEVER;
-	r->services = (struct registry_service **)xrealloc((void *)r->services, ++r->service_count * sizeof(*r->services));
+	r->services = (struct registry_service **)xrealloc((void *)r->services, ++r->service_count * sizeof(void *));
 	for (; i > 0 && strcmp(r->services[i - 1]->name, name) > 0; i--)
 		r->services[i] = r->services[i - 1];
 	r->services[i] = s;
@@ -158,7 +158,7 @@ static struct registry_entry *add_entry(struct registry *r, const struct record 
 	e->service = s;
 	e->ready_since = e->resume_by = MONO_NEVER;
 	list_init(&e->node);
-	s->entries = (struct registry_entry **)xrealloc((void *)s->entries, ++s->entry_count * sizeof(*s->entries));
+	s->entries = (struct registry_entry **)xrealloc((void *)s->entries, ++s->entry_count * sizeof(void *));
 	for (; i > 0 && compare_key(&s->entries[i - 1]->record, record->kind, &record->peer) > 0; i--)
 		s->entries[i] = s->entries[i - 1];
 	s->entries[i] = e;

@@ -2,14 +2,17 @@
 """A minimal service supervisor that uses only the control socket, so that tests decide what it reports."""
 import queue
 import threading
+from collections.abc import Iterable
+from typing import Any
 
-from p2pos import PATIENCE, Line, wait_until
+from p2pos import PATIENCE, Line, Node, wait_until
 
 
 class Candidate:
     """Waits for the lease, reports `on_take` when it gets it, and hands it over when it is wanted."""
 
-    def __init__(self, node, service="web", term_ms=5000, on_take="running", **fields):
+    def __init__(self, node: Node, service: str = "web", term_ms: int = 5000, on_take: str = "running",
+                 **fields: Any) -> None:
         self.service, self.term_ms, self.on_take, self.fields = service, term_ms, on_take, fields
         self.token = None
         self.line = Line(node)
@@ -23,7 +26,7 @@ class Candidate:
         self.report("standby")
         self.take()
 
-    def ask(self, method, **params):
+    def ask(self, method: str, **params: Any) -> Any:
         with self.lock:
             self.line.send({"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
             answer = self.answers.get(timeout=PATIENCE)
@@ -31,13 +34,13 @@ class Candidate:
             raise ConnectionError
         return answer["result"]
 
-    def report(self, state, **fields):
+    def report(self, state: str, **fields: Any) -> Any:
         return self.ask("service.report", service=self.service, state=state, token=self.token, **self.fields | fields)
 
     def take(self):
         self.ask("lease.take", lease=self.service, term_ms=self.term_ms, margin_ms=self.term_ms // 10)
 
-    def give_up(self, cause, peer=None):
+    def give_up(self, cause: str, peer: str | None = None) -> None:
         token = self.token
         self.report("stopping", cause=cause, cause_token=token)
         self.token = None
@@ -79,22 +82,22 @@ class Candidate:
             thread.join()
         self.line.close()
 
-    def __enter__(self):
+    def __enter__(self) -> "Candidate":
         return self
 
-    def __exit__(self, *exc):
+    def __exit__(self, *exc: object) -> None:
         self.close()
 
 
-def get_service(node, name="web"):
+def get_service(node: Node, name: str = "web") -> Any:
     with Line(node) as line:
         return line.ask("service.get", service=name).get("result")
 
 
-def wait_service(nodes, name="web", **fields):
+def wait_service(nodes: Iterable[Node], name: str = "web", **fields: Any) -> Any:
     """Waits until every node shows these fields, and returns the view of the last."""
     for node in nodes:
-        def probe(node=node):
+        def probe(node: Node = node) -> Any:
             view = get_service(node, name)
             return view if view and all(view[key] == value for key, value in fields.items()) else None
         view = wait_until(f"service {name} has {fields} on {node.dir.name}", probe)

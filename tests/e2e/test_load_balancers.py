@@ -9,6 +9,7 @@ import socketserver
 import subprocess
 import threading
 import unittest
+from collections.abc import Iterator
 
 import openmetrics
 from candidate import Candidate, wait_service
@@ -20,22 +21,22 @@ HAPROXY = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")
 PATHS = "/health", "/lease/web", "/service/web", "/service/web/standby"
 
 
-def fetch(port, request=""):
+def fetch(port: int, request: str = "") -> str:
     with socket.create_connection(("127.0.0.1", port), timeout=PATIENCE) as s:
         s.sendall(request.encode())
         return s.makefile(newline="").read()
 
 
-def status(port, path, method="GET", fields=""):
+def status(port: int, path: str, method: str = "GET", fields: str = "") -> int:
     return int(fetch(port, f"{method} {path} HTTP/1.0\r\n{fields}\r\n").split()[1])
 
 
-def statuses(port):
+def statuses(port: int) -> list[int]:
     return [status(port, path) for path in PATHS]
 
 
 @contextlib.contextmanager
-def application(name):
+def application(name: str) -> Iterator[int]:
     """A TCP server that answers with its name. Yields its port."""
     class Handler(socketserver.BaseRequestHandler):
         def handle(self):
@@ -49,7 +50,7 @@ def application(name):
             server.shutdown()
 
 
-def reaches(port, name):
+def reaches(port: int, name: str) -> bool:
     try:
         return all(fetch(port) == name for _ in range(4))
     except OSError:
@@ -57,7 +58,7 @@ def reaches(port, name):
 
 
 class LoadBalancers(unittest.TestCase):
-    def form(self, c):
+    def form(self, c: Cluster) -> list[int]:
         """The second node serves metrics on the listener of its HTTP API."""
         c.form()
         ports = [free_port(), free_port()]

@@ -5,16 +5,17 @@ import re
 import subprocess
 import sys
 import unittest
+from typing import Any
 
 from advice import Desk, Row, runs
 from candidate import Candidate, get_service, wait_service
-from p2pos import BUILD, PATIENCE, ROOT, Cluster, Line, wait_until
+from p2pos import BUILD, PATIENCE, ROOT, Cluster, Line, Node, wait_until
 from test_lease_problems import read_events
 from test_lease_voters import wait_voters
 from test_previous_release import OLDER
 
 
-def timeline(node, what):
+def timeline(node: Node, what: str) -> list[dict[str, Any]]:
     return [e for e in node.rpc("timeline.get")["events"] if e.get("what") == what]
 
 
