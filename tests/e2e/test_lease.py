@@ -130,7 +130,8 @@ class Leases(unittest.TestCase):
         second.wait_held()
         second.end()
         told = [(e["what"], e["reason"]) for e in b.json("timeline")["events"]
-                if e["kind"] == "presence" and e["what"].startswith("lease_") and "tell" in e["reason"]]
+                if e["kind"] == "presence" and e["what"].startswith("lease_") and "tell" in e["reason"]
+                and e["what"] != "lease_moved"]  # not recorded for a holder that lasts less than 100 ms
         self.assertEqual(told, [("lease_refused", f"tell: {a.peer_id} holds it"), ("lease_taken", "tell"),
                                 ("lease_given", "tell")])
 
