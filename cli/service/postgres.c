@@ -29,7 +29,8 @@ static bool check_datadir(const char *datadir, struct resource_error *ret)
 
 static void fill_command(struct postgres_commands *p, char *argv[POSTGRES_WORDS], const char *action)
 {
-	char *const words[] = {p->program, "service", "postgres", (char *)action, p->datadir, p->synchronous, p->max_lag};
+	char *const words[] = {
+		p->program, "service", "postgres", (char *)action, p->datadir, p->synchronous, p->max_lag};
 
 	memcpy(argv, words, sizeof(words));
 }
@@ -119,12 +120,13 @@ int cmd_service_postgres(struct cli *c)
 	if (!action)
 		return out_fail(c, CLI_USAGE, NULL, "unknown action '%s'; use verify or force", c->argv[0]);
 	if ((action->needs_service && !n.service) || (action->needs_token && !n.token))
-		return out_fail(c, CLI_USAGE, NULL, "only a service with --postgres can run '%s': %s is not set", action->name,
-			n.service ? "P2POS_LEASE_TOKEN" : "P2POS_SERVICE");
+		return out_fail(c, CLI_USAGE, NULL, "only a service with --postgres can run '%s': %s is not set",
+			action->name, n.service ? "P2POS_LEASE_TOKEN" : "P2POS_SERVICE");
 	if (action->run == allow_promotion && !c->yes &&
 		!out_confirm(c, "Commits that this copy lacks will be lost on every server. Continue?", &asked))
 		return out_fail(c, asked ? CLI_FAILED : CLI_USAGE, NULL,
-			asked ? "cancelled" : "commits that this copy lacks would be lost on every server; confirm with --yes");
+			asked ? "cancelled"
+			      : "commits that this copy lacks would be lost on every server; confirm with --yes");
 	ok = pg_server_open(&n.server, c->argv[1]) && action->run(&n);
 	pg_server_close(&n.server);
 	json_decref(n.view);

@@ -21,9 +21,9 @@ struct postgres_commands {
 	/* The rank command. It needs the elector's token in P2POS_LEASE_TOKEN. With --synchronous, `primary` counts the
 	 * answers, so every rank must stay in the view, with its rank_token, while that token is current. */
 	char *rank[POSTGRES_WORDS];
-	/* An on-change hook that starts, rewinds and attaches a standby. Run it with `may_daemonize`: at the start, when
-	 * the holder or the token changes, and every POSTGRES_FOLLOW_RETRY_MS while `ready` fails. Never abort it for a
-	 * newer change: an interrupted pg_rewind damages the data directory. */
+	/* An on-change hook that starts, rewinds and attaches a standby. Run it with `may_daemonize`: at the start,
+	 * when the holder or the token changes, and every POSTGRES_FOLLOW_RETRY_MS while `ready` fails. Never abort it
+	 * for a newer change: an interrupted pg_rewind damages the data directory. */
 	char *follow[POSTGRES_WORDS];
 	/* The check of `primary`. The resource has started when it passes. */
 	char *check[POSTGRES_WORDS];

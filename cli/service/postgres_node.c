@@ -27,8 +27,8 @@ static bool call_daemon(struct pg_node *n, const char *method, json_t *take_para
 	if (code == 0)
 		return true;
 	rpc_close(n->c); /* the daemon may have restarted, or may still answer this call */
-	return pg_fail(&n->server, "%s for '%s' failed: %s", method, n->service,
-		reason[0] ? reason : "p2posd did not answer");
+	return pg_fail(
+		&n->server, "%s for '%s' failed: %s", method, n->service, reason[0] ? reason : "p2posd did not answer");
 }
 
 bool pg_load_view(struct pg_node *n)
@@ -41,9 +41,8 @@ bool pg_load_view(struct pg_node *n)
 	json_decref(n->view);
 	n->view = view;
 	n->self = NULL;
-	json_array_foreach(json_object_get(view, "candidates"), i, candidate)
-		if (json_is_true(json_object_get(candidate, "self")))
-			n->self = candidate;
+	json_array_foreach(json_object_get(view, "candidates"), i,
+		candidate) if (json_is_true(json_object_get(candidate, "self"))) n->self = candidate;
 	return n->self || pg_fail(&n->server, "this node is not a candidate of the service '%s'", n->service);
 }
 
@@ -60,7 +59,8 @@ bool pg_load_record(struct pg_node *n)
 	n->last = value && ok ? &n->record : NULL;
 	n->record_token = (uint64_t)out_number(reply, "token");
 	json_decref(reply);
-	return ok || pg_fail(&n->server, "the stored value of the lease '%s' was not written by --postgres", n->service);
+	return ok ||
+	       pg_fail(&n->server, "the stored value of the lease '%s' was not written by --postgres", n->service);
 }
 
 bool pg_store_record(struct pg_node *n, int timeout_ms)
@@ -71,7 +71,8 @@ bool pg_store_record(struct pg_node *n, int timeout_ms)
 
 	pg_record_encode(&value, &n->record);
 	ok = call_daemon(n, "lease.store",
-		json_pack("{s:s,s:s,s:I}", "lease", n->service, "value", buf_cstr(&value), "token", (json_int_t)n->token),
+		json_pack(
+			"{s:s,s:s,s:I}", "lease", n->service, "value", buf_cstr(&value), "token", (json_int_t)n->token),
 		timeout_ms, &reply);
 	if (ok) {
 		n->last = &n->record;
@@ -82,6 +83,39 @@ bool pg_store_record(struct pg_node *n, int timeout_ms)
 }
 
 /* ---- the local copy ---- */
+
+/* A copy that accepted writes outside the service is on a timeline whose number the service uses too, or will. The
+ * mark is a comment in the history file, so it disappears when the copy is replaced. */
+struct mark {
+	char file[32], line[64];
+};
+
+static struct mark make_mark(uint32_t timeline)
+{
+	struct mark m;
+
+	(void)snprintf(m.file, sizeof(m.file), "pg_wal/%08" PRIX32 ".history", timeline);
+	(void)snprintf(m.line, sizeof(m.line), "# p2pos: timeline %" PRIu32 " is not the service's\n", timeline);
+	return m;
+}
+
+static bool has_mark(struct pg_server *s, uint32_t timeline)
+{
+	struct mark m = make_mark(timeline);
+
+	return pg_read_file(s, s->datadir, m.file, &s->output) && strstr(buf_cstr(&s->output), m.line);
+}
+
+static bool write_mark(struct pg_server *s, uint32_t timeline)
+{
+	struct mark m = make_mark(timeline);
+
+	buf_reset(&s->output);
+	if (pg_has_file(s->datadir, m.file) && !pg_read_file(s, s->datadir, m.file, &s->output))
+		return false;
+	(void)buf_put_str(&s->output, m.line);
+	return pg_write_file(s, s->datadir, m.file, buf_bytes(&s->output));
+}
 
 bool pg_load_copy(struct pg_node *n)
 {
@@ -95,13 +129,16 @@ bool pg_load_copy(struct pg_node *n)
 		.timeline = pg_read_timeline(s),
 		.is_writable = !pg_has_file(s->datadir, "standby.signal"),
 		.is_forced = pg_is_recent(s->statedir, "force", PG_FORCE_SEC)};
+	if (!n->copy.is_forced && has_mark(s, n->copy.timeline))
+		return pg_fail(s, "this copy accepted writes outside the service; replace it with a new pg_basebackup");
 	return pg_read_system(s, &n->copy.system);
 }
 
 bool pg_load_recovery(struct pg_node *n, struct pg_recovery *ret)
 {
 	static const char sql[] =
-		"select pg_is_in_recovery(), exists (select from pg_stat_get_activity(null) where backend_type = 'startup' "
+		"select pg_is_in_recovery(), exists (select from pg_stat_get_activity(null) where backend_type = "
+		"'startup' "
 		"and wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')), "
 		"(select status from pg_stat_get_wal_receiver()), coalesce(pg_last_wal_receive_lsn(), '0/0'), "
 		"coalesce(pg_last_wal_replay_lsn(), '0/0'), current_setting('primary_conninfo')";
@@ -188,9 +225,13 @@ bool pg_demote(struct pg_node *n)
 
 	/* It would be rewound next, and it may hold data that the operator wants. */
 	if (!is_recorded && !n->copy.is_forced && !pg_has_file(s->statedir, "election"))
-		return pg_fail(s, "%s has never been a standby of this service, and is left alone; if it may lose the data "
-				  "that the primary lacks, stop it and create standby.signal in it",
+		return pg_fail(s,
+			"%s has never been a standby of this service, and is left alone; if it may lose the data "
+			"that the primary lacks, stop it and create standby.signal in it",
 			s->datadir);
-	n->copy.is_writable = false;
-	return pg_write_file(s, s->datadir, "standby.signal", bytes_str("")) && pg_stop(s);
+	if (!pg_stop(s))
+		return false;
+	if (n->last && !is_recorded && pg_read_timeline(s) >= n->last->timeline && !write_mark(s, pg_read_timeline(s)))
+		return false;
+	return pg_write_file(s, s->datadir, "standby.signal", bytes_str("")) && pg_load_copy(n);
 }

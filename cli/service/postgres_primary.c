@@ -154,7 +154,8 @@ static enum pg_verdict judge_election(struct pg_node *n)
 	enum pg_verdict verdict;
 	size_t i, count = 0;
 
-	json_array_foreach(candidates, i, candidate) {
+	json_array_foreach(candidates, i, candidate)
+	{
 		int64_t rank = out_number(candidate, "rank");
 
 		if (!has_answered(n, candidate))
@@ -234,7 +235,8 @@ static bool promote_standby(struct pg_node *n)
 		return pg_fail(s, "the promotion failed; see %s", s->log.text);
 	if (pg_read_timeline(s) == n->record.timeline)
 		return true;
-	/* The WAL archive had a history file of that number. No copy is on the recorded timeline, so none was promoted. */
+	/* The WAL archive had a history file of that number. No copy is on the recorded timeline, so none was promoted.
+	 */
 	n->record.timeline = pg_read_timeline(s);
 	return pg_store_record(n, STORE_MS);
 }
@@ -246,10 +248,10 @@ static bool can_answer(const struct pg_node *n, const struct pg_name *name)
 	const json_t *candidate;
 	size_t i;
 
-	json_array_foreach(json_object_get(n->view, "candidates"), i, candidate)
-		if (strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, name->text) == 0)
-			return json_is_true(json_object_get(candidate, "online")) &&
-			       strcmp(out_text(candidate, "state"), "stopped") != 0;
+	json_array_foreach(json_object_get(n->view, "candidates"), i,
+		candidate) if (strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, name->text) ==
+			       0) return json_is_true(json_object_get(candidate, "online")) &&
+		strcmp(out_text(candidate, "state"), "stopped") != 0;
 	return false;
 }
 
@@ -329,7 +331,8 @@ static bool update_record(struct pg_node *n, struct upkeep *u)
 static void provoke_replies(struct pg_node *n, struct upkeep *u)
 {
 	if (n->quorum && (!u->is_configured || !u->was_configured))
-		(void)pg_query(&n->server, "set synchronous_commit = local; select pg_logical_emit_message(true, 'p2pos', '')",
+		(void)pg_query(&n->server,
+			"set synchronous_commit = local; select pg_logical_emit_message(true, 'p2pos', '')",
 			PG_QUERY_MS);
 	u->was_configured = u->is_configured;
 }
@@ -356,7 +359,8 @@ static void run_primary(struct pg_node *n)
 			provoke_replies(n, &u);
 		if (checkpoint > 0 && waitpid(checkpoint, NULL, WNOHANG) != 0)
 			checkpoint = -1;
-		cli_pause_ms(u.sync.active.count < n->quorum && cli_clock_ms() - began < FAST_TICKS_MS ? FAST_TICK_MS : TICK_MS);
+		cli_pause_ms(u.sync.active.count < n->quorum && cli_clock_ms() - began < FAST_TICKS_MS ? FAST_TICK_MS
+												       : TICK_MS);
 	}
 	buf_deinit(&u.stored);
 }
@@ -424,7 +428,8 @@ bool pg_do_primary(struct pg_node *n)
 	bool is_primary;
 
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
-		(void)sigaction(signals[i], &(struct sigaction){.sa_handler = handle_signal, .sa_flags = SA_RESTART}, NULL);
+		(void)sigaction(
+			signals[i], &(struct sigaction){.sa_handler = handle_signal, .sa_flags = SA_RESTART}, NULL);
 	is_primary = lock >= 0 && become_primary(n);
 	if (lock >= 0)
 		close(lock);
@@ -436,7 +441,7 @@ bool pg_do_primary(struct pg_node *n)
 	stop_server(s);
 	if (is_primary)
 		record_shutdown(n);
-	else if (n->copy.system && !n->copy.is_writable) /* the promotion may have removed the file */
+	if (is_primary || (n->copy.system && !n->copy.is_writable)) /* a promotion or an operator may have removed it */
 		(void)pg_write_file(s, s->datadir, "standby.signal", bytes_str(""));
 	if (running >= 0)
 		close(running);

@@ -247,15 +247,16 @@ static bool find_config(struct pg_server *s)
 	s->config = pg_path_in(s->datadir, "postgresql.conf");
 	s->log = pg_path_in(s->statedir, "postgresql.log");
 	return pg_has_file(s->datadir, "postgresql.conf") ||
-	       pg_fail(s, "%s has no postgresql.conf, and is not a cluster in /etc/postgresql/%s", s->datadir, s->version);
+	       pg_fail(s, "%s has no postgresql.conf, and is not a cluster in /etc/postgresql/%s", s->datadir,
+		       s->version);
 }
 
 static bool find_programs(struct pg_server *s)
 {
 	char places[2 * PATH_MAX], *rest = places, *dir;
 
-	(void)snprintf(places, sizeof(places), "/usr/lib/postgresql/%s/bin:/usr/pgsql-%s/bin:%s", s->version, s->version,
-		getenv("PATH") ? getenv("PATH") : "/usr/bin");
+	(void)snprintf(places, sizeof(places), "/usr/lib/postgresql/%s/bin:/usr/pgsql-%s/bin:%s", s->version,
+		s->version, getenv("PATH") ? getenv("PATH") : "/usr/bin");
 	while ((dir = strsep(&rest, ":")))
 		if (dir[0] == '/' && pg_has_file(dir, "postgres") && text_copy(s->bindir, PG_PATH_SIZE, bytes_str(dir)))
 			return true;
@@ -276,7 +277,8 @@ bool pg_server_open(struct pg_server *s, const char *datadir)
 	(void)snprintf(s->statedir, sizeof(s->statedir), "%s.p2pos", s->datadir);
 	owner = getpwuid(st.st_uid);
 	if (!owner || st.st_uid == 0 || !S_ISDIR(st.st_mode))
-		return pg_fail(s, "%s is not a PostgreSQL data directory that belongs to a user other than root", datadir);
+		return pg_fail(
+			s, "%s is not a PostgreSQL data directory that belongs to a user other than root", datadir);
 	if (geteuid() != 0 && geteuid() != st.st_uid)
 		return pg_fail(s, "%s belongs to %s; run this as root or as that user", datadir, owner->pw_name);
 	(void)text_copy(s->user, sizeof(s->user), bytes_str(owner->pw_name));
@@ -301,7 +303,8 @@ void pg_server_close(struct pg_server *s)
 
 /* ---- programs ---- */
 
-static _Noreturn void exec_program(const struct pg_server *s, const struct pg_program *p, int out, int err, pid_t parent)
+static _Noreturn void exec_program(
+	const struct pg_server *s, const struct pg_program *p, int out, int err, pid_t parent)
 {
 	/* PostgreSQL would report to systemd in the supervisor's name, and libpq would connect somewhere else. */
 	static const char *const unwanted[] = {"NOTIFY_SOCKET", "PGHOST", "PGHOSTADDR", "PGPORT", "PGUSER", "PGSERVICE",
@@ -436,8 +439,8 @@ static bool query_locally(struct pg_server *s, const char *sql, int timeout_ms, 
 	char port[16];
 	/* The options keep a role's or a database's own settings from changing or cancelling the query. */
 	const char *argv[] = {PSQL, "-h", m.host[0] ? m.host : "localhost", "-p", port, "-d",
-		"dbname=postgres application_name=p2pos options='-csearch_path=pg_catalog -cstatement_timeout=0'", "-c", sql,
-		NULL};
+		"dbname=postgres application_name=p2pos options='-csearch_path=pg_catalog -cstatement_timeout=0'", "-c",
+		sql, NULL};
 
 	if (!m.accepts_connections)
 		return pg_fail(s, m.pid ? "PostgreSQL is starting or shutting down" : "PostgreSQL is not running");
@@ -480,15 +483,17 @@ bool pg_read_setting(struct pg_server *s, const char *name)
 	char config[PATH_MAX + 16];
 
 	(void)snprintf(config, sizeof(config), "config_file=%s", s->config.text);
-	return pg_run(s, &(struct pg_program){(const char *[]){"postgres", "-C", name, "-D", s->datadir, "-c", config, NULL},
-				 .timeout_ms = PG_QUERY_MS});
+	return pg_run(
+		s, &(struct pg_program){(const char *[]){"postgres", "-C", name, "-D", s->datadir, "-c", config, NULL},
+			   .timeout_ms = PG_QUERY_MS});
 }
 
 bool pg_read_control(struct pg_server *s, const char *label)
 {
 	const char *all, *value;
 
-	if (!pg_run(s, &(struct pg_program){(const char *[]){"pg_controldata", s->datadir, NULL}, .timeout_ms = PG_QUERY_MS}))
+	if (!pg_run(s, &(struct pg_program){
+			       (const char *[]){"pg_controldata", s->datadir, NULL}, .timeout_ms = PG_QUERY_MS}))
 		return false;
 	all = buf_cstr(&s->output);
 	value = strstr(all, label);
@@ -581,7 +586,8 @@ static void stop_unit(struct pg_server *s, pid_t pid)
 	(void)snprintf(path, sizeof(path), "/proc/%d/cgroup", (int)pid);
 	found = s->is_root && read_path(path, &s->output) == 0 ? strstr(buf_cstr(&s->output), "/postgresql") : NULL;
 	if (found && sscanf(found, "/%255[^/\n]", unit) == 1 && strstr(unit, ".service"))
-		(void)pg_run(s, &(struct pg_program){(const char *[]){"systemctl", "stop", unit, NULL}, .is_system = true});
+		(void)pg_run(
+			s, &(struct pg_program){(const char *[]){"systemctl", "stop", unit, NULL}, .is_system = true});
 }
 
 bool pg_stop(struct pg_server *s)

@@ -82,7 +82,7 @@ bool pg_query(struct pg_server *s, const char *sql, int timeout_ms);
 pid_t pg_spawn_query(struct pg_server *s, const char *sql);
 /* Connects to `host` with the credentials of primary_conninfo and the further `options`. */
 bool pg_query_remote(struct pg_server *s, const char *host, uint32_t port, const char *options, const char *sql);
-bool pg_read_setting(struct pg_server *s, const char *name); /* from the configuration files */
+bool pg_read_setting(struct pg_server *s, const char *name);  /* from the configuration files */
 bool pg_read_control(struct pg_server *s, const char *label); /* a line of pg_controldata */
 
 /* Sets it in postgresql.auto.conf, and has a running server reload. */

@@ -33,13 +33,15 @@ static const char *find_upstream(struct pg_node *n)
 	size_t i;
 
 	if (!n->last || n->last->is_stopped || n->last->system != n->copy.system ||
-		n->record_token != (uint64_t)out_number(n->view, "token") || n->record_token < read_election(&n->server))
+		n->record_token != (uint64_t)out_number(n->view, "token") ||
+		n->record_token < read_election(&n->server))
 		return NULL;
-	json_array_foreach(json_object_get(n->view, "candidates"), i, candidate) {
+	json_array_foreach(json_object_get(n->view, "candidates"), i, candidate)
+	{
 		const char *address = json_string_value(json_object_get(candidate, "address"));
 
-		if (candidate != n->self && json_is_true(json_object_get(candidate, "online")) && address && address[0] &&
-			!address[strspn(address, ADDRESS_LETTERS)] &&
+		if (candidate != n->self && json_is_true(json_object_get(candidate, "online")) && address &&
+			address[0] && !address[strspn(address, ADDRESS_LETTERS)] &&
 			strcmp(pg_name_of_peer(out_text(candidate, "peer_id")).text, n->last->primary.text) == 0)
 			return address;
 	}
@@ -98,8 +100,9 @@ static bool wait_until_detached(struct pg_node *n)
 
 		if (!pg_load_recovery(n, &r))
 			return false;
-		if (!r.is_standby || (points_at(n, r.conninfo, PG_DETACHED_HOST, 1) && !r.has_receiver &&
-					     (r.received || r.is_idle) && n->copy.timeline == pg_read_timeline(&n->server)))
+		if (!r.is_standby ||
+			(points_at(n, r.conninfo, PG_DETACHED_HOST, 1) && !r.has_receiver &&
+				(r.received || r.is_idle) && n->copy.timeline == pg_read_timeline(&n->server)))
 			return true;
 	}
 	return pg_fail(&n->server, "the standby did not detach from the old primary within %d s", DETACH_MS / 1000);
@@ -111,8 +114,8 @@ bool pg_do_rank(struct pg_node *n)
 	bool ok = lock >= 0 && (!pg_is_primary_running(n) || pg_fail(&n->server, "this copy is the primary"));
 
 	ok = ok && pg_load_view(n) && pg_load_copy(n) && pg_load_record(n);
-	/* Without a record, the standbys still replicate as the operator has set them up. With the elector's record, the
-	 * election is over, and this copy may already follow the new primary. */
+	/* Without a record, the standbys still replicate as the operator has set them up. With the elector's record,
+	 * the election is over, and this copy may already follow the new primary. */
 	if (ok && !n->copy.is_writable && n->last && n->record_token == n->token)
 		ok = pg_load_recovery(n, &(struct pg_recovery){0});
 	else if (ok && !n->copy.is_writable && (n->copy.is_forced || (n->last && n->last->system == n->copy.system)))
@@ -187,9 +190,10 @@ static bool run_rewind(struct pg_node *n, const char *upstream, bool is_dry)
 	/* A primary that loses power must not leave pg_rewind waiting for hours. */
 	(void)buf_put_str(&source, " dbname=postgres connect_timeout=5 keepalives_idle=10 keepalives_interval=5 "
 				   "keepalives_count=4 tcp_user_timeout=30000");
-	ok = ok && pg_run(s, &(struct pg_program){(const char *[]){"pg_rewind", "-D", s->datadir, "--no-ensure-shutdown",
-							  "--source-server", buf_cstr(&source), is_dry ? "-n" : NULL, NULL},
-				     .password = buf_cstr(&password)});
+	ok = ok &&
+	     pg_run(s, &(struct pg_program){(const char *[]){"pg_rewind", "-D", s->datadir, "--no-ensure-shutdown",
+						    "--source-server", buf_cstr(&source), is_dry ? "-n" : NULL, NULL},
+			       .password = buf_cstr(&password)});
 	buf_deinit(&source);
 	buf_deinit(&password);
 	return ok;
@@ -200,17 +204,21 @@ static bool rewind_copy(struct pg_node *n, const char *upstream)
 {
 	struct pg_server *s = &n->server;
 	char reason[sizeof(s->error)];
+	bool can_rewind;
 
 	if (!pg_stop(s))
 		return false;
-	if (!run_rewind(n, upstream, true) || (strstr(buf_cstr(&s->errors), "no rewind required") &&
-						      !pg_fail(s, "this copy needs no rewind, but does not stream; see %s", s->log.text))) {
+	can_rewind = run_rewind(n, upstream, true);
+	if (can_rewind && strstr(buf_cstr(&s->errors), "no rewind required"))
+		can_rewind = pg_fail(s, "this copy needs no rewind, but does not stream; see %s", s->log.text);
+	if (!can_rewind) {
 		(void)snprintf(reason, sizeof(reason), "%s", s->error);
 		return pg_write_file(s, s->statedir, "rewind-failed", bytes_str(reason)) && pg_start_standby(s) &&
 		       pg_fail(s, "%s", reason);
 	}
 	pg_remove_file(s->statedir, "rewind-failed");
-	out_note(n->c, "rewinding %s to timeline %" PRIu32 " of the primary at %s", s->datadir, n->last->timeline, upstream);
+	out_note(n->c, "rewinding %s to timeline %" PRIu32 " of the primary at %s", s->datadir, n->last->timeline,
+		upstream);
 	return copy_configuration(s, s->datadir, s->statedir) &&
 	       pg_read_file(s, s->datadir, "global/pg_control", &s->output) &&
 	       pg_write_file(s, s->statedir, "rewinding", buf_bytes(&s->output)) && run_rewind(n, upstream, false) &&
@@ -252,12 +260,22 @@ static enum progress join_timeline(struct pg_node *n, const char *upstream)
 	if (n->copy.timeline >= n->last->timeline || pg_is_recent(s->statedir, "rewind-failed", REWIND_RETRY_SEC))
 		return FOLLOW_DONE;
 	if (!r.is_idle || r.is_streaming || !pg_may_have_diverged(n->last, &n->copy)) {
-		(void)pg_fail(s, "the standby has not reached timeline %" PRIu32 "; see %s", n->last->timeline, s->log.text);
+		(void)pg_fail(
+			s, "the standby has not reached timeline %" PRIu32 "; see %s", n->last->timeline, s->log.text);
 		return FOLLOW_WAITING;
 	}
 	if (!has_checkpoint(n, upstream))
 		return FOLLOW_WAITING;
 	return rewind_copy(n, upstream) ? FOLLOW_DONE : FOLLOW_FAILED;
+}
+
+/* Does another node have the lease, and has yet to store its record? */
+static bool is_record_due(const struct pg_node *n)
+{
+	const char *holder = json_string_value(json_object_get(n->view, "holder"));
+
+	return holder && strcmp(holder, out_text(n->self, "peer_id")) != 0 &&
+	       n->record_token != (uint64_t)out_number(n->view, "token");
 }
 
 /* Needs the lock. `has_record` is false if the stored value could not be read. */
@@ -276,19 +294,16 @@ static enum progress follow_once(struct pg_node *n, bool has_record)
 	if (n->copy.is_writable && !pg_demote(n))
 		return FOLLOW_FAILED;
 	upstream = has_record ? find_upstream(n) : NULL;
-	if (upstream && !pg_has_file(s->statedir, "election") && !pg_write_file(s, s->statedir, "election", bytes_str("0")))
+	if (upstream && !pg_has_file(s->statedir, "election") &&
+		!pg_write_file(s, s->statedir, "election", bytes_str("0")))
 		return FOLLOW_FAILED;
-	if ((upstream && !pg_redirect(n, upstream, n->last->port)) || (!pg_find_postmaster(s).pid && !pg_start_standby(s)))
+	if ((upstream && !pg_redirect(n, upstream, n->last->port)) ||
+		(!pg_find_postmaster(s).pid && !pg_start_standby(s)))
 		return FOLLOW_FAILED;
 	if (upstream)
 		return join_timeline(n, upstream);
-	/* Another node has the lease and is about to store its record. */
 	s->error[0] = '\0';
-	return has_record && json_is_string(json_object_get(n->view, "holder")) &&
-			       strcmp(out_text(n->view, "holder"), out_text(n->self, "peer_id")) != 0 &&
-			       n->record_token != (uint64_t)out_number(n->view, "token")
-		       ? FOLLOW_WAITING
-		       : FOLLOW_DONE;
+	return has_record && is_record_due(n) ? FOLLOW_WAITING : FOLLOW_DONE;
 }
 
 bool pg_do_follow(struct pg_node *n)

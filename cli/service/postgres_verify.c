@@ -24,7 +24,8 @@ struct verifier {
 	bool is_unreadable;
 };
 
-__attribute__((format(printf, 3, 4))) static void add_problem(struct verifier *v, const char *problem, const char *fix, ...)
+__attribute__((format(printf, 3, 4))) static void add_problem(
+	struct verifier *v, const char *problem, const char *fix, ...)
 {
 	char text[2 * PATH_MAX];
 	va_list args;
@@ -56,9 +57,11 @@ static void verify_settings(struct verifier *v, bool is_synchronous)
 	} required[] = {
 		{"hot_standby", "on", "hot_standby is off, so a standby cannot report its position"},
 		{"full_page_writes", "on", "full_page_writes is off, and pg_rewind needs it"},
-		{"recovery_target_timeline", "latest", "recovery_target_timeline keeps a standby from following a new primary"},
+		{"recovery_target_timeline", "latest",
+			"recovery_target_timeline keeps a standby from following a new primary"},
 		{"recovery_min_apply_delay", "0", "a delayed standby cannot take over"},
-		{"primary_slot_name", "", "primary_slot_name is set, but replication slots do not move to a new primary"},
+		{"primary_slot_name", "",
+			"primary_slot_name is set, but replication slots do not move to a new primary"},
 	};
 	struct pg_server *s = &v->server;
 	const char *names;
@@ -74,13 +77,15 @@ static void verify_settings(struct verifier *v, bool is_synchronous)
 		if (!has_value(v, required[i].name, required[i].value))
 			add_problem(v, required[i].problem, "ALTER SYSTEM SET %s = '%s'; then restart PostgreSQL",
 				required[i].name, required[i].value);
-	if (is_synchronous && !has_value(v, "synchronous_commit", "on") && !has_value(v, "synchronous_commit", "remote_apply"))
+	if (is_synchronous && !has_value(v, "synchronous_commit", "on") &&
+		!has_value(v, "synchronous_commit", "remote_apply"))
 		add_problem(v, "synchronous_commit does not wait for a standby's disk, as --synchronous requires",
 			"ALTER SYSTEM SET synchronous_commit = on; SELECT pg_reload_conf();");
 	names = get_setting(v, "synchronous_standby_names");
 	if (!is_synchronous && names[0] && !strstr(names, PG_NAME_PREFIX))
 		add_problem(v, "synchronous_standby_names is set, but the service renames the standbys",
-			"add --synchronous, or ALTER SYSTEM SET synchronous_standby_names = ''; SELECT pg_reload_conf();");
+			"add --synchronous, or ALTER SYSTEM SET synchronous_standby_names = ''; SELECT "
+			"pg_reload_conf();");
 }
 
 static void verify_start(struct verifier *v)
@@ -159,8 +164,10 @@ static void verify_access(struct cli *c, struct verifier *v)
 
 	buf_deinit(&conninfo);
 	if (!is_usable)
-		add_problem(v, "primary_conninfo must name the replication user as keyword=value pairs, on the primary too",
-			"ALTER SYSTEM SET primary_conninfo = 'user=USER'; and put the password into ~/.pgpass of %s", s->user);
+		add_problem(v,
+			"primary_conninfo must name the replication user as keyword=value pairs, on the primary too",
+			"ALTER SYSTEM SET primary_conninfo = 'user=USER'; and put the password into ~/.pgpass of %s",
+			s->user);
 	list_addresses(v, &addresses);
 	if (addresses.count == 0)
 		add_problem(v, "PostgreSQL does not listen on an address that the other servers can reach",
@@ -171,18 +178,21 @@ static void verify_access(struct cli *c, struct verifier *v)
 	}
 	if (!pg_query(s, "select current_setting('is_superuser')", PG_QUERY_MS) ||
 		(strcmp(buf_cstr(&s->output), "on") != 0 && !pg_fail(s, "the role %s is not a superuser", s->user)))
-		add_problem(v, s->error, "make %s a superuser, and add to pg_hba.conf: local postgres %s peer", s->user, s->user);
+		add_problem(v, s->error, "make %s a superuser, and add to pg_hba.conf: local postgres %s peer", s->user,
+			s->user);
 	if (!is_usable || addresses.count == 0)
 		return;
 	if (!try_access(v, &addresses, "replication=true", "IDENTIFY_SYSTEM"))
-		add_problem(v, s->error, "add to pg_hba.conf on every server: host replication USER SUBNET scram-sha-256");
+		add_problem(
+			v, s->error, "add to pg_hba.conf on every server: host replication USER SUBNET scram-sha-256");
 	if (!try_access(v, &addresses, "",
 		    "select bool_and(has_function_privilege(f, 'execute')) from "
 		    "regexp_split_to_table('" REWIND_FUNCTIONS "', '(?<=\\)), ') f"))
 		add_problem(v, s->error, "add to pg_hba.conf on every server: host postgres USER SUBNET scram-sha-256");
 	else if (strcmp(buf_cstr(&s->output), "t") != 0)
 		add_problem(v, "the user of primary_conninfo may not call the functions that pg_rewind needs",
-			"on the primary, in the database postgres: GRANT EXECUTE ON FUNCTION " REWIND_FUNCTIONS " TO USER;");
+			"on the primary, in the database postgres: GRANT EXECUTE ON FUNCTION " REWIND_FUNCTIONS
+			" TO USER;");
 }
 
 int postgres_verify(struct cli *c, const char *datadir, int64_t synchronous)
@@ -200,8 +210,8 @@ int postgres_verify(struct cli *c, const char *datadir, int64_t synchronous)
 	if (!is_open || v.is_unreadable)
 		code = out_fail(c, CLI_CONFIG, NULL, "--postgres: %s", v.server.error);
 	else if (v.count)
-		code = out_fail(c, CLI_CONFIG, NULL, "--postgres: %s does not meet %u prerequisite%s:%s", datadir, v.count,
-			v.count == 1 ? "" : "s", buf_cstr(&v.problems));
+		code = out_fail(c, CLI_CONFIG, NULL, "--postgres: %s does not meet %u prerequisite%s:%s", datadir,
+			v.count, v.count == 1 ? "" : "s", buf_cstr(&v.problems));
 	buf_deinit(&v.problems);
 	return code;
 }

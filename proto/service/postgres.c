@@ -78,9 +78,9 @@ void pg_record_encode(struct buf *out, const struct pg_record *r)
 	char fork[PG_LSN_SIZE], position[PG_LSN_SIZE];
 
 	(void)buf_printf(out,
-		"{\"postgres\":%d,\"primary\":\"%s\",\"system\":\"%" PRIu64 "\",\"port\":%" PRIu32 ",\"timeline\":%" PRIu32
-		",\"parent\":%" PRIu32 ",\"fork\":\"%s\",\"position\":\"%s\",\"stopped\":%s,\"quorum\":%" PRIu32
-		",\"standbys\":[",
+		"{\"postgres\":%d,\"primary\":\"%s\",\"system\":\"%" PRIu64 "\",\"port\":%" PRIu32
+		",\"timeline\":%" PRIu32 ",\"parent\":%" PRIu32
+		",\"fork\":\"%s\",\"position\":\"%s\",\"stopped\":%s,\"quorum\":%" PRIu32 ",\"standbys\":[",
 		RECORD_FORMAT, r->primary.text, r->system, r->port, r->timeline, r->parent, pg_lsn_print(r->fork, fork),
 		pg_lsn_print(r->position, position), r->is_stopped ? "true" : "false", r->quorum);
 	for (size_t i = 0; i < r->standbys.count; i++)
@@ -101,15 +101,17 @@ static bool decode_name(const char *text, struct pg_name *ret)
 
 int pg_record_decode(struct bytes text, struct pg_record *ret)
 {
-	json_t *json = json_loadb(text.len ? (const char *)text.at : "", text.len, JSON_REJECT_DUPLICATES, NULL), *names;
+	json_t *json = json_loadb(text.len ? (const char *)text.at : "", text.len, JSON_REJECT_DUPLICATES, NULL),
+	       *names;
 	json_int_t format, port, timeline, parent, quorum;
 	const char *primary, *system, *fork, *position;
 	struct pg_record r = {0};
 	int is_stopped, err = P2P_ERR_INVALID;
 
-	if (!json || json_unpack(json, "{s:I,s:s,s:s,s:I,s:I,s:I,s:s,s:s,s:b,s:I,s:o}", "postgres", &format, "primary",
-			     &primary, "system", &system, "port", &port, "timeline", &timeline, "parent", &parent, "fork",
-			     &fork, "position", &position, "stopped", &is_stopped, "quorum", &quorum, "standbys", &names))
+	if (!json ||
+		json_unpack(json, "{s:I,s:s,s:s,s:I,s:I,s:I,s:s,s:s,s:b,s:I,s:o}", "postgres", &format, "primary",
+			&primary, "system", &system, "port", &port, "timeline", &timeline, "parent", &parent, "fork",
+			&fork, "position", &position, "stopped", &is_stopped, "quorum", &quorum, "standbys", &names))
 		goto out;
 	if (format != RECORD_FORMAT || port < 1 || port > UINT16_MAX || parent < 0 || parent >= timeline ||
 		timeline > TIMELINE_MAX || quorum < 0 || quorum > PG_STANDBYS_MAX || !json_is_array(names) ||
@@ -169,15 +171,18 @@ bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t
 			return true;
 	}
 	if (c->timeline != r->timeline)
-		return refuse(ret_why, "this copy is on timeline %" PRIu32 ", and the last primary on timeline %" PRIu32,
-			c->timeline, r->timeline);
+		return refuse(ret_why,
+			"this copy is on timeline %" PRIu32 ", and the last primary on timeline %" PRIu32, c->timeline,
+			r->timeline);
 	if (lag > max_lag)
-		return refuse(ret_why, "this copy is %" PRIu64 " bytes behind the last primary, and --max-lag is %" PRIu64,
-			lag, max_lag);
+		return refuse(ret_why,
+			"this copy is %" PRIu64 " bytes behind the last primary, and --max-lag is %" PRIu64, lag,
+			max_lag);
 	if (c->position < r->fork)
 		return refuse(ret_why, "this copy has not received any WAL of the last primary yet");
 	if (r->is_stopped && lag > 0)
-		return refuse(ret_why, "this copy lacks the last %" PRIu64 " bytes of a primary that shut down cleanly", lag);
+		return refuse(
+			ret_why, "this copy lacks the last %" PRIu64 " bytes of a primary that shut down cleanly", lag);
 	return true;
 }
 
@@ -366,8 +371,8 @@ static void unquote_value(struct buf *out, const char *value, const char *end)
 	}
 }
 
-int pg_conninfo_redirect(struct buf *out, struct buf *password, const char *conninfo, const char *host, uint32_t port,
-	const char *name)
+int pg_conninfo_redirect(
+	struct buf *out, struct buf *password, const char *conninfo, const char *host, uint32_t port, const char *name)
 {
 	size_t before = out->len;
 

@@ -100,7 +100,8 @@ enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_cop
 	const struct pg_answer *answers, size_t count, struct pg_reason *ret_why);
 
 /* The record to store before a standby is promoted. `c->position` is the end of its replay. */
-struct pg_record pg_record_promotion(const struct pg_record *r, const struct pg_copy *c, uint32_t port, uint32_t quorum);
+struct pg_record pg_record_promotion(
+	const struct pg_record *r, const struct pg_copy *c, uint32_t port, uint32_t quorum);
 
 /* May a standby that has replayed all its WAL have some that the recorded primary lacks? Then it needs pg_rewind. */
 bool pg_may_have_diverged(const struct pg_record *r, const struct pg_copy *c);
@@ -141,7 +142,7 @@ void pg_sync_print(struct buf *out, const struct pg_sync *s, uint32_t quorum);
 /* Appends `conninfo` with these values in place of host, hostaddr, port and application_name. Returns 0, or
  * P2P_ERR_INVALID if it is not a list of keyword=value pairs. Unless `password` is NULL, the password goes there
  * instead of into `out`, so that it stays off a command line. */
-int pg_conninfo_redirect(struct buf *out, struct buf *password, const char *conninfo, const char *host, uint32_t port,
-	const char *name);
+int pg_conninfo_redirect(
+	struct buf *out, struct buf *password, const char *conninfo, const char *host, uint32_t port, const char *name);
 
 #endif

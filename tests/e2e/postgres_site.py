@@ -121,13 +121,15 @@ def list_processes_in(directory: pathlib.Path) -> Iterator[int]:
 
 
 def kill_processes_in(directory: pathlib.Path) -> None:
-    """Asks for an immediate shutdown, which frees the shared memory that SIGKILL would leave behind."""
     while pids := list(list_processes_in(directory)):
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGQUIT)
                 os.kill(pid, signal.SIGCONT)
         time.sleep(0.05)
+    for path in directory.glob("*/postmaster.pid"):  # a server that was killed has left its shared memory behind
+        for line in path.read_text().splitlines()[6:7]:
+            run(["ipcrm", "-m", *line.split()[1:]], check=False)
 
 
 def make_directory(stack: contextlib.ExitStack) -> pathlib.Path:

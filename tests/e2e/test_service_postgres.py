@@ -7,18 +7,19 @@ import select
 import signal
 import unittest
 
-from p2pos import Cluster, Failed, ctl, wait_until
-from postgres_site import BIN, REWIND_GRANT, Site, Writer, count_overlaps
+from advice import Test, heeded, runs
+from p2pos import P2POSCTL, Cluster, Failed, ctl, run, wait_until
+from postgres_site import BIN, REWIND_GRANT, Copy, Site, Writer, count_overlaps
 
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
 # A slow machine must not fail a check.
 OPTIONS = ("--check-timeout", "60s", "--check-interval", "1s", "--rise", "1", "--fall", "1")
 
 
-def with_stack(test):
+def with_stack(test: Test) -> Test:
     """Unlike a cleanup function, the stack sees the failure, and prints the logs."""
     @functools.wraps(test)
-    def wrapped(self):
+    def wrapped(self: "Postgres") -> None:
         with contextlib.ExitStack() as self.stack:
             test(self)
     return wrapped
@@ -26,17 +27,17 @@ def with_stack(test):
 
 @unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
 class Postgres(unittest.TestCase):
-    def make_site(self, size=3):
+    def make_site(self, size: int = 3) -> list[Copy]:
         self.site = Site(self.stack, self.stack.enter_context(Cluster(size)).form(), SMALL)
         return self.site.copies
 
-    def stall(self, primary, *standbys):
+    def stall(self, primary: Copy, *standbys: Copy) -> None:
         """The standbys stay connected and receive nothing more."""
         for standby in standbys:
             pid, = primary.query(f"select pid from pg_stat_replication where application_name = '{standby.name}'")
             os.kill(int(pid), signal.SIGSTOP)
 
-    def wait_rows(self, copy, count):
+    def wait_rows(self, copy: Copy, count: int) -> None:
         wait_until(f"{copy.node.name} has {count} rows", lambda: copy.query("select count(*) from log") == [str(count)],
                    pause=0.1)
 
@@ -152,6 +153,12 @@ class Postgres(unittest.TestCase):
         c.query("insert into log values (3)")
         self.assertEqual(c.query("select x from log order by x"), ["1", "2", "3"])
 
+        with contextlib.suppress(Failed):  # the service may stop it before it answers
+            b.query("select pg_promote()")
+        self.site.wait_state(b, "not_ready", "accepted writes outside the service")
+        self.assertRaises(Failed, b.query, "select 1")
+
+    @runs("echo manual > %s/start.conf && systemctl daemon-reload")
     @with_stack
     def test_each_missing_prerequisite_is_named_with_its_fix(self):
         a, = self.make_site(1)
@@ -166,6 +173,18 @@ class Postgres(unittest.TestCase):
             if "ALTER SYSTEM" in line or "GRANT" in line:
                 a.query(line.split(": ")[-1].split(";")[0].replace("TO USER", "TO repl"))
         ctl(*verify)
+
+        # Debian's layout, in a mount namespace.
+        cluster = a.base / "etc" / (a.dir / "PG_VERSION").read_text().strip() / "shop"
+        cluster.mkdir(parents=True)
+        (cluster / "postgresql.conf").write_text(f"data_directory = '{a.dir}'\n{a.settings}")
+        (cluster / "start.conf").write_text("# manual\nauto\n")
+        debian = ("unshare", "-m", "sh", "-c", f'mount --bind {a.base}/etc /etc/postgresql && exec "$@"', "-")
+        answer = run([*debian, P2POSCTL, *verify], check=False)
+        self.assertIn("PostgreSQL starts at boot", answer.err)
+        run([*debian, "sh", "-c", answer.err.split("fix: ")[1].split(" && ")[0]])
+        run([*debian, P2POSCTL, *verify])
+        heeded(answer.err)
 
         (a.dir / "pg_hba.conf").write_text("local all all trust\n")
         a.run_program("pg_ctl", "restart", "-s", "-D", a.dir, "-l", a.base / "restart.log")

@@ -14,8 +14,15 @@
 
 #define MAX_LAG 1000
 
-static const struct pg_record synchronous = {.primary = {"p"}, .system = 7, .port = 5432, .timeline = 3, .parent = 2,
-	.fork = 5000, .position = 9000, .quorum = 1, .standbys = {{{"a"}, {"b"}}, 2}};
+static const struct pg_record synchronous = {.primary = {"p"},
+	.system = 7,
+	.port = 5432,
+	.timeline = 3,
+	.parent = 2,
+	.fork = 5000,
+	.position = 9000,
+	.quorum = 1,
+	.standbys = {{{"a"}, {"b"}}, 2}};
 
 static struct pg_copy copy_of(const char *name, uint32_t timeline, uint64_t position)
 {
@@ -40,8 +47,9 @@ static bool is_eligible(const struct pg_record *r, struct pg_copy c)
 
 static void the_largest_record_fits_and_reads_back(void **state)
 {
-	struct pg_record r = {pg_name_of_peer("12D3KooWEyopABCDEFGH"), UINT64_MAX, 65535, 2000000000, 1999999999, UINT64_MAX,
-				     UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}}, back;
+	struct pg_record r = {pg_name_of_peer("12D3KooWEyopABCDEFGH"), UINT64_MAX, 65535, 2000000000, 1999999999,
+				 UINT64_MAX, UINT64_MAX, true, 8, {.count = PG_STANDBYS_MAX}},
+			 back;
 	struct buf text = BUF_INIT;
 
 	(void)state;
@@ -66,7 +74,8 @@ static void a_record_is_validated_and_may_have_new_fields(void **state)
 		const char *position, *standbys;
 		int result;
 	} cases[] = {{1, "A/B", "\"a\"", 0}, {2, "A/B", "", P2P_ERR_INVALID}, {1, "A/", "", P2P_ERR_INVALID},
-		{1, "A/B", "\"a\",\"a\"", P2P_ERR_INVALID}, {1, "A/B", "\"a'\"", P2P_ERR_INVALID}, {1, "A/B", "1", P2P_ERR_INVALID}};
+		{1, "A/B", "\"a\",\"a\"", P2P_ERR_INVALID}, {1, "A/B", "\"a'\"", P2P_ERR_INVALID},
+		{1, "A/B", "1", P2P_ERR_INVALID}};
 	struct pg_record r;
 	char text[300];
 
@@ -139,15 +148,17 @@ static void a_synchronous_failover_needs_enough_answers(void **state)
 	static const struct {
 		struct pg_answer answer;
 		enum pg_verdict verdict;
-	} cases[] = {{{{"b"}, 6000, false}, PG_PROMOTE}, {{{"p"}, 9000, true}, PG_PROMOTE}, {{{"b"}, 9001, true}, PG_REFUSE},
-		{{{"p"}, 9001, false}, PG_REFUSE}, {{{"p"}, 9001, true}, PG_NEED_ANSWERS}, {{{"c"}, 1, false}, PG_NEED_ANSWERS}};
+	} cases[] = {{{{"b"}, 6000, false}, PG_PROMOTE}, {{{"p"}, 9000, true}, PG_PROMOTE},
+		{{{"b"}, 9001, true}, PG_REFUSE}, {{{"p"}, 9001, false}, PG_REFUSE},
+		{{{"p"}, 9001, true}, PG_NEED_ANSWERS}, {{{"c"}, 1, false}, PG_NEED_ANSWERS}};
 	struct pg_copy a = copy_of("a", 3, 9000), lagging = copy_of("b", 3, 6000);
 	struct pg_reason why;
 
 	(void)state;
 	assert_true(pg_is_ready(&synchronous, &lagging, MAX_LAG, &why));
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-		assert_int_equal(pg_judge_election(&synchronous, &a, MAX_LAG, &cases[i].answer, 1, &why), cases[i].verdict);
+		assert_int_equal(
+			pg_judge_election(&synchronous, &a, MAX_LAG, &cases[i].answer, 1, &why), cases[i].verdict);
 	assert_non_null(strstr(why.text, "1 of the 2 synchronous standbys answered, and 2 are needed"));
 }
 
@@ -170,6 +181,36 @@ static void a_standby_on_the_old_timeline_never_acknowledges(void **state)
 	buf_deinit(&text);
 }
 
+static void a_standby_is_forgotten_after_the_others_have_its_commits(void **state)
+{
+	struct pg_record r = synchronous;
+	struct pg_sender x[] = {{{"a"}, 9000, 9000, true, true, true}, {{"b"}, 9000, 9000, true, true, false}};
+	struct pg_observation o = {true, x, 2, 9000};
+	struct pg_sync sync = {.active = r.standbys};
+
+	(void)state;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(sync.active.count == 1 && r.standbys.count == 2);
+	o.has_setting = true; /* but the sender of b has not reloaded */
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_int_equal(r.standbys.count, 2);
+	o.has_setting = false; /* b is gone, but could connect again under the old setting */
+	o.count = 1;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_int_equal(r.standbys.count, 2);
+	o.has_setting = true;
+	o.flushed = 9500; /* b may have acknowledged up to here */
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_int_equal(r.standbys.count, 2);
+	o.flushed = 9900;
+	x[0].flushed = 9500;
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(r.standbys.count == 1 && pg_set_has(&r.standbys, "a") && r.position == 9500);
+	o.count = 0; /* the last one stays, and commits block */
+	pg_sync_step(&sync, &r, &o, MAX_LAG);
+	assert_true(sync.active.count == 1 && r.standbys.count == 1);
+}
+
 static void a_conninfo_keeps_everything_but_its_target(void **state)
 {
 	static const char given[] = " user = repl host='a b' password='x\\' y' hostaddr=::1 port=1 sslmode=require";
@@ -177,7 +218,8 @@ static void a_conninfo_keeps_everything_but_its_target(void **state)
 
 	(void)state;
 	assert_int_equal(pg_conninfo_redirect(&out, NULL, given, "h", 2, "n"), 0);
-	assert_string_equal(buf_cstr(&out), "user=repl password='x\\' y' sslmode=require host=h port=2 application_name=n");
+	assert_string_equal(
+		buf_cstr(&out), "user=repl password='x\\' y' sslmode=require host=h port=2 application_name=n");
 	buf_reset(&out);
 	assert_int_equal(pg_conninfo_redirect(&out, &password, given, "h", 2, "n"), 0);
 	assert_string_equal(buf_cstr(&out), "user=repl sslmode=require host=h port=2 application_name=n");
@@ -350,6 +392,7 @@ int main(void)
 		cmocka_unit_test(only_the_recorded_primary_finishes_a_promotion),
 		cmocka_unit_test(a_synchronous_failover_needs_enough_answers),
 		cmocka_unit_test(a_standby_on_the_old_timeline_never_acknowledges),
+		cmocka_unit_test(a_standby_is_forgotten_after_the_others_have_its_commits),
 		cmocka_unit_test(a_conninfo_keeps_everything_but_its_target),
 		cmocka_unit_test(no_acknowledged_commit_is_lost),
 	};
