@@ -6,6 +6,7 @@
 #include "daemon/cluster/services.h"
 #include "daemon/control/lease_status.h"
 #include "daemon/sys/metrics_named.h"
+#include "proto/service/job.h"
 
 static void measure_lease(const struct control_node *n, const struct leases_view *v)
 {
@@ -31,10 +32,28 @@ static void measure_service(const struct control_node *n, const struct registry_
 		metric_named(NAMED_SERVICE_GAP, v->name, (double)v->failovers[0].gap_ms / 1000);
 }
 
+/* From this node's own copy. It may have missed a run, so the alert rules take the newest of all nodes. */
+static void measure_job(const struct value_record *r)
+{
+	const size_t prefix = strlen(JOB_LEASE_PREFIX);
+	struct job_summary s;
+	struct job_runs runs;
+
+	if (strncmp(r->name, JOB_LEASE_PREFIX, prefix) != 0 ||
+		!job_runs_parse(bytes_of(r->value.text, r->value.len), &runs) || runs.count == 0)
+		return;
+	s = job_summarize(&runs);
+	metric_named(NAMED_JOB_SUCCEEDED, r->name + prefix, (double)s.succeeded_ms / 1000);
+	metric_named(NAMED_JOB_FAILED, r->name + prefix, (double)s.failed_ms / 1000);
+	if (s.longest_gap_ms > 0)
+		metric_named(NAMED_JOB_GAP, r->name + prefix, (double)s.longest_gap_ms / 1000);
+}
+
 void service_metrics_measure(const struct control_node *n)
 {
 	struct leases_view lease = {0};
 	struct registry_view service;
+	const struct value_record *value;
 	const struct registry *r;
 
 	if (!n->services)
@@ -45,4 +64,6 @@ void service_metrics_measure(const struct control_node *n)
 			measure_service(n, &service);
 	for (char name[LEASE_NAME_SIZE] = ""; lease_status_after(n, name, &lease); memcpy(name, lease.name, sizeof(name)))
 		measure_lease(n, &lease);
+	for (size_t i = 0; (value = lease_drive_value_at(n->leases, i)); i++)
+		measure_job(value);
 }

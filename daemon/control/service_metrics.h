@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* service_metrics.h: the metrics that carry the name of a lease or service. */
+/* service_metrics.h: the metrics that carry the name of a lease, service or job. */
 #ifndef P2POS_CONTROL_SERVICE_METRICS_H
 #define P2POS_CONTROL_SERVICE_METRICS_H
 

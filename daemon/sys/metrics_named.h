@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* metrics_named.h: the metrics whose label is the name of a lease or service.
+/* metrics_named.h: the metrics whose label is the name of a lease, service or job.
  *
  * Their series are listed anew before each print, so they disappear with the name. The limits on leases and services
  * bound their number. */
@@ -21,7 +21,13 @@
 	X(SERVICE_FAILOVERS, "p2pos_service_failovers", COUNTER, "service",                        \
 		"Changes of holder that this node has learned of, including planned moves")        \
 	X(SERVICE_GAP, "p2pos_service_last_failover_gap_seconds", GAUGE, "service",                \
-		"How long the service did not run during its last failover")
+		"How long the service did not run during its last failover")                       \
+	X(JOB_SUCCEEDED, "p2pos_job_last_success_timestamp_seconds", GAUGE, "name",                \
+		"Start of the job's last run that succeeded; 0 if there is none")                  \
+	X(JOB_FAILED, "p2pos_job_last_failure_timestamp_seconds", GAUGE, "name",                   \
+		"Start of its last run that failed or has an unknown outcome; 0 if there is none") \
+	X(JOB_GAP, "p2pos_job_longest_interval_seconds", GAUGE, "name",                            \
+		"Longest time between two of its recorded runs, once it has run three times with --within")
 
 enum named_metric {
 #define X(id, name, kind, label, help) NAMED_##id,

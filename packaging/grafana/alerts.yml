@@ -74,6 +74,22 @@ groups:
         annotations:
           summary: "the definition of service {{ $labels.service }} has differed between the nodes for 1 hour"
           description: "To compare them: p2posctl service show NAME"
+      - alert: P2posJobFailed
+        expr: max without (instance) (p2pos_job_last_failure_timestamp_seconds) > max without (instance) (p2pos_job_last_success_timestamp_seconds)
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the last run of job {{ $labels.name }} failed"
+          description: "To see its node and exit code: p2posctl once --list"
+      - alert: P2posJobOverdue
+        expr: time() - max without (instance) (p2pos_job_last_success_timestamp_seconds) > 1.5 * max without (instance) (p2pos_job_longest_interval_seconds)
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "job {{ $labels.name }} has not succeeded for longer than usual"
+          description: "To see its last run: p2posctl once --list"
       - alert: P2posMemberDown
         expr: p2pos_members_online + p2pos_members_drained < p2pos_members
         for: 10m

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Unit tests of the alert rules for leases and services, for `promtool test rules`. Node b is cut off, so its view alone
+# Unit tests of the alert rules for leases, services and jobs, for `promtool test rules`. Node b is cut off, so its view alone
 # must raise no service alert.
 rule_files:
   - ../../packaging/grafana/alerts.yml
@@ -70,4 +70,38 @@ tests:
           - labels: '{alertname="P2posServiceFlapping",service="flapping"}'
             value: 1
           - labels: '{alertname="P2posServiceDefinitionsDiffer",service="mixed"}'
+            value: 1
+  - interval: 1m
+    input_series:
+      - series: 'p2pos_job_last_success_timestamp_seconds{instance="a",name="fine"}'
+        values: 3000x70
+      - series: 'p2pos_job_last_failure_timestamp_seconds{instance="a",name="fine"}'
+        values: 1000x70
+      - series: 'p2pos_job_longest_interval_seconds{instance="a",name="fine"}'
+        values: 1000x70
+      - series: 'p2pos_job_last_success_timestamp_seconds{instance="b",name="fine"}'
+        values: 500x70
+      - series: 'p2pos_job_last_failure_timestamp_seconds{instance="b",name="fine"}'
+        values: 1000x70
+      - series: 'p2pos_job_longest_interval_seconds{instance="b",name="fine"}'
+        values: 1000x70
+      - series: 'p2pos_job_last_success_timestamp_seconds{instance="a",name="failed"}'
+        values: 3000x70
+      - series: 'p2pos_job_last_failure_timestamp_seconds{instance="a",name="failed"}'
+        values: 3600x70
+      - series: 'p2pos_job_longest_interval_seconds{instance="a",name="failed"}'
+        values: 1000x70
+      - series: 'p2pos_job_last_success_timestamp_seconds{instance="a",name="late"}'
+        values: 2000x70
+      - series: 'p2pos_job_last_failure_timestamp_seconds{instance="a",name="late"}'
+        values: 0x70
+      - series: 'p2pos_job_longest_interval_seconds{instance="a",name="late"}'
+        values: 1000x70
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{alertname="P2posJobFailed",name="failed"}'
+            value: 1
+          - labels: '{alertname="P2posJobOverdue",name="late"}'
             value: 1

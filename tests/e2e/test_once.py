@@ -78,6 +78,10 @@ class Once(unittest.TestCase):
         second_works = f"test $(wc -l <{self.log}) = 8"
         codes, _ = self.finish(*[self.start(n, "--key", "c", "--retries", "4", then=second_works) for n in self.cluster])
         self.assertEqual((codes, len(self.runners())), ([0] * 3, 8))
+        metrics = "".join(n.rpc("metrics.get")["text"] for n in self.cluster)
+        failed, succeeded = (max(map(float, re.findall(rf'last_{word}_timestamp_seconds{{name="{self.job}"}} (\S+)', metrics)))
+                             for word in ("failure", "success"))
+        self.assertTrue(0 < failed < succeeded)
 
     def test_another_node_takes_over_from_a_dead_runner(self):
         self.assertEqual(self.finish(*self.interrupt(signal.SIGKILL, "--within", "1h"))[0], [-9, 0, 0])
