@@ -133,7 +133,8 @@ static void set_address(struct address *a)
 	a->set_index = a->link.index;
 	a->lifetime_end = now + lifetime_s * NS_PER_SEC;
 	error = needs_route(a) ? link_set_route(a->requests, &a->ip, a->link.index, (uint32_t)lifetime_s) : 0;
-	if (error && error != ENETDOWN)
+	/* These two mean that the link or the address has just gone again, so an event follows. */
+	if (error && error != ENETDOWN && error != EINVAL)
 		fail(a, "add the route to its subnet", error);
 }
 

@@ -155,7 +155,7 @@ class OneServer(Site):
         supervisor = self.supervise(0, *BOTH, "--term", "5m")  # only an event can restore the address in time
         self.wait_served(0)
         for address in (V4, V6):
-            self.ip(0, f"address flush to {address}")
+            self.ip(0, f"address del {address}/{32 if address == V4 else 128} dev eth0")
             self.wait_served(0, [address])
         code, error = self.refusal("--address", CIDR[V4], service="other")
         self.assertEqual(code, 75, error)
@@ -199,11 +199,13 @@ class OneServer(Site):
             netns=self.net.names[0])
         supervisor = self.supervise(0, *BOTH, *LONG_TERM)
         self.wait_served(0)
-        self.ip(0, "-4 address flush dev eth0")  # as when the network is restarted and DHCP is slow
+        # As when the network is restarted and DHCP is slow. `ip` gives up if the virtual IP keeps coming back.
+        run(["ip", "-n", self.net.names[0], "-4", "address", "flush", "dev", "eth0"], check=False)
         self.wait_served(0)
         self.ip(0, "address add 10.77.0.1/16 dev eth0")
         self.assertIn("src 10.77.0.1 ", self.ip(0, "route get 10.77.0.101"))
         self.assertIn("src fd00:77::1 ", self.ip(0, "route get fd00:77::101"))
+        self.assertNotIn("cannot", self.log(0))
         self.end(supervisor)
         self.assertIn(" 10.77.0.1/16 ", self.ip(0, "address show dev eth0"))
 
