@@ -135,7 +135,7 @@ class Site:
     def start_program(self, server: int, *argv: object) -> None:
         with open(self.dir / f"{server}.log", "ab") as log:
             program = subprocess.Popen(["ip", "netns", "exec", self.net.names[server], *map(str, argv)], stdout=log,
-                                       stderr=log, stdin=subprocess.DEVNULL, start_new_session=True)
+                                       stderr=log, stdin=subprocess.DEVNULL, process_group=0)
         self.programs.append(program)
         self.stack.callback(end_program, program)
 
