@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows docs/start/first-failover.md on three containers with a real systemd, the shipped units and nginx.
 
-The commands and the unit file are read from the page. The containers share this machine's /usr read-only and have no
+The commands are read from the page. The containers share this machine's /usr read-only and have no
 route out, so two commands are replaced: install.sh (covered by tests/bats) by `make install` and `p2posctl init` or
 `join`, and apt-get by starting the nginx of this machine. Needs root.
 """
@@ -30,13 +30,14 @@ FILES = {
     "etc/passwd": "root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n",
     "etc/group": "root:x:0:\nnogroup:x:65534:\n",
     "etc/nginx/nginx.conf": "events {}\nhttp { server { listen 80; root /var/www/html; } }\n",
+    "etc/systemd/system/nginx.service": "[Service]\nType=forking\nExecStart=/usr/sbin/nginx\n",
     "etc/systemd/system/tutorial.target": "[Unit]\nRequires=basic.target\nAfter=basic.target\n",
     "local/bin/sudo": SUDO,
 }
 REPLACED = {
     r"\./install\.sh --init (\w+)": r"p2posctl init --cluster \1 && systemctl enable --now p2posd",
     r"\./install\.sh --join (\S+)": r"p2posctl join \1 && systemctl enable --now p2posd",
-    r"apt-get install .*": "systemd-run -q -p Type=forking nginx",
+    r"apt-get install .*": "systemctl start nginx",
 }
 
 
@@ -46,7 +47,7 @@ class Container:
         self.cgroups = [top / f"{root.parent.name}-{name}" for top in CGROUP_ROOTS]
         self.init = ""  # the PID of its systemd
         shutil.copytree(installed, root / "local")
-        for folder in ("usr", "var/www/html", "var/log/nginx", "var/lib/nginx"):
+        for folder in ("usr", "root", "var/www/html", "var/log/nginx", "var/lib/nginx"):
             (root / folder).mkdir(parents=True)
         for folder in ("bin", "sbin", "lib", "lib64"):
             (root / folder).symlink_to(f"usr/{folder}")
@@ -56,7 +57,6 @@ class Container:
         for path in ("os-release", "ld.so.cache"):
             shutil.copy(f"/etc/{path}", root / "etc")
         shutil.copytree("/etc/alternatives", root / "etc/alternatives", symlinks=True)
-        shutil.copytree(ROOT / "packaging/examples", root / "root/packaging/examples")
 
     def write(self, path: str, text: str) -> None:
         file = self.root / path.lstrip("/")
@@ -148,28 +148,34 @@ class Tutorial(unittest.TestCase):
     def owners(self) -> list[str]:
         return [name for name, server in self.servers.items() if f"{VIP}/" in server.do("ip -brief address show eth0")]
 
+    def wait_for_holder(self, fetch: str, unlike: str) -> str:
+        """A reader does not type the next command within milliseconds, and a busy host may interrupt a short lease."""
+        def served_by() -> str | None:
+            name = run(["sh", "-c", fetch], netns=self.net.names[-1]).out.strip()
+            return name if name != unlike and self.owners() == [name] else None
+        return wait_until(f"a holder other than {unlike!r}", served_by, pause=0.2)
+
     def test_the_virtual_ip_moves_as_the_tutorial_says(self):
-        path, unit = re.search(r"```ini\n# (\S+)\n(.*?)```", PAGE.read_text(), re.DOTALL).groups()
-        for server in self.servers.values():
-            server.write(path, unit)
-        served_by = []
+        served_by, faulty = [], ""
         for command in (command for section in sections(PAGE) for command in section.commands):
             if command.server == "client":
-                served_by.append(run(["sh", "-c", command.line], netns=self.net.names[-1]).out.strip())
+                served_by.append(self.wait_for_holder(command.line, unlike=faulty))
                 self.assertIsNone(missing(command.answer, served_by[-1]))
-                self.assertEqual(self.owners(), served_by[-1:])
                 continue
-            if "ip link set eth0 down" in command.line:  # the page has the reader disconnect the holder
-                command = command._replace(server=served_by[-1])
-            elif "ip link set eth0 up" in command.line:
-                command = command._replace(server=served_by[-2])
+            if re.search("stop nginx|eth0 down", command.line):  # the page has the reader break the holder
+                self.servers["web1"].wait("p2posctl service show web --field standbys | grep -x 2")
+                faulty, = wait_until("a holder", self.owners)
+            if re.search("systemctl (stop|start) nginx|ip link set", command.line):
+                command = command._replace(server=faulty)
+            if "service move" in command.line:
+                self.servers["web1"].wait("p2posctl service show web --field standbys | grep -x 2")
             for name in SERVERS if command.server == "all" else [command.server]:
                 self.assertIsNone(missing(command.answer, self.type(name, command.line)))
-            if "--now p2pos-lease@" in command.line:  # a reader does not type the next command within milliseconds
-                self.servers[command.server].wait("p2posctl lease show web --field here | grep -E 'waiting|held'")
-        self.assertEqual(served_by[0], "web1")
-        self.assertNotEqual(served_by[1], served_by[0], "drain")
-        self.assertNotEqual(served_by[2], served_by[1], "failure")
+        self.assertEqual(served_by[:2], ["web1", "web2"])
+        self.assertEqual(len(served_by), 4)
+        for server in self.servers.values():
+            server.do("p2posctl service remove web")
+        self.assertEqual(self.owners(), [])
 
 
 if __name__ == "__main__":
