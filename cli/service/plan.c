@@ -142,7 +142,8 @@ static bool add_checks(
 {
 	for (size_t i = 0; i < list->count; i++) {
 		const char *text = list->at[i];
-		bool is_ready = kind == POLICY_READY, is_url = strstr(text, "://") && !strpbrk(text, " ?@");
+		bool is_ready = kind == POLICY_READY;
+		int shown = (int)strcspn(text, " \t\n?=");
 		struct check *check =
 			check_new(is_ready ? "--ready" : "--check", text, p->context.check_timeout_ms, ret);
 		char label[RESOURCE_TEXT_SIZE];
@@ -150,8 +151,8 @@ static bool add_checks(
 		if (!check)
 			return false;
 		/* Every member can read the label, and a command's arguments may contain a password. */
-		(void)snprintf(label, sizeof(label), "%s %.*s%s", is_ready ? "ready check" : "check",
-			(int)strcspn(text, " \t\n?="), text, is_url || !strpbrk(text, " \t\n?=") ? "" : " ...");
+		(void)snprintf(label, sizeof(label), "%s %.*s%s", is_ready ? "ready check" : "check", shown, text,
+			text[shown] ? " ..." : "");
 		add_check(p, check, kind, label);
 	}
 	return true;

@@ -131,7 +131,7 @@ class Failover(unittest.TestCase):
         first.wait_log("): check test ... failed: exited with code 1")
         self.assertEqual({start[0] for start in read_lines(s.dir / "starts")}, {"n1"})
         (s.dir / "sick-n1").unlink()
-        s.wait(self.a, "running")
+        wait_until("it recovers", lambda: ": running" in first.log().splitlines()[-1])
         (s.dir / "unready-n2").unlink()
         s.wait(self.b, "standby")
         (s.dir / "sick-n1").touch()
@@ -197,8 +197,8 @@ class Failover(unittest.TestCase):
 
     def test_a_killed_supervisor_takes_its_command_with_it(self):
         s = Service(self, "killed")
-        first = s.add(self.a, "running", term="5s")
-        s.add(self.b, "standby", term="5s")
+        first = s.add(self.a, "running", term="10s")
+        s.add(self.b, "standby", term="10s")
         first.end(signal.SIGKILL)
         s.wait(self.b, "running")
 
