@@ -224,10 +224,13 @@ class Leases(unittest.TestCase):
         a.start()
         self.cluster.wait_full()
 
-    @runs("list the leases: p2posctl lease list", "see the options: p2posctl lease run --help", "raise the limit on open files: ulimit -n 1024")
+    @runs("list the leases: p2posctl lease list", "see the options: p2posctl lease run --help",
+          "see the options: p2posctl %s --help", "see the options: p2posctl lease value --help", "raise the limit on open files: ulimit -n 1024")
     def test_hints(self) -> None:
         desk = Desk(self.cluster[0])
         for row in (Row("list the leases: p2posctl lease list", "p2posctl lease release nobody-has-it"),
+                    Row("see the options: p2posctl lease value --help", "p2posctl lease value a --set x --delete",
+                        "p2posctl lease value a"),
                     Row("see the options: p2posctl lease run --help", "p2posctl lease run a --term soon -- true",
                         "p2posctl lease run a --term 10s -- true"),
                     Row("raise the limit on open files: ulimit -n 1024", "prlimit --nofile=6 $BUILD/p2posctl lease run a -- true",
