@@ -12,7 +12,7 @@ import unittest
 from collections.abc import Iterator
 
 import openmetrics
-from candidate import Candidate, wait_service
+from candidate import Candidate, get_service, wait_service
 from p2pos import PATIENCE, ROOT, Cluster, free_port, wait_until
 from test_lease_voters import wait_voters
 from test_operator import promtool
@@ -116,11 +116,12 @@ class LoadBalancers(unittest.TestCase):
             self.assertEqual(statuses(port_a), [200, 503, 503, 503])
             wait_until("HAProxy follows the failover", lambda: reaches(primary, "b"))
 
+            wait_until("the failover is recorded", lambda: get_service(b)["failovers"])
             text = fetch(port_b, f"GET /metrics HTTP/1.0\r\nHost: 127.0.0.1:{port_b}\r\n"
                                  "Accept: application/openmetrics-text\r\n\r\n").partition("\r\n\r\n")[2]
             self.assertEqual(openmetrics.faults(text), [])
             for series in "up", "active", "has_holder", "failovers_total":
-                self.assertIn(f'\np2pos_service_{series}{{service="web"}} 1\n', text)
+                self.assertIn(f'p2pos_service_{series}{{service="web"}} 1', re.findall("(?m)^p2pos_service_.*", text))
             self.assertEqual(promtool("check", "metrics", text=b.ctl("metrics").out), (0, ""))
 
             # A holder without a quorum fails its checks by itself, although its supervisor does not react.
