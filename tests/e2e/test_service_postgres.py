@@ -13,7 +13,7 @@ from postgres_site import BIN, REWIND_GRANT, Copy, Site, Writer, count_overlaps
 
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
 # A slow machine must not fail a check.
-OPTIONS = ("--check-timeout", "60s", "--check-interval", "1s", "--rise", "1", "--fall", "1")
+OPTIONS = ("--check-timeout", "60s", "--check-interval", "2s", "--rise", "1", "--fall", "1")
 
 
 def with_stack(test: Test) -> Test:
