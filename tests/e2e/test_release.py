@@ -10,7 +10,7 @@ import shutil
 import tempfile
 import unittest
 
-from p2pos import BUILD, P2POSCTL, ROOT, run
+from p2pos import P2POSCTL, ROOT, run
 
 VERSION = "20260101-0000"
 BUILD_DEB = """#!/bin/sh
@@ -27,7 +27,7 @@ class Releases(unittest.TestCase):
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-release-")))
         shutil.copytree(ROOT / "packaging", self.dir / "packaging")
         stand_in = self.dir / "packaging/build-deb.sh"
-        stand_in.write_text(BUILD_DEB.format(program=BUILD / "p2pos-state"))
+        stand_in.write_text(BUILD_DEB.format(program=shutil.which("true")))  # small, because it is compressed many times
         self.tarball = self.dir / f"p2pos-{VERSION}.tar.xz"
         run(["tar", "-C", ROOT, "--transform", f"s,^,p2pos-{VERSION}/,", "-cJf", self.tarball, "Makefile", "VERSION", "install.sh", "packaging"])
         keys = [run([P2POSCTL, "key", "generate", "--out", self.dir / f"{n}.key", "--field", "public_key"]).out for n in (1, 2)]
