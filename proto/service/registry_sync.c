@@ -46,7 +46,8 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 			links[i] = *old;
 		else if (old) /* a member may send before this node has learned that it also receives */
 			links[i].has_skipped = old->has_skipped;
-		if (!old || old->member.is_online != m->is_online || old->member.is_drained != m->is_drained)
+		if (!old || old->member.is_online != m->is_online || old->member.is_drained != m->is_drained ||
+			old->member.conn != m->conn)
 			mark_changed(r, &m->peer);
 		links[i].member = *m;
 		has_grown |= !old;

@@ -173,9 +173,28 @@ static bool awaits_renewal(const struct registry_service *s, mono_t now)
 	return false;
 }
 
-static void describe_vacancy(const struct registry_service *s, mono_t now, struct registry_view *v)
+/* A holder that has a quorum sends no renewals to a voter that it reaches only through a third member. */
+static bool has_distant_holder(const struct registry *r, const struct registry_service *s)
 {
-	if (awaits_renewal(s, now)) {
+	for (size_t i = 0; i < s->entry_count; i++) {
+		const struct record *record = &s->entries[i]->record;
+		const struct registry_link *link = registry_find_link(r, &record->peer);
+
+		if (registry_is_candidate(s->entries[i]) && claims_lease(record->report.state) &&
+			record->report.token >= s->lease.token && !peer_id_eq(&record->peer, &r->self) && link &&
+			link->member.is_online && link->member.conn == 0)
+			return true;
+	}
+	return false;
+}
+
+static void describe_vacancy(const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+{
+	if (has_distant_holder(r, s)) {
+		set_state(v, REGISTRY_STATE_NO_HOLDER,
+			"a candidate reports that it has the lease, but this node has no connection to it and cannot confirm that", NULL);
+		v->level = REGISTRY_LEVEL_WARNING;
+	} else if (awaits_renewal(s, now)) {
 		set_state(v, REGISTRY_STATE_NO_HOLDER, "this node has just started and has not heard from a holder yet", NULL);
 		v->level = REGISTRY_LEVEL_WARNING;
 	} else if (s->lease.why) {
@@ -197,7 +216,7 @@ static void describe_service(const struct registry *r, const struct registry_ser
 	memcpy(v->name, s->name, sizeof(v->name));
 	sum_up_candidates(r, s, now, v);
 	if (peer_id_is_none(&v->holder)) {
-		describe_vacancy(s, now, v);
+		describe_vacancy(r, s, now, v);
 	} else {
 		v->token = s->lease.token;
 		describe_holder(r, s, now, v);
@@ -244,7 +263,7 @@ static void track_vacancy(struct registry *r, struct registry_service *s, const 
 	const struct record *start = registry_find_record(s, RECORD_START, NULL);
 	struct registry_decision *d;
 
-	if (v->candidate_count == 0 || v->state != REGISTRY_STATE_NO_HOLDER) {
+	if (v->candidate_count == 0 || v->state != REGISTRY_STATE_NO_HOLDER || has_distant_holder(r, s)) {
 		s->is_vacant = false;
 		s->vacant_at = MONO_NEVER;
 	} else if (!s->is_vacant) {

@@ -277,6 +277,24 @@ static void only_the_lease_makes_a_report_running(void **state)
 	assert_int_equal(nodes[2].events[REGISTRY_NO_HOLDER], 1);
 }
 
+static void a_holder_behind_a_third_member_raises_no_alarm_until_it_dies(void **state)
+{
+	(void)state;
+	start_service();
+	conns[0][4] = conns[4][0] = 0;
+	announce_members();
+	registry_set_lease(nodes[4].r, "web", &(struct registry_lease){.token = 10}, now);
+	run_for(100000);
+	assert_int_equal(view_at(4).state, REGISTRY_STATE_NO_HOLDER);
+	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_WARNING);
+	assert_int_equal(nodes[4].events[REGISTRY_NO_HOLDER], 0);
+	nodes[0].is_online = false;
+	announce_members();
+	run_for(REGISTRY_VACANCY_MS);
+	assert_int_equal(view_at(4).level, REGISTRY_LEVEL_CRITICAL);
+	assert_int_equal(nodes[4].events[REGISTRY_NO_HOLDER], 1);
+}
+
 /* The holder stops renewing a 1 s lease, and its daemon is last heard `heard_ms` after its last renewal. */
 static struct failover expire_lease(int64_t heard_ms)
 {
@@ -483,6 +501,7 @@ int main(void)
 		TEST(reports_cross_a_chain_of_lossy_links),
 		TEST(a_restarted_node_waits_for_its_supervisor),
 		TEST(only_the_lease_makes_a_report_running),
+		TEST(a_holder_behind_a_third_member_raises_no_alarm_until_it_dies),
 		TEST(a_silent_holder_counts_as_offline_before_it_is_declared_dead),
 		TEST(a_holder_whose_daemon_answers_has_lost_the_lease),
 		TEST(a_cause_that_arrives_after_the_lease_is_used),
