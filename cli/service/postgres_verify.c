@@ -197,6 +197,7 @@ static void verify_access(struct cli *c, struct verifier *v)
 
 int postgres_verify(struct cli *c, const char *datadir, int64_t synchronous)
 {
+	const char *hint = "the setup is described in docs/guides/postgresql.md";
 	struct verifier v = {0};
 	bool is_open = pg_server_open(&v.server, datadir) && pg_read_setting(&v.server, "port");
 	int code = CLI_OK;
@@ -208,9 +209,9 @@ int postgres_verify(struct cli *c, const char *datadir, int64_t synchronous)
 	}
 	pg_server_close(&v.server);
 	if (!is_open || v.is_unreadable)
-		code = out_fail(c, CLI_CONFIG, NULL, "--postgres: %s", v.server.error);
+		code = out_fail(c, CLI_CONFIG, hint, "--postgres: %s", v.server.error);
 	else if (v.count)
-		code = out_fail(c, CLI_CONFIG, NULL, "--postgres: %s does not meet %u prerequisite%s:%s", datadir,
+		code = out_fail(c, CLI_CONFIG, hint, "--postgres: %s does not meet %u prerequisite%s:%s", datadir,
 			v.count, v.count == 1 ? "" : "s", buf_cstr(&v.problems));
 	buf_deinit(&v.problems);
 	return code;

@@ -158,7 +158,7 @@ class Postgres(unittest.TestCase):
         self.site.wait_state(b, "not_ready", "accepted writes outside the service")
         self.assertRaises(Failed, b.query, "select 1")
 
-    @runs("echo manual > %s/start.conf && systemctl daemon-reload")
+    @runs("echo manual > %s/start.conf && systemctl daemon-reload", "the setup is described in docs/guides/postgresql.md")
     @with_stack
     def test_each_missing_prerequisite_is_named_with_its_fix(self):
         a, = self.make_site(1)
