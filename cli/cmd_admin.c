@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/bundle_addresses.h"
 #include "cli/cmd.h"
 #include "cli/commands.h"
 #include "cli/out.h"
@@ -228,6 +229,7 @@ static int fill_bundle(struct cli *c, struct admin_bundle *b)
 	b->has_system = pub || system_of_node(c, &b->proof, &b->system);
 	if (pub && key_public_parse_text(bytes_str(pub), &b->system))
 		return out_fail(c, CLI_USAGE, NULL, "--system-pubkey: not a valid Ed25519 public key");
+	(void)bundle_fetch_addresses(c, b); /* a bundle can also be made without a daemon */
 	return 0;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/bundle_addresses.h"
 #include "cli/cmd.h"
 #include "cli/history.h"
 #include "cli/invite.h"
@@ -361,6 +362,8 @@ int change_members(struct cli *c, json_t *take_params)
 		code = confirm(c, plan);
 	if (!code)
 		code = sign_and_publish(c, plan);
+	if (!code)
+		bundle_update_file(c);
 	json_decref(plan);
 	return code;
 }

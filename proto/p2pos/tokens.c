@@ -300,6 +300,34 @@ static bool is_consistent(const struct admin_bundle *b)
 		(!b->has_system || admin_proof_verify(&b->proof, &b->system) == 0);
 }
 
+int admin_bundle_add_address(struct admin_bundle *b, struct bytes text)
+{
+	if (!bootstrap_is_valid(text))
+		return P2P_ERR_INVALID;
+	/* Characters that JSON escapes could make the bundle too long to print. */
+	for (size_t i = 0; i < text.len; i++)
+		if (!is_name_character(text.at[i]) && text.at[i] != '/' && text.at[i] != '.' && text.at[i] != ':')
+			return P2P_ERR_INVALID;
+	if (text.len >= BUNDLE_ADDRESS_SIZE)
+		return P2P_ERR_TOO_LARGE;
+	if (b->address_count == BUNDLE_ADDRESSES_MAX)
+		return P2P_ERR_FULL;
+	(void)text_copy(b->addresses[b->address_count++], BUNDLE_ADDRESS_SIZE, text);
+	return 0;
+}
+
+static int print_addresses(struct buf *json, const struct admin_bundle *b)
+{
+	int err = 0;
+
+	for (size_t i = 0; i < b->address_count && !err; i++) {
+		err = buf_put_str(json, i ? "," : ",\"addresses\":[");
+		if (!err)
+			err = message_put_string(json, bytes_str(b->addresses[i]));
+	}
+	return err || !b->address_count ? err : buf_put_u8(json, ']');
+}
+
 static int print_bundle(struct buf *json, const struct admin_bundle *b)
 {
 	char priv[KEY_TEXT_SIZE];
@@ -321,6 +349,8 @@ static int print_bundle(struct buf *json, const struct admin_bundle *b)
 		err = buf_put_str(json, ",\"system_pubkey\":");
 	if (!err && b->has_system)
 		err = print_key(json, &b->system);
+	if (!err)
+		err = print_addresses(json, b);
 	return err ? err : buf_put_u8(json, '}');
 }
 
@@ -374,6 +404,8 @@ static int read_bundle_keys(const json_t *o, struct admin_bundle *b)
 static int bundle_from_json(const json_t *o, struct admin_bundle *b)
 {
 	struct bytes bootstrap;
+	const json_t *address;
+	size_t i;
 	int err = check_version(o);
 
 	if (err)
@@ -384,6 +416,10 @@ static int bundle_from_json(const json_t *o, struct admin_bundle *b)
 		read_bundle_keys(o, b))
 		return P2P_ERR_INVALID;
 	(void)text_copy(b->bootstrap, sizeof(b->bootstrap), bootstrap); /* its length was checked */
+	/* The addresses are only hints, so a bad one does not invalidate the key. */
+	json_array_foreach(json_object_get(o, "addresses"), i, address)
+		if (json_is_string(address))
+			(void)admin_bundle_add_address(b, bytes_str(json_string_value(address)));
 	return is_consistent(b) ? 0 : P2P_ERR_INVALID;
 }
 

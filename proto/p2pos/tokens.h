@@ -21,6 +21,8 @@
 #define JOIN_BOOTSTRAP_MAX  16    /* more entries are refused */
 #define BUNDLE_PREFIX       "p2pos-admin://"
 #define BUNDLE_TEXT_MAX     8192
+#define BUNDLE_ADDRESSES_MAX 8    /* more are left out; also one that does not fit the next limit */
+#define BUNDLE_ADDRESS_SIZE 192
 #define BOOTSTRAP_TEXT_MAX  512   /* of one entry */
 
 /* Is `text` a multiaddr, or a DNS name? */
@@ -63,7 +65,12 @@ struct admin_bundle {
 	struct admin_proof proof;
 	bool has_system;
 	struct key_public system;
+	size_t address_count; /* optional field "addresses": members to try besides `bootstrap` */
+	char addresses[BUNDLE_ADDRESSES_MAX][BUNDLE_ADDRESS_SIZE];
 };
+
+/* Adds a copy of a multiaddr or a DNS name. P2P_ERR_INVALID, P2P_ERR_TOO_LARGE, P2P_ERR_FULL. */
+int admin_bundle_add_address(struct admin_bundle *b, struct bytes text);
 
 /* Wipes. */
 void admin_bundle_deinit(struct admin_bundle *b);
