@@ -13,13 +13,17 @@
 #include "cli/cmd.h"
 #include "cli/out.h"
 #include "cli/rpc.h"
+#include "cli/secret.h"
 #include "cli/web.h"
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 
 #define PAGE_BYTES_MAX (4u * 1024 * 1024) /* a larger one is not ours */
 #define PATH_SIZE      4096
+#define TOKEN_FILE_MAX 256  /* bytes; a longer file holds no token */
+#define READ_ONLY_PORT 4180 /* a lasting URL needs a fixed port */
 #define BACKLOG	       64 /* connections that wait; a browser opens six */
 
 /* As installed, and as built; seen from where p2posctl lies. */
@@ -45,7 +49,7 @@ static int read_port(struct cli *c, uint16_t *ret)
 {
 	const char *text = cli_value(c, "port");
 	char *end = NULL;
-	long port = text ? strtol(text, &end, 10) : 0;
+	long port = text ? strtol(text, &end, 10) : cli_given(c, "read-only") ? READ_ONLY_PORT : 0;
 
 	if (text && (!*text || *end || port < 1 || port > UINT16_MAX))
 		return out_fail(c, CLI_USAGE, "use a port from 1 to 65535, such as --port 4180",
@@ -69,6 +73,9 @@ static int listen_at(struct cli *c, uint16_t *port, int *ret)
 
 		if (fd >= 0)
 			close(fd);
+		if (cli_given(c, "read-only"))
+			return out_fail(c, CLI_UNAVAILABLE, NULL, "--port: cannot listen on port %u: %s", *port,
+				strerror(e));
 		return out_fail(c, CLI_UNAVAILABLE, "leave out the option to use any free port",
 			"cannot listen on port %u: %s", *port, strerror(e));
 	}
@@ -81,23 +88,55 @@ static void print_address(struct cli *c, json_t *r)
 {
 	struct utsname u;
 
-	(void)c;
 	(void)uname(&u);
-	printf("%s\n\nThis URL works once, in one browser on this machine. Press Ctrl-C to stop the server.\nTo use a "
+	printf("%s\n\n%s Press Ctrl-C to stop the server.\nTo use a "
 		"browser on another machine, first run there:  ssh -L %lld:127.0.0.1:%lld %s\n",
-		out_text(r, "address"), out_number(r, "port"), out_number(r, "port"), u.nodename);
+		out_text(r, "address"),
+		cli_given(c, "read-only") ? "This URL is read-only and stays valid after a restart."
+					  : "This URL works once, in one browser on this machine.",
+		out_number(r, "port"), out_number(r, "port"), u.nodename);
+}
+
+/* Reads the token from `path`. If that file does not exist, creates it with a random token. */
+static int load_token(struct cli *c, const char *path, struct door *ret)
+{
+	struct buf text = BUF_SECRET(TOKEN_FILE_MAX);
+	int err = file_read(path, &text, NULL), code = 0;
+	struct door fresh;
+
+	if (err == P2P_ERR_NOT_FOUND) {
+		door_init(&fresh, c->rng);
+		code = secret_create_line(c, path, fresh.key);
+		err = door_init_read_only(ret, bytes_str(fresh.key));
+		door_deinit(&fresh);
+	} else if (!err) {
+		err = door_init_read_only(ret, text_trim(buf_bytes(&text)));
+	}
+	buf_deinit(&text);
+	if (err == P2P_ERR_INVALID || err == P2P_ERR_TOO_LARGE)
+		return out_fail(c, CLI_DATAERR, NULL, "--read-only: %s does not contain a token of 32 hex digits", path);
+	return err ? out_fail(c, CLI_NOINPUT, NULL, "--read-only: cannot read %s: %s", path, err_text(err)) : code;
 }
 
 static int serve(struct cli *c, int listener, uint16_t port, struct bytes page)
 {
-	struct door door;
+	const char *token_file = cli_value(c, "read-only");
+	struct door door = {0};
 	json_t *r;
-	int code;
+	int code = 0;
 
-	door_init(&door, c->rng);
-	r = json_pack("{s:o, s:i}", "address", json_sprintf("http://127.0.0.1:%u/#%s", port, door.secret), "port", port);
-	code = out_line(c, r, print_address) ? web_serve(c, listener, page, &door) : CLI_OK;
-	json_decref(r);
+	if (token_file)
+		code = load_token(c, token_file, &door);
+	else
+		door_init(&door, c->rng);
+	if (!code) {
+		r = json_pack("{s:o, s:i}", "address",
+			json_sprintf("http://127.0.0.1:%u/%s%s", port, token_file ? "?token=" : "#",
+				token_file ? door.key : door.secret),
+			"port", port);
+		code = out_line(c, r, print_address) ? web_serve(c, listener, page, &door) : CLI_OK;
+		json_decref(r);
+	}
 	door_deinit(&door);
 	return code;
 }

@@ -66,18 +66,23 @@ static void hang_up(struct visitor *v)
 
 /* The page itself says what it may load; that it may stand in no other page, only a header can say. Served here it asks
  * nobody else, and knows by Server-Timing that it is. */
-static void answer(struct visitor *v, unsigned status, const char *type, struct bytes body)
+static void answer_with_mode(struct visitor *v, unsigned status, const char *type, const char *mode, struct bytes body)
 {
 	(void)buf_printf(&v->out,
 		"HTTP/1.1 %u %s\r\nContent-Type: %s; charset=utf-8\r\nContent-Length: %zu\r\nConnection: close\r\n"
 		"Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n"
 		"Cross-Origin-Resource-Policy: same-origin\r\nCross-Origin-Opener-Policy: same-origin\r\n"
-		"Content-Security-Policy: frame-ancestors 'none'; connect-src 'self'\r\nServer-Timing: p2posctl\r\n\r\n",
-		status, status == 200 ? "OK" : "Refused", type, body.len);
+		"Content-Security-Policy: frame-ancestors 'none'; connect-src 'self'\r\nServer-Timing: %s\r\n\r\n",
+		status, status == 200 ? "OK" : "Refused", type, body.len, mode);
 	(void)buf_put(&v->out, body); /* no maximum, cannot fail */
 	v->asked = 0;
 	v->waits = false;
 	v->until = cli_clock_ms() + TALK_MS;
+}
+
+static void answer(struct visitor *v, unsigned status, const char *type, struct bytes body)
+{
+	answer_with_mode(v, status, type, "p2posctl", body);
 }
 
 static void answer_json(struct visitor *v, json_t *take_doc)
@@ -205,13 +210,19 @@ static void mind_answer(struct web *w, const struct rpc_reply *r)
 
 /* ---- the way to the daemon ---- */
 
+static bool is_allowed(const struct web *w, const struct rpc_method *m)
+{
+	return rpc_method_is_for_pages(m) ||
+	       (!w->door->is_read_only && (rpc_method_is_for_operators(m) || rpc_method_is_for_talk(m)));
+}
+
 static void pass_on(struct web *w, struct visitor *v, const struct rpc_request *q)
 {
 	const struct rpc_method *m = q->method ? rpc_method_find(q->method) : NULL;
 
 	if (!m)
 		answer_error(v, RPC_ERR_METHOD, NULL);
-	else if (!rpc_method_is_for_pages(m) && !rpc_method_is_for_talk(m))
+	else if (!is_allowed(w, m))
 		answer_error(v, RPC_ERR_PERMISSION_DENIED, "the web UI is not allowed to call this method");
 	else if (m->id == METHOD_FILE_NEW && w->upload_asked)
 		answer_error(v, RPC_ERR_BUSY, NULL);
@@ -288,7 +299,9 @@ static void take_request(struct web *w, struct visitor *v)
 	if (!door_read(w->door, buf_bytes(&v->in), &q))
 		return;
 	switch (q.kind) {
-	case DOOR_PAGE: answer(v, 200, "text/html", w->page); return;
+	case DOOR_PAGE:
+		answer_with_mode(v, 200, "text/html", w->door->is_read_only ? "read-only" : "p2posctl", w->page);
+		return;
 	case DOOR_OPEN: answer(v, 200, "text/plain", bytes_str(w->door->key)); return;
 	case DOOR_CALL: take_question(w, v, q.body); return;
 	case DOOR_NEWS: wait_for_news(w, v, q.body); return;
@@ -367,7 +380,7 @@ static bool turn(struct web *w, int listener)
 	}
 	p[LISTENER] = (struct pollfd){.fd = has_room ? listener : -1, .events = POLLIN};
 	p[DAEMON] = (struct pollfd){.fd = rpc_fd(w->c), .events = POLLIN};
-	p[OUTPUT] = (struct pollfd){.fd = STDOUT_FILENO};
+	p[OUTPUT] = (struct pollfd){.fd = w->door->is_read_only ? -1 : STDOUT_FILENO};
 	(void)poll(p, ALL, 1000);
 	if (p[DAEMON].revents)
 		on_daemon(w);

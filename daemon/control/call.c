@@ -9,6 +9,7 @@
 #include "daemon/control/dispatch.h"
 #include "daemon/control/naming.h"
 #include "daemon/control/server.h"
+#include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
@@ -375,6 +376,18 @@ static bool is_told(const char *method)
 	return !bytes_starts(bytes_str(method), BYTES_LIT("msg.")) && verb && strcmp(verb, ".list") != 0;
 }
 
+/* A call from the web UI over libp2p has no local process, so the log names the admin instead. */
+static void log_admin_call(const struct call *c)
+{
+	struct swarm_conn conn;
+
+	if (!c->client->page)
+		log_info("CONTROL", "admin_call", kv_text("method", c->method->name),
+			kv_uint("uid", c->client->who.uid), kv_int("pid", c->client->who.pid));
+	else if (swarm_get(call_node(c)->swarm, ask_call_conn(c->client->page), &conn))
+		log_info("CONTROL", "admin_call", kv_text("method", c->method->name), kv_peer("peer_id", &conn.peer));
+}
+
 static struct answer *run(struct call *c, const struct rpc_request *req)
 {
 	struct rpc_params_fault fault;
@@ -398,8 +411,7 @@ static struct answer *run(struct call *c, const struct rpc_request *req)
 	if (c->client->calls >= CLIENT_CALLS_MAX)
 		return call_fail(c, RPC_ERR_BUSY, "this client already has %d requests in progress", CLIENT_CALLS_MAX);
 	if (c->method->role == RPC_ROLE_ADMIN && is_told(c->method->name))
-		log_info("CONTROL", "admin_call", kv_text("method", c->method->name),
-			kv_uint("uid", c->client->who.uid), kv_int("pid", c->client->who.pid));
+		log_admin_call(c);
 	return dispatch(c->method->id)(c);
 }
 

@@ -279,7 +279,7 @@ static struct client *client_new(struct control *control, enum rpc_role role)
 
 void client_ask(struct control *control, struct ask_call *take_page, const struct rpc_request *q)
 {
-	struct client *c = client_new(control, RPC_ROLE_READER);
+	struct client *c = client_new(control, RPC_ROLE_ADMIN); /* pages.c has checked the method */
 
 	c->page = take_page;
 	call_run(c, NULL, q);

@@ -32,7 +32,7 @@ static void take(struct pages *p, struct ask_call *call, const struct rpc_reques
 
 	if (q->error || !q->id)
 		refuse(call, q, RPC_ERR_REQUEST, NULL);
-	else if (m && !rpc_method_is_for_pages(m))
+	else if (m && !rpc_method_is_for_pages(m) && !rpc_method_is_for_operators(m))
 		refuse(call, q, RPC_ERR_PERMISSION_DENIED, "this method is not available to the web UI");
 	else if (server_counted_clients(c) >= PAGES_CLIENTS_MAX ||
 		 !bucket_take(&p->pace, PAGES_BURST, PAGES_EACH_MS, loop_now(c->loop)))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* pages.h: /p2pos/ask/1.0.0: the page of the Web Admin asks over libp2p what it could ask at the control socket
  * (p2pos.md 3.10). Who may: a peer that has shown an admin proof on its connection, while that holds. What: the
- * methods of rpc_method_is_for_pages(), with the rights of a reader. */
+ * methods of rpc_method_is_for_pages() and rpc_method_is_for_operators(). */
 #ifndef P2POS_CONTROL_PAGES_H
 #define P2POS_CONTROL_PAGES_H
 

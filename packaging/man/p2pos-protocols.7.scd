@@ -72,7 +72,7 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 	Presents an admin proof, which opens an admin session.
 
 */p2pos/ask/1.0.0*
-	Carries a read-only JSON-RPC request from the Web Admin. Requires a valid admin proof.
+	Carries a JSON-RPC request from the web UI. Requires a valid admin proof.
 
 */p2pos/message/1.0.0*, */p2pos/file/1.0.0*
 	Transfer messages and files. Both use protobuf.

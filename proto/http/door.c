@@ -19,6 +19,19 @@ void door_init(struct door *d, struct rng *rng)
 {
 	make_word(d->secret, rng);
 	make_word(d->key, rng);
+	d->is_read_only = false;
+}
+
+int door_init_read_only(struct door *d, struct bytes token)
+{
+	if (token.len != DOOR_WORD_SIZE - 1)
+		return P2P_ERR_INVALID;
+	for (size_t i = 0; i < token.len; i++)
+		if ((token.at[i] < '0' || token.at[i] > '9') && (token.at[i] < 'a' || token.at[i] > 'f'))
+			return P2P_ERR_INVALID;
+	*d = (struct door){.is_read_only = true};
+	(void)text_copy(d->key, sizeof(d->key), token); /* its length was checked */
+	return 0;
 }
 
 void door_deinit(struct door *d)
@@ -126,6 +139,13 @@ static struct door_request take_post(struct door *d, const struct http1_head *h,
 		.which = kind == DOOR_PIECE ? bytes_from(h->target, piece.len) : BYTES_NONE};
 }
 
+static bool is_known_target(const struct door *d, struct bytes target, bool is_post)
+{
+	if (is_post)
+		return d->is_read_only ? kind_of(target) == DOOR_CALL : kind_of(target) != DOOR_REFUSED;
+	return bytes_eq(target, BYTES_LIT("/")) || (d->is_read_only && bytes_starts(target, BYTES_LIT("/?")));
+}
+
 /* The head is whole. False when the body is not. */
 static bool judge(struct door *d, const struct http1_head *h, struct bytes in, struct door_request *ret)
 {
@@ -133,22 +153,23 @@ static bool judge(struct door *d, const struct http1_head *h, struct bytes in, s
 	struct bytes host = only(h, "host"), origin = only(h, "origin");
 	size_t length = has_body ? length_of(only(h, "content-length")) : 0;
 
-	if (!is_own_host(host))
+	if (!d->is_read_only && !is_own_host(host))
 		*ret = refuse(421, "This page is available only on localhost.");
-	else if (http1_field(h, "origin", 0) ? !is_own_origin(origin, host) : is_post)
+	else if (!d->is_read_only && (http1_field(h, "origin", 0) ? !is_own_origin(origin, host) : is_post))
 		*ret = refuse(403, "Cross-origin requests are not allowed.");
 	else if (http1_field(h, "transfer-encoding", 0) || (is_post && !has_body))
 		*ret = refuse(411, "A request with a body needs a Content-Length header.");
 	else if (length > DOOR_BODY_BYTES_MAX)
 		*ret = refuse(413, "The request body is too large.");
-	else if (is_post ? kind_of(h->target) == DOOR_REFUSED : !bytes_eq(h->target, BYTES_LIT("/")))
+	else if (!is_known_target(d, h->target, is_post))
 		*ret = refuse(404, "Page not found.");
 	else if (!is_post && (!bytes_eq(h->method, BYTES_LIT("GET")) || length))
 		*ret = refuse(405, "This method is not allowed for this page.");
 	else if (!is_post)
 		*ret = (struct door_request){.kind = DOOR_PAGE, .status = 200, .text = "OK"};
 	else if (kind_of(h->target) != DOOR_OPEN && !is_of_visit(d, h))
-		*ret = refuse(403, "This session has ended."); /* before its body takes room */
+		/* before its body takes room */
+		*ret = refuse(403, d->is_read_only ? "The token is missing or wrong." : "This session has ended.");
 	else if (in.len - h->len < length)
 		return false;
 	else

@@ -11,7 +11,10 @@
  *   POST /piece/WHICH    bytes of a file
  *
  * Any other Host than this machine's own name for itself (DNS rebinding), and any other Origin than the
- * page's, is refused before the rest is looked at. */
+ * page's, is refused before the rest is looked at.
+ *
+ * A read-only server has a lasting token as its key, and serves only GET / (with any query) and POST /call. It accepts
+ * any Host and Origin, so that it works behind a reverse proxy: a foreign page does not know the token. */
 #ifndef P2POS_HTTP_DOOR_H
 #define P2POS_HTTP_DOOR_H
 
@@ -26,6 +29,7 @@
 struct door {
 	char secret[DOOR_WORD_SIZE]; /* of the address; "" once it was used */
 	char key[DOOR_WORD_SIZE];    /* of the visit */
+	bool is_read_only;
 };
 
 enum door_kind { DOOR_PAGE, DOOR_OPEN, DOOR_CALL, DOOR_NEWS, DOOR_PIECE, DOOR_REFUSED };
@@ -39,6 +43,8 @@ struct door_request {
 };
 
 void door_init(struct door *d, struct rng *rng);
+/* P2P_ERR_INVALID unless `token` consists of 32 lower-case hex digits. */
+int door_init_read_only(struct door *d, struct bytes token);
 void door_deinit(struct door *d); /* wipes both words */
 
 /* Judges what has arrived of one request. False when more is needed, which is so for at most

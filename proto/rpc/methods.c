@@ -63,6 +63,11 @@ static const enum rpc_method_id for_pages[] = {
 	METHOD_TIMELINE_GET, METHOD_SERVICE_LIST, METHOD_SERVICE_GET,
 };
 
+static const enum rpc_method_id for_operators[] = {
+	METHOD_NODE_DRAIN, METHOD_NODE_UNDRAIN, METHOD_LEASE_MOVE, METHOD_MEMBER_REJECT, METHOD_INVITE_MAKE,
+	METHOD_SERVICE_MOVE, METHOD_SERVICE_PAUSE, METHOD_SERVICE_RESUME, METHOD_LEASE_DISMISS,
+};
+
 static const enum rpc_method_id for_talk[] = {
 	METHOD_MSG_SEND, METHOD_MSG_LIST, METHOD_MSG_TALKS, METHOD_MSG_GET, METHOD_MSG_READ, METHOD_MSG_QUEUE, METHOD_MSG_RETRY,
 	METHOD_MSG_DROP, METHOD_FILE_NEW, METHOD_FILE_SEND, METHOD_FILE_LIST, METHOD_FILE_ACCEPT, METHOD_FILE_CANCEL,
@@ -81,6 +86,11 @@ static bool is_among(const enum rpc_method_id *ids, size_t count, const struct r
 bool rpc_method_is_for_pages(const struct rpc_method *m)
 {
 	return is_among(for_pages, sizeof(for_pages) / sizeof(for_pages[0]), m);
+}
+
+bool rpc_method_is_for_operators(const struct rpc_method *m)
+{
+	return is_among(for_operators, sizeof(for_operators) / sizeof(for_operators[0]), m);
 }
 
 bool rpc_method_is_for_talk(const struct rpc_method *m)

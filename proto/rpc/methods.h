@@ -525,6 +525,9 @@ const struct rpc_method *rpc_method_at(unsigned index);
 /* May the page of the Web Admin ask it? Questions alone, and none about configuration, keys, files or log. Both of
  * its doors let these through: `p2posctl web`, and /p2pos/ask/1.0.0 (p2pos.md 3.10). */
 bool rpc_method_is_for_pages(const struct rpc_method *m);
+/* Operations that the page may request with the admin role or an admin proof: moving, pausing, draining, inviting and
+ * rejecting. The read-only address refuses them. */
+bool rpc_method_is_for_operators(const struct rpc_method *m);
 /* These, too, by `p2posctl web` alone, for whoever may: messages and files between members. */
 bool rpc_method_is_for_talk(const struct rpc_method *m);
 

@@ -10,9 +10,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	const struct door fresh = {"00000000000000000000000000000000", "11111111111111111111111111111111"};
-	struct door d = fresh;
+	const struct door fresh = {"00000000000000000000000000000000", "11111111111111111111111111111111", false};
+	struct door d = fresh, read_only;
 	struct door_request q;
+
+	CHECK(door_init_read_only(&read_only, bytes_str(fresh.key)) == 0);
+	if (door_read(&read_only, bytes_of(data, size), &q) && q.kind != DOOR_PAGE && q.kind != DOOR_REFUSED)
+		CHECK(q.kind == DOOR_CALL && memmem(data, size, fresh.key, DOOR_WORD_SIZE - 1));
 
 	if (!door_read(&d, bytes_of(data, size), &q)) {
 		CHECK(size < DOOR_BYTES_MAX);

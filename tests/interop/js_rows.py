@@ -291,7 +291,7 @@ def admin():
                 a = alice.do("ask", peer=node.peer_id, method="node.status")["answer"]
                 check(a["result"]["node"]["peer_id"] == node.peer_id, a)
                 check(reason(alice, node, "no.such") == "method_not_found")
-            with row(JS, "but change nothing, and read no configuration"):
+            with row(JS, "but neither stop the node nor read its configuration"):
                 for method in ("node.stop", "member.publish", "config.get", "log.tail"):
                     check(reason(alice, node, method) == "permission_denied", method)
                 check(node.state == "healthy")

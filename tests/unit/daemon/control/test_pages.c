@@ -67,7 +67,7 @@ static json_t *ask(struct whole *w, uint64_t conn, const char *question)
 	return h.doc;
 }
 
-static void an_admin_asks_what_a_reader_may_ask(void **state)
+static void an_admin_may_query(void **state)
 {
 	struct whole *w = *state;
 	uint64_t conn = arrive(w);
@@ -79,7 +79,7 @@ static void an_admin_asks_what_a_reader_may_ask(void **state)
 	assert_int_equal(json_integer_value(json_object_get(doc, "id")), 7);
 	rig_assert_result(doc, "node.status");
 	doc = ask(w, conn, QUESTION("rpc.hello"));
-	assert_string_equal(json_string_value(rig_result(doc, "role")), "reader");
+	assert_string_equal(json_string_value(rig_result(doc, "role")), "admin");
 	rig_assert_result(doc, "rpc.hello");
 	rig_assert_result(ask(w, conn, QUESTION("status.cluster")), "status.cluster");
 	assert_int_equal(control_clients(w->rig.control), 0);
@@ -99,6 +99,17 @@ static void nothing_is_changed_and_no_secret_told(void **state)
 	rig_assert_error(ask(w, conn, QUESTION("member.get")), RPC_ERR_PARAMS);
 	rig_assert_error(ask(w, conn, "{\"jsonrpc\":\"2.0\",\"method\":\"node.id\"}"), RPC_ERR_REQUEST);
 	rig_assert_error(ask(w, conn, "{]"), RPC_ERR_PARSE);
+}
+
+static void operations_need_an_admin_proof(void **state)
+{
+	static const char question[] = "{\"jsonrpc\":\"2.0\",\"id\":7,\"method\":\"member.reject\",\"params\":{\"peer\":\"db9\"}}";
+	struct whole *w = *state;
+	uint64_t conn = arrive(w);
+
+	rig_assert_error(ask(w, conn, question), RPC_ERR_PERMISSION_DENIED);
+	show_proof(w, "2099-01-01T00:00:00Z");
+	rig_assert_error(ask(w, conn, question), RPC_ERR_NOT_FOUND);
 }
 
 static void a_proof_that_has_ended_opens_nothing(void **state)
@@ -183,8 +194,10 @@ int main(void)
 {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, whole_setup_configured, teardown)
 	const struct CMUnitTest tests[] = {
-		CASE(an_admin_asks_what_a_reader_may_ask),
+		CASE(an_admin_may_query),
 		CASE(nothing_is_changed_and_no_secret_told),
+		CASE(operations_need_an_admin_proof),
+		CASE(operations_need_an_admin_proof),
 		CASE(a_proof_that_has_ended_opens_nothing),
 		CASE(who_asks_too_fast_waits),
 		CASE(the_socket_closes_while_one_waits),

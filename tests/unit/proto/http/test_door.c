@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/buf.h"
+#include "proto/base/err.h"
 #include "tests/lib/p2ptest.h"
 
 #define PAGE "GET / HTTP/1.1\r\nHost: 127.0.0.1:4180\r\n"
@@ -76,6 +77,24 @@ static void only_the_visit_may_ask(void **state)
 	assert_int_equal(post(&d, "/piece/.new-x/3", "", "bytes").status, 403);
 }
 
+static void a_read_only_server_needs_its_token_for_every_call(void **state)
+{
+	static const char token[] = "0123456789abcdef0123456789abcdef";
+	struct door d;
+
+	(void)state;
+	assert_int_equal(door_init_read_only(&d, BYTES_NONE), P2P_ERR_INVALID);
+	assert_int_equal(door_init_read_only(&d, BYTES_LIT("0123456789abcdef0123456789abcdeg")), P2P_ERR_INVALID);
+	assert_ok(door_init_read_only(&d, bytes_str(token)));
+	assert_int_equal(ask(&d, "GET /?token=x HTTP/1.1\r\nHost: proxy.example\r\n\r\n").kind, DOOR_PAGE);
+	assert_int_equal(post(&d, "/call", token, "{}").kind, DOOR_CALL);
+	assert_int_equal(post(&d, "/call", "", "{}").status, 403);
+	assert_int_equal(post(&d, "/call", "0123456789abcdef0123456789abcdee", "{}").status, 403);
+	assert_int_equal(post(&d, "/open", token, token).status, 404);
+	assert_int_equal(post(&d, "/news", token, "").status, 404);
+	assert_int_equal(post(&d, "/piece/x/0", token, "bytes").status, 404);
+}
+
 static void other_pages_and_other_names_are_refused(void **state)
 {
 	static const struct {
@@ -117,6 +136,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_address_opens_once),
 		cmocka_unit_test(only_the_visit_may_ask),
+		cmocka_unit_test(a_read_only_server_needs_its_token_for_every_call),
 		cmocka_unit_test(other_pages_and_other_names_are_refused),
 	};
 
