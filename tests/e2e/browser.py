@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`p2posctl web`, and Chromium that opens what it prints; both end with the test."""
+"""`p2posctl web`, and Chromium that opens what it prints. Each test gets its own context in one shared Chromium."""
+import atexit
+import functools
 import json
 import os
 import subprocess
 import typing
 
-from p2pos import P2POSCTL, PATIENCE, ROOT, Failed, Node
+from p2pos import P2POSCTL, PATIENCE, ROOT, Failed, Node, strangers
 
 
 class Served:
@@ -29,30 +31,61 @@ class Served:
         self.proc.stdout.close()
 
 
+@functools.cache
+def start_chromium() -> subprocess.Popen[str]:
+    """Starts the driver once per process, because a start costs more than most tests."""
+    proc = subprocess.Popen(["node", ROOT / "web/tests/drive.mjs"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                            env={**os.environ, "P2POS_PATIENCE": str(PATIENCE)})
+    atexit.register(proc.communicate)
+    return proc
+
+
 class Browser:
-    """What a test wants of it, it says in the words of Playwright: js("await page.click('nav a')")."""
+    """What a test wants of it, it says in the words of Playwright: js("await page.click('nav a')"). One at a time."""
 
     def __init__(self) -> None:
-        self.proc = subprocess.Popen(["node", ROOT / "web/tests/drive.mjs"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                                     env={**os.environ, "P2POS_PATIENCE": str(PATIENCE)})
+        self.proc = start_chromium()
+        self.send(True)
 
-    def js(self, code: str, **values: object) -> typing.Any:
-        """The body of an async function of page, context, browser and `values`; what it returns."""
+    def send(self, line: str | bool) -> typing.Any:
         assert self.proc.stdin and self.proc.stdout
-        given = "".join(f"const {name} = {json.dumps(value)};" for name, value in values.items())
-        self.proc.stdin.write(json.dumps(given + code) + "\n")
+        self.proc.stdin.write(json.dumps(line) + "\n")
         self.proc.stdin.flush()
         answer = json.loads(self.proc.stdout.readline() or '{"error":"no browser: see above"}')
         if "error" in answer:
-            raise Failed(f"{code}\n{answer['error']}")
+            raise Failed(f"{line}\n{answer['error']}")
         return answer["ok"]
+
+    def js(self, code: str, **values: object) -> typing.Any:
+        """The body of an async function of page, context, browser and `values`; what it returns."""
+        return self.send("".join(f"const {name} = {json.dumps(value)};" for name, value in values.items()) + code)
+
+    def go(self, route: str) -> None:
+        self.js("await page.evaluate((to) => { location.hash = to }, to)", to=f"#/{route}")
+
+    def pretend_servers(self, count: int) -> None:
+        """Adds servers web1 to webCOUNT to each node.status of `p2posctl web`. Every 50th is offline, every 10th has role=db."""
+        self.js("""await context.route('**/call', async (route) => {
+            if (route.request().postDataJSON().method !== 'node.status') return route.continue();
+            const json = await route.fetch().then((r) => r.json()).catch(() => null);
+            if (!json) return;
+            const { members, cluster } = json.result;
+            members.push(...ids.map((peer_id, i) => ({ ...members[1], peer_id, name: `web${i + 1}`, state: (i + 1) % 50 ? 'online' : 'offline',
+                tags: { role: (i + 1) % 10 ? 'web' : 'db', zone: `fra${i % 3 + 1}` } })));
+            Object.assign(cluster, { members: members.length, online: members.filter((m) => m.state !== 'offline').length, quorum: (members.length >> 1) + 1 });
+            json.result.verdict.tolerates = cluster.online - cluster.quorum;
+            await route.fulfill({ json }).catch(() => null);
+        })""", ids=strangers(count))
 
     def text(self, selector: str) -> str:
         return str(self.js("return (await page.innerText(selector)).replace(/\\s+/g, ' ')", selector=selector))
 
     def sees(self, selector: str, text: str) -> None:
         """Waits until one of these says so."""
-        self.js("await page.locator(selector).filter({ hasText: text }).first().waitFor()", selector=selector, text=text)
+        try:
+            self.js("await page.locator(selector).filter({ hasText: text }).first().waitFor()", selector=selector, text=text)
+        except Failed as e:
+            raise Failed(f"no {selector} says {text!r} in: {self.text('body')}") from e
 
     def misses(self, selector: str) -> None:
         """Waits until there is none."""
@@ -62,7 +95,4 @@ class Browser:
         return self
 
     def __exit__(self, *exc: object) -> None:
-        assert self.proc.stdin and self.proc.stdout
-        self.proc.stdin.close()
-        self.proc.wait()
-        self.proc.stdout.close()
+        self.send(False)

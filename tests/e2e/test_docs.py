@@ -32,6 +32,7 @@ ELSEWHERE = {
     "/srv/p2pos/install.sh --offline": "tests/bats/install.bats",
     "tests/run": "tests/README.md",
     "p2posctl web": "tests/e2e/test_web.py",
+    "systemctl enable --now p2pos-web": "tests/e2e/test_web.py",
     "make": "tests/run",
     "p2posctl update": "tests/e2e/test_update.py",
     "systemctl enable --now p2pos-update.timer": "tests/e2e/test_update.py",

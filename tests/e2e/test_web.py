@@ -2,6 +2,8 @@
 """The Web Admin by its local door: `p2posctl web`, and its page in a real browser at real nodes."""
 import http.client
 import json
+import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -10,7 +12,9 @@ import unittest
 
 from advice import Desk, heeded, runs, said
 from browser import Browser, Served
-from p2pos import P2POSCTL, ROOT, Cluster, Node, strangers, wait_until
+from candidate import Candidate, get_service, wait_service
+from p2pos import BUILD, P2POSCTL, ROOT, Cluster, Net, Node, free_port, run, strangers, wait_until
+from test_tutorial import Container
 
 NAMES = ("fra1-a", "fra1-b", "ams1-a", "sgp1-a")
 
@@ -69,6 +73,46 @@ class Door(unittest.TestCase):
             self.assertEqual(method("member.get")["error"]["data"]["reason"], "invalid_params")
             self.assertEqual(json.loads(call("{")[1])["error"]["data"]["reason"], "parse_error")
             self.assertEqual(json.loads(call("[]")[1])["error"]["data"]["reason"], "invalid_request")
+
+    def test_the_read_only_address_refuses_every_change_and_outlasts_a_restart(self):
+        file = self.node.dir / "web.token"
+        with Served(self.node, "--read-only", str(file), "--port", str(free_port())) as web:
+            token = file.read_text().strip()
+            self.assertEqual(web.address, f"http://127.0.0.1:{web.port}/?token={token}")
+            self.assertEqual(file.stat().st_mode & 0o777, 0o600)
+            self.assertNotIn(token, ask(web.port, "GET", "/")[1])
+
+        def call(method: str, key: str = token) -> tuple[int, str]:
+            return ask(web.port, "POST", "/call", json.dumps({"jsonrpc": "2.0", "id": 1, "method": method}), Authorization=f"Bearer {key}")
+
+        with Served(self.node, "--read-only", str(file), "--port", str(web.port)) as again:
+            assert again.proc.stdout
+            again.proc.stdout.close()
+            self.assertIn(self.node.peer_id, call("node.id")[1])
+            self.assertEqual(call("node.id", "0" * 32)[0], 403)
+            changes = [m["name"] for m in self.node.rpc("rpc.list")["methods"] if m["role"] == "admin"]
+            self.assertIn("node.drain", changes)
+            for method in *changes, "config.get", "log.tail":
+                self.assertEqual(json.loads(call(method)[1])["error"]["data"]["reason"], "permission_denied", method)
+        file.write_text("secret\n")
+        refused = self.node.ctl("web", "--read-only", str(file), "--port", str(web.port), check=False)
+        self.assertEqual(refused.code, 65)
+        self.assertIn("--read-only", refused.err)
+
+    def test_the_unit_serves_the_read_only_address_under_systemd(self):
+        tmp = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-web-")))
+        for program in ("p2posd", "p2posctl", "p2pos-state"):
+            (tmp / program).symlink_to(BUILD / program)
+        run(["make", "-s", "-C", ROOT, "-o", "all", "install", "install-web", f"BUILD={tmp}", f"DESTDIR={tmp}", "PREFIX=/usr/local", "MAKE=true"])
+        net = self.enterContext(Net(1))
+        server = self.enterContext(Container("web1", net.names[0], tmp / "web1", tmp / "usr/local"))
+        server.wait_for_boot()
+        server.do("systemd-sysusers p2pos.conf && systemd-tmpfiles --create p2pos.conf && p2posctl init --cluster demo && systemctl enable --now p2posd")
+        self.assertEqual(server.shell("systemctl is-enabled p2pos-web").out, "disabled\n")
+        server.do("systemctl enable --now p2pos-web")
+        server.wait("""curl -sf -H "Authorization: Bearer $(cat /var/lib/p2pos-web/token)" -d '{"jsonrpc":"2.0","id":1,"method":"node.id"}' """
+                    "http://127.0.0.1:4180/call | grep demo")
+        self.assertNotIn(server.do("cat /var/lib/p2pos-web/token").strip(), server.do("journalctl --no-pager"))
 
     def test_it_ends_when_nobody_reads_any_more(self):
         web = Served(self.node)
@@ -131,15 +175,25 @@ class Page(unittest.TestCase):
         b.sees(".matrix tbody tr", "fra1-b")
         b.sees("section", "All 3 responding servers have this snapshot.")
         away.kill()
-        b.sees("h1", "Healthy. 2 of 3 members are online; quorum is 2.")
+        b.sees("h1", "At risk. 2 of 3 members are online; quorum is 2.")
+        b.sees("h1 .warning", "At risk.")
         b.sees(".lead", "ams1-a has been offline")
         b.sees(".lead", "One more failure loses quorum.")
         b.sees(".missed", "ams1-a")
         b.sees(".matrix .x", "no")
         b.sees(".events li", "ams1-a went offline")
+        b.sees("h2 small", "merged from 2 servers")
+        self.assertEqual(b.js("return page.locator('.events li', { hasText: 'ams1-a went offline' }).count()"), 1)
+        self.assertIn("ams1-a", b.text(".members tbody tr"))  # problems first
+        b.sees(".axis text", "now")
 
         b.js("await page.click('.lead a')")
         b.sees(".advice", "systemctl start p2posd")
+        b.js("await page.click('.language')")
+        b.sees(".advice", "p2posd 未运行")
+        prose = b.js("return page.evaluate(() => [...document.querySelectorAll('h1, h2, .lead, .advice > span, section > p')].map((e) => e.innerText).join(' '))")
+        self.assertEqual(set(re.findall(r"[A-Za-z][\w-]+", prose)), {"p2posd", "ams1-a"})
+        b.js("await page.click('.language')")
         Desk(away).type(self.shown_command())
         b.sees("h1", "Healthy. All 3 members are online")
         b.js("await page.click('nav a')")
@@ -150,11 +204,18 @@ class Page(unittest.TestCase):
     def test_the_list_is_changed_by_the_commands_that_it_shows(self):
         b, first = self.browser, self.cluster[0]
         new = self.cluster.add()
-        new.join(first.json("invite")["join"])
-        new.start()
         desk = Desk(first)
+        b.js("await page.click('nav >> text=Members'); await page.click('text=Add a server'); await page.fill('[name=tags]', 'role=db')")
+        b.sees(".command", "--tag role=db")
+        self.assertIn("role=db", desk.type(self.shown_command()).out)
+        b.js("await page.click('.go')")
+        b.sees("h1", "Run these commands on the new server.")
+        for command in b.js("return page.locator('.command code').allInnerTexts()"):
+            Desk(new, place=new.dir).type(command)
+        new.peer_id = new.rpc("node.id")["peer_id"]
 
-        b.sees(".ask", "requested to join")
+        b.sees(".ask", f"{new.rpc('node.id')['name']} requested to join")
+        b.sees(".ask", "from 127.0.0.1:")
         b.js("await page.click('.ask a')")
         b.sees(".lead", "After the change, 4 of 4 members will be online and quorum will be 3: the cluster keeps quorum.")
         b.sees("dd", new.peer_id)
@@ -206,6 +267,60 @@ class Page(unittest.TestCase):
         b.js("await page.click('main a')")
         b.sees("td", "revoked")
         b.sees("h1", "1 admin can change")
+        unlisted = desk.type("p2posctl admin new --cluster demo --system-key @system.key --out bob >/dev/null; cat bob/admin.proof").json["peer_id"]
+        b.js("await page.fill('#admin', id); await page.click('.add button')", id=unlisted)
+        desk.type(self.shown_command())
+        b.sees("h1", "is revoked.")
+
+    def test_a_join_request_is_rejected_by_button_and_by_command(self):
+        b, first = self.browser, self.cluster[0]
+        for is_by_button in True, False:
+            with Cluster(1) as other:
+                other[0].join(self.cluster.join_string)
+                other[0].start()
+                b.go("")
+                b.js("await page.click('.ask >> text=Reject')")
+                b.sees("dd", other[0].peer_id)
+                if is_by_button:
+                    b.js("await page.click('.go')")
+                else:
+                    Desk(first).type(self.shown_command())
+                b.sees("h1", "was rejected." if is_by_button else "has no pending join request.")
+                self.assertEqual(first.json("member", "pending")["pending"], [])
+
+    def test_a_rollback_without_quorum_works_as_copied(self):
+        b, first = self.browser, self.cluster[0]
+        first.ctl("member", "add", *strangers(4), "--admin-key", self.cluster.admin_key, "--yes", "--force")
+        b.sees("h1 .critical", "No quorum.")
+        b.js("await page.click('nav >> text=History'); await page.click('tbody tr:nth-child(2) a')")
+        b.js("await context.grantPermissions(['clipboard-read', 'clipboard-write']); await page.click('text=Copy')")
+        b.sees("button", "Copied")
+        Desk(first).type(b.js("return page.evaluate(() => navigator.clipboard.readText())"))
+        b.sees("h1", "The membership was rolled back.")
+
+    def test_the_command_in_each_footer_works(self):
+        b, desk, other = self.browser, Desk(self.cluster[0]), self.cluster[1].peer_id
+        b.sees("h1", "Healthy.")
+        for route, command in (("members", "member list"), ("", "status"), ("history", "member history"), ("admins", "admin list"), ("why", "explain"),
+                               ("messages", "msg list"), (f"member/{other}", "explain 12D3"), ("group", "group list"), (f"talk/{other}", "--with")):
+            b.go(route)
+            b.sees("footer", command)
+            desk.type(b.text("footer code"))
+
+    def test_200_servers_can_be_searched_and_filtered(self):
+        b = self.browser
+        b.pretend_servers(197)
+        b.sees("h1", "197 of 200 members are online")
+
+        def names() -> list[str]:
+            return list(b.js("return page.locator('.members tbody th b').allInnerTexts()"))
+
+        self.assertEqual(names()[:9], ["web50", "web100", "web150", "ams1-a", "fra1-a", "fra1-b", "web1", "web2", "web3"])
+        b.js("await page.click('.tag:text-is(\"role=db\")')")
+        b.sees("[role=status]", "19 of 200 servers")
+        b.js("await page.fill('[type=search]', 'WEB1 zone=fra1')")
+        b.sees("[role=status]", "5 of 200 servers")
+        self.assertEqual(names(), ["web100", "web10", "web130", "web160", "web190"])
 
     def test_one_browser_which_keeps_nothing_and_asks_nobody_else(self):
         b = self.browser
@@ -247,6 +362,129 @@ class Page(unittest.TestCase):
         b.misses("[role=alert]")
         self.web.proc.send_signal(signal.SIGINT)
         b.sees("[role=alert]", "p2posctl web has exited")
+
+
+class Services(unittest.TestCase):
+    """Two candidates of a service and a witness, watched from the witness."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(Cluster())
+        form(cls.cluster, 3)
+
+    def setUp(self) -> None:
+        self.cluster.wait_full()
+        self.browser = self.enterContext(Browser())
+        self.browser.js("globalThis.wrong = []; page.on('console', (m) => wrong.push(m.text())); page.on('pageerror', (e) => wrong.push(e.message))")
+
+    def open(self, node: Node, *args: str) -> Served:
+        web = self.enterContext(Served(node, *args))
+        self.browser.js("await page.goto(address)", address=web.address)
+        return web
+
+    def start_candidates(self, name: str, **fields: str) -> list[Candidate]:
+        """Returns when the service runs on fra1-b and ams1-a is its standby."""
+        candidates = []
+        for standbys, node in enumerate(self.cluster.nodes[1:]):
+            self.addCleanup(self.cluster[0].rpc, "service.forget", service=name, peer=node.peer_id)
+            self.addCleanup(wait_until, "the candidate has stopped", lambda node=node: all(
+                c["state"] == "stopped" for c in get_service(self.cluster[0], name)["candidates"] if c["peer_id"] == node.peer_id))
+            candidates.append(self.enterContext(Candidate(node, name, **fields)))
+            wait_service([self.cluster[0]], name, state="running", standbys=standbys)
+        return candidates
+
+    def run_command(self, node: Node) -> None:
+        Desk(node).type(self.browser.text(".command code"))
+
+    def test_a_failover_and_then_no_holder(self):
+        b, (witness, first, second) = self.browser, list(self.cluster)
+        markup = "<img src=x onerror=alert(1)>"
+        _, standby = self.start_candidates("db", summary=markup)
+        self.open(witness, "--read-only", str(witness.dir / "token"), "--port", str(free_port()))
+        b.sees("h1", "Healthy. The service is running. Tolerates 1 more failure.")
+        b.sees(".services tr", markup)
+        first.kill()
+        self.addCleanup(first.start)
+        b.sees("h1", "At risk. db has no ready standby.")
+        b.sees(".events li", "db moved from fra1-b to ams1-a: fra1-b went offline")
+        self.assertEqual(b.js("return page.locator('.events li', { hasText: 'db moved' }).count()"), 1)
+        self.assertEqual(b.js("return page.locator('a.button, img').count()"), 0)
+
+        history = b.js("const tab = await context.newPage(); await tab.goto(await page.locator('.services a').evaluate((a) => a.href));"
+                       "const text = await tab.innerText('.failovers'); await tab.close(); return text")
+        self.assertIn("fra1-b → ams1-a", history)
+
+        standby.report("stopping")
+        standby.ask("lease.leave", lease="db")
+        standby.close()
+        b.js("await page.bringToFront()")
+        b.sees("h1", "No holder. db is not running.")
+        b.sees(".services .critical", "no holder")
+        self.assertEqual(b.js("return wrong"), [])
+        self.assertIsNone(get_service(second, "db")["holder"])
+
+    def test_move_pause_and_drain_by_button_and_by_command(self):
+        b, (witness, first, second) = self.browser, list(self.cluster)
+        self.start_candidates("web")
+        self.open(first)
+        b.js("await page.click('[aria-label=\"Move… web\"]')")
+        b.sees(".lead", "web stops on fra1-b and then starts on ams1-a.")
+        self.assertEqual(get_service(witness)["holder"], first.peer_id)
+        b.js("await page.click('.go')")
+        b.sees("h1", "web runs on ams1-a.")
+        b.go("service/web")
+        b.sees(".failovers", "an operator moved it")
+        Desk(witness).type(b.text("footer code"))
+        b.js("await page.click('text=Move here')")
+        self.run_command(witness)
+        b.sees("h1", "web runs on fra1-b.")
+
+        for is_by_button in True, False:
+            for route, done in (("pause/web", "web is paused."), ("resume/web", "web is resumed."),
+                                (f"drain/{first.peer_id}", "fra1-b is drained."), (f"undrain/{first.peer_id}", "fra1-b is in service.")):
+                b.go(route)
+                b.sees(".command", route.partition("/")[0])
+                if is_by_button and route.startswith("drain"):
+                    b.sees(".impact", "web moves to ams1-a.")
+                    b.sees(".impact", "keeps quorum, but tolerates no further failure")
+                if is_by_button:
+                    b.js("await page.click('.go')")
+                else:
+                    self.run_command(first)
+                b.sees("h1", done)
+        wait_service([witness], holder=second.peer_id, paused=False)
+
+        b.go(f"drain/{second.peer_id}")
+        b.sees(".lead", "This page controls only the server that it was opened on.")
+        b.sees("h2 small", "run it on ams1-a")
+        self.assertEqual(b.js("return wrong"), [])
+
+    def test_a_lease_is_moved_and_stays_listed_when_its_only_holder_dies(self):
+        b, (witness, first, second) = self.browser, list(self.cluster)
+        self.open(witness)
+        runs_under_lease = []
+        for node, state in (first, "held"), (second, "waiting"):
+            proc = self.enterContext(subprocess.Popen([P2POSCTL, "--socket", node.socket, "lease", "run", "backup", "--term", "5s", "--", "sleep", "600"],
+                                                      stderr=subprocess.DEVNULL))
+            self.addCleanup(proc.terminate)
+            runs_under_lease.append(proc)
+            wait_until(f"the lease is {state}", lambda node=node, state=state: any(
+                (x["lease"], x["here"]) == ("backup", state) for x in node.rpc("lease.list")["leases"]))
+        b.js("await page.click('[aria-label=\"Move… backup\"]')")
+        self.run_command(witness)
+        b.sees("h1", "backup runs on ams1-a.")
+        runs_under_lease[0].terminate()
+        runs_under_lease[0].wait()
+        b.go("")
+        b.sees(".services tr", "ams1-a")
+        second.kill()
+        self.addCleanup(second.start)
+        b.sees("h1", "No holder. backup is not running.")
+        b.sees(".services .critical", "no holder")
+        b.sees(".events li", "backup moved from fra1-b to ams1-a")
+        b.js("await page.click('text=Dismiss')")
+        self.run_command(witness)
+        b.sees("h1", "backup is no longer listed")
 
 
 if __name__ == "__main__":

@@ -22,7 +22,7 @@ class Changes(Opened):
         self.browser.sees("h1", "Healthy.")
 
     def go(self, page: str) -> None:
-        self.browser.js("await page.evaluate((to) => { location.hash = to }, to)", to=f"#/{page}")
+        self.browser.go(page)
 
     def publish(self, done: str) -> None:
         self.browser.js("await page.click('.go')")

@@ -16,9 +16,9 @@ import urllib.parse
 
 import signing
 from advice import Desk
-from browser import Browser
+from browser import Browser, Served
 from certificates import Authority
-from p2pos import BUILD, ROOT, Cluster, Node, free_port, strangers, wait_until
+from p2pos import BUILD, ROOT, Cluster, Node, free_port, join_string, strangers, wait_until
 from test_web import form
 
 PAGE = pathlib.Path(BUILD) / "web" / "index.html"
@@ -82,9 +82,12 @@ class Peer:
         self.proc.communicate()
 
 
-def bundle(node: Node, bootstrap: str) -> str:
-    """As `p2posctl admin bundle` makes it."""
-    return str(node.ctl("admin", "bundle", "--admin-key", f"@{node.admin_key}", "--bootstrap", bootstrap, "--show-bundle").out.strip())
+def bundle(node: Node, bootstrap: str, key: pathlib.Path | None = None) -> str:
+    """As `p2posctl admin bundle` makes it, but with `bootstrap` as its only address."""
+    text = node.ctl("admin", "bundle", "--admin-key", f"@{key or node.admin_key}", "--bootstrap", bootstrap, "--show-bundle").out
+    fields = json.loads(base64.b64decode(text.partition("//")[2]))
+    fields.pop("addresses", None)
+    return "p2pos-admin://" + base64.b64encode(json.dumps(fields).encode()).decode()
 
 
 class Opened(unittest.TestCase):
@@ -153,10 +156,45 @@ class Door(Opened):
         b.sees("h1", "Healthy. All")
         first.kill()
         self.addCleanup(first.start)
-        b.sees("h1", "Healthy. 2 of 3 members are online")
+        b.sees("h1", "At risk. 2 of 3 members are online")
         b.js("await page.click('text=Connection')")
         b.sees("h1", "Connected to ")
         b.sees("td", "connected")
+
+    def test_the_bundle_from_init_opens_while_the_first_server_is_down(self) -> None:
+        first = self.cluster[0]
+        first.kill()
+        self.addCleanup(first.start)
+        self.open((first.dir / "admin" / "admin.bundle").read_text())
+        self.connect()
+        self.browser.sees("h1", "2 of 3 members are online")
+
+    def test_a_bundle_with_one_address_is_saved_with_all_and_other_admins_are_listed(self) -> None:
+        b, first = self.browser, self.cluster[0]
+        desk = Desk(first)
+        desk.type("p2posctl admin new --cluster demo --system-key @system.key --out bob")
+        self.open(bundle(first, first.addr, desk.dir / "bob" / "admin.key"))
+        self.connect()
+        b.js("await page.click('nav >> text=Admins')")
+        b.js("const [file] = await Promise.all([page.waitForEvent('download'), page.click('button:text(\"Save the bundle\")')]); await file.saveAs(to)", to=str(desk.dir / "new"))
+        saved = json.loads(base64.b64decode((desk.dir / "new").read_text().partition("//")[2]))
+        self.assertEqual({a.rpartition("/")[2] for a in saved["addresses"]}, {n.peer_id for n in self.cluster})
+        with Served(first) as web:  # this admin has signed nothing, but is connected
+            listed = b.js("const other = await context.newPage(); await other.goto(address); await other.click('nav >> text=Admins');"
+                          "return other.locator('tr:has-text(\"connected now\") code').getAttribute('title')", address=web.address)
+        self.assertEqual(listed, saved["admin_proof"]["peer_id"])
+
+    def test_another_server_is_drained_with_a_bundle(self) -> None:
+        b, (first, second, _) = self.browser, list(self.cluster)
+        self.open(bundle(first, first.addr))
+        self.connect()
+        b.js("await page.click('nav >> text=Members'); await page.click('[aria-label=\"Drain… fra1-b\"]'); await page.click('.go')")
+        b.sees("h1", "fra1-b is drained.")
+        self.assertEqual([bool(n.status()["node"]["drained_at"]) for n in (first, second)], [False, True])
+        self.assertRegex(second.log(), r"admin_call.*node\.drain.*peer_id=12D3")
+        b.go(f"undrain/{second.peer_id}")
+        b.js("await page.click('.go')")
+        b.sees("h1", "fra1-b is in service.")
 
     def test_a_passphrase_opens_the_bundle(self) -> None:
         b, first = self.browser, self.cluster[0]
@@ -261,7 +299,7 @@ class Door(Opened):
             # Nobody else is in the bundle: it takes the members whom it names to find out.
             self.open(bundle(first, liar.addr))
             self.connect()
-            b.sees("h1", "Healthy. 3 of 4 members are online")
+            b.sees("h1", "At risk. 3 of 4 members are online")
             b.js("await page.click('text=Connection')")
             b.sees("h1", "Connected to")
             b.sees(".missed", "keeps an outdated snapshot")
@@ -270,7 +308,7 @@ class Door(Opened):
             b.js("await page.click('text=Lock')")
             self.open(bundle(first, liar.addr))
             self.connect()
-            b.sees("h1", "Healthy. 3 of 4 members are online")
+            b.sees("h1", "At risk. 3 of 4 members are online")
 
     def test_a_server_that_was_away_gets_the_later_list(self) -> None:
         b, (first, second, third) = self.browser, list(self.cluster)
@@ -321,7 +359,7 @@ class Door(Opened):
         desk.type(b.text(".command code"))
         b.js("await page.setInputFiles('[type=file]', file)", file=str(desk.dir / "admin.bundle"))
         b.sees("h1", "Open demo?")
-        b.sees("dd", "example.org")
+        b.sees("dd", f"127.0.0.1:{self.cluster[2].port}")
         b.js("await page.click('text=Discard bundle'); await page.fill('textarea', 'p2pos-admin://e30')")
         b.sees("[role=alert]", ".")
 
@@ -342,6 +380,29 @@ class Change(Opened):
         b.sees("h1", "is a member.")
         new.wait_state("healthy")
 
+    def test_the_first_snapshot_is_published(self) -> None:
+        b = self.browser
+        for is_by_button in True, False:
+            with Cluster(3) as c:
+                founder, one, two = list(c)  # the founder only makes the keys
+                system = founder.init()["cluster"]["system_pubkey"]
+                one.join(join_string("demo", system))
+                one.start()
+                two.join(join_string("demo", system, one.addr))
+                two.start()
+                self.open(bundle(one, one.addr, founder.admin_key))
+                self.connect()
+                b.sees(".ask small", ",")
+                b.js("await page.click('text=Publish the first snapshot')")
+                b.sees("h1", "Create the cluster with 2 members?")
+                if is_by_button:
+                    b.js("await page.click('.go')")
+                else:
+                    Desk(one).type(b.text(".command code"))
+                b.sees("h1", "The first snapshot was published.")
+                c.wait_full([one, two])
+                b.js("await page.click('text=Lock')")
+
     def test_a_page_that_came_by_https_wants_a_certificate(self) -> None:
         b, first = self.browser, self.cluster[0]
         cert, key, port = first.dir / "cert.pem", first.dir / "key.pem", free_port()
@@ -356,7 +417,7 @@ class Change(Opened):
             # Whom the test's browser trusts is not asked here. The first address is never dialled.
             said = b.js("const other = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage(); other.setDefaultTimeout(1000 * process.env.P2POS_PATIENCE);"
                         "await other.goto(address); await other.fill('textarea', text); await other.click('summary'); await other.fill('[name=place]', place); await other.click('.go');"
-                        "await other.locator('h1', { hasText: 'Healthy.' }).waitFor(); await other.click('text=Connection'); const said = await other.innerText('main');"
+                        "await other.locator('h1', { hasText: 'At risk.' }).waitFor(); await other.click('text=Connection'); const said = await other.innerText('main');"
                         "await other.context().close(); return said", address=host.address, text=bundle(first, "/ip4/203.0.113.11/tcp/4100"), place=f"/dns4/localhost/tcp/{port}")
         self.assertIn("can connect only to secure addresses", said)
         self.assertIn(f"/dns4/localhost/tcp/{port}/tls/ws", said)

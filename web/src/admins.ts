@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who may sign the list, out of the lists that a node has accepted: an admin who never signed one is known to nobody. */
+/** Who may sign the list. Proofs are issued offline, so an admin who has never signed or connected is unknown to the cluster. */
 import type { HeldList, Id } from './answers';
 import { type Document, type Proof, readVoid } from './signed';
 
@@ -11,9 +11,12 @@ export interface AdminLine {
 	isRevoked: boolean;
 }
 
-/** The admin of the list in force first, who is revoked last. `me` came in at the door. */
-export function adminsOf(lists: HeldList[], held: Document, me: Id | undefined): AdminLine[] {
-	const { revoked } = readVoid(held.reset), ids = new Set([held.issuer_peer_id, ...(me ? [me] : []), ...lists.map((l) => l.issuer_peer_id), ...revoked]);
+/** The admins that were created in this page since it was loaded. No server knows them yet. */
+export const createdAdmins = new Map<Id, Proof>();
+
+/** The admin of the list in force first, who is revoked last. `others` are known in another way than from `lists`. */
+export function adminsOf(lists: HeldList[], held: Document, others: Id[]): AdminLine[] {
+	const { revoked } = readVoid(held.reset), ids = new Set([held.issuer_peer_id, ...others, ...lists.map((l) => l.issuer_peer_id), ...revoked]);
 	return [...ids].map((id) => ({
 		id, lists: lists.filter((l) => l.issuer_peer_id === id), isInForce: id === held.issuer_peer_id, isRevoked: revoked.includes(id),
 	})).sort((a, b) => Number(a.isRevoked) - Number(b.isRevoked));

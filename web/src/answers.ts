@@ -52,6 +52,9 @@ export interface Status {
 	members: Member[];
 	pending: number;
 	alerts: Alert[];
+	/** Absent on older releases, as the next one. */
+	verdict?: { tolerates: number };
+	lease_status?: { used: boolean; problem: { reason_code: string } | null; without_holder: { lease: string; reason_code: string; since: Time }[] } | null;
 }
 
 export interface Away {
@@ -64,6 +67,7 @@ export interface Away {
 
 export interface Explanation {
 	state: State;
+	cause: string;
 	finding: string | null;
 	findings: string[];
 	rule: string;
@@ -71,7 +75,7 @@ export interface Explanation {
 	notes: string[];
 	remedies: string[];
 	missing: Away[];
-	peer?: { peer_id: Id; lines: string[] };
+	peer?: { peer_id: Id; cause: string; lines: string[] };
 }
 
 export interface Lease {
@@ -81,6 +85,50 @@ export interface Lease {
 	since: Time | null;
 	token: number | null;
 	waiting: Id[];
+	/** Of a lease that expired without a successor. */
+	last_holder?: Id | null;
+}
+
+export type Level = 'ok' | 'warning' | 'critical';
+
+/** A server that can run a service. */
+export interface Candidate {
+	peer_id: Id;
+	name: string | null;
+	online: boolean;
+	state: string;
+	reason: string | null;
+	priority: number;
+	summary: string | null;
+}
+
+export interface Failover {
+	time: Time;
+	token: number;
+	from: Id | null;
+	from_name?: string | null;
+	to: Id;
+	to_name?: string | null;
+	cause: string | null;
+	gap_ms: number | null;
+}
+
+export interface Service {
+	service: string;
+	state: 'running' | 'starting' | 'failing' | 'no_holder';
+	level: Level;
+	/** In English. */
+	reason: string | null;
+	holder: Id | null;
+	holder_name?: string | null;
+	since: Time | null;
+	paused: boolean;
+	definitions_differ: boolean;
+	standbys: number;
+	summary: string | null;
+	candidates: Candidate[];
+	/** Newest first. */
+	failovers: Failover[];
 }
 
 export interface Event {
@@ -91,7 +139,16 @@ export interface Event {
 	what?: string;
 	reason?: string | null;
 	address?: string | null;
+	from?: State;
 	to?: State;
+	hash?: string;
+	issuer_peer_id?: Id | null;
+	/** Of the events of a service or lease: its name, and the holder before `peer_id`. */
+	subject?: string | null;
+	token?: number | null;
+	previous?: Id | null;
+	cause?: string | null;
+	gap_ms?: number | null;
 	action?: string;
 	members?: number;
 }
@@ -115,6 +172,13 @@ export interface Pending {
 	last_seen_at: Time;
 	invitation: string | null;
 	tags: string | null;
+}
+
+export interface Guest {
+	peer_id: Id;
+	name?: string | null;
+	admin_session: boolean;
+	agent_version: string | null;
 }
 
 export interface Plan {
@@ -201,6 +265,20 @@ export interface Sent {
 }
 
 export interface Answers {
+	'rpc.hello': { role: 'reader' | 'admin' };
+	'service.list': { services: Service[] };
+	'service.move': object;
+	'service.pause': object;
+	'service.resume': object;
+	'lease.move': object;
+	'lease.dismiss': object;
+	'node.drain': object;
+	'node.undrain': object;
+	'member.reject': object;
+	'member.get': { member: { addresses: string[] } };
+	'peer.list': { peers: { peer_id: Id; member: boolean }[] };
+	'peer.get': { peer: Guest };
+	'invite.make': { invite: { id: string; made_at: Time; until: Time }; join: string };
 	'node.status': Status;
 	'node.explain': Explanation;
 	'status.nodes': { complete: boolean; nodes: Node[] };

@@ -4,31 +4,37 @@ import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useEffect } from 'preact/hooks';
 import type { Status } from './answers';
 import { DoorContext, useAsk } from './ask';
+import { quote } from './commands';
 import { AdminsPage, RevokePage } from './pages/admins';
 import { ChangePage } from './pages/change';
 import { ClusterPage } from './pages/cluster';
 import { GroupPage } from './pages/group';
 import { HistoryPage } from './pages/history';
+import { InvitePage } from './pages/invite';
 import { MemberPage, MembersPage } from './pages/members';
 import { MessagesPage } from './pages/messages';
 import { NewAdminPage } from './pages/new-admin';
+import { DismissPage, DrainPage, MovePage, PausePage, RejectPage } from './pages/operate';
+import { ServicePage } from './pages/services';
 import { TalkPage } from './pages/talk';
 import { RenewPage } from './pages/renew';
 import { WhyPage } from './pages/why';
 import { isGroup, useMail } from './mail';
 import { calls, learn, nameOf } from './names';
 import { useRoute } from './route';
-import { useWords } from './words';
+import { faultText, useWords } from './words';
+import { usePolledWorkloads, WorkloadsContext } from './workloads';
 
 /** What shows the same. A change has its own command on the page. */
 const COMMANDS: Record<string, string> = {
 	'': 'p2posctl status', members: 'p2posctl member list', history: 'p2posctl member history', admins: 'p2posctl admin list', why: 'p2posctl explain', member: 'p2posctl explain ID',
-	messages: 'p2posctl msg list', group: 'p2posctl group list', talk: 'p2posctl msg list --with ID', 'group-talk': 'p2posctl msg list --group ID',
+	service: 'p2posctl service show ID', messages: 'p2posctl msg list', group: 'p2posctl group list', talk: 'p2posctl msg list --with ID', 'group-talk': 'p2posctl msg list --group ID',
 };
 
 /** Under which entry of the navigation a page stands. */
 const PARENTS: Record<string, string> = {
 	members: 'members', member: 'members', approve: 'members', remove: 'members', change: 'members', history: 'history', back: 'history',
+	invite: 'members', reject: 'members', drain: 'members', undrain: 'members',
 	messages: 'messages', talk: 'messages', group: 'messages', admins: 'admins', revoke: 'admins', 'new-admin': 'admins', renew: 'admins', why: 'why',
 };
 
@@ -37,6 +43,15 @@ function Page({ route, status }: { route: string[]; status: Status }): JSX.Eleme
 	switch (at) {
 		case 'members': return <MembersPage status={status} route={route} />;
 		case 'member': return <MemberPage key={id} status={status} id={id} />;
+		case 'service': return <ServicePage status={status} name={id} />;
+		case 'move': return <MovePage key={route.join()} status={status} name={id} to={route[2] ?? ''} />;
+		case 'dismiss': return <DismissPage key={id} status={status} name={id} />;
+		case 'pause':
+		case 'resume': return <PausePage key={route.join()} status={status} name={id} verb={at} />;
+		case 'drain':
+		case 'undrain': return <DrainPage key={route.join()} status={status} id={id} verb={at} />;
+		case 'reject': return <RejectPage key={id} status={status} id={id} />;
+		case 'invite': return <InvitePage status={status} />;
 		case 'messages': return <MessagesPage status={status} text={id} />;
 		case 'group': return <GroupPage key={id} status={status} id={id} />;
 		case 'talk': return <TalkPage key={route.join()} status={status} id={id} at={Number(route[2] ?? 0) || 0} />;
@@ -73,10 +88,11 @@ export function App({ turnLanguage, tools }: { turnLanguage: () => void; tools?:
 	const door = useContext(DoorContext), seenFrom = door?.admin ? w.door.seenOver : w.seenFrom;
 	const route = useRoute();
 	const { data: status, refused } = useAsk('node.status', 2000);
-	learn(status?.members ?? []);
+	const workloads = usePolledWorkloads(status);
+	learn(status ? [status.node, ...status.members] : []);
 	const title = status ? `${status.cluster.id || calls(status.node)} · p2pos` : 'p2pos';
 	const [at = '', id = ''] = route, inGroup = at === 'talk' && isGroup(id);
-	const command = COMMANDS[inGroup ? 'group-talk' : at]?.replace('ID', inGroup ? nameOf(id).slice(1) : id.slice(0, 20));
+	const command = COMMANDS[inGroup ? 'group-talk' : at]?.replace('ID', () => quote(inGroup ? nameOf(id).slice(1) : at === 'service' ? id : id.slice(0, 20)));
 
 	return (
 		<>
@@ -84,6 +100,7 @@ export function App({ turnLanguage, tools }: { turnLanguage: () => void; tools?:
 			<header>
 				<b>{status?.cluster.id ?? 'p2pos'}</b>
 				{status ? <span class="hide">{seenFrom(calls(status.node))}</span> : null}
+				{door?.isReadOnly ? <span class="badge">{w.ops.readOnly}</span> : null}
 				{tools}
 				<button type="button" class="language" lang={w.code === 'en' ? 'zh' : 'en'} onClick={turnLanguage}>{w.other}</button>
 			</header>
@@ -93,8 +110,9 @@ export function App({ turnLanguage, tools }: { turnLanguage: () => void; tools?:
 				))}
 			</nav>
 			<main class={refused ? 'stale' : ''}>
-				{refused ? <p class="alert" role="alert">{refused.reason === 'gone' ? w.gone : refused.reason === 'closed' ? w.closed : w.noAnswer(refused.message)}</p> : null}
-				{status ? <Page route={route} status={status} /> : refused ? null : <p class="lead">{w.loading}</p>}
+				{refused ? <p class="alert" role="alert">{refused.reason === 'gone' && !door?.isReadOnly ? w.gone : refused.reason === 'closed' ? (door?.isReadOnly ? w.ops.badToken : w.closed) : w.noAnswer(faultText(w, refused))}</p> : null}
+				{status && workloads ? <WorkloadsContext.Provider value={workloads}><Page route={route} status={status} /></WorkloadsContext.Provider>
+					: refused ? null : <p class="lead">{w.loading}</p>}
 			</main>
 			{command ? <footer>{w.sameOnTerminal} <code>{command}</code></footer> : null}
 		</>

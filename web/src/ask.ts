@@ -18,7 +18,7 @@ const COST_SHARE = 10; // a node works for a page at most one part in so many of
 const REST_MAX_MS = 5000; // but one that waited for others is asked again as soon as that
 
 /** Asks at once, when `turn` changes, and so long after each answer. Not while nobody looks, and not at all without `params`. */
-export function useAsk<M extends Method>(method: M, everyMs: number, params: Params | null = {}, turn = 0): Asked<Answers[M]> {
+export function useAsk<M extends Method>(method: M, everyMs: number, params: Params | null = {}, turn: number | string = 0): Asked<Answers[M]> {
 	const door = useContext(DoorContext);
 	const question = JSON.stringify(params);
 	const [asked, setAsked] = useState<Asked<Answers[M]> & { question: string }>({ data: null, refused: null, question });
@@ -51,4 +51,10 @@ export function useAsk<M extends Method>(method: M, everyMs: number, params: Par
 		};
 	}, [door, method, question, everyMs, turn]);
 	return asked.question === question ? asked : { data: null, refused: null };
+}
+
+/** May this page move, pause, drain, invite and reject? Null until the node has answered. The server enforces it in any case. */
+export function useMayOperate(): boolean | null {
+	const isReadOnly = useContext(DoorContext)?.isReadOnly, hello = useAsk('rpc.hello', 10_000, isReadOnly ? null : {});
+	return isReadOnly ? false : hello.data ? hello.data.role === 'admin' : hello.refused ? false : null;
 }

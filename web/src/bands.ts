@@ -4,7 +4,7 @@
  * whoever was missed and seen by nobody was away, also if it ran meanwhile. Where no other knows, its own word counts, and
  * where there is none, there is a gap.
  */
-import type { Id, Node } from './answers';
+import type { Id, Member, Node } from './answers';
 
 export const DAY = 86400_000;
 
@@ -75,4 +75,27 @@ export function bands(nodes: Node[], from: number, now: number): Map<Id, Span[]>
 		result.set(id, spans);
 	}
 	return result;
+}
+
+/** The spans of a member up to `now`. The histories are fetched rarely, so the current status supplies the end. */
+export function extendSpans(m: Member, spans: Span[], now: number): Span[] {
+	const last = spans.at(-1), up = m.state !== 'offline', lastSeen = m.last_seen_at ? Date.parse(m.last_seen_at) : null;
+	if (!last) return up || lastSeen === null ? [] : [{ from: Math.max(now - DAY, lastSeen), to: now, up }];
+	if (last.up === up) return [...spans.slice(0, -1), { ...last, to: now }];
+	return [...spans, { from: last.to, to: now, up }];
+}
+
+const MINUTE = 60_000;
+const TICK_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360].map((n) => n * MINUTE);
+const TICKS_MAX = 4;
+
+/** The start of the time axis: that of the oldest span, but at least a minute and at most a day ago. */
+export function findAxisStart(spans: Span[][], now: number): number {
+	return Math.max(now - DAY, spans.reduce((earliest, list) => Math.min(earliest, list[0]?.from ?? now), now - MINUTE));
+}
+
+/** Round ages in ms that lie on an axis of this length, starting with 0. */
+export function chooseTicks(length: number): number[] {
+	const step = TICK_STEPS.find((ms) => length / ms <= TICKS_MAX) ?? DAY;
+	return Array.from({ length: Math.floor(length / step) + 1 }, (_, i) => i * step);
 }

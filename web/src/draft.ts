@@ -3,7 +3,8 @@
  * A change of the list that is not made yet. It stands in the address, so that going back takes it back:
  * "#/change/+ID/-ID" puts one in and one out, "#/back/HASH" makes the list that of an earlier one.
  */
-import type { Id, Plan } from './answers';
+import type { Id, Plan, Status } from './answers';
+import { quote } from './commands';
 
 export interface Draft {
 	add: Id[];
@@ -46,18 +47,25 @@ export function difference(from: Id[], to: Id[]): Difference {
 	return { added: to.filter((id) => !before.has(id)), removed: from.filter((id) => !after.has(id)) };
 }
 
-/** Would p2posctl do it only with --force? Here a number is typed for that. */
+/** Does the page ask for a typed confirmation? */
 export const isGrave = (p: Plan): boolean => p.online.after < p.quorum.after || p.warnings.some((x) => x.type !== 'no_spare');
 
+/** Would p2posctl refuse the change without --force? */
+export function needsForce(p: Plan, status: Status): boolean {
+	const blocks = (type: string): boolean => type.startsWith('would_lock_out_') || type === 'clock_skew' || (type.startsWith('leases_') && (status.lease_status?.used ?? true));
+	return status.node.state !== 'healthy' || p.warnings.some((x) => blocks(x.type));
+}
+
 /** Enough of an id to tell it from any other, as p2posctl prints it. */
-const head = (id: Id): string => id.slice(0, 20);
+const head = (id: Id): string => quote(id.slice(0, 20));
 const KEY = '--admin-key @admin.key';
 
 /** What does the same on a terminal. `asking` are those whom a node has seen knocking. */
 export function commandFor(d: Draft, asking: Id[], force = false): string {
-	if (d.back) return `p2posctl member rollback ${d.back.slice(0, 12)} ${KEY}`;
-	if (!d.add.length) return `p2posctl member remove ${d.remove.map(head).join(' ')} ${KEY}`;
-	if (!d.remove.length) return d.add.every((id) => asking.includes(id)) ? `p2posctl member approve ${d.add.map(head).join(' ')} ${KEY}` : `p2posctl member add ${d.add.join(' ')} ${KEY}`;
-	const changes = [...d.add.map((id) => `--add ${id}`), ...d.remove.map((id) => `--remove ${id}`)].join(' ');
-	return `p2posctl member plan ${changes} > draft.json && p2posctl member sign draft.json ${KEY} > signed.json && p2posctl member publish @signed.json${force ? ' --force' : ''}`;
+	const flag = force ? ' --force' : '', add = d.add.map(quote);
+	if (d.back) return `p2posctl member rollback ${quote(d.back.slice(0, 12))} ${KEY}${flag}`;
+	if (!add.length) return `p2posctl member remove ${d.remove.map(head).join(' ')} ${KEY}${flag}`;
+	if (!d.remove.length) return `p2posctl member ${d.add.every((id) => asking.includes(id)) ? `approve ${d.add.map(head).join(' ')}` : `add ${add.join(' ')}`} ${KEY}${flag}`;
+	const changes = [...add.map((id) => `--add ${id}`), ...d.remove.map((id) => `--remove ${quote(id)}`)].join(' ');
+	return `p2posctl member plan ${changes} > draft.json && p2posctl member sign draft.json ${KEY} > signed.json && p2posctl member publish @signed.json${flag}`;
 }

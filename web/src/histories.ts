@@ -1,23 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The last day as the members remember it. */
 import { useMemo } from 'preact/hooks';
-import type { Node, Status } from './answers';
+import type { Id, Node, Status } from './answers';
 import { useAsk } from './ask';
-import { DAY } from './bands';
+import { bands, DAY, extendSpans, findAxisStart, type Span } from './bands';
+import { type ClusterEvent, mergeEvents } from './events';
+import { useWorkloads } from './workloads';
 
 /** Members that are all connected to each other and are all asked; of a larger cluster the node that is asked tells alone. */
 export const MESH_MAX = 128;
+const EVENTS_MAX = 1000; // per server, as the daemon allows
 
-export function useHistories(status: Status): Node[] {
+export interface History {
+	/** The availability of each member, from `from` until the time of the status. */
+	spans: Map<Id, Span[]>;
+	from: number;
+	/** Oldest first. */
+	events: ClusterEvent[];
+	/** The number of servers whose timelines were read. */
+	sources: number;
+}
+
+export function useHistory(status: Status): History {
+	const { services, leases } = useWorkloads();
 	const since = useMemo(() => new Date(Date.now() - DAY).toISOString(), []);
-	const isLarge = status.members.length > MESH_MAX;
-	const all = useAsk('status.nodes', 30_000, isLarge ? null : { links: true, since, limit: 1000 }).data?.nodes;
-	const own = useAsk('timeline.get', 30_000, isLarge ? { since, limit: 1000 } : null).data?.events;
-	return useMemo(() => {
-		if (all) return all;
-		if (!own) return [];
+	const isLarge = status.members.length > MESH_MAX, now = Date.parse(status.generated_at), self = status.node.peer_id;
+	// Collecting all timelines is expensive, so it is repeated early only when something has visibly changed.
+	const turn = JSON.stringify([status.cluster.online, status.cluster.snapshot?.hash, leases.map((l) => l.holder), services.map((s) => [s.holder, s.paused])]);
+	const all = useAsk('status.nodes', 30_000, isLarge ? null : { links: true, since, limit: EVENTS_MAX }, turn).data?.nodes;
+	// The own timeline arrives at once, even while status.nodes waits for an unresponsive member.
+	const own = useAsk('timeline.get', 5000, { since, limit: EVENTS_MAX }, turn).data?.events;
+
+	const { nodes, known } = useMemo(() => {
 		const links = Object.fromEntries(status.members.filter((m) => m.state === 'online').map((m) => [m.peer_id, m.rtt_ms]));
-		return [{ peer_id: status.node.peer_id, error: null, uptime_s: status.node.uptime_s, snapshot: null, clock_ahead_ms: 0, links, events: own }];
-		// Who is online counts at the moment of the answer.
+		const local: Node[] = own ? [{ peer_id: self, error: null, uptime_s: status.node.uptime_s, snapshot: null, clock_ahead_ms: 0, links, events: own }] : [];
+		const list = [...local, ...(all ?? []).filter((n) => !n.error && (n.peer_id !== self || !own))];
+		return { nodes: list, known: bands(list, now - DAY, now) };
+		// The status counts as it is when a timeline arrives.
 	}, [all, own]);
+	const events = useMemo(() => mergeEvents(nodes, services), [nodes, services]);
+	const spans = new Map(status.members.map((m) => [m.peer_id, extendSpans(m, known.get(m.peer_id) ?? [], now)]));
+	return { spans, from: findAxisStart([...spans.values()], now), events, sources: nodes.length };
 }

@@ -5,8 +5,13 @@ import { type Door, Refused } from './door';
 import { Mail, type Wire } from './mail';
 import { keep, kept } from './route';
 
-/** Did `p2posctl web` serve this page? It says so in a header that a page can read. */
-export const isLocal = performance.getEntriesByType('navigation').some((e) => (e as PerformanceNavigationTiming).serverTiming.some((t) => t.name === 'p2posctl'));
+/** The token of the read-only address. It stays in the query, so that bookmarks and new tabs keep it. */
+const token = /[?&]token=([0-9a-f]{32})(&|$)/.exec(location.search)?.[1];
+
+/** `p2posctl web` identifies itself in the Server-Timing header, which browsers may hide from a page that is not served securely. */
+const timings = performance.getEntriesByType('navigation').flatMap((e) => (e as Partial<PerformanceNavigationTiming>).serverTiming ?? []).map((t) => t.name);
+export const isReadOnly = token !== undefined || timings.includes('read-only');
+export const isLocal = isReadOnly || timings.includes('p2posctl');
 
 async function post(path: string, body: string | Blob, key: string): Promise<Response> {
 	const headers = { Authorization: `Bearer ${key}` };
@@ -27,12 +32,12 @@ interface Reply<T> {
  * tab, so that the page can be loaded again; it opens nothing once the command has ended.
  */
 export async function openLocal(): Promise<Door> {
-	const secret = /^#([0-9a-f]{32})$/.exec(location.hash)?.[1];
+	const secret = isReadOnly ? undefined : /^#([0-9a-f]{32})$/.exec(location.hash)?.[1];
 	if (secret) {
 		history.replaceState(null, '', '#/');
 		keep({ key: await (await post('/open', secret, '')).text() });
 	}
-	const { key } = kept();
+	const key = isReadOnly ? token : kept().key;
 	if (!key) throw new Refused('closed', 'This one-time link has already been used.');
 	const bring = async <T,>(path: string, body: string | Blob): Promise<T> => {
 		const reply = (await (await post(path, body, key)).json()) as Reply<T>;
@@ -40,9 +45,9 @@ export async function openLocal(): Promise<Door> {
 		return reply.result;
 	};
 	const wire: Wire = {
-		ask: <M extends Method>(method: M, params?: Params) => bring<Answers[M]>('/call', JSON.stringify({ jsonrpc: '2.0', id: 1, method, params })),
+		ask: <M extends Method>(method: M, params?: Params) => bring<Answers[M]>('call', JSON.stringify({ jsonrpc: '2.0', id: 1, method, params })),
 		news: (last) => bring('/news', last === null ? '' : String(last)),
 		piece: (which, bytes) => bring(`/piece/${which}`, bytes),
 	};
-	return { ask: wire.ask, mail: new Mail(wire) };
+	return isReadOnly ? { ask: wire.ask, isReadOnly } : { ask: wire.ask, mail: new Mail(wire) };
 }

@@ -5,7 +5,7 @@ import type { JSX } from 'preact';
 import { App } from './app';
 import { DoorContext } from './ask';
 import { type Door, Refused } from './door';
-import { isLocal, openLocal } from './local';
+import { isLocal, isReadOnly, openLocal } from './local';
 import { keep, kept } from './route';
 import { SecondDoor } from './second';
 import './style.css';
@@ -30,7 +30,7 @@ function Start(): JSX.Element {
 	return (
 		<WordsContext.Provider value={words}>
 			{!isLocal ? <SecondDoor turnLanguage={turn} /> : door ? <DoorContext.Provider value={door}><App turnLanguage={turn} /></DoorContext.Provider>
-				: <main><h1>p2pos</h1><p class="lead">{refused ? (refused.reason === 'gone' ? words.gone : words.closed) : words.loading}</p></main>}
+				: <main><h1>p2pos</h1><p class="lead">{refused ? (refused.reason === 'gone' ? words.gone : isReadOnly ? words.ops.badToken : words.closed) : words.loading}</p></main>}
 		</WordsContext.Provider>
 	);
 }

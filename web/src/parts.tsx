@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Small pieces that several pages show. */
 import type { ComponentChildren, JSX } from 'preact';
-import { useState } from 'preact/hooks';
-import type { Event, Id, Member, Status } from './answers';
-import type { Span } from './bands';
-import { calls, nameOf, short } from './names';
+import { useContext, useRef, useState } from 'preact/hooks';
+import type { Id, Member } from './answers';
+import { DoorContext } from './ask';
+import { chooseTicks, type Span } from './bands';
+import { hasPlaceholder } from './commands';
+import { calls, short } from './names';
 import { useWords } from './words';
 
 /** The name, and the id beside it, small. */
@@ -18,20 +20,63 @@ export function focus(to: HTMLElement | null): void {
 	if (matchMedia('(pointer: fine)').matches) to?.focus({ preventScroll: true });
 }
 
-/** A command to be copied, which does the same on a terminal. */
+interface ActionProps {
+	/** The page that previews the change. */
+	to: string;
+	/** What it acts on, for screen readers. */
+	of?: string;
+	isSmall?: boolean;
+	isPrimary?: boolean;
+	children: string;
+}
+
+/** A button that leads to a change. The read-only address shows none. */
+export function Action({ to, of, isSmall = false, isPrimary = false, children }: ActionProps): JSX.Element | null {
+	if (useContext(DoorContext)?.isReadOnly) return null;
+	return <a class={`button${isSmall ? ' small' : ''}${isPrimary ? ' go' : ''}`} href={to.startsWith('#') ? to : `#/${to}`} aria-label={of && `${children} ${of}`}>{children}</a>;
+}
+
+/** A command to be copied, which does the same on a terminal. A template with placeholders gets no Copy button. */
 export function Command({ children }: { children: string }): JSX.Element {
 	const w = useWords();
-	const [copied, setCopied] = useState(false);
-	const copy = (): void => {
-		void navigator.clipboard.writeText(children).then(() => { setCopied(true); });
+	const code = useRef<HTMLElement>(null), [copied, setCopied] = useState('');
+	const copy = async (): Promise<void> => {
+		try {
+			await navigator.clipboard.writeText(children);
+		} catch {
+			// A page that is served over plain HTTP has no clipboard API.
+			if (code.current) getSelection()?.selectAllChildren(code.current);
+			// eslint-disable-next-line @typescript-eslint/no-deprecated
+			if (!document.execCommand('copy')) return;
+		}
+		setCopied(children);
 	};
-	return <div class="command"><code>{children}</code><button type="button" onClick={copy}>{copied ? w.copied : w.copy}</button></div>;
+	return (
+		<div class="command">
+			<code ref={code}>{children}</code>
+			{hasPlaceholder(children) ? <small>{w.ops.replaceFirst}</small> : <button type="button" onClick={() => void copy()}>{copied === children ? w.copied : w.copy}</button>}
+		</div>
+	);
 }
 
 /** What does the same on a terminal, or all there is where the page has no key for it. */
-export function ByHand({ isOnly = false, children }: { isOnly?: boolean; children: ComponentChildren }): JSX.Element {
+export function ByHand({ isOnly = false, about = '', children }: { isOnly?: boolean; about?: string; children: ComponentChildren }): JSX.Element {
 	const w = useWords();
-	return isOnly ? <>{children}</> : <Section title={w.byHand}>{children}</Section>;
+	return isOnly ? <>{children}</> : <Section title={w.byHand} about={about}>{children}</Section>;
+}
+
+/** The time axis of the bands in the same column. */
+export function Axis({ from, to }: { from: number; to: number }): JSX.Element {
+	const w = useWords();
+	return (
+		<svg class="axis" role="img" aria-label={w.lastPeriod(w.span(to - from))}>
+			{chooseTicks(to - from).map((age, i, all) => {
+				const percent = 100 - (100 * age) / (to - from), x = `${percent}%`, anchor = !age ? 'end' : percent < 8 ? 'start' : 'middle';
+				// A narrow screen has room for the oldest label and "now".
+				return <g key={age}><line x1={x} x2={x} y1="15" y2="20" /><text x={x} y="11" class={`${anchor}${i && i < all.length - 1 ? ' hide' : ''}`}>{age ? `−${w.span(age)}` : w.now}</text></g>;
+			})}
+		</svg>
+	);
 }
 
 /** A day in a row: there, away (a thin line), or nothing known. */
@@ -39,7 +84,7 @@ export function Band({ spans, from, to }: { spans: Span[]; from: number; to: num
 	const w = useWords();
 	const gone = spans.filter((x) => !x.up);
 	const text = gone.length ? w.bandAway(gone.length, w.span(gone.reduce((sum, x) => sum + x.to - x.from, 0))) : spans.length ? w.bandAll : w.bandNone;
-	const at = (ms: number): number => Math.round(((ms - from) / (to - from)) * 100000) / 100;
+	const at = (ms: number): number => Math.round(((Math.max(ms, from) - from) / (to - from)) * 100000) / 100;
 	return (
 		<svg class="band" viewBox="0 0 1000 14" preserveAspectRatio="none" role="img" aria-label={text}>
 			<title>{text}</title>
@@ -56,50 +101,13 @@ export function Band({ spans, from, to }: { spans: Span[]; from: number; to: num
 
 /** How a member is, in a word or two. */
 export function seen(m: Member, now: number, w: ReturnType<typeof useWords>): string {
-	if (m.state === 'self') return w.thisOne;
 	if (m.drained_at) return w.drained;
+	if (m.state === 'self') return w.thisOne;
 	if (m.restarting) return w.restarting;
 	if (m.state === 'online') return w.now;
 	return m.last_seen_at ? w.awayFor(w.span(now - Date.parse(m.last_seen_at))) : w.never;
 }
 
-export const isMissed = (m: Member): boolean => m.state === 'offline' && !m.drained_at && !m.restarting;
-
 export function Section({ title, about, children }: { title: string; about?: string; children: ComponentChildren }): JSX.Element {
 	return <section><h2>{title}{about ? <small>{about}</small> : null}</h2>{children}</section>;
-}
-
-/** Events of a history, newest first. */
-export function Events({ events, status, limit }: { events: Event[]; status: Status; limit: number }): JSX.Element {
-	const w = useWords();
-	const now = Date.parse(status.generated_at);
-	const lines = [...events].reverse().map((e) => [e, sentence(e)] as const).filter(([, text]) => text).slice(0, limit);
-
-	function sentence(e: Event): ComponentChildren {
-		const who = e.peer_id ? <b>{e.name ?? nameOf(e.peer_id)}</b> : null;
-		const lease = (e.reason ?? '').split(':')[0] ?? '';
-		if (e.kind === 'state') return w.event.state[e.to ?? 'unconfigured'];
-		if (e.kind === 'snapshot') return e.action === 'applied' ? w.event.list(e.members ?? 0) : w.event.badList(e.action ?? '');
-		switch (e.what) {
-			case 'up': return w.event.up(who);
-			case 'down': return w.event.down(who, w.reasons[(e.reason ?? '').split(':')[0] ?? ''] ?? '');
-			case 'addr_change': return w.event.moved(who, e.address ?? '');
-			case 'started': return w.event.started(who);
-			case 'stopped': return w.event.stopped(who);
-			case 'clock_jump': return w.event.clock(e.reason ?? '');
-			case 'lease_taken': return w.event.taken(lease);
-			case 'lease_lost': return w.event.lost(lease);
-			case 'lease_given': return w.event.given(lease);
-			case 'lease_refused': return w.event.refused(lease);
-			default: return null;
-		}
-	}
-	if (lines.length === 0) return <p class="soft">{w.noEvents}</p>;
-	return (
-		<ol class="events">
-			{lines.map(([e, text], i) => (
-				<li key={`${e.at} ${i}`}><time dateTime={e.at} title={e.at}>{w.span(Math.max(0, now - Date.parse(e.at)))}</time><span>{text}</span></li>
-			))}
-		</ol>
-	);
 }

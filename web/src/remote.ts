@@ -7,7 +7,7 @@ import { addressesOf, dialable, DNS_DEFAULT, isOutgoing, isPlain, isSecured, nam
 import type { Answers, Id, Method, Params, Status } from './answers';
 import { Fault, now } from './canon';
 import { type Admin, type Door, Refused } from './door';
-import { type Bundle, bundleJson, bundleText, canonical, checkPushed, type List, prevails, type Sealed, sealedText, signList, verifyList } from './signed';
+import { type Bundle, BUNDLE_ADDRESSES_MAX, bundleJson, bundleText, canonical, checkPushed, type List, prevails, type Sealed, sealedText, signList, verifyList } from './signed';
 import type { Line, Peer, Stack } from './stack';
 
 const ASK = '/p2pos/ask/1.0.0', ADMIN = '/p2pos/admin/1.0.0', PULL = '/p2pos/membership/1.0.0', PUSH = '/p2pos/membership-push/1.0.0', STATUS = '/p2pos/status/1.0.0';
@@ -17,6 +17,7 @@ const AT_ONCE = 3; // questions: an admin session has four streams
 const CANDIDATES_MAX = 32; // further addresses are left out
 const SEEN_MAX = 16; // of them other members that the door knew
 const OTHERS = 3, OTHERS_MS = 60_000, OTHER_MS = 5000; // servers that are asked for their lists, too: so many, that often, and so long
+const HEAD_START_MS = 1000; // of the bundle's bootstrap address over its other addresses
 const REST_MS = [1000, 2000, 5000, 10_000]; // between rounds in which nobody answered
 
 /** How far an address has come, in that order; the last three are ends. */
@@ -117,18 +118,19 @@ export class Remote implements Door {
 		this.#bundle = bundle;
 		this.#system = system;
 		this.#dns = dns;
-		this.#places = [...new Set([...places, bundle.bootstrap].map((p) => p.trim()).filter(Boolean))];
+		this.#places = [...new Set([...places, bundle.bootstrap, ...bundle.addresses ?? []].map((p) => p.trim()).filter(Boolean))];
 		this.#peer = loadStack().start(bundle.key.seed, (line) => { this.#lost(line); });
 		this.admin = {
 			id: bundle.admin, proof: bundle.proof, isRenewed: false, system, bootstrap: bundle.bootstrap,
+			addresses: { saved: bundle.addresses ?? [], current: () => this.#listAddresses() },
 			renew: (proof) => {
 				bundle.proof = proof;
 				Object.assign(this.admin, { proof, isRenewed: true });
 				if (!this.way) this.retry();
 			},
-			file: (passphrase) => bundleFile({ ...bundle, system }, passphrase),
+			file: (passphrase) => bundleFile({ ...bundle, system, addresses: this.#listAddresses() }, passphrase),
 			sign: (members, base) => {
-				if (this.#isOld(base)) throw new Fault('old_list', 'This server has an outdated snapshot, so the page is switching to another one. Try again in a moment.');
+				if (base ? this.#isOld(base) : this.#newest) throw new Fault('old_list', 'This server has an outdated snapshot, so the page is switching to another one. Try again in a moment.');
 				return signList(members, base, bundle, now());
 			},
 			push: async (list) => {
@@ -184,6 +186,34 @@ export class Remote implements Door {
 			if (performance.now() - this.#othersAt > OTHERS_MS) void this.#compare();
 			return answer;
 		});
+	}
+
+	async askAt<M extends Method>(server: Id, method: M, params?: Params): Promise<Answers[M]> {
+		const question = JSON.stringify({ jsonrpc: '2.0', id: 1, method, params });
+		// Never repeated on the next server: it would drain the wrong one.
+		if (this.way?.line.peer === server) return this.#say((way) => (way.line.peer === server ? this.#question(way, question) : Promise.reject(new Refused('not_connected', 'the connection to the server was lost'))));
+		const isSecure = location.protocol === 'https:', { addresses } = (await this.ask('member.get', { peer: server })).member;
+		for (const address of new Set(addresses.flatMap((a) => dialable(`${a}/p2p/${server}`, isSecure)))) {
+			const way = await this.#dial({ address, step: 'open' }, AbortSignal.timeout(OTHER_MS));
+			if (!way) continue;
+			try {
+				return await this.#question(way, question);
+			} finally {
+				way.line.close();
+			}
+		}
+		throw new Refused('dial_failed', 'this browser cannot connect to any address of that server');
+	}
+
+	/** One address per server, for a bundle that is saved now. */
+	#listAddresses(): string[] {
+		const current = this.way ? [`${this.way.at.address.split('/p2p/')[0] ?? ''}/p2p/${this.way.line.peer}`] : [];
+		const byServer = new Map<string, string>();
+		for (const address of [...current, ...this.#seen.filter((a) => !a.includes('/p2p-circuit')), ...this.#bundle.addresses ?? []]) {
+			const server = address.split('/p2p/')[1] ?? address;
+			if (!byServer.has(server)) byServer.set(server, address);
+		}
+		return [...byServer.values()].slice(0, BUNDLE_ADDRESSES_MAX);
 	}
 
 	/** The little that a node tells which lacks ASK. */
@@ -412,7 +442,13 @@ export class Remote implements Door {
 			};
 			const all = (places: string[]): Promise<unknown> => Promise.all(places.map(async (place) => { await Promise.all((await this.#addresses(place)).map(dial)); }));
 			const rest = [...this.#places, ...this.#seen.filter((a) => location.protocol !== 'https:' || dialable(a, true).every((to) => !isPlain(to)))].filter((place) => place !== this.#first);
-			void all(this.#first ? [this.#first] : []).then(() => all(rest)).then(() => { resolve(null); });
+			// The further servers of the bundle wait briefly, so that the page normally uses the one that the admin named.
+			const isFallback = (place: string): boolean => this.#bundle.bootstrap !== '' && place !== this.#bundle.bootstrap && Boolean(this.#bundle.addresses?.includes(place));
+			void all(this.#first ? [this.#first] : []).then(() => {
+				const named = all(rest.filter((place) => !isFallback(place)));
+				const fallback = Promise.race([named, new Promise((done) => setTimeout(done, HEAD_START_MS))]).then(() => all(rest.filter(isFallback)));
+				return Promise.all([named, fallback]);
+			}).then(() => { resolve(null); });
 			signal.addEventListener('abort', () => { resolve(null); });
 		});
 		const way = found ?? (signal.aborted ? undefined : poor.way) ?? null;

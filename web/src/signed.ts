@@ -13,6 +13,7 @@ import {
 const MEMBERS_MAX = 16_384; // p2posd refuses a longer list
 const CLOCK_SLACK = 300n * SECOND; // so much may clocks differ
 const BEFORE_MAX = 15; // lists that a chain names beside the one before
+export const BUNDLE_ADDRESSES_MAX = 8; // as in p2posctl; more are left out
 const BUNDLE = 'p2pos-admin://';
 
 /* ---- reading JSON that anybody may have written ---- */
@@ -85,6 +86,8 @@ export interface Bundle {
 	cluster: string;
 	/** Where the cluster is: a multiaddr or a name; may be "". */
 	bootstrap: string;
+	/** Further members to try. */
+	addresses?: string[];
 	admin: Id;
 	key: KeyPair;
 	proof: Proof;
@@ -139,7 +142,8 @@ export function readBundle(text: string): Bundle {
 	try {
 		const admin = idOf(key.public), proof = readProof(o.admin_proof, cluster, admin);
 		if (system) checkProof(proof, system);
-		return { cluster, bootstrap, admin, key, proof, system };
+		const addresses = (Array.isArray(o.addresses) ? o.addresses : []).filter((a) => typeof a === 'string').slice(0, BUNDLE_ADDRESSES_MAX);
+		return { cluster, bootstrap, admin, key, proof, system, ...(addresses.length ? { addresses } : {}) };
 	} catch (e) {
 		key.seed.fill(0);
 		throw e;
@@ -150,6 +154,7 @@ export function readBundle(text: string): Bundle {
 export const bundleJson = (b: Bundle): string => JSON.stringify({
 	v: 1, cluster_id: b.cluster, bootstrap: b.bootstrap, admin_priv: keyPairText(b.key), admin_proof: b.proof,
 	...(b.system ? { system_pubkey: publicKeyText(b.system) } : {}),
+	...(b.addresses?.length ? { addresses: b.addresses } : {}),
 });
 export const bundleText = (b: Bundle): string => tokenText(bundleJson(b));
 

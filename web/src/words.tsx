@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** All that the pages say, in each language. Commands, ids and the node's own sentences are the same in all of them. */
+/** All that the pages say, in each language. Commands and ids are the same in all of them. */
 import { type ComponentChildren, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import { Fault } from './canon';
+import { diagnosesZh, type DiagnosisWords } from './diagnosis-words';
+import { Refused } from './door';
 import { doorEn, doorZh } from './door-words';
+import { operationsEn, operationsZh } from './operation-words';
 import { talkEn, talkZh } from './talk-words';
 import { parts, type Unit } from './time';
 
@@ -24,7 +27,7 @@ const en = {
 	copy: 'Copy',
 	copied: 'Copied',
 
-	state: { healthy: 'Healthy.', degraded: 'Degraded.', unconfigured: 'Not in a cluster.' },
+	state: { degraded: 'No quorum.', unconfigured: 'Not in a cluster.' },
 	up: (online: number, members: number, quorum: number): Text =>
 		members === 1 ? 'The only member is online.' : online < quorum ? `Only ${online} of ${members} members ${online === 1 ? 'is' : 'are'} online; quorum is ${quorum}.`
 			: online === members ? `All ${members} members are online; quorum is ${quorum}.` : `${online} of ${members} members are online; quorum is ${quorum}.`,
@@ -49,11 +52,12 @@ const en = {
 	majority: 'quorum',
 
 	server: 'Server',
-	lastDay: 'Last 24 hours',
+	availability: 'Availability',
+	lastPeriod: (t: string): string => `Availability in the last ${t}`,
 	seen: 'Last seen',
 	roundTrip: 'Round trip',
 	path: 'Path',
-	holds: 'Leases',
+	holds: 'Holds',
 	thisOne: 'this server',
 	now: 'now',
 	never: 'never',
@@ -78,11 +82,7 @@ const en = {
 	no: 'no',
 	unknown: '?',
 	silent: 'no response',
-	leases: 'Leases',
-	leasesAbout: 'one holder at a time',
 	free: 'free',
-	waiting: (n: number): string => `${n} standby`,
-	noLeases: 'No leases are held or requested.',
 	list: 'Membership snapshot',
 	listText: (members: number, age: string, admin: Text, days: number | null): Text =>
 		<>{members} member{s(members)}, signed {age} ago by admin {admin}{days === null ? '' : days < 0 ? ', whose proof has expired' : `, whose proof is valid for ${days} more day${s(days)}`}. </>,
@@ -90,7 +90,7 @@ const en = {
 		: `${told - same} of the ${told} responding servers ${told - same === 1 ? 'has' : 'have'} a different snapshot.`,
 	events: 'Recent events',
 	eventsBy: (node: string): string => `recorded by ${node}`,
-	noEvents: 'This server has recorded no events.',
+	noEvents: 'No events were recorded in the last day.',
 
 	toDo: 'What to do',
 	nothingToDo: 'No action is needed.',
@@ -174,7 +174,7 @@ const en = {
 	lostAbout: 'overwritten by another admin\'s snapshot',
 
 	adminsHead: (n: number): string => `${n} admin${s(n)} can change the membership.`,
-	adminsLead: 'This page lists the admins who signed a snapshot that is stored on this server.',
+	adminsLead: 'This page lists the admins who signed a snapshot, are connected to this server, or were revoked. Proofs are issued offline, so there may be others.',
 	proofLeft: (admin: string, days: number): Text => <>The proof of <code>{admin}</code>, who signed the current snapshot, {days < 0 ? 'has expired' : `is valid for ${days} more day${s(days)}`}.</>,
 	adminCol: 'Admin',
 	untilCol: 'Proof validity',
@@ -222,28 +222,33 @@ const en = {
 
 	event: {
 		up: (who: Text): Text => <>{who} came online</>,
-		down: (who: Text, why: string): Text => <>{who} went offline{why}</>,
+		down: (who: Text, why: string, by: string | null): Text => <>{who} went offline{why}{by && ` (reported only by ${by})`}</>,
 		moved: (who: Text, to: string): Text => <>{who} changed its address to {to}</>,
 		started: (who: Text): Text => <>{who} started</>,
 		stopped: (who: Text): Text => <>{who} stopped</>,
-		clock: (by: string): Text => <>the clock of this server jumped by {by}</>,
-		taken: (lease: string): Text => <>lease <b>{lease}</b>: acquired by this server</>,
-		lost: (lease: string): Text => <>lease <b>{lease}</b>: lost by this server</>,
-		given: (lease: string): Text => <>lease <b>{lease}</b>: released by this server</>,
-		refused: (lease: string): Text => <>lease <b>{lease}</b>: this server is on standby</>,
+		clock: (who: Text, by: string): Text => <>the clock of {who} jumped by {by}</>,
+		taken: (who: string, lease: string): Text => <>{who} acquired lease <b>{lease}</b></>,
+		lost: (who: string, lease: string): Text => <>{who} lost lease <b>{lease}</b></>,
+		given: (who: string, lease: string): Text => <>{who} released lease <b>{lease}</b></>,
 		list: (members: number): Text => <>new snapshot with {members} member{s(members)}</>,
-		badList: (action: string): Text => <>membership snapshot: {action}</>,
-		state: { healthy: 'this server is healthy', degraded: 'this server is degraded', unconfigured: 'this server is not in a cluster' },
+		badList: 'two conflicting snapshots were found',
+		state: {
+			healthy: (who: Text): Text => <>{who} has quorum</>, degraded: (who: Text): Text => <>{who} lost quorum</>, unconfigured: (who: Text): Text => <>{who} left the cluster</>,
+		},
 	},
 	reasons: {
 		remote_close: ': it closed the connection', conn_error: ': the connection failed', silence: ': it did not respond',
-		our_close: ': this server closed the connection', out_of_reach: ': no member can reach it', restarting: ': it is restarting',
+		our_close: ': the connection to it was closed', out_of_reach: ': no member can reach it', restarting: ': it is restarting',
+		no_member_there: ': it has a different membership', heartbeat_expired: ': its heartbeats stopped', never: ': it has not been seen yet', drained: ': it was drained',
 	} as Record<string, string>,
 
 	gone: <>The connection was lost: <code>p2posctl web</code> has exited on the server. Start it again and open the link that it prints.</>,
 	closed: <>This one-time link has already been used. To get a new one, restart <code>p2posctl web</code>.</>,
 	noAnswer: (message: string): Text => <>The daemon is not responding ({message}). The data shown may be out of date.</>,
 	loading: 'Loading…',
+	/** Null: the daemon's own sentences are shown. */
+	diagnoses: null as DiagnosisWords | null,
+	ops: operationsEn,
 	door: doorEn,
 	talk: talkEn,
 };
@@ -259,7 +264,7 @@ const zh: Words = {
 	copy: '复制',
 	copied: '已复制',
 
-	state: { healthy: '健康。', degraded: '降级。', unconfigured: '未加入集群。' },
+	state: { degraded: '不足法定人数。', unconfigured: '未加入集群。' },
 	up: (online, members, quorum) => members === 1 ? '唯一的成员在线。' : online < quorum ? `${members} 个成员中仅 ${online} 个在线，法定人数为 ${quorum}。`
 		: online === members ? `全部 ${members} 个成员在线，法定人数为 ${quorum}。` : `${members} 个成员中有 ${online} 个在线，法定人数为 ${quorum}。`,
 	unconfigured: '本服务器尚未加入任何集群。',
@@ -282,11 +287,12 @@ const zh: Words = {
 	majority: '法定人数',
 
 	server: '服务器',
-	lastDay: '最近 24 小时',
+	availability: '在线情况',
+	lastPeriod: (t) => `最近 ${t}的在线情况`,
 	seen: '最后在线',
 	roundTrip: '往返时间',
 	path: '路径',
-	holds: '租约',
+	holds: '持有',
 	thisOne: '本机',
 	now: '现在',
 	never: '从未',
@@ -311,17 +317,13 @@ const zh: Words = {
 	no: '否',
 	unknown: '?',
 	silent: '无响应',
-	leases: '租约',
-	leasesAbout: '同一时间只有一个持有者',
 	free: '空闲',
-	waiting: (n) => `${n} 台备用`,
-	noLeases: '当前没有被持有或被请求的租约。',
 	list: '成员快照',
 	listText: (members, age, admin, days) => <>{members} 个成员，{age}前由管理员 {admin} 签名{days === null ? '' : days < 0 ? '，其证明已过期' : `，其证明还有 ${days} 天有效`}。</>,
 	listHeld: (same, told) => told === 0 ? '' : same === told ? told === 1 ? '本服务器已有此快照。' : `${told} 台有响应的服务器均已有此快照。` : `${told} 台有响应的服务器中有 ${told - same} 台的快照不同。`,
 	events: '最近事件',
 	eventsBy: (node) => `由 ${node} 记录`,
-	noEvents: '本服务器没有记录。',
+	noEvents: '最近一天没有事件记录。',
 
 	toDo: '解决办法',
 	nothingToDo: '无需处理。',
@@ -368,6 +370,10 @@ const zh: Words = {
 		would_lock_out_others: '此变更遗漏了本服务器已知的节点',
 		leases_majorities: '一次变更的成员太多：在全部成员收到快照之前，同一个租约可能有两个持有者',
 		leases_spreading: '多数成员还没有收到上一份快照：在此之前，同一个租约可能有两个持有者',
+		leases_reset: '在线的租约投票节点不足法定人数：强制变更会重置它们；如果离线成员仍在运行，同一个租约可能有两个持有者',
+		removes_only_relay: '此变更将移除唯一的中继：部分成员会失去连接',
+		removes_lease_holder: '被移除的成员持有租约，其工作会中断。请先排空该成员',
+		clock_skew: '本服务器的时钟与其他成员不一致',
 		no_spare: '集群将没有容错能力：再有一个成员故障将不足法定人数',
 	},
 	membersRow: '成员',
@@ -423,7 +429,7 @@ const zh: Words = {
 	lostAbout: '已被另一位管理员的快照覆盖',
 
 	adminsHead: (n) => `${n} 位管理员可以变更成员。`,
-	adminsLead: '此处列出签署过本服务器所存快照的管理员。',
+	adminsLead: '此处列出签署过快照、正连接到本服务器或已被撤销的管理员。证明是离线签发的，因此可能还有其他管理员。',
 	proofLeft: (admin, days) => <>签名当前快照的 <code>{admin}</code> 的证明{days < 0 ? '已过期' : `还有 ${days} 天有效`}。</>,
 	adminCol: '管理员',
 	untilCol: '证明有效期',
@@ -470,35 +476,39 @@ const zh: Words = {
 	systemKeyAbout: '请粘贴 system.key 的内容。它只在本页面使用一次，随后即被清除。',
 
 	event: {
-		up: (who) => <>{who} 在线</>,
-		down: (who, why) => <>{who} 离线{why}</>,
+		up: (who) => <>{who} 上线</>,
+		down: (who, why, by) => <>{who} 离线{why}{by && `（仅 ${by} 报告）`}</>,
 		moved: (who, to) => <>{who} 地址变更为：{to}</>,
 		started: (who) => <>{who} 已启动</>,
 		stopped: (who) => <>{who} 已停止</>,
-		clock: (by) => <>本服务器的时钟被调整了 {by}</>,
-		taken: (lease) => <>租约 <b>{lease}</b>：由本机持有</>,
-		lost: (lease) => <>租约 <b>{lease}</b>：本机已失去</>,
-		given: (lease) => <>租约 <b>{lease}</b>：本机已释放</>,
-		refused: (lease) => <>租约 <b>{lease}</b>：本机处于备用状态</>,
+		clock: (who, by) => <>{who} 的时钟跳变了 {by}</>,
+		taken: (who, lease) => <>{who} 获得了租约 <b>{lease}</b></>,
+		lost: (who, lease) => <>{who} 失去了租约 <b>{lease}</b></>,
+		given: (who, lease) => <>{who} 释放了租约 <b>{lease}</b></>,
 		list: (members) => <>新的成员快照，{members} 个成员</>,
-		badList: (action) => <>成员快照：{action}</>,
-		state: { healthy: '本服务器健康', degraded: '本服务器降级', unconfigured: '本服务器未加入集群' },
+		badList: '发现两份相互冲突的快照',
+		state: { healthy: (who) => <>{who} 已达到法定人数</>, degraded: (who) => <>{who} 不足法定人数</>, unconfigured: (who) => <>{who} 已退出集群</> },
 	},
 	reasons: {
-		remote_close: '：对方关闭了连接', conn_error: '：连接失败', silence: '：无响应', our_close: '：本服务器关闭了连接',
+		remote_close: '：对方关闭了连接', conn_error: '：连接失败', silence: '：无响应', our_close: '：与它的连接被关闭',
 		out_of_reach: '：所有成员都无法访问它', restarting: '：正在重启',
+		no_member_there: '：它的成员快照不同', heartbeat_expired: '：心跳已中断', never: '：尚未见到它', drained: '：已被排空',
 	},
 
 	gone: <>与服务器的连接已断开：服务器上的 <code>p2posctl web</code> 已退出。请重新运行，并打开它输出的链接。</>,
 	closed: <>此一次性链接已被使用。如需新链接，请重新启动 <code>p2posctl web</code>。</>,
 	noAnswer: (message) => <>守护进程无响应（{message}）。显示的数据可能已过时。</>,
 	loading: '正在加载…',
+	diagnoses: diagnosesZh,
+	ops: operationsZh,
 	door: doorZh,
 	talk: talkZh,
 };
 
 /** Why something was not done. */
 export function faultText(w: Words, e: unknown): string {
+	const summary = e instanceof Refused && w.diagnoses?.errors[e.reason];
+	if (summary) return `${summary}（${e.message}）`;
 	const own = e instanceof Fault ? w.faults[e.reason] : undefined;
 	return own ? own + (e as Fault).detail : e instanceof Error ? e.message : String(e);
 }

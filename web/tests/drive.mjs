@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A browser for a test in another language. Each line on standard input is the body of an async function
 // of `page`, `context` and `browser` (playwright-core), as a JSON string; what it returns is answered in one line, as {"ok":…}
-// or {"error":"…"}. Ends with its input.
+// or {"error":"…"}. The line `true` opens a new context and page, and `false` closes them. Ends with its input.
 import { readdirSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { chromium } from 'playwright-core';
@@ -18,14 +18,20 @@ if (!executablePath) throw new Error('no chromium on PATH; CHROMIUM names anothe
 // It is to ask nobody but the page's own server.
 const args = ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'];
 const browser = await chromium.launch({ executablePath, args });
-const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, locale: 'en-GB' });
-const page = await context.newPage();
-page.setDefaultTimeout(1000 * Number(process.env.P2POS_PATIENCE ?? 60));
+let context, page;
+
+async function openContext() {
+	context = await browser.newContext({ viewport: { width: 1280, height: 900 }, locale: 'en-GB' });
+	page = await context.newPage();
+	context.setDefaultTimeout(1000 * Number(process.env.P2POS_PATIENCE ?? 60));
+}
 
 for await (const line of createInterface({ input: process.stdin })) {
 	let answer;
 	try {
-		const run = new Function('page', 'context', 'browser', `return (async () => { ${JSON.parse(line)} })()`);
+		const code = JSON.parse(line);
+		if (code === false) await context.close();
+		const run = code === true ? openContext : new Function('page', 'context', 'browser', `return (async () => { ${code} })()`);
 		answer = { ok: (await run(page, context, browser)) ?? null };
 	} catch (e) {
 		answer = { error: String(e?.message ?? e) };

@@ -2,35 +2,65 @@
 /** Who may sign the list, until when, and how that begins and ends. */
 import type { JSX } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
-import { type AdminLine, adminsOf, daysLeft } from '../admins';
+import { type AdminLine, adminsOf, createdAdmins, daysLeft } from '../admins';
 import type { Id, Status } from '../answers';
 import { DoorContext, useAsk } from '../ask';
 import { type Instant, instant, now } from '../canon';
+import { quote } from '../commands';
 import type { Admin, Door } from '../door';
 import { difference } from '../draft';
+import { useGuests } from '../guests';
+import { MESH_MAX } from '../histories';
 import { useDocuments, useHeld } from '../lists';
 import { short } from '../names';
-import { ByHand, Command } from '../parts';
+import { Action, ByHand, Command } from '../parts';
 import { readList, revoke } from '../publish';
 import { planRevocation, type Revocation } from '../revoke';
-import { type List, peersOf } from '../signed';
+import { canonical, type List, peersOf } from '../signed';
 import { faultText, useWords } from '../words';
 import { People } from './effect';
+import { SaveBundle } from './renew';
 import { SystemKey } from './system-key';
+
+/** The signers in the other members' timelines, which can reach further back than this server's snapshots. */
+function useEarlierSigners(status: Status): Id[] {
+	const nodes = useAsk('status.nodes', 60_000, status.members.length > MESH_MAX ? null : { limit: 1000 }).data?.nodes ?? [];
+	return nodes.flatMap((n) => n.events ?? []).flatMap((e) => (e.kind === 'snapshot' && e.issuer_peer_id ? canonical(e.issuer_peer_id) ?? [] : []));
+}
+
+function RevokeById(): JSX.Element {
+	const w = useWords();
+	const [text, setText] = useState(''), [isWrong, setWrong] = useState(false);
+	const submit = (e: Event): void => {
+		e.preventDefault();
+		const id = canonical(text.trim());
+		if (id) location.hash = `#/revoke/${id}`;
+		setWrong(!id);
+	};
+	return (
+		<form class="add" onSubmit={submit}>
+			<label for="admin">{w.ops.revokeById}</label>
+			<input id="admin" autocomplete="off" spellcheck={false} placeholder="12D3KooW…" value={text} onInput={(e) => { setText(e.currentTarget.value); setWrong(false); }} />
+			<button>{w.revoke}</button>
+			{isWrong ? <p class="alert" role="alert">{w.ops.badAdminId}</p> : null}
+		</form>
+	);
+}
 
 export function AdminsPage({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
-	const me = useContext(DoorContext)?.admin;
-	const lists = useAsk('member.history', 5000).data?.snapshots, held = useHeld();
-	const admins = lists && held ? adminsOf(lists, held, me?.id) : [];
+	const door = useContext(DoorContext), me = door?.admin, connected = useGuests().filter((g) => g.admin_session).map((g) => g.peer_id), signers = useEarlierSigners(status);
+	const history = useAsk('member.history', 5000).data, lists = history && [...history.snapshots, ...history.lost], held = useHeld();
+	const admins = lists && held ? adminsOf(lists, held, [...me ? [me.id] : [], ...connected, ...createdAdmins.keys(), ...signers]) : [];
 	const documents = useDocuments(admins.flatMap((a) => a.lists[0]?.hash ?? []));
 	const at = Date.parse(status.generated_at), proof = status.cluster.admin_proof;
+	if (!status.cluster.snapshot) return <h1>{w.unconfigured}</h1>;
 	if (!lists || !held) return <p class="lead">{w.loading}</p>;
 
 	const until = (a: AdminLine): JSX.Element | null => {
-		const p = a.id === me?.id ? me.proof : documents.get(a.lists[0]?.hash ?? '')?.admin_proof;
+		const p = a.id === me?.id ? me.proof : createdAdmins.get(a.id) ?? documents.get(a.lists[0]?.hash ?? '')?.admin_proof;
 		if (a.isRevoked) return <>{w.revoked}<small>{w.revokedSince(held.reset?.from.slice(0, 10) ?? '')}</small></>;
-		if (!p) return null;
+		if (!p) return <span class="soft">{w.ops.proofUnknown}</span>;
 		const date = p.valid_to.slice(0, 10), days = daysLeft(p, at);
 		return days < 0 ? <>{w.endedOn(date)}</> : <>{w.until(date)}<small>{w.daysMore(days)}</small></>;
 	};
@@ -42,15 +72,19 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 				<thead><tr><th scope="col">{w.adminCol}</th><th scope="col">{w.untilCol}</th><th scope="col" class="n hide">{w.listsCol}</th><th scope="col" class="hide">{w.lastSigned}</th><td /></tr></thead>
 				<tbody>{admins.map((a) => (
 					<tr key={a.id}>
-						<th scope="row" class="wrap"><code title={a.id}>{short(a.id)}</code>{a.id === me?.id ? <small>{w.you}</small> : null}{a.isInForce ? <small>{w.signedThis}</small> : null}</th>
+						<th scope="row" class="wrap"><code title={a.id}>{short(a.id)}</code>{a.id === me?.id ? <small>{w.you}</small> : connected.includes(a.id) ? <small>{w.ops.connected}</small> : null}
+							{createdAdmins.has(a.id) ? <small>{w.ops.createdHere}</small> : null}{a.isInForce ? <small>{w.signedThis}</small> : null}</th>
 						<td>{until(a)}</td>
 						<td class="n soft hide">{a.lists.length}</td>
 						<td class="soft hide">{a.lists[0] ? w.ago(w.span(at - Date.parse(a.lists[0].issued_at))) : ''}</td>
-						<td class="n">{a.isRevoked ? null : <a class="button small" href={`#/revoke/${a.id}`} aria-label={`${w.revoke} ${short(a.id)}`}>{w.revoke}</a>}</td>
+						<td class="n">{a.isRevoked ? null : <Action to={`revoke/${a.id}`} of={short(a.id)} isSmall>{w.revoke}</Action>}</td>
 					</tr>
 				))}</tbody>
 			</table>
-			<p class="buttons"><a class="button" href="#/new-admin">{w.newAdmin}</a><a class="button" href="#/renew">{w.renew}</a></p>
+			<p class="buttons"><Action to="new-admin">{w.newAdmin}</Action><Action to="renew">{w.renew}</Action></p>
+			{door?.isReadOnly ? null : <RevokeById />}
+			{me?.addresses && me.addresses.saved.length < 2 && me.addresses.current().length > 1
+				? <SaveBundle admin={me} title={w.ops.updateBundle} lead={w.ops.fewAddresses} isPrimary={false} /> : null}
 		</>
 	);
 }
@@ -62,8 +96,9 @@ export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Elem
 	const door = useContext(DoorContext), admin = door?.admin;
 	const lists = useAsk('member.history', 5000).data?.snapshots, held = useHeld();
 	const [since, setSince] = useState('');
+	if (canonical(id) !== id) return <h1>{w.ops.badAdminId}</h1>;
 	if (!lists || !held) return <p class="lead">{w.loading}</p>;
-	const line = adminsOf(lists, held, admin?.id).find((a) => a.id === id), at = Date.parse(status.generated_at);
+	const line = adminsOf(lists, held, []).find((a) => a.id === id), at = Date.parse(status.generated_at);
 	if (line?.isRevoked) return <><h1>{w.isRevoked(short(id))}</h1><p class="lead">{w.isRevokedLead}</p><p><a class="button" href="#/admins">{w.nav.admins}</a></p></>;
 	return (
 		<>
@@ -74,7 +109,7 @@ export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Elem
 				{line?.lists.map((l, i) => <option key={l.hash} value={l.issued_at}>{w.fallSince(i + 1, w.span(at - Date.parse(l.issued_at)))}</option>)}
 			</select></label></p>
 			{door && admin && admin.id !== id ? <RevokeHere key={since} {...{ id, door, admin, status }} since={instant(since)} /> : <p class="lead">{admin ? w.notYourself : w.typeSystem}</p>}
-			<ByHand isOnly={!admin || admin.id === id}><Command>{`p2posctl admin revoke ${id} --system-key @system.key${since && ` --since ${since}`}`}</Command></ByHand>
+			<ByHand isOnly={!admin || admin.id === id}><Command>{`p2posctl admin revoke ${quote(id)} --system-key @system.key${since && ` --since ${quote(since)}`}`}</Command></ByHand>
 		</>
 	);
 }

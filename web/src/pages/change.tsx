@@ -4,21 +4,24 @@
  * else the command that makes it is shown.
  */
 import type { ComponentChildren, JSX } from 'preact';
-import { useContext } from 'preact/hooks';
+import { useContext, useState } from 'preact/hooks';
 import type { Id, Params, Status } from '../answers';
 import { DoorContext, useAsk } from '../ask';
-import { commandFor, type Draft, draftLink, isEmpty, isGrave, NO_DRAFT, readDraft, toggled } from '../draft';
+import { commandFor, type Draft, draftLink, isEmpty, needsForce, NO_DRAFT, readDraft, toggled } from '../draft';
+import { useGuests } from '../guests';
 import { learn, nameOf, short } from '../names';
-import { Command } from '../parts';
-import { useWords, type Words } from '../words';
+import { Action, Command } from '../parts';
+import { endpoint } from '../servers';
+import { faultText, useWords, type Words } from '../words';
 import { Effect } from './effect';
 import { Signing } from './sign';
 
 const paramsOf = (d: Draft): Params => (d.back ? { rollback: d.back } : { ...(d.add.length ? { add: d.add } : {}), ...(d.remove.length ? { remove: d.remove } : {}) });
 
 /** The question that a draft is, and what is true when it is done. */
-function ask(w: Words, d: Draft): { question: ComponentChildren; done: ComponentChildren } {
+function ask(w: Words, d: Draft, isFirst: boolean): { question: ComponentChildren; done: ComponentChildren } {
 	const [id = ''] = [...d.add, ...d.remove], who = <b>{nameOf(id)}</b>;
+	if (isFirst) return { question: w.ops.firstQuestion(d.add.length), done: w.ops.firstDone };
 	if (d.back) return { question: w.goBack(d.back.slice(0, 8)), done: w.isBack };
 	if (d.add.length + d.remove.length > 1) return { question: w.changeAll(d.add.length + d.remove.length), done: w.isChanged };
 	return d.add.length ? { question: w.letIn(who), done: w.isIn(who) } : { question: w.putOut(who), done: w.isOut(who) };
@@ -29,13 +32,13 @@ export function ChangePage({ route, status }: { route: string[]; status: Status 
 	const door = useContext(DoorContext), draft = readDraft(route);
 	const { data: plan, refused } = useAsk('member.plan', 2000, isEmpty(draft) ? null : paramsOf(draft));
 	const asking = useAsk('member.pending', 3000).data?.pending ?? [];
-	const { question, done } = ask(w, draft);
+	const [isFirst] = useState(status.cluster.snapshot === null), { question, done } = ask(w, draft, isFirst);
 	learn(asking);
 
 	if (isEmpty(draft)) return <><h1>{w.noChange}</h1><p class="lead"><a href="#/members">{w.nav.members}</a></p></>;
-	if (refused && !plan) return <><h1>{question}</h1><p class="lead">{w.cannot(refused.message)}</p></>;
+	if (refused && !plan) return <><h1>{question}</h1><p class="lead">{w.cannot(faultText(w, refused))}</p></>;
 	if (!plan) return <p class="lead">{w.loading}</p>;
-	const command = <Command>{commandFor(draft, asking.map((p) => p.peer_id), isGrave(plan))}</Command>;
+	const command = <Command>{commandFor(draft, asking.map((p) => p.peer_id), needsForce(plan, status))}</Command>;
 	if (door?.admin) return <Signing door={door} admin={door.admin} {...{ draft, plan, status, question, done, command }} />;
 	if (!plan.changed) return <h1>{done}</h1>;
 	return (
@@ -66,16 +69,27 @@ export function Asking({ status, draft = NO_DRAFT }: { status: Status; draft?: D
 		<>
 			{news?.map((p, i) => (
 				<div class="ask" key={p.peer_id}>
-					<span>{w.asks(nameOf(p.peer_id), w.span(now - Date.parse(p.first_seen_at)), p.invitation !== null)} {nameOf(p.peer_id) === short(p.peer_id) ? null : <code>{short(p.peer_id)}</code>}</span>
-					<a class={i || !isEmpty(draft) ? 'button' : 'button go'} href={linkTo('add', p.peer_id)}>{w.approve}</a>
+					<span>{w.asks(nameOf(p.peer_id), w.span(now - Date.parse(p.first_seen_at)), p.invitation !== null)}
+						<small>{p.address ? `${w.ops.from(endpoint(p.address))} · ` : null}{p.tags ? `${p.tags} · ` : null}{nameOf(p.peer_id) === short(p.peer_id) ? null : <code>{short(p.peer_id)}</code>}</small></span>
+					<Action to={linkTo('add', p.peer_id)} of={nameOf(p.peer_id)} isPrimary={!i && isEmpty(draft)}>{w.approve}</Action>
+					<Action to={`reject/${p.peer_id}`} of={nameOf(p.peer_id)}>{w.ops.reject}</Action>
 				</div>
 			))}
 			{leaving?.map((p) => (
 				<div class="ask" key={p.peer_id}>
 					<span>{w.wantsOut(nameOf(p.peer_id))}</span>
-					<a class="button" href={linkTo('remove', p.peer_id)}>{w.remove}</a>
+					<Action to={linkTo('remove', p.peer_id)}>{w.remove}</Action>
 				</div>
 			))}
 		</>
 	);
+}
+
+/** On a server without a snapshot: proposes one with this server and the nodes that are connected to it. */
+export function FirstSnapshot({ status }: { status: Status }): JSX.Element {
+	const w = useWords();
+	const nodes = useGuests().filter((g) => !g.admin_session && g.agent_version?.startsWith('p2pos'));
+	learn(nodes);
+	const add = [status.node.peer_id, ...nodes.map((g) => g.peer_id)];
+	return <div class="ask"><span>{w.ops.firstSnapshotLead}<small>{add.map(nameOf).join(', ')}</small></span><Action to={draftLink({ add, remove: [] })} isPrimary>{w.ops.firstSnapshot}</Action></div>;
 }

@@ -1,34 +1,56 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How is the cluster? The first line says it, the second one why; then everybody, and what they hold. */
 import type { ComponentChildren, JSX } from 'preact';
-import { useContext, useMemo, useState } from 'preact/hooks';
-import type { Explanation, Lease, Member, Node, Status } from '../answers';
+import { useContext } from 'preact/hooks';
+import type { Explanation, Id, Member, Node, Status } from '../answers';
 import { DoorContext, useAsk } from '../ask';
-import { bands, DAY, type Span } from '../bands';
-import { MESH_MAX, useHistories } from '../histories';
+import { assessCluster, countTolerance, type Workloads } from '../health';
+import { type History, MESH_MAX, useHistory } from '../histories';
 import { type Link, matrix } from '../links';
-import { Asking } from './change';
 import { calls, short } from '../names';
-import { Band, Events, isMissed, Section, seen, Who } from '../parts';
+import { Axis, Band, Section, seen, Who } from '../parts';
+import { compareText, isMissed, sortServers } from '../servers';
 import { ms } from '../time';
-import { useWords } from '../words';
+import { useWords, type Words } from '../words';
+import { useWorkloads } from '../workloads';
+import { Asking, FirstSnapshot } from './change';
+import { Events } from './events';
+import { ServerFilter } from './filter';
+import { Services } from './services';
 
-const ROWS_AT_FIRST = 100; // members; trouble comes first, the others on demand
+const ROWS_AT_FIRST = 20; // members; trouble comes first, the others on demand
+const SEARCH_FROM = 9; // members; fewer can be read at a glance
 const MATRIX_MAX = 32; // servers; a picture of more cannot be read
-const BESIDE_MAX = 8; // servers in a picture that has room beside the leases
+const BESIDE_MAX = 8; // servers in a picture that has room beside the events
 const VOTES_MAX = 40; // strokes; beyond them the bar is one piece
+
+function tolerance(w: Words, status: Status): string {
+	const failures = countTolerance(status);
+	return failures === 0 && status.cluster.online > status.cluster.quorum ? w.ops.noTolerance : w.spare(failures);
+}
 
 export function Headline({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
-	const { state } = status.node, { online, members, quorum } = status.cluster;
-	return <h1><i class={state}>{w.state[state]}</i> {state === 'unconfigured' ? w.unconfigured : w.up(online, members, quorum)}</h1>;
+	const workloads = useWorkloads(), verdict = assessCluster(status, workloads), { online, members, quorum } = status.cluster;
+	const line = (word: string, sentence: ComponentChildren): JSX.Element => <h1><i class={verdict.level}>{word}</i> {sentence}</h1>;
+	switch (verdict.kind) {
+		case 'unconfigured': return line(w.state.unconfigured, w.unconfigured);
+		case 'no_quorum': return line(w.state.degraded, w.up(online, members, quorum));
+		case 'no_holder': return line(w.ops.levels.no_holder, w.ops.notRunning(verdict.names));
+		case 'leases_unavailable': return line(w.ops.levels.critical, w.ops.leasesUnavailable);
+		case 'service': return line(w.ops.levels[verdict.level], w.ops.problems[verdict.problem](verdict.name));
+		case 'tolerance': return line(w.ops.levels[verdict.level], workloads.services.length ? `${w.ops.allRunning(workloads.services.length)} ${tolerance(w, status)}` : w.up(online, members, quorum));
+	}
 }
 
 /** Who is away and why, and how much more the majority bears. */
 export function Why({ status, explain, link = true }: { status: Status; explain: Explanation | null; link?: boolean }): JSX.Element | null {
 	const w = useWords();
-	const missed = status.members.filter(isMissed), first = missed[0];
+	const missed = sortServers(status.members.filter(isMissed)), first = missed[0];
 	const { online, quorum, members } = status.cluster;
+	const workloads = useWorkloads(), { kind, level } = assessCluster(status, workloads);
+	// Each of these two facts is in the headline or here.
+	const isToleranceShown = kind === 'tolerance' && workloads.services.length > 0, isCountShown = kind === 'no_quorum' || kind === 'unconfigured' || (kind === 'tolerance' && !isToleranceShown);
 	let who: ComponentChildren = null;
 	if (missed.length === 1 && first) {
 		const because = w.because[explain?.finding ?? ''];
@@ -38,10 +60,10 @@ export function Why({ status, explain, link = true }: { status: Status; explain:
 		const named = missed.length === 2 ? missed : missed.slice(0, 3);
 		who = w.manyAway(named.map((m, i) => <>{i === 0 ? '' : i === named.length - 1 && missed.length === named.length ? w.and : ', '}<b>{calls(m)}</b></>), missed.length - named.length);
 	}
-	const isTroubled = missed.length > 0 || status.alerts.length > 0 || status.node.state !== 'healthy' || (explain?.findings.length ?? 0) > 0;
+	const isTroubled = missed.length > 0 || status.alerts.length > 0 || level === 'critical' || level === 'none' || (explain?.findings.length ?? 0) > 0;
 	return (
 		<p class="lead">
-			{who}{members > 1 ? w.spare(online - quorum) : null}{link && isTroubled ? <> <a href="#/why">{w.whyLink}</a></> : null}
+			{isCountShown ? null : <>{w.up(online, members, quorum)} </>}{who}{kind === 'unconfigured' || isToleranceShown ? null : tolerance(w, status)}{link && isTroubled ? <> <a href="#/why">{w.whyLink}</a></> : null}
 		</p>
 	);
 }
@@ -54,7 +76,7 @@ function Votes({ status }: { status: Status }): JSX.Element | null {
 		: [[Math.min(online, quorum), true], [quorum - Math.min(online, quorum), false], [Math.max(0, online - quorum), true], [members - Math.max(online, quorum), false]] as const;
 	let sum = 0;
 	return (
-		<div class={online < quorum ? 'votes short' : 'votes'} role="img" aria-label={`${online}/${members}, ${w.majority} ${quorum}`}>
+		<div class={online < quorum ? 'votes short' : online === quorum ? 'votes tight' : 'votes'} role="img" aria-label={`${online}/${members}, ${w.majority} ${quorum}`}>
 			{strokes.filter(([size]) => size > 0).map(([size, up], i) => {
 				sum += size;
 				return <><svg key={i} class={up ? '' : 'off'} viewBox="0 0 1 1" preserveAspectRatio="none" data-size={size} ref={(e) => { e?.style.setProperty('flex-grow', String(size)); }} />
@@ -64,46 +86,39 @@ function Votes({ status }: { status: Status }): JSX.Element | null {
 	);
 }
 
-/** The band of one member; of who was away all the time nobody has written anything. */
-export function bandOf(m: Member, spans: Span[] | undefined, from: number, to: number): Span[] {
-	const last = m.last_seen_at ? Date.parse(m.last_seen_at) : null;
-	return spans?.length || m.state !== 'offline' || last === null ? spans ?? [] : [{ from: Math.max(from, last), to, up: false }];
-}
+/** The names of the services and leases on a server. */
+export const listHeld = ({ services, leases }: Workloads, id: Id): string[] =>
+	[...services.filter((s) => s.holder === id).map((s) => s.service), ...leases.filter((l) => l.holder === id).map((l) => l.name)];
 
-function Row({ m, spans, from, to, holds }: { m: Member; spans: Span[] | undefined; from: number; to: number; holds: string[] }): JSX.Element {
+function Row({ m, history, now }: { m: Member; history: History; now: number }): JSX.Element {
 	const w = useWords();
 	return (
 		<tr class={isMissed(m) ? 'missed' : ''}>
 			<th scope="row"><Who of={m} /></th>
-			<td class="wide"><Band spans={bandOf(m, spans, from, to)} from={from} to={to} /></td>
-			<td class="soft seen">{seen(m, to, w)}</td>
-			<td class="n">{m.rtt_ms === null || m.state !== 'online' ? '' : <>{ms(m.rtt_ms)} ms</>}</td>
+			<td class="wide"><Band spans={history.spans.get(m.peer_id) ?? []} from={history.from} to={now} /></td>
+			<td class="soft seen">{seen(m, now, w)}</td>
+			<td class="n hide">{m.rtt_ms === null || m.state !== 'online' ? '' : <>{ms(m.rtt_ms)} ms</>}</td>
 			<td class="soft hide">{m.state === 'online' ? (m.transport ?? '').replace('-v1', '') : ''}</td>
-			<td class="hide">{holds.join(', ')}</td>
+			<td class="wrap hide">{listHeld(useWorkloads(), m.peer_id).join(', ')}</td>
 		</tr>
 	);
 }
 
-function Members({ status, nodes, leases }: { status: Status; nodes: Node[]; leases: Lease[] }): JSX.Element {
+function Members({ status, history }: { status: Status; history: History }): JSX.Element {
 	const w = useWords();
-	const [all, setAll] = useState(false);
-	const to = Date.parse(status.generated_at), from = to - DAY;
-	const spans = useMemo(() => bands(nodes, from, to), [nodes, from, to]);
-	const many = status.members.length > ROWS_AT_FIRST;
-	const sorted = [...status.members].sort((a, b) => (many ? Number(isMissed(b)) - Number(isMissed(a)) : 0) || calls(a).localeCompare(calls(b)));
-	const rows = all ? sorted : sorted.slice(0, ROWS_AT_FIRST);
+	const now = Date.parse(status.generated_at);
 	return (
-		<>
-			<table class="members">
-				<thead><tr>
-					<th scope="col">{w.server}</th><th scope="col" class="wide">{w.lastDay}</th><th scope="col">{w.seen}</th>
-					<th scope="col" class="n">{w.roundTrip}</th><th scope="col" class="hide">{w.path}</th><th scope="col" class="hide">{w.holds}</th>
-				</tr></thead>
-				<tbody>{rows.map((m) => <Row key={m.peer_id} m={m} spans={spans.get(m.peer_id)} from={from} to={to}
-					holds={leases.filter((l) => l.holder === m.peer_id).map((l) => l.lease)} />)}</tbody>
-			</table>
-			{rows.length < sorted.length ? <button type="button" class="more" onClick={() => { setAll(true); }}>{w.more(sorted.length - rows.length)}</button> : null}
-		</>
+		<Section title={w.ops.servers}>
+			<ServerFilter members={status.members} pageSize={ROWS_AT_FIRST} searchFrom={SEARCH_FROM}>{(rows) => (
+				<table class="members">
+					<thead><tr>
+						<th scope="col">{w.server}</th><th scope="col" class="wide"><Axis from={history.from} to={now} /></th><th scope="col" class="seen">{w.seen}</th>
+						<th scope="col" class="n hide">{w.roundTrip}</th><th scope="col" class="hide">{w.path}</th><th scope="col" class="hide">{w.holds}</th>
+					</tr></thead>
+					<tbody>{rows.map((m) => <Row key={m.peer_id} m={m} history={history} now={now} />)}</tbody>
+				</table>
+			)}</ServerFilter>
+		</Section>
 	);
 }
 
@@ -116,7 +131,7 @@ function Cell({ link }: { link: Link }): JSX.Element {
 
 function Reach({ status, nodes }: { status: Status; nodes: Node[] | undefined }): JSX.Element {
 	const w = useWords();
-	const members = [...status.members].sort((a, b) => calls(a).localeCompare(calls(b)));
+	const members = [...status.members].sort((a, b) => compareText(calls(a), calls(b)));
 	const names = new Map(members.map((m) => [m.peer_id, m.name ?? `..${m.peer_id.slice(-6)}`]));
 	const m = matrix(nodes ?? [], members.map((x) => x.peer_id), MATRIX_MAX);
 	return (
@@ -130,27 +145,6 @@ function Reach({ status, nodes }: { status: Status; nodes: Node[] | undefined })
 						))}</tbody>
 					</table>
 				</div>
-			)}
-		</Section>
-	);
-}
-
-function Leases({ leases, now }: { leases: Lease[]; now: number }): JSX.Element {
-	const w = useWords();
-	return (
-		<Section title={w.leases} about={w.leasesAbout}>
-			{leases.length === 0 ? <p class="soft">{w.noLeases}</p> : (
-				<table><tbody>{leases.map((l) => {
-					const others = l.waiting.filter((id) => id !== l.holder).length;
-					return (
-						<tr key={l.lease}>
-							<th scope="row"><b>{l.lease}</b></th>
-							<td class={l.holder ? '' : 'soft'}>{l.holder ? l.holder_name ?? short(l.holder) : w.free}</td>
-							<td class="soft">{l.since ? w.span(now - Date.parse(l.since)) : ''}</td>
-							<td class="soft n">{others ? w.waiting(others) : ''}</td>
-						</tr>
-					);
-				})}</tbody></table>
 			)}
 		</Section>
 	);
@@ -174,36 +168,28 @@ function SignedList({ status, nodes }: { status: Status; nodes: Node[] | undefin
 }
 
 export function ClusterPage({ status }: { status: Status }): JSX.Element {
-	const w = useWords();
-	const explain = useAsk('node.explain', 3000).data;
-	const leases = useAsk('lease.list', 3000).data?.leases ?? [];
-	const size = status.members.length;
+	const explain = useAsk('node.explain', 3000).data, history = useHistory(status), size = status.members.length;
 	const links = useAsk('status.nodes', 5000, size <= MESH_MAX ? { links: true } : null);
-	const told = useHistories(status);
-	const events = useAsk('timeline.get', 3000, { limit: 50 }).data?.events ?? [];
-	const now = Date.parse(status.generated_at);
 
-	const newest = <Section title={w.events} about={w.eventsBy(calls(status.node))}><Events events={events} status={status} limit={8} /></Section>;
+	const newest = <Events events={history.events} sources={history.sources} status={status} limit={8} />;
 	const reach = size > 1 && size <= MESH_MAX && !(links.refused && !links.data) ? <Reach status={status} nodes={links.data?.nodes} /> : null;
-	if (!size) return <><Headline status={status} /><Why status={status} explain={explain} />{newest}</>;
+	if (!size) return <><Headline status={status} /><Why status={status} explain={explain} /><FirstSnapshot status={status} />{newest}</>;
 	return (
 		<>
 			<Headline status={status} />
 			<Why status={status} explain={explain} />
 			<Votes status={status} />
-			<Members status={status} nodes={told} leases={leases} />
+			<Services status={status} />
 			<Asking status={status} />
-			{size > BESIDE_MAX ? reach : null}
+			<Members status={status} history={history} />
 			<div class="two">
+				<div>{newest}</div>
 				<div>
 					{size > BESIDE_MAX ? null : reach}
 					<SignedList status={status} nodes={links.data?.nodes} />
 				</div>
-				<div>
-					<Leases leases={leases} now={now} />
-					{newest}
-				</div>
 			</div>
+			{size > BESIDE_MAX ? reach : null}
 		</>
 	);
 }

@@ -3,6 +3,7 @@ import type { JSX } from 'preact';
 import type { Id, Plan } from '../answers';
 import { nameOf } from '../names';
 import { useWords } from '../words';
+import { ImpactList } from './operate';
 
 export function People({ of, label, leaveOut }: { of: Id[]; label: string; leaveOut?: (id: Id) => string | null }): JSX.Element {
 	const w = useWords();
@@ -20,7 +21,8 @@ export function Effect({ plan, leaveOut }: { plan: Plan; leaveOut?: (id: Id) => 
 	return (
 		<>
 			<p class="lead">{w.effect(plan.online.after, plan.members.after, plan.quorum.after)}</p>
-			{plan.warnings.map((x) => <p key={x.type} class="alert">{w.warnings[x.type] ?? x.text}</p>)}
+			{plan.warnings.map((x) => <p key={x.type} class={x.type === 'no_spare' ? 'alert warning' : 'alert'}>{w.warnings[x.type] ?? x.text}</p>)}
+			<ImpactList ids={plan.removed} />
 			<table class="effect">
 				<thead><tr><td /><th scope="col" class="n">{w.nowCol}</th><th scope="col" class="n">{w.thenCol}</th></tr></thead>
 				<tbody>{rows.map(([label, n]) => <tr key={label}><th scope="row">{label}</th><td class="n soft">{n.before}</td><td class="n">{n.after}</td></tr>)}</tbody>

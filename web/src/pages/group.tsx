@@ -6,12 +6,13 @@ import type { Id, Status } from '../answers';
 import { useMail } from '../mail';
 import { calls, nameOf } from '../names';
 import { focus } from '../parts';
-import { useWords } from '../words';
+import { compareText } from '../servers';
+import { faultText, useWords } from '../words';
 
 export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Element {
 	const w = useWords(), mail = useMail(), group = mail?.groups.find((g) => g.id === id), self = status.node.peer_id;
 	const [name, setName] = useState(''), [chosen, setChosen] = useState<Id[] | null>(null), [isLeaving, setLeaving] = useState(false), [wrong, setWrong] = useState('');
-	const others = status.members.filter((m) => m.peer_id !== self).sort((a, b) => calls(a).localeCompare(calls(b)));
+	const others = status.members.filter((m) => m.peer_id !== self).sort((a, b) => compareText(calls(a), calls(b)));
 	const before = group?.members.filter((x) => x !== self) ?? [], members = chosen ?? before;
 	const isOurs = !group || group.creator === self;
 	if (!mail || (id && !group)) return <><h1>{w.nav.messages}</h1><p class="lead">{mail?.isKnown ? w.talk.noGroup : w.loading}</p></>;
@@ -20,7 +21,7 @@ export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 		try {
 			location.hash = await deed();
 		} catch (e) {
-			setWrong(e instanceof Error ? e.message : String(e));
+			setWrong(faultText(w, e));
 		}
 		mail.refresh();
 	};

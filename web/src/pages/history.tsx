@@ -6,7 +6,7 @@ import { useAsk } from '../ask';
 import { difference } from '../draft';
 import { useDocuments } from '../lists';
 import { nameOf, short } from '../names';
-import { Section } from '../parts';
+import { Action, Section } from '../parts';
 import { useWords } from '../words';
 
 const COMPARED_MAX = 500; // members; larger lists are not fetched to be compared
@@ -46,7 +46,7 @@ export function HistoryPage({ status }: { status: Status }): JSX.Element {
 						<td class="n">{l.members}</td>
 						<td class="wrap"><Change list={l} before={lists[i + 1]} lists={documents} /></td>
 						<td class="hide"><code>{short(l.issuer_peer_id)}</code></td>
-						<td class="n">{l.current ? <span class="soft">{w.current}</span> : <a class="button small" href={`#/back/${l.hash}`}>{w.back}</a>}</td>
+						<td class="n">{l.current ? <span class="soft">{w.current}</span> : <Action to={`back/${l.hash}`} isSmall>{w.back}</Action>}</td>
 					</tr>
 				))}</tbody>
 			</table>

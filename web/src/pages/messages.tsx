@@ -8,7 +8,8 @@ import { type Mail, sideOf, useMail } from '../mail';
 import { calls, nameOf } from '../names';
 import { focus, Section } from '../parts';
 import { amount, around, FILE_TOPIC, linesOf, offerOf, plain } from '../talk';
-import { useWords, type Words } from '../words';
+import { compareText } from '../servers';
+import { faultText, useWords, type Words } from '../words';
 import { Gist, Standing } from './talk';
 
 const ROWS_AT_FIRST = 20;
@@ -70,7 +71,7 @@ function Talks({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
 	const spoke = new Set(mail.talks.map(sideOf));
 	const silent = [...mail.groups.map((g) => g.id), ...status.members.filter((m) => m.state !== 'self').map((m) => m.peer_id),
 		...mail.contacts.filter((x) => !x.blocked).map((x) => x.peer_id)].filter((id) => !spoke.has(id));
-	const rows = [...mail.talks.map((t) => ({ id: sideOf(t), unread: t.unread, last: t.last })), ...silent.sort((a, b) => nameOf(a).localeCompare(nameOf(b))).map((id) => ({ id, unread: 0, last: null }))];
+	const rows = [...mail.talks.map((t) => ({ id: sideOf(t), unread: t.unread, last: t.last })), ...silent.sort((a, b) => compareText(nameOf(a), nameOf(b))).map((id) => ({ id, unread: 0, last: null }))];
 	if (!rows.length) return <p class="soft">{w.talk.alone}</p>;
 	return (
 		<>
@@ -183,7 +184,7 @@ export function MessagesPage({ status, text }: { status: Status; text: string })
 	const queue = useAsk('msg.queue', 15_000, {}, mail?.turn).data?.peers.filter((p) => p.waiting && !p.reached) ?? [];
 	useEffect(() => { mail?.look(); }, [mail]); // groups and contacts come without news
 	if (!mail) return <></>;
-	if (mail.refused) return <><h1>{w.nav.messages}</h1><p class="lead">{mail.refused.reason === 'permission_denied' ? w.talk.notAllowed : mail.refused.message}</p></>;
+	if (mail.refused) return <><h1>{w.nav.messages}</h1><p class="lead">{mail.refused.reason === 'permission_denied' ? w.talk.notAllowed : faultText(w, mail.refused)}</p></>;
 	const fresh = mail.talks.filter((t) => t.unread), names = fresh.slice(0, 3).map((t) => nameOf(sideOf(t))).join(fresh.length === 2 ? w.and : ', ') + (fresh.length > 3 ? ' …' : '');
 	return (
 		<>

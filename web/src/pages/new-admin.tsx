@@ -2,9 +2,11 @@
 /** A further admin: a key and a proof, in a bundle that is saved as a file. */
 import type { JSX, RefObject } from 'preact';
 import { useContext, useEffect, useRef, useState } from 'preact/hooks';
+import { createdAdmins } from '../admins';
 import type { Id, Status } from '../answers';
 import { DoorContext } from '../ask';
 import { idOf, newKeyPair, now, publicKeyText, SECOND } from '../canon';
+import { quote } from '../commands';
 import type { Admin } from '../door';
 import { ByHand, Command } from '../parts';
 import { bundleFile } from '../remote';
@@ -50,7 +52,8 @@ export function NewAdminPage({ status }: { status: Status }): JSX.Element {
 			const key = newKeyPair(), id = idOf(key.public), second = now() / SECOND * SECOND;
 			const proof = makeProof(cluster, id, second - PROOF_SLACK, second + BigInt(days) * 86_400n * SECOND, system);
 			try {
-				setMade({ id, file: await bundleFile({ cluster, bootstrap: by.bootstrap ?? '', admin: id, key, proof, system: by.system }, passphrase.current?.value ?? '') });
+				setMade({ id, file: await bundleFile({ cluster, bootstrap: by.bootstrap ?? '', addresses: by.addresses?.current() ?? [], admin: id, key, proof, system: by.system }, passphrase.current?.value ?? '') });
+				createdAdmins.set(id, proof);
 			} finally {
 				key.seed.fill(0);
 			}
@@ -63,8 +66,8 @@ export function NewAdminPage({ status }: { status: Status }): JSX.Element {
 			{admin ? <Days {...{ days, setDays }} /> : null}
 			{admin && isDays(days) ? make(admin) : null}
 			<ByHand isOnly={!admin}>
-				<Command>{`p2posctl admin new --cluster ${cluster} --system-key @system.key --out alice`}</Command>
-				{admin ? <Command>{`p2posctl admin bundle --admin-key @alice/admin.key --system-pubkey ${publicKeyText(admin.system)}${admin.bootstrap ? ` --bootstrap ${admin.bootstrap}` : ''} --out alice.bundle`}</Command> : null}
+				<Command>{`p2posctl admin new --cluster ${quote(cluster)} --system-key @system.key --out alice`}</Command>
+				{admin ? <Command>{`p2posctl admin bundle --admin-key @alice/admin.key --system-pubkey ${publicKeyText(admin.system)}${admin.bootstrap ? ` --bootstrap ${quote(admin.bootstrap)}` : ''} --out alice.bundle`}</Command> : null}
 			</ByHand>
 		</>
 	);

@@ -34,7 +34,7 @@ export function RenewPage({ status }: { status: Status | null }): JSX.Element {
 			{admin?.isRenewed ? null : (
 				<ByHand isOnly={!admin}>
 					<Command>p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof</Command>
-					<Command>p2posctl member rollback 0 --admin-key @admin.key</Command>
+					<Command>{`p2posctl member rollback 0 --admin-key @admin.key${status && status.node.state !== 'healthy' ? ' --force' : ''}`}</Command>
 				</ByHand>
 			)}
 		</>
@@ -60,7 +60,7 @@ function Form({ admin, done }: { admin: Admin; done: () => void }): JSX.Element 
 /** What is left to do then: the bundle is saved with it, and the list in force has to carry it, or it keeps the end of the old one. */
 function Rest({ door, admin, isIn }: { door: Door; admin: Admin; isIn: boolean }): JSX.Element {
 	const w = useWords();
-	const held = useHeld(), passphrase = useRef<HTMLInputElement>(null);
+	const held = useHeld();
 	const [busy, setBusy] = useState(false), [isSigned, setSigned] = useState(false), [failed, setFailed] = useState<unknown>(null);
 	const lacksIt = !isSigned && held?.issuer_peer_id === admin.id && held.admin_proof.sig !== admin.proof.sig;
 	const act = (what: () => Promise<void>) => (e: Event): void => {
@@ -74,13 +74,6 @@ function Rest({ door, admin, isIn }: { door: Door; admin: Admin; isIn: boolean }
 		await publish(door, admin, base, peersOf(base));
 		setSigned(true);
 	});
-	const save = act(async () => {
-		const link = document.createElement('a');
-		link.href = await admin.file(passphrase.current?.value ?? '');
-		link.download = `${admin.proof.cluster_id}-${admin.id.slice(-8)}.bundle`;
-		link.click();
-		URL.revokeObjectURL(link.href);
-	});
 	return (
 		<>
 			{lacksIt ? (
@@ -90,13 +83,34 @@ function Rest({ door, admin, isIn }: { door: Door; admin: Admin; isIn: boolean }
 				</>
 			) : isSigned ? <p class="lead">{w.signedAgain}</p> : isIn ? null : <p class="lead">{w.door.lookingLead}</p>}
 			{failed ? <p class="alert" role="alert">{faultText(w, failed)}</p> : null}
-			<Section title={w.saveBundle}>
-				<form class="unlock" onSubmit={save}>
-					<p class="soft">{w.saveAgain}</p>
-					<NewPassphrase input={passphrase} />
-					<p class="buttons"><button class={lacksIt ? '' : 'go'} disabled={busy}>{w.saveBundle}</button></p>
-				</form>
-			</Section>
+			<SaveBundle admin={admin} title={w.saveBundle} lead={w.saveAgain} isPrimary={!lacksIt} />
 		</>
+	);
+}
+
+/** Saves the bundle of this page, with its current proof and the addresses of the current servers. */
+export function SaveBundle({ admin, title, lead, isPrimary }: { admin: Admin; title: string; lead: string; isPrimary: boolean }): JSX.Element {
+	const w = useWords();
+	const passphrase = useRef<HTMLInputElement>(null), [isBusy, setBusy] = useState(false), [failure, setFailure] = useState<unknown>(null);
+	const save = (e: Event): void => {
+		e.preventDefault();
+		setBusy(true);
+		admin.file(passphrase.current?.value ?? '').then((file) => {
+			const link = document.createElement('a');
+			link.href = file;
+			link.download = `${admin.proof.cluster_id}-${admin.id.slice(-8)}.bundle`;
+			link.click();
+			URL.revokeObjectURL(file);
+		}, setFailure).finally(() => { setBusy(false); });
+	};
+	return (
+		<Section title={title}>
+			<form class="unlock" onSubmit={save}>
+				<p class="soft">{lead}</p>
+				<NewPassphrase input={passphrase} />
+				<p class="buttons"><button class={isPrimary ? 'go' : ''} disabled={isBusy}>{w.saveBundle}</button></p>
+				{failure ? <p class="alert" role="alert">{faultText(w, failure)}</p> : null}
+			</form>
+		</Section>
 	);
 }

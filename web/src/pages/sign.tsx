@@ -8,7 +8,7 @@ import type { Admin, Door } from '../door';
 import { applied, difference, type Difference, type Draft, draftLink, isGrave, majority, toggled } from '../draft';
 import { calls, nameOf, short } from '../names';
 import { ByHand } from '../parts';
-import { Overtaken, publish, readList } from '../publish';
+import { Overtaken, publish, readCurrent, readList } from '../publish';
 import { type List, peersOf } from '../signed';
 import { faultText, useWords } from '../words';
 import { Effect, People } from './effect';
@@ -27,7 +27,7 @@ interface SigningProps {
 export function Signing({ door, admin, draft, plan, status, question, done, command }: SigningProps): JSX.Element {
 	const w = useWords();
 	/** The list that the page began with, and the one in force: only what the system key vouches for is changed. */
-	const [lists, setLists] = useState<{ first: List; held: List; wanted: Id[] } | null>(null);
+	const [lists, setLists] = useState<{ first: List | null; held: List | null; wanted: Id[] } | null>(null);
 	const [failed, setFailed] = useState<unknown>(null);
 	const [busy, setBusy] = useState(false);
 	const [typed, setTyped] = useState('');
@@ -37,8 +37,8 @@ export function Signing({ door, admin, draft, plan, status, question, done, comm
 
 	useEffect(() => {
 		const read = async (): Promise<void> => {
-			const held = await readList(door, admin), wanted = draft.back ? peersOf(await readList(door, admin, draft.back)) : [];
-			setLists((was) => ({ first: was?.first ?? held, held, wanted }));
+			const held = await readCurrent(door, admin), wanted = draft.back ? peersOf(await readList(door, admin, draft.back)) : [];
+			setLists((was) => ({ first: was ? was.first : held, held, wanted }));
 			setFailed(null);
 		};
 		read().catch(setFailed);
@@ -46,8 +46,9 @@ export function Signing({ door, admin, draft, plan, status, question, done, comm
 
 	if (!lists) return failed ? <><h1>{question}</h1><p class="alert" role="alert">{faultText(w, failed)}</p></> : <p class="lead">{w.loading}</p>;
 	const { first, held, wanted } = lists, before = peersOf(held), after = applied(before, draft, wanted), own = difference(before, after);
+	const size = held?.document.members.length ?? 0;
 	const shown: Plan = {
-		...plan, ...own, members: { before: held.document.members.length, after: after.length }, quorum: { before: majority(held.document.members.length), after: majority(after.length) },
+		...plan, ...own, members: { before: size, after: after.length }, quorum: { before: majority(size), after: majority(after.length) },
 	};
 	const theirs = difference(peersOf(first), before);
 	if (!own.added.length && !own.removed.length) return <><h1>{done}</h1>{took ? <Taken list={took} status={status} /> : null}</>;
@@ -72,14 +73,14 @@ export function Signing({ door, admin, draft, plan, status, question, done, comm
 	return (
 		<>
 			<h1>{question}</h1>
-			{first.hash === held.hash ? null : <Meanwhile theirs={theirs} by={held.document.issuer_peer_id} isBack={Boolean(draft.back)} />}
+			{!held || first?.hash === held.hash ? null : <Meanwhile theirs={theirs} by={held.document.issuer_peer_id} isBack={Boolean(draft.back)} />}
 			<Effect plan={shown} leaveOut={leaveOut} />
 			{own.added.length ? <p class="lead">{w.compare}</p> : null}
 			<form onSubmit={(e) => void go(e)}>
 				{grave ? <p><label>{w.typeNumber} <input class="number" inputMode="numeric" autocomplete="off" value={typed} onInput={(e) => { setTyped(e.currentTarget.value); }} /></label></p> : null}
 				<p class="buttons">
 					<button class="go" disabled={busy || (grave && typed.trim() !== String(after.length))}>{busy ? w.publishing : w.publish}</button>
-					{draft.back ? null : <a class="button" href={draftLink(draft, 'members')}>{w.changeMore}</a>}
+					{draft.back || !held ? null : <a class="button" href={draftLink(draft, 'members')}>{w.changeMore}</a>}
 				</p>
 			</form>
 			{failed ? <p class="alert" role="alert">{faultText(w, failed)}</p> : null}

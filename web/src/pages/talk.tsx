@@ -8,7 +8,7 @@ import { isGroup, type Mail, sideOf, type Upload, useMail, wordFor } from '../ma
 import { nameOf } from '../names';
 import { focus } from '../parts';
 import { amount, fateOf, fatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, withEarlier, withNewest, withNews } from '../talk';
-import { useWords, type Words } from '../words';
+import { faultText, useWords, type Words } from '../words';
 
 const PAGE = { talk: true, limit: 50, preview: 2000 };
 const END_PX = 40; // from the end, and nearer counts as there
@@ -147,7 +147,7 @@ function Write({ id, mail }: { id: Id; mail: Mail }): JSX.Element {
 			}
 			mail.refresh();
 		} catch (e) {
-			setWrong(w.talk.notSent(e instanceof Error ? e.message : String(e)));
+			setWrong(w.talk.notSent(faultText(w, e)));
 		}
 		setBusy(false);
 	};
@@ -284,7 +284,7 @@ export function TalkPage({ status, id, at }: { status: Status; id: Id; at: numbe
 								: unread > seen.length ? <button type="button" class="small below" onClick={toEnd}>{w.talk.isNew(unread - seen.length)}</button> : null}
 						</>
 					)}</Pane>
-				) : <p class="lead">{refused ? refused.message : w.loading}</p>}
+				) : <p class="lead">{refused ? faultText(w, refused) : w.loading}</p>}
 				{at || !isOpen ? null : <Write key={id} id={id} mail={mail} />}
 			</section>
 		</div>

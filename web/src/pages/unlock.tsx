@@ -7,6 +7,7 @@ import { instant, now, readPublicKey } from '../canon';
 import { DAY } from '../bands';
 import { Command } from '../parts';
 import { loadStack, Remote, unlocked } from '../remote';
+import { endpoint } from '../servers';
 import { type Bundle, periodOf, readBundle, readSealed, type Sealed } from '../signed';
 import { faultText, useWords } from '../words';
 
@@ -57,7 +58,7 @@ export function UnlockPage({ open }: { open: (remote: Remote) => void }): JSX.El
 			{fault ? <p class="alert" role="alert">{faultText(w, fault)}</p> : null}
 			<p class="buttons"><label class="button">{w.door.file}<input type="file" onChange={(e) => { takeFile(e.currentTarget.files?.[0]); }} /></label></p>
 			<p class="soft makes">{w.door.makeOne}</p>
-			<Command>p2posctl admin bundle --admin-key @admin.key --bootstrap example.org --out admin.bundle</Command>
+			<Command>p2posctl admin bundle --admin-key @admin.key --out admin.bundle</Command>
 		</div>
 	);
 }
@@ -94,7 +95,7 @@ function Ready({ bundle, open, forget }: { bundle: Bundle; open: (remote: Remote
 	const [place, setPlace] = useState(''), [dns, setDns] = useState(DNS_DEFAULT), [typed, setTyped] = useState('');
 	const system = bundle.system ?? readPublicKey(typed), period = periodOf(bundle.proof, now());
 	const { valid_from: from, valid_to: to } = bundle.proof, days = Math.floor(Number((instant(to) ?? 0n) - now()) / 1e6 / DAY);
-	const isLost = !bundle.bootstrap && !place.trim();
+	const servers = [bundle.bootstrap, ...bundle.addresses ?? []].filter(Boolean), isLost = !servers.length && !place.trim();
 	useEffect(() => { loadStack(); }, []); // while the reader reads
 	const go = (e: Event): void => {
 		e.preventDefault();
@@ -114,13 +115,13 @@ function Ready({ bundle, open, forget }: { bundle: Bundle; open: (remote: Remote
 				<div><dt>{w.door.proof}</dt><dd class={period === 'valid' ? '' : 'bad'}>
 					{period === 'expired' ? w.door.ended(to.slice(0, 10)) : period === 'early' ? w.door.early(from.slice(0, 10)) : w.door.holds(days, to.slice(0, 10))}
 				</dd></div>
-				<div><dt>{w.door.start}</dt><dd>{bundle.bootstrap ? <code>{bundle.bootstrap}</code> : w.door.nowhere}</dd></div>
+				<div><dt>{w.door.start}</dt><dd>{servers.length ? [...new Set(servers.map((a) => (a.startsWith('/') ? endpoint(a) || a : a)))].map((a) => <code key={a} class="line">{a}</code>) : w.door.nowhere}</dd></div>
 			</dl>
 			{bundle.system ? null : (
 				<label>{w.door.system}<input name="system" spellcheck={false} autocomplete="off" value={typed} onInput={(e) => { setTyped(e.currentTarget.value.trim()); }} />
 					<small>{typed && !system ? w.door.systemWrong : w.door.systemAbout}</small></label>
 			)}
-			<details open={!bundle.bootstrap}>
+			<details open={!servers.length}>
 				<summary>{w.door.others}</summary>
 				<label>{w.door.place}<input name="place" spellcheck={false} autocomplete="off" placeholder="/ip4/203.0.113.11/tcp/4100" value={place} onInput={(e) => { setPlace(e.currentTarget.value); }} /></label>
 				<label>{w.door.dns}<input name="dns" type="url" spellcheck={false} autocomplete="off" value={dns} onInput={(e) => { setDns(e.currentTarget.value); }} /></label>

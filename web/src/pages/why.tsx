@@ -1,39 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Why the state is what it is, and what to do, as the node explains it. */
 import type { JSX } from 'preact';
-import type { Status } from '../answers';
+import type { Explanation, Status } from '../answers';
 import { useAsk } from '../ask';
+import type { DiagnosisWords } from '../diagnosis-words';
+import { findProblem } from '../health';
 import { calls } from '../names';
 import { Command, Section } from '../parts';
-import { advice, named } from '../told';
+import { type Advice, advice, named } from '../told';
 import { useWords } from '../words';
+import { useWorkloads } from '../workloads';
 import { Headline, Why } from './cluster';
 
 /** The line on failure tolerance; the second form comes from nodes of earlier releases. */
 const TOLERANCE = /^(the cluster tolerates|it stays healthy)/;
 
+/** Describes the problems by their codes, and keeps only the commands of the daemon's English advice. */
+function translateAdvice(d: DiagnosisWords, explain: Explanation, status: Status, original: Advice[]): Advice[] {
+	const diagnoses = [...new Set([...explain.findings.map((code) => d.findings[code]), d.causes[explain.cause], d.outages[status.lease_status?.problem?.reason_code ?? '']])];
+	const purposeOf = (command: string): string => Object.entries(d.commands).find(([start]) => command.includes(start))?.[1] ?? '';
+	return [
+		...diagnoses.flatMap((x) => (x ? { text: x.text + x.fix, command: null } : [])),
+		...original.flatMap(({ command }) => (command ? { text: purposeOf(command), command } : [])),
+	];
+}
+
 export function WhyPage({ status }: { status: Status }): JSX.Element {
-	const w = useWords();
-	const explain = useAsk('node.explain', 2000).data;
+	const w = useWords(), d = w.diagnoses;
+	const explain = useAsk('node.explain', 2000).data, services = useWorkloads().services.filter((s) => s.level !== 'ok');
 	if (!explain) return <p class="lead">{w.loading}</p>;
 	// How much more it bears stands above.
-	const toDo = explain.findings.length ? explain.remedies.filter((line) => !TOLERANCE.test(line)).flatMap(advice) : [];
+	const original = explain.remedies.filter((line) => !TOLERANCE.test(line)).flatMap(advice), toDo = d ? translateAdvice(d, explain, status, original) : original;
 	const said = explain.lines.filter((line) => !explain.remedies.includes(line.trim()));
+	const report = (
+		<ul class="said" lang="en">{[...new Set([...said, explain.rule, ...explain.notes.filter((note) => !said.includes(`  ${note}`))])].map((line) => (
+			<li key={line} class={/^ {4}/.test(line) ? 'deeper' : ''}>{named(line.trim())}</li>
+		))}</ul>
+	);
 	return (
 		<>
 			<Headline status={status} />
 			<Why status={status} explain={explain} link={false} />
 			<Section title={w.toDo}>
-				{toDo.length === 0 ? <p class="soft">{w.nothingToDo}</p> : toDo.map((a, i) => (
-					<div class="advice" key={`${i} ${a.text}`}><span>{named(a.text)}</span>{a.command ? <Command>{a.command}</Command> : null}</div>
-				))}
+				{services.map((s) => <div class="advice" key={s.service}><span>{w.ops.problems[findProblem(s) ?? 'other'](s.service)} <a href={`#/service/${s.service}`}>{w.ops.showCandidates}</a></span></div>)}
+				{toDo.map((a, i) => <div class="advice" key={`${i} ${a.text}`}><span>{named(a.text)}</span>{a.command ? <Command>{a.command}</Command> : null}</div>)}
+				{toDo.length + services.length === 0 ? <p class="soft">{w.nothingToDo}</p> : null}
 			</Section>
-			{status.alerts.length ? <Section title={w.alerts}>{status.alerts.map((a) => <p key={a.type + a.text}>{named(a.text)}</p>)}</Section> : null}
-			<Section title={w.inFull} about={w.saidBy(calls(status.node))}>
-				<ul class="said">{[...said, explain.rule, ...explain.notes].map((line, i) => (
-					<li key={`${i} ${line}`} class={/^ {4}/.test(line) ? 'deeper' : ''}>{named(line.trim())}</li>
-				))}</ul>
-			</Section>
+			{status.alerts.length ? <Section title={w.alerts}>{status.alerts.map((a) => <p key={a.type + a.text}>{d?.alerts[a.type] ?? d?.findings[a.type]?.text ?? named(a.text)}</p>)}</Section> : null}
+			{d && explain.missing.length ? <Section title={d.offline}>{explain.missing.map((m) => <p key={m.peer_id}>{w.event.down(<b>{calls(m)}</b>, w.reasons[m.drained_at ? 'drained' : m.why] ?? '', null)}</p>)}</Section> : null}
+			{d ? <details class="original"><summary>{d.original}</summary>{report}</details> : <Section title={w.inFull} about={w.saidBy(calls(status.node))}>{report}</Section>}
 		</>
 	);
 }

@@ -78,7 +78,7 @@ test('who may sign is known from the lists that were signed', () => {
 	const list = (issuer_peer_id: string, hash: string): HeldList => ({ issued_at: '', issuer_peer_id, members: 1, hash, source: null, accepted_at: '', current: false });
 	const { document } = cluster().held(), mark = Buffer.from('revoked!').toString('hex'), key = Buffer.from(keyOf(b) ?? []).toString('hex');
 	const held = { ...document, issuer_peer_id: a, reset: { number: 1, from: '', until: '', void: [mark + key], sig: '' } };
-	assert.deepEqual(adminsOf([list(b, '3'), list(a, '2'), list(a, '1')], held, c).map((x) => [x.id, x.lists.map((l) => l.hash).join(), x.isInForce, x.isRevoked]),
+	assert.deepEqual(adminsOf([list(b, '3'), list(a, '2'), list(a, '1')], held, [c]).map((x) => [x.id, x.lists.map((l) => l.hash).join(), x.isInForce, x.isRevoked]),
 		[[a, '2,1', true, false], [c, '', false, false], [b, '3', false, true]]);
 	assert.deepEqual(['2026-03-01T00:00:00Z', '2026-03-01T23:59:59Z', '2026-03-03T00:00:01Z'].map((at) => daysLeft({ ...document.admin_proof, valid_to: '2026-03-03T00:00:00Z' }, Date.parse(at))), [2, 1, -1]);
 });

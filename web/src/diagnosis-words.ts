@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Chinese text for the codes that the daemon reports. In English, the page shows the daemon's own sentences. The tables use codes,
+ * because the wording differs between releases. tests/unit/codes.test.ts compares them with the daemon's source.
+ */
+
+export interface Diagnosis {
+	text: string;
+	fix: string;
+}
+
+export interface DiagnosisWords {
+	/** `findings` of node.explain. */
+	findings: Record<string, Diagnosis>;
+	/** `cause` of node.explain, where it names a problem. */
+	causes: Record<string, Diagnosis>;
+	/** `lease_status.problem` of node.status. */
+	outages: Record<string, Diagnosis>;
+	/** The types of `alerts` in node.status that are not also findings. */
+	alerts: Record<string, string>;
+	/** The reasons of RPC errors. */
+	errors: Record<string, string>;
+	/** The purpose of a suggested command, by its first words. */
+	commands: Record<string, string>;
+	original: string;
+	offline: string;
+}
+
+const SYNC_CLOCKS = '请检查本机和签名主机的时钟，并启用时间同步。';
+const RESTORE_VOTERS = '请恢复离线的投票节点。只有确认它们已永久关机，才可以强制变更。';
+
+export const diagnosesZh: DiagnosisWords = {
+	findings: {
+		disk_full: { text: '数据目录所在的磁盘已满，历史记录已停止写入。', fix: '请释放该文件系统的空间，节点会自动恢复。' },
+		no_descriptors: { text: 'p2posd 的文件描述符已耗尽，拒绝了新连接。', fix: '请提高 systemd 单元中的 LimitNOFILE=，或降低 limits.connections。' },
+		removed: { text: '管理员已将本节点移出集群。', fix: '如需重新加入，请在任一成员上添加本节点。' },
+		identity_conflict: { text: '两个节点使用了同一个密钥。', fix: '请停止其中一个，移走它的 node.key，然后重新加入。' },
+		equivocation: { text: '一位管理员签署了两份签发时间相同但内容不同的快照。', fix: '请查明谁持有该管理员密钥，必要时更换密钥。' },
+		clock_skew: { text: '节点的时钟与其他成员不一致。', fix: '请启用时间同步并检查偏差。' },
+		wrong_cluster_id: { text: '其他节点提供的快照属于另一个集群。', fix: '请更正配置中的 cluster_id；如果 init_connections 指向了错误的集群，请更正它。' },
+		wrong_system_key: { text: '其他节点的快照无法用本节点的 system_pubkey 验证：该公钥属于另一个集群，或快照是伪造的。', fix: '请比较本节点和任一成员的 system_pubkey。' },
+		snapshot_from_future: { text: '一份快照的签发时间在未来，已被拒绝。', fix: '请校正签名主机或本机的时钟，然后签署新快照取代它。' },
+		proof_not_yet_valid: { text: '快照的管理员证明尚未生效。', fix: `${SYNC_CLOCKS}请使用当前有效的证明重新签名。` },
+		proof_expired: { text: '快照的管理员证明已过期，不能再用于签署变更。', fix: '请续期证明，然后重新签署成员快照。' },
+		list_refused: { text: '一份成员快照被拒绝。', fix: '请查看原始报告中的原因，然后重新签名。' },
+		other_peer_id: { text: '该地址上节点的 ID 与配置或 DNS 中指定的不同。', fix: '请更正 init_connections 或 TXT 记录中该地址的 /p2p/ID 部分。' },
+		dns_failed: { text: '引导域名的 DNS 解析失败。', fix: '请检查 dns.servers 和 /etc/resolv.conf，然后测试解析。' },
+		no_bootstrap: { text: '未配置引导地址，也不知道任何其他节点。', fix: '请通过加入字符串添加集群地址，然后重新加载配置。' },
+		dns_host: { text: '该域名没有包含节点地址的 TXT 记录，直接连接该主机也失败了。', fix: '请在该主机上启动 p2posd，或在 init_connections 中指定其端口。' },
+		stale_dns: { text: 'DNS 中的 TXT 记录可能已过时：无法连接其中的地址。', fix: '请更正该记录，或启动它所指向的节点。' },
+		frozen: { text: '对方主机接受连接，但 p2posd 无响应（可能已暂停、正在换页或过载）。', fix: '请检查该主机的负载和内存。' },
+		peer_down: { text: '对方主机拒绝连接：p2posd 未运行。', fix: '请在该主机上启动 p2posd，并查看它退出的原因。' },
+		firewalled: { text: '连接没有得到回应：流量很可能被防火墙丢弃。', fix: '请在两端主机的防火墙中开放 p2posd 的端口。' },
+		away: { text: '对方主机不可达：它已关机、休眠或位于其他网络。', fix: '请启动该主机，或恢复其网络连接。' },
+		keeps_ending: { text: '一个成员上的 p2posd 反复崩溃。', fix: '请查看该主机上的日志。' },
+		mtu_hole: { text: '小数据包可以到达，大数据包却丢失：路径上存在 MTU 黑洞。', fix: '请在沿途放行 ICMP“需要分片”报文，或降低网卡的 MTU。' },
+		path_cut: { text: '本节点与一个成员之间的网络路径中断，但其他成员确认它仍在运行。', fix: '请比较两台主机的防火墙规则和路由。' },
+		moved: { text: '其他成员确认一个成员仍在运行，但其已知地址不可达。', fix: '请检查它的地址是否已变更，以及本机是否缺少路由。' },
+		cut_off: { text: '本机无法访问任何其他成员：本机网络中断，或它们全部关机。', fix: '请检查本机的网线、Wi-Fi 和路由。' },
+		no_reply: { text: '一个成员没有回应：其主机已停机或断网，或流量被防火墙丢弃。', fix: '如果该主机在运行，请跟踪连接过程。' },
+		silent: { text: '一个成员停止了响应，原因尚不明确。', fix: '请稍候，节点正在继续探测。' },
+		change_lost: { text: '两位管理员同时变更了成员，其中一项变更丢失。', fix: '请重新应用丢失的变更。' },
+		packet_loss: { text: '到部分节点的路径上存在丢包。', fix: '请查找故障或饱和的链路，并查看本机的错误计数。' },
+		udp_blocked: { text: 'UDP 可能被防火墙拦截：部分成员只能通过 TCP 访问。', fix: '请在两端主机上为 UDP 开放相同的端口。' },
+		guests_full: { text: '访客连接数已达上限，新节点无法请求加入。', fix: '请提高 limits.guests，或处理现有的加入请求。' },
+	},
+	causes: {
+		no_system_pubkey: { text: '未设置 system_pubkey，本节点无法验证成员快照。', fix: '请使用任一成员的加入字符串进行设置。' },
+		list_lost: { text: '成员快照已丢失，本节点只接受不早于原快照的快照。', fix: '请让本节点连接到任一成员，以重新获取快照。' },
+		no_snapshot: { text: '本节点还没有成员快照。', fix: '请在任一成员上批准本节点；如果是新集群，请发布第一份快照。' },
+		not_a_member: { text: '本节点不在当前的成员快照中。', fix: '请在任一成员上添加本节点。' },
+		too_few_online: { text: '在线成员不足法定人数。', fix: '请恢复离线的成员。' },
+	},
+	outages: {
+		not_member: { text: '租约不可用：本节点不是成员。', fix: '请在任一成员上添加本节点。' },
+		duplicate: { text: '租约不可用：另一台机器使用了本节点的密钥。', fix: '请停止那台机器。' },
+		blocked: { text: '租约不可用：原投票节点不足法定人数，成员变更被阻塞。', fix: RESTORE_VOTERS },
+		no_quorum: { text: '租约不可用：在线的投票节点不足法定人数。', fix: RESTORE_VOTERS },
+		recovering: { text: '租约不可用：本节点没有投票状态，且响应的投票节点太少，无法恢复。', fix: RESTORE_VOTERS },
+		voters_recovering: { text: '租约不可用：其他投票节点丢失了状态，暂时无法恢复。', fix: '请恢复离线的投票节点，或按丢失数据库的节点上显示的办法处理。' },
+		disk: { text: '租约不可用：过多投票节点无法写入磁盘。', fix: '请释放投票节点的磁盘空间，或修复其磁盘。' },
+		too_large: { text: '租约不可用：集群的成员超过 512 个。', fix: '如需使用租约，请减少成员数量。' },
+	},
+	alerts: {
+		admin_proof_ends: '管理员证明即将过期。',
+		admin_proof_expiring: '当前快照的管理员证明即将过期。',
+		admin_proof_expired: '管理员证明已过期：成员快照仍然有效，但该证明不能再签署变更。',
+		admin_revoked: '一位管理员已被系统密钥撤销，不能再变更成员。',
+		bad_signature: '一个节点发来的快照未通过验证。',
+		insecure_accept_any_issuer: '已设置 insecure_accept_any_issuer：任何人签发的快照都会被接受。',
+		lease_stuck: '租约下的进程无法停止，因此该租约不会被释放。',
+		lease_vacant: '有租约没有已知的持有者。',
+		leases_unavailable: '本节点上的租约不可用。',
+		member_invalid: '快照中有无效或重复的节点 ID，它们永远不会上线。',
+		self_doubt: '问题可能出在本节点：它刚刚停顿过，或许多连接同时停止了响应。',
+		single_source: '第一份成员快照只来自一个来源，尚未得到其他成员的确认。',
+		storage_failed: '新的成员快照无法保存，因此未生效。',
+		stored_snapshot_refused: '已保存的成员快照被拒绝。',
+	},
+	errors: {
+		parse_error: '请求不是有效的 JSON', invalid_request: '请求无效', method_not_found: '该节点的版本不支持此操作', invalid_params: '参数无效', internal: '内部错误',
+		not_ready: '节点尚未就绪', shutting_down: '节点正在停止', busy: '节点繁忙，请稍后重试', timeout: '请求超时', permission_denied: '没有权限',
+		not_found: '未找到', unsupported: '该节点不支持此操作', unconfigured: '该节点尚未加入集群', no_quorum: '在线成员不足法定人数',
+		admin_key_missing: '签名需要管理员密钥', admin_proof_invalid: '管理员证明无效', snapshot_stale: '节点已有更新的快照', snapshot_rejected: '快照被拒绝',
+		would_lock_out: '此变更会将成员排除在集群之外', leases_at_risk: '同一个租约可能有两个持有者', config_invalid: '配置无效', restart_required: '此变更在重启后才生效',
+		dial_failed: '无法连接到该节点的任何地址', protocol_unsupported: '对方不支持该协议', peer_id_mismatch: '该地址上节点的 ID 不同', not_connected: '未连接到该节点',
+		autotls_failed: '无法获取证书', storage: '数据库错误', queue_full: '该收件人的队列已满',
+	},
+	commands: {
+		'systemctl start': '在该主机上启动', 'systemctl status': '在该主机上查看状态', 'journalctl': '在该主机上查看日志', 'timedatectl': '启用时间同步', 'chronyc': '检查时钟偏差',
+		'ip link': '降低 MTU', 'ip -s': '查看错误计数', 'p2posctl peer trace': '跟踪连接', 'p2posctl doctor': '检查本机', 'p2posctl join': '使用加入字符串',
+		'p2posctl node reload': '重新加载配置', 'p2posctl config get': '查看配置', 'p2posctl bootstrap': '测试节点发现', 'p2posctl admin rotate': '更换管理员密钥',
+		'p2posctl admin proof': '续期证明', 'p2posctl member add': '在任一成员上添加', 'p2posctl member approve': '在任一成员上批准', 'p2posctl member recover': '取代该快照',
+		'p2posctl member rollback': '重新签署成员快照', 'p2posctl member merge': '重新应用变更', 'p2posctl member pending': '查看加入请求', 'p2posctl member remove': '移除已永久关机的成员',
+	},
+	original: '节点的原始报告（英文）',
+	offline: '离线成员',
+};

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Merges the timelines of several servers into one, in which each event appears once. Pure. */
+import type { Event, Id, Node, Service } from './answers';
+
+/** For this long after a server starts or joins, it only discovers what the others already know. */
+const STARTUP_MS = 10_000;
+/** Reports of the same event by different servers are at most this far apart. */
+const SAME_MS = 60_000;
+
+export interface ClusterEvent extends Event {
+	/** Milliseconds, by the clock of the queried server. */
+	time: number;
+	/** The servers that recorded it, the earliest first. */
+	by: Id[];
+}
+
+function readTimeline(node: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'events'>): ClusterEvent[] {
+	let startedAt = -Infinity;
+	return (node.events ?? []).flatMap((e) => {
+		const time = Date.parse(e.at) - (node.clock_ahead_ms ?? 0);
+		if ((e.what === 'started' && e.peer_id === node.peer_id) || e.from === 'unconfigured') startedAt = time;
+		const isStartup = time - startedAt < STARTUP_MS && (e.what === 'up' || e.kind === 'state');
+		return isStartup || e.what === 'lease_refused' ? [] : [{ ...e, time, by: [node.peer_id] }];
+	});
+}
+
+/** Events with the same subject and outcome are one event. Null for an event that only its own server records. */
+function identify(e: ClusterEvent): { subject: string; outcome: string } | null {
+	if (e.kind === 'snapshot') return { subject: `snapshot ${e.hash ?? ''}`, outcome: e.action ?? '' };
+	if (e.what === 'up' || e.what === 'started') return { subject: `presence ${e.peer_id ?? ''}`, outcome: 'up' };
+	if (e.what === 'down' || e.what === 'stopped') return { subject: `presence ${e.peer_id ?? ''}`, outcome: 'down' };
+	if (e.what === 'addr_change') return { subject: `address ${e.peer_id ?? ''}`, outcome: e.address ?? '' };
+	if (e.subject) return { subject: `${e.what ?? ''} ${e.subject} ${e.token ?? ''}`, outcome: '' };
+	return null;
+}
+
+/** Oldest first. The event of a failover replaces the holders' own records of acquiring and releasing the lease. */
+export function mergeEvents(nodes: Pick<Node, 'peer_id' | 'clock_ahead_ms' | 'events'>[], services: Pick<Service, 'service'>[]): ClusterEvent[] {
+	const latest = new Map<string, { outcome: string; event: ClusterEvent }>(), merged: ClusterEvent[] = [];
+	for (const e of nodes.flatMap(readTimeline).sort((a, b) => a.time - b.time)) {
+		const id = identify(e), known = id && latest.get(id.subject);
+		if (id && known?.outcome === id.outcome && !known.event.by.some((by) => e.by.includes(by)) && (e.kind === 'snapshot' || e.time - known.event.time < SAME_MS)) {
+			known.event.by.push(...e.by);
+			continue;
+		}
+		if (id) latest.set(id.subject, { outcome: id.outcome, event: e });
+		merged.push(e);
+	}
+	const moves = merged.filter((e) => e.what === 'lease_moved');
+	return merged.filter((e) => {
+		if (!e.what?.startsWith('lease_')) return true;
+		const lease = e.subject ?? e.reason?.split(':')[0], isCovered = (move: ClusterEvent): boolean => move.subject === lease && Math.abs(move.time - e.time) < STARTUP_MS;
+		return !services.some((s) => s.service === lease) && (Boolean(e.subject) || !moves.some(isCovered));
+	});
+}

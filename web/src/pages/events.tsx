@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The cluster's events as sentences, newest first. */
+import type { ComponentChildren, JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Status } from '../answers';
+import type { ClusterEvent } from '../events';
+import { nameOf } from '../names';
+import { Section } from '../parts';
+import { useWords, type Words } from '../words';
+
+const MORE = 50; // events per click
+
+function describeEvent(w: Words, e: ClusterEvent, sources: number): ComponentChildren {
+	const who = e.peer_id ? <b>{e.name ?? nameOf(e.peer_id)}</b> : null, by = nameOf(e.by[0] ?? '');
+	const [code = ''] = (e.reason ?? '').split(':');
+	const subject = <b>{e.subject}</b>, previous = e.previous ? nameOf(e.previous) : null;
+	if (e.kind === 'state') return w.event.state[e.to ?? 'unconfigured'](<b>{by}</b>);
+	if (e.kind === 'snapshot') return e.action === 'applied' ? w.event.list(e.members ?? 0) : w.event.badList;
+	switch (e.what) {
+		case 'up': return w.event.up(who);
+		case 'down': return w.event.down(who, w.reasons[code] ?? '', e.by.length === 1 && sources > 2 ? by : null);
+		case 'addr_change': return w.event.moved(who, e.address ?? '');
+		case 'started': return w.event.started(who);
+		case 'stopped': return w.event.stopped(who);
+		case 'clock_jump': return w.event.clock(<b>{by}</b>, e.reason ?? '');
+		case 'lease_taken': return w.event.taken(by, code);
+		case 'lease_lost': return w.event.lost(by, code);
+		case 'lease_given': return w.event.given(by, code);
+		case 'service_started':
+		case 'service_moved':
+		case 'lease_moved': return w.ops.failover(subject, previous, nameOf(e.peer_id ?? ''), w.ops.causes[e.cause ?? '']?.(previous ?? '') ?? '', typeof e.gap_ms === 'number' ? w.ops.gap(e.gap_ms) : '');
+		case 'service_no_holder':
+		case 'lease_no_holder': return w.ops.lostHolder(subject);
+		case 'service_paused': return w.ops.wasPaused(subject);
+		case 'service_resumed': return w.ops.wasResumed(subject);
+		default: return null;
+	}
+}
+
+interface Props {
+	events: ClusterEvent[];
+	/** The number of servers whose timelines were read. */
+	sources: number;
+	status: Status;
+	limit: number;
+}
+
+export function Events({ events, sources, status, limit }: Props): JSX.Element {
+	const w = useWords();
+	const [shown, setShown] = useState(limit);
+	const now = Date.parse(status.generated_at), lines: [ClusterEvent, ComponentChildren][] = [];
+	for (const e of [...events].reverse()) {
+		const text = describeEvent(w, e, sources);
+		if (text && lines.push([e, text]) > shown) break;
+	}
+	return (
+		<Section title={w.events} about={sources > 1 ? w.ops.eventsFrom(sources) : w.eventsBy(nameOf(status.node.peer_id))}>
+			{lines.length === 0 ? <p class="soft">{w.noEvents}</p> : (
+				<ol class="events">
+					{lines.slice(0, shown).map(([e, text], i) => (
+						<li key={`${e.at} ${i}`}><time dateTime={e.at} title={e.at}>{w.ago(w.span(Math.max(0, now - e.time)))}</time><span>{text}</span></li>
+					))}
+				</ol>
+			)}
+			{lines.length > shown ? <button type="button" class="more small" onClick={() => { setShown(shown + MORE); }}>{w.ops.earlier}</button> : null}
+		</Section>
+	);
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The table of services and leases, and the page of one service with its candidates and failovers. */
+import type { JSX } from 'preact';
+import type { Candidate, Service, Status } from '../answers';
+import { findProblem, type LeaseRow, readyStandbys } from '../health';
+import { calls, nameOf } from '../names';
+import { Action, Section } from '../parts';
+import { compareText } from '../servers';
+import { useWords } from '../words';
+import { useWorkloads } from '../workloads';
+
+const NAMES_MAX = 3; // standbys in a table cell; the rest is a number
+
+const listNames = (names: string[]): string => [...names].sort(compareText).slice(0, NAMES_MAX).join(', ') + (names.length > NAMES_MAX ? ` +${names.length - NAMES_MAX}` : '');
+
+function Controls({ s, isSmall }: { s: Service; isSmall: boolean }): JSX.Element {
+	const w = useWords();
+	return (
+		<>
+			{s.holder && !s.paused && readyStandbys(s).length ? <Action to={`move/${s.service}`} of={s.service} isSmall={isSmall}>{w.ops.move}</Action> : null}{' '}
+			<Action to={`${s.paused ? 'resume' : 'pause'}/${s.service}`} of={s.service} isSmall={isSmall}>{s.paused ? w.ops.resume : w.ops.pause}</Action>
+		</>
+	);
+}
+
+function ServiceRow({ s, now }: { s: Service; now: number }): JSX.Element {
+	const w = useWords();
+	const standbys = readyStandbys(s).map(calls), [last] = s.failovers, problem = findProblem(s);
+	return (
+		<tr>
+			<th scope="row" class="wrap"><a href={`#/service/${s.service}`}><b>{s.service}</b></a>{s.summary ? <small class="hide"><bdi>{s.summary}</bdi></small> : null}</th>
+			<td class={`state ${s.level}`}>{w.ops.states[s.state]}{s.paused || problem === 'definitions_differ' ? <small>{s.paused ? w.ops.paused : w.ops.differ}</small> : null}</td>
+			<td>{s.holder ? s.holder_name ?? nameOf(s.holder) : '–'}{s.holder && s.since ? <small>{w.ops.heldFor(w.span(now - Date.parse(s.since)))}</small> : null}</td>
+			<td class={standbys.length ? 'wrap' : s.holder ? 'warning' : 'soft'}>{standbys.length ? listNames(standbys) : w.ops.noStandby}</td>
+			<td class="soft hide">{last ? <>{w.ago(w.span(now - Date.parse(last.time)))}<small>{w.ops.causes[last.cause ?? '']?.(last.from ? last.from_name ?? nameOf(last.from) : '')}</small></> : '–'}</td>
+			<td class="n hide"><Controls s={s} isSmall /></td>
+		</tr>
+	);
+}
+
+function LeaseLine({ l, now }: { l: LeaseRow; now: number }): JSX.Element {
+	const w = useWords();
+	const { holder } = l, action = l.vacancy === 'expired' ? 'dismiss' : holder && l.standbys.length ? 'move' : null;
+	return (
+		<tr>
+			<th scope="row" class="wrap">{action ? <a href={`#/${action}/${l.name}`}><b>{l.name}</b></a> : <b>{l.name}</b>}<small>{w.ops.lease}</small></th>
+			<td class={l.vacancy ? 'state critical' : holder ? 'state ok' : 'soft'}>
+				{l.vacancy ? <>{w.ops.states.no_holder}<small class="wrap">{w.ops.vacancies[l.vacancy]}</small></> : holder ? w.ops.held : w.free}
+			</td>
+			<td>{holder ? nameOf(holder) : '–'}{holder && l.since ? <small>{w.ops.heldFor(w.span(now - Date.parse(l.since)))}</small> : null}</td>
+			<td class={l.standbys.length ? 'wrap' : 'soft'}>{l.standbys.length ? listNames(l.standbys.map(nameOf)) : '–'}</td>
+			<td class="hide" />
+			<td class="n hide">{action ? <Action to={`${action}/${l.name}`} of={l.name} isSmall>{w.ops[action]}</Action> : null}</td>
+		</tr>
+	);
+}
+
+export function Services({ status }: { status: Status }): JSX.Element {
+	const w = useWords();
+	const { services, leases } = useWorkloads(), now = Date.parse(status.generated_at);
+	const leaseLines = (isVacant: boolean): JSX.Element[] => leases.filter((l) => (l.vacancy !== null) === isVacant).map((l) => <LeaseLine key={l.name} l={l} now={now} />);
+	if (!services.length && !leases.length) return <Section title={w.ops.services}><p class="soft">{w.ops.noServices}</p></Section>;
+	return (
+		<Section title={leases.length ? w.ops.servicesAndLeases : w.ops.services}>
+			<table class="services">
+				<thead><tr>
+					<th scope="col">{w.ops.name}</th><th scope="col">{w.ops.state}</th><th scope="col">{w.ops.holder}</th><th scope="col">{w.ops.standbys}</th>
+					<th scope="col" class="hide">{w.ops.lastFailover}</th><td class="hide" />
+				</tr></thead>
+				<tbody>{leaseLines(true)}{services.map((s) => <ServiceRow key={s.service} s={s} now={now} />)}{leaseLines(false)}</tbody>
+			</table>
+		</Section>
+	);
+}
+
+function CandidateRow({ s, c }: { s: Service; c: Candidate }): JSX.Element {
+	const w = useWords();
+	const isReady = readyStandbys(s).includes(c), level = !c.online || c.state === 'stuck' ? 'critical' : isReady || c.state === 'running' ? '' : 'warning';
+	return (
+		<tr>
+			<th scope="row"><a href={`#/member/${c.peer_id}`}><b>{calls(c)}</b></a></th>
+			<td class={`wrap ${level}`}>{c.online ? w.ops.candidateStates[c.state] ?? c.state : w.door.offline}{c.online && c.reason ? <small><bdi>{c.reason}</bdi></small> : null}</td>
+			<td class="n soft hide">{c.priority}</td>
+			<td class="soft wrap hide"><bdi>{s.definitions_differ ? c.summary : ''}</bdi></td>
+			<td class="n">{isReady && s.holder && !s.paused ? <Action to={`move/${s.service}/${c.peer_id}`} of={calls(c)} isSmall>{w.ops.moveHere}</Action> : null}</td>
+		</tr>
+	);
+}
+
+function Failovers({ s, now }: { s: Service; now: number }): JSX.Element {
+	const w = useWords();
+	if (!s.failovers.length) return <p class="soft">{w.ops.noFailovers}</p>;
+	return (
+		<table class="failovers">
+			<thead><tr>
+				<th scope="col">{w.ops.when}</th><th scope="col">{w.ops.fromTo}</th><th scope="col" class="n">{w.ops.withoutHolder}</th><th scope="col" class="n hide">{w.ops.token}</th>
+			</tr></thead>
+			<tbody>{s.failovers.map((f) => {
+				const from = f.from ? f.from_name ?? nameOf(f.from) : '–';
+				return (
+					<tr key={f.token}>
+						<th scope="row"><time dateTime={f.time} title={f.time}>{w.ago(w.span(now - Date.parse(f.time)))}</time></th>
+						<td class="wrap">{from} → {f.to_name ?? nameOf(f.to)}<small>{w.ops.causes[f.cause ?? '']?.(from)}</small></td>
+						<td class="n">{f.gap_ms === null ? '–' : w.ops.gap(f.gap_ms)}</td>
+						<td class="n soft hide">{f.token}</td>
+					</tr>
+				);
+			})}</tbody>
+		</table>
+	);
+}
+
+export function ServicePage({ status, name }: { status: Status; name: string }): JSX.Element {
+	const w = useWords();
+	const s = useWorkloads().services.find((x) => x.service === name), now = Date.parse(status.generated_at);
+	if (!s) return <h1>{w.ops.unknownService(name)}</h1>;
+	const problem = findProblem(s), isRunning = s.state === 'running' && s.holder;
+	const cause = w.diagnoses ? w.ops.vacancies[status.lease_status?.without_holder.find((v) => v.lease === name)?.reason_code ?? ''] : s.reason && w.ops.because(s.reason);
+	const candidates = [...s.candidates].sort((a, b) => Number(b.peer_id === s.holder) - Number(a.peer_id === s.holder) || compareText(calls(a), calls(b)));
+	return (
+		<>
+			<h1><i class={s.level}>{w.ops.levels[s.state === 'no_holder' ? 'no_holder' : s.level]}</i> {isRunning ? w.ops.runsOn(name, s.holder_name ?? nameOf(isRunning)) : w.ops.problems[problem ?? 'other'](name)}</h1>
+			<p class="lead">
+				{isRunning || !cause ? null : <><bdi>{cause}</bdi>{w.ops.fullStop}</>}{isRunning && problem ? w.ops.problems[problem](name) : w.ops.readyStandbys(s.standbys)}
+				{s.summary ? <code class="line"><bdi>{s.summary}</bdi></code> : null}
+			</p>
+			<p class="buttons"><Controls s={s} isSmall={false} /></p>
+			<Section title={w.ops.candidates}>
+				<table class="services">
+					<thead><tr><th scope="col">{w.server}</th><th scope="col">{w.ops.state}</th><th scope="col" class="n hide">{w.ops.priority}</th><td class="hide" /><td /></tr></thead>
+					<tbody>{candidates.map((c) => <CandidateRow key={c.peer_id} s={s} c={c} />)}</tbody>
+				</table>
+			</Section>
+			<Section title={w.ops.failovers}><Failovers s={s} now={now} /></Section>
+		</>
+	);
+}

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Polls the services and leases once for all pages. */
+import { createContext } from 'preact';
+import { useContext, useMemo } from 'preact/hooks';
+import type { Status } from './answers';
+import { useAsk } from './ask';
+import { listLeases, sortServices, type Workloads } from './health';
+
+const POLL_MS = 2000;
+
+export const WorkloadsContext = createContext<Workloads>({ services: [], leases: [] });
+export const useWorkloads = (): Workloads => useContext(WorkloadsContext);
+
+/** Null until both requests are answered, so that the page never shows "Healthy" too early. An older daemon refuses service.list. */
+export function usePolledWorkloads(status: Status | null): Workloads | null {
+	const services = useAsk('service.list', POLL_MS), leases = useAsk('lease.list', POLL_MS);
+	const isKnown = Boolean(services.data ?? services.refused) && Boolean(leases.data ?? leases.refused);
+	return useMemo(() => {
+		if (!status || !isKnown) return null;
+		const sorted = sortServices(services.data?.services ?? []);
+		return { services: sorted, leases: listLeases(leases.data?.leases ?? [], sorted, status) };
+	}, [status, isKnown, services.data, leases.data]);
+}

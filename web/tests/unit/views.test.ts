@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Event, Lease, Member, Plan, Service, Status } from '../../src/answers';
+import { chooseTicks, DAY, extendSpans, findAxisStart } from '../../src/bands';
+import { hasPlaceholder, quote } from '../../src/commands';
+import { commandFor, needsForce } from '../../src/draft';
+import { mergeEvents } from '../../src/events';
+import { assessCluster, listLeases, predictImpact } from '../../src/health';
+import { filterServers, sortServers } from '../../src/servers';
+
+const member = (name: string, more: Partial<Member> = {}): Member => ({ peer_id: name, name, state: 'online', tags: {}, drained_at: null, last_seen_at: null, ...more } as Member);
+const status = (online: number, more: object = {}): Status =>
+	({ node: { state: online > 1 ? 'healthy' : 'degraded' }, cluster: { members: 3, online, quorum: 2 }, members: [], ...more } as unknown as Status);
+const service = (name: string, more: Partial<Service> = {}): Service =>
+	({ service: name, state: 'running', level: 'ok', holder: 'a', standbys: 1, candidates: [{ peer_id: 'b', online: true, state: 'standby' }], ...more } as Service);
+
+test('the verdict is the most severe problem', () => {
+	const assess = (online: number, ...services: Service[]): string => Object.values(assessCluster(status(online), { services, leases: [] })).join(' ');
+	const alone = service('db', { level: 'warning', standbys: 0 }), down = service('web', { level: 'critical', state: 'no_holder' });
+	assert.equal(assess(3, service('db')), 'ok tolerance');
+	assert.equal(assess(2, service('db')), 'warning tolerance');
+	assert.equal(assess(3, service('app'), alone), 'warning service db no_standby');
+	assert.equal(assess(3, alone, down), 'critical no_holder web');
+	assert.equal(assess(1, down), 'critical no_quorum');
+});
+
+test('leases without a holder come first, and those of services are left out', () => {
+	const lease = (name: string, holder: string | null, last_holder: string | null = null): Lease => ({ lease: name, holder, last_holder, since: null, token: 1, waiting: [] });
+	const blocked = status(3, { lease_status: { without_holder: [{ lease: 'report', reason_code: 'disk' }] } });
+	assert.deepEqual(listLeases([lease('audit', 'a'), lease('backup', null, 'a'), lease('db', 'a')], [service('db')], blocked).map((l) => [l.name, l.vacancy]),
+		[['backup', 'expired'], ['report', 'disk'], ['audit', null]]);
+});
+
+test('a standby that leaves with the holder cannot take over', () => {
+	const workloads = { services: [service('db')], leases: [] };
+	assert.deepEqual([['a'], ['a', 'b'], ['b']].map((ids) => predictImpact(workloads, ids)), [[{ name: 'db', to: ['b'] }], [{ name: 'db', to: [] }], []]);
+});
+
+test('servers are sorted by problem and then naturally, and match all words and tags', () => {
+	const all = [member('web10', { tags: { role: 'db' } }), member('web2'), member('web30', { drained_at: 'x' }), member('web40', { state: 'offline', tags: { role: 'db' } })];
+	assert.deepEqual(sortServers(all).map((m) => m.name), ['web40', 'web30', 'web2', 'web10']);
+	assert.deepEqual(filterServers(all, 'WEB 1', ['role=db']).map((m) => m.name), ['web10']);
+});
+
+test('an event that several servers recorded appears once, and a repeated one twice', () => {
+	const at = (second: number, what: string, peer_id: string, more: Partial<Event> = {}): Event => ({ at: new Date(second * 1000).toISOString(), kind: 'presence', what, peer_id, ...more });
+	const moved = { subject: 'backup', token: 2, previous: 'c' };
+	const merged = mergeEvents([
+		{ peer_id: 'a', clock_ahead_ms: 0, events: [at(100, 'down', 'c'), at(101, 'lease_taken', 'a', { reason: 'backup' }), at(101, 'lease_moved', 'a', moved), at(111, 'up', 'c'), at(120, 'down', 'c')] },
+		{ peer_id: 'b', clock_ahead_ms: 500_000, events: [at(601, 'down', 'c'), at(602, 'lease_moved', 'a', moved)] },
+		{ peer_id: 'c', clock_ahead_ms: 0, events: [at(110, 'started', 'c'), at(111, 'up', 'a')] },
+	], []);
+	assert.deepEqual(merged.map((e) => `${e.time / 1000} ${e.what ?? ''} ${e.by.join('')}`), ['100 down ab', '101 lease_moved ab', '110 started ca', '120 down a']);
+});
+
+test('the axis fits the data, and a band ends with the current status', () => {
+	const now = 2 * DAY, since = (ms: number): number => now - findAxisStart([[], [{ from: now - ms, to: now, up: true }]], now);
+	assert.deepEqual([5000, 600_000, 2 * DAY].map(since), [60_000, 600_000, DAY]);
+	assert.deepEqual(chooseTicks(17 * 60_000).map((ms) => ms / 60_000), [0, 5, 10, 15]);
+	assert.deepEqual(extendSpans(member('a', { state: 'offline' }), [{ from: 0, to: 5, up: true }], 9), [{ from: 0, to: 5, up: true }, { from: 5, to: 9, up: false }]);
+});
+
+test('a command has --force only where p2posctl needs it', () => {
+	const force = (online: number, type: string, used = true): boolean => needsForce({ warnings: [{ type, text: '' }] } as Plan, status(online, { lease_status: { used } }));
+	assert.deepEqual([force(1, 'no_spare'), force(3, 'would_lock_out_self'), force(3, 'leases_majorities')], [true, true, true]);
+	assert.deepEqual([force(3, 'no_spare'), force(3, 'removes_lease_holder'), force(3, 'leases_majorities', false)], [false, false, false]);
+	assert.equal(commandFor({ add: [], remove: [], back: 'ff' }, [], true), 'p2posctl member rollback ff --admin-key @admin.key --force');
+});
+
+test('words are quoted for the shell, and templates are recognized', () => {
+	assert.deepEqual(['role=db', "a'; b"].map(quote), ['role=db', "'a'\\''; b'"]);
+	assert.deepEqual(['p2posctl join STRING', 'ip link set dev IF mtu 1280', 'p2posctl member add 12D3KooWAB', 'p2posctl invite --tag zone=EU', 'p2posctl service pause DB'].map(hasPlaceholder), [true, true, false, false, false]);
+});
