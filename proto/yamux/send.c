@@ -153,7 +153,10 @@ static bool send_turn(struct yamux *y, struct gather *g, struct yamux_stream *s)
 	yamux_frame_write(&f, at);
 	yamux_queue_take(&s->tx, at + YAMUX_HEADER_BYTES, f.length);
 	y->queued_bytes -= f.length;
-	yamux_churn_delivered(&y->churn, f.length);
+	/* js-libp2p answers every frame with a window update, so a short message earns one too. A frame that is short
+	 * only because the peer gives little credit does not. */
+	yamux_churn_delivered(&y->churn,
+		f.length == waiting && f.length < YAMUX_BYTES_PER_UPDATE ? YAMUX_BYTES_PER_UPDATE : f.length);
 	/* To the end of the line. */
 	list_remove(&s->sending);
 	if (f.length < waiting || s->fin_wanted)

@@ -279,6 +279,22 @@ static void r27_too_many_pings_end_the_session(void **state)
 	yw_deinit(&w);
 }
 
+static void r27_each_short_message_earns_a_window_update(void **state)
+{
+	struct yamux_wire w;
+
+	(void)state;
+	yw_init(&w, YAMUX_LIMITS_MEMBER);
+	yw_open(&w, 1);
+	for (int i = 0; i < 3 * YAMUX_UPDATES_BURST; i++) {
+		assert_int_equal(yamux_write(&w.y, 1, BYTES_LIT("ok")), 2);
+		(void)yw_sent(&w);
+		yw_frame(&w, YAMUX_FRAME_WINDOW, 0, 1, 2);
+		assert_int_equal(yw_run(&w, YAMUX_CLOSED), 0);
+	}
+	yw_deinit(&w);
+}
+
 static void r27_too_many_window_updates_end_the_session(void **state)
 {
 	static const uint8_t payload[3 * YAMUX_BYTES_PER_UPDATE];
@@ -533,6 +549,7 @@ int main(void)
 		cmocka_unit_test(rule_4_and_r27_opening_and_resetting_ends_the_session),
 		cmocka_unit_test(r27_a_hundred_opens_in_a_moment_are_enough),
 		cmocka_unit_test(r27_too_many_pings_end_the_session),
+		cmocka_unit_test(r27_each_short_message_earns_a_window_update),
 		cmocka_unit_test(r27_too_many_window_updates_end_the_session),
 		cmocka_unit_test(frames_that_change_nothing_are_counted),
 		cmocka_unit_test(rule_5_memory_comes_with_data_and_not_with_streams),
