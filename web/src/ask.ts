@@ -15,6 +15,7 @@ export interface Asked<T> {
 }
 
 const COST_SHARE = 10; // a node works for a page at most one part in so many of its time
+const UNKNOWN_METHOD_MS = 60_000; // an older daemon learns a method only by an upgrade
 const REST_MAX_MS = 5000; // but one that waited for others is asked again as soon as that
 
 /** Asks at once, when `turn` changes, and so long after each answer. Not while nobody looks, and not at all without `params`. */
@@ -24,7 +25,7 @@ export function useAsk<M extends Method>(method: M, everyMs: number, params: Par
 	const [asked, setAsked] = useState<Asked<Answers[M]> & { question: string }>({ data: null, refused: null, question });
 
 	useEffect(() => {
-		let timer = 0, ended = false, busy = false;
+		let timer = 0, restMs = everyMs, ended = false, busy = false;
 		const isOver = (): boolean => ended;
 		const ask = async (): Promise<void> => {
 			if (busy || isOver() || !door || question === 'null') return;
@@ -33,13 +34,15 @@ export function useAsk<M extends Method>(method: M, everyMs: number, params: Par
 			const began = Date.now();
 			try {
 				const data = await door.ask(method, JSON.parse(question) as Params);
+				restMs = everyMs;
 				if (!isOver()) setAsked({ data, refused: null, question });
 			} catch (e) {
 				const refused = e instanceof Refused ? e : new Refused('unknown', String(e));
+				if (refused.reason === 'method_not_found') restMs = UNKNOWN_METHOD_MS;
 				if (!isOver()) setAsked((was) => ({ data: was.question === question ? was.data : null, refused, question }));
 			}
 			busy = false;
-			if (!isOver() && !document.hidden) timer = window.setTimeout(() => void ask(), Math.max(everyMs, Math.min((Date.now() - began) * COST_SHARE, REST_MAX_MS)));
+			if (!isOver() && !document.hidden) timer = window.setTimeout(() => void ask(), Math.max(restMs, Math.min((Date.now() - began) * COST_SHARE, REST_MAX_MS)));
 		};
 		const look = (): void => { if (!document.hidden) void ask(); };
 		document.addEventListener('visibilitychange', look);
