@@ -122,7 +122,7 @@ static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t i
 	w->state = WANT_TAKING;
 	w->is_spoiled = false;
 	w->insists_until = insists_until;
-	w->at = insists_until.ns ? insists_until : mono_add_ms(now, TAKE_MS);
+	w->at = insists_until.ns ? insists_until : mono_add_ms(now, min_ms(TAKE_MS, 4 * w->how.term_ms));
 	for (size_t i = 0; i < w->voter_count; i++)
 		w->voters[i].receipt = (struct lease_promise){{0}};
 	want_ask_all(l, w, LEASE_TAKE, now);

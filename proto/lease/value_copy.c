@@ -77,9 +77,11 @@ static bool has_earlier_values(const struct leases *l, bool has_asked_all)
 	/* One source must have the values of the epoch before the previous one. */
 	if (before.intact >= members_quorum(c->previous.count) && newest == c->previous_epoch)
 		return true;
+	if (present.intact + present.amnesic < c->voters.count)
+		return false;
 	/* Nothing more can be had: every source has answered, or a majority has lost its state. */
-	return present.intact + present.amnesic == c->voters.count &&
-	       (before.intact + before.amnesic == c->previous.count || present.amnesic >= quorum);
+	return before.intact + before.amnesic == c->previous.count ||
+	       (present.amnesic >= quorum && has_asked_all && !voters_must_import(l));
 }
 
 /* Do they include one other voter of every quorum that this node may have been part of? */

@@ -6,7 +6,7 @@
 #define PAUSE_MS      10  /* after the first failed attempt; doubles up to the next */
 #define PAUSE_MS_MAX  320
 #define PATIENT_READS 2   /* a reader lets a write finish for so many attempts before it outbids the writer */
-#define STRAGGLER_MS  200 /* once one voter has refused, a silent one is waited for so long */
+#define STRAGGLER_MS  200 /* once one voter has outbid the request, a silent one is waited for so long */
 
 struct value_peer {
 	struct peer_id id;
@@ -186,7 +186,12 @@ static void finish_phase(struct leases *l, struct value_op *op, mono_t now)
 		op->request.record.value = op->is_write ? op->new_value : op->newest.value;
 		op->may_be_written = op->is_write;
 		start_round(l, op, VALUE_ACCEPT, now);
-	} else if (op->request.kind == VALUE_ACCEPT || is_settled(op)) {
+	} else if (op->request.kind == VALUE_ACCEPT) {
+		finish(l, op, LEASES_VALUE_OK);
+	} else if (is_settled(op)) {
+		/* This node may have missed the write, and its own copy is what its metrics show. */
+		if (op->newest.accepted.round && values_merge(l, &op->newest))
+			values_store(l);
 		finish(l, op, LEASES_VALUE_OK);
 	} else if (op->token || op->attempts >= PATIENT_READS) {
 		start_preparing(l, op, now);
@@ -217,9 +222,10 @@ static void record_reply(struct value_op *op, struct value_peer *p, const struct
 	p->accepted = m->record.accepted;
 	if (value_ballot_cmp(p->promised, op->highest) > 0)
 		op->highest = p->promised;
-	if (m->kind != VALUE_OK)
+	if (m->kind == VALUE_OUTBID)
 		op->at = mono_min(op->at, mono_add_ms(now, STRAGGLER_MS));
-	else if (op->request.kind != VALUE_ACCEPT && value_ballot_cmp(p->accepted, op->newest.accepted) > 0)
+	if (m->kind == VALUE_OK && op->request.kind != VALUE_ACCEPT &&
+		value_ballot_cmp(p->accepted, op->newest.accepted) > 0)
 		op->newest = m->record;
 }
 

@@ -198,6 +198,9 @@ void voters_adopt(struct leases *l, const struct voter_config *c, mono_t now)
 	v->promised_ballot = v->accepted_ballot = v->highest_ballot = 0;
 	v->is_importing = v->is_blocked = v->may_be_behind = false;
 	l->values.is_storing = l->values.is_blocked = false;
+	/* What a node has lost no longer matters if it has voted neither in this epoch nor in the one before. */
+	if ((v->standing == VOTER_KNOWN || v->is_recovered) && c->previous.count && !voter_set_has(&c->previous, &l->self))
+		l->values.has_amnesia = false;
 	/* Without previous voters to import from, their promises are waited out (L-11). */
 	if (voters_are_agreed(l) ? c->previous.count == 0 : was_agreed || v->standing != VOTER_KNOWN)
 		voter_start_wait(l, now);

@@ -199,7 +199,7 @@ static void give_up_request(const struct want *w, struct want_voter *v, mono_t n
 
 	if (has_failed)
 		note_failure(v);
-	if (w->state == WANT_HELD && v->what == LEASE_TAKE && (!v->late_id || has_failed)) {
+	if (v->what == LEASE_TAKE && (!v->late_id || has_failed)) {
 		v->late_id = v->id;
 		v->late_asked_at = v->asked_at;
 	}
@@ -258,6 +258,7 @@ void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t n
 	for (size_t i = 0; i < w->voter_count; i++) {
 		w->voters[i].has_answered = false;
 		want_ask(l, w, &w->voters[i], what, now);
+		w->voters[i].late_id = 0; /* it belongs to another round */
 	}
 }
 
@@ -269,6 +270,7 @@ void want_give_back(struct leases *l, struct want *w, const struct peer_id *next
 		a->token = w->token;
 		a->next = next ? *next : PEER_ID_NONE;
 		a->pinned = next && peer_id_eq(next, &w->transfer_to);
+		w->voters[i].late_id = 0;
 		w->voters[i].until = MONO_ZERO;
 		w->voters[i].receipt = (struct lease_promise){{0}};
 	}
@@ -371,6 +373,12 @@ static void record_answer(
 	}
 }
 
+static bool counts_late_promises(const struct leases *l, const struct want *w)
+{
+	return lease_term_is_short(w->how.term_ms) &&
+	       (w->state == WANT_HELD || (w->state == WANT_TAKING && voters_are_agreed(l)));
+}
+
 void wants_handle_answer(struct leases *l, uint64_t id, int err, const struct lease_answer *a, mono_t now)
 {
 	list_each (node, &l->wants.all) {
@@ -381,8 +389,7 @@ void wants_handle_answer(struct leases *l, uint64_t id, int err, const struct le
 
 			if (v->late_id == id) {
 				v->late_id = 0;
-				if (!err && a->vote == LEASE_YES && w->state == WANT_HELD &&
-					lease_term_is_short(w->how.term_ms))
+				if (!err && a->vote == LEASE_YES && counts_late_promises(l, w))
 					count_promise(l, w, v, v->late_asked_at, now);
 				return;
 			}

@@ -27,7 +27,7 @@ struct want_voter {
 	bool was_holding, was_forwarded;
 	int64_t longest_ms;
 	mono_t asked_at;
-	/* An earlier renewal that is still unanswered; 0 = none. A short term is asked for again faster than a slow
+	/* An earlier request for this promise that is still unanswered; 0 = none. A short term is asked for again faster than a slow
 	 * voter answers, so that answer must count too. */
 	uint64_t late_id;
 	mono_t late_asked_at;

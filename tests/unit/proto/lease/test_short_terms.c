@@ -52,6 +52,9 @@ static void answers_that_take_longer_than_a_retry_still_count(void **state)
 	s->delay_ms = 75; /* each way; a request is repeated after 50 ms */
 	sim_run(s, 20000);
 	assert_int_equal(s->nodes[0].clients[VIP].losses, 0);
+	sim_transfer(s, 0, VIP, 2);
+	sim_run(s, 1000);
+	assert_true(sim_holder(s, VIP) >= 0);
 }
 
 static void waiting_costs_less_than_holding(void **state)

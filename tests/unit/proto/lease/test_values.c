@@ -132,6 +132,50 @@ static void a_voter_that_lost_its_disk_counts_only_after_it_has_copied(void **st
 	assert_int_equal(read_value(2), number);
 }
 
+static void new_members_with_deployed_keys_wait_for_the_old_voters(void **state)
+{
+	uint64_t number;
+
+	(void)state;
+	form(3);
+	number = write_without_node_2();
+	for (unsigned i = 3; i < 6; i++) { /* without proof that a key is new, a node counts as having lost its state */
+		sim_stop(s, i);
+		sim_wipe(s, i);
+		sim_start(s, i);
+	}
+	s->delay_ms = 50;
+	sim_run(s, 2 * (int64_t)TERM);
+	sim_publish(s, 2, NODE(2) | NODE(3) | NODE(4) | NODE(5), 0, false);
+	sim_run(s, 4 * (int64_t)TERM);
+	sim_partition(s, NODE(3) | NODE(4) | NODE(5));
+	assert_int_equal(read_value(3), number);
+}
+
+static void a_read_repairs_the_readers_own_copy(void **state)
+{
+	(void)state;
+	form(5);
+	(void)write_without_node_2();
+	assert_null(leases_value_at(s->nodes[2].leases, 0));
+	for (int i = 0; i < 3; i++)
+		(void)read_value(2);
+	assert_non_null(leases_value_at(s->nodes[2].leases, 0));
+}
+
+static void a_failing_disk_does_not_cut_the_wait_for_slow_voters_short(void **state)
+{
+	(void)state;
+	form(3);
+	s->nodes[1].disk_fails = true;
+	assert_ok(sim_use_value(s, 0, DB, true));
+	for (int i = 0; i < 8; i++) { /* each write of node 2 takes 400 ms */
+		s->nodes[2].disk_free_at = s->now + 400 * NS_PER_MS;
+		sim_run(s, 400);
+	}
+	assert_int_equal(s->histories[DB].writes, 1);
+}
+
 static void a_copy_that_cannot_complete_can_be_forced(void **state)
 {
 	(void)state;
@@ -226,6 +270,9 @@ int main(void)
 		TEST(a_value_survives_a_power_cut_of_all_nodes),
 		TEST(a_value_survives_the_replacement_of_every_member),
 		TEST(a_voter_that_lost_its_disk_counts_only_after_it_has_copied),
+		TEST(new_members_with_deployed_keys_wait_for_the_old_voters),
+		TEST(a_read_repairs_the_readers_own_copy),
+		TEST(a_failing_disk_does_not_cut_the_wait_for_slow_voters_short),
 		TEST(a_copy_that_cannot_complete_can_be_forced),
 		TEST(a_holder_that_was_paused_cannot_write),
 		TEST(a_write_needs_a_quorum_of_disks),
