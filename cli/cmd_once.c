@@ -15,6 +15,9 @@
 
 #define OPTIONS_HINT  "see the options: p2posctl once --help"
 #define LIST_HINT     "list the jobs: p2posctl once --list"
+#define FAULTS_MAX    10    /* failed calls before the command starts; the next one ends the invocation */
+#define PAUSE_MS      200   /* after each of them */
+#define RESTART_MS    60000 /* the daemon gets this long to come back between two attempts */
 #define WITHIN_MS_MAX (INT64_C(3650) * 24 * 3600 * 1000)
 
 struct once {
@@ -29,6 +32,7 @@ struct once {
 	struct job_runs runs;
 	struct job_run *run; /* in `runs`: the one that this process attempts */
 	int64_t began_ms;    /* that attempt, on the monotonic clock */
+	int faults_left;
 	bool must_retry;
 };
 
@@ -41,10 +45,24 @@ static int64_t wall_ms(void)
 
 /* ---- the stored value ---- */
 
+/* A lost quorum or a restart of the daemon must not drop the job, so the invocation waits for the lease again. */
+static int call_store(struct once *o, const char *method, json_t *take_params, json_t **ret)
+{
+	char reason[32];
+	int code;
+
+	if (o->faults_left == 0)
+		return rpc_call(&o->store, method, take_params, 0, ret);
+	code = rpc_try(&o->store, method, take_params, 0, ret, reason);
+	o->must_retry = code != 0;
+	o->faults_left -= o->must_retry;
+	return code;
+}
+
 static int read_runs(struct once *o)
 {
 	json_t *r;
-	int code = rpc_call(&o->store, "lease.value", json_pack("{s:s}", "lease", o->lease), 0, &r);
+	int code = call_store(o, "lease.value", json_pack("{s:s}", "lease", o->lease), &r);
 	const char *text;
 
 	if (code)
@@ -64,10 +82,10 @@ static int store_runs(struct once *o)
 	int code;
 
 	job_runs_print(&text, &o->runs);
-	code = rpc_call(&o->store, "lease.store",
+	code = call_store(o, "lease.store",
 		json_pack("{s:s, s:s*, s:I}", "lease", o->lease, "value", o->runs.count ? buf_cstr(&text) : NULL, "token",
 			(json_int_t)o->token),
-		0, &r);
+		&r);
 	json_decref(r);
 	buf_deinit(&text);
 	return code;
@@ -110,6 +128,7 @@ static int on_granted(void *arg, uint64_t token)
 	if (verdict == JOB_OUTCOME_UNKNOWN && o->run->state == JOB_STARTED) {
 		o->run->state = JOB_UNKNOWN;
 		(void)store_runs(o); /* for monitoring; the next invocation comes to the same verdict without it */
+		o->must_retry = false;
 	}
 	if (verdict != JOB_RUN)
 		return report_outcome(o, verdict, o->run);
@@ -122,16 +141,17 @@ static int on_granted(void *arg, uint64_t token)
 static int on_ended(void *arg, int code, bool was_interrupted)
 {
 	struct once *o = arg;
+	bool is_stored;
 
 	/* Nothing is recorded, so another invocation takes over. A command may exit with 0 on SIGTERM. */
 	if (was_interrupted)
 		return code ? code : CLI_TEMPFAIL;
 	job_end(o->run, code, cli_clock_ms() - o->began_ms);
 	rpc_close(&o->store);
-	if (store_runs(o) != 0)
+	is_stored = store_runs(o) == 0;
+	if (!is_stored)
 		out_note(o->c, "warning: the result of job '%s' was not recorded, so it may run again", o->name);
-	else
-		o->must_retry = job_judge(o->run, &o->invocation) == JOB_RUN;
+	o->must_retry = is_stored && job_judge(o->run, &o->invocation) == JOB_RUN;
 	return code;
 }
 
@@ -150,7 +170,9 @@ static int run_attempts(struct once *o, const struct lease_run_opts *opts)
 			return code;
 		(void)sigprocmask(SIG_SETMASK, &mask, NULL);
 		rpc_close(o->c);
+		cli_pause_ms(PAUSE_MS);
 		o->c->timeout_ms = timeout_ms;
+		o->c->wait_ms = RESTART_MS;
 	}
 }
 
@@ -202,7 +224,7 @@ static int read_own_id(struct once *o)
 
 int cmd_once(struct cli *c)
 {
-	struct once o = {.c = c, .store = *c};
+	struct once o = {.c = c, .store = *c, .faults_left = c->has_timeout ? 0 : FAULTS_MAX};
 	struct lease_run_opts opts = {.lease = o.lease, .first_argument = 1, .arg = &o, .on_granted = on_granted,
 		.on_ended = on_ended};
 	int code;
@@ -217,6 +239,9 @@ int cmd_once(struct cli *c)
 	code = parse_invocation(c, &o.invocation);
 	if (!code)
 		code = lease_run_parse_options(c, &opts);
+	/* The lease is not renewed for long while this process waits for the stored value. */
+	if (!code && lease_term_is_short(opts.term_ms))
+		code = out_fail(c, CLI_USAGE, OPTIONS_HINT, "--term must be at least 5s for a job");
 	if (!code)
 		code = read_own_id(&o);
 	if (!code)

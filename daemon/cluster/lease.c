@@ -15,6 +15,8 @@
 #define ASK_BYTES    1024
 #define CALLS_MAX    1024 /* requests of other nodes that wait for an answer; the next is refused */
 #define SYNC_MS      1000
+#define REFRESH_MS   60000
+#define REFRESH_MAX  16 /* values that one refresh reads */
 #define SPOKEN_MAX   256  /* connections that have negotiated the protocol; a collision costs one packet */
 
 static const struct json_limits limits = {ASK_BYTES, 24, 256};
@@ -57,6 +59,8 @@ struct lease_drive {
 	struct list calls; /* struct pending_call */
 	struct list stores; /* struct pending_write */
 	struct list value_calls;
+	mono_t refresh_after;
+	size_t refresh_next; /* the index of a value */
 	size_t call_count;
 	uint64_t refs;
 	uint64_t spoken[SPOKEN_MAX];
@@ -504,6 +508,24 @@ int lease_drive_use_value(struct lease_drive *d, const struct leases_value_op *o
 	*c = (struct value_call){.id = numbered.id, .on_done = on_done, .arg = arg};
 	list_append(&d->value_calls, &c->node);
 	return 0;
+}
+
+void lease_drive_refresh_values(struct lease_drive *d, const char *prefix)
+{
+	const struct value_record *r;
+	size_t started = 0;
+
+	if (mono_before(now(d), d->refresh_after))
+		return;
+	d->refresh_after = mono_add_ms(now(d), REFRESH_MS);
+	for (; started < REFRESH_MAX && (r = leases_value_at(d->leases, d->refresh_next)); d->refresh_next++)
+		if (r->value.writer && strncmp(r->name, prefix, strlen(prefix)) == 0) {
+			(void)leases_use_value(d->leases, &(struct leases_value_op){.name = r->name}, wall(d), now(d));
+			started++;
+			wake(d);
+		}
+	if (started < REFRESH_MAX)
+		d->refresh_next = 0;
 }
 
 void lease_drive_drain(struct lease_drive *d, bool on)

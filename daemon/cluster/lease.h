@@ -65,6 +65,8 @@ bool lease_drive_waiter_at(
 	const struct lease_drive *d, const char *name, size_t i, struct peer_id *ret);
 
 const struct value_record *lease_drive_value_at(const struct lease_drive *d, size_t i);
+/* Brings this node's copies of some values with this prefix up to date, at most once a minute. */
+void lease_drive_refresh_values(struct lease_drive *d, const char *prefix);
 
 /* See leases_use_value(); `op->id` is ignored. If this returns 0, `on_done` is called once, later, with the
  * LEASES_VALUE_DONE, or with NULL when the driver is freed. */

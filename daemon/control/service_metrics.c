@@ -66,4 +66,5 @@ void service_metrics_measure(const struct control_node *n)
 		measure_lease(n, &lease);
 	for (size_t i = 0; (value = lease_drive_value_at(n->leases, i)); i++)
 		measure_job(value);
+	lease_drive_refresh_values(n->leases, JOB_LEASE_PREFIX); /* or a forgotten job could alert for ever */
 }

@@ -104,6 +104,7 @@ class Once(unittest.TestCase):
                                  (["x", "--within", "soon", *command], 64, "--within must be a duration"),
                                  (["x", "--key", "a", "--retries", "101", *command], 64, "--retries must be a number"),
                                  (["x" * 61, "--key", "a", *command], 64, "a job name must be"),
+                                 (["x", "--key", "a", "--term", "1s", *command], 64, "--term must be at least 5s"),
                                  (["x", "--key", "a"], 64, "the command is missing"),
                                  (["taken", "--key", "a", *command], 65, "is not a list of runs")):
             answer = node.ctl("once", *args, check=False)
