@@ -110,7 +110,8 @@ static void print_candidates(struct cli *c, const json_t *service)
 		(void)snprintf(priority, sizeof(priority), "%lld", out_number(candidate, "priority"));
 		out_table_row(t, (const char *const[]){name_node(c, candidate, "peer_id", node),
 					 is_online ? out_text(candidate, "state") : "offline", priority,
-					 json_is_true(json_object_get(candidate, "self")) ? "self" : out_text(candidate, "address"),
+					 json_is_true(json_object_get(candidate, "self")) ? "self" : out_text(candidate,
+					"address"),
 					 buf_cstr(&reason)});
 		buf_deinit(&reason);
 	}
@@ -145,8 +146,10 @@ static void print_failovers(struct cli *c, const json_t *failovers)
 	json_array_foreach(failovers, i, f) {
 		char time[32], from[OUT_WHO_SIZE], to[OUT_WHO_SIZE], gap[32];
 
-		out_table_row(t, (const char *const[]){c->tty ? out_age(get_string(f, "time"), time) : out_text(f, "time"),
-					 name_node(c, f, "from", from), name_node(c, f, "to", to), format_gap(f, gap, sizeof(gap)),
+		out_table_row(t, (const char *const[]){c->tty ? out_age(get_string(f, "time"), time) : out_text(f,
+			"time"),
+					 name_node(c, f, "from", from), name_node(c, f, "to", to),
+					format_gap(f, gap, sizeof(gap)),
 					 out_text(f, "reason")});
 	}
 	putchar('\n');
@@ -180,7 +183,8 @@ static void print_service(struct cli *c, json_t *s)
 static int call_service(struct cli *c, const char *method, int64_t timeout_ms, out_printer *print)
 {
 	json_t *r;
-	int code = rpc_call(c, method, json_pack("{s:s, s:s*}", "service", c->argv[0], "peer", c->argc > 1 ? c->argv[1] : NULL),
+	int code = rpc_call(c, method, json_pack("{s:s, s:s*}", "service", c->argv[0], "peer",
+		c->argc > 1 ? c->argv[1] : NULL),
 		timeout_ms, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print);
@@ -200,7 +204,8 @@ static void print_move(struct cli *c, json_t *r)
 	char holder[OUT_WHO_SIZE], gap[32];
 
 	printf("%s: %s running on %s", c->argv[0], has_changed ? "now" : "already", name_node(c, s, "holder", holder));
-	if (has_changed && out_number(last, "token") == out_number(s, "token") && json_is_integer(json_object_get(last, "gap_ms")))
+	if (has_changed && out_number(last, "token") == out_number(s, "token") &&
+		json_is_integer(json_object_get(last, "gap_ms")))
 		printf(", after a gap of %s", format_gap(last, gap, sizeof(gap)));
 	putchar('\n');
 }
@@ -215,7 +220,8 @@ static void print_pause(struct cli *c, json_t *r)
 	bool has_changed = json_is_true(json_object_get(r, "changed"));
 
 	if (json_is_true(json_object_get(json_object_get(r, "service"), "paused")))
-		printf("%s: %spaused; checks and voluntary moves are suspended\n", c->argv[0], has_changed ? "" : "already ");
+		printf("%s: %spaused; checks and voluntary moves are suspended\n", c->argv[0],
+			has_changed ? "" : "already ");
 	else
 		printf("%s: %s\n", c->argv[0], has_changed ? "resumed" : "not paused");
 }
@@ -254,10 +260,12 @@ static bool is_changing_holder(const json_t *s)
 {
 	const char *state = out_text(s, "state");
 
-	return is_self(s, NULL) && (strcmp(state, "starting") == 0 || (strcmp(state, "no_holder") == 0 && out_number(s, "standbys") > 0));
+	return is_self(s, NULL) && (strcmp(state, "starting") == 0 ||
+		(strcmp(state, "no_holder") == 0 && out_number(s, "standbys") > 0));
 }
 
-static bool find_service(struct cli *c, bool (*matches)(const json_t *s), const char *problem, char *reason, size_t size)
+static bool find_service(struct cli *c, bool (*matches)(const json_t *s), const char *problem, char *reason,
+	size_t size)
 {
 	const json_t *s;
 	char error[32];

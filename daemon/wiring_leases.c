@@ -67,12 +67,16 @@ static void on_lease_change(void *arg, const struct holder_change *c)
 		return;
 	}
 	if (has_moved)
-		log_info("LEASE", "lease_moved", kv_text("lease", c->name), kv_peer("from", &c->from), kv_peer("peer_id", &c->to),
+		log_info("LEASE", "lease_moved", kv_text("lease", c->name), kv_peer("from", &c->from),
+			kv_peer("peer_id", &c->to),
 			kv_uint("token", c->token), kv_text("reason", facts.cause), kv_int("gap_ms", c->gap_ms));
 	else
-		log_warn("LEASE", "lease_no_holder", kv_text("lease", c->name), kv_peer("from", &c->from), kv_uint("token", c->token));
-	store_put_presence(n->store, &(struct store_presence){.at = loop_wall(n->loop), .peer = has_moved ? c->to : c->from,
-		.kind = has_moved ? STORE_LEASE_MOVED : STORE_LEASE_NO_HOLDER, .rtt_ms = -1, .reason = history_change_text(&facts, text)});
+		log_warn("LEASE", "lease_no_holder", kv_text("lease", c->name), kv_peer("from", &c->from),
+			kv_uint("token", c->token));
+	store_put_presence(n->store, &(struct store_presence){.at = loop_wall(n->loop),
+		.peer = has_moved ? c->to : c->from,
+		.kind = has_moved ? STORE_LEASE_MOVED : STORE_LEASE_NO_HOLDER, .rtt_ms = -1,
+		.reason = history_change_text(&facts, text)});
 	if (n->control)
 		lease_status_send_change(n->control, c);
 }
@@ -114,5 +118,6 @@ static void on_service(void *arg, const struct registry_decision *d)
 void wiring_services(struct node *n, struct service_opts *ret)
 {
 	*ret = (struct service_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .identify = n->identify,
-		.store = n->store, .core = n->core, .leases = n->leases, .start = &n->start, .on_event = on_service, .arg = n};
+		.store = n->store, .core = n->core, .leases = n->leases, .start = &n->start, .on_event = on_service,
+		.arg = n};
 }

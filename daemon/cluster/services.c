@@ -80,7 +80,8 @@ static void update_members(struct service_drive *d)
 		if (!peer_id_is_none(&m.peer))
 			members[count++] = (struct registry_member){.peer = m.peer, .is_online = m.self || m.online,
 				.is_drained = !wall_is_zero(m.drained_at), .conn = find_connection(d, &m.peer),
-				.heard_at = wall_is_zero(m.last_seen) ? MONO_ZERO : mono_add_ms(now(d), wall_diff_ms(m.last_seen, at))};
+				.heard_at = wall_is_zero(m.last_seen) ? MONO_ZERO : mono_add_ms(now(d),
+				wall_diff_ms(m.last_seen, at))};
 	registry_set_members(d->registry, members, count, now(d));
 	free(members);
 }
@@ -96,7 +97,8 @@ static void update_lease(struct service_drive *d, const char *name)
 		.unsure_ms = uptime_ms < LEASE_TERM_MS ? LEASE_TERM_MS - uptime_ms : 0};
 	if (v.state == LEASES_ENDING || (v.state == LEASES_HELD && v.left_ms == 0))
 		lease.holder = PEER_ID_NONE;
-	if (v.why != LEASES_WHY_NONE && v.why != LEASES_WHY_HELD && v.why != LEASES_WHY_DRAINED && v.why != LEASES_WHY_BUSY)
+	if (v.why != LEASES_WHY_NONE && v.why != LEASES_WHY_HELD && v.why != LEASES_WHY_DRAINED &&
+		v.why != LEASES_WHY_BUSY)
 		lease.why = leases_why_text(v.why);
 	registry_set_lease(d->registry, name, &lease, now(d));
 }
@@ -194,7 +196,8 @@ static void add_to_timeline(struct service_drive *d, enum store_presence_kind ki
 	if (f->time_ms == 0 || wall_diff_ms(wall(d), at) < ANSWER_MS)
 		at = wall(d);
 	store_put_presence(d->o.store, &(struct store_presence){.at = at, .kind = kind, .rtt_ms = -1,
-		.peer = peer_id_is_none(peer) ? *swarm_self(d->o.swarm) : *peer, .reason = history_change_text(&change, text)});
+		.peer = peer_id_is_none(peer) ? *swarm_self(d->o.swarm) : *peer,
+		.reason = history_change_text(&change, text)});
 }
 
 static void execute(struct service_drive *d, const struct registry_decision *x)
@@ -213,7 +216,8 @@ static void execute(struct service_drive *d, const struct registry_decision *x)
 		break;
 	case REGISTRY_MOVED:
 		log_info("SERVICE", "service_moved", kv_text("service", x->name), kv_peer("from", &f->from),
-			kv_peer("peer_id", &f->to), kv_uint("token", f->token), kv_text("reason", report_cause_name(f->cause)),
+			kv_peer("peer_id", &f->to), kv_uint("token", f->token),
+			kv_text("reason", report_cause_name(f->cause)),
 			kv_int("gap_ms", f->gap_ms));
 		add_to_timeline(d, STORE_SERVICE_MOVED, x, &f->to);
 		break;
@@ -317,7 +321,8 @@ static void load_records(struct service_drive *d, const struct store_start *star
 			continue;
 		err = registry_load(d->registry, note->value, wall(d), now(d));
 		if (err)
-			log_warn("SERVICE", "service_record_unreadable", kv_text("key", note->key), kv_err("reason", err));
+			log_warn("SERVICE", "service_record_unreadable", kv_text("key", note->key),
+				kv_err("reason", err));
 	}
 }
 
@@ -333,7 +338,8 @@ struct service_drive *service_drive_new(const struct service_opts *o)
 	list_init(&d->pushes);
 	load_records(d, o->start);
 	(void)ask_serve(o->streams,
-		&(struct ask_service){.protocol = PROTOCOL_SERVICES, .limits = &message_limits, .on_question = on_records, .arg = d});
+		&(struct ask_service){.protocol = PROTOCOL_SERVICES, .limits = &message_limits,
+		.on_question = on_records, .arg = d});
 	service_drive_notify_members(d);
 	return d;
 }

@@ -32,7 +32,8 @@ static struct answer *refuse_limit(struct call *c, int limit, const char *what)
 
 static struct answer *answer_change(struct call *c, const char *name, bool changed)
 {
-	return call_ok(c, json_pack("{s:b, s:o}", "changed", changed, "service", service_status_get(call_node(c), name)));
+	return call_ok(c, json_pack("{s:b, s:o}", "changed", changed, "service",
+		service_status_get(call_node(c), name)));
 }
 
 struct answer *do_SERVICE_LIST(struct call *c)
@@ -62,7 +63,8 @@ static struct answer *submit_report(struct call *c, const char *name, const json
 		return call_refuse_param(c, error.field, "%s", error.message);
 	err = service_clients_report(call_client(c), name, &report);
 	if (err == P2P_ERR_EXISTS)
-		return call_fail_with(c, RPC_ERR_BUSY, NULL, LIST_HINT, "another process on this node already runs service '%s'", name);
+		return call_fail_with(c, RPC_ERR_BUSY, NULL, LIST_HINT,
+			"another process on this node already runs service '%s'", name);
 	if (err == P2P_ERR_REFUSED)
 		return refuse_limit(c, REGISTRY_CANDIDATES_MAX, "candidates for this service");
 	if (err == P2P_ERR_TOO_LARGE)
@@ -133,7 +135,8 @@ struct answer *do_SERVICE_FORGET(struct call *c)
 		return refused;
 	err = service_drive_forget(n->services, name, &peer);
 	if (err == P2P_ERR_BUSY)
-		return call_fail_with(c, RPC_ERR_BUSY, NULL, LIST_HINT, "the supervisor of service '%s' still runs on %s", name,
+		return call_fail_with(c, RPC_ERR_BUSY, NULL, LIST_HINT,
+			"the supervisor of service '%s' still runs on %s", name,
 			service_status_name(n, &peer, id));
 	return call_ok(c, json_pack("{s:b}", "changed", err == 0));
 }
@@ -163,6 +166,7 @@ struct answer *do_SERVICE_MOVE(struct call *c)
 	if (!o.problem)
 		return answer_change(c, name, false);
 	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, "cannot move service '%s': %s%s%s%s%s", name,
-		peer_id_is_none(&o.peer) ? "" : service_status_name(n, &o.peer, id), peer_id_is_none(&o.peer) ? "" : " ",
+		peer_id_is_none(&o.peer) ? "" : service_status_name(n, &o.peer, id),
+		peer_id_is_none(&o.peer) ? "" : " ",
 		o.problem, o.detail[0] ? ": " : "", o.detail);
 }

@@ -20,7 +20,8 @@ static json_t *list_voters(const struct lease_monitor *m)
 	bool is_online;
 
 	for (size_t i = 0; lease_monitor_voter_at(m, i, &voter, &is_online); i++)
-		json_array_append_new(list, json_pack("{s:o, s:b}", "peer_id", shape_peer(&voter), "online", is_online));
+		json_array_append_new(list, json_pack("{s:o, s:b}", "peer_id", shape_peer(&voter), "online",
+			is_online));
 	return list;
 }
 
@@ -43,11 +44,14 @@ static void list_orphans(const struct control_node *n, json_t *list)
 	struct leases_view v;
 	char id[PEER_ID_TEXT_SIZE];
 
-	for (const char *name = ""; (h = lease_holders_next_orphan(&m->holders, m->o.leases, name, loop_clock(n->loop))); name = h->name)
-		if (h->is_reported && !lease_drive_get(n->leases, h->name, &v) && !service_drive_knows(n->services, h->name))
+	for (const char *name = ""; (h = lease_holders_next_orphan(&m->holders, m->o.leases, name,
+		loop_clock(n->loop))); name = h->name)
+		if (h->is_reported && !lease_drive_get(n->leases, h->name, &v) &&
+			!service_drive_knows(n->services, h->name))
 			json_array_append_new(list,
 				json_pack("{s:s, s:s, s:o, s:o}", "lease", h->name, "reason_code", "expired", "reason",
-					json_sprintf("it expired on %s, and no other node waits for it", service_status_name(n, &h->peer, id)),
+					json_sprintf("it expired on %s, and no other node waits for it",
+					service_status_name(n, &h->peer, id)),
 					"since", shape_mono(n, h->seen_at)));
 }
 
@@ -73,8 +77,10 @@ json_t *lease_status_json(const struct control_node *n)
 		return json_null();
 	m = lease_drive_monitor(n->leases);
 	lease_drive_status(n->leases, &s);
-	return json_pack("{s:b, s:s, s:s, s:o, s:I, s:o, s:b, s:o, s:o}", "used", leases_were_used(m->o.leases), "phase",
-		leases_phase_name(s.phase), "phase_text", leases_phase_text(s.phase), "voters", list_voters(m), "quorum",
+	return json_pack("{s:b, s:s, s:s, s:o, s:I, s:o, s:b, s:o, s:o}", "used", leases_were_used(m->o.leases),
+		"phase",
+		leases_phase_name(s.phase), "phase_text", leases_phase_text(s.phase), "voters", list_voters(m),
+		"quorum",
 		(json_int_t)leases_quorum(m->o.leases), "old_node", shape_peer(&s.old_node), "disk_failed",
 		s.disk_failed, "problem", describe_outage(n), "without_holder", list_vacancies(n));
 }
@@ -101,12 +107,15 @@ void lease_status_add_alerts(const struct control_node *n, json_t *alerts)
 	vacancies = list_vacancies(n);
 	json_array_foreach(vacancies, i, v) {
 		json_t *text = i < LEASE_STATUS_VACANCIES_SHOWN
-				       ? json_sprintf("lease '%s' has no known holder: %s", json_string_value(json_object_get(v, "lease")),
+				       ? json_sprintf("lease '%s' has no known holder: %s",
+					json_string_value(json_object_get(v, "lease")),
 						 json_string_value(json_object_get(v, "reason")))
-				       : json_sprintf("further leases without a known holder: %zu", json_array_size(vacancies) - i);
+				       : json_sprintf("further leases without a known holder: %zu",
+					json_array_size(vacancies) - i);
 
 		json_array_append_new(alerts,
-			json_pack("{s:s, s:o, s:O}", "type", "lease_vacant", "text", text, "since", json_object_get(v, "since")));
+			json_pack("{s:s, s:o, s:O}", "type", "lease_vacant", "text", text, "since",
+			json_object_get(v, "since")));
 		if (i == LEASE_STATUS_VACANCIES_SHOWN)
 			break;
 	}
@@ -163,8 +172,10 @@ void lease_status_send_change(struct control *c, const struct holder_change *cha
 	if (events_wanted(c, EVENT_LEASE))
 		events_send(c, EVENT_LEASE,
 			json_pack("{s:s, s:s, s:I, s:o, s:n, s:o, s:s, s:I}", "lease", change->name, "action",
-				change->kind == HOLDER_CHANGE_MOVED ? "moved" : "no_holder", "token", (json_int_t)change->token,
-				"peer_id", shape_peer(&change->to), "reason", "from", shape_peer(&change->from), "cause",
+				change->kind == HOLDER_CHANGE_MOVED ? "moved" : "no_holder", "token",
+				(json_int_t)change->token,
+				"peer_id", shape_peer(&change->to), "reason", "from", shape_peer(&change->from),
+				"cause",
 				change->was_released ? "released" : "expired", "gap_ms", (json_int_t)change->gap_ms));
 }
 

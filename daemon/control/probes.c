@@ -22,7 +22,8 @@ static bool has_state(const struct control_node *n, const char *name, enum repor
 {
 	struct registry_candidate c;
 
-	return registry_find_candidate(service_drive_read(n->services), name, swarm_self(n->swarm), loop_now(n->loop), &c) &&
+	return registry_find_candidate(service_drive_read(n->services), name, swarm_self(n->swarm), loop_now(n->loop),
+		&c) &&
 	       c.state == state;
 }
 

@@ -94,11 +94,13 @@ static void check_move(struct waiting_move *m, const struct control_node *n)
 	if (o.is_pending)
 		ticket_fail(m->ticket, RPC_ERR_TIMEOUT, NULL);
 	else if (o.problem)
-		ticket_fail_with(m->ticket, RPC_ERR_NOT_FOUND, NULL, SHOW_HINT, "the move of service '%s' failed: %s%s%s%s%s",
+		ticket_fail_with(m->ticket, RPC_ERR_NOT_FOUND, NULL, SHOW_HINT,
+			"the move of service '%s' failed: %s%s%s%s%s",
 			m->move.name, peer_id_is_none(&o.peer) ? "" : service_status_name(n, &o.peer, name),
 			peer_id_is_none(&o.peer) ? "" : " ", o.problem, o.detail[0] ? ": " : "", o.detail);
 	else
-		ticket_ok(m->ticket, json_pack("{s:b, s:o}", "changed", true, "service", service_status_get(n, m->move.name)));
+		ticket_ok(m->ticket, json_pack("{s:b, s:o}", "changed", true, "service",
+			service_status_get(n, m->move.name)));
 	m->ticket = NULL;
 	release_move(m);
 }
@@ -109,8 +111,10 @@ static void on_holder_asked(void *arg, int err)
 
 	m->is_asking = false;
 	if (err && m->ticket) {
-		ticket_fail_with(m->ticket, RPC_ERR_NOT_CONNECTED, NULL, SHOW_HINT, "the holder of service '%s' %s", m->move.name,
-			err == P2P_ERR_NOT_FOUND || err == P2P_ERR_REFUSED ? "has just lost its lease" : "is not reachable from this node");
+		ticket_fail_with(m->ticket, RPC_ERR_NOT_CONNECTED, NULL, SHOW_HINT, "the holder of service '%s' %s",
+			m->move.name,
+			err == P2P_ERR_NOT_FOUND ||
+			err == P2P_ERR_REFUSED ? "has just lost its lease" : "is not reachable from this node");
 		m->ticket = NULL;
 	}
 	release_move(m);

@@ -62,7 +62,8 @@ void service_metrics_measure(const struct control_node *n)
 	for (const char *name = ""; (name = registry_after(r, name)) != NULL;)
 		if (registry_get(r, name, loop_now(n->loop), &service))
 			measure_service(n, &service);
-	for (char name[LEASE_NAME_SIZE] = ""; lease_status_after(n, name, &lease); memcpy(name, lease.name, sizeof(name)))
+	for (char name[LEASE_NAME_SIZE] = ""; lease_status_after(n, name, &lease);
+		memcpy(name, lease.name, sizeof(name)))
 		measure_lease(n, &lease);
 	for (size_t i = 0; (value = lease_drive_value_at(n->leases, i)); i++)
 		measure_job(value);

@@ -32,7 +32,8 @@ static json_t *shape_ip(const struct control_node *n, const struct peer_id *peer
 	struct core_member m;
 	struct maddr_ip ip;
 
-	if (!core_member_get(n->core, peer, loop_wall(n->loop), loop_now(n->loop), &m) || m.self || maddr_to_ip(&m.addr, &ip))
+	if (!core_member_get(n->core, peer, loop_wall(n->loop), loop_now(n->loop), &m) || m.self ||
+		maddr_to_ip(&m.addr, &ip))
 		return json_null();
 	return shape_text(inet_ntop(ip.family == 4 ? AF_INET : AF_INET6, ip.ip, text, sizeof(text)));
 }
@@ -44,8 +45,10 @@ static json_t *shape_candidate(const struct control_node *n, const struct regist
 	return json_pack("{s:o, s:s?, s:b, s:o, s:b, s:s, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id",
 		shape_peer(&c->peer), "name", core_name(n->core, &c->peer), "self", c->is_self, "address",
 		shape_ip(n, &c->peer), "online", c->is_online, "state", report_state_name(c->state), "reason",
-		shape_text(c->reason), "priority", (json_int_t)r->priority, "term_ms", (json_int_t)r->term_ms, "ready_ms",
-		(json_int_t)c->ready_ms, "token", shape_token(c->state == r->state || c->state == REPORT_STARTING ? r->token : 0),
+		shape_text(c->reason), "priority", (json_int_t)r->priority, "term_ms", (json_int_t)r->term_ms,
+		"ready_ms",
+		(json_int_t)c->ready_ms, "token", shape_token(c->state == r->state ||
+		c->state == REPORT_STARTING ? r->token : 0),
 		"rank", r->has_rank ? json_integer(r->rank) : json_null(), "rank_token", shape_token(r->rank_token),
 		"definition", shape_text(r->definition), "summary", shape_text(r->summary), "details",
 		r->details ? json_deep_copy(r->details) : json_object());
@@ -55,9 +58,11 @@ static json_t *shape_failover(const struct control_node *n, const struct failove
 {
 	char id[PEER_ID_TEXT_SIZE];
 
-	return json_pack("{s:o, s:o, s:o, s:s?, s:o, s:s?, s:s, s:s++, s:o}", "time", shape_unix_ms(f->time_ms), "token",
+	return json_pack("{s:o, s:o, s:o, s:s?, s:o, s:s?, s:s, s:s++, s:o}", "time", shape_unix_ms(f->time_ms),
+		"token",
 		shape_token(f->token), "from", shape_peer(&f->from), "from_name", core_name(n->core, &f->from), "to",
-		shape_peer(&f->to), "to_name", core_name(n->core, &f->to), "cause", report_cause_name(f->cause), "reason",
+		shape_peer(&f->to), "to_name", core_name(n->core, &f->to), "cause", report_cause_name(f->cause),
+		"reason",
 		service_status_name(n, &f->from, id), " ", report_cause_text(f->cause), "gap_ms",
 		f->gap_ms < 0 ? json_null() : json_integer(f->gap_ms));
 }
@@ -87,11 +92,15 @@ static json_t *shape_service(const struct control_node *n, const struct registry
 	failovers = json_array();
 	for (size_t i = 0; i < v.failover_count; i++)
 		json_array_append_new(failovers, shape_failover(n, &v.failovers[i]));
-	return json_pack("{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:I, s:o, s:o, s:o}", "service", v.name, "state",
-		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v), "holder",
-		shape_peer(&v.holder), "holder_name", peer_id_is_none(&v.holder) ? NULL : core_name(n->core, &v.holder), "token",
+	return json_pack("{s:s, s:s, s:s, s:o, s:o, s:s?, s:o, s:o, s:b, s:b, s:I, s:o, s:o, s:o}", "service", v.name,
+		"state",
+		registry_state_name(v.state), "level", registry_level_name(v.level), "reason", shape_reason(n, &v),
+		"holder",
+		shape_peer(&v.holder), "holder_name", peer_id_is_none(&v.holder) ? NULL : core_name(n->core, &v.holder),
+		"token",
 		shape_token(v.token), "since", shape_unix_ms(v.since_ms), "paused", v.is_paused, "definitions_differ",
-		v.definitions_differ, "standbys", (json_int_t)v.standby_count, "summary", shape_text(v.summary), "candidates",
+		v.definitions_differ, "standbys", (json_int_t)v.standby_count, "summary", shape_text(v.summary),
+		"candidates",
 		candidates, "failovers", failovers);
 }
 

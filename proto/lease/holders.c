@@ -102,7 +102,8 @@ void lease_holders_update(struct lease_holders *h, const struct leases *l, mono_
 	for (size_t i = h->count; i-- > 0;) {
 		bool is_wanted = leases_get(l, h->all[i].name, now, &v);
 
-		if ((peer_id_is_none(&v.holder) || v.token < h->all[i].token) && !note_vacancy(&h->all[i], l, is_wanted, now))
+		if ((peer_id_is_none(&v.holder) || v.token < h->all[i].token) &&
+			!note_vacancy(&h->all[i], l, is_wanted, now))
 			remove_holder(h, i);
 	}
 }

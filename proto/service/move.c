@@ -64,7 +64,8 @@ struct move_outcome move_check(const struct move *m, const struct registry *r, m
 	if (registry_find_candidate(r, m->name, next, now, &c) && has_given_up(&c))
 		return fail(next, "could not start it", c.reason);
 	if (v.token > m->token && v.state == REGISTRY_STATE_RUNNING)
-		return fail(&v.holder, peer_id_eq(&v.holder, &m->from) ? "has taken it again" : "has taken it instead", "");
+		return fail(&v.holder, peer_id_eq(&v.holder, &m->from) ? "has taken it again" : "has taken it instead",
+			"");
 	if (registry_find_candidate(r, m->name, &m->from, now, &c) && c.state == REPORT_STUCK)
 		return fail(&m->from, "cannot stop it", c.reason);
 	if (v.is_paused && v.token == m->token && v.state == REGISTRY_STATE_RUNNING)

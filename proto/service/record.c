@@ -12,7 +12,8 @@
 #define TIME_MS_MAX INT64_C(253402300799000) /* the end of the year 9999 */
 
 static const char *const kind_names[] = {
-	[RECORD_CANDIDATE] = "candidate", [RECORD_PAUSE] = "pause", [RECORD_START] = "start", [RECORD_DISMISS] = "dismiss"};
+	[RECORD_CANDIDATE] = "candidate", [RECORD_PAUSE] = "pause", [RECORD_START] = "start",
+		[RECORD_DISMISS] = "dismiss"};
 
 const char *record_kind_name(enum record_kind kind)
 {
@@ -47,7 +48,8 @@ static bool read_start(const json_t *object, struct record *r)
 {
 	const json_t *list = json_object_get(object, "failovers");
 
-	for (; r->failover_count < json_array_size(list) && r->failover_count < RECORD_FAILOVERS_MAX; r->failover_count++)
+	for (; r->failover_count < json_array_size(list) && r->failover_count < RECORD_FAILOVERS_MAX;
+		r->failover_count++)
 		if (!read_failover(json_array_get(list, r->failover_count), &r->failovers[r->failover_count]))
 			return false;
 	return read_number(object, "token", LEASE_NUMBER_MAX, &r->token) &&
@@ -114,10 +116,13 @@ static json_t *encode_start(const struct record *r)
 
 		json_array_append_new(list,
 			json_pack("{s:I, s:I, s:s, s:s, s:s, s:o*}", "token", (json_int_t)f->token, "time_ms",
-				(json_int_t)f->time_ms, "from", peer_id_text(&f->from, from), "to", peer_id_text(&f->to, to),
-				"cause", report_cause_name(f->cause), "gap_ms", f->gap_ms < 0 ? NULL : json_integer(f->gap_ms)));
+				(json_int_t)f->time_ms, "from", peer_id_text(&f->from, from), "to",
+				peer_id_text(&f->to, to),
+				"cause", report_cause_name(f->cause), "gap_ms",
+				f->gap_ms < 0 ? NULL : json_integer(f->gap_ms)));
 	}
-	return json_pack("{s:I, s:I, s:o}", "token", (json_int_t)r->token, "time_ms", (json_int_t)r->time_ms, "failovers", list);
+	return json_pack("{s:I, s:I, s:o}", "token", (json_int_t)r->token, "time_ms", (json_int_t)r->time_ms,
+		"failovers", list);
 }
 
 static json_t *encode_body(const struct record *r)
@@ -136,7 +141,8 @@ json_t *record_encode(const struct record *r)
 	json_t *object = r->is_removed ? json_pack("{s:b}", "removed", true) : encode_body(r);
 	char peer[PEER_ID_TEXT_SIZE];
 
-	json_object_update_new(object, json_pack("{s:s, s:s, s:s, s:I}", "kind", kind_names[r->kind], "service", r->name,
+	json_object_update_new(object, json_pack("{s:s, s:s, s:s, s:I}", "kind", kind_names[r->kind], "service",
+		r->name,
 					       "peer", peer_id_text(&r->peer, peer), "seq", (json_int_t)r->seq));
 	return object;
 }

@@ -27,7 +27,8 @@ static int compare_key(const struct record *record, enum record_kind kind, const
 	return kind == RECORD_CANDIDATE ? peer_id_cmp(&record->peer, peer) : 0;
 }
 
-struct registry_entry *registry_find_entry(const struct registry_service *s, enum record_kind kind, const struct peer_id *peer)
+struct registry_entry *registry_find_entry(const struct registry_service *s, enum record_kind kind,
+	const struct peer_id *peer)
 {
 	for (size_t i = 0; s && i < s->entry_count; i++)
 		if (compare_key(&s->entries[i]->record, kind, peer) == 0)
@@ -35,7 +36,8 @@ struct registry_entry *registry_find_entry(const struct registry_service *s, enu
 	return NULL;
 }
 
-const struct record *registry_find_record(const struct registry_service *s, enum record_kind kind, const struct peer_id *peer)
+const struct record *registry_find_record(const struct registry_service *s, enum record_kind kind,
+	const struct peer_id *peer)
 {
 	const struct registry_entry *e = registry_find_entry(s, kind, peer);
 
@@ -206,7 +208,8 @@ static void queue_starts(struct registry *r, const struct record *old, const str
 		}
 	if (next->token > known && (next->failover_count == 0 || next->failovers[0].token != next->token))
 		registry_queue(r, REGISTRY_STARTED, next->name)->failover =
-			(struct failover){.token = next->token, .time_ms = next->time_ms, .to = next->peer, .gap_ms = -1};
+			(struct failover){.token = next->token, .time_ms = next->time_ms, .to = next->peer,
+			.gap_ms = -1};
 }
 
 static void queue_events(struct registry *r, const struct record *next)
@@ -428,7 +431,8 @@ int registry_report(struct registry *r, const char *name, const struct report *r
 
 	if (err)
 		return err;
-	if (s && report->state == REPORT_RUNNING && report->token == s->lease.token && peer_id_eq(&s->lease.holder, &r->self)) {
+	if (s && report->state == REPORT_RUNNING && report->token == s->lease.token &&
+		peer_id_eq(&s->lease.holder, &r->self)) {
 		note_start(r, s, report->token, wall, now);
 		publish_start(r, s, now);
 	}

@@ -119,7 +119,8 @@ bool registry_next(struct registry *r, mono_t now, struct registry_decision *ret
 
 /* ---- views ---- */
 
-enum registry_state { REGISTRY_STATE_NO_HOLDER, REGISTRY_STATE_STARTING, REGISTRY_STATE_RUNNING, REGISTRY_STATE_FAILING };
+enum registry_state { REGISTRY_STATE_NO_HOLDER, REGISTRY_STATE_STARTING, REGISTRY_STATE_RUNNING,
+	REGISTRY_STATE_FAILING };
 enum registry_level { REGISTRY_LEVEL_OK, REGISTRY_LEVEL_WARNING, REGISTRY_LEVEL_CRITICAL };
 const char *registry_state_name(enum registry_state state);
 const char *registry_level_name(enum registry_level level);
@@ -157,8 +158,10 @@ bool registry_get(const struct registry *r, const char *name, mono_t now, struct
 /* The name of the next service after `name` in byte order ("" for the first); NULL after the last. */
 const char *registry_after(const struct registry *r, const char *name);
 /* The candidate number `i`, from 0, in the order of peer ids. Returns false beyond the last. */
-bool registry_candidate_at(const struct registry *r, const char *name, size_t i, mono_t now, struct registry_candidate *ret);
+bool registry_candidate_at(const struct registry *r, const char *name, size_t i, mono_t now,
+	struct registry_candidate *ret);
 bool registry_find_candidate(
-	const struct registry *r, const char *name, const struct peer_id *peer, mono_t now, struct registry_candidate *ret);
+	const struct registry *r, const char *name, const struct peer_id *peer, mono_t now,
+	struct registry_candidate *ret);
 
 #endif

@@ -73,9 +73,11 @@ struct registry {
 
 struct registry_service *registry_find_service(const struct registry *r, const char *name);
 /* `peer` matters only for RECORD_CANDIDATE. `s` may be NULL. */
-struct registry_entry *registry_find_entry(const struct registry_service *s, enum record_kind kind, const struct peer_id *peer);
+struct registry_entry *registry_find_entry(const struct registry_service *s, enum record_kind kind,
+	const struct peer_id *peer);
 /* The same, but NULL also for a tombstone. */
-const struct record *registry_find_record(const struct registry_service *s, enum record_kind kind, const struct peer_id *peer);
+const struct record *registry_find_record(const struct registry_service *s, enum record_kind kind,
+	const struct peer_id *peer);
 bool registry_is_candidate(const struct registry_entry *e);
 size_t registry_count_candidates(const struct registry_service *s);
 /* Takes a record of another node if it wins. */
@@ -97,6 +99,7 @@ void registry_track(struct registry *r, struct registry_service *s, mono_t now);
 enum report_cause registry_find_cause(const struct registry_service *s, const struct record *last);
 /* Fills in the cause and the gap of a failover away from the holder in `last`. */
 void registry_explain_failover(
-	const struct registry *r, const struct registry_service *s, const struct record *last, mono_t now, struct failover *f);
+	const struct registry *r, const struct registry_service *s, const struct record *last, mono_t now,
+	struct failover *f);
 
 #endif

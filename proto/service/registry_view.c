@@ -11,7 +11,8 @@
 
 const char *registry_state_name(enum registry_state state)
 {
-	static const char *const names[] = {[REGISTRY_STATE_NO_HOLDER] = "no_holder", [REGISTRY_STATE_STARTING] = "starting",
+	static const char *const names[] = {[REGISTRY_STATE_NO_HOLDER] = "no_holder",
+		[REGISTRY_STATE_STARTING] = "starting",
 		[REGISTRY_STATE_RUNNING] = "running", [REGISTRY_STATE_FAILING] = "failing"};
 
 	return names[state];
@@ -20,7 +21,8 @@ const char *registry_state_name(enum registry_state state)
 const char *registry_level_name(enum registry_level level)
 {
 	static const char *const names[] = {
-		[REGISTRY_LEVEL_OK] = "ok", [REGISTRY_LEVEL_WARNING] = "warning", [REGISTRY_LEVEL_CRITICAL] = "critical"};
+		[REGISTRY_LEVEL_OK] = "ok", [REGISTRY_LEVEL_WARNING] = "warning",
+			[REGISTRY_LEVEL_CRITICAL] = "critical"};
 
 	return names[level];
 }
@@ -36,7 +38,8 @@ static bool is_online(const struct registry *r, const struct peer_id *peer)
 
 static bool claims_lease(enum report_state state)
 {
-	return state == REPORT_ELECTING || state == REPORT_STARTING || state == REPORT_RUNNING || state == REPORT_FAILING;
+	return state == REPORT_ELECTING || state == REPORT_STARTING || state == REPORT_RUNNING ||
+		state == REPORT_FAILING;
 }
 
 static void correct_state(struct registry_candidate *c, enum report_state state, const char *reason)
@@ -45,7 +48,8 @@ static void correct_state(struct registry_candidate *c, enum report_state state,
 	c->reason = reason;
 }
 
-static struct registry_candidate describe_candidate(const struct registry *r, const struct registry_entry *e, mono_t now)
+static struct registry_candidate describe_candidate(const struct registry *r, const struct registry_entry *e,
+	mono_t now)
 {
 	const struct registry_link *link = registry_find_link(r, &e->record.peer);
 	const struct registry_lease *lease = &e->service->lease;
@@ -68,7 +72,8 @@ static struct registry_candidate describe_candidate(const struct registry *r, co
 	return c;
 }
 
-bool registry_candidate_at(const struct registry *r, const char *name, size_t i, mono_t now, struct registry_candidate *ret)
+bool registry_candidate_at(const struct registry *r, const char *name, size_t i, mono_t now,
+	struct registry_candidate *ret)
 {
 	const struct registry_service *s = registry_find_service(r, name);
 
@@ -81,7 +86,8 @@ bool registry_candidate_at(const struct registry *r, const char *name, size_t i,
 }
 
 bool registry_find_candidate(
-	const struct registry *r, const char *name, const struct peer_id *peer, mono_t now, struct registry_candidate *ret)
+	const struct registry *r, const char *name, const struct peer_id *peer, mono_t now,
+	struct registry_candidate *ret)
 {
 	const struct registry_entry *e = registry_find_entry(registry_find_service(r, name), RECORD_CANDIDATE, peer);
 
@@ -94,7 +100,8 @@ bool registry_find_candidate(
 /* ---- services ---- */
 
 /* A stopped candidate may have an outdated definition, which does no harm until it runs. */
-static void sum_up_candidates(const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+static void sum_up_candidates(const struct registry *r, const struct registry_service *s, mono_t now,
+	struct registry_view *v)
 {
 	const char *definition = NULL;
 
@@ -136,7 +143,8 @@ static void describe_running(struct registry_view *v)
 	v->level = v->problem ? REGISTRY_LEVEL_WARNING : REGISTRY_LEVEL_OK;
 }
 
-static void describe_holder(const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+static void describe_holder(const struct registry *r, const struct registry_service *s, mono_t now,
+	struct registry_view *v)
 {
 	struct registry_candidate c = {.state = REPORT_STOPPED};
 
@@ -149,14 +157,17 @@ static void describe_holder(const struct registry *r, const struct registry_serv
 	case REPORT_RUNNING: describe_running(v); break;
 	case REPORT_STANDBY: /* its next report is on the way */
 	case REPORT_STARTING: set_state(v, REGISTRY_STATE_STARTING, "is starting the service", c.reason); break;
-	case REPORT_ELECTING: set_state(v, REGISTRY_STATE_STARTING, "is comparing the ranks of the candidates", NULL); break;
+	case REPORT_ELECTING: set_state(v, REGISTRY_STATE_STARTING, "is comparing the ranks of the candidates", NULL);
+		break;
 	case REPORT_STOPPING: set_state(v, REGISTRY_STATE_STARTING, "is stopping the service", c.reason); break;
-	case REPORT_FAILING: set_state(v, REGISTRY_STATE_FAILING, "holds the service, but it is failing", c.reason); break;
+	case REPORT_FAILING: set_state(v, REGISTRY_STATE_FAILING, "holds the service, but it is failing", c.reason);
+		break;
 	case REPORT_STUCK: set_state(v, REGISTRY_STATE_FAILING, "cannot stop the service", c.reason); break;
 	case REPORT_NOT_READY:
 	case REPORT_BACKOFF:
 	case REPORT_STOPPED:
-		set_state(v, REGISTRY_STATE_FAILING, "holds the lease, but does not report the service as running", c.reason);
+		set_state(v, REGISTRY_STATE_FAILING, "holds the lease, but does not report the service as running",
+			c.reason);
 		break;
 	}
 }
@@ -167,7 +178,8 @@ static bool awaits_renewal(const struct registry_service *s, mono_t now)
 	for (size_t i = 0; mono_before(now, s->unsure_until) && i < s->entry_count; i++) {
 		const struct report *report = &s->entries[i]->record.report;
 
-		if (registry_is_candidate(s->entries[i]) && claims_lease(report->state) && report->token >= s->lease.token)
+		if (registry_is_candidate(s->entries[i]) && claims_lease(report->state) &&
+			report->token >= s->lease.token)
 			return true;
 	}
 	return false;
@@ -188,14 +200,16 @@ static bool has_distant_holder(const struct registry *r, const struct registry_s
 	return false;
 }
 
-static void describe_vacancy(const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+static void describe_vacancy(const struct registry *r, const struct registry_service *s, mono_t now,
+	struct registry_view *v)
 {
 	if (has_distant_holder(r, s)) {
 		set_state(v, REGISTRY_STATE_NO_HOLDER,
 			"a candidate reports that it has the lease, but this node has no connection to it and cannot confirm that", NULL);
 		v->level = REGISTRY_LEVEL_WARNING;
 	} else if (awaits_renewal(s, now)) {
-		set_state(v, REGISTRY_STATE_NO_HOLDER, "this node has just started and has not heard from a holder yet", NULL);
+		set_state(v, REGISTRY_STATE_NO_HOLDER, "this node has just started and has not heard from a holder yet",
+			NULL);
 		v->level = REGISTRY_LEVEL_WARNING;
 	} else if (s->lease.why) {
 		set_state(v, REGISTRY_STATE_NO_HOLDER, "the lease cannot be granted", s->lease.why);
@@ -206,7 +220,8 @@ static void describe_vacancy(const struct registry *r, const struct registry_ser
 	}
 }
 
-static void describe_service(const struct registry *r, const struct registry_service *s, mono_t now, struct registry_view *v)
+static void describe_service(const struct registry *r, const struct registry_service *s, mono_t now,
+	struct registry_view *v)
 {
 	const struct record *pause = registry_find_record(s, RECORD_PAUSE, NULL);
 	const struct record *start = registry_find_record(s, RECORD_START, NULL);
@@ -308,7 +323,8 @@ void registry_set_lease(struct registry *r, const char *name, const struct regis
 		return;
 	has_changed = !peer_id_eq(&lease->holder, &s->lease.holder) ||
 		      (has_holder ? lease->token != s->lease.token : lease->why != s->lease.why);
-	if (lease->token == s->running_token && !mono_is_never(until) && mono_since_ms(until, s->lease_until) >= RENEWAL_MS)
+	if (lease->token == s->running_token && !mono_is_never(until) &&
+		mono_since_ms(until, s->lease_until) >= RENEWAL_MS)
 		s->renewed_at = now;
 	s->lease = *lease;
 	s->lease_until = until;
@@ -333,7 +349,8 @@ enum report_cause registry_find_cause(const struct registry_service *s, const st
 }
 
 void registry_explain_failover(
-	const struct registry *r, const struct registry_service *s, const struct record *last, mono_t now, struct failover *f)
+	const struct registry *r, const struct registry_service *s, const struct record *last, mono_t now,
+	struct failover *f)
 {
 	const struct record *old = registry_find_record(s, RECORD_CANDIDATE, &last->peer);
 	const struct registry_link *link = registry_find_link(r, &last->peer);

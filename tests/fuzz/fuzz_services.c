@@ -26,7 +26,8 @@ static void read_views(const struct registry *r)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static const char *const ids[] = {"12D3KooWJWoaqZhDaoEFshF7Rh1bpY9ohihFhzcW6d69Lr2NASuq",
-		"12D3KooWKVmRkFTnhSeji3dNdDccMyucxQpy7rBDaVFc45Y1LTSv", "12D3KooWKED2JnR6uJbw4ragpjC3AiESVoMLYJxNKA9dAYxkuNSn"};
+		"12D3KooWKVmRkFTnhSeji3dNdDccMyucxQpy7rBDaVFc45Y1LTSv",
+		"12D3KooWKED2JnR6uJbw4ragpjC3AiESVoMLYJxNKA9dAYxkuNSn"};
 	struct registry_member members[3] = {0};
 	struct registry *first, *next;
 	struct registry_decision d;

@@ -58,7 +58,8 @@ static void announce_members(void)
 		for (size_t k = 0; k < NODES; k++)
 			if (nodes[k].is_member && !nodes[i].lacks[k])
 				members[count++] = (struct registry_member){.peer = nodes[k].id,
-					.is_online = nodes[k].is_online, .heard_at = nodes[k].heard_at, .conn = conns[i][k]};
+					.is_online = nodes[k].is_online, .heard_at = nodes[k].heard_at,
+					.conn = conns[i][k]};
 		registry_set_members(nodes[i].r, members, count, now);
 	}
 }
@@ -83,7 +84,8 @@ static void write_row(struct node *n, const struct registry_decision *d)
 	while (n->disk[i].key[0] && strcmp(n->disk[i].key, d->key) != 0)
 		assert_true(++i < DISK_ROWS);
 	memcpy(n->disk[i].key, d->key, sizeof(d->key));
-	(void)snprintf(n->disk[i].text, sizeof(n->disk[i].text), "%.*s", (int)d->text.len, d->text.len ? (const char *)d->text.at : "");
+	(void)snprintf(n->disk[i].text, sizeof(n->disk[i].text), "%.*s", (int)d->text.len,
+		d->text.len ? (const char *)d->text.at : "");
 }
 
 /* Either the message or its acknowledgement may be lost. */
@@ -421,7 +423,8 @@ static void the_limit_of_services_is_enforced_and_all_of_them_spread(void **stat
 	memset(report.summary, '"', sizeof(report.summary) - 1);
 	for (unsigned i = 0; i <= REGISTRY_SERVICES_MAX; i++) {
 		(void)snprintf(name, sizeof(name), "s%u", i);
-		assert_int_equal(registry_report(nodes[0].r, name, &report, wall_of(0), now), i < REGISTRY_SERVICES_MAX ? 0 : P2P_ERR_FULL);
+		assert_int_equal(registry_report(nodes[0].r, name, &report, wall_of(0), now),
+			i < REGISTRY_SERVICES_MAX ? 0 : P2P_ERR_FULL);
 	}
 	link_nodes(0, 1);
 	run_for(1000);
@@ -452,9 +455,11 @@ static void the_limit_of_candidates_is_enforced(void **state)
 static void an_invalid_report_names_its_field(void **state)
 {
 	static const char *const cases[][2] = {{"{}", "state"}, {"{\"state\":\"up\"}", "state"},
-		{"{\"state\":\"standby\",\"cause\":\"rain\"}", "cause"}, {"{\"state\":\"standby\",\"priority\":1001}", "priority"},
+		{"{\"state\":\"standby\",\"cause\":\"rain\"}", "cause"},
+			{"{\"state\":\"standby\",\"priority\":1001}", "priority"},
 		{"{\"state\":\"standby\",\"rank\":1.5}", "rank"}, {"{\"state\":\"standby\",\"token\":-1}", "token"},
-		{"{\"state\":\"standby\",\"details\":{\"port\":1}}", "details"}, {"{\"state\":\"standby\",\"reason\":1}", "reason"}};
+		{"{\"state\":\"standby\",\"details\":{\"port\":1}}", "details"},
+			{"{\"state\":\"standby\",\"reason\":1}", "reason"}};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
