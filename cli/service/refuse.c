@@ -6,6 +6,7 @@
 
 void resource_refuse(struct resource_error *ret, enum cli_exit code, const char *format, ...)
 {
+	static const char hint[] = "the requirements are in docs/guides/service-resources.md";
 	va_list args;
 
 	*ret = (struct resource_error){.code = code};
@@ -14,7 +15,7 @@ void resource_refuse(struct resource_error *ret, enum cli_exit code, const char 
 	va_end(args);
 	/* The default hints of these codes are about the node and its configuration. */
 	if (code == CLI_NOINPUT || code == CLI_CONFIG || code == CLI_UNAVAILABLE)
-		(void)snprintf(ret->hint, sizeof(ret->hint), "the requirements are in docs/guides/service-resources.md");
+		(void)snprintf(ret->hint, sizeof(ret->hint), "%s", hint);
 }
 
 void resource_format(char ret[RESOURCE_TEXT_SIZE], const char *format, ...)
