@@ -86,6 +86,11 @@ static void wake(struct lease_drive *d)
 
 /* ---- requests of this node ---- */
 
+static int error_of_move(enum lease_vote vote)
+{
+	return vote == LEASE_YES ? 0 : vote == LEASE_UNREACHABLE ? P2P_ERR_CLOSED : P2P_ERR_REFUSED;
+}
+
 static void finish_request(struct request *a, int err, const struct lease_answer *answer)
 {
 	struct lease_drive *d = a->d;
@@ -94,7 +99,7 @@ static void finish_request(struct request *a, int err, const struct lease_answer
 	if (a->id)
 		leases_answered(d->leases, a->id, err, answer, wall(d), now(d));
 	else
-		a->on_done(a->arg, err ? err : answer->vote == LEASE_YES ? 0 : P2P_ERR_REFUSED);
+		a->on_done(a->arg, err ? err : error_of_move(answer->vote));
 	free(a);
 	wake(d);
 }
@@ -539,11 +544,26 @@ bool lease_drive_is_drained(const struct lease_drive *d)
 	return leases_held(d->leases) == 0 && list_is_empty(&d->requests);
 }
 
+/* Returns false if there is a direct connection to `to`, or none to any other voter. */
+static bool find_forwarder(const struct lease_drive *d, const struct peer_id *to, struct peer_id *ret)
+{
+	struct leases_status status;
+
+	leases_status(d->leases, &status);
+	for (size_t i = 0; !swarm_find(d->o.swarm, to) && i < status.voters->count; i++)
+		if (swarm_find(d->o.swarm, &status.voters->ids[i])) {
+			*ret = status.voters->ids[i];
+			return true;
+		}
+	return false;
+}
+
 void lease_drive_move(struct lease_drive *d, const char *name, const struct peer_id *next,
 	void (*on_done)(void *arg, int err), void *arg)
 {
 	struct leases_view v;
 	struct lease_ask ask = {.what = LEASE_MOVE, .next = *next};
+	struct peer_id forwarder;
 	struct request *a;
 
 	(void)leases_get(d->leases, name, now(d), &v);
@@ -561,7 +581,9 @@ void lease_drive_move(struct lease_drive *d, const char *name, const struct peer
 	a = xcalloc(1, sizeof(*a));
 	a->on_done = on_done;
 	a->arg = arg;
-	send_ask(d, &v.holder, &ask, a);
+	if (find_forwarder(d, &v.holder, &forwarder))
+		ask.to = v.holder;
+	send_ask(d, peer_id_is_none(&ask.to) ? &v.holder : &forwarder, &ask, a);
 }
 
 /* ---- life cycle ---- */

@@ -165,7 +165,7 @@ static int64_t longest_known_ms(const struct leases *l, const struct want *w)
 }
 
 /* The voter that is to forward the request; NULL to send it directly. Forwarding is used only while the direct
- * connections do not reach a quorum, so a dead voter costs nothing extra. */
+ * connections do not reach a quorum, so a dead voter costs nothing extra. A successor must hear of its turn anyway. */
 static const struct peer_id *choose_forwarder(const struct leases *l, const struct want *w, struct want_voter *v)
 {
 	size_t reachable = 0, others = 0, turn;
@@ -177,9 +177,9 @@ static const struct peer_id *choose_forwarder(const struct leases *l, const stru
 			reachable++;
 			others += !peer_id_eq(&w->voters[i].peer, &l->self);
 		}
-	if (reachable >= lease_electorate(l).quorum || others == 0)
+	if (others == 0 || (reachable >= lease_electorate(l).quorum && !v->is_successor))
 		return NULL;
-	turn = v->forwards % (others + 1); /* the last turn tries the direct path again */
+	turn = v->forwards % (others + !v->is_successor); /* the last turn tries the direct path again */
 	for (size_t i = 0; i < w->voter_count; i++)
 		if (!w->voters[i].is_unreachable && !peer_id_eq(&w->voters[i].peer, &l->self) && turn-- == 0)
 			return &w->voters[i].peer;
@@ -265,8 +265,10 @@ void want_ask_all(struct leases *l, struct want *w, enum lease_do what, mono_t n
 void want_give_back(struct leases *l, struct want *w, const struct peer_id *next, mono_t now)
 {
 	for (size_t i = 0; i < w->voter_count; i++) {
-		struct lease_ask *a = send_request(l, w, &w->voters[i], LEASE_GIVE, now);
+		struct lease_ask *a;
 
+		w->voters[i].is_successor = next && peer_id_eq(next, &w->voters[i].peer);
+		a = send_request(l, w, &w->voters[i], LEASE_GIVE, now);
 		a->token = w->token;
 		a->next = next ? *next : PEER_ID_NONE;
 		a->pinned = next && peer_id_eq(next, &w->transfer_to);

@@ -40,6 +40,7 @@ struct want_voter {
 	int64_t stored_term_ms; /* the longest term that it has on disk */
 	struct lease_promise receipt;
 	bool is_unreachable; /* the last direct request got no answer */
+	bool is_successor;   /* the lease is being given to it */
 	unsigned forwards;   /* requests sent through other voters; chooses the next of them */
 };
 

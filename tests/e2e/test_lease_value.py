@@ -9,7 +9,7 @@ import threading
 import time
 import unittest
 
-from p2pos import P2POSCTL, ROOT, Cluster, Failed, Line, wait_until
+from p2pos import P2POSCTL, ROOT, Cluster, Failed, Line, Net, wait_until
 from test_lease import Run
 from test_lease_voters import holding, record, wait_voters
 
@@ -95,6 +95,29 @@ class Commands(unittest.TestCase):
                 other.thaw()
             run.end()
         self.cluster.wait_full()
+
+
+@unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
+class ThroughAThird(unittest.TestCase):
+    def test_a_node_without_a_link_to_the_holder_reads_the_value_and_takes_over(self):
+        with Net(3) as net, Cluster(3, netns=net.names, hosts=net.hosts) as c:
+            c.form()
+            wait_voters(*c)
+            holder, _, far = c
+            with holding(holder):
+                waiting = Run(far, "db", "--term", "5s")
+                try:
+                    wait_until("it is queued", lambda: holder.rpc("lease.get", lease="db")["waiting"])
+                    net.cut(net.names[0], [net.hosts[2]])
+                    net.cut(net.names[2], [net.hosts[0]])
+                    for node, other in ((holder, far), (far, holder)):
+                        wait_until("the connection has ended",
+                                   lambda a=node, b=other: b.peer_id not in [p["peer_id"] for p in a.rpc("peer.list")["peers"]])
+                    holder.ctl("lease", "value", "db", "--set", "handed over")
+                    far.ctl("lease", "transfer", "db", far.peer_id)
+                    self.assertEqual(far.ctl("lease", "value", "db").out, "handed over\n")
+                finally:
+                    waiting.end()
 
 
 class Client(threading.Thread):

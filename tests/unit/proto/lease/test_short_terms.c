@@ -79,6 +79,17 @@ static void a_dead_successor_delays_the_next_for_half_a_term(void **state)
 	assert_int_equal(sim_holder(s, VIP), 2);
 }
 
+static void a_successor_without_a_direct_link_hears_of_its_turn(void **state)
+{
+	(void)state;
+	form(1, one_second);
+	s->cut[0][2] = s->cut[2][0] = true;
+	sim_run(s, 5000);
+	sim_transfer(s, 0, VIP, 2);
+	sim_run(s, 100);
+	assert_int_equal(sim_holder(s, VIP), 2);
+}
+
 static void the_highest_priority_comes_next_and_evicts_nobody(void **state)
 {
 	struct leases_want important = one_second;
@@ -130,6 +141,7 @@ int main(void)
 		TEST(answers_that_take_longer_than_a_retry_still_count),
 		TEST(waiting_costs_less_than_holding),
 		TEST(a_dead_successor_delays_the_next_for_half_a_term),
+		TEST(a_successor_without_a_direct_link_hears_of_its_turn),
 		TEST(the_highest_priority_comes_next_and_evicts_nobody),
 		TEST(a_short_term_waits_until_the_last_node_is_upgraded),
 		TEST(a_membership_change_does_not_interrupt_the_holder),
