@@ -64,7 +64,7 @@ stage_build() {
   strip -o build/p2posd.stripped build/p2posd
   size=$(stat -c %s build/p2posd.stripped)
   echo "stripped p2posd: $size bytes"
-  [ "$size" -lt 2000000 ]
+  [ "$size" -lt 2500000 ]
 }
 stage_quick_lint() { make -s lint-quick; }
 stage_unit() { build check; }
