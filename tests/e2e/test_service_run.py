@@ -264,6 +264,10 @@ class Operations(unittest.TestCase):
         self.assertTrue(is_alive(s.wait_starts(c)))
         self.assertIn("lost the connection to p2posd", first.log())
         self.cluster.wait_full()
+        # A shorter term, because the successor may have to wait for it after the voters' restarts.
+        s = Service(self, "other")
+        s.add(c, "running", term="10s")
+        s.add(b, "standby", term="10s")
         a.ctl("member", "remove", c.peer_id, "--admin-key", self.cluster.admin_key, "--yes")
         s.wait_starts(c, b)
 
