@@ -24,7 +24,7 @@ from collections.abc import Callable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from p2pos import Cluster, Net, run, wait_until  # noqa: E402
-from postgres_site import AS_POSTGRES, BIN, Session, Site, Writer, count_overlaps, make_directory  # noqa: E402
+from postgres_site import AS_POSTGRES, BIN, Session, Site, Writer, count_overlaps, make_directory, make_template  # noqa: E402
 
 SERVERS = 3
 PAUSE_S = 0.01
@@ -131,6 +131,7 @@ def describe_times(times: list[float]) -> str:
 
 def compare(rounds: int) -> None:
     contenders = ("p2pos", "Patroni")
+    make_template()  # here, because a worker process would not remove it
     with concurrent.futures.ProcessPoolExecutor(len(contenders)) as pool:
         results = []
         for _ in range(rounds):
