@@ -6,6 +6,7 @@ Inter and WenQuanYi Micro Hei.
     web_screenshots.py DIR    also writes every view to DIR, in both themes and at both widths, for review
 """
 import contextlib
+import os
 import pathlib
 import signal
 import subprocess
@@ -20,13 +21,13 @@ from p2pos import BUILD, P2POSCTL, ROOT, Cluster, Node, wait_until  # noqa: E402
 NAMES = ("db1", "db2", "db3")
 # The program, for which sleep(1) stands in, and the candidates. The first candidate becomes the holder.
 SERVICES = {"db-primary": ("postgres", (1, 2, 0)), "web": ("nginx", (0, 2))}
-PHASE_S = 25  # of each phase, so that the availability band has something to show
+PHASE_S = 20  # of each phase, so that the availability band has something to show
 
 
 def supervise(stack: contextlib.ExitStack, node: Node, service: str) -> subprocess.Popen[bytes]:
     proc = stack.enter_context(subprocess.Popen(
-        [P2POSCTL, "--socket", node.socket, "service", "run", service, "--term", "3s", "--", node.dir.parent / SERVICES[service][0], "infinity"],
-        stderr=subprocess.DEVNULL))
+        [P2POSCTL, "--socket", node.socket, "service", "run", service, "--term", "3s", "--", SERVICES[service][0], "infinity"],
+        env={**os.environ, "PATH": f"{node.dir.parent}:{os.environ['PATH']}"}, stderr=subprocess.DEVNULL))
     stack.callback(proc.send_signal, signal.SIGTERM)
     return proc
 
@@ -96,15 +97,17 @@ def main() -> None:
     guides = ROOT / "docs" / "guides"
     with Cluster(3, "prod") as cluster, contextlib.ExitStack() as stack:
         prepare(stack, cluster)
+        with Served(cluster[0]) as web, Browser() as browser:
+            browser.js("await page.goto(address); await page.waitForSelector('.matrix')", address=web.address)
+            capture(browser, "", guides / "web.png")
         with Browser() as browser:
             browser.js("await page.goto(address); await page.fill('textarea', bundle); await page.click('.go'); await page.waitForSelector('.members')",
                        address=(pathlib.Path(BUILD).resolve() / "web" / "index.html").as_uri(),
                        bundle=(cluster[0].dir / "admin" / "admin.bundle").read_text())
             capture(browser, f"remove/{cluster[2].peer_id}", guides / "web-change.png", 1000)
-        with Served(cluster[0]) as web, Browser() as browser:
-            browser.js("await page.goto(address); await page.waitForSelector('.matrix')", address=web.address)
-            capture(browser, "", guides / "web.png")
-            if sys.argv[1:]:
+        if sys.argv[1:]:
+            with Served(cluster[0]) as web, Browser() as browser:
+                browser.js("await page.goto(address); await page.waitForSelector('.matrix')", address=web.address)
                 review(browser, cluster, pathlib.Path(sys.argv[1]))
 
 

@@ -32,6 +32,7 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 	// How much more it bears stands above.
 	const original = explain.remedies.filter((line) => !TOLERANCE.test(line)).flatMap(advice), toDo = d ? translateAdvice(d, explain, status, original) : original;
 	const said = explain.lines.filter((line) => !explain.remedies.includes(line.trim()));
+	const alerts = [...new Set(status.alerts.map((a) => d?.alerts[a.type] ?? d?.findings[a.type]?.text ?? named(a.text)))];
 	const report = (
 		<ul class="said" lang="en">{[...new Set([...said, explain.rule, ...explain.notes.filter((note) => !said.includes(`  ${note}`))])].map((line) => (
 			<li key={line} class={/^ {4}/.test(line) ? 'deeper' : ''}>{named(line.trim())}</li>
@@ -46,7 +47,7 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 				{toDo.map((a, i) => <div class="advice" key={`${i} ${a.text}`}><span>{named(a.text)}</span>{a.command ? <Command>{a.command}</Command> : null}</div>)}
 				{toDo.length + services.length === 0 ? <p class="soft">{w.nothingToDo}</p> : null}
 			</Section>
-			{status.alerts.length ? <Section title={w.alerts}>{status.alerts.map((a) => <p key={a.type + a.text}>{d?.alerts[a.type] ?? d?.findings[a.type]?.text ?? named(a.text)}</p>)}</Section> : null}
+			{alerts.length ? <Section title={w.alerts}>{alerts.map((text) => <p key={text}>{text}</p>)}</Section> : null}
 			{d && explain.missing.length ? <Section title={d.offline}>{explain.missing.map((m) => <p key={m.peer_id}>{w.event.down(<b>{calls(m)}</b>, w.reasons[m.drained_at ? 'drained' : m.why] ?? '', null)}</p>)}</Section> : null}
 			{d ? <details class="original"><summary>{d.original}</summary>{report}</details> : <Section title={w.inFull} about={w.saidBy(calls(status.node))}>{report}</Section>}
 		</>
