@@ -383,7 +383,7 @@ static void pump(void *arg)
 		}
 	loop_timer_set(d->o.loop, &d->timer, leases_deadline(d->leases));
 	d->o.on_renewal(d->o.arg);
-	lease_monitor_notify(&d->monitor);
+	lease_monitor_notify_or_check(&d->monitor);
 }
 
 static void on_timer(void *arg, mono_t at)

@@ -8,6 +8,7 @@
 #include "proto/base/mem.h"
 
 #define COALESCE_MS 100 /* one check covers all changes within this time */
+#define FEW_LEASES  4   /* checking so many at once costs less than waking up for a timer */
 
 bool lease_monitor_voter_at(const struct lease_monitor *m, size_t i, struct peer_id *ret, bool *ret_is_online)
 {
@@ -90,6 +91,16 @@ void lease_monitor_notify(struct lease_monitor *m)
 	log_voter_change(m);
 	if (leases_were_used(m->o.leases) && (!timer_is_armed(&m->timer) || mono_before(soon, timer_when(&m->timer))))
 		loop_timer_set(m->o.loop, &m->timer, soon);
+}
+
+void lease_monitor_notify_or_check(struct lease_monitor *m)
+{
+	if (m->holders.count == 0 || m->holders.count > FEW_LEASES || m->problems.vacancy_count > 0) {
+		lease_monitor_notify(m);
+		return;
+	}
+	log_voter_change(m);
+	check_problems(m, loop_clock(m->o.loop));
 }
 
 void lease_monitor_init(struct lease_monitor *m, const struct lease_monitor_opts *o)

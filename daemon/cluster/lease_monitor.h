@@ -32,6 +32,8 @@ void lease_monitor_deinit(struct lease_monitor *m);
 
 /* The lease state or the set of online members may have changed. */
 void lease_monitor_notify(struct lease_monitor *m);
+/* The same, for a caller that allows the callbacks to run before this returns. */
+void lease_monitor_notify_or_check(struct lease_monitor *m);
 
 /* The voter number `i` of leases_voter_at(), and whether it is online. Returns false beyond the last. */
 bool lease_monitor_voter_at(const struct lease_monitor *m, size_t i, struct peer_id *ret, bool *ret_is_online);
