@@ -281,11 +281,31 @@ static bool are_all_down(const struct unit *u)
 	return true;
 }
 
+/* With all members down, one that still has effects is "failed". Its empty cgroup proves nothing, and systemd does not
+ * run its ExecStop= again, so only the operator can confirm the stop. */
+static bool report_failed_stop(struct unit *u)
+{
+	char detail[RESOURCE_TEXT_SIZE];
+
+	for (size_t i = 0; i < u->group.count; i++) {
+		const struct unit_member *m = &u->group.members[i];
+
+		if (!m->has_effects)
+			continue;
+		resource_format(detail, "clean up by hand, then run systemctl reset-failed %s", m->name);
+		mark_stuck(u, "a stop command failed; ", detail);
+		return true;
+	}
+	return false;
+}
+
 static void check_stopping(struct unit *u)
 {
 	const struct unit_member *m = find_live_member(u, true);
 	int64_t now = supervisor_now();
 
+	if (!m && report_failed_stop(u))
+		return;
 	if (!m) {
 		/* The next start needs the guard's name. */
 		unit_guard_end(&u->guard, true);

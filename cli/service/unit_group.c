@@ -186,6 +186,7 @@ static int on_properties(sd_bus_message *reply, void *arg, sd_bus_error *ret)
 	while (err >= 0 && (err = sd_bus_message_enter_container(reply, 'e', "sv")) > 0)
 		if ((err = sd_bus_message_read(reply, "s", &key)) >= 0 && (err = read_property(m, reply, key)) >= 0)
 			err = sd_bus_message_exit_container(reply);
+	m->has_effects = strcmp(m->sub_state, "exited") == 0 || (m->has_effects && strcmp(m->state, "inactive") != 0);
 	if (err < 0)
 		resource_format(m->group->error, "cannot read the state of %s: %s", m->name, strerror(-err));
 	else if (unit_member_is_down(m) && m->has_cgroup)
@@ -213,7 +214,7 @@ static void forget_former_members(struct unit_group *g)
 	for (size_t i = g->count; i-- > 1;) {
 		struct unit_member *m = &g->members[i];
 
-		if (!m->is_referenced && unit_member_is_down(m) && !m->has_leftovers) {
+		if (!m->is_referenced && unit_member_is_down(m) && !m->has_leftovers && !m->has_effects) {
 			*m = g->members[--g->count];
 			g->has_changed = true;
 		}

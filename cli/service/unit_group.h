@@ -26,6 +26,7 @@ struct unit_member {
 	char load_state[UNIT_WORD_SIZE], state[UNIT_WORD_SIZE], sub_state[UNIT_WORD_SIZE], result[UNIT_WORD_SIZE];
 	bool has_job, has_cgroup;
 	bool has_leftovers; /* it is inactive, and processes remain (KillMode=process) */
+	bool has_effects;   /* it was "active (exited)" and has not been inactive since: only ExecStop= ends its work */
 	bool refuses_control, needs_reload;
 	uint32_t restarts, restarts_before; /* automatic ones; the owner keeps the second */
 };

@@ -361,6 +361,7 @@ UNITS = {
     "slow.service": "[Service]\nExecStart=flock /lock sleep 600\nExecStop=sleep 600\nTimeoutStopSec=1h\nRestart=always\n",
     "late@.service": "[Unit]\nPartOf=app.service\n[Service]\nExecStart=sleep 600\n",
     "broken.service": "[Service]\nType=oneshot\nExecStart=false\n",
+    "effect.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=true\nExecStop=false\n",
     "manual.service": "[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=sleep 600\n",
 }
 
@@ -477,6 +478,17 @@ class Units(Case):
         rival = self.start_rival_of("app")
         self.machine.do(f"systemctl stop {self.unit}")
         self.assertEqual(rival(), "alone", self.log())
+
+    def test_a_failed_stop_command_keeps_the_lease_until_the_operator_confirms_the_stop(self):
+        self.add("--unit effect --term 1m")
+        self.addCleanup(self.machine.shell, "systemctl stop effect; systemctl reset-failed effect")
+        self.wait_running()
+        self.machine.do(f"systemctl stop --no-block {self.unit}")
+        command = "systemctl reset-failed effect.service"
+        self.wait_log(f"a stop command failed; clean up by hand, then run {command}")
+        self.assertEqual(self.cluster[0].json("lease", "show", self.name)["here"], "held")
+        self.machine.do(command)
+        self.wait("the supervisor has ended", lambda: self.state(self.unit) == "inactive")
 
     def test_systemd_stops_the_units_if_every_p2pos_process_is_frozen(self):
         rival = self.start_rival_of("app")
