@@ -27,7 +27,7 @@ struct watchdog {
 	char *path;
 	char name[NAME_MAX + 1]; /* in /sys/class/watchdog */
 	int device;              /* -1 unless it is usable */
-	int original_timeout;
+	int original_timeout, timeout;
 	uint64_t timeouts;
 	bool is_armed;
 	int64_t kill_at, reset_at;
@@ -41,6 +41,18 @@ int watchdog_choose_timeout(uint64_t timeouts, int64_t left_ns)
 		if (timeouts >> t & 1)
 			return t;
 	return 0;
+}
+
+int watchdog_shorten_timeout(uint64_t timeouts, int64_t left_ns, int timeout, int64_t reset_in_ns)
+{
+	int t = watchdog_choose_timeout(timeouts, left_ns);
+
+	if (reset_in_ns + timeout * NS_PER_SEC <= left_ns)
+		return 0;
+	if (t)
+		return t;
+	t = __builtin_ctzll(timeouts);
+	return t * NS_PER_SEC < reset_in_ns ? t : 0; /* setting it restarts the timer, which must not delay the reset */
 }
 
 /* With the shortest timeout T, the reset comes T before the deadline. That must be within the stop margin. A renewal
@@ -177,17 +189,23 @@ static void fail(struct watchdog *w, const char *what)
 	resource_format(w->r.reason, "%s", what);
 }
 
+static void restart_timer(struct watchdog *w, int timeout, int64_t now)
+{
+	if (!set_timeout(w, timeout)) {
+		fail(w, "the device refused a timeout that it accepted before");
+		return;
+	}
+	w->timeout = timeout;
+	w->reset_at = now + timeout * NS_PER_SEC;
+}
+
 static void feed(struct watchdog *w)
 {
 	int64_t now = supervisor_now(), last_chance;
 	int timeout = watchdog_choose_timeout(w->timeouts, w->kill_at - now);
 
-	if (timeout && now + timeout * NS_PER_SEC > w->reset_at) {
-		if (set_timeout(w, timeout))
-			w->reset_at = now + timeout * NS_PER_SEC;
-		else
-			fail(w, "the device refused a timeout that it accepted before");
-	}
+	if (timeout && now + timeout * NS_PER_SEC > w->reset_at)
+		restart_timer(w, timeout, now);
 	w->r.wakeup = now + (w->reset_at - now < SOON_NS ? FEED_SOON_NS : FEED_NS);
 	last_chance = w->kill_at - WATCHDOG_SLACK_MS * NS_PER_MS - 2 * NS_PER_SEC * timeout - FEED_SOON_NS;
 	if (timeout && last_chance > now && last_chance < w->r.wakeup)
@@ -220,10 +238,16 @@ static void start(struct resource *r, uint64_t token, struct supervisor_deadline
 static void set_deadlines(struct resource *r, struct supervisor_deadlines d)
 {
 	struct watchdog *w = (struct watchdog *)r;
+	int64_t now = supervisor_now();
+	int shorter;
 
 	w->kill_at = d.kill_at;
-	if (w->is_armed)
-		feed(w);
+	if (!w->is_armed)
+		return;
+	shorter = watchdog_shorten_timeout(w->timeouts, w->kill_at - now, w->timeout, w->reset_at - now);
+	if (shorter)
+		restart_timer(w, shorter, now);
+	feed(w);
 }
 
 static void stop(struct resource *r)

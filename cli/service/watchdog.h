@@ -22,4 +22,8 @@ struct resource *watchdog_new(const struct resource_context *context, const char
  * `timeouts` is set if the device supports exactly T seconds. */
 int watchdog_choose_timeout(uint64_t timeouts, int64_t left_ns);
 
+/* After the deadline has moved earlier: the timeout that must replace `timeout`, which runs out in `reset_in_ns`; 0 if
+ * the timer stays as it is. If no timeout meets the deadline, the shortest one comes closest. */
+int watchdog_shorten_timeout(uint64_t timeouts, int64_t left_ns, int timeout, int64_t reset_in_ns);
+
 #endif

@@ -31,11 +31,24 @@ static void the_longest_safe_timeout_is_chosen(void **state)
 	assert_int_equal(watchdog_choose_timeout(1 << 8, 9500 * NS_PER_MS), 0);
 }
 
+static void an_earlier_deadline_shortens_the_timer_and_never_delays_the_reset(void **state)
+{
+	(void)state;
+	assert_int_equal(watchdog_shorten_timeout(ALL_TIMEOUTS, 120 * NS_PER_SEC, 60, 59 * NS_PER_SEC), 0);
+	assert_int_equal(watchdog_shorten_timeout(ALL_TIMEOUTS, 100 * NS_PER_SEC, 60, 59 * NS_PER_SEC), 49);
+	assert_int_equal(watchdog_shorten_timeout(ALL_TIMEOUTS, 5 * NS_PER_SEC, 60, 59 * NS_PER_SEC), 2);
+	assert_int_equal(watchdog_shorten_timeout(ALL_TIMEOUTS, -NS_PER_SEC, 60, 59 * NS_PER_SEC), 1);
+	assert_int_equal(watchdog_shorten_timeout(1 << 2 | 1 << 8, 0, 8, 7 * NS_PER_SEC), 2);
+	assert_int_equal(watchdog_shorten_timeout(ALL_TIMEOUTS, 0, 1, NS_PER_SEC), 0);
+	assert_int_equal(watchdog_shorten_timeout(ALL_TIMEOUTS, 0, 4, 500 * NS_PER_MS), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_reset_precedes_the_deadline_even_if_the_timer_restarts_once),
 		cmocka_unit_test(the_longest_safe_timeout_is_chosen),
+		cmocka_unit_test(an_earlier_deadline_shortens_the_timer_and_never_delays_the_reset),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
