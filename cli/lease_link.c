@@ -177,6 +177,11 @@ static void send_request(struct lease_link *l)
 	struct cli *c = l->o.c;
 	int code = 0;
 
+	/* The owner has closed the connection. rpc_ask() would open another, which has no subscription. */
+	if (l->state != LINK_DOWN && rpc_fd(c) < 0) {
+		disconnect(l);
+		return;
+	}
 	l->request = choose_request(l);
 	l->sent_at = supervisor_now();
 	l->is_outdated = false;

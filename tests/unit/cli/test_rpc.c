@@ -5,53 +5,106 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "cli/lease_link.h"
 #include "proto/rpc/jsonrpc.h"
+
+struct daemon {
+	char dir[32];
+	struct sockaddr_un at;
+	int listener;
+	struct cli c;
+};
+
+static int set_up(void **state)
+{
+	static struct daemon d;
+
+	d = (struct daemon){.dir = "/tmp/p2pos-rpc-XXXXXX",
+		.at = {.sun_family = AF_UNIX},
+		.listener = socket(AF_UNIX, SOCK_STREAM, 0),
+		.c = {.socket = d.at.sun_path}};
+	assert_non_null(mkdtemp(d.dir));
+	snprintf(d.at.sun_path, sizeof(d.at.sun_path), "%s/socket", d.dir);
+	assert_int_equal(bind(d.listener, (struct sockaddr *)&d.at, sizeof(d.at)), 0);
+	assert_int_equal(listen(d.listener, 1), 0);
+	*state = &d;
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	struct daemon *d = *state;
+
+	rpc_close(&d->c);
+	close(d->listener);
+	unlink(d->at.sun_path);
+	return rmdir(d->dir);
+}
+
+/* Connects the client, and queues `lines` for its next call, which has the id 2. Returns the daemon's end. */
+static int connect_client(struct daemon *d, const char *lines)
+{
+	long long id;
+	int server;
+
+	assert_int_equal(rpc_ask(&d->c, "rpc.hello", NULL, &id), 0);
+	server = accept(d->listener, NULL, NULL);
+	assert_int_equal(write(server, lines, strlen(lines)), strlen(lines));
+	return server;
+}
 
 static void an_event_that_arrives_during_a_call_is_the_next_reply(void **state)
 {
 	static const char lines[] = "{\"jsonrpc\":\"2.0\",\"method\":\"event\",\"params\":{\"type\":\"service\"}}\n"
 				    "{\"jsonrpc\":\"2.0\",\"id\":2,\"result\":{}}\n";
-	char dir[] = "/tmp/p2pos-rpc-XXXXXX", reason[32];
-	struct sockaddr_un at = {.sun_family = AF_UNIX};
-	struct cli c = {.socket = at.sun_path};
-	int listener = socket(AF_UNIX, SOCK_STREAM, 0), server;
+	struct daemon *d = *state;
+	int server = connect_client(d, lines);
 	struct rpc_reply reply;
+	char reason[32];
 	json_t *result;
-	long long id;
 
-	(void)state;
-	assert_non_null(mkdtemp(dir));
-	snprintf(at.sun_path, sizeof(at.sun_path), "%s/socket", dir);
-	assert_int_equal(bind(listener, (struct sockaddr *)&at, sizeof(at)), 0);
-	assert_int_equal(listen(listener, 1), 0);
-	assert_int_equal(rpc_ask(&c, "rpc.hello", NULL, &id), 0); /* connects */
-	server = accept(listener, NULL, NULL);
-	assert_int_equal(write(server, lines, sizeof(lines) - 1), sizeof(lines) - 1);
-	assert_int_equal(rpc_try(&c, "rpc.hello", NULL, 0, &result, reason), 0);
+	assert_int_equal(rpc_try(&d->c, "rpc.hello", NULL, 0, &result, reason), 0);
 
-	assert_true(rpc_has_more(&c));
-	assert_int_equal(rpc_next_reply(&c, &reply), 0);
+	assert_true(rpc_has_more(&d->c));
+	assert_int_equal(rpc_next_reply(&d->c, &reply), 0);
 	assert_int_equal(reply.kind, RPC_REPLY_NOTIFICATION);
 	assert_string_equal(json_string_value(json_object_get(reply.params, "type")), "service");
-	assert_false(rpc_has_more(&c));
+	assert_false(rpc_has_more(&d->c));
 
 	rpc_reply_deinit(&reply);
 	json_decref(result);
-	rpc_close(&c);
 	close(server);
-	close(listener);
-	unlink(at.sun_path);
-	rmdir(dir);
 }
+
+static void the_lease_link_reports_a_connection_that_its_owner_closed(void **state)
+{
+	struct daemon *d = *state;
+	int server = connect_client(d, "{\"jsonrpc\":\"2.0\",\"id\":2,\"result\":{}}\n");
+	struct lease_link_opts o = {.c = &d->c, .lease = "web", .term_ms = 10000};
+	struct lease_link_event e;
+	struct lease_link *link;
+
+	assert_int_equal(lease_link_open(&o, &link), 0);
+	assert_int_equal(lease_link_next(link, &e), LEASE_LINK_CONNECTED);
+	lease_link_compete(link, true); /* a request is due */
+	rpc_close(&d->c);
+	assert_int_equal(lease_link_next(link, &e), LEASE_LINK_DISCONNECTED);
+	lease_link_close(link, false);
+	close(server);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(an_event_that_arrives_during_a_call_is_the_next_reply),
+		TEST(an_event_that_arrives_during_a_call_is_the_next_reply),
+		TEST(the_lease_link_reports_a_connection_that_its_owner_closed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
