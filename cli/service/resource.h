@@ -57,6 +57,7 @@ struct resource {
 	enum resource_state state;
 	bool is_ready;                   /* it could start here; an address needs carrier, for example */
 	char reason[RESOURCE_TEXT_SIZE]; /* why it has FAILED, is STUCK or is not ready */
+	char notice[RESOURCE_TEXT_SIZE]; /* a problem while it is RUNNING that is no reason to move; usually empty */
 	int fd;                          /* poll it for POLLIN; may be -1, and may change with any call */
 	int64_t wakeup;                  /* INT64_MAX: none */
 

@@ -80,6 +80,14 @@ static void note_resource(struct run *r, size_t i)
 	policy_set_resource(r->policy, i, res->state, res->is_ready, res->reason);
 }
 
+static const char *find_notice(const struct plan *p)
+{
+	for (size_t i = 0; i < p->policy.resource_count; i++)
+		if (p->resources[i]->notice[0])
+			return p->resources[i]->notice;
+	return NULL;
+}
+
 static void set_deadlines(struct run *r, struct supervisor_deadlines d)
 {
 	r->deadlines = d;
@@ -298,6 +306,7 @@ static void apply_policy(struct run *r)
 	struct policy_decision d;
 	bool has_decision;
 
+	policy_set_notice(r->policy, find_notice(&r->plan));
 	do {
 		has_decision = policy_next(r->policy, read_clock(), &d);
 		log_status(r);

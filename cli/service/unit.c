@@ -345,7 +345,7 @@ static void check_idle(struct unit *u)
 
 /* ---- the resource ---- */
 
-static void note_unreachable(struct unit *u)
+static void note_unreachable(struct unit *u, const char *gap)
 {
 	int64_t now = supervisor_now();
 
@@ -356,20 +356,28 @@ static void note_unreachable(struct unit *u)
 		return;
 	if (u->phase == PHASE_STOPPING) {
 		unit_guard_end(&u->guard, false); /* it does not need the bus */
-		mark_stuck(u, "cannot confirm the stop: ", u->group.error);
+		mark_stuck(u, "cannot confirm the stop: ", gap);
 	} else if (u->phase == PHASE_IDLE) {
 		u->r.is_ready = false;
-		resource_format(u->r.reason, "%s", u->group.error);
+		resource_format(u->r.reason, "%s", gap);
+	} else {
+		resource_format(u->r.notice, "%s is not supervised: %s", u->r.label, gap);
 	}
 }
 
 static void finish_reading(struct unit *u)
 {
+	const char *gap = unit_group_find_gap(&u->group);
+
 	u->is_reading = false;
-	if (u->group.error[0]) {
-		note_unreachable(u);
+	/* The known members can show a failure, but only all members can confirm a stop. */
+	if (u->group.error[0] || (gap && u->phase != PHASE_STARTED)) {
+		note_unreachable(u, gap);
 		return;
 	}
+	u->r.notice[0] = '\0';
+	if (gap)
+		resource_format(u->r.notice, "%s is only partly supervised: %s", u->r.label, gap);
 	if (u->unreachable_since && u->phase == PHASE_STOPPING)
 		send_stop(u);
 	u->unreachable_since = 0;

@@ -93,7 +93,7 @@ static int read_dependents(struct unit_member *m, sd_bus_message *reply, bool ar
 		struct unit_member *other = find_member(g, name);
 
 		if (!other && g->count == UNIT_GROUP_MAX) {
-			resource_format(g->error, "more than %d units stop together with it", UNIT_GROUP_MAX - 1);
+			g->has_overflowed = true;
 			continue;
 		}
 		if (!other) {
@@ -225,11 +225,21 @@ void unit_group_read(struct unit_group *g, sd_bus *bus)
 {
 	forget_former_members(g);
 	g->error[0] = '\0';
+	g->has_overflowed = false;
 	for (size_t i = 0; i < g->count; i++) {
 		g->members[i].is_referenced = false;
 		request_properties(&g->members[i], bus);
 	}
 	request_properties(&g->guard, bus);
+}
+
+const char *unit_group_find_gap(const struct unit_group *g)
+{
+	_Static_assert(UNIT_GROUP_MAX == 64, "the text below names the limit");
+
+	if (g->error[0])
+		return g->error;
+	return g->has_overflowed ? "more than 63 units stop together with it" : NULL;
 }
 
 /* ---- validation ---- */
@@ -308,7 +318,7 @@ static bool wait_for_reading(struct unit_group *g, sd_bus *bus)
 			err = sd_bus_wait(bus, UINT64_MAX); /* every call has a timeout */
 	if (err < 0)
 		resource_format(g->error, "cannot reach systemd: %s", strerror(-err));
-	return !g->error[0];
+	return !unit_group_find_gap(g);
 }
 
 static bool check_members(const struct unit_group *g, struct resource_error *ret)
@@ -340,7 +350,7 @@ bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_erro
 
 	unit_group_read(g, bus);
 	if (!wait_for_reading(g, bus)) {
-		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: %s", unit, g->error);
+		resource_refuse(ret, CLI_UNAVAILABLE, "--unit %s: %s", unit, unit_group_find_gap(g));
 		return false;
 	}
 	if (!check_members(g, ret))

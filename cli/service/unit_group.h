@@ -38,13 +38,17 @@ struct unit_group {
 	struct unit_member guard;
 	bool has_changed;               /* members were added or removed; the owner clears it */
 	unsigned pending;               /* calls of the reading in progress */
-	char error[RESOURCE_TEXT_SIZE]; /* why the last reading is incomplete; empty if it is complete */
+	char error[RESOURCE_TEXT_SIZE]; /* why the last reading failed; empty if it succeeded */
+	bool has_overflowed;            /* the last reading found members for which there is no room */
 };
 
 void unit_group_init(struct unit_group *g, const char *unit, const char *guard);
 
 /* Begins to read the state of all members, and to find new ones. The reading is over when `pending` is 0. */
 void unit_group_read(struct unit_group *g, sd_bus *bus);
+
+/* Why the last reading does not cover the whole group; NULL if it does. */
+const char *unit_group_find_gap(const struct unit_group *g);
 
 /* Blocks. Reads the group, and checks that p2pos can control it. */
 bool unit_group_validate(struct unit_group *g, sd_bus *bus, struct resource_error *ret);

@@ -23,7 +23,7 @@ struct policy {
 	bool has_view, is_shutting_down;
 	bool is_view_current; /* it arrived after the grant */
 	mono_t vacant_since;  /* no candidate has had the lease since then; MONO_NEVER: one has it */
-	char obstacle[POLICY_TEXT_SIZE];
+	char obstacle[POLICY_TEXT_SIZE], notice[POLICY_TEXT_SIZE];
 
 	enum phase phase;
 	mono_t phase_since;
@@ -389,7 +389,10 @@ static void update_status(struct policy *p)
 	case PHASE_WAITING: update_waiting_status(p); break;
 	case PHASE_ELECTING: s->state = REPORT_ELECTING; break;
 	case PHASE_STARTING: s->state = REPORT_STARTING; break;
-	case PHASE_RUNNING: s->state = REPORT_RUNNING; break;
+	case PHASE_RUNNING:
+		s->state = REPORT_RUNNING;
+		set_text(s->reason, p->notice);
+		break;
 	case PHASE_FAILING:
 		s->state = REPORT_FAILING;
 		set_text(s->reason, p->fault.text);
@@ -508,6 +511,11 @@ void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now)
 void policy_set_obstacle(struct policy *p, const char *reason)
 {
 	set_text(p->obstacle, reason);
+}
+
+void policy_set_notice(struct policy *p, const char *notice)
+{
+	set_text(p->notice, notice);
 }
 
 void policy_hold_lease(struct policy *p, const struct policy_grant *g, mono_t now)

@@ -130,6 +130,8 @@ void policy_finish_rank(struct policy *p, int64_t rank, const char *error, mono_
 void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now);
 /* Why the lease cannot be granted to this node, which is drained, for example; NULL if it can. */
 void policy_set_obstacle(struct policy *p, const char *reason);
+/* Reported as the reason while the service is running, and changes no decision. NULL: none. */
+void policy_set_notice(struct policy *p, const char *notice);
 
 struct policy_grant {
 	uint64_t token;

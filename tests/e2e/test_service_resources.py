@@ -360,6 +360,7 @@ UNITS = {
                     "ExecStart=sh -c 'trap \"\" TERM; flock /lock sleep 600 & trap - TERM; exec sleep 600'\n",
     "slow.service": "[Service]\nExecStart=flock /lock sleep 600\nExecStop=sleep 600\nTimeoutStopSec=1h\nRestart=always\n",
     "late@.service": "[Unit]\nPartOf=app.service\n[Service]\nExecStart=sleep 600\n",
+    "many@.target": "[Unit]\nPartOf=app.service\n",
     "broken.service": "[Service]\nType=oneshot\nExecStart=false\n",
     "effect.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=true\nExecStop=false\n",
     "manual.service": "[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=sleep 600\n",
@@ -470,6 +471,14 @@ class Units(Case):
         self.machine.do("systemctl kill -s KILL app")
         self.wait_log("app.service ended, and systemd restart")
 
+    def test_too_many_parts_are_reported_and_a_crash_is_still_noticed(self):
+        self.add("--unit app --term 1m")
+        self.wait_running()
+        self.machine.do("systemctl start " + " ".join(f"many@{i}.target" for i in range(64)))
+        self.wait_log("unit app.service is only partly supervised: more than 63 units")
+        self.machine.do("systemctl kill -s KILL app")
+        self.wait_log("app.service ended, and systemd restart")
+
     def test_a_unit_that_does_not_start_is_reported(self):
         self.add("--unit broken")
         self.wait_log("broken.service failed (result: exit-code)")
@@ -516,8 +525,10 @@ class Units(Case):
 
     def test_without_the_bus_the_unit_stops_and_the_lease_stays_until_that_is_confirmed(self):
         rival = self.start_rival_of("app")
-        self.machine.do(f"systemctl stop dbus.socket dbus && systemctl kill --kill-who=main {self.unit}")
+        self.machine.do("systemctl stop dbus.socket dbus")
         self.addCleanup(self.machine.do, "systemctl start dbus")
+        self.wait_log("unit app.service is not supervised")
+        self.machine.do(f"systemctl kill --kill-who=main {self.unit}")
         self.wait_log("cannot confirm the stop")
         self.wait("the guard stops the units", lambda: not self.is_locked())
         self.assertEqual(self.cluster[0].json("lease", "show", self.name)["here"], "held")
