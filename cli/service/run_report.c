@@ -123,6 +123,7 @@ void reporter_read_peers(const struct reporter *r, mono_t now, struct policy_vie
 			continue;
 		*to = (struct policy_peer){.priority = (int)out_number(c, "priority"),
 			.ready_since = mono_add_ms(now, -out_number(c, "ready_ms")),
+			.is_holder = json_equal(json_object_get(c, "peer_id"), json_object_get(r->view, "holder")),
 			.token = (uint64_t)out_number(c, "token"),
 			.rank = out_number(c, "rank"),
 			.rank_token = (uint64_t)out_number(c, "rank_token")};

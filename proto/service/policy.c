@@ -501,7 +501,7 @@ void policy_set_view(struct policy *p, const struct policy_view *v, mono_t now)
 	memcpy(p->view.peers, v->peers, v->count * sizeof(v->peers[0]));
 	p->has_view = p->is_view_current = true;
 	for (const struct policy_peer *c = v->peers; c < v->peers + v->count; c++) {
-		is_held |= c->token != 0;
+		is_held |= c->is_holder;
 		if (c->state == REPORT_STARTING || c->state == REPORT_RUNNING)
 			p->lost_elections = 0;
 	}

@@ -76,6 +76,7 @@ struct policy_peer {
 	enum report_state state;
 	int priority;
 	mono_t ready_since;
+	bool is_holder; /* according to the lease; a report keeps its token after that has expired */
 	uint64_t token, rank_token;
 	int64_t rank;
 };

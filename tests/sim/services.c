@@ -104,6 +104,7 @@ static void update_view(struct cluster *c, unsigned i)
 				.state = s->state,
 				.priority = (int)k,
 				.ready_since = s->state == n->seen[k].state ? n->seen[k].ready_since : read_clock(c, i),
+				.is_holder = s->token != 0,
 				.token = s->token,
 				.rank = s->rank,
 				.rank_token = s->rank_token};

@@ -259,6 +259,23 @@ static void a_failing_node_is_the_last_resort_for_an_address(void **state)
 	EXPECT(1000000, "", "failing");
 }
 
+static void the_token_of_an_expired_lease_does_not_delay_the_last_resort(void **state)
+{
+	struct policy_opts o = application;
+
+	(void)state;
+	o.checks[0].kind = POLICY_EVERYWHERE;
+	begin(&o);
+	rig.fails[0] = true;
+	set_peer(0, (struct policy_peer){.state = REPORT_STANDBY});
+	set_peer(1, (struct policy_peer){.state = REPORT_STUCK, .token = 7, .is_holder = true});
+	advance(TERM_MS + POLICY_OVERDUE_MS);
+	assert_false(policy_status(rig.p)->competes);
+	set_peer(1, (struct policy_peer){.state = REPORT_STUCK, .token = 7});
+	advance(TERM_MS + POLICY_OVERDUE_MS);
+	assert_true(policy_status(rig.p)->competes);
+}
+
 static void a_resource_that_does_not_stop_keeps_the_lease_and_the_fence(void **state)
 {
 	struct policy_opts o = application;
@@ -435,6 +452,7 @@ int main(void)
 		TEST(a_start_that_takes_too_long_is_handed_over),
 		TEST(a_node_that_fails_its_ready_check_never_starts),
 		TEST(a_failing_node_is_the_last_resort_for_an_address),
+		TEST(the_token_of_an_expired_lease_does_not_delay_the_last_resort),
 		TEST(a_resource_that_does_not_stop_keeps_the_lease_and_the_fence),
 		TEST(without_renewals_it_stops_at_the_margin_and_without_backoff),
 		TEST(leftovers_are_stopped_before_the_node_competes),
