@@ -58,6 +58,29 @@ static int fail_write(struct cli *c, const char *verb, const char *path, bool is
 		is_denied ? "permission denied; this command needs root" : reason);
 }
 
+static bool has_address(const struct definition *d, const char *argument)
+{
+	for (size_t i = 0; d && i < d->resource_count; i++)
+		if (d->resources[i].kind == DEFINITION_ADDRESS && strcmp(d->resources[i].argument, argument) == 0)
+			return true;
+	return false;
+}
+
+/* The fence of a killed supervisor would go on dropping an address that no later supervisor claims. `old` is the text
+ * of a service file, and `keep` may be NULL. */
+static void remove_old_addresses(struct bytes old, const struct definition *keep)
+{
+	struct definition_error error;
+	struct definition d = {0};
+
+	if (old.len == 0 || definition_parse(old, &d, &error))
+		return;
+	for (size_t i = 0; i < d.resource_count; i++)
+		if (d.resources[i].kind == DEFINITION_ADDRESS && !has_address(keep, d.resources[i].argument))
+			address_remove_leftovers(d.resources[i].argument);
+	definition_deinit(&d);
+}
+
 /* ---- add ---- */
 
 /* Returns the view of the service, or NULL if it has none. `ret_is_up` says whether the daemon answered. */
@@ -187,8 +210,10 @@ static int start_unit(struct cli *c, const struct plan *p, const char *unit, str
 		out_note(c, "warning: p2posd does not answer; the service starts when it does");
 	if (!code && must_restart)
 		code = run_systemctl(c, "stop", unit, NULL);
-	if (!code && must_restart)
+	if (!code && must_restart) {
 		unit_unbind(p->name, &p->definition);
+		remove_old_addresses(old, &p->definition);
+	}
 	if (!code)
 		start = try_systemctl("start", unit, is_up ? NULL : "--no-block");
 	if (start.code)
@@ -227,6 +252,8 @@ int cmd_service_add(struct cli *c)
 		code = write_file(c, &p, &old, &is_changed);
 	if (!code && manages_unit(c))
 		code = start_unit(c, &p, unit, buf_bytes(&old), is_changed);
+	else if (!code)
+		remove_old_addresses(buf_bytes(&old), &p.definition);
 	if (!code)
 		code = out_result(c,
 			json_pack("{s:s, s:s, s:s, s:b, s:s?}", "service", p.name, "summary", p.summary, "file", p.path,
@@ -273,6 +300,7 @@ static int forget_candidate(struct cli *c, const char *service, bool *is_changed
 int cmd_service_remove(struct cli *c)
 {
 	const char *service = c->argv[0];
+	struct buf old = BUF_WITH_MAX(DEFINITION_BYTES_MAX);
 	char unit[UNIT_SIZE], *path = NULL;
 	bool is_changed = false;
 	int code = plan_find_file(c, &path);
@@ -284,6 +312,8 @@ int cmd_service_remove(struct cli *c)
 		code = run_systemctl(c, "disable", unit, "--now");
 	if (!code)
 		code = forget_candidate(c, service, &is_changed);
+	if (!code && file_read(path, &old, NULL) == 0)
+		remove_old_addresses(buf_bytes(&old), NULL);
 	if (!code && unlink(path) == 0)
 		is_changed = true;
 	else if (!code && errno != ENOENT)
@@ -294,6 +324,7 @@ int cmd_service_remove(struct cli *c)
 		code = out_result(c,
 			json_pack("{s:s, s:s, s:b}", "service", service, "file", path, "changed", is_changed), CLI_OK,
 			print_removed);
+	buf_deinit(&old);
 	free(path);
 	return code;
 }

@@ -465,3 +465,22 @@ bool address_check_unused(struct resource *r, struct resource_error *ret)
 	return address_refuse(ret, CLI_CONFIG, "choose an unused address, or remove this one from that host",
 		"--address %.200s", text);
 }
+
+void address_remove_leftovers(const char *argument)
+{
+	struct address_argument parsed = {0};
+	struct resource_error error;
+	struct address a = {0};
+	bool is_gone;
+
+	if (!address_parse(argument, &parsed, &error) || fence_new(&parsed.ip, &a.fence) != 0)
+		return;
+	a.ip = parsed.ip;
+	a.requests = link_open();
+	is_gone = a.requests && link_survey_addresses(a.requests, &a.ip, 0, &a.survey) == 0;
+	a.set_index = a.survey.virtual_index;
+	is_gone = is_gone && remove_address(&a) == 0;
+	fence_free(a.fence, !is_gone);
+	if (a.requests)
+		mnl_socket_close(a.requests);
+}

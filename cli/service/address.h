@@ -23,4 +23,8 @@ struct resource *address_new(const struct resource_context *context, const char 
  * for the address. The holder of the service answers too, so call it only if there is none. */
 bool address_check_unused(struct resource *r, struct resource_error *ret);
 
+/* Removes the address and the nftables tables that a killed supervisor has left. Does nothing while a supervisor
+ * manages the address, or without the privileges. */
+void address_remove_leftovers(const char *argument);
+
 #endif

@@ -37,7 +37,7 @@ static bool is_unicast(const struct vip *ip)
 	return ip->bytes[0] != 0 && !IN6_IS_ADDR_MULTICAST(&v6) && !IN6_IS_ADDR_LINKLOCAL(&v6);
 }
 
-static bool parse_argument(const char *argument, struct address_argument *a, struct resource_error *ret)
+bool address_parse(const char *argument, struct address_argument *a, struct resource_error *ret)
 {
 	static const char hint[] = "write it like 192.0.2.10/24, 2001:db8::10/64 or 192.0.2.10/24@eth0";
 	size_t length = strcspn(argument, "/@"), cidr_length = strcspn(argument, "@");
@@ -119,7 +119,7 @@ bool address_resolve(struct mnl_socket *requests, const char *argument, struct a
 {
 	struct address_argument a = {0};
 
-	if (!parse_argument(argument, &a, ret_error) || !choose_interface(requests, &a, ret_error))
+	if (!address_parse(argument, &a, ret_error) || !choose_interface(requests, &a, ret_error))
 		return false;
 	*ret = a;
 	return true;

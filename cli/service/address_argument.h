@@ -11,6 +11,9 @@ struct address_argument {
 	char interface[IF_NAMESIZE];
 };
 
+/* Only parses, into an `a` that is zeroed. */
+bool address_parse(const char *argument, struct address_argument *a, struct resource_error *ret);
+
 /* Reads ADDRESS[/PREFIX][@INTERFACE]. The interface defaults to the one whose subnet contains the address.
  * Returns false and fills `ret_error` if this cannot be a virtual IP here. */
 bool address_resolve(struct mnl_socket *requests, const char *argument, struct address_argument *ret,

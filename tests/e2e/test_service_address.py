@@ -233,6 +233,25 @@ class OneServer(Site):
         self.end(supervisor)
         self.assert_nothing_is_left(0)
 
+    def test_a_change_and_a_removal_delete_what_a_killed_supervisor_left(self):
+        def edit(verb: str, *options: str) -> None:
+            self.cluster[0].ctl("--yes", "service", verb, self.service, *options, "--dir", self.cluster.dir)
+
+        edit("add", *BOTH)
+        supervisor = self.supervise(0, *BOTH, *LONG_TERM)
+        self.wait_served(0)
+        edit("add", "--address", CIDR[V6])
+        self.wait_served(0)
+        edit("add", *BOTH)
+        self.kill(supervisor)
+        self.prolong_addresses(0)
+        self.wait_candidate(0, "stopped")
+        edit("add", "--address", CIDR[V6])
+        self.assertEqual(self.configured(0), [V6])
+        self.assertNotIn("p2pos_10_", self.nft(0, "list tables"))
+        edit("remove")
+        self.assert_nothing_is_left(0)
+
     def test_the_lifetime_ends_an_address_after_a_kill_and_a_flush(self):
         supervisor = self.supervise(0, *BOTH, "--term", "1s")
         self.wait_served(0)
