@@ -219,6 +219,8 @@ static bool find_obstacle(const struct address *a, char ret[RESOURCE_TEXT_SIZE])
 		snprintf(ret, RESOURCE_TEXT_SIZE, "%s %s", a->interface, a->link.is_up ? "has no carrier" : "is down");
 	else if (a->survey.own_index)
 		snprintf(ret, RESOURCE_TEXT_SIZE, "another program has configured %s on this server", a->ip.text);
+	else if (a->base.state == RESOURCE_RUNNING && !a->set_index) /* the next renewal restores it */
+		snprintf(ret, RESOURCE_TEXT_SIZE, "too little of the lease remains to keep the address");
 	else if (!a->is_unused && a->answers >= 2) /* the first may come from a holder that is not known here yet */
 		describe_answerer(a, ret);
 	else if (!a->is_unused)

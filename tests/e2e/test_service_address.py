@@ -252,6 +252,21 @@ class OneServer(Site):
         edit("remove")
         self.assert_nothing_is_left(0)
 
+    def test_an_address_whose_lifetime_ends_before_the_lease_is_reported(self):
+        self.supervise(0, *BOTH, "--term", "5s")
+
+        def is_reported() -> bool:
+            """A stalled supervisor may only see the end of the lease, so the test waits for a run in which it does not."""
+            self.wait_candidate(0, "running")
+            seen = len(self.log(0))
+            self.cluster[0].freeze()
+            try:
+                return "too little" in wait_until("the service is no longer running", lambda: self.log(0)[seen:])
+            finally:
+                self.cluster[0].thaw()
+        wait_until("the missing address is reported", is_reported)
+        self.wait_served(0)
+
     def test_the_lifetime_ends_an_address_after_a_kill_and_a_flush(self):
         supervisor = self.supervise(0, *BOTH, "--term", "1s")
         self.wait_served(0)
