@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,7 +57,7 @@ void rpc_close(struct cli *c)
 }
 
 /* 0 or an errno. */
-static int connect_to(const char *path, int *ret_fd)
+static int connect_to(const char *path, bool may_block, int *ret_fd)
 {
 	struct sockaddr_un addr = {.sun_family = AF_UNIX};
 	int fd;
@@ -64,10 +65,10 @@ static int connect_to(const char *path, int *ret_fd)
 	if (strlen(path) >= sizeof(addr.sun_path))
 		return ENAMETOOLONG;
 	memcpy(addr.sun_path, path, strlen(path) + 1);
-	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | (may_block ? 0 : SOCK_NONBLOCK), 0);
 	if (fd < 0)
 		return errno;
-	if (connect(fd, (struct sockaddr *)&addr, sizeof(addr)) != 0) {
+	if (connect(fd, (struct sockaddr *)&addr, sizeof(addr)) != 0 || fcntl(fd, F_SETFL, 0) != 0) {
 		int e = errno;
 
 		close(fd);
@@ -78,14 +79,14 @@ static int connect_to(const char *path, int *ret_fd)
 }
 
 /* Whom the socket does not let in, the readers' door may: the kernel knows which. */
-static int connect_once(const char *path, int *ret_fd)
+static int connect_once(const char *path, bool may_block, int *ret_fd)
 {
 	char readers[READERS_PATH_SIZE];
-	int e = connect_to(path, ret_fd), again;
+	int e = connect_to(path, may_block, ret_fd), again;
 
 	if (e != EACCES || !readers_path(path, readers))
 		return e;
-	again = connect_to(readers, ret_fd);
+	again = connect_to(readers, may_block, ret_fd);
 	return again == ENOENT || again == EACCES ? e : again;
 }
 
@@ -109,6 +110,7 @@ static int fail_connect(struct cli *c, const char *path, int e)
 		"p2posd is not running (no %s at %s)", e == ENOENT ? "socket" : "answer", path);
 }
 
+/* With `until` 0 it does not wait, not even for room in the backlog of a daemon that is frozen. */
 static int ensure_connected(struct cli *c, int64_t until, bool print)
 {
 	const char *path = rpc_socket_path(c);
@@ -116,7 +118,7 @@ static int ensure_connected(struct cli *c, int64_t until, bool print)
 
 	if (c->client)
 		return 0;
-	while ((e = connect_once(path, &fd)) != 0) {
+	while ((e = connect_once(path, until != 0, &fd)) != 0) {
 		bool may_come = e == ENOENT || e == ECONNREFUSED || e == EAGAIN;
 
 		if (!may_come || cli_clock_ms() >= until)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/service/run_report.h"
 
+#include <poll.h>
 #include <string.h>
 
 #include "cli/out.h"
@@ -94,6 +95,11 @@ void reporter_send(struct reporter *r, const struct policy_status *status)
 	/* A new state does not wait for the previous reply, so that the cause of a handover precedes the release. */
 	if (!is_new && (!r->is_outdated || r->request_id))
 		return;
+	/* Reports must not fill the socket of a frozen daemon, or sending would block. */
+	if (poll(&(struct pollfd){rpc_fd(r->c), POLLOUT, 0}, 1, 0) == 0) {
+		r->retry_at = supervisor_now() + RETRY_NS;
+		return;
+	}
 	r->sent = *status;
 	r->has_sent = true;
 	r->is_outdated = false;

@@ -98,6 +98,19 @@ static void the_lease_link_reports_a_connection_that_its_owner_closed(void **sta
 	close(server);
 }
 
+static void asking_does_not_wait_for_a_daemon_whose_backlog_is_full(void **state)
+{
+	struct daemon *d = *state;
+	long long id;
+	int code = 0;
+
+	for (int i = 0; i < 16 && !code; i++) {
+		code = rpc_ask(&d->c, "rpc.hello", NULL, &id);
+		rpc_close(&d->c);
+	}
+	assert_int_equal(code, CLI_UNAVAILABLE);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -105,6 +118,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(an_event_that_arrives_during_a_call_is_the_next_reply),
 		TEST(the_lease_link_reports_a_connection_that_its_owner_closed),
+		TEST(asking_does_not_wait_for_a_daemon_whose_backlog_is_full),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
