@@ -256,7 +256,7 @@ class OneServer(Site):
         self.supervise(0, *BOTH, "--term", "5s")
 
         def is_reported() -> bool:
-            """A stalled supervisor may only see the end of the lease, so the test waits for a run in which it does not."""
+            """A stalled supervisor may see only the end of the lease, so the test waits for a better run."""
             self.wait_candidate(0, "running")
             seen = len(self.log(0))
             self.cluster[0].freeze()
