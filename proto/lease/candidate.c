@@ -75,6 +75,7 @@ static void find_reason(struct leases *l, struct want *w, mono_t now)
 			left_ms = a->left_ms;
 			w->holder = a->holder;
 			w->holder_token = a->version < LEASE_WIRE_VERSION ? a->token : a->granted;
+			w->is_reserved = a->released > 0 && a->released >= a->granted;
 		}
 	}
 	w->has_quorum = answers >= quorum;

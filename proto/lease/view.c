@@ -54,7 +54,7 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 	ret->why = w->why;
 	if (!want_is_held(w)) {
 		ret->state = LEASES_WAITING;
-		if (peer_id_is_none(&ret->holder) && !peer_id_is_none(&w->holder)) {
+		if (peer_id_is_none(&ret->holder) && !peer_id_is_none(&w->holder) && !w->is_reserved) {
 			ret->holder = w->holder;
 			ret->token = w->holder_token;
 		}

@@ -76,6 +76,7 @@ struct want {
 	/* Why it is not held here, and what the last LEASES_REFUSED said. */
 	struct peer_id holder, reported_holder;
 	uint64_t holder_token;
+	bool is_reserved; /* the last holder gave it back, and `holder` is only its successor */
 	enum leases_why why, reported_why;
 	mono_t reported_at;
 

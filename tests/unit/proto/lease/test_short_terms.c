@@ -71,11 +71,16 @@ static void waiting_costs_less_than_holding(void **state)
 
 static void a_dead_successor_delays_the_next_for_half_a_term(void **state)
 {
+	struct leases_view view;
+
 	(void)state;
 	form(1, one_second);
 	sim_power_off(s, 1);
 	sim_leave(s, 0, VIP);
-	assert_in_range(sim_await_holder(s, VIP, 2000), 0, 700);
+	sim_run(s, 400);
+	view = sim_view(s, 2, VIP);
+	assert_true(peer_id_is_none(&view.holder)); /* reserved is not held */
+	assert_in_range(sim_await_holder(s, VIP, 2000), 0, 300);
 	assert_int_equal(sim_holder(s, VIP), 2);
 }
 
