@@ -43,6 +43,14 @@ static void view_as_voter(const struct lease_name *n, mono_t now, struct leases_
 		ret->waiting += is_waiting(n, &n->waiters[i], now);
 }
 
+/* Do the candidate's last answers name a holder, which has not given the lease back since? */
+static bool has_heard_of_holder(const struct leases *l, const struct want *w)
+{
+	const struct lease_name *n = table_find(l, w->name);
+
+	return !peer_id_is_none(&w->holder) && !w->is_reserved && !(n && n->released && n->released >= w->holder_token);
+}
+
 static void view_as_client(const struct leases *l, const struct want *w, mono_t now, struct leases_view *ret)
 {
 	ret->yes = want_count_promises(l, w, now);
@@ -54,7 +62,7 @@ static void view_as_client(const struct leases *l, const struct want *w, mono_t 
 	ret->why = w->why;
 	if (!want_is_held(w)) {
 		ret->state = LEASES_WAITING;
-		if (peer_id_is_none(&ret->holder) && !peer_id_is_none(&w->holder) && !w->is_reserved) {
+		if (peer_id_is_none(&ret->holder) && has_heard_of_holder(l, w)) {
 			ret->holder = w->holder;
 			ret->token = w->holder_token;
 		}
