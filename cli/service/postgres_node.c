@@ -12,7 +12,8 @@
 #include "cli/out.h"
 #include "cli/rpc.h"
 
-#define CALL_MS 5000
+#define CALL_MS      5000
+#define PRIMARY_MARK "pgsql_tmp.p2pos-primary"
 
 /* ---- the cluster ---- */
 
@@ -117,6 +118,14 @@ static bool write_mark(struct pg_server *s, uint32_t timeline)
 	return pg_write_file(s, s->datadir, m.file, buf_bytes(&s->output));
 }
 
+bool pg_mark_primary(struct pg_node *n)
+{
+	struct pg_server *s = &n->server;
+
+	return n->copy.was_primary ||
+	       pg_write_file(s, pg_path_in(s->datadir, "global").text, PRIMARY_MARK, bytes_str(n->copy.name.text));
+}
+
 bool pg_load_copy(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
@@ -129,6 +138,8 @@ bool pg_load_copy(struct pg_node *n)
 		.timeline = pg_read_timeline(s),
 		.is_writable = !pg_has_file(s->datadir, "standby.signal"),
 		.is_forced = pg_is_recent(s->statedir, "force", PG_FORCE_SEC)};
+	n->copy.was_primary = pg_read_file(s, s->datadir, "global/" PRIMARY_MARK, &s->output) &&
+			      strcmp(buf_cstr(&s->output), n->copy.name.text) == 0;
 	if (!n->copy.is_forced && has_mark(s, n->copy.timeline))
 		return pg_fail(s, "this copy accepted writes outside the service; replace it with a new pg_basebackup");
 	return pg_read_system(s, &n->copy.system);
@@ -221,7 +232,7 @@ bool pg_detach(struct pg_node *n)
 bool pg_demote(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
-	bool is_recorded = n->last && strcmp(n->last->primary.text, n->copy.name.text) == 0;
+	bool is_recorded = pg_is_recorded_primary(n->last, &n->copy);
 
 	/* It would be rewound next, and it may hold data that the operator wants. */
 	if (!is_recorded && !n->copy.is_forced && !pg_has_file(s->statedir, "election"))

@@ -10,6 +10,9 @@
  *   rewinding      pg_control as it was before pg_rewind; the configuration files are saved beside it
  *   rewind-failed  why pg_rewind refused
  *
+ * DATADIR/global/pgsql_tmp.p2pos-primary has the name of the node on which the directory won an election. It must
+ * vanish with the data, and pg_basebackup and pg_rewind do not copy a file with that prefix from a subdirectory.
+ *
  * A function that returns false has written `server.error`. */
 #ifndef P2POS_SERVICE_POSTGRES_NODE_H
 #define P2POS_SERVICE_POSTGRES_NODE_H
@@ -54,6 +57,8 @@ bool pg_load_record(struct pg_node *n);
 bool pg_store_record(struct pg_node *n, int timeout_ms);
 /* Fills `copy` from the files, except for its position. Needs the view. */
 bool pg_load_copy(struct pg_node *n);
+/* Makes `copy.was_primary` true from now on. Call it before a record first names this copy. */
+bool pg_mark_primary(struct pg_node *n);
 /* Also updates `copy`. */
 bool pg_load_recovery(struct pg_node *n, struct pg_recovery *ret);
 

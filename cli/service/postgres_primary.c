@@ -135,7 +135,7 @@ static bool adopt_primary(struct pg_node *n)
 		.fork = position,
 		.position = position,
 		.quorum = n->quorum};
-	return pg_store_record(n, STORE_MS);
+	return pg_mark_primary(n) && pg_store_record(n, STORE_MS);
 }
 
 static bool has_answered(const struct pg_node *n, const json_t *candidate)
@@ -218,7 +218,7 @@ static bool skip_timelines(struct pg_server *s, const struct pg_record *r)
 static bool promote_standby(struct pg_node *n)
 {
 	struct pg_server *s = &n->server;
-	bool is_recorded = n->last && strcmp(n->last->primary.text, n->copy.name.text) == 0;
+	bool is_recorded = pg_is_recorded_primary(n->last, &n->copy);
 
 	if (n->copy.is_writable && !pg_demote(n))
 		return false;
@@ -228,7 +228,7 @@ static bool promote_standby(struct pg_node *n)
 	if (!start_server(n) || !wait_for_replay(n) || !check_election(n))
 		return false;
 	n->record = pg_record_promotion(n->last, &n->copy, pg_find_postmaster(s).port, n->quorum);
-	if (!skip_timelines(s, &n->record) || !pg_store_record(n, STORE_MS) ||
+	if (!skip_timelines(s, &n->record) || !pg_mark_primary(n) || !pg_store_record(n, STORE_MS) ||
 		!pg_query(s, "select pg_promote(true, 86400)", PG_NO_TIMEOUT))
 		return false;
 	if (strcmp(buf_cstr(&s->output), "t") != 0)

@@ -150,6 +150,11 @@ __attribute__((format(printf, 2, 3))) static bool refuse(struct pg_reason *ret, 
 	return false;
 }
 
+bool pg_is_recorded_primary(const struct pg_record *r, const struct pg_copy *c)
+{
+	return r && c->was_primary && is_same(&c->name, &r->primary);
+}
+
 bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why)
 {
 	uint64_t lag;
@@ -164,6 +169,9 @@ bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t
 		return refuse(ret_why, "this copy is not a standby, and the service already has a recorded primary");
 	lag = r->position > c->position ? r->position - c->position : 0;
 	if (is_same(&c->name, &r->primary)) {
+		/* It must not even answer an election, in which its name would stand for every commit. */
+		if (!c->was_primary)
+			return refuse(ret_why, "this copy has replaced the last primary's, and may lack its commits");
 		/* The promotion was recorded, but did not happen. */
 		if (c->timeline == r->parent && r->position == r->fork && lag == 0)
 			return true;
@@ -209,7 +217,7 @@ enum pg_verdict pg_judge_election(const struct pg_record *r, const struct pg_cop
 	if (!pg_is_eligible(r, c, max_lag, ret_why))
 		return PG_REFUSE;
 	/* No standby has a commit that the recorded primary lacks. */
-	if (!r || c->is_forced || is_same(&c->name, &r->primary))
+	if (!r || c->is_forced || pg_is_recorded_primary(r, c))
 		return PG_PROMOTE;
 	has_everything = r->is_stopped;
 	answered = pg_set_has(&r->standbys, c->name.text);

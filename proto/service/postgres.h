@@ -72,6 +72,7 @@ struct pg_copy {
 	uint64_t position; /* the end of its WAL */
 	bool is_writable;  /* it would start as a primary; `timeline` and `position` are then unknown */
 	bool is_forced;    /* an operator accepts the loss of data */
+	bool was_primary;  /* this very directory has won an election on this node; false for a backup of it */
 };
 
 struct pg_reason {
@@ -80,6 +81,8 @@ struct pg_reason {
 
 /* In the following, `r` is NULL if nothing is recorded, and `ret_why` is written if the result is false. */
 
+/* Is it the directory that the recorded primary wrote to? The node's name alone does not prove that. */
+bool pg_is_recorded_primary(const struct pg_record *r, const struct pg_copy *c);
 /* May it become the primary, provided that it wins the election? */
 bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t max_lag, struct pg_reason *ret_why);
 /* Does it take part in elections? A recorded standby does even if it lags, because its answer may be needed. */

@@ -166,6 +166,13 @@ class Copy:
         (self.dir / "postgresql.conf").write_text(self.settings)
         self.run_program("pg_ctl", "start", "-s", "-D", self.dir, "-l", self.base / f"{self.node.name}.log")
 
+    def clone(self, source: "Copy") -> None:
+        """Replaces the data directory with a base backup."""
+        shutil.rmtree(self.dir, ignore_errors=True)
+        self.run_program("pg_basebackup", "-RN", "-c", "fast", "-h", source.node.host, "-p", source.port, "-U", "repl",
+                         "-D", self.dir)
+        (self.dir / "postgresql.conf").write_text(self.settings)
+
     def start_service(self, *options: str) -> None:
         enter = ["nsenter", f"--net=/run/netns/{self.node.netns}"] if self.node.netns else []
         with open(self.log_path, "ab") as log:
@@ -212,8 +219,7 @@ class Site:
         quoted = PASSWORD.replace("'", "\\'")
         first.query(f"alter system set primary_conninfo = $$user=repl password='{quoted}'$$")
         for copy in self.copies[1:]:
-            copy.run_program("pg_basebackup", "-RN", "-c", "fast", "-h", first.node.host, "-p", first.port, "-U", "repl",
-                             "-D", copy.dir)
+            copy.clone(first)
             copy.start_postgres()
 
     def close(self, failure: object, *_: object) -> None:

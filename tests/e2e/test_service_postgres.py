@@ -9,11 +9,12 @@ import unittest
 
 from advice import Test, heeded, runs
 from p2pos import P2POSCTL, Cluster, Failed, ctl, run, wait_until
-from postgres_site import BIN, REWIND_GRANT, Copy, Site, Writer, count_overlaps
+from postgres_site import BIN, REWIND_GRANT, Copy, Site, Writer, count_overlaps, list_processes_in
 
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
 # A slow machine must not fail a check.
 OPTIONS = ("--check-timeout", "60s", "--check-interval", "2s", "--rise", "1", "--fall", "1")
+long_test = unittest.skipUnless(os.environ.get("P2POS_LONG"), "P2POS_LONG=1")
 
 
 def with_stack(test: Test) -> Test:
@@ -30,6 +31,16 @@ class Postgres(unittest.TestCase):
     def make_site(self, size: int = 3) -> list[Copy]:
         self.site = Site(self.stack, self.stack.enter_context(Cluster(size)).form(), SMALL)
         return self.site.copies
+
+    def start_site(self, size: int, *options: str) -> list[Copy]:
+        first, *others = self.make_site(size)
+        for copy in (first, *others):
+            copy.start_service(*OPTIONS, *options)
+        self.site.wait_settled(first, others, "--synchronous" in options)
+        return self.site.copies
+
+    def wait_down(self, copy: Copy) -> None:
+        wait_until(f"{copy.node.name} has no server", lambda: not list(list_processes_in(copy.dir)), pause=0.1)
 
     def stall(self, primary: Copy, *standbys: Copy) -> None:
         """The standbys stay connected and receive nothing more."""
@@ -157,6 +168,25 @@ class Postgres(unittest.TestCase):
             b.query("select pg_promote()")
         self.site.wait_state(b, "not_ready", "accepted writes outside the service")
         self.assertRaises(Failed, b.query, "select 1")
+
+    @long_test
+    @with_stack
+    def test_a_rebuilt_primary_does_not_stand_for_the_commits_of_the_old_one(self):
+        a, b, c = self.start_site(3, "--synchronous")
+        self.stall(a, b)
+        a.query("insert into log values (1)")
+        postmaster = (a.dir / "postmaster.pid").read_text().split()[0]
+        with open(f"/proc/{postmaster}/stat") as stat:  # keeps its parent from dropping c from the record
+            os.kill(int(stat.read().split()[3]), signal.SIGSTOP)
+        c.stop_service()
+        a.stop_service()
+        self.wait_down(a)
+        a.clone(b)
+        a.start_service(*OPTIONS, "--synchronous")
+        self.site.wait_state(a, "not_ready", "has replaced the last primary's")
+        c.start_service(*OPTIONS, "--synchronous")
+        self.site.wait_settled(c, [a, b], is_synchronous=True)
+        self.wait_rows(a, 1)
 
     @runs("echo manual > %s/start.conf && systemctl daemon-reload", "the setup is described in docs/guides/postgresql.md")
     @with_stack

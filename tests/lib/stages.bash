@@ -144,7 +144,10 @@ stage_seeds() {
 stage_long_asan_sim() { build check-asan-sim; }
 stage_deep_tidy() { rm -rf build/tidy && make -s lint-new ANALYZER_NODES=225000; }
 stage_large_model() { python3 tests/model/run.py --large; }
-stage_postgres() { build all && tests/e2e/fleet-postgres && python3 tests/bench/postgres.py failovers --term 3s; }
+stage_postgres() {
+  build all && P2POS_LONG=1 python3 tests/e2e/run.py service_postgres && tests/e2e/fleet-postgres &&
+    python3 tests/bench/postgres.py failovers --term 3s
+}
 stage_long_faults() { P2POS_LONG=1 make -s faults; }
 stage_chaos() { build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill; }
 # The kernel is unpacked, not installed.

@@ -26,7 +26,7 @@ static const struct pg_record synchronous = {.primary = {"p"},
 
 static struct pg_copy copy_of(const char *name, uint32_t timeline, uint64_t position)
 {
-	struct pg_copy c = {.system = 7, .timeline = timeline, .position = position};
+	struct pg_copy c = {.system = 7, .timeline = timeline, .position = position, .was_primary = true};
 
 	(void)snprintf(c.name.text, sizeof(c.name.text), "%s", name);
 	return c;
@@ -141,6 +141,19 @@ static void only_the_recorded_primary_finishes_a_promotion(void **state)
 	assert_false(pg_may_have_diverged(&r, &(struct pg_copy){.timeline = 2, .position = 5000}));
 	assert_true(pg_may_have_diverged(&r, &(struct pg_copy){.timeline = 2, .position = 5001}));
 	assert_true(pg_may_have_diverged(&r, &(struct pg_copy){.timeline = 1, .position = 1}));
+}
+
+static void a_rebuilt_primary_neither_wins_nor_answers(void **state)
+{
+	struct pg_copy c = copy_of("p", 3, 9000);
+	struct pg_reason why;
+
+	(void)state;
+	assert_int_equal(pg_judge_election(&synchronous, &c, MAX_LAG, NULL, 0, &why), PG_PROMOTE);
+	c.was_primary = false;
+	assert_int_equal(pg_judge_election(&synchronous, &c, MAX_LAG, NULL, 0, &why), PG_REFUSE);
+	assert_false(pg_is_ready(&synchronous, &c, MAX_LAG, &why));
+	assert_non_null(strstr(why.text, "has replaced the last primary's"));
 }
 
 static void a_synchronous_failover_needs_enough_answers(void **state)
@@ -390,6 +403,7 @@ int main(void)
 		cmocka_unit_test(a_stale_copy_is_refused_unless_forced),
 		cmocka_unit_test(a_clean_shutdown_allows_no_lag_and_needs_no_quorum),
 		cmocka_unit_test(only_the_recorded_primary_finishes_a_promotion),
+		cmocka_unit_test(a_rebuilt_primary_neither_wins_nor_answers),
 		cmocka_unit_test(a_synchronous_failover_needs_enough_answers),
 		cmocka_unit_test(a_standby_on_the_old_timeline_never_acknowledges),
 		cmocka_unit_test(a_standby_is_forgotten_after_the_others_have_its_commits),
