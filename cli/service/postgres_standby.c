@@ -10,6 +10,7 @@
 
 #include "cli/out.h"
 #include "cli/service/postgres_node.h"
+#include "proto/base/text.h"
 
 #define DETACH_MS        10000
 #define FOLLOW_MS        10000 /* `follow` waits this long for a new primary; it runs again while `ready` fails */
@@ -73,6 +74,20 @@ static bool check_ready(struct pg_node *n)
 	return pg_fail(s, "%s", why.text);
 }
 
+/* A primary that was restarted by hand may not have written any WAL yet, so the position does not reveal it. */
+static bool streams_from_primary(struct pg_server *s)
+{
+	char host[PG_PATH_SIZE], *rest;
+	uint32_t port;
+
+	if (!pg_query(s, "select sender_port, sender_host from pg_stat_wal_receiver", PG_QUERY_MS))
+		return false;
+	port = (uint32_t)strtoul(buf_cstr(&s->output), &rest, 10);
+	return rest[0] == '|' && text_copy(host, sizeof(host), bytes_str(rest + 1)) &&
+	       pg_query_remote(s, host, port, "", "select pg_is_in_recovery()") &&
+	       strcmp(buf_cstr(&s->output), "f") == 0;
+}
+
 bool pg_do_ready(struct pg_node *n)
 {
 	struct pg_recovery r;
@@ -89,6 +104,8 @@ bool pg_do_ready(struct pg_node *n)
 	upstream = find_upstream(n);
 	if (upstream && n->copy.timeline == n->last->timeline && !points_at(n, r.conninfo, upstream, n->last->port))
 		return pg_fail(&n->server, "this copy does not follow the primary at %s yet", upstream);
+	if (n->last && n->last->is_stopped && r.is_streaming && !n->copy.is_forced && streams_from_primary(&n->server))
+		return pg_fail(&n->server, PG_RUNS_OUTSIDE);
 	return check_ready(n);
 }
 

@@ -15,6 +15,8 @@
 #define BLANKS        " \t\r\n\f\v"
 /* A recorded position can lie inside a WAL record that a crash left incomplete, and replay stops before that record. */
 #define TORN_RECORD_BYTES (UINT64_C(1) << 20)
+/* More than a checkpoint record and a page header. */
+#define CHECKPOINT_BYTES 256
 
 /* ---- names and positions ---- */
 
@@ -191,6 +193,8 @@ bool pg_is_eligible(const struct pg_record *r, const struct pg_copy *c, uint64_t
 	if (r->is_stopped && lag > 0)
 		return refuse(
 			ret_why, "this copy lacks the last %" PRIu64 " bytes of a primary that shut down cleanly", lag);
+	if (r->is_stopped && c->position - r->position > CHECKPOINT_BYTES)
+		return refuse(ret_why, PG_RUNS_OUTSIDE);
 	return true;
 }
 

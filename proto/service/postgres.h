@@ -79,6 +79,8 @@ struct pg_reason {
 	char text[PG_REASON_SIZE];
 };
 
+#define PG_RUNS_OUTSIDE "the last primary was restarted outside the service; add the service on the current primary"
+
 /* In the following, `r` is NULL if nothing is recorded, and `ret_why` is written if the result is false. */
 
 /* Is it the directory that the recorded primary wrote to? The node's name alone does not prove that. */

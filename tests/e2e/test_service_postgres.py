@@ -188,6 +188,22 @@ class Postgres(unittest.TestCase):
         self.site.wait_settled(c, [a, b], is_synchronous=True)
         self.wait_rows(a, 1)
 
+    @long_test
+    @with_stack
+    def test_a_service_that_is_added_again_waits_for_the_running_primary(self):
+        a, b = self.start_site(2)
+        b.stop_service(signal.SIGTERM)
+        a.stop_service(signal.SIGTERM)
+        (a.dir / "standby.signal").unlink()
+        a.start_postgres()
+        wait_until("the standby streams", lambda: b.query("select status from pg_stat_wal_receiver") == ["streaming"])
+        b.start_service(*OPTIONS)
+        self.site.wait_state(b, "not_ready", "restarted outside the service")
+        a.query("insert into log values (1)")
+        a.start_service(*OPTIONS)
+        self.site.wait_settled(a, [b])
+        self.wait_rows(b, 1)
+
     @runs("echo manual > %s/start.conf && systemctl daemon-reload", "the setup is described in docs/guides/postgresql.md")
     @with_stack
     def test_each_missing_prerequisite_is_named_with_its_fix(self):

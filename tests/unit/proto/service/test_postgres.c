@@ -156,6 +156,17 @@ static void a_rebuilt_primary_neither_wins_nor_answers(void **state)
 	assert_non_null(strstr(why.text, "has replaced the last primary's"));
 }
 
+static void wal_after_a_clean_shutdown_means_another_primary(void **state)
+{
+	struct pg_record r = synchronous;
+
+	(void)state;
+	r.is_stopped = true;
+	assert_true(is_eligible(&r, copy_of("a", 3, 9160))); /* the checkpoint record crosses a segment boundary */
+	expect_refusal(&r, copy_of("a", 3, 9300), "restarted outside the service");
+	assert_true(is_eligible(&r, copy_of("p", 3, 9300)));
+}
+
 static void a_synchronous_failover_needs_enough_answers(void **state)
 {
 	static const struct {
@@ -404,6 +415,7 @@ int main(void)
 		cmocka_unit_test(a_clean_shutdown_allows_no_lag_and_needs_no_quorum),
 		cmocka_unit_test(only_the_recorded_primary_finishes_a_promotion),
 		cmocka_unit_test(a_rebuilt_primary_neither_wins_nor_answers),
+		cmocka_unit_test(wal_after_a_clean_shutdown_means_another_primary),
 		cmocka_unit_test(a_synchronous_failover_needs_enough_answers),
 		cmocka_unit_test(a_standby_on_the_old_timeline_never_acknowledges),
 		cmocka_unit_test(a_standby_is_forgotten_after_the_others_have_its_commits),
