@@ -123,17 +123,42 @@ bool pg_is_recent(const char *dir, const char *name, int seconds)
 	return stat(pg_path_in(dir, name).text, &st) == 0 && llabs(cli_now().sec - st.st_mtime) < seconds;
 }
 
+/* The owner may replace any directory on the path with a symbolic link, at any time. So root resolves the path once,
+ * and writes only to a directory that nobody else can change and that contains the data directory. */
+static bool create_statedir_as_root(struct pg_server *s)
+{
+	const char *name = strrchr(s->statedir, '/') + 1;
+	char path[sizeof(s->statedir)];
+	struct stat parent, data;
+	bool ok;
+	int fd;
+
+	(void)snprintf(path, sizeof(path), "%.*s", (int)(name - s->statedir), s->statedir);
+	fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	ok = fd >= 0 && fstat(fd, &parent) == 0 && parent.st_uid == 0 && !(parent.st_mode & (S_IWGRP | S_IWOTH)) &&
+	     fstatat(fd, strrchr(s->datadir, '/') + 1, &data, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(data.st_mode) &&
+	     data.st_uid == s->uid;
+	if (ok) {
+		pg_act_as_owner(s, false);
+		ok = (mkdirat(fd, name, 0700) == 0 && fchownat(fd, name, s->uid, s->gid, AT_SYMLINK_NOFOLLOW) == 0) ||
+		     pg_fail(s, "cannot create %s: %s", s->statedir, strerror(errno));
+		pg_act_as_owner(s, true);
+	} else {
+		(void)pg_fail(s, "cannot create %s: permission denied; create it with the owner %s and mode 700",
+			s->statedir, s->user);
+	}
+	if (fd >= 0)
+		close(fd);
+	return ok;
+}
+
 bool pg_create_statedir(struct pg_server *s)
 {
-	int err = pg_has_file(s->statedir, ".") || mkdir(s->statedir, 0700) == 0 || errno == EEXIST ? 0 : errno;
-
-	/* The owner cannot write to the parent directory, so it cannot replace what root creates there. */
-	if (err == EACCES && s->is_root) {
-		pg_act_as_owner(s, false);
-		err = mkdir(s->statedir, 0700) || lchown(s->statedir, s->uid, s->gid) ? errno : 0;
-		pg_act_as_owner(s, true);
-	}
-	return !err || pg_fail(s, "cannot create %s: %s", s->statedir, strerror(err));
+	if (pg_has_file(s->statedir, ".") || mkdir(s->statedir, 0700) == 0 || errno == EEXIST)
+		return true;
+	if (errno == EACCES && s->is_root)
+		return create_statedir_as_root(s);
+	return pg_fail(s, "cannot create %s: %s", s->statedir, strerror(errno));
 }
 
 /* The identifier is the first field of pg_control in every version, and reading it costs no process. */

@@ -9,7 +9,7 @@ import unittest
 
 from advice import Test, heeded, runs
 from p2pos import P2POSCTL, Cluster, Failed, ctl, run, wait_until
-from postgres_site import BIN, REWIND_GRANT, Copy, Site, Writer, count_overlaps, list_processes_in
+from postgres_site import BIN, REWIND_GRANT, Copy, Site, Writer, count_overlaps, list_processes_in, make_directory, make_template
 
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
 # A slow machine must not fail a check.
@@ -203,6 +203,21 @@ class Postgres(unittest.TestCase):
         a.start_service(*OPTIONS)
         self.site.wait_settled(a, [b])
         self.wait_rows(b, 1)
+
+    @with_stack
+    def test_root_creates_the_state_directory_only_in_a_directory_of_its_own(self):
+        base = make_directory(self.stack)
+        run(["cp", "-a", f"{make_template().name}/data", base])
+        force = ("service", "postgres", "force", base / "data", "--yes")
+        owner = base.stat().st_uid
+        for uid, mode in ((owner, 0o555), (0, 0o775)):
+            os.chown(base, uid, 0)
+            base.chmod(mode)
+            self.assertIn("create it with the owner postgres", ctl(*force, check=False).err)
+            self.assertFalse((base / "data.p2pos").exists())
+        base.chmod(0o755)
+        ctl(*force)
+        self.assertEqual((base / "data.p2pos").stat().st_uid, owner)
 
     @runs("echo manual > %s/start.conf && systemctl daemon-reload", "the setup is described in docs/guides/postgresql.md")
     @with_stack
