@@ -8,6 +8,7 @@
  *   election       the token of the last election that this copy answered. It exists once the copy is managed.
  *   force          written by `force`
  *   rewinding      pg_control as it was before pg_rewind; the configuration files are saved beside it
+ *   rewound        pg_rewind has succeeded, so everything that it wrote is on disk
  *   rewind-failed  why pg_rewind refused
  *
  * DATADIR/global/pgsql_tmp.p2pos-primary has the name of the node on which the directory won an election. It must

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/out.h"
@@ -174,7 +175,17 @@ static bool copy_configuration(struct pg_server *s, const char *from, const char
 	return ok;
 }
 
-/* pg_rewind writes pg_control last. If that is unchanged, the directory is a mixture of two timelines. */
+/* Has the operator made a new copy since the rewind began? pg_rewind never writes PG_VERSION; pg_basebackup does. */
+static bool is_replaced(const struct pg_server *s)
+{
+	struct stat began, version;
+
+	return stat(pg_path_in(s->statedir, "rewinding").text, &began) == 0 &&
+	       stat(pg_path_in(s->datadir, "PG_VERSION").text, &version) == 0 && version.st_mtime >= began.st_mtime;
+}
+
+/* Unless pg_rewind has succeeded, the directory may be a mixture of two timelines. A new pg_control does not prove
+ * success, because pg_rewind flushes it to disk before the data. */
 static bool finish_rewind(struct pg_server *s)
 {
 	struct buf before = BUF_INIT;
@@ -184,7 +195,8 @@ static bool finish_rewind(struct pg_server *s)
 		return true;
 	ok = pg_read_file(s, s->statedir, "rewinding", &before) &&
 	     pg_read_file(s, s->datadir, "global/pg_control", &s->output);
-	if (ok && bytes_eq(buf_bytes(&before), buf_bytes(&s->output)))
+	if (ok && (bytes_eq(buf_bytes(&before), buf_bytes(&s->output)) ||
+			  (!pg_has_file(s->statedir, "rewound") && !is_replaced(s))))
 		ok = pg_fail(s, "pg_rewind was interrupted; replace %s with a new copy from pg_basebackup", s->datadir);
 	if (ok && pg_read_file(s, s->datadir, "backup_label", &before) && strstr(buf_cstr(&before), "pg_rewind"))
 		ok = copy_configuration(s, s->statedir, s->datadir) &&
@@ -234,12 +246,13 @@ static bool rewind_copy(struct pg_node *n, const char *upstream)
 		       pg_fail(s, "%s", reason);
 	}
 	pg_remove_file(s->statedir, "rewind-failed");
+	pg_remove_file(s->statedir, "rewound");
 	out_note(n->c, "rewinding %s to timeline %" PRIu32 " of the primary at %s", s->datadir, n->last->timeline,
 		upstream);
 	return copy_configuration(s, s->datadir, s->statedir) &&
 	       pg_read_file(s, s->datadir, "global/pg_control", &s->output) &&
 	       pg_write_file(s, s->statedir, "rewinding", buf_bytes(&s->output)) && run_rewind(n, upstream, false) &&
-	       finish_rewind(s) && pg_start_standby(s);
+	       pg_write_file(s, s->statedir, "rewound", bytes_str("")) && finish_rewind(s) && pg_start_standby(s);
 }
 
 /* pg_rewind reads the primary's timeline from its last checkpoint, and would find nothing to do before that. */

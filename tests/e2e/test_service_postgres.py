@@ -219,6 +219,23 @@ class Postgres(unittest.TestCase):
         ctl(*force)
         self.assertEqual((base / "data.p2pos").stat().st_uid, owner)
 
+    @long_test
+    @with_stack
+    def test_a_copy_whose_rewind_did_not_succeed_must_be_replaced(self):
+        a, b = self.start_site(2)
+        b.stop_service(signal.SIGTERM)
+        b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
+        # What a power loss leaves after pg_rewind has written pg_control.
+        os.utime(b.dir / "PG_VERSION", (0, 0))
+        (self.site.base / f"{b.node.name}.p2pos" / "rewinding").write_text("an earlier pg_control")
+        b.start_service(*OPTIONS)
+        wait_until("the copy is refused", lambda: "pg_rewind was interrupted" in b.log(), pause=0.1)
+        self.assertRaises(Failed, b.query, "select 1")
+        b.stop_service(signal.SIGTERM)
+        b.clone(a)
+        b.start_service(*OPTIONS)
+        self.site.wait_settled(a, [b])
+
     @runs("echo manual > %s/start.conf && systemctl daemon-reload", "the setup is described in docs/guides/postgresql.md")
     @with_stack
     def test_each_missing_prerequisite_is_named_with_its_fix(self):
