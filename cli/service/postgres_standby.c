@@ -308,6 +308,22 @@ static bool is_record_due(const struct pg_node *n)
 	       n->record_token != (uint64_t)out_number(n->view, "token");
 }
 
+/* A pause does not prevent a failover, which detaches the standbys. So a running one is still pointed at the new
+ * primary, but no server is started, stopped or rewound. Needs the lock. */
+static enum progress follow_in_pause(struct pg_node *n)
+{
+	struct pg_server *s = &n->server;
+	const char *upstream;
+
+	if (!pg_find_postmaster(s).pid || !pg_load_copy(n) || n->copy.is_writable)
+		return FOLLOW_DONE;
+	upstream = find_upstream(n);
+	if (upstream)
+		return pg_redirect(n, upstream, n->last->port) ? FOLLOW_DONE : FOLLOW_FAILED;
+	s->error[0] = '\0';
+	return is_record_due(n) ? FOLLOW_WAITING : FOLLOW_DONE;
+}
+
 /* Needs the lock. `has_record` is false if the stored value could not be read. */
 static enum progress follow_once(struct pg_node *n, bool has_record)
 {
@@ -315,6 +331,8 @@ static enum progress follow_once(struct pg_node *n, bool has_record)
 	struct pg_recovery r;
 	const char *upstream;
 
+	if (json_is_true(json_object_get(n->view, "paused")))
+		return has_record ? follow_in_pause(n) : FOLLOW_DONE;
 	if (!finish_rewind(s) || !pg_load_copy(n))
 		return FOLLOW_FAILED;
 	if (!n->copy.is_writable)
@@ -347,8 +365,6 @@ bool pg_do_follow(struct pg_node *n)
 
 		if (!pg_load_view(n))
 			return false;
-		if (json_is_true(json_object_get(n->view, "paused")))
-			return true;
 		has_record = pg_load_record(n);
 		lock = pg_lock(n, "lock");
 		if (lock < 0)

@@ -236,6 +236,19 @@ class Postgres(unittest.TestCase):
         b.start_service(*OPTIONS)
         self.site.wait_settled(a, [b])
 
+    @long_test
+    @with_stack
+    def test_standbys_follow_a_failover_during_a_pause(self):
+        a, b, c = self.start_site(3, "--synchronous")
+        a.node.ctl("service", "pause", "db")
+        wait_until("the standbys know", lambda: all(self.site.read_view(copy)["paused"] for copy in (b, c)))
+        self.stall(a, c)
+        a.query("insert into log values (1)")
+        a.stop_service()
+        self.site.wait_settled(b, [c], is_synchronous=True)
+        b.query("insert into log values (2)")
+        self.assertTrue(self.site.read_view(b)["paused"])
+
     @runs("echo manual > %s/start.conf && systemctl daemon-reload", "the setup is described in docs/guides/postgresql.md")
     @with_stack
     def test_each_missing_prerequisite_is_named_with_its_fix(self):
