@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """`service run --postgres` with real PostgreSQL servers. tests/e2e/fleet-postgres has Debian's layout and systemd."""
 import contextlib
+import fcntl
 import functools
 import os
 import select
+import shutil
 import signal
 import unittest
 
 from advice import Test, heeded, runs
-from p2pos import P2POSCTL, Cluster, Failed, ctl, run, wait_until
+from p2pos import P2POSCTL, PATIENCE, Cluster, Failed, ctl, run, wait_until
 from postgres_site import BIN, REWIND_GRANT, Copy, Site, Writer, count_overlaps, list_processes_in, make_directory, make_template
 
 SMALL = "shared_buffers = 4MB\nmax_connections = 20\nfsync = off\nautovacuum = off\nwal_sender_timeout = 0\n"
@@ -248,6 +250,23 @@ class Postgres(unittest.TestCase):
         self.site.wait_settled(b, [c], is_synchronous=True)
         b.query("insert into log values (2)")
         self.assertTrue(self.site.read_view(b)["paused"])
+
+    @long_test
+    @with_stack
+    def test_a_stop_just_before_the_promotion_stores_no_timeline(self):
+        a, b = self.start_site(2)
+        draft = b.dir / "global" / "pgsql_tmp.p2pos"  # the last file that is written before the record
+        draft.touch()
+        shutil.chown(draft, "postgres")
+        with open(draft) as held:  # a file lease blocks the writer
+            fcntl.fcntl(held, fcntl.F_SETSIG, signal.SIGURG)
+            fcntl.fcntl(held, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+            a.stop_service(signal.SIGTERM)
+            wait_until("the winner writes", lambda: fcntl.fcntl(held, fcntl.F_GETLEASE) == fcntl.F_UNLCK)
+            b.supervisor.terminate()
+            self.wait_down(b)
+        b.supervisor.wait(PATIENCE)
+        self.assertEqual(self.site.read_record(a)["timeline"], 1)
 
     @runs("echo manual > %s/start.conf && systemctl daemon-reload", "the setup is described in docs/guides/postgresql.md")
     @with_stack
