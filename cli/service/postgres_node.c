@@ -152,8 +152,9 @@ bool pg_load_recovery(struct pg_node *n, struct pg_recovery *ret)
 		"'startup' "
 		"and wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')), "
 		"(select status from pg_stat_get_wal_receiver()), coalesce(pg_last_wal_receive_lsn(), '0/0'), "
-		"coalesce(pg_last_wal_replay_lsn(), '0/0'), current_setting('primary_conninfo')";
-	enum { IS_STANDBY, IS_IDLE, RECEIVER, RECEIVED, REPLAYED, COLUMNS };
+		"coalesce(pg_last_wal_replay_lsn(), '0/0'), current_setting('" PG_TIMELINE_SETTING "') <> 'latest', "
+		"current_setting('primary_conninfo')";
+	enum { IS_STANDBY, IS_IDLE, RECEIVER, RECEIVED, REPLAYED, IS_PINNED, COLUMNS };
 	struct pg_server *s = &n->server;
 	const char *columns[COLUMNS];
 	struct pg_recovery r;
@@ -170,6 +171,7 @@ bool pg_load_recovery(struct pg_node *n, struct pg_recovery *ret)
 		.is_idle = columns[IS_IDLE][0] == 't',
 		.has_receiver = columns[RECEIVER][0] != '\0',
 		.is_streaming = strcmp(columns[RECEIVER], "streaming") == 0,
+		.is_pinned = columns[IS_PINNED][0] == 't',
 		.conninfo = rest};
 	if (!rest || !pg_lsn_parse(columns[RECEIVED], &r.received) || !pg_lsn_parse(columns[REPLAYED], &r.replayed))
 		return pg_fail(s, "cannot understand PostgreSQL's report on its recovery");

@@ -48,6 +48,7 @@ struct pg_recovery {
 	bool is_standby;
 	bool is_idle; /* it has replayed all the WAL that it has */
 	bool has_receiver, is_streaming;
+	bool is_pinned;    /* it follows no newer timeline until it is restarted */
 	uint64_t received; /* 0 until it has first run out of local WAL */
 	uint64_t replayed;
 	const char *conninfo; /* valid until the next program runs */

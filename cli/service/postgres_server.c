@@ -589,7 +589,7 @@ struct pg_postmaster pg_find_postmaster(const struct pg_server *s)
 	return m;
 }
 
-bool pg_start_standby(struct pg_server *s)
+static bool start_standby(struct pg_server *s)
 {
 	const char *debian[] = {"pg_ctlcluster", s->version, s->cluster, "start", NULL};
 	const char *plain[] = {"pg_ctl", "start", "-s", "-D", s->datadir, "-l", s->log.text, NULL};
@@ -600,6 +600,23 @@ bool pg_start_standby(struct pg_server *s)
 	pg_forget_unused_timelines(s);
 	return pg_run(s, &(struct pg_program){s->cluster[0] ? debian : plain, .is_system = s->cluster[0] != '\0'}) ||
 	       pg_find_postmaster(s).pid || pg_fail(s, "the standby did not start (%s); see %s", s->error, s->log.text);
+}
+
+/* With restore_command, a starting standby finds the newest timeline in the archive. If it has diverged from that, it
+ * either exits or restores segments that do not continue its WAL. The setting is read only at the start. It goes into
+ * the file because pg_ctlcluster bypasses systemd when it is given options. */
+bool pg_start_standby(struct pg_server *s, bool may_have_diverged)
+{
+	char timeline[16];
+	bool ok;
+
+	if (!pg_read_setting(s, "restore_command") || s->output.len == 0)
+		return start_standby(s);
+	if (!may_have_diverged || pg_has_file(s->datadir, "backup_label"))
+		return pg_write_setting(s, PG_TIMELINE_SETTING, "latest") && start_standby(s);
+	(void)snprintf(timeline, sizeof(timeline), "%" PRIu32, pg_read_timeline(s));
+	ok = pg_write_setting(s, PG_TIMELINE_SETTING, timeline) && start_standby(s);
+	return pg_write_setting(s, PG_TIMELINE_SETTING, "latest") && ok;
 }
 
 /* A unit whose server has exited runs its ExecStop, which could hit the next server. So the unit is stopped. */

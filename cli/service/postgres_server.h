@@ -20,6 +20,8 @@
 #define PG_NO_TIMEOUT  0
 #define PG_QUERY_MS    10000
 
+#define PG_TIMELINE_SETTING "recovery_target_timeline"
+
 struct pg_path {
 	char text[PATH_MAX];
 };
@@ -100,8 +102,9 @@ struct pg_postmaster {
 struct pg_postmaster pg_find_postmaster(const struct pg_server *s);
 /* Call it before a standby starts. */
 void pg_forget_unused_timelines(const struct pg_server *s);
-/* Outside the supervised process tree: with pg_ctlcluster, which uses systemd, or with pg_ctl. */
-bool pg_start_standby(struct pg_server *s);
+/* Outside the supervised process tree: with pg_ctlcluster, which uses systemd, or with pg_ctl. A copy that
+ * `may_have_diverged` and has a WAL archive is pinned to its own timeline until its next start. */
+bool pg_start_standby(struct pg_server *s, bool may_have_diverged);
 /* A fast shutdown of the server, if it runs. */
 bool pg_stop(struct pg_server *s);
 

@@ -233,17 +233,18 @@ static bool rewind_copy(struct pg_node *n, const char *upstream)
 {
 	struct pg_server *s = &n->server;
 	char reason[sizeof(s->error)];
-	bool can_rewind;
+	bool can_rewind, has_diverged;
 
 	if (!pg_stop(s))
 		return false;
 	can_rewind = run_rewind(n, upstream, true);
-	if (can_rewind && strstr(buf_cstr(&s->errors), "no rewind required"))
+	has_diverged = !can_rewind || !strstr(buf_cstr(&s->errors), "no rewind required");
+	if (!has_diverged)
 		can_rewind = pg_fail(s, "this copy needs no rewind, but does not stream; see %s", s->log.text);
 	if (!can_rewind) {
 		(void)snprintf(reason, sizeof(reason), "%s", s->error);
-		return pg_write_file(s, s->statedir, "rewind-failed", bytes_str(reason)) && pg_start_standby(s) &&
-		       pg_fail(s, "%s", reason);
+		return pg_write_file(s, s->statedir, "rewind-failed", bytes_str(reason)) &&
+		       pg_start_standby(s, has_diverged) && pg_fail(s, "%s", reason);
 	}
 	pg_remove_file(s->statedir, "rewind-failed");
 	pg_remove_file(s->statedir, "rewound");
@@ -252,7 +253,7 @@ static bool rewind_copy(struct pg_node *n, const char *upstream)
 	return copy_configuration(s, s->datadir, s->statedir) &&
 	       pg_read_file(s, s->datadir, "global/pg_control", &s->output) &&
 	       pg_write_file(s, s->statedir, "rewinding", buf_bytes(&s->output)) && run_rewind(n, upstream, false) &&
-	       pg_write_file(s, s->statedir, "rewound", bytes_str("")) && finish_rewind(s) && pg_start_standby(s);
+	       pg_write_file(s, s->statedir, "rewound", bytes_str("")) && finish_rewind(s) && pg_start_standby(s, false);
 }
 
 /* pg_rewind reads the primary's timeline from its last checkpoint, and would find nothing to do before that. */
@@ -289,6 +290,10 @@ static enum progress join_timeline(struct pg_node *n, const char *upstream)
 	n->copy.position = r.replayed;
 	if (n->copy.timeline >= n->last->timeline || pg_is_recent(s->statedir, "rewind-failed", REWIND_RETRY_SEC))
 		return FOLLOW_DONE;
+	if (r.is_pinned && r.is_idle && !pg_may_have_diverged(n->last, &n->copy))
+		return pg_stop(s) && pg_write_setting(s, PG_TIMELINE_SETTING, "latest") && pg_start_standby(s, false)
+			       ? FOLLOW_DONE
+			       : FOLLOW_FAILED;
 	if (!r.is_idle || r.is_streaming || !pg_may_have_diverged(n->last, &n->copy)) {
 		(void)pg_fail(
 			s, "the standby has not reached timeline %" PRIu32 "; see %s", n->last->timeline, s->log.text);
@@ -330,6 +335,7 @@ static enum progress follow_once(struct pg_node *n, bool has_record)
 	struct pg_server *s = &n->server;
 	struct pg_recovery r;
 	const char *upstream;
+	bool is_outdated;
 
 	if (json_is_true(json_object_get(n->view, "paused")))
 		return has_record ? follow_in_pause(n) : FOLLOW_DONE;
@@ -345,8 +351,9 @@ static enum progress follow_once(struct pg_node *n, bool has_record)
 	if (upstream && !pg_has_file(s->statedir, "election") &&
 		!pg_write_file(s, s->statedir, "election", bytes_str("0")))
 		return FOLLOW_FAILED;
+	is_outdated = !has_record || (n->last && n->copy.timeline < n->last->timeline);
 	if ((upstream && !pg_redirect(n, upstream, n->last->port)) ||
-		(!pg_find_postmaster(s).pid && !pg_start_standby(s)))
+		(!pg_find_postmaster(s).pid && !pg_start_standby(s, is_outdated)))
 		return FOLLOW_FAILED;
 	if (upstream)
 		return join_timeline(n, upstream);

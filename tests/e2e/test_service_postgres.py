@@ -30,12 +30,12 @@ def with_stack(test: Test) -> Test:
 
 @unittest.skipUnless(os.geteuid() == 0 and BIN, "needs root and PostgreSQL")
 class Postgres(unittest.TestCase):
-    def make_site(self, size: int = 3) -> list[Copy]:
-        self.site = Site(self.stack, self.stack.enter_context(Cluster(size)).form(), SMALL)
+    def make_site(self, size: int = 3, settings: str = "") -> list[Copy]:
+        self.site = Site(self.stack, self.stack.enter_context(Cluster(size)).form(), SMALL + settings)
         return self.site.copies
 
-    def start_site(self, size: int, *options: str) -> list[Copy]:
-        first, *others = self.make_site(size)
+    def start_site(self, size: int, *options: str, settings: str = "") -> list[Copy]:
+        first, *others = self.make_site(size, settings)
         for copy in (first, *others):
             copy.start_service(*OPTIONS, *options)
         self.site.wait_settled(first, others, "--synchronous" in options)
@@ -267,6 +267,31 @@ class Postgres(unittest.TestCase):
             self.wait_down(b)
         b.supervisor.wait(PATIENCE)
         self.assertEqual(self.site.read_record(a)["timeline"], 1)
+
+    @long_test
+    @with_stack
+    def test_copies_with_a_wal_archive_rejoin(self):
+        archive = make_directory(self.stack)
+        a, b, c = self.start_site(3, settings=f"archive_mode = on\narchive_command = 'cp %p {archive}/.%f && "
+                                  f"mv {archive}/.%f {archive}/%f'\nrestore_command = 'cp {archive}/%f %p'\n")
+        c.stop_service(signal.SIGTERM)
+        c.run_program("pg_ctl", "stop", "-s", "-D", c.dir)
+        self.stall(a, b)
+        a.query("insert into log values (-1)")
+        a.query("checkpoint")
+        a.stop_service()
+        self.site.wait_state(b, "running")
+        b.query("insert into log values (1)")
+        segment, = b.query("select pg_walfile_name(pg_switch_wal())")
+        wait_until("the new timeline is archived", (archive / segment).exists)
+        for copy in (a, c):  # a has diverged, and c has not
+            copy.start_service(*OPTIONS)
+        self.site.wait_settled(b, [a, c])
+        b.query("insert into log values (2)")
+        for copy in (a, c):
+            wait_until("it has the primary's rows", lambda copy=copy: copy.query("table log") == ["1", "2"], pause=0.1)
+            self.assertEqual(copy.query("show recovery_target_timeline"), ["latest"])
+        self.assertNotIn("rewinding", c.log())
 
     @runs("echo manual > %s/start.conf && systemctl daemon-reload", "the setup is described in docs/guides/postgresql.md")
     @with_stack
