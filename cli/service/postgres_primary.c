@@ -228,7 +228,8 @@ static bool promote_standby(struct pg_node *n)
 	if (!start_server(n) || !wait_for_replay(n) || !check_election(n))
 		return false;
 	n->record = pg_record_promotion(n->last, &n->copy, pg_find_postmaster(s).port, n->quorum);
-	/* Once the record is stored, no other copy is eligible. A server that is shutting down must not get that far. */
+	/* Once the record is stored, no other copy is eligible. A server that is shutting down must not get that far.
+	 */
 	if (!skip_timelines(s, &n->record) || !pg_mark_primary(n) || !may_continue(s) ||
 		!pg_store_record(n, STORE_MS) || !pg_query(s, "select pg_promote(true, 86400)", PG_NO_TIMEOUT))
 		return false;

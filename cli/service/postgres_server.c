@@ -124,7 +124,7 @@ bool pg_is_recent(const char *dir, const char *name, int seconds)
 }
 
 /* The owner may replace any directory on the path with a symbolic link, at any time. So root resolves the path once,
- * and writes only to a directory that nobody else can change and that contains the data directory. */
+ * and writes only to a directory that only root can change and that contains the data directory. */
 static bool create_statedir_as_root(struct pg_server *s)
 {
 	const char *name = strrchr(s->statedir, '/') + 1;

@@ -253,7 +253,8 @@ static bool rewind_copy(struct pg_node *n, const char *upstream)
 	return copy_configuration(s, s->datadir, s->statedir) &&
 	       pg_read_file(s, s->datadir, "global/pg_control", &s->output) &&
 	       pg_write_file(s, s->statedir, "rewinding", buf_bytes(&s->output)) && run_rewind(n, upstream, false) &&
-	       pg_write_file(s, s->statedir, "rewound", bytes_str("")) && finish_rewind(s) && pg_start_standby(s, false);
+	       pg_write_file(s, s->statedir, "rewound", bytes_str("")) && finish_rewind(s) &&
+	       pg_start_standby(s, false);
 }
 
 /* pg_rewind reads the primary's timeline from its last checkpoint, and would find nothing to do before that. */
