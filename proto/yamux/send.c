@@ -155,8 +155,10 @@ static bool send_turn(struct yamux *y, struct gather *g, struct yamux_stream *s)
 	y->queued_bytes -= f.length;
 	/* js-libp2p answers every frame with a window update, so a short message earns one too. A frame that is short
 	 * only because the peer gives little credit does not. */
-	yamux_churn_delivered(&y->churn,
-		f.length == waiting && f.length < YAMUX_BYTES_PER_UPDATE ? YAMUX_BYTES_PER_UPDATE : f.length);
+	if (f.length == waiting && f.length < YAMUX_BYTES_PER_UPDATE && s->send_credit > 0)
+		yamux_churn_delivered(&y->churn, YAMUX_BYTES_PER_UPDATE);
+	else
+		yamux_churn_delivered(&y->churn, f.length);
 	/* To the end of the line. */
 	list_remove(&s->sending);
 	if (f.length < waiting || s->fin_wanted)

@@ -295,6 +295,28 @@ static void r27_each_short_message_earns_a_window_update(void **state)
 	yw_deinit(&w);
 }
 
+static void r27_credit_of_single_bytes_earns_no_window_updates(void **state)
+{
+	static const uint8_t payload[16384];
+	struct yamux_wire w;
+	int grants = 0;
+
+	(void)state;
+	yw_init(&w, YAMUX_LIMITS_MEMBER);
+	yw_open(&w, 1);
+	while (yamux_write(&w.y, 1, bytes_of(payload, sizeof(payload))) > 0)
+		(void)yw_sent(&w);
+	for (; grants < 10 * YAMUX_UPDATES_BURST + 1000; grants++) {
+		yw_frame(&w, YAMUX_FRAME_WINDOW, 0, 1, 1);
+		if (yw_run(&w, YAMUX_CLOSED) != 0)
+			break;
+		assert_int_equal(yamux_write(&w.y, 1, bytes_of(payload, sizeof(payload))), 1);
+		(void)yw_sent(&w);
+	}
+	assert_true(grants < 10 * YAMUX_UPDATES_BURST + 1000);
+	yw_deinit(&w);
+}
+
 static void r27_too_many_window_updates_end_the_session(void **state)
 {
 	static const uint8_t payload[3 * YAMUX_BYTES_PER_UPDATE];
@@ -550,6 +572,7 @@ int main(void)
 		cmocka_unit_test(r27_a_hundred_opens_in_a_moment_are_enough),
 		cmocka_unit_test(r27_too_many_pings_end_the_session),
 		cmocka_unit_test(r27_each_short_message_earns_a_window_update),
+		cmocka_unit_test(r27_credit_of_single_bytes_earns_no_window_updates),
 		cmocka_unit_test(r27_too_many_window_updates_end_the_session),
 		cmocka_unit_test(frames_that_change_nothing_are_counted),
 		cmocka_unit_test(rule_5_memory_comes_with_data_and_not_with_streams),
