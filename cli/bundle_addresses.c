@@ -96,6 +96,17 @@ bool bundle_fetch_addresses(struct cli *c, struct admin_bundle *b)
 	return true;
 }
 
+/* Not file_replace(), which would follow a link and adopt the owner of a file that was swapped in since the check. */
+static void replace_secret(const char *path, struct bytes text)
+{
+	struct buf fresh = BUF_INIT;
+
+	(void)buf_printf(&fresh, "%s.%ld", path, (long)getpid());
+	if (file_create(buf_cstr(&fresh), text, S_IRUSR | S_IWUSR) == 0 && rename(buf_cstr(&fresh), path) != 0)
+		(void)unlink(buf_cstr(&fresh));
+	buf_deinit(&fresh);
+}
+
 void bundle_update_file(struct cli *c)
 {
 	const char *key = cli_value(c, "admin-key");
@@ -112,7 +123,7 @@ void bundle_update_file(struct cli *c)
 		admin_bundle_parse(buf_bytes(&before), &b) == 0 && bundle_fetch_addresses(c, &b) &&
 		b.address_count > 0 && admin_bundle_print(&after, &b) == 0 && buf_put_u8(&after, '\n') == 0 &&
 		!bytes_eq(buf_bytes(&before), buf_bytes(&after)))
-		(void)file_replace(path, buf_bytes(&after), S_IRUSR | S_IWUSR);
+		replace_secret(path, buf_bytes(&after));
 	admin_bundle_deinit(&b);
 	buf_deinit(&before);
 	buf_deinit(&after);
