@@ -392,15 +392,16 @@ class Change(Opened):
                 two.start()
                 self.open(bundle(one, one.addr, founder.admin_key))
                 self.connect()
-                b.sees(".ask small", ",")
+                b.sees(".ask", "Publish the first snapshot")
                 b.js("await page.click('text=Publish the first snapshot')")
-                b.sees("h1", "Create the cluster with 2 members?")
+                b.sees("h1", "Create the cluster with 1 member?")
                 if is_by_button:
-                    b.js("await page.click('.go')")
+                    b.js("await page.fill('.number', '1'); await page.click('.go')")
                 else:
                     Desk(one).type(b.text(".command code"))
                 b.sees("h1", "The first snapshot was published.")
-                c.wait_full([one, two])
+                one.wait_state("healthy")
+                self.assertEqual(one.status()["cluster"]["members"], 1, "a node that is merely connected is not taken in")
                 b.js("await page.click('text=Lock')")
 
     def test_a_page_that_came_by_https_wants_a_certificate(self) -> None:

@@ -8,7 +8,6 @@ import { useContext, useState } from 'preact/hooks';
 import type { Id, Params, Status } from '../answers';
 import { DoorContext, useAsk } from '../ask';
 import { commandFor, type Draft, draftLink, isEmpty, needsForce, NO_DRAFT, readDraft, toggled } from '../draft';
-import { useGuests } from '../guests';
 import { learn, nameOf, short } from '../names';
 import { Action, Command } from '../parts';
 import { endpoint } from '../servers';
@@ -88,8 +87,7 @@ export function Asking({ status, draft = NO_DRAFT }: { status: Status; draft?: D
 /** On a server without a snapshot: proposes one with this server and the nodes that are connected to it. */
 export function FirstSnapshot({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
-	const nodes = useGuests().filter((g) => !g.admin_session && g.agent_version?.startsWith('p2pos'));
-	learn(nodes);
-	const add = [status.node.peer_id, ...nodes.map((g) => g.peer_id)];
+	// Anybody can connect to an unconfigured server, so the others are approved one by one afterwards.
+	const add = [status.node.peer_id];
 	return <div class="ask"><span>{w.ops.firstSnapshotLead}<small>{add.map(nameOf).join(', ')}</small></span><Action to={draftLink({ add, remove: [] })} isPrimary>{w.ops.firstSnapshot}</Action></div>;
 }
