@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -101,7 +102,8 @@ static void print_address(struct cli *c, json_t *r)
 static int load_token(struct cli *c, const char *path, struct door *ret)
 {
 	struct buf text = BUF_SECRET(TOKEN_FILE_MAX);
-	int err = file_read(path, &text, NULL), code = 0;
+	struct file_info info = {0};
+	int err = file_read(path, &text, &info), code = 0;
 	struct door fresh;
 
 	if (err == P2P_ERR_NOT_FOUND) {
@@ -115,6 +117,8 @@ static int load_token(struct cli *c, const char *path, struct door *ret)
 	buf_deinit(&text);
 	if (err == P2P_ERR_INVALID || err == P2P_ERR_TOO_LARGE)
 		return out_fail(c, CLI_DATAERR, NULL, "--read-only: %s does not contain a token of 32 hex digits", path);
+	if (!err && (info.mode & S_IROTH))
+		out_note(c, "warning: every user of this machine can read the token in %s", path);
 	return err ? out_fail(c, CLI_NOINPUT, NULL, "--read-only: cannot read %s: %s", path, err_text(err)) : code;
 }
 
