@@ -488,6 +488,7 @@ class Units(Case):
         self.machine.do(f"systemctl stop {self.unit}")
         self.assertEqual(rival(), "alone", self.log())
 
+    @advice.runs("clean up by hand, then run systemctl reset-failed %s")
     def test_a_failed_stop_command_keeps_the_lease_until_the_operator_confirms_the_stop(self):
         self.add("--unit effect --term 1m")
         self.addCleanup(self.machine.shell, "systemctl stop effect; systemctl reset-failed effect")
@@ -497,6 +498,7 @@ class Units(Case):
         self.wait_log(f"a stop command failed; clean up by hand, then run {command}")
         self.assertEqual(self.cluster[0].json("lease", "show", self.name)["here"], "held")
         self.machine.do(command)
+        advice.heeded(self.log())
         self.wait("the supervisor has ended", lambda: self.state(self.unit) == "inactive")
 
     def test_systemd_stops_the_units_if_every_p2pos_process_is_frozen(self):
