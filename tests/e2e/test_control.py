@@ -66,9 +66,10 @@ class Lines(Formed):
 
     def test_more_than_sixteen_calls_at_once_are_busy(self):
         with Line(self.node) as c:
-            for i in range(40):
-                c.send({"jsonrpc": "2.0", "id": i, "method": "peer.ping",
-                        "params": {"peer": self.other.peer_id, "count": 2, "interval_ms": 300}})
+            # One write, so that no call can end before the last has arrived.
+            call = {"jsonrpc": "2.0", "method": "peer.ping",
+                    "params": {"peer": self.other.peer_id, "count": 2, "interval_ms": 300}}
+            c.send("".join(json.dumps({**call, "id": i}) + "\n" for i in range(40)).encode())
             answers = {}
             while len(answers) < 40:
                 a = c.read()
