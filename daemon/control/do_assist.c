@@ -136,18 +136,40 @@ static json_t *unsupported(const json_t *wishes)
 	return list;
 }
 
+/* Accepts what the CLI accepts for one member: a name, a peer id or a prefix of one, or a tag. */
+static int find_member(const struct control_node *n, const char *typed, struct peer_id *ret)
+{
+	struct known_choice choice;
+	struct known known;
+	int err = 0;
+
+	known_init(&known, n);
+	known_choose(&known, typed, &choice);
+	if (choice.count == 0)
+		err = P2P_ERR_NOT_FOUND;
+	else if (choice.count > 1 || choice.is_contested)
+		err = P2P_ERR_EXISTS;
+	else
+		*ret = choice.peers[0];
+	known_choice_deinit(&choice);
+	known_deinit(&known);
+	return err;
+}
+
 int assist_ask(const struct control_node *n, const struct assist_question *q, assist_done_fn *on_done, void *arg)
 {
 	const char *typed = json_string_value(json_object_get(q->wishes, "peer"));
 	struct peer_id peer = *swarm_self(n->swarm);
 	struct targets t = {.count = 0};
 	struct assist *a;
-	int err = 0;
+	int err = typed && !json_object_get(q->wishes, "addresses") ? find_member(n, typed, &peer) : 0;
 
+	if (err)
+		return err;
 	if (json_object_get(q->wishes, "addresses")) {
 		peer = *q->asker;
 		err = add_asker(q, &t);
-	} else if (json_object_get(q->wishes, "peer") && (!typed || known_parse(typed, &peer))) {
+	} else if (json_object_get(q->wishes, "peer") && !typed) {
 		err = P2P_ERR_NOT_FOUND;
 	} else if (peer_id_eq(&peer, swarm_self(n->swarm))) {
 		add_self(n, &t);

@@ -221,7 +221,7 @@ static void answer(struct http *h, const struct request *r, struct bytes raw, co
 	else if (bytes_eq(r->head.method, BYTES_LIT("OPTIONS"))) {
 		(void)buf_printf(&fields,
 			"Access-Control-Allow-Methods: %s\r\nAccess-Control-Allow-Headers: Authorization, Content-Type, "
-			"Last-Event-ID, X-Connect-Mode\r\nAccess-Control-Max-Age: 600\r\n",
+			"Last-Event-ID, X-Connect-Mode, X-CommuCat-Connect-Mode\r\nAccess-Control-Max-Age: 600\r\n",
 			page->methods);
 		reply_send(take_wire, &(struct reply){.status = 204, .fields = buf_bytes(&fields), .is_endless = true}, BYTES_NONE);
 	} else if (!takes(page, r->head.method)) {

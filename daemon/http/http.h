@@ -39,7 +39,7 @@ struct http_opts {
 	/* Somebody wants log lines: http_hear() is to be told of them. */
 	void (*want_log)(void *arg);
 	/* The addresses of a peer that carry data, as assist.get has it; `wishes` is an object. 0, and on_done is told once, later;
-	 * or P2P_ERR_NOT_FOUND, _INVALID, _DENIED, _FULL. */
+	 * or P2P_ERR_NOT_FOUND, _INVALID, _DENIED, _FULL, _EXISTS. */
 	int (*assist)(void *arg, const json_t *wishes, const struct peer_id *asker, const struct maddr_ip *from,
 		void (*on_done)(void *arg, json_t *take_result), void *done_arg);
 	/* Counts what is counted on demand, before metrics are printed. */

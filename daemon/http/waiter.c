@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* waiter.c: a client whose answer takes a moment: how a peer is reached (http.md H-10). */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "daemon/http/inside.h"
+#include "daemon/net/paths.h"
 #include "proto/base/err.h"
 #include "proto/base/jsonscan.h"
 #include "proto/base/mem.h"
@@ -11,6 +13,7 @@ struct waiter {
 	struct list node;  /* in http.waiters; in none once the door has closed */
 	struct wire *wire; /* NULL: the client has gone */
 	struct buf fields; /* for the head of the answer */
+	size_t min_paths;  /* with fewer working paths, the response is an error */
 };
 
 static void waiter_free(struct waiter *w)
@@ -20,14 +23,26 @@ static void waiter_free(struct waiter *w)
 	free(w);
 }
 
+static void refuse_too_few(const struct waiter *w, size_t found)
+{
+	char message[96];
+
+	(void)snprintf(message, sizeof(message), "min_paths is %zu, but the number of working paths is %zu.",
+		w->min_paths, found);
+	reply_refuse(w->wire, 409, buf_bytes(&w->fields), "too_few_paths", message, NULL);
+}
+
 static void on_answer(void *arg, json_t *take_result)
 {
 	struct waiter *w = arg;
 	char *text = json_dumps(take_result, JSON_COMPACT);
+	size_t found = json_array_size(json_object_get(take_result, "paths"));
 	struct buf body = BUF_INIT;
 
 	(void)buf_printf(&body, "%s\n", text ? text : "{}"); /* NULL: no memory for it */
-	if (w->wire)
+	if (w->wire && found < w->min_paths)
+		refuse_too_few(w, found);
+	else if (w->wire)
 		reply_send(w->wire, &(struct reply){.status = 200, .fields = buf_bytes(&w->fields)}, buf_bytes(&body));
 	buf_deinit(&body);
 	free(text);
@@ -67,6 +82,8 @@ static void refuse(const struct asked *a, struct wire *take_wire, int err)
 			"specify a member, or the address that your request comes from");
 	else if (err == P2P_ERR_NOT_FOUND)
 		reply_refuse(take_wire, 404, a->fields, "not_found", "Member not found.", NULL);
+	else if (err == P2P_ERR_EXISTS)
+		reply_refuse(take_wire, 409, a->fields, "ambiguous", "The name matches more than one member.", NULL);
 	else if (err == P2P_ERR_FULL)
 		reply_refuse(take_wire, 503, a->fields, "busy", "Too many requests are in progress.", NULL);
 	else
@@ -74,14 +91,69 @@ static void refuse(const struct asked *a, struct wire *take_wire, int err)
 			"The body must be a JSON object with \"peer\" or \"addresses\".", NULL);
 }
 
+/* CommuCat clients send null for every field that they do not set, and use other names for two fields. */
+static void normalize_fields(json_t *fields)
+{
+	json_t *value;
+	const char *key;
+	void *next;
+
+	json_object_foreach_safe(fields, next, key, value)
+		if (json_is_null(value))
+			(void)json_object_del(fields, key);
+	value = json_object_get(fields, "peer_hint");
+	if (value && !json_object_get(fields, "peer"))
+		(void)json_object_set(fields, "peer", value);
+	if (json_is_true(json_object_get(fields, "prefer_reality")))
+		(void)json_object_set_new(fields, "reality", json_true());
+}
+
+/* Returns the message for the first field that cannot be honoured, or NULL. */
+static const char *check_fields(const json_t *fields)
+{
+	const json_t *peer = json_object_get(fields, "peer"), *hint = json_object_get(fields, "peer_hint");
+	const json_t *paths = json_object_get(fields, "paths"), *min = json_object_get(fields, "min_paths");
+	const json_t *addresses = json_object_get(fields, "addresses");
+
+	_Static_assert(PATHS_MAX == 8, "the message for min_paths states the limit");
+	if (hint && !json_is_string(hint))
+		return "peer_hint must be a string: the name or peer ID of a member.";
+	if (hint && !json_equal(hint, peer))
+		return "peer_hint is an alias of peer, but the two differ.";
+	if (hint && addresses)
+		return "peer_hint cannot be combined with addresses.";
+	if (addresses && !json_is_array(addresses))
+		return "addresses must be an array of multiaddrs.";
+	if (paths && (!json_is_array(paths) || json_array_size(paths) > 0))
+		return "paths is not supported. To test your own addresses, list them as multiaddrs in addresses.";
+	if (min && (!json_is_integer(min) || json_integer_value(min) < 0 || json_integer_value(min) > PATHS_MAX))
+		return "min_paths must be an integer from 0 to 8.";
+	return NULL;
+}
+
 void waiter_open(const struct asked *a, struct wire *take_wire)
 {
 	static const struct wire_handler handler = {.on_data = on_data, .on_end = on_end};
 	json_t *wishes = request_object(a->request);
 	struct http *h = a->http;
-	struct waiter *w = xcalloc(1, sizeof(*w));
-	int err = wishes ? h->o.assist(h->o.arg, wishes, &a->who.peer, &a->from, on_answer, w) : P2P_ERR_INVALID;
+	const char *fault;
+	struct waiter *w;
+	int err;
 
+	if (!wishes) {
+		refuse(a, take_wire, P2P_ERR_INVALID);
+		return;
+	}
+	normalize_fields(wishes);
+	fault = check_fields(wishes);
+	if (fault) {
+		json_decref(wishes);
+		reply_refuse(take_wire, 400, a->fields, "invalid", fault, NULL);
+		return;
+	}
+	w = xcalloc(1, sizeof(*w));
+	w->min_paths = (size_t)json_integer_value(json_object_get(wishes, "min_paths"));
+	err = h->o.assist(h->o.arg, wishes, &a->who.peer, &a->from, on_answer, w);
 	json_decref(wishes);
 	if (err) {
 		free(w);

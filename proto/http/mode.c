@@ -38,6 +38,8 @@ int http_mode_of(const struct request *r, enum http_mode *ret)
 	char word[16];
 	const struct http1_field *f = http1_field(&r->head, "x-connect-mode", 0);
 
+	if (!f)
+		f = http1_field(&r->head, "x-commucat-connect-mode", 0);
 	for (int i = 0; i < 2; i++)
 		if (request_has(r, names[i]))
 			return request_value(r, names[i], word, sizeof(word)) ? P2P_ERR_INVALID : parse(bytes_str(word), ret);

@@ -18,8 +18,8 @@ enum http_mode {
 /* What the answer calls it: "binary" of the first two. */
 const char *http_mode_name(enum http_mode mode);
 
-/* By the query (mode, transport), else X-Connect-Mode, else an upgrade to WebSocket, else what it accepts. P2P_ERR_INVALID
- * for a word that means none. */
+/* By the query (mode, transport), else X-Connect-Mode or its alias X-CommuCat-Connect-Mode, else an upgrade to
+ * WebSocket, else what it accepts. P2P_ERR_INVALID for a word that means none. */
 int http_mode_of(const struct request *r, enum http_mode *ret);
 
 #endif

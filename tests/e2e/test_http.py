@@ -232,6 +232,27 @@ class Advice(unittest.TestCase):
             self.assertEqual(ask(peer=strangers(1)[0]).status, 404)
             self.assertEqual(door.ask("/api/p2p/assist", "POST", b"[]").status, 400)
 
+            # Names work like peer IDs, and no field of a CommuCat request is silently ignored.
+            other.ctl("config", "set", "node.name", "web2")
+            wait_until("the name is known", lambda: ask(peer="web2").status == 200)
+            for fields in ({"peer": "web2"}, {"peer": other.peer_id[:20]},
+                           {"peer_hint": "web2", "paths": [], "min_paths": None, "fec": None}):
+                a = ask(**fields)
+                self.assertEqual((a.status, a.json["peer_id"], a.json["unsupported"]), (200, other.peer_id, []))
+            wait_until("a path responds in time", lambda: ask(peer="web2", min_paths=1).status == 200)
+            for status, reason, word, fields in (
+                    (404, "not_found", "Member", {"peer_hint": "nobody"}),
+                    (409, "ambiguous", "more than one", {"peer": "@all"}),
+                    (409, "too_few_paths", "min_paths", {"peer": "web2", "min_paths": 8}),
+                    (400, "invalid", "min_paths", {"min_paths": 9}),
+                    (400, "invalid", "min_paths", {"min_paths": "2"}),
+                    (400, "invalid", "peer_hint", {"peer_hint": 7}),
+                    (400, "invalid", "peer_hint", {"peer_hint": "web2", "peer": n.peer_id}),
+                    (400, "invalid", "paths", {"paths": [{"address": "127.0.0.1", "port": other.port}]})):
+                a = ask(**fields)
+                self.assertEqual((a.status, a.json["error"]["reason"]), (status, reason), fields)
+                self.assertIn(word, a.json["error"]["message"])
+
             other.stop()
             self.assertEqual(ask(peer=other.peer_id).json["paths"], [])
 

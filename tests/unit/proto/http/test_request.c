@@ -113,6 +113,9 @@ static void the_mode_is_found_in_its_order(void **state)
 		{"?mode=fast", "", -1},
 		{"?mode=", "", -1},
 		{"?mode=a-word-that-is-far-too-long-to-be-one", "", -1},
+		{"", "X-CommuCat-Connect-Mode: sse\r\nUpgrade: websocket\r\n", HTTP_SSE},
+		{"", "X-CommuCat-Connect-Mode: sse\r\nX-Connect-Mode: poll\r\n", HTTP_LONG_POLL},
+		{"", "X-CommuCat-Connect-Mode: carrier pigeon\r\n", -1},
 		{"", "X-Connect-Mode: carrier pigeon\r\n", -1},
 	};
 	char text[256];
