@@ -316,7 +316,27 @@ static bool judge_from_outside(struct doctor *d, const json_t *reach, const char
 	return true;
 }
 
-static void judge_port(struct doctor *d, const char *address, const json_t *peers, const json_t *reach, bool alone)
+static bool any_has_flag(const json_t *list, const char *flag)
+{
+	const json_t *entry;
+	size_t i;
+
+	json_array_foreach(list, i, entry)
+		if (json_is_true(json_object_get(entry, flag)))
+			return true;
+	return false;
+}
+
+/* Behind NAT, an inbound connection does not prove that the port is open. The router admits QUIC as a reply to what
+ * this node sent from the same port, and TCP from the internet after hole punching. */
+static bool is_hidden_by_nat(const json_t *addresses, const json_t *reach, bool quic)
+{
+	return any_has_flag(json_object_get(reach, "addresses"), "router") ||
+	       (quic && any_has_flag(json_object_get(addresses, "observed"), "translated"));
+}
+
+static void judge_port(struct doctor *d, const char *address, const json_t *peers, const json_t *addresses,
+	const json_t *reach, bool alone)
 {
 	bool quic = strstr(address, "/quic-v1") != NULL, wss = strstr(address, "/tls/ws") != NULL;
 	const char *at = strstr(address, quic ? "/udp/" : "/tcp/");
@@ -332,7 +352,9 @@ static void judge_port(struct doctor *d, const char *address, const json_t *peer
 	snprintf(at_port, sizeof(at_port), "/%s/%d", quic ? "udp" : "tcp", port);
 	if (!wss && judge_from_outside(d, reach, name, at_port, fix))
 		return;
-	if (who)
+	if (!wss && !alone && is_hidden_by_nat(addresses, reach, quic))
+		doctor_say(d, DOCTOR_OK, name, NULL, "listening behind NAT; no test has shown that the port is forwarded");
+	else if (who)
 		doctor_say(d, DOCTOR_OK, name, NULL, "reachable from %s", out_peer(d->c, who, peer));
 	else if (wss)
 		doctor_say(d, DOCTOR_OK, name, NULL, "listening, for browsers");
@@ -374,7 +396,7 @@ static void ask_ports(struct doctor *d, const json_t *status, const json_t *addr
 	size_t i;
 
 	json_array_foreach(json_object_get(addresses, "listen"), i, v)
-		judge_port(d, json_string_value(v), peers, json_object_get(status, "reachability"), alone);
+		judge_port(d, json_string_value(v), peers, addresses, json_object_get(status, "reachability"), alone);
 	judge_mapping(d, json_object_get(json_object_get(status, "reachability"), "mapping"));
 	json_decref(peers);
 }

@@ -16,6 +16,7 @@
 #include "daemon/control/lease_clients.h"
 #include "daemon/control/lease_status.h"
 #include "daemon/control/client.h"
+#include "daemon/io/interfaces.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -177,6 +178,14 @@ struct answer *do_NODE_ID(struct call *c)
 	return call_ok(c, result);
 }
 
+/* Peers see this node at an address that the host does not have, so there is a NAT in between. */
+static bool is_translated(const struct maddr *observed)
+{
+	struct maddr_ip ip;
+
+	return maddr_reach(observed) != MADDR_REACH_LOOPBACK && maddr_to_ip(observed, &ip) == 0 && !interface_has(&ip);
+}
+
 struct answer *do_NODE_ADDRESSES(struct call *c)
 {
 	const struct observed *seen = &call_client(c)->control->observed;
@@ -185,8 +194,8 @@ struct answer *do_NODE_ADDRESSES(struct call *c)
 	unsigned peers;
 
 	for (size_t i = 0; observed_at(seen, i, &addr, &peers); i++)
-		json_array_append_new(observed, json_pack("{s:o, s:i}", "address",
-							shape_addr(&addr), "peers", (int)peers));
+		json_array_append_new(observed, json_pack("{s:o, s:i, s:b}", "address", shape_addr(&addr), "peers",
+							(int)peers, "translated", is_translated(&addr)));
 	return call_ok(c,
 		json_pack("{s:o, s:o, s:o, s:s}", "listen", bound(call_node(c)), "announce",
 			announced(call_node(c)), "observed", observed, "network_mode",
