@@ -8,6 +8,7 @@
 #include "daemon/io/interfaces.h"
 #include "daemon/io/rng_sodium.h"
 #include "daemon/node_private.h"
+#include "proto/cluster/relays.h"
 #include "proto/libp2p/dcutr.h"
 #include "proto/p2pos/protocols.h"
 
@@ -31,6 +32,17 @@ static bool may_ask(void *arg, const struct swarm_conn *c)
 	return core_is_member(n->core, &c->peer);
 }
 
+static void report_reservations(struct node *n)
+{
+	struct peer_id relays[RELAY_SEATS];
+	size_t count = 0;
+
+	while (count < RELAY_SEATS && relay_client_at(n->relays.client, count, &relays[count], NULL))
+		count++;
+	if (n->core)
+		core_set_reservations(n->core, relays, count, relay_client_is_wanted(n->relays.client) ? RELAY_SEATS : 0);
+}
+
 /* Others are told where we can be reached now. */
 static void on_changed(void *arg)
 {
@@ -39,6 +51,7 @@ static void on_changed(void *arg)
 
 	if (n->is_stopping)
 		return;
+	report_reservations(n);
 	self_set_relayed(n->self, addrs, relay_client_addrs(n->relays.client, addrs, SELF_RELAYED_MAX));
 	if (self_refresh(n->self))
 		identify_push_all(n->identify);
@@ -105,6 +118,7 @@ static void on_look(void *arg)
 	relay_client_want(n->relays.client,
 		is_member && (c->relay.use == RELAY_USE_ON || (c->relay.use == RELAY_USE_AUTO && !reached)));
 	relay_client_look(n->relays.client);
+	report_reservations(n);
 }
 
 static void on_reach(void *arg, enum reach_state state)

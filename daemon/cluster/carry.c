@@ -7,6 +7,7 @@
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/cluster/narrow.h"
 #include "proto/p2pos/evidence.h"
 #include "proto/p2pos/protocols.h"
 
@@ -89,7 +90,8 @@ static void dial(struct drive *d, const struct core_dial *what)
 {
 	struct drive_dial *dd = xcalloc(1, sizeof(*dd));
 	struct dial_request req = {.expected = what->peer, .addrs = what->addrs, .addr_count = what->count,
-		.id = what->id, .on_done = on_dialled, .arg = dd};
+		.id = what->id, .small_segments = core_needs_small_segments(d->o.core, &what->peer),
+		.on_done = on_dialled, .arg = dd};
 	int err;
 
 	dd->d = d;

@@ -262,8 +262,22 @@ static int bind_beside(const struct tcp_listener *t, uv_tcp_t *uv)
 	return err;
 }
 
-static int dial(struct loop *l, struct tcp_listener *from, const struct maddr_ip *to, int64_t timeout_ms,
-	tcp_dialled_fn *on_done, void *arg, struct tcp_dial **ret)
+/* The option must be set before connect(), so that the SYN announces the size to the other side. */
+static int open_with_small_segments(const struct maddr_ip *to, uv_tcp_t *uv)
+{
+	int size = TCP_SMALL_SEGMENT_BYTES, err;
+	int fd = socket(to->family == 4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+	if (fd < 0)
+		return -errno;
+	err = setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &size, sizeof(size)) == 0 ? uv_tcp_open(uv, fd) : -errno;
+	if (err)
+		close(fd);
+	return err;
+}
+
+static int dial(struct loop *l, struct tcp_listener *from, bool small_segments, const struct maddr_ip *to,
+	int64_t timeout_ms, tcp_dialled_fn *on_done, void *arg, struct tcp_dial **ret)
 {
 	struct tcp_dial *d = xcalloc(1, sizeof(*d));
 	struct sockaddr_storage sa;
@@ -275,6 +289,8 @@ static int dial(struct loop *l, struct tcp_listener *from, const struct maddr_ip
 	d->flow = flow_new_tcp(l);
 	d->uv.data = d;
 	err = from ? bind_beside(from, &d->flow->uv.tcp) : 0;
+	if (small_segments)
+		err = open_with_small_segments(to, &d->flow->uv.tcp);
 	if (!err)
 		err = uv_tcp_connect(&d->uv, &d->flow->uv.tcp, (const struct sockaddr *)&sa, on_connected);
 	d->is_connecting = !err;
@@ -290,13 +306,19 @@ static int dial(struct loop *l, struct tcp_listener *from, const struct maddr_ip
 int tcp_dial(struct loop *l, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done,
 	void *arg, struct tcp_dial **ret)
 {
-	return dial(l, NULL, to, timeout_ms, on_done, arg, ret);
+	return dial(l, NULL, false, to, timeout_ms, on_done, arg, ret);
+}
+
+int tcp_dial_small(struct loop *l, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done, void *arg,
+	struct tcp_dial **ret)
+{
+	return dial(l, NULL, true, to, timeout_ms, on_done, arg, ret);
 }
 
 int tcp_dial_from(struct tcp_listener *from, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done,
 	void *arg, struct tcp_dial **ret)
 {
-	return dial(from->loop, from, to, timeout_ms, on_done, arg, ret);
+	return dial(from->loop, from, false, to, timeout_ms, on_done, arg, ret);
 }
 
 void tcp_dial_cancel(struct tcp_dial *d)

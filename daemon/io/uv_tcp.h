@@ -49,6 +49,12 @@ typedef void tcp_dialled_fn(void *arg, int err, struct flow *take_flow);
 int tcp_dial(struct loop *l, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done,
 	void *arg, struct tcp_dial **ret);
 
+#define TCP_SMALL_SEGMENT_BYTES 536 /* fits the 576-byte packets that every IPv4 host must accept */
+
+/* Like tcp_dial(), but both sides send segments of at most TCP_SMALL_SEGMENT_BYTES. */
+int tcp_dial_small(struct loop *l, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done, void *arg,
+	struct tcp_dial **ret);
+
 /* The same from the port on which `from` listens: a router that keeps ports then has one mapping for both, and one who
  * dials us at the same moment meets us half-way (nat.md 4). */
 int tcp_dial_from(struct tcp_listener *from, const struct maddr_ip *to, int64_t timeout_ms, tcp_dialled_fn *on_done,

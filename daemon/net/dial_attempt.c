@@ -329,6 +329,8 @@ void attempt_start(struct attempt *a)
 
 		if (err)
 			attempt_end(a, err, "relay_not_reached");
+	} else if (a->dial->small_segments) {
+		(void)tcp_dial_small(d->loop, &a->ip, DIAL_CONNECT_MS, on_connected, a, &a->tcp); /* reports later */
 	} else
 		(void)tcp_dial(d->loop, &a->ip, DIAL_CONNECT_MS, on_connected, a, &a->tcp); /* tells later */
 }

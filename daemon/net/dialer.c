@@ -285,6 +285,7 @@ int dialer_dial(struct dialer *d, const struct dial_request *req, struct dial **
 		.expected = expected,
 		.id = req->id,
 		.wants_identify = req->wants_identify,
+		.small_segments = req->small_segments && d->speaks[DIAL_QUIC],
 		.on_done = req->on_done,
 		.arg = req->arg,
 		.cap = want < DIAL_ADDRS_MAX ? want : DIAL_ADDRS_MAX,

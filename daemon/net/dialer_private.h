@@ -40,6 +40,7 @@ struct dial {
 	struct peer_id expected;
 	uint64_t id;
 	bool wants_identify;
+	bool small_segments;
 	bool is_hungry;           /* would start another attempt, but DIAL_PARALLEL_MAX are running */
 	dial_done_fn *on_done;
 	void *arg;

@@ -205,10 +205,21 @@ static size_t offers(const struct relay_client *r, struct relay_offer ret[OFFERS
 	size_t count = 0;
 
 	for (uint64_t id = 0; count < OFFERS_MAX && (id = swarm_next(r->swarm, id)) != 0;)
-		if (relays(r, id) && swarm_get(r->swarm, id, &c) && c.is_up && c.side == CONN_DIALER &&
+		if (relays(r, id) && swarm_get(r->swarm, id, &c) && c.is_up &&
 			maddr_kind(&c.remote) != MADDR_CIRCUIT && r->opts.may_ask(r->opts.arg, &c))
 			ret[count++] = (struct relay_offer){c.peer, id};
 	return count;
+}
+
+/* A peer that has stopped relaying opens no more circuits, so a reservation there is useless. */
+static void drop_withdrawn(struct relay_client *r)
+{
+	for (size_t i = 0; i < RELAY_SEATS; i++) {
+		uint64_t conn = r->places[i].conn;
+
+		if (conn && !relays(r, conn) && relay_seek_gone(&r->seek, conn))
+			place_end(r, conn);
+	}
 }
 
 void relay_client_look(struct relay_client *r)
@@ -220,6 +231,7 @@ void relay_client_look(struct relay_client *r)
 
 	if (!r->is_wanted)
 		return;
+	drop_withdrawn(r);
 	count = offers(r, all);
 	while ((conn = relay_seek_next(&r->seek, all, count, r->opts.rng, now)) != 0)
 		reserve(r, conn);
@@ -246,6 +258,11 @@ void relay_client_want(struct relay_client *r, bool is_wanted)
 	if (!is_wanted)
 		loop_timer_stop(r->loop, &r->timer);
 	relay_client_look(r);
+}
+
+bool relay_client_is_wanted(const struct relay_client *r)
+{
+	return r->is_wanted;
 }
 
 size_t relay_client_addrs(const struct relay_client *r, struct maddr *ret, size_t max)

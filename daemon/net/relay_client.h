@@ -34,6 +34,7 @@ void relay_client_free(struct relay_client *r);
 
 /* Places are wanted from now on, or not any more: those that are held are given up. */
 void relay_client_want(struct relay_client *r, bool is_wanted);
+bool relay_client_is_wanted(const struct relay_client *r);
 /* Somebody new may be asked. */
 void relay_client_look(struct relay_client *r);
 

@@ -99,8 +99,10 @@ static void take_record(struct core *c, struct peer *p, const struct peer_record
 	struct bytes sealed, enum maddr_reach teller, mono_t now)
 {
 	addrs_drop_from(&p->addrs, CORE_ADDR_RECORD);
-	for (size_t i = 0; i < r->addr_count; i++)
+	for (size_t i = 0; i < r->addr_count; i++) {
 		address_learn(p, &r->addrs[i], CORE_ADDR_RECORD, teller, now);
+		relays_note_address(c, &r->addrs[i]);
+	}
 	buf_reset(&p->record);
 	(void)buf_put(&p->record, sealed); /* no maximum of its own, bounded by the parser */
 	p->record_seq = r->seq;

@@ -40,6 +40,7 @@ enum sign {
 	SIGN_FROM_HOST = 1 << 21,  /* …or a name there without a record, as that of a host */
 	SIGN_AGAIN = 1 << 18,     /* dials failed several times in a row, */
 	SIGN_LONG = 1 << 19,      /* …and for a minute or more */
+	SIGN_NO_RELAY = 1 << 22,  /* it is behind NAT, and all of its relays are unreachable */
 };
 
 /* In the order of telling: what makes the node unable to work, what it was told and had to refuse, what
@@ -78,6 +79,7 @@ enum cause_id {
 	CAUSE_MEMBER_FIRST,
 	CAUSE_KEEPS_ENDING = CAUSE_MEMBER_FIRST,
 	CAUSE_MTU_HOLE,
+	CAUSE_RELAY_DOWN,
 	CAUSE_PATH_CUT,
 	CAUSE_MOVED,
 	CAUSE_CUT_OFF,
@@ -91,6 +93,8 @@ enum cause_id {
 	CAUSE_MEMBER_LAST = CAUSE_SILENT,
 	/* of what works */
 	CAUSE_CHANGE_LOST,
+	CAUSE_OWN_RELAY_DOWN,
+	CAUSE_NARROW_PATH,
 	CAUSE_PACKET_LOSS,
 	CAUSE_UDP_BLOCKED,
 	CAUSE_GUESTS_FULL,

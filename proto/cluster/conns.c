@@ -149,8 +149,10 @@ static void part(
 	/* Over TCP a kernel tells everyone of an end; of silence all have to find out. */
 	bool untold = loss == LOSS_SILENCE || (l->ends_untold && loss == LOSS_REMOTE);
 
-	if (stood && loss != LOSS_NONE && !(p->rival && is_upgrade(l, p->rival)))
+	if (stood && loss != LOSS_NONE && !(p->rival && is_upgrade(l, p->rival))) {
 		signs_conn_over(c, p, l, loss, now);
+		narrow_note_conn_end(c, l, loss, now);
+	}
 	link_detach(c, l);
 	if (!stood) {
 		/* It proved what the silent one does not; that ends with it. We end one for another. */
@@ -404,6 +406,7 @@ static void came_up(
 	struct peer *p = l->peer;
 
 	place_set(&p->seen_at, remote);
+	narrow_note_conn_up(p, remote);
 	if (p->is_member) {
 		sources_note(&c->sources, remote, false, wall);
 		if (mono_since_ms(now, l->met) >= SLOW_MS) {

@@ -394,4 +394,27 @@ static inline void core_arm_by(struct core *c, enum core_timer t, mono_t at)
 		timer_arm(&c->timers, &c->global[t], at);
 }
 
+/* ---- relays (relays.c) -------------------------------------------------------------------- */
+
+/* Marks the relay that a circuit address names. Other addresses are ignored. */
+void relays_note_address(struct core *c, const struct maddr *addr);
+/* Shortens the backoff of `a`, which has just failed, if this node is waiting for `p` as a relay. */
+void relays_limit_backoff(struct core *c, const struct peer *p, struct addr *a, mono_t now);
+
+struct relay_outage {
+	struct peer_id relay; /* one of the relays that are unreachable */
+	bool is_one_of_several;
+};
+/* Whether this node needs a relay to reach `p`, and is connected to none of the relays of `p`. */
+bool relays_find_member_outage(const struct core *c, const struct peer *p, struct relay_outage *ret);
+/* Whether this node needs a reservation, and is connected to none of the known relays. */
+bool relays_find_own_outage(const struct core *c, struct relay_outage *ret);
+
+/* ---- narrow paths (narrow.c) -------------------------------------------------------------- */
+
+void narrow_note_conn_up(struct peer *p, const struct maddr *remote);
+void narrow_note_conn_end(const struct core *c, const struct link *l, enum alive_loss loss, mono_t now);
+void narrow_note_failed_dial(struct peer *p);
+bool narrow_is_suspected(const struct peer *p);
+
 #endif

@@ -87,6 +87,8 @@ struct peer {
 	bool is_needed;   /* …for no other reason than core_need() */
 	uint8_t dialling; /* dials under way */
 	uint8_t upgrades; /* tries of QUIC beside a conn over TCP, since one over QUIC stood */
+	uint8_t stalls;   /* connections in a row that stalled, up to NARROW_STALLS (narrow.h) */
+	bool is_relay;    /* it is known to have relayed for members (relays.h) */
 	bool was_member; /* in an earlier list of this run: is told of its removal when it knocks */
 	bool doubted;    /* its newest heartbeat is (doubts.c) */
 	bool doubted_warily; /* …and it was given dead_after to answer */
@@ -348,6 +350,7 @@ struct core {
 	struct addrs seeds;
 	bool resolved_once;
 	int64_t peers_wait_ms;
+	size_t reservations, reservations_wanted; /* of this node, at relays */
 	size_t records_lacked; /* at the last seek_records() */
 
 	/* cards */

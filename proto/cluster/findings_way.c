@@ -96,6 +96,16 @@ static uint32_t signs_of_ends(const struct signs *s, mono_t now)
 	return signs;
 }
 
+/* A host in the same network needs no relay, so its own reply is the better evidence. */
+static bool lacks_relay(const struct core *c, const struct peer *p, uint32_t signs)
+{
+	struct relay_outage outage;
+
+	if ((signs & SIGN_NEAR) && (signs & (SIGN_REFUSED | SIGN_STUCK)))
+		return false;
+	return relays_find_member_outage(c, p, &outage);
+}
+
 static uint32_t signs_of_peer(const struct core *c, const struct core_surroundings *a,
 	const struct peer *p, mono_t now, const struct addr **ret_addr)
 {
@@ -106,6 +116,8 @@ static uint32_t signs_of_peer(const struct core *c, const struct core_surroundin
 		enum reach reach = signs_reach(&p->addrs, p, ret_addr);
 
 		signs |= signs_of_dials(a, reach, *ret_addr, now);
+		if (lacks_relay(c, p, signs))
+			signs |= SIGN_NO_RELAY;
 	}
 	if (p->online && !(signs & SIGN_LINKED))
 		signs |= SIGN_LIVES;
@@ -145,12 +157,32 @@ static const char *span(uint32_t sec, char *to, size_t size)
 	return to;
 }
 
+/* `w` has the words about the affected members. */
+static void name_relay_outage(const struct core *c, enum cause_id id, const struct relay_outage *outage,
+	struct cause_words w, struct findings *f)
+{
+	char relay[PEER_ID_TEXT_SIZE], text[FINDING_TEXT_SIZE];
+
+	w.q = card_called(c, &outage->relay, relay);
+	cause_write(text, sizeof(text),
+		outage->is_one_of_several ? "all relays are unreachable, including %q"
+					  : "the only relay, %q, is unreachable", &w);
+	w.s = text;
+	finding_name(f, id, 0, &w);
+}
+
 static void name_tally(const struct core *c, enum cause_id id, const struct tally *t, size_t others, mono_t now, struct findings *f)
 {
 	char peer[PEER_ID_TEXT_SIZE], addr[MADDR_TEXT_MAX + 1], within[32];
 	const struct signs *s = &t->first->signs;
 	struct maddr m = MADDR_NONE;
+	struct relay_outage outage;
 
+	if (id == CAUSE_RELAY_DOWN && relays_find_member_outage(c, t->first, &outage)) {
+		name_relay_outage(c, id, &outage,
+			(struct cause_words){.p = card_called(c, &t->first->id, peer), .m = t->count - 1}, f);
+		return;
+	}
 	if (t->addr)
 		addr_copy(t->addr, &m);
 	finding_name(f, id, 0,
@@ -166,6 +198,7 @@ void way_members(const struct core *c, const struct core_surroundings *a, uint32
 	struct findings *f)
 {
 	struct tally tallies[CAUSE_COUNT] = {{0}};
+	struct relay_outage outage;
 	size_t others;
 
 	if (!(signs & SIGN_CONFIGURED))
@@ -190,6 +223,8 @@ void way_members(const struct core *c, const struct core_surroundings *a, uint32
 	for (enum cause_id id = CAUSE_MEMBER_FIRST; id <= CAUSE_MEMBER_LAST; id++)
 		if (tallies[id].count)
 			name_tally(c, id, &tallies[id], others, now, f);
+	if (!tallies[CAUSE_RELAY_DOWN].count && !(signs & SIGN_BEGINS) && relays_find_own_outage(c, &outage))
+		name_relay_outage(c, CAUSE_OWN_RELAY_DOWN, &outage, (struct cause_words){0}, f);
 }
 
 void way_losses(const struct core *c, uint32_t signs, struct findings *f)
@@ -234,15 +269,27 @@ static bool is_deaf_to_udp(const struct link *l)
 
 void way_udp(const struct core *c, uint32_t signs, struct findings *f)
 {
-	size_t members = 0, deaf = 0;
+	size_t members = 0, deaf = 0, narrow = 0;
+	const struct peer *example = NULL;
+	char peer[PEER_ID_TEXT_SIZE];
 
 	for (const struct list *n = c->by_heard.next; n != &c->by_heard; n = n->next) {
 		const struct link *l = list_entry(n, struct link, order);
 		struct maddr remote = place_get(l->remote);
 
 		members++;
-		deaf += maddr_kind(&remote) != MADDR_QUIC && is_deaf_to_udp(l);
+		if (maddr_kind(&remote) == MADDR_QUIC || !is_deaf_to_udp(l))
+			continue;
+		if (narrow_is_suspected(l->peer) && maddr_kind(&remote) != MADDR_CIRCUIT) {
+			narrow++;
+			example = l->peer;
+		} else {
+			deaf++;
+		}
 	}
+	if (example)
+		finding_name(f, CAUSE_NARROW_PATH, signs,
+			&(struct cause_words){.p = card_called(c, &example->id, peer), .m = narrow - 1});
 	if (deaf)
 		finding_name(f, CAUSE_UDP_BLOCKED, signs, &(struct cause_words){.n = deaf, .o = members});
 }

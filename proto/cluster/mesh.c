@@ -384,6 +384,8 @@ void core_dial_failed(struct core *c, uint64_t dial, const struct maddr *addr, i
 		addrs_drop(as, addr); /* another peer lives there (p2pos.md section 5) */
 	else
 		addr_failed(a, err, stage, c->rng, wall, now);
+	if (err != P2P_ERR_MISMATCH && d->peer)
+		relays_limit_backoff(c, d->peer, a, now);
 }
 
 void core_dial_done(struct core *c, uint64_t dial, wall_t wall, mono_t now)
@@ -397,8 +399,10 @@ void core_dial_done(struct core *c, uint64_t dial, wall_t wall, mono_t now)
 	if (p) {
 		p->dialling--;
 		addrs_release(&p->addrs, number_of(c, d));
-		if (!d->reached && !p->link)
+		if (!d->reached && !p->link) {
 			signs_dial_over(p, now);
+			narrow_note_failed_dial(p);
+		}
 		if (!d->reached && mono_reached(addrs_free_at(&p->addrs), now))
 			p->dial_from = mono_max(p->dial_from, mono_add_ms(now, UNTRIED_MS));
 	} else {

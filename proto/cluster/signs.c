@@ -75,6 +75,9 @@ static enum reach reach_of(const struct addr *a)
 	struct maddr m;
 
 	addr_copy(a, &m);
+	/* A dial that did not get past the relay says nothing about the peer behind it. */
+	if (maddr_kind(&m) == MADDR_CIRCUIT && a->stage == CORE_AT_CONNECT)
+		return REACH_UNKNOWN;
 	if (a->err == P2P_ERR_REFUSED)
 		return REACH_REFUSED;
 	if (a->err == P2P_ERR_UNREACHABLE)

@@ -17,11 +17,11 @@ static bool sits_at(const struct relay_seek *k, const struct peer_id *peer)
 	return false;
 }
 
-static bool rests(const struct relay_seek *k, const struct peer_id *peer, mono_t now)
+static bool rests(const struct relay_seek *k, const struct relay_offer *at, mono_t now)
 {
 	for (size_t i = 0; i < RELAY_REFUSED_MAX; i++)
-		if (k->refused[i].times && peer_id_eq(&k->refused[i].peer, peer))
-			return !mono_reached(k->refused[i].until, now);
+		if (k->refused[i].times && peer_id_eq(&k->refused[i].peer, &at->peer))
+			return k->refused[i].conn == at->conn && !mono_reached(k->refused[i].until, now);
 	return false;
 }
 
@@ -39,7 +39,7 @@ static const struct relay_offer *choose(const struct relay_seek *k, const struct
 	uint64_t seen = 0;
 
 	for (size_t i = 0; i < count; i++)
-		if (!sits_at(k, &offers[i].peer) && !rests(k, &offers[i].peer, now) && rng_below(rng, ++seen) == 0)
+		if (!sits_at(k, &offers[i].peer) && !rests(k, &offers[i], now) && rng_below(rng, ++seen) == 0)
 			chosen = &offers[i];
 	return chosen;
 }
@@ -83,7 +83,7 @@ bool relay_seek_given(struct relay_seek *k, uint64_t conn, int64_t ms, mono_t no
 	return true;
 }
 
-static void note_refusal(struct relay_seek *k, const struct peer_id *peer, mono_t now)
+static void note_refusal(struct relay_seek *k, const struct peer_id *peer, uint64_t conn, mono_t now)
 {
 	size_t at = 0;
 	int64_t rest = RELAY_REST_MS;
@@ -96,9 +96,10 @@ static void note_refusal(struct relay_seek *k, const struct peer_id *peer, mono_
 		if (!k->refused[i].times || (k->refused[at].times && mono_before(k->refused[i].until, k->refused[at].until)))
 			at = i;
 	}
-	if (!peer_id_eq(&k->refused[at].peer, peer))
+	if (!peer_id_eq(&k->refused[at].peer, peer) || k->refused[at].conn != conn)
 		k->refused[at].times = 0;
 	k->refused[at].peer = *peer;
+	k->refused[at].conn = conn;
 	for (unsigned i = 0; i < k->refused[at].times && rest < RELAY_REST_MS_MAX; i++)
 		rest *= 2;
 	if (k->refused[at].times < RELAY_REFUSED_MAX)
@@ -112,7 +113,7 @@ void relay_seek_refused(struct relay_seek *k, uint64_t conn, mono_t now)
 
 	if (!seat)
 		return;
-	note_refusal(k, &seat->at.peer, now);
+	note_refusal(k, &seat->at.peer, conn, now);
 	*seat = (struct relay_seat){.is_held = false};
 }
 

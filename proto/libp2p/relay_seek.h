@@ -2,7 +2,7 @@
 /* relay_seek.h: where a node that nobody can reach has a place (nat.md 3.1, 3.5; features.md P-034).
  *
  * It wants RELAY_SEATS of them, so that one relay may go down. Which relays, does not matter: whoever the owner offers
- * is a member that was dialled and says that it relays. They are taken by chance, so that they share the work. */
+ * is a connected member that says that it relays. They are taken by chance, so that they share the work. */
 #ifndef P2POS_LIBP2P_RELAY_SEEK_H
 #define P2POS_LIBP2P_RELAY_SEEK_H
 
@@ -31,6 +31,7 @@ struct relay_seek {
 	struct relay_seat seats[RELAY_SEATS];
 	struct {
 		struct peer_id peer;
+		uint64_t conn; /* the backoff ends with this connection, because the relay may have restarted */
 		mono_t until;
 		unsigned times;
 	} refused[RELAY_REFUSED_MAX];

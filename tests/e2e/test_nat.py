@@ -6,14 +6,18 @@ import os
 import time
 import unittest
 
+from advice import heeded, runs, said
 from nat import DOUBLE, KINDS, NO_UDP, PORT, SYMMETRIC, World
 from p2pos import PATIENCE, Cluster, Node, wait_until
+from test_lease import Run
+from test_lease_voters import wait_voters
 
 LONG = bool(os.environ.get("P2POS_LONG"))
 # Between these nothing helps: one has another port for everybody, the other one lets nobody in who comes from there.
 HOPELESS = [{SYMMETRIC, kind} for kind in (PORT, SYMMETRIC, DOUBLE, NO_UDP)]
 GOAL_S = 10  # from the moment at which a server, or its router, is there
 RELAYS = 2
+RESTORE_RELAY = "bring %q back, or forward the p2posd port to another member so that it becomes a relay"
 Pair = tuple[int, int]
 
 
@@ -30,15 +34,15 @@ def heard(node: Node) -> dict[str, tuple[str, int]]:
 class Site:
     """Two servers that the world can reach, and others behind routers of these kinds."""
 
-    def __init__(self, test: unittest.TestCase, kinds: list[str]) -> None:
-        self.world = test.enterContext(World(RELAYS, kinds))
+    def __init__(self, test: unittest.TestCase, kinds: list[str], relays: int = RELAYS) -> None:
+        self.world = test.enterContext(World(relays, kinds))
         self.cluster = test.enterContext(Cluster())
         for host, name in zip(self.world.hosts, self.world.public, strict=True):
             self.cluster.add(host=host, netns=name)
         for name in self.world.private:
             self.cluster.add(host="0.0.0.0", netns=name)
         self.cluster.form()
-        self.inside = self.cluster.nodes[RELAYS:]
+        self.inside = self.cluster.nodes[relays:]
 
     def pairs(self) -> list[Pair]:
         return list(itertools.combinations(range(len(self.inside)), 2))
@@ -137,6 +141,47 @@ class Behind(unittest.TestCase):
             x.ctl("msg", "send", y.peer_id, f"by way of others, from {x.name}")
         wait_until("each message is there", lambda: all(
             f"by way of others, from {x.name}" in y.ctl("msg", "list").out for x, y in apart))
+
+
+class OnlyRelay(unittest.TestCase):
+    def hold(self, node: Node) -> Run:
+        run = Run(node, "db", "--term", "5s", "--stop-margin", "500ms")
+        self.addCleanup(run.end)
+        run.wait_held()
+        return run
+
+    @runs(RESTORE_RELAY)
+    def test_members_and_leases_through_an_outage(self) -> None:
+        """Three of the four voters meet only at the relay, so every majority needs a relayed connection."""
+        site = Site(self, [SYMMETRIC] * 3, relays=1)
+        relay, a, b, _ = site.cluster.nodes
+        for pair in site.pairs():
+            site.settle(pair, direct=False)
+        wait_voters(*site.cluster.nodes)
+        first = self.hold(a)
+        first.end()
+        second = self.hold(b)
+        self.assertGreater(int(second.began[0][1]), int(first.began[-1][1]))
+
+        relay.kill()
+        wait_until("the holder stops without a quorum", lambda: not second.runs)
+        second.end()
+        wait_until("explain names the relay", lambda: "the only relay" in a.ctl("explain", check=False).out.split("\n")[0])
+        printed = said(RESTORE_RELAY, a.ctl("explain", check=False))
+
+        relay.start()
+        wait_until("all have a reservation again", lambda: relay.status()["relay"]["reservations"] == 3)
+        for pair in site.pairs():
+            site.settle(pair, direct=False)
+        wait_until("the finding is gone", lambda: "relay_down" not in a.json("explain")["findings"])
+        heeded(printed)
+        self.assertGreater(int(self.hold(a).began[0][1]), int(second.began[-1][1]))
+
+        # The relay has usually dialled through a mapping that the router still had. That is no open port.
+        ports = [x["text"] for x in b.json("doctor", check=False)["checks"] if x["name"].startswith("port ")]
+        self.assertTrue(ports)
+        for text in ports:
+            self.assertRegex(text, "listening behind NAT|the router blocks inbound connections")
 
 
 @unittest.skipUnless(LONG, "P2POS_LONG=1")

@@ -8,7 +8,7 @@ import re
 import socket
 import unittest
 
-from p2pos import Cluster, Net, ctl, free_port, run, strangers, wait_until
+from p2pos import PATIENCE, Cluster, Net, ctl, free_port, run, strangers, wait_until
 
 
 def links(node):
@@ -174,6 +174,17 @@ class Blocked(unittest.TestCase):
             self.assertEqual(set(links(c[0]).values()), {QUIC})
             a = c[0].json("peer", "perf", c[1].peer_id, "--up", "2MiB", "--down", "2MiB")
             self.assertEqual((a["up_bytes"], a["down_bytes"]), (2 << 20, 2 << 20))
+
+    def test_a_path_below_the_minimum_of_quic_falls_back_to_small_tcp_segments(self):
+        with Net(2) as net, Cluster(2, hosts=net.hosts, netns=net.names) as c:
+            c.form()
+            for name in net.names:
+                run(["ip", "link", "set", "dev", "eth0", "gso_max_segs", "1"], netns=name)
+                net.rules(name, 'iifname "eth0" meta length > 1000 drop')
+            a = wait_until("bulk data gets through in both directions", lambda: c[0].json(
+                "--timeout", "10s", "peer", "perf", c[1].peer_id, "--up", "256KiB", "--down", "256KiB"), 3 * PATIENCE)
+            self.assertEqual((a["up_bytes"], a["down_bytes"]), (256 << 10, 256 << 10))
+            self.assertEqual(links(c[0])[c[1].peer_id][0], "tcp")
 
 
 def set_net_all(c, **net):

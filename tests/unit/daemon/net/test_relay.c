@@ -213,6 +213,28 @@ static void who_comes_through_a_relay_gets_none(void **state)
 	relay_server_free(second);
 }
 
+static void a_reservation_is_made_on_a_connection_that_the_relay_dialled(void **state)
+{
+	(void)state;
+	they_last = true;
+	swarm_close(called.swarm, swarm_find(called.swarm, &relay.id), "idle");
+	turn_until(l, changes == 2 && relay.gones == 1);
+	(void)nodes_connect(&relay, &called);
+	relay_client_look(client);
+	turn_until(l, changes == 3);
+	assert_ok(call().err);
+}
+
+static void a_reservation_is_dropped_when_the_peer_stops_relaying(void **state)
+{
+	struct maddr at;
+
+	(void)state;
+	relay_server_open(server, false);
+	turn_until(l, (relay_client_look(client), changes == 2));
+	assert_int_equal(relay_client_addrs(client, &at, 1), 0);
+}
+
 static void refusals_say_why(void **state)
 {
 	struct dial_outcome out;
@@ -241,6 +263,10 @@ int main(void)
 		cmocka_unit_test_setup_teardown(circuits_are_counted_by_the_relay_alone, setup, teardown),
 		cmocka_unit_test_setup_teardown(who_comes_through_a_relay_gets_none, setup, teardown),
 		cmocka_unit_test_setup_teardown(refusals_say_why, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_reservation_is_made_on_a_connection_that_the_relay_dialled, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_reservation_is_dropped_when_the_peer_stops_relaying, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,8 @@
  * themselves are made in tests/e2e/explain_score.py. */
 #include "proto/cluster/core_parts.h"
 #include "proto/cluster/findings.h"
+#include "proto/cluster/narrow.h"
+#include "proto/cluster/relays.h"
 
 #include "tests/lib/core_rig.h"
 
@@ -342,6 +344,139 @@ static void a_host_without_a_record_is_no_stale_record(void **state)
 	rig_end(&p.r);
 }
 
+/* ---- relays and narrow paths ---- */
+
+#define RELAY_AT "/ip4/45.9.0.1/tcp/4100"
+
+static const char *circuit_through(uint8_t relay, char to[MADDR_TEXT_MAX + 1])
+{
+	struct peer_id id = person_id(relay);
+	struct maddr at, circuit;
+
+	assert_ok(maddr_parse(bytes_str(RELAY_AT), &at));
+	assert_ok(maddr_to_circuit(&at, &id, &circuit));
+	return maddr_text(&circuit, to);
+}
+
+static void a_member_behind_a_dead_relay_is_not_reported_as_stopped(void **state)
+{
+	char circuit[MADDR_TEXT_MAX + 1];
+	struct patient p;
+
+	(void)state;
+	begin(&p, 3);
+	up(&p, 1, FRIEND);
+	(void)rig_up_from(&p.r, 2, THIRD, circuit_through(FRIEND, circuit));
+	core_conn_down(p.r.c, 2, CORE_DOWN_REMOTE, "remote_eof", p.r.wall, p.r.now);
+	assert_string_equal(first(&p), ""); /* the relay is still connected */
+	core_conn_down(p.r.c, 1, CORE_DOWN_REMOTE, "remote_eof", p.r.wall, p.r.now);
+	dial_fails(&p.r, THIRD, circuit, P2P_ERR_REFUSED, CORE_AT_CONNECT);
+	assert_string_equal(first(&p), "relay_down");
+	assert_non_null(strstr(p.f.list[0].text, "the only relay"));
+	assert_int_equal(p.f.count, 1);
+	rig_end(&p.r);
+}
+
+static void the_loss_of_the_last_relay_is_reported_while_direct_connections_remain(void **state)
+{
+	struct peer_id relay = person_id(FRIEND);
+	struct patient p;
+
+	(void)state;
+	begin(&p, 3);
+	rig_pass(&p.r, 3000);
+	up(&p, 1, FRIEND);
+	up(&p, 2, THIRD);
+	core_set_reservations(p.r.c, &relay, 1, 2);
+	assert_string_equal(first(&p), "");
+	core_conn_down(p.r.c, 1, CORE_DOWN_REMOTE, "remote_eof", p.r.wall, p.r.now);
+	core_set_reservations(p.r.c, NULL, 0, 2);
+	assert_string_equal(first(&p), "relay_down");
+	core_set_reservations(p.r.c, NULL, 0, 0); /* a public node needs no relay */
+	assert_string_equal(first(&p), "");
+	rig_end(&p.r);
+}
+
+/* The backoff of FRIEND's address after it has failed for an hour. */
+static int64_t backoff_after_an_hour_ms(bool is_relay, size_t wanted)
+{
+	struct peer_id id = person_id(FRIEND);
+	struct patient p;
+	struct addr *a;
+	int64_t ms;
+
+	begin(&p, 3);
+	core_set_reservations(p.r.c, &id, is_relay, wanted);
+	core_set_reservations(p.r.c, NULL, 0, wanted);
+	dial_fails(&p.r, FRIEND, RELAY_AT, P2P_ERR_REFUSED, CORE_AT_CONNECT);
+	a = peer_find(p.r.c, &id)->addrs.list[0];
+	a->failed_at = mono_add_ms(a->failed_at, -3600000);
+	dial_fails(&p.r, FRIEND, RELAY_AT, P2P_ERR_REFUSED, CORE_AT_CONNECT);
+	ms = mono_since_ms(a->free_at, p.r.now);
+	rig_end(&p.r);
+	return ms;
+}
+
+static void a_needed_relay_is_retried_often_however_long_it_is_down(void **state)
+{
+	(void)state;
+	assert_in_range(backoff_after_an_hour_ms(true, 2), ADDR_REST_MS_MIN, RELAYS_BACKOFF_MS_MAX * 5 / 4);
+	assert_true(backoff_after_an_hour_ms(true, 0) > ADDR_REST_MS_MAX / 2);
+	assert_true(backoff_after_an_hour_ms(false, 2) > ADDR_REST_MS_MAX / 2);
+}
+
+static void repeated_stalls_switch_to_small_segments(void **state)
+{
+	struct peer_id id = person_id(THIRD);
+	struct patient p;
+
+	(void)state;
+	begin(&p, 3);
+	up(&p, 1, FRIEND);
+	falls_silent(&p, 2, false);
+	assert_false(core_needs_small_segments(p.r.c, &id));
+	falls_silent(&p, 3, false);
+	assert_true(core_needs_small_segments(p.r.c, &id));
+	/* Small packets are lost too, so it was an outage. */
+	dial_fails(&p.r, THIRD, "/ip4/10.0.0.13/tcp/4100", P2P_ERR_TIMEOUT, CORE_AT_CONNECT);
+	assert_false(core_needs_small_segments(p.r.c, &id));
+	/* A handshake that stalls is tried with small segments at once. */
+	dial_fails(&p.r, THIRD, "/ip4/10.0.0.13/tcp/4100", P2P_ERR_TIMEOUT, CORE_AT_SECURE);
+	assert_true(core_needs_small_segments(p.r.c, &id));
+	rig_end(&p.r);
+}
+
+static void a_narrow_path_is_reported_until_quic_works_again(void **state)
+{
+	static const char quic[] = "/ip4/10.0.0.13/udp/4100/quic-v1";
+	struct peer_id id = person_id(THIRD);
+	struct patient p;
+	struct maddr at;
+	struct peer *third;
+
+	(void)state;
+	begin(&p, 3);
+	(void)rig_up_from(&p.r, 1, THIRD, quic);
+	core_conn_down(p.r.c, 1, CORE_DOWN_ERROR, "path_too_narrow", p.r.wall, p.r.now);
+	assert_true(core_needs_small_segments(p.r.c, &id));
+	(void)rig_up_from(&p.r, 2, THIRD, "/ip4/10.0.0.13/tcp/50000");
+	assert_string_equal(first(&p), "");
+
+	/* A later attempt to return to QUIC times out. */
+	third = peer_find(p.r.c, &id);
+	assert_ok(maddr_parse(bytes_str(quic), &at));
+	assert_true(addrs_add(&third->addrs, &at, CORE_ADDR_RECORD, p.r.now));
+	addr_failed(addrs_find(&third->addrs, &at), P2P_ERR_TIMEOUT, CORE_AT_CONNECT, p.r.c->rng,
+		wall_add_sec(p.r.wall, 20), p.r.now);
+	assert_string_equal(first(&p), "mtu_hole");
+	assert_int_equal(p.f.count, 1); /* not udp_blocked */
+
+	(void)rig_up_from(&p.r, 3, THIRD, quic);
+	assert_false(core_needs_small_segments(p.r.c, &id));
+	assert_string_equal(first(&p), "");
+	rig_end(&p.r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -349,6 +484,11 @@ int main(void)
 		cmocka_unit_test(over_quic_a_silent_process_looks_like_a_silent_machine),
 		cmocka_unit_test(lists_that_get_stuck_again_and_again_are_an_mtu_hole),
 		cmocka_unit_test(silence_alone_is_no_mtu_hole),
+		cmocka_unit_test(a_member_behind_a_dead_relay_is_not_reported_as_stopped),
+		cmocka_unit_test(the_loss_of_the_last_relay_is_reported_while_direct_connections_remain),
+		cmocka_unit_test(a_needed_relay_is_retried_often_however_long_it_is_down),
+		cmocka_unit_test(repeated_stalls_switch_to_small_segments),
+		cmocka_unit_test(a_narrow_path_is_reported_until_quic_works_again),
 		cmocka_unit_test(a_process_that_ends_again_and_again_is_told_of),
 		cmocka_unit_test(stops_are_no_crashes),
 		cmocka_unit_test(udp_is_blocked_only_where_a_dial_got_no_answer),

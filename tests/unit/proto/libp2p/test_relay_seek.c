@@ -84,6 +84,22 @@ static void who_refuses_rests_longer_and_longer(void **state)
 	assert_int_equal(mono_since_ms(relay_seek_deadline(&k), now), RELAY_REST_MS);
 }
 
+static void a_new_connection_ends_the_backoff(void **state)
+{
+	struct relay_offer one = offer(1);
+	struct relay_seek k = {0};
+	struct rng *rng = dice();
+
+	(void)state;
+	assert_int_equal(relay_seek_next(&k, &one, 1, rng, t0), 1);
+	relay_seek_refused(&k, 1, t0);
+	one.conn = 2;
+	assert_int_equal(relay_seek_next(&k, &one, 1, rng, t0), 2);
+	relay_seek_refused(&k, 2, t0);
+	assert_int_equal(relay_seek_next(&k, &one, 1, rng, t0), 0);
+	assert_int_equal(mono_since_ms(relay_seek_deadline(&k), t0), RELAY_REST_MS);
+}
+
 static void of_many_refusals_the_latest_are_remembered(void **state)
 {
 	struct relay_seek k = {0};
@@ -109,6 +125,7 @@ int main(void)
 		cmocka_unit_test(two_places_are_wanted_at_two_relays),
 		cmocka_unit_test(a_place_is_asked_for_again_before_it_ends),
 		cmocka_unit_test(who_refuses_rests_longer_and_longer),
+		cmocka_unit_test(a_new_connection_ends_the_backoff),
 		cmocka_unit_test(of_many_refusals_the_latest_are_remembered),
 	};
 
