@@ -2,10 +2,12 @@
 #include "proto/messages/file.h"
 
 #include <sodium.h>
+#include <stdio.h>
 
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 #include "proto/keys/pb.h"
+#include "proto/messages/scan.h"
 #include "proto/multi/varint.h"
 
 enum { WANT_ROOT = 1, WANT_NUMBER, WANT_MAY_PASS_ON, WANT_HAS, WANT_THERE, WANT_CODE };
@@ -114,6 +116,112 @@ int file_offer_parse(struct bytes text, struct file_offer *ret)
 	if (take_size(&text, &ret->size) || !file_name_is_safe(text))
 		return P2P_ERR_INVALID;
 	(void)text_copy(ret->name, sizeof(ret->name), text); /* a safe one fits */
+	ret->attributes = (struct file_attributes){0};
+	return 0;
+}
+
+static const char *const kinds[] = {
+	[FILE_REGULAR] = "file", [FILE_EXECUTABLE] = "executable", [FILE_DIRECTORY] = "directory"};
+
+const char *file_kind_name(enum file_kind kind)
+{
+	return kinds[kind];
+}
+
+int file_kind_parse(struct bytes text, enum file_kind *ret)
+{
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+		if (bytes_eq(text, bytes_str(kinds[i]))) {
+			*ret = (enum file_kind)i;
+			return 0;
+		}
+	return P2P_ERR_INVALID;
+}
+
+struct bytes file_attributes_print(const struct file_attributes *a, char to[MESSAGE_TYPE_MAX + 1])
+{
+	char mtime[32] = "";
+
+	if (!a->is_known)
+		return BYTES_NONE;
+	if (a->has_mtime)
+		(void)snprintf(mtime, sizeof(mtime), "; mtime=%llu", (unsigned long long)a->mtime_ns);
+	(void)snprintf(to, MESSAGE_TYPE_MAX + 1, "text/plain; file=%s%s", kinds[a->kind], mtime);
+	return bytes_str(to);
+}
+
+void file_attributes_parse(struct bytes type, struct file_attributes *ret)
+{
+	size_t len = 0;
+
+	*ret = (struct file_attributes){0};
+	if (!scan_text(&type, "text/plain; file="))
+		return;
+	while (len < type.len && type.at[len] != ';')
+		len++;
+	ret->is_known = file_kind_parse(bytes_head(type, len), &ret->kind) == 0;
+	type = bytes_from(type, len);
+	ret->has_mtime = ret->is_known && scan_text(&type, "; mtime=") && scan_number(&type, INT64_MAX, &ret->mtime_ns);
+}
+
+bool file_name_fits_kind(const char *name, enum file_kind kind)
+{
+	const size_t len = strlen(name), suffix = strlen(FILE_ARCHIVE_SUFFIX);
+
+	return kind != FILE_DIRECTORY || (len > suffix && strcmp(name + len - suffix, FILE_ARCHIVE_SUFFIX) == 0);
+}
+
+int file_offer_read(const struct message *m, struct file_offer *ret)
+{
+	if (file_offer_parse(m->body, ret))
+		return P2P_ERR_INVALID;
+	file_attributes_parse(m->type, &ret->attributes);
+	return file_name_fits_kind(ret->name, ret->attributes.kind) ? 0 : P2P_ERR_INVALID;
+}
+
+char *file_offer_inbox_name(const struct file_offer *o, char to[FILE_NAME_MAX + 1])
+{
+	struct bytes name = bytes_str(o->name);
+
+	if (o->attributes.kind == FILE_DIRECTORY)
+		name.len -= strlen(FILE_ARCHIVE_SUFFIX);
+	(void)text_copy(to, FILE_NAME_MAX + 1, name);
+	return to;
+}
+
+char *file_copy_name(const char *name, unsigned number, char to[FILE_STORED_MAX + 1])
+{
+	if (number > 1)
+		(void)snprintf(to, FILE_STORED_MAX + 1, "%s.%u", name, number);
+	else
+		(void)snprintf(to, FILE_STORED_MAX + 1, "%s", name);
+	return to;
+}
+
+void file_stored_print(struct buf *out, const struct message_id *offer, const char *name)
+{
+	char id[MESSAGE_ID_TEXT_SIZE];
+
+	(void)buf_printf(out, "%s %s", message_id_text(offer, id), name);
+}
+
+int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct bytes *ret_name)
+{
+	const size_t id_len = MESSAGE_ID_TEXT_SIZE - 1;
+	struct bytes name;
+	size_t len;
+
+	if (body.len <= id_len + 1 || body.at[id_len] != ' ')
+		return P2P_ERR_INVALID;
+	name = bytes_from(body, id_len + 1);
+	/* The number of a copy can take a name beyond FILE_NAME_MAX. */
+	len = name.len;
+	while (len > FILE_NAME_MAX && (name.at[len - 1] == '.' || (name.at[len - 1] >= '0' && name.at[len - 1] <= '9')))
+		len--;
+	if (name.len > FILE_STORED_MAX || !file_name_is_safe(bytes_head(name, len)) ||
+		message_id_parse(bytes_head(body, id_len), ret_offer))
+		return P2P_ERR_INVALID;
+	*ret_name = name;
 	return 0;
 }
 

@@ -8,6 +8,7 @@
 #define P2POS_MESSAGES_FILE_H
 
 #include "proto/base/buf.h"
+#include "proto/messages/message.h"
 #include "proto/multi/peer_id.h"
 
 #define FILE_TOPIC       "p2pos.file" /* of messages that offer one, and of what its receiver has against it */
@@ -16,16 +17,32 @@
 #define FILE_BYTES_MAX   ((uint64_t)FILE_PIECES_MAX * FILE_PIECE_BYTES) /* 8 GiB */
 #define FILE_NAME_MAX    200
 #define FILE_OFFER_MAX   320
+#define FILE_COPIES_MAX  1000           /* NAME, NAME.2, ... in one inbox; the next file of that name is refused */
+#define FILE_STORED_MAX  (FILE_NAME_MAX + 5) /* a name with such a suffix */
+#define FILE_STORED_TOPIC   "p2pos.stored" /* of the message that tells the sender the stored name */
+#define FILE_ARCHIVE_SUFFIX ".tar"         /* a directory is offered under its name with this suffix (archive.h) */
 
 struct file_hash {
 	uint8_t at[32]; /* BLAKE2b */
 };
 #define FILE_HASH_TEXT_SIZE 65
 
+enum file_kind { FILE_REGULAR, FILE_EXECUTABLE, FILE_DIRECTORY };
+
+/* These travel in the media type of the offer, which earlier releases ignore. There is no way to express other mode
+ * bits or an owner. */
+struct file_attributes {
+	bool is_known; /* false if the sender runs an earlier release, which also expects no stored name */
+	enum file_kind kind;
+	bool has_mtime;
+	uint64_t mtime_ns; /* since 1970, at most INT64_MAX */
+};
+
 struct file_offer {
 	char name[FILE_NAME_MAX + 1];
 	uint64_t size;
 	struct file_hash root;
+	struct file_attributes attributes;
 };
 
 /* How many pieces a file has, and how long one is. */
@@ -53,6 +70,30 @@ bool file_name_is_safe(struct bytes name);
 /* The body of the message: "ROOT SIZE NAME". P2P_ERR_INVALID. */
 int file_offer_print(struct buf *out, const struct file_offer *o);
 int file_offer_parse(struct bytes text, struct file_offer *ret);
+
+/* "file", "executable" or "directory". Parsing returns 0 or P2P_ERR_INVALID. */
+const char *file_kind_name(enum file_kind kind);
+int file_kind_parse(struct bytes text, enum file_kind *ret);
+
+/* Writes the media type of an offer, "text/plain; file=KIND[; mtime=NANOSECONDS]", and returns it. It is empty if
+ * the attributes are not known. */
+struct bytes file_attributes_print(const struct file_attributes *a, char to[MESSAGE_TYPE_MAX + 1]);
+/* Any other media type gives attributes that are not known. Further parameters are ignored. */
+void file_attributes_parse(struct bytes type, struct file_attributes *ret);
+
+/* False for a directory whose name does not end in FILE_ARCHIVE_SUFFIX. */
+bool file_name_fits_kind(const char *name, enum file_kind kind);
+/* Reads the offer in `m` with its attributes. Returns 0 or P2P_ERR_INVALID. */
+int file_offer_read(const struct message *m, struct file_offer *ret);
+/* The name that the file or directory gets in the inbox, if that name is free. Returns `to`. */
+char *file_offer_inbox_name(const struct file_offer *o, char to[FILE_NAME_MAX + 1]);
+/* The name of copy `number`, from 1: NAME, NAME.2, and so on. Returns `to`. */
+char *file_copy_name(const char *name, unsigned number, char to[FILE_STORED_MAX + 1]);
+
+/* The body of a FILE_STORED_TOPIC message, "OFFER-ID NAME". Parsing returns 0 or P2P_ERR_INVALID; `ret_name` borrows
+ * from `body`. */
+void file_stored_print(struct buf *out, const struct message_id *offer, const char *name);
+int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct bytes *ret_name);
 
 /* ---- on a stream, each behind its length ---- */
 

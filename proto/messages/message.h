@@ -80,7 +80,8 @@ int message_parse(struct bytes raw, struct message *ret);
 	/* Never on the wire. */                                                                                       \
 	X(NO_ANSWER, 5, "no_answer", "the recipient was connected but did not respond")                                \
 	X(NOT_KEPT, 6, "not_kept", "it could not be stored: the queue or the disk is full")             \
-	X(CANCELLED, 7, "cancelled", "the sender cancelled it")
+	X(CANCELLED, 7, "cancelled", "the sender cancelled it")                                                        \
+	X(HANDLER_FAILED, 20, "handler_failed", "its handler failed in every attempt")
 
 enum message_refusal {
 #define X(id, number, name, text) MESSAGE_##id = (number),

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a member offers, wants and gives, and a code: what is understood can be said again and means the same. The first byte chooses
- * which of the four it is. */
+ * which of the four it is. The rest is also read as attributes, a stored name, a report and an archive header. */
+#include "proto/messages/archive.h"
 #include "proto/messages/file_code.h"
+#include "proto/messages/outcome.h"
 #include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -55,6 +57,42 @@ static void check_code(struct bytes in, struct buf *out)
 	CHECK(memcmp(c.secret, again.secret, sizeof(c.secret)) == 0 && c.node == again.node);
 }
 
+static void check_reports(struct bytes in, struct buf *out)
+{
+	char type[MESSAGE_TYPE_MAX + 1];
+	struct file_attributes a, b;
+	struct outcome o, again;
+	struct message_id id;
+	struct bytes name;
+
+	file_attributes_parse(in, &a);
+	file_attributes_parse(file_attributes_print(&a, type), &b);
+	CHECK(a.is_known == b.is_known && a.kind == b.kind && a.has_mtime == b.has_mtime && a.mtime_ns == b.mtime_ns);
+	if (file_stored_parse(in, &id, &name) == 0)
+		CHECK(name.len <= FILE_STORED_MAX && name.at[0] != '.' && !memchr(name.at, '/', name.len));
+	if (outcome_parse(in, &o))
+		return;
+	buf_reset(out);
+	outcome_print(out, &o);
+	CHECK(outcome_parse(buf_bytes(out), &again) == 0 && again.exit_code == o.exit_code && bytes_eq(again.output, o.output));
+}
+
+/* Random bytes have no valid checksum, so they are also tried as the path of a well-formed header. */
+static void check_archive(struct bytes in)
+{
+	uint8_t header[ARCHIVE_HEADER_MAX];
+	struct archive_entry e = {0}, back;
+	size_t len;
+
+	if (archive_parse_header(in, &back, &len) == 0)
+		CHECK(len <= in.len && archive_path_is_safe(bytes_str(back.path)));
+	memcpy(e.path, in.at, in.len < ARCHIVE_PATH_MAX ? in.len : ARCHIVE_PATH_MAX);
+	len = archive_print_header(&e, header);
+	if (archive_parse_header(bytes_of(header, len), &back, &len) == 0)
+		CHECK(strcmp(back.path, e.path) == 0 && e.path[0] != '/' && strncmp(e.path, "../", 3) != 0 &&
+		      !strstr(e.path, "/../"));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static void (*const checks[])(struct bytes in, struct buf *out) = {check_offer, check_want, check_part, check_code};
@@ -64,6 +102,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (size == 0)
 		return 0;
 	checks[data[0] % 4](bytes_of(data + 1, size - 1), &out);
+	check_reports(bytes_of(data + 1, size - 1), &out);
+	check_archive(bytes_of(data + 1, size - 1));
 	if (size >= sizeof(kept)) {
 		memcpy(&kept, data, sizeof(kept));
 		if (file_kept_size(kept, &kept) == 0)

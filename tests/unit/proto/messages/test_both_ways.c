@@ -13,14 +13,20 @@
 static void offer(struct rng *rng, struct texts *t)
 {
 	struct file_offer v = {.size = rng_below(rng, FILE_BYTES_MAX + 1)}, w;
+	char type[MESSAGE_TYPE_MAX + 1];
 
 	rng_fill(rng, v.root.at, sizeof(v.root.at));
 	any_word(rng, v.name, FILE_NAME_MAX);
 	if (v.name[0] == '.')
 		v.name[0] = '~';
-	assert_filled(v, FIELD(name), FIELD(size), FIELD(root));
+	v.attributes = (struct file_attributes){.is_known = true, .kind = (enum file_kind)rng_below(rng, 3), .has_mtime = true,
+		.mtime_ns = rng_below(rng, INT64_MAX)};
+	assert_filled(v, FIELD(name), FIELD(size), FIELD(root), FIELD(attributes));
 	assert_ok(file_offer_print(&t->meant, &v));
 	assert_ok(file_offer_parse(buf_bytes(&t->meant), &w));
+	file_attributes_parse(file_attributes_print(&v.attributes, type), &w.attributes);
+	assert_true(w.attributes.is_known && w.attributes.kind == v.attributes.kind && w.attributes.has_mtime &&
+		    w.attributes.mtime_ns == v.attributes.mtime_ns);
 	assert_string_equal(v.name, w.name);
 	assert_true(v.size == w.size && file_hash_eq(&v.root, &w.root));
 	assert_ok(file_offer_print(&t->read, &w));

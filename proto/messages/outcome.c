@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/messages/outcome.h"
+
+#include "proto/base/err.h"
+#include "proto/base/text.h"
+#include "proto/messages/scan.h"
+
+#define BACKOFF_MS_MIN 1000
+#define BACKOFF_MS_MAX 60000
+
+static const char *const states[] = {[OUTCOME_OK] = "ok", [OUTCOME_RETRYING] = "retrying", [OUTCOME_FAILED] = "failed"};
+
+const char *outcome_state_name(enum outcome_state state)
+{
+	return states[state];
+}
+
+void outcome_print(struct buf *out, const struct outcome *o)
+{
+	struct bytes output = o->output;
+	char id[MESSAGE_ID_TEXT_SIZE];
+
+	if (output.len > OUTCOME_OUTPUT_MAX)
+		output = bytes_from(output, output.len - OUTCOME_OUTPUT_MAX);
+	(void)buf_printf(out, "%s exit=%u attempt=%u id=%s\n", states[o->state], o->exit_code, o->attempt,
+		message_id_text(&o->id, id));
+	(void)buf_put(out, output);
+}
+
+int outcome_parse(struct bytes body, struct outcome *ret)
+{
+	const size_t id_len = MESSAGE_ID_TEXT_SIZE - 1;
+	struct outcome o = {.state = OUTCOME_OK};
+	uint64_t code, attempt;
+
+	if (scan_text(&body, states[OUTCOME_FAILED]))
+		o.state = OUTCOME_FAILED;
+	else if (scan_text(&body, states[OUTCOME_RETRYING]))
+		o.state = OUTCOME_RETRYING;
+	else if (!scan_text(&body, states[OUTCOME_OK]))
+		return P2P_ERR_INVALID;
+	if (!scan_text(&body, " exit=") || !scan_number(&body, 255, &code) || !scan_text(&body, " attempt=") ||
+		!scan_number(&body, UINT32_MAX, &attempt) || !scan_text(&body, " id=") || body.len <= id_len ||
+		message_id_parse(bytes_head(body, id_len), &o.id) || body.at[id_len] != '\n')
+		return P2P_ERR_INVALID;
+	o.exit_code = (unsigned)code;
+	o.attempt = (unsigned)attempt;
+	o.output = bytes_from(body, id_len + 1);
+	if ((code == 0) != (o.state == OUTCOME_OK) || o.output.len > OUTCOME_OUTPUT_MAX)
+		return P2P_ERR_INVALID;
+	*ret = o;
+	return 0;
+}
+
+bool outcome_make_message(const struct message *command, const struct outcome *o, struct buf *body,
+	struct message *ret)
+{
+	const bool is_dead_letter = o->state == OUTCOME_FAILED && o->attempt > 0;
+
+	if (o->state == OUTCOME_OK && o->output.len) {
+		*ret = (struct message){.to = command->from, .body = o->output, .is_reply = true,
+			.in_reply_to = command->id,
+			.type = command->wants_receipt ? BYTES_LIT(OUTCOME_REPLY_TYPE) : BYTES_NONE};
+		return true;
+	}
+	/* Reports about reports could bounce between two nodes forever. */
+	if ((!is_dead_letter && !command->wants_receipt) || bytes_eq(command->topic, BYTES_LIT(OUTCOME_TOPIC)))
+		return false;
+	outcome_print(body, o);
+	*ret = (struct message){.to = command->from, .topic = BYTES_LIT(OUTCOME_TOPIC), .body = buf_bytes(body)};
+	return true;
+}
+
+int64_t outcome_backoff_ms(unsigned attempt)
+{
+	int64_t ms = BACKOFF_MS_MIN;
+
+	for (unsigned i = 1; i < attempt && ms < BACKOFF_MS_MAX; i++)
+		ms *= 2;
+	return ms < BACKOFF_MS_MAX ? ms : BACKOFF_MS_MAX;
+}
+
+bool command_file_init(struct command_file *f, const struct message *command)
+{
+	struct bytes name = text_trim(command->body);
+
+	*f = (struct command_file){.sender = command->from,
+		.by_hash = bytes_eq(command->type, BYTES_LIT(OUTCOME_FILE_TYPE))};
+	if (f->by_hash)
+		return file_offer_parse(command->body, &f->offer) == 0;
+	return command->topic.len && file_name_is_safe(name) && text_copy(f->offer.name, sizeof(f->offer.name), name);
+}
+
+static bool matches(const struct command_file *f, const struct file_offer *o)
+{
+	char wanted[FILE_NAME_MAX + 1], name[FILE_NAME_MAX + 1];
+
+	if (f->by_hash)
+		return file_hash_eq(&o->root, &f->offer.root) && strcmp(o->name, f->offer.name) == 0;
+	return strcmp(file_offer_inbox_name(o, name), file_offer_inbox_name(&f->offer, wanted)) == 0;
+}
+
+bool command_file_consider(struct command_file *f, const struct message *offer, bool is_earlier, bool is_pending)
+{
+	const bool is_from_sender = peer_id_eq(&offer->from, &f->sender);
+	struct file_offer o;
+
+	if (offer->is_reply || file_offer_read(offer, &o) || !matches(f, &o))
+		return false;
+	if (f->is_found && f->is_earlier) {
+		f->is_ambiguous = !peer_id_eq(&offer->from, &f->offered_by);
+		return f->is_ambiguous;
+	}
+	if (!is_from_sender && (f->by_hash || !is_earlier))
+		return false;
+	f->is_found = true;
+	f->is_earlier = is_earlier;
+	f->is_pending = is_pending && is_from_sender; /* other nodes must not be able to delay a command */
+	f->offer = o;
+	f->offered_by = offer->from;
+	return is_from_sender && is_earlier;
+}
