@@ -1,118 +1,48 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* file send, file list. The daemon gives us an open file of its own: what we may read it may not, and it has to be there
  * when we are long gone. */
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "cli/cmd.h"
+#include "cli/file_upload.h"
 #include "cli/msg.h"
 #include "cli/out.h"
 #include "cli/progress.h"
 #include "cli/rpc.h"
 #include "cli/shown.h"
-#include "proto/base/mem.h"
 #include "proto/messages/file.h"
 #include "proto/messages/message.h"
 
-#define KEEP_MS  (10 * 60000) /* the daemon waits for its disk */
-#define STILL_MS 60000        /* nothing moves: the rest is left to the daemon */
+#define STILL_MS  60000 /* nothing moves: the rest is left to the daemon */
+#define PATHS_MAX 100   /* of one command; a recipient refuses more pending files than this from one sender */
 
 struct sending {
 	struct cli *c;
-	const char *name;
+	bool is_one_of_several;
+	bool is_directory;
+	char name[FILE_NAME_MAX + 1]; /* in the inbox, if it is free */
 	uint64_t size;
 	char root[FILE_HASH_TEXT_SIZE];
-	json_t *result;  /* of file.send; each message gets a `state`, a `reason`, `bytes` */
+	json_t *result;  /* of file.send; each message gets a `state`, a `reason`, `bytes`, `file` and `stored_as` */
 	size_t open;     /* of whom more is to be heard */
 	struct progress shown;
 };
 
-/* ---- into the daemon's hands ---- */
-
-static int write_all(int fd, struct bytes what)
-{
-	while (what.len) {
-		ssize_t n = write(fd, what.at, what.len);
-
-		if (n < 0 && errno != EINTR)
-			return errno;
-		what = bytes_from(what, n > 0 ? (size_t)n : 0);
-	}
-	return 0;
-}
-
-/* All of one piece, unless the file ends. */
-static ssize_t read_piece(int fd, uint8_t *to)
-{
-	size_t len = 0;
-
-	while (len < FILE_PIECE_BYTES) {
-		ssize_t n = read(fd, to + len, FILE_PIECE_BYTES - len);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-			return -1;
-		if (n == 0)
-			break;
-		len += (size_t)n;
-	}
-	return (ssize_t)len;
-}
-
-/* The bytes, then the list of their hashes. 0, or an errno; EAGAIN when it changed meanwhile. */
-static int copy(struct sending *s, int from, int to)
-{
-	uint32_t count = file_pieces(s->size);
-	struct file_hash *list = xcalloc(count + 1, sizeof(*list)), root;
-	uint8_t *piece = xmalloc(FILE_PIECE_BYTES);
-	uint64_t done = 0;
-	int e = 0;
-
-	for (uint32_t i = 0; i < count && !e; i++) {
-		ssize_t n = read_piece(from, piece);
-
-		e = n < 0 ? errno : (size_t)n != file_piece_len(s->size, i) ? EAGAIN : write_all(to, bytes_of(piece, (size_t)n));
-		if (e)
-			break;
-		file_hash_piece(bytes_of(piece, (size_t)n), &list[i]);
-		done += (uint64_t)n;
-		if (progress_is_due(&s->shown)) {
-			progress_row(&s->shown, "reading", done, s->size);
-			progress_draw(&s->shown);
-		}
-	}
-	if (!e)
-		e = write_all(to, bytes_of(list->at, count * sizeof(*list)));
-	file_hash_list(s->size, list, count, &root);
-	(void)file_hash_text(&root, s->root);
-	free(piece);
-	free(list);
-	progress_clear(&s->shown);
-	return e;
-}
-
-static int hand_over(struct sending *s, int from, json_t **ret_upload)
-{
-	int to, e, code = rpc_call(s->c, "file.new", json_pack("{s:I}", "size", (json_int_t)s->size), 0, ret_upload);
-
-	if (code)
-		return code;
-	to = rpc_take_file(s->c);
-	e = to < 0 ? EPROTO : copy(s, from, to);
-	if (to >= 0)
-		close(to);
-	if (e == EAGAIN)
-		return out_fail(s->c, CLI_TEMPFAIL, NULL, "%s changed while it was being read", s->c->argv[0]);
-	return e ? out_fail(s->c, CLI_IOERR, NULL, "cannot copy %s: %s", s->c->argv[0], strerror(e)) : 0;
-}
-
 /* ---- how it arrives ---- */
+
+static void describe_received(const struct sending *s, const json_t *m, struct buf *out)
+{
+	const char *stored = json_string_value(json_object_get(m, "stored_as"));
+
+	(void)buf_put_str(out, "received");
+	if (stored && strcmp(stored, s->name) != 0) {
+		(void)buf_put_str(out, " as ");
+		shown(out, bytes_str(stored), false);
+	} else if (!stored && s->is_directory) {
+		(void)buf_put_str(out, " as a tar archive: this node's version does not unpack directories");
+	}
+}
 
 static void tell(struct sending *s, json_t *m, const char *state, const char *reason)
 {
@@ -125,12 +55,17 @@ static void tell(struct sending *s, json_t *m, const char *state, const char *re
 	if (s->c->json || s->c->quiet || s->c->field)
 		return;
 	progress_clear(&s->shown);
-	if (reason)
+	if (s->is_one_of_several) {
+		shown(&why, bytes_str(s->name), false);
+		(void)buf_put_str(&why, ": ");
+	}
+	if (strcmp(state, "read") == 0)
+		describe_received(s, m, &why);
+	else if (strcmp(state, "pending") == 0)
+		(void)buf_put_str(&why, "offline; it will receive the file when it returns");
+	else if (reason)
 		shown(&why, bytes_str(reason), false);
-	printf("%s: %s\n", out_who(s->c, m, "peer_id", who),
-		strcmp(state, "read") == 0	? "received"
-		: strcmp(state, "pending") == 0 ? "offline; it will receive the file when it returns"
-						: buf_cstr(&why));
+	printf("%s: %s\n", out_who(s->c, m, "peer_id", who), buf_cstr(&why));
 	(void)fflush(stdout);
 	buf_deinit(&why);
 }
@@ -154,15 +89,25 @@ static json_t *find(const struct sending *s, const char *key, const char *value)
 static void take_refusal(struct sending *s, json_t *m, const char *id)
 {
 	struct buf body = BUF_INIT;
-	char reason[32];
-	json_t *r;
 
-	if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", id), 0, &r, reason))
-		return;
-	if (msg_body(json_object_get(r, "message"), &body) == 0)
+	if (msg_fetch_body(s->c, id, &body))
 		tell(s, m, "refused", buf_cstr(&body));
 	buf_deinit(&body);
-	json_decref(r);
+}
+
+static void take_stored_name(struct sending *s, const json_t *e)
+{
+	char id[MESSAGE_ID_TEXT_SIZE];
+	struct buf body = BUF_INIT;
+	struct message_id offer;
+	struct bytes name;
+	json_t *m = find(s, "peer_id", out_text(e, "peer_id"));
+
+	if (m && msg_fetch_body(s->c, out_text(e, "id"), &body) &&
+		file_stored_parse(buf_bytes(&body), &offer, &name) == 0 &&
+		strcmp(message_id_text(&offer, id), out_text(m, "id")) == 0)
+		json_object_set_new(m, "stored_as", json_stringn((const char *)name.at, name.len));
+	buf_deinit(&body);
 }
 
 static void take_event(struct sending *s, const json_t *e)
@@ -171,6 +116,8 @@ static void take_event(struct sending *s, const json_t *e)
 	bool is_answer = strcmp(type, "msg.received") == 0, is_far = strcmp(type, "file.progress") == 0;
 	json_t *m = is_far ? find(s, "peer_id", out_text(e, "peer_id")) : find(s, "id", out_text(e, is_answer ? "in_reply_to" : "id"));
 
+	if (is_answer && strcmp(out_text(e, "topic"), FILE_STORED_TOPIC) == 0)
+		take_stored_name(s, e);
 	if (!m)
 		return;
 	if (is_answer)
@@ -261,37 +208,6 @@ static void print_failed(struct cli *c, json_t *r)
 		printf("%s: NOT offered: %s\n", out_who(c, m, "peer_id", who), out_text(m, "reason"));
 }
 
-static int open_source(struct sending *s, int *ret)
-{
-	struct cli *c = s->c;
-	const char *path = c->argv[0], *slash = strrchr(path, '/');
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	struct stat st;
-
-	s->name = cli_value(c, "name") ? cli_value(c, "name") : slash ? slash + 1 : path;
-	if (fd < 0 || fstat(fd, &st) != 0) {
-		int e = errno;
-
-		if (fd >= 0)
-			close(fd);
-		return out_fail(c, CLI_NOINPUT, NULL, "cannot read %s: %s", path, strerror(e));
-	}
-	*ret = fd;
-	s->size = (uint64_t)st.st_size;
-	if (!S_ISREG(st.st_mode))
-		return out_fail(c, CLI_NOINPUT, "to send several files, archive them first: tar -czf FILE DIRECTORY",
-			"%s is not a regular file", path);
-	if (s->size > FILE_BYTES_MAX)
-		return out_fail(c, CLI_DATAERR, "split it into parts: split -b 8G FILE",
-			"%s is too large: the limit is %llu bytes", path,
-			(unsigned long long)FILE_BYTES_MAX);
-	if (!file_name_is_safe(bytes_str(s->name)))
-		return out_fail(c, CLI_USAGE, "send it under another name: --name NAME",
-			"invalid file name: it must be at most %d bytes long and must not start with '.'",
-			FILE_NAME_MAX);
-	return 0;
-}
-
 static int subscribe(struct cli *c)
 {
 	json_t *r;
@@ -303,12 +219,20 @@ static int subscribe(struct cli *c)
 	return code;
 }
 
+/* With --to, all arguments are paths. Otherwise the first one is the path, and the others are receivers. */
+static int count_paths(const struct cli *c)
+{
+	return cli_given(c, "to") ? c->argc : 1;
+}
+
 static json_t *receivers(const struct cli *c)
 {
 	json_t *to = json_array();
 
-	for (int i = 1; i < c->argc; i++)
+	for (int i = count_paths(c); i < c->argc; i++)
 		json_array_append_new(to, json_string(c->argv[i]));
+	for (int i = 0; cli_value_at(c, "to", i); i++)
+		json_array_append_new(to, json_string(cli_value_at(c, "to", i)));
 	return to;
 }
 
@@ -323,14 +247,6 @@ static int check_receivers(struct cli *c)
 	return code;
 }
 
-static int offer(struct sending *s, const json_t *upload, int64_t life_ms)
-{
-	json_t *params = json_pack("{s:s, s:s, s:o, s:I}", "upload", out_text(upload, "upload"), "name", s->name, "to",
-		receivers(s->c), "life_s", (json_int_t)(life_ms / 1000));
-
-	return rpc_call(s->c, "file.send", params, KEEP_MS, &s->result);
-}
-
 static void print_code(struct cli *c, json_t *r)
 {
 	char time[32];
@@ -341,61 +257,95 @@ static void print_code(struct cli *c, json_t *r)
 }
 
 /* For whoever is told. */
-static int make_code(struct sending *s, const json_t *upload, int64_t life_ms)
+static int make_code(struct cli *c, int64_t life_ms)
 {
-	json_t *r, *params = json_pack("{s:s, s:s}", "upload", out_text(upload, "upload"), "name", s->name);
-	int code;
+	struct file_offer offer;
+	json_t *r, *params;
+	int code = file_upload(c, c->argv[0], cli_value(c, "name"), &offer, &params);
 
-	if (life_ms)
-		json_object_set_new(params, "life_s", json_integer((json_int_t)(life_ms / 1000)));
-	code = rpc_call(s->c, "file.code", params, KEEP_MS, &r);
-	return code ? code : out_result(s->c, r, CLI_OK, print_code);
-}
-
-static int send_to(struct sending *s, const json_t *upload, int64_t life_ms)
-{
-	struct cli *c = s->c;
-	int code = cli_given(c, "no-wait") ? 0 : subscribe(c);
-
-	if (!code)
-		code = offer(s, upload, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
 	if (code)
 		return code;
-	if (!cli_given(c, "no-wait"))
-		code = await(s);
-	else if (json_array_size(json_object_get(s->result, "failed")))
-		code = CLI_FAILED;
-	return out_result(c, s->result, code, print_failed);
+	if (life_ms)
+		json_object_set_new(params, "life_s", json_integer((json_int_t)(life_ms / 1000)));
+	code = rpc_call(c, "file.code", params, FILE_UPLOAD_KEEP_MS, &r);
+	return code ? code : out_result(c, r, CLI_OK, print_code);
+}
+
+/* Uploads `path` and offers it to all receivers. */
+static int offer_path(struct sending *s, const char *path, int64_t life_ms)
+{
+	struct file_offer offer;
+	json_t *params, *m;
+	size_t i;
+	int code = file_upload(s->c, path, cli_value(s->c, "name"), &offer, &params);
+
+	if (code)
+		return code;
+	s->size = offer.size;
+	s->is_directory = offer.attributes.kind == FILE_DIRECTORY;
+	(void)file_offer_inbox_name(&offer, s->name);
+	(void)file_hash_text(&offer.root, s->root);
+	json_object_set_new(params, "to", receivers(s->c));
+	json_object_set_new(params, "life_s", json_integer((json_int_t)(life_ms / 1000)));
+	code = rpc_call(s->c, "file.send", params, FILE_UPLOAD_KEEP_MS, &s->result);
+	json_array_foreach(json_object_get(s->result, "messages"), i, m)
+		json_object_update_new(m, json_pack("{s:s, s:n}", "file", s->name, "stored_as"));
+	json_array_foreach(json_object_get(s->result, "failed"), i, m)
+		json_object_set_new(m, "file", json_string(s->name));
+	return code;
+}
+
+static int send_paths(struct cli *c, int64_t life_ms)
+{
+	const bool waits = !cli_given(c, "no-wait");
+	json_t *all = json_pack("{s:[], s:[]}", "messages", "failed");
+	int code = waits ? subscribe(c) : 0;
+	bool has_failed = false;
+
+	for (int i = 0; i < count_paths(c) && !code; i++) {
+		struct sending s = {.c = c, .is_one_of_several = count_paths(c) > 1};
+
+		code = offer_path(&s, c->argv[i], life_ms);
+		if (code)
+			break;
+		code = waits ? await(&s) : json_array_size(json_object_get(s.result, "failed")) ? CLI_FAILED : CLI_OK;
+		has_failed |= code == CLI_FAILED;
+		code = code == CLI_FAILED ? CLI_OK : code;
+		json_array_extend(json_object_get(all, "messages"), json_object_get(s.result, "messages"));
+		json_array_extend(json_object_get(all, "failed"), json_object_get(s.result, "failed"));
+		json_decref(s.result);
+	}
+	if (!code)
+		return out_result(c, all, has_failed ? CLI_FAILED : CLI_OK, print_failed);
+	json_decref(all);
+	return code;
 }
 
 int cmd_file_send(struct cli *c)
 {
-	struct sending s = {.c = c};
 	const char *life = cli_value(c, "expires");
 	const bool by_code = cli_given(c, "code");
 	int64_t life_ms = 0;
-	json_t *upload = NULL;
-	int fd = -1, code;
+	int code = 0;
 
-	progress_begin(&s.shown, c);
-	if (by_code == (c->argc > 1))
+	if (by_code == (c->argc > 1 || cli_given(c, "to")))
 		return out_fail(c, CLI_USAGE, "name a receiver: p2posctl file send PATH ID; or create a download code: "
 			"p2posctl file send PATH --code",
 			by_code ? "--code cannot be combined with receivers"
 			: "no receiver was given");
 	if (life && (cli_duration_ms(life, &life_ms) || life_ms < MESSAGE_LIFE_MS_MIN || life_ms > MESSAGE_LIFE_MS_MAX))
 		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--expires: '%s' is out of range", life);
-	code = open_source(&s, &fd);
+	if (count_paths(c) > 1 && cli_given(c, "name"))
+		return out_fail(c, CLI_USAGE, NULL, "--name cannot be combined with several paths");
+	if (count_paths(c) > PATHS_MAX)
+		return out_fail(c, CLI_USAGE, NULL, "too many paths: the limit is %d, but a directory counts as one", PATHS_MAX);
+	for (int i = 0; i < count_paths(c) && !code; i++)
+		code = file_upload_check(c, c->argv[i], cli_value(c, "name"));
 	if (!code && !by_code)
 		code = check_receivers(c);
-	if (!code)
-		code = hand_over(&s, fd, &upload);
-	if (fd >= 0)
-		close(fd);
-	if (!code)
-		code = by_code ? make_code(&s, upload, life_ms) : send_to(&s, upload, life_ms);
-	json_decref(upload);
-	return code;
+	if (code)
+		return code;
+	return by_code ? make_code(c, life_ms) : send_paths(c, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
 }
 
 /* What people call its state. */
@@ -431,10 +381,15 @@ static void print_list(struct cli *c, json_t *r)
 	t = out_table_new(c, headings);
 	json_array_foreach(list, i, m) {
 		const json_t *file = json_object_get(m, "file");
+		const char *stored = json_string_value(json_object_get(file, "stored_as"));
 		char no[24], age[32], who[OUT_WHO_SIZE], size[32];
 
 		buf_reset(&name);
 		shown(&name, bytes_str(out_text(file, "name")), false);
+		if (c->tty && stored && strcmp(stored, out_text(file, "name")) != 0) {
+			(void)buf_put_str(&name, " -> ");
+			shown(&name, bytes_str(stored), false);
+		}
 		(void)snprintf(no, sizeof(no), "%lld", out_number(m, "number"));
 		out_table_row(t, (const char *const[]){no, out_age(out_text(m, "created_at"), age),
 					 strcmp(out_text(m, "direction"), "out") == 0 ? "to" : "from", out_first(c, m, "peer_id", who),

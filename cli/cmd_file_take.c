@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
+#include "cli/file_source.h"
 #include "cli/out.h"
 #include "cli/progress.h"
 #include "cli/rpc.h"
@@ -18,64 +19,144 @@
 
 #define STILL_MS   60000 /* nothing moves: the rest is left to the daemon */
 #define PATH_BYTES 8192
-#define NAMES_MAX  1000 /* of one name, before it is given up */
 #define COPY_BYTES (256 * 1024)
 
 /* ---- into a directory of the caller's ---- */
 
-static int copy(int from, int to)
+static int copy_times(int to, const struct stat *st)
+{
+	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, st->st_mtim};
+
+	return futimens(to, times) == 0 ? 0 : errno;
+}
+
+/* Copies the content, the executable bit and the modification time. */
+static int copy(int from, const struct stat *st, int to)
 {
 	uint8_t *some = xmalloc(COPY_BYTES);
 	ssize_t n;
 	int e = 0;
 
-	while (!e && (n = read(from, some, COPY_BYTES)) != 0) {
-		if (n < 0 && errno != EINTR)
-			e = errno;
-		for (ssize_t at = 0, w; at < n && !e; at += w > 0 ? w : 0) {
-			w = write(to, some + at, (size_t)(n - at));
-			if (w < 0 && errno != EINTR)
-				e = errno;
-		}
-	}
+	while (!e && (n = read(from, some, COPY_BYTES)) != 0)
+		e = n > 0 ? file_write_all(to, bytes_of(some, (size_t)n)) : errno == EINTR ? 0 : errno;
 	free(some);
+	if (!e && fchmod(to, st->st_mode & S_IXUSR ? 0750 : 0640) != 0)
+		e = errno;
+	return e ? e : copy_times(to, st);
+}
+
+/* `arg` points to the descriptor of the new tree, which only we can write to. */
+static int create_entry(void *arg, const struct tree_entry *entry)
+{
+	const int root = *(const int *)arg;
+	int to, e;
+
+	if (S_ISDIR(entry->st.st_mode))
+		return mkdirat(root, entry->path, 0700) == 0 && fchmodat(root, entry->path, 0750, 0) == 0 ? 0 : errno;
+	to = openat(root, entry->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (to < 0)
+		return errno;
+	e = copy(entry->fd, &entry->st, to);
+	close(to);
 	return e;
 }
 
-/* A name that nobody has there. 0 or an errno. */
-static int give_name(const char *part, const char *dir, const char *name, char to[PATH_BYTES])
+static int set_entry_time(void *arg, const struct tree_entry *entry)
 {
-	(void)snprintf(to, PATH_BYTES, "%s/%s", dir, name);
-	for (int i = 2; link(part, to) != 0; i++) {
-		if (errno != EEXIST || i > NAMES_MAX)
-			return errno;
-		(void)snprintf(to, PATH_BYTES, "%s/%s.%d", dir, name, i);
+	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, entry->st.st_mtim};
+
+	return utimensat(*(const int *)arg, entry->path, times, 0) == 0 ? 0 : errno;
+}
+
+static int remove_entry(void *arg, const struct tree_entry *entry)
+{
+	(void)arg;
+	return unlinkat(entry->parent, entry->name, S_ISDIR(entry->st.st_mode) ? AT_REMOVEDIR : 0) == 0 ? 0 : errno;
+}
+
+/* Removes the open file or directory at `path`, as far as we are allowed to. */
+static void remove_tree(const char *path, int fd, bool is_directory)
+{
+	struct tree_walk walk = {.leave = remove_entry};
+
+	if (is_directory)
+		(void)tree_walk(&walk, fd);
+	(void)remove(path);
+}
+
+static int copy_tree(int from, const struct stat *st, int to)
+{
+	struct tree_walk walk = {.enter = create_entry, .leave = set_entry_time, .arg = &to};
+	int e = tree_walk(&walk, from);
+
+	if (!e && fchmod(to, 0750) != 0)
+		e = errno;
+	return e ? e : copy_times(to, st);
+}
+
+/* Moves `part` to a free name in `dir`. 0 or an errno. */
+static int give_name(const char *part, bool is_directory, const char *dir, const char *name, char to[PATH_BYTES])
+{
+	char copy_name[FILE_STORED_MAX + 1];
+
+	for (unsigned i = 1; i <= FILE_COPIES_MAX; i++) {
+		(void)snprintf(to, PATH_BYTES, "%s/%s", dir, file_copy_name(name, i, copy_name));
+		/* An empty directory reserves the name, and rename() replaces it. */
+		if (is_directory ? mkdir(to, 0700) == 0 : link(part, to) == 0)
+			return (is_directory ? rename(part, to) : unlink(part)) == 0 ? 0 : errno;
+		if (errno != EEXIST)
+			break;
 	}
-	return 0;
+	return errno;
+}
+
+static int create_part(char part[PATH_BYTES], bool is_directory)
+{
+	if (!is_directory)
+		return mkstemp(part);
+	return mkdtemp(part) ? open(part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+}
+
+static int copy_whole(int from, const struct stat *st, const char *dir, const char *name, char to[PATH_BYTES])
+{
+	const bool is_directory = S_ISDIR(st->st_mode);
+	char part[PATH_BYTES];
+	int out, e;
+
+	(void)snprintf(part, sizeof(part), "%s/.part-XXXXXX", dir);
+	out = create_part(part, is_directory);
+	if (out < 0)
+		return errno;
+	e = is_directory ? copy_tree(from, st, out) : copy(from, st, out);
+	if (!e && (is_directory ? syncfs(out) : fsync(out)) != 0)
+		e = errno;
+	if (!e)
+		e = give_name(part, is_directory, dir, name, to);
+	if (e)
+		remove_tree(part, out, is_directory);
+	close(out);
+	return e;
 }
 
 /* Whole or not at all, as it came. 0 or an errno. */
 static int carry(const char *path, const char *dir, const char *name, char to[PATH_BYTES])
 {
-	char part[PATH_BYTES];
-	int from = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), out, e;
+	int from = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), e;
+	char inbox_name[FILE_NAME_MAX + 1];
+	struct file_offer offer = {0};
+	struct stat st = {0};
 
 	if (from < 0)
 		return errno;
-	(void)snprintf(part, sizeof(part), "%s/.part-XXXXXX", dir);
-	out = mkstemp(part);
-	e = out < 0 ? errno : copy(from, out);
-	if (!e && (fchmod(out, 0640) != 0 || fsync(out) != 0))
-		e = errno;
+	e = fstat(from, &st) == 0 ? 0 : errno;
+	(void)snprintf(offer.name, sizeof(offer.name), "%s", name);
+	if (S_ISDIR(st.st_mode) && file_name_fits_kind(offer.name, FILE_DIRECTORY))
+		offer.attributes.kind = FILE_DIRECTORY;
 	if (!e)
-		e = give_name(part, dir, name, to);
-	if (out >= 0) {
-		(void)unlink(part);
-		close(out);
-	}
+		e = copy_whole(from, &st, dir, file_offer_inbox_name(&offer, inbox_name), to);
+	if (!e) /* where that is not ours to do, it stays in the inbox, too */
+		remove_tree(path, from, S_ISDIR(st.st_mode));
 	close(from);
-	if (!e)
-		(void)unlink(path); /* where that is not ours to do, it stays in the inbox, too */
 	return e;
 }
 

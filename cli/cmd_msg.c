@@ -24,6 +24,19 @@ int msg_body(const json_t *m, struct buf *out)
 	return buf_put(out, bytes_of(json_string_value(body), json_string_length(body)));
 }
 
+bool msg_fetch_body(struct cli *c, const char *id, struct buf *out)
+{
+	char reason[32];
+	json_t *r;
+	int err;
+
+	if (rpc_try(c, "msg.get", json_pack("{s:s}", "id", id), 0, &r, reason))
+		return false;
+	err = msg_body(json_object_get(r, "message"), out);
+	json_decref(r);
+	return err == 0;
+}
+
 /* The first line of it, as far as it fits. */
 static const char *first_line(const json_t *m, struct buf *to)
 {

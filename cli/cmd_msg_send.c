@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
+#include "cli/file_upload.h"
 #include "cli/msg.h"
 #include "cli/out.h"
 #include "cli/shown.h"
@@ -12,7 +13,8 @@
 #include "cli/secret.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
-#include "proto/messages/message.h"
+#include "proto/messages/outcome.h"
+#include "proto/messages/scan.h"
 
 #define WAIT_MS_DEFAULT 60000
 #define PLAIN_MAX	(200 * 1024) /* a longer text goes in base64: escaped, it could be too long for a line of the socket */
@@ -22,7 +24,8 @@ enum aim { AIM_KEPT, AIM_DELIVERED, AIM_READ, AIM_REPLY };
 struct sent {
 	struct cli *c;
 	enum aim aim;
-	json_t *result; /* of msg.send; each message gets a `state`, a `reason` and perhaps an `answer` */
+	json_t *result; /* of msg.send; each message gets a `state`, a `reason` and perhaps an `answer`, an `outcome`,
+			 * an `exit_code` and a count of `attempts` */
 	size_t open;    /* of whose the aim is not reached */
 };
 
@@ -40,6 +43,16 @@ int msg_put_body(struct cli *c, json_t *params, struct bytes body)
 	(void)text_base64(&coded, body); /* no maximum, cannot fail */
 	json_object_set_new(params, "body_base64", json_stringn((const char *)coded.data, coded.len));
 	buf_deinit(&coded);
+	return 0;
+}
+
+int msg_read_count(struct cli *c, const char *option, uint64_t max, uint64_t *ret)
+{
+	const char *value = cli_value(c, option);
+	struct bytes text = value ? bytes_str(value) : BYTES_NONE;
+
+	if (value && (!scan_number(&text, max, ret) || text.len || *ret == 0))
+		return out_fail(c, CLI_USAGE, NULL, "--%s must be a number from 1 to %llu", option, (unsigned long long)max);
 	return 0;
 }
 
@@ -70,6 +83,14 @@ static int read_options(struct cli *c, json_t *params, enum aim *ret_aim)
 			*ret_aim = a;
 	if (wait && *ret_aim == AIM_KEPT)
 		return out_fail(c, CLI_USAGE, "use delivered, read or reply", "--wait: invalid value '%s'", wait);
+	if (cli_given(c, "batch") && wait && *ret_aim != AIM_REPLY)
+		return out_fail(c, CLI_USAGE, NULL, "--batch waits for replies and cannot be combined with --wait %s", wait);
+	if (cli_given(c, "batch"))
+		*ret_aim = AIM_REPLY;
+	if (cli_given(c, "file") && (cli_given(c, "type") || !cli_given(c, "topic")))
+		return out_fail(c, CLI_USAGE, NULL, "--file requires --topic and cannot be combined with --type");
+	if (cli_given(c, "name") && !cli_given(c, "file"))
+		return out_fail(c, CLI_USAGE, NULL, "--name requires --file");
 	if (life && (cli_duration_ms(life, &ms) || ms < MESSAGE_LIFE_MS_MIN || ms > MESSAGE_LIFE_MS_MAX))
 		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--expires: '%s' is out of range", life);
 	if (life)
@@ -80,7 +101,8 @@ static int read_options(struct cli *c, json_t *params, enum aim *ret_aim)
 		json_object_set_new(params, "type", json_string(cli_value(c, "type")));
 	if (cli_given(c, "reply"))
 		json_object_set_new(params, "in_reply_to", json_string(cli_value(c, "reply")));
-	if (*ret_aim == AIM_READ || cli_given(c, "receipt"))
+	/* A receipt also asks a handler to report a success without output, and each failed attempt. */
+	if (*ret_aim >= AIM_READ || cli_given(c, "receipt"))
 		json_object_set_new(params, "receipt", json_true());
 	if (cli_given(c, "lazy"))
 		json_object_set_new(params, "lazy", json_true());
@@ -142,21 +164,16 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 		   : 0;
 }
 
-static int send_signed(struct cli *c, const json_t *params, json_t **ret)
+static int send_signed(struct cli *c, const json_t *params, const struct admin *a, json_t **ret)
 {
 	json_t *who, *list = json_array();
 	struct buf body = BUF_INIT;
 	struct message m = as_message(params, &body);
-	struct admin a;
-	int code = admin_read(c, NULL, &a);
+	int code = rpc_call(c, "msg.receivers", json_pack("{s:O}", "to", json_object_get(params, "to")), 0, &who);
 
 	if (!code) {
-		code = rpc_call(c, "msg.receivers", json_pack("{s:O}", "to", json_object_get(params, "to")), 0, &who);
-		if (!code) {
-			code = sign_all(c, who, &m, &a, list);
-			json_decref(who);
-		}
-		admin_deinit(&a);
+		code = sign_all(c, who, &m, a, list);
+		json_decref(who);
 	}
 	buf_deinit(&body);
 	if (!code)
@@ -178,36 +195,73 @@ static json_t *message_of(struct sent *s, const char *id)
 	return NULL;
 }
 
+static bool has_outcome(const json_t *m, const char *outcome)
+{
+	return strcmp(out_text(m, "outcome"), outcome) == 0;
+}
+
+static void describe_result(const json_t *m, struct buf *out)
+{
+	const json_t *answer = json_object_get(m, "answer");
+	const long long attempts = out_number(m, "attempts");
+	const char *separator = "";
+
+	if (has_outcome(m, "failed") && attempts == 0)
+		(void)buf_put_str(out, "FAILED: not run");
+	else if (has_outcome(m, "failed") || has_outcome(m, "retrying"))
+		(void)buf_printf(out, "FAILED: exit code %lld after %lld attempt%s%s", out_number(m, "exit_code"), attempts,
+			attempts == 1 ? "" : "s", has_outcome(m, "retrying") ? ", and it will be retried" : "");
+	else if (json_string_length(answer) == 0)
+		(void)buf_put_str(out, has_outcome(m, "ok") ? "ok (exit code 0, no output)" : answer ? "" : out_text(m, "state"));
+	if (out->len)
+		separator = ": ";
+	if (json_string_length(answer)) {
+		(void)buf_put_str(out, separator);
+		shown(out, bytes_of(json_string_value(answer), json_string_length(answer)), true);
+	}
+	while (out->len && out->data[out->len - 1] == '\n')
+		buf_truncate(out, out->len - 1);
+	if (json_is_string(json_object_get(m, "reason")))
+		(void)buf_printf(out, ": %s", out_text(m, "reason"));
+}
+
 /* A line as each comes, while others are still waited for. */
 static void tell(struct sent *s, json_t *m)
 {
 	struct buf text = BUF_INIT;
 	char who[OUT_WHO_SIZE];
-	const json_t *answer = json_object_get(m, "answer");
 
 	s->open--;
 	if (s->c->json || s->c->quiet || s->c->field)
 		return;
-	if (answer)
-		shown(&text, bytes_of(json_string_value(answer), json_string_length(answer)), true);
-	while (text.len && text.data[text.len - 1] == '\n')
-		buf_truncate(&text, text.len - 1);
-	printf("%s: %s%s%s\n", out_who(s->c, m, "peer_id", who), answer ? buf_cstr(&text) : out_text(m, "state"),
-		json_is_string(json_object_get(m, "reason")) ? ": " : "",
-		json_is_string(json_object_get(m, "reason")) ? out_text(m, "reason") : "");
+	describe_result(m, &text);
+	printf("%s: %s\n", out_who(s->c, m, "peer_id", who), buf_cstr(&text));
 	(void)fflush(stdout);
 	buf_deinit(&text);
+}
+
+static bool has_failed(const json_t *m)
+{
+	return strcmp(out_text(m, "state"), "dead") == 0 || has_outcome(m, "failed");
 }
 
 static bool is_reached(const struct sent *s, const json_t *m)
 {
 	const char *state = out_text(m, "state");
 
-	if (strcmp(state, "dead") == 0)
+	if (has_failed(m))
 		return true;
-	return s->aim == AIM_REPLY	 ? json_object_get(m, "answer") != NULL
+	return s->aim == AIM_REPLY	 ? json_object_get(m, "answer") && !has_outcome(m, "retrying")
 	       : s->aim == AIM_READ ? strcmp(state, "read") == 0
 				    : strcmp(state, "delivered") == 0 || strcmp(state, "read") == 0;
+}
+
+static void forget_failed_attempt(json_t *m)
+{
+	static const char *const keys[] = {"outcome", "exit_code", "attempts", "answer"};
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		(void)json_object_del(m, keys[i]);
 }
 
 static void take_answer(struct sent *s, json_t *m, const char *id)
@@ -218,8 +272,11 @@ static void take_answer(struct sent *s, json_t *m, const char *id)
 
 	if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", id), 0, &r, reason))
 		return;
+	forget_failed_attempt(m);
+	if (strcmp(out_text(json_object_get(r, "message"), "type"), OUTCOME_REPLY_TYPE) == 0)
+		json_object_update_new(m, json_pack("{s:s, s:i}", "outcome", "ok", "exit_code", 0));
 	if (msg_body(json_object_get(r, "message"), &body) == 0 && text_is_utf8(buf_bytes(&body)))
-		json_object_set_new(m, "answer", json_stringn((const char *)body.data, body.len));
+		json_object_set_new(m, "answer", json_stringn(buf_cstr(&body), body.len));
 	else
 		json_object_set_new(m, "answer", json_string("(no text)"));
 	json_object_set_new(m, "answer_id", json_string(id));
@@ -230,13 +287,49 @@ static void take_answer(struct sent *s, json_t *m, const char *id)
 	buf_deinit(&body);
 }
 
+/* Output may be binary, or cut within a character. It is then escaped. */
+static json_t *output_to_json(struct bytes output)
+{
+	struct buf text = BUF_INIT;
+	json_t *value;
+
+	if (text_is_utf8(output))
+		(void)buf_put(&text, output);
+	else
+		shown(&text, output, true);
+	value = json_stringn(buf_cstr(&text), text.len);
+	buf_deinit(&text);
+	return value ? value : json_string("(no text)");
+}
+
+static void take_report(struct sent *s, const json_t *e)
+{
+	char id[MESSAGE_ID_TEXT_SIZE];
+	struct buf body = BUF_INIT;
+	struct outcome o = {0};
+	json_t *m = NULL;
+
+	if (msg_fetch_body(s->c, out_text(e, "id"), &body) && outcome_parse(buf_bytes(&body), &o) == 0)
+		m = message_of(s, message_id_text(&o.id, id));
+	if (m && !is_reached(s, m) && strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) == 0 &&
+		(s->aim == AIM_REPLY || o.state == OUTCOME_FAILED)) {
+		json_object_update_new(m, json_pack("{s:s, s:I, s:I, s:o}", "outcome", outcome_state_name(o.state), "exit_code",
+			(json_int_t)o.exit_code, "attempts", (json_int_t)o.attempt, "answer", output_to_json(o.output)));
+		if (is_reached(s, m))
+			tell(s, m);
+	}
+	buf_deinit(&body);
+}
+
 static void take_event(struct sent *s, const json_t *e)
 {
 	const char *type = out_text(e, "type");
 	bool is_answer = strcmp(type, "msg.received") == 0;
 	json_t *m = message_of(s, out_text(e, is_answer ? "in_reply_to" : "id"));
 
-	if (!m || is_reached(s, m))
+	if (is_answer && s->aim >= AIM_READ && strcmp(out_text(e, "topic"), OUTCOME_TOPIC) == 0)
+		take_report(s, e);
+	if (!m || is_reached(s, m) || strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) != 0)
 		return;
 	if (is_answer && s->aim == AIM_REPLY)
 		take_answer(s, m, out_text(e, "id"));
@@ -262,7 +355,7 @@ static void tell_rest(struct sent *s)
 			json_object_set(m, "state", json_object_get(json_object_get(r, "message"), "state"));
 			json_decref(r);
 		}
-		if (!is_reached(s, m))
+		if (!is_reached(s, m) && !has_outcome(m, "retrying"))
 			json_object_set_new(m, "reason", json_string(strcmp(out_text(m, "state"), "pending") == 0
 					? "not delivered yet; delivery will be retried"
 					: strcmp(out_text(m, "state"), "held") == 0
@@ -291,7 +384,7 @@ static int await(struct sent *s)
 		return code;
 	tell_rest(s);
 	json_array_foreach(json_object_get(s->result, "messages"), i, m)
-		good += is_reached(s, m) && strcmp(out_text(m, "state"), "dead") != 0;
+		good += is_reached(s, m) && !has_failed(m);
 	return good == i && json_array_size(json_object_get(s->result, "failed")) == 0 ? CLI_OK : CLI_FAILED;
 }
 
@@ -303,11 +396,13 @@ static void print_kept(struct cli *c, json_t *r)
 	char who[OUT_WHO_SIZE];
 	size_t i;
 
-	if (!cli_given(c, "wait"))
+	if (!cli_given(c, "wait") && !cli_given(c, "batch"))
 		json_array_foreach(list, i, m)
 			printf("queued for %s: %s\n", out_who(c, m, "peer_id", who), out_text(m, "id"));
 	json_array_foreach(failed, i, m)
 		printf("NOT queued for %s: %s\n", out_who(c, m, "peer_id", who), out_text(m, "reason"));
+	json_array_foreach(json_object_get(r, "skipped"), i, m)
+		printf("%s: skipped: an earlier batch did not succeed\n", out_who(c, m, "peer_id", who));
 }
 
 static int subscribe(struct cli *c)
@@ -321,36 +416,125 @@ static int subscribe(struct cli *c)
 	return code;
 }
 
-int cmd_msg_send(struct cli *c)
+/* Sends the message to the recipients in `params`, and waits as --wait says. `admin` may be NULL. */
+static int send_and_wait(struct sent *s, json_t *params, const struct admin *admin)
 {
-	struct buf body = BUF_WITH_MAX(MESSAGE_BODY_MAX + 1);
-	json_t *params = json_object(), *to = json_array();
-	struct sent s = {.c = c};
-	int receivers = 0, code = read_options(c, params, &s.aim);
+	int code = admin ? send_signed(s->c, params, admin, &s->result)
+			 : rpc_call(s->c, "msg.send", json_incref(params), 0, &s->result);
 
-	if (!code)
-		code = read_body(c, &body, &receivers);
-	if (!code)
-		code = msg_put_body(c, params, buf_bytes(&body));
-	buf_deinit(&body);
+	if (code)
+		return code;
+	if (s->aim != AIM_KEPT)
+		return await(s);
+	return json_array_size(json_object_get(s->result, "failed")) ? CLI_FAILED : CLI_OK;
+}
+
+/* A batch starts when all nodes of the previous one have succeeded. */
+static int send_in_batches(struct sent *s, json_t *params, const struct admin *admin, size_t size)
+{
+	json_t *who, *peers, *peer;
+	size_t next;
+	int code = rpc_call(s->c, "msg.receivers", json_pack("{s:O}", "to", json_object_get(params, "to")), 0, &who);
+
+	if (code)
+		return code;
+	peers = json_array();
+	json_array_foreach(json_object_get(who, "peers"), next, peer) /* as msg.send does, a group leaves out the sender */
+		if (admin || !json_is_string(json_object_get(who, "group")) ||
+			strcmp(out_text(peer, "peer_id"), out_text(who, "from")) != 0)
+			json_array_append(peers, peer);
+	json_decref(who);
+	s->result = json_pack("{s:[], s:[], s:[]}", "messages", "failed", "skipped");
+	for (next = 0; next < json_array_size(peers) && !code;) {
+		struct sent batch = {.c = s->c, .aim = s->aim};
+		json_t *to = json_array();
+
+		while (json_array_size(to) < size && next < json_array_size(peers))
+			json_array_append(to, json_object_get(json_array_get(peers, next++), "peer_id"));
+		json_object_set_new(params, "to", to);
+		code = send_and_wait(&batch, params, admin);
+		if (!batch.result) { /* the error was printed, and is the only document of --json */
+			json_decref(s->result);
+			s->result = NULL;
+			break;
+		}
+		json_array_extend(json_object_get(s->result, "messages"), json_object_get(batch.result, "messages"));
+		json_array_extend(json_object_get(s->result, "failed"), json_object_get(batch.result, "failed"));
+		json_decref(batch.result);
+	}
+	while (s->result && next < json_array_size(peers))
+		json_array_append(json_object_get(s->result, "skipped"), json_array_get(peers, next++));
+	json_decref(peers);
+	return code;
+}
+
+/* Offers --file to all recipients, and makes the offer the body of the command. An admin's signature then covers
+ * the file's hash. */
+static int attach_file(struct cli *c, json_t *params, struct buf *body)
+{
+	json_t *to = json_object_get(params, "to"), *life = json_object_get(params, "life_s"), *offering, *r;
+	struct file_offer offer;
+	int code;
+
+	if (!message_topic_is_valid(bytes_str(cli_value(c, "topic"))))
+		return out_fail(c, CLI_USAGE, NULL, "--topic must be 1 to 64 characters from a-z 0-9 . _ -");
+	code = rpc_call(c, "msg.receivers", json_pack("{s:O}", "to", to), 0, &r);
+	if (code)
+		return code;
+	json_decref(r);
+	code = file_upload(c, cli_value(c, "file"), cli_value(c, "name"), &offer, &offering);
+	if (code)
+		return code;
+	json_object_update_new(offering, json_pack("{s:O, s:O*}", "to", to, "life_s", life));
+	code = rpc_call(c, "file.send", offering, FILE_UPLOAD_KEEP_MS, &r);
+	if (code)
+		return code;
+	json_decref(r); /* a recipient that did not get the offer reports that as the command's failure */
+	(void)file_offer_print(body, &offer);
+	json_object_set_new(params, "type", json_string(OUTCOME_FILE_TYPE));
+	return 0;
+}
+
+static int build_params(struct sent *s, json_t *params)
+{
+	struct cli *c = s->c;
+	struct buf body = BUF_WITH_MAX(MESSAGE_BODY_MAX + 1);
+	json_t *to = json_array();
+	int receivers = c->argc, code = cli_given(c, "file") ? 0 : read_body(c, &body, &receivers);
+
 	for (int i = 0; i < receivers; i++)
 		json_array_append_new(to, json_string(c->argv[i]));
 	json_object_set_new(params, "to", to);
+	if (!code && cli_given(c, "file"))
+		code = attach_file(c, params, &body);
+	if (!code)
+		code = msg_put_body(c, params, buf_bytes(&body));
+	buf_deinit(&body);
+	return code;
+}
+
+int cmd_msg_send(struct cli *c)
+{
+	json_t *params = json_object();
+	struct sent s = {.c = c};
+	struct admin key, *admin = NULL;
+	uint64_t batch = 0;
+	int code = read_options(c, params, &s.aim);
+
+	if (!code)
+		code = msg_read_count(c, "batch", CLI_ARGS_MAX, &batch);
+	if (!code && cli_given(c, "admin-key")) {
+		code = admin_read(c, NULL, &key);
+		admin = code ? NULL : &key;
+	}
+	if (!code)
+		code = build_params(&s, params);
 	if (!code && s.aim != AIM_KEPT)
 		code = subscribe(c);
-	if (code) {
-		json_decref(params);
-		return code;
-	}
-	if (cli_given(c, "admin-key")) {
-		code = send_signed(c, params, &s.result);
-		json_decref(params);
-	} else {
-		code = rpc_call(c, "msg.send", params, 0, &s.result);
-	}
-	if (!code && s.aim != AIM_KEPT)
-		code = await(&s);
-	else if (!code)
-		code = json_array_size(json_object_get(s.result, "failed")) ? CLI_FAILED : CLI_OK;
+	if (!code)
+		code = batch ? send_in_batches(&s, params, admin, (size_t)batch) : send_and_wait(&s, params, admin);
+	if (admin)
+		admin_deinit(admin);
+	json_decref(params);
 	return s.result ? out_result(c, s.result, code, print_kept) : code;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/commands_messages.h"
 #include "cli/commands_service.h"
 
 #define MANY CLI_ARGS_MAX
@@ -250,15 +251,7 @@ static const struct cli_command commands[] = {
 	{"msg send", "TO... [TEXT|-|@FILE]", 1, MANY, "msg.send", "Send a message; offline nodes receive it when they return",
 		{"p2posctl msg send web2 \"the disk is full\"", "p2posctl msg send role=web @release.txt --topic deploy --wait reply"},
 		"p2posctl msg list",
-		{{"topic", "NAME", "set the topic, for receivers that run msg watch --topic NAME", 0, false},
-			{"wait", "WHAT", "wait for delivered, read or reply (default --timeout 60s)", 0, false},
-			{"expires", "TIME", "give up if it is not delivered within this time (default 7d)", 0, false},
-			{"reply", "ID", "send it as a reply to this message", 0, false},
-			{"type", "TYPE", "set the media type (default text/plain)", 0, false},
-			{"receipt", NULL, "request a read receipt", 0, false},
-			{"lazy", NULL, "do not wait for the disk: faster, but a crash can lose the last second", 0, false}, OPT_ADMIN_KEY,
-			OPT_ADMIN_PROOF},
-		cmd_msg_send},
+		{OPTS_MSG_SEND, OPT_ADMIN_KEY, OPT_ADMIN_PROOF}, cmd_msg_send},
 	{"msg list", "", 0, 0, "msg.list", "List sent and received messages, newest first",
 		{"p2posctl msg list --with web2", "p2posctl msg list --text disk --since 1d"}, "p2posctl msg show NO",
 		{{"with", "NODE", "show only those exchanged with this node", 0, false}, {"group", "NAME", "show only those sent to this group", 0, false}, {"topic", "NAME", "show only those with this topic", 0, false},
@@ -272,11 +265,7 @@ static const struct cli_command commands[] = {
 		{"p2posctl msg read 12", "p2posctl msg read 12 13 14"}, "p2posctl msg queue", {{0}}, cmd_msg_read},
 	{"msg watch", "", 0, 0, "msg.take", "Receive messages as they arrive; each goes to only one watcher",
 		{"p2posctl msg watch", "p2posctl msg watch --topic deploy --exec ./deploy.sh"}, "p2posctl msg queue",
-		{{"topic", "NAME", "receive this topic (default: messages without a topic)", 0, false},
-			{"exec", "CMD", "run CMD for each message, with the body as input; its output is the reply", 0, false},
-			{"from", "WHO", "accept only these senders ('admins': admin-signed); log and discard the rest", 0, true},
-			{"once", NULL, "exit after the first message", 0, false}},
-		cmd_msg_watch},
+		{OPTS_MSG_WATCH}, cmd_msg_watch},
 	{"msg chat", "NODE|%GROUP", 1, 1, "msg.list", "Chat interactively with a node or a group",
 		{"p2posctl msg chat web2", "p2posctl msg chat %ops"}, "p2posctl msg list --with NODE", {{0}}, cmd_msg_chat},
 	{"msg queue", "", 0, 0, "msg.queue", "Show undelivered and unread message counts for each node",
@@ -320,13 +309,9 @@ static const struct cli_command commands[] = {
 	{"group leave", "NAME", 1, 1, "group.leave", "Leave a group; if this node created it, dissolve it",
 		{"p2posctl group leave ops", "p2posctl --json group leave ops"}, "p2posctl group list", {{0}}, cmd_group_leave},
 
-	{"file send", "PATH TO...", 1, MANY, "file.send", "Send a file; offline nodes receive it when they return",
+	{"file send", "PATH TO...", 1, MANY, "file.send", "Send files or directories; offline nodes receive them when they return",
 		{"p2posctl file send release.tar.gz role=web", "p2posctl file send report.pdf --code"}, "p2posctl file list",
-		{{"name", "NAME", "set the file name at the receiver (default: the local name)", 0, false},
-			{"code", NULL, "print a code instead of naming receivers; any member can fetch the file with it", 0, false},
-			{"expires", "TIME", "give up if it is not fetched within this time (default 7d; 1d with --code)", 0, false},
-			{"no-wait", NULL, "return without waiting for the transfer", 0, false}},
-		cmd_file_send},
+		{OPTS_FILE_SEND}, cmd_file_send},
 	{"file list", "", 0, 0, "file.list", "List sent and received files, newest first", {"p2posctl file list", "p2posctl file list --with web2"},
 		"p2posctl file send PATH NODE", {{"with", "NODE", "show only those exchanged with this node", 0, false}}, cmd_file_list},
 	{"file get", "CODE [DIR]", 1, 2, "file.get", "Download a file using its code",

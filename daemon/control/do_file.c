@@ -13,6 +13,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/messages/archive.h"
 
 #define KEEP_MS (10 * 60000) /* gigabytes on a slow disk take their time */
 
@@ -54,6 +55,7 @@ struct offering {
 	struct peer_id *to;
 	size_t count;
 	uint64_t life_s;
+	char type[MESSAGE_TYPE_MAX + 1];
 	struct message m; /* what is said of it before its bytes are known */
 };
 
@@ -88,10 +90,29 @@ struct answer *mailbox_check_name(struct call *c, const char *name)
 		FILE_NAME_MAX);
 }
 
+struct answer *mailbox_read_attributes(struct call *c, const char *name, struct file_attributes *ret)
+{
+	const char *kind = call_text(c, "kind");
+	uint64_t seconds = 0, nanoseconds = 0;
+	struct answer *answer;
+
+	*ret = (struct file_attributes){.is_known = true, .has_mtime = call_param(c, "mtime_s") != NULL};
+	if (kind && file_kind_parse(bytes_str(kind), &ret->kind))
+		return call_refuse_param(c, "kind", "must be file, executable or directory");
+	if (!file_name_fits_kind(name, ret->kind))
+		return call_refuse_param(c, "name", "must end in " FILE_ARCHIVE_SUFFIX " for a directory");
+	answer = call_uint(c, "mtime_s", 0, ARCHIVE_MTIME_MAX, 0, &seconds);
+	if (!answer)
+		answer = call_uint(c, "mtime_ns", 0, 999999999, 0, &nanoseconds);
+	ret->mtime_ns = seconds * 1000000000 + nanoseconds;
+	return answer;
+}
+
 struct answer *do_FILE_SEND(struct call *c)
 {
 	struct answer *answer = mailbox_check_mode(c);
 	const char *name = call_text(c, "name");
+	struct file_attributes attributes;
 	struct offering *o;
 	struct peer_id *to;
 	uint64_t life_s;
@@ -99,6 +120,8 @@ struct answer *do_FILE_SEND(struct call *c)
 
 	if (!answer)
 		answer = mailbox_check_name(c, name);
+	if (!answer)
+		answer = mailbox_read_attributes(c, name, &attributes);
 	if (!answer)
 		answer = call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000, MESSAGE_LIFE_MS_DEFAULT / 1000,
 			&life_s);
@@ -111,6 +134,7 @@ struct answer *do_FILE_SEND(struct call *c)
 	o->count = count;
 	o->life_s = life_s;
 	o->m = (struct message){.topic = BYTES_LIT(FILE_TOPIC), .wants_receipt = true};
+	o->m.type = file_attributes_print(&attributes, o->type);
 	mailbox_address(c, &o->m, to, &o->count);
 	(void)text_copy(o->name, sizeof(o->name), bytes_str(name));
 	answer = call_later(c, &o->ticket);
@@ -154,7 +178,7 @@ static void add_file(json_t *list, const struct control_node *n, const struct le
 	const char *state;
 	json_t *message;
 
-	if (m->is_reply || file_offer_parse(m->body, &o))
+	if (m->is_reply || file_offer_read(m, &o))
 		return;
 	state = state_of(n, row, m, why.len != 0, &there);
 	message = mailbox_shape(n, row, MAILBOX_PREVIEW);
@@ -164,12 +188,51 @@ static void add_file(json_t *list, const struct control_node *n, const struct le
 			why.len			   ? shape_bytes(why)
 			: row->state == LETTER_DEAD ? json_string(message_refusal_text(row->why))
 						   : json_null()));
+	json_object_set_new(json_object_get(message, "file"), "kind", json_string(file_kind_name(o.attributes.kind)));
+	json_object_set_new(json_object_get(message, "file"), "stored_as", json_null());
 	json_array_append_new(list, message);
+}
+
+struct listing {
+	struct ticket *ticket;
+	struct letters_query query;
+	json_t *result;
+};
+
+static void add_stored_name(json_t *offers, const struct letter_row *row)
+{
+	char id_text[MESSAGE_ID_TEXT_SIZE], peer[PEER_ID_TEXT_SIZE];
+	struct message_id id;
+	struct message m;
+	struct bytes name;
+	json_t *offer;
+	size_t i;
+
+	if (message_parse(row->raw, &m) || file_stored_parse(m.body, &id, &name))
+		return;
+	(void)message_id_text(&id, id_text);
+	(void)peer_id_text(row->is_out ? &m.to : &m.from, peer);
+	json_array_foreach(offers, i, offer)
+		if (strcmp(json_string_value(json_object_get(offer, "id")), id_text) == 0 &&
+			strcmp(json_string_value(json_object_get(offer, "peer_id")), peer) == 0)
+			json_object_set_new(json_object_get(offer, "file"), "stored_as",
+				json_stringn((const char *)name.at, name.len));
+}
+
+static void on_stored_names(void *arg, const struct letters_answer *a)
+{
+	struct listing *l = arg;
+
+	for (size_t i = 0; i < a->count; i++)
+		add_stored_name(json_object_get(l->result, "messages"), &a->rows[i]);
+	ticket_ok(l->ticket, l->result);
+	free(l);
 }
 
 static void on_list(void *arg, const struct letters_answer *a)
 {
-	struct ticket *t = arg;
+	struct listing *l = arg;
+	struct ticket *t = l->ticket;
 	struct message *all = xcalloc(a->count + 1, sizeof(*all));
 	json_t *list = json_array();
 
@@ -178,12 +241,16 @@ static void on_list(void *arg, const struct letters_answer *a)
 	for (size_t i = 0; i < a->count && !a->err; i++)
 		add_file(list, ticket_node(t), &a->rows[i], &all[i], find_answer(all, a->count, &all[i].id));
 	free(all);
-	if (a->err) {
+	if (a->err || !ticket_is_wanted(t)) {
 		json_decref(list);
 		ticket_fail(t, RPC_ERR_STORAGE, NULL);
+		free(l);
 		return;
 	}
-	ticket_ok(t, json_pack("{s:o, s:o}", "messages", list, "next", a->more ? json_integer((json_int_t)a->last) : json_null()));
+	l->result = json_pack("{s:o, s:o}", "messages", list, "next", a->more ? json_integer((json_int_t)a->last) : json_null());
+	l->query.topic = FILE_STORED_TOPIC;
+	l->query.limit = LETTERS_ROWS_MAX;
+	letters_ask(mail_letters(ticket_node(t)->mail), &l->query, on_stored_names, l);
 }
 
 struct answer *do_FILE_LIST(struct call *c)
@@ -191,7 +258,7 @@ struct answer *do_FILE_LIST(struct call *c)
 	struct letters_query q = {.what = LETTERS_HISTORY, .topic = FILE_TOPIC};
 	struct answer *answer = mailbox_check_mode(c);
 	uint64_t limit, before;
-	struct ticket *t;
+	struct listing *l;
 
 	if (!answer)
 		answer = call_uint(c, "limit", 1, LETTERS_ROWS_MAX, LETTERS_ROWS_MAX, &limit);
@@ -205,8 +272,10 @@ struct answer *do_FILE_LIST(struct call *c)
 		return call_ok(c, json_pack("{s:[], s:n}", "messages", "next"));
 	q.limit = (size_t)limit;
 	q.before = (int64_t)before;
-	answer = call_later(c, &t);
-	letters_ask(mail_letters(call_node(c)->mail), &q, on_list, t);
+	l = xcalloc(1, sizeof(*l));
+	l->query = q;
+	answer = call_later(c, &l->ticket);
+	letters_ask(mail_letters(call_node(c)->mail), &q, on_list, l);
 	return answer;
 }
 

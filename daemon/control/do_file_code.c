@@ -18,6 +18,7 @@ struct making {
 	struct ticket *ticket;
 	char name[FILE_NAME_MAX + 1];
 	uint64_t life_s;
+	struct file_attributes attributes;
 	struct file_code code;
 };
 
@@ -42,6 +43,7 @@ static void on_kept(void *arg, int err, const struct file_offer *offer)
 	struct files *files = ticket_node(m->ticket)->files;
 
 	(void)text_copy(whole.name, sizeof(whole.name), bytes_str(m->name));
+	whole.attributes = m->attributes;
 	if (!err) {
 		err = files_code_new(files, &whole, (int64_t)m->life_s * 1000, &m->code, on_written, m);
 		files_offered(files);
@@ -61,17 +63,21 @@ struct answer *do_FILE_CODE(struct call *c)
 {
 	struct answer *answer = mailbox_check_mode(c);
 	const char *name = call_text(c, "name");
+	struct file_attributes attributes;
 	struct making *m;
 	uint64_t life_s;
 
 	if (!answer)
 		answer = mailbox_check_name(c, name);
 	if (!answer)
+		answer = mailbox_read_attributes(c, name, &attributes);
+	if (!answer)
 		answer = call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000, LIFE_S, &life_s);
 	if (answer)
 		return answer;
 	m = xcalloc(1, sizeof(*m));
 	m->life_s = life_s;
+	m->attributes = attributes;
 	(void)text_copy(m->name, sizeof(m->name), bytes_str(name));
 	answer = call_later(c, &m->ticket);
 	ticket_limit(m->ticket, KEEP_MS);

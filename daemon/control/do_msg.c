@@ -584,10 +584,17 @@ struct each_call {
 	int err;
 };
 
+static void retry_any(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
+{
+	mailbox_revive(m, id, LETTER_DELIVERED, mail_retry, fn, arg);
+}
+
 static void each_done(struct each_call *e)
 {
 	if (--e->open)
 		return;
+	if (e->deed == retry_any && ticket_is_wanted(e->ticket))
+		mailbox_wake(e->box);
 	if (e->err == P2P_ERR_NOT_FOUND)
 		ticket_fail_with(e->ticket, RPC_ERR_NOT_FOUND, json_pack("{s:b}", "changed", e->changed),
 			"list the messages: p2posctl msg list", "message not found on this node");
@@ -668,7 +675,7 @@ struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
 
 struct answer *do_MSG_RETRY(struct call *c)
 {
-	return mailbox_each(c, mail_retry);
+	return mailbox_each(c, retry_any);
 }
 
 static void drop_one(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
@@ -676,7 +683,13 @@ static void drop_one(struct mail *m, const struct message_id *id, letters_fn *fn
 	letters_drop(mail_letters(m), id, fn, arg);
 }
 
+/* A received message stays in the history, so that a second copy is still recognized as a duplicate. */
+static void drop_any(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
+{
+	mailbox_revive(m, id, LETTER_READ, drop_one, fn, arg);
+}
+
 struct answer *do_MSG_DROP(struct call *c)
 {
-	return mailbox_each(c, drop_one);
+	return mailbox_each(c, drop_any);
 }

@@ -85,6 +85,12 @@ static struct taken *find(const struct mailbox *b, const struct message_id *id)
 
 static void look(struct taker *k);
 
+void mailbox_wake(struct mailbox *b)
+{
+	list_each (node, &b->takers)
+		look(list_entry(node, struct taker, node));
+}
+
 void mailbox_release(struct mailbox *b, const struct message_id *id)
 {
 	struct taken *t = find(b, id);
@@ -94,8 +100,7 @@ void mailbox_release(struct mailbox *b, const struct message_id *id)
 		return;
 	release(b, t);
 	if (was_full)
-		list_each (node, &b->takers)
-			look(list_entry(node, struct taker, node));
+		mailbox_wake(b);
 }
 
 static void hand_over(struct taker *k, const struct message_id *id, int64_t number)
@@ -146,6 +151,9 @@ static void refuse(const struct taker *k, const struct message *m)
 	log_warn("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("topic", k->topic),
 		kv_text("reason", k->admins ? "not_signed_by_an_admin" : "sender_not_wanted"));
 	letters_mark(mail_letters(k->box->control->node->mail), &mark, NULL, NULL);
+	if (k->topic[0])
+		mailbox_report_rejected(k->box->control->node, m,
+			k->admins ? "the command is not signed by an admin" : "the handler does not accept this sender");
 }
 
 /* Waits for another one, or for one that somebody took and did not confirm. */

@@ -49,6 +49,17 @@ bool mailbox_query(const char *word, struct letters_query *ret);
 typedef void mailbox_deed_fn(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg);
 struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed);
 
+/* Moves a received dead letter to `state`. For any other message it calls `if_outgoing` instead. */
+void mailbox_revive(struct mail *m, const struct message_id *id, enum letter_state state, mailbox_deed_fn *if_outgoing,
+	letters_fn *fn, void *arg);
+/* Makes the waiting calls of msg.take look for unread messages again. */
+void mailbox_wake(struct mailbox *b);
+/* Tells a member that waits for the result of `command` that it was not run. */
+void mailbox_report_rejected(const struct control_node *n, const struct message *command, const char *why);
+
+/* Reads `kind`, `mtime_s` and `mtime_ns` for the file `name`. Returns NULL, or the answer that refuses them. */
+struct answer *mailbox_read_attributes(struct call *c, const char *name, struct file_attributes *ret);
+
 #define MAILBOX_PREVIEW	    200
 #define MAILBOX_PREVIEW_MAX 2000 /* so that LETTERS_ROWS_MAX of them fit into an answer, each byte escaped */
 #define MAILBOX_WHOLE	    0

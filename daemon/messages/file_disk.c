@@ -14,14 +14,13 @@
 #include "proto/base/mem.h"
 
 #define FREE_SHARE 10   /* of a disk, one part in so many stays free */
-#define NAMES_MAX  1000 /* of one name, before it is given up */
 
-static int error(void)
+int file_disk_error(void)
 {
 	return errno == ENOENT ? P2P_ERR_NOT_FOUND : errno == ENOSPC || errno == EDQUOT ? P2P_ERR_FULL : P2P_ERR_IO;
 }
 
-static int read_at(int fd, uint8_t *to, size_t len, uint64_t from)
+int file_disk_read_at(int fd, uint8_t *to, size_t len, uint64_t from)
 {
 	while (len) {
 		ssize_t n = pread(fd, to, len, (off_t)from);
@@ -37,7 +36,7 @@ static int read_at(int fd, uint8_t *to, size_t len, uint64_t from)
 	return 0;
 }
 
-static int write_at(int fd, struct bytes what, uint64_t at)
+int file_disk_write_at(int fd, struct bytes what, uint64_t at)
 {
 	while (what.len) {
 		ssize_t n = pwrite(fd, what.at, what.len, (off_t)at);
@@ -45,14 +44,14 @@ static int write_at(int fd, struct bytes what, uint64_t at)
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n < 0)
-			return error();
+			return file_disk_error();
 		what = bytes_from(what, (size_t)n);
 		at += (uint64_t)n;
 	}
 	return 0;
 }
 
-static int make_room(int fd, uint64_t size)
+int file_disk_check_room(int fd, uint64_t size)
 {
 	struct statvfs v;
 
@@ -67,7 +66,7 @@ static int make_room(int fd, uint64_t size)
 
 int file_disk_new(char *path, uint64_t size, int *ret_fd)
 {
-	int fd = mkostemp(path, O_CLOEXEC), err = fd < 0 ? error() : make_room(fd, size);
+	int fd = mkostemp(path, O_CLOEXEC), err = fd < 0 ? file_disk_error() : file_disk_check_room(fd, size);
 
 	if (err && fd >= 0) {
 		(void)unlink(path);
@@ -83,7 +82,7 @@ int file_disk_open_kept(const char *path, int *ret_fd, uint64_t *ret_size)
 	struct stat st;
 
 	if (fd < 0)
-		return error();
+		return file_disk_error();
 	err = fstat(fd, &st) != 0 ? P2P_ERR_IO : file_kept_size((uint64_t)st.st_size, ret_size);
 	if (err)
 		close(fd);
@@ -103,7 +102,7 @@ int file_disk_judge(const char *path, struct file_offer *ret)
 		return err;
 	count = file_pieces(size);
 	list = xcalloc(count + 1, sizeof(*list));
-	err = read_at(fd, list->at, count * sizeof(*list), size);
+	err = file_disk_read_at(fd, list->at, count * sizeof(*list), size);
 	if (!err && fsync(fd) != 0) /* a message will say that it is here */
 		err = P2P_ERR_IO;
 	ret->size = size;
@@ -128,7 +127,7 @@ int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_hasty, uint8_
 		return P2P_ERR_NOT_FOUND;
 	at = (struct iovec){to, file_disk_len(size, number)};
 	if (!is_hasty)
-		return read_at(fd, to, at.iov_len, from);
+		return file_disk_read_at(fd, to, at.iov_len, from);
 	/* Some file systems do not know the flag. */
 	return preadv2(fd, &at, 1, (off_t)from, RWF_NOWAIT) == (ssize_t)at.iov_len ? 0 : P2P_ERR_AGAIN;
 }
@@ -137,14 +136,14 @@ int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_hasty, uint8_
 
 int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_found *ret)
 {
-	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640), err = fd < 0 ? error() : 0;
+	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640), err = fd < 0 ? file_disk_error() : 0;
 	struct stat st = {0};
 
 	if (!err && fstat(fd, &st) != 0)
 		err = P2P_ERR_IO;
 	*ret = st.st_nlink > 1 ? FILE_LANDED : (uint64_t)st.st_size == size ? FILE_BEGUN : FILE_FRESH;
 	if (!err && *ret == FILE_FRESH) {
-		err = make_room(fd, size);
+		err = file_disk_check_room(fd, size);
 		if (!err && size && posix_fallocate(fd, 0, (off_t)size) != 0)
 			err = P2P_ERR_FULL;
 		if (!err && ftruncate(fd, (off_t)size) != 0)
@@ -168,7 +167,7 @@ int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *r
 		size_t len = file_piece_len(size, i);
 		struct file_hash hash;
 
-		err = read_at(fd, piece, len, (uint64_t)i * FILE_PIECE_BYTES);
+		err = file_disk_read_at(fd, piece, len, (uint64_t)i * FILE_PIECE_BYTES);
 		file_hash_piece(bytes_of(piece, len), &hash);
 		ret_there[i] = !err && file_hash_eq(&hash, &list[i]);
 	}
@@ -179,11 +178,11 @@ int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *r
 int file_disk_read_part(const char *path, uint64_t size, uint32_t number, const struct file_hash *hash, struct buf *out)
 {
 	size_t len = file_piece_len(size, number - 1), had = out->len;
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK), err = fd < 0 ? error() : 0; /* whatever lies there now */
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK), err = fd < 0 ? file_disk_error() : 0; /* whatever lies there now */
 	struct file_hash got;
 
 	if (!err)
-		err = read_at(fd, buf_grow(out, len), len, (uint64_t)(number - 1) * FILE_PIECE_BYTES); /* no maximum */
+		err = file_disk_read_at(fd, buf_grow(out, len), len, (uint64_t)(number - 1) * FILE_PIECE_BYTES); /* no maximum */
 	if (!err) {
 		file_hash_piece(bytes_from(buf_bytes(out), had), &got);
 		err = file_hash_eq(&got, hash) ? 0 : P2P_ERR_MISMATCH;
@@ -202,7 +201,7 @@ int file_disk_put(int fd, uint32_t piece, struct bytes data, const struct file_h
 	file_hash_piece(data, &got);
 	if (!file_hash_eq(&got, hash))
 		return P2P_ERR_MISMATCH;
-	return write_at(fd, data, (uint64_t)piece * FILE_PIECE_BYTES);
+	return file_disk_write_at(fd, data, (uint64_t)piece * FILE_PIECE_BYTES);
 }
 
 int file_disk_copy(const char *kept, int fd, uint64_t size)
@@ -218,9 +217,9 @@ int file_disk_copy(const char *kept, int fd, uint64_t size)
 	for (uint64_t at = 0; at < size && !err; at += FILE_PIECE_BYTES) {
 		size_t len = size - at < FILE_PIECE_BYTES ? (size_t)(size - at) : FILE_PIECE_BYTES;
 
-		err = read_at(from, piece, len, at);
+		err = file_disk_read_at(from, piece, len, at);
 		if (!err)
-			err = write_at(fd, bytes_of(piece, len), at);
+			err = file_disk_write_at(fd, bytes_of(piece, len), at);
 	}
 	if (from >= 0)
 		close(from);
@@ -228,25 +227,65 @@ int file_disk_copy(const char *kept, int fd, uint64_t size)
 	return err;
 }
 
-int file_disk_land(int fd, const char *path, const char *dir, const char *name, char *ret_path, size_t room)
+int file_disk_set_attributes(int fd, const struct file_attributes *a)
 {
-	int at, rc = -1;
+	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
+		{.tv_sec = (time_t)(a->mtime_ns / 1000000000), .tv_nsec = (long)(a->mtime_ns % 1000000000)}};
+	struct stat st;
 
-	if (fsync(fd) != 0)
-		return P2P_ERR_IO;
-	(void)snprintf(ret_path, room, "%s/%s", dir, name);
-	for (int i = 2; i <= NAMES_MAX; i++) {
-		rc = link(path, ret_path);
-		if (rc == 0 || errno != EEXIST)
-			break;
-		(void)snprintf(ret_path, room, "%s/%s.%d", dir, name, i);
+	/* Only those who may read the file may execute it. */
+	if (a->kind == FILE_EXECUTABLE &&
+		(fstat(fd, &st) != 0 || fchmod(fd, (st.st_mode & 0666) | (st.st_mode & 0444) >> 2) != 0))
+		return file_disk_error();
+	return a->has_mtime && futimens(fd, times) != 0 ? file_disk_error() : 0;
+}
+
+/* Finds the name that the file got before a restart. It may have been moved away since. */
+static void find_link(int dir, const struct stat *file, const char *name, char ret_name[FILE_STORED_MAX + 1])
+{
+	struct stat st;
+
+	for (unsigned i = 1; i <= FILE_COPIES_MAX; i++)
+		if (fstatat(dir, file_copy_name(name, i, ret_name), &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+			st.st_ino == file->st_ino)
+			return;
+	(void)file_copy_name(name, 1, ret_name);
+}
+
+static int add_link(int dir, const char *path, const char *name, char ret_name[FILE_STORED_MAX + 1])
+{
+	for (unsigned i = 1; i <= FILE_COPIES_MAX; i++) {
+		if (linkat(AT_FDCWD, path, dir, file_copy_name(name, i, ret_name), 0) == 0)
+			return 0;
+		if (errno != EEXIST)
+			return file_disk_error();
 	}
-	if (rc != 0)
-		return error();
-	at = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (at < 0 || fsync(at) != 0)
-		rc = -1;
-	if (at >= 0)
-		close(at);
-	return rc ? P2P_ERR_IO : 0;
+	return P2P_ERR_EXISTS;
+}
+
+int file_disk_land(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room)
+{
+	const int dir_len = (int)(strrchr(path, '/') - path);
+	char name[FILE_STORED_MAX + 1] = "";
+	struct stat st;
+	int dir, err = 0;
+
+	(void)snprintf(ret_path, room, "%.*s/", dir_len, path);
+	dir = open(ret_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (dir < 0)
+		return file_disk_error();
+	if (fstat(fd, &st) != 0) {
+		err = P2P_ERR_IO;
+	} else if (st.st_nlink > 1) {
+		find_link(dir, &st, offer->name, name);
+	} else {
+		err = file_disk_set_attributes(fd, &offer->attributes);
+		if (!err)
+			err = fsync(fd) != 0 ? P2P_ERR_IO : add_link(dir, path, offer->name, name);
+	}
+	if (!err && fsync(dir) != 0)
+		err = P2P_ERR_IO;
+	close(dir);
+	(void)snprintf(ret_path, room, "%.*s/%s", dir_len, path, name);
+	return err;
 }

@@ -36,8 +36,26 @@ int file_disk_read_part(const char *path, uint64_t size, uint32_t number, const 
 int file_disk_put(int fd, uint32_t piece, struct bytes data, const struct file_hash *hash);
 /* All of it, from one that is kept for others. */
 int file_disk_copy(const char *kept, int fd, uint64_t size);
-/* Gives it its name in `dir`; another one when that is taken: "name.2". It still has its old one, too, so that this is not
- * done twice. `ret_path` has `room` bytes. */
-int file_disk_land(int fd, const char *path, const char *dir, const char *name, char *ret_path, size_t room);
+/* Gives the complete file at `path` its attributes and its name in the same directory, or "NAME.2" if that is taken.
+ * It keeps its old name too, so that a call after a restart finds the name instead of storing a second copy.
+ * `ret_path` has `room` bytes. P2P_ERR_EXISTS if FILE_COPIES_MAX names are taken. */
+int file_disk_land(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room);
+
+/* ---- directories (file_unpack.c) ---- */
+
+/* Like file_disk_land(), for an archive: the directory appears complete or not at all. P2P_ERR_INVALID if the archive
+ * is malformed or has an entry that is not allowed. */
+int file_disk_unpack(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room);
+/* Removes what file_disk_unpack() keeps beside `path` for a restart. */
+void file_disk_unpack_clean(const char *path);
+
+/* For file_unpack.c. */
+int file_disk_error(void); /* translates errno */
+int file_disk_read_at(int fd, uint8_t *to, size_t len, uint64_t from);
+int file_disk_write_at(int fd, struct bytes what, uint64_t at);
+/* P2P_ERR_FULL if `size` more bytes would leave less than a tenth of the disk free. */
+int file_disk_check_room(int fd, uint64_t size);
+/* Sets the modification time and the executable bit. */
+int file_disk_set_attributes(int fd, const struct file_attributes *a);
 
 #endif

@@ -13,6 +13,7 @@
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/messages/outcome.h"
 #include "proto/p2pos/protocols.h"
 
 #define DIR_MODE 0750
@@ -207,7 +208,7 @@ static void judge(struct look *l, const struct message *m)
 	struct file_offer offer = {.name = "?"};
 	const bool is_ours = peer_id_eq(&m->from, swarm_self(f->o.swarm)); /* to @all */
 	const bool is_accepted = is_ours || find_accepted(f, &m->id) < f->accepted_count;
-	const bool is_bad = !m->is_reply && file_offer_parse(m->body, &offer);
+	const bool is_bad = !m->is_reply && file_offer_read(m, &offer);
 
 	if (m->is_reply)
 		hear_answer(f, m);
@@ -313,10 +314,23 @@ void files_configure(struct files *f, enum file_accept accept, const char *inbox
 		files_look(f);
 }
 
+/* Reports stay in the history. If they stayed unread, they would fill the queue of the node that sends them. */
+static bool is_report(const char *topic)
+{
+	return strcmp(topic, FILE_STORED_TOPIC) == 0 || strcmp(topic, OUTCOME_TOPIC) == 0;
+}
+
+const char *files_inbox(const struct files *f)
+{
+	return f->inbox;
+}
+
 void files_hear(struct files *f, const struct mail_news *news)
 {
 	if (news->kind == MAIL_RECEIVED && strcmp(news->topic, FILE_TOPIC) == 0)
 		files_look(f);
+	else if (news->kind == MAIL_RECEIVED && is_report(news->topic))
+		set_aside(f, &news->id, false, &news->peer);
 	else if (news->kind == MAIL_READ || news->kind == MAIL_DEAD)
 		shelf_tidy(f);
 }

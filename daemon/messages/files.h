@@ -60,6 +60,9 @@ void files_free(struct files *f);
 /* The keys file.accept and msg.inbox. What is on its way lands where it began. */
 void files_configure(struct files *f, enum file_accept accept, const char *inbox);
 
+/* The path of the inbox; borrowed. */
+const char *files_inbox(const struct files *f);
+
 /* Facts. */
 void files_hear(struct files *f, const struct mail_news *news);
 void files_met(struct files *f, const struct peer_id *peer);

@@ -42,8 +42,23 @@ static void on_kept(void *arg, const struct letters_answer *a)
 	(void)a;
 }
 
+/* The attributes of a code's file are a record of their own, which earlier releases skip. Its key sorts after that
+ * of the code, so it is loaded second. An empty `type` deletes it. */
+static void keep_attributes(struct files *f, const struct file_code *code, struct bytes type)
+{
+	struct buf value = BUF_INIT;
+
+	(void)buf_put(&value, bytes_of(code->secret, sizeof(code->secret)));
+	(void)buf_put_u8(&value, ' ');
+	(void)buf_put(&value, type);
+	letters_keep(mail_letters(f->o.mail), LETTERS_FILE, bytes_head(buf_bytes(&value), sizeof(code->secret) + 1),
+		type.len ? buf_bytes(&value) : BYTES_NONE, on_kept, NULL);
+	buf_deinit(&value);
+}
+
 static void drop(struct files *f, struct code *c)
 {
+	keep_attributes(f, &c->code, BYTES_NONE);
 	letters_keep(mail_letters(f->o.mail), LETTERS_FILE, bytes_of(c->code.secret, sizeof(c->code.secret)), BYTES_NONE, on_kept, NULL);
 	list_remove(&c->node);
 	f->codes->count--;
@@ -73,12 +88,14 @@ int files_code_new(struct files *f, const struct file_offer *offer, int64_t life
 {
 	struct code c = {.offer = *offer, .expires_ms = files_unix_ms(f) + life_ms};
 	struct buf value = BUF_INIT;
+	char type[MESSAGE_TYPE_MAX + 1];
 
 	drop_old(f);
 	if (f->codes->count == FILES_CODES_MAX)
 		return P2P_ERR_FULL;
 	file_code_make(&c.code, swarm_self(f->o.swarm), swarm_rng(f->o.swarm));
 	add(f, &c);
+	keep_attributes(f, &c.code, file_attributes_print(&offer->attributes, type));
 	(void)buf_put(&value, bytes_of(c.code.secret, sizeof(c.code.secret)));
 	(void)buf_printf(&value, "%lld ", (long long)c.expires_ms);
 	(void)file_offer_print(&value, offer); /* its name was looked at */
@@ -98,8 +115,18 @@ void codes_load(struct files *f, struct bytes value)
 	memcpy(c.code.secret, value.at, i);
 	for (; i < value.len && value.at[i] != ' '; i++)
 		c.expires_ms = c.expires_ms * 10 + (value.at[i] - '0');
-	if (i < value.len && file_offer_parse(bytes_from(value, i + 1), &c.offer) == 0)
+	if (i == value.len)
+		return;
+	if (file_offer_parse(bytes_from(value, i + 1), &c.offer) == 0) {
 		add(f, &c);
+		return;
+	}
+	list_each(node, &f->codes->all) {
+		struct code *known = list_entry(node, struct code, node);
+
+		if (memcmp(known->code.secret, c.code.secret, sizeof(c.code.secret)) == 0)
+			file_attributes_parse(bytes_from(value, i + 1), &known->offer.attributes);
+	}
 }
 
 bool files_code_drop(struct files *f, const struct file_code *code)
@@ -192,6 +219,7 @@ void codes_shown(struct files *f, const struct file_hash *proof, const struct pe
 	struct guesser *g = guesser_of(f, asker);
 	const struct code *c = g && g->wrong < GUESSES_MAX ? find(f, proof, asker) : NULL;
 	struct message m = {.to = *asker, .topic = BYTES_LIT(FILE_TOPIC), .wants_receipt = true};
+	char type[MESSAGE_TYPE_MAX + 1];
 	struct showing *s;
 
 	if (!core_is_member(f->o.core, asker))
@@ -210,6 +238,7 @@ void codes_shown(struct files *f, const struct file_hash *proof, const struct pe
 	s->arg = arg;
 	(void)file_offer_print(&s->text, &c->offer); /* no maximum, and its name was looked at */
 	m.body = buf_bytes(&s->text);
+	m.type = file_attributes_print(&c->offer.attributes, type);
 	f->errands++;
 	if (mail_send(f->o.mail, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_offered, s)) /* cannot be: it is a small one */
 		on_offered(s, P2P_ERR_INVALID, NULL);

@@ -25,6 +25,11 @@ struct writing {
 	int err;
 };
 
+static bool is_directory(const struct coming *c)
+{
+	return c->offer.attributes.kind == FILE_DIRECTORY;
+}
+
 /* ---- its end ---- */
 
 static void forget_pieces(struct writing **list)
@@ -89,7 +94,10 @@ void coming_refuse(struct coming *c, const char *why)
 static void refuse_disk(struct coming *c, int err)
 {
 	coming_refuse(c, err == P2P_ERR_FULL ? "not enough disk space: 10% of the recipient's disk must stay free"
-		: "the recipient cannot write it to disk");
+		: err == P2P_ERR_EXISTS  ? "the recipient's inbox holds too many files with this name"
+		: err == P2P_ERR_INVALID && is_directory(c)
+			? "the directory contains an entry that is not allowed"
+			: "the recipient cannot write it to disk");
 }
 
 /* ---- complete ---- */
@@ -135,10 +143,12 @@ static void on_confirmed(void *arg, const struct letters_answer *a)
 	if (!is_back(c))
 		return;
 	(void)unlink(c->part);
+	if (is_directory(c))
+		file_disk_unpack_clean(c->part);
 	files_done(f, &c->id);
-	if (c->has_list)
+	if (c->has_list && !is_directory(c))
 		keep(c);
-	else /* it had landed before a restart */
+	else /* it had landed before a restart, or its pieces are gone with the archive */
 		coming_end(c);
 	files_look(f);
 }
@@ -152,13 +162,36 @@ static void confirm(struct coming *c)
 	mail_read(c->f->o.mail, &c->id, on_confirmed, c);
 }
 
+static void on_name_queued(void *arg, int err, const struct message_id *id)
+{
+	(void)err; /* the sender then learns only that the file has arrived */
+	(void)id;
+	if (is_back(arg))
+		confirm(arg);
+}
+
+/* The name is queued before the receipt, so a sender that waits for the receipt has the name by then. */
+static void report_name(struct coming *c)
+{
+	struct message m = {.to = *coming_sender(c), .topic = BYTES_LIT(FILE_STORED_TOPIC)};
+	struct buf body = BUF_INIT;
+
+	file_stored_print(&body, &c->id, strrchr(c->landed, '/') + 1);
+	m.body = buf_bytes(&body);
+	c->is_busy = true;
+	c->errands++;
+	c->f->errands++;
+	if (mail_send(c->f->o.mail, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_name_queued, c))
+		on_name_queued(c, P2P_ERR_INVALID, NULL);
+	buf_deinit(&body);
+}
+
 static void land(void *arg)
 {
 	struct coming *c = arg;
-	char dir[FILES_PATH_MAX];
 
-	(void)snprintf(dir, sizeof(dir), "%.*s", (int)(strrchr(c->part, '/') - c->part), c->part);
-	c->err = file_disk_land(c->fd, c->part, dir, c->offer.name, c->landed, sizeof(c->landed));
+	c->err = is_directory(c) ? file_disk_unpack(c->fd, c->part, &c->offer, c->landed, sizeof(c->landed))
+				 : file_disk_land(c->fd, c->part, &c->offer, c->landed, sizeof(c->landed));
 }
 
 static void on_landed(void *arg)
@@ -177,7 +210,10 @@ static void on_landed(void *arg)
 	log_info("MESSAGE", "file_landed", kv_peer("peer_id", coming_sender(c)), kv_text("path", c->landed),
 		kv_int("bytes", (int64_t)c->offer.size));
 	c->f->o.on_news(c->f->o.arg, &news);
-	confirm(c);
+	if (c->offer.attributes.is_known)
+		report_name(c);
+	else
+		confirm(c);
 }
 
 static void errand(struct coming *c, void (*work)(void *arg), void (*done)(void *arg))
@@ -413,7 +449,7 @@ static void on_open(void *arg)
 	if (c->err)
 		refuse_disk(c, c->err);
 	else if (c->found == FILE_LANDED)
-		confirm(c);
+		errand(c, land, on_landed);
 	else
 		coming_go_on(c);
 }

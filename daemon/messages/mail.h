@@ -54,6 +54,9 @@ void mail_hear(struct mail *m, const struct core_decision *x);
 void mail_met(struct mail *m, const struct identify_news *news);
 void mail_gone(struct mail *m, const struct peer_id *peer);
 
+/* The wall clock in milliseconds since 1970. */
+int64_t mail_unix_ms(const struct mail *m);
+
 void mail_new_id(const struct mail *m, struct message_id *ret);
 
 /* Sends `what`; sender and times are filled in, and the id, unless it has one. `on_kept` is told once, when it is on our disk: 0,

@@ -44,7 +44,6 @@ struct unsent {
 };
 void unsent_flush(struct unsent *u, struct stream *s);
 
-int64_t mail_unix_ms(const struct mail *m);
 /* The rules have something to say. */
 void mail_wake(struct mail *m);
 /* There is something to look after from now on. */

@@ -103,6 +103,7 @@ struct letters_mark {
 	struct peer_id peer; /* the other side must be this one; none: whoever it is */
 	bool is_out;
 	enum letter_state state; /* LETTER_PENDING: only `tries` changes, or a dead one gets another chance */
+	enum letter_state only_from; /* if set, the message moves from this state alone, and may move back */
 	unsigned tries;
 	enum message_refusal why;
 	int64_t now_ms;

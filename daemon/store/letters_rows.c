@@ -252,7 +252,7 @@ int letters_mark_row(struct letters_db *db, struct letters_job *j)
 		j->answer.err = P2P_ERR_NOT_FOUND;
 		return SQLITE_OK;
 	}
-	if (!may_move(row.state, j->mark.state))
+	if (j->mark.only_from ? row.state != j->mark.only_from : !may_move(row.state, j->mark.state))
 		return SQLITE_OK; /* it is there, or beyond */
 	letters_tally(db, row.of, row.is_out, row.is_kept, row.state, row.size, -1);
 	letters_tally(db, row.of, row.is_out, row.is_kept, (int)j->mark.state, row.size, 1);

@@ -328,6 +328,17 @@
 	X(MSG_READ, "msg.read", ADMIN, "Mark messages as read, and send the read receipts that were requested", \
 		(P(ids, TEXTS, MUST,                                                                               \
 			"the message IDs, or their numbers on this node")), "changed", (E(NOT_FOUND) E(STORAGE)))  \
+	X(MSG_START, "msg.start", ADMIN,                                                           \
+		"Count an attempt to handle a message, and find the file that it refers to",       \
+		(P(number, UINT, MUST, "the number of an unread message on this node")),           \
+		"attempt file", (E(NOT_FOUND) E(STORAGE)))                                         \
+	X(MSG_FINISH, "msg.finish", ADMIN,                                                         \
+		"Report the result of a handler to the sender, and mark the message as read or dead", \
+		(P(number, UINT, MUST, "the number of an unread message on this node")             \
+		 P(exit_code, UINT, MUST, "0 for success, or 1 to 255")                            \
+		 P(output_base64, TEXT, MAY, "the handler's output, at most 1 MiB, in base64")     \
+		 P(retry, BOOL, MAY, "after a failure, leave the message unread for another attempt")), \
+		"changed", (E(NOT_FOUND) E(STORAGE)))                                              \
 	X(MSG_QUEUE, "msg.queue", READER, "Show the outgoing queue and the unread messages for each peer", (), \
 		"peers[]", (E(STORAGE)))                                                           \
 	X(MSG_RETRY, "msg.retry", ADMIN, "Resend messages whose delivery failed",                  \
@@ -387,11 +398,17 @@
 		(P(upload, TEXT, MUST, "the upload ID from file.new")                              \
 		 P(name, TEXT, MUST, "the file name for the recipient")                            \
 		 P(to, TEXTS, MUST, "names, peer IDs, tags (role=db), @online or @all")            \
+		 P(kind, TEXT, MAY, "file, executable or directory; default: file")                \
+		 P(mtime_s, UINT, MAY, "modification time in seconds since 1970")                  \
+		 P(mtime_ns, UINT, MAY, "nanoseconds to add to mtime_s, up to 999999999")          \
 		 P(life_s, UINT, MAY, "time until the offer expires, 60 to 2592000; default: 604800")), \
 		"messages[] failed[]", (E(STORAGE) E(QUEUE_FULL) E(NOT_FOUND)))                    \
 	X(FILE_CODE, "file.code", ADMIN, "Create a code with which another node can download an uploaded file", \
 		(P(upload, TEXT, MUST, "the upload ID from file.new")                              \
 		 P(name, TEXT, MUST, "the file name for the recipient")                            \
+		 P(kind, TEXT, MAY, "file, executable or directory; default: file")                \
+		 P(mtime_s, UINT, MAY, "modification time in seconds since 1970")                  \
+		 P(mtime_ns, UINT, MAY, "nanoseconds to add to mtime_s, up to 999999999")          \
 		 P(life_s, UINT, MAY, "time until the code expires, 60 to 2592000; default: 86400")), \
 		"code expires_at", (E(STORAGE) E(QUEUE_FULL) E(NOT_FOUND)))                        \
 	X(FILE_GET, "file.get", ADMIN, "Download a file by its code",                              \

@@ -163,7 +163,7 @@ class Files(unittest.TestCase):
         large = self.cluster.dir / "large"
         with large.open("wb") as f:
             f.truncate(8 * 1024 ** 3 + 1)
-        for argv, code in (((self.cluster.dir / "none", b.peer_id), 66), ((self.cluster.dir, b.peer_id), 66), ((large, b.peer_id), 65),
+        for argv, code in (((self.cluster.dir / "none", b.peer_id), 66), (("/dev/null", b.peer_id), 66), ((large, b.peer_id), 65),
                            ((P2POSCTL, "nobody"), 1), ((P2POSCTL, b.peer_id, "--name", "a/b"), 64), ((P2POSCTL, b.peer_id, "--name", "n" * 300), 64)):
             self.assertEqual(a.ctl("file", "send", *argv, check=False).code, code, argv)
         refused = a.ctl("--json", "rpc", "call", "file.send", f'{{"upload":"../config.json","name":"x","to":["{b.peer_id}"]}}', check=False)

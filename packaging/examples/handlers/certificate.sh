@@ -1,19 +1,21 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# /etc/p2pos/handlers.d/certificate: installs a certificate and reloads the web server. The message names a PEM
-# file (certificate and key) that `p2posctl file send` delivers to the inbox. If the file has not arrived yet, the
-# handler fails and is retried.
+# /etc/p2pos/handlers.d/certificate: installs a PEM file (certificate and key) and reloads the web server. Send it
+# with `p2posctl msg send NODE... --topic certificate --file PATH`. P2POS_MSG_FILE is the verified copy in the inbox.
 set -eu
-inbox=/var/lib/p2pos/inbox
 certificate=/etc/ssl/private/site.pem
 service=nginx
 
-name=$(cat)
-case $name in '' | .* | */*) echo "'$name' is not the name of a certificate" && exit 0 ;; esac
-grep -q 'BEGIN CERTIFICATE' "$inbox/$name"
+fail() {
+  echo "$1" >&2
+  exit 1
+}
+
+[ -n "${P2POS_MSG_FILE:-}" ] || fail "${P2POS_MSG_FILE_ERROR:-the message does not name a file that was sent to this node}"
+grep -q 'BEGIN CERTIFICATE' "$P2POS_MSG_FILE" || fail "$P2POS_MSG_FILE_NAME contains no certificate"
 mkdir -p "${certificate%/*}"
-install -m 600 "$inbox/$name" "$certificate.new"
+install -m 600 "$P2POS_MSG_FILE" "$certificate.new"
 mv "$certificate.new" "$certificate"
 systemctl reload "$service"
-rm "$inbox/$name"
+rm "$P2POS_MSG_FILE"
 echo "$service has the new certificate"

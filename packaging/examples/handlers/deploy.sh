@@ -1,23 +1,32 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# /etc/p2pos/handlers.d/deploy: unpacks and activates a release. The message names an archive that
-# `p2posctl file send` delivers to the inbox. If the archive has not arrived yet, the handler fails and is retried.
+# /etc/p2pos/handlers.d/deploy: activates a release, which is a .tar.gz archive or a directory. Send it with
+# `p2posctl msg send NODE... --topic deploy --file PATH`. P2POS_MSG_FILE is the verified copy in the inbox.
+# Never build that path from the name: an older file can have the same name.
 set -eu
-inbox=/var/lib/p2pos/inbox
 releases=/srv/releases
 
-name=$(cat)
-case $name in
-  '' | .* | */*)
-    echo "'$name' is not the name of a release"
-    exit 0
-    ;;
-esac
-release=$releases/${name%.tar.gz}
-mkdir -p "$release.new"
-tar -xzf "$inbox/$name" -C "$release.new"
+fail() {
+  echo "$1" >&2
+  exit 1
+}
+
+[ -n "${P2POS_MSG_FILE:-}" ] || fail "${P2POS_MSG_FILE_ERROR:-the message does not name a file that was sent to this node}"
+name=${P2POS_MSG_FILE_NAME%.tar.gz}
+[ "$name" != current ] || fail "'current' is not allowed as the name of a release"
+release=$releases/$name
+staging=$releases/.$name.new
+
+rm -rf "$staging" # left by a failed attempt
+mkdir -p "$staging"
+if [ -d "$P2POS_MSG_FILE" ]; then
+  cp -R --preserve=timestamps "$P2POS_MSG_FILE/." "$staging"
+  chmod -R a+rX "$staging"
+else
+  tar -xzf "$P2POS_MSG_FILE" -C "$staging"
+fi
 rm -rf "$release"
-mv "$release.new" "$release"
-ln -sfn "$release" "$releases/current"
-rm "$inbox/$name"
-echo "runs ${name%.tar.gz}"
+mv "$staging" "$release"
+ln -sfnT "$release" "$releases/current"
+rm -r "$P2POS_MSG_FILE"
+echo "runs $name"

@@ -1,0 +1,255 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Remote commands and the files that they use: results, retries, batches, attributes and directories."""
+from __future__ import annotations
+
+import io
+import mmap
+import os
+import pathlib
+import signal
+import subprocess
+import tarfile
+import threading
+import unittest
+
+from p2pos import P2POSCTL, ROOT, Cluster, Line, Node, wait_until
+from test_file import root
+
+PAST_NS = 1_577_836_800_123_456_789
+
+
+def describe(top: pathlib.Path) -> dict[str, tuple[bytes | None, bool, int]]:
+    return {str(p.relative_to(top)): (p.read_bytes() if p.is_file() else None, bool(p.stat().st_mode & 0o100), int(p.stat().st_mtime))
+            for p in (top, *top.rglob("*"))}
+
+
+class Base(unittest.TestCase):
+    cluster: Cluster
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(Cluster(3))
+        cls.cluster.form()
+
+    def watch(self, node: Node, topic: str, command: str, *more: str, prefix: str = "") -> subprocess.Popen[bytes]:
+        p = subprocess.Popen(["sh", "-c", f'{prefix} exec "$@"', "sh", P2POSCTL, "--socket", node.socket, "msg", "watch",  # noqa: S603
+                              "--topic", topic, "--exec", command, *more], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.addCleanup(p.wait)
+        self.addCleanup(p.kill)
+        return p
+
+    def command(self, topic: str, *argv: object, code: int = 0) -> list[dict]:
+        answer = self.cluster[0].ctl("--json", "msg", "send", *argv, "--topic", topic, "--wait", "reply", check=False)
+        self.assertEqual(answer.code, code, answer.out)
+        return answer.json["messages"]
+
+    def write(self, name: str, data: bytes, mode: int = 0o644) -> pathlib.Path:
+        path = self.cluster.dir / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(data)
+        path.chmod(mode)
+        os.utime(path, ns=(PAST_NS, PAST_NS))
+        return path
+
+    def dead(self, node: Node, topic: str) -> list[dict]:
+        return [m for m in node.json("msg", "dead")["messages"] if m["topic"] == topic]
+
+
+class Commands(Base):
+    def test_each_node_reports_its_exit_code_and_output(self) -> None:
+        a, b, c = self.cluster
+        self.watch(b, "mixed", "true")
+        self.watch(c, "mixed", "echo out; echo 'disk is full' >&2; exit 3", "--attempts", "1")
+        results = self.command("mixed", b.peer_id, c.peer_id, "x", code=1)
+        self.assertEqual([(m["outcome"], m["exit_code"], m["answer"]) for m in results],
+                         [("ok", 0, ""), ("failed", 3, "out\ndisk is full\n")])
+        text = a.ctl("msg", "send", b.peer_id, c.peer_id, "x", "--topic", "mixed", "--wait", "reply", check=False).out
+        self.assertIn(": ok (exit code 0, no output)\n", text)
+        self.assertIn(": FAILED: exit code 3 after 1 attempt: out\ndisk is full\n", text)
+
+    def test_a_dead_letter_frees_its_topic_and_can_be_retried_or_dropped(self) -> None:
+        a, b, _ = self.cluster
+        log, fixed = b.dir / "attempts", b.dir / "fixed"
+        self.watch(b, "stuck", f'x=$(cat); echo $x$P2POS_MSG_ATTEMPT >>{log}; [ $x = good ] || [ -e {fixed} ]', "--attempts", "2")
+        sent = a.json("msg", "send", b.peer_id, "bad", "--topic", "stuck", "--wait", "delivered")["messages"][0]
+        self.command("stuck", b.peer_id, "good")
+        self.assertEqual(log.read_text().split(), ["bad1", "bad2", "good1"])
+        self.assertEqual([(m["id"], m["reason"], m["tries"]) for m in self.dead(b, "stuck")], [(sent["id"], "handler_failed", 2)])
+        self.assertIn(f"failed exit=1 attempt=2 id={sent['id']}\n",
+                      [m["preview"] for m in a.json("msg", "list", "--topic", "p2pos.outcome")["messages"]])
+        b.ctl("msg", "dead", "drop", self.command("stuck", b.peer_id, "worse", code=1)[0]["id"])
+        fixed.touch()
+        b.ctl("msg", "dead", "retry", sent["id"])
+        wait_until("it has run again", lambda: log.read_text().split()[-1] == "bad1")
+        self.assertEqual(self.dead(b, "stuck"), [])
+
+    def test_attempts_that_kill_the_watcher_count(self) -> None:
+        a, b, _ = self.cluster
+        a.ctl("msg", "send", b.peer_id, "x", "--topic", "crash", "--wait", "delivered")
+        codes = [self.watch(b, "crash", "kill -9 $PPID", "--attempts", "2", "--once").wait() for _ in range(3)]
+        self.assertEqual(codes, [-signal.SIGKILL, -signal.SIGKILL, 1])
+        self.assertEqual(len(self.dead(b, "crash")), 1)
+
+    def test_a_background_process_neither_delays_the_reply_nor_dies(self) -> None:
+        _, b, _ = self.cluster
+        go, done = b.dir / "go", b.dir / "done"
+        self.addCleanup(wait_until, "it has survived its output", done.exists)
+        self.addCleanup(go.touch)
+        self.watch(b, "child", f"(until [ -e {go} ]; do sleep 0.1; done; echo late; echo late >&2; touch {done}) & echo started")
+        self.assertEqual(self.command("child", b.peer_id, "x")[0]["answer"], "started\n")
+
+    def test_a_handler_has_the_callers_umask_and_default_signals(self) -> None:
+        _, b, _ = self.cluster
+        self.watch(b, "plain", "umask; exec grep -E '^Sig(Blk|Ign)' /proc/self/status", prefix="umask 022; trap '' INT QUIT HUP;")
+        umask, _, blocked, _, ignored = self.command("plain", b.peer_id, "x")[0]["answer"].split()
+        self.assertEqual((umask, int(blocked, 16), int(ignored, 16) & 0x7FFFFFFF), ("0022", 0, 0))
+
+    def test_an_unsigned_command_is_reported_as_not_run(self) -> None:
+        _, b, _ = self.cluster
+        self.watch(b, "signed", "true", "--from", "admins")
+        result = self.command("signed", b.peer_id, "x", code=1)[0]
+        self.assertEqual((result["attempts"], result["answer"]), (0, "the command is not signed by an admin"))
+
+    def test_batches_stop_at_the_first_failure(self) -> None:
+        a, b, c = self.cluster
+        log = a.dir / "order"
+        for i, node in enumerate(self.cluster):
+            self.watch(node, "roll", f'echo {i} >>{log}; [ "$(cat)" != fail{i} ]', "--attempts", "1")
+        ids = [n.peer_id for n in self.cluster]
+        self.assertEqual(len(self.command("roll", *ids, "x", "--batch", "1", "--admin-key", self.cluster.admin_key)), 3)
+        self.assertEqual(log.read_text().split(), ["0", "1", "2"])
+        stopped = a.ctl("--json", "msg", "send", *ids, "fail1", "--topic", "roll", "--batch", "2", check=False)
+        self.assertEqual((stopped.code, [m["outcome"] for m in stopped.json["messages"]], [m["peer_id"] for m in stopped.json["skipped"]]),
+                         (1, ["ok", "failed"], [c.peer_id]))
+        self.assertEqual(len(c.json("msg", "list", "--topic", "roll")["messages"]), 1)
+        for bad in (("--batch", "0"), ("--batch", "2x"), ("--batch", "1", "--wait", "read"), ("--name", "n"), ("--file", log)):
+            self.assertEqual(a.ctl("msg", "send", b.peer_id, "x", *bad, check=False).code, 64, bad)
+
+
+class Files(Base):
+    def release(self, content: bytes) -> pathlib.Path:
+        path = self.cluster.dir / "app.tar.gz"
+        with tarfile.open(path, "w:gz") as tar:
+            tar.add(self.write("version", content), "version")
+        return path
+
+    def tree(self, name: str) -> pathlib.Path:
+        self.write(f"{name}/bin/run", b"#!/bin/sh\n", 0o4755)
+        self.write(f"{name}/.hidden", b"")
+        self.write(f"{name}/{'long' * 40}/{'ü' * 100}", os.urandom(300_000))
+        top = self.cluster.dir / name
+        (top / "empty").mkdir()
+        for path in (top / "bin", top):
+            os.utime(path, ns=(PAST_NS, PAST_NS))
+        return top
+
+    def test_the_deploy_example_installs_what_the_command_means_or_fails(self) -> None:
+        a, b, c = self.cluster
+        script = (ROOT / "packaging/examples/handlers/deploy.sh").read_text().replace("/srv/releases", str(b.dir / "releases"))
+        self.watch(b, "deploy", str(self.write("deploy", script.encode(), 0o755)), "--attempts", "1")
+        current = b.dir / "releases/current"
+        a.ctl("file", "send", self.release(b"broken"), b.peer_id)
+        self.assertIn(": received as app.tar.gz.2\n", a.ctl("file", "send", self.release(b"mended"), b.peer_id).out)
+        self.assertEqual(a.json("file", "list")["messages"][0]["file"]["stored_as"], "app.tar.gz.2")
+        self.command("deploy", b.peer_id, "app.tar.gz")
+        # The handler has removed the mended archive, and the broken one is still there.
+        self.assertIn("not in the inbox", self.command("deploy", b.peer_id, "app.tar.gz", code=1)[0]["answer"])
+        c.ctl("file", "send", self.release(b"foreign"), b.peer_id)
+        self.assertIn("several nodes", self.command("deploy", b.peer_id, "app.tar.gz", code=1)[0]["answer"])
+        self.command("deploy", b.peer_id, "app.tar.gz.2", code=1)
+        self.assertEqual((current / "version").read_bytes(), b"mended")
+        self.command("deploy", b.peer_id, "--file", self.release(b"pinned"), "--admin-key", self.cluster.admin_key)
+        self.assertEqual((current / "version").read_bytes(), b"pinned")
+        self.command("deploy", b.peer_id, "--file", self.tree("site"))
+        self.assertEqual((current / "bin/run").stat().st_mode & 0o7777, 0o755)
+
+    def test_a_command_waits_for_its_file_and_rejects_a_changed_one(self) -> None:
+        a, _, c = self.cluster
+        c.ctl("config", "set", "file.accept", "ask")
+        self.addCleanup(c.ctl, "config", "set", "file.accept", "members")
+        a.ctl("msg", "send", c.peer_id, "--file", self.write("slow", b"right"), "--topic", "slow", "--wait", "delivered")
+        number = c.json("msg", "list", "--topic", "slow")["messages"][0]["number"]
+        self.assertEqual(c.rpc("msg.start", number=number)["attempt"], 0)
+        stored = pathlib.Path(c.json("file", "accept", c.json("file", "list")["messages"][0]["id"])["path"])
+        stored.write_bytes(b"wrong")
+        handler = f'cat - "$P2POS_MSG_FILE" >{c.dir}/seen'
+        self.assertEqual((self.watch(c, "slow", handler, "--once").wait(), (c.dir / "seen").exists()), (1, False))
+        stored.write_bytes(b"right")
+        self.assertEqual((self.watch(c, "slow", handler, "--once").wait(), (c.dir / "seen").read_text()), (0, "slowright"))
+
+    def test_several_files_keep_their_time_and_executable_bit(self) -> None:
+        a, b, _ = self.cluster
+        sent = a.json("file", "send", self.write("tool", b"1", 0o6755), self.write("data", b"2", 0o666), "--to", b.peer_id)
+        self.assertEqual([(m["file"], m["stored_as"]) for m in sent["messages"]], [("tool", "tool"), ("data", "data")])
+        stats = [(b.dir / "inbox" / name).stat() for name in ("tool", "data")]
+        self.assertEqual([(s.st_mode & 0o7777, s.st_mtime_ns) for s in stats], [(0o700, PAST_NS), (0o600, PAST_NS)])
+
+    def test_standard_input(self) -> None:
+        a, b, _ = self.cluster
+        data = os.urandom(600_000)
+        argv = [P2POSCTL, "--socket", a.socket, "file", "send", "-", b.peer_id]
+        self.assertEqual(subprocess.run(argv, input=b"", capture_output=True, check=False).returncode, 64)  # noqa: S603
+        subprocess.run([*argv, "--name", "piped"], input=data, capture_output=True, check=True)  # noqa: S603
+        self.assertEqual((b.dir / "inbox/piped").read_bytes(), data)
+
+    def test_a_directory_arrives_whole_also_by_code(self) -> None:
+        a, b, c = self.cluster
+        top = self.tree("tree")
+        for name in ("tree", "tree.2"):
+            self.assertEqual(a.json("file", "send", f"{top}/", b.peer_id)["messages"][0]["stored_as"], name)
+            self.assertEqual(describe(b.dir / "inbox" / name), describe(top))
+        self.assertEqual((b.dir / "inbox/tree/bin/run").stat().st_mode & 0o7777, 0o700)
+        wait_until("no temporary file is left", lambda: not list((b.dir / "inbox").glob(".*")))
+        code = b.json("file", "send", top, "--code")["code"]
+        # Earlier releases store the archive as it is, so tar must be able to read it.
+        with tarfile.open(next((b.dir / "files").iterdir())) as tar:
+            self.assertEqual({".", *tar.getnames()}, set(describe(top)))
+        b.stop()
+        b.start()
+        self.cluster.wait_mesh()
+        self.assertEqual(describe(pathlib.Path(c.json("file", "get", code, c.dir)["path"])), describe(top))
+        self.assertFalse((c.dir / "inbox/tree").exists())
+        (top / "link").symlink_to("bin")
+        refused = a.ctl("file", "send", top, b.peer_id, check=False)
+        self.assertEqual(refused.code, 66)
+        self.assertIn("tree/link is not a regular file", refused.err)
+
+    def test_an_archive_with_an_escaping_path_is_refused(self) -> None:
+        a, b, _ = self.cluster
+        data = io.BytesIO()
+        with tarfile.open(fileobj=data, mode="w", format=tarfile.GNU_FORMAT) as tar:
+            tar.addfile(tarfile.TarInfo("../../escaped"))
+        raw = data.getvalue()[:1536]
+        a.ctl("file", "send", self.write("bad.tar", raw), "--code")  # so that the node serves these bytes
+        with Line(a) as line:
+            line.ask("msg.send", to=[b.peer_id], topic="p2pos.file", type="text/plain; file=directory", body=f"{root(raw)} {len(raw)} bad.tar")
+        wait_until("it is refused", lambda: "an entry that is not allowed" in a.ctl("file", "list").out)
+        self.assertEqual([*self.cluster.dir.rglob("escaped"), *(b.dir / "inbox").glob("bad*")], [])
+
+    def test_a_file_that_is_rewritten_never_arrives_torn(self) -> None:
+        a, b, _ = self.cluster
+        path, stop = self.write("image", bytes(16 << 20)), threading.Event()
+        with path.open("r+b") as f, mmap.mmap(f.fileno(), 0) as memory:  # these writes leave the timestamps unchanged
+
+            def rewrite() -> None:
+                version = 0
+                while not stop.wait(0.001):
+                    version += 1
+                    memory[:8] = b"%08d" % version
+                    memory[-8:] = b"%08d" % version
+
+            memory[:8] = memory[-8:] = b"%08d" % 0
+            writer = threading.Thread(target=rewrite)
+            writer.start()
+            sent = a.ctl("file", "send", path, b.peer_id, check=False)
+            stop.set()
+            writer.join()
+        if sent.code == 0:  # the writer got no CPU time meanwhile
+            copy = (b.dir / "inbox/image").read_bytes()
+            self.assertIn(int(copy[:8]) - int(copy[-8:]), (0, 1))
+        else:
+            self.assertEqual((sent.code, "changed while it was being read" in sent.err), (75, True))
+
+
+if __name__ == "__main__":
+    unittest.main()
