@@ -71,6 +71,7 @@ export const talkEn = {
 	why: {
 		receiver_full: 'the recipient\'s queue is full', expired: 'it expired before it could be delivered', invalid: 'the recipient rejected it as invalid',
 		denied: 'the recipient does not accept it from this server', cancelled: 'the sender cancelled it', no_answer: 'the recipient was connected but did not respond',
+		handler_failed: 'its handler failed in every attempt',
 		not_kept: 'it could not be stored: the queue or the disk is full',
 		queue_full: 'the queue for this recipient is full', storage: 'this server cannot write it to disk',
 	} as Record<string, string>,
@@ -165,7 +166,7 @@ export const talkZh: TalkWords = {
 	heldToo: '另一台服务器上也有一份：本服务器可以离线。',
 	why: {
 		receiver_full: '接收方队列已满', expired: '送达前已过期', invalid: '接收方判定消息无效', denied: '接收方不接受本服务器发来的内容', cancelled: '已撤回',
-		no_answer: '接收方已连接，但没有应答', not_kept: '无法写入：队列或磁盘已满',
+		no_answer: '接收方已连接，但没有应答', handler_failed: '处理程序每次尝试都失败了', not_kept: '无法写入：队列或磁盘已满',
 		queue_full: '此接收方的队列已满', storage: '本服务器的磁盘无法写入',
 	},
 

@@ -122,7 +122,7 @@ function Files({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
 
 /** Sends it once more. One whose time is over is written anew, and the old one goes when that is kept. */
 async function sendAgain(mail: Mail, m: Letter): Promise<void> {
-	if (Date.parse(m.expires_at) > Date.now()) {
+	if (m.direction === 'in' || Date.parse(m.expires_at) > Date.now()) { // a received one goes to its handler again
 		await mail.wire.ask('msg.retry', { ids: [m.id] });
 		return;
 	}
