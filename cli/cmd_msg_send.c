@@ -132,9 +132,46 @@ static struct message as_message(const json_t *params, struct buf *body)
 	return m;
 }
 
+/* Returns the recent file transfers if the message may be the name of a file, and otherwise NULL. */
+static json_t *list_files_for(struct cli *c, const struct message *m)
+{
+	char reason[32];
+	json_t *r;
+
+	if (!m->topic.len || m->type.len || !file_name_is_safe(text_trim(m->body)))
+		return NULL;
+	return rpc_try(c, "file.list", NULL, 0, &r, reason) == 0 ? r : NULL;
+}
+
+/* If the message names a file that was sent to `peer`, its type gets the hash of the last such file. The recipient
+ * then cannot mistake an older file for it, even if the last offer never arrives. */
+static struct bytes pin_file(const json_t *files, const char *peer, struct bytes body, char to[MESSAGE_TYPE_MAX + 1])
+{
+	const json_t *m;
+	size_t i;
+
+	json_array_foreach(json_object_get(files, "messages"), i, m) {
+		const json_t *file = json_object_get(m, "file");
+		char name[FILE_NAME_MAX + 1];
+		struct file_offer offer = {0};
+
+		(void)text_copy(offer.name, sizeof(offer.name), bytes_str(out_text(file, "name")));
+		(void)file_kind_parse(bytes_str(out_text(file, "kind")), &offer.attributes.kind);
+		if (strcmp(out_text(m, "direction"), "out") != 0 || strcmp(out_text(m, "peer_id"), peer) != 0 ||
+			!file_name_fits_kind(offer.name, offer.attributes.kind) ||
+			!bytes_eq(bytes_str(file_offer_inbox_name(&offer, name)), text_trim(body)))
+			continue;
+		(void)snprintf(to, MESSAGE_TYPE_MAX + 1, OUTCOME_PIN_TYPE "%.64s", out_text(m, "preview"));
+		return bytes_str(to);
+	}
+	return BYTES_NONE;
+}
+
 /* One to each of `peers`, signed, in base64. */
 static int sign_all(struct cli *c, const json_t *who, struct message *m, const struct admin *a, json_t *list)
 {
+	json_t *files = list_files_for(c, m);
+	char type[MESSAGE_TYPE_MAX + 1];
 	const json_t *peer;
 	struct buf raw = BUF_INIT, text = BUF_INIT;
 	size_t i;
@@ -145,6 +182,8 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 		buf_reset(&raw);
 		buf_reset(&text);
 		message_id_make(&m->id, m->created_ms, c->rng);
+		if (files)
+			m->type = pin_file(files, out_text(peer, "peer_id"), m->body, type);
 		if (!err)
 			err = peer_id_parse(bytes_str(out_text(peer, "peer_id")), &m->to);
 		if (!err)
@@ -156,6 +195,9 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 		(void)text_base64(&text, buf_bytes(&raw)); /* no maximum, cannot fail */
 		json_array_append_new(list, json_string(buf_cstr(&text)));
 	}
+	if (files)
+		m->type = BYTES_NONE; /* it pointed into `type` */
+	json_decref(files);
 	buf_deinit(&raw);
 	buf_deinit(&text);
 	return err ? out_fail(c, CLI_USAGE,
@@ -439,7 +481,8 @@ static int send_in_batches(struct sent *s, json_t *params, const struct admin *a
 	if (code)
 		return code;
 	peers = json_array();
-	json_array_foreach(json_object_get(who, "peers"), next, peer) /* as msg.send does, a group leaves out the sender */
+	/* As in msg.send, a group leaves out the sender. */
+	json_array_foreach(json_object_get(who, "peers"), next, peer)
 		if (admin || !json_is_string(json_object_get(who, "group")) ||
 			strcmp(out_text(peer, "peer_id"), out_text(who, "from")) != 0)
 			json_array_append(peers, peer);

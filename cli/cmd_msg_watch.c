@@ -92,7 +92,7 @@ static const char *find_file(struct job *j, const json_t *file)
 	char name[FILE_STORED_MAX + 1];
 
 	if (strcmp(out_text(file, "state"), "unknown") == 0)
-		return "the file was not offered to this node";
+		return "the file that the command means was not offered to this node";
 	if (strcmp(out_text(file, "state"), "ambiguous") == 0)
 		return "several nodes have sent a file with this name";
 	/* The second round accepts another executable bit: an earlier release may have stored the file. */

@@ -217,7 +217,9 @@ static enum file_kind get_kind(const struct stat *st)
 
 static int64_t clamp_mtime(const struct stat *st)
 {
-	return st->st_mtim.tv_sec < 0 ? 0 : st->st_mtim.tv_sec > ARCHIVE_MTIME_MAX ? ARCHIVE_MTIME_MAX : st->st_mtim.tv_sec;
+	const int64_t seconds = st->st_mtim.tv_sec;
+
+	return seconds < 0 ? 0 : seconds > ARCHIVE_MTIME_MAX ? ARCHIVE_MTIME_MAX : seconds;
 }
 
 static size_t print_header(const struct tree_entry *e, uint8_t to[ARCHIVE_HEADER_MAX], uint64_t *ret_size)

@@ -94,7 +94,7 @@ static json_t *serialize_file(const struct handling *h)
 {
 	const struct command_file *f = &h->file;
 	char name[FILE_NAME_MAX + 1], root[FILE_HASH_TEXT_SIZE];
-	const char *state = !f->is_found ? "unknown" : f->is_ambiguous ? "ambiguous" : f->is_pending ? "pending" : "done";
+	const char *state = command_file_state(f);
 
 	if (!f->is_found && !f->by_hash)
 		return json_null();
@@ -145,7 +145,7 @@ static void on_offers(void *arg, const struct letters_answer *a)
 	}
 	if (!is_settled && a->more && ++h->pages < OFFER_PAGES_MAX)
 		search_offers(h, a->last);
-	else if (h->file.is_pending)
+	else if (strcmp(command_file_state(&h->file), "pending") == 0)
 		answer_start(h, 0);
 	else
 		count_attempt(h);

@@ -82,10 +82,11 @@ int64_t outcome_backoff_ms(unsigned attempt)
 
 bool command_file_init(struct command_file *f, const struct message *command)
 {
-	struct bytes name = text_trim(command->body);
+	struct bytes name = text_trim(command->body), type = command->type;
 
 	*f = (struct command_file){.sender = command->from,
 		.by_hash = bytes_eq(command->type, BYTES_LIT(OUTCOME_FILE_TYPE))};
+	f->is_pinned = scan_text(&type, OUTCOME_PIN_TYPE) && file_hash_parse(type, &f->pin) == 0;
 	if (f->by_hash)
 		return file_offer_parse(command->body, &f->offer) == 0;
 	return command->topic.len && file_name_is_safe(name) && text_copy(f->offer.name, sizeof(f->offer.name), name);
@@ -119,4 +120,13 @@ bool command_file_consider(struct command_file *f, const struct message *offer, 
 	f->offer = o;
 	f->offered_by = offer->from;
 	return is_from_sender && is_earlier;
+}
+
+const char *command_file_state(const struct command_file *f)
+{
+	if (f->is_ambiguous)
+		return "ambiguous";
+	if (!f->is_found || (f->is_pinned && !file_hash_eq(&f->pin, &f->offer.root)))
+		return "unknown";
+	return f->is_pending ? "pending" : "done";
 }

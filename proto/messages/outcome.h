@@ -14,6 +14,7 @@
 #define OUTCOME_TOPIC            "p2pos.outcome"
 #define OUTCOME_REPLY_TYPE       "text/plain; exit=0"         /* of a reply that is a handler's output */
 #define OUTCOME_FILE_TYPE        "application/vnd.p2pos.file" /* of a command whose body is a file offer */
+#define OUTCOME_PIN_TYPE         "text/plain; root="          /* followed by the hash of the file that it names */
 #define OUTCOME_ATTEMPTS_DEFAULT 5
 #define OUTCOME_ATTEMPTS_MAX     1000
 #define OUTCOME_OUTPUT_MAX       16384 /* in a report; of longer output, the end is kept */
@@ -50,7 +51,8 @@ int64_t outcome_backoff_ms(unsigned attempt);
  *
  * A command of the type OUTCOME_FILE_TYPE names the file by its hash. Any other command with a topic refers to a
  * file if its body is the name of one. It then means the last offer with that name before the command, or else the
- * sender's first offer after it. An offer from another node counts only if no other node has used the name. */
+ * sender's first offer after it. An offer from another node counts only if no other node has used the name.
+ * If the command has the type OUTCOME_PIN_TYPE, that offer must also have the given hash. */
 struct command_file {
 	bool by_hash;
 	bool is_found;
@@ -60,7 +62,8 @@ struct command_file {
 	bool is_pending;           /* the offer is from the command's sender, and its file has not arrived yet */
 	/* Private. */
 	struct peer_id sender;
-	bool is_earlier;
+	bool is_earlier, is_pinned;
+	struct file_hash pin;
 };
 
 /* Returns false if `command` cannot refer to a file. */
@@ -68,5 +71,7 @@ bool command_file_init(struct command_file *f, const struct message *command);
 /* Considers one received offer. Call it for the newest offer first. `is_earlier` says that it arrived before the
  * command. Returns true when older offers cannot change the result. */
 bool command_file_consider(struct command_file *f, const struct message *offer, bool is_earlier, bool is_pending);
+/* The result: "unknown" (the file was not offered), "ambiguous", "pending" or "done". */
+const char *command_file_state(const struct command_file *f);
 
 #endif

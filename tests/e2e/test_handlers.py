@@ -154,6 +154,20 @@ class Files(Base):
         self.command("deploy", b.peer_id, "app.tar.gz")
         # The handler has removed the mended archive, and the broken one is still there.
         self.assertIn("not in the inbox", self.command("deploy", b.peer_id, "app.tar.gz", code=1)[0]["answer"])
+        # An offer that never arrives must not make an older file current.
+        a.ctl("file", "send", self.release(b"stale"), b.peer_id, "--name", "lost.tar.gz")
+        b.stop()
+        c.stop()
+        lost = a.json("file", "send", self.release(b"lost"), b.peer_id, "--name", "lost.tar.gz", "--no-wait")["messages"][0]["id"]
+        a.ctl("file", "cancel", lost)
+        a.stop()
+        for node in self.cluster:
+            node.start()
+        self.cluster.wait_mesh()
+        self.watch(b, "deploy", str(self.cluster.dir / "deploy"), "--attempts", "1")
+        self.command("deploy", b.peer_id, "lost.tar.gz", "--admin-key", self.cluster.admin_key, code=1)
+        a.ctl("file", "send", self.release(b"mended"), b.peer_id, "--name", "lost.tar.gz")
+        self.command("deploy", b.peer_id, "lost.tar.gz", "--admin-key", self.cluster.admin_key)
         c.ctl("file", "send", self.release(b"foreign"), b.peer_id)
         self.assertIn("several nodes", self.command("deploy", b.peer_id, "app.tar.gz", code=1)[0]["answer"])
         self.command("deploy", b.peer_id, "app.tar.gz.2", code=1)

@@ -62,7 +62,7 @@ static bool consider(struct command_file *f, struct peer_id from, const char *of
 
 static void a_name_means_the_last_offer_before_the_command(void **state)
 {
-	const struct message command = {.from = ALICE, .topic = BYTES_LIT("deploy"), .body = BYTES_LIT("app\n")};
+	struct message command = {.from = ALICE, .topic = BYTES_LIT("deploy"), .body = BYTES_LIT("app\n")};
 	struct command_file f;
 
 	(void)state;
@@ -75,7 +75,13 @@ static void a_name_means_the_last_offer_before_the_command(void **state)
 	assert_false(consider(&f, BOB, NEW, true));
 	assert_true(f.is_found && !f.is_pending && !f.is_ambiguous);
 	assert_true(consider(&f, ALICE, OLD, true));
-	assert_true(f.is_ambiguous);
+	assert_string_equal(command_file_state(&f), "ambiguous");
+
+	command.type = BYTES_LIT(OUTCOME_PIN_TYPE "2222222222222222222222222222222222222222222222222222222222222222");
+	assert_true(command_file_init(&f, &command) && consider(&f, ALICE, OLD, true));
+	assert_string_equal(command_file_state(&f), "unknown");
+	assert_true(command_file_init(&f, &command) && consider(&f, ALICE, NEW, true));
+	assert_string_equal(command_file_state(&f), "pending");
 }
 
 static void a_hash_means_that_content_from_the_sender(void **state)
