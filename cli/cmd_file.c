@@ -338,7 +338,8 @@ int cmd_file_send(struct cli *c)
 	if (count_paths(c) > 1 && cli_given(c, "name"))
 		return out_fail(c, CLI_USAGE, NULL, "--name cannot be combined with several paths");
 	if (count_paths(c) > PATHS_MAX)
-		return out_fail(c, CLI_USAGE, NULL, "too many paths: the limit is %d, but a directory counts as one", PATHS_MAX);
+		return out_fail(c, CLI_USAGE, NULL, "too many paths: the limit is %d, but a directory counts as one",
+			PATHS_MAX);
 	for (int i = 0; i < count_paths(c) && !code; i++)
 		code = file_upload_check(c, c->argv[i], cli_value(c, "name"));
 	if (!code && !by_code)

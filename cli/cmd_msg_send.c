@@ -52,7 +52,8 @@ int msg_read_count(struct cli *c, const char *option, uint64_t max, uint64_t *re
 	struct bytes text = value ? bytes_str(value) : BYTES_NONE;
 
 	if (value && (!scan_number(&text, max, ret) || text.len || *ret == 0))
-		return out_fail(c, CLI_USAGE, NULL, "--%s must be a number from 1 to %llu", option, (unsigned long long)max);
+		return out_fail(c, CLI_USAGE, NULL, "--%s must be a number from 1 to %llu", option,
+			(unsigned long long)max);
 	return 0;
 }
 
@@ -84,7 +85,8 @@ static int read_options(struct cli *c, json_t *params, enum aim *ret_aim)
 	if (wait && *ret_aim == AIM_KEPT)
 		return out_fail(c, CLI_USAGE, "use delivered, read or reply", "--wait: invalid value '%s'", wait);
 	if (cli_given(c, "batch") && wait && *ret_aim != AIM_REPLY)
-		return out_fail(c, CLI_USAGE, NULL, "--batch waits for replies and cannot be combined with --wait %s", wait);
+		return out_fail(c, CLI_USAGE, NULL, "--batch waits for replies and cannot be combined with --wait %s",
+			wait);
 	if (cli_given(c, "batch"))
 		*ret_aim = AIM_REPLY;
 	if (cli_given(c, "file") && (cli_given(c, "type") || !cli_given(c, "topic")))
@@ -251,10 +253,13 @@ static void describe_result(const json_t *m, struct buf *out)
 	if (has_outcome(m, "failed") && attempts == 0)
 		(void)buf_put_str(out, "FAILED: not run");
 	else if (has_outcome(m, "failed") || has_outcome(m, "retrying"))
-		(void)buf_printf(out, "FAILED: exit code %lld after %lld attempt%s%s", out_number(m, "exit_code"), attempts,
-			attempts == 1 ? "" : "s", has_outcome(m, "retrying") ? ", and it will be retried" : "");
-	else if (json_string_length(answer) == 0)
-		(void)buf_put_str(out, has_outcome(m, "ok") ? "ok (exit code 0, no output)" : answer ? "" : out_text(m, "state"));
+		(void)buf_printf(out, "FAILED: exit code %lld after %lld attempt%s%s", out_number(m, "exit_code"),
+			attempts, attempts == 1 ? "" : "s",
+			has_outcome(m, "retrying") ? ", and it will be retried" : "");
+	else if (!answer)
+		(void)buf_put_str(out, out_text(m, "state"));
+	else if (has_outcome(m, "ok") && json_string_length(answer) == 0)
+		(void)buf_put_str(out, "ok (exit code 0, no output)");
 	if (out->len)
 		separator = ": ";
 	if (json_string_length(answer)) {
@@ -355,8 +360,9 @@ static void take_report(struct sent *s, const json_t *e)
 		m = message_of(s, message_id_text(&o.id, id));
 	if (m && !is_reached(s, m) && strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) == 0 &&
 		(s->aim == AIM_REPLY || o.state == OUTCOME_FAILED)) {
-		json_object_update_new(m, json_pack("{s:s, s:I, s:I, s:o}", "outcome", outcome_state_name(o.state), "exit_code",
-			(json_int_t)o.exit_code, "attempts", (json_int_t)o.attempt, "answer", output_to_json(o.output)));
+		json_object_update_new(m, json_pack("{s:s, s:I, s:I, s:o}", "outcome", outcome_state_name(o.state),
+			"exit_code", (json_int_t)o.exit_code, "attempts", (json_int_t)o.attempt,
+			"answer", output_to_json(o.output)));
 		if (is_reached(s, m))
 			tell(s, m);
 	}

@@ -142,7 +142,8 @@ static int run_attempt(struct job *j, struct handler_output *output)
 {
 	const json_t *file = json_object_get(j->start, "file");
 	const bool needs_file = strcmp(out_text(j->message, "type"), OUTCOME_FILE_TYPE) == 0;
-	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = stay, .arg = j};
+	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = stay,
+		.arg = j};
 	const char *problem = needs_file ? "the command does not name a valid file" : NULL;
 	struct buf body = BUF_INIT;
 	char attempt[24];
@@ -192,7 +193,8 @@ static int finish_attempt(struct job *j, int status, bool will_retry, struct han
 	}
 	(void)text_base64(&coded, text);
 	code = call_for_message(j, "msg.finish",
-		json_pack("{s:i, s:s, s:b}", "exit_code", status, "output_base64", buf_cstr(&coded), "retry", will_retry), &r);
+		json_pack("{s:i, s:s, s:b}", "exit_code", status, "output_base64", buf_cstr(&coded),
+			"retry", will_retry), &r);
 	json_decref(r);
 	buf_deinit(&failure);
 	buf_deinit(&coded);

@@ -18,12 +18,13 @@ static int explain_error(struct cli *c, const char *path, int err, int code)
 	if (err == EAGAIN)
 		return out_fail(c, CLI_TEMPFAIL, NULL, "%s changed while it was being read; it was not sent", path);
 	if (err == ENOTSUP)
-		return out_fail(c, CLI_NOINPUT, "to send links and special files, archive them first: tar -czf FILE DIRECTORY",
+		return out_fail(c, CLI_NOINPUT,
+			"to send links and special files, archive them first: tar -czf FILE DIRECTORY",
 			"%s is not a regular file or a directory", path);
 	if (err == EILSEQ)
 		return out_fail(c, CLI_DATAERR, NULL,
-			"%s: a path must be UTF-8 without control characters, with at most %d bytes and %d levels", path,
-			ARCHIVE_PATH_MAX, ARCHIVE_DEPTH_MAX);
+			"%s: a path must be UTF-8 without control characters, with at most %d bytes and %d levels",
+			path, ARCHIVE_PATH_MAX, ARCHIVE_DEPTH_MAX);
 	if (err == EFBIG)
 		return out_fail(c, CLI_DATAERR, "split it into parts: split -b 8G FILE",
 			"%s is too large: the limit is %llu bytes", path, (unsigned long long)FILE_BYTES_MAX);
@@ -149,11 +150,12 @@ int file_upload(struct cli *c, const char *path, const char *name, struct file_o
 		code = report_error(c, path, &s, err, CLI_IOERR);
 	if (!code) {
 		*ret_offer = s.offer;
-		*ret_params = json_pack("{s:s, s:s, s:s}", "upload", out_text(upload, "upload"), "name", s.offer.name, "kind",
-			file_kind_name(a->kind));
+		*ret_params = json_pack("{s:s, s:s, s:s}", "upload", out_text(upload, "upload"), "name", s.offer.name,
+			"kind", file_kind_name(a->kind));
 		if (a->has_mtime)
 			json_object_update_new(*ret_params, json_pack("{s:I, s:I}", "mtime_s",
-				(json_int_t)(a->mtime_ns / 1000000000), "mtime_ns", (json_int_t)(a->mtime_ns % 1000000000)));
+				(json_int_t)(a->mtime_ns / 1000000000),
+				"mtime_ns", (json_int_t)(a->mtime_ns % 1000000000)));
 	}
 	close_source(&s);
 	json_decref(upload);

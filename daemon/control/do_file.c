@@ -247,7 +247,8 @@ static void on_list(void *arg, const struct letters_answer *a)
 		free(l);
 		return;
 	}
-	l->result = json_pack("{s:o, s:o}", "messages", list, "next", a->more ? json_integer((json_int_t)a->last) : json_null());
+	l->result = json_pack("{s:o, s:o}", "messages", list,
+		"next", a->more ? json_integer((json_int_t)a->last) : json_null());
 	l->query.topic = FILE_STORED_TOPIC;
 	l->query.limit = LETTERS_ROWS_MAX;
 	letters_ask(mail_letters(ticket_node(t)->mail), &l->query, on_stored_names, l);

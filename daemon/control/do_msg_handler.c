@@ -98,9 +98,10 @@ static json_t *serialize_file(const struct handling *h)
 
 	if (!f->is_found && !f->by_hash)
 		return json_null();
-	return json_pack("{s:s, s:s, s:s, s:I, s:s, s:s?}", "state", state, "name", file_offer_inbox_name(&f->offer, name),
-		"root", file_hash_text(&f->offer.root, root), "size", (json_int_t)f->offer.size, "kind",
-		file_kind_name(f->offer.attributes.kind), "inbox", files_inbox(ticket_node(h->ticket)->files));
+	return json_pack("{s:s, s:s, s:s, s:I, s:s, s:s?}", "state", state,
+		"name", file_offer_inbox_name(&f->offer, name), "root", file_hash_text(&f->offer.root, root),
+		"size", (json_int_t)f->offer.size, "kind", file_kind_name(f->offer.attributes.kind),
+		"inbox", files_inbox(ticket_node(h->ticket)->files));
 }
 
 static void answer_start(struct handling *h, unsigned attempt)
@@ -298,7 +299,8 @@ static void on_revived(void *arg, const struct letters_answer *a)
 void mailbox_revive(struct mail *m, const struct message_id *id, enum letter_state state, mailbox_deed_fn *if_outgoing,
 	letters_fn *fn, void *arg)
 {
-	const struct letters_mark mark = {.id = *id, .only_from = LETTER_DEAD, .state = state, .now_ms = mail_unix_ms(m)};
+	const struct letters_mark mark = {.id = *id, .only_from = LETTER_DEAD, .state = state,
+		.now_ms = mail_unix_ms(m)};
 	struct revival *r = xcalloc(1, sizeof(*r));
 
 	*r = (struct revival){m, *id, if_outgoing, fn, arg};

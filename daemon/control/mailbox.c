@@ -152,8 +152,8 @@ static void refuse(const struct taker *k, const struct message *m)
 		kv_text("reason", k->admins ? "not_signed_by_an_admin" : "sender_not_wanted"));
 	letters_mark(mail_letters(k->box->control->node->mail), &mark, NULL, NULL);
 	if (k->topic[0])
-		mailbox_report_rejected(k->box->control->node, m,
-			k->admins ? "the command is not signed by an admin" : "the handler does not accept this sender");
+		mailbox_report_rejected(k->box->control->node, m, k->admins ? "the command is not signed by an admin"
+			: "the handler does not accept this sender");
 }
 
 /* Waits for another one, or for one that somebody took and did not confirm. */

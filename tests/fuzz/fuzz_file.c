@@ -74,7 +74,8 @@ static void check_reports(struct bytes in, struct buf *out)
 		return;
 	buf_reset(out);
 	outcome_print(out, &o);
-	CHECK(outcome_parse(buf_bytes(out), &again) == 0 && again.exit_code == o.exit_code && bytes_eq(again.output, o.output));
+	CHECK(outcome_parse(buf_bytes(out), &again) == 0 && again.exit_code == o.exit_code);
+	CHECK(bytes_eq(again.output, o.output));
 }
 
 /* Random bytes have no valid checksum, so they are also tried as the path of a well-formed header. */

@@ -19,7 +19,8 @@ static int parse_printed(const struct archive_entry *e, struct archive_entry *re
 
 static void paths_of_every_length_survive(void **state)
 {
-	struct archive_entry e = {.kind = FILE_EXECUTABLE, .size = FILE_BYTES_MAX - 1, .mtime = ARCHIVE_MTIME_MAX}, back;
+	struct archive_entry e = {.kind = FILE_EXECUTABLE, .size = FILE_BYTES_MAX - 1, .mtime = ARCHIVE_MTIME_MAX};
+	struct archive_entry back;
 
 	(void)state;
 	for (size_t len = 0; len < ARCHIVE_PATH_MAX; len++) {
@@ -34,8 +35,8 @@ static void paths_of_every_length_survive(void **state)
 
 static void escaping_paths_are_refused(void **state)
 {
-	static const char *const bad[] = {"", "/a", "..", "../a", "a/../../b", "a/..", "a//b", "a/", ".", "./a", "a\nb", "\xff",
-		"a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a"};
+	static const char *const bad[] = {"", "/a", "..", "../a", "a/../../b", "a/..", "a//b", "a/", ".", "./a", "a\nb",
+		"\xff", "a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a"};
 	struct archive_entry e = {0}, back;
 
 	(void)state;
@@ -51,7 +52,8 @@ static void links_and_setuid_bits_are_refused(void **state)
 	static const struct {
 		size_t at;
 		uint8_t add;
-	} changes[] = {{156, 1 /* hard link */}, {156, 2 /* symbolic link */}, {156, 3 /* device */}, {103, 4 /* setuid */}};
+	} changes[] = {{156, 1 /* hard link */}, {156, 2 /* symbolic link */}, {156, 3 /* device */},
+		{103, 4 /* setuid */}};
 	struct archive_entry e = {.path = "z"};
 	uint8_t header[ARCHIVE_HEADER_MAX];
 	size_t len;

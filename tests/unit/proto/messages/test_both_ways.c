@@ -19,8 +19,8 @@ static void offer(struct rng *rng, struct texts *t)
 	any_word(rng, v.name, FILE_NAME_MAX);
 	if (v.name[0] == '.')
 		v.name[0] = '~';
-	v.attributes = (struct file_attributes){.is_known = true, .kind = (enum file_kind)rng_below(rng, 3), .has_mtime = true,
-		.mtime_ns = rng_below(rng, INT64_MAX)};
+	v.attributes = (struct file_attributes){.is_known = true, .kind = (enum file_kind)rng_below(rng, 3),
+		.has_mtime = true, .mtime_ns = rng_below(rng, INT64_MAX)};
 	assert_filled(v, FIELD(name), FIELD(size), FIELD(root), FIELD(attributes));
 	assert_ok(file_offer_print(&t->meant, &v));
 	assert_ok(file_offer_parse(buf_bytes(&t->meant), &w));

@@ -20,7 +20,8 @@ static void a_failure_is_never_sent_as_a_reply(void **state)
 	assert_true(outcome_make_message(&command, &o, &body, &m));
 	assert_false(m.is_reply);
 	assert_ok(outcome_parse(m.body, &back));
-	assert_true(back.state == o.state && back.exit_code == 3 && back.attempt == 5 && bytes_eq(back.output, o.output));
+	assert_true(back.state == o.state && back.exit_code == 3 && back.attempt == 5);
+	assert_true(bytes_eq(back.output, o.output));
 	o.state = OUTCOME_RETRYING;
 	assert_false(outcome_make_message(&command, &o, &body, &m));
 	o = (struct outcome){.attempt = 1};
@@ -34,8 +35,10 @@ static void a_failure_is_never_sent_as_a_reply(void **state)
 
 static void malformed_reports_are_refused(void **state)
 {
-	static const char *const bad[] = {"", "ok", "ok exit=1 attempt=1 id=" ID "\n", "failed exit=0 attempt=1 id=" ID "\n",
-		"failed exit=256 attempt=1 id=" ID "\n", "ok exit=0 attempt=1 id=" ID, "ok exit=0 attempt=4294967296 id=" ID "\n"};
+	static const char *const bad[] = {"", "ok", "ok exit=1 attempt=1 id=" ID "\n",
+		"failed exit=0 attempt=1 id=" ID "\n",
+		"failed exit=256 attempt=1 id=" ID "\n", "ok exit=0 attempt=1 id=" ID,
+		"ok exit=0 attempt=4294967296 id=" ID "\n"};
 	struct message_id id;
 	struct bytes name;
 	struct outcome o;
