@@ -353,7 +353,8 @@ static void judge_port(struct doctor *d, const char *address, const json_t *peer
 	if (!wss && judge_from_outside(d, reach, name, at_port, fix))
 		return;
 	if (!wss && !alone && is_hidden_by_nat(addresses, reach, quic))
-		doctor_say(d, DOCTOR_OK, name, NULL, "listening behind NAT; no test has shown that the port is forwarded");
+		doctor_say(d, DOCTOR_OK, name, NULL,
+			"listening behind NAT; no test has shown that the port is forwarded");
 	else if (who)
 		doctor_say(d, DOCTOR_OK, name, NULL, "reachable from %s", out_peer(d->c, who, peer));
 	else if (wss)

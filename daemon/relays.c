@@ -40,7 +40,8 @@ static void report_reservations(struct node *n)
 	while (count < RELAY_SEATS && relay_client_at(n->relays.client, count, &relays[count], NULL))
 		count++;
 	if (n->core)
-		core_set_reservations(n->core, relays, count, relay_client_is_wanted(n->relays.client) ? RELAY_SEATS : 0);
+		core_set_reservations(n->core, relays, count,
+			relay_client_is_wanted(n->relays.client) ? RELAY_SEATS : 0);
 }
 
 /* Others are told where we can be reached now. */
