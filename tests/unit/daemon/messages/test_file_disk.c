@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "proto/base/err.h"
+#include "proto/messages/archive.h"
 #include "tests/lib/p2ptest.h"
 
 #define SIZE (FILE_PIECE_BYTES + 100)
@@ -119,6 +120,7 @@ static void a_part_is_given_only_as_it_came(void **state)
 
 static void no_file_is_written_over_and_none_lands_twice(void **state)
 {
+	const struct file_offer offer = {.name = "name"};
 	char landed[256], expected[256];
 	enum file_found found;
 	int fd;
@@ -127,12 +129,35 @@ static void no_file_is_written_over_and_none_lands_twice(void **state)
 	(void)snprintf(expected, sizeof(expected), "%s/name", dir);
 	close(open(expected, O_CREAT | O_WRONLY, 0600));
 	assert_ok(file_disk_open(path, 0, &fd, &found));
-	assert_ok(file_disk_land(fd, path, dir, "name", landed, sizeof(landed)));
+	assert_ok(file_disk_land(fd, path, &offer, landed, sizeof(landed)));
 	close(fd);
 	(void)snprintf(expected, sizeof(expected), "%s/name.2", dir);
 	assert_string_equal(landed, expected);
 	assert_ok(file_disk_open(path, 0, &fd, &found));
 	assert_int_equal(found, FILE_LANDED);
+	assert_ok(file_disk_land(fd, path, &offer, landed, sizeof(landed)));
+	assert_string_equal(landed, expected);
+	close(fd);
+}
+
+/* The second call stands for a restart between the rename and the receipt. */
+static void a_directory_is_unpacked_once(void **state)
+{
+	const struct file_offer offer = {.name = "tree.tar", .size = ARCHIVE_END_BYTES,
+		.attributes.kind = FILE_DIRECTORY};
+	char landed[256], expected[256];
+	enum file_found found;
+	int fd;
+
+	(void)state;
+	(void)snprintf(expected, sizeof(expected), "%s/tree", dir);
+	assert_ok(file_disk_open(path, offer.size, &fd, &found));
+	for (int i = 0; i < 2; i++) {
+		assert_ok(file_disk_unpack(fd, path, &offer, landed, sizeof(landed)));
+		assert_string_equal(landed, expected);
+	}
+	file_disk_unpack_clean(path);
+	assert_int_equal(rmdir(expected), 0);
 	close(fd);
 }
 
@@ -158,6 +183,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(only_what_is_right_is_taken_and_found_again, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_part_is_given_only_as_it_came, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(no_file_is_written_over_and_none_lands_twice, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_directory_is_unpacked_once, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_disk_is_never_filled, set_up, tear_down),
 	};
 
