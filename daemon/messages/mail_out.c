@@ -256,10 +256,11 @@ void mail_gone(struct mail *m, const struct peer_id *peer)
 {
 	struct line *l = find(m, peer);
 
-	if (!l || swarm_find(m->o.swarm, peer))
+	if (!l)
 		return;
-	look(l);
-	line_free(l);
+	look(l); /* a duplicate connection that was being closed may have hidden the one that stays */
+	if (!swarm_find(m->o.swarm, peer))
+		line_free(l);
 }
 
 void mail_hear(struct mail *m, const struct core_decision *x)
