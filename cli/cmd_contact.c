@@ -37,12 +37,17 @@ static const char *state_of(const json_t *o)
 static void print_one(struct cli *c, json_t *r)
 {
 	const json_t *o = json_object_get(r, "contact"), *notes = json_object_get(o, "notes");
+	const json_t *learned = json_object_get(o, "learned_addresses");
 	struct buf text = BUF_INIT;
 	char time[32];
 
 	printf("Contact      %s\nPeer ID      %s\nAddress      %s\n",
 		out_text(o, "name"), out_text(o, "peer_id"), out_text(o, "address"));
+	for (size_t i = 0; i < json_array_size(learned); i++)
+		printf("%-13s%s\n", i ? "" : "Learned", json_string_value(json_array_get(learned, i)));
 	printf("State        %s", state_of(o));
+	if (json_is_string(json_object_get(o, "transport")))
+		printf(" via %s", out_text(o, "transport"));
 	if (json_is_string(json_object_get(o, "error")))
 		printf(", unreachable: %s", out_text(o, "error"));
 	printf("\nLast seen    %s\n", out_time(c, json_string_value(json_object_get(o, "last_seen_at")), time));

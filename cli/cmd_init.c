@@ -356,17 +356,63 @@ static int check_words(struct cli *c, const struct founding *f)
 	return admin_validity_ms(c, cli_value(c, "admin-valid"), &ms);
 }
 
+/* ---- --no-cluster ---- */
+
+static int refuse_cluster_flags(struct cli *c)
+{
+	static const char *const flags[] = {"cluster", "dns", "admin-valid", "join-valid", "out", "show-bundle"};
+
+	for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
+		if (cli_given(c, flags[i]))
+			return out_fail(c, CLI_USAGE, NULL, "--no-cluster cannot be combined with --%s", flags[i]);
+	return 0;
+}
+
+static void print_standalone(struct cli *c, json_t *r)
+{
+	(void)c;
+	printf("Node      %s\nConfig    %s\n", out_text(json_object_get(r, "node"), "peer_id"),
+		out_text(json_object_get(r, "files"), "config"));
+}
+
+/* Creates the node key and the configuration. An existing configuration is never replaced. */
+static int set_up_standalone(struct cli *c, struct founding *f)
+{
+	char id[PEER_ID_TEXT_SIZE];
+	json_t *config;
+	int code = place_read_config(c, &f->place, &config);
+	bool is_new = !config, has_cluster = json_is_string(json_object_get(config, "system_pubkey"));
+
+	json_decref(config);
+	if (!code && has_cluster)
+		code = out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
+			"%s already belongs to a node of a cluster", f->place.config);
+	if (!code)
+		code = place_node_key(c, &f->place, &f->node);
+	if (!code)
+		code = is_new ? place_write_config(c, &f->place, json_incref(f->addresses))
+			      : place_hand_over_config(c, &f->place);
+	if (code)
+		return code;
+	key_pair_peer_id(&f->node, &f->node_id);
+	return out_result(c, json_pack("{s:b,s:{s:s},s:{s:s}}", "changed", is_new, "node", "peer_id",
+		peer_id_text(&f->node_id, id), "files", "config", f->place.config), CLI_OK, print_standalone);
+}
+
 int cmd_init(struct cli *c)
 {
 	struct founding f = {.cluster_id = cli_value(c, "cluster"), .addresses = json_object()};
 	const char *out = cli_value(c, "out");
-	int code = check_words(c, &f);
+	bool is_standalone = cli_given(c, "no-cluster");
+	int code = is_standalone ? refuse_cluster_flags(c) : check_words(c, &f);
 
 	if (!code)
 		code = place_add_addresses(c, f.addresses);
 	if (!code)
 		code = place_open(c, &f.place);
-	if (!code) {
+	if (!code && is_standalone) {
+		code = set_up_standalone(c, &f);
+	} else if (!code) {
 		f.out = out ? xstrdup(out) : default_out(&f);
 		code = found(c, &f);
 	}

@@ -25,6 +25,7 @@
 #define CONFIG_ANNOUNCE_MAX    16
 #define CONFIG_ADMIN_PEERS_MAX 16
 #define CONFIG_DHT_MAX         16
+#define CONFIG_VIA_MAX         2
 #define CONFIG_DNS_SERVERS_MAX 8
 #define CONFIG_ORIGINS_MAX     8
 #define CONFIG_ORIGIN_SIZE     128
@@ -137,6 +138,9 @@ struct config {
 		uint32_t reservations, circuits; /* circuits: of one peer */
 		uint32_t duration_ms, data_kib;  /* of a circuit that does not last */
 		uint32_t rate_kib;               /* a second, of one that does */
+		uint32_t clients;                /* connections of non-members that this node relays for */
+		uint16_t via_count;
+		struct maddr via[CONFIG_VIA_MAX]; /* relays through which contacts reach this node, with /p2p */
 	} relay;
 	struct {
 		enum msg_mode mode;

@@ -88,9 +88,9 @@ const struct config_key config_keys[] = {
 	{"net.security", &kind_order, FIELD(net.security), 0, 0, "noise|tls", "[\"noise\",\"tls\"]", 0,
 		"Security protocols for TCP connections in order of preference; QUIC always uses TLS"},
 	{"discover.mdns", &kind_switch, FIELD(discover.mdns), 0, 0, NULL, "\"off\"", KEY_LIVE,
-		"Announce this node and discover other members on the local network with multicast DNS"},
+		"Announce this node and discover members and contacts on the local network with multicast DNS"},
 	{"discover.dht", &kind_dht, LIST(discover.dht_count), 0, CONFIG_DHT_MAX, NULL, "[]", KEY_LIVE,
-		"Public DHT servers used to look up contacts whose addresses no longer work; if empty, no DHT is used"},
+		"Public DHT servers used to find contacts and to be found by them; if empty, no DHT is used"},
 	{"perf.serve", &kind_word, FIELD(perf.serve), 0, 0, "members|off", "\"members\"", 0,
 		"Whether members may run throughput tests against this node (p2posctl peer perf); non-members never "
 		"may"},
@@ -98,8 +98,11 @@ const struct config_key config_keys[] = {
 		"Ask the router to open this node's ports to the internet: when members in other networks cannot "
 		"dial this node (auto), always (on), or never (off)"},
 	{"relay.serve", &kind_word, FIELD(relay.serve), 0, 0, "members|off", "\"members\"", KEY_LIVE,
-		"Whether this node, if publicly reachable, relays connections to members that cannot be dialled; it "
-		"never relays to non-members"},
+		"Whether this node, if publicly reachable, relays connections to members that cannot be dialled"},
+	{"relay.clients", &kind_uint, FIELD(relay.clients), 0, 512, NULL, "0", KEY_LIVE,
+		"Maximum number of non-members that may use this node as a relay at the same time; 0 allows none"},
+	{"relay.via", &kind_via, LIST(relay.via_count), 0, CONFIG_VIA_MAX, NULL, "[]", KEY_LIVE,
+		"Relays through which contacts can reach this node; if empty, contacts must dial it directly"},
 	{"relay.use", &kind_word, FIELD(relay.use), 0, 0, "auto|on|off", "\"auto\"", KEY_LIVE,
 		"When to accept connections through a relay: when this node cannot be dialled (auto), always (on), "
 		"or never (off)"},

@@ -75,7 +75,7 @@ extern const struct key_kind kind_text, kind_url, kind_cluster_id, kind_uint, ki
 extern const struct key_kind kind_word, kind_order, kind_bool, kind_switch;
 extern const struct key_kind kind_public_key, kind_private_key, kind_proof;
 extern const struct key_kind kind_name, kind_tags;
-extern const struct key_kind kind_bootstrap, kind_listen, kind_multiaddrs, kind_dht, kind_peers,
+extern const struct key_kind kind_bootstrap, kind_listen, kind_multiaddrs, kind_dht, kind_via, kind_peers,
 	kind_servers, kind_endpoint, kind_origins;
 
 /* The i-th word of "a|b|c" into `to`; false past the end. */

@@ -416,21 +416,37 @@ static json_t *get_peers(const struct config_key *k, const void *at)
 
 const struct key_kind kind_peers = {set_peers, get_peers, schema_texts};
 
-/* ---- discover.dht ---- */
+/* ---- discover.dht, relay.via ---- */
+
+static bool add_peer_address(const struct config_key *k, int i, struct bytes text, struct maddr *list, uint16_t *count,
+	struct config_report *r)
+{
+	struct maddr bare;
+
+	if (is_full(k, i, *count, r))
+		return false;
+	if (maddr_parse(text, &list[*count]) != 0)
+		return item_fault(k, i, r, "is not a valid or supported multiaddr", text);
+	bare = list[*count];
+	if (!maddr_split_peer(&bare, NULL) || maddr_fault(&bare))
+		return item_fault(k, i, r, "must be a dialable address that ends with /p2p/ID", text);
+	++*count;
+	return true;
+}
+
+static json_t *get_peer_addresses(const struct maddr *servers, size_t count)
+{
+	json_t *list = json_array();
+	char text[MADDR_TEXT_MAX + 1];
+
+	for (size_t i = 0; i < count; i++)
+		json_array_append_new(list, key_new_text(maddr_text(&servers[i], text)));
+	return list;
+}
 
 static bool add_dht(const struct config_key *k, int i, struct bytes text, struct config *cfg, struct config_report *r)
 {
-	struct maddr *a = &cfg->discover.dht[cfg->discover.dht_count], bare;
-
-	if (is_full(k, i, cfg->discover.dht_count, r))
-		return false;
-	if (maddr_parse(text, a) != 0)
-		return item_fault(k, i, r, "is not a valid or supported multiaddr", text);
-	bare = *a;
-	if (!maddr_split_peer(&bare, NULL) || maddr_fault(&bare))
-		return item_fault(k, i, r, "must be a dialable address that ends with /p2p/ID", text);
-	cfg->discover.dht_count++;
-	return true;
+	return add_peer_address(k, i, text, cfg->discover.dht, &cfg->discover.dht_count, r);
 }
 
 static bool set_dht(const struct config_key *k, const json_t *v, void *at, struct config_report *r)
@@ -445,13 +461,37 @@ static bool set_dht(const struct config_key *k, const json_t *v, void *at, struc
 static json_t *get_dht(const struct config_key *k, const void *at)
 {
 	const struct config *cfg = CONFIG_OF(at, discover.dht_count);
-	json_t *list = json_array();
-	char text[MADDR_TEXT_MAX + 1];
 
 	(void)k;
-	for (size_t i = 0; i < cfg->discover.dht_count; i++)
-		json_array_append_new(list, key_new_text(maddr_text(&cfg->discover.dht[i], text)));
-	return list;
+	return get_peer_addresses(cfg->discover.dht, cfg->discover.dht_count);
 }
 
 const struct key_kind kind_dht = {set_dht, get_dht, schema_texts};
+
+static bool add_via(const struct config_key *k, int i, struct bytes text, struct config *cfg, struct config_report *r)
+{
+	struct maddr a;
+
+	if (maddr_parse(text, &a) == 0 && maddr_kind(&a) == MADDR_CIRCUIT)
+		return item_fault(k, i, r, "must be the relay's own address, without /p2p-circuit", text);
+	return add_peer_address(k, i, text, cfg->relay.via, &cfg->relay.via_count, r);
+}
+
+static bool set_via(const struct config_key *k, const json_t *v, void *at, struct config_report *r)
+{
+	struct config *cfg = CONFIG_OF(at, relay.via_count);
+
+	memset(cfg->relay.via, 0, sizeof(cfg->relay.via));
+	cfg->relay.via_count = 0;
+	return each_text(k, v, cfg, r, add_via);
+}
+
+static json_t *get_via(const struct config_key *k, const void *at)
+{
+	const struct config *cfg = CONFIG_OF(at, relay.via_count);
+
+	(void)k;
+	return get_peer_addresses(cfg->relay.via, cfg->relay.via_count);
+}
+
+const struct key_kind kind_via = {set_via, get_via, schema_texts};

@@ -48,8 +48,12 @@ void node_announce(struct node *n)
 			doors[here++] = doors[i];
 	}
 	n->away = away;
-	if (self_set_addrs(n->self, doors, here, n->config->announce, n->config->announce_count))
+	if (self_set_addrs(n->self, doors, here, n->config->announce, n->config->announce_count)) {
 		identify_push_all(n->identify);
+		uplinks_announce(n);
+		if (n->contacts)
+			contacts_retry(n->contacts);
+	}
 	reach_set_doors(n->reach, doors, here, n->config->announce_count > 0);
 	outside_look_at_router(n);
 	if (away) {

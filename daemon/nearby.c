@@ -9,6 +9,8 @@ static void on_addr(void *arg, const struct peer_id *peer, const struct maddr *a
 	struct node *n = arg;
 
 	drive_addrs(n->drive, peer, addr, 1, CORE_ADDR_MDNS);
+	if (n->contacts)
+		contacts_add_hint(n->contacts, peer, addr);
 }
 
 /* Who is no member yet has no cluster to show to others. */

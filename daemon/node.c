@@ -98,6 +98,9 @@ static void say_goodbye(struct node *n)
 	drive_stop(n->drive);
 	drive_store_rows(n->drive);
 	note_own_life(n, STORE_STOPPED, n->stop_why);
+	uplinks_stop(n);
+	if (n->contacts)
+		contacts_stop(n->contacts);
 	swarm_close_all(n->swarm, "shutdown");
 	n->started = loop_now(n->loop);
 	stop_step(n, on_goodbyes);
@@ -209,6 +212,7 @@ static void tear_down(struct node *n)
 		chores_stop(n);
 	node_autotls_stop(n);
 	node_relays_stop(n);
+	uplinks_stop(n);
 	node_wss_stop(n);
 	metrics_http_close(n->metrics);
 	control_close(n->control);
@@ -238,6 +242,7 @@ static void tear_down(struct node *n)
 		streams_free(n->streams);
 		outside_free(n);
 		relay_client_free(n->relays.client);
+		relay_client_free(n->relays.named);
 		relay_server_free(n->relays.server);
 		perfs_free(n->perfs);
 		pings_free(n->pings);
@@ -277,6 +282,8 @@ static void run(struct node *n)
 	chores_start(n);
 	node_autotls_configure(n, false);
 	node_nearby_configure(n);
+	uplinks_review(n);
+	node_relays_look(n);
 	control_set_ready(n->control);
 	last_words_clear();
 	log_info("NODE", "ready", kv_peer("peer_id", &n->key.id), kv_text("cluster_id", n->config->cluster_id),

@@ -76,10 +76,24 @@ struct wss {
 struct relays {
 	struct relay_server *server;
 	struct relay_client *client;
+	struct relay_client *named; /* reservations at the relays of relay.via */
 	struct punches *punches;
 	struct turn_end look;
 	mono_t looked_at; /* at the interfaces */
 	bool looks_public;
+};
+
+/* uplinks.c: connections to relays and DHT servers, and from relay clients, outside the cluster. */
+struct uplink {
+	struct node *node;
+	struct peer_id peer;
+	struct dial *dial; /* NULL: none is running */
+	unsigned failures;
+	mono_t again; /* not dialled before */
+};
+struct uplinks {
+	struct uplink servers[CONFIG_VIA_MAX + CONFIG_DHT_MAX]; /* those of relay.via, then those of discover.dht */
+	struct timer dial, sweep, announce;
 };
 
 /* added.c: where to look beside init_connections. */
@@ -120,6 +134,7 @@ struct node {
 	struct router *router;
 	struct turn_end outside; /* outside.c: what others are told has changed */
 	struct relays relays;
+	struct uplinks uplinks;
 	struct core *core;
 	struct drive *drive;
 	struct lease_drive *leases;
@@ -205,6 +220,23 @@ void node_relays_look(struct node *n);
 /* A peer has said what it speaks, and how it sees us. */
 void node_relays_heard(struct node *n, const struct identify_news *news);
 void node_relays_stop(struct node *n);
+
+/* uplinks.c */
+void uplinks_init(struct node *n);
+/* Applies the configuration, the membership and the presence of contacts. Call it when one of them has changed. */
+void uplinks_review(struct node *n);
+/* Announces this node in the public DHT soon, because its addresses have changed. */
+void uplinks_announce(struct node *n);
+/* Is `peer` listed in relay.via? */
+bool uplinks_is_named_relay(const struct node *n, const struct peer_id *peer);
+/* Admits a connection that this node dialled with DIAL_ID_UPLINK. */
+bool uplinks_expects(const struct node *n, const struct swarm_conn *c, struct swarm_grant *ret_grant);
+/* Turns a guest that asks for the relay into a relay client. False if relay.clients leaves no room. */
+bool uplinks_admit_client(struct node *n, const struct swarm_conn *c);
+void uplinks_note_up(struct node *n, const struct swarm_conn *c);
+void uplinks_note_gone(struct node *n, const struct swarm_conn *c);
+void uplinks_stop(struct node *n);
+
 /* added.c */
 /* Out of what the database remembered; then, and after a reload, node_added_apply(). */
 void node_added_load(struct node *n);

@@ -172,6 +172,7 @@ void node_build_net(struct node *n)
 	n->perfs = perfs_new(n->streams, n->config->perf.serve == PERF_SERVE_MEMBERS);
 	outside_build(n);
 	node_relays_build(n);
+	uplinks_init(n);
 }
 
 void node_core_opts(const struct node *n, struct core_opts *ret)
@@ -298,7 +299,7 @@ void node_build_cluster(struct node *n)
 		n->files = n->mail ? files_new(&files) : NULL;
 		wiring_contacts(n, &contacts);
 		n->contacts = n->mail ? contacts_new(&contacts) : NULL;
-		n->groups = n->mail ? groups_new(n->mail, n->key.pair) : NULL;
+		n->groups = n->mail ? groups_new(n->mail, n->key.pair, n->core, n->contacts) : NULL;
 		if (n->mail)
 			letters_settle(mail_letters(n->mail));
 	}

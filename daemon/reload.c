@@ -51,9 +51,12 @@ static int apply(struct node *n, struct config *fresh, struct config_report *rep
 		files_configure(n->files, fresh->file.accept, fresh->msg.inbox);
 	n->away = 0;                                 /* doors have other numbers */
 	node_announce(n);
+	uplinks_review(n);
 	node_relays_look(n);
 	node_wss_configure(n);
 	node_nearby_configure(n);
+	if (n->contacts)
+		contacts_retry(n->contacts);
 	if (asks_anew)
 		node_autotls_configure(n, true);
 	node_describe(n);

@@ -40,6 +40,7 @@ static void on_decision(void *arg, const struct core_decision *x)
 		node_was_put_out(n);
 	if (x->kind == CORE_MEMBERSHIP) {
 		node_relays_look(n);
+		uplinks_review(n);
 		loop_at_turn_end(n->loop, &n->outside);
 	}
 	if (n->control)
@@ -94,7 +95,23 @@ static bool expects(void *arg, const struct swarm_conn *c, struct swarm_grant *r
 {
 	const struct node *n = arg;
 
-	return reach_expects(n->reach, c, ret_grant) || (n->dht && dht_expects(n->dht, c, ret_grant));
+	return reach_expects(n->reach, c, ret_grant) || uplinks_expects(n, c, ret_grant);
+}
+
+/* Anyone can use a relay of relay.via, but naming it must open this node to its contacts only. */
+static bool refuses_stranger(void *arg, const struct swarm_conn *c)
+{
+	struct peer_id relay;
+
+	return c->side == CONN_LISTENER && maddr_split_circuit(&c->remote, NULL, &relay) &&
+	       uplinks_is_named_relay(arg, &relay);
+}
+
+static bool relays_for_guests(void *arg)
+{
+	const struct node *n = arg;
+
+	return n->config->relay.clients > 0;
 }
 
 static bool is_voter(void *arg, const struct peer_id *peer)
@@ -108,7 +125,8 @@ struct drive_watch wiring_drive(struct node *n)
 {
 	return (struct drive_watch){.arg = n, .on_decision = on_decision, .on_rejected = on_rejected,
 		.on_push = on_push, .on_pull = on_pull, .on_resolve = on_resolve, .who_is = who_is,
-		.expects = expects, .is_voter = is_voter};
+		.expects = expects, .refuses_stranger = refuses_stranger, .relays_for_guests = relays_for_guests,
+		.is_voter = is_voter};
 }
 
 /* ---- invitations ---- */
@@ -166,6 +184,12 @@ static void on_contact(void *arg, const struct peer_id *peer)
 	struct node *n = arg;
 
 	drive_contact(n->drive, peer);
+	uplinks_review(n);
+}
+
+static void on_contacts_loaded(void *arg)
+{
+	uplinks_review(arg);
 }
 
 static void on_file(void *arg, const struct files_news *news)
@@ -182,6 +206,8 @@ static void on_lost(void *arg, const struct peer_id *peer)
 
 	if (n->dht && !n->is_stopping)
 		dht_find(n->dht, peer);
+	if (n->nearby && !n->is_stopping)
+		nearby_ask(n->nearby);
 }
 
 void wiring_mail(struct node *n, struct mail_opts *ret)
@@ -196,7 +222,8 @@ void wiring_mail(struct node *n, struct mail_opts *ret)
 void wiring_contacts(struct node *n, struct contacts_opts *ret)
 {
 	*ret = (struct contacts_opts){.loop = n->loop, .swarm = n->swarm, .dialer = n->dialer, .core = n->core,
-		.letters = n->mail ? mail_letters(n->mail) : NULL, .arg = n, .on_changed = on_contact, .on_lost = on_lost};
+		.letters = n->mail ? mail_letters(n->mail) : NULL, .arg = n, .on_changed = on_contact,
+		.on_loaded = on_contacts_loaded, .on_lost = on_lost};
 }
 
 void wiring_files(struct node *n, struct files_opts *ret)
@@ -234,6 +261,7 @@ static void on_up(void *arg, const struct swarm_conn *c)
 	struct node *n = arg;
 
 	lease_drive_met(n->leases, &c->peer);
+	uplinks_note_up(n, c);
 	if (n->contacts)
 		contacts_moved(n->contacts, &c->peer);
 	if (n->control)
@@ -248,6 +276,7 @@ static void on_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, i
 	(void)how;
 	(void)err;
 	service_drive_notify_members(n->services);
+	uplinks_note_gone(n, c);
 	if (n->mail)
 		mail_gone(n->mail, &c->peer);
 	if (n->contacts)
@@ -267,6 +296,8 @@ static void on_identified(void *arg, const struct identify_news *news)
 	if (!punches_made(n->relays.punches, news->conn) && reach_met(n->reach, news))
 		node_autotls_reached(n);
 	node_relays_heard(n, news);
+	if (n->contacts && !news->err)
+		contacts_learn(n->contacts, news);
 	if (n->mail)
 		mail_met(n->mail, news);
 	if (n->files && !news->err)
@@ -603,6 +634,7 @@ void wiring_face(struct node *n)
 		.streams = n->streams, .dialer = n->dialer, .pings = n->pings, .perfs = n->perfs, .reach = n->reach, .router = n->router, .identify = n->identify,
 		.self = n->self, .leases = n->leases, .services = n->services, .invites = n->invites, .mail = n->mail, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
 		.relay_server = n->relays.server, .relay_client = n->relays.client, .punches = n->relays.punches,
+		.named_relays = n->relays.named,
 		.http = n->http, .paths = n->routes,
 		.identity = n->key.pair, .config_path = n->paths.config, .version = P2POS_VERSION,
 		.name = n->name, .started = n->started,

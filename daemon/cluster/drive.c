@@ -61,9 +61,14 @@ static const char *judge(void *arg, const struct swarm_conn *c, struct swarm_gra
 		return "shutdown";
 	if (d->watch.expects && !core_is_member(d->o.core, &c->peer) && d->watch.expects(d->watch.arg, c, ret_grant))
 		return NULL;
-	if (who != DRIVE_BLOCKED) {
+	if (who == DRIVE_STRANGER && !core_is_member(d->o.core, &c->peer) && d->watch.refuses_stranger &&
+		d->watch.refuses_stranger(d->watch.arg, c)) {
+		why = "not_a_member";
+	} else if (who != DRIVE_BLOCKED) {
+		uint64_t dial = c->dial == DIAL_ID_UPLINK ? 0 : c->dial;
+
 		core_contact(d->o.core, &c->peer, who == DRIVE_CONTACT, drive_wall(d), drive_now(d));
-		klass = core_conn_up(d->o.core, c->id, &c->peer, c->side, &c->remote, c->dial, c->since, &why,
+		klass = core_conn_up(d->o.core, c->id, &c->peer, c->side, &c->remote, dial, c->since, &why,
 			drive_wall(d), drive_now(d));
 	}
 	drive_wake(d);
@@ -197,6 +202,12 @@ void drive_contact(struct drive *d, const struct peer_id *peer)
 		swarm_close(d->o.swarm, conn, "removed");
 	else
 		core_contact(d->o.core, peer, who == DRIVE_CONTACT, drive_wall(d), drive_now(d));
+	drive_wake(d);
+}
+
+void drive_release(struct drive *d, uint64_t conn)
+{
+	core_conn_down(d->o.core, conn, CORE_DOWN_OURS, "replaced", drive_wall(d), drive_now(d));
 	drive_wake(d);
 }
 

@@ -60,6 +60,10 @@ struct drive_watch {
 	enum drive_stranger (*who_is)(void *arg, const struct peer_id *peer);
 	/* Does it come to prove one of our addresses? Then it is let in with `ret_grant`, and the core hears nothing of it. */
 	bool (*expects)(void *arg, const struct swarm_conn *c, struct swarm_grant *ret_grant);
+	/* Is this connection from a peer that is neither member nor contact to be refused? */
+	bool (*refuses_stranger)(void *arg, const struct swarm_conn *c);
+	/* May non-members ask this node to relay? */
+	bool (*relays_for_guests)(void *arg);
 	/* Is the peer a present or previous lease voter? It may then use the lease protocols without being a member. */
 	bool (*is_voter)(void *arg, const struct peer_id *peer);
 	/* The core wants all bootstrap entries asked. */
@@ -94,6 +98,8 @@ void drive_need(struct drive *d, const struct peer_id *member);
 void drive_conn_idle(struct drive *d, uint64_t conn);
 /* who_is() says something else of `peer` from now on. */
 void drive_contact(struct drive *d, const struct peer_id *peer);
+/* The core forgets this connection, which stays open. The caller grants it something else and supervises it. */
+void drive_release(struct drive *d, uint64_t conn);
 /* The core's options after a reload. */
 void drive_configure(struct drive *d, const struct core_opts *opts);
 

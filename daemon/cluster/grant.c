@@ -21,9 +21,14 @@ static const char *const guest_protocols[] = {GUEST_PROTOCOLS};
 static const char *const guest_voter_protocols[] = {GUEST_PROTOCOLS, PROTOCOL_LEASE, PROTOCOL_LEASE_VOTERS};
 static const char *const open_voter_protocols[] = {ADMIN_PROTOCOLS, PROTOCOL_LEASE, PROTOCOL_LEASE_VOTERS};
 static const char *const admin_protocols[] = {ADMIN_PROTOCOLS};
-static const char *const contact_protocols[] = {GUEST_PROTOCOLS, PROTOCOL_MESSAGE, PROTOCOL_FILE};
+static const char *const contact_protocols[] = {
+	GUEST_PROTOCOLS, PROTOCOL_MESSAGE, PROTOCOL_FILE, DCUTR_PROTOCOL, RELAY_STOP_PROTOCOL, RELAY_HOP_PROTOCOL};
+/* With relay.clients. The first relay request replaces this grant by that of a relay client (daemon/uplinks.c). */
+static const char *const guest_relay_protocols[] = {GUEST_PROTOCOLS, RELAY_HOP_PROTOCOL};
+static const char *const open_relay_protocols[] = {ADMIN_PROTOCOLS, RELAY_HOP_PROTOCOL};
 /* To a contact this node is no server that asks to join (CORE_SPEAKS_NODE). */
-static const char *const told_contacts[] = {IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, PING_PROTOCOL, PROTOCOL_MESSAGE, PROTOCOL_FILE, NULL};
+static const char *const told_contacts[] = {
+	IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, PING_PROTOCOL, PROTOCOL_MESSAGE, PROTOCOL_FILE, DCUTR_PROTOCOL, NULL};
 static const char *const member_protocols[] = {
 	ADMIN_PROTOCOLS,
 	PROTOCOL_HEARTBEAT,
@@ -80,6 +85,10 @@ void grant_of(const struct drive *d, const struct peer_id *peer, enum core_class
 	if ((klass == CORE_GUEST || klass == CORE_OPEN) && d->watch.is_voter && d->watch.is_voter(d->watch.arg, peer)) {
 		ret->conn.protocols = klass == CORE_GUEST ? guest_voter_protocols : open_voter_protocols;
 		ret->conn.protocol_count = klass == CORE_GUEST ? COUNT(guest_voter_protocols) : COUNT(open_voter_protocols);
+	} else if ((klass == CORE_GUEST || klass == CORE_OPEN) && d->watch.relays_for_guests &&
+		d->watch.relays_for_guests(d->watch.arg)) {
+		ret->conn.protocols = klass == CORE_GUEST ? guest_relay_protocols : open_relay_protocols;
+		ret->conn.protocol_count = klass == CORE_GUEST ? COUNT(guest_relay_protocols) : COUNT(open_relay_protocols);
 	}
 	if (klass != CORE_MEMBER)
 		return;

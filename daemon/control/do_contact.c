@@ -27,19 +27,34 @@ static json_t *time_of(int64_t ms)
 	return ms ? shape_time((wall_t){ms / 1000, (int32_t)(ms % 1000) * 1000000}) : json_null();
 }
 
+static json_t *shape_learned(const struct contact *c)
+{
+	struct maddr addrs[CONTACT_LEARNED_MAX];
+	size_t count = contact_learned(c, addrs);
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < count; i++)
+		json_array_append_new(list, shape_addr(&addrs[i]));
+	return list;
+}
+
 /* CONTACT. */
 static json_t *shape_contact(const struct control_node *n, const struct contact *c)
 {
-	bool is_there = swarm_find(n->swarm, &c->peer) != 0;
+	struct swarm_conn conn;
+	bool is_there = swarm_get(n->swarm, swarm_find(n->swarm, &c->peer), &conn);
+	const char *status = is_there ? "connected" : c->is_blocked || contacts_is_watched(n->contacts, &c->peer) ? "away" : "unknown";
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
 
 	contact_fingerprint(&c->peer, groups, words);
-	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o}", "peer_id", shape_peer(&c->peer), "name",
-		shape_bytes(c->name), "address", shape_bytes(c->address), "status", is_there ? "connected" : "away", "last_seen_at",
+	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o}", "peer_id", shape_peer(&c->peer), "name",
+		c->name.len ? json_stringn((const char *)c->name.at, c->name.len) : json_null(), "address",
+		shape_bytes(c->address), "status", status, "last_seen_at",
 		time_of(is_there ? unix_ms(n) : c->seen_ms), "added_at", time_of(c->added_ms), "notes",
 		c->notes.len ? json_stringn((const char *)c->notes.at, c->notes.len) : json_null(), "blocked", c->is_blocked, "verified",
 		c->is_verified, "fingerprint", groups, "words", words, "error",
-		is_there ? json_null() : shape_err(contacts_error(n->contacts, &c->peer)));
+		is_there ? json_null() : shape_err(contacts_error(n->contacts, &c->peer)), "transport",
+		is_there ? conn.transport : NULL, "learned_addresses", shape_learned(c));
 }
 
 /* ---- looking ---- */
@@ -184,7 +199,7 @@ static struct answer *read_address(struct call *c, char text[MADDR_TEXT_MAX + 1]
 		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", "address"),
 			"to print the address, run on that node: p2posctl node id --share",
 			"%.200s is not a node address such as /ip4/192.0.2.7/tcp/4100/p2p/ID or "
-			"ID@/ip4/192.0.2.7/tcp/4100", typed);
+			"ID@/ip4/192.0.2.7/tcp/4100, nor a peer ID", typed);
 	if (peer_id_eq(ret, &self))
 		return call_refuse_param(c, "address", "refers to this node");
 	if (core_is_member(call_node(c)->core, ret))
@@ -220,9 +235,9 @@ static struct answer *read_name(struct call *c, const struct peer_id *peer, cons
 	if (!name)
 		return NULL;
 	*ret = text_trim(bytes_str(name));
-	if (!card_name_is_valid(*ret))
+	if (!contact_name_is_valid(*ret))
 		return call_refuse_param(c, "name",
-			"must be 1 to 63 characters from A-Z a-z 0-9 . _ - and start with a letter or digit");
+			"must be 1 to 63 bytes of letters in any script, digits and . _ - and start with a letter or digit");
 	if (core_named(n->core, *ret, &member, 1))
 		return call_refuse_param(c, "name", "is already used by a member");
 	known = contacts_named(n->contacts, *ret);
@@ -233,9 +248,12 @@ static json_t *own_address(struct call *c)
 {
 	struct maddr addr;
 	struct peer_id self;
+	const char *only_here;
 
 	key_pair_peer_id(call_node(c)->identity, &self);
-	return join_string_address(c, &addr) && maddr_append_peer(&addr, &self) == 0 ? shape_addr(&addr) : json_null();
+	if (!join_string_contact_address(c, &addr, &only_here) || maddr_append_peer(&addr, &self))
+		return json_null();
+	return shape_addr(&addr);
 }
 
 struct answer *do_CONTACT_ADD(struct call *c)
@@ -249,8 +267,8 @@ struct answer *do_CONTACT_ADD(struct call *c)
 	struct peer_id peer, self;
 
 	key_pair_peer_id(n->identity, &self);
-	if (!answer && !core_is_member(n->core, &self))
-		answer = call_fail(c, RPC_ERR_UNCONFIGURED, NULL);
+	if (!answer && !core_is_member(n->core, &self) && (n->config->has_system_key || n->config->insecure_accept_any_issuer))
+		answer = call_fail(c, RPC_ERR_UNCONFIGURED, "this node cannot have contacts while it waits to join a cluster");
 	if (!answer)
 		answer = read_address(c, address, &peer);
 	if (answer)
@@ -264,7 +282,8 @@ struct answer *do_CONTACT_ADD(struct call *c)
 	if (answer)
 		return answer;
 	what.peer = peer;
-	what.address = bytes_str(address);
+	if (!old || !bytes_starts(bytes_str(address), BYTES_LIT("/p2p/"))) /* a peer ID alone erases no address */
+		what.address = bytes_str(address);
 	what.notes = notes ? bytes_str(notes) : what.notes;
 	what.is_removed = false;
 	what.added_ms = old ? old->added_ms : unix_ms(n);
@@ -319,6 +338,7 @@ struct answer *do_CONTACT_VERIFY(struct call *c)
 	if (!peer_id_eq(&what.peer, &before)) {
 		what.added_ms = unix_ms(call_node(c));
 		what.seen_ms = 0;
+		what.learned = BYTES_NONE;
 	}
 	return put(c, &what, &before, json_pack("{s:b}", "changed", changed));
 }

@@ -28,16 +28,20 @@ struct answer *call_group(struct call *c, const char *param, const struct group_
 	}
 }
 
-static json_t *shape(const struct group_list *g)
+static json_t *shape(const struct control_node *n, const struct group_list *g)
 {
-	json_t *members = json_array();
+	json_t *members = json_array(), *strangers = json_array();
 	char id[MESSAGE_ID_TEXT_SIZE];
 
-	for (size_t i = 0; i < g->count; i++)
-		if (group_has(g, &g->members[i]))
-			json_array_append_new(members, shape_peer(&g->members[i]));
-	return json_pack("{s:s, s:s, s:o, s:I, s:o}", "id", message_id_text(&g->id, id), "name", g->name, "creator",
-		shape_peer(&g->creator), "number", (json_int_t)g->number, "members", members);
+	for (size_t i = 0; i < g->count; i++) {
+		if (!group_has(g, &g->members[i]))
+			continue;
+		json_array_append_new(members, shape_peer(&g->members[i]));
+		if (!groups_can_reach(n->groups, &g->members[i]))
+			json_array_append_new(strangers, shape_peer(&g->members[i]));
+	}
+	return json_pack("{s:s, s:s, s:o, s:I, s:o, s:o}", "id", message_id_text(&g->id, id), "name", g->name, "creator",
+		shape_peer(&g->creator), "number", (json_int_t)g->number, "members", members, "strangers", strangers);
 }
 
 struct answer *do_GROUP_LIST(struct call *c)
@@ -50,7 +54,7 @@ struct answer *do_GROUP_LIST(struct call *c)
 		return answer;
 	groups = json_array();
 	for (size_t i = 0; (g = groups_at(call_node(c)->groups, i)); i++)
-		json_array_append_new(groups, shape(g));
+		json_array_append_new(groups, shape(call_node(c), g));
 	return call_ok(c, json_pack("{s:o}", "groups", groups));
 }
 
@@ -71,7 +75,7 @@ static void on_kept(void *arg, const struct letters_answer *a)
 	if (a->err)
 		ticket_fail(w->ticket, RPC_ERR_STORAGE, NULL);
 	else if (groups_find(n->groups, bytes_str(message_id_text(&w->id, id)), &g) == 0)
-		ticket_ok(w->ticket, json_pack("{s:b, s:o}", "changed", 1, "group", shape(g)));
+		ticket_ok(w->ticket, json_pack("{s:b, s:o}", "changed", 1, "group", shape(n, g)));
 	else
 		ticket_ok(w->ticket, json_pack("{s:b}", "changed", 1));
 	free(w);
@@ -120,7 +124,7 @@ struct answer *do_GROUP_CREATE(struct call *c)
 	if (!answer && !message_topic_is_valid(bytes_str(name)))
 		answer = call_refuse_param(c, "name", "must be 1 to 64 characters from a-z 0-9 . _ -");
 	if (!answer)
-		answer = call_members(c, "to", &to, &count);
+		answer = call_receivers(c, "to", &to, &count);
 	if (answer)
 		return answer;
 	w = xcalloc(1, sizeof(*w));
@@ -140,7 +144,7 @@ static struct answer *change(struct call *c, bool is_add)
 	if (!answer)
 		answer = call_group(c, "group", &g);
 	if (!answer)
-		answer = call_members(c, "to", &to, &count);
+		answer = call_receivers(c, "to", &to, &count);
 	if (answer)
 		return answer;
 	w = xcalloc(1, sizeof(*w));

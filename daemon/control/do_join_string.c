@@ -79,7 +79,7 @@ static size_t best_first(const struct control_node *n, const struct observed *se
 	return kept;
 }
 
-bool join_string_address(struct call *c, struct maddr *ret)
+static bool pick_direct_address(struct call *c, struct maddr *ret)
 {
 	struct maddr addrs[SELF_ADDRS_MAX];
 	size_t count = best_first(call_node(c), &call_client(c)->control->observed, addrs), at = 0;
@@ -89,6 +89,50 @@ bool join_string_address(struct call *c, struct maddr *ret)
 	if (count > 0)
 		*ret = addrs[at < count ? at : 0];
 	return count > 0;
+}
+
+/* TCP is preferred, because it also works for a contact whose network blocks UDP. */
+static bool pick_relayed_address(const struct control_node *n, struct maddr *ret)
+{
+	struct maddr addrs[SELF_RELAYED_MAX], relay;
+	size_t count = n->named_relays ? relay_client_addrs(n->named_relays, addrs, SELF_RELAYED_MAX) : 0, at = 0;
+
+	while (at < count && !(maddr_split_circuit(&addrs[at], &relay, NULL) && maddr_kind(&relay) == MADDR_TCP))
+		at++;
+	if (count > 0)
+		*ret = addrs[at < count ? at : 0];
+	return count > 0;
+}
+
+static const char *find_relay_problem(const struct control_node *n)
+{
+	for (size_t i = 0; i < n->config->relay.via_count; i++) {
+		struct maddr addr = n->config->relay.via[i];
+		struct peer_id relay;
+
+		if (maddr_split_peer(&addr, &relay) && swarm_find(n->swarm, &relay))
+			return "relay_refused";
+	}
+	return "relay_unreachable";
+}
+
+bool join_string_contact_address(struct call *c, struct maddr *ret, const char **ret_only_here)
+{
+	const struct control_node *n = call_node(c);
+	enum reach_state tested = n->reach ? reach_now(n->reach) : REACH_UNKNOWN;
+	bool has_one = pick_direct_address(c, ret), is_public = has_one && maddr_reach(ret) == MADDR_REACH_PUBLIC;
+
+	*ret_only_here = NULL;
+	if (is_public && tested == REACH_PUBLIC)
+		return true;
+	if (pick_relayed_address(n, ret)) {
+		*ret_only_here = maddr_reach(ret) == MADDR_REACH_PUBLIC ? NULL : "relay_private";
+		return true;
+	}
+	if (is_public && tested == REACH_UNKNOWN)
+		return true;
+	*ret_only_here = n->config->relay.via_count ? find_relay_problem(n) : is_public ? "port_blocked" : "no_public_address";
+	return has_one;
 }
 
 /* Why only servers of this network can join with these addresses; NULL: others can, or all is on this machine. */

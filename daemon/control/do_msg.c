@@ -35,24 +35,28 @@ static void add_peer(struct peer_id **peers, size_t *count, const struct peer_id
 	(*peers)[(*count)++] = *peer;
 }
 
-static bool may_get(const struct control_node *n, const struct peer_id *peer, bool contacts)
+static bool may_get(const struct control_node *n, const struct peer_id *peer)
 {
-	return core_is_member(n->core, peer) || (contacts && n->contacts && contacts_is(n->contacts, peer) == CONTACTS_KNOWN);
+	if (core_is_member(n->core, peer))
+		return true;
+	/* A node without a cluster is in its own groups. */
+	return n->contacts && (contacts_is(n->contacts, peer) == CONTACTS_KNOWN ||
+		(contacts_has_any(n->contacts) && peer_id_eq(peer, swarm_self(n->swarm))));
 }
 
-static struct answer *refuse_word(struct call *c, const char *word, const struct peer_id *peer, bool contacts)
+static struct answer *refuse_word(struct call *c, const char *word, const struct peer_id *peer)
 {
 	const struct control_node *n = call_node(c);
 
-	if (contacts && n->contacts && contacts_is(n->contacts, peer) == CONTACTS_BLOCKED)
+	if (n->contacts && contacts_is(n->contacts, peer) == CONTACTS_BLOCKED)
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "unblock it: p2posctl contact unblock NAME",
 			"%.64s is blocked", word);
 	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the members: p2posctl member list",
-		contacts ? "%.64s is neither a member nor a contact" : "%.64s is not a member", word);
+		"%.64s is neither a member nor a contact", word);
 }
 
 /* Whom one word means. */
-static struct answer *add_word(struct call *c, struct known *known, const char *param, const char *word, bool contacts,
+static struct answer *add_word(struct call *c, struct known *known, const char *param, const char *word,
 	struct peer_id **ret, size_t *ret_count)
 {
 	const struct control_node *n = call_node(c);
@@ -62,15 +66,15 @@ static struct answer *add_word(struct call *c, struct known *known, const char *
 	known_choose(known, word, &ch);
 	refused = known_refuse(c, known, param, word, &ch);
 	for (size_t k = 0; k < ch.count && !refused; k++)
-		if (may_get(n, &ch.peers[k], contacts))
+		if (may_get(n, &ch.peers[k]))
 			add_peer(ret, ret_count, &ch.peers[k]);
 		else
-			refused = refuse_word(c, word, &ch.peers[k], contacts);
+			refused = refuse_word(c, word, &ch.peers[k]);
 	known_choice_deinit(&ch);
 	return refused;
 }
 
-static struct answer *receivers(struct call *c, const char *param, bool contacts, struct peer_id **ret, size_t *ret_count)
+struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count)
 {
 	const json_t *words = call_param(c, param), *word;
 	struct answer *refused = NULL;
@@ -82,13 +86,13 @@ static struct answer *receivers(struct call *c, const char *param, bool contacts
 	*ret_count = 0;
 	json_array_foreach(words, i, word) {
 		/* Programs write whole ids; only others need to be looked for. */
-		if (known_parse(json_string_value(word), &peer) == 0 && may_get(call_node(c), &peer, contacts)) {
+		if (known_parse(json_string_value(word), &peer) == 0 && may_get(call_node(c), &peer)) {
 			add_peer(ret, ret_count, &peer);
 			continue;
 		}
 		if (!known.node)
 			known_init(&known, call_node(c));
-		refused = add_word(c, &known, param, json_string_value(word), contacts, ret, ret_count);
+		refused = add_word(c, &known, param, json_string_value(word), ret, ret_count);
 		if (refused)
 			break;
 	}
@@ -100,16 +104,6 @@ static struct answer *receivers(struct call *c, const char *param, bool contacts
 		*ret = NULL;
 	}
 	return refused;
-}
-
-struct answer *call_members(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count)
-{
-	return receivers(c, param, false, ret, ret_count);
-}
-
-struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count)
-{
-	return receivers(c, param, true, ret, ret_count);
 }
 
 /* The group that `to` names alone; a message to it says so. NULL: none. */
@@ -132,7 +126,7 @@ struct answer *do_MSG_RECEIVERS(struct call *c)
 	size_t count = 0;
 
 	if (!answer)
-		answer = receivers(c, "to", true, &to, &count);
+		answer = call_receivers(c, "to", &to, &count);
 	for (size_t i = 0; i < count && !answer; i++)
 		json_array_append_new(peers, json_pack("{s:o}", "peer_id", shape_peer(&to[i])));
 	free(to);
@@ -342,7 +336,7 @@ static struct answer *read_made(struct call *c, const json_t *text, struct buf *
 
 	if (text_unbase64(ret, bytes_str(json_string_value(text))) || message_parse(buf_bytes(ret), &m))
 		return call_refuse_param(c, "messages", "contains an invalid message");
-	if (!may_get(call_node(c), &m.to, true))
+	if (!may_get(call_node(c), &m.to))
 		return call_refuse_param(c, "messages", "recipients must be members or contacts");
 	*ret_to = m.to;
 	return NULL;

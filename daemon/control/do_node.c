@@ -135,13 +135,15 @@ static void add_share(struct call *c, const struct peer_id *self, json_t *result
 {
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE], id[PEER_ID_TEXT_SIZE], text[MADDR_TEXT_MAX + 1];
 	struct maddr addr;
-	bool has_one = join_string_address(c, &addr);
+	const char *only_here;
+	bool has_one = join_string_contact_address(c, &addr, &only_here);
 
 	contact_fingerprint(self, groups, words);
 	if (has_one)
 		(void)maddr_text(&addr, text);
 	json_object_set_new(result, "address", has_one ? json_sprintf("%s/p2p/%s", text, peer_id_text(self, id)) : json_null());
 	json_object_set_new(result, "address_at", has_one ? json_sprintf("%s@%s", peer_id_text(self, id), text) : json_null());
+	json_object_set_new(result, "only_here", shape_text(only_here));
 	json_object_set_new(result, "fingerprint", json_string(groups));
 	json_object_set_new(result, "words", json_string(words));
 }

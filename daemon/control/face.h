@@ -119,6 +119,7 @@ struct control_node {
 	struct perfs *perfs;
 	struct reach *reach;
 	struct router *router;
+	struct relay_client *named_relays; /* reservations at the relays of relay.via; may be NULL */
 	struct relay_server *relay_server; /* NULL: neither this nor the next two */
 	struct relay_client *relay_client;
 	struct punches *punches;

@@ -7,12 +7,12 @@
 #include "daemon/control/call.h"
 #include "proto/p2pos/tokens.h"
 
-/* The one address to be told on the telephone, without /p2p: the best one over TCP, which no network holds up. False: there
- * is none. */
-bool join_string_address(struct call *c, struct maddr *ret);
-
 /* NULL with `ret` and an array of the addresses that found no room, or the answer that refuses because this
  * node is no member. */
 struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t **ret_left_out);
+
+/* The address that a contact should dial, without this node's ID; false if there is none. `ret_only_here` is NULL if
+ * the address works from other networks, and otherwise a static reason code. */
+bool join_string_contact_address(struct call *c, struct maddr *ret, const char **ret_only_here);
 
 #endif

@@ -182,7 +182,7 @@ size_t known_contacts(const struct control_node *n, const char *typed, struct pe
 	return count;
 }
 
-/* %NAME: those of a group who are members now. */
+/* %NAME: those of a group that are members or contacts now. */
 static void choose_group(const struct known *k, struct bytes name, struct known_choice *ret)
 {
 	const struct group_list *g;
@@ -192,7 +192,7 @@ static void choose_group(const struct known *k, struct bytes name, struct known_
 		return;
 	ret->peers = xrealloc(ret->peers, GROUP_MEMBERS_MAX * sizeof(*ret->peers));
 	for (size_t i = 0; i < g->count; i++)
-		if (group_has(g, &g->members[i]) && core_is_member(k->node->core, &g->members[i]))
+		if (group_has(g, &g->members[i]) && groups_can_reach(k->node->groups, &g->members[i]))
 			ret->peers[ret->count++] = g->members[i];
 }
 

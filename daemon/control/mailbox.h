@@ -75,9 +75,8 @@ bool mailbox_signer(const struct control_node *n, const struct message *m, struc
 /* The group that a parameter names, with or without '%'; borrowed. NULL, or the answer that refuses. */
 struct answer *call_group(struct call *c, const char *param, const struct group_list **ret);
 
-/* The members that the words of a parameter mean, each once; `ret` is the caller's. NULL, or the answer that refuses. */
-struct answer *call_members(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count);
-/* Members and contacts. */
+/* The members and contacts that the words of a parameter mean, each once; `ret` is the caller's. NULL, or the answer
+ * that refuses. */
 struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count);
 
 #endif

@@ -11,9 +11,8 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/libp2p/framed.h"
-#include "proto/libp2p/identify.h"
 #include "proto/libp2p/kad_lookup.h"
-#include "proto/libp2p/ping.h"
+#include "proto/libp2p/uplink.h"
 
 /* One who is asked: dialled where there is no connection, then a question on a stream. */
 struct question {
@@ -23,7 +22,6 @@ struct question {
 	struct stream *stream;
 	struct framed answer;
 	uint64_t conn;
-	bool is_ours; /* the connection is there for this question alone */
 	mono_t until;
 };
 
@@ -57,18 +55,14 @@ char *dht_protocol(const char *cluster_id, char *to)
 
 /* ---- one question ---- */
 
-/* Strangers were dialled to be asked, and are left again. */
+/* A connection to a public server stays for a moment, so that the server learns our addresses (daemon/uplinks.c). */
 static void question_end(struct question *q)
 {
-	struct dht *d = q->of->d;
-
 	if (q->dial)
 		dial_cancel(q->dial);
 	if (q->stream)
 		stream_reset(q->stream);
 	framed_deinit(&q->answer);
-	if (q->is_ours)
-		swarm_close(d->o.swarm, q->conn, "asked");
 	memset(q, 0, sizeof(*q));
 }
 
@@ -145,7 +139,6 @@ static void on_dialled(void *arg, const struct dial_result *r)
 		return;
 	}
 	q->conn = r->conn;
-	q->is_ours = core_conn_class(q->of->d->o.core, r->conn) == CORE_REFUSED; /* the core knows the others */
 	ask(q);
 	go_on(q->of);
 }
@@ -154,7 +147,7 @@ static void question_begin(struct search *s, struct question *q, const struct ka
 {
 	struct dht *d = s->d;
 	const struct dial_request req = {.expected = p->id, .addrs = p->addrs, .addr_count = p->addr_count, .may_reuse = true,
-		.on_done = on_dialled, .arg = q};
+		.id = s->is_member ? 0 : DIAL_ID_UPLINK, .on_done = on_dialled, .arg = q};
 
 	*q = (struct question){.of = s, .peer = p->id, .until = mono_add_ms(loop_now(d->o.loop), KAD_ANSWER_MS)};
 	q->conn = swarm_find(d->o.swarm, &p->id);
@@ -178,8 +171,9 @@ static void search_end(struct search *s, bool is_found)
 	for (size_t i = 0; i < DHT_TRIES_MAX; i++)
 		if (s->attempts[i].dial)
 			dial_cancel(s->attempts[i].dial);
-	log_info("BOOTSTRAP", is_found ? "dht_found" : "dht_not_found", kv_peer("peer_id", &s->lookup.target),
-		kv_uint("asked", s->lookup.asked));
+	if (!peer_id_eq(&s->lookup.target, swarm_self(d->o.swarm)))
+		log_info("BOOTSTRAP", is_found ? "dht_found" : "dht_not_found", kv_peer("peer_id", &s->lookup.target),
+			kv_uint("asked", s->lookup.asked));
 	kad_lookup_deinit(&s->lookup);
 	memset(s, 0, sizeof(*s));
 	s->d = d;
@@ -203,7 +197,8 @@ static bool try_found(struct search *s)
 	for (size_t i = 0; i < DHT_TRIES_MAX; i++) {
 		struct attempt *a = &s->attempts[i];
 		const struct kad_peer *p = a->dial ? NULL : kad_lookup_found(&s->lookup);
-		struct dial_request req = {.expected = s->lookup.target, .may_reuse = true, .on_done = on_attempt, .arg = a};
+		struct dial_request req = {.expected = s->lookup.target, .may_reuse = true,
+			.relay_id = s->is_member ? 0 : DIAL_ID_UPLINK, .on_done = on_attempt, .arg = a};
 
 		if (p) {
 			a->of = s;
@@ -254,23 +249,6 @@ static void on_timer(void *arg, mono_t now)
 	go_on(s);
 }
 
-bool dht_expects(const struct dht *d, const struct swarm_conn *c, struct swarm_grant *ret_grant)
-{
-	static const char *const protocols[] = {IDENTIFY_PROTOCOL, PING_PROTOCOL};
-
-	for (size_t i = 0; i < DHT_LOOKUPS_MAX && c->side == CONN_DIALER; i++)
-		for (size_t k = 0; k < KAD_OPEN_MAX && !d->searches[i].is_member; k++) {
-			const struct question *q = &d->searches[i].questions[k];
-
-			if (!q->dial || !peer_id_eq(&q->peer, &c->peer))
-				continue;
-			*ret_grant = (struct swarm_grant){.conn = {protocols, 2, 4, 2, 4, 64 * 1024, 256 * 1024}, .is_expendable = true,
-				.is_visit = true};
-			return true;
-		}
-	return false;
-}
-
 /* ---- whom to begin with ---- */
 
 static void add_members(struct search *s)
@@ -293,26 +271,29 @@ static void add_servers(struct search *s)
 	const struct config *config = s->d->o.config;
 
 	for (size_t i = 0; i < config->discover.dht_count; i++) {
-		struct kad_peer p = {.addr_count = 1, .addrs = {config->discover.dht[i]}};
+		struct maddr addr = config->discover.dht[i];
+		struct kad_peer p = {.addr_count = 0};
 
-		if (maddr_split_peer(&p.addrs[0], &p.id))
-			kad_lookup_add(&s->lookup, &p);
+		if (!maddr_split_peer(&addr, &p.id))
+			continue;
+		p.addr_count = uplink_list_addrs(&addr, p.addrs);
+		kad_lookup_add(&s->lookup, &p);
 	}
 }
 
-void dht_find(struct dht *d, const struct peer_id *peer)
+/* False if no lookup was started. */
+static bool start_search(struct dht *d, const struct peer_id *peer, bool is_of_us)
 {
-	bool is_of_us = core_is_member(d->o.core, peer);
 	struct search *s = NULL;
 
 	for (size_t i = 0; i < DHT_LOOKUPS_MAX; i++) {
 		if (d->searches[i].is_on && peer_id_eq(&d->searches[i].lookup.target, peer))
-			return;
+			return false;
 		if (!d->searches[i].is_on)
 			s = &d->searches[i];
 	}
 	if (!s || swarm_find(d->o.swarm, peer) || (!is_of_us && !d->o.config->discover.dht_count))
-		return;
+		return false;
 	s->d = d;
 	s->is_on = true;
 	s->is_member = is_of_us;
@@ -324,6 +305,17 @@ void dht_find(struct dht *d, const struct peer_id *peer)
 		add_servers(s);
 	/* Not from inside: whoever calls may be told of a dial. */
 	loop_timer_in_ms(d->o.loop, &s->timer, 0);
+	return true;
+}
+
+void dht_find(struct dht *d, const struct peer_id *peer)
+{
+	(void)start_search(d, peer, core_is_member(d->o.core, peer)); /* the caller asks again later */
+}
+
+bool dht_announce(struct dht *d)
+{
+	return start_search(d, swarm_self(d->o.swarm), false);
 }
 
 struct dht *dht_new(const struct dht_opts *opts)

@@ -4,7 +4,7 @@
  *
  * There are two books: that of the cluster (/p2pos/CLUSTER/kad/1.0.0), which members keep for each other; and a
  * public one (/ipfs/kad/1.0.0), of which only the servers in discover.dht are asked, and whom they name. Nothing is
- * sent before somebody is looked for. What anybody says is tried by a dial that wants that peer's own key. */
+ * sent before a lookup or dht_announce(). What anybody says is tried by a dial that wants that peer's own key. */
 #ifndef P2POS_DISCOVER_DHT_H
 #define P2POS_DISCOVER_DHT_H
 
@@ -37,8 +37,9 @@ struct dht *dht_new(const struct dht_opts *opts);
 /* Searches end without news. NULL is fine. */
 void dht_free(struct dht *d);
 
-/* Is this somebody whom we dial to ask? Then it may stay for that, whoever it is (`ret_grant`). */
-bool dht_expects(const struct dht *d, const struct swarm_conn *c, struct swarm_grant *ret_grant);
+/* Looks up this node's own ID in the public DHT. The servers closest to it thereby learn its addresses, and other
+ * nodes' lookups end at those servers. False if that lookup, or DHT_LOOKUPS_MAX others, are running. */
+bool dht_announce(struct dht *d);
 
 /* No address of it works. When it is found there is a connection to it; that is all the news there is. */
 void dht_find(struct dht *d, const struct peer_id *peer);

@@ -13,7 +13,8 @@
 #include <uthash.h>
 
 #define SEEN_MS       60000 /* how exactly it is written down when somebody was seen */
-#define DIAL_ADDRS    8
+#define DIAL_ADDRS    (1 + CONTACT_LEARNED_MAX + CONTACTS_HINTS_MAX)
+#define STABLE_MS     90000 /* a connection that lasts so long ends the backoff; a mere guest is closed earlier */
 
 struct entry {
 	struct contacts *of;
@@ -25,6 +26,10 @@ struct entry {
 	int err;           /* of the last one */
 	mono_t again;      /* not dialled before */
 	int64_t kept_ms;   /* `seen_ms` as the disk has it */
+	mono_t dialled_at, up_at; /* MONO_ZERO: never; not connected */
+	struct maddr *hints;      /* owned, CONTACTS_HINTS_MAX; NULL before the first one */
+	size_t hint_count;        /* ever received */
+	bool is_watched;
 	UT_hash_handle hh;
 };
 
@@ -34,7 +39,10 @@ struct contacts {
 	struct entry **ordered; /* by name */
 	size_t count, cap;
 	size_t dialling;
+	struct entry *watched[CONTACTS_WATCHED_MAX];
+	size_t watched_count;
 	struct timer timer;
+	bool is_stopping;
 	bool is_asking; /* what waits */
 };
 
@@ -110,8 +118,55 @@ static void end_dial(struct entry *e)
 	e->of->dialling--;
 }
 
+static bool is_active(const struct entry *e)
+{
+	return !e->c.is_blocked && !e->c.is_removed;
+}
+
+static void unwatch(struct contacts *c, struct entry *e)
+{
+	for (size_t i = 0; e->is_watched && i < c->watched_count; i++)
+		if (c->watched[i] == e) {
+			c->watched[i] = c->watched[--c->watched_count];
+			e->is_watched = false;
+		}
+}
+
+static int64_t active_ms(const struct entry *e)
+{
+	return e->c.seen_ms > e->c.added_ms ? e->c.seen_ms : e->c.added_ms;
+}
+
+/* Watches it if it is among the most recently active contacts. */
+static void watch(struct contacts *c, struct entry *e)
+{
+	if (e->is_watched || !is_active(e))
+		return;
+	if (c->watched_count == CONTACTS_WATCHED_MAX) {
+		struct entry *oldest = c->watched[0];
+
+		for (size_t i = 1; i < c->watched_count; i++)
+			if (active_ms(c->watched[i]) < active_ms(oldest))
+				oldest = c->watched[i];
+		if (active_ms(oldest) > active_ms(e))
+			return;
+		unwatch(c, oldest);
+	}
+	c->watched[c->watched_count++] = e;
+	e->is_watched = true;
+}
+
+/* Gives the slot of a contact that is no longer watched to another one. */
+static void refill_watched(struct contacts *c)
+{
+	for (size_t i = 0; i < c->count; i++)
+		watch(c, c->ordered[i]);
+}
+
 static void entry_free(struct entry *e)
 {
+	unwatch(e->of, e);
+	free(e->hints);
 	end_dial(e);
 	HASH_DEL(e->of->table, e);
 	buf_deinit(&e->raw);
@@ -165,7 +220,7 @@ const struct contact *contacts_named(const struct contacts *c, struct bytes name
 	struct entry like = {0};
 	size_t at;
 
-	if (!card_name_is_valid(name))
+	if (!contact_name_is_valid(name))
 		return NULL;
 	(void)text_copy(like.name, sizeof(like.name), name);
 	at = place_of(c, &like); /* no id comes before all others */
@@ -191,6 +246,18 @@ int contacts_error(const struct contacts *c, const struct peer_id *peer)
 	return e ? e->err : 0;
 }
 
+bool contacts_is_watched(const struct contacts *c, const struct peer_id *peer)
+{
+	const struct entry *e = find(c, peer);
+
+	return e && e->is_watched;
+}
+
+bool contacts_has_any(const struct contacts *c)
+{
+	return c->watched_count > 0;
+}
+
 /* ---- changes ---- */
 
 int contacts_put(struct contacts *c, const struct contact *what, const struct peer_id *before, letters_fn *fn, void *arg)
@@ -208,8 +275,14 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 	if (!peer_id_eq(before, &what->peer))
 		contacts_drop(c, before, NULL, NULL);
 	e = set(c, &raw); /* `what` may have borrowed from either, and is not looked at any more */
-	if (e->c.is_blocked || e->c.is_removed)
-		end_dial(e);
+	end_dial(e); /* the address may be new */
+	if (is_active(e)) {
+		watch(c, e);
+	} else {
+		unwatch(c, e);
+		refill_watched(c);
+	}
+	e->failures = 0;
 	e->again = MONO_ZERO;
 	c->o.on_changed(c->o.arg, &e->c.peer);
 	contacts_wanted(c, &e->c.peer);
@@ -226,6 +299,7 @@ void contacts_drop(struct contacts *c, const struct peer_id *peer, letters_fn *f
 		return;
 	take_out(c, e);
 	entry_free(e);
+	refill_watched(c);
 	c->o.on_changed(c->o.arg, &gone);
 }
 
@@ -245,13 +319,40 @@ static void keep_seen(struct contacts *c, struct entry *e)
 	(void)set(c, &raw);
 }
 
+void contacts_learn(struct contacts *c, const struct identify_news *news)
+{
+	struct entry *e = find(c, news->peer);
+	struct buf learned = BUF_INIT, raw = BUF_INIT;
+	struct maddr fresh[1 + SELF_ADDRS_MAX];
+	struct swarm_conn conn;
+	struct contact what;
+	size_t count = 0;
+
+	if (!e || !is_active(e) || !swarm_get(c->o.swarm, news->conn, &conn))
+		return;
+	for (; count < news->addr_count && count < SELF_ADDRS_MAX; count++)
+		fresh[count] = news->addrs[count];
+	if (conn.side == CONN_DIALER) /* a forwarded port may be unknown to the contact itself */
+		fresh[count++] = conn.remote;
+	what = e->c;
+	contact_learn(&learned, &what, fresh, count);
+	what.learned = buf_bytes(&learned);
+	if (!bytes_eq(what.learned, e->c.learned) && contact_print(&raw, &what) == 0) {
+		letters_keep(c->o.letters, LETTERS_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
+		(void)set(c, &raw);
+	} else {
+		buf_deinit(&raw);
+	}
+	buf_deinit(&learned);
+}
+
 /* ---- the way to them ---- */
 
 static void on_counted(void *arg, const struct letters_answer *a);
 
 static void look(struct contacts *c)
 {
-	if (c->is_asking)
+	if (c->is_asking || c->is_stopping)
 		return;
 	c->is_asking = true;
 	letters_count(c->o.letters, on_counted, c);
@@ -282,47 +383,98 @@ static void on_dialled(void *arg, const struct dial_result *r)
 	look_at(e->of, loop_now(e->of->o.loop)); /* others may have waited for their turn */
 }
 
+static size_t add_address(const struct contacts *c, struct maddr *addrs, size_t count, const struct maddr *a)
+{
+	struct peer_id relay;
+
+	/* Of two simultaneous connections, a relay may close the one that is about to make a reservation. */
+	if (!a->len || (maddr_split_circuit(a, NULL, &relay) && !swarm_find(c->o.swarm, &relay) &&
+		dialer_is_dialling(c->o.dialer, &relay)))
+		return count;
+	for (size_t i = 0; i < count; i++)
+		if (maddr_eq(&addrs[i], a))
+			return count;
+	addrs[count] = *a;
+	return count + 1;
+}
+
+/* A dial without addresses fails at once, which starts the discovery. */
 static void dial(struct contacts *c, struct entry *e)
 {
-	struct maddr addrs[DIAL_ADDRS];
-	struct dial_request req = {.addrs = addrs, .addr_count = 1, .may_reuse = true, .on_done = on_dialled, .arg = e};
-	int64_t ms = CONTACTS_AGAIN_MS_MIN;
-	struct core_addr known;
+	struct maddr addrs[DIAL_ADDRS], learned[CONTACT_LEARNED_MAX], typed;
+	struct dial_request req = {.addrs = addrs, .relay_id = DIAL_ID_UPLINK, .may_reuse = true, .on_done = on_dialled, .arg = e};
+	size_t learned_count = contact_learned(&e->c, learned);
 
-	(void)contact_address_parse(e->c.address, &addrs[0], &req.expected); /* as it was kept */
-	for (size_t i = 0; req.addr_count < DIAL_ADDRS && core_addr_at(c->o.core, &e->c.peer, i, &known); i++)
-		if (!maddr_eq(&known.addr, &addrs[0]))
-			addrs[req.addr_count++] = known.addr;
-	for (unsigned i = 0; i < e->failures && ms < CONTACTS_AGAIN_MS_MAX; i++)
-		ms *= 2;
-	e->failures++;
-	e->again = mono_add_ms(loop_now(c->o.loop),
-		rng_jitter(swarm_rng(c->o.swarm), ms < CONTACTS_AGAIN_MS_MAX ? ms : CONTACTS_AGAIN_MS_MAX, 20));
+	(void)contact_address_parse(e->c.address, &typed, &req.expected); /* as it was kept */
+	req.addr_count = add_address(c, addrs, 0, &typed);
+	for (size_t i = 0; i < learned_count; i++)
+		req.addr_count = add_address(c, addrs, req.addr_count, &learned[i]);
+	for (size_t i = 0; i < e->hint_count && i < CONTACTS_HINTS_MAX; i++)
+		req.addr_count = add_address(c, addrs, req.addr_count, &e->hints[i]);
+	e->dialled_at = loop_now(c->o.loop);
+	e->again = mono_add_ms(e->dialled_at, rng_jitter(swarm_rng(c->o.swarm), contact_retry_ms(e->failures++), 20));
 	if (dialer_dial(c->o.dialer, &req, &e->dial))
 		e->dial = NULL; /* too many dials are under way: later */
 	else
 		c->dialling++;
 }
 
-/* Those for whom something waits, and who are away. */
+/* Returns when to look at this contact again. The end of any dial causes a look, too. */
+static mono_t dial_if_due(struct contacts *c, struct entry *e, mono_t now)
+{
+	if (!e || e->dial || !is_active(e) || swarm_find(c->o.swarm, &e->c.peer) || core_is_member(c->o.core, &e->c.peer))
+		return MONO_NEVER;
+	if (mono_reached(e->again, now) && c->dialling < CONTACTS_DIALS_MAX)
+		dial(c, e);
+	return e->dial || mono_reached(e->again, now) ? MONO_NEVER : e->again;
+}
+
+/* Contacts with waiting messages get the free dials first. */
 static void on_counted(void *arg, const struct letters_answer *a)
 {
 	struct contacts *c = arg;
 	mono_t now = loop_now(c->o.loop), next = MONO_NEVER;
 
 	c->is_asking = false;
-	for (size_t i = 0; i < a->tally_count; i++) {
-		struct entry *e = a->tallies[i].out ? find(c, &a->tallies[i].peer) : NULL;
-
-		if (!e || e->dial || contacts_is(c, &e->c.peer) != CONTACTS_KNOWN || swarm_find(c->o.swarm, &e->c.peer))
-			continue;
-		if (mono_reached(e->again, now) && c->dialling < CONTACTS_DIALS_MAX)
-			dial(c, e);
-		if (!e->dial && !mono_reached(e->again, now))
-			next = mono_min(next, e->again); /* else the end of a dial calls */
-	}
+	if (c->is_stopping)
+		return;
+	for (size_t i = 0; i < a->tally_count; i++)
+		if (a->tallies[i].out)
+			next = mono_min(next, dial_if_due(c, find(c, &a->tallies[i].peer), now));
+	for (size_t i = 0; i < c->watched_count; i++)
+		next = mono_min(next, dial_if_due(c, c->watched[i], now));
 	if (next.ns != MONO_NEVER.ns)
 		look_at(c, next);
+}
+
+/* Dials it as soon as the minimum interval between two dials allows. */
+static void end_backoff(struct contacts *c, struct entry *e)
+{
+	e->again = mono_min(e->again, mono_add_ms(e->dialled_at, CONTACT_RETRY_MS_MIN));
+	look_at(c, mono_max(e->again, loop_now(c->o.loop)));
+}
+
+void contacts_add_hint(struct contacts *c, const struct peer_id *peer, const struct maddr *addr)
+{
+	struct entry *e = find(c, peer);
+
+	if (!e || !is_active(e))
+		return;
+	for (size_t i = 0; i < e->hint_count && i < CONTACTS_HINTS_MAX; i++)
+		if (maddr_eq(&e->hints[i], addr))
+			return;
+	if (!e->hints)
+		e->hints = xcalloc(CONTACTS_HINTS_MAX, sizeof(*e->hints));
+	e->hints[e->hint_count++ % CONTACTS_HINTS_MAX] = *addr;
+	end_backoff(c, e);
+}
+
+void contacts_retry(struct contacts *c)
+{
+	for (size_t i = 0; i < c->watched_count; i++) {
+		c->watched[i]->failures = 0;
+		end_backoff(c, c->watched[i]);
+	}
 }
 
 void contacts_wanted(struct contacts *c, const struct peer_id *peer)
@@ -356,8 +508,16 @@ void contacts_moved(struct contacts *c, const struct peer_id *peer)
 	if (!e || e->c.is_removed || e->c.is_blocked)
 		return;
 	keep_seen(c, e);
-	if (!swarm_find(c->o.swarm, peer))
-		look_at(c, mono_max(e->again, loop_now(c->o.loop)));
+	if (swarm_find(c->o.swarm, peer)) {
+		if (!e->up_at.ns)
+			e->up_at = loop_now(c->o.loop);
+		watch(c, e);
+		return;
+	}
+	if (e->up_at.ns && mono_since_ms(loop_now(c->o.loop), e->up_at) >= STABLE_MS)
+		contacts_heard(c, peer);
+	e->up_at = MONO_ZERO;
+	look_at(c, mono_max(e->again, loop_now(c->o.loop)));
 }
 
 /* ---- life ---- */
@@ -379,8 +539,9 @@ static void on_loaded(void *arg, const struct letters_answer *a)
 		if (like)
 			contacts_drop(c, &like->peer, NULL, NULL);
 		(void)buf_put(&raw, a->rows[i].raw); /* no maximum */
-		(void)set(c, &raw);
+		watch(c, set(c, &raw));
 	}
+	c->o.on_loaded(c->o.arg);
 	/* Some were quicker than the disk. */
 	for (size_t i = 0; i < c->count; i++)
 		if (swarm_find(c->o.swarm, &c->ordered[i]->c.peer))
@@ -397,6 +558,13 @@ struct contacts *contacts_new(const struct contacts_opts *o)
 	if (letters_exist(o->letters))
 		letters_kept(o->letters, LETTERS_CONTACT, on_loaded, c);
 	return c;
+}
+
+void contacts_stop(struct contacts *c)
+{
+	c->is_stopping = true;
+	for (size_t i = 0; i < c->count; i++)
+		end_dial(c->ordered[i]);
 }
 
 void contacts_free(struct contacts *c)

@@ -2,7 +2,8 @@
 /* contacts.h: the contacts of this node (proto/messages/contact.h): all of them in memory, each on the disk in
  * messages.db, and a way to those for whom something waits.
  *
- * A contact that is away is dialled while messages wait for it, after 5 s, 10 s, 20 s and so on up to 15 minutes. */
+ * The node stays connected to the most recently active contacts, so that it knows whether they are online. Any other
+ * contact is dialled while messages wait for it. Failed dials are repeated with the backoff of contact_retry_ms(). */
 #ifndef P2POS_MESSAGES_CONTACTS_H
 #define P2POS_MESSAGES_CONTACTS_H
 
@@ -13,8 +14,9 @@
 
 #define CONTACTS_MAX          10000 /* removed ones whose name is kept among them; then P2P_ERR_FULL */
 #define CONTACTS_DIALS_MAX    8     /* at once; others wait for their turn */
-#define CONTACTS_AGAIN_MS_MIN 5000
-#define CONTACTS_AGAIN_MS_MAX 900000
+#define CONTACTS_WATCHED_MAX  64    /* kept connected; the least recently active one is replaced */
+#define CONTACTS_HINTS_MAX    4     /* unverified addresses of one contact; the oldest is replaced */
+#define CONTACTS_AGAIN_MS_MIN 5000  /* a new message shortens a longer backoff to this */
 
 struct contacts;
 
@@ -27,11 +29,15 @@ struct contacts_opts {
 	void *arg;
 	/* What contacts_is() says of `peer` has changed. */
 	void (*on_changed)(void *arg, const struct peer_id *peer);
+	/* The stored contacts have been read. */
+	void (*on_loaded)(void *arg);
 	/* It was dialled in vain: somebody else may know where it is. */
 	void (*on_lost)(void *arg, const struct peer_id *peer);
 };
 
 struct contacts *contacts_new(const struct contacts_opts *o);
+/* Ends the running dials and starts no more, because the node is shutting down. */
+void contacts_stop(struct contacts *c);
 /* After letters_free(). NULL is fine. */
 void contacts_free(struct contacts *c);
 
@@ -48,6 +54,11 @@ const char *contacts_name(const struct contacts *c, const struct peer_id *peer);
 /* Why it was not reached last; 0: it was, or nobody has tried. */
 int contacts_error(const struct contacts *c, const struct peer_id *peer);
 
+/* Does the node try to stay connected to it? Only then does a missing connection mean that it is offline. */
+bool contacts_is_watched(const struct contacts *c, const struct peer_id *peer);
+/* Is there a contact that is neither blocked nor removed? */
+bool contacts_has_any(const struct contacts *c);
+
 /* Keeps it, in the place of what was there of its key and of `before`, which may be the same. P2P_ERR_FULL,
  * P2P_ERR_INVALID; else `fn` is told when it is on the disk. */
 int contacts_put(struct contacts *c, const struct contact *what, const struct peer_id *before, letters_fn *fn, void *arg);
@@ -58,5 +69,11 @@ void contacts_drop(struct contacts *c, const struct peer_id *peer, letters_fn *f
 void contacts_wanted(struct contacts *c, const struct peer_id *peer);
 void contacts_heard(struct contacts *c, const struct peer_id *peer);
 void contacts_moved(struct contacts *c, const struct peer_id *peer);
+/* Stores the addresses that a connected contact has announced. */
+void contacts_learn(struct contacts *c, const struct identify_news *news);
+/* Tries an address that an unauthenticated source, such as mDNS, has named for `peer`. */
+void contacts_add_hint(struct contacts *c, const struct peer_id *peer, const struct maddr *addr);
+/* Ends the backoff of the watched contacts, because this node's own connectivity has changed. */
+void contacts_retry(struct contacts *c);
 
 #endif

@@ -18,6 +18,8 @@ struct held {
 struct groups {
 	struct mail *mail;
 	const struct key_pair *identity;
+	const struct core *core;
+	const struct contacts *contacts;
 	struct peer_id self;
 	struct held *all;
 	size_t count;
@@ -37,6 +39,29 @@ const struct group_list *groups_at(const struct groups *g, size_t i)
 	return i < g->count ? &g->all[i].group : NULL;
 }
 
+static bool is_in_cluster(const struct groups *g, const struct peer_id *peer)
+{
+	return peer_id_eq(peer, &g->self) || core_is_member(g->core, peer);
+}
+
+bool groups_can_reach(const struct groups *g, const struct peer_id *peer)
+{
+	return is_in_cluster(g, peer) || contacts_is(g->contacts, peer) == CONTACTS_KNOWN;
+}
+
+/* Counts the groups of that name that were created inside the cluster, or outside it. */
+static size_t find_named(const struct groups *g, struct bytes name, bool inside, const struct group_list **ret)
+{
+	size_t found = 0;
+
+	for (size_t i = 0; i < g->count; i++)
+		if (bytes_eq(bytes_str(g->all[i].group.name), name) && is_in_cluster(g, &g->all[i].group.creator) == inside) {
+			*ret = &g->all[i].group;
+			found++;
+		}
+	return found;
+}
+
 int groups_find(const struct groups *g, struct bytes word, const struct group_list **ret)
 {
 	struct message_id id;
@@ -44,11 +69,10 @@ int groups_find(const struct groups *g, struct bytes word, const struct group_li
 	size_t found = 0;
 
 	*ret = h ? &h->group : NULL;
-	for (size_t i = 0; i < g->count && !h; i++)
-		if (bytes_eq(bytes_str(g->all[i].group.name), word)) {
-			*ret = &g->all[i].group;
-			found++;
-		}
+	if (!h)
+		found = find_named(g, word, true, ret);
+	if (!*ret) /* a contact cannot make the name of a cluster's group ambiguous */
+		found = find_named(g, word, false, ret);
 	return found > 1 ? P2P_ERR_EXISTS : *ret ? 0 : P2P_ERR_NOT_FOUND;
 }
 
@@ -123,7 +147,8 @@ static void tell(struct groups *g, const struct group_list *whom, const struct g
 	m.topic = BYTES_LIT(GROUP_TOPIC);
 	for (size_t i = 0; i < whom->count; i++) {
 		if (!group_has(whom, &whom->members[i]) || peer_id_eq(&whom->members[i], &g->self) ||
-			(but && group_has(but, &whom->members[i])))
+			(but && group_has(but, &whom->members[i])) ||
+			(m.body.len == 0 && !groups_can_reach(g, &whom->members[i])))
 			continue;
 		m.to = whom->members[i];
 		(void)mail_send(g->mail, &m, MESSAGE_LIFE_MS_MAX, false, on_sent, NULL); /* a list is a message in any case */
@@ -230,6 +255,20 @@ static enum message_refusal take_leaving(struct groups *g, const struct message 
 	return MESSAGE_NONE;
 }
 
+/* A contact may send only the lists that it has signed, and can fill only a part of the table. */
+static bool accepts_from_contact(const struct groups *g, const struct peer_id *from, const struct group_list *list)
+{
+	size_t own = 0, outside = 0;
+
+	if (!peer_id_eq(from, &list->creator))
+		return false;
+	for (size_t i = 0; i < g->count; i++) {
+		own += peer_id_eq(&g->all[i].group.creator, from);
+		outside += !is_in_cluster(g, &g->all[i].group.creator);
+	}
+	return held_of(g, &list->id) || (own < GROUPS_OF_CONTACT_MAX && outside < GROUPS_OF_CONTACTS_MAX);
+}
+
 static enum message_refusal take(void *arg, const struct message *m, letters_fn *on_kept, void *kept_arg)
 {
 	struct groups *g = arg;
@@ -242,6 +281,8 @@ static enum message_refusal take(void *arg, const struct message *m, letters_fn 
 		return take_leaving(g, m, on_kept, kept_arg);
 	if (group_parse(m->body, &next))
 		return MESSAGE_INVALID;
+	if (!is_in_cluster(g, &m->from) && !accepts_from_contact(g, &m->from, &next))
+		return MESSAGE_DENIED;
 	h = held_of(g, &next.id);
 	if (!group_is_newer(h ? &h->group : NULL, &next) || (!h && !group_has(&next, &g->self)))
 		return is_known(on_kept, kept_arg);
@@ -257,12 +298,15 @@ static enum message_refusal take(void *arg, const struct message *m, letters_fn 
 
 /* ---- life ---- */
 
-struct groups *groups_new(struct mail *mail, const struct key_pair *identity)
+struct groups *groups_new(struct mail *mail, const struct key_pair *identity, const struct core *core,
+	const struct contacts *contacts)
 {
 	struct groups *g = xcalloc(1, sizeof(*g));
 
 	g->mail = mail;
 	g->identity = identity;
+	g->core = core;
+	g->contacts = contacts;
 	key_pair_peer_id(identity, &g->self);
 	mail_serve(mail, GROUP_TOPIC, take, g);
 	g->is_loaded = !letters_exist(mail_letters(mail));

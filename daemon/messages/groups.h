@@ -4,15 +4,21 @@
 #ifndef P2POS_MESSAGES_GROUPS_H
 #define P2POS_MESSAGES_GROUPS_H
 
+#include "daemon/messages/contacts.h"
 #include "daemon/messages/mail.h"
 #include "proto/messages/group.h"
 
 #define GROUPS_MAX 256 /* on one node; another one is refused */
+#define GROUPS_OF_CONTACT_MAX  16  /* created by one contact; another one is refused */
+#define GROUPS_OF_CONTACTS_MAX 128 /* created by all non-members; likewise */
 
 struct groups;
 
 /* Both are borrowed. */
-struct groups *groups_new(struct mail *mail, const struct key_pair *identity);
+struct groups *groups_new(struct mail *mail, const struct key_pair *identity, const struct core *core,
+	const struct contacts *contacts);
+/* Is `peer` this node, a member, or a contact that is not blocked? */
+bool groups_can_reach(const struct groups *g, const struct peer_id *peer);
 /* After mail_free(): its last answers are for this. NULL is fine. */
 void groups_free(struct groups *g);
 

@@ -7,6 +7,7 @@
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
+#include "proto/messages/group.h"
 #include "proto/messages/parcel.h"
 
 #define IDLE_MS       300000 /* a sender that says nothing for so long has forgotten its stream */
@@ -256,7 +257,8 @@ static int take(struct inbound *i, struct bytes raw)
 		verdict(i, &msg.id, MESSAGE_INVALID);
 	else if (!peer_id_eq(&msg.from, &i->peer) || !peer_id_eq(&msg.to, swarm_self(i->m->o.swarm)))
 		verdict(i, &msg.id, MESSAGE_DENIED);
-	else if (!core_is_member(i->m->o.core, &msg.from) && topic_of(i->m, msg.topic))
+	else if (!core_is_member(i->m->o.core, &msg.from) && topic_of(i->m, msg.topic) &&
+		!bytes_eq(msg.topic, BYTES_LIT(GROUP_TOPIC)))
 		verdict(i, &msg.id, MESSAGE_DENIED);
 	else if (msg.expires_ms <= mail_unix_ms(i->m))
 		verdict(i, &msg.id, MESSAGE_EXPIRED);

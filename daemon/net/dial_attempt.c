@@ -299,7 +299,7 @@ static void on_relay_reached(void *arg, const struct dial_result *r)
 static int start_relay(struct attempt *a)
 {
 	struct dialer *d = a->dial->dialer;
-	struct dial_request req = {.addr_count = 1, .on_done = on_relay_reached, .arg = a};
+	struct dial_request req = {.addr_count = 1, .id = a->dial->relay_id, .on_done = on_relay_reached, .arg = a};
 	struct maddr at;
 	uint64_t conn;
 

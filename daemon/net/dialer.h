@@ -32,6 +32,9 @@
 #define DIAL_DIALS_MAX         256  /* dials in progress; beyond: P2P_ERR_FULL */
 #define DIAL_ADDRS_MAX         32   /* of one dial, names resolved; further ones are dropped */
 
+/* The dial_request.id of a dial to a relay or DHT server that need not be a member (daemon/uplinks.c). */
+#define DIAL_ID_UPLINK UINT64_MAX
+
 /* How far an attempt came: the step that failed, or DIAL_DONE. */
 enum dial_stage {
 	DIAL_WAITING,  /* never started: won by another, or the time was over */
@@ -77,6 +80,7 @@ struct dial_request {
 	                             * the business of discover/ and P2P_ERR_UNSUPPORTED here */
 	size_t addr_count;
 	uint64_t id;                /* the asker's number, shown as swarm_conn.dial to the judge; 0: none */
+	uint64_t relay_id;          /* the same for a dial to a relay that one of the addresses needs */
 	bool may_reuse;             /* an existing connection of `expected` is an answer, too */
 	bool wants_identify;        /* not done before identify is, for `peer trace` */
 	bool small_segments;        /* for TCP; ignored without QUIC, which alone detects that the path has recovered */

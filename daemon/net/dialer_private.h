@@ -35,6 +35,7 @@ struct attempt {
 };
 
 struct dial {
+	uint64_t relay_id;
 	struct list node;
 	struct dialer *dialer;
 	struct peer_id expected;

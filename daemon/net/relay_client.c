@@ -205,7 +205,7 @@ static size_t offers(const struct relay_client *r, struct relay_offer ret[OFFERS
 	size_t count = 0;
 
 	for (uint64_t id = 0; count < OFFERS_MAX && (id = swarm_next(r->swarm, id)) != 0;)
-		if (relays(r, id) && swarm_get(r->swarm, id, &c) && c.is_up &&
+		if ((r->opts.is_named || relays(r, id)) && swarm_get(r->swarm, id, &c) && c.is_up &&
 			maddr_kind(&c.remote) != MADDR_CIRCUIT && r->opts.may_ask(r->opts.arg, &c))
 			ret[count++] = (struct relay_offer){c.peer, id};
 	return count;
@@ -231,7 +231,8 @@ void relay_client_look(struct relay_client *r)
 
 	if (!r->is_wanted)
 		return;
-	drop_withdrawn(r);
+	if (!r->opts.is_named)
+		drop_withdrawn(r);
 	count = offers(r, all);
 	while ((conn = relay_seek_next(&r->seek, all, count, r->opts.rng, now)) != 0)
 		reserve(r, conn);
@@ -347,12 +348,17 @@ static bool has_place(const struct relay_client *r, uint64_t conn)
 	return false;
 }
 
+static bool accepts_calls(const struct relay_client *r, uint64_t conn)
+{
+	return has_place(r, conn) || (r->opts.named && has_place(r->opts.named, conn));
+}
+
 static bool on_call(void *arg, struct stream *s)
 {
 	struct relay_client *r = arg;
 	struct talk *t;
 
-	if (!has_place(r, stream_conn(s)) || r->calls >= RELAY_CALLS_MAX)
+	if (!accepts_calls(r, stream_conn(s)) || r->calls >= RELAY_CALLS_MAX)
 		return false;
 	t = talk_new(r, stream_conn(s));
 	r->calls++;
@@ -384,9 +390,11 @@ struct relay_client *relay_client_new(const struct relay_client_opts *opts)
 	r->loop = swarm_loop(r->swarm);
 	r->timer = TIMER(on_timer, r);
 	list_init(&r->talks);
-	/* Served once a process, with room for it. */
-	(void)streams_serve(opts->streams, RELAY_STOP_PROTOCOL, on_call, r);
-	(void)streams_tell(opts->streams, RELAY_STOP_PROTOCOL, false); /* nobody needs to know */
+	if (!opts->is_named) {
+		/* Served once a process, with room for it. */
+		(void)streams_serve(opts->streams, RELAY_STOP_PROTOCOL, on_call, r);
+		(void)streams_tell(opts->streams, RELAY_STOP_PROTOCOL, false); /* nobody needs to know */
+	}
 	swarm_watch(r->swarm, &(struct swarm_watch){.arg = r, .on_gone = on_conn_gone});
 	return r;
 }

@@ -26,6 +26,11 @@ struct relay_client_opts {
 	/* A place was given, or is gone: others should be told other addresses. */
 	void (*on_changed)(void *arg);
 	void *arg;
+	/* The operator has named the relays that may_ask() allows. They are asked whatever identify says.
+	 * Such a client accepts no circuits itself: it must be the `named` of another one. */
+	bool is_named;
+	/* Circuits from the relays of this client are accepted, too. Borrowed; may be NULL. */
+	const struct relay_client *named;
 };
 
 struct relay_client *relay_client_new(const struct relay_client_opts *opts);

@@ -350,7 +350,8 @@ static void connect_to(struct carried *c, const struct peer_id *peer)
 	mono_t now = loop_now(r->loop);
 	uint64_t conn = relay_book_find(r->book, peer, now);
 	struct relay_message m = {.type = RELAY_CONNECT, .peer = c->end[CALLER].peer};
-	enum relay_status status = conn && !peer_id_eq(peer, &c->end[CALLER].peer)
+	bool may_call = conn && (!r->opts.may_call || r->opts.may_call(r->opts.arg, &c->end[CALLER].peer, conn));
+	enum relay_status status = may_call && !peer_id_eq(peer, &c->end[CALLER].peer)
 		? relay_book_begin(r->book, &c->end[CALLER].peer, peer) : RELAY_NO_RESERVATION;
 
 	if (status != RELAY_OK) {
@@ -428,6 +429,8 @@ static bool on_open(void *arg, struct stream *s)
 	struct carried *c;
 
 	if (!r->stats.is_open || r->asks >= RELAY_ASKS_MAX || !swarm_get(r->swarm, stream_conn(s), &conn))
+		return false;
+	if (r->opts.admits && !r->opts.admits(r->opts.arg, conn.id))
 		return false;
 	c = xcalloc(1, sizeof(*c));
 	framed_init(&c->in, RELAY_BYTES_MAX);

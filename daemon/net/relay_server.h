@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* relay_server.h: carries bytes between two peers of which one cannot be dialled (nat.md 3.2, 3.4; features.md P-035).
  *
- * Whoever has RELAY_HOP_PROTOCOL in its grant may ask, which is members alone. How much each of them gets is
+ * Whoever has RELAY_HOP_PROTOCOL in its grant may ask, unless `admits` refuses it. How much each of them gets is
  * proto/libp2p/relay_book.h's to say. Nothing is queued here: what the one end does not take stays with the other one's
  * connection, and slows down who sends it. */
 #ifndef P2POS_NET_RELAY_SERVER_H
@@ -22,6 +22,10 @@ struct relay_server_opts {
 	struct relay_terms terms;
 	/* Does the node at `conn` keep its connections, so that a circuit between two such may last? */
 	bool (*lasts)(void *arg, uint64_t conn);
+	/* May the peer of `conn` use the relay? Asked for each request; NULL: the grant decides alone. */
+	bool (*admits)(void *arg, uint64_t conn);
+	/* May `caller` open a circuit to the peer that has a reservation on `called`? NULL: always. */
+	bool (*may_call)(void *arg, const struct peer_id *caller, uint64_t called);
 	void *arg;
 };
 

@@ -11,7 +11,7 @@
 
 #define SELF_ADDRS_MAX   32
 #define SELF_FOUND_MAX   8 /* further ones are not told */
-#define SELF_RELAYED_MAX 4 /* further ones are not told */
+#define SELF_RELAYED_MAX 8 /* further ones are not told */
 
 struct self;
 

@@ -110,6 +110,7 @@
 	X(udp_buffer_small, ALWAYS, "")                                                            \
 	X(listen_skipped, FLOOD, "")                                                               \
 	X(listen_address_away, FLOOD, "")                                                            \
+	X(uplink_failed, FLOOD, "")                                                                \
 	X(relay_place, FLOOD, "")                                                                  \
 	X(relay_place_gone, FLOOD, "")                                                             \
 	X(relay_place_refused, FLOOD, "")                                                          \

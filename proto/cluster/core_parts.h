@@ -73,6 +73,8 @@ void news_free_all(struct core *c);
 
 /* What a peer may do now, not looking at numbers. */
 enum core_class gate_class(const struct core *c, const struct peer *p);
+/* True if the node is in no cluster and cannot join one, because it has no system key. */
+bool gate_is_standalone(const struct core *c);
 /* The class that there is room for; CORE_REFUSED with a reason when there is none. May close an
  * idle stranger to make room. */
 enum core_class gate_room(struct core *c, enum core_class wish, enum conn_side side,

@@ -20,10 +20,15 @@ static bool known_admin(const struct core *c, const struct peer_id *peer)
 	return false;
 }
 
+bool gate_is_standalone(const struct core *c)
+{
+	return !c->configured && !c->has_system && !c->insecure;
+}
+
 enum core_class gate_class(const struct core *c, const struct peer *p)
 {
-	if (!c->configured)
-		return CORE_OPEN;
+	if (!c->configured) /* a node that waits to join may need its contact's snapshot */
+		return p->is_contact && gate_is_standalone(c) ? CORE_CONTACT : CORE_OPEN;
 	if (p->is_member)
 		return CORE_MEMBER;
 	if (known_admin(c, &p->id))

@@ -46,6 +46,16 @@ bool mesh_needs(const struct core *c)
 	return false;
 }
 
+/* Is there an address that the peer did not merely announce itself? */
+static bool has_configured_addr(const struct peer *p)
+{
+	for (size_t i = 0; i < p->addrs.count; i++)
+		if (p->addrs.list[i]->from != CORE_ADDR_RECORD && p->addrs.list[i]->from != CORE_ADDR_IDENTIFY &&
+			p->addrs.list[i]->from != CORE_ADDR_MDNS)
+			return true;
+	return false;
+}
+
 static bool wants_conn(const struct core *c, const struct peer *p)
 {
 	if (p->is_self || p->addrs.count == 0 || addrs_busy(&p->addrs) >= CORE_DIAL_ADDRS_MAX)
@@ -54,6 +64,8 @@ static bool wants_conn(const struct core *c, const struct peer *p)
 		return false;
 	if (c->configured)
 		return p->target;
+	if (gate_is_standalone(c) && (p->is_contact || !has_configured_addr(p))) /* such as a relay client */
+		return false;
 	return c->class_count[CORE_OPEN] < OPEN_LINKS_MAX;
 }
 

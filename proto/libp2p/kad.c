@@ -96,8 +96,8 @@ static bool can_be_dialled(const struct maddr *a)
 	case MADDR_TCP:
 	case MADDR_QUIC:
 	case MADDR_WS:
-	case MADDR_WSS: return maddr_reach(a) >= MADDR_REACH_PRIVATE || maddr_reach(a) == MADDR_REACH_LOOPBACK;
 	case MADDR_CIRCUIT:
+	case MADDR_WSS: return maddr_reach(a) >= MADDR_REACH_PRIVATE || maddr_reach(a) == MADDR_REACH_LOOPBACK;
 	case MADDR_OTHER:
 	case MADDR_DNSADDR:
 	case MADDR_DNS: break;

@@ -9,7 +9,9 @@
 #include "proto/base/text.h"
 #include "proto/keys/pb.h"
 
-enum { FIELD_NAME = 1, FIELD_ADDRESS, FIELD_NOTES, FIELD_FLAGS, FIELD_ADDED, FIELD_SEEN };
+/* A name beyond ASCII has its own field, because earlier releases reject the whole record for such a FIELD_NAME. */
+enum { FIELD_NAME = 1, FIELD_ADDRESS, FIELD_NOTES, FIELD_FLAGS, FIELD_ADDED, FIELD_SEEN, FIELD_WIDE_NAME, FIELD_LEARNED };
+enum { LEARNED_ADDRESS = 1 };
 enum { FLAG_BLOCKED = 1, FLAG_REMOVED = 2, FLAG_VERIFIED = 4 };
 
 /* ---- what may be typed ---- */
@@ -23,6 +25,9 @@ int contact_address_parse(struct bytes typed, struct maddr *ret, struct peer_id 
 
 	if (err)
 		return P2P_ERR_INVALID;
+	*ret = MADDR_NONE;
+	if (peer_id_parse(word, ret_peer) == 0)
+		return 0;
 	*ret_peer = PEER_ID_NONE;
 	at = word.at[0] == '/' ? NULL : memchr(word.at, '@', word.len);
 	if (at && peer_id_parse(bytes_head(word, (size_t)(at - word.at)), ret_peer))
@@ -38,7 +43,45 @@ int contact_address_parse(struct bytes typed, struct maddr *ret, struct peer_id 
 	}
 	if (peer_id_is_none(ret_peer))
 		return P2P_ERR_NOT_FOUND;
+	if (ret->len == 0)
+		return 0;
 	return maddr_kind(ret) == MADDR_OTHER || maddr_kind(ret) == MADDR_DNSADDR || maddr_fault(ret) ? P2P_ERR_UNSUPPORTED : 0;
+}
+
+/* Controls, spaces, punctuation and invisible characters would make names that look alike or disturb a terminal. The
+ * joiners U+200C and U+200D are part of the spelling in Persian and in Indic scripts. */
+static bool is_name_character(uint32_t c)
+{
+	static const uint32_t excluded[][2] = {{0x80, 0xbf}, {0x61c, 0x61c}, {0x115f, 0x1160}, {0x1680, 0x1680},
+		{0x180e, 0x180e}, {0x2000, 0x200b}, {0x200e, 0x206f}, {0x3000, 0x3002}, {0x3164, 0x3164}, {0xe000, 0xf8ff},
+		{0xfeff, 0xfeff}, {0xfff0, 0xffff}, {0xe0000, 0x10ffff}};
+
+	for (size_t i = 0; i < sizeof(excluded) / sizeof(excluded[0]); i++)
+		if (c >= excluded[i][0] && c <= excluded[i][1])
+			return false;
+	return true;
+}
+
+bool contact_name_is_valid(struct bytes name)
+{
+	uint8_t ascii[CARD_NAME_SIZE];
+	size_t count = 0;
+
+	if (name.len >= CARD_NAME_SIZE || !text_is_utf8(name))
+		return false;
+	for (size_t i = 0; i < name.len;) {
+		uint32_t c = name.at[i++];
+		unsigned more = c >= 0xf0 ? 3 : c >= 0xe0 ? 2 : c >= 0x80 ? 1 : 0;
+
+		if (more)
+			c &= 0x3fU >> more;
+		for (unsigned k = 0; k < more; k++)
+			c = c << 6 | (name.at[i++] & 0x3fU);
+		if (!is_name_character(c) || (count == 0 && (c == 0x200c || c == 0x200d)))
+			return false;
+		ascii[count++] = more ? 'x' : (uint8_t)c; /* the rules for node names apply to the rest */
+	}
+	return card_name_is_valid(bytes_of(ascii, count));
 }
 
 bool contact_notes_are_valid(struct bytes notes)
@@ -57,7 +100,9 @@ int contact_print(struct buf *out, const struct contact *c)
 	int err = pb_put_bytes(out, FIELD_ADDRESS, c->address);
 
 	if (!err && c->name.len)
-		err = pb_put_bytes(out, FIELD_NAME, c->name);
+		err = pb_put_bytes(out, text_is_ascii(c->name) ? FIELD_NAME : FIELD_WIDE_NAME, c->name);
+	if (!err && c->learned.len)
+		err = pb_put_bytes(out, FIELD_LEARNED, c->learned);
 	if (!err && c->notes.len)
 		err = pb_put_bytes(out, FIELD_NOTES, c->notes);
 	if (!err)
@@ -84,6 +129,8 @@ static int take_field(const struct pb_field *f, struct contact *c)
 	if (f->wire == PB_BYTES)
 		switch (f->number) {
 		case FIELD_NAME: c->name = f->data; return card_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
+		case FIELD_WIDE_NAME: c->name = f->data; return contact_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
+		case FIELD_LEARNED: c->learned = f->data; return f->data.len > CONTACT_LEARNED_BYTES_MAX ? P2P_ERR_INVALID : 0;
 		case FIELD_ADDRESS: c->address = f->data; return 0;
 		case FIELD_NOTES: c->notes = f->data; return contact_notes_are_valid(f->data) ? 0 : P2P_ERR_INVALID;
 		default: return 0;
@@ -144,6 +191,64 @@ static bool has(struct bytes in, struct bytes text)
 bool contact_has(const struct contact *c, struct bytes text)
 {
 	return has(c->name, text) || has(c->address, text) || has(c->notes, text);
+}
+
+/* ---- dialling ---- */
+
+static bool is_dialable(const struct maddr *a)
+{
+	return a->len && maddr_kind(a) != MADDR_OTHER && maddr_kind(a) != MADDR_DNSADDR && !maddr_fault(a) &&
+	       maddr_reach(a) != MADDR_REACH_NONE && maddr_reach(a) != MADDR_REACH_LINK;
+}
+
+size_t contact_learned(const struct contact *c, struct maddr ret[CONTACT_LEARNED_MAX])
+{
+	struct pb_reader pb = pb_begin(c->learned);
+	struct pb_field f;
+	size_t count = 0;
+
+	while (count < CONTACT_LEARNED_MAX && pb_next(&pb, &f))
+		if (pb_is(&f, LEARNED_ADDRESS, PB_BYTES) && maddr_from_bytes(f.data, &ret[count]) == 0)
+			count += is_dialable(&ret[count]);
+	return count;
+}
+
+static size_t add_address(struct maddr list[CONTACT_LEARNED_MAX], size_t count, const struct maddr *a)
+{
+	for (size_t i = 0; i < count; i++)
+		if (maddr_eq(&list[i], a))
+			return count;
+	if (count < CONTACT_LEARNED_MAX && is_dialable(a))
+		list[count++] = *a;
+	return count;
+}
+
+void contact_learn(struct buf *out, const struct contact *c, const struct maddr *fresh, size_t count)
+{
+	struct maddr list[CONTACT_LEARNED_MAX], old[CONTACT_LEARNED_MAX];
+	size_t old_count = contact_learned(c, old), kept = 0, bytes = 0;
+
+	for (size_t i = 0; i < count; i++)
+		if (maddr_reach(&fresh[i]) == MADDR_REACH_PUBLIC)
+			kept = add_address(list, kept, &fresh[i]);
+	for (size_t i = 0; i < count; i++)
+		kept = add_address(list, kept, &fresh[i]);
+	for (size_t i = 0; i < old_count; i++)
+		kept = add_address(list, kept, &old[i]);
+	for (size_t i = 0; i < kept; i++) {
+		bytes += pb_bytes_len(LEARNED_ADDRESS, list[i].len);
+		if (bytes <= CONTACT_LEARNED_BYTES_MAX)
+			(void)pb_put_bytes(out, LEARNED_ADDRESS, maddr_bytes(&list[i])); /* the buffer has no maximum */
+	}
+}
+
+int64_t contact_retry_ms(unsigned failures)
+{
+	int64_t ms = CONTACT_RETRY_MS_MIN;
+
+	for (unsigned i = 0; i < failures && ms < CONTACT_RETRY_MS_MAX; i++)
+		ms *= 2;
+	return ms < CONTACT_RETRY_MS_MAX ? ms : CONTACT_RETRY_MS_MAX;
 }
 
 /* ---- fingerprints ---- */

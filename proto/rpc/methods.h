@@ -54,7 +54,7 @@
 	X(NODE_ID, "node.id", READER, "Show this node's identity",                                 \
 		(P(share, BOOL, MAY,                                                               \
 			"include the address and fingerprint that a non-member needs to add this node as a contact")), \
-		"peer_id peer_id_cid public_key cluster_id cluster_fingerprint name address? address_at? fingerprint? words?", ()) \
+		"peer_id peer_id_cid public_key cluster_id cluster_fingerprint name address? address_at? only_here? fingerprint? words?", ()) \
 	X(NODE_ADDRESSES, "node.addresses", READER, "List this node's listen, announced and observed addresses", (), \
 		"listen[] announce[] observed[] network_mode", ())                                 \
 	X(NODE_JOIN_STRING, "node.join_string", READER,                                            \
@@ -349,7 +349,7 @@
 			"the message IDs, or their numbers on this node")), "changed", (E(NOT_FOUND) E(STORAGE)))  \
 	X(CONTACT_ADD, "contact.add", ADMIN,                                                       \
 		"Add a contact: a node outside the cluster that can exchange messages with this one", \
-		(P(address, TEXT, MUST, "ADDR/p2p/ID or ID@ADDR")                                  \
+		(P(address, TEXT, MUST, "ADDR/p2p/ID, ID@ADDR or ID")                              \
 		 P(name, TEXT, MAY, "display name; it is bound to the first key that uses it")     \
 		 P(notes, TEXT, MAY, "at most 1000 bytes")),                                       \
 		"contact{} changed self", (E(QUEUE_FULL) E(PEER_ID_MISMATCH) E(STORAGE)))               \

@@ -6,7 +6,7 @@ import json
 import unittest
 
 from advice import Desk, commands, heeded, runs, said
-from p2pos import Cluster, Line, Node, strangers, wait_until
+from p2pos import Cluster, Line, Node, free_port, strangers, wait_until
 
 THERE = "Run this on the contact's node so that it accepts messages from this one:\n  p2posctl contact add %s\n"
 LISTED = "list the contacts: p2posctl contact list"
@@ -63,6 +63,69 @@ class Contacts(unittest.TestCase):
         a.start()
         self.assertTrue(a.json("contact", "show", "bob")["contact"]["verified"])
 
+    def state(self, node: Node, name: str) -> str:
+        return node.json("contact", "show", name)["contact"]["status"]
+
+    def test_the_status_follows_the_contact_without_any_message(self) -> None:
+        a, b = self.a, self.b
+        self.meet()
+        for restarted, other, name in ((b, a, "bob"), (a, b, "alice")):
+            restarted.stop()
+            wait_until("it is offline", lambda other=other, name=name: self.state(other, name) == "away")
+            restarted.start()
+            wait_until("both are online", lambda: self.state(a, "bob") == self.state(b, "alice") == "connected")
+
+    def test_a_new_address_is_remembered(self) -> None:
+        """Bob's node is added by its ID alone, and later cannot dial, so only the stored address leads to it."""
+        a, b = self.a, self.b
+        a.ctl("contact", "add", b.peer_id, "--name", "bob")
+        self.assertEqual(self.state(a, "bob"), "away")
+        b.ctl("contact", "add", a.addr, "--name", "alice")
+        wait_until("it is learned", lambda: b.addr.rsplit("/p2p/", 1)[0] in a.json("contact", "show", "bob")["contact"]["learned_addresses"])
+        a.stop()
+        a.port = free_port(a.host)
+        a.configure(listen=[a.listen])
+        a.start()
+        a.ctl("msg", "send", "bob", "I have moved", "--wait", "delivered")
+
+    def test_names_in_any_script(self) -> None:
+        a, b = self.a, self.b
+        b.ctl("contact", "add", a.addr, "--name", "李明")
+        for name in ("Иван", "José", "مریم", "देवी"):
+            a.ctl("contact", "add", b.addr, "--name", name)
+            self.assertIn(name, a.ctl("contact", "list").out)
+            self.assertIn(name, a.ctl("msg", "send", name, "hello", "--wait", "delivered").out)
+        self.assertEqual(b.json("msg", "watch", "--once", "--from", "李明")["name"], "李明")
+        for name in ("a\u202eb", "a b", "я" * 32, "%я"):
+            self.assertEqual(a.ctl("contact", "add", b.addr, "--name", name, check=False).code, 64, name)
+        a.stop()
+        a.start()
+        self.assertEqual(a.json("contact", "show", "देवी")["contact"]["peer_id"], b.peer_id)
+
+    def test_contacts_in_a_group(self) -> None:
+        a, b, c = self.a, self.b, self.node("elsewhere")
+        self.meet()
+        a.ctl("contact", "add", c.addr, "--name", "carol")
+        c.ctl("contact", "add", a.addr, "--name", "alice")
+        a.ctl("group", "create", "family", "bob", "carol")
+        wait_until("both have the group", lambda: all(n.json("group", "list")["groups"] for n in (b, c)))
+        self.assertEqual(len(a.json("msg", "send", "%family", "dinner at 7", "--wait", "delivered")["messages"]), 2)
+        self.assertEqual(b.json("group", "list")["groups"][0]["strangers"], [c.peer_id])
+        self.assertIn("neither a member nor a contact", b.ctl("group", "list").out)
+        self.assertEqual(len(b.json("msg", "send", "%family", "fine", "--wait", "delivered")["messages"]), 1)
+        b.ctl("group", "leave", "family")
+        wait_until("all know that Bob has left", lambda: len(c.json("group", "list")["groups"][0]["members"]) == 2)
+
+    def test_a_contact_cannot_take_over_the_groups(self) -> None:
+        a, b = self.a, self.b
+        self.meet()
+        own = a.json("group", "create", "g0", a.peer_id)["group"]["id"]
+        for i in range(17):
+            b.rpc("group.create", name=f"g{i}", to=["alice"])
+        b.ctl("msg", "send", "alice", "that is all", "--wait", "delivered")
+        self.assertEqual(len(a.json("group", "list")["groups"]), 1 + 16)
+        self.assertEqual(a.json("group", "add", "g0", "bob")["group"]["id"], own)
+
     def test_one_is_away(self) -> None:
         self.meet()
         self.b.stop()
@@ -99,7 +162,7 @@ class Contacts(unittest.TestCase):
         self.b.ctl("contact", "add", self.a.addr)
         self.b.stop()
         self.b.start()
-        wait_until("there is no connection", lambda: self.a.json("peer", "list")["peers"] == [])
+        wait_until("they are connected as contacts", lambda: self.b.json("contact", "list")["contacts"][0]["status"] == "connected")
         number = self.a.json("msg", "dead")["messages"][0]["number"]
         exported = [json.loads(line) for line in self.a.ctl("msg", "dead", "export").out.splitlines()]
         self.assertEqual([(m["number"], m["reason"]) for m in exported if "body" in m][:1], [(number, "denied")])
@@ -183,7 +246,8 @@ class Contacts(unittest.TestCase):
         self.assertEqual(len(a.json("contact", "list")["contacts"]), 10000)
         a.stop()
         a.start()
-        self.assertEqual([c["name"] for c in a.json("contact", "find", "N09999")["contacts"]], ["n09999"])
+        self.assertEqual([(c["name"], c["status"]) for c in a.json("contact", "find", "N09999")["contacts"]], [("n09999", "away")])
+        self.assertEqual(self.state(a, "n00001"), "unknown")  # only the most recent ones are watched
         refused = a.ctl("contact", "add", b.addr, check=False)
         self.assertEqual(refused.code, 75)
         desk.follow(said(ROOM, refused))

@@ -183,10 +183,15 @@ def two_members(site: Site) -> None:
     site.form("demo", 2)
 
 
-def two_clusters(site: Site) -> None:
-    site.form("demo", 1)
-    site["web5"].do("p2posctl init --cluster other && systemctl start p2posd")
-    site.wait("web5", "p2posctl health")
+def two_without_a_cluster(site: Site) -> None:
+    for name in ("web1", "web5"):
+        site[name].do("p2posctl init --no-cluster && systemctl start p2posd")
+        site.wait(name, "p2posctl node id")
+
+
+def one_relays_for_others(site: Site) -> None:
+    two_without_a_cluster(site)
+    site["web5"].do("p2posctl config set relay.clients 32")
 
 
 def in_a_checkout(site: Site) -> None:
@@ -252,13 +257,16 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("README.md", "Install and try it"): one_asks_to_join,
     ("SECURITY.md", "A stolen admin key"): a_thief_signed,
     ("backup.md", "Recover from permanent loss of quorum"): two_were_killed,
+    ("contacts.md", "Set up a node without a cluster"): lambda _: None,
+    ("contacts.md", "Add a contact"): two_without_a_cluster,
+    ("contacts.md", "Run a relay"): two_without_a_cluster,
+    ("contacts.md", "Use a relay"): one_relays_for_others,
     ("http.md", "How a member is reached"): the_door_is_open,
     ("http.md", "Authentication"): the_door_is_open,
     ("install.md", "Three nodes on one machine, without root"): in_a_checkout,
     ("membership.md", "Add a server"): one_asks_to_join,
     ("membership.md", "Audit changes"): one_was_removed,
     ("membership.md", "Two admins"): another_was_faster,
-    ("messages.md", "Contacts"): two_clusters,
     ("messages.md", "Files"): one_is_away,
     ("migrate.md", "All at once"): three_of_the_original,
     ("migrate.md", "One server at a time"): one_of_the_original,

@@ -9,8 +9,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void check_kept(const struct contact *c)
 {
 	struct buf raw = BUF_INIT;
+	struct maddr learned[CONTACT_LEARNED_MAX];
 	struct contact again;
 
+	CHECK(contact_learned(c, learned) <= CONTACT_LEARNED_MAX);
 	CHECK(contact_print(&raw, c) == 0 || c->address.len > CONTACT_BYTES_MAX / 2);
 	if (raw.len) {
 		CHECK(contact_parse(buf_bytes(&raw), &again) == 0);

@@ -2,8 +2,10 @@
 """How peers are found: by multicast DNS on one network segment, and in a DHT, on both sides of it."""
 import os
 
+from homes import start_home, transport
+from nat import PORT, SYMMETRIC, World
 from p2pos import Cluster, Net, Node, run, wait_until
-from peer import TCP_NOISE, Peer, missing
+from peer import QUIC, TCP_NOISE, Peer, missing
 from rows import chapter, check, row, skip
 
 def is_linked(node: Node, peer_id: str) -> bool:
@@ -42,11 +44,31 @@ def lookup() -> None:
         a.configure(discover={"dht": [go.addr]})
         a.ctl("node", "reload")
         with row("go <- p2posd", "DHT: a server of go's knows where a contact is"):
-            b.ctl("contact", "add", a.addr, "--name", "alice")
+            b.ctl("contact", "add", a.peer_id, "--name", "alice")  # with an address, it would dial first
             a.ctl("contact", "add", f"/ip4/127.0.0.1/tcp/1/p2p/{b.peer_id}", "--name", "bob")
             told = a.json("msg", "send", "bob", "where are you?", "--wait", "delivered")
             check(told["messages"][0]["state"] == "delivered", told)
             check("dht_found" in a.log(), a.log())
+
+
+def homes() -> None:
+    """Two nodes without a cluster, behind routers, know each other's peer ID and one server of go's."""
+    for kinds in ([PORT, PORT], [SYMMETRIC, SYMMETRIC]):
+        with World(1, kinds) as w, Cluster() as c, \
+                Peer("go", stacks=[QUIC, TCP_NOISE], relays=True, protocols=False, listen_on=w.hosts[0], netns=w.public[0]) as go:
+            go.do("relay")
+            go.do("dht", prefix="/ipfs")
+            server = f"/ip4/{w.hosts[0]}/tcp/4001/p2p/{go.peer_id}"
+            a, b = (start_home(c, netns=name, relay={"via": [server]}, discover={"dht": [server]}) for name in w.private)
+            with row("go <- p2posd", f"contacts behind {kinds[0]} NATs meet by peer ID through go's DHT and relay"):
+                a.ctl("contact", "add", b.peer_id, "--name", "bob")
+                b.ctl("contact", "add", a.peer_id, "--name", "alice")
+                a.ctl("msg", "send", "bob", "hello", "--wait", "delivered")
+                check("dht_found" in a.log() + b.log(), a.log())
+                wait_until("the path is settled", lambda a=a, kinds=kinds: (transport(a, "bob") == "relay") == (kinds[0] == SYMMETRIC))
+            with row("go <- p2posd", f"contacts behind {kinds[0]} NATs chat beyond the 128 KiB of go's relay"):
+                for _ in range(8):
+                    a.ctl("msg", "send", "bob", "x" * 20_000, "--wait", "delivered")
 
 
 def members() -> None:
@@ -74,4 +96,6 @@ def finding() -> None:
         skip("go <-> p2posd", "DHT", why)
         return
     lookup()
+    if os.geteuid() == 0:
+        homes()
     members()

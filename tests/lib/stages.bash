@@ -148,7 +148,7 @@ stage_postgres() {
   build all && P2POS_LONG=1 python3 tests/e2e/run.py service_postgres && tests/e2e/fleet-postgres &&
     python3 tests/bench/postgres.py failovers --term 3s
 }
-stage_long_faults() { P2POS_LONG=1 make -s faults; }
+stage_long_faults() { P2POS_LONG=1 make -s faults && P2POS_LONG=1 python3 tests/e2e/run.py test_contact_nat.BehindRouters; }
 stage_chaos() { build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill; }
 # The kernel is unpacked, not installed.
 stage_watchdog() {

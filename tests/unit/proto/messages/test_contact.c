@@ -84,6 +84,75 @@ static void what_is_kept_comes_back(void **state)
 	buf_deinit(&raw);
 }
 
+static void a_peer_id_alone_is_an_address(void **state)
+{
+	struct peer_id bob = person_id(0x12), peer;
+	char id[PEER_ID_TEXT_SIZE], text[256];
+	struct contact c = {.peer = bob}, back;
+	struct buf raw = BUF_INIT;
+	struct maddr a;
+
+	(void)state;
+	assert_ok(contact_address_parse(bytes_str(peer_id_text(&bob, id)), &a, &peer));
+	assert_true(a.len == 0 && peer_id_eq(&peer, &bob));
+	(void)snprintf(text, sizeof(text), "/p2p/%s", id);
+	c.address = bytes_str(text);
+	c.name = BYTES_LIT("Иван");
+	assert_ok(contact_print(&raw, &c));
+	assert_ok(contact_parse(buf_bytes(&raw), &back));
+	assert_true(peer_id_eq(&back.peer, &bob));
+	assert_bytes(back.name, c.name);
+	buf_deinit(&raw);
+}
+
+static void a_name_may_use_any_script_but_nothing_invisible(void **state)
+{
+	static const char *const good[] = {"bob", "José", "Иван-2", "李明", "مریم", "𠮷田"};
+	static const char *const bad[] = {"", "-я", "я я", "я=1", "@я", "a\xc2\xa0", "a\xc2\x9b", "a\xe2\x80\x8b",
+		"\xe2\x80\x8d", "a\xd0", "12D3KooWя", "яяяяяяяяяяяяяяяяяяяяяяяяяяяяяяяя"};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
+		assert_true(contact_name_is_valid(bytes_str(good[i])));
+	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+		assert_false(contact_name_is_valid(bytes_str(bad[i])));
+}
+
+static void new_addresses_replace_the_oldest_ones(void **state)
+{
+	struct maddr fresh[3], got[CONTACT_LEARNED_MAX];
+	struct buf learned = BUF_INIT;
+	struct contact c = {0};
+	char text[MADDR_TEXT_MAX + 1];
+
+	(void)state;
+	assert_ok(maddr_parse(BYTES_LIT("/ip4/10.0.0.2/tcp/4100"), &fresh[0]));
+	assert_ok(maddr_parse(BYTES_LIT("/ip4/0.0.0.0/tcp/4100"), &fresh[1]));
+	for (int i = 1; i <= 20; i++) {
+		struct buf next = BUF_INIT;
+
+		(void)snprintf(text, sizeof(text), "/ip4/45.9.0.%d/tcp/4100", i);
+		assert_ok(maddr_parse(bytes_str(text), &fresh[2]));
+		contact_learn(&next, &c, fresh, 3);
+		buf_deinit(&learned);
+		learned = next;
+		c.learned = buf_bytes(&learned);
+	}
+	assert_int_equal(contact_learned(&c, got), CONTACT_LEARNED_MAX);
+	assert_string_equal(maddr_text(&got[0], text), "/ip4/45.9.0.20/tcp/4100");
+	assert_string_equal(maddr_text(&got[1], text), "/ip4/10.0.0.2/tcp/4100");
+	assert_string_equal(maddr_text(&got[CONTACT_LEARNED_MAX - 1], text), "/ip4/45.9.0.14/tcp/4100");
+	buf_deinit(&learned);
+}
+
+static void the_backoff_doubles_up_to_its_limit(void **state)
+{
+	(void)state;
+	assert_int_equal(contact_retry_ms(0), 1000);
+	assert_int_equal(contact_retry_ms(3), 8000);
+	assert_int_equal(contact_retry_ms(UINT32_MAX), CONTACT_RETRY_MS_MAX);
+}
+
 static void one_is_found_by_any_of_its_texts(void **state)
 {
 	char text[256];
@@ -129,6 +198,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_address_is_taken_in_both_forms),
 		cmocka_unit_test(what_is_kept_comes_back),
+		cmocka_unit_test(a_peer_id_alone_is_an_address),
+		cmocka_unit_test(a_name_may_use_any_script_but_nothing_invisible),
+		cmocka_unit_test(new_addresses_replace_the_oldest_ones),
+		cmocka_unit_test(the_backoff_doubles_up_to_its_limit),
 		cmocka_unit_test(one_is_found_by_any_of_its_texts),
 		cmocka_unit_test(a_fingerprint_is_the_same_everywhere),
 		cmocka_unit_test(words_cannot_be_mistaken),

@@ -1,0 +1,319 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* uplinks.c: connections that exist only for relaying or for the public DHT (docs/guides/contacts.md).
+ *
+ * An uplink leads to a relay or a DHT server. A relay client is a non-member that uses this node as its relay. The
+ * cluster core knows neither kind, and neither is granted a cluster protocol, so this file supervises them: it pings
+ * them, which also keeps NAT mappings open, and closes those that are silent or unused. Uplinks to the servers in
+ * relay.via and discover.dht are permanent. A node without such connections arms no timer here. */
+#include "daemon/node_private.h"
+#include "daemon/sys/log.h"
+#include "proto/libp2p/identify.h"
+#include "proto/libp2p/ping.h"
+#include "proto/libp2p/relay.h"
+#include "proto/libp2p/uplink.h"
+
+#define COUNT(a)            (sizeof(a) / sizeof((a)[0]))
+#define UPLINKS_MAX         128    /* beyond it, the oldest unused uplink is closed, or else the new one */
+#define ANNOUNCE_MS         600000 /* go-libp2p remembers the addresses of a disconnected peer for 15 minutes */
+#define ANNOUNCE_SOON_MS    1500   /* after a change; identify pushes the new addresses within a second */
+#define CLIENT_STREAMS      16
+
+/* The two lists also mark the kind of a connection, as swarm_conn.told. */
+static const char *const uplink_protocols[] = {
+	IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, PING_PROTOCOL, RELAY_STOP_PROTOCOL, NULL};
+static const char *const client_protocols[] = {
+	IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, PING_PROTOCOL, RELAY_HOP_PROTOCOL, NULL};
+
+static struct swarm_grant make_grant(const char *const *protocols)
+{
+	struct swarm_grant grant = {.is_expendable = true, .told = protocols,
+		.conn = {protocols, 0, CLIENT_STREAMS, CLIENT_STREAMS, 8, DRIVE_MEMBER_BYTES, 256 * 1024}};
+
+	while (protocols[grant.conn.protocol_count])
+		grant.conn.protocol_count++;
+	return grant;
+}
+
+static bool is_supervised(const struct swarm_conn *c)
+{
+	return c->is_up && (c->told == uplink_protocols || c->told == client_protocols);
+}
+
+static size_t count_conns(const struct node *n, const char *const *kind)
+{
+	struct swarm_conn c;
+	size_t count = 0;
+
+	for (uint64_t id = 0; (id = swarm_next(n->swarm, id)) != 0;)
+		count += swarm_get(n->swarm, id, &c) && c.is_up && c.told == kind;
+	return count;
+}
+
+/* Members and contacts belong to the core, even if they also are relays. */
+static bool is_stranger(const struct node *n, const struct peer_id *peer)
+{
+	return !core_is_member(n->core, peer) && (!n->contacts || contacts_is(n->contacts, peer) == CONTACTS_STRANGER);
+}
+
+/* ---- the configured servers ---- */
+
+/* Without a contact there is no reason to be found. */
+static bool uses_dht(const struct node *n)
+{
+	return n->config->discover.dht_count && n->contacts && contacts_has_any(n->contacts);
+}
+
+/* The address and ID of server number `i`; false if that slot is not in use. */
+static bool get_server(const struct node *n, size_t i, struct maddr *ret, struct peer_id *ret_peer)
+{
+	const struct config *c = n->config;
+
+	if (i < c->relay.via_count)
+		*ret = c->relay.via[i];
+	else if (i >= CONFIG_VIA_MAX && i - CONFIG_VIA_MAX < c->discover.dht_count && uses_dht(n))
+		*ret = c->discover.dht[i - CONFIG_VIA_MAX];
+	else
+		return false;
+	return maddr_split_peer(ret, ret_peer) && !peer_id_eq(ret_peer, &n->key.id);
+}
+
+/* The first slot with that peer, or the number of slots. */
+static size_t find_server(const struct node *n, const struct peer_id *peer)
+{
+	size_t i = 0;
+
+	while (i < COUNT(n->uplinks.servers) && !peer_id_eq(&n->uplinks.servers[i].peer, peer))
+		i++;
+	return i;
+}
+
+bool uplinks_is_named_relay(const struct node *n, const struct peer_id *peer)
+{
+	return find_server(n, peer) < CONFIG_VIA_MAX;
+}
+
+static void on_dialled(void *arg, const struct dial_result *r)
+{
+	struct uplink *u = arg;
+
+	u->dial = NULL;
+	if (r->err && u->failures == 1)
+		log_warn("NETWORK", "uplink_failed", kv_peer("peer_id", &u->peer), kv_err("error", r->err));
+	loop_timer_in_ms(u->node->loop, &u->node->uplinks.dial, 0);
+}
+
+static void dial_server(struct node *n, struct uplink *u, const struct maddr *addr)
+{
+	struct maddr addrs[UPLINK_ADDRS_MAX];
+	struct dial_request req = {.expected = u->peer, .addrs = addrs, .addr_count = uplink_list_addrs(addr, addrs),
+		.id = DIAL_ID_UPLINK, .may_reuse = true, .on_done = on_dialled, .arg = u};
+
+	u->again = mono_add_ms(loop_now(n->loop), rng_jitter(swarm_rng(n->swarm), uplink_retry_ms(u->failures++), 20));
+	if (dialer_dial(n->dialer, &req, &u->dial))
+		u->dial = NULL; /* too many dials are running; the backoff applies */
+}
+
+static void dial_servers(void *arg, mono_t now)
+{
+	struct node *n = arg;
+	mono_t next = MONO_NEVER;
+
+	for (size_t i = 0; i < COUNT(n->uplinks.servers) && !n->is_stopping; i++) {
+		struct uplink *u = &n->uplinks.servers[i];
+		struct peer_id peer;
+		struct maddr addr;
+
+		if (u->dial || !get_server(n, i, &addr, &peer) || find_server(n, &peer) != i ||
+			swarm_find(n->swarm, &peer))
+			continue;
+		if (mono_reached(u->again, now))
+			dial_server(n, u, &addr);
+		if (!u->dial)
+			next = mono_min(next, u->again);
+	}
+	loop_timer_set(n->loop, &n->uplinks.dial, next);
+}
+
+static void announce(void *arg, mono_t now)
+{
+	struct node *n = arg;
+
+	(void)now;
+	if (!n->is_stopping && uses_dht(n))
+		loop_timer_in_ms(n->loop, &n->uplinks.announce, dht_announce(n->dht) ? ANNOUNCE_MS : ANNOUNCE_SOON_MS);
+}
+
+void uplinks_announce(struct node *n)
+{
+	mono_t soon = mono_add_ms(loop_now(n->loop), ANNOUNCE_SOON_MS);
+	struct timer *timer = &n->uplinks.announce;
+
+	if (uses_dht(n) && (!timer_is_armed(timer) || mono_before(soon, timer_when(timer))))
+		loop_timer_set(n->loop, timer, soon);
+}
+
+/* ---- supervision ---- */
+
+static bool is_needed(const struct node *n, const struct swarm_conn *c)
+{
+	if (c->streams_in || c->streams_out)
+		return true;
+	if (c->told == client_protocols)
+		return relay_server_has_reservation(n->relays.server, &c->peer);
+	return find_server(n, &c->peer) < COUNT(n->uplinks.servers);
+}
+
+static void sweep(void *arg, mono_t now)
+{
+	struct node *n = arg;
+	struct swarm_conn c;
+	bool has_any = false;
+
+	for (uint64_t id = 0; (id = swarm_next(n->swarm, id)) != 0;) {
+		const char *why;
+
+		if (!swarm_get(n->swarm, id, &c) || !is_supervised(&c))
+			continue;
+		why = uplink_check(is_needed(n, &c), c.up_at, c.last_heard, now);
+		if (why)
+			swarm_close(n->swarm, id, why);
+		else
+			swarm_ping(n->swarm, id);
+		has_any |= !why;
+	}
+	if (has_any)
+		loop_timer_in_ms(n->loop, &n->uplinks.sweep, UPLINK_PING_MS);
+}
+
+static void start_sweeping(struct node *n)
+{
+	if (!timer_is_armed(&n->uplinks.sweep))
+		loop_timer_in_ms(n->loop, &n->uplinks.sweep, UPLINK_PING_MS);
+}
+
+bool uplinks_expects(const struct node *n, const struct swarm_conn *c, struct swarm_grant *ret_grant)
+{
+	if (c->dial != DIAL_ID_UPLINK || !is_stranger(n, &c->peer))
+		return false;
+	*ret_grant = make_grant(uplink_protocols);
+	return true;
+}
+
+bool uplinks_admit_client(struct node *n, const struct swarm_conn *c)
+{
+	const struct swarm_grant grant = make_grant(client_protocols);
+	enum core_class klass = core_conn_class(n->core, c->id);
+
+	if (!n->config->relay.clients)
+		return false;
+	if (c->told == client_protocols || klass == CORE_CONTACT)
+		return true;
+	if ((klass != CORE_GUEST && klass != CORE_OPEN) || count_conns(n, client_protocols) >= n->config->relay.clients)
+		return false;
+	drive_release(n->drive, c->id);
+	swarm_regrant(n->swarm, c->id, &grant);
+	start_sweeping(n);
+	return true;
+}
+
+static void make_room(struct node *n, uint64_t newest)
+{
+	struct swarm_conn c;
+	uint64_t id = 0;
+
+	while ((id = swarm_next(n->swarm, id)) != 0)
+		if (swarm_get(n->swarm, id, &c) && c.is_up && c.told == uplink_protocols && !is_needed(n, &c))
+			break;
+	swarm_close(n->swarm, id ? id : newest, "made_room");
+}
+
+void uplinks_note_up(struct node *n, const struct swarm_conn *c)
+{
+	size_t slot = find_server(n, &c->peer);
+
+	if (c->told == uplink_protocols) {
+		start_sweeping(n);
+		if (count_conns(n, uplink_protocols) > UPLINKS_MAX)
+			make_room(n, c->id);
+	}
+	if (slot == COUNT(n->uplinks.servers))
+		return;
+	uplinks_announce(n);
+	node_relays_look(n);
+}
+
+void uplinks_note_gone(struct node *n, const struct swarm_conn *c)
+{
+	size_t slot = find_server(n, &c->peer);
+
+	if (slot == COUNT(n->uplinks.servers))
+		return;
+	/* A server that accepts connections and closes them at once still gets the backoff. */
+	if (mono_since_ms(loop_now(n->loop), c->up_at) >= UPLINK_PING_MS)
+		n->uplinks.servers[slot].failures = 0;
+	loop_timer_in_ms(n->loop, &n->uplinks.dial, 0);
+}
+
+/* Closes relay clients beyond the limit, and connections of peers that have become members or contacts. */
+static void review_conns(struct node *n)
+{
+	struct swarm_conn c;
+	size_t clients = 0;
+
+	for (uint64_t id = 0; (id = swarm_next(n->swarm, id)) != 0;) {
+		if (!swarm_get(n->swarm, id, &c) || !is_supervised(&c))
+			continue;
+		if (!is_stranger(n, &c.peer))
+			swarm_close(n->swarm, id, "replaced");
+		else if (c.told == client_protocols && ++clients > n->config->relay.clients)
+			swarm_close(n->swarm, id, "limit");
+	}
+}
+
+void uplinks_review(struct node *n)
+{
+	bool has_any = false;
+
+	if (n->is_stopping)
+		return;
+	for (size_t i = 0; i < COUNT(n->uplinks.servers); i++) {
+		struct uplink *u = &n->uplinks.servers[i];
+		struct peer_id peer;
+		struct maddr addr;
+
+		if (!get_server(n, i, &addr, &peer))
+			peer = PEER_ID_NONE;
+		has_any |= !peer_id_is_none(&peer);
+		if (peer_id_eq(&peer, &u->peer))
+			continue;
+		if (u->dial)
+			dial_cancel(u->dial);
+		*u = (struct uplink){.node = n, .peer = peer, .again = MONO_ZERO};
+		uplinks_announce(n);
+	}
+	if (timer_is_armed(&n->uplinks.sweep))
+		review_conns(n);
+	if (has_any)
+		loop_timer_in_ms(n->loop, &n->uplinks.dial, 0);
+}
+
+void uplinks_init(struct node *n)
+{
+	n->uplinks.dial = TIMER(dial_servers, n);
+	n->uplinks.sweep = TIMER(sweep, n);
+	n->uplinks.announce = TIMER(announce, n);
+}
+
+void uplinks_stop(struct node *n)
+{
+	if (!n->swarm)
+		return; /* uplinks_init() has not run */
+	for (size_t i = 0; i < COUNT(n->uplinks.servers); i++) {
+		if (n->uplinks.servers[i].dial)
+			dial_cancel(n->uplinks.servers[i].dial);
+		n->uplinks.servers[i] = (struct uplink){0};
+	}
+	loop_timer_stop(n->loop, &n->uplinks.dial);
+	loop_timer_stop(n->loop, &n->uplinks.sweep);
+	loop_timer_stop(n->loop, &n->uplinks.announce);
+}
