@@ -369,7 +369,8 @@ static const char *state_of(const json_t *m, const json_t *file, struct buf *to)
 
 static void print_list(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"NO", "?AGE", "|DIR", "^NODE", "STATE", "SIZE", "NAME|FILE", NULL};
+	const char *const headings[] = {"NO", "?AGE", "|DIR", "^NODE", "STATE", "SIZE", "NAME|FILE",
+		c->tty ? NULL : OUT_LAST, NULL};
 	const json_t *list = json_object_get(r, "messages"), *m;
 	struct buf name = BUF_INIT, state = BUF_INIT;
 	struct out_table *t;
@@ -383,7 +384,7 @@ static void print_list(struct cli *c, json_t *r)
 	json_array_foreach(list, i, m) {
 		const json_t *file = json_object_get(m, "file");
 		const char *stored = json_string_value(json_object_get(file, "stored_as"));
-		char no[24], age[32], who[OUT_WHO_SIZE], size[32];
+		char no[24], age[32], who[OUT_WHO_SIZE], last[OUT_WHO_SIZE], size[32];
 
 		buf_reset(&name);
 		shown(&name, bytes_str(out_text(file, "name")), false);
@@ -394,7 +395,8 @@ static void print_list(struct cli *c, json_t *r)
 		(void)snprintf(no, sizeof(no), "%lld", out_number(m, "number"));
 		out_table_row(t, (const char *const[]){no, out_age(out_text(m, "created_at"), age),
 					 strcmp(out_text(m, "direction"), "out") == 0 ? "to" : "from", out_first(c, m, "peer_id", who),
-					 state_of(m, file, &state), progress_amount((uint64_t)out_number(file, "size"), size), buf_cstr(&name)});
+					 state_of(m, file, &state), progress_amount((uint64_t)out_number(file, "size"), size), buf_cstr(&name),
+					 out_last(c, m, "peer_id", last)});
 	}
 	out_table_print(t);
 	buf_deinit(&name);

@@ -67,7 +67,9 @@ static const char *first_line(const json_t *m, struct buf *to)
 
 static void print_list(struct cli *c, json_t *r)
 {
-	static const char *const headings[] = {"NO", "?AGE", "|DIR", "^NODE", "STATE", "?TOPIC", "TEXT", NULL};
+	/* A terminal shows the name first and keeps its width for the text. */
+	const char *const headings[] = {"NO", "?AGE", "|DIR", "^NODE", "STATE", "?TOPIC", "TEXT",
+		c->tty ? NULL : OUT_LAST, NULL};
 	const json_t *list = json_object_get(r, "messages"), *m;
 	struct buf text = BUF_INIT;
 	struct out_table *t;
@@ -79,14 +81,14 @@ static void print_list(struct cli *c, json_t *r)
 	}
 	t = out_table_new(c, headings);
 	json_array_foreach(list, i, m) {
-		char no[24], age[32], who[OUT_WHO_SIZE];
-		const char *reason = out_text(m, "reason");
+		char no[24], age[32], who[OUT_WHO_SIZE], last[OUT_WHO_SIZE];
+		const char *reason = out_text(m, json_object_get(m, "delayed") ? "delayed" : "reason");
 
 		(void)snprintf(no, sizeof(no), "%lld", out_number(m, "number"));
 		out_table_row(t, (const char *const[]){no, out_age(out_text(m, "created_at"), age),
 					 strcmp(out_text(m, "direction"), "out") == 0 ? "to" : "from", out_first(c, m, "peer_id", who),
 					 strcmp(reason, "-") == 0 ? out_text(m, "state") : reason, out_text(m, "topic"),
-					 first_line(m, &text)});
+					 first_line(m, &text), out_last(c, m, "peer_id", last)});
 	}
 	out_table_print(t);
 	buf_deinit(&text);
@@ -128,7 +130,13 @@ void msg_print(struct cli *c, const json_t *m)
 	printf("State     %s", out_text(m, "state"));
 	if (!json_is_null(json_object_get(m, "reason")))
 		printf(": %s", out_text(m, "reason"));
+	if (json_object_get(m, "delayed"))
+		printf(": the recipient's queue is full");
 	putchar('\n');
+	if (json_is_string(json_object_get(m, "delivered_at")))
+		printf("Delivered %s\n", out_time(c, out_text(m, "delivered_at"), time));
+	if (json_is_string(json_object_get(m, "read_at")))
+		printf("Read      %s\n", out_time(c, out_text(m, "read_at"), time));
 	if (json_is_string(json_object_get(m, "topic")))
 		printf("Topic     %s\n", out_text(m, "topic"));
 	if (json_is_string(json_object_get(m, "signed_by")))
@@ -255,6 +263,13 @@ static void print_queue(struct cli *c, json_t *r)
 					 out_last(c, p, "peer_id", last)});
 	}
 	out_table_print(t);
+	json_array_foreach(list, i, p) {
+		char who[OUT_WHO_SIZE];
+
+		if (json_is_true(json_object_get(p, "receiver_full")))
+			printf("The queue of %s is full. Delivery resumes when it reads its messages or has room.\n",
+				out_who(c, p, "peer_id", who));
+	}
 }
 
 int cmd_msg_queue(struct cli *c)

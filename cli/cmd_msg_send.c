@@ -397,13 +397,19 @@ static void tell_rest(struct sent *s)
 	size_t i;
 
 	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
+		bool is_full = false;
+
 		if (is_reached(s, m))
 			continue;
 		if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &r, reason) == 0) {
 			json_object_set(m, "state", json_object_get(json_object_get(r, "message"), "state"));
+			is_full = json_object_get(json_object_get(r, "message"), "delayed") != NULL;
 			json_decref(r);
 		}
-		if (!is_reached(s, m) && !has_outcome(m, "retrying"))
+		if (is_full)
+			json_object_set_new(m, "reason",
+				json_string("the recipient's queue is full; delivery will be retried"));
+		else if (!is_reached(s, m) && !has_outcome(m, "retrying"))
 			json_object_set_new(m, "reason", json_string(strcmp(out_text(m, "state"), "pending") == 0
 					? "not delivered yet; delivery will be retried"
 					: strcmp(out_text(m, "state"), "held") == 0

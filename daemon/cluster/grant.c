@@ -22,13 +22,15 @@ static const char *const guest_voter_protocols[] = {GUEST_PROTOCOLS, PROTOCOL_LE
 static const char *const open_voter_protocols[] = {ADMIN_PROTOCOLS, PROTOCOL_LEASE, PROTOCOL_LEASE_VOTERS};
 static const char *const admin_protocols[] = {ADMIN_PROTOCOLS};
 static const char *const contact_protocols[] = {
-	GUEST_PROTOCOLS, PROTOCOL_MESSAGE, PROTOCOL_FILE, DCUTR_PROTOCOL, RELAY_STOP_PROTOCOL, RELAY_HOP_PROTOCOL};
+	GUEST_PROTOCOLS, PROTOCOL_MESSAGE, PROTOCOL_FILE, DCUTR_PROTOCOL, RELAY_STOP_PROTOCOL, RELAY_HOP_PROTOCOL,
+	PROTOCOL_MESSAGE_SUMMARY};
 /* With relay.clients. The first relay request replaces this grant by that of a relay client (daemon/uplinks.c). */
 static const char *const guest_relay_protocols[] = {GUEST_PROTOCOLS, RELAY_HOP_PROTOCOL};
 static const char *const open_relay_protocols[] = {ADMIN_PROTOCOLS, RELAY_HOP_PROTOCOL};
 /* To a contact this node is no server that asks to join (CORE_SPEAKS_NODE). */
 static const char *const told_contacts[] = {
-	IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, PING_PROTOCOL, PROTOCOL_MESSAGE, PROTOCOL_FILE, DCUTR_PROTOCOL, NULL};
+	IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, PING_PROTOCOL, PROTOCOL_MESSAGE, PROTOCOL_FILE, DCUTR_PROTOCOL,
+	PROTOCOL_MESSAGE_SUMMARY, NULL};
 static const char *const member_protocols[] = {
 	ADMIN_PROTOCOLS,
 	PROTOCOL_HEARTBEAT,
@@ -45,6 +47,7 @@ static const char *const member_protocols[] = {
 	PROTOCOL_ASK_THROUGH,
 	PROTOCOL_HISTORY,
 	PROTOCOL_MESSAGE,
+	PROTOCOL_MESSAGE_SUMMARY,
 	PROTOCOL_FILE,
 	RELAY_HOP_PROTOCOL,
 	RELAY_STOP_PROTOCOL,

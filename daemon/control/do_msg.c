@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg.send, list, talks, get, queue, retry, drop. */
+/* msg.send, talks, get, queue, retry, drop. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -380,77 +380,6 @@ struct answer *do_MSG_SUBMIT(struct call *c)
 
 /* ---- looking ---- */
 
-struct listing {
-	struct ticket *ticket;
-	size_t preview;
-};
-
-static void on_list(void *arg, const struct letters_answer *a)
-{
-	struct listing *l = arg;
-	struct ticket *t = l->ticket;
-	json_t *messages = json_array();
-
-	for (size_t i = 0; i < a->count; i++)
-		json_array_append_new(messages, mailbox_shape(ticket_node(t), &a->rows[i], l->preview));
-	free(l);
-	if (a->err) {
-		json_decref(messages);
-		ticket_fail(t, RPC_ERR_STORAGE, NULL);
-		return;
-	}
-	ticket_ok(t, json_pack("{s:o, s:o}", "messages", messages, "next", a->more ? json_integer((json_int_t)a->last) : json_null()));
-}
-
-/* By its id also one that this node has left: what was said there is still here. */
-static struct answer *group_param(struct call *c, struct letters_query *q)
-{
-	const char *word = call_text(c, "group");
-	const struct group_list *g;
-	struct answer *refused;
-
-	q->in_group = true;
-	if (message_id_parse(bytes_str(word + (word[0] == '%')), &q->id) == 0)
-		return NULL;
-	refused = call_group(c, "group", &g);
-	if (!refused)
-		q->id = g->id;
-	return refused;
-}
-
-struct answer *do_MSG_LIST(struct call *c)
-{
-	struct letters_query q = {.what = call_flag(c, "dead") ? LETTERS_DEAD : LETTERS_HISTORY, .topic = call_text(c, "topic"),
-		.is_talk = call_flag(c, "talk"), .text = call_text(c, "text")};
-	struct answer *answer = mailbox_check_mode(c);
-	uint64_t limit, before, preview;
-	struct listing *l;
-	wall_t since;
-
-	if (!answer)
-		answer = call_uint(c, "limit", 1, LETTERS_ROWS_MAX, 50, &limit);
-	if (!answer)
-		answer = call_uint(c, "before", 0, INT64_MAX, 0, &before);
-	if (!answer)
-		answer = call_uint(c, "preview", 1, MAILBOX_PREVIEW_MAX, MAILBOX_PREVIEW, &preview);
-	if (!answer)
-		answer = call_time(c, "since", &since);
-	if (!answer && call_text(c, "peer"))
-		answer = call_peer(c, "peer", &q.peer);
-	if (!answer && call_text(c, "group"))
-		answer = group_param(c, &q);
-	if (answer)
-		return answer;
-	q.limit = (size_t)limit;
-	q.before = (int64_t)before;
-	q.since_ms = wall_is_zero(since) ? 0 : since.sec * 1000;
-	l = xcalloc(1, sizeof(*l));
-	l->preview = (size_t)preview;
-	answer = call_later(c, &l->ticket);
-	letters_ask(mail_letters(call_node(c)->mail), &q, on_list, l);
-	return answer;
-}
-
 static void on_talks(void *arg, const struct letters_answer *a)
 {
 	struct ticket *t = arg;
@@ -539,8 +468,9 @@ static void on_counted(void *arg, const struct letters_answer *a)
 		const struct letters_tally *x = &a->tallies[i];
 
 		json_array_append_new(peers,
-			json_pack("{s:o, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer), "reached",
+			json_pack("{s:o, s:b, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer), "reached",
 				mail_reaches(n->mail, &x->peer) || core_is_on_call(n->core, &x->peer),
+				"receiver_full", mail_is_refused_as_full(n->mail, &x->peer),
 				"waiting", (json_int_t)x->out, "waiting_bytes", (json_int_t)x->out_bytes,
 				"unread", (json_int_t)x->in, "unread_bytes", (json_int_t)x->in_bytes));
 	}
@@ -592,6 +522,10 @@ static void each_done(struct each_call *e)
 	if (e->err == P2P_ERR_NOT_FOUND)
 		ticket_fail_with(e->ticket, RPC_ERR_NOT_FOUND, json_pack("{s:b}", "changed", e->changed),
 			"list the messages: p2posctl msg list", "message not found on this node");
+	else if (e->err == P2P_ERR_STALE)
+		ticket_fail_with(e->ticket, RPC_ERR_UNSUPPORTED, json_pack("{s:b}", "changed", e->changed),
+			"send its contents as a new message",
+			"cannot retry a message that has expired or was cancelled");
 	else if (e->err)
 		ticket_fail(e->ticket, RPC_ERR_STORAGE, NULL);
 	else

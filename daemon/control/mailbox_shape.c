@@ -102,7 +102,7 @@ static void put_name(struct buf *out, const char *key, const char *name)
 /* All but the last brace. */
 static void put_message(struct buf *out, const struct message *m, const struct letter_row *row)
 {
-	(void)buf_reserve(out, m->body.len + 640); /* the rest is about as long */
+	(void)buf_reserve(out, m->body.len + 704); /* the rest is about as long */
 	put_id(out, "{\"id\":", &m->id);
 	put_int(out, ",\"number\":", row->number);
 	put_text(out, ",\"direction\":", row->is_out ? "out" : "in");
@@ -119,6 +119,8 @@ static void put_message(struct buf *out, const struct message *m, const struct l
 	put_id(out, ",\"in_reply_to\":", m->is_reply ? &m->in_reply_to : NULL);
 	put_text(out, ",\"reason\":", row->state == LETTER_DEAD ? message_refusal_name(row->why) : NULL);
 	put_id(out, ",\"group\":", m->has_group ? &m->group : NULL);
+	put_time(out, ",\"delivered_at\":", row->delivered_ms);
+	put_time(out, ",\"read_at\":", row->read_ms);
 }
 
 static void put_whole(struct buf *out, const struct message *m, const struct letter_row *row, const struct peer_id *signer)
@@ -143,6 +145,8 @@ json_t *mailbox_shape(const struct control_node *n, const struct letter_row *row
 		put_message(&text, &m, row);
 		put_preview(&text, m.body, preview);
 	}
+	if (row->is_out && row->state < LETTER_DELIVERED && n->mail && mail_is_refused_as_full(n->mail, &m.to))
+		put_text(&text, ",\"delayed\":", message_refusal_name(MESSAGE_FULL));
 	(void)buf_put_str(&text, "}");
 	o = jsontext_parse(buf_bytes(&text));
 	buf_deinit(&text);

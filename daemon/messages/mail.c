@@ -65,6 +65,8 @@ static void fetch(struct mail *m, const struct post_decision *x)
 
 	f->m = m;
 	f->peer = x->peer;
+	if (x->must_unhold)
+		letters_unhold(m->letters, &x->peer);
 	letters_ask(m->letters, &q, on_fetched, f);
 }
 
@@ -81,6 +83,7 @@ static void ended(struct mail *m, const struct message_id *id, const struct peer
 	const struct mail_news news = {.kind = why ? MAIL_DEAD : MAIL_DELIVERED, .id = *id, .peer = *peer, .why = why};
 	char text[MESSAGE_ID_TEXT_SIZE];
 
+	summaries_compare_later(m->summaries, peer);
 	if (why)
 		log_info("MESSAGE", "message_dead", kv_text("id", message_id_text(id, text)), kv_peer("peer_id", peer),
 			kv_text("reason", message_refusal_name(why)));
@@ -244,7 +247,7 @@ static void on_read(void *arg, const struct letters_answer *a)
 
 void mail_read(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
 {
-	const struct letters_mark mark = {.id = *id, .state = LETTER_READ, .now_ms = mail_unix_ms(m)};
+	const struct letters_mark mark = {.id = *id, .state = LETTER_READ, .was_read = true, .now_ms = mail_unix_ms(m)};
 	struct moving *r = xcalloc(1, sizeof(*r));
 
 	*r = (struct moving){m, fn, arg};
@@ -258,6 +261,7 @@ static void on_retried(void *arg, const struct letters_answer *a)
 
 	if (!a->err && a->is_new && message_parse(a->rows[0].raw, &msg) == 0) {
 		post_waiting(r->m->post, &msg.to, now(r->m));
+		box_waits(r->m->box, &msg.to);
 		if (!mail_reaches(r->m, &msg.to))
 			r->m->o.on_waiting(r->m->o.arg, &msg.to);
 		mail_wake(r->m);
@@ -266,13 +270,34 @@ static void on_retried(void *arg, const struct letters_answer *a)
 	free(r);
 }
 
+static void on_retry_found(void *arg, const struct letters_answer *a)
+{
+	struct moving *r = arg;
+	struct letters_mark mark = {.is_out = true, .state = LETTER_PENDING, .now_ms = mail_unix_ms(r->m)};
+	struct letters_answer refusal = {.err = a->err};
+	struct message msg;
+
+	if (!refusal.err)
+		refusal.err = message_parse(a->rows[0].raw, &msg);
+	if (!refusal.err && a->rows[0].is_out && a->rows[0].state == LETTER_DEAD &&
+		(msg.expires_ms <= mark.now_ms || a->rows[0].why == MESSAGE_CANCELLED))
+		refusal.err = P2P_ERR_STALE;
+	if (refusal.err) {
+		r->fn(r->arg, &refusal);
+		free(r);
+		return;
+	}
+	mark.id = msg.id;
+	letters_mark(r->m->letters, &mark, on_retried, r);
+}
+
 void mail_retry(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
 {
-	const struct letters_mark mark = {.id = *id, .is_out = true, .state = LETTER_PENDING, .now_ms = mail_unix_ms(m)};
+	const struct letters_query q = {.what = LETTERS_ONE, .id = *id, .has_id = true, .limit = 1};
 	struct moving *r = xcalloc(1, sizeof(*r));
 
 	*r = (struct moving){m, fn, arg};
-	letters_mark(m->letters, &mark, on_retried, r);
+	letters_ask(m->letters, &q, on_retry_found, r);
 }
 
 /* ---- time ---- */
@@ -366,6 +391,7 @@ struct mail *mail_new(const struct mail_opts *o)
 	list_init(&m->inbounds);
 	(void)streams_serve(o->streams, PROTOCOL_MESSAGE, mail_take_stream, m);
 	m->box = box_new(m);
+	m->summaries = summaries_new(m);
 	m->is_counted = !letters_exist(m->letters);
 	if (!m->is_counted) {
 		letters_count(m->letters, on_counted, m);
@@ -385,6 +411,7 @@ void mail_free(struct mail *m)
 	loop_timer_stop(m->o.loop, &m->timer);
 	loop_timer_stop(m->o.loop, &m->minute);
 	loop_turn_end_cancel(&m->pump);
+	summaries_free(m->summaries);
 	box_free(m->box);
 	post_free(m->post);
 	wake_close(m->wake);

@@ -71,7 +71,7 @@ int mail_send_made(struct mail *m, struct bytes made, mail_kept_fn *on_kept, voi
 
 /* A message that came in was read: written down, and told to a sender who asked for it. P2P_ERR_NOT_FOUND. */
 void mail_read(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg);
-/* A dead one gets another chance. */
+/* Queues a dead message again. P2P_ERR_STALE if it has expired or was cancelled, because it could never arrive. */
 void mail_retry(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg);
 
 /* For questions. */
@@ -79,5 +79,7 @@ struct letters *mail_letters(struct mail *m);
 
 /* Whether `peer` is connected and takes messages. */
 bool mail_reaches(const struct mail *m, const struct peer_id *peer);
+/* Returns true if messages to `peer` are waiting because its queue is full. */
+bool mail_is_refused_as_full(const struct mail *m, const struct peer_id *peer);
 
 #endif

@@ -3,39 +3,30 @@
  *
  * A member gives each of its keepers a stock of keys that are used once (parcel.h). Who writes to it while it is away asks the
  * keeper for some. */
-#include <sodium.h>
 #include <stdlib.h>
 
-#include "daemon/io/aside.h"
-#include "daemon/io/rng_sodium.h"
 #include "daemon/messages/mail_parts.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
-#include "proto/messages/detour.h"
-#include "proto/messages/parcel.h"
+#include "proto/messages/prekeys.h"
 
-#define LIFE_MS      (7 * INT64_C(86400000))  /* a keeper keeps a message for so long */
-#define STOCK_MAX    (2 * PARCEL_KEYS_MAX)    /* keys of one member here */
-#define STOCK_LOW    20                       /* then it is asked for more */
-#define LENT         8                        /* keys that one gets who asks */
-#define SECRETS_MAX  2000                     /* of keys of ours that nobody has used; beyond: no new ones are made */
-#define SECRET_MS    (37 * INT64_C(86400000)) /* nothing can come any more that was sealed with an older one */
-#define TIME_BYTES   8
+#define STOCK_MAX (2 * PARCEL_KEYS_MAX) /* keys of one member here; beyond this the oldest are dropped */
+#define RESTOCK_MS 5000 /* a request for keys waits this long for a connected member to send a new batch */
 
 /* Keys of another member. */
 struct ring {
 	struct peer_id of;
-	bool is_asked; /* for more */
 	size_t count;
 	struct seal_offer keys[STOCK_MAX];
-	UT_hash_handle hh;
-};
-
-/* Of a key of ours. */
-struct secret {
-	struct seal_secret pair;
-	int64_t made_ms;
-	struct peer_id keeper; /* who has the key */
+	bool has_fallback;
+	struct seal_offer fallback;
+	/* In `stock` only. */
+	bool is_asked; /* for more */
+	mono_t asked_at;
+	/* In `lent` only. */
+	bool is_exhausted; /* as in struct prekey_supply */
+	mono_t request_due;
+	struct parcel_order sent, held; /* the last message that the current mailbox node was sent, and has stored */
 	UT_hash_handle hh;
 };
 
@@ -45,10 +36,8 @@ struct box {
 	struct timer timer;
 	struct ring *stock; /* of those whose keeper this node is; on the disk, too */
 	struct ring *lent;  /* of those to whom this node writes while they are away */
-	struct secret *secrets;
-	unsigned loading; /* questions to the disk */
-	bool is_making;   /* keys */
-	bool is_over;     /* who makes them frees it */
+	struct secrets *secrets;
+	bool is_loading; /* the stock */
 };
 
 static mono_t now(const struct box *b)
@@ -84,11 +73,28 @@ static void ring_drop(struct ring **rings, struct ring *r)
 	free(r);
 }
 
-/* As many as there is room for. */
+static bool ring_has(const struct ring *r, const struct seal_key *key)
+{
+	for (size_t i = 0; i < r->count; i++)
+		if (memcmp(&r->keys[i].key, key, sizeof(*key)) == 0)
+			return true;
+	return false;
+}
+
+/* A message with keys can arrive twice, but each key must be handed out once. */
 static void ring_add(struct ring *r, const struct seal_keys *keys)
 {
-	for (size_t i = 0; i < keys->count && r->count < STOCK_MAX; i++)
+	for (size_t i = 0; i < keys->count; i++) {
+		if (ring_has(r, &keys->keys[i].key))
+			continue;
+		if (r->count == STOCK_MAX)
+			memmove(&r->keys[0], &r->keys[1], --r->count * sizeof(r->keys[0]));
 		r->keys[r->count++] = keys->keys[i];
+	}
+	if (keys->has_fallback) {
+		r->has_fallback = true;
+		r->fallback = keys->fallback;
+	}
 }
 
 static void ring_take(struct ring *r, size_t count, struct seal_keys *ret)
@@ -101,17 +107,16 @@ static void ring_take(struct ring *r, size_t count, struct seal_keys *ret)
 static void write_down(struct box *b, const struct ring *r, letters_fn *fn, void *arg)
 {
 	struct buf record = BUF_INIT, one = BUF_INIT;
-	struct seal_keys k = {.of = r->of};
+	struct seal_keys k = {.of = r->of, .has_fallback = r->has_fallback, .fallback = r->fallback};
+	size_t at = 0;
 
-	for (size_t i = 0; i < r->count; i++) {
-		k.keys[k.count++] = r->keys[i];
-		if (k.count < PARCEL_KEYS_MAX && i + 1 < r->count)
-			continue;
+	do {
+		for (k.count = 0; k.count < PARCEL_KEYS_MAX && at < r->count; k.count++)
+			k.keys[k.count] = r->keys[at++];
 		buf_reset(&one);
 		seal_keys_print(&one, &k);
 		frames_put(&record, buf_bytes(&one));
-		k.count = 0;
-	}
+	} while (at < r->count);
 	letters_keep(b->m->letters, LETTERS_KEYS, peer_id_bytes(&r->of), buf_bytes(&record), fn, arg);
 	buf_deinit(&one);
 	buf_deinit(&record);
@@ -131,81 +136,23 @@ static void read_ring(struct box *b, struct bytes record)
 	frames_deinit(&f);
 }
 
-/* ---- secrets ---- */
-
-static struct secret *secret_of(const struct box *b, const struct seal_key *key)
-{
-	struct secret *s;
-
-	HASH_FIND(hh, b->secrets, key, sizeof(*key), s);
-	return s;
-}
-
-static void secret_add(struct box *b, const struct secret *from)
-{
-	struct secret *s = xcalloc(1, sizeof(*s));
-
-	*s = *from;
-	HASH_ADD(hh, b->secrets, pair.key, sizeof(s->pair.key), s);
-}
-
-static void secret_free(struct secret *s)
-{
-	sodium_memzero(s, sizeof(*s));
-	free(s);
-}
-
-/* Nobody opens anything with it any more, not even who finds this disk. */
-static void secret_end(struct box *b, struct secret *s)
-{
-	letters_keep(b->m->letters, LETTERS_SECRET, bytes_of(s->pair.key.at, sizeof(s->pair.key.at)), BYTES_NONE, NULL, NULL);
-	HASH_DEL(b->secrets, s);
-	secret_free(s);
-}
-
-static void secret_write(struct box *b, const struct secret *s)
-{
-	struct buf record = BUF_INIT;
-
-	(void)buf_put(&record, bytes_of(&s->pair, sizeof(s->pair))); /* no maximum, cannot fail */
-	for (int i = 0; i < TIME_BYTES; i++)
-		(void)buf_put_u8(&record, (uint8_t)((uint64_t)s->made_ms >> (8 * i)));
-	(void)buf_put(&record, peer_id_bytes(&s->keeper));
-	letters_keep(b->m->letters, LETTERS_SECRET, bytes_of(s->pair.key.at, sizeof(s->pair.key.at)), buf_bytes(&record), NULL, NULL);
-	sodium_memzero(record.data, record.len);
-	buf_deinit(&record);
-}
-
-static void read_secret(struct box *b, struct bytes record)
-{
-	struct secret s = {0};
-	size_t head = sizeof(s.pair) + TIME_BYTES;
-
-	if (record.len <= head || peer_id_from_bytes(bytes_from(record, head), &s.keeper))
-		return; /* of a later version */
-	memcpy(&s.pair, record.at, sizeof(s.pair));
-	for (int i = 0; i < TIME_BYTES; i++)
-		s.made_ms |= (int64_t)((uint64_t)record.at[sizeof(s.pair) + (size_t)i] << (8 * i));
-	secret_add(b, &s);
-}
-
 /* ---- what is said ---- */
 
 static void on_sent(void *arg, int err, const struct message_id *id)
 {
 	(void)arg;
-	(void)err; /* it goes without: messages are then sealed for an identity */
+	(void)err; /* a sender repeats its request, and a mailbox node that runs low asks for more */
 	(void)id;
 }
 
-static void send_keys(struct box *b, const struct peer_id *to, const struct seal_keys *keys)
+void box_send_keys(struct box *b, const struct peer_id *to, const struct seal_keys *keys)
 {
 	struct buf body = BUF_INIT;
 	struct message m = {.to = *to, .topic = BYTES_LIT(PARCEL_KEYS_TOPIC)};
 
 	seal_keys_print(&body, keys);
 	m.body = buf_bytes(&body);
-	(void)mail_send(b->m, &m, MESSAGE_LIFE_MS_DEFAULT, true, on_sent, NULL); /* it is a message in any case */
+	(void)mail_send(b->m, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_sent, NULL); /* it is a message in any case */
 	buf_deinit(&body);
 }
 
@@ -213,68 +160,41 @@ static void ask_for_keys(struct box *b, const struct peer_id *whom, const struct
 {
 	const struct seal_keys wish = {.of = *of, .is_wish = true};
 
-	send_keys(b, whom, &wish);
+	box_send_keys(b, whom, &wish);
 }
 
-/* Fresh keys of ours for one of our keepers; to make them takes some milliseconds. */
-struct batch {
-	struct box *b;
-	struct peer_id keeper;
-	const struct key_pair *identity;
-	struct seal_secret pairs[PARCEL_KEYS_MAX];
-	struct seal_keys keys;
-};
-
-static void provide(struct box *b);
-
-static void make_keys(void *arg)
+static struct prekey_supply get_supply(const struct ring *lent)
 {
-	struct batch *x = arg;
-
-	for (size_t i = 0; i < PARCEL_KEYS_MAX; i++) {
-		seal_secret_make(rng_system(), &x->pairs[i]);
-		seal_offer_make(x->identity, &x->pairs[i].key, &x->keys.keys[x->keys.count++]);
-	}
+	return (struct prekey_supply){.count = lent->count, .has_fallback = lent->has_fallback,
+		.is_exhausted = lent->is_exhausted, .request_due = lent->request_due};
 }
 
-/* What lies in the queue to the disk before the message is there before it. */
-static void on_made(void *arg)
+static void request_keys_if_low(struct box *b, struct ring *lent, const struct peer_id *mailbox)
 {
-	struct batch *x = arg;
-	struct box *b = x->b;
+	const struct prekey_supply supply = get_supply(lent);
 
-	b->is_making = false;
-	for (size_t i = 0; i < PARCEL_KEYS_MAX && !b->is_over; i++) {
-		struct secret s = {.pair = x->pairs[i], .made_ms = mail_unix_ms(b->m), .keeper = x->keeper};
-
-		secret_write(b, &s);
-		secret_add(b, &s);
-		sodium_memzero(&s, sizeof(s));
-	}
-	if (b->is_over) {
-		free(b);
-	} else {
-		send_keys(b, &x->keeper, &x->keys);
-		provide(b);
-	}
-	sodium_memzero(x, sizeof(*x));
-	free(x);
-}
-
-/* One batch at a time. */
-static void publish(struct box *b, const struct peer_id *keeper)
-{
-	struct batch *x;
-
-	if (b->is_making || HASH_COUNT(b->secrets) + PARCEL_KEYS_MAX > SECRETS_MAX)
+	if (!prekey_must_request(&supply, now(b)))
 		return;
-	b->is_making = true;
-	x = xcalloc(1, sizeof(*x));
-	x->b = b;
-	x->keeper = *keeper;
-	x->identity = b->m->o.identity;
-	x->keys.of = *self_of(b);
-	aside(b->m->o.loop, make_keys, on_made, x);
+	lent->request_due = mono_add_ms(now(b), PREKEY_REQUEST_MS);
+	ask_for_keys(b, mailbox, &lent->of);
+}
+
+/* Starts over with another mailbox node. This node may have the recipient's fallback key in its own stock. */
+static void switch_mailbox(struct box *b, const struct peer_id *to, const struct peer_id *mailbox)
+{
+	struct ring *lent = ring_of(&b->lent, to, true);
+	const struct ring *stock = ring_of(&b->stock, to, false);
+
+	lent->is_exhausted = false;
+	lent->request_due = MONO_ZERO;
+	lent->sent = lent->held = (struct parcel_order){0};
+	if (!lent->has_fallback && stock && stock->has_fallback) {
+		lent->has_fallback = true;
+		lent->fallback = stock->fallback;
+	}
+	request_keys_if_low(b, lent, mailbox);
+	if (lent->count > 0)
+		detours_have_keys(b->detours, to);
 }
 
 /* ---- who keeps ---- */
@@ -293,7 +213,7 @@ static size_t put_first(const struct peer_id *first, struct peer_id ret[DETOUR_K
 }
 
 /* Those whom we reach. Who lives where we do not reach it has a carrier, the one keeper of whom we know that he does. */
-static size_t keepers_of(const struct box *b, const struct peer_id *to, struct peer_id ret[DETOUR_KEEPERS_MAX])
+size_t box_find_mailboxes(const struct box *b, const struct peer_id *to, struct peer_id ret[DETOUR_KEEPERS_MAX])
 {
 	const struct snapshot *list = core_snapshot(b->m->o.core);
 	size_t count = list ? list->member_count : 0, found, reached = 0;
@@ -323,15 +243,10 @@ static void run(struct box *b)
 	while (detours_next(b->detours, &x))
 		switch (x.what) {
 		case DETOUR_CHOOSE:
-			count = keepers_of(b, &x.to, keepers);
+			count = box_find_mailboxes(b, &x.to, keepers);
 			detours_chosen(b->detours, &x.to, keepers, count, now(b));
 			break;
-		case DETOUR_KEYS:
-			if (ring_of(&b->lent, &x.to, false))
-				detours_have_keys(b->detours, &x.to);
-			else
-				ask_for_keys(b, &x.keeper, &x.to);
-			break;
+		case DETOUR_KEYS: switch_mailbox(b, &x.to, &x.keeper); break;
 		case DETOUR_OPEN: post_detour(b->m->post, &x.to, true, now(b)); break;
 		case DETOUR_CLOSE: post_detour(b->m->post, &x.to, false, now(b)); break;
 		}
@@ -361,6 +276,7 @@ void box_reach(struct box *b, const struct peer_id *peer, bool is_there)
 		detours_back(b->detours, peer);
 		ring_drop(&b->lent, ring_of(&b->lent, peer, false));
 		detours_met(b->detours);
+		secrets_supply(b->secrets);
 	} else {
 		detours_gone(b->detours, peer);
 		if (post_has(b->m->post, peer, NULL))
@@ -371,19 +287,40 @@ void box_reach(struct box *b, const struct peer_id *peer, bool is_there)
 
 /* ---- ours, at others ---- */
 
+/* Returns P2P_ERR_AGAIN while keys are on their way, or an error of parcel_print(). */
+static int seal_message(struct box *b, struct ring *lent, struct bytes raw, struct buf *out)
+{
+	const struct prekey_supply supply = get_supply(lent);
+	enum prekey_choice choice = prekey_choose(&supply);
+	const struct seal_key *key = NULL;
+	int err;
+
+	switch (choice) {
+	case PREKEY_WAIT: return P2P_ERR_AGAIN;
+	case PREKEY_ONE_TIME: key = &lent->keys[lent->count - 1].key; break;
+	case PREKEY_FALLBACK: key = &lent->fallback.key; break;
+	case PREKEY_IDENTITY: break;
+	}
+	err = parcel_print(out, raw, b->m->o.identity, &lent->of, key, &lent->held);
+	if (!err && choice == PREKEY_ONE_TIME)
+		lent->count--;
+	return err;
+}
+
 void box_write(struct box *b, const struct peer_id *to, struct bytes raw)
 {
 	const struct peer_id *keeper = detours_keeper(b->detours, to);
 	struct buf sealed = BUF_INIT, body = BUF_INIT, held = BUF_INIT;
 	struct ring *lent = ring_of(&b->lent, to, false);
 	struct message m, h = {.topic = BYTES_LIT(PARCEL_HOLD_TOPIC), .from = *self_of(b), .created_ms = mail_unix_ms(b->m)};
-	struct seal_keys key = {0};
-	int err = keeper ? message_parse(raw, &m) : P2P_ERR_CLOSED;
+	int err = keeper && lent ? message_parse(raw, &m) : P2P_ERR_CLOSED;
 
 	if (err)
 		return; /* the rules are told, or will be */
-	ring_take(lent, 1, &key);
-	err = parcel_print(&sealed, raw, b->m->o.identity, to, key.count ? &key.keys[0].key : NULL);
+	err = m.expires_ms - h.created_ms < MESSAGE_LIFE_MS_MIN ? P2P_ERR_STALE : seal_message(b, lent, raw, &sealed);
+	request_keys_if_low(b, lent, keeper);
+	/* The recipient can look up only the messages that it stores. */
+	lent->sent = !m.read.len && summary_covers_topic(m.topic) ? (struct parcel_order){m.id, m.expires_ms} : lent->held;
 	if (!err) {
 		parcel_hold_print(&body, to, buf_bytes(&sealed));
 		h.id = parcel_id(m.id);
@@ -392,7 +329,7 @@ void box_write(struct box *b, const struct peer_id *to, struct bytes raw)
 		h.expires_ms = m.expires_ms;
 		err = message_print(&held, &h);
 	}
-	if (err) /* too long, or at its end: it waits here for its receiver */
+	if (err) /* too large, about to expire or without a key yet: it waits here, and so do the later ones */
 		post_answered(b->m->post, to, &(struct message_verdict){m.id, MESSAGE_FULL}, now(b));
 	else
 		mail_write(b->m, keeper, buf_bytes(&held), false);
@@ -412,6 +349,9 @@ void box_answered(struct box *b, const struct peer_id *keeper, const struct mess
 			continue;
 		to = *at;
 		if (v->refusal == MESSAGE_NONE) {
+			struct ring *lent = ring_of(&b->lent, &to, true);
+
+			lent->held = lent->sent;
 			post_held(b->m->post, &to, &id, now(b));
 		} else {
 			post_answered(b->m->post, &to, &(struct message_verdict){id, MESSAGE_FULL}, now(b));
@@ -473,7 +413,8 @@ static enum message_refusal take_hold(void *arg, const struct message *m, letter
 		return MESSAGE_DENIED;
 	if (life < MESSAGE_LIFE_MS_MIN)
 		return MESSAGE_EXPIRED;
-	if (mail_send(b->m, &on, life < LIFE_MS ? life : LIFE_MS, false, on_held, waiting_new(b, on_kept, kept_arg)))
+	if (mail_send(b->m, &on, life < PREKEY_MAILBOX_MS ? life : PREKEY_MAILBOX_MS, false, on_held,
+		    waiting_new(b, on_kept, kept_arg)))
 		return MESSAGE_INVALID; /* cannot be: it is shorter than what it came in */
 	return MESSAGE_NONE;
 }
@@ -481,11 +422,14 @@ static enum message_refusal take_hold(void *arg, const struct message *m, letter
 static void on_opened(void *arg, const struct letters_answer *a)
 {
 	struct waiting *w = arg;
-	struct secret *s = w->has_key ? secret_of(w->b, &w->key) : NULL;
+	struct letters_answer outcome = *a;
 
-	if (!a->err && s)
-		secret_end(w->b, s);
-	w->fn(w->arg, a);
+	/* Its predecessor is missing. The copy is discarded, and the sender delivers both in order when it connects. */
+	if (a->err == P2P_ERR_NOT_FOUND)
+		outcome.err = 0;
+	if (!outcome.err && w->has_key)
+		secrets_consume(w->b->secrets, &w->key);
+	w->fn(w->arg, &outcome);
 	free(w);
 }
 
@@ -495,17 +439,18 @@ static enum message_refusal take_sealed(void *arg, const struct message *m, lett
 	struct box *b = arg;
 	struct seal_key key;
 	bool has_key = parcel_key(m->body, &key);
-	struct secret *s = has_key ? secret_of(b, &key) : NULL;
+	const struct seal_secret *s = has_key ? secrets_find(b->secrets, &key) : NULL;
+	struct parcel_order order;
 	enum message_refusal refusal;
 	struct message inner;
 	struct waiting *w;
 	int err;
 
-	if (b->loading)
+	if (b->is_loading || !secrets_are_loaded(b->secrets))
 		return MESSAGE_FULL; /* it comes again */
 	if (has_key && !s) /* it came before; or it can come from its sender alone */
 		return is_done(on_kept, kept_arg);
-	err = parcel_open(&raw, m->body, s ? &s->pair : NULL, b->m->o.identity);
+	err = parcel_open(&raw, m->body, s, b->m->o.identity, &order);
 	if (err || message_parse(buf_bytes(&raw), &inner) || !peer_id_eq(&inner.to, self_of(b))) {
 		log_info("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("protocol", "mailbox"), kv_err("reason", err));
 		buf_deinit(&raw);
@@ -514,26 +459,37 @@ static enum message_refusal take_sealed(void *arg, const struct message *m, lett
 	w = waiting_new(b, on_kept, kept_arg);
 	w->key = key;
 	w->has_key = has_key;
-	refusal = mail_take_opened(b->m, &inner, buf_bytes(&raw), on_opened, w);
+	refusal = mail_take_opened(b->m, &inner, buf_bytes(&raw), &order, on_opened, w);
 	if (refusal)
 		free(w);
+	if (refusal && refusal != MESSAGE_FULL && has_key)
+		secrets_consume(b->secrets, &key);
 	buf_deinit(&raw);
 	return refusal;
 }
 
 static enum message_refusal lend(struct box *b, const struct message *m, const struct peer_id *of, letters_fn *on_kept, void *kept_arg)
 {
-	struct ring *r = ring_of(&b->stock, of, false);
+	bool is_served = b->m->o.limits.kept_bytes > 0 && core_is_member(b->m->o.core, of);
+	bool is_connected = is_served && mail_reaches(b->m, of);
+	struct ring *r = ring_of(&b->stock, of, is_connected);
 	struct seal_keys some = {.of = *of};
 
-	ring_take(r, LENT, &some);
-	send_keys(b, &m->from, &some);
-	if (!r)
+	if (!r) {
+		box_send_keys(b, &m->from, &some);
 		return is_done(on_kept, kept_arg);
-	if (r->count < STOCK_LOW && !r->is_asked) {
+	}
+	if (is_served && r->count < PREKEY_STOCK_LOW + PREKEY_LENT && !r->is_asked) {
 		r->is_asked = true;
+		r->asked_at = now(b);
 		ask_for_keys(b, of, of);
 	}
+	if (r->count == 0 && is_connected && mono_since_ms(now(b), r->asked_at) < RESTOCK_MS)
+		return MESSAGE_FULL; /* the sender repeats the request */
+	ring_take(r, PREKEY_LENT, &some);
+	some.has_fallback = r->has_fallback;
+	some.fallback = r->fallback;
+	box_send_keys(b, &m->from, &some);
 	write_down(b, r, on_kept, kept_arg);
 	return MESSAGE_NONE;
 }
@@ -544,26 +500,31 @@ static enum message_refusal take_keys(void *arg, const struct message *m, letter
 	struct seal_keys k;
 	struct ring *r;
 
-	if (b->loading)
+	if (b->is_loading || !secrets_are_loaded(b->secrets))
 		return MESSAGE_FULL; /* it comes again */
 	if (seal_keys_parse(m->body, &k))
 		return MESSAGE_INVALID;
 	if (k.is_wish && !peer_id_eq(&k.of, self_of(b)))
 		return lend(b, m, &k.of, on_kept, kept_arg);
-	if (k.is_wish && b->is_making)
-		return MESSAGE_FULL; /* likewise */
 	if (k.is_wish) {
-		publish(b, &m->from);
+		if (!secrets_replenish(b->secrets, &m->from))
+			return MESSAGE_FULL; /* likewise */
 	} else if (peer_id_eq(&k.of, &m->from)) { /* we are its keeper */
 		if (b->m->o.limits.kept_bytes == 0)
 			return MESSAGE_DENIED;
 		r = ring_of(&b->stock, &k.of, true);
 		r->is_asked = false;
+		r->has_fallback = false; /* the member may have been downgraded */
+		if (k.replaces_stock)
+			r->count = 0;
 		ring_add(r, &k);
 		write_down(b, r, on_kept, kept_arg);
 		return MESSAGE_NONE;
-	} else if (post_has(b->m->post, &k.of, NULL)) { /* we asked for them */
-		ring_add(ring_of(&b->lent, &k.of, true), &k);
+	} else if ((r = ring_of(&b->lent, &k.of, false))) { /* we asked for them */
+		ring_add(r, &k);
+		r->is_exhausted = k.count == 0;
+		if (k.count > 0)
+			r->request_due = MONO_ZERO;
 		detours_have_keys(b->detours, &k.of);
 		run(b);
 	}
@@ -572,47 +533,16 @@ static enum message_refusal take_keys(void *arg, const struct message *m, letter
 
 /* ---- life ---- */
 
-/* Each of our keepers has keys, or gets some. */
-static void provide(struct box *b)
-{
-	struct peer_id keepers[DETOUR_KEEPERS_MAX];
-	size_t count = b->loading ? 0 : keepers_of(b, self_of(b), keepers);
-	const struct secret *s;
-
-	for (size_t i = 0; i < count; i++) {
-		for (s = b->secrets; s && !peer_id_eq(&s->keeper, &keepers[i]); s = s->hh.next)
-			;
-		if (!s)
-			publish(b, &keepers[i]);
-	}
-}
-
 void box_minute(struct box *b)
 {
-	struct secret *s = b->secrets;
-
-	while (s && s->made_ms >= mail_unix_ms(b->m) - SECRET_MS)
-		s = s->hh.next;
-	if (s) /* one a minute is enough */
-		secret_end(b, s);
-	else
-		provide(b);
-}
-
-static void on_secrets(void *arg, const struct letters_answer *a)
-{
-	struct box *b = arg;
-
-	b->loading--;
-	for (size_t i = 0; i < a->count; i++)
-		read_secret(b, a->rows[i].raw);
+	secrets_maintain(b->secrets);
 }
 
 static void on_stock(void *arg, const struct letters_answer *a)
 {
 	struct box *b = arg;
 
-	b->loading--;
+	b->is_loading = false;
 	for (size_t i = 0; i < a->count; i++)
 		read_ring(b, a->rows[i].raw);
 }
@@ -627,11 +557,10 @@ struct box *box_new(struct mail *m)
 	mail_serve(m, PARCEL_HOLD_TOPIC, take_hold, b);
 	mail_serve(m, PARCEL_TOPIC, take_sealed, b);
 	mail_serve(m, PARCEL_KEYS_TOPIC, take_keys, b);
-	if (letters_exist(m->letters)) {
-		b->loading = 2;
-		letters_kept(m->letters, LETTERS_SECRET, on_secrets, b);
+	b->secrets = secrets_new(m);
+	b->is_loading = letters_exist(m->letters);
+	if (b->is_loading)
 		letters_kept(m->letters, LETTERS_KEYS, on_stock, b);
-	}
 	return b;
 }
 
@@ -648,18 +577,10 @@ static void rings_free(struct ring *r)
 
 void box_free(struct box *b)
 {
-	struct secret *s = b->secrets, *next;
-
 	loop_timer_stop(b->m->o.loop, &b->timer);
 	rings_free(b->stock);
 	rings_free(b->lent);
-	HASH_CLEAR(hh, b->secrets);
-	for (; s; s = next) {
-		next = s->hh.next;
-		secret_free(s);
-	}
+	secrets_free(b->secrets);
 	detours_free(b->detours);
-	b->is_over = true;
-	if (!b->is_making)
-		free(b);
+	free(b);
 }

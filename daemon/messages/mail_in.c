@@ -141,7 +141,7 @@ static void on_receipt(void *arg, const struct letters_answer *a)
 static void take_receipt(struct mail *m, const struct message *msg)
 {
 	for (size_t at = 0; at < msg->read.len; at += sizeof(msg->id.at)) {
-		struct letters_mark mark = {.peer = msg->from, .is_out = true, .state = LETTER_READ,
+		struct letters_mark mark = {.peer = msg->from, .is_out = true, .state = LETTER_READ, .was_read = true,
 			.now_ms = mail_unix_ms(m)};
 		struct receipt *r = xcalloc(1, sizeof(*r));
 
@@ -185,12 +185,16 @@ void mail_serve(struct mail *m, const char *topic, mail_topic_fn *take, void *ar
 	m->topics[i] = (struct mail_topic){topic, take, arg};
 }
 
-static void put(struct mail *m, const struct message *msg, struct bytes raw, struct arrival *r)
+static void put(struct mail *m, const struct message *msg, struct bytes raw, const struct message_id *previous,
+	struct arrival *r)
 {
 	struct buf copy = BUF_INIT;
 
 	(void)buf_put(&copy, raw); /* no maximum; checked by whoever parsed it */
-	letters_put(m->letters, false, msg, &copy, mail_unix_ms(m), false, on_kept, r);
+	if (previous)
+		letters_put_after(m->letters, previous, msg, &copy, mail_unix_ms(m), on_kept, r);
+	else
+		letters_put(m->letters, false, msg, &copy, mail_unix_ms(m), false, on_kept, r);
 }
 
 static void keep(struct inbound *i, const struct message *msg, struct bytes raw)
@@ -204,7 +208,7 @@ static void keep(struct inbound *i, const struct message *msg, struct bytes raw)
 	i->arrival_count++;
 	mail_look_after(i->m);
 	if (!t) {
-		put(i->m, msg, raw, r);
+		put(i->m, msg, raw, NULL, r);
 		return;
 	}
 	r->is_quiet = true;
@@ -218,7 +222,8 @@ static void keep(struct inbound *i, const struct message *msg, struct bytes raw)
 	verdict(i, &msg->id, refusal);
 }
 
-enum message_refusal mail_take_opened(struct mail *m, const struct message *msg, struct bytes raw, letters_fn *then, void *then_arg)
+enum message_refusal mail_take_opened(struct mail *m, const struct message *msg, struct bytes raw,
+	const struct parcel_order *order, letters_fn *then, void *then_arg)
 {
 	static const struct letters_answer fine;
 	const struct mail_topic *t = topic_of(m, msg->topic);
@@ -240,7 +245,7 @@ enum message_refusal mail_take_opened(struct mail *m, const struct message *msg,
 	r = arrival_new(m, msg, raw.len);
 	r->then = then;
 	r->then_arg = then_arg;
-	put(m, msg, raw, r);
+	put(m, msg, raw, order->expires_ms > mail_unix_ms(m) ? &order->previous : NULL, r);
 	return MESSAGE_NONE;
 }
 

@@ -17,6 +17,7 @@ struct line {
 	struct peer_id peer;
 	struct mail *m;
 	bool is_there;      /* as the rules were told */
+	bool has_summaries; /* it supports PROTOCOL_MESSAGE_SUMMARY */
 	struct stream *s;   /* NULL: none is open */
 	bool holds_back;    /* nothing is written before it agrees: a contact may not know us, and its "no" must be heard */
 	mono_t opened;
@@ -80,6 +81,8 @@ static void look(struct line *l)
 		reset(l);
 	post_reach(m->post, &l->peer, is_there, loop_now(m->o.loop));
 	box_reach(m->box, &l->peer, is_there);
+	if (is_there)
+		summaries_compare_now(m->summaries, &l->peer);
 	mail_wake(m);
 }
 
@@ -226,11 +229,13 @@ void mail_write(struct mail *m, const struct peer_id *peer, struct bytes raw, bo
 
 void mail_met(struct mail *m, const struct identify_news *news)
 {
-	bool speaks = false;
+	bool speaks = false, has_summaries = false;
 	struct line *l;
 
-	for (size_t i = 0; i < news->protocol_count; i++)
+	for (size_t i = 0; i < news->protocol_count; i++) {
 		speaks |= bytes_eq(news->protocols[i], BYTES_LIT(PROTOCOL_MESSAGE));
+		has_summaries |= bytes_eq(news->protocols[i], BYTES_LIT(PROTOCOL_MESSAGE_SUMMARY));
+	}
 	if (news->err || !speaks)
 		return;
 	l = find(m, news->peer);
@@ -241,6 +246,9 @@ void mail_met(struct mail *m, const struct identify_news *news)
 		l->again = TIMER(on_again, l);
 		HASH_ADD(hh, m->lines, peer, sizeof(l->peer), l);
 	}
+	l->has_summaries = has_summaries;
+	if (l->is_there) /* a new connection can replace the old one without a gap, for example after a reboot */
+		summaries_compare_now(m->summaries, &l->peer);
 	look(l);
 }
 
@@ -277,6 +285,18 @@ bool mail_reaches(const struct mail *m, const struct peer_id *peer)
 	const struct line *l = find(m, peer);
 
 	return (l && l->is_there) || peer_id_eq(peer, swarm_self(m->o.swarm));
+}
+
+bool mail_can_compare(const struct mail *m, const struct peer_id *peer)
+{
+	const struct line *l = find(m, peer);
+
+	return l && l->is_there && l->has_summaries;
+}
+
+bool mail_is_refused_as_full(const struct mail *m, const struct peer_id *peer)
+{
+	return post_is_full(m->post, peer);
 }
 
 void mail_lines_free(struct mail *m)

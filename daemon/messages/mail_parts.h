@@ -6,7 +6,9 @@
 #include "daemon/messages/mail.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
+#include "proto/messages/detour.h"
 #include "proto/messages/frames.h"
+#include "proto/messages/parcel.h"
 #include "proto/messages/post.h"
 
 #define uthash_malloc(size) xmalloc(size)
@@ -32,6 +34,7 @@ struct mail {
 	struct line *lines;   /* by peer: who takes messages, and our streams to them */
 	struct list inbounds; /* struct inbound: streams of others */
 	struct box *box;
+	struct summaries *summaries;
 	struct inbound *own;  /* what this node sends to itself; NULL: nothing yet */
 	size_t arriving;      /* bytes that wait for our disk */
 	struct mail_topic topics[TOPICS_MAX + 1];
@@ -53,6 +56,8 @@ void mail_look_after(struct mail *m);
  * `is_again`: it had no answer, so the stream is of no use. */
 void mail_write(struct mail *m, const struct peer_id *peer, struct bytes raw, bool is_again);
 void mail_lines_free(struct mail *m);
+/* Returns true if `peer` is connected and supports summaries. */
+bool mail_can_compare(const struct mail *m, const struct peer_id *peer);
 
 /* mail_box.c */
 struct box *box_new(struct mail *m);
@@ -66,10 +71,36 @@ void box_write(struct box *b, const struct peer_id *to, struct bytes raw);
 /* What a peer says of one with a parcel_id(). */
 void box_answered(struct box *b, const struct peer_id *keeper, const struct message_verdict *v);
 void box_minute(struct box *b);
+/* Returns the number of connected mailbox nodes of `to`. */
+size_t box_find_mailboxes(const struct box *b, const struct peer_id *to, struct peer_id ret[DETOUR_KEEPERS_MAX]);
+void box_send_keys(struct box *b, const struct peer_id *to, const struct seal_keys *keys);
+
+/* mail_secrets.c */
+struct secrets *secrets_new(struct mail *m);
+void secrets_free(struct secrets *s);
+bool secrets_are_loaded(const struct secrets *s);
+/* Returns NULL if the key is unknown or was deleted. */
+const struct seal_secret *secrets_find(const struct secrets *s, const struct seal_key *key);
+/* Deletes the secret of a one-time key. Other keys are left alone. */
+void secrets_consume(struct secrets *s, const struct seal_key *key);
+/* Sends a new batch to `mailbox`. Returns false while another batch is being generated. */
+bool secrets_replenish(struct secrets *s, const struct peer_id *mailbox);
+/* Sends keys to each mailbox node of this node that lacks some. Does nothing before the first secrets_maintain(). */
+void secrets_supply(struct secrets *s);
+/* Rotates the fallback key, deletes expired keys and supplies the mailbox nodes. Call it once a minute. */
+void secrets_maintain(struct secrets *s);
+
+/* mail_summary.c */
+struct summaries *summaries_new(struct mail *m);
+void summaries_free(struct summaries *s);
+void summaries_compare_now(struct summaries *s, const struct peer_id *peer);
+void summaries_compare_later(struct summaries *s, const struct peer_id *peer);
 
 /* mail_in.c */
-/* One that came sealed, over another member; its sender is who it says. `then` is called once, unless it is refused. */
-enum message_refusal mail_take_opened(struct mail *m, const struct message *msg, struct bytes raw, letters_fn *then, void *then_arg);
+/* One that came sealed, over another member; its sender is who it says. `then` is called once, unless it is refused.
+ * It gets P2P_ERR_NOT_FOUND if the predecessor that `order` names has not arrived. */
+enum message_refusal mail_take_opened(struct mail *m, const struct message *msg, struct bytes raw,
+	const struct parcel_order *order, letters_fn *then, void *then_arg);
 bool mail_take_stream(void *arg, struct stream *s);
 void mail_take_own(struct mail *m, struct bytes raw); /* it is for this node itself */
 void mail_inbounds_free(struct mail *m);

@@ -53,6 +53,8 @@ const char *letter_state_name(enum letter_state s)
 
 static void job_free(struct letters_job *j)
 {
+	if ((j->of == LETTERS_SECRET || j->of == LETTERS_FALLBACK) && j->bytes.len)
+		explicit_bzero(j->bytes.data, j->bytes.len);
 	buf_deinit(&j->bytes);
 	free(j->rows);
 	free(j->tallies);
@@ -148,6 +150,7 @@ static void *run(void *arg)
 		pthread_mutex_unlock(&s->mutex);
 		s->o.wake(s->o.arg);
 	}
+	letters_erase(&s->db, true);
 	letters_db_close(&s->db);
 	return NULL;
 }
@@ -210,12 +213,9 @@ static struct letters_job *job_new(enum letters_job_kind kind, letters_fn *fn, v
 	return j;
 }
 
-void letters_put(struct letters *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms, bool is_lazy,
-	letters_fn *fn, void *arg)
+static void enqueue_message(struct letters *s, struct letters_job *j, bool is_out, const struct message *m,
+	struct buf *take_raw, int64_t now_ms)
 {
-	struct letters_job *j = job_new(LETTERS_PUT, fn, arg);
-
-	j->is_lazy = is_lazy;
 	j->now_ms = now_ms;
 	j->mark = (struct letters_mark){.id = m->id, .is_out = is_out};
 	j->peer = is_out ? m->to : m->from;
@@ -228,6 +228,64 @@ void letters_put(struct letters *s, bool is_out, const struct message *m, struct
 	j->group = m->group;
 	j->bytes = *take_raw;
 	*take_raw = (struct buf)BUF_INIT;
+	enqueue(s, j);
+}
+
+void letters_put(struct letters *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms,
+	bool is_lazy, letters_fn *fn, void *arg)
+{
+	struct letters_job *j = job_new(LETTERS_PUT, fn, arg);
+
+	j->is_lazy = is_lazy;
+	enqueue_message(s, j, is_out, m, take_raw, now_ms);
+}
+
+void letters_put_after(struct letters *s, const struct message_id *previous, const struct message *m,
+	struct buf *take_raw, int64_t now_ms, letters_fn *fn, void *arg)
+{
+	struct letters_job *j = job_new(LETTERS_PUT, fn, arg);
+
+	j->has_previous = true;
+	j->previous = *previous;
+	enqueue_message(s, j, false, m, take_raw, now_ms);
+}
+
+static struct letters_job *new_peer_job(enum letters_job_kind kind, const struct peer_id *peer, struct summary *summary,
+	letters_fn *fn, void *arg)
+{
+	struct letters_job *j = job_new(kind, fn, arg);
+
+	j->peer = *peer;
+	j->summary = summary;
+	return j;
+}
+
+void letters_unhold(struct letters *s, const struct peer_id *peer)
+{
+	enqueue(s, new_peer_job(LETTERS_UNHOLD, peer, NULL, NULL, NULL));
+}
+
+void letters_list_unsettled(struct letters *s, const struct peer_id *to, int64_t after, struct summary *summary,
+	letters_fn *fn, void *arg)
+{
+	struct letters_job *j = new_peer_job(LETTERS_UNSETTLED, to, summary, fn, arg);
+
+	j->query.before = after;
+	enqueue(s, j);
+}
+
+void letters_get_states(struct letters *s, const struct peer_id *from, struct summary *summary, letters_fn *fn,
+	void *arg)
+{
+	enqueue(s, new_peer_job(LETTERS_STATES, from, summary, fn, arg));
+}
+
+void letters_apply_summary(struct letters *s, const struct peer_id *to, struct summary *summary, int64_t now_ms,
+	letters_fn *fn, void *arg)
+{
+	struct letters_job *j = new_peer_job(LETTERS_APPLY, to, summary, fn, arg);
+
+	j->now_ms = now_ms;
 	enqueue(s, j);
 }
 

@@ -10,6 +10,7 @@
 #define P2POS_STORE_LETTERS_H
 
 #include "proto/messages/message.h"
+#include "proto/messages/summary.h"
 
 #define LETTERS_KEPT_MAX  1000                  /* for one receiver, in the name of others */
 #define LETTERS_LAZY_MS   1000                  /* what nobody waits for is written within this */
@@ -20,6 +21,7 @@
 #define LETTERS_DEAD_MAX  10000 /* the newest of those that were given up */
 #define LETTERS_ROWS_MAX  500                   /* one answer has */
 #define LETTERS_LOOK_MAX  5000                  /* one search looks at so many; `before` goes on from there */
+#define LETTERS_TEXT_MAX  255                   /* bytes of a search text */
 
 struct letters;
 
@@ -40,6 +42,7 @@ struct letter_row {
 	unsigned tries;
 	enum message_refusal why; /* of a dead one */
 	int64_t changed_ms;
+	int64_t delivered_ms, read_ms; /* when this node learned of it; 0: not yet */
 	size_t unread; /* of LETTERS_TALKS: in that conversation */
 	struct bytes raw;
 };
@@ -97,6 +100,23 @@ bool letters_exist(const struct letters *s);
 void letters_put(struct letters *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms, bool is_lazy,
 	letters_fn *fn, void *arg);
 
+/* Stores an incoming message only if the incoming message `previous` is stored already; P2P_ERR_NOT_FOUND otherwise. */
+void letters_put_after(struct letters *s, const struct message_id *previous, const struct message *m,
+	struct buf *take_raw, int64_t now_ms, letters_fn *fn, void *arg);
+
+/* Makes all held messages to `peer` pending again. */
+void letters_unhold(struct letters *s, const struct peer_id *peer);
+
+/* The three steps of a comparison (proto/messages/summary.h). `summary` must not be touched until `fn` is called.
+ * The sender lists the unsettled messages with numbers above `after`; `last` and `more` of the answer lead to the next
+ * page. The recipient fills in their states. The sender applies the states, and each entry then names the action. */
+void letters_list_unsettled(struct letters *s, const struct peer_id *to, int64_t after, struct summary *summary,
+	letters_fn *fn, void *arg);
+void letters_get_states(struct letters *s, const struct peer_id *from, struct summary *summary, letters_fn *fn,
+	void *arg);
+void letters_apply_summary(struct letters *s, const struct peer_id *to, struct summary *summary, int64_t now_ms,
+	letters_fn *fn, void *arg);
+
 /* Moves it on; the answer has its row as it was, which may be missing when one was read whose sender asked for no receipt. Without `fn` it is written within LETTERS_LAZY_MS: what is lost with the power is found out again. */
 struct letters_mark {
 	struct message_id id;
@@ -107,6 +127,7 @@ struct letters_mark {
 	unsigned tries;
 	enum message_refusal why;
 	int64_t now_ms;
+	bool was_read; /* LETTER_READ: a client read it, as opposed to the daemon discarding it */
 };
 void letters_mark(struct letters *s, const struct letters_mark *m, letters_fn *fn, void *arg);
 
@@ -148,6 +169,7 @@ enum letters_kind {
 	LETTERS_SECRET, /* of a key that others seal with */
 	LETTERS_FILE,   /* an offer that somebody here has accepted, or a code for one of ours */
 	LETTERS_KEYS,   /* of another member, for those who write to it while it is away */
+	LETTERS_FALLBACK = 16, /* the secret of a fallback key of this node */
 };
 #define LETTERS_KEY_MAX 64
 /* Writes one over what its key had; without a value it goes: `is_new` says whether there was one. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "daemon/store/letters_parts.h"
 #include "proto/base/err.h"
@@ -11,7 +12,6 @@
 #define CACHE_KIB        2048
 #define PAGE_BYTES       8192
 #define CHECKPOINT_BYTES (16 * 1024 * 1024) /* the log is carried into the table beyond this */
-#define BUSY_MS          5000
 #define FORGET_ROWS      500  /* that are looked at in one transaction … */
 #define FORGET_ROWS_MAX  5000 /* … when room is needed */
 
@@ -23,7 +23,6 @@ static const char schema[] =
 	"why INTEGER NOT NULL DEFAULT 0,changed INTEGER NOT NULL,topic TEXT NOT NULL,size INTEGER NOT NULL,"
 	"raw BLOB NOT NULL);"
 	"CREATE UNIQUE INDEX messages_by_id ON messages(id,out);"
-	"CREATE INDEX messages_waiting ON messages(peer,at,id,expires,size) WHERE out=1 AND state=0;"
 	"CREATE INDEX messages_unread ON messages(topic,number,peer,size) WHERE out=0 AND state=2;"
 	"CREATE INDEX messages_by_peer ON messages(peer,number);"
 	"CREATE INDEX messages_by_topic ON messages(topic,number) WHERE topic<>'';"
@@ -39,7 +38,15 @@ static const char version_2[] =
 static const char additions[] =
 	"CREATE TABLE IF NOT EXISTS records(kind INTEGER NOT NULL,key BLOB NOT NULL,value BLOB NOT NULL,"
 	"PRIMARY KEY(kind,key)) WITHOUT ROWID;"
-	"CREATE INDEX IF NOT EXISTS messages_held ON messages(peer,at,id,expires,size) WHERE out=1 AND state=1;";
+	/* Messages leave in the order of their numbers. Timestamps can be equal, and the clock can step back. */
+	"DROP INDEX IF EXISTS messages_waiting;DROP INDEX IF EXISTS messages_held;"
+	"CREATE INDEX IF NOT EXISTS messages_pending ON messages(peer,number,expires,size) WHERE out=1 AND state=0;"
+	"CREATE INDEX IF NOT EXISTS messages_in_mailbox ON messages(peer,number,expires,size) WHERE out=1 AND state=1;";
+
+static const char delivery_columns[] =
+	"BEGIN;ALTER TABLE messages ADD COLUMN delivered INTEGER;ALTER TABLE messages ADD COLUMN read INTEGER;"
+	"ALTER TABLE messages ADD COLUMN settled INTEGER;"
+	"CREATE INDEX messages_unsettled ON messages(peer,number) WHERE " LETTERS_UNSETTLED_ROWS ";COMMIT";
 
 static const char *const sql[] = {
 #define X(id, text) text,
@@ -75,6 +82,7 @@ void letters_db_close(struct letters_db *db)
 void letters_db_rest(struct letters_db *db)
 {
 	letters_forget_known(db);
+	letters_erase(db, true);
 	if (db->handle)
 		(void)sqlite3_db_release_memory(db->handle);
 }
@@ -186,18 +194,38 @@ static int add_groups(struct letters_db *db)
 	return rc == SQLITE_ERROR ? exec(db, "ALTER TABLE messages ADD COLUMN grp BLOB") : rc;
 }
 
+static int add_delivery_columns(struct letters_db *db)
+{
+	sqlite3_stmt *row = NULL;
+	int rc = sqlite3_prepare_v2(db->handle, "SELECT settled FROM messages", -1, &row, NULL);
+
+	sqlite3_finalize(row);
+	return rc == SQLITE_ERROR ? exec(db, delivery_columns) : rc;
+}
+
+/* A log that is not empty was left by a crash, perhaps between a deletion and its erasure. */
+static bool has_log(const char *path)
+{
+	char log[PATH_MAX + 8];
+	struct stat st;
+
+	(void)snprintf(log, sizeof(log), "%s-wal", path);
+	return stat(log, &st) == 0 && st.st_size > 0;
+}
+
 static int try_open(struct letters_db *db, const char *path)
 {
-	char settings[200];
+	char settings[256];
+	bool has_crashed = has_log(path);
 	int version = 0;
 	int rc = sqlite3_open_v2(path, &db->handle, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
 
 	(void)snprintf(settings, sizeof(settings),
 		"PRAGMA page_size=%d;PRAGMA journal_mode=WAL;PRAGMA cache_size=-%d;PRAGMA wal_autocheckpoint=%d;PRAGMA journal_size_limit=%d;"
-		"PRAGMA synchronous=FULL",
+		"PRAGMA synchronous=FULL;PRAGMA secure_delete=ON;PRAGMA temp_store=MEMORY",
 		PAGE_BYTES, CACHE_KIB, CHECKPOINT_BYTES / PAGE_BYTES, CHECKPOINT_BYTES);
 	if (rc == SQLITE_OK)
-		rc = sqlite3_busy_timeout(db->handle, BUSY_MS);
+		rc = sqlite3_busy_timeout(db->handle, LETTERS_BUSY_MS);
 	if (rc == SQLITE_OK)
 		rc = exec(db, settings);
 	if (rc == SQLITE_OK)
@@ -210,9 +238,13 @@ static int try_open(struct letters_db *db, const char *path)
 		rc = exec(db, additions);
 	if (rc == SQLITE_OK)
 		rc = add_groups(db);
+	if (rc == SQLITE_OK)
+		rc = add_delivery_columns(db);
 	for (size_t i = 0; i < LETTERS_STATEMENT_COUNT && rc == SQLITE_OK; i++)
 		rc = sqlite3_prepare_v3(db->handle, sql[i], -1, SQLITE_PREPARE_PERSISTENT, &db->statements[i], NULL);
 	db->is_synced = true;
+	db->has_spent_copies = true; /* earlier versions kept them as history */
+	db->must_erase = db->has_deleted_secret = has_crashed;
 	return rc == SQLITE_OK ? count_all(db) : rc;
 }
 
@@ -277,6 +309,16 @@ static int drop(struct letters_db *db, struct letters_job *j)
 	return rc;
 }
 
+static int unhold_messages(struct letters_db *db, const struct letters_job *j)
+{
+	sqlite3_stmt *st = statement(db, LETTERS_SQL_UNHOLD);
+
+	letters_forget_known(db);
+	letters_tally_of(db, &j->peer)->held = 0;
+	letters_bind(st, 1, peer_id_bytes(&j->peer));
+	return letters_done(st);
+}
+
 /* ---- questions ---- */
 
 struct bytes letters_raw(sqlite3_stmt *row)
@@ -293,6 +335,12 @@ void letters_add_row(struct letters_job *j, sqlite3_stmt *row)
 		.state = (enum letter_state)sqlite3_column_int(row, 2), .tries = (unsigned)sqlite3_column_int(row, 3),
 		.why = (enum message_refusal)sqlite3_column_int(row, 4), .changed_ms = sqlite3_column_int64(row, 5),
 		.raw = bytes_of(NULL, raw.len)}; /* placed when the buffer has stopped moving */
+	r->delivered_ms = sqlite3_column_int64(row, 7);
+	r->read_ms = sqlite3_column_int64(row, 8);
+	if (r->state == LETTER_DELIVERED && !r->delivered_ms)
+		r->delivered_ms = r->changed_ms;
+	else if (r->state == LETTER_READ && !r->delivered_ms) /* an earlier version kept only the last time */
+		r->read_ms = r->changed_ms;
 	(void)buf_put(&j->bytes, raw); /* no maximum; bounded by the callers */
 }
 
@@ -429,6 +477,8 @@ static int keep(struct letters_db *db, struct letters_job *j)
 		letters_bind(st, 3, buf_bytes(&j->bytes));
 	rc = letters_done(st);
 	j->answer.is_new = rc == SQLITE_OK && sqlite3_changes(db->handle) > 0;
+	if (is_end && (j->of == LETTERS_SECRET || j->of == LETTERS_FALLBACK))
+		db->must_erase = db->has_deleted_secret = true;
 	return rc;
 }
 
@@ -531,6 +581,10 @@ static int run_one(struct letters_db *db, struct letters_job *j)
 	case LETTERS_AGE: return age(db, j);
 	case LETTERS_KEEP: return keep(db, j);
 	case LETTERS_KEPT: return kept(db, j);
+	case LETTERS_UNHOLD: return unhold_messages(db, j);
+	case LETTERS_UNSETTLED: return letters_find_unsettled(db, j);
+	case LETTERS_STATES: return letters_fill_states(db, j);
+	case LETTERS_APPLY: return letters_apply_states(db, j);
 	}
 	return SQLITE_MISUSE;
 }
@@ -563,6 +617,8 @@ static int run_all(struct letters_db *db, const struct list *jobs)
 			rc = run_one(db, list_entry(node, struct letters_job, node));
 	if (rc == SQLITE_OK)
 		rc = letters_settle_rows(db);
+	if (rc == SQLITE_OK)
+		rc = letters_delete_spent_copies(db);
 	return rc == SQLITE_OK ? letters_done(statement(db, LETTERS_SQL_COMMIT)) : rc;
 }
 
@@ -572,8 +628,10 @@ void letters_db_run(struct letters_db *db, const char *path, struct list *jobs)
 
 	if (rc == SQLITE_OK)
 		rc = run_all(db, jobs);
-	if (rc == SQLITE_OK)
+	if (rc == SQLITE_OK) {
+		letters_erase(db, false);
 		return;
+	}
 	/* Nothing of it happened. What was counted meanwhile is counted again when it is opened again. */
 	if (db->handle)
 		(void)exec(db, "ROLLBACK");

@@ -15,9 +15,11 @@
 #include <uthash.h>
 
 #define LETTERS_DB_NAME "messages.db"
+#define LETTERS_BUSY_MS 5000
 #define LETTERS_RECEIPT "p2pos.read" /* the topic under which receipts are kept: they wait as messages do, and are no history */
 
-enum letters_job_kind { LETTERS_PUT, LETTERS_MARK, LETTERS_DROP, LETTERS_ASK, LETTERS_COUNT, LETTERS_AGE, LETTERS_KEEP, LETTERS_KEPT };
+enum letters_job_kind { LETTERS_PUT, LETTERS_MARK, LETTERS_DROP, LETTERS_ASK, LETTERS_COUNT, LETTERS_AGE, LETTERS_KEEP, LETTERS_KEPT,
+	LETTERS_UNHOLD, LETTERS_UNSETTLED, LETTERS_STATES, LETTERS_APPLY };
 
 struct letters_job {
 	struct list node;
@@ -29,11 +31,14 @@ struct letters_job {
 	struct letters_mark mark; /* of a new one, too: its id and direction */
 	struct peer_id peer;      /* of a new one: the other side */
 	char topic[MESSAGE_TOPIC_MAX + 1];
-	char text[256];
+	char text[LETTERS_TEXT_MAX + 1];
 	int64_t created_ms, expires_ms;
 	const struct letters_limits *limits; /* of a new one */
 	bool has_group, wants_receipt;
 	struct message_id group;
+	bool has_previous;
+	struct message_id previous; /* of letters_put_after() */
+	struct summary *summary;    /* borrowed */
 	enum letters_kind of;     /* of a record */
 	uint8_t key[LETTERS_KEY_MAX];
 	size_t key_len;
@@ -47,6 +52,9 @@ struct letters_job {
 
 struct letters_tallied {
 	struct letters_tally t;
+	/* An incoming message that did not fit. Later ones are refused as well, so that they do not overtake it. */
+	struct message_id refused;
+	int64_t refused_ms; /* 0: none */
 	UT_hash_handle hh;
 };
 
@@ -54,7 +62,9 @@ struct letters_tallied {
  * again with all that lies beside it. */
 #define LETTERS_APART_BYTES 512
 #define LETTERS_RAW "CASE length(raw) WHEN 0 THEN (SELECT b.raw FROM bodies b WHERE b.number=messages.number) ELSE raw END"
-#define LETTERS_ROW "number,out,state,tries,why,changed," LETTERS_RAW
+#define LETTERS_ROW "number,out,state,tries,why,changed," LETTERS_RAW ",delivered,read"
+#define LETTERS_ROW_COLUMNS 9
+#define LETTERS_UNSETTLED_ROWS "out=1 AND (state=2 OR state=4) AND settled IS NULL"
 
 #define LETTERS_PUT_ROWS    8 /* of one statement */
 #define LETTERS_PUT_COLUMNS 11
@@ -70,14 +80,24 @@ struct letters_tallied {
 		       "," LETTERS_PUT_ROW "," LETTERS_PUT_ROW "," LETTERS_PUT_ROW)                                    \
 	X(PUT_APART, "INSERT INTO bodies(number,raw) VALUES(?1,?2)")                                                   \
 	X(FIND, "SELECT " LETTERS_ROW ",peer,size,topic FROM messages WHERE id=?1 AND out=?2")                         \
-	X(MOVE, "UPDATE OR FAIL messages SET state=?3,tries=?4,why=?5,changed=?6 WHERE number BETWEEN ?1 AND ?2")      \
+	/* The time of delivery is in `changed` until the message moves on; only then is it copied. */                 \
+	X(MOVE, "UPDATE OR FAIL messages SET state=?3,tries=?4,why=?5,changed=?6,settled=NULL,"                        \
+		"read=CASE WHEN ?7 THEN ?6 END,delivered=CASE WHEN ?3<2 THEN NULL ELSE coalesce(delivered,"            \
+		"CASE WHEN state=2 THEN changed WHEN ?3=3 THEN ?6 END) END WHERE number BETWEEN ?1 AND ?2")            \
+	X(UNHOLD, "UPDATE messages SET state=0 WHERE out=1 AND state=1 AND peer=?1")                                   \
+	/* Of the dead messages, only those that expired or got no answer can have arrived. */                         \
+	X(UNSETTLED, "SELECT number,id,topic,state=2 OR why IN (2,5) FROM messages INDEXED BY messages_unsettled "     \
+		     "WHERE " LETTERS_UNSETTLED_ROWS " AND peer=?1 AND number>?2 ORDER BY number")                     \
+	X(STATE, "SELECT number,state,read IS NOT NULL,at,expires FROM messages WHERE id=?1 AND out=?2 AND peer=?3")   \
+	X(SETTLE, "UPDATE messages SET settled=1 WHERE number=?1")                                                     \
+	X(DELETE_COPIES, "DELETE FROM messages WHERE topic='" PARCEL_TOPIC "' AND topic<>'' AND out=1 AND state>1")    \
 	X(DROP, "DELETE FROM messages WHERE id=?1 AND out=1 AND state=4")                                              \
 	X(WAITING, "SELECT " LETTERS_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1 "                         \
-		   "AND expires>?2 ORDER BY at,id LIMIT ?3")                                                           \
+		   "AND expires>?2 ORDER BY number LIMIT ?3")                                                          \
 	X(OWN, "SELECT " LETTERS_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1 "                             \
-	       "AND expires>?2 AND topic<>'" PARCEL_TOPIC "' ORDER BY at,id LIMIT ?3")                                 \
+	       "AND expires>?2 AND topic<>'" PARCEL_TOPIC "' ORDER BY number LIMIT ?3")                                \
 	X(HELD, "SELECT " LETTERS_ROW " FROM messages WHERE out=1 AND state=1 AND peer=?1 "                            \
-		"AND expires>?2 ORDER BY at,id LIMIT ?3")                                                              \
+		"AND expires>?2 ORDER BY number LIMIT ?3")                                                             \
 	/* Without the messages themselves: those that somebody has in hand need not be read. */                       \
 	X(UNREAD, "SELECT number FROM messages WHERE out=0 AND state=2 AND topic=?1 ORDER BY number LIMIT ?2")         \
 	X(ROW, "SELECT " LETTERS_ROW " FROM messages WHERE number=?1")                                                 \
@@ -86,7 +106,7 @@ struct letters_tallied {
 		   "AND state=1 AND expires<=?1 LIMIT ?2")                                                             \
 	X(KEEP, "INSERT INTO records(kind,key,value) VALUES(?1,?2,?3) ON CONFLICT(kind,key) DO UPDATE SET value=?3")  \
 	X(UNKEEP, "DELETE FROM records WHERE kind=?1 AND key=?2")                                                     \
-	X(KEPT, "SELECT 0,0,0,0,0,0,value FROM records WHERE kind=?1 ORDER BY key")                                   \
+	X(KEPT, "SELECT 0,0,0,0,0,0,value,0,0 FROM records WHERE kind=?1 ORDER BY key")                               \
 	X(FORGET, "DELETE FROM messages WHERE number IN (SELECT number FROM (SELECT number,out,state,changed FROM messages "  \
 		  "ORDER BY number LIMIT ?3) WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))") \
 	X(FORGET_DEAD, "DELETE FROM messages WHERE number IN (SELECT number FROM messages WHERE state=4 ORDER BY number DESC " \
@@ -116,6 +136,10 @@ struct letters_db {
 	size_t fresh_count;
 	struct letters_moving moving;                /* … nor these */
 	struct letters_known *known; /* owned: what was written lately */
+	bool has_spent_copies;       /* a mailbox copy was delivered or given up, and is not deleted yet */
+	bool has_deleted_secret;     /* since the last erasure */
+	bool must_erase;             /* deleted copies or secrets may remain in the files */
+	mono_t erased_at;
 };
 
 /* Carries out `jobs` (struct letters_job) in one transaction and writes their answers. */
@@ -143,6 +167,15 @@ int letters_mark_row(struct letters_db *db, struct letters_job *j);
 int letters_settle_rows(struct letters_db *db);
 /* Rows went, or are let go of. */
 void letters_forget_known(struct letters_db *db);
+
+/* letters_summary.c */
+int letters_find_unsettled(struct letters_db *db, struct letters_job *j);
+int letters_fill_states(struct letters_db *db, struct letters_job *j);
+int letters_apply_states(struct letters_db *db, struct letters_job *j);
+
+/* letters_erase.c. The first runs inside a transaction, and the second between transactions. */
+int letters_delete_spent_copies(struct letters_db *db);
+void letters_erase(struct letters_db *db, bool is_idle);
 
 /* letters_search.c */
 int letters_search(struct letters_db *db, struct letters_job *j);

@@ -7,6 +7,7 @@
 #include "daemon/store/letters_parts.h"
 #include "proto/base/err.h"
 
+#define REFUSED_MS 45000 /* longer than the longest backoff of a sender; later messages wait at most this long */
 #define KNOWN_MAX 32768 /* a power of two; one that has lost its place is read again */
 
 /* A row as it is, or will be when letters_settle_rows() has run. */
@@ -156,12 +157,62 @@ static int put_fresh(struct letters_db *db)
 	return rc;
 }
 
+static int has_incoming(struct letters_db *db, const struct letters_job *j, const struct message_id *id, bool *ret)
+{
+	sqlite3_stmt *row = db->statements[LETTERS_SQL_STATE];
+	int rc = letters_settle_rows(db);
+
+	if (rc != SQLITE_OK)
+		return rc;
+	letters_bind(row, 1, bytes_of(id->at, sizeof(id->at)));
+	(void)sqlite3_bind_int(row, 2, false);
+	letters_bind(row, 3, peer_id_bytes(&j->peer));
+	rc = sqlite3_step(row);
+	(void)sqlite3_reset(row);
+	*ret = rc == SQLITE_ROW;
+	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static bool would_overtake(const struct letters_tallied *t, const struct letters_job *j)
+{
+	return !j->mark.is_out && t->refused_ms && llabs(j->now_ms - t->refused_ms) < REFUSED_MS &&
+	       !message_id_eq(&t->refused, &j->mark.id);
+}
+
+/* A duplicate needs no room, so it is acknowledged even if the queue is full. */
+static int refuse_incoming(struct letters_db *db, struct letters_tallied *t, struct letters_job *j)
+{
+	bool is_duplicate = false;
+	int rc = has_incoming(db, j, &j->mark.id, &is_duplicate);
+
+	if (rc != SQLITE_OK || is_duplicate)
+		return rc;
+	j->answer.err = P2P_ERR_FULL;
+	if (!would_overtake(t, j)) {
+		t->refused = j->mark.id;
+		t->refused_ms = j->now_ms;
+	}
+	return SQLITE_OK;
+}
+
 int letters_put_row(struct letters_db *db, struct letters_job *j)
 {
-	if (!has_room(db, letters_tally_of(db, &j->peer), j)) {
-		j->answer.err = P2P_ERR_FULL;
-		return SQLITE_OK;
+	struct letters_tallied *t = (struct letters_tallied *)letters_tally_of(db, &j->peer); /* its first member */
+	bool has_previous = true;
+	int rc = SQLITE_OK;
+
+	if (j->has_previous && !would_overtake(t, j)) /* otherwise its predecessor is about to come again */
+		rc = has_incoming(db, j, &j->previous, &has_previous);
+	if (rc != SQLITE_OK || !has_previous) {
+		j->answer.err = P2P_ERR_NOT_FOUND;
+		return rc;
 	}
+	if (!has_room(db, &t->t, j) || would_overtake(t, j)) {
+		j->answer.err = j->mark.is_out ? P2P_ERR_FULL : 0;
+		return j->mark.is_out ? SQLITE_OK : refuse_incoming(db, t, j);
+	}
+	if (!j->mark.is_out)
+		t->refused_ms = 0;
 	tally_new(db, j, 1);
 	db->fresh[db->fresh_count++] = j;
 	return db->fresh_count == LETTERS_PUT_ROWS ? put_fresh(db) : SQLITE_OK;
@@ -190,6 +241,7 @@ static int move_rows(struct letters_db *db)
 	(void)sqlite3_bind_int(st, 4, (int)m->tries);
 	(void)sqlite3_bind_int(st, 5, (int)m->why);
 	(void)sqlite3_bind_int64(st, 6, m->now_ms);
+	(void)sqlite3_bind_int(st, 7, m->was_read);
 	db->moving.first = 0;
 	return letters_done(st);
 }
@@ -201,7 +253,7 @@ static int move(struct letters_db *db, int64_t number, const struct letters_mark
 	int rc = SQLITE_OK;
 
 	if (db->moving.first && number == db->moving.last + 1 && m->state == as->state && m->tries == as->tries && m->why == as->why &&
-		m->now_ms == as->now_ms) {
+		m->now_ms == as->now_ms && m->was_read == as->was_read) {
 		db->moving.last = number;
 		return SQLITE_OK;
 	}
@@ -223,10 +275,11 @@ static int find(struct letters_db *db, struct letters_job *j, struct letters_kno
 	(void)sqlite3_bind_int(st, 2, j->mark.is_out);
 	rc = sqlite3_step(st);
 	if (rc == SQLITE_ROW) {
-		peer = letters_peer(st, 7);
+		peer = letters_peer(st, LETTERS_ROW_COLUMNS);
 		*ret = (struct letters_known){.number = sqlite3_column_int64(st, 0), .of = letters_tally_of(db, &peer),
-			.size = (uint32_t)sqlite3_column_int64(st, 8), .state = (uint8_t)sqlite3_column_int(st, 2), .is_out = j->mark.is_out,
-			.is_kept = strcmp((const char *)sqlite3_column_text(st, 9), PARCEL_TOPIC) == 0};
+			.size = (uint32_t)sqlite3_column_int64(st, LETTERS_ROW_COLUMNS + 1),
+			.state = (uint8_t)sqlite3_column_int(st, 2), .is_out = j->mark.is_out,
+			.is_kept = strcmp((const char *)sqlite3_column_text(st, LETTERS_ROW_COLUMNS + 2), PARCEL_TOPIC) == 0};
 		if (j->fn) {
 			j->rows = xcalloc(1, sizeof(*j->rows));
 			letters_add_row(j, st);
@@ -259,6 +312,7 @@ int letters_mark_row(struct letters_db *db, struct letters_job *j)
 	k = known(db, &j->mark); /* by now another one may have its place */
 	if (k)
 		k->state = (uint8_t)j->mark.state;
+	db->has_spent_copies |= row.is_kept && j->mark.state >= LETTER_DELIVERED;
 	j->answer.is_new = true;
 	return move(db, row.number, &j->mark);
 }

@@ -77,6 +77,9 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 */p2pos/message/1.0.0*, */p2pos/file/1.0.0*
 	Transfer messages and files. Both use protobuf.
 
+*/p2pos/message-summary/1.0.0*
+	Reports the state of messages to their sender.
+
 # LIBP2P PROTOCOLS
 
 */multistream/1.0.0*, */noise*, */tls/1.0.0*, */yamux/1.0.0*, */ipfs/id/1.0.0*, */ipfs/id/push/1.0.0* and

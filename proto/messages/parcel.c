@@ -7,9 +7,9 @@
 #include "proto/keys/pb.h"
 
 enum { SEALED_KEY = 1, SEALED_BOX };
-enum { LETTER_MESSAGE = 1, LETTER_SIG };
+enum { LETTER_MESSAGE = 1, LETTER_SIG, LETTER_PREVIOUS, LETTER_PREVIOUS_EXPIRES };
 enum { HOLD_TO = 1, HOLD_SEALED };
-enum { KEYS_OF = 1, KEYS_OFFER, KEYS_IS_WISH };
+enum { KEYS_OF = 1, KEYS_OFFER, KEYS_IS_WISH, KEYS_FALLBACK, KEYS_REPLACES_STOCK };
 enum { OFFER_KEY = 1, OFFER_SIG };
 
 void seal_secret_make(struct rng *rng, struct seal_secret *ret)
@@ -31,7 +31,7 @@ static int identity_key(const struct peer_id *peer, struct seal_key *ret)
 }
 
 int parcel_print(struct buf *out, struct bytes message, const struct key_pair *sender, const struct peer_id *to,
-	const struct seal_key *key)
+	const struct seal_key *key, const struct parcel_order *order)
 {
 	struct buf letter = BUF_INIT, box = BUF_INIT;
 	struct signature sig;
@@ -43,6 +43,10 @@ int parcel_print(struct buf *out, struct bytes message, const struct key_pair *s
 	signature_make_as(sender, "p2pos-sealed|", message, &sig);
 	(void)pb_put_bytes(&letter, LETTER_MESSAGE, message); /* no maximum, cannot fail */
 	(void)pb_put_bytes(&letter, LETTER_SIG, bytes_of(sig.at, sizeof(sig.at)));
+	if (order && order->expires_ms) {
+		(void)pb_put_bytes(&letter, LETTER_PREVIOUS, bytes_of(order->previous.at, sizeof(order->previous.at)));
+		(void)pb_put_uint(&letter, LETTER_PREVIOUS_EXPIRES, (uint64_t)order->expires_ms);
+	}
 	if (letter.len + crypto_box_SEALBYTES + 128 > MESSAGE_BODY_MAX)
 		err = P2P_ERR_TOO_LARGE;
 	if (!err)
@@ -105,7 +109,25 @@ static int unseal(struct buf *letter, struct bytes box, const struct seal_secret
 	return err;
 }
 
-int parcel_open(struct buf *out, struct bytes sealed, const struct seal_secret *secret, const struct key_pair *identity)
+static struct parcel_order parse_order(struct bytes letter)
+{
+	struct pb_reader pb = pb_begin(letter);
+	struct parcel_order order = {0};
+	bool has_previous = false;
+	struct pb_field f;
+
+	while (pb_next(&pb, &f))
+		if (pb_is(&f, LETTER_PREVIOUS, PB_BYTES) && f.data.len == sizeof(order.previous.at)) {
+			memcpy(order.previous.at, f.data.at, f.data.len);
+			has_previous = true;
+		} else if (pb_is(&f, LETTER_PREVIOUS_EXPIRES, PB_VARINT) && f.value <= INT64_MAX) {
+			order.expires_ms = (int64_t)f.value;
+		}
+	return has_previous ? order : (struct parcel_order){0};
+}
+
+int parcel_open(struct buf *out, struct bytes sealed, const struct seal_secret *secret, const struct key_pair *identity,
+	struct parcel_order *ret_order)
 {
 	struct bytes key, box, message, sig;
 	struct buf letter = BUF_INIT;
@@ -122,6 +144,8 @@ int parcel_open(struct buf *out, struct bytes sealed, const struct seal_secret *
 		err = signature_verify_as(&m.from, "p2pos-sealed|", message, sig);
 	if (!err)
 		err = buf_put(out, message);
+	if (!err && ret_order)
+		*ret_order = parse_order(buf_bytes(&letter));
 	buf_deinit(&letter);
 	return err;
 }
@@ -142,13 +166,44 @@ int parcel_hold_parse(struct bytes raw, struct peer_id *ret_to, struct bytes *re
 	return err || ret->len == 0 || peer_id_from_bytes(to, ret_to) ? P2P_ERR_INVALID : 0;
 }
 
-void seal_offer_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret)
+/* The two kinds of key are signed under different labels, so a mailbox node cannot pass one off as the other. */
+#define ONE_TIME_LABEL "p2pos-key|"
+#define FALLBACK_LABEL "p2pos-fallback-key|"
+
+static void sign_key(const struct key_pair *owner, const char *label, const struct seal_key *key,
+	struct seal_offer *ret)
 {
 	struct signature sig;
 
-	signature_make_as(owner, "p2pos-key|", bytes_of(key->at, sizeof(key->at)), &sig);
+	signature_make_as(owner, label, bytes_of(key->at, sizeof(key->at)), &sig);
 	ret->key = *key;
 	memcpy(ret->sig, sig.at, sizeof(ret->sig));
+}
+
+static int verify_key(const struct peer_id *owner, const char *label, const struct seal_offer *offer)
+{
+	return signature_verify_as(owner, label, bytes_of(offer->key.at, sizeof(offer->key.at)),
+		bytes_of(offer->sig, sizeof(offer->sig)));
+}
+
+void seal_offer_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret)
+{
+	sign_key(owner, ONE_TIME_LABEL, key, ret);
+}
+
+void seal_fallback_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret)
+{
+	sign_key(owner, FALLBACK_LABEL, key, ret);
+}
+
+static void encode_offer(struct buf *out, unsigned field, const struct seal_offer *from)
+{
+	struct buf offer = BUF_INIT;
+
+	(void)pb_put_bytes(&offer, OFFER_KEY, bytes_of(from->key.at, sizeof(from->key.at)));
+	(void)pb_put_bytes(&offer, OFFER_SIG, bytes_of(from->sig, sizeof(from->sig)));
+	(void)pb_put_bytes(out, field, buf_bytes(&offer));
+	buf_deinit(&offer);
 }
 
 void seal_keys_print(struct buf *out, const struct seal_keys *k)
@@ -156,26 +211,35 @@ void seal_keys_print(struct buf *out, const struct seal_keys *k)
 	(void)pb_put_bytes(out, KEYS_OF, peer_id_bytes(&k->of)); /* no maximum, cannot fail */
 	if (k->is_wish)
 		(void)pb_put_uint(out, KEYS_IS_WISH, 1);
-	for (size_t i = 0; i < k->count; i++) {
-		struct buf offer = BUF_INIT;
+	for (size_t i = 0; i < k->count; i++)
+		encode_offer(out, KEYS_OFFER, &k->keys[i]);
+	if (k->has_fallback)
+		encode_offer(out, KEYS_FALLBACK, &k->fallback);
+	if (k->replaces_stock)
+		(void)pb_put_uint(out, KEYS_REPLACES_STOCK, 1);
+}
 
-		(void)pb_put_bytes(&offer, OFFER_KEY, bytes_of(k->keys[i].key.at, sizeof(k->keys[i].key.at)));
-		(void)pb_put_bytes(&offer, OFFER_SIG, bytes_of(k->keys[i].sig, sizeof(k->keys[i].sig)));
-		(void)pb_put_bytes(out, KEYS_OFFER, buf_bytes(&offer));
-		buf_deinit(&offer);
-	}
+static int parse_offer(struct bytes raw, struct seal_offer *ret)
+{
+	struct bytes key, sig;
+
+	if (two_fields(raw, OFFER_KEY, &key, OFFER_SIG, &sig) || key.len != sizeof(ret->key.at) ||
+		sig.len != sizeof(ret->sig))
+		return P2P_ERR_INVALID;
+	memcpy(ret->key.at, key.at, key.len);
+	memcpy(ret->sig, sig.at, sig.len);
+	return 0;
 }
 
 static int take_offer(struct bytes raw, struct seal_keys *k)
 {
-	struct bytes key, sig;
+	return k->count == PARCEL_KEYS_MAX ? P2P_ERR_INVALID : parse_offer(raw, &k->keys[k->count++]);
+}
 
-	if (k->count == PARCEL_KEYS_MAX || two_fields(raw, OFFER_KEY, &key, OFFER_SIG, &sig) || key.len != sizeof(k->keys[0].key.at) ||
-		sig.len != sizeof(k->keys[0].sig))
-		return P2P_ERR_INVALID;
-	memcpy(k->keys[k->count].key.at, key.at, key.len);
-	memcpy(k->keys[k->count++].sig, sig.at, sig.len);
-	return 0;
+static int parse_fallback(struct bytes raw, struct seal_keys *k)
+{
+	k->has_fallback = true;
+	return parse_offer(raw, &k->fallback);
 }
 
 int seal_keys_parse(struct bytes raw, struct seal_keys *ret)
@@ -192,10 +256,15 @@ int seal_keys_parse(struct bytes raw, struct seal_keys *ret)
 			ret->is_wish = f.value != 0;
 		else if (pb_is(&f, KEYS_OFFER, PB_BYTES))
 			err = take_offer(f.data, ret);
+		else if (pb_is(&f, KEYS_FALLBACK, PB_BYTES))
+			err = parse_fallback(f.data, ret);
+		else if (pb_is(&f, KEYS_REPLACES_STOCK, PB_VARINT))
+			ret->replaces_stock = f.value != 0;
 	if (err || pb.err || peer_id_is_none(&ret->of))
 		return P2P_ERR_INVALID;
 	for (size_t i = 0; i < ret->count && !err; i++)
-		err = signature_verify_as(&ret->of, "p2pos-key|", bytes_of(ret->keys[i].key.at, sizeof(ret->keys[i].key.at)),
-			bytes_of(ret->keys[i].sig, sizeof(ret->keys[i].sig)));
+		err = verify_key(&ret->of, ONE_TIME_LABEL, &ret->keys[i]);
+	if (!err && ret->has_fallback)
+		err = verify_key(&ret->of, FALLBACK_LABEL, &ret->fallback);
 	return err;
 }

@@ -3,8 +3,7 @@
  * (docs/messages.proto).
  *
  * The message, with its sender's signature, is sealed with libsodium's crypto_box_seal() for a key of the receiver that is
- * used once; its keepers have a stock of them, each signed. When none is left it is sealed for the key that the receiver's
- * peer id carries. */
+ * used once; its keepers have a stock of them, each signed. prekeys.h says which key is used when none is left. */
 #ifndef P2POS_MESSAGES_PARCEL_H
 #define P2POS_MESSAGES_PARCEL_H
 
@@ -41,15 +40,22 @@ struct seal_secret {
 };
 void seal_secret_make(struct rng *rng, struct seal_secret *ret);
 
+/* The message that must have arrived before the sealed one. */
+struct parcel_order {
+	struct message_id previous;
+	int64_t expires_ms; /* of `previous`, which is no longer awaited after that; 0: there is none */
+};
+
 /* Appends the `message` (as message_print() made it), sealed for `to`; without `key`, for its identity. P2P_ERR_UNSUPPORTED:
  * its peer id carries no such key; P2P_ERR_TOO_LARGE: no message has room for it. */
 int parcel_print(struct buf *out, struct bytes message, const struct key_pair *sender, const struct peer_id *to,
-	const struct seal_key *key);
+	const struct seal_key *key, const struct parcel_order *order /* may be NULL */);
 /* The key for which it is sealed; false: the identity, or it makes no sense. */
 bool parcel_key(struct bytes sealed, struct seal_key *ret);
 /* Appends the message; whoever it names as its sender has signed it. `secret` is that of parcel_key(), or NULL.
  * P2P_ERR_INVALID, P2P_ERR_CRYPTO, P2P_ERR_SIGNATURE. */
-int parcel_open(struct buf *out, struct bytes sealed, const struct seal_secret *secret, const struct key_pair *identity);
+int parcel_open(struct buf *out, struct bytes sealed, const struct seal_secret *secret, const struct key_pair *identity,
+	struct parcel_order *ret_order /* may be NULL */);
 
 /* ---- what a keeper is told ---- */
 
@@ -66,7 +72,11 @@ struct seal_keys {
 		struct seal_key key;
 		uint8_t sig[KEY_SIGNATURE_BYTES];
 	} keys[PARCEL_KEYS_MAX];
+	bool has_fallback;
+	struct seal_offer fallback; /* may be used for many messages */
+	bool replaces_stock;        /* the owner has deleted the secrets of all earlier one-time keys */
 };
+void seal_fallback_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret);
 void seal_offer_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret);
 void seal_keys_print(struct buf *out, const struct seal_keys *k);
 /* All signatures are good. P2P_ERR_INVALID, P2P_ERR_SIGNATURE. */

@@ -30,6 +30,9 @@ struct lane {
 	struct peer_id peer;
 	bool is_there;
 	bool by_detour;   /* … over another one */
+	bool is_new_detour; /* nothing was fetched for this mailbox node yet */
+	bool is_full;     /* the recipient itself refused a message for lack of room */
+	bool was_batch_refused; /* for lack of room, since the last fetch */
 	bool waits;       /* the store has more than the window */
 	bool has_held;    /* and such that somebody else has already */
 	bool is_fetching; /* it was asked for more … */
@@ -167,8 +170,9 @@ static void on_its_way(struct post *p, struct lane *lane, const struct post_lett
 void post_stored(struct post *p, const struct peer_id *to, const struct post_letter *l, mono_t now)
 {
 	struct lane *lane = lane_of(p, to);
+	bool has_window = lane->by_detour ? !lane->is_new_detour && lane->count == 0 : lane->count < POST_WINDOW_MAX;
 
-	if (lane->is_there && !lane->waits && lane->count < POST_WINDOW_MAX && p->bytes + l->raw.len <= POST_BYTES_MAX) {
+	if (lane->is_there && !lane->waits && has_window && p->bytes + l->raw.len <= POST_BYTES_MAX) {
 		on_its_way(p, lane, l);
 		return;
 	}
@@ -190,6 +194,9 @@ static void reach(struct post *p, struct lane *lane, bool is_there, bool by_deto
 		lane->waits = lane->waits || lane->count > 0;
 		lane->full_until = MONO_ZERO;
 		lane->batch = 0;
+		lane->is_full = false;
+		lane->is_new_detour = by_detour;
+		lane->has_held |= lane->which == POST_KEPT; /* the last batch may be unconfirmed */
 		list_remove(&lane->hungry);
 		empty(p, lane);
 	}
@@ -232,8 +239,12 @@ void post_fetched(struct post *p, const struct peer_id *to, const struct post_le
 	assert(lane->is_fetching && lane->count == 0);
 	lane->is_fetching = false;
 	p->fetching--;
-	if (lane->which == POST_KEPT) {
-		lane->has_held = more;
+	lane->was_batch_refused = false;
+	if ((lane->which == POST_OWN) != lane->by_detour || lane->is_new_detour) {
+		count = 0; /* the route changed during the fetch, and other messages may come first now */
+		more = true;
+	} else if (lane->which == POST_KEPT) {
+		lane->has_held = more || !lane->is_there;
 		more = true; /* behind them come those that nobody has */
 	}
 	if (lane->is_there) {
@@ -257,6 +268,7 @@ static void end(struct post *p, const struct letter *l, enum post_what what, enu
 static void no_room(struct post *p, struct lane *lane, mono_t now)
 {
 	lane->waits = true;
+	lane->has_held |= lane->which == POST_KEPT;
 	lane->batch = 0;
 	if (!mono_reached(lane->full_until, now))
 		return;
@@ -306,6 +318,9 @@ void post_answered(struct post *p, const struct peer_id *from, const struct mess
 
 		if (!message_id_eq(&l->id, &v->id))
 			continue;
+		/* A control message needs no room, so it can be accepted behind one that was refused. */
+		lane->was_batch_refused |= v->refusal == MESSAGE_FULL;
+		lane->is_full = lane->was_batch_refused && !lane->by_detour;
 		if (v->refusal == MESSAGE_FULL) {
 			no_room(p, lane, now);
 		} else {
@@ -422,7 +437,9 @@ bool post_next(struct post *p, mono_t now, struct post_decision *ret)
 	lane->is_fetching = true;
 	lane->which = lane->by_detour ? POST_OWN : lane->has_held ? POST_KEPT : POST_WAITING;
 	lane->batch = !lane->batch ? POST_BATCH : 2 * lane->batch < POST_BATCH_MAX ? 2 * lane->batch : POST_BATCH_MAX;
-	*ret = (struct post_decision){.what = POST_FETCH, .which = lane->which, .limit = lane->batch, .peer = lane->peer};
+	*ret = (struct post_decision){.what = POST_FETCH, .which = lane->which, .peer = lane->peer,
+		.limit = lane->by_detour ? 1 : lane->batch, .must_unhold = lane->is_new_detour};
+	lane->is_new_detour = false;
 	p->fetching++;
 	return true;
 }
@@ -430,6 +447,14 @@ bool post_next(struct post *p, mono_t now, struct post_decision *ret)
 void post_figures(const struct post *p, struct post_figures *ret)
 {
 	*ret = (struct post_figures){p->letters, p->bytes};
+}
+
+bool post_is_full(const struct post *p, const struct peer_id *to)
+{
+	const struct lane *lane;
+
+	HASH_FIND(hh, p->lanes, to, sizeof(*to), lane);
+	return lane && lane->is_full && (lane->waits || lane->count > 0);
 }
 
 bool post_has(const struct post *p, const struct peer_id *to, const struct message_id *id)

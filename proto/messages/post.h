@@ -13,6 +13,9 @@
  * A receiver that is away may have another member that keeps what is for it (detour.h). What that one has is `held`, and goes to the
  * receiver itself, too, when it is back: only that one says that it is delivered.
  *
+ * To keep the order, messages go to a mailbox node one at a time, and each mailbox node gets them from the oldest
+ * undelivered one on. A message that it cannot take blocks the later ones.
+ *
  * Facts go in; post_next() says what is to be done. */
 #ifndef P2POS_MESSAGES_POST_H
 #define P2POS_MESSAGES_POST_H
@@ -83,6 +86,7 @@ struct post_decision {
 	enum post_what what;
 	enum post_which which; /* of POST_FETCH … */
 	size_t limit;          /* … too; POST_BATCH_MAX at most */
+	bool must_unhold;      /* of POST_FETCH: the mailbox node is new, so held messages become pending first */
 	struct peer_id peer;
 	struct message_id id;
 	unsigned tries;
@@ -95,6 +99,9 @@ bool post_next(struct post *p, mono_t now, struct post_decision *ret);
 
 /* Whether that one is on its way to `to`; without an id, whether anything is, or waits. */
 bool post_has(const struct post *p, const struct peer_id *to, const struct message_id *id);
+
+/* Returns true if `to` is connected and refused the last message because its queue is full. */
+bool post_is_full(const struct post *p, const struct peer_id *to);
 
 /* What is on its way now. */
 struct post_figures {

@@ -24,6 +24,7 @@
 #define PROTOCOL_HEARTBEAT_DIGEST "/p2pos/heartbeat-digest/1.0.0"
 #define PROTOCOL_ROLL             "/p2pos/roll/1.0.0"
 #define PROTOCOL_MESSAGE          "/p2pos/message/1.0.0"
+#define PROTOCOL_MESSAGE_SUMMARY  "/p2pos/message-summary/1.0.0"
 #define PROTOCOL_FILE             "/p2pos/file/1.0.0"
 
 #endif

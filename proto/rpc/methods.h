@@ -343,7 +343,8 @@
 		"peers[]", (E(STORAGE)))                                                           \
 	X(MSG_RETRY, "msg.retry", ADMIN, "Resend messages whose delivery failed",                  \
 		(P(ids, TEXTS, MUST,                                                                               \
-			"the message IDs, or their numbers on this node")), "changed", (E(NOT_FOUND) E(STORAGE)))  \
+			"the message IDs, or their numbers on this node")), "changed",                             \
+		(E(NOT_FOUND) E(UNSUPPORTED) E(STORAGE)))                                          \
 	X(MSG_DROP, "msg.drop", ADMIN, "Delete messages whose delivery failed",                    \
 		(P(ids, TEXTS, MUST,                                                                               \
 			"the message IDs, or their numbers on this node")), "changed", (E(NOT_FOUND) E(STORAGE)))  \

@@ -59,7 +59,8 @@ class Tables(Formed):
         table = show(self.node, "msg", "list", "--topic", "scripts")
         self.assertRegex(table, r"\ANODE +NO .*TEXT\nweb2 .* a<202E>b<1B>\[31m<9B>\nweb2 .* 你好，世界\nweb2 .* Привет, мир\n\Z")
         self.assertIn(r"\xd0\x9f", show(self.node, "msg", "list", "--topic", "scripts", locale="C"))
-        self.assertRegex(self.node.ctl("msg", "list").out, rf"\ANO +AGE +NODE +STATE +TOPIC +TEXT\n\d+ .* {self.cluster[1].peer_id} ")
+        self.assertRegex(self.node.ctl("msg", "list").out,
+                         rf"\ANO +AGE +NODE +STATE +TOPIC +TEXT +NAME\n\d+ .* {self.cluster[1].peer_id} .* web2\n")
 
     def test_a_file_keeps_its_name_and_wide_text_wraps_in_its_column(self) -> None:
         name = "отчёт " + "报告" * 30 + "\u202e.txt"
@@ -72,6 +73,7 @@ class Tables(Formed):
         self.assertEqual({heading.index("FILE")}, {first.index("отчёт"), *(len(x) - len(x.lstrip()) for x in rest)})
         self.assertTrue(rest[-1].endswith("<202E>.txt"), rest)
         self.assertEqual(other.json("file", "list")["messages"][0]["file"]["name"], name)
+        self.assertRegex(other.ctl("file", "list").out, r" web1\n\Z")
 
     def test_the_column_of_names_has_one_heading(self) -> None:
         stranger = self.cluster.add()

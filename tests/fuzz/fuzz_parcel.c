@@ -3,6 +3,7 @@
  * them. The first byte chooses. */
 #include "proto/base/err.h"
 #include "proto/messages/parcel.h"
+#include "proto/messages/summary.h"
 #include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -37,17 +38,32 @@ static void check_open(struct bytes in)
 
 	key_from_seed(seed, &self);
 	if (parcel_key(in, &secret.key))
-		CHECK(parcel_open(&out, in, &secret, &self) != 0);
-	CHECK(parcel_open(&out, in, NULL, &self) != 0);
+		CHECK(parcel_open(&out, in, &secret, &self, NULL) != 0);
+	CHECK(parcel_open(&out, in, NULL, &self, NULL) != 0);
 	CHECK(out.len == 0);
 	buf_deinit(&out);
 }
 
+static void check_summary(struct bytes in)
+{
+	static struct summary s;
+	struct buf response = BUF_INIT;
+
+	s.count = 1;
+	if (summary_parse_response(in, &s) == 0)
+		CHECK(s.entries[0].state <= SUMMARY_CLOSED);
+	if (summary_parse_request(in, &s))
+		return;
+	summary_encode_response(&response, &s);
+	CHECK(s.count <= SUMMARY_IDS_MAX && summary_parse_response(buf_bytes(&response), &s) == 0);
+	buf_deinit(&response);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static void (*const checks[])(struct bytes in) = {check_hold, check_keys, check_open};
+	static void (*const checks[])(struct bytes in) = {check_hold, check_keys, check_open, check_summary};
 
 	if (size)
-		checks[data[0] % 3](bytes_of(data + 1, size - 1));
+		checks[data[0] % 4](bytes_of(data + 1, size - 1));
 	return 0;
 }

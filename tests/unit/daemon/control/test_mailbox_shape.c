@@ -63,6 +63,8 @@ static json_t *tree_of(const struct message *m, const struct letter_row *row)
 		row->state == LETTER_DEAD ? json_string(message_refusal_name(row->why)) : json_null(), "group",
 		id_or_null(m->has_group, &m->group));
 
+	json_object_set_new(o, "delivered_at", time_of(row->delivered_ms));
+	json_object_set_new(o, "read_at", json_null());
 	if (text_is_utf8(m->body) && !(m->body.len && memchr(m->body.at, '\0', m->body.len))) {
 		json_object_set_new(o, "body", m->body.len ? json_stringn((const char *)m->body.at, m->body.len) : json_string(""));
 	} else {
@@ -78,6 +80,7 @@ static void same_as_the_tree(const struct message *m)
 {
 	struct letter_row row = {.number = (int64_t)rng_below(&rng.rng, 1 << 20), .is_out = rng_below(&rng.rng, 2) == 0,
 		.state = (enum letter_state)rng_below(&rng.rng, LETTER_DEAD + 1), .tries = (unsigned)rng_below(&rng.rng, 6),
+		.delivered_ms = m->created_ms + 1,
 		.why = MESSAGE_EXPIRED, .changed_ms = m->created_ms + (int64_t)rng_below(&rng.rng, 5000)};
 	struct buf raw = BUF_INIT, text = BUF_INIT, wanted = BUF_INIT;
 	json_t *tree, *shape;

@@ -152,7 +152,7 @@ static void nothing_is_there_before_the_first_message(void **state)
 static void what_waits_comes_oldest_first_and_survives(void **state)
 {
 	(void)state;
-	for (unsigned i = 60; i > 0; i--)
+	for (unsigned i = 1; i <= 60; i++)
 		assert_ok(put(i, true, i == 30 ? &eve : &bob, ""));
 	letters_free(letters);
 	open_them();
@@ -700,6 +700,68 @@ static void one_of_a_newer_program_stays_as_it_is(void **state)
 	assert_int_equal(access(tempdir_path(&dir, LETTERS_DB_NAME ".damaged"), F_OK), -1);
 }
 
+static void messages_leave_in_order_when_the_clock_steps_back(void **state)
+{
+	(void)state;
+	assert_ok(put(2, true, &bob, ""));
+	assert_ok(put(1, true, &bob, ""));
+	assert_ok(mark(2, true, LETTER_HELD));
+	letters_unhold(letters, &bob);
+	ask((struct letters_query){.what = LETTERS_WAITING, .peer = bob, .now_ms = NOW_MS});
+	assert_string_equal(answer.bodies[0], "body 2");
+	ask((struct letters_query){.what = LETTERS_HISTORY, .since_ms = NOW_MS + 2});
+	assert_int_equal(answer.count, 1);
+}
+
+static void no_message_overtakes_one_that_did_not_fit(void **state)
+{
+	(void)state;
+	letters_free(letters);
+	limits.count = 1;
+	open_them();
+	assert_ok(put(1, false, &bob, ""));
+	assert_int_equal(put(2, false, &bob, ""), P2P_ERR_FULL);
+	assert_ok(put(1, false, &bob, "")); /* a duplicate needs no room */
+	assert_ok(mark(1, false, LETTER_READ));
+	assert_int_equal(put(3, false, &bob, ""), P2P_ERR_FULL);
+	assert_ok(put(2, false, &bob, ""));
+	assert_ok(mark(2, false, LETTER_READ));
+	assert_ok(put(3, false, &bob, ""));
+}
+
+static void summaries_correct_and_settle_messages(void **state)
+{
+	static struct summary s;
+	const struct letters_mark dead = {.id = id_of(2), .is_out = true, .state = LETTER_DEAD, .why = MESSAGE_EXPIRED};
+
+	(void)state;
+	for (unsigned i = 1; i <= 3; i++)
+		assert_ok(put(i, true, &bob, i == 3 ? PARCEL_KEYS_TOPIC : ""));
+	letters_mark(letters, &dead, NULL, NULL);
+	assert_ok(mark(1, true, LETTER_DELIVERED));
+	assert_ok(mark(3, true, LETTER_DELIVERED));
+	letters_list_unsettled(letters, &bob, 0, &s, on_answer, NULL);
+	await();
+	assert_int_equal(s.count, 2);
+	s.entries[0].state = SUMMARY_READ;
+	s.entries[1].state = SUMMARY_STORED;
+	letters_apply_summary(letters, &bob, &s, NOW_MS, on_answer, NULL);
+	letters_list_unsettled(letters, &bob, 0, &s, NULL, NULL);
+	await();
+	ask((struct letters_query){.what = LETTERS_DEAD});
+	assert_int_equal(answer.count, 0);
+	assert_int_equal(s.count, 1);
+	/* A peer learns nothing about the messages of another peer. */
+	assert_ok(put(2, false, &bob, ""));
+	letters_get_states(letters, &eve, &s, on_answer, NULL);
+	await();
+	assert_int_equal(s.entries[0].state, SUMMARY_MISSING);
+	assert_ok(mark(2, false, LETTER_READ)); /* discarded, not read by a client */
+	letters_get_states(letters, &bob, &s, on_answer, NULL);
+	await();
+	assert_int_equal(s.entries[0].state, SUMMARY_CLOSED);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -718,6 +780,9 @@ int main(void)
 		T(a_group_is_a_conversation_of_its_own),
 		T(receipts_wait_and_are_no_history),
 		T(old_age),
+		T(messages_leave_in_order_when_the_clock_steps_back),
+		T(no_message_overtakes_one_that_did_not_fit),
+		T(summaries_correct_and_settle_messages),
 		T(what_another_one_has_still_waits),
 		T(not_too_much_is_kept_for_others),
 		T(history_has_a_size),

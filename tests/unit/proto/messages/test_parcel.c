@@ -48,11 +48,11 @@ static void opens_what_others_sealed(void **state)
 	assert_true(parcel_key(for_key, &key));
 	secret.key = key;
 	memcpy(secret.secret, once.at, sizeof(secret.secret));
-	assert_ok(parcel_open(&out, for_key, &secret, &receiver));
+	assert_ok(parcel_open(&out, for_key, &secret, &receiver, NULL));
 	assert_bytes(buf_bytes(&out), message);
 	buf_reset(&out);
 	assert_false(parcel_key(for_identity, &key));
-	assert_ok(parcel_open(&out, for_identity, NULL, &receiver));
+	assert_ok(parcel_open(&out, for_identity, NULL, &receiver, NULL));
 	assert_bytes(buf_bytes(&out), message);
 	buf_deinit(&out);
 	for (size_t i = 0; i < 6; i++)
@@ -67,17 +67,17 @@ static void only_its_receiver_opens_it(void **state)
 	(void)state;
 	seal_secret_make(&rng.rng, &one);
 	seal_secret_make(&rng.rng, &other);
-	assert_ok(parcel_print(&sealed, buf_bytes(&raw), &alice, &bob_id, &one.key));
+	assert_ok(parcel_print(&sealed, buf_bytes(&raw), &alice, &bob_id, &one.key, NULL));
 	assert_null(memmem(sealed.data, sealed.len, "psst", 4));
-	assert_int_equal(parcel_open(&out, buf_bytes(&sealed), &other, &bob), P2P_ERR_CRYPTO);
-	assert_int_equal(parcel_open(&out, buf_bytes(&sealed), NULL, &bob), P2P_ERR_CRYPTO);
-	assert_ok(parcel_open(&out, buf_bytes(&sealed), &one, &bob));
+	assert_int_equal(parcel_open(&out, buf_bytes(&sealed), &other, &bob, NULL), P2P_ERR_CRYPTO);
+	assert_int_equal(parcel_open(&out, buf_bytes(&sealed), NULL, &bob, NULL), P2P_ERR_CRYPTO);
+	assert_ok(parcel_open(&out, buf_bytes(&sealed), &one, &bob, NULL));
 	assert_bytes(buf_bytes(&out), buf_bytes(&raw));
 	buf_reset(&out);
 	/* Nobody on the way changes anything; a wrong key in front only opens nothing. */
 	for (size_t i = 2 + sizeof(one.key.at); i < sealed.len; i++) {
 		sealed.data[i] ^= 1;
-		assert_int_not_equal(parcel_open(&out, buf_bytes(&sealed), &one, &bob), 0);
+		assert_int_not_equal(parcel_open(&out, buf_bytes(&sealed), &one, &bob, NULL), 0);
 		sealed.data[i] ^= 1;
 	}
 	buf_deinit(&raw);
@@ -90,8 +90,8 @@ static void nobody_writes_in_anothers_name(void **state)
 	struct buf raw = written(BYTES_LIT("it was not me")), sealed = BUF_INIT, out = BUF_INIT;
 
 	(void)state;
-	assert_ok(parcel_print(&sealed, buf_bytes(&raw), &bob, &bob_id, NULL)); /* signed by another one than `from` */
-	assert_int_equal(parcel_open(&out, buf_bytes(&sealed), NULL, &bob), P2P_ERR_SIGNATURE);
+	assert_ok(parcel_print(&sealed, buf_bytes(&raw), &bob, &bob_id, NULL, NULL)); /* signed by another one than `from` */
+	assert_int_equal(parcel_open(&out, buf_bytes(&sealed), NULL, &bob, NULL), P2P_ERR_SIGNATURE);
 	buf_deinit(&raw);
 	buf_deinit(&sealed);
 	buf_deinit(&out);
@@ -103,7 +103,7 @@ static void what_no_message_can_carry_is_refused(void **state)
 	struct buf raw = written(bytes_of(body, sizeof(body))), sealed = BUF_INIT;
 
 	(void)state;
-	assert_int_equal(parcel_print(&sealed, buf_bytes(&raw), &alice, &bob_id, NULL), P2P_ERR_TOO_LARGE);
+	assert_int_equal(parcel_print(&sealed, buf_bytes(&raw), &alice, &bob_id, NULL, NULL), P2P_ERR_TOO_LARGE);
 	assert_int_equal(sealed.len, 0);
 	buf_deinit(&raw);
 	buf_deinit(&sealed);
@@ -144,6 +144,28 @@ static void ids_go_there_and_back(void **state)
 	assert_true(message_id_eq(&on_its_way, &id));
 }
 
+static void a_fallback_key_is_no_one_time_key(void **state)
+{
+	static struct seal_keys k, parsed;
+	struct buf raw = BUF_INIT;
+	struct seal_secret secret;
+
+	(void)state;
+	seal_secret_make(&rng.rng, &secret);
+	k.of = bob_id;
+	k.has_fallback = k.replaces_stock = true;
+	seal_fallback_make(&bob, &secret.key, &k.fallback);
+	seal_keys_print(&raw, &k);
+	assert_ok(seal_keys_parse(buf_bytes(&raw), &parsed));
+	assert_true(parsed.has_fallback && parsed.replaces_stock);
+	assert_memory_equal(&parsed.fallback, &k.fallback, sizeof(k.fallback));
+	seal_offer_make(&bob, &secret.key, &k.fallback);
+	buf_reset(&raw);
+	seal_keys_print(&raw, &k);
+	assert_int_equal(seal_keys_parse(buf_bytes(&raw), &parsed), P2P_ERR_SIGNATURE);
+	buf_deinit(&raw);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -152,6 +174,7 @@ int main(void)
 		cmocka_unit_test(nobody_writes_in_anothers_name),
 		cmocka_unit_test(what_no_message_can_carry_is_refused),
 		cmocka_unit_test(keys_are_their_owners),
+		cmocka_unit_test(a_fallback_key_is_no_one_time_key),
 		cmocka_unit_test(ids_go_there_and_back),
 	};
 

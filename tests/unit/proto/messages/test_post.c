@@ -478,6 +478,55 @@ static void answers_about_nothing_do_no_harm(void **state)
 	assert_string_equal(decisions(*state), "send 1");
 }
 
+static void a_mailbox_node_gets_one_message_at_a_time_from_the_oldest(void **state)
+{
+	struct post *p = *state;
+	struct post_decision d;
+
+	post_detour(p, &bob, true, now);
+	stored(p, 1);
+	assert_true(post_next(p, now, &d) && d.what == POST_FETCH && d.must_unhold && d.limit == 1);
+	fetched(p, 1, 1, false);
+	stored(p, 2);
+	assert_string_equal(decisions(p), "send 1");
+	answered(p, 1, MESSAGE_FULL);
+	assert_false(post_is_full(p, &bob)); /* the mailbox node is full, not the recipient */
+	now = mono_add_ms(now, POST_FULL_MS_MAX);
+	post_tick(p, now);
+	assert_true(post_next(p, now, &d) && d.what == POST_FETCH && !d.must_unhold);
+	post_reach(p, &bob, true, now);
+	fetched(p, 1, 1, true); /* fetched for the mailbox node; held messages may come first now */
+	assert_string_equal(decisions(p), "fetch");
+	fetched(p, 1, 2, true);
+	answered(p, 1, MESSAGE_FULL);
+	answered(p, 2, MESSAGE_NONE);
+	assert_true(post_is_full(p, &bob));
+}
+
+static void held_messages_stay_first_until_they_are_confirmed(void **state)
+{
+	struct post *p = *state;
+
+	post_was_held(p, &bob, now);
+	post_reach(p, &bob, true, now);
+	fetches(p, POST_KEPT);
+	post_reach(p, &bob, false, now); /* during the fetch */
+	fetched(p, 1, 1, false);
+	post_reach(p, &bob, true, now);
+	fetches(p, POST_KEPT);
+	fetched(p, 1, 1, false);
+	assert_string_equal(decisions(p), "send 1");
+	post_reach(p, &bob, false, now); /* before the acknowledgement */
+	post_reach(p, &bob, true, now);
+	fetches(p, POST_KEPT);
+	fetched(p, 1, 1, false);
+	assert_string_equal(decisions(p), "send 1");
+	answered(p, 1, MESSAGE_FULL);
+	now = mono_add_ms(now, POST_FULL_MS_MAX);
+	post_tick(p, now);
+	fetches(p, POST_KEPT);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -487,6 +536,8 @@ int main(void)
 		T(the_next_batch_follows_the_last_answer),
 		T(who_answers_all_gets_more_at_once),
 		T(five_tries_and_then_no_more),
+		T(a_mailbox_node_gets_one_message_at_a_time_from_the_oldest),
+		T(held_messages_stay_first_until_they_are_confirmed),
 		T(a_stranger_gets_nothing_through),
 		T(tries_go_on_where_they_were),
 		T(more_tries_than_there_are_leave_one),

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* mail_summary.c: compares unsettled messages with their recipients (proto/messages/summary.h).
+ *
+ * A comparison runs when a peer connects, and then every SUMMARY_INTERVAL_MS while a message is unsettled. It never
+ * dials, and it sends nothing if all messages are settled. */
+#include <stdlib.h>
+
+#include "daemon/messages/mail_parts.h"
+#include "daemon/net/ask.h"
+#include "proto/p2pos/protocols.h"
+
+#define REQUESTS_MAX 64 /* incoming requests that wait for the database; further ones are reset */
+
+/* A peer that may have unsettled messages from this node. */
+struct comparison {
+	struct peer_id peer;
+	struct summaries *owner;
+	struct summary *page; /* NULL between comparisons */
+	struct ask *request;  /* NULL unless one is in flight */
+	int64_t cursor;       /* the number of the last message of the page */
+	bool has_next_page;
+	bool is_unsettled;    /* another comparison is needed after the interval */
+	bool must_repeat;     /* another comparison is needed at once */
+	UT_hash_handle hh;
+};
+
+struct summaries {
+	struct mail *m;
+	struct comparison *comparisons;
+	struct timer timer;
+	size_t request_count;
+};
+
+static void start_comparison(struct comparison *c);
+
+static void arm_timer(struct summaries *s)
+{
+	if (!timer_is_armed(&s->timer))
+		loop_timer_in_ms(s->m->o.loop, &s->timer, SUMMARY_INTERVAL_MS);
+}
+
+static void free_comparison(struct comparison *c)
+{
+	if (c->request)
+		ask_cancel(c->request);
+	HASH_DEL(c->owner->comparisons, c);
+	free(c->page);
+	free(c);
+}
+
+static void finish_comparison(struct comparison *c, int err)
+{
+	free(c->page);
+	c->page = NULL;
+	if (c->must_repeat)
+		start_comparison(c);
+	else if (err || c->is_unsettled)
+		arm_timer(c->owner);
+	else
+		free_comparison(c);
+}
+
+/* ---- the sender's side ---- */
+
+static void on_listed(void *arg, const struct letters_answer *a);
+
+static void list_page(struct comparison *c)
+{
+	struct mail *m = c->owner->m;
+
+	letters_list_unsettled(m->letters, &c->peer, c->cursor, c->page, on_listed, c);
+}
+
+static void finish_page(struct comparison *c, int err)
+{
+	if (!err && c->has_next_page)
+		list_page(c);
+	else
+		finish_comparison(c, err);
+}
+
+static void on_applied(void *arg, const struct letters_answer *a)
+{
+	struct comparison *c = arg;
+	struct mail *m = c->owner->m;
+
+	for (size_t i = 0; i < c->page->count && !a->err; i++) {
+		const struct summary_entry *e = &c->page->entries[i];
+		struct mail_news news = {.kind = MAIL_DELIVERED, .id = e->id, .peer = c->peer};
+
+		switch (e->action) {
+		case SUMMARY_SETTLE: break;
+		case SUMMARY_WAIT: c->is_unsettled = true; break;
+		case SUMMARY_RESEND:
+			post_waiting(m->post, &c->peer, loop_now(m->o.loop));
+			mail_wake(m);
+			break;
+		case SUMMARY_MARK_DELIVERED:
+			c->must_repeat = true; /* it may have been read as well */
+			m->o.on_news(m->o.arg, &news);
+			break;
+		case SUMMARY_MARK_READ:
+			news.kind = MAIL_READ;
+			m->o.on_news(m->o.arg, &news);
+			break;
+		}
+	}
+	finish_page(c, a->err);
+}
+
+static void on_response(void *arg, int err, struct bytes response)
+{
+	struct comparison *c = arg;
+	struct mail *m = c->owner->m;
+
+	c->request = NULL;
+	if (!err)
+		err = summary_parse_response(response, c->page);
+	if (err)
+		finish_comparison(c, err);
+	else
+		letters_apply_summary(m->letters, &c->peer, c->page, mail_unix_ms(m), on_applied, c);
+}
+
+static void on_listed(void *arg, const struct letters_answer *a)
+{
+	struct comparison *c = arg;
+	struct mail *m = c->owner->m;
+	struct ask_opts opts = {.conn = swarm_find(m->o.swarm, &c->peer), .protocol = PROTOCOL_MESSAGE_SUMMARY,
+		.answer_limits = &summary_limits, .timeout_ms = ASK_ANSWER_MS, .on_done = on_response, .arg = c};
+	struct buf request = BUF_INIT;
+	int err;
+
+	c->cursor = a->last;
+	c->has_next_page = a->more;
+	if (a->err || c->page->count == 0) {
+		finish_page(c, a->err);
+		return;
+	}
+	summary_encode_request(&request, c->page);
+	opts.question = buf_bytes(&request);
+	err = ask_send(m->o.streams, &opts, &c->request);
+	buf_deinit(&request);
+	if (err) {
+		c->request = NULL;
+		finish_comparison(c, err);
+	}
+}
+
+static void start_comparison(struct comparison *c)
+{
+	if (!mail_can_compare(c->owner->m, &c->peer)) {
+		free_comparison(c); /* the next connection starts a new one */
+		return;
+	}
+	c->page = xcalloc(1, sizeof(*c->page));
+	c->cursor = 0;
+	c->is_unsettled = c->must_repeat = false;
+	list_page(c);
+}
+
+static void on_timer(void *arg, mono_t at)
+{
+	struct summaries *s = arg;
+	struct comparison *c, *next;
+
+	(void)at;
+	HASH_ITER(hh, s->comparisons, c, next)
+		if (!c->page)
+			start_comparison(c);
+}
+
+static struct comparison *get_comparison(struct summaries *s, const struct peer_id *peer)
+{
+	struct comparison *c;
+
+	HASH_FIND(hh, s->comparisons, peer, sizeof(*peer), c);
+	if (c)
+		return c;
+	c = xcalloc(1, sizeof(*c));
+	c->peer = *peer;
+	c->owner = s;
+	HASH_ADD(hh, s->comparisons, peer, sizeof(c->peer), c);
+	return c;
+}
+
+void summaries_compare_now(struct summaries *s, const struct peer_id *peer)
+{
+	struct comparison *c;
+
+	if (!letters_exist(s->m->letters))
+		return;
+	c = get_comparison(s, peer);
+	c->must_repeat = true;
+	if (!c->page)
+		start_comparison(c);
+}
+
+void summaries_compare_later(struct summaries *s, const struct peer_id *peer)
+{
+	get_comparison(s, peer)->is_unsettled = true;
+	arm_timer(s);
+}
+
+/* ---- the recipient's side ---- */
+
+struct request {
+	struct summaries *owner;
+	struct ask_call *call;
+	struct summary summary;
+};
+
+static void on_states(void *arg, const struct letters_answer *a)
+{
+	struct request *r = arg;
+	struct buf response = BUF_INIT;
+
+	if (a->err) {
+		ask_refuse(r->call);
+	} else {
+		summary_encode_response(&response, &r->summary);
+		ask_answer(r->call, buf_bytes(&response));
+	}
+	buf_deinit(&response);
+	r->owner->request_count--;
+	free(r);
+}
+
+static void on_request(void *arg, struct ask_call *call, int err, struct bytes text)
+{
+	struct summaries *s = arg;
+	struct request *r = xcalloc(1, sizeof(*r));
+
+	if (err || s->request_count == REQUESTS_MAX || summary_parse_request(text, &r->summary)) {
+		ask_refuse(call);
+		free(r);
+		return;
+	}
+	r->owner = s;
+	r->call = call;
+	s->request_count++;
+	letters_get_states(s->m->letters, ask_call_peer(call), &r->summary, on_states, r);
+}
+
+struct summaries *summaries_new(struct mail *m)
+{
+	struct summaries *s = xcalloc(1, sizeof(*s));
+	const struct ask_service service = {
+		.protocol = PROTOCOL_MESSAGE_SUMMARY, .limits = &summary_limits, .on_question = on_request, .arg = s};
+
+	s->m = m;
+	s->timer = TIMER(on_timer, s);
+	(void)ask_serve(m->o.streams, &service); /* the table has room for every protocol of the daemon */
+	return s;
+}
+
+void summaries_free(struct summaries *s)
+{
+	struct comparison *c, *next;
+
+	loop_timer_stop(s->m->o.loop, &s->timer);
+	HASH_ITER(hh, s->comparisons, c, next)
+		free_comparison(c);
+	free(s);
+}

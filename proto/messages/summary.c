@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/messages/summary.h"
+
+#include "proto/base/err.h"
+#include "proto/base/jsontext.h"
+#include "proto/messages/file.h"
+
+#define CONTROL_PREFIX "p2pos."
+
+const struct json_limits summary_limits = {
+	.bytes_max = 32768, .values_max = 2 * (size_t)SUMMARY_IDS_MAX, .string_max = 256};
+
+static const char *const state_names[] = {
+	[SUMMARY_MISSING] = "missing", [SUMMARY_STORED] = "stored", [SUMMARY_READ] = "read", [SUMMARY_CLOSED] = "closed"};
+
+enum summary_action summary_decide(const struct summary_record *sent, enum summary_state remote, int64_t now_ms)
+{
+	bool is_recent = now_ms - sent->created_ms < SUMMARY_WINDOW_MS;
+
+	if (sent->is_dead)
+		return remote == SUMMARY_MISSING ? SUMMARY_SETTLE : SUMMARY_MARK_DELIVERED;
+	switch (remote) {
+	case SUMMARY_MISSING: return is_recent && sent->expires_ms > now_ms ? SUMMARY_RESEND : SUMMARY_SETTLE;
+	case SUMMARY_STORED: return is_recent ? SUMMARY_WAIT : SUMMARY_SETTLE;
+	case SUMMARY_READ: return sent->wants_receipt ? SUMMARY_MARK_READ : SUMMARY_SETTLE;
+	case SUMMARY_CLOSED: break;
+	}
+	return SUMMARY_SETTLE;
+}
+
+bool summary_covers_topic(struct bytes topic)
+{
+	size_t len = sizeof(CONTROL_PREFIX) - 1;
+
+	return topic.len < len || memcmp(topic.at, CONTROL_PREFIX, len) != 0 || bytes_eq(topic, BYTES_LIT(FILE_TOPIC));
+}
+
+void summary_encode_request(struct buf *out, const struct summary *s)
+{
+	char id[MESSAGE_ID_TEXT_SIZE];
+
+	(void)buf_put_str(out, "{\"ids\":["); /* the buffer has no maximum */
+	for (size_t i = 0; i < s->count; i++)
+		(void)buf_printf(out, "%s\"%s\"", i ? "," : "", message_id_text(&s->entries[i].id, id));
+	(void)buf_put_str(out, "]}");
+}
+
+void summary_encode_response(struct buf *out, const struct summary *s)
+{
+	(void)buf_put_str(out, "{\"states\":["); /* the buffer has no maximum */
+	for (size_t i = 0; i < s->count; i++)
+		(void)buf_printf(out, "%s\"%s\"", i ? "," : "", state_names[s->entries[i].state]);
+	(void)buf_put_str(out, "]}");
+}
+
+static struct bytes get_string(const json_t *list, size_t i)
+{
+	const json_t *item = json_array_get(list, i);
+
+	return json_is_string(item) ? bytes_of(json_string_value(item), json_string_length(item)) : BYTES_NONE;
+}
+
+int summary_parse_request(struct bytes text, struct summary *ret)
+{
+	json_t *doc = jsontext_parse(text);
+	const json_t *ids = json_object_get(doc, "ids");
+	int err = json_is_array(ids) && json_array_size(ids) <= SUMMARY_IDS_MAX ? 0 : P2P_ERR_INVALID;
+
+	ret->count = err ? 0 : json_array_size(ids);
+	for (size_t i = 0; i < ret->count && !err; i++) {
+		ret->entries[i] = (struct summary_entry){0};
+		err = message_id_parse(get_string(ids, i), &ret->entries[i].id);
+	}
+	json_decref(doc);
+	return err;
+}
+
+int summary_parse_response(struct bytes text, struct summary *s)
+{
+	json_t *doc = jsontext_parse(text);
+	const json_t *states = json_object_get(doc, "states");
+	int err = json_is_array(states) && json_array_size(states) == s->count ? 0 : P2P_ERR_INVALID;
+
+	for (size_t i = 0; i < s->count && !err; i++) {
+		struct bytes name = get_string(states, i);
+
+		if (name.len == 0)
+			err = P2P_ERR_INVALID;
+		s->entries[i].state = SUMMARY_STORED; /* a state of a later version must not cause a resend */
+		for (size_t k = 0; k < sizeof(state_names) / sizeof(state_names[0]); k++)
+			if (bytes_eq(name, bytes_str(state_names[k])))
+				s->entries[i].state = (enum summary_state)k;
+	}
+	json_decref(doc);
+	return err;
+}
