@@ -50,8 +50,11 @@ static bool admits(void *arg, uint64_t conn)
 static bool may_call(void *arg, const struct peer_id *caller, uint64_t called)
 {
 	const struct node *n = arg;
+	struct swarm_conn c;
 
-	return core_is_member(n->core, caller) || !is_member_conn(n, called) ||
+	if (!swarm_get(n->swarm, called, &c))
+		return false;
+	return core_is_member(n->core, caller) || !core_is_member(n->core, &c.peer) ||
 	       (speaks(n, called, PROTOCOL_HEARTBEAT) && speaks(n, called, RELAY_STOP_PROTOCOL));
 }
 
@@ -223,7 +226,8 @@ void node_relays_build(struct node *n)
 	const struct relay_server_opts server = {.streams = n->streams, .identify = n->identify, .self = n->self,
 		.terms = terms_of(n->config), .lasts = lasts, .admits = admits, .may_call = may_call, .arg = n};
 	const struct relay_client_opts named = {.streams = n->streams, .identify = n->identify, .self = n->self,
-		.rng = rng_system(), .may_ask = may_ask_named, .on_changed = on_named_changed, .arg = n, .is_named = true};
+		.rng = rng_system(), .may_ask = may_ask_named, .on_changed = on_named_changed, .arg = n,
+		.is_named = true};
 	struct relay_client_opts client = {.streams = n->streams, .identify = n->identify, .self = n->self,
 		.rng = rng_system(), .may_ask = may_ask, .on_changed = on_changed, .arg = n};
 	const struct punches_opts punches = {.streams = n->streams, .dialer = n->dialer, .ports = n->ports,

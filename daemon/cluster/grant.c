@@ -91,7 +91,8 @@ void grant_of(const struct drive *d, const struct peer_id *peer, enum core_class
 	} else if ((klass == CORE_GUEST || klass == CORE_OPEN) && d->watch.relays_for_guests &&
 		d->watch.relays_for_guests(d->watch.arg)) {
 		ret->conn.protocols = klass == CORE_GUEST ? guest_relay_protocols : open_relay_protocols;
-		ret->conn.protocol_count = klass == CORE_GUEST ? COUNT(guest_relay_protocols) : COUNT(open_relay_protocols);
+		ret->conn.protocol_count =
+			klass == CORE_GUEST ? COUNT(guest_relay_protocols) : COUNT(open_relay_protocols);
 	}
 	if (klass != CORE_MEMBER)
 		return;

@@ -43,11 +43,13 @@ static json_t *shape_contact(const struct control_node *n, const struct contact 
 {
 	struct swarm_conn conn;
 	bool is_there = swarm_get(n->swarm, swarm_find(n->swarm, &c->peer), &conn);
-	const char *status = is_there ? "connected" : c->is_blocked || contacts_is_watched(n->contacts, &c->peer) ? "away" : "unknown";
+	bool is_known = c->is_blocked || contacts_is_watched(n->contacts, &c->peer);
+	const char *status = is_there ? "connected" : is_known ? "away" : "unknown";
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
 
 	contact_fingerprint(&c->peer, groups, words);
-	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o}", "peer_id", shape_peer(&c->peer), "name",
+	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o}",
+		"peer_id", shape_peer(&c->peer), "name",
 		c->name.len ? json_stringn((const char *)c->name.at, c->name.len) : json_null(), "address",
 		shape_bytes(c->address), "status", status, "last_seen_at",
 		time_of(is_there ? unix_ms(n) : c->seen_ms), "added_at", time_of(c->added_ms), "notes",
@@ -237,7 +239,8 @@ static struct answer *read_name(struct call *c, const struct peer_id *peer, cons
 	*ret = text_trim(bytes_str(name));
 	if (!contact_name_is_valid(*ret))
 		return call_refuse_param(c, "name",
-			"must be 1 to 63 bytes of letters in any script, digits and . _ - and start with a letter or digit");
+			"must be 1 to 63 bytes of letters in any script, digits and . _ - "
+			"and start with a letter or digit");
 	if (core_named(n->core, *ret, &member, 1))
 		return call_refuse_param(c, "name", "is already used by a member");
 	known = contacts_named(n->contacts, *ret);
@@ -267,8 +270,10 @@ struct answer *do_CONTACT_ADD(struct call *c)
 	struct peer_id peer, self;
 
 	key_pair_peer_id(n->identity, &self);
-	if (!answer && !core_is_member(n->core, &self) && (n->config->has_system_key || n->config->insecure_accept_any_issuer))
-		answer = call_fail(c, RPC_ERR_UNCONFIGURED, "this node cannot have contacts while it waits to join a cluster");
+	if (!answer && !core_is_member(n->core, &self) &&
+		(n->config->has_system_key || n->config->insecure_accept_any_issuer))
+		answer = call_fail(c, RPC_ERR_UNCONFIGURED,
+			"this node cannot have contacts while it waits to join a cluster");
 	if (!answer)
 		answer = read_address(c, address, &peer);
 	if (answer)

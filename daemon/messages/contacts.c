@@ -402,7 +402,8 @@ static size_t add_address(const struct contacts *c, struct maddr *addrs, size_t 
 static void dial(struct contacts *c, struct entry *e)
 {
 	struct maddr addrs[DIAL_ADDRS], learned[CONTACT_LEARNED_MAX], typed;
-	struct dial_request req = {.addrs = addrs, .relay_id = DIAL_ID_UPLINK, .may_reuse = true, .on_done = on_dialled, .arg = e};
+	struct dial_request req = {.addrs = addrs, .relay_id = DIAL_ID_UPLINK, .may_reuse = true,
+		.on_done = on_dialled, .arg = e};
 	size_t learned_count = contact_learned(&e->c, learned);
 
 	(void)contact_address_parse(e->c.address, &typed, &req.expected); /* as it was kept */
@@ -422,7 +423,8 @@ static void dial(struct contacts *c, struct entry *e)
 /* Returns when to look at this contact again. The end of any dial causes a look, too. */
 static mono_t dial_if_due(struct contacts *c, struct entry *e, mono_t now)
 {
-	if (!e || e->dial || !is_active(e) || swarm_find(c->o.swarm, &e->c.peer) || core_is_member(c->o.core, &e->c.peer))
+	if (!e || e->dial || !is_active(e) || swarm_find(c->o.swarm, &e->c.peer) ||
+		core_is_member(c->o.core, &e->c.peer))
 		return MONO_NEVER;
 	if (mono_reached(e->again, now) && c->dialling < CONTACTS_DIALS_MAX)
 		dial(c, e);

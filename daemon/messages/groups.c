@@ -55,7 +55,8 @@ static size_t find_named(const struct groups *g, struct bytes name, bool inside,
 	size_t found = 0;
 
 	for (size_t i = 0; i < g->count; i++)
-		if (bytes_eq(bytes_str(g->all[i].group.name), name) && is_in_cluster(g, &g->all[i].group.creator) == inside) {
+		if (bytes_eq(bytes_str(g->all[i].group.name), name) &&
+			is_in_cluster(g, &g->all[i].group.creator) == inside) {
 			*ret = &g->all[i].group;
 			found++;
 		}

@@ -10,7 +10,8 @@
 #include "proto/keys/pb.h"
 
 /* A name beyond ASCII has its own field, because earlier releases reject the whole record for such a FIELD_NAME. */
-enum { FIELD_NAME = 1, FIELD_ADDRESS, FIELD_NOTES, FIELD_FLAGS, FIELD_ADDED, FIELD_SEEN, FIELD_WIDE_NAME, FIELD_LEARNED };
+enum { FIELD_NAME = 1, FIELD_ADDRESS, FIELD_NOTES, FIELD_FLAGS, FIELD_ADDED, FIELD_SEEN,
+	FIELD_WIDE_NAME, FIELD_LEARNED };
 enum { LEARNED_ADDRESS = 1 };
 enum { FLAG_BLOCKED = 1, FLAG_REMOVED = 2, FLAG_VERIFIED = 4 };
 
@@ -53,8 +54,8 @@ int contact_address_parse(struct bytes typed, struct maddr *ret, struct peer_id 
 static bool is_name_character(uint32_t c)
 {
 	static const uint32_t excluded[][2] = {{0x80, 0xbf}, {0x61c, 0x61c}, {0x115f, 0x1160}, {0x1680, 0x1680},
-		{0x180e, 0x180e}, {0x2000, 0x200b}, {0x200e, 0x206f}, {0x3000, 0x3002}, {0x3164, 0x3164}, {0xe000, 0xf8ff},
-		{0xfeff, 0xfeff}, {0xfff0, 0xffff}, {0xe0000, 0x10ffff}};
+		{0x180e, 0x180e}, {0x2000, 0x200b}, {0x200e, 0x206f}, {0x3000, 0x3002}, {0x3164, 0x3164},
+		{0xe000, 0xf8ff}, {0xfeff, 0xfeff}, {0xfff0, 0xffff}, {0xe0000, 0x10ffff}};
 
 	for (size_t i = 0; i < sizeof(excluded) / sizeof(excluded[0]); i++)
 		if (c >= excluded[i][0] && c <= excluded[i][1])
@@ -129,8 +130,12 @@ static int take_field(const struct pb_field *f, struct contact *c)
 	if (f->wire == PB_BYTES)
 		switch (f->number) {
 		case FIELD_NAME: c->name = f->data; return card_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
-		case FIELD_WIDE_NAME: c->name = f->data; return contact_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
-		case FIELD_LEARNED: c->learned = f->data; return f->data.len > CONTACT_LEARNED_BYTES_MAX ? P2P_ERR_INVALID : 0;
+		case FIELD_WIDE_NAME:
+			c->name = f->data;
+			return contact_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
+		case FIELD_LEARNED:
+			c->learned = f->data;
+			return f->data.len > CONTACT_LEARNED_BYTES_MAX ? P2P_ERR_INVALID : 0;
 		case FIELD_ADDRESS: c->address = f->data; return 0;
 		case FIELD_NOTES: c->notes = f->data; return contact_notes_are_valid(f->data) ? 0 : P2P_ERR_INVALID;
 		default: return 0;
