@@ -59,7 +59,7 @@ static void print_relay(struct cli *c, const json_t *relay)
 	if (i)
 		printf(": this node is not directly reachable\n");
 	if (out_number(relay, "reservations"))
-		printf("Relay     for %lld members that are not directly reachable: %lld connections\n",
+		printf("Relay     for %lld nodes that are not directly reachable: %lld connections\n",
 			out_number(relay, "reservations"),
 			out_number(relay, "circuits"));
 }
