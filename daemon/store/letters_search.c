@@ -101,7 +101,8 @@ int letters_search(struct letters_db *db, struct letters_job *j)
 	if (rc != SQLITE_OK)
 		return rc;
 	(void)snprintf(text, sizeof(text),
-		"SELECT number," LETTERS_RAW ",at FROM messages WHERE number<?1%s%s%s ORDER BY number DESC",
+		"SELECT number,coalesce(bodies.raw,messages.raw),at FROM messages LEFT JOIN bodies USING(number) "
+		"WHERE number<?1%s%s%s ORDER BY number DESC",
 		q->what == LETTERS_DEAD ? " AND state=4" : "",
 		is_one ? " AND " TALK "=?2 AND " OF_PEOPLE : has_peer ? " AND peer=?2" : "", q->topic ? " AND topic=?3" : "");
 	rc = sqlite3_prepare_v2(db->handle, text, -1, &row, NULL);

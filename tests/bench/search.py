@@ -23,8 +23,12 @@ ROUNDS = 11
 WORDS = ("the", "backup", "of", "node", "finished", "disk", "is", "nearly", "full", "deploy", "release", "now")
 
 
-def measure_search(count: int, size: int) -> list[float]:
-    """Returns the duration of each search in milliseconds."""
+def read_cpu_ms(pid: int) -> float:
+    return sum(int(p.read_text().split()[0]) for p in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e6
+
+
+def measure_search(count: int, size: int) -> tuple[list[float], float]:
+    """Returns the duration of each search and the daemon's mean CPU time per search, in milliseconds."""
     words = random.Random(1)  # noqa: S311
     with Cluster(2) as cluster:
         cluster.form()
@@ -42,22 +46,22 @@ def measure_search(count: int, size: int) -> list[float]:
                 line.read()
             if line.ask("msg.queue")["result"]["peers"][0]["waiting"] <= count - BATCH:
                 sys.exit("not all messages were stored")
-            times = []
+            times, cpu_ms = [], read_cpu_ms(sender.proc.pid)
             for _ in range(ROUNDS):
                 start = time.perf_counter()
                 found = line.ask("msg.list", text="needle")["result"]["messages"]
                 times.append((time.perf_counter() - start) * 1000)
                 if len(found) != 1:
                     sys.exit("the search missed the message")
-            return times
+            return times, (read_cpu_ms(sender.proc.pid) - cpu_ms) / ROUNDS
 
 
 def main() -> None:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 100000
     for size in SIZES:
-        times = measure_search(count, size)
+        times, cpu_ms = measure_search(count, size)
         print(f"{count} messages of {size} bytes: median {statistics.median(times):.0f} ms, "
-              f"maximum {max(times):.0f} ms, load {os.getloadavg()[0]:.0f}")
+              f"maximum {max(times):.0f} ms, CPU {cpu_ms:.0f} ms, load {os.getloadavg()[0]:.0f}")
 
 
 if __name__ == "__main__":
