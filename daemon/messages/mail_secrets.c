@@ -9,6 +9,7 @@
 #include "proto/messages/prekeys.h"
 
 #define SECRETS_MAX 2000 /* beyond this no one-time keys are created, and senders use the fallback key */
+#define EXPIRED_MAX 500  /* keys deleted per maintenance; the rest follow a minute later */
 #define TIME_BYTES  8
 
 /* On disk: the pair, `since_ms` in little-endian order, and then the peer ID of the mailbox node (LETTERS_SECRET) or one
@@ -276,19 +277,35 @@ void secrets_supply(struct secrets *s)
 			publish_keys(s, &mailboxes[i], &(struct seal_keys){0});
 }
 
+static size_t list_expired_keys(const struct secrets *s, struct seal_key ret[EXPIRED_MAX])
+{
+	int64_t now_ms = mail_unix_ms(s->m);
+	size_t count = 0;
+
+	for (const struct secret *k = s->all; k && count < EXPIRED_MAX; k = k->hh.next)
+		if (k->kind != PREKEY_KIND_FALLBACK && prekey_has_expired(k->kind, k->since_ms, now_ms))
+			ret[count++] = k->pair.key;
+	return count;
+}
+
 void secrets_maintain(struct secrets *s)
 {
 	int64_t now_ms = mail_unix_ms(s->m);
-	struct secret *k, *next;
+	struct seal_key expired[EXPIRED_MAX];
+	size_t count;
 
 	s->is_active = true;
 	if (s->has_failed && !s->loading)
 		load_secrets(s);
 	if (!secrets_are_loaded(s))
 		return;
-	HASH_ITER(hh, s->all, k, next)
-		if (k->kind != PREKEY_KIND_FALLBACK && prekey_has_expired(k->kind, k->since_ms, now_ms))
+	count = list_expired_keys(s, expired);
+	for (size_t i = 0; i < count; i++) {
+		struct secret *k = find_secret(s, &expired[i]);
+
+		if (k)
 			delete_secret(s, k);
+	}
 	if (s->fallback && prekey_has_expired(PREKEY_KIND_FALLBACK, s->fallback->since_ms, now_ms))
 		rotate_fallback(s);
 	secrets_supply(s);

@@ -3,6 +3,7 @@
  *
  * A comparison runs when a peer connects, and then every SUMMARY_INTERVAL_MS while a message is unsettled. It never
  * dials, and it sends nothing if all messages are settled. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "daemon/messages/mail_parts.h"
@@ -43,6 +44,7 @@ static void free_comparison(struct comparison *c)
 {
 	if (c->request)
 		ask_cancel(c->request);
+	assert(c->owner->comparisons); /* it contains `c` */
 	HASH_DEL(c->owner->comparisons, c);
 	free(c->page);
 	free(c);
