@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -45,12 +46,19 @@ static int copy(int from, const struct stat *st, int to)
 	return e ? e : copy_times(to, st);
 }
 
-/* `arg` points to the descriptor of the new tree, which only we can write to. */
+struct tree_copy {
+	int root;    /* of the new tree, which only we can write to */
+	uid_t owner; /* of every entry of the source */
+};
+
 static int create_entry(void *arg, const struct tree_entry *entry)
 {
-	const int root = *(const int *)arg;
+	const struct tree_copy *t = arg;
+	const int root = t->root;
 	int to, e;
 
+	if (entry->st.st_uid != t->owner)
+		return EPERM;
 	if (S_ISDIR(entry->st.st_mode))
 		return mkdirat(root, entry->path, 0700) == 0 && fchmodat(root, entry->path, 0750, 0) == 0 ? 0 : errno;
 	to = openat(root, entry->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -65,7 +73,7 @@ static int set_entry_time(void *arg, const struct tree_entry *entry)
 {
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, entry->st.st_mtim};
 
-	return utimensat(*(const int *)arg, entry->path, times, 0) == 0 ? 0 : errno;
+	return utimensat(((const struct tree_copy *)arg)->root, entry->path, times, 0) == 0 ? 0 : errno;
 }
 
 static int remove_entry(void *arg, const struct tree_entry *entry)
@@ -74,19 +82,28 @@ static int remove_entry(void *arg, const struct tree_entry *entry)
 	return unlinkat(entry->parent, entry->name, S_ISDIR(entry->st.st_mode) ? AT_REMOVEDIR : 0) == 0 ? 0 : errno;
 }
 
-/* Removes the open file or directory at `path`, as far as we are allowed to. */
-static void remove_tree(const char *path, int fd, bool is_directory)
+static int check_owner(void *arg, const struct tree_entry *entry)
 {
-	struct tree_walk walk = {.leave = remove_entry};
+	return entry->st.st_uid == *(const uid_t *)arg ? 0 : EPERM;
+}
 
-	if (is_directory)
+/* Removes the open file or directory `name` in `parent`. It stops at an entry that has another owner than `fd`. */
+static void remove_tree(int parent, const char *name, int fd)
+{
+	struct stat st;
+	struct tree_walk walk = {.enter = check_owner, .leave = remove_entry, .arg = &st.st_uid};
+
+	if (fstat(fd, &st) != 0)
+		return;
+	if (S_ISDIR(st.st_mode))
 		(void)tree_walk(&walk, fd);
-	(void)remove(path);
+	(void)unlinkat(parent, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0);
 }
 
 static int copy_tree(int from, const struct stat *st, int to)
 {
-	struct tree_walk walk = {.enter = create_entry, .leave = set_entry_time, .arg = &to};
+	struct tree_copy t = {.root = to, .owner = st->st_uid};
+	struct tree_walk walk = {.enter = create_entry, .leave = set_entry_time, .arg = &t};
 	int e = tree_walk(&walk, from);
 
 	if (!e && fchmod(to, 0750) != 0)
@@ -133,15 +150,16 @@ static int copy_whole(int from, const struct stat *st, const char *dir, const ch
 	if (!e)
 		e = give_name(part, is_directory, dir, name, to);
 	if (e)
-		remove_tree(part, out, is_directory);
+		remove_tree(AT_FDCWD, part, out);
 	close(out);
 	return e;
 }
 
-/* Whole or not at all, as it came. 0 or an errno. */
-static int carry(const char *path, const char *dir, const char *name, char to[PATH_BYTES])
+/* Moves `source` in `parent`, whole or not at all, if all of it belongs to `owner`. 0 or an errno. */
+static int move_owned(int parent, const char *source, uid_t owner, const char *dir, const char *name,
+	char to[PATH_BYTES])
 {
-	int from = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), e;
+	int from = openat(parent, source, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY), e;
 	char inbox_name[FILE_NAME_MAX + 1];
 	struct file_offer offer = {0};
 	struct stat st = {0};
@@ -149,14 +167,40 @@ static int carry(const char *path, const char *dir, const char *name, char to[PA
 	if (from < 0)
 		return errno;
 	e = fstat(from, &st) == 0 ? 0 : errno;
+	if (!e && (st.st_uid != owner || !(S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))))
+		e = EPERM;
 	(void)snprintf(offer.name, sizeof(offer.name), "%s", name);
 	if (S_ISDIR(st.st_mode) && file_name_fits_kind(offer.name, FILE_DIRECTORY))
 		offer.attributes.kind = FILE_DIRECTORY;
 	if (!e)
 		e = copy_whole(from, &st, dir, file_offer_inbox_name(&offer, inbox_name), to);
 	if (!e) /* where that is not ours to do, it stays in the inbox, too */
-		remove_tree(path, from, S_ISDIR(st.st_mode));
+		remove_tree(parent, source, from);
 	close(from);
+	return e;
+}
+
+/* `path` and `name` come from the daemon, which has fewer privileges than a caller that is root. So only the daemon's
+ * own files are moved, and their directory is resolved only once. 0 or an errno. */
+static int carry(struct cli *c, const char *path, const char *dir, const char *name, char to[PATH_BYTES])
+{
+	const char *slash = strrchr(path, '/');
+	char inbox[PATH_BYTES] = ".";
+	struct ucred peer = {0};
+	socklen_t len = sizeof(peer);
+	int parent, e;
+
+	if (!file_name_is_safe(bytes_str(name)))
+		return EINVAL;
+	if (getsockopt(rpc_fd(c), SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0)
+		return errno;
+	if (slash)
+		(void)snprintf(inbox, sizeof(inbox), "%.*s", (int)(slash + 1 - path), path);
+	parent = open(inbox, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	if (parent < 0)
+		return errno;
+	e = move_owned(parent, slash ? slash + 1 : path, peer.uid, dir, name, to);
+	close(parent);
 	return e;
 }
 
@@ -234,7 +278,7 @@ static int follow(struct cli *c, json_t *take_offer, const char *dir)
 	if (why)
 		code = out_fail(c, CLI_FAILED, NULL, "the transfer failed: %s", why);
 	else if (path && dir)
-		e = carry(path, dir, out_text(take_offer, "name"), to);
+		e = carry(c, path, dir, out_text(take_offer, "name"), to);
 	if (e)
 		code = out_fail(c, CLI_CANTCREAT, NULL, "the file was saved as %s, but cannot be moved to %s: %s",
 			path, dir, strerror(e));
