@@ -298,6 +298,9 @@ static bool is_reached(const struct sent *s, const json_t *m)
 
 	if (has_failed(m))
 		return true;
+	/* Any other reply may be a progress report from a handler that fails later. */
+	if (cli_given(s->c, "batch"))
+		return has_outcome(m, "ok");
 	return s->aim == AIM_REPLY	 ? json_object_get(m, "answer") && !has_outcome(m, "retrying")
 	       : s->aim == AIM_READ ? strcmp(state, "read") == 0
 				    : strcmp(state, "delivered") == 0 || strcmp(state, "read") == 0;
@@ -414,6 +417,7 @@ static void tell_rest(struct sent *s)
 					? "not delivered yet; delivery will be retried"
 					: strcmp(out_text(m, "state"), "held") == 0
 					? "offline; another member stores the message until it returns"
+					: json_object_get(m, "answer") ? "no result yet"
 					: s->aim == AIM_REPLY ? "no reply yet" : "not read yet"));
 		tell(s, m);
 	}

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import io
+import json
 import mmap
 import os
 import pathlib
 import signal
+import socket
 import subprocess
 import tarfile
+import tempfile
 import threading
 import unittest
 
-from p2pos import P2POSCTL, ROOT, Cluster, Line, Node, wait_until
+from p2pos import P2POSCTL, ROOT, Cluster, Line, Node, ctl, wait_until
 from test_file import root
 
 PAST_NS = 1_577_836_800_123_456_789
@@ -124,6 +127,52 @@ class Commands(Base):
         self.assertEqual(len(c.json("msg", "list", "--topic", "roll")["messages"]), 1)
         for bad in (("--batch", "0"), ("--batch", "2x"), ("--batch", "1", "--wait", "read"), ("--name", "n"), ("--file", log)):
             self.assertEqual(a.ctl("msg", "send", b.peer_id, "x", *bad, check=False).code, 64, bad)
+
+    def test_a_progress_reply_does_not_start_the_next_batch(self) -> None:
+        a, b, c = self.cluster
+        reply = f'{P2POSCTL} --socket {b.socket} msg send "$P2POS_MSG_FROM" working --reply "$P2POS_MSG_ID"'
+        self.watch(b, "progress", f"{reply} && exit 3", "--attempts", "1")
+        self.watch(c, "progress", "true")
+        stopped = a.ctl("--json", "msg", "send", b.peer_id, c.peer_id, "x", "--topic", "progress", "--batch", "1", check=False)
+        self.assertEqual((stopped.code, [m.get("exit_code") for m in stopped.json["messages"]], len(stopped.json["skipped"])), (1, [3], 1))
+
+
+class Moving(unittest.TestCase):
+    """`file accept NO DIR` with a mock daemon that names the source."""
+
+    def accept(self, source: pathlib.Path, name: str, to: pathlib.Path) -> int:
+        path = to.parent / "socket"
+        path.unlink(missing_ok=True)
+        with socket.create_server(str(path), family=socket.AF_UNIX) as listener:
+
+            def serve() -> None:
+                with listener.accept()[0] as client, client.makefile() as lines:
+                    for request in map(json.loads, lines):
+                        replies = [{"id": request["id"], "result": {"id": "1", "name": name, "reached": True}}]
+                        if request["method"] == "file.accept":
+                            replies.append({"method": "event", "params": {"type": "file.done", "id": "1", "path": str(source)}})
+                        client.sendall("".join(json.dumps({"jsonrpc": "2.0", **r}) + "\n" for r in replies).encode())
+
+            server = threading.Thread(target=serve, daemon=True)
+            server.start()
+            code = ctl("file", "accept", "1", to, socket_path=path, check=False).code
+            server.join()
+        return code
+
+    @unittest.skipUnless(os.geteuid() == 0, "chown needs root")
+    def test_only_files_of_the_daemons_user_are_moved(self) -> None:
+        top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        tree, to = top / "tree", top / "to"
+        tree.mkdir()
+        to.mkdir()
+        (tree / "file").write_text("x")
+        os.mkfifo(top / "fifo")
+        os.chown(tree / "file", 12345, -1)
+        for source in (tree, tree / "file", top / "fifo"):
+            self.assertEqual((self.accept(source, "name", to), source.exists(), list(to.iterdir())), (73, True, []))
+        os.chown(tree / "file", 0, -1)
+        self.assertEqual(self.accept(tree, "../escaped", to), 73)
+        self.assertEqual((self.accept(tree, "name", to), tree.exists(), (to / "name/file").read_text()), (0, False, "x"))
 
 
 class Files(Base):
