@@ -94,7 +94,7 @@ static const char *find_file(struct job *j, const json_t *file)
 	if (strcmp(out_text(file, "state"), "unknown") == 0)
 		return "the file that the command means was not offered to this node";
 	if (strcmp(out_text(file, "state"), "ambiguous") == 0)
-		return "several nodes have sent a file with this name";
+		return "several nodes have sent a file with this name, or the history is too long to rule that out";
 	/* The second round accepts another executable bit: an earlier release may have stored the file. */
 	for (int round = 0; round < (is_directory ? 1 : 2); round++)
 		for (unsigned i = FILE_COPIES_MAX; i > 0; i--) {

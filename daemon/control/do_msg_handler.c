@@ -144,9 +144,13 @@ static void on_offers(void *arg, const struct letters_answer *a)
 		is_settled = command_file_consider(&h->file, &m, row->number < h->number,
 			row->state == LETTER_DELIVERED && m.expires_ms > mail_unix_ms(h->mail));
 	}
-	if (!is_settled && a->more && ++h->pages < OFFER_PAGES_MAX)
+	if (!is_settled && a->more && ++h->pages < OFFER_PAGES_MAX) {
 		search_offers(h, a->last);
-	else if (strcmp(command_file_state(&h->file), "pending") == 0)
+		return;
+	}
+	if (!is_settled && a->more)
+		command_file_give_up(&h->file);
+	if (strcmp(command_file_state(&h->file), "pending") == 0)
 		answer_start(h, 0);
 	else
 		count_attempt(h);

@@ -122,6 +122,13 @@ bool command_file_consider(struct command_file *f, const struct message *offer, 
 	return is_from_sender && is_earlier;
 }
 
+void command_file_give_up(struct command_file *f)
+{
+	/* Without a hash, an offer that was not considered may be the one that the command means. */
+	if (f->is_found && !f->by_hash && !f->is_pinned)
+		f->is_ambiguous = true;
+}
+
 const char *command_file_state(const struct command_file *f)
 {
 	if (f->is_ambiguous)

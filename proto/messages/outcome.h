@@ -71,6 +71,8 @@ bool command_file_init(struct command_file *f, const struct message *command);
 /* Considers one received offer. Call it for the newest offer first. `is_earlier` says that it arrived before the
  * command. Returns true when older offers cannot change the result. */
 bool command_file_consider(struct command_file *f, const struct message *offer, bool is_earlier, bool is_pending);
+/* Call it if the search ends before the result is settled and older offers remain. */
+void command_file_give_up(struct command_file *f);
 /* The result: "unknown" (the file was not offered), "ambiguous", "pending" or "done". */
 const char *command_file_state(const struct command_file *f);
 

@@ -80,6 +80,11 @@ static void a_name_means_the_last_offer_before_the_command(void **state)
 	assert_true(consider(&f, ALICE, OLD, true));
 	assert_string_equal(command_file_state(&f), "ambiguous");
 
+	assert_true(command_file_init(&f, &command));
+	assert_false(consider(&f, BOB, NEW, true));
+	command_file_give_up(&f);
+	assert_string_equal(command_file_state(&f), "ambiguous");
+
 	command.type = BYTES_LIT(OUTCOME_PIN_TYPE "2222222222222222222222222222222222222222222222222222222222222222");
 	assert_true(command_file_init(&f, &command) && consider(&f, ALICE, OLD, true));
 	assert_string_equal(command_file_state(&f), "unknown");
