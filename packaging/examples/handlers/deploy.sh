@@ -23,7 +23,7 @@ if [ -d "$P2POS_MSG_FILE" ]; then
   cp -R --preserve=timestamps "$P2POS_MSG_FILE/." "$staging"
   chmod -R a+rX "$staging"
 else
-  tar -xzf "$P2POS_MSG_FILE" -C "$staging"
+  tar -xzf "$P2POS_MSG_FILE" -C "$staging" --no-same-owner --no-same-permissions
 fi
 rm -rf "$release"
 mv "$staging" "$release"
