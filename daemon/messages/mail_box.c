@@ -24,6 +24,7 @@ struct ring {
 	bool is_asked; /* for more */
 	mono_t asked_at;
 	/* In `lent` only. */
+	struct peer_id mailbox; /* the node that is asked for keys; no other may respond */
 	bool is_exhausted; /* as in struct prekey_supply */
 	mono_t request_due;
 	struct parcel_order sent, held; /* the last message that the current mailbox node was sent, and has stored */
@@ -185,6 +186,7 @@ static void switch_mailbox(struct box *b, const struct peer_id *to, const struct
 	struct ring *lent = ring_of(&b->lent, to, true);
 	const struct ring *stock = ring_of(&b->stock, to, false);
 
+	lent->mailbox = *mailbox;
 	lent->is_exhausted = false;
 	lent->request_due = MONO_ZERO;
 	lent->sent = lent->held = (struct parcel_order){0};
@@ -520,7 +522,7 @@ static enum message_refusal take_keys(void *arg, const struct message *m, letter
 		ring_add(r, &k);
 		write_down(b, r, on_kept, kept_arg);
 		return MESSAGE_NONE;
-	} else if ((r = ring_of(&b->lent, &k.of, false))) { /* we asked for them */
+	} else if ((r = ring_of(&b->lent, &k.of, false)) && peer_id_eq(&r->mailbox, &m->from)) { /* we asked for them */
 		ring_add(r, &k);
 		r->is_exhausted = k.count == 0;
 		if (k.count > 0)

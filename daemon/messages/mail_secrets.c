@@ -9,6 +9,8 @@
 #include "proto/messages/prekeys.h"
 
 #define SECRETS_MAX 2000 /* beyond this no one-time keys are created, and senders use the fallback key */
+#define MAILBOX_MAX 1000 /* the same limit for the unused keys that one mailbox node of this node has got */
+#define MEMBER_MAX  200  /* and for any other member, so that no single member can use up SECRETS_MAX */
 #define EXPIRED_MAX 500  /* keys deleted per maintenance; the rest follow a minute later */
 #define TIME_BYTES  8
 
@@ -224,7 +226,8 @@ static void on_generated(void *arg)
 	if (s->is_closed) {
 		free(s);
 	} else {
-		b->keys.replaces_stock = count_one_time_keys(s, &b->mailbox) == 0;
+		/* Older keys would stay in the stock below these, and be handed out after they have expired here. */
+		b->keys.replaces_stock = true;
 		for (size_t i = 0; i < PARCEL_KEYS_MAX; i++) {
 			struct secret k = {.pair = b->pairs[i], .kind = PREKEY_KIND_ONE_TIME,
 				.since_ms = mail_unix_ms(s->m), .mailbox = b->mailbox};
@@ -239,9 +242,16 @@ static void on_generated(void *arg)
 	free(b);
 }
 
-static bool has_room_for_batch(const struct secrets *s)
+static bool has_room_for_batch(const struct secrets *s, const struct peer_id *requester)
 {
-	return HASH_COUNT(s->all) + PARCEL_KEYS_MAX <= SECRETS_MAX;
+	struct peer_id mailboxes[DETOUR_KEEPERS_MAX];
+	size_t count = box_find_mailboxes(s->m->box, swarm_self(s->m->o.swarm), mailboxes), limit = MEMBER_MAX;
+
+	for (size_t i = 0; i < count; i++)
+		if (peer_id_eq(&mailboxes[i], requester))
+			limit = MAILBOX_MAX;
+	return HASH_COUNT(s->all) + PARCEL_KEYS_MAX <= SECRETS_MAX &&
+	       count_one_time_keys(s, requester) + PARCEL_KEYS_MAX <= limit;
 }
 
 bool secrets_replenish(struct secrets *s, const struct peer_id *mailbox)
@@ -250,7 +260,7 @@ bool secrets_replenish(struct secrets *s, const struct peer_id *mailbox)
 
 	if (s->is_generating)
 		return false;
-	if (!has_room_for_batch(s)) {
+	if (!has_room_for_batch(s, mailbox)) {
 		publish_keys(s, mailbox, &(struct seal_keys){0});
 		return true;
 	}
@@ -271,7 +281,7 @@ void secrets_supply(struct secrets *s)
 	if (s->is_active && secrets_are_loaded(s))
 		count = box_find_mailboxes(s->m->box, swarm_self(s->m->o.swarm), mailboxes);
 	for (size_t i = 0; i < count && !s->is_generating; i++)
-		if (count_one_time_keys(s, &mailboxes[i]) < PREKEY_STOCK_LOW && has_room_for_batch(s))
+		if (count_one_time_keys(s, &mailboxes[i]) < PREKEY_STOCK_LOW && has_room_for_batch(s, &mailboxes[i]))
 			(void)secrets_replenish(s, &mailboxes[i]);
 		else if (!is_informed(s, &mailboxes[i]))
 			publish_keys(s, &mailboxes[i], &(struct seal_keys){0});

@@ -74,7 +74,7 @@ struct seal_keys {
 	} keys[PARCEL_KEYS_MAX];
 	bool has_fallback;
 	struct seal_offer fallback; /* may be used for many messages */
-	bool replaces_stock;        /* the owner has deleted the secrets of all earlier one-time keys */
+	bool replaces_stock;        /* no earlier one-time key of the owner may be handed out any more */
 };
 void seal_fallback_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret);
 void seal_offer_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret);

@@ -12,7 +12,7 @@ from advice import heeded, runs, said
 from p2pos import Cluster, Line, Node, fault_library, wait_until
 
 OLDER = os.environ.get("P2POS_OLDER")
-ONE_TIME, FALLBACK = 3, 16  # enum letters_kind
+ONE_TIME, STOCK, FALLBACK = 3, 5, 16  # enum letters_kind
 DAY_S = 86400
 SEND_AGAIN = "send its contents as a new message"
 
@@ -184,6 +184,28 @@ class Pair(unittest.TestCase):
         after = history(sender, "t")[0]
         self.assertEqual((after["delivered_at"], after["read_at"]), (before["delivered_at"], after["changed_at"]))
         self.assertNotEqual(after["read_at"], after["delivered_at"])
+
+    def test_a_new_batch_replaces_the_stock_and_unused_keys_are_limited(self) -> None:
+        mailbox, recipient = self.sender, self.recipient
+
+        def stock() -> bytes:
+            return b"".join(value for value, in query(mailbox, "SELECT value FROM records WHERE kind=?", STOCK))
+
+        def is_settled() -> bool:
+            return all(m["state"] == "delivered" for n in (mailbox, recipient) for m in history(n, "p2pos.keys") if m["direction"] == "out")
+
+        send(recipient, mailbox, "hello", ["x"])
+        wait_until("the mailbox node has keys", stock)
+        first = secrets(recipient, ONE_TIME)
+        (owner,), = query(mailbox, "SELECT key FROM records WHERE kind=?", STOCK)
+        wish = base64.b64encode(bytes([0x0A, len(owner)]) + owner + b"\x18\x01").decode()
+        for count in range(200, 1200, 100):
+            mailbox.rpc("msg.send", to=[recipient.peer_id], topic="p2pos.keys", body_base64=wish)
+            wait_until("the request is served", lambda n=count: is_settled() and len(secrets(recipient, ONE_TIME)) >= min(n, 1000))
+            if count == 200:
+                wait_until("the first batch is withdrawn", lambda: not any(key in stock() for key in first))
+        recipient.stop()
+        self.assertEqual(len(secrets(recipient, ONE_TIME)), 1000)
 
     def test_a_full_recipient_is_reported(self) -> None:
         sender, recipient = self.sender, self.recipient
