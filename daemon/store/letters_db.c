@@ -533,6 +533,7 @@ static int forget(struct letters_db *db, struct letters_job *j)
 		return rc;
 	st = statement(db, LETTERS_SQL_FORGET_DEAD);
 	(void)sqlite3_bind_int(st, 1, LETTERS_DEAD_MAX);
+	(void)sqlite3_bind_int64(st, 2, j->now_ms);
 	rc = letters_done(st);
 	j->answer.more |= sqlite3_changes(db->handle) > 0;
 	return rc;

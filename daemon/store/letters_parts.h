@@ -109,8 +109,9 @@ struct letters_tallied {
 	X(KEPT, "SELECT 0,0,0,0,0,0,value,0,0 FROM records WHERE kind=?1 ORDER BY key")                               \
 	X(FORGET, "DELETE FROM messages WHERE number IN (SELECT number FROM (SELECT number,out,state,changed FROM messages "  \
 		  "ORDER BY number LIMIT ?3) WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))") \
-	X(FORGET_DEAD, "DELETE FROM messages WHERE number IN (SELECT number FROM messages WHERE state=4 ORDER BY number DESC " \
-		       "LIMIT 500 OFFSET ?1)")
+	/* Until an incoming message expires, only its row prevents a replay. */                                       \
+	X(FORGET_DEAD, "DELETE FROM messages WHERE number IN (SELECT number FROM messages WHERE state=4 "              \
+		       "AND (out=1 OR expires<=?2) ORDER BY number DESC LIMIT 500 OFFSET ?1)")
 
 enum letters_statement {
 #define X(id, sql) LETTERS_SQL_##id,

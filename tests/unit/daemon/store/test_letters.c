@@ -490,6 +490,36 @@ static void old_age(void **state)
 	assert_string_equal(answer.bodies[0], "body 3");
 }
 
+static void a_dead_command_is_known_until_it_expires(void **state)
+{
+	char *newer = sqlite3_mprintf("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<%d) "
+		"INSERT INTO messages(id,out,peer,state,at,expires,changed,topic,size,raw) "
+		"SELECT randomblob(16),1,peer,state,at,expires,changed,topic,size,raw FROM n,messages WHERE number=1",
+		LETTERS_DEAD_MAX);
+	const struct letters_mark dead = {.id = id_of(2), .only_from = LETTER_DELIVERED, .state = LETTER_DEAD,
+		.why = MESSAGE_HANDLER_FAILED, .now_ms = NOW_MS};
+	sqlite3 *db;
+
+	(void)state;
+	assert_ok(put(2, false, &bob, "deploy"));
+	letters_mark(letters, &dead, on_answer, NULL);
+	await();
+	letters_free(letters);
+	assert_int_equal(sqlite3_open(tempdir_path(&dir, LETTERS_DB_NAME), &db), SQLITE_OK);
+	assert_int_equal(sqlite3_exec(db, newer, NULL, NULL, NULL), SQLITE_OK);
+	sqlite3_close(db);
+	sqlite3_free(newer);
+	open_them();
+	letters_age(letters, NOW_MS + 3, on_answer, NULL);
+	await();
+	assert_ok(put(2, false, &bob, "deploy"));
+	assert_false(answer.is_new);
+	letters_age(letters, NOW_MS + MESSAGE_LIFE_MS_MIN + 3, on_answer, NULL);
+	await();
+	assert_ok(put(2, false, &bob, "deploy"));
+	assert_true(answer.is_new);
+}
+
 static void what_another_one_has_still_waits(void **state)
 {
 	(void)state;
@@ -780,6 +810,7 @@ int main(void)
 		T(a_group_is_a_conversation_of_its_own),
 		T(receipts_wait_and_are_no_history),
 		T(old_age),
+		T(a_dead_command_is_known_until_it_expires),
 		T(messages_leave_in_order_when_the_clock_steps_back),
 		T(no_message_overtakes_one_that_did_not_fit),
 		T(summaries_correct_and_settle_messages),
