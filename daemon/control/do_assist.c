@@ -18,6 +18,7 @@ struct assist {
 	const struct control_node *n;
 	struct peer_id peer;
 	json_t *unsupported; /* owned */
+	bool shows_members;
 	assist_done_fn *on_done;
 	void *arg;
 };
@@ -119,7 +120,8 @@ static void on_measured(void *arg, const struct advice_path *paths, size_t count
 
 	a->on_done(a->arg,
 		json_pack("{s:o, s:o, s:o, s:i, s:{s:i, s:i}, s:o}", "peer_id", shape_peer(&a->peer), "paths", shape_paths(paths, count),
-			"relays", shape_relays(a->n), "keep_alive_s", KEEP_ALIVE_S, "reconnect", "first_ms", RECONNECT_MS, "max_ms",
+			"relays", a->shows_members ? shape_relays(a->n) : json_array(),
+			"keep_alive_s", KEEP_ALIVE_S, "reconnect", "first_ms", RECONNECT_MS, "max_ms",
 			RECONNECT_MS_MAX, "unsupported", a->unsupported));
 	free(a);
 }
@@ -136,13 +138,26 @@ static json_t *unsupported(const json_t *wishes)
 	return list;
 }
 
-/* Accepts what the CLI accepts for one member: a name, a peer id or a prefix of one, or a tag. */
-static int find_member(const struct control_node *n, const char *typed, struct peer_id *ret)
+/* True for a token, the control socket, a member and an admin. A contact must learn nothing about other members. */
+static bool may_see_members(const struct control_node *n, const struct peer_id *asker)
+{
+	for (size_t i = 0; i < n->config->admin_peer_count; i++)
+		if (peer_id_eq(&n->config->admin_peers[i], asker))
+			return true;
+	return peer_id_is_none(asker) || core_is_member(n->core, asker);
+}
+
+/* Accepts what the CLI accepts for one member: a name, a peer id or a prefix of one, or a tag. A contact may give
+ * only the full ID of this node. */
+static int find_member(const struct control_node *n, const struct peer_id *asker, const char *typed,
+	struct peer_id *ret)
 {
 	struct known_choice choice;
 	struct known known;
 	int err = 0;
 
+	if (!may_see_members(n, asker))
+		return known_parse(typed, ret) == 0 && peer_id_eq(ret, swarm_self(n->swarm)) ? 0 : P2P_ERR_NOT_FOUND;
 	known_init(&known, n);
 	known_choose(&known, typed, &choice);
 	if (choice.count == 0)
@@ -162,7 +177,7 @@ int assist_ask(const struct control_node *n, const struct assist_question *q, as
 	struct peer_id peer = *swarm_self(n->swarm);
 	struct targets t = {.count = 0};
 	struct assist *a;
-	int err = typed && !json_object_get(q->wishes, "addresses") ? find_member(n, typed, &peer) : 0;
+	int err = typed && !json_object_get(q->wishes, "addresses") ? find_member(n, q->asker, typed, &peer) : 0;
 
 	if (err)
 		return err;
@@ -182,6 +197,7 @@ int assist_ask(const struct control_node *n, const struct assist_question *q, as
 		return err;
 	a = xcalloc(1, sizeof(*a));
 	*a = (struct assist){.n = n, .peer = peer, .unsupported = unsupported(q->wishes), .on_done = on_done, .arg = arg};
+	a->shows_members = may_see_members(n, q->asker);
 	err = paths_measure(n->paths, &peer, t.at, t.count, on_measured, a);
 	if (err) {
 		json_decref(a->unsupported);

@@ -15,11 +15,27 @@ from typing import Any
 from advice import heeded, runs
 from certificates import Authority
 from door import NGINX, Door, Nginx, Reply, Socket, open_door
-from p2pos import PATIENCE, Answer, Cluster, Line, Net, ctl, run, strangers, wait_until
+from p2pos import PATIENCE, Answer, Cluster, Line, Net, Node, ctl, run, strangers, wait_until
 from signing import Key
 
 MODES = ("binary", "stream", "sse", "long-poll", "websocket")
 HELLO = "type=log&module=CONTROL"
+
+
+def auth_param(text: str, name: str) -> str:
+    return re.findall(rf'{name}="([^"]*)"', text)[0]
+
+
+def ask_as_peer(door: Door, key: Key, path: str, method: str = "GET", body: bytes | None = None) -> Reply:
+    asked = Door(door.port).ask("/events")
+    text = next(v for k, v in asked.headers.items() if k == "WWW-Authenticate" and "libp2p-PeerID" in v)
+    server = base64.urlsafe_b64decode(auth_param(text, "public-key"))
+    parts = (b"challenge-client=" + auth_param(text, "challenge-client").encode(), b"hostname=127.0.0.1", b"server-public-key=" + server)
+    signed = b"libp2p-PeerID" + b"".join(bytes([len(p)]) + p for p in parts)
+    say = {"public-key": base64.urlsafe_b64encode(b"\x08\x01\x12\x20" + key.public).decode(), "opaque": auth_param(text, "opaque"),
+           "challenge-server": "s" * 32, "sig": base64.urlsafe_b64encode(key.sign_bytes(signed)).decode()}
+    return Door(door.port).ask(path, method, body, Host=f"127.0.0.1:{door.port}", Authorization="libp2p-PeerID " + ", ".join(
+        f'{k}="{v}"' for k, v in say.items()))
 
 
 class Opened(unittest.TestCase):
@@ -253,6 +269,18 @@ class Advice(unittest.TestCase):
                 self.assertEqual((a.status, a.json["error"]["reason"]), (status, reason), fields)
                 self.assertIn(word, a.json["error"]["message"])
 
+            # A contact can ask about this node, but learns nothing about other members.
+            def status_for(node: Node, peer: str) -> int:
+                body = json.dumps({"peer": peer}).encode()
+                return ask_as_peer(door, Key.load(node.dir / "node.key"), "/api/p2p/assist", "POST", body).status
+
+            contact = c.add()
+            contact.init("elsewhere")
+            n.ctl("contact", "add", contact.peer_id)
+            for peer in ("web2", "@all", other.peer_id, other.peer_id[:20]):
+                self.assertEqual(status_for(contact, peer), 404, peer)
+            self.assertEqual((status_for(contact, n.peer_id), status_for(other, "web2")), (200, 200))
+
             other.stop()
             self.assertEqual(ask(peer=other.peer_id).json["paths"], [])
 
@@ -388,27 +416,11 @@ class Rights(Opened):
                 self.assertEqual(door.ask("/events?mode=x").status, 400)
 
     def test_a_peer_proves_itself_by_its_key(self):
-        host = f"127.0.0.1:{self.door.port}"
-
-        def word(text: str, name: str) -> str:
-            return re.findall(rf'{name}="([^"]*)"', text)[0]
-
-        def prove(key: Key) -> Reply:
-            asked = Door(self.door.port).ask("/events")
-            text = next(v for k, v in asked.headers.items() if k == "WWW-Authenticate" and "libp2p-PeerID" in v)
-            server = base64.urlsafe_b64decode(word(text, "public-key"))
-            parts = (b"challenge-client=" + word(text, "challenge-client").encode(), b"hostname=127.0.0.1", b"server-public-key=" + server)
-            signed = b"libp2p-PeerID" + b"".join(bytes([len(p)]) + p for p in parts)
-            say = {"public-key": base64.urlsafe_b64encode(b"\x08\x01\x12\x20" + key.public).decode(), "opaque": word(text, "opaque"),
-                   "challenge-server": "s" * 32, "sig": base64.urlsafe_b64encode(key.sign_bytes(signed)).decode()}
-            return Door(self.door.port).ask("/events?mode=x", Host=host, Authorization="libp2p-PeerID " + ", ".join(
-                f'{k}="{v}"' for k, v in say.items()))
-
-        known = prove(Key.load(self.node.dir / "node.key"))
+        known = ask_as_peer(self.door, Key.load(self.node.dir / "node.key"), "/events?mode=x")
         self.assertEqual(known.status, 400)  # it may ask, and asks nonsense
-        bearer = word(known.headers["Authentication-Info"], "bearer")
+        bearer = auth_param(known.headers["Authentication-Info"], "bearer")
         self.assertEqual(Door(self.door.port).ask("/events?mode=x", Authorization=f'libp2p-PeerID bearer="{bearer}"').status, 400)
-        stranger = prove(Key(bytes(32)))
+        stranger = ask_as_peer(self.door, Key(bytes(32)), "/events?mode=x")
         self.assertEqual((stranger.status, stranger.json["error"]["reason"]), (403, "permission_denied"))
 
     def test_other_names_and_pages_are_refused(self):
