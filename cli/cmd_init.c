@@ -141,7 +141,7 @@ static int write_config(struct cli *c, struct founding *f)
 	json_t *config = new_config(f, cli_value(c, "dns"));
 
 	json_object_update(config, f->addresses);
-	return place_write_config(c, &f->place, config);
+	return place_extend_config(c, &f->place, config);
 }
 
 /* Has the system key of that configuration signed for the admin whose files are in `out`? So it has on
@@ -375,14 +375,17 @@ static void print_standalone(struct cli *c, json_t *r)
 		out_text(json_object_get(r, "files"), "config"));
 }
 
-/* Creates the node key and the configuration. An existing configuration is never replaced. */
+/* Creates the node key and the configuration. In an existing one, only --listen and --announce are set. */
 static int set_up_standalone(struct cli *c, struct founding *f)
 {
 	char id[PEER_ID_TEXT_SIZE];
 	json_t *config;
 	int code = place_read_config(c, &f->place, &config);
-	bool is_new = !config, has_cluster = json_is_string(json_object_get(config, "system_pubkey"));
+	bool has_cluster = json_is_string(json_object_get(config, "system_pubkey")), changed;
+	json_t *next = config ? json_copy(config) : json_object();
 
+	(void)json_object_update(next, f->addresses);
+	changed = !json_equal(config, next);
 	json_decref(config);
 	if (!code && has_cluster)
 		code = out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
@@ -390,12 +393,13 @@ static int set_up_standalone(struct cli *c, struct founding *f)
 	if (!code)
 		code = place_node_key(c, &f->place, &f->node);
 	if (!code)
-		code = is_new ? place_write_config(c, &f->place, json_incref(f->addresses))
-			      : place_hand_over_config(c, &f->place);
+		code = changed ? place_write_config(c, &f->place, json_incref(next))
+			       : place_hand_over_config(c, &f->place);
+	json_decref(next);
 	if (code)
 		return code;
 	key_pair_peer_id(&f->node, &f->node_id);
-	return out_result(c, json_pack("{s:b,s:{s:s},s:{s:s}}", "changed", is_new, "node", "peer_id",
+	return out_result(c, json_pack("{s:b,s:{s:s},s:{s:s}}", "changed", changed, "node", "peer_id",
 		peer_id_text(&f->node_id, id), "files", "config", f->place.config), CLI_OK, print_standalone);
 }
 

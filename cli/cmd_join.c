@@ -302,7 +302,7 @@ static int join(struct cli *c, const struct place *p, const struct join_token *t
 	if (!code && !done) {
 		config = config_of(t);
 		json_object_update(config, w->addresses);
-		code = place_write_config(c, p, config);
+		code = place_extend_config(c, p, config);
 	} else if (!code) {
 		code = learn(c, p, t, &changed);
 	}

@@ -165,6 +165,28 @@ int place_write_config(struct cli *c, const struct place *p, json_t *take_config
 	return code ? code : place_hand_over_config(c, p);
 }
 
+int place_extend_config(struct cli *c, const struct place *p, json_t *take_config)
+{
+	json_t *kept;
+	int code = place_read_config(c, p, &kept);
+
+	if (code) {
+		json_decref(take_config);
+		return code;
+	}
+	/* The file that p2posd writes has every key, with an empty system_pubkey. Keeping it would pin the defaults. */
+	if (!json_is_object(kept) || json_object_get(kept, "system_pubkey")) {
+		json_decref(kept);
+		return place_write_config(c, p, take_config);
+	}
+	/* The cluster knows this node by the key in node.key, and an earlier proof is of another cluster. */
+	(void)json_object_del(kept, "node_private_key");
+	(void)json_object_del(kept, "admin_proof");
+	(void)json_object_update_recursive(kept, take_config);
+	json_decref(take_config);
+	return place_write_config(c, p, kept);
+}
+
 int place_add_addresses(struct cli *c, json_t *config)
 {
 	static const char *const options[] = {"listen", "announce"};

@@ -44,6 +44,9 @@ int place_refuse_json(struct cli *c, const char *path);
 /* Writes the configuration (taken) and lets the service read it. */
 int place_write_config(struct cli *c, const struct place *p, json_t *take_config);
 
+/* As place_write_config(), but keeps the other keys of a configuration that belongs to no cluster. */
+int place_extend_config(struct cli *c, const struct place *p, json_t *take_config);
+
 /* root:p2pos 0640 for the service, which may read but not change it; 0600 for a node of one's own.
  * Does no harm twice: an earlier run may have ended just before it. */
 int place_hand_over_config(struct cli *c, const struct place *p);
