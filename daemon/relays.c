@@ -58,6 +58,13 @@ static bool may_call(void *arg, const struct peer_id *caller, uint64_t called)
 	       (speaks(n, called, PROTOCOL_HEARTBEAT) && speaks(n, called, RELAY_STOP_PROTOCOL));
 }
 
+static bool is_member_peer(void *arg, const struct peer_id *peer)
+{
+	const struct node *n = arg;
+
+	return core_is_member(n->core, peer);
+}
+
 static bool may_ask(void *arg, const struct swarm_conn *c)
 {
 	const struct node *n = arg;
@@ -224,7 +231,8 @@ void node_relays_heard(struct node *n, const struct identify_news *news)
 void node_relays_build(struct node *n)
 {
 	const struct relay_server_opts server = {.streams = n->streams, .identify = n->identify, .self = n->self,
-		.terms = terms_of(n->config), .lasts = lasts, .admits = admits, .may_call = may_call, .arg = n};
+		.terms = terms_of(n->config), .lasts = lasts, .admits = admits, .may_call = may_call,
+		.is_member = is_member_peer, .arg = n};
 	const struct relay_client_opts named = {.streams = n->streams, .identify = n->identify, .self = n->self,
 		.rng = rng_system(), .may_ask = may_ask_named, .on_changed = on_named_changed, .arg = n,
 		.is_named = true};

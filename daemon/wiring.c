@@ -98,13 +98,15 @@ static bool expects(void *arg, const struct swarm_conn *c, struct swarm_grant *r
 	return reach_expects(n->reach, c, ret_grant) || uplinks_expects(n, c, ret_grant);
 }
 
-/* Anyone can use a relay of relay.via, but naming it must open this node to its contacts only. */
+/* With relay.via, the cluster's relays let their clients call this node, too (relays.c, may_call). That must open it
+ * to its contacts only, on every relay. A node that asks to join can ask the cluster's relay, which is a member. */
 static bool refuses_stranger(void *arg, const struct swarm_conn *c)
 {
+	const struct node *n = arg;
 	struct peer_id relay;
 
-	return c->side == CONN_LISTENER && maddr_split_circuit(&c->remote, NULL, &relay) &&
-	       uplinks_is_named_relay(arg, &relay);
+	return n->config->relay.via_count > 0 && c->side == CONN_LISTENER &&
+	       maddr_split_circuit(&c->remote, NULL, &relay);
 }
 
 static bool relays_for_guests(void *arg)

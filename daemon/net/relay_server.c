@@ -26,6 +26,7 @@ struct carried {
 	struct framed in;
 	bool is_counted; /* in the book */
 	bool is_joined;
+	bool is_outside; /* the caller is no member */
 	bool lasts;
 	mono_t until;    /* of a circuit that does not last; MONO_NEVER: none */
 	mono_t moved;    /* something passed last */
@@ -344,6 +345,33 @@ static void called_on_gone(struct stream *s, int err)
 static const struct stream_handler called = {
 	.on_data = called_on_data, .on_end = called_on_end, .on_gone = called_on_gone};
 
+static bool is_member(const struct relay_server *r, const struct peer_id *peer)
+{
+	return !r->opts.is_member || r->opts.is_member(r->opts.arg, peer);
+}
+
+/* Counts the circuits from non-members to `to`, or with NULL their requests that are not yet circuits. */
+static size_t count_outside(const struct relay_server *r, const struct peer_id *to)
+{
+	size_t count = 0;
+
+	for (const struct list *n = r->carried.next; n != &r->carried; n = n->next) {
+		const struct carried *c = list_entry(n, struct carried, node);
+
+		count += c->is_outside && (to ? c->is_counted && peer_id_eq(&c->end[CALLED].peer, to) : !c->is_joined);
+	}
+	return count;
+}
+
+static enum relay_status begin_circuit(const struct carried *c, const struct peer_id *to)
+{
+	struct relay_server *r = c->server;
+
+	if (c->is_outside && is_member(r, to) && 2 * count_outside(r, to) >= r->opts.terms.circuits)
+		return RELAY_RESOURCE_LIMIT_EXCEEDED;
+	return relay_book_begin(r->book, &c->end[CALLER].peer, to);
+}
+
 static void connect_to(struct carried *c, const struct peer_id *peer)
 {
 	struct relay_server *r = c->server;
@@ -352,7 +380,7 @@ static void connect_to(struct carried *c, const struct peer_id *peer)
 	struct relay_message m = {.type = RELAY_CONNECT, .peer = c->end[CALLER].peer};
 	bool may_call = conn && (!r->opts.may_call || r->opts.may_call(r->opts.arg, &c->end[CALLER].peer, conn));
 	enum relay_status status = may_call && !peer_id_eq(peer, &c->end[CALLER].peer)
-		? relay_book_begin(r->book, &c->end[CALLER].peer, peer) : RELAY_NO_RESERVATION;
+		? begin_circuit(c, peer) : RELAY_NO_RESERVATION;
 
 	if (status != RELAY_OK) {
 		refuse(c, status);
@@ -430,11 +458,14 @@ static bool on_open(void *arg, struct stream *s)
 
 	if (!r->stats.is_open || r->asks >= RELAY_ASKS_MAX || !swarm_get(r->swarm, stream_conn(s), &conn))
 		return false;
+	if (!is_member(r, &conn.peer) && count_outside(r, NULL) >= RELAY_ASKS_MAX / 2)
+		return false;
 	if (r->opts.admits && !r->opts.admits(r->opts.arg, conn.id))
 		return false;
 	c = xcalloc(1, sizeof(*c));
 	framed_init(&c->in, RELAY_BYTES_MAX);
 	c->server = r;
+	c->is_outside = !is_member(r, &conn.peer);
 	c->end[CALLER].stream = s;
 	c->end[CALLER].peer = *stream_peer(s);
 	c->until = MONO_NEVER;

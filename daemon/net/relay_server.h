@@ -11,7 +11,7 @@
 #include "proto/libp2p/relay_book.h"
 
 #define RELAY_ASK_MS   10000 /* for a question, and for the one who is called to answer */
-#define RELAY_ASKS_MAX 256   /* streams that are still being asked on; the next is reset */
+#define RELAY_ASKS_MAX 256   /* streams that are still being asked on; the next is reset. Non-members get half */
 
 struct relay_server;
 
@@ -26,6 +26,8 @@ struct relay_server_opts {
 	bool (*admits)(void *arg, uint64_t conn);
 	/* May `caller` open a circuit to the peer that has a reservation on `called`? NULL: always. */
 	bool (*may_call)(void *arg, const struct peer_id *caller, uint64_t called);
+	/* Non-members get half of RELAY_ASKS_MAX, and half of the circuits to each member. NULL: all are members. */
+	bool (*is_member)(void *arg, const struct peer_id *peer);
 	void *arg;
 };
 

@@ -108,10 +108,23 @@ class WithoutACluster(unittest.TestCase):
             self.assertEqual(ctl(*again, "--cluster", "demo", check=False).code, 64)
             a.stop()
             a.init()
+            self.assertEqual(a.config["file"], {"accept": "ask"})
             self.assertEqual(ctl(*again, check=False).code, 73)
             a.start()
             a.wait_state("healthy")
             a.ctl("msg", "send", "bob", "hello", "--wait", "delivered")
+
+    def test_the_settings_are_kept_until_the_node_has_joined(self) -> None:
+        with Cluster(2) as c:
+            founder, node = c
+            setup = ("--json", "init", "--no-cluster", "--data-dir", node.dir)
+            ctl(*setup)
+            node.configure(file={"accept": "ask"})
+            for changed in (True, False):
+                self.assertEqual(ctl(*setup, "--listen", node.listen).json["changed"], changed)
+            ctl("join", founder.init()["join"], "--data-dir", node.dir)
+            self.assertEqual([node.config[key] for key in ("cluster_id", "listen", "file")],
+                             ["demo", [node.listen], {"accept": "ask"}])
 
 
 class Limits(unittest.TestCase):
@@ -149,6 +162,22 @@ class Limits(unittest.TestCase):
         member.ctl("config", "set", "relay.use", "on")
         name_relay(member, relay)
         address = wait_for_relayed_address(member)
+        client = self.start_client()
+        wait_for_relayed_address(client)
+
+        def knock_until_refused() -> bool:
+            client.ctl("contact", "add", address, "--name", "server")
+            return "not_a_member" in member.log()
+        wait_until("the member refuses the stranger", knock_until_refused)
+        member.ctl("contact", "add", client.peer_id, "--name", "alice")
+        client.ctl("msg", "send", "server", "hello", "--wait", "delivered")
+
+    def test_naming_a_relay_does_not_open_a_member_through_another_one(self) -> None:
+        relay, member = self.relay, self.member
+        relay.ctl("config", "set", "relay.clients", "4")
+        name_relay(member, start_home(self.homes))  # it grants no reservation
+        member.ctl("config", "set", "relay.use", "on")
+        address = f"{relay.addr}/p2p-circuit/p2p/{member.peer_id}"
         client = self.start_client()
         wait_for_relayed_address(client)
 

@@ -12,7 +12,7 @@ static struct node relay, called, caller;
 static struct relay_server *server;
 static struct relay_client *client;
 static struct perfs *asks, *answers;
-static bool they_last;
+static bool they_last, caller_is_outside;
 static int changes;
 
 static const char *const protocols[] = {
@@ -23,6 +23,12 @@ static bool lasts(void *arg, uint64_t conn)
 	(void)arg;
 	(void)conn;
 	return they_last;
+}
+
+static bool is_member(void *arg, const struct peer_id *peer)
+{
+	(void)arg;
+	return !caller_is_outside || !peer_id_eq(peer, &caller.id);
 }
 
 static bool may_ask(void *arg, const struct swarm_conn *c)
@@ -47,13 +53,14 @@ static void init(struct node *n, uint8_t seed)
 static int setup(void **state)
 {
 	const struct relay_terms terms = {.places = 1, .circuits = 1, .circuit = {60, 100000}};
-	struct relay_server_opts s = {.terms = terms, .lasts = lasts};
+	struct relay_server_opts s = {.terms = terms, .lasts = lasts, .is_member = is_member};
 	struct relay_client_opts c = {.may_ask = may_ask, .on_changed = on_changed};
 
 	(void)state;
 	if (loop_new(&l))
 		return -1;
 	changes = 0;
+	caller_is_outside = false;
 	init(&relay, 1);
 	init(&called, 2);
 	init(&caller, 3);
@@ -184,6 +191,20 @@ static void circuits_are_counted_by_the_relay_alone(void **state)
 	assert_int_equal(s.circuits, 40);
 }
 
+static void non_members_get_half_of_the_circuits_to_a_member(void **state)
+{
+	const struct relay_terms terms = {.places = 1, .circuits = 4, .circuit = {60, 100000}};
+
+	(void)state;
+	they_last = caller_is_outside = true;
+	relay_server_set(server, &terms);
+	assert_ok(call().err);
+	assert_ok(call().err);
+	assert_int_equal(call().err, P2P_ERR_FULL);
+	caller_is_outside = false;
+	assert_ok(call().err);
+}
+
 static void on_circuit(void *arg, int err, const char *why, struct stream *take_stream, struct bytes early)
 {
 	const char **ret = arg;
@@ -261,6 +282,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(much_passes_where_both_last, setup, teardown),
 		cmocka_unit_test_setup_teardown(others_are_cut_at_their_limit, setup, teardown),
 		cmocka_unit_test_setup_teardown(circuits_are_counted_by_the_relay_alone, setup, teardown),
+		cmocka_unit_test_setup_teardown(non_members_get_half_of_the_circuits_to_a_member, setup, teardown),
 		cmocka_unit_test_setup_teardown(who_comes_through_a_relay_gets_none, setup, teardown),
 		cmocka_unit_test_setup_teardown(refusals_say_why, setup, teardown),
 		cmocka_unit_test_setup_teardown(
