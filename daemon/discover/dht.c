@@ -285,13 +285,18 @@ static void add_servers(struct search *s)
 static bool start_search(struct dht *d, const struct peer_id *peer, bool is_of_us)
 {
 	struct search *s = NULL;
+	size_t public_count = 0;
 
 	for (size_t i = 0; i < DHT_LOOKUPS_MAX; i++) {
 		if (d->searches[i].is_on && peer_id_eq(&d->searches[i].lookup.target, peer))
 			return false;
 		if (!d->searches[i].is_on)
 			s = &d->searches[i];
+		else if (!d->searches[i].is_member)
+			public_count++;
 	}
+	if (!is_of_us && public_count >= DHT_LOOKUPS_MAX - 1) /* one lookup is reserved for members */
+		return false;
 	if (!s || swarm_find(d->o.swarm, peer) || (!is_of_us && !d->o.config->discover.dht_count))
 		return false;
 	s->d = d;

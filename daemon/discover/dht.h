@@ -38,7 +38,7 @@ struct dht *dht_new(const struct dht_opts *opts);
 void dht_free(struct dht *d);
 
 /* Looks up this node's own ID in the public DHT. The servers closest to it thereby learn its addresses, and other
- * nodes' lookups end at those servers. False if that lookup, or DHT_LOOKUPS_MAX others, are running. */
+ * nodes' lookups end at those servers. False if that lookup is running, or there is no room for it. */
 bool dht_announce(struct dht *d);
 
 /* No address of it works. When it is found there is a connection to it; that is all the news there is. */
