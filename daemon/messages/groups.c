@@ -184,7 +184,7 @@ int groups_make(struct groups *g, const char *name, const struct peer_id *peers,
 	const struct group_list *other;
 	int err = !g->is_loaded ? P2P_ERR_BUSY : g->count == GROUPS_MAX ? P2P_ERR_FULL : 0;
 
-	if (!err && groups_find(g, bytes_str(name), &other) != P2P_ERR_NOT_FOUND)
+	if (!err && find_named(g, bytes_str(name), true, &other) > 0) /* a contact's group reserves no name */
 		err = P2P_ERR_EXISTS;
 	if (!err)
 		err = group_change(&group, peers, count, true);

@@ -125,6 +125,8 @@ class Contacts(unittest.TestCase):
         b.ctl("msg", "send", "alice", "that is all", "--wait", "delivered")
         self.assertEqual(len(a.json("group", "list")["groups"]), 1 + 16)
         self.assertEqual(a.json("group", "add", "g0", "bob")["group"]["id"], own)
+        later = a.json("group", "create", "g1", a.peer_id)["group"]["id"]
+        self.assertEqual(a.json("group", "add", "g1", "bob")["group"]["id"], later)
 
     def test_one_is_away(self) -> None:
         self.meet()
