@@ -63,18 +63,20 @@ void parcel_hold_print(struct buf *out, const struct peer_id *to, struct bytes s
 /* P2P_ERR_INVALID; `ret` borrows. */
 int parcel_hold_parse(struct bytes raw, struct peer_id *ret_to, struct bytes *ret);
 
+struct seal_offer {
+	struct seal_key key;
+	uint8_t sig[KEY_SIGNATURE_BYTES];
+};
+
 /* Keys of `of`, or, if `is_wish`, the wish for some. */
 struct seal_keys {
 	struct peer_id of;
 	bool is_wish;
-	size_t count;
-	struct seal_offer {
-		struct seal_key key;
-		uint8_t sig[KEY_SIGNATURE_BYTES];
-	} keys[PARCEL_KEYS_MAX];
+	bool replaces_stock; /* no earlier one-time key of the owner may be handed out any more */
 	bool has_fallback;
 	struct seal_offer fallback; /* may be used for many messages */
-	bool replaces_stock;        /* no earlier one-time key of the owner may be handed out any more */
+	size_t count;
+	struct seal_offer keys[PARCEL_KEYS_MAX];
 };
 void seal_fallback_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret);
 void seal_offer_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret);

@@ -97,13 +97,16 @@ static void contact(struct rng *rng, struct texts *t)
 		v.name = bytes_str(name);
 	if (coin(rng))
 		v.notes = bytes_str(notes);
-	assert_filled(v, FIELD(peer), FIELD(name), FIELD(address), FIELD(notes), FIELD(is_blocked),
+	if (coin(rng))
+		v.learned = bytes_str(address); /* the codec does not look inside */
+	assert_filled(v, FIELD(peer), FIELD(name), FIELD(address), FIELD(learned), FIELD(notes), FIELD(is_blocked),
 		FIELD(is_removed), FIELD(is_verified), FIELD(added_ms), FIELD(seen_ms));
 	assert_ok(contact_print(&t->meant, &v));
 	assert_ok(contact_parse(buf_bytes(&t->meant), &w));
 	assert_bytes(v.address, w.address);
 	assert_bytes(v.name, w.name);
 	assert_bytes(v.notes, w.notes);
+	assert_bytes(v.learned, w.learned);
 	assert_true(peer_id_eq(&v.peer, &w.peer) && v.is_blocked == w.is_blocked && v.is_removed == w.is_removed &&
 		    v.is_verified == w.is_verified && v.added_ms == w.added_ms && v.seen_ms == w.seen_ms);
 	assert_ok(contact_print(&t->read, &w));
@@ -158,11 +161,22 @@ static void keys_to_seal(struct rng *rng, struct texts *t)
 		rng_fill(rng, key.at, sizeof(key.at));
 		seal_offer_make(&owner, &key, &v.keys[i]);
 	}
-	assert_filled(v, FIELD(of), FIELD(is_wish), FIELD(count), FIELD(keys));
+	v.replaces_stock = coin(rng);
+	v.has_fallback = coin(rng);
+	if (v.has_fallback) {
+		struct seal_key key;
+
+		rng_fill(rng, key.at, sizeof(key.at));
+		seal_fallback_make(&owner, &key, &v.fallback);
+	}
+	assert_filled(v, FIELD(of), FIELD(is_wish), FIELD(count), FIELD(keys), FIELD(has_fallback), FIELD(fallback),
+		FIELD(replaces_stock));
 	seal_keys_print(&t->meant, &v);
 	assert_ok(seal_keys_parse(buf_bytes(&t->meant), &w));
 	assert_true(peer_id_eq(&v.of, &w.of) && v.is_wish == w.is_wish && v.count == w.count);
 	assert_memory_equal(v.keys, w.keys, sizeof(v.keys));
+	assert_true(v.has_fallback == w.has_fallback && v.replaces_stock == w.replaces_stock);
+	assert_memory_equal(&v.fallback, &w.fallback, sizeof(v.fallback));
 	seal_keys_print(&t->read, &w);
 }
 
