@@ -7,6 +7,15 @@ static void nothing(void *arg, mono_t now)
 	(void)now;
 }
 
+void turn_once(struct loop *l)
+{
+	struct timer limit = TIMER(nothing, NULL);
+
+	loop_timer_set(l, &limit, mono_add_ms(loop_clock(l), 1000));
+	loop_turn(l);
+	loop_timer_stop(l, &limit);
+}
+
 void turn_times(struct loop *l, int count)
 {
 	struct timer kick = TIMER(nothing, NULL);
