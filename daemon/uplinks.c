@@ -175,7 +175,9 @@ static void sweep(void *arg, mono_t now)
 		if (!swarm_get(n->swarm, id, &c) || !is_supervised(&c))
 			continue;
 		why = uplink_check(is_needed(n, &c), c.up_at, c.last_heard, now);
-		if (why)
+		if (why && c.told != client_protocols && !is_needed(n, &c))
+			swarm_close(n->swarm, id, "asked"); /* a DHT server that was dialed for a query */
+		else if (why)
 			swarm_close(n->swarm, id, why);
 		else
 			swarm_ping(n->swarm, id);
