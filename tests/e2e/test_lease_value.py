@@ -8,8 +8,9 @@ import subprocess
 import threading
 import time
 import unittest
+from typing import Any
 
-from p2pos import P2POSCTL, ROOT, Cluster, Failed, Line, Net, wait_until
+from p2pos import P2POSCTL, ROOT, Cluster, Failed, Line, Net, Node, wait_until
 from test_lease import Run
 from test_lease_voters import holding, record, wait_voters
 
@@ -18,11 +19,11 @@ ROUNDS = int(os.environ.get("VALUE_ROUNDS", "1"))
 PACE = 0.05  # between two operations of one client, which bounds the load
 
 
-def check(history):
+def check(history: list[dict[str, Any]]) -> subprocess.CompletedProcess[str]:
     return subprocess.run([CHECKER], input="\n".join(map(json.dumps, history)), text=True, capture_output=True)
 
 
-def call(line, method, **params):
+def call(line: Line, method: str, **params: object) -> Any:
     reply = line.ask(method, **params)
     if not reply or "error" in reply:
         raise Failed(f"{method}: {reply}")
@@ -79,7 +80,7 @@ class Commands(unittest.TestCase):
             run.wait_held()
             last, renewals = [0], []
 
-            def count_renewals():
+            def count_renewals() -> bool:
                 hard_ms = node.rpc("lease.get", lease="short")["hard_ms"]
                 renewals.extend([hard_ms] * (hard_ms > last[0]))
                 last[0] = hard_ms
@@ -123,19 +124,19 @@ class ThroughAThird(unittest.TestCase):
 class Client(threading.Thread):
     """Competes for the lease, writes a few values while it holds it, and reads all the time."""
 
-    def __init__(self, node, history, stop):
+    def __init__(self, node: Node, history: list[dict[str, Any]], stop: threading.Event):
         super().__init__()
         self.node, self.history, self.stop = node, history, stop
         self.random = random.Random(node.name)
 
     @staticmethod
-    def held_token(line):
+    def held_token(line: Line) -> int:
         lease = call(line, "lease.get", lease="db")
         return lease["token"] if lease["here"] == "held" and lease["mine"] else 0
 
-    def operate(self, line):
+    def operate(self, line: Line):
         token = self.held_token(line)
-        op = {"call": time.monotonic_ns(), "token": token}
+        op: dict[str, Any] = {"call": time.monotonic_ns(), "token": token}
         if token and self.random.random() < 0.6:
             op |= {"write": True, "value": f"{self.node.name} {op['call']}", "end": 0}
             self.history.append(op)
@@ -158,13 +159,13 @@ class Client(threading.Thread):
 
 @unittest.skipUnless(CHECKER.exists(), "needs Go: make build/linearizable")
 class History(unittest.TestCase):
-    def progress(self, what):
+    def progress(self, what: str):
         """Until writes under two more tokens have been confirmed."""
         seen = len(self.history)
         wait_until(what, lambda: len({op["token"] for op in self.history[seen:] if op.get("write") and op["end"]}) >= 2,
                    pause=0.1)
 
-    def disturb(self, c, members, spare):
+    def disturb(self, c: Cluster, members: list[Node], spare: Node) -> tuple[list[Node], Node]:
         first, second, third = members
         self.progress("writes in a calm cluster")
         second.kill()

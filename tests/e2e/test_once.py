@@ -6,9 +6,10 @@ import shutil
 import signal
 import subprocess
 import unittest
+from typing import Any
 
 from advice import Desk, runs
-from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, wait_until
+from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Node, wait_until
 from test_lease_voters import wait_voters
 
 
@@ -23,7 +24,7 @@ class Once(unittest.TestCase):
         self.job = self._testMethodName[5:45]
         self.log = self.cluster.dir / self.job
 
-    def start(self, node, *options, then="true"):
+    def start(self, node: Node, *options: str, then: str = "true") -> subprocess.Popen[str]:
         argv = [P2POSCTL, "--socket", node.socket, "once", self.job, "--term", "5s", *options, "--", "sh", "-c",
                 f"echo {node.name} >>{self.log}; {then}"]
         proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -32,17 +33,17 @@ class Once(unittest.TestCase):
         return proc
 
     @staticmethod
-    def finish(*procs):
+    def finish(*procs: subprocess.Popen[str]) -> tuple[list[int], list[str]]:
         texts = [p.communicate(timeout=PATIENCE)[0] for p in procs]
         return [p.returncode for p in procs], texts
 
-    def runners(self):
+    def runners(self) -> list[str]:
         return self.log.read_text().split() if self.log.exists() else []
 
-    def listed(self):
+    def listed(self) -> Any:
         return next((j for j in self.cluster[2].json("once", "--list")["jobs"] if j["job"] == self.job), None)
 
-    def interrupt(self, sig, *options):
+    def interrupt(self, sig: int, *options: str) -> tuple[subprocess.Popen[str], ...]:
         """The first node is interrupted while it runs the job. Returns all three invocations."""
         first, *others = self.cluster
         runner = self.start(first, *options, then="trap 'exit 0' TERM; sleep 1000 & wait")
