@@ -5,6 +5,7 @@
  * the sanitizers, which have an allocator of their own; tests/e2e/fault.c is. */
 #include <dlfcn.h>
 #include <errno.h>
+#include <execinfo.h>
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <stdint.h>
@@ -31,6 +32,7 @@ __attribute__((constructor)) static void find_orders(void)
 
 	if (fd < 0)
 		return;
+	(void)backtrace(&at, 1); /* the first call allocates */
 	at = mmap(NULL, sizeof(*orders), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	close(fd);
 	if (at != MAP_FAILED)
@@ -51,11 +53,24 @@ static int is_careless(const void *caller)
 	return 0;
 }
 
+/* GMP allocates through a function of GnuTLS, which aborts too, so the nearest caller is not enough. */
+static int has_careless_caller(void)
+{
+	void *callers[6];
+	int count = backtrace(callers, 6);
+
+	for (int i = 0; i < count; i++)
+		if (is_careless(callers[i]))
+			return 1;
+	return 0;
+}
+
 static int fails(const void *caller)
 {
 	uint32_t n = orders ? atomic_fetch_add(&orders->seen, 1) + 1 : 0;
 
-	if (!orders || n < atomic_load(&orders->from) || n > atomic_load(&orders->to) || is_careless(caller))
+	if (!orders || n < atomic_load(&orders->from) || n > atomic_load(&orders->to) || is_careless(caller) ||
+		has_careless_caller())
 		return 0;
 	errno = ENOMEM;
 	return 1;
