@@ -4,7 +4,7 @@ through a relay, and both go on directly where their routers let them. Needs roo
 import os
 
 from nat import PORT, SYMMETRIC, World
-from p2pos import Cluster, Node, wait_until
+from p2pos import Cluster, Failed, Node, wait_until
 from peer import QUIC, TCP_NOISE, Peer, missing
 from rows import chapter, check, row, skip
 
@@ -79,6 +79,14 @@ def rust_rows(c: Cluster, rust: Peer) -> None:
 
 def rows_of(w: World, c: Cluster, go: Peer, third: Peer) -> None:
     server, other, caller, called, symmetric = c
+    # Before go has a reservation: p2posd would then find it in the DHT and call first.
+    with row("go -> p2posd", "p2posd is called, and punches"):
+        for relay_node in (server, other):
+            go.do("dial", addr=relay_node.addr)
+        wait_until("go knows how others see it",
+                   lambda: "/libp2p/dcutr" in server.rpc("peer.get", peer=go.peer_id)["peer"]["protocols"])
+        check(go.do("dial", addr=f"{other.addr}/p2p-circuit/p2p/{called.peer_id}")["relayed"])
+        wait_until("they are connected directly", lambda: direct(go, called))
     with row(GO, "go has a place at p2posd, with a voucher and the usual limits") as note:
         place = go.do("reserve", addr=server.addr)
         check(place["voucher"] and place["limit_s"] == 120 and place["limit_bytes"] == 131072, place)
@@ -93,12 +101,19 @@ def rows_of(w: World, c: Cluster, go: Peer, third: Peer) -> None:
     with row("p2posd -> go", "go is called, and punches"):
         # Not before it knows how others see it.
         wait_until("go speaks of it", lambda: "/libp2p/dcutr" in server.rpc("peer.get", peer=go.peer_id)["peer"]["protocols"])
-        caller.ctl("peer", "connect", place["addr"])
-        wait_until("they are connected directly", lambda: by(caller, go) not in (None, "relay"))
+        # p2posd also calls this member by itself. go punches once, and may choose the connection that is then closed as
+        # a duplicate.
+        for attempts_left in (2, 1, 0):
+            caller.ctl("peer", "connect", place["addr"], check=False)
+            try:
+                wait_until("they are connected directly", lambda: by(caller, go) not in (None, "relay"),
+                           patience=10 if attempts_left else None)
+                break
+            except Failed:
+                if not attempts_left:
+                    raise
+                caller.ctl("peer", "disconnect", go.peer_id, check=False)
         check(direct(go, caller))
-    with row("go -> p2posd", "p2posd is called, and punches"):
-        go.do("dial", addr=f"{other.addr}/p2p-circuit/p2p/{called.peer_id}")
-        wait_until("they are connected directly", lambda: direct(go, called))
     with row("p2posd -> go -> p2posd", "p2posd has a place at go, and is called there"):
         third.do("relay")
         third.do("dial", addr=server.addr)
