@@ -233,7 +233,7 @@ int cmd_once(struct cli *c)
 		return c->argc == 0 ? once_list(c) : out_fail(c, CLI_USAGE, OPTIONS_HINT, "--list takes no name");
 	o.name = c->argc > 0 ? c->argv[0] : "";
 	if (!lease_name_is_valid(bytes_str(o.name)) ||
-		snprintf(o.lease, sizeof(o.lease), JOB_LEASE_PREFIX "%s", o.name) >= (int)sizeof(o.lease))
+		snprintf(o.lease, sizeof(o.lease), LEASE_JOB_PREFIX "%s", o.name) >= (int)sizeof(o.lease))
 		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "a job name must be 1 to 60 characters from A-Z a-z 0-9 . _ -");
 	o.store.timeout_ms = 0; /* --timeout limits the wait for the lease */
 	code = parse_invocation(c, &o.invocation);

@@ -53,7 +53,7 @@ static json_t *describe_run(struct cli *c, const char *lease, const struct job_r
 	char time[RFC3339_SIZE];
 
 	json_object_update_new(job,
-		json_pack("{s:s, s:s, s:s, s:o, s:o}", "job", lease + strlen(JOB_LEASE_PREFIX), "outcome",
+		json_pack("{s:s, s:s, s:s, s:o, s:o}", "job", lease + strlen(LEASE_JOB_PREFIX), "outcome",
 			find_outcome(c, lease, run), "started", rfc3339_text(started, time), "duration_ms",
 			has_ended ? json_integer(run->duration_ms) : json_null(), "exit_code",
 			has_ended ? json_integer(run->exit_code) : json_null()));
@@ -108,7 +108,7 @@ int once_list(struct cli *c)
 	size_t i;
 
 	json_array_foreach(json_object_get(copies, "values"), i, copy)
-		if (!code && strncmp(out_text(copy, "lease"), JOB_LEASE_PREFIX, strlen(JOB_LEASE_PREFIX)) == 0)
+		if (!code && strncmp(out_text(copy, "lease"), LEASE_JOB_PREFIX, strlen(LEASE_JOB_PREFIX)) == 0)
 			code = add_job(c, out_text(copy, "lease"), jobs);
 	json_decref(copies);
 	if (code) {

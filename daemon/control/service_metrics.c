@@ -35,11 +35,11 @@ static void measure_service(const struct control_node *n, const struct registry_
 /* From this node's own copy. It may have missed a run, so the alert rules take the newest of all nodes. */
 static void measure_job(const struct value_record *r)
 {
-	const size_t prefix = strlen(JOB_LEASE_PREFIX);
+	const size_t prefix = strlen(LEASE_JOB_PREFIX);
 	struct job_summary s;
 	struct job_runs runs;
 
-	if (strncmp(r->name, JOB_LEASE_PREFIX, prefix) != 0 ||
+	if (strncmp(r->name, LEASE_JOB_PREFIX, prefix) != 0 ||
 		!job_runs_parse(bytes_of(r->value.text, r->value.len), &runs) || runs.count == 0)
 		return;
 	s = job_summarize(&runs);
@@ -67,5 +67,5 @@ void service_metrics_measure(const struct control_node *n)
 		measure_lease(n, &lease);
 	for (size_t i = 0; (value = lease_drive_value_at(n->leases, i)); i++)
 		measure_job(value);
-	lease_drive_refresh_values(n->leases, JOB_LEASE_PREFIX); /* or a forgotten job could alert for ever */
+	lease_drive_refresh_values(n->leases, LEASE_JOB_PREFIX); /* or a forgotten job could alert for ever */
 }

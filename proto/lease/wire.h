@@ -21,6 +21,7 @@
 #define LEASE_NUMBER_MAX    (INT64_C(1) << 53) /* the largest integer that every JSON reader keeps exactly */
 #define LEASE_WIRE_VERSION  2                  /* version 1 sends no version field, which reads as 0 */
 #define LEASE_RESTART       "restart"          /* held by a node that goes down, so that only one does at a time */
+#define LEASE_JOB_PREFIX    "job."             /* of the leases of `p2posctl once` */
 
 static inline bool lease_term_is_short(int64_t term_ms)
 {

@@ -114,7 +114,7 @@ const char *definition_check_name(const char *name)
 		return "it must be 1 to 64 characters from A-Z a-z 0-9 . _ - and must not begin with . or -";
 	if (strcmp(name, LEASE_RESTART) == 0)
 		return "the lease of that name is reserved for rolling restarts";
-	if (strncmp(name, "job.", 4) == 0)
+	if (strncmp(name, LEASE_JOB_PREFIX, strlen(LEASE_JOB_PREFIX)) == 0)
 		return "names that begin with job. are reserved for scheduled jobs";
 	return NULL;
 }

@@ -9,7 +9,6 @@
 
 #include "proto/lease/value_wire.h"
 
-#define JOB_LEASE_PREFIX "job."
 #define JOB_RUNS_MAX     8
 #define JOB_RETRIES_MAX  100
 #define JOB_KEY_SIZE     17 /* a hash of --key in hex, or "-" for --within */
