@@ -162,13 +162,17 @@ class Limits(unittest.TestCase):
         member.ctl("config", "set", "relay.use", "on")
         name_relay(member, relay)
         address = wait_for_relayed_address(member)
+        self.assert_only_a_contact_gets_through(address)
+
+    def assert_only_a_contact_gets_through(self, address: str) -> None:
+        member = self.member
         client = self.start_client()
         wait_for_relayed_address(client)
 
-        def knock_until_refused() -> bool:
+        def is_refused() -> bool:
             client.ctl("contact", "add", address, "--name", "server")
             return "not_a_member" in member.log()
-        wait_until("the member refuses the stranger", knock_until_refused)
+        wait_until("the member refuses the unknown peer", is_refused)
         member.ctl("contact", "add", client.peer_id, "--name", "alice")
         client.ctl("msg", "send", "server", "hello", "--wait", "delivered")
 
@@ -178,15 +182,7 @@ class Limits(unittest.TestCase):
         name_relay(member, start_home(self.homes))  # it grants no reservation
         member.ctl("config", "set", "relay.use", "on")
         address = f"{relay.addr}/p2p-circuit/p2p/{member.peer_id}"
-        client = self.start_client()
-        wait_for_relayed_address(client)
-
-        def knock_until_refused() -> bool:
-            client.ctl("contact", "add", address, "--name", "server")
-            return "not_a_member" in member.log()
-        wait_until("the member refuses the stranger", knock_until_refused)
-        member.ctl("contact", "add", client.peer_id, "--name", "alice")
-        client.ctl("msg", "send", "server", "hello", "--wait", "delivered")
+        self.assert_only_a_contact_gets_through(address)
 
     def test_a_client_cannot_call_a_member_that_has_named_no_relay(self) -> None:
         relay = self.relay
