@@ -38,9 +38,7 @@ struct once {
 
 static int64_t wall_ms(void)
 {
-	wall_t now = cli_now();
-
-	return now.sec * 1000 + now.nsec / 1000000;
+	return wall_diff_ms(cli_now(), WALL_ZERO);
 }
 
 /* ---- the stored value ---- */
