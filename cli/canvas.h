@@ -3,7 +3,7 @@
  * that changed.
  *
  * A cell holds a printable character; a wide one takes two cells. Control characters and invalid UTF-8 become '?', so
- * that no stranger's text can move the cursor or colour the screen. */
+ * that a peer's text cannot move the cursor or colour the screen. */
 #ifndef P2POS_CLI_CANVAS_H
 #define P2POS_CLI_CANVAS_H
 

@@ -300,7 +300,7 @@ int cmd_msg_watch(struct cli *c)
 		else if (out_line(c, m, print_message))
 			code = confirm(c, m);
 		else
-			is_over = true; /* nobody reads any more */
+			is_over = true; /* the output has been closed */
 		json_decref(m);
 	}
 	return code;

@@ -96,14 +96,14 @@ static void draw_verdict(struct page *p, const json_t *verdict)
 static void draw_cure(struct page *p)
 {
 	struct buf text = BUF_INIT;
-	const json_t *cure;
+	const json_t *remedy;
 	size_t i;
 
 	if (p->c->height <= LOW_HEIGHT && p->t->members)
 		return;
-	json_array_foreach(json_object_get(p->t->explain, "remedies"), i, cure)
-		if (overview_is_advice(json_string_value(cure))) {
-			(void)buf_put_str(&text, json_string_value(cure));
+	json_array_foreach(json_object_get(p->t->explain, "remedies"), i, remedy)
+		if (overview_is_advice(json_string_value(remedy))) {
+			(void)buf_put_str(&text, json_string_value(remedy));
 			put_line(p, 2, CANVAS_PLAIN, &text);
 			return;
 		}

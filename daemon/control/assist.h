@@ -17,7 +17,7 @@ struct assist_question {
 /* Told once, later. */
 typedef void assist_done_fn(void *arg, json_t *take_result);
 
-/* P2P_ERR_NOT_FOUND (no member), P2P_ERR_INVALID (no address), P2P_ERR_DENIED (an address of somebody else),
+/* P2P_ERR_NOT_FOUND (not a member), P2P_ERR_INVALID (not an address), P2P_ERR_DENIED (another peer's address),
  * P2P_ERR_FULL, P2P_ERR_EXISTS ("peer" matches several members). */
 int assist_ask(const struct control_node *n, const struct assist_question *q, assist_done_fn *on_done, void *arg);
 

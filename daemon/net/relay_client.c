@@ -393,7 +393,7 @@ struct relay_client *relay_client_new(const struct relay_client_opts *opts)
 	if (!opts->is_named) {
 		/* Served once a process, with room for it. */
 		(void)streams_serve(opts->streams, RELAY_STOP_PROTOCOL, on_call, r);
-		(void)streams_tell(opts->streams, RELAY_STOP_PROTOCOL, false); /* nobody needs to know */
+		(void)streams_tell(opts->streams, RELAY_STOP_PROTOCOL, false); /* not advertised */
 	}
 	swarm_watch(r->swarm, &(struct swarm_watch){.arg = r, .on_gone = on_conn_gone});
 	return r;

@@ -26,7 +26,7 @@ struct carried {
 	struct framed in;
 	bool is_counted; /* in the book */
 	bool is_joined;
-	bool is_outside; /* the caller is no member */
+	bool is_outside; /* the caller is not a member */
 	bool lasts;
 	mono_t until;    /* of a circuit that does not last; MONO_NEVER: none */
 	mono_t moved;    /* something passed last */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* relay_server.h: carries bytes between two peers of which one cannot be dialled (nat.md 3.2, 3.4; features.md P-035).
  *
- * Whoever has RELAY_HOP_PROTOCOL in its grant may ask, unless `admits` refuses it. How much each of them gets is
+ * A peer with RELAY_HOP_PROTOCOL in its grant may ask, unless `admits` refuses it. How much each of them gets is
  * proto/libp2p/relay_book.h's to say. Nothing is queued here: what the one end does not take stays with the other one's
  * connection, and slows down who sends it. */
 #ifndef P2POS_NET_RELAY_SERVER_H
