@@ -162,7 +162,8 @@ asan-programs:
 .PHONY: asan-programs check-asan-unit check-asan-sim
 
 # Of the unit tests and the simulator, and what they are linked with.
-mutants: $(filter $(addprefix $(BUILD)/tests/proto/,cluster/% lease/% messages/% p2pos/%),$(TEST_BIN)) $(SIM_BIN)
+mutants: $(filter $(addprefix $(BUILD)/tests/proto/,cluster/% diagnose/% lease/% liveness/% membership/% mesh/% \
+	messages/% p2pos/%),$(TEST_BIN)) $(SIM_BIN)
 	@nice python3 tests/mutants.py $(MUTANTS)
 mutants: MUTANT_SAN := -fsanitize=address,undefined -fno-sanitize-recover=all
 mutants: export COMPILE = $(CC) $(CFLAGS_) -O1 $(MUTANT_SAN)

@@ -10,7 +10,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
-#include "proto/cluster/story.h"
+#include "proto/diagnose/story.h"
 #include "proto/p2pos/json.h"
 
 #define ANSWER_MS 12000 /* the daemon gives up after 8 s */

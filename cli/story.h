@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* story.h: the histories of several nodes as one (proto/cluster/story.h), out of the mouths of all members
+/* story.h: the histories of several nodes as one (proto/diagnose/story.h), out of the mouths of all members
  * or out of support bundles. */
 #ifndef P2POS_CLI_STORY_H
 #define P2POS_CLI_STORY_H

@@ -15,7 +15,7 @@
 #include "daemon/sys/metrics.h"
 #include "daemon/sys/metrics_named.h"
 #include "daemon/sys/notify.h"
-#include "proto/cluster/story.h"
+#include "proto/diagnose/story.h"
 
 #define MINUTE_MS             60000
 #define RETAIN_MINUTES        60

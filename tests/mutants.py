@@ -33,15 +33,16 @@ OBJECT, PROGRAM = BUILD / f"mutant-{os.getpid()}.o", BUILD / f"mutant-{os.getpid
 SAME = ROOT / "tests" / "mutants.same"
 PLANTED = ROOT / "tests" / "sim" / "planted"
 DECIDE = {
-    "acceptance": ["cluster/accept", "cluster/sources", "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check"],
+    "acceptance": ["cluster/accept", "mesh/sources", "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check"],
     "state": ["cluster/state"],
-    "evidence": ["cluster/alive", "cluster/beat", "cluster/probe", "cluster/pongs", "cluster/restart", "cluster/through"],
+    "evidence": ["liveness/alive", "cluster/beat", "cluster/probe", "cluster/pongs", "cluster/restart", "cluster/through"],
     "time": ["cluster/clocks"],
-    "floor": ["cluster/members"],
+    "floor": ["membership/members"],
     "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
                "lease/table", "lease/voter", "lease/voters", "lease/want"],
     "messages": ["messages/detour", "messages/post"],
 }
+CLUSTER = ("cluster", "diagnose", "liveness", "membership", "mesh")  # their unit tests cover each other
 SWAPS = {"<": "<=", "<=": "<", ">": ">=", ">=": ">", "==": "!=", "!=": "==", "&&": "||", "||": "&&", "+": "-", "-": "+",
          "true": "false", "false": "true", "!": ""}
 OPERATOR = re.compile(r"(?<= )(?:<=|>=|==|!=|&&|\|\||[<>+-])(?= |$)|!(?=[\w(])|(?<=return )(?:true|false)(?=;)")
@@ -109,13 +110,14 @@ def tests_of(folder: str) -> list[str]:
 
 def tests_for(file: str, only_units: bool) -> list[str]:
     """Its own ones first, which most often are enough; then those of its folder, then whole clusters."""
-    rules, letters, words = (tests_of(f"tests/unit/proto/{d}") for d in ("cluster", "messages", "p2pos"))
+    rules = [test for d in CLUSTER for test in tests_of(f"tests/unit/proto/{d}")]
+    letters, words = (tests_of(f"tests/unit/proto/{d}") for d in ("messages", "p2pos"))
     sims = ["tests/sim/mixed", *(t for t in tests_of("tests/sim") if t.split("/")[-1] not in ("leases", "messages", "mixed"))]
     if "/lease" in file:
         sims = ["tests/sim/leases"]
     if "/messages/" in file:
         sims = ["tests/sim/messages"]
-    units = letters if "/messages/" in file else rules if "/cluster/" in file else words + rules
+    units = letters if "/messages/" in file else rules if file.split("/")[1] in CLUSTER else words + rules
     units.sort(key=lambda t: not t.split("/")[-1].startswith(f"test_{pathlib.Path(file).stem}"))
     return units + ([] if only_units else sims)
 

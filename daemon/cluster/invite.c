@@ -7,10 +7,10 @@
 #include "config/file.h"
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
+#include "proto/base/bucket.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/cluster/bucket.h"
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/protocols.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* invite.h: invitations on real time (features.md N-07): newcomers show theirs, members tell each other. What
- * counts is decided in proto/cluster/invites.h.
+ * counts is decided in proto/membership/invites.h.
  *
  * A node that is in no list yet has a file from `p2posctl join`, its own knock, and shows it to whoever it meets. */
 #ifndef P2POS_CLUSTER_INVITE_H
@@ -11,7 +11,7 @@
 #include "daemon/net/swarm.h"
 #include "daemon/store/store.h"
 #include "proto/cluster/core.h"
-#include "proto/cluster/invites.h"
+#include "proto/membership/invites.h"
 
 #define INVITE_FILE "invitation.json" /* in the data directory */
 

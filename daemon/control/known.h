@@ -50,7 +50,7 @@ struct known_choice {
 	struct peer_id *peers; /* owned; each once */
 	size_t count;
 	bool may_be_many;      /* a tag, @all, @online; else more than one is too many */
-	bool is_contested;     /* the name of the one was another's (proto/cluster/names.h) … */
+	bool is_contested;     /* the name of the one was another's (proto/membership/names.h) … */
 	struct peer_id owner;  /* … this one's */
 };
 void known_choose(const struct known *k, const char *typed, struct known_choice *ret);

@@ -4,8 +4,8 @@
 #include "daemon/control/client.h"
 #include "daemon/control/server.h"
 #include "daemon/net/ask.h"
+#include "proto/base/bucket.h"
 #include "proto/base/err.h"
-#include "proto/cluster/bucket.h"
 #include "proto/p2pos/protocols.h"
 
 /* Lives as long as the streams do, which is longer than the socket. */

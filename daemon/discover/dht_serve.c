@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "daemon/net/streams.h"
+#include "proto/base/bucket.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/cluster/bucket.h"
 #include "proto/libp2p/framed.h"
 #include "proto/libp2p/identify.h"
 #include "proto/libp2p/kad.h"

@@ -8,7 +8,7 @@
 #include "daemon/http/http.h"
 #include "daemon/http/wire.h"
 #include "daemon/io/uv_tcp.h"
-#include "proto/cluster/bucket.h"
+#include "proto/base/bucket.h"
 #include "proto/http/meetings.h"
 #include "proto/http/mode.h"
 #include "proto/http/peer_check.h"

@@ -19,6 +19,7 @@
 #define P2POS_CLUSTER_CORE_H
 
 #include "proto/conn/conn.h"
+#include "proto/mesh/dial.h"
 #include "proto/multi/maddr.h"
 #include "proto/p2pos/card.h"
 #include "proto/p2pos/heartbeat.h"
@@ -27,7 +28,6 @@
 #define CORE_DIAL_ADDRS_MAX 8     /* of one dial */
 #define CORE_DIALS_MAX      64    /* under way at once; further peers wait for their turn */
 #define CORE_PUSHES_MAX     16    /* under way at once; further peers wait for their turn (P-070) */
-#define CORE_PEER_ADDRS_MAX 24    /* kept of one peer; the one that failed longest makes room */
 #define CORE_SEEDS_MAX      128   /* bootstrap addresses without /p2p; further ones are dropped */
 #define CORE_STRANGERS_MAX  1024  /* non-members with addresses; one that is not connected makes room */
 #define CORE_REJECTED_MAX   256   /* rejected join requests; beyond it the oldest rejection is forgotten */
@@ -179,20 +179,8 @@ void core_unsupported(struct core *c, uint64_t conn, unsigned speaks);
 
 /* ---- addresses and dials ------------------------------------------------------------------ */
 
-enum core_addr_from {     /* in order of trust; a better source replaces a worse one */
-	CORE_ADDR_SEEN,   /* it was connected there */
-	CORE_ADDR_CONFIG, /* a multiaddr entry of init_connections */
-	CORE_ADDR_RECORD, /* signed by the peer */
-	CORE_ADDR_IDENTIFY,
-	CORE_ADDR_DNS,
-	CORE_ADDR_HINT, /* status addrs (P-095) */
-	CORE_ADDR_MDNS, /* somebody on this network segment says so: taken for members, and for those whom the
-			 * configuration or DNS names, at most CORE_LOOSE_MAX of one */
-};
-#define CORE_LOOSE_MAX       8    /* addresses of one peer that are nobody's word; never in place of others */
 #define CORE_LOOSE_BURST     30   /* new ones of all peers together, and then … */
 #define CORE_LOOSE_MS        2000 /* … one in this time; further ones are dropped */
-const char *core_addr_from_name(enum core_addr_from from);
 
 /* Addresses where `peer` may be (a trailing /p2p of the peer is cut off, of another drops the
  * address). NULL or none as peer: bootstrap addresses without an ID, dialled while a need is open.
@@ -250,15 +238,6 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 bool core_cards_answer(struct core *c, uint64_t conn, struct buf *out, mono_t now);
 /* The answer to CORE_TELL_CARDS. */
 void core_cards_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now);
-
-enum core_stage { /* how far a dial came */
-	CORE_AT_CONNECT,
-	CORE_AT_UPGRADE,
-	CORE_AT_SECURE,
-	CORE_AT_MUX,
-	CORE_AT_READY,
-};
-const char *core_stage_name(enum core_stage stage); /* "connect", "upgrade", … */
 
 /* One address of a dial failed. P2P_ERR_MISMATCH (another peer answered) drops the address. */
 void core_dial_failed(struct core *c, uint64_t dial, const struct maddr *addr, int err,

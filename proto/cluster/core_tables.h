@@ -3,18 +3,18 @@
 #ifndef P2POS_CLUSTER_CORE_TABLES_H
 #define P2POS_CLUSTER_CORE_TABLES_H
 
+#include "proto/base/bucket.h"
 #include "proto/base/err.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
-#include "proto/cluster/addrs.h"
-#include "proto/cluster/alive.h"
-#include "proto/cluster/bucket.h"
 #include "proto/cluster/core.h"
-#include "proto/cluster/members.h"
-#include "proto/cluster/names.h"
 #include "proto/cluster/signs.h"
-#include "proto/cluster/sources.h"
 #include "proto/cluster/timer.h"
+#include "proto/liveness/alive.h"
+#include "proto/membership/members.h"
+#include "proto/membership/names.h"
+#include "proto/mesh/addrs.h"
+#include "proto/mesh/sources.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
 #ifndef P2POS_CLUSTER_SIGNS_H
 #define P2POS_CLUSTER_SIGNS_H
 
-#include "proto/cluster/addrs.h"
-#include "proto/cluster/alive.h"
+#include "proto/liveness/alive.h"
+#include "proto/mesh/addrs.h"
 
 #define SIGNS_FORGET_SEC 600 /* an end that long ago does not belong to the next one */
 

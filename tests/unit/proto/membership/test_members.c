@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/cluster/members.h"
+#include "proto/membership/members.h"
 
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/cluster/invites.h"
+#include "proto/membership/invites.h"
 
 #include <stdlib.h>
 

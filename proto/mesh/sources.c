@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/cluster/sources.h"
+#include "proto/mesh/sources.h"
 
 #include "proto/base/mem.h"
 #include <assert.h>

@@ -9,10 +9,10 @@
  * waiting: accepted; the issuer's rate or the disk is not ready for it. One slot, the newest
  * storing: on its way to the disk. Nobody is told "applied" before it is there
  * held:    in force */
-#ifndef P2POS_CLUSTER_MEMBERS_H
-#define P2POS_CLUSTER_MEMBERS_H
+#ifndef P2POS_MEMBERSHIP_MEMBERS_H
+#define P2POS_MEMBERSHIP_MEMBERS_H
 
-#include "proto/cluster/bucket.h"
+#include "proto/base/bucket.h"
 #include "proto/p2pos/snapshot.h"
 
 #define MEMBERS_TOKENS_MAX    64 /* askers about one snapshot; further ones are told to come again */

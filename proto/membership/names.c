@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/cluster/names.h"
+#include "proto/membership/names.h"
 
 #include <assert.h>
 #include <ctype.h>

@@ -8,8 +8,8 @@
  *
  * No order is made up: where two events of different nodes lie closer together than their clocks are known,
  * and neither led to the other, the later one is marked. */
-#ifndef P2POS_CLUSTER_STORY_H
-#define P2POS_CLUSTER_STORY_H
+#ifndef P2POS_DIAGNOSE_STORY_H
+#define P2POS_DIAGNOSE_STORY_H
 
 #include "proto/p2pos/history.h"
 

@@ -4,8 +4,8 @@
  * Anybody can call himself anything, so a name belongs to the first who bore it, and stays his for
  * 30 days after he stopped: a machine that comes up as "db1" where another one was "db1" last week
  * is not obeyed in its place until somebody says so. Upper and lower case are one, as in host names. */
-#ifndef P2POS_CLUSTER_NAMES_H
-#define P2POS_CLUSTER_NAMES_H
+#ifndef P2POS_MEMBERSHIP_NAMES_H
+#define P2POS_MEMBERSHIP_NAMES_H
 
 #include "proto/base/clock.h"
 #include "proto/p2pos/card.h"

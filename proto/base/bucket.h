@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bucket.h: a token bucket: so many at once, then so many a second. */
-#ifndef P2POS_CLUSTER_BUCKET_H
-#define P2POS_CLUSTER_BUCKET_H
+#ifndef P2POS_BASE_BUCKET_H
+#define P2POS_BASE_BUCKET_H
 
 #include <assert.h>
 

@@ -2,11 +2,11 @@
 /* sources.h: what is remembered of IP addresses: from where members came (R-22), and how many
  * signatures were checked for each lately (R-14). Both tables are bounded; the entry that matters
  * least makes room. */
-#ifndef P2POS_CLUSTER_SOURCES_H
-#define P2POS_CLUSTER_SOURCES_H
+#ifndef P2POS_MESH_SOURCES_H
+#define P2POS_MESH_SOURCES_H
 
+#include "proto/base/bucket.h"
 #include "proto/base/clock.h"
-#include "proto/cluster/bucket.h"
 #include "proto/multi/maddr.h"
 
 #define SOURCES_KNOWN_MAX 1024 /* the one seen longest ago makes room */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Persons 0x11 and 0x12 are members, others are not; 0x11 invites. */
-#include "proto/cluster/invites.h"
+#include "proto/membership/invites.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/cluster/story.h"
+#include "proto/diagnose/story.h"
 
 #include <string.h>
 

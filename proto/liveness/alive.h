@@ -8,8 +8,8 @@
  * than the last loss of the connection is void, and so is all that came on a connection that is over.
  * Nothing here moves back, or forward without an
  * authenticated byte or a signature of that member (docs/reliability.md, invariant 7). */
-#ifndef P2POS_CLUSTER_ALIVE_H
-#define P2POS_CLUSTER_ALIVE_H
+#ifndef P2POS_LIVENESS_ALIVE_H
+#define P2POS_LIVENESS_ALIVE_H
 
 #include "proto/base/clock.h"
 

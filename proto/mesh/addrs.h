@@ -4,10 +4,13 @@
  * A failed address rests for an eighth of the time since it failed first, at least a second and
  * at most five minutes, give or take a quarter: quick after a short cut, quiet after a long one.
  * Nobody can make it rest for less. */
-#ifndef P2POS_CLUSTER_ADDRS_H
-#define P2POS_CLUSTER_ADDRS_H
+#ifndef P2POS_MESH_ADDRS_H
+#define P2POS_MESH_ADDRS_H
 
-#include "proto/cluster/core.h"
+#include "proto/base/clock.h"
+#include "proto/base/rng.h"
+#include "proto/mesh/dial.h"
+#include "proto/multi/maddr.h"
 
 #define ADDR_REST_MS_MIN 1000   /* of an address that failed, twice as long each time … */
 #define ADDR_REST_MS_MAX 300000 /* … up to this */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/cluster/alive.h"
+#include "proto/liveness/alive.h"
 
 const char *alive_kind_name(enum alive_kind kind)
 {

@@ -6,8 +6,8 @@
  * was told; whoever knows more tells it as soon as it hears of the invitation.
  *
  * Facts go in with the list in force; invites_next() says what is to be stored and told to the members. */
-#ifndef P2POS_CLUSTER_INVITES_H
-#define P2POS_CLUSTER_INVITES_H
+#ifndef P2POS_MEMBERSHIP_INVITES_H
+#define P2POS_MEMBERSHIP_INVITES_H
 
 #include "proto/p2pos/invite.h"
 #include "proto/p2pos/snapshot.h"
