@@ -12,4 +12,14 @@ if ! git cat-file -e "$SINCE^{commit}" 2>/dev/null; then
     "(a shallow clone gets it by: git fetch --unshallow)" >&2
   exit 0
 fi
-git diff --relative --name-only --diff-filter=A --find-renames -l0 "$SINCE" -- "$@"
+changed() {
+  filter=$1
+  shift
+  git diff --relative --name-status --diff-filter="$filter" --find-renames -l0 "$SINCE" -- "$@"
+}
+# Git reports a moved file as deleted and added once more than half of it has changed. Such a pair is recognized
+# by its file name and its top-level folder.
+{ changed D && changed A "$@"; } | awk -F '\t' '
+  { n = split($2, part, "/"); key = part[1] "/" part[n] }
+  $1 == "D" { moved[key] = 1 }
+  $1 == "A" && !(key in moved) { print $2 }'
