@@ -202,7 +202,7 @@ fuzz-build:
 fuzz-programs: $(FUZZ_BIN)
 # Parsers of the programs themselves that stand alone.
 $(BUILD)/fuzz/fuzz_dns_txt: $(BUILD)/obj/daemon/io/dns_txt.o
-$(BUILD)/fuzz/fuzz_tar: $(BUILD)/obj/cli/tar.o
+$(BUILD)/fuzz/fuzz_tar: $(BUILD)/obj/cli/local/tar.o
 $(BUILD)/fuzz/fuzz_tar: private DAEMON_LIBS += -lz
 $(BUILD)/fuzz/fuzz_core: $(patsubst %,$(BUILD)/obj/tests/lib/%.o,core_rig people p2ptest)
 $(BUILD)/fuzz/fuzz_core: private DAEMON_LIBS += -lcmocka

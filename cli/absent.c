@@ -12,10 +12,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "cli/out.h"
-#include "cli/place.h"
+#include "cli/local/place.h"
+#include "cli/local/secret.h"
 #include "cli/rpc.h"
-#include "cli/secret.h"
+#include "cli/ui/out.h"
 #include "config/config.h"
 #include "config/file.h"
 #include "proto/base/err.h"

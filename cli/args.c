@@ -10,7 +10,7 @@
 #include "cli/cli.h"
 #include "cli/commands.h"
 #include "cli/help.h"
-#include "cli/out.h"
+#include "cli/ui/out.h"
 #include "proto/base/err.h"
 #include "proto/base/plain.h"
 #include "proto/base/quantity.h"

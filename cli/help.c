@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/out.h"
+#include "cli/ui/out.h"
 #include "proto/base/text.h"
 
 static void option_line(const struct cli_option *o)

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "cli/commands.h"
-#include "cli/out.h"
 #include "cli/rpc.h"
+#include "cli/ui/out.h"
 
 static void fill_random(struct rng *r, void *out, size_t len)
 {

@@ -14,8 +14,8 @@
 
 #include "cli/absent.h"
 #include "cli/commands.h"
-#include "cli/out.h"
 #include "cli/param_error.h"
+#include "cli/ui/out.h"
 #include "config/readers.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"

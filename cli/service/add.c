@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
-#include "cli/out.h"
 #include "cli/rpc.h"
 #include "cli/service/address.h"
 #include "cli/service/plan.h"
 #include "cli/service/unit.h"
+#include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/lease/wire.h"

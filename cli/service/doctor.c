@@ -6,12 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/doctor.h"
-#include "cli/out.h"
-#include "cli/overview.h"
+#include "cli/diag/doctor.h"
 #include "cli/rpc.h"
 #include "cli/service/child.h"
 #include "cli/service/plan.h"
+#include "cli/ui/out.h"
+#include "cli/ui/overview.h"
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/service/definition.h"

@@ -8,13 +8,13 @@
 #include <unistd.h>
 
 #include "cli/commands.h"
-#include "cli/out.h"
 #include "cli/rpc.h"
 #include "cli/service/address.h"
 #include "cli/service/command.h"
 #include "cli/service/ocf.h"
 #include "cli/service/unit.h"
 #include "cli/service/watchdog.h"
+#include "cli/ui/out.h"
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"

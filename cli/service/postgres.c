@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
-#include "cli/out.h"
 #include "cli/service/postgres_node.h"
+#include "cli/ui/out.h"
 #include "proto/base/mem.h"
 
 static bool check_datadir(const char *datadir, struct resource_error *ret)

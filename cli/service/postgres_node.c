@@ -9,8 +9,8 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "cli/out.h"
 #include "cli/rpc.h"
+#include "cli/ui/out.h"
 
 #define CALL_MS      5000
 #define PRIMARY_MARK "pgsql_tmp.p2pos-primary"

@@ -13,8 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/out.h"
 #include "cli/service/postgres_node.h"
+#include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/out.h"
 #include "cli/service/postgres_node.h"
+#include "cli/ui/out.h"
 #include "proto/base/text.h"
 
 #define DETACH_MS        10000

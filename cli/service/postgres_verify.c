@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/out.h"
 #include "cli/service/postgres.h"
 #include "cli/service/postgres_server.h"
+#include "cli/ui/out.h"
 
 #define ADDRESSES_MAX 8 /* of this machine that are tried */
 #define REWIND_FUNCTIONS                                                                                               \

@@ -14,12 +14,12 @@
 #include <unistd.h>
 
 #include "cli/cmd.h"
-#include "cli/lease_link.h"
-#include "cli/out.h"
+#include "cli/lease/lease_link.h"
 #include "cli/service/run_hooks.h"
 #include "cli/service/run_notify.h"
 #include "cli/service/run_report.h"
 #include "cli/service/unit.h"
+#include "cli/ui/out.h"
 #include "proto/base/text.h"
 #include "proto/lease/wire.h"
 #include "proto/rpc/jsonrpc.h"

@@ -4,7 +4,7 @@
 #include <poll.h>
 #include <string.h>
 
-#include "cli/out.h"
+#include "cli/ui/out.h"
 #include "proto/base/text.h"
 #include "proto/rpc/jsonrpc.h"
 

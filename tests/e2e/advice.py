@@ -55,7 +55,7 @@ RETURNS = {"hint_of"}
 NAMES = {"fix", "hint"}
 PROGRAMS = r"(?:p2posctl|systemctl|journalctl|timedatectl|chronyc|sysctl|chmod|chown|usermod|sudo(?= )|ip(?= (?:-s )?link)|top(?= -b)|\./install\.sh)"
 # Help, usage and completion: other tests read them against the table of commands.
-HELP = {"cli/commands.c", "cli/help.c", "cli/man.c", "cli/cmd_completion.c", "cli/main.c", "cli/state/main.c",
+HELP = {"cli/commands.c", "cli/help.c", "cli/man.c", "cli/cmd/cmd_completion.c", "cli/main.c", "cli/state/main.c",
         "daemon/main.c", "config/keys.c"}
 
 TOKEN = re.compile(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\])*\'|[A-Za-z_]\w*|\d[\w.]*|\\\n|\s+|.', re.DOTALL)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/tar.h"
+#include "cli/local/tar.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -31,9 +31,13 @@ set_rank() { # a variable, because a subshell for each include is slow
     daemon/cluster* | daemon/discover* | daemon/update* | daemon/messages* | daemon/http*) rank=23 ;;
     daemon/control*) rank=24 ;;
     daemon*) rank=25 ;;
-    cli/supervisor*) rank=30 ;;
-    cli/service*) rank=32 ;;
-    cli*) rank=31 ;;
+    cli/cli.h | cli/supervisor*) rank=30 ;;
+    cli/ui*) rank=31 ;;
+    cli/local*) rank=32 ;;
+    cli/admin* | cli/diag* | cli/lease* | cli/messages* | cli/web*) rank=34 ;;
+    cli/service* | cli/state*) rank=35 ;;
+    cli/cmd*) rank=36 ;;
+    cli*) rank=33 ;;
     *) rank=99 ;;
   esac
 }
@@ -42,6 +46,7 @@ while IFS=: read -r file line inc; do
   from=${file%/*}
   to=${inc%/*}
   [ "$from" = "$to" ] && continue
+  [ "$inc" = cli/cli.h ] && to=$inc # the context of a run ranks below the rest of its folder
   set_rank "$from" && rf=$rank
   set_rank "$to" && rt=$rank
   if [ "$rt" -ge "$rf" ]; then
@@ -73,8 +78,8 @@ room '#include <sqlite3\.h>' 'SQLite' daemon/store/
 room '#include <ngtcp2' 'ngtcp2' proto/quic/
 room '#include <gnutls' 'GnuTLS' proto/tls/ proto/quic/
 room '#include <curl/' 'libcurl' cli/updater/
-room '#include <zlib' 'zlib' cli/tar.c
-room '#include <libsmartcols' 'libsmartcols' cli/out_text.c
+room '#include <zlib' 'zlib' cli/local/tar.c
+room '#include <libsmartcols' 'libsmartcols' cli/ui/out_text.c
 room '#include <systemd/' 'libsystemd' daemon/sys/ cli/service/
 room '#include <lib(mnl|nftnl)/' 'libmnl and libnftnl' cli/service/
 

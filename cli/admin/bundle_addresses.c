@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/admin/bundle_addresses.h"
+
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/local/secret.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "config/file.h"
+#include "proto/base/mem.h"
+#include "proto/multi/maddr.h"
+
+#define LOOKUPS_MAX 32 /* members whose addresses are requested; the others are left out */
+
+/* The result, or NULL after any failure. */
+static json_t *query(struct cli *c, const char *method, json_t *take_params)
+{
+	char reason[32];
+	json_t *r = NULL;
+
+	return rpc_try(c, method, take_params, 0, &r, reason) ? NULL : r;
+}
+
+static bool is_same_cluster(struct cli *c, const struct admin_bundle *b)
+{
+	json_t *r = query(c, "config.effective", json_pack("{s:s}", "key", "system_pubkey"));
+	struct key_public system;
+	bool is_same = r && key_public_parse_text(bytes_str(out_text(r, "value")), &system) == 0 &&
+		       admin_proof_verify(&b->proof, &system) == 0;
+
+	json_decref(r);
+	return is_same;
+}
+
+/* The first direct address, preferably not a loopback address. NULL if there is none. */
+static const char *choose_address(const json_t *addresses)
+{
+	const char *loopback = NULL;
+	const json_t *entry;
+	struct maddr addr;
+	size_t i;
+
+	json_array_foreach(addresses, i, entry) {
+		const char *text = json_string_value(entry);
+
+		if (!text || strstr(text, "/p2p") || maddr_parse(bytes_str(text), &addr))
+			continue;
+		if (maddr_reach(&addr) != MADDR_REACH_LOOPBACK)
+			return text;
+		loopback = loopback ? loopback : text;
+	}
+	return loopback;
+}
+
+static void add_member(struct cli *c, const json_t *member, struct admin_bundle *b)
+{
+	const char *id = out_text(member, "peer_id"), *current = out_text(member, "address"), *address;
+	bool is_self = strcmp(out_text(member, "state"), "self") == 0;
+	json_t *r = is_self ? query(c, "node.addresses", NULL) : query(c, "member.get", json_pack("{s:s}", "peer", id));
+	json_t *known = is_self ? json_object_get(r, "announce")
+				: json_object_get(json_object_get(r, "member"), "addresses");
+	char text[BOOTSTRAP_TEXT_MAX + 1];
+
+	/* QUIC sends from the port on which it listens, so the address in use is known to work. */
+	if (strstr(current, "/quic-v1"))
+		(void)json_array_insert_new(known, 0, json_string(current));
+	address = choose_address(known);
+	if (address) {
+		(void)snprintf(text, sizeof(text), "%s/p2p/%s", address, id);
+		(void)admin_bundle_add_address(b, bytes_str(text)); /* a full bundle has enough of them */
+	}
+	json_decref(r);
+}
+
+bool bundle_fetch_addresses(struct cli *c, struct admin_bundle *b)
+{
+	static const char *const states[] = {"self", "online", "offline"};
+	json_t *r = is_same_cluster(c, b) ? query(c, "member.list", NULL) : NULL;
+	const json_t *member;
+	size_t i, lookups = 0;
+
+	if (!r)
+		return false;
+	b->address_count = 0;
+	for (size_t k = 0; k < sizeof(states) / sizeof(states[0]); k++)
+		json_array_foreach(json_object_get(r, "members"), i, member)
+			if (b->address_count < BUNDLE_ADDRESSES_MAX &&
+				strcmp(out_text(member, "state"), states[k]) == 0 && lookups++ < LOOKUPS_MAX)
+				add_member(c, member, b);
+	json_decref(r);
+	return true;
+}
+
+/* Not file_replace(), which would follow a link and adopt the owner of a file that was swapped in since the check. */
+static void replace_secret(const char *path, struct bytes text)
+{
+	struct buf fresh = BUF_INIT;
+
+	(void)buf_printf(&fresh, "%s.%ld", path, (long)getpid());
+	if (file_create(buf_cstr(&fresh), text, S_IRUSR | S_IWUSR) == 0 && rename(buf_cstr(&fresh), path) != 0)
+		(void)unlink(buf_cstr(&fresh));
+	buf_deinit(&fresh);
+}
+
+void bundle_update_file(struct cli *c)
+{
+	const char *key = cli_value(c, "admin-key");
+	struct buf before = BUF_SECRET(BUNDLE_TEXT_MAX), after = BUF_SECRET(0);
+	struct admin_bundle b = {0};
+	struct file_info info;
+	char *key_path, *path;
+
+	if (!key || key[0] != '@')
+		return;
+	key_path = xstrndup(key + 1, strlen(key + 1));
+	path = secret_path(dirname(key_path), "admin.bundle");
+	if (file_read_nofollow(path, &before, &info) == 0 && info.owner == geteuid() && (info.mode & S_IWUSR) &&
+		admin_bundle_parse(buf_bytes(&before), &b) == 0 && bundle_fetch_addresses(c, &b) &&
+		b.address_count > 0 && admin_bundle_print(&after, &b) == 0 && buf_put_u8(&after, '\n') == 0 &&
+		!bytes_eq(buf_bytes(&before), buf_bytes(&after)))
+		replace_secret(path, buf_bytes(&after));
+	admin_bundle_deinit(&b);
+	buf_deinit(&before);
+	buf_deinit(&after);
+	free(key_path);
+	free(path);
+}

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/admin/member_file.h"
+
+#include "cli/local/secret.h"
+#include "cli/ui/out.h"
+#include "proto/base/plain.h"
+#include "proto/multi/peer_id.h"
+#include "proto/p2pos/short_id.h"
+
+#define BYTES_MAX (2 * 1024 * 1024)
+#define FULL_ID_MIN 46 /* of the shorter kind, Qm…; what is shorter may be the beginning of one */
+
+/* Whom a short one means, the daemon knows. */
+static bool may_be_id(struct bytes word)
+{
+	struct peer_id ignored;
+	struct short_id s;
+
+	if (peer_id_parse(word, &ignored) == 0)
+		return true;
+	if (word.len >= FULL_ID_MIN || short_id_parse(word, &s))
+		return false;
+	for (size_t i = 0; i < s.head.len + s.tail.len; i++) {
+		uint8_t b = i < s.head.len ? s.head.at[i] : s.tail.at[i - s.head.len];
+
+		if (!((b >= '0' && b <= '9') || (b >= 'A' && b <= 'Z') || (b >= 'a' && b <= 'z')))
+			return false;
+	}
+	return true;
+}
+
+static int refuse_line(struct cli *c, const char *where, size_t line, struct bytes text)
+{
+	return out_fail_reason(c, CLI_DATAERR, 0, "data_invalid", "write one peer ID per line; # starts a comment",
+		json_pack("{s:I}", "line", (json_int_t)line), "%s: line %zu is not a peer ID: %.*s", where, line,
+		(int)text.len, (const char *)text.at);
+}
+
+/* Up to the end of the line, be it LF, CRLF or CR, which is dropped from `rest`. */
+static struct bytes next_line(struct bytes *rest)
+{
+	struct bytes line = *rest;
+	size_t n = 0;
+
+	while (n < rest->len && rest->at[n] != '\n' && rest->at[n] != '\r')
+		n++;
+	line.len = n;
+	if (n < rest->len)
+		n += rest->at[n] == '\r' && n + 1 < rest->len && rest->at[n + 1] == '\n' ? 2 : 1;
+	*rest = bytes_from(*rest, n);
+	return line;
+}
+
+static int read_lines(struct cli *c, const char *where, struct bytes text, json_t *to)
+{
+	for (size_t line = 1; text.len; line++) {
+		struct bytes one = next_line(&text);
+		const uint8_t *comment = memchr(one.at, '#', one.len);
+		struct bytes id = BYTES_NONE;
+
+		if (comment)
+			one.len = (size_t)(comment - one.at);
+		if (plain_word(one, &id)) /* an empty one */
+			continue;
+		if (!may_be_id(id))
+			return refuse_line(c, where, line, id);
+		json_array_append_new(to, json_stringn((const char *)id.at, id.len));
+	}
+	return 0;
+}
+
+int roster_read(struct cli *c, const char *where, json_t **ret)
+{
+	struct buf text = BUF_WITH_MAX(BYTES_MAX);
+	json_t *doc = NULL, *members;
+	int code = secret_read(c, "the member list", where, SECRET_PLAIN, &text);
+
+	if (!code)
+		doc = json_loadb((const char *)text.data, text.len, 0, NULL);
+	members = json_is_object(doc) ? json_object_get(doc, "members") : doc;
+	if (json_is_array(members)) {
+		*ret = json_incref(members);
+	} else if (!code) {
+		*ret = json_array();
+		code = read_lines(c, where, buf_bytes(&text), *ret);
+		if (code)
+			json_decref(*ret);
+	}
+	json_decref(doc);
+	buf_deinit(&text);
+	return code;
+}

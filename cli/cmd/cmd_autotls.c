@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* autotls: the certificate for browsers that the node gets by itself. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/base/rfc3339.h"
+
+#define RENEW_MS (13 * 60000) /* the node gives up before */
+
+static bool is(const json_t *o, const char *key, const char *word)
+{
+	return strcmp(out_text(o, key), word) == 0;
+}
+
+void autotls_print_line(const json_t *r)
+{
+	const json_t *error = json_object_get(r, "last_error");
+
+	if (!json_is_object(r) || is(r, "state", "off") || is(r, "state", "own"))
+		return;
+	printf("AutoTLS   %s", out_text(r, "state"));
+	if (json_is_string(json_object_get(r, "not_after")))
+		printf(", expires %.10s, port %lld", out_text(r, "not_after"), out_number(r, "port"));
+	if (json_is_string(error))
+		printf(", last error: %s", json_string_value(error));
+	putchar('\n');
+}
+
+/* Returns whether one of them says why the last run came to nothing. */
+static bool print_steps(const json_t *steps)
+{
+	bool has_failed = false;
+	const json_t *s;
+	size_t i;
+
+	printf("Steps     ");
+	json_array_foreach(steps, i, s)
+		printf("%s%s %s", i ? " -> " : "", out_text(s, "name"), is(s, "state", "failed") ? "FAIL" : out_text(s, "state"));
+	putchar('\n');
+	json_array_foreach(steps, i, s) {
+		has_failed |= is(s, "state", "failed");
+		if (json_is_string(json_object_get(s, "text")))
+			printf("          %s: %s\n", out_text(s, "name"), out_text(s, "text"));
+	}
+	return has_failed;
+}
+
+static void print_next_try(const json_t *r)
+{
+	wall_t at;
+	char span[32];
+
+	if (rfc3339_parse(bytes_str(out_text(r, "next_try_at")), &at) != 0)
+		return;
+	printf("Next try  in %s (attempt %lld)      Try now: p2posctl autotls renew\n",
+		out_span(wall_diff_ms(at, cli_now()) / 1000, span), out_number(r, "failures") + 1);
+}
+
+static void print_status(struct cli *c, json_t *r)
+{
+	(void)c;
+	if (is(r, "state", "off")) {
+		printf("State     off; to get a certificate automatically: p2posctl config set auto_tls.mode on\n");
+		return;
+	}
+	if (is(r, "state", "own")) {
+		printf("State     not needed: a certificate is configured in wss.cert\n");
+		return;
+	}
+	printf("State     %s", out_text(r, "state"));
+	if (json_is_string(json_object_get(r, "not_after")))
+		printf(", expires %.10s, renewal starts %.10s", out_text(r, "not_after"), out_text(r, "renew_at"));
+	printf("\nDomain    %s\n", out_text(r, "domain"));
+	if (!print_steps(json_object_get(r, "steps")) && json_is_string(json_object_get(r, "last_error")))
+		printf("Last run  %s\n", out_text(r, "last_error"));
+	print_next_try(r);
+}
+
+int cmd_autotls_status(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "autotls.status", NULL, 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_status);
+}
+
+int cmd_autotls_renew(struct cli *c)
+{
+	json_t *r;
+	int code;
+
+	c->verbose = c->verbose || c->tty; /* it may take minutes: who waits sees each step */
+	code = rpc_call(c, "autotls.renew", NULL, RENEW_MS, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_status);
+}
+
+static void print_checks(struct cli *c, json_t *r)
+{
+	const json_t *x;
+	size_t i;
+
+	(void)c;
+	json_array_foreach(json_object_get(r, "checks"), i, x)
+		printf("%-5s %-12s %s: %s\n", json_is_true(json_object_get(x, "ok")) ? "ok" : "FAIL", out_text(x, "name"),
+			out_text(x, "subject"), out_text(x, "answer"));
+}
+
+static int check(struct cli *c, const char *method)
+{
+	json_t *r;
+	int code = rpc_call(c, method, NULL, 30000, &r);
+
+	return code ? code : out_result(c, r, json_is_true(json_object_get(r, "ok")) ? CLI_OK : CLI_FAILED, print_checks);
+}
+
+int cmd_autotls_dns(struct cli *c)
+{
+	return check(c, "autotls.dns");
+}
+
+int cmd_autotls_test(struct cli *c)
+{
+	return check(c, "autotls.test");
+}

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* can restart|upgrade|remove: may this be done without ending the majority? */
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/cmd.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/lease/wire.h"
+
+#define TERM_LOW  5000      /* of a lease */
+#define TERM_HIGH 300000
+
+static void print_answer(struct cli *c, json_t *r)
+{
+	(void)c;
+	printf("%s: %s\n", json_is_true(json_object_get(r, "can")) ? "yes" : "no", out_text(r, "reason"));
+}
+
+static int answer(struct cli *c, bool can, const char *reason)
+{
+	return out_result(c, json_pack("{s:b, s:s}", "can", can, "reason", reason), can ? CLI_OK : CLI_FAILED,
+		print_answer);
+}
+
+int can_go(struct cli *c, bool *ret, char *reason, size_t size)
+{
+	long long stay = 0, drained = 0, quorum, cut_off;
+	const json_t *members, *m;
+	json_t *r;
+	size_t i;
+	int code = rpc_call(c, "member.list", NULL, 0, &r);
+
+	if (code)
+		return code;
+	members = json_object_get(r, "members");
+	quorum = out_number(r, "quorum");
+	json_array_foreach(members, i, m) {
+		if (strcmp(out_text(m, "state"), "online") != 0)
+			continue;
+		if (json_is_true(json_object_get(m, "restarting")))
+			continue; /* it is away at this moment */
+		if (json_is_string(json_object_get(m, "drained_at")))
+			drained++; /* it may go at any time */
+		else
+			stay++;
+	}
+	cut_off = out_number(r, "cut_off_by_restart"); /* absent, and so 0, in the reply of an older daemon */
+	*ret = quorum > 0 && stay - cut_off >= quorum;
+	if (quorum == 0)
+		(void)snprintf(reason, size, "this node is not a member of a cluster yet");
+	else if (cut_off > 0)
+		(void)snprintf(reason, size,
+			"no relay would remain, so only %lld of %zu members would stay connected; quorum is %lld",
+			stay - cut_off, json_array_size(members), quorum);
+	else
+		(void)snprintf(reason, size, "%lld of %zu members would stay online%s; quorum is %lld", stay,
+			json_array_size(members), drained ? " and not drained" : "", quorum);
+	json_decref(r);
+	return 0;
+}
+
+/* Who holds it, as a reason; "" when nobody does. */
+static int is_taken(struct cli *c, char *reason, size_t size)
+{
+	json_t *r;
+	int code = rpc_call(c, "lease.get", json_pack("{s:s}", "lease", LEASE_RESTART), 0, &r);
+	const char *holder;
+	char peer[OUT_WHO_SIZE];
+
+	reason[0] = '\0';
+	if (code)
+		return code;
+	holder = out_text(r, "holder");
+	if (strcmp(holder, "-") != 0)
+		(void)snprintf(reason, size, "%s holds the restart lease for another %lld s",
+			out_who(c, r, "holder", peer), (out_number(r, "left_ms") + 999) / 1000);
+	json_decref(r);
+	return 0;
+}
+
+/* Holds the lease from now on, in the background, for as long as `hold` says; `ret` is false when another
+ * node has it. The command under the lease writes a line once it runs. */
+static int hold_lease(struct cli *c, const char *hold, bool *ret)
+{
+	int pipes[2], status;
+	char line[8];
+	pid_t pid;
+
+	if (pipe2(pipes, O_CLOEXEC))
+		return out_fail(c, CLI_SOFTWARE, "raise the limit on open files: ulimit -n 1024",
+			"cannot start a process");
+	(void)fflush(NULL);
+	pid = fork();
+	if (pid == 0) {
+		int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+
+		(void)setsid();
+		(void)dup2(null, STDIN_FILENO);
+		(void)dup2(pipes[1], STDOUT_FILENO);
+		(void)dup2(null, STDERR_FILENO);
+		execl("/proc/self/exe", "p2posctl", "--socket", rpc_socket_path(c), "--timeout", "15s", "lease", "run", LEASE_RESTART,
+			"--term", hold, "--", "sh", "-c", "echo held; exec sleep \"$0\" >/dev/null", hold, (char *)NULL);
+		_exit(CLI_SOFTWARE);
+	}
+	close(pipes[1]);
+	*ret = pid > 0 && read(pipes[0], line, sizeof(line)) > 0;
+	close(pipes[0]);
+	if (!*ret && pid > 0)
+		(void)waitpid(pid, &status, 0);
+	return 0;
+}
+
+static int can_restart(struct cli *c)
+{
+	const char *hold = cli_value(c, "hold");
+	char reason[320];
+	int64_t ms = TERM_LOW;
+	bool can = false, held = false;
+	int code;
+
+	if (hold && (cli_duration_ms(hold, &ms) || ms < TERM_LOW || ms > TERM_HIGH))
+		return out_fail(c, CLI_USAGE, "write it like 2m, from 5s to 5m",
+			"--hold must be a duration between 5s and 5m, not '%s'", hold);
+	code = can_go(c, &can, reason, sizeof(reason));
+	/* An upgrade restarts only the daemon, which does not interrupt a service. */
+	if (!code && can && strcmp(c->argv[0], "restart") == 0)
+		can = !service_lacks_standby(c, reason, sizeof(reason));
+	if (code || !can || !hold)
+		return code ? code : answer(c, can, reason);
+	code = is_taken(c, reason, sizeof(reason));
+	if (code || *reason)
+		return code ? code : answer(c, false, reason);
+	code = hold_lease(c, hold, &held);
+	if (code)
+		return code;
+	if (!held)
+		return answer(c, false, "timed out after 15 s waiting for lease '" LEASE_RESTART "'");
+	/* Somebody may have gone down while we waited. */
+	code = can_go(c, &can, reason, sizeof(reason));
+	return code ? code : answer(c, can, reason);
+}
+
+static int can_remove(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "member.plan", json_pack("{s:[s]}", "remove", c->argv[1]), 0, &r);
+	char reason[160];
+	bool can;
+
+	if (code)
+		return code;
+	can = strcmp(out_text(r, "state_after"), "healthy") == 0;
+	(void)snprintf(reason, sizeof(reason), "%lld of %lld members would be online; quorum is %lld",
+		out_number(json_object_get(r, "online"), "after"), out_number(json_object_get(r, "members"), "after"),
+		out_number(json_object_get(r, "quorum"), "after"));
+	json_decref(r);
+	return answer(c, can, reason);
+}
+
+int cmd_can(struct cli *c)
+{
+	const char *what = c->argv[0];
+
+	if (c->argc == 1 && (strcmp(what, "restart") == 0 || strcmp(what, "upgrade") == 0))
+		return can_restart(c);
+	if (c->argc == 2 && strcmp(what, "remove") == 0)
+		return can_remove(c);
+	return out_fail(c, CLI_USAGE, "restart, upgrade or remove ID", "cannot check '%s': wrong operation or arguments", what);
+}

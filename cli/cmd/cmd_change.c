@@ -1,0 +1,540 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* member approve, add, remove, set, rollback, plan, publish: every change of the membership goes the
+ * same way: the node plans, a person looks, this process signs, the node publishes. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/admin/bundle_addresses.h"
+#include "cli/admin/history.h"
+#include "cli/admin/member_file.h"
+#include "cli/admin/peer_select.h"
+#include "cli/admin/publish.h"
+#include "cli/cmd.h"
+#include "cli/cmd/invite.h"
+#include "cli/cmd/sign.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+#include "proto/multi/maddr.h"
+
+#define PUBLISH_MS 30000 /* the node waits 10 s for members that do not answer */
+
+static long long at(const json_t *o, const char *a, const char *b)
+{
+	return (long long)json_integer_value(json_object_get(json_object_get(o, a), b));
+}
+
+/* Does it start from a list, or would it make the first one? */
+static bool has_base(const json_t *plan)
+{
+	const char *hash = json_string_value(json_object_get(json_object_get(plan, "draft"), "base_hash"));
+
+	return hash && *hash;
+}
+
+/* ---- showing a plan ---- */
+
+static void print_ids(FILE *to, const char *sign, const json_t *plan, const char *key, const char *names)
+{
+	const json_t *v;
+	size_t i;
+
+	json_array_foreach(json_object_get(plan, key), i, v) {
+		const char *name = json_string_value(json_array_get(json_object_get(plan, names), i));
+
+		fprintf(to, "  %s %s%s%s\n", sign, json_string_value(v), name ? "  " : "", name ? name : "");
+	}
+}
+
+void change_show_effect(FILE *to, const json_t *plan)
+{
+	const json_t *w;
+	size_t i;
+
+	print_ids(to, "+", plan, "added", "added_names");
+	print_ids(to, "-", plan, "removed", "removed_names");
+	fprintf(to, "Members %lld -> %lld, quorum %lld -> %lld, online now %lld of %lld: %s after the change.\n",
+		at(plan, "members", "before"), at(plan, "members", "after"), at(plan, "quorum", "before"),
+		at(plan, "quorum", "after"), at(plan, "online", "after"), at(plan, "members", "after"),
+		out_text(plan, "state_after"));
+	json_array_foreach(json_object_get(plan, "warnings"), i, w)
+		fprintf(to, "Warning: %s\n", out_text(w, "text"));
+}
+
+static void show_plan(FILE *to, const json_t *plan)
+{
+	const json_t *draft = json_object_get(plan, "draft");
+
+	fprintf(to, "Cluster %s, snapshot %s -> new\n", out_text(draft, "cluster_id"),
+		has_base(plan) ? out_text(draft, "base_issued_at") : "none");
+	if (has_base(plan))
+		fprintf(to, "  from hash %s\n", out_text(draft, "base_hash"));
+	change_show_effect(to, plan);
+}
+
+static void print_plan(struct cli *c, json_t *plan)
+{
+	(void)c;
+	show_plan(stdout, plan);
+}
+
+#define LOCK_OUT "would_lock_out_"
+
+/* The warning that the change would lock somebody out, of type LOCK_OUT with the word that the daemon's own
+ * refusal has ("self", "issuer", "quorum", "others"); NULL: nobody. */
+static const json_t *locks_out(const json_t *plan)
+{
+	const json_t *w;
+	size_t i;
+
+	json_array_foreach(json_object_get(plan, "warnings"), i, w)
+		if (strncmp(out_text(w, "type"), LOCK_OUT, strlen(LOCK_OUT)) == 0)
+			return w;
+	return NULL;
+}
+
+/* Nobody is there to type the cluster's name. */
+static int refuse_lock_out(struct cli *c, const json_t *warning)
+{
+	const char *who = out_text(warning, "type") + strlen(LOCK_OUT);
+	char hint[256] = "to proceed anyway: --force", reason[32];
+	json_t *self = NULL;
+
+	/* A node that holds no list is let in by those who do. */
+	if (strcmp(who, "others") == 0 && rpc_try(c, "node.id", NULL, 0, &self, reason) == 0)
+		snprintf(hint, sizeof(hint),
+			"approve this node on an existing member: p2posctl member approve %s --admin-key @admin.key",
+			out_text(self, "peer_id"));
+	json_decref(self);
+	return out_fail_error(c, RPC_ERR_WOULD_LOCK_OUT, hint, json_pack("{s:s}", "detail", who),
+		"the change would cause a lockout: %s", out_text(warning, "text"));
+}
+
+/* What a clock signs that differs from the others' would come too early or too late among what
+ * other admins sign, and the latest prevails (N-15). The daemon's clock is ours. */
+static int check_clock(struct cli *c, const json_t *plan)
+{
+	const json_t *w;
+	size_t i;
+
+	if (cli_given(c, "force"))
+		return CLI_OK;
+	json_array_foreach(json_object_get(plan, "warnings"), i, w)
+		if (strcmp(out_text(w, "type"), "clock_skew") == 0)
+			return out_fail_reason(c, CLI_FAILED, 0, "clock_skew",
+				"correct the clock, or sign on another machine; to sign anyway: --force",
+				NULL, "nothing was signed: %s", out_text(w, "text"));
+	return CLI_OK;
+}
+
+/* Confirmed in proportion: y for a change, the cluster's name for one that could lock people out. */
+static int confirm(struct cli *c, const json_t *plan)
+{
+	const char *cluster = out_text(json_object_get(plan, "draft"), "cluster_id");
+	const json_t *dangerous = cli_given(c, "force") ? NULL : locks_out(plan);
+	bool asked, yes;
+	char question[160];
+
+	if (!dangerous && c->yes)
+		return CLI_OK;
+	if (!c->json && !c->quiet)
+		show_plan(stderr, plan);
+	if (dangerous) {
+		snprintf(question, sizeof(question), "Type the cluster name (%.64s) to proceed anyway:", cluster);
+		yes = out_confirm_word(c, question, cluster, &asked);
+	} else {
+		yes = out_confirm(c, "Publish? [y/N]", &asked);
+	}
+	if (yes)
+		return CLI_OK;
+	if (asked)
+		return out_fail(c, CLI_FAILED, NULL, "nothing was changed");
+	if (dangerous)
+		return refuse_lock_out(c, dangerous);
+	return out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
+		"confirmation is required, but prompting is not possible");
+}
+
+/* ---- publishing ---- */
+
+static void print_published(struct cli *c, json_t *r)
+{
+	const json_t *failed = json_object_get(r, "failed"), *f;
+	char peer[OUT_WHO_SIZE];
+	size_t i;
+
+	if (json_is_false(json_object_get(r, "changed"))) {
+		printf("nothing to change: this is already the current snapshot\n");
+		return;
+	}
+	printf("Published %s: %s here, pushed to %zu, failed %zu\n",
+		out_text(json_object_get(r, "snapshot"), "issued_at"),
+		json_is_true(json_object_get(r, "applied")) ? "applied" : "not applied",
+		json_array_size(json_object_get(r, "pushed")), json_array_size(failed));
+	json_array_foreach(failed, i, f)
+		printf("  failed  %s  %s%s\n", out_who(c, f, "peer_id", peer), out_text(f, "reason"),
+			strcmp(out_text(f, "reason"), "not_connected") == 0
+			? " (it will fetch the snapshot when it reconnects)" : "");
+}
+
+/* For who has not been shown the plan. */
+static void print_published_warned(struct cli *c, json_t *r)
+{
+	const json_t *w;
+	size_t i;
+
+	print_published(c, r);
+	json_array_foreach(json_object_get(r, "warnings"), i, w)
+		printf("Warning: %s\n", out_text(w, "text"));
+}
+
+/* The same of a publication in which no node of ours had a part. */
+static void print_straight(struct cli *c, json_t *r)
+{
+	const json_t *failed = json_object_get(r, "failed"), *f;
+	size_t i;
+
+	(void)c;
+	printf("Published %s: accepted by %zu, failed %zu\n", out_text(json_object_get(r, "snapshot"), "issued_at"),
+		json_array_size(json_object_get(r, "pushed")), json_array_size(failed));
+	json_array_foreach(failed, i, f)
+		printf("  failed  %s  %s\n", out_text(f, "address"), out_text(f, "error"));
+}
+
+int publish_list(struct cli *c, json_t *take_snapshot, const char *expect)
+{
+	json_t *params = json_pack("{s:o}", "snapshot", take_snapshot), *r;
+	int code;
+
+	if (cli_given(c, "force"))
+		json_object_set_new(params, "force", json_true());
+	if (expect)
+		json_object_set_new(params, "expect_hash", json_string(expect));
+	code = rpc_call(c, "member.publish", params, PUBLISH_MS, &r);
+	return code ? code : out_result(c, r, CLI_OK, c->yes || !cli_given(c, "admin-key") ? print_published_warned : print_published);
+}
+
+int publish_shown(struct cli *c, json_t *take_snapshot)
+{
+	json_t *r;
+	int code = rpc_call(c, "member.publish", json_pack("{s:o,s:b}", "snapshot", take_snapshot, "force", 1), PUBLISH_MS, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_published);
+}
+
+int cmd_member_publish(struct cli *c)
+{
+	struct buf text = BUF_WITH_MAX(SNAPSHOT_BYTES_MAX);
+	char flaw[JSON_FLAW_SIZE];
+	json_t *doc = NULL;
+	int code = secret_read(c, "the snapshot", c->argv[0], SECRET_PLAIN, &text);
+
+	if (!code && cli_given(c, "to")) {
+		code = publish_straight(c, buf_bytes(&text), print_straight);
+		buf_deinit(&text);
+		return code;
+	}
+	if (!code) {
+		doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+		if (!json_is_object(doc)) {
+			json_decref(doc);
+			doc = NULL;
+			code = out_fail(c, CLI_DATAERR,
+				"sign a draft first: p2posctl member sign DRAFT --admin-key @admin.key",
+				"%s is not a signed snapshot%s",
+				c->argv[0], secret_json_flaw(buf_bytes(&text), flaw));
+		}
+	}
+	buf_deinit(&text);
+	if (!code && !cli_given(c, "force"))
+		code = change_check_base(c, doc,
+			"to keep both changes: p2posctl member merge @FILE --admin-key @admin.key");
+	if (code) {
+		json_decref(doc);
+		return code;
+	}
+	return publish_list(c, doc, cli_value(c, "expect-hash"));
+}
+
+/* ---- plan, sign, publish in one ---- */
+
+static json_t *unchanged(const json_t *plan)
+{
+	return json_pack("{s:b,s:b,s:[],s:[],s:O}", "changed", 0, "applied", 1, "pushed", "failed", "members",
+		json_object_get(plan, "members"));
+}
+
+static bool is_changed(const json_t *plan)
+{
+	return !json_is_false(json_object_get(plan, "changed"));
+}
+
+static int say_unchanged(struct cli *c, const json_t *plan)
+{
+	return out_result(c, unchanged(plan), CLI_OK, print_published);
+}
+
+static int sign_and_publish(struct cli *c, const json_t *plan)
+{
+	const char *expect = cli_value(c, "expect-hash");
+	struct draft d;
+	struct snapshot s;
+	struct buf base = BUF_INIT;
+	bool is_same = false;
+	int code = draft_from_plan(c, plan, &d);
+
+	if (code)
+		return code;
+	code = draft_sign(c, &d, &s);
+	/* What was planned holds only as long as the base does. */
+	if (!code && !expect && d.has_base) {
+		(void)text_hex(&base, bytes_of(d.base.hash, sizeof(d.base.hash)));
+		expect = buf_cstr(&base);
+	}
+	if (!code && !is_changed(plan)) {
+		/* The same members are worth a new list when another proof is behind it.
+		 * --force always publishes, because that is how blocked lease voters are reset. */
+		is_same = !cli_given(c, "force") && d.has_snapshot &&
+			  memcmp(d.snapshot.proof.sig.at, s.proof.sig.at, sizeof(s.proof.sig.at)) == 0;
+		code = is_same ? 0 : confirm(c, plan);
+		if (code)
+			snapshot_deinit(&s);
+	}
+	draft_deinit(&d);
+	if (!code) {
+		json_t *doc = is_same ? NULL : json_loadb((const char *)s.raw.data, s.raw.len, 0, NULL);
+
+		snapshot_deinit(&s);
+		if (!is_same)
+			code = change_check_base(c, doc, "run the command again to start from the current membership");
+		if (code)
+			json_decref(doc);
+		else
+			code = is_same ? say_unchanged(c, plan) : publish_list(c, doc, expect);
+	}
+	buf_deinit(&base);
+	return code;
+}
+
+/* A node without a list asks whoever it is connected to before it makes one of its own. */
+static int make_plan(struct cli *c, json_t *params, json_t **ret)
+{
+	char reason[32];
+	json_t *synced = NULL;
+	int code = rpc_call(c, "member.plan", json_incref(params), 0, ret);
+
+	if (code || has_base(*ret) || rpc_try(c, "member.sync", NULL, 0, &synced, reason))
+		return code; /* without anybody to ask, the plan says so */
+	if (json_is_true(json_object_get(synced, "changed"))) {
+		json_decref(*ret);
+		code = rpc_call(c, "member.plan", json_incref(params), 0, ret);
+	}
+	json_decref(synced);
+	return code;
+}
+
+int change_members(struct cli *c, json_t *take_params)
+{
+	bool has_key = cli_given(c, "admin-key") || cli_given(c, "signer");
+	/* "rollback 0" puts the present list under the proof that is at hand. */
+	bool may_renew = has_key && json_object_get(take_params, "rollback");
+	json_t *plan;
+	int code = make_plan(c, take_params, &plan);
+
+	json_decref(take_params);
+	if (code)
+		return code;
+	if (cli_given(c, "dry-run"))
+		return out_result(c, plan, CLI_OK, print_plan);
+	if (!is_changed(plan) && !may_renew) {
+		code = say_unchanged(c, plan);
+		json_decref(plan);
+		return code;
+	}
+	if (!has_key)
+		code = out_fail_error(c, RPC_ERR_ADMIN_KEY_MISSING, "specify the key file: --admin-key @FILE",
+			NULL, "signing requires the admin key");
+	if (!code)
+		code = check_clock(c, plan);
+	if (!code && is_changed(plan))
+		code = confirm(c, plan);
+	if (!code)
+		code = sign_and_publish(c, plan);
+	if (!code)
+		bundle_update_file(c);
+	json_decref(plan);
+	return code;
+}
+
+static json_t *words(int n, char **v)
+{
+	json_t *a = json_array();
+
+	for (int i = 0; i < n; i++)
+		json_array_append_new(a, json_string(v[i]));
+	return a;
+}
+
+/* False for a relayed or loopback address, which is useless to another machine. */
+static bool parse_direct(const char *text, struct maddr_ip *ret)
+{
+	struct maddr addr;
+
+	return !strstr(text, "/p2p") && maddr_parse(bytes_str(text), &addr) == 0 && maddr_to_ip(&addr, ret) == 0 &&
+	       maddr_ip_reach(ret) != MADDR_REACH_LOOPBACK;
+}
+
+/* The multiaddr at which the sender of a join request can be dialled, or NULL. QUIC sends from the port on which it
+ * listens. TCP does not, so the peer is asked for its listening address on the same IP. */
+static json_t *find_address(struct cli *c, const json_t *request)
+{
+	const char *from = out_text(request, "address"), *id = out_text(request, "peer_id");
+	json_t *r = NULL, *found = NULL, *addr;
+	struct maddr_ip ip, other;
+	char reason[32];
+	size_t i;
+
+	if (!parse_direct(from, &ip))
+		return NULL;
+	if (strstr(from, "/quic-v1"))
+		return json_sprintf("%s/p2p/%s", from, id);
+	if (rpc_try(c, "peer.identify", json_pack("{s:s,s:i}", "peer", id, "timeout_ms", 2000), 2000, &r, reason))
+		return NULL;
+	json_array_foreach(json_object_get(r, "listen_addresses"), i, addr)
+		if (!found && json_is_string(addr) && parse_direct(json_string_value(addr), &other) &&
+			other.family == ip.family && memcmp(other.ip, ip.ip, sizeof(ip.ip)) == 0)
+			found = json_sprintf("%s/p2p/%s", json_string_value(addr), id);
+	json_decref(r);
+	return found;
+}
+
+/* The addresses of the first CONFIG_BOOTSTRAP_WANTED peers in `ids` that have asked to join. */
+static json_t *find_addresses(struct cli *c, const json_t *ids)
+{
+	json_t *r = NULL, *found = json_array(), *request;
+	char reason[32];
+	size_t i;
+
+	if (rpc_try(c, "member.pending", NULL, 0, &r, reason))
+		return found;
+	for (size_t k = 0; k < json_array_size(ids) && k < CONFIG_BOOTSTRAP_WANTED; k++)
+		json_array_foreach(json_object_get(r, "pending"), i, request)
+			if (json_equal(json_array_get(ids, k), json_object_get(request, "peer_id")))
+				(void)json_array_append_new(found, find_address(c, request)); /* NULL is not appended */
+	json_decref(r);
+	return found;
+}
+
+static int approve_peers(struct cli *c, json_t *take_ids)
+{
+	json_t *addrs = find_addresses(c, take_ids);
+	int code = change_members(c, json_pack("{s:o}", "add", take_ids));
+
+	if (!code && !cli_given(c, "dry-run"))
+		config_add_bootstrap(c, addrs);
+	json_decref(addrs);
+	return code;
+}
+
+int cmd_member_add(struct cli *c)
+{
+	return change_members(c, json_pack("{s:o}", "add", words(c->argc, c->argv)));
+}
+
+int cmd_member_approve(struct cli *c)
+{
+	const char *invite = cli_value(c, "invite");
+	json_t *ids;
+	int code;
+
+	if (!invite == !c->argc)
+		return out_fail(c, CLI_USAGE, "list the join requests: p2posctl member pending",
+			invite ? "give either peer IDs or --invite, not both"
+			: "member approve needs an ID, or --invite ID");
+	code = invite ? invite_pick(c, invite, &ids) : pick_requests(c, &ids);
+
+	return code ? code : approve_peers(c, ids);
+}
+
+int cmd_member_remove(struct cli *c)
+{
+	json_t *ids;
+	int code = pick_peers(c, "member.list", "members", &ids);
+
+	return code ? code : change_members(c, json_pack("{s:o}", "remove", ids));
+}
+
+int cmd_member_set(struct cli *c)
+{
+	json_t *ids;
+	int code = roster_read(c, c->argv[0], &ids);
+
+	return code ? code : change_members(c, json_pack("{s:o}", "set", ids));
+}
+
+static int rollback_to(struct cli *c, const char *which, json_t **ret_params)
+{
+	char *hash;
+	int code = history_hash(c, which, &hash);
+
+	if (code)
+		return code;
+	*ret_params = json_pack("{s:s}", "rollback", hash);
+	free(hash);
+	return 0;
+}
+
+int cmd_member_rollback(struct cli *c)
+{
+	json_t *params;
+	int code = rollback_to(c, c->argv[0], &params);
+
+	return code ? code : change_members(c, params);
+}
+
+int cmd_member_plan(struct cli *c)
+{
+	static const char *const lists[] = {"add", "remove"};
+	json_t *params = json_object(), *ids, *plan;
+	const char *v;
+	struct draft d;
+	struct buf text = BUF_INIT;
+	int code = 0;
+
+	for (int k = 0; k < 2; k++) {
+		ids = json_array();
+		for (int i = 0; (v = cli_value_at(c, lists[k], i)); i++)
+			json_array_append_new(ids, json_string(v));
+		if (json_array_size(ids))
+			json_object_set(params, lists[k], ids);
+		json_decref(ids);
+	}
+	if (cli_given(c, "set")) {
+		code = roster_read(c, cli_value(c, "set"), &ids);
+		if (!code)
+			json_object_set_new(params, "set", ids);
+	}
+	if (!code && cli_given(c, "rollback")) {
+		json_decref(params);
+		code = rollback_to(c, cli_value(c, "rollback"), &params);
+	}
+	if (!code)
+		code = rpc_call(c, "member.plan", params, 0, &plan);
+	if (code)
+		return code;
+	if (c->json || c->field)
+		return out_result(c, plan, CLI_OK, NULL);
+	/* The draft on standard output, ready for a file; the effect beside it for the eye. */
+	show_plan(stderr, plan);
+	code = draft_from_plan(c, plan, &d);
+	if (!code) {
+		(void)draft_print(&text, &d);
+		fwrite(text.data, 1, text.len, stdout);
+		draft_deinit(&d);
+	}
+	buf_deinit(&text);
+	json_decref(plan);
+	return code;
+}

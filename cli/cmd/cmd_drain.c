@@ -1,0 +1,316 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* node drain, node undrain: this node is to go down, and then takes part again.
+ *
+ * With --wait one node goes after the other: whoever holds the lease 'restart' looks whether the others are
+ * enough without it, has them know that it goes, and only then lets the next one look. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "cli/cmd.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/base/mem.h"
+#include "proto/base/rfc3339.h"
+#include "proto/cluster/departure.h"
+#include "proto/lease/wire.h"
+
+#define LOOK_MS      100
+#define TIMELINES_MS 250 /* the members are asked for their timelines at most this often */
+#define EVENTS_MAX   256 /* per member; a successor whose event is older is recognized by the age of its promise */
+
+struct handover {
+	char lease[LEASE_NAME_SIZE];
+	struct departure_handover progress;
+};
+
+struct drain {
+	struct cli *c;
+	json_t *drained; /* the answer of node.drain; NULL before it was asked */
+	bool changed;    /* …by us */
+	char reason[320]; /* what it waits for; when all is well, why the node may go */
+	char said[320];
+	struct handover *handovers; /* the open ones */
+	size_t handover_count;
+	wall_t began;         /* of the handovers */
+	int64_t timelines_at; /* when they may be requested again */
+};
+
+static void say_waiting(struct drain *d)
+{
+	if (strcmp(d->reason, d->said) == 0)
+		return;
+	memcpy(d->said, d->reason, sizeof(d->said));
+	out_note(d->c, "waiting: %s", d->reason);
+}
+
+/* ---- whose turn it is ---- */
+
+static int leave_turn(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "lease.leave", json_pack("{s:s}", "lease", LEASE_RESTART), 0, &r);
+
+	if (!code)
+		json_decref(r);
+	return code;
+}
+
+static int ask_for_turn(struct cli *c)
+{
+	char reason[32];
+	json_t *r;
+	int code = rpc_try(c, "lease.take", json_pack("{s:s}", "lease", LEASE_RESTART), 0, &r, reason);
+
+	if (!code)
+		json_decref(r);
+	/* Something on this node has it, as `can restart --hold`: then it is this node's turn, too. */
+	return strcmp(reason, "busy") == 0 ? 0 : code;
+}
+
+static int has_turn(struct drain *d, bool *ret)
+{
+	json_t *l;
+	int code = rpc_call(d->c, "lease.get", json_pack("{s:s}", "lease", LEASE_RESTART), 0, &l);
+	char peer[OUT_WHO_SIZE];
+	const char *here;
+
+	*ret = false;
+	if (code)
+		return code;
+	here = out_text(l, "here");
+	if (strcmp(here, "held") == 0)
+		*ret = true;
+	else if (strcmp(here, "waiting") != 0) /* not asked for yet, or lost */
+		code = strcmp(here, "ending") == 0 ? leave_turn(d->c) : ask_for_turn(d->c);
+	else if (json_is_string(json_object_get(l, "holder")))
+		(void)snprintf(d->reason, sizeof(d->reason), "%s holds the restart lease",
+			out_who(d->c, l, "holder", peer));
+	else if (json_is_string(json_object_get(l, "reason")))
+		(void)snprintf(d->reason, sizeof(d->reason), "%s", out_text(l, "reason"));
+	json_decref(l);
+	return code;
+}
+
+/* ---- what is held here ---- */
+
+static int ask(struct drain *d, const char *method)
+{
+	json_t *r;
+	int code = rpc_call(d->c, method, NULL, 0, &r);
+
+	if (code)
+		return code;
+	d->changed = d->changed || json_is_true(json_object_get(r, "changed"));
+	json_decref(d->drained);
+	d->drained = r;
+	return 0;
+}
+
+/* Whether a member's part of the reply to status.nodes shows that it acquired `lease` after `began`. */
+static bool shows_takeover(const json_t *node, const char *lease, wall_t began)
+{
+	/* Events carry the member's own time. */
+	double ahead_ms = json_number_value(json_object_get(node, "clock_ahead_ms")) -
+			  json_number_value(json_object_get(node, "clock_within_ms"));
+	wall_t earliest = wall_add_ns(began, ((int64_t)ahead_ms - 1) * NS_PER_MS), at;
+	const json_t *e;
+	size_t i;
+
+	json_array_foreach(json_object_get(node, "events"), i, e)
+		if (strcmp(out_text(e, "what"), "lease_taken") == 0 && strcmp(out_text(e, "reason"), lease) == 0 &&
+			rfc3339_parse(bytes_str(out_text(e, "at")), &at) == 0 && wall_cmp(at, earliest) >= 0)
+			return true;
+	return false;
+}
+
+/* Only the successor knows that it has won a quorum, and its timeline says so. NULL if it is too early to ask again or
+ * the request fails; the next round repeats it. */
+static json_t *fetch_timelines(struct drain *d)
+{
+	char since[RFC3339_SIZE], reason[32];
+	json_t *r = NULL;
+
+	if (d->handover_count == 0 || cli_clock_ms() < d->timelines_at)
+		return NULL;
+	(void)rfc3339_text((wall_t){d->began.sec - 1, 0}, since);
+	if (rpc_try(d->c, "status.nodes", json_pack("{s:s, s:i}", "since", since, "limit", EVENTS_MAX), 0, &r, reason))
+		r = NULL;
+	d->timelines_at = cli_clock_ms() + TIMELINES_MS;
+	return r;
+}
+
+static struct departure_lease describe_lease(const struct drain *d, const char *name, const json_t *leases,
+	const json_t *timelines)
+{
+	struct departure_lease seen = {0};
+	const json_t *l, *node;
+	size_t i;
+
+	json_array_foreach(leases, i, l) {
+		if (strcmp(out_text(l, "lease"), name) != 0)
+			continue;
+		seen.is_held_here = strcmp(out_text(l, "here"), "held") == 0 || strcmp(out_text(l, "here"), "ending") == 0;
+		seen.is_wanted = json_array_size(json_object_get(l, "waiting")) > 0;
+		if (json_is_string(json_object_get(l, "holder")))
+			seen.other_token = (uint64_t)out_number(l, "token");
+	}
+	json_array_foreach(json_object_get(timelines, "nodes"), i, node)
+		if (strcmp(out_text(node, "seen"), "self") != 0 && shows_takeover(node, name, d->began))
+			seen.is_taken = true;
+	return seen;
+}
+
+static void track_lease(struct drain *d, const char *name)
+{
+	for (size_t i = 0; i < d->handover_count; i++)
+		if (strcmp(d->handovers[i].lease, name) == 0)
+			return;
+	d->handovers = xrealloc(d->handovers, (d->handover_count + 1) * sizeof(*d->handovers));
+	d->handovers[d->handover_count] = (struct handover){0};
+	(void)snprintf(d->handovers[d->handover_count++].lease, LEASE_NAME_SIZE, "%s", name);
+}
+
+/* Opens a handover for each lease that needs a successor, and closes those that are complete. */
+static int update_handovers(struct drain *d)
+{
+	json_t *timelines = fetch_timelines(d), *r;
+	const json_t *leases, *l;
+	size_t i, open = 0;
+	int code = rpc_call(d->c, "lease.list", NULL, 0, &r);
+
+	if (code) {
+		json_decref(timelines);
+		return code;
+	}
+	leases = json_object_get(r, "leases");
+	json_array_foreach(leases, i, l)
+		if (strcmp(out_text(l, "lease"), LEASE_RESTART) != 0)
+			track_lease(d, out_text(l, "lease"));
+	for (i = 0; i < d->handover_count; i++) {
+		struct departure_lease seen = describe_lease(d, d->handovers[i].lease, leases, timelines);
+
+		if (!departure_observe_lease(&d->handovers[i].progress, &seen, cli_clock_ms()))
+			d->handovers[open++] = d->handovers[i];
+	}
+	d->handover_count = open;
+	json_decref(r);
+	json_decref(timelines);
+	return 0;
+}
+
+/* The leases are noted first, because a fast handover leaves no sign that they were held here. */
+static int begin_drain(struct drain *d)
+{
+	struct timespec now;
+	int code;
+
+	(void)clock_gettime(CLOCK_REALTIME, &now);
+	d->began = (wall_t){now.tv_sec, (int32_t)now.tv_nsec};
+	code = update_handovers(d);
+	return code ? code : ask(d, "node.drain");
+}
+
+static int is_free(struct drain *d, bool *ret)
+{
+	int code = update_handovers(d);
+
+	*ret = d->handover_count == 0;
+	if (!*ret)
+		(void)snprintf(d->reason, sizeof(d->reason), "no other node has taken over lease '%s' yet",
+			d->handovers[0].lease);
+	else if (!code)
+		*ret = !service_is_changing_holder(d->c, d->reason, sizeof(d->reason));
+	return code;
+}
+
+/* ---- the command ---- */
+
+/* One look at everything, in the order in which it has to be. */
+static int look(struct drain *d, bool *ret)
+{
+	int code = can_go(d->c, ret, d->reason, sizeof(d->reason));
+
+	if (!code && *ret && !d->drained)
+		*ret = !service_lacks_standby(d->c, d->reason, sizeof(d->reason));
+	if (!code && *ret)
+		code = has_turn(d, ret);
+	if (!code && *ret) /* once more: somebody else may have gone before */
+		code = can_go(d->c, ret, d->reason, sizeof(d->reason));
+	if (!code && *ret && !d->drained)
+		code = begin_drain(d);
+	if (!code && *ret)
+		code = is_free(d, ret);
+	return code;
+}
+
+static void print_drained(struct cli *c, json_t *r)
+{
+	(void)c;
+	printf("drained since %s: this node takes no leases, and stopping it raises no alert\n", out_text(r, "drained_at"));
+	if (json_is_string(json_object_get(r, "reason")))
+		printf("safe to stop: %s\n", out_text(r, "reason"));
+	printf("to return it to service: p2posctl node undrain\n");
+}
+
+static int give_up(struct drain *d)
+{
+	if (d->changed)
+		(void)ask(d, "node.undrain"); /* it has said what went wrong */
+	(void)leave_turn(d->c);
+	json_decref(d->drained);
+	free(d->handovers);
+	return out_fail_reason(d->c, CLI_TEMPFAIL, 1003, "timeout", "allow more time: --timeout 1m", NULL,
+		"timed out; this node is not safe to stop, and its drain state is unchanged: %s", d->reason);
+}
+
+static int drain_in_turn(struct cli *c)
+{
+	struct drain d = {.c = c, .reason = "checking the other members"};
+	int64_t until = c->timeout_ms ? cli_clock_ms() + c->timeout_ms : 0;
+	bool may = false;
+	int code;
+
+	c->timeout_ms = 0; /* it is for all of it, not for each answer */
+	while ((code = look(&d, &may)) == 0 && !may) {
+		if (until && cli_clock_ms() >= until)
+			return give_up(&d);
+		say_waiting(&d);
+		cli_pause_ms(LOOK_MS);
+	}
+	free(d.handovers);
+	if (!code)
+		code = leave_turn(c);
+	if (code) {
+		json_decref(d.drained);
+		return code;
+	}
+	json_object_set_new(d.drained, "reason", json_string(d.reason));
+	return out_result(c, d.drained, CLI_OK, print_drained);
+}
+
+int cmd_node_drain(struct cli *c)
+{
+	json_t *r;
+	int code;
+
+	if (cli_given(c, "wait"))
+		return drain_in_turn(c);
+	code = rpc_call(c, "node.drain", NULL, 0, &r);
+	return code ? code : out_result(c, r, CLI_OK, print_drained);
+}
+
+static void print_undrained(struct cli *c, json_t *r)
+{
+	(void)c;
+	puts(json_is_true(json_object_get(r, "changed")) ? "this node is back in service" : "this node was not drained");
+}
+
+int cmd_node_undrain(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "node.undrain", NULL, 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_undrained);
+}

@@ -1,0 +1,412 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* file send, file list. The daemon gives us an open file of its own: what we may read it may not, and it has to be there
+ * when we are long gone. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/cmd/msg.h"
+#include "cli/messages/file_upload.h"
+#include "cli/rpc.h"
+#include "cli/ui/escape.h"
+#include "cli/ui/out.h"
+#include "cli/ui/progress.h"
+#include "proto/messages/file.h"
+#include "proto/messages/message.h"
+
+#define STILL_MS  60000 /* nothing moves: the rest is left to the daemon */
+#define PATHS_MAX 100   /* of one command; a recipient refuses more pending files than this from one sender */
+
+struct sending {
+	struct cli *c;
+	bool is_one_of_several;
+	bool is_directory;
+	char name[FILE_NAME_MAX + 1]; /* in the inbox, if it is free */
+	uint64_t size;
+	char root[FILE_HASH_TEXT_SIZE];
+	json_t *result;  /* of file.send; each message gets a `state`, a `reason`, `bytes`, `file` and `stored_as` */
+	size_t open;     /* of whom more is to be heard */
+	struct progress shown;
+};
+
+/* ---- how it arrives ---- */
+
+static void describe_received(const struct sending *s, const json_t *m, struct buf *out)
+{
+	const char *stored = json_string_value(json_object_get(m, "stored_as"));
+
+	(void)buf_put_str(out, "received");
+	if (stored && strcmp(stored, s->name) != 0) {
+		(void)buf_put_str(out, " as ");
+		shown(out, bytes_str(stored), false);
+	} else if (!stored && s->is_directory) {
+		(void)buf_put_str(out, " as a tar archive: this node's version does not unpack directories");
+	}
+}
+
+static void tell(struct sending *s, json_t *m, const char *state, const char *reason)
+{
+	char who[OUT_WHO_SIZE];
+	struct buf why = BUF_INIT;
+
+	s->open--;
+	json_object_set_new(m, "state", json_string(state));
+	json_object_set_new(m, "reason", reason ? json_string(reason) : json_null());
+	if (s->c->json || s->c->quiet || s->c->field)
+		return;
+	progress_clear(&s->shown);
+	if (s->is_one_of_several) {
+		shown(&why, bytes_str(s->name), false);
+		(void)buf_put_str(&why, ": ");
+	}
+	if (strcmp(state, "read") == 0)
+		describe_received(s, m, &why);
+	else if (strcmp(state, "pending") == 0)
+		(void)buf_put_str(&why, "offline; it will receive the file when it returns");
+	else if (reason)
+		shown(&why, bytes_str(reason), false);
+	printf("%s: %s\n", out_who(s->c, m, "peer_id", who), buf_cstr(&why));
+	(void)fflush(stdout);
+	buf_deinit(&why);
+}
+
+static bool is_open(const json_t *m)
+{
+	return !json_object_get(m, "state");
+}
+
+static json_t *find(const struct sending *s, const char *key, const char *value)
+{
+	json_t *m;
+	size_t i;
+
+	json_array_foreach(json_object_get(s->result, "messages"), i, m)
+		if (strcmp(out_text(m, key), value) == 0)
+			return is_open(m) ? m : NULL;
+	return NULL;
+}
+
+static void take_refusal(struct sending *s, json_t *m, const char *id)
+{
+	struct buf body = BUF_INIT;
+
+	if (msg_fetch_body(s->c, id, &body))
+		tell(s, m, "refused", buf_cstr(&body));
+	buf_deinit(&body);
+}
+
+static void take_stored_name(struct sending *s, const json_t *e)
+{
+	char id[MESSAGE_ID_TEXT_SIZE];
+	struct buf body = BUF_INIT;
+	struct message_id offer;
+	struct bytes name;
+	json_t *m = find(s, "peer_id", out_text(e, "peer_id"));
+
+	if (m && msg_fetch_body(s->c, out_text(e, "id"), &body) &&
+		file_stored_parse(buf_bytes(&body), &offer, &name) == 0 &&
+		strcmp(message_id_text(&offer, id), out_text(m, "id")) == 0)
+		json_object_set_new(m, "stored_as", json_stringn((const char *)name.at, name.len));
+	buf_deinit(&body);
+}
+
+static void take_event(struct sending *s, const json_t *e)
+{
+	const char *type = out_text(e, "type");
+	bool is_answer = strcmp(type, "msg.received") == 0, is_far = strcmp(type, "file.progress") == 0;
+	json_t *m = is_far ? find(s, "peer_id", out_text(e, "peer_id")) : find(s, "id", out_text(e, is_answer ? "in_reply_to" : "id"));
+
+	if (is_answer && strcmp(out_text(e, "topic"), FILE_STORED_TOPIC) == 0)
+		take_stored_name(s, e);
+	if (!m)
+		return;
+	if (is_answer)
+		take_refusal(s, m, out_text(e, "id"));
+	else if (is_far && strcmp(out_text(e, "root"), s->root) == 0)
+		json_object_set(m, "bytes", json_object_get(e, "there"));
+	else if (strcmp(type, "msg.read") == 0)
+		tell(s, m, "read", NULL);
+	else if (strcmp(type, "msg.dead") == 0)
+		tell(s, m, "dead", out_text(e, "reason"));
+}
+
+/* Those that are not connected are told at once, and not waited for. */
+static void part_with_absent(struct sending *s)
+{
+	json_t *r, *p, *m;
+	char reason[32];
+	size_t i;
+
+	if (rpc_try(s->c, "msg.queue", NULL, 0, &r, reason))
+		return;
+	json_array_foreach(json_object_get(r, "peers"), i, p) {
+		m = json_is_false(json_object_get(p, "reached")) ? find(s, "peer_id", out_text(p, "peer_id")) : NULL;
+		if (m)
+			tell(s, m, "pending", NULL);
+	}
+	json_decref(r);
+}
+
+static void draw(struct sending *s)
+{
+	const json_t *m;
+	char who[OUT_WHO_SIZE];
+	size_t i;
+
+	if (s->open == 0 || !progress_is_due(&s->shown))
+		return;
+	json_array_foreach(json_object_get(s->result, "messages"), i, m)
+		if (is_open(m))
+			progress_row(&s->shown, out_first(s->c, m, "peer_id", who), (uint64_t)out_number(m, "bytes"), s->size);
+	progress_draw(&s->shown);
+}
+
+static int await(struct sending *s)
+{
+	int64_t patience = s->c->timeout_ms ? s->c->timeout_ms : STILL_MS, until = cli_clock_ms() + patience;
+	json_t *e, *m;
+	int code = 0;
+	bool good = json_array_size(json_object_get(s->result, "failed")) == 0;
+	size_t i;
+
+	progress_begin(&s->shown, s->c);
+	s->open = json_array_size(json_object_get(s->result, "messages"));
+	part_with_absent(s);
+	while (s->open > 0 && cli_clock_ms() < until) {
+		code = rpc_next_event(s->c, until - cli_clock_ms(), &e);
+		if (code)
+			break;
+		if (!s->c->timeout_ms)
+			until = cli_clock_ms() + patience;
+		take_event(s, e);
+		json_decref(e);
+		draw(s);
+	}
+	progress_clear(&s->shown);
+	if (code && code != CLI_TEMPFAIL)
+		return code;
+	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
+		if (is_open(m))
+			tell(s, m, "delivered", "transfer incomplete; it continues in the background");
+		good &= strcmp(out_text(m, "state"), "read") == 0 || strcmp(out_text(m, "state"), "pending") == 0;
+	}
+	return good ? CLI_OK : CLI_FAILED;
+}
+
+/* ---- the commands ---- */
+
+static void print_failed(struct cli *c, json_t *r)
+{
+	const json_t *m;
+	char who[OUT_WHO_SIZE];
+	size_t i;
+
+	if (cli_given(c, "no-wait"))
+		json_array_foreach(json_object_get(r, "messages"), i, m)
+			printf("offered to %s\n", out_who(c, m, "peer_id", who));
+	json_array_foreach(json_object_get(r, "failed"), i, m)
+		printf("%s: NOT offered: %s\n", out_who(c, m, "peer_id", who), out_text(m, "reason"));
+}
+
+static int subscribe(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "events.subscribe",
+		json_pack("{s:[s,s,s,s]}", "types", "msg.received", "msg.read", "msg.dead", "file.progress"), 0, &r);
+
+	if (!code)
+		json_decref(r);
+	return code;
+}
+
+/* With --to, all arguments are paths. Otherwise the first one is the path, and the others are receivers. */
+static int count_paths(const struct cli *c)
+{
+	return cli_given(c, "to") ? c->argc : 1;
+}
+
+static json_t *receivers(const struct cli *c)
+{
+	json_t *to = json_array();
+
+	for (int i = count_paths(c); i < c->argc; i++)
+		json_array_append_new(to, json_string(c->argv[i]));
+	for (int i = 0; cli_value_at(c, "to", i); i++)
+		json_array_append_new(to, json_string(cli_value_at(c, "to", i)));
+	return to;
+}
+
+/* Does anybody bear these names? To be asked before gigabytes are read. */
+static int check_receivers(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "msg.receivers", json_pack("{s:o}", "to", receivers(c)), 0, &r);
+
+	if (!code)
+		json_decref(r);
+	return code;
+}
+
+static void print_code(struct cli *c, json_t *r)
+{
+	char time[32];
+
+	printf("%s\n", out_text(r, "code"));
+	out_note(c, "any member can download the file with 'file get' and this code until %s",
+		out_time(c, out_text(r, "expires_at"), time));
+}
+
+/* For whoever is told. */
+static int make_code(struct cli *c, int64_t life_ms)
+{
+	struct file_offer offer;
+	json_t *r, *params;
+	int code = file_upload(c, c->argv[0], cli_value(c, "name"), &offer, &params);
+
+	if (code)
+		return code;
+	if (life_ms)
+		json_object_set_new(params, "life_s", json_integer((json_int_t)(life_ms / 1000)));
+	code = rpc_call(c, "file.code", params, FILE_UPLOAD_KEEP_MS, &r);
+	return code ? code : out_result(c, r, CLI_OK, print_code);
+}
+
+/* Uploads `path` and offers it to all receivers. */
+static int offer_path(struct sending *s, const char *path, int64_t life_ms)
+{
+	struct file_offer offer;
+	json_t *params, *m;
+	size_t i;
+	int code = file_upload(s->c, path, cli_value(s->c, "name"), &offer, &params);
+
+	if (code)
+		return code;
+	s->size = offer.size;
+	s->is_directory = offer.attributes.kind == FILE_DIRECTORY;
+	(void)file_offer_inbox_name(&offer, s->name);
+	(void)file_hash_text(&offer.root, s->root);
+	json_object_set_new(params, "to", receivers(s->c));
+	json_object_set_new(params, "life_s", json_integer((json_int_t)(life_ms / 1000)));
+	code = rpc_call(s->c, "file.send", params, FILE_UPLOAD_KEEP_MS, &s->result);
+	json_array_foreach(json_object_get(s->result, "messages"), i, m)
+		json_object_update_new(m, json_pack("{s:s, s:n}", "file", s->name, "stored_as"));
+	json_array_foreach(json_object_get(s->result, "failed"), i, m)
+		json_object_set_new(m, "file", json_string(s->name));
+	return code;
+}
+
+static int send_paths(struct cli *c, int64_t life_ms)
+{
+	const bool waits = !cli_given(c, "no-wait");
+	json_t *all = json_pack("{s:[], s:[]}", "messages", "failed");
+	int code = waits ? subscribe(c) : 0;
+	bool has_failed = false;
+
+	for (int i = 0; i < count_paths(c) && !code; i++) {
+		struct sending s = {.c = c, .is_one_of_several = count_paths(c) > 1};
+
+		code = offer_path(&s, c->argv[i], life_ms);
+		if (code)
+			break;
+		code = waits ? await(&s) : json_array_size(json_object_get(s.result, "failed")) ? CLI_FAILED : CLI_OK;
+		has_failed |= code == CLI_FAILED;
+		code = code == CLI_FAILED ? CLI_OK : code;
+		json_array_extend(json_object_get(all, "messages"), json_object_get(s.result, "messages"));
+		json_array_extend(json_object_get(all, "failed"), json_object_get(s.result, "failed"));
+		json_decref(s.result);
+	}
+	if (!code)
+		return out_result(c, all, has_failed ? CLI_FAILED : CLI_OK, print_failed);
+	json_decref(all);
+	return code;
+}
+
+int cmd_file_send(struct cli *c)
+{
+	const char *life = cli_value(c, "expires");
+	const bool by_code = cli_given(c, "code");
+	int64_t life_ms = 0;
+	int code = 0;
+
+	if (by_code == (c->argc > 1 || cli_given(c, "to")))
+		return out_fail(c, CLI_USAGE, "name a receiver: p2posctl file send PATH ID; or create a download code: "
+			"p2posctl file send PATH --code",
+			by_code ? "--code cannot be combined with receivers"
+			: "no receiver was given");
+	if (life && (cli_duration_ms(life, &life_ms) || life_ms < MESSAGE_LIFE_MS_MIN || life_ms > MESSAGE_LIFE_MS_MAX))
+		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--expires: '%s' is out of range", life);
+	if (count_paths(c) > 1 && cli_given(c, "name"))
+		return out_fail(c, CLI_USAGE, NULL, "--name cannot be combined with several paths");
+	if (count_paths(c) > PATHS_MAX)
+		return out_fail(c, CLI_USAGE, NULL, "too many paths: the limit is %d, but a directory counts as one",
+			PATHS_MAX);
+	for (int i = 0; i < count_paths(c) && !code; i++)
+		code = file_upload_check(c, c->argv[i], cli_value(c, "name"));
+	if (!code && !by_code)
+		code = check_receivers(c);
+	if (code)
+		return code;
+	return by_code ? make_code(c, life_ms) : send_paths(c, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
+}
+
+/* What people call its state. */
+static const char *state_of(const json_t *m, const json_t *file, struct buf *to)
+{
+	const char *state = out_text(file, "state");
+	const bool is_out = strcmp(out_text(m, "direction"), "out") == 0;
+
+	buf_reset(to);
+	if (strcmp(state, "ended") == 0)
+		shown(to, bytes_str(out_text(file, "reason")), false);
+	else if (strcmp(state, "moves") == 0)
+		(void)buf_printf(to, "%d %%", (int)(out_number(file, "there") * 100 / (out_number(file, "size") + 1)));
+	else
+		(void)buf_printf(to, "%s", strcmp(state, "there") == 0 ? "there"
+			: strcmp(state, "offered") == 0 ? (is_out ? "offered" : "not accepted yet")
+							: (is_out ? "waiting for receiver" : "queued"));
+	return buf_cstr(to);
+}
+
+static void print_list(struct cli *c, json_t *r)
+{
+	const char *const headings[] = {"NO", "?AGE", "|DIR", "^NODE", "STATE", "SIZE", "NAME|FILE",
+		c->tty ? NULL : OUT_LAST, NULL};
+	const json_t *list = json_object_get(r, "messages"), *m;
+	struct buf name = BUF_INIT, state = BUF_INIT;
+	struct out_table *t;
+	size_t i;
+
+	if (!json_array_size(list)) {
+		printf("no files\n");
+		return;
+	}
+	t = out_table_new(c, headings);
+	json_array_foreach(list, i, m) {
+		const json_t *file = json_object_get(m, "file");
+		const char *stored = json_string_value(json_object_get(file, "stored_as"));
+		char no[24], age[32], who[OUT_WHO_SIZE], last[OUT_WHO_SIZE], size[32];
+
+		buf_reset(&name);
+		shown(&name, bytes_str(out_text(file, "name")), false);
+		if (c->tty && stored && strcmp(stored, out_text(file, "name")) != 0) {
+			(void)buf_put_str(&name, " -> ");
+			shown(&name, bytes_str(stored), false);
+		}
+		(void)snprintf(no, sizeof(no), "%lld", out_number(m, "number"));
+		out_table_row(t, (const char *const[]){no, out_age(out_text(m, "created_at"), age),
+					 strcmp(out_text(m, "direction"), "out") == 0 ? "to" : "from", out_first(c, m, "peer_id", who),
+					 state_of(m, file, &state), progress_amount((uint64_t)out_number(file, "size"), size), buf_cstr(&name),
+					 out_last(c, m, "peer_id", last)});
+	}
+	out_table_print(t);
+	buf_deinit(&name);
+	buf_deinit(&state);
+}
+
+int cmd_file_list(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "file.list", json_pack("{s:s*}", "peer", cli_value(c, "with")), 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_list);
+}

@@ -1,0 +1,350 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* file accept, file get, file cancel. A file lands in the node's inbox; where the daemon may not write, we carry it. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/cmd.h"
+#include "cli/messages/file_source.h"
+#include "cli/rpc.h"
+#include "cli/ui/escape.h"
+#include "cli/ui/out.h"
+#include "cli/ui/progress.h"
+#include "proto/base/mem.h"
+#include "proto/messages/file_code.h"
+
+#define STILL_MS   60000 /* nothing moves: the rest is left to the daemon */
+#define PATH_BYTES 8192
+#define COPY_BYTES (256 * 1024)
+
+/* ---- into a directory of the caller's ---- */
+
+static int copy_times(int to, const struct stat *st)
+{
+	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, st->st_mtim};
+
+	return futimens(to, times) == 0 ? 0 : errno;
+}
+
+/* Copies the content, the executable bit and the modification time. */
+static int copy(int from, const struct stat *st, int to)
+{
+	uint8_t *some = xmalloc(COPY_BYTES);
+	ssize_t n;
+	int e = 0;
+
+	while (!e && (n = read(from, some, COPY_BYTES)) != 0)
+		e = n > 0 ? file_write_all(to, bytes_of(some, (size_t)n)) : errno == EINTR ? 0 : errno;
+	free(some);
+	if (!e && fchmod(to, st->st_mode & S_IXUSR ? 0750 : 0640) != 0)
+		e = errno;
+	return e ? e : copy_times(to, st);
+}
+
+struct tree_copy {
+	int root;    /* of the new tree, which only we can write to */
+	uid_t owner; /* of every entry of the source */
+};
+
+static int create_entry(void *arg, const struct tree_entry *entry)
+{
+	const struct tree_copy *t = arg;
+	const int root = t->root;
+	int to, e;
+
+	if (entry->st.st_uid != t->owner)
+		return EPERM;
+	if (S_ISDIR(entry->st.st_mode))
+		return mkdirat(root, entry->path, 0700) == 0 && fchmodat(root, entry->path, 0750, 0) == 0 ? 0 : errno;
+	to = openat(root, entry->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (to < 0)
+		return errno;
+	e = copy(entry->fd, &entry->st, to);
+	close(to);
+	return e;
+}
+
+static int set_entry_time(void *arg, const struct tree_entry *entry)
+{
+	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, entry->st.st_mtim};
+
+	return utimensat(((const struct tree_copy *)arg)->root, entry->path, times, 0) == 0 ? 0 : errno;
+}
+
+static int remove_entry(void *arg, const struct tree_entry *entry)
+{
+	(void)arg;
+	return unlinkat(entry->parent, entry->name, S_ISDIR(entry->st.st_mode) ? AT_REMOVEDIR : 0) == 0 ? 0 : errno;
+}
+
+static int check_owner(void *arg, const struct tree_entry *entry)
+{
+	return entry->st.st_uid == *(const uid_t *)arg ? 0 : EPERM;
+}
+
+/* Removes the open file or directory `name` in `parent`. It stops at an entry that has another owner than `fd`. */
+static void remove_tree(int parent, const char *name, int fd)
+{
+	struct stat st;
+	struct tree_walk walk = {.enter = check_owner, .leave = remove_entry, .arg = &st.st_uid};
+
+	if (fstat(fd, &st) != 0)
+		return;
+	if (S_ISDIR(st.st_mode))
+		(void)tree_walk(&walk, fd);
+	(void)unlinkat(parent, name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0);
+}
+
+static int copy_tree(int from, const struct stat *st, int to)
+{
+	struct tree_copy t = {.root = to, .owner = st->st_uid};
+	struct tree_walk walk = {.enter = create_entry, .leave = set_entry_time, .arg = &t};
+	int e = tree_walk(&walk, from);
+
+	if (!e && fchmod(to, 0750) != 0)
+		e = errno;
+	return e ? e : copy_times(to, st);
+}
+
+/* Moves `part` to a free name in `dir`. 0 or an errno. */
+static int give_name(const char *part, bool is_directory, const char *dir, const char *name, char to[PATH_BYTES])
+{
+	char copy_name[FILE_STORED_MAX + 1];
+
+	for (unsigned i = 1; i <= FILE_COPIES_MAX; i++) {
+		(void)snprintf(to, PATH_BYTES, "%s/%s", dir, file_copy_name(name, i, copy_name));
+		/* An empty directory reserves the name, and rename() replaces it. */
+		if (is_directory ? mkdir(to, 0700) == 0 : link(part, to) == 0)
+			return (is_directory ? rename(part, to) : unlink(part)) == 0 ? 0 : errno;
+		if (errno != EEXIST)
+			break;
+	}
+	return errno;
+}
+
+static int create_part(char part[PATH_BYTES], bool is_directory)
+{
+	if (!is_directory)
+		return mkstemp(part);
+	return mkdtemp(part) ? open(part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+}
+
+static int copy_whole(int from, const struct stat *st, const char *dir, const char *name, char to[PATH_BYTES])
+{
+	const bool is_directory = S_ISDIR(st->st_mode);
+	char part[PATH_BYTES];
+	int out, e;
+
+	(void)snprintf(part, sizeof(part), "%s/.part-XXXXXX", dir);
+	out = create_part(part, is_directory);
+	if (out < 0)
+		return errno;
+	e = is_directory ? copy_tree(from, st, out) : copy(from, st, out);
+	if (!e && (is_directory ? syncfs(out) : fsync(out)) != 0)
+		e = errno;
+	if (!e)
+		e = give_name(part, is_directory, dir, name, to);
+	if (e)
+		remove_tree(AT_FDCWD, part, out);
+	close(out);
+	return e;
+}
+
+/* Moves `source` in `parent`, whole or not at all, if all of it belongs to `owner`. 0 or an errno. */
+static int move_owned(int parent, const char *source, uid_t owner, const char *dir, const char *name,
+	char to[PATH_BYTES])
+{
+	int from = openat(parent, source, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY), e;
+	char inbox_name[FILE_NAME_MAX + 1];
+	struct file_offer offer = {0};
+	struct stat st = {0};
+
+	if (from < 0)
+		return errno;
+	e = fstat(from, &st) == 0 ? 0 : errno;
+	if (!e && (st.st_uid != owner || !(S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))))
+		e = EPERM;
+	(void)snprintf(offer.name, sizeof(offer.name), "%s", name);
+	if (S_ISDIR(st.st_mode) && file_name_fits_kind(offer.name, FILE_DIRECTORY))
+		offer.attributes.kind = FILE_DIRECTORY;
+	if (!e)
+		e = copy_whole(from, &st, dir, file_offer_inbox_name(&offer, inbox_name), to);
+	if (!e) /* where that is not ours to do, it stays in the inbox, too */
+		remove_tree(parent, source, from);
+	close(from);
+	return e;
+}
+
+/* `path` and `name` come from the daemon, which has fewer privileges than a caller that is root. So only the daemon's
+ * own files are moved, and their directory is resolved only once. 0 or an errno. */
+static int carry(struct cli *c, const char *path, const char *dir, const char *name, char to[PATH_BYTES])
+{
+	const char *slash = strrchr(path, '/');
+	char inbox[PATH_BYTES] = ".";
+	struct ucred peer = {0};
+	socklen_t len = sizeof(peer);
+	int parent, e;
+
+	if (!file_name_is_safe(bytes_str(name)))
+		return EINVAL;
+	if (getsockopt(rpc_fd(c), SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0)
+		return errno;
+	if (slash)
+		(void)snprintf(inbox, sizeof(inbox), "%.*s", (int)(slash + 1 - path), path);
+	parent = open(inbox, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	if (parent < 0)
+		return errno;
+	e = move_owned(parent, slash ? slash + 1 : path, peer.uid, dir, name, to);
+	close(parent);
+	return e;
+}
+
+/* ---- until it is here ---- */
+
+static int subscribe(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "events.subscribe", json_pack("{s:[s,s]}", "types", "file.progress", "file.done"), 0, &r);
+
+	if (!code)
+		json_decref(r);
+	return code;
+}
+
+/* The event that it is over, or NULL when nothing moved for long. */
+static int await(struct cli *c, const json_t *offer, json_t **ret)
+{
+	int64_t patience = c->timeout_ms ? c->timeout_ms : STILL_MS, until = cli_clock_ms() + patience;
+	struct progress shown;
+	json_t *e;
+	int code;
+
+	*ret = NULL;
+	progress_begin(&shown, c);
+	while ((code = rpc_next_event(c, until - cli_clock_ms(), &e)) == 0) {
+		bool is_ours = strcmp(out_text(e, "id"), out_text(offer, "id")) == 0;
+
+		if (is_ours && strcmp(out_text(e, "type"), "file.done") == 0) {
+			*ret = e;
+			break;
+		}
+		if (is_ours && !c->timeout_ms)
+			until = cli_clock_ms() + patience;
+		if (is_ours && progress_is_due(&shown)) {
+			progress_row(&shown, out_text(offer, "name"), (uint64_t)out_number(e, "bytes"), (uint64_t)out_number(offer, "size"));
+			progress_draw(&shown);
+		}
+		json_decref(e);
+	}
+	progress_clear(&shown);
+	return code == CLI_TEMPFAIL ? 0 : code;
+}
+
+static void print_taken(struct cli *c, json_t *r)
+{
+	struct buf text = BUF_INIT;
+	char who[OUT_WHO_SIZE];
+
+	if (json_is_string(json_object_get(r, "path"))) {
+		shown(&text, bytes_str(out_text(r, "path")), false);
+		printf("%s\n", buf_cstr(&text));
+	} else {
+		shown(&text, bytes_str(out_text(r, "name")), false);
+		printf("%s will arrive in this node's inbox when %s is online\n",
+			buf_cstr(&text), out_who(c, r, "peer_id", who));
+	}
+	buf_deinit(&text);
+}
+
+/* `take_offer` is on its way: to `dir`, or to the inbox. */
+static int follow(struct cli *c, json_t *take_offer, const char *dir)
+{
+	char to[PATH_BYTES];
+	json_t *done = NULL;
+	const char *path, *why;
+	int code = json_is_true(json_object_get(take_offer, "reached")) ? await(c, take_offer, &done) : 0, e = 0;
+
+	if (code) {
+		json_decref(take_offer);
+		return code;
+	}
+	path = done && json_is_string(json_object_get(done, "path")) ? out_text(done, "path") : NULL;
+	why = done && !path ? out_text(done, "reason") : NULL;
+	if (why)
+		code = out_fail(c, CLI_FAILED, NULL, "the transfer failed: %s", why);
+	else if (path && dir)
+		e = carry(c, path, dir, out_text(take_offer, "name"), to);
+	if (e)
+		code = out_fail(c, CLI_CANTCREAT, NULL, "the file was saved as %s, but cannot be moved to %s: %s",
+			path, dir, strerror(e));
+	if (!code) {
+		json_object_set_new(take_offer, "path", path ? json_string(dir ? to : path) : json_null());
+		code = out_result(c, take_offer, CLI_OK, print_taken);
+	} else {
+		json_decref(take_offer);
+	}
+	json_decref(done);
+	return code;
+}
+
+static int check_dir(struct cli *c, const char *dir)
+{
+	struct stat st;
+
+	if (dir && (stat(dir, &st) != 0 || !S_ISDIR(st.st_mode) || access(dir, W_OK) != 0))
+		return out_fail(c, CLI_CANTCREAT, NULL, "%s is not a writable directory", dir);
+	return 0;
+}
+
+/* `method` has it offered or accepted; `param` is what it calls the first word. */
+static int take(struct cli *c, const char *method, const char *param)
+{
+	const char *dir = c->argc > 1 ? c->argv[1] : NULL;
+	json_t *offer = NULL;
+	int code = check_dir(c, dir);
+
+	if (!code)
+		code = subscribe(c);
+	if (!code)
+		code = rpc_call(c, method, json_pack("{s:s}", param, c->argv[0]), 0, &offer);
+	return code ? code : follow(c, offer, dir);
+}
+
+int cmd_file_accept(struct cli *c)
+{
+	return take(c, "file.accept", "id");
+}
+
+int cmd_file_get(struct cli *c)
+{
+	struct file_code unused;
+
+	if (file_code_parse(bytes_str(c->argv[0]), &unused)) /* what was typed is nobody else's business */
+		return out_fail(c, CLI_DATAERR, NULL, "invalid code: a character is missing or wrong");
+	return take(c, "file.get", "code");
+}
+
+static void print_cancelled(struct cli *c, json_t *r)
+{
+	const json_t *m;
+	char who[OUT_WHO_SIZE];
+	size_t i;
+
+	json_array_foreach(json_object_get(r, "peers"), i, m)
+		printf("%s: transfer cancelled\n", out_who(c, m, "peer_id", who));
+	if (i == 0)
+		printf("the code is no longer valid\n");
+}
+
+int cmd_file_cancel(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "file.cancel", json_pack("{s:s}", "id", c->argv[0]), 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_cancelled);
+}

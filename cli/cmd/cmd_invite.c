@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* invite, invite list, revoke, reissue: join strings that say by whom a newcomer was invited. */
+#include "cli/cmd/invite.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/local/place.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/base/buf.h"
+
+static void print_made(struct cli *c, json_t *r)
+{
+	const json_t *i = json_object_get(r, "invite");
+	long long uses = out_number(i, "uses");
+	char until[32];
+
+	printf("Invitation  %s, for %lld node%s, valid until %s\n", out_text(i, "id"), uses, uses == 1 ? "" : "s",
+		out_time(c, out_text(i, "until"), until));
+	if (json_is_string(json_object_get(i, "tags")))
+		printf("Tags        %s\n", out_text(i, "tags"));
+	printf("\nRun this on the new server (the string contains a one-time secret):\n"
+		"  p2posctl join '%s'\n\n"
+		"Then approve the new server on any member:\n"
+		"  p2posctl member approve --invite %s --admin-key @admin.key\n",
+		out_text(r, "join"), out_text(i, "id"));
+	place_say_left_out(c, r);
+}
+
+/* --ttl, --uses and --tag as parameters; what was not given is left out. */
+static int read_options(struct cli *c, json_t *params)
+{
+	const char *ttl = cli_value(c, "ttl"), *uses = cli_value(c, "uses"), *tag;
+	struct buf tags = BUF_INIT;
+	int64_t ms = 0;
+
+	if (ttl && (cli_duration_ms(ttl, &ms) || ms < 1000))
+		return out_fail(c, CLI_USAGE, "use a duration such as 7d", "--ttl: '%s' is not a valid duration", ttl);
+	if (ttl)
+		json_object_set_new(params, "ttl_s", json_integer(ms / 1000));
+	if (uses)
+		json_object_set_new(params, "uses", json_integer(strtoll(uses, NULL, 10)));
+	for (int n = 0; (tag = cli_value_at(c, "tag", n)); n++)
+		(void)buf_printf(&tags, "%s%s", n ? "," : "", tag);
+	if (tags.len)
+		json_object_set_new(params, "tags", json_string(buf_cstr(&tags)));
+	buf_deinit(&tags);
+	return 0;
+}
+
+static int make(struct cli *c, json_t *take_params)
+{
+	json_t *r;
+	int code = read_options(c, take_params);
+
+	if (code) {
+		json_decref(take_params);
+		return code;
+	}
+	code = rpc_call(c, "invite.make", take_params, 0, &r);
+	return code ? code : out_result(c, r, CLI_OK, print_made);
+}
+
+int cmd_invite(struct cli *c)
+{
+	return make(c, json_object());
+}
+
+int cmd_invite_reissue(struct cli *c)
+{
+	return make(c, json_pack("{s:s}", "instead", c->argv[0]));
+}
+
+static void print_revoked(struct cli *c, json_t *r)
+{
+	const json_t *i = json_object_get(r, "invite");
+
+	(void)c;
+	if (json_is_true(json_object_get(r, "changed")))
+		printf("%s is revoked; offline members will be updated when they reconnect\n", out_text(i, "id"));
+	else
+		printf("%s was already revoked\n", out_text(i, "id"));
+}
+
+int cmd_invite_revoke(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "invite.revoke", json_pack("{s:s}", "id", c->argv[0]), 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_revoked);
+}
+
+static void print_list(struct cli *c, json_t *r)
+{
+	static const char *const headings[] = {"ID", "STATE", "USED", "ASK", "UNTIL", "TAGS", "?BY", NULL};
+	const json_t *list = json_object_get(r, "invites"), *i;
+	struct out_table *t;
+	size_t n;
+
+	if (!json_array_size(list)) {
+		printf("no invitations\n");
+		return;
+	}
+	t = out_table_new(c, headings);
+	json_array_foreach(list, n, i) {
+		char used[32], ask[24], until[32], peer[OUT_WHO_SIZE];
+
+		(void)snprintf(used, sizeof(used), "%lld of %lld", out_number(i, "used"), out_number(i, "uses"));
+		(void)snprintf(ask, sizeof(ask), "%zu", json_array_size(json_object_get(i, "pending")));
+		out_table_row(t, (const char *const[]){out_text(i, "id"), out_text(i, "state"), used, ask,
+					 out_time(c, out_text(i, "until"), until), out_text(i, "tags"),
+					 out_first(c, i, "made_by", peer)});
+	}
+	out_table_print(t);
+}
+
+int cmd_invite_list(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "invite.list", NULL, 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_list);
+}
+
+/* ---- for member approve ---- */
+
+static int pick_invite(struct cli *c, const char *id, const json_t *list, const json_t **ret)
+{
+	const json_t *i, *found = NULL;
+	size_t n;
+
+	json_array_foreach(list, n, i) {
+		if (strncmp(out_text(i, "id"), id, strlen(id)) != 0)
+			continue;
+		if (found)
+			return out_fail_reason(c, CLI_USAGE, 0, "ambiguous", "give a longer prefix, or the full ID",
+				NULL,
+				"several invitation IDs start with %s", id);
+		found = i;
+	}
+	*ret = found;
+	return found ? 0
+		     : out_fail_error(c, RPC_ERR_NOT_FOUND, "list the invitations: p2posctl invite list", NULL,
+			       "invitation %s is not known to this node", id);
+}
+
+/* Whoever came by it, unless those are more than were invited: one of them has a stolen string then, and a
+ * person has to say which. */
+static int take_pending(struct cli *c, const json_t *invite, json_t **ret)
+{
+	const char *id = out_text(invite, "id"), *state = out_text(invite, "state");
+	json_t *pending = json_object_get(invite, "pending");
+	long long left = out_number(invite, "uses") - out_number(invite, "used");
+
+	if (strcmp(state, "revoked") == 0)
+		return out_fail_reason(c, CLI_FAILED, 0, "revoked", "list the join requests: p2posctl member pending",
+			NULL,
+			"invitation %s was revoked", id);
+	if (strcmp(state, "used_up") == 0)
+		return out_fail_reason(c, CLI_FAILED, 0, "used_up", "create a replacement: p2posctl invite reissue ID",
+			NULL,
+			"invitation %s is used up", id);
+	if (json_array_size(pending) == 0 && strcmp(state, "expired") == 0)
+		return out_fail_reason(c, CLI_FAILED, 0, "expired", "create a replacement: p2posctl invite reissue ID",
+			NULL,
+			"invitation %s has expired, and no join request used it", id);
+	if (json_array_size(pending) == 0)
+		return out_fail_reason(c, CLI_TEMPFAIL, 0, "nobody", "list the join requests: p2posctl member pending",
+			NULL,
+			"no join request has used invitation %s yet", id);
+	if ((long long)json_array_size(pending) > left)
+		return out_fail_reason(c, CLI_FAILED, 0, "too_many",
+			"compare the peer IDs with those shown on the new servers, and approve them by ID: p2posctl "
+			"member pending",
+			json_pack("{s:O}", "pending", pending),
+			"%zu nodes request to join with invitation %s, but it allows only %lld more",
+			json_array_size(pending), id, left);
+	*ret = json_incref(pending);
+	return 0;
+}
+
+int invite_pick(struct cli *c, const char *id, json_t **ret)
+{
+	const json_t *invite = NULL;
+	json_t *r;
+	int code = rpc_call(c, "invite.list", NULL, 0, &r);
+
+	if (code)
+		return code;
+	code = pick_invite(c, id, json_object_get(r, "invites"), &invite);
+	if (!code)
+		code = take_pending(c, invite, ret);
+	json_decref(r);
+	return code;
+}

@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* join: this node's key and configuration out of a join string, or of what a member on the same network
+ * segment says; the node then knocks until an admin approves it (p2pos.md section 10). */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/admin/discovery.h"
+#include "cli/cmd.h"
+#include "cli/local/place.h"
+#include "cli/local/secret.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "config/config.h"
+#include "proto/base/err.h"
+#include "proto/base/plain.h"
+#include "proto/base/rfc3339.h"
+#include "proto/p2pos/tokens.h"
+
+#define WAIT_STEP_MS 250
+#define CLOCK_SEC    300 /* so much may clocks differ */
+
+static void print_join(struct cli *c, json_t *r)
+{
+	const char *id = out_text(json_object_get(r, "node"), "peer_id");
+
+	(void)c;
+	printf("Cluster   %s\nNode      %s\n", out_text(json_object_get(r, "cluster"), "id"), id);
+	if (json_object_get(r, "invitation"))
+		printf("Invited   %s\n", out_text(r, "invitation"));
+	if (json_object_get(r, "state"))
+		printf("State     %s\n", out_text(r, "state"));
+	else if (json_object_get(r, "invitation"))
+		printf("\nStart the node, then approve it on a member that has the admin key:\n"
+			"  p2posctl member approve --invite %s --admin-key @admin.key\n", out_text(r, "invitation"));
+	else
+		printf("\nStart the node, then approve it on a member that has the admin key:\n"
+		"  p2posctl member approve %.20s --admin-key @admin.key\n", id);
+}
+
+static int refuse_expired(struct cli *c, struct join_token *t)
+{
+	char at[RFC3339_SIZE];
+
+	rfc3339_text(t->expires, at);
+	join_token_deinit(t);
+	return out_fail(c, CLI_DATAERR, "get a new join string on any member: p2posctl node join-string",
+		"the join string expired at %s", at);
+}
+
+/* An invitation is short-lived, so a clock that is off is the likelier reason. */
+static int check_time(struct cli *c, struct join_token *t)
+{
+	char made[RFC3339_SIZE], until[RFC3339_SIZE], here[RFC3339_SIZE];
+	wall_t now = {cli_now().sec, 0};
+	bool is_over = t->expires.sec && wall_cmp(t->expires, cli_now()) < 0;
+
+	if (!t->is_invitation)
+		return is_over ? refuse_expired(c, t) : 0;
+	rfc3339_text(t->invite.from, made);
+	rfc3339_text(t->expires, until);
+	rfc3339_text(now, here);
+	if (!is_over && wall_cmp(now, wall_add_sec(t->invite.from, -CLOCK_SEC)) >= 0)
+		return 0;
+	join_token_deinit(t);
+	if (is_over)
+		return out_fail_reason(c, CLI_DATAERR, 0, "expired",
+			"create a new invitation on any member: p2posctl invite", NULL,
+			"the invitation expired at %s; this machine's clock shows %s", until, here);
+	return out_fail_reason(c, CLI_DATAERR, 0, "clock", "correct this machine's clock, then join again", NULL,
+		"the clocks differ: the invitation was created at %s, but this machine's clock shows %s", made, here);
+}
+
+static int read_token(struct cli *c, const char *where, struct join_token *ret)
+{
+	struct buf text = BUF_SECRET(JOIN_TEXT_MAX);
+	struct bytes word;
+	int code = 0, err;
+
+	if (plain_word(bytes_str(where), &word) == 0 && bytes_starts(word, BYTES_LIT(JOIN_PREFIX)))
+		code = buf_put(&text, word) ? out_fail(c, CLI_DATAERR, NULL, "the join string is too long") : 0;
+	else
+		code = secret_read(c, "the join string", where, SECRET_PLAIN, &text);
+	if (!code) {
+		err = join_token_parse(buf_bytes(&text), ret);
+		if (err)
+			code = out_fail(c, CLI_DATAERR,
+				"copy the whole string, or print it again on any member: p2posctl node join-string",
+				err == P2P_ERR_UNSUPPORTED ? "the join string was created by a newer version of p2pos"
+							   : "the join string is invalid or damaged");
+		else
+			code = check_time(c, ret);
+	}
+	buf_deinit(&text);
+	return code;
+}
+
+/* Adds the entries that are not there; returns how many those were. */
+static size_t add_entries(const struct join_token *t, json_t *entries)
+{
+	size_t before = json_array_size(entries);
+
+	for (size_t i = 0; i < t->bootstrap_count && json_array_size(entries) < CONFIG_BOOTSTRAP_MAX; i++) {
+		json_t *entry = json_pack("{s:s,s:s}", "type", t->bootstrap[i][0] == '/' ? "multiaddr" : "dns",
+			"address", t->bootstrap[i]);
+		size_t at = 0;
+
+		while (at < json_array_size(entries) && !json_equal(json_array_get(entries, at), entry))
+			at++;
+		if (at == json_array_size(entries))
+			json_array_append(entries, entry);
+		json_decref(entry);
+	}
+	return json_array_size(entries) - before;
+}
+
+/* The new node is what it was invited for. */
+static void add_tags(const struct join_token *t, json_t *config)
+{
+	struct bytes rest = bytes_str(t->invite.tags);
+	json_t *tags = json_object();
+	struct card_tag tag;
+
+	while (invite_tag_next(&rest, &tag))
+		json_object_setn_new(tags, (const char *)tag.key.at, tag.key.len,
+			json_stringn((const char *)tag.value.at, tag.value.len));
+	if (json_object_size(tags))
+		json_object_set_new(config, "node", json_pack("{s:O}", "tags", tags));
+	json_decref(tags);
+}
+
+static json_t *config_of(const struct join_token *t)
+{
+	json_t *entries = json_array(), *config;
+	char key[KEY_TEXT_SIZE];
+
+	(void)add_entries(t, entries);
+	config = json_pack("{s:s,s:s,s:o}", "cluster_id", t->cluster_id, "system_pubkey",
+		key_public_text(&t->system, key), "init_connections", entries);
+	add_tags(t, config);
+	return config;
+}
+
+/* A node of this cluster already: it learns the addresses that it does not have. */
+static int learn(struct cli *c, const struct place *p, const struct join_token *t, bool *ret_changed)
+{
+	json_t *config, *entries;
+	int code = place_read_config(c, p, &config);
+
+	*ret_changed = false;
+	if (code)
+		return code;
+	entries = json_object_get(config, "init_connections");
+	if (!json_is_array(entries)) {
+		entries = json_array();
+		json_object_set_new(config, "init_connections", entries);
+	}
+	*ret_changed = add_entries(t, entries) > 0;
+	if (*ret_changed)
+		return place_write_config(c, p, config);
+	json_decref(config);
+	return place_hand_over_config(c, p);
+}
+
+/* Whether the configuration that is there belongs to the same cluster. */
+static int check_existing(struct cli *c, const struct place *p, const struct join_token *t, bool *ret_done)
+{
+	json_t *config;
+	char key[KEY_TEXT_SIZE];
+	int code = place_read_config(c, p, &config);
+
+	*ret_done = false;
+	if (code || !config)
+		return code;
+	if (strcmp(out_text(config, "system_pubkey"), "-") == 0) {
+		json_decref(config); /* a file of defaults */
+		return 0;
+	}
+	*ret_done = strcmp(out_text(config, "cluster_id"), t->cluster_id) == 0 &&
+		    strcmp(out_text(config, "system_pubkey"), key_public_text(&t->system, key)) == 0;
+	json_decref(config);
+	return *ret_done ? 0 : out_fail(c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
+		"%s already belongs to a node of another cluster", p->config);
+}
+
+/* Does it make sense to wait on? 0, or the exit code: members refuse its invitation, or, when the time is over,
+ * what is missing. */
+static int judge_wait(struct cli *c, bool is_over)
+{
+	json_t *r = NULL;
+	char reason[32], why[160];
+	const char *state;
+	bool refused, nobody;
+
+	if (rpc_try(c, "invite.status", NULL, 0, &r, reason)) {
+		json_decref(r);
+		r = json_object(); /* a daemon that does not know invitations */
+	}
+	state = out_text(r, "state");
+	refused = strcmp(state, "-") != 0 && strcmp(state, "taken") != 0 && strcmp(state, "crowded") != 0;
+	nobody = json_is_integer(json_object_get(r, "met")) && out_number(r, "met") == 0;
+	(void)snprintf(reason, sizeof(reason), "%s", state);
+	(void)snprintf(why, sizeof(why), "%s", out_text(r, "text"));
+	json_decref(r);
+	if (refused)
+		return out_fail_reason(c, CLI_DATAERR, 0, reason,
+			strcmp(reason, "clock") == 0 ? "correct this machine's clock, then join again"
+						     : "create a new invitation on any member: p2posctl invite",
+			NULL, "%s", why);
+	if (is_over && nobody)
+		return out_fail(c, CLI_UNAVAILABLE,
+			"see which addresses were tried and why they failed: p2posctl explain",
+			"could not reach any member of the cluster");
+	if (is_over)
+		return out_fail(c, CLI_TEMPFAIL,
+			"approve it on a member: p2posctl member approve ID --admin-key @admin.key",
+			"timed out waiting for an admin to approve this node");
+	return 0;
+}
+
+/* Until the daemon says that it is in; the daemon itself may still have to be started. */
+static int wait_for_admission(struct cli *c, const struct place *p, int64_t ms, json_t *result)
+{
+	int64_t until;
+	char *socket = p->is_system ? NULL : secret_path(p->dir, "p2posd.sock");
+
+	if (socket && !c->socket)
+		c->socket = socket;
+	until = cli_clock_ms() + ms;
+	c->wait_ms = ms;
+	for (;;) {
+		json_t *health = NULL;
+		const char *state;
+		bool in;
+		int code = rpc_call(c, "node.health", NULL, 0, &health);
+
+		if (code) {
+			free(socket);
+			return code;
+		}
+		state = out_text(health, "state");
+		in = strcmp(state, "unconfigured") != 0;
+		if (in)
+			json_object_set_new(result, "state", json_string(state));
+		json_decref(health);
+		if (in)
+			break;
+		code = judge_wait(c, cli_clock_ms() >= until);
+		if (code) {
+			free(socket);
+			return code;
+		}
+		cli_pause_ms(WAIT_STEP_MS);
+	}
+	if (c->socket == socket)
+		c->socket = NULL;
+	free(socket);
+	return 0;
+}
+
+/* This node's own knock, signed with the secret of the invitation, which is not needed any more. */
+static int leave_invitation(struct cli *c, const struct place *p, const struct join_token *t, const struct peer_id *node)
+{
+	char *path = secret_path(p->dir, PLACE_INVITATION);
+	struct buf text = BUF_INIT;
+	const struct invite *list;
+	struct invite i;
+	int code;
+
+	invite_copy(&i, &t->invite);
+	(void)invite_knock_sign(&i, node, (wall_t){cli_now().sec, 0}, &t->secret); /* it is the first */
+	list = &i;
+	(void)invite_list_print(&text, &list, 1); /* no limit of its own */
+	code = secret_write(c, path, buf_bytes(&text));
+	if (!code)
+		code = place_hand_over(c, p, path);
+	invite_deinit(&i);
+	buf_deinit(&text);
+	free(path);
+	return code;
+}
+
+/* What is asked for beside the join string. */
+struct wishes {
+	int64_t wait_ms;   /* for admission; negative: not at all */
+	json_t *addresses; /* for the configuration: --listen and --announce */
+};
+
+static int join(struct cli *c, const struct place *p, const struct join_token *t, const struct wishes *w)
+{
+	struct key_pair node = {0};
+	struct peer_id id;
+	char text[PEER_ID_TEXT_SIZE], invitation[INVITE_ID_SIZE];
+	json_t *config, *result;
+	bool done, changed = true;
+	int code = check_existing(c, p, t, &done);
+
+	if (!code)
+		code = place_node_key(c, p, &node);
+	key_pair_peer_id(&node, &id);
+	key_pair_deinit(&node);
+	if (!code && !done) {
+		config = config_of(t);
+		json_object_update(config, w->addresses);
+		code = place_extend_config(c, p, config);
+	} else if (!code) {
+		code = learn(c, p, t, &changed);
+	}
+	if (!code && t->is_invitation)
+		code = leave_invitation(c, p, t, &id);
+	if (code)
+		return code;
+	result = json_pack("{s:b,s:{s:s},s:{s:s},s:{s:s}}", "changed", changed, "node", "peer_id",
+		peer_id_text(&id, text), "cluster", "id", t->cluster_id, "files", "config", p->config);
+	if (t->is_invitation)
+		json_object_set_new(result, "invitation", json_string(invite_id(&t->invite.key, invitation)));
+	if (w->wait_ms >= 0)
+		code = wait_for_admission(c, p, w->wait_ms, result);
+	if (code) {
+		json_decref(result);
+		return code;
+	}
+	return out_result(c, result, CLI_OK, print_join);
+}
+
+/* Before anything is made. */
+static int read_wishes(struct cli *c, struct wishes *w)
+{
+	const char *wait = cli_value(c, "wait");
+
+	if (cli_given(c, "wait") && cli_duration_ms(wait, &w->wait_ms))
+		return out_fail(c, CLI_USAGE, "use a duration such as 60s or 5m",
+			"--wait: '%s' is not a valid duration", wait);
+	return place_add_addresses(c, w->addresses);
+}
+
+int cmd_join(struct cli *c)
+{
+	struct wishes w = {.wait_ms = -1, .addresses = json_object()};
+	struct join_token t = {0};
+	struct place p = {0};
+	int code = read_wishes(c, &w);
+
+	if (!code && cli_given(c, "local") == (c->argc == 1))
+		code = out_fail(c, CLI_USAGE, "p2posctl join 'p2pos-join://...', or: p2posctl join --local",
+			"join needs either a join string or --local");
+	if (!code)
+		code = cli_given(c, "local") ? nearby_choose(c, &t) : read_token(c, c->argv[0], &t);
+	if (!code)
+		code = place_open(c, &p);
+	if (!code)
+		code = join(c, &p, &t, &w);
+	place_deinit(&p);
+	join_token_deinit(&t);
+	json_decref(w.addresses);
+	return code;
+}

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* member merge: two admins started from one list; what the one changed is done to the list of the other. */
+#include <string.h>
+
+#include "cli/admin/history.h"
+#include "cli/cmd.h"
+#include "cli/cmd/sign.h"
+#include "cli/local/secret.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/base/rfc3339.h"
+#include "proto/base/text.h"
+#include "proto/rpc/errors.h"
+
+/* The newest list that both were made from, empty when this node does not have it. */
+static int find_base(struct cli *c, const struct snapshot *change, const struct snapshot *held, struct snapshot *ret)
+{
+	struct buf hash = BUF_WITH_MAX(CHAIN_HASH_BYTES);
+	const json_t *row;
+	json_t *r = NULL;
+	int code = rpc_call(c, "member.history", NULL, 0, &r);
+	bool found = false;
+	size_t i;
+
+	if (code)
+		return code;
+	json_array_foreach(json_object_get(r, "snapshots"), i, row) {
+		buf_reset(&hash);
+		if (text_unhex(&hash, bytes_str(out_text(row, "hash"))) || hash.len != CHAIN_HASH_BYTES)
+			continue;
+		found = chain_names(&change->chain, hash.data) &&
+			(!held->chain.is_given || memcmp(held->hash, hash.data, hash.len) == 0 ||
+				chain_names(&held->chain, hash.data));
+		if (found)
+			break;
+	}
+	if (found)
+		code = history_fetch(c, out_text(row, "hash"), ret);
+	buf_deinit(&hash);
+	json_decref(r);
+	return code;
+}
+
+/* The newest change that was lost; NULL with the exit code when there is none. */
+static int newest_lost(struct cli *c, struct snapshot *ret)
+{
+	json_t *r = NULL;
+	const json_t *lost;
+	int code = rpc_call(c, "member.history", NULL, 0, &r);
+
+	if (code)
+		return code;
+	lost = json_array_get(json_object_get(r, "lost"), 0);
+	code = lost ? history_fetch(c, out_text(lost, "hash"), ret)
+		    : out_fail_error(c, RPC_ERR_NOT_FOUND, "list the stored snapshots: p2posctl member history", NULL,
+			      "this node knows of no change that lost a conflict");
+	json_decref(r);
+	return code;
+}
+
+static int read_file(struct cli *c, const char *where, struct snapshot *ret)
+{
+	struct buf text = BUF_WITH_MAX(SNAPSHOT_BYTES_MAX);
+	enum snapshot_reason why;
+	int code = secret_read(c, "the snapshot", where, SECRET_PLAIN, &text);
+
+	if (!code && snapshot_parse(text_trim(buf_bytes(&text)), ret, &why))
+		code = out_fail_error(c, RPC_ERR_SNAPSHOT_REJECTED,
+			"sign a draft first: p2posctl member sign DRAFT --admin-key @admin.key",
+			json_pack("{s:s}", "detail", snapshot_reason_name(why)), "%s is not a signed snapshot: %s",
+			where,
+			snapshot_reason_text(why));
+	buf_deinit(&text);
+	return code;
+}
+
+static json_t *ids_of(const struct member_list *l)
+{
+	json_t *a = json_array();
+	char id[PEER_ID_TEXT_SIZE];
+
+	for (size_t i = 0; i < l->count; i++)
+		json_array_append_new(a, json_string(peer_id_text(&l->peers[i], id)));
+	return a;
+}
+
+/* ---- before a list is published ---- */
+
+static void note_ids(struct cli *c, const char *sign, const json_t *lost, const char *key)
+{
+	char who[OUT_WHO_SIZE];
+
+	for (size_t i = 0; i < json_array_size(json_object_get(lost, key)); i++)
+		out_note(c, "  %s %s", sign, out_who_at(c, lost, key, i, who));
+}
+
+static int fail_changed(struct cli *c, const struct snapshot *s, const struct snapshot *held, const char *hint)
+{
+	char issuer[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
+	struct snapshot base = {0};
+	struct member_diff lost = {0};
+	int code = find_base(c, s, held, &base);
+	json_t *data = json_pack("{s:s,s:s,s:s}", "detail", "base_changed", "current_issuer", peer_id_text(&held->issuer, issuer),
+		"current_issued_at", rfc3339_text(held->issued_at, at)), *what, *names;
+
+	if (!code && base.member_count) {
+		member_diff_missing(&base, held, s, &lost);
+		what = json_object();
+		names = history_names(c);
+		history_put_ids(what, "added", &lost.added, names);
+		history_put_ids(what, "removed", &lost.removed, names);
+		json_decref(names);
+		out_note(c, "Publishing this would undo what %s changed:", issuer);
+		note_ids(c, "+", what, "added");
+		note_ids(c, "-", what, "removed");
+		json_object_set_new(data, "lost", what);
+	}
+	member_diff_deinit(&lost);
+	snapshot_deinit(&base);
+	return out_fail_error(c, RPC_ERR_SNAPSHOT_STALE, hint, data,
+		"base changed: %s signed another snapshot at %s, after this change was planned", issuer, at);
+}
+
+int change_check_base(struct cli *c, const json_t *list, const char *hint)
+{
+	char *text = json_dumps(list, JSON_COMPACT);
+	struct snapshot s = {0}, held = {0};
+	json_t *r = NULL;
+	char reason[32];
+	int code = 0;
+
+	/* Whatever else is wrong with it, the node says. */
+	if (text && snapshot_parse(bytes_str(text), &s, NULL) == 0 && s.chain.is_given &&
+		rpc_try(c, "member.export", NULL, 0, &r, reason) == 0) {
+		code = history_parse(c, r, &held);
+		if (!code && snapshot_is_unaware(&s, &held))
+			code = fail_changed(c, &s, &held, hint);
+	}
+	free(text);
+	snapshot_deinit(&s);
+	snapshot_deinit(&held);
+	return code;
+}
+
+int cmd_member_merge(struct cli *c)
+{
+	const char *which = c->argc ? c->argv[0] : NULL;
+	struct snapshot change = {0}, held = {0}, base = {0};
+	struct member_diff d = {0};
+	int code = !which ? newest_lost(c, &change)
+		   : *which == '@' || strcmp(which, "-") == 0 ? read_file(c, which, &change)
+							      : history_fetch(c, which, &change);
+
+	if (!code)
+		code = history_fetch(c, "0", &held);
+	if (!code)
+		code = find_base(c, &change, &held, &base);
+	if (!code && !base.member_count)
+		code = out_fail_error(c, RPC_ERR_SNAPSHOT_STALE, NULL, NULL,
+			"this node does not have the snapshot that the change was based on");
+	if (!code) {
+		member_diff_missing(&base, &change, &held, &d);
+		code = change_members(c, json_pack("{s:o,s:o}", "add", ids_of(&d.added), "remove", ids_of(&d.removed)));
+		member_diff_deinit(&d);
+	}
+	snapshot_deinit(&change);
+	snapshot_deinit(&held);
+	snapshot_deinit(&base);
+	return code;
+}

@@ -1,0 +1,429 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* migrate: a node of the original, as its directory lies there, becomes this node (docs/migrate.md).
+ *
+ * Its identity, configuration and database are taken over; the directory is only read. The original keeps no
+ * signed list, only the names of the members: so a member that runs is asked for it, and where none has it, an
+ * admin signs those names again. The configuration comes last, so that a run that was cut short is finished
+ * by running it again. */
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/admin/fetch.h"
+#include "cli/cmd.h"
+#include "cli/local/place.h"
+#include "cli/local/secret.h"
+#include "cli/ui/out.h"
+#include "config/file.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/plain.h"
+
+#define MEMBERS_BYTES_MAX (8 * 1024 * 1024) /* the lines of p2posd --original */
+#define EXIT_IN_USE       75
+#define UNIT              "/etc/systemd/system/multi-user.target.wants/p2pos.service" /* while it is enabled */
+
+struct migration {
+	struct cli *c;
+	const char *from;
+	struct place place;
+	json_t *doc;        /* the original's configuration */
+	struct config *cfg; /* the same, read */
+	struct key_pair node;
+	struct seek_member *members; /* of the original's list, unsigned */
+	size_t member_count;
+	struct snapshot list;
+	bool has_list;
+	const char *list_from; /* "member", "admin" or NULL */
+	struct maddr member_at; /* the member that gave it */
+};
+
+/* ---- the original's configuration ---- */
+
+static int refuse_faults(struct cli *c, const char *path, const struct config_report *r)
+{
+	const struct config_fault *f = r->count ? &r->faults[0] : NULL;
+
+	for (unsigned i = 0; i < r->count; i++)
+		if (r->faults[i].is_error) {
+			f = &r->faults[i];
+			break;
+		}
+	return out_fail(c, CLI_CONFIG, "correct that file, then run the command again",
+		"%s: %s%s%s", path, f ? f->pointer : "",
+		f && f->pointer[0] ? ": " : "", f ? f->message : "invalid");
+}
+
+static int read_config(struct migration *m)
+{
+	char *path = secret_path(m->from, "config.json");
+	struct config_report *report = xcalloc(1, sizeof(*report));
+	struct buf text = BUF_SECRET(CONFIG_BYTES_MAX);
+	int err = file_read(path, &text, NULL), code = 0;
+	struct plain_flaw flaw;
+	struct bytes plain;
+
+	if (err)
+		code = out_fail(m->c, err == P2P_ERR_NOT_FOUND ? CLI_NOINPUT : CLI_NOPERM,
+			"give the working directory of the Go implementation, which contains config.json and sqlite.db",
+			"cannot read %s: %s", path, err_text(err));
+	else if (config_parse(buf_bytes(&text), m->cfg, report))
+		code = refuse_faults(m->c, path, report);
+	else if (key_private_parse_text(bytes_str(m->cfg->node_private_key), &m->node))
+		code = out_fail(m->c, CLI_DATAERR,
+			"a node that has never run has no identity to migrate: join the cluster as a new node",
+			"%s has no node_private_key", path);
+	else if (!m->cfg->has_system_key)
+		code = out_fail(m->c, CLI_CONFIG,
+			"add the system public key to that file: p2posd needs it to verify snapshots",
+			"%s has no system_pubkey", path);
+	if (!code && plain_text(buf_bytes(&text), &plain, &flaw) == 0)
+		m->doc = json_loadb((const char *)plain.at, plain.len, 0, NULL);
+	buf_deinit(&text);
+	free(report);
+	free(path);
+	return code;
+}
+
+/* ---- is it over with the original? ---- */
+
+/* Would systemd start it again at the next boot, beside this node and with the same key? */
+static bool is_enabled(const char *from)
+{
+	static const char key[] = "\nWorkingDirectory=";
+	struct buf text = BUF_WITH_MAX(65536);
+	char *real = realpath(from, NULL);
+	const char *at = file_read(UNIT, &text, NULL) == 0 ? strstr(buf_cstr(&text), key) : NULL;
+	bool is = at && real && strncmp(at + sizeof(key) - 1, real, strlen(real)) == 0 &&
+		  strchr("/\n", at[sizeof(key) - 1 + strlen(real)]);
+
+	free(real);
+	buf_deinit(&text);
+	return is;
+}
+
+static int refuse_running(struct cli *c, const char *what)
+{
+	return out_fail(c, CLI_FAILED,
+		"two nodes must not share a key; stop and disable the old service: systemctl disable --now p2pos",
+		"%s", what);
+}
+
+/* ---- its database ---- */
+
+/* p2posd beside this program, or else the one in PATH. */
+static void run_p2posd(const char *data_dir, const char *from, int out)
+{
+	char self[4096];
+	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 16);
+	char *slash;
+
+	if (dup2(out, STDOUT_FILENO) < 0 || dup2(out, STDERR_FILENO) < 0)
+		_exit(127);
+	self[n > 0 ? n : 0] = '\0';
+	slash = strrchr(self, '/');
+	if (slash) {
+		memcpy(slash + 1, "p2posd", sizeof("p2posd"));
+		execl(self, "p2posd", "--data-dir", data_dir, "--original", from, (char *)NULL);
+	}
+	execlp("p2posd", "p2posd", "--data-dir", data_dir, "--original", from, (char *)NULL);
+	_exit(127);
+}
+
+/* What it prints, the members or what went wrong, in `said`; its exit code. */
+static int take_database(struct migration *m, struct buf *said)
+{
+	int fd[2], status = 0;
+	uint8_t chunk[4096];
+	ssize_t n;
+	pid_t pid;
+
+	if (pipe(fd) != 0)
+		return 127;
+	pid = fork();
+	if (pid == 0)
+		run_p2posd(m->place.dir, m->from, fd[1]);
+	close(fd[1]);
+	while ((n = read(fd[0], chunk, sizeof(chunk))) > 0 || (n < 0 && errno == EINTR))
+		(void)buf_put(said, bytes_of(chunk, n > 0 ? (size_t)n : 0)); /* what is too long ends in the middle */
+	close(fd[0]);
+	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		;
+	return pid > 0 && WIFEXITED(status) ? WEXITSTATUS(status) : 127;
+}
+
+/* "ID ADDRESS" a line. */
+static void read_members(struct migration *m, char *said)
+{
+	char *line;
+
+	while ((line = strsep(&said, "\n"))) {
+		char *addr = line + strcspn(line, " ");
+		struct seek_member one = {0};
+
+		if (peer_id_parse(bytes_of(line, (size_t)(addr - line)), &one.peer))
+			continue;
+		(void)maddr_parse(bytes_str(*addr ? addr + 1 : addr), &one.seen); /* never seen */
+		if ((m->member_count & (m->member_count - 1)) == 0)
+			m->members = xrealloc(m->members, (m->member_count ? 2 * m->member_count : 1) * sizeof(one));
+		m->members[m->member_count++] = one;
+	}
+}
+
+/* Root has made them, and the service is to write them. */
+static int hand_over_files(struct migration *m)
+{
+	DIR *dir = opendir(m->place.dir);
+	const struct dirent *e;
+	int code = 0;
+
+	while (dir && !code && (e = readdir(dir)))
+		if (strncmp(e->d_name, "p2pos.", 6) == 0) {
+			char *path = secret_path(m->place.dir, e->d_name);
+
+			code = place_hand_over(m->c, &m->place, path);
+			free(path);
+		}
+	if (dir)
+		closedir(dir);
+	return code;
+}
+
+/* Without the name of who says it. */
+static const char *first_line(char *text)
+{
+	static const char who[] = "p2posd: ";
+
+	text[strcspn(text, "\n")] = '\0';
+	return strncmp(text, who, sizeof(who) - 1) == 0 ? text + sizeof(who) - 1 : text;
+}
+
+static int take_over_database(struct migration *m)
+{
+	struct buf said = BUF_WITH_MAX(MEMBERS_BYTES_MAX);
+	int status = take_database(m, &said), code = 0;
+	char *text = xstrdup(buf_cstr(&said));
+
+	if (status == EXIT_IN_USE)
+		code = refuse_running(m->c, first_line(text));
+	else if (status != 0)
+		code = out_fail(m->c, CLI_CANTCREAT,
+			"if p2posd is already running, stop it first: systemctl stop p2posd",
+			"cannot import the database: %s", text[0] ? first_line(text) : "cannot run p2posd");
+	else
+		read_members(m, text);
+	free(text);
+	buf_deinit(&said);
+	return code ? code : hand_over_files(m);
+}
+
+/* ---- identity and configuration ---- */
+
+static int check_existing(struct migration *m, bool *ret_done)
+{
+	char key[KEY_TEXT_SIZE];
+	json_t *there;
+	int code = place_read_config(m->c, &m->place, &there);
+
+	*ret_done = false;
+	if (code || !there || strcmp(out_text(there, "system_pubkey"), "-") == 0) {
+		json_decref(there); /* none, or a file of defaults */
+		return code;
+	}
+	*ret_done = strcmp(out_text(there, "cluster_id"), m->cfg->cluster_id) == 0 &&
+		    strcmp(out_text(there, "system_pubkey"), key_public_text(&m->cfg->system_key, key)) == 0;
+	json_decref(there);
+	return *ret_done ? 0 : out_fail(m->c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
+		"%s already belongs to a node of another cluster", m->place.config);
+}
+
+static int write_key(struct migration *m)
+{
+	char text[KEY_TEXT_SIZE];
+	int code = secret_create_line(m->c, m->place.node_key, key_private_text(&m->node, text));
+
+	mem_wipe(text, sizeof(text));
+	return code ? code : place_hand_over(m->c, &m->place, m->place.node_key);
+}
+
+/* The database may have but the ports from which members called: an address that answered is kept. */
+static void keep_address(const struct migration *m, json_t *doc)
+{
+	json_t *entries = json_object_get(doc, "init_connections");
+	char text[MADDR_TEXT_MAX + 1];
+
+	for (size_t i = 0; i < m->cfg->bootstrap_count; i++)
+		if (m->cfg->bootstrap[i].type == BOOTSTRAP_MULTIADDR && maddr_eq(&m->cfg->bootstrap[i].maddr, &m->member_at))
+			return;
+	if (!json_is_array(entries)) {
+		entries = json_array();
+		json_object_set_new(doc, "init_connections", entries);
+	}
+	json_array_append_new(entries, json_pack("{s:s,s:s}", "type", "multiaddr", "address", maddr_text(&m->member_at, text)));
+}
+
+/* As it was, but the key is in a file of its own, and what is not set is left out. */
+static int write_config(struct migration *m)
+{
+	json_t *doc = json_incref(m->doc);
+
+	if (m->member_at.len)
+		keep_address(m, doc);
+	json_object_del(doc, "node_private_key");
+	if (!*m->cfg->admin_proof)
+		json_object_del(doc, "admin_proof");
+	return place_write_config(m->c, &m->place, doc);
+}
+
+/* ---- the signed list ---- */
+
+static int sign_list(struct migration *m)
+{
+	struct snapshot_rules rules = {.cluster_id = m->cfg->cluster_id, .system = &m->cfg->system_key,
+		.source = SNAPSHOT_LOCAL, .now = cli_now()};
+	struct member_list members = {0};
+	enum snapshot_reason why;
+	struct peer_id self;
+	struct admin admin;
+	int code = admin_read(m->c, NULL, &admin);
+
+	if (code)
+		return code;
+	key_pair_peer_id(&m->node, &self);
+	(void)member_list_add(&members, &self);
+	for (size_t i = 0; i < m->member_count; i++)
+		(void)member_list_add(&members, &m->members[i].peer); /* itself is among them */
+	if (snapshot_build(&m->list, m->cfg->cluster_id, cli_now(), &members, &admin.proof, &admin.key, &why) == 0) {
+		m->has_list = true;
+		m->list_from = "admin";
+		(void)snapshot_check(&m->list, &rules, &why);
+	}
+	if (why != SNAPSHOT_OK)
+		code = out_fail_reason(m->c, CLI_DATAERR, 1103, "admin_proof_invalid",
+			"use the admin bundle that the installer of the Go implementation printed for this cluster",
+			NULL,
+			"this admin cannot sign for cluster %s: %s", m->cfg->cluster_id, snapshot_reason_text(why));
+	member_list_deinit(&members);
+	admin_deinit(&admin);
+	return code;
+}
+
+/* The node takes it at its first start, as after `init`. */
+static int find_list(struct migration *m)
+{
+	int code = 0;
+
+	if (seek_list(m->c, m->cfg, &m->node, m->members, m->member_count, &m->list, &m->member_at) == 0) {
+		m->has_list = true;
+		m->list_from = "member";
+	} else if (cli_given(m->c, "admin-key")) {
+		code = sign_list(m);
+	}
+	if (!code && m->has_list)
+		code = secret_write(m->c, m->place.first_snapshot, buf_bytes(&m->list.raw));
+	if (!code && m->has_list)
+		code = place_hand_over(m->c, &m->place, m->place.first_snapshot);
+	return code;
+}
+
+/* ---- what is left ---- */
+
+/* A word of a command line. */
+static void put_word(struct buf *out, const char *word)
+{
+	bool is_plain = word[strcspn(word, " \t\n\"'$`\\&;|<>()*?[]#~")] == '\0';
+
+	(void)buf_printf(out, is_plain ? "%s" : "'%s'", word);
+}
+
+static void put_next(const struct migration *m, struct buf *out)
+{
+	struct buf from = BUF_INIT, dir = BUF_INIT;
+
+	put_word(&from, m->from);
+	put_word(&dir, m->place.dir);
+	if (!m->has_list)
+		(void)buf_printf(out, "p2posctl migrate %s%s%s --admin-key @admin.bundle", buf_cstr(&from),
+			m->place.is_system ? "" : " --data-dir ", m->place.is_system ? "" : buf_cstr(&dir));
+	else if (m->place.is_system)
+		(void)buf_put_str(out, "systemctl enable --now p2posd");
+	else
+		(void)buf_printf(out, "p2posd --data-dir %s", buf_cstr(&dir));
+	buf_deinit(&from);
+	buf_deinit(&dir);
+}
+
+static void print_migrated(struct cli *c, json_t *r)
+{
+	const char *from = json_string_value(json_object_get(r, "list_from"));
+
+	(void)c;
+	printf("Cluster   %s, %lld members\nNode      %s (unchanged)\nConfig    %s\n",
+		out_text(json_object_get(r, "cluster"), "id"),
+		out_number(json_object_get(r, "cluster"), "members"), out_text(json_object_get(r, "node"), "peer_id"),
+		out_text(json_object_get(r, "files"), "config"));
+	if (!from)
+		printf("\nNo running member provided the signed snapshot. Sign a new one with the admin bundle:\n");
+	else
+		printf("Snapshot  signed, from %s\n\nNext step:\n", strcmp(from, "admin") == 0 ? "this admin"
+		: "a running member");
+	printf("  %s\n", out_text(r, "next"));
+}
+
+static int report(struct migration *m, bool changed)
+{
+	char id[PEER_ID_TEXT_SIZE];
+	struct buf next = BUF_INIT;
+	struct peer_id self;
+	json_t *r;
+
+	key_pair_peer_id(&m->node, &self);
+	put_next(m, &next);
+	r = json_pack("{s:b,s:{s:s},s:{s:s,s:I},s:{s:s},s:s?,s:s}", "changed", changed, "node", "peer_id",
+		peer_id_text(&self, id), "cluster", "id", m->cfg->cluster_id, "members",
+		(json_int_t)(m->has_list ? m->list.member_count : m->member_count), "files", "config", m->place.config,
+		"list_from", m->list_from, "next", buf_cstr(&next));
+	buf_deinit(&next);
+	return out_result(m->c, r, CLI_OK, print_migrated);
+}
+
+static int migrate(struct migration *m)
+{
+	bool done;
+	int code = read_config(m);
+
+	if (!code && is_enabled(m->from))
+		code = refuse_running(m->c, "p2pos.service is enabled and would start the Go implementation again");
+	if (!code)
+		code = place_open(m->c, &m->place);
+	if (!code)
+		code = check_existing(m, &done);
+	if (!code)
+		code = take_over_database(m);
+	if (!code)
+		code = write_key(m);
+	if (!code)
+		code = find_list(m);
+	if (!code)
+		code = done ? place_hand_over_config(m->c, &m->place) : write_config(m);
+	return code ? code : report(m, !done);
+}
+
+int cmd_migrate(struct cli *c)
+{
+	struct migration m = {.c = c, .from = c->argv[0], .cfg = xcalloc(1, sizeof(*m.cfg))};
+	int code = migrate(&m);
+
+	snapshot_deinit(&m.list);
+	key_pair_deinit(&m.node);
+	json_decref(m.doc);
+	config_deinit(m.cfg);
+	free(m.cfg);
+	free(m.members);
+	place_deinit(&m.place);
+	return code;
+}

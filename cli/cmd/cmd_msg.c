@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* msg list, show, read, queue, dead: what came, what went, what still waits. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/cmd/msg.h"
+#include "cli/rpc.h"
+#include "cli/ui/escape.h"
+#include "cli/ui/out.h"
+#include "proto/base/rfc3339.h"
+#include "proto/base/text.h"
+
+#define EXPORT_ROWS    100 /* at once */
+#define LINE_BYTES_MAX 60 /* of a message in a table; the rest is for `msg show` */
+
+int msg_body(const json_t *m, struct buf *out)
+{
+	const json_t *body = json_object_get(m, "body"), *coded = json_object_get(m, "body_base64");
+
+	if (coded)
+		return text_unbase64(out, bytes_str(json_string_value(coded)));
+	return buf_put(out, bytes_of(json_string_value(body), json_string_length(body)));
+}
+
+bool msg_fetch_body(struct cli *c, const char *id, struct buf *out)
+{
+	char reason[32];
+	json_t *r;
+	int err;
+
+	if (rpc_try(c, "msg.get", json_pack("{s:s}", "id", id), 0, &r, reason))
+		return false;
+	err = msg_body(json_object_get(r, "message"), out);
+	json_decref(r);
+	return err == 0;
+}
+
+/* The first line of it, as far as it fits. */
+static const char *first_line(const json_t *m, struct buf *to)
+{
+	const json_t *text = json_object_get(m, "preview");
+	struct bytes all = bytes_of(json_string_value(text), json_string_length(text));
+	const uint8_t *end = all.len ? memchr(all.at, '\n', all.len) : NULL;
+	struct bytes line = end ? bytes_head(all, (size_t)(end - all.at)) : all;
+	char size[32];
+
+	buf_reset(to);
+	if (!json_is_string(text)) {
+		(void)snprintf(size, sizeof(size), "(%lld bytes)", out_number(m, "size"));
+		(void)buf_put_str(to, size);
+		return buf_cstr(to);
+	}
+	if (line.len > LINE_BYTES_MAX) {
+		size_t len = LINE_BYTES_MAX;
+
+		while (len > 0 && (line.at[len] & 0xc0) == 0x80)
+			len--;
+		line = bytes_head(line, len);
+	}
+	shown(to, line, false);
+	if ((long long)line.len < out_number(m, "size") && !(end && line.len + 1 == (size_t)out_number(m, "size")))
+		(void)buf_put_str(to, "...");
+	return buf_cstr(to);
+}
+
+static void print_list(struct cli *c, json_t *r)
+{
+	/* A terminal shows the name first and keeps its width for the text. */
+	const char *const headings[] = {"NO", "?AGE", "|DIR", "^NODE", "STATE", "?TOPIC", "TEXT",
+		c->tty ? NULL : OUT_LAST, NULL};
+	const json_t *list = json_object_get(r, "messages"), *m;
+	struct buf text = BUF_INIT;
+	struct out_table *t;
+	size_t i;
+
+	if (!json_array_size(list)) {
+		printf("no messages\n");
+		return;
+	}
+	t = out_table_new(c, headings);
+	json_array_foreach(list, i, m) {
+		char no[24], age[32], who[OUT_WHO_SIZE], last[OUT_WHO_SIZE];
+		const char *reason = out_text(m, json_object_get(m, "delayed") ? "delayed" : "reason");
+
+		(void)snprintf(no, sizeof(no), "%lld", out_number(m, "number"));
+		out_table_row(t, (const char *const[]){no, out_age(out_text(m, "created_at"), age),
+					 strcmp(out_text(m, "direction"), "out") == 0 ? "to" : "from", out_first(c, m, "peer_id", who),
+					 strcmp(reason, "-") == 0 ? out_text(m, "state") : reason, out_text(m, "topic"),
+					 first_line(m, &text), out_last(c, m, "peer_id", last)});
+	}
+	out_table_print(t);
+	buf_deinit(&text);
+	if (!json_is_null(json_object_get(r, "next")))
+		out_note(c, "to see older messages: --before %lld", out_number(r, "next"));
+}
+
+int cmd_msg_list(struct cli *c)
+{
+	const char *before = cli_value(c, "before"), *limit = cli_value(c, "limit");
+	json_t *r, *params = json_pack("{s:s*, s:s*, s:s*, s:s*}", "peer", cli_value(c, "with"), "group", cli_value(c, "group"), "topic", cli_value(c, "topic"), "text",
+			   cli_value(c, "text"));
+	wall_t since = WALL_ZERO;
+	char text[RFC3339_SIZE];
+	int code = cli_time(c, "since", &since);
+
+	if (code) {
+		json_decref(params);
+		return code;
+	}
+	if (!wall_is_zero(since)) {
+		json_object_set_new(params, "since", json_string(rfc3339_text(since, text)));
+	}
+	if (before)
+		json_object_set_new(params, "before", json_integer(strtoll(before, NULL, 10)));
+	if (limit)
+		json_object_set_new(params, "limit", json_integer(strtoll(limit, NULL, 10)));
+	code = rpc_call(c, "msg.list", params, 0, &r);
+	return code ? code : out_result(c, r, CLI_OK, print_list);
+}
+
+void msg_print(struct cli *c, const json_t *m)
+{
+	struct buf body = BUF_INIT, text = BUF_INIT;
+	char who[OUT_WHO_SIZE], time[32];
+
+	printf("%-9s %s\n", strcmp(out_text(m, "direction"), "out") == 0 ? "To" : "From", out_who(c, m, "peer_id", who));
+	printf("Created   %s\n", out_time(c, out_text(m, "created_at"), time));
+	printf("State     %s", out_text(m, "state"));
+	if (!json_is_null(json_object_get(m, "reason")))
+		printf(": %s", out_text(m, "reason"));
+	if (json_object_get(m, "delayed"))
+		printf(": the recipient's queue is full");
+	putchar('\n');
+	if (json_is_string(json_object_get(m, "delivered_at")))
+		printf("Delivered %s\n", out_time(c, out_text(m, "delivered_at"), time));
+	if (json_is_string(json_object_get(m, "read_at")))
+		printf("Read      %s\n", out_time(c, out_text(m, "read_at"), time));
+	if (json_is_string(json_object_get(m, "topic")))
+		printf("Topic     %s\n", out_text(m, "topic"));
+	if (json_is_string(json_object_get(m, "signed_by")))
+		printf("Signed by %s (admin)\n", out_who(c, m, "signed_by", who));
+	printf("ID        %s\n", out_text(m, "id"));
+	if (json_is_string(json_object_get(m, "in_reply_to")))
+		printf("Reply to  %s\n", out_text(m, "in_reply_to"));
+	if (msg_body(m, &body))
+		buf_reset(&body); /* the daemon made it: it is base64 */
+	shown(&text, buf_bytes(&body), true);
+	printf("\n%s%s", buf_cstr(&text), text.len && text.data[text.len - 1] == '\n' ? "" : "\n");
+	buf_deinit(&text);
+	buf_deinit(&body);
+}
+
+static void print_one(struct cli *c, json_t *r)
+{
+	msg_print(c, json_object_get(r, "message"));
+}
+
+int cmd_msg_show(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "msg.get", json_pack("{s:s}", "id", c->argv[0]), 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_one);
+}
+
+static json_t *words(const struct cli *c, int from)
+{
+	json_t *list = json_array();
+
+	for (int i = from; i < c->argc; i++)
+		json_array_append_new(list, json_string(c->argv[i]));
+	return list;
+}
+
+static void print_changed(struct cli *c, json_t *r)
+{
+	(void)c;
+	puts(json_is_true(json_object_get(r, "changed")) ? "done" : "nothing to change");
+}
+
+static int change(struct cli *c, const char *method, int from)
+{
+	json_t *r;
+	int code = rpc_call(c, method, json_pack("{s:o}", "ids", words(c, from)), 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_changed);
+}
+
+int cmd_msg_read(struct cli *c)
+{
+	return change(c, "msg.read", 0);
+}
+
+/* All of them, whole, a JSON document a line. */
+static int export_dead(struct cli *c)
+{
+	json_t *r, *one, *m, *next = json_integer(0);
+	size_t i;
+	int code = 0;
+
+	while (!code && json_is_integer(next)) {
+		code = rpc_call(c, "msg.list", json_pack("{s:b, s:O, s:i}", "dead", 1, "before", next, "limit", EXPORT_ROWS), 0, &r);
+		if (code)
+			break;
+		json_decref(next);
+		next = json_incref(json_object_get(r, "next"));
+		json_array_foreach(json_object_get(r, "messages"), i, m) {
+			code = rpc_call(c, "msg.get", json_pack("{s:O}", "id", json_object_get(m, "id")), 0, &one);
+			if (code)
+				break;
+			if (json_dumpf(json_object_get(one, "message"), stdout, JSON_COMPACT) || putchar('\n') == EOF)
+				code = out_fail(c, CLI_IOERR, NULL, "cannot write to standard output");
+			json_decref(one);
+		}
+		json_decref(r);
+	}
+	json_decref(next);
+	return code;
+}
+
+int cmd_msg_dead(struct cli *c)
+{
+	const char *verb = c->argc ? c->argv[0] : "list";
+	json_t *r;
+	int code;
+
+	if (strcmp(verb, "list") == 0) {
+		code = rpc_call(c, "msg.list", json_pack("{s:b}", "dead", 1), 0, &r);
+		return code ? code : out_result(c, r, CLI_OK, print_list);
+	}
+	if (strcmp(verb, "export") == 0)
+		return export_dead(c);
+	if (c->argc < 2 || (strcmp(verb, "retry") != 0 && strcmp(verb, "drop") != 0))
+		return out_fail(c, CLI_USAGE,
+			"list the undeliverable messages: p2posctl msg dead; show the usage: p2posctl msg dead --help",
+			"unknown action '%s'", verb);
+	return change(c, strcmp(verb, "retry") == 0 ? "msg.retry" : "msg.drop", 1);
+}
+
+static void print_queue(struct cli *c, json_t *r)
+{
+	static const char *const headings[] = {"NODE", "REACHED", "WAIT TO GO|OUTBOX", "?BYTES",
+		"TO BE READ|UNREAD", "?BYTES", OUT_LAST, NULL};
+	const json_t *list = json_object_get(r, "peers"), *p;
+	struct out_table *t;
+	size_t i;
+
+	if (!json_array_size(list)) {
+		printf("no queued messages\n");
+		return;
+	}
+	t = out_table_new(c, headings);
+	json_array_foreach(list, i, p) {
+		static const char *const keys[] = {"waiting", "waiting_bytes", "unread", "unread_bytes"};
+		char n[4][24], who[OUT_WHO_SIZE], last[OUT_WHO_SIZE];
+
+		for (size_t k = 0; k < 4; k++)
+			(void)snprintf(n[k], sizeof(n[k]), "%lld", out_number(p, keys[k]));
+		out_table_row(t, (const char *const[]){out_first(c, p, "peer_id", who),
+					 json_is_true(json_object_get(p, "reached")) ? "yes" : "no", n[0], n[1], n[2], n[3],
+					 out_last(c, p, "peer_id", last)});
+	}
+	out_table_print(t);
+	json_array_foreach(list, i, p) {
+		char who[OUT_WHO_SIZE];
+
+		if (json_is_true(json_object_get(p, "receiver_full")))
+			printf("The queue of %s is full. Delivery resumes when it reads its messages or has room.\n",
+				out_who(c, p, "peer_id", who));
+	}
+}
+
+int cmd_msg_queue(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "msg.queue", NULL, 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_queue);
+}

@@ -1,0 +1,599 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* msg send: a message to one or many, and what becomes of it. */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/cmd.h"
+#include "cli/cmd/msg.h"
+#include "cli/local/secret.h"
+#include "cli/messages/file_upload.h"
+#include "cli/rpc.h"
+#include "cli/ui/escape.h"
+#include "cli/ui/out.h"
+#include "proto/base/err.h"
+#include "proto/base/text.h"
+#include "proto/messages/outcome.h"
+#include "proto/messages/scan.h"
+
+#define WAIT_MS_DEFAULT 60000
+#define PLAIN_MAX	(200 * 1024) /* a longer text goes in base64: escaped, it could be too long for a line of the socket */
+
+enum aim { AIM_KEPT, AIM_DELIVERED, AIM_READ, AIM_REPLY };
+
+struct sent {
+	struct cli *c;
+	enum aim aim;
+	json_t *result; /* of msg.send; each message gets a `state`, a `reason` and perhaps an `answer`, an `outcome`,
+			 * an `exit_code` and a count of `attempts` */
+	size_t open;    /* of whose the aim is not reached */
+};
+
+int msg_put_body(struct cli *c, json_t *params, struct bytes body)
+{
+	struct buf coded = BUF_INIT;
+
+	if (body.len > MESSAGE_BODY_MAX)
+		return out_fail(c, CLI_DATAERR, NULL, "the message is too large: %zu bytes, and the limit is %d",
+			body.len, MESSAGE_BODY_MAX);
+	if (body.len <= PLAIN_MAX && text_is_utf8(body) && !(body.len && memchr(body.at, '\0', body.len))) {
+		json_object_set_new(params, "body", json_stringn((const char *)body.at, body.len));
+		return 0;
+	}
+	(void)text_base64(&coded, body); /* no maximum, cannot fail */
+	json_object_set_new(params, "body_base64", json_stringn((const char *)coded.data, coded.len));
+	buf_deinit(&coded);
+	return 0;
+}
+
+int msg_read_count(struct cli *c, const char *option, uint64_t max, uint64_t *ret)
+{
+	const char *value = cli_value(c, option);
+	struct bytes text = value ? bytes_str(value) : BYTES_NONE;
+
+	if (value && (!scan_number(&text, max, ret) || text.len || *ret == 0))
+		return out_fail(c, CLI_USAGE, NULL, "--%s must be a number from 1 to %llu", option,
+			(unsigned long long)max);
+	return 0;
+}
+
+/* The text is the last word; "-" or nothing is standard input, "@FILE" a file. */
+static int read_body(struct cli *c, struct buf *out, int *ret_receivers)
+{
+	const char *last = c->argv[c->argc - 1];
+
+	*ret_receivers = c->argc > 1 ? c->argc - 1 : 1;
+	if (c->argc == 1 && isatty(STDIN_FILENO))
+		return out_fail(c, CLI_USAGE, "p2posctl msg send ID \"the disk is full\"", "no message text was given");
+	if (c->argc == 1 || strcmp(last, "-") == 0)
+		return secret_read_bytes(c, "the message", "-", SECRET_MARKED, out);
+	if (last[0] == '@')
+		return secret_read_bytes(c, "the message", last, SECRET_MARKED, out);
+	return buf_put_str(out, last) ? out_fail(c, CLI_DATAERR, NULL, "the message is too long") : 0;
+}
+
+static int read_options(struct cli *c, json_t *params, enum aim *ret_aim)
+{
+	static const char *const aims[] = {[AIM_DELIVERED] = "delivered", [AIM_READ] = "read", [AIM_REPLY] = "reply"};
+	const char *life = cli_value(c, "expires"), *wait = cli_value(c, "wait");
+	int64_t ms = 0;
+
+	*ret_aim = AIM_KEPT;
+	for (enum aim a = AIM_DELIVERED; wait && a <= AIM_REPLY; a++)
+		if (strcmp(wait, aims[a]) == 0)
+			*ret_aim = a;
+	if (wait && *ret_aim == AIM_KEPT)
+		return out_fail(c, CLI_USAGE, "use delivered, read or reply", "--wait: invalid value '%s'", wait);
+	if (cli_given(c, "batch") && wait && *ret_aim != AIM_REPLY)
+		return out_fail(c, CLI_USAGE, NULL, "--batch waits for replies and cannot be combined with --wait %s",
+			wait);
+	if (cli_given(c, "batch"))
+		*ret_aim = AIM_REPLY;
+	if (cli_given(c, "file") && (cli_given(c, "type") || !cli_given(c, "topic")))
+		return out_fail(c, CLI_USAGE, NULL, "--file requires --topic and cannot be combined with --type");
+	if (cli_given(c, "name") && !cli_given(c, "file"))
+		return out_fail(c, CLI_USAGE, NULL, "--name requires --file");
+	if (life && (cli_duration_ms(life, &ms) || ms < MESSAGE_LIFE_MS_MIN || ms > MESSAGE_LIFE_MS_MAX))
+		return out_fail(c, CLI_USAGE, "use a duration from 1m to 30d", "--expires: '%s' is out of range", life);
+	if (life)
+		json_object_set_new(params, "life_s", json_integer(ms / 1000));
+	if (cli_given(c, "topic"))
+		json_object_set_new(params, "topic", json_string(cli_value(c, "topic")));
+	if (cli_given(c, "type"))
+		json_object_set_new(params, "type", json_string(cli_value(c, "type")));
+	if (cli_given(c, "reply"))
+		json_object_set_new(params, "in_reply_to", json_string(cli_value(c, "reply")));
+	/* A receipt also asks a handler to report a success without output, and each failed attempt. */
+	if (*ret_aim >= AIM_READ || cli_given(c, "receipt"))
+		json_object_set_new(params, "receipt", json_true());
+	if (cli_given(c, "lazy"))
+		json_object_set_new(params, "lazy", json_true());
+	return 0;
+}
+
+/* ---- signed by an admin, here: the key never reaches the daemon ---- */
+
+/* As options and body became the parameters of msg.send. */
+static struct message as_message(const json_t *params, struct buf *body)
+{
+	const json_t *text = json_object_get(params, "body"), *coded = json_object_get(params, "body_base64"),
+		     *life = json_object_get(params, "life_s"), *reply = json_object_get(params, "in_reply_to");
+	wall_t now = cli_now();
+	struct message m = {.created_ms = now.sec * 1000 + now.nsec / 1000000,
+		.wants_receipt = json_is_true(json_object_get(params, "receipt"))};
+
+	if (coded)
+		(void)text_unbase64(body, bytes_str(json_string_value(coded))); /* we made it */
+	m.body = coded ? buf_bytes(body) : bytes_of(json_string_value(text), json_string_length(text));
+	if (json_object_get(params, "topic"))
+		m.topic = bytes_str(json_string_value(json_object_get(params, "topic")));
+	if (json_object_get(params, "type"))
+		m.type = bytes_str(json_string_value(json_object_get(params, "type")));
+	m.is_reply = reply && message_id_parse(bytes_str(json_string_value(reply)), &m.in_reply_to) == 0;
+	m.expires_ms = m.created_ms + (life ? json_integer_value(life) * 1000 : MESSAGE_LIFE_MS_DEFAULT);
+	return m;
+}
+
+/* Returns the recent file transfers if the message may be the name of a file, and otherwise NULL. */
+static json_t *list_files_for(struct cli *c, const struct message *m)
+{
+	char reason[32];
+	json_t *r;
+
+	if (!m->topic.len || m->type.len || !file_name_is_safe(text_trim(m->body)))
+		return NULL;
+	return rpc_try(c, "file.list", NULL, 0, &r, reason) == 0 ? r : NULL;
+}
+
+/* If the message names a file that was sent to `peer`, its type gets the hash of the last such file. The recipient
+ * then cannot mistake an older file for it, even if the last offer never arrives. */
+static struct bytes pin_file(const json_t *files, const char *peer, struct bytes body, char to[MESSAGE_TYPE_MAX + 1])
+{
+	const json_t *m;
+	size_t i;
+
+	json_array_foreach(json_object_get(files, "messages"), i, m) {
+		const json_t *file = json_object_get(m, "file");
+		char name[FILE_NAME_MAX + 1];
+		struct file_offer offer = {0};
+
+		(void)text_copy(offer.name, sizeof(offer.name), bytes_str(out_text(file, "name")));
+		(void)file_kind_parse(bytes_str(out_text(file, "kind")), &offer.attributes.kind);
+		if (strcmp(out_text(m, "direction"), "out") != 0 || strcmp(out_text(m, "peer_id"), peer) != 0 ||
+			!file_name_fits_kind(offer.name, offer.attributes.kind) ||
+			!bytes_eq(bytes_str(file_offer_inbox_name(&offer, name)), text_trim(body)))
+			continue;
+		(void)snprintf(to, MESSAGE_TYPE_MAX + 1, OUTCOME_PIN_TYPE "%.64s", out_text(m, "preview"));
+		return bytes_str(to);
+	}
+	return BYTES_NONE;
+}
+
+/* One to each of `peers`, signed, in base64. */
+static int sign_all(struct cli *c, const json_t *who, struct message *m, const struct admin *a, json_t *list)
+{
+	json_t *files = list_files_for(c, m);
+	char type[MESSAGE_TYPE_MAX + 1];
+	const json_t *peer;
+	struct buf raw = BUF_INIT, text = BUF_INIT;
+	size_t i;
+	int err = peer_id_parse(bytes_str(out_text(who, "from")), &m->from);
+
+	m->has_group = message_id_parse(bytes_str(out_text(who, "group")), &m->group) == 0;
+	json_array_foreach(json_object_get(who, "peers"), i, peer) {
+		buf_reset(&raw);
+		buf_reset(&text);
+		message_id_make(&m->id, m->created_ms, c->rng);
+		if (files)
+			m->type = pin_file(files, out_text(peer, "peer_id"), m->body, type);
+		if (!err)
+			err = peer_id_parse(bytes_str(out_text(peer, "peer_id")), &m->to);
+		if (!err)
+			err = message_print(&raw, m);
+		if (!err)
+			err = message_sign(&raw, &a->key, &a->proof);
+		if (err)
+			break;
+		(void)text_base64(&text, buf_bytes(&raw)); /* no maximum, cannot fail */
+		json_array_append_new(list, json_string(buf_cstr(&text)));
+	}
+	if (files)
+		m->type = BYTES_NONE; /* it pointed into `type` */
+	json_decref(files);
+	buf_deinit(&raw);
+	buf_deinit(&text);
+	return err ? out_fail(c, CLI_USAGE,
+		"a topic has 1 to 64 characters from a-z 0-9 . _ -; a media type looks like text/plain",
+			     "cannot create the message: %s", err_text(err))
+		   : 0;
+}
+
+static int send_signed(struct cli *c, const json_t *params, const struct admin *a, json_t **ret)
+{
+	json_t *who, *list = json_array();
+	struct buf body = BUF_INIT;
+	struct message m = as_message(params, &body);
+	int code = rpc_call(c, "msg.receivers", json_pack("{s:O}", "to", json_object_get(params, "to")), 0, &who);
+
+	if (!code) {
+		code = sign_all(c, who, &m, a, list);
+		json_decref(who);
+	}
+	buf_deinit(&body);
+	if (!code)
+		return rpc_call(c, "msg.submit", json_pack("{s:o}", "messages", list), 0, ret);
+	json_decref(list);
+	return code;
+}
+
+/* ---- what becomes of it ---- */
+
+static json_t *message_of(struct sent *s, const char *id)
+{
+	json_t *m;
+	size_t i;
+
+	json_array_foreach(json_object_get(s->result, "messages"), i, m)
+		if (strcmp(out_text(m, "id"), id) == 0)
+			return m;
+	return NULL;
+}
+
+static bool has_outcome(const json_t *m, const char *outcome)
+{
+	return strcmp(out_text(m, "outcome"), outcome) == 0;
+}
+
+static void describe_result(const json_t *m, struct buf *out)
+{
+	const json_t *answer = json_object_get(m, "answer");
+	const long long attempts = out_number(m, "attempts");
+	const char *separator = "";
+
+	if (has_outcome(m, "failed") && attempts == 0)
+		(void)buf_put_str(out, "FAILED: not run");
+	else if (has_outcome(m, "failed") || has_outcome(m, "retrying"))
+		(void)buf_printf(out, "FAILED: exit code %lld after %lld attempt%s%s", out_number(m, "exit_code"),
+			attempts, attempts == 1 ? "" : "s",
+			has_outcome(m, "retrying") ? ", and it will be retried" : "");
+	else if (!answer)
+		(void)buf_put_str(out, out_text(m, "state"));
+	else if (has_outcome(m, "ok") && json_string_length(answer) == 0)
+		(void)buf_put_str(out, "ok (exit code 0, no output)");
+	if (out->len)
+		separator = ": ";
+	if (json_string_length(answer)) {
+		(void)buf_put_str(out, separator);
+		shown(out, bytes_of(json_string_value(answer), json_string_length(answer)), true);
+	}
+	while (out->len && out->data[out->len - 1] == '\n')
+		buf_truncate(out, out->len - 1);
+	if (json_is_string(json_object_get(m, "reason")))
+		(void)buf_printf(out, ": %s", out_text(m, "reason"));
+}
+
+/* A line as each comes, while others are still waited for. */
+static void tell(struct sent *s, json_t *m)
+{
+	struct buf text = BUF_INIT;
+	char who[OUT_WHO_SIZE];
+
+	s->open--;
+	if (s->c->json || s->c->quiet || s->c->field)
+		return;
+	describe_result(m, &text);
+	printf("%s: %s\n", out_who(s->c, m, "peer_id", who), buf_cstr(&text));
+	(void)fflush(stdout);
+	buf_deinit(&text);
+}
+
+static bool has_failed(const json_t *m)
+{
+	return strcmp(out_text(m, "state"), "dead") == 0 || has_outcome(m, "failed");
+}
+
+static bool is_reached(const struct sent *s, const json_t *m)
+{
+	const char *state = out_text(m, "state");
+
+	if (has_failed(m))
+		return true;
+	/* Any other reply may be a progress report from a handler that fails later. */
+	if (cli_given(s->c, "batch"))
+		return has_outcome(m, "ok");
+	return s->aim == AIM_REPLY	 ? json_object_get(m, "answer") && !has_outcome(m, "retrying")
+	       : s->aim == AIM_READ ? strcmp(state, "read") == 0
+				    : strcmp(state, "delivered") == 0 || strcmp(state, "read") == 0;
+}
+
+static void forget_failed_attempt(json_t *m)
+{
+	static const char *const keys[] = {"outcome", "exit_code", "attempts", "answer"};
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		(void)json_object_del(m, keys[i]);
+}
+
+static void take_answer(struct sent *s, json_t *m, const char *id)
+{
+	struct buf body = BUF_INIT;
+	char reason[32];
+	json_t *r = NULL, *read = NULL;
+
+	if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", id), 0, &r, reason))
+		return;
+	forget_failed_attempt(m);
+	if (strcmp(out_text(json_object_get(r, "message"), "type"), OUTCOME_REPLY_TYPE) == 0)
+		json_object_update_new(m, json_pack("{s:s, s:i}", "outcome", "ok", "exit_code", 0));
+	if (msg_body(json_object_get(r, "message"), &body) == 0 && text_is_utf8(buf_bytes(&body)))
+		json_object_set_new(m, "answer", json_stringn(buf_cstr(&body), body.len));
+	else
+		json_object_set_new(m, "answer", json_string("(no text)"));
+	json_object_set_new(m, "answer_id", json_string(id));
+	/* It has its reader. */
+	if (rpc_try(s->c, "msg.read", json_pack("{s:[s]}", "ids", id), 0, &read, reason) == 0)
+		json_decref(read);
+	json_decref(r);
+	buf_deinit(&body);
+}
+
+/* Output may be binary, or cut within a character. It is then escaped. */
+static json_t *output_to_json(struct bytes output)
+{
+	struct buf text = BUF_INIT;
+	json_t *value;
+
+	if (text_is_utf8(output))
+		(void)buf_put(&text, output);
+	else
+		shown(&text, output, true);
+	value = json_stringn(buf_cstr(&text), text.len);
+	buf_deinit(&text);
+	return value ? value : json_string("(no text)");
+}
+
+static void take_report(struct sent *s, const json_t *e)
+{
+	char id[MESSAGE_ID_TEXT_SIZE];
+	struct buf body = BUF_INIT;
+	struct outcome o = {0};
+	json_t *m = NULL;
+
+	if (msg_fetch_body(s->c, out_text(e, "id"), &body) && outcome_parse(buf_bytes(&body), &o) == 0)
+		m = message_of(s, message_id_text(&o.id, id));
+	if (m && !is_reached(s, m) && strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) == 0 &&
+		(s->aim == AIM_REPLY || o.state == OUTCOME_FAILED)) {
+		json_object_update_new(m, json_pack("{s:s, s:I, s:I, s:o}", "outcome", outcome_state_name(o.state),
+			"exit_code", (json_int_t)o.exit_code, "attempts", (json_int_t)o.attempt,
+			"answer", output_to_json(o.output)));
+		if (is_reached(s, m))
+			tell(s, m);
+	}
+	buf_deinit(&body);
+}
+
+static void take_event(struct sent *s, const json_t *e)
+{
+	const char *type = out_text(e, "type");
+	bool is_answer = strcmp(type, "msg.received") == 0;
+	json_t *m = message_of(s, out_text(e, is_answer ? "in_reply_to" : "id"));
+
+	if (is_answer && s->aim >= AIM_READ && strcmp(out_text(e, "topic"), OUTCOME_TOPIC) == 0)
+		take_report(s, e);
+	if (!m || is_reached(s, m) || strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) != 0)
+		return;
+	if (is_answer && s->aim == AIM_REPLY)
+		take_answer(s, m, out_text(e, "id"));
+	else if (!is_answer)
+		json_object_set_new(m, "state", json_string(strrchr(type, '.') + 1));
+	if (json_is_string(json_object_get(e, "reason")))
+		json_object_set(m, "reason", json_object_get(e, "reason"));
+	if (is_reached(s, m))
+		tell(s, m);
+}
+
+/* Those of whom nothing was heard: as the node knows them now. */
+static void tell_rest(struct sent *s)
+{
+	json_t *m, *r;
+	char reason[32];
+	size_t i;
+
+	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
+		bool is_full = false;
+
+		if (is_reached(s, m))
+			continue;
+		if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &r, reason) == 0) {
+			json_object_set(m, "state", json_object_get(json_object_get(r, "message"), "state"));
+			is_full = json_object_get(json_object_get(r, "message"), "delayed") != NULL;
+			json_decref(r);
+		}
+		if (is_full)
+			json_object_set_new(m, "reason",
+				json_string("the recipient's queue is full; delivery will be retried"));
+		else if (!is_reached(s, m) && !has_outcome(m, "retrying"))
+			json_object_set_new(m, "reason", json_string(strcmp(out_text(m, "state"), "pending") == 0
+					? "not delivered yet; delivery will be retried"
+					: strcmp(out_text(m, "state"), "held") == 0
+					? "offline; another member stores the message until it returns"
+					: json_object_get(m, "answer") ? "no result yet"
+					: s->aim == AIM_REPLY ? "no reply yet" : "not read yet"));
+		tell(s, m);
+	}
+}
+
+static int await(struct sent *s)
+{
+	int64_t until = cli_clock_ms() + (s->c->timeout_ms ? s->c->timeout_ms : WAIT_MS_DEFAULT);
+	size_t i, good = 0;
+	json_t *e, *m;
+	int code = 0;
+
+	s->open = json_array_size(json_object_get(s->result, "messages"));
+	while (!code && s->open > 0 && cli_clock_ms() < until) {
+		code = rpc_next_event(s->c, until - cli_clock_ms(), &e);
+		if (code)
+			break;
+		take_event(s, e);
+		json_decref(e);
+	}
+	if (code && code != CLI_TEMPFAIL)
+		return code;
+	tell_rest(s);
+	json_array_foreach(json_object_get(s->result, "messages"), i, m)
+		good += is_reached(s, m) && !has_failed(m);
+	return good == i && json_array_size(json_object_get(s->result, "failed")) == 0 ? CLI_OK : CLI_FAILED;
+}
+
+/* ---- the command ---- */
+
+static void print_kept(struct cli *c, json_t *r)
+{
+	const json_t *list = json_object_get(r, "messages"), *failed = json_object_get(r, "failed"), *m;
+	char who[OUT_WHO_SIZE];
+	size_t i;
+
+	if (!cli_given(c, "wait") && !cli_given(c, "batch"))
+		json_array_foreach(list, i, m)
+			printf("queued for %s: %s\n", out_who(c, m, "peer_id", who), out_text(m, "id"));
+	json_array_foreach(failed, i, m)
+		printf("NOT queued for %s: %s\n", out_who(c, m, "peer_id", who), out_text(m, "reason"));
+	json_array_foreach(json_object_get(r, "skipped"), i, m)
+		printf("%s: skipped: an earlier batch did not succeed\n", out_who(c, m, "peer_id", who));
+}
+
+static int subscribe(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "events.subscribe",
+		json_pack("{s:[s,s,s,s]}", "types", "msg.received", "msg.delivered", "msg.read", "msg.dead"), 0, &r);
+
+	if (!code)
+		json_decref(r);
+	return code;
+}
+
+/* Sends the message to the recipients in `params`, and waits as --wait says. `admin` may be NULL. */
+static int send_and_wait(struct sent *s, json_t *params, const struct admin *admin)
+{
+	int code = admin ? send_signed(s->c, params, admin, &s->result)
+			 : rpc_call(s->c, "msg.send", json_incref(params), 0, &s->result);
+
+	if (code)
+		return code;
+	if (s->aim != AIM_KEPT)
+		return await(s);
+	return json_array_size(json_object_get(s->result, "failed")) ? CLI_FAILED : CLI_OK;
+}
+
+/* A batch starts when all nodes of the previous one have succeeded. */
+static int send_in_batches(struct sent *s, json_t *params, const struct admin *admin, size_t size)
+{
+	json_t *who, *peers, *peer;
+	size_t next;
+	int code = rpc_call(s->c, "msg.receivers", json_pack("{s:O}", "to", json_object_get(params, "to")), 0, &who);
+
+	if (code)
+		return code;
+	peers = json_array();
+	/* As in msg.send, a group leaves out the sender. */
+	json_array_foreach(json_object_get(who, "peers"), next, peer)
+		if (admin || !json_is_string(json_object_get(who, "group")) ||
+			strcmp(out_text(peer, "peer_id"), out_text(who, "from")) != 0)
+			json_array_append(peers, peer);
+	json_decref(who);
+	s->result = json_pack("{s:[], s:[], s:[]}", "messages", "failed", "skipped");
+	for (next = 0; next < json_array_size(peers) && !code;) {
+		struct sent batch = {.c = s->c, .aim = s->aim};
+		json_t *to = json_array();
+
+		while (json_array_size(to) < size && next < json_array_size(peers))
+			json_array_append(to, json_object_get(json_array_get(peers, next++), "peer_id"));
+		json_object_set_new(params, "to", to);
+		code = send_and_wait(&batch, params, admin);
+		if (!batch.result) { /* the error was printed, and is the only document of --json */
+			json_decref(s->result);
+			s->result = NULL;
+			break;
+		}
+		json_array_extend(json_object_get(s->result, "messages"), json_object_get(batch.result, "messages"));
+		json_array_extend(json_object_get(s->result, "failed"), json_object_get(batch.result, "failed"));
+		json_decref(batch.result);
+	}
+	while (s->result && next < json_array_size(peers))
+		json_array_append(json_object_get(s->result, "skipped"), json_array_get(peers, next++));
+	json_decref(peers);
+	return code;
+}
+
+/* Offers --file to all recipients, and makes the offer the body of the command. An admin's signature then covers
+ * the file's hash. */
+static int attach_file(struct cli *c, json_t *params, struct buf *body)
+{
+	json_t *to = json_object_get(params, "to"), *life = json_object_get(params, "life_s"), *offering, *r;
+	struct file_offer offer;
+	int code;
+
+	if (!message_topic_is_valid(bytes_str(cli_value(c, "topic"))))
+		return out_fail(c, CLI_USAGE, NULL, "--topic must be 1 to 64 characters from a-z 0-9 . _ -");
+	code = rpc_call(c, "msg.receivers", json_pack("{s:O}", "to", to), 0, &r);
+	if (code)
+		return code;
+	json_decref(r);
+	code = file_upload(c, cli_value(c, "file"), cli_value(c, "name"), &offer, &offering);
+	if (code)
+		return code;
+	json_object_update_new(offering, json_pack("{s:O, s:O*}", "to", to, "life_s", life));
+	code = rpc_call(c, "file.send", offering, FILE_UPLOAD_KEEP_MS, &r);
+	if (code)
+		return code;
+	json_decref(r); /* a recipient that did not get the offer reports that as the command's failure */
+	(void)file_offer_print(body, &offer);
+	json_object_set_new(params, "type", json_string(OUTCOME_FILE_TYPE));
+	return 0;
+}
+
+static int build_params(struct sent *s, json_t *params)
+{
+	struct cli *c = s->c;
+	struct buf body = BUF_WITH_MAX(MESSAGE_BODY_MAX + 1);
+	json_t *to = json_array();
+	int receivers = c->argc, code = cli_given(c, "file") ? 0 : read_body(c, &body, &receivers);
+
+	for (int i = 0; i < receivers; i++)
+		json_array_append_new(to, json_string(c->argv[i]));
+	json_object_set_new(params, "to", to);
+	if (!code && cli_given(c, "file"))
+		code = attach_file(c, params, &body);
+	if (!code)
+		code = msg_put_body(c, params, buf_bytes(&body));
+	buf_deinit(&body);
+	return code;
+}
+
+int cmd_msg_send(struct cli *c)
+{
+	json_t *params = json_object();
+	struct sent s = {.c = c};
+	struct admin key, *admin = NULL;
+	uint64_t batch = 0;
+	int code = read_options(c, params, &s.aim);
+
+	if (!code)
+		code = msg_read_count(c, "batch", CLI_ARGS_MAX, &batch);
+	if (!code && cli_given(c, "admin-key")) {
+		code = admin_read(c, NULL, &key);
+		admin = code ? NULL : &key;
+	}
+	if (!code)
+		code = build_params(&s, params);
+	if (!code && s.aim != AIM_KEPT)
+		code = subscribe(c);
+	if (!code)
+		code = batch ? send_in_batches(&s, params, admin, (size_t)batch) : send_and_wait(&s, params, admin);
+	if (admin)
+		admin_deinit(admin);
+	json_decref(params);
+	return s.result ? out_result(c, s.result, code, print_kept) : code;
+}

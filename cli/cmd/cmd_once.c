@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* once: runs a job on one node, however many nodes invoke it.
+ *
+ * Each invocation waits for the job's lease, and then finds the run in the stored value: finished, abandoned, or not
+ * started yet. proto/service/job.h has the decisions, and cmd_once_list.c the listing. */
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/lease/lease_run.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/service/job.h"
+
+#define OPTIONS_HINT  "see the options: p2posctl once --help"
+#define LIST_HINT     "list the jobs: p2posctl once --list"
+#define FAULTS_MAX    10    /* failed calls before the command starts; the next one ends the invocation */
+#define PAUSE_MS      200   /* after each of them */
+#define RESTART_MS    60000 /* the daemon gets this long to come back between two attempts */
+#define WITHIN_MS_MAX (INT64_C(3650) * 24 * 3600 * 1000)
+
+struct once {
+	struct cli *c;
+	struct cli store; /* a second connection, for the stored value */
+	const char *name;
+	char lease[LEASE_NAME_SIZE];
+	struct job_invocation invocation;
+	struct peer_id self;
+
+	uint64_t token;
+	struct job_runs runs;
+	struct job_run *run; /* in `runs`: the one that this process attempts */
+	int64_t began_ms;    /* that attempt, on the monotonic clock */
+	int faults_left;
+	bool must_retry;
+};
+
+static int64_t wall_ms(void)
+{
+	return wall_diff_ms(cli_now(), WALL_ZERO);
+}
+
+/* ---- the stored value ---- */
+
+/* A lost quorum or a restart of the daemon must not drop the job, so the invocation waits for the lease again. */
+static int call_store(struct once *o, const char *method, json_t *take_params, json_t **ret)
+{
+	char reason[32];
+	int code;
+
+	if (o->faults_left == 0)
+		return rpc_call(&o->store, method, take_params, 0, ret);
+	code = rpc_try(&o->store, method, take_params, 0, ret, reason);
+	o->must_retry = code != 0;
+	o->faults_left -= o->must_retry;
+	return code;
+}
+
+static int read_runs(struct once *o)
+{
+	json_t *r;
+	int code = call_store(o, "lease.value", json_pack("{s:s}", "lease", o->lease), &r);
+	const char *text;
+
+	if (code)
+		return code;
+	text = json_string_value(json_object_get(r, "value"));
+	if (!job_runs_parse(bytes_str(text ? text : ""), &o->runs))
+		code = out_fail(o->c, CLI_DATAERR, OPTIONS_HINT,
+			"the value of lease '%s' is not a list of runs; use another name, or --forget", o->lease);
+	json_decref(r);
+	return code;
+}
+
+static int store_runs(struct once *o)
+{
+	struct buf text = BUF_INIT;
+	json_t *r = NULL;
+	int code;
+
+	job_runs_print(&text, &o->runs);
+	code = call_store(o, "lease.store",
+		json_pack("{s:s, s:s*, s:I}", "lease", o->lease, "value", o->runs.count ? buf_cstr(&text) : NULL, "token",
+			(json_int_t)o->token),
+		&r);
+	json_decref(r);
+	buf_deinit(&text);
+	return code;
+}
+
+/* ---- the lease ---- */
+
+/* Success prints nothing, so that cron sends no mail. */
+static int report_outcome(struct once *o, enum job_verdict verdict, const struct job_run *run)
+{
+	char node[OUT_WHO_SIZE];
+
+	(void)once_describe_node(&o->store, &run->node, node);
+	if (verdict == JOB_OUTCOME_UNKNOWN)
+		return out_fail(o->c, CLI_FAILED, LIST_HINT,
+			"job '%s': outcome unknown; it started on %s, which recorded no result", o->name, node);
+	if (verdict == JOB_FAILED)
+		return out_fail(o->c, run->exit_code, LIST_HINT, "job '%s' failed on %s with exit code %d", o->name, node,
+			run->exit_code);
+	if (o->c->tty)
+		out_note(o->c, "job '%s' has already run on %s", o->name, node);
+	return CLI_OK;
+}
+
+static int on_granted(void *arg, uint64_t token)
+{
+	struct once *o = arg;
+	enum job_verdict verdict;
+	int code;
+
+	o->token = token;
+	rpc_close(&o->store); /* the daemon may have restarted during the wait */
+	if (cli_given(o->c, "forget"))
+		return store_runs(o);
+	code = read_runs(o);
+	if (code)
+		return code;
+	o->run = job_find_run(&o->runs, &o->invocation, wall_ms());
+	verdict = job_judge(o->run, &o->invocation);
+	if (verdict == JOB_OUTCOME_UNKNOWN && o->run->state == JOB_STARTED) {
+		o->run->state = JOB_UNKNOWN;
+		(void)store_runs(o); /* for monitoring; the next invocation comes to the same verdict without it */
+		o->must_retry = false;
+	}
+	if (verdict != JOB_RUN)
+		return report_outcome(o, verdict, o->run);
+	o->run = job_start(&o->runs, o->run, &o->invocation, &o->self, wall_ms());
+	code = store_runs(o);
+	o->began_ms = cli_clock_ms();
+	return code ? code : LEASE_RUN_GO_ON;
+}
+
+static int on_ended(void *arg, int code, bool was_interrupted)
+{
+	struct once *o = arg;
+	bool is_stored;
+
+	/* Nothing is recorded, so another invocation takes over. A command may exit with 0 on SIGTERM. */
+	if (was_interrupted)
+		return code ? code : CLI_TEMPFAIL;
+	job_end(o->run, code, cli_clock_ms() - o->began_ms);
+	rpc_close(&o->store);
+	is_stored = store_runs(o) == 0;
+	if (!is_stored)
+		out_note(o->c, "warning: the result of job '%s' was not recorded, so it may run again", o->name);
+	o->must_retry = is_stored && job_judge(o->run, &o->invocation) == JOB_RUN;
+	return code;
+}
+
+/* The lease is given back between two attempts, so that a retry can go to another node. */
+static int run_attempts(struct once *o, const struct lease_run_opts *opts)
+{
+	int64_t timeout_ms = o->c->timeout_ms;
+	sigset_t mask;
+	int code;
+
+	(void)sigprocmask(SIG_BLOCK, NULL, &mask);
+	for (;;) {
+		o->must_retry = false;
+		code = lease_run(o->c, opts);
+		if (!o->must_retry)
+			return code;
+		(void)sigprocmask(SIG_SETMASK, &mask, NULL);
+		rpc_close(o->c);
+		cli_pause_ms(PAUSE_MS);
+		o->c->timeout_ms = timeout_ms;
+		o->c->wait_ms = RESTART_MS;
+	}
+}
+
+/* ---- options ---- */
+
+static int parse_retries(struct cli *c, int *ret)
+{
+	const char *text = cli_value(c, "retries");
+	size_t digits = text ? strspn(text, "0123456789") : 0;
+
+	for (size_t i = 0; i < digits && *ret <= JOB_RETRIES_MAX; i++)
+		*ret = *ret * 10 + (text[i] - '0');
+	if (text && (digits == 0 || text[digits] || *ret > JOB_RETRIES_MAX))
+		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--retries must be a number from 0 to %d", JOB_RETRIES_MAX);
+	return 0;
+}
+
+static int parse_invocation(struct cli *c, struct job_invocation *ret)
+{
+	const char *within = cli_value(c, "within"), *key = cli_value(c, "key");
+
+	*ret = (struct job_invocation){.invoked_ms = wall_ms(), .is_at_most_once = cli_given(c, "at-most-once")};
+	job_make_key(key, ret->key);
+	if (cli_given(c, "forget"))
+		return c->argc == 1 ? 0 : out_fail(c, CLI_USAGE, OPTIONS_HINT, "--forget takes no command");
+	if (c->argc < 2)
+		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "the command is missing; put it after --");
+	if (!within == !key)
+		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "give either --within or --key, to say what counts as one run");
+	if (key && !*key)
+		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--key is empty, so the job would never run again");
+	if (within && (cli_duration_ms(within, &ret->within_ms) || ret->within_ms < 1000 || ret->within_ms > WITHIN_MS_MAX))
+		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "--within must be a duration from 1s to 3650d, such as 1h");
+	return parse_retries(c, &ret->retries);
+}
+
+static int read_own_id(struct once *o)
+{
+	json_t *r;
+	int code = rpc_call(&o->store, "node.id", NULL, 0, &r);
+
+	if (code)
+		return code;
+	if (peer_id_parse(bytes_str(out_text(r, "peer_id")), &o->self) != 0)
+		code = out_fail(o->c, CLI_PROTOCOL, NULL, "p2posd did not report its peer id");
+	json_decref(r);
+	return code;
+}
+
+int cmd_once(struct cli *c)
+{
+	struct once o = {.c = c, .store = *c, .faults_left = c->has_timeout ? 0 : FAULTS_MAX};
+	struct lease_run_opts opts = {.lease = o.lease, .first_argument = 1, .arg = &o, .on_granted = on_granted,
+		.on_ended = on_ended};
+	int code;
+
+	if (cli_given(c, "list"))
+		return c->argc == 0 ? once_list(c) : out_fail(c, CLI_USAGE, OPTIONS_HINT, "--list takes no name");
+	o.name = c->argc > 0 ? c->argv[0] : "";
+	if (!lease_name_is_valid(bytes_str(o.name)) ||
+		snprintf(o.lease, sizeof(o.lease), LEASE_JOB_PREFIX "%s", o.name) >= (int)sizeof(o.lease))
+		return out_fail(c, CLI_USAGE, OPTIONS_HINT, "a job name must be 1 to 60 characters from A-Z a-z 0-9 . _ -");
+	o.store.timeout_ms = 0; /* --timeout limits the wait for the lease */
+	code = parse_invocation(c, &o.invocation);
+	if (!code)
+		code = lease_run_parse_options(c, &opts);
+	/* The lease is not renewed for long while this process waits for the stored value. */
+	if (!code && lease_term_is_short(opts.term_ms))
+		code = out_fail(c, CLI_USAGE, OPTIONS_HINT, "--term must be at least 5s for a job");
+	if (!code)
+		code = read_own_id(&o);
+	if (!code)
+		code = run_attempts(&o, &opts);
+	rpc_close(&o.store);
+	return code;
+}

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* once --list: the last run of each job. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/base/rfc3339.h"
+#include "proto/service/job.h"
+
+/* Returns an object with `node` and, if this node knows it, `node_name`. */
+static json_t *identify_node(struct cli *c, const struct peer_id *node)
+{
+	char id[PEER_ID_TEXT_SIZE], reason[32];
+	json_t *o = json_pack("{s:s}", "node", peer_id_text(node, id)), *r = NULL;
+
+	(void)rpc_try(c, "member.get", json_pack("{s:s}", "peer", id), 0, &r, reason); /* it may have been removed */
+	json_object_set(o, "node_name", json_object_get(json_object_get(r, "member"), "name"));
+	json_decref(r);
+	return o;
+}
+
+const char *once_describe_node(struct cli *c, const struct peer_id *node, char *to)
+{
+	json_t *o = identify_node(c, node);
+	char who[OUT_WHO_SIZE];
+
+	(void)snprintf(to, OUT_WHO_SIZE, "%s", out_who(c, o, "node", who));
+	json_decref(o);
+	return to;
+}
+
+static const char *find_outcome(struct cli *c, const char *lease, const struct job_run *run)
+{
+	char id[PEER_ID_TEXT_SIZE], reason[32];
+	json_t *l = NULL;
+	bool is_running;
+
+	if (run->state != JOB_STARTED)
+		return run->state == JOB_UNKNOWN ? "unknown" : run->exit_code ? "failed" : "succeeded";
+	(void)rpc_try(c, "lease.get", json_pack("{s:s}", "lease", lease), 0, &l, reason);
+	is_running = strcmp(out_text(l, "holder"), peer_id_text(&run->node, id)) == 0;
+	json_decref(l);
+	return is_running ? "running" : "unknown";
+}
+
+static json_t *describe_run(struct cli *c, const char *lease, const struct job_run *run)
+{
+	wall_t started = {run->started_ms / 1000, (int32_t)(run->started_ms % 1000 * 1000000)};
+	json_t *job = identify_node(c, &run->node);
+	bool has_ended = run->state == JOB_ENDED;
+	char time[RFC3339_SIZE];
+
+	json_object_update_new(job,
+		json_pack("{s:s, s:s, s:s, s:o, s:o}", "job", lease + strlen(LEASE_JOB_PREFIX), "outcome",
+			find_outcome(c, lease, run), "started", rfc3339_text(started, time), "duration_ms",
+			has_ended ? json_integer(run->duration_ms) : json_null(), "exit_code",
+			has_ended ? json_integer(run->exit_code) : json_null()));
+	return job;
+}
+
+/* This node's own copy may be outdated, so the value is read again from a quorum. */
+static int add_job(struct cli *c, const char *lease, json_t *jobs)
+{
+	struct job_runs runs;
+	json_t *r;
+	int code = rpc_call(c, "lease.value", json_pack("{s:s}", "lease", lease), 0, &r);
+
+	if (code)
+		return code;
+	if (job_runs_parse(bytes_str(out_text(r, "value")), &runs) && runs.count > 0)
+		json_array_append_new(jobs, describe_run(c, lease, &runs.at[0]));
+	json_decref(r);
+	return 0;
+}
+
+static void print_jobs(struct cli *c, json_t *r)
+{
+	static const char *const headings[] = {"JOB", "NODE", "STARTED", "DURATION", "EXIT", "OUTCOME", NULL};
+	const json_t *jobs = json_object_get(r, "jobs"), *job;
+	struct out_table *t;
+	size_t i;
+
+	if (json_array_size(jobs) == 0) {
+		out_note(c, "no job has run yet");
+		return;
+	}
+	t = out_table_new(c, headings);
+	json_array_foreach(jobs, i, job) {
+		bool has_ended = json_is_integer(json_object_get(job, "exit_code"));
+		char node[OUT_WHO_SIZE], started[32], duration[32], exit_code[24];
+		const char *cells[] = {out_text(job, "job"), out_first(c, job, "node", node),
+			out_time(c, out_text(job, "started"), started),
+			has_ended ? out_span((out_number(job, "duration_ms") + 500) / 1000, duration) : NULL,
+			has_ended ? exit_code : NULL, out_text(job, "outcome")};
+
+		(void)snprintf(exit_code, sizeof(exit_code), "%lld", out_number(job, "exit_code"));
+		out_table_row(t, cells);
+	}
+	out_table_print(t);
+}
+
+int once_list(struct cli *c)
+{
+	json_t *copies = NULL, *jobs = json_array(), *copy;
+	int code = rpc_call(c, "lease.values", NULL, 0, &copies);
+	size_t i;
+
+	json_array_foreach(json_object_get(copies, "values"), i, copy)
+		if (!code && strncmp(out_text(copy, "lease"), LEASE_JOB_PREFIX, strlen(LEASE_JOB_PREFIX)) == 0)
+			code = add_job(c, out_text(copy, "lease"), jobs);
+	json_decref(copies);
+	if (code) {
+		json_decref(jobs);
+		return code;
+	}
+	return out_result(c, json_pack("{s:o}", "jobs", jobs), CLI_OK, print_jobs);
+}

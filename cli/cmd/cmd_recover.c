@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* member recover: a list that was signed while a clock was ahead keeps every later one out until that
+ * date has come. The system key says that such dates do not count (docs/reliability.md, R-11), and the
+ * same members are signed anew, with today's date. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/cmd/sign.h"
+#include "cli/local/secret.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/base/rfc3339.h"
+#include "proto/base/text.h"
+
+#define ASKED_MAX 32 /* other members; the majority of so many is good enough */
+
+struct recovery {
+	struct key_pair system;
+	struct admin admin;
+	struct snapshot held, fresh;
+	wall_t now;
+};
+
+static int get_held(struct cli *c, struct snapshot *ret)
+{
+	json_t *r;
+	int code = rpc_call(c, "member.export", NULL, 0, &r);
+
+	if (code)
+		return code;
+	if (snapshot_from_json(json_object_get(r, "snapshot"), ret, NULL))
+		code = out_fail(c, CLI_PROTOCOL, NULL, "the daemon's response contains no valid snapshot");
+	json_decref(r);
+	return code;
+}
+
+/* A node that was stuck alone has missed what the others agreed on since: theirs is the list to go on
+ * with. */
+static int check_others(struct cli *c)
+{
+	json_t *list, *r = NULL;
+	char reason[32];
+	const json_t *m;
+	size_t i, asked = 0, same = 0, other = 0;
+	int code;
+
+	/* So that it is known what they hold; without anybody there it is nobody's. */
+	(void)rpc_try(c, "member.sync", NULL, 0, &r, reason);
+	json_decref(r);
+	code = rpc_call(c, "member.list", NULL, 0, &list);
+	if (code)
+		return code;
+	json_array_foreach(json_object_get(list, "members"), i, m) {
+		if (strcmp(out_text(m, "state"), "online") != 0 || asked++ >= ASKED_MAX)
+			continue;
+		code = rpc_call(c, "member.get", json_pack("{s:s}", "peer", out_text(m, "peer_id")), 0, &r);
+		if (code)
+			break;
+		same += json_is_true(json_object_get(json_object_get(r, "member"), "has_snapshot"));
+		other += json_is_true(json_object_get(json_object_get(r, "member"), "has_other_snapshot"));
+		json_decref(r);
+	}
+	json_decref(list);
+	if (!code && other > same)
+		code = out_fail(c, CLI_FAILED,
+			"run this on one of those members, so that this node follows them, with --force",
+			"%zu members have a different snapshot than this node, and only %zu have the same",
+			other, same);
+	return code;
+}
+
+/* What the reset is about: every list dated ahead that this node ever took. */
+static int find_ahead(struct cli *c, const struct recovery *y, struct reset *r)
+{
+	const json_t *one;
+	json_t *history;
+	size_t i;
+	int code = rpc_call(c, "member.history", NULL, 0, &history);
+
+	if (code)
+		return code;
+	json_array_foreach(json_object_get(history, "snapshots"), i, one) {
+		struct buf hash = BUF_INIT;
+		wall_t at;
+
+		if (rfc3339_parse(bytes_str(out_text(one, "issued_at")), &at) == 0 && wall_cmp(at, y->now) > 0 &&
+			text_unhex(&hash, bytes_str(out_text(one, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES &&
+			reset_void(r, hash.data) && wall_cmp(at, r->until) > 0)
+			r->until = at;
+		buf_deinit(&hash);
+	}
+	json_decref(history);
+	return 0;
+}
+
+/* The admin's proof was made by the same clock. */
+static int make_proof_valid(struct cli *c, struct recovery *y)
+{
+	if (admin_proof_period(&y->admin.proof, y->now, 0) == ADMIN_PROOF_OK)
+		return 0;
+	return admin_renew_proof(c, &y->system, y->held.cluster_id, &y->admin);
+}
+
+static int sign(struct cli *c, struct recovery *y)
+{
+	struct reset r = reset_after(&y->held.reset, y->now, NULL);
+	struct member_list members;
+	enum snapshot_reason why;
+	int code = find_ahead(c, y, &r);
+
+	if (code)
+		return code;
+	reset_keep(&r, &y->held.reset);
+	reset_sign(&r, y->held.cluster_id, &y->system);
+	member_list_from_snapshot(&members, &y->held, NULL);
+	if (snapshot_build(&y->fresh, y->held.cluster_id, y->now, &members, &y->admin.proof, &y->admin.key, &why) ||
+		snapshot_put_reset(&y->fresh, &r))
+		code = out_fail(c, CLI_DATAERR, NULL, "cannot sign: %s", snapshot_reason_text(why));
+	else
+		snapshot_link(&y->fresh, chain_after(y->held.hash, &y->held.chain), &y->admin.key);
+	member_list_deinit(&members);
+	return code;
+}
+
+static int confirm(struct cli *c, const struct recovery *y)
+{
+	char at[RFC3339_SIZE];
+	bool asked;
+
+	if (c->yes)
+		return 0;
+	out_note(c, "Cluster %s: the snapshot dated %s and all other future-dated snapshots become void on all nodes.\n"
+		"A new snapshot with the same %zu members is signed with the current time.", y->held.cluster_id,
+		rfc3339_text(y->held.issued_at, at), y->held.member_count);
+	if (out_confirm(c, "Publish? [y/N]", &asked))
+		return 0;
+	return asked ? out_fail(c, CLI_FAILED, NULL, "nothing was changed")
+		     : out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
+		"confirmation is required, but prompting is not possible");
+}
+
+static void print_calm(struct cli *c, json_t *r)
+{
+	(void)c;
+	printf("nothing to recover: the current snapshot is dated %s, which is not in the future\n",
+		out_text(r, "issued_at"));
+}
+
+static int recover(struct cli *c, struct recovery *y)
+{
+	char at[RFC3339_SIZE];
+	int code = get_held(c, &y->held);
+
+	if (code)
+		return code;
+	if (!cli_given(c, "force")) {
+		if (wall_cmp(y->held.issued_at, y->now) <= 0)
+			return out_result(c, json_pack("{s:b,s:s}", "changed", 0, "issued_at",
+							 rfc3339_text(y->held.issued_at, at)), CLI_OK, print_calm);
+		code = check_others(c);
+	}
+	if (!code)
+		code = admin_read(c, &y->held.proof, &y->admin);
+	if (!code)
+		code = confirm(c, y);
+	if (!code)
+		code = make_proof_valid(c, y);
+	if (!code)
+		code = sign(c, y);
+	if (!code)
+		code = publish_list(c, json_loadb((const char *)y->fresh.raw.data, y->fresh.raw.len, 0, NULL), NULL);
+	return code;
+}
+
+int cmd_member_recover(struct cli *c)
+{
+	const char *where = cli_value(c, "system-key");
+	struct recovery y = {.now = cli_now()};
+	int code;
+
+	if (!where)
+		return out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
+			"this command requires the system key");
+	code = secret_read_key(c, "the system key", where, &y.system);
+	if (!code)
+		code = recover(c, &y);
+	key_pair_deinit(&y.system);
+	admin_deinit(&y.admin);
+	snapshot_deinit(&y.held);
+	snapshot_deinit(&y.fresh);
+	return code;
+}

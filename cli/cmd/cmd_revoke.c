@@ -1,0 +1,340 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* admin list, revoke: whose word counts, and the end of it before the proof ends (docs/reliability.md, R-16).
+ *
+ * The system key signs that no list of that admin counts, but perhaps the one that stands from now on: the
+ * newest that this node has accepted and that is not taken back. That list brings the word around. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/admin/history.h"
+#include "cli/admin/peer_select.h"
+#include "cli/cmd.h"
+#include "cli/cmd/sign.h"
+#include "cli/local/secret.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/base/rfc3339.h"
+#include "proto/base/text.h"
+
+struct revocation {
+	struct key_pair system;
+	struct peer_id admin;
+	wall_t since;
+	struct snapshot held, stands;
+	json_t *lists;  /* those that this node has accepted, newest first */
+	json_t *fallen; /* of these: those that count no more */
+	bool has_heirs; /* others signed lists over his, perhaps with his changes in them */
+	json_t *plan;   /* what comes of it, as `member.plan` says it */
+};
+
+/* ---- who there is ---- */
+
+static json_t *find_admin(json_t *admins, const char *id)
+{
+	json_t *a;
+	size_t i;
+
+	json_array_foreach(admins, i, a)
+		if (strcmp(out_text(a, "peer_id"), id) == 0)
+			return a;
+	a = json_pack("{s:s,s:i,s:n,s:b,s:b}", "peer_id", id, "lists", 0, "last_issued_at", "in_force", 0, "revoked", 0);
+	json_array_append_new(admins, a);
+	return a;
+}
+
+/* Out of the lists that this node has accepted, newest first, and out of the one in force. */
+static json_t *admins_of(const json_t *lists, const struct snapshot *held)
+{
+	json_t *admins = json_array(), *a;
+	char id[PEER_ID_TEXT_SIZE];
+	struct peer_id peer;
+	const json_t *l;
+	size_t i;
+
+	json_array_foreach(lists, i, l) {
+		a = find_admin(admins, out_text(l, "issuer_peer_id"));
+		if (json_is_null(json_object_get(a, "last_issued_at")))
+			json_object_set(a, "last_issued_at", json_object_get(l, "issued_at"));
+		json_object_set_new(a, "lists", json_integer(json_integer_value(json_object_get(a, "lists")) + 1));
+	}
+	json_object_set_new(find_admin(admins, peer_id_text(&held->issuer, id)), "in_force", json_true());
+	for (i = 0; reset_revoked_at(&held->reset, i, &peer); i++)
+		json_object_set_new(find_admin(admins, peer_id_text(&peer, id)), "revoked", json_true());
+	return admins;
+}
+
+static int get_lists(struct cli *c, struct snapshot *ret_held, json_t **ret_lists)
+{
+	json_t *r;
+	int code = rpc_call(c, "member.export", NULL, 0, &r);
+
+	if (!code)
+		code = history_parse(c, r, ret_held);
+	if (!code)
+		code = rpc_call(c, "member.history", NULL, 0, &r);
+	if (code)
+		return code;
+	*ret_lists = json_incref(json_object_get(r, "snapshots"));
+	json_decref(r);
+	return 0;
+}
+
+static void print_admins(struct cli *c, json_t *r)
+{
+	const json_t *a, *last;
+	size_t i;
+
+	(void)c;
+	printf("%-52s  %5s  %-30s  %s\n", "ADMIN", "LISTS", "LAST SIGNED", "STATE");
+	json_array_foreach(json_object_get(r, "admins"), i, a) {
+		last = json_object_get(a, "last_issued_at");
+		printf("%-52s  %5lld  %-30s  %s%s\n", out_text(a, "peer_id"),
+			(long long)json_integer_value(json_object_get(a, "lists")), json_is_string(last) ? json_string_value(last) : "-",
+			json_is_true(json_object_get(a, "revoked")) ? "revoked" : "can sign",
+			json_is_true(json_object_get(a, "in_force")) ? ", signed the current snapshot" : "");
+	}
+}
+
+int cmd_admin_list(struct cli *c)
+{
+	struct snapshot held = {0};
+	json_t *lists = NULL;
+	int code = get_lists(c, &held, &lists);
+
+	if (!code)
+		code = out_result(c, json_pack("{s:o}", "admins", admins_of(lists, &held)), CLI_OK, print_admins);
+	json_decref(lists);
+	snapshot_deinit(&held);
+	return code;
+}
+
+/* ---- what falls ---- */
+
+static int read_admin(struct cli *c, struct revocation *v)
+{
+	json_t *admins = admins_of(v->lists, &v->held), *ids = NULL;
+	int code = pick_from(c, admins, &ids);
+
+	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->admin))
+		code = out_fail(c, CLI_USAGE, "give the full peer ID, or list the known admins: p2posctl admin list",
+			"'%s' is not an admin known to this node", c->argv[0]);
+	json_decref(ids);
+	json_decref(admins);
+	return code;
+}
+
+static bool is_fallen(const struct revocation *v, const struct peer_id *issuer, wall_t issued_at)
+{
+	return peer_id_eq(issuer, &v->admin) && wall_cmp(issued_at, v->since) >= 0;
+}
+
+/* Was it taken back before? */
+static bool is_void(const struct revocation *v, const struct peer_id *issuer, const uint8_t *hash)
+{
+	return reset_is_void(&v->held.reset, hash) || reset_refuses(&v->held.reset, issuer, hash);
+}
+
+/* Older ones than the list that stands were replaced before. */
+static void drop_replaced(struct revocation *v, wall_t stands)
+{
+	wall_t at;
+
+	for (size_t i = json_array_size(v->fallen); i-- > 0;)
+		if (rfc3339_parse(bytes_str(out_text(json_array_get(v->fallen, i), "issued_at")), &at) || wall_cmp(at, stands) < 0) {
+			json_array_remove(v->fallen, i);
+			v->has_heirs = true;
+		}
+}
+
+/* Sorts what this node has accepted. 0 with the list that stands and its hash (lives as long as `lists`),
+ * or the exit code. */
+static int choose(struct cli *c, struct revocation *v, const char **ret_hash)
+{
+	const char *stands = NULL;
+	wall_t newest = WALL_ZERO, at;
+	struct peer_id issuer;
+	json_t *l;
+	size_t i;
+
+	v->fallen = json_array();
+	json_array_foreach(v->lists, i, l) {
+		struct buf hash = BUF_INIT;
+		bool is_good = peer_id_parse(bytes_str(out_text(l, "issuer_peer_id")), &issuer) == 0 &&
+			       rfc3339_parse(bytes_str(out_text(l, "issued_at")), &at) == 0 &&
+			       text_unhex(&hash, bytes_str(out_text(l, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES &&
+			       !is_void(v, &issuer, hash.data);
+
+		buf_deinit(&hash);
+		if (!is_good)
+			continue;
+		if (is_fallen(v, &issuer, at)) {
+			json_array_append(v->fallen, l);
+		} else if (!stands || wall_cmp(at, newest) > 0) {
+			stands = out_text(l, "hash");
+			newest = at;
+		}
+	}
+	if (!stands)
+		return out_fail(c, CLI_FAILED,
+			"have another admin sign the membership first: p2posctl member rollback 0 --admin-key "
+			"@admin.key",
+			"no valid snapshot would remain: the revocation would void every snapshot that this node has");
+	drop_replaced(v, newest);
+	*ret_hash = stands;
+	return history_fetch(c, stands, &v->stands);
+}
+
+/* ---- the word of the system key ---- */
+
+static int sign(struct cli *c, struct revocation *v)
+{
+	struct reset r = reset_after(&v->held.reset, v->stands.issued_at, v->stands.hash);
+	const json_t *l;
+	size_t i;
+
+	if (!reset_revoke(&r, &v->admin))
+		return out_fail(c, CLI_FAILED, NULL,
+			"cannot revoke another admin: the limit of %d revoked admins is reached", RESET_REVOKED_MAX);
+	/* Programs that know no revocations go by this. */
+	json_array_foreach(v->fallen, i, l) {
+		struct buf hash = BUF_INIT;
+
+		if (text_unhex(&hash, bytes_str(out_text(l, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES)
+			(void)reset_void(&r, hash.data);
+		buf_deinit(&hash);
+	}
+	reset_keep(&r, &v->held.reset);
+	reset_sign(&r, v->held.cluster_id, &v->system);
+	if (snapshot_put_reset(&v->stands, &r))
+		return out_fail(c, CLI_DATAERR, NULL, "the snapshot is too large to include the revocation");
+	return 0;
+}
+
+static json_t *info(const struct snapshot *s)
+{
+	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
+
+	return json_pack("{s:s,s:s,s:I}", "issued_at", rfc3339_text(s->issued_at, at), "issuer_peer_id",
+		peer_id_text(&s->issuer, id), "members", (json_int_t)s->member_count);
+}
+
+/* What would be done, for people and for --dry-run. */
+static void show(FILE *to, const struct revocation *v)
+{
+	bool stays = memcmp(v->stands.hash, v->held.hash, sizeof(v->held.hash)) == 0;
+	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
+	const json_t *l;
+	size_t i;
+
+	fprintf(to, "Cluster %s: nodes will reject new snapshots signed by %s\n",
+		v->held.cluster_id, peer_id_text(&v->admin, id));
+	json_array_foreach(v->fallen, i, l)
+		fprintf(to, "  void    %s  %.12s  %lld members\n", out_text(l, "issued_at"), out_text(l, "hash"),
+			(long long)json_integer_value(json_object_get(l, "members")));
+	fprintf(to, "  %-7s %s  by %s\n", stays ? "stays" : "returns", rfc3339_text(v->stands.issued_at, at),
+		peer_id_text(&v->stands.issuer, id));
+	change_show_effect(to, v->plan);
+	if (v->has_heirs)
+		fprintf(to, "Another admin built on earlier snapshots of this admin, so those changes remain. Review "
+			"them: p2posctl member log\n");
+}
+
+static int confirm(struct cli *c, const struct revocation *v)
+{
+	bool asked;
+
+	if (c->yes)
+		return 0;
+	if (!c->json && !c->quiet)
+		show(stderr, v);
+	if (out_confirm(c, "Revoke? [y/N]", &asked))
+		return 0;
+	return asked ? out_fail(c, CLI_FAILED, NULL, "nothing was changed")
+		     : out_fail(c, CLI_USAGE, "run it on a terminal, or add --yes",
+		"confirmation is required, but prompting is not possible");
+}
+
+static void print_known(struct cli *c, json_t *r)
+{
+	(void)c;
+	printf("nothing to change: %s is already revoked, and the current snapshot is not affected\n",
+		out_text(r, "peer_id"));
+}
+
+static int revoke(struct cli *c, struct revocation *v)
+{
+	char id[PEER_ID_TEXT_SIZE];
+	const char *hash = NULL;
+	int code = choose(c, v, &hash);
+
+	if (code)
+		return code;
+	(void)peer_id_text(&v->admin, id);
+	if (reset_is_revoked(&v->held.reset, &v->admin) && memcmp(v->stands.hash, v->held.hash, sizeof(v->held.hash)) == 0)
+		return out_result(c, json_pack("{s:b,s:s}", "changed", 0, "peer_id", id), CLI_OK, print_known);
+	code = rpc_call(c, "member.plan", json_pack("{s:s}", "rollback", hash), 0, &v->plan);
+	if (!code && cli_given(c, "dry-run")) {
+		if (!c->json) {
+			show(stdout, v);
+			return 0;
+		}
+		json_object_set(v->plan, "falls", v->fallen);
+		json_object_set_new(v->plan, "stands", info(&v->stands));
+		return out_result(c, json_incref(v->plan), CLI_OK, NULL);
+	}
+	if (!code)
+		code = confirm(c, v);
+	if (!code)
+		code = sign(c, v);
+	if (!code)
+		code = publish_shown(c, json_loadb((const char *)v->stands.raw.data, v->stands.raw.len, 0, NULL));
+	return code;
+}
+
+/* Did it sign the proof that is behind the list in force? */
+static int check_key(struct cli *c, const struct revocation *v)
+{
+	struct key_public system;
+
+	key_public_of(&v->system, &system);
+	return admin_proof_verify(&v->held.proof, &system) == 0
+		       ? 0
+		       : out_fail(c, CLI_DATAERR,
+		"get the key from a node's configuration: p2posctl config get system_pubkey",
+				 "this system key belongs to a different cluster");
+}
+
+int cmd_admin_revoke(struct cli *c)
+{
+	const char *where = cli_value(c, "system-key");
+	struct revocation v = {.since = cli_now()};
+	char reason[32];
+	json_t *r = NULL;
+	int code = cli_time(c, "since", &v.since);
+
+	if (!code && !where)
+		code = out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
+			"this command requires the system key");
+	if (!code)
+		code = secret_read_key(c, "the system key", where, &v.system);
+	/* So that nothing newer falls with it; without anybody to ask, this node's lists have to do. */
+	if (!code)
+		(void)rpc_try(c, "member.sync", NULL, 0, &r, reason);
+	json_decref(r);
+	if (!code)
+		code = get_lists(c, &v.held, &v.lists);
+	if (!code)
+		code = check_key(c, &v);
+	if (!code)
+		code = read_admin(c, &v);
+	if (!code)
+		code = revoke(c, &v);
+	key_pair_deinit(&v.system);
+	snapshot_deinit(&v.held);
+	snapshot_deinit(&v.stands);
+	json_decref(v.lists);
+	json_decref(v.fallen);
+	json_decref(v.plan);
+	return code;
+}

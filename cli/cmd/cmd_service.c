@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* service list, show, move, pause and resume. The commands that run a service are in cli/service. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "cli/ui/wrap.h"
+
+#define MOVE_MS 120000 /* default of --timeout for move: a stop, and the default --start-timeout */
+
+static const char *get_string(const json_t *object, const char *key)
+{
+	return json_string_value(json_object_get(object, key));
+}
+
+static const char *name_node(const struct cli *c, const json_t *object, const char *key, char to[OUT_WHO_SIZE])
+{
+	const char *name = out_name(object, key);
+
+	if (!get_string(object, key))
+		return "-";
+	return name ? name : out_peer(c, get_string(object, key), to);
+}
+
+/* One word when the output is piped, so that columns can be counted. */
+static const char *describe_state(const struct cli *c, const json_t *service)
+{
+	const char *state = out_text(service, "state");
+
+	return c->tty && strcmp(state, "no_holder") == 0 ? "NO HOLDER" : state;
+}
+
+static const char *format_gap(const json_t *failover, char *to, size_t size)
+{
+	long long ms = out_number(failover, "gap_ms");
+
+	if (!json_is_integer(json_object_get(failover, "gap_ms")))
+		return "-";
+	if (ms < 1000)
+		(void)snprintf(to, size, "%lld ms", ms);
+	else
+		(void)snprintf(to, size, "%.1f s", (double)ms / 1000);
+	return to;
+}
+
+/* The reason may quote a check on another node, so it is escaped. */
+static void note_reason(struct cli *c, const json_t *service)
+{
+	struct buf text = BUF_INIT;
+
+	if (!get_string(service, "reason"))
+		return;
+	wrap_escape(&text, get_string(service, "reason"));
+	out_note(c, "%s: %s", out_text(service, "service"), buf_cstr(&text));
+	buf_deinit(&text);
+}
+
+/* ---- list and show ---- */
+
+static void print_services(struct cli *c, json_t *r)
+{
+	static const char *const headings[] = {"SERVICE", "STATE", "HOLDER", "STANDBYS", "PAUSED", "?SINCE", NULL};
+	const json_t *services = json_object_get(r, "services"), *s;
+	struct out_table *t;
+	size_t i;
+
+	if (json_array_size(services) == 0) {
+		out_note(c, "the cluster has no services");
+		return;
+	}
+	t = out_table_new(c, headings);
+	json_array_foreach(services, i, s) {
+		char holder[OUT_WHO_SIZE], standbys[24], since[32];
+
+		(void)snprintf(standbys, sizeof(standbys), "%lld", out_number(s, "standbys"));
+		out_table_row(t, (const char *const[]){out_text(s, "service"), describe_state(c, s),
+					 name_node(c, s, "holder", holder), standbys,
+					 json_is_true(json_object_get(s, "paused")) ? "yes" : "no",
+					 c->tty ? out_age(get_string(s, "since"), since) : out_text(s, "since")});
+	}
+	out_table_print(t);
+	(void)fflush(stdout);
+	json_array_foreach(services, i, s)
+		note_reason(c, s);
+}
+
+int cmd_service_list(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "service.list", NULL, 0, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_services);
+}
+
+static void print_candidates(struct cli *c, const json_t *service)
+{
+	static const char *const headings[] = {"NODE", "STATE", "PRIORITY", "?ADDRESS", "REASON", NULL};
+	struct out_table *t = out_table_new(c, headings);
+	const json_t *candidate;
+	size_t i;
+
+	json_array_foreach(json_object_get(service, "candidates"), i, candidate) {
+		bool is_online = json_is_true(json_object_get(candidate, "online"));
+		char node[OUT_WHO_SIZE], priority[24];
+		struct buf reason = BUF_INIT;
+
+		wrap_escape(&reason, is_online ? out_text(candidate, "reason") : "-");
+		(void)snprintf(priority, sizeof(priority), "%lld", out_number(candidate, "priority"));
+		out_table_row(t, (const char *const[]){name_node(c, candidate, "peer_id", node),
+					 is_online ? out_text(candidate, "state") : "offline", priority,
+					 json_is_true(json_object_get(candidate, "self")) ? "self" : out_text(candidate,
+					"address"),
+					 buf_cstr(&reason)});
+		buf_deinit(&reason);
+	}
+	putchar('\n');
+	out_table_print(t);
+}
+
+static void print_definitions(struct cli *c, const json_t *service)
+{
+	const json_t *candidate;
+	size_t i;
+
+	printf("\nThe definition differs between the nodes:\n");
+	json_array_foreach(json_object_get(service, "candidates"), i, candidate) {
+		char node[OUT_WHO_SIZE];
+		struct buf text = BUF_INIT;
+
+		(void)buf_printf(&text, "%s: %s (hash %.8s)", name_node(c, candidate, "peer_id", node),
+			out_text(candidate, "summary"), out_text(candidate, "definition"));
+		wrap_print("- ", buf_cstr(&text));
+		buf_deinit(&text);
+	}
+}
+
+static void print_failovers(struct cli *c, const json_t *failovers)
+{
+	static const char *const headings[] = {"FAILOVER", "FROM", "TO", "GAP", "REASON", NULL};
+	struct out_table *t = out_table_new(c, headings);
+	const json_t *f;
+	size_t i;
+
+	json_array_foreach(failovers, i, f) {
+		char time[32], from[OUT_WHO_SIZE], to[OUT_WHO_SIZE], gap[32];
+
+		out_table_row(t, (const char *const[]){c->tty ? out_age(get_string(f, "time"), time) : out_text(f,
+			"time"),
+					 name_node(c, f, "from", from), name_node(c, f, "to", to),
+					format_gap(f, gap, sizeof(gap)),
+					 out_text(f, "reason")});
+	}
+	putchar('\n');
+	out_table_print(t);
+}
+
+static void print_service(struct cli *c, json_t *s)
+{
+	const char *since = get_string(s, "since");
+	char holder[OUT_WHO_SIZE], age[32];
+
+	if (get_string(s, "holder"))
+		printf("%s: %s on %s%s%s, fencing token %lld\n", out_text(s, "service"), out_text(s, "state"),
+			name_node(c, s, "holder", holder), since ? " since " : "", since ? out_age(since, age) : "",
+			out_number(s, "token"));
+	else
+		printf("%s: no holder\n", out_text(s, "service"));
+	if (get_string(s, "summary"))
+		wrap_print("Resources: ", get_string(s, "summary"));
+	if (get_string(s, "reason"))
+		wrap_print("! ", get_string(s, "reason"));
+	if (json_is_true(json_object_get(s, "paused")) && strcmp(out_text(s, "state"), "running") != 0)
+		wrap_print("! ", "paused");
+	print_candidates(c, s);
+	if (json_is_true(json_object_get(s, "definitions_differ")))
+		print_definitions(c, s);
+	if (json_array_size(json_object_get(s, "failovers")) > 0)
+		print_failovers(c, json_object_get(s, "failovers"));
+}
+
+static int call_service(struct cli *c, const char *method, int64_t timeout_ms, out_printer *print)
+{
+	json_t *r;
+	int code = rpc_call(c, method, json_pack("{s:s, s:s*}", "service", c->argv[0], "peer",
+		c->argc > 1 ? c->argv[1] : NULL),
+		timeout_ms, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print);
+}
+
+int cmd_service_show(struct cli *c)
+{
+	return call_service(c, "service.get", 0, print_service);
+}
+
+/* ---- move, pause and resume ---- */
+
+static void print_move(struct cli *c, json_t *r)
+{
+	const json_t *s = json_object_get(r, "service"), *last = json_array_get(json_object_get(s, "failovers"), 0);
+	bool has_changed = json_is_true(json_object_get(r, "changed"));
+	char holder[OUT_WHO_SIZE], gap[32];
+
+	printf("%s: %s running on %s", c->argv[0], has_changed ? "now" : "already", name_node(c, s, "holder", holder));
+	if (has_changed && out_number(last, "token") == out_number(s, "token") &&
+		json_is_integer(json_object_get(last, "gap_ms")))
+		printf(", after a gap of %s", format_gap(last, gap, sizeof(gap)));
+	putchar('\n');
+}
+
+int cmd_service_move(struct cli *c)
+{
+	return call_service(c, "service.move", MOVE_MS, print_move);
+}
+
+static void print_pause(struct cli *c, json_t *r)
+{
+	bool has_changed = json_is_true(json_object_get(r, "changed"));
+
+	if (json_is_true(json_object_get(json_object_get(r, "service"), "paused")))
+		printf("%s: %spaused; checks and voluntary moves are suspended\n", c->argv[0],
+			has_changed ? "" : "already ");
+	else
+		printf("%s: %s\n", c->argv[0], has_changed ? "resumed" : "not paused");
+}
+
+int cmd_service_pause(struct cli *c)
+{
+	return call_service(c, "service.pause", 0, print_pause);
+}
+
+int cmd_service_resume(struct cli *c)
+{
+	return call_service(c, "service.resume", 0, print_pause);
+}
+
+/* ---- for can restart and node drain ---- */
+
+static bool is_self(const json_t *service, const char *peer)
+{
+	const json_t *candidate;
+	size_t i;
+
+	json_array_foreach(json_object_get(service, "candidates"), i, candidate)
+		if (json_is_true(json_object_get(candidate, "self")))
+			return !peer || strcmp(peer, out_text(candidate, "peer_id")) == 0;
+	return false;
+}
+
+/* A service with a single candidate can never be handed over, so waiting for it would be pointless. */
+static bool lacks_standby(const json_t *s)
+{
+	return is_self(s, out_text(s, "holder")) && out_number(s, "standbys") == 0 &&
+	       json_array_size(json_object_get(s, "candidates")) > 1;
+}
+
+static bool is_changing_holder(const json_t *s)
+{
+	const char *state = out_text(s, "state");
+
+	return is_self(s, NULL) && (strcmp(state, "starting") == 0 ||
+		(strcmp(state, "no_holder") == 0 && out_number(s, "standbys") > 0));
+}
+
+static bool find_service(struct cli *c, bool (*matches)(const json_t *s), const char *problem, char *reason,
+	size_t size)
+{
+	const json_t *s;
+	char error[32];
+	bool is_found = false;
+	json_t *r;
+	size_t i;
+
+	if (rpc_try(c, "service.list", NULL, 0, &r, error))
+		return false; /* an older daemon has no services */
+	json_array_foreach(json_object_get(r, "services"), i, s)
+		if (!is_found && matches(s)) {
+			(void)snprintf(reason, size, "service '%s' %s", out_text(s, "service"), problem);
+			is_found = true;
+		}
+	json_decref(r);
+	return is_found;
+}
+
+bool service_lacks_standby(struct cli *c, char *reason, size_t size)
+{
+	return find_service(c, lacks_standby, "runs on this node and has no ready standby", reason, size);
+}
+
+bool service_is_changing_holder(struct cli *c, char *reason, size_t size)
+{
+	return find_service(c, is_changing_holder, "is not running on another node yet", reason, size);
+}

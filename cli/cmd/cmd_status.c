@@ -1,0 +1,358 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status, health, explain, version: what a person at three in the morning asks first. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/absent.h"
+#include "cli/cmd.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "cli/ui/overview.h"
+#include "cli/ui/top.h"
+#include "cli/ui/wrap.h"
+#include "proto/base/rfc3339.h"
+#include "proto/base/text.h"
+
+/* ---- status ---- */
+
+static bool is_in_no_cluster(const json_t *r)
+{
+	return strcmp(out_text(json_object_get(r, "node"), "state_reason"), "no_system_pubkey") == 0;
+}
+
+static void print_alerts(const json_t *r)
+{
+	const json_t *a, *verdict = json_object_get(r, "verdict");
+	const char *code = out_text(verdict, "code");
+	size_t i;
+
+	json_array_foreach(json_object_get(r, "alerts"), i, a)
+		printf("%s! %s: %s\n", i ? "" : "\n", out_text(a, "type"), out_text(a, "text"));
+	/* The other critical verdicts have an alert, or show in the state. */
+	if (strcmp(code, "no_holder") == 0 || strcmp(code, "service_failing") == 0)
+		printf("%s! %s: %s\n", i ? "" : "\n", code, out_text(verdict, "text"));
+}
+
+/* "silence:12D3…" with the name of whom it is about. */
+static const char *reason_of(const json_t *o, const char *key, char *to)
+{
+	const char *reason = out_text(o, key), *name = out_name(o, key);
+
+	if (!name)
+		return reason;
+	snprintf(to, OUT_WHO_SIZE, "%.*s:%s", (int)strcspn(reason, ":"), reason, name);
+	return to;
+}
+
+/* Who is in between: through whom this node is reached, and for whom it stands between others. */
+static void print_relay(struct cli *c, const json_t *relay)
+{
+	const json_t *place;
+	size_t i;
+
+	json_array_foreach(json_object_get(relay, "places"), i, place) {
+		char who[OUT_WHO_SIZE];
+
+		printf("%s%s", i ? ", " : "Relayed   through ", out_who(c, place, "peer_id", who));
+	}
+	if (i)
+		printf(": this node is not directly reachable\n");
+	if (out_number(relay, "reservations"))
+		printf("Relay     for %lld nodes that are not directly reachable: %lld connections\n",
+			out_number(relay, "reservations"),
+			out_number(relay, "circuits"));
+}
+
+static void print_address(struct cli *c, const json_t *a, const char *label, const char *what)
+{
+	char who[OUT_WHO_SIZE], age[32];
+
+	printf("%-9s %s", label, what);
+	if (json_is_string(json_object_get(a, "checked_by")))
+		printf(", checked by %s %s", out_who(c, a, "checked_by", who), out_age(out_text(a, "checked_at"), age));
+	putchar('\n');
+}
+
+/* Whether the world can dial this node; and each address for which something else holds. */
+static void print_reach(struct cli *c, const json_t *reach)
+{
+	const char *now = out_text(reach, "state");
+	const json_t *all = json_object_get(reach, "addresses"), *a;
+	bool is_said = strcmp(now, "unknown") == 0;
+	char text[512];
+	size_t i;
+
+	if (is_said)
+		return; /* a network without a way out, or a node that has just begun */
+	json_array_foreach(all, i, a)
+		if (!is_said && strcmp(out_text(a, "state"), now) == 0) {
+			print_address(c, a, "Inbound", strcmp(now, "public") == 0 ? "this node is publicly reachable"
+				: "this node is not publicly reachable");
+			is_said = true;
+		}
+	json_array_foreach(all, i, a)
+		if (strcmp(out_text(a, "state"), "private") == 0 && strcmp(now, "public") == 0) {
+			(void)snprintf(text, sizeof(text), "not reachable at %s", out_text(a, "address"));
+			print_address(c, a, "", text);
+		}
+}
+
+/* What the router was asked to forward. Whether it does is what others find. */
+static void print_mapping(const json_t *mapping)
+{
+	const json_t *p;
+	size_t i;
+
+	if (json_is_true(json_object_get(mapping, "silent")))
+		printf("Router    no automatic port mapping: no response to PCP, NAT-PMP or UPnP\n");
+	else
+		json_array_foreach(json_object_get(mapping, "ports"), i, p)
+			if (json_is_string(json_object_get(p, "address")))
+				printf("%-9s forwards %s to this node (%s)\n", i ? "" : "Router", out_text(p, "address"), out_text(mapping, "protocol"));
+			else if (json_is_string(json_object_get(p, "error")))
+				printf("%-9s does not forward %s port %lld: %s\n", i ? "" : "Router", out_text(p, "transport"),
+					out_number(p, "port"), out_text(p, "error"));
+}
+
+/* Problems appear among the alerts. This line is shown only while the voter set is not in its normal phase. */
+static void print_lease_voters(struct cli *c, const json_t *status)
+{
+	char text[LEASE_VOTERS_TEXT_SIZE];
+
+	if (!json_is_true(json_object_get(status, "used")) || strcmp(out_text(status, "phase"), "agreed") == 0)
+		return;
+	if (c->tty)
+		wrap_print("Leases    ", lease_describe_voters(c, status, text));
+	else
+		printf("Leases    %s\n", lease_describe_voters(c, status, text));
+}
+
+void status_print_node(struct cli *c, const json_t *r)
+{
+	const json_t *node = json_object_get(r, "node"), *cluster = json_object_get(r, "cluster");
+	const json_t *snap = json_object_get(cluster, "snapshot");
+	const json_t *proof = json_object_get(cluster, "admin_proof"), *a;
+	char span[32], age[32], at[32], peer[OUT_WHO_SIZE], why[OUT_WHO_SIZE];
+	size_t i;
+
+	out_whole(c, "Node      ", node);
+	if (c->tty) /* the verdict has the rest */
+		printf("Cluster   %s\n", out_text(cluster, "id"));
+	else
+		printf("Cluster   %-16s State    %s  (%lld of %lld members online, need %lld)\n",
+			out_text(cluster, "id"), out_state(c, out_text(node, "state")), out_number(cluster, "online"),
+			out_number(cluster, "members"), out_number(cluster, "quorum"));
+	if (out_number(cluster, "relayed"))
+		printf("          %lld %s seen only indirectly through other members, up to %lld s ago\n",
+			out_number(cluster, "relayed"), c->tty ? "online but" : "of them",
+			(out_number(cluster, "relayed_age_ms") + 999) / 1000);
+	if (is_in_no_cluster(r))
+		printf("          not in a cluster yet; %s\n", ABSENT_MAKE_ONE);
+	else if (strcmp(out_text(node, "state"), "healthy") != 0 && !c->tty)
+		printf("          %s; for details: p2posctl explain\n", reason_of(node, "state_reason", why));
+	if (json_is_string(json_object_get(node, "drained_at")))
+		printf("Drained   by an operator since %s; to undo: p2posctl node undrain\n",
+			out_text(node, "drained_at"));
+	printf("Version   %-16s Uptime   %s\n", out_text(node, "version"),
+		out_span((int64_t)out_number(node, "uptime_s"), span));
+	if (json_is_object(snap))
+		printf("Members   snapshot %s by %s, %s\n", out_time(c, out_text(snap, "issued_at"), at),
+			out_who(c, snap, "issuer_peer_id", peer), out_age(out_text(snap, "issued_at"), age));
+	else
+		printf("Members   no snapshot yet\n");
+	if (json_is_object(proof))
+		printf("Admin     proof valid until %.10s (%lld d)\n", out_text(proof, "valid_to"),
+			out_number(proof, "days_left"));
+	print_lease_voters(c, json_object_get(r, "lease_status"));
+	autotls_print_line(json_object_get(r, "autotls"));
+	printf("Listen    ");
+	json_array_foreach(json_object_get(node, "listen"), i, a)
+		printf("%s%s", !i ? "" : c->tty ? "\n          " : "  ", json_string_value(a));
+	printf("  (%s)\n", out_text(node, "network_mode"));
+	print_reach(c, json_object_get(r, "reachability"));
+	print_mapping(json_object_get(json_object_get(r, "reachability"), "mapping"));
+	print_relay(c, json_object_get(r, "relay"));
+}
+
+static const char *via(const char *transport)
+{
+	return strcmp(transport, "quic-v1") == 0 ? "quic" : transport;
+}
+
+void status_print_members(struct cli *c, const json_t *members)
+{
+	static const char *const headings[] = {"MEMBER|NODE", "STATE", "SEEN", "?RTT", "?VIA", "ADDRESS", OUT_LAST,
+		NULL};
+	struct out_table *t;
+	const json_t *m;
+	size_t i;
+
+	if (!json_array_size(members))
+		return;
+	t = out_table_new(c, headings);
+	json_array_foreach(members, i, m) {
+		char first[OUT_WHO_SIZE], last[OUT_WHO_SIZE], place[OUT_WHO_SIZE], age[32], rtt[32];
+		const char *state = out_text(m, "state");
+		bool self = strcmp(state, "self") == 0;
+
+		out_table_row(t, (const char *const[]){out_first(c, m, "peer_id", first),
+			out_member_state(m),
+			self ? "-" : out_age(json_string_value(json_object_get(m, "last_seen_at")), age),
+			out_ms(json_object_get(m, "rtt_ms"), rtt), via(out_text(m, "transport")),
+			out_place(c, m, place), out_last(c, m, "peer_id", last)});
+	}
+	putchar('\n');
+	out_table_print(t);
+}
+
+void status_print_pending(const json_t *r, const char *before)
+{
+	if (!out_number(r, "pending"))
+		return;
+	fputs(before, stdout);
+	printf("%lld server%s to join:  p2posctl member pending\n", out_number(r, "pending"),
+		out_number(r, "pending") == 1 ? " is waiting" : "s are waiting");
+}
+
+static void print_status(struct cli *c, json_t *r)
+{
+	if (c->tty) {
+		overview_print_status(c, r);
+		return;
+	}
+	status_print_node(c, r);
+	status_print_members(c, json_object_get(r, "members"));
+	out_contested(json_object_get(r, "members"));
+	print_alerts(r);
+	status_print_pending(r, "\n");
+}
+
+static int show_status(struct cli *c)
+{
+	json_t *r;
+	int code;
+
+	if (cli_given(c, "cluster"))
+		return show_nodes(c);
+	code = rpc_call(c, "node.status", NULL, 0, &r);
+	return code ? code : out_result(c, r, CLI_OK, print_status);
+}
+
+int cmd_status(struct cli *c)
+{
+	const char *every = cli_value(c, "watch");
+	int64_t ms = 2000;
+	int code;
+
+	if (!every)
+		return show_status(c);
+	if (*every && (cli_duration_ms(every, &ms) || ms < 100))
+		return out_fail(c, CLI_USAGE, "use a duration such as 2s",
+			"--watch: '%s' is not a duration of at least 100ms",
+			every);
+	if (!cli_given(c, "cluster") && top_is_possible(c))
+		return top_run(c, ms);
+	for (;;) {
+		if (c->tty && !c->json)
+			printf("\033[H\033[2J");
+		code = show_status(c);
+		if (code || fflush(stdout) != 0)
+			return code;
+		cli_pause_ms((int)ms);
+	}
+}
+
+/* ---- health ---- */
+
+static int health_code(const char *state)
+{
+	if (strcmp(state, "healthy") == 0)
+		return CLI_OK;
+	return strcmp(state, "degraded") == 0 ? CLI_FAILED : CLI_UNCONFIGURED;
+}
+
+static void print_health(struct cli *c, json_t *r)
+{
+	char why[OUT_WHO_SIZE];
+
+	printf("%s: %lld of %lld members online, need %lld (%s)\n", out_state(c, out_text(r, "state")),
+		out_number(r, "online"), out_number(r, "members"), out_number(r, "quorum"), reason_of(r, "reason", why));
+	if (strcmp(out_text(r, "reason"), "no_system_pubkey") == 0)
+		out_note(c, "%s", ABSENT_MAKE_ONE);
+}
+
+/* Subscribed before it asks, so that no change falls between question and waiting. */
+static int wait_for_state(struct cli *c, const char *wanted, json_t **ret)
+{
+	int64_t until = cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : 60000);
+	json_t *sub = NULL, *event;
+	int code = rpc_call(c, "events.subscribe", json_pack("{s:[s]}", "types", "state"), 0, &sub);
+
+	json_decref(sub);
+	while (!code) {
+		int64_t left;
+
+		code = rpc_call(c, "node.health", NULL, 0, ret);
+		if (code || strcmp(out_text(*ret, "state"), wanted) == 0)
+			return code;
+		left = until - cli_clock_ms();
+		code = left > 0 ? rpc_next_event(c, left, &event) : CLI_TEMPFAIL;
+		if (code == CLI_TEMPFAIL)
+			out_fail_error(c, RPC_ERR_TIMEOUT, "find out why: p2posctl explain", NULL,
+				"timed out: the node is %s, not %s", out_text(*ret, "state"), wanted);
+		else if (!code)
+			json_decref(event);
+		json_decref(*ret);
+	}
+	return code;
+}
+
+int cmd_health(struct cli *c)
+{
+	static const char *const states[] = {"healthy", "degraded", "unconfigured"};
+	const char *wanted = cli_value(c, "wait-for");
+	json_t *r;
+	int code;
+
+	if (cli_given(c, "lease"))
+		return lease_health(c, cli_value(c, "lease"));
+	for (int i = 0; wanted && i < 3; i++) {
+		if (strcmp(wanted, states[i]) == 0)
+			break;
+		if (i == 2)
+			return out_fail(c, CLI_USAGE, "use healthy, degraded or unconfigured",
+				"--wait-for: unknown state '%s'", wanted);
+	}
+	code = wanted ? wait_for_state(c, wanted, &r) : rpc_call(c, "node.health", NULL, 0, &r);
+	if (code)
+		return code;
+	code = wanted ? CLI_OK : health_code(out_text(r, "state"));
+	return out_result(c, r, code, print_health);
+}
+
+/* ---- version ---- */
+
+static void print_version(struct cli *c, json_t *r)
+{
+	const json_t *daemon = json_object_get(r, "daemon");
+
+	(void)c;
+	printf("p2posctl %s\n", out_text(r, "version"));
+	if (json_is_object(daemon))
+		printf("p2posd   %s\n", out_text(daemon, "version"));
+}
+
+int cmd_version(struct cli *c)
+{
+	json_t *hello = NULL, *r;
+	char reason[32];
+	int code;
+
+	code = cli_given(c, "daemon") ? rpc_call(c, "rpc.hello", NULL, 0, &hello)
+				      : rpc_try(c, "rpc.hello", NULL, 0, &hello, reason);
+	if (code && cli_given(c, "daemon"))
+		return code;
+	r = json_pack("{s:s,s:o}", "version", P2POS_VERSION, "daemon", hello ? hello : json_null());
+	return out_result(c, r, CLI_OK, print_version);
+}

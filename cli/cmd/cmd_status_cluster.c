@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status --cluster: each member's own word about itself, side by side: for upgrades that go from one
+ * server to the next. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "cli/ui/top.h"
+
+#define ANSWER_MS 12000 /* the daemon gives up after 8 s */
+
+static const char *hash_of(const json_t *node)
+{
+	return json_string_value(json_object_get(json_object_get(node, "snapshot"), "hash"));
+}
+
+static const char *text_of_error(const char *word)
+{
+	static const struct {
+		const char *word, *text;
+	} errors[] = {
+		{"not_connected", "not connected"},
+		{"unsupported", "its version does not support this query"},
+		{"timeout", "timed out"},
+		{"reset", "request refused"}, /* as when it is asked too often */
+	};
+
+	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
+		if (strcmp(errors[i].word, word) == 0)
+			return errors[i].text;
+	return word;
+}
+
+void print_silent(const json_t *node)
+{
+	const char *error = json_string_value(json_object_get(node, "error"));
+	const char *seen = json_string_value(json_object_get(node, "last_seen_at"));
+	char id[TOP_ID_SIZE], age[32];
+
+	if (error)
+		printf("%s did not report: %s, %s%s\n", top_name(node, id), text_of_error(error),
+			seen ? "last seen " : "never seen", seen ? out_age(seen, age) : "");
+}
+
+static void add_row(struct cli *c, struct out_table *t, const json_t *n)
+{
+	const json_t *up = json_object_get(n, "uptime_s");
+	const char *hash = hash_of(n), *state = out_text(n, "state");
+	char first[OUT_WHO_SIZE], last[OUT_WHO_SIZE], span[32], list[16];
+
+	if (json_is_string(json_object_get(n, "error")))
+		state = strcmp(out_text(n, "seen"), "offline") == 0 ? "OFFLINE" : "online";
+	snprintf(list, sizeof(list), "%.8s", hash ? hash : "-");
+	out_table_row(t, (const char *const[]){out_first(c, n, "peer_id", first), state,
+				 json_is_integer(up) ? out_span(json_integer_value(up), span) : "-",
+				 out_text(n, "version"), list, out_last(c, n, "peer_id", last)});
+}
+
+/* What the table has no room for. */
+static void print_reason(const struct top *names, const json_t *n)
+{
+	struct buf why = BUF_INIT;
+	char id[TOP_ID_SIZE], age[32];
+
+	if (json_is_string(json_object_get(n, "error")) || strcmp(out_text(n, "state"), "healthy") == 0)
+		return;
+	top_put_reason(names, out_text(n, "state_reason"), &why);
+	printf("%s is %s: %s, %s\n", top_name(n, id), out_text(n, "state"), buf_cstr(&why),
+		out_age(out_text(n, "state_since"), age));
+	buf_deinit(&why);
+}
+
+static void print_nodes(struct cli *c, json_t *r)
+{
+	static const char *const headings[] = {"MEMBER|NODE", "STATE", "UPTIME", "VERSION", "LIST|SNAPSHOT",
+		OUT_LAST, NULL};
+	const json_t *nodes = json_object_get(r, "nodes"), *n;
+	const char *first = hash_of(json_array_get(nodes, 0));
+	json_t *members = json_pack("{s:O}", "members", nodes);
+	const struct top names = {.status = members};
+	struct out_table *t = out_table_new(c, headings);
+	bool differ = false, all_well = true;
+	size_t i;
+
+	json_array_foreach(nodes, i, n) {
+		add_row(c, t, n);
+		differ = differ || (first && hash_of(n) && strcmp(first, hash_of(n)) != 0);
+		all_well = all_well && strcmp(out_text(n, "state"), "healthy") == 0;
+	}
+	out_table_print(t);
+	if (!all_well)
+		putchar('\n');
+	json_array_foreach(nodes, i, n) {
+		print_reason(&names, n);
+		print_silent(n);
+	}
+	if (differ)
+		printf("\nThe members do not all have the same membership snapshot.\n");
+	json_decref(members);
+}
+
+int show_nodes(struct cli *c)
+{
+	json_t *r;
+	int code = rpc_call(c, "status.nodes", NULL, ANSWER_MS, &r);
+
+	return code ? code : out_result(c, r, CLI_OK, print_nodes);
+}

@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The terminal layouts of `status` and `explain`. Both open with the verdict. */
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cmd.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "cli/ui/overview.h"
+#include "cli/ui/screen.h"
+#include "cli/ui/wrap.h"
+#include "proto/cluster/causes.h"
+
+#define SERVERS_SHOWN_MAX 12 /* further ones are counted, so that the verdict stays on the screen */
+#define ROWS_SHOWN_MAX    20 /* of services, and of leases; likewise */
+#define OFFLINE_SHOWN_MAX 8  /* in `explain`; likewise */
+#define EVENTS_SHOWN      4
+#define EVENTS_FETCHED    20 /* some are not worth a line */
+#define OFFLINE_BYTES     160
+
+/* Returns NULL if the call fails, as it does on a daemon that lacks the method. */
+static json_t *fetch(struct cli *c, const char *method, json_t *take_params)
+{
+	char reason[32];
+	json_t *r = NULL;
+
+	return rpc_try(c, method, take_params, 0, &r, reason) == 0 ? r : NULL;
+}
+
+/* Prints and empties `text`. */
+static void print_text(const char *lead, struct buf *text)
+{
+	wrap_print(lead, buf_cstr(text));
+	buf_deinit(text);
+}
+
+static void print_verdict(struct cli *c, const struct top *t)
+{
+	const json_t *cluster = json_object_get(t->status, "cluster");
+	json_t *verdict = overview_get_verdict(t);
+	const char *label = overview_get_label(verdict), *color = out_has_color(c) ? out_color(label) : NULL;
+	struct buf text = BUF_INIT, lines = BUF_INIT;
+	int width, height;
+
+	screen_size(&width, &height);
+	(void)buf_printf(&text, "%c%s: %s.", toupper((unsigned char)label[0]), label + 1, out_text(verdict, "text"));
+	wrap_put(&lines, "", buf_cstr(&text), width);
+	printf("%s%.*s%s%s", color ? color : "", (int)strlen(label), buf_cstr(&lines), color ? "\033[0m" : "",
+		buf_cstr(&lines) + strlen(label));
+	buf_deinit(&lines);
+	buf_deinit(&text);
+	if (json_is_string(json_object_get(verdict, "tolerance_text"))) {
+		(void)buf_printf(&text, "%lld of %lld servers online, need %lld: %s.", out_number(cluster, "online"),
+			out_number(cluster, "members"), out_number(cluster, "quorum"),
+			out_text(verdict, "tolerance_text"));
+		print_text("", &text);
+	}
+	json_decref(verdict);
+}
+
+static void print_reasons(const json_t *rows)
+{
+	const json_t *row;
+	size_t i;
+
+	json_array_foreach(rows, i, row) {
+		struct buf text = BUF_INIT;
+
+		if (i >= ROWS_SHOWN_MAX || !json_is_string(json_object_get(row, "reason")))
+			continue;
+		(void)buf_printf(&text, "%s: %s", out_text(row, "name"), out_text(row, "reason"));
+		print_text("! ", &text);
+	}
+}
+
+/* ---- status ---- */
+
+static void print_problems(const struct top *t)
+{
+	const json_t *a;
+	struct buf text = BUF_INIT;
+	size_t i;
+
+	if (overview_put_cause(t, &text))
+		print_text("! ", &text);
+	if (overview_put_offline(t, OFFLINE_BYTES, &text))
+		print_text("! ", &text);
+	json_array_foreach(json_object_get(t->status, "alerts"), i, a) {
+		top_put_sentence(t, out_text(a, "text"), &text);
+		print_text("! ", &text);
+	}
+	json_array_foreach(json_object_get(t->explain, "remedies"), i, a)
+		if (overview_is_advice(json_string_value(a))) {
+			wrap_print_advice("Fix: ", json_string_value(a));
+			break;
+		}
+}
+
+static void print_rows(struct cli *c, const char *heading, const json_t *rows)
+{
+	const char *const headings[] = {heading, "STATE", "HOLDER", "STANDBYS", "?SINCE", NULL};
+	size_t count = json_array_size(rows);
+	struct out_table *table = count ? out_table_new(c, headings) : NULL;
+
+	for (size_t i = 0; i < count && i < ROWS_SHOWN_MAX; i++) {
+		const json_t *row = json_array_get(rows, i);
+
+		out_table_row(table, (const char *const[]){out_text(row, "name"), out_text(row, "state"),
+					     out_text(row, "holder"), out_text(row, "standbys"), out_text(row, "since")});
+	}
+	if (table) {
+		putchar('\n');
+		out_table_print(table);
+	}
+	if (count > ROWS_SHOWN_MAX)
+		printf("and %zu more\n", count - ROWS_SHOWN_MAX);
+}
+
+static void print_servers(struct cli *c, const struct top *t)
+{
+	const json_t *members = json_object_get(t->status, "members");
+	json_t *shown = json_array();
+
+	for (size_t i = 0; i < t->members && i < SERVERS_SHOWN_MAX; i++)
+		json_array_append(shown, json_array_get(members, t->order[i]));
+	status_print_members(c, shown);
+	if (t->members > SERVERS_SHOWN_MAX)
+		printf("and %zu more; to list all: p2posctl member list\n", t->members - SERVERS_SHOWN_MAX);
+	out_contested(members);
+	json_decref(shown);
+}
+
+static void print_events(const struct top *t)
+{
+	size_t shown = 0;
+
+	for (size_t i = json_array_size(t->events); i-- > 0 && shown < EVENTS_SHOWN;) {
+		const json_t *e = json_array_get(t->events, i);
+		struct buf text = BUF_INIT;
+		char at[TOP_MOMENT_SIZE], lead[TOP_MOMENT_SIZE + 2];
+
+		if (!top_put_event(t, e, &text))
+			continue;
+		if (shown++ == 0)
+			printf("\nRECENT EVENTS\n");
+		(void)snprintf(lead, sizeof(lead), "%-10s", top_moment(t, e, at));
+		print_text(lead, &text);
+	}
+}
+
+void overview_print_status(struct cli *c, json_t *status)
+{
+	json_t *services, *leases;
+	struct top t;
+
+	top_init(&t);
+	top_take_status(&t, json_incref(status), 0);
+	t.services = fetch(c, "service.list", NULL);
+	t.leases = fetch(c, "lease.list", NULL);
+	t.explain = fetch(c, "node.explain", NULL);
+	top_take_timeline(&t, fetch(c, "timeline.get", json_pack("{s:i}", "limit", EVENTS_FETCHED)));
+	t.now = cli_now();
+	print_verdict(c, &t);
+	print_problems(&t);
+	status_print_pending(status, "");
+	services = overview_list_services(&t);
+	leases = overview_list_leases(&t);
+	print_rows(c, "SERVICE", services);
+	print_reasons(services);
+	print_rows(c, "LEASE", leases); /* their reasons are among the alerts */
+	print_servers(c, &t);
+	print_events(&t);
+	putchar('\n');
+	status_print_node(c, status);
+	json_decref(services);
+	json_decref(leases);
+	top_deinit(&t);
+}
+
+/* ---- explain ---- */
+
+static void print_offline(const struct top *t, const json_t *m)
+{
+	const char *since = json_string_value(json_object_get(m, "since"));
+	const char *seen = json_string_value(json_object_get(m, "last_seen_at"));
+	struct buf text = BUF_INIT;
+	char age[32];
+
+	top_put_sentence(t, out_text(m, "peer_id"), &text);
+	if (json_is_string(json_object_get(m, "drained_at"))) {
+		(void)buf_printf(&text, " was drained by an operator %s.", out_age(out_text(m, "drained_at"), age));
+		print_text("- ", &text);
+		return;
+	}
+	(void)buf_printf(&text, " %s offline%s%s: %s.", since ? "went" : "is", since ? " " : "",
+		since ? out_age(since, age) : "", cause_describe_loss(out_text(m, "why")));
+	if (seen)
+		(void)buf_printf(&text, " It was last seen %s.", out_age(seen, age));
+	if (json_is_string(json_object_get(m, "dial_error")))
+		(void)buf_printf(&text, " The last dial failed %s (%s).", out_age(out_text(m, "dial_at"), age),
+			out_text(m, "dial_error"));
+	if (json_is_integer(json_object_get(m, "next_dial_in_s")))
+		(void)buf_printf(&text, " The next dial is in %lld s.", out_number(m, "next_dial_in_s"));
+	else if (out_number(m, "addresses") == 0)
+		(void)buf_put_str(&text, " No address is known for it.");
+	print_text("- ", &text);
+}
+
+static void print_causes(const struct top *t)
+{
+	const json_t *missing = json_object_get(t->explain, "missing"), *problem;
+	size_t k, count = json_array_size(missing);
+	struct buf text = BUF_INIT;
+
+	json_array_foreach(json_object_get(t->explain, "service_problems"), k, problem) {
+		if (k == 0)
+			printf("\nServices:\n");
+		top_put_sentence(t, json_string_value(problem), &text);
+		print_text("- ", &text);
+	}
+	if (overview_put_cause(t, &text)) {
+		printf("\nMost likely cause:\n");
+		print_text("- ", &text);
+	}
+	if (count)
+		printf("\nOffline servers:\n");
+	for (size_t i = 0; i < count && i < OFFLINE_SHOWN_MAX; i++)
+		print_offline(t, json_array_get(missing, i));
+	if (count > OFFLINE_SHOWN_MAX)
+		printf("- and %zu more\n", count - OFFLINE_SHOWN_MAX);
+}
+
+static void print_peer(const json_t *peer)
+{
+	const json_t *line;
+	size_t i;
+
+	json_array_foreach(json_object_get(peer, "lines"), i, line) {
+		const char *text = json_is_string(line) ? json_string_value(line) : "";
+
+		wrap_print_advice(text[0] == ' ' ? "- " : "", text + strspn(text, " "));
+	}
+}
+
+static void print_cluster(struct cli *c, const struct top *t)
+{
+	struct buf text = BUF_INIT;
+	const json_t *line;
+	size_t i, shown = 0;
+	char age[32];
+
+	print_verdict(c, t);
+	print_causes(t);
+	json_array_foreach(json_object_get(t->explain, "remedies"), i, line) {
+		if (!overview_is_advice(json_string_value(line)))
+			continue;
+		if (shown++ == 0)
+			printf("\nWhat to do:\n");
+		wrap_print_advice("- ", json_string_value(line));
+	}
+	printf("\nDetails:\n");
+	json_array_foreach(json_object_get(t->explain, "notes"), i, line) {
+		top_put_sentence(t, json_string_value(line), &text);
+		print_text("- ", &text);
+	}
+	top_put_sentence(t, out_text(json_object_get(t->status, "node"), "peer_id"), &text);
+	(void)buf_printf(&text, " has been in the state '%s' for %s: %s", out_text(t->explain, "state"),
+		top_age(t, out_text(t->explain, "since"), age), out_text(t->explain, "rule"));
+	print_text("- ", &text);
+}
+
+void overview_print_explain(struct cli *c, json_t *explain)
+{
+	const json_t *peer = json_object_get(explain, "peer");
+	struct top t;
+
+	top_init(&t);
+	t.explain = json_incref(explain);
+	t.now = cli_now();
+	if (json_is_object(peer)) {
+		print_peer(peer);
+	} else {
+		t.status = fetch(c, "node.status", NULL);
+		if (t.status)
+			print_cluster(c, &t);
+		else /* the daemon has stopped meanwhile */
+			wrap_print("", out_text(explain, "reason"));
+	}
+	top_deinit(&t);
+}

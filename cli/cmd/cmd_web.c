@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* web: finds the page, opens a port on loopback, prints the address, and hands over to web.h. */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "cli/cmd.h"
+#include "cli/local/secret.h"
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "cli/web/server.h"
+#include "config/file.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+#define PAGE_BYTES_MAX (4u * 1024 * 1024) /* a larger one is not ours */
+#define PATH_SIZE      4096
+#define TOKEN_FILE_MAX 256  /* bytes; a longer file holds no token */
+#define READ_ONLY_PORT 4180 /* a lasting URL needs a fixed port */
+#define BACKLOG	       64 /* connections that wait; a browser opens six */
+
+/* As installed, and as built; seen from where p2posctl lies. */
+static int read_page(struct cli *c, struct buf *out)
+{
+	static const char *const places[] = {"../share/p2pos/web", "web", "../web/built", "../web"};
+	char self[PATH_SIZE], path[PATH_SIZE + 64];
+	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
+	const char *dir;
+
+	self[n < 0 ? 0 : n] = '\0';
+	dir = dirname(self);
+	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+		(void)snprintf(path, sizeof(path), "%s/%s/index.html", dir, places[i]);
+		if (file_read(path, out, NULL) == 0)
+			return 0;
+	}
+	return out_fail(c, CLI_NOINPUT, "build it in the source directory (needs Node.js): make web",
+		"the web UI is not installed (%s/%s/index.html not found)", dir, places[0]);
+}
+
+static int read_port(struct cli *c, uint16_t *ret)
+{
+	const char *text = cli_value(c, "port");
+	char *end = NULL;
+	long port = text ? strtol(text, &end, 10) : cli_given(c, "read-only") ? READ_ONLY_PORT : 0;
+
+	if (text && (!*text || *end || port < 1 || port > UINT16_MAX))
+		return out_fail(c, CLI_USAGE, "use a port from 1 to 65535, such as --port 4180",
+			"--port: '%s' is not a valid port", text);
+	*ret = (uint16_t)port;
+	return 0;
+}
+
+/* On loopback alone, whatever is asked; 0: any port. */
+static int listen_at(struct cli *c, uint16_t *port, int *ret)
+{
+	struct sockaddr_in a = {.sin_family = AF_INET, .sin_port = htons(*port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+	socklen_t size = sizeof(a);
+	const int on = 1;
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+	if (fd < 0 || bind(fd, (struct sockaddr *)&a, size) || listen(fd, BACKLOG) ||
+		getsockname(fd, (struct sockaddr *)&a, &size)) {
+		int e = errno;
+
+		if (fd >= 0)
+			close(fd);
+		if (cli_given(c, "read-only"))
+			return out_fail(c, CLI_UNAVAILABLE, NULL, "--port: cannot listen on port %u: %s", *port,
+				strerror(e));
+		return out_fail(c, CLI_UNAVAILABLE, "leave out the option to use any free port",
+			"cannot listen on port %u: %s", *port, strerror(e));
+	}
+	*port = ntohs(a.sin_port);
+	*ret = fd;
+	return 0;
+}
+
+static void print_address(struct cli *c, json_t *r)
+{
+	struct utsname u;
+
+	(void)uname(&u);
+	printf("%s\n\n%s Press Ctrl-C to stop the server.\nTo use a "
+		"browser on another machine, first run there:  ssh -L %lld:127.0.0.1:%lld %s\n",
+		out_text(r, "address"),
+		cli_given(c, "read-only") ? "This URL is read-only and stays valid after a restart."
+					  : "This URL works once, in one browser on this machine.",
+		out_number(r, "port"), out_number(r, "port"), u.nodename);
+}
+
+/* Reads the token from `path`. If that file does not exist, creates it with a random token. */
+static int load_token(struct cli *c, const char *path, struct door *ret)
+{
+	struct buf text = BUF_SECRET(TOKEN_FILE_MAX);
+	struct file_info info = {0};
+	int err = file_read(path, &text, &info), code = 0;
+	struct door fresh;
+
+	if (err == P2P_ERR_NOT_FOUND) {
+		door_init(&fresh, c->rng);
+		code = secret_create_line(c, path, fresh.key);
+		err = door_init_read_only(ret, bytes_str(fresh.key));
+		door_deinit(&fresh);
+	} else if (!err) {
+		err = door_init_read_only(ret, text_trim(buf_bytes(&text)));
+	}
+	buf_deinit(&text);
+	if (err == P2P_ERR_INVALID || err == P2P_ERR_TOO_LARGE)
+		return out_fail(c, CLI_DATAERR, NULL, "--read-only: %s does not contain a token of 32 hex digits", path);
+	if (!err && (info.mode & S_IROTH))
+		out_note(c, "warning: every user of this machine can read the token in %s", path);
+	return err ? out_fail(c, CLI_NOINPUT, NULL, "--read-only: cannot read %s: %s", path, err_text(err)) : code;
+}
+
+static int serve(struct cli *c, int listener, uint16_t port, struct bytes page)
+{
+	const char *token_file = cli_value(c, "read-only");
+	struct door door = {0};
+	json_t *r;
+	int code = 0;
+
+	if (token_file)
+		code = load_token(c, token_file, &door);
+	else
+		door_init(&door, c->rng);
+	if (!code) {
+		r = json_pack("{s:o, s:i}", "address",
+			json_sprintf("http://127.0.0.1:%u/%s%s", port, token_file ? "?token=" : "#",
+				token_file ? door.key : door.secret),
+			"port", port);
+		code = out_line(c, r, print_address) ? web_serve(c, listener, page, &door) : CLI_OK;
+		json_decref(r);
+	}
+	door_deinit(&door);
+	return code;
+}
+
+int cmd_web(struct cli *c)
+{
+	struct buf page = BUF_WITH_MAX(PAGE_BYTES_MAX);
+	uint16_t port = 0;
+	int listener = -1, code = read_port(c, &port);
+	json_t *hello;
+
+	/* Whatever is wrong with the socket is told here, as by every command. */
+	if (!code)
+		code = rpc_call(c, "rpc.hello", NULL, 0, &hello);
+	if (!code) {
+		json_decref(hello);
+		code = read_page(c, &page);
+	}
+	if (!code)
+		code = listen_at(c, &port, &listener);
+	if (!code)
+		code = serve(c, listener, port, buf_bytes(&page));
+	if (listener >= 0)
+		close(listener);
+	buf_deinit(&page);
+	return code;
+}

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/diag/timeline.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/rpc.h"
+#include "cli/ui/out.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/rfc3339.h"
+#include "proto/diagnose/story.h"
+#include "proto/p2pos/json.h"
+
+#define ANSWER_MS 12000 /* the daemon gives up after 8 s */
+
+/* ---- JSON to what the rules take ---- */
+
+static int64_t us_of(const json_t *node, const char *key)
+{
+	double ms = json_number_value(json_object_get(node, key));
+
+	return fabs(ms) < 1e15 ? (int64_t)(ms * 1000) : 0;
+}
+
+static struct story_node node_of(const json_t *node)
+{
+	struct story_node n = {.is_compared = json_is_number(json_object_get(node, "clock_ahead_ms")),
+		.ahead_us = us_of(node, "clock_ahead_ms"), .within_us = us_of(node, "clock_within_ms")};
+
+	(void)message_peer(node, "peer_id", &n.id); /* one without is nobody's subject */
+	return n;
+}
+
+static size_t count_events(const json_t *nodes)
+{
+	const json_t *n;
+	size_t i, count = 0;
+
+	json_array_foreach(nodes, i, n)
+		count += json_array_size(json_object_get(n, "events"));
+	return count;
+}
+
+/* All events in the order in which things happened; owned by the caller. */
+static struct story_event *tell(const json_t *nodes, size_t *ret_count)
+{
+	struct story_node *who = xcalloc(json_array_size(nodes), sizeof(*who));
+	struct story_event *events = xcalloc(count_events(nodes), sizeof(*events));
+	const json_t *n, *e;
+	size_t i, k, count = 0;
+
+	json_array_foreach(nodes, i, n) {
+		who[i] = node_of(n);
+		json_array_foreach(json_object_get(n, "events"), k, e) {
+			events[count] = (struct story_event){.node = i, .item = e};
+			count += history_event_read(e, &events[count].e) == 0;
+		}
+	}
+	story_tell(who, json_array_size(nodes), events, count);
+	free(who);
+	*ret_count = count;
+	return events;
+}
+
+/* ---- and back ---- */
+
+static json_t *time_value(wall_t t)
+{
+	char text[RFC3339_SIZE];
+
+	t.nsec -= t.nsec % NS_PER_MS;
+	return json_string(rfc3339_text(t, text));
+}
+
+static json_t *name_of(const json_t *node)
+{
+	return json_pack("{s:O?, s:O?}", "peer_id", json_object_get(node, "peer_id"), "name", json_object_get(node, "name"));
+}
+
+/* The event with its place in the story in front, and what its own clock said behind. */
+static json_t *told(const struct story_event *e, const json_t *nodes)
+{
+	json_t *o = json_pack("{s:o, s:o}", "at", time_value(e->at), "node", name_of(json_array_get(nodes, e->node)));
+	json_t *item = json_copy((json_t *)(uintptr_t)e->item), *clock = json_incref(json_object_get(item, "at"));
+
+	json_object_del(item, "at");
+	json_object_update(o, item);
+	json_object_set_new(o, "clock_at", clock);
+	json_object_set_new(o, "within_ms", json_real((double)e->within_us / 1000.0));
+	json_object_set_new(o, "unsure", json_boolean(e->is_unsure));
+	json_decref(item);
+	return o;
+}
+
+/* The newest `limit` events between the two times. */
+static json_t *choose(struct story_event *events, size_t count, const json_t *nodes, const json_t *params,
+	bool *ret_all)
+{
+	const size_t limit = (size_t)json_integer_value(json_object_get(params, "limit"));
+	json_t *list = json_array();
+	wall_t since, until;
+	size_t first = 0;
+
+	(void)message_time(params, "since", &since); /* ours */
+	(void)message_time(params, "until", &until);
+	while (count > 0 && !wall_is_zero(until) && wall_cmp(events[count - 1].at, until) > 0)
+		count--;
+	while (first < count && wall_cmp(events[first].at, since) < 0)
+		first++;
+	*ret_all = count - first <= limit;
+	if (!*ret_all)
+		first = count - limit;
+	story_find_repeats(events + first, count - first);
+	for (size_t i = first; i < count; i++) {
+		json_t *e = told(&events[i], nodes);
+
+		json_object_set_new(e, "same_as",
+			events[i].first == i - first ? json_null() : json_integer((json_int_t)events[i].first));
+		json_array_append_new(list, e);
+	}
+	return list;
+}
+
+/* A name that several have, as after an image was copied, names nobody. */
+static void drop_shared_names(json_t *nodes)
+{
+	json_t *seen = json_object(), *n;
+	const char *name;
+	size_t i;
+
+	json_array_foreach(nodes, i, n)
+		if ((name = json_string_value(json_object_get(n, "name"))))
+			json_object_set_new(seen, name, json_boolean(json_object_get(seen, name) != NULL));
+	json_array_foreach(nodes, i, n)
+		if ((name = json_string_value(json_object_get(n, "name"))) && json_is_true(json_object_get(seen, name)))
+			json_object_set_new(n, "name", json_null());
+	json_decref(seen);
+}
+
+static json_t *result_of(json_t *nodes, const json_t *params)
+{
+	size_t count, i;
+	struct story_event *events = tell(nodes, &count);
+	bool complete;
+	json_t *list, *n;
+
+	drop_shared_names(nodes);
+	list = choose(events, count, nodes, params, &complete);
+	json_array_foreach(nodes, i, n) {
+		if (!json_is_string(json_object_get(n, "error")) && json_is_false(json_object_get(n, "complete")))
+			complete = false;
+		json_object_del(n, "events");
+		json_object_del(n, "complete");
+	}
+	free(events);
+	return json_pack("{s:o, s:b, s:O}", "events", list, "complete", complete ? 1 : 0, "nodes", nodes);
+}
+
+int story_show(struct cli *c, json_t *take_params)
+{
+	const json_int_t limit = json_integer_value(json_object_get(take_params, "limit"));
+	json_t *answer = NULL, *nodes = NULL, *r = NULL;
+	int code;
+
+	if (limit < 1 || limit > STORY_LIMIT) {
+		code = out_fail(c, CLI_USAGE, "use a number such as 100",
+			"--limit must be between 1 and %d", STORY_LIMIT);
+	} else if (c->argc > 0) {
+		code = bundles_read(c, &nodes);
+	} else {
+		code = rpc_call(c, "status.nodes", json_incref(take_params), ANSWER_MS, &answer);
+		nodes = json_incref(json_object_get(answer, "nodes"));
+	}
+	if (!code)
+		r = result_of(nodes, take_params);
+	json_decref(nodes);
+	json_decref(answer);
+	json_decref(take_params);
+	return code ? code : out_result(c, r, CLI_OK, story_print);
+}

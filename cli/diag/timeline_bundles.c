@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The histories in support bundles. Each bundle holds what its node remembers, and what the members that it
+ * reached told it, with their clocks compared; together they may tell more than any of them. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/diag/timeline.h"
+#include "cli/local/tar.h"
+#include "cli/ui/out.h"
+#include "config/file.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/p2pos/json.h"
+
+#define FILE_BYTES_MAX (64 * 1024 * 1024) /* of one bundle, and of what is in it */
+
+static const struct json_limits limits = {FILE_BYTES_MAX, 4 * 1024 * 1024, 64 * 1024};
+
+struct bundle {
+	json_t *node;  /* who made it: `status.node` */
+	json_t *nodes; /* NODEs, the maker's among them */
+};
+
+static void bundle_deinit(struct bundle *b)
+{
+	json_decref(b->node);
+	json_decref(b->nodes);
+}
+
+static const char *id_of(const json_t *node)
+{
+	const char *id = json_string_value(json_object_get(node, "peer_id"));
+
+	return id ? id : "";
+}
+
+static json_t *find(const json_t *nodes, const char *id)
+{
+	json_t *n;
+	size_t i;
+
+	json_array_foreach(nodes, i, n)
+		if (strcmp(id_of(n), id) == 0)
+			return n;
+	return NULL;
+}
+
+/* ---- events from several places ---- */
+
+static wall_t time_of(const json_t *event)
+{
+	wall_t at = WALL_ZERO;
+
+	(void)message_time(event, "at", &at); /* what has none comes first, and is dropped later */
+	return at;
+}
+
+/* Each place has all events from some time to another, so the ends of the one go on where the other has no
+ * more. Some write down milliseconds, others all digits. */
+static json_t *joined(const json_t *a, const json_t *b)
+{
+	const size_t n = json_array_size(a);
+	json_t *all = json_array(), *e;
+	size_t i;
+
+	json_array_foreach(b, i, e)
+		if (n && wall_diff_ms(time_of(json_array_get(a, 0)), time_of(e)) > 0)
+			json_array_append(all, e);
+	json_array_foreach(a, i, e)
+		json_array_append(all, e);
+	json_array_foreach(b, i, e)
+		if (!n || wall_diff_ms(time_of(e), time_of(json_array_get(a, n - 1))) > 0)
+			json_array_append(all, e);
+	return all;
+}
+
+static void add_events(json_t *node, const json_t *events)
+{
+	json_object_set_new(node, "events", joined(json_object_get(node, "events"), events));
+}
+
+/* ---- one bundle ---- */
+
+static json_t *load(struct bytes text)
+{
+	json_t *o;
+
+	return message_load(text, &limits, &o) ? NULL : o;
+}
+
+/* The files that matter, wherever the archive has put them. */
+static void read_files(struct bytes archive, json_t **status, json_t **nodes, json_t **timeline)
+{
+	const struct {
+		const char *name;
+		json_t **doc;
+	} wanted[] = {{"status.json", status}, {"nodes.json", nodes}, {"timeline.json", timeline}};
+	char path[TAR_NAME_MAX + 1];
+	struct bytes content;
+
+	while (tar_next(&archive, path, &content)) {
+		const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+
+		for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)
+			if (strcmp(wanted[i].name, name) == 0 && !*wanted[i].doc)
+				*wanted[i].doc = load(content);
+	}
+}
+
+static int bundle_from(struct bytes archive, struct bundle *ret)
+{
+	json_t *status = NULL, *nodes = NULL, *timeline = NULL, *own;
+
+	read_files(archive, &status, &nodes, &timeline);
+	*ret = (struct bundle){json_incref(json_object_get(status, "node")), json_array()};
+	json_array_extend(ret->nodes, json_object_get(nodes, "nodes"));
+	own = find(ret->nodes, id_of(ret->node));
+	if (!own && id_of(ret->node)[0]) {
+		own = json_pack("{s:s, s:O?}", "peer_id", id_of(ret->node), "name", json_object_get(ret->node, "name"));
+		json_array_append_new(ret->nodes, own);
+	}
+	if (own)
+		add_events(own, json_object_get(timeline, "events"));
+	json_decref(status);
+	json_decref(nodes);
+	json_decref(timeline);
+	return own ? 0 : P2P_ERR_INVALID;
+}
+
+static int bundle_read(struct cli *c, const char *path, struct bundle *ret)
+{
+	struct buf file = BUF_WITH_MAX(FILE_BYTES_MAX), archive = BUF_WITH_MAX(FILE_BYTES_MAX);
+	int err = file_read(path, &file, NULL), code = 0;
+
+	if (err == P2P_ERR_DENIED)
+		code = out_fail(c, CLI_NOPERM, NULL, "%s: %s", path, err_text(err));
+	else if (err)
+		code = out_fail(c, CLI_NOINPUT, "create a support bundle: p2posctl debug bundle",
+			"%s: %s", path, err_text(err));
+	else if (tar_unzip(buf_bytes(&file), &archive))
+		code = out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
+			"%s: the archive is damaged, or larger than %d bytes when decompressed", path, FILE_BYTES_MAX);
+	else if (bundle_from(buf_bytes(&archive), ret))
+		code = out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
+			"%s is not a support bundle",
+			path);
+	buf_deinit(&file);
+	buf_deinit(&archive);
+	return code;
+}
+
+/* ---- clocks ---- */
+
+static bool clock_of(const json_t *node, double *ret_ahead, double *ret_within)
+{
+	const json_t *ahead = json_object_get(node, "clock_ahead_ms"), *within = json_object_get(node, "clock_within_ms");
+
+	*ret_ahead = json_number_value(ahead);
+	*ret_within = json_number_value(within);
+	return json_is_number(ahead) && json_is_number(within);
+}
+
+static void set_clock(json_t *clocks, const char *id, double ahead, double within)
+{
+	double known, doubt;
+
+	if (!clock_of(json_object_get(clocks, id), &known, &doubt) || within < doubt)
+		json_object_set_new(clocks, id,
+			json_pack("{s:f, s:f}", "clock_ahead_ms", ahead, "clock_within_ms", within));
+}
+
+/* Every bundle has the clocks of others against its own. `clocks` has them against the first one's, as far as
+ * one leads to the next. */
+static void follow_clocks(const struct bundle *b, json_t *clocks)
+{
+	const char *own = id_of(b->node);
+	double base, doubt, ahead, within;
+	const json_t *n;
+	size_t i;
+
+	json_array_foreach(b->nodes, i, n)
+		if (clock_of(n, &ahead, &within) && clock_of(json_object_get(clocks, id_of(n)), &base, &doubt))
+			set_clock(clocks, own, base - ahead, doubt + within);
+	if (!clock_of(json_object_get(clocks, own), &base, &doubt))
+		return;
+	json_array_foreach(b->nodes, i, n)
+		if (clock_of(n, &ahead, &within))
+			set_clock(clocks, id_of(n), base + ahead, doubt + within);
+}
+
+/* ---- all of them ---- */
+
+static json_t *together(const struct bundle *bundles, size_t count)
+{
+	json_t *all = json_array(), *clocks = json_object(), *n;
+	size_t i;
+
+	set_clock(clocks, id_of(bundles[0].node), 0, 0);
+	for (size_t round = 0; round < count; round++)
+		for (size_t b = 0; b < count; b++)
+			follow_clocks(&bundles[b], clocks);
+	for (size_t b = 0; b < count; b++)
+		json_array_foreach(bundles[b].nodes, i, n) {
+			json_t *known = find(all, id_of(n));
+
+			if (!known) {
+				json_array_append(all, n);
+				continue;
+			}
+			add_events(known, json_object_get(n, "events"));
+			if (!json_is_string(json_object_get(known, "name")) && json_object_get(n, "name"))
+				json_object_set(known, "name", json_object_get(n, "name"));
+			/* Whoever told something in one place was heard. */
+			if (!json_is_string(json_object_get(n, "error"))) {
+				json_object_set_new(known, "error", json_null());
+				json_object_set_new(known, "complete",
+					json_boolean(!json_is_false(json_object_get(n, "complete"))));
+			}
+		}
+	json_array_foreach(all, i, n) {
+		json_object_del(n, "clock_ahead_ms");
+		json_object_del(n, "clock_within_ms");
+		json_object_update(n, json_object_get(clocks, id_of(n)));
+	}
+	json_decref(clocks);
+	return all;
+}
+
+int bundles_read(struct cli *c, json_t **ret_nodes)
+{
+	const size_t count = (size_t)c->argc;
+	struct bundle *bundles = xcalloc(count, sizeof(*bundles));
+	int code = 0;
+
+	for (size_t i = 0; i < count && !code; i++)
+		code = bundle_read(c, c->argv[i], &bundles[i]);
+	if (!code)
+		*ret_nodes = together(bundles, count);
+	for (size_t i = 0; i < count; i++)
+		bundle_deinit(&bundles[i]);
+	free(bundles);
+	return code;
+}

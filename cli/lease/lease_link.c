@@ -1,0 +1,504 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/lease/lease_link.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/ui/out.h"
+#include "proto/base/mem.h"
+#include "proto/lease/wire.h"
+#include "proto/rpc/jsonrpc.h"
+
+#define EARLY_MS    50   /* deadlines are moved forward by this much, because killing takes time */
+#define RETRY_MS    100  /* between attempts to connect or to resume */
+#define QUEUED_MS   250  /* between checks while another client on this node has the name */
+#define WAITING_MS  1000 /* between signs of progress while waiting; an event announces the grant */
+#define POLL_MS_MIN 50
+#define FINAL_MS    3000 /* for a reply after the work has ended; an unreleased lease expires */
+
+enum link_state {
+	LINK_DOWN,       /* not connected */
+	LINK_CONNECTED,  /* subscribed to events */
+	LINK_QUEUED,     /* another client on this node has the name */
+	LINK_REGISTERED, /* the daemon waits for the lease, or holds it, for this client */
+};
+
+enum request { REQUEST_NONE, REQUEST_SUBSCRIBE, REQUEST_TAKE, REQUEST_GET, REQUEST_ALERT, REQUEST_LEAVE };
+
+struct lease_link {
+	struct lease_link_opts o;
+	enum link_state state;
+	bool is_old_daemon; /* it rejects the parameters for supervision */
+	bool competes, has_work, must_leave;
+	bool is_granted; /* the last reply showed the lease as held */
+	bool is_wanted;  /* the lease is to be handed over ... */
+	char *successor; /* ... to this peer; NULL: to the first in the queue */
+	bool is_stuck, needs_alert;
+	json_t *held; /* the last reply to lease.get in which this client held the lease; may be NULL */
+
+	enum request request; /* the one that awaits its reply */
+	long long request_id;
+	int64_t sent_at, send_at;
+	bool is_outdated; /* an event arrived after the request was sent */
+
+	enum lease_link_event_kind pending; /* reported by the next call of lease_link_next() */
+	struct rpc_reply reply;             /* that the last event points into */
+	bool has_reply;
+	char reason[OUT_WHO_SIZE + 32];
+};
+
+static bool has_short_term(const struct lease_link *l)
+{
+	return lease_term_is_short(l->o.term_ms);
+}
+
+static int64_t progress_ms(const struct lease_link *l)
+{
+	return has_short_term(l) ? l->o.term_ms * 2 / 3 : l->o.term_ms / 2;
+}
+
+/* A pause that is short enough for this term. */
+static int64_t retry_ms(const struct lease_link *l)
+{
+	return l->has_work && l->o.term_ms / 20 < RETRY_MS ? l->o.term_ms / 20 : RETRY_MS;
+}
+
+static void send_in(struct lease_link *l, int64_t ms)
+{
+	l->send_at = supervisor_now() + ms * NS_PER_MS;
+}
+
+static void set_successor(struct lease_link *l, const char *peer)
+{
+	char *copy = peer ? xstrdup(peer) : NULL;
+
+	free(l->successor);
+	l->successor = copy;
+}
+
+static void forget_grant(struct lease_link *l)
+{
+	l->is_granted = l->is_wanted = l->must_leave = false;
+	set_successor(l, NULL);
+}
+
+/* ---- requests ---- */
+
+static json_t *make_subscribe_params(const struct lease_link *l)
+{
+	return json_pack("{s:[s, s*]}", "types", "lease", l->o.event_type);
+}
+
+static bool has_cgroup(const struct lease_link *l)
+{
+	return l->o.cgroup && l->o.cgroup->path;
+}
+
+static json_t *make_take_params(const struct lease_link *l)
+{
+	json_t *p = json_pack("{s:s, s:b, s:I, s:I}", "lease", l->o.lease, "prefer", l->o.prefer, "term_ms",
+		(json_int_t)l->o.term_ms, "margin_ms", (json_int_t)l->o.margin_ms);
+
+	if (l->o.priority)
+		json_object_set_new(p, "priority", json_integer(l->o.priority));
+	if (l->has_work) {
+		json_object_set(p, "token", json_object_get(l->held, "token"));
+		json_object_set(p, "promise", json_object_get(l->held, "promise"));
+	}
+	if (l->is_old_daemon)
+		return p;
+	json_object_set_new(p, "progress_ms", json_integer(progress_ms(l)));
+	if (l->o.cgroup)
+		json_object_set_new(p, "supervision", json_string(has_cgroup(l) ? "cgroup" : "subreaper"));
+	return p;
+}
+
+/* A short term leaves no time to poll, so the daemon holds the reply until the next renewal. */
+static json_t *make_get_params(const struct lease_link *l)
+{
+	json_t *p = json_pack("{s:s}", "lease", l->o.lease);
+
+	if (l->is_granted && has_short_term(l))
+		json_object_set_new(p, "wait_ms", json_integer(l->o.term_ms));
+	return p;
+}
+
+static json_t *make_leave_params(const struct lease_link *l)
+{
+	return json_pack("{s:s, s:s*}", "lease", l->o.lease, "peer", l->successor);
+}
+
+static void disconnect(struct lease_link *l)
+{
+	rpc_close(l->o.c);
+	if (l->state != LINK_DOWN)
+		l->pending = LEASE_LINK_DISCONNECTED;
+	l->state = LINK_DOWN;
+	l->request = REQUEST_NONE;
+	l->is_old_daemon = false; /* it may come back upgraded */
+	l->needs_alert = l->is_stuck;
+	l->is_granted = l->is_outdated = false;
+	if (!l->has_work)
+		forget_grant(l);
+	send_in(l, retry_ms(l));
+}
+
+static enum request choose_request(const struct lease_link *l)
+{
+	if (l->state == LINK_DOWN)
+		return REQUEST_SUBSCRIBE;
+	if (l->state != LINK_REGISTERED && !l->competes && !l->has_work)
+		return REQUEST_NONE;
+	if (l->state == LINK_CONNECTED)
+		return REQUEST_TAKE;
+	if (l->state == LINK_REGISTERED && !l->has_work && (l->must_leave || (!l->competes && !l->is_granted)))
+		return REQUEST_LEAVE;
+	if (l->state == LINK_REGISTERED && l->needs_alert && !l->is_old_daemon)
+		return REQUEST_ALERT;
+	return REQUEST_GET;
+}
+
+static int send_take(struct lease_link *l)
+{
+	int files[2] = {-1, -1};
+	size_t count = 0;
+
+	if (has_cgroup(l) && !l->is_old_daemon) {
+		files[count++] = l->o.cgroup->kill_fd;
+		files[count++] = l->o.cgroup->events_fd;
+	}
+	return rpc_ask_with_files(l->o.c, "lease.take", make_take_params(l), files, count, &l->request_id);
+}
+
+static void send_request(struct lease_link *l)
+{
+	struct cli *c = l->o.c;
+	int code = 0;
+
+	/* The owner has closed the connection. rpc_ask() would open another, which has no subscription. */
+	if (l->state != LINK_DOWN && rpc_fd(c) < 0) {
+		disconnect(l);
+		return;
+	}
+	l->request = choose_request(l);
+	l->sent_at = supervisor_now();
+	l->is_outdated = false;
+	switch (l->request) {
+	case REQUEST_NONE: break;
+	case REQUEST_SUBSCRIBE: code = rpc_ask(c, "events.subscribe", make_subscribe_params(l), &l->request_id); break;
+	case REQUEST_TAKE: code = send_take(l); break;
+	case REQUEST_GET: code = rpc_ask(c, "lease.get", make_get_params(l), &l->request_id); break;
+	case REQUEST_LEAVE: code = rpc_ask(c, "lease.leave", make_leave_params(l), &l->request_id); break;
+	case REQUEST_ALERT:
+		l->needs_alert = false;
+		code = rpc_ask(
+			c, "lease.leave", json_pack("{s:s, s:b}", "lease", l->o.lease, "stuck", 1), &l->request_id);
+		break;
+	}
+	if (code)
+		disconnect(l);
+}
+
+static int64_t next_request_at(const struct lease_link *l)
+{
+	enum request next = choose_request(l);
+
+	/* A release does not wait for the reply to lease.get, which is then ignored. */
+	if (next == REQUEST_LEAVE && (l->request == REQUEST_NONE || l->request == REQUEST_GET))
+		return 0;
+	if (l->request != REQUEST_NONE || next == REQUEST_NONE)
+		return INT64_MAX;
+	return l->is_outdated ? 0 : l->send_at;
+}
+
+/* ---- replies ---- */
+
+/* Counted from the time of the request, so a slow reply can only shorten the lease. */
+static struct supervisor_deadlines deadlines_of(const struct lease_link *l, const json_t *lease)
+{
+	int64_t early_ms = l->o.term_ms / 20 < EARLY_MS ? l->o.term_ms / 20 : EARLY_MS;
+	int64_t from = l->sent_at + (out_number(lease, "waited_ms") - early_ms) * NS_PER_MS;
+
+	return (struct supervisor_deadlines){.term_at = from + out_number(lease, "left_ms") * NS_PER_MS,
+		.kill_at = from + out_number(lease, "hard_ms") * NS_PER_MS};
+}
+
+static void report_waiting(struct lease_link *l, const json_t *lease, struct lease_link_event *e)
+{
+	char peer[OUT_WHO_SIZE];
+
+	e->kind = LEASE_LINK_WAITING;
+	e->reason = json_string_value(json_object_get(lease, "reason"));
+	if (out_number(lease, "members") == 0) {
+		e->reason = "this node is not a member of a cluster yet";
+	} else if (strcmp(out_text(lease, "reason_code"), "held") == 0 &&
+		   json_is_string(json_object_get(lease, "holder"))) {
+		(void)snprintf(l->reason, sizeof(l->reason), "it is held by %s", out_who(l->o.c, lease, "holder", peer));
+		e->reason = l->reason;
+	}
+	/* "busy" passes within moments, and without an event. */
+	send_in(l, !e->reason || strcmp(out_text(lease, "reason_code"), "busy") == 0 ? RETRY_MS : WAITING_MS);
+}
+
+static void report_held(struct lease_link *l, json_t *lease, struct lease_link_event *e)
+{
+	int64_t ms = out_number(lease, "left_ms") / 2;
+
+	json_decref(l->held);
+	l->held = json_incref(lease);
+	if (ms > progress_ms(l) / 3)
+		ms = progress_ms(l) / 3;
+	if (!has_short_term(l))
+		l->send_at = l->sent_at + (ms > POLL_MS_MIN ? ms : POLL_MS_MIN) * NS_PER_MS;
+	l->is_granted = true;
+	e->deadlines = deadlines_of(l, lease);
+	/* The reply is stale if this process was paused. */
+	if (l->has_work || (!l->is_wanted && !l->must_leave && supervisor_now() < e->deadlines.term_at))
+		e->kind = LEASE_LINK_HELD;
+}
+
+static void handle_lease(struct lease_link *l, json_t *lease, struct lease_link_event *e)
+{
+	const char *here = out_text(lease, "here");
+	bool is_unused = strcmp(here, "none") == 0, is_ending = strcmp(here, "ending") == 0;
+
+	e->lease = lease;
+	l->is_granted = false;
+	if (l->state == LINK_QUEUED) {
+		if (is_unused)
+			l->state = LINK_CONNECTED;
+		else
+			send_in(l, QUEUED_MS);
+	} else if (is_unused || json_is_false(json_object_get(lease, "mine"))) {
+		/* The daemon dropped this client: it showed no progress, or the previous holder resumed. */
+		if (l->has_work) {
+			e->kind = LEASE_LINK_LOST;
+			send_in(l, WAITING_MS);
+		} else {
+			l->state = LINK_CONNECTED;
+			forget_grant(l);
+		}
+	} else if (strcmp(here, "held") == 0) {
+		report_held(l, lease, e);
+	} else if (l->has_work) {
+		/* "waiting" means that the voters have not confirmed the resumed lease yet. The old deadlines stand. */
+		if (is_ending) {
+			e->kind = LEASE_LINK_LOST;
+			e->deadlines = deadlines_of(l, lease);
+		}
+		send_in(l, retry_ms(l));
+	} else if (is_ending) {
+		l->must_leave = true; /* lost before any work started: give it back and wait again */
+	} else {
+		report_waiting(l, lease, e);
+	}
+}
+
+static void handle_take_error(struct lease_link *l, const struct rpc_reply *reply, struct lease_link_event *e)
+{
+	bool is_full = json_object_get(reply->data, "limit") != NULL;
+
+	if (reply->code == RPC_ERR_PARAMS && !l->is_old_daemon) {
+		l->is_old_daemon = true;
+		return;
+	}
+	send_in(l, retry_ms(l));
+	if (l->has_work)
+		return;
+	e->kind = LEASE_LINK_REFUSED;
+	e->reason = reply->message;
+	if (reply->code == RPC_ERR_BUSY && !is_full)
+		l->state = LINK_QUEUED;
+	else if (reply->code != RPC_ERR_NOT_READY && reply->code != RPC_ERR_SHUTTING_DOWN)
+		send_in(l, WAITING_MS);
+	if (reply->code == RPC_ERR_PARAMS && (has_short_term(l) || l->o.priority))
+		e->reason = "the running p2posd is too old for short terms and priorities; upgrade and restart it";
+}
+
+static void handle_reply(struct lease_link *l, const struct rpc_reply *reply, struct lease_link_event *e)
+{
+	enum request request = l->request;
+	bool failed = reply->kind == RPC_REPLY_ERROR;
+
+	l->request = REQUEST_NONE;
+	l->send_at = 0;
+	if (failed && (request == REQUEST_SUBSCRIBE || request == REQUEST_LEAVE)) {
+		disconnect(l);
+	} else if (failed && request == REQUEST_TAKE) {
+		handle_take_error(l, reply, e);
+	} else if (failed) {
+		send_in(l, retry_ms(l));
+	} else if (request == REQUEST_SUBSCRIBE) {
+		l->state = LINK_CONNECTED;
+		e->kind = LEASE_LINK_CONNECTED;
+	} else if (request == REQUEST_TAKE) {
+		l->state = LINK_REGISTERED;
+	} else if (request == REQUEST_GET) {
+		handle_lease(l, reply->result, e);
+	} else if (request == REQUEST_LEAVE) {
+		l->state = LINK_CONNECTED;
+		forget_grant(l);
+	}
+}
+
+static void handle_event(struct lease_link *l, const json_t *event, struct lease_link_event *e)
+{
+	e->kind = LEASE_LINK_OTHER;
+	if (strcmp(out_text(event, "type"), "lease") != 0 || strcmp(out_text(event, "lease"), l->o.lease) != 0)
+		return;
+	l->is_outdated = true;
+	if (l->state != LINK_REGISTERED || strcmp(out_text(event, "action"), "wanted") != 0)
+		return;
+	set_successor(l, json_string_value(json_object_get(event, "peer_id")));
+	l->is_wanted = true;
+	if (l->has_work)
+		e->kind = LEASE_LINK_WANTED;
+	else
+		l->must_leave = true;
+}
+
+static void drop_reply(struct lease_link *l)
+{
+	if (l->has_reply)
+		rpc_reply_deinit(&l->reply);
+	l->has_reply = false;
+}
+
+/* Returns false if nothing has arrived. */
+static bool read_daemon(struct lease_link *l, struct lease_link_event *e)
+{
+	struct pollfd p = {rpc_fd(l->o.c), POLLIN, 0};
+	int code;
+
+	if (p.fd < 0 && l->state != LINK_DOWN) { /* the owner's own request failed */
+		disconnect(l);
+		return true;
+	}
+	if (p.fd < 0 || (!rpc_has_more(l->o.c) && poll(&p, 1, 0) <= 0))
+		return false;
+	code = rpc_next_reply(l->o.c, &l->reply);
+	if (code == CLI_UNAVAILABLE)
+		disconnect(l);
+	if (code)
+		return code == CLI_UNAVAILABLE;
+	l->has_reply = true;
+	e->reply = &l->reply;
+	if (l->reply.kind == RPC_REPLY_NOTIFICATION)
+		handle_event(l, l->reply.params, e);
+	else if (l->request != REQUEST_NONE && l->reply.id == l->request_id)
+		handle_reply(l, &l->reply, e);
+	else
+		e->kind = LEASE_LINK_OTHER;
+	return true;
+}
+
+enum lease_link_event_kind lease_link_next(struct lease_link *l, struct lease_link_event *ret)
+{
+	do {
+		drop_reply(l);
+		if (!l->pending && next_request_at(l) <= supervisor_now())
+			send_request(l);
+		*ret = (struct lease_link_event){.kind = l->pending};
+		l->pending = LEASE_LINK_NOTHING;
+	} while (!ret->kind && read_daemon(l, ret) && !ret->kind);
+	if (ret->kind == LEASE_LINK_DISCONNECTED)
+		ret->reason = "p2posd is not running, or accepts no connection";
+	return ret->kind;
+}
+
+int64_t lease_link_wakeup(const struct lease_link *l)
+{
+	return l->pending ? 0 : next_request_at(l);
+}
+
+/* ---- the owner's calls ---- */
+
+void lease_link_compete(struct lease_link *l, bool competes)
+{
+	l->competes = competes;
+}
+
+void lease_link_begin_work(struct lease_link *l)
+{
+	l->has_work = true;
+}
+
+void lease_link_release(struct lease_link *l, const char *successor)
+{
+	if (successor)
+		set_successor(l, successor);
+	l->has_work = l->is_stuck = l->needs_alert = false;
+	/* A resumption that is under way gets its lease, and must give it back too. */
+	if (l->state == LINK_REGISTERED || l->request == REQUEST_TAKE)
+		l->must_leave = true;
+	else
+		forget_grant(l);
+}
+
+void lease_link_report_stuck(struct lease_link *l)
+{
+	l->is_stuck = l->needs_alert = true;
+	l->send_at = 0;
+}
+
+uint64_t lease_link_token(const struct lease_link *l)
+{
+	return (uint64_t)out_number(l->held, "token");
+}
+
+bool lease_link_is_pinned(const struct lease_link *l)
+{
+	return json_is_true(json_object_get(l->held, "pinned"));
+}
+
+bool lease_link_ask_if_lost(struct lease_link *l)
+{
+	json_t *lease = NULL;
+	char reason[32];
+	bool is_lost;
+
+	if (l->state != LINK_REGISTERED)
+		return false;
+	l->request = REQUEST_NONE; /* the blocking call drops its reply */
+	if (rpc_try(l->o.c, "lease.get", json_pack("{s:s}", "lease", l->o.lease), FINAL_MS, &lease, reason))
+		return false;
+	is_lost = strcmp(out_text(lease, "here"), "ending") == 0 || json_is_false(json_object_get(lease, "mine"));
+	json_decref(lease);
+	return is_lost;
+}
+
+int lease_link_open(const struct lease_link_opts *o, struct lease_link **ret)
+{
+	struct lease_link *l = xcalloc(1, sizeof(*l));
+	json_t *result = NULL;
+	int code;
+
+	l->o = *o;
+	code = rpc_call(o->c, "events.subscribe", make_subscribe_params(l), 0, &result);
+	json_decref(result);
+	if (code) {
+		free(l);
+		return code;
+	}
+	o->c->wait_ms = 0;
+	l->state = LINK_CONNECTED;
+	l->pending = LEASE_LINK_CONNECTED;
+	*ret = l;
+	return 0;
+}
+
+void lease_link_close(struct lease_link *l, bool may_release)
+{
+	json_t *result = NULL;
+	char reason[32];
+
+	if (may_release && l->state != LINK_DOWN)
+		(void)rpc_try(l->o.c, "lease.leave", make_leave_params(l), FINAL_MS, &result, reason);
+	json_decref(result);
+	drop_reply(l);
+	json_decref(l->held);
+	free(l->successor);
+	free(l);
+}

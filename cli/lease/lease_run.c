@@ -1,0 +1,389 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lease_run.c: one poll loop for signals, the supervisor and the link to the daemon. */
+#include "cli/lease/lease_run.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/cmd.h"
+#include "cli/commands.h"
+#include "cli/lease/lease_link.h"
+#include "cli/ui/out.h"
+#include "proto/base/mem.h"
+#include "proto/lease/wire.h"
+#include "proto/rpc/jsonrpc.h"
+
+#define STOP_MS_MAX (24 * 3600 * INT64_C(1000))
+#define TRY_ONCE_MS 5000 /* --timeout 0: the longest wait for the first vote */
+
+struct run {
+	struct cli *c;
+	const struct lease_run_opts *o;
+	bool try_once;
+	int64_t give_up_at; /* --timeout; on the supervisor's clock */
+	int signal_fd;
+	struct supervisor supervisor;
+	struct lease_link *link;
+	uint64_t approved_token; /* for which on_granted has been called */
+
+	bool has_started;
+	bool was_interrupted; /* by Ctrl-C */
+	bool was_signalled, is_wanted, warned_of_limit;
+	char reason[320]; /* why this client is waiting */
+};
+
+/* ---- waiting ---- */
+
+static void set_reason(struct run *r, const char *text)
+{
+	if (strncmp(text, r->reason, sizeof(r->reason) - 1) == 0)
+		return;
+	(void)snprintf(r->reason, sizeof(r->reason), "%s", text);
+	if (!r->supervisor.is_running && !r->try_once && isatty(STDERR_FILENO))
+		out_note(r->c, "waiting for lease '%s': %s", r->o->lease, text);
+}
+
+static int fail_timeout(struct run *r)
+{
+	const char *hint = "list the leases: p2posctl lease list";
+	const char *reason = r->reason[0] ? r->reason : "the vote is not complete";
+
+	if (r->try_once)
+		return out_fail_error(r->c, RPC_ERR_TIMEOUT, hint, NULL, "lease '%s' is not available: %s",
+			r->o->lease, reason);
+	return out_fail_error(r->c, RPC_ERR_TIMEOUT, hint, NULL, "timed out waiting for lease '%s': %s", r->o->lease,
+		reason);
+}
+
+static int keep_waiting(struct run *r, const struct lease_link_event *e)
+{
+	if (!e->reason)
+		return LEASE_RUN_GO_ON;
+	set_reason(r, e->reason);
+	/* With "busy", several candidates asked at once. If all of them gave up, none would run. */
+	return r->try_once && strcmp(out_text(e->lease, "reason_code"), "busy") != 0 ? fail_timeout(r) : LEASE_RUN_GO_ON;
+}
+
+static int handle_refusal(struct run *r, const struct lease_link_event *e)
+{
+	const struct rpc_reply *reply = e->reply;
+	bool is_full = json_object_get(reply->data, "limit") != NULL;
+
+	if (e->reason != reply->message)
+		return out_fail_error(r->c, RPC_ERR_UNSUPPORTED, NULL, NULL, "%s", e->reason);
+	if (reply->code != RPC_ERR_BUSY && reply->code != RPC_ERR_NOT_READY && reply->code != RPC_ERR_SHUTTING_DOWN)
+		return rpc_fail(r->c, reply);
+	/* This wait may never end by itself, so it is also reported without a terminal. */
+	if (is_full && !r->warned_of_limit && !r->try_once && !isatty(STDERR_FILENO))
+		out_note(r->c, "waiting for lease '%s': %s", r->o->lease, reply->message);
+	r->warned_of_limit |= is_full;
+	set_reason(r, reply->message);
+	return r->try_once ? fail_timeout(r) : LEASE_RUN_GO_ON;
+}
+
+/* ---- holding ---- */
+
+static int fail_start(struct run *r, int err)
+{
+	return out_fail(r->c, CLI_SOFTWARE, err == EMFILE ? "raise the limit on open files: ulimit -n 1024" : NULL,
+		"cannot start the command: %s", strerror(err));
+}
+
+static int start_command(struct run *r, struct supervisor_deadlines d)
+{
+	uint64_t token = lease_link_token(r->link);
+	int code = LEASE_RUN_GO_ON, err;
+	char text[24];
+
+	if (r->o->on_granted && r->approved_token != token)
+		code = r->o->on_granted(r->o->arg, token);
+	r->approved_token = token;
+	if (code != LEASE_RUN_GO_ON || supervisor_now() >= d.term_at) /* the next renewal brings later deadlines */
+		return code;
+	(void)snprintf(text, sizeof(text), "%llu", (unsigned long long)token);
+	(void)setenv("P2POS_LEASE_NAME", r->o->lease, 1);
+	(void)setenv("P2POS_LEASE_TOKEN", text, 1);
+	if (r->reason[0] && isatty(STDERR_FILENO))
+		out_note(r->c, "acquired lease '%s'", r->o->lease);
+	lease_link_begin_work(r->link);
+	r->has_started = true;
+	err = supervisor_start(&r->supervisor, d);
+	return err ? fail_start(r, err) : LEASE_RUN_GO_ON;
+}
+
+static int handle_link_event(struct run *r, const struct lease_link_event *e)
+{
+	switch (e->kind) {
+	case LEASE_LINK_NOTHING:
+	case LEASE_LINK_CONNECTED:
+	case LEASE_LINK_OTHER: break;
+	case LEASE_LINK_DISCONNECTED: set_reason(r, e->reason); break;
+	case LEASE_LINK_WAITING: return keep_waiting(r, e);
+	case LEASE_LINK_REFUSED: return handle_refusal(r, e);
+	case LEASE_LINK_HELD:
+	case LEASE_LINK_LOST:
+		if (!r->has_started)
+			return start_command(r, e->deadlines);
+		supervisor_set_deadlines(&r->supervisor, e->deadlines);
+		break;
+	case LEASE_LINK_WANTED:
+		r->is_wanted = true;
+		supervisor_stop(&r->supervisor);
+		break;
+	}
+	return LEASE_RUN_GO_ON;
+}
+
+static int read_link(struct run *r)
+{
+	struct lease_link_event e;
+	int code = LEASE_RUN_GO_ON;
+
+	while (code == LEASE_RUN_GO_ON && lease_link_next(r->link, &e) != LEASE_LINK_NOTHING)
+		code = handle_link_event(r, &e);
+	return code;
+}
+
+/* ---- signals and the command ---- */
+
+static int watch_signals(sigset_t *ret_before)
+{
+	static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGWINCH};
+	sigset_t set;
+
+	sigemptyset(&set);
+	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+		sigaddset(&set, signals[i]);
+	for (int signum = SIGRTMIN; signum <= SIGRTMAX; signum++)
+		sigaddset(&set, signum);
+	(void)sigprocmask(SIG_BLOCK, &set, ret_before);
+	return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+/* A request to reload or to rotate logs may be sent to every server. It must not end a standby. */
+static bool ends_waiting(int signum)
+{
+	struct sigaction action;
+
+	if (signum != SIGINT && signum != SIGHUP && signum != SIGQUIT && signum != SIGALRM)
+		return signum == SIGTERM;
+	return sigaction(signum, NULL, &action) == 0 && action.sa_handler != SIG_IGN; /* nohup */
+}
+
+static int read_signals(struct run *r)
+{
+	struct signalfd_siginfo info;
+
+	while (read(r->signal_fd, &info, sizeof(info)) == sizeof(info)) {
+		int signum = (int)info.ssi_signo;
+
+		if (signum == SIGINT && info.ssi_code == SI_KERNEL)
+			r->was_interrupted = true;
+		if (!r->supervisor.is_running) {
+			if (ends_waiting(signum))
+				return 128 + signum;
+		} else if (signum == SIGTERM) {
+			r->was_signalled = true;
+			supervisor_stop(&r->supervisor);
+		} else {
+			supervisor_forward(&r->supervisor, signum, info.ssi_code);
+		}
+	}
+	return LEASE_RUN_GO_ON;
+}
+
+static int finish_command(struct run *r)
+{
+	const struct supervisor_result *result = &r->supervisor.result;
+	int code = supervisor_exit_code(&r->supervisor);
+	/* The daemon kills the cgroup of a lost lease, and may do so before this process has heard of the loss. */
+	bool is_lost = result->was_killed ? !result->helper_died && lease_link_ask_if_lost(r->link)
+					  : result->was_stopped && !r->was_signalled && !r->is_wanted;
+
+	if (result->helper_died)
+		out_note(r->c, "the helper process died, so the command was killed; lease '%s' will expire", r->o->lease);
+	else if (is_lost)
+		out_note(r->c, "the lease '%s' was lost, so the command was stopped", r->o->lease);
+	else if (result->was_killed)
+		out_note(r->c, "the command was killed; lease '%s' will expire", r->o->lease);
+	if (!r->o->on_ended)
+		return code;
+	return r->o->on_ended(r->o->arg, code, is_lost || result->was_stopped || result->helper_died);
+}
+
+static int read_supervisor(struct run *r)
+{
+	for (;;)
+		switch (supervisor_next(&r->supervisor)) {
+		case SUPERVISOR_NOTHING: return LEASE_RUN_GO_ON;
+		case SUPERVISOR_DONE: return finish_command(r);
+		case SUPERVISOR_LEFTOVERS:
+			out_note(r->c, "warning: the command exited and left processes running; stopping them. "
+				       "A command under a lease must stay in the foreground.");
+			break;
+		case SUPERVISOR_STUCK:
+			lease_link_report_stuck(r->link);
+			out_note(r->c, "warning: cannot kill the command; lease '%s' is not released until it ends",
+				r->o->lease);
+			break;
+		}
+}
+
+/* ---- the loop ---- */
+
+static int poll_timeout_ms(const struct run *r)
+{
+	int64_t at = r->supervisor.is_running ? supervisor_wakeup(&r->supervisor) : r->give_up_at, ms;
+
+	if (lease_link_wakeup(r->link) < at)
+		at = lease_link_wakeup(r->link);
+	ms = (at - supervisor_now()) / NS_PER_MS + 1;
+	return ms < 0 ? 0 : ms > INT32_MAX ? INT32_MAX : (int)ms;
+}
+
+static int run_turn(struct run *r)
+{
+	struct pollfd p[] = {{r->signal_fd, POLLIN, 0}, {r->supervisor.fd, POLLIN, 0}, {rpc_fd(r->c), POLLIN, 0}};
+	int code;
+
+	(void)poll(p, 3, poll_timeout_ms(r));
+	code = read_signals(r);
+	if (code == LEASE_RUN_GO_ON)
+		code = read_supervisor(r);
+	if (code == LEASE_RUN_GO_ON)
+		code = read_link(r);
+	if (code == LEASE_RUN_GO_ON && !r->supervisor.is_running && supervisor_now() >= r->give_up_at)
+		return fail_timeout(r);
+	return code;
+}
+
+static int supervise(struct run *r, struct supervisor_opts *o)
+{
+	const char *obstacle;
+	int code;
+
+	r->signal_fd = watch_signals(&o->signal_mask);
+	if (r->signal_fd < 0) {
+		lease_link_close(r->link, false);
+		return fail_start(r, errno);
+	}
+	supervisor_init(&r->supervisor, o);
+	obstacle = supervisor_kill_obstacle(&r->supervisor);
+	if (obstacle) {
+		code = out_fail(r->c, CLI_NOPERM, NULL,
+			"refusing to run %s, because it could not be killed when the lease is lost: %s. "
+			"Run '%s' itself as root or as that user", o->argv[0], obstacle, r->c->command->words);
+	} else {
+		lease_link_compete(r->link, true);
+		while ((code = run_turn(r)) == LEASE_RUN_GO_ON)
+			;
+	}
+	/* A killed command could not undo its effects, such as an address with a lifetime or a started unit. Letting the
+	 * lease expire gives them time to end. */
+	lease_link_close(r->link, !r->supervisor.result.was_killed);
+	supervisor_deinit(&r->supervisor);
+	close(r->signal_fd);
+	return code;
+}
+
+/* A shell aborts its script on Ctrl-C only if the foreground process died of the signal. */
+static void die_of(int signum)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, signum);
+	(void)raise(signum);
+	(void)sigprocmask(SIG_UNBLOCK, &set, NULL);
+}
+
+int lease_run(struct cli *c, const struct lease_run_opts *o)
+{
+	struct run r = {.c = c, .o = o, .try_once = c->has_timeout && c->timeout_ms == 0, .give_up_at = INT64_MAX};
+	const struct lease_link_opts link = {.c = c, .lease = o->lease, .term_ms = o->term_ms, .margin_ms = o->margin_ms,
+		.prefer = o->prefer, .cgroup = &r.supervisor.cgroup};
+	struct supervisor_opts supervisor = {.name = o->lease, .stop_ns = o->stop_ms * NS_PER_MS,
+		.umask = c->caller_umask, .ignores_sigpipe = c->caller_ignores_sigpipe};
+	int64_t timeout_ms = r.try_once ? TRY_ONCE_MS : c->timeout_ms, began = supervisor_now();
+	size_t count = (size_t)(c->argc - o->first_argument);
+	char **argv;
+	int code;
+
+	c->timeout_ms = 0; /* --timeout limits the wait for the lease, not each request */
+	code = lease_link_open(&link, &r.link);
+	if (code)
+		return code;
+	if (timeout_ms > 0 && timeout_ms < (INT64_MAX - began) / NS_PER_MS)
+		r.give_up_at = began + timeout_ms * NS_PER_MS;
+	argv = xcalloc(count + 1, sizeof(*argv));
+	memcpy(argv, c->argv + o->first_argument, count * sizeof(*argv));
+	supervisor.argv = argv;
+	code = supervise(&r, &supervisor);
+	if (r.was_interrupted && code == 128 + SIGINT && (!r.has_started || WIFSIGNALED(r.supervisor.result.status)))
+		die_of(SIGINT);
+	free(argv);
+	return code;
+}
+
+/* ---- options ---- */
+
+static const char *format_ms(int64_t ms, char to[24])
+{
+	if (ms > 0 && ms % 60000 == 0)
+		(void)snprintf(to, 24, "%lldm", (long long)ms / 60000);
+	else if (ms % 1000 == 0)
+		(void)snprintf(to, 24, "%llds", (long long)ms / 1000);
+	else
+		(void)snprintf(to, 24, "%lldms", (long long)ms);
+	return to;
+}
+
+/* Leaves `*value_ms` unchanged if the option was not given. */
+static int parse_duration(struct cli *c, const char *option, int64_t min_ms, int64_t max_ms, int64_t *value_ms)
+{
+	const char *text = cli_value(c, option);
+	char hint[64], min[24], max[24];
+
+	if (!text)
+		return 0;
+	(void)snprintf(hint, sizeof(hint), "see the options: p2posctl %s --help", c->command->words);
+	if (cli_duration_ms(text, value_ms))
+		return out_fail(c, CLI_USAGE, hint, "--%s: '%s' is not a duration such as 10s", option, text);
+	if (*value_ms < min_ms || *value_ms > max_ms)
+		return out_fail_error(c, RPC_ERR_PARAMS, hint, NULL, "--%s must be between %s and %s", option,
+			format_ms(min_ms, min), format_ms(max_ms, max));
+	return 0;
+}
+
+int lease_run_parse_options(struct cli *c, struct lease_run_opts *o)
+{
+	int code;
+
+	o->term_ms = LEASE_TERM_MS;
+	code = parse_duration(c, "term", LEASE_TERM_MS_MIN, LEASE_TERM_MS_MAX, &o->term_ms);
+	if (code)
+		return code;
+	o->margin_ms = lease_default_margin_ms(o->term_ms);
+	code = parse_duration(c, "stop-margin", 0, lease_longest_margin_ms(o->term_ms), &o->margin_ms);
+	o->stop_ms = o->margin_ms;
+	return code ? code : parse_duration(c, "stop-timeout", o->margin_ms, STOP_MS_MAX, &o->stop_ms);
+}
+
+int cmd_lease_run(struct cli *c)
+{
+	struct lease_run_opts o = {.lease = c->argv[0], .prefer = cli_given(c, "prefer"), .first_argument = 1};
+	int code;
+
+	if (!lease_name_is_valid(bytes_str(o.lease)))
+		return out_fail_error(c, RPC_ERR_PARAMS, "see the options: p2posctl lease run --help", NULL,
+			"a lease name must be 1 to 64 characters from A-Z a-z 0-9 . _ -");
+	code = lease_run_parse_options(c, &o);
+	return code ? code : lease_run(c, &o);
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lease_run.h: waits for a lease, and runs a command for as long as this client holds it. */
+#ifndef P2POS_CLI_LEASE_LEASE_RUN_H
+#define P2POS_CLI_LEASE_LEASE_RUN_H
+
+#include "cli/cli.h"
+
+#define LEASE_RUN_GO_ON (-1) /* in place of an exit code */
+
+struct lease_run_opts {
+	const char *lease;
+	int64_t term_ms, margin_ms;
+	int64_t stop_ms; /* the longest time between SIGTERM and SIGKILL while the lease is held */
+	bool prefer;
+	int first_argument; /* of c->argv: the command */
+
+	/* Both hooks are optional. They may block for a few seconds, and must not use the connection of `c`. */
+	void *arg;
+	/* The lease has been granted. Returns LEASE_RUN_GO_ON to start the command, or an exit code. */
+	int (*on_granted)(void *arg, uint64_t token);
+	/* The command has ended with `code`, and the lease has not been given back yet. `was_interrupted` means that it
+	 * was stopped from outside. Returns the exit code. */
+	int (*on_ended)(void *arg, int code, bool was_interrupted);
+};
+
+/* Reads --term, --stop-margin and --stop-timeout. Returns 0, or the exit code of an error that has been printed. */
+int lease_run_parse_options(struct cli *c, struct lease_run_opts *o);
+
+/* Returns the exit code of the command, or that of an error that has been printed. --timeout limits the wait. */
+int lease_run(struct cli *c, const struct lease_run_opts *o);
+
+#endif

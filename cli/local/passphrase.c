@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/local/passphrase.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "cli/local/secret.h"
+#include "cli/ui/out.h"
+#include "proto/base/err.h"
+
+/* ---- a line that is typed and not shown ---- */
+
+static struct termios before;
+
+/* Ctrl-C leaves a terminal that shows what is typed. Both calls may stand in a handler. */
+static void end_shown(int signal_number)
+{
+	(void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
+	(void)raise(signal_number); /* the handler was for one time */
+}
+
+static int type_line(struct cli *c, const char *question, struct buf *out)
+{
+	struct sigaction ends = {.sa_handler = end_shown, .sa_flags = (int)SA_RESETHAND}, old_int, old_term;
+	struct termios hidden;
+	uint8_t *line;
+	ssize_t n = -1;
+
+	if (tcgetattr(STDIN_FILENO, &before))
+		return out_fail(c, CLI_NOINPUT, NULL, "cannot read from the terminal: %s", strerror(errno));
+	(void)sigaction(SIGINT, &ends, &old_int);
+	(void)sigaction(SIGTERM, &ends, &old_term);
+	hidden = before;
+	hidden.c_lflag = (hidden.c_lflag & ~(tcflag_t)ECHO) | ICANON | ECHONL;
+	(void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &hidden);
+	fprintf(stderr, "%s: ", question);
+	line = buf_grow(out, PASSPHRASE_TEXT_MAX);
+	if (line)
+		n = read(STDIN_FILENO, line, PASSPHRASE_TEXT_MAX);
+	buf_truncate(out, n > 0 ? (size_t)n : 0);
+	(void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
+	(void)sigaction(SIGINT, &old_int, NULL);
+	(void)sigaction(SIGTERM, &old_term, NULL);
+	return 0;
+}
+
+/* ---- from wherever it comes ---- */
+
+/* Spaces belong to it, the end of its line does not. */
+static void cut_line(struct buf *text)
+{
+	while (text->len && (text->data[text->len - 1] == '\n' || text->data[text->len - 1] == '\r'))
+		buf_truncate(text, text->len - 1);
+}
+
+static int read_words(struct cli *c, const char *where, const char *question, struct buf *out)
+{
+	int code;
+
+	if (strcmp(where, "-") == 0 && isatty(STDIN_FILENO))
+		code = type_line(c, question, out);
+	else
+		code = secret_read_bytes(c, "the passphrase", where, SECRET_MARKED, out);
+	cut_line(out);
+	return code;
+}
+
+int passphrase_new(struct cli *c, const char *where, struct buf *out)
+{
+	struct buf again = BUF_SECRET(PASSPHRASE_TEXT_MAX);
+	int code = read_words(c, where, "New passphrase for the bundle", out);
+
+	if (!code && !passphrase_is_strong(buf_bytes(out)))
+		return out_fail(c, CLI_USAGE, "use at least 8 characters, preferably several words",
+			"the passphrase is too short or too long");
+	if (!code && strcmp(where, "-") == 0 && isatty(STDIN_FILENO)) {
+		code = type_line(c, "Repeat the passphrase", &again);
+		cut_line(&again);
+		if (!code && !bytes_eq(buf_bytes(out), buf_bytes(&again)))
+			code = out_fail(c, CLI_USAGE, NULL, "the passphrases do not match; nothing was written");
+	}
+	buf_deinit(&again);
+	return code;
+}
+
+int passphrase_unseal(struct cli *c, const char *where, const char *name, struct bytes text, struct admin_bundle *ret)
+{
+	struct buf words = BUF_SECRET(PASSPHRASE_TEXT_MAX);
+	int code, err;
+
+	if (!where && (c->no_input || !isatty(STDIN_FILENO)))
+		return out_fail(c, CLI_USAGE,
+			"extract the key first: p2posctl admin import BUNDLE --passphrase @FILE --out DIR",
+			"%s is encrypted, and prompting for the passphrase is not possible", name);
+	code = read_words(c, where ? where : "-", "Passphrase for the bundle", &words);
+	if (!code) {
+		err = admin_bundle_unseal(text, buf_bytes(&words), ret);
+		if (err == P2P_ERR_CRYPTO)
+			code = out_fail(c, CLI_DATAERR, NULL,
+				"cannot decrypt %s: the passphrase is wrong, or the bundle was modified", name);
+		else if (err)
+			code = out_fail(c, CLI_DATAERR, NULL, "cannot decrypt %s: %s", name, err_text(err));
+	}
+	buf_deinit(&words);
+	return code;
+}

@@ -1,0 +1,366 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/local/place.h"
+
+#include <errno.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <netinet/in.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/local/secret.h"
+#include "cli/ui/out.h"
+#include "config/config.h"
+#include "config/file.h"
+#include "config/new_key.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/plain.h"
+#include "proto/multi/maddr.h"
+#include "proto/multi/netif.h"
+
+#define DEFAULT_PORT 4100
+
+int place_open(struct cli *c, struct place *ret)
+{
+	const char *dir = cli_value(c, "data-dir");
+
+	memset(ret, 0, sizeof(*ret));
+	ret->is_system = dir == NULL;
+	ret->dir = xstrdup(dir ? dir : CLI_STATE_DEFAULT);
+	ret->config = dir ? secret_path(dir, "config.json") : xstrdup(CLI_CONFIG_DEFAULT);
+	ret->node_key = secret_path(ret->dir, "node.key");
+	ret->first_snapshot = secret_path(ret->dir, PLACE_FIRST_SNAPSHOT);
+	if (dir)
+		return secret_mkdir(c, dir);
+	if (access(CLI_STATE_DEFAULT, W_OK) == 0)
+		return 0;
+	return out_fail(c, errno == ENOENT ? CLI_CANTCREAT : CLI_NOPERM,
+		"install p2pos and run this as root; or set up a standalone node: --data-dir DIR",
+		"cannot write to %s: %s", CLI_STATE_DEFAULT, strerror(errno));
+}
+
+void place_deinit(struct place *p)
+{
+	free(p->dir);
+	free(p->config);
+	free(p->node_key);
+	free(p->first_snapshot);
+}
+
+static int refuse_owner(struct cli *c, const char *path)
+{
+	struct buf hint = BUF_INIT;
+	int code;
+
+	(void)buf_printf(&hint, "if this is the right file, change its owner: chown p2pos:p2pos %s", path);
+	code = out_fail(c, CLI_CONFIG, buf_cstr(&hint), "%s belongs to another user", path);
+	buf_deinit(&hint);
+	return code;
+}
+
+char *place_config_beside(const char *socket_path)
+{
+	const char *slash = strrchr(socket_path, '/');
+	char *dir = slash ? xstrndup(socket_path, (size_t)(slash - socket_path)) : xstrdup(".");
+	char *config = secret_path(dir, "config.json");
+
+	free(dir);
+	if (access(config, F_OK) == 0)
+		return config;
+	free(config);
+	return NULL;
+}
+
+int place_hand_over(struct cli *c, const struct place *p, const char *path)
+{
+	const struct passwd *user;
+	struct stat st;
+
+	if (!p->is_system || geteuid() != 0)
+		return 0;
+	user = getpwnam(PLACE_SERVICE_USER);
+	if (!user)
+		return out_fail(c, CLI_CANTCREAT, "run the installer to create it: ./install.sh",
+			"missing system user " PLACE_SERVICE_USER);
+	if (lstat(path, &st) == 0 && st.st_uid == user->pw_uid)
+		return 0;
+	if (lstat(path, &st) == 0 && st.st_uid != 0)
+		return refuse_owner(c, path);
+	if (lchown(path, user->pw_uid, user->pw_gid) == 0)
+		return 0;
+	return out_fail(c, CLI_CANTCREAT, NULL, "cannot change the owner of %s to %s: %s", path,
+		PLACE_SERVICE_USER, strerror(errno));
+}
+
+int place_node_key(struct cli *c, const struct place *p, struct key_pair *ret)
+{
+	bool is_new = access(p->node_key, F_OK) != 0;
+	int code = secret_keep_key(c, p->node_key, ret);
+	struct peer_id id;
+
+	if (!code && is_new) {
+		key_pair_peer_id(ret, &id);
+		new_key_mark(p->dir, &id);
+	}
+
+	/* Also one that is there: the run that made it may have ended before it was handed over. */
+	return code ? code : place_hand_over(c, p, p->node_key);
+}
+
+int place_refuse_json(struct cli *c, const char *path)
+{
+	struct buf hint = BUF_INIT;
+	int code;
+
+	(void)buf_printf(&hint, "locate the error: p2posctl config check %s", path);
+	code = out_fail(c, CLI_CONFIG, buf_cstr(&hint), "%s exists, but is not valid JSON", path);
+	buf_deinit(&hint);
+	return code;
+}
+
+int place_read_config(struct cli *c, const struct place *p, json_t **ret)
+{
+	struct buf text = BUF_WITH_MAX(CONFIG_BYTES_MAX);
+	int err = file_read(p->config, &text, NULL), code = 0;
+	struct plain_flaw flaw;
+	struct bytes plain;
+
+	*ret = NULL;
+	if (err == 0) {
+		if (plain_text(buf_bytes(&text), &plain, &flaw) == 0)
+			*ret = json_loadb((const char *)plain.at, plain.len, JSON_REJECT_DUPLICATES, NULL);
+		if (!*ret)
+			code = place_refuse_json(c, p->config);
+	} else if (err != P2P_ERR_NOT_FOUND) {
+		code = out_fail(c, CLI_NOPERM, NULL, "cannot read %s: %s", p->config, err_text(err));
+	}
+	buf_deinit(&text);
+	return code;
+}
+
+int place_hand_over_config(struct cli *c, const struct place *p)
+{
+	const struct passwd *user;
+
+	if (!p->is_system || geteuid() != 0)
+		return 0;
+	user = getpwnam(PLACE_SERVICE_USER);
+	if (user && chown(p->config, 0, user->pw_gid) == 0 && chmod(p->config, 0640) == 0)
+		return 0;
+	return out_fail(c, CLI_CANTCREAT, NULL, "cannot change the group of %s to %s: %s", p->config,
+		PLACE_SERVICE_USER, user ? strerror(errno) : "no such user");
+}
+
+int place_write_config(struct cli *c, const struct place *p, json_t *take_config)
+{
+	char *text = json_dumps(take_config, JSON_INDENT(2));
+	int code = secret_write_line(c, p->config, text);
+
+	free(text);
+	json_decref(take_config);
+	return code ? code : place_hand_over_config(c, p);
+}
+
+int place_extend_config(struct cli *c, const struct place *p, json_t *take_config)
+{
+	json_t *kept;
+	int code = place_read_config(c, p, &kept);
+
+	if (code) {
+		json_decref(take_config);
+		return code;
+	}
+	/* The file that p2posd writes has every key, with an empty system_pubkey. Keeping it would pin the defaults. */
+	if (!json_is_object(kept) || json_object_get(kept, "system_pubkey")) {
+		json_decref(kept);
+		return place_write_config(c, p, take_config);
+	}
+	/* The cluster knows this node by the key in node.key, and an earlier proof is of another cluster. */
+	(void)json_object_del(kept, "node_private_key");
+	(void)json_object_del(kept, "admin_proof");
+	(void)json_object_update_recursive(kept, take_config);
+	json_decref(take_config);
+	return place_write_config(c, p, kept);
+}
+
+int place_add_addresses(struct cli *c, json_t *config)
+{
+	static const char *const options[] = {"listen", "announce"};
+
+	for (int k = 0; k < 2; k++) {
+		json_t *list = json_array();
+		const char *v;
+
+		for (int i = 0; (v = cli_value_at(c, options[k], i)); i++) {
+			struct maddr_ip ip[2];
+			struct maddr m;
+			bool good = k == 0 ? config_parse_listen(bytes_str(v), ip) > 0
+					   : maddr_parse(bytes_str(v), &m) == 0;
+
+			if (!good) {
+				json_decref(list);
+				return out_fail(c, CLI_USAGE, k == 0 ? "use HOST:PORT, [IPV6]:PORT or PORT"
+					: "use a multiaddr such as /ip4/192.0.2.7/tcp/4100",
+					"--%s: '%s' is not a valid address",
+					options[k], v);
+			}
+			json_array_append_new(list, json_string(v));
+		}
+		if (json_array_size(list))
+			json_object_set(config, options[k], list);
+		json_decref(list);
+	}
+	return 0;
+}
+
+/* ---- how others reach it ---- */
+
+static void add_address(const struct maddr *m, const struct peer_id *peer, json_t *to)
+{
+	struct maddr full = *m;
+	char text[MADDR_TEXT_MAX + 1];
+
+	(void)maddr_split_peer(&full, NULL);
+	if (maddr_append_peer(&full, peer) == 0)
+		json_array_append_new(to, json_string(maddr_text(&full, text)));
+}
+
+static bool ip_of(const struct sockaddr *sa, struct maddr_ip *ret)
+{
+	memset(ret, 0, sizeof(*ret));
+	if (sa && sa->sa_family == AF_INET) {
+		ret->family = 4;
+		memcpy(ret->ip, &((const struct sockaddr_in *)sa)->sin_addr, 4);
+		return true;
+	}
+	if (sa && sa->sa_family == AF_INET6) {
+		ret->family = 6;
+		memcpy(ret->ip, &((const struct sockaddr_in6 *)sa)->sin6_addr, 16);
+		return true;
+	}
+	return false;
+}
+
+/* The two doors of one address, QUIC first as it is dialled first. */
+static void add_doors(const struct maddr_ip *ip, const struct peer_id *peer, json_t *to)
+{
+	struct maddr m;
+
+	maddr_from_ip_quic(ip, &m);
+	add_address(&m, peer, to);
+	maddr_from_ip_tcp(ip, &m);
+	add_address(&m, peer, to);
+}
+
+/* Ports on which all addresses of a family are listened on; 0 = none. */
+struct open_ports {
+	uint16_t v4, v6;
+};
+
+/* A host address (/32 or /128) within a subnet of its interface. Another server may have it tomorrow. */
+static bool is_virtual_ip(const struct ifaddrs *all, const struct ifaddrs *entry, const struct maddr_ip *ip)
+{
+	size_t size = ip->family == 4 ? 4 : 16;
+	struct maddr_ip mask, other;
+
+	if (!ip_of(entry->ifa_netmask, &mask) || mask.ip[size - 1] != 0xff)
+		return false;
+	for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
+		size_t same = 0;
+
+		if (strcmp(i->ifa_name, entry->ifa_name) != 0 || !ip_of(i->ifa_addr, &other) ||
+			other.family != ip->family || !ip_of(i->ifa_netmask, &mask) || mask.ip[size - 1] == 0xff)
+			continue;
+		while (same < size && !((other.ip[same] ^ ip->ip[same]) & mask.ip[same]))
+			same++;
+		if (same == size)
+			return true;
+	}
+	return false;
+}
+
+static void add_interfaces(const struct open_ports *ports, const struct peer_id *peer, json_t *to)
+{
+	/* Loopback only if nothing else is there. */
+	static const struct {
+		enum maddr_reach reach;
+		bool is_inner;
+	} order[] = {{MADDR_REACH_PUBLIC, false}, {MADDR_REACH_PRIVATE, false}, {MADDR_REACH_PUBLIC, true},
+		{MADDR_REACH_PRIVATE, true}, {MADDR_REACH_LOOPBACK, false}};
+	struct ifaddrs *all = NULL;
+
+	if (getifaddrs(&all) != 0)
+		return;
+	for (size_t k = 0; k < 5 && (order[k].reach != MADDR_REACH_LOOPBACK || json_array_size(to) == 0); k++) {
+		for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
+			struct maddr_ip ip;
+
+			if (!(i->ifa_flags & IFF_UP) || !ip_of(i->ifa_addr, &ip) || is_virtual_ip(all, i, &ip))
+				continue;
+			ip.port = ip.family == 4 ? ports->v4 : ports->v6;
+			if (ip.port && maddr_ip_reach(&ip) == order[k].reach &&
+				netif_is_inner(i->ifa_name) == order[k].is_inner)
+				add_doors(&ip, peer, to);
+		}
+	}
+	freeifaddrs(all);
+}
+
+static bool is_any(const struct maddr_ip *ip)
+{
+	static const uint8_t zero[16];
+
+	return memcmp(ip->ip, zero, sizeof(zero)) == 0;
+}
+
+/* One entry of `listen`. */
+static void add_listening(const char *text, struct open_ports *ports, const struct peer_id *peer, json_t *to)
+{
+	struct maddr_ip ip[2];
+	int n = text ? config_parse_listen(bytes_str(text), ip) : 0;
+
+	for (int k = 0; k < n; k++) {
+		if (!is_any(&ip[k]))
+			add_doors(&ip[k], peer, to);
+		else if (ip[k].family == 4)
+			ports->v4 = ip[k].port;
+		else
+			ports->v6 = ip[k].port;
+	}
+}
+
+void place_reachable(const json_t *config, const struct peer_id *peer, json_t *to)
+{
+	const json_t *listen = json_object_get(config, "listen"), *v;
+	struct open_ports ports = {0, 0};
+	struct maddr m;
+	size_t i;
+
+	json_array_foreach(json_object_get(config, "announce"), i, v)
+		if (json_is_string(v) && maddr_parse(bytes_str(json_string_value(v)), &m) == 0)
+			add_address(&m, peer, to);
+	if (json_array_size(to))
+		return; /* it stands for all others */
+	add_listening(json_string_value(listen), &ports, peer, to);
+	json_array_foreach(listen, i, v)
+		add_listening(json_string_value(v), &ports, peer, to);
+	if (!listen)
+		ports = (struct open_ports){DEFAULT_PORT, DEFAULT_PORT};
+	add_interfaces(&ports, peer, to);
+}
+
+void place_say_left_out(const struct cli *c, const json_t *result)
+{
+	const json_t *list = json_object_get(result, "left_out"), *v;
+	size_t i;
+
+	if (json_array_size(list))
+		out_note(c, "These addresses did not fit in the join string (set \"announce\" in the configuration to "
+			"choose):");
+	json_array_foreach(list, i, v)
+		out_note(c, "  %s", json_string_value(v));
+}

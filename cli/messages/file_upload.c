@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/messages/file_upload.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cli/messages/file_source.h"
+#include "cli/rpc.h"
+#include "cli/ui/escape.h"
+#include "cli/ui/out.h"
+#include "cli/ui/progress.h"
+
+static int explain_error(struct cli *c, const char *path, int err, int code)
+{
+	if (err == EAGAIN)
+		return out_fail(c, CLI_TEMPFAIL, NULL, "%s changed while it was being read; it was not sent", path);
+	if (err == ENOTSUP)
+		return out_fail(c, CLI_NOINPUT,
+			"to send links and special files, archive them first: tar -czf FILE DIRECTORY",
+			"%s is not a regular file or a directory", path);
+	if (err == EILSEQ)
+		return out_fail(c, CLI_DATAERR, NULL,
+			"%s: a path must be UTF-8 without control characters, with at most %d bytes and %d levels",
+			path, ARCHIVE_PATH_MAX, ARCHIVE_DEPTH_MAX);
+	if (err == EFBIG)
+		return out_fail(c, CLI_DATAERR, "split it into parts: split -b 8G FILE",
+			"%s is too large: the limit is %llu bytes", path, (unsigned long long)FILE_BYTES_MAX);
+	if (err == E2BIG)
+		return out_fail(c, CLI_DATAERR, NULL, "%s has more than %d entries", path, ARCHIVE_ENTRIES_MAX);
+	if (err == ENOSPC)
+		return out_fail(c, CLI_IOERR, NULL, "cannot copy %s: 10%% of the disk must stay free", path);
+	return out_fail(c, code, NULL, "cannot %s %s: %s", code == CLI_NOINPUT ? "read" : "copy", path, strerror(err));
+}
+
+/* Names the entry of a directory that caused the error. `code` is for errors without a code of their own. */
+static int report_error(struct cli *c, const char *path, const struct file_source *s, int err, int code)
+{
+	struct buf where = BUF_INIT;
+
+	(void)buf_put_str(&where, s->is_stream ? "standard input" : path);
+	if (s->walk.path[0] && err != EFBIG && err != E2BIG) {
+		(void)buf_put_str(&where, "/");
+		shown(&where, bytes_str(s->walk.path), false);
+	}
+	code = explain_error(c, buf_cstr(&where), err, code);
+	buf_deinit(&where);
+	return code;
+}
+
+static int choose_name(struct cli *c, const char *path, const char *name, struct file_offer *offer)
+{
+	const char *suffix = offer->attributes.kind == FILE_DIRECTORY ? FILE_ARCHIVE_SUFFIX : "";
+	const size_t max = FILE_NAME_MAX - strlen(suffix);
+	struct bytes chosen = bytes_str(name ? name : path);
+	const uint8_t *slash;
+
+	while (!name && chosen.len > 1 && chosen.at[chosen.len - 1] == '/')
+		chosen.len--;
+	slash = name ? NULL : memrchr(chosen.at, '/', chosen.len);
+	if (slash)
+		chosen = bytes_from(chosen, (size_t)(slash + 1 - chosen.at));
+	if (chosen.len > max || !file_name_is_safe(chosen))
+		return out_fail(c, CLI_USAGE, "send it under another name: --name NAME",
+			"invalid file name: it must be at most %zu bytes long and must not start with '.'", max);
+	(void)snprintf(offer->name, sizeof(offer->name), "%.*s%s", (int)chosen.len, (const char *)chosen.at, suffix);
+	return 0;
+}
+
+/* The caller calls close_source(), also after an error. */
+static int open_source(struct cli *c, const char *path, const char *name, struct file_source *s)
+{
+	const bool is_stream = strcmp(path, "-") == 0;
+	int fd = is_stream ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), err = errno;
+
+	*s = (struct file_source){.fd = -1};
+	if (fd >= 0)
+		err = file_source_init(s, fd, is_stream);
+	if (err)
+		return report_error(c, path, s, err, CLI_NOINPUT);
+	if (is_stream && !name)
+		return out_fail(c, CLI_USAGE, NULL, "--name is required to send standard input");
+	return choose_name(c, path, name, &s->offer);
+}
+
+static void close_source(const struct file_source *s)
+{
+	if (s->fd >= 0 && !s->is_stream)
+		close(s->fd);
+}
+
+int file_upload_check(struct cli *c, const char *path, const char *name)
+{
+	struct file_source s;
+	int code = open_source(c, path, name, &s);
+
+	close_source(&s);
+	return code;
+}
+
+struct reading {
+	struct progress progress;
+	uint64_t size;
+};
+
+static void draw_progress(void *arg, uint64_t bytes)
+{
+	struct reading *r = arg;
+
+	if (r->size == 0 || !progress_is_due(&r->progress))
+		return;
+	progress_row(&r->progress, "reading", bytes, r->size);
+	progress_draw(&r->progress);
+}
+
+static int fill_upload(struct cli *c, struct file_source *s)
+{
+	struct reading r = {.size = s->offer.size};
+	int to = rpc_take_file(c), err;
+
+	if (to < 0)
+		return EPROTO;
+	progress_begin(&r.progress, c);
+	s->on_progress = draw_progress;
+	s->arg = &r;
+	err = file_source_copy(s, to);
+	s->on_progress = NULL;
+	s->arg = NULL;
+	progress_clear(&r.progress);
+	/* The daemon deletes an abandoned upload only at its next start. */
+	if (err && ftruncate(to, 0) != 0)
+		out_note(c, "cannot free the disk space of the incomplete copy: %s", strerror(errno));
+	close(to);
+	return err;
+}
+
+int file_upload(struct cli *c, const char *path, const char *name, struct file_offer *ret_offer, json_t **ret_params)
+{
+	const struct file_attributes *a = &ret_offer->attributes;
+	struct file_source s;
+	json_t *upload = NULL;
+	int code = open_source(c, path, name, &s), err;
+
+	if (!code)
+		code = rpc_call(c, "file.new", json_pack("{s:I}", "size", (json_int_t)s.offer.size), 0, &upload);
+	err = code ? 0 : fill_upload(c, &s);
+	if (err)
+		code = report_error(c, path, &s, err, CLI_IOERR);
+	if (!code) {
+		*ret_offer = s.offer;
+		*ret_params = json_pack("{s:s, s:s, s:s}", "upload", out_text(upload, "upload"), "name", s.offer.name,
+			"kind", file_kind_name(a->kind));
+		if (a->has_mtime)
+			json_object_update_new(*ret_params, json_pack("{s:I, s:I}", "mtime_s",
+				(json_int_t)(a->mtime_ns / 1000000000),
+				"mtime_ns", (json_int_t)(a->mtime_ns % 1000000000)));
+	}
+	close_source(&s);
+	json_decref(upload);
+	return code;
+}

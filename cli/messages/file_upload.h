@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* file_upload.h: hands a file, a directory or standard input to the daemon, for `file send` and `msg send --file`.
+ * Functions return 0, or an exit code after the error was printed. */
+#ifndef P2POS_CLI_MESSAGES_FILE_UPLOAD_H
+#define P2POS_CLI_MESSAGES_FILE_UPLOAD_H
+
+#include <jansson.h>
+
+#include "cli/cli.h"
+#include "proto/messages/file.h"
+
+#define FILE_UPLOAD_KEEP_MS (10 * 60000) /* for file.send and file.code, which wait for the daemon's disk */
+
+/* Checks that `path` ("-": standard input) can be sent as `name` (NULL: its own name), without reading its content. */
+int file_upload_check(struct cli *c, const char *path, const char *name);
+
+/* Copies it to the daemon. `ret_params` are the parameters of file.send or file.code that describe it. */
+int file_upload(struct cli *c, const char *path, const char *name, struct file_offer *ret_offer, json_t **ret_params);
+
+#endif

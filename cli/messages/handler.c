@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/messages/handler.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/cli.h"
+
+#define TICK_MS     1000
+#define LINGER_MS   250   /* after the exit, for output that still passes through a filter such as tee */
+#define CHUNK_BYTES 65536 /* the capacity of a pipe, so one read gets all that was written before the exit */
+
+/* Indexes of the descriptors that are polled. The first three are also the command's descriptor numbers. */
+enum { INPUT, OUTPUT, ERRORS, EXIT, WATCHED };
+
+static _Noreturn void exec_command(const struct handler_opts *o, const int ends[EXIT], pid_t parent)
+{
+	sigset_t none;
+
+	for (int signum = 1; signum < NSIG; signum++)
+		(void)signal(signum, SIG_DFL);
+	(void)sigemptyset(&none);
+	(void)sigprocmask(SIG_SETMASK, &none, NULL);
+	(void)prctl(PR_SET_PDEATHSIG, SIGTERM);
+	if (getppid() != parent)
+		_exit(1); /* it ended before that */
+	(void)umask(o->umask);
+	for (int i = 0; i < EXIT; i++)
+		(void)dup2(ends[i], i);
+	(void)execl("/bin/sh", "sh", "-c", o->command, (char *)NULL);
+	_exit(127);
+}
+
+static void close_fd(int *fd)
+{
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
+}
+
+/* Writes what the pipe takes; closes it after the last byte, or when nobody reads. */
+static void feed(int *to, struct bytes *left)
+{
+	ssize_t n = write(*to, left->at, left->len);
+
+	if (n < 0 && (errno == EAGAIN || errno == EINTR))
+		return;
+	*left = n < 0 ? BYTES_NONE : bytes_from(*left, (size_t)n);
+	if (left->len == 0)
+		close_fd(to);
+}
+
+/* Returns what the pipe has, and closes it at its end. */
+static struct bytes read_pipe(struct pollfd *p, uint8_t chunk[CHUNK_BYTES])
+{
+	ssize_t n;
+
+	if (!p->revents)
+		return BYTES_NONE;
+	n = read(p->fd, chunk, CHUNK_BYTES);
+	if (n == 0 || (n < 0 && errno != EINTR && errno != EAGAIN))
+		close_fd(&p->fd);
+	return n > 0 ? bytes_of(chunk, (size_t)n) : BYTES_NONE;
+}
+
+static void copy_to_stderr(struct bytes text)
+{
+	for (ssize_t n; text.len && (n = write(STDERR_FILENO, text.at, text.len)) > 0;)
+		text = bytes_from(text, (size_t)n);
+}
+
+static void collect_output(struct pollfd p[WATCHED], struct handler_output *output)
+{
+	uint8_t chunk[CHUNK_BYTES];
+	struct bytes text = read_pipe(&p[OUTPUT], chunk);
+
+	if (text.len && !output->is_cut)
+		output->is_cut = buf_put(&output->out, text) != 0;
+	text = read_pipe(&p[ERRORS], chunk);
+	copy_to_stderr(text);
+	(void)buf_put(&output->errors, text);
+	if (output->errors.len > HANDLER_ERRORS_MAX)
+		buf_drop(&output->errors, output->errors.len - HANDLER_ERRORS_MAX);
+}
+
+static bool has_writers(const struct pollfd p[WATCHED])
+{
+	return p[OUTPUT].fd >= 0 || p[ERRORS].fd >= 0;
+}
+
+/* The command's exit ends the wait. The end of its output does not, because a background process can delay that. */
+static int wait_for_exit(const struct handler_opts *o, pid_t pid, struct pollfd p[WATCHED],
+	struct handler_output *output)
+{
+	struct bytes left = o->input;
+	struct signalfd_siginfo info;
+	int64_t until, ms = LINGER_MS;
+	int status = 0;
+
+	while (waitpid(pid, &status, WNOHANG) == 0) {
+		if (poll(p, WATCHED, TICK_MS) > 0) {
+			if (p[INPUT].revents)
+				feed(&p[INPUT].fd, &left);
+			if (p[EXIT].revents && read(p[EXIT].fd, &info, sizeof(info)) < 0)
+				close_fd(&p[EXIT].fd); /* the tick then notices the exit */
+			collect_output(p, output);
+		}
+		o->on_tick(o->arg);
+	}
+	close_fd(&p[INPUT].fd);
+	close_fd(&p[EXIT].fd);
+	for (until = cli_clock_ms() + ms; ms > 0 && has_writers(p); ms = until - cli_clock_ms())
+		if (poll(p, WATCHED, (int)ms) > 0)
+			collect_output(p, output);
+	return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+/* If we closed the pipes, a background process would die of SIGPIPE at its next write. So a detached process reads
+ * them until the last writer is gone. It must not keep our other descriptors, such as the daemon's socket. */
+static void forward_later_output(struct pollfd p[WATCHED])
+{
+	uint8_t chunk[CHUNK_BYTES];
+	pid_t pid = fork();
+
+	if (pid != 0) {
+		if (pid > 0)
+			(void)waitpid(pid, NULL, 0);
+		return;
+	}
+	if (fork() != 0)
+		_exit(0);
+	for (int i = OUTPUT; i <= ERRORS; i++) {
+		close(i - OUTPUT);
+		p[i].fd = p[i].fd < 0 ? -1 : dup2(p[i].fd, i - OUTPUT);
+	}
+	closefrom(STDERR_FILENO + 1);
+	while (has_writers(p))
+		if (poll(p, WATCHED, -1) > 0) {
+			copy_to_stderr(read_pipe(&p[OUTPUT], chunk));
+			copy_to_stderr(read_pipe(&p[ERRORS], chunk));
+		}
+	_exit(0);
+}
+
+/* Our ends go into `p` and the command's into `ends`. */
+static bool open_pipes(struct pollfd p[WATCHED], int ends[EXIT])
+{
+	for (int i = 0; i < EXIT; i++) {
+		int fds[2];
+
+		if (pipe2(fds, O_CLOEXEC) != 0)
+			return false;
+		p[i].fd = fds[i == INPUT];
+		ends[i] = fds[i != INPUT];
+		(void)fcntl(p[i].fd, F_SETFL, O_NONBLOCK);
+	}
+	return true;
+}
+
+int handler_run(const struct handler_opts *o, struct handler_output *output)
+{
+	struct pollfd p[WATCHED] = {{-1, POLLOUT, 0}, {-1, POLLIN, 0}, {-1, POLLIN, 0}, {-1, POLLIN, 0}};
+	int ends[EXIT] = {-1, -1, -1}, status = -1;
+	pid_t parent = getpid(), pid = -1;
+	sigset_t child, before;
+
+	(void)signal(SIGCHLD, SIG_DFL); /* ignoring it would discard the exit status */
+	(void)sigemptyset(&child);
+	(void)sigaddset(&child, SIGCHLD);
+	(void)sigprocmask(SIG_BLOCK, &child, &before);
+	p[EXIT].fd = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
+	if (p[EXIT].fd >= 0 && open_pipes(p, ends))
+		pid = fork();
+	if (pid == 0)
+		exec_command(o, ends, parent);
+	for (int i = 0; i < EXIT; i++)
+		close_fd(&ends[i]);
+	if (pid > 0)
+		status = wait_for_exit(o, pid, p, output);
+	if (pid > 0 && has_writers(p))
+		forward_later_output(p);
+	for (int i = 0; i < WATCHED; i++)
+		close_fd(&p[i].fd);
+	(void)sigprocmask(SIG_SETMASK, &before, NULL);
+	return status;
+}

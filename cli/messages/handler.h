@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* handler.h: runs a command for one message. */
+#ifndef P2POS_CLI_MESSAGES_HANDLER_H
+#define P2POS_CLI_MESSAGES_HANDLER_H
+
+#include "proto/base/buf.h"
+
+#define HANDLER_ERRORS_MAX 4096 /* bytes at the end of standard error that are kept */
+
+struct handler_opts {
+	const char *command;   /* for the shell */
+	struct bytes input;    /* its standard input */
+	unsigned umask;
+	void (*on_tick)(void *arg); /* called at least once a second while it runs */
+	void *arg;
+};
+
+struct handler_output {
+	struct buf out;    /* standard output up to the buffer's maximum; the rest is dropped */
+	bool is_cut;
+	struct buf errors; /* the end of standard error, all of which is also copied to ours */
+};
+
+/* Runs the command with default signal handling, and returns when it has exited. It gets SIGTERM if the caller dies.
+ * Processes that it leaves behind keep running, and their later output goes to our standard error. Returns the exit
+ * status as a shell counts it (128 + N for signal N), or -1 if it could not be started. */
+int handler_run(const struct handler_opts *o, struct handler_output *output);
+
+#endif

@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/ui/line_editor.h"
+
+#include "cli/ui/escape.h"
+
+enum { CTRL_D = 4, BACKSPACE = 8, CTRL_U = 21, CTRL_W = 23, ESCAPE = 27, DELETE = 127 };
+
+static void drop_char(struct buf *b)
+{
+	size_t len = b->len;
+
+	while (len > 0 && (b->data[len - 1] & 0xc0) == 0x80)
+		len--;
+	buf_truncate(b, len > 0 ? len - 1 : 0);
+}
+
+static void drop_word(struct buf *b)
+{
+	while (b->len && b->data[b->len - 1] == ' ')
+		buf_truncate(b, b->len - 1);
+	while (b->len && b->data[b->len - 1] != ' ')
+		buf_truncate(b, b->len - 1);
+}
+
+/* Is it part of a key without a character? ESC, [ or O, figures, and one that ends it. */
+static bool is_sequence(struct typed *t, uint8_t key)
+{
+	if (key == ESCAPE) {
+		t->sequence = 1;
+		return true;
+	}
+	if (t->sequence == 0)
+		return false;
+	t->sequence = (t->sequence == 1 && (key == '[' || key == 'O')) || (t->sequence > 1 && key < 0x40) ? 2 : 0;
+	return true;
+}
+
+enum typed_event typed_take(struct typed *t, struct bytes *in)
+{
+	while (in->len) {
+		uint8_t key = in->at[0];
+
+		*in = bytes_from(*in, 1);
+		if (is_sequence(t, key))
+			continue;
+		if (key == '\r' || key == '\n')
+			return TYPED_LINE;
+		if (key == CTRL_D && t->text.len == 0)
+			return TYPED_END;
+		if (key == BACKSPACE || key == DELETE)
+			drop_char(&t->text);
+		else if (key == CTRL_U)
+			buf_reset(&t->text);
+		else if (key == CTRL_W)
+			drop_word(&t->text);
+		else if (key >= 0x20 || key == '\t')
+			(void)buf_put_u8(&t->text, key == '\t' ? ' ' : key); /* past its maximum it is dropped */
+	}
+	return TYPED_MORE;
+}
+
+int typed_columns(struct bytes text)
+{
+	int n = 0;
+	size_t len;
+
+	for (; text.len; text = bytes_from(text, len))
+		n += shown_width(shown_char(text, &len));
+	return n;
+}
+
+void typed_draw(const struct typed *t, const char *label, int width, struct buf *out)
+{
+	struct buf text = BUF_INIT;
+	struct bytes rest;
+	int columns, room = width - 1 - typed_columns(bytes_str(label));
+	size_t len;
+
+	shown(&text, buf_bytes(&t->text), false);
+	rest = buf_bytes(&text);
+	for (columns = typed_columns(rest); columns > room && rest.len; rest = bytes_from(rest, len))
+		columns -= shown_width(shown_char(rest, &len));
+	(void)buf_put_str(out, label); /* no maximum, cannot fail */
+	(void)buf_put(out, rest);
+	buf_deinit(&text);
+}
+
+/* The blanks or the word at the front. */
+static struct bytes piece_of(struct bytes text)
+{
+	size_t n = 1;
+
+	if (text.at[0] != '\n')
+		while (n < text.len && text.at[n] != '\n' && (text.at[n] == ' ') == (text.at[0] == ' '))
+			n++;
+	return bytes_head(text, n);
+}
+
+static void new_line(int indent, int *at, struct buf *out)
+{
+	(void)buf_printf(out, "\n%*s", indent, "");
+	*at = indent;
+}
+
+void typed_wrap(struct bytes text, int indent, int width, struct buf *out)
+{
+	struct bytes blanks = BYTES_NONE;
+	int at = indent;
+
+	while (text.len) {
+		struct bytes piece = piece_of(text);
+		int columns = typed_columns(piece);
+		size_t len;
+
+		text = bytes_from(text, piece.len);
+		if (piece.at[0] == ' ') {
+			blanks = piece;
+			continue;
+		}
+		if (piece.at[0] == '\n' || at + (int)blanks.len + columns > width) {
+			blanks = BYTES_NONE;
+			if (piece.at[0] == '\n' || at > indent)
+				new_line(indent, &at, out);
+		}
+		if (piece.at[0] == '\n')
+			continue;
+		(void)buf_put(out, blanks); /* no maximum, cannot fail */
+		at += (int)blanks.len;
+		blanks = BYTES_NONE;
+		/* A word that is longer than a line is cut. */
+		for (; piece.len; piece = bytes_from(piece, len)) {
+			columns = shown_width(shown_char(piece, &len));
+			if (at + columns > width && at > indent)
+				new_line(indent, &at, out);
+			(void)buf_put(out, bytes_head(piece, len));
+			at += columns;
+		}
+	}
+}

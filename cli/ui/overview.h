@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* overview.h: what `status`, `explain` and `top` have in common on a terminal: the verdict, and the rows of services
+ * and leases. They are derived from the daemon's answers in `struct top`, of which any may be missing. */
+#ifndef P2POS_CLI_UI_OVERVIEW_H
+#define P2POS_CLI_UI_OVERVIEW_H
+
+#include "cli/cli.h"
+#include "cli/ui/top.h"
+
+#define OVERVIEW_NO_HOLDER "NO HOLDER"
+
+/* Returns a new VERDICT (proto/rpc/README.md), also for a daemon that reports none. */
+json_t *overview_get_verdict(const struct top *t);
+
+/* "healthy", "at risk", "critical" or "unconfigured". */
+const char *overview_get_label(const json_t *verdict);
+
+/* Return new arrays of {name, state, holder, standbys, since, level, reason}: texts, of which all but the first two
+ * may be null. Problems come first. The leases of services are not listed again. */
+json_t *overview_list_services(const struct top *t);
+json_t *overview_list_leases(const struct top *t);
+
+/* Appends the most likely cause that node.explain names, without the member counts. False if there is none. */
+bool overview_put_cause(const struct top *t, struct buf *out);
+
+/* Appends "offline: web2 for 40 s, web3 for 5 s and 7 more", in about `most` bytes. False if all are online. */
+bool overview_put_offline(const struct top *t, size_t most, struct buf *out);
+
+/* False for the remedies of node.explain that only count members, which the verdict does already. */
+bool overview_is_advice(const char *remedy);
+
+/* Print the terminal layouts from the result of node.status or node.explain. They ask the daemon for the rest. */
+void overview_print_status(struct cli *c, json_t *status);
+void overview_print_explain(struct cli *c, json_t *explain);
+
+#endif

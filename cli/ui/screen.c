@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/ui/screen.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/ioctl.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "proto/base/err.h"
+
+#define REST_MS    50 /* the bytes of one key come together; later ones are another key */
+#define WIDTH_ELSE 80 /* of a terminal that does not tell its size */
+#define HEIGHT_ELSE 24
+
+static const char enter[] = "\033[?1049h\033[?25l";
+/* Down first: a terminal without a second page goes on below what was drawn. */
+static const char leave[] = "\033[0m\033[999;1H\r\n\033[?25h\033[?1049l";
+
+/* Touched by the handler of a crash. */
+static struct termios before;
+static volatile sig_atomic_t is_open, has_page;
+
+/* The last four only where nobody blocks them to read them. */
+static const int crashes[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGINT, SIGQUIT, SIGTERM, SIGHUP};
+#define CRASHES (sizeof(crashes) / sizeof(crashes[0]))
+static struct sigaction handled_before[CRASHES];
+
+bool screen_is_usable(void)
+{
+	const char *term = getenv("TERM");
+
+	return isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && term && *term && strcmp(term, "dumb") != 0;
+}
+
+/* The terminal counts, not whether the locale is installed on this machine. */
+bool screen_is_utf8(void)
+{
+	static const char *const names[] = {"LC_ALL", "LC_CTYPE", "LANG"};
+
+	for (size_t i = 0; i < 3; i++) {
+		const char *value = getenv(names[i]);
+
+		if (value && *value)
+			return strcasestr(value, "utf-8") || strcasestr(value, "utf8");
+	}
+	return false;
+}
+
+void screen_close(void)
+{
+	if (!is_open)
+		return;
+	is_open = 0;
+	/* Whoever crashes can do nothing about an error here, nor can anybody else. */
+	if (has_page && write(STDOUT_FILENO, leave, sizeof(leave) - 1) < 0)
+		(void)errno;
+	(void)tcsetattr(STDIN_FILENO, TCSANOW, &before);
+}
+
+/* Gives the terminal back, then lets happen what would have happened. */
+static void on_crash(int sig)
+{
+	screen_close();
+	for (size_t i = 0; i < CRASHES; i++)
+		if (crashes[i] == sig)
+			(void)sigaction(sig, &handled_before[i], NULL);
+	/* A shell that starts us in the background has Ctrl-C ignored; whoever presses it here means it. */
+	if (sig == SIGINT)
+		(void)signal(sig, SIG_DFL);
+	(void)raise(sig);
+}
+
+static void watch_for_crashes(void)
+{
+	static bool watched;
+	struct sigaction a = {.sa_handler = on_crash};
+
+	for (size_t i = 0; i < CRASHES && !watched; i++)
+		(void)sigaction(crashes[i], &a, &handled_before[i]);
+	watched = true;
+}
+
+static int take_keys(void)
+{
+	struct termios raw;
+
+	if (tcgetattr(STDIN_FILENO, &before) != 0)
+		return P2P_ERR_IO;
+	raw = before;
+	/* Ctrl-C, Ctrl-Z and Ctrl-\ stay signals; Ctrl-S would only look like a view that stands still. */
+	raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
+	raw.c_iflag &= ~(tcflag_t)IXON;
+	raw.c_cc[VMIN] = 0;
+	raw.c_cc[VTIME] = 0;
+	watch_for_crashes();
+	if (tcsetattr(STDIN_FILENO, TCSANOW, &raw) != 0)
+		return P2P_ERR_IO;
+	is_open = 1;
+	return 0;
+}
+
+int screen_open(void)
+{
+	has_page = 1;
+	return take_keys() == 0 && screen_write(bytes_of(enter, sizeof(enter) - 1)) ? 0 : P2P_ERR_IO;
+}
+
+int screen_open_line(void)
+{
+	has_page = 0;
+	return take_keys();
+}
+
+void screen_size(int *ret_width, int *ret_height)
+{
+	struct winsize size = {0};
+
+	(void)ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
+	*ret_width = size.ws_col ? size.ws_col : WIDTH_ELSE;
+	*ret_height = size.ws_row ? size.ws_row : HEIGHT_ELSE;
+}
+
+bool screen_write(struct bytes out)
+{
+	while (out.len) {
+		ssize_t n = write(STDOUT_FILENO, out.at, out.len);
+
+		if (n < 0 && errno == EAGAIN) {
+			struct pollfd p = {.fd = STDOUT_FILENO, .events = POLLOUT};
+
+			(void)poll(&p, 1, -1);
+			continue;
+		}
+		if (n < 0 && errno != EINTR)
+			return false;
+		out = bytes_from(out, n < 0 ? 0 : (size_t)n);
+	}
+	return true;
+}
+
+/* ---- keys ---- */
+
+/* ESC [ or ESC O, figures, and one character that names the key. The length of it, 0 when its end is missing. */
+static size_t parse_sequence(const char *in, size_t len, int *ret_key)
+{
+	static const struct {
+		char end;
+		int number, key;
+	} keys[] = {{'A', 0, KEY_UP}, {'B', 0, KEY_DOWN}, {'H', 0, KEY_HOME}, {'F', 0, KEY_END},
+		{'~', 1, KEY_HOME}, {'~', 7, KEY_HOME}, {'~', 4, KEY_END}, {'~', 8, KEY_END}, {'~', 5, KEY_PAGE_UP},
+		{'~', 6, KEY_PAGE_DOWN}};
+	int number = 0;
+	size_t n = 2;
+
+	while (n < len && in[n] >= 0x20 && in[n] < 0x40) {
+		if (in[n] >= '0' && in[n] <= '9' && number < 100)
+			number = number * 10 + in[n] - '0';
+		n++;
+	}
+	if (n >= len)
+		return 0;
+	*ret_key = KEY_OTHER;
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		if (keys[i].end == in[n] && keys[i].number == number)
+			*ret_key = keys[i].key;
+	return n + 1;
+}
+
+/* One key at the front; its length, 0 when more bytes may belong to it. */
+static size_t parse_key(const char *in, size_t len, int *ret_key)
+{
+	if (in[0] != KEY_ESCAPE) {
+		*ret_key = (uint8_t)in[0] < 0x80 ? in[0] : KEY_OTHER;
+		return 1;
+	}
+	if (len == 1)
+		return 0;
+	if (in[1] == '[' || in[1] == 'O')
+		return parse_sequence(in, len, ret_key);
+	*ret_key = KEY_ESCAPE;
+	return 1;
+}
+
+int screen_keys(int *keys, int max)
+{
+	struct pollfd p = {.fd = STDIN_FILENO, .events = POLLIN};
+	char in[256];
+	size_t len = 0;
+	int count = 0;
+
+	while (count < max) {
+		size_t used = len ? parse_key(in, len, &keys[count]) : 0;
+		ssize_t n;
+
+		if (used) {
+			count++;
+			len -= used;
+			memmove(in, in + used, len);
+			continue;
+		}
+		if (poll(&p, 1, len ? REST_MS : 0) <= 0 || len == sizeof(in))
+			break;
+		n = read(STDIN_FILENO, in + len, sizeof(in) - len);
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n <= 0)
+			return -1;
+		len += (size_t)n;
+	}
+	if (len && count < max) /* a lone ESC, or what is left of a key that nobody knows */
+		keys[count++] = len == 1 ? KEY_ESCAPE : KEY_OTHER;
+	return count;
+}

@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/ui/top.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/ui/out.h"
+#include "cli/ui/screen.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+/* Members stay in their order from answer to answer. Where more than that went out before one of them at once,
+ * its plot begins anew. */
+#define SHIFT_MAX 256
+
+void top_init(struct top *t)
+{
+	*t = (struct top){.events = json_array(), .later = json_array()};
+}
+
+void top_deinit(struct top *t)
+{
+	json_decref(t->status);
+	json_decref(t->explain);
+	json_decref(t->leases);
+	json_decref(t->services);
+	json_decref(t->member);
+	json_decref(t->events);
+	json_decref(t->later);
+	free(t->plots);
+	free(t->order);
+	*t = (struct top){0};
+}
+
+void top_take(json_t **field, json_t *take_answer)
+{
+	json_decref(*field);
+	*field = take_answer;
+}
+
+/* ---- round trips ---- */
+
+static const char *id_at(const json_t *members, size_t i)
+{
+	return out_text(json_array_get(members, i), "peer_id");
+}
+
+/* Where the member stood before, from `from` on; `count` when it did not. */
+static size_t place_before(const json_t *members, size_t count, size_t from, const char *id)
+{
+	for (size_t i = from; i < count && i < from + SHIFT_MAX; i++)
+		if (strcmp(id_at(members, i), id) == 0)
+			return i;
+	return count;
+}
+
+static void move_plots(struct top *t, const json_t *members)
+{
+	const json_t *old = json_object_get(t->status, "members");
+	size_t count = json_array_size(members), from = 0;
+	struct recent *plots = xcalloc(count + 1, sizeof(*plots));
+
+	for (size_t i = 0; i < count; i++) {
+		size_t at = place_before(old, t->members, from, id_at(members, i));
+
+		if (at < t->members) {
+			plots[i] = t->plots[at];
+			from = at + 1;
+		}
+	}
+	free(t->plots);
+	t->plots = plots;
+	t->members = count;
+}
+
+static uint32_t microseconds(const json_t *ms)
+{
+	double us = json_number_value(ms) * 1000;
+
+	return us > 0 && us < TOP_AWAY ? (uint32_t)us : 0;
+}
+
+static void measure(struct top *t, const json_t *members)
+{
+	const json_t *m;
+	size_t i;
+
+	json_array_foreach(members, i, m) {
+		uint32_t us = microseconds(json_object_get(m, "rtt_ms"));
+
+		recent_put(&t->plots[i], t->slot, strcmp(out_text(m, "state"), "offline") == 0 ? TOP_AWAY : us);
+	}
+}
+
+static void add_before(struct recent *plot, int64_t slot, const json_t *ms)
+{
+	struct recent whole = {0};
+	int64_t first = slot - (int64_t)json_array_size(ms) + 1;
+
+	for (int64_t s = slot - RECENT_SLOTS + 1; s <= slot; s++) {
+		recent_put(&whole, s, recent_at(plot, s));
+		if (s >= first)
+			recent_put(&whole, s, microseconds(json_array_get(ms, (size_t)(s - first))));
+	}
+	*plot = whole;
+}
+
+void top_take_peers(struct top *t, json_t *take_answer)
+{
+	const json_t *members = json_object_get(t->status, "members"), *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(take_answer, "peers"), i, p)
+		for (size_t k = 0; k < t->members; k++)
+			if (strcmp(id_at(members, k), out_text(p, "peer_id")) == 0)
+				add_before(&t->plots[k], t->slot, json_object_get(p, "rtt_recent_ms"));
+	json_decref(take_answer);
+}
+
+/* ---- order ---- */
+
+struct place {
+	const json_t *member;
+	size_t at;
+};
+
+static int trouble_of(const json_t *m)
+{
+	const char *state = out_text(m, "state");
+
+	return strcmp(state, "online") == 0 ? 2 : strcmp(state, "self") == 0 ? 1 : 0;
+}
+
+static int by_place(const struct place *a, const struct place *b)
+{
+	return (a->at > b->at) - (a->at < b->at);
+}
+
+static int by_name(const void *a, const void *b)
+{
+	const struct place *x = a, *y = b;
+	char one[TOP_ID_SIZE], other[TOP_ID_SIZE];
+	int d = strverscmp(top_name(x->member, one), top_name(y->member, other));
+
+	return d ? d : by_place(x, y);
+}
+
+static int by_trouble(const void *a, const void *b)
+{
+	const struct place *x = a, *y = b;
+	int d = trouble_of(x->member) - trouble_of(y->member);
+
+	return d ? d : by_name(a, b);
+}
+
+static int by_rtt(const void *a, const void *b)
+{
+	const struct place *x = a, *y = b;
+	double one = json_number_value(json_object_get(x->member, "rtt_ms"));
+	double other = json_number_value(json_object_get(y->member, "rtt_ms"));
+
+	return one != other ? (one < other ? 1 : -1) : by_place(x, y);
+}
+
+/* Who was never seen has "-", which is before all figures. */
+static int by_seen(const void *a, const void *b)
+{
+	const struct place *x = a, *y = b;
+	int d = strcmp(out_text(x->member, "last_seen_at"), out_text(y->member, "last_seen_at"));
+
+	return d ? d : by_place(x, y);
+}
+
+static void sort_members(struct top *t)
+{
+	static int (*const ways[])(const void *, const void *) = {by_trouble, by_name, by_rtt, by_seen};
+	const json_t *members = json_object_get(t->status, "members");
+	struct place *places = xcalloc(t->members + 1, sizeof(*places));
+
+	for (size_t i = 0; i < t->members; i++)
+		places[i] = (struct place){json_array_get(members, i), i};
+	qsort(places, t->members, sizeof(*places), ways[t->sort]);
+	free(t->order);
+	t->order = xcalloc(t->members + 1, sizeof(*t->order));
+	for (size_t i = 0; i < t->members; i++)
+		t->order[i] = places[i].at;
+	free(places);
+}
+
+void top_take_status(struct top *t, json_t *take_answer, int64_t now_ms)
+{
+	const json_t *members = json_object_get(take_answer, "members");
+
+	move_plots(t, members);
+	t->slot = now_ms / RECENT_SLOT_MS;
+	measure(t, members);
+	top_take(&t->status, take_answer);
+	sort_members(t);
+}
+
+/* ---- events ---- */
+
+void top_take_event(struct top *t, json_t *take_event)
+{
+	json_t *to = t->paused ? t->later : t->events;
+
+	/* These only ask for a refresh, and would push the events that are shown out of the list. */
+	if (strcmp(out_text(take_event, "action"), "changed") == 0) {
+		json_decref(take_event);
+		return;
+	}
+	if (json_array_size(to) >= TOP_EVENTS_MAX)
+		json_array_remove(to, 0);
+	json_array_append_new(to, take_event);
+}
+
+static enum top_wish pause_or_go_on(struct top *t)
+{
+	t->paused = !t->paused;
+	if (t->paused)
+		return TOP_NOTHING;
+	for (; json_array_size(t->later); json_array_remove(t->later, 0))
+		top_take_event(t, json_incref(json_array_get(t->later, 0)));
+	return TOP_REFRESH;
+}
+
+void top_take_timeline(struct top *t, json_t *take_answer)
+{
+	json_t *events = json_incref(json_object_get(take_answer, "events"));
+
+	top_take(&t->events, events ? events : json_array());
+	json_decref(take_answer);
+}
+
+/* ---- keys ---- */
+
+static size_t selected_row(const struct top *t)
+{
+	const json_t *members = json_object_get(t->status, "members");
+
+	for (size_t i = 0; t->selected[0] && i < t->members; i++)
+		if (strcmp(id_at(members, t->order[i]), t->selected) == 0)
+			return i;
+	return t->members;
+}
+
+static enum top_wish move(struct top *t, int key)
+{
+	size_t at = selected_row(t), last = t->members - 1, page = t->rows > 1 ? t->rows - 1 : 1;
+
+	if (t->members == 0)
+		return TOP_NOTHING;
+	if (at == t->members) /* none so far */
+		at = key == KEY_END ? last : t->first < last ? t->first : last;
+	else if (key == KEY_UP || key == KEY_PAGE_UP)
+		at -= key == KEY_UP ? at > 0 : at > page ? page : at;
+	else if (key == KEY_DOWN || key == KEY_PAGE_DOWN)
+		at += key == KEY_DOWN ? at < last : at + page < last ? page : last - at;
+	else
+		at = key == KEY_HOME ? 0 : last;
+	(void)text_copy(t->selected, sizeof(t->selected),
+		bytes_str(id_at(json_object_get(t->status, "members"), t->order[at])));
+	return t->page == TOP_MEMBER ? TOP_REFRESH : TOP_NOTHING;
+}
+
+/* One page back; on the first one nobody is selected any more. */
+static enum top_wish back(struct top *t)
+{
+	if (t->page == TOP_CLUSTER)
+		t->selected[0] = '\0';
+	t->page = TOP_CLUSTER;
+	return TOP_NOTHING;
+}
+
+static enum top_wish open_member(struct top *t)
+{
+	if (t->page != TOP_CLUSTER)
+		return back(t);
+	if (selected_row(t) == t->members)
+		(void)move(t, KEY_DOWN);
+	if (!t->selected[0])
+		return TOP_NOTHING;
+	t->page = TOP_MEMBER;
+	return TOP_REFRESH;
+}
+
+enum top_wish top_key(struct top *t, int key)
+{
+	switch (key) {
+	case 'q': return TOP_QUIT;
+	case 'h':
+	case '?': t->page = t->page == TOP_HELP ? TOP_CLUSTER : TOP_HELP; return TOP_NOTHING;
+	case 's':
+		t->sort = t->sort == TOP_BY_SEEN ? TOP_BY_TROUBLE : t->sort + 1;
+		sort_members(t);
+		return TOP_NOTHING;
+	case 'p':
+	case ' ': return pause_or_go_on(t);
+	case 'k':
+	case KEY_UP: return move(t, KEY_UP);
+	case 'j':
+	case KEY_DOWN: return move(t, KEY_DOWN);
+	case KEY_PAGE_UP:
+	case KEY_PAGE_DOWN:
+	case KEY_HOME:
+	case KEY_END: return move(t, key);
+	case '\r':
+	case '\n': return open_member(t);
+	case KEY_ESCAPE: return back(t);
+	case 'L' - '@': return TOP_REPAINT;
+	default: return TOP_NOTHING;
+	}
+}
