@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "config/new_key.h"
+#include "daemon/control/api.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/inherited.h"
 #include "daemon/io/rng_sodium.h"
@@ -384,9 +385,9 @@ static gid_t socket_group(const struct node *n)
 
 int node_open_control(struct node *n)
 {
-	struct control_opts opts = {.node = &n->face, .path = n->paths.socket, .group = socket_group(n),
-		.read_only_group = n->config->control.read_only_group, .sees_users = privs_sees_all_users(),
-		.inherited_fd = inherited_local(INHERITED_CONTROL)};
+	struct control_opts opts = {.api = &api_methods, .node = &n->face, .path = n->paths.socket,
+		.group = socket_group(n), .read_only_group = n->config->control.read_only_group,
+		.sees_users = privs_sees_all_users(), .inherited_fd = inherited_local(INHERITED_CONTROL)};
 	int err;
 
 	wiring_face(n);

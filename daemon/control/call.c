@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "daemon/control/client.h"
-#include "daemon/control/dispatch.h"
 #include "daemon/control/naming.h"
 #include "daemon/control/server.h"
 #include "daemon/net/ask.h"
@@ -352,7 +351,7 @@ static struct answer *refuse_unready(struct call *c)
 
 	if (control->is_stopping && c->method->role == RPC_ROLE_ADMIN)
 		return call_fail(c, RPC_ERR_SHUTTING_DOWN, NULL);
-	if (!control->is_ready && !dispatch_is_early(c->method->id))
+	if (!control->is_ready && !control->api->is_early(c->method->id))
 		return call_fail_with(c, RPC_ERR_NOT_READY, json_pack("{s:i}", "retry_after_ms", 500),
 			NULL, NULL);
 	return NULL;
@@ -412,7 +411,7 @@ static struct answer *run(struct call *c, const struct rpc_request *req)
 		return call_fail(c, RPC_ERR_BUSY, "this client already has %d requests in progress", CLIENT_CALLS_MAX);
 	if (c->method->role == RPC_ROLE_ADMIN && is_told(c->method->name))
 		log_admin_call(c);
-	return dispatch(c->method->id)(c);
+	return c->client->control->api->find_handler(c->method->id)(c);
 }
 
 void call_run(struct client *client, struct batch *batch, const struct rpc_request *req)

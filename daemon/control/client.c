@@ -7,10 +7,7 @@
 
 #include "daemon/control/events.h"
 #include "daemon/control/pages.h"
-#include "daemon/control/mailbox.h"
 #include "daemon/control/server.h"
-#include "daemon/control/lease_clients.h"
-#include "daemon/control/service_clients.h"
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
@@ -312,9 +309,7 @@ void client_doom(struct client *c, const char *why, int64_t linger_ms)
 	c->page = NULL;
 	loop_timer_stop(c->control->loop, &c->timer);
 	server_bury(c->control, c);
-	lease_clients_disconnect(c);
-	service_clients_disconnect(c);
-	mailbox_client_gone(c->control, c);
+	c->control->api->on_disconnect(c);
 	/* Last: the line may go out as an event to other clients. */
 	if (why)
 		log_warn("CONTROL", "client_dropped", kv_text("reason", why),

@@ -8,6 +8,7 @@
 #ifndef P2POS_CONTROL_CONTROL_H
 #define P2POS_CONTROL_CONTROL_H
 
+#include "daemon/control/call.h"
 #include "daemon/control/face.h"
 #include "daemon/io/uv_pipe.h"
 
@@ -16,7 +17,18 @@
 
 struct control;
 
+/* The methods that the server offers. daemon/api implements them, so the server depends on no handler. */
+struct control_api {
+	call_handler *(*find_handler)(enum rpc_method_id id);
+	bool (*is_early)(enum rpc_method_id id); /* the method is served before control_set_ready() */
+	void (*open)(struct control *c);
+	void (*close)(struct control *c); /* runs before the clients are disconnected */
+	void (*on_disconnect)(struct client *client);
+	unsigned (*count_exempt_clients)(const struct control *c); /* exempt from CONTROL_CLIENTS_MAX */
+};
+
 struct control_opts {
+	const struct control_api *api; /* static */
 	struct control_node *node; /* borrowed; outlives the socket */
 	const char *path;
 	gid_t group;               /* PIPE_NO_GROUP: root and our own user alone are served (0600) */

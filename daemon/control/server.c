@@ -7,10 +7,7 @@
 
 #include "config/readers.h"
 #include "daemon/control/client.h"
-#include "daemon/control/lease_clients.h"
-#include "daemon/control/service_clients.h"
 #include "daemon/control/pages.h"
-#include "daemon/control/mailbox.h"
 #include "daemon/io/inherited.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
@@ -19,7 +16,7 @@
 
 unsigned server_counted_clients(const struct control *c)
 {
-	return c->client_count - lease_clients_connections(c);
+	return c->client_count - c->api->count_exempt_clients(c);
 }
 
 size_t server_backlog(const struct control *c)
@@ -173,6 +170,7 @@ int control_open(const struct control_opts *opts, struct control **ret)
 	};
 	int err;
 
+	c->api = opts->api;
 	c->node = opts->node;
 	c->loop = opts->node->loop;
 	c->starved_at = WALL_ZERO;
@@ -193,7 +191,7 @@ int control_open(const struct control_opts *opts, struct control **ret)
 		free(c);
 		return err;
 	}
-	c->mailbox = mailbox_new(c);
+	c->api->open(c);
 	if (c->roles.readers_have_door)
 		open_readers(c, opts);
 	name_methods_for_metrics();
@@ -232,10 +230,7 @@ void control_close(struct control *c)
 		w->on_close(w);
 	}
 	assert(list_is_empty(&c->waits));
-	mailbox_free(c->mailbox);
-	c->mailbox = NULL;
-	lease_clients_close(c);
-	service_clients_close(c);
+	c->api->close(c);
 	list_each (node, &c->clients)
 		client_doom(list_entry(node, struct client, node), NULL, CLIENT_LINGER_MS);
 	loop_turn_end_cancel(&c->chores);

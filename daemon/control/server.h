@@ -20,6 +20,7 @@ struct held_client {
 };
 
 struct control {
+	const struct control_api *api;
 	struct control_node *node; /* borrowed */
 	struct loop *loop;         /* the node's */
 	struct pipe_listener *listener;

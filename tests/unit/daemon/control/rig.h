@@ -14,6 +14,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "daemon/control/api.h"
 #include "daemon/control/client.h"
 #include "daemon/control/control.h"
 #include "daemon/control/events.h"
@@ -112,7 +113,7 @@ static inline void rig_turn(struct rig *r)
 
 static inline struct control_opts rig_opts(struct rig *r)
 {
-	return (struct control_opts){.node = &r->node, .path = r->path, .group = PIPE_NO_GROUP,
+	return (struct control_opts){.api = &api_methods, .node = &r->node, .path = r->path, .group = PIPE_NO_GROUP,
 		.sees_users = true, .inherited_fd = -1};
 }
 
