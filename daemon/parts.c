@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "config/new_key.h"
-#include "daemon/control/api.h"
+#include "daemon/api/api.h"
 #include "daemon/io/clocks.h"
 #include "daemon/io/inherited.h"
 #include "daemon/io/rng_sodium.h"

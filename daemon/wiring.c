@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/control/assist.h"
+#include "daemon/api/assist.h"
+#include "daemon/api/message_clients.h"
 #include "daemon/control/events.h"
-#include "daemon/control/mailbox.h"
 #include "daemon/control/probes.h"
 #include "daemon/io/interfaces.h"
 #include "daemon/node_private.h"

@@ -2,9 +2,9 @@
 /* wiring_leases.c: connects the lease and service drivers to the rest of the node. */
 #include <stdio.h>
 
-#include "daemon/control/lease_clients.h"
-#include "daemon/control/lease_status.h"
-#include "daemon/control/service_clients.h"
+#include "daemon/api/lease_clients.h"
+#include "daemon/api/lease_status.h"
+#include "daemon/api/service_clients.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
 #include "proto/p2pos/history.h"

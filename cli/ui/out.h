@@ -48,7 +48,7 @@ void out_note(const struct cli *c, const char *fmt, ...) __attribute__((format(p
 /* "12D3KooWDpJ7..kx6nXTN" on a terminal, the whole ID elsewhere. `to` has 64 bytes. */
 const char *out_peer(const struct cli *c, const char *peer_id, char *to);
 
-/* Peers by their names. The daemon puts a name beside each id (daemon/control/naming.h); `key` is that of
+/* Peers by their names. The daemon puts a name beside each id (daemon/control/peer_names.h); `key` is that of
  * the id in `o`, mostly "peer_id". `to` has OUT_WHO_SIZE bytes.
  *
  * In a sentence, out_who(): "fra1-b (12D3KooWDpJ7..kx6nXTN)", or the id alone.

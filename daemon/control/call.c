@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "daemon/control/client.h"
-#include "daemon/control/naming.h"
+#include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "daemon/control/events.h"
-#include "daemon/control/pages.h"
 #include "daemon/control/server.h"
+#include "daemon/control/web_rpc.h"
 #include "daemon/net/ask.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"

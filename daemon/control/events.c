@@ -5,7 +5,7 @@
 
 #include "daemon/control/around.h"
 #include "daemon/control/client.h"
-#include "daemon/control/naming.h"
+#include "daemon/control/peer_names.h"
 #include "daemon/control/server.h"
 #include "daemon/control/shape.h"
 #include "daemon/http/http.h"

@@ -7,7 +7,7 @@
 
 #include "config/readers.h"
 #include "daemon/control/client.h"
-#include "daemon/control/pages.h"
+#include "daemon/control/web_rpc.h"
 #include "daemon/io/inherited.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"

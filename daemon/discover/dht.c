@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/discover/dht_serve.h"
+#include "daemon/discover/dht_server.h"
 #include "daemon/net/streams.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "daemon/http/inside.h"
-#include "daemon/net/paths.h"
+#include "daemon/net/path_probe.h"
 #include "proto/base/err.h"
 #include "proto/base/jsonscan.h"
 #include "proto/base/mem.h"

@@ -28,9 +28,11 @@ set_rank() { # a variable, because a subshell for each include is slow
     daemon/sys*) rank=20 ;;
     daemon/io*) rank=21 ;;
     daemon/net* | daemon/store*) rank=22 ;;
-    daemon/cluster* | daemon/discover* | daemon/update* | daemon/messages* | daemon/http*) rank=23 ;;
-    daemon/control*) rank=24 ;;
-    daemon*) rank=25 ;;
+    daemon/nat* | daemon/discover*) rank=23 ;;
+    daemon/cluster* | daemon/messages* | daemon/http* | daemon/certs*) rank=24 ;;
+    daemon/control*) rank=25 ;;
+    daemon/api*) rank=26 ;;
+    daemon*) rank=27 ;;
     cli/cli.h | cli/supervisor*) rank=30 ;;
     cli/ui*) rank=31 ;;
     cli/local*) rank=32 ;;

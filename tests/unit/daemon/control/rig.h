@@ -14,7 +14,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "daemon/control/api.h"
+#include "daemon/api/api.h"
 #include "daemon/control/client.h"
 #include "daemon/control/control.h"
 #include "daemon/control/events.h"

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* api.c: connects the handlers, and the state that they keep for each client, to the control server. */
+#include "daemon/api/api.h"
+
+#include "daemon/api/dispatch.h"
+#include "daemon/api/lease_clients.h"
+#include "daemon/api/message_clients.h"
+#include "daemon/api/service_clients.h"
+#include "daemon/control/client.h"
+#include "daemon/control/server.h"
+
+static void open_api(struct control *c)
+{
+	c->mailbox = mailbox_new(c);
+}
+
+static void close_api(struct control *c)
+{
+	mailbox_free(c->mailbox);
+	c->mailbox = NULL;
+	lease_clients_close(c);
+	service_clients_close(c);
+}
+
+static void on_disconnect(struct client *client)
+{
+	lease_clients_disconnect(client);
+	service_clients_disconnect(client);
+	mailbox_client_gone(client->control, client);
+}
+
+const struct control_api api_methods = {
+	.find_handler = dispatch,
+	.is_early = dispatch_is_early,
+	.open = open_api,
+	.close = close_api,
+	.on_disconnect = on_disconnect,
+	.count_exempt_clients = lease_clients_connections,
+};

@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* assist.get, and the same question over HTTP. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/api/assist.h"
+#include "daemon/api/dispatch.h"
+#include "daemon/control/known.h"
+#include "daemon/control/shape.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+
+#define KEEP_ALIVE_S    30
+#define RECONNECT_MS    1000
+#define RECONNECT_MS_MAX 60000
+
+struct assist {
+	const struct control_node *n;
+	struct peer_id peer;
+	json_t *unsupported; /* owned */
+	bool shows_members;
+	assist_done_fn *on_done;
+	void *arg;
+};
+
+/* ---- what is to be tried ---- */
+
+struct targets {
+	struct paths_target at[PATHS_MAX];
+	size_t count;
+};
+
+static void add(struct targets *t, const struct maddr *addr, uint64_t conn)
+{
+	struct maddr bare = *addr;
+	enum maddr_kind kind = maddr_kind(addr);
+
+	if (kind != MADDR_CIRCUIT)
+		(void)maddr_split_peer(&bare, NULL);
+	if (t->count == PATHS_MAX || kind == MADDR_OTHER || kind == MADDR_DNS || kind == MADDR_DNSADDR)
+		return;
+	for (size_t i = 0; i < t->count; i++)
+		if (maddr_eq(&t->at[i].addr, &bare))
+			return;
+	t->at[t->count++] = (struct paths_target){bare, conn};
+}
+
+/* The path in use first, where we dialled it: of one who came to us the other end is no address to dial. */
+static void add_member(const struct control_node *n, const struct peer_id *peer, struct targets *t)
+{
+	struct swarm_conn c;
+	struct core_addr a;
+
+	if (swarm_get(n->swarm, swarm_find(n->swarm, peer), &c) && c.side == CONN_DIALER)
+		add(t, &c.remote, c.id);
+	for (size_t i = 0; core_addr_at(n->core, peer, i, &a); i++)
+		add(t, &a.addr, 0);
+}
+
+/* Where others have reached this node, and are connected now. */
+static void add_self(const struct control_node *n, struct targets *t)
+{
+	struct swarm_conn c;
+
+	for (uint64_t id = swarm_next(n->swarm, 0); id; id = swarm_next(n->swarm, id))
+		if (swarm_get(n->swarm, id, &c) && c.is_up && c.side == CONN_LISTENER)
+			add(t, &c.local, id);
+}
+
+/* Addresses that the asker names must be its own. */
+static int add_asker(const struct assist_question *q, struct targets *t)
+{
+	const json_t *list = json_object_get(q->wishes, "addresses"), *v;
+	size_t i;
+
+	json_array_foreach(list, i, v) {
+		struct maddr addr;
+		struct maddr_ip ip;
+
+		if (!json_is_string(v) || maddr_parse(bytes_str(json_string_value(v)), &addr))
+			return P2P_ERR_INVALID;
+		(void)maddr_split_peer(&addr, NULL);
+		if (peer_id_is_none(q->asker) || !q->from || maddr_to_ip(&addr, &ip) || ip.family != q->from->family ||
+			memcmp(ip.ip, q->from->ip, sizeof(ip.ip)) != 0)
+			return P2P_ERR_DENIED;
+		add(t, &addr, 0);
+	}
+	return 0;
+}
+
+/* ---- the answer ---- */
+
+static json_t *shape_paths(const struct advice_path *paths, size_t count)
+{
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < count; i++)
+		json_array_append_new(list,
+			json_pack("{s:s, s:o, s:i, s:o, s:i, s:i, s:o}", "transport", paths[i].transport, "address", shape_addr(&paths[i].addr),
+				"priority", (int)i + 1, "rtt_ms", shape_ms(paths[i].rtt_ns), "tries", (int)paths[i].tries, "answered",
+				(int)paths[i].answered, "measured_at", shape_time(paths[i].at)));
+	return list;
+}
+
+/* Relays that keep a place for this node. */
+static json_t *shape_relays(const struct control_node *n)
+{
+	json_t *list = json_array();
+	struct peer_id id;
+	wall_t until;
+
+	for (size_t i = 0; n->relay_client && relay_client_at(n->relay_client, i, &id, &until); i++)
+		json_array_append_new(list, json_pack("{s:o, s:o}", "peer_id", shape_peer(&id), "until", shape_time(until)));
+	return list;
+}
+
+static void on_measured(void *arg, const struct advice_path *paths, size_t count)
+{
+	struct assist *a = arg;
+
+	a->on_done(a->arg,
+		json_pack("{s:o, s:o, s:o, s:i, s:{s:i, s:i}, s:o}", "peer_id", shape_peer(&a->peer), "paths", shape_paths(paths, count),
+			"relays", a->shows_members ? shape_relays(a->n) : json_array(),
+			"keep_alive_s", KEEP_ALIVE_S, "reconnect", "first_ms", RECONNECT_MS, "max_ms",
+			RECONNECT_MS_MAX, "unsupported", a->unsupported));
+	free(a);
+}
+
+/* What others can do, and this node cannot. */
+static json_t *unsupported(const json_t *wishes)
+{
+	static const char *const known[] = {"reality", "fec"};
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+		if (json_object_get(wishes, known[i]))
+			json_array_append_new(list, json_string(known[i]));
+	return list;
+}
+
+/* True for a token, the control socket, a member and an admin. A contact must learn nothing about other members. */
+static bool may_see_members(const struct control_node *n, const struct peer_id *asker)
+{
+	for (size_t i = 0; i < n->config->admin_peer_count; i++)
+		if (peer_id_eq(&n->config->admin_peers[i], asker))
+			return true;
+	return peer_id_is_none(asker) || core_is_member(n->core, asker);
+}
+
+/* Accepts what the CLI accepts for one member: a name, a peer id or a prefix of one, or a tag. A contact may give
+ * only the full ID of this node. */
+static int find_member(const struct control_node *n, const struct peer_id *asker, const char *typed,
+	struct peer_id *ret)
+{
+	struct known_choice choice;
+	struct known known;
+	int err = 0;
+
+	if (!may_see_members(n, asker))
+		return known_parse(typed, ret) == 0 && peer_id_eq(ret, swarm_self(n->swarm)) ? 0 : P2P_ERR_NOT_FOUND;
+	known_init(&known, n);
+	known_choose(&known, typed, &choice);
+	if (choice.count == 0)
+		err = P2P_ERR_NOT_FOUND;
+	else if (choice.count > 1 || choice.is_contested)
+		err = P2P_ERR_EXISTS;
+	else
+		*ret = choice.peers[0];
+	known_choice_deinit(&choice);
+	known_deinit(&known);
+	return err;
+}
+
+int assist_ask(const struct control_node *n, const struct assist_question *q, assist_done_fn *on_done, void *arg)
+{
+	const char *typed = json_string_value(json_object_get(q->wishes, "peer"));
+	struct peer_id peer = *swarm_self(n->swarm);
+	struct targets t = {.count = 0};
+	struct assist *a;
+	int err = typed && !json_object_get(q->wishes, "addresses") ? find_member(n, q->asker, typed, &peer) : 0;
+
+	if (err)
+		return err;
+	if (json_object_get(q->wishes, "addresses")) {
+		peer = *q->asker;
+		err = add_asker(q, &t);
+	} else if (json_object_get(q->wishes, "peer") && !typed) {
+		err = P2P_ERR_NOT_FOUND;
+	} else if (peer_id_eq(&peer, swarm_self(n->swarm))) {
+		add_self(n, &t);
+	} else if (core_is_member(n->core, &peer)) {
+		add_member(n, &peer, &t);
+	} else {
+		err = P2P_ERR_NOT_FOUND;
+	}
+	if (err)
+		return err;
+	a = xcalloc(1, sizeof(*a));
+	*a = (struct assist){.n = n, .peer = peer, .unsupported = unsupported(q->wishes), .on_done = on_done, .arg = arg};
+	a->shows_members = may_see_members(n, q->asker);
+	err = paths_measure(n->paths, &peer, t.at, t.count, on_measured, a);
+	if (err) {
+		json_decref(a->unsupported);
+		free(a);
+	}
+	return err;
+}
+
+/* ---- the control socket ---- */
+
+static void on_answer(void *arg, json_t *take_result)
+{
+	ticket_ok(arg, take_result);
+}
+
+struct answer *do_ASSIST_GET(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	struct peer_id peer = *swarm_self(n->swarm);
+	const struct peer_id nobody = PEER_ID_NONE;
+	json_t *wishes;
+	char text[PEER_ID_TEXT_SIZE];
+	struct answer *answer = call_text(c, "peer") ? call_peer(c, "peer", &peer) : NULL;
+	struct ticket *t;
+	int err;
+
+	if (answer)
+		return answer;
+	wishes = json_pack("{s:s}", "peer", peer_id_text(&peer, text));
+	answer = call_later(c, &t);
+	err = assist_ask(n, &(struct assist_question){.wishes = wishes, .asker = &nobody}, on_answer, t);
+	json_decref(wishes);
+	if (err == P2P_ERR_FULL)
+		ticket_fail(t, RPC_ERR_BUSY, NULL);
+	else if (err)
+		ticket_fail_with(t, RPC_ERR_NOT_FOUND, NULL, "list the members: p2posctl member list",
+			"that peer is not a member");
+	return answer;
+}

@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* bootstrap.*: where this node looks for its cluster. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/api/dispatch.h"
+#include "daemon/control/shape.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+
+#define ADDRESSES_MAX 256 /* in one answer; "complete" says whether there are more */
+
+static const char *need_of(const struct core_view *view)
+{
+	if (!view->need_open)
+		return NULL;
+	if (view->state == CORE_UNCONFIGURED)
+		return "a snapshot that includes this node";
+	return "connections to members";
+}
+
+static void add_seed(json_t *list, const struct control_seed *seed, bool is_disabled)
+{
+	json_array_append_new(list,
+		json_pack("{s:s, s:o, s:o, s:o, s:o, s:s, s:b}", "type", seed->is_dns ? "dns" : "multiaddr", "address",
+			shape_text(seed->address), "resolved", shape_addrs(seed->addrs, seed->count), "asked_at",
+			shape_time(seed->asked_at), "error", shape_err(seed->err), "source",
+			seed->is_added ? "added" : "config", "disabled", is_disabled));
+}
+
+/* What is known of where `peer` is; false when there is no room for all of it. */
+static bool add_addresses(const struct control_node *n, json_t *list, const struct peer_id *peer)
+{
+	struct core_addr a;
+
+	for (size_t i = 0; core_addr_at(n->core, peer, i, &a); i++) {
+		if (json_array_size(list) == ADDRESSES_MAX)
+			return false;
+		json_array_append_new(list,
+			json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "peer_id", shape_peer(peer), "address", shape_addr(&a.addr),
+				"source", core_addr_from_name(a.from), "last_success", shape_time(a.worked), "last_failure",
+				shape_time(a.err ? a.tried : WALL_ZERO), "error", shape_err(a.err)));
+	}
+	return true;
+}
+
+/* The peers that an entry names are members mostly, and then come with them. */
+static bool add_named(const struct control_node *n, json_t *list, const struct control_seed *seed)
+{
+	struct peer_id last = PEER_ID_NONE, peer;
+	bool all = true;
+
+	for (size_t i = 0; i < seed->count; i++) {
+		struct maddr addr = seed->addrs[i];
+
+		if (!maddr_split_peer(&addr, &peer) || peer_id_eq(&peer, &last) || core_is_member(n->core, &peer))
+			continue;
+		all &= add_addresses(n, list, &peer);
+		last = peer;
+	}
+	return all;
+}
+
+struct answer *do_BOOTSTRAP_LIST(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	json_t *list = json_array(), *addresses = json_array();
+	struct control_seed *seed = xcalloc(1, sizeof(*seed));
+	wall_t wall = loop_wall(n->loop);
+	mono_t now = loop_now(n->loop);
+	struct core_view view;
+	struct core_member m;
+	bool all = true;
+
+	for (size_t i = 0; n->seed_at(n->arg, i, seed); i++) {
+		add_seed(list, seed, false);
+		all &= add_named(n, addresses, seed);
+	}
+	for (size_t i = 0; n->seed_off_at(n->arg, i, seed); i++)
+		add_seed(list, seed, true);
+	free(seed);
+	for (size_t i = 0; all && core_member_at(n->core, i, wall, now, &m); i++)
+		all = m.self || add_addresses(n, addresses, &m.peer);
+	core_view(n->core, wall, now, &view);
+	return call_ok(c, json_pack("{s:o, s:o, s:b, s:o}", "entries", list, "addresses", addresses, "complete", all, "need",
+				  shape_text(need_of(&view))));
+}
+
+static struct answer *change(struct call *c, bool on)
+{
+	const struct control_node *n = call_node(c);
+	const char *address = call_text(c, "address");
+	bool changed = false;
+
+	switch (n->seed_change(n->arg, bytes_str(address), on, &changed)) {
+	case 0: return call_ok(c, json_pack("{s:b, s:s}", "changed", changed, "address", address));
+	case P2P_ERR_NOT_FOUND:
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the added addresses: p2posctl bootstrap list",
+			"%s is not among the added addresses", address);
+	case P2P_ERR_DENIED:
+		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
+			"show the configured addresses: p2posctl config get init_connections",
+			"%s is set in the configuration file and must be changed there", address);
+	case P2P_ERR_FULL:
+		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
+			"disable an address that is no longer needed; list them: p2posctl bootstrap list",
+			"the limit of added bootstrap addresses is reached");
+	default: return call_refuse_param(c, "address", "must be a multiaddr or a DNS name");
+	}
+}
+
+struct answer *do_BOOTSTRAP_ADD(struct call *c)
+{
+	return change(c, true);
+}
+
+struct answer *do_BOOTSTRAP_DISABLE(struct call *c)
+{
+	return change(c, false);
+}
+
+struct answer *do_BOOTSTRAP_RUN(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+
+	return call_ok(c, json_pack("{s:b, s:i}", "started", 1, "entries",
+				  (int)n->bootstrap(n->arg)));
+}
+
+/* ---- resolve ---- */
+
+/* All names are looked up at once; each puts its line where it belongs. */
+struct resolve {
+	struct ticket *t;
+	json_t *names; /* owned until handed in; null where the answer is still to come */
+	size_t open;
+};
+
+struct resolve_one {
+	struct resolve *of;
+	size_t index;
+	char name[CONFIG_NAME_SIZE];
+};
+
+static json_t *records_of(const struct control_lookup *r)
+{
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < r->text_count; i++)
+		json_array_append_new(list,
+			json_pack("{s:o, s:o, s:o}", "text", shape_bytes(r->texts[i]), "address",
+				shape_addr(&r->addrs[i]), "error", shape_err(r->errs[i])));
+	return list;
+}
+
+static void resolve_done_one(struct resolve *r)
+{
+	if (--r->open > 0)
+		return;
+	ticket_ok(r->t, json_pack("{s:o}", "names", r->names));
+	free(r);
+}
+
+static void on_lookup(void *arg, int err, const struct control_lookup *found)
+{
+	struct resolve_one *one = arg;
+	struct resolve *r = one->of;
+
+	json_array_set_new(r->names, one->index,
+		json_pack("{s:s, s:o, s:o, s:o, s:o}", "name", one->name, "records",
+			found ? records_of(found) : json_array(), "addresses",
+			found ? shape_addrs(found->found, found->found_count) : json_array(),
+			"error", shape_err(err), "doh_error",
+			shape_text(found && found->doh_fault && *found->doh_fault ? found->doh_fault : NULL)));
+	free(one);
+	resolve_done_one(r);
+}
+
+static void ask_name(const struct control_node *n, struct resolve *r, const char *name)
+{
+	struct resolve_one *one = xcalloc(1, sizeof(*one));
+
+	one->of = r;
+	one->index = json_array_size(r->names);
+	(void)snprintf(one->name, sizeof(one->name), "%s", name);
+	json_array_append_new(r->names, json_null());
+	r->open++;
+	n->lookup(n->arg, one->name, on_lookup, one);
+}
+
+/* The DNS name of an entry: a name of its own, or the one that its address begins with. */
+static bool name_of(const struct config_bootstrap *entry, char *to, size_t size)
+{
+	struct bytes name = bytes_str(entry->name);
+
+	if (entry->type != BOOTSTRAP_DNS)
+		name = maddr_dns_name(&entry->maddr);
+	if (name.len == 0 || name.len >= size)
+		return false;
+	memcpy(to, name.at, name.len);
+	to[name.len] = '\0';
+	return true;
+}
+
+struct answer *do_BOOTSTRAP_RESOLVE(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	const char *wanted = call_text(c, "name");
+	char name[CONFIG_NAME_SIZE];
+	struct answer *answer;
+	struct resolve *r;
+
+	if (wanted && (wanted[0] == '\0' || strlen(wanted) >= CONFIG_NAME_SIZE))
+		return call_refuse_param(c, "name", "must be a DNS name");
+	r = xcalloc(1, sizeof(*r));
+	r->names = json_array();
+	r->open = 1; /* until all are asked: answers may come at once */
+	answer = call_later(c, &r->t);
+	if (wanted)
+		ask_name(n, r, wanted);
+	for (size_t i = 0; !wanted && i < n->config->bootstrap_count; i++)
+		if (name_of(&n->config->bootstrap[i], name, sizeof(name)))
+			ask_name(n, r, name);
+	resolve_done_one(r);
+	return answer;
+}

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status.nodes: each member's own word about itself, and what it remembers. */
+#include <stdlib.h>
+
+#include "daemon/api/dispatch.h"
+#include "daemon/control/shape.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+
+#define BY_HEARTBEAT_NS NS_PER_SEC /* how well heartbeats tell the clock of who does not answer */
+
+struct asked {
+	struct ticket *t;
+	bool with_events, with_links;
+};
+
+/* Whole microseconds: nobody measured more. */
+static json_t *ms_of(int64_t ns)
+{
+	const int64_t us = ns / 1000;
+
+	return json_real((double)us / 1000.0);
+}
+
+static json_t *list_of(const struct history_self *s)
+{
+	return s->hash[0] ? json_pack("{s:o, s:s}", "issued_at", shape_stamp(s->issued_at), "hash", s->hash)
+			  : json_null();
+}
+
+/* By our clock, as all times here. */
+static json_t *since_of(const struct history_told *x)
+{
+	return x->err || wall_is_zero(x->self.since) ? json_null()
+						     : shape_time(wall_add_ns(x->self.since, -x->ahead_ns));
+}
+
+/* What the member says of itself; what this node knows of it beside that. */
+static json_t *node_of(const struct control_node *n, const struct history_told *x, const struct asked *a)
+{
+	struct core_member m = {.since = WALL_ZERO, .last_seen = WALL_ZERO};
+	bool is_self = peer_id_eq(&x->peer, swarm_self(n->swarm)), told = x->err == 0;
+	struct card card = {0};
+	json_t *o;
+
+	(void)core_card(n->core, &x->peer, &card); /* what it said before it went away */
+	(void)core_member_get(n->core, &x->peer, loop_wall(n->loop), loop_now(n->loop), &m);
+	o = json_pack("{s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id", shape_peer(&x->peer),
+		"name", is_self ? shape_text(n->name) : json_null(), "seen",
+		is_self ? "self" : m.online ? "online" : "offline", "last_seen_at",
+		shape_time(is_self ? loop_wall(n->loop) : m.last_seen), "error",
+		told ? json_null()
+		     : json_string(x->err == P2P_ERR_CLOSED ? "not_connected" : err_name(x->err)),
+		"state", shape_text(x->self.state), "state_since", since_of(x),
+		"state_reason", shape_text(x->self.reason), "version",
+		x->self.version[0] ? shape_text(x->self.version) : shape_bytes(card.version), "uptime_s",
+		told ? json_integer((json_int_t)x->self.uptime_s) : json_null(), "snapshot",
+		told ? list_of(&x->self) : json_null(), "clock_ahead_ms",
+		told ? ms_of(x->ahead_ns) : m.has_skew ? ms_of(m.skew_ms * NS_PER_MS) : json_null(), "clock_within_ms",
+		told ? ms_of(x->within_ns) : m.has_skew ? ms_of(BY_HEARTBEAT_NS) : json_null());
+	if (a->with_links)
+		json_object_set_new(o, "links", x->links ? json_incref(x->links) : json_null());
+	if (a->with_events) {
+		json_object_set_new(o, "events", x->events ? json_incref(x->events) : json_array());
+		json_object_set_new(o, "complete", json_boolean(told && x->complete));
+	}
+	return o;
+}
+
+static void on_told(void *arg, int err, const struct history_told *told, size_t count)
+{
+	struct asked *a = arg;
+	struct ticket *t = a->t;
+	const struct control_node *n = ticket_node(t);
+	json_t *nodes = json_array();
+	bool complete = true;
+
+	for (size_t i = 0; i < count && !err; i++) {
+		json_array_append_new(nodes, node_of(n, &told[i], a));
+		complete = complete && !told[i].err && (told[i].complete || !a->with_events);
+	}
+	free(a);
+	if (!err) {
+		ticket_ok(t, json_pack("{s:o, s:b, s:o}", "generated_at", shape_time(loop_wall(n->loop)), "complete",
+				     complete ? 1 : 0, "nodes", nodes));
+		return;
+	}
+	json_decref(nodes);
+	ticket_fail(t, RPC_ERR_BUSY, NULL);
+}
+
+struct answer *do_STATUS_NODES(struct call *c)
+{
+	const struct control_node *n = call_node(c);
+	struct history_question q = {.since = WALL_ZERO, .until = WALL_ZERO};
+	struct asked *a;
+	uint64_t limit;
+	struct answer *answer = call_time(c, "since", &q.since);
+
+	if (!answer)
+		answer = call_time(c, "until", &q.until);
+	if (!answer)
+		answer = call_uint(c, "limit", 0, STORE_QUERY_ROWS_MAX, 0, &limit);
+	if (answer)
+		return answer;
+	q.limit = (size_t)limit;
+	q.links = call_flag(c, "links");
+	a = xcalloc(1, sizeof(*a));
+	a->with_events = limit > 0;
+	a->with_links = q.links;
+	answer = call_later(c, &a->t);
+	n->history(n->arg, &q, on_told, a);
+	return answer;
+}

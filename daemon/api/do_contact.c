@@ -1,0 +1,369 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* contact.*: people outside the cluster, and which key is theirs. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "daemon/api/dispatch.h"
+#include "daemon/api/join_string.h"
+#include "daemon/api/message_clients.h"
+#include "daemon/control/known.h"
+#include "daemon/control/shape.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+#define LISTED_MAX 500
+#define FOUND      100 /* who looks for one reads no more, and has them at once */
+
+static int64_t unix_ms(const struct control_node *n)
+{
+	wall_t now = loop_wall(n->loop);
+
+	return now.sec * 1000 + now.nsec / 1000000;
+}
+
+static json_t *time_of(int64_t ms)
+{
+	return ms ? shape_time((wall_t){ms / 1000, (int32_t)(ms % 1000) * 1000000}) : json_null();
+}
+
+static json_t *shape_learned(const struct contact *c)
+{
+	struct maddr addrs[CONTACT_LEARNED_MAX];
+	size_t count = contact_learned(c, addrs);
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < count; i++)
+		json_array_append_new(list, shape_addr(&addrs[i]));
+	return list;
+}
+
+/* CONTACT. */
+static json_t *shape_contact(const struct control_node *n, const struct contact *c)
+{
+	struct swarm_conn conn;
+	bool is_there = swarm_get(n->swarm, swarm_find(n->swarm, &c->peer), &conn);
+	bool is_known = c->is_blocked || contacts_is_watched(n->contacts, &c->peer);
+	const char *status = is_there ? "connected" : is_known ? "away" : "unknown";
+	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
+
+	contact_fingerprint(&c->peer, groups, words);
+	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o}",
+		"peer_id", shape_peer(&c->peer), "name",
+		c->name.len ? json_stringn((const char *)c->name.at, c->name.len) : json_null(), "address",
+		shape_bytes(c->address), "status", status, "last_seen_at",
+		time_of(is_there ? unix_ms(n) : c->seen_ms), "added_at", time_of(c->added_ms), "notes",
+		c->notes.len ? json_stringn((const char *)c->notes.at, c->notes.len) : json_null(), "blocked", c->is_blocked, "verified",
+		c->is_verified, "fingerprint", groups, "words", words, "error",
+		is_there ? json_null() : shape_err(contacts_error(n->contacts, &c->peer)), "transport",
+		is_there ? conn.transport : NULL, "learned_addresses", shape_learned(c));
+}
+
+/* ---- looking ---- */
+
+static struct answer *list(struct call *c, const char *text)
+{
+	struct answer *answer = mailbox_check_mode(c);
+	const struct control_node *n = call_node(c);
+	const struct contact *contact;
+	uint64_t from, limit;
+	json_t *found;
+	size_t i;
+
+	if (!answer)
+		answer = call_uint(c, "from", 0, CONTACTS_MAX, 0, &from);
+	if (!answer)
+		answer = call_uint(c, "limit", 1, LISTED_MAX, text ? FOUND : LISTED_MAX, &limit);
+	if (answer)
+		return answer;
+	found = json_array();
+	for (i = (size_t)from; json_array_size(found) < limit && (contact = contacts_at(n->contacts, i)); i++)
+		if (!contact->is_removed && (!text || contact_has(contact, bytes_str(text))))
+			json_array_append_new(found, shape_contact(n, contact));
+	return call_ok(c, json_pack("{s:o, s:o}", "contacts", found, "next",
+				  contacts_at(n->contacts, i) ? json_integer((json_int_t)i) : json_null()));
+}
+
+struct answer *do_CONTACT_LIST(struct call *c)
+{
+	return list(c, NULL);
+}
+
+struct answer *do_CONTACT_FIND(struct call *c)
+{
+	return list(c, call_text(c, "text"));
+}
+
+/* The one that the parameter `contact` means, borrowed until one is changed; NULL with the answer that refuses. `removed`: also
+ * one that was removed, but whose name still belongs to its key. */
+static const struct contact *find(struct call *c, bool removed, struct answer **ret_refused)
+{
+	const struct contacts *all = call_node(c)->contacts;
+	const char *word = call_text(c, "contact");
+	char names[KNOWN_NAMES_SIZE];
+	struct peer_id found[KNOWN_CANDIDATES_MAX];
+	const struct contact *named;
+	size_t count;
+
+	*ret_refused = mailbox_check_mode(c);
+	if (*ret_refused)
+		return NULL;
+	named = removed ? contacts_named(all, text_trim(bytes_str(word))) : NULL;
+	if (named)
+		return named;
+	count = known_contacts(call_node(c), word, found, KNOWN_CANDIDATES_MAX);
+	if (count == 1)
+		return contacts_get(all, &found[0]);
+	*ret_refused = count ? call_refuse_param(c, "contact", "matches several contacts: %s",
+		known_names(found, count, names))
+			     : call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the contacts: p2posctl contact list",
+			       "%.64s is not a contact", word);
+	return NULL;
+}
+
+struct answer *do_CONTACT_SHOW(struct call *c)
+{
+	struct answer *refused;
+	const struct contact *contact = find(c, false, &refused);
+
+	return !contact ? refused : call_ok(c, json_pack("{s:o}", "contact", shape_contact(call_node(c), contact)));
+}
+
+/* ---- changing ---- */
+
+struct change {
+	struct ticket *ticket;
+	struct peer_id peer;
+	json_t *result; /* gets the contact, if there is one */
+};
+
+static void on_kept(void *arg, const struct letters_answer *a)
+{
+	struct change *x = arg;
+	const struct control_node *n = ticket_node(x->ticket);
+	const struct contact *contact = n->contacts ? contacts_get(n->contacts, &x->peer) : NULL;
+
+	if (a->err) { /* it holds until the next start */
+		json_decref(x->result);
+		ticket_fail(x->ticket, RPC_ERR_STORAGE, NULL);
+	} else {
+		if (contact && !contact->is_removed)
+			json_object_set_new(x->result, "contact", shape_contact(n, contact));
+		ticket_ok(x->ticket, x->result);
+	}
+	free(x);
+}
+
+static struct change *change_new(const struct peer_id *peer, json_t *take_result)
+{
+	struct change *x = xcalloc(1, sizeof(*x));
+
+	x->peer = *peer;
+	x->result = take_result;
+	return x;
+}
+
+/* `before`: whose place it takes, mostly its own. */
+static struct answer *put(struct call *c, const struct contact *what, const struct peer_id *before, json_t *take_result)
+{
+	struct change *x = change_new(&what->peer, take_result);
+	struct answer *later = call_later(c, &x->ticket);
+	int err = contacts_put(call_node(c)->contacts, what, before, on_kept, x);
+
+	if (!err)
+		return later;
+	if (err == P2P_ERR_FULL)
+		ticket_fail_with(x->ticket, RPC_ERR_QUEUE_FULL, NULL,
+			"remove a contact first: p2posctl contact remove NAME --purge",
+			"the limit of %d contacts is reached", CONTACTS_MAX);
+	else
+		ticket_fail(x->ticket, RPC_ERR_PARAMS, "the address is too long");
+	json_decref(x->result);
+	free(x);
+	return later;
+}
+
+/* The parameter `address`; `text` is how it is kept. */
+static struct answer *read_address(struct call *c, char text[MADDR_TEXT_MAX + 1], struct peer_id *ret)
+{
+	const char *typed = call_text(c, "address");
+	struct peer_id self;
+	struct maddr addr;
+	int err = contact_address_parse(bytes_str(typed), &addr, ret);
+
+	key_pair_peer_id(call_node(c)->identity, &self);
+	if (err == P2P_ERR_UNSUPPORTED)
+		return call_refuse_param(c, "address", "%s", maddr_fault(&addr) ? maddr_fault(&addr)
+			: "cannot be dialled");
+	if (!err)
+		err = maddr_append_peer(&addr, ret);
+	if (err)
+		return call_fail_with(c, RPC_ERR_PARAMS, json_pack("{s:s}", "param", "address"),
+			"to print the address, run on that node: p2posctl node id --share",
+			"%.200s is not a node address such as /ip4/192.0.2.7/tcp/4100/p2p/ID or "
+			"ID@/ip4/192.0.2.7/tcp/4100, nor a peer ID", typed);
+	if (peer_id_eq(ret, &self))
+		return call_refuse_param(c, "address", "refers to this node");
+	if (core_is_member(call_node(c)->core, ret))
+		return call_refuse_param(c, "address", "belongs to a member, which does not need to be a contact");
+	(void)maddr_text(&addr, text);
+	return NULL;
+}
+
+/* The first key that came with a name is the one that counts (M-35). */
+static struct answer *refuse_key(struct call *c, const struct contact *known, const struct peer_id *other, const char *address)
+{
+	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE], name[CARD_NAME_SIZE], hint[MADDR_TEXT_MAX + 256];
+
+	contact_fingerprint(other, groups, words);
+	(void)text_copy(name, sizeof(name), known->name);
+	(void)snprintf(hint, sizeof(hint),
+		"compare the words by phone with the output on that node: p2posctl node id --share; if they match: "
+		"p2posctl contact verify %s %s",
+		name, address);
+	return call_fail_with(c, RPC_ERR_PEER_ID_MISMATCH,
+		json_pack("{s:o, s:o, s:s, s:s}", "known_peer_id", shape_peer(&known->peer), "peer_id", shape_peer(other), "fingerprint",
+			groups, "words", words),
+		hint, "%s previously had a different key; the fingerprint words of the new key are %s", name, words);
+}
+
+static struct answer *read_name(struct call *c, const struct peer_id *peer, const char *address, struct bytes *ret)
+{
+	const struct control_node *n = call_node(c);
+	const char *name = call_text(c, "name");
+	const struct contact *known;
+	struct peer_id member;
+
+	if (!name)
+		return NULL;
+	*ret = text_trim(bytes_str(name));
+	if (!contact_name_is_valid(*ret))
+		return call_refuse_param(c, "name",
+			"must be 1 to 63 bytes of letters in any script, digits and . _ - "
+			"and start with a letter or digit");
+	if (core_named(n->core, *ret, &member, 1))
+		return call_refuse_param(c, "name", "is already used by a member");
+	known = contacts_named(n->contacts, *ret);
+	return known && !peer_id_eq(&known->peer, peer) ? refuse_key(c, known, peer, address) : NULL;
+}
+
+static json_t *own_address(struct call *c)
+{
+	struct maddr addr;
+	struct peer_id self;
+	const char *only_here;
+
+	key_pair_peer_id(call_node(c)->identity, &self);
+	if (!join_string_contact_address(c, &addr, &only_here) || maddr_append_peer(&addr, &self))
+		return json_null();
+	return shape_addr(&addr);
+}
+
+struct answer *do_CONTACT_ADD(struct call *c)
+{
+	struct answer *answer = mailbox_check_mode(c);
+	const struct control_node *n = call_node(c);
+	char address[MADDR_TEXT_MAX + 1];
+	const char *notes = call_text(c, "notes");
+	struct contact what = {0};
+	const struct contact *old;
+	struct peer_id peer, self;
+
+	key_pair_peer_id(n->identity, &self);
+	if (!answer && !core_is_member(n->core, &self) &&
+		(n->config->has_system_key || n->config->insecure_accept_any_issuer))
+		answer = call_fail(c, RPC_ERR_UNCONFIGURED,
+			"this node cannot have contacts while it waits to join a cluster");
+	if (!answer)
+		answer = read_address(c, address, &peer);
+	if (answer)
+		return answer;
+	old = contacts_get(n->contacts, &peer);
+	if (old)
+		what = *old;
+	answer = read_name(c, &peer, address, &what.name);
+	if (!answer && notes && !contact_notes_are_valid(bytes_str(notes)))
+		answer = call_refuse_param(c, "notes", "must be text of at most %d bytes", CONTACT_NOTES_MAX);
+	if (answer)
+		return answer;
+	what.peer = peer;
+	if (!old || !bytes_starts(bytes_str(address), BYTES_LIT("/p2p/"))) /* a peer ID alone erases no address */
+		what.address = bytes_str(address);
+	what.notes = notes ? bytes_str(notes) : what.notes;
+	what.is_removed = false;
+	what.added_ms = old ? old->added_ms : unix_ms(n);
+	return put(c, &what, &peer, json_pack("{s:b, s:o}", "changed", 1, "self", own_address(c)));
+}
+
+static struct answer *block(struct call *c, bool on)
+{
+	struct answer *refused;
+	const struct contact *contact = find(c, false, &refused);
+	struct contact what;
+
+	if (!contact)
+		return refused;
+	what = *contact;
+	what.is_blocked = on;
+	return put(c, &what, &contact->peer, json_pack("{s:b}", "changed", contact->is_blocked != on));
+}
+
+struct answer *do_CONTACT_BLOCK(struct call *c)
+{
+	return block(c, true);
+}
+
+struct answer *do_CONTACT_UNBLOCK(struct call *c)
+{
+	return block(c, false);
+}
+
+struct answer *do_CONTACT_VERIFY(struct call *c)
+{
+	struct answer *refused;
+	const struct contact *contact = find(c, call_text(c, "address") != NULL, &refused);
+	char address[MADDR_TEXT_MAX + 1];
+	struct peer_id before;
+	struct contact what;
+	bool changed;
+
+	if (!contact)
+		return refused;
+	what = *contact;
+	before = contact->peer;
+	if (call_text(c, "address")) {
+		refused = read_address(c, address, &what.peer);
+		what.address = bytes_str(address);
+	}
+	if (refused)
+		return refused;
+	changed = !what.is_verified || what.is_removed || !peer_id_eq(&what.peer, &before);
+	what.is_verified = true;
+	what.is_removed = false;
+	if (!peer_id_eq(&what.peer, &before)) {
+		what.added_ms = unix_ms(call_node(c));
+		what.seen_ms = 0;
+		what.learned = BYTES_NONE;
+	}
+	return put(c, &what, &before, json_pack("{s:b}", "changed", changed));
+}
+
+struct answer *do_CONTACT_REMOVE(struct call *c)
+{
+	struct answer *refused;
+	const struct contact *contact = find(c, call_flag(c, "purge"), &refused);
+	struct contact what;
+	struct change *x;
+
+	if (!contact)
+		return refused;
+	what = *contact;
+	what.is_removed = true;
+	what.notes = BYTES_NONE;
+	if (!call_flag(c, "purge") && what.name.len)
+		return put(c, &what, &contact->peer, json_pack("{s:b}", "changed", 1));
+	x = change_new(&what.peer, json_pack("{s:b}", "changed", 1));
+	refused = call_later(c, &x->ticket);
+	contacts_drop(call_node(c)->contacts, &x->peer, on_kept, x);
+	return refused;
+}

@@ -1,0 +1,429 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* file.new, send, list, accept, cancel, and what becomes of files that come. */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "daemon/api/dispatch.h"
+#include "daemon/api/message_clients.h"
+#include "daemon/control/client.h"
+#include "daemon/control/events.h"
+#include "daemon/control/known.h"
+#include "daemon/control/server.h"
+#include "daemon/control/shape.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+#include "proto/messages/archive.h"
+
+#define KEEP_MS (10 * 60000) /* gigabytes on a slow disk take their time */
+
+static void on_made(void *arg, int err, int take_fd, const char *name)
+{
+	struct ticket *t = arg;
+
+	if (err == P2P_ERR_FULL)
+		ticket_fail(t, RPC_ERR_STORAGE, "not enough disk space: 10%% of the disk must stay free");
+	else if (err)
+		ticket_fail(t, RPC_ERR_STORAGE, NULL);
+	else if (ticket_give_file(t, take_fd) != 0)
+		ticket_fail(t, RPC_ERR_BUSY,
+			"cannot pass the file descriptor: the client has not read earlier responses");
+	else
+		ticket_ok(t, json_pack("{s:s}", "upload", name));
+	if (take_fd >= 0)
+		close(take_fd);
+}
+
+struct answer *do_FILE_NEW(struct call *c)
+{
+	struct answer *answer = mailbox_check_mode(c);
+	struct ticket *t;
+	uint64_t size;
+
+	if (!answer)
+		answer = call_uint(c, "size", 0, FILE_BYTES_MAX, 0, &size);
+	if (answer)
+		return answer;
+	answer = call_later(c, &t);
+	files_make(call_node(c)->files, size, on_made, t);
+	return answer;
+}
+
+struct offering {
+	struct ticket *ticket;
+	char name[FILE_NAME_MAX + 1];
+	struct peer_id *to;
+	size_t count;
+	uint64_t life_s;
+	char type[MESSAGE_TYPE_MAX + 1];
+	struct message m; /* what is said of it before its bytes are known */
+};
+
+static void on_kept(void *arg, int err, const struct file_offer *offer)
+{
+	struct offering *o = arg;
+	struct file_offer whole = *offer;
+	struct buf text = BUF_WITH_MAX(FILE_OFFER_MAX);
+
+	(void)text_copy(whole.name, sizeof(whole.name), bytes_str(o->name));
+	if (err == P2P_ERR_NOT_FOUND || err == P2P_ERR_INVALID) {
+		ticket_fail(o->ticket, RPC_ERR_NOT_FOUND, "upload not found");
+	} else if (err) {
+		ticket_fail(o->ticket, RPC_ERR_STORAGE, NULL);
+	} else {
+		(void)file_offer_print(&text, &whole); /* its name was looked at */
+		o->m.body = buf_bytes(&text);
+		mailbox_send(o->ticket, &o->m, o->to, o->count, o->life_s, false);
+		files_offered(ticket_node(o->ticket)->files);
+	}
+	buf_deinit(&text);
+	free(o->to);
+	free(o);
+}
+
+struct answer *mailbox_check_name(struct call *c, const char *name)
+{
+	if (file_name_is_safe(bytes_str(name)))
+		return NULL;
+	return call_refuse_param(c, "name",
+		"must be a file name of at most %d bytes that contains no '/' and does not start with '.'",
+		FILE_NAME_MAX);
+}
+
+struct answer *mailbox_read_attributes(struct call *c, const char *name, struct file_attributes *ret)
+{
+	const char *kind = call_text(c, "kind");
+	uint64_t seconds = 0, nanoseconds = 0;
+	struct answer *answer;
+
+	*ret = (struct file_attributes){.is_known = true, .has_mtime = call_param(c, "mtime_s") != NULL};
+	if (kind && file_kind_parse(bytes_str(kind), &ret->kind))
+		return call_refuse_param(c, "kind", "must be file, executable or directory");
+	if (!file_name_fits_kind(name, ret->kind))
+		return call_refuse_param(c, "name", "must end in " FILE_ARCHIVE_SUFFIX " for a directory");
+	answer = call_uint(c, "mtime_s", 0, ARCHIVE_MTIME_MAX, 0, &seconds);
+	if (!answer)
+		answer = call_uint(c, "mtime_ns", 0, 999999999, 0, &nanoseconds);
+	ret->mtime_ns = seconds * 1000000000 + nanoseconds;
+	return answer;
+}
+
+struct answer *do_FILE_SEND(struct call *c)
+{
+	struct answer *answer = mailbox_check_mode(c);
+	const char *name = call_text(c, "name");
+	struct file_attributes attributes;
+	struct offering *o;
+	struct peer_id *to;
+	uint64_t life_s;
+	size_t count;
+
+	if (!answer)
+		answer = mailbox_check_name(c, name);
+	if (!answer)
+		answer = mailbox_read_attributes(c, name, &attributes);
+	if (!answer)
+		answer = call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000, MESSAGE_LIFE_MS_DEFAULT / 1000,
+			&life_s);
+	if (!answer)
+		answer = call_receivers(c, "to", &to, &count);
+	if (answer)
+		return answer;
+	o = xcalloc(1, sizeof(*o));
+	o->to = to;
+	o->count = count;
+	o->life_s = life_s;
+	o->m = (struct message){.topic = BYTES_LIT(FILE_TOPIC), .wants_receipt = true};
+	o->m.type = file_attributes_print(&attributes, o->type);
+	mailbox_address(c, &o->m, to, &o->count);
+	(void)text_copy(o->name, sizeof(o->name), bytes_str(name));
+	answer = call_later(c, &o->ticket);
+	ticket_limit(o->ticket, KEEP_MS);
+	files_keep(call_node(c)->files, call_text(c, "upload"), on_kept, o);
+	return answer;
+}
+
+/* ---- looking ---- */
+
+/* Why nothing came of the offer `id`, if one side has said so; BYTES_NONE. */
+static struct bytes find_answer(const struct message *list, size_t count, const struct message_id *id)
+{
+	for (size_t i = 0; i < count; i++)
+		if (list[i].is_reply && message_id_eq(&list[i].in_reply_to, id))
+			return list[i].body;
+	return BYTES_NONE;
+}
+
+static const char *state_of(const struct control_node *n, const struct letter_row *row, const struct message *m, bool is_refused,
+	uint64_t *ret_there)
+{
+	if (is_refused || row->state == LETTER_DEAD)
+		return "ended";
+	if (row->state == LETTER_READ)
+		return "there";
+	if (row->is_out)
+		return row->state == LETTER_DELIVERED ? "offered" : "waits";
+	switch (files_stage(n->files, &m->id, ret_there)) {
+	case FILES_ASKS: return "offered";
+	case FILES_WAITS: return "waits";
+	case FILES_MOVES: break;
+	}
+	return "moves";
+}
+
+static void add_file(json_t *list, const struct control_node *n, const struct letter_row *row, const struct message *m, struct bytes why)
+{
+	struct file_offer o;
+	uint64_t there = 0;
+	const char *state;
+	json_t *message;
+
+	if (m->is_reply || file_offer_read(m, &o))
+		return;
+	state = state_of(n, row, m, why.len != 0, &there);
+	message = mailbox_shape(n, row, MAILBOX_PREVIEW);
+	json_object_set_new(message, "file",
+		json_pack("{s:o, s:I, s:s, s:I, s:o}", "name", shape_file_name(o.name), "size", (json_int_t)o.size, "state", state, "there",
+			(json_int_t)there, "reason",
+			why.len			   ? shape_bytes(why)
+			: row->state == LETTER_DEAD ? json_string(message_refusal_text(row->why))
+						   : json_null()));
+	json_object_set_new(json_object_get(message, "file"), "kind", json_string(file_kind_name(o.attributes.kind)));
+	json_object_set_new(json_object_get(message, "file"), "stored_as", json_null());
+	json_array_append_new(list, message);
+}
+
+struct listing {
+	struct ticket *ticket;
+	struct letters_query query;
+	json_t *result;
+};
+
+static void add_stored_name(json_t *offers, const struct letter_row *row)
+{
+	char id_text[MESSAGE_ID_TEXT_SIZE], peer[PEER_ID_TEXT_SIZE];
+	struct message_id id;
+	struct message m;
+	struct bytes name;
+	json_t *offer;
+	size_t i;
+
+	if (message_parse(row->raw, &m) || file_stored_parse(m.body, &id, &name))
+		return;
+	(void)message_id_text(&id, id_text);
+	(void)peer_id_text(row->is_out ? &m.to : &m.from, peer);
+	json_array_foreach(offers, i, offer)
+		if (strcmp(json_string_value(json_object_get(offer, "id")), id_text) == 0 &&
+			strcmp(json_string_value(json_object_get(offer, "peer_id")), peer) == 0)
+			json_object_set_new(json_object_get(offer, "file"), "stored_as",
+				json_stringn((const char *)name.at, name.len));
+}
+
+static void on_stored_names(void *arg, const struct letters_answer *a)
+{
+	struct listing *l = arg;
+
+	for (size_t i = 0; i < a->count; i++)
+		add_stored_name(json_object_get(l->result, "messages"), &a->rows[i]);
+	ticket_ok(l->ticket, l->result);
+	free(l);
+}
+
+static void on_list(void *arg, const struct letters_answer *a)
+{
+	struct listing *l = arg;
+	struct ticket *t = l->ticket;
+	struct message *all = xcalloc(a->count + 1, sizeof(*all));
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < a->count; i++)
+		(void)message_parse(a->rows[i].raw, &all[i]); /* only what parses is kept */
+	for (size_t i = 0; i < a->count && !a->err; i++)
+		add_file(list, ticket_node(t), &a->rows[i], &all[i], find_answer(all, a->count, &all[i].id));
+	free(all);
+	if (a->err || !ticket_is_wanted(t)) {
+		json_decref(list);
+		ticket_fail(t, RPC_ERR_STORAGE, NULL);
+		free(l);
+		return;
+	}
+	l->result = json_pack("{s:o, s:o}", "messages", list,
+		"next", a->more ? json_integer((json_int_t)a->last) : json_null());
+	l->query.topic = FILE_STORED_TOPIC;
+	l->query.limit = LETTERS_ROWS_MAX;
+	letters_ask(mail_letters(ticket_node(t)->mail), &l->query, on_stored_names, l);
+}
+
+struct answer *do_FILE_LIST(struct call *c)
+{
+	struct letters_query q = {.what = LETTERS_HISTORY, .topic = FILE_TOPIC};
+	struct answer *answer = mailbox_check_mode(c);
+	uint64_t limit, before;
+	struct listing *l;
+
+	if (!answer)
+		answer = call_uint(c, "limit", 1, LETTERS_ROWS_MAX, LETTERS_ROWS_MAX, &limit);
+	if (!answer)
+		answer = call_uint(c, "before", 0, INT64_MAX, 0, &before);
+	if (!answer && call_text(c, "peer"))
+		answer = call_peer(c, "peer", &q.peer);
+	if (answer)
+		return answer;
+	if (!letters_exist(mail_letters(call_node(c)->mail)))
+		return call_ok(c, json_pack("{s:[], s:n}", "messages", "next"));
+	q.limit = (size_t)limit;
+	q.before = (int64_t)before;
+	l = xcalloc(1, sizeof(*l));
+	l->query = q;
+	answer = call_later(c, &l->ticket);
+	letters_ask(mail_letters(call_node(c)->mail), &q, on_list, l);
+	return answer;
+}
+
+/* ---- accepting, cancelling ---- */
+
+struct deciding {
+	struct ticket *ticket;
+	struct control *control;
+	bool accepts;
+	json_t *result;
+};
+
+static void decided(struct deciding *d)
+{
+	ticket_ok(d->ticket, d->result);
+	free(d);
+}
+
+static void no_such(struct deciding *d, const char *why)
+{
+	ticket_fail_with(d->ticket, RPC_ERR_NOT_FOUND, NULL, "list the files: p2posctl file list", "%s", why);
+	free(d);
+}
+
+static void on_accepted(void *arg, const struct letters_answer *a)
+{
+	struct deciding *d = arg;
+
+	if (!a->err) {
+		decided(d);
+		return;
+	}
+	json_decref(d->result);
+	ticket_fail(d->ticket, RPC_ERR_STORAGE, NULL);
+	free(d);
+}
+
+static void on_taken_back(void *arg, int err, const struct files_offer *ended, size_t count)
+{
+	struct deciding *d = arg;
+	json_t *peers = json_array();
+
+	for (size_t i = 0; i < count && !err; i++) {
+		const struct mail_news news = {.kind = MAIL_DEAD, .id = ended[i].id, .peer = ended[i].to, .why = MESSAGE_CANCELLED};
+
+		control_hear_mail(d->control, &news);
+		json_array_append_new(peers, json_pack("{s:o}", "peer_id", shape_peer(&ended[i].to)));
+	}
+	if (err || count == 0) {
+		json_decref(peers);
+		no_such(d, "no recipient is still waiting for that file");
+		return;
+	}
+	d->result = json_pack("{s:b, s:o}", "changed", 1, "peers", peers);
+	decided(d);
+}
+
+/* Of somebody else, and not here yet. */
+static void decide(struct deciding *d, const struct message *m, const struct file_offer *o)
+{
+	const struct control_node *n = ticket_node(d->ticket);
+	char id[MESSAGE_ID_TEXT_SIZE], root[FILE_HASH_TEXT_SIZE];
+
+	if (!d->accepts) {
+		files_decline(n->files, &m->id, &m->from, o);
+		d->result = json_pack("{s:b, s:[{s:o}]}", "changed", 1, "peers", "peer_id", shape_peer(&m->from));
+		decided(d);
+		return;
+	}
+	d->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id", message_id_text(&m->id, id), "peer_id",
+		shape_peer(&m->from), "root", file_hash_text(&o->root, root), "name", shape_file_name(o->name), "size", (json_int_t)o->size,
+		"reached", mail_reaches(n->mail, &m->from) || core_is_on_call(n->core, &m->from));
+	if (files_accept(n->files, &m->id, on_accepted, d) == 0)
+		return;
+	json_decref(d->result);
+	ticket_fail(d->ticket, RPC_ERR_BUSY, "the limit of %d accepted but unfinished downloads is reached",
+		FILES_ACCEPTED_MAX);
+	free(d);
+}
+
+static void on_offer(void *arg, const struct letters_answer *a)
+{
+	struct deciding *d = arg;
+	struct file_offer o;
+	struct message m;
+
+	if (a->err || message_parse(a->rows[0].raw, &m) || !bytes_eq(m.topic, BYTES_LIT(FILE_TOPIC)) || m.is_reply ||
+		(d->accepts && a->rows[0].is_out))
+		no_such(d, "file offer not found on this node");
+	else if (a->rows[0].is_out)
+		files_take_back(ticket_node(d->ticket)->files, m.body, on_taken_back, d);
+	else if (a->rows[0].state != LETTER_DELIVERED || file_offer_parse(m.body, &o))
+		no_such(d, "that file has already been received or refused");
+	else
+		decide(d, &m, &o);
+}
+
+static struct answer *find_offer(struct call *c, bool accepts)
+{
+	struct answer *answer = mailbox_check_mode(c);
+	struct letters_query q;
+	struct file_code code;
+	struct deciding *d;
+
+	if (!answer && !accepts && file_code_parse(bytes_str(call_text(c, "id")), &code) == 0 && files_code_drop(call_node(c)->files, &code))
+		return call_ok(c, json_pack("{s:b, s:[]}", "changed", 1, "peers"));
+	if (!answer && !mailbox_query(call_text(c, "id"), &q))
+		answer = call_refuse_param(c, "id", "must be an offer ID or a number from the file list");
+	if (answer)
+		return answer;
+	d = xcalloc(1, sizeof(*d));
+	d->control = call_client(c)->control;
+	d->accepts = accepts;
+	answer = call_later(c, &d->ticket);
+	letters_ask(mail_letters(call_node(c)->mail), &q, on_offer, d);
+	return answer;
+}
+
+struct answer *do_FILE_ACCEPT(struct call *c)
+{
+	return find_offer(c, true);
+}
+
+struct answer *do_FILE_CANCEL(struct call *c)
+{
+	return find_offer(c, false);
+}
+
+/* ---- news ---- */
+
+void control_hear_file(struct control *c, const struct files_news *news)
+{
+	bool is_over = news->kind == FILES_LANDED || news->kind == FILES_REFUSED;
+	enum event_type type = is_over ? EVENT_FILE_DONE : EVENT_FILE_PROGRESS;
+	char root[FILE_HASH_TEXT_SIZE], id[MESSAGE_ID_TEXT_SIZE];
+	json_t *e;
+
+	if (!events_wanted(c, type))
+		return;
+	if (is_over)
+		e = json_pack("{s:o, s:o, s:I, s:o, s:o}", "peer_id", shape_peer(news->peer), "name", shape_file_name(news->offer->name), "size",
+			(json_int_t)news->offer->size, "path", news->path ? shape_file_name(news->path) : json_null(), "reason",
+			news->why ? shape_text(news->why) : json_null());
+	else
+		e = json_pack("{s:s, s:o, s:s, s:I, s:I}", "direction", news->kind == FILES_GIVEN ? "out" : "in", "peer_id",
+			shape_peer(news->peer), "root", file_hash_text(&news->offer->root, root), "bytes", (json_int_t)news->bytes, "there",
+			(json_int_t)(news->there ? news->there : news->bytes));
+	json_object_set_new(e, "id", news->id ? json_string(message_id_text(news->id, id)) : json_null());
+	events_send(c, type, e);
+}

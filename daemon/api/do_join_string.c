@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* node.join_string: what other servers need to find this cluster and to know it again, with the addresses
+ * that this node has today. */
+#include "daemon/api/join_string.h"
+
+#include <stdlib.h>
+
+#include "daemon/api/dispatch.h"
+#include "daemon/control/client.h"
+#include "daemon/control/server.h"
+#include "daemon/control/shape.h"
+#include "daemon/net/self.h"
+
+/* By how many members this node is reached there: others will be able to do the same. */
+static unsigned reached_by(const struct control_node *n, const struct observed *seen, const struct maddr *addr)
+{
+	struct maddr_ip own, ip;
+	unsigned count = 0;
+
+	if (maddr_to_ip(addr, &own))
+		return 0;
+	for (size_t i = 0; i < seen->count; i++)
+		count += core_is_member(n->core, &seen->lines[i].by) && maddr_to_ip(&seen->lines[i].addr, &ip) == 0 &&
+			 ip.family == own.family && memcmp(ip.ip, own.ip, sizeof(ip.ip)) == 0;
+	return count;
+}
+
+/* Nobody outside got through there, although the router promises it. */
+static bool is_found_shut(const struct control_node *n, const struct maddr *addr)
+{
+	const struct dialable_addr *a;
+
+	for (size_t i = 0; n->reach && (a = reach_at(n->reach, i)) != NULL; i++)
+		if (maddr_eq(&a->addr, addr))
+			return a->state == REACH_PRIVATE;
+	return false;
+}
+
+/* Others are told an address of the router once somebody got through. Whoever joins a cluster of one may be the first to
+ * try: one that is wrong costs him a dial. */
+static size_t add_promised(const struct control_node *n, struct maddr *all, size_t count)
+{
+	const struct portmap *map = n->router ? router_view(n->router) : NULL;
+
+	for (size_t i = 0; map && i < map->count && count < SELF_ADDRS_MAX; i++) {
+		struct maddr addr = portmap_addr(&map->ports[i]);
+		size_t at = 0;
+
+		while (at < count && !maddr_eq(&all[at], &addr))
+			at++;
+		if (at == count && addr.len && !portmap_why_not(&map->ports[i]) && !is_found_shut(n, &addr))
+			all[count++] = addr;
+	}
+	return count;
+}
+
+/* Proven ones first, then public ones; else in the order in which they are announced. Those for browsers are long,
+ * and lead nowhere that the others do not. */
+static size_t best_first(const struct control_node *n, const struct observed *seen, struct maddr *ret)
+{
+	struct maddr all[SELF_ADDRS_MAX];
+	unsigned rank[SELF_ADDRS_MAX];
+	size_t count = add_promised(n, all, n->self ? self_addrs(n->self, NULL, all, SELF_ADDRS_MAX) : 0), kept = 0;
+
+	for (size_t i = 0; i < count; i++) {
+		unsigned r = 2 * reached_by(n, seen, &all[i]) + (maddr_reach(&all[i]) == MADDR_REACH_PUBLIC);
+		size_t at = kept;
+
+		if (maddr_kind(&all[i]) == MADDR_WSS)
+			continue;
+		kept++;
+		for (; at > 0 && rank[at - 1] < r; at--) {
+			rank[at] = rank[at - 1];
+			ret[at] = ret[at - 1];
+		}
+		rank[at] = r;
+		ret[at] = all[i];
+	}
+	return kept;
+}
+
+static bool pick_direct_address(struct call *c, struct maddr *ret)
+{
+	struct maddr addrs[SELF_ADDRS_MAX];
+	size_t count = best_first(call_node(c), &call_client(c)->control->observed, addrs), at = 0;
+
+	while (at < count && maddr_kind(&addrs[at]) != MADDR_TCP)
+		at++;
+	if (count > 0)
+		*ret = addrs[at < count ? at : 0];
+	return count > 0;
+}
+
+/* TCP is preferred, because it also works for a contact whose network blocks UDP. */
+static bool pick_relayed_address(const struct control_node *n, struct maddr *ret)
+{
+	struct maddr addrs[SELF_RELAYED_MAX], relay;
+	size_t count = n->named_relays ? relay_client_addrs(n->named_relays, addrs, SELF_RELAYED_MAX) : 0, at = 0;
+
+	while (at < count && !(maddr_split_circuit(&addrs[at], &relay, NULL) && maddr_kind(&relay) == MADDR_TCP))
+		at++;
+	if (count > 0)
+		*ret = addrs[at < count ? at : 0];
+	return count > 0;
+}
+
+static const char *find_relay_problem(const struct control_node *n)
+{
+	for (size_t i = 0; i < n->config->relay.via_count; i++) {
+		struct maddr addr = n->config->relay.via[i];
+		struct peer_id relay;
+
+		if (maddr_split_peer(&addr, &relay) && swarm_find(n->swarm, &relay))
+			return "relay_refused";
+	}
+	return "relay_unreachable";
+}
+
+bool join_string_contact_address(struct call *c, struct maddr *ret, const char **ret_only_here)
+{
+	const struct control_node *n = call_node(c);
+	enum reach_state tested = n->reach ? reach_now(n->reach) : REACH_UNKNOWN;
+	bool has_one = pick_direct_address(c, ret), is_public = has_one && maddr_reach(ret) == MADDR_REACH_PUBLIC;
+
+	*ret_only_here = NULL;
+	if (is_public && tested == REACH_PUBLIC)
+		return true;
+	if (pick_relayed_address(n, ret)) {
+		*ret_only_here = maddr_reach(ret) == MADDR_REACH_PUBLIC ? NULL : "relay_private";
+		return true;
+	}
+	if (is_public && tested == REACH_UNKNOWN)
+		return true;
+	*ret_only_here = n->config->relay.via_count ? find_relay_problem(n)
+			 : is_public                ? "port_blocked"
+						    : "no_public_address";
+	return has_one;
+}
+
+/* Why only servers of this network can join with these addresses; NULL: others can, or all is on this machine. */
+static const char *why_only_here(const struct control_node *n, const struct join_token *t)
+{
+	const struct portmap *map = n->router ? router_view(n->router) : NULL;
+	bool is_over = !map || map->is_silent;
+
+	if (!join_token_is_local(t))
+		return NULL;
+	for (size_t i = 0; map && i < map->count; i++)
+		is_over |= portmap_why_not(&map->ports[i]) != NULL;
+	return is_over ? "no_public_address" : "router_asked";
+}
+
+struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t **ret_left_out)
+{
+	const struct control_node *n = call_node(c);
+	const struct config *config = n->config;
+	struct join_token t = {.system = config->system_key};
+	struct maddr addrs[SELF_ADDRS_MAX];
+	json_t *left_out;
+	struct peer_id self;
+	size_t count;
+
+	key_pair_peer_id(n->identity, &self);
+	if (!config->has_system_key || !core_is_member(n->core, &self))
+		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node is not a member; run the command on a member");
+	(void)snprintf(t.cluster_id, sizeof(t.cluster_id), "%s", config->cluster_id);
+	for (size_t i = 0; i < config->bootstrap_count; i++)
+		if (config->bootstrap[i].type == BOOTSTRAP_DNS)
+			(void)join_token_add_bootstrap(&t, bytes_str(config->bootstrap[i].name)); /* 16 are enough */
+	left_out = json_array();
+	count = best_first(n, &call_client(c)->control->observed, addrs);
+	for (size_t i = 0; i < count; i++) {
+		char full[MADDR_TEXT_MAX + 1];
+
+		if (maddr_append_peer(&addrs[i], &self) == 0 &&
+			join_token_add_bootstrap(&t, bytes_str(maddr_text(&addrs[i], full))))
+			json_array_append_new(left_out, json_string(full));
+	}
+	*ret = t;
+	*ret_left_out = left_out;
+	return NULL;
+}
+
+struct answer *do_NODE_JOIN_STRING(struct call *c)
+{
+	struct buf text = BUF_INIT;
+	json_t *left_out = NULL, *result;
+	struct join_token t = {0};
+	struct answer *refused = join_string_fill(c, &t, &left_out);
+
+	if (refused)
+		return refused;
+	(void)join_token_print(&text, &t); /* the id is valid, and the buffer has no limit */
+	result = json_pack("{s:s, s:o, s:o}", "join", buf_cstr(&text), "left_out", left_out, "only_here",
+		shape_text(why_only_here(call_node(c), &t)));
+	buf_deinit(&text);
+	join_token_deinit(&t);
+	return call_ok(c, result);
+}

@@ -1,0 +1,623 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* msg.send, talks, get, queue, retry, drop. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/api/dispatch.h"
+#include "daemon/api/message_clients.h"
+#include "daemon/control/client.h"
+#include "daemon/control/known.h"
+#include "daemon/control/peer_names.h"
+#include "daemon/control/server.h"
+#include "daemon/control/shape.h"
+#include "proto/base/err.h"
+#include "proto/base/jsontext.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+/* NULL, or the answer where messages are switched off. */
+struct answer *mailbox_check_mode(struct call *c)
+{
+	return call_node(c)->mail ? NULL
+				  : call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
+					    "enable messaging: p2posctl config set msg.mode on, then restart the node",
+					    "messaging is disabled on this node: msg.mode is off");
+}
+
+/* ---- to whom ---- */
+
+static void add_peer(struct peer_id **peers, size_t *count, const struct peer_id *peer)
+{
+	for (size_t i = 0; i < *count; i++)
+		if (peer_id_eq(&(*peers)[i], peer))
+			return;
+	*peers = xrealloc(*peers, (*count + 1) * sizeof(**peers));
+	(*peers)[(*count)++] = *peer;
+}
+
+static bool may_get(const struct control_node *n, const struct peer_id *peer)
+{
+	if (core_is_member(n->core, peer))
+		return true;
+	/* A node without a cluster is in its own groups. */
+	return n->contacts && (contacts_is(n->contacts, peer) == CONTACTS_KNOWN ||
+		(contacts_has_any(n->contacts) && peer_id_eq(peer, swarm_self(n->swarm))));
+}
+
+static struct answer *refuse_word(struct call *c, const char *word, const struct peer_id *peer)
+{
+	const struct control_node *n = call_node(c);
+
+	if (n->contacts && contacts_is(n->contacts, peer) == CONTACTS_BLOCKED)
+		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "unblock it: p2posctl contact unblock NAME",
+			"%.64s is blocked", word);
+	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the members: p2posctl member list",
+		"%.64s is neither a member nor a contact", word);
+}
+
+/* Whom one word means. */
+static struct answer *add_word(struct call *c, struct known *known, const char *param, const char *word,
+	struct peer_id **ret, size_t *ret_count)
+{
+	const struct control_node *n = call_node(c);
+	struct answer *refused;
+	struct known_choice ch;
+
+	known_choose(known, word, &ch);
+	refused = known_refuse(c, known, param, word, &ch);
+	for (size_t k = 0; k < ch.count && !refused; k++)
+		if (may_get(n, &ch.peers[k]))
+			add_peer(ret, ret_count, &ch.peers[k]);
+		else
+			refused = refuse_word(c, word, &ch.peers[k]);
+	known_choice_deinit(&ch);
+	return refused;
+}
+
+struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count)
+{
+	const json_t *words = call_param(c, param), *word;
+	struct answer *refused = NULL;
+	struct known known = {0};
+	struct peer_id peer;
+	size_t i;
+
+	*ret = NULL;
+	*ret_count = 0;
+	json_array_foreach(words, i, word) {
+		/* Programs write whole ids; only others need to be looked for. */
+		if (known_parse(json_string_value(word), &peer) == 0 && may_get(call_node(c), &peer)) {
+			add_peer(ret, ret_count, &peer);
+			continue;
+		}
+		if (!known.node)
+			known_init(&known, call_node(c));
+		refused = add_word(c, &known, param, json_string_value(word), ret, ret_count);
+		if (refused)
+			break;
+	}
+	known_deinit(&known);
+	if (!refused && *ret_count == 0)
+		refused = call_refuse_param(c, param, "matches no node");
+	if (refused) {
+		free(*ret);
+		*ret = NULL;
+	}
+	return refused;
+}
+
+/* The group that `to` names alone; a message to it says so. NULL: none. */
+static const struct group_list *whole_group(struct call *c)
+{
+	const json_t *to = call_param(c, "to");
+	const char *word = json_string_value(json_array_get(to, 0));
+	const struct group_list *g;
+
+	return json_array_size(to) == 1 && word[0] == '%' && groups_find(call_node(c)->groups, bytes_str(word + 1), &g) == 0 ? g : NULL;
+}
+
+struct answer *do_MSG_RECEIVERS(struct call *c)
+{
+	struct answer *answer = mailbox_check_mode(c);
+	json_t *peers = json_array();
+	struct peer_id *to = NULL, self;
+	char id[MESSAGE_ID_TEXT_SIZE];
+	const struct group_list *g;
+	size_t count = 0;
+
+	if (!answer)
+		answer = call_receivers(c, "to", &to, &count);
+	for (size_t i = 0; i < count && !answer; i++)
+		json_array_append_new(peers, json_pack("{s:o}", "peer_id", shape_peer(&to[i])));
+	free(to);
+	if (answer) {
+		json_decref(peers);
+		return answer;
+	}
+	key_pair_peer_id(call_node(c)->identity, &self);
+	g = whole_group(c);
+	return call_ok(c, json_pack("{s:o, s:o, s:o}", "from", shape_peer(&self), "peers", peers, "group",
+				  g ? json_string(message_id_text(&g->id, id)) : json_null()));
+}
+
+/* ---- sending ---- */
+
+struct send_call {
+	struct ticket *ticket;
+	size_t open;
+	int err; /* of the last that failed */
+	struct buf messages; /* as text, with commas; no maximum */
+	json_t *failed;
+};
+
+struct send_one {
+	struct send_call *call;
+	struct peer_id to;
+};
+
+static void tell_sent(struct send_call *s)
+{
+	struct buf result = BUF_INIT;
+
+	naming_add(ticket_node(s->ticket), s->failed);
+	(void)buf_put_str(&result, "{\"messages\":[");
+	(void)buf_put(&result, buf_bytes(&s->messages));
+	(void)buf_put_str(&result, "],\"failed\":");
+	(void)jsontext_put(&result, s->failed);
+	(void)buf_put_str(&result, "}");
+	ticket_ok_text(s->ticket, buf_bytes(&result));
+	buf_deinit(&result);
+}
+
+static void send_done(struct send_call *s)
+{
+	if (--s->open)
+		return;
+	if (s->messages.len)
+		tell_sent(s);
+	else
+		ticket_fail_with(s->ticket, s->err == P2P_ERR_FULL ? RPC_ERR_QUEUE_FULL : RPC_ERR_STORAGE,
+			json_pack("{s:O}", "failed", s->failed), NULL, NULL);
+	buf_deinit(&s->messages);
+	json_decref(s->failed);
+	free(s);
+}
+
+static void put_sent(struct send_call *s, const struct message_id *id, const struct peer_id *to)
+{
+	char text[MESSAGE_ID_TEXT_SIZE], peer[PEER_ID_TEXT_SIZE];
+	const char *name = naming_of(ticket_node(s->ticket), to);
+
+	(void)buf_printf(&s->messages, "%s{\"id\":\"%s\",\"peer_id\":\"%s\"", s->messages.len ? "," : "", message_id_text(id, text),
+		peer_id_text(to, peer));
+	if (name) {
+		(void)buf_put_str(&s->messages, ",\"name\":");
+		(void)jsontext_put_string(&s->messages, bytes_str(name));
+	}
+	(void)buf_put_str(&s->messages, "}");
+}
+
+static void on_kept(void *arg, int err, const struct message_id *id)
+{
+	struct send_one *one = arg;
+	struct send_call *s = one->call;
+
+	if (err) {
+		s->err = err;
+		json_array_append_new(s->failed, json_pack("{s:o, s:s}", "peer_id", shape_peer(&one->to), "reason",
+							   err == P2P_ERR_FULL	    ? "queue_full"
+							   : err == P2P_ERR_STORAGE ? "storage"
+										    : err_name(err)));
+	} else {
+		put_sent(s, id, &one->to);
+	}
+	free(one);
+	send_done(s);
+}
+
+/* Texts are borrowed from the call; a decoded body lies in `body`. */
+static struct answer *message_param(struct call *c, struct message *ret, struct buf *body)
+{
+	const char *raw = call_text(c, "body_base64"), *topic = call_text(c, "topic"), *type = call_text(c, "type"),
+		   *reply = call_text(c, "in_reply_to");
+	const json_t *text = call_param(c, "body");
+
+	if (raw && text)
+		return call_refuse_param(c, "body_base64", "cannot be combined with body");
+	if (raw && text_unbase64(body, bytes_str(raw)))
+		return call_refuse_param(c, "body_base64", "is not valid base64");
+	if (topic && !message_topic_is_valid(bytes_str(topic)))
+		return call_refuse_param(c, "topic", "must be 1 to 64 characters from a-z 0-9 . _ -");
+	if (type && !message_type_is_valid(bytes_str(type)))
+		return call_refuse_param(c, "type", "must be a media type, such as application/json");
+	if (reply && message_id_parse(bytes_str(reply), &ret->in_reply_to))
+		return call_refuse_param(c, "in_reply_to", "is not a valid message ID");
+	ret->body = raw ? buf_bytes(body) : text ? bytes_of(json_string_value(text), json_string_length(text)) : BYTES_NONE;
+	ret->topic = topic ? bytes_str(topic) : BYTES_NONE;
+	ret->type = type ? bytes_str(type) : BYTES_NONE;
+	ret->is_reply = reply != NULL;
+	ret->wants_receipt = call_flag(c, "receipt");
+	if (ret->body.len > MESSAGE_BODY_MAX)
+		return call_refuse_param(c, "body", "is %zu bytes long, but the limit is %d",
+			ret->body.len, MESSAGE_BODY_MAX);
+	return NULL;
+}
+
+static struct send_call *send_begin(struct ticket *take_ticket)
+{
+	struct send_call *s = xcalloc(1, sizeof(*s));
+
+	s->ticket = take_ticket;
+	s->failed = json_array();
+	return s;
+}
+
+void mailbox_send(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count, uint64_t life_s, bool is_lazy)
+{
+	struct mail *mail = ticket_node(take_ticket)->mail;
+	struct send_call *s = send_begin(take_ticket);
+
+	s->open = count + 1; /* so that it does not end while we are here */
+	/* All that went to a group at once have the same id but for its last byte. */
+	if (m->has_group)
+		mail_new_id(mail, &m->id);
+	for (size_t i = 0; i < count; i++) {
+		struct send_one *one = xcalloc(1, sizeof(*one));
+		int err;
+
+		one->call = s;
+		one->to = to[i];
+		m->to = to[i];
+		if (m->has_group)
+			m->id.at[sizeof(m->id.at) - 1] = (uint8_t)i;
+		err = mail_send(mail, m, (int64_t)life_s * 1000, is_lazy, on_kept, one);
+		if (err)
+			on_kept(one, err, NULL);
+	}
+	send_done(s);
+}
+
+/* Whoever speaks to a group does not hear himself. */
+static void leave_out_self(struct call *c, struct peer_id *to, size_t *count)
+{
+	struct peer_id self;
+
+	key_pair_peer_id(call_node(c)->identity, &self);
+	for (size_t i = 0; i < *count; i++)
+		if (peer_id_eq(&to[i], &self))
+			to[i--] = to[--*count];
+}
+
+void mailbox_address(struct call *c, struct message *m, struct peer_id *to, size_t *count)
+{
+	const struct group_list *g = whole_group(c);
+
+	if (!g)
+		return;
+	m->has_group = true;
+	m->group = g->id;
+	leave_out_self(c, to, count);
+}
+
+struct answer *do_MSG_SEND(struct call *c)
+{
+	struct answer *answer = mailbox_check_mode(c);
+	struct message m = {0};
+	struct buf body = BUF_INIT;
+	struct peer_id *to = NULL;
+	struct ticket *t;
+	uint64_t life_s;
+	size_t count;
+
+	if (!answer)
+		answer = call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000,
+			MESSAGE_LIFE_MS_DEFAULT / 1000, &life_s);
+	if (!answer)
+		answer = message_param(c, &m, &body);
+	if (!answer)
+		answer = call_receivers(c, "to", &to, &count);
+	if (!answer)
+		mailbox_address(c, &m, to, &count);
+	if (!answer && count == 0)
+		answer = call_refuse_param(c, "to", "matches only this node");
+	if (!answer) {
+		answer = call_later(c, &t);
+		mailbox_send(t, &m, to, count, life_s, call_flag(c, "lazy"));
+	}
+	buf_deinit(&body);
+	free(to);
+	return answer;
+}
+
+/* The bytes of a signed message that goes to somebody who may get it. */
+static struct answer *read_made(struct call *c, const json_t *text, struct buf *ret, struct peer_id *ret_to)
+{
+	struct message m;
+
+	if (text_unbase64(ret, bytes_str(json_string_value(text))) || message_parse(buf_bytes(ret), &m))
+		return call_refuse_param(c, "messages", "contains an invalid message");
+	if (!may_get(call_node(c), &m.to))
+		return call_refuse_param(c, "messages", "recipients must be members or contacts");
+	*ret_to = m.to;
+	return NULL;
+}
+
+struct answer *do_MSG_SUBMIT(struct call *c)
+{
+	const json_t *list = call_param(c, "messages"), *text;
+	struct answer *answer = mailbox_check_mode(c);
+	struct buf raw = BUF_INIT;
+	struct peer_id to;
+	struct send_call *s;
+	struct ticket *t;
+	size_t i;
+
+	json_array_foreach(list, i, text) {
+		buf_reset(&raw);
+		if (!answer)
+			answer = read_made(c, text, &raw, &to);
+	}
+	if (!answer) {
+		answer = call_later(c, &t);
+		s = send_begin(t);
+		s->open = json_array_size(list) + 1;
+		json_array_foreach(list, i, text) {
+			struct send_one *one = xcalloc(1, sizeof(*one));
+			int err;
+
+			one->call = s;
+			buf_reset(&raw);
+			(void)read_made(c, text, &raw, &one->to); /* it is one: see above */
+			err = mail_send_made(call_node(c)->mail, buf_bytes(&raw), on_kept, one);
+			if (err)
+				on_kept(one, err, NULL);
+		}
+		send_done(s);
+	}
+	buf_deinit(&raw);
+	return answer;
+}
+
+/* ---- looking ---- */
+
+static void on_talks(void *arg, const struct letters_answer *a)
+{
+	struct ticket *t = arg;
+	json_t *talks = json_array();
+
+	for (size_t i = 0; i < a->count; i++) {
+		json_t *last = mailbox_shape(ticket_node(t), &a->rows[i], MAILBOX_PREVIEW);
+
+		json_array_append_new(talks, json_pack("{s:O?, s:O?, s:I, s:o}", "peer_id", json_object_get(last, "peer_id"), "group",
+						     json_object_get(last, "group"), "unread", (json_int_t)a->rows[i].unread, "last", last));
+	}
+	if (a->err) {
+		json_decref(talks);
+		ticket_fail(t, RPC_ERR_STORAGE, NULL);
+		return;
+	}
+	ticket_ok(t, json_pack("{s:o, s:o}", "talks", talks, "next", a->more ? json_integer((json_int_t)a->last) : json_null()));
+}
+
+struct answer *do_MSG_TALKS(struct call *c)
+{
+	struct letters_query q = {.what = LETTERS_TALKS, .limit = LETTERS_ROWS_MAX};
+	struct answer *answer = mailbox_check_mode(c);
+	uint64_t before;
+	struct ticket *t;
+
+	if (!answer)
+		answer = call_uint(c, "before", 0, INT64_MAX, 0, &before);
+	if (answer)
+		return answer;
+	if (!letters_exist(mail_letters(call_node(c)->mail)))
+		return call_ok(c, json_pack("{s:[], s:n}", "talks", "next"));
+	q.before = (int64_t)before;
+	answer = call_later(c, &t);
+	letters_ask(mail_letters(call_node(c)->mail), &q, on_talks, t);
+	return answer;
+}
+
+bool mailbox_query(const char *word, struct letters_query *ret)
+{
+	char *end;
+
+	*ret = (struct letters_query){.what = LETTERS_ONE, .limit = 1};
+	ret->has_id = message_id_parse(bytes_str(word), &ret->id) == 0;
+	if (ret->has_id)
+		return true;
+	ret->before = strtoll(word, &end, 10);
+	return ret->before > 0 && *end == '\0';
+}
+
+static void on_get(void *arg, const struct letters_answer *a)
+{
+	struct ticket *t = arg;
+
+	if (a->err == P2P_ERR_NOT_FOUND)
+		ticket_fail_with(t, RPC_ERR_NOT_FOUND, NULL, "list the messages: p2posctl msg list",
+			"message not found on this node");
+	else if (a->err)
+		ticket_fail(t, RPC_ERR_STORAGE, NULL);
+	else
+		ticket_ok(t, json_pack("{s:o}", "message", mailbox_shape(ticket_node(t), &a->rows[0], MAILBOX_WHOLE)));
+}
+
+struct answer *do_MSG_GET(struct call *c)
+{
+	struct answer *answer = mailbox_check_mode(c);
+	struct letters_query q;
+	struct ticket *t;
+
+	if (!answer && !mailbox_query(call_text(c, "id"), &q))
+		answer = call_refuse_param(c, "id", "must be a message ID or a number from the message list");
+	if (answer)
+		return answer;
+	answer = call_later(c, &t);
+	letters_ask(mail_letters(call_node(c)->mail), &q, on_get, t);
+	return answer;
+}
+
+static void on_counted(void *arg, const struct letters_answer *a)
+{
+	struct ticket *t = arg;
+	const struct control_node *n = ticket_node(t);
+	json_t *peers = json_array();
+
+	for (size_t i = 0; i < a->tally_count; i++) {
+		const struct letters_tally *x = &a->tallies[i];
+
+		json_array_append_new(peers,
+			json_pack("{s:o, s:b, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer), "reached",
+				mail_reaches(n->mail, &x->peer) || core_is_on_call(n->core, &x->peer),
+				"receiver_full", mail_is_refused_as_full(n->mail, &x->peer),
+				"waiting", (json_int_t)x->out, "waiting_bytes", (json_int_t)x->out_bytes,
+				"unread", (json_int_t)x->in, "unread_bytes", (json_int_t)x->in_bytes));
+	}
+	if (a->err) {
+		json_decref(peers);
+		ticket_fail(t, RPC_ERR_STORAGE, NULL);
+		return;
+	}
+	ticket_ok(t, json_pack("{s:o}", "peers", peers));
+}
+
+struct answer *do_MSG_QUEUE(struct call *c)
+{
+	struct answer *answer = mailbox_check_mode(c);
+	struct ticket *t;
+
+	if (answer)
+		return answer;
+	if (!letters_exist(mail_letters(call_node(c)->mail)))
+		return call_ok(c, json_pack("{s:[]}", "peers"));
+	answer = call_later(c, &t);
+	letters_count(mail_letters(call_node(c)->mail), on_counted, t);
+	return answer;
+}
+
+/* ---- one by one ---- */
+
+struct each_call {
+	struct ticket *ticket;
+	struct mail *mail;
+	struct mailbox *box;
+	mailbox_deed_fn *deed;
+	size_t open;
+	bool changed;
+	int err;
+};
+
+static void retry_any(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
+{
+	mailbox_revive(m, id, LETTER_DELIVERED, mail_retry, fn, arg);
+}
+
+static void each_done(struct each_call *e)
+{
+	if (--e->open)
+		return;
+	if (e->deed == retry_any && ticket_is_wanted(e->ticket))
+		mailbox_wake(e->box);
+	if (e->err == P2P_ERR_NOT_FOUND)
+		ticket_fail_with(e->ticket, RPC_ERR_NOT_FOUND, json_pack("{s:b}", "changed", e->changed),
+			"list the messages: p2posctl msg list", "message not found on this node");
+	else if (e->err == P2P_ERR_STALE)
+		ticket_fail_with(e->ticket, RPC_ERR_UNSUPPORTED, json_pack("{s:b}", "changed", e->changed),
+			"send its contents as a new message",
+			"cannot retry a message that has expired or was cancelled");
+	else if (e->err)
+		ticket_fail(e->ticket, RPC_ERR_STORAGE, NULL);
+	else
+		ticket_ok(e->ticket, json_pack("{s:b}", "changed", e->changed));
+	free(e);
+}
+
+/* One of them. */
+struct each_one {
+	struct each_call *of;
+	struct message_id id;
+};
+
+static void on_deed(void *arg, const struct letters_answer *a)
+{
+	struct each_one *one = arg;
+	struct each_call *e = one->of;
+
+	e->err = a->err ? a->err : e->err;
+	e->changed |= a->is_new;
+	if (ticket_is_wanted(e->ticket)) /* else its client is gone, and nothing is in its hands any more */
+		mailbox_release(e->box, &one->id);
+	free(one);
+	each_done(e);
+}
+
+static void on_found(void *arg, const struct letters_answer *a)
+{
+	struct each_one *one = arg;
+	struct message m;
+
+	if (a->err || message_parse(a->rows[0].raw, &m)) {
+		on_deed(one, a);
+		return;
+	}
+	one->id = m.id;
+	one->of->deed(one->of->mail, &one->id, on_deed, one);
+}
+
+struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
+{
+	const json_t *ids = call_param(c, "ids"), *id;
+	struct answer *answer = mailbox_check_mode(c);
+	struct letters_query q;
+	struct each_call *e;
+	size_t i;
+
+	json_array_foreach(ids, i, id)
+		if (!answer && !mailbox_query(json_string_value(id), &q))
+			answer = call_refuse_param(c, "ids",
+				"%.64s is not a message ID or a number from the message list",
+				json_string_value(id));
+	if (answer)
+		return answer;
+	e = xcalloc(1, sizeof(*e));
+	e->mail = call_node(c)->mail;
+	e->box = call_client(c)->control->mailbox;
+	e->deed = deed;
+	e->open = json_array_size(ids) + 1;
+	answer = call_later(c, &e->ticket);
+	json_array_foreach(ids, i, id) {
+		struct each_one *one = xcalloc(1, sizeof(*one));
+
+		(void)mailbox_query(json_string_value(id), &q); /* it is one: see above */
+		one->of = e;
+		one->id = q.id;
+		if (q.has_id)
+			deed(e->mail, &one->id, on_deed, one);
+		else
+			letters_ask(mail_letters(e->mail), &q, on_found, one);
+	}
+	each_done(e);
+	return answer;
+}
+
+struct answer *do_MSG_RETRY(struct call *c)
+{
+	return mailbox_each(c, retry_any);
+}
+
+static void drop_one(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
+{
+	letters_drop(mail_letters(m), id, fn, arg);
+}
+
+/* A received message stays in the history, so that a second copy is still recognized as a duplicate. */
+static void drop_any(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
+{
+	mailbox_revive(m, id, LETTER_READ, drop_one, fn, arg);
+}
+
+struct answer *do_MSG_DROP(struct call *c)
+{
+	return mailbox_each(c, drop_any);
+}

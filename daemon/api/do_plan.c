@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* member.plan: an unsigned draft and the effect that it would have. Nothing is changed. */
+#include <stdlib.h>
+
+#include "daemon/api/dispatch.h"
+#include "daemon/control/departure.h"
+#include "daemon/control/effect.h"
+#include "daemon/control/history.h"
+#include "daemon/control/known.h"
+#include "daemon/control/shape.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/p2pos/draft.h"
+
+/* ---- the result ---- */
+
+/* The document of draft.h as part of the answer. The base is lent, not copied: it is large. */
+static json_t *draft_of(const struct control_node *n, const struct member_list *after)
+{
+	const struct snapshot *held = core_snapshot(n->core);
+	struct buf text = BUF_WITH_MAX(DRAFT_BYTES_MAX);
+	struct draft d = {.members = *after};
+	json_t *doc = NULL;
+
+	(void)snprintf(d.cluster_id, sizeof(d.cluster_id), "%s", n->config->cluster_id);
+	if (held) {
+		d.has_base = true;
+		d.base = snapshot_stamp(held);
+		d.has_snapshot = true;
+		d.snapshot = *held;
+	}
+	if (draft_print(&text, &d) == 0)
+		doc = json_loadb((const char *)text.data, text.len, 0, NULL);
+	buf_deinit(&text);
+	return doc ? doc : json_null();
+}
+
+static json_t *two(const char *first, size_t a, const char *second, size_t b)
+{
+	return json_pack("{s:I, s:I}", first, (json_int_t)a, second, (json_int_t)b);
+}
+
+static json_t *plan_json(const struct control_node *n, const struct member_list *after)
+{
+	struct effect e = effect_of(n, after->peers, after->count, after->count);
+	struct member_diff diff;
+	struct core_view view;
+	json_t *result;
+
+	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
+	member_diff_make(view.snapshot, after, &diff);
+	result = json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:s, s:o}", "draft",
+		draft_of(n, after), "changed",
+		diff.added.count + diff.removed.count + diff.odd_removed > 0 ? 1 : 0, "added",
+		shape_peers(diff.added.peers, diff.added.count), "removed",
+		shape_peers(diff.removed.peers, diff.removed.count), "members",
+		two("before", diff.before, "after", diff.after), "quorum",
+		two("before", diff.quorum_before, "after", diff.quorum_after), "online",
+		two("now", view.online, "after", e.online), "state_after",
+		core_state_name(e.state), "warnings", effect_warnings(&e));
+	departure_warn_of_holders(n, after->peers, after->count, json_object_get(result, "warnings"));
+	member_diff_deinit(&diff);
+	return result;
+}
+
+/* ---- the members as they shall be ---- */
+
+static struct answer *refuse_member(struct call *c, size_t index, const char *text, const char *why)
+{
+	return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED,
+		json_pack("{s:s, s:I}", "detail", "member_invalid", "index", (json_int_t)index),
+		"peer IDs start with 12D3KooW or Qm and have 46 to 52 characters",
+		"member %zu %s: %.80s", index + 1, why, text);
+}
+
+/* Could the word be a name or a selector? What is neither, nor an id, is a mistake in a list. */
+static bool may_name(struct bytes word)
+{
+	return card_name_is_valid(word) || word.at[0] == '@' || memchr(word.at, '=', word.len);
+}
+
+#define NAMED_MAX (4 * MEMBERS_MAX) /* with those that several words name; one more is refused */
+
+struct named {
+	struct peer_id *peers;
+	size_t count, cap;
+};
+
+static struct answer *refuse_too_many(struct call *c)
+{
+	return call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED, json_pack("{s:s}", "detail", "members_too_many"), NULL,
+		"a cluster can have at most %d members", MEMBERS_MAX);
+}
+
+/* Appends whom a word means. NULL, or the refusal. */
+static struct answer *read_word(struct call *c, const struct known *known, const char *param, size_t index,
+	const char *text, struct named *list)
+{
+	struct answer *refused = NULL;
+	char names[KNOWN_NAMES_SIZE];
+	struct known_choice ch;
+	struct bytes key;
+
+	known_choose(known, text, &ch);
+	if (ch.count == 0 && (!*text || strcmp(param, "remove") != 0 || !may_name(bytes_str(text))))
+		refused = refuse_member(c, index, text, "is not a valid peer ID");
+	else if (ch.count > 1 && !may_name(bytes_str(text)))
+		refused = call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED,
+			json_pack("{s:s, s:I, s:o}", "detail", "member_invalid", "index", (json_int_t)index,
+				"candidates", shape_peers(ch.peers, ch.count)),
+			"enter more characters of the peer ID", "member %zu, %.24s, matches several peers: %s",
+			index + 1, text,
+			known_names(ch.peers, ch.count, names));
+	else
+		refused = known_refuse(c, known, param, text, &ch);
+	if (!refused && list->count + ch.count > NAMED_MAX)
+		refused = refuse_too_many(c);
+	if (!refused && list->count + ch.count > list->cap) {
+		list->cap = 2 * (list->count + ch.count);
+		list->peers = xrealloc(list->peers, list->cap * sizeof(*list->peers));
+	}
+	for (size_t i = 0; i < ch.count && !refused; i++) {
+		if (peer_id_ed25519(&ch.peers[i], &key))
+			refused = refuse_member(c, index, text, "has no Ed25519 key and cannot be a member");
+		else
+			list->peers[list->count++] = ch.peers[i];
+	}
+	known_choice_deinit(&ch);
+	return refused;
+}
+
+/* Whom the texts of a parameter name; the caller frees ret->peers. NULL, or the refusal. */
+static struct answer *read_members(struct call *c, const struct known *known, const char *param, struct named *ret)
+{
+	const json_t *texts = call_param(c, param), *text;
+	struct answer *refused = NULL;
+	size_t i;
+
+	*ret = (struct named){.cap = json_array_size(texts) + 1};
+	ret->peers = xcalloc(ret->cap, sizeof(*ret->peers));
+	json_array_foreach(texts, i, text) {
+		refused = read_word(c, known, param, i, json_string_value(text), ret);
+		if (refused)
+			break;
+	}
+	return refused;
+}
+
+/* Twice the same peer, in whatever spelling, is one member: what is signed is our own spelling. */
+static struct answer *add_members(struct call *c, const struct known *known, const char *param,
+	struct member_list *list)
+{
+	struct named named;
+	struct answer *refused = read_members(c, known, param, &named);
+
+	if (!refused && member_list_add_all(list, named.peers, named.count) != 0)
+		refused = refuse_too_many(c);
+	free(named.peers);
+	return refused;
+}
+
+/* Taking out who is not in changes nothing: so the same command can be run again. */
+static struct answer *remove_members(struct call *c, const struct known *known,
+	struct member_list *list)
+{
+	struct named named;
+	struct answer *refused = read_members(c, known, "remove", &named);
+
+	if (!refused)
+		member_list_remove_all(list, named.peers, named.count);
+	free(named.peers);
+	return refused;
+}
+
+static struct answer *answer_plan(struct call *c, struct member_list *after)
+{
+	struct answer *answer;
+
+	if (after->count == 0)
+		answer = call_fail_with(c, RPC_ERR_SNAPSHOT_REJECTED,
+			json_pack("{s:s}", "detail", "members_empty"), NULL,
+			"a cluster must have at least one member");
+	else
+		answer = call_ok(c, plan_json(call_node(c), after));
+	member_list_deinit(after);
+	return answer;
+}
+
+static void on_rollback(struct ticket *t, const struct store_row *row)
+{
+	struct member_list after = {0};
+	struct snapshot s;
+
+	if (!ticket_is_wanted(t) || snapshot_parse(row->raw, &s, NULL) != 0) {
+		ticket_fail(t, RPC_ERR_STORAGE, "the snapshot can no longer be read");
+		return;
+	}
+	member_list_from_snapshot(&after, &s, NULL);
+	ticket_ok(t, plan_json(ticket_node(t), &after));
+	member_list_deinit(&after);
+	snapshot_deinit(&s);
+}
+
+static struct answer *rollback(struct call *c)
+{
+	const char *hash = call_text(c, "rollback");
+	struct answer *answer;
+	struct ticket *t;
+
+	if (!history_is_hash(hash))
+		return call_refuse_param(c, "rollback", "must be 6 to 64 hex characters");
+	answer = call_later(c, &t);
+	history_find(t, hash, on_rollback);
+	return answer;
+}
+
+struct answer *do_MEMBER_PLAN(struct call *c)
+{
+	const struct snapshot *held = core_snapshot(call_node(c)->core);
+	bool edits = call_param(c, "add") || call_param(c, "remove");
+	struct member_list after = {0};
+	struct answer *refused;
+	struct known known;
+
+	if (call_param(c, "rollback"))
+		return edits || call_param(c, "set")
+			       ? call_refuse_param(c, "rollback", "cannot be combined with other parameters")
+			       : rollback(c);
+	if (call_param(c, "set") && edits)
+		return call_refuse_param(c, "set", "cannot be combined with add or remove");
+	if (!held && !call_param(c, "set") && !call_param(c, "add"))
+		return call_fail(c, RPC_ERR_UNCONFIGURED, "this node has no membership to change yet");
+	known_init(&known, call_node(c));
+	if (call_param(c, "set")) {
+		refused = add_members(c, &known, "set", &after);
+	} else {
+		if (held)
+			member_list_from_snapshot(&after, held, NULL);
+		refused = add_members(c, &known, "add", &after);
+		if (!refused)
+			refused = remove_members(c, &known, &after);
+	}
+	known_deinit(&known);
+	if (refused) {
+		member_list_deinit(&after);
+		return refused;
+	}
+	return answer_plan(c, &after);
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lease_status.h: shows the lease voters and the problems of proto/lease/problems.h on the control socket. */
+#ifndef P2POS_API_LEASE_STATUS_H
+#define P2POS_API_LEASE_STATUS_H
+
+#include <jansson.h>
+
+#include "daemon/control/call.h"
+#include "daemon/control/control.h"
+#include "proto/lease/problems.h"
+
+#define LEASE_STATUS_VACANCIES_SHOWN 8 /* as alerts and notes; further ones are only counted there */
+
+/* LEASE_STATUS of proto/rpc/README.md; null on a node without the lease module. */
+json_t *lease_status_json(const struct control_node *n);
+
+/* Appends one alert of node.status for each problem. */
+void lease_status_add_alerts(const struct control_node *n, json_t *alerts);
+
+/* Adds the problems and their fix to a result of node.explain. */
+void lease_status_explain(const struct control_node *n, json_t *result);
+
+/* Refuses the call if a member is known to run a release that lacks `feature`. Otherwise returns NULL. */
+struct answer *lease_status_refuse_old_node(struct call *c, const char *feature);
+
+void lease_status_send_event(struct control *c, const struct lease_problem_event *e);
+
+void lease_status_send_change(struct control *c, const struct holder_change *change);
+
+/* The last holder of a plain lease that has expired and is not dismissed; otherwise NULL. */
+const struct lease_holder *lease_status_find_orphan(const struct control_node *n, const char *name);
+
+/* Like lease_drive_after(), but it includes such leases. */
+bool lease_status_after(const struct control_node *n, const char *name, struct leases_view *ret);
+
+#endif

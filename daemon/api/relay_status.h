@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* relay_status.h: what this node relays, and through whom it is reached itself, for node.status. */
+#ifndef P2POS_API_RELAY_STATUS_H
+#define P2POS_API_RELAY_STATUS_H
+
+#include <jansson.h>
+
+#include "daemon/control/face.h"
+
+json_t *relay_json(const struct control_node *n);
+
+#endif

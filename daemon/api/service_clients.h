@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* service_clients.h: which control connection reports for which service, and the calls that wait for a move. */
+#ifndef P2POS_API_SERVICE_CLIENTS_H
+#define P2POS_API_SERVICE_CLIENTS_H
+
+#include "daemon/control/call.h"
+#include "proto/service/registry.h"
+
+#define SERVICE_MOVE_MS 300000 /* for the stop and the start together; then the call fails with `timeout` */
+
+/* Passes the report on. Returns P2P_ERR_EXISTS if another connection reports for the name, or else the result of
+ * registry_report(). */
+int service_clients_report(struct client *client, const char *name, const struct report *report);
+
+/* The connection ended. Its services count as stopped on this node. */
+void service_clients_disconnect(struct client *client);
+
+/* Asks the holder in `from` to hand over to `target` (none: to the first in the queue), and answers the call when the
+ * service runs there or cannot. */
+struct answer *service_clients_move(struct call *c, const struct registry_view *from, const struct peer_id *target);
+
+/* Passes an event of the registry on to subscribers and to waiting moves. */
+void service_clients_notify(struct control *c, const struct registry_decision *d);
+
+/* Forgets all clients without marking them as stopped: they repeat their reports to the next daemon. */
+void service_clients_close(struct control *c);
+
+#endif

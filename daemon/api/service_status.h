@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* service_status.h: shows services in results and events. proto/rpc/README.md describes SERVICE. */
+#ifndef P2POS_API_SERVICE_STATUS_H
+#define P2POS_API_SERVICE_STATUS_H
+
+#include <jansson.h>
+
+#include "daemon/control/control.h"
+#include "proto/service/registry.h"
+
+/* A new SERVICE, or NULL if the name is unknown. */
+json_t *service_status_get(const struct control_node *n, const char *name);
+/* A new array of all. */
+json_t *service_status_list(const struct control_node *n);
+
+/* The name of a node, or else its id, which is written to `id`. */
+const char *service_status_name(const struct control_node *n, const struct peer_id *peer, char id[PEER_ID_TEXT_SIZE]);
+
+void service_status_send_event(struct control *c, const struct registry_decision *d);
+
+#endif

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/control/web_rpc.h"
+
+#include "daemon/control/client.h"
+#include "daemon/control/server.h"
+#include "daemon/net/ask.h"
+#include "proto/base/bucket.h"
+#include "proto/base/err.h"
+#include "proto/p2pos/protocols.h"
+
+/* Lives as long as the streams do, which is longer than the socket. */
+struct pages {
+	struct control *control; /* NULL once that has closed */
+	struct bucket pace;
+};
+
+static void refuse(struct ask_call *call, const struct rpc_request *q, int code, const char *message)
+{
+	json_t *doc = rpc_answer_error(q ? q->id : NULL, code, message, NULL, NULL);
+	struct buf out = BUF_INIT;
+
+	(void)rpc_put(&out, doc); /* no maximum, cannot fail */
+	ask_answer(call, buf_bytes(&out));
+	buf_deinit(&out);
+	json_decref(doc);
+}
+
+static void take(struct pages *p, struct ask_call *call, const struct rpc_request *q)
+{
+	const struct rpc_method *m = q->method ? rpc_method_find(q->method) : NULL;
+	struct control *c = p->control;
+
+	if (q->error || !q->id)
+		refuse(call, q, RPC_ERR_REQUEST, NULL);
+	else if (m && !rpc_method_is_for_pages(m) && !rpc_method_is_for_operators(m))
+		refuse(call, q, RPC_ERR_PERMISSION_DENIED, "this method is not available to the web UI");
+	else if (server_counted_clients(c) >= PAGES_CLIENTS_MAX ||
+		 !bucket_take(&p->pace, PAGES_BURST, PAGES_EACH_MS, loop_now(c->loop)))
+		refuse(call, q, RPC_ERR_BUSY, NULL);
+	else
+		client_ask(c, call, q);
+}
+
+static void on_question(void *arg, struct ask_call *call, int err, struct bytes question)
+{
+	struct pages *p = arg;
+	struct rpc_requests r;
+	int code = err == P2P_ERR_TOO_LARGE ? RPC_ERR_REQUEST : RPC_ERR_PARSE;
+
+	if (!p->control) {
+		ask_refuse(call);
+		return;
+	}
+	if (!core_conn_is_proven(p->control->node->core, ask_call_conn(call), loop_wall(p->control->loop))) {
+		refuse(call, NULL, RPC_ERR_PERMISSION_DENIED, "present a valid admin proof first");
+		return;
+	}
+	if (err || rpc_requests_parse(question, &r, &code)) {
+		refuse(call, NULL, code, NULL);
+		return;
+	}
+	take(p, call, &r.at[0]); /* an object, so it is one */
+	rpc_requests_deinit(&r);
+}
+
+void pages_open(struct control *c)
+{
+	static const struct json_limits limits = {PAGES_QUESTION_BYTES_MAX, RPC_VALUES_MAX, PAGES_QUESTION_BYTES_MAX};
+	struct ask_service s = {
+		.protocol = PROTOCOL_ASK, .limits = &limits, .forgives_json = true, .on_question = on_question};
+	const struct pages fresh = {.control = c};
+
+	if (!c->node->streams)
+		return;
+	c->pages = streams_keep(c->node->streams, &fresh, sizeof(fresh));
+	s.arg = c->pages;
+	(void)ask_serve(c->node->streams, &s);
+}
+
+void pages_close(struct control *c)
+{
+	if (c->pages)
+		c->pages->control = NULL;
+}

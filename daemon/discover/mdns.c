@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/discover/mdns.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "daemon/io/multicast.h"
+#include "daemon/sys/log.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/libp2p/mdns.h"
+
+struct segment {
+	struct nearby *n;
+	struct multicast_link link;
+	struct multicast_door *door; /* NULL: it could not be opened */
+	struct mdns_pace pace;
+};
+
+struct nearby {
+	struct nearby_opts o;
+	char label[MDNS_LABEL_BYTES + 1];
+	struct timer timer;
+	size_t count;
+	struct segment *at[MULTICAST_LINKS_MAX]; /* owned */
+	struct mdns_packet heard;
+};
+
+/* ---- what we say ---- */
+
+static bool is_on(const struct multicast_link *link, const struct maddr *addr)
+{
+	struct maddr_ip ip;
+
+	if (maddr_to_ip(addr, &ip))
+		return false;
+	for (size_t i = 0; i < link->ip_count; i++)
+		if (link->ips[i].family == ip.family && memcmp(link->ips[i].ip, ip.ip, sizeof(ip.ip)) == 0)
+			return true;
+	return false;
+}
+
+static void answer(const struct segment *s, uint32_t ttl_sec)
+{
+	const struct nearby_opts *o = &s->n->o;
+	struct maddr all[SELF_ADDRS_MAX], here[SELF_ADDRS_MAX];
+	size_t count = self_addrs(o->self, NULL, all, SELF_ADDRS_MAX);
+	struct mdns_self self = {.label = s->n->label, .peer = self_peer(o->self), .addrs = here, .ttl_sec = ttl_sec};
+	struct buf packet = BUF_INIT;
+	struct cluster_note cluster;
+	char note[CLUSTER_NOTE_SIZE];
+
+	_Static_assert(CLUSTER_NOTE_SIZE <= MDNS_NOTE_MAX, "it fits beside the addresses");
+	for (size_t i = 0; i < count; i++)
+		if (is_on(&s->link, &all[i]))
+			here[self.addr_count++] = all[i];
+	self.host = &s->link.ips[0]; /* its port is 0: there is no one service */
+	if (o->cluster(o->arg, &cluster))
+		self.note = cluster_note_text(&cluster, note);
+	if (mdns_print_answer(&packet, &self) == 0)
+		multicast_send(s->door, buf_bytes(&packet));
+	buf_deinit(&packet);
+}
+
+static void ask(const struct segment *s)
+{
+	struct buf packet = BUF_INIT;
+
+	(void)mdns_print_question(&packet); /* no limit of its own */
+	multicast_send(s->door, buf_bytes(&packet));
+	buf_deinit(&packet);
+}
+
+static void plan(struct nearby *n)
+{
+	mono_t at = MONO_NEVER;
+
+	for (size_t i = 0; i < n->count; i++)
+		if (n->at[i]->door)
+			at = mono_min(at, mdns_pace_deadline(&n->at[i]->pace));
+	loop_timer_set(n->o.loop, &n->timer, at);
+}
+
+static void on_timer(void *arg, mono_t now)
+{
+	struct nearby *n = arg;
+
+	for (size_t i = 0; i < n->count; i++) {
+		struct segment *s = n->at[i];
+
+		if (s->door && mdns_pace_ask(&s->pace, n->o.rng, now))
+			ask(s);
+		if (s->door && mdns_pace_answer(&s->pace, now))
+			answer(s, MDNS_TTL_SEC);
+	}
+	plan(n);
+}
+
+/* ---- what we hear ---- */
+
+/* Our own question comes back, too, and is answered like others': so everybody hears of a newcomer. From which port an
+ * answer comes says nothing: rust-libp2p takes any, and only what is sent to the group on this segment gets here. */
+static void on_packet(void *arg, struct bytes packet)
+{
+	struct segment *s = arg;
+	struct nearby *n = s->n;
+	struct mdns_packet *p = &n->heard;
+
+	if (mdns_parse(packet, n->label, p))
+		return;
+	if (p->asks) {
+		mdns_pace_asked(&s->pace, n->o.rng, loop_now(n->o.loop));
+		plan(n);
+	}
+	for (size_t i = 0; i < p->found_count; i++)
+		if (!p->found[i].is_gone && !peer_id_eq(&p->found[i].peer, self_peer(n->o.self)))
+			n->o.on_addr(n->o.arg, &p->found[i].peer, &p->found[i].addr);
+}
+
+/* ---- segments ---- */
+
+static void segment_free(struct segment *s)
+{
+	multicast_close(s->door);
+	free(s);
+}
+
+static void segment_open(struct nearby *n, const struct multicast_link *link)
+{
+	struct segment *s = xcalloc(1, sizeof(*s));
+	struct maddr_ip group;
+	struct maddr text;
+	int err;
+
+	s->n = n;
+	s->link = *link;
+	(void)maddr_parse(link->family == 4 ? BYTES_LIT("/ip4/" MDNS_GROUP_4 "/udp/1") : BYTES_LIT("/ip6/" MDNS_GROUP_6 "/udp/1"),
+		&text); /* our own text is right */
+	(void)maddr_to_ip(&text, &group);
+	group.port = MDNS_PORT;
+	err = multicast_open(n->o.loop, link, &group, on_packet, s, &s->door);
+	if (err)
+		log_warn("BOOTSTRAP", "mdns_failed", kv_uint("interface", link->index), kv_uint("family", link->family),
+			kv_err("reason", err));
+	mdns_pace_begin(&s->pace, loop_now(n->o.loop));
+	n->at[n->count++] = s;
+}
+
+static bool is_same(const struct multicast_link *a, const struct multicast_link *b)
+{
+	if (a->index != b->index || a->family != b->family || a->ip_count != b->ip_count)
+		return false;
+	for (size_t i = 0; i < a->ip_count; i++)
+		if (memcmp(a->ips[i].ip, b->ips[i].ip, sizeof(a->ips[i].ip)) != 0 || a->bits[i] != b->bits[i])
+			return false;
+	return true;
+}
+
+void nearby_look(struct nearby *n)
+{
+	struct multicast_link links[MULTICAST_LINKS_MAX];
+	size_t count = multicast_links(links), kept = 0;
+
+	for (size_t i = 0; i < n->count; i++) {
+		size_t k = 0;
+
+		while (k < count && !is_same(&links[k], &n->at[i]->link))
+			k++;
+		if (k == count) {
+			segment_free(n->at[i]);
+			continue;
+		}
+		links[k] = links[--count];
+		n->at[kept++] = n->at[i];
+	}
+	n->count = kept;
+	for (size_t i = 0; i < count; i++)
+		segment_open(n, &links[i]);
+	plan(n);
+}
+
+void nearby_ask(struct nearby *n)
+{
+	for (size_t i = 0; i < n->count; i++)
+		mdns_pace_begin(&n->at[i]->pace, loop_now(n->o.loop));
+	plan(n);
+}
+
+struct nearby *nearby_new(const struct nearby_opts *opts)
+{
+	struct nearby *n = xcalloc(1, sizeof(*n));
+
+	n->o = *opts;
+	n->timer = TIMER(on_timer, n);
+	mdns_new_label(opts->rng, n->label);
+	nearby_look(n);
+	return n;
+}
+
+void nearby_free(struct nearby *n)
+{
+	if (!n)
+		return;
+	loop_timer_stop(n->o.loop, &n->timer);
+	for (size_t i = 0; i < n->count; i++) {
+		if (n->at[i]->door)
+			answer(n->at[i], 0);
+		segment_free(n->at[i]);
+	}
+	free(n);
+}

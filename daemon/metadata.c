@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* metadata.c: what this node says of itself to the others: its name, its tags, its version. */
+#include <string.h>
+#include <unistd.h>
+
+#include "daemon/node_private.h"
+#include "daemon/sys/log.h"
+#include "proto/base/text.h"
+
+/* Letters, digits, '.', '_' and '-' of what a machine or a directory is called. */
+static void add(char name[CARD_NAME_SIZE], const char *text)
+{
+	size_t len = strlen(name);
+
+	for (; *text && len + 1 < CARD_NAME_SIZE; text++) {
+		name[len] = *text;
+		name[len + 1] = '\0';
+		if (card_name_is_valid(bytes_str(name)))
+			len++;
+	}
+	name[len] = '\0';
+}
+
+/* A machine has one name, but room for several nodes that are somebody's own: the directory tells them
+ * apart. */
+static void name_by_default(const struct node *n, char name[CARD_NAME_SIZE])
+{
+	char host[256] = "", dir[256];
+	size_t len = strlen(n->paths.data_dir);
+
+	(void)gethostname(host, sizeof(host) - 1); /* without one the directory has to do */
+	add(name, host);
+	if (n->paths.is_system)
+		return;
+	while (len > 0 && n->paths.data_dir[len - 1] == '/')
+		len--;
+	(void)text_copy(dir, sizeof(dir), bytes_of(n->paths.data_dir, len)); /* a cut one will do */
+	if (name[0])
+		add(name, "-");
+	add(name, strrchr(dir, '/') ? strrchr(dir, '/') + 1 : dir);
+}
+
+bool node_leave(struct node *n, bool on)
+{
+	if (n->leaves == on)
+		return false;
+	n->leaves = on;
+	node_describe(n);
+	return true;
+}
+
+static void describe(void *arg)
+{
+	node_describe(arg);
+}
+
+void node_was_put_out(struct node *n)
+{
+	if (!n->leaves)
+		return;
+	n->leaves = false;
+	n->describe = (struct turn_end){.run = describe, .arg = n};
+	loop_at_turn_end(n->loop, &n->describe);
+}
+
+void node_describe(struct node *n)
+{
+	const struct config_tags *tags = &n->config->node.tags;
+	struct card card = {.version = BYTES_LIT(P2POS_VERSION), .leaves = n->leaves,
+		.drained_sec = wall_is_zero(n->drain.since) ? 0 : n->drain.since.sec};
+	char name[CARD_NAME_SIZE] = "";
+
+	if (*n->config->node.name)
+		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* the same size */
+	else
+		name_by_default(n, name);
+	memcpy(n->name, name, sizeof(n->name));
+	card.name = bytes_str(n->name);
+	for (; card.tag_count < tags->count; card.tag_count++)
+		card.tags[card.tag_count] = (struct card_tag){bytes_str(tags->at[card.tag_count].key),
+			bytes_str(tags->at[card.tag_count].value)};
+	drive_describe(n->drive, &card);
+}

@@ -1,0 +1,386 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* autonat_server.c: dials members at their request, and says how it went: AutoNAT 2, and 1 for old peers. Strangers are not
+ * granted the protocols.
+ *
+ * What is dialled so is no connection of this node: it has an identity of its own, made for the purpose, ports of its
+ * own, and ends at once. So it takes nobody's place, neither here nor there, and a router before the asker does not
+ * take it for an answer to something. */
+#include <stdlib.h>
+
+#include "daemon/nat/reachability_private.h"
+#include "daemon/net/dialer.h"
+#include "daemon/net/quic_ports.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/libp2p/autonat_serve.h"
+#include "proto/noise/noise.h"
+#include "proto/tls/tls.h"
+
+/* The other self that dials. */
+struct shadow {
+	struct key_pair key;
+	struct noise_static noise;
+	struct tls_identity tls;
+	struct swarm *swarm;
+	struct quic_ports *ports;
+	struct streams *streams;
+	struct dialer *dialer;
+};
+
+struct reach_server {
+	struct reach *r;
+	struct shadow *shadow; /* NULL: nobody has asked yet */
+	struct autonat_pace pace;
+	struct list jobs;
+	unsigned job_count;
+	struct reach_stats stats;
+};
+
+struct job {
+	struct list node;
+	struct reach_server *of;
+	struct stream *stream; /* the question */
+	bool is_old;           /* version 1 */
+	bool is_counted, is_allowed; /* by the pace */
+	struct peer_id peer;
+	struct autonat_server s; /* of version 1 only `in`, `asker` and `addr` */
+	struct buf out;
+	struct dial *dial;     /* NULL: not dialling */
+	struct timer timer;    /* the dial has taken too long */
+	uint64_t conn;         /* of the shadow's; 0: none */
+	struct stream *back;   /* NULL: none */
+	struct framed answer;
+};
+
+/* ---- the shadow ---- */
+
+static const char *judge(void *arg, const struct swarm_conn *c, struct swarm_grant *ret_grant)
+{
+	(void)arg;
+	(void)c;
+	/* It may open nothing: we have come to say one thing. */
+	*ret_grant = (struct swarm_grant){.conn = {NULL, 0, 4, 4, 4, 64 * 1024, 256 * 1024}, .is_expendable = true};
+	return NULL;
+}
+
+static void shadow_free(struct shadow *x)
+{
+	if (!x)
+		return;
+	dialer_free(x->dialer);
+	streams_free(x->streams);
+	swarm_free(x->swarm);
+	quic_ports_free(x->ports);
+	tls_identity_deinit(&x->tls);
+	noise_static_deinit(&x->noise);
+	key_pair_deinit(&x->key);
+	free(x);
+}
+
+static struct shadow *shadow_new(const struct reach *r)
+{
+	struct rng *rng = swarm_rng(r->o.swarm);
+	struct shadow *x = xcalloc(1, sizeof(*x));
+	struct swarm_opts swarm = {.loop = r->loop, .identity = &x->key, .noise = &x->noise, .tls = &x->tls,
+		.securities = {CONN_NOISE, CONN_TLS}, .security_count = 2, .rng = rng, .conns_max = 2 * REACH_JOBS_MAX};
+	struct quic_ports_opts ports = {.tls = &x->tls, .identity = &x->key, .rng = rng};
+	struct dialer_opts dialer = {0};
+
+	key_generate(rng, &x->key);
+	noise_static_init(&x->noise, &x->key, rng);
+	if (tls_identity_init(&x->tls, &x->key, rng, tls_order_of_cpu())) {
+		noise_static_deinit(&x->noise);
+		free(x);
+		return NULL;
+	}
+	x->swarm = swarm_new(&swarm);
+	swarm_set_judge(x->swarm, judge, x);
+	ports.swarm = x->swarm;
+	x->ports = quic_ports_new(&ports);
+	x->streams = streams_new(x->swarm);
+	dialer.swarm = x->swarm;
+	dialer.ports = x->ports;
+	x->dialer = dialer_new(&dialer);
+	return x;
+}
+
+/* ---- one question ---- */
+
+static void job_free(struct job *j)
+{
+	struct reach_server *s = j->of;
+
+	loop_timer_stop(s->r->loop, &j->timer);
+	if (j->dial)
+		dial_cancel(j->dial);
+	if (j->back)
+		stream_reset(j->back);
+	if (j->conn)
+		swarm_close(s->shadow->swarm, j->conn, "closed");
+	list_remove(&j->node);
+	s->job_count--;
+	autonat_server_deinit(&j->s);
+	framed_deinit(&j->answer);
+	buf_deinit(&j->out);
+	free(j);
+}
+
+static void say(struct job *j)
+{
+	if (reach_write(j->stream, &j->out) && j->s.phase == AUTONAT_ENDED)
+		stream_end(j->stream);
+}
+
+static int say_old(struct job *j, enum autonat_dial result)
+{
+	bool is_reached = result == AUTONAT_DIAL_OK || result == AUTONAT_BACK_ERROR;
+
+	j->s.phase = AUTONAT_ENDED;
+	return autonat_1_put(&j->out, is_reached ? AUTONAT_1_OK : AUTONAT_1_DIAL_ERROR, is_reached ? "" : "dial failed",
+		is_reached ? &j->s.addr : NULL);
+}
+
+/* The dial is over, whatever it came to. */
+static void answer(struct job *j, enum autonat_dial result)
+{
+	struct reach_server *s = j->of;
+
+	loop_timer_stop(s->r->loop, &j->timer);
+	j->back = NULL;
+	if (j->conn)
+		swarm_close(s->shadow->swarm, j->conn, "closed");
+	j->conn = 0;
+	s->stats.served++;
+	(void)(j->is_old ? say_old(j, result) : autonat_server_end(&j->s, result, &j->out)); /* there is no limit */
+	say(j);
+}
+
+/* ---- telling the nonce there ---- */
+
+static void back_on_data(struct stream *st, struct bytes in)
+{
+	struct job *j = stream_user(st);
+	struct bytes message;
+	int err = framed_take(&j->answer, &in, &message);
+
+	if (err == P2P_ERR_AGAIN)
+		return;
+	stream_reset(st);
+	answer(j, !err && autonat_back_answer_read(message) == 0 ? AUTONAT_DIAL_OK : AUTONAT_BACK_ERROR);
+}
+
+/* go-libp2p resets the stream behind its answer, and over QUIC the reset comes first. Whether the nonce has come the
+ * asker knows best, and an answer that it did not expect tells it nothing. */
+static void back_on_gone(struct stream *st, int err)
+{
+	answer(stream_user(st), !err || err == P2P_ERR_RESET ? AUTONAT_DIAL_OK : AUTONAT_BACK_ERROR);
+}
+
+static const struct stream_handler back_handler = {.on_data = back_on_data, .on_gone = back_on_gone};
+
+static void tell_nonce(struct job *j)
+{
+	struct reach_server *s = j->of;
+	struct buf nonce = BUF_INIT;
+
+	framed_init(&j->answer, AUTONAT_BACK_BYTES_MAX);
+	if (stream_open(s->shadow->streams, j->conn, AUTONAT_BACK_PROTOCOL, &back_handler, j,
+		    mono_add_ms(loop_now(s->r->loop), REACH_BACK_MS), &j->back)) {
+		answer(j, AUTONAT_BACK_ERROR);
+		return;
+	}
+	(void)autonat_back_put(&nonce, j->s.nonce);
+	(void)reach_write(j->back, &nonce); /* ten bytes: a new stream has room for them */
+	buf_deinit(&nonce);
+}
+
+static void on_dialled(void *arg, const struct dial_result *result)
+{
+	struct job *j = arg;
+
+	j->dial = NULL;
+	j->conn = result->conn;
+	if (result->err || j->is_old)
+		answer(j, result->err ? AUTONAT_DIAL_ERROR : AUTONAT_DIAL_OK);
+	else
+		tell_nonce(j);
+}
+
+static void on_late(void *arg, mono_t now)
+{
+	struct job *j = arg;
+
+	(void)now;
+	if (j->dial)
+		dial_cancel(j->dial);
+	j->dial = NULL;
+	answer(j, AUTONAT_DIAL_ERROR);
+}
+
+static void dial(struct job *j)
+{
+	struct reach_server *s = j->of;
+	const struct dial_request req = {
+		.expected = j->peer, .addrs = &j->s.addr, .addr_count = 1, .on_done = on_dialled, .arg = j};
+
+	if (!s->shadow)
+		s->shadow = shadow_new(s->r);
+	if (!s->shadow || dialer_dial(s->shadow->dialer, &req, &j->dial)) {
+		answer(j, AUTONAT_DIAL_UNUSED);
+		return;
+	}
+	loop_timer_in_ms(s->r->loop, &j->timer, REACH_DIAL_MS);
+}
+
+/* ---- the question's stream ---- */
+
+/* What we are ourselves is not dialled, nor the router before us: whoever is behind it, too, learns nothing that way. */
+static void means_of(struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + REACH_SEEN_MAX], struct autonat_means *ret)
+{
+	*ret = (struct autonat_means){.tcp = r->o.speaks_tcp, .quic = r->o.speaks_quic, .own = own};
+	reach_look_at_nets(r);
+	for (size_t i = 0; i < r->net_count; i++) {
+		struct maddr_ip ip = r->nets[i].ip;
+		enum maddr_reach reach;
+
+		own[ret->own_count++] = ip;
+		ip.port = 1; /* without one it reaches nobody */
+		reach = maddr_ip_reach(&ip);
+		ret->ip4 |= ip.family == 4 && reach > MADDR_REACH_LINK;
+		ret->ip6 |= ip.family == 6 && reach == MADDR_REACH_PUBLIC;
+	}
+	for (unsigned i = 0; i < r->seen_count; i++)
+		own[ret->own_count++] = r->seen[i];
+}
+
+static int take_old(struct job *j, struct bytes in, const struct autonat_means *means, bool is_allowed)
+{
+	struct autonat_1_dial asked;
+	struct bytes message;
+	size_t kept = 0, i;
+	int err = framed_take(&j->s.in, &in, &message);
+
+	if (err)
+		return err == P2P_ERR_AGAIN ? 0 : err;
+	err = autonat_1_read(message, &asked);
+	if (err)
+		return err;
+	for (i = 0; i < asked.addr_count; i++) /* nobody pays here: his own address or none */
+		if (autonat_is_own(&asked.addrs[i], &j->s.asker))
+			asked.addrs[kept++] = asked.addrs[i];
+	i = autonat_choose(asked.addrs, kept, means);
+	if (!peer_id_eq(&asked.peer, &j->peer) || !is_allowed || i == kept) {
+		j->s.phase = AUTONAT_ENDED;
+		return autonat_1_put(&j->out, peer_id_eq(&asked.peer, &j->peer) ? AUTONAT_1_REFUSED : AUTONAT_1_BAD_REQUEST,
+			"refused", NULL);
+	}
+	j->s.addr = asked.addrs[i];
+	(void)maddr_split_peer(&j->s.addr, NULL);
+	j->s.phase = AUTONAT_DIALS;
+	return 0;
+}
+
+static void on_data(struct stream *st, struct bytes in)
+{
+	struct maddr_ip own[INTERFACE_IPS_MAX + REACH_SEEN_MAX];
+	struct job *j = stream_user(st);
+	struct reach_server *s = j->of;
+	struct autonat_means means;
+	int err;
+
+	if (j->s.phase == AUTONAT_DIALS || j->s.phase == AUTONAT_ENDED)
+		return; /* there is nothing to say any more */
+	if (!j->is_counted) {
+		j->is_counted = true;
+		j->is_allowed = autonat_pace_take(&s->pace, &j->peer, loop_now(s->r->loop));
+	}
+	means_of(s->r, own, &means);
+	err = j->is_old ? take_old(j, in, &means, j->is_allowed)
+			: autonat_server_recv(&j->s, in, &means, j->is_allowed, swarm_rng(s->r->o.swarm), &j->out);
+	if (err) {
+		s->stats.refused++;
+		stream_reset(st);
+		job_free(j);
+		return;
+	}
+	s->stats.refused += j->s.phase == AUTONAT_ENDED;
+	say(j);
+	if (j->s.phase == AUTONAT_DIALS)
+		dial(j);
+}
+
+static void on_room(struct stream *st)
+{
+	say(stream_user(st));
+}
+
+static void on_gone(struct stream *st, int err)
+{
+	(void)err;
+	job_free(stream_user(st));
+}
+
+static const struct stream_handler handler = {.on_data = on_data, .on_room = on_room, .on_gone = on_gone};
+
+static bool take(struct reach_server *s, struct stream *st, bool is_old)
+{
+	struct maddr_ip from;
+	struct swarm_conn c;
+	unsigned same = 0;
+	struct job *j;
+
+	list_each(node, &s->jobs)
+		same += peer_id_eq(&list_entry(node, struct job, node)->peer, stream_peer(st));
+	if (s->job_count == REACH_JOBS_MAX || same >= REACH_JOBS_PEER || !swarm_get(s->r->o.swarm, stream_conn(st), &c) ||
+		maddr_kind(&c.remote) == MADDR_CIRCUIT || maddr_to_ip(&c.remote, &from)) {
+		s->stats.refused++; /* through a relay, too: nobody knows from where that comes */
+		return false;
+	}
+	j = xcalloc(1, sizeof(*j));
+	j->of = s;
+	j->stream = st;
+	j->is_old = is_old;
+	j->peer = *stream_peer(st);
+	j->timer = TIMER(on_late, j);
+	autonat_server_init(&j->s, &from);
+	list_append(&s->jobs, &j->node);
+	s->job_count++;
+	stream_attach(st, &handler, j, mono_add_ms(loop_now(s->r->loop), 2 * AUTONAT_ASK_MS));
+	return true;
+}
+
+static bool on_open(void *arg, struct stream *st)
+{
+	return take(arg, st, false);
+}
+
+static bool on_open_old(void *arg, struct stream *st)
+{
+	return take(arg, st, true);
+}
+
+/* ---- life ---- */
+
+struct reach_server *reach_server_new(struct reach *r)
+{
+	struct reach_server *s = xcalloc(1, sizeof(*s));
+
+	s->r = r;
+	list_init(&s->jobs);
+	(void)streams_serve(r->o.streams, AUTONAT_PROTOCOL, on_open, s); /* both are served once a process */
+	(void)streams_serve(r->o.streams, AUTONAT_1_PROTOCOL, on_open_old, s);
+	return s;
+}
+
+void reach_server_free(struct reach_server *s)
+{
+	list_each(node, &s->jobs)
+		job_free(list_entry(node, struct job, node));
+	shadow_free(s->shadow);
+	free(s);
+}
+
+void reach_stats(const struct reach *r, struct reach_stats *ret)
+{
+	*ret = r->server->stats;
+}

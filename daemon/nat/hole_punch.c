@@ -1,0 +1,449 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "daemon/nat/hole_punch.h"
+
+#include <stdlib.h>
+
+#include "daemon/nat/hole_punch_private.h"
+#include "daemon/sys/log.h"
+#include "daemon/sys/metrics.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/libp2p/framed.h"
+
+/* ---- where we are, as seen from outside ---- */
+
+/* True when it is a new one. */
+static bool note_seen(struct punches *p, const struct maddr *at)
+{
+	size_t i = 0;
+	bool is_new;
+
+	while (i < p->seen_count && !maddr_eq(&p->seen[i], at))
+		i++;
+	is_new = i == p->seen_count;
+	if (is_new)
+		p->seen_count += p->seen_count < PUNCHES_SEEN_MAX;
+	if (i == PUNCHES_SEEN_MAX)
+		i--;
+	memmove(&p->seen[1], &p->seen[0], i * sizeof(*at));
+	p->seen[0] = *at;
+	return is_new;
+}
+
+static void add(struct dcutr_message *m, const struct maddr *a)
+{
+	for (size_t i = 0; i < m->addr_count; i++)
+		if (maddr_eq(&m->addrs[i], a))
+			return;
+	if (m->addr_count < DCUTR_ADDRS_MAX && dcutr_may_punch(a))
+		m->addrs[m->addr_count++] = *a;
+}
+
+/* QUIC leaves by the port that listens, so others see what they have to dial. TCP does not, but for a punch: most
+ * routers keep its number then. */
+static void put_ours(const struct punches *p, struct dcutr_message *m)
+{
+	struct maddr own[SELF_ADDRS_MAX];
+	size_t count = self_addrs(p->opts.self, NULL, own, SELF_ADDRS_MAX);
+
+	for (size_t i = 0; i < count; i++)
+		add(m, &own[i]);
+	for (size_t i = 0; i < p->seen_count; i++)
+		if (maddr_kind(&p->seen[i]) == MADDR_QUIC)
+			add(m, &p->seen[i]);
+	for (size_t i = 0; i < p->seen_count; i++) {
+		struct listen_door doors[LISTEN_DOORS_MAX];
+		size_t n = p->listener ? listener_doors(p->listener, doors, LISTEN_DOORS_MAX) : 0;
+		struct maddr_ip ip;
+		struct maddr a;
+
+		if (maddr_to_ip(&p->seen[i], &ip))
+			continue;
+		for (size_t k = 0; k < n; k++)
+			if (doors[k].has_tcp && doors[k].ip.family == ip.family) {
+				ip.port = doors[k].ip.port;
+				maddr_from_ip_tcp(&ip, &a);
+				add(m, &a);
+				break;
+			}
+	}
+}
+
+/* ---- one punch ---- */
+
+static void punch_free(struct punch *h)
+{
+	punch_stop(h);
+	framed_deinit(&h->in);
+	loop_timer_stop(h->owner->loop, &h->timer);
+	list_remove(&h->node);
+	h->owner->count--;
+	free(h);
+}
+
+static struct punch *find(const struct punches *p, uint64_t conn)
+{
+	list_each(node, &p->all) {
+		struct punch *h = list_entry(node, struct punch, node);
+
+		if (h->conn == conn)
+			return h;
+	}
+	return NULL;
+}
+
+static bool is_direct(struct punches *p, const struct peer_id *peer)
+{
+	struct swarm_conn c;
+	uint64_t conn = swarm_find(p->swarm, peer);
+
+	return conn && swarm_get(p->swarm, conn, &c) && maddr_kind(&c.remote) != MADDR_CIRCUIT;
+}
+
+/* There was nothing to send, or the other side did not agree: it may know no address of its own yet. That is no try, and
+ * soon looked at again. */
+static void not_yet(struct punch *h)
+{
+	struct punches *p = h->owner;
+
+	h->step = PUNCH_RESTS;
+	if (h->side == CONN_LISTENER)
+		loop_timer_in_ms(p->loop, &h->timer, dcutr_not_yet_ms(h->not_yets++));
+}
+
+/* One try is over. Who was called has the next ones to plan. */
+static void failed(struct punch *h)
+{
+	struct punches *p = h->owner;
+	mono_t now = loop_now(p->loop);
+
+	punch_stop(h);
+	if (is_direct(p, &h->peer))
+		return; /* on_up has seen to it, or will */
+	p->stats.failed++;
+	metric_inc(M_HOLEPUNCH, "failed");
+	h->step = PUNCH_RESTS;
+	if (h->side == CONN_DIALER) {
+		loop_timer_stop(p->loop, &h->timer);
+		return;
+	}
+	if (++h->tries % DCUTR_TRIES)
+		loop_timer_set(p->loop, &h->timer, now);
+	else
+		loop_timer_in_ms(p->loop, &h->timer, dcutr_again_ms(h->tries / DCUTR_TRIES));
+}
+
+static void say(struct stream *s, enum dcutr_type type, const struct punches *with_ours)
+{
+	struct dcutr_message m = {.type = type};
+	struct buf out = BUF_INIT;
+
+	if (with_ours)
+		put_ours(with_ours, &m);
+	(void)dcutr_put(&out, &m); /* no maximum */
+	(void)stream_write(s, buf_bytes(&out)); /* a stream that says so little has room for it */
+	buf_deinit(&out);
+}
+
+static void begin(struct punch *h)
+{
+	h->step = PUNCH_DIALS;
+	h->not_yets = 0;
+	h->until = mono_add_ms(loop_now(h->owner->loop), DCUTR_PUNCH_MS);
+	punch_start(h);
+}
+
+/* The next message, if it is there: 0, or as framed_take(). */
+static int hear(struct punch *h, struct bytes *in, struct dcutr_message *ret)
+{
+	struct bytes text;
+	int err = framed_take(&h->in, in, &text);
+
+	return err ? err : dcutr_parse(text, ret);
+}
+
+static void stream_over(struct punch *h)
+{
+	h->stream = NULL;
+	framed_deinit(&h->in);
+	framed_init(&h->in, DCUTR_BYTES_MAX);
+}
+
+static void on_gone(struct stream *s, int err)
+{
+	struct punch *h = stream_user(s);
+
+	(void)err;
+	if (!h) /* said all */
+		return;
+	stream_over(h);
+	if (h->step == PUNCH_TALKS)
+		not_yet(h);
+}
+
+static const struct stream_handler ends = {.on_gone = on_gone};
+
+/* Everything is said on this stream. */
+static void leave_stream(struct punch *h)
+{
+	struct stream *s = h->stream;
+
+	stream_over(h);
+	stream_attach(s, &ends, NULL, mono_add_ms(loop_now(h->owner->loop), DCUTR_STREAM_MS));
+	stream_end(s);
+}
+
+/* ---- who was called ---- */
+
+static void called_on_data(struct stream *s, struct bytes in)
+{
+	struct punch *h = stream_user(s);
+	struct punches *p = h->owner;
+	struct dcutr_message m;
+	int err = hear(h, &in, &m);
+
+	if (err == P2P_ERR_AGAIN)
+		return;
+	if (err || m.type != DCUTR_CONNECT || !m.addr_count) {
+		stream_reset(s);
+		stream_over(h);
+		not_yet(h);
+		return;
+	}
+	punch_aim(h, &m);
+	say(s, DCUTR_SYNC, NULL);
+	leave_stream(h);
+	h->step = PUNCH_WAITS;
+	loop_timer_in_ms(p->loop, &h->timer, mono_since_ms(loop_clock(p->loop), h->asked) / 2);
+}
+
+static const struct stream_handler called = {.on_data = called_on_data, .on_gone = on_gone};
+
+static void on_direct_dial(void *arg, const struct dial_result *r)
+{
+	struct punch *h = arg;
+
+	(void)r; /* on_up tells if it came to anything */
+	h->dial = NULL;
+}
+
+/* Where it says that it listens: with luck its router lets us in. */
+static void dial_directly(struct punch *h)
+{
+	struct punches *p = h->owner;
+	struct maddr addrs[DCUTR_ADDRS_MAX];
+	struct dial_request req = {.expected = h->peer, .addrs = addrs, .on_done = on_direct_dial, .arg = h,
+		.addr_count = p->opts.listens(p->opts.arg, &h->peer, addrs, DCUTR_ADDRS_MAX)};
+
+	if (req.addr_count && !h->dial && dialer_dial(p->opts.dialer, &req, &h->dial))
+		h->dial = NULL;
+}
+
+static void ask(struct punch *h)
+{
+	struct punches *p = h->owner;
+	struct dcutr_message ours = {.type = DCUTR_CONNECT};
+
+	if (!h->tries && !h->not_yets)
+		dial_directly(h);
+	put_ours(p, &ours);
+	h->step = PUNCH_TALKS;
+	if (!ours.addr_count || stream_open(p->opts.streams, h->conn, DCUTR_PROTOCOL, &called, h,
+					mono_add_ms(loop_now(p->loop), DCUTR_STREAM_MS), &h->stream)) {
+		h->stream = NULL;
+		not_yet(h);
+		return;
+	}
+	h->asked = loop_clock(p->loop);
+	say(h->stream, DCUTR_CONNECT, p);
+}
+
+/* ---- who called ---- */
+
+static void caller_on_data(struct stream *s, struct bytes in)
+{
+	struct punch *h = stream_user(s);
+
+	while (h->stream == s) {
+		struct dcutr_message m;
+		int err = hear(h, &in, &m);
+
+		if (err == P2P_ERR_AGAIN)
+			return;
+		if (!err && m.type == DCUTR_CONNECT && !h->aim_count && m.addr_count) {
+			punch_aim(h, &m);
+			say(s, DCUTR_CONNECT, h->owner);
+		} else if (!err && m.type == DCUTR_SYNC && h->aim_count) {
+			leave_stream(h);
+			begin(h);
+		} else {
+			stream_reset(s);
+			stream_over(h);
+			not_yet(h);
+		}
+	}
+}
+
+static const struct stream_handler caller = {.on_data = caller_on_data, .on_gone = on_gone};
+
+static void on_timer(void *arg, mono_t now)
+{
+	struct punch *h = arg;
+
+	switch (h->step) {
+	case PUNCH_RESTS: ask(h); break;
+	case PUNCH_WAITS: begin(h); break;
+	case PUNCH_TALKS: break; /* the stream has a deadline of its own */
+	case PUNCH_DIALS:
+		if (mono_reached(h->until, now))
+			failed(h);
+		else
+			punch_go_on(h);
+		break;
+	}
+}
+
+static struct punch *punch_new(struct punches *p, const struct swarm_conn *c)
+{
+	struct punch *h = xcalloc(1, sizeof(*h));
+
+	framed_init(&h->in, DCUTR_BYTES_MAX);
+	h->owner = p;
+	h->conn = c->id;
+	h->peer = c->peer;
+	h->side = c->side;
+	h->timer = TIMER(on_timer, h);
+	list_append(&p->all, &h->node);
+	p->count++;
+	return h;
+}
+
+/* Only over a relayed connection, and only from the one whom we called there: nobody else may have us send packets to
+ * addresses of his choice. */
+static bool on_open(void *arg, struct stream *s)
+{
+	struct punches *p = arg;
+	struct swarm_conn c;
+	struct punch *h = find(p, stream_conn(s));
+
+	if (!swarm_get(p->swarm, stream_conn(s), &c) || maddr_kind(&c.remote) != MADDR_CIRCUIT ||
+		c.side != CONN_DIALER || is_direct(p, &c.peer) || (h && h->step != PUNCH_RESTS) ||
+		(!h && p->count >= PUNCHES_MAX))
+		return false;
+	if (!h)
+		h = punch_new(p, &c);
+	h->aim_count = 0;
+	h->step = PUNCH_TALKS;
+	h->stream = s;
+	stream_attach(s, &caller, h, mono_add_ms(loop_now(p->loop), DCUTR_STREAM_MS));
+	return true;
+}
+
+/* ---- news ---- */
+
+/* There is an address to tell that was not there before. */
+static void wake_waiting(struct punches *p)
+{
+	list_each(node, &p->all) {
+		struct punch *h = list_entry(node, struct punch, node);
+
+		if (h->step == PUNCH_RESTS && h->not_yets && h->side == CONN_LISTENER)
+			loop_timer_in_ms(p->loop, &h->timer, 0);
+	}
+}
+
+void punches_met(struct punches *p, const struct identify_news *news)
+{
+	struct swarm_conn c;
+	struct punch *h;
+	bool speaks = false;
+
+	if (news->err || !swarm_get(p->swarm, news->conn, &c))
+		return;
+	if (maddr_kind(&c.remote) != MADDR_CIRCUIT) {
+		if (c.side == CONN_DIALER && dcutr_may_punch(&news->observed) && note_seen(p, &news->observed))
+			wake_waiting(p);
+		return;
+	}
+	for (size_t i = 0; i < news->protocol_count; i++)
+		speaks |= bytes_eq(news->protocols[i], bytes_str(DCUTR_PROTOCOL));
+	if (!speaks || c.side != CONN_LISTENER || find(p, c.id) || p->count >= PUNCHES_MAX || is_direct(p, &c.peer))
+		return;
+	h = punch_new(p, &c);
+	h->step = PUNCH_RESTS;
+	loop_timer_in_ms(p->loop, &h->timer, 0);
+}
+
+static void on_up(void *arg, const struct swarm_conn *c)
+{
+	struct punches *p = arg;
+
+	if (maddr_kind(&c->remote) == MADDR_CIRCUIT)
+		return;
+	list_each(node, &p->all) {
+		struct punch *h = list_entry(node, struct punch, node);
+
+		if (!peer_id_eq(&h->peer, &c->peer))
+			continue;
+		p->stats.ok++;
+		metric_inc(M_HOLEPUNCH, "ok");
+		log_info("NETWORK", "direct_connection", kv_peer("peer_id", &c->peer),
+			kv_text("transport", c->transport));
+		punch_free(h);
+		return; /* there is one a peer */
+	}
+}
+
+static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, int err, const char *why)
+{
+	struct punch *h = find(arg, c->id);
+
+	(void)how;
+	(void)err;
+	(void)why;
+	if (h)
+		punch_free(h);
+}
+
+/* ---- life ---- */
+
+struct punches *punches_new(const struct punches_opts *opts)
+{
+	struct punches *p = xcalloc(1, sizeof(*p));
+
+	p->opts = *opts;
+	p->swarm = streams_swarm(opts->streams);
+	p->loop = swarm_loop(p->swarm);
+	list_init(&p->all);
+	/* Served once a process, with room for it. */
+	(void)streams_serve(opts->streams, DCUTR_PROTOCOL, on_open, p);
+	swarm_watch(p->swarm, &(struct swarm_watch){.arg = p, .on_up = on_up, .on_gone = on_conn_gone});
+	return p;
+}
+
+void punches_free(struct punches *p)
+{
+	if (!p)
+		return;
+	list_each(node, &p->all)
+		punch_free(list_entry(node, struct punch, node));
+	free(p);
+}
+
+void punches_set_listener(struct punches *p, struct listener *l)
+{
+	p->listener = l;
+}
+
+bool punches_made(const struct punches *p, uint64_t conn)
+{
+	for (unsigned i = 0; i < PUNCHES_MAX; i++)
+		if (p->made[i] == conn)
+			return true;
+	return false;
+}
+
+void punches_stats(const struct punches *p, struct punches_stats *ret)
+{
+	*ret = p->stats;
+}

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* hole_punch_dial.c: the packets of a punch, which both sides send at one moment (nat.md 4; quic.md 9).
+ *
+ * Over QUIC the caller dials, and the other one sends noise until that arrives. Over TCP both connect from the port on
+ * which they listen; the kernels make one connection of the two, whoever was first. */
+#include "daemon/nat/hole_punch_private.h"
+
+#include "proto/base/err.h"
+
+#define TURN_MS      1000 /* after so long who was called dials, too: its router may be the one that chooses a new port for
+                           * everybody, and the other one may let anybody in */
+#define TCP_AGAIN_MS 100  /* a router without a way in may refuse until the other side has sent something */
+
+void punch_aim(struct punch *h, const struct dcutr_message *m)
+{
+	for (size_t i = 0; i < m->addr_count; i++)
+		h->aims[i] = (struct aim){.punch = h, .at = m->addrs[i]};
+	h->aim_count = m->addr_count;
+}
+
+static void on_connected(void *arg, int err, struct flow *take_flow)
+{
+	struct aim *a = arg;
+	struct punch *h = a->punch;
+	struct punches *p = h->owner;
+	struct maddr_ip local = {.family = 4}, remote = {.family = 4};
+
+	a->tcp = NULL;
+	if (err)
+		return; /* the timer tries again */
+	a->is_taken = true;
+	(void)tcp_addresses(take_flow, &local, &remote); /* for display; a dead one fails right after */
+	/* Whoever the other end is has to prove it, as with any connection. */
+	p->made[p->made_count++ % PUNCHES_MAX] = swarm_take(
+		p->swarm, take_flow, h->side, h->side == CONN_DIALER ? &h->peer : NULL, &remote, &local, NULL);
+}
+
+static void connect_tcp(struct aim *a)
+{
+	struct punch *h = a->punch;
+	struct maddr_ip to;
+	int64_t left_ms = mono_since_ms(h->until, loop_now(h->owner->loop));
+
+	if (a->tcp || a->is_taken || maddr_kind(&a->at) != MADDR_TCP || !h->owner->listener || left_ms <= 0 ||
+		maddr_to_ip(&a->at, &to))
+		return;
+	if (listener_dial(h->owner->listener, &to, left_ms, on_connected, a, &a->tcp))
+		a->is_taken = true; /* no door of that family */
+}
+
+static void on_dialled(void *arg, const struct dial_result *r)
+{
+	struct punch *h = arg;
+
+	(void)r; /* a connection that came of it is told by the swarm */
+	h->dial = NULL;
+}
+
+static void dial_quic(struct punch *h)
+{
+	struct maddr addrs[DCUTR_ADDRS_MAX];
+	struct dial_request req = {.expected = h->peer, .addrs = addrs, .on_done = on_dialled, .arg = h};
+
+	for (size_t i = 0; i < h->aim_count; i++)
+		if (maddr_kind(&h->aims[i].at) == MADDR_QUIC)
+			addrs[req.addr_count++] = h->aims[i].at;
+	if (h->dial) {
+		dial_cancel(h->dial);
+		h->dial = NULL;
+	}
+	if (req.addr_count && dialer_dial(h->owner->opts.dialer, &req, &h->dial))
+		h->dial = NULL;
+}
+
+void punch_go_on(struct punch *h)
+{
+	struct punches *p = h->owner;
+	int64_t wait = TCP_AGAIN_MS;
+
+	for (size_t i = 0; i < h->aim_count; i++) {
+		struct maddr_ip to;
+
+		connect_tcp(&h->aims[i]);
+		if (h->side == CONN_LISTENER && h->packets < DCUTR_PACKETS_MAX && maddr_kind(&h->aims[i].at) == MADDR_QUIC &&
+			maddr_to_ip(&h->aims[i].at, &to) == 0)
+			quic_ports_punch(p->opts.ports, &to);
+	}
+	if (h->side == CONN_LISTENER && !h->took_turn &&
+		mono_since_ms(h->until, loop_now(p->loop)) <= DCUTR_PUNCH_MS - TURN_MS) {
+		h->took_turn = true;
+		dial_quic(h);
+	}
+	if (h->side == CONN_LISTENER)
+		wait = dcutr_packet_wait_ms(h->packets++, rng_below(p->opts.rng, UINT32_MAX));
+	loop_timer_set(p->loop, &h->timer, mono_min(h->until, mono_add_ms(loop_now(p->loop), wait)));
+}
+
+void punch_start(struct punch *h)
+{
+	h->packets = 0;
+	h->took_turn = false;
+	if (h->side == CONN_DIALER)
+		dial_quic(h);
+	punch_go_on(h);
+}
+
+void punch_stop(struct punch *h)
+{
+	for (size_t i = 0; i < h->aim_count; i++)
+		if (h->aims[i].tcp)
+			tcp_dial_cancel(h->aims[i].tcp);
+	h->aim_count = 0;
+	if (h->dial)
+		dial_cancel(h->dial);
+	h->dial = NULL;
+	if (h->stream)
+		stream_reset(h->stream);
+	h->stream = NULL;
+}

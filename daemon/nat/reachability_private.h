@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* reachability_private.h: what reach.c (our addresses), reach_ask.c (asking about them) and reach_serve.c (answering others)
+ * share. */
+#ifndef P2POS_NAT_REACHABILITY_PRIVATE_H
+#define P2POS_NAT_REACHABILITY_PRIVATE_H
+
+#include "daemon/io/interfaces.h"
+#include "daemon/nat/reachability.h"
+#include "proto/autotls/reach.h"
+#include "proto/libp2p/autonat_ask.h"
+
+struct reach_server; /* reach_serve.c */
+
+struct reach {
+	struct reach_opts o;
+	struct loop *loop;
+	struct dialable d;
+	enum reach_state state;
+	struct maddr dialled;
+	struct maddr_ip seen[REACH_SEEN_MAX]; /* at which members see us, and which are no interface's; newest first */
+	unsigned seen_count;
+	struct maddr mapped[REACH_MAPPED_MAX];
+	size_t mapped_count;
+	struct listen_door doors[LISTEN_DOORS_MAX];
+	size_t door_count;
+	bool is_told;
+	struct reach_net nets[INTERFACE_IPS_MAX]; /* of this machine … */
+	size_t net_count;
+	mono_t looked_at; /* …then */
+	struct reach_listener {
+		void (*on_changed)(void *arg, enum reach_state state);
+		void *arg;
+	} listeners[REACH_LISTENERS_MAX];
+	unsigned listener_count;
+	struct timer timer; /* the next question */
+	struct list questions; /* that we have asked */
+	mono_t paid_at;     /* data were sent for an answer last */
+	struct list backs;  /* streams on which a nonce is told */
+	unsigned back_count;
+	uint64_t visitors[REACH_VISITORS_MAX];
+	unsigned visitor_count;
+	struct timer leave; /* they have to be gone by then */
+	struct reach_server *server;
+};
+
+/* ---- reach.c ---- */
+
+/* The networks of this machine; `r->nets` is not older than a moment. */
+void reach_look_at_nets(struct reach *r);
+/* Does the other end have a public address, and are we connected to it ourselves, by no relay? */
+bool reach_is_elsewhere(const struct swarm_conn *c);
+/* An attempt at one of our addresses. */
+void reach_tried(struct reach *r, const struct maddr *addr, const struct peer_id *by, enum autonat_found found);
+
+/* ---- reach_ask.c ---- */
+
+void reach_ask_serve(struct reach *r); /* the dial-back */
+/* Asks what it is time to ask, and looks again when it is time for more. */
+void reach_ask_next(struct reach *r);
+void reach_ask_deinit(struct reach *r);
+
+/* ---- reach_serve.c ---- */
+
+struct reach_server *reach_server_new(struct reach *r);
+void reach_server_free(struct reach_server *s);
+
+/* Writes what the stream takes. True when nothing is left. */
+bool reach_write(struct stream *s, struct buf *out);
+
+#endif

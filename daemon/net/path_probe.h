@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* path_probe.h: which addresses of a peer carry data now, and how fast: each is tried three times. One that is in use is asked
+ * over its connection, another one is dialled for it, and the connection that is too many ends by itself (R-17). */
+#ifndef P2POS_NET_PATH_PROBE_H
+#define P2POS_NET_PATH_PROBE_H
+
+#include "daemon/net/dialer.h"
+#include "daemon/net/ping.h"
+#include "proto/rpc/advice.h"
+
+#define PATHS_MAX      8   /* addresses of one run; further ones are not tried */
+#define PATHS_TRIES    3
+#define PATHS_TRY_MS   200 /* an answer that takes longer is none */
+#define PATHS_RUNS_MAX 8   /* at a time; beyond: P2P_ERR_FULL */
+#define PATHS_DIAL_MS  3000 /* for a connection to stand, before it is tried */
+
+struct paths;
+
+struct paths_opts {
+	struct swarm *swarm; /* all borrowed, outlive it */
+	struct dialer *dialer;
+	struct pings *pings;
+};
+
+struct paths *paths_new(const struct paths_opts *opts);
+/* Runs that go on end with nothing measured. NULL is fine. */
+void paths_free(struct paths *p);
+
+/* One address to be tried. */
+struct paths_target {
+	struct maddr addr; /* without /p2p */
+	uint64_t conn;     /* that is there already and comes by it; 0: none is */
+};
+
+/* Told once, never from inside paths_measure(): those that carry data, best first. */
+typedef void paths_done_fn(void *arg, const struct advice_path *paths, size_t count);
+
+/* P2P_ERR_FULL. `targets` is copied. */
+int paths_measure(struct paths *p, const struct peer_id *peer, const struct paths_target *targets, size_t count,
+	paths_done_fn *on_done, void *arg);
+
+#endif

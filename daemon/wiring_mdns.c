@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* wiring_mdns.c: whether nodes of the same network segment are looked for, and what they are told. */
+#include "daemon/io/rng_sodium.h"
+#include "daemon/node_private.h"
+#include "proto/base/text.h"
+
+static void on_addr(void *arg, const struct peer_id *peer, const struct maddr *addr)
+{
+	struct node *n = arg;
+
+	drive_addrs(n->drive, peer, addr, 1, CORE_ADDR_MDNS);
+	if (n->contacts)
+		contacts_add_hint(n->contacts, peer, addr);
+}
+
+/* Who is no member yet has no cluster to show to others. */
+static bool cluster_of(void *arg, struct cluster_note *ret)
+{
+	const struct node *n = arg;
+
+	if (!n->config->has_system_key || !core_is_member(n->core, &n->key.id))
+		return false;
+	(void)text_copy(ret->cluster_id, sizeof(ret->cluster_id), bytes_str(n->config->cluster_id)); /* it fits */
+	ret->system = n->config->system_key;
+	return true;
+}
+
+void node_nearby_configure(struct node *n)
+{
+	const struct nearby_opts opts = {.loop = n->loop, .rng = rng_system(), .self = n->self, .on_addr = on_addr,
+		.cluster = cluster_of, .arg = n};
+
+	if (n->config->discover.mdns && !n->nearby) {
+		n->nearby = nearby_new(&opts);
+	} else if (!n->config->discover.mdns) {
+		nearby_free(n->nearby);
+		n->nearby = NULL;
+	}
+}

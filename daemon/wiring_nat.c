@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* wiring_nat.c: what follows from it when others can dial this node from outside, or cannot (nat.md;
+ * features.md P-036): a line in the log, an event, a metric, and what others are told.
+ *
+ * An address of a router is told as soon as somebody has reached us there, and no more once nobody can. Those of this
+ * machine are told in any case: members beside it may be able to dial what others cannot. */
+#include <sodium.h>
+
+#include "daemon/api/reachability_status.h"
+#include "daemon/io/interfaces.h"
+#include "daemon/node_private.h"
+#include "daemon/sys/log.h"
+#include "daemon/sys/metrics.h"
+
+static bool is_member(void *arg, const struct peer_id *peer)
+{
+	const struct node *n = arg;
+
+	return core_is_member(n->core, peer);
+}
+
+static void on_address(void *arg, const struct dialable_addr *a)
+{
+	const struct dialable_try *newest = dialable_newest(a);
+	struct node *n = arg;
+	char addr[MADDR_TEXT_MAX + 1];
+
+	log_info("NETWORK", "reachability", kv_text("address", maddr_text(&a->addr, addr)),
+		kv_text("state", reach_state_name(a->state)), kv_peer("checked_by", &newest->by));
+	if (n->control)
+		control_hear_reach(n->control, a);
+	loop_at_turn_end(n->loop, &n->outside);
+}
+
+/* Self leaves out what it tells anyway. */
+static void tell(void *arg)
+{
+	struct node *n = arg;
+	struct maddr found[SELF_FOUND_MAX];
+	const struct dialable_addr *a;
+	size_t count = 0;
+
+	if (n->is_stopping)
+		return;
+	for (size_t i = 0; count < SELF_FOUND_MAX && (a = reach_at(n->reach, i)) != NULL; i++)
+		if (a->state == REACH_PUBLIC)
+			found[count++] = a->addr;
+	self_set_found(n->self, found, count);
+	if (self_refresh(n->self))
+		identify_push_all(n->identify);
+	outside_look_at_router(n);
+}
+
+/* ---- ports that a router forwards ---- */
+
+static void on_router(void *arg)
+{
+	struct node *n = arg;
+	const struct portmap *map = router_view(n->router);
+	struct maddr addrs[PORTMAP_PORTS_MAX];
+	size_t count = 0;
+
+	for (size_t i = 0; map && i < map->count; i++) {
+		const struct portmap_port *port = &map->ports[i];
+		const char *why_not = portmap_why_not(port);
+		char text[MADDR_TEXT_MAX + 1];
+
+		if (why_not)
+			log_info("NETWORK", "port_not_mapped", kv_text("protocol", portmap_protocol_name(map->protocol)),
+				kv_uint("port", port->inside), kv_text("reason", why_not));
+		if (why_not || !port->outside.family)
+			continue;
+		addrs[count] = portmap_addr(port);
+		log_info("NETWORK", "port_mapped", kv_text("protocol", portmap_protocol_name(map->protocol)),
+			kv_uint("port", port->inside), kv_text("address", maddr_text(&addrs[count], text)));
+		count++;
+	}
+	reach_set_mapped(n->reach, addrs, count);
+}
+
+static bool has_promise(const struct portmap *map)
+{
+	for (size_t i = 0; map && i < map->count; i++)
+		if (map->ports[i].outside.family)
+			return true;
+	return false;
+}
+
+/* Under `auto`, the router is asked only after members in other networks have failed to dial this node. A cluster
+ * within one network, or with a single member, therefore never opens a port to the internet. */
+static bool needs_mapping(const struct node *n)
+{
+	if (n->config->port_mapping == PORT_MAPPING_ON)
+		return true;
+	return n->config->port_mapping == PORT_MAPPING_AUTO && !n->config->announce_count &&
+	       (reach_now(n->reach) == REACH_PRIVATE || (!n->was_mapping_on && has_promise(router_view(n->router))));
+}
+
+void outside_look_at_router(struct node *n)
+{
+	struct listen_door doors[LISTEN_DOORS_MAX];
+	struct maddr_ip ips[INTERFACE_IPS_MAX];
+	size_t count = n->listener ? listener_doors(n->listener, doors, LISTEN_DOORS_MAX) : 0;
+	bool is_wanted = !n->is_stopping && needs_mapping(n);
+
+	n->was_mapping_on = n->config->port_mapping == PORT_MAPPING_ON;
+	if (is_wanted)
+		is_wanted = config_network_mode(n->config->network_mode, ips, interface_ips(ips, INTERFACE_IPS_MAX)) == NETWORK_PRIVATE;
+	if (!is_wanted && has_promise(router_view(n->router)))
+		reach_set_mapped(n->reach, NULL, 0);
+	router_set(n->router, is_wanted, doors, count);
+}
+
+/* ---- life ---- */
+
+static void on_reach(void *arg, enum reach_state state)
+{
+	struct node *n = arg;
+
+	(void)state; /* looked at with everything else */
+	loop_at_turn_end(n->loop, &n->outside);
+}
+
+void outside_measure(const struct node *n)
+{
+	enum reach_state now = reach_now(n->reach);
+
+	for (enum reach_state s = REACH_UNKNOWN; s <= REACH_PRIVATE; s++)
+		metric_set(M_NAT_REACHABILITY, s == now, reach_state_name(s));
+}
+
+void outside_build(struct node *n)
+{
+	const struct reach_opts opts = {.swarm = n->swarm, .streams = n->streams, .identify = n->identify, .self = n->self,
+		.speaks_tcp = node_speaks(n, NET_TCP), .speaks_quic = node_speaks(n, NET_QUIC), .is_member = is_member,
+		.on_address = on_address, .arg = n};
+	struct router_opts router = {.loop = n->loop, .on_changed = on_router, .arg = n};
+
+	/* Derived from the node key, so that it survives a crash without being stored. The sizes are valid. */
+	(void)crypto_kdf_derive_from_key(router.secret, sizeof(router.secret), 1, "p2pospcp", n->key.pair->secret);
+	n->outside = (struct turn_end){.run = tell, .arg = n};
+	n->reach = reach_new(&opts);
+	reach_listen(n->reach, on_reach, n);
+	n->router = router_new(&router);
+}
+
+void outside_free(struct node *n)
+{
+	if (n->outside.run)
+		loop_turn_end_cancel(&n->outside);
+	router_free(n->router);
+	reach_free(n->reach);
+}

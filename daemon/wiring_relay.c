@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* wiring_relay.c: when this node relays for members, and when it needs members to relay for it (nat.md sections 1 and 3;
+ * features.md P-034, P-035).
+ *
+ * The world can reach a node that somebody outside has dialled, or whose machine has a public address as long as nobody
+ * has tried; the operator may say so himself. Such a one relays. Any other one looks for a place at those that do: where there is none, as in a
+ * cluster within one network, nothing comes of it. */
+#include "daemon/io/interfaces.h"
+#include "daemon/io/rng_sodium.h"
+#include "daemon/node_private.h"
+#include "proto/cluster/relays.h"
+#include "proto/libp2p/dcutr.h"
+#include "proto/libp2p/relay.h"
+#include "proto/p2pos/protocols.h"
+
+#define LOOK_MS 1000 /* what the interfaces say is looked at again after so long */
+
+static bool speaks(const struct node *n, uint64_t conn, const char *protocol)
+{
+	for (const char *p = NULL; (p = identify_next(n->identify, conn, p)) != NULL;)
+		if (strcmp(p, protocol) == 0)
+			return true;
+	return false;
+}
+
+static bool is_member_conn(const struct node *n, uint64_t conn)
+{
+	return core_conn_class(n->core, conn) == CORE_MEMBER;
+}
+
+/* A circuit between two of us lasts: both would make a new one the moment that it ends. Relay clients get the same
+ * terms, because contacts behind symmetric NATs have no other path. */
+static bool lasts(void *arg, uint64_t conn)
+{
+	return speaks(arg, conn, PROTOCOL_HEARTBEAT) || !is_member_conn(arg, conn);
+}
+
+static bool admits(void *arg, uint64_t conn)
+{
+	struct node *n = arg;
+	struct swarm_conn c;
+
+	if (is_member_conn(n, conn))
+		return n->config->relay.serve == RELAY_SERVE_MEMBERS;
+	return swarm_get(n->swarm, conn, &c) && uplinks_admit_client(n, &c);
+}
+
+/* A relay client must not reach the members that hide behind this relay. A p2pos member consents by listing the stop
+ * protocol in identify, which it does only if it has relay.via. */
+static bool may_call(void *arg, const struct peer_id *caller, uint64_t called)
+{
+	const struct node *n = arg;
+	struct swarm_conn c;
+
+	if (!swarm_get(n->swarm, called, &c))
+		return false;
+	return core_is_member(n->core, caller) || !core_is_member(n->core, &c.peer) ||
+	       (speaks(n, called, PROTOCOL_HEARTBEAT) && speaks(n, called, RELAY_STOP_PROTOCOL));
+}
+
+static bool is_member_peer(void *arg, const struct peer_id *peer)
+{
+	const struct node *n = arg;
+
+	return core_is_member(n->core, peer);
+}
+
+static bool may_ask(void *arg, const struct swarm_conn *c)
+{
+	const struct node *n = arg;
+
+	return core_is_member(n->core, &c->peer) && !uplinks_is_named_relay(n, &c->peer);
+}
+
+/* One connection per relay, because the backoff after a refusal applies to a connection. */
+static bool may_ask_named(void *arg, const struct swarm_conn *c)
+{
+	const struct node *n = arg;
+
+	return uplinks_is_named_relay(n, &c->peer) && swarm_find(n->swarm, &c->peer) == c->id;
+}
+
+static void report_reservations(struct node *n)
+{
+	struct peer_id relays[RELAY_SEATS];
+	size_t count = 0;
+
+	while (count < RELAY_SEATS && relay_client_at(n->relays.client, count, &relays[count], NULL))
+		count++;
+	/* A member that relay.via lists relays for the cluster, too. */
+	for (size_t i = 0; count < RELAY_SEATS && relay_client_at(n->relays.named, i, &relays[count], NULL); i++)
+		count += core_is_member(n->core, &relays[count]);
+	if (n->core)
+		core_set_reservations(n->core, relays, count,
+			relay_client_is_wanted(n->relays.client) ? RELAY_SEATS : 0);
+}
+
+/* Others are told where we can be reached now. */
+static void on_changed(void *arg)
+{
+	struct node *n = arg;
+	struct maddr addrs[SELF_RELAYED_MAX];
+	size_t count;
+
+	if (n->is_stopping)
+		return;
+	report_reservations(n);
+	count = relay_client_addrs(n->relays.client, addrs, SELF_RELAYED_MAX);
+	count += relay_client_addrs(n->relays.named, addrs + count, SELF_RELAYED_MAX - count);
+	self_set_relayed(n->self, addrs, count);
+	if (self_refresh(n->self))
+		identify_push_all(n->identify);
+}
+
+static void on_named_changed(void *arg)
+{
+	struct node *n = arg;
+	struct peer_id relay;
+
+	on_changed(n);
+	if (n->is_stopping || !relay_client_at(n->relays.named, 0, &relay, NULL))
+		return;
+	uplinks_announce(n);
+	if (n->contacts)
+		contacts_retry(n->contacts);
+}
+
+/* Gives up the reservations if one of them is at a relay that relay.via no longer lists. */
+static void review_named(struct node *n)
+{
+	bool is_wanted = n->config->relay.via_count > 0;
+	struct peer_id relay;
+
+	for (size_t i = 0; relay_client_at(n->relays.named, i, &relay, NULL); i++)
+		if (!uplinks_is_named_relay(n, &relay))
+			relay_client_want(n->relays.named, false);
+	relay_client_want(n->relays.named, is_wanted);
+	relay_client_look(n->relays.named);
+	if (streams_tell(n->streams, RELAY_STOP_PROTOCOL, is_wanted))
+		identify_push_all(n->identify);
+}
+
+/* Not where somebody saw it come from: that is what a punch tries. */
+static size_t listens(void *arg, const struct peer_id *peer, struct maddr *ret, size_t max)
+{
+	const struct node *n = arg;
+	struct core_addr a;
+	size_t count = 0;
+
+	for (size_t i = 0; count < max && core_addr_at(n->core, peer, i, &a); i++)
+		if (a.from != CORE_ADDR_SEEN && a.from != CORE_ADDR_HINT && dcutr_may_punch(&a.addr))
+			ret[count++] = a.addr;
+	return count;
+}
+
+static struct relay_terms terms_of(const struct config *c)
+{
+	return (struct relay_terms){.places = c->relay.reservations + c->relay.clients, .circuits = c->relay.circuits,
+		.circuit = {.duration_sec = c->relay.duration_ms / 1000, .bytes = (uint64_t)c->relay.data_kib * 1024},
+		.bytes_a_sec = (uint64_t)c->relay.rate_kib * 1024};
+}
+
+/* By its interfaces. To list them the kernel may wait for whoever changes one, and this is asked for each connection. */
+static bool looks_public(struct node *n)
+{
+	mono_t now = loop_now(n->loop);
+	struct maddr_ip ips[INTERFACE_IPS_MAX];
+
+	if (n->relays.looked_at.ns && mono_since_ms(now, n->relays.looked_at) < LOOK_MS)
+		return n->relays.looks_public;
+	n->relays.looked_at = now;
+	n->relays.looks_public = config_network_mode(n->config->network_mode, ips, interface_ips(ips, INTERFACE_IPS_MAX)) ==
+				 NETWORK_PUBLIC;
+	return n->relays.looks_public;
+}
+
+/* What the operator says counts; then what others have tried; then what the machine looks like. */
+static bool is_public(struct node *n)
+{
+	const struct config *c = n->config;
+
+	if (c->network_mode != NETWORK_AUTO)
+		return c->network_mode == NETWORK_PUBLIC;
+	switch (reach_now(n->reach)) {
+	case REACH_PUBLIC: return true;
+	case REACH_PRIVATE: return false;
+	case REACH_UNKNOWN: break;
+	}
+	return c->announce_count || looks_public(n);
+}
+
+static void on_look(void *arg)
+{
+	struct node *n = arg;
+	const struct config *c = n->config;
+	bool is_member = n->core && core_is_member(n->core, &n->key.id), reached = is_public(n);
+
+	if (n->is_stopping)
+		return;
+	relay_server_open(n->relays.server,
+		(c->relay.serve == RELAY_SERVE_MEMBERS && reached && is_member) || c->relay.clients);
+	review_named(n);
+	relay_client_want(n->relays.client,
+		is_member && (c->relay.use == RELAY_USE_ON || (c->relay.use == RELAY_USE_AUTO && !reached)));
+	relay_client_look(n->relays.client);
+	report_reservations(n);
+}
+
+static void on_reach(void *arg, enum reach_state state)
+{
+	struct node *n = arg;
+
+	(void)state; /* looked at with everything else */
+	loop_at_turn_end(n->loop, &n->relays.look);
+}
+
+void node_relays_look(struct node *n)
+{
+	struct relay_terms terms = terms_of(n->config);
+
+	relay_server_set(n->relays.server, &terms);
+	loop_at_turn_end(n->loop, &n->relays.look);
+}
+
+void node_relays_heard(struct node *n, const struct identify_news *news)
+{
+	punches_met(n->relays.punches, news);
+	loop_at_turn_end(n->loop, &n->relays.look);
+}
+
+void node_relays_build(struct node *n)
+{
+	const struct relay_server_opts server = {.streams = n->streams, .identify = n->identify, .self = n->self,
+		.terms = terms_of(n->config), .lasts = lasts, .admits = admits, .may_call = may_call,
+		.is_member = is_member_peer, .arg = n};
+	const struct relay_client_opts named = {.streams = n->streams, .identify = n->identify, .self = n->self,
+		.rng = rng_system(), .may_ask = may_ask_named, .on_changed = on_named_changed, .arg = n,
+		.is_named = true};
+	struct relay_client_opts client = {.streams = n->streams, .identify = n->identify, .self = n->self,
+		.rng = rng_system(), .may_ask = may_ask, .on_changed = on_changed, .arg = n};
+	const struct punches_opts punches = {.streams = n->streams, .dialer = n->dialer, .ports = n->ports,
+		.identify = n->identify, .self = n->self, .rng = rng_system(), .listens = listens, .arg = n};
+
+	n->relays.look = (struct turn_end){.run = on_look, .arg = n};
+	n->relays.server = relay_server_new(&server);
+	n->relays.named = relay_client_new(&named);
+	client.named = n->relays.named;
+	n->relays.client = relay_client_new(&client);
+	n->relays.punches = punches_new(&punches);
+	reach_listen(n->reach, on_reach, n);
+}
+
+void node_relays_stop(struct node *n)
+{
+	if (n->relays.look.run)
+		loop_turn_end_cancel(&n->relays.look);
+}

@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A relay, who is called through it and wants to punch, and a caller that the test speaks for. */
+#include "daemon/nat/hole_punch.h"
+#include "daemon/nat/relay_client.h"
+#include "daemon/nat/relay_server.h"
+#include "proto/base/err.h"
+#include "proto/libp2p/dcutr.h"
+#include "proto/libp2p/identify.h"
+#include "tests/lib/identify_wire.h"
+#include "tests/lib/nodes.h"
+
+static struct loop *l;
+static struct node relay, called, caller;
+static struct relay_server *server;
+static struct relay_client *client;
+static struct punches *punches;
+static int places, asked, refusals_left, last_err;
+
+static const char *const protocols[] = {
+	IDENTIFY_PROTOCOL, IDENTIFY_PUSH_PROTOCOL, RELAY_HOP_PROTOCOL, RELAY_STOP_PROTOCOL, DCUTR_PROTOCOL};
+
+static bool lasts(void *arg, uint64_t conn)
+{
+	(void)arg;
+	(void)conn;
+	return true;
+}
+
+static bool may_ask(void *arg, const struct swarm_conn *c)
+{
+	(void)arg;
+	return peer_id_eq(&c->peer, &relay.id);
+}
+
+static void on_changed(void *arg)
+{
+	(void)arg;
+	places++;
+}
+
+static size_t listens(void *arg, const struct peer_id *peer, struct maddr *ret, size_t max)
+{
+	(void)arg;
+	(void)peer;
+	(void)ret;
+	(void)max;
+	return 0;
+}
+
+static void on_identified(void *arg, const struct identify_news *news)
+{
+	(void)arg;
+	punches_met(punches, news);
+}
+
+static void ignore(struct stream *s, struct bytes in)
+{
+	(void)s;
+	(void)in;
+}
+
+static void gone(struct stream *s, int err)
+{
+	(void)s;
+	last_err = err;
+}
+
+static const struct stream_handler silent = {.on_data = ignore, .on_gone = gone};
+
+/* The caller's side of a try: it has no address yet for the first `refusals_left` of them. */
+static bool on_asked(void *arg, struct stream *s)
+{
+	(void)arg;
+	asked++;
+	if (refusals_left && refusals_left--)
+		return false;
+	stream_attach(s, &silent, NULL, mono_add_ms(loop_now(l), DCUTR_STREAM_MS));
+	return true;
+}
+
+/* What a connection that we dialled tells: how its peer sees us. */
+static void is_seen_at(const char *at)
+{
+	uint64_t conn = swarm_find(called.swarm, &relay.id);
+	struct identify_news news = {.conn = conn, .peer = &relay.id, .observed = iw_addr(at)};
+
+	punches_met(punches, &news);
+}
+
+static void init(struct node *n, uint8_t seed)
+{
+	node_init(n, l, seed);
+	n->grant.conn.protocols = protocols;
+	n->grant.conn.protocol_count = sizeof(protocols) / sizeof(protocols[0]);
+}
+
+static int setup(void **state)
+{
+	const struct relay_terms terms = {.places = 1, .circuits = 1, .circuit = {60, 100000}};
+	struct relay_server_opts s = {.terms = terms, .lasts = lasts};
+	struct relay_client_opts c = {.may_ask = may_ask, .on_changed = on_changed};
+	struct punches_opts p = {.listens = listens};
+
+	(void)state;
+	if (loop_new(&l))
+		return -1;
+	places = asked = refusals_left = 0;
+	init(&relay, 1);
+	init(&called, 2);
+	init(&caller, 3);
+	s.streams = relay.streams;
+	s.identify = relay.identify;
+	s.self = relay.self;
+	server = relay_server_new(&s);
+	c.streams = called.streams;
+	c.identify = called.identify;
+	c.self = called.self;
+	c.rng = &called.rng.rng;
+	client = relay_client_new(&c);
+	p.streams = called.streams;
+	p.dialer = called.dialer;
+	p.ports = called.ports;
+	p.identify = called.identify;
+	p.self = called.self;
+	p.rng = &called.rng.rng;
+	punches = punches_new(&p);
+	identify_listen(called.identify, on_identified, NULL);
+	assert_ok(streams_serve(caller.streams, DCUTR_PROTOCOL, on_asked, NULL));
+	relay_server_open(server, true);
+	(void)nodes_connect(&called, &relay);
+	(void)nodes_connect(&caller, &relay);
+	relay_client_want(client, true);
+	turn_until(l, places == 1);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	punches_free(punches);
+	node_deinit(&caller);
+	node_deinit(&called);
+	node_deinit(&relay);
+	relay_client_free(client);
+	relay_server_free(server);
+	loop_free(l);
+	return 0;
+}
+
+static void call(void)
+{
+	struct dial_outcome out = {.is_done = false};
+	int before = called.identified;
+	struct maddr at;
+
+	assert_int_equal(relay_client_addrs(client, &at, 1), 1);
+	node_dial(&caller, &at, &called.id, &out);
+	turn_until(l, out.is_done && called.identified > before);
+	assert_ok(out.err);
+}
+
+static void assert_none_failed(void)
+{
+	struct punches_stats s;
+
+	punches_stats(punches, &s);
+	assert_int_equal(s.failed, 0);
+}
+
+static void it_begins_once_there_is_an_address_to_tell(void **state)
+{
+	(void)state;
+	call();
+	turn_times(l, 50);
+	assert_int_equal(asked, 0);
+	is_seen_at("/ip4/8.8.8.8/udp/4100/quic-v1");
+	turn_until(l, asked == 1);
+	assert_none_failed();
+}
+
+/* More often than there are tries. */
+static void a_peer_that_is_not_ready_is_asked_again(void **state)
+{
+	(void)state;
+	is_seen_at("/ip4/8.8.8.8/udp/4100/quic-v1");
+	refusals_left = DCUTR_TRIES;
+	call();
+	turn_until(l, asked == DCUTR_TRIES + 1);
+	assert_none_failed();
+}
+
+/* Else anybody could have us send packets to addresses of his choice. */
+static void nobody_else_is_listened_to(void **state)
+{
+	const struct {
+		struct node *from;
+		uint64_t conn;
+	} others[] = {
+		{&relay, swarm_find(relay.swarm, &called.id)}, /* came directly */
+		{&caller, (call(), swarm_find(caller.swarm, &called.id))}, /* called, and so has to wait to be asked */
+	};
+	struct punches_stats s;
+
+	(void)state;
+	for (size_t i = 0; i < 2; i++) {
+		struct dcutr_message m = {.type = DCUTR_CONNECT, .addr_count = 1, .addrs = {iw_addr("/ip4/8.8.8.8/tcp/4100")}};
+		struct buf out = BUF_INIT;
+		struct stream *st;
+
+		last_err = 0;
+		assert_ok(stream_open(others[i].from->streams, others[i].conn, DCUTR_PROTOCOL, &silent, NULL,
+			mono_add_ms(loop_now(l), DCUTR_STREAM_MS), &st));
+		assert_ok(dcutr_put(&out, &m));
+		assert_int_equal(stream_write(st, buf_bytes(&out)), out.len);
+		turn_until(l, last_err);
+		assert_int_equal(last_err, P2P_ERR_RESET);
+		buf_deinit(&out);
+	}
+	punches_stats(punches, &s);
+	assert_int_equal(s.ok + s.failed, 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(it_begins_once_there_is_an_address_to_tell, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_peer_that_is_not_ready_is_asked_again, setup, teardown),
+		cmocka_unit_test_setup_teardown(nobody_else_is_listened_to, setup, teardown),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
