@@ -16,7 +16,7 @@
 #include "config/report.h"
 #include "proto/keys/key.h"
 #include "proto/multi/maddr.h"
-#include "proto/p2pos/card.h"
+#include "proto/p2pos/metadata.h"
 
 #define CONFIG_BYTES_MAX       (256 * 1024) /* a larger file is refused */
 #define CONFIG_VALUES_MAX      8192         /* JSON values in it; more are refused */
@@ -66,11 +66,11 @@ struct config_order {
 
 /* What people call a node by besides its name. */
 struct config_tag {
-	char key[CARD_NAME_SIZE], value[CARD_VALUE_MAX + 1];
+	char key[NODE_NAME_SIZE], value[METADATA_VALUE_MAX + 1];
 };
 struct config_tags {
 	uint8_t count;
-	struct config_tag at[CARD_TAGS_MAX];
+	struct config_tag at[METADATA_TAGS_MAX];
 };
 
 /* Where a server of ours listens. */
@@ -98,7 +98,7 @@ struct config {
 	uint16_t admin_peer_count;
 	struct peer_id admin_peers[CONFIG_ADMIN_PEERS_MAX]; /* guests that get an admin session */
 	struct {
-		char name[CARD_NAME_SIZE]; /* "" = as the machine */
+		char name[NODE_NAME_SIZE]; /* "" = as the machine */
 		struct config_tags tags;
 	} node;
 	struct {

@@ -20,7 +20,7 @@ static bool set_name(const struct config_key *k, const json_t *v, void *at,
 	} else if (!json_is_string(v)) {
 		return key_wrong_type(k, -1, "a string", r);
 	}
-	if (text.len && !card_name_is_valid(text))
+	if (text.len && !metadata_name_is_valid(text))
 		return key_fault(k, r,
 			"must be 1 to 63 characters from A-Z a-z 0-9 . _ -, start with a letter or digit, and not be "
 			"a peer ID", text);
@@ -43,17 +43,17 @@ const struct key_kind kind_name = {set_name, get_name, schema_name};
 
 /* ---- tags ---- */
 
-static bool add_tag(const struct config_key *k, struct config_tags *tags, struct card *so_far,
+static bool add_tag(const struct config_key *k, struct config_tags *tags, struct metadata *so_far,
 	const char *key, const json_t *v, struct config_report *r)
 {
-	struct card_tag t = {bytes_str(key), key_text(v)};
+	struct metadata_tag t = {bytes_str(key), key_text(v)};
 	struct config_tag *to = &tags->at[tags->count];
 
-	if (!json_is_string(v) || !card_tag_is_valid(&t))
+	if (!json_is_string(v) || !metadata_tag_is_valid(&t))
 		return key_fault(k, r,
 			"each tag needs a key in the format of a node name and a value of up to 255 printable ASCII "
 			"characters", t.key);
-	if (!card_has_room(so_far, &t))
+	if (!metadata_can_add_tag(so_far, &t))
 		return key_fault(k, r, "exceeds the limit of 16 tags or 1 KiB at this tag", t.key);
 	(void)text_copy(to->key, sizeof(to->key), t.key);       /* valid ones fit */
 	(void)text_copy(to->value, sizeof(to->value), t.value);
@@ -66,7 +66,7 @@ static bool set_tags(const struct config_key *k, const json_t *v, void *at,
 	struct config_report *r)
 {
 	struct config_tags fresh = {0};
-	struct card so_far = {0};
+	struct metadata so_far = {0};
 	const char *key;
 	json_t *value;
 
@@ -93,8 +93,8 @@ static json_t *get_tags(const struct config_key *k, const void *at)
 static json_t *schema_tags(const struct config_key *k)
 {
 	(void)k;
-	return json_pack("{s:s, s:i, s:{s:s, s:i}}", "type", "object", "maxProperties", CARD_TAGS_MAX,
-		"additionalProperties", "type", "string", "maxLength", CARD_VALUE_MAX);
+	return json_pack("{s:s, s:i, s:{s:s, s:i}}", "type", "object", "maxProperties", METADATA_TAGS_MAX,
+		"additionalProperties", "type", "string", "maxLength", METADATA_VALUE_MAX);
 }
 
 const struct key_kind kind_tags = {set_tags, get_tags, schema_tags};

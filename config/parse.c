@@ -63,7 +63,7 @@ static void note_place(struct config_report *r, int line, int column, const char
 
 json_t *config_json(struct bytes text, struct config_report *r)
 {
-	struct plain_flaw flaw;
+	struct plain_error flaw;
 	char whole[96];
 	struct jsonscan scan;
 	json_error_t error;

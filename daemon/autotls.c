@@ -10,7 +10,7 @@
 
 #include "daemon/autotls_private.h"
 #include "daemon/sys/log.h"
-#include "proto/autotls/pace.h"
+#include "proto/autotls/schedule.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
@@ -33,7 +33,7 @@ static bool is_wanted(const struct node *n)
 /* A next try further away than any pace would have it was noted by a clock that was wrong. */
 static bool is_shut_out(const struct autotls *t, wall_t now)
 {
-	return wall_cmp(now, t->next) < 0 && wall_diff_ms(t->next, now) <= PACE_MAX_SEC * INT64_C(1000);
+	return wall_cmp(now, t->next) < 0 && wall_diff_ms(t->next, now) <= AUTOTLS_RETRY_MAX_SEC * INT64_C(1000);
 }
 
 void node_autotls_look(struct node *n)
@@ -43,7 +43,7 @@ void node_autotls_look(struct node *n)
 
 	if (!t || t->runs || n->is_stopping || is_shut_out(t, now))
 		return;
-	if (t->cert && wall_cmp(now, pace_renewal(t->cert->from, t->cert->until)) < 0)
+	if (t->cert && wall_cmp(now, autotls_renewal_time(t->cert->from, t->cert->until)) < 0)
 		return;
 	if (n->config->auto_tls.mode == AUTOTLS_AUTO && !reach_dialled(n->reach)->len) {
 		autotls_mark(t, AUTOTLS_REACHABILITY, AUTOTLS_WAITS,
@@ -97,7 +97,7 @@ void node_autotls_status(const struct node *n, struct control_autotls *ret)
 	ret->last_error = t->last_error;
 	if (t->cert) {
 		ret->not_after = t->cert->until;
-		ret->renew_at = pace_renewal(t->cert->from, t->cert->until);
+		ret->renew_at = autotls_renewal_time(t->cert->from, t->cert->until);
 	}
 	if (!t->runs && (t->failures || !t->cert) && is_shut_out(t, loop_wall(n->loop)))
 		ret->next_try = t->next;

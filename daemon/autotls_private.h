@@ -9,7 +9,7 @@
 #include "proto/autotls/broker.h"
 #include "proto/autotls/names.h"
 
-#define AUTOTLS_ERROR_SIZE (ANSWER_WHY_SIZE + 16)
+#define AUTOTLS_ERROR_SIZE (HTTPS_ERROR_SIZE + 16)
 
 enum autotls_step { AUTOTLS_REACHABILITY, AUTOTLS_ORDER, AUTOTLS_REGISTRATION, AUTOTLS_CERTIFICATE, AUTOTLS_STEPS };
 enum autotls_result { AUTOTLS_NONE, AUTOTLS_WAITS, AUTOTLS_RUNS, AUTOTLS_OK, AUTOTLS_FAILED };
@@ -25,7 +25,7 @@ struct autotls {
 
 	struct {
 		enum autotls_result result;
-		char text[ANSWER_WHY_SIZE];
+		char text[HTTPS_ERROR_SIZE];
 	} steps[AUTOTLS_STEPS]; /* of the last run */
 	unsigned failures;      /* in a row … */
 	unsigned heard;         /* … and those of them that some server knows of */

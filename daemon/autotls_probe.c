@@ -100,7 +100,7 @@ static void on_text(void *arg, int err, const struct dns_answer *a)
 
 	x->query = NULL;
 	if (!err)
-		web_answer_quote(&said, a->texts[0], 64);
+		https_quote_text(&said, a->texts[0], 64);
 	answered(x, !err, err ? err_text(err) : buf_cstr(&said));
 	buf_deinit(&said);
 }

@@ -6,7 +6,7 @@
 #include "daemon/io/rng_sodium.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
-#include "proto/autotls/pace.h"
+#include "proto/autotls/schedule.h"
 #include "proto/base/err.h"
 
 #define ANSWER_MS     30000 /* of the authority */
@@ -61,14 +61,14 @@ void autotls_tell_end(struct autotls *t, const char *step, const char *why)
 
 static void fail(struct autotls *t, enum autotls_step step, const char *why, int64_t retry_after)
 {
-	char text[ANSWER_WHY_SIZE];
+	char text[HTTPS_ERROR_SIZE];
 
 	(void)snprintf(text, sizeof(text), "%s", why); /* it may lie in what ends now */
 	autotls_mark(t, step, AUTOTLS_FAILED, text);
 	autotls_end_run(t);
 	t->failures++;
 	t->heard += t->is_heard;
-	t->next = wall_add_sec(loop_wall(t->n->loop), t->is_heard ? pace_after(t->heard, retry_after) : PACE_UNHEARD_SEC);
+	t->next = wall_add_sec(loop_wall(t->n->loop), t->is_heard ? autotls_retry_sec(t->heard, retry_after) : AUTOTLS_RETRY_OFFLINE_SEC);
 	log_warn("AUTOTLS", "autotls_failed", kv_text("step", autotls_step_names[step]), kv_text("reason", text),
 		kv_wall("next_try", t->next));
 	(void)snprintf(t->last_error, sizeof(t->last_error), "%s: %s", autotls_step_names[step], text);
@@ -89,7 +89,7 @@ static void succeed(struct autotls *t)
 	autotls_end_run(t);
 	t->failures = t->heard = 0;
 	t->last_error[0] = '\0';
-	t->next = wall_add_sec(loop_wall(t->n->loop), PACE_MAX_SEC); /* whatever a clock that is wrong makes of its dates */
+	t->next = wall_add_sec(loop_wall(t->n->loop), AUTOTLS_RETRY_MAX_SEC); /* whatever a clock that is wrong makes of its dates */
 	autotls_keep_pace(t);
 	autotls_show(t, cert);
 	autotls_tell_end(t, NULL, NULL);
@@ -100,31 +100,31 @@ static void succeed(struct autotls *t)
 static void on_answer(void *arg, const struct fetched *a)
 {
 	struct autotls *t = arg;
-	const struct web_answer answer = {a->err ? a->why : NULL, a->head, a->body};
+	const struct https_response answer = {a->err ? a->why : NULL, a->head, a->body};
 
 	t->asked = NULL;
 	t->is_heard |= !a->err;
 	if (t->phase == AUTOTLS_AT_BROKER)
-		broker_answer(&t->broker, &answer);
+		broker_handle_response(&t->broker, &answer);
 	else
-		acme_answer(&t->acme, &answer, loop_now(t->n->loop));
+		acme_handle_response(&t->acme, &answer, loop_now(t->n->loop));
 	go_on(t);
 }
 
 static void ask(struct autotls *t)
 {
-	struct question q = QUESTION_INIT;
+	struct https_request q = HTTPS_REQUEST_INIT;
 	struct fetch_question f;
 	int err;
 
 	if (t->phase == AUTOTLS_AT_BROKER)
-		broker_question(&t->broker, &q);
+		broker_build_request(&t->broker, &q);
 	else
-		acme_question(&t->acme, &q);
+		acme_build_request(&t->acme, &q);
 	f = (struct fetch_question){.method = q.method, .url = q.url, .fields = buf_cstr(&q.fields), .body = buf_bytes(&q.body),
 		.timeout_ms = t->phase == AUTOTLS_AT_BROKER ? DIALLED_MS : ANSWER_MS, .on_done = on_answer, .arg = t};
 	err = fetch(t->fetcher, &f, &t->asked);
-	question_deinit(&q);
+	https_request_deinit(&q);
 	if (err)
 		on_answer(t, &(struct fetched){.err = err, .why = err_text(err)});
 }
@@ -132,7 +132,7 @@ static void ask(struct autotls *t)
 /* The name server has said `said`, which is not it. */
 static void look_again(struct autotls *t, const char *said)
 {
-	char text[ANSWER_WHY_SIZE];
+	char text[HTTPS_ERROR_SIZE];
 	mono_t at = mono_add_ms(loop_now(t->n->loop), t->record_ms);
 
 	(void)snprintf(text, sizeof(text), "the name server still returns %s", said);
@@ -163,7 +163,7 @@ static void on_record(void *arg, int err, const struct dns_answer *a)
 	}
 	(void)buf_printf(&said, "%s", err ? err_text(err) : "'");
 	if (!err) {
-		web_answer_quote(&said, a->texts[0], 64);
+		https_quote_text(&said, a->texts[0], 64);
 		(void)buf_put_str(&said, "'");
 	}
 	look_again(t, buf_cstr(&said));
@@ -198,7 +198,7 @@ static void register_record(struct autotls *t)
 static void go_on_at_broker(struct autotls *t)
 {
 	switch (t->broker.state) {
-	case BROKER_ASKS: ask(t); break;
+	case BROKER_REQUESTING: ask(t); break;
 	case BROKER_FAILED: fail(t, AUTOTLS_REGISTRATION, t->broker.why, t->broker.retry_after); break;
 	case BROKER_DONE:
 		t->phase = AUTOTLS_AT_RECORD;
@@ -220,8 +220,8 @@ static void go_on_at_authority(struct autotls *t)
 	if (is_ordered && t->steps[AUTOTLS_CERTIFICATE].result == AUTOTLS_NONE)
 		autotls_mark(t, AUTOTLS_CERTIFICATE, AUTOTLS_RUNS, "");
 	switch (t->acme.state) {
-	case ACME_ASKS: ask(t); break;
-	case ACME_WAITS: loop_timer_set(t->n->loop, &t->timer, t->acme.until); break;
+	case ACME_REQUESTING: ask(t); break;
+	case ACME_WAITING: loop_timer_set(t->n->loop, &t->timer, t->acme.until); break;
 	case ACME_CHALLENGED: register_record(t); break;
 	case ACME_DONE: succeed(t); break;
 	case ACME_FAILED:
@@ -287,7 +287,7 @@ void autotls_begin(struct autotls *t)
 			: "this node has no known public address; set one in announce");
 	autotls_mark(t, AUTOTLS_ORDER, AUTOTLS_RUNS, "");
 	/* A node that is killed meanwhile, and started again and again, leaves them alone, too. */
-	t->next = wall_add_sec(loop_wall(t->n->loop), pace_after(t->heard + 1, 0));
+	t->next = wall_add_sec(loop_wall(t->n->loop), autotls_retry_sec(t->heard + 1, 0));
 	autotls_keep_pace(t);
 	log_info("AUTOTLS", "autotls_begins", kv_text("name", t->name), kv_text("authority", c->auto_tls.acme));
 	t->runs = true;

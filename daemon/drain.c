@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* drain.c: a node that is to go down: it gives its leases away, takes none, and is not missed. Its card
- * says so to the others (proto/p2pos/card.h), and remembers it here. */
+ * says so to the others (proto/p2pos/metadata.h), and remembers it here. */
 #include "daemon/node_private.h"
 #include "proto/base/err.h"
 
@@ -8,7 +8,7 @@
 
 void node_remember_drain(struct node *n)
 {
-	struct card own;
+	struct metadata own;
 
 	n->drain.since = WALL_ZERO;
 	if (!core_card(n->core, &n->key.id, &own) || !own.drained_sec)

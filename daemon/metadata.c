@@ -8,14 +8,14 @@
 #include "proto/base/text.h"
 
 /* Letters, digits, '.', '_' and '-' of what a machine or a directory is called. */
-static void add(char name[CARD_NAME_SIZE], const char *text)
+static void add(char name[NODE_NAME_SIZE], const char *text)
 {
 	size_t len = strlen(name);
 
-	for (; *text && len + 1 < CARD_NAME_SIZE; text++) {
+	for (; *text && len + 1 < NODE_NAME_SIZE; text++) {
 		name[len] = *text;
 		name[len + 1] = '\0';
-		if (card_name_is_valid(bytes_str(name)))
+		if (metadata_name_is_valid(bytes_str(name)))
 			len++;
 	}
 	name[len] = '\0';
@@ -23,7 +23,7 @@ static void add(char name[CARD_NAME_SIZE], const char *text)
 
 /* A machine has one name, but room for several nodes that are somebody's own: the directory tells them
  * apart. */
-static void name_by_default(const struct node *n, char name[CARD_NAME_SIZE])
+static void name_by_default(const struct node *n, char name[NODE_NAME_SIZE])
 {
 	char host[256] = "", dir[256];
 	size_t len = strlen(n->paths.data_dir);
@@ -66,9 +66,9 @@ void node_was_put_out(struct node *n)
 void node_describe(struct node *n)
 {
 	const struct config_tags *tags = &n->config->node.tags;
-	struct card card = {.version = BYTES_LIT(P2POS_VERSION), .leaves = n->leaves,
+	struct metadata card = {.version = BYTES_LIT(P2POS_VERSION), .leaves = n->leaves,
 		.drained_sec = wall_is_zero(n->drain.since) ? 0 : n->drain.since.sec};
-	char name[CARD_NAME_SIZE] = "";
+	char name[NODE_NAME_SIZE] = "";
 
 	if (*n->config->node.name)
 		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* the same size */
@@ -77,7 +77,7 @@ void node_describe(struct node *n)
 	memcpy(n->name, name, sizeof(n->name));
 	card.name = bytes_str(n->name);
 	for (; card.tag_count < tags->count; card.tag_count++)
-		card.tags[card.tag_count] = (struct card_tag){bytes_str(tags->at[card.tag_count].key),
+		card.tags[card.tag_count] = (struct metadata_tag){bytes_str(tags->at[card.tag_count].key),
 			bytes_str(tags->at[card.tag_count].value)};
 	drive_describe(n->drive, &card);
 }

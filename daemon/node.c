@@ -170,7 +170,7 @@ static void on_stall(void *arg, int64_t ms)
 
 static int build(struct node *n)
 {
-	struct card before; /* what it said of itself when it stopped */
+	struct metadata before; /* what it said of itself when it stopped */
 	int code;
 
 	if (loop_new(&n->loop))

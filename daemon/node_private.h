@@ -161,7 +161,7 @@ struct node {
 	struct timer away_timer; /* announce.c */
 	uint32_t away;           /* doors, by number, whose address this machine does not have */
 
-	char name[CARD_NAME_SIZE]; /* what people call it (describe.c) */
+	char name[NODE_NAME_SIZE]; /* what people call it (describe.c) */
 	mono_t started;
 	mono_t restarting; /* the members were told last that this node restarts; MONO_ZERO = never */
 	bool leaves;                  /* this node asks to be put out */

@@ -489,7 +489,7 @@ static void face_status_cluster(void *arg, drive_status_fn *on_done, void *done_
 	drive_status_cluster(n->drive, on_done, done_arg);
 }
 
-static void face_history(void *arg, const struct history_question *q, history_done_fn *on_done, void *done_arg)
+static void face_history(void *arg, const struct history_request *q, history_done_fn *on_done, void *done_arg)
 {
 	struct node *n = arg;
 

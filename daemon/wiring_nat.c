@@ -62,7 +62,7 @@ static void on_router(void *arg)
 
 	for (size_t i = 0; map && i < map->count; i++) {
 		const struct portmap_port *port = &map->ports[i];
-		const char *why_not = portmap_why_not(port);
+		const char *why_not = portmap_get_problem(port);
 		char text[MADDR_TEXT_MAX + 1];
 
 		if (why_not)

@@ -82,17 +82,17 @@ static bool may_ask_named(void *arg, const struct swarm_conn *c)
 
 static void report_reservations(struct node *n)
 {
-	struct peer_id relays[RELAY_SEATS];
+	struct peer_id relays[RELAY_SLOTS];
 	size_t count = 0;
 
-	while (count < RELAY_SEATS && relay_client_at(n->relays.client, count, &relays[count], NULL))
+	while (count < RELAY_SLOTS && relay_client_at(n->relays.client, count, &relays[count], NULL))
 		count++;
 	/* A member that relay.via lists relays for the cluster, too. */
-	for (size_t i = 0; count < RELAY_SEATS && relay_client_at(n->relays.named, i, &relays[count], NULL); i++)
+	for (size_t i = 0; count < RELAY_SLOTS && relay_client_at(n->relays.named, i, &relays[count], NULL); i++)
 		count += core_is_member(n->core, &relays[count]);
 	if (n->core)
 		core_set_reservations(n->core, relays, count,
-			relay_client_is_wanted(n->relays.client) ? RELAY_SEATS : 0);
+			relay_client_is_wanted(n->relays.client) ? RELAY_SLOTS : 0);
 }
 
 /* Others are told where we can be reached now. */
@@ -157,7 +157,7 @@ static struct relay_terms terms_of(const struct config *c)
 {
 	return (struct relay_terms){.places = c->relay.reservations + c->relay.clients, .circuits = c->relay.circuits,
 		.circuit = {.duration_sec = c->relay.duration_ms / 1000, .bytes = (uint64_t)c->relay.data_kib * 1024},
-		.bytes_a_sec = (uint64_t)c->relay.rate_kib * 1024};
+		.bytes_per_sec = (uint64_t)c->relay.rate_kib * 1024};
 }
 
 /* By its interfaces. To list them the kernel may wait for whoever changes one, and this is asked for each connection. */

@@ -115,7 +115,7 @@ static size_t open_doors(const struct ifaddrs *all, struct door doors[DOORS_MAX]
 		size_t k = 0;
 
 		if ((family != AF_INET && family != AF_INET6) || (i->ifa_flags & (wanted | IFF_LOOPBACK)) != wanted ||
-			netif_is_inner(i->ifa_name) || !interface)
+			netif_is_host_local(i->ifa_name) || !interface)
 			continue;
 		while (k < count && (doors[k].interface != interface || doors[k].group.sa.sa_family != family))
 			k++;
@@ -179,7 +179,7 @@ static void ask(const struct door *doors, size_t count)
 {
 	struct buf packet = BUF_INIT;
 
-	(void)mdns_print_question(&packet); /* no limit of its own */
+	(void)mdns_encode_query(&packet); /* no limit of its own */
 	for (size_t i = 0; i < count; i++) /* what is lost is asked again */
 		(void)sendto(doors[i].fd, packet.data, packet.len, MSG_NOSIGNAL, &doors[i].group.sa, doors[i].len);
 	buf_deinit(&packet);

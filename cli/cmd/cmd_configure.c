@@ -462,7 +462,7 @@ static void print_value(struct cli *c, json_t *r)
 /* The daemon gives away no secret, so this is the file itself: for whoever may read it. */
 static int show_with_secrets(struct cli *c)
 {
-	struct plain_flaw flaw;
+	struct plain_error flaw;
 	struct bytes text;
 	struct edit e;
 	json_t *value = NULL;

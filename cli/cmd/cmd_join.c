@@ -119,7 +119,7 @@ static void add_tags(const struct join_token *t, json_t *config)
 {
 	struct bytes rest = bytes_str(t->invite.tags);
 	json_t *tags = json_object();
-	struct card_tag tag;
+	struct metadata_tag tag;
 
 	while (invite_tag_next(&rest, &tag))
 		json_object_setn_new(tags, (const char *)tag.key.at, tag.key.len,
@@ -268,7 +268,7 @@ static int leave_invitation(struct cli *c, const struct place *p, const struct j
 	int code;
 
 	invite_copy(&i, &t->invite);
-	(void)invite_knock_sign(&i, node, (wall_t){cli_now().sec, 0}, &t->secret); /* it is the first */
+	(void)invite_request_sign(&i, node, (wall_t){cli_now().sec, 0}, &t->secret); /* it is the first */
 	list = &i;
 	(void)invite_list_print(&text, &list, 1); /* no limit of its own */
 	code = secret_write(c, path, buf_bytes(&text));

@@ -135,7 +135,7 @@ static int read_file(struct cli *c, struct chronicle *h, const char *where)
 	struct buf file = BUF_WITH_MAX(FILE_BYTES_MAX);
 	int code = secret_read_bytes(c, "the snapshots", where, SECRET_PLAIN, &file);
 	struct bytes text = buf_bytes(&file);
-	struct plain_flaw flaw;
+	struct plain_error flaw;
 
 	if (!code && text.len > 2 && memcmp(text.at, "\x1f\x8b", 2) == 0) {
 		code = read_bundle(c, h, where, text);

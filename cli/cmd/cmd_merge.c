@@ -28,9 +28,9 @@ static int find_base(struct cli *c, const struct snapshot *change, const struct 
 		buf_reset(&hash);
 		if (text_unhex(&hash, bytes_str(out_text(row, "hash"))) || hash.len != CHAIN_HASH_BYTES)
 			continue;
-		found = chain_names(&change->chain, hash.data) &&
+		found = chain_has_ancestor(&change->chain, hash.data) &&
 			(!held->chain.is_given || memcmp(held->hash, hash.data, hash.len) == 0 ||
-				chain_names(&held->chain, hash.data));
+				chain_has_ancestor(&held->chain, hash.data));
 		if (found)
 			break;
 	}

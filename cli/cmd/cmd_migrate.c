@@ -64,7 +64,7 @@ static int read_config(struct migration *m)
 	struct config_report *report = xcalloc(1, sizeof(*report));
 	struct buf text = BUF_SECRET(CONFIG_BYTES_MAX);
 	int err = file_read(path, &text, NULL), code = 0;
-	struct plain_flaw flaw;
+	struct plain_error flaw;
 	struct bytes plain;
 
 	if (err)

@@ -112,7 +112,7 @@ static int sign(struct cli *c, struct recovery *y)
 
 	if (code)
 		return code;
-	reset_keep(&r, &y->held.reset);
+	reset_inherit_voided(&r, &y->held.reset);
 	reset_sign(&r, y->held.cluster_id, &y->system);
 	member_list_from_snapshot(&members, &y->held, NULL);
 	if (snapshot_build(&y->fresh, y->held.cluster_id, y->now, &members, &y->admin.proof, &y->admin.key, &why) ||

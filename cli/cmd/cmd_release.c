@@ -32,7 +32,7 @@ static const char *explain_unsignable(struct bytes manifest)
 		       : "is not a release manifest";
 }
 
-static const char *explain_unsigned(struct bytes manifest, const struct release_here *here)
+static const char *explain_unsigned(struct bytes manifest, const struct release_host *here)
 {
 	struct buf fixed = BUF_INIT;
 	bool is_crlf = strip_crlf(manifest, &fixed) &&
@@ -40,7 +40,7 @@ static const char *explain_unsigned(struct bytes manifest, const struct release_
 
 	buf_deinit(&fixed);
 	return is_crlf ? "its line endings were changed to CRLF after it was signed; with LF, the signatures are valid"
-		       : release_words(RELEASE_UNSIGNED).text;
+		       : release_describe_verdict(RELEASE_UNSIGNED).text;
 }
 
 int cmd_release_sign(struct cli *c)
@@ -71,7 +71,7 @@ int cmd_release_sign(struct cli *c)
 }
 
 /* The lines `key PUBLIC-KEY` of the file that says whom an installation trusts. */
-static int read_keys(struct cli *c, const char *path, struct release_here *here)
+static int read_keys(struct cli *c, const char *path, struct release_host *here)
 {
 	struct buf text = BUF_WITH_MAX(MANIFEST_BYTES_MAX);
 	int code = secret_read(c, "the release keys", path, SECRET_PLAIN, &text);
@@ -109,11 +109,11 @@ static struct bytes option(struct cli *c, const char *name, const char *otherwis
 
 int cmd_release_verify(struct cli *c)
 {
-	struct release_here here = {.channel = option(c, "channel", "stable"), .system = option(c, "system", "linux-amd64"),
+	struct release_host here = {.channel = option(c, "channel", "stable"), .system = option(c, "system", "linux-amd64"),
 		.installed = option(c, "installed", ""), .seen = option(c, "seen", ""), .now = cli_now()};
 	struct buf text = BUF_WITH_MAX(MANIFEST_BYTES_MAX);
 	enum release_verdict verdict;
-	struct release_words words;
+	struct release_verdict_info words;
 	struct release r = {0};
 	int code;
 
@@ -124,8 +124,8 @@ int cmd_release_verify(struct cli *c)
 	if (!code)
 		code = secret_read_bytes(c, "the manifest", c->argv[0], SECRET_PLAIN, &text);
 	if (!code) {
-		verdict = release_judge(buf_bytes(&text), &here, &r);
-		words = release_words(verdict);
+		verdict = release_validate(buf_bytes(&text), &here, &r);
+		words = release_describe_verdict(verdict);
 		if (verdict == RELEASE_UNSIGNED)
 			words.text = explain_unsigned(buf_bytes(&text), &here);
 		if (verdict == RELEASE_NEWER || verdict == RELEASE_CURRENT)

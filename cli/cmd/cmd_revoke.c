@@ -204,7 +204,7 @@ static int sign(struct cli *c, struct revocation *v)
 			(void)reset_void(&r, hash.data);
 		buf_deinit(&hash);
 	}
-	reset_keep(&r, &v->held.reset);
+	reset_inherit_voided(&r, &v->held.reset);
 	reset_sign(&r, v->held.cluster_id, &v->system);
 	if (snapshot_put_reset(&v->stands, &r))
 		return out_fail(c, CLI_DATAERR, NULL, "the snapshot is too large to include the revocation");

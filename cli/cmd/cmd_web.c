@@ -99,20 +99,20 @@ static void print_address(struct cli *c, json_t *r)
 }
 
 /* Reads the token from `path`. If that file does not exist, creates it with a random token. */
-static int load_token(struct cli *c, const char *path, struct door *ret)
+static int load_token(struct cli *c, const char *path, struct ui_access *ret)
 {
 	struct buf text = BUF_SECRET(TOKEN_FILE_MAX);
 	struct file_info info = {0};
 	int err = file_read(path, &text, &info), code = 0;
-	struct door fresh;
+	struct ui_access fresh;
 
 	if (err == P2P_ERR_NOT_FOUND) {
-		door_init(&fresh, c->rng);
+		ui_access_init(&fresh, c->rng);
 		code = secret_create_line(c, path, fresh.key);
-		err = door_init_read_only(ret, bytes_str(fresh.key));
-		door_deinit(&fresh);
+		err = ui_access_init_read_only(ret, bytes_str(fresh.key));
+		ui_access_deinit(&fresh);
 	} else if (!err) {
-		err = door_init_read_only(ret, text_trim(buf_bytes(&text)));
+		err = ui_access_init_read_only(ret, text_trim(buf_bytes(&text)));
 	}
 	buf_deinit(&text);
 	if (err == P2P_ERR_INVALID || err == P2P_ERR_TOO_LARGE)
@@ -125,14 +125,14 @@ static int load_token(struct cli *c, const char *path, struct door *ret)
 static int serve(struct cli *c, int listener, uint16_t port, struct bytes page)
 {
 	const char *token_file = cli_value(c, "read-only");
-	struct door door = {0};
+	struct ui_access door = {0};
 	json_t *r;
 	int code = 0;
 
 	if (token_file)
 		code = load_token(c, token_file, &door);
 	else
-		door_init(&door, c->rng);
+		ui_access_init(&door, c->rng);
 	if (!code) {
 		r = json_pack("{s:o, s:i}", "address",
 			json_sprintf("http://127.0.0.1:%u/%s%s", port, token_file ? "?token=" : "#",
@@ -141,7 +141,7 @@ static int serve(struct cli *c, int listener, uint16_t port, struct bytes page)
 		code = out_line(c, r, print_address) ? web_serve(c, listener, page, &door) : CLI_OK;
 		json_decref(r);
 	}
-	door_deinit(&door);
+	ui_access_deinit(&door);
 	return code;
 }
 

@@ -126,7 +126,7 @@ int place_read_config(struct cli *c, const struct place *p, json_t **ret)
 {
 	struct buf text = BUF_WITH_MAX(CONFIG_BYTES_MAX);
 	int err = file_read(p->config, &text, NULL), code = 0;
-	struct plain_flaw flaw;
+	struct plain_error flaw;
 	struct bytes plain;
 
 	*ret = NULL;
@@ -303,7 +303,7 @@ static void add_interfaces(const struct open_ports *ports, const struct peer_id 
 				continue;
 			ip.port = ip.family == 4 ? ports->v4 : ports->v6;
 			if (ip.port && maddr_ip_reach(&ip) == order[k].reach &&
-				netif_is_inner(i->ifa_name) == order[k].is_inner)
+				netif_is_host_local(i->ifa_name) == order[k].is_inner)
 				add_doors(&ip, peer, to);
 		}
 	}

@@ -66,7 +66,7 @@ int secret_read(struct cli *c, const char *what, const char *where, enum secret_
 {
 	const char *name = strcmp(where, "-") == 0 ? "standard input" : where[0] == '@' ? where + 1 : where;
 	int code = secret_read_bytes(c, what, where, form, out);
-	struct plain_flaw flaw;
+	struct plain_error flaw;
 	struct bytes text;
 
 	if (code)

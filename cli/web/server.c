@@ -45,7 +45,7 @@ struct news {
 struct web {
 	struct cli *c;
 	struct bytes page;
-	struct door *door;
+	struct ui_access *door;
 	struct news news;
 	struct upload upload; /* the page sends one file after the other */
 	int64_t upload_until;
@@ -59,7 +59,7 @@ static void hang_up(struct visitor *v)
 	close(v->fd);
 	buf_deinit(&v->in);
 	buf_deinit(&v->out);
-	*v = (struct visitor){.fd = -1, .in = BUF_WITH_MAX(DOOR_BYTES_MAX)};
+	*v = (struct visitor){.fd = -1, .in = BUF_WITH_MAX(UI_REQUEST_BYTES_MAX)};
 }
 
 /* ---- answering ---- */
@@ -170,7 +170,7 @@ static void wait_for_news(struct web *w, struct visitor *v, struct bytes heard)
 
 /* ---- a file ---- */
 
-static void take_piece(struct web *w, struct visitor *v, const struct door_request *q)
+static void take_piece(struct web *w, struct visitor *v, const struct ui_request *q)
 {
 	int err = upload_put(&w->upload, q->which, q->body);
 
@@ -294,19 +294,19 @@ static void on_daemon(struct web *w)
 
 static void take_request(struct web *w, struct visitor *v)
 {
-	struct door_request q;
+	struct ui_request q;
 
-	if (!door_read(w->door, buf_bytes(&v->in), &q))
+	if (!ui_access_read_request(w->door, buf_bytes(&v->in), &q))
 		return;
 	switch (q.kind) {
-	case DOOR_PAGE:
+	case UI_REQUEST_PAGE:
 		answer_with_mode(v, 200, "text/html", w->door->is_read_only ? "read-only" : "p2posctl", w->page);
 		return;
-	case DOOR_OPEN: answer(v, 200, "text/plain", bytes_str(w->door->key)); return;
-	case DOOR_CALL: take_question(w, v, q.body); return;
-	case DOOR_NEWS: wait_for_news(w, v, q.body); return;
-	case DOOR_PIECE: take_piece(w, v, &q); return;
-	case DOOR_REFUSED: answer(v, q.status, "text/plain", bytes_str(q.text)); return;
+	case UI_REQUEST_OPEN: answer(v, 200, "text/plain", bytes_str(w->door->key)); return;
+	case UI_REQUEST_CALL: take_question(w, v, q.body); return;
+	case UI_REQUEST_EVENTS: wait_for_news(w, v, q.body); return;
+	case UI_REQUEST_PIECE: take_piece(w, v, &q); return;
+	case UI_REQUEST_REFUSED: answer(v, q.status, "text/plain", bytes_str(q.text)); return;
 	}
 }
 
@@ -401,12 +401,12 @@ static bool turn(struct web *w, int listener)
 	return p[OUTPUT].revents == 0;
 }
 
-int web_serve(struct cli *c, int listener, struct bytes page, struct door *door)
+int web_serve(struct cli *c, int listener, struct bytes page, struct ui_access *door)
 {
 	struct web w = {.c = c, .page = page, .door = door, .news = {.held = json_array()}, .upload = UPLOAD_NONE};
 
 	for (size_t i = 0; i < VISITORS_MAX; i++)
-		w.visitors[i] = (struct visitor){.fd = -1, .in = BUF_WITH_MAX(DOOR_BYTES_MAX)};
+		w.visitors[i] = (struct visitor){.fd = -1, .in = BUF_WITH_MAX(UI_REQUEST_BYTES_MAX)};
 	while (turn(&w, listener))
 		;
 	for (size_t i = 0; i < VISITORS_MAX; i++)

@@ -8,10 +8,10 @@
 #define P2POS_CLI_WEB_SERVER_H
 
 #include "cli/cli.h"
-#include "proto/http/door.h"
+#include "proto/http/ui_access.h"
 
 /* Serves `page` until a signal ends the process or, unless it is read-only, standard output is closed. Returns the
  * exit code. */
-int web_serve(struct cli *c, int listener, struct bytes page, struct door *door);
+int web_serve(struct cli *c, int listener, struct bytes page, struct ui_access *door);
 
 #endif

@@ -90,7 +90,7 @@ static int add_asker(const struct assist_question *q, struct targets *t)
 
 /* ---- the answer ---- */
 
-static json_t *shape_paths(const struct advice_path *paths, size_t count)
+static json_t *shape_paths(const struct ranked_path *paths, size_t count)
 {
 	json_t *list = json_array();
 
@@ -114,7 +114,7 @@ static json_t *shape_relays(const struct control_node *n)
 	return list;
 }
 
-static void on_measured(void *arg, const struct advice_path *paths, size_t count)
+static void on_measured(void *arg, const struct ranked_path *paths, size_t count)
 {
 	struct assist *a = arg;
 

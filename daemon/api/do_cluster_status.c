@@ -40,7 +40,7 @@ static json_t *node_of(const struct control_node *n, const struct history_told *
 {
 	struct core_member m = {.since = WALL_ZERO, .last_seen = WALL_ZERO};
 	bool is_self = peer_id_eq(&x->peer, swarm_self(n->swarm)), told = x->err == 0;
-	struct card card = {0};
+	struct metadata card = {0};
 	json_t *o;
 
 	(void)core_card(n->core, &x->peer, &card); /* what it said before it went away */
@@ -92,7 +92,7 @@ static void on_told(void *arg, int err, const struct history_told *told, size_t 
 struct answer *do_STATUS_NODES(struct call *c)
 {
 	const struct control_node *n = call_node(c);
-	struct history_question q = {.since = WALL_ZERO, .until = WALL_ZERO};
+	struct history_request q = {.since = WALL_ZERO, .until = WALL_ZERO};
 	struct asked *a;
 	uint64_t limit;
 	struct answer *answer = call_time(c, "since", &q.since);

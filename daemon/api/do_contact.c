@@ -213,7 +213,7 @@ static struct answer *read_address(struct call *c, char text[MADDR_TEXT_MAX + 1]
 /* The first key that came with a name is the one that counts (M-35). */
 static struct answer *refuse_key(struct call *c, const struct contact *known, const struct peer_id *other, const char *address)
 {
-	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE], name[CARD_NAME_SIZE], hint[MADDR_TEXT_MAX + 256];
+	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE], name[NODE_NAME_SIZE], hint[MADDR_TEXT_MAX + 256];
 
 	contact_fingerprint(other, groups, words);
 	(void)text_copy(name, sizeof(name), known->name);

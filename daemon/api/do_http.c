@@ -61,7 +61,7 @@ struct answer *do_HTTP_TOKEN_CREATE(struct call *c)
 	const struct control_node *n = call_node(c);
 	const char *name = call_text(c, "name");
 	struct token t = {.used_at = WALL_ZERO};
-	char word[TOKEN_WORD_SIZE];
+	char word[TOKEN_SECRET_SIZE];
 	uint64_t ttl;
 	struct answer *refused = read_scopes(c, &t.scopes);
 	int err;

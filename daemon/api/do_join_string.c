@@ -48,7 +48,7 @@ static size_t add_promised(const struct control_node *n, struct maddr *all, size
 
 		while (at < count && !maddr_eq(&all[at], &addr))
 			at++;
-		if (at == count && addr.len && !portmap_why_not(&map->ports[i]) && !is_found_shut(n, &addr))
+		if (at == count && addr.len && !portmap_get_problem(&map->ports[i]) && !is_found_shut(n, &addr))
 			all[count++] = addr;
 	}
 	return count;
@@ -146,7 +146,7 @@ static const char *why_only_here(const struct control_node *n, const struct join
 	if (!join_token_is_local(t))
 		return NULL;
 	for (size_t i = 0; map && i < map->count; i++)
-		is_over |= portmap_why_not(&map->ports[i]) != NULL;
+		is_over |= portmap_get_problem(&map->ports[i]) != NULL;
 	return is_over ? "no_public_address" : "router_asked";
 }
 

@@ -79,7 +79,7 @@ static json_t *leaving(const struct control_node *n)
 {
 	json_t *list = json_array();
 	struct core_member m;
-	struct card card;
+	struct metadata card;
 
 	for (size_t i = 0; core_member_at(n->core, i, loop_wall(n->loop), loop_now(n->loop), &m); i++)
 		if (core_card(n->core, &m.peer, &card) && card.leaves)
@@ -134,7 +134,7 @@ struct answer *do_MEMBER_ACCEPT_NAME(struct call *c)
 
 	if (refused)
 		return refused;
-	if (!card_name_is_valid(bytes_str(name)))
+	if (!metadata_name_is_valid(bytes_str(name)))
 		return call_refuse_param(c, "name", "'%.64s' is not a valid name", name);
 	had = core_name_owner(n->core, bytes_str(name), loop_wall(n->loop), &owner) && peer_id_eq(&owner, &peer);
 	was = core_name(n->core, &peer);

@@ -76,7 +76,7 @@ static struct answer *refuse_member(struct call *c, size_t index, const char *te
 /* Could the word be a name or a selector? What is neither, nor an id, is a mistake in a list. */
 static bool may_name(struct bytes word)
 {
-	return card_name_is_valid(word) || word.at[0] == '@' || memchr(word.at, '=', word.len);
+	return metadata_name_is_valid(word) || word.at[0] == '@' || memchr(word.at, '=', word.len);
 }
 
 #define NAMED_MAX (4 * MEMBERS_MAX) /* with those that several words name; one more is refused */

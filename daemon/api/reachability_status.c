@@ -29,7 +29,7 @@ static json_t *mapping_json(const struct portmap *map)
 
 	for (size_t i = 0; map && i < map->count; i++) {
 		const struct portmap_port *p = &map->ports[i];
-		const char *why_not = portmap_why_not(p);
+		const char *why_not = portmap_get_problem(p);
 		struct maddr a = why_not ? MADDR_NONE : portmap_addr(p);
 
 		json_array_append_new(ports, json_pack("{s:i, s:s, s:o, s:o}", "port", (int)p->inside, "transport",

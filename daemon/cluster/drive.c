@@ -236,7 +236,7 @@ void drive_configure(struct drive *d, const struct core_opts *opts)
 	drive_wake(d);
 }
 
-void drive_describe(struct drive *d, const struct card *what)
+void drive_describe(struct drive *d, const struct metadata *what)
 {
 	core_describe(d->o.core, what, drive_wall(d), drive_now(d));
 	drive_wake(d);

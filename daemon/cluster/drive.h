@@ -104,7 +104,7 @@ void drive_release(struct drive *d, uint64_t conn);
 void drive_configure(struct drive *d, const struct core_opts *opts);
 
 /* core_describe() and core_accept_name(). */
-void drive_describe(struct drive *d, const struct card *what);
+void drive_describe(struct drive *d, const struct metadata *what);
 int drive_accept_name(struct drive *d, const char *name, const struct peer_id *peer);
 
 /* A snapshot from the operator. The verdict is told once, now or later. */

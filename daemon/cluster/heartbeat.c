@@ -9,7 +9,7 @@
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/peers.h"
 #include "proto/p2pos/protocols.h"
-#include "proto/p2pos/roll.h"
+#include "proto/p2pos/heartbeat_sync.h"
 #include "proto/p2pos/suspect.h"
 
 static void on_heartbeat(void *arg, struct ask_call *call, int err, struct bytes json)
@@ -51,7 +51,7 @@ static void on_digest(void *arg, struct ask_call *call, int err, struct bytes js
 	drive_wake(d);
 }
 
-static const struct json_limits roll_limits = ROLL_LIMITS;
+static const struct json_limits roll_limits = HEARTBEAT_SYNC_LIMITS;
 
 static void on_roll(void *arg, struct ask_call *call, int err, struct bytes json)
 {

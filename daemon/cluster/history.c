@@ -17,8 +17,8 @@
 #define CLOCK_SLACK_NS (300 * NS_PER_SEC) /* its clock may have been set since; rather an event too many, because
                                            * who puts them in order cuts exactly */
 
-static const struct json_limits question_limits = HISTORY_QUESTION_LIMITS;
-static const struct json_limits answer_limits = HISTORY_ANSWER_LIMITS;
+static const struct json_limits question_limits = HISTORY_REQUEST_LIMITS;
+static const struct json_limits answer_limits = HISTORY_RESPONSE_LIMITS;
 
 struct asker {
 	struct peer_id peer;
@@ -110,7 +110,7 @@ static json_t *links_of(struct drive *d)
 }
 
 /* One row more than asked for tells whether anything is left. */
-static int query_rows(struct drive *d, const struct history_question *q, store_rows_fn *fn, void *arg)
+static int query_rows(struct drive *d, const struct history_request *q, store_rows_fn *fn, void *arg)
 {
 	const struct store_query query = {.states = true, .presence = true, .snapshots = true, .since = q->since,
 		.until = q->until, .newest_first = true,
@@ -157,11 +157,11 @@ struct served {
 
 static void answer(struct drive *d, struct ask_call *call, bool links, json_t *take_events, wall_t more)
 {
-	const struct history_answer a = {.now = drive_wall(d), .self = self_of(d), .links = links ? links_of(d) : NULL,
+	const struct history_response a = {.now = drive_wall(d), .self = self_of(d), .links = links ? links_of(d) : NULL,
 		.events = take_events, .more = more};
 	struct buf out = BUF_WITH_MAX(answer_limits.bytes_max);
 
-	if (history_answer_print(&out, &a))
+	if (history_response_encode(&out, &a))
 		ask_refuse(call);
 	else
 		ask_answer(call, buf_bytes(&out));
@@ -212,11 +212,11 @@ static bool may_ask(struct histories *h, const struct peer_id *peer, mono_t now)
 static void on_question(void *arg, struct ask_call *call, int err, struct bytes json)
 {
 	struct drive *d = arg;
-	struct history_question q;
+	struct history_request q;
 	struct served *s;
 
 	if (!err)
-		err = history_question_parse(json, &q);
+		err = history_request_parse(json, &q);
 	if (!err && !may_ask(d->histories, ask_call_peer(call), drive_now(d)))
 		err = P2P_ERR_FULL;
 	if (err) {
@@ -257,7 +257,7 @@ struct teller {
 struct gather_history {
 	struct list node;
 	struct drive *d; /* NULL: it is gone, and everybody was told */
-	struct history_question q;
+	struct history_request q;
 	history_done_fn *on_done;
 	void *arg;
 	size_t count, open;
@@ -357,12 +357,12 @@ static wall_t by_its_clock(const struct teller *t, wall_t at, int64_t slack_ns)
 static void on_answer(void *arg, int err, struct bytes json)
 {
 	struct teller *t = arg;
-	struct history_answer a;
+	struct history_response a;
 	size_t have;
 
 	t->ask = NULL;
 	if (!err)
-		err = history_answer_parse(json, &a);
+		err = history_response_parse(json, &a);
 	if (err) {
 		if (!t->told.events)
 			t->told.err = err;
@@ -400,7 +400,7 @@ static void on_answer(void *arg, int err, struct bytes json)
 static void ask_page(struct teller *t)
 {
 	struct drive *d = t->g->d;
-	struct history_question q = t->g->q;
+	struct history_request q = t->g->q;
 	struct buf text = BUF_WITH_MAX(question_limits.bytes_max);
 	struct ask_opts o = {.conn = t->conn, .protocol = PROTOCOL_HISTORY, .answer_limits = &answer_limits,
 		.timeout_ms = HISTORY_TOTAL_MS, .on_done = on_answer, .arg = t};
@@ -410,7 +410,7 @@ static void ask_page(struct teller *t)
 	q.links = q.links && !t->is_met;
 	q.since = t->since;
 	q.until = t->until;
-	(void)history_question_print(&text, &q); /* always fits */
+	(void)history_request_encode(&text, &q); /* always fits */
 	o.question = buf_bytes(&text);
 	t->asked_at = drive_now(d);
 	err = ask_send(d->o.streams, &o, &t->ask);
@@ -464,7 +464,7 @@ static void on_own_rows(void *arg, int err, const struct store_row *rows, size_t
 static void ask_self(struct gather_history *g)
 {
 	struct history_told *own = &g->tellers[0].told;
-	struct history_question q = g->q;
+	struct history_request q = g->q;
 	int err;
 
 	own->self = self_of(g->d);
@@ -524,7 +524,7 @@ static void list_members(struct gather_history *g)
 		g->q.limit = HISTORY_EVENTS_MAX / asked;
 }
 
-void drive_history(struct drive *d, const struct history_question *q, history_done_fn *on_done, void *arg)
+void drive_history(struct drive *d, const struct history_request *q, history_done_fn *on_done, void *arg)
 {
 	struct gather_history *g;
 

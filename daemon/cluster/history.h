@@ -26,7 +26,7 @@ struct history_told {
  * is up to five minutes beyond may come, too. `on_done` is called once, now or later;
  * what it is told is borrowed, this node first. */
 typedef void history_done_fn(void *arg, int err, const struct history_told *told, size_t count);
-void drive_history(struct drive *d, const struct history_question *q, history_done_fn *on_done, void *arg);
+void drive_history(struct drive *d, const struct history_request *q, history_done_fn *on_done, void *arg);
 
 /* A row of the database as an event; its texts are the row's and `hash`. */
 struct history_event history_of_row(const struct store_row *r, char hash[2 * SNAPSHOT_HASH_BYTES + 1]);

@@ -161,7 +161,7 @@ static void tell_all(struct invite_drive *d, const struct peer_id *member, uint6
 static void put_own(struct invite_drive *d, struct invite *i, struct buf *out)
 {
 	const struct invite *list = i;
-	struct card own;
+	struct metadata own;
 
 	if (i->knock_count == 1 && core_card(d->o.core, swarm_self(d->o.swarm), &own))
 		(void)text_copy(i->knocks[0].name, sizeof(i->knocks[0].name), own.name); /* the same size */
@@ -210,7 +210,7 @@ void invite_drive_own(struct invite_drive *d, struct invite_own *ret)
 static void show_own(struct invite_drive *d, const struct identify_news *news)
 {
 	struct buf text = BUF_WITH_MAX(GUEST_BYTES);
-	struct card own;
+	struct metadata own;
 
 	read_own(d, &text);
 	if (!text.len && core_card(d->o.core, swarm_self(d->o.swarm), &own) && own.name.len)
@@ -247,7 +247,7 @@ static enum invites_verdict hear_guest(
 	struct invite_drive *d, const struct peer_id *guest, uint64_t conn, struct bytes json)
 {
 	enum invites_verdict v = INVITES_FORGED;
-	char name[CARD_NAME_SIZE];
+	char name[NODE_NAME_SIZE];
 	struct invite_list l;
 
 	if (json.len > GUEST_BYTES || invite_list_parse(json, &l))

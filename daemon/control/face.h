@@ -193,7 +193,7 @@ struct control_node {
 		void (*on_done)(void *arg, int err, const struct status_answer *a), void *done_arg);
 
 	/* What all members say of themselves and remember; told once, now or later (history.h). */
-	void (*history)(void *arg, const struct history_question *q, history_done_fn *on_done, void *done_arg);
+	void (*history)(void *arg, const struct history_request *q, history_done_fn *on_done, void *done_arg);
 
 	/* core_accept_name(). */
 	int (*accept_name)(void *arg, const char *name, const struct peer_id *peer);

@@ -147,7 +147,7 @@ static void choose_name(const struct known *k, struct bytes name, struct known_c
 
 static bool has_tag(const struct known *k, const struct peer_id *peer, struct bytes key, struct bytes value)
 {
-	struct card card;
+	struct metadata card;
 
 	if (!core_card(k->node->core, peer, &card))
 		return false;

@@ -155,7 +155,7 @@ static json_t *dial_error(const struct core_member *m)
 	return json_string(text);
 }
 
-static json_t *tags_of(const struct card *card)
+static json_t *tags_of(const struct metadata *card)
 {
 	json_t *tags = json_object();
 
@@ -174,7 +174,7 @@ json_t *shape_relay(const struct maddr *a)
 
 json_t *shape_member(const struct control_node *n, const struct core_member *m)
 {
-	struct card card = {0};
+	struct metadata card = {0};
 	struct swarm_conn conn = {0};
 	bool connected = m->conn != 0 && n->swarm && swarm_get(n->swarm, m->conn, &conn);
 

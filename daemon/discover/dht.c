@@ -124,7 +124,7 @@ static void ask(struct question *q)
 		q->until = loop_now(d->o.loop); /* the timer notices: this may be inside of go_on() */
 		return;
 	}
-	(void)kad_print_find(&out, &q->of->lookup.target); /* no limit of its own */
+	(void)kad_encode_find(&out, &q->of->lookup.target); /* no limit of its own */
 	(void)stream_write(q->stream, buf_bytes(&out)); /* a few bytes always fit */
 	buf_deinit(&out);
 }

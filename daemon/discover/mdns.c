@@ -14,7 +14,7 @@ struct segment {
 	struct nearby *n;
 	struct multicast_link link;
 	struct multicast_door *door; /* NULL: it could not be opened */
-	struct mdns_pace pace;
+	struct mdns_schedule pace;
 };
 
 struct nearby {
@@ -57,7 +57,7 @@ static void answer(const struct segment *s, uint32_t ttl_sec)
 	self.host = &s->link.ips[0]; /* its port is 0: there is no one service */
 	if (o->cluster(o->arg, &cluster))
 		self.note = cluster_note_text(&cluster, note);
-	if (mdns_print_answer(&packet, &self) == 0)
+	if (mdns_encode_response(&packet, &self) == 0)
 		multicast_send(s->door, buf_bytes(&packet));
 	buf_deinit(&packet);
 }
@@ -66,7 +66,7 @@ static void ask(const struct segment *s)
 {
 	struct buf packet = BUF_INIT;
 
-	(void)mdns_print_question(&packet); /* no limit of its own */
+	(void)mdns_encode_query(&packet); /* no limit of its own */
 	multicast_send(s->door, buf_bytes(&packet));
 	buf_deinit(&packet);
 }
@@ -77,7 +77,7 @@ static void plan(struct nearby *n)
 
 	for (size_t i = 0; i < n->count; i++)
 		if (n->at[i]->door)
-			at = mono_min(at, mdns_pace_deadline(&n->at[i]->pace));
+			at = mono_min(at, mdns_schedule_deadline(&n->at[i]->pace));
 	loop_timer_set(n->o.loop, &n->timer, at);
 }
 
@@ -88,9 +88,9 @@ static void on_timer(void *arg, mono_t now)
 	for (size_t i = 0; i < n->count; i++) {
 		struct segment *s = n->at[i];
 
-		if (s->door && mdns_pace_ask(&s->pace, n->o.rng, now))
+		if (s->door && mdns_take_due_query(&s->pace, n->o.rng, now))
 			ask(s);
-		if (s->door && mdns_pace_answer(&s->pace, now))
+		if (s->door && mdns_take_due_response(&s->pace, now))
 			answer(s, MDNS_TTL_SEC);
 	}
 	plan(n);
@@ -109,7 +109,7 @@ static void on_packet(void *arg, struct bytes packet)
 	if (mdns_parse(packet, n->label, p))
 		return;
 	if (p->asks) {
-		mdns_pace_asked(&s->pace, n->o.rng, loop_now(n->o.loop));
+		mdns_schedule_response(&s->pace, n->o.rng, loop_now(n->o.loop));
 		plan(n);
 	}
 	for (size_t i = 0; i < p->found_count; i++)
@@ -142,7 +142,7 @@ static void segment_open(struct nearby *n, const struct multicast_link *link)
 	if (err)
 		log_warn("BOOTSTRAP", "mdns_failed", kv_uint("interface", link->index), kv_uint("family", link->family),
 			kv_err("reason", err));
-	mdns_pace_begin(&s->pace, loop_now(n->o.loop));
+	mdns_schedule_init(&s->pace, loop_now(n->o.loop));
 	n->at[n->count++] = s;
 }
 
@@ -182,7 +182,7 @@ void nearby_look(struct nearby *n)
 void nearby_ask(struct nearby *n)
 {
 	for (size_t i = 0; i < n->count; i++)
-		mdns_pace_begin(&n->at[i]->pace, loop_now(n->o.loop));
+		mdns_schedule_init(&n->at[i]->pace, loop_now(n->o.loop));
 	plan(n);
 }
 

@@ -60,7 +60,7 @@ static void take_peer(const struct http *h, const struct peer_id *peer, struct w
  * either may stand in the query. */
 static bool take_word(struct http *h, struct bytes word, struct bytes host, struct who *ret)
 {
-	const struct token *t = tokens_find(&h->tokens, word, loop_wall(h->o.loop));
+	const struct token *t = tokens_authenticate(&h->tokens, word, loop_wall(h->o.loop));
 	struct peer_id peer;
 
 	if (t) {
@@ -93,7 +93,7 @@ static bool find_out_who(struct http *h, const struct request *r, struct bytes h
 
 bool who_may(const struct http *h, const struct who *w)
 {
-	return peer_id_is_none(&w->peer) ? tokens_named(&h->tokens, w->name, loop_wall(h->o.loop)) != NULL
+	return peer_id_is_none(&w->peer) ? tokens_find_by_name(&h->tokens, w->name, loop_wall(h->o.loop)) != NULL
 					 : h->o.is_known(h->o.arg, &w->peer);
 }
 
@@ -193,7 +193,7 @@ static void ask_who(const struct asked *a, const struct page *p, struct bytes ho
 			: "This peer is not a member, contact or admin.", hint);
 		return;
 	}
-	peer_check_ask(&a->http->peers, host, loop_now(a->http->o.loop), fields);
+	peer_check_put_challenge(&a->http->peers, host, loop_now(a->http->o.loop), fields);
 	(void)buf_put_str(fields, "WWW-Authenticate: Bearer\r\n");
 	reply_refuse(take_wire, 401, buf_bytes(fields), "unauthorized",
 		"Authentication is required: use Authorization: Bearer TOKEN, or libp2p-PeerID.", hint);

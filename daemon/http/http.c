@@ -30,19 +30,19 @@ static void store(struct http *h, const char *name, struct bytes value)
 	store_put_note(h->o.store, &(struct store_note){key, value, .at_once = true});
 }
 
-int http_token_make(struct http *h, struct token *token, char ret_word[TOKEN_WORD_SIZE])
+int http_token_make(struct http *h, struct token *token, char ret_word[TOKEN_SECRET_SIZE])
 {
 	uint8_t stored[TOKEN_BYTES];
 	const char *over;
 	int err;
 
-	while ((over = tokens_over(&h->tokens, loop_wall(h->o.loop)))) {
+	while ((over = tokens_find_expired(&h->tokens, loop_wall(h->o.loop)))) {
 		char name[TOKEN_NAME_SIZE];
 
 		memcpy(name, over, sizeof(name));
 		(void)http_token_revoke(h, name);
 	}
-	err = tokens_make(&h->tokens, h->o.rng, token, ret_word);
+	err = tokens_create(&h->tokens, h->o.rng, token, ret_word);
 	if (err)
 		return err;
 	token_store(token, stored);
@@ -104,7 +104,7 @@ struct http *http_new(const struct http_opts *opts)
 	list_init(&h->readers);
 	list_init(&h->waiters);
 	list_init(&h->guests);
-	meetings_init(&h->meetings);
+	relay_sessions_init(&h->meetings);
 	h->sweep = TIMER(meet_sweep, h);
 	load(h, opts->start);
 	h->o.start = NULL;

@@ -67,8 +67,8 @@ void http_hear(struct http *h, enum event_type type, json_t *take_event);
 
 /* --- tokens --- */
 
-/* As tokens_make(); it is stored, and what is over makes room. */
-int http_token_make(struct http *h, struct token *token, char ret_word[TOKEN_WORD_SIZE]);
+/* As tokens_create(); it is stored, and what is over makes room. */
+int http_token_make(struct http *h, struct token *token, char ret_word[TOKEN_SECRET_SIZE]);
 bool http_token_revoke(struct http *h, const char *name);
 const struct tokens *http_tokens(const struct http *h);
 

@@ -9,7 +9,7 @@
 #include "daemon/http/wire.h"
 #include "daemon/io/uv_tcp.h"
 #include "proto/base/bucket.h"
-#include "proto/http/meetings.h"
+#include "proto/http/relay_sessions.h"
 #include "proto/http/mode.h"
 #include "proto/http/peer_check.h"
 #include "proto/rpc/feed.h"
@@ -37,7 +37,7 @@ struct http {
 	unsigned reader_count;
 	struct turn_end pump;
 	struct list waiters;           /* struct waiter.node */
-	struct meetings meetings;
+	struct relay_sessions meetings;
 	struct list guests;            /* struct guest.node: who has come to meet somebody */
 	unsigned guest_count;
 	struct timer sweep;            /* nobody came */

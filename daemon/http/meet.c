@@ -12,7 +12,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/ws/talk.h"
+#include "proto/ws/session.h"
 #include "proto/ws/upgrade.h"
 
 #define HELLO_MS        10000       /* for the first frame */
@@ -31,12 +31,12 @@ struct guest {
 	struct list node; /* in http.guests */
 	struct http *http;
 	struct wire *wire;
-	struct talk talk;
+	struct ws_session talk;
 	struct timer timer;
 	enum phase phase;
 	mono_t since;            /* it came */
 	struct who who;
-	struct meeting *meeting; /* from its word on, until it is over */
+	struct relay_session *meeting; /* from its word on, until it is over */
 	unsigned side;
 	unsigned frames;         /* kept for it since it had taken all */
 	bool is_paused;          /* the other one takes too little */
@@ -49,7 +49,7 @@ static void guest_free(struct guest *g)
 	loop_timer_stop(g->http->o.loop, &g->timer);
 	list_remove(&g->node);
 	g->http->guest_count--;
-	talk_deinit(&g->talk);
+	ws_session_deinit(&g->talk);
 	free(g);
 }
 
@@ -57,7 +57,7 @@ static void flush(struct guest *g)
 {
 	struct buf out = BUF_INIT;
 
-	talk_send(&g->talk, &out);
+	ws_session_send(&g->talk, &out);
 	if (out.len)
 		wire_write(g->wire, buf_bytes(&out));
 	buf_deinit(&out);
@@ -70,7 +70,7 @@ static void dismiss(struct guest *g, uint16_t code, const char *why)
 		return;
 	g->phase = PHASE_OVER;
 	g->meeting = NULL;
-	talk_end(&g->talk, code, why);
+	ws_session_close(&g->talk, code, why);
 	flush(g);
 	wire_resume(g->wire);
 	loop_timer_in_ms(g->http->o.loop, &g->timer, HTTP_LINGER_MS);
@@ -78,16 +78,16 @@ static void dismiss(struct guest *g, uint16_t code, const char *why)
 
 static void set_sweep(struct http *h)
 {
-	loop_timer_set(h->o.loop, &h->sweep, meetings_deadline(&h->meetings));
+	loop_timer_set(h->o.loop, &h->sweep, relay_sessions_deadline(&h->meetings));
 	metric_set(M_HTTP_SESSIONS, h->meetings.count);
 }
 
 /* When one side ends, both do. */
-static void end_meeting(struct http *h, struct meeting *m, uint16_t code, const char *why)
+static void end_meeting(struct http *h, struct relay_session *m, uint16_t code, const char *why)
 {
 	struct guest *both[] = {m->sides[0].client, m->sides[1].client};
 
-	meetings_end(&h->meetings, m);
+	relay_sessions_remove(&h->meetings, m);
 	for (int i = 0; i < 2; i++)
 		if (both[i])
 			dismiss(both[i], code, why);
@@ -105,16 +105,16 @@ static void leave(struct guest *g, uint16_t code, const char *why)
 void meet_sweep(void *http, mono_t now)
 {
 	struct http *h = http;
-	struct meeting *m;
+	struct relay_session *m;
 
-	while ((m = meetings_over(&h->meetings, now)))
+	while ((m = relay_sessions_find_expired(&h->meetings, now)))
 		end_meeting(h, m, 1001, "nobody_came");
 	set_sweep(h);
 }
 
 static void set_timer(struct guest *g)
 {
-	mono_t when = talk_deadline(&g->talk);
+	mono_t when = ws_session_deadline(&g->talk);
 
 	if (g->phase == PHASE_HELLO)
 		when = mono_min(when, mono_add_ms(g->since, HELLO_MS));
@@ -132,7 +132,7 @@ static void on_time(void *arg, mono_t now)
 		leave(g, 1008, "no_word");
 	} else if (!who_may(g->http, &g->who)) {
 		leave(g, 1008, "revoked");
-	} else if (mono_reached(mono_add_ms(g->talk.heard, IDLE_MS), now) || talk_tick(&g->talk, now)) {
+	} else if (mono_reached(mono_add_ms(g->talk.heard, IDLE_MS), now) || ws_session_tick(&g->talk, now)) {
 		leave(g, 1001, "idle");
 	} else {
 		flush(g);
@@ -169,7 +169,7 @@ static bool is_within_day(struct http *h, size_t bytes)
 }
 
 /* False when it is over with them. */
-static bool pass_on(struct guest *g, const struct talk_frame *f)
+static bool pass_on(struct guest *g, const struct ws_session_frame *f)
 {
 	struct guest *to = other(g);
 	struct buf out = BUF_INIT;
@@ -179,7 +179,7 @@ static bool pass_on(struct guest *g, const struct talk_frame *f)
 		return false;
 	}
 	metric_add(M_HTTP_RELAYED, (double)f->content.len);
-	talk_put(&out, f->first, f->content);
+	ws_session_put_frame(&out, f->first, f->content);
 	wire_write(to->wire, buf_bytes(&out));
 	buf_deinit(&out);
 	to->frames = wire_queued(to->wire) ? to->frames + 1 : 0;
@@ -209,7 +209,7 @@ static void greet(struct guest *g)
 	struct buf out = BUF_INIT;
 
 	g->phase = PHASE_TALKS;
-	talk_put(&out, TALK_WHOLE_TEXT, BYTES_LIT("OK"));
+	ws_session_put_frame(&out, WS_FINAL_TEXT, BYTES_LIT("OK"));
 	wire_write(g->wire, buf_bytes(&out));
 	buf_deinit(&out);
 	set_timer(g);
@@ -221,7 +221,7 @@ static bool take_word(struct guest *g, struct bytes word)
 	mono_t now = loop_now(h->o.loop);
 	int err = mono_before(now, bucket_ready(&h->guesses, GUESSES_BURST, GUESSES_MS))
 			  ? P2P_ERR_BUSY
-			  : meetings_enter(&h->meetings, word, g->who.name, g, now, &g->meeting, &g->side);
+			  : relay_sessions_join(&h->meetings, word, g->who.name, g, now, &g->meeting, &g->side);
 
 	if (err) {
 		g->meeting = NULL;
@@ -242,10 +242,10 @@ static bool take_word(struct guest *g, struct bytes word)
 static void on_data(void *arg, struct bytes in)
 {
 	struct guest *g = arg;
-	struct talk_frame f;
+	struct ws_session_frame f;
 	int got = 0;
 
-	while (g->phase != PHASE_OVER && (got = talk_recv(&g->talk, &in, loop_now(g->http->o.loop), &f)) == 1) {
+	while (g->phase != PHASE_OVER && (got = ws_session_recv(&g->talk, &in, loop_now(g->http->o.loop), &f)) == 1) {
 		if (g->phase == PHASE_WAITS) {
 			leave(g, 1008, "too_early"); /* there is nobody yet who could read it */
 			return;
@@ -293,7 +293,7 @@ void meet_open(const struct asked *a, struct wire *take_wire)
 		reply_refuse(take_wire, 503, a->fields, "busy", "Too many relay clients are connected.", NULL);
 		return;
 	}
-	if (ws_answer(a->raw, &out, &len)) {
+	if (ws_handle_request(a->raw, &out, &len)) {
 		wire_write(take_wire, buf_bytes(&out));
 		buf_deinit(&out);
 		wire_close(take_wire, HTTP_LINGER_MS);
@@ -307,7 +307,7 @@ void meet_open(const struct asked *a, struct wire *take_wire)
 	g = xcalloc(1, sizeof(*g));
 	*g = (struct guest){.http = h, .wire = take_wire, .timer = TIMER(on_time, g), .since = loop_now(h->o.loop),
 		.who = a->who};
-	talk_init(&g->talk, g->since);
+	ws_session_init(&g->talk, g->since);
 	list_append(&h->guests, &g->node);
 	h->guest_count++;
 	wire_start(take_wire, &handler, g);
@@ -315,7 +315,7 @@ void meet_open(const struct asked *a, struct wire *take_wire)
 }
 
 /* A peer id in any spelling is one name. */
-static bool read_name(const json_t *v, char to[MEETING_NAME_SIZE])
+static bool read_name(const json_t *v, char to[RELAY_SESSION_NAME_SIZE])
 {
 	struct bytes text = json_is_string(v) ? bytes_of(json_string_value(v), json_string_length(v)) : BYTES_NONE;
 	struct peer_id peer;
@@ -324,13 +324,13 @@ static bool read_name(const json_t *v, char to[MEETING_NAME_SIZE])
 		(void)peer_id_text(&peer, to);
 		return true;
 	}
-	return text.len > 0 && text_copy(to, MEETING_NAME_SIZE, text);
+	return text.len > 0 && text_copy(to, RELAY_SESSION_NAME_SIZE, text);
 }
 
-static void answer_made(const struct asked *a, const struct meeting *m, struct wire *take_wire)
+static void answer_made(const struct asked *a, const struct relay_session *m, struct wire *take_wire)
 {
 	json_t *doc = json_pack("{s:{s:s, s:s}, s:i}", "tokens", m->sides[0].name, m->sides[0].word, m->sides[1].name, m->sides[1].word,
-		"valid_s", MEETING_WORD_MS / 1000);
+		"valid_s", RELAY_SESSION_TOKEN_MS / 1000);
 	char *text = json_dumps(doc, JSON_COMPACT);
 
 	reply_send(take_wire, &(struct reply){.status = 201, .fields = a->fields}, bytes_str(text ? text : "{}"));
@@ -342,13 +342,13 @@ void meet_make(const struct asked *a, struct wire *take_wire)
 {
 	struct http *h = a->http;
 	json_t *doc = request_object(a->request), *peers = json_object_get(doc, "peers");
-	char names[2][MEETING_NAME_SIZE];
-	const struct meeting *made;
+	char names[2][RELAY_SESSION_NAME_SIZE];
+	const struct relay_session *made;
 	bool is_read = json_array_size(peers) == 2 && read_name(json_array_get(peers, 0), names[0]) &&
 		       read_name(json_array_get(peers, 1), names[1]);
 	int own = !is_read ? -1 : strcmp(names[0], a->who.name) == 0 ? 0 : strcmp(names[1], a->who.name) == 0 ? 1 : -1;
 	int err = own < 0 ? P2P_ERR_DENIED
-			  : meetings_make(&h->meetings, h->o.rng, names[own], names[1 - own], loop_now(h->o.loop), &made);
+			  : relay_sessions_create(&h->meetings, h->o.rng, names[own], names[1 - own], loop_now(h->o.loop), &made);
 
 	json_decref(doc);
 	if (!is_read || err == P2P_ERR_INVALID)
@@ -376,7 +376,7 @@ void meet_review(struct http *h)
 
 void meet_close(struct http *h)
 {
-	meetings_deinit(&h->meetings);
+	relay_sessions_deinit(&h->meetings);
 	loop_timer_stop(h->o.loop, &h->sweep);
 	list_each (node, &h->guests) {
 		struct guest *g = list_entry(node, struct guest, node);

@@ -12,7 +12,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/ws/talk.h"
+#include "proto/ws/session.h"
 #include "proto/ws/upgrade.h"
 
 #define PIECE_BYTES      8192
@@ -33,7 +33,7 @@ struct reader {
 	mono_t said;       /* something was written last */
 	uint64_t taken;    /* by the client, when we looked last … */
 	mono_t taken_at;   /* … and when that had grown */
-	struct talk talk;  /* of a WebSocket */
+	struct ws_session talk;  /* of a WebSocket */
 	bool is_over;      /* its last word is said; closed at once, the client might get a reset in place of it */
 	struct buf fields; /* for the answer of a long poll */
 };
@@ -45,7 +45,7 @@ static void reader_free(struct reader *r)
 	r->http->reader_count--;
 	metric_set(M_HTTP_READERS, r->http->reader_count);
 	feed_reader_deinit(&r->feed);
-	talk_deinit(&r->talk);
+	ws_session_deinit(&r->talk);
 	buf_deinit(&r->fields);
 	free(r);
 }
@@ -65,7 +65,7 @@ static void put_frame(struct buf *out, struct bytes json)
 }
 
 /* One event, or that some are lost, as the mode has it. */
-static void put_item(const struct reader *r, struct buf *out, enum feed_got got, const struct feed_item *i)
+static void put_item(const struct reader *r, struct buf *out, enum feed_result got, const struct feed_item *i)
 {
 	char gap[96];
 	struct bytes json = i->text;
@@ -87,7 +87,7 @@ static void put_item(const struct reader *r, struct buf *out, enum feed_got got,
 		(void)buf_put(out, json); /* in one line, as it is compact */
 		(void)buf_put_str(out, "\n\n");
 		break;
-	case HTTP_WEBSOCKET: talk_put(out, TALK_WHOLE_TEXT, json); break;
+	case HTTP_WEBSOCKET: ws_session_put_frame(out, WS_FINAL_TEXT, json); break;
 	case HTTP_LONG_POLL: (void)buf_put(out, json); break;
 	}
 }
@@ -122,7 +122,7 @@ static void write_out(struct reader *r, struct buf *out)
 static void stream(struct reader *r)
 {
 	struct buf out = BUF_INIT;
-	enum feed_got got = FEED_EVENT;
+	enum feed_result got = FEED_EVENT;
 	struct feed_item item;
 
 	while (got && !wire_queued(r->wire)) {
@@ -131,7 +131,7 @@ static void stream(struct reader *r)
 		write_out(r, &out);
 	}
 	if (got)
-		feed_mind(&r->http->feed, &r->feed);
+		feed_count_unread(&r->http->feed, &r->feed);
 	buf_deinit(&out);
 }
 
@@ -166,7 +166,7 @@ static void poll(struct reader *r)
 {
 	struct buf events = BUF_INIT;
 	struct feed_item item;
-	enum feed_got got = FEED_NOTHING;
+	enum feed_result got = FEED_NOTHING;
 	unsigned count = 0;
 
 	while (count < POLL_EVENTS_MAX && events.len < POLL_BYTES_MAX && (got = feed_next(&r->http->feed, &r->feed, &item)) == FEED_EVENT) {
@@ -247,7 +247,7 @@ static void set_timer(struct reader *r, mono_t now)
 	if (r->mode == HTTP_LONG_POLL)
 		when = mono_add_ms(r->said, POLL_MS);
 	else if (r->mode == HTTP_WEBSOCKET)
-		when = talk_deadline(&r->talk);
+		when = ws_session_deadline(&r->talk);
 	/* Nothing can be said to it at present. */
 	if (!mono_before(now, when))
 		when = mono_add_ms(now, r->http->o.config->http.ping_ms);
@@ -276,9 +276,9 @@ static void on_time(void *arg, mono_t now)
 		return;
 	}
 	if (r->mode == HTTP_WEBSOCKET) {
-		err = talk_tick(&r->talk, now);
+		err = ws_session_tick(&r->talk, now);
 		if (err || !wire_queued(r->wire))
-			talk_send(&r->talk, &out);
+			ws_session_send(&r->talk, &out);
 	} else if (!wire_queued(r->wire) && mono_reached(mono_add_ms(r->said, r->http->o.config->http.ping_ms), now)) {
 		put_ping(r, &out);
 	}
@@ -299,16 +299,16 @@ static void on_data(void *arg, struct bytes in)
 {
 	struct reader *r = arg;
 	struct buf out = BUF_INIT;
-	struct talk_frame unread;
+	struct ws_session_frame unread;
 	mono_t now = loop_now(r->http->o.loop);
 	int got = 1;
 
 	if (r->mode != HTTP_WEBSOCKET || r->is_over)
 		return;
 	while (got == 1)
-		got = talk_recv(&r->talk, &in, now, &unread);
+		got = ws_session_recv(&r->talk, &in, now, &unread);
 	if (got < 0 || !wire_queued(r->wire))
-		talk_send(&r->talk, &out);
+		ws_session_send(&r->talk, &out);
 	write_out(r, &out);
 	buf_deinit(&out);
 	if (got < 0)
@@ -392,13 +392,13 @@ static const char *type_of(enum http_mode mode)
 static bool upgrade(struct reader *r, const struct asked *a, struct buf *out)
 {
 	size_t len;
-	int err = ws_answer(a->raw, out, &len);
+	int err = ws_handle_request(a->raw, out, &len);
 
 	if (!err) {
 		buf_truncate(out, out->len - 2); /* the empty line */
 		(void)buf_put(out, buf_bytes(&r->fields));
 		(void)buf_put_str(out, "Cache-Control: no-store\r\n\r\n");
-		talk_init(&r->talk, loop_now(r->http->o.loop));
+		ws_session_init(&r->talk, loop_now(r->http->o.loop));
 	}
 	return !err;
 }

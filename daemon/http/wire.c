@@ -125,7 +125,7 @@ void wire_resume(struct wire *w)
 void wire_close(struct wire *w, int64_t linger_ms)
 {
 	if (w->is_tls) {
-		web_bye(&w->tls);
+		web_shutdown(&w->tls);
 		flush(w);
 		web_deinit(&w->tls);
 	}

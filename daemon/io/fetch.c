@@ -147,7 +147,7 @@ static void on_data(void *arg, struct bytes in)
 	if (!err && tls == P2P_ERR_CLOSED && f->step == STEP_ANSWER)
 		err = reply_end(&f->reply);
 	if (f->reply.state == REPLY_WHOLE)
-		web_bye(&f->web);
+		web_shutdown(&f->web);
 	flush(f);
 	if (err || f->reply.state == REPLY_WHOLE)
 		end(f, err, NULL);

@@ -100,7 +100,7 @@ size_t interface_networks(struct maddr_ip *ret, uint8_t *ret_bits, size_t max)
 		for (struct ifaddrs *i = all; i && count < max; i = i->ifa_next) {
 			struct maddr_ip ip;
 
-			if (!i->ifa_addr || !(i->ifa_flags & IFF_UP) || netif_is_inner(i->ifa_name) != inner ||
+			if (!i->ifa_addr || !(i->ifa_flags & IFF_UP) || netif_is_host_local(i->ifa_name) != inner ||
 				!ip_from_sockaddr(i->ifa_addr, &ip))
 				continue;
 			ip.port = 0;

@@ -64,7 +64,7 @@ size_t multicast_links(struct multicast_link ret[MULTICAST_LINKS_MAX])
 		struct multicast_link *link;
 		struct maddr_ip ip;
 
-		if (!i->ifa_addr || (i->ifa_flags & (wanted | IFF_LOOPBACK)) != wanted || netif_is_inner(i->ifa_name) ||
+		if (!i->ifa_addr || (i->ifa_flags & (wanted | IFF_LOOPBACK)) != wanted || netif_is_host_local(i->ifa_name) ||
 			!ip_from_sockaddr(i->ifa_addr, &ip) || interface_is_expiring(&expiring, &ip))
 			continue;
 		link = link_of(ret, &count, if_nametoindex(i->ifa_name), ip.family);

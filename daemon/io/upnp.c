@@ -56,7 +56,7 @@ static bool find(struct upnp_errand *e, struct UPNPUrls *urls, struct IGDdatas *
 	return kind == 1;
 }
 
-static const char *add(const struct UPNPUrls *urls, const struct IGDdatas *data, const char *lan, struct portmap_given *p)
+static const char *add(const struct UPNPUrls *urls, const struct IGDdatas *data, const char *lan, struct portmap_upnp_port *p)
 {
 	char inside[8], outside[8], seconds[12];
 	const char *protocol = p->is_udp ? "UDP" : "TCP";
@@ -73,7 +73,7 @@ static const char *add(const struct UPNPUrls *urls, const struct IGDdatas *data,
 		: "the router rejected the request";
 }
 
-static void take_back(const struct UPNPUrls *urls, const struct IGDdatas *data, const struct portmap_given *p)
+static void take_back(const struct UPNPUrls *urls, const struct IGDdatas *data, const struct portmap_upnp_port *p)
 {
 	char outside[8];
 

@@ -13,7 +13,7 @@
 struct upnp_errand {
 	struct maddr_ip client;  /* our address on the way to the router */
 	bool is_end;             /* take the ports back instead */
-	struct portmap_given ports[PORTMAP_PORTS_MAX]; /* asked for; then what became of each */
+	struct portmap_upnp_port ports[PORTMAP_PORTS_MAX]; /* asked for; then what became of each */
 	size_t count;
 	struct maddr_ip ip;      /* the router's outside; family 0: there is none that speaks it */
 	char url[UPNP_URL_SIZE]; /* where it describes itself; "": it is looked for, and written here */

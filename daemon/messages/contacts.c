@@ -20,7 +20,7 @@ struct entry {
 	struct contacts *of;
 	struct contact c; /* borrows from `raw` */
 	struct buf raw;
-	char name[CARD_NAME_SIZE];
+	char name[NODE_NAME_SIZE];
 	struct dial *dial; /* NULL: none is under way */
 	unsigned failures; /* in a row */
 	int err;           /* of the last one */

@@ -14,7 +14,7 @@ struct question {
 	struct list node; /* in reach.questions */
 	struct reach *r;
 	struct stream *stream;
-	struct autonat_ask ask;
+	struct autonat_client ask;
 	struct buf out;
 	struct peer_id of;
 	struct maddr at; /* where that one is */
@@ -25,7 +25,7 @@ struct question {
 static void question_free(struct question *q)
 {
 	list_remove(&q->node);
-	autonat_ask_deinit(&q->ask);
+	autonat_client_deinit(&q->ask);
 	buf_deinit(&q->out);
 	free(q);
 }
@@ -34,10 +34,10 @@ static void question_free(struct question *q)
 static void finish(struct question *q)
 {
 	static const char *const results[] = {
-		[AUTONAT_NOTHING] = "no_answer", [AUTONAT_REACHED] = "reached", [AUTONAT_NOT_REACHED] = "not_reached"};
+		[AUTONAT_INCONCLUSIVE] = "no_answer", [AUTONAT_REACHED] = "reached", [AUTONAT_NOT_REACHED] = "not_reached"};
 	char text[MADDR_TEXT_MAX + 1];
 	struct reach *r = q->r;
-	enum autonat_found found = autonat_ask_found(&q->ask);
+	enum autonat_result found = autonat_client_result(&q->ask);
 	struct maddr addr = q->ask.addr;
 	struct peer_id of = q->of;
 
@@ -50,7 +50,7 @@ static void finish(struct question *q)
 
 static void say(struct question *q)
 {
-	while (reach_write(q->stream, &q->out) && autonat_ask_send(&q->ask, &q->out))
+	while (reach_write(q->stream, &q->out) && autonat_client_send(&q->ask, &q->out))
 		;
 }
 
@@ -60,7 +60,7 @@ static void on_data(struct stream *s, struct bytes in)
 	struct reach *r = q->r;
 	mono_t now = loop_now(r->loop);
 	bool had_paid = q->ask.has_paid;
-	int err = autonat_ask_recv(&q->ask, in, !r->paid_at.ns || mono_since_ms(now, r->paid_at) >= PAY_MS);
+	int err = autonat_client_recv(&q->ask, in, !r->paid_at.ns || mono_since_ms(now, r->paid_at) >= PAY_MS);
 
 	if (err == P2P_ERR_AGAIN) {
 		if (q->ask.has_paid && !had_paid)
@@ -133,10 +133,10 @@ static void ask(struct reach *r, const struct maddr *about, uint64_t conn, const
 	q->of = *of;
 	if (swarm_get(r->o.swarm, conn, &c))
 		q->at = c.remote;
-	autonat_ask_init(&q->ask, about, rng_u64(swarm_rng(r->o.swarm)));
+	autonat_client_init(&q->ask, about, rng_u64(swarm_rng(r->o.swarm)));
 	list_append(&r->questions, &q->node);
 	if (stream_open(r->o.streams, conn, AUTONAT_PROTOCOL, &question_handler, q,
-		    mono_add_ms(loop_now(r->loop), AUTONAT_ASK_MS), &q->stream)) {
+		    mono_add_ms(loop_now(r->loop), AUTONAT_REQUEST_MS), &q->stream)) {
 		finish(q);
 		return;
 	}
@@ -154,7 +154,7 @@ void reach_ask_next(struct reach *r)
 		return;
 	find_servers(r, &all);
 	while (dialable_next(&r->d, all.peers, all.count, now, &addr, &peer)) {
-		dialable_asked(&r->d, addr, &all.peers[peer], now);
+		dialable_mark_pending(&r->d, addr, &all.peers[peer], now);
 		ask(r, &r->d.at[addr].addr, all.conns[peer], &all.peers[peer]);
 	}
 	loop_timer_set(r->loop, &r->timer, dialable_deadline(&r->d, all.peers, all.count, now));
@@ -222,7 +222,7 @@ static void back_free(struct back *b)
 static bool is_answer(struct reach *r, uint64_t nonce, enum maddr_kind over)
 {
 	list_each(node, &r->questions)
-		if (autonat_ask_back(&list_entry(node, struct question, node)->ask, nonce, over))
+		if (autonat_client_accept_nonce(&list_entry(node, struct question, node)->ask, nonce, over))
 			return true;
 	return false;
 }

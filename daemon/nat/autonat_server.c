@@ -12,7 +12,7 @@
 #include "daemon/net/quic_ports.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/libp2p/autonat_serve.h"
+#include "proto/libp2p/autonat_server.h"
 #include "proto/noise/noise.h"
 #include "proto/tls/tls.h"
 
@@ -30,7 +30,7 @@ struct shadow {
 struct reach_server {
 	struct reach *r;
 	struct shadow *shadow; /* NULL: nobody has asked yet */
-	struct autonat_pace pace;
+	struct autonat_limiter pace;
 	struct list jobs;
 	unsigned job_count;
 	struct reach_stats stats;
@@ -235,9 +235,9 @@ static void dial(struct job *j)
 /* ---- the question's stream ---- */
 
 /* What we are ourselves is not dialled, nor the router before us: whoever is behind it, too, learns nothing that way. */
-static void means_of(struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + REACH_SEEN_MAX], struct autonat_means *ret)
+static void means_of(struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + REACH_SEEN_MAX], struct autonat_capabilities *ret)
 {
-	*ret = (struct autonat_means){.tcp = r->o.speaks_tcp, .quic = r->o.speaks_quic, .own = own};
+	*ret = (struct autonat_capabilities){.tcp = r->o.speaks_tcp, .quic = r->o.speaks_quic, .own = own};
 	reach_look_at_nets(r);
 	for (size_t i = 0; i < r->net_count; i++) {
 		struct maddr_ip ip = r->nets[i].ip;
@@ -253,7 +253,7 @@ static void means_of(struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + RE
 		own[ret->own_count++] = r->seen[i];
 }
 
-static int take_old(struct job *j, struct bytes in, const struct autonat_means *means, bool is_allowed)
+static int take_old(struct job *j, struct bytes in, const struct autonat_capabilities *means, bool is_allowed)
 {
 	struct autonat_1_dial asked;
 	struct bytes message;
@@ -266,7 +266,7 @@ static int take_old(struct job *j, struct bytes in, const struct autonat_means *
 	if (err)
 		return err;
 	for (i = 0; i < asked.addr_count; i++) /* nobody pays here: his own address or none */
-		if (autonat_is_own(&asked.addrs[i], &j->s.asker))
+		if (autonat_is_client_ip(&asked.addrs[i], &j->s.asker))
 			asked.addrs[kept++] = asked.addrs[i];
 	i = autonat_choose(asked.addrs, kept, means);
 	if (!peer_id_eq(&asked.peer, &j->peer) || !is_allowed || i == kept) {
@@ -276,7 +276,7 @@ static int take_old(struct job *j, struct bytes in, const struct autonat_means *
 	}
 	j->s.addr = asked.addrs[i];
 	(void)maddr_split_peer(&j->s.addr, NULL);
-	j->s.phase = AUTONAT_DIALS;
+	j->s.phase = AUTONAT_DIALING;
 	return 0;
 }
 
@@ -285,14 +285,14 @@ static void on_data(struct stream *st, struct bytes in)
 	struct maddr_ip own[INTERFACE_IPS_MAX + REACH_SEEN_MAX];
 	struct job *j = stream_user(st);
 	struct reach_server *s = j->of;
-	struct autonat_means means;
+	struct autonat_capabilities means;
 	int err;
 
-	if (j->s.phase == AUTONAT_DIALS || j->s.phase == AUTONAT_ENDED)
+	if (j->s.phase == AUTONAT_DIALING || j->s.phase == AUTONAT_ENDED)
 		return; /* there is nothing to say any more */
 	if (!j->is_counted) {
 		j->is_counted = true;
-		j->is_allowed = autonat_pace_take(&s->pace, &j->peer, loop_now(s->r->loop));
+		j->is_allowed = autonat_limiter_admit(&s->pace, &j->peer, loop_now(s->r->loop));
 	}
 	means_of(s->r, own, &means);
 	err = j->is_old ? take_old(j, in, &means, j->is_allowed)
@@ -305,7 +305,7 @@ static void on_data(struct stream *st, struct bytes in)
 	}
 	s->stats.refused += j->s.phase == AUTONAT_ENDED;
 	say(j);
-	if (j->s.phase == AUTONAT_DIALS)
+	if (j->s.phase == AUTONAT_DIALING)
 		dial(j);
 }
 
@@ -345,7 +345,7 @@ static bool take(struct reach_server *s, struct stream *st, bool is_old)
 	autonat_server_init(&j->s, &from);
 	list_append(&s->jobs, &j->node);
 	s->job_count++;
-	stream_attach(st, &handler, j, mono_add_ms(loop_now(s->r->loop), 2 * AUTONAT_ASK_MS));
+	stream_attach(st, &handler, j, mono_add_ms(loop_now(s->r->loop), 2 * AUTONAT_REQUEST_MS));
 	return true;
 }
 

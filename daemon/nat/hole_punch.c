@@ -108,7 +108,7 @@ static void not_yet(struct punch *h)
 
 	h->step = PUNCH_RESTS;
 	if (h->side == CONN_LISTENER)
-		loop_timer_in_ms(p->loop, &h->timer, dcutr_not_yet_ms(h->not_yets++));
+		loop_timer_in_ms(p->loop, &h->timer, dcutr_start_retry_ms(h->not_yets++));
 }
 
 /* One try is over. Who was called has the next ones to plan. */
@@ -130,7 +130,7 @@ static void failed(struct punch *h)
 	if (++h->tries % DCUTR_TRIES)
 		loop_timer_set(p->loop, &h->timer, now);
 	else
-		loop_timer_in_ms(p->loop, &h->timer, dcutr_again_ms(h->tries / DCUTR_TRIES));
+		loop_timer_in_ms(p->loop, &h->timer, dcutr_backoff_ms(h->tries / DCUTR_TRIES));
 }
 
 static void say(struct stream *s, enum dcutr_type type, const struct punches *with_ours)

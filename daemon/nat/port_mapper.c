@@ -53,7 +53,7 @@ static void on_done(void *arg)
 	if (r) {
 		r->errand = NULL;
 		memcpy(r->url, x->e.url, sizeof(r->url));
-		if (portmap_take_upnp(&r->map, &x->e.ip, x->e.ports, x->e.count, loop_now(r->o.loop)))
+		if (portmap_finish_upnp(&r->map, &x->e.ip, x->e.ports, x->e.count, loop_now(r->o.loop)))
 			r->o.on_changed(r->o.arg);
 		go_on(r);
 	}
@@ -70,8 +70,8 @@ static struct errand *errand_new(struct router *r)
 
 static void ask_by_upnp(struct router *r)
 {
-	struct portmap_given ports[PORTMAP_PORTS_MAX];
-	size_t count = r->errand ? 0 : portmap_ask_upnp(&r->map, ports, loop_now(r->o.loop));
+	struct portmap_upnp_port ports[PORTMAP_PORTS_MAX];
+	size_t count = r->errand ? 0 : portmap_begin_upnp(&r->map, ports, loop_now(r->o.loop));
 
 	if (!count)
 		return;
@@ -92,7 +92,7 @@ static void end_upnp(struct router *r)
 	for (size_t i = 0; r->map.protocol == PORTMAP_UPNP && i < r->map.count; i++)
 		if (r->map.ports[i].outside.family)
 			x->e.ports[x->e.count++] =
-				(struct portmap_given){r->map.ports[i].is_udp, r->map.ports[i].inside, r->map.ports[i].outside.port, NULL};
+				(struct portmap_upnp_port){r->map.ports[i].is_udp, r->map.ports[i].inside, r->map.ports[i].outside.port, NULL};
 	if (x->e.count)
 		aside(r->o.loop, on_work, on_done, x);
 	else
@@ -130,7 +130,7 @@ static void on_unreachable(void *arg, const struct maddr_ip *remote, int err)
 
 	if (err != P2P_ERR_REFUSED || !is_router(r, remote))
 		return;
-	portmap_is_shut(&r->map, loop_now(r->o.loop));
+	portmap_on_port_unreachable(&r->map, loop_now(r->o.loop));
 	go_on(r);
 }
 
@@ -154,7 +154,7 @@ static void stop(struct router *r)
 	if (!r->udp)
 		return;
 	for (size_t i = 0; i < r->map.count; i++)
-		if (portmap_end(&r->map, i, &r->out))
+		if (portmap_put_delete(&r->map, i, &r->out))
 			send_out(r);
 	end_upnp(r);
 	if (r->errand) {

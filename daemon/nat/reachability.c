@@ -52,7 +52,7 @@ void reach_listen(struct reach *r, void (*on_changed)(void *arg, enum reach_stat
 
 static void settle(struct reach *r)
 {
-	enum reach_state state = dialable_now(&r->d);
+	enum reach_state state = dialable_get_state(&r->d);
 
 	if (r->state == state)
 		return;
@@ -143,7 +143,7 @@ void reach_set_mapped(struct reach *r, const struct maddr *addrs, size_t count)
 		r->mapped[i] = addrs[i];
 	look_at_addresses(r);
 	for (size_t i = 0; i < r->mapped_count; i++)
-		dialable_again(&r->d, &r->mapped[i], loop_now(r->loop));
+		dialable_recheck(&r->d, &r->mapped[i], loop_now(r->loop));
 	reach_ask_next(r);
 }
 
@@ -168,14 +168,14 @@ bool reach_is_elsewhere(const struct swarm_conn *c)
 	return maddr_reach(&c->remote) == MADDR_REACH_PUBLIC && maddr_kind(&c->remote) != MADDR_CIRCUIT;
 }
 
-void reach_tried(struct reach *r, const struct maddr *addr, const struct peer_id *by, enum autonat_found found)
+void reach_tried(struct reach *r, const struct maddr *addr, const struct peer_id *by, enum autonat_result found)
 {
 	for (size_t i = 0; i < r->d.count; i++) {
 		enum reach_state before = r->d.at[i].state;
 
 		if (!maddr_eq(&r->d.at[i].addr, addr))
 			continue;
-		(void)dialable_tried(&r->d, addr, by, found, loop_wall(r->loop), loop_now(r->loop));
+		(void)dialable_record_result(&r->d, addr, by, found, loop_wall(r->loop), loop_now(r->loop));
 		if (r->d.at[i].state != before)
 			r->o.on_address(r->o.arg, &r->d.at[i]);
 		break;

@@ -7,7 +7,7 @@
 #include "daemon/io/interfaces.h"
 #include "daemon/nat/reachability.h"
 #include "proto/autotls/reach.h"
-#include "proto/libp2p/autonat_ask.h"
+#include "proto/libp2p/autonat_client.h"
 
 struct reach_server; /* reach_serve.c */
 
@@ -50,7 +50,7 @@ void reach_look_at_nets(struct reach *r);
 /* Does the other end have a public address, and are we connected to it ourselves, by no relay? */
 bool reach_is_elsewhere(const struct swarm_conn *c);
 /* An attempt at one of our addresses. */
-void reach_tried(struct reach *r, const struct maddr *addr, const struct peer_id *by, enum autonat_found found);
+void reach_tried(struct reach *r, const struct maddr *addr, const struct peer_id *by, enum autonat_result found);
 
 /* ---- reach_ask.c ---- */
 

@@ -27,7 +27,7 @@ struct relay_client {
 	struct relay_client_opts opts;
 	struct swarm *swarm;
 	struct loop *loop;
-	struct relay_seek seek;
+	struct relay_selector seek;
 	bool is_wanted;
 	struct list talks;
 	size_t calls;
@@ -37,7 +37,7 @@ struct relay_client {
 		wall_t until; /* it is asked for again before */
 		struct maddr addrs[RELAY_ADDRS_EACH];
 		size_t count;
-	} places[RELAY_SEATS]; /* held; conn 0: none */
+	} places[RELAY_SLOTS]; /* held; conn 0: none */
 	struct timer timer;
 };
 
@@ -63,7 +63,7 @@ static struct talk *talk_new(struct relay_client *r, uint64_t conn)
 
 static void place_end(struct relay_client *r, uint64_t conn)
 {
-	for (size_t i = 0; i < RELAY_SEATS; i++)
+	for (size_t i = 0; i < RELAY_SLOTS; i++)
 		if (r->places[i].conn == conn) {
 			log_info("NETWORK", "relay_place_gone", kv_peer("relay", &r->places[i].relay));
 			r->places[i].conn = 0;
@@ -91,7 +91,7 @@ static void place_note(struct relay_client *r, const struct swarm_conn *c, const
 	size_t at = 0;
 	bool is_new = true;
 
-	for (size_t i = 0; i < RELAY_SEATS; i++) {
+	for (size_t i = 0; i < RELAY_SLOTS; i++) {
 		if (r->places[i].conn == c->id)
 			is_new = false;
 		if (r->places[i].conn == c->id || (is_new && !r->places[i].conn))
@@ -110,7 +110,7 @@ static void place_note(struct relay_client *r, const struct swarm_conn *c, const
 static void refused(struct relay_client *r, uint64_t conn, const char *why)
 {
 	log_debug("NETWORK", "relay_place_refused", kv_uint("conn", conn), kv_text("reason", why));
-	relay_seek_refused(&r->seek, conn, loop_now(r->loop));
+	relay_selector_on_refused(&r->seek, conn, loop_now(r->loop));
 	place_end(r, conn);
 	relay_client_look(r);
 }
@@ -121,14 +121,14 @@ static void given(struct relay_client *r, uint64_t conn, const struct relay_mess
 	struct swarm_conn c;
 
 	if (!r->is_wanted || !swarm_get(r->swarm, conn, &c)) {
-		(void)relay_seek_gone(&r->seek, conn);
+		(void)relay_selector_on_closed(&r->seek, conn);
 		return;
 	}
 	if (relay_reservation_check(m, &c.peer, swarm_self(r->swarm), wall)) {
 		refused(r, conn, "voucher");
 		return;
 	}
-	if (relay_seek_given(&r->seek, conn, (int64_t)(m->expires - (uint64_t)wall.sec) * 1000, loop_now(r->loop)))
+	if (relay_selector_on_granted(&r->seek, conn, (int64_t)(m->expires - (uint64_t)wall.sec) * 1000, loop_now(r->loop)))
 		place_note(r, &c, m);
 	relay_client_look(r);
 }
@@ -182,7 +182,7 @@ static void reserve(struct relay_client *r, uint64_t conn)
 	if (stream_open(r->opts.streams, conn, RELAY_HOP_PROTOCOL, &reserves, t,
 		    mono_add_ms(loop_now(r->loop), RELAY_RESERVE_MS), &t->stream)) {
 		talk_free(t);
-		relay_seek_refused(&r->seek, conn, loop_now(r->loop));
+		relay_selector_on_refused(&r->seek, conn, loop_now(r->loop));
 		place_end(r, conn); /* it was to be renewed */
 		return;
 	}
@@ -214,10 +214,10 @@ static size_t offers(const struct relay_client *r, struct relay_offer ret[OFFERS
 /* A peer that has stopped relaying opens no more circuits, so a reservation there is useless. */
 static void drop_withdrawn(struct relay_client *r)
 {
-	for (size_t i = 0; i < RELAY_SEATS; i++) {
+	for (size_t i = 0; i < RELAY_SLOTS; i++) {
 		uint64_t conn = r->places[i].conn;
 
-		if (conn && !relays(r, conn) && relay_seek_gone(&r->seek, conn))
+		if (conn && !relays(r, conn) && relay_selector_on_closed(&r->seek, conn))
 			place_end(r, conn);
 	}
 }
@@ -234,9 +234,9 @@ void relay_client_look(struct relay_client *r)
 	if (!r->opts.is_named)
 		drop_withdrawn(r);
 	count = offers(r, all);
-	while ((conn = relay_seek_next(&r->seek, all, count, r->opts.rng, now)) != 0)
+	while ((conn = relay_selector_next(&r->seek, all, count, r->opts.rng, now)) != 0)
 		reserve(r, conn);
-	loop_timer_set(r->loop, &r->timer, mono_max(relay_seek_deadline(&r->seek), mono_add_ms(now, RELAY_REST_MS / 10)));
+	loop_timer_set(r->loop, &r->timer, mono_max(relay_selector_deadline(&r->seek), mono_add_ms(now, RELAY_BACKOFF_MS / 10)));
 }
 
 static void on_timer(void *arg, mono_t now)
@@ -251,9 +251,9 @@ void relay_client_want(struct relay_client *r, bool is_wanted)
 	if (r->is_wanted == is_wanted)
 		return;
 	r->is_wanted = is_wanted;
-	for (size_t i = 0; i < RELAY_SEATS; i++)
+	for (size_t i = 0; i < RELAY_SLOTS; i++)
 		if (!is_wanted && r->places[i].conn) {
-			(void)relay_seek_gone(&r->seek, r->places[i].conn);
+			(void)relay_selector_on_closed(&r->seek, r->places[i].conn);
 			place_end(r, r->places[i].conn);
 		}
 	if (!is_wanted)
@@ -270,7 +270,7 @@ size_t relay_client_addrs(const struct relay_client *r, struct maddr *ret, size_
 {
 	size_t count = 0;
 
-	for (size_t i = 0; i < RELAY_SEATS; i++)
+	for (size_t i = 0; i < RELAY_SLOTS; i++)
 		for (size_t k = 0; r->places[i].conn && k < r->places[i].count && count < max; k++)
 			ret[count++] = r->places[i].addrs[k];
 	return count;
@@ -278,7 +278,7 @@ size_t relay_client_addrs(const struct relay_client *r, struct maddr *ret, size_
 
 bool relay_client_at(const struct relay_client *r, size_t i, struct peer_id *ret, wall_t *ret_until)
 {
-	for (size_t at = 0; at < RELAY_SEATS; at++)
+	for (size_t at = 0; at < RELAY_SLOTS; at++)
 		if (r->places[at].conn && i-- == 0) {
 			*ret = r->places[at].relay;
 			if (ret_until)
@@ -342,7 +342,7 @@ static const struct stream_handler is_called = {.on_data = call_on_data, .on_gon
 
 static bool has_place(const struct relay_client *r, uint64_t conn)
 {
-	for (size_t i = 0; i < RELAY_SEATS; i++)
+	for (size_t i = 0; i < RELAY_SLOTS; i++)
 		if (r->places[i].conn == conn)
 			return true;
 	return false;
@@ -375,7 +375,7 @@ static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end h
 	(void)how;
 	(void)err;
 	(void)why;
-	if (relay_seek_gone(&r->seek, c->id)) {
+	if (relay_selector_on_closed(&r->seek, c->id)) {
 		place_end(r, c->id);
 		relay_client_look(r);
 	}

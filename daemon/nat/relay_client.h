@@ -2,13 +2,13 @@
 /* relay_client.h: places at relays, for a node that nobody can dial, and the calls that come by them (nat.md 3.1, 3.2;
  * features.md P-034).
  *
- * While places are wanted, up to RELAY_SEATS are held at connected peers that relay_client_opts.may_ask allows. Who
+ * While places are wanted, up to RELAY_SLOTS are held at connected peers that relay_client_opts.may_ask allows. Who
  * calls there becomes a connection like any other, judged by the swarm's judge when it has proven itself. */
 #ifndef P2POS_NAT_RELAY_CLIENT_H
 #define P2POS_NAT_RELAY_CLIENT_H
 
 #include "daemon/net/identify.h"
-#include "proto/libp2p/relay_seek.h"
+#include "proto/libp2p/relay_selector.h"
 
 #define RELAY_ADDRS_EACH  2     /* of a relay's addresses lead to us; further ones would say nothing new */
 #define RELAY_RESERVE_MS  10000 /* for the answer */

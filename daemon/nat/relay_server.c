@@ -19,7 +19,7 @@ struct carried {
 	struct {
 		struct stream *stream; /* NULL: not there yet, or over */
 		struct peer_id peer;
-		struct relay_pace pace; /* of what it says */
+		struct relay_bucket pace; /* of what it says */
 		bool has_ended;      /* it says nothing more … */
 		bool is_ended;       /* … and neither does the other one to it */
 	} end[2];
@@ -37,7 +37,7 @@ struct relay_server {
 	struct relay_server_opts opts;
 	struct swarm *swarm;
 	struct loop *loop;
-	struct relay_book *book;
+	struct relay_table *book;
 	struct list carried;
 	size_t asks; /* of these, not joined */
 	struct relay_server_stats stats;
@@ -48,7 +48,7 @@ static void carried_free(struct carried *c)
 	struct relay_server *r = c->server;
 
 	if (c->is_counted)
-		relay_book_end(r->book, &c->end[CALLER].peer, &c->end[CALLED].peer);
+		relay_table_close_circuit(r->book, &c->end[CALLER].peer, &c->end[CALLED].peer);
 	r->asks -= !c->is_joined;
 	loop_timer_stop(r->loop, &c->timer);
 	framed_deinit(&c->in);
@@ -76,12 +76,12 @@ static size_t pass(struct carried *c, int from, struct bytes in)
 {
 	struct relay_server *r = c->server;
 	mono_t now = loop_now(r->loop);
-	size_t n = relay_pace_room(&c->end[from].pace, in.len, now);
+	size_t n = relay_bucket_available(&c->end[from].pace, in.len, now);
 
 	if (!c->end[!from].stream)
 		return in.len;
 	n = n ? stream_write(c->end[!from].stream, bytes_head(in, n)) : 0;
-	relay_pace_passed(&c->end[from].pace, n);
+	relay_bucket_consume(&c->end[from].pace, n);
 	r->stats.bytes += n;
 	if (n)
 		c->moved = now;
@@ -116,8 +116,8 @@ static void arm(struct carried *c)
 		if (!waits(c, from))
 			continue;
 		at = mono_min(at, mono_add_ms(c->moved, RELAY_STALL_MS));
-		if (!relay_pace_room(&c->end[from].pace, 1, loop_now(c->server->loop)))
-			at = mono_min(at, relay_pace_next(&c->end[from].pace));
+		if (!relay_bucket_available(&c->end[from].pace, 1, loop_now(c->server->loop)))
+			at = mono_min(at, relay_bucket_next_refill(&c->end[from].pace));
 	}
 	loop_timer_set(c->server->loop, &c->timer, at);
 }
@@ -125,8 +125,8 @@ static void arm(struct carried *c)
 /* Its bytes are used up. */
 static bool is_spent(struct carried *c, int from)
 {
-	return mono_is_never(relay_pace_next(&c->end[from].pace)) &&
-	       !relay_pace_room(&c->end[from].pace, 1, loop_now(c->server->loop));
+	return mono_is_never(relay_bucket_next_refill(&c->end[from].pace)) &&
+	       !relay_bucket_available(&c->end[from].pace, 1, loop_now(c->server->loop));
 }
 
 /* What did not fit before. */
@@ -267,14 +267,14 @@ static void reserve(struct carried *c)
 	struct relay_message m = {.type = RELAY_STATUS, .status = RELAY_OK, .has_reservation = true, .has_limit = true};
 	struct buf voucher = BUF_INIT;
 	struct swarm_conn at;
-	enum relay_status status = relay_book_reserve(r->book, peer, conn, loop_now(r->loop));
+	enum relay_status status = relay_table_reserve(r->book, peer, conn, loop_now(r->loop));
 
 	if (status != RELAY_OK) {
 		refuse(c, status);
 		return;
 	}
 	r->stats.reserved++;
-	m.expires = (uint64_t)loop_wall(r->loop).sec + RELAY_PLACE_SEC;
+	m.expires = (uint64_t)loop_wall(r->loop).sec + RELAY_RESERVATION_SEC;
 	if (swarm_get(r->swarm, conn, &at))
 		m.addr_count = own_addrs(r, &at.remote, m.addrs);
 	if (relay_voucher_seal(&voucher, self_identity(r->opts.self), peer, m.expires) == 0)
@@ -303,7 +303,7 @@ static void join(struct carried *c)
 	if (limit.duration_sec)
 		c->until = mono_add_ms(now, limit.duration_sec * INT64_C(1000));
 	for (int i = CALLER; i <= CALLED; i++) {
-		relay_pace_init(&c->end[i].pace, &r->opts.terms, c->lasts, now);
+		relay_bucket_init(&c->end[i].pace, &r->opts.terms, c->lasts, now);
 		stream_attach(c->end[i].stream, &joined, c, MONO_NEVER);
 	}
 	stream_lasts(c->end[CALLER].stream); /* else this member could not have its place prolonged some day */
@@ -369,14 +369,14 @@ static enum relay_status begin_circuit(const struct carried *c, const struct pee
 
 	if (c->is_outside && is_member(r, to) && 2 * count_outside(r, to) >= r->opts.terms.circuits)
 		return RELAY_RESOURCE_LIMIT_EXCEEDED;
-	return relay_book_begin(r->book, &c->end[CALLER].peer, to);
+	return relay_table_open_circuit(r->book, &c->end[CALLER].peer, to);
 }
 
 static void connect_to(struct carried *c, const struct peer_id *peer)
 {
 	struct relay_server *r = c->server;
 	mono_t now = loop_now(r->loop);
-	uint64_t conn = relay_book_find(r->book, peer, now);
+	uint64_t conn = relay_table_find(r->book, peer, now);
 	struct relay_message m = {.type = RELAY_CONNECT, .peer = c->end[CALLER].peer};
 	bool may_call = conn && (!r->opts.may_call || r->opts.may_call(r->opts.arg, &c->end[CALLER].peer, conn));
 	enum relay_status status = may_call && !peer_id_eq(peer, &c->end[CALLER].peer)
@@ -488,7 +488,7 @@ static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end h
 	(void)how;
 	(void)err;
 	(void)why;
-	relay_book_gone(r->book, c->id);
+	relay_table_remove_conn(r->book, c->id);
 }
 
 struct relay_server *relay_server_new(const struct relay_server_opts *opts)
@@ -498,7 +498,7 @@ struct relay_server *relay_server_new(const struct relay_server_opts *opts)
 	r->opts = *opts;
 	r->swarm = streams_swarm(opts->streams);
 	r->loop = swarm_loop(r->swarm);
-	r->book = relay_book_new(&opts->terms);
+	r->book = relay_table_new(&opts->terms);
 	list_init(&r->carried);
 	/* Served once a process, with room for it. */
 	(void)streams_serve(opts->streams, RELAY_HOP_PROTOCOL, on_open, r);
@@ -517,7 +517,7 @@ void relay_server_free(struct relay_server *r)
 		c->end[CALLER].stream = c->end[CALLED].stream = NULL; /* freed already */
 		carried_free(c);
 	}
-	relay_book_free(r->book);
+	relay_table_free(r->book);
 	free(r);
 }
 
@@ -531,19 +531,19 @@ void relay_server_open(struct relay_server *r, bool is_open)
 void relay_server_set(struct relay_server *r, const struct relay_terms *terms)
 {
 	r->opts.terms = *terms;
-	relay_book_set(r->book, terms);
+	relay_table_set_limits(r->book, terms);
 }
 
 void relay_server_stats(const struct relay_server *r, struct relay_server_stats *ret)
 {
 	*ret = r->stats;
-	ret->places = relay_book_places(r->book);
-	ret->circuits = relay_book_circuits(r->book);
+	ret->places = relay_table_count_reservations(r->book);
+	ret->circuits = relay_table_count_circuits(r->book);
 }
 
 bool relay_server_has_reservation(const struct relay_server *r, const struct peer_id *peer)
 {
-	return relay_book_find(r->book, peer, loop_now(r->loop)) != 0;
+	return relay_table_find(r->book, peer, loop_now(r->loop)) != 0;
 }
 
 size_t relay_server_list_circuits(const struct relay_server *r, struct relay_circuit *ret, size_t max)

@@ -2,13 +2,13 @@
 /* relay_server.h: carries bytes between two peers of which one cannot be dialled (nat.md 3.2, 3.4; features.md P-035).
  *
  * A peer with RELAY_HOP_PROTOCOL in its grant may ask, unless `admits` refuses it. How much each of them gets is
- * proto/libp2p/relay_book.h's to say. Nothing is queued here: what the one end does not take stays with the other one's
+ * proto/libp2p/relay_table.h's to say. Nothing is queued here: what the one end does not take stays with the other one's
  * connection, and slows down who sends it. */
 #ifndef P2POS_NAT_RELAY_SERVER_H
 #define P2POS_NAT_RELAY_SERVER_H
 
 #include "daemon/net/identify.h"
-#include "proto/libp2p/relay_book.h"
+#include "proto/libp2p/relay_table.h"
 
 #define RELAY_ASK_MS   10000 /* for a question, and for the one who is called to answer */
 #define RELAY_ASKS_MAX 256   /* streams that are still being asked on; the next is reset. Non-members get half */

@@ -17,7 +17,7 @@ struct run;
 
 struct try {
 	struct run *run;
-	struct advice_path path;
+	struct ranked_path path;
 	struct dial *dial;         /* one of the two is under way, or neither */
 	struct ping_run *ping;
 	struct timer late;
@@ -50,7 +50,7 @@ static void stop(struct try *t)
 
 static void finish(struct run *r)
 {
-	struct advice_path good[PATHS_MAX];
+	struct ranked_path good[PATHS_MAX];
 	size_t count = 0;
 
 	for (size_t i = 0; i < r->count; i++) {
@@ -58,7 +58,7 @@ static void finish(struct run *r)
 		if (r->at[i].path.answered)
 			good[count++] = r->at[i].path;
 	}
-	advice_sort(good, count);
+	ranked_paths_sort(good, count);
 	loop_turn_end_cancel(&r->end);
 	list_remove(&r->node);
 	r->p->count--;
@@ -175,7 +175,7 @@ int paths_measure(struct paths *p, const struct peer_id *peer, const struct path
 		struct try *t = &r->at[i];
 
 		*t = (struct try){.run = r, .late = TIMER(on_late, t),
-			.path = {.addr = targets[i].addr, .transport = advice_transport(&targets[i].addr), .tries = PATHS_TRIES}};
+			.path = {.addr = targets[i].addr, .transport = ranked_path_transport(&targets[i].addr), .tries = PATHS_TRIES}};
 		if (targets[i].conn)
 			ping(t, targets[i].conn);
 		else

@@ -6,7 +6,7 @@
 
 #include "daemon/net/dialer.h"
 #include "daemon/net/ping.h"
-#include "proto/rpc/advice.h"
+#include "proto/rpc/path_ranking.h"
 
 #define PATHS_MAX      8   /* addresses of one run; further ones are not tried */
 #define PATHS_TRIES    3
@@ -33,7 +33,7 @@ struct paths_target {
 };
 
 /* Told once, never from inside paths_measure(): those that carry data, best first. */
-typedef void paths_done_fn(void *arg, const struct advice_path *paths, size_t count);
+typedef void paths_done_fn(void *arg, const struct ranked_path *paths, size_t count);
 
 /* P2P_ERR_FULL. `targets` is copied. */
 int paths_measure(struct paths *p, const struct peer_id *peer, const struct paths_target *targets, size_t count,

@@ -197,7 +197,7 @@ struct swarm_stats *swarm_counters(struct swarm *s);
  * brought it (dialer, listener). */
 struct swarm_birth {
 	uint64_t dial; /* for swarm_conn.dial */
-	/* Over WebSocket: a dialer's host as ws_ask() wants it, and within TLS the certificate or the
+	/* Over WebSocket: a dialer's host as ws_put_request() wants it, and within TLS the certificate or the
 	 * authorities, and whom a dialer wants proven there. Borrowed by the call. */
 	struct bytes ws_host;
 	struct web_cert *web;

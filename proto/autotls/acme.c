@@ -49,10 +49,10 @@ static void fail_quoting(struct acme *a, const json_t *problem, const char *othe
 	colon = type.len ? memrchr(type.at, ':', type.len) : NULL;
 	if (colon)
 		type = bytes_from(type, (size_t)(colon + 1 - type.at));
-	web_answer_quote(&text, type, QUOTE_MAX / 4);
+	https_quote_text(&text, type, QUOTE_MAX / 4);
 	if (text.len && detail.len)
 		(void)buf_put_str(&text, ": ");
-	web_answer_quote(&text, detail, QUOTE_MAX);
+	https_quote_text(&text, detail, QUOTE_MAX);
 	fail(a, text.len ? buf_cstr(&text) : otherwise);
 	buf_deinit(&text);
 }
@@ -70,7 +70,7 @@ static void fail_by_status(struct acme *a, unsigned status, const json_t *proble
 static void go(struct acme *a, enum acme_step step)
 {
 	a->step = step;
-	a->state = ACME_ASKS;
+	a->state = ACME_REQUESTING;
 }
 
 static bool keep_url(struct acme *a, enum acme_url which, struct bytes text)
@@ -185,7 +185,7 @@ static void begin_polling(struct acme *a, enum acme_step step, mono_t now)
 /* It has not made up its mind yet. */
 static void wait(struct acme *a, const struct http1_head *h, mono_t now)
 {
-	int64_t ms = web_answer_retry_after(h) * 1000;
+	int64_t ms = https_get_retry_after(h) * 1000;
 
 	if (ms < a->poll_ms)
 		ms = a->poll_ms;
@@ -194,7 +194,7 @@ static void wait(struct acme *a, const struct http1_head *h, mono_t now)
 	if (mono_before(a->give_up, a->until))
 		fail(a, "the CA did not finish within three minutes");
 	else
-		a->state = ACME_WAITS;
+		a->state = ACME_WAITING;
 }
 
 static void take_validation(struct acme *a, const struct http1_head *h, const json_t *o, mono_t now)
@@ -267,7 +267,7 @@ static bool is_bad_nonce(const json_t *problem)
 	       bytes_eq(type, BYTES_LIT("urn:ietf:params:acme:error:badNonce"));
 }
 
-static void refused(struct acme *a, const struct web_answer *answer)
+static void refused(struct acme *a, const struct https_response *answer)
 {
 	json_t *problem = NULL;
 
@@ -276,12 +276,12 @@ static void refused(struct acme *a, const struct web_answer *answer)
 		json_decref(problem);
 		return; /* the same again with the fresh one */
 	}
-	a->retry_after = web_answer_retry_after(answer->head);
+	a->retry_after = https_get_retry_after(answer->head);
 	fail_by_status(a, answer->head->status, problem);
 	json_decref(problem);
 }
 
-void acme_answer(struct acme *a, const struct web_answer *answer, mono_t now)
+void acme_handle_response(struct acme *a, const struct https_response *answer, mono_t now)
 {
 	json_t *o;
 
@@ -312,8 +312,8 @@ void acme_answer(struct acme *a, const struct web_answer *answer, mono_t now)
 
 void acme_tick(struct acme *a)
 {
-	if (a->state == ACME_WAITS)
-		a->state = ACME_ASKS;
+	if (a->state == ACME_WAITING)
+		a->state = ACME_REQUESTING;
 }
 
 void acme_published(struct acme *a)
@@ -373,7 +373,7 @@ static int put_payload(const struct acme *a, struct buf *out)
 	return 0;
 }
 
-void acme_question(struct acme *a, struct question *ret)
+void acme_build_request(struct acme *a, struct https_request *ret)
 {
 	static const enum acme_url urls[] = {
 		[ACME_DIRECTORY] = ACME_URL_DIRECTORY,
@@ -387,7 +387,7 @@ void acme_question(struct acme *a, struct question *ret)
 		[ACME_ISSUE] = ACME_URL_ORDER,
 		[ACME_DOWNLOAD] = ACME_URL_CERTIFICATE,
 	};
-	struct buf payload = BUF_WITH_MAX(QUESTION_BODY_BYTES_MAX / 2);
+	struct buf payload = BUF_WITH_MAX(HTTPS_BODY_BYTES_MAX / 2);
 	struct jws j = {a->o.account, a->url[urls[a->step]], a->nonce,
 		a->step == ACME_ACCOUNT ? NULL : a->url[ACME_URL_ACCOUNT]};
 
@@ -397,7 +397,7 @@ void acme_question(struct acme *a, struct question *ret)
 		(void)buf_put_str(&ret->fields, "Content-Type: application/jose+json\r\n");
 		if (a->step == ACME_DOWNLOAD)
 			(void)buf_put_str(&ret->fields, "Accept: application/pem-certificate-chain\r\n");
-		if (put_payload(a, &payload) || jws_seal(&j, buf_bytes(&payload), &ret->body))
+		if (put_payload(a, &payload) || jws_sign(&j, buf_bytes(&payload), &ret->body))
 			buf_reset(&ret->body); /* refused as malformed, with our own words in the reason */
 	}
 	buf_deinit(&payload);

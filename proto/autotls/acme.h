@@ -3,8 +3,8 @@
  * by way of a TXT record that somebody else publishes.
  *
  *   acme_init(&a, &opts);
- *   while it is ACME_ASKS        acme_question(&a, &q), and its answer to acme_answer()
- *            ACME_WAITS          nothing until `until`, then acme_tick()
+ *   while it is ACME_REQUESTING        acme_build_request(&a, &q), and its answer to acme_handle_response()
+ *            ACME_WAITING          nothing until `until`, then acme_tick()
  *            ACME_CHALLENGED     the name's TXT record has to say `value`; then acme_published()
  *            ACME_DONE           `chain` is the certificate and those above it, as PEM
  *            ACME_FAILED         `why` says at which step; leave the server alone for `retry_after` seconds
@@ -15,7 +15,7 @@
 #define P2POS_AUTOTLS_ACME_H
 
 #include "proto/autotls/jws.h"
-#include "proto/autotls/question.h"
+#include "proto/autotls/https.h"
 #include "proto/base/clock.h"
 
 #define ACME_URL_SIZE    512 /* of the server's; a longer one is refused */
@@ -32,7 +32,7 @@ struct acme_opts {
 	const struct es256 *key;     /* the certificate's */
 };
 
-enum acme_state { ACME_ASKS, ACME_WAITS, ACME_CHALLENGED, ACME_DONE, ACME_FAILED };
+enum acme_state { ACME_REQUESTING, ACME_WAITING, ACME_CHALLENGED, ACME_DONE, ACME_FAILED };
 
 /* In the order in which they are taken; the names of the steps are in acme.c. */
 enum acme_step {
@@ -69,7 +69,7 @@ struct acme {
 	char url[ACME_URLS][ACME_URL_SIZE];
 	char nonce[ACME_NONCE_SIZE]; /* for the next question; "" = none */
 	char value[JWS_HASH_SIZE];
-	char why[ANSWER_WHY_SIZE];
+	char why[HTTPS_ERROR_SIZE];
 	int64_t retry_after;
 	mono_t until;    /* it waits */
 	mono_t give_up;  /* the server has had its time by then */
@@ -82,9 +82,9 @@ struct acme {
 void acme_init(struct acme *a, const struct acme_opts *opts);
 void acme_deinit(struct acme *a);
 
-/* What is to be asked now; `ret` is as QUESTION_INIT. */
-void acme_question(struct acme *a, struct question *ret);
-void acme_answer(struct acme *a, const struct web_answer *answer, mono_t now);
+/* What is to be asked now; `ret` is as HTTPS_REQUEST_INIT. */
+void acme_build_request(struct acme *a, struct https_request *ret);
+void acme_handle_response(struct acme *a, const struct https_response *answer, mono_t now);
 void acme_tick(struct acme *a);
 void acme_published(struct acme *a);
 

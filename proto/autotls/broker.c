@@ -47,14 +47,14 @@ static int put_body(const struct broker *b, struct buf *out)
 	return err ? err : buf_put_str(out, "]}");
 }
 
-void broker_question(struct broker *b, struct question *ret)
+void broker_build_request(struct broker *b, struct https_request *ret)
 {
 	ret->method = "POST";
 	ret->url = b->url;
 	(void)peer_auth_put(&b->auth, &ret->fields);
 	if (b->cookies.len)
 		(void)buf_printf(&ret->fields, "Cookie: %s\r\n", buf_cstr(&b->cookies));
-	if (!peer_auth_is_met(&b->auth))
+	if (!peer_auth_is_server_verified(&b->auth))
 		return;
 	(void)buf_put_str(&ret->fields, "Content-Type: application/json\r\n");
 	if (*b->o.token)
@@ -87,23 +87,23 @@ static struct bytes behind(struct bytes text, const char *words)
 	return at ? bytes_from(text, (size_t)(at - text.at) + len) : BYTES_NONE;
 }
 
-static void refused(struct broker *b, const struct web_answer *a)
+static void refused(struct broker *b, const struct https_response *a)
 {
 	struct bytes said = behind(a->body, "error testing addresses: "), each = behind(said, "all dials failed\n  * ");
 	struct buf text = BUF_INIT;
 	bool is_dial = said.len > 0;
 
-	b->retry_after = web_answer_retry_after(a->head);
-	web_answer_quote(&text, each.len ? each : is_dial ? said : a->body, QUOTE_MAX);
+	b->retry_after = https_get_retry_after(a->head);
+	https_quote_text(&text, each.len ? each : is_dial ? said : a->body, QUOTE_MAX);
 	if (!text.len)
 		(void)buf_printf(&text, "HTTP status %u", a->head->status);
 	fail(b, is_dial ? "the broker could not dial this node" : "the broker rejected the request", buf_cstr(&text));
 	buf_deinit(&text);
 }
 
-void broker_answer(struct broker *b, const struct web_answer *a)
+void broker_handle_response(struct broker *b, const struct https_response *a)
 {
-	bool was_asked = peer_auth_is_met(&b->auth); /* with all that we want of it */
+	bool was_asked = peer_auth_is_server_verified(&b->auth); /* with all that we want of it */
 	int err;
 
 	if (a->why) {
@@ -111,7 +111,7 @@ void broker_answer(struct broker *b, const struct web_answer *a)
 		return;
 	}
 	keep_cookies(b, a->head);
-	err = peer_auth_answer(&b->auth, a->head);
+	err = peer_auth_handle_response(&b->auth, a->head);
 	if (err == P2P_ERR_AGAIN)
 		return;
 	if (err)

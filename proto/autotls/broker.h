@@ -7,7 +7,7 @@
 #define P2POS_AUTOTLS_BROKER_H
 
 #include "proto/autotls/peer_auth.h"
-#include "proto/autotls/question.h"
+#include "proto/autotls/https.h"
 #include "proto/http/url.h"
 #include "proto/multi/maddr.h"
 
@@ -24,7 +24,7 @@ struct broker_opts {
 	size_t addr_count;
 };
 
-enum broker_state { BROKER_ASKS, BROKER_DONE, BROKER_FAILED };
+enum broker_state { BROKER_REQUESTING, BROKER_DONE, BROKER_FAILED };
 
 struct broker {
 	struct broker_opts o; /* borrowed, with all that it points to */
@@ -32,7 +32,7 @@ struct broker {
 	char url[URL_BYTES_MAX + 1], host[URL_HOST_SIZE + 8];
 	struct peer_auth auth;
 	struct buf cookies;
-	char why[ANSWER_WHY_SIZE];
+	char why[HTTPS_ERROR_SIZE];
 	int64_t retry_after;
 };
 
@@ -40,8 +40,8 @@ struct broker {
 void broker_init(struct broker *b, const struct broker_opts *opts);
 void broker_deinit(struct broker *b);
 
-/* What is to be asked now; `ret` is as QUESTION_INIT. */
-void broker_question(struct broker *b, struct question *ret);
-void broker_answer(struct broker *b, const struct web_answer *answer);
+/* What is to be asked now; `ret` is as HTTPS_REQUEST_INIT. */
+void broker_build_request(struct broker *b, struct https_request *ret);
+void broker_handle_response(struct broker *b, const struct https_response *answer);
 
 #endif

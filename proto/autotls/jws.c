@@ -99,7 +99,7 @@ static int put_signed(struct buf *out, const struct jws *j, struct bytes payload
 	return err;
 }
 
-int jws_seal(const struct jws *j, struct bytes payload, struct buf *out)
+int jws_sign(const struct jws *j, struct bytes payload, struct buf *out)
 {
 	struct buf text = BUF_WITH_MAX(out->max);
 	uint8_t sig[ES256_SIGNATURE_BYTES];

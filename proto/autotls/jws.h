@@ -14,7 +14,7 @@ struct jws {
 };
 
 /* Appends the request's body around `payload`. P2P_ERR_TOO_LARGE, P2P_ERR_CRYPTO. */
-int jws_seal(const struct jws *j, struct bytes payload, struct buf *out);
+int jws_sign(const struct jws *j, struct bytes payload, struct buf *out);
 
 /* What names a key: the hash of its canonical form. P2P_ERR_CRYPTO. */
 int jws_thumbprint(const struct es256 *key, char ret[JWS_HASH_SIZE]);

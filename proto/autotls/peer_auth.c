@@ -11,8 +11,8 @@ static int verify_server(const struct peer_auth *a, struct bytes sig)
 	int err;
 
 	key_public_of(a->identity, &public);
-	peer_words_of_server(&text, bytes_str(a->ours), bytes_str(a->host), &public);
-	err = peer_words_decode(sig, &raw) ? P2P_ERR_SIGNATURE : key_verify(&a->server, buf_bytes(&text), buf_bytes(&raw));
+	auth_put_server_text(&text, bytes_str(a->ours), bytes_str(a->host), &public);
+	err = auth_decode_value(sig, &raw) ? P2P_ERR_SIGNATURE : key_verify(&a->server, buf_bytes(&text), buf_bytes(&raw));
 	buf_deinit(&text);
 	buf_deinit(&raw);
 	return err;
@@ -22,7 +22,7 @@ static void sign(const struct peer_auth *a, uint8_t ret[KEY_SIGNATURE_BYTES])
 {
 	struct buf text = BUF_INIT;
 
-	peer_words_of_client(&text, bytes_str(a->theirs), bytes_str(a->host), &a->server);
+	auth_put_client_text(&text, bytes_str(a->theirs), bytes_str(a->host), &a->server);
 	key_sign(a->identity, buf_bytes(&text), ret);
 	buf_deinit(&text);
 }
@@ -36,7 +36,7 @@ void peer_auth_init(struct peer_auth *a, const struct key_pair *identity, const 
 
 static int put_challenge(struct peer_auth *a, struct buf *out)
 {
-	peer_words_challenge(a->rng, a->ours);
+	auth_make_challenge(a->rng, a->ours);
 	return buf_printf(out, "challenge-server=\"%s\", ", a->ours);
 }
 
@@ -46,22 +46,22 @@ static int put_proof(const struct peer_auth *a, struct buf *out)
 	int err = buf_printf(out, "opaque=\"%s\", ", a->repeated);
 
 	sign(a, sig);
-	return err ? err : peer_words_put(out, "sig", sig, sizeof(sig));
+	return err ? err : auth_put_param(out, "sig", sig, sizeof(sig));
 }
 
 int peer_auth_put(struct peer_auth *a, struct buf *out)
 {
-	int err = buf_put_str(out, "Authorization: " PEER_WORDS_SCHEME " ");
+	int err = buf_put_str(out, "Authorization: " AUTH_SCHEME " ");
 
-	if (!err && (a->state == PEER_AUTH_OPENS || a->state == PEER_AUTH_ANSWERS))
+	if (!err && (a->state == PEER_AUTH_START || a->state == PEER_AUTH_CLIENT_FIRST))
 		err = put_challenge(a, out);
-	if (!err && a->state == PEER_AUTH_HAS_WORD)
+	if (!err && a->state == PEER_AUTH_HAS_BEARER)
 		err = buf_printf(out, "bearer=\"%s\"", a->repeated);
-	if (!err && (a->state == PEER_AUTH_OPENS || a->state == PEER_AUTH_ANSWERS))
-		err = peer_words_put_key(out, a->identity);
-	if (!err && a->state == PEER_AUTH_ANSWERS)
+	if (!err && (a->state == PEER_AUTH_START || a->state == PEER_AUTH_CLIENT_FIRST))
+		err = auth_put_key(out, a->identity);
+	if (!err && a->state == PEER_AUTH_CLIENT_FIRST)
 		err = buf_put_str(out, ", ");
-	if (!err && (a->state == PEER_AUTH_PROVES || a->state == PEER_AUTH_ANSWERS))
+	if (!err && (a->state == PEER_AUTH_SERVER_VERIFIED || a->state == PEER_AUTH_CLIENT_FIRST))
 		err = put_proof(a, out);
 	return err ? err : buf_put_str(out, "\r\n");
 }
@@ -71,28 +71,28 @@ int peer_auth_put(struct peer_auth *a, struct buf *out)
 /* 401: what it wants to be signed. */
 static int take_challenge(struct peer_auth *a, const struct http1_head *h)
 {
-	struct peer_words w;
-	int err = peer_words_read(http1_field(h, "www-authenticate", 0), &w);
+	struct auth_params w;
+	int err = auth_params_parse(http1_field(h, "www-authenticate", 0), &w);
 
 	if (err)
 		return err;
-	if (w.challenge_client.len < PEER_WORDS_TEXT_MIN || !text_copy(a->theirs, sizeof(a->theirs), w.challenge_client) ||
+	if (w.challenge_client.len < AUTH_CHALLENGE_TEXT_MIN || !text_copy(a->theirs, sizeof(a->theirs), w.challenge_client) ||
 		!text_copy(a->repeated, sizeof(a->repeated), w.opaque))
 		return P2P_ERR_PROTOCOL;
-	err = peer_words_key(w.key, &a->server);
+	err = auth_parse_key(w.key, &a->server);
 	if (!err && w.sig.len)
 		err = verify_server(a, w.sig);
 	if (err)
 		return err;
-	a->state = w.sig.len ? PEER_AUTH_PROVES : PEER_AUTH_ANSWERS;
+	a->state = w.sig.len ? PEER_AUTH_SERVER_VERIFIED : PEER_AUTH_CLIENT_FIRST;
 	return P2P_ERR_AGAIN;
 }
 
 /* It has looked at our proof, whatever it thought of the question around it. */
 static int take_word(struct peer_auth *a, const struct http1_head *h)
 {
-	struct peer_words w;
-	int err = peer_words_read(http1_field(h, "authentication-info", 0), &w);
+	struct auth_params w;
+	int err = auth_params_parse(http1_field(h, "authentication-info", 0), &w);
 
 	if (err)
 		return err;
@@ -101,17 +101,17 @@ static int take_word(struct peer_auth *a, const struct http1_head *h)
 	err = verify_server(a, w.sig);
 	if (err)
 		return err;
-	a->state = PEER_AUTH_HAS_WORD;
+	a->state = PEER_AUTH_HAS_BEARER;
 	return P2P_ERR_AGAIN;
 }
 
-int peer_auth_answer(struct peer_auth *a, const struct http1_head *h)
+int peer_auth_handle_response(struct peer_auth *a, const struct http1_head *h)
 {
 	switch (a->state) {
-	case PEER_AUTH_OPENS: return h->status == 401 ? take_challenge(a, h) : 0;
-	case PEER_AUTH_ANSWERS: return h->status == 401 ? P2P_ERR_REFUSED : take_word(a, h);
-	case PEER_AUTH_PROVES:
-	case PEER_AUTH_HAS_WORD: break;
+	case PEER_AUTH_START: return h->status == 401 ? take_challenge(a, h) : 0;
+	case PEER_AUTH_CLIENT_FIRST: return h->status == 401 ? P2P_ERR_REFUSED : take_word(a, h);
+	case PEER_AUTH_SERVER_VERIFIED:
+	case PEER_AUTH_HAS_BEARER: break;
 	}
 	return h->status == 401 ? P2P_ERR_REFUSED : 0;
 }

@@ -64,13 +64,13 @@ static bool is_utf16(struct bytes in)
 	return in.len >= 4 && !in.at[0] != !in.at[1] && !in.at[0] == !in.at[2] && !in.at[1] == !in.at[3];
 }
 
-static int flawed(struct plain_flaw *ret, const char *what, size_t line)
+static int flawed(struct plain_error *ret, const char *what, size_t line)
 {
-	*ret = (struct plain_flaw){what, line};
+	*ret = (struct plain_error){what, line};
 	return P2P_ERR_INVALID;
 }
 
-static int check_lines(struct bytes in, struct plain_flaw *ret_flaw)
+static int check_lines(struct bytes in, struct plain_error *ret_flaw)
 {
 	for (size_t line = 1; in.len; line++) {
 		const uint8_t *end = memchr(in.at, '\n', in.len);
@@ -85,7 +85,7 @@ static int check_lines(struct bytes in, struct plain_flaw *ret_flaw)
 	return 0;
 }
 
-int plain_text(struct bytes in, struct bytes *ret, struct plain_flaw *ret_flaw)
+int plain_text(struct bytes in, struct bytes *ret, struct plain_error *ret_flaw)
 {
 	struct bytes text;
 	int err;
@@ -104,7 +104,7 @@ int plain_text(struct bytes in, struct bytes *ret, struct plain_flaw *ret_flaw)
 
 int plain_word(struct bytes in, struct bytes *ret)
 {
-	struct plain_flaw ignored;
+	struct plain_error ignored;
 	int err = plain_text(in, ret, &ignored);
 
 	if (!err)

@@ -10,7 +10,7 @@
 #include "proto/base/bytes.h"
 
 /* Why a text cannot be read. */
-struct plain_flaw {
+struct plain_error {
 	const char *what; /* static; follows the name of the text: "is empty" */
 	size_t line;      /* from 1 on; 0 = the whole text */
 };
@@ -18,7 +18,7 @@ struct plain_flaw {
 /* The text without a byte-order mark and without blanks around, no-break and invisible ones too; line
  * breaks in front stay, so that the numbers of lines hold. Borrowed from `in`. P2P_ERR_INVALID with
  * `ret_flaw`: empty, UTF-16, another encoding than UTF-8, a zero byte. */
-int plain_text(struct bytes in, struct bytes *ret, struct plain_flaw *ret_flaw);
+int plain_text(struct bytes in, struct bytes *ret, struct plain_error *ret_flaw);
 
 /* The same of a single word, which has no lines; what is wrong with it is not told. */
 int plain_word(struct bytes in, struct bytes *ret);

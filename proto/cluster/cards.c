@@ -27,7 +27,7 @@ struct held_card {
 	int64_t drained_sec;
 	bool fresh;     /* others are still to be told */
 	bool contested; /* its name is somebody else's */
-	char label[CARD_NAME_SIZE + 1]; /* the name, with a mark behind it while it is contested; or "" */
+	char label[NODE_NAME_SIZE + 1]; /* the name, with a mark behind it while it is contested; or "" */
 	size_t len;
 	uint8_t sealed[];
 };
@@ -37,9 +37,9 @@ static struct bytes sealed_of(const struct held_card *h)
 	return bytes_of(h->sealed, h->len);
 }
 
-static void read_held(const struct held_card *h, struct card *ret)
+static void read_held(const struct held_card *h, struct metadata *ret)
 {
-	card_read(sealed_of(h), ret);
+	metadata_read(sealed_of(h), ret);
 }
 
 /* It ends with the signature, which is as good as a hash. */
@@ -163,7 +163,7 @@ void cards_review(struct core *c, wall_t wall)
 {
 	for (struct peer *p = c->peers; p; p = p->hh.next)
 		if (p->card && p->card->contested) {
-			char name[CARD_NAME_SIZE];
+			char name[NODE_NAME_SIZE];
 
 			(void)snprintf(name, sizeof(name), "%.*s", (int)name_of(p->card).len, p->card->label);
 			claim(c, p, bytes_str(name), false, wall);
@@ -175,13 +175,13 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 	struct peer *p = peer_find(c, peer);
 	struct name_owner changed;
 
-	if (!p || !p->card || !name.len || !card_name_eq(name_of(p->card), name))
+	if (!p || !p->card || !name.len || !metadata_name_eq(name_of(p->card), name))
 		return P2P_ERR_NOT_FOUND;
 	names_accept(&c->names, name, &p->id, &changed);
 	store_owner(c, &changed);
 	for (struct peer *o = c->peers; o; o = o->hh.next)
-		if (o->card && card_name_eq(name_of(o->card), name)) {
-			char own[CARD_NAME_SIZE];
+		if (o->card && metadata_name_eq(name_of(o->card), name)) {
+			char own[NODE_NAME_SIZE];
 
 			(void)snprintf(own, sizeof(own), "%.*s", (int)name_of(o->card).len, o->card->label);
 			claim(c, o, bytes_str(own), false, wall);
@@ -191,7 +191,7 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 
 /* ---- taking them in ---- */
 
-static void put_card(struct core *c, struct peer *p, struct bytes sealed, const struct card *card,
+static void put_card(struct core *c, struct peer *p, struct bytes sealed, const struct metadata *card,
 	bool is_news, wall_t wall)
 {
 	struct held_card *h = xcalloc(1, sizeof(*h) + sealed.len), *old = p->card;
@@ -236,11 +236,11 @@ static void tell_soon(struct core *c, struct peer *p, mono_t now)
 	core_arm_by(c, TIMER_CARDS, mono_add_ms(now, GATHER_MS));
 }
 
-static void seal_own(struct core *c, const struct card *own, wall_t wall, mono_t now)
+static void seal_own(struct core *c, const struct metadata *own, wall_t wall, mono_t now)
 {
 	struct buf sealed = BUF_INIT;
 
-	if (card_seal(&sealed, c->identity, own) == 0) { /* checked texts fit */
+	if (metadata_seal(&sealed, c->identity, own) == 0) { /* checked texts fit */
 		put_card(c, c->me, buf_bytes(&sealed), own, true, wall);
 		store_card(c, c->me, buf_bytes(&sealed));
 		tell_soon(c, c->me, now);
@@ -248,7 +248,7 @@ static void seal_own(struct core *c, const struct card *own, wall_t wall, mono_t
 	buf_deinit(&sealed);
 }
 
-static bool says_the_same(const struct card *a, const struct card *b)
+static bool says_the_same(const struct metadata *a, const struct metadata *b)
 {
 	bool same = bytes_eq(a->name, b->name) && bytes_eq(a->version, b->version) &&
 		    a->drained_sec == b->drained_sec && a->leaves == b->leaves &&
@@ -260,9 +260,9 @@ static bool says_the_same(const struct card *a, const struct card *b)
 	return same;
 }
 
-void core_describe(struct core *c, const struct card *what, wall_t wall, mono_t now)
+void core_describe(struct core *c, const struct metadata *what, wall_t wall, mono_t now)
 {
-	struct card own = *what, old = {0};
+	struct metadata own = *what, old = {0};
 
 	if (c->me->card)
 		read_held(c->me->card, &old);
@@ -282,19 +282,19 @@ static void outdo(struct core *c, uint64_t seq, wall_t wall, mono_t now)
 {
 	struct held_card *h = c->me->card;
 	struct buf copy = BUF_INIT;
-	struct card own;
+	struct metadata own;
 
 	if (!h || seq < h->seq || seq == UINT64_MAX)
 		return;
 	(void)buf_put(&copy, sealed_of(h)); /* no maximum */
-	card_read(buf_bytes(&copy), &own);
+	metadata_read(buf_bytes(&copy), &own);
 	own.seq = seq + 1;
 	seal_own(c, &own, wall, now);
 	buf_deinit(&copy);
 }
 
 /* Of two with one number everybody keeps the same. */
-static bool is_newer(const struct held_card *h, const struct card *card, struct bytes sealed)
+static bool is_newer(const struct held_card *h, const struct metadata *card, struct bytes sealed)
 {
 	return !h || card->seq > h->seq ||
 	       (card->seq == h->seq && bytes_cmp(sealed, sealed_of(h)) > 0);
@@ -313,13 +313,13 @@ static bool is_held(const struct core *c, struct bytes sealed)
 
 static int learn(struct core *c, struct bytes sealed, bool is_news, wall_t wall, mono_t now)
 {
-	struct card card;
+	struct metadata card;
 	struct peer *p;
 	int err;
 
 	if (is_held(c, sealed))
 		return P2P_ERR_STALE;
-	err = card_open(sealed, &card);
+	err = metadata_open(sealed, &card);
 	if (err)
 		return err;
 	p = peer_find(c, &card.peer);
@@ -499,7 +499,7 @@ const char *card_called(const struct core *c, const struct peer_id *id, char *to
 	return is_sure ? p->card->label : peer_id_text(id, to);
 }
 
-bool core_card(const struct core *c, const struct peer_id *peer, struct card *ret)
+bool core_card(const struct core *c, const struct peer_id *peer, struct metadata *ret)
 {
 	const struct peer *p = peer_find(c, peer);
 
@@ -519,7 +519,7 @@ size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, 
 	size_t n = 0;
 
 	for (const struct peer *p = c->peers; p && n < max; p = p->hh.next)
-		if (p->card && (p->is_member || p->is_self) && name.len && card_name_eq(name_of(p->card), name))
+		if (p->card && (p->is_member || p->is_self) && name.len && metadata_name_eq(name_of(p->card), name))
 			ret[n++] = p->id;
 	return n;
 }
@@ -528,7 +528,7 @@ bool core_name_owner(const struct core *c, struct bytes name, wall_t wall, struc
 {
 	struct name_owner o;
 
-	if (!card_name_is_valid(name) || !names_owner(&c->names, name, wall, &o))
+	if (!metadata_name_is_valid(name) || !names_owner(&c->names, name, wall, &o))
 		return false;
 	*ret = o.peer;
 	return true;

@@ -62,7 +62,7 @@ void core_knock_named(struct core *c, uint64_t conn, struct bytes name, wall_t w
 	const struct link *l = link_find(c, conn);
 	size_t at;
 
-	if (!l || !l->peer || !card_name_is_valid(name))
+	if (!l || !l->peer || !metadata_name_is_valid(name))
 		return;
 	/* The name can arrive before identify has finished. The request is counted as a try only then. */
 	if (!l->identified && l->klass == CORE_GUEST && knock_find(c, &l->peer->id) == c->knock_count)

@@ -21,7 +21,7 @@
 #include "proto/conn/conn.h"
 #include "proto/mesh/dial.h"
 #include "proto/multi/maddr.h"
-#include "proto/p2pos/card.h"
+#include "proto/p2pos/metadata.h"
 #include "proto/p2pos/heartbeat.h"
 #include "proto/p2pos/snapshot.h"
 
@@ -213,14 +213,14 @@ int core_peers_print(const struct core *c, struct bytes own, struct buf *out);
 
 /* What this node says of itself; `peer` and `seq` are filled in here. Does nothing when it is what it
  * said before; else all members hear of it at once. */
-void core_describe(struct core *c, const struct card *what, wall_t wall, mono_t now);
+void core_describe(struct core *c, const struct metadata *what, wall_t wall, mono_t now);
 
 /* The name of a peer, for people: this node's, a member's. NULL when none is known. It ends in '?' while
  * the name is contested: another member bore it within 30 days (names.h). Borrowed until the next fact. */
 const char *core_name(const struct core *c, const struct peer_id *peer);
 /* All that it says of itself; false when nothing is known. Borrowed likewise. */
-bool core_card(const struct core *c, const struct peer_id *peer, struct card *ret);
-/* Our own, sealed (card_open() reads it); BYTES_NONE before core_describe(). */
+bool core_card(const struct core *c, const struct peer_id *peer, struct metadata *ret);
+/* Our own, sealed (metadata_open() reads it); BYTES_NONE before core_describe(). */
 struct bytes core_own_card(const struct core *c);
 
 /* How many connected members have our newest card, of those that care for cards. */
@@ -541,7 +541,7 @@ struct core_knock {
 	wall_t first_seen, last_seen;
 	unsigned tries;
 	bool left; /* it ended its last connection itself, or that broke off */
-	char name[CARD_NAME_SIZE]; /* as the peer states it, unverified; "" if it has not */
+	char name[NODE_NAME_SIZE]; /* as the peer states it, unverified; "" if it has not */
 };
 bool core_pending_at(const struct core *c, size_t i, struct core_knock *ret);
 

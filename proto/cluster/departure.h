@@ -6,7 +6,7 @@
 #ifndef P2POS_CLUSTER_DEPARTURE_H
 #define P2POS_CLUSTER_DEPARTURE_H
 
-#include "proto/libp2p/relay_book.h"
+#include "proto/libp2p/relay_table.h"
 
 /* ---- relays ---- */
 

@@ -363,7 +363,7 @@ void core_explain_peer(const struct core *c, const struct peer_id *peer, wall_t 
 	const struct peer *p = peer_find(c, peer);
 	struct core_member m;
 	const char *name = core_name(c, peer);
-	char id[PEER_ID_TEXT_SIZE], called[PEER_ID_TEXT_SIZE + CARD_NAME_SIZE + 8];
+	char id[PEER_ID_TEXT_SIZE], called[PEER_ID_TEXT_SIZE + NODE_NAME_SIZE + 8];
 
 	explain_init(ret);
 	peer_id_text(peer, id);

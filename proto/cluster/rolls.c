@@ -11,12 +11,12 @@
  * (doubts.c). */
 #include "proto/cluster/core_parts.h"
 
-#include "proto/p2pos/roll.h"
+#include "proto/p2pos/heartbeat_sync.h"
 
 #define ROUNDS         15  /* in the time of one heartbeat; twice as many where the ways are long: … */
 #define MANY_MEMBERS   512 /* … above so many members, … */
 #define FEW_NEIGHBOURS 8   /* … or below so many neighbours */
-#define STEPS          8   /* of roll_age() in the time of one heartbeat */
+#define STEPS          8   /* of heartbeat_sync_stamp() in the time of one heartbeat */
 #define AGAIN_MS       100 /* after an answer that was full, and while none has come */
 #define ASKED_BURST    8   /* questions taken of one neighbour at once; further ones are refused, but for four in a round */
 
@@ -32,7 +32,7 @@ static struct peer *peer_at(const struct core *c, size_t place)
 	return place < s->member_count ? peer_find(c, &s->members[place].peer) : NULL;
 }
 
-static bool is_our_list(const struct core *c, const struct roll *r)
+static bool is_our_list(const struct core *c, const struct heartbeat_sync *r)
 {
 	return memcmp(r->list, c->members.held.hash, sizeof(r->list)) == 0;
 }
@@ -67,16 +67,16 @@ static bool stands_still(const struct core *c, const struct peer *p, wall_t wall
 
 static void ask(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
-	struct roll r = {.step_ms = (c->beat_ms + STEPS - 1) / STEPS};
+	struct heartbeat_sync r = {.step_ms = (c->beat_ms + STEPS - 1) / STEPS};
 	uint8_t *have = buf_grow(&r.bytes, c->members.held.member_count); /* no maximum */
 
 	memcpy(r.list, c->members.held.hash, sizeof(r.list));
-	memset(have, ROLL_NONE, r.bytes.len);
+	memset(have, HEARTBEAT_SYNC_NONE, r.bytes.len);
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		if (has_good_beat(p) && !stands_still(c, p, wall, now))
-			have[p->listed_at] = roll_age(p->beat->ts, r.step_ms);
-	(void)roll_print(&news_link(c, CORE_CALL_ROLL, l, NULL)->bytes, &r);
-	roll_deinit(&r);
+			have[p->listed_at] = heartbeat_sync_stamp(p->beat->ts, r.step_ms);
+	(void)heartbeat_sync_encode(&news_link(c, CORE_CALL_ROLL, l, NULL)->bytes, &r);
+	heartbeat_sync_deinit(&r);
 	l->rolled_at = now;
 	probe_ask(c, l, now); /* which goes in the same packet */
 }
@@ -100,14 +100,14 @@ void rolls_soon(struct core *c, mono_t now)
 		core_arm_by(c, TIMER_ROLL, mono_add_ms(now, AGAIN_MS));
 }
 
-static int take(struct core *c, struct link *from, const struct roll *r, wall_t wall, mono_t now)
+static int take(struct core *c, struct link *from, const struct heartbeat_sync *r, wall_t wall, mono_t now)
 {
 	struct heartbeat h = {0};
 	int err = 0;
 
 	memcpy(h.cluster_id, c->cluster_id, sizeof(h.cluster_id));
-	for (size_t i = 0; i < roll_count(r) && !err; i++) {
-		struct peer *p = peer_at(c, roll_at(r, i, &h));
+	for (size_t i = 0; i < heartbeat_sync_count(r) && !err; i++) {
+		struct peer *p = peer_at(c, heartbeat_sync_get(r, i, &h));
 
 		if (!p)
 			return P2P_ERR_INVALID;
@@ -121,8 +121,8 @@ int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 {
 	struct link *l = link_find(c, conn);
 	size_t online = c->online;
-	struct roll r;
-	int err = link_is_member(l) && c->configured ? roll_parse(json, &r) : P2P_ERR_DENIED;
+	struct heartbeat_sync r;
+	int err = link_is_member(l) && c->configured ? heartbeat_sync_parse(json, &r) : P2P_ERR_DENIED;
 
 	if (err)
 		return err;
@@ -132,34 +132,34 @@ int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 		err = take(c, l, &r, wall, now);
 		c->rolled_at = now;
 	}
-	if (c->online > online && roll_count(&r) == ROLL_BEATS_MAX)
+	if (c->online > online && heartbeat_sync_count(&r) == HEARTBEAT_SYNC_ENTRIES_MAX)
 		core_arm_by(c, TIMER_ROLL, mono_add_ms(now, AGAIN_MS));
-	roll_deinit(&r);
+	heartbeat_sync_deinit(&r);
 	core_settle(c, wall, now);
 	return err;
 }
 
 /* ---- answering ---- */
 
-static void add_newer(const struct core *c, const struct peer *asker, const struct roll *asked, struct roll *to)
+static void add_newer(const struct core *c, const struct peer *asker, const struct heartbeat_sync *asked, struct heartbeat_sync *to)
 {
-	for (const struct peer *first = peer_any(c), *p = first; p && roll_count(to) < ROLL_BEATS_MAX; p = peer_after(c, p, first))
+	for (const struct peer *first = peer_any(c), *p = first; p && heartbeat_sync_count(to) < HEARTBEAT_SYNC_ENTRIES_MAX; p = peer_after(c, p, first))
 		if (has_good_beat(p) && p != asker &&
-			roll_is_newer(roll_age(p->beat->ts, asked->step_ms), asked->bytes.data[p->listed_at]))
-			roll_add(to, p->listed_at, p->beat);
+			heartbeat_sync_is_newer(heartbeat_sync_stamp(p->beat->ts, asked->step_ms), asked->bytes.data[p->listed_at]))
+			heartbeat_sync_add(to, p->listed_at, p->beat);
 }
 
 int core_roll_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now)
 {
 	struct link *l = link_find(c, conn);
-	struct roll asked, told = {0};
+	struct heartbeat_sync asked, told = {0};
 	int err;
 
 	if (!link_is_member(l) || !c->configured)
 		return P2P_ERR_DENIED;
 	if (!bucket_take(&l->roll_rate, ASKED_BURST, 1 + c->beat_ms / (4 * ROUNDS), now))
 		return P2P_ERR_FULL;
-	err = roll_parse(json, &asked);
+	err = heartbeat_sync_parse(json, &asked);
 	if (err)
 		return err;
 	memcpy(told.list, c->members.held.hash, sizeof(told.list));
@@ -168,8 +168,8 @@ int core_roll_in(struct core *c, uint64_t conn, struct bytes json, struct buf *a
 	else if (is_our_list(c, &asked))
 		add_newer(c, l->peer, &asked, &told);
 	if (!err)
-		err = roll_print(answer, &told);
-	roll_deinit(&asked);
-	roll_deinit(&told);
+		err = heartbeat_sync_encode(answer, &told);
+	heartbeat_sync_deinit(&asked);
+	heartbeat_sync_deinit(&told);
 	return err;
 }

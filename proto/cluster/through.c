@@ -15,7 +15,7 @@
 
 #include <assert.h>
 
-#include "proto/p2pos/ask_through.h"
+#include "proto/p2pos/indirect_probe.h"
 
 #define PACE_MS       900 /* from question to question, while it answers */
 #define AGAIN_MS      250 /* two in a row are never closer, whatever news there is */
@@ -90,15 +90,15 @@ static size_t carriers(struct core *c, const struct peer *about, struct link *re
 	return n;
 }
 
-static void say(struct core *c, const struct link *to, const struct ask_through *what)
+static void say(struct core *c, const struct link *to, const struct indirect_probe *what)
 {
 	/* No maximum, cannot fail. */
-	(void)ask_through_print(&news_link(c, CORE_SEND_ASK, to, NULL)->bytes, what);
+	(void)indirect_probe_encode(&news_link(c, CORE_SEND_ASK, to, NULL)->bytes, what);
 }
 
 static void ask(struct core *c, struct peer *p, mono_t now)
 {
-	struct ask_through question = {.asker = c->self, .peer = p->id};
+	struct indirect_probe question = {.asker = c->self, .peer = p->id};
 	struct asking *a = p->asking;
 	struct link *by[CARRIERS];
 	size_t n = carriers(c, p, by);
@@ -183,7 +183,7 @@ void through_met(struct core *c, const struct link *l, mono_t now)
 /* ---- what others ask and answer ---- */
 
 /* Who does not reach it either says nothing: the asker counts answers alone. */
-static int pass_on(struct core *c, const struct peer_id *to, const struct ask_through *what)
+static int pass_on(struct core *c, const struct peer_id *to, const struct indirect_probe *what)
 {
 	const struct peer *p = peer_find(c, to);
 
@@ -192,17 +192,17 @@ static int pass_on(struct core *c, const struct peer_id *to, const struct ask_th
 	return 0;
 }
 
-static int answer(struct core *c, const struct link *to, struct ask_through *question)
+static int answer(struct core *c, const struct link *to, struct indirect_probe *question)
 {
 	if (!core_is_member(c, &question->asker))
 		return P2P_ERR_DENIED;
-	ask_through_sign(question, c->cluster_id, c->identity);
+	indirect_probe_sign(question, c->cluster_id, c->identity);
 	say(c, to, question);
 	return 0;
 }
 
 static int take_answer(
-	struct core *c, const struct link *from, const struct ask_through *said, wall_t wall, mono_t now)
+	struct core *c, const struct link *from, const struct indirect_probe *said, wall_t wall, mono_t now)
 {
 	struct peer *p = peer_find(c, &said->peer);
 	struct asking *a = p ? p->asking : NULL;
@@ -215,7 +215,7 @@ static int take_answer(
 		i++;
 	if (!a || i == ASKING_OPEN_MAX)
 		return 0; /* it came by another way already, or too late */
-	err = ask_through_verify(said, c->cluster_id);
+	err = indirect_probe_verify(said, c->cluster_id);
 	if (err)
 		return err;
 	/* It counts from when we asked, so that nobody can make an answer younger by holding it back. */
@@ -232,7 +232,7 @@ static int take_answer(
 int core_through_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
 {
 	struct link *l = link_find(c, conn);
-	struct ask_through a;
+	struct indirect_probe a;
 	int err;
 
 	if (!link_is_member(l) || !c->configured)
@@ -240,7 +240,7 @@ int core_through_in(struct core *c, uint64_t conn, struct bytes json, wall_t wal
 	if (!bucket_take(&l->through_rate, LINK_BURST, LINK_EACH_MS, now) ||
 		!bucket_take(&c->through_rate, TAKEN_BURST, TAKEN_EACH_MS, now))
 		return P2P_ERR_FULL;
-	err = ask_through_parse(json, &a);
+	err = indirect_probe_parse(json, &a);
 	if (err)
 		return err;
 	if (a.sig.form == SIGNATURE_NONE) {

@@ -122,7 +122,7 @@ struct conn_opts {
 	uint8_t security_count;
 	/* A dialer begins with the upgrade to a WebSocket; a listener goes along with a peer that does. */
 	bool speaks_ws;
-	struct bytes ws_host;                /* a dialer's, as ws_ask() wants it; copied */
+	struct bytes ws_host;                /* a dialer's, as ws_put_request() wants it; copied */
 	/* The WebSocket lies within TLS: a listener's certificate, or whom a dialer trusts to sign one for
 	 * `web_host`, which is copied. NULL: it does not. The conn holds it. */
 	struct web_cert *web;

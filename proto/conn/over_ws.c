@@ -115,14 +115,14 @@ static void send_frames(struct conn *c, struct buf *out, size_t budget, mono_t n
 
 	ws_send(c->ws, out); /* a listener's welcome stands before everything else */
 	if (c->ws->state == WS_OPEN) {
-		begin = ws_begin(c->ws, out);
+		begin = ws_begin_message(c->ws, out);
 		if (begin == SIZE_MAX)
 			return;
 		pipe_send(c, out, budget, now);
-		ws_end(c->ws, out, begin);
+		ws_end_message(c->ws, out, begin);
 	}
 	if (conn_at(c) == AT_CLOSED && !pipe_wants_send(c)) {
-		ws_bye(c->ws);
+		ws_shutdown(c->ws);
 		ws_send(c->ws, out);
 	}
 }
@@ -142,7 +142,7 @@ void over_ws_send(struct conn *c, struct buf *out, size_t budget, mono_t now)
 		buf_reset(frames);
 	}
 	if (conn_at(c) == AT_CLOSED)
-		web_bye(c->web);
+		web_shutdown(c->web);
 	if (c->web->wire.len && buf_put(out, buf_bytes(&c->web->wire)) == 0)
 		buf_deinit(&c->web->wire);
 	buf_deinit(&own);

@@ -54,7 +54,7 @@ static void put_word(const struct peer_check *c, enum word kind, const uint8_t a
 		word[1 + i] = (uint8_t)(at >> (56 - 8 * i));
 	memcpy(word + 1 + 8, about, ABOUT);
 	make_code(c, word, host, word + HEAD_BYTES);
-	(void)peer_words_put(out, name, word, sizeof(word)); /* `out` has no maximum */
+	(void)auth_put_param(out, name, word, sizeof(word)); /* `out` has no maximum */
 }
 
 static int read_word(const struct peer_check *c, struct bytes text, enum word kind, struct bytes host, mono_t now,
@@ -64,7 +64,7 @@ static int read_word(const struct peer_check *c, struct bytes text, enum word ki
 	int64_t max = (kind == WORD_BEARER ? PEER_CHECK_BEARER_SEC : PEER_CHECK_ANSWER_SEC) * 1000;
 	uint8_t code[crypto_auth_BYTES];
 	uint64_t at = 0;
-	int err = peer_words_decode(text, &raw) || raw.len != WORD_BYTES || raw.data[0] != kind ? P2P_ERR_REFUSED : 0;
+	int err = auth_decode_value(text, &raw) || raw.len != WORD_BYTES || raw.data[0] != kind ? P2P_ERR_REFUSED : 0;
 
 	if (!err) {
 		make_code(c, raw.data, host, code);
@@ -84,37 +84,37 @@ static void challenge_text(const uint8_t about[ABOUT], struct buf *out)
 {
 	struct buf line = BUF_INIT;
 
-	(void)peer_words_put(&line, "", about, ABOUT); /* ="…" */
+	(void)auth_put_param(&line, "", about, ABOUT); /* ="…" */
 	(void)buf_put(out, bytes_of(line.data + 2, line.len - 3));
 	buf_deinit(&line);
 }
 
-void peer_check_ask(struct peer_check *c, struct bytes host, mono_t now, struct buf *fields)
+void peer_check_put_challenge(struct peer_check *c, struct bytes host, mono_t now, struct buf *fields)
 {
 	uint8_t about[ABOUT];
 
 	rng_fill(c->rng, about, sizeof(about));
-	(void)buf_put_str(fields, "WWW-Authenticate: " PEER_WORDS_SCHEME " ");
-	(void)peer_words_put(fields, "challenge-client", about, sizeof(about));
+	(void)buf_put_str(fields, "WWW-Authenticate: " AUTH_SCHEME " ");
+	(void)auth_put_param(fields, "challenge-client", about, sizeof(about));
 	(void)buf_put_str(fields, ", ");
-	(void)peer_words_put_key(fields, c->identity);
+	(void)auth_put_key(fields, c->identity);
 	(void)buf_put_str(fields, ", ");
 	put_word(c, WORD_CHALLENGE, about, host, now, "opaque", fields);
 	(void)buf_put_str(fields, "\r\n");
 }
 
 /* Our side of the proof, and the word that stands for the client's from now on. */
-static void prove(struct peer_check *c, const struct peer_words *w, struct bytes signed_host, struct bytes host,
+static void prove(struct peer_check *c, const struct auth_params *w, struct bytes signed_host, struct bytes host,
 	const struct key_public *client, mono_t now, struct buf *fields)
 {
 	struct buf text = BUF_INIT;
 	uint8_t sig[KEY_SIGNATURE_BYTES];
 
-	(void)buf_put_str(fields, "Authentication-Info: " PEER_WORDS_SCHEME " ");
-	if (w->challenge_server.len >= PEER_WORDS_TEXT_MIN) {
-		peer_words_of_server(&text, w->challenge_server, signed_host, client);
+	(void)buf_put_str(fields, "Authentication-Info: " AUTH_SCHEME " ");
+	if (w->challenge_server.len >= AUTH_CHALLENGE_TEXT_MIN) {
+		auth_put_server_text(&text, w->challenge_server, signed_host, client);
 		key_sign(c->identity, buf_bytes(&text), sig);
-		(void)peer_words_put(fields, "sig", sig, sizeof(sig));
+		(void)auth_put_param(fields, "sig", sig, sizeof(sig));
 		(void)buf_put_str(fields, ", ");
 	}
 	put_word(c, WORD_BEARER, client->at, host, now, "bearer", fields);
@@ -130,13 +130,13 @@ static int verify(const struct peer_check *c, struct bytes challenge, struct byt
 	int err;
 
 	key_public_of(c->identity, &own);
-	peer_words_of_client(&text, challenge, host, &own);
+	auth_put_client_text(&text, challenge, host, &own);
 	err = key_verify(client, buf_bytes(&text), sig);
 	buf_deinit(&text);
 	return err;
 }
 
-static int take_proof(struct peer_check *c, const struct peer_words *w, struct bytes host, mono_t now,
+static int take_proof(struct peer_check *c, const struct auth_params *w, struct bytes host, mono_t now,
 	struct peer_id *ret_peer, struct buf *fields)
 {
 	struct buf sig = BUF_WITH_MAX(KEY_SIGNATURE_BYTES), challenge = BUF_INIT;
@@ -146,7 +146,7 @@ static int take_proof(struct peer_check *c, const struct peer_words *w, struct b
 	int err = read_word(c, w->opaque, WORD_CHALLENGE, host, now, about);
 
 	if (!err)
-		err = peer_words_key(w->key, &client) || peer_words_decode(w->sig, &sig) ? P2P_ERR_REFUSED : 0;
+		err = auth_parse_key(w->key, &client) || auth_decode_value(w->sig, &sig) ? P2P_ERR_REFUSED : 0;
 	if (!err) {
 		challenge_text(about, &challenge);
 		err = verify(c, buf_bytes(&challenge), signed_host, buf_bytes(&sig), &client);
@@ -177,9 +177,9 @@ int peer_check_bearer(struct peer_check *c, struct bytes word, struct bytes host
 int peer_check(struct peer_check *c, const struct http1_field *authorization, struct bytes host, mono_t now,
 	struct peer_id *ret_peer, struct buf *fields)
 {
-	struct peer_words w;
+	struct auth_params w;
 
-	if (peer_words_read(authorization, &w))
+	if (auth_params_parse(authorization, &w))
 		return P2P_ERR_REFUSED;
 	return w.bearer.len ? peer_check_bearer(c, w.bearer, host, now, ret_peer)
 			    : take_proof(c, &w, host, now, ret_peer, fields);

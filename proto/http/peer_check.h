@@ -8,7 +8,7 @@
 #define P2POS_HTTP_PEER_CHECK_H
 
 #include "proto/base/clock.h"
-#include "proto/http/peer_words.h"
+#include "proto/http/auth_params.h"
 
 #define PEER_CHECK_ANSWER_SEC 300  /* for a client to answer a challenge; then it gets another one */
 #define PEER_CHECK_BEARER_SEC 3600 /* a word stands so long for a proof */
@@ -23,7 +23,7 @@ void peer_check_init(struct peer_check *c, const struct key_pair *identity, stru
 void peer_check_deinit(struct peer_check *c);
 
 /* Appends the line of a 401 that asks a client to prove itself. */
-void peer_check_ask(struct peer_check *c, struct bytes host, mono_t now, struct buf *fields);
+void peer_check_put_challenge(struct peer_check *c, struct bytes host, mono_t now, struct buf *fields);
 
 /* Reads the Authorization field of a question to `host`. 0 with the peer, and in `fields` what its answer has to carry,
  * whatever else the answer says. P2P_ERR_REFUSED: ask it (again). */

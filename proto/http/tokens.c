@@ -68,10 +68,10 @@ static void hash(struct bytes word, uint8_t ret[TOKEN_HASH_BYTES])
 	(void)crypto_hash_sha256(ret, word.at, word.len);
 }
 
-int tokens_make(struct tokens *t, struct rng *rng, struct token *token, char ret_word[TOKEN_WORD_SIZE])
+int tokens_create(struct tokens *t, struct rng *rng, struct token *token, char ret_word[TOKEN_SECRET_SIZE])
 {
-	uint8_t raw[(TOKEN_WORD_SIZE - 1) / 2];
-	char word[TOKEN_WORD_SIZE];
+	uint8_t raw[(TOKEN_SECRET_SIZE - 1) / 2];
+	char word[TOKEN_SECRET_SIZE];
 	int err;
 
 	rng_fill(rng, raw, sizeof(raw));
@@ -131,7 +131,7 @@ bool tokens_remove(struct tokens *t, const char *name)
 	return true;
 }
 
-const char *tokens_over(const struct tokens *t, wall_t now)
+const char *tokens_find_expired(const struct tokens *t, wall_t now)
 {
 	for (unsigned i = 0; i < t->count; i++)
 		if (wall_cmp(t->at[i].until, now) <= 0)
@@ -139,14 +139,14 @@ const char *tokens_over(const struct tokens *t, wall_t now)
 	return NULL;
 }
 
-const struct token *tokens_named(const struct tokens *t, const char *name, wall_t now)
+const struct token *tokens_find_by_name(const struct tokens *t, const char *name, wall_t now)
 {
 	const struct token *token = find(t, name);
 
 	return token && wall_cmp(token->until, now) > 0 ? token : NULL;
 }
 
-const struct token *tokens_find(struct tokens *t, struct bytes word, wall_t now)
+const struct token *tokens_authenticate(struct tokens *t, struct bytes word, wall_t now)
 {
 	uint8_t hashed[TOKEN_HASH_BYTES];
 

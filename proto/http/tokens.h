@@ -9,7 +9,7 @@
 #include "proto/base/rng.h"
 
 #define TOKENS_MAX       256 /* the next is refused until one is revoked or over */
-#define TOKEN_WORD_SIZE  33  /* 128 bits in hex, and a NUL */
+#define TOKEN_SECRET_SIZE  33  /* 128 bits in hex, and a NUL */
 #define TOKEN_NAME_SIZE  41  /* A-Z a-z 0-9 . _ -: shorter than any peer id, so that neither is taken for the other */
 #define TOKEN_SEC_MAX    (366 * 86400)
 #define TOKEN_HASH_BYTES 32
@@ -49,19 +49,19 @@ void tokens_deinit(struct tokens *t);
 
 /* `t->name`, `scopes` and the times are the caller's, the rest is filled in. P2P_ERR_INVALID (the name), P2P_ERR_EXISTS,
  * P2P_ERR_FULL. */
-int tokens_make(struct tokens *t, struct rng *rng, struct token *token, char ret_word[TOKEN_WORD_SIZE]);
+int tokens_create(struct tokens *t, struct rng *rng, struct token *token, char ret_word[TOKEN_SECRET_SIZE]);
 /* One that was stored. P2P_ERR_INVALID, P2P_ERR_FULL. */
 int tokens_load(struct tokens *t, const char *name, struct bytes stored);
 void token_store(const struct token *t, uint8_t ret[TOKEN_BYTES]);
 
 bool tokens_remove(struct tokens *t, const char *name);
 /* The name of one that is over; NULL when none is. */
-const char *tokens_over(const struct tokens *t, wall_t now);
+const char *tokens_find_expired(const struct tokens *t, wall_t now);
 
 /* The one of that name, while it holds; or NULL. */
-const struct token *tokens_named(const struct tokens *t, const char *name, wall_t now);
+const struct token *tokens_find_by_name(const struct tokens *t, const char *name, wall_t now);
 
 /* Whose word it is, while it holds; NULL for any other. Notes that it was used. */
-const struct token *tokens_find(struct tokens *t, struct bytes word, wall_t now);
+const struct token *tokens_authenticate(struct tokens *t, struct bytes word, wall_t now);
 
 #endif

@@ -6,7 +6,7 @@
  *	asker                                    server
  *	DIAL_REQUEST addresses, nonce      ──►
  *	                                   ◄──   DATA_REQUEST how many bytes    only where the address is not the
- *	DATA …                             ──►                                   asker's own, see autonat_serve.h
+ *	DATA …                             ──►                                   asker's own, see autonat_server.h
  *	              ◄── a new connection to the address, with the nonce on a stream of its own ──
  *	                                   ◄──   DIAL_RESPONSE which address, how it went
  *

@@ -77,12 +77,12 @@ static int64_t doubled(int64_t ms, unsigned times, int64_t max)
 	return ms < max ? ms : max;
 }
 
-int64_t dcutr_again_ms(unsigned rounds)
+int64_t dcutr_backoff_ms(unsigned rounds)
 {
-	return doubled(DCUTR_AGAIN_MS, rounds - 1, DCUTR_AGAIN_MS_MAX);
+	return doubled(DCUTR_BACKOFF_MS, rounds - 1, DCUTR_BACKOFF_MS_MAX);
 }
 
-int64_t dcutr_not_yet_ms(unsigned before)
+int64_t dcutr_start_retry_ms(unsigned before)
 {
-	return doubled(DCUTR_NOT_YET_MS, before, DCUTR_AGAIN_MS);
+	return doubled(DCUTR_START_RETRY_MS, before, DCUTR_BACKOFF_MS);
 }

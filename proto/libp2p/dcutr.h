@@ -22,9 +22,9 @@
 #define DCUTR_STREAM_MS      10000 /* for the messages of one try */
 #define DCUTR_PUNCH_MS       5000  /* for which either side then tries */
 #define DCUTR_TRIES          3     /* one after the other */
-#define DCUTR_AGAIN_MS       60000 /* after that many, twice as long each time … */
-#define DCUTR_AGAIN_MS_MAX   3600000 /* … up to this */
-#define DCUTR_NOT_YET_MS     250   /* after a try that could not begin, twice as long each time, up to DCUTR_AGAIN_MS */
+#define DCUTR_BACKOFF_MS       60000 /* after that many, twice as long each time … */
+#define DCUTR_BACKOFF_MS_MAX   3600000 /* … up to this */
+#define DCUTR_START_RETRY_MS     250   /* after a try that could not begin, twice as long each time, up to DCUTR_BACKOFF_MS */
 #define DCUTR_PACKET_BYTES   64    /* of noise that opens the way for QUIC (quic.md section 9) … */
 #define DCUTR_PACKET_MS_MIN  10
 #define DCUTR_PACKET_MS_MAX  200   /* … so long apart … */
@@ -52,9 +52,9 @@ int dcutr_put(struct buf *out, const struct dcutr_message *m);
 int64_t dcutr_packet_wait_ms(unsigned i, uint64_t random);
 
 /* How long to wait after `rounds` rounds of DCUTR_TRIES that failed. */
-int64_t dcutr_again_ms(unsigned rounds);
+int64_t dcutr_backoff_ms(unsigned rounds);
 
 /* How long to wait when a try could not begin, as `before` others in a row could not. */
-int64_t dcutr_not_yet_ms(unsigned before);
+int64_t dcutr_start_retry_ms(unsigned before);
 
 #endif

@@ -32,7 +32,7 @@ void dialable_set(struct dialable *d, const struct maddr *addrs, size_t count, m
 	*d = fresh;
 }
 
-void dialable_again(struct dialable *d, const struct maddr *addr, mono_t now)
+void dialable_recheck(struct dialable *d, const struct maddr *addr, mono_t now)
 {
 	struct dialable_addr *a = find(d, addr);
 
@@ -41,14 +41,14 @@ void dialable_again(struct dialable *d, const struct maddr *addr, mono_t now)
 }
 
 /* How many of the newest attempts came to that; of failures those that say nothing are passed over. */
-static unsigned in_a_row(const struct dialable_addr *a, enum autonat_found found)
+static unsigned in_a_row(const struct dialable_addr *a, enum autonat_result found)
 {
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < a->try_count; i++) {
 		if (a->tries[i].found == found)
 			n++;
-		else if (found == AUTONAT_NOTHING || a->tries[i].found != AUTONAT_NOTHING)
+		else if (found == AUTONAT_INCONCLUSIVE || a->tries[i].found != AUTONAT_INCONCLUSIVE)
 			break;
 	}
 	return n;
@@ -62,13 +62,13 @@ static void decide(struct dialable_addr *a, mono_t now)
 		a->state = REACH_PRIVATE;
 	else {
 		a->next = mono_add_ms(
-			now, in_a_row(a, AUTONAT_NOTHING) >= DIALABLE_REFUSALS ? DIALABLE_REST_MS : DIALABLE_AGAIN_MS);
+			now, in_a_row(a, AUTONAT_INCONCLUSIVE) >= DIALABLE_REFUSALS ? DIALABLE_BACKOFF_MS : DIALABLE_RETRY_MS);
 		return;
 	}
 	a->next = mono_add_ms(now, a->state == REACH_PUBLIC ? DIALABLE_PUBLIC_MS : DIALABLE_PRIVATE_MS);
 }
 
-bool dialable_tried(struct dialable *d, const struct maddr *addr, const struct peer_id *by, enum autonat_found found,
+bool dialable_record_result(struct dialable *d, const struct maddr *addr, const struct peer_id *by, enum autonat_result found,
 	wall_t wall, mono_t now)
 {
 	struct dialable_addr *a = find(d, addr);
@@ -94,10 +94,10 @@ static mono_t free_at(const struct dialable *d, const struct dialable_addr *abou
 		const struct dialable_addr *a = &d->at[i];
 
 		if (peer_id_eq(&a->asked, peer))
-			free = mono_max(free, mono_add_ms(a->asked_at, DIALABLE_PACE_MS));
+			free = mono_max(free, mono_add_ms(a->asked_at, DIALABLE_PEER_GAP_MS));
 		for (unsigned k = 0; k < a->try_count; k++)
 			if (peer_id_eq(&a->tries[k].by, peer))
-				free = mono_max(free, mono_add_ms(a->tries[k].at, a == about ? DIALABLE_SAME_MS : DIALABLE_PACE_MS));
+				free = mono_max(free, mono_add_ms(a->tries[k].at, a == about ? DIALABLE_SAME_MS : DIALABLE_PEER_GAP_MS));
 	}
 	return free;
 }
@@ -156,7 +156,7 @@ bool dialable_next(const struct dialable *d, const struct peer_id *peers, size_t
 	return false;
 }
 
-void dialable_asked(struct dialable *d, size_t addr, const struct peer_id *peer, mono_t now)
+void dialable_mark_pending(struct dialable *d, size_t addr, const struct peer_id *peer, mono_t now)
 {
 	d->at[addr].asked = *peer;
 	d->at[addr].asked_at = now;
@@ -175,7 +175,7 @@ mono_t dialable_deadline(const struct dialable *d, const struct peer_id *peers, 
 	return soonest;
 }
 
-enum reach_state dialable_now(const struct dialable *d)
+enum reach_state dialable_get_state(const struct dialable *d)
 {
 	size_t private = 0;
 
@@ -190,7 +190,7 @@ enum reach_state dialable_now(const struct dialable *d)
 const struct dialable_try *dialable_newest(const struct dialable_addr *a)
 {
 	for (unsigned i = 0; i < a->try_count; i++)
-		if (a->tries[i].found != AUTONAT_NOTHING)
+		if (a->tries[i].found != AUTONAT_INCONCLUSIVE)
 			return &a->tries[i];
 	return NULL;
 }

@@ -30,7 +30,7 @@ static void put_head(struct buf *message, const struct peer_id *target)
 	(void)pb_put_bytes(message, KEY, peer_id_bytes(target));
 }
 
-int kad_print_find(struct buf *out, const struct peer_id *target)
+int kad_encode_find(struct buf *out, const struct peer_id *target)
 {
 	struct buf message = BUF_INIT;
 	int err;

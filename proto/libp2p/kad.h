@@ -28,7 +28,7 @@ struct kad_peer {
 };
 
 /* With its length in front. */
-int kad_print_find(struct buf *out, const struct peer_id *target);
+int kad_encode_find(struct buf *out, const struct peer_id *target);
 
 /* The key of a FIND_NODE (a message without its length). P2P_ERR_UNSUPPORTED: it is another question, or it is not
  * about a peer; P2P_ERR_INVALID, P2P_ERR_TRUNCATED. */

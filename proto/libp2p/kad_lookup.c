@@ -105,7 +105,7 @@ static bool is_liar(const struct kad_lookup *l, const struct peer_id *id)
 {
 	const struct kad_candidate *c = find(l, id);
 
-	return c && c->wrong >= KAD_WRONG_MAX;
+	return c && c->wrong >= KAD_BAD_REFERRALS_MAX;
 }
 
 static bool is_trusted(const struct kad_lookup *l, struct kad_candidate *c)
@@ -141,7 +141,7 @@ static struct kad_candidate *best(const struct kad_lookup *l)
 		struct kad_candidate *c = &l->list[i];
 
 		if (c->state == NEW && is_trusted(l, c) &&
-			(peer_id_is_none(&c->teller) || children(l, &c->teller) < KAD_WRONG_MAX))
+			(peer_id_is_none(&c->teller) || children(l, &c->teller) < KAD_BAD_REFERRALS_MAX))
 			return c;
 	}
 	return NULL;
@@ -213,7 +213,7 @@ void kad_lookup_failed(struct kad_lookup *l, const struct peer_id *from)
 	c->state = FAILED;
 	l->open--;
 	teller = find(l, &c->teller);
-	if (teller && teller->wrong < KAD_WRONG_MAX)
+	if (teller && teller->wrong < KAD_BAD_REFERRALS_MAX)
 		teller->wrong++;
 }
 

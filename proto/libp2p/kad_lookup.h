@@ -7,7 +7,7 @@
  *		kad_lookup_found()  where the peer may be, as somebody said: try it
  *
  * Anybody may lie: name peers that are nowhere, without end, or wrong addresses. So who told of a peer answers for
- * it: after KAD_WRONG_MAX that did not answer, the others that he named are left out; and what he says of the peer
+ * it: after KAD_BAD_REFERRALS_MAX that did not answer, the others that he named are left out; and what he says of the peer
  * itself is KAD_ADDRS_MAX addresses at most, which prove nothing before the handshake does. */
 #ifndef P2POS_LIBP2P_KAD_LOOKUP_H
 #define P2POS_LIBP2P_KAD_LOOKUP_H
@@ -22,7 +22,7 @@
 #define KAD_OPEN_MAX       20
 #define KAD_ANSWER_MS      5000  /* to be counted as a failure by the owner */
 #define KAD_LOOKUP_MS      30000 /* then it is over */
-#define KAD_WRONG_MAX      3
+#define KAD_BAD_REFERRALS_MAX      3
 #define KAD_FOUND_MAX      16    /* tellers of addresses; further ones are not heard */
 
 struct kad_candidate {

@@ -221,7 +221,7 @@ static void put_header(struct buf *out, uint16_t flags, uint16_t questions, uint
 	(void)buf_put_u16be(out, more);
 }
 
-int mdns_print_question(struct buf *out)
+int mdns_encode_query(struct buf *out)
 {
 	put_header(out, 0, 1, 0, 0);
 	put_name(out, SERVICE);
@@ -288,7 +288,7 @@ static size_t host_len(const char *name, const struct mdns_self *self)
 	return self->host ? HOST_BYTES + strlen(name) + 2 * (strlen(self->label) + sizeof(".local")) + 16 : 0;
 }
 
-int mdns_print_answer(struct buf *out, const struct mdns_self *self)
+int mdns_encode_response(struct buf *out, const struct mdns_self *self)
 {
 	char name[NAME_SIZE];
 	struct buf data = BUF_INIT;
@@ -323,12 +323,12 @@ void mdns_new_label(struct rng *rng, char *to)
 
 /* ---- when ---- */
 
-void mdns_pace_begin(struct mdns_pace *p, mono_t now)
+void mdns_schedule_init(struct mdns_schedule *p, mono_t now)
 {
-	*p = (struct mdns_pace){.ask_at = now, .answer_at = MONO_NEVER, .wait_ms = ASK_MS_FIRST};
+	*p = (struct mdns_schedule){.ask_at = now, .answer_at = MONO_NEVER, .wait_ms = ASK_MS_FIRST};
 }
 
-void mdns_pace_asked(struct mdns_pace *p, struct rng *rng, mono_t now)
+void mdns_schedule_response(struct mdns_schedule *p, struct rng *rng, mono_t now)
 {
 	mono_t at = mono_add_ms(now, ANSWER_MS_MIN + (int64_t)rng_below(rng, ANSWER_MS_SPAN + 1));
 
@@ -339,7 +339,7 @@ void mdns_pace_asked(struct mdns_pace *p, struct rng *rng, mono_t now)
 	p->answer_at = at;
 }
 
-bool mdns_pace_ask(struct mdns_pace *p, struct rng *rng, mono_t now)
+bool mdns_take_due_query(struct mdns_schedule *p, struct rng *rng, mono_t now)
 {
 	if (!mono_reached(p->ask_at, now))
 		return false;
@@ -348,7 +348,7 @@ bool mdns_pace_ask(struct mdns_pace *p, struct rng *rng, mono_t now)
 	return true;
 }
 
-bool mdns_pace_answer(struct mdns_pace *p, mono_t now)
+bool mdns_take_due_response(struct mdns_schedule *p, mono_t now)
 {
 	if (!mono_reached(p->answer_at, now))
 		return false;
@@ -357,7 +357,7 @@ bool mdns_pace_answer(struct mdns_pace *p, mono_t now)
 	return true;
 }
 
-mono_t mdns_pace_deadline(const struct mdns_pace *p)
+mono_t mdns_schedule_deadline(const struct mdns_schedule *p)
 {
 	return mono_min(p->ask_at, p->answer_at);
 }

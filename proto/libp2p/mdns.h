@@ -47,7 +47,7 @@ struct mdns_packet {
 int mdns_parse(struct bytes in, const char *label, struct mdns_packet *ret);
 
 /* Who is there? */
-int mdns_print_question(struct buf *out);
+int mdns_encode_query(struct buf *out);
 
 struct mdns_self {
 	const char *label;
@@ -60,7 +60,7 @@ struct mdns_self {
 	uint32_t ttl_sec;          /* 0: we leave */
 };
 /* Our answer. P2P_ERR_NOT_FOUND when no address fits or there is none. */
-int mdns_print_answer(struct buf *out, const struct mdns_self *self);
+int mdns_encode_response(struct buf *out, const struct mdns_self *self);
 
 /* `to` has MDNS_LABEL_BYTES + 1 bytes. */
 void mdns_new_label(struct rng *rng, char *to);
@@ -69,17 +69,17 @@ void mdns_new_label(struct rng *rng, char *to);
  *
  * One of these for each interface and family. It asks at once, then after 1 s, 3 s, 9 s … up to 5 min,
  * and answers 20 to 120 ms after a question, at most once a second. */
-struct mdns_pace {
+struct mdns_schedule {
 	mono_t ask_at, answer_at, answered; /* answer_at: MONO_NEVER when nobody asked */
 	int64_t wait_ms;
 };
 
-void mdns_pace_begin(struct mdns_pace *p, mono_t now);
+void mdns_schedule_init(struct mdns_schedule *p, mono_t now);
 /* Somebody asked. */
-void mdns_pace_asked(struct mdns_pace *p, struct rng *rng, mono_t now);
+void mdns_schedule_response(struct mdns_schedule *p, struct rng *rng, mono_t now);
 /* Is it time? True counts as done. */
-bool mdns_pace_ask(struct mdns_pace *p, struct rng *rng, mono_t now);
-bool mdns_pace_answer(struct mdns_pace *p, mono_t now);
-mono_t mdns_pace_deadline(const struct mdns_pace *p);
+bool mdns_take_due_query(struct mdns_schedule *p, struct rng *rng, mono_t now);
+bool mdns_take_due_response(struct mdns_schedule *p, mono_t now);
+mono_t mdns_schedule_deadline(const struct mdns_schedule *p);
 
 #endif

@@ -103,7 +103,7 @@ enum invites_state invites_state(const struct invite *i, wall_t now)
 	return wall_cmp(now, i->until) > 0 ? INVITES_IS_EXPIRED : INVITES_OPEN;
 }
 
-static struct invite_knock *knock_of(const struct invite *i, const struct peer_id *peer)
+static struct invite_request *knock_of(const struct invite *i, const struct peer_id *peer)
 {
 	for (size_t k = 0; k < i->knock_count; k++)
 		if (peer_id_eq(&i->knocks[k].peer, peer))
@@ -114,7 +114,7 @@ static struct invite_knock *knock_of(const struct invite *i, const struct peer_i
 const struct invite *invites_of(const struct invites *b, const struct peer_id *peer, const char **ret_name)
 {
 	for (size_t i = 0; i < b->count; i++) {
-		const struct invite_knock *k = knock_of(&b->at[i].invite, peer);
+		const struct invite_request *k = knock_of(&b->at[i].invite, peer);
 
 		if (!k || k->admitted || b->at[i].invite.revoked)
 			continue;
@@ -201,7 +201,7 @@ static void changed(struct entry *e, enum invites_reach reach)
 		e->untold = reach;
 }
 
-static bool add_knock(struct invites *b, struct entry *e, const struct invite_knock *k, enum invites_reach reach)
+static bool add_knock(struct invites *b, struct entry *e, const struct invite_request *k, enum invites_reach reach)
 {
 	struct invite *i = &e->invite;
 
@@ -281,7 +281,7 @@ static enum invites_verdict judge(
 	return INVITES_TAKEN;
 }
 
-static bool is_clock_off(const struct invite *i, const struct invite_knock *k, wall_t now)
+static bool is_clock_off(const struct invite *i, const struct invite_request *k, wall_t now)
 {
 	return wall_cmp(k->at, wall_add_sec(now, INVITES_CLOCK_SEC)) > 0 ||
 	       wall_cmp(k->at, wall_add_sec(i->from, -INVITES_CLOCK_SEC)) < 0;
@@ -290,14 +290,14 @@ static bool is_clock_off(const struct invite *i, const struct invite_knock *k, w
 enum invites_verdict invites_knock(struct invites *b, const struct invite *i, const struct peer_id *guest,
 	const struct snapshot *held, wall_t now)
 {
-	const struct invite_knock *shown = knock_of(i, guest), *known;
-	struct invite_knock fresh;
+	const struct invite_request *shown = knock_of(i, guest), *known;
+	struct invite_request fresh;
 	struct entry *e;
 	enum invites_verdict v = judge(b, i, held, now, &e);
 
 	if (v != INVITES_TAKEN)
 		return v;
-	if (!shown || invite_knock_verify(&e->invite, shown))
+	if (!shown || invite_request_verify(&e->invite, shown))
 		return INVITES_FORGED;
 	if (e->invite.revoked)
 		return INVITES_REVOKED;
@@ -323,12 +323,12 @@ static void merge(struct invites *b, struct entry *e, const struct invite *i, co
 		e->untold = INVITES_ALL; /* the teller does not know, and others may not either */
 	e->invite.revoked |= i->revoked;
 	for (size_t n = 0; n < i->knock_count; n++) {
-		struct invite_knock k = i->knocks[n], *known = knock_of(&e->invite, &k.peer);
+		struct invite_request k = i->knocks[n], *known = knock_of(&e->invite, &k.peer);
 
 		k.admitted |= snapshot_has_member(held, &k.peer);
 		if (known && k.admitted && !known->admitted)
 			known->admitted = e->unsaved = true;
-		else if (!known && invite_knock_verify(&e->invite, &k) == 0)
+		else if (!known && invite_request_verify(&e->invite, &k) == 0)
 			(void)add_knock(b, e, &k, INVITES_FEW); /* without room it is left out, as said above */
 	}
 }

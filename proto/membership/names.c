@@ -16,10 +16,10 @@ struct name_row {
 	UT_hash_handle hh;
 };
 
-static void fold(struct bytes name, char to[CARD_NAME_SIZE])
+static void fold(struct bytes name, char to[NODE_NAME_SIZE])
 {
-	assert(name.len < CARD_NAME_SIZE);
-	(void)text_copy(to, CARD_NAME_SIZE, name); /* it fits */
+	assert(name.len < NODE_NAME_SIZE);
+	(void)text_copy(to, NODE_NAME_SIZE, name); /* it fits */
 	for (char *c = to; *c; c++)
 		*c = (char)tolower((unsigned char)*c);
 }
@@ -79,7 +79,7 @@ bool names_load(struct names *n, const struct name_owner *o, wall_t wall)
 
 bool names_owner(const struct names *n, struct bytes name, wall_t wall, struct name_owner *ret)
 {
-	char folded[CARD_NAME_SIZE];
+	char folded[NODE_NAME_SIZE];
 	const struct name_row *row;
 
 	fold(name, folded);

@@ -8,7 +8,7 @@
 #define P2POS_MEMBERSHIP_NAMES_H
 
 #include "proto/base/clock.h"
-#include "proto/p2pos/card.h"
+#include "proto/p2pos/metadata.h"
 
 #define NAMES_KEPT_SEC (30 * INT64_C(86400))
 #define NAMES_PAST_MAX 8 /* names that a peer bears no more; the one left first is forgotten */
@@ -22,7 +22,7 @@ struct names {
 
 /* Whose a name is, as it is stored. */
 struct name_owner {
-	char name[CARD_NAME_SIZE]; /* in lower case */
+	char name[NODE_NAME_SIZE]; /* in lower case */
 	struct peer_id peer;       /* none: it is nobody's any more */
 	wall_t left;               /* when he stopped bearing it; WALL_ZERO = he does */
 };

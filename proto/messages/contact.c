@@ -65,10 +65,10 @@ static bool is_name_character(uint32_t c)
 
 bool contact_name_is_valid(struct bytes name)
 {
-	uint8_t ascii[CARD_NAME_SIZE];
+	uint8_t ascii[NODE_NAME_SIZE];
 	size_t count = 0;
 
-	if (name.len >= CARD_NAME_SIZE || !text_is_utf8(name))
+	if (name.len >= NODE_NAME_SIZE || !text_is_utf8(name))
 		return false;
 	for (size_t i = 0; i < name.len;) {
 		uint32_t c = name.at[i++];
@@ -82,7 +82,7 @@ bool contact_name_is_valid(struct bytes name)
 			return false;
 		ascii[count++] = more ? 'x' : (uint8_t)c; /* the rules for node names apply to the rest */
 	}
-	return card_name_is_valid(bytes_of(ascii, count));
+	return metadata_name_is_valid(bytes_of(ascii, count));
 }
 
 bool contact_notes_are_valid(struct bytes notes)
@@ -129,7 +129,7 @@ static int take_field(const struct pb_field *f, struct contact *c)
 {
 	if (f->wire == PB_BYTES)
 		switch (f->number) {
-		case FIELD_NAME: c->name = f->data; return card_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
+		case FIELD_NAME: c->name = f->data; return metadata_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
 		case FIELD_WIDE_NAME:
 			c->name = f->data;
 			return contact_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;

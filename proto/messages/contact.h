@@ -5,7 +5,7 @@
 #define P2POS_MESSAGES_CONTACT_H
 
 #include "proto/multi/maddr.h"
-#include "proto/p2pos/card.h"
+#include "proto/p2pos/metadata.h"
 
 #define CONTACT_NOTES_MAX 1000
 #define CONTACT_BYTES_MAX 4096 /* of a kept one */
@@ -32,7 +32,7 @@ struct contact {
  * P2P_ERR_NOT_FOUND: it names nobody; P2P_ERR_UNSUPPORTED: nothing can dial it (maddr_fault() says why). */
 int contact_address_parse(struct bytes typed, struct maddr *ret, struct peer_id *ret_peer);
 
-/* A node name, or the same with letters of any script, in less than CARD_NAME_SIZE bytes of UTF-8. */
+/* A node name, or the same with letters of any script, in less than NODE_NAME_SIZE bytes of UTF-8. */
 bool contact_name_is_valid(struct bytes name);
 bool contact_notes_are_valid(struct bytes notes);
 

@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <string.h>
 
-bool netif_is_inner(const char *name)
+bool netif_is_host_local(const char *name)
 {
 	/* As Docker, Podman, LXC, LXD, libvirt and the plugins of Kubernetes name them. */
 	static const char *const begin[] = {"docker", "br-", "veth", "cni", "podman", "lxcbr", "lxdbr", "incusbr",

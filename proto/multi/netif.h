@@ -7,6 +7,6 @@
 
 /* Does it lead to containers and virtual machines of this host alone? Others cannot reach its address,
  * and often have the same one themselves; so it is told last. A VPN's leads to others. */
-bool netif_is_inner(const char *name);
+bool netif_is_host_local(const char *name);
 
 #endif

@@ -98,12 +98,12 @@ static bool names(const struct chain *ch, const uint8_t beginning[CHAIN_BEFORE_B
 	return false;
 }
 
-bool chain_names(const struct chain *ch, const uint8_t hash[CHAIN_HASH_BYTES])
+bool chain_has_ancestor(const struct chain *ch, const uint8_t hash[CHAIN_HASH_BYTES])
 {
 	return names(ch, hash);
 }
 
-bool chain_meets(const struct chain *a, const struct chain *b)
+bool chain_shares_ancestor(const struct chain *a, const struct chain *b)
 {
 	if (!a->is_given || a->is_first)
 		return false;

@@ -49,9 +49,9 @@ int chain_from_json(const struct json_t *o, struct chain *ret);
 int chain_print(struct buf *out, const struct chain *ch);
 
 /* Is the list of that hash among those that it names? */
-bool chain_names(const struct chain *ch, const uint8_t hash[CHAIN_HASH_BYTES]);
+bool chain_has_ancestor(const struct chain *ch, const uint8_t hash[CHAIN_HASH_BYTES]);
 
 /* Were both made from one list, if not directly? */
-bool chain_meets(const struct chain *a, const struct chain *b);
+bool chain_shares_ancestor(const struct chain *a, const struct chain *b);
 
 #endif

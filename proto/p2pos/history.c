@@ -187,7 +187,7 @@ static int put_document(struct buf *out, json_t *take_doc)
 	return err;
 }
 
-int history_question_print(struct buf *out, const struct history_question *q)
+int history_request_encode(struct buf *out, const struct history_request *q)
 {
 	json_t *o = json_object();
 
@@ -202,12 +202,12 @@ int history_question_print(struct buf *out, const struct history_question *q)
 	return put_document(out, o);
 }
 
-int history_question_parse(struct bytes json, struct history_question *ret)
+int history_request_parse(struct bytes json, struct history_request *ret)
 {
-	struct history_question q;
+	struct history_request q;
 	uint64_t limit = 0;
 	json_t *o;
-	int err = message_load(json, &HISTORY_QUESTION_LIMITS, &o);
+	int err = message_load(json, &HISTORY_REQUEST_LIMITS, &o);
 
 	if (err)
 		return err;
@@ -226,7 +226,7 @@ int history_question_parse(struct bytes json, struct history_question *ret)
 	return 0;
 }
 
-int history_answer_print(struct buf *out, const struct history_answer *a)
+int history_response_encode(struct buf *out, const struct history_response *a)
 {
 	const struct history_self *s = &a->self;
 	json_t *o = json_pack("{s:o, s:{s:o, s:o, s:o, s:o, s:I, s:o, s:o}}", "now", time_value(a->now, true), "self",
@@ -294,11 +294,11 @@ static int read_self(const json_t *o, struct history_self *s)
 	return 0;
 }
 
-int history_answer_parse(struct bytes json, struct history_answer *ret)
+int history_response_parse(struct bytes json, struct history_response *ret)
 {
-	struct history_answer a = {0};
+	struct history_response a = {0};
 	json_t *o;
-	int err = message_load(json, &HISTORY_ANSWER_LIMITS, &o);
+	int err = message_load(json, &HISTORY_RESPONSE_LIMITS, &o);
 
 	if (err)
 		return err;

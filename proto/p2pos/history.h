@@ -20,8 +20,8 @@
 #define HISTORY_PAGE_EVENTS_MAX 200 /* more wait for the next question */
 #define HISTORY_TEXT_MAX        256 /* of a reason or an address; a longer one is cut */
 #define HISTORY_LINKS_MAX       128 /* members to which it is connected itself; more are left out */
-#define HISTORY_QUESTION_LIMITS ((struct json_limits){256, 8, 64})
-#define HISTORY_ANSWER_LIMITS   ((struct json_limits){256 * 1024, HISTORY_PAGE_EVENTS_MAX * 16, 1024})
+#define HISTORY_REQUEST_LIMITS ((struct json_limits){256, 8, 64})
+#define HISTORY_RESPONSE_LIMITS   ((struct json_limits){256 * 1024, HISTORY_PAGE_EVENTS_MAX * 16, 1024})
 
 enum history_kind { HISTORY_STATE, HISTORY_PRESENCE, HISTORY_SNAPSHOT };
 
@@ -61,14 +61,14 @@ struct history_change {
 /* "SUBJECT token=N[ from=ID cause=WORD[ gap_ms=N]]". Returns `to`. */
 const char *history_change_text(const struct history_change *c, char to[HISTORY_CHANGE_SIZE]);
 
-struct history_question {
+struct history_request {
 	wall_t since, until; /* WALL_ZERO: no bound */
 	size_t limit;        /* events; 0: none */
 	bool links;          /* to whom is it connected? */
 };
-int history_question_print(struct buf *out, const struct history_question *q);
+int history_request_encode(struct buf *out, const struct history_request *q);
 /* A limit above HISTORY_PAGE_EVENTS_MAX becomes that. P2P_ERR_INVALID and those of message_load(). */
-int history_question_parse(struct bytes json, struct history_question *ret);
+int history_request_parse(struct bytes json, struct history_request *ret);
 
 /* What a node says of itself. A value. */
 struct history_self {
@@ -79,7 +79,7 @@ struct history_self {
 	char hash[65];    /* of that list, hex */
 };
 
-struct history_answer {
+struct history_response {
 	wall_t now;
 	struct history_self self;
 	json_t *links;  /* owned; {"PEER ID": round trip in ms, or null}; NULL: not told */
@@ -87,9 +87,9 @@ struct history_answer {
 	wall_t more;    /* WALL_ZERO: that was all */
 };
 /* Appends the message with its newline. P2P_ERR_TOO_LARGE. */
-int history_answer_print(struct buf *out, const struct history_answer *a);
+int history_response_encode(struct buf *out, const struct history_response *a);
 /* Events that are none are left out; of the others only what is known is kept, made printable. The
  * caller frees `links` and `events` (json_decref). */
-int history_answer_parse(struct bytes json, struct history_answer *ret);
+int history_response_parse(struct bytes json, struct history_response *ret);
 
 #endif

@@ -27,7 +27,7 @@ void invite_copy(struct invite *ret, const struct invite *from)
 
 /* ---- tags ---- */
 
-bool invite_tag_next(struct bytes *text, struct card_tag *ret)
+bool invite_tag_next(struct bytes *text, struct metadata_tag *ret)
 {
 	size_t name = 0, len = 0;
 
@@ -57,13 +57,13 @@ static bool is_plain(struct bytes value)
 
 bool invite_tags_are_valid(struct bytes text)
 {
-	struct card so_far = {0};
-	struct card_tag t;
+	struct metadata so_far = {0};
+	struct metadata_tag t;
 
 	if (text.len >= INVITE_TAGS_SIZE || (text.len && text.at[text.len - 1] == ','))
 		return false;
 	while (invite_tag_next(&text, &t)) {
-		if (!is_plain(t.value) || !card_tag_is_valid(&t) || !card_has_room(&so_far, &t))
+		if (!is_plain(t.value) || !metadata_tag_is_valid(&t) || !metadata_can_add_tag(&so_far, &t))
 			return false;
 		so_far.tags[so_far.tag_count++] = t;
 	}
@@ -96,7 +96,7 @@ static void invite_text(struct buf *out, const struct invite *i)
 		peer_id_text(&i->by, by), i->tags);
 }
 
-static void knock_text(struct buf *out, const char *cluster_id, const struct invite_knock *k)
+static void knock_text(struct buf *out, const char *cluster_id, const struct invite_request *k)
 {
 	char peer[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
 
@@ -137,12 +137,12 @@ int invite_verify(const struct invite *i)
 	return err ? P2P_ERR_SIGNATURE : 0;
 }
 
-int invite_knock_sign(struct invite *i, const struct peer_id *peer, wall_t at, const struct key_pair *secret)
+int invite_request_sign(struct invite *i, const struct peer_id *peer, wall_t at, const struct key_pair *secret)
 {
-	struct invite_knock k = {.peer = *peer, .at = at};
+	struct invite_request k = {.peer = *peer, .at = at};
 	struct buf text = BUF_INIT;
 
-	if (i->knock_count == INVITE_KNOCKS_MAX)
+	if (i->knock_count == INVITE_REQUESTS_MAX)
 		return P2P_ERR_FULL;
 	knock_text(&text, i->cluster_id, &k);
 	signature_make(secret, buf_bytes(&text), &k.sig);
@@ -152,7 +152,7 @@ int invite_knock_sign(struct invite *i, const struct peer_id *peer, wall_t at, c
 	return 0;
 }
 
-int invite_knock_verify(const struct invite *i, const struct invite_knock *k)
+int invite_request_verify(const struct invite *i, const struct invite_request *k)
 {
 	struct buf text = BUF_INIT;
 	int err;
@@ -165,7 +165,7 @@ int invite_knock_verify(const struct invite *i, const struct invite_knock *k)
 
 /* ---- printing ---- */
 
-static int put_knock(struct buf *out, const struct invite_knock *k)
+static int put_knock(struct buf *out, const struct invite_request *k)
 {
 	return buf_put_str(out, "{\"peer_id\":") || message_put_peer(out, &k->peer) || buf_put_str(out, ",\"at\":") ||
 			       message_put_time(out, k->at) || buf_put_str(out, ",\"sig\":") ||
@@ -222,13 +222,13 @@ int invite_list_print(struct buf *out, const struct invite *const *at, size_t co
 
 /* ---- reading ---- */
 
-static int read_knock(const json_t *o, struct invite_knock *k)
+static int read_knock(const json_t *o, struct invite_request *k)
 {
 	struct bytes name;
 
 	if (message_text(o, "name", JSON_TEXT_MAX, &name))
 		return P2P_ERR_INVALID;
-	if (card_name_is_valid(name))
+	if (metadata_name_is_valid(name))
 		(void)text_copy(k->name, sizeof(k->name), name); /* its length was checked */
 	return message_peer(o, "peer_id", &k->peer) || peer_id_is_none(&k->peer) || message_time(o, "at", &k->at) ||
 			       wall_is_zero(k->at) || message_signature(o, &k->sig) ||
@@ -243,7 +243,7 @@ static int read_knocks(const json_t *list, struct invite *i)
 
 	if (!list || json_is_null(list))
 		return 0;
-	if (!json_is_array(list) || count > INVITE_KNOCKS_MAX)
+	if (!json_is_array(list) || count > INVITE_REQUESTS_MAX)
 		return P2P_ERR_INVALID;
 	i->knocks = count ? xcalloc(count, sizeof(*i->knocks)) : NULL;
 	for (; i->knock_count < count; i->knock_count++)
@@ -324,7 +324,7 @@ int invite_name_print(struct buf *out, struct bytes name)
 	return 0;
 }
 
-int invite_name_parse(struct bytes json, char ret[CARD_NAME_SIZE])
+int invite_name_parse(struct bytes json, char ret[NODE_NAME_SIZE])
 {
 	struct bytes name;
 	json_t *o;
@@ -332,10 +332,10 @@ int invite_name_parse(struct bytes json, char ret[CARD_NAME_SIZE])
 
 	if (err)
 		return err;
-	if (message_text(o, "name", CARD_NAME_SIZE - 1, &name) || !card_name_is_valid(name))
+	if (message_text(o, "name", NODE_NAME_SIZE - 1, &name) || !metadata_name_is_valid(name))
 		err = P2P_ERR_INVALID;
 	else
-		(void)text_copy(ret, CARD_NAME_SIZE, name); /* its length was checked */
+		(void)text_copy(ret, NODE_NAME_SIZE, name); /* its length was checked */
 	json_decref(o);
 	return err;
 }

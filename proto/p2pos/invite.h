@@ -21,12 +21,12 @@
 
 #include "proto/base/clock.h"
 #include "proto/base/jsonscan.h"
-#include "proto/p2pos/card.h"
+#include "proto/p2pos/metadata.h"
 #include "proto/p2pos/cluster_id.h"
 #include "proto/p2pos/signature.h"
 
 #define INVITE_USES_MAX   64                   /* an invitation for more is invalid */
-#define INVITE_KNOCKS_MAX (INVITE_USES_MAX + 4) /* of one; a message with more is invalid */
+#define INVITE_REQUESTS_MAX (INVITE_USES_MAX + 4) /* of one; a message with more is invalid */
 #define INVITE_TAGS_SIZE  257                  /* with its NUL */
 #define INVITE_SEC_MAX    (30 * 86400)         /* from `from` to `until`; a longer one is invalid */
 #define INVITE_ID_SIZE    13                   /* with its NUL */
@@ -34,11 +34,11 @@
 #define INVITES_LIMITS    ((struct json_limits){INVITES_BYTES_MAX, 8192, 512})
 
 /* Somebody came by it. */
-struct invite_knock {
+struct invite_request {
 	struct peer_id peer;
 	wall_t at; /* by the newcomer's clock */
 	struct signature sig;
-	char name[CARD_NAME_SIZE]; /* as it calls itself; "" = not said. As `revoked` below, unsigned */
+	char name[NODE_NAME_SIZE]; /* as it calls itself; "" = not said. As `revoked` below, unsigned */
 	bool admitted;             /* it was let in since */
 };
 
@@ -53,7 +53,7 @@ struct invite {
 	struct signature sig;
 	bool revoked; /* what members tell each other; no signature is behind it */
 	size_t knock_count;
-	struct invite_knock *knocks; /* owned */
+	struct invite_request *knocks; /* owned */
 };
 
 void invite_deinit(struct invite *i);
@@ -76,18 +76,18 @@ int invite_sign(struct invite *i, const struct key_pair *k);
 int invite_verify(const struct invite *i);
 
 /* The first tag in `text`, and what follows it; false at the end. */
-bool invite_tag_next(struct bytes *text, struct card_tag *ret);
+bool invite_tag_next(struct bytes *text, struct metadata_tag *ret);
 
 /* Adds that `peer` comes by it, proven with the invitation's own pair `secret`. P2P_ERR_FULL. */
-int invite_knock_sign(struct invite *i, const struct peer_id *peer, wall_t at, const struct key_pair *secret);
+int invite_request_sign(struct invite *i, const struct peer_id *peer, wall_t at, const struct key_pair *secret);
 
 /* P2P_ERR_SIGNATURE. */
-int invite_knock_verify(const struct invite *i, const struct invite_knock *k);
+int invite_request_verify(const struct invite *i, const struct invite_request *k);
 
 /* The request of a guest without an invitation: an empty list and the guest's name. Parsing returns P2P_ERR_INVALID
  * if there is no valid name. */
 int invite_name_print(struct buf *out, struct bytes name);
-int invite_name_parse(struct bytes json, char ret[CARD_NAME_SIZE]);
+int invite_name_parse(struct bytes json, char ret[NODE_NAME_SIZE]);
 
 /* Appends the object. P2P_ERR_TOO_LARGE. */
 int invite_print(struct buf *out, const struct invite *i);

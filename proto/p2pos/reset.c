@@ -120,7 +120,7 @@ struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *s
 	return r;
 }
 
-void reset_keep(struct reset *r, const struct reset *last)
+void reset_inherit_voided(struct reset *r, const struct reset *last)
 {
 	const uint8_t *hash;
 
@@ -133,14 +133,14 @@ void reset_keep(struct reset *r, const struct reset *last)
 			(void)reset_void(r, hash);
 }
 
-bool reset_stands(const struct reset *r, const uint8_t hash[32])
+bool reset_is_exempt(const struct reset *r, const uint8_t hash[32])
 {
 	return names(r, ITEM_STANDS, hash + STAND_FROM, STAND_PIECES * (size_t)RESET_VOID_BYTES);
 }
 
 bool reset_refuses(const struct reset *r, const struct peer_id *issuer, const uint8_t hash[32])
 {
-	return reset_is_revoked(r, issuer) && !reset_stands(r, hash);
+	return reset_is_revoked(r, issuer) && !reset_is_exempt(r, hash);
 }
 
 static void signed_text(struct buf *out, const struct reset *r, const char *cluster_id)

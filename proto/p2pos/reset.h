@@ -47,7 +47,7 @@ struct reset {
  * NULL) is the hash of the list that it is made for, when the system key alone vouches for that. */
 struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *stands);
 /* Names what `last` named, too, if its time has not come: at the end, because the newest matter most. */
-void reset_keep(struct reset *r, const struct reset *last);
+void reset_inherit_voided(struct reset *r, const struct reset *last);
 
 /* Names one more; when there is no room it is left out, and false. */
 bool reset_void(struct reset *r, const uint8_t hash[32]);
@@ -61,7 +61,7 @@ bool reset_is_revoked(const struct reset *r, const struct peer_id *admin);
 bool reset_revoked_at(const struct reset *r, size_t i, struct peer_id *ret);
 
 /* Is it the list that stands? */
-bool reset_stands(const struct reset *r, const uint8_t hash[32]);
+bool reset_is_exempt(const struct reset *r, const uint8_t hash[32]);
 
 /* Is that a list of an admin who is revoked, and not the one that stands? */
 bool reset_refuses(const struct reset *r, const struct peer_id *issuer, const uint8_t hash[32]);

@@ -209,18 +209,18 @@ bool snapshot_is_unaware(const struct snapshot *s, const struct snapshot *held)
 {
 	return s->chain.is_given && memcmp(s->hash, held->hash, sizeof(s->hash)) != 0 &&
 	       (reset_is_void(&held->reset, s->chain.prev) ||
-		       (!chain_names(&s->chain, held->hash) && !chain_names(&held->chain, s->hash)));
+		       (!chain_has_ancestor(&s->chain, held->hash) && !chain_has_ancestor(&held->chain, s->hash)));
 }
 
 bool snapshot_left_out(const struct snapshot *s, const struct snapshot *lost)
 {
-	return s->reset.number == lost->reset.number && !chain_names(&s->chain, lost->hash) &&
-	       chain_meets(&lost->chain, &s->chain);
+	return s->reset.number == lost->reset.number && !chain_has_ancestor(&s->chain, lost->hash) &&
+	       chain_shares_ancestor(&lost->chain, &s->chain);
 }
 
 enum admin_proof_reason snapshot_proof_now(const struct snapshot *s, wall_t now)
 {
-	return reset_stands(&s->reset, s->hash) ? ADMIN_PROOF_OK
+	return reset_is_exempt(&s->reset, s->hash) ? ADMIN_PROOF_OK
 						 : admin_proof_period(&s->proof, now, ADMIN_PROOF_SLACK_SEC);
 }
 

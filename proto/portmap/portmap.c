@@ -88,11 +88,11 @@ static void request_of(const struct portmap *p, const struct portmap_port *port,
 
 static int64_t rest_ms(unsigned before)
 {
-	int64_t ms = PORTMAP_AGAIN_MS;
+	int64_t ms = PORTMAP_BACKOFF_MS;
 
-	while (before-- && ms < PORTMAP_REST_MS)
+	while (before-- && ms < PORTMAP_BACKOFF_MS_MAX)
 		ms *= 2;
-	return ms < PORTMAP_REST_MS ? ms : PORTMAP_REST_MS;
+	return ms < PORTMAP_BACKOFF_MS_MAX ? ms : PORTMAP_BACKOFF_MS_MAX;
 }
 
 /* It does not answer: the other protocol, or a rest. What it has promised before holds until its time is over. */
@@ -189,7 +189,7 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 			p->ip = a.ip;
 			p->ip_at = now;
 		}
-		begin_again(p, a.refusal ? mono_add_ms(now, PORTMAP_REST_MS) : now);
+		begin_again(p, a.refusal ? mono_add_ms(now, PORTMAP_BACKOFF_MS_MAX) : now);
 		return false;
 	}
 	port = find(p, a.is_udp, a.inside);
@@ -206,7 +206,7 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 	if (a.refusal || !a.outside || !a.seconds) {
 		port->refusal = a.refusal ? a.refusal : "the router granted no mapping";
 		port->outside = (struct maddr_ip){0};
-		port->next = mono_add_ms(now, PORTMAP_REST_MS);
+		port->next = mono_add_ms(now, PORTMAP_BACKOFF_MS_MAX);
 	} else {
 		take_promise(port, &a, a.protocol == PORTMAP_PCP ? &a.ip : &p->ip, now);
 	}
@@ -217,7 +217,7 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 	return !is_same_ip(&before.outside, &port->outside) || before.outside.port != port->outside.port || before.refusal != port->refusal;
 }
 
-void portmap_is_shut(struct portmap *p, mono_t now)
+void portmap_on_port_unreachable(struct portmap *p, mono_t now)
 {
 	if (p->protocol == PORTMAP_UPNP || p->has_answered)
 		return;
@@ -225,7 +225,7 @@ void portmap_is_shut(struct portmap *p, mono_t now)
 	begin_again(p, now);
 }
 
-size_t portmap_ask_upnp(struct portmap *p, struct portmap_given ret[PORTMAP_PORTS_MAX], mono_t now)
+size_t portmap_begin_upnp(struct portmap *p, struct portmap_upnp_port ret[PORTMAP_PORTS_MAX], mono_t now)
 {
 	bool is_due = false;
 
@@ -235,12 +235,12 @@ size_t portmap_ask_upnp(struct portmap *p, struct portmap_given ret[PORTMAP_PORT
 		struct portmap_port *port = &p->ports[i];
 
 		port->next = MONO_NEVER; /* until it is over */
-		ret[i] = (struct portmap_given){port->is_udp, port->inside, port->outside.family ? port->outside.port : port->inside, NULL};
+		ret[i] = (struct portmap_upnp_port){port->is_udp, port->inside, port->outside.family ? port->outside.port : port->inside, NULL};
 	}
 	return is_due ? p->count : 0;
 }
 
-bool portmap_take_upnp(struct portmap *p, const struct maddr_ip *ip, const struct portmap_given *ports, size_t count, mono_t now)
+bool portmap_finish_upnp(struct portmap *p, const struct maddr_ip *ip, const struct portmap_upnp_port *ports, size_t count, mono_t now)
 {
 	bool is_news = false;
 
@@ -264,7 +264,7 @@ bool portmap_take_upnp(struct portmap *p, const struct maddr_ip *ip, const struc
 		if (ports[i].refusal) {
 			port->refusal = ports[i].refusal;
 			port->outside = (struct maddr_ip){0};
-			port->next = mono_add_ms(now, PORTMAP_REST_MS);
+			port->next = mono_add_ms(now, PORTMAP_BACKOFF_MS_MAX);
 		} else {
 			is_news |= !is_same_ip(&port->outside, ip);
 			take_promise(port, &a, ip, now);
@@ -293,14 +293,14 @@ struct maddr portmap_addr(const struct portmap_port *port)
 	return a;
 }
 
-const char *portmap_why_not(const struct portmap_port *port)
+const char *portmap_get_problem(const struct portmap_port *port)
 {
 	if (port->outside.family && maddr_ip_reach(&port->outside) != MADDR_REACH_PUBLIC)
 		return "the router has no public address, which suggests double NAT";
 	return port->refusal;
 }
 
-bool portmap_end(const struct portmap *p, size_t i, struct buf *out)
+bool portmap_put_delete(const struct portmap *p, size_t i, struct buf *out)
 {
 	struct portmap_request r;
 

@@ -17,8 +17,8 @@
 #define PORTMAP_SECRET_BYTES 32
 #define PORTMAP_FIRST_MS   250     /* for an answer; then twice as long, and so on … */
 #define PORTMAP_TRIES      5       /* …nearly eight seconds in all */
-#define PORTMAP_AGAIN_MS   60000   /* a router that does not answer may be starting: asked again after that, twice as long … */
-#define PORTMAP_REST_MS    900000  /* …each time, up to this; at once after so long where it refuses */
+#define PORTMAP_BACKOFF_MS   60000   /* a router that does not answer may be starting: asked again after that, twice as long … */
+#define PORTMAP_BACKOFF_MS_MAX    900000  /* …each time, up to this; at once after so long where it refuses */
 
 struct portmap_port {
 	bool is_udp;
@@ -59,26 +59,26 @@ bool portmap_send(struct portmap *p, struct buf *out, mono_t now);
 /* What came from the router. True when something else holds for a port. */
 bool portmap_recv(struct portmap *p, struct bytes in, mono_t now);
 /* Its machine says that nothing listens there: there is UPnP left. Anybody can forge that, and hastens no more than that. */
-void portmap_is_shut(struct portmap *p, mono_t now);
+void portmap_on_port_unreachable(struct portmap *p, mono_t now);
 mono_t portmap_deadline(const struct portmap *p);
 
 /* UPnP, which takes a library and its time, is carried out by the owner. */
-struct portmap_given {
+struct portmap_upnp_port {
 	bool is_udp;
 	uint16_t inside, outside;
 	const char *refusal; /* static; NULL: none */
 };
-/* The ports that it has to be asked for now; 0: none. portmap_take_upnp() has to follow. */
-size_t portmap_ask_upnp(struct portmap *p, struct portmap_given ret[PORTMAP_PORTS_MAX], mono_t now);
+/* The ports that it has to be asked for now; 0: none. portmap_finish_upnp() has to follow. */
+size_t portmap_begin_upnp(struct portmap *p, struct portmap_upnp_port ret[PORTMAP_PORTS_MAX], mono_t now);
 /* What came of it, as portmap_recv(). `ip` is the router's outside; family 0: nobody speaks it. */
-bool portmap_take_upnp(struct portmap *p, const struct maddr_ip *ip, const struct portmap_given *ports, size_t count, mono_t now);
+bool portmap_finish_upnp(struct portmap *p, const struct maddr_ip *ip, const struct portmap_upnp_port *ports, size_t count, mono_t now);
 
 /* Where others come to that port if the router keeps its word; MADDR_NONE: it gives none. */
 struct maddr portmap_addr(const struct portmap_port *port);
 /* Why nobody comes in there from outside; static. NULL: the router says that they do, or has not answered yet. */
-const char *portmap_why_not(const struct portmap_port *port);
+const char *portmap_get_problem(const struct portmap_port *port);
 
 /* The datagram that gives up port `i`; false when the router promises nothing for it, or by UPnP. */
-bool portmap_end(const struct portmap *p, size_t i, struct buf *out);
+bool portmap_put_delete(const struct portmap *p, size_t i, struct buf *out);
 
 #endif

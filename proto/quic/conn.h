@@ -11,7 +11,7 @@
 #include "proto/quic/endpoint.h"
 #include "proto/quic/mtu.h"
 #include "proto/quic/stream.h"
-#include "proto/tls/later.h"
+#include "proto/tls/session_tickets.h"
 #include "proto/tls/peer.h"
 
 #define QUIC_KEEP_ALIVE_MS   14000 /* and never more than half of the negotiated idle time */
@@ -56,7 +56,7 @@ struct quic_conn {
 	int tls_code; /* of GnuTLS, when it failed */
 	uint32_t crypto_bytes;
 	bool is_confirmed, is_reset;
-	struct tls_later tickets;
+	struct tls_ticket_skipper tickets;
 	uint32_t ticket_bytes; /* in all */
 
 	/* Once the peer is proven its packets are looked at on their way (keys.c, seen.c). */

@@ -141,7 +141,7 @@ static int step_over(struct quic_conn *q, struct bytes in)
 		return quic_fault(q, "quic_churn", "too much post-handshake TLS data",
 			NGTCP2_CRYPTO_BUFFER_EXCEEDED);
 	q->ticket_bytes += (uint32_t)in.len;
-	if (!tls_later_skip_tickets(&q->tickets, in))
+	if (!tls_skip_tickets(&q->tickets, in))
 		return quic_fault(q, "tls_protocol", "unexpected TLS message after the handshake",
 			NGTCP2_CRYPTO_ERROR | ALERT_UNEXPECTED);
 	return 0;

@@ -9,9 +9,9 @@
 #define FIRST_LINE "p2pos release 1\n"
 #define NAME_MAX_BYTES 128
 
-struct release_words release_words(enum release_verdict v)
+struct release_verdict_info release_describe_verdict(enum release_verdict v)
 {
-	static const struct release_words all[] = {
+	static const struct release_verdict_info all[] = {
 #define X(id, word, text, hint) {word, text, hint},
 		RELEASE_VERDICTS(X)
 #undef X
@@ -159,7 +159,7 @@ static bool has_word(struct bytes words, struct bytes word)
 	return bytes_eq(words, word);
 }
 
-static bool read_lines(struct bytes text, const struct release_here *here, struct release *r, struct bytes *ret_channels)
+static bool read_lines(struct bytes text, const struct release_host *here, struct release *r, struct bytes *ret_channels)
 {
 	struct bytes rest = bytes_from(text, sizeof(FIRST_LINE) - 1), line, from;
 
@@ -178,7 +178,7 @@ static bool read_lines(struct bytes text, const struct release_here *here, struc
 	return rest.len == 0;
 }
 
-enum release_verdict release_judge(struct bytes manifest, const struct release_here *here, struct release *ret)
+enum release_verdict release_validate(struct bytes manifest, const struct release_host *here, struct release *ret)
 {
 	struct bytes channels;
 	int64_t rank, installed = version_rank(here->installed);

@@ -29,7 +29,7 @@
 #define RELEASE_KEYS_MAX     8                  /* that an installation trusts; more are refused */
 
 /* What asks. Versions may be empty: then nothing is installed, or nothing was announced before. */
-struct release_here {
+struct release_host {
 	struct key_public keys[RELEASE_KEYS_MAX];
 	size_t key_count;
 	struct bytes channel;   /* "stable", "develop" */
@@ -74,14 +74,14 @@ enum release_verdict {
 	RELEASE_VERDICTS(X)
 #undef X
 };
-struct release_words {
+struct release_verdict_info {
 	const char *word, *text, *hint;
 };
-struct release_words release_words(enum release_verdict v);
+struct release_verdict_info release_describe_verdict(enum release_verdict v);
 
 /* May what the manifest names be installed? Signatures come first: of what nobody trusted has signed no line is
  * read. `ret` is filled for NEWER and CURRENT. */
-enum release_verdict release_judge(struct bytes manifest, const struct release_here *here, struct release *ret);
+enum release_verdict release_validate(struct bytes manifest, const struct release_host *here, struct release *ret);
 
 /* Adds a signature, and a newline where the text ends without one. P2P_ERR_INVALID when it does not begin as a manifest,
  * P2P_ERR_EXISTS when this key has signed it, P2P_ERR_TOO_LARGE. */

@@ -105,7 +105,7 @@ static void caught_up(struct feed_reader *r)
 	r->unread_bytes = 0;
 }
 
-static enum feed_got tell_gap(struct feed_reader *r, uint64_t to, struct feed_item *ret)
+static enum feed_result tell_gap(struct feed_reader *r, uint64_t to, struct feed_item *ret)
 {
 	*ret = (struct feed_item){.first = r->next, .number = to - 1};
 	r->next = to;
@@ -115,7 +115,7 @@ static enum feed_got tell_gap(struct feed_reader *r, uint64_t to, struct feed_it
 	return FEED_GAP;
 }
 
-enum feed_got feed_next(struct feed *f, struct feed_reader *r, struct feed_item *ret)
+enum feed_result feed_next(struct feed *f, struct feed_reader *r, struct feed_item *ret)
 {
 	if (r->lost_to || r->next < f->oldest)
 		return tell_gap(r, r->lost_to > f->oldest ? r->lost_to : f->oldest, ret);
@@ -135,7 +135,7 @@ enum feed_got feed_next(struct feed *f, struct feed_reader *r, struct feed_item 
 	return FEED_NOTHING;
 }
 
-void feed_mind(struct feed *f, struct feed_reader *r)
+void feed_count_unread(struct feed *f, struct feed_reader *r)
 {
 	if (r->counted < f->oldest)
 		r->lost_to = f->next; /* what was to be counted is gone */

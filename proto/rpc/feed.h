@@ -50,7 +50,7 @@ void feed_put(struct feed *f, enum event_type type, json_t *take_event);
 void feed_reader_init(struct feed_reader *r, const struct feed *f, struct event_filter take_filter, uint64_t from);
 void feed_reader_deinit(struct feed_reader *r);
 
-enum feed_got {
+enum feed_result {
 	FEED_NOTHING, /* all is read */
 	FEED_EVENT,
 	FEED_GAP,     /* events are lost to it */
@@ -64,9 +64,9 @@ struct feed_item {
 };
 
 /* What the reader is to be told next. */
-enum feed_got feed_next(struct feed *f, struct feed_reader *r, struct feed_item *ret);
+enum feed_result feed_next(struct feed *f, struct feed_reader *r, struct feed_item *ret);
 
 /* To be called after new events for a reader that takes nothing at present: counts what it leaves unread. */
-void feed_mind(struct feed *f, struct feed_reader *r);
+void feed_count_unread(struct feed *f, struct feed_reader *r);
 
 #endif

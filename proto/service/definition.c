@@ -400,7 +400,7 @@ int definition_parse(struct bytes text, struct definition *ret, struct definitio
 {
 	struct reader r = {.error = ret_error};
 	char shown[JSON_ERROR_TEXT_LENGTH];
-	struct plain_flaw flaw;
+	struct plain_error flaw;
 	json_error_t error;
 	json_t *json;
 

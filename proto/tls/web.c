@@ -176,7 +176,7 @@ int web_seal(struct web *w, struct bytes plain)
 	return 0;
 }
 
-void web_bye(struct web *w)
+void web_shutdown(struct web *w)
 {
 	if (!w->is_ready)
 		return;

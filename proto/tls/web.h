@@ -44,6 +44,6 @@ int web_recv(struct web *w, struct bytes in, struct buf *out);
 int web_seal(struct web *w, struct bytes plain);
 
 /* We end it: the last word is in `wire`. Does nothing unless it is ready. */
-void web_bye(struct web *w);
+void web_shutdown(struct web *w);
 
 #endif

@@ -60,7 +60,7 @@ static int check_kind(struct ws_reader *r)
 	case WS_CLOSE:
 	case WS_PING:
 	case WS_PONG: return r->header[0] & FIN && len <= WS_CONTROL_BYTES_MAX ? 0 : fail_frame(r);
-	case WS_MORE: return r->is_in_message ? 0 : fail_frame(r);
+	case WS_CONTINUATION: return r->is_in_message ? 0 : fail_frame(r);
 	case WS_BINARY: return r->is_in_message ? fail_frame(r) : 0;
 	case WS_TEXT:
 		if (!r->takes_text)
@@ -97,12 +97,12 @@ static int begin_frame(struct ws_reader *r)
 	if (r->wants_mask)
 		memcpy(r->mask, r->header + r->header_len - WS_MASK_BYTES, WS_MASK_BYTES);
 	if (!is_control(r)) {
-		r->fragments = kind_of(r) == WS_MORE ? r->fragments + 1 : 1;
+		r->fragments = kind_of(r) == WS_CONTINUATION ? r->fragments + 1 : 1;
 		r->is_in_message = !(r->header[0] & FIN);
 	}
 	if (r->fragments > WS_FRAGMENTS_MAX)
 		return fail(r, P2P_ERR_PROTOCOL, CODE_PROTOCOL, "ws_fragments");
-	if ((is_control(r) || r->len == 0) && r->barren++ == WS_BARREN_MAX)
+	if ((is_control(r) || r->len == 0) && r->barren++ == WS_EMPTY_FRAMES_MAX)
 		return fail(r, P2P_ERR_PROTOCOL, CODE_PROTOCOL, "ws_empty");
 	return 0;
 }

@@ -10,7 +10,7 @@
  *   ws_text      text, which nobody sends to libp2p
  *   ws_large     a frame of more than `frame_max`, else WS_FRAME_BYTES_MAX
  *   ws_fragments a message of more than WS_FRAGMENTS_MAX frames
- *   ws_empty     more than WS_BARREN_MAX frames in a row that carried nothing
+ *   ws_empty     more than WS_EMPTY_FRAMES_MAX frames in a row that carried nothing
  *   ws_closed    the peer has said that it ends; its plain end, with P2P_ERR_CLOSED */
 #ifndef P2POS_WS_FRAME_H
 #define P2POS_WS_FRAME_H
@@ -20,12 +20,12 @@
 #define WS_FRAME_BYTES_MAX   (1024 * 1024) /* carried by one; a longer one is refused */
 #define WS_CONTROL_BYTES_MAX 125
 #define WS_FRAGMENTS_MAX     1024 /* frames of one message */
-#define WS_BARREN_MAX        1024 /* frames without content in a row, pings among them */
+#define WS_EMPTY_FRAMES_MAX        1024 /* frames without content in a row, pings among them */
 #define WS_HEADER_BYTES_MAX  14
 #define WS_MASK_BYTES        4
 
 enum ws_kind {
-	WS_MORE = 0, /* goes on with the message before */
+	WS_CONTINUATION = 0, /* goes on with the message before */
 	WS_TEXT = 1,
 	WS_BINARY = 2,
 	WS_CLOSE = 8,
@@ -37,7 +37,7 @@ struct ws_reader {
 	bool wants_mask;    /* a server does, a client must not get one */
 	bool takes_text;    /* text is as good as bytes */
 	uint32_t frame_max; /* 0: WS_FRAME_BYTES_MAX */
-	bool is_in_message; /* a WS_MORE may follow */
+	bool is_in_message; /* a WS_CONTINUATION may follow */
 	bool is_in_frame;   /* the header is read */
 	bool has_ping;      /* `ping` waits for its answer; a newer one takes its place */
 	bool has_pong;      /* one has come; whoever minds takes it back */

@@ -20,7 +20,7 @@ int ws_accept(const uint8_t key[WS_KEY_BYTES], uint8_t ret[WS_ACCEPT_BYTES])
 	return text_base64(&to, bytes_of(hash, sizeof(hash)));
 }
 
-void ws_ask(struct buf *out, struct bytes host, const uint8_t key[WS_KEY_BYTES])
+void ws_put_request(struct buf *out, struct bytes host, const uint8_t key[WS_KEY_BYTES])
 {
 	(void)buf_printf(out,
 		"GET / HTTP/1.1\r\nHost: %.*s\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
@@ -69,7 +69,7 @@ static bool has_body(const struct http1_head *h)
 	return http1_field(h, "transfer-encoding", 0) || (len && !bytes_eq(len->value, BYTES_LIT("0")));
 }
 
-int ws_answer(struct bytes in, struct buf *out, size_t *ret_len)
+int ws_handle_request(struct bytes in, struct buf *out, size_t *ret_len)
 {
 	struct http1_head h;
 	const struct http1_field *key, *version;
@@ -103,7 +103,7 @@ int ws_answer(struct bytes in, struct buf *out, size_t *ret_len)
 	return 0;
 }
 
-int ws_hear_answer(struct bytes in, const uint8_t key[WS_KEY_BYTES], size_t *ret_len)
+int ws_check_response(struct bytes in, const uint8_t key[WS_KEY_BYTES], size_t *ret_len)
 {
 	struct http1_head h;
 	const struct http1_field *accept;

@@ -20,7 +20,7 @@ void ws_init(struct ws *w, bool dials, struct bytes host, struct rng *rng)
 		return;
 	rng_fill(rng, nonce, sizeof(nonce));
 	(void)text_base64(&key, bytes_of(nonce, sizeof(nonce))); /* just so long */
-	ws_ask(&w->wire, host, w->key);
+	ws_put_request(&w->wire, host, w->key);
 }
 
 void ws_deinit(struct ws *w)
@@ -75,7 +75,7 @@ static int upgrade(struct ws *w, struct bytes *in)
 	while (lines.len < w->head.max && lines.len > before && lines.at[lines.len - 1] != '\n')
 		lines.len--;
 	if (lines.len > before)
-		err = w->dials ? ws_hear_answer(lines, w->key, &len) : ws_answer(lines, &w->wire, &len);
+		err = w->dials ? ws_check_response(lines, w->key, &len) : ws_handle_request(lines, &w->wire, &len);
 	if (err == P2P_ERR_AGAIN) {
 		*in = BYTES_NONE;
 		return 0;
@@ -122,7 +122,7 @@ void ws_send(struct ws *w, struct buf *out)
 		buf_deinit(&w->wire);
 }
 
-size_t ws_begin(struct ws *w, struct buf *out)
+size_t ws_begin_message(struct ws *w, struct buf *out)
 {
 	size_t begin = out->len;
 
@@ -130,7 +130,7 @@ size_t ws_begin(struct ws *w, struct buf *out)
 	return buf_grow(out, WS_HEADER_BYTES_MAX) ? begin : SIZE_MAX;
 }
 
-void ws_end(struct ws *w, struct buf *out, size_t begin)
+void ws_end_message(struct ws *w, struct buf *out, size_t begin)
 {
 	size_t from = begin + WS_HEADER_BYTES_MAX, len = out->len - from, header;
 	uint8_t mask[WS_MASK_BYTES];
@@ -151,7 +151,7 @@ void ws_end(struct ws *w, struct buf *out, size_t begin)
 	buf_truncate(out, begin + header + len);
 }
 
-void ws_bye(struct ws *w)
+void ws_shutdown(struct ws *w)
 {
 	if (w->state == WS_OPEN)
 		say_close(w, CODE_NORMAL);

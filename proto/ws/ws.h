@@ -6,7 +6,7 @@
  *       └─────────────────────▲
  *
  * What comes from the transport goes to ws_recv(), which gives out what was carried. What is to be
- * carried is written behind ws_begin() and ends with ws_end(); our own words (the upgrade, a pong, the
+ * carried is written behind ws_begin_message() and ends with ws_end_message(); our own words (the upgrade, a pong, the
  * close) are appended by ws_send(). A failure is final; ws_send() still has a word for the peer then.
  *
  *   ws_upgrade   not an upgrade that RFC 6455 allows, or not the answer to ours
@@ -39,7 +39,7 @@ struct ws {
 	const char *why; /* of the end; NULL before */
 };
 
-/* `host` as ws_ask() wants it; a listener has none. */
+/* `host` as ws_put_request() wants it; a listener has none. */
 void ws_init(struct ws *w, bool dials, struct bytes host, struct rng *rng);
 void ws_deinit(struct ws *w);
 
@@ -52,11 +52,11 @@ void ws_send(struct ws *w, struct buf *out);
 bool ws_wants_send(const struct ws *w);
 
 /* What is appended to `out` between these two travels as one message; nothing, as none. Only while it is
- * open. ws_begin() returns what ws_end() wants to know, SIZE_MAX when `out` has no room. */
-size_t ws_begin(struct ws *w, struct buf *out);
-void ws_end(struct ws *w, struct buf *out, size_t begin);
+ * open. ws_begin_message() returns what ws_end_message() wants to know, SIZE_MAX when `out` has no room. */
+size_t ws_begin_message(struct ws *w, struct buf *out);
+void ws_end_message(struct ws *w, struct buf *out, size_t begin);
 
 /* We end it: a close frame is our last word. Does nothing unless it is open. */
-void ws_bye(struct ws *w);
+void ws_shutdown(struct ws *w);
 
 #endif

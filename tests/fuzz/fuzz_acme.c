@@ -21,13 +21,13 @@ static struct bytes next_part(struct bytes *rest)
 
 static void check_question(struct acme *a)
 {
-	struct question q = QUESTION_INIT;
+	struct https_request q = HTTPS_REQUEST_INIT;
 	struct url url;
 
-	acme_question(a, &q);
+	acme_build_request(a, &q);
 	CHECK(url_parse(bytes_str(q.url), &url) == 0);
 	CHECK(a->step <= ACME_NONCE || q.body.len);
-	question_deinit(&q);
+	https_request_deinit(&q);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -46,7 +46,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		struct bytes head = next_part(&rest), body = next_part(&rest);
 
 		acme_published(&a);
-		if (a.state == ACME_WAITS) {
+		if (a.state == ACME_WAITING) {
 			CHECK(mono_before(now, a.until) && !mono_before(a.give_up, a.until));
 			now = a.until;
 			acme_tick(&a);
@@ -54,7 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_question(&a);
 		if (http1_response_head(head, &h))
 			break;
-		acme_answer(&a, &(struct web_answer){.head = &h, .body = body}, now);
+		acme_handle_response(&a, &(struct https_response){.head = &h, .body = body}, now);
 		CHECK(a.nonces < ACME_NONCES_MAX || a.state == ACME_FAILED);
 	}
 	for (const char *c = a.why; *c; c++)

@@ -4,15 +4,15 @@
  *
  * The first byte chooses who reads (server, asker, version 1, dial-back), the second how the stream is cut. */
 #include "proto/base/err.h"
-#include "proto/libp2p/autonat_ask.h"
-#include "proto/libp2p/autonat_serve.h"
+#include "proto/libp2p/autonat_client.h"
+#include "proto/libp2p/autonat_server.h"
 #include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const struct maddr_ip asker = {.family = 4, .ip = {8, 8, 8, 8}, .port = 50000};
 static const struct maddr_ip own = {.family = 4, .ip = {9, 9, 9, 9}};
-static const struct autonat_means means = {.tcp = true, .quic = true, .ip4 = true, .ip6 = true, .own = &own, .own_count = 1};
+static const struct autonat_capabilities means = {.tcp = true, .quic = true, .ip4 = true, .ip6 = true, .own = &own, .own_count = 1};
 
 static void serve(struct bytes in, size_t step)
 {
@@ -24,19 +24,19 @@ static void serve(struct bytes in, size_t step)
 
 	rng_seed(&rng, 1);
 	autonat_server_init(&s, &asker);
-	while (!err && in.len && s.phase != AUTONAT_DIALS) {
+	while (!err && in.len && s.phase != AUTONAT_DIALING) {
 		struct bytes piece = bytes_head(in, step);
 
 		err = autonat_server_recv(&s, piece, &means, true, &rng.rng, &out);
 		taken += piece.len;
 		in = bytes_from(in, piece.len);
 	}
-	if (!err && s.phase == AUTONAT_DIALS) {
+	if (!err && s.phase == AUTONAT_DIALING) {
 		struct maddr_ip to;
 
 		CHECK(maddr_to_ip(&s.addr, &to) == 0 && maddr_reach(&s.addr) == MADDR_REACH_PUBLIC);
 		CHECK(to.family != 4 || memcmp(to.ip, own.ip, 4) != 0);
-		CHECK(autonat_is_own(&s.addr, &asker) || taken >= AUTONAT_DATA_MIN);
+		CHECK(autonat_is_client_ip(&s.addr, &asker) || taken >= AUTONAT_DATA_MIN);
 		CHECK(autonat_server_end(&s, AUTONAT_DIAL_OK, &out) == 0 && s.phase == AUTONAT_ENDED);
 	}
 	CHECK(s.in.part.len <= AUTONAT_BYTES_MAX);
@@ -48,24 +48,24 @@ static void serve(struct bytes in, size_t step)
 static void ask(struct bytes in, size_t step)
 {
 	struct maddr addr;
-	struct autonat_ask a;
+	struct autonat_client a;
 	struct buf out = BUF_INIT;
 	size_t sent = 0;
 	int err = P2P_ERR_AGAIN;
 
 	maddr_from_ip_tcp(&asker, &addr);
-	autonat_ask_init(&a, &addr, 7);
+	autonat_client_init(&a, &addr, 7);
 	while (err == P2P_ERR_AGAIN && in.len) {
 		struct bytes piece = bytes_head(in, step);
 
-		err = autonat_ask_recv(&a, piece, true);
+		err = autonat_client_recv(&a, piece, true);
 		in = bytes_from(in, piece.len);
-		for (; autonat_ask_send(&a, &out); buf_reset(&out))
+		for (; autonat_client_send(&a, &out); buf_reset(&out))
 			sent += out.len;
 	}
 	CHECK(sent <= AUTONAT_DATA_MAX + AUTONAT_DATA_MAX / 100);
-	CHECK(autonat_ask_found(&a) != AUTONAT_REACHED); /* nobody came */
-	autonat_ask_deinit(&a);
+	CHECK(autonat_client_result(&a) != AUTONAT_REACHED); /* nobody came */
+	autonat_client_deinit(&a);
 	buf_deinit(&out);
 }
 

@@ -30,18 +30,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	rng_seed(&rng, 1);
 	key_from_seed(seed, &us);
 	broker_init(&b, &(struct broker_opts){"https://registration.test", &us, &rng.rng, "token", "value", &addr, 1});
-	while (rest.len && b.state == BROKER_ASKS) {
-		struct question q = QUESTION_INIT;
+	while (rest.len && b.state == BROKER_REQUESTING) {
+		struct https_request q = HTTPS_REQUEST_INIT;
 		struct http1_head h;
 		struct bytes head = next_part(&rest), body = next_part(&rest);
 
-		broker_question(&b, &q);
+		broker_build_request(&b, &q);
 		CHECK(!q.body.len && !memmem(q.fields.data, q.fields.len, "\r\nForge-Authorization:", 22));
 		CHECK(q.fields.len > 2 && memcmp(q.fields.data + q.fields.len - 2, "\r\n", 2) == 0);
-		question_deinit(&q);
+		https_request_deinit(&q);
 		if (http1_response_head(head, &h))
 			break;
-		broker_answer(&b, &(struct web_answer){.head = &h, .body = body});
+		broker_handle_response(&b, &(struct https_response){.head = &h, .body = body});
 	}
 	CHECK(b.state != BROKER_DONE);
 	for (const char *c = b.why; *c; c++)

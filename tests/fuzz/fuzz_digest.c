@@ -6,7 +6,7 @@
 #include <assert.h>
 
 #include "proto/p2pos/peers.h"
-#include "proto/p2pos/roll.h"
+#include "proto/p2pos/heartbeat_sync.h"
 #include "proto/p2pos/suspect.h"
 
 #define MEMBERS 64
@@ -35,19 +35,19 @@ static void check_digest(struct bytes text)
 static void check_roll(struct bytes text)
 {
 	struct buf out = BUF_INIT;
-	struct roll r, again;
+	struct heartbeat_sync r, again;
 	struct heartbeat h;
 
-	if (roll_parse(text, &r))
+	if (heartbeat_sync_parse(text, &r))
 		return;
-	for (size_t i = 0; i < roll_count(&r); i++) {
-		(void)roll_at(&r, i, &h);
-		assert(roll_age(h.ts, r.step_ms ? r.step_ms : 1) != ROLL_NONE);
+	for (size_t i = 0; i < heartbeat_sync_count(&r); i++) {
+		(void)heartbeat_sync_get(&r, i, &h);
+		assert(heartbeat_sync_stamp(h.ts, r.step_ms ? r.step_ms : 1) != HEARTBEAT_SYNC_NONE);
 	}
-	assert(roll_print(&out, &r) == 0 && roll_parse(buf_bytes(&out), &again) == 0);
+	assert(heartbeat_sync_encode(&out, &r) == 0 && heartbeat_sync_parse(buf_bytes(&out), &again) == 0);
 	assert(again.step_ms == r.step_ms && bytes_eq(buf_bytes(&again.bytes), buf_bytes(&r.bytes)));
-	roll_deinit(&again);
-	roll_deinit(&r);
+	heartbeat_sync_deinit(&again);
+	heartbeat_sync_deinit(&r);
 	buf_deinit(&out);
 }
 

@@ -9,19 +9,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len);
 
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 {
-	struct history_question q;
-	struct history_answer a, again;
+	struct history_request q;
+	struct history_response a, again;
 	struct buf out = BUF_INIT;
 
-	if (history_question_parse(bytes_of(at, len), &q) == 0)
+	if (history_request_parse(bytes_of(at, len), &q) == 0)
 		assert(q.limit <= HISTORY_PAGE_EVENTS_MAX);
-	if (history_answer_parse(bytes_of(at, len), &a))
+	if (history_response_parse(bytes_of(at, len), &a))
 		return 0;
 	assert(json_array_size(a.events) <= HISTORY_PAGE_EVENTS_MAX);
-	assert(history_answer_print(&out, &a) == 0);
+	assert(history_response_encode(&out, &a) == 0);
 	for (size_t i = 0; i + 1 < out.len; i++)
 		assert(out.data[i] >= 0x20 && out.data[i] < 0x7f);
-	assert(history_answer_parse(buf_bytes(&out), &again) == 0);
+	assert(history_response_parse(buf_bytes(&out), &again) == 0);
 	assert(json_equal(a.events, again.events));
 	assert(json_object_size(a.links) <= HISTORY_LINKS_MAX && json_object_size(a.links) == json_object_size(again.links));
 	json_decref(a.links);

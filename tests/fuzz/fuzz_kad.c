@@ -49,7 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (kad_parse_find(in, &target) == 0) {
 		struct buf out = BUF_INIT;
 
-		CHECK(kad_print_find(&out, &target) == 0 && out.len <= size + 10);
+		CHECK(kad_encode_find(&out, &target) == 0 && out.len <= size + 10);
 		buf_deinit(&out);
 	}
 	free(got);

@@ -12,7 +12,7 @@ static void check_again(const struct mdns_found *f)
 	struct buf out = BUF_INIT;
 	struct mdns_packet p;
 
-	if (mdns_print_answer(&out, &self) == 0) { /* a name can be too long for a text */
+	if (mdns_encode_response(&out, &self) == 0) { /* a name can be too long for a text */
 		CHECK(mdns_parse(buf_bytes(&out), NULL, &p) == 0 && p.found_count == 1);
 		CHECK(maddr_eq(&p.found[0].addr, &f->addr) && peer_id_eq(&p.found[0].peer, &f->peer));
 	}

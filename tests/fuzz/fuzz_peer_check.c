@@ -14,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct rng_seeded rng;
 	struct key_pair own;
 	struct peer_check c;
-	struct peer_words w;
+	struct auth_params w;
 	struct peer_id peer;
 
 	rng_seed(&rng, 1);
@@ -22,7 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	peer_check_init(&c, &own, &rng.rng);
 	CHECK(peer_check(&c, &said, BYTES_LIT("example.org"), MONO_ZERO, &peer, &fields) == P2P_ERR_REFUSED && fields.len == 0);
 	CHECK(peer_check_bearer(&c, bytes_of(data, size), BYTES_LIT("example.org"), MONO_ZERO, &peer) == P2P_ERR_REFUSED);
-	if (peer_words_read(&said, &w) == 0)
+	if (auth_params_parse(&said, &w) == 0)
 		CHECK(w.opaque.len + w.bearer.len + w.sig.len + w.key.len <= size);
 	peer_check_deinit(&c);
 	return 0;

@@ -16,7 +16,7 @@ static void require(bool holds)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct release_here here = {.key_count = 2, .channel = BYTES_LIT("stable"), .system = BYTES_LIT("linux-amd64"),
+	struct release_host here = {.key_count = 2, .channel = BYTES_LIT("stable"), .system = BYTES_LIT("linux-amd64"),
 		.now = {1795564800, 0}}; /* 2026-11-25 */
 	struct buf text = BUF_INIT;
 	struct key_pair keys[2];
@@ -29,10 +29,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		key_from_seed(seed, &keys[i]);
 		key_public_of(&keys[i], &here.keys[i]);
 	}
-	require(release_judge(bytes_of(data, size), &here, &r) == RELEASE_UNSIGNED);
+	require(release_validate(bytes_of(data, size), &here, &r) == RELEASE_UNSIGNED);
 	require(buf_put(&text, bytes_of(data, size)) == 0);
 	if (manifest_sign(&text, &keys[0]) == 0 && manifest_sign(&text, &keys[1]) == 0 &&
-		release_judge(buf_bytes(&text), &here, &r) == RELEASE_NEWER) {
+		release_validate(buf_bytes(&text), &here, &r) == RELEASE_NEWER) {
 		require(version_rank(r.version) > 0 && r.size > 0 && r.size <= MANIFEST_FILE_MAX && r.sha256.len == 64);
 		require(r.file.len > 0 && r.file.at[0] != '.' && !memchr(r.file.at, '/', r.file.len));
 	}

@@ -29,8 +29,8 @@ static void check(const struct reset *r)
 		require(i >= RESET_REVOKED_MAX || reset_is_revoked(&next, &admin));
 	}
 	require(i <= RESET_VOID_MAX / 5);
-	require(reset_stands(&next, hash) && !reset_refuses(&next, &admin, hash));
-	reset_keep(&next, r);
+	require(reset_is_exempt(&next, hash) && !reset_refuses(&next, &admin, hash));
+	reset_inherit_voided(&next, r);
 	require(reset_print(&text, r) == 0 && message_load(buf_bytes(&text), &limits, &o) == 0);
 	require(reset_from_json(o, &again) == 0 && again.void_count == r->void_count);
 	require(memcmp(again.voided, r->voided, r->void_count * RESET_VOID_BYTES) == 0);

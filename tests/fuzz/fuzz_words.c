@@ -99,7 +99,7 @@ static void stored_token(struct bytes in)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct bytes in = bytes_of(data, size), text;
-	struct plain_flaw flaw;
+	struct plain_error flaw;
 
 	addresses(in);
 	bytes_as_text(in);

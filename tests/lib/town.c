@@ -491,7 +491,7 @@ void town_thaw(struct town *t, unsigned node)
 
 void town_call(struct town *t, unsigned node, const char *name)
 {
-	struct card card = {.name = bytes_str(name)};
+	struct metadata card = {.name = bytes_str(name)};
 	struct node *n = &t->nodes[node];
 
 	core_describe(n->core, &card, town_wall(t, node), town_now(t));

@@ -9,7 +9,7 @@
 #include "proto/base/mem.h"
 #include "proto/p2pos/digest.h"
 #include "proto/p2pos/member_list.h"
-#include "proto/p2pos/roll.h"
+#include "proto/p2pos/heartbeat_sync.h"
 #include "tests/lib/cheap_keys.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
@@ -168,31 +168,31 @@ static void hear_digest(struct crowd *w, uint64_t conn, struct bytes json)
 
 static void answer_roll(struct crowd *w, uint64_t conn, struct bytes json)
 {
-	struct roll asked, told = {0};
+	struct heartbeat_sync asked, told = {0};
 	struct buf text = BUF_INIT;
 	size_t place = 0;
 
-	assert_ok(roll_parse(json, &asked));
+	assert_ok(heartbeat_sync_parse(json, &asked));
 	memcpy(told.list, asked.list, sizeof(told.list));
-	for (unsigned i = 0; i < w->count && place < asked.bytes.len && roll_count(&told) < ROLL_BEATS_MAX; i++) {
+	for (unsigned i = 0; i < w->count && place < asked.bytes.len && heartbeat_sync_count(&told) < HEARTBEAT_SYNC_ENTRIES_MAX; i++) {
 		const struct somebody *s = w->listed[i];
 		wall_t ts = wall_add_sec(w->began, signed_at(s, second(w) - ROLLS_S));
 		struct heartbeat h;
 
 		if (!peer_id_eq(&s->id, &core_snapshot(w->c)->members[place].peer))
 			continue; /* it is still to be let in */
-		if (s != w->all && lives(s) && roll_is_newer(roll_age(ts, asked.step_ms), asked.bytes.data[place])) {
+		if (s != w->all && lives(s) && heartbeat_sync_is_newer(heartbeat_sync_stamp(ts, asked.step_ms), asked.bytes.data[place])) {
 			heartbeat_sign(&h, "crowd", ts, &s->key);
-			roll_add(&told, place, &h);
+			heartbeat_sync_add(&told, place, &h);
 		}
 		place++;
 	}
-	assert_ok(roll_print(&text, &told));
+	assert_ok(heartbeat_sync_encode(&text, &told));
 	w->bytes += text.len; /* it answers as many as it asks */
-	w->passed += roll_count(&told);
+	w->passed += heartbeat_sync_count(&told);
 	CORE(w, assert_ok(core_roll_told(w->c, conn, buf_bytes(&text), NOW(w))));
-	roll_deinit(&asked);
-	roll_deinit(&told);
+	heartbeat_sync_deinit(&asked);
+	heartbeat_sync_deinit(&told);
 	buf_deinit(&text);
 }
 

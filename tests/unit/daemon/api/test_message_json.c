@@ -16,7 +16,7 @@ static struct peer_id self, stranger;
 
 static int make_node(void **state)
 {
-	const struct card card = {.name = BYTES_LIT("fra1-b")};
+	const struct metadata card = {.name = BYTES_LIT("fra1-b")};
 	struct core_opts opts = {.identity = &key, .cluster_id = "c", .heartbeat_interval_ms = 30000,
 		.heartbeat_timeout_ms = 90000, .dead_after_ms = 4000, .rng = &rng.rng};
 	struct key_pair other;

@@ -10,7 +10,7 @@ static char id[PEER_ID_TEXT_SIZE];
 
 static int make_node(void **state)
 {
-	const struct card card = {.name = BYTES_LIT("fra1-b")};
+	const struct metadata card = {.name = BYTES_LIT("fra1-b")};
 	struct core_opts opts = {.identity = &key, .cluster_id = "c", .heartbeat_interval_ms = 30000,
 		.heartbeat_timeout_ms = 90000, .dead_after_ms = 4000, .rng = &rng.rng};
 	struct peer_id self;

@@ -144,7 +144,7 @@ static struct {
 	void *arg;
 } waits;
 
-static void answer_later(void *arg, const struct history_question *q, history_done_fn *on_done, void *done_arg)
+static void answer_later(void *arg, const struct history_request *q, history_done_fn *on_done, void *done_arg)
 {
 	(void)arg;
 	(void)q;

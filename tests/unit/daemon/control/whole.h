@@ -107,7 +107,7 @@ static void whole_status_cluster(void *arg,
 	status_answer_deinit(&a);
 }
 
-static void whole_history(void *arg, const struct history_question *q, history_done_fn *on_done, void *done_arg)
+static void whole_history(void *arg, const struct history_request *q, history_done_fn *on_done, void *done_arg)
 {
 	struct whole *w = arg;
 	const struct history_told told[] = {

@@ -103,7 +103,7 @@ static void answer(struct visitor *v)
 	v->is_answered = true;
 	assert_ok(web_seal(&v->web, bytes_str(server.answer)));
 	if (server.ending == SAYS_GOODBYE)
-		web_bye(&v->web);
+		web_shutdown(&v->web);
 	flush(v);
 	if (server.ending == STAYS_OPEN)
 		return;

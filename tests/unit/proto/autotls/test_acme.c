@@ -56,23 +56,23 @@ static void end(struct run *r)
 
 static void answer(struct run *r, const char *head, const char *body)
 {
-	acme_answer(&r->a, web_says(&r->said, head, body), t0);
+	acme_handle_response(&r->a, web_says(&r->said, head, body), t0);
 }
 
 static void play(struct run *r, const struct row *row)
 {
-	struct question q = QUESTION_INIT;
+	struct https_request q = HTTPS_REQUEST_INIT;
 
 	if (r->a.state == ACME_CHALLENGED)
 		acme_published(&r->a);
-	if (r->a.state == ACME_WAITS)
+	if (r->a.state == ACME_WAITING)
 		acme_tick(&r->a);
-	assert_that(r->a.state == ACME_ASKS && r->a.step == row->step, row->url);
-	acme_question(&r->a, &q);
+	assert_that(r->a.state == ACME_REQUESTING && r->a.step == row->step, row->url);
+	acme_build_request(&r->a, &q);
 	assert_string_equal(q.method, row->method);
 	assert_string_equal(q.url, row->url);
 	assert_that((q.body.len > 0) == (row->step > ACME_NONCE), row->url);
-	question_deinit(&q);
+	https_request_deinit(&q);
 	answer(r, row->head, row->body);
 }
 
@@ -84,7 +84,7 @@ static void play_until(struct run *r, enum acme_step step)
 		play(r, &good[i]);
 	acme_published(&r->a);
 	acme_tick(&r->a);
-	assert_int_equal(r->a.state, ACME_ASKS);
+	assert_int_equal(r->a.state, ACME_REQUESTING);
 	assert_int_equal(r->a.step, step);
 }
 
@@ -124,7 +124,7 @@ static void a_refused_nonce_is_replaced_but_not_for_ever(void **state)
 	play_until(&r, ACME_ORDER);
 	for (int i = 1; i < ACME_NONCES_MAX; i++) {
 		answer(&r, "400 Bad\r\nReplay-Nonce: again", PROBLEM("badNonce", "used"));
-		assert_int_equal(r.a.state, ACME_ASKS);
+		assert_int_equal(r.a.state, ACME_REQUESTING);
 		assert_int_equal(r.a.step, ACME_ORDER);
 		assert_string_equal(r.a.nonce, "again");
 	}
@@ -166,9 +166,9 @@ static void it_has_three_minutes_to_decide(void **state)
 
 	(void)state;
 	play_until(&r, ACME_VALIDATION);
-	for (int i = 0; r.a.state == ACME_ASKS; i++) {
+	for (int i = 0; r.a.state == ACME_REQUESTING; i++) {
 		assert_true(i < 10);
-		acme_answer(&r.a, web_says(&r.said, "200 OK\r\nReplay-Nonce: 1", "{\"status\":\"pending\"}"), now);
+		acme_handle_response(&r.a, web_says(&r.said, "200 OK\r\nReplay-Nonce: 1", "{\"status\":\"pending\"}"), now);
 		now = r.a.until;
 		acme_tick(&r.a);
 	}
@@ -212,12 +212,12 @@ static void answers_that_lack_something_end_it(void **state)
 
 static void no_answer_and_no_address_end_it(void **state)
 {
-	const struct web_answer none = {.why = "cannot connect to the server: refused"};
+	const struct https_response none = {.why = "cannot connect to the server: refused"};
 	struct run r;
 
 	(void)state;
 	begin(&r, "https://ca.test/dir");
-	acme_answer(&r.a, &none, t0);
+	acme_handle_response(&r.a, &none, t0);
 	assert_string_equal(r.a.why, "fetching the ACME directory: cannot connect to the server: refused");
 	end(&r);
 	begin(&r, "http://ca.test/dir");

@@ -15,7 +15,7 @@ struct run {
 	struct maddr addr;
 	struct broker b;
 	struct said said;
-	struct question q;
+	struct https_request q;
 	char field[4096];
 };
 
@@ -37,7 +37,7 @@ static void begin(struct run *r, const char *url, const char *token)
 	rng_seed(&r->rng, 1);
 	r->us = seeded(2);
 	r->server = seeded(1);
-	r->q = QUESTION_INIT;
+	r->q = HTTPS_REQUEST_INIT;
 	assert_ok(maddr_parse(BYTES_LIT("/ip4/203.0.113.5/tcp/4100"), &r->addr));
 	opts = (struct broker_opts){url, &r->us, &r->rng.rng, token, "VALUE", &r->addr, 1};
 	broker_init(&r->b, &opts);
@@ -45,20 +45,20 @@ static void begin(struct run *r, const char *url, const char *token)
 
 static void end(struct run *r)
 {
-	question_deinit(&r->q);
+	https_request_deinit(&r->q);
 	broker_deinit(&r->b);
 }
 
 static void ask(struct run *r)
 {
-	question_deinit(&r->q);
-	r->q = QUESTION_INIT;
-	broker_question(&r->b, &r->q);
+	https_request_deinit(&r->q);
+	r->q = HTTPS_REQUEST_INIT;
+	broker_build_request(&r->b, &r->q);
 }
 
 static void answer(struct run *r, const char *head, const char *body)
 {
-	broker_answer(&r->b, web_says(&r->said, head, body));
+	broker_handle_response(&r->b, web_says(&r->said, head, body));
 }
 
 /* The value of a parameter that we have sent. */
@@ -130,7 +130,7 @@ static void a_server_that_proves_itself_gets_the_question(void **state)
 	assert_int_equal(r.q.body.len, 0); /* it has proven nothing yet */
 	assert_null(strstr(buf_cstr(&r.q.fields), "let-me-in"));
 	answer(&r, challenge_field(&r, &r.server, &field), "");
-	assert_int_equal(r.b.state, BROKER_ASKS);
+	assert_int_equal(r.b.state, BROKER_REQUESTING);
 	ask(&r);
 	assert_string_equal(sent(&r, "opaque"), "state");
 	assert_non_null(strstr(buf_cstr(&r.q.fields), "\r\nForge-Authorization: let-me-in\r\n"));
@@ -158,7 +158,7 @@ static void a_server_may_want_our_proof_first(void **state)
 	put_sig(&r, &r.server, &field);
 	(void)buf_put_str(&field, "\", bearer=\"word\"");
 	answer(&r, buf_cstr(&field), "error decoding body: EOF");
-	assert_int_equal(r.b.state, BROKER_ASKS);
+	assert_int_equal(r.b.state, BROKER_REQUESTING);
 	ask(&r);
 	assert_string_equal(sent(&r, "bearer"), "word");
 	assert_true(r.q.body.len > 0);
@@ -249,8 +249,8 @@ static void signatures_are_as_the_vectors_have_them(void **state)
 	(void)snprintf(head, sizeof(head), "401 Who\r\nWWW-Authenticate: libp2p-PeerID challenge-client=\"%s\", public-key=\"%s\", "
 					   "sig=\"%s\", opaque=\"x\"",
 		vectors_text(params, "challenge-client"), vectors_text(params, "server-public-key"), vectors_text(of_server, "signature"));
-	assert_err(peer_auth_answer(&a, web_says(&s, head, "")->head), P2P_ERR_AGAIN);
-	assert_true(peer_auth_is_met(&a));
+	assert_err(peer_auth_handle_response(&a, web_says(&s, head, "")->head), P2P_ERR_AGAIN);
+	assert_true(peer_auth_is_server_verified(&a));
 	assert_ok(peer_auth_put(&a, &out));
 	assert_non_null(strstr(buf_cstr(&out), vectors_text(of_client, "signature")));
 	buf_deinit(&out);

@@ -80,7 +80,7 @@ static void seal(const struct es256 *k, const char *kid, const char *payload, co
 	struct buf out = BUF_WITH_MAX(4096), part = BUF_INIT;
 	json_t *o;
 
-	assert_ok(jws_seal(&j, bytes_str(payload), &out));
+	assert_ok(jws_sign(&j, bytes_str(payload), &out));
 	o = json_loadb((const char *)out.data, out.len, 0, NULL);
 	assert_bytes(member(o, "protected", &part), bytes_str(header));
 	assert_bytes(member(o, "payload", &part), bytes_str(payload));

@@ -5,21 +5,21 @@
 
 #include <stdio.h>
 
-#include "proto/autotls/question.h"
+#include "proto/autotls/https.h"
 #include "tests/lib/p2ptest.h"
 
 struct said {
 	char text[8192];
 	struct http1_head head;
-	struct web_answer answer;
+	struct https_response answer;
 };
 
 /* `status_and_fields` is "200 OK\r\nX: y". */
-static inline const struct web_answer *web_says(struct said *s, const char *status_and_fields, const char *body)
+static inline const struct https_response *web_says(struct said *s, const char *status_and_fields, const char *body)
 {
 	(void)snprintf(s->text, sizeof(s->text), "HTTP/1.1 %s\r\n\r\n", status_and_fields);
 	assert_ok(http1_response_head(bytes_str(s->text), &s->head));
-	s->answer = (struct web_answer){.head = &s->head, .body = bytes_str(body)};
+	s->answer = (struct https_response){.head = &s->head, .body = bytes_str(body)};
 	return &s->answer;
 }
 

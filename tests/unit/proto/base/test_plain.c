@@ -16,7 +16,7 @@ static void text_loses_what_editors_and_browsers_put_around_it(void **state)
 		{BYTES_LIT("\n\n{"), "\n\n{"},                           /* so that line 3 stays line 3 */
 		{BYTES_LIT("Z\xc3\xbcrich"), "Z\xc3\xbcrich"},
 	};
-	struct plain_flaw flaw;
+	struct plain_error flaw;
 	struct bytes got;
 
 	(void)state;
@@ -42,7 +42,7 @@ static void what_cannot_be_read_is_named_with_its_line(void **state)
 		{BYTES_LIT("one\ntwo\r\nZ\xfcrich\n"), "is not UTF-8", 3},
 		{BYTES_LIT("one\nt\0wo"), "NUL byte", 2},
 	};
-	struct plain_flaw flaw;
+	struct plain_error flaw;
 	struct bytes got;
 
 	(void)state;

@@ -3,7 +3,7 @@
  * many cores behave together is tested in tests/sim. */
 #include "proto/cluster/core.h"
 
-#include "proto/p2pos/ask_through.h"
+#include "proto/p2pos/indirect_probe.h"
 #include "proto/p2pos/digest.h"
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/restart.h"
@@ -195,7 +195,7 @@ static void who_took_a_second_to_shake_hands_counts_when_it_answers(void **state
 }
 
 /* The question in the last decision of that kind, and what THIRD answers to it. */
-static bool asked(struct rig *r, struct ask_through *ret)
+static bool asked(struct rig *r, struct indirect_probe *ret)
 {
 	struct core_decision d;
 	bool any = false;
@@ -205,18 +205,18 @@ static bool asked(struct rig *r, struct ask_through *ret)
 			r->state = d.u.state.next;
 		if (d.kind != CORE_SEND_ASK)
 			continue;
-		assert_ok(ask_through_parse(d.json, ret));
+		assert_ok(indirect_probe_parse(d.json, ret));
 		any = true;
 	}
 	return any;
 }
 
-static int through_in(struct rig *r, uint64_t conn, const struct ask_through *a)
+static int through_in(struct rig *r, uint64_t conn, const struct indirect_probe *a)
 {
 	struct buf json = BUF_INIT;
 	int err;
 
-	assert_ok(ask_through_print(&json, a));
+	assert_ok(indirect_probe_encode(&json, a));
 	err = core_through_in(r->c, conn, buf_bytes(&json), r->wall, r->now);
 	buf_deinit(&json);
 	return err;
@@ -226,7 +226,7 @@ static void who_answers_through_others_is_online_as_long_as_it_does(void **state
 {
 	struct peer_id third = person_id(THIRD), self = person_id(SELF), friend = person_id(FRIEND);
 	struct key_pair key = person(THIRD);
-	struct ask_through a, first = {0};
+	struct indirect_probe a, first = {0};
 	struct core_view view;
 	struct core_member m;
 	struct rig r;
@@ -244,7 +244,7 @@ static void who_answers_through_others_is_online_as_long_as_it_does(void **state
 		assert_true(peer_id_eq(&a.asker, &self) && peer_id_eq(&a.peer, &third));
 		if (questions++ == 0)
 			first = a;
-		ask_through_sign(&a, "prod", &key);
+		indirect_probe_sign(&a, "prod", &key);
 		assert_ok(through_in(&r, 1, &a));
 		assert_true(core_member_get(r.c, &third, r.wall, r.now, &m) && m.online);
 		assert_string_equal(m.why, "carried");
@@ -254,12 +254,12 @@ static void who_answers_through_others_is_online_as_long_as_it_does(void **state
 	}
 	assert_in_range(questions, 9, 13); /* about one a second */
 	/* An answer counts once, and only if it is one. */
-	ask_through_sign(&first, "prod", &key);
+	indirect_probe_sign(&first, "prod", &key);
 	assert_ok(through_in(&r, 1, &first));
 	rig_pass(&r, 1000);
 	assert_true(asked(&r, &a));
 	key = person(FRIEND);
-	ask_through_sign(&a, "prod", &key);
+	indirect_probe_sign(&a, "prod", &key);
 	assert_err(through_in(&r, 1, &a), P2P_ERR_SIGNATURE);
 	rig_pass(&r, 2000);
 	assert_true(core_member_get(r.c, &third, r.wall, r.now, &m) && m.online);
@@ -274,7 +274,7 @@ static void who_answers_through_others_is_online_as_long_as_it_does(void **state
 }
 
 /* What others' questions and answers come to: CORE_SEND_ASK on `ret_conn`, 0 for none. */
-static int carried(struct rig *r, uint64_t conn, const struct ask_through *a, uint64_t *ret_conn)
+static int carried(struct rig *r, uint64_t conn, const struct indirect_probe *a, uint64_t *ret_conn)
 {
 	struct core_decision d;
 	int err = through_in(r, conn, a);
@@ -288,7 +288,7 @@ static int carried(struct rig *r, uint64_t conn, const struct ask_through *a, ui
 
 static void questions_and_answers_of_others_go_on_once(void **state)
 {
-	struct ask_through a = {.asker = person_id(FRIEND), .peer = person_id(THIRD)}, back;
+	struct indirect_probe a = {.asker = person_id(FRIEND), .peer = person_id(THIRD)}, back;
 	struct key_pair key = person(THIRD);
 	struct rig r;
 	uint64_t to;
@@ -307,19 +307,19 @@ static void questions_and_answers_of_others_go_on_once(void **state)
 	assert_err(carried(&r, 3, &a, &to), P2P_ERR_REFUSED); /* it has come one way already */
 	assert_int_equal(to, 0);
 	assert_err(carried(&r, 4, &a, &to), P2P_ERR_DENIED);
-	ask_through_sign(&a, "prod", &key);
+	indirect_probe_sign(&a, "prod", &key);
 	assert_ok(carried(&r, 2, &a, &to));
 	assert_int_equal(to, 1);
 	assert_err(carried(&r, 3, &a, &to), P2P_ERR_REFUSED);
 	/* Who is not connected gets nothing, and nobody is told. */
-	a = (struct ask_through){.asker = person_id(FRIEND), .peer = person_id(THIRD + 2)};
+	a = (struct indirect_probe){.asker = person_id(FRIEND), .peer = person_id(THIRD + 2)};
 	assert_ok(carried(&r, 1, &a, &to));
 	assert_int_equal(to, 0);
 	/* About ourselves: we answer members, by the way it came. */
 	a.peer = person_id(SELF);
 	assert_ok(through_in(&r, 3, &a));
 	assert_true(asked(&r, &back));
-	assert_ok(ask_through_verify(&back, "prod"));
+	assert_ok(indirect_probe_verify(&back, "prod"));
 	a.asker = person_id(STRANGER);
 	assert_err(carried(&r, 3, &a, &to), P2P_ERR_DENIED);
 	assert_int_equal(to, 0);
@@ -463,7 +463,7 @@ static void what_others_brought_since_it_complained_goes_on_counting(void **stat
 	struct peer_id self = person_id(SELF), friend = person_id(FRIEND);
 	struct key_pair key = person(FRIEND);
 	struct buf json = BUF_INIT;
-	struct ask_through a;
+	struct indirect_probe a;
 	struct core_member m;
 	struct rig r;
 	int64_t ms;
@@ -483,7 +483,7 @@ static void what_others_brought_since_it_complained_goes_on_counting(void **stat
 		core_heard(r.c, 1, r.wall, r.now);
 		core_pong(r.c, 2, NS_PER_MS, r.wall, r.now);
 		if (asked(&r, &a)) {
-			ask_through_sign(&a, "prod", &key);
+			indirect_probe_sign(&a, "prod", &key);
 			assert_ok(through_in(&r, 2, &a));
 		}
 	}

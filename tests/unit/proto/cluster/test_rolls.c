@@ -2,7 +2,7 @@
 /* One node of 130, and two neighbours whose roll calls, answers and doubts are written by hand. */
 #include "proto/base/err.h"
 #include "proto/p2pos/digest.h"
-#include "proto/p2pos/roll.h"
+#include "proto/p2pos/heartbeat_sync.h"
 #include "tests/lib/core_rig.h"
 
 #define MEMBERS 130
@@ -68,37 +68,37 @@ static struct heartbeat beat_of(uint8_t who, wall_t ts)
 	return h;
 }
 
-static struct bytes printed(struct roll *take, bool of_our_list)
+static struct bytes printed(struct heartbeat_sync *take, bool of_our_list)
 {
 	if (of_our_list)
 		memcpy(take->list, core_snapshot(r.c)->hash, sizeof(take->list));
 	buf_reset(&text);
-	assert_ok(roll_print(&text, take));
-	roll_deinit(take);
+	assert_ok(heartbeat_sync_encode(&text, take));
+	heartbeat_sync_deinit(take);
 	return buf_bytes(&text);
 }
 
 static int tell(size_t place, struct heartbeat h, bool of_our_list)
 {
-	struct roll answer = {0};
+	struct heartbeat_sync answer = {0};
 
-	roll_add(&answer, place, &h);
+	heartbeat_sync_add(&answer, place, &h);
 	return core_roll_told(r.c, 1, printed(&answer, of_our_list), r.wall, r.now);
 }
 
 /* How many heartbeats one gets who has that of so many members; or the error. */
 static int ask(uint8_t age, size_t members, bool of_our_list)
 {
-	struct roll roll = {.step_ms = STEP_MS};
+	struct heartbeat_sync roll = {.step_ms = STEP_MS};
 	struct buf answer = BUF_INIT;
 	int got;
 
 	memset(buf_grow(&roll.bytes, members), age, members);
 	got = core_roll_in(r.c, 2, printed(&roll, of_our_list), &answer, r.now);
 	if (got == 0) {
-		assert_ok(roll_parse(buf_bytes(&answer), &roll));
-		got = (int)roll_count(&roll);
-		roll_deinit(&roll);
+		assert_ok(heartbeat_sync_parse(buf_bytes(&answer), &roll));
+		got = (int)heartbeat_sync_count(&roll);
+		heartbeat_sync_deinit(&roll);
 	}
 	buf_deinit(&answer);
 	return got;
@@ -165,15 +165,15 @@ static void who_asks_gets_what_is_newer_and_not_in_doubt(void **state)
 {
 	(void)state;
 	assert_ok(tell(place_of(FAR), beat_of(FAR, r.wall), true));
-	assert_int_equal(ask(ROLL_NONE, MEMBERS, true), 1);
-	assert_int_equal(ask(roll_age(wall_add_sec(r.wall, -1), STEP_MS), MEMBERS, true), 1);
-	assert_int_equal(ask(roll_age(r.wall, STEP_MS), MEMBERS, true), 0);
-	assert_int_equal(ask(ROLL_NONE, 3, false), 0);
-	assert_err(ask(ROLL_NONE, MEMBERS - 1, true), P2P_ERR_INVALID);
+	assert_int_equal(ask(HEARTBEAT_SYNC_NONE, MEMBERS, true), 1);
+	assert_int_equal(ask(heartbeat_sync_stamp(wall_add_sec(r.wall, -1), STEP_MS), MEMBERS, true), 1);
+	assert_int_equal(ask(heartbeat_sync_stamp(r.wall, STEP_MS), MEMBERS, true), 0);
+	assert_int_equal(ask(HEARTBEAT_SYNC_NONE, 3, false), 0);
+	assert_err(ask(HEARTBEAT_SYNC_NONE, MEMBERS - 1, true), P2P_ERR_INVALID);
 	doubt(beat_of(FAR, r.wall));
 	for (unsigned i = 0; i < 3; i++)
-		assert_int_equal(ask(ROLL_NONE, MEMBERS, true), 0);
-	assert_err(ask(ROLL_NONE, MEMBERS, true), P2P_ERR_FULL);
+		assert_int_equal(ask(HEARTBEAT_SYNC_NONE, MEMBERS, true), 0);
+	assert_err(ask(HEARTBEAT_SYNC_NONE, MEMBERS, true), P2P_ERR_FULL);
 }
 
 static void an_old_doubt_is_answered_only_while_its_member_counts(void **state)

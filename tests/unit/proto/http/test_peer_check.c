@@ -52,7 +52,7 @@ static int answered(struct both *b, unsigned status, struct buf *fields)
 
 	(void)snprintf(text, sizeof(text), "HTTP/1.1 %u X\r\n%s\r\n", status, buf_cstr(fields));
 	assert_ok(http1_response_head(bytes_str(text), &h));
-	err = peer_auth_answer(&b->client, &h);
+	err = peer_auth_handle_response(&b->client, &h);
 	buf_deinit(fields);
 	return err;
 }
@@ -64,13 +64,13 @@ static void meet(struct both *b, mono_t now)
 	struct peer_id peer, expected;
 
 	assert_err(peer_check(&b->server, said(b), BYTES_LIT(HOST), now, &peer, &fields), P2P_ERR_REFUSED);
-	peer_check_ask(&b->server, BYTES_LIT(HOST), now, &fields);
+	peer_check_put_challenge(&b->server, BYTES_LIT(HOST), now, &fields);
 	assert_err(answered(b, 401, &fields), P2P_ERR_AGAIN);
 	assert_ok(peer_check(&b->server, said(b), BYTES_LIT(HOST), now, &peer, &fields));
 	key_pair_peer_id(&b->client_key, &expected);
 	assert_true(peer_id_eq(&peer, &expected));
 	assert_err(answered(b, 200, &fields), P2P_ERR_AGAIN); /* it believes the server, and asks what it wanted to */
-	assert_true(peer_auth_is_met(&b->client));
+	assert_true(peer_auth_is_server_verified(&b->client));
 }
 
 static void both_sides_learn_who_is_there(void **state)
@@ -117,7 +117,7 @@ static void an_answer_is_good_for_its_own_challenge_alone(void **state)
 
 	(void)state;
 	begin(&b, HOST);
-	peer_check_ask(&b.server, BYTES_LIT(HOST), t0, &fields);
+	peer_check_put_challenge(&b.server, BYTES_LIT(HOST), t0, &fields);
 	assert_err(answered(&b, 401, &fields), P2P_ERR_AGAIN);
 	proof = said(&b);
 	assert_err(peer_check(&b.server, proof, BYTES_LIT(HOST), mono_add_ms(t0, PEER_CHECK_ANSWER_SEC * 1000 + 1), &peer, &fields),
@@ -136,8 +136,8 @@ static void what_is_signed_is_as_the_vectors_have_it(void **state)
 	struct key_public server;
 
 	(void)state;
-	assert_ok(peer_words_key(bytes_str(vectors_text(p, "server-public-key")), &server));
-	peer_words_of_client(&text, bytes_str(vectors_text(p, "challenge-client")), bytes_str(vectors_text(p, "hostname")), &server);
+	assert_ok(auth_parse_key(bytes_str(vectors_text(p, "server-public-key")), &server));
+	auth_put_client_text(&text, bytes_str(vectors_text(p, "challenge-client")), bytes_str(vectors_text(p, "hostname")), &server);
 	assert_ok(text_hex(&hex, buf_bytes(&text)));
 	assert_string_equal(buf_cstr(&hex), vectors_text(v, "signed_hex"));
 	buf_deinit(&text);

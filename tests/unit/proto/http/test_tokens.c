@@ -20,25 +20,25 @@ static void a_word_opens_until_its_end(void **state)
 	struct rng_seeded rng;
 	struct tokens all = {0};
 	struct token t = named("one");
-	char word[TOKEN_WORD_SIZE], other[TOKEN_WORD_SIZE];
+	char word[TOKEN_SECRET_SIZE], other[TOKEN_SECRET_SIZE];
 
 	(void)state;
 	rng_seed(&rng, 1);
-	assert_ok(tokens_make(&all, &rng.rng, &t, word));
+	assert_ok(tokens_create(&all, &rng.rng, &t, word));
 	assert_int_equal(strlen(word), 32);
-	assert_non_null(tokens_find(&all, bytes_str(word), now));
+	assert_non_null(tokens_authenticate(&all, bytes_str(word), now));
 	assert_int_equal(all.at[0].used_at.sec, now.sec);
 	assert_null(memmem(all.at, sizeof(*all.at), word, 16)); /* it is kept nowhere */
 	memcpy(other, word, sizeof(other));
 	other[31] ^= 1;
-	assert_null(tokens_find(&all, bytes_str(other), now));
-	assert_null(tokens_find(&all, BYTES_NONE, now));
-	assert_null(tokens_over(&all, wall_add_sec(now, 59)));
-	assert_null(tokens_find(&all, bytes_str(word), wall_add_sec(now, 60)));
-	assert_string_equal(tokens_over(&all, wall_add_sec(now, 60)), "one");
+	assert_null(tokens_authenticate(&all, bytes_str(other), now));
+	assert_null(tokens_authenticate(&all, BYTES_NONE, now));
+	assert_null(tokens_find_expired(&all, wall_add_sec(now, 59)));
+	assert_null(tokens_authenticate(&all, bytes_str(word), wall_add_sec(now, 60)));
+	assert_string_equal(tokens_find_expired(&all, wall_add_sec(now, 60)), "one");
 	assert_true(tokens_remove(&all, "one"));
 	assert_false(tokens_remove(&all, "one"));
-	assert_null(tokens_find(&all, bytes_str(word), now));
+	assert_null(tokens_authenticate(&all, bytes_str(word), now));
 	tokens_deinit(&all);
 }
 
@@ -47,14 +47,14 @@ static void names_are_short_and_no_peer_ids(void **state)
 	static const char *const bad[] = {"", "a b", "a/b", "caf\xc3\xa9"};
 	struct rng_seeded rng;
 	struct tokens all = {0};
-	char word[TOKEN_WORD_SIZE];
+	char word[TOKEN_SECRET_SIZE];
 
 	(void)state;
 	rng_seed(&rng, 1);
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		struct token t = named(bad[i]);
 
-		assert_err(tokens_make(&all, &rng.rng, &t, word), P2P_ERR_INVALID);
+		assert_err(tokens_create(&all, &rng.rng, &t, word), P2P_ERR_INVALID);
 	}
 	assert_true(TOKEN_NAME_SIZE - 1 < strlen("QmYyQSo1c1Ym7orWxLYvCrM2EmxFTANf8wXmmE7DWjhx5N"));
 }
@@ -63,7 +63,7 @@ static void there_is_room_for_so_many(void **state)
 {
 	struct rng_seeded rng;
 	struct tokens all = {0};
-	char word[TOKEN_WORD_SIZE], name[16];
+	char word[TOKEN_SECRET_SIZE], name[16];
 	struct token t;
 
 	(void)state;
@@ -71,12 +71,12 @@ static void there_is_room_for_so_many(void **state)
 	for (int i = 0; i < TOKENS_MAX; i++) {
 		(void)snprintf(name, sizeof(name), "t%d", i);
 		t = named(name);
-		assert_ok(tokens_make(&all, &rng.rng, &t, word));
+		assert_ok(tokens_create(&all, &rng.rng, &t, word));
 	}
 	t = named("t7");
-	assert_err(tokens_make(&all, &rng.rng, &t, word), P2P_ERR_EXISTS);
+	assert_err(tokens_create(&all, &rng.rng, &t, word), P2P_ERR_EXISTS);
 	t = named("more");
-	assert_err(tokens_make(&all, &rng.rng, &t, word), P2P_ERR_FULL);
+	assert_err(tokens_create(&all, &rng.rng, &t, word), P2P_ERR_FULL);
 	tokens_deinit(&all);
 }
 
@@ -91,13 +91,13 @@ static void what_is_stored_is_loaded(void **state)
 	struct rng_seeded rng;
 	struct tokens all = {0}, again = {0};
 	struct token t = named("one");
-	char word[TOKEN_WORD_SIZE];
+	char word[TOKEN_SECRET_SIZE];
 	uint8_t stored[TOKEN_BYTES];
 
 	(void)state;
 	rng_seed(&rng, 1);
 	t.scopes = 1u << TOKEN_SCOPE_RELAY;
-	assert_ok(tokens_make(&all, &rng.rng, &t, word));
+	assert_ok(tokens_create(&all, &rng.rng, &t, word));
 	token_store(&all.at[0], stored);
 	assert_err(tokens_load(&again, "one", bytes_of(stored, sizeof(stored) - 1)), P2P_ERR_INVALID);
 	assert_ok(tokens_load(&again, "one", bytes_of(stored, sizeof(stored))));
@@ -106,7 +106,7 @@ static void what_is_stored_is_loaded(void **state)
 	assert_same_time(again.at[0].made_at, all.at[0].made_at);
 	assert_same_time(again.at[0].until, all.at[0].until);
 	assert_same_time(again.at[0].used_at, all.at[0].used_at);
-	assert_int_equal(tokens_find(&again, bytes_str(word), now)->scopes, 1u << TOKEN_SCOPE_RELAY);
+	assert_int_equal(tokens_authenticate(&again, bytes_str(word), now)->scopes, 1u << TOKEN_SCOPE_RELAY);
 	tokens_deinit(&all);
 	tokens_deinit(&again);
 }

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "proto/libp2p/autonat_ask.h"
-#include "proto/libp2p/autonat_serve.h"
+#include "proto/libp2p/autonat_client.h"
+#include "proto/libp2p/autonat_server.h"
 #include "tests/lib/vectors.h"
 
 static struct maddr addr_of(const char *text)
@@ -158,7 +158,7 @@ static void a_message_over_its_limit_is_refused_by_its_length(void **state)
 /* ---- the server ---- */
 
 static const struct maddr_ip server_ip = {.family = 4, .ip = {9, 9, 9, 9}};
-static const struct autonat_means means = {.tcp = true, .quic = true, .ip4 = true, .own = &server_ip, .own_count = 1};
+static const struct autonat_capabilities means = {.tcp = true, .quic = true, .ip4 = true, .own = &server_ip, .own_count = 1};
 
 static void only_what_harms_nobody_is_dialled(void **state)
 {
@@ -217,7 +217,7 @@ static void the_askers_own_address_is_dialled_at_once(void **state)
 	autonat_server_init(&s, &asker);
 	assert_ok(question(&s, "/ip4/8.8.8.8/tcp/4100", true, &out));
 	assert_int_equal(out.len, 0);
-	assert_true(s.phase == AUTONAT_DIALS && s.nonce == 7);
+	assert_true(s.phase == AUTONAT_DIALING && s.nonce == 7);
 	assert_ok(autonat_server_end(&s, AUTONAT_DIAL_ERROR, &out));
 	assert_true(s.phase == AUTONAT_ENDED);
 	assert_true(said(&out).status == AUTONAT_OK && said(&out).dial == AUTONAT_DIAL_ERROR);
@@ -238,17 +238,17 @@ static void another_address_has_to_be_paid_for(void **state)
 	(void)state;
 	autonat_server_init(&s, &asker);
 	assert_ok(question(&s, "/ip4/8.8.8.8/tcp/4100", true, &out));
-	assert_true(s.phase == AUTONAT_IS_PAID);
+	assert_true(s.phase == AUTONAT_AWAITING_DATA);
 	assert_int_equal(said(&out).kind, AUTONAT_DATA_REQUEST);
 	price = said(&out).bytes;
 	assert_true(price >= AUTONAT_DATA_MIN && price <= AUTONAT_DATA_MAX);
 	assert_ok(autonat_put(&wire, &data));
-	while (s.phase == AUTONAT_IS_PAID) {
+	while (s.phase == AUTONAT_AWAITING_DATA) {
 		assert_true(paid < price);
 		assert_ok(autonat_server_recv(&s, buf_bytes(&wire), &means, true, NULL, &out));
 		paid += data.bytes;
 	}
-	assert_true(s.phase == AUTONAT_DIALS && paid >= price);
+	assert_true(s.phase == AUTONAT_DIALING && paid >= price);
 	autonat_server_deinit(&s);
 	/* By single bytes it would take for ever. */
 	autonat_server_init(&s, &asker);
@@ -290,46 +290,46 @@ static struct peer_id nth(unsigned i)
 
 static void one_asker_does_not_take_the_others_share(void **state)
 {
-	static struct autonat_pace p;
+	static struct autonat_limiter p;
 	struct peer_id greedy = nth(1), other;
 	unsigned taken = 0;
 
 	(void)state;
 	for (unsigned i = 0; i < 1000; i++)
-		taken += autonat_pace_take(&p, &greedy, t0);
-	assert_int_equal(taken, AUTONAT_PACE_PEER);
+		taken += autonat_limiter_admit(&p, &greedy, t0);
+	assert_int_equal(taken, AUTONAT_PEER_REQUESTS_MAX);
 	for (unsigned i = 2; i < 1000; i++) {
 		other = nth(i);
-		taken += autonat_pace_take(&p, &other, t0);
+		taken += autonat_limiter_admit(&p, &other, t0);
 	}
-	assert_int_equal(taken, AUTONAT_PACE_ALL);
-	assert_false(autonat_pace_take(&p, &greedy, mono_add_ms(t0, AUTONAT_PACE_MS - 1)));
-	assert_true(autonat_pace_take(&p, &greedy, mono_add_ms(t0, AUTONAT_PACE_MS)));
+	assert_int_equal(taken, AUTONAT_REQUESTS_MAX);
+	assert_false(autonat_limiter_admit(&p, &greedy, mono_add_ms(t0, AUTONAT_WINDOW_MS - 1)));
+	assert_true(autonat_limiter_admit(&p, &greedy, mono_add_ms(t0, AUTONAT_WINDOW_MS)));
 }
 
 /* ---- the asker ---- */
 
 /* Asks about an address, and a server says this. */
-static enum autonat_found outcome(enum autonat_status status, enum autonat_dial dial, bool is_dialled)
+static enum autonat_result outcome(enum autonat_status status, enum autonat_dial dial, bool is_dialled)
 {
 	struct autonat_message m = {.kind = AUTONAT_DIAL_RESPONSE, .status = status, .dial = dial};
 	struct maddr about = addr_of(TCP);
 	struct buf wire = BUF_INIT, out = BUF_INIT;
-	enum autonat_found found;
-	struct autonat_ask a;
+	enum autonat_result found;
+	struct autonat_client a;
 
-	autonat_ask_init(&a, &about, 7);
-	assert_true(autonat_ask_send(&a, &out));
+	autonat_client_init(&a, &about, 7);
+	assert_true(autonat_client_send(&a, &out));
 	assert_true(said(&out).nonce == 7 && said(&out).addr_count == 1);
-	assert_false(autonat_ask_send(&a, &out));
-	assert_false(autonat_ask_back(&a, 8, MADDR_TCP));
-	assert_false(autonat_ask_back(&a, 7, MADDR_QUIC)); /* of another address of ours */
+	assert_false(autonat_client_send(&a, &out));
+	assert_false(autonat_client_accept_nonce(&a, 8, MADDR_TCP));
+	assert_false(autonat_client_accept_nonce(&a, 7, MADDR_QUIC)); /* of another address of ours */
 	if (is_dialled)
-		assert_true(autonat_ask_back(&a, 7, MADDR_TCP));
+		assert_true(autonat_client_accept_nonce(&a, 7, MADDR_TCP));
 	assert_ok(autonat_put(&wire, &m));
-	assert_ok(autonat_ask_recv(&a, buf_bytes(&wire), true));
-	found = autonat_ask_found(&a);
-	autonat_ask_deinit(&a);
+	assert_ok(autonat_client_recv(&a, buf_bytes(&wire), true));
+	found = autonat_client_result(&a);
+	autonat_client_deinit(&a);
 	buf_deinit(&wire);
 	buf_deinit(&out);
 	return found;
@@ -339,12 +339,12 @@ static void a_success_counts_when_it_was_seen_here(void **state)
 {
 	(void)state;
 	assert_int_equal(outcome(AUTONAT_OK, AUTONAT_DIAL_OK, true), AUTONAT_REACHED);
-	assert_int_equal(outcome(AUTONAT_OK, AUTONAT_DIAL_OK, false), AUTONAT_NOTHING);
+	assert_int_equal(outcome(AUTONAT_OK, AUTONAT_DIAL_OK, false), AUTONAT_INCONCLUSIVE);
 	assert_int_equal(outcome(AUTONAT_OK, AUTONAT_DIAL_ERROR, false), AUTONAT_NOT_REACHED);
-	assert_int_equal(outcome(AUTONAT_OK, AUTONAT_DIAL_ERROR, true), AUTONAT_NOTHING);
-	assert_int_equal(outcome(AUTONAT_OK, AUTONAT_BACK_ERROR, false), AUTONAT_NOTHING);
-	assert_int_equal(outcome(AUTONAT_REJECTED, AUTONAT_DIAL_ERROR, false), AUTONAT_NOTHING);
-	assert_int_equal(outcome(AUTONAT_REFUSED, AUTONAT_DIAL_UNUSED, false), AUTONAT_NOTHING);
+	assert_int_equal(outcome(AUTONAT_OK, AUTONAT_DIAL_ERROR, true), AUTONAT_INCONCLUSIVE);
+	assert_int_equal(outcome(AUTONAT_OK, AUTONAT_BACK_ERROR, false), AUTONAT_INCONCLUSIVE);
+	assert_int_equal(outcome(AUTONAT_REJECTED, AUTONAT_DIAL_ERROR, false), AUTONAT_INCONCLUSIVE);
+	assert_int_equal(outcome(AUTONAT_REFUSED, AUTONAT_DIAL_UNUSED, false), AUTONAT_INCONCLUSIVE);
 }
 
 static void data_are_sent_up_to_a_limit_and_once(void **state)
@@ -352,29 +352,29 @@ static void data_are_sent_up_to_a_limit_and_once(void **state)
 	struct autonat_message m = {.kind = AUTONAT_DATA_REQUEST, .bytes = AUTONAT_DATA_MAX};
 	struct maddr about = addr_of(TCP);
 	struct buf wire = BUF_INIT, out = BUF_INIT;
-	struct autonat_ask a;
+	struct autonat_client a;
 	uint64_t sent = 0;
 
 	(void)state;
 	assert_ok(autonat_put(&wire, &m));
-	autonat_ask_init(&a, &about, 7);
-	assert_true(autonat_ask_send(&a, &out));
-	assert_err(autonat_ask_recv(&a, buf_bytes(&wire), true), P2P_ERR_AGAIN);
-	for (buf_reset(&out); autonat_ask_send(&a, &out); buf_reset(&out))
+	autonat_client_init(&a, &about, 7);
+	assert_true(autonat_client_send(&a, &out));
+	assert_err(autonat_client_recv(&a, buf_bytes(&wire), true), P2P_ERR_AGAIN);
+	for (buf_reset(&out); autonat_client_send(&a, &out); buf_reset(&out))
 		sent += said(&out).bytes;
 	assert_int_equal(sent, AUTONAT_DATA_MAX);
-	assert_err(autonat_ask_recv(&a, buf_bytes(&wire), true), P2P_ERR_PROTOCOL);
-	autonat_ask_deinit(&a);
+	assert_err(autonat_client_recv(&a, buf_bytes(&wire), true), P2P_ERR_PROTOCOL);
+	autonat_client_deinit(&a);
 
-	autonat_ask_init(&a, &about, 7);
-	assert_err(autonat_ask_recv(&a, buf_bytes(&wire), false), P2P_ERR_REFUSED);
-	autonat_ask_deinit(&a);
+	autonat_client_init(&a, &about, 7);
+	assert_err(autonat_client_recv(&a, buf_bytes(&wire), false), P2P_ERR_REFUSED);
+	autonat_client_deinit(&a);
 	m.bytes++;
 	buf_reset(&wire);
 	assert_ok(autonat_put(&wire, &m));
-	autonat_ask_init(&a, &about, 7);
-	assert_err(autonat_ask_recv(&a, buf_bytes(&wire), true), P2P_ERR_REFUSED);
-	autonat_ask_deinit(&a);
+	autonat_client_init(&a, &about, 7);
+	assert_err(autonat_client_recv(&a, buf_bytes(&wire), true), P2P_ERR_REFUSED);
+	autonat_client_deinit(&a);
 	buf_deinit(&wire);
 	buf_deinit(&out);
 }

@@ -87,12 +87,12 @@ static void packets_are_few(void **state)
 		}
 		assert_true(i >= 20);
 	}
-	assert_int_equal(dcutr_again_ms(1), DCUTR_AGAIN_MS);
-	assert_int_equal(dcutr_again_ms(2), 2 * DCUTR_AGAIN_MS);
-	assert_int_equal(dcutr_again_ms(1000), DCUTR_AGAIN_MS_MAX);
-	assert_int_equal(dcutr_not_yet_ms(0), DCUTR_NOT_YET_MS);
-	assert_int_equal(dcutr_not_yet_ms(1), 2 * DCUTR_NOT_YET_MS);
-	assert_int_equal(dcutr_not_yet_ms(1000), DCUTR_AGAIN_MS);
+	assert_int_equal(dcutr_backoff_ms(1), DCUTR_BACKOFF_MS);
+	assert_int_equal(dcutr_backoff_ms(2), 2 * DCUTR_BACKOFF_MS);
+	assert_int_equal(dcutr_backoff_ms(1000), DCUTR_BACKOFF_MS_MAX);
+	assert_int_equal(dcutr_start_retry_ms(0), DCUTR_START_RETRY_MS);
+	assert_int_equal(dcutr_start_retry_ms(1), 2 * DCUTR_START_RETRY_MS);
+	assert_int_equal(dcutr_start_retry_ms(1000), DCUTR_BACKOFF_MS);
 }
 
 int main(void)

@@ -61,11 +61,11 @@ static void run(struct world *w, int64_t ms)
 		if (w->asked_of[p] && mono_since_ms(w->now, w->last[p]) < w->closest_ms)
 			w->closest_ms = mono_since_ms(w->now, w->last[p]);
 		w->last[p] = w->now;
-		dialable_asked(&w->d, a, &w->peers[p], w->now);
+		dialable_mark_pending(&w->d, a, &w->peers[p], w->now);
 		w->asked++;
 		w->asked_of[p]++;
-		assert_true(dialable_tried(&w->d, &w->addrs[a], &w->peers[p],
-			w->is_mute ? AUTONAT_NOTHING : w->is_open[a] ? AUTONAT_REACHED : AUTONAT_NOT_REACHED, WALL_ZERO, w->now));
+		assert_true(dialable_record_result(&w->d, &w->addrs[a], &w->peers[p],
+			w->is_mute ? AUTONAT_INCONCLUSIVE : w->is_open[a] ? AUTONAT_REACHED : AUTONAT_NOT_REACHED, WALL_ZERO, w->now));
 	}
 	w->now = end;
 }
@@ -77,9 +77,9 @@ static void one_success_is_enough_and_then_there_is_peace(void **state)
 	(void)state;
 	world_init(&w, 2, 3);
 	w.is_open[0] = w.is_open[1] = true;
-	assert_int_equal(dialable_now(&w.d), REACH_UNKNOWN);
+	assert_int_equal(dialable_get_state(&w.d), REACH_UNKNOWN);
 	run(&w, 30000);
-	assert_int_equal(dialable_now(&w.d), REACH_PUBLIC);
+	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 	assert_int_equal(w.asked, 2);
 	run(&w, 24 * 60 * MINUTE_MS);
 	assert_in_range(w.asked, 2 * 24, 2 * 25); /* an address and hour */
@@ -91,11 +91,11 @@ static void it_takes_three_failures_of_different_members(void **state)
 
 	(void)state;
 	world_init(&w, 1, 3);
-	run(&w, DIALABLE_FIRST_MS + DIALABLE_AGAIN_MS);
+	run(&w, DIALABLE_FIRST_MS + DIALABLE_RETRY_MS);
 	assert_int_equal(w.asked, 2);
-	assert_int_equal(dialable_now(&w.d), REACH_UNKNOWN);
-	run(&w, DIALABLE_AGAIN_MS);
-	assert_int_equal(dialable_now(&w.d), REACH_PRIVATE);
+	assert_int_equal(dialable_get_state(&w.d), REACH_UNKNOWN);
+	run(&w, DIALABLE_RETRY_MS);
+	assert_int_equal(dialable_get_state(&w.d), REACH_PRIVATE);
 	assert_true(w.asked_of[0] == 1 && w.asked_of[1] == 1 && w.asked_of[2] == 1);
 }
 
@@ -106,9 +106,9 @@ static void a_single_member_is_asked_three_times(void **state)
 	(void)state;
 	world_init(&w, 4, 1);
 	run(&w, 2 * MINUTE_MS);
-	assert_int_equal(dialable_now(&w.d), REACH_PRIVATE);
+	assert_int_equal(dialable_get_state(&w.d), REACH_PRIVATE);
 	assert_int_equal(w.asked, 12);
-	assert_true(w.closest_ms >= DIALABLE_PACE_MS);
+	assert_true(w.closest_ms >= DIALABLE_PEER_GAP_MS);
 }
 
 static void one_public_address_makes_the_node_public(void **state)
@@ -121,7 +121,7 @@ static void one_public_address_makes_the_node_public(void **state)
 	run(&w, 2 * MINUTE_MS);
 	assert_int_equal(w.d.at[0].state, REACH_PRIVATE);
 	assert_int_equal(w.d.at[1].state, REACH_PUBLIC);
-	assert_int_equal(dialable_now(&w.d), REACH_PUBLIC);
+	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 }
 
 static void a_change_is_found_and_a_single_failure_is_none(void **state)
@@ -133,16 +133,16 @@ static void a_change_is_found_and_a_single_failure_is_none(void **state)
 	world_init(&w, 1, 3);
 	w.is_open[0] = true;
 	run(&w, MINUTE_MS);
-	assert_true(dialable_tried(&w.d, &w.addrs[0], &one, AUTONAT_NOT_REACHED, WALL_ZERO, w.now));
-	assert_int_equal(dialable_now(&w.d), REACH_PUBLIC);
+	assert_true(dialable_record_result(&w.d, &w.addrs[0], &one, AUTONAT_NOT_REACHED, WALL_ZERO, w.now));
+	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 	run(&w, MINUTE_MS); /* others are asked at once */
-	assert_int_equal(dialable_now(&w.d), REACH_PUBLIC);
+	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 	w.is_open[0] = false;
 	run(&w, 61 * MINUTE_MS);
-	assert_int_equal(dialable_now(&w.d), REACH_PRIVATE);
+	assert_int_equal(dialable_get_state(&w.d), REACH_PRIVATE);
 	w.is_open[0] = true;
 	run(&w, 16 * MINUTE_MS);
-	assert_int_equal(dialable_now(&w.d), REACH_PUBLIC);
+	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 }
 
 static void who_comes_of_his_own_accord_proves_it_without_a_question(void **state)
@@ -153,9 +153,9 @@ static void who_comes_of_his_own_accord_proves_it_without_a_question(void **stat
 
 	(void)state;
 	world_init(&w, 1, 3);
-	assert_true(dialable_tried(&w.d, &w.addrs[0], &visitor, AUTONAT_REACHED, WALL_ZERO, w.now));
-	assert_false(dialable_tried(&w.d, &other, &visitor, AUTONAT_REACHED, WALL_ZERO, w.now));
-	assert_int_equal(dialable_now(&w.d), REACH_PUBLIC);
+	assert_true(dialable_record_result(&w.d, &w.addrs[0], &visitor, AUTONAT_REACHED, WALL_ZERO, w.now));
+	assert_false(dialable_record_result(&w.d, &other, &visitor, AUTONAT_REACHED, WALL_ZERO, w.now));
+	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 	assert_true(peer_id_eq(&dialable_newest(&w.d.at[0])->by, &visitor));
 	run(&w, 59 * MINUTE_MS);
 	assert_int_equal(w.asked, 0);
@@ -169,7 +169,7 @@ static void answers_that_say_nothing_change_nothing_and_are_not_asked_for_withou
 	world_init(&w, 1, 3);
 	w.is_mute = true;
 	run(&w, 60 * MINUTE_MS);
-	assert_int_equal(dialable_now(&w.d), REACH_UNKNOWN);
+	assert_int_equal(dialable_get_state(&w.d), REACH_UNKNOWN);
 	assert_null(dialable_newest(&w.d.at[0]));
 	assert_in_range(w.asked, DIALABLE_REFUSALS, DIALABLE_REFUSALS + 6); /* one every ten minutes */
 }
@@ -183,11 +183,11 @@ static void addresses_that_stay_keep_what_is_known(void **state)
 	w.is_open[0] = true;
 	run(&w, MINUTE_MS);
 	dialable_set(&w.d, &w.addrs[0], 1, w.now);
-	assert_int_equal(dialable_now(&w.d), REACH_PUBLIC);
+	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 	dialable_set(&w.d, &w.addrs[1], 1, w.now);
-	assert_int_equal(dialable_now(&w.d), REACH_UNKNOWN);
+	assert_int_equal(dialable_get_state(&w.d), REACH_UNKNOWN);
 	dialable_set(&w.d, NULL, 0, w.now);
-	assert_int_equal(dialable_now(&w.d), REACH_UNKNOWN);
+	assert_int_equal(dialable_get_state(&w.d), REACH_UNKNOWN);
 	assert_true(mono_is_never(dialable_deadline(&w.d, w.peers, 3, w.now)));
 }
 
@@ -203,7 +203,7 @@ static void several_are_asked_at_once_each_about_something_else(void **state)
 	while (dialable_next(&w.d, w.peers, 4, w.now, &a, &p)) {
 		assert_false(was_asked[a]);
 		was_asked[a] = true;
-		dialable_asked(&w.d, a, &w.peers[p], w.now);
+		dialable_mark_pending(&w.d, a, &w.peers[p], w.now);
 		assert_true(++count <= DIALABLE_AT_ONCE);
 	}
 	assert_int_equal(count, DIALABLE_AT_ONCE);

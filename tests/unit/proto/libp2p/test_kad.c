@@ -55,7 +55,7 @@ static void the_known_questions(void **state)
 		err = kad_parse_find(vectors_hex(v, "message", &message), &id);
 		if (strncmp(what, "kad FIND_NODE", 13) == 0) {
 			assert_ok(err);
-			assert_ok(kad_print_find(&out, &id));
+			assert_ok(kad_encode_find(&out, &id));
 			assert_bytes(buf_bytes(&out), vectors_hex(v, "framed", &framed));
 		} else {
 			assert_int_equal(err, P2P_ERR_UNSUPPORTED);

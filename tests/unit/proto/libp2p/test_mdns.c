@@ -51,11 +51,11 @@ static void the_known_packets_are_written_byte_for_byte(void **state)
 
 	(void)state;
 	vector(0, &want);
-	assert_ok(mdns_print_question(&out));
+	assert_ok(mdns_encode_query(&out));
 	assert_bytes(buf_bytes(&out), buf_bytes(&want));
 	buf_reset(&out);
 	known_answer(&want);
-	assert_ok(mdns_print_answer(&out,
+	assert_ok(mdns_encode_response(&out,
 		&(struct mdns_self){.label = LABEL, .peer = &peer, .addrs = addrs, .addr_count = 2, .ttl_sec = 120}));
 	assert_bytes(buf_bytes(&out), buf_bytes(&want));
 	buf_deinit(&want);
@@ -293,10 +293,10 @@ static void an_answer_carries_a_note_and_what_fits(void **state)
 		(void)snprintf(text, sizeof(text), "/ip6/fd00:1111:2222:3333:4444:5555:6666:%zu/udp/4001/quic-v1", 1000 + i);
 		addrs[i] = addr(text);
 	}
-	assert_err(mdns_print_answer(&out, &self), P2P_ERR_NOT_FOUND);
+	assert_err(mdns_encode_response(&out, &self), P2P_ERR_NOT_FOUND);
 	assert_int_equal(out.len, 0);
 	self.addr_count = 32;
-	assert_ok(mdns_print_answer(&out, &self));
+	assert_ok(mdns_encode_response(&out, &self));
 	assert_true(out.len <= MDNS_OWN_PACKET_MAX && out.len > MDNS_OWN_PACKET_MAX - 140);
 	assert_ok(mdns_parse(buf_bytes(&out), NULL, &p));
 	assert_true(p.found_count > 4);
@@ -308,23 +308,23 @@ static void an_answer_carries_a_note_and_what_fits(void **state)
 static void it_asks_less_and_less_and_answers_once_a_second(void **state)
 {
 	struct rng_seeded rng;
-	struct mdns_pace p;
+	struct mdns_schedule p;
 	mono_t now = t0, last = t0;
 	unsigned asked = 0, answered = 0;
 
 	(void)state;
 	rng_seed(&rng, 2);
-	mdns_pace_begin(&p, now);
+	mdns_schedule_init(&p, now);
 	/* An hour in which somebody asks in every tenth of a second. */
 	for (; mono_since_ms(now, t0) < 3600000; now = mono_add_ms(now, 100)) {
-		asked += mdns_pace_ask(&p, &rng.rng, now);
-		mdns_pace_asked(&p, &rng.rng, now);
-		if (mdns_pace_answer(&p, now)) {
+		asked += mdns_take_due_query(&p, &rng.rng, now);
+		mdns_schedule_response(&p, &rng.rng, now);
+		if (mdns_take_due_response(&p, now)) {
 			assert_true(!answered || mono_since_ms(now, last) >= 1000);
 			last = now;
 			answered++;
 		}
-		assert_true(mono_before(now, mdns_pace_deadline(&p)));
+		assert_true(mono_before(now, mdns_schedule_deadline(&p)));
 	}
 	assert_in_range(asked, 15, 20);
 	assert_in_range(answered, 3000, 3600);

@@ -45,7 +45,7 @@ static enum invites_verdict comes(struct invites *b, const struct invite *by, ui
 	struct invite i = *by;
 	enum invites_verdict v;
 
-	assert_ok(invite_knock_sign(&i, &id, now, &secret));
+	assert_ok(invite_request_sign(&i, &id, now, &secret));
 	v = invites_knock(b, &i, &id, &held, now);
 	invite_deinit(&i);
 	return v;
@@ -90,7 +90,7 @@ static void what_another_one_showed_is_of_no_use(void **state)
 	struct peer_id thief = person_id(0x14), newcomer = person_id(0x13);
 	struct invite i = made(0x11, 0x31, 1);
 
-	assert_ok(invite_knock_sign(&i, &newcomer, now, &secret));
+	assert_ok(invite_request_sign(&i, &newcomer, now, &secret));
 	assert_int_equal(invites_knock(*state, &i, &thief, &held, now), INVITES_FORGED);
 	i.knocks[0].peer = thief;
 	assert_int_equal(invites_knock(*state, &i, &thief, &held, now), INVITES_FORGED);
@@ -185,7 +185,7 @@ static void a_clock_that_is_off_is_named(void **state)
 		wall_t said = off < 0 ? wall_add_sec(i.from, -INVITES_CLOCK_SEC + 1 + off)
 				      : wall_add_sec(now, INVITES_CLOCK_SEC + off);
 
-		assert_ok(invite_knock_sign(&x, &id, said, &secret));
+		assert_ok(invite_request_sign(&x, &id, said, &secret));
 		assert_int_equal(invites_knock(*state, &x, &id, &held, now),
 			off == -2 || off == 1 ? INVITES_CLOCK : INVITES_TAKEN);
 		invite_deinit(&x);
@@ -241,7 +241,7 @@ static void members_cannot_make_others_up(void **state)
 	invites_hear(*state, &i, &held, now); /* no member made it */
 	assert_null(invites_at(*state, 0));
 	i = made(0x11, 0x31, 1);
-	assert_ok(invite_knock_sign(&i, &id, now, &secret));
+	assert_ok(invite_request_sign(&i, &id, now, &secret));
 	i.knocks[0].peer = person_id(0x15);
 	invites_hear(*state, &i, &held, now);
 	assert_int_equal(invites_at(*state, 0)->knock_count, 0);

@@ -10,9 +10,9 @@ static void only_bridges_to_containers_lead_nowhere_else(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(inner) / sizeof(inner[0]); i++)
-		assert_true(netif_is_inner(inner[i]));
+		assert_true(netif_is_host_local(inner[i]));
 	for (size_t i = 0; i < sizeof(outer) / sizeof(outer[0]); i++)
-		assert_false(netif_is_inner(outer[i]));
+		assert_false(netif_is_host_local(outer[i]));
 }
 
 int main(void)

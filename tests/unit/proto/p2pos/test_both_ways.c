@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whatever a message can say reads as it was meant, and prints as it was read. How: tests/lib/both_ways.h.
  * Snapshots, status, rolls and tokens have such a test in their own files. */
-#include "proto/p2pos/ask_through.h"
-#include "proto/p2pos/card.h"
+#include "proto/p2pos/indirect_probe.h"
+#include "proto/p2pos/metadata.h"
 #include "proto/p2pos/chain.h"
 #include "proto/p2pos/digest.h"
 #include "proto/p2pos/draft.h"
@@ -39,15 +39,15 @@ static bool is_same_signature(const struct signature *a, const struct signature 
 
 static void question_through(struct rng *rng, struct texts *t)
 {
-	struct ask_through v = {.asker = any_peer(rng), .peer = any_peer(rng), .sig = any_signature(rng)}, w;
+	struct indirect_probe v = {.asker = any_peer(rng), .peer = any_peer(rng), .sig = any_signature(rng)}, w;
 
 	rng_fill(rng, v.nonce, sizeof(v.nonce));
 	assert_filled(v, FIELD(asker), FIELD(peer), FIELD(nonce), FIELD(sig));
-	assert_ok(ask_through_print(&t->meant, &v));
-	assert_ok(ask_through_parse(buf_bytes(&t->meant), &w));
+	assert_ok(indirect_probe_encode(&t->meant, &v));
+	assert_ok(indirect_probe_parse(buf_bytes(&t->meant), &w));
 	assert_true(peer_id_eq(&v.asker, &w.asker) && peer_id_eq(&v.peer, &w.peer) && is_same_signature(&v.sig, &w.sig));
 	assert_memory_equal(v.nonce, w.nonce, sizeof(v.nonce));
-	assert_ok(ask_through_print(&t->read, &w));
+	assert_ok(indirect_probe_encode(&t->read, &w));
 }
 
 static void suspicion(struct rng *rng, struct texts *t)
@@ -141,14 +141,14 @@ static void lease_vote(struct rng *rng, struct texts *t)
 
 static void history_page(struct rng *rng, struct texts *t)
 {
-	struct history_question v = {.since = coin(rng) ? any_time(rng) : WALL_ZERO, .until = coin(rng) ? any_time(rng) : WALL_ZERO,
+	struct history_request v = {.since = coin(rng) ? any_time(rng) : WALL_ZERO, .until = coin(rng) ? any_time(rng) : WALL_ZERO,
 		.limit = rng_below(rng, HISTORY_PAGE_EVENTS_MAX + 1), .links = coin(rng)}, w;
 
 	assert_filled(v, FIELD(since), FIELD(until), FIELD(limit), FIELD(links));
-	assert_ok(history_question_print(&t->meant, &v));
-	assert_ok(history_question_parse(buf_bytes(&t->meant), &w));
+	assert_ok(history_request_encode(&t->meant, &v));
+	assert_ok(history_request_parse(buf_bytes(&t->meant), &w));
 	assert_true(is_same_time(v.since, w.since) && is_same_time(v.until, w.until) && v.limit == w.limit && v.links == w.links);
-	assert_ok(history_question_print(&t->read, &w));
+	assert_ok(history_request_encode(&t->read, &w));
 }
 
 static void push_verdict(struct rng *rng, struct texts *t)
@@ -305,18 +305,18 @@ static void card(struct rng *rng, struct texts *t)
 	uint8_t who = (uint8_t)rng_below(rng, 256);
 	struct key_pair key = person(who);
 	char name[20], value[20];
-	struct card v = {.peer = person_id(who), .seq = 1 + rng_below(rng, UINT64_C(1) << 62), .leaves = coin(rng),
+	struct metadata v = {.peer = person_id(who), .seq = 1 + rng_below(rng, UINT64_C(1) << 62), .leaves = coin(rng),
 		.drained_sec = coin(rng) ? any_time(rng).sec : 0, .tag_count = coin(rng)}, w;
 
 	any_name(rng, name, sizeof(name) - 1);
 	any_word(rng, value, sizeof(value) - 1);
 	v.name = coin(rng) ? bytes_str(name) : BYTES_NONE;
 	v.version = coin(rng) ? BYTES_LIT("1.2.3") : BYTES_NONE;
-	v.tags[0] = (struct card_tag){bytes_str(name), bytes_str(value)};
+	v.tags[0] = (struct metadata_tag){bytes_str(name), bytes_str(value)};
 	assert_filled(v, FIELD(peer), FIELD(seq), FIELD(name), FIELD(version), FIELD(drained_sec),
 		FIELD(leaves), FIELD(tag_count), FIELD(tags));
-	assert_ok(card_seal(&t->meant, &key, &v));
-	assert_ok(card_open(buf_bytes(&t->meant), &w));
+	assert_ok(metadata_seal(&t->meant, &key, &v));
+	assert_ok(metadata_open(buf_bytes(&t->meant), &w));
 	assert_true(peer_id_eq(&v.peer, &w.peer) && v.seq == w.seq && v.drained_sec == w.drained_sec &&
 		    v.leaves == w.leaves && v.tag_count == w.tag_count);
 	assert_bytes(v.name, w.name);
@@ -325,7 +325,7 @@ static void card(struct rng *rng, struct texts *t)
 		assert_bytes(v.tags[i].key, w.tags[i].key);
 		assert_bytes(v.tags[i].value, w.tags[i].value);
 	}
-	assert_ok(card_seal(&t->read, &key, &w));
+	assert_ok(metadata_seal(&t->read, &key, &w));
 }
 
 static void put_peers(struct buf *out, const struct peers *p)
@@ -365,7 +365,7 @@ static void peer_records(struct rng *rng, struct texts *t)
 
 static void invitation(struct rng *rng, struct texts *t)
 {
-	struct invite_knock knocks[3];
+	struct invite_request knocks[3];
 	struct invite v = {.key = person_public((uint8_t)rng_below(rng, 256)), .from = any_time(rng),
 		.uses = 1 + (unsigned)rng_below(rng, INVITE_USES_MAX), .by = any_peer(rng), .revoked = coin(rng),
 		.knock_count = rng_below(rng, 4), .knocks = knocks};
@@ -380,7 +380,7 @@ static void invitation(struct rng *rng, struct texts *t)
 	if (coin(rng))
 		strcpy(v.tags, "role=db,zone=fra1");
 	for (size_t i = 0; i < v.knock_count; i++) {
-		knocks[i] = (struct invite_knock){.peer = any_peer(rng), .at = any_time(rng), .sig = v.sig, .admitted = coin(rng)};
+		knocks[i] = (struct invite_request){.peer = any_peer(rng), .at = any_time(rng), .sig = v.sig, .admitted = coin(rng)};
 		any_name(rng, knocks[i].name, 20);
 		assert_filled(knocks[i], FIELD(peer), FIELD(at), FIELD(sig), FIELD(name), FIELD(admitted));
 	}
@@ -397,7 +397,7 @@ static void invitation(struct rng *rng, struct texts *t)
 	assert_memory_equal(&v.key, &read->key, sizeof(v.key));
 	assert_true(is_same_signature(&v.sig, &read->sig));
 	for (size_t i = 0; i < v.knock_count; i++) {
-		const struct invite_knock *k = &read->knocks[i];
+		const struct invite_request *k = &read->knocks[i];
 
 		assert_string_equal(knocks[i].name, k->name);
 		assert_true(peer_id_eq(&knocks[i].peer, &k->peer) && is_same_time(knocks[i].at, k->at) &&

@@ -129,7 +129,7 @@ static void a_list_knows_those_before_it(void **state)
 	}
 	for (size_t i = 0; i < count; i++)
 		for (size_t k = 0; k < count; k++) {
-			assert_int_equal(chain_names(&s[i].chain, s[k].hash), k < i && i - k <= CHAIN_BEFORE_MAX + 1);
+			assert_int_equal(chain_has_ancestor(&s[i].chain, s[k].hash), k < i && i - k <= CHAIN_BEFORE_MAX + 1);
 			assert_false(snapshot_left_out(&s[i], &s[k]) && k < i);
 		}
 	for (size_t i = 0; i < count; i++)

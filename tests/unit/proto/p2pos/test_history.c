@@ -14,33 +14,33 @@
 
 static void a_question_is_read_as_it_was_asked(void **state)
 {
-	const struct history_question q = {.since = at("2026-02-21T11:11:01.5Z"), .until = WALL_ZERO, .limit = 7};
-	struct history_question back;
+	const struct history_request q = {.since = at("2026-02-21T11:11:01.5Z"), .until = WALL_ZERO, .limit = 7};
+	struct history_request back;
 	struct buf out = BUF_INIT;
 
 	(void)state;
-	assert_ok(history_question_print(&out, &q));
+	assert_ok(history_request_encode(&out, &q));
 	assert_bytes(buf_bytes(&out), BYTES_LIT("{\"since\":\"2026-02-21T11:11:01.5Z\",\"limit\":7}\n"));
-	assert_ok(history_question_parse(buf_bytes(&out), &back));
+	assert_ok(history_request_parse(buf_bytes(&out), &back));
 	assert_int_equal(wall_cmp(back.since, q.since), 0);
 	assert_true(wall_is_zero(back.until) && back.limit == 7);
-	assert_ok(history_question_parse(BYTES_LIT("{}"), &back));
+	assert_ok(history_request_parse(BYTES_LIT("{}"), &back));
 	assert_int_equal(back.limit, 0);
-	assert_ok(history_question_parse(BYTES_LIT("{\"limit\":100000}"), &back));
+	assert_ok(history_request_parse(BYTES_LIT("{\"limit\":100000}"), &back));
 	assert_int_equal(back.limit, HISTORY_PAGE_EVENTS_MAX);
-	assert_err(history_question_parse(BYTES_LIT("{\"limit\":-1}"), &back), P2P_ERR_INVALID);
-	assert_err(history_question_parse(BYTES_LIT("{\"since\":\"soon\"}"), &back), P2P_ERR_INVALID);
+	assert_err(history_request_parse(BYTES_LIT("{\"limit\":-1}"), &back), P2P_ERR_INVALID);
+	assert_err(history_request_parse(BYTES_LIT("{\"since\":\"soon\"}"), &back), P2P_ERR_INVALID);
 	buf_deinit(&out);
 }
 
 static json_t *one_event(const char *text)
 {
-	struct history_answer a;
+	struct history_response a;
 	struct buf json = BUF_INIT;
 	json_t *e;
 
 	assert_ok(buf_printf(&json, "{" SELF ",\"events\":[%s]}", text));
-	assert_ok(history_answer_parse(buf_bytes(&json), &a));
+	assert_ok(history_response_parse(buf_bytes(&json), &a));
 	e = json_incref(json_array_get(a.events, 0));
 	json_decref(a.events);
 	buf_deinit(&json);
@@ -93,23 +93,23 @@ static void what_is_unknown_or_would_move_a_cursor_is_left_out(void **state)
 
 static void an_answer_says_who_and_when(void **state)
 {
-	struct history_answer a = {.now = at("2026-02-21T11:11:02Z"), .more = at("2026-02-21T11:11:01.000001Z"),
+	struct history_response a = {.now = at("2026-02-21T11:11:02Z"), .more = at("2026-02-21T11:11:01.000001Z"),
 		.self = {.version = "20261120", .state = "degraded", .reason = "silence", .since = at("2026-02-21T11:00:00Z"),
 			.uptime_s = 5, .issued_at = WALL_ZERO}}, back;
 	struct buf out = BUF_INIT;
 
 	(void)state;
-	assert_ok(history_answer_print(&out, &a));
-	assert_ok(history_answer_parse(buf_bytes(&out), &back));
+	assert_ok(history_response_encode(&out, &a));
+	assert_ok(history_response_parse(buf_bytes(&out), &back));
 	assert_int_equal(wall_cmp(back.now, a.now) | wall_cmp(back.more, a.more), 0);
 	assert_string_equal(back.self.version, "20261120");
 	assert_string_equal(back.self.reason, "silence");
 	assert_int_equal(back.self.uptime_s, 5);
 	assert_int_equal(json_array_size(back.events), 0);
 	json_decref(back.events);
-	assert_err(history_answer_parse(BYTES_LIT("{\"now\":\"2026-02-21T11:11:02Z\"}"), &back), P2P_ERR_INVALID);
-	assert_err(history_answer_parse(BYTES_LIT("{\"self\":{}}"), &back), P2P_ERR_INVALID);
-	assert_err(history_answer_parse(
+	assert_err(history_response_parse(BYTES_LIT("{\"now\":\"2026-02-21T11:11:02Z\"}"), &back), P2P_ERR_INVALID);
+	assert_err(history_response_parse(BYTES_LIT("{\"self\":{}}"), &back), P2P_ERR_INVALID);
+	assert_err(history_response_parse(
 			   BYTES_LIT("{\"now\":\"2026-02-21T11:11:02Z\",\"self\":{\"version\":\"\\u001b[2J\"}}"), &back),
 		P2P_ERR_INVALID);
 	buf_deinit(&out);
@@ -117,25 +117,25 @@ static void an_answer_says_who_and_when(void **state)
 
 static void who_is_linked_with_whom_is_told_when_asked(void **state)
 {
-	const struct history_question q = {.since = WALL_ZERO, .until = WALL_ZERO, .links = true};
+	const struct history_request q = {.since = WALL_ZERO, .until = WALL_ZERO, .links = true};
 	const struct peer_id peer = person_id(3);
-	struct history_question back;
-	struct history_answer a;
+	struct history_request back;
+	struct history_response a;
 	struct buf out = BUF_INIT;
 	char id[PEER_ID_TEXT_SIZE];
 
 	(void)state;
-	assert_ok(history_question_print(&out, &q));
-	assert_ok(history_question_parse(buf_bytes(&out), &back));
+	assert_ok(history_request_encode(&out, &q));
+	assert_ok(history_request_parse(buf_bytes(&out), &back));
 	assert_true(back.links);
 	buf_truncate(&out, 0);
 	assert_ok(buf_printf(&out, "{" SELF ",\"links\":{\"%s\":0.25,\"<b>\":1}}", peer_id_text(&peer, id)));
-	assert_ok(history_answer_parse(buf_bytes(&out), &a));
+	assert_ok(history_response_parse(buf_bytes(&out), &a));
 	assert_int_equal(json_object_size(a.links), 1);
 	assert_true(json_real_value(json_object_get(a.links, id)) == 0.25);
 	json_decref(a.links);
 	json_decref(a.events);
-	assert_ok(history_answer_parse(BYTES_LIT("{" SELF "}"), &a));
+	assert_ok(history_response_parse(BYTES_LIT("{" SELF "}"), &a));
 	assert_null(a.links);
 	json_decref(a.events);
 	buf_deinit(&out);
@@ -146,7 +146,7 @@ static void a_full_page_of_long_events_fits(void **state)
 	char text[HISTORY_TEXT_MAX + 40];
 	const struct history_event e = {.kind = HISTORY_PRESENCE, .at = at("2026-02-21T11:11:01.123456Z"),
 		.peer = person_id(3), .what = "addr_change", .rtt_ms = 123.456, .address = text, .reason = text};
-	struct history_answer a = {.now = e.at, .events = json_array()}, back;
+	struct history_response a = {.now = e.at, .events = json_array()}, back;
 	struct buf out = BUF_INIT;
 
 	(void)state;
@@ -154,8 +154,8 @@ static void a_full_page_of_long_events_fits(void **state)
 	text[sizeof(text) - 1] = '\0';
 	for (size_t i = 0; i < HISTORY_PAGE_EVENTS_MAX; i++)
 		json_array_append_new(a.events, history_event_json(&e, true));
-	assert_ok(history_answer_print(&out, &a));
-	assert_ok(history_answer_parse(buf_bytes(&out), &back));
+	assert_ok(history_response_encode(&out, &a));
+	assert_ok(history_response_parse(buf_bytes(&out), &back));
 	assert_int_equal(json_array_size(back.events), HISTORY_PAGE_EVENTS_MAX);
 	assert_int_equal(strlen(json_string_value(json_object_get(json_array_get(back.events, 0), "reason"))),
 		HISTORY_TEXT_MAX);

@@ -37,7 +37,7 @@ static void the_golden_invitation_goes_both_ways_and_verifies(void **state)
 	assert_int_equal(i.knock_count, 1);
 	assert_true(peer_id_eq(&i.knocks[0].peer, &newcomer));
 	assert_ok(invite_verify(&i));
-	assert_ok(invite_knock_verify(&i, &i.knocks[0]));
+	assert_ok(invite_request_verify(&i, &i.knocks[0]));
 	assert_ok(invite_print(&out, &i));
 	assert_bytes(buf_bytes(&out), BYTES_LIT(GOLDEN_INVITE));
 	buf_deinit(&out);
@@ -58,7 +58,7 @@ static void what_is_signed_here_is_the_golden_one(void **state)
 	(void)state;
 	key_public_of(&secret, &i.key);
 	assert_ok(invite_sign(&i, &maker));
-	assert_ok(invite_knock_sign(&i, &newcomer, at("2026-06-01T12:10:00Z"), &secret));
+	assert_ok(invite_request_sign(&i, &newcomer, at("2026-06-01T12:10:00Z"), &secret));
 	assert_ok(invite_print(&out, &i));
 	assert_bytes(buf_bytes(&out), BYTES_LIT(GOLDEN_INVITE));
 	buf_deinit(&out);
@@ -93,16 +93,16 @@ static void nothing_in_it_can_be_changed(void **state)
 static void a_knock_is_one_peer_s_alone(void **state)
 {
 	struct invite i = golden();
-	struct invite_knock k = i.knocks[0];
+	struct invite_request k = i.knocks[0];
 
 	(void)state;
 	k.peer = person_id(GOLDEN_N3_SEED);
-	assert_err(invite_knock_verify(&i, &k), P2P_ERR_SIGNATURE);
+	assert_err(invite_request_verify(&i, &k), P2P_ERR_SIGNATURE);
 	k = i.knocks[0];
 	k.at.sec++;
-	assert_err(invite_knock_verify(&i, &k), P2P_ERR_SIGNATURE);
+	assert_err(invite_request_verify(&i, &k), P2P_ERR_SIGNATURE);
 	i.key = person_public(0x32);
-	assert_err(invite_knock_verify(&i, &i.knocks[0]), P2P_ERR_SIGNATURE);
+	assert_err(invite_request_verify(&i, &i.knocks[0]), P2P_ERR_SIGNATURE);
 	invite_deinit(&i);
 }
 
@@ -157,7 +157,7 @@ static void a_message_has_several(void **state)
 	assert_ok(invite_list_print(&out, two, 2));
 	assert_ok(invite_list_parse(buf_bytes(&out), &l));
 	assert_int_equal(l.count, 2);
-	assert_ok(invite_knock_verify(&l.at[1], &l.at[1].knocks[0]));
+	assert_ok(invite_request_verify(&l.at[1], &l.at[1].knocks[0]));
 	invite_list_deinit(&l);
 	for (size_t len = 0; len < out.len - 2; len++)
 		assert_err(invite_list_parse(bytes_of(out.data, len), &l), P2P_ERR_TRUNCATED);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/p2pos/peers.h"
 
-#include "proto/p2pos/card.h"
+#include "proto/p2pos/metadata.h"
 
 #include "proto/p2pos/suspect.h"
 #include "tests/lib/golden.h"
@@ -189,7 +189,7 @@ static void a_suspicion_names_one_peer(void **state)
 
 static void cards_travel_beside_records(void **state)
 {
-	static uint8_t card[CARD_BYTES_MIN + 4] = {1, 2, 3};
+	static uint8_t card[METADATA_BYTES_MIN + 4] = {1, 2, 3};
 	struct buf out = BUF_WITH_MAX(PEERS_BYTES_MAX);
 	struct peers p;
 

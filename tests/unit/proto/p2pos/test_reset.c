@@ -224,9 +224,9 @@ static void who_is_revoked_stays_so_up_to_a_bound(void **state)
 	next = reset_after(&r, at("2026-06-01T12:30:00Z"), stands);
 	assert_int_equal(next.number, 5);
 	assert_true(reset_revoked_at(&next, RESET_REVOKED_MAX - 1, &found));
-	assert_true(reset_stands(&next, stands));
+	assert_true(reset_is_exempt(&next, stands));
 	/* The lists that were ahead still are; those that have no room are left out. */
-	reset_keep(&next, &r);
+	reset_inherit_voided(&next, &r);
 	assert_int_equal(wall_cmp(next.until, r.until), 0);
 	hash_of(0, hash);
 	assert_true(reset_is_void(&next, hash));
@@ -234,7 +234,7 @@ static void who_is_revoked_stays_so_up_to_a_bound(void **state)
 	assert_false(reset_is_void(&next, hash));
 	/* Once that time has come they are not named any more. */
 	next = reset_after(&r, r.until, NULL);
-	reset_keep(&next, &r);
+	reset_inherit_voided(&next, &r);
 	assert_int_equal(next.void_count, 5 * RESET_REVOKED_MAX);
 }
 

@@ -85,7 +85,7 @@ static void begin(struct box *b)
 static void run(struct box *b, int64_t ms)
 {
 	static const struct maddr_ip outside = {.family = 4, .ip = {45, 9, 1, 1}}, nobody;
-	struct portmap_given ports[PORTMAP_PORTS_MAX];
+	struct portmap_upnp_port ports[PORTMAP_PORTS_MAX];
 	mono_t end = mono_add_ms(b->now, ms);
 	size_t count;
 	struct buf out = BUF_INIT;
@@ -98,12 +98,12 @@ static void run(struct box *b, int64_t ms)
 			if (len)
 				(void)portmap_recv(&b->p, bytes_of(a, len), b->now);
 		}
-		count = portmap_ask_upnp(&b->p, ports, b->now);
+		count = portmap_begin_upnp(&b->p, ports, b->now);
 		for (size_t i = 0; i < count; i++)
 			ports[i].outside = (uint16_t)(ports[i].outside + b->moves_by);
 		if (count) {
 			b->upnp++;
-			(void)portmap_take_upnp(&b->p, b->speaks_upnp ? &outside : &nobody, ports, count, b->now);
+			(void)portmap_finish_upnp(&b->p, b->speaks_upnp ? &outside : &nobody, ports, count, b->now);
 			continue;
 		}
 		if (!mono_reached(portmap_deadline(&b->p), end))
@@ -157,12 +157,12 @@ static void who_does_not_answer_is_left_alone(void **state)
 	begin(&b);
 	run(&b, 20000);
 	assert_true(b.p.is_silent);
-	assert_true(mono_since_ms(portmap_deadline(&b.p), b.now) > PORTMAP_AGAIN_MS - 20000);
+	assert_true(mono_since_ms(portmap_deadline(&b.p), b.now) > PORTMAP_BACKOFF_MS - 20000);
 	run(&b, 24 * 3600 * 1000);
 	assert_true(b.upnp > 90 && b.upnp < 105); /* four times an hour in the end */
 	b.is_mute = false;
 	b.speaks_pcp = true;
-	run(&b, PORTMAP_REST_MS);
+	run(&b, PORTMAP_BACKOFF_MS_MAX);
 	assert_promised(&b, 4100);
 	assert_false(b.p.is_silent);
 }
@@ -192,14 +192,14 @@ static void where_nothing_listens_upnp_comes_at_once(void **state)
 	(void)state;
 	begin(&b);
 	run(&b, 1);
-	portmap_is_shut(&b.p, b.now);
+	portmap_on_port_unreachable(&b.p, b.now);
 	run(&b, 1);
 	assert_promised(&b, 4100);
 	/* Who has answered is believed more than a packet that anybody may have sent. */
 	b = (struct box){.speaks_pcp = true};
 	begin(&b);
 	run(&b, 1);
-	portmap_is_shut(&b.p, b.now);
+	portmap_on_port_unreachable(&b.p, b.now);
 	assert_int_equal(b.p.protocol, PORTMAP_PCP);
 }
 
@@ -240,7 +240,7 @@ static void a_router_that_starts_while_it_is_asked_is_asked_again_soon(void **st
 	run(&b, 30000);
 	b.is_mute = false;
 	b.pcp = 0;
-	run(&b, PORTMAP_AGAIN_MS);
+	run(&b, PORTMAP_BACKOFF_MS);
 	assert_int_equal(b.pcp, 2);
 	assert_promised(&b, 4100);
 }
@@ -254,13 +254,13 @@ static void a_promise_of_a_router_without_a_public_address_is_none(void **state)
 
 	(void)state;
 	assert_string_equal(maddr_text(&a, text), "/ip4/45.9.1.1/tcp/4107");
-	assert_null(portmap_why_not(&port));
+	assert_null(portmap_get_problem(&port));
 	port.outside.ip[0] = 10;
-	assert_non_null(portmap_why_not(&port));
+	assert_non_null(portmap_get_problem(&port));
 	port = (struct portmap_port){.inside = 4100, .refusal = "not allowed"};
 	a = portmap_addr(&port);
 	assert_int_equal(a.len, 0);
-	assert_string_equal(portmap_why_not(&port), "not allowed");
+	assert_string_equal(portmap_get_problem(&port), "not allowed");
 }
 
 static void a_promise_ends_when_nobody_renews_it(void **state)
@@ -271,7 +271,7 @@ static void a_promise_ends_when_nobody_renews_it(void **state)
 	begin(&b);
 	run(&b, 1000);
 	b.is_mute = true;
-	run(&b, PORTMAP_SECONDS * INT64_C(1000) + PORTMAP_REST_MS);
+	run(&b, PORTMAP_SECONDS * INT64_C(1000) + PORTMAP_BACKOFF_MS_MAX);
 	assert_int_equal(b.p.ports[0].outside.family, 0);
 }
 
@@ -302,14 +302,14 @@ static void at_the_end_each_port_is_given_up(void **state)
 
 	(void)state;
 	begin(&b);
-	assert_false(portmap_end(&b.p, 0, &out));
+	assert_false(portmap_put_delete(&b.p, 0, &out));
 	run(&b, 1000);
 	for (size_t i = 0; i < 2; i++) {
-		assert_true(portmap_end(&b.p, i, &out));
+		assert_true(portmap_put_delete(&b.p, i, &out));
 		assert_memory_equal(out.data + 4, "\0\0\0\0", 4);
 	}
 	assert_memory_equal(out.data + 24, b.last + 24, PORTMAP_NONCE_BYTES);
-	assert_false(portmap_end(&b.p, 2, &out));
+	assert_false(portmap_put_delete(&b.p, 2, &out));
 	buf_deinit(&out);
 }
 
@@ -344,15 +344,15 @@ static void a_new_external_address_is_noticed_at_the_next_nat_pmp_renewal(void *
 static void a_new_external_address_is_reported_under_upnp(void **state)
 {
 	struct box b = {.is_mute = true, .speaks_upnp = true};
-	const struct portmap_given given = {.inside = 4100, .outside = 4100};
+	const struct portmap_upnp_port given = {.inside = 4100, .outside = 4100};
 	struct maddr_ip outside = {.family = 4, .ip = {45, 9, 1, 1}};
 
 	(void)state;
 	begin(&b);
 	run(&b, 20000);
-	assert_false(portmap_take_upnp(&b.p, &outside, &given, 1, b.now));
+	assert_false(portmap_finish_upnp(&b.p, &outside, &given, 1, b.now));
 	outside.ip[3] = 2;
-	assert_true(portmap_take_upnp(&b.p, &outside, &given, 1, b.now));
+	assert_true(portmap_finish_upnp(&b.p, &outside, &given, 1, b.now));
 }
 
 int main(void)

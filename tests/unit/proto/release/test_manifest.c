@@ -20,9 +20,9 @@ static const char known[] =
 	"signed CAESIIE5dw6ofRdfVqNUZsNMfszLjYqRtO43ol32D1uPybOU NDw2zBuy6vm/QYY/RzOmAwxoTvu4NtbfUpujjCYnuKND/4adclsz+zjJQCbsSV3zB0/nGImRxxVkqq8Iz+ipDQ==\n";
 
 /* Keys 1 to 3 are trusted; it is a machine of 2026-11-25 with the version before. */
-static struct release_here here(void)
+static struct release_host here(void)
 {
-	struct release_here h = {.key_count = 3, .channel = BYTES_LIT("stable"), .system = BYTES_LIT("linux-amd64"),
+	struct release_host h = {.key_count = 3, .channel = BYTES_LIT("stable"), .system = BYTES_LIT("linux-amd64"),
 		.installed = BYTES_LIT("20261104-0910"), .seen = BYTES_LIT("20261104-0910")};
 
 	(void)rfc3339_parse(BYTES_LIT("2026-11-25T00:00:00Z"), &h.now);
@@ -48,7 +48,7 @@ static void sign_by(struct buf *text, uint8_t n)
 }
 
 /* What is said of `lines` signed by 1 and 2. */
-static enum release_verdict verdict_of(const char *lines, const struct release_here *h)
+static enum release_verdict verdict_of(const char *lines, const struct release_host *h)
 {
 	struct buf text = BUF_INIT;
 	struct release r;
@@ -57,7 +57,7 @@ static enum release_verdict verdict_of(const char *lines, const struct release_h
 	assert_ok(buf_put_str(&text, lines));
 	sign_by(&text, 1);
 	sign_by(&text, 2);
-	v = release_judge(buf_bytes(&text), h, &r);
+	v = release_validate(buf_bytes(&text), h, &r);
 	buf_deinit(&text);
 	return v;
 }
@@ -77,39 +77,39 @@ static char *changed(const char *from, const char *to)
 
 static void a_manifest_that_two_have_signed_is_taken(void **state)
 {
-	struct release_here h = here();
+	struct release_host h = here();
 	struct release r;
 
 	(void)state;
-	assert_int_equal(release_judge(bytes_str(known), &h, &r), RELEASE_NEWER);
+	assert_int_equal(release_validate(bytes_str(known), &h, &r), RELEASE_NEWER);
 	assert_bytes(r.version, BYTES_LIT("20261120-0800"));
 	assert_bytes(r.file, BYTES_LIT("p2pos-20261120-0800-linux-amd64.tar.gz"));
 	assert_int_equal(r.size, 1512345);
 	assert_bytes(bytes_head(r.sha256, 6), BYTES_LIT("012345"));
 	h.system = BYTES_LIT("linux-arm64");
-	assert_int_equal(release_judge(bytes_str(known), &h, &r), RELEASE_NEWER);
+	assert_int_equal(release_validate(bytes_str(known), &h, &r), RELEASE_NEWER);
 	assert_int_equal(r.size, 1412345);
 }
 
 static void one_key_is_not_enough_however_often_it_signs(void **state)
 {
 	const char *second = strstr(strstr(known, "signed ") + 1, "signed ");
-	struct release_here h = here();
+	struct release_host h = here();
 	struct buf text = BUF_INIT;
 	struct release r;
 
 	(void)state;
 	assert_ok(buf_put(&text, bytes_of(known, (size_t)(second - known))));
-	assert_int_equal(release_judge(buf_bytes(&text), &h, &r), RELEASE_UNSIGNED);
+	assert_int_equal(release_validate(buf_bytes(&text), &h, &r), RELEASE_UNSIGNED);
 	assert_ok(buf_put(&text, bytes_of(strstr(known, "signed "), (size_t)(second - strstr(known, "signed ")))));
 	h.keys[1] = h.keys[2] = h.keys[0];
-	assert_int_equal(release_judge(buf_bytes(&text), &h, &r), RELEASE_UNSIGNED);
+	assert_int_equal(release_validate(buf_bytes(&text), &h, &r), RELEASE_UNSIGNED);
 	sign_by(&text, 9); /* whom nobody knows */
-	assert_int_equal(release_judge(buf_bytes(&text), &h, &r), RELEASE_UNSIGNED);
+	assert_int_equal(release_validate(buf_bytes(&text), &h, &r), RELEASE_UNSIGNED);
 	buf_deinit(&text);
 	h = here();
 	h.key_count = 0;
-	assert_int_equal(release_judge(bytes_str(known), &h, &r), RELEASE_UNSIGNED);
+	assert_int_equal(release_validate(bytes_str(known), &h, &r), RELEASE_UNSIGNED);
 }
 
 static void nobody_signs_twice_or_what_is_no_manifest(void **state)
@@ -131,7 +131,7 @@ static void nobody_signs_twice_or_what_is_no_manifest(void **state)
 
 static void each_rule_refuses_by_its_own_word(void **state)
 {
-	struct release_here h = here();
+	struct release_host h = here();
 	struct release r;
 
 	(void)state;
@@ -142,14 +142,14 @@ static void each_rule_refuses_by_its_own_word(void **state)
 	assert_int_equal(verdict_of(changed("since 20260101-0000", "since 20261105-0000"), &h), RELEASE_GAP);
 	assert_int_equal(verdict_of(changed("since 20260101-0000\n", ""), &h), RELEASE_NEWER);
 	h.seen = BYTES_LIT("20261121-0000");
-	assert_int_equal(release_judge(bytes_str(known), &h, &r), RELEASE_OLDER);
+	assert_int_equal(release_validate(bytes_str(known), &h, &r), RELEASE_OLDER);
 	h.seen = h.installed = BYTES_LIT("20261120-0800");
-	assert_int_equal(release_judge(bytes_str(known), &h, &r), RELEASE_CURRENT);
+	assert_int_equal(release_validate(bytes_str(known), &h, &r), RELEASE_CURRENT);
 	h = here();
 	(void)rfc3339_parse(BYTES_LIT("2026-11-20T07:59:59Z"), &h.now);
-	assert_int_equal(release_judge(bytes_str(known), &h, &r), RELEASE_EARLY);
+	assert_int_equal(release_validate(bytes_str(known), &h, &r), RELEASE_EARLY);
 	(void)rfc3339_parse(BYTES_LIT("2026-12-20T08:00:00Z"), &h.now);
-	assert_int_equal(release_judge(bytes_str(known), &h, &r), RELEASE_EXPIRED);
+	assert_int_equal(release_validate(bytes_str(known), &h, &r), RELEASE_EXPIRED);
 }
 
 static void what_is_signed_and_odd_is_refused_all_the_same(void **state)
@@ -160,7 +160,7 @@ static void what_is_signed_and_odd_is_refused_all_the_same(void **state)
 		{" p2pos-20261120-0800-linux-amd64", " .p2pos"}, {" p2pos-20261120-0800-linux-amd64", " -p2pos"}, {"1512345", "0"},
 		{"1512345", "67108865"}, {"1512345", "99999999999999999999999"}, {"1512345", "-1"}, {"1512345", ""}, {"0123456789abcdef\n", "0123456789abcde\n"},
 		{"file linux-arm64", "note\nfile linux-arm64"}};
-	struct release_here h = here();
+	struct release_host h = here();
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++)
@@ -170,7 +170,7 @@ static void what_is_signed_and_odd_is_refused_all_the_same(void **state)
 /* Whatever one changes of the lines, cuts off or adds in front, nobody has signed that. */
 static void no_byte_may_be_another(void **state)
 {
-	struct release_here h = here();
+	struct release_host h = here();
 	size_t lines = (size_t)(strstr(known, "signed ") - known), len = sizeof(known) - 1;
 	char text[sizeof(known)];
 	struct release r;
@@ -180,14 +180,14 @@ static void no_byte_may_be_another(void **state)
 		memcpy(text, known, sizeof(known));
 		text[i] ^= (char)(1 << i % 7);
 		if (i < lines || text[i] == '\n')
-			assert_int_equal(release_judge(bytes_of(text, len), &h, &r), RELEASE_UNSIGNED);
-		assert_int_equal(release_judge(bytes_of(known, i), &h, &r), RELEASE_UNSIGNED);
+			assert_int_equal(release_validate(bytes_of(text, len), &h, &r), RELEASE_UNSIGNED);
+		assert_int_equal(release_validate(bytes_of(known, i), &h, &r), RELEASE_UNSIGNED);
 	}
 }
 
 static void a_manifest_that_is_too_long_is_not_looked_at(void **state)
 {
-	struct release_here h = here();
+	struct release_host h = here();
 	struct buf text = BUF_INIT;
 	struct release r;
 
@@ -195,9 +195,9 @@ static void a_manifest_that_is_too_long_is_not_looked_at(void **state)
 	assert_ok(buf_put(&text, bytes_str(known)));
 	while (buf_bytes(&text).len < MANIFEST_BYTES_MAX)
 		assert_ok(buf_put_str(&text, "\n"));
-	assert_int_equal(release_judge(buf_bytes(&text), &h, &r), RELEASE_NEWER);
+	assert_int_equal(release_validate(buf_bytes(&text), &h, &r), RELEASE_NEWER);
 	assert_ok(buf_put_str(&text, "\n"));
-	assert_int_equal(release_judge(buf_bytes(&text), &h, &r), RELEASE_UNSIGNED);
+	assert_int_equal(release_validate(buf_bytes(&text), &h, &r), RELEASE_UNSIGNED);
 	buf_deinit(&text);
 }
 

@@ -31,7 +31,7 @@ static struct feed_reader reader(const struct feed *f, uint64_t from)
 static unsigned read_all(struct feed *f, struct feed_reader *r, uint64_t *ret_gap)
 {
 	struct feed_item item;
-	enum feed_got got;
+	enum feed_result got;
 	unsigned count = 0;
 	uint64_t last = 0;
 
@@ -101,17 +101,17 @@ static void who_takes_nothing_loses_what_is_over_the_bound(void **state)
 	feed_init(&f, begin);
 	r = reader(&f, 0);
 	put_many(&f, 0, FEED_UNREAD_MAX);
-	feed_mind(&f, &r);
+	feed_count_unread(&f, &r);
 	assert_int_equal(r.unread, FEED_UNREAD_MAX);
 	put_many(&f, 0, 1);
-	feed_mind(&f, &r);
+	feed_count_unread(&f, &r);
 	put_many(&f, 0, 3);
-	feed_mind(&f, &r);
+	feed_count_unread(&f, &r);
 	assert_int_equal(read_all(&f, &r, &gap), 0);
 	assert_int_equal(gap, FIRST + FEED_UNREAD_MAX + 3);
 	/* It has caught up, and begins anew. */
 	put_many(&f, 0, FEED_UNREAD_MAX);
-	feed_mind(&f, &r);
+	feed_count_unread(&f, &r);
 	assert_int_equal(read_all(&f, &r, &gap), FEED_UNREAD_MAX);
 	assert_int_equal(gap, 0);
 	feed_deinit(&f);
@@ -129,10 +129,10 @@ static void a_replay_is_no_debt(void **state)
 	feed_init(&f, begin);
 	put_many(&f, 0, 1000);
 	r = reader(&f, FIRST);
-	feed_mind(&f, &r);
+	feed_count_unread(&f, &r);
 	assert_int_equal(r.unread, 0);
 	put_many(&f, 0, 200);
-	feed_mind(&f, &r);
+	feed_count_unread(&f, &r);
 	for (int i = 0; i < 500; i++)
 		assert_int_equal(feed_next(&f, &r, &item), FEED_EVENT);
 	assert_int_equal(r.unread, 200);
@@ -158,10 +158,10 @@ static void large_events_make_room_for_each_other(void **state)
 		feed_put(&f, EVENT_ALERT, json_pack("{s:s}", "text", large));
 		assert_true(f.bytes <= FEED_BYTES_MAX);
 		if (i == 9)
-			feed_mind(&f, &slow);
+			feed_count_unread(&f, &slow);
 	}
 	assert_int_equal(slow.lost_to, 0); /* 1 MB is below the bound */
-	feed_mind(&f, &slow);
+	feed_count_unread(&f, &slow);
 	assert_int_equal(read_all(&f, &slow, &gap), 0);
 	assert_int_equal(gap, FIRST + 99);
 	feed_deinit(&f);

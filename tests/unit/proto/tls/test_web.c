@@ -88,7 +88,7 @@ static void content_goes_both_ways_however_it_is_cut(void **state)
 		assert_bytes(buf_bytes(&out), bytes_of(much, sizeof(much)));
 		buf_reset(&out);
 		assert_ok(web_seal(&server, BYTES_LIT("answer")));
-		web_bye(&server);
+		web_shutdown(&server);
 		assert_err(carry(&server, &client, cut, &out), P2P_ERR_CLOSED);
 		assert_string_equal(client.why, "web_closed");
 		assert_bytes(buf_bytes(&out), BYTES_LIT("answer"));

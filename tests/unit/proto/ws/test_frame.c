@@ -113,7 +113,7 @@ static void content_comes_out_as_it_went_in_however_it_is_cut(void **state)
 			struct bytes what = bytes_of(bytes, rng_below(&seeded.rng, most));
 			bool is_last = rng_below(&seeded.rng, 2) || i == 19;
 
-			put_frame(&wire, (uint8_t)((is_last ? 0x80 : 0) | (goes_on ? WS_MORE : WS_BINARY)), what,
+			put_frame(&wire, (uint8_t)((is_last ? 0x80 : 0) | (goes_on ? WS_CONTINUATION : WS_BINARY)), what,
 				r.wants_mask);
 			assert_ok(buf_put(&sent, what));
 			goes_on = !is_last;
@@ -203,8 +203,8 @@ static void frames_that_carry_nothing_come_to_an_end(void **state)
 {
 	(void)state;
 	assert_int_equal(taken(BYTES_LIT("\x00\x01x"), "ws_fragments"), WS_FRAGMENTS_MAX - 1);
-	assert_int_equal(taken(BYTES_LIT("\x89\x01x"), "ws_empty"), WS_BARREN_MAX);
-	assert_int_equal(taken(BYTES_LIT("\x80\x00\x02\x00"), "ws_empty"), WS_BARREN_MAX / 2);
+	assert_int_equal(taken(BYTES_LIT("\x89\x01x"), "ws_empty"), WS_EMPTY_FRAMES_MAX);
+	assert_int_equal(taken(BYTES_LIT("\x80\x00\x02\x00"), "ws_empty"), WS_EMPTY_FRAMES_MAX / 2);
 }
 
 int main(void)

@@ -40,9 +40,9 @@ static void a_browser_is_welcomed_and_nothing_else_is_agreed(void **state)
 
 	(void)state;
 	for (size_t cut = 0; cut < sizeof(question) - 1; cut++)
-		assert_err(ws_answer(bytes_of(question, cut), &out, &len), P2P_ERR_AGAIN);
+		assert_err(ws_handle_request(bytes_of(question, cut), &out, &len), P2P_ERR_AGAIN);
 	assert_int_equal(out.len, 0);
-	assert_ok(ws_answer(bytes_of(question, sizeof(question)), &out, &len));
+	assert_ok(ws_handle_request(bytes_of(question, sizeof(question)), &out, &len));
 	assert_int_equal(len, sizeof(question) - 1);
 	assert_string_equal(buf_cstr(&out),
 		"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
@@ -75,7 +75,7 @@ static void what_is_no_upgrade_gets_a_short_refusal(void **state)
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		struct buf out = BUF_INIT;
 		size_t len;
-		int err = ws_answer(bytes_str(bad[i].question), &out, &len);
+		int err = ws_handle_request(bytes_str(bad[i].question), &out, &len);
 
 		assert_that(err && err != P2P_ERR_AGAIN, bad[i].question);
 		assert_that(memcmp(buf_cstr(&out) + 9, bad[i].status, 3) == 0, bad[i].question);
@@ -93,7 +93,7 @@ static void too_long_a_head_is_refused(void **state)
 	assert_ok(buf_put_str(&in, "GET / HTTP/1.1\r\n" GOOD "X: "));
 	while (in.len < 8192)
 		assert_ok(buf_put_u8(&in, 'x'));
-	assert_err(ws_answer(buf_bytes(&in), &out, &len), P2P_ERR_TOO_LARGE);
+	assert_err(ws_handle_request(buf_bytes(&in), &out, &len), P2P_ERR_TOO_LARGE);
 	assert_int_equal(memcmp(out.data, "HTTP/1.1 431", 12), 0);
 	buf_deinit(&in);
 	buf_deinit(&out);
@@ -105,17 +105,17 @@ static void our_question_is_answered_by_ourselves(void **state)
 	size_t len;
 
 	(void)state;
-	ws_ask(&question, BYTES_LIT("[::1]:4100"), key_bytes(KEY));
+	ws_put_request(&question, BYTES_LIT("[::1]:4100"), key_bytes(KEY));
 	assert_non_null(strstr(buf_cstr(&question), "\r\nHost: [::1]:4100\r\n"));
-	assert_ok(ws_answer(buf_bytes(&question), &answer, &len));
+	assert_ok(ws_handle_request(buf_bytes(&question), &answer, &len));
 	assert_int_equal(len, question.len);
 	for (size_t cut = 0; cut < answer.len; cut++)
-		assert_err(ws_hear_answer(bytes_head(buf_bytes(&answer), cut), key_bytes(KEY), &len),
+		assert_err(ws_check_response(bytes_head(buf_bytes(&answer), cut), key_bytes(KEY), &len),
 			P2P_ERR_AGAIN);
-	assert_ok(ws_hear_answer(buf_bytes(&answer), key_bytes(KEY), &len));
+	assert_ok(ws_check_response(buf_bytes(&answer), key_bytes(KEY), &len));
 	assert_int_equal(len, answer.len);
 	/* An answer to somebody else. */
-	assert_err(ws_hear_answer(buf_bytes(&answer), key_bytes("AAAAAAAAAAAAAAAAAAAAAA=="), &len),
+	assert_err(ws_check_response(buf_bytes(&answer), key_bytes("AAAAAAAAAAAAAAAAAAAAAA=="), &len),
 		P2P_ERR_PROTOCOL);
 	buf_deinit(&question);
 	buf_deinit(&answer);
@@ -142,9 +142,9 @@ static void other_answers_are_refused(void **state)
 	size_t len;
 
 	(void)state;
-	assert_ok(ws_hear_answer(BYTES_LIT("HTTP/1.1 101\r\n" WELCOME "\r\n"), key_bytes(KEY), &len));
+	assert_ok(ws_check_response(BYTES_LIT("HTTP/1.1 101\r\n" WELCOME "\r\n"), key_bytes(KEY), &len));
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-		assert_that(ws_hear_answer(bytes_str(bad[i].answer), key_bytes(KEY), &len) == bad[i].err,
+		assert_that(ws_check_response(bytes_str(bad[i].answer), key_bytes(KEY), &len) == bad[i].err,
 			bad[i].answer);
 }
 

@@ -61,10 +61,10 @@ static void both_sides_open_in_pieces_of_any_size(void **state)
 /* Appends one message of `len` equal bytes. */
 static void say(struct ws *w, struct buf *wire, size_t len, uint8_t what)
 {
-	size_t begin = ws_begin(w, wire);
+	size_t begin = ws_begin_message(w, wire);
 
 	memset(buf_grow(wire, len), what, len);
-	ws_end(w, wire, begin);
+	ws_end_message(w, wire, begin);
 }
 
 static void content_goes_both_ways_as_one_message_each(void **state)
@@ -96,7 +96,7 @@ static void nothing_to_say_is_no_message(void **state)
 
 	(void)state;
 	open_both(1000);
-	ws_end(&d, &wire, ws_begin(&d, &wire));
+	ws_end_message(&d, &wire, ws_begin_message(&d, &wire));
 	assert_int_equal(wire.len, 0);
 	buf_deinit(&wire);
 }
@@ -137,12 +137,12 @@ static void a_close_is_answered_and_ends_it(void **state)
 
 	(void)state;
 	open_both(1000);
-	ws_bye(&d);
+	ws_shutdown(&d);
 	assert_err(carry(&d, &l, 1000, &out), P2P_ERR_CLOSED);
 	assert_string_equal(l.why, "ws_closed");
 	ws_send(&l, &wire);
 	assert_bytes(buf_bytes(&wire), BYTES_LIT("\x88\x02\x03\xe8"));
-	ws_bye(&l);
+	ws_shutdown(&l);
 	assert_false(ws_wants_send(&l));
 	assert_err(ws_recv(&l, BYTES_LIT("\x82\x00"), &out), P2P_ERR_CLOSED);
 	buf_deinit(&wire);

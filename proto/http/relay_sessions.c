@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/http/relay_sessions.h"
+
+#include <sodium.h>
+#include <stdlib.h>
+
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/text.h"
+
+void relay_sessions_init(struct relay_sessions *m)
+{
+	*m = (struct relay_sessions){.count = 0};
+	list_init(&m->all);
+}
+
+static struct relay_session *at(struct list *node)
+{
+	return list_entry(node, struct relay_session, node);
+}
+
+void relay_sessions_remove(struct relay_sessions *m, struct relay_session *meeting)
+{
+	list_remove(&meeting->node);
+	m->count--;
+	sodium_memzero(meeting, sizeof(*meeting));
+	free(meeting);
+}
+
+void relay_sessions_deinit(struct relay_sessions *m)
+{
+	if (!m->all.next)
+		return;
+	list_each (node, &m->all)
+		relay_sessions_remove(m, at(node));
+}
+
+static void make_word(struct rng *rng, char to[RELAY_SESSION_TOKEN_SIZE])
+{
+	uint8_t raw[(RELAY_SESSION_TOKEN_SIZE - 1) / 2];
+
+	rng_fill(rng, raw, sizeof(raw));
+	(void)sodium_bin2hex(to, RELAY_SESSION_TOKEN_SIZE, raw, sizeof(raw));
+}
+
+/* Only those that it made count: nobody can use up what is another's. */
+static unsigned made_by(const struct relay_sessions *m, const char *maker)
+{
+	unsigned count = 0;
+
+	for (const struct list *n = m->all.next; n != &m->all; n = n->next)
+		count += strcmp(list_entry(n, struct relay_session, node)->sides[0].name, maker) == 0;
+	return count;
+}
+
+int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char *maker, const char *other, mono_t now,
+	const struct relay_session **ret)
+{
+	const char *const names[] = {maker, other};
+	struct relay_session *fresh;
+
+	if (!*maker || !*other || strlen(maker) >= RELAY_SESSION_NAME_SIZE || strlen(other) >= RELAY_SESSION_NAME_SIZE || strcmp(maker, other) == 0)
+		return P2P_ERR_INVALID;
+	if (m->count == RELAY_SESSIONS_MAX || made_by(m, maker) == RELAY_SESSIONS_PER_CLIENT_MAX)
+		return P2P_ERR_FULL;
+	fresh = xcalloc(1, sizeof(*fresh));
+	for (int i = 0; i < 2; i++) {
+		(void)text_copy(fresh->sides[i].name, RELAY_SESSION_NAME_SIZE, bytes_str(names[i]));
+		make_word(rng, fresh->sides[i].word);
+	}
+	fresh->until = mono_add_ms(now, RELAY_SESSION_TOKEN_MS);
+	list_append(&m->all, &fresh->node);
+	m->count++;
+	*ret = fresh;
+	return 0;
+}
+
+/* In a time that does not tell how much of it is right. */
+static bool is_word(struct bytes said, const char *word)
+{
+	return *word && said.len == RELAY_SESSION_TOKEN_SIZE - 1 && sodium_memcmp(said.at, word, said.len) == 0;
+}
+
+int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char *name, void *client, mono_t now, struct relay_session **ret,
+	unsigned *ret_side)
+{
+	list_each (node, &m->all)
+		for (unsigned i = 0; i < 2; i++) {
+			struct relay_session *it = at(node);
+
+			if (!is_word(word, it->sides[i].word))
+				continue;
+			if (mono_reached(it->until, now))
+				return P2P_ERR_NOT_FOUND;
+			if (strcmp(it->sides[i].name, name) != 0)
+				return P2P_ERR_DENIED; /* stolen; it stays good for its owner */
+			sodium_memzero(it->sides[i].word, RELAY_SESSION_TOKEN_SIZE);
+			it->sides[i].client = client;
+			it->until = it->sides[1 - i].client ? MONO_NEVER : mono_min(it->until, mono_add_ms(now, RELAY_SESSION_WAIT_MS));
+			*ret = it;
+			*ret_side = i;
+			return 0;
+		}
+	return P2P_ERR_NOT_FOUND;
+}
+
+struct relay_session *relay_sessions_find_expired(const struct relay_sessions *m, mono_t now)
+{
+	for (struct list *n = m->all.next; n != &m->all; n = n->next)
+		if (mono_reached(at(n)->until, now))
+			return at(n);
+	return NULL;
+}
+
+mono_t relay_sessions_deadline(const struct relay_sessions *m)
+{
+	mono_t when = MONO_NEVER;
+
+	for (struct list *n = m->all.next; n != &m->all; n = n->next)
+		when = mono_min(when, at(n)->until);
+	return when;
+}

@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/http/ui_access.h"
+
+#include <sodium.h>
+
+#include "proto/base/err.h"
+#include "proto/base/text.h"
+
+static void make_word(char to[UI_TOKEN_SIZE], struct rng *rng)
+{
+	uint8_t raw[(UI_TOKEN_SIZE - 1) / 2];
+
+	rng_fill(rng, raw, sizeof(raw));
+	(void)sodium_bin2hex(to, UI_TOKEN_SIZE, raw, sizeof(raw));
+	sodium_memzero(raw, sizeof(raw));
+}
+
+void ui_access_init(struct ui_access *d, struct rng *rng)
+{
+	make_word(d->secret, rng);
+	make_word(d->key, rng);
+	d->is_read_only = false;
+}
+
+int ui_access_init_read_only(struct ui_access *d, struct bytes token)
+{
+	if (token.len != UI_TOKEN_SIZE - 1)
+		return P2P_ERR_INVALID;
+	for (size_t i = 0; i < token.len; i++)
+		if ((token.at[i] < '0' || token.at[i] > '9') && (token.at[i] < 'a' || token.at[i] > 'f'))
+			return P2P_ERR_INVALID;
+	*d = (struct ui_access){.is_read_only = true};
+	(void)text_copy(d->key, sizeof(d->key), token); /* its length was checked */
+	return 0;
+}
+
+void ui_access_deinit(struct ui_access *d)
+{
+	sodium_memzero(d, sizeof(*d));
+}
+
+/* In a time that does not tell how much of it is right. */
+static bool is_word(struct bytes said, const char word[UI_TOKEN_SIZE])
+{
+	return word[0] && said.len == UI_TOKEN_SIZE - 1 && sodium_memcmp(said.at, word, said.len) == 0;
+}
+
+/* "localhost" or "127.0.0.1" with any port: one that ssh forwards has another number there. */
+static bool is_own_host(struct bytes host)
+{
+	static const struct bytes own[] = {BYTES_LIT("localhost"), BYTES_LIT("127.0.0.1")};
+
+	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
+		struct bytes port = bytes_from(host, own[i].len);
+
+		if (!bytes_starts(host, own[i]) || port.len > sizeof(":65535") - 1 || port.len == 1)
+			continue;
+		if (port.len && port.at[0] != ':')
+			continue;
+		for (size_t k = 1; k < port.len; k++)
+			if (port.at[k] < '0' || port.at[k] > '9')
+				return false;
+		return true;
+	}
+	return false;
+}
+
+/* The one value of a field, or none. */
+static struct bytes only(const struct http1_head *h, const char *name)
+{
+	const struct http1_field *f = http1_field(h, name, 0);
+
+	return f && !http1_field(h, name, 1) ? f->value : BYTES_NONE;
+}
+
+/* A page's own questions come from http://HOST, and browsers always say so. */
+static bool is_own_origin(struct bytes origin, struct bytes host)
+{
+	static const struct bytes scheme = BYTES_LIT("http://");
+
+	return bytes_starts(origin, scheme) && bytes_eq(bytes_from(origin, scheme.len), host);
+}
+
+/* Digits alone; more than the limit when it is none or too large. */
+static size_t length_of(struct bytes text)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < text.len; i++) {
+		if (text.at[i] < '0' || text.at[i] > '9' || n > UI_BODY_BYTES_MAX)
+			return UI_BODY_BYTES_MAX + 1;
+		n = n * 10 + text.at[i] - '0';
+	}
+	return text.len ? n : UI_BODY_BYTES_MAX + 1;
+}
+
+static struct ui_request refuse(unsigned status, const char *text)
+{
+	return (struct ui_request){.kind = UI_REQUEST_REFUSED, .status = status, .text = text};
+}
+
+static struct ui_request open_door(struct ui_access *d, struct bytes said)
+{
+	if (!d->secret[0])
+		return refuse(403, "This one-time link has already been used.");
+	if (!is_word(said, d->secret))
+		return refuse(403, "This is not the link that was printed in the terminal.");
+	sodium_memzero(d->secret, sizeof(d->secret));
+	return (struct ui_request){.kind = UI_REQUEST_OPEN, .status = 200, .text = "OK"};
+}
+
+static const struct bytes piece = BYTES_LIT("/piece/");
+
+/* UI_REQUEST_REFUSED: there is no such thing. */
+static enum ui_request_kind kind_of(struct bytes target)
+{
+	return bytes_eq(target, BYTES_LIT("/open"))   ? UI_REQUEST_OPEN
+	       : bytes_eq(target, BYTES_LIT("/call")) ? UI_REQUEST_CALL
+	       : bytes_eq(target, BYTES_LIT("/news")) ? UI_REQUEST_EVENTS
+	       : bytes_starts(target, piece)	      ? UI_REQUEST_PIECE
+						      : UI_REQUEST_REFUSED;
+}
+
+static bool is_of_visit(const struct ui_access *d, const struct http1_head *h)
+{
+	static const struct bytes bearer = BYTES_LIT("Bearer ");
+	struct bytes said = only(h, "authorization");
+
+	return bytes_starts(said, bearer) && is_word(bytes_from(said, bearer.len), d->key);
+}
+
+static struct ui_request take_post(struct ui_access *d, const struct http1_head *h, struct bytes body)
+{
+	enum ui_request_kind kind = kind_of(h->target);
+
+	if (kind == UI_REQUEST_OPEN)
+		return open_door(d, body);
+	return (struct ui_request){.kind = kind, .status = 200, .text = "OK", .body = body,
+		.which = kind == UI_REQUEST_PIECE ? bytes_from(h->target, piece.len) : BYTES_NONE};
+}
+
+static bool is_known_target(const struct ui_access *d, struct bytes target, bool is_post)
+{
+	if (is_post)
+		return d->is_read_only ? kind_of(target) == UI_REQUEST_CALL : kind_of(target) != UI_REQUEST_REFUSED;
+	return bytes_eq(target, BYTES_LIT("/")) || (d->is_read_only && bytes_starts(target, BYTES_LIT("/?")));
+}
+
+/* The head is whole. False when the body is not. */
+static bool judge(struct ui_access *d, const struct http1_head *h, struct bytes in, struct ui_request *ret)
+{
+	bool is_post = bytes_eq(h->method, BYTES_LIT("POST")), has_body = http1_field(h, "content-length", 0) != NULL;
+	struct bytes host = only(h, "host"), origin = only(h, "origin");
+	size_t length = has_body ? length_of(only(h, "content-length")) : 0;
+
+	if (!d->is_read_only && !is_own_host(host))
+		*ret = refuse(421, "This page is available only on localhost.");
+	else if (!d->is_read_only && (http1_field(h, "origin", 0) ? !is_own_origin(origin, host) : is_post))
+		*ret = refuse(403, "Cross-origin requests are not allowed.");
+	else if (http1_field(h, "transfer-encoding", 0) || (is_post && !has_body))
+		*ret = refuse(411, "A request with a body needs a Content-Length header.");
+	else if (length > UI_BODY_BYTES_MAX)
+		*ret = refuse(413, "The request body is too large.");
+	else if (!is_known_target(d, h->target, is_post))
+		*ret = refuse(404, "Page not found.");
+	else if (!is_post && (!bytes_eq(h->method, BYTES_LIT("GET")) || length))
+		*ret = refuse(405, "This method is not allowed for this page.");
+	else if (!is_post)
+		*ret = (struct ui_request){.kind = UI_REQUEST_PAGE, .status = 200, .text = "OK"};
+	else if (kind_of(h->target) != UI_REQUEST_OPEN && !is_of_visit(d, h))
+		/* before its body takes room */
+		*ret = refuse(403, d->is_read_only ? "The token is missing or wrong." : "This session has ended.");
+	else if (in.len - h->len < length)
+		return false;
+	else
+		*ret = take_post(d, h, bytes_head(bytes_from(in, h->len), length));
+	return true;
+}
+
+bool ui_access_read_request(struct ui_access *d, struct bytes in, struct ui_request *ret)
+{
+	struct http1_head h;
+	int err = http1_request_head(in, &h);
+
+	if (err == P2P_ERR_AGAIN)
+		return false;
+	if (!err)
+		return judge(d, &h, in, ret);
+	*ret = err == P2P_ERR_TOO_LARGE	    ? refuse(431, "The request headers are too large.")
+	       : err == P2P_ERR_UNSUPPORTED ? refuse(505, "Only HTTP/1.1 is supported.")
+					    : refuse(400, "This is not a valid HTTP request.");
+	return true;
+}

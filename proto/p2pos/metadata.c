@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/p2pos/metadata.h"
+
+#include <assert.h>
+#include <strings.h>
+
+#include "proto/base/err.h"
+#include "proto/keys/pb.h"
+
+#define DOMAIN       BYTES_LIT("p2pos-card")
+#define PAYLOAD_TYPE BYTES_LIT("/p2pos/card")
+
+enum { CARD_PEER = 1, CARD_SEQ, CARD_NAME, CARD_TAG, CARD_VERSION, CARD_DRAINED, CARD_LEAVES };
+enum { TAG_KEY = 1, TAG_VALUE };
+
+static bool is_alnum(uint8_t b)
+{
+	return (b >= '0' && b <= '9') || (b >= 'A' && b <= 'Z') || (b >= 'a' && b <= 'z');
+}
+
+static bool is_word(struct bytes text)
+{
+	if (text.len == 0 || text.len >= NODE_NAME_SIZE || !is_alnum(text.at[0]))
+		return false;
+	for (size_t i = 1; i < text.len; i++)
+		if (!is_alnum(text.at[i]) && text.at[i] != '.' && text.at[i] != '_' && text.at[i] != '-')
+			return false;
+	return true;
+}
+
+static bool is_printable(struct bytes text, size_t max)
+{
+	for (size_t i = 0; i < text.len; i++)
+		if (text.at[i] < ' ' || text.at[i] > '~')
+			return false;
+	return text.len <= max;
+}
+
+bool metadata_name_is_valid(struct bytes name)
+{
+	struct peer_id id;
+
+	/* Nearly every id begins so, and whoever types the beginning of one means the id. */
+	return is_word(name) && !bytes_starts(name, BYTES_LIT("12D3KooW")) && peer_id_parse(name, &id) != 0;
+}
+
+bool metadata_name_eq(struct bytes a, struct bytes b)
+{
+	return a.len == b.len && (a.len == 0 || strncasecmp((const char *)a.at, (const char *)b.at, a.len) == 0);
+}
+
+bool metadata_tag_is_valid(const struct metadata_tag *t)
+{
+	return is_word(t->key) && is_printable(t->value, METADATA_VALUE_MAX);
+}
+
+bool metadata_can_add_tag(const struct metadata *c, const struct metadata_tag *t)
+{
+	size_t bytes = t->key.len + t->value.len;
+
+	for (size_t i = 0; i < c->tag_count; i++) {
+		if (bytes_eq(c->tags[i].key, t->key))
+			return false;
+		bytes += c->tags[i].key.len + c->tags[i].value.len;
+	}
+	return c->tag_count < METADATA_TAGS_MAX && bytes <= METADATA_TAGS_BYTES_MAX;
+}
+
+static int put_tag(struct buf *out, const struct metadata_tag *t)
+{
+	struct buf tag = BUF_WITH_MAX(METADATA_TAGS_BYTES_MAX + 16);
+	int err = pb_put_bytes(&tag, TAG_KEY, t->key);
+
+	if (!err)
+		err = pb_put_bytes(&tag, TAG_VALUE, t->value);
+	if (!err)
+		err = pb_put_bytes(out, CARD_TAG, buf_bytes(&tag));
+	buf_deinit(&tag);
+	return err;
+}
+
+static int put_card(struct buf *out, const struct metadata *c)
+{
+	int err = pb_put_bytes(out, CARD_PEER, peer_id_bytes(&c->peer));
+
+	if (!err)
+		err = pb_put_uint(out, CARD_SEQ, c->seq);
+	if (!err && c->name.len)
+		err = pb_put_bytes(out, CARD_NAME, c->name);
+	for (size_t i = 0; !err && i < c->tag_count; i++)
+		err = put_tag(out, &c->tags[i]);
+	if (!err && c->version.len)
+		err = pb_put_bytes(out, CARD_VERSION, c->version);
+	if (!err && c->drained_sec > 0)
+		err = pb_put_uint(out, CARD_DRAINED, (uint64_t)c->drained_sec);
+	if (!err && c->leaves)
+		err = pb_put_uint(out, CARD_LEAVES, 1);
+	return err;
+}
+
+int metadata_seal(struct buf *out, const struct key_pair *k, const struct metadata *c)
+{
+	struct buf payload = BUF_WITH_MAX(METADATA_BYTES_MAX), sealed = BUF_WITH_MAX(METADATA_BYTES_MAX);
+	struct peer_id self;
+	int err;
+
+	key_pair_peer_id(k, &self);
+	assert(peer_id_eq(&self, &c->peer));
+	assert(c->name.len == 0 || metadata_name_is_valid(c->name));
+	err = put_card(&payload, c);
+	if (!err)
+		err = envelope_seal(&sealed, k, DOMAIN, PAYLOAD_TYPE, buf_bytes(&payload));
+	if (!err)
+		err = buf_put(out, buf_bytes(&sealed));
+	buf_deinit(&sealed);
+	buf_deinit(&payload);
+	return err;
+}
+
+static void read_tag(struct bytes in, struct metadata *c)
+{
+	struct pb_reader r = pb_begin(in);
+	struct metadata_tag t = {0};
+	struct pb_field f;
+
+	while (pb_next(&r, &f))
+		if (pb_is(&f, TAG_KEY, PB_BYTES))
+			t.key = f.data;
+		else if (pb_is(&f, TAG_VALUE, PB_BYTES))
+			t.value = f.data;
+	if (!r.err && metadata_tag_is_valid(&t) && metadata_can_add_tag(c, &t))
+		c->tags[c->tag_count++] = t;
+}
+
+/* Peer and number say what it is about and whether it counts: each once, or the card is none. */
+static int read_payload(struct bytes payload, struct metadata *ret)
+{
+	struct pb_reader r = pb_begin(payload);
+	bool has_peer = false, has_seq = false;
+	struct metadata c = {0};
+	struct pb_field f;
+
+	while (pb_next(&r, &f)) {
+		if (pb_is(&f, CARD_PEER, PB_BYTES)) {
+			if (has_peer || peer_id_from_bytes(f.data, &c.peer))
+				return P2P_ERR_INVALID;
+			has_peer = true;
+		} else if (pb_is(&f, CARD_SEQ, PB_VARINT)) {
+			if (has_seq)
+				return P2P_ERR_INVALID;
+			has_seq = true;
+			c.seq = f.value;
+		} else if (pb_is(&f, CARD_NAME, PB_BYTES)) {
+			c.name = metadata_name_is_valid(f.data) ? f.data : BYTES_NONE;
+		} else if (pb_is(&f, CARD_TAG, PB_BYTES)) {
+			read_tag(f.data, &c);
+		} else if (pb_is(&f, CARD_VERSION, PB_BYTES)) {
+			c.version = is_printable(f.data, NODE_NAME_SIZE - 1) ? f.data : BYTES_NONE;
+		} else if (pb_is(&f, CARD_DRAINED, PB_VARINT)) {
+			c.drained_sec = f.value <= METADATA_SEC_MAX ? (int64_t)f.value : 0;
+		} else if (pb_is(&f, CARD_LEAVES, PB_VARINT)) {
+			c.leaves = f.value != 0;
+		}
+	}
+	if (r.err || !has_peer)
+		return P2P_ERR_INVALID;
+	*ret = c;
+	return 0;
+}
+
+int metadata_open(struct bytes sealed, struct metadata *ret)
+{
+	struct peer_id signer;
+	struct envelope e;
+	struct metadata c;
+	int err;
+
+	if (sealed.len > METADATA_BYTES_MAX)
+		return P2P_ERR_TOO_LARGE;
+	err = envelope_open(sealed, DOMAIN, PAYLOAD_TYPE, &e);
+	if (!err)
+		err = read_payload(e.payload, &c);
+	if (err)
+		return err;
+	key_peer_id(&e.signer, &signer);
+	if (!peer_id_eq(&signer, &c.peer))
+		return P2P_ERR_MISMATCH;
+	*ret = c;
+	return 0;
+}
+
+void metadata_read(struct bytes sealed, struct metadata *ret)
+{
+	*ret = (struct metadata){0};
+	(void)read_payload(envelope_payload(sealed), ret); /* it was good before */
+}

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fuzz_card.c: what a member says of itself. A mutation hardly ever carries a valid signature, so the
+ * input is also taken as the payload that a hostile member signs. Whatever is taken is safe to print. */
+#include <stdlib.h>
+
+#include "proto/keys/pb.h"
+#include "proto/p2pos/metadata.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void require(bool holds)
+{
+	if (!holds)
+		abort();
+}
+
+static void require_printable(struct bytes text)
+{
+	for (size_t i = 0; i < text.len; i++)
+		require(text.at[i] >= ' ' && text.at[i] <= '~');
+}
+
+static void check(const struct metadata *c, const struct key_pair *k)
+{
+	struct metadata so_far = {0}, again;
+	struct buf sealed = BUF_INIT;
+
+	require(c->name.len == 0 || metadata_name_is_valid(c->name));
+	require_printable(c->name);
+	require_printable(c->version);
+	for (size_t i = 0; i < c->tag_count; i++) {
+		require_printable(c->tags[i].key);
+		require_printable(c->tags[i].value);
+		require(metadata_can_add_tag(&so_far, &c->tags[i]));
+		so_far.tags[so_far.tag_count++] = c->tags[i];
+	}
+	if (k) {
+		require(metadata_seal(&sealed, k, c) == 0); /* what may be said fits */
+		require(metadata_open(buf_bytes(&sealed), &again) == 0);
+		require(again.seq == c->seq && again.tag_count == c->tag_count);
+	}
+	buf_deinit(&sealed);
+}
+
+static void as_signed_payload(struct bytes in)
+{
+	static const uint8_t seed[32] = {1};
+	struct buf payload = BUF_INIT, sealed = BUF_INIT;
+	struct peer_id self;
+	struct key_pair k;
+	struct metadata card;
+
+	key_from_seed(seed, &k);
+	key_pair_peer_id(&k, &self);
+	require(pb_put_bytes(&payload, 1, peer_id_bytes(&self)) == 0);
+	require(buf_put(&payload, in) == 0);
+	if (envelope_seal(&sealed, &k, BYTES_LIT("p2pos-card"), BYTES_LIT("/p2pos/card"), buf_bytes(&payload)) == 0 &&
+		metadata_open(buf_bytes(&sealed), &card) == 0)
+		check(&card, &k);
+	buf_deinit(&payload);
+	buf_deinit(&sealed);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct bytes in = bytes_of(data, size);
+	struct metadata card;
+
+	if (metadata_open(in, &card) == 0)
+		check(&card, NULL);
+	metadata_read(in, &card);
+	check(&card, NULL);
+	as_signed_payload(in);
+	return 0;
+}
