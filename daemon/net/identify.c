@@ -112,7 +112,7 @@ static int encode(struct identify_service *i, const struct acquaintance *a, stru
 	struct maddr addrs[SELF_ADDRS_MAX];
 	const char *protocols[STREAMS_PROTOCOLS_MAX];
 	struct buf record = BUF_WITH_MAX(PEER_RECORD_BYTES_MAX);
-	uint8_t public_pb[KEY_PUBLIC_PB_BYTES];
+	uint8_t public_pb[KEY_PUBLIC_PB_BYTES] = {0};
 	struct key_public public;
 	struct identify_self said = {
 		.public_key = bytes_of(public_pb, sizeof(public_pb)),
