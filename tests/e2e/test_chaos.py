@@ -91,16 +91,32 @@ class Driver:
         site.pass_time(max(m.votes_from for m in site.members) - time.monotonic())
         site.wait_held()
 
+    def expose_narrow_holders(self) -> contextlib.AbstractContextManager[None]:
+        """Exposes each holder that has a bare quorum of votes, because a fault at another member can cost it the lease.
+
+        In the older release, a voter that saw a rival's attempt with a larger token refuses the holder from then on.
+        """
+        site, narrow = self.site, []
+        for name in TERMS:
+            holder = site.find_holder(name)
+            lease = holder.json("lease", "show", name) if holder else None
+            if holder and lease and lease["yes"] <= lease["needed"]:
+                site.log(f"    {holder} holds '{name}' with only {lease['yes']} votes")
+                narrow.append(holder)
+        return expose(site, narrow, stops_voting=False)
+
     def upgrade(self) -> None:
         """Node by node, with a fault before each. Running clients stay those of the older release until they exit."""
         site = self.site
         episodes = self.rng.sample(OLDER_EPISODES, MEMBERS)
         for m, episode in zip(self.rng.sample(site.members, MEMBERS), episodes, strict=True):
-            self.run_episode(*episode)
+            with self.expose_narrow_holders():
+                self.run_episode(*episode)
             site.log(f"upgrade {m}")
-            m.build = BUILD
-            self.operations.restart(m, site.members)
-            site.pass_time(max(TERMS.values()))  # the holder must outlast its term
+            with self.expose_narrow_holders():
+                m.build = BUILD
+                self.operations.restart(m, site.members)
+                site.pass_time(max(TERMS.values()))  # the holder must outlast its term
             self.settle()
         # The older rules apply until all members have agreed on the first voter set.
         site.wait("the voters are agreed", lambda: all("imported" in record(m.node) for m in site.members))
