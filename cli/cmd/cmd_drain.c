@@ -13,7 +13,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
-#include "proto/cluster/departure.h"
+#include "proto/membership/departure.h"
 #include "proto/lease/wire.h"
 
 #define LOOK_MS      100

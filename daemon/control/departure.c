@@ -6,7 +6,7 @@
 
 #include "daemon/cluster/services.h"
 #include "proto/base/mem.h"
-#include "proto/cluster/departure.h"
+#include "proto/membership/departure.h"
 
 static int compare_ids(const void *a, const void *b)
 {

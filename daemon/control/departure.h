@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* departure.h: collects the node's view of relays and leases for the checks of proto/cluster/departure.h. */
+/* departure.h: collects the node's view of relays and leases for the checks of proto/membership/departure.h. */
 #ifndef P2POS_CONTROL_DEPARTURE_H
 #define P2POS_CONTROL_DEPARTURE_H
 

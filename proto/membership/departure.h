@@ -3,8 +3,8 @@
  *
  * Two questions are answered here: which of the remaining members lose contact because a relay leaves, and whether a
  * lease that the departing node held has found a successor. */
-#ifndef P2POS_CLUSTER_DEPARTURE_H
-#define P2POS_CLUSTER_DEPARTURE_H
+#ifndef P2POS_MEMBERSHIP_DEPARTURE_H
+#define P2POS_MEMBERSHIP_DEPARTURE_H
 
 #include "proto/libp2p/relay_table.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/cluster/departure.h"
+#include "proto/membership/departure.h"
 
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
