@@ -16,18 +16,9 @@
 
 /* ---- whether it is time ---- */
 
-void node_autotls_reached(struct node *n)
+static bool is_wanted(const struct autotls_opts *o)
 {
-	struct maddr_ip ip;
-
-	if (maddr_to_ip(reach_dialled(n->reach), &ip) == 0)
-		self_set_reached(n->self, &ip); /* told within a minute, or with the certificate */
-	node_autotls_look(n);
-}
-
-static bool is_wanted(const struct node *n)
-{
-	return n->config->auto_tls.mode != AUTOTLS_OFF && !*n->config->wss.cert && node_speaks(n, NET_TCP);
+	return o->config->auto_tls.mode != AUTOTLS_OFF && !*o->config->wss.cert && o->has_tcp;
 }
 
 /* A next try further away than any pace would have it was noted by a clock that was wrong. */
@@ -36,16 +27,18 @@ static bool is_shut_out(const struct autotls *t, wall_t now)
 	return wall_cmp(now, t->next) < 0 && wall_diff_ms(t->next, now) <= AUTOTLS_RETRY_MAX_SEC * INT64_C(1000);
 }
 
-void node_autotls_look(struct node *n)
+void autotls_renew_if_due(struct autotls *t)
 {
-	struct autotls *t = n->autotls;
-	wall_t now = loop_wall(n->loop);
+	wall_t now;
 
-	if (!t || t->runs || n->is_stopping || is_shut_out(t, now))
+	if (!t)
+		return;
+	now = loop_wall(t->loop);
+	if (t->runs || is_shut_out(t, now))
 		return;
 	if (t->cert && wall_cmp(now, autotls_renewal_time(t->cert->from, t->cert->until)) < 0)
 		return;
-	if (n->config->auto_tls.mode == AUTOTLS_AUTO && !reach_dialled(n->reach)->len) {
+	if (t->opts.config->auto_tls.mode == AUTOTLS_AUTO && !reach_dialled(t->opts.reach)->len) {
 		autotls_mark(t, AUTOTLS_REACHABILITY, AUTOTLS_WAITS,
 			"this node has not been reached from outside yet; if no other server can test it, order a "
 			"certificate anyway: p2posctl config set auto_tls.mode on");
@@ -56,10 +49,8 @@ void node_autotls_look(struct node *n)
 
 /* ---- what people ask ---- */
 
-int node_autotls_renew(struct node *n, const struct control_renewal *who)
+int autotls_renew(struct autotls *t, const struct autotls_observer *who)
 {
-	struct autotls *t = n->autotls;
-
 	if (!t || t->waits.on_end)
 		return t ? P2P_ERR_BUSY : P2P_ERR_UNSUPPORTED;
 	t->waits = *who;
@@ -77,12 +68,11 @@ static const char *state_of(const struct autotls *t, wall_t now)
 	return t->failures ? "failed" : "waiting";
 }
 
-void node_autotls_status(const struct node *n, struct control_autotls *ret)
+void autotls_get_status(const struct autotls *t, const struct config *config, struct autotls_status *ret)
 {
 	static const char *const results[] = {"-", "waiting", "running", "ok", "failed"};
-	const struct autotls *t = n->autotls;
 
-	*ret = (struct control_autotls){.state = *n->config->wss.cert ? "own" : "off", .domain = "", .last_error = "",
+	*ret = (struct autotls_status){.state = *config->wss.cert ? "own" : "off", .domain = "", .last_error = "",
 		.not_after = WALL_ZERO, .renew_at = WALL_ZERO, .next_try = WALL_ZERO};
 	for (int i = 0; i < AUTOTLS_STEPS; i++) {
 		ret->steps[i].name = autotls_step_names[i];
@@ -91,7 +81,7 @@ void node_autotls_status(const struct node *n, struct control_autotls *ret)
 	}
 	if (!t)
 		return;
-	ret->state = state_of(t, loop_wall(n->loop));
+	ret->state = state_of(t, loop_wall(t->loop));
 	ret->domain = t->zone;
 	ret->failures = t->failures;
 	ret->last_error = t->last_error;
@@ -99,16 +89,14 @@ void node_autotls_status(const struct node *n, struct control_autotls *ret)
 		ret->not_after = t->cert->until;
 		ret->renew_at = autotls_renewal_time(t->cert->from, t->cert->until);
 	}
-	if (!t->runs && (t->failures || !t->cert) && is_shut_out(t, loop_wall(n->loop)))
+	if (!t->runs && (t->failures || !t->cert) && is_shut_out(t, loop_wall(t->loop)))
 		ret->next_try = t->next;
 }
 
 /* ---- life ---- */
 
-static void forget(struct node *n)
+void autotls_free(struct autotls *t)
 {
-	struct autotls *t = n->autotls;
-
 	if (!t)
 		return;
 	if (t->runs) { /* it was no failure */
@@ -125,43 +113,44 @@ static void forget(struct node *n)
 	web_cert_release(t->cert);
 	free(t->dir);
 	free(t);
-	n->autotls = NULL;
 }
 
-void node_autotls_configure(struct node *n, bool is_changed)
+struct autotls *autotls_new(const struct autotls_opts *opts)
 {
-	const struct fetcher_opts fetcher = {.loop = n->loop, .dns = n->dns, .authorities = node_authorities, .arg = n};
 	struct autotls *t;
 	struct url broker;
+	struct peer_id id;
 
-	forget(n);
-	if (!is_wanted(n)) {
-		node_wss_offer(n, NULL, "");
-		return;
+	if (!is_wanted(opts)) {
+		wss_offer_cert(opts->wss, NULL, "");
+		return NULL;
 	}
 	t = xcalloc(1, sizeof(*t));
-	t->n = n;
+	t->opts = *opts;
+	t->loop = opts->https.loop;
 	t->timer = TIMER(autotls_on_timer, t);
-	t->fetcher = fetcher_new(&fetcher);
-	n->autotls = t;
-	/* config_check() has seen that there is a domain in it. */
-	(void)url_parse(bytes_str(n->config->auto_tls.broker), &broker);
-	if (autotls_zone(&n->key.id, broker.host, t->zone)) {
+	t->fetcher = fetcher_new(&opts->https);
+	key_pair_peer_id(opts->identity, &id);
+	/* config_check() has verified that the URL contains a domain. */
+	(void)url_parse(bytes_str(opts->config->auto_tls.broker), &broker);
+	if (autotls_zone(&id, broker.host, t->zone)) {
 		log_error("AUTOTLS", "autotls_failed", kv_text("reason",
 			"the broker's domain is too long to form a DNS name"));
-		forget(n);
-		return;
+		autotls_free(t);
+		return NULL;
 	}
 	(void)snprintf(t->name, sizeof(t->name), "*.%s", t->zone);
-	autotls_load(t);
-	if (!t->cert)
-		node_wss_offer(n, NULL, ""); /* that of the settings before */
-	if (is_changed)
-		t->next = WALL_ZERO; /* what was wrong may be mended */
-	node_autotls_look(n);
+	return t;
 }
 
-void node_autotls_stop(struct node *n)
+void autotls_start(struct autotls *t, bool skip_backoff)
 {
-	forget(n);
+	if (!t)
+		return;
+	autotls_load(t);
+	if (!t->cert)
+		wss_offer_cert(t->opts.wss, NULL, ""); /* withdraws the certificate of the previous configuration */
+	if (skip_backoff)
+		t->next = WALL_ZERO;
+	autotls_renew_if_due(t);
 }

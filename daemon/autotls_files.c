@@ -64,7 +64,7 @@ static void save(struct autotls *t, const char *name, struct bytes text)
 	if (mkdir(t->dir, DIR_MODE) != 0 && errno != EEXIST)
 		on_saved(NULL, errno == EACCES ? P2P_ERR_DENIED : P2P_ERR_IO);
 	else
-		(void)file_save(t->n->loop, path, text, FILE_MODE, on_saved, NULL);
+		(void)file_save(t->loop, path, text, FILE_MODE, on_saved, NULL);
 	free(path);
 }
 
@@ -136,7 +136,7 @@ void autotls_show(struct autotls *t, struct web_cert *take_cert)
 	web_cert_release(t->cert);
 	t->cert = take_cert;
 	log_info("AUTOTLS", "autotls_enabled", kv_text("name", t->name), kv_wall("valid_to", t->cert->until));
-	node_wss_offer(t->n, t->cert, t->zone);
+	wss_offer_cert(t->opts.wss, t->cert, t->zone);
 }
 
 /* ---- when to try again ---- */
@@ -183,18 +183,18 @@ static void load_pace(struct autotls *t)
 
 void autotls_load(struct autotls *t)
 {
-	const char *dir = t->n->config->auto_tls.cache_dir, *why;
+	const char *dir = t->opts.config->auto_tls.cache_dir, *why;
 	struct buf chain = BUF_WITH_MAX(WEB_PEM_BYTES_MAX), full = BUF_INIT;
 	struct web_cert *cert;
 
-	(void)buf_printf(&full, "%s%s%s", *dir == '/' ? "" : t->n->paths.data_dir, *dir == '/' ? "" : "/", dir);
+	(void)buf_printf(&full, "%s%s%s", *dir == '/' ? "" : t->opts.data_dir, *dir == '/' ? "" : "/", dir);
 	t->dir = xstrdup(buf_cstr(&full));
 	buf_deinit(&full);
 	t->next = WALL_ZERO;
 	read_key(t, "account.key", &t->account);
 	read_key(t, "key.pem", &t->key);
 	if (t->key.key && read_file(t, "cert.pem", &chain) == 0 && judge(t, buf_bytes(&chain), &cert, &why) == 0) {
-		if (wall_cmp(loop_wall(t->n->loop), cert->until) < 0 && strcmp(cert->wildcard, t->zone) == 0)
+		if (wall_cmp(loop_wall(t->loop), cert->until) < 0 && strcmp(cert->wildcard, t->zone) == 0)
 			autotls_show(t, cert);
 		else
 			web_cert_release(cert);

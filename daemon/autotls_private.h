@@ -3,19 +3,18 @@
 #ifndef P2POS_DAEMON_AUTOTLS_PRIVATE_H
 #define P2POS_DAEMON_AUTOTLS_PRIVATE_H
 
-#include "daemon/io/fetch.h"
-#include "daemon/node_private.h"
+#include "daemon/autotls.h"
 #include "proto/autotls/acme.h"
 #include "proto/autotls/broker.h"
 #include "proto/autotls/names.h"
 
 #define AUTOTLS_ERROR_SIZE (HTTPS_ERROR_SIZE + 16)
 
-enum autotls_step { AUTOTLS_REACHABILITY, AUTOTLS_ORDER, AUTOTLS_REGISTRATION, AUTOTLS_CERTIFICATE, AUTOTLS_STEPS };
 enum autotls_result { AUTOTLS_NONE, AUTOTLS_WAITS, AUTOTLS_RUNS, AUTOTLS_OK, AUTOTLS_FAILED };
 
 struct autotls {
-	struct node *n;
+	struct autotls_opts opts;
+	struct loop *loop;
 	char zone[AUTOTLS_NAME_SIZE], name[AUTOTLS_NAME_SIZE + 2]; /* "k51….libp2p.direct", and with "*." in front */
 	char *dir;             /* owned */
 	struct es256 account;  /* known to the authority */
@@ -31,7 +30,7 @@ struct autotls {
 	unsigned heard;         /* … and those of them that some server knows of */
 	wall_t next;            /* nothing is asked before */
 	char last_error[AUTOTLS_ERROR_SIZE]; /* of the last run: "STEP: why"; "" = none */
-	struct control_renewal waits; /* who does, for the end of this run; on_end NULL: nobody */
+	struct autotls_observer waits; /* who does, for the end of this run; on_end NULL: nobody */
 	struct autotls_probe *probe; /* owned; NULL: none is under way */
 
 	bool runs, is_heard; /* some server has answered in this run */
@@ -59,7 +58,7 @@ void autotls_tell_end(struct autotls *t, const char *step, const char *why);
 void autotls_on_timer(void *arg, mono_t now);
 /* Where the broker will look for us: public addresses; where there is none, as in a network of its own, all. Returns
  * how many. */
-size_t autotls_addrs(const struct node *n, struct maddr ret[BROKER_ADDRS_MAX]);
+size_t autotls_addrs(const struct autotls *t, struct maddr ret[BROKER_ADDRS_MAX]);
 
 /* autotls_probe.c */
 /* Whoever waits for it is told what is known by now. */

@@ -20,19 +20,19 @@
 struct autotls_probe {
 	struct autotls *of;
 	size_t count, open;
-	struct control_check checks[CONTROL_CHECKS_MAX];
+	struct autotls_check checks[AUTOTLS_CHECKS_MAX];
 	struct probed {
 		struct autotls_probe *of;
 		struct fetch *asked;
 		struct dns_query *query;
 		struct maddr_ip wanted;
 		unsigned status; /* the good one, of HTTP */
-	} probed[CONTROL_CHECKS_MAX];
-	void (*on_done)(void *arg, const struct control_check *checks, size_t count);
+	} probed[AUTOTLS_CHECKS_MAX];
+	void (*on_done)(void *arg, const struct autotls_check *checks, size_t count);
 	void *arg;
 };
 
-static struct control_check *check_of(const struct probed *x)
+static struct autotls_check *check_of(const struct probed *x)
 {
 	return &x->of->checks[x - x->of->probed];
 }
@@ -46,7 +46,7 @@ static void end(struct autotls_probe *p)
 
 static void answered(struct probed *x, bool is_good, const char *answer)
 {
-	struct control_check *c = check_of(x);
+	struct autotls_check *c = check_of(x);
 
 	c->is_good = is_good;
 	(void)snprintf(c->answer, sizeof(c->answer), "%s", answer);
@@ -57,7 +57,7 @@ static void answered(struct probed *x, bool is_good, const char *answer)
 static struct probed *begin(struct autotls_probe *p, const char *name, const char *subject)
 {
 	struct probed *x = &p->probed[p->count];
-	struct control_check *c = &p->checks[p->count++];
+	struct autotls_check *c = &p->checks[p->count++];
 
 	x->of = p;
 	p->open++;
@@ -136,7 +136,7 @@ static void probe_name(struct autotls_probe *p, const char *what, const char *la
 	x = begin(p, what, name);
 	if (ip)
 		x->wanted = *ip;
-	err = dns_ask(p->of->n->dns, !ip ? DNS_TXT : ip->family == 4 ? DNS_A : DNS_AAAA, name, ip ? on_addrs : on_text, x,
+	err = dns_ask(p->of->opts.https.dns, !ip ? DNS_TXT : ip->family == 4 ? DNS_A : DNS_AAAA, name, ip ? on_addrs : on_text, x,
 		&x->query);
 	if (err)
 		answered(x, false, err_text(err));
@@ -152,13 +152,13 @@ static bool is_earlier(const struct maddr_ip *ips, size_t count, const struct ma
 
 static void probe_names(struct autotls_probe *p)
 {
-	struct maddr_ip ips[CONTROL_CHECKS_MAX];
+	struct maddr_ip ips[AUTOTLS_CHECKS_MAX];
 	struct maddr addrs[BROKER_ADDRS_MAX];
 	char label[AUTOTLS_LABEL_SIZE];
-	size_t addr_count = autotls_addrs(p->of->n, addrs), count = 0;
+	size_t addr_count = autotls_addrs(p->of, addrs), count = 0;
 
 	probe_name(p, "name server", "_acme-challenge", NULL);
-	for (size_t i = 0; i < addr_count && p->count < CONTROL_CHECKS_MAX; i++)
+	for (size_t i = 0; i < addr_count && p->count < AUTOTLS_CHECKS_MAX; i++)
 		if (maddr_to_ip(&addrs[i], &ips[count]) == 0 && !is_earlier(ips, count, &ips[count]) &&
 			*autotls_label(&ips[count], label)) {
 			probe_name(p, "name", label, &ips[count]);
@@ -170,21 +170,20 @@ static void probe_names(struct autotls_probe *p)
 
 static void probe_address(struct autotls_probe *p)
 {
-	const struct node *n = p->of->n;
-	const struct maddr *reached = reach_dialled(n->reach);
+	const struct autotls *t = p->of;
+	const struct maddr *reached = reach_dialled(t->opts.reach);
 	char text[MADDR_TEXT_MAX + 1];
 
 	if (reached->len)
 		answered(begin(p, "address", maddr_text(reached, text)), true, "reachable from outside");
 	else
-		answered(begin(p, "address", "this node"), n->config->auto_tls.mode == AUTOTLS_ON,
+		answered(begin(p, "address", "this node"), t->opts.config->auto_tls.mode == AUTOTLS_ON,
 			"not reached from outside yet");
 }
 
-int node_autotls_probe(struct node *n, bool names_only,
-	void (*on_done)(void *arg, const struct control_check *checks, size_t count), void *arg)
+int autotls_probe(struct autotls *t, bool names_only,
+	void (*on_done)(void *arg, const struct autotls_check *checks, size_t count), void *arg)
 {
-	struct autotls *t = n->autotls;
 	char url[CONFIG_URL_SIZE + 16];
 	struct autotls_probe *p;
 
@@ -195,8 +194,8 @@ int node_autotls_probe(struct node *n, bool names_only,
 	t->probe = p;
 	if (!names_only) {
 		probe_address(p);
-		probe_server(p, "authority", n->config->auto_tls.acme, 200);
-		(void)snprintf(url, sizeof(url), "%s/v1/health", n->config->auto_tls.broker);
+		probe_server(p, "authority", t->opts.config->auto_tls.acme, 200);
+		(void)snprintf(url, sizeof(url), "%s/v1/health", t->opts.config->auto_tls.broker);
 		probe_server(p, "broker", url, 204);
 	}
 	probe_names(p);

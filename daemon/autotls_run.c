@@ -45,14 +45,14 @@ void autotls_end_run(struct autotls *t)
 		dns_cancel(t->query);
 	t->asked = NULL;
 	t->query = NULL;
-	loop_timer_stop(t->n->loop, &t->timer);
+	loop_timer_stop(t->loop, &t->timer);
 	acme_deinit(&t->acme);
 	broker_deinit(&t->broker);
 }
 
 void autotls_tell_end(struct autotls *t, const char *step, const char *why)
 {
-	const struct control_renewal who = t->waits;
+	const struct autotls_observer who = t->waits;
 
 	t->waits.on_end = NULL;
 	if (who.on_end)
@@ -68,7 +68,7 @@ static void fail(struct autotls *t, enum autotls_step step, const char *why, int
 	autotls_end_run(t);
 	t->failures++;
 	t->heard += t->is_heard;
-	t->next = wall_add_sec(loop_wall(t->n->loop), t->is_heard ? autotls_retry_sec(t->heard, retry_after) : AUTOTLS_RETRY_OFFLINE_SEC);
+	t->next = wall_add_sec(loop_wall(t->loop), t->is_heard ? autotls_retry_sec(t->heard, retry_after) : AUTOTLS_RETRY_OFFLINE_SEC);
 	log_warn("AUTOTLS", "autotls_failed", kv_text("step", autotls_step_names[step]), kv_text("reason", text),
 		kv_wall("next_try", t->next));
 	(void)snprintf(t->last_error, sizeof(t->last_error), "%s: %s", autotls_step_names[step], text);
@@ -89,7 +89,7 @@ static void succeed(struct autotls *t)
 	autotls_end_run(t);
 	t->failures = t->heard = 0;
 	t->last_error[0] = '\0';
-	t->next = wall_add_sec(loop_wall(t->n->loop), AUTOTLS_RETRY_MAX_SEC); /* whatever a clock that is wrong makes of its dates */
+	t->next = wall_add_sec(loop_wall(t->loop), AUTOTLS_RETRY_MAX_SEC); /* whatever a clock that is wrong makes of its dates */
 	autotls_keep_pace(t);
 	autotls_show(t, cert);
 	autotls_tell_end(t, NULL, NULL);
@@ -107,7 +107,7 @@ static void on_answer(void *arg, const struct fetched *a)
 	if (t->phase == AUTOTLS_AT_BROKER)
 		broker_handle_response(&t->broker, &answer);
 	else
-		acme_handle_response(&t->acme, &answer, loop_now(t->n->loop));
+		acme_handle_response(&t->acme, &answer, loop_now(t->loop));
 	go_on(t);
 }
 
@@ -133,7 +133,7 @@ static void ask(struct autotls *t)
 static void look_again(struct autotls *t, const char *said)
 {
 	char text[HTTPS_ERROR_SIZE];
-	mono_t at = mono_add_ms(loop_now(t->n->loop), t->record_ms);
+	mono_t at = mono_add_ms(loop_now(t->loop), t->record_ms);
 
 	(void)snprintf(text, sizeof(text), "the name server still returns %s", said);
 	t->record_ms = t->record_ms * 2 < RECORD_MS_MAX ? t->record_ms * 2 : RECORD_MS_MAX;
@@ -142,7 +142,7 @@ static void look_again(struct autotls *t, const char *said)
 		return;
 	}
 	autotls_mark(t, AUTOTLS_REGISTRATION, AUTOTLS_RUNS, text);
-	loop_timer_set(t->n->loop, &t->timer, at);
+	loop_timer_set(t->loop, &t->timer, at);
 }
 
 static void on_record(void *arg, int err, const struct dns_answer *a)
@@ -176,15 +176,15 @@ static void look_at_record(struct autotls *t)
 	int err;
 
 	(void)snprintf(name, sizeof(name), "_acme-challenge.%s", t->zone);
-	err = dns_ask(t->n->dns, DNS_TXT, name, on_record, t, &t->query);
+	err = dns_ask(t->opts.https.dns, DNS_TXT, name, on_record, t, &t->query);
 	if (err)
 		look_again(t, err_text(err));
 }
 
 static void register_record(struct autotls *t)
 {
-	const struct broker_opts opts = {.url = t->n->config->auto_tls.broker, .identity = t->n->key.pair,
-		.rng = rng_system(), .token = t->n->config->auto_tls.forge_auth, .value = t->acme.value, .addrs = t->addrs,
+	const struct broker_opts opts = {.url = t->opts.config->auto_tls.broker, .identity = t->opts.identity,
+		.rng = rng_system(), .token = t->opts.config->auto_tls.forge_auth, .value = t->acme.value, .addrs = t->addrs,
 		.addr_count = t->addr_count};
 
 	autotls_mark(t, AUTOTLS_ORDER, AUTOTLS_OK, "");
@@ -203,7 +203,7 @@ static void go_on_at_broker(struct autotls *t)
 	case BROKER_DONE:
 		t->phase = AUTOTLS_AT_RECORD;
 		t->record_ms = RECORD_MS;
-		t->record_by = mono_add_ms(loop_now(t->n->loop), RECORD_ALL_MS);
+		t->record_by = mono_add_ms(loop_now(t->loop), RECORD_ALL_MS);
 		look_at_record(t);
 		break;
 	}
@@ -221,7 +221,7 @@ static void go_on_at_authority(struct autotls *t)
 		autotls_mark(t, AUTOTLS_CERTIFICATE, AUTOTLS_RUNS, "");
 	switch (t->acme.state) {
 	case ACME_REQUESTING: ask(t); break;
-	case ACME_WAITING: loop_timer_set(t->n->loop, &t->timer, t->acme.until); break;
+	case ACME_WAITING: loop_timer_set(t->loop, &t->timer, t->acme.until); break;
 	case ACME_CHALLENGED: register_record(t); break;
 	case ACME_DONE: succeed(t); break;
 	case ACME_FAILED:
@@ -251,11 +251,11 @@ void autotls_on_timer(void *arg, mono_t now)
 	go_on(t);
 }
 
-size_t autotls_addrs(const struct node *n, struct maddr ret[BROKER_ADDRS_MAX])
+size_t autotls_addrs(const struct autotls *t, struct maddr ret[BROKER_ADDRS_MAX])
 {
 	struct maddr all[SELF_ADDRS_MAX];
-	size_t all_count = self_addrs(n->self, NULL, all, SELF_ADDRS_MAX), count = 0;
-	const struct maddr *reached = reach_dialled(n->reach);
+	size_t all_count = self_addrs(t->opts.self, NULL, all, SELF_ADDRS_MAX), count = 0;
+	const struct maddr *reached = reach_dialled(t->opts.reach);
 	bool has_public = reached->len > 0;
 
 	for (size_t i = 0; i < all_count; i++)
@@ -270,7 +270,7 @@ size_t autotls_addrs(const struct node *n, struct maddr ret[BROKER_ADDRS_MAX])
 
 void autotls_begin(struct autotls *t)
 {
-	const struct config *c = t->n->config;
+	const struct config *c = t->opts.config;
 	const struct acme_opts opts = {.directory = c->auto_tls.acme, .name = t->name, .email = c->auto_tls.user_email,
 		.account = &t->account, .key = &t->key};
 
@@ -280,14 +280,14 @@ void autotls_begin(struct autotls *t)
 		fail(t, AUTOTLS_ORDER, "cannot generate a key", 0);
 		return;
 	}
-	t->addr_count = autotls_addrs(t->n, t->addrs);
+	t->addr_count = autotls_addrs(t, t->addrs);
 	autotls_mark(t, AUTOTLS_REACHABILITY, AUTOTLS_OK,
 		t->addr_count && maddr_reach(&t->addrs[0]) == MADDR_REACH_PUBLIC
 			? ""
 			: "this node has no known public address; set one in announce");
 	autotls_mark(t, AUTOTLS_ORDER, AUTOTLS_RUNS, "");
 	/* A node that is killed meanwhile, and started again and again, leaves them alone, too. */
-	t->next = wall_add_sec(loop_wall(t->n->loop), autotls_retry_sec(t->heard + 1, 0));
+	t->next = wall_add_sec(loop_wall(t->loop), autotls_retry_sec(t->heard + 1, 0));
 	autotls_keep_pace(t);
 	log_info("AUTOTLS", "autotls_begins", kv_text("name", t->name), kv_text("authority", c->auto_tls.acme));
 	t->runs = true;

@@ -201,8 +201,7 @@ static void on_minute(void *arg, mono_t now)
 	node_announce(n);    /* interfaces change */
 	if (n->nearby)
 		nearby_look(n->nearby);
-	node_wss_look(n);
-	node_autotls_look(n);
+	node_refresh_certs(n);
 	offer_idle_conns(n);
 	warn_of_expiry(n);
 	if (n->config->insecure_accept_any_issuer && n->chores.minutes % RETAIN_MINUTES == 0)
@@ -341,9 +340,9 @@ static void measure_cluster(struct node *n)
 
 static void measure_autotls(const struct node *n)
 {
-	struct control_autotls a;
+	struct autotls_status a;
 
-	node_autotls_status(n, &a);
+	autotls_get_status(n->autotls, n->config, &a);
 	metric_set(M_AUTOTLS_EXPIRY, wall_is_zero(a.not_after) ? 0 : (double)a.not_after.sec);
 }
 

@@ -129,6 +129,7 @@ void node_stop(struct node *n, const char *why)
 		return;
 	n->is_stopping = true;
 	n->stop_why = why;
+	wss_stop(n->wss);
 	log_info("NODE", "stopping", kv_text("reason", why));
 	notify_stopping("stopping");
 	handover_stopping();
@@ -210,10 +211,14 @@ static void tear_down(struct node *n)
 		loop_turn_end_cancel(&n->describe);
 	if (n->loop)
 		chores_stop(n);
-	node_autotls_stop(n);
+	autotls_free(n->autotls);
+	n->autotls = NULL;
 	node_relays_stop(n);
 	uplinks_stop(n);
-	node_wss_stop(n);
+	wss_free(n->wss);
+	n->wss = NULL;
+	web_cert_release(n->authorities);
+	n->authorities = NULL;
 	metrics_http_close(n->metrics);
 	control_close(n->control);
 	n->control = NULL; /* news of what is torn down next reach nobody */
@@ -280,7 +285,7 @@ static void run(struct node *n)
 	memset(&n->start, 0, sizeof(n->start));
 	chores_review(n);
 	chores_start(n);
-	node_autotls_configure(n, false);
+	node_configure_autotls(n, false);
 	node_nearby_configure(n);
 	uplinks_review(n);
 	node_relays_look(n);

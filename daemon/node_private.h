@@ -3,6 +3,7 @@
 #ifndef P2POS_DAEMON_NODE_PRIVATE_H
 #define P2POS_DAEMON_NODE_PRIVATE_H
 
+#include "daemon/autotls.h"
 #include "daemon/cluster/drive.h"
 #include "daemon/cluster/invite.h"
 #include "daemon/cluster/lease.h"
@@ -54,22 +55,6 @@ struct drain {
 	mono_t asked; /* members are being told since then */
 	void (*on_done)(void *arg, size_t members, size_t told); /* NULL: nobody wants to know */
 	void *arg;
-};
-
-/* wss.c: secure WebSocket. */
-#define WSS_FAULT_SIZE 256
-
-struct wss {
-	struct web_cert *cert;        /* held; shown at present; NULL: none */
-	struct web_cert *offered;     /* held; shown while the configuration names none; NULL: none */
-	char zone[WEB_NAME_SIZE];     /* of its names */
-	struct web_cert *authorities; /* held; whom we trust to sign others'; NULL: nobody has asked yet */
-	char *path[2];                /* owned: certificate and key; NULL: none are wanted */
-	struct file_watch *watch[2];
-	uint8_t seen[32];             /* hash of the files when they were last judged */
-	char pair_fault[WSS_FAULT_SIZE]; /* what was found then; "" = nothing */
-	char fault[WSS_FAULT_SIZE];   /* what was told last */
-	struct timer settle;          /* certificate and key are written one after the other */
 };
 
 /* relays.c: the way round a router that lets nobody in. */
@@ -156,7 +141,8 @@ struct node {
 	struct metrics_http *metrics; /* NULL when no port is configured */
 	struct chores chores;
 	struct drain drain;
-	struct wss wss;
+	struct wss *wss;
+	struct web_cert *authorities; /* held; NULL until first needed */
 	struct autotls *autotls; /* NULL: no certificate is to be asked for */
 	struct timer away_timer; /* announce.c */
 	uint32_t away;           /* doors, by number, whose address this machine does not have */
@@ -199,8 +185,6 @@ int node_open_http(struct node *n); /* before the control socket, which tells it
 /* One readable line for the operator, whatever the log level is. Returns `code`. */
 int node_fail(int code, const char *what, const char *why);
 void node_core_opts(const struct node *n, struct core_opts *ret);
-/* Why an address could not be listened on; static text. */
-const char *node_listen_error(int err);
 
 /* reload.c */
 /* Reads the file again; see control_node.reload. */
@@ -257,33 +241,17 @@ void outside_measure(const struct node *n);
 /* Whether the router is to forward our ports, and which. */
 void outside_look_at_router(struct node *n);
 
-/* wss.c */
-/* Takes certificate and key from their files if they have changed, and opens or closes the doors as the
- * configuration says. A pair that is of no use changes nothing and is told. Looks by itself when the files
- * change; once a minute somebody should look for what is not seen that way. */
-void node_wss_look(struct node *n);
-/* The configuration was read again: other files, other ports. */
-void node_wss_configure(struct node *n);
-void node_wss_stop(struct node *n);
-/* A certificate for *.ZONE, for as long as the configuration names none of its own. It is held; NULL: none. */
-void node_wss_offer(struct node *n, struct web_cert *cert, const char *zone);
-/* Whom this machine trusts to sign the certificates of hosts; NULL when it does not say. Borrowed. */
+/* wiring_certs.c */
+/* Opens the secure WebSocket listener, if there is a certificate. The node's listener must exist. */
+void node_open_wss(struct node *n);
+/* Starts AutoTLS, or restarts it with a changed configuration. */
+void node_configure_autotls(struct node *n, bool is_changed);
+/* Picks up changed certificate files and renews the AutoTLS certificate when due. Call it every minute. */
+void node_refresh_certs(struct node *n);
+/* A peer has dialed this node from outside, at a new address. */
+void node_note_dialed_from_outside(struct node *n);
+/* The CAs that this host trusts, loaded on first use and borrowed; NULL if there are none. `arg` is the node. */
 struct web_cert *node_authorities(void *arg);
-
-/* autotls.c */
-/* The configuration says whether, from whom and where to; what earlier runs got is used again. `is_changed`: it is
- * another one than before, and worth a try at once. */
-void node_autotls_configure(struct node *n, bool is_changed);
-/* Asks for a certificate when it is time. To be called once a minute, and when something has changed. */
-void node_autotls_look(struct node *n);
-/* Somebody from outside has dialled us, at another address than the one before. */
-void node_autotls_reached(struct node *n);
-void node_autotls_stop(struct node *n);
-void node_autotls_status(const struct node *n, struct control_autotls *ret);
-/* Asks now, whatever the pace; see control_node.autotls_renew and .autotls_probe. */
-int node_autotls_renew(struct node *n, const struct control_renewal *who);
-int node_autotls_probe(struct node *n, bool names_only,
-	void (*on_done)(void *arg, const struct control_check *checks, size_t count), void *arg);
 
 /* describe.c */
 /* The members are told what this node says of itself, if that has changed. */

@@ -315,16 +315,6 @@ static bool is_known_source(void *arg, const struct maddr_ip *ip)
 	return core_is_known_source(n->core, ip, loop_wall(n->loop));
 }
 
-const char *node_listen_error(int err)
-{
-	switch (err) {
-	case P2P_ERR_BUSY: return "the port is in use by another program";
-	case P2P_ERR_DENIED: return "permission denied: ports below 1024 require CAP_NET_BIND_SERVICE";
-	case P2P_ERR_UNREACHABLE: return "this address family is disabled on this host";
-	default: return err_text(err);
-	}
-}
-
 /* IPv6 may be switched off; then the default "[::]:4100" is no reason not to start. */
 static bool may_be_missing(const struct node *n, const struct maddr_ip *ip, int err)
 {
@@ -367,11 +357,11 @@ int node_open_listener(struct node *n)
 			continue;
 		}
 		snprintf(what, sizeof(what), "listen %s", text);
-		return node_fail(NODE_EXIT_UNAVAILABLE, what, node_listen_error(err));
+		return node_fail(NODE_EXIT_UNAVAILABLE, what, listener_error_text(err));
 	}
 	warn_of_small_buffer(n);
 	node_announce(n);
-	node_wss_configure(n);
+	node_open_wss(n);
 	return 0;
 }
 
@@ -415,7 +405,7 @@ int node_open_http(struct node *n)
 	if (!err)
 		return 0;
 	snprintf(what, sizeof(what), "http.listen %s", config_endpoint_text(&n->config->http.listen.at, text));
-	return node_fail(NODE_EXIT_UNAVAILABLE, what, node_listen_error(err));
+	return node_fail(NODE_EXIT_UNAVAILABLE, what, listener_error_text(err));
 }
 
 int node_open_metrics(struct node *n)
@@ -426,5 +416,5 @@ int node_open_metrics(struct node *n)
 	if (!err)
 		return 0;
 	snprintf(what, sizeof(what), "metrics.listen %s", config_endpoint_text(&n->config->metrics.listen.at, text));
-	return node_fail(NODE_EXIT_UNAVAILABLE, what, node_listen_error(err));
+	return node_fail(NODE_EXIT_UNAVAILABLE, what, listener_error_text(err));
 }

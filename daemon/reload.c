@@ -35,7 +35,7 @@ static int apply(struct node *n, struct config *fresh, struct config_report *rep
 	int err = listener_set(n->listener, fresh->listen, fresh->listen_count, &failed);
 
 	if (err) {
-		config_error(report, "/listen", "%s: %s", config_endpoint_text(&failed, text), node_listen_error(err));
+		config_error(report, "/listen", "%s: %s", config_endpoint_text(&failed, text), listener_error_text(err));
 		return P2P_ERR_CONFIG;
 	}
 	config_keep_running(fresh, n->config);
@@ -53,12 +53,12 @@ static int apply(struct node *n, struct config *fresh, struct config_report *rep
 	node_announce(n);
 	uplinks_review(n);
 	node_relays_look(n);
-	node_wss_configure(n);
+	wss_configure(n->wss);
 	node_nearby_configure(n);
 	if (n->contacts)
 		contacts_retry(n->contacts);
 	if (asks_anew)
-		node_autotls_configure(n, true);
+		node_configure_autotls(n, true);
 	node_describe(n);
 	chores_review(n);
 	return 0;

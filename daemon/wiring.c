@@ -296,7 +296,7 @@ static void on_identified(void *arg, const struct identify_news *news)
 	service_drive_notify_members(n->services);
 	/* A punch was let in as an answer: nobody else would be. */
 	if (!punches_made(n->relays.punches, news->conn) && reach_met(n->reach, news))
-		node_autotls_reached(n);
+		node_note_dialed_from_outside(n);
 	node_relays_heard(n, news);
 	if (n->contacts && !news->err)
 		contacts_learn(n->contacts, news);
@@ -356,7 +356,7 @@ static struct web_cert *own_cert(void *arg)
 {
 	const struct node *n = arg;
 
-	return n->wss.cert;
+	return wss_cert(n->wss);
 }
 
 static void want_log(void *arg)
@@ -427,24 +427,30 @@ static bool face_wss(void *arg, struct control_wss *ret)
 {
 	const struct node *n = arg;
 
-	*ret = (struct control_wss){n->wss.cert, n->wss.fault};
-	return n->wss.path[0] || n->wss.cert;
+	*ret = (struct control_wss){wss_cert(n->wss), wss_error(n->wss)};
+	return wss_is_enabled(n->wss);
 }
 
-static void face_autotls(void *arg, struct control_autotls *ret)
+static void face_autotls(void *arg, struct autotls_status *ret)
 {
-	node_autotls_status(arg, ret);
+	const struct node *n = arg;
+
+	autotls_get_status(n->autotls, n->config, ret);
 }
 
-static int face_autotls_renew(void *arg, const struct control_renewal *who)
+static int face_autotls_renew(void *arg, const struct autotls_observer *who)
 {
-	return node_autotls_renew(arg, who);
+	struct node *n = arg;
+
+	return autotls_renew(n->autotls, who);
 }
 
 static int face_autotls_probe(void *arg, bool names_only,
-	void (*on_done)(void *arg, const struct control_check *checks, size_t count), void *done_arg)
+	void (*on_done)(void *arg, const struct autotls_check *checks, size_t count), void *done_arg)
 {
-	return node_autotls_probe(arg, names_only, on_done, done_arg);
+	struct node *n = arg;
+
+	return autotls_probe(n->autotls, names_only, on_done, done_arg);
 }
 
 static int face_reload(void *arg, struct config_report *report, struct config_change *ret_changes,

@@ -17,14 +17,14 @@ static json_t *text(const char *s)
 
 json_t *autotls_json(const struct control_node *n)
 {
-	struct control_autotls a = {0};
+	struct autotls_status a = {0};
 	json_t *steps;
 
 	if (!n->autotls)
 		return json_null();
 	n->autotls(n->arg, &a);
 	steps = json_array();
-	for (int i = 0; i < CONTROL_AUTOTLS_STEPS; i++)
+	for (int i = 0; i < AUTOTLS_STEPS; i++)
 		json_array_append_new(steps, json_pack("{s:s, s:s, s:o}", "name", a.steps[i].name, "state", a.steps[i].state,
 						     "text", text(a.steps[i].text)));
 	return json_pack("{s:s, s:o, s:i, s:o, s:o, s:o, s:o, s:I, s:o}", "state", a.state, "domain", text(a.domain), "port",
@@ -50,7 +50,7 @@ static void refuse(struct ticket *t, int err)
 
 static void on_step(void *arg, unsigned num, const char *step, const char *said)
 {
-	ticket_progress(arg, num, CONTROL_AUTOTLS_STEPS, step, "%s", said);
+	ticket_progress(arg, num, AUTOTLS_STEPS, step, "%s", said);
 }
 
 static void on_end(void *arg, const char *step, const char *why)
@@ -72,13 +72,13 @@ struct answer *do_AUTOTLS_RENEW(struct call *c)
 	int err;
 
 	ticket_limit(t, RENEW_MS_MAX);
-	err = n->autotls_renew(n->arg, &(struct control_renewal){t, on_step, on_end});
+	err = n->autotls_renew(n->arg, &(struct autotls_observer){t, on_step, on_end});
 	if (err)
 		refuse(t, err);
 	return later;
 }
 
-static void on_checked(void *arg, const struct control_check *checks, size_t count)
+static void on_checked(void *arg, const struct autotls_check *checks, size_t count)
 {
 	json_t *list = json_array();
 	bool all = true;

@@ -11,6 +11,7 @@
 #define P2POS_CONTROL_FACE_H
 
 #include "config/config.h"
+#include "daemon/autotls.h"
 #include "daemon/cluster/history.h"
 #include "daemon/cluster/invite.h"
 #include "daemon/cluster/lease.h"
@@ -65,38 +66,6 @@ struct control_lookup {
 struct control_wss {
 	const struct web_cert *cert; /* in use, borrowed; NULL: none is of any use yet */
 	const char *fault;           /* "" = none; borrowed */
-};
-
-/* The certificate that the node gets by itself. Texts are borrowed until the next turn; "" = none. */
-#define CONTROL_AUTOTLS_STEPS 4
-struct control_autotls {
-	const char *state;      /* "off", "own" (the configuration names one), "waiting", "asking", "ok", "failed" */
-	const char *domain;     /* what its names end with */
-	const char *last_error; /* why the last run came to nothing */
-	struct {
-		const char *name, *state; /* "-" (not begun), "waiting", "running", "ok", "failed" */
-		const char *text;
-	} steps[CONTROL_AUTOTLS_STEPS];
-	wall_t not_after, renew_at, next_try; /* WALL_ZERO = none */
-	unsigned failures; /* in a row */
-};
-
-/* Who waits for a certificate. */
-struct control_renewal {
-	void *arg;
-	/* A step of CONTROL_AUTOTLS_STEPS, counted from 1, has begun, goes on or is over. */
-	void (*on_step)(void *arg, unsigned num, const char *step, const char *text);
-	/* Once, now or later: the step that failed and why, or NULL twice. */
-	void (*on_end)(void *arg, const char *step, const char *why);
-};
-
-/* Whether one of those answers that it needs. */
-#define CONTROL_CHECKS_MAX 12
-struct control_check {
-	const char *name;  /* static */
-	char subject[320]; /* who or what was asked */
-	bool is_good;
-	char answer[256];
 };
 
 /* Something that the node will do. */
@@ -170,13 +139,13 @@ struct control_node {
 	wall_t (*drained_at)(void *arg); /* WALL_ZERO: it is not drained */
 	bool (*wss)(void *arg, struct control_wss *ret); /* false: none is wanted */
 
-	void (*autotls)(void *arg, struct control_autotls *ret);
+	void (*autotls)(void *arg, struct autotls_status *ret);
 	/* Asks for a certificate now, or waits for the run that is under way. P2P_ERR_UNSUPPORTED (it is off),
 	 * P2P_ERR_BUSY (somebody waits already). */
-	int (*autotls_renew)(void *arg, const struct control_renewal *who);
+	int (*autotls_renew)(void *arg, const struct autotls_observer *who);
 	/* Asks those who are needed for it whether they are there. Told once, now or later; errors likewise. */
 	int (*autotls_probe)(void *arg, bool names_only,
-		void (*on_done)(void *arg, const struct control_check *checks, size_t count), void *done_arg);
+		void (*on_done)(void *arg, const struct autotls_check *checks, size_t count), void *done_arg);
 
 	/* core_snapshot_in() with SNAPSHOT_LOCAL. The verdict is told once, now or later, also when
 	 * the node is stopping (then as not applied, SNAPSHOT_OK with an error text). */

@@ -394,3 +394,13 @@ int listener_dial(struct listener *l, const struct maddr_ip *to, int64_t timeout
 			return tcp_dial_from(l->door[i].tcp, to, timeout_ms, on_done, arg, ret);
 	return P2P_ERR_UNSUPPORTED;
 }
+
+const char *listener_error_text(int err)
+{
+	switch (err) {
+	case P2P_ERR_BUSY: return "the port is in use by another program";
+	case P2P_ERR_DENIED: return "permission denied: ports below 1024 require CAP_NET_BIND_SERVICE";
+	case P2P_ERR_UNREACHABLE: return "this address family is disabled on this host";
+	default: return err_text(err);
+	}
+}

@@ -70,4 +70,7 @@ size_t listener_sources(const struct listener *l);
 /* The source of a connection did wrong; nothing from it for `ms`. */
 void listener_punish(struct listener *l, const struct maddr_ip *source, int64_t ms);
 
+/* Explains to the operator why an address could not be listened on. The text is static. */
+const char *listener_error_text(int err);
+
 #endif

@@ -247,19 +247,19 @@ static void the_configuration_is_shown_without_secrets(void **state)
 static const char *ended_at; /* the step at which it fails; NULL: it comes */
 static int refused;
 
-static void tell_autotls(void *arg, struct control_autotls *ret)
+static void tell_autotls(void *arg, struct autotls_status *ret)
 {
 	(void)arg;
-	*ret = (struct control_autotls){.state = "ok", .domain = "k51.example.org", .last_error = "",
+	*ret = (struct autotls_status){.state = "ok", .domain = "k51.example.org", .last_error = "",
 		.not_after = {1700000000, 0}, .renew_at = WALL_ZERO, .next_try = WALL_ZERO};
-	for (int i = 0; i < CONTROL_AUTOTLS_STEPS; i++) {
+	for (int i = 0; i < AUTOTLS_STEPS; i++) {
 		ret->steps[i].name = "order";
 		ret->steps[i].state = "ok";
 		ret->steps[i].text = "";
 	}
 }
 
-static int renew_autotls(void *arg, const struct control_renewal *who)
+static int renew_autotls(void *arg, const struct autotls_observer *who)
 {
 	(void)arg;
 	if (!refused)
@@ -268,9 +268,9 @@ static int renew_autotls(void *arg, const struct control_renewal *who)
 }
 
 static int probe_autotls(void *arg, bool names_only,
-	void (*on_done)(void *arg, const struct control_check *checks, size_t count), void *done_arg)
+	void (*on_done)(void *arg, const struct autotls_check *checks, size_t count), void *done_arg)
 {
-	const struct control_check checks[] = {{"name", "a.example.org", true, "192.0.2.1"}, {"broker", "https://b", false, ""}};
+	const struct autotls_check checks[] = {{"name", "a.example.org", true, "192.0.2.1"}, {"broker", "https://b", false, ""}};
 
 	(void)arg;
 	if (!refused)
