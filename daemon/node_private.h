@@ -3,7 +3,7 @@
 #ifndef P2POS_DAEMON_NODE_PRIVATE_H
 #define P2POS_DAEMON_NODE_PRIVATE_H
 
-#include "daemon/autotls.h"
+#include "daemon/certs/autotls.h"
 #include "daemon/cluster/drive.h"
 #include "daemon/cluster/invite.h"
 #include "daemon/cluster/lease.h"

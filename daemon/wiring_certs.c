@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* wiring_certs.c: connects secure WebSocket, AutoTLS and the trust store to the rest of the node. */
+#include "daemon/certs/trust_store.h"
 #include "daemon/node_private.h"
-#include "daemon/trust_store.h"
 
 struct web_cert *node_authorities(void *arg)
 {
@@ -33,6 +33,7 @@ void node_configure_autotls(struct node *n, bool is_changed)
 		.https = {.loop = n->loop, .dns = n->dns, .authorities = node_authorities, .arg = n}};
 
 	autotls_free(n->autotls);
+	n->autotls = NULL; /* autotls_new() may call back into the node */
 	n->autotls = autotls_new(&opts);
 	autotls_start(n->autotls, is_changed);
 }

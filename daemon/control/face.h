@@ -11,7 +11,7 @@
 #define P2POS_CONTROL_FACE_H
 
 #include "config/config.h"
-#include "daemon/autotls.h"
+#include "daemon/certs/autotls.h"
 #include "daemon/cluster/history.h"
 #include "daemon/cluster/invite.h"
 #include "daemon/cluster/lease.h"

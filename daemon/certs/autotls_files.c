@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 
 #include "config/file.h"
-#include "daemon/autotls_private.h"
+#include "daemon/certs/autotls_private.h"
 #include "daemon/io/file_save.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"

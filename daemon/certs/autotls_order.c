@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autotls_run.c: one run, from the order to the certificate, and whatever ends it early. */
+/* autotls_order.c: one run, from the order to the certificate, and whatever ends it early. */
 #include <stdio.h>
 
-#include "daemon/autotls_private.h"
+#include "daemon/certs/autotls_private.h"
 #include "daemon/io/rng_sodium.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/autotls_private.h"
+#include "daemon/certs/autotls_private.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/multi/ip.h"

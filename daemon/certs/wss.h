@@ -3,8 +3,8 @@
  *
  * The certificate comes from the files in wss.cert and wss.key, or else from AutoTLS. The listener uses the addresses
  * of `listen` with auto_tls.port. An error is logged and reported in the status, but never stops the node. */
-#ifndef P2POS_DAEMON_WSS_H
-#define P2POS_DAEMON_WSS_H
+#ifndef P2POS_CERTS_WSS_H
+#define P2POS_CERTS_WSS_H
 
 #include "config/config.h"
 #include "daemon/net/self.h"
@@ -38,7 +38,7 @@ void wss_refresh(struct wss *w);
 /* Sets the certificate for *.ZONE that is used while wss.cert is empty, and takes a reference. NULL withdraws it. */
 void wss_offer_cert(struct wss *w, struct web_cert *cert, const char *zone);
 
-/* Stops updating the listener, because the node is shutting down. */
+/* Stops updating the listener, because the node is shutting down. Accepts NULL. */
 void wss_stop(struct wss *w);
 
 /* The certificate in use, borrowed. NULL if there is none, or if `w` is NULL. */

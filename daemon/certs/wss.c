@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* wss.c: secure WebSocket: its certificate, read anew when it changes, and its doors beside those of `listen`
  * (features.md P-023, P-031). Nothing that is wrong with it keeps a node from its work. */
-#include "daemon/wss.h"
+#include "daemon/certs/wss.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -224,7 +224,8 @@ struct wss *wss_new(const struct wss_opts *opts)
 
 void wss_stop(struct wss *w)
 {
-	w->is_stopping = true;
+	if (w)
+		w->is_stopping = true;
 }
 
 void wss_free(struct wss *w)

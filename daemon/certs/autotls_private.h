@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* autotls_private.h: what the files of autotls share. */
-#ifndef P2POS_DAEMON_AUTOTLS_PRIVATE_H
-#define P2POS_DAEMON_AUTOTLS_PRIVATE_H
+#ifndef P2POS_CERTS_AUTOTLS_PRIVATE_H
+#define P2POS_CERTS_AUTOTLS_PRIVATE_H
 
-#include "daemon/autotls.h"
+#include "daemon/certs/autotls.h"
 #include "proto/autotls/acme.h"
 #include "proto/autotls/broker.h"
 #include "proto/autotls/names.h"

@@ -5,12 +5,12 @@
  * proto/autotls implements ACME and the broker protocol. This module performs their I/O, stores the result in
  * auto_tls.cache_dir, and offers the certificate to the secure WebSocket listener. After a failed order it backs off,
  * also across restarts. */
-#ifndef P2POS_DAEMON_AUTOTLS_H
-#define P2POS_DAEMON_AUTOTLS_H
+#ifndef P2POS_CERTS_AUTOTLS_H
+#define P2POS_CERTS_AUTOTLS_H
 
+#include "daemon/certs/wss.h"
 #include "daemon/io/fetch.h"
 #include "daemon/nat/reachability.h"
-#include "daemon/wss.h"
 
 #define AUTOTLS_CHECKS_MAX 12 /* results of one probe; further addresses are not checked */
 

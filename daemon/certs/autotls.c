@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "daemon/autotls_private.h"
+#include "daemon/certs/autotls_private.h"
 #include "daemon/sys/log.h"
 #include "proto/autotls/schedule.h"
 #include "proto/base/err.h"
