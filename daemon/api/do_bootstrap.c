@@ -86,39 +86,6 @@ struct answer *do_BOOTSTRAP_LIST(struct call *c)
 				  shape_text(need_of(&view))));
 }
 
-static struct answer *change(struct call *c, bool on)
-{
-	const struct control_node *n = call_node(c);
-	const char *address = call_text(c, "address");
-	bool changed = false;
-
-	switch (n->seed_change(n->arg, bytes_str(address), on, &changed)) {
-	case 0: return call_ok(c, json_pack("{s:b, s:s}", "changed", changed, "address", address));
-	case P2P_ERR_NOT_FOUND:
-		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the added addresses: p2posctl bootstrap list",
-			"%s is not among the added addresses", address);
-	case P2P_ERR_DENIED:
-		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
-			"show the configured addresses: p2posctl config get init_connections",
-			"%s is set in the configuration file and must be changed there", address);
-	case P2P_ERR_FULL:
-		return call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
-			"disable an address that is no longer needed; list them: p2posctl bootstrap list",
-			"the limit of added bootstrap addresses is reached");
-	default: return call_refuse_param(c, "address", "must be a multiaddr or a DNS name");
-	}
-}
-
-struct answer *do_BOOTSTRAP_ADD(struct call *c)
-{
-	return change(c, true);
-}
-
-struct answer *do_BOOTSTRAP_DISABLE(struct call *c)
-{
-	return change(c, false);
-}
-
 struct answer *do_BOOTSTRAP_RUN(struct call *c)
 {
 	const struct control_node *n = call_node(c);
