@@ -20,7 +20,8 @@
 	{"exec", "CMD", "run CMD for each message, with the body as input; its output is the reply", 0, false},        \
 	{"from", "WHO", "accept only these senders ('admins': admin-signed); log and discard the rest", 0, true},      \
 	{"once", NULL, "exit after the first message", 0, false},                                                      \
-	{"attempts", "N", "give up on a message after CMD has failed N times (default 5)", 0, false}
+	{"attempts", "N", "give up on a message after CMD has failed N times (default 5)", 0, false},             \
+	{"exec-timeout", "TIME", "stop CMD after this time and count a failed attempt (default: no limit)", 0, false}
 
 #define OPTS_FILE_SEND                                                                                                 \
 	{"name", "NAME", "set the file name at the receiver (default: the local name)", 0, false},                     \

@@ -20,12 +20,14 @@
 #define ALIVE_MS         60000 /* the daemon closes a connection that is silent for longer than some minutes */
 #define FILE_POLL_MS_MIN 50    /* between checks for a file that is still arriving; it doubles */
 #define FILE_POLL_MS_MAX 2000
+#define TIMEOUT_MS_MAX   MESSAGE_LIFE_MS_MAX
 
 /* One message and its handler. */
 struct job {
 	struct cli *c;
 	const json_t *message;
 	int64_t alive_at;
+	int64_t timeout_ms; /* of one attempt; 0: no limit */
 	json_t *start; /* the result of msg.start for the current attempt */
 	char file_path[PATH_MAX + FILE_STORED_MAX + 2]; /* empty if it has no verified file */
 };
@@ -143,7 +145,7 @@ static int run_attempt(struct job *j, struct handler_output *output)
 	const json_t *file = json_object_get(j->start, "file");
 	const bool needs_file = strcmp(out_text(j->message, "type"), OUTCOME_FILE_TYPE) == 0;
 	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = stay,
-		.arg = j};
+		.arg = j, .timeout_ms = j->timeout_ms};
 	const char *problem = needs_file ? "the command does not name a valid file" : NULL;
 	struct buf body = BUF_INIT;
 	char attempt[24];
@@ -168,6 +170,12 @@ static int run_attempt(struct job *j, struct handler_output *output)
 	(void)setenv("P2POS_MSG_FILE_NAME", json_is_object(file) ? out_text(file, "name") : "", 1);
 	(void)setenv("P2POS_MSG_FILE_ERROR", problem ? problem : "", 1);
 	status = handler_run(&o, output);
+	if (output->has_timed_out) {
+		const bool ends_line = !output->errors.len || output->errors.data[output->errors.len - 1] == '\n';
+
+		(void)buf_printf(&output->errors, "%sthe handler timed out after %s (--exec-timeout)\n",
+			ends_line ? "" : "\n", cli_value(j->c, "exec-timeout"));
+	}
 	buf_deinit(&body);
 	return status;
 }
@@ -186,7 +194,8 @@ static int finish_attempt(struct job *j, int status, bool will_retry, struct han
 		(void)buf_put(&failure, text);
 		(void)buf_put(&failure, buf_bytes(&output->errors));
 		text = buf_bytes(&failure);
-		out_note(j->c, "the command exited with status %d; message %s %s", status, out_text(j->message, "id"),
+		out_note(j->c, "the command %s with status %d; message %s %s",
+			output->has_timed_out ? "timed out" : "exited", status, out_text(j->message, "id"),
 			will_retry ? "will be retried" : "is now a dead letter");
 	} else if (output->is_cut) {
 		out_note(j->c, "the command's output exceeds the message size limit; the reply was truncated");
@@ -228,9 +237,9 @@ static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status
 }
 
 /* With --once, a failed attempt is our exit code, and the next run makes the next attempt. */
-static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max)
+static int run_handler(struct cli *c, const json_t *m, unsigned attempts_max, int64_t timeout_ms)
 {
-	struct job j = {.c = c, .message = m, .alive_at = cli_clock_ms()};
+	struct job j = {.c = c, .message = m, .alive_at = cli_clock_ms(), .timeout_ms = timeout_ms};
 	const bool once = cli_given(c, "once");
 	bool will_retry = false;
 	int code, status = 0;
@@ -284,10 +293,16 @@ int cmd_msg_watch(struct cli *c)
 	const bool once = cli_given(c, "once"), executes = cli_given(c, "exec");
 	uint64_t attempts = OUTCOME_ATTEMPTS_DEFAULT;
 	int code = msg_read_count(c, "attempts", OUTCOME_ATTEMPTS_MAX, &attempts);
+	const char *timeout = cli_value(c, "exec-timeout");
+	int64_t timeout_ms = 0;
 	bool is_over = false;
 
 	if (!code && cli_given(c, "attempts") && !executes)
 		return out_fail(c, CLI_USAGE, NULL, "--attempts requires --exec");
+	if (!code && timeout && !executes)
+		return out_fail(c, CLI_USAGE, NULL, "--exec-timeout requires --exec");
+	if (!code && timeout && (cli_duration_ms(timeout, &timeout_ms) || timeout_ms < 1 || timeout_ms > TIMEOUT_MS_MAX))
+		return out_fail(c, CLI_USAGE, NULL, "--exec-timeout must be between 1ms and 30d, not '%s'", timeout);
 	while (!code && !is_over) {
 		json_t *m = NULL;
 
@@ -296,7 +311,7 @@ int cmd_msg_watch(struct cli *c)
 			continue;
 		is_over = once;
 		if (executes)
-			code = run_handler(c, m, (unsigned)attempts);
+			code = run_handler(c, m, (unsigned)attempts, timeout_ms);
 		else if (out_line(c, m, print_message))
 			code = confirm(c, m);
 		else

@@ -14,6 +14,7 @@
 #include "cli/cli.h"
 
 #define TICK_MS     1000
+#define STOPPING_MS 50    /* between checks whether a process group is empty; no event reports that */
 #define LINGER_MS   250   /* after the exit, for output that still passes through a filter such as tee */
 #define CHUNK_BYTES 65536 /* the capacity of a pipe, so one read gets all that was written before the exit */
 
@@ -31,6 +32,8 @@ static _Noreturn void exec_command(const struct handler_opts *o, const int ends[
 	(void)prctl(PR_SET_PDEATHSIG, SIGTERM);
 	if (getppid() != parent)
 		_exit(1); /* it ended before that */
+	if (o->timeout_ms)
+		(void)setpgid(0, 0);
 	(void)umask(o->umask);
 	for (int i = 0; i < EXIT; i++)
 		(void)dup2(ends[i], i);
@@ -95,30 +98,70 @@ static bool has_writers(const struct pollfd p[WATCHED])
 	return p[OUTPUT].fd >= 0 || p[ERRORS].fd >= 0;
 }
 
+/* Waits up to `ms` for an event, and transfers input and output. */
+static void poll_command(const struct handler_opts *o, struct pollfd p[WATCHED], int64_t ms, struct bytes *input,
+	struct handler_output *output)
+{
+	struct signalfd_siginfo info;
+
+	if (poll(p, WATCHED, (int)(ms < TICK_MS ? ms : TICK_MS)) > 0) {
+		if (p[INPUT].revents)
+			feed(&p[INPUT].fd, input);
+		if (p[EXIT].revents && read(p[EXIT].fd, &info, sizeof(info)) < 0)
+			close_fd(&p[EXIT].fd); /* the tick then notices the exit */
+		collect_output(p, output);
+	}
+	o->on_tick(o->arg);
+}
+
+/* The grace period covers the whole group, because the shell often exits before its children have cleaned up. */
+static void stop_process_group(const struct handler_opts *o, pid_t pid, struct pollfd p[WATCHED], struct bytes *input,
+	struct handler_output *output)
+{
+	const int64_t kill_at = cli_clock_ms() + HANDLER_GRACE_MS;
+	bool has_exited = false;
+
+	(void)kill(-pid, SIGTERM);
+	(void)kill(-pid, SIGCONT); /* a stopped process cannot handle SIGTERM */
+	while (cli_clock_ms() < kill_at) {
+		poll_command(o, p, STOPPING_MS, input, output);
+		has_exited = has_exited || waitpid(pid, NULL, WNOHANG) != 0;
+		if (has_exited && kill(-pid, 0) != 0)
+			return;
+	}
+	(void)kill(-pid, SIGKILL);
+	if (!has_exited)
+		(void)kill(pid, SIGKILL); /* it may have left its group */
+	while (!has_exited && waitpid(pid, NULL, WNOHANG) == 0)
+		poll_command(o, p, TICK_MS, input, output);
+}
+
 /* The command's exit ends the wait. The end of its output does not, because a background process can delay that. */
 static int wait_for_exit(const struct handler_opts *o, pid_t pid, struct pollfd p[WATCHED],
 	struct handler_output *output)
 {
+	const int64_t deadline = o->timeout_ms ? cli_clock_ms() + o->timeout_ms : INT64_MAX;
 	struct bytes left = o->input;
-	struct signalfd_siginfo info;
 	int64_t until, ms = LINGER_MS;
 	int status = 0;
 
 	while (waitpid(pid, &status, WNOHANG) == 0) {
-		if (poll(p, WATCHED, TICK_MS) > 0) {
-			if (p[INPUT].revents)
-				feed(&p[INPUT].fd, &left);
-			if (p[EXIT].revents && read(p[EXIT].fd, &info, sizeof(info)) < 0)
-				close_fd(&p[EXIT].fd); /* the tick then notices the exit */
-			collect_output(p, output);
+		const int64_t remaining_ms = deadline - cli_clock_ms();
+
+		if (remaining_ms <= 0) {
+			output->has_timed_out = true;
+			stop_process_group(o, pid, p, &left, output);
+			break;
 		}
-		o->on_tick(o->arg);
+		poll_command(o, p, remaining_ms, &left, output);
 	}
 	close_fd(&p[INPUT].fd);
 	close_fd(&p[EXIT].fd);
 	for (until = cli_clock_ms() + ms; ms > 0 && has_writers(p); ms = until - cli_clock_ms())
 		if (poll(p, WATCHED, (int)ms) > 0)
 			collect_output(p, output);
+	if (output->has_timed_out)
+		return HANDLER_TIMED_OUT;
 	return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
@@ -180,6 +223,8 @@ int handler_run(const struct handler_opts *o, struct handler_output *output)
 		pid = fork();
 	if (pid == 0)
 		exec_command(o, ends, parent);
+	if (pid > 0 && o->timeout_ms)
+		(void)setpgid(pid, pid); /* the child does the same, but may not have run yet at the time limit */
 	for (int i = 0; i < EXIT; i++)
 		close_fd(&ends[i]);
 	if (pid > 0)

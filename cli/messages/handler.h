@@ -6,11 +6,14 @@
 #include "proto/base/buf.h"
 
 #define HANDLER_ERRORS_MAX 4096 /* bytes at the end of standard error that are kept */
+#define HANDLER_GRACE_MS   5000 /* between SIGTERM and SIGKILL for a command that exceeds its time limit */
+#define HANDLER_TIMED_OUT  124  /* the exit status of such a command, as in timeout(1) */
 
 struct handler_opts {
 	const char *command;   /* for the shell */
 	struct bytes input;    /* its standard input */
 	unsigned umask;
+	int64_t timeout_ms;    /* 0: no time limit */
 	void (*on_tick)(void *arg); /* called at least once a second while it runs */
 	void *arg;
 };
@@ -18,12 +21,16 @@ struct handler_opts {
 struct handler_output {
 	struct buf out;    /* standard output up to the buffer's maximum; the rest is dropped */
 	bool is_cut;
+	bool has_timed_out;
 	struct buf errors; /* the end of standard error, all of which is also copied to ours */
 };
 
 /* Runs the command with default signal handling, and returns when it has exited. It gets SIGTERM if the caller dies.
  * Processes that it leaves behind keep running, and their later output goes to our standard error. Returns the exit
- * status as a shell counts it (128 + N for signal N), or -1 if it could not be started. */
+ * status as a shell counts it (128 + N for signal N), or -1 if it could not be started.
+ *
+ * With a time limit, the command gets its own process group. If it still runs at the limit, the group gets SIGTERM,
+ * and SIGKILL after HANDLER_GRACE_MS. The result is then HANDLER_TIMED_OUT, whatever the command exits with. */
 int handler_run(const struct handler_opts *o, struct handler_output *output);
 
 #endif

@@ -86,6 +86,27 @@ class Commands(Base):
         wait_until("it has run again", lambda: log.read_text().split()[-1] == "bad1")
         self.assertEqual(self.dead(b, "stuck"), [])
 
+    def test_a_handler_that_hangs_is_stopped_with_its_children_and_reported(self) -> None:
+        _, b, _ = self.cluster
+        lock = b.dir / "hang.lock"
+        # The child ignores SIGTERM and holds the lock until it dies. The shell claims success.
+        self.watch(b, "hang", f"exec 9>{lock}; flock 9; (trap '' TERM; exec sleep 100) & trap 'exit 0' TERM; wait",
+                   "--exec-timeout", "500ms", "--attempts", "1")
+        result = self.command("hang", b.peer_id, "x", code=1)[0]
+        self.assertEqual((result["outcome"], result["exit_code"]), ("failed", 124))
+        self.assertIn("the handler timed out after 500ms (--exec-timeout)\n", result["answer"])
+        self.assertEqual(len(self.dead(b, "hang")), 1)
+        subprocess.run(["flock", "--wait", "30", lock, "true"], check=True)  # noqa: S603
+
+    def test_a_time_limit_is_validated_and_spares_a_handler_that_meets_it(self) -> None:
+        _, b, _ = self.cluster
+        self.watch(b, "quick", "cat", "--exec-timeout", "1h")
+        self.assertEqual(self.command("quick", b.peer_id, "x")[0]["answer"], "x")
+        for argv in (["1s"], ["0s", "--exec", "true"], ["31d", "--exec", "true"], ["soon", "--exec", "true"]):
+            answer = b.ctl("msg", "watch", "--exec-timeout", *argv, check=False)
+            self.assertEqual(answer.code, 64)
+            self.assertRegex(answer.err, "--exec-timeout (requires|must be)")
+
     def test_attempts_that_kill_the_watcher_count(self) -> None:
         a, b, _ = self.cluster
         a.ctl("msg", "send", b.peer_id, "x", "--topic", "crash", "--wait", "delivered")
