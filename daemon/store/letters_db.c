@@ -38,6 +38,9 @@ static const char version_2[] =
 static const char additions[] =
 	"CREATE TABLE IF NOT EXISTS records(kind INTEGER NOT NULL,key BLOB NOT NULL,value BLOB NOT NULL,"
 	"PRIMARY KEY(kind,key)) WITHOUT ROWID;"
+	/* The IDs of incoming messages that were deleted before they expired. */
+	"CREATE TABLE IF NOT EXISTS tombstones(id BLOB PRIMARY KEY,expires INTEGER NOT NULL) WITHOUT ROWID;"
+	"CREATE INDEX IF NOT EXISTS tombstones_by_expiry ON tombstones(expires);"
 	/* Messages leave in the order of their numbers. Timestamps can be equal, and the clock can step back. */
 	"DROP INDEX IF EXISTS messages_waiting;DROP INDEX IF EXISTS messages_held;"
 	"CREATE INDEX IF NOT EXISTS messages_pending ON messages(peer,number,expires,size) WHERE out=1 AND state=0;"
@@ -242,6 +245,8 @@ static int try_open(struct letters_db *db, const char *path)
 		rc = add_delivery_columns(db);
 	for (size_t i = 0; i < LETTERS_STATEMENT_COUNT && rc == SQLITE_OK; i++)
 		rc = sqlite3_prepare_v3(db->handle, sql[i], -1, SQLITE_PREPARE_PERSISTENT, &db->statements[i], NULL);
+	if (rc == SQLITE_OK)
+		rc = letters_has_row(db->statements[LETTERS_SQL_ANY_TOMBSTONE], &db->has_tombstones);
 	db->is_synced = true;
 	db->has_spent_copies = true; /* earlier versions kept them as history */
 	db->must_erase = db->has_deleted_secret = has_crashed;
@@ -284,6 +289,17 @@ int letters_done(sqlite3_stmt *st)
 
 	(void)sqlite3_reset(st);
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+int letters_has_row(sqlite3_stmt *st, bool *ret)
+{
+	int rc = sqlite3_step(st);
+
+	(void)sqlite3_reset(st);
+	if (rc != SQLITE_ROW && rc != SQLITE_DONE)
+		return rc;
+	*ret = rc == SQLITE_ROW;
+	return SQLITE_OK;
 }
 
 void letters_bind(sqlite3_stmt *st, int i, struct bytes b)
@@ -517,16 +533,45 @@ static bool is_large(struct letters_db *db, size_t bytes)
 	return ret;
 }
 
+/* Binds the parameters of LETTERS_OLD_ROWS. */
+static void bind_old_rows(sqlite3_stmt *st, int64_t now_ms, bool large)
+{
+	(void)sqlite3_bind_int64(st, 1, now_ms - (large ? 0 : LETTERS_KEPT_MS));
+	(void)sqlite3_bind_int64(st, 2, now_ms - (large ? LETTERS_KNOWN_MS : LETTERS_KEPT_MS));
+	(void)sqlite3_bind_int(st, 3, large ? FORGET_ROWS_MAX : FORGET_ROWS);
+}
+
+/* Adds tombstones for the incoming messages that are about to be deleted, and deletes expired tombstones. The sender's
+ * clock sets the expiry time, so a tombstone's lifetime is also limited by ours. */
+static int update_tombstones(struct letters_db *db, struct letters_job *j, bool large)
+{
+	sqlite3_stmt *st = statement(db, LETTERS_SQL_ADD_TOMBSTONES);
+	int rc;
+
+	bind_old_rows(st, j->now_ms, large);
+	(void)sqlite3_bind_int64(st, 4, j->now_ms);
+	(void)sqlite3_bind_int64(st, 5, j->now_ms + MESSAGE_LIFE_MS_MAX);
+	rc = letters_done(st);
+	if (rc != SQLITE_OK)
+		return rc;
+	st = statement(db, LETTERS_SQL_DELETE_TOMBSTONES);
+	(void)sqlite3_bind_int64(st, 1, j->now_ms);
+	(void)sqlite3_bind_int(st, 2, FORGET_ROWS_MAX);
+	rc = letters_done(st);
+	j->answer.more |= sqlite3_changes(db->handle) > 0;
+	return rc == SQLITE_OK ? letters_has_row(statement(db, LETTERS_SQL_ANY_TOMBSTONE), &db->has_tombstones) : rc;
+}
+
 /* The oldest first, a part at a time. */
 static int forget(struct letters_db *db, struct letters_job *j)
 {
 	bool large = is_large(db, j->limits->total_bytes);
 	sqlite3_stmt *st = statement(db, LETTERS_SQL_FORGET);
-	int rc;
+	int rc = update_tombstones(db, j, large);
 
-	(void)sqlite3_bind_int64(st, 1, j->now_ms - (large ? 0 : LETTERS_KEPT_MS));
-	(void)sqlite3_bind_int64(st, 2, j->now_ms - (large ? LETTERS_KNOWN_MS : LETTERS_KEPT_MS));
-	(void)sqlite3_bind_int(st, 3, large ? FORGET_ROWS_MAX : FORGET_ROWS);
+	if (rc != SQLITE_OK)
+		return rc;
+	bind_old_rows(st, j->now_ms, large);
 	rc = letters_done(st);
 	j->answer.more |= sqlite3_changes(db->handle) > 0;
 	if (rc != SQLITE_OK)

@@ -65,6 +65,10 @@ struct letters_tallied {
 #define LETTERS_ROW "number,out,state,tries,why,changed," LETTERS_RAW ",delivered,read"
 #define LETTERS_ROW_COLUMNS 9
 #define LETTERS_UNSETTLED_ROWS "out=1 AND (state=2 OR state=4) AND settled IS NULL"
+/* The finished messages among the ?3 oldest that last changed before ?1 (outgoing) or ?2 (incoming). */
+#define LETTERS_OLD_ROWS                                                                                               \
+	"number IN (SELECT number FROM (SELECT number,out,state,changed FROM messages ORDER BY number LIMIT ?3) "      \
+	"WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))"
 
 #define LETTERS_PUT_ROWS    8 /* of one statement */
 #define LETTERS_PUT_COLUMNS 11
@@ -107,9 +111,13 @@ struct letters_tallied {
 	X(KEEP, "INSERT INTO records(kind,key,value) VALUES(?1,?2,?3) ON CONFLICT(kind,key) DO UPDATE SET value=?3")  \
 	X(UNKEEP, "DELETE FROM records WHERE kind=?1 AND key=?2")                                                     \
 	X(KEPT, "SELECT 0,0,0,0,0,0,value,0,0 FROM records WHERE kind=?1 ORDER BY key")                               \
-	X(FORGET, "DELETE FROM messages WHERE number IN (SELECT number FROM (SELECT number,out,state,changed FROM messages "  \
-		  "ORDER BY number LIMIT ?3) WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))") \
-	/* Until an incoming message expires, only its row prevents a replay. */                                       \
+	X(FORGET, "DELETE FROM messages WHERE " LETTERS_OLD_ROWS)                                                      \
+	/* Until an incoming message expires, only its row or its tombstone prevents a replay. */                      \
+	X(ADD_TOMBSTONES, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?5) FROM messages "     \
+			  "WHERE " LETTERS_OLD_ROWS " AND out=0 AND expires>?4")                                       \
+	X(FIND_TOMBSTONE, "SELECT 1 FROM tombstones WHERE id=?1")                                                      \
+	X(ANY_TOMBSTONE, "SELECT 1 FROM tombstones LIMIT 1")                                                           \
+	X(DELETE_TOMBSTONES, "DELETE FROM tombstones WHERE id IN (SELECT id FROM tombstones WHERE expires<=?1 LIMIT ?2)") \
 	X(FORGET_DEAD, "DELETE FROM messages WHERE number IN (SELECT number FROM messages WHERE state=4 "              \
 		       "AND (out=1 OR expires<=?2) ORDER BY number DESC LIMIT 500 OFFSET ?1)")
 
@@ -137,6 +145,7 @@ struct letters_db {
 	size_t fresh_count;
 	struct letters_moving moving;                /* … nor these */
 	struct letters_known *known; /* owned: what was written lately */
+	bool has_tombstones;         /* if not, incoming messages need no lookup in that table */
 	bool has_spent_copies;       /* a mailbox copy was delivered or given up, and is not deleted yet */
 	bool has_deleted_secret;     /* since the last erasure */
 	bool must_erase;             /* deleted copies or secrets may remain in the files */
@@ -153,6 +162,8 @@ void letters_place_rows(struct letters_job *j);
 int letters_collect(struct letters_job *j, sqlite3_stmt *row, size_t limit);
 struct peer_id letters_peer(sqlite3_stmt *row, int i);
 void letters_bind(sqlite3_stmt *st, int i, struct bytes b);
+/* Runs a query and reports whether it has a row. */
+int letters_has_row(sqlite3_stmt *st, bool *ret);
 /* Runs a statement that has no rows. */
 int letters_done(sqlite3_stmt *st);
 

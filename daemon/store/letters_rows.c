@@ -167,10 +167,15 @@ static int has_incoming(struct letters_db *db, const struct letters_job *j, cons
 	letters_bind(row, 1, bytes_of(id->at, sizeof(id->at)));
 	(void)sqlite3_bind_int(row, 2, false);
 	letters_bind(row, 3, peer_id_bytes(&j->peer));
-	rc = sqlite3_step(row);
-	(void)sqlite3_reset(row);
-	*ret = rc == SQLITE_ROW;
-	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
+	return letters_has_row(row, ret);
+}
+
+static int has_tombstone(struct letters_db *db, const struct message_id *id, bool *ret)
+{
+	sqlite3_stmt *row = db->statements[LETTERS_SQL_FIND_TOMBSTONE];
+
+	letters_bind(row, 1, bytes_of(id->at, sizeof(id->at)));
+	return letters_has_row(row, ret);
 }
 
 static bool would_overtake(const struct letters_tallied *t, const struct letters_job *j)
@@ -198,9 +203,11 @@ static int refuse_incoming(struct letters_db *db, struct letters_tallied *t, str
 int letters_put_row(struct letters_db *db, struct letters_job *j)
 {
 	struct letters_tallied *t = (struct letters_tallied *)letters_tally_of(db, &j->peer); /* its first member */
-	bool has_previous = true;
-	int rc = SQLITE_OK;
+	bool has_previous = true, is_replay = false;
+	int rc = !j->mark.is_out && db->has_tombstones ? has_tombstone(db, &j->mark.id, &is_replay) : SQLITE_OK;
 
+	if (rc != SQLITE_OK || is_replay)
+		return rc; /* acknowledged like any other duplicate */
 	if (j->has_previous && !would_overtake(t, j)) /* otherwise its predecessor is about to come again */
 		rc = has_incoming(db, j, &j->previous, &has_previous);
 	if (rc != SQLITE_OK || !has_previous) {
