@@ -21,38 +21,66 @@ static const char talk_index[] =
 	"CREATE INDEX IF NOT EXISTS messages_said ON messages(" TALK ",number) WHERE " OF_PEOPLE;
 
 typedef uint8_t block_t __attribute__((vector_size(16)));
+#define STRIDE (2 * sizeof(block_t))
 
-/* Returns true if one of the 16 positions from `at` on can start a match, judging by its first and last byte. */
-static bool has_candidate(const uint8_t *at, const char *text, size_t len)
+/* Setting this bit maps both cases of an ASCII letter to one value. It also conflates some other bytes, so a
+ * candidate must still be compared exactly. */
+#define CASE_BIT 0x20
+
+static inline block_t load_folded(const uint8_t *at)
 {
-	uint8_t first = (uint8_t)(text[0] | 0x20), last = (uint8_t)(text[len - 1] | 0x20);
-	block_t starts, ends, hits;
+	block_t block;
+
+	memcpy(&block, at, sizeof(block));
+	return block | CASE_BIT;
+}
+
+static bool matches_at_any(const uint8_t *at, size_t positions, const char *text, size_t len)
+{
+	for (size_t i = 0; i < positions; i++)
+		if ((at[i] | CASE_BIT) == ((uint8_t)text[0] | CASE_BIT) && strncasecmp((const char *)at + i, text, len) == 0)
+			return true;
+	return false;
+}
+
+/* The first, middle and last byte of a search text, each repeated in all lanes. */
+struct filter {
+	block_t firsts, middles, lasts;
+	size_t middle, last;
+};
+
+static inline block_t find_candidates(const struct filter *f, const uint8_t *at)
+{
+	return (block_t)((load_folded(at) == f->firsts) & (load_folded(at + f->middle) == f->middles) &
+			 (load_folded(at + f->last) == f->lasts));
+}
+
+/* Tests the STRIDE positions from `at` on. */
+static inline bool has_candidate(const struct filter *f, const uint8_t *at)
+{
+	const block_t hits = find_candidates(f, at) | find_candidates(f, at + sizeof(block_t));
 	uint64_t halves[2];
 
-	memcpy(&starts, at, sizeof(starts));
-	memcpy(&ends, at + len - 1, sizeof(ends));
-	hits = (block_t)(((starts | 0x20) == first) & ((ends | 0x20) == last));
 	memcpy(halves, &hits, sizeof(halves));
 	return (halves[0] | halves[1]) != 0;
 }
 
-/* Ignores the case of ASCII letters. */
+/* Like memmem(), but ignores the case of ASCII letters. It compares exactly only where the filter finds a candidate. */
 static bool contains_text(struct bytes in, const char *text, size_t len)
 {
-	size_t positions = in.len >= len ? in.len - len + 1 : 0;
+	const size_t positions = in.len >= len ? in.len - len + 1 : 0;
+	const block_t folded = (block_t){0} | CASE_BIT;
+	const struct filter f = {folded | (uint8_t)text[0], folded | (uint8_t)text[len / 2],
+		folded | (uint8_t)text[len - 1], len / 2, len - 1};
+	const uint8_t *tail;
 
-	for (size_t start = 0; start < positions; start += sizeof(block_t)) {
-		size_t end = start + sizeof(block_t);
-
-		if (end <= positions && !has_candidate(in.at + start, text, len))
-			continue;
-		for (size_t i = start; i < end && i < positions; i++)
-			if ((in.at[i] | 0x20) == ((uint8_t)text[0] | 0x20) &&
-				(in.at[i + len - 1] | 0x20) == ((uint8_t)text[len - 1] | 0x20) &&
-				strncasecmp((const char *)in.at + i, text, len) == 0)
-				return true;
-	}
-	return false;
+	if (positions < STRIDE)
+		return matches_at_any(in.at, positions, text, len);
+	tail = in.at + positions - STRIDE; /* it may overlap the stride before it */
+	for (const uint8_t *at = in.at; at < tail; at += STRIDE)
+		if (has_candidate(&f, at) && matches_at_any(at, STRIDE, text, len))
+			return true;
+	return has_candidate(&f, tail) && matches_at_any(tail, STRIDE, text, len);
 }
 
 /* Most messages do not match, and those are not parsed. */
@@ -88,60 +116,106 @@ static int add_match(struct letters_job *j, sqlite3_stmt *row)
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
+/* The statements of one search. */
+struct search {
+	sqlite3_stmt *rows;   /* number, raw and creation time of the candidates, newest first */
+	sqlite3_stmt *bodies; /* follows `rows` through the table of large messages */
+	sqlite3_stmt *match;  /* the whole row of a match */
+};
+
+static int prepare_search(struct letters_db *db, const struct letters_query *q, struct search *s)
+{
+	bool has_peer = !peer_id_is_none(&q->peer), is_one = q->is_talk && (has_peer || q->in_group);
+	char text[600];
+	int rc = is_one ? sqlite3_exec(db->handle, talk_index, NULL, NULL, NULL) : SQLITE_OK;
+
+	(void)snprintf(text, sizeof(text), "SELECT number,raw,at FROM messages WHERE number<?1%s%s%s ORDER BY number DESC",
+		q->what == LETTERS_DEAD ? " AND state=4" : "",
+		is_one ? " AND " TALK "=?2 AND " OF_PEOPLE : has_peer ? " AND peer=?2" : "", q->topic ? " AND topic=?3" : "");
+	if (rc == SQLITE_OK)
+		rc = sqlite3_prepare_v2(db->handle, text, -1, &s->rows, NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_prepare_v2(db->handle, "SELECT number,raw FROM bodies WHERE number<=?1 ORDER BY number DESC", -1,
+			&s->bodies, NULL);
+	(void)snprintf(text, sizeof(text), "SELECT " LETTERS_ROW " FROM messages WHERE number=?1 AND %s",
+		q->is_talk ? OF_PEOPLE : q->topic ? "1" : NOT_OF_DAEMONS);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_prepare_v2(db->handle, text, -1, &s->match, NULL);
+	if (rc != SQLITE_OK)
+		return rc;
+	(void)sqlite3_bind_int64(s->rows, 1, q->before > 0 ? q->before : INT64_MAX);
+	if (is_one && q->in_group)
+		(void)sqlite3_bind_blob(s->rows, 2, q->id.at, sizeof(q->id.at), SQLITE_STATIC);
+	else if (has_peer)
+		(void)sqlite3_bind_blob(s->rows, 2, q->peer.at, q->peer.len, SQLITE_STATIC);
+	if (q->topic)
+		(void)sqlite3_bind_text(s->rows, 3, q->topic, -1, SQLITE_STATIC);
+	return SQLITE_OK;
+}
+
+static struct bytes read_blob(sqlite3_stmt *row, int column)
+{
+	const void *at = sqlite3_column_blob(row, column);
+
+	return bytes_of(at, (size_t)sqlite3_column_bytes(row, column));
+}
+
+/* Reads the large message `number`. A join would descend the tree for every row; if the rows are consecutive, one
+ * step of the cursor is enough. `ret` is valid until the next call. */
+static int read_body(sqlite3_stmt *bodies, int64_t number, struct bytes *ret)
+{
+	int rc;
+
+	if (!sqlite3_stmt_busy(bodies) || sqlite3_column_int64(bodies, 0) != number + 1) {
+		(void)sqlite3_reset(bodies);
+		(void)sqlite3_bind_int64(bodies, 1, number);
+	}
+	rc = sqlite3_step(bodies);
+	if (rc == SQLITE_ROW && sqlite3_column_int64(bodies, 0) == number)
+		*ret = read_blob(bodies, 1);
+	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static int scan_rows(const struct search *s, struct letters_job *j)
+{
+	const struct letters_query *q = &j->query;
+	size_t scanned = 0;
+	int rc;
+
+	while ((rc = sqlite3_step(s->rows)) == SQLITE_ROW) {
+		struct bytes raw;
+
+		if (j->answer.count == q->limit || scanned++ == LETTERS_LOOK_MAX || j->bytes.len > MESSAGE_BYTES_MAX) {
+			j->answer.more = true;
+			return SQLITE_OK;
+		}
+		j->answer.last = sqlite3_column_int64(s->rows, 0);
+		if (q->since_ms && sqlite3_column_int64(s->rows, 2) < q->since_ms)
+			continue; /* a message that arrived late can lie between newer ones */
+		raw = read_blob(s->rows, 1);
+		rc = raw.len ? SQLITE_OK : read_body(s->bodies, j->answer.last, &raw);
+		if (rc == SQLITE_OK && fits(q, raw))
+			rc = add_match(j, s->match);
+		if (rc != SQLITE_OK)
+			return rc;
+	}
+	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
 /* Newest first. A search for a text or a group looks at LETTERS_LOOK_MAX and says where it stopped. */
 int letters_search(struct letters_db *db, struct letters_job *j)
 {
-	const struct letters_query *q = &j->query;
-	bool has_peer = !peer_id_is_none(&q->peer), is_one = q->is_talk && (has_peer || q->in_group);
-	char text[600];
-	sqlite3_stmt *row, *match;
-	size_t looked = 0;
-	int rc = is_one ? sqlite3_exec(db->handle, talk_index, NULL, NULL, NULL) : SQLITE_OK;
+	struct search s = {0};
+	int rc = prepare_search(db, &j->query, &s);
 
-	if (rc != SQLITE_OK)
-		return rc;
-	(void)snprintf(text, sizeof(text),
-		"SELECT number,coalesce(bodies.raw,messages.raw),at FROM messages LEFT JOIN bodies USING(number) "
-		"WHERE number<?1%s%s%s ORDER BY number DESC",
-		q->what == LETTERS_DEAD ? " AND state=4" : "",
-		is_one ? " AND " TALK "=?2 AND " OF_PEOPLE : has_peer ? " AND peer=?2" : "", q->topic ? " AND topic=?3" : "");
-	rc = sqlite3_prepare_v2(db->handle, text, -1, &row, NULL);
-	if (rc != SQLITE_OK)
-		return rc;
-	(void)snprintf(text, sizeof(text), "SELECT " LETTERS_ROW " FROM messages WHERE number=?1 AND %s",
-		q->is_talk ? OF_PEOPLE : q->topic ? "1" : NOT_OF_DAEMONS);
-	rc = sqlite3_prepare_v2(db->handle, text, -1, &match, NULL);
-	if (rc != SQLITE_OK) {
-		sqlite3_finalize(row);
-		return rc;
-	}
-	(void)sqlite3_bind_int64(row, 1, q->before > 0 ? q->before : INT64_MAX);
-	if (is_one && q->in_group)
-		(void)sqlite3_bind_blob(row, 2, q->id.at, sizeof(q->id.at), SQLITE_STATIC);
-	else if (has_peer)
-		(void)sqlite3_bind_blob(row, 2, q->peer.at, q->peer.len, SQLITE_STATIC);
-	if (q->topic)
-		(void)sqlite3_bind_text(row, 3, q->topic, -1, SQLITE_STATIC);
-	j->rows = xcalloc(q->limit, sizeof(*j->rows));
-	while ((rc = sqlite3_step(row)) == SQLITE_ROW) {
-		struct bytes raw;
-
-		if (j->answer.count == q->limit || looked++ == LETTERS_LOOK_MAX || j->bytes.len > MESSAGE_BYTES_MAX) {
-			j->answer.more = true;
-			break;
-		}
-		j->answer.last = sqlite3_column_int64(row, 0);
-		if (sqlite3_column_int64(row, 2) < q->since_ms)
-			continue; /* a message that arrived late can lie between newer ones */
-		raw.at = sqlite3_column_blob(row, 1);
-		raw.len = (size_t)sqlite3_column_bytes(row, 1);
-		if (fits(q, raw) && (rc = add_match(j, match)) != SQLITE_OK)
-			break;
-	}
-	sqlite3_finalize(match);
-	sqlite3_finalize(row);
+	j->rows = xcalloc(j->query.limit, sizeof(*j->rows));
+	if (rc == SQLITE_OK)
+		rc = scan_rows(&s, j);
+	sqlite3_finalize(s.match);
+	sqlite3_finalize(s.bodies);
+	sqlite3_finalize(s.rows);
 	letters_place_rows(j);
-	return rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : rc;
+	return rc;
 }
 
 /* By the indexes alone, but for one row of each conversation. */

@@ -396,6 +396,35 @@ static void history_has_pages(void **state)
 	assert_string_equal(answer.bodies[0], "body 6");
 }
 
+/* Small and large messages alternate irregularly, and the text moves through every offset of a stride. */
+static void search_finds_a_text_at_every_offset(void **state)
+{
+	static const size_t sizes[] = {0, 40, LETTERS_APART_BYTES, LETTERS_APART_BYTES + 1, LETTERS_APART_BYTES + 2};
+	enum { COUNT = 200 };
+
+	(void)state;
+	for (unsigned i = 0; i < COUNT; i++) {
+		struct message m = {.id = id_of(i), .from = bob, .to = i % 4 ? bob : eve, .created_ms = NOW_MS,
+			.expires_ms = NOW_MS + MESSAGE_LIFE_MS_MIN};
+		char body[2 * LETTERS_APART_BYTES];
+		struct buf raw = BUF_INIT;
+		int len = snprintf(body, sizeof(body), "%*s%s%*s", (int)(sizes[i % 5] + i / 5), "",
+			i % 2 ? "NxeDlE [" : "NeeDlE [", (int)(i % 3 * 20), "");
+
+		m.body = bytes_of(body, (size_t)len);
+		assert_ok(message_print(&raw, &m));
+		letters_put(letters, true, &m, &raw, NOW_MS, true, NULL, NULL);
+	}
+	ask((struct letters_query){.what = LETTERS_HISTORY, .text = "nEedle [", .limit = COUNT});
+	assert_int_equal(answer.count, COUNT / 2);
+	ask((struct letters_query){.what = LETTERS_HISTORY, .text = "nEedle [", .limit = COUNT, .peer = eve});
+	assert_int_equal(answer.count, COUNT / 4);
+	ask((struct letters_query){.what = LETTERS_HISTORY, .text = "[", .limit = COUNT});
+	assert_int_equal(answer.count, COUNT);
+	ask((struct letters_query){.what = LETTERS_HISTORY, .text = "needle {"}); /* differs in the case bit only */
+	assert_int_equal(answer.count, 0);
+}
+
 static void what_people_write_stands_apart(void **state)
 {
 	(void)state;
@@ -613,6 +642,57 @@ static void history_has_a_size(void **state)
 	assert_int_equal(large_ones(), 0);
 }
 
+/* Receives and reads message `n`. Returns false if it was recognised as a duplicate. */
+static bool receive_command(unsigned n, int64_t created_ms)
+{
+	const struct message m = {.id = id_of(n), .from = bob, .to = person_id(0x11), .topic = BYTES_LIT("deploy"),
+		.created_ms = created_ms, .expires_ms = created_ms + MESSAGE_LIFE_MS_MAX};
+	struct buf raw = BUF_INIT;
+
+	assert_ok(message_print(&raw, &m));
+	letters_put(letters, false, &m, &raw, NOW_MS, false, on_answer, NULL);
+	await();
+	assert_ok(answer.err);
+	if (!answer.is_new)
+		return false;
+	assert_ok(mark(n, false, LETTER_READ));
+	return true;
+}
+
+static void run_retention(int64_t now_ms)
+{
+	letters_age(letters, now_ms, on_answer, NULL);
+	await();
+	assert_ok(answer.err);
+}
+
+static void a_deleted_command_is_a_duplicate_until_it_expires(void **state)
+{
+	const int64_t deleted_ms = NOW_MS + LETTERS_KNOWN_MS + 1, future_ms = NOW_MS + 100 * MESSAGE_LIFE_MS_MAX;
+
+	(void)state;
+	letters_free(letters);
+	limits.total_bytes = 1000; /* less than an empty database */
+	open_them();
+	assert_true(receive_command(1, NOW_MS));
+	assert_true(receive_command(2, future_ms));
+	run_retention(deleted_ms);
+	ask((struct letters_query){.what = LETTERS_HISTORY});
+	assert_int_equal(answer.count, 0);
+	assert_false(receive_command(1, NOW_MS));
+	letters_free(letters);
+	open_them();
+	assert_false(receive_command(1, NOW_MS));
+	run_retention(NOW_MS + MESSAGE_LIFE_MS_MAX - 1);
+	assert_false(receive_command(1, NOW_MS));
+	run_retention(NOW_MS + MESSAGE_LIFE_MS_MAX);
+	assert_true(receive_command(1, NOW_MS)); /* the store's caller rejects it as expired */
+	/* A sender's wrong clock cannot make a tombstone permanent. */
+	assert_false(receive_command(2, future_ms));
+	run_retention(deleted_ms + MESSAGE_LIFE_MS_MAX);
+	assert_true(receive_command(2, future_ms));
+}
+
 static char kept[64];
 
 static void on_kept(void *arg, const struct letters_answer *a)
@@ -806,6 +886,7 @@ int main(void)
 		T(many_at_once_are_as_one_by_one),
 		T(a_receiver_can_have_too_much),
 		T(history_has_pages),
+		T(search_finds_a_text_at_every_offset),
 		T(what_people_write_stands_apart),
 		T(a_group_is_a_conversation_of_its_own),
 		T(receipts_wait_and_are_no_history),
@@ -817,6 +898,7 @@ int main(void)
 		T(what_another_one_has_still_waits),
 		T(not_too_much_is_kept_for_others),
 		T(history_has_a_size),
+		T(a_deleted_command_is_a_duplicate_until_it_expires),
 		T(records_last_and_have_one_value),
 		T(a_damaged_file_is_moved_aside),
 		T(one_of_an_earlier_program_opens_whole),
