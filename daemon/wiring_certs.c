@@ -30,7 +30,7 @@ void node_configure_autotls(struct node *n, bool is_changed)
 {
 	const struct autotls_opts opts = {.config = n->config, .data_dir = n->paths.data_dir, .identity = n->key.pair,
 		.has_tcp = node_speaks(n, NET_TCP), .self = n->self, .reach = n->reach, .wss = n->wss,
-		.https = {.loop = n->loop, .dns = n->dns, .authorities = node_authorities, .arg = n}};
+		.loop = n->loop, .dns = n->dns, .authorities = node_authorities, .arg = n};
 
 	autotls_free(n->autotls);
 	n->autotls = NULL; /* autotls_new() may call back into the node */

@@ -117,6 +117,8 @@ void autotls_free(struct autotls *t)
 
 struct autotls *autotls_new(const struct autotls_opts *opts)
 {
+	const struct fetcher_opts https = {.loop = opts->loop, .dns = opts->dns, .authorities = opts->authorities,
+		.arg = opts->arg};
 	struct autotls *t;
 	struct url broker;
 	struct peer_id id;
@@ -127,9 +129,9 @@ struct autotls *autotls_new(const struct autotls_opts *opts)
 	}
 	t = xcalloc(1, sizeof(*t));
 	t->opts = *opts;
-	t->loop = opts->https.loop;
+	t->loop = opts->loop;
 	t->timer = TIMER(autotls_on_timer, t);
-	t->fetcher = fetcher_new(&opts->https);
+	t->fetcher = fetcher_new(&https);
 	key_pair_peer_id(opts->identity, &id);
 	/* config_check() has verified that the URL contains a domain. */
 	(void)url_parse(bytes_str(opts->config->auto_tls.broker), &broker);

@@ -9,7 +9,6 @@
 #define P2POS_CERTS_AUTOTLS_H
 
 #include "daemon/certs/wss.h"
-#include "daemon/io/fetch.h"
 #include "daemon/nat/reachability.h"
 
 #define AUTOTLS_CHECKS_MAX 12 /* results of one probe; further addresses are not checked */
@@ -17,6 +16,7 @@
 enum autotls_step { AUTOTLS_REACHABILITY, AUTOTLS_ORDER, AUTOTLS_REGISTRATION, AUTOTLS_CERTIFICATE, AUTOTLS_STEPS };
 
 struct autotls;
+struct dns;
 
 /* All pointers are borrowed and must outlive the module. */
 struct autotls_opts {
@@ -27,7 +27,10 @@ struct autotls_opts {
 	struct self *self;
 	struct reach *reach;
 	struct wss *wss;
-	struct fetcher_opts https; /* its loop and resolver also serve timers and DNS checks */
+	struct loop *loop;
+	struct dns *dns;
+	struct web_cert *(*authorities)(void *arg); /* the trusted CAs, as in struct fetcher_opts */
+	void *arg;
 };
 
 /* The texts are borrowed until the next loop iteration; "" means none. */

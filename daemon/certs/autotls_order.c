@@ -176,7 +176,7 @@ static void look_at_record(struct autotls *t)
 	int err;
 
 	(void)snprintf(name, sizeof(name), "_acme-challenge.%s", t->zone);
-	err = dns_ask(t->opts.https.dns, DNS_TXT, name, on_record, t, &t->query);
+	err = dns_ask(t->opts.dns, DNS_TXT, name, on_record, t, &t->query);
 	if (err)
 		look_again(t, err_text(err));
 }

@@ -4,6 +4,7 @@
 #define P2POS_CERTS_AUTOTLS_PRIVATE_H
 
 #include "daemon/certs/autotls.h"
+#include "daemon/io/fetch.h"
 #include "proto/autotls/acme.h"
 #include "proto/autotls/broker.h"
 #include "proto/autotls/names.h"

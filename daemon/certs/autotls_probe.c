@@ -136,7 +136,7 @@ static void probe_name(struct autotls_probe *p, const char *what, const char *la
 	x = begin(p, what, name);
 	if (ip)
 		x->wanted = *ip;
-	err = dns_ask(p->of->opts.https.dns, !ip ? DNS_TXT : ip->family == 4 ? DNS_A : DNS_AAAA, name, ip ? on_addrs : on_text, x,
+	err = dns_ask(p->of->opts.dns, !ip ? DNS_TXT : ip->family == 4 ? DNS_A : DNS_AAAA, name, ip ? on_addrs : on_text, x,
 		&x->query);
 	if (err)
 		answered(x, false, err_text(err));
