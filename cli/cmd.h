@@ -17,8 +17,8 @@ void status_print_node(struct cli *c, const json_t *status);
 void status_print_members(struct cli *c, const json_t *members);
 void status_print_pending(const json_t *status, const char *before);
 /* cmd_nodes.c */
-int show_nodes(struct cli *c);
-void print_silent(const json_t *node); /* why one of `status.nodes` told nothing, if so */
+int status_show_cluster(struct cli *c);
+void timeline_print_unreachable(const json_t *node); /* why one of `status.nodes` told nothing, if so */
 int cmd_health(struct cli *c);
 int cmd_can(struct cli *c);
 /* Would a majority stay while this node is away? Members that are drained count as gone. 0 with the reason,

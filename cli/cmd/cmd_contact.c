@@ -55,7 +55,7 @@ static void print_one(struct cli *c, json_t *r)
 		json_is_true(json_object_get(o, "verified")) ? "verified" : "not verified yet");
 	msg_print_key(o);
 	if (json_is_string(notes)) {
-		shown(&text, bytes_of(json_string_value(notes), json_string_length(notes)), true);
+		escape_text(&text, bytes_of(json_string_value(notes), json_string_length(notes)), true);
 		printf("\n%s\n", buf_cstr(&text));
 	}
 	buf_deinit(&text);

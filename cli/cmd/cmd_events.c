@@ -18,7 +18,7 @@ static void print_value(const json_t *v)
 	char *text = json_is_string(v) ? NULL : json_dumps(v, JSON_COMPACT | JSON_ENCODE_ANY);
 	struct buf safe = BUF_INIT;
 
-	shown(&safe, bytes_str(text ? text : json_string_value(v)), false);
+	escape_text(&safe, bytes_str(text ? text : json_string_value(v)), false);
 	fputs(buf_cstr(&safe), stdout);
 	buf_deinit(&safe);
 	free(text);
@@ -129,7 +129,7 @@ static void print_sentences(struct cli *c, const json_t *events)
 	char reason[32];
 
 	(void)rpc_try(c, "node.status", NULL, 0, &names.status, reason); /* without it, ids stand for the names */
-	story_print_days(c, &names, events);
+	timeline_print_days(c, &names, events);
 	top_deinit(&names);
 }
 
@@ -171,9 +171,9 @@ int cmd_timeline(struct cli *c)
 		json_decref(params);
 		return code;
 	}
-	json_object_set_new(params, "limit", json_integer(limit ? strtoll(limit, NULL, 10) : STORY_LIMIT));
+	json_object_set_new(params, "limit", json_integer(limit ? strtoll(limit, NULL, 10) : TIMELINE_EVENTS_MAX));
 	if (cli_given(c, "cluster") || c->argc > 0)
-		return story_show(c, params);
+		return timeline_show(c, params);
 	code = rpc_call(c, "timeline.get", params, 0, &r);
 	return code ? code : out_result(c, r, CLI_OK, print_timeline);
 }

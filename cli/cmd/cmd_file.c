@@ -38,7 +38,7 @@ static void describe_received(const struct sending *s, const json_t *m, struct b
 	(void)buf_put_str(out, "received");
 	if (stored && strcmp(stored, s->name) != 0) {
 		(void)buf_put_str(out, " as ");
-		shown(out, bytes_str(stored), false);
+		escape_text(out, bytes_str(stored), false);
 	} else if (!stored && s->is_directory) {
 		(void)buf_put_str(out, " as a tar archive: this node's version does not unpack directories");
 	}
@@ -56,7 +56,7 @@ static void tell(struct sending *s, json_t *m, const char *state, const char *re
 		return;
 	progress_clear(&s->shown);
 	if (s->is_one_of_several) {
-		shown(&why, bytes_str(s->name), false);
+		escape_text(&why, bytes_str(s->name), false);
 		(void)buf_put_str(&why, ": ");
 	}
 	if (strcmp(state, "read") == 0)
@@ -64,7 +64,7 @@ static void tell(struct sending *s, json_t *m, const char *state, const char *re
 	else if (strcmp(state, "pending") == 0)
 		(void)buf_put_str(&why, "offline; it will receive the file when it returns");
 	else if (reason)
-		shown(&why, bytes_str(reason), false);
+		escape_text(&why, bytes_str(reason), false);
 	printf("%s: %s\n", out_who(s->c, m, "peer_id", who), buf_cstr(&why));
 	(void)fflush(stdout);
 	buf_deinit(&why);
@@ -157,7 +157,7 @@ static void draw(struct sending *s)
 		return;
 	json_array_foreach(json_object_get(s->result, "messages"), i, m)
 		if (is_open(m))
-			progress_row(&s->shown, out_first(s->c, m, "peer_id", who), (uint64_t)out_number(m, "bytes"), s->size);
+			progress_add_row(&s->shown, out_first(s->c, m, "peer_id", who), (uint64_t)out_number(m, "bytes"), s->size);
 	progress_draw(&s->shown);
 }
 
@@ -357,7 +357,7 @@ static const char *state_of(const json_t *m, const json_t *file, struct buf *to)
 
 	buf_reset(to);
 	if (strcmp(state, "ended") == 0)
-		shown(to, bytes_str(out_text(file, "reason")), false);
+		escape_text(to, bytes_str(out_text(file, "reason")), false);
 	else if (strcmp(state, "moves") == 0)
 		(void)buf_printf(to, "%d %%", (int)(out_number(file, "there") * 100 / (out_number(file, "size") + 1)));
 	else
@@ -387,15 +387,15 @@ static void print_list(struct cli *c, json_t *r)
 		char no[24], age[32], who[OUT_WHO_SIZE], last[OUT_WHO_SIZE], size[32];
 
 		buf_reset(&name);
-		shown(&name, bytes_str(out_text(file, "name")), false);
+		escape_text(&name, bytes_str(out_text(file, "name")), false);
 		if (c->tty && stored && strcmp(stored, out_text(file, "name")) != 0) {
 			(void)buf_put_str(&name, " -> ");
-			shown(&name, bytes_str(stored), false);
+			escape_text(&name, bytes_str(stored), false);
 		}
 		(void)snprintf(no, sizeof(no), "%lld", out_number(m, "number"));
 		out_table_row(t, (const char *const[]){no, out_age(out_text(m, "created_at"), age),
 					 strcmp(out_text(m, "direction"), "out") == 0 ? "to" : "from", out_first(c, m, "peer_id", who),
-					 state_of(m, file, &state), progress_amount((uint64_t)out_number(file, "size"), size), buf_cstr(&name),
+					 state_of(m, file, &state), progress_format_bytes((uint64_t)out_number(file, "size"), size), buf_cstr(&name),
 					 out_last(c, m, "peer_id", last)});
 	}
 	out_table_print(t);

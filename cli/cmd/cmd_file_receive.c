@@ -236,7 +236,7 @@ static int await(struct cli *c, const json_t *offer, json_t **ret)
 		if (is_ours && !c->timeout_ms)
 			until = cli_clock_ms() + patience;
 		if (is_ours && progress_is_due(&shown)) {
-			progress_row(&shown, out_text(offer, "name"), (uint64_t)out_number(e, "bytes"), (uint64_t)out_number(offer, "size"));
+			progress_add_row(&shown, out_text(offer, "name"), (uint64_t)out_number(e, "bytes"), (uint64_t)out_number(offer, "size"));
 			progress_draw(&shown);
 		}
 		json_decref(e);
@@ -251,10 +251,10 @@ static void print_taken(struct cli *c, json_t *r)
 	char who[OUT_WHO_SIZE];
 
 	if (json_is_string(json_object_get(r, "path"))) {
-		shown(&text, bytes_str(out_text(r, "path")), false);
+		escape_text(&text, bytes_str(out_text(r, "path")), false);
 		printf("%s\n", buf_cstr(&text));
 	} else {
-		shown(&text, bytes_str(out_text(r, "name")), false);
+		escape_text(&text, bytes_str(out_text(r, "name")), false);
 		printf("%s will arrive in this node's inbox when %s is online\n",
 			buf_cstr(&text), out_who(c, r, "peer_id", who));
 	}

@@ -187,7 +187,7 @@ static void print_value(struct cli *c, json_t *r)
 		return;
 	}
 	if (c->tty)
-		shown(&text, bytes_str(value), true);
+		escape_text(&text, bytes_str(value), true);
 	printf("%s\n", c->tty ? buf_cstr(&text) : value);
 	buf_deinit(&text);
 }

@@ -59,7 +59,7 @@ static const char *first_line(const json_t *m, struct buf *to)
 			len--;
 		line = bytes_head(line, len);
 	}
-	shown(to, line, false);
+	escape_text(to, line, false);
 	if ((long long)line.len < out_number(m, "size") && !(end && line.len + 1 == (size_t)out_number(m, "size")))
 		(void)buf_put_str(to, "...");
 	return buf_cstr(to);
@@ -146,7 +146,7 @@ void msg_print(struct cli *c, const json_t *m)
 		printf("Reply to  %s\n", out_text(m, "in_reply_to"));
 	if (msg_body(m, &body))
 		buf_reset(&body); /* the daemon made it: it is base64 */
-	shown(&text, buf_bytes(&body), true);
+	escape_text(&text, buf_bytes(&body), true);
 	printf("\n%s%s", buf_cstr(&text), text.len && text.data[text.len - 1] == '\n' ? "" : "\n");
 	buf_deinit(&text);
 	buf_deinit(&body);

@@ -27,7 +27,7 @@ struct chat {
 	bool is_group;
 	int name_width;
 	char copy[48];  /* the last one of ours to a group, but for the end of its id: each member has its own */
-	struct typed line;
+	struct line_editor line;
 	long long last;     /* number of the newest one that was looked at */
 	long long waiting;  /* of ours, not delivered */
 	int64_t sent_at;
@@ -49,7 +49,7 @@ static void draw(struct chat *h)
 	else if (h->waiting && cli_clock_ms() - h->sent_at >= LATE_MS)
 		(void)snprintf(label, sizeof(label), "(%lld not delivered yet) > ", h->waiting);
 	(void)buf_put_str(&h->out, "\r\033[K"); /* no maximum, cannot fail */
-	typed_draw(&h->line, label, width, &h->out);
+	line_editor_draw(&h->line, label, width, &h->out);
 	(void)screen_write(buf_bytes(&h->out)); /* who has gone away is noticed where keys are read */
 	buf_reset(&h->out);
 }
@@ -84,8 +84,8 @@ static void show(struct chat *h, const json_t *m)
 		buf_reset(&body); /* the daemon made it: it is base64 */
 	while (body.len && body.data[body.len - 1] == '\n')
 		buf_truncate(&body, body.len - 1);
-	shown(&text, buf_bytes(&body), true);
-	typed_wrap(buf_bytes(&text), h->name_width + 8, width, &h->out);
+	escape_text(&text, buf_bytes(&body), true);
+	line_editor_wrap(buf_bytes(&text), h->name_width + 8, width, &h->out);
 	(void)buf_put_str(&h->out, "\n");
 	buf_deinit(&text);
 	buf_deinit(&body);
@@ -216,10 +216,10 @@ static bool on_keys(struct chat *h)
 	struct bytes in = bytes_of(keys, n > 0 ? (size_t)n : 0);
 
 	while (in.len) {
-		switch (typed_take(&h->line, &in)) {
-		case TYPED_MORE: break;
-		case TYPED_END: return false;
-		case TYPED_LINE:
+		switch (line_editor_feed(&h->line, &in)) {
+		case LINE_EDITOR_MORE: break;
+		case LINE_EDITOR_EOF: return false;
+		case LINE_EDITOR_LINE:
 			if (h->line.text.len)
 				send_line(h);
 		}
@@ -280,7 +280,7 @@ static int find(struct chat *h)
 
 int cmd_msg_chat(struct cli *c)
 {
-	struct chat h = {.c = c, .line.text = BUF_WITH_MAX(TYPED_MAX), .out = BUF_INIT};
+	struct chat h = {.c = c, .line.text = BUF_WITH_MAX(LINE_EDITOR_MAX), .out = BUF_INIT};
 	time_t now = (time_t)cli_now().sec;
 	struct tm today = {0};
 	int code;

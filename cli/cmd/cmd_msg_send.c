@@ -264,7 +264,7 @@ static void describe_result(const json_t *m, struct buf *out)
 		separator = ": ";
 	if (json_string_length(answer)) {
 		(void)buf_put_str(out, separator);
-		shown(out, bytes_of(json_string_value(answer), json_string_length(answer)), true);
+		escape_text(out, bytes_of(json_string_value(answer), json_string_length(answer)), true);
 	}
 	while (out->len && out->data[out->len - 1] == '\n')
 		buf_truncate(out, out->len - 1);
@@ -346,7 +346,7 @@ static json_t *output_to_json(struct bytes output)
 	if (text_is_utf8(output))
 		(void)buf_put(&text, output);
 	else
-		shown(&text, output, true);
+		escape_text(&text, output, true);
 	value = json_stringn(buf_cstr(&text), text.len);
 	buf_deinit(&text);
 	return value ? value : json_string("(no text)");

@@ -234,7 +234,7 @@ static int show_status(struct cli *c)
 	int code;
 
 	if (cli_given(c, "cluster"))
-		return show_nodes(c);
+		return status_show_cluster(c);
 	code = rpc_call(c, "node.status", NULL, 0, &r);
 	return code ? code : out_result(c, r, CLI_OK, print_status);
 }

@@ -9,17 +9,17 @@
 #include "cli/ui/out.h"
 #include "cli/ui/top.h"
 
-#define ANSWER_MS 12000 /* the daemon gives up after 8 s */
+#define RESPONSE_TIMEOUT_MS 12000 /* the daemon gives up after 8 s */
 
 static const char *hash_of(const json_t *node)
 {
 	return json_string_value(json_object_get(json_object_get(node, "snapshot"), "hash"));
 }
 
-static const char *text_of_error(const char *word)
+static const char *describe_error(const char *code)
 {
 	static const struct {
-		const char *word, *text;
+		const char *code, *text;
 	} errors[] = {
 		{"not_connected", "not connected"},
 		{"unsupported", "its version does not support this query"},
@@ -28,19 +28,19 @@ static const char *text_of_error(const char *word)
 	};
 
 	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
-		if (strcmp(errors[i].word, word) == 0)
+		if (strcmp(errors[i].code, code) == 0)
 			return errors[i].text;
-	return word;
+	return code;
 }
 
-void print_silent(const json_t *node)
+void timeline_print_unreachable(const json_t *node)
 {
 	const char *error = json_string_value(json_object_get(node, "error"));
 	const char *seen = json_string_value(json_object_get(node, "last_seen_at"));
 	char id[TOP_ID_SIZE], age[32];
 
 	if (error)
-		printf("%s did not report: %s, %s%s\n", top_name(node, id), text_of_error(error),
+		printf("%s did not report: %s, %s%s\n", top_name(node, id), describe_error(error),
 			seen ? "last seen " : "never seen", seen ? out_age(seen, age) : "");
 }
 
@@ -81,30 +81,30 @@ static void print_nodes(struct cli *c, json_t *r)
 	json_t *members = json_pack("{s:O}", "members", nodes);
 	const struct top names = {.status = members};
 	struct out_table *t = out_table_new(c, headings);
-	bool differ = false, all_well = true;
+	bool differ = false, all_healthy = true;
 	size_t i;
 
 	json_array_foreach(nodes, i, n) {
 		add_row(c, t, n);
 		differ = differ || (first && hash_of(n) && strcmp(first, hash_of(n)) != 0);
-		all_well = all_well && strcmp(out_text(n, "state"), "healthy") == 0;
+		all_healthy = all_healthy && strcmp(out_text(n, "state"), "healthy") == 0;
 	}
 	out_table_print(t);
-	if (!all_well)
+	if (!all_healthy)
 		putchar('\n');
 	json_array_foreach(nodes, i, n) {
 		print_reason(&names, n);
-		print_silent(n);
+		timeline_print_unreachable(n);
 	}
 	if (differ)
 		printf("\nThe members do not all have the same membership snapshot.\n");
 	json_decref(members);
 }
 
-int show_nodes(struct cli *c)
+int status_show_cluster(struct cli *c)
 {
 	json_t *r;
-	int code = rpc_call(c, "status.nodes", NULL, ANSWER_MS, &r);
+	int code = rpc_call(c, "status.nodes", NULL, RESPONSE_TIMEOUT_MS, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print_nodes);
 }

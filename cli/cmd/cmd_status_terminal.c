@@ -138,13 +138,13 @@ static void print_events(const struct top *t)
 	for (size_t i = json_array_size(t->events); i-- > 0 && shown < EVENTS_SHOWN;) {
 		const json_t *e = json_array_get(t->events, i);
 		struct buf text = BUF_INIT;
-		char at[TOP_MOMENT_SIZE], lead[TOP_MOMENT_SIZE + 2];
+		char at[TOP_EVENT_TIME_SIZE], lead[TOP_EVENT_TIME_SIZE + 2];
 
 		if (!top_put_event(t, e, &text))
 			continue;
 		if (shown++ == 0)
 			printf("\nRECENT EVENTS\n");
-		(void)snprintf(lead, sizeof(lead), "%-10s", top_moment(t, e, at));
+		(void)snprintf(lead, sizeof(lead), "%-10s", top_format_event_time(t, e, at));
 		print_text(lead, &text);
 	}
 }

@@ -18,40 +18,40 @@
 #include "proto/rpc/jsonrpc.h"
 
 #define INTERVAL_MS 1000 /* between two questions while nothing happens */
-#define NEWS_MS	    200  /* and when something has happened */
+#define EVENT_DELAY_MS	    200  /* and when something has happened */
 #define COST_SHARE  20   /* the daemon works for us at most one part in so many of its time */
-#define REST_MAX_MS 5000 /* but a daemon that stood still for a while is asked again as soon as that */
-#define SILENCE_MS  3000 /* without an answer that is said */
-#define AGAIN_MS    500  /* between two tries to reach a daemon that is gone */
+#define BACKOFF_MAX_MS 5000 /* but a daemon that stood still for a while is asked again as soon as that */
+#define UNRESPONSIVE_MS  3000 /* without an answer that is said */
+#define RECONNECT_MS    500  /* between two tries to reach a daemon that is gone */
 #define KEYS_MAX    32   /* in one turn */
 #define EVENTS_SHOWN 50  /* of the history, at the start */
 
-enum question {
-	ASK_STATUS, ASK_EXPLAIN, ASK_LEASES, ASK_SERVICES, ASK_MEMBER, ASK_TIMELINE, ASK_PEERS, ASK_EVENTS, QUESTIONS
+enum query {
+	QUERY_STATUS, QUERY_EXPLAIN, QUERY_LEASES, QUERY_SERVICES, QUERY_MEMBER, QUERY_TIMELINE, QUERY_PEERS, QUERY_EVENTS, QUERY_COUNT
 };
 
 struct view {
 	struct cli *c;
 	struct top top;
 	struct canvas shown; /* on the terminal; without cells: nothing of ours */
-	struct canvas_look look;
+	struct canvas_caps caps;
 	int signals;
 	int64_t interval_ms;
-	long long asked[QUESTIONS]; /* the numbers of the questions without an answer; 0: none */
-	int64_t asked_at, answered_at, ask_at; /* ms */
+	long long pending[QUERY_COUNT]; /* the numbers of the questions without an answer; 0: none */
+	int64_t sent_at, answered_at, refresh_at; /* ms */
 	int64_t cost_ms;   /* what the last answers took the daemon */
-	int64_t wanted_ms; /* to ask again so long after them; 0: a key asks, at once */
+	int64_t delay_ms; /* to ask again so long after them; 0: a key asks, at once */
 	int code;      /* to end with; -1: goes on */
 };
 
 /* Asks again `ms` after the last answers, or sooner if that is planned already; later where the daemon took long to
  * answer. What comes up while answers are awaited counts from them on. */
-static void plan(struct view *v, int64_t ms)
+static void schedule_refresh(struct view *v, int64_t ms)
 {
-	int64_t rest = v->cost_ms * COST_SHARE < REST_MAX_MS ? v->cost_ms * COST_SHARE : REST_MAX_MS;
+	int64_t backoff = v->cost_ms * COST_SHARE < BACKOFF_MAX_MS ? v->cost_ms * COST_SHARE : BACKOFF_MAX_MS;
 
-	v->wanted_ms = ms < v->wanted_ms ? ms : v->wanted_ms;
-	v->ask_at = v->wanted_ms == 0 ? 0 : v->answered_at + (rest > v->wanted_ms ? rest : v->wanted_ms);
+	v->delay_ms = ms < v->delay_ms ? ms : v->delay_ms;
+	v->refresh_at = v->delay_ms == 0 ? 0 : v->answered_at + (backoff > v->delay_ms ? backoff : v->delay_ms);
 }
 
 /* ---- the terminal ---- */
@@ -72,7 +72,7 @@ static void draw(struct view *v)
 	screen_size(&width, &height);
 	canvas_init(&fresh, width, height);
 	top_draw(&v->top, &fresh);
-	canvas_paint(&fresh, v->shown.cells ? &v->shown : NULL, v->look, &out);
+	canvas_paint(&fresh, v->shown.cells ? &v->shown : NULL, v->caps, &out);
 	canvas_deinit(&v->shown);
 	v->shown = fresh;
 	if (!screen_write(buf_bytes(&out)))
@@ -82,20 +82,20 @@ static void draw(struct view *v)
 
 static void on_keys(struct view *v)
 {
-	int keys[KEYS_MAX], count = screen_keys(keys, KEYS_MAX);
+	int keys[KEYS_MAX], count = screen_read_keys(keys, KEYS_MAX);
 
 	if (count < 0)
 		v->code = 128 + SIGHUP;
 	for (int i = 0; i < count; i++)
-		switch (top_key(&v->top, keys[i])) {
+		switch (top_handle_key(&v->top, keys[i])) {
 		case TOP_NOTHING: break;
 		case TOP_QUIT: v->code = CLI_OK; return;
-		case TOP_REFRESH: plan(v, 0); break;
+		case TOP_REFRESH: schedule_refresh(v, 0); break;
 		case TOP_REPAINT: repaint(v); break;
 		}
 }
 
-static void take_over(struct view *v)
+static void reopen_screen(struct view *v)
 {
 	screen_close();
 	if (screen_open())
@@ -114,9 +114,9 @@ static void on_signal(struct view *v)
 	case SIGTSTP:
 		screen_close();
 		(void)raise(SIGSTOP);
-		take_over(v);
+		reopen_screen(v);
 		break;
-	case SIGCONT: take_over(v); break;
+	case SIGCONT: reopen_screen(v); break;
 	default: v->code = 128 + (int)s.ssi_signo;
 	}
 }
@@ -125,80 +125,80 @@ static void on_signal(struct view *v)
 
 static bool is_waiting(const struct view *v)
 {
-	for (int i = 0; i < QUESTIONS; i++)
-		if (v->asked[i])
+	for (int i = 0; i < QUERY_COUNT; i++)
+		if (v->pending[i])
 			return true;
 	return false;
 }
 
-static void lose(struct view *v)
+static void drop_connection(struct view *v)
 {
 	rpc_close(v->c);
-	memset(v->asked, 0, sizeof(v->asked));
-	v->ask_at = cli_clock_ms() + AGAIN_MS;
+	memset(v->pending, 0, sizeof(v->pending));
+	v->refresh_at = cli_clock_ms() + RECONNECT_MS;
 }
 
-static bool ask(struct view *v, enum question q, const char *method, json_t *take_params)
+static bool send_query(struct view *v, enum query q, const char *method, json_t *take_params)
 {
-	return rpc_ask(v->c, method, take_params, &v->asked[q]) == 0;
+	return rpc_ask(v->c, method, take_params, &v->pending[q]) == 0;
 }
 
 /* All that the view shows. After a pause or a new connection the history, too, for what was missed. */
-static void ask_all(struct view *v, bool is_new)
+static void send_queries(struct view *v, bool is_new)
 {
 	bool ok = true;
 
-	v->asked_at = cli_clock_ms();
-	v->wanted_ms = v->interval_ms;
+	v->sent_at = cli_clock_ms();
+	v->delay_ms = v->interval_ms;
 	if (is_new)
-		ok = ask(v, ASK_EVENTS, "events.subscribe", NULL) &&
-		     ask(v, ASK_TIMELINE, "timeline.get", json_pack("{s:i}", "limit", EVENTS_SHOWN)) &&
-		     ask(v, ASK_PEERS, "peer.list", NULL);
+		ok = send_query(v, QUERY_EVENTS, "events.subscribe", NULL) &&
+		     send_query(v, QUERY_TIMELINE, "timeline.get", json_pack("{s:i}", "limit", EVENTS_SHOWN)) &&
+		     send_query(v, QUERY_PEERS, "peer.list", NULL);
 	if (ok && v->top.page == TOP_MEMBER)
-		ok = ask(v, ASK_MEMBER, "node.explain", json_pack("{s:s}", "peer", v->top.selected));
-	if (!ok || !ask(v, ASK_EXPLAIN, "node.explain", NULL) || !ask(v, ASK_LEASES, "lease.list", NULL) ||
-		!ask(v, ASK_SERVICES, "service.list", NULL) || !ask(v, ASK_STATUS, "node.status", NULL))
-		lose(v);
+		ok = send_query(v, QUERY_MEMBER, "node.explain", json_pack("{s:s}", "peer", v->top.selected));
+	if (!ok || !send_query(v, QUERY_EXPLAIN, "node.explain", NULL) || !send_query(v, QUERY_LEASES, "lease.list", NULL) ||
+		!send_query(v, QUERY_SERVICES, "service.list", NULL) || !send_query(v, QUERY_STATUS, "node.status", NULL))
+		drop_connection(v);
 }
 
-static void take_answer(struct view *v, enum question q, json_t *take_answer)
+static void take_answer(struct view *v, enum query q, json_t *take_answer)
 {
 	switch (q) {
-	case ASK_STATUS: top_take_status(&v->top, take_answer, cli_clock_ms()); return;
-	case ASK_EXPLAIN: top_take(&v->top.explain, take_answer); return;
-	case ASK_LEASES: top_take(&v->top.leases, take_answer); return;
-	case ASK_SERVICES: top_take(&v->top.services, take_answer); return;
-	case ASK_MEMBER: top_take(&v->top.member, take_answer); return;
-	case ASK_TIMELINE: top_take_timeline(&v->top, take_answer); return;
-	case ASK_PEERS: top_take_peers(&v->top, take_answer); return;
-	case ASK_EVENTS:
-	case QUESTIONS: json_decref(take_answer);
+	case QUERY_STATUS: top_take_status(&v->top, take_answer, cli_clock_ms()); return;
+	case QUERY_EXPLAIN: top_replace(&v->top.explain, take_answer); return;
+	case QUERY_LEASES: top_replace(&v->top.leases, take_answer); return;
+	case QUERY_SERVICES: top_replace(&v->top.services, take_answer); return;
+	case QUERY_MEMBER: top_replace(&v->top.member, take_answer); return;
+	case QUERY_TIMELINE: top_take_timeline(&v->top, take_answer); return;
+	case QUERY_PEERS: top_take_peers(&v->top, take_answer); return;
+	case QUERY_EVENTS:
+	case QUERY_COUNT: json_decref(take_answer);
 	}
 }
 
-static void take_reply(struct view *v, const struct rpc_reply *r)
+static void handle_reply(struct view *v, const struct rpc_reply *r)
 {
 	if (r->kind == RPC_REPLY_NOTIFICATION) {
 		if (strcmp(r->method, "event") == 0)
 			top_take_event(&v->top, json_incref(r->params));
-		plan(v, NEWS_MS);
+		schedule_refresh(v, EVENT_DELAY_MS);
 		return;
 	}
 	v->answered_at = cli_clock_ms();
-	for (int i = 0; i < QUESTIONS; i++) {
-		if (v->asked[i] != r->id)
+	for (int i = 0; i < QUERY_COUNT; i++) {
+		if (v->pending[i] != r->id)
 			continue;
-		v->asked[i] = 0;
+		v->pending[i] = 0;
 		if (r->kind == RPC_REPLY_RESULT)
-			take_answer(v, (enum question)i, json_incref(r->result));
-		if (i == ASK_STATUS)
-			(void)snprintf(v->top.gone, sizeof(v->top.gone), "%s",
+			take_answer(v, (enum query)i, json_incref(r->result));
+		if (i == QUERY_STATUS)
+			(void)snprintf(v->top.daemon_error, sizeof(v->top.daemon_error), "%s",
 				r->kind == RPC_REPLY_ERROR ? r->message : "");
 	}
 	if (is_waiting(v))
 		return;
-	v->cost_ms = v->answered_at - v->asked_at;
-	plan(v, v->interval_ms);
+	v->cost_ms = v->answered_at - v->sent_at;
+	schedule_refresh(v, v->interval_ms);
 }
 
 static void on_socket(struct view *v)
@@ -207,21 +207,21 @@ static void on_socket(struct view *v)
 	int code;
 
 	while ((code = rpc_next_reply(v->c, &r)) == 0) {
-		take_reply(v, &r);
+		handle_reply(v, &r);
 		rpc_reply_deinit(&r);
 	}
 	if (code != CLI_TEMPFAIL)
-		lose(v);
+		drop_connection(v);
 }
 
-static void say_silence(struct view *v)
+static void report_unresponsive(struct view *v)
 {
 	int64_t silent = cli_clock_ms() - v->answered_at;
 	bool is_gone = rpc_fd(v->c) < 0;
 	char span[32];
 
-	if (is_gone || (is_waiting(v) && silent > SILENCE_MS))
-		(void)snprintf(v->top.gone, sizeof(v->top.gone), "p2posd %s for %s (%s); retrying",
+	if (is_gone || (is_waiting(v) && silent > UNRESPONSIVE_MS))
+		(void)snprintf(v->top.daemon_error, sizeof(v->top.daemon_error), "p2posd %s for %s (%s); retrying",
 			is_gone ? "has been down" : "has not responded", out_span(silent / 1000, span),
 			"find out why: p2posctl explain");
 }
@@ -229,11 +229,11 @@ static void say_silence(struct view *v)
 /* ---- all of it ---- */
 
 /* Sleeps until something happens. */
-static void turn(struct view *v)
+static void poll_once(struct view *v)
 {
 	struct pollfd p[3] = {{.fd = v->signals, .events = POLLIN}, {.fd = STDIN_FILENO, .events = POLLIN},
 		{.fd = rpc_fd(v->c), .events = POLLIN}};
-	int64_t now = cli_clock_ms(), left = is_waiting(v) || v->top.paused ? INTERVAL_MS : v->ask_at - now;
+	int64_t now = cli_clock_ms(), left = is_waiting(v) || v->top.paused ? INTERVAL_MS : v->refresh_at - now;
 
 	left = left > INTERVAL_MS ? INTERVAL_MS : left;
 	(void)poll(p, 3, left < 0 ? 0 : (int)left);
@@ -243,9 +243,9 @@ static void turn(struct view *v)
 		on_keys(v);
 	if (p[2].revents)
 		on_socket(v);
-	if (!is_waiting(v) && !v->top.paused && cli_clock_ms() >= v->ask_at)
-		ask_all(v, rpc_fd(v->c) < 0);
-	say_silence(v);
+	if (!is_waiting(v) && !v->top.paused && cli_clock_ms() >= v->refresh_at)
+		send_queries(v, rpc_fd(v->c) < 0);
+	report_unresponsive(v);
 	if (v->code < 0)
 		draw(v);
 }
@@ -270,7 +270,7 @@ bool top_is_possible(const struct cli *c)
 int top_run(struct cli *c, int64_t interval_ms)
 {
 	struct view v = {.c = c, .code = -1, .interval_ms = interval_ms,
-		.look = {.utf8 = screen_is_utf8(), .color = out_has_color(c)}};
+		.caps = {.utf8 = screen_is_utf8(), .color = out_has_color(c)}};
 	json_t *status;
 	/* The first answer is waited for, and whatever is wrong is told as by every command. */
 	int code = rpc_call(c, "node.status", NULL, 0, &status);
@@ -285,10 +285,10 @@ int top_run(struct cli *c, int64_t interval_ms)
 		v.code = out_fail(c, CLI_IOERR, NULL, "cannot set up the terminal");
 	if (v.code < 0) {
 		draw(&v);
-		ask_all(&v, true);
+		send_queries(&v, true);
 	}
 	while (v.code < 0)
-		turn(&v);
+		poll_once(&v);
 	screen_close();
 	close(v.signals);
 	canvas_deinit(&v.shown);

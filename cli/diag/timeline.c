@@ -13,21 +13,21 @@
 #include "proto/diagnose/story.h"
 #include "proto/p2pos/json.h"
 
-#define ANSWER_MS 12000 /* the daemon gives up after 8 s */
+#define RESPONSE_TIMEOUT_MS 12000 /* the daemon gives up after 8 s */
 
 /* ---- JSON to what the rules take ---- */
 
-static int64_t us_of(const json_t *node, const char *key)
+static int64_t read_us(const json_t *node, const char *key)
 {
 	double ms = json_number_value(json_object_get(node, key));
 
 	return fabs(ms) < 1e15 ? (int64_t)(ms * 1000) : 0;
 }
 
-static struct story_node node_of(const json_t *node)
+static struct story_node parse_node(const json_t *node)
 {
 	struct story_node n = {.is_compared = json_is_number(json_object_get(node, "clock_ahead_ms")),
-		.ahead_us = us_of(node, "clock_ahead_ms"), .within_us = us_of(node, "clock_within_ms")};
+		.ahead_us = read_us(node, "clock_ahead_ms"), .within_us = read_us(node, "clock_within_ms")};
 
 	(void)message_peer(node, "peer_id", &n.id); /* one without is nobody's subject */
 	return n;
@@ -44,29 +44,29 @@ static size_t count_events(const json_t *nodes)
 }
 
 /* All events in the order in which things happened; owned by the caller. */
-static struct story_event *tell(const json_t *nodes, size_t *ret_count)
+static struct story_event *merge_events(const json_t *nodes, size_t *ret_count)
 {
-	struct story_node *who = xcalloc(json_array_size(nodes), sizeof(*who));
+	struct story_node *sources = xcalloc(json_array_size(nodes), sizeof(*sources));
 	struct story_event *events = xcalloc(count_events(nodes), sizeof(*events));
 	const json_t *n, *e;
 	size_t i, k, count = 0;
 
 	json_array_foreach(nodes, i, n) {
-		who[i] = node_of(n);
+		sources[i] = parse_node(n);
 		json_array_foreach(json_object_get(n, "events"), k, e) {
 			events[count] = (struct story_event){.node = i, .item = e};
 			count += history_event_read(e, &events[count].e) == 0;
 		}
 	}
-	story_tell(who, json_array_size(nodes), events, count);
-	free(who);
+	story_tell(sources, json_array_size(nodes), events, count);
+	free(sources);
 	*ret_count = count;
 	return events;
 }
 
 /* ---- and back ---- */
 
-static json_t *time_value(wall_t t)
+static json_t *serialize_time(wall_t t)
 {
 	char text[RFC3339_SIZE];
 
@@ -74,15 +74,15 @@ static json_t *time_value(wall_t t)
 	return json_string(rfc3339_text(t, text));
 }
 
-static json_t *name_of(const json_t *node)
+static json_t *serialize_node(const json_t *node)
 {
 	return json_pack("{s:O?, s:O?}", "peer_id", json_object_get(node, "peer_id"), "name", json_object_get(node, "name"));
 }
 
 /* The event with its place in the story in front, and what its own clock said behind. */
-static json_t *told(const struct story_event *e, const json_t *nodes)
+static json_t *serialize_event(const struct story_event *e, const json_t *nodes)
 {
-	json_t *o = json_pack("{s:o, s:o}", "at", time_value(e->at), "node", name_of(json_array_get(nodes, e->node)));
+	json_t *o = json_pack("{s:o, s:o}", "at", serialize_time(e->at), "node", serialize_node(json_array_get(nodes, e->node)));
 	json_t *item = json_copy((json_t *)(uintptr_t)e->item), *clock = json_incref(json_object_get(item, "at"));
 
 	json_object_del(item, "at");
@@ -95,7 +95,7 @@ static json_t *told(const struct story_event *e, const json_t *nodes)
 }
 
 /* The newest `limit` events between the two times. */
-static json_t *choose(struct story_event *events, size_t count, const json_t *nodes, const json_t *params,
+static json_t *select_events(struct story_event *events, size_t count, const json_t *nodes, const json_t *params,
 	bool *ret_all)
 {
 	const size_t limit = (size_t)json_integer_value(json_object_get(params, "limit"));
@@ -114,7 +114,7 @@ static json_t *choose(struct story_event *events, size_t count, const json_t *no
 		first = count - limit;
 	story_find_repeats(events + first, count - first);
 	for (size_t i = first; i < count; i++) {
-		json_t *e = told(&events[i], nodes);
+		json_t *e = serialize_event(&events[i], nodes);
 
 		json_object_set_new(e, "same_as",
 			events[i].first == i - first ? json_null() : json_integer((json_int_t)events[i].first));
@@ -139,15 +139,15 @@ static void drop_shared_names(json_t *nodes)
 	json_decref(seen);
 }
 
-static json_t *result_of(json_t *nodes, const json_t *params)
+static json_t *build_result(json_t *nodes, const json_t *params)
 {
 	size_t count, i;
-	struct story_event *events = tell(nodes, &count);
+	struct story_event *events = merge_events(nodes, &count);
 	bool complete;
 	json_t *list, *n;
 
 	drop_shared_names(nodes);
-	list = choose(events, count, nodes, params, &complete);
+	list = select_events(events, count, nodes, params, &complete);
 	json_array_foreach(nodes, i, n) {
 		if (!json_is_string(json_object_get(n, "error")) && json_is_false(json_object_get(n, "complete")))
 			complete = false;
@@ -158,25 +158,25 @@ static json_t *result_of(json_t *nodes, const json_t *params)
 	return json_pack("{s:o, s:b, s:O}", "events", list, "complete", complete ? 1 : 0, "nodes", nodes);
 }
 
-int story_show(struct cli *c, json_t *take_params)
+int timeline_show(struct cli *c, json_t *take_params)
 {
 	const json_int_t limit = json_integer_value(json_object_get(take_params, "limit"));
 	json_t *answer = NULL, *nodes = NULL, *r = NULL;
 	int code;
 
-	if (limit < 1 || limit > STORY_LIMIT) {
+	if (limit < 1 || limit > TIMELINE_EVENTS_MAX) {
 		code = out_fail(c, CLI_USAGE, "use a number such as 100",
-			"--limit must be between 1 and %d", STORY_LIMIT);
+			"--limit must be between 1 and %d", TIMELINE_EVENTS_MAX);
 	} else if (c->argc > 0) {
-		code = bundles_read(c, &nodes);
+		code = timeline_read_bundles(c, &nodes);
 	} else {
-		code = rpc_call(c, "status.nodes", json_incref(take_params), ANSWER_MS, &answer);
+		code = rpc_call(c, "status.nodes", json_incref(take_params), RESPONSE_TIMEOUT_MS, &answer);
 		nodes = json_incref(json_object_get(answer, "nodes"));
 	}
 	if (!code)
-		r = result_of(nodes, take_params);
+		r = build_result(nodes, take_params);
 	json_decref(nodes);
 	json_decref(answer);
 	json_decref(take_params);
-	return code ? code : out_result(c, r, CLI_OK, story_print);
+	return code ? code : out_result(c, r, CLI_OK, timeline_print);
 }

@@ -34,7 +34,7 @@ static const char *id_of(const json_t *node)
 	return id ? id : "";
 }
 
-static json_t *find(const json_t *nodes, const char *id)
+static json_t *find_node(const json_t *nodes, const char *id)
 {
 	json_t *n;
 	size_t i;
@@ -57,7 +57,7 @@ static wall_t time_of(const json_t *event)
 
 /* Each place has all events from some time to another, so the ends of the one go on where the other has no
  * more. Some write down milliseconds, others all digits. */
-static json_t *joined(const json_t *a, const json_t *b)
+static json_t *merge_ranges(const json_t *a, const json_t *b)
 {
 	const size_t n = json_array_size(a);
 	json_t *all = json_array(), *e;
@@ -76,12 +76,12 @@ static json_t *joined(const json_t *a, const json_t *b)
 
 static void add_events(json_t *node, const json_t *events)
 {
-	json_object_set_new(node, "events", joined(json_object_get(node, "events"), events));
+	json_object_set_new(node, "events", merge_ranges(json_object_get(node, "events"), events));
 }
 
 /* ---- one bundle ---- */
 
-static json_t *load(struct bytes text)
+static json_t *parse_json(struct bytes text)
 {
 	json_t *o;
 
@@ -103,18 +103,18 @@ static void read_files(struct bytes archive, json_t **status, json_t **nodes, js
 
 		for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)
 			if (strcmp(wanted[i].name, name) == 0 && !*wanted[i].doc)
-				*wanted[i].doc = load(content);
+				*wanted[i].doc = parse_json(content);
 	}
 }
 
-static int bundle_from(struct bytes archive, struct bundle *ret)
+static int parse_bundle(struct bytes archive, struct bundle *ret)
 {
 	json_t *status = NULL, *nodes = NULL, *timeline = NULL, *own;
 
 	read_files(archive, &status, &nodes, &timeline);
 	*ret = (struct bundle){json_incref(json_object_get(status, "node")), json_array()};
 	json_array_extend(ret->nodes, json_object_get(nodes, "nodes"));
-	own = find(ret->nodes, id_of(ret->node));
+	own = find_node(ret->nodes, id_of(ret->node));
 	if (!own && id_of(ret->node)[0]) {
 		own = json_pack("{s:s, s:O?}", "peer_id", id_of(ret->node), "name", json_object_get(ret->node, "name"));
 		json_array_append_new(ret->nodes, own);
@@ -127,7 +127,7 @@ static int bundle_from(struct bytes archive, struct bundle *ret)
 	return own ? 0 : P2P_ERR_INVALID;
 }
 
-static int bundle_read(struct cli *c, const char *path, struct bundle *ret)
+static int read_bundle(struct cli *c, const char *path, struct bundle *ret)
 {
 	struct buf file = BUF_WITH_MAX(FILE_BYTES_MAX), archive = BUF_WITH_MAX(FILE_BYTES_MAX);
 	int err = file_read(path, &file, NULL), code = 0;
@@ -140,7 +140,7 @@ static int bundle_read(struct cli *c, const char *path, struct bundle *ret)
 	else if (tar_unzip(buf_bytes(&file), &archive))
 		code = out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
 			"%s: the archive is damaged, or larger than %d bytes when decompressed", path, FILE_BYTES_MAX);
-	else if (bundle_from(buf_bytes(&archive), ret))
+	else if (parse_bundle(buf_bytes(&archive), ret))
 		code = out_fail(c, CLI_DATAERR, "create a support bundle: p2posctl debug bundle",
 			"%s is not a support bundle",
 			path);
@@ -151,7 +151,7 @@ static int bundle_read(struct cli *c, const char *path, struct bundle *ret)
 
 /* ---- clocks ---- */
 
-static bool clock_of(const json_t *node, double *ret_ahead, double *ret_within)
+static bool read_clock(const json_t *node, double *ret_ahead, double *ret_within)
 {
 	const json_t *ahead = json_object_get(node, "clock_ahead_ms"), *within = json_object_get(node, "clock_within_ms");
 
@@ -162,35 +162,35 @@ static bool clock_of(const json_t *node, double *ret_ahead, double *ret_within)
 
 static void set_clock(json_t *clocks, const char *id, double ahead, double within)
 {
-	double known, doubt;
+	double known, uncertainty;
 
-	if (!clock_of(json_object_get(clocks, id), &known, &doubt) || within < doubt)
+	if (!read_clock(json_object_get(clocks, id), &known, &uncertainty) || within < uncertainty)
 		json_object_set_new(clocks, id,
 			json_pack("{s:f, s:f}", "clock_ahead_ms", ahead, "clock_within_ms", within));
 }
 
 /* Every bundle has the clocks of others against its own. `clocks` has them against the first one's, as far as
  * one leads to the next. */
-static void follow_clocks(const struct bundle *b, json_t *clocks)
+static void propagate_clocks(const struct bundle *b, json_t *clocks)
 {
 	const char *own = id_of(b->node);
-	double base, doubt, ahead, within;
+	double base, uncertainty, ahead, within;
 	const json_t *n;
 	size_t i;
 
 	json_array_foreach(b->nodes, i, n)
-		if (clock_of(n, &ahead, &within) && clock_of(json_object_get(clocks, id_of(n)), &base, &doubt))
-			set_clock(clocks, own, base - ahead, doubt + within);
-	if (!clock_of(json_object_get(clocks, own), &base, &doubt))
+		if (read_clock(n, &ahead, &within) && read_clock(json_object_get(clocks, id_of(n)), &base, &uncertainty))
+			set_clock(clocks, own, base - ahead, uncertainty + within);
+	if (!read_clock(json_object_get(clocks, own), &base, &uncertainty))
 		return;
 	json_array_foreach(b->nodes, i, n)
-		if (clock_of(n, &ahead, &within))
-			set_clock(clocks, id_of(n), base + ahead, doubt + within);
+		if (read_clock(n, &ahead, &within))
+			set_clock(clocks, id_of(n), base + ahead, uncertainty + within);
 }
 
 /* ---- all of them ---- */
 
-static json_t *together(const struct bundle *bundles, size_t count)
+static json_t *merge_bundles(const struct bundle *bundles, size_t count)
 {
 	json_t *all = json_array(), *clocks = json_object(), *n;
 	size_t i;
@@ -198,10 +198,10 @@ static json_t *together(const struct bundle *bundles, size_t count)
 	set_clock(clocks, id_of(bundles[0].node), 0, 0);
 	for (size_t round = 0; round < count; round++)
 		for (size_t b = 0; b < count; b++)
-			follow_clocks(&bundles[b], clocks);
+			propagate_clocks(&bundles[b], clocks);
 	for (size_t b = 0; b < count; b++)
 		json_array_foreach(bundles[b].nodes, i, n) {
-			json_t *known = find(all, id_of(n));
+			json_t *known = find_node(all, id_of(n));
 
 			if (!known) {
 				json_array_append(all, n);
@@ -226,16 +226,16 @@ static json_t *together(const struct bundle *bundles, size_t count)
 	return all;
 }
 
-int bundles_read(struct cli *c, json_t **ret_nodes)
+int timeline_read_bundles(struct cli *c, json_t **ret_nodes)
 {
 	const size_t count = (size_t)c->argc;
 	struct bundle *bundles = xcalloc(count, sizeof(*bundles));
 	int code = 0;
 
 	for (size_t i = 0; i < count && !code; i++)
-		code = bundle_read(c, c->argv[i], &bundles[i]);
+		code = read_bundle(c, c->argv[i], &bundles[i]);
 	if (!code)
-		*ret_nodes = together(bundles, count);
+		*ret_nodes = merge_bundles(bundles, count);
 	for (size_t i = 0; i < count; i++)
 		bundle_deinit(&bundles[i]);
 	free(bundles);

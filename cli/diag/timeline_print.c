@@ -11,18 +11,18 @@
 #include "proto/base/rfc3339.h"
 
 #define RECORDERS_BYTES_MAX 12 /* longer lists of names are counted */
-#define CLOCK_TOLD_MS 1000 /* a clock that is further off is named */
+#define CLOCK_WARNING_MS 1000 /* a clock that is further off is named */
 
 /* On a terminal the time alone, below its day. */
-static const char *time_of(const struct cli *c, const json_t *e, char to[40])
+static const char *format_time(const struct cli *c, const json_t *e, char to[40])
 {
-	const char *text = out_text(e, "at"), *unsure = json_is_true(json_object_get(e, "unsure")) ? "~" : " ";
+	const char *text = out_text(e, "at"), *uncertain = json_is_true(json_object_get(e, "unsure")) ? "~" : " ";
 	wall_t at;
 
 	if (c->tty && rfc3339_parse(bytes_str(text), &at) == 0)
-		snprintf(to, 40, "%s%.8s.%03d", unsure, text + 11, (int)(at.nsec / NS_PER_MS));
+		snprintf(to, 40, "%s%.8s.%03d", uncertain, text + 11, (int)(at.nsec / NS_PER_MS));
 	else
-		snprintf(to, 40, "%s%.36s", unsure, text);
+		snprintf(to, 40, "%s%.36s", uncertain, text);
 	return to;
 }
 
@@ -64,7 +64,7 @@ static void print_records(struct cli *c, const struct top *names, const json_t *
 		struct buf what = BUF_INIT;
 
 		(void)top_put_event(names, e, &what);
-		out_table_row(t, (const char *const[]){time_of(c, e, at), out_first(c, node, "peer_id", first),
+		out_table_row(t, (const char *const[]){format_time(c, e, at), out_first(c, node, "peer_id", first),
 					 buf_cstr(&what), out_last(c, node, "peer_id", last)});
 		buf_deinit(&what);
 	}
@@ -93,7 +93,7 @@ static size_t print_day(struct cli *c, const struct top *names, const json_t *ev
 		if (is_merged)
 			put_recorders(c, events, i, &recorders);
 		if (top_put_event(names, e, &what))
-			out_table_row(t, (const char *const[]){time_of(c, e, at), buf_cstr(&what), buf_cstr(&recorders)});
+			out_table_row(t, (const char *const[]){format_time(c, e, at), buf_cstr(&what), buf_cstr(&recorders)});
 		buf_deinit(&what);
 		buf_deinit(&recorders);
 	}
@@ -101,7 +101,7 @@ static size_t print_day(struct cli *c, const struct top *names, const json_t *ev
 	return i;
 }
 
-void story_print_days(struct cli *c, const struct top *names, const json_t *events)
+void timeline_print_days(struct cli *c, const struct top *names, const json_t *events)
 {
 	for (size_t i = 0; i < json_array_size(events);)
 		i = print_day(c, names, events, i);
@@ -111,12 +111,12 @@ static void print_notes(struct cli *c, json_t *r)
 {
 	const json_t *nodes = json_object_get(r, "nodes"), *x;
 	char id[TOP_ID_SIZE];
-	bool unsure = false;
+	bool uncertain = false;
 	size_t i;
 
 	json_array_foreach(json_object_get(r, "events"), i, x)
-		unsure = unsure || (json_is_true(json_object_get(x, "unsure")) && !(c->tty && is_repeat(x)));
-	if (unsure)
+		uncertain = uncertain || (json_is_true(json_object_get(x, "unsure")) && !(c->tty && is_repeat(x)));
+	if (uncertain)
 		printf("~ may have happened before the previous line, given the clock uncertainty\n");
 	json_array_foreach(nodes, i, x) {
 		const json_t *clock = json_object_get(x, "clock_ahead_ms");
@@ -124,25 +124,25 @@ static void print_notes(struct cli *c, json_t *r)
 
 		if (!json_is_number(clock) && !json_is_string(json_object_get(x, "error")))
 			printf("%s: its clock offset was not measured, so its times may be wrong\n", top_name(x, id));
-		if (fabs(ahead) >= CLOCK_TOLD_MS)
+		if (fabs(ahead) >= CLOCK_WARNING_MS)
 			printf("%s: its clock is %.1f s %s; the times shown are corrected\n",
 				top_name(x, id), fabs(ahead) / 1000,
 				ahead > 0 ? "ahead" : "behind");
 	}
 	json_array_foreach(nodes, i, x)
-		print_silent(x);
+		timeline_print_unreachable(x);
 	if (json_is_false(json_object_get(r, "complete")))
 		out_note(c, "older events were omitted; see --limit");
 }
 
-void story_print(struct cli *c, json_t *r)
+void timeline_print(struct cli *c, json_t *r)
 {
 	const json_t *events = json_object_get(r, "events");
 	json_t *members = json_pack("{s:O}", "members", json_object_get(r, "nodes"));
 	const struct top names = {.status = members};
 
 	if (c->tty)
-		story_print_days(c, &names, events);
+		timeline_print_days(c, &names, events);
 	else if (json_array_size(events))
 		print_records(c, &names, events);
 	if (json_array_size(events))

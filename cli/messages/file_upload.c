@@ -43,7 +43,7 @@ static int report_error(struct cli *c, const char *path, const struct file_sourc
 	(void)buf_put_str(&where, s->is_stream ? "standard input" : path);
 	if (s->walk.path[0] && err != EFBIG && err != E2BIG) {
 		(void)buf_put_str(&where, "/");
-		shown(&where, bytes_str(s->walk.path), false);
+		escape_text(&where, bytes_str(s->walk.path), false);
 	}
 	code = explain_error(c, buf_cstr(&where), err, code);
 	buf_deinit(&where);
@@ -111,7 +111,7 @@ static void draw_progress(void *arg, uint64_t bytes)
 
 	if (r->size == 0 || !progress_is_due(&r->progress))
 		return;
-	progress_row(&r->progress, "reading", bytes, r->size);
+	progress_add_row(&r->progress, "reading", bytes, r->size);
 	progress_draw(&r->progress);
 }
 

@@ -10,7 +10,7 @@
 #include "proto/base/mem.h"
 
 #define BAR      0x2581 /* the lowest block; the next seven are higher */
-#define COLOR_OF 3 /* the bits of a style that are its colour */
+#define COLOR_MASK 3 /* the bits of a style that are its colour */
 
 static int clamp(int n, int max)
 {
@@ -55,10 +55,10 @@ static void put_cell(struct canvas *c, int row, int col, unsigned style, uint32_
 static uint32_t next_glyph(struct bytes *text)
 {
 	size_t len;
-	unsigned c = shown_char(*text, &len);
+	unsigned c = escape_decode_char(*text, &len);
 
 	*text = bytes_from(*text, len);
-	return shown_is_control(c) || (len == 1 && c >= 0x80) ? '?' : c;
+	return escape_is_control(c) || (len == 1 && c >= 0x80) ? '?' : c;
 }
 
 static int measure(struct bytes text)
@@ -66,7 +66,7 @@ static int measure(struct bytes text)
 	int n = 0;
 
 	while (text.len)
-		n += shown_width(next_glyph(&text));
+		n += escape_char_width(next_glyph(&text));
 	return n;
 }
 
@@ -80,7 +80,7 @@ static int put_bytes(struct canvas *c, int row, int col, int room, unsigned styl
 	last = len > room && room > 4 ? end - 2 : end;
 	while (text.len) {
 		uint32_t glyph = next_glyph(&text);
-		int width = shown_width(glyph);
+		int width = escape_char_width(glyph);
 
 		if (col + width > last)
 			break;
@@ -148,14 +148,14 @@ static void put_glyph(struct buf *out, uint32_t glyph, bool utf8)
 }
 
 /* Without the plain blanks at its end. */
-static int length_of(const struct canvas_cell *row, int width)
+static int visible_length(const struct canvas_cell *row, int width)
 {
 	while (width > 0 && row[width - 1].glyph == ' ' && !(row[width - 1].style & CANVAS_REVERSE))
 		width--;
 	return width;
 }
 
-void canvas_text(const struct canvas *c, struct canvas_look look, struct buf *out)
+void canvas_text(const struct canvas *c, struct canvas_caps caps, struct buf *out)
 {
 	for (int row = 0; row < c->height; row++) {
 		const struct canvas_cell *cells = row_at(c, row);
@@ -164,7 +164,7 @@ void canvas_text(const struct canvas *c, struct canvas_look look, struct buf *ou
 		while (len > 0 && cells[len - 1].glyph == ' ')
 			len--;
 		for (int i = 0; i < len; i++)
-			put_glyph(out, cells[i].glyph, look.utf8);
+			put_glyph(out, cells[i].glyph, caps.utf8);
 		(void)buf_put_u8(out, '\n');
 	}
 }
@@ -174,30 +174,30 @@ static void put_style(struct buf *out, unsigned style, bool color)
 	static const char *const colors[] = {"", ";31", ";32", ";33"};
 
 	(void)buf_printf(out, "\033[0%s%s%s%sm", style & CANVAS_BOLD ? ";1" : "", style & CANVAS_FAINT ? ";2" : "",
-		style & CANVAS_REVERSE ? ";7" : "", color ? colors[style & COLOR_OF] : "");
+		style & CANVAS_REVERSE ? ";7" : "", color ? colors[style & COLOR_MASK] : "");
 }
 
-static void paint_row(const struct canvas *c, int row, struct canvas_look look, struct buf *out)
+static void paint_row(const struct canvas *c, int row, struct canvas_caps caps, struct buf *out)
 {
 	const struct canvas_cell *cells = row_at(c, row);
-	int len = length_of(cells, c->width);
+	int len = visible_length(cells, c->width);
 	unsigned style = CANVAS_PLAIN;
 
 	(void)buf_printf(out, "\033[%d;1H", row + 1);
 	for (int i = 0; i < len; i++) {
 		if (cells[i].style != style)
-			put_style(out, cells[i].style, look.color);
+			put_style(out, cells[i].style, caps.color);
 		style = cells[i].style;
-		put_glyph(out, cells[i].glyph, look.utf8);
+		put_glyph(out, cells[i].glyph, caps.utf8);
 	}
 	if (style != CANVAS_PLAIN)
-		put_style(out, CANVAS_PLAIN, look.color);
+		put_style(out, CANVAS_PLAIN, caps.color);
 	/* Behind a full row the cursor stands on its last cell, which this would empty. */
 	if (len < c->width)
 		(void)buf_put_str(out, "\033[K");
 }
 
-void canvas_paint(const struct canvas *c, const struct canvas *before, struct canvas_look look, struct buf *out)
+void canvas_paint(const struct canvas *c, const struct canvas *before, struct canvas_caps caps, struct buf *out)
 {
 	size_t row_bytes = (size_t)c->width * sizeof(*c->cells);
 
@@ -207,5 +207,5 @@ void canvas_paint(const struct canvas *c, const struct canvas *before, struct ca
 		(void)buf_put_str(out, "\033[0m\033[2J");
 	for (int row = 0; row < c->height; row++)
 		if (!before || memcmp(row_at(c, row), row_at(before, row), row_bytes) != 0)
-			paint_row(c, row, look, out);
+			paint_row(c, row, caps, out);
 }

@@ -35,7 +35,7 @@ struct canvas {
 };
 
 /* What the terminal can show. */
-struct canvas_look {
+struct canvas_caps {
 	bool utf8;  /* else bars are made of ASCII, and other characters beyond it become '?' */
 	bool color; /* else only bold, faint and reverse */
 };
@@ -57,10 +57,10 @@ void canvas_put_bar(struct canvas *c, int row, int col, unsigned style, int heig
 void canvas_mark_row(struct canvas *c, int row, unsigned style);
 
 /* All rows as lines of text without styles and without blanks at their ends. */
-void canvas_text(const struct canvas *c, struct canvas_look look, struct buf *out);
+void canvas_text(const struct canvas *c, struct canvas_caps caps, struct buf *out);
 
 /* What turns a terminal that shows `before` into one that shows `c`; NULL, or one of another size: whatever is
  * on it. */
-void canvas_paint(const struct canvas *c, const struct canvas *before, struct canvas_look look, struct buf *out);
+void canvas_paint(const struct canvas *c, const struct canvas *before, struct canvas_caps caps, struct buf *out);
 
 #endif

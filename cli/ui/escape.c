@@ -6,7 +6,7 @@
 
 #include "proto/base/text.h"
 
-unsigned shown_char(struct bytes in, size_t *ret_len)
+unsigned escape_decode_char(struct bytes in, size_t *ret_len)
 {
 	unsigned lead = in.at[0], c;
 	size_t len = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : lead >= 0xc0 ? 2 : 1;
@@ -21,7 +21,7 @@ unsigned shown_char(struct bytes in, size_t *ret_len)
 	return c;
 }
 
-int shown_width(unsigned c)
+int escape_char_width(unsigned c)
 {
 	static bool is_set;
 	int n;
@@ -36,24 +36,24 @@ int shown_width(unsigned c)
 	return n < 0 ? 1 : n;
 }
 
-bool shown_is_control(unsigned c)
+bool escape_is_control(unsigned c)
 {
 	return c < 0x20 || (c >= 0x7f && c < 0xa0) || c == 0x61c || c == 0x200e || c == 0x200f || (c >= 0x2028 && c <= 0x202e) ||
 	       (c >= 0x2066 && c <= 0x2069);
 }
 
-void shown(struct buf *out, struct bytes text, bool lines)
+void escape_text(struct buf *out, struct bytes text, bool lines)
 {
 	size_t len;
 
 	for (size_t i = 0; i < text.len; i += len) {
 		struct bytes rest = bytes_from(text, i);
-		unsigned c = shown_char(rest, &len);
+		unsigned c = escape_decode_char(rest, &len);
 
 		/* No maximum, cannot fail. */
 		if (lines && (c == '\n' || c == '\t'))
 			(void)buf_put_u8(out, (uint8_t)c);
-		else if (shown_is_control(c) || (len == 1 && c >= 0x80))
+		else if (escape_is_control(c) || (len == 1 && c >= 0x80))
 			(void)buf_printf(out, "<%02X>", c);
 		else
 			(void)buf_put(out, bytes_head(rest, len));

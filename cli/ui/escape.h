@@ -7,15 +7,15 @@
 #include "proto/base/buf.h"
 
 /* Appends it. With `lines` a line feed and a tab stay what they are. */
-void shown(struct buf *out, struct bytes text, bool lines);
+void escape_text(struct buf *out, struct bytes text, bool lines);
 
 /* The character at the front of `in`, and how many bytes it has; of bytes that are no UTF-8 the first. */
-unsigned shown_char(struct bytes in, size_t *ret_len);
+unsigned escape_decode_char(struct bytes in, size_t *ret_len);
 
 /* The columns that a character takes on a UTF-8 terminal: 0, 1 or 2. */
-int shown_width(unsigned c);
+int escape_char_width(unsigned c);
 
 /* Is it a control character, or one that changes the direction of the text around it? */
-bool shown_is_control(unsigned c);
+bool escape_is_control(unsigned c);
 
 #endif

@@ -23,7 +23,7 @@ static void drop_word(struct buf *b)
 }
 
 /* Is it part of a key without a character? ESC, [ or O, figures, and one that ends it. */
-static bool is_sequence(struct typed *t, uint8_t key)
+static bool skip_escape_sequence(struct line_editor *t, uint8_t key)
 {
 	if (key == ESCAPE) {
 		t->sequence = 1;
@@ -35,18 +35,18 @@ static bool is_sequence(struct typed *t, uint8_t key)
 	return true;
 }
 
-enum typed_event typed_take(struct typed *t, struct bytes *in)
+enum line_editor_event line_editor_feed(struct line_editor *t, struct bytes *in)
 {
 	while (in->len) {
 		uint8_t key = in->at[0];
 
 		*in = bytes_from(*in, 1);
-		if (is_sequence(t, key))
+		if (skip_escape_sequence(t, key))
 			continue;
 		if (key == '\r' || key == '\n')
-			return TYPED_LINE;
+			return LINE_EDITOR_LINE;
 		if (key == CTRL_D && t->text.len == 0)
-			return TYPED_END;
+			return LINE_EDITOR_EOF;
 		if (key == BACKSPACE || key == DELETE)
 			drop_char(&t->text);
 		else if (key == CTRL_U)
@@ -56,37 +56,37 @@ enum typed_event typed_take(struct typed *t, struct bytes *in)
 		else if (key >= 0x20 || key == '\t')
 			(void)buf_put_u8(&t->text, key == '\t' ? ' ' : key); /* past its maximum it is dropped */
 	}
-	return TYPED_MORE;
+	return LINE_EDITOR_MORE;
 }
 
-int typed_columns(struct bytes text)
+int line_editor_measure(struct bytes text)
 {
 	int n = 0;
 	size_t len;
 
 	for (; text.len; text = bytes_from(text, len))
-		n += shown_width(shown_char(text, &len));
+		n += escape_char_width(escape_decode_char(text, &len));
 	return n;
 }
 
-void typed_draw(const struct typed *t, const char *label, int width, struct buf *out)
+void line_editor_draw(const struct line_editor *t, const char *label, int width, struct buf *out)
 {
 	struct buf text = BUF_INIT;
 	struct bytes rest;
-	int columns, room = width - 1 - typed_columns(bytes_str(label));
+	int columns, room = width - 1 - line_editor_measure(bytes_str(label));
 	size_t len;
 
-	shown(&text, buf_bytes(&t->text), false);
+	escape_text(&text, buf_bytes(&t->text), false);
 	rest = buf_bytes(&text);
-	for (columns = typed_columns(rest); columns > room && rest.len; rest = bytes_from(rest, len))
-		columns -= shown_width(shown_char(rest, &len));
+	for (columns = line_editor_measure(rest); columns > room && rest.len; rest = bytes_from(rest, len))
+		columns -= escape_char_width(escape_decode_char(rest, &len));
 	(void)buf_put_str(out, label); /* no maximum, cannot fail */
 	(void)buf_put(out, rest);
 	buf_deinit(&text);
 }
 
 /* The blanks or the word at the front. */
-static struct bytes piece_of(struct bytes text)
+static struct bytes next_token(struct bytes text)
 {
 	size_t n = 1;
 
@@ -102,14 +102,14 @@ static void new_line(int indent, int *at, struct buf *out)
 	*at = indent;
 }
 
-void typed_wrap(struct bytes text, int indent, int width, struct buf *out)
+void line_editor_wrap(struct bytes text, int indent, int width, struct buf *out)
 {
 	struct bytes blanks = BYTES_NONE;
 	int at = indent;
 
 	while (text.len) {
-		struct bytes piece = piece_of(text);
-		int columns = typed_columns(piece);
+		struct bytes piece = next_token(text);
+		int columns = line_editor_measure(piece);
 		size_t len;
 
 		text = bytes_from(text, piece.len);
@@ -129,7 +129,7 @@ void typed_wrap(struct bytes text, int indent, int width, struct buf *out)
 		blanks = BYTES_NONE;
 		/* A word that is longer than a line is cut. */
 		for (; piece.len; piece = bytes_from(piece, len)) {
-			columns = shown_width(shown_char(piece, &len));
+			columns = escape_char_width(escape_decode_char(piece, &len));
 			if (at + columns > width && at > indent)
 				new_line(indent, &at, out);
 			(void)buf_put(out, bytes_head(piece, len));

@@ -10,8 +10,8 @@
 
 #define LABEL_COLUMNS 26
 #define DRAW_MS   100
-#define FIRST_MS  300 /* what is over before is not worth a line */
-#define ROWS_LESS 3   /* than the terminal has */
+#define FIRST_DRAW_MS  300 /* what is over before is not worth a line */
+#define ROWS_RESERVED 3   /* than the terminal has */
 
 void progress_begin(struct progress *p, const struct cli *c)
 {
@@ -22,10 +22,10 @@ bool progress_is_due(const struct progress *p)
 {
 	int64_t now = cli_clock_ms();
 
-	return p->c->tty && !p->c->json && !p->c->quiet && isatty(STDERR_FILENO) && now - p->drawn >= DRAW_MS && now - p->began >= FIRST_MS;
+	return p->c->tty && !p->c->json && !p->c->quiet && isatty(STDERR_FILENO) && now - p->drawn >= DRAW_MS && now - p->began >= FIRST_DRAW_MS;
 }
 
-const char *progress_amount(uint64_t bytes, char to[32])
+const char *progress_format_bytes(uint64_t bytes, char to[32])
 {
 	static const char *const units[] = {"B", "kB", "MB", "GB"};
 	double n = (double)bytes;
@@ -37,16 +37,16 @@ const char *progress_amount(uint64_t bytes, char to[32])
 	return to;
 }
 
-static int room(void)
+static int max_rows(void)
 {
 	struct winsize size = {0};
 
 	(void)ioctl(STDERR_FILENO, TIOCGWINSZ, &size);
-	return size.ws_row > ROWS_LESS ? size.ws_row - ROWS_LESS : 1;
+	return size.ws_row > ROWS_RESERVED ? size.ws_row - ROWS_RESERVED : 1;
 }
 
 /* To the first of the lines that stand there. */
-static void go_up(struct progress *p)
+static void move_cursor_up(struct progress *p)
 {
 	if (p->shown)
 		(void)buf_printf(&p->out, "\033[%dA", p->shown);
@@ -69,22 +69,22 @@ static void put_label(struct buf *out, const char *what)
 	buf_deinit(&label);
 }
 
-void progress_row(struct progress *p, const char *what, uint64_t done, uint64_t all)
+void progress_add_row(struct progress *p, const char *what, uint64_t done, uint64_t all)
 {
 	int64_t ms = cli_clock_ms() - p->began;
 	char amount[32], rate[32], left[32];
 
 	if (p->rows == 0)
-		go_up(p);
-	if (p->rows == room()) {
+		move_cursor_up(p);
+	if (p->rows == max_rows()) {
 		p->more++;
 		return;
 	}
 	p->rows++;
 	put_label(&p->out, what);
-	(void)buf_printf(&p->out, " %9s %4d %%", progress_amount(done, amount), (int)(done * 100 / (all ? all : 1)));
+	(void)buf_printf(&p->out, " %9s %4d %%", progress_format_bytes(done, amount), (int)(done * 100 / (all ? all : 1)));
 	if (done && done < all)
-		(void)buf_printf(&p->out, "  %8s/s  %s left", progress_amount(done * 1000 / (uint64_t)ms, rate),
+		(void)buf_printf(&p->out, "  %8s/s  %s left", progress_format_bytes(done * 1000 / (uint64_t)ms, rate),
 			out_span((int64_t)((double)(all - done) * (double)ms / (double)done / 1000) + 1, left));
 	(void)buf_printf(&p->out, "\n");
 }
@@ -116,10 +116,10 @@ void progress_draw(struct progress *p)
 void progress_clear(struct progress *p)
 {
 	if (p->shown) {
-		go_up(p);
+		move_cursor_up(p);
 		for (int i = 0; i < p->shown; i++)
 			(void)buf_printf(&p->out, "\r\033[K\n");
-		go_up(p);
+		move_cursor_up(p);
 		p->shown = 0;
 		flush(p);
 	}

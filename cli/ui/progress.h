@@ -17,14 +17,14 @@ struct progress {
 
 /* The speed counts from here. */
 void progress_begin(struct progress *p, const struct cli *c);
-/* Is it time to draw? Then progress_row() for each, and progress_draw(). */
+/* Is it time to draw? Then progress_add_row() for each, and progress_draw(). */
 bool progress_is_due(const struct progress *p);
-void progress_row(struct progress *p, const char *what, uint64_t done, uint64_t all);
+void progress_add_row(struct progress *p, const char *what, uint64_t done, uint64_t all);
 void progress_draw(struct progress *p);
 /* Takes the lines away: before anything else is printed, and at the end. */
 void progress_clear(struct progress *p);
 
 /* "24.5 MB". */
-const char *progress_amount(uint64_t bytes, char to[32]);
+const char *progress_format_bytes(uint64_t bytes, char to[32]);
 
 #endif

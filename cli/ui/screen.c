@@ -14,22 +14,22 @@
 
 #include "proto/base/err.h"
 
-#define REST_MS    50 /* the bytes of one key come together; later ones are another key */
-#define WIDTH_ELSE 80 /* of a terminal that does not tell its size */
-#define HEIGHT_ELSE 24
+#define ESCAPE_TIMEOUT_MS    50 /* the bytes of one key come together; later ones are another key */
+#define DEFAULT_WIDTH 80 /* of a terminal that does not tell its size */
+#define DEFAULT_HEIGHT 24
 
 static const char enter[] = "\033[?1049h\033[?25l";
 /* Down first: a terminal without a second page goes on below what was drawn. */
 static const char leave[] = "\033[0m\033[999;1H\r\n\033[?25h\033[?1049l";
 
 /* Touched by the handler of a crash. */
-static struct termios before;
-static volatile sig_atomic_t is_open, has_page;
+static struct termios saved_termios;
+static volatile sig_atomic_t is_open, has_alternate_screen;
 
 /* The last four only where nobody blocks them to read them. */
-static const int crashes[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGINT, SIGQUIT, SIGTERM, SIGHUP};
-#define CRASHES (sizeof(crashes) / sizeof(crashes[0]))
-static struct sigaction handled_before[CRASHES];
+static const int fatal_signals[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGINT, SIGQUIT, SIGTERM, SIGHUP};
+#define FATAL_SIGNALS (sizeof(fatal_signals) / sizeof(fatal_signals[0]))
+static struct sigaction saved_actions[FATAL_SIGNALS];
 
 bool screen_is_usable(void)
 {
@@ -58,47 +58,47 @@ void screen_close(void)
 		return;
 	is_open = 0;
 	/* Whoever crashes can do nothing about an error here, nor can anybody else. */
-	if (has_page && write(STDOUT_FILENO, leave, sizeof(leave) - 1) < 0)
+	if (has_alternate_screen && write(STDOUT_FILENO, leave, sizeof(leave) - 1) < 0)
 		(void)errno;
-	(void)tcsetattr(STDIN_FILENO, TCSANOW, &before);
+	(void)tcsetattr(STDIN_FILENO, TCSANOW, &saved_termios);
 }
 
 /* Gives the terminal back, then lets happen what would have happened. */
-static void on_crash(int sig)
+static void on_fatal_signal(int sig)
 {
 	screen_close();
-	for (size_t i = 0; i < CRASHES; i++)
-		if (crashes[i] == sig)
-			(void)sigaction(sig, &handled_before[i], NULL);
+	for (size_t i = 0; i < FATAL_SIGNALS; i++)
+		if (fatal_signals[i] == sig)
+			(void)sigaction(sig, &saved_actions[i], NULL);
 	/* A shell that starts us in the background has Ctrl-C ignored; whoever presses it here means it. */
 	if (sig == SIGINT)
 		(void)signal(sig, SIG_DFL);
 	(void)raise(sig);
 }
 
-static void watch_for_crashes(void)
+static void catch_fatal_signals(void)
 {
 	static bool watched;
-	struct sigaction a = {.sa_handler = on_crash};
+	struct sigaction a = {.sa_handler = on_fatal_signal};
 
-	for (size_t i = 0; i < CRASHES && !watched; i++)
-		(void)sigaction(crashes[i], &a, &handled_before[i]);
+	for (size_t i = 0; i < FATAL_SIGNALS && !watched; i++)
+		(void)sigaction(fatal_signals[i], &a, &saved_actions[i]);
 	watched = true;
 }
 
-static int take_keys(void)
+static int enter_raw_mode(void)
 {
 	struct termios raw;
 
-	if (tcgetattr(STDIN_FILENO, &before) != 0)
+	if (tcgetattr(STDIN_FILENO, &saved_termios) != 0)
 		return P2P_ERR_IO;
-	raw = before;
+	raw = saved_termios;
 	/* Ctrl-C, Ctrl-Z and Ctrl-\ stay signals; Ctrl-S would only look like a view that stands still. */
 	raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
 	raw.c_iflag &= ~(tcflag_t)IXON;
 	raw.c_cc[VMIN] = 0;
 	raw.c_cc[VTIME] = 0;
-	watch_for_crashes();
+	catch_fatal_signals();
 	if (tcsetattr(STDIN_FILENO, TCSANOW, &raw) != 0)
 		return P2P_ERR_IO;
 	is_open = 1;
@@ -107,14 +107,14 @@ static int take_keys(void)
 
 int screen_open(void)
 {
-	has_page = 1;
-	return take_keys() == 0 && screen_write(bytes_of(enter, sizeof(enter) - 1)) ? 0 : P2P_ERR_IO;
+	has_alternate_screen = 1;
+	return enter_raw_mode() == 0 && screen_write(bytes_of(enter, sizeof(enter) - 1)) ? 0 : P2P_ERR_IO;
 }
 
 int screen_open_line(void)
 {
-	has_page = 0;
-	return take_keys();
+	has_alternate_screen = 0;
+	return enter_raw_mode();
 }
 
 void screen_size(int *ret_width, int *ret_height)
@@ -122,8 +122,8 @@ void screen_size(int *ret_width, int *ret_height)
 	struct winsize size = {0};
 
 	(void)ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
-	*ret_width = size.ws_col ? size.ws_col : WIDTH_ELSE;
-	*ret_height = size.ws_row ? size.ws_row : HEIGHT_ELSE;
+	*ret_width = size.ws_col ? size.ws_col : DEFAULT_WIDTH;
+	*ret_height = size.ws_row ? size.ws_row : DEFAULT_HEIGHT;
 }
 
 bool screen_write(struct bytes out)
@@ -187,7 +187,7 @@ static size_t parse_key(const char *in, size_t len, int *ret_key)
 	return 1;
 }
 
-int screen_keys(int *keys, int max)
+int screen_read_keys(int *keys, int max)
 {
 	struct pollfd p = {.fd = STDIN_FILENO, .events = POLLIN};
 	char in[256];
@@ -204,7 +204,7 @@ int screen_keys(int *keys, int max)
 			memmove(in, in + used, len);
 			continue;
 		}
-		if (poll(&p, 1, len ? REST_MS : 0) <= 0 || len == sizeof(in))
+		if (poll(&p, 1, len ? ESCAPE_TIMEOUT_MS : 0) <= 0 || len == sizeof(in))
 			break;
 		n = read(STDIN_FILENO, in + len, sizeof(in) - len);
 		if (n < 0 && errno == EINTR)

@@ -38,6 +38,6 @@ bool screen_write(struct bytes out);
 
 /* The keys that were pressed, at most `max`. Waits for none, only for the rest of one that has begun to arrive.
  * -1: nobody is there any more. */
-int screen_keys(int *keys, int max);
+int screen_read_keys(int *keys, int max);
 
 #endif

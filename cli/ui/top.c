@@ -15,7 +15,7 @@
 
 void top_init(struct top *t)
 {
-	*t = (struct top){.events = json_array(), .later = json_array()};
+	*t = (struct top){.events = json_array(), .deferred = json_array()};
 }
 
 void top_deinit(struct top *t)
@@ -26,13 +26,13 @@ void top_deinit(struct top *t)
 	json_decref(t->services);
 	json_decref(t->member);
 	json_decref(t->events);
-	json_decref(t->later);
+	json_decref(t->deferred);
 	free(t->plots);
 	free(t->order);
 	*t = (struct top){0};
 }
 
-void top_take(json_t **field, json_t *take_answer)
+void top_replace(json_t **field, json_t *take_answer)
 {
 	json_decref(*field);
 	*field = take_answer;
@@ -46,7 +46,7 @@ static const char *id_at(const json_t *members, size_t i)
 }
 
 /* Where the member stood before, from `from` on; `count` when it did not. */
-static size_t place_before(const json_t *members, size_t count, size_t from, const char *id)
+static size_t find_previous_index(const json_t *members, size_t count, size_t from, const char *id)
 {
 	for (size_t i = from; i < count && i < from + SHIFT_MAX; i++)
 		if (strcmp(id_at(members, i), id) == 0)
@@ -61,7 +61,7 @@ static void move_plots(struct top *t, const json_t *members)
 	struct recent *plots = xcalloc(count + 1, sizeof(*plots));
 
 	for (size_t i = 0; i < count; i++) {
-		size_t at = place_before(old, t->members, from, id_at(members, i));
+		size_t at = find_previous_index(old, t->members, from, id_at(members, i));
 
 		if (at < t->members) {
 			plots[i] = t->plots[at];
@@ -77,10 +77,10 @@ static uint32_t microseconds(const json_t *ms)
 {
 	double us = json_number_value(ms) * 1000;
 
-	return us > 0 && us < TOP_AWAY ? (uint32_t)us : 0;
+	return us > 0 && us < TOP_RTT_OFFLINE ? (uint32_t)us : 0;
 }
 
-static void measure(struct top *t, const json_t *members)
+static void record_rtts(struct top *t, const json_t *members)
 {
 	const json_t *m;
 	size_t i;
@@ -88,11 +88,11 @@ static void measure(struct top *t, const json_t *members)
 	json_array_foreach(members, i, m) {
 		uint32_t us = microseconds(json_object_get(m, "rtt_ms"));
 
-		recent_put(&t->plots[i], t->slot, strcmp(out_text(m, "state"), "offline") == 0 ? TOP_AWAY : us);
+		recent_put(&t->plots[i], t->slot, strcmp(out_text(m, "state"), "offline") == 0 ? TOP_RTT_OFFLINE : us);
 	}
 }
 
-static void add_before(struct recent *plot, int64_t slot, const json_t *ms)
+static void prepend_rtts(struct recent *plot, int64_t slot, const json_t *ms)
 {
 	struct recent whole = {0};
 	int64_t first = slot - (int64_t)json_array_size(ms) + 1;
@@ -113,78 +113,78 @@ void top_take_peers(struct top *t, json_t *take_answer)
 	json_array_foreach(json_object_get(take_answer, "peers"), i, p)
 		for (size_t k = 0; k < t->members; k++)
 			if (strcmp(id_at(members, k), out_text(p, "peer_id")) == 0)
-				add_before(&t->plots[k], t->slot, json_object_get(p, "rtt_recent_ms"));
+				prepend_rtts(&t->plots[k], t->slot, json_object_get(p, "rtt_recent_ms"));
 	json_decref(take_answer);
 }
 
 /* ---- order ---- */
 
-struct place {
+struct sort_entry {
 	const json_t *member;
 	size_t at;
 };
 
-static int trouble_of(const json_t *m)
+static int state_rank(const json_t *m)
 {
 	const char *state = out_text(m, "state");
 
 	return strcmp(state, "online") == 0 ? 2 : strcmp(state, "self") == 0 ? 1 : 0;
 }
 
-static int by_place(const struct place *a, const struct place *b)
+static int by_index(const struct sort_entry *a, const struct sort_entry *b)
 {
 	return (a->at > b->at) - (a->at < b->at);
 }
 
 static int by_name(const void *a, const void *b)
 {
-	const struct place *x = a, *y = b;
+	const struct sort_entry *x = a, *y = b;
 	char one[TOP_ID_SIZE], other[TOP_ID_SIZE];
 	int d = strverscmp(top_name(x->member, one), top_name(y->member, other));
 
-	return d ? d : by_place(x, y);
+	return d ? d : by_index(x, y);
 }
 
-static int by_trouble(const void *a, const void *b)
+static int by_problems(const void *a, const void *b)
 {
-	const struct place *x = a, *y = b;
-	int d = trouble_of(x->member) - trouble_of(y->member);
+	const struct sort_entry *x = a, *y = b;
+	int d = state_rank(x->member) - state_rank(y->member);
 
 	return d ? d : by_name(a, b);
 }
 
 static int by_rtt(const void *a, const void *b)
 {
-	const struct place *x = a, *y = b;
+	const struct sort_entry *x = a, *y = b;
 	double one = json_number_value(json_object_get(x->member, "rtt_ms"));
 	double other = json_number_value(json_object_get(y->member, "rtt_ms"));
 
-	return one != other ? (one < other ? 1 : -1) : by_place(x, y);
+	return one != other ? (one < other ? 1 : -1) : by_index(x, y);
 }
 
 /* Who was never seen has "-", which is before all figures. */
 static int by_seen(const void *a, const void *b)
 {
-	const struct place *x = a, *y = b;
+	const struct sort_entry *x = a, *y = b;
 	int d = strcmp(out_text(x->member, "last_seen_at"), out_text(y->member, "last_seen_at"));
 
-	return d ? d : by_place(x, y);
+	return d ? d : by_index(x, y);
 }
 
 static void sort_members(struct top *t)
 {
-	static int (*const ways[])(const void *, const void *) = {by_trouble, by_name, by_rtt, by_seen};
+	static int (*const comparators[])(const void *, const void *) = {by_problems, by_name, by_rtt, by_seen};
 	const json_t *members = json_object_get(t->status, "members");
-	struct place *places = xcalloc(t->members + 1, sizeof(*places));
+	struct sort_entry *entries = xcalloc(t->members + 1, sizeof(*entries));
 
 	for (size_t i = 0; i < t->members; i++)
-		places[i] = (struct place){json_array_get(members, i), i};
-	qsort(places, t->members, sizeof(*places), ways[t->sort]);
+		entries[i] = (struct sort_entry){json_array_get(members, i), i};
+	qsort(entries, t->members, sizeof(*entries), comparators[t->sort]);
 	free(t->order);
 	t->order = xcalloc(t->members + 1, sizeof(*t->order));
 	for (size_t i = 0; i < t->members; i++)
-		t->order[i] = places[i].at;
-	free(places);
+		t->order[i] = entries[i].at;
+	free(entries);
 }
 
 void top_take_status(struct top *t, json_t *take_answer, int64_t now_ms)
@@ -193,8 +193,8 @@ void top_take_status(struct top *t, json_t *take_answer, int64_t now_ms)
 
 	move_plots(t, members);
 	t->slot = now_ms / RECENT_SLOT_MS;
-	measure(t, members);
-	top_take(&t->status, take_answer);
+	record_rtts(t, members);
+	top_replace(&t->status, take_answer);
 	sort_members(t);
 }
 
@@ -202,7 +202,7 @@ void top_take_status(struct top *t, json_t *take_answer, int64_t now_ms)
 
 void top_take_event(struct top *t, json_t *take_event)
 {
-	json_t *to = t->paused ? t->later : t->events;
+	json_t *to = t->paused ? t->deferred : t->events;
 
 	/* These only ask for a refresh, and would push the events that are shown out of the list. */
 	if (strcmp(out_text(take_event, "action"), "changed") == 0) {
@@ -214,13 +214,13 @@ void top_take_event(struct top *t, json_t *take_event)
 	json_array_append_new(to, take_event);
 }
 
-static enum top_wish pause_or_go_on(struct top *t)
+static enum top_action toggle_pause(struct top *t)
 {
 	t->paused = !t->paused;
 	if (t->paused)
 		return TOP_NOTHING;
-	for (; json_array_size(t->later); json_array_remove(t->later, 0))
-		top_take_event(t, json_incref(json_array_get(t->later, 0)));
+	for (; json_array_size(t->deferred); json_array_remove(t->deferred, 0))
+		top_take_event(t, json_incref(json_array_get(t->deferred, 0)));
 	return TOP_REFRESH;
 }
 
@@ -228,7 +228,7 @@ void top_take_timeline(struct top *t, json_t *take_answer)
 {
 	json_t *events = json_incref(json_object_get(take_answer, "events"));
 
-	top_take(&t->events, events ? events : json_array());
+	top_replace(&t->events, events ? events : json_array());
 	json_decref(take_answer);
 }
 
@@ -244,7 +244,7 @@ static size_t selected_row(const struct top *t)
 	return t->members;
 }
 
-static enum top_wish move(struct top *t, int key)
+static enum top_action move_selection(struct top *t, int key)
 {
 	size_t at = selected_row(t), last = t->members - 1, page = t->rows > 1 ? t->rows - 1 : 1;
 
@@ -264,7 +264,7 @@ static enum top_wish move(struct top *t, int key)
 }
 
 /* One page back; on the first one nobody is selected any more. */
-static enum top_wish back(struct top *t)
+static enum top_action go_back(struct top *t)
 {
 	if (t->page == TOP_CLUSTER)
 		t->selected[0] = '\0';
@@ -272,41 +272,41 @@ static enum top_wish back(struct top *t)
 	return TOP_NOTHING;
 }
 
-static enum top_wish open_member(struct top *t)
+static enum top_action open_member(struct top *t)
 {
 	if (t->page != TOP_CLUSTER)
-		return back(t);
+		return go_back(t);
 	if (selected_row(t) == t->members)
-		(void)move(t, KEY_DOWN);
+		(void)move_selection(t, KEY_DOWN);
 	if (!t->selected[0])
 		return TOP_NOTHING;
 	t->page = TOP_MEMBER;
 	return TOP_REFRESH;
 }
 
-enum top_wish top_key(struct top *t, int key)
+enum top_action top_handle_key(struct top *t, int key)
 {
 	switch (key) {
 	case 'q': return TOP_QUIT;
 	case 'h':
 	case '?': t->page = t->page == TOP_HELP ? TOP_CLUSTER : TOP_HELP; return TOP_NOTHING;
 	case 's':
-		t->sort = t->sort == TOP_BY_SEEN ? TOP_BY_TROUBLE : t->sort + 1;
+		t->sort = t->sort == TOP_BY_SEEN ? TOP_BY_PROBLEMS : t->sort + 1;
 		sort_members(t);
 		return TOP_NOTHING;
 	case 'p':
-	case ' ': return pause_or_go_on(t);
+	case ' ': return toggle_pause(t);
 	case 'k':
-	case KEY_UP: return move(t, KEY_UP);
+	case KEY_UP: return move_selection(t, KEY_UP);
 	case 'j':
-	case KEY_DOWN: return move(t, KEY_DOWN);
+	case KEY_DOWN: return move_selection(t, KEY_DOWN);
 	case KEY_PAGE_UP:
 	case KEY_PAGE_DOWN:
 	case KEY_HOME:
-	case KEY_END: return move(t, key);
+	case KEY_END: return move_selection(t, key);
 	case '\r':
 	case '\n': return open_member(t);
-	case KEY_ESCAPE: return back(t);
+	case KEY_ESCAPE: return go_back(t);
 	case 'L' - '@': return TOP_REPAINT;
 	default: return TOP_NOTHING;
 	}

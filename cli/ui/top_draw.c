@@ -13,11 +13,11 @@
 #define SEEN_WIDTH  6
 #define RTT_WIDTH   7
 #define VIA_WIDTH   4
-#define PLOT_LEAST  10
-#define ERROR_LEAST 12 /* in less room an error says nothing */
+#define PLOT_WIDTH_MIN  10
+#define ERROR_WIDTH_MIN 12 /* in less room an error says nothing */
 #define CELL_WIDTH_MAX 24 /* in the tables of services and leases */
-#define ROWS_KEPT   6  /* for their heading, a gap and the first members */
-#define MEMBERS_LEAST 4 /* rows, with the heading, that go before the events */
+#define ROWS_RESERVED   6  /* for their heading, a gap and the first members */
+#define MEMBER_ROWS_MIN 4 /* rows, with the heading, that go before the events */
 #define ALERTS_SHOWN 2
 #define LOW_HEIGHT  16 /* below that there are no services, leases and events */
 
@@ -28,12 +28,12 @@ struct page {
 	int row, end; /* the next one; the one behind the last */
 };
 
-static int room(const struct page *p)
+static int rows_left(const struct page *p)
 {
 	return p->end - p->row;
 }
 
-static void gap(struct page *p)
+static void add_gap(struct page *p)
 {
 	p->row += p->c->height > LOW_HEIGHT;
 }
@@ -44,7 +44,7 @@ static void put_line(struct page *p, int rows, unsigned style, struct buf *text)
 	int most = p->c->height / 8;
 
 	rows = rows < most ? rows : most > 1 ? most : 1;
-	rows = rows < room(p) ? rows : room(p);
+	rows = rows < rows_left(p) ? rows : rows_left(p);
 	p->row += canvas_put_wrapped(p->c, p->row, 0, rows, style, buf_cstr(text));
 	buf_deinit(text);
 }
@@ -60,10 +60,10 @@ static unsigned style_of(const char *state)
 
 /* ---- what is wrong ---- */
 
-static void draw_head(struct page *p, const json_t *verdict)
+static void draw_header(struct page *p, const json_t *verdict)
 {
 	const json_t *node = json_object_get(p->t->status, "node"), *cluster = json_object_get(p->t->status, "cluster");
-	const char *state = p->t->gone[0] ? "unknown" : overview_get_label(verdict);
+	const char *state = p->t->daemon_error[0] ? "unknown" : overview_get_label(verdict);
 	char text[128], right[128], at[RFC3339_SIZE];
 	int width = p->c->width, col = canvas_put(p->c, p->row, 0, 24, CANVAS_BOLD, out_text(cluster, "id")) + 2, len;
 
@@ -74,7 +74,7 @@ static void draw_head(struct page *p, const json_t *verdict)
 	(void)snprintf(text, sizeof(text),
 		width < 72 ? "%lld/%lld online, need %lld" : "%lld of %lld servers online, need %lld",
 		out_number(cluster, "online"), out_number(cluster, "members"), out_number(cluster, "quorum"));
-	if (!p->t->gone[0] && out_number(cluster, "members"))
+	if (!p->t->daemon_error[0] && out_number(cluster, "members"))
 		col = canvas_put(p->c, p->row, col, width, CANVAS_PLAIN, text) + 2;
 	if (col + len <= width)
 		canvas_put(p->c, p->row, width - len, len, p->t->paused ? CANVAS_REVERSE : CANVAS_PLAIN, right);
@@ -93,7 +93,7 @@ static void draw_verdict(struct page *p, const json_t *verdict)
 	put_line(p, 2, strcmp(level, "ok") == 0 ? CANVAS_PLAIN : style_of(level), &text);
 }
 
-static void draw_cure(struct page *p)
+static void draw_remedy(struct page *p)
 {
 	struct buf text = BUF_INIT;
 	const json_t *remedy;
@@ -109,7 +109,7 @@ static void draw_cure(struct page *p)
 		}
 }
 
-static void draw_trouble(struct page *p)
+static void draw_problems(struct page *p)
 {
 	struct buf cause = BUF_INIT, offline = BUF_INIT;
 
@@ -117,7 +117,7 @@ static void draw_trouble(struct page *p)
 		put_line(p, 3, CANVAS_YELLOW, &cause);
 	if (overview_put_offline(p->t, (size_t)p->c->width * (p->c->height <= LOW_HEIGHT ? 1 : 2), &offline))
 		put_line(p, 2, CANVAS_RED, &offline);
-	draw_cure(p);
+	draw_remedy(p);
 }
 
 static void draw_alerts(struct page *p)
@@ -153,12 +153,12 @@ static void draw_pending(struct page *p)
 
 /* How high a bar stands: each half more than the best time is one step. Differences that no link of a building
  * shows are none. */
-static int height_of(uint32_t us, uint32_t best)
+static int bar_height(uint32_t us, uint32_t best)
 {
-	uint64_t steady = 300, limit = (best + steady) * 3 / 2;
+	uint64_t noise_us = 300, limit = (best + noise_us) * 3 / 2;
 	int height = 0;
 
-	for (; height < CANVAS_BARS - 1 && us + steady >= limit; height++)
+	for (; height < CANVAS_BARS - 1 && us + noise_us >= limit; height++)
 		limit = limit * 3 / 2;
 	return height;
 }
@@ -167,7 +167,7 @@ static int height_of(uint32_t us, uint32_t best)
 static void draw_plot(struct page *p, int row, int col, int width, const struct recent *plot)
 {
 	int64_t each = RECENT_SLOTS / width, newest = p->t->slot / each;
-	uint32_t best = TOP_AWAY;
+	uint32_t best = TOP_RTT_OFFLINE;
 
 	for (int64_t s = p->t->slot - RECENT_SLOTS + 1; s <= p->t->slot; s++)
 		best = recent_at(plot, s) && recent_at(plot, s) < best ? recent_at(plot, s) : best;
@@ -178,15 +178,15 @@ static void draw_plot(struct page *p, int row, int col, int width, const struct 
 		for (int64_t s = from; s < from + each; s++)
 			if (s > p->t->slot - RECENT_SLOTS && recent_at(plot, s) > us)
 				us = recent_at(plot, s);
-		if (us == TOP_AWAY)
+		if (us == TOP_RTT_OFFLINE)
 			canvas_put(p->c, row, col + i, 1, CANVAS_RED, "x");
 		else if (us)
-			canvas_put_bar(p->c, row, col + i, CANVAS_PLAIN, height_of(us, best));
+			canvas_put_bar(p->c, row, col + i, CANVAS_PLAIN, bar_height(us, best));
 	}
 }
 
 /* "/ip4/192.0.2.7/udp/4100/quic-v1" as "192.0.2.7:4100", or without its port; "by NAME" where that relays. */
-static const char *address_of(const json_t *m, bool port, char to[64])
+static const char *format_address(const json_t *m, bool port, char to[64])
 {
 	const char *text = out_text(m, "address"), *relay = out_name(m, "relay_peer_id");
 	char family[2], host[46], number[6];
@@ -241,7 +241,7 @@ static int plot_width(int left)
 }
 
 /* Takes `width` and a blank before it out of what is left, if `keep` stays. */
-static int take(int *left, int width, int keep)
+static int reserve_column(int *left, int width, int keep)
 {
 	if (*left < width + 1 + keep)
 		return 0;
@@ -249,21 +249,21 @@ static int take(int *left, int width, int keep)
 	return width;
 }
 
-static struct columns columns_for(const struct top *t, int width, int least)
+static struct columns lay_out_columns(const struct top *t, int width, int least)
 {
 	struct columns c = {.name = widest(t, name_of, false), .port = true};
 	int most = width < 100 ? 22 : 40, left;
 
 	c.name = c.name > most ? most : c.name < least ? least : c.name;
 	left = width - c.name - 1 - STATE_WIDTH;
-	c.rtt = take(&left, RTT_WIDTH, 0);
-	c.seen = take(&left, SEEN_WIDTH, 0);
-	c.address = take(&left, widest(t, address_of, true), PLOT_LEAST + 1 + VIA_WIDTH + 1);
+	c.rtt = reserve_column(&left, RTT_WIDTH, 0);
+	c.seen = reserve_column(&left, SEEN_WIDTH, 0);
+	c.address = reserve_column(&left, widest(t, format_address, true), PLOT_WIDTH_MIN + 1 + VIA_WIDTH + 1);
 	if (!c.address) {
 		c.port = false;
-		c.address = take(&left, widest(t, address_of, false), PLOT_LEAST + 1);
+		c.address = reserve_column(&left, widest(t, format_address, false), PLOT_WIDTH_MIN + 1);
 	}
-	c.via = take(&left, VIA_WIDTH, PLOT_LEAST + 1);
+	c.via = reserve_column(&left, VIA_WIDTH, PLOT_WIDTH_MIN + 1);
 	c.plot = plot_width(left - 1);
 	return c;
 }
@@ -295,15 +295,15 @@ static void draw_member(struct page *p, const struct columns *w, size_t at)
 {
 	const json_t *m = json_array_get(json_object_get(p->t->status, "members"), at);
 	const char *state = out_text(m, "state"), *error = json_string_value(json_object_get(m, "error"));
-	bool self = strcmp(state, "self") == 0, away = strcmp(out_member_state(m), "OFFLINE") == 0;
+	bool self = strcmp(state, "self") == 0, is_offline = strcmp(out_member_state(m), "OFFLINE") == 0;
 	bool selected = strcmp(out_text(m, "peer_id"), p->t->selected) == 0;
 	char text[64];
 	int col;
 
-	col = put_left(p, -1, w->name, away ? CANVAS_BOLD : CANVAS_PLAIN, top_name(m, text));
+	col = put_left(p, -1, w->name, is_offline ? CANVAS_BOLD : CANVAS_PLAIN, top_name(m, text));
 	if (selected)
 		canvas_put(p->c, p->row, col, 1, CANVAS_PLAIN, ">");
-	col = put_left(p, col, STATE_WIDTH, style_of(away || self ? state : out_member_state(m)), out_member_state(m));
+	col = put_left(p, col, STATE_WIDTH, style_of(is_offline || self ? state : out_member_state(m)), out_member_state(m));
 	col = put_right(p, col, w->seen, CANVAS_PLAIN,
 		self ? "-" : top_age(p->t, json_string_value(json_object_get(m, "last_seen_at")), text));
 	col = put_right(p, col, w->rtt, CANVAS_PLAIN, out_ms(json_object_get(m, "rtt_ms"), text));
@@ -311,15 +311,15 @@ static void draw_member(struct page *p, const struct columns *w, size_t at)
 		draw_plot(p, p->row, col + 1, w->plot, &p->t->plots[at]);
 		col += 1 + w->plot;
 	}
-	if (away && error) { /* there is no connection to tell about */
-		if (p->c->width - col > ERROR_LEAST)
+	if (is_offline && error) { /* there is no connection to tell about */
+		if (p->c->width - col > ERROR_WIDTH_MIN)
 			(void)put_left(p, col, p->c->width - col - 1, CANVAS_RED, error);
 	} else if (strcmp(state, "online") == 0 && !json_is_string(json_object_get(m, "transport")) &&
-		   p->c->width - col > ERROR_LEAST) {
+		   p->c->width - col > ERROR_WIDTH_MIN) {
 		(void)put_left(p, col, p->c->width - col - 1, CANVAS_PLAIN, "seen indirectly");
 	} else {
 		col = put_left(p, col, w->via, CANVAS_PLAIN, via(out_text(m, "transport")));
-		(void)put_left(p, col, w->address, CANVAS_PLAIN, address_of(m, w->port, text));
+		(void)put_left(p, col, w->address, CANVAS_PLAIN, format_address(m, w->port, text));
 	}
 	if (selected)
 		canvas_mark_row(p->c, p->row, CANVAS_REVERSE);
@@ -333,7 +333,7 @@ static void draw_headings(struct page *p, const struct columns *w, const char *t
 	col = put_left(p, col, STATE_WIDTH, CANVAS_BOLD, "STATE");
 	col = put_right(p, col, w->seen, CANVAS_BOLD, "SEEN");
 	col = put_right(p, col, w->rtt, CANVAS_BOLD, "RTT");
-	col = put_left(p, col, w->plot, CANVAS_BOLD, w->plot < PLOT_LEAST ? "5 MIN" : "LAST 5 MIN");
+	col = put_left(p, col, w->plot, CANVAS_BOLD, w->plot < PLOT_WIDTH_MIN ? "5 MIN" : "LAST 5 MIN");
 	col = put_left(p, col, w->via, CANVAS_BOLD, "VIA");
 	(void)put_left(p, col, w->address, CANVAS_BOLD, "ADDRESS");
 	p->row++;
@@ -374,7 +374,7 @@ static void draw_members(struct page *p, int rows)
 		(void)snprintf(title, sizeof(title), "NODE %zu-%zu/%zu", p->t->first + 1, p->t->first + shown,
 			p->t->members);
 	}
-	w = columns_for(p->t, p->c->width, least);
+	w = lay_out_columns(p->t, p->c->width, least);
 	draw_headings(p, &w, title);
 	for (size_t i = 0; i < shown; i++)
 		draw_member(p, &w, p->t->order[p->t->first + i]);
@@ -406,7 +406,7 @@ static void draw_rows(struct page *p, const char *noun, json_t *take_rows)
 	const char *const headings[ROW_COLUMNS] = {title, "STATE", "HOLDER", "STANDBYS", "SINCE"};
 	int widths[ROW_COLUMNS], col = -1;
 
-	if (!shown || p->c->height <= LOW_HEIGHT || room(p) < (int)shown + ROWS_KEPT) {
+	if (!shown || p->c->height <= LOW_HEIGHT || rows_left(p) < (int)shown + ROWS_RESERVED) {
 		json_decref(take_rows);
 		return;
 	}
@@ -426,7 +426,7 @@ static void draw_rows(struct page *p, const char *noun, json_t *take_rows)
 		if (json_is_string(json_object_get(row, "reason")))
 			(void)put_left(p, col, p->c->width, CANVAS_PLAIN, out_text(row, "reason"));
 	}
-	gap(p);
+	add_gap(p);
 	json_decref(take_rows);
 }
 
@@ -435,18 +435,18 @@ static void draw_rows(struct page *p, const char *noun, json_t *take_rows)
 /* Newest first; of one peer alone unless `peer` is NULL. */
 static void draw_events(struct page *p, const char *peer)
 {
-	if (room(p) < 2)
+	if (rows_left(p) < 2)
 		return;
 	put_left(p, -1, p->c->width, CANVAS_BOLD, "RECENT EVENTS");
 	p->row++;
-	for (size_t i = json_array_size(p->t->events); i-- > 0 && room(p) > 0;) {
+	for (size_t i = json_array_size(p->t->events); i-- > 0 && rows_left(p) > 0;) {
 		const json_t *e = json_array_get(p->t->events, i);
 		struct buf text = BUF_INIT;
-		char at[TOP_MOMENT_SIZE];
+		char at[TOP_EVENT_TIME_SIZE];
 
 		if ((!peer || strcmp(out_text(e, "peer_id"), peer) == 0) && top_put_event(p->t, e, &text)) {
-			(void)put_left(p, -1, 8, CANVAS_FAINT, top_moment(p->t, e, at));
-			p->row += canvas_put_wrapped(p->c, p->row, 10, room(p) < 2 ? 1 : 2, CANVAS_PLAIN, buf_cstr(&text));
+			(void)put_left(p, -1, 8, CANVAS_FAINT, top_format_event_time(p->t, e, at));
+			p->row += canvas_put_wrapped(p->c, p->row, 10, rows_left(p) < 2 ? 1 : 2, CANVAS_PLAIN, buf_cstr(&text));
 		}
 		buf_deinit(&text);
 	}
@@ -459,12 +459,12 @@ static void draw_cluster(struct page *p)
 {
 	int kept = p->c->height > LOW_HEIGHT ? p->c->height / 8 + 2 : 0;
 
-	gap(p);
+	add_gap(p);
 	draw_rows(p, "SERVICE", overview_list_services(p->t));
 	draw_rows(p, "LEASE", overview_list_leases(p->t));
-	draw_members(p, room(p) - kept >= MEMBERS_LEAST ? room(p) - kept
-			: room(p) < MEMBERS_LEAST       ? room(p)
-							: MEMBERS_LEAST);
+	draw_members(p, rows_left(p) - kept >= MEMBER_ROWS_MIN ? rows_left(p) - kept
+			: rows_left(p) < MEMBER_ROWS_MIN       ? rows_left(p)
+							: MEMBER_ROWS_MIN);
 	p->row++;
 	draw_events(p, NULL);
 }
@@ -478,7 +478,7 @@ static void draw_member_page(struct page *p)
 	bool is_member = false;
 	size_t i;
 
-	gap(p);
+	add_gap(p);
 	for (i = 0; i < p->t->members; i++) {
 		const json_t *m = json_array_get(members, i);
 		char name[TOP_ID_SIZE];
@@ -496,13 +496,13 @@ static void draw_member_page(struct page *p)
 		canvas_put(p->c, p->row++, 0, p->c->width, CANVAS_PLAIN, p->t->selected);
 		canvas_put(p->c, p->row++, 0, p->c->width, CANVAS_PLAIN, "is no longer a member");
 	}
-	gap(p);
+	add_gap(p);
 	if (strcmp(out_text(peer, "peer_id"), p->t->selected) == 0)
 		json_array_foreach(json_object_get(peer, "lines"), i, line) {
 			top_put_sentence(p->t, json_string_value(line), &text);
 			put_line(p, 3, CANVAS_PLAIN, &text);
 		}
-	gap(p);
+	add_gap(p);
 	draw_events(p, p->t->selected);
 }
 
@@ -521,12 +521,12 @@ static void draw_help(struct page *p)
 		"Times are UTC.",
 	};
 
-	gap(p);
-	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]) && room(p) > 0; i++)
-		p->row += lines[i][0] ? canvas_put_wrapped(p->c, p->row, 0, room(p) < 2 ? 1 : 2, CANVAS_PLAIN, lines[i]) : 1;
+	add_gap(p);
+	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]) && rows_left(p) > 0; i++)
+		p->row += lines[i][0] ? canvas_put_wrapped(p->c, p->row, 0, rows_left(p) < 2 ? 1 : 2, CANVAS_PLAIN, lines[i]) : 1;
 }
 
-static void draw_foot(struct page *p)
+static void draw_footer(struct page *p)
 {
 	static const char *const sorts[] = {"trouble", "name", "rtt", "seen"};
 	char text[128];
@@ -542,15 +542,15 @@ void top_draw(struct top *t, struct canvas *c)
 	struct page p = {.t = t, .c = c, .end = c->height - 1};
 	json_t *verdict = overview_get_verdict(t);
 
-	draw_head(&p, verdict);
-	if (t->gone[0]) {
+	draw_header(&p, verdict);
+	if (t->daemon_error[0]) {
 		struct buf text = BUF_INIT;
 
-		(void)buf_put_str(&text, t->gone);
+		(void)buf_put_str(&text, t->daemon_error);
 		put_line(&p, 3, CANVAS_RED | CANVAS_BOLD, &text);
 	} else if (t->page != TOP_HELP) {
 		draw_verdict(&p, verdict);
-		draw_trouble(&p);
+		draw_problems(&p);
 		draw_alerts(&p);
 		draw_pending(&p);
 	}
@@ -561,8 +561,8 @@ void top_draw(struct top *t, struct canvas *c)
 	else
 		draw_help(&p);
 	/* What was known before the daemon went is shown as that. */
-	for (int row = 2; t->gone[0] && row < c->height - 1; row++)
+	for (int row = 2; t->daemon_error[0] && row < c->height - 1; row++)
 		canvas_mark_row(c, row, CANVAS_FAINT);
-	draw_foot(&p);
+	draw_footer(&p);
 	json_decref(verdict);
 }

@@ -41,7 +41,7 @@ const char *top_age(const struct top *t, const char *time, char *to)
 	return to;
 }
 
-const char *top_moment(const struct top *t, const json_t *e, char to[TOP_MOMENT_SIZE])
+const char *top_format_event_time(const struct top *t, const json_t *e, char to[TOP_EVENT_TIME_SIZE])
 {
 	static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
 	const char *text = json_string_value(json_object_get(e, "at"));
@@ -53,14 +53,14 @@ const char *top_moment(const struct top *t, const json_t *e, char to[TOP_MOMENT_
 		return "-";
 	month = (text[5] - '0') * 10 + text[6] - '0';
 	if (wall_diff_ms(t->now, at) < INT64_C(86400000))
-		(void)snprintf(to, TOP_MOMENT_SIZE, "%.8s", text + 11);
+		(void)snprintf(to, TOP_EVENT_TIME_SIZE, "%.8s", text + 11);
 	else
-		(void)snprintf(to, TOP_MOMENT_SIZE, "%.3s %.2s", months + (size_t)(month - 1) * 3, text + 8);
+		(void)snprintf(to, TOP_EVENT_TIME_SIZE, "%.3s %.2s", months + (size_t)(month - 1) * 3, text + 8);
 	return to;
 }
 
 /* An id is called as its member is; one that is none stays an id, shortened. */
-static const char *name_of(const struct top *t, const char *id, char *to)
+static const char *name_peer(const struct top *t, const char *id, char *to)
 {
 	const json_t *m;
 	size_t i;
@@ -75,12 +75,12 @@ static const char *name_of(const struct top *t, const char *id, char *to)
 }
 
 /* Whom an event is about. The daemon has names also of those who are no members. */
-static const char *who_of(const struct top *t, const json_t *e, char *to)
+static const char *name_subject(const struct top *t, const json_t *e, char *to)
 {
-	return json_is_string(json_object_get(e, "name")) ? top_name(e, to) : name_of(t, out_text(e, "peer_id"), to);
+	return json_is_string(json_object_get(e, "name")) ? top_name(e, to) : name_peer(t, out_text(e, "peer_id"), to);
 }
 
-static bool begins_id(const char *text, size_t len)
+static bool is_peer_id(const char *text, size_t len)
 {
 	return len >= ID_CHARS_MIN && len < TOP_ID_SIZE &&
 	       (strncmp(text, "12D3KooW", 8) == 0 || strncmp(text, "Qm", 2) == 0);
@@ -88,7 +88,7 @@ static bool begins_id(const char *text, size_t len)
 
 /* The daemon writes "web2 (12D3KooW…)" where it knows the name: the id would only say it again. Takes the bracket
  * back; `behind` is what follows the id. */
-static bool is_said(struct buf *out, const char *name, const char *behind)
+static bool drop_redundant_id(struct buf *out, const char *name, const char *behind)
 {
 	size_t len = strlen(name), from;
 
@@ -111,12 +111,12 @@ static void put_text(const struct top *t, const char *text, char blank, struct b
 		char id[TOP_ID_SIZE], name[TOP_ID_SIZE];
 		const char *who;
 
-		if (begins_id(text, len)) {
+		if (is_peer_id(text, len)) {
 			(void)snprintf(id, sizeof(id), "%.*s", (int)len, text);
 			if (blank == ' ' && out->len && out->data[out->len - 1] == ':')
 				(void)buf_put_u8(out, ' '); /* "silence:12D3…" */
-			who = name_of(t, id, name);
-			if (is_said(out, who, text + len))
+			who = name_peer(t, id, name);
+			if (drop_redundant_id(out, who, text + len))
 				len++;
 			else
 				(void)buf_put_str(out, who);
@@ -167,8 +167,8 @@ static void put_move(const struct top *t, const json_t *e, const char *from, con
 	char old[TOP_ID_SIZE], new[TOP_ID_SIZE];
 	enum report_cause cause;
 
-	from = name_of(t, from, old);
-	(void)buf_printf(out, " moved from %s to %s", from, name_of(t, to, new));
+	from = name_peer(t, from, old);
+	(void)buf_printf(out, " moved from %s to %s", from, name_peer(t, to, new));
 	if (report_cause_parse(out_text(e, "cause"), &cause) && cause != REPORT_CAUSE_NONE)
 		(void)buf_printf(out, ": %s %s", from, report_cause_text(cause));
 	else if (strcmp(out_text(e, "cause"), "released") == 0)
@@ -192,7 +192,7 @@ static void put_change(const struct top *t, const json_t *e, const char *what, s
 	if (strcmp(what, "moved") == 0)
 		put_move(t, e, out_text(e, is_live ? "from" : "previous"), to, out);
 	else if (strcmp(what, "started") == 0)
-		(void)buf_printf(out, " started on %s", name_of(t, to, name));
+		(void)buf_printf(out, " started on %s", name_peer(t, to, name));
 	else if (strcmp(what, "no_holder") == 0)
 		(void)buf_put_str(out, " has no holder");
 	else
@@ -218,14 +218,14 @@ static void put_lease(const struct top *t, const json_t *e, const char *lease, c
 	else if (strcmp(what, "given") == 0)
 		(void)buf_printf(out, "%s released lease %s", self, lease);
 	else if (strcmp(what, "refused") == 0 && peer)
-		(void)buf_printf(out, "%s is waiting for lease %s: %s holds it", self, lease, name_of(t, peer, other));
+		(void)buf_printf(out, "%s is waiting for lease %s: %s holds it", self, lease, name_peer(t, peer, other));
 	else if (strcmp(what, "refused") == 0) {
 		(void)buf_printf(out, "%s is waiting for lease ", self);
 		top_put_sentence(t, lease, out);
 		(void)buf_printf(out, "%s%s", why ? ": " : "", why ? why : "");
 	} else if (strcmp(what, "wanted") == 0)
 		(void)buf_printf(out, "%s was asked to release lease %s%s%s", self, lease, peer ? " to " : "",
-			peer ? name_of(t, peer, other) : "");
+			peer ? name_peer(t, peer, other) : "");
 	else if (strcmp(what, "vacant") == 0 && why)
 		(void)buf_printf(out, "lease %s has no known holder: %s", lease, why);
 	else if (strcmp(what, "vacancy_ended") == 0)
@@ -242,7 +242,7 @@ static void put_presence(const struct top *t, const json_t *e, const char *what,
 {
 	const char *reason = json_string_value(json_object_get(e, "reason"));
 	char name[TOP_ID_SIZE];
-	const char *who = who_of(t, e, name);
+	const char *who = name_subject(t, e, name);
 
 	if (strncmp(what, "service_", 8) == 0)
 		put_change(t, e, what + 8, out);
@@ -270,7 +270,7 @@ static void put_presence(const struct top *t, const json_t *e, const char *what,
 	}
 }
 
-static void put_list(const struct top *t, const json_t *e, struct buf *out)
+static void put_snapshot(const struct top *t, const json_t *e, struct buf *out)
 {
 	long long members = out_number(e, "members");
 
@@ -313,13 +313,13 @@ bool top_put_event(const struct top *t, const json_t *e, struct buf *out)
 	else if (strcmp(kind, "member") == 0)
 		put_presence(t, e, out_text(e, "state"), out);
 	else if (strcmp(kind, "snapshot") == 0 || strcmp(kind, "membership") == 0)
-		put_list(t, e, out);
+		put_snapshot(t, e, out);
 	else if (strcmp(kind, "lease") == 0)
 		put_lease(t, e, out_text(e, "lease"), out_text(e, "action"), out);
 	else if (strcmp(kind, "service") == 0)
 		put_change(t, e, out_text(e, "action"), out);
 	else if (strcmp(kind, "pending") == 0)
-		(void)buf_printf(out, "%s requests to join", who_of(t, e, name));
+		(void)buf_printf(out, "%s requests to join", name_subject(t, e, name));
 	else if (strcmp(kind, "alert") == 0)
 		top_put_sentence(t, out_text(e, "text"), out);
 	else if (strcmp(kind, "state") == 0)

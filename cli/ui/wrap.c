@@ -17,7 +17,7 @@ void wrap_escape(struct buf *out, const char *text)
 	struct buf safe = BUF_INIT;
 	bool is_utf8 = screen_is_utf8();
 
-	shown(&safe, bytes_str(text), false);
+	escape_text(&safe, bytes_str(text), false);
 	for (size_t i = 0; i < safe.len; i++)
 		if (is_utf8 || safe.data[i] < 0x80)
 			(void)buf_put_u8(out, safe.data[i]);
@@ -32,7 +32,7 @@ int wrap_measure(const char *text)
 	size_t len;
 
 	for (struct bytes rest = bytes_str(text); rest.len; rest = bytes_from(rest, len))
-		columns += shown_width(shown_char(rest, &len));
+		columns += escape_char_width(escape_decode_char(rest, &len));
 	return columns;
 }
 
@@ -43,7 +43,7 @@ size_t wrap_find_break(const char *text, int width, bool may_split)
 	int used = 0, previous = 0;
 
 	for (size_t at = 0; at < all.len; at += len) {
-		int columns = shown_width(shown_char(bytes_from(all, at), &len));
+		int columns = escape_char_width(escape_decode_char(bytes_from(all, at), &len));
 
 		if (at > 0 && columns > 0 && (text[at] == ' ' ? text[at - 1] != ' ' : columns == 2 || previous == 2))
 			best = at;

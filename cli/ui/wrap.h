@@ -5,7 +5,7 @@
 
 #include "proto/base/buf.h"
 
-/* Appends untrusted text in a form that is safe to print. Control characters are escaped as by shown(). Unless the
+/* Appends untrusted text in a form that is safe to print. Control characters are escaped as by escape_text(). Unless the
  * locale is UTF-8, every byte beyond ASCII is escaped too, as \xNN. */
 void wrap_escape(struct buf *out, const char *text);
 

@@ -32,7 +32,7 @@ void upload_begin(struct upload *u, int take_fd, const char *name, uint64_t size
 }
 
 /* The number behind "NAME/". */
-static int number_of(const struct upload *u, struct bytes which, uint32_t *ret)
+static int parse_piece_number(const struct upload *u, struct bytes which, uint32_t *ret)
 {
 	struct bytes name = bytes_str(u->name), digits = bytes_from(which, name.len + 1);
 	uint32_t n = 0;
@@ -67,7 +67,7 @@ int upload_put(const struct upload *u, struct bytes which, struct bytes piece)
 {
 	struct file_hash hash;
 	uint32_t i = 0;
-	int err = number_of(u, which, &i);
+	int err = parse_piece_number(u, which, &i);
 
 	if (!err && piece.len != file_piece_len(u->size, i))
 		err = P2P_ERR_INVALID;

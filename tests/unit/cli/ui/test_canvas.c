@@ -3,7 +3,7 @@
 
 #include "tests/lib/p2ptest.h"
 
-static const struct canvas_look full = {true, true}, poor = {false, false};
+static const struct canvas_caps full = {true, true}, basic = {false, false};
 
 static struct canvas c;
 static struct buf out;
@@ -23,10 +23,10 @@ static int tear_down(void **state)
 	return 0;
 }
 
-static void shows(const char *text, struct canvas_look look)
+static void assert_text(const char *text, struct canvas_caps caps)
 {
 	buf_reset(&out);
-	canvas_text(&c, look, &out);
+	canvas_text(&c, caps, &out);
 	assert_string_equal(buf_cstr(&out), text);
 }
 
@@ -39,7 +39,7 @@ static void text_is_cut_at_the_edges(void **state)
 	canvas_put(&c, 3, 0, 10, CANVAS_PLAIN, "below");
 	canvas_put(&c, -1, 0, 10, CANVAS_PLAIN, "above");
 	canvas_put(&c, 0, 10, 10, CANVAS_PLAIN, "beside");
-	shows("012345..\n       abc\n abc\n", full);
+	assert_text("012345..\n       abc\n abc\n", full);
 }
 
 static void control_characters_never_reach_a_terminal(void **state)
@@ -48,8 +48,8 @@ static void control_characters_never_reach_a_terminal(void **state)
 	canvas_put(&c, 0, 0, 10, CANVAS_PLAIN, "a\033[31m\r\n\x07" "b");
 	canvas_put(&c, 1, 0, 10, CANVAS_PLAIN, "\xc3\xbc \xe2\x82\xac \x9b[2J");
 	canvas_put(&c, 2, 0, 10, CANVAS_PLAIN, "cut \xe2\x82");
-	shows("a?[31m???b\nü € ?[2J\ncut ??\n", full);
-	shows("a?[31m???b\n? ? ?[2J\ncut ??\n", poor);
+	assert_text("a?[31m???b\nü € ?[2J\ncut ??\n", full);
+	assert_text("a?[31m???b\n? ? ?[2J\ncut ??\n", basic);
 }
 
 static void wide_characters_take_two_cells(void **state)
@@ -59,19 +59,19 @@ static void wide_characters_take_two_cells(void **state)
 	assert_int_equal(canvas_put(&c, 1, 0, 7, CANVAS_PLAIN, "一二三四五"), 7);
 	canvas_put(&c, 2, 0, 10, CANVAS_PLAIN, "一二三");
 	canvas_put(&c, 2, 1, 10, CANVAS_PLAIN, "ab");
-	shows("你好я\n一二...\n ab 三\n", full);
+	assert_text("你好я\n一二...\n ab 三\n", full);
 }
 
 static void long_text_breaks_between_words(void **state)
 {
 	(void)state;
 	assert_int_equal(canvas_put_wrapped(&c, 0, 0, 3, CANVAS_PLAIN, "one two three four five six"), 3);
-	shows("one two\nthree four\nfive six\n", full);
+	assert_text("one two\nthree four\nfive six\n", full);
 	canvas_deinit(&c);
 	canvas_init(&c, 10, 3);
 	assert_int_equal(canvas_put_wrapped(&c, 0, 0, 2, CANVAS_PLAIN, "0123456789abcdefghijklm"), 2);
 	assert_int_equal(canvas_put_wrapped(&c, 2, 2, 1, CANVAS_PLAIN, "short"), 1);
-	shows("0123456789\nabcdefgh..\n  short\n", full);
+	assert_text("0123456789\nabcdefgh..\n  short\n", full);
 }
 
 static void bars_are_blocks_or_ascii(void **state)
@@ -79,14 +79,14 @@ static void bars_are_blocks_or_ascii(void **state)
 	(void)state;
 	for (int i = 0; i < CANVAS_BARS; i++)
 		canvas_put_bar(&c, 0, i, CANVAS_PLAIN, i);
-	shows("▁▂▃▄▅▆▇█\n\n\n", full);
-	shows("_.:-=+*#\n\n\n", poor);
+	assert_text("▁▂▃▄▅▆▇█\n\n\n", full);
+	assert_text("_.:-=+*#\n\n\n", basic);
 }
 
-static void paints(const struct canvas *before, struct canvas_look look, const char *wanted)
+static void assert_paints(const struct canvas *before, struct canvas_caps caps, const char *wanted)
 {
 	buf_reset(&out);
-	canvas_paint(&c, before, look, &out);
+	canvas_paint(&c, before, caps, &out);
 	assert_string_equal(buf_cstr(&out), wanted);
 }
 
@@ -96,21 +96,21 @@ static void only_rows_that_changed_are_painted(void **state)
 
 	(void)state;
 	canvas_init(&before, 10, 3);
-	paints(&before, full, "");
+	assert_paints(&before, full, "");
 	canvas_put(&c, 1, 0, 10, CANVAS_RED | CANVAS_BOLD, "ab");
 	canvas_put(&c, 1, 3, 10, CANVAS_PLAIN, "c");
-	paints(&before, full, "\033[2;1H\033[0;1;31mab\033[0m c\033[K");
-	paints(&before, poor, "\033[2;1H\033[0;1mab\033[0m c\033[K");
-	paints(&c, full, "");
+	assert_paints(&before, full, "\033[2;1H\033[0;1;31mab\033[0m c\033[K");
+	assert_paints(&before, basic, "\033[2;1H\033[0;1mab\033[0m c\033[K");
+	assert_paints(&c, full, "");
 	canvas_deinit(&before);
 	/* Another size: all of it. */
 	canvas_init(&before, 9, 3);
-	paints(&before, full, "\033[0m\033[2J\033[1;1H\033[K\033[2;1H\033[0;1;31mab\033[0m c\033[K\033[3;1H\033[K");
+	assert_paints(&before, full, "\033[0m\033[2J\033[1;1H\033[K\033[2;1H\033[0;1;31mab\033[0m c\033[K\033[3;1H\033[K");
 	canvas_deinit(&before);
 }
 
 /* There the cursor waits on the last cell, and the rest of the line would be that cell. */
-static void a_full_row_is_not_cleared_behind(void **state)
+static void a_full_row_gets_no_erase_sequence(void **state)
 {
 	struct canvas before;
 
@@ -118,7 +118,7 @@ static void a_full_row_is_not_cleared_behind(void **state)
 	canvas_init(&before, 10, 3);
 	canvas_put(&c, 0, 0, 10, CANVAS_PLAIN, "0123456789");
 	canvas_mark_row(&c, 2, CANVAS_REVERSE);
-	paints(&before, full, "\033[1;1H0123456789\033[3;1H\033[0;7m          \033[0m");
+	assert_paints(&before, full, "\033[1;1H0123456789\033[3;1H\033[0;7m          \033[0m");
 	canvas_deinit(&before);
 }
 
@@ -144,7 +144,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(long_text_breaks_between_words, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(bars_are_blocks_or_ascii, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(only_rows_that_changed_are_painted, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(a_full_row_is_not_cleared_behind, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_full_row_gets_no_erase_sequence, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(sizes_are_bounded, set_up, tear_down),
 	};
 

@@ -3,13 +3,13 @@
 
 #include "tests/lib/p2ptest.h"
 
-static struct typed line;
+static struct line_editor line;
 static struct buf out;
 
 static int set_up(void **state)
 {
 	(void)state;
-	line = (struct typed){.text = BUF_WITH_MAX(TYPED_MAX)};
+	line = (struct line_editor){.text = BUF_WITH_MAX(LINE_EDITOR_MAX)};
 	return 0;
 }
 
@@ -21,94 +21,94 @@ static int tear_down(void **state)
 	return 0;
 }
 
-static enum typed_event press(const char *keys)
+static enum line_editor_event press(const char *keys)
 {
 	struct bytes in = bytes_str(keys);
 
-	return typed_take(&line, &in);
+	return line_editor_feed(&line, &in);
 }
 
-static void holds(const char *text)
+static void assert_line(const char *text)
 {
 	assert_string_equal(buf_cstr(&line.text), text);
 }
 
-static void it_is_edited_at_its_end(void **state)
+static void the_line_is_edited_at_its_end(void **state)
 {
 	(void)state;
-	assert_int_equal(press("f\xc3\xbcr\x7f\x7f"), TYPED_MORE);
-	holds("f");
+	assert_int_equal(press("f\xc3\xbcr\x7f\x7f"), LINE_EDITOR_MORE);
+	assert_line("f");
 	press("\x15one two  \x17");
-	holds("one ");
+	assert_line("one ");
 	press("\x17\x17\x7f");
-	holds("");
-	assert_int_equal(press("a\r"), TYPED_LINE);
-	holds("a");
+	assert_line("");
+	assert_int_equal(press("a\r"), LINE_EDITOR_LINE);
+	assert_line("a");
 }
 
-static void keys_without_a_character_leave_nothing(void **state)
+static void escape_sequences_are_ignored(void **state)
 {
 	(void)state;
 	press("a\033[A\033OB\033[1;5Cb\033[3~c\x01\x04");
-	holds("abc");
+	assert_line("abc");
 }
 
-static void an_end_is_one_only_on_an_empty_line(void **state)
+static void ctrl_d_ends_input_only_on_an_empty_line(void **state)
 {
 	(void)state;
-	assert_int_equal(press("a\x04"), TYPED_MORE);
-	assert_int_equal(press("\x7f\x04"), TYPED_END);
+	assert_int_equal(press("a\x04"), LINE_EDITOR_MORE);
+	assert_int_equal(press("\x7f\x04"), LINE_EDITOR_EOF);
 }
 
-static void what_is_pasted_comes_line_by_line(void **state)
+static void pasted_text_is_returned_line_by_line(void **state)
 {
 	struct bytes in = bytes_str("one\ntwo\n");
 
 	(void)state;
-	assert_int_equal(typed_take(&line, &in), TYPED_LINE);
-	holds("one");
+	assert_int_equal(line_editor_feed(&line, &in), LINE_EDITOR_LINE);
+	assert_line("one");
 	buf_reset(&line.text);
-	assert_int_equal(typed_take(&line, &in), TYPED_LINE);
-	holds("two");
+	assert_int_equal(line_editor_feed(&line, &in), LINE_EDITOR_LINE);
+	assert_line("two");
 	assert_int_equal(in.len, 0);
 }
 
-static void the_end_of_a_long_line_is_seen(void **state)
+static void the_end_of_a_long_line_is_visible(void **state)
 {
 	(void)state;
 	press("0123456789\xe4\xbd\xa0\xe5\xa5\xbd"); /* two wide ones */
-	typed_draw(&line, "> ", 10, &out);
+	line_editor_draw(&line, "> ", 10, &out);
 	assert_string_equal(buf_cstr(&out), "> 789\xe4\xbd\xa0\xe5\xa5\xbd");
-	assert_int_equal(typed_columns(buf_bytes(&out)), 9);
+	assert_int_equal(line_editor_measure(buf_bytes(&out)), 9);
 }
 
-static void wrapped(const char *text, const char *expected)
+static void assert_wrapped(const char *text, const char *expected)
 {
 	buf_reset(&out);
-	typed_wrap(bytes_str(text), 2, 8, &out);
+	line_editor_wrap(bytes_str(text), 2, 8, &out);
 	assert_string_equal(buf_cstr(&out), expected);
 }
 
 static void text_is_wrapped_between_words(void **state)
 {
 	(void)state;
-	wrapped("one two three", "one\n  two\n  three");
-	wrapped("a b c d e", "a b c\n  d e");
-	wrapped("0123456789", "012345\n  6789");
-	wrapped("a\nb", "a\n  b");
-	wrapped("\xe4\xbd\xa0\xe5\xa5\xbd\xe4\xbd\xa0\xe5\xa5\xbd", "\xe4\xbd\xa0\xe5\xa5\xbd\xe4\xbd\xa0\n  \xe5\xa5\xbd");
-	wrapped("  a\n         12:00", "  a\n  12:00");
-	wrapped("", "");
+	assert_wrapped("one two three", "one\n  two\n  three");
+	assert_wrapped("a b c d e", "a b c\n  d e");
+	assert_wrapped("0123456789", "012345\n  6789");
+	assert_wrapped("a\nb", "a\n  b");
+	assert_wrapped("\xe4\xbd\xa0\xe5\xa5\xbd\xe4\xbd\xa0\xe5\xa5\xbd", "\xe4\xbd\xa0\xe5\xa5\xbd\xe4\xbd\xa0\n  \xe5\xa5\xbd");
+	assert_wrapped("  a\n         12:00", "  a\n  12:00");
+	assert_wrapped("", "");
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(it_is_edited_at_its_end, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(keys_without_a_character_leave_nothing, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(an_end_is_one_only_on_an_empty_line, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(what_is_pasted_comes_line_by_line, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(the_end_of_a_long_line_is_seen, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(the_line_is_edited_at_its_end, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(escape_sequences_are_ignored, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(ctrl_d_ends_input_only_on_an_empty_line, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(pasted_text_is_returned_line_by_line, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(the_end_of_a_long_line_is_visible, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(text_is_wrapped_between_words, set_up, tear_down),
 	};
 

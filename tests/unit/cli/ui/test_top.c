@@ -49,7 +49,7 @@ static json_t *status(double rtt_ms)
 }
 
 /* `count` members, every tenth of them away. */
-static json_t *large(int count)
+static json_t *large_status(int count)
 {
 	json_t *s = status(1), *members = json_array();
 
@@ -89,32 +89,32 @@ static int tear_down(void **state)
 	return 0;
 }
 
-static const char *look(int width, int height)
+static const char *render(int width, int height)
 {
 	struct canvas c;
 
 	canvas_init(&c, width, height);
 	top_draw(&t, &c);
 	buf_reset(&out);
-	canvas_text(&c, (struct canvas_look){.utf8 = true}, &out);
+	canvas_text(&c, (struct canvas_caps){.utf8 = true}, &out);
 	canvas_deinit(&c);
 	return buf_cstr(&out);
 }
 
-static void has(const char *screen, const char *text)
+static void assert_contains(const char *screen, const char *text)
 {
 	assert_that(strstr(screen, text) != NULL, screen);
 }
 
-static void lacks(const char *screen, const char *text)
+static void assert_lacks(const char *screen, const char *text)
 {
 	assert_that(strstr(screen, text) == NULL, screen);
 }
 
 /* The row of this member has the mark. */
-static void is_marked(const char *name)
+static void assert_selected(const char *name)
 {
-	const char *screen = look(80, 24), *row = strstr(screen, name);
+	const char *screen = render(80, 24), *row = strstr(screen, name);
 
 	assert_that(row && memchr(row, '>', strcspn(row, "\n")), screen);
 }
@@ -125,15 +125,15 @@ static void lose_web2(void)
 		top_take_status(&t, status(i == 30 ? 4.0 : 0.5), clock_ms);
 	for (int i = 0; i < 8; i++, clock_ms += RECENT_SLOT_MS)
 		top_take_status(&t, status(-1), clock_ms);
-	top_take(&t.explain,
+	top_replace(&t.explain,
 		parse("{\"state\":\"healthy\",\"finding\":\"peer_down\",\"reason\":\"healthy: p2posd does not run on " WEB2
 		      ": it was stopped or killed, and the host refuses connections to /ip4/203.0.113.12/udp/4100/quic-v1; 2 of 3 members are online, quorum is 2; last state change 5 min ago (quorum)\","
 		      "\"missing\":[{\"peer_id\":\"" WEB2 "\",\"since\":\"2026-11-20T11:19:50Z\"}],"
 		      "\"remedies\":[\"on web2, start p2posd: systemctl start p2posd; find out why it exited: journalctl -u p2posd -n 30\",\"more\"]}"));
-	top_take(&t.leases,
+	top_replace(&t.leases,
 		parse("{\"leases\":[{\"lease\":\"db-primary\",\"holder\":\"" WEB1 "\",\"since\":\"2026-11-20T11:16:02Z\","
 		      "\"waiting\":[\"" WEB3 "\"]},{\"lease\":\"web\",\"holder\":\"" WEB3 "\"}]}"));
-	top_take(&t.services,
+	top_replace(&t.services,
 		parse("{\"services\":[{\"service\":\"web\",\"state\":\"running\",\"level\":\"ok\",\"holder\":\"" WEB3 "\","
 		      "\"since\":\"2026-11-20T11:19:51Z\",\"standbys\":1,\"candidates\":[{\"peer_id\":\"" WEB1 "\","
 		      "\"state\":\"standby\",\"online\":true}]}]}"));
@@ -149,7 +149,7 @@ static void lose_web2(void)
 }
 
 /* The page that shows it to people has it as it is drawn. After a change of the view paste what this prints. */
-static void the_picture_in_the_docs_is_what_is_drawn(void **state)
+static void the_screenshot_in_the_docs_is_current(void **state)
 {
 	static char page[65536];
 	FILE *f = fopen("docs/guides/monitoring.md", "r");
@@ -160,30 +160,30 @@ static void the_picture_in_the_docs_is_what_is_drawn(void **state)
 	page[fread(page, 1, sizeof(page) - 1, f)] = '\0';
 	(void)fclose(f);
 	lose_web2();
-	screen = look(80, 24);
-	has(screen, "web2 ");
+	screen = render(80, 24);
+	assert_contains(screen, "web2 ");
 	if (!strstr(page, screen))
 		puts(screen);
 	assert_that(strstr(page, screen) != NULL, "docs/guides/monitoring.md has another picture than the one above");
 }
 
-static void what_is_wrong_comes_first(void **state)
+static void problems_come_first(void **state)
 {
 	const char *screen;
 
 	(void)state;
 	lose_web2();
-	screen = look(80, 24);
+	screen = render(80, 24);
 	assert_that(strstr(screen, "web2") < strstr(screen, "NODE"), screen);
-	has(screen, "\noffline: web2 for 40 s\n");
+	assert_contains(screen, "\noffline: web2 for 40 s\n");
 	assert_that(strstr(screen, "\nweb2 ") < strstr(screen, "\nweb1 "), screen);
 }
 
-static void a_small_screen_has_the_trouble_and_the_members(void **state)
+static void a_small_screen_shows_problems_and_members(void **state)
 {
 	(void)state;
 	lose_web2();
-	assert_string_equal(look(40, 10),
+	assert_string_equal(render(40, 10),
 		"demo  at risk  2/3 online, need 2\n"
 		"service web is running, but no server ..\n"
 		"p2posd does not run on web2: it was st..\n"
@@ -200,7 +200,7 @@ static void a_large_screen_has_more_of_each_plot(void **state)
 {
 	(void)state;
 	lose_web2();
-	has(look(200, 60), "\nweb2    OFFLINE    5 s       - ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▅▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁xxxxxxxx connect: "
+	assert_contains(render(200, 60), "\nweb2    OFFLINE    5 s       - ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▅▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁xxxxxxxx connect: "
 			   "refused\n");
 }
 
@@ -212,8 +212,8 @@ static void a_member_without_a_name_has_its_short_id(void **state)
 	json_object_set_new(web3, "name", json_null());
 	json_object_set_new(web3, "address", json_string("/ip6/2001:db8::7/tcp/4100"));
 	top_take_status(&t, s, clock_ms);
-	has(look(80, 24), "\n12D3KooWJLo3..hXRXK1a online     1 s 8.10 ms");
-	has(look(80, 24), "tcp  [2001:db8::7]:4100\n");
+	assert_contains(render(80, 24), "\n12D3KooWJLo3..hXRXK1a online     1 s 8.10 ms");
+	assert_contains(render(80, 24), "tcp  [2001:db8::7]:4100\n");
 }
 
 /* Each size has its last line, and nothing ends the program. */
@@ -225,44 +225,44 @@ static void every_size_works(void **state)
 		for (int width = 1; width < 130; width += 3)
 			for (int height = 1; height < 40; height++) {
 				t.page = (enum top_page)page;
-				has(look(width, height), "q");
+				assert_contains(render(width, height), "q");
 			}
 }
 
 static void two_hundred_members_are_scrolled(void **state)
 {
 	(void)state;
-	top_take_status(&t, large(200), clock_ms);
-	has(look(80, 24), "NODE 1-14/200");
-	has(look(80, 24), "\nn009"); /* the first one that is away */
-	lacks(look(80, 24), "\nn000");
-	(void)top_key(&t, KEY_END);
-	has(look(80, 24), "NODE 187-200/200");
-	is_marked("n198");
-	(void)top_key(&t, KEY_PAGE_UP);
-	(void)top_key(&t, KEY_PAGE_UP);
-	has(look(80, 24), "NODE 174-187/200");
-	(void)top_key(&t, KEY_HOME);
-	is_marked("n009");
+	top_take_status(&t, large_status(200), clock_ms);
+	assert_contains(render(80, 24), "NODE 1-14/200");
+	assert_contains(render(80, 24), "\nn009"); /* the first one that is away */
+	assert_lacks(render(80, 24), "\nn000");
+	(void)top_handle_key(&t, KEY_END);
+	assert_contains(render(80, 24), "NODE 187-200/200");
+	assert_selected("n198");
+	(void)top_handle_key(&t, KEY_PAGE_UP);
+	(void)top_handle_key(&t, KEY_PAGE_UP);
+	assert_contains(render(80, 24), "NODE 174-187/200");
+	(void)top_handle_key(&t, KEY_HOME);
+	assert_selected("n009");
 	/* Some leave: what is selected stays so. */
-	(void)top_key(&t, KEY_DOWN);
-	top_take_status(&t, large(30), clock_ms + RECENT_SLOT_MS);
-	is_marked("n019");
-	top_take_status(&t, large(10), clock_ms + RECENT_SLOT_MS);
-	lacks(look(80, 24), ">");
+	(void)top_handle_key(&t, KEY_DOWN);
+	top_take_status(&t, large_status(30), clock_ms + RECENT_SLOT_MS);
+	assert_selected("n019");
+	top_take_status(&t, large_status(10), clock_ms + RECENT_SLOT_MS);
+	assert_lacks(render(80, 24), ">");
 }
 
 static void members_are_sorted_as_asked(void **state)
 {
 	(void)state;
-	top_take_status(&t, large(30), clock_ms);
-	(void)top_key(&t, 's');
-	has(look(80, 24), "ADDRESS\nn000");
-	(void)top_key(&t, 's');
-	has(look(80, 24), "ADDRESS\nn028");
-	(void)top_key(&t, 's');
-	(void)top_key(&t, 's');
-	has(look(80, 24), "ADDRESS\nn009");
+	top_take_status(&t, large_status(30), clock_ms);
+	(void)top_handle_key(&t, 's');
+	assert_contains(render(80, 24), "ADDRESS\nn000");
+	(void)top_handle_key(&t, 's');
+	assert_contains(render(80, 24), "ADDRESS\nn028");
+	(void)top_handle_key(&t, 's');
+	(void)top_handle_key(&t, 's');
+	assert_contains(render(80, 24), "ADDRESS\nn009");
 }
 
 /* A plot belongs to its member, wherever that stands in the next answer. */
@@ -275,16 +275,16 @@ static void a_plot_follows_its_member(void **state)
 	without = status(0.5);
 	json_array_remove(json_object_get(without, "members"), 0);
 	top_take_status(&t, without, clock_ms + (int64_t)RECENT_SLOT_MS * 6);
-	assert_int_equal(recent_at(&t.plots[0], t.slot - 6), TOP_AWAY);
+	assert_int_equal(recent_at(&t.plots[0], t.slot - 6), TOP_RTT_OFFLINE);
 	assert_int_equal(recent_at(&t.plots[0], t.slot), 500);
 	assert_int_equal(recent_at(&t.plots[1], t.slot - 6), 8100);
 	/* After more than five minutes nothing of it is left. */
 	top_take_status(&t, status(0.5), clock_ms + (int64_t)RECENT_SLOT_MS * 100);
-	lacks(look(80, 24), "x");
+	assert_lacks(render(80, 24), "x");
 }
 
 /* What the daemon measured before the view was opened. */
-static void plots_begin_with_what_the_daemon_remembers(void **state)
+static void plots_start_with_the_daemons_history(void **state)
 {
 	(void)state;
 	top_take_status(&t, status(0.5), clock_ms);
@@ -302,41 +302,41 @@ static void a_pause_holds_events_back(void **state)
 {
 	(void)state;
 	lose_web2();
-	assert_int_equal(top_key(&t, ' '), TOP_NOTHING);
+	assert_int_equal(top_handle_key(&t, ' '), TOP_NOTHING);
 	top_take_event(&t, parse("{\"time\":\"2026-11-20T11:20:00Z\",\"type\":\"alert\",\"text\":\"news\"}"));
-	lacks(look(80, 24), "news");
-	has(look(80, 24), "PAUSED");
-	assert_int_equal(top_key(&t, ' '), TOP_REFRESH);
-	has(look(80, 24), "RECENT EVENTS\n11:20:00  news\n");
+	assert_lacks(render(80, 24), "news");
+	assert_contains(render(80, 24), "PAUSED");
+	assert_int_equal(top_handle_key(&t, ' '), TOP_REFRESH);
+	assert_contains(render(80, 24), "RECENT EVENTS\n11:20:00  news\n");
 }
 
 static void a_member_is_explained(void **state)
 {
 	(void)state;
 	lose_web2();
-	assert_int_equal(top_key(&t, KEY_DOWN), TOP_NOTHING);
-	assert_int_equal(top_key(&t, '\r'), TOP_REFRESH);
+	assert_int_equal(top_handle_key(&t, KEY_DOWN), TOP_NOTHING);
+	assert_int_equal(top_handle_key(&t, '\r'), TOP_REFRESH);
 	assert_string_equal(t.selected, WEB2);
-	top_take(&t.member, parse("{\"peer\":{\"peer_id\":\"" WEB2 "\",\"lines\":[\"" WEB2 " is offline\",\"  for a reason\"]}}"));
-	has(look(80, 24), "\nweb2\n" WEB2 "\n");
-	has(look(80, 24), "\nweb2 is offline\n  for a reason\n");
-	lacks(look(80, 24), "db-primary");
+	top_replace(&t.member, parse("{\"peer\":{\"peer_id\":\"" WEB2 "\",\"lines\":[\"" WEB2 " is offline\",\"  for a reason\"]}}"));
+	assert_contains(render(80, 24), "\nweb2\n" WEB2 "\n");
+	assert_contains(render(80, 24), "\nweb2 is offline\n  for a reason\n");
+	assert_lacks(render(80, 24), "db-primary");
 	/* Until its own answer comes, the next one has none. */
-	assert_int_equal(top_key(&t, KEY_DOWN), TOP_REFRESH);
-	lacks(look(80, 24), "for a reason");
-	assert_int_equal(top_key(&t, KEY_ESCAPE), TOP_NOTHING);
-	has(look(80, 24), "db-primary");
-	assert_int_equal(top_key(&t, 'q'), TOP_QUIT);
+	assert_int_equal(top_handle_key(&t, KEY_DOWN), TOP_REFRESH);
+	assert_lacks(render(80, 24), "for a reason");
+	assert_int_equal(top_handle_key(&t, KEY_ESCAPE), TOP_NOTHING);
+	assert_contains(render(80, 24), "db-primary");
+	assert_int_equal(top_handle_key(&t, 'q'), TOP_QUIT);
 }
 
-static void a_member_that_was_put_out_is_said_to_be_none(void **state)
+static void a_removed_member_is_reported(void **state)
 {
 	(void)state;
-	top_take_status(&t, large(20), clock_ms);
-	(void)top_key(&t, '\r');
-	has(look(80, 24), "\nn009\nid-009\n");
-	top_take_status(&t, large(5), clock_ms);
-	has(look(80, 24), "\nid-009\nis no longer a member\n");
+	top_take_status(&t, large_status(20), clock_ms);
+	(void)top_handle_key(&t, '\r');
+	assert_contains(render(80, 24), "\nn009\nid-009\n");
+	top_take_status(&t, large_status(5), clock_ms);
+	assert_contains(render(80, 24), "\nid-009\nis no longer a member\n");
 }
 
 /* What nobody holds is not the one that is left out. */
@@ -353,27 +353,27 @@ static void leases_without_a_holder_come_first(void **state)
 		json_array_append_new(leases, json_pack("{s:s, s:s?, s:s?}", "lease", name, "holder", i < 8 ? WEB2 : NULL,
 			"reason", i < 8 ? NULL : "too few answer"));
 	}
-	top_take(&t.leases, json_pack("{s:o}", "leases", leases));
-	has(look(80, 24), "\nLEASE 3/9  STATE      HOLDER  STANDBYS  SINCE\n"
+	top_replace(&t.leases, json_pack("{s:o}", "leases", leases));
+	assert_contains(render(80, 24), "\nLEASE 3/9  STATE      HOLDER  STANDBYS  SINCE\n"
 			  "l8         NO HOLDER  -       none      -      too few answer\nl0         held       web2");
-	lacks(look(80, 24), "l3 ");
+	assert_lacks(render(80, 24), "l3 ");
 }
 
-static void a_daemon_that_is_gone_is_said_above_what_was_known(void **state)
+static void a_daemon_error_is_shown_above_the_stale_data(void **state)
 {
 	(void)state;
 	lose_web2();
-	(void)snprintf(t.gone, sizeof(t.gone), "p2posd has been down for 4 s");
-	has(look(80, 24), "demo  unknown ");
-	has(look(80, 24), "\np2posd has been down for 4 s\n\nSERVICE");
+	(void)snprintf(t.daemon_error, sizeof(t.daemon_error), "p2posd has been down for 4 s");
+	assert_contains(render(80, 24), "demo  unknown ");
+	assert_contains(render(80, 24), "\np2posd has been down for 4 s\n\nSERVICE");
 }
 
-static void a_strangers_text_stays_text(void **state)
+static void untrusted_text_is_escaped(void **state)
 {
 	(void)state;
 	lose_web2();
 	top_take_event(&t, parse("{\"time\":\"2026-11-20T11:20:00Z\",\"type\":\"alert\",\"text\":\"\\u001b[2Jgone\\n\\u0007\"}"));
-	has(look(80, 24), "11:20:00  ?[2Jgone??\n");
+	assert_contains(render(80, 24), "11:20:00  ?[2Jgone??\n");
 }
 
 static void events_call_a_node_by_its_name(void **state)
@@ -383,9 +383,9 @@ static void events_call_a_node_by_its_name(void **state)
 	top_take_event(&t, parse("{\"type\":\"member\",\"state\":\"online\",\"peer_id\":\"" WEB1 "\"}"));
 	top_take_event(&t, parse("{\"type\":\"pending\",\"peer_id\":\"" WEB2 "\",\"name\":\"web2\"}"));
 	top_take_event(&t, parse("{\"type\":\"pending\",\"peer_id\":\"" WEB3 "\",\"name\":null}"));
-	has(look(80, 24), " 12D3KooWJLo3..hXRXK1a requests to join\n");
-	has(look(80, 24), " web2 requests to join\n");
-	has(look(80, 24), " web1 came online\n");
+	assert_contains(render(80, 24), " 12D3KooWJLo3..hXRXK1a requests to join\n");
+	assert_contains(render(80, 24), " web2 requests to join\n");
+	assert_contains(render(80, 24), " web1 came online\n");
 }
 
 static void a_failover_is_a_sentence_live_and_in_the_history(void **state)
@@ -397,17 +397,17 @@ static void a_failover_is_a_sentence_live_and_in_the_history(void **state)
 	top_take_event(&t, parse("{\"type\":\"service\",\"action\":\"changed\",\"service\":\"db\"}"));
 	top_take_event(&t, parse("{\"type\":\"service\",\"action\":\"moved\",\"service\":\"db\",\"from\":\"" WEB2
 				 "\",\"to\":\"" WEB3 "\",\"cause\":\"drained\",\"gap_ms\":12}"));
-	has(look(100, 24), " db moved from web1 to web2: web1 went offline, 0.9 s without a holder\n");
-	has(look(100, 24), " db moved from web2 to web3: web2 was drained, 12 ms without a holder\n");
-	lacks(look(100, 24), "changed");
+	assert_contains(render(100, 24), " db moved from web1 to web2: web1 went offline, 0.9 s without a holder\n");
+	assert_contains(render(100, 24), " db moved from web2 to web3: web2 was drained, 12 ms without a holder\n");
+	assert_lacks(render(100, 24), "changed");
 	top_take_event(&t, parse("{\"type\":\"lease\",\"action\":\"moved\",\"lease\":\"ip\",\"from\":\"" WEB2
 				 "\",\"peer_id\":\"" WEB3 "\",\"cause\":\"expired\"}"));
 	top_take_event(&t, parse("{\"kind\":\"presence\",\"what\":\"lease_no_holder\",\"subject\":\"ip\"}"));
-	has(look(100, 24), " lease ip moved from web2 to web3: it expired on web2\n");
-	has(look(100, 24), " lease ip has no holder\n");
+	assert_contains(render(100, 24), " lease ip moved from web2 to web3: it expired on web2\n");
+	assert_contains(render(100, 24), " lease ip has no holder\n");
 }
 
-static void a_name_is_not_said_twice(void **state)
+static void a_name_is_not_repeated(void **state)
 {
 	static const struct {
 		const char *text, *wanted;
@@ -428,45 +428,45 @@ static void a_name_is_not_said_twice(void **state)
 	}
 }
 
-static void odd_answers_do_no_harm(void **state)
+static void malformed_responses_are_tolerated(void **state)
 {
 	(void)state;
 	top_take_status(&t, parse("{}"), clock_ms);
 	for (int key = 0; key < KEY_OTHER; key++)
-		if (top_key(&t, key) != TOP_QUIT)
-			has(look(80, 24), "q quit");
+		if (top_handle_key(&t, key) != TOP_QUIT)
+			assert_contains(render(80, 24), "q quit");
 	top_take_status(&t, parse("{\"members\":[7,{},{\"peer_id\":3,\"rtt_ms\":-5,\"address\":\"/ip4\"}],\"alerts\":3}"), clock_ms);
-	top_take(&t.explain, parse("{\"missing\":[{}],\"remedies\":[1]}"));
-	top_take(&t.leases, parse("{\"leases\":[{}]}"));
+	top_replace(&t.explain, parse("{\"missing\":[{}],\"remedies\":[1]}"));
+	top_replace(&t.leases, parse("{\"leases\":[{}]}"));
 	top_take_timeline(&t, parse("{}"));
 	top_take_event(&t, parse("{\"time\":\"soon\",\"type\":\"lease\"}"));
 	t.page = TOP_CLUSTER;
-	has(look(80, 24), "q quit");
+	assert_contains(render(80, 24), "q quit");
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(the_picture_in_the_docs_is_what_is_drawn, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(what_is_wrong_comes_first, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(a_small_screen_has_the_trouble_and_the_members, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(the_screenshot_in_the_docs_is_current, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(problems_come_first, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_small_screen_shows_problems_and_members, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_large_screen_has_more_of_each_plot, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_member_without_a_name_has_its_short_id, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(every_size_works, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(two_hundred_members_are_scrolled, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(members_are_sorted_as_asked, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_plot_follows_its_member, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(plots_begin_with_what_the_daemon_remembers, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(plots_start_with_the_daemons_history, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_pause_holds_events_back, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_member_is_explained, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(a_member_that_was_put_out_is_said_to_be_none, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_removed_member_is_reported, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(leases_without_a_holder_come_first, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(a_daemon_that_is_gone_is_said_above_what_was_known, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(a_strangers_text_stays_text, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_daemon_error_is_shown_above_the_stale_data, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(untrusted_text_is_escaped, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(events_call_a_node_by_its_name, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_failover_is_a_sentence_live_and_in_the_history, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(a_name_is_not_said_twice, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(odd_answers_do_no_harm, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_name_is_not_repeated, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(malformed_responses_are_tolerated, set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -43,7 +43,7 @@ static struct upload begin(const char *name)
 	return u;
 }
 
-static void pieces_come_in_any_order_and_the_list_is_behind_them(void **state)
+static void pieces_arrive_in_any_order_and_their_hashes_follow_the_content(void **state)
 {
 	static uint8_t kept[SIZE + 3 * sizeof(struct file_hash)];
 	struct upload u = begin(".new-a");
@@ -65,7 +65,7 @@ static void pieces_come_in_any_order_and_the_list_is_behind_them(void **state)
 	}
 }
 
-static void what_is_no_piece_of_it_is_refused(void **state)
+static void invalid_pieces_are_refused(void **state)
 {
 	static const struct {
 		const char *which;
@@ -99,8 +99,8 @@ static void what_is_no_piece_of_it_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(pieces_come_in_any_order_and_the_list_is_behind_them, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(what_is_no_piece_of_it_is_refused, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(pieces_arrive_in_any_order_and_their_hashes_follow_the_content, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(invalid_pieces_are_refused, set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
