@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* status --cluster: each member's own word about itself, side by side: for upgrades that go from one
- * server to the next. */
+/* status --cluster: shows what each member reports about itself, for example during a rolling upgrade. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,7 +8,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/top.h"
 
-#define RESPONSE_TIMEOUT_MS 12000 /* the daemon gives up after 8 s */
+#define RESPONSE_TIMEOUT_MS 12000 /* the daemon's own timeout is 8 s */
 
 static const char *hash_of(const json_t *node)
 {
@@ -24,7 +23,7 @@ static const char *describe_error(const char *code)
 		{"not_connected", "not connected"},
 		{"unsupported", "its version does not support this query"},
 		{"timeout", "timed out"},
-		{"reset", "request refused"}, /* as when it is asked too often */
+		{"reset", "request refused"}, /* for example by its rate limit */
 	};
 
 	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
@@ -58,7 +57,7 @@ static void add_row(struct cli *c, struct out_table *t, const json_t *n)
 				 out_text(n, "version"), list, out_last(c, n, "peer_id", last)});
 }
 
-/* What the table has no room for. */
+/* Explains why a node is not healthy. The table has no room for that. */
 static void print_reason(const struct top *names, const json_t *n)
 {
 	struct buf why = BUF_INIT;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* top: the cluster on one screen that follows what happens. Between the terminal, the socket and the signals; top.h has
- * the view itself.
+/* top: the live view of the cluster. This file connects the view (cli/ui/top.h) to the terminal, the control socket and
+ * signals.
  *
- * It never waits for an answer, so that keys work while the daemon stands still or is gone. */
+ * It never blocks on a response, so that keys work while the daemon is stalled or down. */
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -17,14 +17,14 @@
 #include "cli/ui/top.h"
 #include "proto/rpc/jsonrpc.h"
 
-#define INTERVAL_MS 1000 /* between two questions while nothing happens */
-#define EVENT_DELAY_MS	    200  /* and when something has happened */
-#define COST_SHARE  20   /* the daemon works for us at most one part in so many of its time */
-#define BACKOFF_MAX_MS 5000 /* but a daemon that stood still for a while is asked again as soon as that */
-#define UNRESPONSIVE_MS  3000 /* without an answer that is said */
-#define RECONNECT_MS    500  /* between two tries to reach a daemon that is gone */
-#define KEYS_MAX    32   /* in one turn */
-#define EVENTS_SHOWN 50  /* of the history, at the start */
+#define INTERVAL_MS 1000 /* refresh interval without events */
+#define EVENT_DELAY_MS	    200  /* refresh delay after an event */
+#define COST_SHARE  20   /* the view uses at most 1/COST_SHARE of the daemon's time */
+#define BACKOFF_MAX_MS 5000 /* limits that backoff, for a daemon that was stalled */
+#define UNRESPONSIVE_MS  3000 /* a longer wait for a response is reported */
+#define RECONNECT_MS    500  /* delay between connection attempts */
+#define KEYS_MAX    32   /* per loop iteration */
+#define EVENTS_SHOWN 50  /* loaded from the timeline at the start */
 
 enum query {
 	QUERY_STATUS, QUERY_EXPLAIN, QUERY_LEASES, QUERY_SERVICES, QUERY_MEMBER, QUERY_TIMELINE, QUERY_PEERS, QUERY_EVENTS, QUERY_COUNT
@@ -33,19 +33,19 @@ enum query {
 struct view {
 	struct cli *c;
 	struct top top;
-	struct canvas shown; /* on the terminal; without cells: nothing of ours */
+	struct canvas shown; /* what the terminal shows; has no cells if that is unknown */
 	struct canvas_caps caps;
 	int signals;
 	int64_t interval_ms;
-	long long pending[QUERY_COUNT]; /* the numbers of the questions without an answer; 0: none */
+	long long pending[QUERY_COUNT]; /* ids of the outstanding requests; 0 for none */
 	int64_t sent_at, answered_at, refresh_at; /* ms */
-	int64_t cost_ms;   /* what the last answers took the daemon */
-	int64_t delay_ms; /* to ask again so long after them; 0: a key asks, at once */
-	int code;      /* to end with; -1: goes on */
+	int64_t cost_ms;   /* how long the last round of queries took */
+	int64_t delay_ms; /* from the last response to the next refresh; 0 after a key */
+	int code;      /* exit code; -1 while running */
 };
 
-/* Asks again `ms` after the last answers, or sooner if that is planned already; later where the daemon took long to
- * answer. What comes up while answers are awaited counts from them on. */
+/* Schedules the next refresh for `ms` after the last response, unless an earlier one is scheduled. It backs off if the
+ * daemon was slow. While requests are outstanding, the delay counts from their responses. */
 static void schedule_refresh(struct view *v, int64_t ms)
 {
 	int64_t backoff = v->cost_ms * COST_SHARE < BACKOFF_MAX_MS ? v->cost_ms * COST_SHARE : BACKOFF_MAX_MS;
@@ -110,7 +110,7 @@ static void on_signal(struct view *v)
 	if (read(v->signals, &s, sizeof(s)) != sizeof(s))
 		return;
 	switch (s.ssi_signo) {
-	case SIGWINCH: break; /* it is drawn anew in any case */
+	case SIGWINCH: break; /* every iteration redraws at the current size */
 	case SIGTSTP:
 		screen_close();
 		(void)raise(SIGSTOP);
@@ -143,7 +143,7 @@ static bool send_query(struct view *v, enum query q, const char *method, json_t 
 	return rpc_ask(v->c, method, take_params, &v->pending[q]) == 0;
 }
 
-/* All that the view shows. After a pause or a new connection the history, too, for what was missed. */
+/* Requests everything that the view shows. On a new connection it also subscribes and loads the missed history. */
 static void send_queries(struct view *v, bool is_new)
 {
 	bool ok = true;
@@ -226,9 +226,9 @@ static void report_unresponsive(struct view *v)
 			"find out why: p2posctl explain");
 }
 
-/* ---- all of it ---- */
+/* ---- main loop ---- */
 
-/* Sleeps until something happens. */
+/* Waits for a signal, a key, a response or the next refresh, handles it and redraws. */
 static void poll_once(struct view *v)
 {
 	struct pollfd p[3] = {{.fd = v->signals, .events = POLLIN}, {.fd = STDIN_FILENO, .events = POLLIN},
@@ -272,7 +272,7 @@ int top_run(struct cli *c, int64_t interval_ms)
 	struct view v = {.c = c, .code = -1, .interval_ms = interval_ms,
 		.caps = {.utf8 = screen_is_utf8(), .color = out_has_color(c)}};
 	json_t *status;
-	/* The first answer is waited for, and whatever is wrong is told as by every command. */
+	/* The first call blocks, so that errors are reported as by any other command. */
 	int code = rpc_call(c, "node.status", NULL, 0, &status);
 
 	if (code)

@@ -13,9 +13,9 @@
 #include "proto/diagnose/story.h"
 #include "proto/p2pos/json.h"
 
-#define RESPONSE_TIMEOUT_MS 12000 /* the daemon gives up after 8 s */
+#define RESPONSE_TIMEOUT_MS 12000 /* the daemon's own timeout is 8 s */
 
-/* ---- JSON to what the rules take ---- */
+/* ---- parsing ---- */
 
 static int64_t read_us(const json_t *node, const char *key)
 {
@@ -29,7 +29,7 @@ static struct story_node parse_node(const json_t *node)
 	struct story_node n = {.is_compared = json_is_number(json_object_get(node, "clock_ahead_ms")),
 		.ahead_us = read_us(node, "clock_ahead_ms"), .within_us = read_us(node, "clock_within_ms")};
 
-	(void)message_peer(node, "peer_id", &n.id); /* one without is nobody's subject */
+	(void)message_peer(node, "peer_id", &n.id); /* a node without an id matches no event's subject */
 	return n;
 }
 
@@ -43,7 +43,7 @@ static size_t count_events(const json_t *nodes)
 	return count;
 }
 
-/* All events in the order in which things happened; owned by the caller. */
+/* Returns all events in chronological order. The caller owns the array. */
 static struct story_event *merge_events(const json_t *nodes, size_t *ret_count)
 {
 	struct story_node *sources = xcalloc(json_array_size(nodes), sizeof(*sources));
@@ -64,7 +64,7 @@ static struct story_event *merge_events(const json_t *nodes, size_t *ret_count)
 	return events;
 }
 
-/* ---- and back ---- */
+/* ---- serialization ---- */
 
 static json_t *serialize_time(wall_t t)
 {
@@ -79,7 +79,7 @@ static json_t *serialize_node(const json_t *node)
 	return json_pack("{s:O?, s:O?}", "peer_id", json_object_get(node, "peer_id"), "name", json_object_get(node, "name"));
 }
 
-/* The event with its place in the story in front, and what its own clock said behind. */
+/* The corrected time replaces `at`. The time on the recording node's own clock becomes `clock_at`. */
 static json_t *serialize_event(const struct story_event *e, const json_t *nodes)
 {
 	json_t *o = json_pack("{s:o, s:o}", "at", serialize_time(e->at), "node", serialize_node(json_array_get(nodes, e->node)));
@@ -94,7 +94,7 @@ static json_t *serialize_event(const struct story_event *e, const json_t *nodes)
 	return o;
 }
 
-/* The newest `limit` events between the two times. */
+/* Returns the newest `limit` events between `since` and `until`. */
 static json_t *select_events(struct story_event *events, size_t count, const json_t *nodes, const json_t *params,
 	bool *ret_all)
 {
@@ -103,7 +103,7 @@ static json_t *select_events(struct story_event *events, size_t count, const jso
 	wall_t since, until;
 	size_t first = 0;
 
-	(void)message_time(params, "since", &since); /* ours */
+	(void)message_time(params, "since", &since); /* built by this program, so it is valid */
 	(void)message_time(params, "until", &until);
 	while (count > 0 && !wall_is_zero(until) && wall_cmp(events[count - 1].at, until) > 0)
 		count--;
@@ -123,7 +123,7 @@ static json_t *select_events(struct story_event *events, size_t count, const jso
 	return list;
 }
 
-/* A name that several have, as after an image was copied, names nobody. */
+/* Removes names that several nodes share, as after cloning an image, because they identify no node. */
 static void drop_shared_names(json_t *nodes)
 {
 	json_t *seen = json_object(), *n;

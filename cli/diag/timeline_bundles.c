@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The histories in support bundles. Each bundle holds what its node remembers, and what the members that it
- * reached told it, with their clocks compared; together they may tell more than any of them. */
+/* Reads timelines from support bundles. A bundle holds the events of its own node and of the members that it reached,
+ * with their clock offsets. Several bundles together can cover more than any one of them. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,13 +12,13 @@
 #include "proto/base/mem.h"
 #include "proto/p2pos/json.h"
 
-#define FILE_BYTES_MAX (64 * 1024 * 1024) /* of one bundle, and of what is in it */
+#define FILE_BYTES_MAX (64 * 1024 * 1024) /* limits both the compressed and the decompressed size */
 
 static const struct json_limits limits = {FILE_BYTES_MAX, 4 * 1024 * 1024, 64 * 1024};
 
 struct bundle {
-	json_t *node;  /* who made it: `status.node` */
-	json_t *nodes; /* NODEs, the maker's among them */
+	json_t *node;  /* the node that created it (`status.node`) */
+	json_t *nodes; /* NODE objects, including the creator */
 };
 
 static void bundle_deinit(struct bundle *b)
@@ -45,18 +45,18 @@ static json_t *find_node(const json_t *nodes, const char *id)
 	return NULL;
 }
 
-/* ---- events from several places ---- */
+/* ---- events from several sources ---- */
 
 static wall_t time_of(const json_t *event)
 {
 	wall_t at = WALL_ZERO;
 
-	(void)message_time(event, "at", &at); /* what has none comes first, and is dropped later */
+	(void)message_time(event, "at", &at); /* an event without a time sorts first and is dropped later */
 	return at;
 }
 
-/* Each place has all events from some time to another, so the ends of the one go on where the other has no
- * more. Some write down milliseconds, others all digits. */
+/* Each source has all events of one period, so `b` contributes only events before and after those of `a`. Times are
+ * compared in milliseconds, because some sources store no more digits. */
 static json_t *merge_ranges(const json_t *a, const json_t *b)
 {
 	const size_t n = json_array_size(a);
@@ -88,7 +88,7 @@ static json_t *parse_json(struct bytes text)
 	return message_load(text, &limits, &o) ? NULL : o;
 }
 
-/* The files that matter, wherever the archive has put them. */
+/* Finds the relevant files by name, in any directory of the archive. */
 static void read_files(struct bytes archive, json_t **status, json_t **nodes, json_t **timeline)
 {
 	const struct {
@@ -169,8 +169,8 @@ static void set_clock(json_t *clocks, const char *id, double ahead, double withi
 			json_pack("{s:f, s:f}", "clock_ahead_ms", ahead, "clock_within_ms", within));
 }
 
-/* Every bundle has the clocks of others against its own. `clocks` has them against the first one's, as far as
- * one leads to the next. */
+/* A bundle has clock offsets relative to its own node. `clocks` has them relative to the node of the first bundle, for
+ * every node that a chain of measurements connects to it. */
 static void propagate_clocks(const struct bundle *b, json_t *clocks)
 {
 	const char *own = id_of(b->node);
@@ -188,7 +188,7 @@ static void propagate_clocks(const struct bundle *b, json_t *clocks)
 			set_clock(clocks, id_of(n), base + ahead, uncertainty + within);
 }
 
-/* ---- all of them ---- */
+/* ---- all bundles ---- */
 
 static json_t *merge_bundles(const struct bundle *bundles, size_t count)
 {
@@ -210,7 +210,7 @@ static json_t *merge_bundles(const struct bundle *bundles, size_t count)
 			add_events(known, json_object_get(n, "events"));
 			if (!json_is_string(json_object_get(known, "name")) && json_object_get(n, "name"))
 				json_object_set(known, "name", json_object_get(n, "name"));
-			/* Whoever told something in one place was heard. */
+			/* A node counts as reached if any bundle has its response. */
 			if (!json_is_string(json_object_get(n, "error"))) {
 				json_object_set_new(known, "error", json_null());
 				json_object_set_new(known, "complete",

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A story for people: a table for each day, a sentence for each event. */
+/* Prints a timeline as text: a table for each day, and a sentence for each event. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,10 +10,10 @@
 #include "cli/ui/top.h"
 #include "proto/base/rfc3339.h"
 
-#define RECORDERS_BYTES_MAX 12 /* longer lists of names are counted */
-#define CLOCK_WARNING_MS 1000 /* a clock that is further off is named */
+#define RECORDERS_BYTES_MAX 12 /* a longer list of names is replaced by a count */
+#define CLOCK_WARNING_MS 1000 /* a larger clock offset is reported */
 
-/* On a terminal the time alone, below its day. */
+/* A terminal shows only the time of day, because the date is in the heading. */
 static const char *format_time(const struct cli *c, const json_t *e, char to[40])
 {
 	const char *text = out_text(e, "at"), *uncertain = json_is_true(json_object_get(e, "unsure")) ? "~" : " ";
@@ -71,7 +71,7 @@ static void print_records(struct cli *c, const struct top *names, const json_t *
 	out_table_print(t);
 }
 
-/* Prints the events of one day and returns the place of the next. */
+/* Prints the events of one day and returns the index of the next day's first event. */
 static size_t print_day(struct cli *c, const struct top *names, const json_t *events, size_t i)
 {
 	bool is_merged = json_object_get(json_array_get(events, i), "node") != NULL;

@@ -10,7 +10,7 @@
 #include "proto/base/mem.h"
 
 #define BAR      0x2581 /* the lowest block; the next seven are higher */
-#define COLOR_MASK 3 /* the bits of a style that are its colour */
+#define COLOR_MASK 3 /* the colour bits of a style */
 
 static int clamp(int n, int max)
 {
@@ -102,7 +102,7 @@ int canvas_put_wrapped(struct canvas *c, int row, int col, int rows, unsigned st
 	int width = c->width > col ? c->width - col : 1, used = 0;
 
 	while (*text && used < rows) {
-		/* What is too long for the last row gets its dots. */
+		/* The last row gets all remaining text, so that truncation is marked with dots. */
 		size_t n = used == rows - 1 ? strlen(text) : wrap_find_break(text, width, true);
 
 		put_bytes(c, row + used++, col, width, style, bytes_of(text, n));
@@ -124,7 +124,7 @@ void canvas_mark_row(struct canvas *c, int row, unsigned style)
 		c->cells[(size_t)row * (size_t)c->width + (size_t)i].style |= style;
 }
 
-/* ---- out of it ---- */
+/* ---- output ---- */
 
 static void put_utf8(struct buf *out, uint32_t c)
 {
@@ -147,7 +147,7 @@ static void put_glyph(struct buf *out, uint32_t glyph, bool utf8)
 		put_utf8(out, glyph);
 }
 
-/* Without the plain blanks at its end. */
+/* Returns the length of a row without its invisible trailing spaces. */
 static int visible_length(const struct canvas_cell *row, int width)
 {
 	while (width > 0 && row[width - 1].glyph == ' ' && !(row[width - 1].style & CANVAS_REVERSE))
@@ -192,7 +192,7 @@ static void paint_row(const struct canvas *c, int row, struct canvas_caps caps, 
 	}
 	if (style != CANVAS_PLAIN)
 		put_style(out, CANVAS_PLAIN, caps.color);
-	/* Behind a full row the cursor stands on its last cell, which this would empty. */
+	/* After a full row the cursor stays on the last cell, which this sequence would erase. */
 	if (len < c->width)
 		(void)buf_put_str(out, "\033[K");
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* canvas.h: a screen of text in memory: drawn anywhere, cut at its edges, and then told to a terminal as the rows
- * that changed.
+/* canvas.h: an in-memory screen buffer. Drawing is clipped at the edges, and only the rows that changed are sent to the
+ * terminal.
  *
  * A cell holds a printable character; a wide one takes two cells. Control characters and invalid UTF-8 become '?', so
  * that a peer's text cannot move the cursor or colour the screen. */
@@ -9,11 +9,11 @@
 
 #include "proto/base/buf.h"
 
-#define CANVAS_WIDTH_MAX  500 /* a wider or higher terminal stays empty beyond */
+#define CANVAS_WIDTH_MAX  500 /* the rest of a larger terminal stays empty */
 #define CANVAS_HEIGHT_MAX 300
-#define CANVAS_BARS       8   /* heights of a bar, from 0 */
+#define CANVAS_BARS       8   /* number of bar heights */
 
-/* How a cell looks; one colour and any of the rest. */
+/* A style is one colour, combined with any of the attributes. */
 enum canvas_style {
 	CANVAS_PLAIN = 0,
 	CANVAS_RED = 1,
@@ -31,24 +31,24 @@ struct canvas_cell {
 
 struct canvas {
 	int width, height;
-	struct canvas_cell *cells; /* owned; row after row */
+	struct canvas_cell *cells; /* owned; in row-major order */
 };
 
-/* What the terminal can show. */
+/* The capabilities of the terminal. */
 struct canvas_caps {
-	bool utf8;  /* else bars are made of ASCII, and other characters beyond it become '?' */
-	bool color; /* else only bold, faint and reverse */
+	bool utf8;  /* if false, bars are drawn in ASCII and other non-ASCII characters become '?' */
+	bool color; /* if false, only bold, faint and reverse are used */
 };
 
-/* Empty; sizes are cut to the maxima and are at least 1. */
+/* Creates an empty canvas. Both sizes are clamped to the range from 1 to their maximum. */
 void canvas_init(struct canvas *c, int width, int height);
 void canvas_deinit(struct canvas *c);
 
-/* Writes into at most `room` cells of a row; a longer text ends with "..". Returns the column behind it.
- * Outside of the canvas nothing happens. */
+/* Writes `text` into at most `room` cells of a row. Truncated text ends with "..". Cells outside the canvas are
+ * ignored. Returns the column after the text. */
 int canvas_put(struct canvas *c, int row, int col, int room, unsigned style, const char *text);
 
-/* The same in several rows, broken between words. Returns how many rows it took, at most `rows`. */
+/* Like canvas_put(), but wraps between words. Returns the number of rows used, at most `rows`. */
 int canvas_put_wrapped(struct canvas *c, int row, int col, int rows, unsigned style, const char *text);
 
 void canvas_put_bar(struct canvas *c, int row, int col, unsigned style, int height);
@@ -56,11 +56,11 @@ void canvas_put_bar(struct canvas *c, int row, int col, unsigned style, int heig
 /* Adds a style to a whole row. */
 void canvas_mark_row(struct canvas *c, int row, unsigned style);
 
-/* All rows as lines of text without styles and without blanks at their ends. */
+/* Appends all rows as lines of text, without styles and trailing spaces. */
 void canvas_text(const struct canvas *c, struct canvas_caps caps, struct buf *out);
 
-/* What turns a terminal that shows `before` into one that shows `c`; NULL, or one of another size: whatever is
- * on it. */
+/* Appends the output that changes a terminal from showing `before` to showing `c`. If `before` is NULL or has another
+ * size, the whole screen is redrawn. */
 void canvas_paint(const struct canvas *c, const struct canvas *before, struct canvas_caps caps, struct buf *out);
 
 #endif

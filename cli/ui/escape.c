@@ -50,7 +50,7 @@ void escape_text(struct buf *out, struct bytes text, bool lines)
 		struct bytes rest = bytes_from(text, i);
 		unsigned c = escape_decode_char(rest, &len);
 
-		/* No maximum, cannot fail. */
+		/* The buffer has no maximum size, so appending cannot fail. */
 		if (lines && (c == '\n' || c == '\t'))
 			(void)buf_put_u8(out, (uint8_t)c);
 		else if (escape_is_control(c) || (len == 1 && c >= 0x80))

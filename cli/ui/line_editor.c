@@ -22,7 +22,7 @@ static void drop_word(struct buf *b)
 		buf_truncate(b, b->len - 1);
 }
 
-/* Is it part of a key without a character? ESC, [ or O, figures, and one that ends it. */
+/* Returns true if `key` is part of an escape sequence: ESC, '[' or 'O', parameters, and a final character. */
 static bool skip_escape_sequence(struct line_editor *t, uint8_t key)
 {
 	if (key == ESCAPE) {
@@ -54,7 +54,7 @@ enum line_editor_event line_editor_feed(struct line_editor *t, struct bytes *in)
 		else if (key == CTRL_W)
 			drop_word(&t->text);
 		else if (key >= 0x20 || key == '\t')
-			(void)buf_put_u8(&t->text, key == '\t' ? ' ' : key); /* past its maximum it is dropped */
+			(void)buf_put_u8(&t->text, key == '\t' ? ' ' : key); /* dropped if the line is full */
 	}
 	return LINE_EDITOR_MORE;
 }
@@ -80,12 +80,12 @@ void line_editor_draw(const struct line_editor *t, const char *label, int width,
 	rest = buf_bytes(&text);
 	for (columns = line_editor_measure(rest); columns > room && rest.len; rest = bytes_from(rest, len))
 		columns -= escape_char_width(escape_decode_char(rest, &len));
-	(void)buf_put_str(out, label); /* no maximum, cannot fail */
+	(void)buf_put_str(out, label); /* the buffer is unlimited, so this cannot fail */
 	(void)buf_put(out, rest);
 	buf_deinit(&text);
 }
 
-/* The blanks or the word at the front. */
+/* Returns the leading word, run of spaces or line feed. */
 static struct bytes next_token(struct bytes text)
 {
 	size_t n = 1;
@@ -124,10 +124,10 @@ void line_editor_wrap(struct bytes text, int indent, int width, struct buf *out)
 		}
 		if (piece.at[0] == '\n')
 			continue;
-		(void)buf_put(out, blanks); /* no maximum, cannot fail */
+		(void)buf_put(out, blanks); /* the buffer is unlimited, so this cannot fail */
 		at += (int)blanks.len;
 		blanks = BYTES_NONE;
-		/* A word that is longer than a line is cut. */
+		/* A word that is longer than a line is split. */
 		for (; piece.len; piece = bytes_from(piece, len)) {
 			columns = escape_char_width(escape_decode_char(piece, &len));
 			if (at + columns > width && at > indent)

@@ -10,8 +10,8 @@
 
 #define LABEL_COLUMNS 26
 #define DRAW_MS   100
-#define FIRST_DRAW_MS  300 /* what is over before is not worth a line */
-#define ROWS_RESERVED 3   /* than the terminal has */
+#define FIRST_DRAW_MS  300 /* shorter transfers show no progress */
+#define ROWS_RESERVED 3   /* terminal rows that progress lines do not use */
 
 void progress_begin(struct progress *p, const struct cli *c)
 {
@@ -45,7 +45,7 @@ static int max_rows(void)
 	return size.ws_row > ROWS_RESERVED ? size.ws_row - ROWS_RESERVED : 1;
 }
 
-/* To the first of the lines that stand there. */
+/* Moves the cursor to the first progress line on the screen. */
 static void move_cursor_up(struct progress *p)
 {
 	if (p->shown)
@@ -91,7 +91,7 @@ void progress_add_row(struct progress *p, const char *what, uint64_t done, uint6
 
 static void flush(struct progress *p)
 {
-	(void)!write(STDERR_FILENO, p->out.data, p->out.len); /* a line less is no harm */
+	(void)!write(STDERR_FILENO, p->out.data, p->out.len); /* a lost progress line is harmless */
 	buf_reset(&p->out);
 }
 
@@ -103,7 +103,7 @@ void progress_draw(struct progress *p)
 		(void)buf_printf(&p->out, "\r\033[Kand %d more\n", p->more);
 		rows++;
 	}
-	for (int i = rows; i < p->shown; i++) /* fewer than before */
+	for (int i = rows; i < p->shown; i++) /* erase the surplus lines of the previous frame */
 		(void)buf_printf(&p->out, "\r\033[K\n");
 	if (p->shown > rows)
 		(void)buf_printf(&p->out, "\033[%dA", p->shown - rows);

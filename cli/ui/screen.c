@@ -14,19 +14,19 @@
 
 #include "proto/base/err.h"
 
-#define ESCAPE_TIMEOUT_MS    50 /* the bytes of one key come together; later ones are another key */
-#define DEFAULT_WIDTH 80 /* of a terminal that does not tell its size */
+#define ESCAPE_TIMEOUT_MS    50 /* bytes that arrive later belong to another key */
+#define DEFAULT_WIDTH 80 /* for a terminal that does not report its size */
 #define DEFAULT_HEIGHT 24
 
 static const char enter[] = "\033[?1049h\033[?25l";
-/* Down first: a terminal without a second page goes on below what was drawn. */
+/* The cursor moves down first, so that a terminal without an alternate screen continues below the drawing. */
 static const char leave[] = "\033[0m\033[999;1H\r\n\033[?25h\033[?1049l";
 
-/* Touched by the handler of a crash. */
+/* The signal handler uses these. */
 static struct termios saved_termios;
 static volatile sig_atomic_t is_open, has_alternate_screen;
 
-/* The last four only where nobody blocks them to read them. */
+/* The last four reach the handler only if the caller does not block them for a signalfd. */
 static const int fatal_signals[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGINT, SIGQUIT, SIGTERM, SIGHUP};
 #define FATAL_SIGNALS (sizeof(fatal_signals) / sizeof(fatal_signals[0]))
 static struct sigaction saved_actions[FATAL_SIGNALS];
@@ -38,7 +38,7 @@ bool screen_is_usable(void)
 	return isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && term && *term && strcmp(term, "dumb") != 0;
 }
 
-/* The terminal counts, not whether the locale is installed on this machine. */
+/* What matters is the terminal's encoding, not whether the locale is installed on this machine. */
 bool screen_is_utf8(void)
 {
 	static const char *const names[] = {"LC_ALL", "LC_CTYPE", "LANG"};
@@ -57,20 +57,20 @@ void screen_close(void)
 	if (!is_open)
 		return;
 	is_open = 0;
-	/* Whoever crashes can do nothing about an error here, nor can anybody else. */
+	/* This also runs in the signal handler, and no caller could act on an error. */
 	if (has_alternate_screen && write(STDOUT_FILENO, leave, sizeof(leave) - 1) < 0)
 		(void)errno;
 	(void)tcsetattr(STDIN_FILENO, TCSANOW, &saved_termios);
 }
 
-/* Gives the terminal back, then lets happen what would have happened. */
+/* Restores the terminal, then raises the signal again with its previous disposition. */
 static void on_fatal_signal(int sig)
 {
 	screen_close();
 	for (size_t i = 0; i < FATAL_SIGNALS; i++)
 		if (fatal_signals[i] == sig)
 			(void)sigaction(sig, &saved_actions[i], NULL);
-	/* A shell that starts us in the background has Ctrl-C ignored; whoever presses it here means it. */
+	/* A shell starts background jobs with SIGINT ignored, but Ctrl-C must still end the view. */
 	if (sig == SIGINT)
 		(void)signal(sig, SIG_DFL);
 	(void)raise(sig);
@@ -93,7 +93,7 @@ static int enter_raw_mode(void)
 	if (tcgetattr(STDIN_FILENO, &saved_termios) != 0)
 		return P2P_ERR_IO;
 	raw = saved_termios;
-	/* Ctrl-C, Ctrl-Z and Ctrl-\ stay signals; Ctrl-S would only look like a view that stands still. */
+	/* Ctrl-C, Ctrl-Z and Ctrl-\ still send signals. Ctrl-S is disabled, because the view would appear to hang. */
 	raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
 	raw.c_iflag &= ~(tcflag_t)IXON;
 	raw.c_cc[VMIN] = 0;
@@ -146,7 +146,7 @@ bool screen_write(struct bytes out)
 
 /* ---- keys ---- */
 
-/* ESC [ or ESC O, figures, and one character that names the key. The length of it, 0 when its end is missing. */
+/* Parses ESC [ or ESC O, parameters and a final character. Returns the length, or 0 if the sequence is incomplete. */
 static size_t parse_sequence(const char *in, size_t len, int *ret_key)
 {
 	static const struct {
@@ -172,7 +172,7 @@ static size_t parse_sequence(const char *in, size_t len, int *ret_key)
 	return n + 1;
 }
 
-/* One key at the front; its length, 0 when more bytes may belong to it. */
+/* Parses the first key. Returns its length, or 0 if more bytes may belong to it. */
 static size_t parse_key(const char *in, size_t len, int *ret_key)
 {
 	if (in[0] != KEY_ESCAPE) {
@@ -213,7 +213,7 @@ int screen_read_keys(int *keys, int max)
 			return -1;
 		len += (size_t)n;
 	}
-	if (len && count < max) /* a lone ESC, or what is left of a key that nobody knows */
+	if (len && count < max) /* a lone ESC, or an incomplete sequence */
 		keys[count++] = len == 1 ? KEY_ESCAPE : KEY_OTHER;
 	return count;
 }

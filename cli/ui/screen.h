@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* screen.h: the terminal while a program draws on all of it: taken over, read key by key, and given back as it was,
- * also when the program crashes. There is one. */
+/* screen.h: full-screen terminal handling. It switches the terminal to unbuffered input, reads keys, and restores the
+ * terminal afterwards, also after a crash. The state is global to the process. */
 #ifndef P2POS_CLI_UI_SCREEN_H
 #define P2POS_CLI_UI_SCREEN_H
 
 #include "proto/base/buf.h"
 
-/* Keys without a character of their own; the others are their ASCII code. */
+/* Special keys. All other keys are reported as their ASCII code. */
 enum screen_key {
 	KEY_ESCAPE = 27,
 	KEY_UP = 256,
@@ -15,29 +15,29 @@ enum screen_key {
 	KEY_PAGE_DOWN,
 	KEY_HOME,
 	KEY_END,
-	KEY_OTHER, /* one that has no meaning here */
+	KEY_OTHER, /* any key that is not recognized */
 };
 
-/* Can it be drawn on, and be asked for keys? */
+/* Returns true if standard input and output are a terminal that supports cursor movement. */
 bool screen_is_usable(void);
 
-/* Does it show more than ASCII? As the environment says: LC_ALL, LC_CTYPE, LANG. */
+/* Returns true if LC_ALL, LC_CTYPE or LANG selects UTF-8. */
 bool screen_is_utf8(void);
 
-/* Takes it over: its own page, no cursor, keys at once. P2P_ERR_IO. */
+/* Switches to the alternate screen, hides the cursor and turns off line buffering and echo. Returns 0 or P2P_ERR_IO. */
 int screen_open(void);
-/* Keys at once and not shown, and all else as it is: for a line at the bottom. P2P_ERR_IO. */
+/* Turns off only line buffering and echo, for an input line. Returns 0 or P2P_ERR_IO. */
 int screen_open_line(void);
-/* Shows again what was there before. Does nothing when it is not taken. */
+/* Restores the terminal. Does nothing if the screen is not open. */
 void screen_close(void);
 
 void screen_size(int *ret_width, int *ret_height);
 
-/* False when nobody is there any more. */
+/* Returns false if the terminal has hung up. */
 bool screen_write(struct bytes out);
 
-/* The keys that were pressed, at most `max`. Waits for none, only for the rest of one that has begun to arrive.
- * -1: nobody is there any more. */
+/* Reads at most `max` keys and returns their number, or -1 if the terminal has hung up. It waits only for the rest of
+ * an incomplete escape sequence. */
 int screen_read_keys(int *keys, int max);
 
 #endif

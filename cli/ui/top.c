@@ -9,8 +9,8 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-/* Members stay in their order from answer to answer. Where more than that went out before one of them at once,
- * its plot begins anew. */
+/* Members keep their relative order between responses, so the search for a member's previous index is limited. If more
+ * members than this are removed at once, the plots of those after them restart. */
 #define SHIFT_MAX 256
 
 void top_init(struct top *t)
@@ -38,14 +38,14 @@ void top_replace(json_t **field, json_t *take_answer)
 	*field = take_answer;
 }
 
-/* ---- round trips ---- */
+/* ---- round-trip times ---- */
 
 static const char *id_at(const json_t *members, size_t i)
 {
 	return out_text(json_array_get(members, i), "peer_id");
 }
 
-/* Where the member stood before, from `from` on; `count` when it did not. */
+/* Returns the member's index in the previous response, searching from `from`, or `count` if it is not found. */
 static size_t find_previous_index(const json_t *members, size_t count, size_t from, const char *id)
 {
 	for (size_t i = from; i < count && i < from + SHIFT_MAX; i++)
@@ -117,7 +117,7 @@ void top_take_peers(struct top *t, json_t *take_answer)
 	json_decref(take_answer);
 }
 
-/* ---- order ---- */
+/* ---- sorting ---- */
 
 struct sort_entry {
 	const json_t *member;
@@ -162,7 +162,7 @@ static int by_rtt(const void *a, const void *b)
 	return one != other ? (one < other ? 1 : -1) : by_index(x, y);
 }
 
-/* Who was never seen has "-", which is before all figures. */
+/* A member that was never seen has "-", which sorts before all digits. */
 static int by_seen(const void *a, const void *b)
 {
 	const struct sort_entry *x = a, *y = b;
@@ -250,7 +250,7 @@ static enum top_action move_selection(struct top *t, int key)
 
 	if (t->members == 0)
 		return TOP_NOTHING;
-	if (at == t->members) /* none so far */
+	if (at == t->members) /* no selection yet */
 		at = key == KEY_END ? last : t->first < last ? t->first : last;
 	else if (key == KEY_UP || key == KEY_PAGE_UP)
 		at -= key == KEY_UP ? at > 0 : at > page ? page : at;
@@ -263,7 +263,7 @@ static enum top_action move_selection(struct top *t, int key)
 	return t->page == TOP_MEMBER ? TOP_REFRESH : TOP_NOTHING;
 }
 
-/* One page back; on the first one nobody is selected any more. */
+/* Returns to the cluster page. On that page it clears the selection. */
 static enum top_action go_back(struct top *t)
 {
 	if (t->page == TOP_CLUSTER)

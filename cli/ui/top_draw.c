@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The pictures of the live view. The verdict and the problems come first and always have room. Services, leases
- * and members follow, and the events get what is left. */
+/* Renders the live view. The verdict and the problems come first and always fit. Services, leases and members follow,
+ * and the events get the remaining rows. */
 #include <stdio.h>
 #include <string.h>
 
@@ -14,18 +14,18 @@
 #define RTT_WIDTH   7
 #define VIA_WIDTH   4
 #define PLOT_WIDTH_MIN  10
-#define ERROR_WIDTH_MIN 12 /* in less room an error says nothing */
+#define ERROR_WIDTH_MIN 12 /* an error that is cut shorter is useless */
 #define CELL_WIDTH_MAX 24 /* in the tables of services and leases */
-#define ROWS_RESERVED   6  /* for their heading, a gap and the first members */
-#define MEMBER_ROWS_MIN 4 /* rows, with the heading, that go before the events */
+#define ROWS_RESERVED   6  /* for the heading, a gap and the first members */
+#define MEMBER_ROWS_MIN 4 /* including the heading; they have priority over events */
 #define ALERTS_SHOWN 2
-#define LOW_HEIGHT  16 /* below that there are no services, leases and events */
+#define LOW_HEIGHT  16 /* up to this height, services and leases are hidden and no rows are reserved for events */
 
-/* A picture from its top to its last line. */
+/* The drawing position on a canvas. */
 struct page {
 	struct top *t;
 	struct canvas *c;
-	int row, end; /* the next one; the one behind the last */
+	int row, end; /* the next row; the row after the last usable one */
 };
 
 static int rows_left(const struct page *p)
@@ -38,7 +38,7 @@ static void add_gap(struct page *p)
 	p->row += p->c->height > LOW_HEIGHT;
 }
 
-/* In up to so many rows, and fewer on a low screen. */
+/* Draws and frees `text`. It is wrapped to at most `rows` rows, and to fewer on a low screen. */
 static void put_line(struct page *p, int rows, unsigned style, struct buf *text)
 {
 	int most = p->c->height / 8;
@@ -58,7 +58,7 @@ static unsigned style_of(const char *state)
 	return strcmp(state, "self") == 0 ? CANVAS_PLAIN : CANVAS_YELLOW;
 }
 
-/* ---- what is wrong ---- */
+/* ---- verdict and problems ---- */
 
 static void draw_header(struct page *p, const json_t *verdict)
 {
@@ -151,8 +151,8 @@ static void draw_pending(struct page *p)
 
 /* ---- members ---- */
 
-/* How high a bar stands: each half more than the best time is one step. Differences that no link of a building
- * shows are none. */
+/* Returns the height of a bar. Each step is 1.5 times the previous one, starting from the best time. An offset hides
+ * the small jitter of a LAN. */
 static int bar_height(uint32_t us, uint32_t best)
 {
 	uint64_t noise_us = 300, limit = (best + noise_us) * 3 / 2;
@@ -163,7 +163,7 @@ static int bar_height(uint32_t us, uint32_t best)
 	return height;
 }
 
-/* The last minutes in `width` columns, a divisor of RECENT_SLOTS; the newest is on the right. */
+/* Draws the last minutes in `width` columns, newest on the right. `width` must divide RECENT_SLOTS. */
 static void draw_plot(struct page *p, int row, int col, int width, const struct recent *plot)
 {
 	int64_t each = RECENT_SLOTS / width, newest = p->t->slot / each;
@@ -185,7 +185,8 @@ static void draw_plot(struct page *p, int row, int col, int width, const struct 
 	}
 }
 
-/* "/ip4/192.0.2.7/udp/4100/quic-v1" as "192.0.2.7:4100", or without its port; "by NAME" where that relays. */
+/* Formats "/ip4/192.0.2.7/udp/4100/quic-v1" as "192.0.2.7:4100", optionally without the port. A relayed address becomes
+ * "via NAME". */
 static const char *format_address(const json_t *m, bool port, char to[64])
 {
 	const char *text = out_text(m, "address"), *relay = out_name(m, "relay_peer_id");
@@ -202,7 +203,7 @@ static const char *format_address(const json_t *m, bool port, char to[64])
 	return to;
 }
 
-/* Widths of the columns; 0: there is no room for it. */
+/* Column widths. A column that does not fit has width 0. */
 struct columns {
 	int name, seen, rtt, plot, via, address;
 	bool port;
@@ -212,7 +213,7 @@ static int widest(const struct top *t, const char *(*of)(const json_t *m, bool p
 {
 	const json_t *m;
 	size_t i;
-	int most = 7; /* their headings */
+	int most = 7; /* at least as wide as the headings */
 
 	json_array_foreach(json_object_get(t->status, "members"), i, m) {
 		char text[64];
@@ -240,7 +241,7 @@ static int plot_width(int left)
 	return 0;
 }
 
-/* Takes `width` and a blank before it out of what is left, if `keep` stays. */
+/* Subtracts `width` and a separator from `left` and returns `width`, or returns 0 if less than `keep` would remain. */
 static int reserve_column(int *left, int width, int keep)
 {
 	if (*left < width + 1 + keep)
@@ -311,7 +312,7 @@ static void draw_member(struct page *p, const struct columns *w, size_t at)
 		draw_plot(p, p->row, col + 1, w->plot, &p->t->plots[at]);
 		col += 1 + w->plot;
 	}
-	if (is_offline && error) { /* there is no connection to tell about */
+	if (is_offline && error) { /* show the error in place of the connection */
 		if (p->c->width - col > ERROR_WIDTH_MIN)
 			(void)put_left(p, col, p->c->width - col - 1, CANVAS_RED, error);
 	} else if (strcmp(state, "online") == 0 && !json_is_string(json_object_get(m, "transport")) &&
@@ -339,7 +340,7 @@ static void draw_headings(struct page *p, const struct columns *w, const char *t
 	p->row++;
 }
 
-/* The selected one stays in sight. */
+/* Scrolls so that the selected member is visible. */
 static void scroll_to(struct top *t, size_t shown)
 {
 	const json_t *members = json_object_get(t->status, "members");
@@ -369,7 +370,7 @@ static void draw_members(struct page *p, int rows)
 		return;
 	p->t->rows = shown;
 	scroll_to(p->t, shown);
-	if (shown < p->t->members) { /* as wide on each page */
+	if (shown < p->t->members) { /* the title has the same width at every scroll position */
 		least = snprintf(title, sizeof(title), "NODE %zu-%zu/%zu", p->t->members, p->t->members, p->t->members);
 		(void)snprintf(title, sizeof(title), "NODE %zu-%zu/%zu", p->t->first + 1, p->t->first + shown,
 			p->t->members);
@@ -432,7 +433,7 @@ static void draw_rows(struct page *p, const char *noun, json_t *take_rows)
 
 /* ---- events ---- */
 
-/* Newest first; of one peer alone unless `peer` is NULL. */
+/* Draws the events, newest first. If `peer` is not NULL, only those about that peer are drawn. */
 static void draw_events(struct page *p, const char *peer)
 {
 	if (rows_left(p) < 2)
@@ -452,9 +453,9 @@ static void draw_events(struct page *p, const char *peer)
 	}
 }
 
-/* ---- the pages ---- */
+/* ---- pages ---- */
 
-/* On a low screen nothing is kept free for events: they get what the members leave. */
+/* On a low screen no rows are reserved for events. They get the rows that the members leave. */
 static void draw_cluster(struct page *p)
 {
 	int kept = p->c->height > LOW_HEIGHT ? p->c->height / 8 + 2 : 0;
@@ -469,7 +470,7 @@ static void draw_cluster(struct page *p)
 	draw_events(p, NULL);
 }
 
-/* What `explain` says of one member. */
+/* Draws the result of `explain` for the selected member. */
 static void draw_member_page(struct page *p)
 {
 	const json_t *members = json_object_get(p->t->status, "members"), *line;
@@ -560,7 +561,7 @@ void top_draw(struct top *t, struct canvas *c)
 		draw_member_page(&p);
 	else
 		draw_help(&p);
-	/* What was known before the daemon went is shown as that. */
+	/* While the daemon is unreachable, the stale data is dimmed. */
 	for (int row = 2; t->daemon_error[0] && row < c->height - 1; row++)
 		canvas_mark_row(c, row, CANVAS_FAINT);
 	draw_footer(&p);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the daemon tells, as short sentences: names in place of ids, events of its history and of the moment alike. */
+/* Describes live and recorded events in short sentences, with names in place of peer ids. */
 #include <stdio.h>
 #include <string.h>
 
@@ -59,7 +59,7 @@ const char *top_format_event_time(const struct top *t, const json_t *e, char to[
 	return to;
 }
 
-/* An id is called as its member is; one that is none stays an id, shortened. */
+/* Returns the name of the member with this id. For a non-member it returns the abbreviated id. */
 static const char *name_peer(const struct top *t, const char *id, char *to)
 {
 	const json_t *m;
@@ -74,7 +74,7 @@ static const char *name_peer(const struct top *t, const char *id, char *to)
 	return short_id_text(id, to) ? to : id;
 }
 
-/* Whom an event is about. The daemon has names also of those who are no members. */
+/* Names the subject of an event. The daemon also supplies the names of non-members. */
 static const char *name_subject(const struct top *t, const json_t *e, char *to)
 {
 	return json_is_string(json_object_get(e, "name")) ? top_name(e, to) : name_peer(t, out_text(e, "peer_id"), to);
@@ -86,8 +86,8 @@ static bool is_peer_id(const char *text, size_t len)
 	       (strncmp(text, "12D3KooW", 8) == 0 || strncmp(text, "Qm", 2) == 0);
 }
 
-/* The daemon writes "web2 (12D3KooW…)" where it knows the name: the id would only say it again. Takes the bracket
- * back; `behind` is what follows the id. */
+/* The daemon writes "web2 (12D3KooW…)" if it knows the name, and replacing the id would repeat that name. In that case
+ * this removes the opening bracket from `out` and returns true. `behind` is the text after the id. */
 static bool drop_redundant_id(struct buf *out, const char *name, const char *behind)
 {
 	size_t len = strlen(name), from;
@@ -101,7 +101,7 @@ static bool drop_redundant_id(struct buf *out, const char *name, const char *beh
 	return true;
 }
 
-/* `blank` stands for an underline outside of ids: reasons are words_like_this. */
+/* `blank` replaces each underscore outside peer ids, to make reason codes readable. */
 static void put_text(const struct top *t, const char *text, char blank, struct buf *out)
 {
 	static const char base58[] = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
@@ -150,7 +150,7 @@ static void put_reason(const struct top *t, const json_t *e, struct buf *out)
 	put_text(t, reason, ' ', out);
 }
 
-/* ---- one kind each ---- */
+/* ---- event kinds ---- */
 
 /* The node that recorded an event. */
 static const char *name_recorder(const struct top *t, const json_t *e, char *to)
@@ -325,6 +325,6 @@ bool top_put_event(const struct top *t, const json_t *e, struct buf *out)
 	else if (strcmp(kind, "state") == 0)
 		put_state(t, e, out);
 	else
-		return false; /* connections come and go; their lines show the result */
+		return false; /* connection events are omitted; the member rows show their result */
 	return true;
 }

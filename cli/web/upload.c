@@ -19,7 +19,7 @@ void upload_end(struct upload *u)
 void upload_give_up(struct upload *u)
 {
 	if (u->fd >= 0)
-		(void)!ftruncate(u->fd, 0); /* the daemon removes its name when it starts again */
+		(void)!ftruncate(u->fd, 0); /* the daemon unlinks the file at its next start */
 	upload_end(u);
 }
 
@@ -31,7 +31,7 @@ void upload_begin(struct upload *u, int take_fd, const char *name, uint64_t size
 	(void)text_copy(u->name, sizeof(u->name), bytes_str(name));
 }
 
-/* The number behind "NAME/". */
+/* Parses the number after "NAME/". */
 static int parse_piece_number(const struct upload *u, struct bytes which, uint32_t *ret)
 {
 	struct bytes name = bytes_str(u->name), digits = bytes_from(which, name.len + 1);

@@ -103,13 +103,13 @@ static void only_rows_that_changed_are_painted(void **state)
 	assert_paints(&before, basic, "\033[2;1H\033[0;1mab\033[0m c\033[K");
 	assert_paints(&c, full, "");
 	canvas_deinit(&before);
-	/* Another size: all of it. */
+	/* A different size causes a full redraw. */
 	canvas_init(&before, 9, 3);
 	assert_paints(&before, full, "\033[0m\033[2J\033[1;1H\033[K\033[2;1H\033[0;1;31mab\033[0m c\033[K\033[3;1H\033[K");
 	canvas_deinit(&before);
 }
 
-/* There the cursor waits on the last cell, and the rest of the line would be that cell. */
+/* The cursor stays on the last cell of a full row, so erasing to the end of the line would erase that cell. */
 static void a_full_row_gets_no_erase_sequence(void **state)
 {
 	struct canvas before;

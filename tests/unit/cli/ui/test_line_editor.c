@@ -76,7 +76,7 @@ static void pasted_text_is_returned_line_by_line(void **state)
 static void the_end_of_a_long_line_is_visible(void **state)
 {
 	(void)state;
-	press("0123456789\xe4\xbd\xa0\xe5\xa5\xbd"); /* two wide ones */
+	press("0123456789\xe4\xbd\xa0\xe5\xa5\xbd"); /* ends with two wide characters */
 	line_editor_draw(&line, "> ", 10, &out);
 	assert_string_equal(buf_cstr(&out), "> 789\xe4\xbd\xa0\xe5\xa5\xbd");
 	assert_int_equal(line_editor_measure(buf_bytes(&out)), 9);

@@ -24,7 +24,7 @@ static json_t *parse(const char *text)
 	return v;
 }
 
-/* web2 answers after so many ms; negative: it is away. */
+/* Returns a status in which web2 has this round-trip time, or is offline if it is negative. */
 static json_t *status(double rtt_ms)
 {
 	json_t *s = parse("{\"node\":{\"peer_id\":\"" WEB1 "\",\"name\":\"web1\",\"state\":\"healthy\","
@@ -48,7 +48,7 @@ static json_t *status(double rtt_ms)
 	return s;
 }
 
-/* `count` members, every tenth of them away. */
+/* Returns a status with `count` members, of which every tenth is offline. */
 static json_t *large_status(int count)
 {
 	json_t *s = status(1), *members = json_array();
@@ -111,7 +111,7 @@ static void assert_lacks(const char *screen, const char *text)
 	assert_that(strstr(screen, text) == NULL, screen);
 }
 
-/* The row of this member has the mark. */
+/* Checks that the member's row has the selection mark. */
 static void assert_selected(const char *name)
 {
 	const char *screen = render(80, 24), *row = strstr(screen, name);
@@ -148,7 +148,7 @@ static void lose_web2(void)
 	top_take_event(&t, parse("{\"time\":\"2026-11-20T11:19:50Z\",\"type\":\"peer\",\"peer_id\":\"" WEB2 "\"}"));
 }
 
-/* The page that shows it to people has it as it is drawn. After a change of the view paste what this prints. */
+/* After a change of the view, paste the output of this test into the guide. */
 static void the_screenshot_in_the_docs_is_current(void **state)
 {
 	static char page[65536];
@@ -216,7 +216,7 @@ static void a_member_without_a_name_has_its_short_id(void **state)
 	assert_contains(render(80, 24), "tcp  [2001:db8::7]:4100\n");
 }
 
-/* Each size has its last line, and nothing ends the program. */
+/* The footer is drawn at every size, and no size causes a crash. */
 static void every_size_works(void **state)
 {
 	(void)state;
@@ -234,7 +234,7 @@ static void two_hundred_members_are_scrolled(void **state)
 	(void)state;
 	top_take_status(&t, large_status(200), clock_ms);
 	assert_contains(render(80, 24), "NODE 1-14/200");
-	assert_contains(render(80, 24), "\nn009"); /* the first one that is away */
+	assert_contains(render(80, 24), "\nn009"); /* the first offline member */
 	assert_lacks(render(80, 24), "\nn000");
 	(void)top_handle_key(&t, KEY_END);
 	assert_contains(render(80, 24), "NODE 187-200/200");
@@ -244,7 +244,7 @@ static void two_hundred_members_are_scrolled(void **state)
 	assert_contains(render(80, 24), "NODE 174-187/200");
 	(void)top_handle_key(&t, KEY_HOME);
 	assert_selected("n009");
-	/* Some leave: what is selected stays so. */
+	/* The selection survives the removal of other members. */
 	(void)top_handle_key(&t, KEY_DOWN);
 	top_take_status(&t, large_status(30), clock_ms + RECENT_SLOT_MS);
 	assert_selected("n019");
@@ -265,7 +265,7 @@ static void members_are_sorted_as_asked(void **state)
 	assert_contains(render(80, 24), "ADDRESS\nn009");
 }
 
-/* A plot belongs to its member, wherever that stands in the next answer. */
+/* A plot stays with its member when the member's index changes. */
 static void a_plot_follows_its_member(void **state)
 {
 	json_t *without;
@@ -278,12 +278,12 @@ static void a_plot_follows_its_member(void **state)
 	assert_int_equal(recent_at(&t.plots[0], t.slot - 6), TOP_RTT_OFFLINE);
 	assert_int_equal(recent_at(&t.plots[0], t.slot), 500);
 	assert_int_equal(recent_at(&t.plots[1], t.slot - 6), 8100);
-	/* After more than five minutes nothing of it is left. */
+	/* Samples older than five minutes are dropped. */
 	top_take_status(&t, status(0.5), clock_ms + (int64_t)RECENT_SLOT_MS * 100);
 	assert_lacks(render(80, 24), "x");
 }
 
-/* What the daemon measured before the view was opened. */
+/* The plots include what the daemon measured before the view was opened. */
 static void plots_start_with_the_daemons_history(void **state)
 {
 	(void)state;
@@ -297,7 +297,7 @@ static void plots_start_with_the_daemons_history(void **state)
 	assert_int_equal(recent_at(&t.plots[0], t.slot), 0);
 }
 
-/* Nothing moves during a pause, and nothing of it is lost. */
+/* Events are hidden during a pause and shown after it. */
 static void a_pause_holds_events_back(void **state)
 {
 	(void)state;
@@ -321,7 +321,7 @@ static void a_member_is_explained(void **state)
 	assert_contains(render(80, 24), "\nweb2\n" WEB2 "\n");
 	assert_contains(render(80, 24), "\nweb2 is offline\n  for a reason\n");
 	assert_lacks(render(80, 24), "db-primary");
-	/* Until its own answer comes, the next one has none. */
+	/* The next member has no details until its own response arrives. */
 	assert_int_equal(top_handle_key(&t, KEY_DOWN), TOP_REFRESH);
 	assert_lacks(render(80, 24), "for a reason");
 	assert_int_equal(top_handle_key(&t, KEY_ESCAPE), TOP_NOTHING);
@@ -339,7 +339,7 @@ static void a_removed_member_is_reported(void **state)
 	assert_contains(render(80, 24), "\nid-009\nis no longer a member\n");
 }
 
-/* What nobody holds is not the one that is left out. */
+/* A lease without a holder must not be among the rows that are omitted. */
 static void leases_without_a_holder_come_first(void **state)
 {
 	json_t *leases = json_array();
