@@ -16,9 +16,8 @@ int cmd_status(struct cli *c);
 void status_print_node(struct cli *c, const json_t *status);
 void status_print_members(struct cli *c, const json_t *members);
 void status_print_pending(const json_t *status, const char *before);
-/* cmd_nodes.c */
+/* cmd_status_cluster.c */
 int status_show_cluster(struct cli *c);
-void timeline_print_unreachable(const json_t *node); /* why one of `status.nodes` told nothing, if so */
 int cmd_health(struct cli *c);
 int cmd_can(struct cli *c);
 /* Would a majority stay while this node is away? Members that are drained count as gone. 0 with the reason,
@@ -100,7 +99,7 @@ int cmd_msg_chat(struct cli *c);
 /* cmd_file.c */
 int cmd_file_send(struct cli *c);
 int cmd_file_list(struct cli *c);
-/* cmd_file_take.c */
+/* cmd_file_receive.c */
 int cmd_file_accept(struct cli *c);
 int cmd_file_get(struct cli *c);
 int cmd_file_cancel(struct cli *c);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/cmd.h"
+#include "cli/diag/timeline.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "cli/ui/top.h"
@@ -13,34 +14,6 @@
 static const char *hash_of(const json_t *node)
 {
 	return json_string_value(json_object_get(json_object_get(node, "snapshot"), "hash"));
-}
-
-static const char *describe_error(const char *code)
-{
-	static const struct {
-		const char *code, *text;
-	} errors[] = {
-		{"not_connected", "not connected"},
-		{"unsupported", "its version does not support this query"},
-		{"timeout", "timed out"},
-		{"reset", "request refused"}, /* for example by its rate limit */
-	};
-
-	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
-		if (strcmp(errors[i].code, code) == 0)
-			return errors[i].text;
-	return code;
-}
-
-void timeline_print_unreachable(const json_t *node)
-{
-	const char *error = json_string_value(json_object_get(node, "error"));
-	const char *seen = json_string_value(json_object_get(node, "last_seen_at"));
-	char id[TOP_ID_SIZE], age[32];
-
-	if (error)
-		printf("%s did not report: %s, %s%s\n", top_name(node, id), describe_error(error),
-			seen ? "last seen " : "never seen", seen ? out_age(seen, age) : "");
 }
 
 static void add_row(struct cli *c, struct out_table *t, const json_t *n)

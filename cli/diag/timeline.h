@@ -26,4 +26,7 @@ void timeline_print(struct cli *c, json_t *result);
 /* Prints events for a terminal, as a table of sentences for each day. `names` needs only its status. */
 void timeline_print_days(struct cli *c, const struct top *names, const json_t *events);
 
+/* If an entry of `status.nodes` has an error, prints why that node did not report. */
+void timeline_print_unreachable(const json_t *node);
+
 #endif

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/cmd.h"
 #include "cli/diag/timeline.h"
 #include "cli/ui/out.h"
 #include "cli/ui/top.h"
@@ -105,6 +104,34 @@ void timeline_print_days(struct cli *c, const struct top *names, const json_t *e
 {
 	for (size_t i = 0; i < json_array_size(events);)
 		i = print_day(c, names, events, i);
+}
+
+static const char *describe_error(const char *code)
+{
+	static const struct {
+		const char *code, *text;
+	} errors[] = {
+		{"not_connected", "not connected"},
+		{"unsupported", "its version does not support this query"},
+		{"timeout", "timed out"},
+		{"reset", "request refused"}, /* for example by its rate limit */
+	};
+
+	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
+		if (strcmp(errors[i].code, code) == 0)
+			return errors[i].text;
+	return code;
+}
+
+void timeline_print_unreachable(const json_t *node)
+{
+	const char *error = json_string_value(json_object_get(node, "error"));
+	const char *seen = json_string_value(json_object_get(node, "last_seen_at"));
+	char id[TOP_ID_SIZE], age[32];
+
+	if (error)
+		printf("%s did not report: %s, %s%s\n", top_name(node, id), describe_error(error),
+			seen ? "last seen " : "never seen", seen ? out_age(seen, age) : "");
 }
 
 static void print_notes(struct cli *c, json_t *r)
