@@ -236,7 +236,8 @@ static int await(struct cli *c, const json_t *offer, json_t **ret)
 		if (is_ours && !c->timeout_ms)
 			until = cli_clock_ms() + patience;
 		if (is_ours && progress_is_due(&shown)) {
-			progress_add_row(&shown, out_text(offer, "name"), (uint64_t)out_number(e, "bytes"), (uint64_t)out_number(offer, "size"));
+			progress_add_row(&shown, out_text(offer, "name"), (uint64_t)out_number(e, "bytes"),
+				(uint64_t)out_number(offer, "size"));
 			progress_draw(&shown);
 		}
 		json_decref(e);

@@ -17,17 +17,25 @@
 #include "cli/ui/top.h"
 #include "proto/rpc/jsonrpc.h"
 
-#define INTERVAL_MS 1000 /* refresh interval without events */
-#define EVENT_DELAY_MS	    200  /* refresh delay after an event */
-#define COST_SHARE  20   /* the view uses at most 1/COST_SHARE of the daemon's time */
-#define BACKOFF_MAX_MS 5000 /* limits that backoff, for a daemon that was stalled */
-#define UNRESPONSIVE_MS  3000 /* a longer wait for a response is reported */
+#define INTERVAL_MS     1000 /* refresh interval without events */
+#define EVENT_DELAY_MS  200  /* refresh delay after an event */
+#define COST_SHARE      20   /* the view uses at most 1/COST_SHARE of the daemon's time */
+#define BACKOFF_MAX_MS  5000 /* limits that backoff, for a daemon that was stalled */
+#define UNRESPONSIVE_MS 3000 /* a longer wait for a response is reported */
 #define RECONNECT_MS    500  /* delay between connection attempts */
-#define KEYS_MAX    32   /* per loop iteration */
-#define EVENTS_SHOWN 50  /* loaded from the timeline at the start */
+#define KEYS_MAX        32   /* per loop iteration */
+#define EVENTS_SHOWN    50   /* loaded from the timeline at the start */
 
 enum query {
-	QUERY_STATUS, QUERY_EXPLAIN, QUERY_LEASES, QUERY_SERVICES, QUERY_MEMBER, QUERY_TIMELINE, QUERY_PEERS, QUERY_EVENTS, QUERY_COUNT
+	QUERY_STATUS,
+	QUERY_EXPLAIN,
+	QUERY_LEASES,
+	QUERY_SERVICES,
+	QUERY_MEMBER,
+	QUERY_TIMELINE,
+	QUERY_PEERS,
+	QUERY_EVENTS,
+	QUERY_COUNT
 };
 
 struct view {
@@ -37,11 +45,11 @@ struct view {
 	struct canvas_caps caps;
 	int signals;
 	int64_t interval_ms;
-	long long pending[QUERY_COUNT]; /* ids of the outstanding requests; 0 for none */
+	long long pending[QUERY_COUNT];           /* ids of the outstanding requests; 0 for none */
 	int64_t sent_at, answered_at, refresh_at; /* ms */
-	int64_t cost_ms;   /* how long the last round of queries took */
-	int64_t delay_ms; /* from the last response to the next refresh; 0 after a key */
-	int code;      /* exit code; -1 while running */
+	int64_t cost_ms;                          /* how long the last round of queries took */
+	int64_t delay_ms;                         /* from the last response to the next refresh; 0 after a key */
+	int code;                                 /* exit code; -1 while running */
 };
 
 /* Schedules the next refresh for `ms` after the last response, unless an earlier one is scheduled. It backs off if the
@@ -156,8 +164,10 @@ static void send_queries(struct view *v, bool is_new)
 		     send_query(v, QUERY_PEERS, "peer.list", NULL);
 	if (ok && v->top.page == TOP_MEMBER)
 		ok = send_query(v, QUERY_MEMBER, "node.explain", json_pack("{s:s}", "peer", v->top.selected));
-	if (!ok || !send_query(v, QUERY_EXPLAIN, "node.explain", NULL) || !send_query(v, QUERY_LEASES, "lease.list", NULL) ||
-		!send_query(v, QUERY_SERVICES, "service.list", NULL) || !send_query(v, QUERY_STATUS, "node.status", NULL))
+	if (!ok || !send_query(v, QUERY_EXPLAIN, "node.explain", NULL) ||
+		!send_query(v, QUERY_LEASES, "lease.list", NULL) ||
+		!send_query(v, QUERY_SERVICES, "service.list", NULL) ||
+		!send_query(v, QUERY_STATUS, "node.status", NULL))
 		drop_connection(v);
 }
 

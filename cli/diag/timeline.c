@@ -27,7 +27,8 @@ static int64_t read_us(const json_t *node, const char *key)
 static struct story_node parse_node(const json_t *node)
 {
 	struct story_node n = {.is_compared = json_is_number(json_object_get(node, "clock_ahead_ms")),
-		.ahead_us = read_us(node, "clock_ahead_ms"), .within_us = read_us(node, "clock_within_ms")};
+		.ahead_us = read_us(node, "clock_ahead_ms"),
+		.within_us = read_us(node, "clock_within_ms")};
 
 	(void)message_peer(node, "peer_id", &n.id); /* a node without an id matches no event's subject */
 	return n;
@@ -82,7 +83,8 @@ static json_t *serialize_node(const json_t *node)
 /* The corrected time replaces `at`. The time on the recording node's own clock becomes `clock_at`. */
 static json_t *serialize_event(const struct story_event *e, const json_t *nodes)
 {
-	json_t *o = json_pack("{s:o, s:o}", "at", serialize_time(e->at), "node", serialize_node(json_array_get(nodes, e->node)));
+	json_t *o = json_pack(
+		"{s:o, s:o}", "at", serialize_time(e->at), "node", serialize_node(json_array_get(nodes, e->node)));
 	json_t *item = json_copy((json_t *)(uintptr_t)e->item), *clock = json_incref(json_object_get(item, "at"));
 
 	json_object_del(item, "at");

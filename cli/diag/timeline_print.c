@@ -9,8 +9,8 @@
 #include "cli/ui/top.h"
 #include "proto/base/rfc3339.h"
 
-#define RECORDERS_BYTES_MAX 12 /* a longer list of names is replaced by a count */
-#define CLOCK_WARNING_MS 1000 /* a larger clock offset is reported */
+#define RECORDERS_BYTES_MAX 12   /* a longer list of names is replaced by a count */
+#define CLOCK_WARNING_MS    1000 /* a larger clock offset is reported */
 
 /* A terminal shows only the time of day, because the date is in the heading. */
 static const char *format_time(const struct cli *c, const json_t *e, char to[40])
@@ -92,7 +92,8 @@ static size_t print_day(struct cli *c, const struct top *names, const json_t *ev
 		if (is_merged)
 			put_recorders(c, events, i, &recorders);
 		if (top_put_event(names, e, &what))
-			out_table_row(t, (const char *const[]){format_time(c, e, at), buf_cstr(&what), buf_cstr(&recorders)});
+			out_table_row(
+				t, (const char *const[]){format_time(c, e, at), buf_cstr(&what), buf_cstr(&recorders)});
 		buf_deinit(&what);
 		buf_deinit(&recorders);
 	}
@@ -111,10 +112,8 @@ static const char *describe_error(const char *code)
 	static const struct {
 		const char *code, *text;
 	} errors[] = {
-		{"not_connected", "not connected"},
-		{"unsupported", "its version does not support this query"},
-		{"timeout", "timed out"},
-		{"reset", "request refused"}, /* for example by its rate limit */
+		{"not_connected", "not connected"}, {"unsupported", "its version does not support this query"},
+		{"timeout", "timed out"}, {"reset", "request refused"}, /* for example by its rate limit */
 	};
 
 	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)

@@ -10,7 +10,7 @@
 #include "proto/base/mem.h"
 
 #define BAR      0x2581 /* the lowest block; the next seven are higher */
-#define COLOR_MASK 3 /* the colour bits of a style */
+#define COLOR_MASK 3      /* the colour bits of a style */
 
 static int clamp(int n, int max)
 {

@@ -11,7 +11,7 @@
 
 #define CANVAS_WIDTH_MAX  500 /* the rest of a larger terminal stays empty */
 #define CANVAS_HEIGHT_MAX 300
-#define CANVAS_BARS       8   /* number of bar heights */
+#define CANVAS_BARS       8 /* number of bar heights */
 
 /* A style is one colour, combined with any of the attributes. */
 enum canvas_style {

@@ -10,7 +10,7 @@
 
 #define LABEL_COLUMNS 26
 #define DRAW_MS   100
-#define FIRST_DRAW_MS  300 /* shorter transfers show no progress */
+#define FIRST_DRAW_MS 300 /* shorter transfers show no progress */
 #define ROWS_RESERVED 3   /* terminal rows that progress lines do not use */
 
 void progress_begin(struct progress *p, const struct cli *c)
@@ -22,7 +22,8 @@ bool progress_is_due(const struct progress *p)
 {
 	int64_t now = cli_clock_ms();
 
-	return p->c->tty && !p->c->json && !p->c->quiet && isatty(STDERR_FILENO) && now - p->drawn >= DRAW_MS && now - p->began >= FIRST_DRAW_MS;
+	return p->c->tty && !p->c->json && !p->c->quiet && isatty(STDERR_FILENO) && now - p->drawn >= DRAW_MS &&
+	       now - p->began >= FIRST_DRAW_MS;
 }
 
 const char *progress_format_bytes(uint64_t bytes, char to[32])
@@ -82,7 +83,8 @@ void progress_add_row(struct progress *p, const char *what, uint64_t done, uint6
 	}
 	p->rows++;
 	put_label(&p->out, what);
-	(void)buf_printf(&p->out, " %9s %4d %%", progress_format_bytes(done, amount), (int)(done * 100 / (all ? all : 1)));
+	(void)buf_printf(
+		&p->out, " %9s %4d %%", progress_format_bytes(done, amount), (int)(done * 100 / (all ? all : 1)));
 	if (done && done < all)
 		(void)buf_printf(&p->out, "  %8s/s  %s left", progress_format_bytes(done * 1000 / (uint64_t)ms, rate),
 			out_span((int64_t)((double)(all - done) * (double)ms / (double)done / 1000) + 1, left));

@@ -14,9 +14,9 @@
 
 #include "proto/base/err.h"
 
-#define ESCAPE_TIMEOUT_MS    50 /* bytes that arrive later belong to another key */
-#define DEFAULT_WIDTH 80 /* for a terminal that does not report its size */
-#define DEFAULT_HEIGHT 24
+#define ESCAPE_TIMEOUT_MS 50 /* bytes that arrive later belong to another key */
+#define DEFAULT_WIDTH     80 /* for a terminal that does not report its size */
+#define DEFAULT_HEIGHT    24
 
 static const char enter[] = "\033[?1049h\033[?25l";
 /* The cursor moves down first, so that a terminal without an alternate screen continues below the drawing. */

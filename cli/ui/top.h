@@ -10,7 +10,7 @@
 #include "proto/base/clock.h"
 #include "proto/base/recent.h"
 
-#define TOP_EVENTS_MAX 200 /* older events are dropped */
+#define TOP_EVENTS_MAX      200 /* older events are dropped */
 #define TOP_ID_SIZE    64
 #define TOP_EVENT_TIME_SIZE 16
 
@@ -34,12 +34,12 @@ struct top {
 	json_t *explain; /* node.explain */
 	json_t *leases;  /* lease.list */
 	json_t *services; /* service.list; stays NULL with a daemon that lacks it */
-	json_t *member;  /* node.explain for the selected member; briefly stale after the selection changes */
-	json_t *events;  /* from timeline.get and events.subscribe, oldest first */
-	json_t *deferred;   /* events received during a pause */
+	json_t *member;   /* node.explain for the selected member; briefly stale after the selection changes */
+	json_t *events;   /* from timeline.get and events.subscribe, oldest first */
+	json_t *deferred; /* events received during a pause */
 
 	struct recent *plots; /* owned; in the order of status.members */
-	size_t *order;          /* owned; member indexes in display order */
+	size_t *order;        /* owned; member indexes in display order */
 	size_t members;
 	int64_t slot; /* time slot of the latest response (recent.h) */
 

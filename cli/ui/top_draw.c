@@ -17,9 +17,9 @@
 #define ERROR_WIDTH_MIN 12 /* an error that is cut shorter is useless */
 #define CELL_WIDTH_MAX 24 /* in the tables of services and leases */
 #define ROWS_RESERVED   6  /* for the heading, a gap and the first members */
-#define MEMBER_ROWS_MIN 4 /* including the heading; they have priority over events */
+#define MEMBER_ROWS_MIN 4  /* including the heading; they have priority over events */
 #define ALERTS_SHOWN 2
-#define LOW_HEIGHT  16 /* up to this height, services and leases are hidden and no rows are reserved for events */
+#define LOW_HEIGHT      16 /* up to this height, services and leases are hidden and no rows are reserved for events */
 
 /* The drawing position on a canvas. */
 struct page {
@@ -304,7 +304,8 @@ static void draw_member(struct page *p, const struct columns *w, size_t at)
 	col = put_left(p, -1, w->name, is_offline ? CANVAS_BOLD : CANVAS_PLAIN, top_name(m, text));
 	if (selected)
 		canvas_put(p->c, p->row, col, 1, CANVAS_PLAIN, ">");
-	col = put_left(p, col, STATE_WIDTH, style_of(is_offline || self ? state : out_member_state(m)), out_member_state(m));
+	col = put_left(
+		p, col, STATE_WIDTH, style_of(is_offline || self ? state : out_member_state(m)), out_member_state(m));
 	col = put_right(p, col, w->seen, CANVAS_PLAIN,
 		self ? "-" : top_age(p->t, json_string_value(json_object_get(m, "last_seen_at")), text));
 	col = put_right(p, col, w->rtt, CANVAS_PLAIN, out_ms(json_object_get(m, "rtt_ms"), text));
@@ -447,7 +448,8 @@ static void draw_events(struct page *p, const char *peer)
 
 		if ((!peer || strcmp(out_text(e, "peer_id"), peer) == 0) && top_put_event(p->t, e, &text)) {
 			(void)put_left(p, -1, 8, CANVAS_FAINT, top_format_event_time(p->t, e, at));
-			p->row += canvas_put_wrapped(p->c, p->row, 10, rows_left(p) < 2 ? 1 : 2, CANVAS_PLAIN, buf_cstr(&text));
+			p->row += canvas_put_wrapped(
+				p->c, p->row, 10, rows_left(p) < 2 ? 1 : 2, CANVAS_PLAIN, buf_cstr(&text));
 		}
 		buf_deinit(&text);
 	}
@@ -465,7 +467,7 @@ static void draw_cluster(struct page *p)
 	draw_rows(p, "LEASE", overview_list_leases(p->t));
 	draw_members(p, rows_left(p) - kept >= MEMBER_ROWS_MIN ? rows_left(p) - kept
 			: rows_left(p) < MEMBER_ROWS_MIN       ? rows_left(p)
-							: MEMBER_ROWS_MIN);
+							       : MEMBER_ROWS_MIN);
 	p->row++;
 	draw_events(p, NULL);
 }
@@ -524,7 +526,9 @@ static void draw_help(struct page *p)
 
 	add_gap(p);
 	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]) && rows_left(p) > 0; i++)
-		p->row += lines[i][0] ? canvas_put_wrapped(p->c, p->row, 0, rows_left(p) < 2 ? 1 : 2, CANVAS_PLAIN, lines[i]) : 1;
+		p->row += lines[i][0] ? canvas_put_wrapped(
+						p->c, p->row, 0, rows_left(p) < 2 ? 1 : 2, CANVAS_PLAIN, lines[i])
+				      : 1;
 }
 
 static void draw_footer(struct page *p)

@@ -218,7 +218,8 @@ static void put_lease(const struct top *t, const json_t *e, const char *lease, c
 	else if (strcmp(what, "given") == 0)
 		(void)buf_printf(out, "%s released lease %s", self, lease);
 	else if (strcmp(what, "refused") == 0 && peer)
-		(void)buf_printf(out, "%s is waiting for lease %s: %s holds it", self, lease, name_peer(t, peer, other));
+		(void)buf_printf(
+			out, "%s is waiting for lease %s: %s holds it", self, lease, name_peer(t, peer, other));
 	else if (strcmp(what, "refused") == 0) {
 		(void)buf_printf(out, "%s is waiting for lease ", self);
 		top_put_sentence(t, lease, out);

@@ -105,7 +105,8 @@ static void only_rows_that_changed_are_painted(void **state)
 	canvas_deinit(&before);
 	/* A different size causes a full redraw. */
 	canvas_init(&before, 9, 3);
-	assert_paints(&before, full, "\033[0m\033[2J\033[1;1H\033[K\033[2;1H\033[0;1;31mab\033[0m c\033[K\033[3;1H\033[K");
+	assert_paints(
+		&before, full, "\033[0m\033[2J\033[1;1H\033[K\033[2;1H\033[0;1;31mab\033[0m c\033[K\033[3;1H\033[K");
 	canvas_deinit(&before);
 }
 

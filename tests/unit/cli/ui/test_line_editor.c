@@ -96,7 +96,8 @@ static void text_is_wrapped_between_words(void **state)
 	assert_wrapped("a b c d e", "a b c\n  d e");
 	assert_wrapped("0123456789", "012345\n  6789");
 	assert_wrapped("a\nb", "a\n  b");
-	assert_wrapped("\xe4\xbd\xa0\xe5\xa5\xbd\xe4\xbd\xa0\xe5\xa5\xbd", "\xe4\xbd\xa0\xe5\xa5\xbd\xe4\xbd\xa0\n  \xe5\xa5\xbd");
+	assert_wrapped("\xe4\xbd\xa0\xe5\xa5\xbd\xe4\xbd\xa0\xe5\xa5\xbd",
+		"\xe4\xbd\xa0\xe5\xa5\xbd\xe4\xbd\xa0\n  \xe5\xa5\xbd");
 	assert_wrapped("  a\n         12:00", "  a\n  12:00");
 	assert_wrapped("", "");
 }

@@ -317,7 +317,8 @@ static void a_member_is_explained(void **state)
 	assert_int_equal(top_handle_key(&t, KEY_DOWN), TOP_NOTHING);
 	assert_int_equal(top_handle_key(&t, '\r'), TOP_REFRESH);
 	assert_string_equal(t.selected, WEB2);
-	top_replace(&t.member, parse("{\"peer\":{\"peer_id\":\"" WEB2 "\",\"lines\":[\"" WEB2 " is offline\",\"  for a reason\"]}}"));
+	top_replace(&t.member,
+		parse("{\"peer\":{\"peer_id\":\"" WEB2 "\",\"lines\":[\"" WEB2 " is offline\",\"  for a reason\"]}}"));
 	assert_contains(render(80, 24), "\nweb2\n" WEB2 "\n");
 	assert_contains(render(80, 24), "\nweb2 is offline\n  for a reason\n");
 	assert_lacks(render(80, 24), "db-primary");

@@ -99,7 +99,8 @@ static void invalid_pieces_are_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(pieces_arrive_in_any_order_and_their_hashes_follow_the_content, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			pieces_arrive_in_any_order_and_their_hashes_follow_the_content, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(invalid_pieces_are_refused, set_up, tear_down),
 	};
 
