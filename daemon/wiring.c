@@ -342,14 +342,19 @@ void wiring_store_news(void *arg, const struct store_news *news)
 
 /* ---- the HTTP door's ---- */
 
-static bool is_known(void *arg, const struct peer_id *peer)
+/* Events name the members, and a contact must learn nothing about the cluster (M-35). */
+static unsigned get_peer_scopes(void *arg, const struct peer_id *peer)
 {
 	const struct node *n = arg;
 
 	for (size_t i = 0; i < n->config->admin_peer_count; i++)
 		if (peer_id_eq(&n->config->admin_peers[i], peer))
-			return true;
-	return core_is_member(n->core, peer) || (n->contacts && contacts_is(n->contacts, peer) == CONTACTS_KNOWN);
+			return TOKEN_SCOPES_ALL;
+	if (core_is_member(n->core, peer))
+		return TOKEN_SCOPES_ALL;
+	if (n->contacts && contacts_is(n->contacts, peer) == CONTACTS_KNOWN)
+		return 1u << TOKEN_SCOPE_ASSIST | 1u << TOKEN_SCOPE_RELAY;
+	return 0;
 }
 
 static struct web_cert *own_cert(void *arg)
@@ -387,7 +392,7 @@ static void face_measure(void *arg);
 void wiring_http(struct node *n, struct http_opts *ret)
 {
 	*ret = (struct http_opts){.loop = n->loop, .store = n->store, .rng = swarm_rng(n->swarm), .identity = n->key.pair,
-		.config = n->config, .start = &n->start, .arg = n, .is_known = is_known, .cert = own_cert,
+		.config = n->config, .start = &n->start, .arg = n, .get_peer_scopes = get_peer_scopes, .cert = own_cert,
 		.want_log = want_log, .assist = assist, .measure = face_measure, .passes = passes_probe};
 }
 

@@ -53,7 +53,7 @@ static void take_peer(const struct http *h, const struct peer_id *peer, struct w
 {
 	(void)peer_id_text(peer, ret->name);
 	ret->peer = *peer;
-	ret->scopes = h->o.is_known(h->o.arg, peer) ? TOKEN_SCOPES_ALL : 0;
+	ret->scopes = h->o.get_peer_scopes(h->o.arg, peer);
 }
 
 /* A token, or the word that stands for a peer's proof: pages cannot set a field for an EventSource or a WebSocket, so
@@ -91,10 +91,11 @@ static bool find_out_who(struct http *h, const struct request *r, struct bytes h
 	return request_value(r, "token", word, sizeof(word)) == 0 && take_word(h, bytes_str(word), host, ret);
 }
 
-bool who_may(const struct http *h, const struct who *w)
+bool who_may(const struct http *h, const struct who *w, enum token_scope scope)
 {
-	return peer_id_is_none(&w->peer) ? tokens_find_by_name(&h->tokens, w->name, loop_wall(h->o.loop)) != NULL
-					 : h->o.is_known(h->o.arg, &w->peer);
+	if (peer_id_is_none(&w->peer))
+		return tokens_find_by_name(&h->tokens, w->name, loop_wall(h->o.loop)) != NULL;
+	return (h->o.get_peer_scopes(h->o.arg, &w->peer) & 1u << scope) != 0;
 }
 
 /* ---- which page ---- */
@@ -177,6 +178,15 @@ static bool takes(const struct page *p, struct bytes method)
 
 /* ---- judging ---- */
 
+static const char *describe_denial(const struct who *w)
+{
+	if (!w->scopes)
+		return "This peer is not a member, contact or admin.";
+	if (peer_id_is_none(&w->peer))
+		return "This token lacks the required scope.";
+	return "A contact needs a token for this endpoint.";
+}
+
 static void ask_who(const struct asked *a, const struct page *p, struct bytes host, struct buf *fields, struct wire *take_wire)
 {
 	char hint[160];
@@ -188,9 +198,7 @@ static void ask_who(const struct asked *a, const struct page *p, struct bytes ho
 		token_scope_name((enum token_scope)scope));
 	if (a->who.scopes || *a->who.name) {
 		(void)buf_put(fields, a->fields);
-		reply_refuse(take_wire, 403, buf_bytes(fields), "permission_denied",
-			a->who.scopes ? "This token lacks the required scope."
-			: "This peer is not a member, contact or admin.", hint);
+		reply_refuse(take_wire, 403, buf_bytes(fields), "permission_denied", describe_denial(&a->who), hint);
 		return;
 	}
 	peer_check_put_challenge(&a->http->peers, host, loop_now(a->http->o.loop), fields);

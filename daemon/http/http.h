@@ -32,8 +32,8 @@ struct http_opts {
 	const struct config *config;     /* in force when it is built */
 	const struct store_start *start; /* the tokens there were; during http_new() */
 	void *arg;
-	/* A member, a contact or an admin. */
-	bool (*is_known)(void *arg, const struct peer_id *peer);
+	/* Returns the scopes (bits of enum token_scope) that a peer has without a token; 0 for an unknown peer. */
+	unsigned (*get_peer_scopes)(void *arg, const struct peer_id *peer);
 	/* Of secure WebSocket, borrowed; NULL: there is none. */
 	struct web_cert *(*cert)(void *arg);
 	/* Somebody wants log lines: http_hear() is to be told of them. */

@@ -49,7 +49,7 @@ struct http {
 
 /* asker.c: a connection until its request is judged. */
 /* May it still, who was let in some time ago? */
-bool who_may(const struct http *h, const struct who *w);
+bool who_may(const struct http *h, const struct who *w, enum token_scope scope);
 extern const struct tcp_listen_handler http_door;
 void askers_close(struct http *h);
 

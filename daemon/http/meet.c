@@ -130,7 +130,7 @@ static void on_time(void *arg, mono_t now)
 		guest_free(g);
 	} else if (g->phase == PHASE_HELLO && mono_reached(mono_add_ms(g->since, HELLO_MS), now)) {
 		leave(g, 1008, "no_word");
-	} else if (!who_may(g->http, &g->who)) {
+	} else if (!who_may(g->http, &g->who, TOKEN_SCOPE_RELAY)) {
 		leave(g, 1008, "revoked");
 	} else if (mono_reached(mono_add_ms(g->talk.heard, IDLE_MS), now) || ws_session_tick(&g->talk, now)) {
 		leave(g, 1001, "idle");
@@ -369,7 +369,7 @@ void meet_review(struct http *h)
 	list_each (node, &h->guests) {
 		struct guest *g = list_entry(node, struct guest, node);
 
-		if (!who_may(h, &g->who))
+		if (!who_may(h, &g->who, TOKEN_SCOPE_RELAY))
 			leave(g, 1008, "revoked");
 	}
 }

@@ -206,7 +206,7 @@ void readers_review(struct http *h)
 	list_each (node, &h->readers) {
 		struct reader *r = list_entry(node, struct reader, node);
 
-		if (!who_may(h, &r->who))
+		if (!who_may(h, &r->who, TOKEN_SCOPE_EVENTS))
 			hang_up(r, HTTP_LINGER_MS);
 	}
 }
@@ -266,7 +266,7 @@ static void on_time(void *arg, mono_t now)
 	struct buf out = BUF_INIT;
 	int err = 0;
 
-	if (r->is_over || !who_may(r->http, &r->who)) {
+	if (r->is_over || !who_may(r->http, &r->who, TOKEN_SCOPE_EVENTS)) {
 		hang_up(r, 0);
 		return;
 	}

@@ -423,6 +423,28 @@ class Rights(Opened):
         stranger = ask_as_peer(self.door, Key(bytes(32)), "/events?mode=x")
         self.assertEqual((stranger.status, stranger.json["error"]["reason"]), (403, "permission_denied"))
 
+    def test_a_contact_reads_events_only_with_a_token(self):
+        with Cluster(1) as c:
+            n = c[0]
+            n.init()
+            door = open_door(n)
+            contact = c.add()
+            contact.init("elsewhere")
+            n.ctl("contact", "add", contact.peer_id)
+            key = Key.load(contact.dir / "node.key")
+            for path in ("/events?mode=x", "/connect?mode=x"):  # an authorized client gets 400 for this mode
+                a = ask_as_peer(door, key, path)
+                self.assertEqual((a.status, a.json["error"]["reason"]), (403, "permission_denied"))
+                self.assertIn("--scope events", a.json["error"]["hint"])
+            self.assertEqual(ask_as_peer(door, key, "/api/p2p/assist", "POST", b"{}").status, 200)
+            session = ask_as_peer(door, key, "/p2p/session", "POST", json.dumps({"peers": [contact.peer_id, "bob"]}).encode())
+            self.assertEqual(session.status, 201)
+            bearer = auth_param(session.headers["Authentication-Info"], "bearer")
+            self.assertEqual(Door(door.port, bearer).ask("/events?mode=x").status, 403)
+            token = n.json("http", "token", "create", "friend", "--scope", "events")["secret"]
+            with Door(door.port, token).send("/events") as r:
+                self.assertEqual(r.status, 200)
+
     def test_other_names_and_pages_are_refused(self):
         self.assertEqual(self.door.ask("/events", Host="evil.example").status, 421)
         self.assertEqual(self.door.ask("/events?mode=x", Host=f"localhost:{self.door.port}").status, 400)
