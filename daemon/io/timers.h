@@ -9,31 +9,31 @@
 #include <stddef.h>
 
 #include "proto/base/clock.h"
+#include "proto/base/deadline_heap.h"
 
 struct timer {
 	void (*on_fire)(void *arg, mono_t now); /* the timer is disarmed before; it may arm itself again */
 	void *arg;
-	mono_t when;     /* private: read it with timer_when() */
-	size_t heap_pos; /* private: 1 + place in the heap, 0 = not armed */
+	mono_t when;                   /* private: read it with timer_when() */
+	struct deadline_handle handle; /* private */
 };
 
 #define TIMER(fn, argument) ((struct timer){.on_fire = (fn), .arg = (argument)})
 
 static inline bool timer_is_armed(const struct timer *t)
 {
-	return t->heap_pos != 0;
+	return deadline_is_set(&t->handle);
 }
 
 /* When it fires, MONO_NEVER when it is not armed. */
 static inline mono_t timer_when(const struct timer *t)
 {
-	return t->heap_pos ? t->when : MONO_NEVER;
+	return timer_is_armed(t) ? t->when : MONO_NEVER;
 }
 
 /* A binary heap of the armed ones; as large as what links into it, so it has no limit of its own. */
 struct timer_heap {
-	struct timer **heap; /* owned array of borrowed timers */
-	size_t count, cap;
+	struct deadline_heap deadlines;
 	mono_t not_before; /* while firing: just behind `now`; MONO_ZERO otherwise */
 };
 

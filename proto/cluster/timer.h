@@ -7,21 +7,20 @@
 #define P2POS_CLUSTER_TIMER_H
 
 #include "proto/base/clock.h"
+#include "proto/base/deadline_heap.h"
 #include <stddef.h>
 
 /* Zero is a stopped timer. */
 struct timer {
 	mono_t at;
-	uint64_t turn; /* breaks ties */
-	unsigned place; /* in the heap, from 1; 0 = not armed */
+	struct deadline_handle handle;
 	unsigned kind; /* what it is for; the owner's number */
 	void *of;      /* whom it wakes; outlives the armed timer */
 };
 
 struct timers {
-	struct timer **heap; /* owned array of borrowed timers; heap[0] is unused */
-	size_t count, cap;
-	uint64_t turns;
+	struct deadline_heap deadlines;
+	uint64_t turns; /* counts the calls of timer_arm(), to break ties */
 };
 
 void timers_deinit(struct timers *ts);
@@ -32,7 +31,7 @@ void timer_stop(struct timers *ts, struct timer *t);
 
 static inline bool timer_is_armed(const struct timer *t)
 {
-	return t->place != 0;
+	return deadline_is_set(&t->handle);
 }
 
 /* The earliest deadline, MONO_NEVER when there is none. */

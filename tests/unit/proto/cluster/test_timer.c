@@ -26,7 +26,7 @@ static void timers_ring_in_the_order_of_their_instants(void **state)
 		} else {
 			timer_stop(&ts, one);
 		}
-		assert_int_equal(ts.count, armed);
+		assert_int_equal(ts.deadlines.count, armed);
 	}
 	for (struct timer *one; (one = timers_due(&ts, (mono_t){1000}));) {
 		assert_false(mono_before(one->at, last));
