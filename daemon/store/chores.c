@@ -84,9 +84,9 @@ static void compact(struct store *s, struct job *j)
 		rc = db_exec(&s->db, "PRAGMA wal_checkpoint(TRUNCATE)");
 	after = retain_bytes_used(s);
 	/* Whoever hears that it is done may ask at once how large it is now. */
-	pthread_mutex_lock(&s->mutex);
+	job_queue_lock(&s->jobs);
 	s->figures.bytes = after;
-	pthread_mutex_unlock(&s->mutex);
+	job_queue_unlock(&s->jobs);
 	snprintf(done, sizeof(done), "%llu bytes before, %llu after", (unsigned long long)before,
 		(unsigned long long)after);
 	say(j, rc, done);

@@ -14,7 +14,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -310,11 +309,9 @@ static void close_files(struct store *s)
 {
 	db_close(&s->db);
 	floor_close(&s->floor);
-	if (s->bell >= 0)
-		close(s->bell);
 	if (s->lock_fd >= 0)
 		close(s->lock_fd); /* and gives up the lock */
-	pthread_mutex_destroy(&s->mutex);
+	job_queue_deinit(&s->jobs);
 	free(s);
 }
 
@@ -326,14 +323,10 @@ int store_open(const struct store_opts *opts, struct store **ret, struct store_s
 	int err = 0;
 
 	db_set_up_library();
-	*s = (struct store){.opts = *opts, .lock_fd = -1, .bell = -1, .floor = {.fd = -1}};
+	*s = (struct store){.opts = *opts, .lock_fd = -1, .floor = {.fd = -1}};
 	snprintf(s->dir, sizeof(s->dir), "%s", opts->dir);
 	s->in_work_since = MONO_NEVER;
-	list_init(&s->queue);
-	list_init(&s->answers);
-	pthread_mutex_init(&s->mutex, NULL);
-	s->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	if (s->bell < 0 || sodium_init() < 0)
+	if (job_queue_init(&s->jobs, opts->wake, opts->arg) != 0 || sodium_init() < 0)
 		err = fail(P2P_ERR_STORAGE, why, "out of file descriptors");
 	if (!err)
 		err = open_files(s, &st, why);
@@ -353,7 +346,7 @@ void store_close(struct store *s)
 {
 	if (!s)
 		return;
-	writer_stop(s);
+	job_queue_stop(&s->jobs);
 	store_dispatch(s);
 	close_files(s);
 }

@@ -5,11 +5,10 @@
 
 #include "daemon/store/db.h"
 #include "daemon/store/floor.h"
+#include "daemon/store/job_queue.h"
 #include "daemon/store/schema.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
-
-#include <pthread.h>
 
 #define uthash_malloc(size) xmalloc(size)
 #include <uthash.h>
@@ -89,18 +88,13 @@ struct store {
 	struct store_opts opts;
 	char dir[PATH_MAX];
 	int lock_fd;
-	int bell; /* eventfd: the writer shall look at the queue */
-	pthread_t thread;
 
-	/* Shared; under `mutex`. */
-	pthread_mutex_t mutex;
-	struct list queue;     /* jobs for the writer */
+	/* Shared; under the lock of `jobs`. */
+	struct job_queue jobs;
 	size_t queued, events; /* in the queue; of them presence events */
 	size_t urgent;         /* of them urgent */
 	struct job *by_peer;   /* hash of the coalesced ones */
 	int armed;             /* what the writer sleeps for: enum wait */
-	bool is_closing;
-	struct list answers;   /* jobs for the loop */
 	struct store_figures figures;
 	mono_t in_work_since;  /* of the job or batch being worked on; MONO_NEVER = none */
 
@@ -163,7 +157,6 @@ void open_path(const struct store *s, const char *name, char to[PATH_MAX]);
 /* ---- the writer (writer.c) and its longer work ---- */
 
 int writer_start(struct store *s);
-void writer_stop(struct store *s);
 /* Tells the loop something. Writer only. */
 void writer_news(struct store *s, enum store_news_kind kind, const char *path, uint64_t count,
 	const char *text);

@@ -9,7 +9,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 enum wait job_wait(const struct job *j)
 {
@@ -56,13 +55,6 @@ static void reserve(struct job *j, size_t size)
 static bool is_coalesced(const struct job *j)
 {
 	return j->kind <= JOB_RECORD;
-}
-
-static void ring(struct store *s)
-{
-	uint64_t one = 1;
-
-	(void)!write(s->bell, &one, sizeof(one)); /* full means that it rings already */
 }
 
 /* Later wins, but "not known" does not wipe out what an earlier row knew. */
@@ -117,27 +109,27 @@ static int enqueue(struct store *s, struct job *take_j)
 	bool must_ring;
 
 	take_j->since = s->opts.mono ? s->opts.mono() : MONO_ZERO;
-	pthread_mutex_lock(&s->mutex);
+	job_queue_lock(&s->jobs);
 	if (is_coalesced(take_j) && coalesce(s, take_j)) {
-		pthread_mutex_unlock(&s->mutex);
+		job_queue_unlock(&s->jobs);
 		return 0;
 	}
 	if (s->queued >= max) {
 		s->figures.dropped += wait != WAIT_NONE;
-		pthread_mutex_unlock(&s->mutex);
+		job_queue_unlock(&s->jobs);
 		job_free(take_j);
 		return P2P_ERR_FULL;
 	}
 	if (is_coalesced(take_j))
 		HASH_ADD(hh, s->by_peer, key, sizeof(take_j->key), take_j);
-	list_append(&s->queue, &take_j->node);
+	job_queue_push(&s->jobs, &take_j->node);
 	s->queued++;
 	s->events += wait == WAIT_EVENT;
 	s->urgent += wait == WAIT_NONE;
 	must_ring = (int)wait > s->armed || s->queued == STORE_BATCH_CHANGES;
-	pthread_mutex_unlock(&s->mutex);
+	job_queue_unlock(&s->jobs);
 	if (must_ring)
-		ring(s);
+		job_queue_wake(&s->jobs);
 	return 0;
 }
 
@@ -398,19 +390,11 @@ static void answer(struct store *s, struct job *j)
 
 void store_dispatch(struct store *s)
 {
-	for (;;) {
-		struct list *first;
-		struct job *j;
+	struct list *node;
 
-		/* One at a time: a callback may put more, and must not hold the writer up. */
-		pthread_mutex_lock(&s->mutex);
-		first = list_first(&s->answers);
-		if (first)
-			list_remove(first);
-		pthread_mutex_unlock(&s->mutex);
-		if (!first)
-			return;
-		j = list_entry(first, struct job, node);
+	while ((node = job_queue_pop_completed(&s->jobs))) {
+		struct job *j = list_entry(node, struct job, node);
+
 		answer(s, j);
 		job_free(j);
 	}
@@ -418,16 +402,16 @@ void store_dispatch(struct store *s)
 
 void store_figures(struct store *s, struct store_figures *ret)
 {
-	pthread_mutex_lock(&s->mutex);
+	job_queue_lock(&s->jobs);
 	*ret = s->figures;
 	ret->queued = s->queued;
 	ret->waiting_since = s->in_work_since;
 	if (s->urgent > 0)
-		list_each(node, &s->queue) {
+		list_each(node, &s->jobs.pending) {
 			const struct job *j = list_entry(node, struct job, node);
 
 			if (job_wait(j) == WAIT_NONE)
 				ret->waiting_since = mono_min(ret->waiting_since, j->since);
 		}
-	pthread_mutex_unlock(&s->mutex);
+	job_queue_unlock(&s->jobs);
 }

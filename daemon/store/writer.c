@@ -8,11 +8,8 @@
 #include "proto/base/mem.h"
 
 #include <assert.h>
-#include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define STACK_BYTES (8 * STORE_WRITER_STACK) /* frames of an instrumented build are larger */
@@ -32,14 +29,6 @@ static mono_t now(const struct store *s)
 
 /* ---- to the loop ---- */
 
-static void reply(struct store *s, struct job *take_j)
-{
-	pthread_mutex_lock(&s->mutex);
-	list_append(&s->answers, &take_j->node);
-	pthread_mutex_unlock(&s->mutex);
-	s->opts.wake(s->opts.arg);
-}
-
 void writer_news(struct store *s, enum store_news_kind kind, const char *path, uint64_t count,
 	const char *text)
 {
@@ -49,27 +38,27 @@ void writer_news(struct store *s, enum store_news_kind kind, const char *path, u
 	j->news = (struct store_news){.kind = kind, .count = count};
 	j->path = path ? xstrdup(path) : NULL;
 	j->text = xstrdup(text);
-	reply(s, j);
+	job_queue_complete(&s->jobs, &j->node);
 }
 
 static void count_write(struct store *s, int rc, mono_t began)
 {
 	int64_t ns = mono_since_ns(now(s), began);
 
-	pthread_mutex_lock(&s->mutex);
+	job_queue_lock(&s->jobs);
 	if (rc == SQLITE_OK) {
 		metric_tally_add(&s->figures.writes, (double)ns / (double)NS_PER_SEC);
 	} else {
 		s->figures.errors++;
 	}
-	pthread_mutex_unlock(&s->mutex);
+	job_queue_unlock(&s->jobs);
 }
 
 static void count_dropped(struct store *s, uint64_t n)
 {
-	pthread_mutex_lock(&s->mutex);
+	job_queue_lock(&s->jobs);
 	s->figures.dropped += n;
-	pthread_mutex_unlock(&s->mutex);
+	job_queue_unlock(&s->jobs);
 }
 
 /* ---- trouble ---- */
@@ -79,9 +68,9 @@ static void tell_full(struct store *s, bool is_full)
 	if (s->is_disk_full == is_full)
 		return;
 	s->is_disk_full = is_full;
-	pthread_mutex_lock(&s->mutex);
+	job_queue_lock(&s->jobs);
 	s->figures.is_disk_full = is_full;
-	pthread_mutex_unlock(&s->mutex);
+	job_queue_unlock(&s->jobs);
 	writer_news(s, is_full ? STORE_NEWS_DISK_FULL : STORE_NEWS_DISK_OK, NULL, 0,
 		is_full ? "the disk is full: history is not recorded, but membership changes are still stored"
 			: "disk space is available again: history is being recorded");
@@ -269,9 +258,9 @@ static int write_batch(struct store *s, const struct list *batch, bool has_room)
 /* What the disk has been busy with, for the watchdog. */
 static void set_in_work(struct store *s, mono_t since)
 {
-	pthread_mutex_lock(&s->mutex);
+	job_queue_lock(&s->jobs);
 	s->in_work_since = since;
-	pthread_mutex_unlock(&s->mutex);
+	job_queue_unlock(&s->jobs);
 }
 
 /* Writes and frees what is in `batch`. What fails is lost and counted: it is only history. */
@@ -347,7 +336,7 @@ static void do_all(struct store *s, struct list *work)
 		else
 			do_urgent(s, j);
 		set_in_work(s, MONO_NEVER);
-		reply(s, j);
+		job_queue_complete(&s->jobs, &j->node);
 	}
 	do_batch(s, &batch);
 }
@@ -356,9 +345,9 @@ static void tell_dropped(struct store *s)
 {
 	uint64_t dropped;
 
-	pthread_mutex_lock(&s->mutex);
+	job_queue_lock(&s->jobs);
 	dropped = s->figures.dropped;
-	pthread_mutex_unlock(&s->mutex);
+	job_queue_unlock(&s->jobs);
 	if (dropped == s->dropped_told)
 		return;
 	s->dropped_told = dropped;
@@ -370,9 +359,9 @@ static void checkpoint(struct store *s)
 {
 	uint64_t bytes = retain_bytes_used(s);
 
-	pthread_mutex_lock(&s->mutex);
+	job_queue_lock(&s->jobs);
 	s->figures.bytes = bytes;
-	pthread_mutex_unlock(&s->mutex);
+	job_queue_unlock(&s->jobs);
 	if (s->db.wal_pages < DB_CHECKPOINT_PAGES || !s->db.handle)
 		return;
 	s->db.wal_pages = 0;
@@ -384,7 +373,7 @@ static void checkpoint(struct store *s)
 
 static enum wait wanted_wait(const struct store *s)
 {
-	if (s->is_closing || s->urgent > 0 || s->queued >= STORE_BATCH_CHANGES)
+	if (s->jobs.is_closing || s->urgent > 0 || s->queued >= STORE_BATCH_CHANGES)
 		return WAIT_NONE;
 	return s->events > 0                      ? WAIT_EVENT
 	       : s->queued > 0 || s->is_disk_full ? WAIT_REFRESH
@@ -401,29 +390,23 @@ static bool take_work(struct store *s, struct list *work)
 	};
 	bool closing;
 
-	pthread_mutex_lock(&s->mutex);
+	job_queue_lock(&s->jobs);
 	for (enum wait w = wanted_wait(s); w != WAIT_NONE; w = wanted_wait(s)) {
-		struct pollfd p = {.fd = s->bell, .events = POLLIN};
-		uint64_t rings;
-		int n;
+		bool is_woken;
 
 		s->armed = w; /* whoever puts something more pressing rings */
-		pthread_mutex_unlock(&s->mutex);
-		n = poll(&p, 1, timeouts[w]);
-		(void)!read(s->bell, &rings, sizeof(rings)); /* empty is fine */
-		pthread_mutex_lock(&s->mutex);
-		if (n == 0)
+		job_queue_unlock(&s->jobs);
+		is_woken = job_queue_sleep(&s->jobs, timeouts[w]);
+		job_queue_lock(&s->jobs);
+		if (!is_woken)
 			break; /* long enough */
 	}
 	s->armed = WAIT_NONE; /* awake: no need to ring */
-	list_each(node, &s->queue) {
-		list_remove(node);
-		list_append(work, node);
-	}
+	job_queue_take_all(&s->jobs, work);
 	HASH_CLEAR(hh, s->by_peer);
 	s->queued = s->events = s->urgent = 0;
-	closing = s->is_closing;
-	pthread_mutex_unlock(&s->mutex);
+	closing = s->jobs.is_closing;
+	job_queue_unlock(&s->jobs);
 	return !closing || !list_is_empty(work);
 }
 
@@ -459,27 +442,5 @@ static void *run(void *arg)
 
 int writer_start(struct store *s)
 {
-	pthread_attr_t attr;
-	sigset_t all, before;
-	int rc;
-
-	sigfillset(&all);
-	pthread_attr_init(&attr);
-	pthread_attr_setstacksize(&attr, STACK_BYTES);
-	pthread_sigmask(SIG_SETMASK, &all, &before); /* signals belong to the loop */
-	rc = pthread_create(&s->thread, &attr, run, s);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	pthread_attr_destroy(&attr);
-	return rc == 0 ? 0 : P2P_ERR_STORAGE;
-}
-
-void writer_stop(struct store *s)
-{
-	uint64_t one = 1;
-
-	pthread_mutex_lock(&s->mutex);
-	s->is_closing = true;
-	pthread_mutex_unlock(&s->mutex);
-	(void)!write(s->bell, &one, sizeof(one)); /* full means that it rings already */
-	pthread_join(s->thread, NULL);
+	return job_queue_start(&s->jobs, STACK_BYTES, run, s);
 }
