@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* letters.c: the queue between the loop and the thread that writes. */
 #include <assert.h>
-#include <poll.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "daemon/io/clocks.h"
+#include "daemon/store/job_queue.h"
 #include "daemon/store/letters_parts.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
@@ -20,21 +17,15 @@
 struct letters {
 	struct letters_opts o;
 	char path[PATH_MAX];
-	int bell;
-	bool is_running;
-	pthread_t thread;
 
 	uint64_t asked, told; /* the loop's: how many questions, and answers */
 
-	pthread_mutex_t mutex; /* for what is below */
-	struct list queue, answers;
+	struct job_queue jobs; /* its lock also protects the next five fields */
 	struct list later;     /* see waits_for_company() */
 	unsigned later_count;
 	mono_t later_since;
 	bool is_hurried;  /* something in the queue is waited for … */
 	bool wants_later; /* … and must find written what is in `later` */
-	bool is_closing;
-	int settling; /* rung at each answer while somebody waits for it; else -1 */
 
 	struct letters_db db; /* the thread's alone */
 };
@@ -62,13 +53,6 @@ static void job_free(struct letters_job *j)
 	free(j);
 }
 
-static void ring(int bell)
-{
-	uint64_t one = 1;
-
-	(void)!write(bell, &one, sizeof(one)); /* full means that it rings already */
-}
-
 /* Under load most of what is delivered is read a moment later. That it was delivered is therefore written with others
  * of its kind, within LETTERS_LAZY_MS, and costs next to nothing where it has been read by then. */
 static bool waits_for_company(const struct letters_job *j)
@@ -86,16 +70,8 @@ static bool goes_ahead(const struct letters_job *j)
 
 static bool must_write_all(const struct letters *s)
 {
-	return !s->is_hurried || s->wants_later || s->is_closing || s->later_count >= LATER_MAX ||
+	return !s->is_hurried || s->wants_later || s->jobs.is_closing || s->later_count >= LATER_MAX ||
 	       mono_since_ms(clock_mono(), s->later_since) >= LETTERS_LAZY_MS;
-}
-
-static void move_all(struct list *from, struct list *to)
-{
-	list_each(node, from) {
-		list_remove(node);
-		list_append(to, node);
-	}
 }
 
 /* Sleeps until there is something to do; false at the end. */
@@ -103,33 +79,30 @@ static bool take(struct letters *s, struct list *work)
 {
 	bool is_over;
 
-	pthread_mutex_lock(&s->mutex);
-	while (!s->is_hurried && !s->is_closing) {
-		struct pollfd p = {.fd = s->bell, .events = POLLIN};
-		bool is_idle = list_is_empty(&s->queue) && list_is_empty(&s->later);
-		uint64_t rings;
-		int n;
+	job_queue_lock(&s->jobs);
+	while (!s->is_hurried && !s->jobs.is_closing) {
+		bool is_idle = list_is_empty(&s->jobs.pending) && list_is_empty(&s->later);
+		bool is_woken;
 
-		pthread_mutex_unlock(&s->mutex);
-		n = poll(&p, 1, LETTERS_LAZY_MS);
-		if (n == 0 && is_idle) {
+		job_queue_unlock(&s->jobs);
+		is_woken = job_queue_sleep(&s->jobs, LETTERS_LAZY_MS);
+		if (!is_woken && is_idle) {
 			letters_db_rest(&s->db);
-			n = poll(&p, 1, -1);
+			is_woken = job_queue_sleep(&s->jobs, -1);
 		}
-		(void)!read(s->bell, &rings, sizeof(rings)); /* empty is fine */
-		pthread_mutex_lock(&s->mutex);
-		if (n == 0)
+		job_queue_lock(&s->jobs);
+		if (!is_woken)
 			break; /* long enough */
 	}
 	if (s->later_count > 0 && must_write_all(s)) {
-		move_all(&s->later, work);
+		job_list_move(&s->later, work);
 		s->later_count = 0;
 	}
-	move_all(&s->queue, work);
+	job_queue_take_all(&s->jobs, work);
 	s->is_hurried = false;
 	s->wants_later = false;
-	is_over = s->is_closing && list_is_empty(work);
-	pthread_mutex_unlock(&s->mutex);
+	is_over = s->jobs.is_closing && list_is_empty(work);
+	job_queue_unlock(&s->jobs);
 	return !is_over;
 }
 
@@ -140,35 +113,11 @@ static void *run(void *arg)
 
 	while (take(s, &work)) {
 		letters_db_run(&s->db, s->path, &work);
-		pthread_mutex_lock(&s->mutex);
-		list_each(node, &work) {
-			list_remove(node);
-			list_append(&s->answers, node);
-		}
-		if (s->settling >= 0)
-			ring(s->settling);
-		pthread_mutex_unlock(&s->mutex);
-		s->o.wake(s->o.arg);
+		job_queue_complete_all(&s->jobs, &work);
 	}
 	letters_erase(&s->db, true);
 	letters_db_close(&s->db);
 	return NULL;
-}
-
-/* Signals are the loop's. */
-static bool start(struct letters *s)
-{
-	sigset_t all, old;
-	pthread_attr_t attr;
-
-	sigfillset(&all);
-	pthread_attr_init(&attr);
-	pthread_attr_setstacksize(&attr, STACK_BYTES);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	s->is_running = pthread_create(&s->thread, &attr, run, s) == 0;
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
-	pthread_attr_destroy(&attr);
-	return s->is_running;
 }
 
 /* ---- the loop's side ---- */
@@ -179,16 +128,13 @@ static void enqueue(struct letters *s, struct letters_job *take_j)
 
 	s->asked++;
 	/* Without its thread, at the end too, nothing is written any more. */
-	if (s->is_closing || (!s->is_running && !start(s))) {
+	if (s->jobs.is_closing || job_queue_start(&s->jobs, STACK_BYTES, run, s) != 0) {
 		take_j->answer.err = P2P_ERR_STORAGE;
-		pthread_mutex_lock(&s->mutex);
-		list_append(&s->answers, &take_j->node);
-		pthread_mutex_unlock(&s->mutex);
-		s->o.wake(s->o.arg);
+		job_queue_complete(&s->jobs, &take_j->node);
 		return;
 	}
-	pthread_mutex_lock(&s->mutex);
-	must_ring = take_j->is_lazy ? list_is_empty(&s->queue) && list_is_empty(&s->later) : !s->is_hurried;
+	job_queue_lock(&s->jobs);
+	must_ring = take_j->is_lazy ? list_is_empty(&s->jobs.pending) && list_is_empty(&s->later) : !s->is_hurried;
 	s->is_hurried |= !take_j->is_lazy;
 	if (waits_for_company(take_j)) {
 		if (s->later_count++ == 0)
@@ -196,11 +142,11 @@ static void enqueue(struct letters *s, struct letters_job *take_j)
 		list_append(&s->later, &take_j->node);
 	} else {
 		s->wants_later |= !goes_ahead(take_j);
-		list_append(&s->queue, &take_j->node);
+		job_queue_push(&s->jobs, &take_j->node);
 	}
-	pthread_mutex_unlock(&s->mutex);
+	job_queue_unlock(&s->jobs);
 	if (must_ring)
-		ring(s->bell);
+		job_queue_wake(&s->jobs);
 }
 
 static struct letters_job *job_new(enum letters_job_kind kind, letters_fn *fn, void *arg)
@@ -361,19 +307,11 @@ void letters_age(struct letters *s, int64_t now_ms, letters_fn *fn, void *arg)
 
 void letters_dispatch(struct letters *s)
 {
-	for (;;) {
-		struct letters_job *j;
-		struct list *first;
+	struct list *node;
 
-		/* One at a time: a callback may ask more, and must not hold the thread up. */
-		pthread_mutex_lock(&s->mutex);
-		first = list_first(&s->answers);
-		if (first)
-			list_remove(first);
-		pthread_mutex_unlock(&s->mutex);
-		if (!first)
-			return;
-		j = list_entry(first, struct letters_job, node);
+	while ((node = job_queue_pop_completed(&s->jobs))) {
+		struct letters_job *j = list_entry(node, struct letters_job, node);
+
 		s->told++;
 		if (j->kind == LETTERS_PUT)
 			j->answer.raw = buf_bytes(&j->bytes);
@@ -385,18 +323,11 @@ void letters_dispatch(struct letters *s)
 
 void letters_settle(struct letters *s)
 {
-	struct pollfd p = {.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), .events = POLLIN};
-	uint64_t until = s->asked, rings; /* answers may ask more */
+	uint64_t until = s->asked; /* answers may ask more */
 
-	pthread_mutex_lock(&s->mutex);
-	s->settling = p.fd;
-	pthread_mutex_unlock(&s->mutex);
-	for (letters_dispatch(s); s->told < until && poll(&p, 1, LETTERS_SETTLE_MS) > 0; letters_dispatch(s))
-		(void)!read(p.fd, &rings, sizeof(rings));
-	pthread_mutex_lock(&s->mutex);
-	s->settling = -1;
-	pthread_mutex_unlock(&s->mutex);
-	close(p.fd);
+	letters_dispatch(s);
+	while (s->told < until && job_queue_await_completed(&s->jobs, LETTERS_SETTLE_MS))
+		letters_dispatch(s);
 }
 
 bool letters_exist(const struct letters *s)
@@ -410,12 +341,8 @@ struct letters *letters_new(const struct letters_opts *o)
 
 	s->o = *o;
 	(void)snprintf(s->path, sizeof(s->path), "%s/" LETTERS_DB_NAME, o->dir);
-	s->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	pthread_mutex_init(&s->mutex, NULL);
-	s->settling = -1;
-	list_init(&s->queue);
+	(void)job_queue_init(&s->jobs, o->wake, o->arg); /* after a failure, enqueue() fails every job */
 	list_init(&s->later);
-	list_init(&s->answers);
 	return s;
 }
 
@@ -423,14 +350,8 @@ void letters_free(struct letters *s)
 {
 	if (!s)
 		return;
-	pthread_mutex_lock(&s->mutex);
-	s->is_closing = true;
-	pthread_mutex_unlock(&s->mutex);
-	ring(s->bell);
-	if (s->is_running)
-		pthread_join(s->thread, NULL);
+	job_queue_stop(&s->jobs);
 	letters_dispatch(s);
-	close(s->bell);
-	pthread_mutex_destroy(&s->mutex);
+	job_queue_deinit(&s->jobs);
 	free(s);
 }
