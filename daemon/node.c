@@ -228,8 +228,8 @@ static void tear_down(struct node *n)
 	bootstrap_free(n->bootstrap);
 	free(n->added.at);
 	files_free(n->files);
-	n->files = NULL; /* what mail_free() still has to tell is not for it */
-	mail_free(n->mail);
+	n->files = NULL; /* what messenger_free() still has to tell is not for it */
+	messenger_free(n->messenger);
 	contacts_free(n->contacts);
 	n->contacts = NULL;
 	groups_free(n->groups);

@@ -16,7 +16,7 @@
 #include "daemon/http/http.h"
 #include "daemon/messages/contacts.h"
 #include "daemon/messages/files.h"
-#include "daemon/messages/mail.h"
+#include "daemon/messages/messenger.h"
 #include "daemon/nat/hole_punch.h"
 #include "daemon/nat/port_mapper.h"
 #include "daemon/nat/reachability.h"
@@ -125,7 +125,7 @@ struct node {
 	struct lease_drive *leases;
 	struct service_drive *services;
 	struct invite_drive *invites;
-	struct mail *mail;
+	struct messenger *messenger;
 	struct files *files;
 	struct contacts *contacts;
 	struct groups *groups;
@@ -266,7 +266,7 @@ struct drive_watch wiring_drive(struct node *n);
 void wiring_leases(struct node *n, struct lease_opts *ret);
 void wiring_services(struct node *n, struct service_opts *ret);
 void wiring_invites(struct node *n, struct invite_opts *ret);
-void wiring_mail(struct node *n, struct mail_opts *ret);
+void wiring_mail(struct node *n, struct messenger_opts *ret);
 void wiring_contacts(struct node *n, struct contacts_opts *ret);
 void wiring_files(struct node *n, struct files_opts *ret);
 void wiring_http(struct node *n, struct http_opts *ret);

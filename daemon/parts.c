@@ -264,7 +264,7 @@ void node_build_cluster(struct node *n)
 	struct lease_opts leases;
 	struct service_opts services;
 	struct invite_opts invites;
-	struct mail_opts mail;
+	struct messenger_opts messenger;
 	struct files_opts files;
 	struct contacts_opts contacts;
 
@@ -294,15 +294,15 @@ void node_build_cluster(struct node *n)
 	wiring_invites(n, &invites);
 	n->invites = invite_drive_new(&invites);
 	if (n->config->msg.mode == MSG_MODE_ON) {
-		wiring_mail(n, &mail);
-		n->mail = mail_new(&mail);
+		wiring_mail(n, &messenger);
+		n->messenger = messenger_new(&messenger);
 		wiring_files(n, &files);
-		n->files = n->mail ? files_new(&files) : NULL;
+		n->files = n->messenger ? files_new(&files) : NULL;
 		wiring_contacts(n, &contacts);
-		n->contacts = n->mail ? contacts_new(&contacts) : NULL;
-		n->groups = n->mail ? groups_new(n->mail, n->key.pair, n->core, n->contacts) : NULL;
-		if (n->mail)
-			letters_settle(mail_letters(n->mail));
+		n->contacts = n->messenger ? contacts_new(&contacts) : NULL;
+		n->groups = n->messenger ? groups_new(n->messenger, n->key.pair, n->core, n->contacts) : NULL;
+		if (n->messenger)
+			letters_settle(messenger_db(n->messenger));
 	}
 	n->bootstrap = bootstrap_new(&boot);
 	node_added_load(n);

@@ -30,8 +30,8 @@ static void on_decision(void *arg, const struct core_decision *x)
 	if (x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN || x->kind == CORE_MEMBERSHIP || x->kind == CORE_MEMBER_DRAINED)
 		service_drive_notify_members(n->services);
 	invite_drive_hear(n->invites, x);
-	if (n->mail)
-		mail_hear(n->mail, x);
+	if (n->messenger)
+		messenger_on_decision(n->messenger, x);
 	if (x->kind == CORE_FIND && n->dht && !n->is_stopping)
 		dht_find(n->dht, &x->peer);
 	if (x->kind == CORE_MEMBERSHIP && n->nearby)
@@ -85,10 +85,10 @@ static void on_resolve(void *arg)
 static enum drive_stranger who_is(void *arg, const struct peer_id *peer)
 {
 	static const enum drive_stranger answers[] = {
-		[CONTACTS_STRANGER] = DRIVE_STRANGER, [CONTACTS_KNOWN] = DRIVE_CONTACT, [CONTACTS_BLOCKED] = DRIVE_BLOCKED};
+		[CONTACTS_UNKNOWN] = DRIVE_STRANGER, [CONTACTS_KNOWN] = DRIVE_CONTACT, [CONTACTS_BLOCKED] = DRIVE_BLOCKED};
 	const struct node *n = arg;
 
-	return n->contacts ? answers[contacts_is(n->contacts, peer)] : DRIVE_STRANGER;
+	return n->contacts ? answers[contacts_get_status(n->contacts, peer)] : DRIVE_STRANGER;
 }
 
 static bool expects(void *arg, const struct swarm_conn *c, struct swarm_grant *ret_grant)
@@ -152,14 +152,14 @@ void wiring_invites(struct node *n, struct invite_opts *ret)
 
 /* ---- messages ---- */
 
-static void on_mail(void *arg, const struct mail_news *news)
+static void on_mail(void *arg, const struct messenger_event *news)
 {
 	struct node *n = arg;
 
 	if (n->files)
-		files_hear(n->files, news);
-	if (n->contacts && news->kind != MAIL_DEAD)
-		contacts_heard(n->contacts, &news->peer);
+		files_on_message_event(n->files, news);
+	if (n->contacts && news->kind != MESSENGER_DEAD)
+		contacts_on_activity(n->contacts, &news->peer);
 	if (n->control)
 		control_hear_mail(n->control, news);
 }
@@ -177,7 +177,7 @@ static void on_waiting(void *arg, const struct peer_id *to)
 	struct node *n = arg;
 
 	if (n->contacts)
-		contacts_wanted(n->contacts, to);
+		contacts_on_demand(n->contacts, to);
 	on_wanted(n, to);
 }
 
@@ -194,7 +194,7 @@ static void on_contacts_loaded(void *arg)
 	uplinks_review(arg);
 }
 
-static void on_file(void *arg, const struct files_news *news)
+static void on_file(void *arg, const struct files_event *news)
 {
 	struct node *n = arg;
 
@@ -212,9 +212,9 @@ static void on_lost(void *arg, const struct peer_id *peer)
 		nearby_ask(n->nearby);
 }
 
-void wiring_mail(struct node *n, struct mail_opts *ret)
+void wiring_mail(struct node *n, struct messenger_opts *ret)
 {
-	*ret = (struct mail_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .core = n->core, .identity = n->key.pair,
+	*ret = (struct messenger_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .core = n->core, .identity = n->key.pair,
 		.limits = {.count = n->config->msg.limits.messages, .bytes = (size_t)n->config->msg.limits.receiver_mib << 20,
 			.total_bytes = (size_t)n->config->msg.limits.total_mib << 20,
 			.kept_bytes = (size_t)n->config->msg.mailbox_mib << 20},
@@ -224,13 +224,13 @@ void wiring_mail(struct node *n, struct mail_opts *ret)
 void wiring_contacts(struct node *n, struct contacts_opts *ret)
 {
 	*ret = (struct contacts_opts){.loop = n->loop, .swarm = n->swarm, .dialer = n->dialer, .core = n->core,
-		.letters = n->mail ? mail_letters(n->mail) : NULL, .arg = n, .on_changed = on_contact,
+		.letters = n->messenger ? messenger_db(n->messenger) : NULL, .arg = n, .on_changed = on_contact,
 		.on_loaded = on_contacts_loaded, .on_lost = on_lost};
 }
 
 void wiring_files(struct node *n, struct files_opts *ret)
 {
-	*ret = (struct files_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .core = n->core, .mail = n->mail,
+	*ret = (struct files_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .core = n->core, .messenger = n->messenger,
 		.dir = n->paths.data_dir, .accept = n->config->file.accept, .inbox = n->config->msg.inbox, .arg = n, .on_news = on_file,
 		.on_wanted = on_wanted};
 }
@@ -265,7 +265,7 @@ static void on_up(void *arg, const struct swarm_conn *c)
 	lease_drive_met(n->leases, &c->peer);
 	uplinks_note_up(n, c);
 	if (n->contacts)
-		contacts_moved(n->contacts, &c->peer);
+		contacts_on_connection_change(n->contacts, &c->peer);
 	if (n->control)
 		control_hear_up(n->control, c);
 	chores_conns_changed(n);
@@ -279,10 +279,10 @@ static void on_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, i
 	(void)err;
 	service_drive_notify_members(n->services);
 	uplinks_note_gone(n, c);
-	if (n->mail)
-		mail_gone(n->mail, &c->peer);
+	if (n->messenger)
+		messenger_on_disconnect(n->messenger, &c->peer);
 	if (n->contacts)
-		contacts_moved(n->contacts, &c->peer);
+		contacts_on_connection_change(n->contacts, &c->peer);
 	if (n->control)
 		control_hear_gone(n->control, c, why);
 	chores_conns_changed(n);
@@ -300,10 +300,10 @@ static void on_identified(void *arg, const struct identify_news *news)
 	node_relays_heard(n, news);
 	if (n->contacts && !news->err)
 		contacts_learn(n->contacts, news);
-	if (n->mail)
-		mail_met(n->mail, news);
+	if (n->messenger)
+		messenger_on_identify(n->messenger, news);
 	if (n->files && !news->err)
-		files_met(n->files, news->peer);
+		files_on_connect(n->files, news->peer);
 	if (n->control)
 		control_hear_identified(n->control, news);
 }
@@ -352,7 +352,7 @@ static unsigned get_peer_scopes(void *arg, const struct peer_id *peer)
 			return TOKEN_SCOPES_ALL;
 	if (core_is_member(n->core, peer))
 		return TOKEN_SCOPES_ALL;
-	if (n->contacts && contacts_is(n->contacts, peer) == CONTACTS_KNOWN)
+	if (n->contacts && contacts_get_status(n->contacts, peer) == CONTACTS_KNOWN)
 		return 1u << TOKEN_SCOPE_ASSIST | 1u << TOKEN_SCOPE_RELAY;
 	return 0;
 }
@@ -645,7 +645,7 @@ void wiring_face(struct node *n)
 
 	n->face = (struct control_node){.loop = n->loop, .core = n->core, .store = n->store, .swarm = n->swarm,
 		.streams = n->streams, .dialer = n->dialer, .pings = n->pings, .perfs = n->perfs, .reach = n->reach, .router = n->router, .identify = n->identify,
-		.self = n->self, .leases = n->leases, .services = n->services, .invites = n->invites, .mail = n->mail, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
+		.self = n->self, .leases = n->leases, .services = n->services, .invites = n->invites, .messenger = n->messenger, .files = n->files, .contacts = n->contacts, .groups = n->groups, .listener = n->listener, .config = n->config,
 		.relay_server = n->relays.server, .relay_client = n->relays.client, .punches = n->relays.punches,
 		.named_relays = n->relays.named,
 		.http = n->http, .paths = n->routes,

@@ -40,7 +40,7 @@ DECIDE = {
     "floor": ["membership/members"],
     "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
                "lease/table", "lease/voter", "lease/voters", "lease/want"],
-    "messages": ["messages/detour", "messages/post"],
+    "messages": ["messages/mailbox_route", "messages/delivery"],
 }
 CLUSTER = ("cluster", "diagnose", "liveness", "membership", "mesh")  # their unit tests cover each other
 SWAPS = {"<": "<=", "<=": "<", ">": ">=", ">=": ">", "==": "!=", "!=": "==", "&&": "||", "||": "&&", "+": "-", "-": "+",

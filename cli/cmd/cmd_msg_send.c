@@ -189,7 +189,7 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 		if (!err)
 			err = peer_id_parse(bytes_str(out_text(peer, "peer_id")), &m->to);
 		if (!err)
-			err = message_print(&raw, m);
+			err = message_encode(&raw, m);
 		if (!err)
 			err = message_sign(&raw, &a->key, &a->proof);
 		if (err)

@@ -78,7 +78,7 @@ static struct answer *list(struct call *c, const char *text)
 		return answer;
 	found = json_array();
 	for (i = (size_t)from; json_array_size(found) < limit && (contact = contacts_at(n->contacts, i)); i++)
-		if (!contact->is_removed && (!text || contact_has(contact, bytes_str(text))))
+		if (!contact->is_removed && (!text || contact_matches(contact, bytes_str(text))))
 			json_array_append_new(found, shape_contact(n, contact));
 	return call_ok(c, json_pack("{s:o, s:o}", "contacts", found, "next",
 				  contacts_at(n->contacts, i) ? json_integer((json_int_t)i) : json_null()));
@@ -108,7 +108,7 @@ static const struct contact *find(struct call *c, bool removed, struct answer **
 	*ret_refused = mailbox_check_mode(c);
 	if (*ret_refused)
 		return NULL;
-	named = removed ? contacts_named(all, text_trim(bytes_str(word))) : NULL;
+	named = removed ? contacts_find_by_name(all, text_trim(bytes_str(word))) : NULL;
 	if (named)
 		return named;
 	count = known_contacts(call_node(c), word, found, KNOWN_CANDIDATES_MAX);
@@ -243,7 +243,7 @@ static struct answer *read_name(struct call *c, const struct peer_id *peer, cons
 			"and start with a letter or digit");
 	if (core_named(n->core, *ret, &member, 1))
 		return call_refuse_param(c, "name", "is already used by a member");
-	known = contacts_named(n->contacts, *ret);
+	known = contacts_find_by_name(n->contacts, *ret);
 	return known && !peer_id_eq(&known->peer, peer) ? refuse_key(c, known, peer, address) : NULL;
 }
 

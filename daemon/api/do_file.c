@@ -45,7 +45,7 @@ struct answer *do_FILE_NEW(struct call *c)
 	if (answer)
 		return answer;
 	answer = call_later(c, &t);
-	files_make(call_node(c)->files, size, on_made, t);
+	files_create(call_node(c)->files, size, on_made, t);
 	return answer;
 }
 
@@ -74,7 +74,7 @@ static void on_kept(void *arg, int err, const struct file_offer *offer)
 		(void)file_offer_print(&text, &whole); /* its name was looked at */
 		o->m.body = buf_bytes(&text);
 		mailbox_send(o->ticket, &o->m, o->to, o->count, o->life_s, false);
-		files_offered(ticket_node(o->ticket)->files);
+		files_end_offering(ticket_node(o->ticket)->files);
 	}
 	buf_deinit(&text);
 	free(o->to);
@@ -139,7 +139,7 @@ struct answer *do_FILE_SEND(struct call *c)
 	(void)text_copy(o->name, sizeof(o->name), bytes_str(name));
 	answer = call_later(c, &o->ticket);
 	ticket_limit(o->ticket, KEEP_MS);
-	files_keep(call_node(c)->files, call_text(c, "upload"), on_kept, o);
+	files_spool(call_node(c)->files, call_text(c, "upload"), on_kept, o);
 	return answer;
 }
 
@@ -164,9 +164,9 @@ static const char *state_of(const struct control_node *n, const struct letter_ro
 	if (row->is_out)
 		return row->state == LETTER_DELIVERED ? "offered" : "waits";
 	switch (files_stage(n->files, &m->id, ret_there)) {
-	case FILES_ASKS: return "offered";
-	case FILES_WAITS: return "waits";
-	case FILES_MOVES: break;
+	case FILES_NEEDS_APPROVAL: return "offered";
+	case FILES_QUEUED: return "waits";
+	case FILES_ACTIVE: break;
 	}
 	return "moves";
 }
@@ -251,7 +251,7 @@ static void on_list(void *arg, const struct letters_answer *a)
 		"next", a->more ? json_integer((json_int_t)a->last) : json_null());
 	l->query.topic = FILE_STORED_TOPIC;
 	l->query.limit = LETTERS_ROWS_MAX;
-	letters_ask(mail_letters(ticket_node(t)->mail), &l->query, on_stored_names, l);
+	letters_ask(messenger_db(ticket_node(t)->messenger), &l->query, on_stored_names, l);
 }
 
 struct answer *do_FILE_LIST(struct call *c)
@@ -269,14 +269,14 @@ struct answer *do_FILE_LIST(struct call *c)
 		answer = call_peer(c, "peer", &q.peer);
 	if (answer)
 		return answer;
-	if (!letters_exist(mail_letters(call_node(c)->mail)))
+	if (!letters_exist(messenger_db(call_node(c)->messenger)))
 		return call_ok(c, json_pack("{s:[], s:n}", "messages", "next"));
 	q.limit = (size_t)limit;
 	q.before = (int64_t)before;
 	l = xcalloc(1, sizeof(*l));
 	l->query = q;
 	answer = call_later(c, &l->ticket);
-	letters_ask(mail_letters(call_node(c)->mail), &q, on_list, l);
+	letters_ask(messenger_db(call_node(c)->messenger), &q, on_list, l);
 	return answer;
 }
 
@@ -320,7 +320,7 @@ static void on_taken_back(void *arg, int err, const struct files_offer *ended, s
 	json_t *peers = json_array();
 
 	for (size_t i = 0; i < count && !err; i++) {
-		const struct mail_news news = {.kind = MAIL_DEAD, .id = ended[i].id, .peer = ended[i].to, .why = MESSAGE_CANCELLED};
+		const struct messenger_event news = {.kind = MESSENGER_DEAD, .id = ended[i].id, .peer = ended[i].to, .why = MESSAGE_CANCELLED};
 
 		control_hear_mail(d->control, &news);
 		json_array_append_new(peers, json_pack("{s:o}", "peer_id", shape_peer(&ended[i].to)));
@@ -348,7 +348,7 @@ static void decide(struct deciding *d, const struct message *m, const struct fil
 	}
 	d->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id", message_id_text(&m->id, id), "peer_id",
 		shape_peer(&m->from), "root", file_hash_text(&o->root, root), "name", shape_file_name(o->name), "size", (json_int_t)o->size,
-		"reached", mail_reaches(n->mail, &m->from) || core_is_on_call(n->core, &m->from));
+		"reached", messenger_can_reach(n->messenger, &m->from) || core_is_on_call(n->core, &m->from));
 	if (files_accept(n->files, &m->id, on_accepted, d) == 0)
 		return;
 	json_decref(d->result);
@@ -367,7 +367,7 @@ static void on_offer(void *arg, const struct letters_answer *a)
 		(d->accepts && a->rows[0].is_out))
 		no_such(d, "file offer not found on this node");
 	else if (a->rows[0].is_out)
-		files_take_back(ticket_node(d->ticket)->files, m.body, on_taken_back, d);
+		files_cancel(ticket_node(d->ticket)->files, m.body, on_taken_back, d);
 	else if (a->rows[0].state != LETTER_DELIVERED || file_offer_parse(m.body, &o))
 		no_such(d, "that file has already been received or refused");
 	else
@@ -391,7 +391,7 @@ static struct answer *find_offer(struct call *c, bool accepts)
 	d->control = call_client(c)->control;
 	d->accepts = accepts;
 	answer = call_later(c, &d->ticket);
-	letters_ask(mail_letters(call_node(c)->mail), &q, on_offer, d);
+	letters_ask(messenger_db(call_node(c)->messenger), &q, on_offer, d);
 	return answer;
 }
 
@@ -407,9 +407,9 @@ struct answer *do_FILE_CANCEL(struct call *c)
 
 /* ---- news ---- */
 
-void control_hear_file(struct control *c, const struct files_news *news)
+void control_hear_file(struct control *c, const struct files_event *news)
 {
-	bool is_over = news->kind == FILES_LANDED || news->kind == FILES_REFUSED;
+	bool is_over = news->kind == FILES_RECEIVED || news->kind == FILES_REFUSED;
 	enum event_type type = is_over ? EVENT_FILE_DONE : EVENT_FILE_PROGRESS;
 	char root[FILE_HASH_TEXT_SIZE], id[MESSAGE_ID_TEXT_SIZE];
 	json_t *e;
@@ -421,7 +421,7 @@ void control_hear_file(struct control *c, const struct files_news *news)
 			(json_int_t)news->offer->size, "path", news->path ? shape_file_name(news->path) : json_null(), "reason",
 			news->why ? shape_text(news->why) : json_null());
 	else
-		e = json_pack("{s:s, s:o, s:s, s:I, s:I}", "direction", news->kind == FILES_GIVEN ? "out" : "in", "peer_id",
+		e = json_pack("{s:s, s:o, s:s, s:I, s:I}", "direction", news->kind == FILES_UPLOADING ? "out" : "in", "peer_id",
 			shape_peer(news->peer), "root", file_hash_text(&news->offer->root, root), "bytes", (json_int_t)news->bytes, "there",
 			(json_int_t)(news->there ? news->there : news->bytes));
 	json_object_set_new(e, "id", news->id ? json_string(message_id_text(news->id, id)) : json_null());

@@ -46,7 +46,7 @@ static void on_kept(void *arg, int err, const struct file_offer *offer)
 	whole.attributes = m->attributes;
 	if (!err) {
 		err = files_code_new(files, &whole, (int64_t)m->life_s * 1000, &m->code, on_written, m);
-		files_offered(files);
+		files_end_offering(files);
 	}
 	if (!err)
 		return;
@@ -81,7 +81,7 @@ struct answer *do_FILE_CODE(struct call *c)
 	(void)text_copy(m->name, sizeof(m->name), bytes_str(name));
 	answer = call_later(c, &m->ticket);
 	ticket_limit(m->ticket, KEEP_MS);
-	files_keep(call_node(c)->files, call_text(c, "upload"), on_kept, m);
+	files_spool(call_node(c)->files, call_text(c, "upload"), on_kept, m);
 	return answer;
 }
 

@@ -128,7 +128,7 @@ struct answer *do_GROUP_CREATE(struct call *c)
 	if (answer)
 		return answer;
 	w = xcalloc(1, sizeof(*w));
-	answer = outcome(c, groups_make(call_node(c)->groups, name, to, count, &w->id, on_kept, w), w);
+	answer = outcome(c, groups_create(call_node(c)->groups, name, to, count, &w->id, on_kept, w), w);
 	free(to);
 	return answer;
 }

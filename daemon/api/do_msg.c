@@ -18,7 +18,7 @@
 /* NULL, or the answer where messages are switched off. */
 struct answer *mailbox_check_mode(struct call *c)
 {
-	return call_node(c)->mail ? NULL
+	return call_node(c)->messenger ? NULL
 				  : call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
 					    "enable messaging: p2posctl config set msg.mode on, then restart the node",
 					    "messaging is disabled on this node: msg.mode is off");
@@ -40,7 +40,7 @@ static bool may_get(const struct control_node *n, const struct peer_id *peer)
 	if (core_is_member(n->core, peer))
 		return true;
 	/* A node without a cluster is in its own groups. */
-	return n->contacts && (contacts_is(n->contacts, peer) == CONTACTS_KNOWN ||
+	return n->contacts && (contacts_get_status(n->contacts, peer) == CONTACTS_KNOWN ||
 		(contacts_has_any(n->contacts) && peer_id_eq(peer, swarm_self(n->swarm))));
 }
 
@@ -48,7 +48,7 @@ static struct answer *refuse_word(struct call *c, const char *word, const struct
 {
 	const struct control_node *n = call_node(c);
 
-	if (n->contacts && contacts_is(n->contacts, peer) == CONTACTS_BLOCKED)
+	if (n->contacts && contacts_get_status(n->contacts, peer) == CONTACTS_BLOCKED)
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "unblock it: p2posctl contact unblock NAME",
 			"%.64s is blocked", word);
 	return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the members: p2posctl member list",
@@ -254,13 +254,13 @@ static struct send_call *send_begin(struct ticket *take_ticket)
 
 void mailbox_send(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count, uint64_t life_s, bool is_lazy)
 {
-	struct mail *mail = ticket_node(take_ticket)->mail;
+	struct messenger *messenger = ticket_node(take_ticket)->messenger;
 	struct send_call *s = send_begin(take_ticket);
 
 	s->open = count + 1; /* so that it does not end while we are here */
 	/* All that went to a group at once have the same id but for its last byte. */
 	if (m->has_group)
-		mail_new_id(mail, &m->id);
+		messenger_new_id(messenger, &m->id);
 	for (size_t i = 0; i < count; i++) {
 		struct send_one *one = xcalloc(1, sizeof(*one));
 		int err;
@@ -270,7 +270,7 @@ void mailbox_send(struct ticket *take_ticket, struct message *m, const struct pe
 		m->to = to[i];
 		if (m->has_group)
 			m->id.at[sizeof(m->id.at) - 1] = (uint8_t)i;
-		err = mail_send(mail, m, (int64_t)life_s * 1000, is_lazy, on_kept, one);
+		err = messenger_send(messenger, m, (int64_t)life_s * 1000, is_lazy, on_kept, one);
 		if (err)
 			on_kept(one, err, NULL);
 	}
@@ -368,7 +368,7 @@ struct answer *do_MSG_SUBMIT(struct call *c)
 			one->call = s;
 			buf_reset(&raw);
 			(void)read_made(c, text, &raw, &one->to); /* it is one: see above */
-			err = mail_send_made(call_node(c)->mail, buf_bytes(&raw), on_kept, one);
+			err = messenger_send_signed(call_node(c)->messenger, buf_bytes(&raw), on_kept, one);
 			if (err)
 				on_kept(one, err, NULL);
 		}
@@ -410,11 +410,11 @@ struct answer *do_MSG_TALKS(struct call *c)
 		answer = call_uint(c, "before", 0, INT64_MAX, 0, &before);
 	if (answer)
 		return answer;
-	if (!letters_exist(mail_letters(call_node(c)->mail)))
+	if (!letters_exist(messenger_db(call_node(c)->messenger)))
 		return call_ok(c, json_pack("{s:[], s:n}", "talks", "next"));
 	q.before = (int64_t)before;
 	answer = call_later(c, &t);
-	letters_ask(mail_letters(call_node(c)->mail), &q, on_talks, t);
+	letters_ask(messenger_db(call_node(c)->messenger), &q, on_talks, t);
 	return answer;
 }
 
@@ -454,7 +454,7 @@ struct answer *do_MSG_GET(struct call *c)
 	if (answer)
 		return answer;
 	answer = call_later(c, &t);
-	letters_ask(mail_letters(call_node(c)->mail), &q, on_get, t);
+	letters_ask(messenger_db(call_node(c)->messenger), &q, on_get, t);
 	return answer;
 }
 
@@ -469,8 +469,8 @@ static void on_counted(void *arg, const struct letters_answer *a)
 
 		json_array_append_new(peers,
 			json_pack("{s:o, s:b, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer), "reached",
-				mail_reaches(n->mail, &x->peer) || core_is_on_call(n->core, &x->peer),
-				"receiver_full", mail_is_refused_as_full(n->mail, &x->peer),
+				messenger_can_reach(n->messenger, &x->peer) || core_is_on_call(n->core, &x->peer),
+				"receiver_full", messenger_is_peer_full(n->messenger, &x->peer),
 				"waiting", (json_int_t)x->out, "waiting_bytes", (json_int_t)x->out_bytes,
 				"unread", (json_int_t)x->in, "unread_bytes", (json_int_t)x->in_bytes));
 	}
@@ -489,10 +489,10 @@ struct answer *do_MSG_QUEUE(struct call *c)
 
 	if (answer)
 		return answer;
-	if (!letters_exist(mail_letters(call_node(c)->mail)))
+	if (!letters_exist(messenger_db(call_node(c)->messenger)))
 		return call_ok(c, json_pack("{s:[]}", "peers"));
 	answer = call_later(c, &t);
-	letters_count(mail_letters(call_node(c)->mail), on_counted, t);
+	letters_count(messenger_db(call_node(c)->messenger), on_counted, t);
 	return answer;
 }
 
@@ -500,7 +500,7 @@ struct answer *do_MSG_QUEUE(struct call *c)
 
 struct each_call {
 	struct ticket *ticket;
-	struct mail *mail;
+	struct messenger *messenger;
 	struct mailbox *box;
 	mailbox_deed_fn *deed;
 	size_t open;
@@ -508,9 +508,9 @@ struct each_call {
 	int err;
 };
 
-static void retry_any(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
+static void retry_any(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg)
 {
-	mailbox_revive(m, id, LETTER_DELIVERED, mail_retry, fn, arg);
+	mailbox_revive(m, id, LETTER_DELIVERED, messenger_retry, fn, arg);
 }
 
 static void each_done(struct each_call *e)
@@ -562,7 +562,7 @@ static void on_found(void *arg, const struct letters_answer *a)
 		return;
 	}
 	one->id = m.id;
-	one->of->deed(one->of->mail, &one->id, on_deed, one);
+	one->of->deed(one->of->messenger, &one->id, on_deed, one);
 }
 
 struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
@@ -581,7 +581,7 @@ struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
 	if (answer)
 		return answer;
 	e = xcalloc(1, sizeof(*e));
-	e->mail = call_node(c)->mail;
+	e->messenger = call_node(c)->messenger;
 	e->box = call_client(c)->control->mailbox;
 	e->deed = deed;
 	e->open = json_array_size(ids) + 1;
@@ -593,9 +593,9 @@ struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
 		one->of = e;
 		one->id = q.id;
 		if (q.has_id)
-			deed(e->mail, &one->id, on_deed, one);
+			deed(e->messenger, &one->id, on_deed, one);
 		else
-			letters_ask(mail_letters(e->mail), &q, on_found, one);
+			letters_ask(messenger_db(e->messenger), &q, on_found, one);
 	}
 	each_done(e);
 	return answer;
@@ -606,13 +606,13 @@ struct answer *do_MSG_RETRY(struct call *c)
 	return mailbox_each(c, retry_any);
 }
 
-static void drop_one(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
+static void drop_one(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg)
 {
-	letters_drop(mail_letters(m), id, fn, arg);
+	letters_drop(messenger_db(m), id, fn, arg);
 }
 
 /* A received message stays in the history, so that a second copy is still recognized as a duplicate. */
-static void drop_any(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
+static void drop_any(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg)
 {
 	mailbox_revive(m, id, LETTER_READ, drop_one, fn, arg);
 }

@@ -19,7 +19,7 @@
 struct handling {
 	struct ticket *ticket;
 	struct mailbox *box;
-	struct mail *mail;
+	struct messenger *messenger;
 	int64_t number;
 	struct outcome outcome;
 	struct peer_id from;
@@ -60,10 +60,10 @@ static struct answer *load_command(struct call *c, struct handling *take_h, lett
 		return answer;
 	}
 	q.before = take_h->number = (int64_t)number;
-	take_h->mail = call_node(c)->mail;
+	take_h->messenger = call_node(c)->messenger;
 	take_h->box = call_client(c)->control->mailbox;
 	answer = call_later(c, &take_h->ticket);
-	letters_ask(mail_letters(take_h->mail), &q, fn, take_h);
+	letters_ask(messenger_db(take_h->messenger), &q, fn, take_h);
 	return answer;
 }
 
@@ -83,9 +83,9 @@ static void mark_command(struct handling *h, enum letter_state state, letters_fn
 {
 	const struct letters_mark mark = {.id = h->outcome.id, .only_from = LETTER_DELIVERED, .state = state,
 		.tries = h->outcome.attempt, .why = state == LETTER_DEAD ? MESSAGE_HANDLER_FAILED : MESSAGE_NONE,
-		.now_ms = mail_unix_ms(h->mail)};
+		.now_ms = messenger_unix_ms(h->messenger)};
 
-	letters_mark(mail_letters(h->mail), &mark, fn, h);
+	letters_mark(messenger_db(h->messenger), &mark, fn, h);
 }
 
 /* ---- msg.start ---- */
@@ -142,7 +142,7 @@ static void on_offers(void *arg, const struct letters_answer *a)
 			(!peer_id_eq(&m.from, &h->from) && !core_is_member(ticket_node(h->ticket)->core, &m.from)))
 			continue;
 		is_settled = command_file_consider(&h->file, &m, row->number < h->number,
-			row->state == LETTER_DELIVERED && m.expires_ms > mail_unix_ms(h->mail));
+			row->state == LETTER_DELIVERED && m.expires_ms > messenger_unix_ms(h->messenger));
 	}
 	if (!is_settled && a->more && ++h->pages < OFFER_PAGES_MAX) {
 		search_offers(h, a->last);
@@ -161,7 +161,7 @@ static void search_offers(struct handling *h, int64_t before)
 	const struct letters_query q = {.what = LETTERS_HISTORY, .topic = FILE_TOPIC, .before = before,
 		.limit = LETTERS_ROWS_MAX};
 
-	letters_ask(mail_letters(h->mail), &q, on_offers, h);
+	letters_ask(messenger_db(h->messenger), &q, on_offers, h);
 }
 
 static void on_command_to_start(void *arg, const struct letters_answer *a)
@@ -210,7 +210,7 @@ static void on_report_queued(void *arg, int err, const struct message_id *id)
 	if (end_on_error(h, err == P2P_ERR_FULL ? 0 : err))
 		return;
 	switch (h->outcome.state) {
-	case OUTCOME_OK: mail_read(h->mail, &h->outcome.id, on_finished, h); break;
+	case OUTCOME_OK: messenger_mark_read(h->messenger, &h->outcome.id, on_finished, h); break;
 	case OUTCOME_FAILED: mark_command(h, LETTER_DEAD, on_finished); break;
 	case OUTCOME_RETRYING: on_finished(h, &(struct letters_answer){0}); break;
 	}
@@ -231,7 +231,7 @@ static void on_command_to_finish(void *arg, const struct letters_answer *a)
 		h->outcome.attempt = 1; /* the client did not call msg.start */
 	is_due = outcome_make_message(&m, &h->outcome, &body, &report);
 	if (is_due)
-		err = mail_send(h->mail, &report, MESSAGE_LIFE_MS_DEFAULT, false, on_report_queued, h);
+		err = messenger_send(h->messenger, &report, MESSAGE_LIFE_MS_DEFAULT, false, on_report_queued, h);
 	if (!is_due || err)
 		on_report_queued(h, err, NULL);
 	buf_deinit(&body);
@@ -275,14 +275,14 @@ void mailbox_report_rejected(const struct control_node *n, const struct message 
 	struct message report;
 
 	if (core_is_member(n->core, &command->from) && outcome_make_message(command, &o, &body, &report))
-		(void)mail_send(n->mail, &report, MESSAGE_LIFE_MS_DEFAULT, true, ignore_result, NULL);
+		(void)messenger_send(n->messenger, &report, MESSAGE_LIFE_MS_DEFAULT, true, ignore_result, NULL);
 	buf_deinit(&body);
 }
 
 /* ---- dead letters ---- */
 
 struct revival {
-	struct mail *mail;
+	struct messenger *messenger;
 	struct message_id id;
 	mailbox_deed_fn *if_outgoing;
 	letters_fn *fn;
@@ -296,17 +296,17 @@ static void on_revived(void *arg, const struct letters_answer *a)
 	if (a->is_new)
 		r->fn(r->arg, a);
 	else
-		r->if_outgoing(r->mail, &r->id, r->fn, r->arg);
+		r->if_outgoing(r->messenger, &r->id, r->fn, r->arg);
 	free(r);
 }
 
-void mailbox_revive(struct mail *m, const struct message_id *id, enum letter_state state, mailbox_deed_fn *if_outgoing,
+void mailbox_revive(struct messenger *m, const struct message_id *id, enum letter_state state, mailbox_deed_fn *if_outgoing,
 	letters_fn *fn, void *arg)
 {
 	const struct letters_mark mark = {.id = *id, .only_from = LETTER_DEAD, .state = state,
-		.now_ms = mail_unix_ms(m)};
+		.now_ms = messenger_unix_ms(m)};
 	struct revival *r = xcalloc(1, sizeof(*r));
 
 	*r = (struct revival){m, *id, if_outgoing, fn, arg};
-	letters_mark(mail_letters(m), &mark, on_revived, r);
+	letters_mark(messenger_db(m), &mark, on_revived, r);
 }

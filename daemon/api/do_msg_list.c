@@ -28,7 +28,7 @@ static void on_list(void *arg, const struct letters_answer *a)
 	l->query.limit -= a->count;
 	l->query.before = a->last;
 	if (a->more && l->query.limit > 0 && ticket_is_wanted(t)) {
-		letters_ask(mail_letters(ticket_node(t)->mail), &l->query, on_list, l);
+		letters_ask(messenger_db(ticket_node(t)->messenger), &l->query, on_list, l);
 		return;
 	}
 	if (a->err)
@@ -97,6 +97,6 @@ struct answer *do_MSG_LIST(struct call *c)
 		l->query.text = l->text;
 	}
 	answer = call_later(c, &l->ticket);
-	letters_ask(mail_letters(call_node(c)->mail), &q, on_list, l);
+	letters_ask(messenger_db(call_node(c)->messenger), &q, on_list, l);
 	return answer;
 }

@@ -150,7 +150,7 @@ static void refuse(const struct taker *k, const struct message *m)
 
 	log_warn("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("topic", k->topic),
 		kv_text("reason", k->admins ? "not_signed_by_an_admin" : "sender_not_wanted"));
-	letters_mark(mail_letters(k->box->control->node->mail), &mark, NULL, NULL);
+	letters_mark(messenger_db(k->box->control->node->messenger), &mark, NULL, NULL);
 	if (k->topic[0])
 		mailbox_report_rejected(k->box->control->node, m, k->admins ? "the command is not signed by an admin"
 			: "the handler does not accept this sender");
@@ -230,7 +230,7 @@ static void look(struct taker *k)
 			taken[q.skip_count++] = t->number;
 	}
 	k->is_asking = true;
-	letters_ask(mail_letters(k->box->control->node->mail), &q, on_unread, k);
+	letters_ask(messenger_db(k->box->control->node->messenger), &q, on_unread, k);
 }
 
 static void on_timer(void *arg, mono_t at)
@@ -259,7 +259,7 @@ struct answer *do_MSG_TAKE(struct call *c)
 	struct answer *answer = call_uint(c, "limit", 1, 100, 1, &limit);
 	struct taker *k;
 
-	if (!answer && !call_node(c)->mail)
+	if (!answer && !call_node(c)->messenger)
 		answer = call_fail(c, RPC_ERR_UNSUPPORTED, "messaging is disabled on this node: msg.mode is off");
 	if (!answer)
 		answer = call_uint(c, "wait_ms", 0, WAIT_MS_MAX, 0, &wait_ms);
@@ -289,23 +289,23 @@ struct answer *do_MSG_TAKE(struct call *c)
 
 struct answer *do_MSG_READ(struct call *c)
 {
-	return mailbox_each(c, mail_read);
+	return mailbox_each(c, messenger_mark_read);
 }
 
 /* ---- news ---- */
 
-static enum event_type event_of(enum mail_news_kind kind)
+static enum event_type event_of(enum messenger_event_kind kind)
 {
 	switch (kind) {
-	case MAIL_RECEIVED: return EVENT_MSG_RECEIVED;
-	case MAIL_DELIVERED: return EVENT_MSG_DELIVERED;
-	case MAIL_READ: return EVENT_MSG_READ;
-	case MAIL_DEAD: break;
+	case MESSENGER_RECEIVED: return EVENT_MSG_RECEIVED;
+	case MESSENGER_DELIVERED: return EVENT_MSG_DELIVERED;
+	case MESSENGER_READ: return EVENT_MSG_READ;
+	case MESSENGER_DEAD: break;
 	}
 	return EVENT_MSG_DEAD;
 }
 
-void control_hear_mail(struct control *c, const struct mail_news *news)
+void control_hear_mail(struct control *c, const struct messenger_event *news)
 {
 	enum event_type type = event_of(news->kind);
 	char id[MESSAGE_ID_TEXT_SIZE], reply[MESSAGE_ID_TEXT_SIZE];
@@ -316,7 +316,7 @@ void control_hear_mail(struct control *c, const struct mail_news *news)
 				shape_peer(&news->peer), "topic", shape_text(news->topic), "in_reply_to",
 				news->in_reply_to ? json_string(message_id_text(news->in_reply_to, reply)) : json_null(), "reason",
 				news->why ? json_string(message_refusal_name(news->why)) : json_null()));
-	if (news->kind != MAIL_RECEIVED)
+	if (news->kind != MESSENGER_RECEIVED)
 		return;
 	list_each (node, &c->mailbox->takers) {
 		struct taker *k = list_entry(node, struct taker, node);

@@ -8,7 +8,7 @@
 #include "daemon/control/call.h"
 #include "daemon/control/control.h"
 #include "daemon/messages/files.h"
-#include "daemon/messages/mail.h"
+#include "daemon/messages/messenger.h"
 
 #define MAILBOX_TAKEN_MAX 400   /* messages that were taken and are not confirmed; then nobody gets more */
 #define MAILBOX_TAKEN_MS  30000 /* a taken one that is not confirmed by then comes again */
@@ -24,10 +24,10 @@ void mailbox_free(struct mailbox *b);
 void mailbox_release(struct mailbox *b, const struct message_id *id);
 
 /* From wiring: told to subscribers, and to who waits. */
-void control_hear_mail(struct control *c, const struct mail_news *news);
+void control_hear_mail(struct control *c, const struct messenger_event *news);
 
 /* Likewise: how far a file is. */
-void control_hear_file(struct control *c, const struct files_news *news);
+void control_hear_file(struct control *c, const struct files_event *news);
 
 /* What the client took and did not confirm comes again. */
 void mailbox_client_gone(struct control *c, const struct client *client);
@@ -46,11 +46,11 @@ bool mailbox_query(const char *word, struct letters_query *ret);
 
 /* Carries out something on each message that the parameter `ids` names, then answers with "changed"; P2P_ERR_NOT_FOUND
  * for one that is not there. */
-typedef void mailbox_deed_fn(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg);
+typedef void mailbox_deed_fn(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg);
 struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed);
 
 /* Moves a received dead letter to `state`. For any other message it calls `if_outgoing` instead. */
-void mailbox_revive(struct mail *m, const struct message_id *id, enum letter_state state, mailbox_deed_fn *if_outgoing,
+void mailbox_revive(struct messenger *m, const struct message_id *id, enum letter_state state, mailbox_deed_fn *if_outgoing,
 	letters_fn *fn, void *arg);
 /* Makes the waiting calls of msg.take look for unread messages again. */
 void mailbox_wake(struct mailbox *b);

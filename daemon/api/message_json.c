@@ -145,7 +145,7 @@ json_t *mailbox_shape(const struct control_node *n, const struct letter_row *row
 		put_message(&text, &m, row);
 		put_preview(&text, m.body, preview);
 	}
-	if (row->is_out && row->state < LETTER_DELIVERED && n->mail && mail_is_refused_as_full(n->mail, &m.to))
+	if (row->is_out && row->state < LETTER_DELIVERED && n->messenger && messenger_is_peer_full(n->messenger, &m.to))
 		put_text(&text, ",\"delayed\":", message_refusal_name(MESSAGE_FULL));
 	(void)buf_put_str(&text, "}");
 	o = jsontext_parse(buf_bytes(&text));

@@ -19,7 +19,7 @@
 #include "daemon/messages/contacts.h"
 #include "daemon/messages/files.h"
 #include "daemon/messages/groups.h"
-#include "daemon/messages/mail.h"
+#include "daemon/messages/messenger.h"
 #include "daemon/nat/hole_punch.h"
 #include "daemon/nat/port_mapper.h"
 #include "daemon/nat/reachability.h"
@@ -97,7 +97,7 @@ struct control_node {
 	struct lease_drive *leases;
 	struct service_drive *services;
 	struct invite_drive *invites;
-	struct mail *mail;              /* NULL: this node takes no messages */
+	struct messenger *messenger;              /* NULL: this node takes no messages */
 	struct files *files;            /* likewise */
 	struct contacts *contacts;      /* likewise */
 	struct groups *groups;          /* likewise */

@@ -166,7 +166,7 @@ size_t known_contacts(const struct control_node *n, const char *typed, struct pe
 
 	if (!n->contacts || max == 0 || plain_word(bytes_str(typed), &word))
 		return 0;
-	c = contacts_named(n->contacts, word);
+	c = contacts_find_by_name(n->contacts, word);
 	if (c && !c->is_removed) {
 		ret[0] = c->peer;
 		return 1;

@@ -201,11 +201,11 @@ static struct entry *set(struct contacts *c, struct buf *take_raw)
 
 /* ---- questions ---- */
 
-enum contacts_answer contacts_is(const struct contacts *c, const struct peer_id *peer)
+enum contact_status contacts_get_status(const struct contacts *c, const struct peer_id *peer)
 {
 	const struct entry *e = find(c, peer);
 
-	return !e || e->c.is_removed ? CONTACTS_STRANGER : e->c.is_blocked ? CONTACTS_BLOCKED : CONTACTS_KNOWN;
+	return !e || e->c.is_removed ? CONTACTS_UNKNOWN : e->c.is_blocked ? CONTACTS_BLOCKED : CONTACTS_KNOWN;
 }
 
 const struct contact *contacts_get(const struct contacts *c, const struct peer_id *peer)
@@ -215,7 +215,7 @@ const struct contact *contacts_get(const struct contacts *c, const struct peer_i
 	return e ? &e->c : NULL;
 }
 
-const struct contact *contacts_named(const struct contacts *c, struct bytes name)
+const struct contact *contacts_find_by_name(const struct contacts *c, struct bytes name)
 {
 	struct entry like = {0};
 	size_t at;
@@ -264,7 +264,7 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 {
 	struct buf raw = BUF_INIT;
 	struct entry *e;
-	int err = c->count >= CONTACTS_MAX && !find(c, before) ? P2P_ERR_FULL : contact_print(&raw, what);
+	int err = c->count >= CONTACTS_MAX && !find(c, before) ? P2P_ERR_FULL : contact_encode(&raw, what);
 
 	if (err) {
 		buf_deinit(&raw);
@@ -285,7 +285,7 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 	e->failures = 0;
 	e->again = MONO_ZERO;
 	c->o.on_changed(c->o.arg, &e->c.peer);
-	contacts_wanted(c, &e->c.peer);
+	contacts_on_demand(c, &e->c.peer);
 	return 0;
 }
 
@@ -310,7 +310,7 @@ static void keep_seen(struct contacts *c, struct entry *e)
 	struct buf raw = BUF_INIT;
 
 	what.seen_ms = unix_ms(c);
-	if (what.seen_ms - e->kept_ms < SEEN_MS || contact_print(&raw, &what)) {
+	if (what.seen_ms - e->kept_ms < SEEN_MS || contact_encode(&raw, &what)) {
 		e->c.seen_ms = what.seen_ms;
 		buf_deinit(&raw);
 		return;
@@ -337,7 +337,7 @@ void contacts_learn(struct contacts *c, const struct identify_news *news)
 	what = e->c;
 	contact_learn(&learned, &what, fresh, count);
 	what.learned = buf_bytes(&learned);
-	if (!bytes_eq(what.learned, e->c.learned) && contact_print(&raw, &what) == 0) {
+	if (!bytes_eq(what.learned, e->c.learned) && contact_encode(&raw, &what) == 0) {
 		letters_keep(c->o.letters, LETTERS_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
 		(void)set(c, &raw);
 	} else {
@@ -479,7 +479,7 @@ void contacts_retry(struct contacts *c)
 	}
 }
 
-void contacts_wanted(struct contacts *c, const struct peer_id *peer)
+void contacts_on_demand(struct contacts *c, const struct peer_id *peer)
 {
 	struct entry *e = find(c, peer);
 	mono_t soon;
@@ -487,12 +487,12 @@ void contacts_wanted(struct contacts *c, const struct peer_id *peer)
 	if (!e || e->dial || e->c.is_removed || e->c.is_blocked || swarm_find(c->o.swarm, peer))
 		return;
 	/* Somebody is at it: what was in vain for long gets another chance, but not with each message. */
-	soon = e->failures ? mono_add_ms(loop_now(c->o.loop), CONTACTS_AGAIN_MS_MIN) : loop_now(c->o.loop);
+	soon = e->failures ? mono_add_ms(loop_now(c->o.loop), CONTACTS_REDIAL_MS_MIN) : loop_now(c->o.loop);
 	e->again = mono_min(e->again, soon);
 	look_at(c, e->again);
 }
 
-void contacts_heard(struct contacts *c, const struct peer_id *peer)
+void contacts_on_activity(struct contacts *c, const struct peer_id *peer)
 {
 	struct entry *e = find(c, peer);
 
@@ -503,7 +503,7 @@ void contacts_heard(struct contacts *c, const struct peer_id *peer)
 	e->again = MONO_ZERO;
 }
 
-void contacts_moved(struct contacts *c, const struct peer_id *peer)
+void contacts_on_connection_change(struct contacts *c, const struct peer_id *peer)
 {
 	struct entry *e = find(c, peer);
 
@@ -517,7 +517,7 @@ void contacts_moved(struct contacts *c, const struct peer_id *peer)
 		return;
 	}
 	if (e->up_at.ns && mono_since_ms(loop_now(c->o.loop), e->up_at) >= STABLE_MS)
-		contacts_heard(c, peer);
+		contacts_on_activity(c, peer);
 	e->up_at = MONO_ZERO;
 	look_at(c, mono_max(e->again, loop_now(c->o.loop)));
 }
@@ -535,7 +535,7 @@ static void on_loaded(void *arg, const struct letters_answer *a)
 
 		if (contact_parse(a->rows[i].raw, &what) || find(c, &what.peer)) /* somebody was quicker */
 			continue;
-		like = contacts_named(c, what.name);
+		like = contacts_find_by_name(c, what.name);
 		if (like && like->added_ms > what.added_ms)
 			continue;
 		if (like)

@@ -16,7 +16,7 @@
 #define CONTACTS_DIALS_MAX    4     /* at once, to leave the dialer room for members; others wait for their turn */
 #define CONTACTS_WATCHED_MAX  64    /* kept connected; the least recently active one is replaced */
 #define CONTACTS_HINTS_MAX    4     /* unverified addresses of one contact; the oldest is replaced */
-#define CONTACTS_AGAIN_MS_MIN 5000  /* a new message shortens a longer backoff to this */
+#define CONTACTS_REDIAL_MS_MIN 5000  /* a new message shortens a longer backoff to this */
 
 struct contacts;
 
@@ -27,7 +27,7 @@ struct contacts_opts {
 	const struct core *core;
 	struct letters *letters;
 	void *arg;
-	/* What contacts_is() says of `peer` has changed. */
+	/* What contacts_get_status() says of `peer` has changed. */
 	void (*on_changed)(void *arg, const struct peer_id *peer);
 	/* The stored contacts have been read. */
 	void (*on_loaded)(void *arg);
@@ -41,12 +41,12 @@ void contacts_stop(struct contacts *c);
 /* After letters_free(). NULL is fine. */
 void contacts_free(struct contacts *c);
 
-enum contacts_answer { CONTACTS_STRANGER, CONTACTS_KNOWN, CONTACTS_BLOCKED };
-enum contacts_answer contacts_is(const struct contacts *c, const struct peer_id *peer);
+enum contact_status { CONTACTS_UNKNOWN, CONTACTS_KNOWN, CONTACTS_BLOCKED };
+enum contact_status contacts_get_status(const struct contacts *c, const struct peer_id *peer);
 
 /* Each is borrowed until a contact is changed; NULL: there is none. Removed ones are found, too. */
 const struct contact *contacts_get(const struct contacts *c, const struct peer_id *peer);
-const struct contact *contacts_named(const struct contacts *c, struct bytes name);
+const struct contact *contacts_find_by_name(const struct contacts *c, struct bytes name);
 /* By name, then those without one; NULL past the end. */
 const struct contact *contacts_at(const struct contacts *c, size_t i);
 /* As text, for people; NULL for strangers and those without one. */
@@ -66,9 +66,9 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 void contacts_drop(struct contacts *c, const struct peer_id *peer, letters_fn *fn, void *arg);
 
 /* Facts: a message waits for it, or its answer came; its connection is there, or gone. */
-void contacts_wanted(struct contacts *c, const struct peer_id *peer);
-void contacts_heard(struct contacts *c, const struct peer_id *peer);
-void contacts_moved(struct contacts *c, const struct peer_id *peer);
+void contacts_on_demand(struct contacts *c, const struct peer_id *peer);
+void contacts_on_activity(struct contacts *c, const struct peer_id *peer);
+void contacts_on_connection_change(struct contacts *c, const struct peer_id *peer);
 /* Stores the addresses that a connected contact has announced. */
 void contacts_learn(struct contacts *c, const struct identify_news *news);
 /* Tries an address that an unauthenticated source, such as mDNS, has named for `peer`. */

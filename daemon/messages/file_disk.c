@@ -76,14 +76,14 @@ int file_disk_new(char *path, uint64_t size, int *ret_fd)
 	return err;
 }
 
-int file_disk_open_kept(const char *path, int *ret_fd, uint64_t *ret_size)
+int file_disk_open_spooled(const char *path, int *ret_fd, uint64_t *ret_size)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), err;
 	struct stat st;
 
 	if (fd < 0)
 		return file_disk_error();
-	err = fstat(fd, &st) != 0 ? P2P_ERR_IO : file_kept_size((uint64_t)st.st_size, ret_size);
+	err = fstat(fd, &st) != 0 ? P2P_ERR_IO : file_size_from_spooled((uint64_t)st.st_size, ret_size);
 	if (err)
 		close(fd);
 	else
@@ -91,12 +91,12 @@ int file_disk_open_kept(const char *path, int *ret_fd, uint64_t *ret_size)
 	return err;
 }
 
-int file_disk_judge(const char *path, struct file_offer *ret)
+int file_disk_finish_spooled(const char *path, struct file_offer *ret)
 {
 	struct file_hash *list;
 	uint64_t size;
 	size_t count;
-	int fd, err = file_disk_open_kept(path, &fd, &size);
+	int fd, err = file_disk_open_spooled(path, &fd, &size);
 
 	if (err)
 		return err;
@@ -134,15 +134,15 @@ int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_hasty, uint8_
 
 /* ---- arriving ---- */
 
-int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_found *ret)
+int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_progress *ret)
 {
 	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640), err = fd < 0 ? file_disk_error() : 0;
 	struct stat st = {0};
 
 	if (!err && fstat(fd, &st) != 0)
 		err = P2P_ERR_IO;
-	*ret = st.st_nlink > 1 ? FILE_LANDED : (uint64_t)st.st_size == size ? FILE_BEGUN : FILE_FRESH;
-	if (!err && *ret == FILE_FRESH) {
+	*ret = st.st_nlink > 1 ? FILE_PUBLISHED : (uint64_t)st.st_size == size ? FILE_PARTIAL : FILE_NOT_STARTED;
+	if (!err && *ret == FILE_NOT_STARTED) {
 		err = file_disk_check_room(fd, size);
 		if (!err && size && posix_fallocate(fd, 0, (off_t)size) != 0)
 			err = P2P_ERR_FULL;
@@ -208,7 +208,7 @@ int file_disk_copy(const char *kept, int fd, uint64_t size)
 {
 	uint8_t *piece = xmalloc(FILE_PIECE_BYTES);
 	uint64_t found = 0;
-	int from, err = file_disk_open_kept(kept, &from, &found);
+	int from, err = file_disk_open_spooled(kept, &from, &found);
 
 	if (err)
 		from = -1;
@@ -263,7 +263,7 @@ static int add_link(int dir, const char *path, const char *name, char ret_name[F
 	return P2P_ERR_EXISTS;
 }
 
-int file_disk_land(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room)
+int file_disk_publish(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room)
 {
 	const int dir_len = (int)(strrchr(path, '/') - path);
 	char name[FILE_STORED_MAX + 1] = "";

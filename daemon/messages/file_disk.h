@@ -10,9 +10,9 @@
 /* Makes an empty one for `size` bytes: its descriptor, and its path in `path`, which ends with XXXXXX. */
 int file_disk_new(char *path, uint64_t size, int *ret_fd);
 /* Its size and root, when its list is right. P2P_ERR_INVALID, P2P_ERR_NOT_FOUND, P2P_ERR_IO. */
-int file_disk_judge(const char *path, struct file_offer *ret);
+int file_disk_finish_spooled(const char *path, struct file_offer *ret);
 /* Opens one. P2P_ERR_NOT_FOUND, P2P_ERR_INVALID. */
-int file_disk_open_kept(const char *path, int *ret_fd, uint64_t *ret_size);
+int file_disk_open_spooled(const char *path, int *ret_fd, uint64_t *ret_size);
 /* How long the piece is, or FILE_LIST. */
 size_t file_disk_len(uint64_t size, uint32_t number);
 /* Writes it to `to`. P2P_ERR_NOT_FOUND when there is none, or the file is deleted. With `is_hasty` it reads from memory alone, for
@@ -21,13 +21,13 @@ int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_hasty, uint8_
 
 /* ---- one that arrives ---- */
 
-enum file_found {
-	FILE_FRESH,
-	FILE_BEGUN,  /* some of its pieces may be there */
-	FILE_LANDED, /* it was complete, and has its name already */
+enum file_progress {
+	FILE_NOT_STARTED,
+	FILE_PARTIAL,  /* some of its pieces may be there */
+	FILE_PUBLISHED, /* it was complete, and has its name already */
 };
 /* Opens what is there of it, or makes room. P2P_ERR_FULL: less than a tenth of the disk would stay free. */
-int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_found *ret);
+int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_progress *ret);
 /* Which pieces are there. */
 int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *ret_there);
 /* Appends a piece, counted from 1, of one that is there in part, or that has landed. P2P_ERR_MISMATCH: somebody changed it. */
@@ -39,11 +39,11 @@ int file_disk_copy(const char *kept, int fd, uint64_t size);
 /* Gives the complete file at `path` its attributes and its name in the same directory, or "NAME.2" if that is taken.
  * It keeps its old name too, so that a call after a restart finds the name instead of storing a second copy.
  * `ret_path` has `room` bytes. P2P_ERR_EXISTS if FILE_COPIES_MAX names are taken. */
-int file_disk_land(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room);
+int file_disk_publish(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room);
 
 /* ---- directories (file_unpack.c) ---- */
 
-/* Like file_disk_land(), for an archive: the directory appears complete or not at all. P2P_ERR_INVALID if the archive
+/* Like file_disk_publish(), for an archive: the directory appears complete or not at all. P2P_ERR_INVALID if the archive
  * is malformed or has an entry that is not allowed. */
 int file_disk_unpack(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room);
 /* Removes what file_disk_unpack() keeps beside `path` for a restart. */

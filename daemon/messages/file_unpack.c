@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "daemon/messages/file_disk.h"
-#include "daemon/messages/files_parts.h"
+#include "daemon/messages/files_private.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/messages/archive.h"

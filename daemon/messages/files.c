@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "daemon/io/aside.h"
-#include "daemon/messages/files_parts.h"
+#include "daemon/messages/files_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -18,13 +18,13 @@
 
 #define DIR_MODE 0750
 
-void files_aside(struct files *f, void (*work)(void *arg), void (*done)(void *arg), void *arg)
+void files_start_job(struct files *f, void (*work)(void *arg), void (*done)(void *arg), void *arg)
 {
 	f->errands++;
 	aside(f->o.loop, work, done, arg);
 }
 
-bool files_back(struct files *f)
+bool files_finish_job(struct files *f)
 {
 	f->errands--;
 	if (!f->is_closed)
@@ -34,11 +34,11 @@ bool files_back(struct files *f)
 	return false;
 }
 
-void files_path(const struct files *f, const struct file_hash *root, char to[FILES_PATH_MAX])
+void files_spool_path(const struct files *f, const struct file_hash *root, char to[FILES_PATH_MAX])
 {
 	char text[FILE_HASH_TEXT_SIZE];
 
-	(void)snprintf(to, FILES_PATH_MAX, "%s/" FILES_SHELF "/%s", f->o.dir, file_hash_text(root, text));
+	(void)snprintf(to, FILES_PATH_MAX, "%s/" FILES_SPOOL_DIR "/%s", f->o.dir, file_hash_text(root, text));
 }
 
 void files_part_path(const struct files *f, const struct message_id *id, char to[FILES_PATH_MAX])
@@ -60,7 +60,7 @@ int64_t files_unix_ms(const struct files *f)
 	return now.sec * 1000 + now.nsec / 1000000;
 }
 
-uint64_t files_reaches(const struct files *f, const struct peer_id *peer)
+uint64_t files_find_member_conn(const struct files *f, const struct peer_id *peer)
 {
 	return core_is_member(f->o.core, peer) ? swarm_find(f->o.swarm, peer) : 0;
 }
@@ -72,7 +72,7 @@ static void set_aside(struct files *f, const struct message_id *id, bool is_out,
 {
 	const struct letters_mark mark = {.id = *id, .peer = *peer, .is_out = is_out, .state = LETTER_READ, .now_ms = files_unix_ms(f)};
 
-	letters_mark(mail_letters(f->o.mail), &mark, NULL, NULL);
+	letters_mark(messenger_db(f->o.messenger), &mark, NULL, NULL);
 }
 
 static void on_told(void *arg, int err, const struct message_id *id)
@@ -82,11 +82,11 @@ static void on_told(void *arg, int err, const struct message_id *id)
 	(void)id;
 }
 
-void files_answer(struct files *f, const struct message_id *id, const struct peer_id *to, const char *why)
+void files_send_reason(struct files *f, const struct message_id *id, const struct peer_id *to, const char *why)
 {
 	const struct message m = {.to = *to, .topic = BYTES_LIT(FILE_TOPIC), .body = bytes_str(why), .is_reply = true, .in_reply_to = *id};
 
-	(void)mail_send(f->o.mail, &m, MESSAGE_LIFE_MS_DEFAULT, true, on_told, NULL);
+	(void)messenger_send(f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, true, on_told, NULL);
 }
 
 static size_t find_accepted(const struct files *f, const struct message_id *id)
@@ -104,25 +104,25 @@ static void on_forgotten(void *arg, const struct letters_answer *a)
 	(void)a; /* it would be forgotten after the next start */
 }
 
-void files_done(struct files *f, const struct message_id *id)
+void files_clear_accepted(struct files *f, const struct message_id *id)
 {
 	size_t i = find_accepted(f, id);
 
 	if (i == f->accepted_count)
 		return;
 	f->accepted[i] = f->accepted[--f->accepted_count];
-	letters_keep(mail_letters(f->o.mail), LETTERS_FILE, bytes_of(id->at, sizeof(id->at)), BYTES_NONE, on_forgotten, NULL);
+	letters_keep(messenger_db(f->o.messenger), LETTERS_FILE, bytes_of(id->at, sizeof(id->at)), BYTES_NONE, on_forgotten, NULL);
 }
 
 void files_refuse(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer,
 	const char *why)
 {
-	const struct files_news news = {.kind = FILES_REFUSED, .id = id, .peer = from, .offer = offer, .why = why};
+	const struct files_event news = {.kind = FILES_REFUSED, .id = id, .peer = from, .offer = offer, .why = why};
 
 	log_info("MESSAGE", "file_refused", kv_peer("peer_id", from), kv_text("name", offer->name), kv_text("reason", why));
 	set_aside(f, id, false, from);
-	files_done(f, id);
-	files_answer(f, id, from, why);
+	files_clear_accepted(f, id);
+	files_send_reason(f, id, from, why);
 	f->o.on_news(f->o.arg, &news);
 }
 
@@ -137,9 +137,9 @@ static void on_over(void *arg, const struct letters_answer *a)
 	struct over *o = arg;
 	char part[FILES_PATH_MAX];
 
-	if (files_back(o->f) && !a->err && a->is_new) {
-		(void)coming_drop(o->f, &o->id);
-		files_done(o->f, &o->id);
+	if (files_finish_job(o->f) && !a->err && a->is_new) {
+		(void)download_cancel(o->f, &o->id);
+		files_clear_accepted(o->f, &o->id);
 		files_part_path(o->f, &o->id, part);
 		(void)unlink(part); /* of an earlier try */
 	}
@@ -154,7 +154,7 @@ static void end_offer(struct files *f, const struct message_id *id, const struct
 
 	*o = (struct over){f, *id};
 	f->errands++;
-	letters_mark(mail_letters(f->o.mail), &mark, on_over, o);
+	letters_mark(messenger_db(f->o.messenger), &mark, on_over, o);
 }
 
 void files_decline(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
@@ -169,7 +169,7 @@ static void hear_answer(struct files *f, const struct message *m)
 	set_aside(f, &m->id, false, &m->from);
 	set_aside(f, &m->in_reply_to, true, &m->from);
 	end_offer(f, &m->in_reply_to, &m->from);
-	shelf_tidy(f);
+	spool_schedule_cleanup(f);
 }
 
 /* ---- offers ---- */
@@ -212,26 +212,26 @@ static void judge(struct look *l, const struct message *m)
 
 	if (m->is_reply)
 		hear_answer(f, m);
-	else if (m->expires_ms <= files_unix_ms(f) && !coming_exists(f, &m->id))
+	else if (m->expires_ms <= files_unix_ms(f) && !download_exists(f, &m->id))
 		end_offer(f, &m->id, &m->from); /* its sender keeps it no longer */
 	else if (is_bad)
 		files_refuse(f, &m->id, &m->from, &offer, "its name or size is not allowed");
-	else if (!has_room(l, &m->from, offer.size) && !is_accepted && !coming_exists(f, &m->id))
+	else if (!has_room(l, &m->from, offer.size) && !is_accepted && !download_exists(f, &m->id))
 		files_refuse(f, &m->id, &m->from, &offer, "the recipient has too many pending files from this sender");
-	else if (coming_exists(f, &m->id) || (!is_accepted && codes_claim(f, &m->from)))
+	else if (download_exists(f, &m->id) || (!is_accepted && codes_is_claiming(f, &m->from)))
 		return;
 	else if (f->accept == FILE_ACCEPT_OFF && !is_accepted)
 		files_refuse(f, &m->id, &m->from, &offer, "the recipient does not accept files");
 	else if (f->accept == FILE_ACCEPT_MEMBERS && !is_accepted && !core_is_member(f->o.core, &m->from))
 		files_refuse(f, &m->id, &m->from, &offer, "the recipient accepts files only from cluster members");
-	else if ((f->accept == FILE_ACCEPT_ASK && !is_accepted) || f->coming_count >= FILES_COMING_MAX)
+	else if ((f->accept == FILE_ACCEPT_ASK && !is_accepted) || f->download_count >= FILES_DOWNLOADS_MAX)
 		return; /* its time comes */
 	else if (!swarm_find(f->o.swarm, &m->from) && !is_ours)
 		f->o.on_wanted(f->o.arg, &m->from);
 	else if (files_make_dir(f->inbox))
 		files_refuse(f, &m->id, &m->from, &offer, "the recipient cannot write it to disk");
 	else
-		coming_new(f, &m->id, &m->from, &offer);
+		download_start(f, &m->id, &m->from, &offer);
 }
 
 static void on_offers(void *arg, const struct letters_answer *a)
@@ -240,7 +240,7 @@ static void on_offers(void *arg, const struct letters_answer *a)
 	struct look *l;
 	struct message m;
 
-	if (!files_back(f))
+	if (!files_finish_job(f))
 		return;
 	l = xcalloc(1, sizeof(*l));
 	l->f = f;
@@ -250,10 +250,10 @@ static void on_offers(void *arg, const struct letters_answer *a)
 			judge(l, &m);
 	free(l);
 	if (f->is_called)
-		files_look(f);
+		files_process_offers(f);
 }
 
-void files_look(struct files *f)
+void files_process_offers(struct files *f)
 {
 	const struct letters_query q = {.what = LETTERS_UNREAD, .topic = FILE_TOPIC, .limit = LETTERS_ROWS_MAX};
 
@@ -262,7 +262,7 @@ void files_look(struct files *f)
 		return;
 	f->is_looking = true;
 	f->errands++;
-	letters_ask(mail_letters(f->o.mail), &q, on_offers, f);
+	letters_ask(messenger_db(f->o.messenger), &q, on_offers, f);
 }
 
 /* ---- people decide ---- */
@@ -275,8 +275,8 @@ int files_accept(struct files *f, const struct message_id *id, letters_fn *fn, v
 		f->accepted = xrealloc(f->accepted, (f->accepted_count + 1) * sizeof(*f->accepted));
 		f->accepted[f->accepted_count++] = *id;
 	}
-	letters_keep(mail_letters(f->o.mail), LETTERS_FILE, bytes_of(id->at, sizeof(id->at)), bytes_of(id->at, sizeof(id->at)), fn, arg);
-	files_look(f);
+	letters_keep(messenger_db(f->o.messenger), LETTERS_FILE, bytes_of(id->at, sizeof(id->at)), bytes_of(id->at, sizeof(id->at)), fn, arg);
+	files_process_offers(f);
 	return 0;
 }
 
@@ -284,7 +284,7 @@ static void on_accepted(void *arg, const struct letters_answer *a)
 {
 	struct files *f = arg;
 
-	if (!files_back(f))
+	if (!files_finish_job(f))
 		return;
 	f->accepted = xrealloc(f->accepted, (f->accepted_count + a->count + 1) * sizeof(*f->accepted));
 	for (size_t i = 0; i < a->count; i++)
@@ -292,16 +292,16 @@ static void on_accepted(void *arg, const struct letters_answer *a)
 			memcpy(&f->accepted[f->accepted_count++], a->rows[i].raw.at, sizeof(*f->accepted));
 		else
 			codes_load(f, a->rows[i].raw);
-	files_look(f);
+	files_process_offers(f);
 }
 
 enum files_stage files_stage(const struct files *f, const struct message_id *id, uint64_t *ret_there)
 {
-	if (coming_exists(f, id)) {
-		*ret_there = coming_there(f, id);
-		return FILES_MOVES;
+	if (download_exists(f, id)) {
+		*ret_there = download_get_progress(f, id);
+		return FILES_ACTIVE;
 	}
-	return f->accept == FILE_ACCEPT_ASK && find_accepted(f, id) == f->accepted_count ? FILES_ASKS : FILES_WAITS;
+	return f->accept == FILE_ACCEPT_ASK && find_accepted(f, id) == f->accepted_count ? FILES_NEEDS_APPROVAL : FILES_QUEUED;
 }
 
 /* ---- life ---- */
@@ -310,8 +310,8 @@ void files_configure(struct files *f, enum file_accept accept, const char *inbox
 {
 	f->accept = accept;
 	(void)snprintf(f->inbox, sizeof(f->inbox), "%s%s%s", *inbox == '/' ? "" : f->o.dir, *inbox == '/' ? "" : "/", inbox);
-	if (letters_exist(mail_letters(f->o.mail)))
-		files_look(f);
+	if (letters_exist(messenger_db(f->o.messenger)))
+		files_process_offers(f);
 }
 
 /* Reports stay in the history. If they stayed unread, they would fill the queue of the node that sends them. */
@@ -325,21 +325,21 @@ const char *files_inbox(const struct files *f)
 	return f->inbox;
 }
 
-void files_hear(struct files *f, const struct mail_news *news)
+void files_on_message_event(struct files *f, const struct messenger_event *news)
 {
-	if (news->kind == MAIL_RECEIVED && strcmp(news->topic, FILE_TOPIC) == 0)
-		files_look(f);
-	else if (news->kind == MAIL_RECEIVED && is_report(news->topic))
+	if (news->kind == MESSENGER_RECEIVED && strcmp(news->topic, FILE_TOPIC) == 0)
+		files_process_offers(f);
+	else if (news->kind == MESSENGER_RECEIVED && is_report(news->topic))
 		set_aside(f, &news->id, false, &news->peer);
-	else if (news->kind == MAIL_READ || news->kind == MAIL_DEAD)
-		shelf_tidy(f);
+	else if (news->kind == MESSENGER_READ || news->kind == MESSENGER_DEAD)
+		spool_schedule_cleanup(f);
 }
 
-void files_met(struct files *f, const struct peer_id *peer)
+void files_on_connect(struct files *f, const struct peer_id *peer)
 {
-	coming_met(f, peer);
-	if (letters_exist(mail_letters(f->o.mail)))
-		files_look(f);
+	download_resume_from(f, peer);
+	if (letters_exist(messenger_db(f->o.messenger)))
+		files_process_offers(f);
 }
 
 struct files *files_new(const struct files_opts *o)
@@ -352,13 +352,13 @@ struct files *files_new(const struct files_opts *o)
 	list_init(&f->shares);
 	list_init(&f->takers);
 	codes_open(f);
-	(void)streams_serve(o->streams, PROTOCOL_FILE, taker_take_stream, f);
-	if (letters_exist(mail_letters(o->mail))) { /* it answers in order: this before the first offers */
+	(void)streams_serve(o->streams, PROTOCOL_FILE, uploader_accept_stream, f);
+	if (letters_exist(messenger_db(o->messenger))) { /* it answers in order: this before the first offers */
 		f->errands++;
-		letters_kept(mail_letters(o->mail), LETTERS_FILE, on_accepted, f);
+		letters_kept(messenger_db(o->messenger), LETTERS_FILE, on_accepted, f);
 	}
 	files_configure(f, o->accept, o->inbox);
-	shelf_open(f);
+	spool_open(f);
 	return f;
 }
 
@@ -368,9 +368,9 @@ void files_free(struct files *f)
 		return;
 	loop_timer_stop(f->o.loop, &f->tidy);
 	codes_free(f);
-	comings_free(f);
-	takers_free(f);
-	shares_free(f);
+	downloads_free(f);
+	uploaders_free(f);
+	referrals_free(f);
 	free(f->accepted);
 	f->accepted = NULL;
 	f->accepted_count = 0;

@@ -9,10 +9,10 @@
 #define P2POS_MESSAGES_FILES_H
 
 #include "config/config.h"
-#include "daemon/messages/mail.h"
+#include "daemon/messages/messenger.h"
 #include "proto/messages/file_code.h"
 
-#define FILES_COMING_MAX   4   /* at once; further ones wait for their turn, LETTERS_ROWS_MAX of them in sight */
+#define FILES_DOWNLOADS_MAX   4   /* at once; further ones wait for their turn, LETTERS_ROWS_MAX of them in sight */
 #define FILES_OFFERS_MAX   100 /* of one member that are not here yet, and … */
 #define FILES_OFFERED_MAX  (UINT64_C(64) << 30) /* … so many bytes; the next one is refused */
 #define FILES_ACCEPTED_MAX 500 /* offers that somebody has accepted and that are not here yet; then: P2P_ERR_FULL */
@@ -21,19 +21,19 @@
 
 struct files;
 
-enum files_news_kind {
-	FILES_GIVEN,   /* so much of it went to `peer` */
-	FILES_COMING,  /* so much of it is here */
-	FILES_LANDED,  /* all of it, as `path` */
+enum files_event_kind {
+	FILES_UPLOADING,   /* so much of it went to `peer` */
+	FILES_DOWNLOADING,  /* so much of it is here */
+	FILES_RECEIVED,  /* all of it, as `path` */
 	FILES_REFUSED, /* `why`, as the sender is told, too */
 };
-struct files_news {
-	enum files_news_kind kind;
-	const struct message_id *id; /* of the offer; NULL for FILES_GIVEN */
+struct files_event {
+	enum files_event_kind kind;
+	const struct message_id *id; /* of the offer; NULL for FILES_UPLOADING */
 	const struct peer_id *peer;
-	const struct file_offer *offer; /* without a name for FILES_GIVEN */
+	const struct file_offer *offer; /* without a name for FILES_UPLOADING */
 	uint64_t bytes;
-	uint64_t there; /* of FILES_GIVEN: so much it has in all, from others, too; 0: it does not say */
+	uint64_t there; /* of FILES_UPLOADING: so much it has in all, from others, too; 0: it does not say */
 	const char *path, *why;
 };
 
@@ -42,19 +42,19 @@ struct files_opts {
 	struct swarm *swarm;
 	struct streams *streams;
 	const struct core *core;
-	struct mail *mail;
+	struct messenger *messenger;
 	const char *dir; /* the data directory */
 	enum file_accept accept;
 	const char *inbox; /* copied */
 	void *arg;
-	void (*on_news)(void *arg, const struct files_news *news);
+	void (*on_news)(void *arg, const struct files_event *news);
 	/* A file would be fetched from one to which there is no connection. */
 	void (*on_wanted)(void *arg, const struct peer_id *from);
 };
 
 /* Serves the protocol, and goes on with what was left. */
 struct files *files_new(const struct files_opts *o);
-/* Before streams_free() and mail_free(). NULL is fine. */
+/* Before streams_free() and messenger_free(). NULL is fine. */
 void files_free(struct files *f);
 
 /* The keys file.accept and msg.inbox. What is on its way lands where it began. */
@@ -64,27 +64,27 @@ void files_configure(struct files *f, enum file_accept accept, const char *inbox
 const char *files_inbox(const struct files *f);
 
 /* Facts. */
-void files_hear(struct files *f, const struct mail_news *news);
-void files_met(struct files *f, const struct peer_id *peer);
+void files_on_message_event(struct files *f, const struct messenger_event *news);
+void files_on_connect(struct files *f, const struct peer_id *peer);
 
-/* A new file that a program fills with `size` bytes and the list behind them. `name` is for files_keep(). */
-typedef void files_made_fn(void *arg, int err, int take_fd, const char *name);
-void files_make(struct files *f, uint64_t size, files_made_fn *fn, void *arg);
+/* A new file that a program fills with `size` bytes and the list behind them. `name` is for files_spool(). */
+typedef void files_created_fn(void *arg, int err, int take_fd, const char *name);
+void files_create(struct files *f, uint64_t size, files_created_fn *fn, void *arg);
 /* It is complete: keeps it for those whom a message will offer it to. P2P_ERR_NOT_FOUND, P2P_ERR_INVALID. Until
- * files_offered() it is not tidied away. */
-typedef void files_kept_fn(void *arg, int err, const struct file_offer *offer);
-void files_keep(struct files *f, const char *name, files_kept_fn *fn, void *arg);
-void files_offered(struct files *f);
+ * files_end_offering() it is not tidied away. */
+typedef void files_spooled_fn(void *arg, int err, const struct file_offer *offer);
+void files_spool(struct files *f, const char *name, files_spooled_fn *fn, void *arg);
+void files_end_offering(struct files *f);
 
 /* Ends the offers with this body for those who do not have the file yet. They are told. */
 struct files_offer {
 	struct message_id id;
 	struct peer_id to;
 };
-typedef void files_taken_back_fn(void *arg, int err, const struct files_offer *ended, size_t count);
-void files_take_back(struct files *f, struct bytes offer, files_taken_back_fn *fn, void *arg);
+typedef void files_cancelled_fn(void *arg, int err, const struct files_offer *ended, size_t count);
+void files_cancel(struct files *f, struct bytes offer, files_cancelled_fn *fn, void *arg);
 
-/* Keeps a file, as files_keep() found it, for any member that is told the code in `ret`. It is good when `fn` says that it is on
+/* Keeps a file, as files_spool() found it, for any member that is told the code in `ret`. It is good when `fn` says that it is on
  * the disk. P2P_ERR_FULL: there are FILES_CODES_MAX, and `fn` is not called. */
 int files_code_new(struct files *f, const struct file_offer *offer, int64_t life_ms, struct file_code *ret, letters_fn *fn, void *arg);
 /* False: there is none like that. */
@@ -101,9 +101,9 @@ void files_decline(struct files *f, const struct message_id *id, const struct pe
 
 /* How far an offer of somebody else is that nobody has read or refused. */
 enum files_stage {
-	FILES_ASKS,  /* somebody has to accept it */
-	FILES_WAITS, /* for its sender, or for its turn */
-	FILES_MOVES,
+	FILES_NEEDS_APPROVAL,  /* somebody has to accept it */
+	FILES_QUEUED, /* for its sender, or for its turn */
+	FILES_ACTIVE,
 };
 enum files_stage files_stage(const struct files *f, const struct message_id *id, uint64_t *ret_there);
 

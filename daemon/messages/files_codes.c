@@ -3,8 +3,8 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "daemon/messages/files_parts.h"
-#include "daemon/messages/mail_parts.h"
+#include "daemon/messages/files_private.h"
+#include "daemon/messages/messenger_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/p2pos/protocols.h"
@@ -51,7 +51,7 @@ static void keep_attributes(struct files *f, const struct file_code *code, struc
 	(void)buf_put(&value, bytes_of(code->secret, sizeof(code->secret)));
 	(void)buf_put_u8(&value, ' ');
 	(void)buf_put(&value, type);
-	letters_keep(mail_letters(f->o.mail), LETTERS_FILE, bytes_head(buf_bytes(&value), sizeof(code->secret) + 1),
+	letters_keep(messenger_db(f->o.messenger), LETTERS_FILE, bytes_head(buf_bytes(&value), sizeof(code->secret) + 1),
 		type.len ? buf_bytes(&value) : BYTES_NONE, on_kept, NULL);
 	buf_deinit(&value);
 }
@@ -59,7 +59,7 @@ static void keep_attributes(struct files *f, const struct file_code *code, struc
 static void drop(struct files *f, struct code *c)
 {
 	keep_attributes(f, &c->code, BYTES_NONE);
-	letters_keep(mail_letters(f->o.mail), LETTERS_FILE, bytes_of(c->code.secret, sizeof(c->code.secret)), BYTES_NONE, on_kept, NULL);
+	letters_keep(messenger_db(f->o.messenger), LETTERS_FILE, bytes_of(c->code.secret, sizeof(c->code.secret)), BYTES_NONE, on_kept, NULL);
 	list_remove(&c->node);
 	f->codes->count--;
 	free(c);
@@ -99,7 +99,7 @@ int files_code_new(struct files *f, const struct file_offer *offer, int64_t life
 	(void)buf_put(&value, bytes_of(c.code.secret, sizeof(c.code.secret)));
 	(void)buf_printf(&value, "%lld ", (long long)c.expires_ms);
 	(void)file_offer_print(&value, offer); /* its name was looked at */
-	letters_keep(mail_letters(f->o.mail), LETTERS_FILE, bytes_of(c.code.secret, sizeof(c.code.secret)), buf_bytes(&value), fn, arg);
+	letters_keep(messenger_db(f->o.messenger), LETTERS_FILE, bytes_of(c.code.secret, sizeof(c.code.secret)), buf_bytes(&value), fn, arg);
 	buf_deinit(&value);
 	*ret = c.code;
 	return 0;
@@ -136,14 +136,14 @@ bool files_code_drop(struct files *f, const struct file_code *code)
 
 		if (memcmp(c->code.secret, code->secret, sizeof(code->secret)) == 0) {
 			drop(f, c);
-			shelf_tidy(f);
+			spool_schedule_cleanup(f);
 			return true;
 		}
 	}
 	return false;
 }
 
-bool codes_want(const struct files *f, const struct file_hash *root)
+bool codes_refer_to(const struct files *f, const struct file_hash *root)
 {
 	for (const struct list *n = f->codes->all.next; n != &f->codes->all; n = n->next) {
 		const struct code *c = list_entry(n, struct code, node);
@@ -193,7 +193,7 @@ static const struct code *find(const struct files *f, const struct file_hash *pr
 struct showing {
 	struct files *f;
 	struct buf text;
-	codes_shown_fn *fn;
+	codes_redeemed_fn *fn;
 	void *arg;
 };
 
@@ -202,19 +202,19 @@ static void on_offered(void *arg, int err, const struct message_id *id)
 	struct showing *s = arg;
 	struct buf data = BUF_INIT;
 
-	if (!files_back(s->f))
+	if (!files_finish_job(s->f))
 		err = P2P_ERR_CLOSED;
 	if (!err) {
 		(void)buf_put(&data, bytes_of(id->at, sizeof(id->at)));
 		(void)buf_put(&data, buf_bytes(&s->text));
 	}
-	s->fn(s->arg, &(struct file_part){.is_gone = err != 0, .data = buf_bytes(&data)});
+	s->fn(s->arg, &(struct file_response){.is_gone = err != 0, .data = buf_bytes(&data)});
 	buf_deinit(&data);
 	buf_deinit(&s->text);
 	free(s);
 }
 
-void codes_shown(struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_shown_fn *fn, void *arg)
+void codes_redeem(struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_redeemed_fn *fn, void *arg)
 {
 	struct guesser *g = guesser_of(f, asker);
 	const struct code *c = g && g->wrong < GUESSES_MAX ? find(f, proof, asker) : NULL;
@@ -229,7 +229,7 @@ void codes_shown(struct files *f, const struct file_hash *proof, const struct pe
 
 		if (g && !is_later && ++g->wrong == GUESSES_MAX)
 			log_warn("MESSAGE", "file_codes_guessed", kv_peer("peer_id", asker));
-		fn(arg, &(struct file_part){.is_gone = true, .is_later = is_later});
+		fn(arg, &(struct file_response){.is_gone = true, .is_later = is_later});
 		return;
 	}
 	s = xcalloc(1, sizeof(*s));
@@ -240,7 +240,7 @@ void codes_shown(struct files *f, const struct file_hash *proof, const struct pe
 	m.body = buf_bytes(&s->text);
 	m.type = file_attributes_print(&c->offer.attributes, type);
 	f->errands++;
-	if (mail_send(f->o.mail, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_offered, s)) /* cannot be: it is a small one */
+	if (messenger_send(f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_offered, s)) /* cannot be: it is a small one */
 		on_offered(s, P2P_ERR_INVALID, NULL);
 }
 
@@ -276,7 +276,7 @@ static void finish(struct claim *c, int err, const struct message_id *id, const 
 	struct files *f = c->f;
 
 	end(c, err, id, offer);
-	files_look(f); /* offers of that member had to wait, the one for the code, too */
+	files_process_offers(f); /* offers of that member had to wait, the one for the code, too */
 }
 
 static void ask_next(struct claim *c);
@@ -284,7 +284,7 @@ static void ask_next(struct claim *c);
 static void on_data(struct stream *s, struct bytes in)
 {
 	struct claim *c = stream_user(s);
-	struct file_part part;
+	struct file_response part;
 	struct file_offer offer;
 	struct message_id id;
 	struct bytes frame;
@@ -295,7 +295,7 @@ static void on_data(struct stream *s, struct bytes in)
 	if (err == P2P_ERR_AGAIN)
 		return;
 	if (!err)
-		err = file_part_parse(frame, &part);
+		err = file_response_parse(frame, &part);
 	if (err) {
 		finish(c, P2P_ERR_PROTOCOL, NULL, NULL);
 	} else if (part.is_later) {
@@ -331,7 +331,7 @@ static bool ask(struct claim *c, uint64_t conn)
 {
 	static const struct stream_handler handler = {.on_data = on_data, .on_room = on_room, .on_gone = on_gone};
 	struct files *f = c->f;
-	struct file_want w = {.has_code = true};
+	struct file_request w = {.has_code = true};
 	struct buf frame = BUF_INIT;
 
 	if (stream_open(f->o.streams, conn, PROTOCOL_FILE, &handler, c, mono_add_ms(loop_now(f->o.loop), ASK_MS), &c->s)) {
@@ -341,7 +341,7 @@ static bool ask(struct claim *c, uint64_t conn)
 	frames_deinit(&c->in);
 	frames_init(&c->in, FILE_OFFER_MAX + 64);
 	file_code_proof(&c->code, swarm_self(f->o.swarm), &c->peer, &w.root);
-	file_want_print(&frame, &w);
+	file_request_encode(&frame, &w);
 	frames_put(&c->out.data, buf_bytes(&frame));
 	buf_deinit(&frame);
 	unsent_flush(&c->out, c->s);
@@ -356,14 +356,14 @@ static void ask_next(struct claim *c)
 	while (s && c->next < s->member_count) {
 		const struct peer_id *peer = &s->members[c->next++].peer;
 
-		if (peer_id_is_none(peer) || !file_code_is_of(&c->code, peer))
+		if (peer_id_is_none(peer) || !file_code_matches_node(&c->code, peer))
 			continue;
 		c->peer = *peer;
 		if (peer_id_eq(peer, swarm_self(c->f->o.swarm))) {
 			finish(c, P2P_ERR_EXISTS, NULL, NULL);
 			return;
 		}
-		if (files_reaches(c->f, peer) && ask(c, files_reaches(c->f, peer)))
+		if (files_find_member_conn(c->f, peer) && ask(c, files_find_member_conn(c->f, peer)))
 			return;
 		c->is_away = true;
 	}
@@ -382,7 +382,7 @@ void files_claim(struct files *f, const struct file_code *code, files_claimed_fn
 	ask_next(c);
 }
 
-bool codes_claim(const struct files *f, const struct peer_id *peer)
+bool codes_is_claiming(const struct files *f, const struct peer_id *peer)
 {
 	for (const struct list *n = f->codes->claims.next; n != &f->codes->claims; n = n->next)
 		if (peer_id_eq(&list_entry(n, struct claim, node)->peer, peer))

@@ -16,7 +16,7 @@ struct held {
 };
 
 struct groups {
-	struct mail *mail;
+	struct messenger *messenger;
 	const struct key_pair *identity;
 	const struct core *core;
 	const struct contacts *contacts;
@@ -46,7 +46,7 @@ static bool is_in_cluster(const struct groups *g, const struct peer_id *peer)
 
 bool groups_can_reach(const struct groups *g, const struct peer_id *peer)
 {
-	return is_in_cluster(g, peer) || contacts_is(g->contacts, peer) == CONTACTS_KNOWN;
+	return is_in_cluster(g, peer) || contacts_get_status(g->contacts, peer) == CONTACTS_KNOWN;
 }
 
 /* Counts the groups of that name that were created inside the cluster, or outside it. */
@@ -86,7 +86,7 @@ static void write_down(struct groups *g, const struct held *h, letters_fn *fn, v
 	for (int i = 0; i < LEFT_BYTES; i++)
 		(void)buf_put_u8(&record, (uint8_t)(h->group.left >> (8 * i))); /* no maximum, cannot fail */
 	(void)buf_put(&record, buf_bytes(&h->list));
-	letters_keep(mail_letters(g->mail), LETTERS_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), buf_bytes(&record), fn, arg);
+	letters_keep(messenger_db(g->messenger), LETTERS_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), buf_bytes(&record), fn, arg);
 	buf_deinit(&record);
 }
 
@@ -108,7 +108,7 @@ static struct held *put(struct groups *g, const struct group_list *next, struct 
 
 static void forget(struct groups *g, struct held *h, letters_fn *fn, void *arg)
 {
-	letters_keep(mail_letters(g->mail), LETTERS_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), BYTES_NONE, fn, arg);
+	letters_keep(messenger_db(g->messenger), LETTERS_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), BYTES_NONE, fn, arg);
 	buf_deinit(&h->list);
 	*h = g->all[--g->count];
 }
@@ -152,7 +152,7 @@ static void tell(struct groups *g, const struct group_list *whom, const struct g
 			(m.body.len == 0 && !groups_can_reach(g, &whom->members[i])))
 			continue;
 		m.to = whom->members[i];
-		(void)mail_send(g->mail, &m, MESSAGE_LIFE_MS_MAX, false, on_sent, NULL); /* a list is a message in any case */
+		(void)messenger_send(g->messenger, &m, MESSAGE_LIFE_MS_MAX, false, on_sent, NULL); /* a list is a message in any case */
 	}
 }
 
@@ -164,7 +164,7 @@ static void publish(struct groups *g, const struct group_list *was, struct group
 	struct held *h;
 
 	next->number++;
-	group_print(&list, next, g->identity);
+	group_encode(&list, next, g->identity);
 	m.body = buf_bytes(&list);
 	h = put(g, next, m.body);
 	if (next->count)
@@ -177,7 +177,7 @@ static void publish(struct groups *g, const struct group_list *was, struct group
 	buf_deinit(&list);
 }
 
-int groups_make(struct groups *g, const char *name, const struct peer_id *peers, size_t count, struct message_id *ret_id,
+int groups_create(struct groups *g, const char *name, const struct peer_id *peers, size_t count, struct message_id *ret_id,
 	letters_fn *fn, void *arg)
 {
 	struct group_list group = {.creator = g->self, .count = 1, .members = {g->self}};
@@ -191,7 +191,7 @@ int groups_make(struct groups *g, const char *name, const struct peer_id *peers,
 	if (err)
 		return err;
 	(void)snprintf(group.name, sizeof(group.name), "%s", name);
-	mail_new_id(g->mail, &group.id);
+	messenger_new_id(g->messenger, &group.id);
 	*ret_id = group.id;
 	publish(g, NULL, &group, fn, arg);
 	return 0;
@@ -299,20 +299,20 @@ static enum message_refusal take(void *arg, const struct message *m, letters_fn 
 
 /* ---- life ---- */
 
-struct groups *groups_new(struct mail *mail, const struct key_pair *identity, const struct core *core,
+struct groups *groups_new(struct messenger *messenger, const struct key_pair *identity, const struct core *core,
 	const struct contacts *contacts)
 {
 	struct groups *g = xcalloc(1, sizeof(*g));
 
-	g->mail = mail;
+	g->messenger = messenger;
 	g->identity = identity;
 	g->core = core;
 	g->contacts = contacts;
 	key_pair_peer_id(identity, &g->self);
-	mail_serve(mail, GROUP_TOPIC, take, g);
-	g->is_loaded = !letters_exist(mail_letters(mail));
+	messenger_register_topic(messenger, GROUP_TOPIC, take, g);
+	g->is_loaded = !letters_exist(messenger_db(messenger));
 	if (!g->is_loaded)
-		letters_kept(mail_letters(mail), LETTERS_GROUP, on_loaded, g);
+		letters_kept(messenger_db(messenger), LETTERS_GROUP, on_loaded, g);
 	return g;
 }
 

@@ -5,7 +5,7 @@
 #define P2POS_MESSAGES_GROUPS_H
 
 #include "daemon/messages/contacts.h"
-#include "daemon/messages/mail.h"
+#include "daemon/messages/messenger.h"
 #include "proto/messages/group.h"
 
 #define GROUPS_MAX 256 /* on one node; another one is refused */
@@ -15,11 +15,11 @@
 struct groups;
 
 /* Both are borrowed. */
-struct groups *groups_new(struct mail *mail, const struct key_pair *identity, const struct core *core,
+struct groups *groups_new(struct messenger *messenger, const struct key_pair *identity, const struct core *core,
 	const struct contacts *contacts);
 /* Is `peer` this node, a member, or a contact that is not blocked? */
 bool groups_can_reach(const struct groups *g, const struct peer_id *peer);
-/* After mail_free(): its last answers are for this. NULL is fine. */
+/* After messenger_free(): its last answers are for this. NULL is fine. */
 void groups_free(struct groups *g);
 
 /* NULL past the end. Good until the loop goes on, as all that is returned here. */
@@ -31,7 +31,7 @@ int groups_find(const struct groups *g, struct bytes word, const struct group_li
 
 /* Makes one of this node and `peers`; `ret_id` is its id. P2P_ERR_FULL: too many members, or groups; P2P_ERR_EXISTS: there
  * is one of that name; P2P_ERR_BUSY: the disk has not said yet which there are. */
-int groups_make(struct groups *g, const char *name, const struct peer_id *peers, size_t count, struct message_id *ret_id,
+int groups_create(struct groups *g, const char *name, const struct peer_id *peers, size_t count, struct message_id *ret_id,
 	letters_fn *fn, void *arg);
 /* Its creator adds `peers`, or takes them out. P2P_ERR_FULL; P2P_ERR_DENIED: this node did not make it;
  * P2P_ERR_INVALID: it cannot take itself out. */

@@ -141,7 +141,7 @@ static int count_all(struct letters_db *db)
 		{true, LETTER_HELD, "SELECT peer,size FROM messages WHERE out=1 AND state=1"},
 		{false, LETTER_DELIVERED, "SELECT peer,size FROM messages WHERE out=0 AND state=2"},
 		{true, LETTER_READ /* counted already, but not as kept */,
-			"SELECT peer,size FROM messages WHERE topic='" PARCEL_TOPIC "' AND out=1 AND state=0"}};
+			"SELECT peer,size FROM messages WHERE topic='" SEALED_TOPIC "' AND out=1 AND state=0"}};
 	int rc = SQLITE_DONE;
 
 	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]) && rc == SQLITE_DONE; i++) {

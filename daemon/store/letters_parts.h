@@ -9,7 +9,7 @@
 #include "daemon/store/letters.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
-#include "proto/messages/parcel.h"
+#include "proto/messages/sealed_message.h"
 
 #define uthash_malloc(size) xmalloc(size)
 #include <uthash.h>
@@ -94,12 +94,12 @@ struct letters_tallied {
 		     "WHERE " LETTERS_UNSETTLED_ROWS " AND peer=?1 AND number>?2 ORDER BY number")                     \
 	X(STATE, "SELECT number,state,read IS NOT NULL,at,expires FROM messages WHERE id=?1 AND out=?2 AND peer=?3")   \
 	X(SETTLE, "UPDATE messages SET settled=1 WHERE number=?1")                                                     \
-	X(DELETE_COPIES, "DELETE FROM messages WHERE topic='" PARCEL_TOPIC "' AND topic<>'' AND out=1 AND state>1")    \
+	X(DELETE_COPIES, "DELETE FROM messages WHERE topic='" SEALED_TOPIC "' AND topic<>'' AND out=1 AND state>1")    \
 	X(DROP, "DELETE FROM messages WHERE id=?1 AND out=1 AND state=4")                                              \
 	X(WAITING, "SELECT " LETTERS_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1 "                         \
 		   "AND expires>?2 ORDER BY number LIMIT ?3")                                                          \
 	X(OWN, "SELECT " LETTERS_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1 "                             \
-	       "AND expires>?2 AND topic<>'" PARCEL_TOPIC "' ORDER BY number LIMIT ?3")                                \
+	       "AND expires>?2 AND topic<>'" SEALED_TOPIC "' ORDER BY number LIMIT ?3")                                \
 	X(HELD, "SELECT " LETTERS_ROW " FROM messages WHERE out=1 AND state=1 AND peer=?1 "                            \
 		"AND expires>?2 ORDER BY number LIMIT ?3")                                                             \
 	/* Without the messages themselves: those that somebody has in hand need not be read. */                       \

@@ -45,7 +45,7 @@ void letters_forget_known(struct letters_db *db)
 
 static bool is_kept(const struct letters_job *j)
 {
-	return strcmp(j->topic, PARCEL_TOPIC) == 0;
+	return strcmp(j->topic, SEALED_TOPIC) == 0;
 }
 
 static bool has_room(const struct letters_db *db, const struct letters_tally *t, const struct letters_job *j)
@@ -286,7 +286,7 @@ static int find(struct letters_db *db, struct letters_job *j, struct letters_kno
 		*ret = (struct letters_known){.number = sqlite3_column_int64(st, 0), .of = letters_tally_of(db, &peer),
 			.size = (uint32_t)sqlite3_column_int64(st, LETTERS_ROW_COLUMNS + 1),
 			.state = (uint8_t)sqlite3_column_int(st, 2), .is_out = j->mark.is_out,
-			.is_kept = strcmp((const char *)sqlite3_column_text(st, LETTERS_ROW_COLUMNS + 2), PARCEL_TOPIC) == 0};
+			.is_kept = strcmp((const char *)sqlite3_column_text(st, LETTERS_ROW_COLUMNS + 2), SEALED_TOPIC) == 0};
 		if (j->fn) {
 			j->rows = xcalloc(1, sizeof(*j->rows));
 			letters_add_row(j, st);

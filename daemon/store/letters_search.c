@@ -10,7 +10,7 @@
 
 /* What daemons tell each other is shown to who asks for it by its name. */
 #define NOT_OF_DAEMONS                                                                                                 \
-	"topic NOT IN ('" LETTERS_RECEIPT "','" GROUP_TOPIC "','" PARCEL_TOPIC "','" PARCEL_HOLD_TOPIC "','" PARCEL_KEYS_TOPIC \
+	"topic NOT IN ('" LETTERS_RECEIPT "','" GROUP_TOPIC "','" SEALED_TOPIC "','" SEALED_HOLD_TOPIC "','" SEALED_KEYS_TOPIC \
 	"','" FILE_STORED_TOPIC "')"
 
 /* What people write and send, and to which conversation it belongs. The index is made when somebody first asks for that:

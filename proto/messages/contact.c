@@ -92,7 +92,7 @@ bool contact_notes_are_valid(struct bytes notes)
 
 /* ---- as it is kept ---- */
 
-int contact_print(struct buf *out, const struct contact *c)
+int contact_encode(struct buf *out, const struct contact *c)
 {
 	uint64_t flags = (c->is_blocked ? FLAG_BLOCKED : 0) | (c->is_removed ? FLAG_REMOVED : 0) |
 			 (c->is_verified ? FLAG_VERIFIED : 0);
@@ -193,7 +193,7 @@ static bool has(struct bytes in, struct bytes text)
 	return false;
 }
 
-bool contact_has(const struct contact *c, struct bytes text)
+bool contact_matches(const struct contact *c, struct bytes text)
 {
 	return has(c->name, text) || has(c->address, text) || has(c->notes, text);
 }

@@ -37,12 +37,12 @@ bool contact_name_is_valid(struct bytes name);
 bool contact_notes_are_valid(struct bytes notes);
 
 /* Appends it as it is kept. P2P_ERR_INVALID, P2P_ERR_TOO_LARGE. */
-int contact_print(struct buf *out, const struct contact *c);
+int contact_encode(struct buf *out, const struct contact *c);
 /* P2P_ERR_INVALID. `ret` borrows from `raw`. */
 int contact_parse(struct bytes raw, struct contact *ret);
 
 /* Is `text` in its name, address or notes? Upper and lower case are one in ASCII. */
-bool contact_has(const struct contact *c, struct bytes text);
+bool contact_matches(const struct contact *c, struct bytes text);
 
 /* ---- dialling ---- */
 

@@ -25,7 +25,7 @@ size_t file_piece_len(uint64_t size, uint32_t piece)
 	return left < FILE_PIECE_BYTES ? (size_t)left : FILE_PIECE_BYTES;
 }
 
-int file_kept_size(uint64_t kept, uint64_t *ret)
+int file_size_from_spooled(uint64_t kept, uint64_t *ret)
 {
 	const uint64_t each = FILE_PIECE_BYTES + sizeof(struct file_hash);
 	uint64_t pieces = kept / each + (kept % each != 0);
@@ -227,11 +227,11 @@ int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct by
 
 /* ---- on a stream ---- */
 
-void file_want_print(struct buf *out, const struct file_want *w)
+void file_request_encode(struct buf *out, const struct file_request *w)
 {
 	(void)pb_put_bytes(out, w->has_code ? WANT_CODE : WANT_ROOT, bytes_of(w->root.at, sizeof(w->root.at))); /* no maximum, cannot fail */
 	(void)pb_put_uint(out, WANT_NUMBER, w->number);
-	if (w->may_pass_on)
+	if (w->allows_referral)
 		(void)pb_put_uint(out, WANT_MAY_PASS_ON, 1);
 	if (w->has)
 		(void)pb_put_uint(out, WANT_HAS, w->has);
@@ -239,7 +239,7 @@ void file_want_print(struct buf *out, const struct file_want *w)
 		(void)pb_put_uint(out, WANT_THERE, w->there);
 }
 
-void file_part_print(struct buf *out, const struct file_part *p)
+void file_response_encode(struct buf *out, const struct file_response *p)
 {
 	(void)pb_put_uint(out, PART_NUMBER, p->number); /* no maximum, cannot fail */
 	if (p->is_later)
@@ -252,7 +252,7 @@ void file_part_print(struct buf *out, const struct file_part *p)
 		(void)pb_put_bytes(out, PART_DATA, p->data);
 }
 
-void file_part_head(struct buf *out, uint32_t number, size_t len)
+void file_response_encode_header(struct buf *out, uint32_t number, size_t len)
 {
 	uint8_t raw[32];
 	struct buf head = BUF_INIT;
@@ -270,13 +270,13 @@ static uint32_t number_of(const struct pb_field *f)
 	return f->value <= FILE_PIECES_MAX ? (uint32_t)f->value : UINT32_MAX;
 }
 
-int file_want_parse(struct bytes raw, struct file_want *ret)
+int file_request_parse(struct bytes raw, struct file_request *ret)
 {
 	struct pb_reader pb = pb_begin(raw);
 	struct pb_field f;
 	bool has_root = false;
 
-	*ret = (struct file_want){0};
+	*ret = (struct file_request){0};
 	while (pb_next(&pb, &f))
 		if ((pb_is(&f, WANT_ROOT, PB_BYTES) || pb_is(&f, WANT_CODE, PB_BYTES)) && f.data.len == sizeof(ret->root.at)) {
 			memcpy(ret->root.at, f.data.at, f.data.len);
@@ -285,7 +285,7 @@ int file_want_parse(struct bytes raw, struct file_want *ret)
 		} else if (pb_is(&f, WANT_NUMBER, PB_VARINT)) {
 			ret->number = number_of(&f);
 		} else if (pb_is(&f, WANT_MAY_PASS_ON, PB_VARINT)) {
-			ret->may_pass_on = f.value != 0;
+			ret->allows_referral = f.value != 0;
 		} else if (pb_is(&f, WANT_HAS, PB_VARINT)) {
 			ret->has = number_of(&f);
 		} else if (pb_is(&f, WANT_THERE, PB_VARINT)) {
@@ -296,13 +296,13 @@ int file_want_parse(struct bytes raw, struct file_want *ret)
 	return 0;
 }
 
-int file_part_parse(struct bytes raw, struct file_part *ret)
+int file_response_parse(struct bytes raw, struct file_response *ret)
 {
 	struct pb_reader pb = pb_begin(raw);
 	struct pb_field f;
 	int err = 0;
 
-	*ret = (struct file_part){0};
+	*ret = (struct file_response){0};
 	while (pb_next(&pb, &f))
 		if (pb_is(&f, PART_NUMBER, PB_VARINT))
 			ret->number = number_of(&f);

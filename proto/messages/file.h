@@ -49,7 +49,7 @@ struct file_offer {
 uint32_t file_pieces(uint64_t size);
 size_t file_piece_len(uint64_t size, uint32_t piece);
 /* The size of the file that is kept in `kept` bytes, its list included. P2P_ERR_INVALID. */
-int file_kept_size(uint64_t kept, uint64_t *ret);
+int file_size_from_spooled(uint64_t kept, uint64_t *ret);
 
 void file_hash_piece(struct bytes piece, struct file_hash *ret);
 /* Of the list: `count` hashes. */
@@ -99,32 +99,32 @@ int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct by
 
 #define FILE_LIST 0 /* instead of a piece, which count from 1: the list */
 
-struct file_want {
+struct file_request {
 	bool has_code;         /* `root` is the proof of a code (file_code.h): the file is to be offered to the asker */
 	struct file_hash root;
 	uint32_t number;
-	bool may_pass_on; /* the answer may be another member that has it */
+	bool allows_referral; /* the answer may be another member that has it */
 	uint32_t has;     /* a piece that came since the last want, so that others can be passed on to the asker; 0: none */
 	uint32_t there;   /* how many pieces it has */
 };
-#define FILE_WANT_MAX 64
+#define FILE_REQUEST_MAX 64
 
-struct file_part {
+struct file_response {
 	uint32_t number;
 	bool is_gone;      /* that file is not here, or not any more */
 	struct bytes data; /* borrowed */
 	struct peer_id ask; /* instead of data: who has it */
 	bool is_later;      /* the asker tried too many codes */
 };
-#define FILE_PART_MAX (FILE_PIECES_MAX * 32 + 64)
+#define FILE_RESPONSE_MAX (FILE_PIECES_MAX * 32 + 64)
 
 /* Each appends it. */
-void file_want_print(struct buf *out, const struct file_want *w);
-void file_part_print(struct buf *out, const struct file_part *p);
+void file_request_encode(struct buf *out, const struct file_request *w);
+void file_response_encode(struct buf *out, const struct file_response *p);
 /* All that stands in front of `len` bytes of data on the stream, so that they need not be copied into a part. */
-void file_part_head(struct buf *out, uint32_t number, size_t len);
+void file_response_encode_header(struct buf *out, uint32_t number, size_t len);
 /* P2P_ERR_INVALID. */
-int file_want_parse(struct bytes raw, struct file_want *ret);
-int file_part_parse(struct bytes raw, struct file_part *ret);
+int file_request_parse(struct bytes raw, struct file_request *ret);
+int file_response_parse(struct bytes raw, struct file_response *ret);
 
 #endif

@@ -98,7 +98,7 @@ int file_code_parse(struct bytes text, struct file_code *ret)
 	return 0;
 }
 
-bool file_code_is_of(const struct file_code *c, const struct peer_id *holder)
+bool file_code_matches_node(const struct file_code *c, const struct peer_id *holder)
 {
 	return c->node == node_of(holder);
 }

@@ -24,7 +24,7 @@ char *file_code_text(const struct file_code *c, char *to);
 int file_code_parse(struct bytes text, struct file_code *ret);
 
 /* May it be a code of this node? */
-bool file_code_is_of(const struct file_code *c, const struct peer_id *holder);
+bool file_code_matches_node(const struct file_code *c, const struct peer_id *holder);
 /* What `asker` shows to `holder` instead of the secret; of no use to anybody else. */
 void file_code_proof(const struct file_code *c, const struct peer_id *asker, const struct peer_id *holder, struct file_hash *ret);
 

@@ -52,7 +52,7 @@ int group_change(struct group_list *g, const struct peer_id *peers, size_t count
 	return 0;
 }
 
-void group_print(struct buf *out, const struct group_list *g, const struct key_pair *creator)
+void group_encode(struct buf *out, const struct group_list *g, const struct key_pair *creator)
 {
 	struct buf list = BUF_INIT; /* no maximum, cannot fail */
 	struct signature sig;

@@ -31,7 +31,7 @@ bool group_leave(struct group_list *g, const struct peer_id *peer);
 int group_change(struct group_list *g, const struct peer_id *peers, size_t count, bool is_add);
 
 /* Appends the list with its creator's signature. */
-void group_print(struct buf *out, const struct group_list *g, const struct key_pair *creator);
+void group_encode(struct buf *out, const struct group_list *g, const struct key_pair *creator);
 /* P2P_ERR_INVALID, P2P_ERR_SIGNATURE. */
 int group_parse(struct bytes raw, struct group_list *ret);
 

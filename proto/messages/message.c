@@ -142,7 +142,7 @@ static int check(const struct message *m)
 	return 0;
 }
 
-int message_print(struct buf *out, const struct message *m)
+int message_encode(struct buf *out, const struct message *m)
 {
 	size_t before = out->len;
 	int err = check(m);
@@ -289,7 +289,7 @@ int message_parse(struct bytes raw, struct message *ret)
 
 /* ---- answers ---- */
 
-static int put_verdict(struct buf *out, const struct message_verdict *v)
+static int put_verdict(struct buf *out, const struct message_ack *v)
 {
 	struct bytes id = bytes_of(v->id.at, sizeof(v->id.at));
 	struct buf inner = BUF_WITH_MAX(32);
@@ -306,10 +306,10 @@ static int put_verdict(struct buf *out, const struct message_verdict *v)
 	return err;
 }
 
-int message_answer_print(struct buf *out, const struct message_verdict *verdicts, size_t count)
+int message_encode_acks(struct buf *out, const struct message_ack *verdicts, size_t count)
 {
 	size_t before = out->len;
-	int err = count > MESSAGE_VERDICTS_MAX ? P2P_ERR_TOO_LARGE : 0;
+	int err = count > MESSAGE_ACKS_MAX ? P2P_ERR_TOO_LARGE : 0;
 
 	for (size_t i = 0; i < count && !err; i++)
 		err = put_verdict(out, &verdicts[i]);
@@ -318,7 +318,7 @@ int message_answer_print(struct buf *out, const struct message_verdict *verdicts
 	return err;
 }
 
-static int take_refused(struct bytes raw, struct message_verdict *ret)
+static int take_refused(struct bytes raw, struct message_ack *ret)
 {
 	struct pb_reader pb = pb_begin(raw);
 	struct pb_field f;
@@ -333,7 +333,7 @@ static int take_refused(struct bytes raw, struct message_verdict *ret)
 	return pb.err ? P2P_ERR_INVALID : err;
 }
 
-int message_answer_parse(struct bytes raw, struct message_verdict *ret, size_t *ret_count)
+int message_parse_acks(struct bytes raw, struct message_ack *ret, size_t *ret_count)
 {
 	struct pb_reader pb = pb_begin(raw);
 	struct pb_field f;
@@ -341,11 +341,11 @@ int message_answer_parse(struct bytes raw, struct message_verdict *ret, size_t *
 
 	*ret_count = 0;
 	while (!err && pb_next(&pb, &f)) {
-		struct message_verdict *v = &ret[*ret_count];
+		struct message_ack *v = &ret[*ret_count];
 
 		if (!pb_is(&f, ANSWER_TAKEN, PB_BYTES) && !pb_is(&f, ANSWER_REFUSED, PB_BYTES))
 			continue;
-		if (*ret_count == MESSAGE_VERDICTS_MAX)
+		if (*ret_count == MESSAGE_ACKS_MAX)
 			return P2P_ERR_TOO_LARGE;
 		v->refusal = MESSAGE_NONE;
 		err = f.number == ANSWER_TAKEN ? take_id(f.data, &v->id) : take_refused(f.data, v);

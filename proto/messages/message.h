@@ -60,8 +60,8 @@ bool message_topic_is_valid(struct bytes topic);
 bool message_type_is_valid(struct bytes type);
 
 /* Appends it. P2P_ERR_INVALID when message_parse() would not take it, P2P_ERR_TOO_LARGE. */
-int message_print(struct buf *out, const struct message *m);
-/* Puts an admin's signature behind a message that message_print() made in `raw`, with the proof that he is one. It
+int message_encode(struct buf *out, const struct message *m);
+/* Puts an admin's signature behind a message that message_encode() made in `raw`, with the proof that he is one. It
  * covers all that is in the message, so nobody can send it to another receiver, or later. P2P_ERR_TOO_LARGE. */
 int message_sign(struct buf *raw, const struct key_pair *admin, const struct admin_proof *proof);
 /* Did the one of whom the proof speaks sign it? Whether he is an admin is for the cluster's rules to say
@@ -92,18 +92,18 @@ const char *message_refusal_name(enum message_refusal r); /* "" for MESSAGE_NONE
 const char *message_refusal_text(enum message_refusal r);
 
 /* What became of one message at its receiver. */
-struct message_verdict {
+struct message_ack {
 	struct message_id id;
 	enum message_refusal refusal; /* MESSAGE_NONE: it is on the receiver's disk. A number of the future is
 				       * MESSAGE_INVALID */
 };
 
-#define MESSAGE_VERDICTS_MAX     1000 /* in one answer */
-#define MESSAGE_ANSWER_BYTES_MAX (MESSAGE_VERDICTS_MAX * 24)
+#define MESSAGE_ACKS_MAX     1000 /* in one answer */
+#define MESSAGE_ACKS_BYTES_MAX (MESSAGE_ACKS_MAX * 24)
 
 /* Appends an answer. P2P_ERR_TOO_LARGE. */
-int message_answer_print(struct buf *out, const struct message_verdict *verdicts, size_t count);
-/* P2P_ERR_INVALID, P2P_ERR_TOO_LARGE. `ret` has MESSAGE_VERDICTS_MAX. */
-int message_answer_parse(struct bytes raw, struct message_verdict *ret, size_t *ret_count);
+int message_encode_acks(struct buf *out, const struct message_ack *verdicts, size_t count);
+/* P2P_ERR_INVALID, P2P_ERR_TOO_LARGE. `ret` has MESSAGE_ACKS_MAX. */
+int message_parse_acks(struct bytes raw, struct message_ack *ret, size_t *ret_count);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* prekeys.h: the policy for the keys that protect messages on mailbox nodes (parcel.h). Pure.
+/* prekeys.h: the policy for the keys that protect messages on mailbox nodes (sealed_message.h). Pure.
  *
  * As in X3DH, a recipient publishes signed one-time prekeys and a signed fallback key, and deletes each secret when it
  * is no longer needed. Unlike X3DH, there is no session: each message is a libsodium sealed box for a single key. */

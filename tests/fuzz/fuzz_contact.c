@@ -13,7 +13,7 @@ static void check_kept(const struct contact *c)
 	struct contact again;
 
 	CHECK(contact_learned(c, learned) <= CONTACT_LEARNED_MAX);
-	CHECK(contact_print(&raw, c) == 0 || c->address.len > CONTACT_BYTES_MAX / 2);
+	CHECK(contact_encode(&raw, c) == 0 || c->address.len > CONTACT_BYTES_MAX / 2);
 	if (raw.len) {
 		CHECK(contact_parse(buf_bytes(&raw), &again) == 0);
 		CHECK(peer_id_eq(&again.peer, &c->peer) && bytes_eq(again.name, c->name) && bytes_eq(again.notes, c->notes));

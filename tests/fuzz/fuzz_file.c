@@ -22,26 +22,26 @@ static void check_offer(struct bytes in, struct buf *out)
 
 static void check_want(struct bytes in, struct buf *out)
 {
-	struct file_want w, again;
+	struct file_request w, again;
 
-	if (file_want_parse(in, &w))
+	if (file_request_parse(in, &w))
 		return;
 	CHECK(w.number <= FILE_PIECES_MAX);
-	file_want_print(out, &w);
-	CHECK(out->len <= FILE_WANT_MAX);
-	CHECK(file_want_parse(buf_bytes(out), &again) == 0 && again.number == w.number && file_hash_eq(&again.root, &w.root));
-	CHECK(again.may_pass_on == w.may_pass_on && again.has == w.has && again.has_code == w.has_code && again.there == w.there);
+	file_request_encode(out, &w);
+	CHECK(out->len <= FILE_REQUEST_MAX);
+	CHECK(file_request_parse(buf_bytes(out), &again) == 0 && again.number == w.number && file_hash_eq(&again.root, &w.root));
+	CHECK(again.allows_referral == w.allows_referral && again.has == w.has && again.has_code == w.has_code && again.there == w.there);
 }
 
 static void check_part(struct bytes in, struct buf *out)
 {
-	struct file_part p, again;
+	struct file_response p, again;
 
-	if (file_part_parse(in, &p))
+	if (file_response_parse(in, &p))
 		return;
 	CHECK(p.number <= FILE_PIECES_MAX);
-	file_part_print(out, &p);
-	CHECK(file_part_parse(buf_bytes(out), &again) == 0 && again.number == p.number && again.is_gone == p.is_gone);
+	file_response_encode(out, &p);
+	CHECK(file_response_parse(buf_bytes(out), &again) == 0 && again.number == p.number && again.is_gone == p.is_gone);
 	CHECK(p.is_gone || (bytes_eq(again.data, p.data) && peer_id_eq(&again.ask, &p.ask)));
 }
 
@@ -107,7 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_archive(bytes_of(data + 1, size - 1));
 	if (size >= sizeof(kept)) {
 		memcpy(&kept, data, sizeof(kept));
-		if (file_kept_size(kept, &kept) == 0)
+		if (file_size_from_spooled(kept, &kept) == 0)
 			CHECK(kept <= FILE_BYTES_MAX);
 	}
 	buf_deinit(&out);

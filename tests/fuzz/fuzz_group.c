@@ -29,7 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (group_parse(buf_bytes(&raw), &g) == 0 && peer_id_eq(&g.creator, &self)) {
 		CHECK(g.count <= GROUP_MEMBERS_MAX && g.number && message_topic_is_valid(bytes_str(g.name)));
 		buf_reset(&raw);
-		group_print(&raw, &g, &key);
+		group_encode(&raw, &g, &key);
 		CHECK(group_parse(buf_bytes(&raw), &again) == 0 && again.count == g.count && again.number == g.number);
 	}
 	buf_deinit(&raw);

@@ -17,7 +17,7 @@ static void check_message(struct bytes raw)
 	if (message_parse(raw, &m))
 		return;
 	CHECK(m.body.len <= MESSAGE_BODY_MAX && m.topic.len <= MESSAGE_TOPIC_MAX && m.read.len % 16 == 0);
-	CHECK(message_print(&out, &m) == 0);
+	CHECK(message_encode(&out, &m) == 0);
 	CHECK(message_parse(buf_bytes(&out), &again) == 0);
 	CHECK(message_id_eq(&m.id, &again.id) && peer_id_eq(&m.from, &again.from) && peer_id_eq(&m.to, &again.to));
 	CHECK(bytes_eq(m.body, again.body) && bytes_eq(m.topic, again.topic) && bytes_eq(m.type, again.type));
@@ -27,14 +27,14 @@ static void check_message(struct bytes raw)
 
 static void check_answer(struct bytes raw)
 {
-	static struct message_verdict v[MESSAGE_VERDICTS_MAX], again[MESSAGE_VERDICTS_MAX];
+	static struct message_ack v[MESSAGE_ACKS_MAX], again[MESSAGE_ACKS_MAX];
 	struct buf out = BUF_INIT;
 	size_t count, back;
 
-	if (message_answer_parse(raw, v, &count))
+	if (message_parse_acks(raw, v, &count))
 		return;
-	CHECK(message_answer_print(&out, v, count) == 0);
-	CHECK(message_answer_parse(buf_bytes(&out), again, &back) == 0 && back == count);
+	CHECK(message_encode_acks(&out, v, count) == 0);
+	CHECK(message_parse_acks(buf_bytes(&out), again, &back) == 0 && back == count);
 	for (size_t i = 0; i < count; i++)
 		CHECK(message_id_eq(&v[i].id, &again[i].id) && v[i].refusal == again[i].refusal);
 	buf_deinit(&out);
@@ -49,7 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (size < 2)
 		return 0;
 	step = data[1] ? data[1] : size;
-	frames_init(&f, data[0] & 1 ? MESSAGE_ANSWER_BYTES_MAX : MESSAGE_BYTES_MAX);
+	frames_init(&f, data[0] & 1 ? MESSAGE_ACKS_BYTES_MAX : MESSAGE_BYTES_MAX);
 	for (in = bytes_from(in, 2); in.len; in = bytes_from(in, step)) {
 		int err;
 

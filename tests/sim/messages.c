@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
-#include "proto/messages/detour.h"
-#include "proto/messages/post.h"
+#include "proto/messages/mailbox_route.h"
+#include "proto/messages/delivery.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
 #include "tests/lib/seeds.h"
@@ -55,14 +55,14 @@ struct event {
 	unsigned life;      /* of `who`: what was meant for an earlier one is lost with it */
 	unsigned n;         /* the message; of EV_FETCHED the receiver */
 	enum place place;   /* of a mark */
-	enum post_which which; /* of EV_FETCHED */
+	enum delivery_selection which; /* of EV_FETCHED */
 	size_t limit; /* … too */
 	unsigned tries;
 };
 
 struct node {
-	struct post *post;
-	struct detours *detours;
+	struct delivery *post;
+	struct mailbox_routes *detours;
 	bool is_cut;
 	unsigned life;
 };
@@ -139,9 +139,9 @@ static bool is_lost(struct town *t)
 
 /* ---- a node ---- */
 
-static struct post_letter letter(unsigned n, unsigned tries)
+static struct delivery_message letter(unsigned n, unsigned tries)
 {
-	struct post_letter l = {.tries = tries, .raw = BYTES_LIT("body")};
+	struct delivery_message l = {.tries = tries, .raw = BYTES_LIT("body")};
 
 	memcpy(l.id.at, &n, sizeof(n));
 	return l;
@@ -177,7 +177,7 @@ static bool reach(const struct town *t, unsigned a, unsigned b)
 
 static void send(struct town *t, uint8_t who, unsigned to, unsigned n)
 {
-	const struct peer_id *keeper = detours_keeper(t->nodes[who].detours, &t->ids[to]);
+	const struct peer_id *keeper = mailbox_routes_get_node(t->nodes[who].detours, &t->ids[to]);
 	struct event e = {.what = EV_FRAME, .who = (uint8_t)to, .from = who, .n = n};
 
 	if (!reach(t, who, to) && keeper) {
@@ -192,44 +192,44 @@ static void send(struct town *t, uint8_t who, unsigned to, unsigned n)
 static void turn(struct town *t, uint8_t who)
 {
 	struct node *n = &t->nodes[who];
-	struct peer_id keepers[DETOUR_KEEPERS_MAX];
-	struct detour_decision x;
+	struct peer_id keepers[MAILBOX_NODES_MAX];
+	struct mailbox_route_decision x;
 
-	while (detours_next(n->detours, &x)) {
-		size_t found = 0, count = x.what == DETOUR_CHOOSE ? detour_keepers(&x.to, t->ids, NODES, keepers) : 0;
+	while (mailbox_routes_next(n->detours, &x)) {
+		size_t found = 0, count = x.what == MAILBOX_ROUTE_CHOOSE ? mailbox_rank_nodes(&x.to, t->ids, NODES, keepers) : 0;
 
 		for (size_t i = 0; i < count; i++)
 			if (node_of(t, &keepers[i]) != who && reach(t, who, node_of(t, &keepers[i])))
 				keepers[found++] = keepers[i];
-		if (x.what == DETOUR_CHOOSE)
-			detours_chosen(n->detours, &x.to, keepers, found, now(t));
-		else if (x.what != DETOUR_KEYS)
-			post_detour(n->post, &x.to, x.what == DETOUR_OPEN, now(t));
+		if (x.what == MAILBOX_ROUTE_CHOOSE)
+			mailbox_routes_set_candidates(n->detours, &x.to, keepers, found, now(t));
+		else if (x.what != MAILBOX_ROUTE_REQUEST_KEYS)
+			delivery_set_mailbox_route(n->post, &x.to, x.what == MAILBOX_ROUTE_OPEN, now(t));
 	}
 }
 
 static void obey(struct town *t, uint8_t who)
 {
-	struct post_decision d;
+	struct delivery_decision d;
 
 	turn(t, who);
 
-	while (post_next(t->nodes[who].post, now(t), &d)) {
+	while (delivery_next(t->nodes[who].post, now(t), &d)) {
 		unsigned n = number_of(&d.id), to = node_of(t, &d.peer);
 
 		switch (d.what) {
-		case POST_FETCH:
+		case DELIVERY_FETCH:
 			later(t, below(t, COMMIT_MS), (struct event){.what = EV_FETCHED, .who = who, .n = to, .which = d.which, .limit = d.limit});
 			break;
-		case POST_SEND:
+		case DELIVERY_SEND:
 			send(t, who, to, n);
 			if (t->flaw == FLAW_EARLY_DONE)
 				mark(t, who, n, DELIVERED, 0);
 			break;
-		case POST_HELD: mark(t, who, n, HELD, 0); break;
-		case POST_TRIED: mark(t, who, n, WAITS, d.tries); break;
-		case POST_DONE: mark(t, who, n, DELIVERED, 0); break;
-		case POST_DEAD: mark(t, who, n, DEAD, d.tries); break;
+		case DELIVERY_HELD: mark(t, who, n, HELD, 0); break;
+		case DELIVERY_TRIED: mark(t, who, n, WAITS, d.tries); break;
+		case DELIVERY_DONE: mark(t, who, n, DELIVERED, 0); break;
+		case DELIVERY_DEAD: mark(t, who, n, DEAD, d.tries); break;
 		}
 	}
 }
@@ -242,15 +242,15 @@ static void see(struct town *t)
 		for (uint8_t b = 0; b < NODES; b++) {
 			if (a == b)
 				continue;
-			post_reach(n->post, &t->ids[b], reach(t, a, b), now(t));
+			delivery_set_reachable(n->post, &t->ids[b], reach(t, a, b), now(t));
 			if (reach(t, a, b))
-				detours_back(n->detours, &t->ids[b]);
+				mailbox_routes_on_recipient_up(n->detours, &t->ids[b]);
 			else
-				detours_gone(n->detours, &t->ids[b]);
-			if (!reach(t, a, b) && post_has(n->post, &t->ids[b], NULL))
-				detours_waits(n->detours, &t->ids[b], now(t));
+				mailbox_routes_on_node_down(n->detours, &t->ids[b]);
+			if (!reach(t, a, b) && delivery_is_pending(n->post, &t->ids[b], NULL))
+				mailbox_routes_request(n->detours, &t->ids[b], now(t));
 		}
-		detours_met(n->detours);
+		mailbox_routes_on_node_up(n->detours);
 		obey(t, a);
 	}
 }
@@ -260,10 +260,10 @@ static void be_born(struct town *t, uint8_t who)
 	struct node *n = &t->nodes[who];
 	bool waits[NODES] = {false}, held[NODES] = {false};
 
-	post_free(n->post);
-	n->post = post_new(&t->rng.rng);
-	detours_free(n->detours);
-	n->detours = detours_new();
+	delivery_free(n->post);
+	n->post = delivery_new(&t->rng.rng);
+	mailbox_routes_free(n->detours);
+	n->detours = mailbox_routes_new();
 	n->life++;
 	for (unsigned i = 0; i < PLACES; i++) {
 		waits[t->letters[i].to] |= t->letters[i].from == who && t->letters[i].out == WAITS;
@@ -271,16 +271,16 @@ static void be_born(struct town *t, uint8_t who)
 	}
 	for (uint8_t i = 0; i < NODES; i++) {
 		if (held[i])
-			post_was_held(n->post, &t->ids[i], now(t));
+			delivery_on_held_backlog(n->post, &t->ids[i], now(t));
 		if (waits[i])
-			post_waiting(n->post, &t->ids[i], now(t));
+			delivery_on_backlog(n->post, &t->ids[i], now(t));
 	}
 }
 
 /* As the store would: the oldest that wait, after all that was marked before. */
-static void fetched(struct town *t, uint8_t who, unsigned to, enum post_which which, size_t limit)
+static void fetched(struct town *t, uint8_t who, unsigned to, enum delivery_selection which, size_t limit)
 {
-	struct post_letter found[POST_BATCH_MAX];
+	struct delivery_message found[DELIVERY_BATCH_MAX];
 	size_t count = 0;
 	bool more = false;
 
@@ -290,16 +290,16 @@ static void fetched(struct town *t, uint8_t who, unsigned to, enum post_which wh
 		if (e->what == EV_MARKED && e->who == who && e->life == t->nodes[who].life)
 			t->letters[e->n].out = e->place;
 	}
-	for (unsigned i = 0; i < (which == POST_OWN ? MESSAGES : PLACES) && !more; i++) {
+	for (unsigned i = 0; i < (which == DELIVERY_SELECT_OWN ? MESSAGES : PLACES) && !more; i++) {
 		const struct letter_of *l = &t->letters[i];
 
-		if (l->from != who || l->to != to || l->out != (which == POST_KEPT ? HELD : WAITS))
+		if (l->from != who || l->to != to || l->out != (which == DELIVERY_SELECT_HELD ? HELD : WAITS))
 			continue;
 		more = count == limit;
 		if (!more)
 			found[count++] = letter(i, l->tries);
 	}
-	post_fetched(t->nodes[who].post, &t->ids[to], found, count, more, now(t));
+	delivery_on_fetched(t->nodes[who].post, &t->ids[to], found, count, more, now(t));
 }
 
 static void arrived(struct town *t, const struct event *e)
@@ -317,8 +317,8 @@ static void happen(struct town *t, const struct event *e)
 {
 	struct node *n = &t->nodes[e->who];
 	struct letter_of *l = &t->letters[e->n], *copy;
-	const struct post_letter p = letter(e->n, 0);
-	const struct message_verdict v = {.id = p.id};
+	const struct delivery_message p = letter(e->n, 0);
+	const struct message_ack v = {.id = p.id};
 
 	if (e->life != n->life && e->what != EV_JOIN && e->what != EV_CUT && e->what != EV_DIE && e->what != EV_WRITE && e->what != EV_FRAME && e->what != EV_HOLD)
 		return; /* its process died meanwhile */
@@ -329,9 +329,9 @@ static void happen(struct town *t, const struct event *e)
 	case EV_KEPT:
 		l->out = WAITS;
 		l->promised = true;
-		post_stored(n->post, &t->ids[l->to], &p, now(t));
+		delivery_on_stored(n->post, &t->ids[l->to], &p, now(t));
 		if (!reach(t, e->who, l->to))
-			detours_waits(n->detours, &t->ids[l->to], now(t));
+			mailbox_routes_request(n->detours, &t->ids[l->to], now(t));
 		break;
 	case EV_HOLD: /* somebody who is away for its sender may be there for others */
 		later(t, below(t, COMMIT_MS), (struct event){.what = EV_TAKEN, .who = e->who, .from = e->from, .n = e->n});
@@ -340,12 +340,12 @@ static void happen(struct town *t, const struct event *e)
 		copy = &t->letters[MESSAGES * (1u + e->who) + e->n];
 		if (copy->out == NOWHERE) {
 			*copy = (struct letter_of){.from = e->who, .to = l->to, .out = WAITS};
-			post_waiting(n->post, &t->ids[l->to], now(t));
+			delivery_on_backlog(n->post, &t->ids[l->to], now(t));
 		}
 		if (!is_lost(t) && reach(t, e->who, e->from))
 			later(t, 1 + below(t, 40), (struct event){.what = EV_HELD, .who = e->from, .from = e->who, .n = e->n});
 		break;
-	case EV_HELD: post_held(n->post, &t->ids[l->to], &p.id, now(t)); break;
+	case EV_HELD: delivery_on_held(n->post, &t->ids[l->to], &p.id, now(t)); break;
 	case EV_FETCHED: fetched(t, e->who, e->n, e->which, e->limit); break;
 	case EV_MARKED:
 		l->out = l->out == WAITS || (l->out == HELD && e->place != WAITS) ? e->place : l->out;
@@ -357,7 +357,7 @@ static void happen(struct town *t, const struct event *e)
 		later(t, below(t, COMMIT_MS), (struct event){.what = EV_ARRIVED, .who = e->who, .from = e->from, .n = e->n});
 		return;
 	case EV_ARRIVED: arrived(t, e); return;
-	case EV_ANSWER: post_answered(n->post, &t->ids[e->from], &v, now(t)); break;
+	case EV_ANSWER: delivery_on_ack(n->post, &t->ids[e->from], &v, now(t)); break;
 	case EV_CUT:
 	case EV_JOIN:
 		n->is_cut = e->what == EV_CUT && !is_calm(t);
@@ -398,12 +398,12 @@ static void plan(struct town *t)
 static void tick(struct town *t)
 {
 	for (uint8_t i = 0; i < NODES; i++) {
-		if (mono_reached(detours_deadline(t->nodes[i].detours), now(t))) {
-			detours_tick(t->nodes[i].detours, now(t));
+		if (mono_reached(mailbox_routes_deadline(t->nodes[i].detours), now(t))) {
+			mailbox_routes_tick(t->nodes[i].detours, now(t));
 			obey(t, i);
 		}
-		if (mono_reached(post_deadline(t->nodes[i].post), now(t))) {
-			post_tick(t->nodes[i].post, now(t));
+		if (mono_reached(delivery_deadline(t->nodes[i].post), now(t))) {
+			delivery_tick(t->nodes[i].post, now(t));
 			obey(t, i);
 		}
 	}
@@ -414,7 +414,7 @@ static int64_t next_ms(const struct town *t)
 	int64_t ms = t->count ? t->heap[0].ms : INT64_MAX;
 
 	for (unsigned i = 0; i < NODES; i++) {
-		mono_t due = mono_min(post_deadline(t->nodes[i].post), detours_deadline(t->nodes[i].detours));
+		mono_t due = mono_min(delivery_deadline(t->nodes[i].post), mailbox_routes_deadline(t->nodes[i].detours));
 		int64_t at = mono_is_never(due) ? INT64_MAX : (due.ns - NS_PER_SEC + NS_PER_MS - 1) / NS_PER_MS;
 
 		ms = at < ms ? at : ms;
@@ -435,8 +435,8 @@ static struct tally live(uint64_t seed, enum flaw flaw)
 	rng_seed(&t->rng, seed);
 	for (uint8_t i = 0; i < NODES; i++) {
 		t->ids[i] = person_id((uint8_t)(0x11 + i));
-		t->nodes[i].post = post_new(&t->rng.rng);
-		t->nodes[i].detours = detours_new();
+		t->nodes[i].post = delivery_new(&t->rng.rng);
+		t->nodes[i].detours = mailbox_routes_new();
 	}
 	plan(t);
 	see(t);
@@ -459,8 +459,8 @@ static struct tally live(uint64_t seed, enum flaw flaw)
 		all.over += l->over;
 	}
 	for (unsigned i = 0; i < NODES; i++) {
-		post_free(t->nodes[i].post);
-		detours_free(t->nodes[i].detours);
+		delivery_free(t->nodes[i].post);
+		mailbox_routes_free(t->nodes[i].detours);
 	}
 	free(t->letters);
 	free(t->heap);

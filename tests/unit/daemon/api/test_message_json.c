@@ -85,7 +85,7 @@ static void same_as_the_tree(const struct message *m)
 	struct buf raw = BUF_INIT, text = BUF_INIT, wanted = BUF_INIT;
 	json_t *tree, *shape;
 
-	assert_ok(message_print(&raw, m));
+	assert_ok(message_encode(&raw, m));
 	row.raw = buf_bytes(&raw);
 	tree = tree_of(m, &row);
 	shape = mailbox_shape(&node, &row, MAILBOX_WHOLE);

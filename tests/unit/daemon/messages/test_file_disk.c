@@ -54,11 +54,11 @@ static void what_is_kept_is_found_by_its_list(void **state)
 	assert_int_equal(write(fd, data, SIZE), SIZE);
 	assert_int_equal(write(fd, list, sizeof(list)), sizeof(list));
 	close(fd);
-	assert_ok(file_disk_judge(kept, &o));
+	assert_ok(file_disk_finish_spooled(kept, &o));
 	file_hash_list(SIZE, list, 2, &root);
 	assert_int_equal(o.size, SIZE);
 	assert_true(file_hash_eq(&o.root, &root));
-	assert_ok(file_disk_open_kept(kept, &fd, &size));
+	assert_ok(file_disk_open_spooled(kept, &fd, &size));
 	assert_int_equal(size, SIZE);
 	for (int is_hasty = 0; is_hasty < 2; is_hasty++) {
 		int err = file_disk_read(fd, size, 2, is_hasty, got);
@@ -74,23 +74,23 @@ static void what_is_kept_is_found_by_its_list(void **state)
 	assert_int_equal(unlink(kept), 0);
 	assert_int_equal(file_disk_read(fd, size, 1, false, got), P2P_ERR_NOT_FOUND);
 	close(fd);
-	assert_int_equal(file_disk_open_kept("/nowhere/at/all", &fd, &size), P2P_ERR_NOT_FOUND);
+	assert_int_equal(file_disk_open_spooled("/nowhere/at/all", &fd, &size), P2P_ERR_NOT_FOUND);
 }
 
 static void only_what_is_right_is_taken_and_found_again(void **state)
 {
 	bool there[2] = {false};
-	enum file_found found;
+	enum file_progress found;
 	int fd;
 
 	(void)state;
 	assert_ok(file_disk_open(path, SIZE, &fd, &found));
-	assert_int_equal(found, FILE_FRESH);
+	assert_int_equal(found, FILE_NOT_STARTED);
 	assert_ok(file_disk_put(fd, 1, bytes_of(data + FILE_PIECE_BYTES, 100), &list[1]));
 	assert_int_equal(file_disk_put(fd, 0, bytes_of(data + 1, FILE_PIECE_BYTES), &list[0]), P2P_ERR_MISMATCH);
 	close(fd);
 	assert_ok(file_disk_open(path, SIZE, &fd, &found));
-	assert_int_equal(found, FILE_BEGUN);
+	assert_int_equal(found, FILE_PARTIAL);
 	assert_ok(file_disk_check(fd, SIZE, list, there));
 	assert_true(!there[0] && there[1]);
 	close(fd);
@@ -99,7 +99,7 @@ static void only_what_is_right_is_taken_and_found_again(void **state)
 static void a_part_is_given_only_as_it_came(void **state)
 {
 	struct buf out = BUF_INIT;
-	enum file_found found;
+	enum file_progress found;
 	int fd;
 
 	(void)state;
@@ -122,20 +122,20 @@ static void no_file_is_written_over_and_none_lands_twice(void **state)
 {
 	const struct file_offer offer = {.name = "name"};
 	char landed[256], expected[256];
-	enum file_found found;
+	enum file_progress found;
 	int fd;
 
 	(void)state;
 	(void)snprintf(expected, sizeof(expected), "%s/name", dir);
 	close(open(expected, O_CREAT | O_WRONLY, 0600));
 	assert_ok(file_disk_open(path, 0, &fd, &found));
-	assert_ok(file_disk_land(fd, path, &offer, landed, sizeof(landed)));
+	assert_ok(file_disk_publish(fd, path, &offer, landed, sizeof(landed)));
 	close(fd);
 	(void)snprintf(expected, sizeof(expected), "%s/name.2", dir);
 	assert_string_equal(landed, expected);
 	assert_ok(file_disk_open(path, 0, &fd, &found));
-	assert_int_equal(found, FILE_LANDED);
-	assert_ok(file_disk_land(fd, path, &offer, landed, sizeof(landed)));
+	assert_int_equal(found, FILE_PUBLISHED);
+	assert_ok(file_disk_publish(fd, path, &offer, landed, sizeof(landed)));
 	assert_string_equal(landed, expected);
 	close(fd);
 }
@@ -146,7 +146,7 @@ static void a_directory_is_unpacked_once(void **state)
 	const struct file_offer offer = {.name = "tree.tar", .size = ARCHIVE_END_BYTES,
 		.attributes.kind = FILE_DIRECTORY};
 	char landed[256], expected[256];
-	enum file_found found;
+	enum file_progress found;
 	int fd;
 
 	(void)state;
@@ -164,7 +164,7 @@ static void a_directory_is_unpacked_once(void **state)
 static void a_disk_is_never_filled(void **state)
 {
 	char kept[128];
-	enum file_found found;
+	enum file_progress found;
 	int fd;
 
 	(void)state;

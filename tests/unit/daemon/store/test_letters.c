@@ -116,7 +116,7 @@ static int put(unsigned n, bool is_out, const struct peer_id *peer, const char *
 	int len = snprintf(body, sizeof(body), "body %u", n);
 
 	m.body = bytes_of(body, n % 2 ? sizeof(body) : (size_t)len);
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	letters_put(letters, is_out, &m, &raw, NOW_MS, false, on_answer, NULL);
 	buf_deinit(&raw);
 	await();
@@ -285,7 +285,7 @@ static void put_unawaited(unsigned n, bool is_out, struct step *wanted)
 	int len = snprintf(body, sizeof(body), "body %u", n);
 
 	m.body = bytes_of(body, n % 3 ? (size_t)len : sizeof(body));
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	letters_put(letters, is_out, &m, &raw, NOW_MS, false, on_step, wanted);
 	buf_deinit(&raw);
 }
@@ -358,7 +358,7 @@ static void a_receiver_can_have_too_much(void **state)
 		struct message m = {.id = id_of(i), .from = bob, .to = eve, .created_ms = NOW_MS, .expires_ms = NOW_MS + MESSAGE_LIFE_MS_MIN};
 		struct buf raw = BUF_INIT;
 
-		assert_ok(message_print(&raw, &m));
+		assert_ok(message_encode(&raw, &m));
 		letters_put(letters, true, &m, &raw, NOW_MS, true, i == COUNT_MAX - 1 ? on_answer : NULL, NULL);
 		buf_deinit(&raw);
 	}
@@ -412,7 +412,7 @@ static void search_finds_a_text_at_every_offset(void **state)
 			i % 2 ? "NxeDlE [" : "NeeDlE [", (int)(i % 3 * 20), "");
 
 		m.body = bytes_of(body, (size_t)len);
-		assert_ok(message_print(&raw, &m));
+		assert_ok(message_encode(&raw, &m));
 		letters_put(letters, true, &m, &raw, NOW_MS, true, NULL, NULL);
 	}
 	ask((struct letters_query){.what = LETTERS_HISTORY, .text = "nEedle [", .limit = COUNT});
@@ -460,7 +460,7 @@ static void a_group_is_a_conversation_of_its_own(void **state)
 
 	(void)state;
 	assert_ok(put(1, false, &bob, ""));
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	letters_put(letters, false, &m, &raw, NOW_MS, false, on_answer, NULL);
 	await();
 	buf_deinit(&raw);
@@ -485,7 +485,7 @@ static void receipts_wait_and_are_no_history(void **state)
 
 	(void)state;
 	m.read = bytes_of(read.at, sizeof(read.at));
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	letters_put(letters, true, &m, &raw, NOW_MS, false, on_answer, NULL);
 	await();
 	buf_deinit(&raw);
@@ -582,20 +582,20 @@ static void not_too_much_is_kept_for_others(void **state)
 	unsigned n = 2;
 
 	(void)state;
-	while (put(n, true, &bob, PARCEL_TOPIC) == 0)
+	while (put(n, true, &bob, SEALED_TOPIC) == 0)
 		n += 2;
 	assert_int_equal(answer.err, P2P_ERR_FULL);
 	assert_in_range(n, 20, 60); /* of 3000 bytes */
 	assert_ok(put(100, true, &bob, "")); /* our own has room */
-	assert_ok(put(101, true, &eve, PARCEL_TOPIC));
+	assert_ok(put(101, true, &eve, SEALED_TOPIC));
 	letters_free(letters);
 	open_them();
-	assert_int_equal(put(102, true, &bob, PARCEL_TOPIC), P2P_ERR_FULL);
+	assert_int_equal(put(102, true, &bob, SEALED_TOPIC), P2P_ERR_FULL);
 	ask((struct letters_query){.what = LETTERS_OWN, .peer = bob, .now_ms = NOW_MS});
 	assert_int_equal(answer.count, 1);
 	assert_string_equal(answer.bodies[0], "body 100");
 	assert_ok(mark(2, true, LETTER_DELIVERED));
-	assert_ok(put(102, true, &bob, PARCEL_TOPIC));
+	assert_ok(put(102, true, &bob, SEALED_TOPIC));
 }
 
 /* Large messages that lie in the file. */
@@ -649,7 +649,7 @@ static bool receive_command(unsigned n, int64_t created_ms)
 		.created_ms = created_ms, .expires_ms = created_ms + MESSAGE_LIFE_MS_MAX};
 	struct buf raw = BUF_INIT;
 
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	letters_put(letters, false, &m, &raw, NOW_MS, false, on_answer, NULL);
 	await();
 	assert_ok(answer.err);
@@ -772,7 +772,7 @@ static void one_of_an_earlier_program_opens_whole(void **state)
 	sqlite3 *db;
 
 	(void)state;
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	assert_int_equal(sqlite3_open(tempdir_path(&dir, LETTERS_DB_NAME), &db), SQLITE_OK);
 	assert_int_equal(sqlite3_exec(db, earlier, NULL, NULL, NULL), SQLITE_OK);
 	assert_int_equal(sqlite3_prepare_v2(db, "INSERT INTO messages(id,out,peer,state,at,expires,changed,topic,size,raw) "
@@ -846,7 +846,7 @@ static void summaries_correct_and_settle_messages(void **state)
 
 	(void)state;
 	for (unsigned i = 1; i <= 3; i++)
-		assert_ok(put(i, true, &bob, i == 3 ? PARCEL_KEYS_TOPIC : ""));
+		assert_ok(put(i, true, &bob, i == 3 ? SEALED_KEYS_TOPIC : ""));
 	letters_mark(letters, &dead, NULL, NULL);
 	assert_ok(mark(1, true, LETTER_DELIVERED));
 	assert_ok(mark(3, true, LETTER_DELIVERED));

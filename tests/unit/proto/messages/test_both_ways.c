@@ -7,7 +7,7 @@
 #include "proto/messages/file_code.h"
 #include "proto/messages/group.h"
 #include "proto/messages/message.h"
-#include "proto/messages/parcel.h"
+#include "proto/messages/sealed_message.h"
 #include "tests/lib/both_ways.h"
 
 static void offer(struct rng *rng, struct texts *t)
@@ -34,22 +34,22 @@ static void offer(struct rng *rng, struct texts *t)
 
 static void want(struct rng *rng, struct texts *t)
 {
-	struct file_want v = {.has_code = coin(rng), .number = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .may_pass_on = coin(rng),
+	struct file_request v = {.has_code = coin(rng), .number = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .allows_referral = coin(rng),
 		.has = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .there = (uint32_t)rng_below(rng, FILE_PIECES_MAX)}, w;
 
 	rng_fill(rng, v.root.at, sizeof(v.root.at));
-	assert_filled(v, FIELD(has_code), FIELD(root), FIELD(number), FIELD(may_pass_on), FIELD(has),
+	assert_filled(v, FIELD(has_code), FIELD(root), FIELD(number), FIELD(allows_referral), FIELD(has),
 		FIELD(there));
-	file_want_print(&t->meant, &v);
-	assert_ok(file_want_parse(buf_bytes(&t->meant), &w));
-	assert_true(v.has_code == w.has_code && v.number == w.number && v.may_pass_on == w.may_pass_on && v.has == w.has &&
+	file_request_encode(&t->meant, &v);
+	assert_ok(file_request_parse(buf_bytes(&t->meant), &w));
+	assert_true(v.has_code == w.has_code && v.number == w.number && v.allows_referral == w.allows_referral && v.has == w.has &&
 		    v.there == w.there && file_hash_eq(&v.root, &w.root));
-	file_want_print(&t->read, &w);
+	file_request_encode(&t->read, &w);
 }
 
 static void part(struct rng *rng, struct texts *t)
 {
-	struct file_part v = {.number = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .is_later = coin(rng)}, w;
+	struct file_response v = {.number = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .is_later = coin(rng)}, w;
 	uint8_t data[300];
 
 	rng_fill(rng, data, sizeof(data));
@@ -60,11 +60,11 @@ static void part(struct rng *rng, struct texts *t)
 	else
 		v.data = bytes_of(data, rng_below(rng, sizeof(data) + 1));
 	assert_filled(v, FIELD(number), FIELD(is_gone), FIELD(data), FIELD(ask), FIELD(is_later));
-	file_part_print(&t->meant, &v);
-	assert_ok(file_part_parse(buf_bytes(&t->meant), &w));
+	file_response_encode(&t->meant, &v);
+	assert_ok(file_response_parse(buf_bytes(&t->meant), &w));
 	assert_true(v.number == w.number && v.is_gone == w.is_gone && v.is_later == w.is_later && peer_id_eq(&v.ask, &w.ask));
 	assert_bytes(v.data, w.data);
-	file_part_print(&t->read, &w);
+	file_response_encode(&t->read, &w);
 }
 
 static void code(struct rng *rng, struct texts *t)
@@ -101,7 +101,7 @@ static void contact(struct rng *rng, struct texts *t)
 		v.learned = bytes_str(address); /* the codec does not look inside */
 	assert_filled(v, FIELD(peer), FIELD(name), FIELD(address), FIELD(learned), FIELD(notes), FIELD(is_blocked),
 		FIELD(is_removed), FIELD(is_verified), FIELD(added_ms), FIELD(seen_ms));
-	assert_ok(contact_print(&t->meant, &v));
+	assert_ok(contact_encode(&t->meant, &v));
 	assert_ok(contact_parse(buf_bytes(&t->meant), &w));
 	assert_bytes(v.address, w.address);
 	assert_bytes(v.name, w.name);
@@ -109,7 +109,7 @@ static void contact(struct rng *rng, struct texts *t)
 	assert_bytes(v.learned, w.learned);
 	assert_true(peer_id_eq(&v.peer, &w.peer) && v.is_blocked == w.is_blocked && v.is_removed == w.is_removed &&
 		    v.is_verified == w.is_verified && v.added_ms == w.added_ms && v.seen_ms == w.seen_ms);
-	assert_ok(contact_print(&t->read, &w));
+	assert_ok(contact_encode(&t->read, &w));
 }
 
 static void group(struct rng *rng, struct texts *t)
@@ -125,14 +125,14 @@ static void group(struct rng *rng, struct texts *t)
 		v.members[i] = person_id((uint8_t)(first + i));
 	assert_filled(v, FIELD(id), FIELD(creator), FIELD(name), FIELD(number), FIELD(count), FIELD(members),
 		LOCAL_FIELD(left));
-	group_print(&t->meant, &v, &creator);
+	group_encode(&t->meant, &v, &creator);
 	assert_ok(group_parse(buf_bytes(&t->meant), &w));
 	assert_string_equal(v.name, w.name);
 	assert_true(v.number == w.number && v.count == w.count && peer_id_eq(&v.creator, &w.creator));
 	assert_memory_equal(&v.id, &w.id, sizeof(v.id));
 	for (size_t i = 0; i < v.count; i++)
 		assert_true(peer_id_eq(&v.members[i], &w.members[i]));
-	group_print(&t->read, &w, &creator);
+	group_encode(&t->read, &w, &creator);
 }
 
 static void held_parcel(struct rng *rng, struct texts *t)
@@ -142,24 +142,24 @@ static void held_parcel(struct rng *rng, struct texts *t)
 	struct bytes v = bytes_of(sealed, 1 + rng_below(rng, sizeof(sealed))), w;
 
 	rng_fill(rng, sealed, sizeof(sealed));
-	parcel_hold_print(&t->meant, &to, v);
-	assert_ok(parcel_hold_parse(buf_bytes(&t->meant), &to_read, &w));
+	sealed_encode_hold(&t->meant, &to, v);
+	assert_ok(sealed_parse_hold(buf_bytes(&t->meant), &to_read, &w));
 	assert_true(peer_id_eq(&to, &to_read));
 	assert_bytes(v, w);
-	parcel_hold_print(&t->read, &to_read, w);
+	sealed_encode_hold(&t->read, &to_read, w);
 }
 
 static void keys_to_seal(struct rng *rng, struct texts *t)
 {
 	uint8_t who = (uint8_t)rng_below(rng, 256);
 	struct key_pair owner = person(who);
-	struct seal_keys v = {.of = person_id(who), .is_wish = coin(rng), .count = rng_below(rng, 4)}, w;
+	struct seal_keys v = {.of = person_id(who), .is_request = coin(rng), .count = rng_below(rng, 4)}, w;
 
 	for (size_t i = 0; i < v.count; i++) {
 		struct seal_key key;
 
 		rng_fill(rng, key.at, sizeof(key.at));
-		seal_offer_make(&owner, &key, &v.keys[i]);
+		seal_sign_one_time_key(&owner, &key, &v.keys[i]);
 	}
 	v.replaces_stock = coin(rng);
 	v.has_fallback = coin(rng);
@@ -167,17 +167,17 @@ static void keys_to_seal(struct rng *rng, struct texts *t)
 		struct seal_key key;
 
 		rng_fill(rng, key.at, sizeof(key.at));
-		seal_fallback_make(&owner, &key, &v.fallback);
+		seal_sign_fallback_key(&owner, &key, &v.fallback);
 	}
-	assert_filled(v, FIELD(of), FIELD(is_wish), FIELD(count), FIELD(keys), FIELD(has_fallback), FIELD(fallback),
+	assert_filled(v, FIELD(of), FIELD(is_request), FIELD(count), FIELD(keys), FIELD(has_fallback), FIELD(fallback),
 		FIELD(replaces_stock));
-	seal_keys_print(&t->meant, &v);
+	seal_keys_encode(&t->meant, &v);
 	assert_ok(seal_keys_parse(buf_bytes(&t->meant), &w));
-	assert_true(peer_id_eq(&v.of, &w.of) && v.is_wish == w.is_wish && v.count == w.count);
+	assert_true(peer_id_eq(&v.of, &w.of) && v.is_request == w.is_request && v.count == w.count);
 	assert_memory_equal(v.keys, w.keys, sizeof(v.keys));
 	assert_true(v.has_fallback == w.has_fallback && v.replaces_stock == w.replaces_stock);
 	assert_memory_equal(&v.fallback, &w.fallback, sizeof(v.fallback));
-	seal_keys_print(&t->read, &w);
+	seal_keys_encode(&t->read, &w);
 }
 
 static void message(struct rng *rng, struct texts *t)
@@ -203,7 +203,7 @@ static void message(struct rng *rng, struct texts *t)
 		FIELD(created_ms), FIELD(expires_ms), FIELD(has_group), FIELD(group), FIELD(is_reply),
 		FIELD(in_reply_to), FIELD(wants_receipt), FIELD(read), LOCAL_FIELD(is_signed),
 		LOCAL_FIELD(before_signature), LOCAL_FIELD(proof), LOCAL_FIELD(sig));
-	assert_ok(message_print(&t->meant, &v));
+	assert_ok(message_encode(&t->meant, &v));
 	assert_ok(message_parse(buf_bytes(&t->meant), &w));
 	assert_true(message_id_eq(&v.id, &w.id) && peer_id_eq(&v.from, &w.from) && peer_id_eq(&v.to, &w.to));
 	assert_true(v.created_ms == w.created_ms && v.expires_ms == w.expires_ms && v.wants_receipt == w.wants_receipt);
@@ -213,7 +213,7 @@ static void message(struct rng *rng, struct texts *t)
 	assert_bytes(v.type, w.type);
 	assert_bytes(v.body, w.body);
 	assert_bytes(v.read, w.read);
-	assert_ok(message_print(&t->read, &w));
+	assert_ok(message_encode(&t->read, &w));
 }
 
 #define KINDS(X) X(message) X(offer) X(want) X(part) X(code) X(contact) X(group) X(held_parcel) X(keys_to_seal)

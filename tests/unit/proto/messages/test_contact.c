@@ -64,7 +64,7 @@ static void what_is_kept_comes_back(void **state)
 	struct buf raw = BUF_INIT;
 
 	(void)state;
-	assert_ok(contact_print(&raw, &c));
+	assert_ok(contact_encode(&raw, &c));
 	assert_ok(contact_parse(buf_bytes(&raw), &back));
 	assert_true(peer_id_eq(&back.peer, &c.peer) && back.is_blocked && !back.is_removed && back.is_verified);
 	assert_bytes(back.name, c.name);
@@ -76,10 +76,10 @@ static void what_is_kept_comes_back(void **state)
 	buf_reset(&raw);
 	memset(long_notes, 'x', sizeof(long_notes));
 	c.notes = bytes_of(long_notes, sizeof(long_notes));
-	assert_int_equal(contact_print(&raw, &c), P2P_ERR_INVALID);
+	assert_int_equal(contact_encode(&raw, &c), P2P_ERR_INVALID);
 	c = bob_at(text);
 	c.name = BYTES_LIT("@all");
-	assert_int_equal(contact_print(&raw, &c), P2P_ERR_INVALID);
+	assert_int_equal(contact_encode(&raw, &c), P2P_ERR_INVALID);
 	assert_int_equal(raw.len, 0);
 	buf_deinit(&raw);
 }
@@ -98,7 +98,7 @@ static void a_peer_id_alone_is_an_address(void **state)
 	(void)snprintf(text, sizeof(text), "/p2p/%s", id);
 	c.address = bytes_str(text);
 	c.name = BYTES_LIT("Иван");
-	assert_ok(contact_print(&raw, &c));
+	assert_ok(contact_encode(&raw, &c));
 	assert_ok(contact_parse(buf_bytes(&raw), &back));
 	assert_true(peer_id_eq(&back.peer, &bob));
 	assert_bytes(back.name, c.name);
@@ -159,12 +159,12 @@ static void one_is_found_by_any_of_its_texts(void **state)
 	struct contact c = bob_at(text);
 
 	(void)state;
-	assert_true(contact_has(&c, BYTES_LIT("BO")));
-	assert_true(contact_has(&c, BYTES_LIT("bob.EXAMPLE")));
-	assert_true(contact_has(&c, BYTES_LIT("12d3koow")));
-	assert_true(contact_has(&c, BYTES_LIT("mondays")));
-	assert_true(contact_has(&c, BYTES_NONE));
-	assert_false(contact_has(&c, BYTES_LIT("tuesday")));
+	assert_true(contact_matches(&c, BYTES_LIT("BO")));
+	assert_true(contact_matches(&c, BYTES_LIT("bob.EXAMPLE")));
+	assert_true(contact_matches(&c, BYTES_LIT("12d3koow")));
+	assert_true(contact_matches(&c, BYTES_LIT("mondays")));
+	assert_true(contact_matches(&c, BYTES_NONE));
+	assert_false(contact_matches(&c, BYTES_LIT("tuesday")));
 }
 
 /* Calculated with Python's hashlib: blake2b(id, digest_size=16). The words must never change: the other side may be of

@@ -17,14 +17,14 @@ static void a_kept_file_tells_its_size(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-		assert_ok(file_kept_size(sizes[i] + file_pieces(sizes[i]) * sizeof(struct file_hash), &back));
+		assert_ok(file_size_from_spooled(sizes[i] + file_pieces(sizes[i]) * sizeof(struct file_hash), &back));
 		assert_int_equal(back, sizes[i]);
 	}
 	/* A list and nothing that it could be of; more than there may be. */
-	assert_int_equal(file_kept_size(sizeof(struct file_hash), &back), P2P_ERR_INVALID);
-	assert_int_equal(file_kept_size(7, &back), P2P_ERR_INVALID);
-	assert_int_equal(file_kept_size(UINT64_MAX / 2, &back), P2P_ERR_INVALID);
-	assert_int_equal(file_kept_size(UINT64_MAX, &back), P2P_ERR_INVALID);
+	assert_int_equal(file_size_from_spooled(sizeof(struct file_hash), &back), P2P_ERR_INVALID);
+	assert_int_equal(file_size_from_spooled(7, &back), P2P_ERR_INVALID);
+	assert_int_equal(file_size_from_spooled(UINT64_MAX / 2, &back), P2P_ERR_INVALID);
+	assert_int_equal(file_size_from_spooled(UINT64_MAX, &back), P2P_ERR_INVALID);
 }
 
 static void pieces_are_all_alike_but_the_last(void **state)
@@ -87,44 +87,44 @@ static void what_is_no_offer_is_refused(void **state)
 
 static void what_is_wanted_and_given_is_understood(void **state)
 {
-	struct file_want w = {.number = FILE_PIECES_MAX, .may_pass_on = true, .has = FILE_PIECES_MAX, .there = 3}, w2;
-	struct file_part p = {.number = 7, .data = BYTES_LIT("abc")}, p2;
+	struct file_request w = {.number = FILE_PIECES_MAX, .allows_referral = true, .has = FILE_PIECES_MAX, .there = 3}, w2;
+	struct file_response p = {.number = 7, .data = BYTES_LIT("abc")}, p2;
 	struct buf raw = BUF_INIT, whole = BUF_INIT;
 
 	(void)state;
 	memset(w.root.at, 9, sizeof(w.root.at));
-	file_want_print(&raw, &w);
-	assert_true(raw.len <= FILE_WANT_MAX);
-	assert_ok(file_want_parse(buf_bytes(&raw), &w2));
+	file_request_encode(&raw, &w);
+	assert_true(raw.len <= FILE_REQUEST_MAX);
+	assert_ok(file_request_parse(buf_bytes(&raw), &w2));
 	assert_true(file_hash_eq(&w.root, &w2.root) && w2.number == w.number);
-	assert_true(w2.may_pass_on && w2.has == w.has && w2.there == 3);
-	assert_int_equal(file_want_parse(bytes_head(buf_bytes(&raw), 20), &w2), P2P_ERR_INVALID);
+	assert_true(w2.allows_referral && w2.has == w.has && w2.there == 3);
+	assert_int_equal(file_request_parse(bytes_head(buf_bytes(&raw), 20), &w2), P2P_ERR_INVALID);
 	buf_reset(&raw);
-	file_part_print(&raw, &p);
-	assert_ok(file_part_parse(buf_bytes(&raw), &p2));
+	file_response_encode(&raw, &p);
+	assert_ok(file_response_parse(buf_bytes(&raw), &p2));
 	assert_bytes(p2.data, p.data);
 	assert_false(p2.is_gone);
 	frames_put(&whole, buf_bytes(&raw));
 	buf_reset(&raw);
-	file_part_head(&raw, p.number, p.data.len);
+	file_response_encode_header(&raw, p.number, p.data.len);
 	(void)buf_put(&raw, p.data);
 	assert_bytes(buf_bytes(&raw), buf_bytes(&whole));
 	buf_deinit(&whole);
 	buf_reset(&raw);
 	assert_ok(peer_id_parse(BYTES_LIT("12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"), &p.ask));
-	file_part_print(&raw, &p);
-	assert_ok(file_part_parse(buf_bytes(&raw), &p2));
+	file_response_encode(&raw, &p);
+	assert_ok(file_response_parse(buf_bytes(&raw), &p2));
 	assert_true(peer_id_eq(&p2.ask, &p.ask) && p2.data.len == 0);
 	buf_reset(&raw);
 	p.is_gone = true;
-	file_part_print(&raw, &p);
-	assert_ok(file_part_parse(buf_bytes(&raw), &p2));
+	file_response_encode(&raw, &p);
+	assert_ok(file_response_parse(buf_bytes(&raw), &p2));
 	assert_true(p2.is_gone && p2.data.len == 0);
-	assert_int_equal(file_want_parse(BYTES_NONE, &w2), P2P_ERR_INVALID);
+	assert_int_equal(file_request_parse(BYTES_NONE, &w2), P2P_ERR_INVALID);
 	buf_reset(&raw);
 	w.has_code = true;
-	file_want_print(&raw, &w);
-	assert_ok(file_want_parse(buf_bytes(&raw), &w2));
+	file_request_encode(&raw, &w);
+	assert_ok(file_request_parse(buf_bytes(&raw), &w2));
 	assert_true(w2.has_code && file_hash_eq(&w.root, &w2.root));
 	buf_deinit(&raw);
 }

@@ -38,7 +38,7 @@ static void what_people_make_of_it_is_understood(void **state)
 		for (size_t i = 0; i < sizeof(text); i++)
 			typed[i] = text[i] == '-' ? ' ' : text[i] == '0' ? 'O' : text[i] == '1' ? 'l' : (char)toupper(text[i]);
 		assert_ok(file_code_parse(bytes_str(typed), &back));
-		assert_true(memcmp(back.secret, c.secret, sizeof(c.secret)) == 0 && file_code_is_of(&back, &holder));
+		assert_true(memcmp(back.secret, c.secret, sizeof(c.secret)) == 0 && file_code_matches_node(&back, &holder));
 	}
 }
 

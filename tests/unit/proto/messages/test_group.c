@@ -20,7 +20,7 @@ static struct buf printed(const struct group_list *g, uint8_t signer)
 	struct key_pair key = person(signer);
 	struct buf raw = BUF_INIT;
 
-	group_print(&raw, g, &key);
+	group_encode(&raw, g, &key);
 	return raw;
 }
 

@@ -29,7 +29,7 @@ static void says_what_was_said(void **state)
 	(void)state;
 	m.is_reply = true;
 	memset(m.in_reply_to.at, 7, sizeof(m.in_reply_to.at));
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	assert_ok(message_parse(buf_bytes(&raw), &back));
 	assert_true(message_id_eq(&m.id, &back.id) && message_id_eq(&m.in_reply_to, &back.in_reply_to) && back.is_reply);
 	assert_true(peer_id_eq(&m.from, &back.from) && peer_id_eq(&m.to, &back.to));
@@ -59,7 +59,7 @@ static void reads_what_protobuf_wrote(void **state)
 	assert_ok(message_parse(buf_bytes(&raw), &m));
 	assert_bytes(m.body, BYTES_LIT("{\"v\":1}"));
 	again = sample();
-	assert_ok(message_print(&ours, &again));
+	assert_ok(message_encode(&ours, &again));
 	assert_bytes(buf_bytes(&ours), buf_bytes(&raw));
 	buf_deinit(&raw);
 	buf_deinit(&ours);
@@ -86,7 +86,7 @@ static void refuses_what_is_out_of_range(void **state)
 		char what[8];
 
 		(void)snprintf(what, sizeof(what), "%zu", i);
-		assert_that(message_print(&raw, &bad[i]) == P2P_ERR_INVALID && raw.len == 0, what);
+		assert_that(message_encode(&raw, &bad[i]) == P2P_ERR_INVALID && raw.len == 0, what);
 	}
 	assert_err(message_parse(BYTES_NONE, &ok), P2P_ERR_INVALID);
 	buf_deinit(&raw);
@@ -100,10 +100,10 @@ static void a_body_has_an_end(void **state)
 
 	(void)state;
 	m.body = bytes_of(large, MESSAGE_BODY_MAX);
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	buf_reset(&raw);
 	m.body.len++;
-	assert_err(message_print(&raw, &m), P2P_ERR_TOO_LARGE);
+	assert_err(message_encode(&raw, &m), P2P_ERR_TOO_LARGE);
 	buf_deinit(&raw);
 }
 
@@ -129,30 +129,30 @@ static void ids_sort_by_time_and_read_back(void **state)
 
 static void answers_say_what_became_of_each(void **state)
 {
-	struct message_verdict said[3] = {{.refusal = MESSAGE_NONE}, {.refusal = MESSAGE_FULL}, {.refusal = MESSAGE_DENIED}};
-	static struct message_verdict back[MESSAGE_VERDICTS_MAX];
+	struct message_ack said[3] = {{.refusal = MESSAGE_NONE}, {.refusal = MESSAGE_FULL}, {.refusal = MESSAGE_DENIED}};
+	static struct message_ack back[MESSAGE_ACKS_MAX];
 	struct buf raw = BUF_INIT, theirs = BUF_INIT;
 	size_t count;
 
 	(void)state;
 	for (uint8_t i = 0; i < 3; i++)
 		memset(said[i].id.at, i + 1, sizeof(said[i].id.at));
-	assert_ok(message_answer_print(&raw, said, 3));
-	assert_ok(message_answer_parse(buf_bytes(&raw), back, &count));
+	assert_ok(message_encode_acks(&raw, said, 3));
+	assert_ok(message_parse_acks(buf_bytes(&raw), back, &count));
 	assert_int_equal(count, 3);
 	for (size_t i = 0; i < 3; i++)
 		assert_true(message_id_eq(&said[i].id, &back[i].id) && said[i].refusal == back[i].refusal);
 	/* As protobuf's own encoder writes it. */
 	buf_reset(&raw);
 	said[0].refusal = MESSAGE_NONE;
-	assert_ok(message_answer_print(&raw, said, 2));
+	assert_ok(message_encode_acks(&raw, said, 2));
 	assert_ok(text_unhex(&theirs, BYTES_LIT("0a1001010101010101010101010101010101"
 						"12140a10020202020202020202020202020202021001")));
 	assert_bytes(buf_bytes(&raw), buf_bytes(&theirs));
 	buf_deinit(&theirs);
 	/* A reason of the future: it is refused, whatever that means. */
 	raw.data[raw.len - 1] = 99;
-	assert_ok(message_answer_parse(buf_bytes(&raw), back, &count));
+	assert_ok(message_parse_acks(buf_bytes(&raw), back, &count));
 	assert_int_equal(back[1].refusal, MESSAGE_INVALID);
 	buf_deinit(&raw);
 }
@@ -169,7 +169,7 @@ static void a_signature_covers_all_and_nothing_follows_it(void **state)
 	size_t body;
 
 	(void)state;
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	body = raw.len - 18;
 	assert_ok(message_parse(buf_bytes(&raw), &back));
 	assert_err(message_verify(&back, &said), P2P_ERR_INVALID);
@@ -185,7 +185,7 @@ static void a_signature_covers_all_and_nothing_follows_it(void **state)
 	assert_err(message_parse(buf_bytes(&raw), &back), P2P_ERR_INVALID);
 	/* With somebody else's proof. */
 	buf_reset(&raw);
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	assert_ok(message_sign(&raw, &other, &proof));
 	assert_ok(message_parse(buf_bytes(&raw), &back));
 	assert_err(message_verify(&back, &said), P2P_ERR_SIGNATURE);

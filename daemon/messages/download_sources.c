@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* files_from.c: who gives the pieces of a file that comes. All questions go to its sender first, who answers with the piece,
+/* download_sources.c: who gives the pieces of a file that comes. All questions go to its sender first, who answers with the piece,
  * or with another receiver that has it: so ten receivers cost the sender little more than one. What another one does not give
  * is the sender's to give. */
-#include "daemon/messages/files_coming.h"
+#include "daemon/messages/download.h"
 #include "proto/base/err.h"
 #include "proto/base/rng.h"
 #include "proto/p2pos/protocols.h"
@@ -18,7 +18,7 @@ static bool is_sender(const struct source *x)
 
 void source_close(struct source *x)
 {
-	struct coming *c = x->c;
+	struct download *c = x->c;
 
 	if (x->s)
 		stream_reset(x->s);
@@ -38,16 +38,16 @@ void source_close(struct source *x)
 		c->is_list_asked = false;
 }
 
-void sources_close(struct coming *c)
+void sources_close(struct download *c)
 {
-	for (size_t i = 0; i < COMING_SOURCES_MAX; i++)
+	for (size_t i = 0; i < DOWNLOAD_SOURCES_MAX; i++)
 		if (c->sources[i].c)
 			source_close(&c->sources[i]);
 }
 
-void source_exclude(struct coming *c, const struct peer_id *peer)
+void source_exclude(struct download *c, const struct peer_id *peer)
 {
-	for (size_t i = 1; i < COMING_SOURCES_MAX; i++)
+	for (size_t i = 1; i < DOWNLOAD_SOURCES_MAX; i++)
 		if (c->sources[i].c && peer_id_eq(&c->sources[i].peer, peer)) {
 			c->sources[i].is_out = true;
 			source_close(&c->sources[i]);
@@ -57,24 +57,24 @@ void source_exclude(struct coming *c, const struct peer_id *peer)
 /* Another one is not asked again, its sender a little later. */
 static void lose(struct source *x, int err)
 {
-	struct coming *c = x->c;
+	struct download *c = x->c;
 
 	if (is_sender(x)) {
-		coming_fail(c, err);
+		download_retry_later(c, err);
 		return;
 	}
 	x->is_out = true;
 	source_close(x);
-	coming_go_on(c);
+	download_continue(c);
 }
 
 /* ---- questions ---- */
 
-static void ask(struct source *x, const struct file_want *w)
+static void ask(struct source *x, const struct file_request *w)
 {
 	struct buf frame = BUF_INIT;
 
-	file_want_print(&frame, w);
+	file_request_encode(&frame, w);
 	frames_put(&x->out.data, buf_bytes(&frame));
 	buf_deinit(&frame);
 	if (x->asked++ == 0)
@@ -84,11 +84,11 @@ static void ask(struct source *x, const struct file_want *w)
 
 static void ask_piece(struct source *x, uint32_t i)
 {
-	struct coming *c = x->c;
-	struct file_want w = {.root = c->offer.root, .number = i + 1};
+	struct download *c = x->c;
+	struct file_request w = {.root = c->offer.root, .number = i + 1};
 
 	if (is_sender(x)) {
-		w.may_pass_on = !c->pieces[i].is_for_sender;
+		w.allows_referral = !c->pieces[i].is_for_sender;
 		w.has = c->news;
 		w.there = c->there;
 		c->news = 0;
@@ -102,11 +102,11 @@ static void ask_piece(struct source *x, uint32_t i)
 static int source_open(struct source *x);
 
 /* The one of `peer`; else one that nobody uses, or that has nothing to do. NULL: there is none, or it is not asked again. */
-static struct source *source_of(struct coming *c, const struct peer_id *peer)
+static struct source *source_of(struct download *c, const struct peer_id *peer)
 {
 	struct source *idle = NULL;
 
-	for (size_t k = 1; k < COMING_SOURCES_MAX; k++) {
+	for (size_t k = 1; k < DOWNLOAD_SOURCES_MAX; k++) {
 		struct source *x = &c->sources[k];
 
 		if (x->c && peer_id_eq(&x->peer, peer))
@@ -114,7 +114,7 @@ static struct source *source_of(struct coming *c, const struct peer_id *peer)
 		if (!x->c || (!idle && !x->is_out && !x->asked))
 			idle = x;
 	}
-	if (!idle || peer_id_eq(peer, coming_sender(c)))
+	if (!idle || peer_id_eq(peer, download_sender(c)))
 		return NULL;
 	if (idle->c)
 		source_close(idle);
@@ -124,7 +124,7 @@ static struct source *source_of(struct coming *c, const struct peer_id *peer)
 }
 
 /* Its sender says that `peer` has it. */
-static void pass_on(struct coming *c, uint32_t i, const struct peer_id *peer)
+static void pass_on(struct download *c, uint32_t i, const struct peer_id *peer)
 {
 	struct source *x = source_of(c, peer);
 
@@ -137,13 +137,13 @@ static void pass_on(struct coming *c, uint32_t i, const struct peer_id *peer)
 /* ---- answers ---- */
 
 /* P2P_ERR_CLOSED: all of the file is refused, and nothing is left of it. Another error: `x` is of no use. */
-static int take(struct source *x, const struct file_part *p)
+static int take(struct source *x, const struct file_response *p)
 {
-	struct coming *c = x->c;
+	struct download *c = x->c;
 	uint32_t i = p->number - 1;
 
 	if (p->is_gone && is_sender(x)) {
-		coming_refuse(c, "the sender no longer has it");
+		download_refuse(c, "the sender no longer has it");
 		return P2P_ERR_CLOSED;
 	}
 	if (p->is_gone)
@@ -152,9 +152,9 @@ static int take(struct source *x, const struct file_part *p)
 		if (!is_sender(x) || c->has_list || !c->is_list_asked)
 			return P2P_ERR_PROTOCOL;
 		x->asked--;
-		if (coming_take_list(c, p->data))
+		if (download_set_hashes(c, p->data))
 			return 0;
-		coming_refuse(c, "the received data does not match the offer");
+		download_refuse(c, "the received data does not match the offer");
 		return P2P_ERR_CLOSED;
 	}
 	if (i >= c->count || c->pieces[i].state != ASKED || &c->sources[c->pieces[i].by] != x)
@@ -167,7 +167,7 @@ static int take(struct source *x, const struct file_part *p)
 		c->on_way--;
 		pass_on(c, i, &p->ask);
 	} else {
-		coming_take_piece(x, i, p->data);
+		download_write_piece(x, i, p->data);
 	}
 	return 0;
 }
@@ -175,14 +175,14 @@ static int take(struct source *x, const struct file_part *p)
 static void on_data(struct stream *s, struct bytes in)
 {
 	struct source *x = stream_user(s);
-	struct coming *c = x->c;
-	struct file_part part;
+	struct download *c = x->c;
+	struct file_response part;
 	struct bytes frame;
 	int err;
 
 	frames_feed(&x->in, in);
 	while ((err = frames_next(&x->in, &frame)) == 0) {
-		err = file_part_parse(frame, &part);
+		err = file_response_parse(frame, &part);
 		if (!err)
 			err = take(x, &part);
 		if (err == P2P_ERR_CLOSED)
@@ -196,7 +196,7 @@ static void on_data(struct stream *s, struct bytes in)
 	}
 	stream_set_deadline(s,
 		x->asked ? mono_add_ms(loop_now(c->f->o.loop), is_sender(x) ? ANSWER_MS : OTHER_MS) : MONO_NEVER);
-	coming_go_on(c);
+	download_continue(c);
 }
 
 static void on_room(struct stream *s)
@@ -228,10 +228,10 @@ static int source_open(struct source *x)
 		.on_data = on_data, .on_end = on_end, .on_room = on_room, .on_gone = on_gone};
 	struct files *f = x->c->f;
 	/* Who may offer a file gives it, too; others are members. */
-	uint64_t conn = is_sender(x) ? swarm_find(f->o.swarm, &x->peer) : files_reaches(f, &x->peer);
+	uint64_t conn = is_sender(x) ? swarm_find(f->o.swarm, &x->peer) : files_find_member_conn(f, &x->peer);
 	int err = conn ? stream_open(f->o.streams, conn, PROTOCOL_FILE, &handler, x, MONO_NEVER, &x->s) : P2P_ERR_CLOSED;
 
-	frames_init(&x->in, FILE_PART_MAX);
+	frames_init(&x->in, FILE_RESPONSE_MAX);
 	if (err)
 		x->s = NULL;
 	return err;
@@ -239,9 +239,9 @@ static int source_open(struct source *x)
 
 /* ---- what is next ---- */
 
-static bool pick(struct coming *c, uint32_t *ret)
+static bool pick(struct download *c, uint32_t *ret)
 {
-	if (c->there + c->on_way == c->count || c->on_way == COMING_AT_ONCE)
+	if (c->there + c->on_way == c->count || c->on_way == DOWNLOAD_WINDOW)
 		return false;
 	if (c->in_a_row++ % IN_A_ROW == 0)
 		c->next = (uint32_t)rng_below(swarm_rng(c->f->o.swarm), c->count);
@@ -251,7 +251,7 @@ static bool pick(struct coming *c, uint32_t *ret)
 	return true;
 }
 
-void sources_ask(struct coming *c)
+void sources_request_pieces(struct download *c)
 {
 	struct source *sender = c->sources;
 	struct files *f = c->f;
@@ -261,20 +261,20 @@ void sources_ask(struct coming *c)
 		int err = 0;
 
 		if (!swarm_find(f->o.swarm, &sender->peer)) { /* others take its place; it goes on where it was when its sender is back */
-			coming_end(c);
-			files_look(f);
+			download_close(c);
+			files_process_offers(f);
 			return;
 		}
 		if (!sender->s)
 			err = source_open(sender);
 		if (err) {
-			coming_fail(c, err);
+			download_retry_later(c, err);
 			return;
 		}
 		if (c->has_list)
 			ask_piece(sender, i);
 		else
-			ask(sender, &(struct file_want){.root = c->offer.root, .number = FILE_LIST});
+			ask(sender, &(struct file_request){.root = c->offer.root, .number = FILE_LIST});
 		c->is_list_asked = true;
 	}
 }

@@ -2,7 +2,7 @@
 /* What a member is told of messages that others keep: whatever stands there opens nothing, and keys of others are signed by
  * them. The first byte chooses. */
 #include "proto/base/err.h"
-#include "proto/messages/parcel.h"
+#include "proto/messages/sealed_message.h"
 #include "proto/messages/summary.h"
 #include "tests/fuzz/check.h"
 
@@ -14,10 +14,10 @@ static void check_hold(struct bytes in)
 	struct peer_id to, back;
 	struct bytes inner, same;
 
-	if (parcel_hold_parse(in, &to, &inner))
+	if (sealed_parse_hold(in, &to, &inner))
 		return;
-	parcel_hold_print(&again, &to, inner);
-	CHECK(parcel_hold_parse(buf_bytes(&again), &back, &same) == 0 && peer_id_eq(&to, &back) && bytes_eq(inner, same));
+	sealed_encode_hold(&again, &to, inner);
+	CHECK(sealed_parse_hold(buf_bytes(&again), &back, &same) == 0 && peer_id_eq(&to, &back) && bytes_eq(inner, same));
 	buf_deinit(&again);
 }
 
@@ -26,7 +26,7 @@ static void check_keys(struct bytes in)
 	static struct seal_keys k;
 
 	if (seal_keys_parse(in, &k) == 0)
-		CHECK(k.count <= PARCEL_KEYS_MAX && !peer_id_is_none(&k.of));
+		CHECK(k.count <= SEALED_KEYS_MAX && !peer_id_is_none(&k.of));
 }
 
 static void check_open(struct bytes in)
@@ -37,9 +37,9 @@ static void check_open(struct bytes in)
 	struct key_pair self;
 
 	key_from_seed(seed, &self);
-	if (parcel_key(in, &secret.key))
-		CHECK(parcel_open(&out, in, &secret, &self, NULL) != 0);
-	CHECK(parcel_open(&out, in, NULL, &self, NULL) != 0);
+	if (sealed_get_key(in, &secret.key))
+		CHECK(sealed_message_open(&out, in, &secret, &self, NULL) != 0);
+	CHECK(sealed_message_open(&out, in, NULL, &self, NULL) != 0);
 	CHECK(out.len == 0);
 	buf_deinit(&out);
 }

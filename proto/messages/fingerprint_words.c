@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* words.c: a word for each byte, to be read aloud and told apart on a bad line: no two begin alike, none becomes another
+/* fingerprint_words.c: a word for each byte, to be read aloud and told apart on a bad line: no two begin alike, none becomes another
  * by two letters. Neither a word nor its place may ever change: both sides of a call have to say the same. */
 #include "proto/messages/contact.h"
 

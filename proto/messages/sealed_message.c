@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/messages/parcel.h"
+#include "proto/messages/sealed_message.h"
 
 #include <sodium.h>
 
@@ -7,12 +7,12 @@
 #include "proto/keys/pb.h"
 
 enum { SEALED_KEY = 1, SEALED_BOX };
-enum { LETTER_MESSAGE = 1, LETTER_SIG, LETTER_PREVIOUS, LETTER_PREVIOUS_EXPIRES };
+enum { PAYLOAD_MESSAGE = 1, PAYLOAD_SIG, PAYLOAD_PREVIOUS, PAYLOAD_PREVIOUS_EXPIRES };
 enum { HOLD_TO = 1, HOLD_SEALED };
-enum { KEYS_OF = 1, KEYS_OFFER, KEYS_IS_WISH, KEYS_FALLBACK, KEYS_REPLACES_STOCK };
+enum { KEYS_OF = 1, KEYS_OFFER, KEYS_IS_REQUEST, KEYS_FALLBACK, KEYS_REPLACES_STOCK };
 enum { OFFER_KEY = 1, OFFER_SIG };
 
-void seal_secret_make(struct rng *rng, struct seal_secret *ret)
+void seal_secret_generate(struct rng *rng, struct seal_secret *ret)
 {
 	rng_fill(rng, ret->secret, sizeof(ret->secret));
 	(void)crypto_scalarmult_base(ret->key.at, ret->secret); /* cannot fail */
@@ -30,8 +30,8 @@ static int identity_key(const struct peer_id *peer, struct seal_key *ret)
 	return err;
 }
 
-int parcel_print(struct buf *out, struct bytes message, const struct key_pair *sender, const struct peer_id *to,
-	const struct seal_key *key, const struct parcel_order *order)
+int sealed_message_encode(struct buf *out, struct bytes message, const struct key_pair *sender, const struct peer_id *to,
+	const struct seal_key *key, const struct sealed_order *order)
 {
 	struct buf letter = BUF_INIT, box = BUF_INIT;
 	struct signature sig;
@@ -41,11 +41,11 @@ int parcel_print(struct buf *out, struct bytes message, const struct key_pair *s
 	if (err)
 		return err;
 	signature_make_as(sender, "p2pos-sealed|", message, &sig);
-	(void)pb_put_bytes(&letter, LETTER_MESSAGE, message); /* no maximum, cannot fail */
-	(void)pb_put_bytes(&letter, LETTER_SIG, bytes_of(sig.at, sizeof(sig.at)));
+	(void)pb_put_bytes(&letter, PAYLOAD_MESSAGE, message); /* no maximum, cannot fail */
+	(void)pb_put_bytes(&letter, PAYLOAD_SIG, bytes_of(sig.at, sizeof(sig.at)));
 	if (order && order->expires_ms) {
-		(void)pb_put_bytes(&letter, LETTER_PREVIOUS, bytes_of(order->previous.at, sizeof(order->previous.at)));
-		(void)pb_put_uint(&letter, LETTER_PREVIOUS_EXPIRES, (uint64_t)order->expires_ms);
+		(void)pb_put_bytes(&letter, PAYLOAD_PREVIOUS, bytes_of(order->previous.at, sizeof(order->previous.at)));
+		(void)pb_put_uint(&letter, PAYLOAD_PREVIOUS_EXPIRES, (uint64_t)order->expires_ms);
 	}
 	if (letter.len + crypto_box_SEALBYTES + 128 > MESSAGE_BODY_MAX)
 		err = P2P_ERR_TOO_LARGE;
@@ -77,7 +77,7 @@ static int two_fields(struct bytes raw, unsigned first, struct bytes *ret_first,
 	return pb.err ? P2P_ERR_INVALID : 0;
 }
 
-bool parcel_key(struct bytes sealed, struct seal_key *ret)
+bool sealed_get_key(struct bytes sealed, struct seal_key *ret)
 {
 	struct bytes key, box;
 
@@ -109,25 +109,25 @@ static int unseal(struct buf *letter, struct bytes box, const struct seal_secret
 	return err;
 }
 
-static struct parcel_order parse_order(struct bytes letter)
+static struct sealed_order parse_order(struct bytes letter)
 {
 	struct pb_reader pb = pb_begin(letter);
-	struct parcel_order order = {0};
+	struct sealed_order order = {0};
 	bool has_previous = false;
 	struct pb_field f;
 
 	while (pb_next(&pb, &f))
-		if (pb_is(&f, LETTER_PREVIOUS, PB_BYTES) && f.data.len == sizeof(order.previous.at)) {
+		if (pb_is(&f, PAYLOAD_PREVIOUS, PB_BYTES) && f.data.len == sizeof(order.previous.at)) {
 			memcpy(order.previous.at, f.data.at, f.data.len);
 			has_previous = true;
-		} else if (pb_is(&f, LETTER_PREVIOUS_EXPIRES, PB_VARINT) && f.value <= INT64_MAX) {
+		} else if (pb_is(&f, PAYLOAD_PREVIOUS_EXPIRES, PB_VARINT) && f.value <= INT64_MAX) {
 			order.expires_ms = (int64_t)f.value;
 		}
-	return has_previous ? order : (struct parcel_order){0};
+	return has_previous ? order : (struct sealed_order){0};
 }
 
-int parcel_open(struct buf *out, struct bytes sealed, const struct seal_secret *secret, const struct key_pair *identity,
-	struct parcel_order *ret_order)
+int sealed_message_open(struct buf *out, struct bytes sealed, const struct seal_secret *secret, const struct key_pair *identity,
+	struct sealed_order *ret_order)
 {
 	struct bytes key, box, message, sig;
 	struct buf letter = BUF_INIT;
@@ -137,7 +137,7 @@ int parcel_open(struct buf *out, struct bytes sealed, const struct seal_secret *
 	if (!err)
 		err = unseal(&letter, box, secret, identity);
 	if (!err)
-		err = two_fields(buf_bytes(&letter), LETTER_MESSAGE, &message, LETTER_SIG, &sig);
+		err = two_fields(buf_bytes(&letter), PAYLOAD_MESSAGE, &message, PAYLOAD_SIG, &sig);
 	if (!err && message_parse(message, &m))
 		err = P2P_ERR_INVALID;
 	if (!err)
@@ -152,13 +152,13 @@ int parcel_open(struct buf *out, struct bytes sealed, const struct seal_secret *
 
 /* ---- what a keeper is told ---- */
 
-void parcel_hold_print(struct buf *out, const struct peer_id *to, struct bytes sealed)
+void sealed_encode_hold(struct buf *out, const struct peer_id *to, struct bytes sealed)
 {
 	(void)pb_put_bytes(out, HOLD_TO, peer_id_bytes(to)); /* no maximum, cannot fail */
 	(void)pb_put_bytes(out, HOLD_SEALED, sealed);
 }
 
-int parcel_hold_parse(struct bytes raw, struct peer_id *ret_to, struct bytes *ret)
+int sealed_parse_hold(struct bytes raw, struct peer_id *ret_to, struct bytes *ret)
 {
 	struct bytes to;
 	int err = two_fields(raw, HOLD_TO, &to, HOLD_SEALED, ret);
@@ -171,7 +171,7 @@ int parcel_hold_parse(struct bytes raw, struct peer_id *ret_to, struct bytes *re
 #define FALLBACK_LABEL "p2pos-fallback-key|"
 
 static void sign_key(const struct key_pair *owner, const char *label, const struct seal_key *key,
-	struct seal_offer *ret)
+	struct signed_prekey *ret)
 {
 	struct signature sig;
 
@@ -180,23 +180,23 @@ static void sign_key(const struct key_pair *owner, const char *label, const stru
 	memcpy(ret->sig, sig.at, sizeof(ret->sig));
 }
 
-static int verify_key(const struct peer_id *owner, const char *label, const struct seal_offer *offer)
+static int verify_key(const struct peer_id *owner, const char *label, const struct signed_prekey *offer)
 {
 	return signature_verify_as(owner, label, bytes_of(offer->key.at, sizeof(offer->key.at)),
 		bytes_of(offer->sig, sizeof(offer->sig)));
 }
 
-void seal_offer_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret)
+void seal_sign_one_time_key(const struct key_pair *owner, const struct seal_key *key, struct signed_prekey *ret)
 {
 	sign_key(owner, ONE_TIME_LABEL, key, ret);
 }
 
-void seal_fallback_make(const struct key_pair *owner, const struct seal_key *key, struct seal_offer *ret)
+void seal_sign_fallback_key(const struct key_pair *owner, const struct seal_key *key, struct signed_prekey *ret)
 {
 	sign_key(owner, FALLBACK_LABEL, key, ret);
 }
 
-static void encode_offer(struct buf *out, unsigned field, const struct seal_offer *from)
+static void encode_offer(struct buf *out, unsigned field, const struct signed_prekey *from)
 {
 	struct buf offer = BUF_INIT;
 
@@ -206,11 +206,11 @@ static void encode_offer(struct buf *out, unsigned field, const struct seal_offe
 	buf_deinit(&offer);
 }
 
-void seal_keys_print(struct buf *out, const struct seal_keys *k)
+void seal_keys_encode(struct buf *out, const struct seal_keys *k)
 {
 	(void)pb_put_bytes(out, KEYS_OF, peer_id_bytes(&k->of)); /* no maximum, cannot fail */
-	if (k->is_wish)
-		(void)pb_put_uint(out, KEYS_IS_WISH, 1);
+	if (k->is_request)
+		(void)pb_put_uint(out, KEYS_IS_REQUEST, 1);
 	for (size_t i = 0; i < k->count; i++)
 		encode_offer(out, KEYS_OFFER, &k->keys[i]);
 	if (k->has_fallback)
@@ -219,7 +219,7 @@ void seal_keys_print(struct buf *out, const struct seal_keys *k)
 		(void)pb_put_uint(out, KEYS_REPLACES_STOCK, 1);
 }
 
-static int parse_offer(struct bytes raw, struct seal_offer *ret)
+static int parse_offer(struct bytes raw, struct signed_prekey *ret)
 {
 	struct bytes key, sig;
 
@@ -233,7 +233,7 @@ static int parse_offer(struct bytes raw, struct seal_offer *ret)
 
 static int take_offer(struct bytes raw, struct seal_keys *k)
 {
-	return k->count == PARCEL_KEYS_MAX ? P2P_ERR_INVALID : parse_offer(raw, &k->keys[k->count++]);
+	return k->count == SEALED_KEYS_MAX ? P2P_ERR_INVALID : parse_offer(raw, &k->keys[k->count++]);
 }
 
 static int parse_fallback(struct bytes raw, struct seal_keys *k)
@@ -252,8 +252,8 @@ int seal_keys_parse(struct bytes raw, struct seal_keys *ret)
 	while (!err && pb_next(&pb, &f))
 		if (pb_is(&f, KEYS_OF, PB_BYTES))
 			err = peer_id_from_bytes(f.data, &ret->of);
-		else if (pb_is(&f, KEYS_IS_WISH, PB_VARINT))
-			ret->is_wish = f.value != 0;
+		else if (pb_is(&f, KEYS_IS_REQUEST, PB_VARINT))
+			ret->is_request = f.value != 0;
 		else if (pb_is(&f, KEYS_OFFER, PB_BYTES))
 			err = take_offer(f.data, ret);
 		else if (pb_is(&f, KEYS_FALLBACK, PB_BYTES))

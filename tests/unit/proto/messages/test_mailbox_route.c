@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/messages/detour.h"
+#include "proto/messages/mailbox_route.h"
 
 #include <stdio.h>
 
@@ -15,34 +15,34 @@ static int set_up(void **state)
 	for (uint8_t i = 0; i < 3; i++)
 		keepers[i] = person_id((uint8_t)(0x20 + i));
 	now = t0;
-	*state = detours_new();
+	*state = mailbox_routes_new();
 	return 0;
 }
 
 static int tear_down(void **state)
 {
-	detours_free(*state);
+	mailbox_routes_free(*state);
 	return 0;
 }
 
 /* "choose, open 1": all that is due; `reached` keepers are there when it asks. */
-static const char *decisions(struct detours *d, size_t reached)
+static const char *decisions(struct mailbox_routes *d, size_t reached)
 {
 	static const char *const words[] = {"choose", "keys", "open", "close"};
 	static char text[200];
-	struct detour_decision x;
+	struct mailbox_route_decision x;
 	size_t len = 0;
 
 	text[0] = '\0';
-	detours_tick(d, now);
-	while (detours_next(d, &x)) {
+	mailbox_routes_tick(d, now);
+	while (mailbox_routes_next(d, &x)) {
 		int who = 0;
 
 		while (who < 3 && !peer_id_eq(&x.keeper, &keepers[who]))
 			who++;
 		len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%s", len ? ", " : "", words[x.what]);
-		if (x.what == DETOUR_CHOOSE)
-			detours_chosen(d, &x.to, keepers, reached, now);
+		if (x.what == MAILBOX_ROUTE_CHOOSE)
+			mailbox_routes_set_candidates(d, &x.to, keepers, reached, now);
 		else
 			len += (size_t)snprintf(text + len, sizeof(text) - len, " %d", who);
 	}
@@ -56,65 +56,65 @@ static void later(int64_t ms)
 
 static void one_that_stays_away_gets_a_keeper(void **state)
 {
-	struct detours *d = *state;
+	struct mailbox_routes *d = *state;
 
-	detours_waits(d, &bob, now);
+	mailbox_routes_request(d, &bob, now);
 	assert_string_equal(decisions(d, 3), "");
-	later(DETOUR_AFTER_MS);
+	later(MAILBOX_ROUTE_DELAY_MS);
 	assert_string_equal(decisions(d, 3), "choose, keys 0");
-	assert_null(detours_keeper(d, &bob));
-	later(DETOUR_KEYS_MS);
+	assert_null(mailbox_routes_get_node(d, &bob));
+	later(MAILBOX_ROUTE_KEYS_MS);
 	assert_string_equal(decisions(d, 3), "open 0");
-	assert_true(peer_id_eq(detours_keeper(d, &bob), &keepers[0]));
-	assert_true(peer_id_eq(detours_kept_by(d, &keepers[0], 0), &bob));
-	assert_null(detours_kept_by(d, &keepers[0], 1));
-	assert_null(detours_kept_by(d, &keepers[1], 0));
-	detours_back(d, &bob);
+	assert_true(peer_id_eq(mailbox_routes_get_node(d, &bob), &keepers[0]));
+	assert_true(peer_id_eq(mailbox_routes_get_recipient(d, &keepers[0], 0), &bob));
+	assert_null(mailbox_routes_get_recipient(d, &keepers[0], 1));
+	assert_null(mailbox_routes_get_recipient(d, &keepers[1], 0));
+	mailbox_routes_on_recipient_up(d, &bob);
 	assert_string_equal(decisions(d, 3), "close 0");
-	assert_true(mono_is_never(detours_deadline(d)));
+	assert_true(mono_is_never(mailbox_routes_deadline(d)));
 }
 
 static void one_that_restarts_needs_none(void **state)
 {
-	struct detours *d = *state;
+	struct mailbox_routes *d = *state;
 
-	detours_waits(d, &bob, now);
-	later(DETOUR_AFTER_MS - 1);
-	detours_back(d, &bob);
-	later(DETOUR_AFTER_MS);
+	mailbox_routes_request(d, &bob, now);
+	later(MAILBOX_ROUTE_DELAY_MS - 1);
+	mailbox_routes_on_recipient_up(d, &bob);
+	later(MAILBOX_ROUTE_DELAY_MS);
 	assert_string_equal(decisions(d, 3), "");
 }
 
 static void keys_that_come_are_not_waited_for(void **state)
 {
-	struct detours *d = *state;
+	struct mailbox_routes *d = *state;
 
-	detours_waits(d, &bob, now);
-	later(DETOUR_AFTER_MS);
+	mailbox_routes_request(d, &bob, now);
+	later(MAILBOX_ROUTE_DELAY_MS);
 	assert_string_equal(decisions(d, 3), "choose, keys 0");
-	detours_have_keys(d, &bob);
+	mailbox_routes_on_keys(d, &bob);
 	assert_string_equal(decisions(d, 3), "open 0");
 }
 
 static void who_refuses_or_goes_has_a_successor(void **state)
 {
-	struct detours *d = *state;
+	struct mailbox_routes *d = *state;
 
-	detours_waits(d, &bob, now);
-	later(DETOUR_AFTER_MS);
+	mailbox_routes_request(d, &bob, now);
+	later(MAILBOX_ROUTE_DELAY_MS);
 	(void)decisions(d, 3);
-	detours_have_keys(d, &bob);
+	mailbox_routes_on_keys(d, &bob);
 	(void)decisions(d, 3);
-	detours_refused(d, &bob);
+	mailbox_routes_on_refused(d, &bob);
 	assert_string_equal(decisions(d, 3), "close 0, choose, keys 1");
-	detours_gone(d, &keepers[1]);
+	mailbox_routes_on_node_down(d, &keepers[1]);
 	keepers[1] = keepers[2];
 	assert_string_equal(decisions(d, 2), "choose, keys 1");
-	detours_have_keys(d, &bob);
+	mailbox_routes_on_keys(d, &bob);
 	assert_string_equal(decisions(d, 2), "open 1");
-	detours_refused(d, &bob);
+	mailbox_routes_on_refused(d, &bob);
 	assert_string_equal(decisions(d, 2), "close 1, choose"); /* nobody is left */
-	later(DETOUR_AGAIN_MS);
+	later(MAILBOX_ROUTE_RETRY_MS);
 	assert_string_equal(decisions(d, 2), "choose, keys 0");
 }
 
@@ -122,63 +122,63 @@ static void who_refuses_or_goes_has_a_successor(void **state)
 static void what_was_not_asked_changes_nothing(void **state)
 {
 	struct peer_id eve = person_id(0x13);
-	struct detours *d = *state;
+	struct mailbox_routes *d = *state;
 
-	detours_chosen(d, &eve, keepers, 3, now);
-	detours_have_keys(d, &eve);
-	detours_refused(d, &eve);
-	detours_back(d, &eve);
-	detours_waits(d, &bob, now);
-	detours_chosen(d, &bob, keepers, 3, now);
-	detours_have_keys(d, &bob);
-	detours_refused(d, &bob);
-	detours_gone(d, &keepers[0]);
-	detours_met(d); /* it may be restarting */
+	mailbox_routes_set_candidates(d, &eve, keepers, 3, now);
+	mailbox_routes_on_keys(d, &eve);
+	mailbox_routes_on_refused(d, &eve);
+	mailbox_routes_on_recipient_up(d, &eve);
+	mailbox_routes_request(d, &bob, now);
+	mailbox_routes_set_candidates(d, &bob, keepers, 3, now);
+	mailbox_routes_on_keys(d, &bob);
+	mailbox_routes_on_refused(d, &bob);
+	mailbox_routes_on_node_down(d, &keepers[0]);
+	mailbox_routes_on_node_up(d); /* it may be restarting */
 	assert_string_equal(decisions(d, 3), "");
-	later(DETOUR_AFTER_MS);
+	later(MAILBOX_ROUTE_DELAY_MS);
 	assert_string_equal(decisions(d, 3), "choose, keys 0");
-	detours_refused(d, &bob);
-	detours_gone(d, &keepers[1]);
+	mailbox_routes_on_refused(d, &bob);
+	mailbox_routes_on_node_down(d, &keepers[1]);
 	assert_string_equal(decisions(d, 3), "");
-	detours_have_keys(d, &bob);
+	mailbox_routes_on_keys(d, &bob);
 	assert_string_equal(decisions(d, 3), "open 0");
-	detours_have_keys(d, &bob);
-	detours_chosen(d, &bob, keepers, 3, now);
-	detours_gone(d, &keepers[1]);
-	detours_met(d);
+	mailbox_routes_on_keys(d, &bob);
+	mailbox_routes_set_candidates(d, &bob, keepers, 3, now);
+	mailbox_routes_on_node_down(d, &keepers[1]);
+	mailbox_routes_on_node_up(d);
 	assert_string_equal(decisions(d, 3), "");
-	detours_gone(d, &keepers[0]);
+	mailbox_routes_on_node_down(d, &keepers[0]);
 	assert_string_equal(decisions(d, 3), "close 0, choose, keys 0");
 }
 
 static void whoever_comes_is_asked_when_nobody_was_there(void **state)
 {
-	struct detours *d = *state;
+	struct mailbox_routes *d = *state;
 
-	detours_waits(d, &bob, now);
-	later(DETOUR_AFTER_MS);
+	mailbox_routes_request(d, &bob, now);
+	later(MAILBOX_ROUTE_DELAY_MS);
 	assert_string_equal(decisions(d, 0), "choose");
-	detours_met(d);
+	mailbox_routes_on_node_up(d);
 	assert_string_equal(decisions(d, 1), "choose, keys 0");
 }
 
 static void their_number_has_an_end(void **state)
 {
-	struct detours *d = *state;
+	struct mailbox_routes *d = *state;
 	struct peer_id to = bob;
 
-	for (unsigned i = 0; i <= DETOURS_MAX; i++) {
+	for (unsigned i = 0; i <= MAILBOX_ROUTES_MAX; i++) {
 		struct key_public k = {{(uint8_t)i, (uint8_t)(i >> 8), 1}};
 
 		key_peer_id(&k, &to);
-		detours_waits(d, &to, now);
+		mailbox_routes_request(d, &to, now);
 	}
-	later(DETOUR_AFTER_MS);
-	detours_tick(d, now);
-	for (unsigned i = 0; i < DETOURS_MAX; i++) {
-		struct detour_decision x;
+	later(MAILBOX_ROUTE_DELAY_MS);
+	mailbox_routes_tick(d, now);
+	for (unsigned i = 0; i < MAILBOX_ROUTES_MAX; i++) {
+		struct mailbox_route_decision x;
 
-		assert_true(detours_next(d, &x));
+		assert_true(mailbox_routes_next(d, &x));
 	}
 	assert_string_equal(decisions(d, 0), "");
 }
@@ -186,17 +186,17 @@ static void their_number_has_an_end(void **state)
 /* Whoever has the same members finds the same keepers, and the work is spread. */
 static void keepers_are_the_same_for_all(void **state)
 {
-	struct peer_id members[40], turned[40], a[DETOUR_KEEPERS_MAX], b[DETOUR_KEEPERS_MAX];
+	struct peer_id members[40], turned[40], a[MAILBOX_NODES_MAX], b[MAILBOX_NODES_MAX];
 	unsigned work[40] = {0};
 
 	(void)state;
 	for (uint8_t i = 0; i < 40; i++)
 		turned[39 - i] = members[i] = person_id((uint8_t)(1 + i));
 	for (size_t i = 0; i < 40; i++) {
-		assert_int_equal(detour_keepers(&members[i], members, 40, a), DETOUR_KEEPERS_MAX);
-		assert_int_equal(detour_keepers(&members[i], turned, 40, b), DETOUR_KEEPERS_MAX);
+		assert_int_equal(mailbox_rank_nodes(&members[i], members, 40, a), MAILBOX_NODES_MAX);
+		assert_int_equal(mailbox_rank_nodes(&members[i], turned, 40, b), MAILBOX_NODES_MAX);
 		assert_memory_equal(a, b, sizeof(a));
-		for (size_t k = 0; k < DETOUR_KEEPERS_MAX; k++) {
+		for (size_t k = 0; k < MAILBOX_NODES_MAX; k++) {
 			assert_false(peer_id_eq(&a[k], &members[i]));
 			for (size_t m = 0; m < 40; m++)
 				work[m] += peer_id_eq(&a[k], &members[m]);
@@ -204,7 +204,7 @@ static void keepers_are_the_same_for_all(void **state)
 	}
 	for (size_t m = 0; m < 40; m++)
 		assert_true(work[m] <= 12);
-	assert_int_equal(detour_keepers(&members[0], members, 2, a), 1);
+	assert_int_equal(mailbox_rank_nodes(&members[0], members, 2, a), 1);
 }
 
 int main(void)

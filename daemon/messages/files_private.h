@@ -1,27 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* files_parts.h: what files.c (offers of others), files_shelf.c (ours), files_in.c (one that comes) and files_out.c (those who
+/* files_private.h: what files.c (offers of others), spool.c (ours), download.c (one that comes) and uploader.c (those who
  * fetch) share. */
-#ifndef P2POS_MESSAGES_FILES_PARTS_H
-#define P2POS_MESSAGES_FILES_PARTS_H
+#ifndef P2POS_MESSAGES_FILES_PRIVATE_H
+#define P2POS_MESSAGES_FILES_PRIVATE_H
 
 #include <limits.h>
 
 #include "daemon/messages/files.h"
 #include "proto/base/list.h"
 
-#define FILES_SHELF    "files"
-#define FILES_NEWS_MS  200 /* between two that say how far it is */
+#define FILES_SPOOL_DIR    "files"
+#define FILES_PROGRESS_MS  200 /* between two that say how far it is */
 #define FILES_PATH_MAX (PATH_MAX + 300)
 
 struct files {
 	struct files_opts o;
-	struct list comings; /* struct coming */
-	size_t coming_count;
+	struct list comings; /* struct download */
+	size_t download_count;
 	struct list landed;  /* likewise: those of which others may still want pieces */
 	size_t landed_count;
 	struct codes *codes;
 	struct list shares;  /* struct share */
-	size_t share_count;
+	size_t availability_count;
 	struct list takers;  /* struct taker: those who fetch */
 	size_t taker_count, held;
 	enum file_accept accept;
@@ -38,70 +38,70 @@ struct files {
 };
 
 /* Work on another thread: `done` is called also when this is closed, and then only frees what is its own. */
-void files_aside(struct files *f, void (*work)(void *arg), void (*done)(void *arg), void *arg);
+void files_start_job(struct files *f, void (*work)(void *arg), void (*done)(void *arg), void *arg);
 /* First of all in each `done`: false when it is closed. */
-bool files_back(struct files *f);
+bool files_finish_job(struct files *f);
 
 /* Where one lies that is offered here, and one that comes. */
-void files_path(const struct files *f, const struct file_hash *root, char to[FILES_PATH_MAX]);
+void files_spool_path(const struct files *f, const struct file_hash *root, char to[FILES_PATH_MAX]);
 void files_part_path(const struct files *f, const struct message_id *id, char to[FILES_PATH_MAX]);
 int files_make_dir(const char *path);
 int64_t files_unix_ms(const struct files *f);
 
 /* The connection to a member; 0: there is none, or it is no member. */
-uint64_t files_reaches(const struct files *f, const struct peer_id *peer);
+uint64_t files_find_member_conn(const struct files *f, const struct peer_id *peer);
 
 /* Looks for offers of members that are there, and takes them up. */
-void files_look(struct files *f);
+void files_process_offers(struct files *f);
 /* Tells the other side in words why nothing comes of the offer `id`. */
-void files_answer(struct files *f, const struct message_id *id, const struct peer_id *to, const char *why);
+void files_send_reason(struct files *f, const struct message_id *id, const struct peer_id *to, const char *why);
 /* It is here, or will not come. */
-void files_done(struct files *f, const struct message_id *id);
+void files_clear_accepted(struct files *f, const struct message_id *id);
 /* It will not come: its sender is told why. */
 void files_refuse(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer,
 	const char *why);
 
-/* files_in.c */
-void coming_new(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
-bool coming_exists(const struct files *f, const struct message_id *id);
-uint64_t coming_there(const struct files *f, const struct message_id *id);
+/* download.c */
+void download_start(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
+bool download_exists(const struct files *f, const struct message_id *id);
+uint64_t download_get_progress(const struct files *f, const struct message_id *id);
 /* Ends it without a word; false when it does not come. */
-bool coming_drop(struct files *f, const struct message_id *id);
-void coming_met(struct files *f, const struct peer_id *peer);
-void comings_free(struct files *f);
+bool download_cancel(struct files *f, const struct message_id *id);
+void download_resume_from(struct files *f, const struct peer_id *peer);
+void downloads_free(struct files *f);
 /* Where a piece lies that came here; false: it did not. The path is borrowed. */
-struct file_place {
+struct piece_location {
 	const char *path;
 	int fd; /* of one that still comes: nobody else writes to it, and it need not be checked. -1: it has landed */
 	uint64_t size;
 	struct file_hash hash;
 };
-bool coming_has(const struct files *f, const struct file_want *w, struct file_place *ret);
+bool download_find_piece(const struct files *f, const struct file_request *w, struct piece_location *ret);
 
-/* files_share.c: receivers tell what they have; the next one who wants that is passed on to them. */
-void share_tell(struct files *f, const struct file_want *w, const struct peer_id *from);
+/* referrals.c: receivers tell what they have; the next one who wants that is passed on to them. */
+void referral_record(struct files *f, const struct file_request *w, const struct peer_id *from);
 /* Somebody else who has it and is connected, or NULL. */
-const struct peer_id *share_find(const struct files *f, const struct file_want *w, const struct peer_id *asker);
-void shares_free(struct files *f);
+const struct peer_id *referral_find(const struct files *f, const struct file_request *w, const struct peer_id *asker);
+void referrals_free(struct files *f);
 
-/* files_shelf.c */
-void shelf_open(struct files *f);
+/* spool.c */
+void spool_open(struct files *f);
 /* Soon, looks whether somebody still waits for what is there. */
-void shelf_tidy(struct files *f);
+void spool_schedule_cleanup(struct files *f);
 
 /* files_codes.c */
 void codes_open(struct files *f);
 void codes_free(struct files *f);
 void codes_load(struct files *f, struct bytes value); /* as LETTERS_FILE has it */
-bool codes_want(const struct files *f, const struct file_hash *root);
+bool codes_refer_to(const struct files *f, const struct file_hash *root);
 /* Is `peer` being asked for a file by a code just now? */
-bool codes_claim(const struct files *f, const struct peer_id *peer);
+bool codes_is_claiming(const struct files *f, const struct peer_id *peer);
 /* Offers the file to `asker` when it knows the code. `fn` gets the answer to it, maybe at once. */
-typedef void codes_shown_fn(void *arg, const struct file_part *answer);
-void codes_shown(struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_shown_fn *fn, void *arg);
+typedef void codes_redeemed_fn(void *arg, const struct file_response *answer);
+void codes_redeem(struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_redeemed_fn *fn, void *arg);
 
-/* files_out.c */
-bool taker_take_stream(void *arg, struct stream *s);
-void takers_free(struct files *f);
+/* uploader.c */
+bool uploader_accept_stream(void *arg, struct stream *s);
+void uploaders_free(struct files *f);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/messages/post.h"
+#include "proto/messages/delivery.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #include <uthash.h>
 
 /* After each try, changed by a fifth (M-13). */
-static const int64_t patience_ms[POST_TRIES] = {2000, 4000, 8000, 16000, 30000};
+static const int64_t patience_ms[DELIVERY_TRIES] = {2000, 4000, 8000, 16000, 30000};
 
 /* A message on its way. */
 struct letter {
@@ -36,8 +36,8 @@ struct lane {
 	bool waits;       /* the store has more than the window */
 	bool has_held;    /* and such that somebody else has already */
 	bool is_fetching; /* it was asked for more … */
-	enum post_which which; /* … of these … */
-	size_t batch;          /* … so many; 0: POST_BATCH */
+	enum delivery_selection which; /* … of these … */
+	size_t batch;          /* … so many; 0: DELIVERY_BATCH */
 	mono_t full_until; /* it had no room: not before this … */
 	int64_t full_ms;   /* … because it had none for so long; 0: it has */
 	size_t count;
@@ -49,10 +49,10 @@ struct lane {
 /* What became of one. */
 struct end {
 	struct list node;
-	struct post_decision d;
+	struct delivery_decision d;
 };
 
-struct post {
+struct delivery {
 	struct rng *rng;
 	struct lane *lanes;
 	struct list to_send; /* struct letter */
@@ -62,9 +62,9 @@ struct post {
 	mono_t due; /* no letter and no lane is due before */
 };
 
-struct post *post_new(struct rng *rng)
+struct delivery *delivery_new(struct rng *rng)
 {
-	struct post *p = xcalloc(1, sizeof(*p));
+	struct delivery *p = xcalloc(1, sizeof(*p));
 
 	p->rng = rng;
 	p->due = MONO_NEVER;
@@ -74,7 +74,7 @@ struct post *post_new(struct rng *rng)
 	return p;
 }
 
-static void letter_free(struct post *p, struct letter *l)
+static void letter_free(struct delivery *p, struct letter *l)
 {
 	list_remove(&l->node);
 	list_remove(&l->turn);
@@ -84,21 +84,21 @@ static void letter_free(struct post *p, struct letter *l)
 	free(l);
 }
 
-static void empty(struct post *p, struct lane *lane)
+static void empty(struct delivery *p, struct lane *lane)
 {
 	list_each(node, &lane->window)
 		letter_free(p, list_entry(node, struct letter, node));
 }
 
 /* Its window is empty. */
-static void lane_free(struct post *p, struct lane *lane)
+static void lane_free(struct delivery *p, struct lane *lane)
 {
 	list_remove(&lane->hungry);
 	HASH_DEL(p->lanes, lane);
 	free(lane);
 }
 
-void post_free(struct post *p)
+void delivery_free(struct delivery *p)
 {
 	struct lane *lane, *next;
 
@@ -115,7 +115,7 @@ void post_free(struct post *p)
 	free(p);
 }
 
-static struct lane *lane_of(struct post *p, const struct peer_id *peer)
+static struct lane *lane_of(struct delivery *p, const struct peer_id *peer)
 {
 	struct lane *lane;
 
@@ -130,15 +130,15 @@ static struct lane *lane_of(struct post *p, const struct peer_id *peer)
 	return lane;
 }
 
-/* Nothing is known of it that post_reach() or post_stored() would not say again. */
-static void forget(struct post *p, struct lane *lane)
+/* Nothing is known of it that delivery_set_reachable() or delivery_on_stored() would not say again. */
+static void forget(struct delivery *p, struct lane *lane)
 {
 	if (!lane->is_there && !lane->waits && !lane->has_held && !lane->is_fetching && lane->count == 0)
 		lane_free(p, lane);
 }
 
 /* Asks the store for the next ones once all before them are answered. */
-static void feed(struct post *p, struct lane *lane, mono_t now)
+static void feed(struct delivery *p, struct lane *lane, mono_t now)
 {
 	if (!lane->is_there || !lane->waits || lane->is_fetching || lane->count > 0 || list_is_linked(&lane->hungry))
 		return;
@@ -148,13 +148,13 @@ static void feed(struct post *p, struct lane *lane, mono_t now)
 		p->due = mono_min(p->due, lane->full_until);
 }
 
-static void on_its_way(struct post *p, struct lane *lane, const struct post_letter *from)
+static void on_its_way(struct delivery *p, struct lane *lane, const struct delivery_message *from)
 {
 	struct letter *l = xcalloc(1, sizeof(*l) + from->raw.len);
 
 	l->lane = lane;
 	l->id = from->id;
-	l->tries = from->tries < POST_TRIES ? from->tries : POST_TRIES - 1;
+	l->tries = from->tries < DELIVERY_TRIES ? from->tries : DELIVERY_TRIES - 1;
 	l->due = MONO_NEVER;
 	l->len = from->raw.len;
 	memcpy(l->raw, from->raw.at, from->raw.len);
@@ -167,12 +167,12 @@ static void on_its_way(struct post *p, struct lane *lane, const struct post_lett
 
 /* ---- facts ---- */
 
-void post_stored(struct post *p, const struct peer_id *to, const struct post_letter *l, mono_t now)
+void delivery_on_stored(struct delivery *p, const struct peer_id *to, const struct delivery_message *l, mono_t now)
 {
 	struct lane *lane = lane_of(p, to);
-	bool has_window = lane->by_detour ? !lane->is_new_detour && lane->count == 0 : lane->count < POST_WINDOW_MAX;
+	bool has_window = lane->by_detour ? !lane->is_new_detour && lane->count == 0 : lane->count < DELIVERY_WINDOW_MAX;
 
-	if (lane->is_there && !lane->waits && has_window && p->bytes + l->raw.len <= POST_BYTES_MAX) {
+	if (lane->is_there && !lane->waits && has_window && p->bytes + l->raw.len <= DELIVERY_BYTES_MAX) {
 		on_its_way(p, lane, l);
 		return;
 	}
@@ -180,7 +180,7 @@ void post_stored(struct post *p, const struct peer_id *to, const struct post_let
 	feed(p, lane, now);
 }
 
-void post_waiting(struct post *p, const struct peer_id *to, mono_t now)
+void delivery_on_backlog(struct delivery *p, const struct peer_id *to, mono_t now)
 {
 	struct lane *lane = lane_of(p, to);
 
@@ -188,7 +188,7 @@ void post_waiting(struct post *p, const struct peer_id *to, mono_t now)
 	feed(p, lane, now);
 }
 
-static void reach(struct post *p, struct lane *lane, bool is_there, bool by_detour, mono_t now)
+static void reach(struct delivery *p, struct lane *lane, bool is_there, bool by_detour, mono_t now)
 {
 	if (!is_there || lane->by_detour != by_detour) { /* what was on its way goes another way, or later */
 		lane->waits = lane->waits || lane->count > 0;
@@ -196,7 +196,7 @@ static void reach(struct post *p, struct lane *lane, bool is_there, bool by_deto
 		lane->batch = 0;
 		lane->is_full = false;
 		lane->is_new_detour = by_detour;
-		lane->has_held |= lane->which == POST_KEPT; /* the last batch may be unconfirmed */
+		lane->has_held |= lane->which == DELIVERY_SELECT_HELD; /* the last batch may be unconfirmed */
 		list_remove(&lane->hungry);
 		empty(p, lane);
 	}
@@ -207,7 +207,7 @@ static void reach(struct post *p, struct lane *lane, bool is_there, bool by_deto
 	forget(p, lane);
 }
 
-void post_reach(struct post *p, const struct peer_id *to, bool is_there, mono_t now)
+void delivery_set_reachable(struct delivery *p, const struct peer_id *to, bool is_there, mono_t now)
 {
 	struct lane *lane = lane_of(p, to);
 
@@ -215,7 +215,7 @@ void post_reach(struct post *p, const struct peer_id *to, bool is_there, mono_t 
 		reach(p, lane, is_there, false, now);
 }
 
-void post_detour(struct post *p, const struct peer_id *to, bool is_open, mono_t now)
+void delivery_set_mailbox_route(struct delivery *p, const struct peer_id *to, bool is_open, mono_t now)
 {
 	struct lane *lane = lane_of(p, to);
 
@@ -223,7 +223,7 @@ void post_detour(struct post *p, const struct peer_id *to, bool is_open, mono_t 
 		reach(p, lane, is_open, is_open, now);
 }
 
-void post_was_held(struct post *p, const struct peer_id *to, mono_t now)
+void delivery_on_held_backlog(struct delivery *p, const struct peer_id *to, mono_t now)
 {
 	struct lane *lane = lane_of(p, to);
 
@@ -232,7 +232,7 @@ void post_was_held(struct post *p, const struct peer_id *to, mono_t now)
 	feed(p, lane, now);
 }
 
-void post_fetched(struct post *p, const struct peer_id *to, const struct post_letter *l, size_t count, bool more, mono_t now)
+void delivery_on_fetched(struct delivery *p, const struct peer_id *to, const struct delivery_message *l, size_t count, bool more, mono_t now)
 {
 	struct lane *lane = lane_of(p, to);
 
@@ -240,10 +240,10 @@ void post_fetched(struct post *p, const struct peer_id *to, const struct post_le
 	lane->is_fetching = false;
 	p->fetching--;
 	lane->was_batch_refused = false;
-	if ((lane->which == POST_OWN) != lane->by_detour || lane->is_new_detour) {
+	if ((lane->which == DELIVERY_SELECT_OWN) != lane->by_detour || lane->is_new_detour) {
 		count = 0; /* the route changed during the fetch, and other messages may come first now */
 		more = true;
-	} else if (lane->which == POST_KEPT) {
+	} else if (lane->which == DELIVERY_SELECT_HELD) {
 		lane->has_held = more || !lane->is_there;
 		more = true; /* behind them come those that nobody has */
 	}
@@ -256,29 +256,29 @@ void post_fetched(struct post *p, const struct peer_id *to, const struct post_le
 	forget(p, lane);
 }
 
-static void end(struct post *p, const struct letter *l, enum post_what what, enum message_refusal why)
+static void end(struct delivery *p, const struct letter *l, enum delivery_action what, enum message_refusal why)
 {
 	struct end *e = xcalloc(1, sizeof(*e));
 
-	e->d = (struct post_decision){.what = what, .peer = l->lane->peer, .id = l->id, .tries = l->tries, .why = why};
+	e->d = (struct delivery_decision){.what = what, .peer = l->lane->peer, .id = l->id, .tries = l->tries, .why = why};
 	list_append(&p->ended, &e->node);
 }
 
 /* All that is on its way gets the same answer: that is one time. */
-static void no_room(struct post *p, struct lane *lane, mono_t now)
+static void no_room(struct delivery *p, struct lane *lane, mono_t now)
 {
 	lane->waits = true;
-	lane->has_held |= lane->which == POST_KEPT;
+	lane->has_held |= lane->which == DELIVERY_SELECT_HELD;
 	lane->batch = 0;
 	if (!mono_reached(lane->full_until, now))
 		return;
-	lane->full_ms = lane->full_ms ? 2 * lane->full_ms : POST_FULL_MS_MIN;
-	if (lane->full_ms > POST_FULL_MS_MAX)
-		lane->full_ms = POST_FULL_MS_MAX;
+	lane->full_ms = lane->full_ms ? 2 * lane->full_ms : DELIVERY_FULL_MS_MIN;
+	if (lane->full_ms > DELIVERY_FULL_MS_MAX)
+		lane->full_ms = DELIVERY_FULL_MS_MAX;
 	lane->full_until = mono_add_ms(now, rng_jitter(p->rng, lane->full_ms, 20));
 }
 
-void post_not_fetched(struct post *p, const struct peer_id *to, mono_t now)
+void delivery_on_fetch_failed(struct delivery *p, const struct peer_id *to, mono_t now)
 {
 	struct lane *lane = lane_of(p, to);
 
@@ -289,7 +289,7 @@ void post_not_fetched(struct post *p, const struct peer_id *to, mono_t now)
 	feed(p, lane, now);
 }
 
-void post_held(struct post *p, const struct peer_id *to, const struct message_id *id, mono_t now)
+void delivery_on_held(struct delivery *p, const struct peer_id *to, const struct message_id *id, mono_t now)
 {
 	struct lane *lane = lane_of(p, to);
 
@@ -300,7 +300,7 @@ void post_held(struct post *p, const struct peer_id *to, const struct message_id
 			continue;
 		lane->full_ms = 0;
 		lane->has_held = true;
-		end(p, l, POST_HELD, MESSAGE_NONE);
+		end(p, l, DELIVERY_HELD, MESSAGE_NONE);
 		letter_free(p, l);
 		break;
 	}
@@ -308,7 +308,7 @@ void post_held(struct post *p, const struct peer_id *to, const struct message_id
 	forget(p, lane);
 }
 
-void post_answered(struct post *p, const struct peer_id *from, const struct message_verdict *v, mono_t now)
+void delivery_on_ack(struct delivery *p, const struct peer_id *from, const struct message_ack *v, mono_t now)
 {
 	struct lane *lane = lane_of(p, from);
 
@@ -325,7 +325,7 @@ void post_answered(struct post *p, const struct peer_id *from, const struct mess
 			no_room(p, lane, now);
 		} else {
 			lane->full_ms = 0;
-			end(p, l, v->refusal ? POST_DEAD : POST_DONE, v->refusal);
+			end(p, l, v->refusal ? DELIVERY_DEAD : DELIVERY_DONE, v->refusal);
 		}
 		letter_free(p, l);
 		break;
@@ -334,14 +334,14 @@ void post_answered(struct post *p, const struct peer_id *from, const struct mess
 	forget(p, lane);
 }
 
-void post_denied(struct post *p, const struct peer_id *to, mono_t now)
+void delivery_on_denied(struct delivery *p, const struct peer_id *to, mono_t now)
 {
 	struct lane *lane = lane_of(p, to);
 
 	list_each(node, &lane->window) {
 		struct letter *l = list_entry(node, struct letter, node);
 
-		end(p, l, POST_DEAD, MESSAGE_DENIED);
+		end(p, l, DELIVERY_DEAD, MESSAGE_DENIED);
 		letter_free(p, l);
 	}
 	feed(p, lane, now);
@@ -350,35 +350,35 @@ void post_denied(struct post *p, const struct peer_id *to, mono_t now)
 
 /* ---- time ---- */
 
-mono_t post_deadline(const struct post *p)
+mono_t delivery_deadline(const struct delivery *p)
 {
 	return p->due;
 }
 
-static void overdue(struct post *p, struct letter *l, mono_t now)
+static void overdue(struct delivery *p, struct letter *l, mono_t now)
 {
 	l->tries++;
 	l->due = MONO_NEVER;
 	l->lane->batch = 0;
-	if (l->tries == POST_TRIES && l->lane->by_detour) { /* that says nothing of its receiver */
+	if (l->tries == DELIVERY_TRIES && l->lane->by_detour) { /* that says nothing of its receiver */
 		struct lane *lane = l->lane;
 
 		l->tries = 0;
-		end(p, l, POST_TRIED, MESSAGE_NONE);
+		end(p, l, DELIVERY_TRIED, MESSAGE_NONE);
 		letter_free(p, l);
 		no_room(p, lane, now);
 		return;
 	}
-	if (l->tries == POST_TRIES) {
-		end(p, l, POST_DEAD, MESSAGE_NO_ANSWER);
+	if (l->tries == DELIVERY_TRIES) {
+		end(p, l, DELIVERY_DEAD, MESSAGE_NO_ANSWER);
 		letter_free(p, l);
 		return;
 	}
-	end(p, l, POST_TRIED, MESSAGE_NONE);
+	end(p, l, DELIVERY_TRIED, MESSAGE_NONE);
 	list_append(&p->to_send, &l->turn);
 }
 
-void post_tick(struct post *p, mono_t now)
+void delivery_tick(struct delivery *p, mono_t now)
 {
 	struct lane *lane, *next;
 
@@ -400,14 +400,14 @@ void post_tick(struct post *p, mono_t now)
 
 /* ---- decisions ---- */
 
-static void sent(struct post *p, struct letter *l, mono_t now)
+static void sent(struct delivery *p, struct letter *l, mono_t now)
 {
 	list_remove(&l->turn);
 	l->due = mono_add_ms(now, rng_jitter(p->rng, patience_ms[l->tries], 20));
 	p->due = mono_min(p->due, l->due);
 }
 
-bool post_next(struct post *p, mono_t now, struct post_decision *ret)
+bool delivery_next(struct delivery *p, mono_t now, struct delivery_decision *ret)
 {
 	struct lane *lane;
 	struct list *first;
@@ -424,32 +424,32 @@ bool post_next(struct post *p, mono_t now, struct post_decision *ret)
 	if ((first = list_first(&p->to_send))) {
 		struct letter *l = list_entry(first, struct letter, turn);
 
-		*ret = (struct post_decision){.what = POST_SEND, .peer = l->lane->peer, .id = l->id, .tries = l->tries,
+		*ret = (struct delivery_decision){.what = DELIVERY_SEND, .peer = l->lane->peer, .id = l->id, .tries = l->tries,
 			.raw = bytes_of(l->raw, l->len)};
 		sent(p, l, now);
 		return true;
 	}
 	first = list_first(&p->hungry);
-	if (!first || p->bytes + (p->fetching + 1) * MESSAGE_BYTES_MAX > POST_BYTES_MAX)
+	if (!first || p->bytes + (p->fetching + 1) * MESSAGE_BYTES_MAX > DELIVERY_BYTES_MAX)
 		return false;
 	list_remove(first);
 	lane = list_entry(first, struct lane, hungry);
 	lane->is_fetching = true;
-	lane->which = lane->by_detour ? POST_OWN : lane->has_held ? POST_KEPT : POST_WAITING;
-	lane->batch = !lane->batch ? POST_BATCH : 2 * lane->batch < POST_BATCH_MAX ? 2 * lane->batch : POST_BATCH_MAX;
-	*ret = (struct post_decision){.what = POST_FETCH, .which = lane->which, .peer = lane->peer,
+	lane->which = lane->by_detour ? DELIVERY_SELECT_OWN : lane->has_held ? DELIVERY_SELECT_HELD : DELIVERY_SELECT_PENDING;
+	lane->batch = !lane->batch ? DELIVERY_BATCH : 2 * lane->batch < DELIVERY_BATCH_MAX ? 2 * lane->batch : DELIVERY_BATCH_MAX;
+	*ret = (struct delivery_decision){.what = DELIVERY_FETCH, .which = lane->which, .peer = lane->peer,
 		.limit = lane->by_detour ? 1 : lane->batch, .must_unhold = lane->is_new_detour};
 	lane->is_new_detour = false;
 	p->fetching++;
 	return true;
 }
 
-void post_figures(const struct post *p, struct post_figures *ret)
+void delivery_get_stats(const struct delivery *p, struct delivery_stats *ret)
 {
-	*ret = (struct post_figures){p->letters, p->bytes};
+	*ret = (struct delivery_stats){p->letters, p->bytes};
 }
 
-bool post_is_full(const struct post *p, const struct peer_id *to)
+bool delivery_is_peer_full(const struct delivery *p, const struct peer_id *to)
 {
 	const struct lane *lane;
 
@@ -457,7 +457,7 @@ bool post_is_full(const struct post *p, const struct peer_id *to)
 	return lane && lane->is_full && (lane->waits || lane->count > 0);
 }
 
-bool post_has(const struct post *p, const struct peer_id *to, const struct message_id *id)
+bool delivery_is_pending(const struct delivery *p, const struct peer_id *to, const struct message_id *id)
 {
 	const struct lane *lane;
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mail_summary.c: compares unsettled messages with their recipients (proto/messages/summary.h).
+/* summary_exchange.c: compares unsettled messages with their recipients (proto/messages/summary.h).
  *
  * A comparison runs when a peer connects, and then every SUMMARY_INTERVAL_MS while a message is unsettled. It never
  * dials, and it sends nothing if all messages are settled. */
 #include <assert.h>
 #include <stdlib.h>
 
-#include "daemon/messages/mail_parts.h"
+#include "daemon/messages/messenger_private.h"
 #include "daemon/net/ask.h"
 #include "proto/p2pos/protocols.h"
 
@@ -26,7 +26,7 @@ struct comparison {
 };
 
 struct summaries {
-	struct mail *m;
+	struct messenger *m;
 	struct comparison *comparisons;
 	struct timer timer;
 	size_t request_count;
@@ -68,7 +68,7 @@ static void on_listed(void *arg, const struct letters_answer *a);
 
 static void list_page(struct comparison *c)
 {
-	struct mail *m = c->owner->m;
+	struct messenger *m = c->owner->m;
 
 	letters_list_unsettled(m->letters, &c->peer, c->cursor, c->page, on_listed, c);
 }
@@ -84,25 +84,25 @@ static void finish_page(struct comparison *c, int err)
 static void on_applied(void *arg, const struct letters_answer *a)
 {
 	struct comparison *c = arg;
-	struct mail *m = c->owner->m;
+	struct messenger *m = c->owner->m;
 
 	for (size_t i = 0; i < c->page->count && !a->err; i++) {
 		const struct summary_entry *e = &c->page->entries[i];
-		struct mail_news news = {.kind = MAIL_DELIVERED, .id = e->id, .peer = c->peer};
+		struct messenger_event news = {.kind = MESSENGER_DELIVERED, .id = e->id, .peer = c->peer};
 
 		switch (e->action) {
 		case SUMMARY_SETTLE: break;
 		case SUMMARY_WAIT: c->is_unsettled = true; break;
 		case SUMMARY_RESEND:
-			post_waiting(m->post, &c->peer, loop_now(m->o.loop));
-			mail_wake(m);
+			delivery_on_backlog(m->post, &c->peer, loop_now(m->o.loop));
+			messenger_schedule_delivery(m);
 			break;
 		case SUMMARY_MARK_DELIVERED:
 			c->must_repeat = true; /* it may have been read as well */
 			m->o.on_news(m->o.arg, &news);
 			break;
 		case SUMMARY_MARK_READ:
-			news.kind = MAIL_READ;
+			news.kind = MESSENGER_READ;
 			m->o.on_news(m->o.arg, &news);
 			break;
 		}
@@ -113,7 +113,7 @@ static void on_applied(void *arg, const struct letters_answer *a)
 static void on_response(void *arg, int err, struct bytes response)
 {
 	struct comparison *c = arg;
-	struct mail *m = c->owner->m;
+	struct messenger *m = c->owner->m;
 
 	c->request = NULL;
 	if (!err)
@@ -121,13 +121,13 @@ static void on_response(void *arg, int err, struct bytes response)
 	if (err)
 		finish_comparison(c, err);
 	else
-		letters_apply_summary(m->letters, &c->peer, c->page, mail_unix_ms(m), on_applied, c);
+		letters_apply_summary(m->letters, &c->peer, c->page, messenger_unix_ms(m), on_applied, c);
 }
 
 static void on_listed(void *arg, const struct letters_answer *a)
 {
 	struct comparison *c = arg;
-	struct mail *m = c->owner->m;
+	struct messenger *m = c->owner->m;
 	struct ask_opts opts = {.conn = swarm_find(m->o.swarm, &c->peer), .protocol = PROTOCOL_MESSAGE_SUMMARY,
 		.answer_limits = &summary_limits, .timeout_ms = ASK_ANSWER_MS, .on_done = on_response, .arg = c};
 	struct buf request = BUF_INIT;
@@ -151,7 +151,7 @@ static void on_listed(void *arg, const struct letters_answer *a)
 
 static void start_comparison(struct comparison *c)
 {
-	if (!mail_can_compare(c->owner->m, &c->peer)) {
+	if (!messenger_can_compare(c->owner->m, &c->peer)) {
 		free_comparison(c); /* the next connection starts a new one */
 		return;
 	}
@@ -244,7 +244,7 @@ static void on_request(void *arg, struct ask_call *call, int err, struct bytes t
 	letters_get_states(s->m->letters, ask_call_peer(call), &r->summary, on_states, r);
 }
 
-struct summaries *summaries_new(struct mail *m)
+struct summaries *summaries_new(struct messenger *m)
 {
 	struct summaries *s = xcalloc(1, sizeof(*s));
 	const struct ask_service service = {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* files_in.c: a file that comes: its pieces are checked and written until all are there. What a restart finds of it is
+/* download.c: a file that comes: its pieces are checked and written until all are there. What a restart finds of it is
  * checked, and only the rest asked for. Others who want it, too, get here what is there already. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "daemon/messages/files_coming.h"
+#include "daemon/messages/download.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 
@@ -25,7 +25,7 @@ struct writing {
 	int err;
 };
 
-static bool is_directory(const struct coming *c)
+static bool is_directory(const struct download *c)
 {
 	return c->offer.attributes.kind == FILE_DIRECTORY;
 }
@@ -43,7 +43,7 @@ static void forget_pieces(struct writing **list)
 	}
 }
 
-static void coming_free(struct coming *c)
+static void download_free(struct download *c)
 {
 	if (c->fd >= 0)
 		close(c->fd);
@@ -56,44 +56,44 @@ static void coming_free(struct coming *c)
 	free(c);
 }
 
-void coming_end(struct coming *c)
+void download_close(struct download *c)
 {
 	sources_close(c);
 	loop_timer_stop(c->f->o.loop, &c->again);
 	list_remove(&c->node);
-	c->f->coming_count--;
+	c->f->download_count--;
 	c->is_over = true;
 	if (c->errands == 0)
-		coming_free(c);
+		download_free(c);
 }
 
 /* First in each errand's return. False: there is nothing to go on with. */
-static bool is_back(struct coming *c)
+static bool is_back(struct download *c)
 {
-	bool is_open = files_back(c->f);
+	bool is_open = files_finish_job(c->f);
 
 	c->errands--;
 	if (is_open && !c->is_over)
 		return true;
 	if (c->errands == 0)
-		coming_free(c);
+		download_free(c);
 	return false;
 }
 
-void coming_refuse(struct coming *c, const char *why)
+void download_refuse(struct download *c, const char *why)
 {
 	struct files *f = c->f;
 
-	files_refuse(f, &c->id, coming_sender(c), &c->offer, why);
+	files_refuse(f, &c->id, download_sender(c), &c->offer, why);
 	if (c->fd >= 0)
 		(void)unlink(c->part);
-	coming_end(c);
-	files_look(f);
+	download_close(c);
+	files_process_offers(f);
 }
 
-static void refuse_disk(struct coming *c, int err)
+static void refuse_disk(struct download *c, int err)
 {
-	coming_refuse(c, err == P2P_ERR_FULL ? "not enough disk space: 10% of the recipient's disk must stay free"
+	download_refuse(c, err == P2P_ERR_FULL ? "not enough disk space: 10% of the recipient's disk must stay free"
 		: err == P2P_ERR_EXISTS  ? "the recipient's inbox holds too many files with this name"
 		: err == P2P_ERR_INVALID && is_directory(c)
 			? "the directory contains an entry that is not allowed"
@@ -102,12 +102,12 @@ static void refuse_disk(struct coming *c, int err)
 
 /* ---- complete ---- */
 
-static void forget(struct coming *c)
+static void forget(struct download *c)
 {
 	loop_timer_stop(c->f->o.loop, &c->again);
 	list_remove(&c->node);
 	c->f->landed_count--;
-	coming_free(c);
+	download_free(c);
 }
 
 static void on_old(void *arg, mono_t now)
@@ -117,7 +117,7 @@ static void on_old(void *arg, mono_t now)
 }
 
 /* It is done with, but others may want pieces of it. */
-static void keep(struct coming *c)
+static void keep(struct download *c)
 {
 	struct files *f = c->f;
 
@@ -126,17 +126,17 @@ static void keep(struct coming *c)
 	c->fd = -1;
 	c->is_landed = true;
 	list_remove(&c->node);
-	f->coming_count--;
+	f->download_count--;
 	list_append(&f->landed, &c->node);
 	if (++f->landed_count > LANDED_MAX)
-		forget(list_entry(list_first(&f->landed), struct coming, node));
+		forget(list_entry(list_first(&f->landed), struct download, node));
 	c->again = TIMER(on_old, c);
 	loop_timer_in_ms(f->o.loop, &c->again, LANDED_MS);
 }
 
 static void on_confirmed(void *arg, const struct letters_answer *a)
 {
-	struct coming *c = arg;
+	struct download *c = arg;
 	struct files *f = c->f;
 
 	(void)a; /* an error of the disk: it is found again, with its name, and confirmed then */
@@ -145,21 +145,21 @@ static void on_confirmed(void *arg, const struct letters_answer *a)
 	(void)unlink(c->part);
 	if (is_directory(c))
 		file_disk_unpack_clean(c->part);
-	files_done(f, &c->id);
+	files_clear_accepted(f, &c->id);
 	if (c->has_list && !is_directory(c))
 		keep(c);
 	else /* it had landed before a restart, or its pieces are gone with the archive */
-		coming_end(c);
-	files_look(f);
+		download_close(c);
+	files_process_offers(f);
 }
 
 /* The sender is told when that is written down. */
-static void confirm(struct coming *c)
+static void confirm(struct download *c)
 {
 	c->is_busy = true;
 	c->errands++;
 	c->f->errands++;
-	mail_read(c->f->o.mail, &c->id, on_confirmed, c);
+	messenger_mark_read(c->f->o.messenger, &c->id, on_confirmed, c);
 }
 
 static void on_name_queued(void *arg, int err, const struct message_id *id)
@@ -171,9 +171,9 @@ static void on_name_queued(void *arg, int err, const struct message_id *id)
 }
 
 /* The name is queued before the receipt, so a sender that waits for the receipt has the name by then. */
-static void report_name(struct coming *c)
+static void report_name(struct download *c)
 {
-	struct message m = {.to = *coming_sender(c), .topic = BYTES_LIT(FILE_STORED_TOPIC)};
+	struct message m = {.to = *download_sender(c), .topic = BYTES_LIT(FILE_STORED_TOPIC)};
 	struct buf body = BUF_INIT;
 
 	file_stored_print(&body, &c->id, strrchr(c->landed, '/') + 1);
@@ -181,23 +181,23 @@ static void report_name(struct coming *c)
 	c->is_busy = true;
 	c->errands++;
 	c->f->errands++;
-	if (mail_send(c->f->o.mail, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_name_queued, c))
+	if (messenger_send(c->f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_name_queued, c))
 		on_name_queued(c, P2P_ERR_INVALID, NULL);
 	buf_deinit(&body);
 }
 
 static void land(void *arg)
 {
-	struct coming *c = arg;
+	struct download *c = arg;
 
 	c->err = is_directory(c) ? file_disk_unpack(c->fd, c->part, &c->offer, c->landed, sizeof(c->landed))
-				 : file_disk_land(c->fd, c->part, &c->offer, c->landed, sizeof(c->landed));
+				 : file_disk_publish(c->fd, c->part, &c->offer, c->landed, sizeof(c->landed));
 }
 
 static void on_landed(void *arg)
 {
-	struct coming *c = arg;
-	struct files_news news = {.kind = FILES_LANDED, .id = &c->id, .peer = coming_sender(c), .offer = &c->offer, .bytes = c->offer.size,
+	struct download *c = arg;
+	struct files_event news = {.kind = FILES_RECEIVED, .id = &c->id, .peer = download_sender(c), .offer = &c->offer, .bytes = c->offer.size,
 		.path = c->landed};
 
 	if (!is_back(c))
@@ -207,7 +207,7 @@ static void on_landed(void *arg)
 		refuse_disk(c, c->err);
 		return;
 	}
-	log_info("MESSAGE", "file_landed", kv_peer("peer_id", coming_sender(c)), kv_text("path", c->landed),
+	log_info("MESSAGE", "file_landed", kv_peer("peer_id", download_sender(c)), kv_text("path", c->landed),
 		kv_int("bytes", (int64_t)c->offer.size));
 	c->f->o.on_news(c->f->o.arg, &news);
 	if (c->offer.attributes.is_known)
@@ -216,22 +216,22 @@ static void on_landed(void *arg)
 		confirm(c);
 }
 
-static void errand(struct coming *c, void (*work)(void *arg), void (*done)(void *arg))
+static void errand(struct download *c, void (*work)(void *arg), void (*done)(void *arg))
 {
 	c->is_busy = true;
 	c->errands++;
-	files_aside(c->f, work, done, c);
+	files_start_job(c->f, work, done, c);
 }
 
 /* ---- pieces ---- */
 
-void coming_fail(struct coming *c, int err)
+void download_retry_later(struct download *c, int err)
 {
 	int64_t ms = AGAIN_MS_MIN;
 
-	log_debug("MESSAGE", "file_interrupted", kv_peer("peer_id", coming_sender(c)), kv_err("reason", err));
+	log_debug("MESSAGE", "file_interrupted", kv_peer("peer_id", download_sender(c)), kv_err("reason", err));
 	if (c->failures == FAILURES_MAX) {
-		coming_refuse(c, "the download failed");
+		download_refuse(c, "the download failed");
 		return;
 	}
 	source_close(&c->sources[0]);
@@ -244,24 +244,24 @@ void coming_fail(struct coming *c, int err)
 /* All that came while the disk was busy goes at once: where processors are busy, each way to another thread costs. */
 static void write_batch(void *arg)
 {
-	struct coming *c = arg;
+	struct download *c = arg;
 
 	for (struct writing *w = c->batch; w; w = w->next)
 		w->err = file_disk_put(c->fd, w->piece, w->data, &c->list[w->piece]);
 }
 
-static uint64_t bytes_there(const struct coming *c)
+static uint64_t bytes_there(const struct download *c)
 {
 	return c->there == c->count ? c->offer.size : (uint64_t)c->there * FILE_PIECE_BYTES;
 }
 
-static void tell(struct coming *c)
+static void tell(struct download *c)
 {
-	const struct files_news news = {.kind = FILES_COMING, .id = &c->id, .peer = coming_sender(c), .offer = &c->offer,
+	const struct files_event news = {.kind = FILES_DOWNLOADING, .id = &c->id, .peer = download_sender(c), .offer = &c->offer,
 		.bytes = bytes_there(c)};
 	mono_t now = loop_now(c->f->o.loop);
 
-	if (!mono_reached(mono_add_ms(c->told, FILES_NEWS_MS), now))
+	if (!mono_reached(mono_add_ms(c->told, FILES_PROGRESS_MS), now))
 		return;
 	c->told = now;
 	c->f->o.on_news(c->f->o.arg, &news);
@@ -269,9 +269,9 @@ static void tell(struct coming *c)
 
 /* From a sender whose bytes arrive as they were sent, more of them would be no better; it has the right ones where others have
  * not. 0, or why nothing will come of the file. */
-static int judge(struct coming *c, const struct writing *w)
+static int judge(struct download *c, const struct writing *w)
 {
-	if (w->err != P2P_ERR_MISMATCH || peer_id_eq(&w->from, coming_sender(c)))
+	if (w->err != P2P_ERR_MISMATCH || peer_id_eq(&w->from, download_sender(c)))
 		return w->err;
 	log_info("MESSAGE", "file_piece_wrong", kv_peer("peer_id", &w->from), kv_text("name", c->offer.name));
 	c->pieces[w->piece].is_for_sender = true;
@@ -279,11 +279,11 @@ static int judge(struct coming *c, const struct writing *w)
 	return 0;
 }
 
-static void write_more(struct coming *c);
+static void write_more(struct download *c);
 
 static void on_written(void *arg)
 {
-	struct coming *c = arg;
+	struct download *c = arg;
 	struct writing *w;
 	int err = 0;
 
@@ -300,7 +300,7 @@ static void on_written(void *arg)
 		c->spare = w;
 	}
 	if (err == P2P_ERR_MISMATCH) {
-		coming_refuse(c, "the received data does not match the offer");
+		download_refuse(c, "the received data does not match the offer");
 		return;
 	}
 	if (err) {
@@ -310,22 +310,22 @@ static void on_written(void *arg)
 	c->failures = 0;
 	tell(c);
 	write_more(c);
-	coming_go_on(c);
+	download_continue(c);
 }
 
-static void write_more(struct coming *c)
+static void write_more(struct download *c)
 {
 	if (c->batch || !c->waiting)
 		return;
 	c->batch = c->waiting;
 	c->waiting = NULL;
 	c->errands++;
-	files_aside(c->f, write_batch, on_written, c);
+	files_start_job(c->f, write_batch, on_written, c);
 }
 
-void coming_take_piece(struct source *x, uint32_t piece, struct bytes data)
+void download_write_piece(struct source *x, uint32_t piece, struct bytes data)
 {
-	struct coming *c = x->c;
+	struct download *c = x->c;
 	struct writing *w = c->spare ? c->spare : xcalloc(1, sizeof(*w));
 
 	c->spare = w->next;
@@ -345,14 +345,14 @@ void coming_take_piece(struct source *x, uint32_t piece, struct bytes data)
 
 static void check(void *arg)
 {
-	struct coming *c = arg;
+	struct download *c = arg;
 
 	c->err = file_disk_check(c->fd, c->offer.size, c->list, c->checked);
 }
 
 static void on_checked(void *arg)
 {
-	struct coming *c = arg;
+	struct download *c = arg;
 
 	if (!is_back(c))
 		return;
@@ -365,10 +365,10 @@ static void on_checked(void *arg)
 	if (c->err)
 		refuse_disk(c, c->err);
 	else
-		coming_go_on(c);
+		download_continue(c);
 }
 
-bool coming_take_list(struct coming *c, struct bytes data)
+bool download_set_hashes(struct download *c, struct bytes data)
 {
 	struct file_hash root;
 
@@ -378,7 +378,7 @@ bool coming_take_list(struct coming *c, struct bytes data)
 		memcpy(c->list, data.at, data.len);
 	file_hash_list(c->offer.size, c->list, c->count, &root);
 	c->has_list = file_hash_eq(&root, &c->offer.root);
-	if (c->has_list && c->found == FILE_BEGUN)
+	if (c->has_list && c->found == FILE_PARTIAL)
 		errand(c, check, on_checked);
 	return c->has_list;
 }
@@ -387,16 +387,16 @@ bool coming_take_list(struct coming *c, struct bytes data)
 
 static void copy_own(void *arg)
 {
-	struct coming *c = arg;
+	struct download *c = arg;
 	char path[FILES_PATH_MAX];
 
-	files_path(c->f, &c->offer.root, path);
+	files_spool_path(c->f, &c->offer.root, path);
 	c->err = file_disk_copy(path, c->fd, c->offer.size);
 }
 
 static void on_copied(void *arg)
 {
-	struct coming *c = arg;
+	struct download *c = arg;
 
 	if (!is_back(c))
 		return;
@@ -409,7 +409,7 @@ static void on_copied(void *arg)
 
 /* ---- what is next ---- */
 
-void coming_go_on(struct coming *c)
+void download_continue(struct download *c)
 {
 	if (c->is_busy)
 		return;
@@ -417,46 +417,46 @@ void coming_go_on(struct coming *c)
 		loop_timer_stop(c->f->o.loop, &c->again);
 		sources_close(c);
 		errand(c, land, on_landed);
-	} else if (peer_id_eq(coming_sender(c), swarm_self(c->f->o.swarm))) {
+	} else if (peer_id_eq(download_sender(c), swarm_self(c->f->o.swarm))) {
 		errand(c, copy_own, on_copied);
 	} else if (!timer_is_armed(&c->again)) {
-		sources_ask(c);
+		sources_request_pieces(c);
 	}
 }
 
 static void on_again(void *arg, mono_t now)
 {
 	(void)now;
-	coming_go_on(arg);
+	download_continue(arg);
 }
 
 /* ---- its beginning ---- */
 
 static void open_it(void *arg)
 {
-	struct coming *c = arg;
+	struct download *c = arg;
 
 	c->err = file_disk_open(c->part, c->offer.size, &c->fd, &c->found);
 }
 
 static void on_open(void *arg)
 {
-	struct coming *c = arg;
+	struct download *c = arg;
 
 	if (!is_back(c))
 		return;
 	c->is_busy = false;
 	if (c->err)
 		refuse_disk(c, c->err);
-	else if (c->found == FILE_LANDED)
+	else if (c->found == FILE_PUBLISHED)
 		errand(c, land, on_landed);
 	else
-		coming_go_on(c);
+		download_continue(c);
 }
 
-void coming_new(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
+void download_start(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
 {
-	struct coming *c = xcalloc(1, sizeof(*c));
+	struct download *c = xcalloc(1, sizeof(*c));
 
 	c->f = f;
 	c->id = *id;
@@ -472,59 +472,59 @@ void coming_new(struct files *f, const struct message_id *id, const struct peer_
 	c->checked = xcalloc(c->count + 1, sizeof(*c->checked));
 	files_part_path(f, id, c->part);
 	list_append(&f->comings, &c->node);
-	f->coming_count++;
+	f->download_count++;
 	errand(c, open_it, on_open);
 }
 
-static struct coming *by_id(const struct files *f, const struct message_id *id)
+static struct download *by_id(const struct files *f, const struct message_id *id)
 {
 	for (struct list *n = f->comings.next; n != &f->comings; n = n->next)
-		if (message_id_eq(&list_entry(n, struct coming, node)->id, id))
-			return list_entry(n, struct coming, node);
+		if (message_id_eq(&list_entry(n, struct download, node)->id, id))
+			return list_entry(n, struct download, node);
 	return NULL;
 }
 
-bool coming_exists(const struct files *f, const struct message_id *id)
+bool download_exists(const struct files *f, const struct message_id *id)
 {
 	return by_id(f, id) != NULL;
 }
 
-uint64_t coming_there(const struct files *f, const struct message_id *id)
+uint64_t download_get_progress(const struct files *f, const struct message_id *id)
 {
-	const struct coming *c = by_id(f, id);
+	const struct download *c = by_id(f, id);
 
 	return c ? bytes_there(c) : 0;
 }
 
-bool coming_drop(struct files *f, const struct message_id *id)
+bool download_cancel(struct files *f, const struct message_id *id)
 {
-	struct coming *c = by_id(f, id);
+	struct download *c = by_id(f, id);
 
 	if (!c)
 		return false;
 	if (c->fd >= 0)
 		(void)unlink(c->part);
-	coming_end(c);
-	files_look(f);
+	download_close(c);
+	files_process_offers(f);
 	return true;
 }
 
-void coming_met(struct files *f, const struct peer_id *peer)
+void download_resume_from(struct files *f, const struct peer_id *peer)
 {
 	list_each(node, &f->comings) {
-		struct coming *c = list_entry(node, struct coming, node);
+		struct download *c = list_entry(node, struct download, node);
 
-		if (!peer_id_eq(coming_sender(c), peer) || c->sources[0].s)
+		if (!peer_id_eq(download_sender(c), peer) || c->sources[0].s)
 			continue;
 		loop_timer_stop(f->o.loop, &c->again);
-		coming_go_on(c);
+		download_continue(c);
 	}
 }
 
-static const struct coming *find(const struct list *in, const struct file_hash *root, uint32_t piece)
+static const struct download *find(const struct list *in, const struct file_hash *root, uint32_t piece)
 {
 	for (const struct list *n = in->next; n != in; n = n->next) {
-		const struct coming *c = list_entry(n, struct coming, node);
+		const struct download *c = list_entry(n, struct download, node);
 
 		if (file_hash_eq(&c->offer.root, root) && piece < c->count && c->pieces[piece].state == THERE)
 			return c;
@@ -532,10 +532,10 @@ static const struct coming *find(const struct list *in, const struct file_hash *
 	return NULL;
 }
 
-bool coming_has(const struct files *f, const struct file_want *w, struct file_place *ret)
+bool download_find_piece(const struct files *f, const struct file_request *w, struct piece_location *ret)
 {
 	uint32_t piece = w->number - 1; /* the list is its sender's to give */
-	const struct coming *c = find(&f->comings, &w->root, piece);
+	const struct download *c = find(&f->comings, &w->root, piece);
 
 	if (!c)
 		c = find(&f->landed, &w->root, piece);
@@ -548,10 +548,10 @@ bool coming_has(const struct files *f, const struct file_want *w, struct file_pl
 	return true;
 }
 
-void comings_free(struct files *f)
+void downloads_free(struct files *f)
 {
 	list_each(node, &f->comings)
-		coming_end(list_entry(node, struct coming, node));
+		download_close(list_entry(node, struct download, node));
 	list_each(node, &f->landed)
-		forget(list_entry(node, struct coming, node));
+		forget(list_entry(node, struct download, node));
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mail_out.c: who takes messages, and our streams to them. */
+/* outbound.c: who takes messages, and our streams to them. */
 #include <stdlib.h>
 
-#include "daemon/messages/mail_parts.h"
+#include "daemon/messages/messenger_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
-#include "proto/messages/parcel.h"
+#include "proto/messages/sealed_message.h"
 #include "proto/p2pos/protocols.h"
 
 #define IDLE_MS      120000 /* a stream on which nothing goes is closed; the next message opens another */
@@ -15,7 +15,7 @@
 /* A connected peer that speaks the protocol. */
 struct line {
 	struct peer_id peer;
-	struct mail *m;
+	struct messenger *m;
 	bool is_there;      /* as the rules were told */
 	bool has_summaries; /* it supports PROTOCOL_MESSAGE_SUMMARY */
 	struct stream *s;   /* NULL: none is open */
@@ -44,7 +44,7 @@ void unsent_flush(struct unsent *u, struct stream *s)
 	u->sent = 0;
 }
 
-static struct line *find(const struct mail *m, const struct peer_id *peer)
+static struct line *find(const struct messenger *m, const struct peer_id *peer)
 {
 	struct line *l;
 
@@ -63,7 +63,7 @@ static void reset(struct line *l)
 	frames_deinit(&l->in);
 }
 
-static bool is_ours(const struct mail *m, const struct peer_id *peer)
+static bool is_ours(const struct messenger *m, const struct peer_id *peer)
 {
 	return core_is_member(m->o.core, peer) || core_conn_class(m->o.core, swarm_find(m->o.swarm, peer)) == CORE_CONTACT;
 }
@@ -71,7 +71,7 @@ static bool is_ours(const struct mail *m, const struct peer_id *peer)
 /* Tells the rules whether it can be sent to. */
 static void look(struct line *l)
 {
-	struct mail *m = l->m;
+	struct messenger *m = l->m;
 	bool is_there = is_ours(m, &l->peer) && swarm_find(m->o.swarm, &l->peer) && !timer_is_armed(&l->again);
 
 	if (is_there == l->is_there)
@@ -79,11 +79,11 @@ static void look(struct line *l)
 	l->is_there = is_there;
 	if (!is_there)
 		reset(l);
-	post_reach(m->post, &l->peer, is_there, loop_now(m->o.loop));
-	box_reach(m->box, &l->peer, is_there);
+	delivery_set_reachable(m->post, &l->peer, is_there, loop_now(m->o.loop));
+	forwarder_set_reachable(m->box, &l->peer, is_there);
 	if (is_there)
 		summaries_compare_now(m->summaries, &l->peer);
-	mail_wake(m);
+	messenger_schedule_delivery(m);
 }
 
 /* What was on its way goes back into the store, and out again a little later. */
@@ -110,18 +110,18 @@ static void on_again(void *arg, mono_t now)
 /* False when they make no sense. */
 static bool take_answers(struct line *l)
 {
-	struct message_verdict verdicts[MESSAGE_VERDICTS_MAX];
+	struct message_ack verdicts[MESSAGE_ACKS_MAX];
 	struct bytes frame;
 	size_t count;
 	int err;
 
 	while ((err = frames_next(&l->in, &frame)) == 0) {
-		if (message_answer_parse(frame, verdicts, &count))
+		if (message_parse_acks(frame, verdicts, &count))
 			return false;
 		for (size_t i = 0; i < count; i++) {
-			post_answered(l->m->post, &l->peer, &verdicts[i], loop_now(l->m->o.loop));
-			if (parcel_id_is(&verdicts[i].id))
-				box_answered(l->m->box, &l->peer, &verdicts[i]);
+			delivery_on_ack(l->m->post, &l->peer, &verdicts[i], loop_now(l->m->o.loop));
+			if (sealed_is_wrapped_id(&verdicts[i].id))
+				forwarder_on_ack(l->m->box, &l->peer, &verdicts[i]);
 		}
 		l->unanswered -= count < l->unanswered ? count : l->unanswered;
 		l->failures = 0;
@@ -139,7 +139,7 @@ static void on_data(struct stream *s, struct bytes in)
 		return;
 	}
 	stream_set_deadline(s, mono_add_ms(loop_now(l->m->o.loop), IDLE_MS));
-	mail_wake(l->m);
+	messenger_schedule_delivery(l->m);
 }
 
 static void on_room(struct stream *s)
@@ -168,8 +168,8 @@ static void on_gone(struct stream *s, int err)
 	if (was_idle)
 		return;
 	if (err == P2P_ERR_UNSUPPORTED && !core_is_member(l->m->o.core, &l->peer)) { /* we are a stranger there */
-		post_denied(l->m->post, &l->peer, loop_now(l->m->o.loop));
-		mail_wake(l->m);
+		delivery_on_denied(l->m->post, &l->peer, loop_now(l->m->o.loop));
+		messenger_schedule_delivery(l->m);
 		return;
 	}
 	fail(l, err);
@@ -185,7 +185,7 @@ static const struct stream_handler handler = {
 
 static int open_stream(struct line *l)
 {
-	struct mail *m = l->m;
+	struct messenger *m = l->m;
 	mono_t now = loop_now(m->o.loop);
 	int err = stream_open(m->o.streams, swarm_find(m->o.swarm, &l->peer), PROTOCOL_MESSAGE, &handler, l,
 		mono_add_ms(now, IDLE_MS), &l->s);
@@ -194,21 +194,21 @@ static int open_stream(struct line *l)
 		l->s = NULL;
 	l->opened = now;
 	l->holds_back = !core_is_member(m->o.core, &l->peer);
-	frames_init(&l->in, MESSAGE_ANSWER_BYTES_MAX);
+	frames_init(&l->in, MESSAGE_ACKS_BYTES_MAX);
 	return err;
 }
 
-void mail_write(struct mail *m, const struct peer_id *peer, struct bytes raw, bool is_again)
+void messenger_transmit(struct messenger *m, const struct peer_id *peer, struct bytes raw, bool is_again)
 {
 	struct line *l = find(m, peer);
 	int err = 0;
 
 	if (peer_id_eq(peer, swarm_self(m->o.swarm))) {
-		mail_take_own(m, raw);
+		messenger_receive_local(m, raw);
 		return;
 	}
 	if (!l || !l->is_there) {
-		box_write(m->box, peer, raw);
+		forwarder_send(m->box, peer, raw);
 		return;
 	}
 	if (is_again && l->s && mono_before(l->opened, loop_now(m->o.loop)))
@@ -227,7 +227,7 @@ void mail_write(struct mail *m, const struct peer_id *peer, struct bytes raw, bo
 
 /* ---- who is there ---- */
 
-void mail_met(struct mail *m, const struct identify_news *news)
+void messenger_on_identify(struct messenger *m, const struct identify_news *news)
 {
 	bool speaks = false, has_summaries = false;
 	struct line *l;
@@ -260,7 +260,7 @@ static void line_free(struct line *l)
 	free(l);
 }
 
-void mail_gone(struct mail *m, const struct peer_id *peer)
+void messenger_on_disconnect(struct messenger *m, const struct peer_id *peer)
 {
 	struct line *l = find(m, peer);
 
@@ -271,7 +271,7 @@ void mail_gone(struct mail *m, const struct peer_id *peer)
 		line_free(l);
 }
 
-void mail_hear(struct mail *m, const struct core_decision *x)
+void messenger_on_decision(struct messenger *m, const struct core_decision *x)
 {
 	struct line *l, *next;
 
@@ -280,26 +280,26 @@ void mail_hear(struct mail *m, const struct core_decision *x)
 			look(l);
 }
 
-bool mail_reaches(const struct mail *m, const struct peer_id *peer)
+bool messenger_can_reach(const struct messenger *m, const struct peer_id *peer)
 {
 	const struct line *l = find(m, peer);
 
 	return (l && l->is_there) || peer_id_eq(peer, swarm_self(m->o.swarm));
 }
 
-bool mail_can_compare(const struct mail *m, const struct peer_id *peer)
+bool messenger_can_compare(const struct messenger *m, const struct peer_id *peer)
 {
 	const struct line *l = find(m, peer);
 
 	return l && l->is_there && l->has_summaries;
 }
 
-bool mail_is_refused_as_full(const struct mail *m, const struct peer_id *peer)
+bool messenger_is_peer_full(const struct messenger *m, const struct peer_id *peer)
 {
-	return post_is_full(m->post, peer);
+	return delivery_is_peer_full(m->post, peer);
 }
 
-void mail_lines_free(struct mail *m)
+void messenger_free_outbounds(struct messenger *m)
 {
 	struct line *l, *next;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* files_shelf.c: what is offered here: it is made by a program, kept once for all receivers, and goes when nobody waits for
+/* spool.c: what is offered here: it is made by a program, kept once for all receivers, and goes when nobody waits for
  * it any more. */
 #include <dirent.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "daemon/messages/file_disk.h"
-#include "daemon/messages/files_parts.h"
+#include "daemon/messages/files_private.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
@@ -20,8 +20,8 @@ struct making {
 	uint64_t size;
 	struct file_offer offer;
 	int fd, err;
-	files_made_fn *on_made;
-	files_kept_fn *on_kept;
+	files_created_fn *on_made;
+	files_spooled_fn *on_kept;
 	void *arg;
 };
 
@@ -36,7 +36,7 @@ static void on_made(void *arg)
 {
 	struct making *m = arg;
 
-	if (!files_back(m->f) && m->fd >= 0) {
+	if (!files_finish_job(m->f) && m->fd >= 0) {
 		close(m->fd);
 		m->fd = -1;
 		m->err = P2P_ERR_CLOSED;
@@ -45,30 +45,30 @@ static void on_made(void *arg)
 	free(m);
 }
 
-void files_make(struct files *f, uint64_t size, files_made_fn *fn, void *arg)
+void files_create(struct files *f, uint64_t size, files_created_fn *fn, void *arg)
 {
 	struct making *m = xcalloc(1, sizeof(*m));
 
 	char shelf[FILES_PATH_MAX];
 
-	(void)snprintf(shelf, sizeof(shelf), "%s/" FILES_SHELF, f->o.dir);
+	(void)snprintf(shelf, sizeof(shelf), "%s/" FILES_SPOOL_DIR, f->o.dir);
 	(void)files_make_dir(shelf); /* without it the next step fails */
 	f->has_shelf = true;
 	m->f = f;
 	m->size = size + file_pieces(size) * sizeof(struct file_hash);
 	m->on_made = fn;
 	m->arg = arg;
-	(void)snprintf(m->path, sizeof(m->path), "%s/" FILES_SHELF "/" NEW_NAME "XXXXXX", f->o.dir);
-	files_aside(f, make_it, on_made, m);
+	(void)snprintf(m->path, sizeof(m->path), "%s/" FILES_SPOOL_DIR "/" NEW_NAME "XXXXXX", f->o.dir);
+	files_start_job(f, make_it, on_made, m);
 }
 
 static void keep_it(void *arg)
 {
 	struct making *m = arg;
 
-	m->err = file_disk_judge(m->path, &m->offer);
+	m->err = file_disk_finish_spooled(m->path, &m->offer);
 	if (!m->err) {
-		files_path(m->f, &m->offer.root, m->kept);
+		files_spool_path(m->f, &m->offer.root, m->kept);
 		if (rename(m->path, m->kept) != 0)
 			m->err = P2P_ERR_STORAGE;
 	}
@@ -78,7 +78,7 @@ static void on_kept(void *arg)
 {
 	struct making *m = arg;
 
-	if (!files_back(m->f))
+	if (!files_finish_job(m->f))
 		m->err = P2P_ERR_CLOSED;
 	else if (m->err)
 		m->f->offering--;
@@ -86,7 +86,7 @@ static void on_kept(void *arg)
 	free(m);
 }
 
-void files_keep(struct files *f, const char *name, files_kept_fn *fn, void *arg)
+void files_spool(struct files *f, const char *name, files_spooled_fn *fn, void *arg)
 {
 	struct making *m = xcalloc(1, sizeof(*m));
 
@@ -94,13 +94,13 @@ void files_keep(struct files *f, const char *name, files_kept_fn *fn, void *arg)
 	m->f = f;
 	m->on_kept = fn;
 	m->arg = arg;
-	/* One of files_make() alone. */
+	/* One of files_create() alone. */
 	if (strncmp(name, NEW_NAME, strlen(NEW_NAME)) == 0 && !strchr(name, '/') && strlen(name) < 32)
-		(void)snprintf(m->path, sizeof(m->path), "%s/" FILES_SHELF "/%s", f->o.dir, name);
-	files_aside(f, keep_it, on_kept, m);
+		(void)snprintf(m->path, sizeof(m->path), "%s/" FILES_SPOOL_DIR "/%s", f->o.dir, name);
+	files_start_job(f, keep_it, on_kept, m);
 }
 
-void files_offered(struct files *f)
+void files_end_offering(struct files *f)
 {
 	f->offering--;
 	loop_timer_in_ms(f->o.loop, &f->tidy, TIDY_MS);
@@ -124,7 +124,7 @@ static void list_shelf(void *arg)
 	const struct dirent *e;
 	DIR *d;
 
-	(void)snprintf(path, sizeof(path), "%s/" FILES_SHELF, w->f->o.dir);
+	(void)snprintf(path, sizeof(path), "%s/" FILES_SPOOL_DIR, w->f->o.dir);
 	d = opendir(path);
 	while (d && (e = readdir(d)))
 		if (file_hash_parse(bytes_str(e->d_name), &root) == 0) {
@@ -159,7 +159,7 @@ static void on_offered(void *arg, const struct letters_answer *a)
 	char path[FILES_PATH_MAX];
 	bool is_wanted = a->err != 0;
 
-	if (!files_back(w->f)) {
+	if (!files_finish_job(w->f)) {
 		sweep_free(w);
 		return;
 	}
@@ -171,8 +171,8 @@ static void on_offered(void *arg, const struct letters_answer *a)
 		return;
 	}
 	/* One that is being offered again just now has no message yet. */
-	if (!is_wanted && !w->f->offering && !codes_want(w->f, &w->all[w->at])) {
-		files_path(w->f, &w->all[w->at], path);
+	if (!is_wanted && !w->f->offering && !codes_refer_to(w->f, &w->all[w->at])) {
+		files_spool_path(w->f, &w->all[w->at], path);
 		(void)unlink(path);
 	}
 	w->before = 0;
@@ -196,14 +196,14 @@ static void sweep_next(struct sweep *w)
 	}
 	q.text = file_hash_text(&w->all[w->at], text);
 	f->errands++;
-	letters_ask(mail_letters(f->o.mail), &q, on_offered, w);
+	letters_ask(messenger_db(f->o.messenger), &q, on_offered, w);
 }
 
 static void on_listed(void *arg)
 {
 	struct sweep *w = arg;
 
-	if (files_back(w->f))
+	if (files_finish_job(w->f))
 		sweep_next(w);
 	else
 		sweep_free(w);
@@ -218,7 +218,7 @@ static void sweep(struct files *f, bool is_first)
 	f->sweep = xcalloc(1, sizeof(*f->sweep));
 	f->sweep->f = f;
 	f->sweep->is_first = is_first;
-	files_aside(f, list_shelf, on_listed, f->sweep);
+	files_start_job(f, list_shelf, on_listed, f->sweep);
 }
 
 static void on_tidy(void *arg, mono_t now)
@@ -227,18 +227,18 @@ static void on_tidy(void *arg, mono_t now)
 	sweep(arg, false);
 }
 
-void shelf_tidy(struct files *f)
+void spool_schedule_cleanup(struct files *f)
 {
 	if (f->has_shelf)
 		loop_timer_in_ms(f->o.loop, &f->tidy, TIDY_MS);
 }
 
-void shelf_open(struct files *f)
+void spool_open(struct files *f)
 {
 	char shelf[FILES_PATH_MAX];
 
 	f->tidy = TIMER(on_tidy, f);
-	(void)snprintf(shelf, sizeof(shelf), "%s/" FILES_SHELF, f->o.dir);
+	(void)snprintf(shelf, sizeof(shelf), "%s/" FILES_SPOOL_DIR, f->o.dir);
 	f->has_shelf = access(shelf, F_OK) == 0;
 	if (f->has_shelf)
 		sweep(f, true);
@@ -252,7 +252,7 @@ struct taking_back {
 	int64_t before;
 	struct files_offer *offers;
 	size_t count;
-	files_taken_back_fn *fn;
+	files_cancelled_fn *fn;
 	void *arg;
 };
 
@@ -265,9 +265,9 @@ static void end_offer(struct taking_back *t, const struct letter_row *row, const
 	const struct letters_mark mark = {.id = m->id, .is_out = true, .state = is_there ? LETTER_READ : LETTER_DEAD,
 		.why = MESSAGE_CANCELLED, .now_ms = files_unix_ms(t->f)};
 
-	letters_mark(mail_letters(t->f->o.mail), &mark, NULL, NULL);
+	letters_mark(messenger_db(t->f->o.messenger), &mark, NULL, NULL);
 	if (is_there)
-		files_answer(t->f, &m->id, &m->to, "the sender cancelled it");
+		files_send_reason(t->f, &m->id, &m->to, "the sender cancelled it");
 	t->offers = xrealloc(t->offers, (t->count + 1) * sizeof(*t->offers));
 	t->offers[t->count++] = (struct files_offer){m->id, m->to};
 }
@@ -275,7 +275,7 @@ static void end_offer(struct taking_back *t, const struct letter_row *row, const
 static void on_rows(void *arg, const struct letters_answer *a)
 {
 	struct taking_back *t = arg;
-	bool is_open = files_back(t->f);
+	bool is_open = files_finish_job(t->f);
 	struct message m;
 
 	for (size_t i = 0; i < a->count && is_open; i++)
@@ -288,7 +288,7 @@ static void on_rows(void *arg, const struct letters_answer *a)
 		return;
 	}
 	if (is_open)
-		shelf_tidy(t->f);
+		spool_schedule_cleanup(t->f);
 	t->fn(t->arg, is_open ? a->err : P2P_ERR_CLOSED, t->offers, t->count);
 	buf_deinit(&t->body);
 	free(t->offers);
@@ -301,10 +301,10 @@ static void take_back(struct taking_back *t)
 		.limit = LETTERS_ROWS_MAX};
 
 	t->f->errands++;
-	letters_ask(mail_letters(t->f->o.mail), &q, on_rows, t);
+	letters_ask(messenger_db(t->f->o.messenger), &q, on_rows, t);
 }
 
-void files_take_back(struct files *f, struct bytes offer, files_taken_back_fn *fn, void *arg)
+void files_cancel(struct files *f, struct bytes offer, files_cancelled_fn *fn, void *arg)
 {
 	struct taking_back *t = xcalloc(1, sizeof(*t));
 

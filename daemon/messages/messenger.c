@@ -1,33 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mail.c: what the rules decide is carried out; what the disk says is told to them. */
-#include "daemon/messages/mail.h"
+/* messenger.c: what the rules decide is carried out; what the disk says is told to them. */
+#include "daemon/messages/messenger.h"
 
 #include <stdlib.h>
 
-#include "daemon/messages/mail_parts.h"
+#include "daemon/messages/messenger_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
-#include "proto/messages/parcel.h"
+#include "proto/messages/sealed_message.h"
 #include "proto/p2pos/protocols.h"
 
 #define MINUTE_MS   60000
 #define SOON_MS     3000   /* the first time */
 #define MADE_MS_MAX 300000 /* a message that was signed elsewhere is sent within this */
 
-int64_t mail_unix_ms(const struct mail *m)
+int64_t messenger_unix_ms(const struct messenger *m)
 {
 	wall_t now = loop_wall(m->o.loop);
 
 	return now.sec * 1000 + now.nsec / 1000000;
 }
 
-void mail_wake(struct mail *m)
+void messenger_schedule_delivery(struct messenger *m)
 {
 	loop_at_turn_end(m->o.loop, &m->pump);
 }
 
-static mono_t now(const struct mail *m)
+static mono_t now(const struct messenger *m)
 {
 	return loop_now(m->o.loop);
 }
@@ -35,32 +35,32 @@ static mono_t now(const struct mail *m)
 /* ---- decisions ---- */
 
 struct fetch {
-	struct mail *m;
+	struct messenger *m;
 	struct peer_id peer;
 };
 
 static void on_fetched(void *arg, const struct letters_answer *a)
 {
 	struct fetch *f = arg;
-	struct post_letter letters[POST_BATCH_MAX];
+	struct delivery_message letters[DELIVERY_BATCH_MAX];
 	struct message msg;
 	size_t count = 0;
 
 	for (size_t i = 0; i < a->count; i++)
 		if (message_parse(a->rows[i].raw, &msg) == 0)
-			letters[count++] = (struct post_letter){msg.id, a->rows[i].tries, a->rows[i].raw};
+			letters[count++] = (struct delivery_message){msg.id, a->rows[i].tries, a->rows[i].raw};
 	if (a->err)
-		post_not_fetched(f->m->post, &f->peer, now(f->m));
+		delivery_on_fetch_failed(f->m->post, &f->peer, now(f->m));
 	else
-		post_fetched(f->m->post, &f->peer, letters, count, a->more, now(f->m));
-	mail_wake(f->m);
+		delivery_on_fetched(f->m->post, &f->peer, letters, count, a->more, now(f->m));
+	messenger_schedule_delivery(f->m);
 	free(f);
 }
 
-static void fetch(struct mail *m, const struct post_decision *x)
+static void fetch(struct messenger *m, const struct delivery_decision *x)
 {
-	static const enum letters_what whats[] = {[POST_WAITING] = LETTERS_WAITING, [POST_OWN] = LETTERS_OWN, [POST_KEPT] = LETTERS_HELD};
-	const struct letters_query q = {.what = whats[x->which], .peer = x->peer, .limit = x->limit, .now_ms = mail_unix_ms(m)};
+	static const enum letters_what whats[] = {[DELIVERY_SELECT_PENDING] = LETTERS_WAITING, [DELIVERY_SELECT_OWN] = LETTERS_OWN, [DELIVERY_SELECT_HELD] = LETTERS_HELD};
+	const struct letters_query q = {.what = whats[x->which], .peer = x->peer, .limit = x->limit, .now_ms = messenger_unix_ms(m)};
 	struct fetch *f = xcalloc(1, sizeof(*f));
 
 	f->m = m;
@@ -70,17 +70,17 @@ static void fetch(struct mail *m, const struct post_decision *x)
 	letters_ask(m->letters, &q, on_fetched, f);
 }
 
-static void mark(struct mail *m, const struct post_decision *x, enum letter_state state)
+static void mark(struct messenger *m, const struct delivery_decision *x, enum letter_state state)
 {
 	const struct letters_mark mark = {.id = x->id, .is_out = true, .state = state, .tries = x->tries, .why = x->why,
-		.now_ms = mail_unix_ms(m)};
+		.now_ms = messenger_unix_ms(m)};
 
 	letters_mark(m->letters, &mark, NULL, NULL);
 }
 
-static void ended(struct mail *m, const struct message_id *id, const struct peer_id *peer, enum message_refusal why)
+static void ended(struct messenger *m, const struct message_id *id, const struct peer_id *peer, enum message_refusal why)
 {
-	const struct mail_news news = {.kind = why ? MAIL_DEAD : MAIL_DELIVERED, .id = *id, .peer = *peer, .why = why};
+	const struct messenger_event news = {.kind = why ? MESSENGER_DEAD : MESSENGER_DELIVERED, .id = *id, .peer = *peer, .why = why};
 	char text[MESSAGE_ID_TEXT_SIZE];
 
 	summaries_compare_later(m->summaries, peer);
@@ -92,89 +92,89 @@ static void ended(struct mail *m, const struct message_id *id, const struct peer
 
 static void pump(void *arg)
 {
-	struct mail *m = arg;
-	struct post_decision x;
+	struct messenger *m = arg;
+	struct delivery_decision x;
 
-	while (post_next(m->post, now(m), &x))
+	while (delivery_next(m->post, now(m), &x))
 		switch (x.what) {
-		case POST_SEND: mail_write(m, &x.peer, x.raw, x.tries > 0); break;
-		case POST_FETCH: fetch(m, &x); break;
-		case POST_HELD: mark(m, &x, LETTER_HELD); break;
-		case POST_TRIED: mark(m, &x, LETTER_PENDING); break;
-		case POST_DONE:
+		case DELIVERY_SEND: messenger_transmit(m, &x.peer, x.raw, x.tries > 0); break;
+		case DELIVERY_FETCH: fetch(m, &x); break;
+		case DELIVERY_HELD: mark(m, &x, LETTER_HELD); break;
+		case DELIVERY_TRIED: mark(m, &x, LETTER_PENDING); break;
+		case DELIVERY_DONE:
 			mark(m, &x, LETTER_DELIVERED);
 			ended(m, &x.id, &x.peer, MESSAGE_NONE);
 			break;
-		case POST_DEAD:
+		case DELIVERY_DEAD:
 			mark(m, &x, LETTER_DEAD);
 			ended(m, &x.id, &x.peer, x.why);
 			break;
 		}
-	loop_timer_set(m->o.loop, &m->timer, post_deadline(m->post));
+	loop_timer_set(m->o.loop, &m->timer, delivery_deadline(m->post));
 }
 
 static void on_timer(void *arg, mono_t at)
 {
-	struct mail *m = arg;
+	struct messenger *m = arg;
 
-	post_tick(m->post, at);
-	mail_wake(m);
+	delivery_tick(m->post, at);
+	messenger_schedule_delivery(m);
 }
 
 /* ---- sending ---- */
 
 struct sending {
-	struct mail *m;
+	struct messenger *m;
 	struct message_id id;
 	struct peer_id to;
 	bool is_sealed;
-	mail_kept_fn *on_kept;
+	messenger_stored_fn *on_kept;
 	void *arg;
 };
 
 static void on_written(void *arg, const struct letters_answer *a)
 {
 	struct sending *s = arg;
-	const struct post_letter l = {.id = s->id, .raw = a->raw};
+	const struct delivery_message l = {.id = s->id, .raw = a->raw};
 
-	if (!a->err && s->is_sealed && !mail_reaches(s->m, &s->to)) { /* no other one is to keep it, too */
-		post_waiting(s->m->post, &s->to, now(s->m));
+	if (!a->err && s->is_sealed && !messenger_can_reach(s->m, &s->to)) { /* no other one is to keep it, too */
+		delivery_on_backlog(s->m->post, &s->to, now(s->m));
 	} else if (!a->err) {
-		post_stored(s->m->post, &s->to, &l, now(s->m));
-		box_waits(s->m->box, &s->to);
+		delivery_on_stored(s->m->post, &s->to, &l, now(s->m));
+		forwarder_request_route(s->m->box, &s->to);
 	}
-	if (!a->err && !mail_reaches(s->m, &s->to))
+	if (!a->err && !messenger_can_reach(s->m, &s->to))
 		s->m->o.on_waiting(s->m->o.arg, &s->to);
 	if (s->on_kept)
 		s->on_kept(s->arg, a->err, &s->id);
 	else if (a->err) /* its sender went on long ago */
 		ended(s->m, &s->id, &s->to, MESSAGE_NOT_KEPT);
-	mail_wake(s->m);
+	messenger_schedule_delivery(s->m);
 	free(s);
 }
 
-static void keep(struct mail *m, const struct message *msg, struct buf *take_raw, bool is_lazy, mail_kept_fn *on_kept, void *arg)
+static void keep(struct messenger *m, const struct message *msg, struct buf *take_raw, bool is_lazy, messenger_stored_fn *on_kept, void *arg)
 {
 	struct sending *s = xcalloc(1, sizeof(*s));
 
 	s->m = m;
 	s->id = msg->id;
 	s->to = msg->to;
-	s->is_sealed = parcel_id_is(&msg->id);
+	s->is_sealed = sealed_is_wrapped_id(&msg->id);
 	s->on_kept = is_lazy ? NULL : on_kept;
 	s->arg = arg;
 	if (is_lazy)
 		on_kept(arg, 0, &s->id);
-	letters_put(m->letters, true, msg, take_raw, mail_unix_ms(m), is_lazy, on_written, s);
-	mail_look_after(m);
+	letters_put(m->letters, true, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
+	messenger_schedule_maintenance(m);
 }
 
-void mail_new_id(const struct mail *m, struct message_id *ret)
+void messenger_new_id(const struct messenger *m, struct message_id *ret)
 {
-	message_id_make(ret, mail_unix_ms(m), swarm_rng(m->o.swarm));
+	message_id_make(ret, messenger_unix_ms(m), swarm_rng(m->o.swarm));
 }
 
-int mail_send(struct mail *m, const struct message *what, int64_t life_ms, bool is_lazy, mail_kept_fn *on_kept, void *arg)
+int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy, messenger_stored_fn *on_kept, void *arg)
 {
 	static const struct message_id none;
 	struct message msg = *what;
@@ -182,17 +182,17 @@ int mail_send(struct mail *m, const struct message *what, int64_t life_ms, bool 
 	int err;
 
 	msg.from = *swarm_self(m->o.swarm);
-	msg.created_ms = mail_unix_ms(m);
+	msg.created_ms = messenger_unix_ms(m);
 	msg.expires_ms = msg.created_ms + life_ms;
 	if (message_id_eq(&msg.id, &none))
-		mail_new_id(m, &msg.id);
-	err = message_print(&raw, &msg);
+		messenger_new_id(m, &msg.id);
+	err = message_encode(&raw, &msg);
 	if (!err)
 		keep(m, &msg, &raw, is_lazy, on_kept, arg);
 	return err;
 }
 
-int mail_send_made(struct mail *m, struct bytes made, mail_kept_fn *on_kept, void *arg)
+int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stored_fn *on_kept, void *arg)
 {
 	struct buf raw = BUF_INIT;
 	struct message msg;
@@ -202,7 +202,7 @@ int mail_send_made(struct mail *m, struct bytes made, mail_kept_fn *on_kept, voi
 		return err;
 	if (!peer_id_eq(&msg.from, swarm_self(m->o.swarm)))
 		return P2P_ERR_MISMATCH;
-	if (llabs(msg.created_ms - mail_unix_ms(m)) > MADE_MS_MAX)
+	if (llabs(msg.created_ms - messenger_unix_ms(m)) > MADE_MS_MAX)
 		return P2P_ERR_STALE;
 	(void)buf_put(&raw, made); /* no maximum; checked above */
 	keep(m, &msg, &raw, false, on_kept, arg);
@@ -212,7 +212,7 @@ int mail_send_made(struct mail *m, struct bytes made, mail_kept_fn *on_kept, voi
 /* ---- reading, and another chance ---- */
 
 struct moving {
-	struct mail *m;
+	struct messenger *m;
 	letters_fn *fn;
 	void *arg;
 };
@@ -224,7 +224,7 @@ static void on_receipt_kept(void *arg, int err, const struct message_id *id)
 	(void)id;
 }
 
-static void tell_sender(struct mail *m, const struct letters_answer *a)
+static void tell_sender(struct messenger *m, const struct letters_answer *a)
 {
 	struct message msg, receipt = {0};
 
@@ -232,7 +232,7 @@ static void tell_sender(struct mail *m, const struct letters_answer *a)
 		return;
 	receipt.to = msg.from;
 	receipt.read = bytes_of(msg.id.at, sizeof(msg.id.at));
-	(void)mail_send(m, &receipt, MESSAGE_LIFE_MS_DEFAULT, true, on_receipt_kept, NULL);
+	(void)messenger_send(m, &receipt, MESSAGE_LIFE_MS_DEFAULT, true, on_receipt_kept, NULL);
 }
 
 static void on_read(void *arg, const struct letters_answer *a)
@@ -245,9 +245,9 @@ static void on_read(void *arg, const struct letters_answer *a)
 	free(r);
 }
 
-void mail_read(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
+void messenger_mark_read(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg)
 {
-	const struct letters_mark mark = {.id = *id, .state = LETTER_READ, .was_read = true, .now_ms = mail_unix_ms(m)};
+	const struct letters_mark mark = {.id = *id, .state = LETTER_READ, .was_read = true, .now_ms = messenger_unix_ms(m)};
 	struct moving *r = xcalloc(1, sizeof(*r));
 
 	*r = (struct moving){m, fn, arg};
@@ -260,11 +260,11 @@ static void on_retried(void *arg, const struct letters_answer *a)
 	struct message msg;
 
 	if (!a->err && a->is_new && message_parse(a->rows[0].raw, &msg) == 0) {
-		post_waiting(r->m->post, &msg.to, now(r->m));
-		box_waits(r->m->box, &msg.to);
-		if (!mail_reaches(r->m, &msg.to))
+		delivery_on_backlog(r->m->post, &msg.to, now(r->m));
+		forwarder_request_route(r->m->box, &msg.to);
+		if (!messenger_can_reach(r->m, &msg.to))
 			r->m->o.on_waiting(r->m->o.arg, &msg.to);
-		mail_wake(r->m);
+		messenger_schedule_delivery(r->m);
 	}
 	r->fn(r->arg, a);
 	free(r);
@@ -273,7 +273,7 @@ static void on_retried(void *arg, const struct letters_answer *a)
 static void on_retry_found(void *arg, const struct letters_answer *a)
 {
 	struct moving *r = arg;
-	struct letters_mark mark = {.is_out = true, .state = LETTER_PENDING, .now_ms = mail_unix_ms(r->m)};
+	struct letters_mark mark = {.is_out = true, .state = LETTER_PENDING, .now_ms = messenger_unix_ms(r->m)};
 	struct letters_answer refusal = {.err = a->err};
 	struct message msg;
 
@@ -291,7 +291,7 @@ static void on_retry_found(void *arg, const struct letters_answer *a)
 	letters_mark(r->m->letters, &mark, on_retried, r);
 }
 
-void mail_retry(struct mail *m, const struct message_id *id, letters_fn *fn, void *arg)
+void messenger_retry(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg)
 {
 	const struct letters_query q = {.what = LETTERS_ONE, .id = *id, .has_id = true, .limit = 1};
 	struct moving *r = xcalloc(1, sizeof(*r));
@@ -304,31 +304,31 @@ void mail_retry(struct mail *m, const struct message_id *id, letters_fn *fn, voi
 
 static void on_aged(void *arg, const struct letters_answer *a)
 {
-	struct mail *m = arg;
+	struct messenger *m = arg;
 	struct message msg;
 
 	for (size_t i = 0; i < a->count; i++)
 		if (message_parse(a->rows[i].raw, &msg) == 0)
 			ended(m, &msg.id, &msg.to, MESSAGE_EXPIRED);
 	if (a->more && !a->err)
-		letters_age(m->letters, mail_unix_ms(m), on_aged, m);
+		letters_age(m->letters, messenger_unix_ms(m), on_aged, m);
 }
 
 static void on_counted(void *arg, const struct letters_answer *a);
 
 static void on_minute(void *arg, mono_t at)
 {
-	struct mail *m = arg;
+	struct messenger *m = arg;
 
 	(void)at;
 	if (!m->is_counted)
 		letters_count(m->letters, on_counted, m);
-	letters_age(m->letters, mail_unix_ms(m), on_aged, m);
-	box_minute(m->box);
-	mail_look_after(m);
+	letters_age(m->letters, messenger_unix_ms(m), on_aged, m);
+	forwarder_maintain(m->box);
+	messenger_schedule_maintenance(m);
 }
 
-void mail_look_after(struct mail *m)
+void messenger_schedule_maintenance(struct messenger *m)
 {
 	if (!timer_is_armed(&m->minute))
 		loop_timer_in_ms(m->o.loop, &m->minute, m->is_looked_after ? MINUTE_MS : SOON_MS);
@@ -338,7 +338,7 @@ void mail_look_after(struct mail *m)
 /* What was left by an earlier life. Where the disk gave no answer it is asked again. */
 static void on_counted(void *arg, const struct letters_answer *a)
 {
-	struct mail *m = arg;
+	struct messenger *m = arg;
 
 	m->is_counted = a->err == 0;
 	for (size_t i = 0; i < a->tally_count; i++)
@@ -346,35 +346,35 @@ static void on_counted(void *arg, const struct letters_answer *a)
 			const struct letters_tally *t = &a->tallies[i];
 
 			if (t->held)
-				post_was_held(m->post, &t->peer, now(m));
+				delivery_on_held_backlog(m->post, &t->peer, now(m));
 			if (t->out > t->held)
-				post_waiting(m->post, &t->peer, now(m));
+				delivery_on_backlog(m->post, &t->peer, now(m));
 			if (t->out > t->held + t->kept)
-				box_waits(m->box, &t->peer);
+				forwarder_request_route(m->box, &t->peer);
 			m->o.on_waiting(m->o.arg, &t->peer);
 		}
-	mail_wake(m);
+	messenger_schedule_delivery(m);
 }
 
 /* ---- life ---- */
 
 static void wake_thread(void *arg)
 {
-	struct mail *m = arg;
+	struct messenger *m = arg;
 
 	wake_send(m->wake);
 }
 
 static void on_wake(void *arg)
 {
-	struct mail *m = arg;
+	struct messenger *m = arg;
 
 	letters_dispatch(m->letters);
 }
 
-struct mail *mail_new(const struct mail_opts *o)
+struct messenger *messenger_new(const struct messenger_opts *o)
 {
-	struct mail *m = xcalloc(1, sizeof(*m));
+	struct messenger *m = xcalloc(1, sizeof(*m));
 	const struct letters_opts letters = {.dir = o->dir, .limits = o->limits, .wake = wake_thread, .arg = m};
 
 	if (wake_open(o->loop, on_wake, m, &m->wake)) {
@@ -383,42 +383,42 @@ struct mail *mail_new(const struct mail_opts *o)
 	}
 	m->o = *o;
 	m->letters = letters_new(&letters);
-	m->post = post_new(swarm_rng(o->swarm));
-	post_reach(m->post, swarm_self(o->swarm), true, loop_now(o->loop));
+	m->post = delivery_new(swarm_rng(o->swarm));
+	delivery_set_reachable(m->post, swarm_self(o->swarm), true, loop_now(o->loop));
 	m->pump = (struct turn_end){.run = pump, .arg = m};
 	m->timer = TIMER(on_timer, m);
 	m->minute = TIMER(on_minute, m);
 	list_init(&m->inbounds);
-	(void)streams_serve(o->streams, PROTOCOL_MESSAGE, mail_take_stream, m);
-	m->box = box_new(m);
+	(void)streams_serve(o->streams, PROTOCOL_MESSAGE, messenger_accept_stream, m);
+	m->box = forwarder_new(m);
 	m->summaries = summaries_new(m);
 	m->is_counted = !letters_exist(m->letters);
 	if (!m->is_counted) {
 		letters_count(m->letters, on_counted, m);
-		mail_look_after(m);
+		messenger_schedule_maintenance(m);
 	}
 	return m;
 }
 
-void mail_free(struct mail *m)
+void messenger_free(struct messenger *m)
 {
 	if (!m)
 		return;
 	/* Answers that are still due find everything in place, and what they then ask goes nowhere. */
 	letters_free(m->letters);
-	mail_lines_free(m);
-	mail_inbounds_free(m);
+	messenger_free_outbounds(m);
+	messenger_free_inbounds(m);
 	loop_timer_stop(m->o.loop, &m->timer);
 	loop_timer_stop(m->o.loop, &m->minute);
 	loop_turn_end_cancel(&m->pump);
 	summaries_free(m->summaries);
-	box_free(m->box);
-	post_free(m->post);
+	forwarder_free(m->box);
+	delivery_free(m->post);
 	wake_close(m->wake);
 	free(m);
 }
 
-struct letters *mail_letters(struct mail *m)
+struct letters *messenger_db(struct messenger *m)
 {
 	return m->letters;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/messages/post.h"
+#include "proto/messages/delivery.h"
 
 #include <stdio.h>
 
@@ -16,68 +16,68 @@ static int set_up(void **state)
 	bob = person_id(0x12);
 	eve = person_id(0x13);
 	now = t0;
-	*state = post_new(&rng.rng);
+	*state = delivery_new(&rng.rng);
 	return 0;
 }
 
 static int tear_down(void **state)
 {
-	post_free(*state);
+	delivery_free(*state);
 	return 0;
 }
 
-static struct post_letter letter(unsigned n)
+static struct delivery_message letter(unsigned n)
 {
-	struct post_letter l = {.raw = BYTES_LIT("hello")};
+	struct delivery_message l = {.raw = BYTES_LIT("hello")};
 
 	l.id.at[0] = (uint8_t)(n >> 8);
 	l.id.at[1] = (uint8_t)n;
 	return l;
 }
 
-static void stored(struct post *p, unsigned n)
+static void stored(struct delivery *p, unsigned n)
 {
-	struct post_letter l = letter(n);
+	struct delivery_message l = letter(n);
 
-	post_stored(p, &bob, &l, now);
+	delivery_on_stored(p, &bob, &l, now);
 }
 
-static void answered(struct post *p, unsigned n, enum message_refusal refusal)
+static void answered(struct delivery *p, unsigned n, enum message_refusal refusal)
 {
-	const struct message_verdict v = {letter(n).id, refusal};
+	const struct message_ack v = {letter(n).id, refusal};
 
-	post_answered(p, &bob, &v, now);
+	delivery_on_ack(p, &bob, &v, now);
 }
 
 /* All decisions that are due, as "send 1, fetch, done 1": what a test expects of them. */
-static const char *decisions(struct post *p)
+static const char *decisions(struct delivery *p)
 {
 	static const char *const words[] = {"send", "fetch", "held", "tried", "done", "dead"};
 	static char text[400];
-	struct post_decision d;
+	struct delivery_decision d;
 	size_t len = 0;
 
 	text[0] = '\0';
-	while (post_next(p, now, &d) && len < sizeof(text) - 40) {
+	while (delivery_next(p, now, &d) && len < sizeof(text) - 40) {
 		len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%s", len ? ", " : "", words[d.what]);
-		if (d.what != POST_FETCH)
+		if (d.what != DELIVERY_FETCH)
 			len += (size_t)snprintf(text + len, sizeof(text) - len, " %u", d.id.at[0] << 8 | d.id.at[1]);
 	}
 	return text;
 }
 
-static void fetched(struct post *p, unsigned from, unsigned count, bool more)
+static void fetched(struct delivery *p, unsigned from, unsigned count, bool more)
 {
-	struct post_letter l[POST_BATCH];
+	struct delivery_message l[DELIVERY_BATCH];
 
 	for (unsigned i = 0; i < count; i++)
 		l[i] = letter(from + i);
-	post_fetched(p, &bob, l, count, more, now);
+	delivery_on_fetched(p, &bob, l, count, more, now);
 }
 
 static void sends_at_once_to_who_is_there(void **state)
 {
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	stored(*state, 1);
 	stored(*state, 2);
 	assert_string_equal(decisions(*state), "send 1, send 2");
@@ -88,23 +88,23 @@ static void sends_at_once_to_who_is_there(void **state)
 
 static void keeps_nothing_in_memory_for_who_is_away(void **state)
 {
-	struct post_figures f;
+	struct delivery_stats f;
 
 	for (unsigned i = 0; i < 100; i++)
 		stored(*state, i);
 	assert_string_equal(decisions(*state), "");
-	post_figures(*state, &f);
+	delivery_get_stats(*state, &f);
 	assert_int_equal(f.letters, 0);
-	post_reach(*state, &eve, true, now);
+	delivery_set_reachable(*state, &eve, true, now);
 	assert_string_equal(decisions(*state), "");
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	assert_string_equal(decisions(*state), "fetch");
 }
 
 static void the_next_batch_follows_the_last_answer(void **state)
 {
-	post_waiting(*state, &bob, now);
-	post_reach(*state, &bob, true, now);
+	delivery_on_backlog(*state, &bob, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	assert_string_equal(decisions(*state), "fetch");
 	fetched(*state, 1, 2, true);
 	assert_string_equal(decisions(*state), "send 1, send 2");
@@ -123,54 +123,54 @@ static void the_next_batch_follows_the_last_answer(void **state)
 
 static void who_answers_all_gets_more_at_once(void **state)
 {
-	const size_t limits[] = {50, 100, 200, 400, POST_BATCH_MAX, POST_BATCH_MAX, POST_BATCH};
-	struct post_decision d;
+	const size_t limits[] = {50, 100, 200, 400, DELIVERY_BATCH_MAX, DELIVERY_BATCH_MAX, DELIVERY_BATCH};
+	struct delivery_decision d;
 
-	post_waiting(*state, &bob, now);
-	post_reach(*state, &bob, true, now);
+	delivery_on_backlog(*state, &bob, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	for (unsigned i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
-		assert_true(post_next(*state, now, &d) && d.what == POST_FETCH);
+		assert_true(delivery_next(*state, now, &d) && d.what == DELIVERY_FETCH);
 		assert_int_equal(d.limit, limits[i]);
 		fetched(*state, i, 1, true);
 		(void)decisions(*state);
 		answered(*state, i, i == 5 ? MESSAGE_FULL : MESSAGE_NONE);
 		if (i == 5) { /* no room: it begins anew */
-			now = mono_add_ms(now, POST_FULL_MS_MAX);
-			post_tick(*state, now);
+			now = mono_add_ms(now, DELIVERY_FULL_MS_MAX);
+			delivery_tick(*state, now);
 		}
-		assert_true(i == 5 || (post_next(*state, now, &d) && d.what == POST_DONE));
+		assert_true(i == 5 || (delivery_next(*state, now, &d) && d.what == DELIVERY_DONE));
 	}
 }
 
 static void five_tries_and_then_no_more(void **state)
 {
-	static const int64_t patience[POST_TRIES] = {2000, 4000, 8000, 16000, 30000};
+	static const int64_t patience[DELIVERY_TRIES] = {2000, 4000, 8000, 16000, 30000};
 
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	stored(*state, 1);
 	assert_string_equal(decisions(*state), "send 1");
-	for (unsigned i = 0; i < POST_TRIES; i++) {
-		int64_t ms = mono_since_ms(post_deadline(*state), now);
+	for (unsigned i = 0; i < DELIVERY_TRIES; i++) {
+		int64_t ms = mono_since_ms(delivery_deadline(*state), now);
 
 		assert_in_range(ms, patience[i] * 4 / 5, patience[i] * 6 / 5);
 		now = mono_add_ms(now, ms - 1);
-		post_tick(*state, now);
+		delivery_tick(*state, now);
 		assert_string_equal(decisions(*state), "");
 		now = mono_add_ms(now, 2);
-		post_tick(*state, now);
-		assert_string_equal(decisions(*state), i < POST_TRIES - 1 ? "tried 1, send 1" : "dead 1");
+		delivery_tick(*state, now);
+		assert_string_equal(decisions(*state), i < DELIVERY_TRIES - 1 ? "tried 1, send 1" : "dead 1");
 	}
-	assert_true(mono_is_never(post_deadline(*state)));
+	assert_true(mono_is_never(delivery_deadline(*state)));
 }
 
 static void a_stranger_gets_nothing_through(void **state)
 {
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	stored(*state, 1);
 	stored(*state, 2);
 	assert_string_equal(decisions(*state), "send 1, send 2");
-	post_waiting(*state, &bob, now);
-	post_denied(*state, &bob, now);
+	delivery_on_backlog(*state, &bob, now);
+	delivery_on_denied(*state, &bob, now);
 	assert_string_equal(decisions(*state), "dead 1, dead 2, fetch");
 	fetched(*state, 3, 1, false);
 	assert_string_equal(decisions(*state), "send 3"); /* it may have changed its mind */
@@ -179,76 +179,76 @@ static void a_stranger_gets_nothing_through(void **state)
 /* A try that was remembered counts, also after a restart. */
 static void tries_go_on_where_they_were(void **state)
 {
-	struct post_letter l = letter(1);
+	struct delivery_message l = letter(1);
 
-	l.tries = POST_TRIES - 1;
-	post_waiting(*state, &bob, now);
-	post_reach(*state, &bob, true, now);
+	l.tries = DELIVERY_TRIES - 1;
+	delivery_on_backlog(*state, &bob, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	assert_string_equal(decisions(*state), "fetch");
-	post_fetched(*state, &bob, &l, 1, false, now);
+	delivery_on_fetched(*state, &bob, &l, 1, false, now);
 	assert_string_equal(decisions(*state), "send 1");
 	now = mono_add_ms(now, 36001);
-	post_tick(*state, now);
+	delivery_tick(*state, now);
 	assert_string_equal(decisions(*state), "dead 1");
 }
 
 /* A later version may have tried more often. */
 static void more_tries_than_there_are_leave_one(void **state)
 {
-	for (unsigned tries = POST_TRIES; tries < POST_TRIES + 3; tries++) {
-		struct post_letter l = letter(tries);
+	for (unsigned tries = DELIVERY_TRIES; tries < DELIVERY_TRIES + 3; tries++) {
+		struct delivery_message l = letter(tries);
 
 		l.tries = tries;
-		post_waiting(*state, &bob, now);
-		post_reach(*state, &bob, true, now);
+		delivery_on_backlog(*state, &bob, now);
+		delivery_set_reachable(*state, &bob, true, now);
 		assert_string_equal(decisions(*state), "fetch");
-		post_fetched(*state, &bob, &l, 1, false, now);
+		delivery_on_fetched(*state, &bob, &l, 1, false, now);
 		assert_memory_equal(decisions(*state), "send", 4);
-		assert_in_range(mono_since_ms(post_deadline(*state), now), 24000, 36000);
+		assert_in_range(mono_since_ms(delivery_deadline(*state), now), 24000, 36000);
 		now = mono_add_ms(now, 36001);
-		post_tick(*state, now);
+		delivery_tick(*state, now);
 		assert_memory_equal(decisions(*state), "dead", 4);
 	}
 }
 
 static void only_so_many_are_on_their_way(void **state)
 {
-	struct post_decision d;
+	struct delivery_decision d;
 	unsigned sent = 0;
 
-	post_reach(*state, &bob, true, now);
-	for (unsigned i = 0; i <= POST_WINDOW_MAX; i++)
+	delivery_set_reachable(*state, &bob, true, now);
+	for (unsigned i = 0; i <= DELIVERY_WINDOW_MAX; i++)
 		stored(*state, i);
-	while (post_next(*state, now, &d))
-		sent += d.what == POST_SEND;
-	assert_int_equal(sent, POST_WINDOW_MAX);
+	while (delivery_next(*state, now, &d))
+		sent += d.what == DELIVERY_SEND;
+	assert_int_equal(sent, DELIVERY_WINDOW_MAX);
 }
 
 static void whoever_goes_away_costs_no_try(void **state)
 {
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	stored(*state, 1);
 	assert_string_equal(decisions(*state), "send 1");
-	post_reach(*state, &bob, false, now);
+	delivery_set_reachable(*state, &bob, false, now);
 	now = mono_add_ms(now, 3600000);
-	post_tick(*state, now);
+	delivery_tick(*state, now);
 	assert_string_equal(decisions(*state), "");
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	assert_string_equal(decisions(*state), "fetch");
 }
 
 static void comes_and_goes_while_the_disk_is_asked(void **state)
 {
-	post_waiting(*state, &bob, now);
-	post_reach(*state, &bob, true, now);
+	delivery_on_backlog(*state, &bob, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	assert_string_equal(decisions(*state), "fetch");
-	post_reach(*state, &bob, false, now);
+	delivery_set_reachable(*state, &bob, false, now);
 	fetched(*state, 1, 1, false);
 	assert_string_equal(decisions(*state), "");
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	assert_string_equal(decisions(*state), "fetch");
-	post_reach(*state, &bob, false, now);
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, false, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	assert_string_equal(decisions(*state), "");
 	fetched(*state, 1, 1, false);
 	assert_string_equal(decisions(*state), "send 1");
@@ -256,13 +256,13 @@ static void comes_and_goes_while_the_disk_is_asked(void **state)
 
 static void a_disk_that_does_not_answer_is_asked_again(void **state)
 {
-	post_waiting(*state, &bob, now);
-	post_reach(*state, &bob, true, now);
+	delivery_on_backlog(*state, &bob, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	assert_string_equal(decisions(*state), "fetch");
-	post_not_fetched(*state, &bob, now);
+	delivery_on_fetch_failed(*state, &bob, now);
 	assert_string_equal(decisions(*state), "");
 	now = mono_add_ms(now, 601);
-	post_tick(*state, now);
+	delivery_tick(*state, now);
 	assert_string_equal(decisions(*state), "fetch");
 	fetched(*state, 1, 1, false);
 	assert_string_equal(decisions(*state), "send 1");
@@ -272,7 +272,7 @@ static void one_without_room_is_asked_less_and_less_often(void **state)
 {
 	static const int64_t waits[] = {500, 1000, 2000, 4000, 8000, 16000, 30000, 30000};
 
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	stored(*state, 1);
 	stored(*state, 2);
 	assert_string_equal(decisions(*state), "send 1, send 2");
@@ -281,10 +281,10 @@ static void one_without_room_is_asked_less_and_less_often(void **state)
 		answered(*state, 2, MESSAGE_FULL);
 		assert_string_equal(decisions(*state), "");
 		now = mono_add_ms(now, waits[i] * 4 / 5 - 1);
-		post_tick(*state, now);
+		delivery_tick(*state, now);
 		assert_string_equal(decisions(*state), "");
 		now = mono_add_ms(now, waits[i] * 2 / 5 + 2);
-		post_tick(*state, now);
+		delivery_tick(*state, now);
 		assert_string_equal(decisions(*state), "fetch");
 		fetched(*state, 1, 2, false);
 		assert_string_equal(decisions(*state), "send 1, send 2");
@@ -293,7 +293,7 @@ static void one_without_room_is_asked_less_and_less_often(void **state)
 	answered(*state, 1, MESSAGE_NONE);
 	answered(*state, 2, MESSAGE_FULL);
 	now = mono_add_ms(now, 601);
-	post_tick(*state, now);
+	delivery_tick(*state, now);
 	assert_string_equal(decisions(*state), "done 1, fetch");
 }
 
@@ -301,21 +301,21 @@ static void one_without_room_is_asked_less_and_less_often(void **state)
 static void memory_has_an_end(void **state)
 {
 	static uint8_t large[MESSAGE_BODY_MAX];
-	struct post_letter l = {.raw = bytes_of(large, sizeof(large))};
-	struct post_figures f;
-	struct post_decision d;
+	struct delivery_message l = {.raw = bytes_of(large, sizeof(large))};
+	struct delivery_stats f;
+	struct delivery_decision d;
 
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	for (unsigned i = 0; i < 40; i++) {
 		l.id.at[1] = (uint8_t)i;
-		post_stored(*state, &bob, &l, now);
+		delivery_on_stored(*state, &bob, &l, now);
 	}
-	post_waiting(*state, &eve, now);
-	post_reach(*state, &eve, true, now);
-	while (post_next(*state, now, &d))
-		assert_int_equal(d.what, POST_SEND);
-	post_figures(*state, &f);
-	assert_int_equal(f.bytes, POST_BYTES_MAX);
+	delivery_on_backlog(*state, &eve, now);
+	delivery_set_reachable(*state, &eve, true, now);
+	while (delivery_next(*state, now, &d))
+		assert_int_equal(d.what, DELIVERY_SEND);
+	delivery_get_stats(*state, &f);
+	assert_int_equal(f.bytes, DELIVERY_BYTES_MAX);
 	/* Eve's turn comes when there is room for a whole batch. */
 	answered(*state, 0, MESSAGE_NONE);
 	assert_string_equal(decisions(*state), "done 0");
@@ -327,113 +327,113 @@ static void memory_has_an_end(void **state)
 static void the_last_room_is_used(void **state)
 {
 	static uint8_t large[MESSAGE_BYTES_MAX];
-	size_t left = POST_BYTES_MAX - MESSAGE_BYTES_MAX;
-	struct post_decision d;
+	size_t left = DELIVERY_BYTES_MAX - MESSAGE_BYTES_MAX;
+	struct delivery_decision d;
 
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	while (left > 0) {
-		struct post_letter l = {.raw = bytes_of(large, left < sizeof(large) ? left : sizeof(large))};
+		struct delivery_message l = {.raw = bytes_of(large, left < sizeof(large) ? left : sizeof(large))};
 
-		post_stored(*state, &bob, &l, now);
+		delivery_on_stored(*state, &bob, &l, now);
 		left -= l.raw.len;
 	}
-	while (post_next(*state, now, &d))
-		assert_int_equal(d.what, POST_SEND);
-	post_waiting(*state, &eve, now);
-	post_reach(*state, &eve, true, now);
+	while (delivery_next(*state, now, &d))
+		assert_int_equal(d.what, DELIVERY_SEND);
+	delivery_on_backlog(*state, &eve, now);
+	delivery_set_reachable(*state, &eve, true, now);
 	assert_string_equal(decisions(*state), "fetch");
 }
 
-static void held(struct post *p, unsigned n)
+static void held(struct delivery *p, unsigned n)
 {
 	const struct message_id id = letter(n).id;
 
-	post_held(p, &bob, &id, now);
+	delivery_on_held(p, &bob, &id, now);
 }
 
 /* What others keep goes to the receiver itself, too, when it is back, and first. */
 static void goes_a_detour_and_then_the_straight_way(void **state)
 {
-	struct post *p = *state;
-	struct post_decision d;
+	struct delivery *p = *state;
+	struct delivery_decision d;
 
 	stored(p, 1);
-	post_detour(p, &bob, true, now);
-	assert_true(post_next(p, now, &d));
-	assert_int_equal(d.what, POST_FETCH);
-	assert_int_equal(d.which, POST_OWN);
+	delivery_set_mailbox_route(p, &bob, true, now);
+	assert_true(delivery_next(p, now, &d));
+	assert_int_equal(d.what, DELIVERY_FETCH);
+	assert_int_equal(d.which, DELIVERY_SELECT_OWN);
 	fetched(p, 1, 1, false);
 	assert_string_equal(decisions(p), "send 1");
 	held(p, 1);
 	assert_string_equal(decisions(p), "held 1");
 	stored(p, 2);
 	assert_string_equal(decisions(p), "send 2");
-	post_reach(p, &bob, true, now);
-	assert_true(post_next(p, now, &d));
-	assert_int_equal(d.which, POST_KEPT);
+	delivery_set_reachable(p, &bob, true, now);
+	assert_true(delivery_next(p, now, &d));
+	assert_int_equal(d.which, DELIVERY_SELECT_HELD);
 	fetched(p, 1, 1, false);
 	assert_string_equal(decisions(p), "send 1");
 	answered(p, 1, MESSAGE_NONE);
-	assert_true(post_next(p, now, &d)); /* the end of the first */
-	assert_int_equal(d.what, POST_DONE);
-	assert_true(post_next(p, now, &d));
-	assert_int_equal(d.which, POST_WAITING);
+	assert_true(delivery_next(p, now, &d)); /* the end of the first */
+	assert_int_equal(d.what, DELIVERY_DONE);
+	assert_true(delivery_next(p, now, &d));
+	assert_int_equal(d.which, DELIVERY_SELECT_PENDING);
 	fetched(p, 2, 1, false);
 	assert_string_equal(decisions(p), "send 2");
 }
 
 /* Which messages it asks the store for, and nothing besides. */
-static void fetches(struct post *p, enum post_which which)
+static void fetches(struct delivery *p, enum delivery_selection which)
 {
-	struct post_decision d;
+	struct delivery_decision d;
 
-	assert_true(post_next(p, now, &d));
-	assert_int_equal(d.what, POST_FETCH);
+	assert_true(delivery_next(p, now, &d));
+	assert_int_equal(d.what, DELIVERY_FETCH);
 	assert_int_equal(d.which, which);
-	assert_false(post_next(p, now, &d));
+	assert_false(delivery_next(p, now, &d));
 }
 
 /* What somebody else keeps for a receiver is remembered while it is away, and asked for when it is there itself. */
 static void what_others_keep_is_asked_for_once_it_is_back(void **state)
 {
-	struct post *p = *state;
+	struct delivery *p = *state;
 
-	post_was_held(p, &bob, now);
-	assert_false(post_has(p, &bob, NULL));
+	delivery_on_held_backlog(p, &bob, now);
+	assert_false(delivery_is_pending(p, &bob, NULL));
 	answered(p, 9, MESSAGE_NONE); /* too late */
-	post_reach(p, &bob, true, now);
-	fetches(p, POST_KEPT);
+	delivery_set_reachable(p, &bob, true, now);
+	fetches(p, DELIVERY_SELECT_HELD);
 	fetched(p, 1, 0, false);
-	fetches(p, POST_WAITING);
+	fetches(p, DELIVERY_SELECT_PENDING);
 	fetched(p, 1, 0, false);
-	post_was_held(p, &bob, now);
-	fetches(p, POST_KEPT);
+	delivery_on_held_backlog(p, &bob, now);
+	fetches(p, DELIVERY_SELECT_HELD);
 }
 
 static void what_others_keep_goes_to_no_other_keeper(void **state)
 {
-	struct post *p = *state;
+	struct delivery *p = *state;
 
-	post_detour(p, &bob, true, now);
-	post_was_held(p, &bob, now);
+	delivery_set_mailbox_route(p, &bob, true, now);
+	delivery_on_held_backlog(p, &bob, now);
 	assert_string_equal(decisions(p), "");
-	post_reach(p, &bob, true, now);
-	fetches(p, POST_KEPT);
+	delivery_set_reachable(p, &bob, true, now);
+	fetches(p, DELIVERY_SELECT_HELD);
 }
 
 /* Silence of a keeper says nothing of the receiver. */
 static void a_silent_keeper_kills_no_message(void **state)
 {
-	struct post *p = *state;
+	struct delivery *p = *state;
 
 	stored(p, 1);
-	post_detour(p, &bob, true, now);
+	delivery_set_mailbox_route(p, &bob, true, now);
 	assert_string_equal(decisions(p), "fetch");
 	fetched(p, 1, 1, false);
 	assert_string_equal(decisions(p), "send 1");
-	for (unsigned i = 1; i < POST_TRIES; i++) {
+	for (unsigned i = 1; i < DELIVERY_TRIES; i++) {
 		now = mono_add_ms(now, 36000);
-		post_tick(p, now);
+		delivery_tick(p, now);
 		assert_string_equal(decisions(p), "tried 1, send 1");
 	}
 	for (unsigned i = 0; i < 40; i++) {
@@ -443,36 +443,36 @@ static void a_silent_keeper_kills_no_message(void **state)
 		if (strstr(said, "fetch"))
 			fetched(p, 1, 1, false);
 		now = mono_add_ms(now, 10000);
-		post_tick(p, now);
+		delivery_tick(p, now);
 	}
-	post_reach(p, &bob, true, now);
-	assert_true(post_has(p, &bob, NULL));
+	delivery_set_reachable(p, &bob, true, now);
+	assert_true(delivery_is_pending(p, &bob, NULL));
 }
 
 static void knows_what_is_on_its_way(void **state)
 {
 	const struct message_id first = letter(1).id, second = letter(2).id;
-	struct post *p = *state;
+	struct delivery *p = *state;
 
-	assert_false(post_has(p, &bob, NULL));
-	assert_false(post_has(p, &bob, &first));
-	post_reach(p, &bob, true, now);
+	assert_false(delivery_is_pending(p, &bob, NULL));
+	assert_false(delivery_is_pending(p, &bob, &first));
+	delivery_set_reachable(p, &bob, true, now);
 	stored(p, 1);
-	assert_true(post_has(p, &bob, NULL));
-	assert_true(post_has(p, &bob, &first));
-	assert_false(post_has(p, &bob, &second));
-	assert_false(post_has(p, &eve, NULL));
+	assert_true(delivery_is_pending(p, &bob, NULL));
+	assert_true(delivery_is_pending(p, &bob, &first));
+	assert_false(delivery_is_pending(p, &bob, &second));
+	assert_false(delivery_is_pending(p, &eve, NULL));
 	stored(p, 2);
-	assert_true(post_has(p, &bob, &second));
-	post_waiting(p, &eve, now);
-	assert_true(post_has(p, &eve, NULL));
-	assert_false(post_has(p, &eve, &first));
+	assert_true(delivery_is_pending(p, &bob, &second));
+	delivery_on_backlog(p, &eve, now);
+	assert_true(delivery_is_pending(p, &eve, NULL));
+	assert_false(delivery_is_pending(p, &eve, &first));
 }
 
 static void answers_about_nothing_do_no_harm(void **state)
 {
 	answered(*state, 9, MESSAGE_NONE);
-	post_reach(*state, &bob, true, now);
+	delivery_set_reachable(*state, &bob, true, now);
 	answered(*state, 9, MESSAGE_FULL);
 	stored(*state, 1);
 	assert_string_equal(decisions(*state), "send 1");
@@ -480,51 +480,51 @@ static void answers_about_nothing_do_no_harm(void **state)
 
 static void a_mailbox_node_gets_one_message_at_a_time_from_the_oldest(void **state)
 {
-	struct post *p = *state;
-	struct post_decision d;
+	struct delivery *p = *state;
+	struct delivery_decision d;
 
-	post_detour(p, &bob, true, now);
+	delivery_set_mailbox_route(p, &bob, true, now);
 	stored(p, 1);
-	assert_true(post_next(p, now, &d) && d.what == POST_FETCH && d.must_unhold && d.limit == 1);
+	assert_true(delivery_next(p, now, &d) && d.what == DELIVERY_FETCH && d.must_unhold && d.limit == 1);
 	fetched(p, 1, 1, false);
 	stored(p, 2);
 	assert_string_equal(decisions(p), "send 1");
 	answered(p, 1, MESSAGE_FULL);
-	assert_false(post_is_full(p, &bob)); /* the mailbox node is full, not the recipient */
-	now = mono_add_ms(now, POST_FULL_MS_MAX);
-	post_tick(p, now);
-	assert_true(post_next(p, now, &d) && d.what == POST_FETCH && !d.must_unhold);
-	post_reach(p, &bob, true, now);
+	assert_false(delivery_is_peer_full(p, &bob)); /* the mailbox node is full, not the recipient */
+	now = mono_add_ms(now, DELIVERY_FULL_MS_MAX);
+	delivery_tick(p, now);
+	assert_true(delivery_next(p, now, &d) && d.what == DELIVERY_FETCH && !d.must_unhold);
+	delivery_set_reachable(p, &bob, true, now);
 	fetched(p, 1, 1, true); /* fetched for the mailbox node; held messages may come first now */
 	assert_string_equal(decisions(p), "fetch");
 	fetched(p, 1, 2, true);
 	answered(p, 1, MESSAGE_FULL);
 	answered(p, 2, MESSAGE_NONE);
-	assert_true(post_is_full(p, &bob));
+	assert_true(delivery_is_peer_full(p, &bob));
 }
 
 static void held_messages_stay_first_until_they_are_confirmed(void **state)
 {
-	struct post *p = *state;
+	struct delivery *p = *state;
 
-	post_was_held(p, &bob, now);
-	post_reach(p, &bob, true, now);
-	fetches(p, POST_KEPT);
-	post_reach(p, &bob, false, now); /* during the fetch */
+	delivery_on_held_backlog(p, &bob, now);
+	delivery_set_reachable(p, &bob, true, now);
+	fetches(p, DELIVERY_SELECT_HELD);
+	delivery_set_reachable(p, &bob, false, now); /* during the fetch */
 	fetched(p, 1, 1, false);
-	post_reach(p, &bob, true, now);
-	fetches(p, POST_KEPT);
+	delivery_set_reachable(p, &bob, true, now);
+	fetches(p, DELIVERY_SELECT_HELD);
 	fetched(p, 1, 1, false);
 	assert_string_equal(decisions(p), "send 1");
-	post_reach(p, &bob, false, now); /* before the acknowledgement */
-	post_reach(p, &bob, true, now);
-	fetches(p, POST_KEPT);
+	delivery_set_reachable(p, &bob, false, now); /* before the acknowledgement */
+	delivery_set_reachable(p, &bob, true, now);
+	fetches(p, DELIVERY_SELECT_HELD);
 	fetched(p, 1, 1, false);
 	assert_string_equal(decisions(p), "send 1");
 	answered(p, 1, MESSAGE_FULL);
-	now = mono_add_ms(now, POST_FULL_MS_MAX);
-	post_tick(p, now);
-	fetches(p, POST_KEPT);
+	now = mono_add_ms(now, DELIVERY_FULL_MS_MAX);
+	delivery_tick(p, now);
+	fetches(p, DELIVERY_SELECT_HELD);
 }
 
 int main(void)

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* files_coming.h: a file that comes, as files_in.c (its life, and its pieces on the disk) and files_from.c (who gives them)
+/* download.h: a file that comes, as download.c (its life, and its pieces on the disk) and download_sources.c (who gives them)
  * share it. */
-#ifndef P2POS_MESSAGES_FILES_COMING_H
-#define P2POS_MESSAGES_FILES_COMING_H
+#ifndef P2POS_MESSAGES_DOWNLOAD_H
+#define P2POS_MESSAGES_DOWNLOAD_H
 
 #include "daemon/messages/file_disk.h"
-#include "daemon/messages/files_parts.h"
-#include "daemon/messages/mail_parts.h"
+#include "daemon/messages/files_private.h"
+#include "daemon/messages/messenger_private.h"
 
-#define COMING_AT_ONCE     5  /* pieces that are asked for or being written: what a file takes of memory */
-#define COMING_SOURCES_MAX 12 /* its sender, and others that have pieces; beyond: the sender gives them */
+#define DOWNLOAD_WINDOW     5  /* pieces that are asked for or being written: what a file takes of memory */
+#define DOWNLOAD_SOURCES_MAX 12 /* its sender, and others that have pieces; beyond: the sender gives them */
 
 enum piece_state { MISSING, ASKED, WRITING, THERE };
 
@@ -21,7 +21,7 @@ struct piece {
 
 /* Who gives pieces of it. */
 struct source {
-	struct coming *c;
+	struct download *c;
 	struct peer_id peer;
 	struct stream *s; /* NULL: none is open */
 	struct frames in;
@@ -30,14 +30,14 @@ struct source {
 	bool is_out;      /* it did not give what it was asked for: not asked again */
 };
 
-struct coming {
+struct download {
 	struct list node;
 	struct files *f;
 	struct message_id id;
 	struct file_offer offer;
 	char part[FILES_PATH_MAX]; /* where it lies until it is complete */
 	int fd;
-	enum file_found found;
+	enum file_progress found;
 	uint32_t count, there;
 	uint32_t next, in_a_row; /* to be asked for */
 	uint32_t news;           /* one that came, as others count them: the sender is told with the next question */
@@ -49,7 +49,7 @@ struct coming {
 	bool is_busy;   /* an errand is about all of it */
 	bool is_over;   /* the last errand frees it */
 	size_t errands, on_way;
-	struct source sources[COMING_SOURCES_MAX]; /* the first is its sender */
+	struct source sources[DOWNLOAD_SOURCES_MAX]; /* the first is its sender */
 	unsigned failures;  /* in a row */
 	struct timer again; /* armed: not before that. A landed one goes then */
 	mono_t told;
@@ -58,29 +58,29 @@ struct coming {
 	int err; /* of that errand */
 };
 
-static inline const struct peer_id *coming_sender(const struct coming *c)
+static inline const struct peer_id *download_sender(const struct download *c)
 {
 	return &c->sources[0].peer;
 }
 
-/* files_in.c: does what can be done next. Each of these may end it: the caller looks at it no more. */
-void coming_go_on(struct coming *c);
-void coming_end(struct coming *c);
-void coming_refuse(struct coming *c, const char *why);
+/* download.c: does what can be done next. Each of these may end it: the caller looks at it no more. */
+void download_continue(struct download *c);
+void download_close(struct download *c);
+void download_refuse(struct download *c, const char *why);
 /* The sender's stream broke: again a little later. */
-void coming_fail(struct coming *c, int err);
+void download_retry_later(struct download *c, int err);
 
 /* What a source gave, to be checked and written. */
-void coming_take_piece(struct source *x, uint32_t piece, struct bytes data);
+void download_write_piece(struct source *x, uint32_t piece, struct bytes data);
 /* False: it is that of another file. */
-bool coming_take_list(struct coming *c, struct bytes data);
+bool download_set_hashes(struct download *c, struct bytes data);
 
-/* files_from.c: asks for what is missing, COMING_AT_ONCE pieces at once. May end it. */
-void sources_ask(struct coming *c);
+/* download_sources.c: asks for what is missing, DOWNLOAD_WINDOW pieces at once. May end it. */
+void sources_request_pieces(struct download *c);
 /* What it was asked for is missing again. */
 void source_close(struct source *x);
-void sources_close(struct coming *c);
+void sources_close(struct download *c);
 /* Not asked again for this file. */
-void source_exclude(struct coming *c, const struct peer_id *peer);
+void source_exclude(struct download *c, const struct peer_id *peer);
 
 #endif

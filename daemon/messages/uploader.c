@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* files_out.c: members fetch what was offered to them, or what came here and they want, too. The root of a file is all that it
+/* uploader.c: members fetch what was offered to them, or what came here and they want, too. The root of a file is all that it
  * takes: who knows it was told. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "daemon/messages/file_disk.h"
-#include "daemon/messages/files_parts.h"
-#include "daemon/messages/mail_parts.h"
+#include "daemon/messages/files_private.h"
+#include "daemon/messages/messenger_private.h"
 #include "proto/base/err.h"
 
 #define IDLE_MS   60000 /* a fetcher that wants nothing for so long has gone on */
@@ -20,16 +20,16 @@ struct taker {
 	struct stream *s; /* NULL: it is gone, and an errand is still out */
 	struct frames in;
 	struct unsent out;
-	struct file_want wants[WANTS_MAX];
+	struct file_request wants[WANTS_MAX];
 	size_t want_count;
 	bool is_reading;
 	bool holds; /* a piece, until it has left */
 	uint64_t given, there;
 	mono_t told;
 	/* The errand's: */
-	struct file_want want;
+	struct file_request want;
 	char path[FILES_PATH_MAX];
-	struct file_place place; /* without a path: it is kept for others here */
+	struct piece_location place; /* without a path: it is kept for others here */
 	int fd;                  /* of the one that is kept; -1: none */
 	struct file_hash open;   /* which one that is */
 	uint64_t size;
@@ -74,7 +74,7 @@ static void read_piece(void *arg)
 		t->err = file_disk_read_part(t->path, t->place.size, t->want.number, &t->place.hash, &t->data);
 		return;
 	}
-	t->err = t->fd < 0 ? file_disk_open_kept(t->path, &t->fd, &t->size) : 0;
+	t->err = t->fd < 0 ? file_disk_open_spooled(t->path, &t->fd, &t->size) : 0;
 	if (!t->err && t->want.number > file_pieces(t->size))
 		t->err = P2P_ERR_NOT_FOUND;
 	if (!t->err)
@@ -86,11 +86,11 @@ static void read_piece(void *arg)
 static void tell(struct taker *t, bool is_last)
 {
 	const struct file_offer offer = {.root = t->want.root};
-	const struct files_news news = {.kind = FILES_GIVEN, .peer = stream_peer(t->s), .offer = &offer, .bytes = t->given,
+	const struct files_event news = {.kind = FILES_UPLOADING, .peer = stream_peer(t->s), .offer = &offer, .bytes = t->given,
 		.there = t->there * FILE_PIECE_BYTES};
 	mono_t now = loop_now(t->f->o.loop);
 
-	if (!is_last && !mono_reached(mono_add_ms(t->told, FILES_NEWS_MS), now))
+	if (!is_last && !mono_reached(mono_add_ms(t->told, FILES_PROGRESS_MS), now))
 		return;
 	t->told = now;
 	t->f->o.on_news(t->f->o.arg, &news);
@@ -109,11 +109,11 @@ static void flush(struct taker *t)
 		buf_trim(&t->out.data, 4096);
 }
 
-static void answer(struct taker *t, const struct file_part *part)
+static void answer(struct taker *t, const struct file_response *part)
 {
 	struct buf frame = BUF_INIT;
 
-	file_part_print(&frame, part);
+	file_response_encode(&frame, part);
 	frames_put(&t->out.data, buf_bytes(&frame));
 	buf_deinit(&frame);
 	tell(t, false);
@@ -128,13 +128,13 @@ static void on_read(void *arg)
 	struct taker *t = arg;
 
 	t->is_reading = false;
-	if (!files_back(t->f) || !t->s) {
+	if (!files_finish_job(t->f) || !t->s) {
 		taker_free(t);
 		return;
 	}
 	if (t->want.number != FILE_LIST)
 		t->given += t->data.len;
-	answer(t, &(struct file_part){.number = t->want.number, .is_gone = t->err != 0, .data = buf_bytes(&t->data)});
+	answer(t, &(struct file_response){.number = t->want.number, .is_gone = t->err != 0, .data = buf_bytes(&t->data)});
 	buf_reset(&t->data);
 	serve(t);
 	serve_all(t->f);
@@ -152,7 +152,7 @@ static bool read_hastily(struct taker *t)
 	if (fd < 0 || t->want.number > file_pieces(size))
 		return false;
 	len = file_disk_len(size, t->want.number);
-	file_part_head(out, t->want.number, len);
+	file_response_encode_header(out, t->want.number, len);
 	if (file_disk_read(fd, size, t->want.number, true, buf_grow(out, len))) { /* no maximum */
 		buf_truncate(out, had);
 		return false;
@@ -165,16 +165,16 @@ static bool read_hastily(struct taker *t)
 }
 
 /* Is there somebody else to ask? */
-static bool pass_on(struct taker *t, const struct file_want *w)
+static bool pass_on(struct taker *t, const struct file_request *w)
 {
-	const struct peer_id *other = w->may_pass_on ? share_find(t->f, w, stream_peer(t->s)) : NULL;
+	const struct peer_id *other = w->allows_referral ? referral_find(t->f, w, stream_peer(t->s)) : NULL;
 
 	if (other)
-		answer(t, &(struct file_part){.number = w->number, .ask = *other});
+		answer(t, &(struct file_response){.number = w->number, .ask = *other});
 	return other != NULL;
 }
 
-static void on_shown(void *arg, const struct file_part *part)
+static void on_shown(void *arg, const struct file_response *part)
 {
 	struct taker *t = arg;
 
@@ -195,7 +195,7 @@ static void serve(struct taker *t)
 		memmove(t->wants, t->wants + 1, --t->want_count * sizeof(t->wants[0]));
 		if (t->want.has_code) {
 			t->is_reading = true;
-			codes_shown(t->f, &t->want.root, stream_peer(t->s), on_shown, t);
+			codes_redeem(t->f, &t->want.root, stream_peer(t->s), on_shown, t);
 			continue;
 		}
 		if (pass_on(t, &t->want))
@@ -203,10 +203,10 @@ static void serve(struct taker *t)
 		t->holds = true;
 		t->f->held++;
 		t->place.path = NULL;
-		if (coming_has(t->f, &t->want, &t->place))
+		if (download_find_piece(t->f, &t->want, &t->place))
 			(void)snprintf(t->path, sizeof(t->path), "%s", t->place.path);
 		else
-			files_path(t->f, &t->want.root, t->path);
+			files_spool_path(t->f, &t->want.root, t->path);
 		if (t->fd >= 0 && !file_hash_eq(&t->open, &t->want.root)) {
 			close(t->fd);
 			t->fd = -1;
@@ -215,7 +215,7 @@ static void serve(struct taker *t)
 		if (read_hastily(t))
 			continue;
 		t->is_reading = true;
-		files_aside(t->f, read_piece, on_read, t);
+		files_start_job(t->f, read_piece, on_read, t);
 	}
 }
 
@@ -238,9 +238,9 @@ static void serve_all(struct files *f)
 /* That somebody else has a piece is said at once, also while others are on their way. */
 static void take_want(struct taker *t)
 {
-	const struct file_want *w = &t->wants[t->want_count];
+	const struct file_request *w = &t->wants[t->want_count];
 
-	share_tell(t->f, w, stream_peer(t->s));
+	referral_record(t->f, w, stream_peer(t->s));
 	t->there = w->there ? w->there : t->there;
 	if (t->out.data.len - t->out.sent > 2 * FILE_PIECE_BYTES || !pass_on(t, w))
 		t->want_count++;
@@ -255,7 +255,7 @@ static void on_data(struct stream *s, struct bytes in)
 
 	frames_feed(&t->in, in);
 	while ((err = frames_next(&t->in, &frame)) == 0) {
-		err = t->want_count == WANTS_MAX ? P2P_ERR_FULL : file_want_parse(frame, &t->wants[t->want_count]);
+		err = t->want_count == WANTS_MAX ? P2P_ERR_FULL : file_request_parse(frame, &t->wants[t->want_count]);
 		if (err)
 			break;
 		take_want(t);
@@ -297,7 +297,7 @@ static void on_gone(struct stream *s, int err)
 	serve_all(f);
 }
 
-bool taker_take_stream(void *arg, struct stream *s)
+bool uploader_accept_stream(void *arg, struct stream *s)
 {
 	static const struct stream_handler handler = {
 		.on_data = on_data, .on_end = on_end, .on_room = on_room, .on_gone = on_gone};
@@ -311,14 +311,14 @@ bool taker_take_stream(void *arg, struct stream *s)
 	t->s = s;
 	t->fd = -1;
 	t->told = MONO_ZERO;
-	frames_init(&t->in, FILE_WANT_MAX);
+	frames_init(&t->in, FILE_REQUEST_MAX);
 	list_append(&f->takers, &t->node);
 	f->taker_count++;
 	stream_attach(s, &handler, t, mono_add_ms(loop_now(f->o.loop), IDLE_MS));
 	return true;
 }
 
-void takers_free(struct files *f)
+void uploaders_free(struct files *f)
 {
 	list_each(node, &f->takers) {
 		struct taker *t = list_entry(node, struct taker, node);

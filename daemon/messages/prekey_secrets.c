@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mail_secrets.c: creates, publishes and deletes the prekeys of this node (proto/messages/prekeys.h). */
+/* prekey_secrets.c: creates, publishes and deletes the prekeys of this node (proto/messages/prekeys.h). */
 #include <sodium.h>
 #include <stdlib.h>
 
 #include "daemon/io/aside.h"
 #include "daemon/io/rng_sodium.h"
-#include "daemon/messages/mail_parts.h"
+#include "daemon/messages/messenger_private.h"
 #include "proto/messages/prekeys.h"
 
 #define SECRETS_MAX 2000 /* beyond this no one-time keys are created, and senders use the fallback key */
@@ -25,10 +25,10 @@ struct secret {
 };
 
 struct secrets {
-	struct mail *m;
+	struct messenger *m;
 	struct secret *all;
 	struct secret *fallback; /* the current one, or NULL */
-	struct peer_id informed[DETOUR_KEEPERS_MAX]; /* the mailbox nodes that have got it since this process started */
+	struct peer_id informed[MAILBOX_NODES_MAX]; /* the mailbox nodes that have got it since this process started */
 	unsigned loading;        /* outstanding database queries */
 	bool has_failed;         /* the keys could not be loaded; the next maintenance tries again */
 	bool is_active;          /* this node uses messages, so it publishes keys */
@@ -153,14 +153,14 @@ void secrets_consume(struct secrets *s, const struct seal_key *key)
 
 static void rotate_fallback(struct secrets *s)
 {
-	struct secret k = {.kind = PREKEY_KIND_FALLBACK, .since_ms = mail_unix_ms(s->m)};
+	struct secret k = {.kind = PREKEY_KIND_FALLBACK, .since_ms = messenger_unix_ms(s->m)};
 
 	if (s->fallback) {
 		s->fallback->kind = PREKEY_KIND_RETIRED;
 		s->fallback->since_ms = k.since_ms;
 		store_secret(s, s->fallback);
 	}
-	seal_secret_make(rng_system(), &k.pair);
+	seal_secret_generate(rng_system(), &k.pair);
 	store_secret(s, add_secret(s, &k));
 	sodium_memzero(&k, sizeof(k));
 	memset(s->informed, 0, sizeof(s->informed));
@@ -168,7 +168,7 @@ static void rotate_fallback(struct secrets *s)
 
 static bool is_informed(const struct secrets *s, const struct peer_id *mailbox)
 {
-	for (size_t i = 0; i < DETOUR_KEEPERS_MAX; i++)
+	for (size_t i = 0; i < MAILBOX_NODES_MAX; i++)
 		if (peer_id_eq(&s->informed[i], mailbox))
 			return true;
 	return false;
@@ -181,8 +181,8 @@ static void publish_keys(struct secrets *s, const struct peer_id *mailbox, struc
 		rotate_fallback(s);
 	keys->of = *swarm_self(s->m->o.swarm);
 	keys->has_fallback = true;
-	seal_fallback_make(s->m->o.identity, &s->fallback->pair.key, &keys->fallback);
-	box_send_keys(s->m->box, mailbox, keys);
+	seal_sign_fallback_key(s->m->o.identity, &s->fallback->pair.key, &keys->fallback);
+	forwarder_send_keys(s->m->box, mailbox, keys);
 	if (is_informed(s, mailbox))
 		return;
 	memmove(&s->informed[1], &s->informed[0], sizeof(s->informed) - sizeof(s->informed[0]));
@@ -203,7 +203,7 @@ struct batch {
 	struct secrets *owner;
 	struct peer_id mailbox;
 	const struct key_pair *identity;
-	struct seal_secret pairs[PARCEL_KEYS_MAX];
+	struct seal_secret pairs[SEALED_KEYS_MAX];
 	struct seal_keys keys;
 };
 
@@ -211,9 +211,9 @@ static void generate_batch(void *arg)
 {
 	struct batch *b = arg;
 
-	for (size_t i = 0; i < PARCEL_KEYS_MAX; i++) {
-		seal_secret_make(rng_system(), &b->pairs[i]);
-		seal_offer_make(b->identity, &b->pairs[i].key, &b->keys.keys[b->keys.count++]);
+	for (size_t i = 0; i < SEALED_KEYS_MAX; i++) {
+		seal_secret_generate(rng_system(), &b->pairs[i]);
+		seal_sign_one_time_key(b->identity, &b->pairs[i].key, &b->keys.keys[b->keys.count++]);
 	}
 }
 
@@ -228,9 +228,9 @@ static void on_generated(void *arg)
 	} else {
 		/* Older keys would stay in the stock below these, and be handed out after they have expired here. */
 		b->keys.replaces_stock = true;
-		for (size_t i = 0; i < PARCEL_KEYS_MAX; i++) {
+		for (size_t i = 0; i < SEALED_KEYS_MAX; i++) {
 			struct secret k = {.pair = b->pairs[i], .kind = PREKEY_KIND_ONE_TIME,
-				.since_ms = mail_unix_ms(s->m), .mailbox = b->mailbox};
+				.since_ms = messenger_unix_ms(s->m), .mailbox = b->mailbox};
 
 			store_secret(s, add_secret(s, &k));
 			sodium_memzero(&k, sizeof(k));
@@ -244,14 +244,14 @@ static void on_generated(void *arg)
 
 static bool has_room_for_batch(const struct secrets *s, const struct peer_id *requester)
 {
-	struct peer_id mailboxes[DETOUR_KEEPERS_MAX];
-	size_t count = box_find_mailboxes(s->m->box, swarm_self(s->m->o.swarm), mailboxes), limit = MEMBER_MAX;
+	struct peer_id mailboxes[MAILBOX_NODES_MAX];
+	size_t count = forwarder_find_mailboxes(s->m->box, swarm_self(s->m->o.swarm), mailboxes), limit = MEMBER_MAX;
 
 	for (size_t i = 0; i < count; i++)
 		if (peer_id_eq(&mailboxes[i], requester))
 			limit = MAILBOX_MAX;
-	return HASH_COUNT(s->all) + PARCEL_KEYS_MAX <= SECRETS_MAX &&
-	       count_one_time_keys(s, requester) + PARCEL_KEYS_MAX <= limit;
+	return HASH_COUNT(s->all) + SEALED_KEYS_MAX <= SECRETS_MAX &&
+	       count_one_time_keys(s, requester) + SEALED_KEYS_MAX <= limit;
 }
 
 bool secrets_replenish(struct secrets *s, const struct peer_id *mailbox)
@@ -275,11 +275,11 @@ bool secrets_replenish(struct secrets *s, const struct peer_id *mailbox)
 
 void secrets_supply(struct secrets *s)
 {
-	struct peer_id mailboxes[DETOUR_KEEPERS_MAX];
+	struct peer_id mailboxes[MAILBOX_NODES_MAX];
 	size_t count = 0;
 
 	if (s->is_active && secrets_are_loaded(s))
-		count = box_find_mailboxes(s->m->box, swarm_self(s->m->o.swarm), mailboxes);
+		count = forwarder_find_mailboxes(s->m->box, swarm_self(s->m->o.swarm), mailboxes);
 	for (size_t i = 0; i < count && !s->is_generating; i++)
 		if (count_one_time_keys(s, &mailboxes[i]) < PREKEY_STOCK_LOW && has_room_for_batch(s, &mailboxes[i]))
 			(void)secrets_replenish(s, &mailboxes[i]);
@@ -289,7 +289,7 @@ void secrets_supply(struct secrets *s)
 
 static size_t list_expired_keys(const struct secrets *s, struct seal_key ret[EXPIRED_MAX])
 {
-	int64_t now_ms = mail_unix_ms(s->m);
+	int64_t now_ms = messenger_unix_ms(s->m);
 	size_t count = 0;
 
 	for (const struct secret *k = s->all; k && count < EXPIRED_MAX; k = k->hh.next)
@@ -300,7 +300,7 @@ static size_t list_expired_keys(const struct secrets *s, struct seal_key ret[EXP
 
 void secrets_maintain(struct secrets *s)
 {
-	int64_t now_ms = mail_unix_ms(s->m);
+	int64_t now_ms = messenger_unix_ms(s->m);
 	struct seal_key expired[EXPIRED_MAX];
 	size_t count;
 
@@ -321,7 +321,7 @@ void secrets_maintain(struct secrets *s)
 	secrets_supply(s);
 }
 
-struct secrets *secrets_new(struct mail *m)
+struct secrets *secrets_new(struct messenger *m)
 {
 	struct secrets *s = xcalloc(1, sizeof(*s));
 

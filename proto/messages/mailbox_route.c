@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/messages/detour.h"
+#include "proto/messages/mailbox_route.h"
 
 #include <sodium.h>
 #include <stdlib.h>
@@ -24,10 +24,10 @@ struct detour {
 
 struct told {
 	struct list node;
-	struct detour_decision x;
+	struct mailbox_route_decision x;
 };
 
-struct detours {
+struct mailbox_routes {
 	struct detour *all;
 	struct list told; /* struct told */
 	mono_t due;
@@ -54,9 +54,9 @@ static struct score score(const struct peer_id *to, const struct peer_id *keeper
 	return ret;
 }
 
-size_t detour_keepers(const struct peer_id *to, const struct peer_id *members, size_t count, struct peer_id ret[DETOUR_KEEPERS_MAX])
+size_t mailbox_rank_nodes(const struct peer_id *to, const struct peer_id *members, size_t count, struct peer_id ret[MAILBOX_NODES_MAX])
 {
-	struct score best[DETOUR_KEEPERS_MAX];
+	struct score best[MAILBOX_NODES_MAX];
 	size_t found = 0;
 
 	for (size_t i = 0; i < count; i++) {
@@ -67,9 +67,9 @@ size_t detour_keepers(const struct peer_id *to, const struct peer_id *members, s
 			continue;
 		while (at > 0 && memcmp(s.at, best[at - 1].at, sizeof(s.at)) > 0)
 			at--;
-		if (at == DETOUR_KEEPERS_MAX)
+		if (at == MAILBOX_NODES_MAX)
 			continue;
-		found += found < DETOUR_KEEPERS_MAX;
+		found += found < MAILBOX_NODES_MAX;
 		for (size_t k = found - 1; k > at; k--) {
 			best[k] = best[k - 1];
 			ret[k] = ret[k - 1];
@@ -82,16 +82,16 @@ size_t detour_keepers(const struct peer_id *to, const struct peer_id *members, s
 
 /* ---- facts ---- */
 
-struct detours *detours_new(void)
+struct mailbox_routes *mailbox_routes_new(void)
 {
-	struct detours *d = xcalloc(1, sizeof(*d));
+	struct mailbox_routes *d = xcalloc(1, sizeof(*d));
 
 	list_init(&d->told);
 	d->due = MONO_NEVER;
 	return d;
 }
 
-static struct detour *find(const struct detours *d, const struct peer_id *to)
+static struct detour *find(const struct mailbox_routes *d, const struct peer_id *to)
 {
 	struct detour *x;
 
@@ -99,13 +99,13 @@ static struct detour *find(const struct detours *d, const struct peer_id *to)
 	return x;
 }
 
-static void drop(struct detours *d, struct detour *x)
+static void drop(struct mailbox_routes *d, struct detour *x)
 {
 	HASH_DEL(d->all, x);
 	free(x);
 }
 
-void detours_free(struct detours *d)
+void mailbox_routes_free(struct mailbox_routes *d)
 {
 	struct detour *x, *next;
 
@@ -124,41 +124,41 @@ void detours_free(struct detours *d)
 	free(d);
 }
 
-static void tell(struct detours *d, const struct detour *x, enum detour_what what)
+static void tell(struct mailbox_routes *d, const struct detour *x, enum mailbox_route_action what)
 {
 	struct told *t = xcalloc(1, sizeof(*t));
 
-	t->x = (struct detour_decision){what, x->to, x->keeper};
+	t->x = (struct mailbox_route_decision){what, x->to, x->keeper};
 	list_append(&d->told, &t->node);
 }
 
-static void wait(struct detours *d, struct detour *x, enum state state, int64_t ms, mono_t now)
+static void wait(struct mailbox_routes *d, struct detour *x, enum state state, int64_t ms, mono_t now)
 {
 	x->state = state;
 	x->due = mono_add_ms(now, ms);
 	d->due = mono_min(d->due, x->due);
 }
 
-void detours_waits(struct detours *d, const struct peer_id *to, mono_t now)
+void mailbox_routes_request(struct mailbox_routes *d, const struct peer_id *to, mono_t now)
 {
 	struct detour *x = find(d, to);
 
-	if (x || HASH_COUNT(d->all) >= DETOURS_MAX)
+	if (x || HASH_COUNT(d->all) >= MAILBOX_ROUTES_MAX)
 		return;
 	x = xcalloc(1, sizeof(*x));
 	x->to = *to;
 	HASH_ADD(hh, d->all, to, sizeof(x->to), x);
-	wait(d, x, RESTING, DETOUR_AFTER_MS, now);
+	wait(d, x, RESTING, MAILBOX_ROUTE_DELAY_MS, now);
 }
 
-static void close_it(struct detours *d, struct detour *x)
+static void close_it(struct mailbox_routes *d, struct detour *x)
 {
 	if (x->state == OPEN)
-		tell(d, x, DETOUR_CLOSE);
+		tell(d, x, MAILBOX_ROUTE_CLOSE);
 	x->due = MONO_NEVER;
 }
 
-void detours_back(struct detours *d, const struct peer_id *to)
+void mailbox_routes_on_recipient_up(struct mailbox_routes *d, const struct peer_id *to)
 {
 	struct detour *x = find(d, to);
 
@@ -168,7 +168,7 @@ void detours_back(struct detours *d, const struct peer_id *to)
 	drop(d, x);
 }
 
-void detours_chosen(struct detours *d, const struct peer_id *to, const struct peer_id *keepers, size_t count, mono_t now)
+void mailbox_routes_set_candidates(struct mailbox_routes *d, const struct peer_id *to, const struct peer_id *keepers, size_t count, mono_t now)
 {
 	struct detour *x = find(d, to);
 
@@ -177,22 +177,22 @@ void detours_chosen(struct detours *d, const struct peer_id *to, const struct pe
 	if (x->turn >= count) {
 		x->turn = 0;
 		x->is_vain = true;
-		wait(d, x, RESTING, DETOUR_AGAIN_MS, now);
+		wait(d, x, RESTING, MAILBOX_ROUTE_RETRY_MS, now);
 		return;
 	}
 	x->keeper = keepers[x->turn];
-	tell(d, x, DETOUR_KEYS);
-	wait(d, x, ASKING, DETOUR_KEYS_MS, now);
+	tell(d, x, MAILBOX_ROUTE_REQUEST_KEYS);
+	wait(d, x, ASKING, MAILBOX_ROUTE_KEYS_MS, now);
 }
 
-static void open_it(struct detours *d, struct detour *x)
+static void open_it(struct mailbox_routes *d, struct detour *x)
 {
 	x->state = OPEN;
 	x->due = MONO_NEVER;
-	tell(d, x, DETOUR_OPEN);
+	tell(d, x, MAILBOX_ROUTE_OPEN);
 }
 
-void detours_have_keys(struct detours *d, const struct peer_id *to)
+void mailbox_routes_on_keys(struct mailbox_routes *d, const struct peer_id *to)
 {
 	struct detour *x = find(d, to);
 
@@ -200,22 +200,22 @@ void detours_have_keys(struct detours *d, const struct peer_id *to)
 		open_it(d, x);
 }
 
-static void choose(struct detours *d, struct detour *x)
+static void choose(struct mailbox_routes *d, struct detour *x)
 {
 	x->state = CHOOSING;
 	x->due = MONO_NEVER;
 	x->is_vain = false;
-	tell(d, x, DETOUR_CHOOSE);
+	tell(d, x, MAILBOX_ROUTE_CHOOSE);
 }
 
-static void next_keeper(struct detours *d, struct detour *x)
+static void next_keeper(struct mailbox_routes *d, struct detour *x)
 {
 	close_it(d, x);
 	x->turn++;
 	choose(d, x);
 }
 
-void detours_refused(struct detours *d, const struct peer_id *to)
+void mailbox_routes_on_refused(struct mailbox_routes *d, const struct peer_id *to)
 {
 	struct detour *x = find(d, to);
 
@@ -223,7 +223,7 @@ void detours_refused(struct detours *d, const struct peer_id *to)
 		next_keeper(d, x);
 }
 
-void detours_met(struct detours *d)
+void mailbox_routes_on_node_up(struct mailbox_routes *d)
 {
 	struct detour *x, *next;
 
@@ -232,7 +232,7 @@ void detours_met(struct detours *d)
 			choose(d, x);
 }
 
-void detours_gone(struct detours *d, const struct peer_id *keeper)
+void mailbox_routes_on_node_down(struct mailbox_routes *d, const struct peer_id *keeper)
 {
 	struct detour *x, *next;
 
@@ -243,14 +243,14 @@ void detours_gone(struct detours *d, const struct peer_id *keeper)
 		}
 }
 
-const struct peer_id *detours_keeper(const struct detours *d, const struct peer_id *to)
+const struct peer_id *mailbox_routes_get_node(const struct mailbox_routes *d, const struct peer_id *to)
 {
 	const struct detour *x = find(d, to);
 
 	return x && x->state == OPEN ? &x->keeper : NULL;
 }
 
-const struct peer_id *detours_kept_by(const struct detours *d, const struct peer_id *keeper, size_t i)
+const struct peer_id *mailbox_routes_get_recipient(const struct mailbox_routes *d, const struct peer_id *keeper, size_t i)
 {
 	for (const struct detour *x = d->all; x; x = x->hh.next)
 		if (x->state == OPEN && peer_id_eq(&x->keeper, keeper) && i-- == 0)
@@ -260,12 +260,12 @@ const struct peer_id *detours_kept_by(const struct detours *d, const struct peer
 
 /* ---- time ---- */
 
-mono_t detours_deadline(const struct detours *d)
+mono_t mailbox_routes_deadline(const struct mailbox_routes *d)
 {
 	return d->due;
 }
 
-void detours_tick(struct detours *d, mono_t now)
+void mailbox_routes_tick(struct mailbox_routes *d, mono_t now)
 {
 	struct detour *x, *next;
 
@@ -281,7 +281,7 @@ void detours_tick(struct detours *d, mono_t now)
 			open_it(d, x);
 }
 
-bool detours_next(struct detours *d, struct detour_decision *ret)
+bool mailbox_routes_next(struct mailbox_routes *d, struct mailbox_route_decision *ret)
 {
 	struct list *first = list_first(&d->told);
 

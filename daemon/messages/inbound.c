@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mail_in.c: messages of others: judged, written down, and only then confirmed. */
+/* inbound.c: messages of others: judged, written down, and only then confirmed. */
 #include <assert.h>
 #include <stdlib.h>
 
-#include "daemon/messages/mail_parts.h"
+#include "daemon/messages/messenger_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 #include "proto/messages/group.h"
-#include "proto/messages/parcel.h"
+#include "proto/messages/sealed_message.h"
 
 #define IDLE_MS       300000 /* a sender that says nothing for so long has forgotten its stream */
 #define STREAMS_EACH_MAX 4   /* of one connection; the next is refused */
@@ -17,13 +17,13 @@
 /* A stream of somebody who sends. */
 struct inbound {
 	struct list node;
-	struct mail *m;
+	struct messenger *m;
 	struct peer_id peer;
 	struct stream *s; /* NULL: it is this node itself */
 	struct frames in;
 	struct unsent out;
 	struct turn_end flush;
-	struct message_verdict *verdicts; /* to be told at the end of the turn; MESSAGE_VERDICTS_MAX or NULL */
+	struct message_ack *verdicts; /* to be told at the end of the turn; MESSAGE_ACKS_MAX or NULL */
 	size_t verdict_count;
 	struct list arrivals; /* struct arrival */
 	size_t arrival_count;
@@ -32,7 +32,7 @@ struct inbound {
 /* A message on its way to our disk. */
 struct arrival {
 	struct list node;
-	struct mail *m;
+	struct messenger *m;
 	struct inbound *i; /* NULL: nobody waits for the answer any more */
 	struct message_id id;
 	struct peer_id from;
@@ -72,15 +72,15 @@ static void refuse(struct inbound *i, int err)
 static void verdict(struct inbound *i, const struct message_id *id, enum message_refusal refusal)
 {
 	if (!i->s) {
-		post_answered(i->m->post, &i->peer, &(struct message_verdict){*id, refusal}, loop_now(i->m->o.loop));
-		mail_wake(i->m);
+		delivery_on_ack(i->m->post, &i->peer, &(struct message_ack){*id, refusal}, loop_now(i->m->o.loop));
+		messenger_schedule_delivery(i->m);
 		return;
 	}
 	if (!i->verdicts)
-		i->verdicts = xcalloc(MESSAGE_VERDICTS_MAX, sizeof(*i->verdicts));
+		i->verdicts = xcalloc(MESSAGE_ACKS_MAX, sizeof(*i->verdicts));
 	/* As many as may be on their way. */
-	if (i->verdict_count < MESSAGE_VERDICTS_MAX)
-		i->verdicts[i->verdict_count++] = (struct message_verdict){*id, refusal};
+	if (i->verdict_count < MESSAGE_ACKS_MAX)
+		i->verdicts[i->verdict_count++] = (struct message_ack){*id, refusal};
 	loop_at_turn_end(i->m->o.loop, &i->flush);
 }
 
@@ -89,7 +89,7 @@ static void flush(void *arg)
 	struct inbound *i = arg;
 	struct buf answer = BUF_INIT;
 
-	(void)message_answer_print(&answer, i->verdicts, i->verdict_count); /* no more than fit */
+	(void)message_encode_acks(&answer, i->verdicts, i->verdict_count); /* no more than fit */
 	free(i->verdicts);
 	i->verdicts = NULL;
 	i->verdict_count = 0;
@@ -104,7 +104,7 @@ static void flush(void *arg)
 static void on_kept(void *arg, const struct letters_answer *a)
 {
 	struct arrival *r = arg;
-	const struct mail_news news = {.kind = MAIL_RECEIVED, .id = r->id, .peer = r->from, .topic = r->topic,
+	const struct messenger_event news = {.kind = MESSENGER_RECEIVED, .id = r->id, .peer = r->from, .topic = r->topic,
 		.in_reply_to = r->is_reply ? &r->in_reply_to : NULL};
 
 	r->m->arriving -= r->len;
@@ -123,7 +123,7 @@ static void on_kept(void *arg, const struct letters_answer *a)
 /* ---- messages ---- */
 
 struct receipt {
-	struct mail *m;
+	struct messenger *m;
 	struct message_id id;
 	struct peer_id by;
 };
@@ -131,18 +131,18 @@ struct receipt {
 static void on_receipt(void *arg, const struct letters_answer *a)
 {
 	struct receipt *r = arg;
-	const struct mail_news news = {.kind = MAIL_READ, .id = r->id, .peer = r->by};
+	const struct messenger_event news = {.kind = MESSENGER_READ, .id = r->id, .peer = r->by};
 
 	if (!a->err && a->is_new)
 		r->m->o.on_news(r->m->o.arg, &news);
 	free(r);
 }
 
-static void take_receipt(struct mail *m, const struct message *msg)
+static void take_receipt(struct messenger *m, const struct message *msg)
 {
 	for (size_t at = 0; at < msg->read.len; at += sizeof(msg->id.at)) {
 		struct letters_mark mark = {.peer = msg->from, .is_out = true, .state = LETTER_READ, .was_read = true,
-			.now_ms = mail_unix_ms(m)};
+			.now_ms = messenger_unix_ms(m)};
 		struct receipt *r = xcalloc(1, sizeof(*r));
 
 		memcpy(mark.id.at, msg->read.at + at, sizeof(mark.id.at));
@@ -151,7 +151,7 @@ static void take_receipt(struct mail *m, const struct message *msg)
 	}
 }
 
-static struct arrival *arrival_new(struct mail *m, const struct message *msg, size_t len)
+static struct arrival *arrival_new(struct messenger *m, const struct message *msg, size_t len)
 {
 	struct arrival *r = xcalloc(1, sizeof(*r));
 
@@ -166,47 +166,47 @@ static struct arrival *arrival_new(struct mail *m, const struct message *msg, si
 	return r;
 }
 
-static const struct mail_topic *topic_of(const struct mail *m, struct bytes name)
+static const struct messenger_topic *topic_of(const struct messenger *m, struct bytes name)
 {
-	const struct mail_topic *t = m->topics;
+	const struct messenger_topic *t = m->topics;
 
 	while (t->name && !bytes_eq(bytes_str(t->name), name))
 		t++;
 	return t->name ? t : NULL;
 }
 
-void mail_serve(struct mail *m, const char *topic, mail_topic_fn *take, void *arg)
+void messenger_register_topic(struct messenger *m, const char *topic, messenger_topic_fn *take, void *arg)
 {
 	size_t i = 0;
 
 	while (m->topics[i].name)
 		i++;
 	assert(i < TOPICS_MAX);
-	m->topics[i] = (struct mail_topic){topic, take, arg};
+	m->topics[i] = (struct messenger_topic){topic, take, arg};
 }
 
-static void put(struct mail *m, const struct message *msg, struct bytes raw, const struct message_id *previous,
+static void put(struct messenger *m, const struct message *msg, struct bytes raw, const struct message_id *previous,
 	struct arrival *r)
 {
 	struct buf copy = BUF_INIT;
 
 	(void)buf_put(&copy, raw); /* no maximum; checked by whoever parsed it */
 	if (previous)
-		letters_put_after(m->letters, previous, msg, &copy, mail_unix_ms(m), on_kept, r);
+		letters_put_after(m->letters, previous, msg, &copy, messenger_unix_ms(m), on_kept, r);
 	else
-		letters_put(m->letters, false, msg, &copy, mail_unix_ms(m), false, on_kept, r);
+		letters_put(m->letters, false, msg, &copy, messenger_unix_ms(m), false, on_kept, r);
 }
 
 static void keep(struct inbound *i, const struct message *msg, struct bytes raw)
 {
-	const struct mail_topic *t = topic_of(i->m, msg->topic);
+	const struct messenger_topic *t = topic_of(i->m, msg->topic);
 	struct arrival *r = arrival_new(i->m, msg, raw.len);
 	enum message_refusal refusal;
 
 	r->i = i;
 	list_append(&i->arrivals, &r->node);
 	i->arrival_count++;
-	mail_look_after(i->m);
+	messenger_schedule_maintenance(i->m);
 	if (!t) {
 		put(i->m, msg, raw, NULL, r);
 		return;
@@ -222,18 +222,18 @@ static void keep(struct inbound *i, const struct message *msg, struct bytes raw)
 	verdict(i, &msg->id, refusal);
 }
 
-enum message_refusal mail_take_opened(struct mail *m, const struct message *msg, struct bytes raw,
-	const struct parcel_order *order, letters_fn *then, void *then_arg)
+enum message_refusal messenger_receive_unsealed(struct messenger *m, const struct message *msg, struct bytes raw,
+	const struct sealed_order *order, letters_fn *then, void *then_arg)
 {
 	static const struct letters_answer fine;
-	const struct mail_topic *t = topic_of(m, msg->topic);
+	const struct messenger_topic *t = topic_of(m, msg->topic);
 	struct arrival *r;
 
 	if (!core_is_member(m->o.core, &msg->from))
 		return MESSAGE_DENIED;
-	if (msg->expires_ms <= mail_unix_ms(m))
+	if (msg->expires_ms <= messenger_unix_ms(m))
 		return MESSAGE_EXPIRED;
-	if (bytes_eq(msg->topic, BYTES_LIT(PARCEL_TOPIC))) /* one in another, and so on, would be endless */
+	if (bytes_eq(msg->topic, BYTES_LIT(SEALED_TOPIC))) /* one in another, and so on, would be endless */
 		return MESSAGE_INVALID;
 	if (t)
 		return t->take(t->arg, msg, then, then_arg);
@@ -245,7 +245,7 @@ enum message_refusal mail_take_opened(struct mail *m, const struct message *msg,
 	r = arrival_new(m, msg, raw.len);
 	r->then = then;
 	r->then_arg = then_arg;
-	put(m, msg, raw, order->expires_ms > mail_unix_ms(m) ? &order->previous : NULL, r);
+	put(m, msg, raw, order->expires_ms > messenger_unix_ms(m) ? &order->previous : NULL, r);
 	return MESSAGE_NONE;
 }
 
@@ -265,14 +265,14 @@ static int take(struct inbound *i, struct bytes raw)
 	else if (!core_is_member(i->m->o.core, &msg.from) && topic_of(i->m, msg.topic) &&
 		!bytes_eq(msg.topic, BYTES_LIT(GROUP_TOPIC)))
 		verdict(i, &msg.id, MESSAGE_DENIED);
-	else if (msg.expires_ms <= mail_unix_ms(i->m))
+	else if (msg.expires_ms <= messenger_unix_ms(i->m))
 		verdict(i, &msg.id, MESSAGE_EXPIRED);
 	else if (msg.read.len) {
 		take_receipt(i->m, &msg);
 		verdict(i, &msg.id, MESSAGE_NONE);
-	} else if (i->arrival_count + i->verdict_count >= MAIL_ARRIVALS_MAX)
+	} else if (i->arrival_count + i->verdict_count >= MESSENGER_ARRIVALS_MAX)
 		return P2P_ERR_FULL;
-	else if (i->m->arriving + raw.len > MAIL_BYTES_MAX)
+	else if (i->m->arriving + raw.len > MESSENGER_BYTES_MAX)
 		verdict(i, &msg.id, MESSAGE_FULL);
 	else
 		keep(i, &msg, raw);
@@ -314,7 +314,7 @@ static void on_gone(struct stream *s, int err)
 	inbound_free(stream_user(s));
 }
 
-static struct inbound *inbound_new(struct mail *m, const struct peer_id *peer, struct stream *s)
+static struct inbound *inbound_new(struct messenger *m, const struct peer_id *peer, struct stream *s)
 {
 	struct inbound *i = xcalloc(1, sizeof(*i));
 
@@ -327,11 +327,11 @@ static struct inbound *inbound_new(struct mail *m, const struct peer_id *peer, s
 	return i;
 }
 
-bool mail_take_stream(void *arg, struct stream *s)
+bool messenger_accept_stream(void *arg, struct stream *s)
 {
 	static const struct stream_handler handler = {
 		.on_data = on_data, .on_end = on_end, .on_room = on_room, .on_gone = on_gone};
-	struct mail *m = arg;
+	struct messenger *m = arg;
 	struct inbound *i;
 	size_t others = 0;
 
@@ -345,14 +345,14 @@ bool mail_take_stream(void *arg, struct stream *s)
 	return true;
 }
 
-void mail_take_own(struct mail *m, struct bytes raw)
+void messenger_receive_local(struct messenger *m, struct bytes raw)
 {
 	if (!m->own)
 		m->own = inbound_new(m, swarm_self(m->o.swarm), NULL);
 	(void)take(m->own, raw); /* we made it; when too many wait it is tried again */
 }
 
-void mail_inbounds_free(struct mail *m)
+void messenger_free_inbounds(struct messenger *m)
 {
 	if (m->own)
 		inbound_free(m->own);

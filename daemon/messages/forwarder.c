@@ -1,25 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mail_box.c: messages for members that are away lie at others, sealed, until they are back: ours there, theirs here.
+/* forwarder.c: messages for members that are away lie at others, sealed, until they are back: ours there, theirs here.
  *
- * A member gives each of its keepers a stock of keys that are used once (parcel.h). Who writes to it while it is away asks the
+ * A member gives each of its keepers a stock of keys that are used once (sealed_message.h). Who writes to it while it is away asks the
  * keeper for some. */
 #include <stdlib.h>
 
-#include "daemon/messages/mail_parts.h"
+#include "daemon/messages/messenger_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/messages/prekeys.h"
 
-#define STOCK_MAX (2 * PARCEL_KEYS_MAX) /* keys of one member here; beyond this the oldest are dropped */
+#define STOCK_MAX (2 * SEALED_KEYS_MAX) /* keys of one member here; beyond this the oldest are dropped */
 #define RESTOCK_MS 5000 /* a request for keys waits this long for a connected member to send a new batch */
 
 /* Keys of another member. */
 struct ring {
 	struct peer_id of;
 	size_t count;
-	struct seal_offer keys[STOCK_MAX];
+	struct signed_prekey keys[STOCK_MAX];
 	bool has_fallback;
-	struct seal_offer fallback;
+	struct signed_prekey fallback;
 	/* In `stock` only. */
 	bool is_asked; /* for more */
 	mono_t asked_at;
@@ -27,13 +27,13 @@ struct ring {
 	struct peer_id mailbox; /* the node that is asked for keys; no other may respond */
 	bool is_exhausted; /* as in struct prekey_supply */
 	mono_t request_due;
-	struct parcel_order sent, held; /* the last message that the current mailbox node was sent, and has stored */
+	struct sealed_order sent, held; /* the last message that the current mailbox node was sent, and has stored */
 	UT_hash_handle hh;
 };
 
 struct box {
-	struct mail *m;
-	struct detours *detours;
+	struct messenger *m;
+	struct mailbox_routes *detours;
 	struct timer timer;
 	struct ring *stock; /* of those whose keeper this node is; on the disk, too */
 	struct ring *lent;  /* of those to whom this node writes while they are away */
@@ -104,7 +104,7 @@ static void ring_take(struct ring *r, size_t count, struct seal_keys *ret)
 		ret->keys[ret->count++] = r->keys[--r->count];
 }
 
-/* In messages of at most PARCEL_KEYS_MAX each, one behind the other, each behind its length. */
+/* In messages of at most SEALED_KEYS_MAX each, one behind the other, each behind its length. */
 static void write_down(struct box *b, const struct ring *r, letters_fn *fn, void *arg)
 {
 	struct buf record = BUF_INIT, one = BUF_INIT;
@@ -112,10 +112,10 @@ static void write_down(struct box *b, const struct ring *r, letters_fn *fn, void
 	size_t at = 0;
 
 	do {
-		for (k.count = 0; k.count < PARCEL_KEYS_MAX && at < r->count; k.count++)
+		for (k.count = 0; k.count < SEALED_KEYS_MAX && at < r->count; k.count++)
 			k.keys[k.count] = r->keys[at++];
 		buf_reset(&one);
-		seal_keys_print(&one, &k);
+		seal_keys_encode(&one, &k);
 		frames_put(&record, buf_bytes(&one));
 	} while (at < r->count);
 	letters_keep(b->m->letters, LETTERS_KEYS, peer_id_bytes(&r->of), buf_bytes(&record), fn, arg);
@@ -146,22 +146,22 @@ static void on_sent(void *arg, int err, const struct message_id *id)
 	(void)id;
 }
 
-void box_send_keys(struct box *b, const struct peer_id *to, const struct seal_keys *keys)
+void forwarder_send_keys(struct box *b, const struct peer_id *to, const struct seal_keys *keys)
 {
 	struct buf body = BUF_INIT;
-	struct message m = {.to = *to, .topic = BYTES_LIT(PARCEL_KEYS_TOPIC)};
+	struct message m = {.to = *to, .topic = BYTES_LIT(SEALED_KEYS_TOPIC)};
 
-	seal_keys_print(&body, keys);
+	seal_keys_encode(&body, keys);
 	m.body = buf_bytes(&body);
-	(void)mail_send(b->m, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_sent, NULL); /* it is a message in any case */
+	(void)messenger_send(b->m, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_sent, NULL); /* it is a message in any case */
 	buf_deinit(&body);
 }
 
 static void ask_for_keys(struct box *b, const struct peer_id *whom, const struct peer_id *of)
 {
-	const struct seal_keys wish = {.of = *of, .is_wish = true};
+	const struct seal_keys wish = {.of = *of, .is_request = true};
 
-	box_send_keys(b, whom, &wish);
+	forwarder_send_keys(b, whom, &wish);
 }
 
 static struct prekey_supply get_supply(const struct ring *lent)
@@ -189,25 +189,25 @@ static void switch_mailbox(struct box *b, const struct peer_id *to, const struct
 	lent->mailbox = *mailbox;
 	lent->is_exhausted = false;
 	lent->request_due = MONO_ZERO;
-	lent->sent = lent->held = (struct parcel_order){0};
+	lent->sent = lent->held = (struct sealed_order){0};
 	if (!lent->has_fallback && stock && stock->has_fallback) {
 		lent->has_fallback = true;
 		lent->fallback = stock->fallback;
 	}
 	request_keys_if_low(b, lent, mailbox);
 	if (lent->count > 0)
-		detours_have_keys(b->detours, to);
+		mailbox_routes_on_keys(b->detours, to);
 }
 
 /* ---- who keeps ---- */
 
-static size_t put_first(const struct peer_id *first, struct peer_id ret[DETOUR_KEEPERS_MAX], size_t count)
+static size_t put_first(const struct peer_id *first, struct peer_id ret[MAILBOX_NODES_MAX], size_t count)
 {
 	size_t at = 0;
 
 	while (at < count && !peer_id_eq(&ret[at], first))
 		at++;
-	count += at == count && count < DETOUR_KEEPERS_MAX;
+	count += at == count && count < MAILBOX_NODES_MAX;
 	for (at = at < count ? at : count - 1; at > 0; at--)
 		ret[at] = ret[at - 1];
 	ret[0] = *first;
@@ -215,7 +215,7 @@ static size_t put_first(const struct peer_id *first, struct peer_id ret[DETOUR_K
 }
 
 /* Those whom we reach. Who lives where we do not reach it has a carrier, the one keeper of whom we know that he does. */
-size_t box_find_mailboxes(const struct box *b, const struct peer_id *to, struct peer_id ret[DETOUR_KEEPERS_MAX])
+size_t forwarder_find_mailboxes(const struct box *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX])
 {
 	const struct snapshot *list = core_snapshot(b->m->o.core);
 	size_t count = list ? list->member_count : 0, found, reached = 0;
@@ -224,12 +224,12 @@ size_t box_find_mailboxes(const struct box *b, const struct peer_id *to, struct 
 
 	for (size_t i = 0; i < count; i++)
 		members[i] = list->members[i].peer;
-	found = core_is_member(b->m->o.core, to) ? detour_keepers(to, members, count, ret) : 0;
+	found = core_is_member(b->m->o.core, to) ? mailbox_rank_nodes(to, members, count, ret) : 0;
 	free(members);
-	if (found && core_member_get(b->m->o.core, to, loop_wall(b->m->o.loop), now(b), &m) && m.online && mail_reaches(b->m, &m.carrier))
+	if (found && core_member_get(b->m->o.core, to, loop_wall(b->m->o.loop), now(b), &m) && m.online && messenger_can_reach(b->m, &m.carrier))
 		found = put_first(&m.carrier, ret, found);
 	for (size_t i = 0; i < found; i++)
-		if (!peer_id_eq(&ret[i], self_of(b)) && mail_reaches(b->m, &ret[i]))
+		if (!peer_id_eq(&ret[i], self_of(b)) && messenger_can_reach(b->m, &ret[i]))
 			ret[reached++] = ret[i];
 	return reached;
 }
@@ -238,58 +238,58 @@ static void on_timer(void *arg, mono_t at);
 
 static void run(struct box *b)
 {
-	struct peer_id keepers[DETOUR_KEEPERS_MAX];
-	struct detour_decision x;
+	struct peer_id keepers[MAILBOX_NODES_MAX];
+	struct mailbox_route_decision x;
 	size_t count;
 
-	while (detours_next(b->detours, &x))
+	while (mailbox_routes_next(b->detours, &x))
 		switch (x.what) {
-		case DETOUR_CHOOSE:
-			count = box_find_mailboxes(b, &x.to, keepers);
-			detours_chosen(b->detours, &x.to, keepers, count, now(b));
+		case MAILBOX_ROUTE_CHOOSE:
+			count = forwarder_find_mailboxes(b, &x.to, keepers);
+			mailbox_routes_set_candidates(b->detours, &x.to, keepers, count, now(b));
 			break;
-		case DETOUR_KEYS: switch_mailbox(b, &x.to, &x.keeper); break;
-		case DETOUR_OPEN: post_detour(b->m->post, &x.to, true, now(b)); break;
-		case DETOUR_CLOSE: post_detour(b->m->post, &x.to, false, now(b)); break;
+		case MAILBOX_ROUTE_REQUEST_KEYS: switch_mailbox(b, &x.to, &x.keeper); break;
+		case MAILBOX_ROUTE_OPEN: delivery_set_mailbox_route(b->m->post, &x.to, true, now(b)); break;
+		case MAILBOX_ROUTE_CLOSE: delivery_set_mailbox_route(b->m->post, &x.to, false, now(b)); break;
 		}
-	mail_wake(b->m);
-	loop_timer_set(b->m->o.loop, &b->timer, detours_deadline(b->detours));
+	messenger_schedule_delivery(b->m);
+	loop_timer_set(b->m->o.loop, &b->timer, mailbox_routes_deadline(b->detours));
 }
 
 static void on_timer(void *arg, mono_t at)
 {
 	struct box *b = arg;
 
-	detours_tick(b->detours, at);
+	mailbox_routes_tick(b->detours, at);
 	run(b);
 }
 
-void box_waits(struct box *b, const struct peer_id *to)
+void forwarder_request_route(struct box *b, const struct peer_id *to)
 {
-	if (mail_reaches(b->m, to) || !core_is_member(b->m->o.core, to))
+	if (messenger_can_reach(b->m, to) || !core_is_member(b->m->o.core, to))
 		return;
-	detours_waits(b->detours, to, now(b));
+	mailbox_routes_request(b->detours, to, now(b));
 	run(b);
 }
 
-void box_reach(struct box *b, const struct peer_id *peer, bool is_there)
+void forwarder_set_reachable(struct box *b, const struct peer_id *peer, bool is_there)
 {
 	if (is_there) {
-		detours_back(b->detours, peer);
+		mailbox_routes_on_recipient_up(b->detours, peer);
 		ring_drop(&b->lent, ring_of(&b->lent, peer, false));
-		detours_met(b->detours);
+		mailbox_routes_on_node_up(b->detours);
 		secrets_supply(b->secrets);
 	} else {
-		detours_gone(b->detours, peer);
-		if (post_has(b->m->post, peer, NULL))
-			box_waits(b, peer);
+		mailbox_routes_on_node_down(b->detours, peer);
+		if (delivery_is_pending(b->m->post, peer, NULL))
+			forwarder_request_route(b, peer);
 	}
 	run(b);
 }
 
 /* ---- ours, at others ---- */
 
-/* Returns P2P_ERR_AGAIN while keys are on their way, or an error of parcel_print(). */
+/* Returns P2P_ERR_AGAIN while keys are on their way, or an error of sealed_message_encode(). */
 static int seal_message(struct box *b, struct ring *lent, struct bytes raw, struct buf *out)
 {
 	const struct prekey_supply supply = get_supply(lent);
@@ -303,18 +303,18 @@ static int seal_message(struct box *b, struct ring *lent, struct bytes raw, stru
 	case PREKEY_FALLBACK: key = &lent->fallback.key; break;
 	case PREKEY_IDENTITY: break;
 	}
-	err = parcel_print(out, raw, b->m->o.identity, &lent->of, key, &lent->held);
+	err = sealed_message_encode(out, raw, b->m->o.identity, &lent->of, key, &lent->held);
 	if (!err && choice == PREKEY_ONE_TIME)
 		lent->count--;
 	return err;
 }
 
-void box_write(struct box *b, const struct peer_id *to, struct bytes raw)
+void forwarder_send(struct box *b, const struct peer_id *to, struct bytes raw)
 {
-	const struct peer_id *keeper = detours_keeper(b->detours, to);
+	const struct peer_id *keeper = mailbox_routes_get_node(b->detours, to);
 	struct buf sealed = BUF_INIT, body = BUF_INIT, held = BUF_INIT;
 	struct ring *lent = ring_of(&b->lent, to, false);
-	struct message m, h = {.topic = BYTES_LIT(PARCEL_HOLD_TOPIC), .from = *self_of(b), .created_ms = mail_unix_ms(b->m)};
+	struct message m, h = {.topic = BYTES_LIT(SEALED_HOLD_TOPIC), .from = *self_of(b), .created_ms = messenger_unix_ms(b->m)};
 	int err = keeper && lent ? message_parse(raw, &m) : P2P_ERR_CLOSED;
 
 	if (err)
@@ -322,42 +322,42 @@ void box_write(struct box *b, const struct peer_id *to, struct bytes raw)
 	err = m.expires_ms - h.created_ms < MESSAGE_LIFE_MS_MIN ? P2P_ERR_STALE : seal_message(b, lent, raw, &sealed);
 	request_keys_if_low(b, lent, keeper);
 	/* The recipient can look up only the messages that it stores. */
-	lent->sent = !m.read.len && summary_covers_topic(m.topic) ? (struct parcel_order){m.id, m.expires_ms} : lent->held;
+	lent->sent = !m.read.len && summary_covers_topic(m.topic) ? (struct sealed_order){m.id, m.expires_ms} : lent->held;
 	if (!err) {
-		parcel_hold_print(&body, to, buf_bytes(&sealed));
-		h.id = parcel_id(m.id);
+		sealed_encode_hold(&body, to, buf_bytes(&sealed));
+		h.id = sealed_wrap_id(m.id);
 		h.to = *keeper;
 		h.body = buf_bytes(&body);
 		h.expires_ms = m.expires_ms;
-		err = message_print(&held, &h);
+		err = message_encode(&held, &h);
 	}
 	if (err) /* too large, about to expire or without a key yet: it waits here, and so do the later ones */
-		post_answered(b->m->post, to, &(struct message_verdict){m.id, MESSAGE_FULL}, now(b));
+		delivery_on_ack(b->m->post, to, &(struct message_ack){m.id, MESSAGE_FULL}, now(b));
 	else
-		mail_write(b->m, keeper, buf_bytes(&held), false);
+		messenger_transmit(b->m, keeper, buf_bytes(&held), false);
 	buf_deinit(&sealed);
 	buf_deinit(&body);
 	buf_deinit(&held);
 }
 
-void box_answered(struct box *b, const struct peer_id *keeper, const struct message_verdict *v)
+void forwarder_on_ack(struct box *b, const struct peer_id *keeper, const struct message_ack *v)
 {
-	const struct message_id id = parcel_id_inner(v->id);
+	const struct message_id id = sealed_unwrap_id(v->id);
 	const struct peer_id *at;
 	struct peer_id to;
 
-	for (size_t i = 0; (at = detours_kept_by(b->detours, keeper, i)); i++) {
-		if (!post_has(b->m->post, at, &id))
+	for (size_t i = 0; (at = mailbox_routes_get_recipient(b->detours, keeper, i)); i++) {
+		if (!delivery_is_pending(b->m->post, at, &id))
 			continue;
 		to = *at;
 		if (v->refusal == MESSAGE_NONE) {
 			struct ring *lent = ring_of(&b->lent, &to, true);
 
 			lent->held = lent->sent;
-			post_held(b->m->post, &to, &id, now(b));
+			delivery_on_held(b->m->post, &to, &id, now(b));
 		} else {
-			post_answered(b->m->post, &to, &(struct message_verdict){id, MESSAGE_FULL}, now(b));
-			detours_refused(b->detours, &to);
+			delivery_on_ack(b->m->post, &to, &(struct message_ack){id, MESSAGE_FULL}, now(b));
+			mailbox_routes_on_refused(b->detours, &to);
 			run(b);
 		}
 		return;
@@ -405,17 +405,17 @@ static void on_held(void *arg, int err, const struct message_id *id)
 
 static enum message_refusal take_hold(void *arg, const struct message *m, letters_fn *on_kept, void *kept_arg)
 {
-	struct message on = {.id = m->id, .topic = BYTES_LIT(PARCEL_TOPIC)};
+	struct message on = {.id = m->id, .topic = BYTES_LIT(SEALED_TOPIC)};
 	struct box *b = arg;
-	int64_t life = m->expires_ms - mail_unix_ms(b->m);
+	int64_t life = m->expires_ms - messenger_unix_ms(b->m);
 
-	if (parcel_hold_parse(m->body, &on.to, &on.body) || !parcel_id_is(&m->id))
+	if (sealed_parse_hold(m->body, &on.to, &on.body) || !sealed_is_wrapped_id(&m->id))
 		return MESSAGE_INVALID;
 	if (b->m->o.limits.kept_bytes == 0 || peer_id_eq(&on.to, self_of(b)) || !core_is_member(b->m->o.core, &on.to))
 		return MESSAGE_DENIED;
 	if (life < MESSAGE_LIFE_MS_MIN)
 		return MESSAGE_EXPIRED;
-	if (mail_send(b->m, &on, life < PREKEY_MAILBOX_MS ? life : PREKEY_MAILBOX_MS, false, on_held,
+	if (messenger_send(b->m, &on, life < PREKEY_MAILBOX_MS ? life : PREKEY_MAILBOX_MS, false, on_held,
 		    waiting_new(b, on_kept, kept_arg)))
 		return MESSAGE_INVALID; /* cannot be: it is shorter than what it came in */
 	return MESSAGE_NONE;
@@ -440,9 +440,9 @@ static enum message_refusal take_sealed(void *arg, const struct message *m, lett
 	struct buf raw = BUF_INIT;
 	struct box *b = arg;
 	struct seal_key key;
-	bool has_key = parcel_key(m->body, &key);
+	bool has_key = sealed_get_key(m->body, &key);
 	const struct seal_secret *s = has_key ? secrets_find(b->secrets, &key) : NULL;
-	struct parcel_order order;
+	struct sealed_order order;
 	enum message_refusal refusal;
 	struct message inner;
 	struct waiting *w;
@@ -452,7 +452,7 @@ static enum message_refusal take_sealed(void *arg, const struct message *m, lett
 		return MESSAGE_FULL; /* it comes again */
 	if (has_key && !s) /* it came before; or it can come from its sender alone */
 		return is_done(on_kept, kept_arg);
-	err = parcel_open(&raw, m->body, s, b->m->o.identity, &order);
+	err = sealed_message_open(&raw, m->body, s, b->m->o.identity, &order);
 	if (err || message_parse(buf_bytes(&raw), &inner) || !peer_id_eq(&inner.to, self_of(b))) {
 		log_info("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("protocol", "mailbox"), kv_err("reason", err));
 		buf_deinit(&raw);
@@ -461,7 +461,7 @@ static enum message_refusal take_sealed(void *arg, const struct message *m, lett
 	w = waiting_new(b, on_kept, kept_arg);
 	w->key = key;
 	w->has_key = has_key;
-	refusal = mail_take_opened(b->m, &inner, buf_bytes(&raw), &order, on_opened, w);
+	refusal = messenger_receive_unsealed(b->m, &inner, buf_bytes(&raw), &order, on_opened, w);
 	if (refusal)
 		free(w);
 	if (refusal && refusal != MESSAGE_FULL && has_key)
@@ -473,12 +473,12 @@ static enum message_refusal take_sealed(void *arg, const struct message *m, lett
 static enum message_refusal lend(struct box *b, const struct message *m, const struct peer_id *of, letters_fn *on_kept, void *kept_arg)
 {
 	bool is_served = b->m->o.limits.kept_bytes > 0 && core_is_member(b->m->o.core, of);
-	bool is_connected = is_served && mail_reaches(b->m, of);
+	bool is_connected = is_served && messenger_can_reach(b->m, of);
 	struct ring *r = ring_of(&b->stock, of, is_connected);
 	struct seal_keys some = {.of = *of};
 
 	if (!r) {
-		box_send_keys(b, &m->from, &some);
+		forwarder_send_keys(b, &m->from, &some);
 		return is_done(on_kept, kept_arg);
 	}
 	if (is_served && r->count < PREKEY_STOCK_LOW + PREKEY_LENT && !r->is_asked) {
@@ -491,7 +491,7 @@ static enum message_refusal lend(struct box *b, const struct message *m, const s
 	ring_take(r, PREKEY_LENT, &some);
 	some.has_fallback = r->has_fallback;
 	some.fallback = r->fallback;
-	box_send_keys(b, &m->from, &some);
+	forwarder_send_keys(b, &m->from, &some);
 	write_down(b, r, on_kept, kept_arg);
 	return MESSAGE_NONE;
 }
@@ -506,9 +506,9 @@ static enum message_refusal take_keys(void *arg, const struct message *m, letter
 		return MESSAGE_FULL; /* it comes again */
 	if (seal_keys_parse(m->body, &k))
 		return MESSAGE_INVALID;
-	if (k.is_wish && !peer_id_eq(&k.of, self_of(b)))
+	if (k.is_request && !peer_id_eq(&k.of, self_of(b)))
 		return lend(b, m, &k.of, on_kept, kept_arg);
-	if (k.is_wish) {
+	if (k.is_request) {
 		if (!secrets_replenish(b->secrets, &m->from))
 			return MESSAGE_FULL; /* likewise */
 	} else if (peer_id_eq(&k.of, &m->from)) { /* we are its keeper */
@@ -527,7 +527,7 @@ static enum message_refusal take_keys(void *arg, const struct message *m, letter
 		r->is_exhausted = k.count == 0;
 		if (k.count > 0)
 			r->request_due = MONO_ZERO;
-		detours_have_keys(b->detours, &k.of);
+		mailbox_routes_on_keys(b->detours, &k.of);
 		run(b);
 	}
 	return is_done(on_kept, kept_arg);
@@ -535,7 +535,7 @@ static enum message_refusal take_keys(void *arg, const struct message *m, letter
 
 /* ---- life ---- */
 
-void box_minute(struct box *b)
+void forwarder_maintain(struct box *b)
 {
 	secrets_maintain(b->secrets);
 }
@@ -549,16 +549,16 @@ static void on_stock(void *arg, const struct letters_answer *a)
 		read_ring(b, a->rows[i].raw);
 }
 
-struct box *box_new(struct mail *m)
+struct box *forwarder_new(struct messenger *m)
 {
 	struct box *b = xcalloc(1, sizeof(*b));
 
 	b->m = m;
-	b->detours = detours_new();
+	b->detours = mailbox_routes_new();
 	b->timer = TIMER(on_timer, b);
-	mail_serve(m, PARCEL_HOLD_TOPIC, take_hold, b);
-	mail_serve(m, PARCEL_TOPIC, take_sealed, b);
-	mail_serve(m, PARCEL_KEYS_TOPIC, take_keys, b);
+	messenger_register_topic(m, SEALED_HOLD_TOPIC, take_hold, b);
+	messenger_register_topic(m, SEALED_TOPIC, take_sealed, b);
+	messenger_register_topic(m, SEALED_KEYS_TOPIC, take_keys, b);
 	b->secrets = secrets_new(m);
 	b->is_loading = letters_exist(m->letters);
 	if (b->is_loading)
@@ -577,12 +577,12 @@ static void rings_free(struct ring *r)
 	}
 }
 
-void box_free(struct box *b)
+void forwarder_free(struct box *b)
 {
 	loop_timer_stop(b->m->o.loop, &b->timer);
 	rings_free(b->stock);
 	rings_free(b->lent);
 	secrets_free(b->secrets);
-	detours_free(b->detours);
+	mailbox_routes_free(b->detours);
 	free(b);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/messages/parcel.h"
+#include "proto/messages/sealed_message.h"
 
 #include "proto/base/err.h"
 #include "tests/lib/p2ptest.h"
@@ -29,7 +29,7 @@ static struct buf written(struct bytes body)
 	struct buf raw = BUF_INIT;
 
 	message_id_make(&m.id, NOW_MS, &rng.rng);
-	assert_ok(message_print(&raw, &m));
+	assert_ok(message_encode(&raw, &m));
 	return raw;
 }
 
@@ -45,14 +45,14 @@ static void opens_what_others_sealed(void **state)
 
 	(void)state;
 	key_from_seed(vectors_hex(v, "receiver_seed_hex", &hex[4]).at, &receiver);
-	assert_true(parcel_key(for_key, &key));
+	assert_true(sealed_get_key(for_key, &key));
 	secret.key = key;
 	memcpy(secret.secret, once.at, sizeof(secret.secret));
-	assert_ok(parcel_open(&out, for_key, &secret, &receiver, NULL));
+	assert_ok(sealed_message_open(&out, for_key, &secret, &receiver, NULL));
 	assert_bytes(buf_bytes(&out), message);
 	buf_reset(&out);
-	assert_false(parcel_key(for_identity, &key));
-	assert_ok(parcel_open(&out, for_identity, NULL, &receiver, NULL));
+	assert_false(sealed_get_key(for_identity, &key));
+	assert_ok(sealed_message_open(&out, for_identity, NULL, &receiver, NULL));
 	assert_bytes(buf_bytes(&out), message);
 	buf_deinit(&out);
 	for (size_t i = 0; i < 6; i++)
@@ -65,19 +65,19 @@ static void only_its_receiver_opens_it(void **state)
 	struct seal_secret one, other;
 
 	(void)state;
-	seal_secret_make(&rng.rng, &one);
-	seal_secret_make(&rng.rng, &other);
-	assert_ok(parcel_print(&sealed, buf_bytes(&raw), &alice, &bob_id, &one.key, NULL));
+	seal_secret_generate(&rng.rng, &one);
+	seal_secret_generate(&rng.rng, &other);
+	assert_ok(sealed_message_encode(&sealed, buf_bytes(&raw), &alice, &bob_id, &one.key, NULL));
 	assert_null(memmem(sealed.data, sealed.len, "psst", 4));
-	assert_int_equal(parcel_open(&out, buf_bytes(&sealed), &other, &bob, NULL), P2P_ERR_CRYPTO);
-	assert_int_equal(parcel_open(&out, buf_bytes(&sealed), NULL, &bob, NULL), P2P_ERR_CRYPTO);
-	assert_ok(parcel_open(&out, buf_bytes(&sealed), &one, &bob, NULL));
+	assert_int_equal(sealed_message_open(&out, buf_bytes(&sealed), &other, &bob, NULL), P2P_ERR_CRYPTO);
+	assert_int_equal(sealed_message_open(&out, buf_bytes(&sealed), NULL, &bob, NULL), P2P_ERR_CRYPTO);
+	assert_ok(sealed_message_open(&out, buf_bytes(&sealed), &one, &bob, NULL));
 	assert_bytes(buf_bytes(&out), buf_bytes(&raw));
 	buf_reset(&out);
 	/* Nobody on the way changes anything; a wrong key in front only opens nothing. */
 	for (size_t i = 2 + sizeof(one.key.at); i < sealed.len; i++) {
 		sealed.data[i] ^= 1;
-		assert_int_not_equal(parcel_open(&out, buf_bytes(&sealed), &one, &bob, NULL), 0);
+		assert_int_not_equal(sealed_message_open(&out, buf_bytes(&sealed), &one, &bob, NULL), 0);
 		sealed.data[i] ^= 1;
 	}
 	buf_deinit(&raw);
@@ -90,8 +90,8 @@ static void nobody_writes_in_anothers_name(void **state)
 	struct buf raw = written(BYTES_LIT("it was not me")), sealed = BUF_INIT, out = BUF_INIT;
 
 	(void)state;
-	assert_ok(parcel_print(&sealed, buf_bytes(&raw), &bob, &bob_id, NULL, NULL)); /* signed by another one than `from` */
-	assert_int_equal(parcel_open(&out, buf_bytes(&sealed), NULL, &bob, NULL), P2P_ERR_SIGNATURE);
+	assert_ok(sealed_message_encode(&sealed, buf_bytes(&raw), &bob, &bob_id, NULL, NULL)); /* signed by another one than `from` */
+	assert_int_equal(sealed_message_open(&out, buf_bytes(&sealed), NULL, &bob, NULL), P2P_ERR_SIGNATURE);
 	buf_deinit(&raw);
 	buf_deinit(&sealed);
 	buf_deinit(&out);
@@ -103,7 +103,7 @@ static void what_no_message_can_carry_is_refused(void **state)
 	struct buf raw = written(bytes_of(body, sizeof(body))), sealed = BUF_INIT;
 
 	(void)state;
-	assert_int_equal(parcel_print(&sealed, buf_bytes(&raw), &alice, &bob_id, NULL, NULL), P2P_ERR_TOO_LARGE);
+	assert_int_equal(sealed_message_encode(&sealed, buf_bytes(&raw), &alice, &bob_id, NULL, NULL), P2P_ERR_TOO_LARGE);
 	assert_int_equal(sealed.len, 0);
 	buf_deinit(&raw);
 	buf_deinit(&sealed);
@@ -117,16 +117,16 @@ static void keys_are_their_owners(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < k.count; i++) {
-		seal_secret_make(&rng.rng, &s);
-		seal_offer_make(&bob, &s.key, &k.keys[i]);
+		seal_secret_generate(&rng.rng, &s);
+		seal_sign_one_time_key(&bob, &s.key, &k.keys[i]);
 	}
-	seal_keys_print(&raw, &k);
+	seal_keys_encode(&raw, &k);
 	assert_ok(seal_keys_parse(buf_bytes(&raw), &back));
 	assert_int_equal(back.count, 3);
 	assert_memory_equal(back.keys[2].key.at, s.key.at, sizeof(s.key.at));
 	buf_reset(&raw);
-	seal_offer_make(&alice, &s.key, &k.keys[1]);
-	seal_keys_print(&raw, &k);
+	seal_sign_one_time_key(&alice, &s.key, &k.keys[1]);
+	seal_keys_encode(&raw, &k);
 	assert_int_equal(seal_keys_parse(buf_bytes(&raw), &back), P2P_ERR_SIGNATURE);
 	buf_deinit(&raw);
 }
@@ -137,10 +137,10 @@ static void ids_go_there_and_back(void **state)
 
 	(void)state;
 	message_id_make(&id, NOW_MS, &rng.rng);
-	on_its_way = parcel_id(id);
-	assert_true(parcel_id_is(&on_its_way));
-	assert_false(parcel_id_is(&id));
-	on_its_way = parcel_id_inner(on_its_way);
+	on_its_way = sealed_wrap_id(id);
+	assert_true(sealed_is_wrapped_id(&on_its_way));
+	assert_false(sealed_is_wrapped_id(&id));
+	on_its_way = sealed_unwrap_id(on_its_way);
 	assert_true(message_id_eq(&on_its_way, &id));
 }
 
@@ -151,17 +151,17 @@ static void a_fallback_key_is_no_one_time_key(void **state)
 	struct seal_secret secret;
 
 	(void)state;
-	seal_secret_make(&rng.rng, &secret);
+	seal_secret_generate(&rng.rng, &secret);
 	k.of = bob_id;
 	k.has_fallback = k.replaces_stock = true;
-	seal_fallback_make(&bob, &secret.key, &k.fallback);
-	seal_keys_print(&raw, &k);
+	seal_sign_fallback_key(&bob, &secret.key, &k.fallback);
+	seal_keys_encode(&raw, &k);
 	assert_ok(seal_keys_parse(buf_bytes(&raw), &parsed));
 	assert_true(parsed.has_fallback && parsed.replaces_stock);
 	assert_memory_equal(&parsed.fallback, &k.fallback, sizeof(k.fallback));
-	seal_offer_make(&bob, &secret.key, &k.fallback);
+	seal_sign_one_time_key(&bob, &secret.key, &k.fallback);
 	buf_reset(&raw);
-	seal_keys_print(&raw, &k);
+	seal_keys_encode(&raw, &k);
 	assert_int_equal(seal_keys_parse(buf_bytes(&raw), &parsed), P2P_ERR_SIGNATURE);
 	buf_deinit(&raw);
 }

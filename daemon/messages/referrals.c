@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* files_share.c: who has which pieces of the files that are fetched from here, as they say themselves. Who lies sends others
+/* referrals.c: who has which pieces of the files that are fetched from here, as they say themselves. Who lies sends others
  * to a place where they find nothing: they come back, and ask there no more. */
 #include <stdlib.h>
 
-#include "daemon/messages/files_parts.h"
+#include "daemon/messages/files_private.h"
 #include "proto/base/mem.h"
 
 #define SHARES_MAX      8   /* files; the one that was told of least recently goes, and is given by us alone */
@@ -29,7 +29,7 @@ static struct share *find(const struct files *f, const struct file_hash *root)
 static void drop(struct files *f, struct share *s)
 {
 	list_remove(&s->node);
-	f->share_count--;
+	f->availability_count--;
 	free(s->by);
 	free(s);
 }
@@ -38,10 +38,10 @@ static struct share *make(struct files *f, const struct file_hash *root)
 {
 	struct share *s = xcalloc(1, sizeof(*s));
 
-	if (f->share_count == SHARES_MAX)
+	if (f->availability_count == SHARES_MAX)
 		drop(f, list_entry(list_first(&f->shares), struct share, node));
 	s->root = *root;
-	f->share_count++;
+	f->availability_count++;
 	return s;
 }
 
@@ -58,7 +58,7 @@ static uint8_t number_of(struct share *s, const struct peer_id *peer)
 	return (uint8_t)(i + 1);
 }
 
-void share_tell(struct files *f, const struct file_want *w, const struct peer_id *from)
+void referral_record(struct files *f, const struct file_request *w, const struct peer_id *from)
 {
 	struct share *s = w->has ? find(f, &w->root) : NULL;
 	uint8_t by;
@@ -80,15 +80,15 @@ void share_tell(struct files *f, const struct file_want *w, const struct peer_id
 		s->by[w->has - 1] = by;
 }
 
-const struct peer_id *share_find(const struct files *f, const struct file_want *w, const struct peer_id *asker)
+const struct peer_id *referral_find(const struct files *f, const struct file_request *w, const struct peer_id *asker)
 {
 	const struct share *s = w->number ? find(f, &w->root) : NULL;
 	const struct peer_id *peer = s && w->number <= s->count && s->by[w->number - 1] ? &s->peers[s->by[w->number - 1] - 1] : NULL;
 
-	return peer && !peer_id_eq(peer, asker) && core_is_member(f->o.core, asker) && files_reaches(f, peer) ? peer : NULL;
+	return peer && !peer_id_eq(peer, asker) && core_is_member(f->o.core, asker) && files_find_member_conn(f, peer) ? peer : NULL;
 }
 
-void shares_free(struct files *f)
+void referrals_free(struct files *f)
 {
 	list_each(node, &f->shares)
 		drop(f, list_entry(node, struct share, node));
