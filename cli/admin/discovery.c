@@ -14,10 +14,10 @@
 #include "proto/libp2p/mdns.h"
 #include "proto/multi/netif.h"
 
-#define DOORS_MAX 32   /* one for each interface and family; the rest is left out */
-#define ASK_MS    1000 /* again and again: packets are lost, and a node answers once a second */
+#define SOCKETS_MAX 32   /* one for each interface and family; the rest is left out */
+#define QUERY_INTERVAL_MS    1000 /* again and again: packets are lost, and a node answers once a second */
 
-struct door {
+struct mdns_socket {
 	int fd;
 	unsigned interface;
 	union {
@@ -28,12 +28,12 @@ struct door {
 	socklen_t len;
 };
 
-static bool set(int fd, int level, int option, const void *value, socklen_t len)
+static bool set_option(int fd, int level, int option, const void *value, socklen_t len)
 {
 	return setsockopt(fd, level, option, value, len) == 0;
 }
 
-static const uint8_t *bytes_in(const struct sockaddr *sa, size_t *ret_len)
+static const uint8_t *ip_bytes(const struct sockaddr *sa, size_t *ret_len)
 {
 	bool is_6 = sa->sa_family == AF_INET6;
 
@@ -44,10 +44,10 @@ static const uint8_t *bytes_in(const struct sockaddr *sa, size_t *ret_len)
 
 /* An address of a network that this machine is in, with the port of the group? Somebody else has no business here, even
  * where his packet came by the same wire. */
-static bool is_near(const struct ifaddrs *all, const struct sockaddr *from)
+static bool is_on_link(const struct ifaddrs *all, const struct sockaddr *from)
 {
 	size_t len;
-	const uint8_t *ip = bytes_in(from, &len);
+	const uint8_t *ip = ip_bytes(from, &len);
 
 	if (((const struct sockaddr_in *)from)->sin_port != htons(MDNS_PORT)) /* it stands at one place in both */
 		return false;
@@ -57,8 +57,8 @@ static bool is_near(const struct ifaddrs *all, const struct sockaddr *from)
 
 		if (!i->ifa_addr || !i->ifa_netmask || i->ifa_addr->sa_family != from->sa_family)
 			continue;
-		own = bytes_in(i->ifa_addr, &len);
-		mask = bytes_in(i->ifa_netmask, &len);
+		own = ip_bytes(i->ifa_addr, &len);
+		mask = ip_bytes(i->ifa_netmask, &len);
 		while (same < len && ((own[same] ^ ip[same]) & mask[same]) == 0)
 			same++;
 		if (same == len)
@@ -68,7 +68,7 @@ static bool is_near(const struct ifaddrs *all, const struct sockaddr *from)
 }
 
 /* Bound to the group itself, which no router passes on: only this segment is heard. */
-static bool open_door(struct door *d, int family)
+static bool open_socket(struct mdns_socket *d, int family)
 {
 	struct ip_mreqn m4 = {.imr_ifindex = (int)d->interface};
 	struct ipv6_mreq m6 = {.ipv6mr_interface = d->interface};
@@ -78,25 +78,25 @@ static bool open_door(struct door *d, int family)
 	d->fd = socket(family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (d->fd < 0)
 		return false;
-	ok = set(d->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) && set(d->fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
+	ok = set_option(d->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) && set_option(d->fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
 	if (family == AF_INET) {
 		d->group.in = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(MDNS_PORT)};
 		(void)inet_pton(AF_INET, MDNS_GROUP_4, &d->group.in.sin_addr); /* our own text is right */
 		d->len = sizeof(d->group.in);
 		m4.imr_multiaddr = d->group.in.sin_addr;
-		ok = ok && set(d->fd, IPPROTO_IP, IP_MULTICAST_ALL, &off, sizeof(off)) &&
-		     set(d->fd, IPPROTO_IP, IP_MULTICAST_IF, &m4, sizeof(m4)) &&
-		     set(d->fd, IPPROTO_IP, IP_MULTICAST_TTL, &hops, sizeof(hops)) &&
-		     set(d->fd, IPPROTO_IP, IP_ADD_MEMBERSHIP, &m4, sizeof(m4));
+		ok = ok && set_option(d->fd, IPPROTO_IP, IP_MULTICAST_ALL, &off, sizeof(off)) &&
+		     set_option(d->fd, IPPROTO_IP, IP_MULTICAST_IF, &m4, sizeof(m4)) &&
+		     set_option(d->fd, IPPROTO_IP, IP_MULTICAST_TTL, &hops, sizeof(hops)) &&
+		     set_option(d->fd, IPPROTO_IP, IP_ADD_MEMBERSHIP, &m4, sizeof(m4));
 	} else {
 		d->group.in6 = (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_port = htons(MDNS_PORT), .sin6_scope_id = d->interface};
 		(void)inet_pton(AF_INET6, MDNS_GROUP_6, &d->group.in6.sin6_addr);
 		d->len = sizeof(d->group.in6);
 		m6.ipv6mr_multiaddr = d->group.in6.sin6_addr;
-		ok = ok && set(d->fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) &&
-		     set(d->fd, IPPROTO_IPV6, IPV6_MULTICAST_IF, &index, sizeof(index)) &&
-		     set(d->fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, &hops, sizeof(hops)) &&
-		     set(d->fd, IPPROTO_IPV6, IPV6_JOIN_GROUP, &m6, sizeof(m6));
+		ok = ok && set_option(d->fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) &&
+		     set_option(d->fd, IPPROTO_IPV6, IPV6_MULTICAST_IF, &index, sizeof(index)) &&
+		     set_option(d->fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, &hops, sizeof(hops)) &&
+		     set_option(d->fd, IPPROTO_IPV6, IPV6_JOIN_GROUP, &m6, sizeof(m6));
 	}
 	if (ok && bind(d->fd, &d->group.sa, d->len) == 0)
 		return true;
@@ -104,12 +104,12 @@ static bool open_door(struct door *d, int family)
 	return false;
 }
 
-static size_t open_doors(const struct ifaddrs *all, struct door doors[DOORS_MAX])
+static size_t open_sockets(const struct ifaddrs *all, struct mdns_socket sockets[SOCKETS_MAX])
 {
 	const unsigned wanted = IFF_UP | IFF_MULTICAST;
 	size_t count = 0;
 
-	for (const struct ifaddrs *i = all; i && count < DOORS_MAX; i = i->ifa_next) {
+	for (const struct ifaddrs *i = all; i && count < SOCKETS_MAX; i = i->ifa_next) {
 		int family = i->ifa_addr ? i->ifa_addr->sa_family : AF_UNSPEC;
 		unsigned interface = if_nametoindex(i->ifa_name);
 		size_t k = 0;
@@ -117,30 +117,30 @@ static size_t open_doors(const struct ifaddrs *all, struct door doors[DOORS_MAX]
 		if ((family != AF_INET && family != AF_INET6) || (i->ifa_flags & (wanted | IFF_LOOPBACK)) != wanted ||
 			netif_is_host_local(i->ifa_name) || !interface)
 			continue;
-		while (k < count && (doors[k].interface != interface || doors[k].group.sa.sa_family != family))
+		while (k < count && (sockets[k].interface != interface || sockets[k].group.sa.sa_family != family))
 			k++;
-		doors[count].interface = interface;
-		if (k == count && open_door(&doors[count], family))
+		sockets[count].interface = interface;
+		if (k == count && open_socket(&sockets[count], family))
 			count++;
 	}
 	return count;
 }
 
-static struct nearby_cluster *cluster_of(struct nearby_clusters *all, const struct cluster_note *note)
+static struct discovered_cluster *find_or_add_cluster(struct discovered_clusters *all, const struct cluster_note *note)
 {
 	for (size_t i = 0; i < all->count; i++)
 		if (strcmp(all->at[i].note.cluster_id, note->cluster_id) == 0 &&
 			memcmp(&all->at[i].note.system, &note->system, sizeof(note->system)) == 0)
 			return &all->at[i];
-	if (all->count == NEARBY_CLUSTERS_MAX) {
-		all->was_cut = true;
+	if (all->count == DISCOVERY_CLUSTERS_MAX) {
+		all->is_truncated = true;
 		return NULL;
 	}
-	all->at[all->count] = (struct nearby_cluster){.note = *note};
+	all->at[all->count] = (struct discovered_cluster){.note = *note};
 	return &all->at[all->count++];
 }
 
-static void add(struct nearby_cluster *c, const struct mdns_found *f)
+static void add_address(struct discovered_cluster *c, const struct mdns_found *f)
 {
 	struct maddr full = f->addr;
 	size_t of_node = 0;
@@ -155,65 +155,65 @@ static void add(struct nearby_cluster *c, const struct mdns_found *f)
 			return;
 		of_node += maddr_split_peer(&bare, &peer) && peer_id_eq(&peer, &f->peer);
 	}
-	if (of_node < NEARBY_EACH_MAX && c->count < NEARBY_NODES_MAX)
+	if (of_node < DISCOVERY_PER_NODE_MAX && c->count < DISCOVERY_ADDRESSES_MAX)
 		c->at[c->count++] = full;
 }
 
-static void hear(const struct door *d, const struct ifaddrs *own, struct nearby_clusters *all, struct mdns_packet *p)
+static void receive_response(const struct mdns_socket *d, const struct ifaddrs *own, struct discovered_clusters *all, struct mdns_packet *p)
 {
-	uint8_t room[MDNS_PACKET_MAX + 1];
+	uint8_t datagram[MDNS_PACKET_MAX + 1];
 	struct sockaddr_storage from;
 	socklen_t len = sizeof(from);
-	ssize_t n = recvfrom(d->fd, room, sizeof(room), 0, (struct sockaddr *)&from, &len);
-	struct nearby_cluster *c;
+	ssize_t n = recvfrom(d->fd, datagram, sizeof(datagram), 0, (struct sockaddr *)&from, &len);
+	struct discovered_cluster *c;
 	struct cluster_note note;
 
-	if (n <= 0 || !is_near(own, (const struct sockaddr *)&from) || mdns_parse(bytes_of(room, (size_t)n), NULL, p) || !p->found_count || cluster_note_parse(p->note, &note))
+	if (n <= 0 || !is_on_link(own, (const struct sockaddr *)&from) || mdns_parse(bytes_of(datagram, (size_t)n), NULL, p) || !p->found_count || cluster_note_parse(p->note, &note))
 		return;
-	c = cluster_of(all, &note);
+	c = find_or_add_cluster(all, &note);
 	for (size_t i = 0; c && i < p->found_count; i++)
-		add(c, &p->found[i]);
+		add_address(c, &p->found[i]);
 }
 
-static void ask(const struct door *doors, size_t count)
+static void send_queries(const struct mdns_socket *sockets, size_t count)
 {
 	struct buf packet = BUF_INIT;
 
 	(void)mdns_encode_query(&packet); /* no limit of its own */
 	for (size_t i = 0; i < count; i++) /* what is lost is asked again */
-		(void)sendto(doors[i].fd, packet.data, packet.len, MSG_NOSIGNAL, &doors[i].group.sa, doors[i].len);
+		(void)sendto(sockets[i].fd, packet.data, packet.len, MSG_NOSIGNAL, &sockets[i].group.sa, sockets[i].len);
 	buf_deinit(&packet);
 }
 
-int nearby_ask(struct nearby_clusters *ret)
+int discovery_query(struct discovered_clusters *ret)
 {
 	struct mdns_packet *p = xcalloc(1, sizeof(*p));
-	struct pollfd polls[DOORS_MAX];
-	struct door doors[DOORS_MAX];
+	struct pollfd polls[SOCKETS_MAX];
+	struct mdns_socket sockets[SOCKETS_MAX];
 	struct ifaddrs *own = NULL;
-	int64_t now = cli_clock_ms(), end = now + NEARBY_MS, ask_at = now;
+	int64_t now = cli_clock_ms(), end = now + DISCOVERY_WAIT_MS, query_at = now;
 	size_t count;
 	int err;
 
 	errno = 0;
-	count = getifaddrs(&own) == 0 ? open_doors(own, doors) : 0;
+	count = getifaddrs(&own) == 0 ? open_sockets(own, sockets) : 0;
 	err = count ? 0 : errno ? errno : ENETDOWN;
-	*ret = (struct nearby_clusters){0};
+	*ret = (struct discovered_clusters){0};
 	for (size_t i = 0; i < count; i++)
-		polls[i] = (struct pollfd){.fd = doors[i].fd, .events = POLLIN};
+		polls[i] = (struct pollfd){.fd = sockets[i].fd, .events = POLLIN};
 	for (; count && now < end; now = cli_clock_ms()) {
-		if (now >= ask_at) {
-			ask(doors, count);
-			ask_at = now + ASK_MS;
+		if (now >= query_at) {
+			send_queries(sockets, count);
+			query_at = now + QUERY_INTERVAL_MS;
 		}
-		if (poll(polls, count, (int)((ask_at < end ? ask_at : end) - now)) <= 0)
+		if (poll(polls, count, (int)((query_at < end ? query_at : end) - now)) <= 0)
 			continue;
 		for (size_t i = 0; i < count; i++)
 			if (polls[i].revents)
-				hear(&doors[i], own, ret, p);
+				receive_response(&sockets[i], own, ret, p);
 	}
 	for (size_t i = 0; i < count; i++)
-		close(doors[i].fd);
+		close(sockets[i].fd);
 	freeifaddrs(own);
 	free(p);
 	return err;

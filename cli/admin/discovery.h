@@ -9,28 +9,28 @@
 #include "proto/p2pos/cluster_note.h"
 #include "proto/p2pos/tokens.h"
 
-#define NEARBY_MS           2000 /* answers have so long */
-#define NEARBY_CLUSTERS_MAX 16   /* further ones are left out, which is told */
-#define NEARBY_NODES_MAX    JOIN_BOOTSTRAP_MAX /* addresses of one, likewise without a word: a few are enough */
-#define NEARBY_EACH_MAX     2    /* of one node, so that many of them have a place */
+#define DISCOVERY_WAIT_MS           2000 /* answers have so long */
+#define DISCOVERY_CLUSTERS_MAX 16   /* further ones are left out, which is told */
+#define DISCOVERY_ADDRESSES_MAX    JOIN_BOOTSTRAP_MAX /* addresses of one, likewise without a word: a few are enough */
+#define DISCOVERY_PER_NODE_MAX     2    /* of one node, so that many of them have a place */
 
-struct nearby_cluster {
+struct discovered_cluster {
 	struct cluster_note note;
 	size_t count;
-	struct maddr at[NEARBY_NODES_MAX]; /* with /p2p */
+	struct maddr at[DISCOVERY_ADDRESSES_MAX]; /* with /p2p */
 };
 
-struct nearby_clusters {
+struct discovered_clusters {
 	size_t count;
-	struct nearby_cluster at[NEARBY_CLUSTERS_MAX];
-	bool was_cut;
+	struct discovered_cluster at[DISCOVERY_CLUSTERS_MAX];
+	bool is_truncated;
 };
 
-/* Asks on each interface and gathers for NEARBY_MS. 0, or why nobody could be asked, an errno. */
-int nearby_ask(struct nearby_clusters *ret);
+/* Asks on each interface and gathers for DISCOVERY_WAIT_MS. 0, or why nobody could be asked, an errno. */
+int discovery_query(struct discovered_clusters *ret);
 
 /* `join --local`: asks, shows who answered, and has one chosen by a person who has compared its fingerprint, or
  * by --key with --yes. 0 with what a join string would have told; or the exit code, said. */
-int nearby_choose(struct cli *c, struct join_token *ret);
+int discovery_select_cluster(struct cli *c, struct join_token *ret);
 
 #endif

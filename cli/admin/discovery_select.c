@@ -9,7 +9,7 @@
 #include "proto/base/mem.h"
 #include "proto/messages/contact.h"
 
-static const char *print_of(const struct nearby_cluster *n, char groups[CONTACT_GROUPS_SIZE])
+static const char *format_fingerprint(const struct discovered_cluster *n, char groups[CONTACT_GROUPS_SIZE])
 {
 	char words[CONTACT_WORDS_SIZE];
 	struct peer_id id;
@@ -20,10 +20,10 @@ static const char *print_of(const struct nearby_cluster *n, char groups[CONTACT_
 }
 
 /* As it is shown, with or without its spaces; or the whole key. */
-static bool is_meant(const struct nearby_cluster *n, const char *key)
+static bool matches_key(const struct discovered_cluster *n, const char *key)
 {
 	char groups[CONTACT_GROUPS_SIZE], text[KEY_TEXT_SIZE];
-	const char *a = print_of(n, groups);
+	const char *a = format_fingerprint(n, groups);
 
 	if (strcmp(key, key_public_text(&n->note.system, text)) == 0)
 		return true;
@@ -37,25 +37,25 @@ static bool is_meant(const struct nearby_cluster *n, const char *key)
 	}
 }
 
-static json_t *as_json(const struct nearby_clusters *all)
+static json_t *serialize_clusters(const struct discovered_clusters *all)
 {
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < all->count; i++) {
 		char groups[CONTACT_GROUPS_SIZE], key[KEY_TEXT_SIZE], text[MADDR_TEXT_MAX + 1];
-		const struct nearby_cluster *n = &all->at[i];
+		const struct discovered_cluster *n = &all->at[i];
 		json_t *at = json_array();
 
 		for (size_t k = 0; k < n->count; k++)
 			json_array_append_new(at, json_string(maddr_text(&n->at[k], text)));
 		json_array_append_new(list,
-			json_pack("{s:s,s:s,s:s,s:o}", "cluster_id", n->note.cluster_id, "fingerprint", print_of(n, groups),
+			json_pack("{s:s,s:s,s:s,s:o}", "cluster_id", n->note.cluster_id, "fingerprint", format_fingerprint(n, groups),
 				"system_pubkey", key_public_text(&n->note.system, key), "addresses", at));
 	}
-	return json_pack("{s:o,s:b}", "clusters", list, "complete", !all->was_cut);
+	return json_pack("{s:o,s:b}", "clusters", list, "complete", !all->is_truncated);
 }
 
-static void show(struct cli *c, const struct nearby_clusters *all)
+static void print_clusters(struct cli *c, const struct discovered_clusters *all)
 {
 	static const char *const headings[] = {"CLUSTER", "FINGERPRINT OF ITS KEY", "A MEMBER'S ADDRESS|ADDRESS", NULL};
 	struct out_table *t;
@@ -68,14 +68,14 @@ static void show(struct cli *c, const struct nearby_clusters *all)
 		struct maddr bare = all->at[i].at[0];
 
 		(void)maddr_split_peer(&bare, NULL);
-		out_table_row(t, (const char *const[]){all->at[i].note.cluster_id, print_of(&all->at[i], groups), maddr_text(&bare, text)});
+		out_table_row(t, (const char *const[]){all->at[i].note.cluster_id, format_fingerprint(&all->at[i], groups), maddr_text(&bare, text)});
 	}
 	out_table_print(t);
-	if (all->was_cut)
-		out_note(c, "more than %d clusters responded; the rest are not shown", NEARBY_CLUSTERS_MAX);
+	if (all->is_truncated)
+		out_note(c, "more than %d clusters responded; the rest are not shown", DISCOVERY_CLUSTERS_MAX);
 }
 
-static int take(const struct nearby_cluster *n, struct join_token *ret)
+static int make_join_token(const struct discovered_cluster *n, struct join_token *ret)
 {
 	char text[MADDR_TEXT_MAX + 1];
 
@@ -86,43 +86,43 @@ static int take(const struct nearby_cluster *n, struct join_token *ret)
 	return 0;
 }
 
-static int choose(struct cli *c, const struct nearby_clusters *all, struct join_token *ret)
+static int choose_cluster(struct cli *c, const struct discovered_clusters *all, struct join_token *ret)
 {
-	static const char cure[] = "compare the fingerprint with the output of \"p2posctl node id\" on a member, then "
+	static const char advice[] = "compare the fingerprint with the output of \"p2posctl node id\" on a member, then "
 		"run: p2posctl join --local --yes --key FINGERPRINT";
 	const char *key = cli_value(c, "key");
-	const struct nearby_cluster *meant = all->count == 1 ? &all->at[0] : NULL;
+	const struct discovered_cluster *chosen = all->count == 1 ? &all->at[0] : NULL;
 	bool asked = false;
 
 	for (size_t i = 0; key && i < all->count; i++)
-		if (is_meant(&all->at[i], key))
-			meant = &all->at[i];
-	if (key && (!meant || !is_meant(meant, key)))
-		return out_fail_reason(c, CLI_DATAERR, 0, "other_key", cure, as_json(all),
+		if (matches_key(&all->at[i], key))
+			chosen = &all->at[i];
+	if (key && (!chosen || !matches_key(chosen, key)))
+		return out_fail_reason(c, CLI_DATAERR, 0, "other_key", advice, serialize_clusters(all),
 			"no cluster on the local network has the key %s", key);
 	if (key && c->yes)
-		return take(meant, ret);
-	show(c, all);
+		return make_join_token(chosen, ret);
+	print_clusters(c, all);
 	/* --yes alone would trust whoever answered first. */
-	if (meant && !c->yes &&
+	if (chosen && !c->yes &&
 		out_confirm(c,
 		"Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]",
 		&asked))
-		return take(meant, ret);
+		return make_join_token(chosen, ret);
 	if (asked)
 		return out_fail(c, CLI_FAILED, NULL, "nothing was changed");
-	return out_fail_reason(c, CLI_USAGE, 0, "not_compared", cure, as_json(all),
-		meant || c->yes ? "the cluster's fingerprint has not been verified"
+	return out_fail_reason(c, CLI_USAGE, 0, "not_compared", advice, serialize_clusters(all),
+		chosen || c->yes ? "the cluster's fingerprint has not been verified"
 		: "several clusters were found: choose one with --key");
 }
 
-int nearby_choose(struct cli *c, struct join_token *ret)
+int discovery_select_cluster(struct cli *c, struct join_token *ret)
 {
-	struct nearby_clusters *all = xcalloc(1, sizeof(*all));
+	struct discovered_clusters *all = xcalloc(1, sizeof(*all));
 	int err, code;
 
 	out_note(c, "looking for clusters on the local network ...");
-	err = nearby_ask(all);
+	err = discovery_query(all);
 	if (err)
 		code = out_fail(c, CLI_UNAVAILABLE,
 			"use a join string instead; print it on any member: p2posctl node join-string",
@@ -132,7 +132,7 @@ int nearby_choose(struct cli *c, struct join_token *ret)
 			"enable mDNS discovery on a member: p2posctl config set discover.mdns on",
 			"no cluster responded on the local network");
 	else
-		code = choose(c, all, ret);
+		code = choose_cluster(c, all, ret);
 	free(all);
 	return code;
 }

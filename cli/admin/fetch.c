@@ -12,13 +12,13 @@
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/protocols.h"
 
-#define ALL_MS         20000
-#define ONE_MS         3000
+#define TOTAL_TIMEOUT_MS         20000
+#define ATTEMPT_TIMEOUT_MS         3000
 #define ADDRESSES_MAX  64
 #define PORT_DEFAULT   4100
 #define DNS_BYTES_MAX  65536
 
-struct seek {
+struct fetch {
 	struct cli *c;
 	const struct config *cfg;
 	const struct key_pair *identity;
@@ -28,7 +28,7 @@ struct seek {
 };
 
 /* Drops what cannot be asked from here, and what does not fit any more. */
-static void add(struct seek *s, const struct maddr *addr)
+static void add_address(struct fetch *s, const struct maddr *addr)
 {
 	struct maddr bare = *addr;
 	struct peer_id peer;
@@ -57,7 +57,7 @@ static unsigned u16_at(struct bytes in, size_t at)
 }
 
 /* The TXT records of a DNS answer (RFC 1035 section 4.1). */
-static void take_records(struct seek *s, struct dnsaddr *d, uint8_t id, struct bytes answer)
+static void add_txt_records(struct fetch *s, struct dnsaddr *d, uint8_t id, struct bytes answer)
 {
 	unsigned questions = u16_at(answer, 4), records = u16_at(answer, 6);
 	struct bytes rest = bytes_from(answer, NS_HFIXEDSZ);
@@ -78,12 +78,12 @@ static void take_records(struct seek *s, struct dnsaddr *d, uint8_t id, struct b
 			in = bytes_from(in, 1u + in.at[0]);
 		}
 		if (dnsaddr_answer(d, id, buf_bytes(&text), &addr) == 0)
-			add(s, &addr);
+			add_address(s, &addr);
 		buf_deinit(&text);
 	}
 }
 
-static void add_names(struct seek *s)
+static void resolve_dnsaddrs(struct fetch *s)
 {
 	uint8_t *answer = xmalloc(DNS_BYTES_MAX);
 	struct __res_state *state = xcalloc(1, sizeof(*state));
@@ -104,7 +104,7 @@ static void add_names(struct seek *s)
 			int len = res_nquery(state, ask.name, ns_c_in, ns_t_txt, answer, DNS_BYTES_MAX);
 
 			if (len > 0)
-				take_records(s, d, ask.id, bytes_of(answer, (size_t)len));
+				add_txt_records(s, d, ask.id, bytes_of(answer, (size_t)len));
 			dnsaddr_done(d, ask.id);
 		}
 		res_nclose(state);
@@ -115,7 +115,7 @@ static void add_names(struct seek *s)
 }
 
 /* Whoever called from there may listen there too: at the port that this node has, or at the usual one. */
-static void add_member(struct seek *s, const struct seek_member *m)
+static void add_member(struct fetch *s, const struct fetch_source *m)
 {
 	uint16_t ports[] = {0, s->cfg->listen_count ? s->cfg->listen[0].port : PORT_DEFAULT, PORT_DEFAULT};
 	struct maddr_ip ip;
@@ -128,12 +128,12 @@ static void add_member(struct seek *s, const struct seek_member *m)
 		ip.port = ports[i];
 		maddr_from_ip_tcp(&ip, &addr);
 		if (ip.port && maddr_append_peer(&addr, &m->peer) == 0)
-			add(s, &addr);
+			add_address(s, &addr);
 	}
 }
 
 /* Does it answer with a list that this node's daemon will take? */
-static bool ask(struct seek *s, const struct maddr *addr, struct snapshot *ret)
+static bool ask(struct fetch *s, const struct maddr *addr, struct snapshot *ret)
 {
 	struct snapshot_rules rules = {.cluster_id = s->cfg->cluster_id, .system = &s->cfg->system_key,
 		.source = SNAPSHOT_PULLED, .now = cli_now()};
@@ -141,41 +141,41 @@ static bool ask(struct seek *s, const struct maddr *addr, struct snapshot *ret)
 	char text[MADDR_TEXT_MAX + 1];
 	struct pull_answer a = {0};
 	const char *why;
-	bool good;
+	bool is_valid;
 
-	good = dialer_ask(s->c, maddr_text(addr, text), s->identity, PROTOCOL_MEMBERSHIP, BYTES_NONE, &answer, &why) == 0 &&
+	is_valid = dialer_ask(s->c, maddr_text(addr, text), s->identity, PROTOCOL_MEMBERSHIP, BYTES_NONE, &answer, &why) == 0 &&
 	       pull_answer_parse(buf_bytes(&answer), &a, NULL) == 0 && a.has_snapshot &&
 	       snapshot_check(&a.snapshot, &rules, NULL) == 0;
 	buf_deinit(&answer);
-	if (good)
+	if (is_valid)
 		*ret = a.snapshot;
 	else
 		pull_answer_deinit(&a);
-	return good;
+	return is_valid;
 }
 
-int seek_list(struct cli *c, const struct config *cfg, const struct key_pair *identity,
-	const struct seek_member *members, size_t count, struct snapshot *ret, struct maddr *ret_from)
+int fetch_snapshot(struct cli *c, const struct config *cfg, const struct key_pair *identity,
+	const struct fetch_source *members, size_t count, struct snapshot *ret, struct maddr *ret_from)
 {
-	struct seek *s = xcalloc(1, sizeof(*s));
-	int64_t own = c->timeout_ms, until = cli_clock_ms() + ALL_MS;
+	struct fetch *s = xcalloc(1, sizeof(*s));
+	int64_t saved_timeout_ms = c->timeout_ms, until = cli_clock_ms() + TOTAL_TIMEOUT_MS;
 	int err = P2P_ERR_NOT_FOUND;
 
-	*s = (struct seek){.c = c, .cfg = cfg, .identity = identity};
+	*s = (struct fetch){.c = c, .cfg = cfg, .identity = identity};
 	key_pair_peer_id(identity, &s->self);
 	for (size_t i = 0; i < cfg->bootstrap_count; i++)
 		if (cfg->bootstrap[i].type == BOOTSTRAP_MULTIADDR)
-			add(s, &cfg->bootstrap[i].maddr);
-	add_names(s);
+			add_address(s, &cfg->bootstrap[i].maddr);
+	resolve_dnsaddrs(s);
 	for (size_t i = 0; i < count; i++)
 		add_member(s, &members[i]);
-	c->timeout_ms = ONE_MS;
+	c->timeout_ms = ATTEMPT_TIMEOUT_MS;
 	for (size_t i = 0; i < s->count && err && cli_clock_ms() < until; i++)
 		if (ask(s, &s->at[i], ret)) {
 			*ret_from = s->at[i];
 			err = 0;
 		}
-	c->timeout_ms = own;
+	c->timeout_ms = saved_timeout_ms;
 	free(s);
 	return err;
 }

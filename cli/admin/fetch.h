@@ -9,14 +9,14 @@
 #include "proto/p2pos/snapshot.h"
 
 /* Somebody who may have it. */
-struct seek_member {
+struct fetch_source {
 	struct peer_id peer;
 	struct maddr seen; /* where he was seen last, which may be a port that he only called from; may be empty */
 };
 
 /* Asks where the configuration says, then the members, for 20 s at most. 0 with `ret` (to be deinitialised)
  * and `ret_from`, the whole address of who gave it; P2P_ERR_NOT_FOUND: nobody has a list that holds. */
-int seek_list(struct cli *c, const struct config *cfg, const struct key_pair *identity,
-	const struct seek_member *members, size_t count, struct snapshot *ret, struct maddr *ret_from);
+int fetch_snapshot(struct cli *c, const struct config *cfg, const struct key_pair *identity,
+	const struct fetch_source *members, size_t count, struct snapshot *ret, struct maddr *ret_from);
 
 #endif

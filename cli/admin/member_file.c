@@ -69,7 +69,7 @@ static int read_lines(struct cli *c, const char *where, struct bytes text, json_
 	return 0;
 }
 
-int roster_read(struct cli *c, const char *where, json_t **ret)
+int member_file_read(struct cli *c, const char *where, json_t **ret)
 {
 	struct buf text = BUF_WITH_MAX(BYTES_MAX);
 	json_t *doc = NULL, *members;

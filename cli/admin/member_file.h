@@ -10,6 +10,6 @@
 /* One id a line, # begins a comment; a JSON array, or a snapshot with its "members", is taken too. A line
  * that cannot be an id is refused by its number: nobody is put out by a letter too much. 0 with `ret`, an
  * array (owned by the caller), or the exit code. */
-int roster_read(struct cli *c, const char *where, json_t **ret);
+int member_file_read(struct cli *c, const char *where, json_t **ret);
 
 #endif

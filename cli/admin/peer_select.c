@@ -19,7 +19,7 @@ static int by_text(const void *a, const void *b)
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static int refuse_several(struct cli *c, const char *word, json_t *take_found)
+static int refuse_ambiguous(struct cli *c, const char *arg, json_t *take_found)
 {
 	struct buf names = BUF_INIT;
 	const json_t *id;
@@ -29,45 +29,45 @@ static int refuse_several(struct cli *c, const char *word, json_t *take_found)
 	json_array_foreach(take_found, i, id)
 		(void)buf_printf(&names, "%s%s", i ? ", " : "", json_string_value(id));
 	code = out_fail_reason(c, CLI_USAGE, 0, "ambiguous", "give a longer prefix, or the full ID",
-		json_pack("{s:o}", "candidates", take_found), "'%s' matches several peers: %s", word, buf_cstr(&names));
+		json_pack("{s:o}", "candidates", take_found), "'%s' matches several peers: %s", arg, buf_cstr(&names));
 	buf_deinit(&names);
 	return code;
 }
 
 /* `ids` are sorted. */
-static int pick_one(struct cli *c, const char *word, const char *const *ids, size_t count, json_t *to)
+static int expand_id(struct cli *c, const char *arg, const char *const *ids, size_t count, json_t *to)
 {
 	json_t *found = json_array();
 	struct short_id s;
 
-	if (short_id_parse(bytes_str(word), &s) == 0)
+	if (short_id_parse(bytes_str(arg), &s) == 0)
 		for (size_t i = short_id_first(&s, ids, count, sizeof(*ids));
 			i < count && bytes_starts(bytes_str(ids[i]), s.head) && json_array_size(found) < CANDIDATES_MAX; i++)
 			if (short_id_fits(&s, ids[i]))
 				json_array_append_new(found, json_string(ids[i]));
 	if (json_array_size(found) > 1)
-		return refuse_several(c, word, found);
+		return refuse_ambiguous(c, arg, found);
 	if (json_array_size(found))
 		json_array_extend(to, found);
 	else
-		json_array_append_new(to, json_string(word));
+		json_array_append_new(to, json_string(arg));
 	json_decref(found);
 	return 0;
 }
 
 /* A name may be as short as "12", with which every id begins. */
-static bool is_name(const json_t *peers, const char *word)
+static bool is_name(const json_t *peers, const char *arg)
 {
 	const json_t *p;
 	size_t i;
 
 	json_array_foreach(peers, i, p)
-		if (out_name(p, "peer_id") && strcasecmp(out_name(p, "peer_id"), word) == 0)
+		if (out_name(p, "peer_id") && strcasecmp(out_name(p, "peer_id"), arg) == 0)
 			return true;
 	return false;
 }
 
-int pick_from(struct cli *c, const json_t *peers, json_t **ret)
+int peer_select_from(struct cli *c, const json_t *peers, json_t **ret)
 {
 	const json_t *p;
 	const char **ids;
@@ -85,7 +85,7 @@ int pick_from(struct cli *c, const json_t *peers, json_t **ret)
 		if (is_name(peers, c->argv[k]))
 			json_array_append_new(full, json_string(c->argv[k]));
 		else
-			code = pick_one(c, c->argv[k], ids, count, full);
+			code = expand_id(c, c->argv[k], ids, count, full);
 	free(ids);
 	if (code)
 		json_decref(full);
@@ -94,28 +94,28 @@ int pick_from(struct cli *c, const json_t *peers, json_t **ret)
 	return code;
 }
 
-int pick_peers(struct cli *c, const char *method, const char *list, json_t **ret)
+int peer_select_by_rpc(struct cli *c, const char *method, const char *list, json_t **ret)
 {
 	json_t *r;
 	int code = rpc_call(c, method, NULL, 0, &r);
 
 	if (code)
 		return code;
-	code = pick_from(c, json_object_get(r, list), ret);
+	code = peer_select_from(c, json_object_get(r, list), ret);
 	json_decref(r);
 	return code;
 }
 
 /* Appends the IDs of the peers that `word` names, by name or by a part of the ID. Returns how many have that name. */
-static size_t find_named(const json_t *peers, const char *word, json_t *ids)
+static size_t find_named(const json_t *peers, const char *arg, json_t *ids)
 {
 	struct short_id s;
-	bool is_short_id = short_id_parse(bytes_str(word), &s) == 0;
+	bool is_short_id = short_id_parse(bytes_str(arg), &s) == 0;
 	size_t i, named = 0;
 	const json_t *p;
 
 	json_array_foreach(peers, i, p) {
-		bool has_name = out_name(p, "peer_id") && strcasecmp(out_name(p, "peer_id"), word) == 0;
+		bool has_name = out_name(p, "peer_id") && strcasecmp(out_name(p, "peer_id"), arg) == 0;
 
 		named += has_name;
 		if (has_name || (is_short_id && short_id_fits(&s, out_text(p, "peer_id"))))
@@ -124,32 +124,32 @@ static size_t find_named(const json_t *peers, const char *word, json_t *ids)
 	return named;
 }
 
-static int pick_request(struct cli *c, const char *word, const json_t *requests, const json_t *members, json_t *to)
+static int resolve_request(struct cli *c, const char *arg, const json_t *requests, const json_t *members, json_t *to)
 {
 	json_t *found = json_array();
 	const json_t *p;
 	size_t i;
 
 	/* A peer must not get itself approved by taking a shortened form of another peer's ID as its name. */
-	if (strncmp(word, ID_START, strlen(ID_START)) == 0 || strstr(word, "..")) {
+	if (strncmp(arg, ID_START, strlen(ID_START)) == 0 || strstr(arg, "..")) {
 		struct short_id s;
 
 		json_array_foreach(requests, i, p)
-			if (short_id_parse(bytes_str(word), &s) == 0 && short_id_fits(&s, out_text(p, "peer_id")))
+			if (short_id_parse(bytes_str(arg), &s) == 0 && short_id_fits(&s, out_text(p, "peer_id")))
 				json_array_append(found, json_object_get(p, "peer_id"));
-	} else if (find_named(requests, word, found)) {
-		(void)find_named(members, word, found);
+	} else if (find_named(requests, arg, found)) {
+		(void)find_named(members, arg, found);
 		if (json_array_size(found) == 1)
-			out_note(c, "%s is %s (the name is not verified)", word, json_string_value(json_array_get(found, 0)));
+			out_note(c, "%s is %s (the name is not verified)", arg, json_string_value(json_array_get(found, 0)));
 	}
 	if (json_array_size(found) > 1)
-		return refuse_several(c, word, found);
-	json_array_append_new(to, json_array_size(found) ? json_incref(json_array_get(found, 0)) : json_string(word));
+		return refuse_ambiguous(c, arg, found);
+	json_array_append_new(to, json_array_size(found) ? json_incref(json_array_get(found, 0)) : json_string(arg));
 	json_decref(found);
 	return 0;
 }
 
-int pick_requests(struct cli *c, json_t **ret)
+int peer_select_requests(struct cli *c, json_t **ret)
 {
 	json_t *pending = NULL, *list = NULL, *ids = json_array();
 	int code = rpc_call(c, "member.pending", NULL, 0, &pending);
@@ -158,7 +158,7 @@ int pick_requests(struct cli *c, json_t **ret)
 	if (!code)
 		(void)rpc_try(c, "member.list", NULL, 0, &list, reason); /* a node without a membership has no members */
 	for (int k = 0; k < c->argc && !code; k++)
-		code = pick_request(c, c->argv[k], json_object_get(pending, "pending"), json_object_get(list, "members"), ids);
+		code = resolve_request(c, c->argv[k], json_object_get(pending, "pending"), json_object_get(list, "members"), ids);
 	json_decref(pending);
 	json_decref(list);
 	if (code)

@@ -11,11 +11,11 @@
 /* The words of the command as full ids, out of the array `list` in the answer to `method`. A name, and
  * what fits nobody there, stays as it is, for the daemon to judge; what fits several is refused with their ids.
  * 0 with `ret` (owned by the caller), or the exit code. */
-int pick_peers(struct cli *c, const char *method, const char *list, json_t **ret);
+int peer_select_by_rpc(struct cli *c, const char *method, const char *list, json_t **ret);
 /* The same out of an array of objects with a `peer_id`. */
-int pick_from(struct cli *c, const json_t *peers, json_t **ret);
+int peer_select_from(struct cli *c, const json_t *peers, json_t **ret);
 /* The same for pending join requests, which may also be given by name. A name is the peer's own claim, so the ID that it
  * stands for is printed, and a name that fits several requests, or also a member, is refused. */
-int pick_requests(struct cli *c, json_t **ret);
+int peer_select_requests(struct cli *c, json_t **ret);
 
 #endif

@@ -8,18 +8,18 @@
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
 
-#define RENEW_MS (13 * 60000) /* the node gives up before */
+#define RENEW_TIMEOUT_MS (13 * 60000) /* the node gives up before */
 
-static bool is(const json_t *o, const char *key, const char *word)
+static bool field_equals(const json_t *o, const char *key, const char *value)
 {
-	return strcmp(out_text(o, key), word) == 0;
+	return strcmp(out_text(o, key), value) == 0;
 }
 
 void autotls_print_line(const json_t *r)
 {
 	const json_t *error = json_object_get(r, "last_error");
 
-	if (!json_is_object(r) || is(r, "state", "off") || is(r, "state", "own"))
+	if (!json_is_object(r) || field_equals(r, "state", "off") || field_equals(r, "state", "own"))
 		return;
 	printf("AutoTLS   %s", out_text(r, "state"));
 	if (json_is_string(json_object_get(r, "not_after")))
@@ -38,10 +38,10 @@ static bool print_steps(const json_t *steps)
 
 	printf("Steps     ");
 	json_array_foreach(steps, i, s)
-		printf("%s%s %s", i ? " -> " : "", out_text(s, "name"), is(s, "state", "failed") ? "FAIL" : out_text(s, "state"));
+		printf("%s%s %s", i ? " -> " : "", out_text(s, "name"), field_equals(s, "state", "failed") ? "FAIL" : out_text(s, "state"));
 	putchar('\n');
 	json_array_foreach(steps, i, s) {
-		has_failed |= is(s, "state", "failed");
+		has_failed |= field_equals(s, "state", "failed");
 		if (json_is_string(json_object_get(s, "text")))
 			printf("          %s: %s\n", out_text(s, "name"), out_text(s, "text"));
 	}
@@ -62,11 +62,11 @@ static void print_next_try(const json_t *r)
 static void print_status(struct cli *c, json_t *r)
 {
 	(void)c;
-	if (is(r, "state", "off")) {
+	if (field_equals(r, "state", "off")) {
 		printf("State     off; to get a certificate automatically: p2posctl config set auto_tls.mode on\n");
 		return;
 	}
-	if (is(r, "state", "own")) {
+	if (field_equals(r, "state", "own")) {
 		printf("State     not needed: a certificate is configured in wss.cert\n");
 		return;
 	}
@@ -93,7 +93,7 @@ int cmd_autotls_renew(struct cli *c)
 	int code;
 
 	c->verbose = c->verbose || c->tty; /* it may take minutes: who waits sees each step */
-	code = rpc_call(c, "autotls.renew", NULL, RENEW_MS, &r);
+	code = rpc_call(c, "autotls.renew", NULL, RENEW_TIMEOUT_MS, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print_status);
 }
@@ -109,7 +109,7 @@ static void print_checks(struct cli *c, json_t *r)
 			out_text(x, "subject"), out_text(x, "answer"));
 }
 
-static int check(struct cli *c, const char *method)
+static int run_checks(struct cli *c, const char *method)
 {
 	json_t *r;
 	int code = rpc_call(c, method, NULL, 30000, &r);
@@ -119,10 +119,10 @@ static int check(struct cli *c, const char *method)
 
 int cmd_autotls_dns(struct cli *c)
 {
-	return check(c, "autotls.dns");
+	return run_checks(c, "autotls.dns");
 }
 
 int cmd_autotls_test(struct cli *c)
 {
-	return check(c, "autotls.test");
+	return run_checks(c, "autotls.test");
 }

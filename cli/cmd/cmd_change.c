@@ -453,7 +453,7 @@ int cmd_member_approve(struct cli *c)
 		return out_fail(c, CLI_USAGE, "list the join requests: p2posctl member pending",
 			invite ? "give either peer IDs or --invite, not both"
 			: "member approve needs an ID, or --invite ID");
-	code = invite ? invite_pick(c, invite, &ids) : pick_requests(c, &ids);
+	code = invite ? invite_list_requests(c, invite, &ids) : peer_select_requests(c, &ids);
 
 	return code ? code : approve_peers(c, ids);
 }
@@ -461,7 +461,7 @@ int cmd_member_approve(struct cli *c)
 int cmd_member_remove(struct cli *c)
 {
 	json_t *ids;
-	int code = pick_peers(c, "member.list", "members", &ids);
+	int code = peer_select_by_rpc(c, "member.list", "members", &ids);
 
 	return code ? code : change_members(c, json_pack("{s:o}", "remove", ids));
 }
@@ -469,7 +469,7 @@ int cmd_member_remove(struct cli *c)
 int cmd_member_set(struct cli *c)
 {
 	json_t *ids;
-	int code = roster_read(c, c->argv[0], &ids);
+	int code = member_file_read(c, c->argv[0], &ids);
 
 	return code ? code : change_members(c, json_pack("{s:o}", "set", ids));
 }
@@ -512,7 +512,7 @@ int cmd_member_plan(struct cli *c)
 		json_decref(ids);
 	}
 	if (cli_given(c, "set")) {
-		code = roster_read(c, cli_value(c, "set"), &ids);
+		code = member_file_read(c, cli_value(c, "set"), &ids);
 		if (!code)
 			json_object_set_new(params, "set", ids);
 	}

@@ -10,8 +10,8 @@
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 
-#define WORDS_A_LINE 8
-#define PAGE         500
+#define WORDS_PER_LINE 8
+#define PAGE_SIZE_CONTACTS         500
 
 void msg_print_key(const json_t *o)
 {
@@ -22,19 +22,19 @@ void msg_print_key(const json_t *o)
 	for (int i = 0; *word; i++, word += len) {
 		len = strcspn(word, " ");
 		if (i)
-			printf("%s", i % WORDS_A_LINE ? " " : "\n             ");
+			printf("%s", i % WORDS_PER_LINE ? " " : "\n             ");
 		printf("%.*s", (int)len, word);
 		len += word[len] == ' ';
 	}
 	putchar('\n');
 }
 
-static const char *state_of(const json_t *o)
+static const char *describe_state(const json_t *o)
 {
 	return json_is_true(json_object_get(o, "blocked")) ? "blocked" : out_text(o, "status");
 }
 
-static void print_one(struct cli *c, json_t *r)
+static void print_contact(struct cli *c, json_t *r)
 {
 	const json_t *o = json_object_get(r, "contact"), *notes = json_object_get(o, "notes");
 	const json_t *learned = json_object_get(o, "learned_addresses");
@@ -45,7 +45,7 @@ static void print_one(struct cli *c, json_t *r)
 		out_text(o, "name"), out_text(o, "peer_id"), out_text(o, "address"));
 	for (size_t i = 0; i < json_array_size(learned); i++)
 		printf("%-13s%s\n", i ? "" : "Learned", json_string_value(json_array_get(learned, i)));
-	printf("State        %s", state_of(o));
+	printf("State        %s", describe_state(o));
 	if (json_is_string(json_object_get(o, "transport")))
 		printf(" via %s", out_text(o, "transport"));
 	if (json_is_string(json_object_get(o, "error")))
@@ -76,7 +76,7 @@ static void print_list(struct cli *c, json_t *r)
 	json_array_foreach(list, i, o) {
 		char who[OUT_WHO_SIZE], last[OUT_WHO_SIZE], age[32];
 
-		out_table_row(t, (const char *const[]){out_first(c, o, "peer_id", who), state_of(o),
+		out_table_row(t, (const char *const[]){out_first(c, o, "peer_id", who), describe_state(o),
 					 out_age(json_string_value(json_object_get(o, "last_seen_at")), age),
 					 json_is_true(json_object_get(o, "verified")) ? "compared" : "new", out_text(o, "address"),
 					 out_last(c, o, "peer_id", last)});
@@ -92,7 +92,7 @@ static int list(struct cli *c, const char *method, const char *text)
 	int code;
 
 	do {
-		code = rpc_call(c, method, json_pack("{s:I, s:i, s:s*}", "from", (json_int_t)from, "limit", PAGE, "text", text), 0, &r);
+		code = rpc_call(c, method, json_pack("{s:I, s:i, s:s*}", "from", (json_int_t)from, "limit", PAGE_SIZE_CONTACTS, "text", text), 0, &r);
 		if (code) {
 			json_decref(all);
 			return code;
@@ -119,7 +119,7 @@ int cmd_contact_find(struct cli *c)
 	return list(c, "contact.find", c->argv[0]);
 }
 
-static int ask(struct cli *c, const char *method, json_t *params, out_printer *print)
+static int call_and_print(struct cli *c, const char *method, json_t *params, out_printer *print)
 {
 	json_t *r;
 	int code = rpc_call(c, method, params, 0, &r);
@@ -129,7 +129,7 @@ static int ask(struct cli *c, const char *method, json_t *params, out_printer *p
 
 int cmd_contact_show(struct cli *c)
 {
-	return ask(c, "contact.show", json_pack("{s:s}", "contact", c->argv[0]), print_one);
+	return call_and_print(c, "contact.show", json_pack("{s:s}", "contact", c->argv[0]), print_contact);
 }
 
 static void print_added(struct cli *c, json_t *r)
@@ -144,7 +144,7 @@ static void print_added(struct cli *c, json_t *r)
 
 int cmd_contact_add(struct cli *c)
 {
-	return ask(c, "contact.add",
+	return call_and_print(c, "contact.add",
 		json_pack("{s:s, s:s*, s:s*}", "address", c->argv[0], "name", cli_value(c, "name"), "notes", cli_value(c, "notes")),
 		print_added);
 }
@@ -157,16 +157,16 @@ static void print_changed(struct cli *c, json_t *r)
 
 int cmd_contact_block(struct cli *c)
 {
-	return ask(c, c->command->method, json_pack("{s:s}", "contact", c->argv[0]), print_changed);
+	return call_and_print(c, c->command->method, json_pack("{s:s}", "contact", c->argv[0]), print_changed);
 }
 
 int cmd_contact_verify(struct cli *c)
 {
-	return ask(c, "contact.verify", json_pack("{s:s, s:s*}", "contact", c->argv[0], "address", c->argc > 1 ? c->argv[1] : NULL),
+	return call_and_print(c, "contact.verify", json_pack("{s:s, s:s*}", "contact", c->argv[0], "address", c->argc > 1 ? c->argv[1] : NULL),
 		print_changed);
 }
 
 int cmd_contact_remove(struct cli *c)
 {
-	return ask(c, "contact.remove", json_pack("{s:s, s:b}", "contact", c->argv[0], "purge", cli_given(c, "purge")), print_changed);
+	return call_and_print(c, "contact.remove", json_pack("{s:s, s:b}", "contact", c->argv[0], "purge", cli_given(c, "purge")), print_changed);
 }

@@ -51,7 +51,7 @@ static void print_group(struct cli *c, json_t *r)
 	print_members(c, group);
 }
 
-static int change(struct cli *c, const char *method, const char *param)
+static int change_group(struct cli *c, const char *method, const char *param)
 {
 	json_t *r, *to = json_array();
 	int code;
@@ -64,17 +64,17 @@ static int change(struct cli *c, const char *method, const char *param)
 
 int cmd_group_create(struct cli *c)
 {
-	return change(c, "group.create", "name");
+	return change_group(c, "group.create", "name");
 }
 
 int cmd_group_add(struct cli *c)
 {
-	return change(c, "group.add", "group");
+	return change_group(c, "group.add", "group");
 }
 
 int cmd_group_remove(struct cli *c)
 {
-	return change(c, "group.remove", "group");
+	return change_group(c, "group.remove", "group");
 }
 
 static void print_left(struct cli *c, json_t *r)

@@ -9,18 +9,18 @@
 #include "cli/ui/out.h"
 #include "proto/base/buf.h"
 
-#define OPEN_DOOR "the HTTP API is disabled; to enable it: p2posctl config set http.listen 127.0.0.1:4103"
+#define API_DISABLED_NOTE "the HTTP API is disabled; to enable it: p2posctl config set http.listen 127.0.0.1:4103"
 
 static void put_scopes(const json_t *token, struct buf *out)
 {
-	const json_t *word;
+	const json_t *scope;
 	size_t i;
 
-	json_array_foreach(json_object_get(token, "scopes"), i, word)
-		(void)buf_printf(out, "%s%s", i ? "," : "", json_string_value(word));
+	json_array_foreach(json_object_get(token, "scopes"), i, scope)
+		(void)buf_printf(out, "%s%s", i ? "," : "", json_string_value(scope));
 }
 
-static void print_made(struct cli *c, json_t *r)
+static void print_created(struct cli *c, json_t *r)
 {
 	const json_t *t = json_object_get(r, "token");
 	struct buf scopes = BUF_INIT;
@@ -35,7 +35,7 @@ static void print_made(struct cli *c, json_t *r)
 			"  curl -N -H 'Authorization: Bearer %s' '%s/events?mode=stream'\n",
 			out_text(r, "secret"), out_text(r, "url"));
 	else
-		out_note(c, "the token is shown only once; " OPEN_DOOR);
+		out_note(c, "the token is shown only once; " API_DISABLED_NOTE);
 	buf_deinit(&scopes);
 }
 
@@ -47,7 +47,7 @@ static void print_list(struct cli *c, json_t *r)
 	size_t i;
 
 	if (json_is_null(json_object_get(r, "url")))
-		out_note(c, OPEN_DOOR);
+		out_note(c, API_DISABLED_NOTE);
 	if (!json_array_size(list)) {
 		printf("no tokens\n");
 		return;
@@ -72,7 +72,7 @@ static void print_revoked(struct cli *c, json_t *r)
 	printf("token %s is revoked\n", out_text(r, "name"));
 }
 
-static int create(struct cli *c)
+static int create_token(struct cli *c)
 {
 	const char *ttl = cli_value(c, "ttl"), *scopes;
 	json_t *params = json_pack("{s:s*}", "name", c->argc > 1 ? c->argv[1] : NULL), *list = json_array(), *r;
@@ -95,7 +95,7 @@ static int create(struct cli *c)
 		json_object_set(params, "scopes", list);
 	json_decref(list);
 	code = rpc_call(c, "http.token_create", params, 0, &r);
-	return code ? code : out_result(c, r, CLI_OK, print_made);
+	return code ? code : out_result(c, r, CLI_OK, print_created);
 }
 
 int cmd_http_token(struct cli *c)
@@ -105,7 +105,7 @@ int cmd_http_token(struct cli *c)
 	int code;
 
 	if (strcmp(verb, "create") == 0)
-		return create(c);
+		return create_token(c);
 	if (strcmp(verb, "list") == 0) {
 		code = rpc_call(c, "http.token_list", NULL, 0, &r);
 		return code ? code : out_result(c, r, CLI_OK, print_list);

@@ -12,7 +12,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/buf.h"
 
-static void print_made(struct cli *c, json_t *r)
+static void print_created(struct cli *c, json_t *r)
 {
 	const json_t *i = json_object_get(r, "invite");
 	long long uses = out_number(i, "uses");
@@ -51,7 +51,7 @@ static int read_options(struct cli *c, json_t *params)
 	return 0;
 }
 
-static int make(struct cli *c, json_t *take_params)
+static int create_invite(struct cli *c, json_t *take_params)
 {
 	json_t *r;
 	int code = read_options(c, take_params);
@@ -61,17 +61,17 @@ static int make(struct cli *c, json_t *take_params)
 		return code;
 	}
 	code = rpc_call(c, "invite.make", take_params, 0, &r);
-	return code ? code : out_result(c, r, CLI_OK, print_made);
+	return code ? code : out_result(c, r, CLI_OK, print_created);
 }
 
 int cmd_invite(struct cli *c)
 {
-	return make(c, json_object());
+	return create_invite(c, json_object());
 }
 
 int cmd_invite_reissue(struct cli *c)
 {
-	return make(c, json_pack("{s:s}", "instead", c->argv[0]));
+	return create_invite(c, json_pack("{s:s}", "instead", c->argv[0]));
 }
 
 static void print_revoked(struct cli *c, json_t *r)
@@ -106,11 +106,11 @@ static void print_list(struct cli *c, json_t *r)
 	}
 	t = out_table_new(c, headings);
 	json_array_foreach(list, n, i) {
-		char used[32], ask[24], until[32], peer[OUT_WHO_SIZE];
+		char used[32], pending[24], until[32], peer[OUT_WHO_SIZE];
 
 		(void)snprintf(used, sizeof(used), "%lld of %lld", out_number(i, "used"), out_number(i, "uses"));
-		(void)snprintf(ask, sizeof(ask), "%zu", json_array_size(json_object_get(i, "pending")));
-		out_table_row(t, (const char *const[]){out_text(i, "id"), out_text(i, "state"), used, ask,
+		(void)snprintf(pending, sizeof(pending), "%zu", json_array_size(json_object_get(i, "pending")));
+		out_table_row(t, (const char *const[]){out_text(i, "id"), out_text(i, "state"), used, pending,
 					 out_time(c, out_text(i, "until"), until), out_text(i, "tags"),
 					 out_first(c, i, "made_by", peer)});
 	}
@@ -127,7 +127,7 @@ int cmd_invite_list(struct cli *c)
 
 /* ---- for member approve ---- */
 
-static int pick_invite(struct cli *c, const char *id, const json_t *list, const json_t **ret)
+static int find_invite(struct cli *c, const char *id, const json_t *list, const json_t **ret)
 {
 	const json_t *i, *found = NULL;
 	size_t n;
@@ -149,7 +149,7 @@ static int pick_invite(struct cli *c, const char *id, const json_t *list, const 
 
 /* Whoever came by it, unless those are more than were invited: one of them has a stolen string then, and a
  * person has to say which. */
-static int take_pending(struct cli *c, const json_t *invite, json_t **ret)
+static int check_requests(struct cli *c, const json_t *invite, json_t **ret)
 {
 	const char *id = out_text(invite, "id"), *state = out_text(invite, "state");
 	json_t *pending = json_object_get(invite, "pending");
@@ -182,7 +182,7 @@ static int take_pending(struct cli *c, const json_t *invite, json_t **ret)
 	return 0;
 }
 
-int invite_pick(struct cli *c, const char *id, json_t **ret)
+int invite_list_requests(struct cli *c, const char *id, json_t **ret)
 {
 	const json_t *invite = NULL;
 	json_t *r;
@@ -190,9 +190,9 @@ int invite_pick(struct cli *c, const char *id, json_t **ret)
 
 	if (code)
 		return code;
-	code = pick_invite(c, id, json_object_get(r, "invites"), &invite);
+	code = find_invite(c, id, json_object_get(r, "invites"), &invite);
 	if (!code)
-		code = take_pending(c, invite, ret);
+		code = check_requests(c, invite, ret);
 	json_decref(r);
 	return code;
 }

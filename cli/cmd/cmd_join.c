@@ -345,7 +345,7 @@ int cmd_join(struct cli *c)
 		code = out_fail(c, CLI_USAGE, "p2posctl join 'p2pos-join://...', or: p2posctl join --local",
 			"join needs either a join string or --local");
 	if (!code)
-		code = cli_given(c, "local") ? nearby_choose(c, &t) : read_token(c, c->argv[0], &t);
+		code = cli_given(c, "local") ? discovery_select_cluster(c, &t) : read_token(c, c->argv[0], &t);
 	if (!code)
 		code = place_open(c, &p);
 	if (!code)

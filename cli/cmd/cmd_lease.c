@@ -37,7 +37,7 @@ static int get_lease(struct cli *c, const char *lease, json_t **ret)
 
 /* ---- list and show ---- */
 
-static const char *lease_left(const json_t *l, char *to, size_t size)
+static const char *format_time_left(const json_t *l, char *to, size_t size)
 {
 	long long ms = out_number(l, "left_ms");
 
@@ -101,7 +101,7 @@ static void print_lease_table(struct cli *c, const json_t *r)
 		char first[OUT_WHO_SIZE], last[OUT_WHO_SIZE], left[24], token[24], waiting[24];
 		const char *cells[] = {out_text(l, "lease"),
 			strcmp(holder, "-") ? out_first(c, l, "holder", first) : c->tty ? "NO HOLDER" : "-",
-			lease_left(l, left, sizeof(left)), token, waiting, out_last(c, l, "holder", last)};
+			format_time_left(l, left, sizeof(left)), token, waiting, out_last(c, l, "holder", last)};
 
 		(void)snprintf(token, sizeof(token), "%lld", out_number(l, "token"));
 		(void)snprintf(waiting, sizeof(waiting), "%zu", json_array_size(json_object_get(l, "waiting")));
@@ -145,7 +145,7 @@ static void print_lease(struct cli *c, json_t *l)
 	if (strcmp(here, "ending") == 0)
 		printf("this node lost the lease and is stopping the command\n");
 	else if (has_holder(l) && out_number(l, "left_ms") > 0)
-		printf("expires in %s unless renewed\n", lease_left(l, left, sizeof(left)));
+		printf("expires in %s unless renewed\n", format_time_left(l, left, sizeof(left)));
 	if (strcmp(here, "waiting") == 0)
 		printf("this node is waiting%s%s\n", reason ? ": " : "", reason ? reason : "");
 	if (supervision)

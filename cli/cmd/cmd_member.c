@@ -173,7 +173,7 @@ static void print_rejected(struct cli *c, json_t *r)
 int cmd_member_reject(struct cli *c)
 {
 	json_t *ids, *r;
-	int code = pick_requests(c, &ids);
+	int code = peer_select_requests(c, &ids);
 
 	if (code)
 		return code;

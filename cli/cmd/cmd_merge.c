@@ -13,7 +13,7 @@
 #include "proto/rpc/errors.h"
 
 /* The newest list that both were made from, empty when this node does not have it. */
-static int find_base(struct cli *c, const struct snapshot *change, const struct snapshot *held, struct snapshot *ret)
+static int find_base(struct cli *c, const struct snapshot *change, const struct snapshot *current, struct snapshot *ret)
 {
 	struct buf hash = BUF_WITH_MAX(CHAIN_HASH_BYTES);
 	const json_t *row;
@@ -29,8 +29,8 @@ static int find_base(struct cli *c, const struct snapshot *change, const struct 
 		if (text_unhex(&hash, bytes_str(out_text(row, "hash"))) || hash.len != CHAIN_HASH_BYTES)
 			continue;
 		found = chain_has_ancestor(&change->chain, hash.data) &&
-			(!held->chain.is_given || memcmp(held->hash, hash.data, hash.len) == 0 ||
-				chain_has_ancestor(&held->chain, hash.data));
+			(!current->chain.is_given || memcmp(current->hash, hash.data, hash.len) == 0 ||
+				chain_has_ancestor(&current->chain, hash.data));
 		if (found)
 			break;
 	}
@@ -42,7 +42,7 @@ static int find_base(struct cli *c, const struct snapshot *change, const struct 
 }
 
 /* The newest change that was lost; NULL with the exit code when there is none. */
-static int newest_lost(struct cli *c, struct snapshot *ret)
+static int fetch_newest_lost(struct cli *c, struct snapshot *ret)
 {
 	json_t *r = NULL;
 	const json_t *lost;
@@ -74,7 +74,7 @@ static int read_file(struct cli *c, const char *where, struct snapshot *ret)
 	return code;
 }
 
-static json_t *ids_of(const struct member_list *l)
+static json_t *serialize_ids(const struct member_list *l)
 {
 	json_t *a = json_array();
 	char id[PEER_ID_TEXT_SIZE];
@@ -94,17 +94,17 @@ static void note_ids(struct cli *c, const char *sign, const json_t *lost, const 
 		out_note(c, "  %s %s", sign, out_who_at(c, lost, key, i, who));
 }
 
-static int fail_changed(struct cli *c, const struct snapshot *s, const struct snapshot *held, const char *hint)
+static int fail_changed(struct cli *c, const struct snapshot *s, const struct snapshot *current, const char *hint)
 {
 	char issuer[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
 	struct snapshot base = {0};
 	struct member_diff lost = {0};
-	int code = find_base(c, s, held, &base);
-	json_t *data = json_pack("{s:s,s:s,s:s}", "detail", "base_changed", "current_issuer", peer_id_text(&held->issuer, issuer),
-		"current_issued_at", rfc3339_text(held->issued_at, at)), *what, *names;
+	int code = find_base(c, s, current, &base);
+	json_t *data = json_pack("{s:s,s:s,s:s}", "detail", "base_changed", "current_issuer", peer_id_text(&current->issuer, issuer),
+		"current_issued_at", rfc3339_text(current->issued_at, at)), *what, *names;
 
 	if (!code && base.member_count) {
-		member_diff_missing(&base, held, s, &lost);
+		member_diff_missing(&base, current, s, &lost);
 		what = json_object();
 		names = history_names(c);
 		history_put_ids(what, "added", &lost.added, names);
@@ -124,7 +124,7 @@ static int fail_changed(struct cli *c, const struct snapshot *s, const struct sn
 int change_check_base(struct cli *c, const json_t *list, const char *hint)
 {
 	char *text = json_dumps(list, JSON_COMPACT);
-	struct snapshot s = {0}, held = {0};
+	struct snapshot s = {0}, current = {0};
 	json_t *r = NULL;
 	char reason[32];
 	int code = 0;
@@ -132,39 +132,39 @@ int change_check_base(struct cli *c, const json_t *list, const char *hint)
 	/* Whatever else is wrong with it, the node says. */
 	if (text && snapshot_parse(bytes_str(text), &s, NULL) == 0 && s.chain.is_given &&
 		rpc_try(c, "member.export", NULL, 0, &r, reason) == 0) {
-		code = history_parse(c, r, &held);
-		if (!code && snapshot_is_unaware(&s, &held))
-			code = fail_changed(c, &s, &held, hint);
+		code = history_parse(c, r, &current);
+		if (!code && snapshot_is_unaware(&s, &current))
+			code = fail_changed(c, &s, &current, hint);
 	}
 	free(text);
 	snapshot_deinit(&s);
-	snapshot_deinit(&held);
+	snapshot_deinit(&current);
 	return code;
 }
 
 int cmd_member_merge(struct cli *c)
 {
 	const char *which = c->argc ? c->argv[0] : NULL;
-	struct snapshot change = {0}, held = {0}, base = {0};
+	struct snapshot change = {0}, current = {0}, base = {0};
 	struct member_diff d = {0};
-	int code = !which ? newest_lost(c, &change)
+	int code = !which ? fetch_newest_lost(c, &change)
 		   : *which == '@' || strcmp(which, "-") == 0 ? read_file(c, which, &change)
 							      : history_fetch(c, which, &change);
 
 	if (!code)
-		code = history_fetch(c, "0", &held);
+		code = history_fetch(c, "0", &current);
 	if (!code)
-		code = find_base(c, &change, &held, &base);
+		code = find_base(c, &change, &current, &base);
 	if (!code && !base.member_count)
 		code = out_fail_error(c, RPC_ERR_SNAPSHOT_STALE, NULL, NULL,
 			"this node does not have the snapshot that the change was based on");
 	if (!code) {
-		member_diff_missing(&base, &change, &held, &d);
-		code = change_members(c, json_pack("{s:o,s:o}", "add", ids_of(&d.added), "remove", ids_of(&d.removed)));
+		member_diff_missing(&base, &change, &current, &d);
+		code = change_members(c, json_pack("{s:o,s:o}", "add", serialize_ids(&d.added), "remove", serialize_ids(&d.removed)));
 		member_diff_deinit(&d);
 	}
 	snapshot_deinit(&change);
-	snapshot_deinit(&held);
+	snapshot_deinit(&current);
 	snapshot_deinit(&base);
 	return code;
 }

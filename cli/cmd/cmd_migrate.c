@@ -25,7 +25,7 @@
 
 #define MEMBERS_BYTES_MAX (8 * 1024 * 1024) /* the lines of p2posd --original */
 #define EXIT_IN_USE       75
-#define UNIT              "/etc/systemd/system/multi-user.target.wants/p2pos.service" /* while it is enabled */
+#define OLD_UNIT_LINK              "/etc/systemd/system/multi-user.target.wants/p2pos.service" /* while it is enabled */
 
 struct migration {
 	struct cli *c;
@@ -34,17 +34,17 @@ struct migration {
 	json_t *doc;        /* the original's configuration */
 	struct config *cfg; /* the same, read */
 	struct key_pair node;
-	struct seek_member *members; /* of the original's list, unsigned */
+	struct fetch_source *members; /* of the original's list, unsigned */
 	size_t member_count;
-	struct snapshot list;
-	bool has_list;
-	const char *list_from; /* "member", "admin" or NULL */
+	struct snapshot snapshot;
+	bool has_snapshot;
+	const char *snapshot_from; /* "member", "admin" or NULL */
 	struct maddr member_at; /* the member that gave it */
 };
 
 /* ---- the original's configuration ---- */
 
-static int refuse_faults(struct cli *c, const char *path, const struct config_report *r)
+static int refuse_config_errors(struct cli *c, const char *path, const struct config_report *r)
 {
 	const struct config_fault *f = r->count ? &r->faults[0] : NULL;
 
@@ -61,18 +61,18 @@ static int refuse_faults(struct cli *c, const char *path, const struct config_re
 static int read_config(struct migration *m)
 {
 	char *path = secret_path(m->from, "config.json");
-	struct config_report *report = xcalloc(1, sizeof(*report));
+	struct config_report *report_result = xcalloc(1, sizeof(*report_result));
 	struct buf text = BUF_SECRET(CONFIG_BYTES_MAX);
 	int err = file_read(path, &text, NULL), code = 0;
-	struct plain_error flaw;
+	struct plain_error syntax_error;
 	struct bytes plain;
 
 	if (err)
 		code = out_fail(m->c, err == P2P_ERR_NOT_FOUND ? CLI_NOINPUT : CLI_NOPERM,
 			"give the working directory of the Go implementation, which contains config.json and sqlite.db",
 			"cannot read %s: %s", path, err_text(err));
-	else if (config_parse(buf_bytes(&text), m->cfg, report))
-		code = refuse_faults(m->c, path, report);
+	else if (config_parse(buf_bytes(&text), m->cfg, report_result))
+		code = refuse_config_errors(m->c, path, report_result);
 	else if (key_private_parse_text(bytes_str(m->cfg->node_private_key), &m->node))
 		code = out_fail(m->c, CLI_DATAERR,
 			"a node that has never run has no identity to migrate: join the cluster as a new node",
@@ -81,10 +81,10 @@ static int read_config(struct migration *m)
 		code = out_fail(m->c, CLI_CONFIG,
 			"add the system public key to that file: p2posd needs it to verify snapshots",
 			"%s has no system_pubkey", path);
-	if (!code && plain_text(buf_bytes(&text), &plain, &flaw) == 0)
+	if (!code && plain_text(buf_bytes(&text), &plain, &syntax_error) == 0)
 		m->doc = json_loadb((const char *)plain.at, plain.len, 0, NULL);
 	buf_deinit(&text);
-	free(report);
+	free(report_result);
 	free(path);
 	return code;
 }
@@ -92,12 +92,12 @@ static int read_config(struct migration *m)
 /* ---- is it over with the original? ---- */
 
 /* Would systemd start it again at the next boot, beside this node and with the same key? */
-static bool is_enabled(const char *from)
+static bool is_old_unit_enabled(const char *from)
 {
 	static const char key[] = "\nWorkingDirectory=";
 	struct buf text = BUF_WITH_MAX(65536);
 	char *real = realpath(from, NULL);
-	const char *at = file_read(UNIT, &text, NULL) == 0 ? strstr(buf_cstr(&text), key) : NULL;
+	const char *at = file_read(OLD_UNIT_LINK, &text, NULL) == 0 ? strstr(buf_cstr(&text), key) : NULL;
 	bool is = at && real && strncmp(at + sizeof(key) - 1, real, strlen(real)) == 0 &&
 		  strchr("/\n", at[sizeof(key) - 1 + strlen(real)]);
 
@@ -135,7 +135,7 @@ static void run_p2posd(const char *data_dir, const char *from, int out)
 }
 
 /* What it prints, the members or what went wrong, in `said`; its exit code. */
-static int take_database(struct migration *m, struct buf *said)
+static int run_import(struct migration *m, struct buf *output)
 {
 	int fd[2], status = 0;
 	uint8_t chunk[4096];
@@ -149,7 +149,7 @@ static int take_database(struct migration *m, struct buf *said)
 		run_p2posd(m->place.dir, m->from, fd[1]);
 	close(fd[1]);
 	while ((n = read(fd[0], chunk, sizeof(chunk))) > 0 || (n < 0 && errno == EINTR))
-		(void)buf_put(said, bytes_of(chunk, n > 0 ? (size_t)n : 0)); /* what is too long ends in the middle */
+		(void)buf_put(output, bytes_of(chunk, n > 0 ? (size_t)n : 0)); /* what is too long ends in the middle */
 	close(fd[0]);
 	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
@@ -157,13 +157,13 @@ static int take_database(struct migration *m, struct buf *said)
 }
 
 /* "ID ADDRESS" a line. */
-static void read_members(struct migration *m, char *said)
+static void read_members(struct migration *m, char *output)
 {
 	char *line;
 
-	while ((line = strsep(&said, "\n"))) {
+	while ((line = strsep(&output, "\n"))) {
 		char *addr = line + strcspn(line, " ");
-		struct seek_member one = {0};
+		struct fetch_source one = {0};
 
 		if (peer_id_parse(bytes_of(line, (size_t)(addr - line)), &one.peer))
 			continue;
@@ -175,7 +175,7 @@ static void read_members(struct migration *m, char *said)
 }
 
 /* Root has made them, and the service is to write them. */
-static int hand_over_files(struct migration *m)
+static int chown_database_files(struct migration *m)
 {
 	DIR *dir = opendir(m->place.dir);
 	const struct dirent *e;
@@ -196,17 +196,17 @@ static int hand_over_files(struct migration *m)
 /* Without the name of who says it. */
 static const char *first_line(char *text)
 {
-	static const char who[] = "p2posd: ";
+	static const char prefix[] = "p2posd: ";
 
 	text[strcspn(text, "\n")] = '\0';
-	return strncmp(text, who, sizeof(who) - 1) == 0 ? text + sizeof(who) - 1 : text;
+	return strncmp(text, prefix, sizeof(prefix) - 1) == 0 ? text + sizeof(prefix) - 1 : text;
 }
 
-static int take_over_database(struct migration *m)
+static int import_database(struct migration *m)
 {
-	struct buf said = BUF_WITH_MAX(MEMBERS_BYTES_MAX);
-	int status = take_database(m, &said), code = 0;
-	char *text = xstrdup(buf_cstr(&said));
+	struct buf output = BUF_WITH_MAX(MEMBERS_BYTES_MAX);
+	int status = run_import(m, &output), code = 0;
+	char *text = xstrdup(buf_cstr(&output));
 
 	if (status == EXIT_IN_USE)
 		code = refuse_running(m->c, first_line(text));
@@ -217,8 +217,8 @@ static int take_over_database(struct migration *m)
 	else
 		read_members(m, text);
 	free(text);
-	buf_deinit(&said);
-	return code ? code : hand_over_files(m);
+	buf_deinit(&output);
+	return code ? code : chown_database_files(m);
 }
 
 /* ---- identity and configuration ---- */
@@ -226,17 +226,17 @@ static int take_over_database(struct migration *m)
 static int check_existing(struct migration *m, bool *ret_done)
 {
 	char key[KEY_TEXT_SIZE];
-	json_t *there;
-	int code = place_read_config(m->c, &m->place, &there);
+	json_t *existing;
+	int code = place_read_config(m->c, &m->place, &existing);
 
 	*ret_done = false;
-	if (code || !there || strcmp(out_text(there, "system_pubkey"), "-") == 0) {
-		json_decref(there); /* none, or a file of defaults */
+	if (code || !existing || strcmp(out_text(existing, "system_pubkey"), "-") == 0) {
+		json_decref(existing); /* none, or a file of defaults */
 		return code;
 	}
-	*ret_done = strcmp(out_text(there, "cluster_id"), m->cfg->cluster_id) == 0 &&
-		    strcmp(out_text(there, "system_pubkey"), key_public_text(&m->cfg->system_key, key)) == 0;
-	json_decref(there);
+	*ret_done = strcmp(out_text(existing, "cluster_id"), m->cfg->cluster_id) == 0 &&
+		    strcmp(out_text(existing, "system_pubkey"), key_public_text(&m->cfg->system_key, key)) == 0;
+	json_decref(existing);
 	return *ret_done ? 0 : out_fail(m->c, CLI_CANTCREAT, "nothing was changed; to start over, move that file away",
 		"%s already belongs to a node of another cluster", m->place.config);
 }
@@ -251,7 +251,7 @@ static int write_key(struct migration *m)
 }
 
 /* The database may have but the ports from which members called: an address that answered is kept. */
-static void keep_address(const struct migration *m, json_t *doc)
+static void add_bootstrap_address(const struct migration *m, json_t *doc)
 {
 	json_t *entries = json_object_get(doc, "init_connections");
 	char text[MADDR_TEXT_MAX + 1];
@@ -272,7 +272,7 @@ static int write_config(struct migration *m)
 	json_t *doc = json_incref(m->doc);
 
 	if (m->member_at.len)
-		keep_address(m, doc);
+		add_bootstrap_address(m, doc);
 	json_object_del(doc, "node_private_key");
 	if (!*m->cfg->admin_proof)
 		json_object_del(doc, "admin_proof");
@@ -281,7 +281,7 @@ static int write_config(struct migration *m)
 
 /* ---- the signed list ---- */
 
-static int sign_list(struct migration *m)
+static int sign_snapshot(struct migration *m)
 {
 	struct snapshot_rules rules = {.cluster_id = m->cfg->cluster_id, .system = &m->cfg->system_key,
 		.source = SNAPSHOT_LOCAL, .now = cli_now()};
@@ -297,10 +297,10 @@ static int sign_list(struct migration *m)
 	(void)member_list_add(&members, &self);
 	for (size_t i = 0; i < m->member_count; i++)
 		(void)member_list_add(&members, &m->members[i].peer); /* itself is among them */
-	if (snapshot_build(&m->list, m->cfg->cluster_id, cli_now(), &members, &admin.proof, &admin.key, &why) == 0) {
-		m->has_list = true;
-		m->list_from = "admin";
-		(void)snapshot_check(&m->list, &rules, &why);
+	if (snapshot_build(&m->snapshot, m->cfg->cluster_id, cli_now(), &members, &admin.proof, &admin.key, &why) == 0) {
+		m->has_snapshot = true;
+		m->snapshot_from = "admin";
+		(void)snapshot_check(&m->snapshot, &rules, &why);
 	}
 	if (why != SNAPSHOT_OK)
 		code = out_fail_reason(m->c, CLI_DATAERR, 1103, "admin_proof_invalid",
@@ -313,19 +313,19 @@ static int sign_list(struct migration *m)
 }
 
 /* The node takes it at its first start, as after `init`. */
-static int find_list(struct migration *m)
+static int obtain_snapshot(struct migration *m)
 {
 	int code = 0;
 
-	if (seek_list(m->c, m->cfg, &m->node, m->members, m->member_count, &m->list, &m->member_at) == 0) {
-		m->has_list = true;
-		m->list_from = "member";
+	if (fetch_snapshot(m->c, m->cfg, &m->node, m->members, m->member_count, &m->snapshot, &m->member_at) == 0) {
+		m->has_snapshot = true;
+		m->snapshot_from = "member";
 	} else if (cli_given(m->c, "admin-key")) {
-		code = sign_list(m);
+		code = sign_snapshot(m);
 	}
-	if (!code && m->has_list)
-		code = secret_write(m->c, m->place.first_snapshot, buf_bytes(&m->list.raw));
-	if (!code && m->has_list)
+	if (!code && m->has_snapshot)
+		code = secret_write(m->c, m->place.first_snapshot, buf_bytes(&m->snapshot.raw));
+	if (!code && m->has_snapshot)
 		code = place_hand_over(m->c, &m->place, m->place.first_snapshot);
 	return code;
 }
@@ -333,20 +333,20 @@ static int find_list(struct migration *m)
 /* ---- what is left ---- */
 
 /* A word of a command line. */
-static void put_word(struct buf *out, const char *word)
+static void put_shell_word(struct buf *out, const char *word)
 {
 	bool is_plain = word[strcspn(word, " \t\n\"'$`\\&;|<>()*?[]#~")] == '\0';
 
 	(void)buf_printf(out, is_plain ? "%s" : "'%s'", word);
 }
 
-static void put_next(const struct migration *m, struct buf *out)
+static void put_next_command(const struct migration *m, struct buf *out)
 {
 	struct buf from = BUF_INIT, dir = BUF_INIT;
 
-	put_word(&from, m->from);
-	put_word(&dir, m->place.dir);
-	if (!m->has_list)
+	put_shell_word(&from, m->from);
+	put_shell_word(&dir, m->place.dir);
+	if (!m->has_snapshot)
 		(void)buf_printf(out, "p2posctl migrate %s%s%s --admin-key @admin.bundle", buf_cstr(&from),
 			m->place.is_system ? "" : " --data-dir ", m->place.is_system ? "" : buf_cstr(&dir));
 	else if (m->place.is_system)
@@ -374,7 +374,7 @@ static void print_migrated(struct cli *c, json_t *r)
 	printf("  %s\n", out_text(r, "next"));
 }
 
-static int report(struct migration *m, bool changed)
+static int report_result(struct migration *m, bool changed)
 {
 	char id[PEER_ID_TEXT_SIZE];
 	struct buf next = BUF_INIT;
@@ -382,11 +382,11 @@ static int report(struct migration *m, bool changed)
 	json_t *r;
 
 	key_pair_peer_id(&m->node, &self);
-	put_next(m, &next);
+	put_next_command(m, &next);
 	r = json_pack("{s:b,s:{s:s},s:{s:s,s:I},s:{s:s},s:s?,s:s}", "changed", changed, "node", "peer_id",
 		peer_id_text(&self, id), "cluster", "id", m->cfg->cluster_id, "members",
-		(json_int_t)(m->has_list ? m->list.member_count : m->member_count), "files", "config", m->place.config,
-		"list_from", m->list_from, "next", buf_cstr(&next));
+		(json_int_t)(m->has_snapshot ? m->snapshot.member_count : m->member_count), "files", "config", m->place.config,
+		"list_from", m->snapshot_from, "next", buf_cstr(&next));
 	buf_deinit(&next);
 	return out_result(m->c, r, CLI_OK, print_migrated);
 }
@@ -396,21 +396,21 @@ static int migrate(struct migration *m)
 	bool done;
 	int code = read_config(m);
 
-	if (!code && is_enabled(m->from))
+	if (!code && is_old_unit_enabled(m->from))
 		code = refuse_running(m->c, "p2pos.service is enabled and would start the Go implementation again");
 	if (!code)
 		code = place_open(m->c, &m->place);
 	if (!code)
 		code = check_existing(m, &done);
 	if (!code)
-		code = take_over_database(m);
+		code = import_database(m);
 	if (!code)
 		code = write_key(m);
 	if (!code)
-		code = find_list(m);
+		code = obtain_snapshot(m);
 	if (!code)
 		code = done ? place_hand_over_config(m->c, &m->place) : write_config(m);
-	return code ? code : report(m, !done);
+	return code ? code : report_result(m, !done);
 }
 
 int cmd_migrate(struct cli *c)
@@ -418,7 +418,7 @@ int cmd_migrate(struct cli *c)
 	struct migration m = {.c = c, .from = c->argv[0], .cfg = xcalloc(1, sizeof(*m.cfg))};
 	int code = migrate(&m);
 
-	snapshot_deinit(&m.list);
+	snapshot_deinit(&m.snapshot);
 	key_pair_deinit(&m.node);
 	json_decref(m.doc);
 	config_deinit(m.cfg);

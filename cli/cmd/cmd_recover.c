@@ -14,16 +14,16 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
-#define ASKED_MAX 32 /* other members; the majority of so many is good enough */
+#define MEMBERS_CHECKED_MAX 32 /* other members; the majority of so many is good enough */
 
 struct recovery {
 	struct key_pair system;
 	struct admin admin;
-	struct snapshot held, fresh;
+	struct snapshot current, fresh;
 	wall_t now;
 };
 
-static int get_held(struct cli *c, struct snapshot *ret)
+static int fetch_current(struct cli *c, struct snapshot *ret)
 {
 	json_t *r;
 	int code = rpc_call(c, "member.export", NULL, 0, &r);
@@ -53,7 +53,7 @@ static int check_others(struct cli *c)
 	if (code)
 		return code;
 	json_array_foreach(json_object_get(list, "members"), i, m) {
-		if (strcmp(out_text(m, "state"), "online") != 0 || asked++ >= ASKED_MAX)
+		if (strcmp(out_text(m, "state"), "online") != 0 || asked++ >= MEMBERS_CHECKED_MAX)
 			continue;
 		code = rpc_call(c, "member.get", json_pack("{s:s}", "peer", out_text(m, "peer_id")), 0, &r);
 		if (code)
@@ -72,7 +72,7 @@ static int check_others(struct cli *c)
 }
 
 /* What the reset is about: every list dated ahead that this node ever took. */
-static int find_ahead(struct cli *c, const struct recovery *y, struct reset *r)
+static int void_future_snapshots(struct cli *c, const struct recovery *y, struct reset *r)
 {
 	const json_t *one;
 	json_t *history;
@@ -96,35 +96,35 @@ static int find_ahead(struct cli *c, const struct recovery *y, struct reset *r)
 }
 
 /* The admin's proof was made by the same clock. */
-static int make_proof_valid(struct cli *c, struct recovery *y)
+static int ensure_valid_proof(struct cli *c, struct recovery *y)
 {
 	if (admin_proof_period(&y->admin.proof, y->now, 0) == ADMIN_PROOF_OK)
 		return 0;
-	return admin_renew_proof(c, &y->system, y->held.cluster_id, &y->admin);
+	return admin_renew_proof(c, &y->system, y->current.cluster_id, &y->admin);
 }
 
-static int sign(struct cli *c, struct recovery *y)
+static int sign_reset(struct cli *c, struct recovery *y)
 {
-	struct reset r = reset_after(&y->held.reset, y->now, NULL);
+	struct reset r = reset_after(&y->current.reset, y->now, NULL);
 	struct member_list members;
 	enum snapshot_reason why;
-	int code = find_ahead(c, y, &r);
+	int code = void_future_snapshots(c, y, &r);
 
 	if (code)
 		return code;
-	reset_inherit_voided(&r, &y->held.reset);
-	reset_sign(&r, y->held.cluster_id, &y->system);
-	member_list_from_snapshot(&members, &y->held, NULL);
-	if (snapshot_build(&y->fresh, y->held.cluster_id, y->now, &members, &y->admin.proof, &y->admin.key, &why) ||
+	reset_inherit_voided(&r, &y->current.reset);
+	reset_sign(&r, y->current.cluster_id, &y->system);
+	member_list_from_snapshot(&members, &y->current, NULL);
+	if (snapshot_build(&y->fresh, y->current.cluster_id, y->now, &members, &y->admin.proof, &y->admin.key, &why) ||
 		snapshot_put_reset(&y->fresh, &r))
 		code = out_fail(c, CLI_DATAERR, NULL, "cannot sign: %s", snapshot_reason_text(why));
 	else
-		snapshot_link(&y->fresh, chain_after(y->held.hash, &y->held.chain), &y->admin.key);
+		snapshot_link(&y->fresh, chain_after(y->current.hash, &y->current.chain), &y->admin.key);
 	member_list_deinit(&members);
 	return code;
 }
 
-static int confirm(struct cli *c, const struct recovery *y)
+static int confirm_recovery(struct cli *c, const struct recovery *y)
 {
 	char at[RFC3339_SIZE];
 	bool asked;
@@ -132,8 +132,8 @@ static int confirm(struct cli *c, const struct recovery *y)
 	if (c->yes)
 		return 0;
 	out_note(c, "Cluster %s: the snapshot dated %s and all other future-dated snapshots become void on all nodes.\n"
-		"A new snapshot with the same %zu members is signed with the current time.", y->held.cluster_id,
-		rfc3339_text(y->held.issued_at, at), y->held.member_count);
+		"A new snapshot with the same %zu members is signed with the current time.", y->current.cluster_id,
+		rfc3339_text(y->current.issued_at, at), y->current.member_count);
 	if (out_confirm(c, "Publish? [y/N]", &asked))
 		return 0;
 	return asked ? out_fail(c, CLI_FAILED, NULL, "nothing was changed")
@@ -141,7 +141,7 @@ static int confirm(struct cli *c, const struct recovery *y)
 		"confirmation is required, but prompting is not possible");
 }
 
-static void print_calm(struct cli *c, json_t *r)
+static void print_nothing_to_do(struct cli *c, json_t *r)
 {
 	(void)c;
 	printf("nothing to recover: the current snapshot is dated %s, which is not in the future\n",
@@ -151,24 +151,24 @@ static void print_calm(struct cli *c, json_t *r)
 static int recover(struct cli *c, struct recovery *y)
 {
 	char at[RFC3339_SIZE];
-	int code = get_held(c, &y->held);
+	int code = fetch_current(c, &y->current);
 
 	if (code)
 		return code;
 	if (!cli_given(c, "force")) {
-		if (wall_cmp(y->held.issued_at, y->now) <= 0)
+		if (wall_cmp(y->current.issued_at, y->now) <= 0)
 			return out_result(c, json_pack("{s:b,s:s}", "changed", 0, "issued_at",
-							 rfc3339_text(y->held.issued_at, at)), CLI_OK, print_calm);
+							 rfc3339_text(y->current.issued_at, at)), CLI_OK, print_nothing_to_do);
 		code = check_others(c);
 	}
 	if (!code)
-		code = admin_read(c, &y->held.proof, &y->admin);
+		code = admin_read(c, &y->current.proof, &y->admin);
 	if (!code)
-		code = confirm(c, y);
+		code = confirm_recovery(c, y);
 	if (!code)
-		code = make_proof_valid(c, y);
+		code = ensure_valid_proof(c, y);
 	if (!code)
-		code = sign(c, y);
+		code = sign_reset(c, y);
 	if (!code)
 		code = publish_list(c, json_loadb((const char *)y->fresh.raw.data, y->fresh.raw.len, 0, NULL), NULL);
 	return code;
@@ -188,7 +188,7 @@ int cmd_member_recover(struct cli *c)
 		code = recover(c, &y);
 	key_pair_deinit(&y.system);
 	admin_deinit(&y.admin);
-	snapshot_deinit(&y.held);
+	snapshot_deinit(&y.current);
 	snapshot_deinit(&y.fresh);
 	return code;
 }

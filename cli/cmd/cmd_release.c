@@ -32,11 +32,11 @@ static const char *explain_unsignable(struct bytes manifest)
 		       : "is not a release manifest";
 }
 
-static const char *explain_unsigned(struct bytes manifest, const struct release_host *here)
+static const char *explain_unsigned(struct bytes manifest, const struct release_host *host)
 {
 	struct buf fixed = BUF_INIT;
 	bool is_crlf = strip_crlf(manifest, &fixed) &&
-		       manifest_signers(buf_bytes(&fixed), here->keys, here->key_count) >= MANIFEST_SIGNERS_MIN;
+		       manifest_signers(buf_bytes(&fixed), host->keys, host->key_count) >= MANIFEST_SIGNERS_MIN;
 
 	buf_deinit(&fixed);
 	return is_crlf ? "its line endings were changed to CRLF after it was signed; with LF, the signatures are valid"
@@ -71,7 +71,7 @@ int cmd_release_sign(struct cli *c)
 }
 
 /* The lines `key PUBLIC-KEY` of the file that says whom an installation trusts. */
-static int read_keys(struct cli *c, const char *path, struct release_host *here)
+static int read_keys(struct cli *c, const char *path, struct release_host *host)
 {
 	struct buf text = BUF_WITH_MAX(MANIFEST_BYTES_MAX);
 	int code = secret_read(c, "the release keys", path, SECRET_PLAIN, &text);
@@ -84,11 +84,11 @@ static int read_keys(struct cli *c, const char *path, struct release_host *here)
 		rest = bytes_from(rest, line.len + 1);
 		if (!bytes_starts(line, BYTES_LIT("key ")))
 			continue;
-		if (here->key_count == RELEASE_KEYS_MAX || key_public_parse_text(bytes_from(line, 4), &here->keys[here->key_count]) != 0)
+		if (host->key_count == RELEASE_KEYS_MAX || key_public_parse_text(bytes_from(line, 4), &host->keys[host->key_count]) != 0)
 			code = out_fail(c, CLI_DATAERR, "use up to 8 lines of the form: key CAESI...",
 				"%s contains an invalid key, or too many keys", path);
 		else
-			here->key_count++;
+			host->key_count++;
 	}
 	buf_deinit(&text);
 	return code;
@@ -102,40 +102,40 @@ static void print_verdict(struct cli *c, json_t *r)
 		printf("file     %s\nsize     %lld\nsha256   %s\n", out_text(r, "file"), out_number(r, "size"), out_text(r, "sha256"));
 }
 
-static struct bytes option(struct cli *c, const char *name, const char *otherwise)
+static struct bytes option_or(struct cli *c, const char *name, const char *fallback)
 {
-	return bytes_str(cli_value(c, name) ? cli_value(c, name) : otherwise);
+	return bytes_str(cli_value(c, name) ? cli_value(c, name) : fallback);
 }
 
 int cmd_release_verify(struct cli *c)
 {
-	struct release_host here = {.channel = option(c, "channel", "stable"), .system = option(c, "system", "linux-amd64"),
-		.installed = option(c, "installed", ""), .seen = option(c, "seen", ""), .now = cli_now()};
+	struct release_host host = {.channel = option_or(c, "channel", "stable"), .system = option_or(c, "system", "linux-amd64"),
+		.installed = option_or(c, "installed", ""), .seen = option_or(c, "seen", ""), .now = cli_now()};
 	struct buf text = BUF_WITH_MAX(MANIFEST_BYTES_MAX);
 	enum release_verdict verdict;
-	struct release_verdict_info words;
+	struct release_verdict_info info;
 	struct release r = {0};
 	int code;
 
 	if (!cli_given(c, "trust"))
 		return out_fail(c, CLI_USAGE, "use --trust with a file that lists the public release keys",
 			"release verify needs the trusted release keys");
-	code = read_keys(c, cli_value(c, "trust"), &here);
+	code = read_keys(c, cli_value(c, "trust"), &host);
 	if (!code)
 		code = secret_read_bytes(c, "the manifest", c->argv[0], SECRET_PLAIN, &text);
 	if (!code) {
-		verdict = release_validate(buf_bytes(&text), &here, &r);
-		words = release_describe_verdict(verdict);
+		verdict = release_validate(buf_bytes(&text), &host, &r);
+		info = release_describe_verdict(verdict);
 		if (verdict == RELEASE_UNSIGNED)
-			words.text = explain_unsigned(buf_bytes(&text), &here);
+			info.text = explain_unsigned(buf_bytes(&text), &host);
 		if (verdict == RELEASE_NEWER || verdict == RELEASE_CURRENT)
 			code = out_result(c,
-				json_pack("{s:s, s:s, s:s%, s:s%, s:I, s:s%}", "verdict", words.word, "text", words.text,
+				json_pack("{s:s, s:s, s:s%, s:s%, s:I, s:s%}", "verdict", info.word, "text", info.text,
 					"version", r.version.at, r.version.len, "file", r.size ? (const char *)r.file.at : "", r.file.len, "size",
 					(json_int_t)r.size, "sha256", r.size ? (const char *)r.sha256.at : "", r.sha256.len),
 				CLI_OK, print_verdict);
 		else
-			code = out_fail_reason(c, CLI_DATAERR, CLI_DATAERR, words.word, words.hint, NULL, "%s: %s", c->argv[0], words.text);
+			code = out_fail_reason(c, CLI_DATAERR, CLI_DATAERR, info.word, info.hint, NULL, "%s: %s", c->argv[0], info.text);
 	}
 	buf_deinit(&text);
 	return code;

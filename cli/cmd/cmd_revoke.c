@@ -114,7 +114,7 @@ int cmd_admin_list(struct cli *c)
 static int read_admin(struct cli *c, struct revocation *v)
 {
 	json_t *admins = admins_of(v->lists, &v->held), *ids = NULL;
-	int code = pick_from(c, admins, &ids);
+	int code = peer_select_from(c, admins, &ids);
 
 	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->admin))
 		code = out_fail(c, CLI_USAGE, "give the full peer ID, or list the known admins: p2posctl admin list",

@@ -42,14 +42,14 @@ static void print_lines(struct cli *c, json_t *r)
 }
 
 /* Lines "KEY  VALUE", where - is nothing. What it says meanwhile begins with its name; the last of that is kept. */
-static void read_line(char *line, json_t *r, char said[LINE_BYTES_MAX])
+static void parse_line(char *line, json_t *r, char last_message[LINE_BYTES_MAX])
 {
 	static const char name[] = "p2pos-update: ";
 	size_t key = strcspn(line, " "), value = key + strspn(line + key, " ");
 
 	line[strcspn(line, "\n")] = '\0';
 	if (strncmp(line, name, sizeof(name) - 1) == 0) {
-		(void)snprintf(said, LINE_BYTES_MAX, "%s", line + sizeof(name) - 1);
+		(void)snprintf(last_message, LINE_BYTES_MAX, "%s", line + sizeof(name) - 1);
 	} else if (value > key) {
 		line[key] = '\0';
 		json_object_set_new(r, line, strcmp(line + value, "-") == 0 ? json_null() : json_string(line + value));
@@ -58,17 +58,17 @@ static void read_line(char *line, json_t *r, char said[LINE_BYTES_MAX])
 
 int cmd_update(struct cli *c)
 {
-	char path[PATH_MAX], line[LINE_BYTES_MAX], said[LINE_BYTES_MAX] = "";
-	const char *program = find_program(path), *what = c->argc ? c->argv[0] : "status";
-	char *argv[] = {path, (char *)what, cli_given(c, "force") ? "--force" : NULL, NULL};
+	char path[PATH_MAX], line[LINE_BYTES_MAX], last_message[LINE_BYTES_MAX] = "";
+	const char *program = find_program(path), *action = c->argc ? c->argv[0] : "status";
+	char *argv[] = {path, (char *)action, cli_given(c, "force") ? "--force" : NULL, NULL};
 	int pipes[2], status = 0;
 	json_t *r;
 	FILE *in;
 	pid_t pid;
 
-	if (strcmp(what, "status") != 0 && strcmp(what, "check") != 0 && strcmp(what, "apply") != 0 && strcmp(what, "rollback") != 0)
+	if (strcmp(action, "status") != 0 && strcmp(action, "check") != 0 && strcmp(action, "apply") != 0 && strcmp(action, "rollback") != 0)
 		return out_fail(c, CLI_USAGE, "use status, check, apply or rollback",
-			"update: unknown action '%s'", what);
+			"update: unknown action '%s'", action);
 	if (!program)
 		return out_fail(c, CLI_UNAVAILABLE,
 			"update p2pos the way it was installed, for example with the package manager",
@@ -90,14 +90,14 @@ int cmd_update(struct cli *c)
 	in = fdopen(pipes[0], "r");
 	r = json_object();
 	while (in && fgets(line, sizeof(line), in))
-		read_line(line, r, said);
+		parse_line(line, r, last_message);
 	if (in)
 		(void)fclose(in);
 	if (pid < 0 || waitpid(pid, &status, 0) != pid || !WIFEXITED(status) || WEXITSTATUS(status) != 0) {
 		json_decref(r);
 		return out_fail(c, pid > 0 && WIFEXITED(status) ? WEXITSTATUS(status) : CLI_SOFTWARE,
 			"check the update state: p2posctl update status",
-			"%s", *said ? said : "the updater was terminated");
+			"%s", *last_message ? last_message : "the updater was terminated");
 	}
 	return out_result(c, r, CLI_OK, print_lines);
 }

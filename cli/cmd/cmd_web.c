@@ -30,20 +30,20 @@
 /* As installed, and as built; seen from where p2posctl lies. */
 static int read_page(struct cli *c, struct buf *out)
 {
-	static const char *const places[] = {"../share/p2pos/web", "web", "../web/built", "../web"};
+	static const char *const dirs[] = {"../share/p2pos/web", "web", "../web/built", "../web"};
 	char self[PATH_SIZE], path[PATH_SIZE + 64];
 	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
 	const char *dir;
 
 	self[n < 0 ? 0 : n] = '\0';
 	dir = dirname(self);
-	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
-		(void)snprintf(path, sizeof(path), "%s/%s/index.html", dir, places[i]);
+	for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+		(void)snprintf(path, sizeof(path), "%s/%s/index.html", dir, dirs[i]);
 		if (file_read(path, out, NULL) == 0)
 			return 0;
 	}
 	return out_fail(c, CLI_NOINPUT, "build it in the source directory (needs Node.js): make web",
-		"the web UI is not installed (%s/%s/index.html not found)", dir, places[0]);
+		"the web UI is not installed (%s/%s/index.html not found)", dir, dirs[0]);
 }
 
 static int read_port(struct cli *c, uint16_t *ret)
@@ -125,23 +125,23 @@ static int load_token(struct cli *c, const char *path, struct ui_access *ret)
 static int serve(struct cli *c, int listener, uint16_t port, struct bytes page)
 {
 	const char *token_file = cli_value(c, "read-only");
-	struct ui_access door = {0};
+	struct ui_access ui = {0};
 	json_t *r;
 	int code = 0;
 
 	if (token_file)
-		code = load_token(c, token_file, &door);
+		code = load_token(c, token_file, &ui);
 	else
-		ui_access_init(&door, c->rng);
+		ui_access_init(&ui, c->rng);
 	if (!code) {
 		r = json_pack("{s:o, s:i}", "address",
 			json_sprintf("http://127.0.0.1:%u/%s%s", port, token_file ? "?token=" : "#",
-				token_file ? door.key : door.secret),
+				token_file ? ui.key : ui.secret),
 			"port", port);
-		code = out_line(c, r, print_address) ? web_serve(c, listener, page, &door) : CLI_OK;
+		code = out_line(c, r, print_address) ? web_serve(c, listener, page, &ui) : CLI_OK;
 		json_decref(r);
 	}
-	ui_access_deinit(&door);
+	ui_access_deinit(&ui);
 	return code;
 }
 

@@ -9,6 +9,6 @@
 
 /* The ids of those who ask by the invitation `id` (a beginning will do): 0 with `ret`, an array owned by the
  * caller; or the exit code, also when there are more than it was made for. */
-int invite_pick(struct cli *c, const char *id, json_t **ret);
+int invite_list_requests(struct cli *c, const char *id, json_t **ret);
 
 #endif

@@ -14,35 +14,35 @@
 
 /* ---- a line that is typed and not shown ---- */
 
-static struct termios before;
+static struct termios saved_termios;
 
 /* Ctrl-C leaves a terminal that shows what is typed. Both calls may stand in a handler. */
-static void end_shown(int signal_number)
+static void restore_echo(int signal_number)
 {
-	(void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
+	(void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &saved_termios);
 	(void)raise(signal_number); /* the handler was for one time */
 }
 
-static int type_line(struct cli *c, const char *question, struct buf *out)
+static int prompt_hidden(struct cli *c, const char *prompt, struct buf *out)
 {
-	struct sigaction ends = {.sa_handler = end_shown, .sa_flags = (int)SA_RESETHAND}, old_int, old_term;
+	struct sigaction handler = {.sa_handler = restore_echo, .sa_flags = (int)SA_RESETHAND}, old_int, old_term;
 	struct termios hidden;
 	uint8_t *line;
 	ssize_t n = -1;
 
-	if (tcgetattr(STDIN_FILENO, &before))
+	if (tcgetattr(STDIN_FILENO, &saved_termios))
 		return out_fail(c, CLI_NOINPUT, NULL, "cannot read from the terminal: %s", strerror(errno));
-	(void)sigaction(SIGINT, &ends, &old_int);
-	(void)sigaction(SIGTERM, &ends, &old_term);
-	hidden = before;
+	(void)sigaction(SIGINT, &handler, &old_int);
+	(void)sigaction(SIGTERM, &handler, &old_term);
+	hidden = saved_termios;
 	hidden.c_lflag = (hidden.c_lflag & ~(tcflag_t)ECHO) | ICANON | ECHONL;
 	(void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &hidden);
-	fprintf(stderr, "%s: ", question);
+	fprintf(stderr, "%s: ", prompt);
 	line = buf_grow(out, PASSPHRASE_TEXT_MAX);
 	if (line)
 		n = read(STDIN_FILENO, line, PASSPHRASE_TEXT_MAX);
 	buf_truncate(out, n > 0 ? (size_t)n : 0);
-	(void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
+	(void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &saved_termios);
 	(void)sigaction(SIGINT, &old_int, NULL);
 	(void)sigaction(SIGTERM, &old_term, NULL);
 	return 0;
@@ -51,35 +51,35 @@ static int type_line(struct cli *c, const char *question, struct buf *out)
 /* ---- from wherever it comes ---- */
 
 /* Spaces belong to it, the end of its line does not. */
-static void cut_line(struct buf *text)
+static void strip_line_ending(struct buf *text)
 {
 	while (text->len && (text->data[text->len - 1] == '\n' || text->data[text->len - 1] == '\r'))
 		buf_truncate(text, text->len - 1);
 }
 
-static int read_words(struct cli *c, const char *where, const char *question, struct buf *out)
+static int read_passphrase(struct cli *c, const char *where, const char *prompt, struct buf *out)
 {
 	int code;
 
 	if (strcmp(where, "-") == 0 && isatty(STDIN_FILENO))
-		code = type_line(c, question, out);
+		code = prompt_hidden(c, prompt, out);
 	else
 		code = secret_read_bytes(c, "the passphrase", where, SECRET_MARKED, out);
-	cut_line(out);
+	strip_line_ending(out);
 	return code;
 }
 
 int passphrase_new(struct cli *c, const char *where, struct buf *out)
 {
 	struct buf again = BUF_SECRET(PASSPHRASE_TEXT_MAX);
-	int code = read_words(c, where, "New passphrase for the bundle", out);
+	int code = read_passphrase(c, where, "New passphrase for the bundle", out);
 
 	if (!code && !passphrase_is_strong(buf_bytes(out)))
 		return out_fail(c, CLI_USAGE, "use at least 8 characters, preferably several words",
 			"the passphrase is too short or too long");
 	if (!code && strcmp(where, "-") == 0 && isatty(STDIN_FILENO)) {
-		code = type_line(c, "Repeat the passphrase", &again);
-		cut_line(&again);
+		code = prompt_hidden(c, "Repeat the passphrase", &again);
+		strip_line_ending(&again);
 		if (!code && !bytes_eq(buf_bytes(out), buf_bytes(&again)))
 			code = out_fail(c, CLI_USAGE, NULL, "the passphrases do not match; nothing was written");
 	}
@@ -89,22 +89,22 @@ int passphrase_new(struct cli *c, const char *where, struct buf *out)
 
 int passphrase_unseal(struct cli *c, const char *where, const char *name, struct bytes text, struct admin_bundle *ret)
 {
-	struct buf words = BUF_SECRET(PASSPHRASE_TEXT_MAX);
+	struct buf passphrase = BUF_SECRET(PASSPHRASE_TEXT_MAX);
 	int code, err;
 
 	if (!where && (c->no_input || !isatty(STDIN_FILENO)))
 		return out_fail(c, CLI_USAGE,
 			"extract the key first: p2posctl admin import BUNDLE --passphrase @FILE --out DIR",
 			"%s is encrypted, and prompting for the passphrase is not possible", name);
-	code = read_words(c, where ? where : "-", "Passphrase for the bundle", &words);
+	code = read_passphrase(c, where ? where : "-", "Passphrase for the bundle", &passphrase);
 	if (!code) {
-		err = admin_bundle_unseal(text, buf_bytes(&words), ret);
+		err = admin_bundle_unseal(text, buf_bytes(&passphrase), ret);
 		if (err == P2P_ERR_CRYPTO)
 			code = out_fail(c, CLI_DATAERR, NULL,
 				"cannot decrypt %s: the passphrase is wrong, or the bundle was modified", name);
 		else if (err)
 			code = out_fail(c, CLI_DATAERR, NULL, "cannot decrypt %s: %s", name, err_text(err));
 	}
-	buf_deinit(&words);
+	buf_deinit(&passphrase);
 	return code;
 }
