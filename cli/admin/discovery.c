@@ -14,8 +14,8 @@
 #include "proto/libp2p/mdns.h"
 #include "proto/multi/netif.h"
 
-#define SOCKETS_MAX 32   /* one for each interface and family; the rest is left out */
-#define QUERY_INTERVAL_MS    1000 /* again and again: packets are lost, and a node answers once a second */
+#define SOCKETS_MAX 32   /* one per interface and address family; the rest are skipped */
+#define QUERY_INTERVAL_MS    1000 /* packets can be lost, and a node responds only once a second */
 
 struct mdns_socket {
 	int fd;
@@ -42,14 +42,14 @@ static const uint8_t *ip_bytes(const struct sockaddr *sa, size_t *ret_len)
 		    : (const uint8_t *)&((const struct sockaddr_in *)sa)->sin_addr;
 }
 
-/* An address of a network that this machine is in, with the port of the group? Somebody else has no business here, even
- * where his packet came by the same wire. */
+/* Returns true if the sender uses the mDNS port and is in one of this machine's subnets. Other packets are ignored even
+ * if they arrived on the same link. */
 static bool is_on_link(const struct ifaddrs *all, const struct sockaddr *from)
 {
 	size_t len;
 	const uint8_t *ip = ip_bytes(from, &len);
 
-	if (((const struct sockaddr_in *)from)->sin_port != htons(MDNS_PORT)) /* it stands at one place in both */
+	if (((const struct sockaddr_in *)from)->sin_port != htons(MDNS_PORT)) /* same offset in IPv4 and IPv6 */
 		return false;
 	for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
 		const uint8_t *own, *mask;
@@ -67,7 +67,7 @@ static bool is_on_link(const struct ifaddrs *all, const struct sockaddr *from)
 	return false;
 }
 
-/* Bound to the group itself, which no router passes on: only this segment is heard. */
+/* The socket is bound to the multicast group, which routers do not forward, so it receives only from this segment. */
 static bool open_socket(struct mdns_socket *d, int family)
 {
 	struct ip_mreqn m4 = {.imr_ifindex = (int)d->interface};
@@ -81,7 +81,7 @@ static bool open_socket(struct mdns_socket *d, int family)
 	ok = set_option(d->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) && set_option(d->fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
 	if (family == AF_INET) {
 		d->group.in = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(MDNS_PORT)};
-		(void)inet_pton(AF_INET, MDNS_GROUP_4, &d->group.in.sin_addr); /* our own text is right */
+		(void)inet_pton(AF_INET, MDNS_GROUP_4, &d->group.in.sin_addr); /* a valid constant */
 		d->len = sizeof(d->group.in);
 		m4.imr_multiaddr = d->group.in.sin_addr;
 		ok = ok && set_option(d->fd, IPPROTO_IP, IP_MULTICAST_ALL, &off, sizeof(off)) &&
@@ -179,8 +179,8 @@ static void send_queries(const struct mdns_socket *sockets, size_t count)
 {
 	struct buf packet = BUF_INIT;
 
-	(void)mdns_encode_query(&packet); /* no limit of its own */
-	for (size_t i = 0; i < count; i++) /* what is lost is asked again */
+	(void)mdns_encode_query(&packet); /* the buffer is unlimited */
+	for (size_t i = 0; i < count; i++) /* the next round repeats a lost query */
 		(void)sendto(sockets[i].fd, packet.data, packet.len, MSG_NOSIGNAL, &sockets[i].group.sa, sockets[i].len);
 	buf_deinit(&packet);
 }

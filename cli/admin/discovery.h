@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* discovery.h: clusters on the network segments of this machine, as their members tell everybody there
- * (proto/p2pos/cluster_note.h). Nothing of it is proven: a person compares the fingerprint. */
+/* discovery.h: finds clusters on the local network segments by mDNS. The announcements are not authenticated, so the
+ * user must compare the fingerprint of the cluster's key. */
 #ifndef P2POS_CLI_ADMIN_DISCOVERY_H
 #define P2POS_CLI_ADMIN_DISCOVERY_H
 
@@ -9,15 +9,15 @@
 #include "proto/p2pos/cluster_note.h"
 #include "proto/p2pos/tokens.h"
 
-#define DISCOVERY_WAIT_MS           2000 /* answers have so long */
-#define DISCOVERY_CLUSTERS_MAX 16   /* further ones are left out, which is told */
-#define DISCOVERY_ADDRESSES_MAX    JOIN_BOOTSTRAP_MAX /* addresses of one, likewise without a word: a few are enough */
-#define DISCOVERY_PER_NODE_MAX     2    /* of one node, so that many of them have a place */
+#define DISCOVERY_WAIT_MS           2000 /* how long responses are collected */
+#define DISCOVERY_CLUSTERS_MAX 16   /* further clusters are dropped, with a note */
+#define DISCOVERY_ADDRESSES_MAX    JOIN_BOOTSTRAP_MAX /* per cluster; further ones are dropped silently */
+#define DISCOVERY_PER_NODE_MAX     2    /* leaves room for the addresses of several nodes */
 
 struct discovered_cluster {
 	struct cluster_note note;
 	size_t count;
-	struct maddr at[DISCOVERY_ADDRESSES_MAX]; /* with /p2p */
+	struct maddr at[DISCOVERY_ADDRESSES_MAX]; /* each ends in /p2p/ID */
 };
 
 struct discovered_clusters {
@@ -26,11 +26,13 @@ struct discovered_clusters {
 	bool is_truncated;
 };
 
-/* Asks on each interface and gathers for DISCOVERY_WAIT_MS. 0, or why nobody could be asked, an errno. */
+/* Sends queries on each interface and collects responses for DISCOVERY_WAIT_MS. Returns 0, or an errno if no interface
+ * could be used. */
 int discovery_query(struct discovered_clusters *ret);
 
-/* `join --local`: asks, shows who answered, and has one chosen by a person who has compared its fingerprint, or
- * by --key with --yes. 0 with what a join string would have told; or the exit code, said. */
+/* For `join --local`: lists the clusters that respond, and lets the user confirm one by its fingerprint, or select it
+ * with --key and --yes. `ret` gets what a join string would contain. Returns 0, or the exit code after printing the
+ * error. */
 int discovery_select_cluster(struct cli *c, struct join_token *ret);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* discovery_select.c: which of the clusters on this segment is meant. */
+/* Selects the cluster to join from those that responded on the local network. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +19,7 @@ static const char *format_fingerprint(const struct discovered_cluster *n, char g
 	return groups;
 }
 
-/* As it is shown, with or without its spaces; or the whole key. */
+/* `key` is the fingerprint, with or without its spaces, or the full public key. */
 static bool matches_key(const struct discovered_cluster *n, const char *key)
 {
 	char groups[CONTACT_GROUPS_SIZE], text[KEY_TEXT_SIZE];
@@ -82,7 +82,7 @@ static int make_join_token(const struct discovered_cluster *n, struct join_token
 	*ret = (struct join_token){.system = n->note.system};
 	(void)snprintf(ret->cluster_id, sizeof(ret->cluster_id), "%s", n->note.cluster_id);
 	for (size_t i = 0; i < n->count; i++)
-		(void)join_token_add_bootstrap(ret, bytes_str(maddr_text(&n->at[i], text))); /* as many as there is room for */
+		(void)join_token_add_bootstrap(ret, bytes_str(maddr_text(&n->at[i], text))); /* as many as fit */
 	return 0;
 }
 
@@ -103,7 +103,7 @@ static int choose_cluster(struct cli *c, const struct discovered_clusters *all, 
 	if (key && c->yes)
 		return make_join_token(chosen, ret);
 	print_clusters(c, all);
-	/* --yes alone would trust whoever answered first. */
+	/* --yes without --key is refused, because it would trust any host that responds. */
 	if (chosen && !c->yes &&
 		out_confirm(c,
 		"Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]",

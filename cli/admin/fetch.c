@@ -23,11 +23,11 @@ struct fetch {
 	const struct config *cfg;
 	const struct key_pair *identity;
 	struct peer_id self;
-	struct maddr at[ADDRESSES_MAX]; /* with /p2p, over TCP, each once */
+	struct maddr at[ADDRESSES_MAX]; /* distinct TCP addresses that end in /p2p/ID */
 	size_t count;
 };
 
-/* Drops what cannot be asked from here, and what does not fit any more. */
+/* Skips duplicates, this node, addresses that the dialer cannot use, and any beyond ADDRESSES_MAX. */
 static void add_address(struct fetch *s, const struct maddr *addr)
 {
 	struct maddr bare = *addr;
@@ -43,7 +43,7 @@ static void add_address(struct fetch *s, const struct maddr *addr)
 		s->at[s->count++] = *addr;
 }
 
-/* Past the name at the front; empty when there is none. */
+/* Returns the data after the leading DNS name, or nothing if that name is malformed. */
 static struct bytes skip_name(struct bytes in)
 {
 	int n = in.len ? dn_skipname(in.at, in.at + in.len) : -1;
@@ -56,7 +56,7 @@ static unsigned u16_at(struct bytes in, size_t at)
 	return at + 2 <= in.len ? (unsigned)in.at[at] << 8 | in.at[at + 1] : 0;
 }
 
-/* The TXT records of a DNS answer (RFC 1035 section 4.1). */
+/* Adds the addresses in the TXT records of a DNS response (RFC 1035 section 4.1). */
 static void add_txt_records(struct fetch *s, struct dnsaddr *d, uint8_t id, struct bytes answer)
 {
 	unsigned questions = u16_at(answer, 4), records = u16_at(answer, 6);
@@ -72,7 +72,7 @@ static void add_txt_records(struct fetch *s, struct dnsaddr *d, uint8_t id, stru
 		rest = bytes_from(head, NS_RRFIXEDSZ);
 		in = bytes_head(rest, u16_at(head, NS_RRFIXEDSZ - 2));
 		rest = bytes_from(rest, in.len);
-		/* A text comes in strings of up to 255 bytes, each behind its length. */
+		/* A TXT record consists of length-prefixed strings of up to 255 bytes. */
 		while (u16_at(head, 0) == ns_t_txt && in.len && in.at[0] < in.len) {
 			(void)buf_put(&text, bytes_head(bytes_from(in, 1), in.at[0]));
 			in = bytes_from(in, 1u + in.at[0]);
@@ -94,7 +94,7 @@ static void resolve_dnsaddrs(struct fetch *s)
 	for (size_t i = 0; i < s->cfg->bootstrap_count; i++) {
 		const struct config_bootstrap *b = &s->cfg->bootstrap[i];
 
-		/* What does not fit, or is no name, is left out here as in the daemon. */
+		/* As in the daemon, entries that are not DNS names or exceed the limit are skipped. */
 		(void)(b->type == BOOTSTRAP_DNS ? dnsaddr_add_name(d, bytes_str(b->name)) : dnsaddr_add(d, &b->maddr));
 	}
 	if (res_ninit(state) == 0) {
@@ -114,7 +114,7 @@ static void resolve_dnsaddrs(struct fetch *s)
 	free(answer);
 }
 
-/* Whoever called from there may listen there too: at the port that this node has, or at the usual one. */
+/* The recorded port may be an ephemeral one, so this node's own port and the default port are tried as well. */
 static void add_member(struct fetch *s, const struct fetch_source *m)
 {
 	uint16_t ports[] = {0, s->cfg->listen_count ? s->cfg->listen[0].port : PORT_DEFAULT, PORT_DEFAULT};
@@ -132,7 +132,7 @@ static void add_member(struct fetch *s, const struct fetch_source *m)
 	}
 }
 
-/* Does it answer with a list that this node's daemon will take? */
+/* Returns true if the node at `addr` provides a snapshot that this node's daemon will accept. */
 static bool ask(struct fetch *s, const struct maddr *addr, struct snapshot *ret)
 {
 	struct snapshot_rules rules = {.cluster_id = s->cfg->cluster_id, .system = &s->cfg->system_key,

@@ -8,9 +8,9 @@
 #include "proto/p2pos/short_id.h"
 
 #define BYTES_MAX (2 * 1024 * 1024)
-#define FULL_ID_MIN 46 /* of the shorter kind, Qm…; what is shorter may be the beginning of one */
+#define FULL_ID_MIN 46 /* the length of Qm… ids; shorter text may be an abbreviation */
 
-/* Whom a short one means, the daemon knows. */
+/* Checks only the syntax. The daemon resolves abbreviated ids. */
 static bool may_be_id(struct bytes word)
 {
 	struct peer_id ignored;
@@ -36,7 +36,7 @@ static int refuse_line(struct cli *c, const char *where, size_t line, struct byt
 		(int)text.len, (const char *)text.at);
 }
 
-/* Up to the end of the line, be it LF, CRLF or CR, which is dropped from `rest`. */
+/* Removes the first line from `rest` and returns it without its LF, CRLF or CR. */
 static struct bytes next_line(struct bytes *rest)
 {
 	struct bytes line = *rest;
@@ -60,7 +60,7 @@ static int read_lines(struct cli *c, const char *where, struct bytes text, json_
 
 		if (comment)
 			one.len = (size_t)(comment - one.at);
-		if (plain_word(one, &id)) /* an empty one */
+		if (plain_word(one, &id)) /* empty line */
 			continue;
 		if (!may_be_id(id))
 			return refuse_line(c, where, line, id);

@@ -11,7 +11,7 @@
 #include "proto/base/mem.h"
 #include "proto/p2pos/short_id.h"
 
-#define CANDIDATES_MAX 8 /* named when a word fits several */
+#define CANDIDATES_MAX 8 /* listed in the error for an ambiguous argument */
 #define ID_START "12D3" /* of every Ed25519 peer ID */
 
 static int by_text(const void *a, const void *b)
@@ -55,7 +55,7 @@ static int expand_id(struct cli *c, const char *arg, const char *const *ids, siz
 	return 0;
 }
 
-/* A name may be as short as "12", with which every id begins. */
+/* Names take precedence, because a name such as "12" is also a prefix of every id. */
 static bool is_name(const json_t *peers, const char *arg)
 {
 	const json_t *p;
@@ -106,7 +106,7 @@ int peer_select_by_rpc(struct cli *c, const char *method, const char *list, json
 	return code;
 }
 
-/* Appends the IDs of the peers that `word` names, by name or by a part of the ID. Returns how many have that name. */
+/* Appends the IDs of the peers that `arg` matches, by name or by a part of the ID. Returns how many have that name. */
 static size_t find_named(const json_t *peers, const char *arg, json_t *ids)
 {
 	struct short_id s;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autotls: the certificate for browsers that the node gets by itself. */
+/* autotls: shows, renews and tests the TLS certificate that the node obtains automatically for browsers. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "cli/ui/out.h"
 #include "proto/base/rfc3339.h"
 
-#define RENEW_TIMEOUT_MS (13 * 60000) /* the node gives up before */
+#define RENEW_TIMEOUT_MS (13 * 60000) /* longer than the daemon's own timeout */
 
 static bool field_equals(const json_t *o, const char *key, const char *value)
 {
@@ -29,7 +29,7 @@ void autotls_print_line(const json_t *r)
 	putchar('\n');
 }
 
-/* Returns whether one of them says why the last run came to nothing. */
+/* Returns true if a step has failed, which explains the result of the last run. */
 static bool print_steps(const json_t *steps)
 {
 	bool has_failed = false;
@@ -92,7 +92,7 @@ int cmd_autotls_renew(struct cli *c)
 	json_t *r;
 	int code;
 
-	c->verbose = c->verbose || c->tty; /* it may take minutes: who waits sees each step */
+	c->verbose = c->verbose || c->tty; /* this can take minutes, so show each step */
 	code = rpc_call(c, "autotls.renew", NULL, RENEW_TIMEOUT_MS, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print_status);

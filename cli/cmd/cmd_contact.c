@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* contact: people outside the cluster, and the fingerprints by which they know each other. */
+/* contact: manages peers outside the cluster, and the fingerprints that verify their keys. */
 #include <stdio.h>
 #include <string.h>
 
@@ -84,7 +84,7 @@ static void print_list(struct cli *c, json_t *r)
 	out_table_print(t);
 }
 
-/* All of them, page by page. */
+/* Fetches all pages and prints them as one list. */
 static int list(struct cli *c, const char *method, const char *text)
 {
 	json_t *all = NULL, *r;

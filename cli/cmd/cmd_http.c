@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* http token: who may use the HTTP door. */
+/* http token: creates, lists and revokes the tokens of the HTTP API. */
 #include <stdio.h>
 #include <string.h>
 

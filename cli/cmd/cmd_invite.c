@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* invite, invite list, revoke, reissue: join strings that say by whom a newcomer was invited. */
+/* invite, invite list, invite revoke and invite reissue. An invitation is a join string that identifies its issuer. */
 #include "cli/cmd/invite.h"
 
 #include <stdio.h>
@@ -30,7 +30,7 @@ static void print_created(struct cli *c, json_t *r)
 	place_say_left_out(c, r);
 }
 
-/* --ttl, --uses and --tag as parameters; what was not given is left out. */
+/* Converts --ttl, --uses and --tag to parameters. Options that were not given are omitted. */
 static int read_options(struct cli *c, json_t *params)
 {
 	const char *ttl = cli_value(c, "ttl"), *uses = cli_value(c, "uses"), *tag;
@@ -147,8 +147,8 @@ static int find_invite(struct cli *c, const char *id, const json_t *list, const 
 			       "invitation %s is not known to this node", id);
 }
 
-/* Whoever came by it, unless those are more than were invited: one of them has a stolen string then, and a
- * person has to say which. */
+/* Returns the requests that used the invitation. If there are more than it allows, the join string may have been
+ * stolen, and the operator must approve them by id. */
 static int check_requests(struct cli *c, const json_t *invite, json_t **ret)
 {
 	const char *id = out_text(invite, "id"), *state = out_text(invite, "state");

@@ -162,7 +162,7 @@ int cmd_lease_show(struct cli *c)
 	return code ? code : out_result(c, r, CLI_OK, print_lease);
 }
 
-/* health --lease: does this node hold it? */
+/* For `health --lease`: succeeds if this node holds the lease. */
 int lease_health(struct cli *c, const char *lease)
 {
 	json_t *r;

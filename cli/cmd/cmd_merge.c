@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member merge: two admins started from one list; what the one changed is done to the list of the other. */
+/* member merge: if two admins changed the same snapshot, this applies the change that lost to the snapshot that won. */
 #include <string.h>
 
 #include "cli/admin/history.h"
@@ -12,7 +12,7 @@
 #include "proto/base/text.h"
 #include "proto/rpc/errors.h"
 
-/* The newest list that both were made from, empty when this node does not have it. */
+/* Finds the newest common ancestor of both snapshots. `ret` stays empty if this node does not have it. */
 static int find_base(struct cli *c, const struct snapshot *change, const struct snapshot *current, struct snapshot *ret)
 {
 	struct buf hash = BUF_WITH_MAX(CHAIN_HASH_BYTES);
@@ -41,7 +41,7 @@ static int find_base(struct cli *c, const struct snapshot *change, const struct 
 	return code;
 }
 
-/* The newest change that was lost; NULL with the exit code when there is none. */
+/* Fetches the newest change that lost a conflict. Returns 0, or the exit code if there is none. */
 static int fetch_newest_lost(struct cli *c, struct snapshot *ret)
 {
 	json_t *r = NULL;
@@ -84,7 +84,7 @@ static json_t *serialize_ids(const struct member_list *l)
 	return a;
 }
 
-/* ---- before a list is published ---- */
+/* ---- conflict check before publishing ---- */
 
 static void note_ids(struct cli *c, const char *sign, const json_t *lost, const char *key)
 {
@@ -129,7 +129,7 @@ int change_check_base(struct cli *c, const json_t *list, const char *hint)
 	char reason[32];
 	int code = 0;
 
-	/* Whatever else is wrong with it, the node says. */
+	/* The daemon reports any other problem with the snapshot. */
 	if (text && snapshot_parse(bytes_str(text), &s, NULL) == 0 && s.chain.is_given &&
 		rpc_try(c, "member.export", NULL, 0, &r, reason) == 0) {
 		code = history_parse(c, r, &current);

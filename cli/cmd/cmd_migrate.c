@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* migrate: a node of the original, as its directory lies there, becomes this node (docs/migrate.md).
+/* migrate: converts the directory of a node of the Go implementation into a p2posd node (docs/migrate.md).
  *
- * Its identity, configuration and database are taken over; the directory is only read. The original keeps no
- * signed list, only the names of the members: so a member that runs is asked for it, and where none has it, an
- * admin signs those names again. The configuration comes last, so that a run that was cut short is finished
- * by running it again. */
+ * It imports the identity, the configuration and the database, and does not modify that directory. The Go
+ * implementation stores only the member ids and no snapshot. The snapshot is therefore fetched from a running member,
+ * or signed again by an admin if no member has it. The configuration is written last, so that an interrupted migration
+ * can be completed by running it again. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
@@ -23,26 +23,27 @@
 #include "proto/base/mem.h"
 #include "proto/base/plain.h"
 
-#define MEMBERS_BYTES_MAX (8 * 1024 * 1024) /* the lines of p2posd --original */
+#define MEMBERS_BYTES_MAX (8 * 1024 * 1024) /* limits the output of p2posd --original */
 #define EXIT_IN_USE       75
-#define OLD_UNIT_LINK              "/etc/systemd/system/multi-user.target.wants/p2pos.service" /* while it is enabled */
+/* exists while the unit is enabled */
+#define OLD_UNIT_LINK              "/etc/systemd/system/multi-user.target.wants/p2pos.service"
 
 struct migration {
 	struct cli *c;
 	const char *from;
 	struct place place;
-	json_t *doc;        /* the original's configuration */
-	struct config *cfg; /* the same, read */
+	json_t *doc;        /* the old configuration as JSON */
+	struct config *cfg; /* the same, parsed */
 	struct key_pair node;
-	struct fetch_source *members; /* of the original's list, unsigned */
+	struct fetch_source *members; /* from the old database; not signed */
 	size_t member_count;
 	struct snapshot snapshot;
 	bool has_snapshot;
 	const char *snapshot_from; /* "member", "admin" or NULL */
-	struct maddr member_at; /* the member that gave it */
+	struct maddr member_at; /* the member that provided the snapshot */
 };
 
-/* ---- the original's configuration ---- */
+/* ---- the old configuration ---- */
 
 static int refuse_config_errors(struct cli *c, const char *path, const struct config_report *r)
 {
@@ -89,9 +90,9 @@ static int read_config(struct migration *m)
 	return code;
 }
 
-/* ---- is it over with the original? ---- */
+/* ---- is the old service stopped? ---- */
 
-/* Would systemd start it again at the next boot, beside this node and with the same key? */
+/* Returns true if systemd would start the old node at the next boot, with the same key as this one. */
 static bool is_old_unit_enabled(const char *from)
 {
 	static const char key[] = "\nWorkingDirectory=";
@@ -113,9 +114,9 @@ static int refuse_running(struct cli *c, const char *what)
 		"%s", what);
 }
 
-/* ---- its database ---- */
+/* ---- the old database ---- */
 
-/* p2posd beside this program, or else the one in PATH. */
+/* Executes the p2posd next to this program, or else the one in PATH. */
 static void run_p2posd(const char *data_dir, const char *from, int out)
 {
 	char self[4096];
@@ -134,7 +135,7 @@ static void run_p2posd(const char *data_dir, const char *from, int out)
 	_exit(127);
 }
 
-/* What it prints, the members or what went wrong, in `said`; its exit code. */
+/* Returns the exit code of p2posd. `output` gets the members or an error message. */
 static int run_import(struct migration *m, struct buf *output)
 {
 	int fd[2], status = 0;
@@ -149,14 +150,14 @@ static int run_import(struct migration *m, struct buf *output)
 		run_p2posd(m->place.dir, m->from, fd[1]);
 	close(fd[1]);
 	while ((n = read(fd[0], chunk, sizeof(chunk))) > 0 || (n < 0 && errno == EINTR))
-		(void)buf_put(output, bytes_of(chunk, n > 0 ? (size_t)n : 0)); /* what is too long ends in the middle */
+		(void)buf_put(output, bytes_of(chunk, n > 0 ? (size_t)n : 0)); /* truncated at the limit */
 	close(fd[0]);
 	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	return pid > 0 && WIFEXITED(status) ? WEXITSTATUS(status) : 127;
 }
 
-/* "ID ADDRESS" a line. */
+/* Parses lines of the form "ID ADDRESS". */
 static void read_members(struct migration *m, char *output)
 {
 	char *line;
@@ -167,14 +168,14 @@ static void read_members(struct migration *m, char *output)
 
 		if (peer_id_parse(bytes_of(line, (size_t)(addr - line)), &one.peer))
 			continue;
-		(void)maddr_parse(bytes_str(*addr ? addr + 1 : addr), &one.seen); /* never seen */
+		(void)maddr_parse(bytes_str(*addr ? addr + 1 : addr), &one.seen); /* empty if it was never seen */
 		if ((m->member_count & (m->member_count - 1)) == 0)
 			m->members = xrealloc(m->members, (m->member_count ? 2 * m->member_count : 1) * sizeof(one));
 		m->members[m->member_count++] = one;
 	}
 }
 
-/* Root has made them, and the service is to write them. */
+/* The import ran as root, but the service user must be able to write these files. */
 static int chown_database_files(struct migration *m)
 {
 	DIR *dir = opendir(m->place.dir);
@@ -193,7 +194,7 @@ static int chown_database_files(struct migration *m)
 	return code;
 }
 
-/* Without the name of who says it. */
+/* Returns the first line without the program name. */
 static const char *first_line(char *text)
 {
 	static const char prefix[] = "p2posd: ";
@@ -231,7 +232,7 @@ static int check_existing(struct migration *m, bool *ret_done)
 
 	*ret_done = false;
 	if (code || !existing || strcmp(out_text(existing, "system_pubkey"), "-") == 0) {
-		json_decref(existing); /* none, or a file of defaults */
+		json_decref(existing); /* no file, or one with only defaults */
 		return code;
 	}
 	*ret_done = strcmp(out_text(existing, "cluster_id"), m->cfg->cluster_id) == 0 &&
@@ -250,7 +251,8 @@ static int write_key(struct migration *m)
 	return code ? code : place_hand_over(m->c, &m->place, m->place.node_key);
 }
 
-/* The database may have but the ports from which members called: an address that answered is kept. */
+/* The database may contain only ephemeral ports of the members, so an address that worked is added to
+ * init_connections. */
 static void add_bootstrap_address(const struct migration *m, json_t *doc)
 {
 	json_t *entries = json_object_get(doc, "init_connections");
@@ -266,7 +268,7 @@ static void add_bootstrap_address(const struct migration *m, json_t *doc)
 	json_array_append_new(entries, json_pack("{s:s,s:s}", "type", "multiaddr", "address", maddr_text(&m->member_at, text)));
 }
 
-/* As it was, but the key is in a file of its own, and what is not set is left out. */
+/* Writes the old configuration without the node key, which gets its own file, and without an empty admin proof. */
 static int write_config(struct migration *m)
 {
 	json_t *doc = json_incref(m->doc);
@@ -279,7 +281,7 @@ static int write_config(struct migration *m)
 	return place_write_config(m->c, &m->place, doc);
 }
 
-/* ---- the signed list ---- */
+/* ---- the snapshot ---- */
 
 static int sign_snapshot(struct migration *m)
 {
@@ -296,7 +298,7 @@ static int sign_snapshot(struct migration *m)
 	key_pair_peer_id(&m->node, &self);
 	(void)member_list_add(&members, &self);
 	for (size_t i = 0; i < m->member_count; i++)
-		(void)member_list_add(&members, &m->members[i].peer); /* itself is among them */
+		(void)member_list_add(&members, &m->members[i].peer); /* this node is a duplicate */
 	if (snapshot_build(&m->snapshot, m->cfg->cluster_id, cli_now(), &members, &admin.proof, &admin.key, &why) == 0) {
 		m->has_snapshot = true;
 		m->snapshot_from = "admin";
@@ -312,7 +314,7 @@ static int sign_snapshot(struct migration *m)
 	return code;
 }
 
-/* The node takes it at its first start, as after `init`. */
+/* The daemon loads this snapshot at its first start, as after `init`. */
 static int obtain_snapshot(struct migration *m)
 {
 	int code = 0;
@@ -330,9 +332,9 @@ static int obtain_snapshot(struct migration *m)
 	return code;
 }
 
-/* ---- what is left ---- */
+/* ---- result and next step ---- */
 
-/* A word of a command line. */
+/* Appends `word`, quoted for the shell if necessary. */
 static void put_shell_word(struct buf *out, const char *word)
 {
 	bool is_plain = word[strcspn(word, " \t\n\"'$`\\&;|<>()*?[]#~")] == '\0';

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member recover: a list that was signed while a clock was ahead keeps every later one out until that
- * date has come. The system key says that such dates do not count (docs/reliability.md, R-11), and the
- * same members are signed anew, with today's date. */
+/* member recover: a snapshot that was signed with a clock set ahead blocks all later snapshots until its date. This
+ * command voids such snapshots with the system key (docs/reliability.md, R-11), and signs the same members again with
+ * the current time. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +14,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
-#define MEMBERS_CHECKED_MAX 32 /* other members; the majority of so many is good enough */
+#define MEMBERS_CHECKED_MAX 32 /* a sample of this size is enough to find the majority */
 
 struct recovery {
 	struct key_pair system;
@@ -36,8 +36,8 @@ static int fetch_current(struct cli *c, struct snapshot *ret)
 	return code;
 }
 
-/* A node that was stuck alone has missed what the others agreed on since: theirs is the list to go on
- * with. */
+/* If only this node was blocked, it has missed later changes. Recovery must then start from the other members'
+ * snapshot. */
 static int check_others(struct cli *c)
 {
 	json_t *list, *r = NULL;
@@ -46,7 +46,7 @@ static int check_others(struct cli *c)
 	size_t i, asked = 0, same = 0, other = 0;
 	int code;
 
-	/* So that it is known what they hold; without anybody there it is nobody's. */
+	/* Refreshes which snapshot each member has. It fails harmlessly if no member is online. */
 	(void)rpc_try(c, "member.sync", NULL, 0, &r, reason);
 	json_decref(r);
 	code = rpc_call(c, "member.list", NULL, 0, &list);
@@ -71,7 +71,7 @@ static int check_others(struct cli *c)
 	return code;
 }
 
-/* What the reset is about: every list dated ahead that this node ever took. */
+/* Adds every future-dated snapshot in this node's history to the reset. */
 static int void_future_snapshots(struct cli *c, const struct recovery *y, struct reset *r)
 {
 	const json_t *one;
@@ -95,7 +95,7 @@ static int void_future_snapshots(struct cli *c, const struct recovery *y, struct
 	return 0;
 }
 
-/* The admin's proof was made by the same clock. */
+/* The admin proof may have been issued with the same wrong clock. */
 static int ensure_valid_proof(struct cli *c, struct recovery *y)
 {
 	if (admin_proof_period(&y->admin.proof, y->now, 0) == ADMIN_PROOF_OK)

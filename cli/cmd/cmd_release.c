@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* release sign, release verify: what may be installed, and who says so. No daemon is asked. */
+/* release sign and release verify: sign and check release manifests. They need no daemon. */
 #include <stdio.h>
 #include <string.h>
 
@@ -59,7 +59,7 @@ int cmd_release_sign(struct cli *c)
 	if (!code) {
 		err = manifest_sign(&text, &key);
 		key_pair_deinit(&key);
-		if (err && err != P2P_ERR_EXISTS) /* signed by this key it is as it should be */
+		if (err && err != P2P_ERR_EXISTS) /* already signed with this key is not an error */
 			code = out_fail(c, CLI_DATAERR, NULL, "%s %s", c->argv[0],
 				err == P2P_ERR_INVALID ? explain_unsignable(buf_bytes(&text))
 				: "already has the maximum number of signatures");
@@ -70,7 +70,7 @@ int cmd_release_sign(struct cli *c)
 	return code;
 }
 
-/* The lines `key PUBLIC-KEY` of the file that says whom an installation trusts. */
+/* Reads the trusted keys, which are lines of the form `key PUBLIC-KEY`. */
 static int read_keys(struct cli *c, const char *path, struct release_host *host)
 {
 	struct buf text = BUF_WITH_MAX(MANIFEST_BYTES_MAX);

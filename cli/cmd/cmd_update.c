@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* update: p2pos-update does it, a program of its own (packaging/update.sh); here its answer gets the form that was
- * asked for. */
+/* update: runs p2pos-update (packaging/update.sh), and converts its output for --json and --field. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -15,7 +14,7 @@
 
 #define LINE_BYTES_MAX 1024
 
-/* Beside the directory of this program, or NULL. */
+/* Returns the path of p2pos-update under this program's installation prefix, or NULL if it is missing. */
 static const char *find_program(char path[PATH_MAX])
 {
 	static const char name[] = "libexec/p2pos/p2pos-update";
@@ -41,7 +40,8 @@ static void print_lines(struct cli *c, json_t *r)
 		printf("%-10s %s\n", key, json_is_string(v) ? json_string_value(v) : "-");
 }
 
-/* Lines "KEY  VALUE", where - is nothing. What it says meanwhile begins with its name; the last of that is kept. */
+/* Parses a line "KEY  VALUE", where "-" means null. A line that starts with the program's name is a message, and only
+ * the last one is kept. */
 static void parse_line(char *line, json_t *r, char last_message[LINE_BYTES_MAX])
 {
 	static const char name[] = "p2pos-update: ";

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* web: finds the page, opens a port on loopback, prints the address, and hands over to web.h. */
+/* web: loads the page, listens on loopback, prints the URL and runs the server (cli/web/server.h). */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <libgen.h>
@@ -21,13 +21,13 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-#define PAGE_BYTES_MAX (4u * 1024 * 1024) /* a larger one is not ours */
+#define PAGE_BYTES_MAX (4u * 1024 * 1024) /* far above the size of the real page */
 #define PATH_SIZE      4096
 #define TOKEN_FILE_MAX 256  /* bytes; a longer file holds no token */
-#define READ_ONLY_PORT 4180 /* a lasting URL needs a fixed port */
-#define BACKLOG	       64 /* connections that wait; a browser opens six */
+#define READ_ONLY_PORT 4180 /* a permanent URL needs a fixed port */
+#define BACKLOG	       64 /* a browser opens six connections */
 
-/* As installed, and as built; seen from where p2posctl lies. */
+/* Looks for the page relative to p2posctl, in the layout of an installation and of a build. */
 static int read_page(struct cli *c, struct buf *out)
 {
 	static const char *const dirs[] = {"../share/p2pos/web", "web", "../web/built", "../web"};
@@ -59,7 +59,7 @@ static int read_port(struct cli *c, uint16_t *ret)
 	return 0;
 }
 
-/* On loopback alone, whatever is asked; 0: any port. */
+/* Listens only on loopback. Port 0 selects any free port. */
 static int listen_at(struct cli *c, uint16_t *port, int *ret)
 {
 	struct sockaddr_in a = {.sin_family = AF_INET, .sin_port = htons(*port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
@@ -152,7 +152,7 @@ int cmd_web(struct cli *c)
 	int listener = -1, code = read_port(c, &port);
 	json_t *hello;
 
-	/* Whatever is wrong with the socket is told here, as by every command. */
+	/* This call reports problems with the control socket in the same way as any other command. */
 	if (!code)
 		code = rpc_call(c, "rpc.hello", NULL, 0, &hello);
 	if (!code) {

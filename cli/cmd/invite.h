@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* invite.h: who came by an invitation, for `member approve --invite`. */
+/* invite.h: finds the join requests that used an invitation, for `member approve --invite`. */
 #ifndef P2POS_CLI_CMD_INVITE_H
 #define P2POS_CLI_CMD_INVITE_H
 
@@ -7,8 +7,8 @@
 
 #include "cli/cli.h"
 
-/* The ids of those who ask by the invitation `id` (a beginning will do): 0 with `ret`, an array owned by the
- * caller; or the exit code, also when there are more than it was made for. */
+/* `id` may be a prefix. Returns 0 and an array of peer ids that the caller owns, or the exit code. More requests than
+ * the invitation allows are an error. */
 int invite_list_requests(struct cli *c, const char *id, json_t **ret);
 
 #endif

@@ -12,15 +12,15 @@
 #include "cli/ui/out.h"
 #include "proto/base/err.h"
 
-/* ---- a line that is typed and not shown ---- */
+/* ---- prompt without echo ---- */
 
 static struct termios saved_termios;
 
-/* Ctrl-C leaves a terminal that shows what is typed. Both calls may stand in a handler. */
+/* Without this handler, Ctrl-C would leave echo turned off. Both calls are async-signal-safe. */
 static void restore_echo(int signal_number)
 {
 	(void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &saved_termios);
-	(void)raise(signal_number); /* the handler was for one time */
+	(void)raise(signal_number); /* SA_RESETHAND has restored the default action */
 }
 
 static int prompt_hidden(struct cli *c, const char *prompt, struct buf *out)
@@ -48,9 +48,9 @@ static int prompt_hidden(struct cli *c, const char *prompt, struct buf *out)
 	return 0;
 }
 
-/* ---- from wherever it comes ---- */
+/* ---- from a file or the terminal ---- */
 
-/* Spaces belong to it, the end of its line does not. */
+/* Trailing spaces are part of the passphrase. */
 static void strip_line_ending(struct buf *text)
 {
 	while (text->len && (text->data[text->len - 1] == '\n' || text->data[text->len - 1] == '\r'))

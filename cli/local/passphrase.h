@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* passphrase.h: the words under which an admin's bundle lies, from a file or typed by somebody. */
+/* passphrase.h: reads the passphrase of an encrypted admin bundle from a file or the terminal. */
 #ifndef P2POS_CLI_LOCAL_PASSPHRASE_H
 #define P2POS_CLI_LOCAL_PASSPHRASE_H
 
@@ -8,14 +8,15 @@
 #include "proto/p2pos/locked.h"
 #include "proto/p2pos/tokens.h"
 
-#define PASSPHRASE_TEXT_MAX (PASSPHRASE_MAX + 2) /* with the end of its line */
+#define PASSPHRASE_TEXT_MAX (PASSPHRASE_MAX + 2) /* including the line ending */
 
-/* The one for a new bundle: from "@FILE", or "-" for standard input; at a terminal it is typed twice and not shown.
- * `out` is an empty secret buffer of PASSPHRASE_TEXT_MAX. 0, or the exit code after the message. */
+/* Reads a new passphrase from `where`: "@FILE", or "-" for standard input. On a terminal it is entered twice, without
+ * echo. `out` must be an empty secret buffer of PASSPHRASE_TEXT_MAX bytes. Returns 0, or the exit code after printing
+ * the error. */
 int passphrase_new(struct cli *c, const char *where, struct buf *out);
 
-/* Opens a bundle for which admin_bundle_parse() said P2P_ERR_DENIED. `where` as above; NULL: it is typed. `name` is that
- * of the bundle in messages. */
+/* Decrypts a bundle for which admin_bundle_parse() returned P2P_ERR_DENIED. `where` is as above, or NULL to prompt.
+ * `name` identifies the bundle in error messages. */
 int passphrase_unseal(struct cli *c, const char *where, const char *name, struct bytes text, struct admin_bundle *ret);
 
 #endif
