@@ -133,7 +133,7 @@ static void add_member(struct fetch *s, const struct fetch_source *m)
 }
 
 /* Returns true if the node at `addr` provides a snapshot that this node's daemon will accept. */
-static bool ask(struct fetch *s, const struct maddr *addr, struct snapshot *ret)
+static bool request_snapshot(struct fetch *s, const struct maddr *addr, struct snapshot *ret)
 {
 	struct snapshot_rules rules = {.cluster_id = s->cfg->cluster_id, .system = &s->cfg->system_key,
 		.source = SNAPSHOT_PULLED, .now = cli_now()};
@@ -171,7 +171,7 @@ int fetch_snapshot(struct cli *c, const struct config *cfg, const struct key_pai
 		add_member(s, &members[i]);
 	c->timeout_ms = ATTEMPT_TIMEOUT_MS;
 	for (size_t i = 0; i < s->count && err && cli_clock_ms() < until; i++)
-		if (ask(s, &s->at[i], ret)) {
+		if (request_snapshot(s, &s->at[i], ret)) {
 			*ret_from = s->at[i];
 			err = 0;
 		}

@@ -11,7 +11,7 @@
 #include "cli/ui/out.h"
 
 #define WORDS_PER_LINE 8
-#define PAGE_SIZE_CONTACTS         500
+#define PAGE_ROWS         500
 
 void msg_print_key(const json_t *o)
 {
@@ -85,14 +85,14 @@ static void print_list(struct cli *c, json_t *r)
 }
 
 /* Fetches all pages and prints them as one list. */
-static int list(struct cli *c, const char *method, const char *text)
+static int list_contacts(struct cli *c, const char *method, const char *text)
 {
 	json_t *all = NULL, *r;
 	long long from = 0;
 	int code;
 
 	do {
-		code = rpc_call(c, method, json_pack("{s:I, s:i, s:s*}", "from", (json_int_t)from, "limit", PAGE_SIZE_CONTACTS, "text", text), 0, &r);
+		code = rpc_call(c, method, json_pack("{s:I, s:i, s:s*}", "from", (json_int_t)from, "limit", PAGE_ROWS, "text", text), 0, &r);
 		if (code) {
 			json_decref(all);
 			return code;
@@ -111,12 +111,12 @@ static int list(struct cli *c, const char *method, const char *text)
 
 int cmd_contact_list(struct cli *c)
 {
-	return list(c, "contact.list", NULL);
+	return list_contacts(c, "contact.list", NULL);
 }
 
 int cmd_contact_find(struct cli *c)
 {
-	return list(c, "contact.find", c->argv[0]);
+	return list_contacts(c, "contact.find", c->argv[0]);
 }
 
 static int call_and_print(struct cli *c, const char *method, json_t *params, out_printer *print)

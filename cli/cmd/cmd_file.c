@@ -14,10 +14,10 @@
 #include "proto/messages/file.h"
 #include "proto/messages/message.h"
 
-#define STILL_MS  60000 /* nothing moves: the rest is left to the daemon */
+#define IDLE_TIMEOUT_MS  60000 /* nothing moves: the rest is left to the daemon */
 #define PATHS_MAX 100   /* of one command; a recipient refuses more pending files than this from one sender */
 
-struct sending {
+struct transfer {
 	struct cli *c;
 	bool is_one_of_several;
 	bool is_directory;
@@ -25,13 +25,13 @@ struct sending {
 	uint64_t size;
 	char root[FILE_HASH_TEXT_SIZE];
 	json_t *result;  /* of file.send; each message gets a `state`, a `reason`, `bytes`, `file` and `stored_as` */
-	size_t open;     /* of whom more is to be heard */
-	struct progress shown;
+	size_t outstanding;     /* of whom more is to be heard */
+	struct progress progress;
 };
 
 /* ---- how it arrives ---- */
 
-static void describe_received(const struct sending *s, const json_t *m, struct buf *out)
+static void describe_received(const struct transfer *s, const json_t *m, struct buf *out)
 {
 	const char *stored = json_string_value(json_object_get(m, "stored_as"));
 
@@ -44,17 +44,17 @@ static void describe_received(const struct sending *s, const json_t *m, struct b
 	}
 }
 
-static void tell(struct sending *s, json_t *m, const char *state, const char *reason)
+static void finish_recipient(struct transfer *s, json_t *m, const char *state, const char *reason)
 {
 	char who[OUT_WHO_SIZE];
 	struct buf why = BUF_INIT;
 
-	s->open--;
+	s->outstanding--;
 	json_object_set_new(m, "state", json_string(state));
 	json_object_set_new(m, "reason", reason ? json_string(reason) : json_null());
 	if (s->c->json || s->c->quiet || s->c->field)
 		return;
-	progress_clear(&s->shown);
+	progress_clear(&s->progress);
 	if (s->is_one_of_several) {
 		escape_text(&why, bytes_str(s->name), false);
 		(void)buf_put_str(&why, ": ");
@@ -70,38 +70,38 @@ static void tell(struct sending *s, json_t *m, const char *state, const char *re
 	buf_deinit(&why);
 }
 
-static bool is_open(const json_t *m)
+static bool is_outstanding(const json_t *m)
 {
 	return !json_object_get(m, "state");
 }
 
-static json_t *find(const struct sending *s, const char *key, const char *value)
+static json_t *find_outstanding(const struct transfer *s, const char *key, const char *value)
 {
 	json_t *m;
 	size_t i;
 
 	json_array_foreach(json_object_get(s->result, "messages"), i, m)
 		if (strcmp(out_text(m, key), value) == 0)
-			return is_open(m) ? m : NULL;
+			return is_outstanding(m) ? m : NULL;
 	return NULL;
 }
 
-static void take_refusal(struct sending *s, json_t *m, const char *id)
+static void handle_refusal(struct transfer *s, json_t *m, const char *id)
 {
 	struct buf body = BUF_INIT;
 
 	if (msg_fetch_body(s->c, id, &body))
-		tell(s, m, "refused", buf_cstr(&body));
+		finish_recipient(s, m, "refused", buf_cstr(&body));
 	buf_deinit(&body);
 }
 
-static void take_stored_name(struct sending *s, const json_t *e)
+static void handle_stored_name(struct transfer *s, const json_t *e)
 {
 	char id[MESSAGE_ID_TEXT_SIZE];
 	struct buf body = BUF_INIT;
 	struct message_id offer;
 	struct bytes name;
-	json_t *m = find(s, "peer_id", out_text(e, "peer_id"));
+	json_t *m = find_outstanding(s, "peer_id", out_text(e, "peer_id"));
 
 	if (m && msg_fetch_body(s->c, out_text(e, "id"), &body) &&
 		file_stored_parse(buf_bytes(&body), &offer, &name) == 0 &&
@@ -110,28 +110,28 @@ static void take_stored_name(struct sending *s, const json_t *e)
 	buf_deinit(&body);
 }
 
-static void take_event(struct sending *s, const json_t *e)
+static void handle_event(struct transfer *s, const json_t *e)
 {
 	const char *type = out_text(e, "type");
-	bool is_answer = strcmp(type, "msg.received") == 0, is_far = strcmp(type, "file.progress") == 0;
-	json_t *m = is_far ? find(s, "peer_id", out_text(e, "peer_id")) : find(s, "id", out_text(e, is_answer ? "in_reply_to" : "id"));
+	bool is_reply = strcmp(type, "msg.received") == 0, is_progress = strcmp(type, "file.progress") == 0;
+	json_t *m = is_progress ? find_outstanding(s, "peer_id", out_text(e, "peer_id")) : find_outstanding(s, "id", out_text(e, is_reply ? "in_reply_to" : "id"));
 
-	if (is_answer && strcmp(out_text(e, "topic"), FILE_STORED_TOPIC) == 0)
-		take_stored_name(s, e);
+	if (is_reply && strcmp(out_text(e, "topic"), FILE_STORED_TOPIC) == 0)
+		handle_stored_name(s, e);
 	if (!m)
 		return;
-	if (is_answer)
-		take_refusal(s, m, out_text(e, "id"));
-	else if (is_far && strcmp(out_text(e, "root"), s->root) == 0)
+	if (is_reply)
+		handle_refusal(s, m, out_text(e, "id"));
+	else if (is_progress && strcmp(out_text(e, "root"), s->root) == 0)
 		json_object_set(m, "bytes", json_object_get(e, "there"));
 	else if (strcmp(type, "msg.read") == 0)
-		tell(s, m, "read", NULL);
+		finish_recipient(s, m, "read", NULL);
 	else if (strcmp(type, "msg.dead") == 0)
-		tell(s, m, "dead", out_text(e, "reason"));
+		finish_recipient(s, m, "dead", out_text(e, "reason"));
 }
 
 /* Those that are not connected are told at once, and not waited for. */
-static void part_with_absent(struct sending *s)
+static void finish_offline_recipients(struct transfer *s)
 {
 	json_t *r, *p, *m;
 	char reason[32];
@@ -140,57 +140,57 @@ static void part_with_absent(struct sending *s)
 	if (rpc_try(s->c, "msg.queue", NULL, 0, &r, reason))
 		return;
 	json_array_foreach(json_object_get(r, "peers"), i, p) {
-		m = json_is_false(json_object_get(p, "reached")) ? find(s, "peer_id", out_text(p, "peer_id")) : NULL;
+		m = json_is_false(json_object_get(p, "reached")) ? find_outstanding(s, "peer_id", out_text(p, "peer_id")) : NULL;
 		if (m)
-			tell(s, m, "pending", NULL);
+			finish_recipient(s, m, "pending", NULL);
 	}
 	json_decref(r);
 }
 
-static void draw(struct sending *s)
+static void draw_progress(struct transfer *s)
 {
 	const json_t *m;
 	char who[OUT_WHO_SIZE];
 	size_t i;
 
-	if (s->open == 0 || !progress_is_due(&s->shown))
+	if (s->outstanding == 0 || !progress_is_due(&s->progress))
 		return;
 	json_array_foreach(json_object_get(s->result, "messages"), i, m)
-		if (is_open(m))
-			progress_add_row(&s->shown, out_first(s->c, m, "peer_id", who), (uint64_t)out_number(m, "bytes"), s->size);
-	progress_draw(&s->shown);
+		if (is_outstanding(m))
+			progress_add_row(&s->progress, out_first(s->c, m, "peer_id", who), (uint64_t)out_number(m, "bytes"), s->size);
+	progress_draw(&s->progress);
 }
 
-static int await(struct sending *s)
+static int wait_for_recipients(struct transfer *s)
 {
-	int64_t patience = s->c->timeout_ms ? s->c->timeout_ms : STILL_MS, until = cli_clock_ms() + patience;
+	int64_t timeout_ms = s->c->timeout_ms ? s->c->timeout_ms : IDLE_TIMEOUT_MS, until = cli_clock_ms() + timeout_ms;
 	json_t *e, *m;
 	int code = 0;
-	bool good = json_array_size(json_object_get(s->result, "failed")) == 0;
+	bool all_ok = json_array_size(json_object_get(s->result, "failed")) == 0;
 	size_t i;
 
-	progress_begin(&s->shown, s->c);
-	s->open = json_array_size(json_object_get(s->result, "messages"));
-	part_with_absent(s);
-	while (s->open > 0 && cli_clock_ms() < until) {
+	progress_begin(&s->progress, s->c);
+	s->outstanding = json_array_size(json_object_get(s->result, "messages"));
+	finish_offline_recipients(s);
+	while (s->outstanding > 0 && cli_clock_ms() < until) {
 		code = rpc_next_event(s->c, until - cli_clock_ms(), &e);
 		if (code)
 			break;
 		if (!s->c->timeout_ms)
-			until = cli_clock_ms() + patience;
-		take_event(s, e);
+			until = cli_clock_ms() + timeout_ms;
+		handle_event(s, e);
 		json_decref(e);
-		draw(s);
+		draw_progress(s);
 	}
-	progress_clear(&s->shown);
+	progress_clear(&s->progress);
 	if (code && code != CLI_TEMPFAIL)
 		return code;
 	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
-		if (is_open(m))
-			tell(s, m, "delivered", "transfer incomplete; it continues in the background");
-		good &= strcmp(out_text(m, "state"), "read") == 0 || strcmp(out_text(m, "state"), "pending") == 0;
+		if (is_outstanding(m))
+			finish_recipient(s, m, "delivered", "transfer incomplete; it continues in the background");
+		all_ok &= strcmp(out_text(m, "state"), "read") == 0 || strcmp(out_text(m, "state"), "pending") == 0;
 	}
-	return good ? CLI_OK : CLI_FAILED;
+	return all_ok ? CLI_OK : CLI_FAILED;
 }
 
 /* ---- the commands ---- */
@@ -225,7 +225,7 @@ static int count_paths(const struct cli *c)
 	return cli_given(c, "to") ? c->argc : 1;
 }
 
-static json_t *receivers(const struct cli *c)
+static json_t *list_receivers(const struct cli *c)
 {
 	json_t *to = json_array();
 
@@ -240,7 +240,7 @@ static json_t *receivers(const struct cli *c)
 static int check_receivers(struct cli *c)
 {
 	json_t *r;
-	int code = rpc_call(c, "msg.receivers", json_pack("{s:o}", "to", receivers(c)), 0, &r);
+	int code = rpc_call(c, "msg.receivers", json_pack("{s:o}", "to", list_receivers(c)), 0, &r);
 
 	if (!code)
 		json_decref(r);
@@ -257,7 +257,7 @@ static void print_code(struct cli *c, json_t *r)
 }
 
 /* For whoever is told. */
-static int make_code(struct cli *c, int64_t life_ms)
+static int create_download_code(struct cli *c, int64_t life_ms)
 {
 	struct file_offer offer;
 	json_t *r, *params;
@@ -272,7 +272,7 @@ static int make_code(struct cli *c, int64_t life_ms)
 }
 
 /* Uploads `path` and offers it to all receivers. */
-static int offer_path(struct sending *s, const char *path, int64_t life_ms)
+static int offer_path(struct transfer *s, const char *path, int64_t life_ms)
 {
 	struct file_offer offer;
 	json_t *params, *m;
@@ -285,7 +285,7 @@ static int offer_path(struct sending *s, const char *path, int64_t life_ms)
 	s->is_directory = offer.attributes.kind == FILE_DIRECTORY;
 	(void)file_offer_inbox_name(&offer, s->name);
 	(void)file_hash_text(&offer.root, s->root);
-	json_object_set_new(params, "to", receivers(s->c));
+	json_object_set_new(params, "to", list_receivers(s->c));
 	json_object_set_new(params, "life_s", json_integer((json_int_t)(life_ms / 1000)));
 	code = rpc_call(s->c, "file.send", params, FILE_UPLOAD_KEEP_MS, &s->result);
 	json_array_foreach(json_object_get(s->result, "messages"), i, m)
@@ -303,12 +303,12 @@ static int send_paths(struct cli *c, int64_t life_ms)
 	bool has_failed = false;
 
 	for (int i = 0; i < count_paths(c) && !code; i++) {
-		struct sending s = {.c = c, .is_one_of_several = count_paths(c) > 1};
+		struct transfer s = {.c = c, .is_one_of_several = count_paths(c) > 1};
 
 		code = offer_path(&s, c->argv[i], life_ms);
 		if (code)
 			break;
-		code = waits ? await(&s) : json_array_size(json_object_get(s.result, "failed")) ? CLI_FAILED : CLI_OK;
+		code = waits ? wait_for_recipients(&s) : json_array_size(json_object_get(s.result, "failed")) ? CLI_FAILED : CLI_OK;
 		has_failed |= code == CLI_FAILED;
 		code = code == CLI_FAILED ? CLI_OK : code;
 		json_array_extend(json_object_get(all, "messages"), json_object_get(s.result, "messages"));
@@ -346,11 +346,11 @@ int cmd_file_send(struct cli *c)
 		code = check_receivers(c);
 	if (code)
 		return code;
-	return by_code ? make_code(c, life_ms) : send_paths(c, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
+	return by_code ? create_download_code(c, life_ms) : send_paths(c, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
 }
 
 /* What people call its state. */
-static const char *state_of(const json_t *m, const json_t *file, struct buf *to)
+static const char *describe_state(const json_t *m, const json_t *file, struct buf *to)
 {
 	const char *state = out_text(file, "state");
 	const bool is_out = strcmp(out_text(m, "direction"), "out") == 0;
@@ -395,7 +395,7 @@ static void print_list(struct cli *c, json_t *r)
 		(void)snprintf(no, sizeof(no), "%lld", out_number(m, "number"));
 		out_table_row(t, (const char *const[]){no, out_age(out_text(m, "created_at"), age),
 					 strcmp(out_text(m, "direction"), "out") == 0 ? "to" : "from", out_first(c, m, "peer_id", who),
-					 state_of(m, file, &state), progress_format_bytes((uint64_t)out_number(file, "size"), size), buf_cstr(&name),
+					 describe_state(m, file, &state), progress_format_bytes((uint64_t)out_number(file, "size"), size), buf_cstr(&name),
 					 out_last(c, m, "peer_id", last)});
 	}
 	out_table_print(t);

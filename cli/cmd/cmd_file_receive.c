@@ -18,7 +18,7 @@
 #include "proto/base/mem.h"
 #include "proto/messages/file_code.h"
 
-#define STILL_MS   60000 /* nothing moves: the rest is left to the daemon */
+#define IDLE_TIMEOUT_MS   60000 /* nothing moves: the rest is left to the daemon */
 #define PATH_BYTES 8192
 #define COPY_BYTES (256 * 1024)
 
@@ -32,15 +32,15 @@ static int copy_times(int to, const struct stat *st)
 }
 
 /* Copies the content, the executable bit and the modification time. */
-static int copy(int from, const struct stat *st, int to)
+static int copy_file(int from, const struct stat *st, int to)
 {
-	uint8_t *some = xmalloc(COPY_BYTES);
+	uint8_t *chunk = xmalloc(COPY_BYTES);
 	ssize_t n;
 	int e = 0;
 
-	while (!e && (n = read(from, some, COPY_BYTES)) != 0)
-		e = n > 0 ? file_write_all(to, bytes_of(some, (size_t)n)) : errno == EINTR ? 0 : errno;
-	free(some);
+	while (!e && (n = read(from, chunk, COPY_BYTES)) != 0)
+		e = n > 0 ? file_write_all(to, bytes_of(chunk, (size_t)n)) : errno == EINTR ? 0 : errno;
+	free(chunk);
 	if (!e && fchmod(to, st->st_mode & S_IXUSR ? 0750 : 0640) != 0)
 		e = errno;
 	return e ? e : copy_times(to, st);
@@ -64,7 +64,7 @@ static int create_entry(void *arg, const struct tree_entry *entry)
 	to = openat(root, entry->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (to < 0)
 		return errno;
-	e = copy(entry->fd, &entry->st, to);
+	e = copy_file(entry->fd, &entry->st, to);
 	close(to);
 	return e;
 }
@@ -112,7 +112,7 @@ static int copy_tree(int from, const struct stat *st, int to)
 }
 
 /* Moves `part` to a free name in `dir`. 0 or an errno. */
-static int give_name(const char *part, bool is_directory, const char *dir, const char *name, char to[PATH_BYTES])
+static int rename_to_free_name(const char *part, bool is_directory, const char *dir, const char *name, char to[PATH_BYTES])
 {
 	char copy_name[FILE_STORED_MAX + 1];
 
@@ -134,7 +134,7 @@ static int create_part(char part[PATH_BYTES], bool is_directory)
 	return mkdtemp(part) ? open(part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
 }
 
-static int copy_whole(int from, const struct stat *st, const char *dir, const char *name, char to[PATH_BYTES])
+static int copy_atomically(int from, const struct stat *st, const char *dir, const char *name, char to[PATH_BYTES])
 {
 	const bool is_directory = S_ISDIR(st->st_mode);
 	char part[PATH_BYTES];
@@ -144,11 +144,11 @@ static int copy_whole(int from, const struct stat *st, const char *dir, const ch
 	out = create_part(part, is_directory);
 	if (out < 0)
 		return errno;
-	e = is_directory ? copy_tree(from, st, out) : copy(from, st, out);
+	e = is_directory ? copy_tree(from, st, out) : copy_file(from, st, out);
 	if (!e && (is_directory ? syncfs(out) : fsync(out)) != 0)
 		e = errno;
 	if (!e)
-		e = give_name(part, is_directory, dir, name, to);
+		e = rename_to_free_name(part, is_directory, dir, name, to);
 	if (e)
 		remove_tree(AT_FDCWD, part, out);
 	close(out);
@@ -173,7 +173,7 @@ static int move_owned(int parent, const char *source, uid_t owner, const char *d
 	if (S_ISDIR(st.st_mode) && file_name_fits_kind(offer.name, FILE_DIRECTORY))
 		offer.attributes.kind = FILE_DIRECTORY;
 	if (!e)
-		e = copy_whole(from, &st, dir, file_offer_inbox_name(&offer, inbox_name), to);
+		e = copy_atomically(from, &st, dir, file_offer_inbox_name(&offer, inbox_name), to);
 	if (!e) /* where that is not ours to do, it stays in the inbox, too */
 		remove_tree(parent, source, from);
 	close(from);
@@ -182,7 +182,7 @@ static int move_owned(int parent, const char *source, uid_t owner, const char *d
 
 /* `path` and `name` come from the daemon, which has fewer privileges than a caller that is root. So only the daemon's
  * own files are moved, and their directory is resolved only once. 0 or an errno. */
-static int carry(struct cli *c, const char *path, const char *dir, const char *name, char to[PATH_BYTES])
+static int move_from_inbox(struct cli *c, const char *path, const char *dir, const char *name, char to[PATH_BYTES])
 {
 	const char *slash = strrchr(path, '/');
 	char inbox[PATH_BYTES] = ".";
@@ -217,15 +217,15 @@ static int subscribe(struct cli *c)
 }
 
 /* The event that it is over, or NULL when nothing moved for long. */
-static int await(struct cli *c, const json_t *offer, json_t **ret)
+static int wait_for_transfer(struct cli *c, const json_t *offer, json_t **ret)
 {
-	int64_t patience = c->timeout_ms ? c->timeout_ms : STILL_MS, until = cli_clock_ms() + patience;
-	struct progress shown;
+	int64_t timeout_ms = c->timeout_ms ? c->timeout_ms : IDLE_TIMEOUT_MS, until = cli_clock_ms() + timeout_ms;
+	struct progress progress;
 	json_t *e;
 	int code;
 
 	*ret = NULL;
-	progress_begin(&shown, c);
+	progress_begin(&progress, c);
 	while ((code = rpc_next_event(c, until - cli_clock_ms(), &e)) == 0) {
 		bool is_ours = strcmp(out_text(e, "id"), out_text(offer, "id")) == 0;
 
@@ -234,19 +234,19 @@ static int await(struct cli *c, const json_t *offer, json_t **ret)
 			break;
 		}
 		if (is_ours && !c->timeout_ms)
-			until = cli_clock_ms() + patience;
-		if (is_ours && progress_is_due(&shown)) {
-			progress_add_row(&shown, out_text(offer, "name"), (uint64_t)out_number(e, "bytes"),
+			until = cli_clock_ms() + timeout_ms;
+		if (is_ours && progress_is_due(&progress)) {
+			progress_add_row(&progress, out_text(offer, "name"), (uint64_t)out_number(e, "bytes"),
 				(uint64_t)out_number(offer, "size"));
-			progress_draw(&shown);
+			progress_draw(&progress);
 		}
 		json_decref(e);
 	}
-	progress_clear(&shown);
+	progress_clear(&progress);
 	return code == CLI_TEMPFAIL ? 0 : code;
 }
 
-static void print_taken(struct cli *c, json_t *r)
+static void print_received(struct cli *c, json_t *r)
 {
 	struct buf text = BUF_INIT;
 	char who[OUT_WHO_SIZE];
@@ -263,12 +263,12 @@ static void print_taken(struct cli *c, json_t *r)
 }
 
 /* `take_offer` is on its way: to `dir`, or to the inbox. */
-static int follow(struct cli *c, json_t *take_offer, const char *dir)
+static int complete_transfer(struct cli *c, json_t *take_offer, const char *dir)
 {
 	char to[PATH_BYTES];
 	json_t *done = NULL;
 	const char *path, *why;
-	int code = json_is_true(json_object_get(take_offer, "reached")) ? await(c, take_offer, &done) : 0, e = 0;
+	int code = json_is_true(json_object_get(take_offer, "reached")) ? wait_for_transfer(c, take_offer, &done) : 0, e = 0;
 
 	if (code) {
 		json_decref(take_offer);
@@ -279,13 +279,13 @@ static int follow(struct cli *c, json_t *take_offer, const char *dir)
 	if (why)
 		code = out_fail(c, CLI_FAILED, NULL, "the transfer failed: %s", why);
 	else if (path && dir)
-		e = carry(c, path, dir, out_text(take_offer, "name"), to);
+		e = move_from_inbox(c, path, dir, out_text(take_offer, "name"), to);
 	if (e)
 		code = out_fail(c, CLI_CANTCREAT, NULL, "the file was saved as %s, but cannot be moved to %s: %s",
 			path, dir, strerror(e));
 	if (!code) {
 		json_object_set_new(take_offer, "path", path ? json_string(dir ? to : path) : json_null());
-		code = out_result(c, take_offer, CLI_OK, print_taken);
+		code = out_result(c, take_offer, CLI_OK, print_received);
 	} else {
 		json_decref(take_offer);
 	}
@@ -303,7 +303,7 @@ static int check_dir(struct cli *c, const char *dir)
 }
 
 /* `method` has it offered or accepted; `param` is what it calls the first word. */
-static int take(struct cli *c, const char *method, const char *param)
+static int receive_file(struct cli *c, const char *method, const char *param)
 {
 	const char *dir = c->argc > 1 ? c->argv[1] : NULL;
 	json_t *offer = NULL;
@@ -313,12 +313,12 @@ static int take(struct cli *c, const char *method, const char *param)
 		code = subscribe(c);
 	if (!code)
 		code = rpc_call(c, method, json_pack("{s:s}", param, c->argv[0]), 0, &offer);
-	return code ? code : follow(c, offer, dir);
+	return code ? code : complete_transfer(c, offer, dir);
 }
 
 int cmd_file_accept(struct cli *c)
 {
-	return take(c, "file.accept", "id");
+	return receive_file(c, "file.accept", "id");
 }
 
 int cmd_file_get(struct cli *c)
@@ -327,7 +327,7 @@ int cmd_file_get(struct cli *c)
 
 	if (file_code_parse(bytes_str(c->argv[0]), &unused)) /* what was typed is nobody else's business */
 		return out_fail(c, CLI_DATAERR, NULL, "invalid code: a character is missing or wrong");
-	return take(c, "file.get", "code");
+	return receive_file(c, "file.get", "code");
 }
 
 static void print_cancelled(struct cli *c, json_t *r)

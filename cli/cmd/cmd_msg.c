@@ -17,10 +17,10 @@
 
 int msg_body(const json_t *m, struct buf *out)
 {
-	const json_t *body = json_object_get(m, "body"), *coded = json_object_get(m, "body_base64");
+	const json_t *body = json_object_get(m, "body"), *encoded = json_object_get(m, "body_base64");
 
-	if (coded)
-		return text_unbase64(out, bytes_str(json_string_value(coded)));
+	if (encoded)
+		return text_unbase64(out, bytes_str(json_string_value(encoded)));
 	return buf_put(out, bytes_of(json_string_value(body), json_string_length(body)));
 }
 
@@ -152,7 +152,7 @@ void msg_print(struct cli *c, const json_t *m)
 	buf_deinit(&body);
 }
 
-static void print_one(struct cli *c, json_t *r)
+static void print_message(struct cli *c, json_t *r)
 {
 	msg_print(c, json_object_get(r, "message"));
 }
@@ -162,10 +162,10 @@ int cmd_msg_show(struct cli *c)
 	json_t *r;
 	int code = rpc_call(c, "msg.get", json_pack("{s:s}", "id", c->argv[0]), 0, &r);
 
-	return code ? code : out_result(c, r, CLI_OK, print_one);
+	return code ? code : out_result(c, r, CLI_OK, print_message);
 }
 
-static json_t *words(const struct cli *c, int from)
+static json_t *list_arguments(const struct cli *c, int from)
 {
 	json_t *list = json_array();
 
@@ -180,17 +180,17 @@ static void print_changed(struct cli *c, json_t *r)
 	puts(json_is_true(json_object_get(r, "changed")) ? "done" : "nothing to change");
 }
 
-static int change(struct cli *c, const char *method, int from)
+static int change_messages(struct cli *c, const char *method, int from)
 {
 	json_t *r;
-	int code = rpc_call(c, method, json_pack("{s:o}", "ids", words(c, from)), 0, &r);
+	int code = rpc_call(c, method, json_pack("{s:o}", "ids", list_arguments(c, from)), 0, &r);
 
 	return code ? code : out_result(c, r, CLI_OK, print_changed);
 }
 
 int cmd_msg_read(struct cli *c)
 {
-	return change(c, "msg.read", 0);
+	return change_messages(c, "msg.read", 0);
 }
 
 /* All of them, whole, a JSON document a line. */
@@ -236,7 +236,7 @@ int cmd_msg_dead(struct cli *c)
 		return out_fail(c, CLI_USAGE,
 			"list the undeliverable messages: p2posctl msg dead; show the usage: p2posctl msg dead --help",
 			"unknown action '%s'", verb);
-	return change(c, strcmp(verb, "retry") == 0 ? "msg.retry" : "msg.drop", 1);
+	return change_messages(c, strcmp(verb, "retry") == 0 ? "msg.retry" : "msg.drop", 1);
 }
 
 static void print_queue(struct cli *c, json_t *r)

@@ -15,15 +15,15 @@
 #include "cli/ui/screen.h"
 #include "proto/base/rfc3339.h"
 
-#define BEFORE_SHOWN 20    /* messages of earlier, at the start */
-#define NEWS_MAX     500   /* at once; more of them are for `msg list` */
+#define HISTORY_SHOWN 20    /* messages of earlier, at the start */
+#define NEW_MESSAGES_MAX     500   /* at once; more of them are for `msg list` */
 #define LATE_MS	     1000  /* a message that is not delivered by then is told */
-#define ALIVE_MS     60000 /* the daemon closes a connection that is silent for longer than some minutes */
+#define KEEPALIVE_MS     60000 /* the daemon closes a connection that is silent for longer than some minutes */
 #define NAME_MAX_SHOWN 16
 
 struct chat {
 	struct cli *c;
-	char with[72];  /* an id, or %ID of a group */
+	char target[72];  /* an id, or %ID of a group */
 	bool is_group;
 	int name_width;
 	char copy[48];  /* the last one of ours to a group, but for the end of its id: each member has its own */
@@ -32,19 +32,19 @@ struct chat {
 	long long waiting;  /* of ours, not delivered */
 	int64_t sent_at;
 	int day;            /* of the message above, of the year */
-	bool is_gone;       /* the daemon */
+	bool is_daemon_down;       /* the daemon */
 	struct buf out;     /* for the terminal */
 };
 
 /* ---- what is seen ---- */
 
-static void draw(struct chat *h)
+static void draw_prompt(struct chat *h)
 {
 	char label[64] = "> ";
 	int width, height;
 
 	screen_size(&width, &height);
-	if (h->is_gone)
+	if (h->is_daemon_down)
 		(void)snprintf(label, sizeof(label), "(p2posd is not responding) > ");
 	else if (h->waiting && cli_clock_ms() - h->sent_at >= LATE_MS)
 		(void)snprintf(label, sizeof(label), "(%lld not delivered yet) > ", h->waiting);
@@ -54,13 +54,13 @@ static void draw(struct chat *h)
 	buf_reset(&h->out);
 }
 
-static void note(struct chat *h, const char *what, const char *reason)
+static void put_note(struct chat *h, const char *what, const char *reason)
 {
 	(void)buf_printf(&h->out, "\r\033[K(%s: %s)\n", what, reason);
 }
 
 /* "09:12 web2  is it done?"; the day before, when it is another one than that of the message above. */
-static void show(struct chat *h, const json_t *m)
+static void put_message(struct chat *h, const json_t *m)
 {
 	struct buf body = BUF_INIT, text = BUF_INIT;
 	bool is_ours = strcmp(out_text(m, "direction"), "out") == 0, bold = out_has_color(h->c);
@@ -94,22 +94,22 @@ static void show(struct chat *h, const json_t *m)
 /* ---- the daemon ---- */
 
 /* Connects when need be. */
-static bool is_there(struct chat *h)
+static bool ensure_connected(struct chat *h)
 {
 	json_t *r;
 	char reason[32];
 
 	if (rpc_fd(h->c) >= 0)
 		return true;
-	h->is_gone = rpc_try(h->c, "events.subscribe",
+	h->is_daemon_down = rpc_try(h->c, "events.subscribe",
 			     json_pack("{s:[s,s,s]}", "types", "msg.received", "msg.delivered", "msg.dead"), 0, &r, reason) != 0;
-	if (!h->is_gone)
+	if (!h->is_daemon_down)
 		json_decref(r);
-	return !h->is_gone;
+	return !h->is_daemon_down;
 }
 
 /* Whether it was shown already, as it went to another one of the group. */
-static bool is_copy(struct chat *h, const json_t *m)
+static bool is_duplicate(struct chat *h, const json_t *m)
 {
 	char copy[sizeof(h->copy)];
 
@@ -123,14 +123,14 @@ static bool is_copy(struct chat *h, const json_t *m)
 }
 
 /* Shows what is new between them. An error is for the next try. */
-static void look(struct chat *h, int limit)
+static void show_new_messages(struct chat *h, int limit)
 {
 	json_t *r, *one, *read = json_array();
 	const json_t *list;
 	char reason[32];
 
-	if (!is_there(h) ||
-		rpc_try(h->c, "msg.list", json_pack("{s:s, s:i}", h->is_group ? "group" : "peer", h->with, "limit", limit), 0, &r, reason)) {
+	if (!ensure_connected(h) ||
+		rpc_try(h->c, "msg.list", json_pack("{s:s, s:i}", h->is_group ? "group" : "peer", h->target, "limit", limit), 0, &r, reason)) {
 		json_decref(read);
 		return;
 	}
@@ -143,9 +143,9 @@ static void look(struct chat *h, int limit)
 		if (json_is_string(json_object_get(m, "topic")) || json_is_string(json_object_get(m, "group")) != h->is_group)
 			continue; /* for programs, or said elsewhere */
 		h->waiting += strcmp(out_text(m, "state"), "pending") == 0;
-		if (number <= h->last || is_copy(h, m) || rpc_try(h->c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &one, reason))
+		if (number <= h->last || is_duplicate(h, m) || rpc_try(h->c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &one, reason))
 			continue;
-		show(h, json_object_get(one, "message"));
+		put_message(h, json_object_get(one, "message"));
 		if (strcmp(out_text(m, "direction"), "in") == 0 && strcmp(out_text(m, "state"), "delivered") == 0)
 			json_array_append(read, json_object_get(m, "id"));
 		h->last = number;
@@ -159,7 +159,7 @@ static void look(struct chat *h, int limit)
 
 static void send_line(struct chat *h)
 {
-	json_t *r, *params = json_pack("{s:[s]}", "to", h->with);
+	json_t *r, *params = json_pack("{s:[s]}", "to", h->target);
 	const json_t *failed;
 	char reason[32];
 
@@ -168,42 +168,42 @@ static void send_line(struct chat *h)
 		return;
 	}
 	/* It stays where it was typed until it is kept. */
-	if (!is_there(h)) {
+	if (!ensure_connected(h)) {
 		json_decref(params);
 		return;
 	}
 	if (rpc_try(h->c, "msg.send", params, 0, &r, reason)) {
-		note(h, "not sent", reason[0] ? reason : "no response");
+		put_note(h, "not sent", reason[0] ? reason : "no response");
 		return;
 	}
 	failed = json_array_get(json_object_get(r, "failed"), 0);
 	if (failed)
-		note(h, "not sent", out_text(failed, "reason"));
+		put_note(h, "not sent", out_text(failed, "reason"));
 	else
 		buf_reset(&h->line.text);
 	h->sent_at = cli_clock_ms();
 	json_decref(r);
-	look(h, NEWS_MAX);
+	show_new_messages(h, NEW_MESSAGES_MAX);
 }
 
-static void hear(struct chat *h)
+static void handle_events(struct chat *h)
 {
 	bool is_new = false;
 	json_t *e;
 	int code;
 
 	while ((code = rpc_poll_event(h->c, 1 /* 0 would not look at the socket */, &e)) == 0) {
-		bool is_with = h->is_group || strcmp(out_text(e, "peer_id"), h->with) == 0;
+		bool is_relevant = h->is_group || strcmp(out_text(e, "peer_id"), h->target) == 0;
 
-		if (is_with && strcmp(out_text(e, "type"), "msg.dead") == 0)
-			note(h, "a message could not be delivered", out_text(e, "reason"));
-		is_new |= is_with;
+		if (is_relevant && strcmp(out_text(e, "type"), "msg.dead") == 0)
+			put_note(h, "a message could not be delivered", out_text(e, "reason"));
+		is_new |= is_relevant;
 		json_decref(e);
 	}
 	if (code != CLI_TEMPFAIL)
 		rpc_close(h->c);
 	if (is_new || code != CLI_TEMPFAIL)
-		look(h, NEWS_MAX);
+		show_new_messages(h, NEW_MESSAGES_MAX);
 }
 
 /* ---- all of it ---- */
@@ -227,24 +227,24 @@ static bool on_keys(struct chat *h)
 	return n > 0;
 }
 
-static void talk(struct chat *h)
+static void run_chat(struct chat *h)
 {
 	for (;;) {
 		struct pollfd p[2] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = rpc_fd(h->c), .events = POLLIN}};
 
-		draw(h);
-		if (!rpc_has_more(h->c) && poll(p, 2, h->waiting || h->is_gone ? LATE_MS : ALIVE_MS) == 0)
-			look(h, NEWS_MAX);
+		draw_prompt(h);
+		if (!rpc_has_more(h->c) && poll(p, 2, h->waiting || h->is_daemon_down ? LATE_MS : KEEPALIVE_MS) == 0)
+			show_new_messages(h, NEW_MESSAGES_MAX);
 		if (p[0].revents && !on_keys(h))
 			return;
 		/* Also those that came while an answer was awaited. */
 		if (rpc_fd(h->c) >= 0)
-			hear(h);
+			handle_events(h);
 	}
 }
 
 /* Whom it is with: one node, or a group. */
-static int find(struct chat *h)
+static int resolve_target(struct chat *h)
 {
 	json_t *r, *peer;
 	const json_t *list;
@@ -268,7 +268,7 @@ static int find(struct chat *h)
 			"msg chat needs one node or a group, but '%s' matches %zu nodes",
 			h->c->argv[0], json_array_size(list));
 	} else {
-		(void)snprintf(h->with, sizeof(h->with), "%s%s", h->is_group ? "%" : "",
+		(void)snprintf(h->target, sizeof(h->target), "%s%s", h->is_group ? "%" : "",
 			h->is_group ? out_text(r, "group") : out_text(peer, "peer_id"));
 		printf("Chatting with %s. Press Ctrl-D to exit.\n",
 			h->is_group ? h->c->argv[0] : out_who(h->c, peer, "peer_id", who));
@@ -289,14 +289,14 @@ int cmd_msg_chat(struct cli *c)
 		return out_fail(c, CLI_NOINPUT, "in scripts, send single messages instead: p2posctl msg send --help",
 			"msg chat requires an interactive terminal");
 	h.day = localtime_r(&now, &today) ? today.tm_yday : 0;
-	code = find(&h);
+	code = resolve_target(&h);
 	if (code)
 		return code;
 	rpc_close(c); /* is opened again with the news */
 	if (screen_open_line())
 		return out_fail(c, CLI_IOERR, NULL, "cannot set up the terminal");
-	look(&h, BEFORE_SHOWN);
-	talk(&h);
+	show_new_messages(&h, HISTORY_SHOWN);
+	run_chat(&h);
 	screen_close();
 	putchar('\n');
 	buf_deinit(&h.line.text);

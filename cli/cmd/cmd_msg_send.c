@@ -19,19 +19,19 @@
 #define WAIT_MS_DEFAULT 60000
 #define PLAIN_MAX	(200 * 1024) /* a longer text goes in base64: escaped, it could be too long for a line of the socket */
 
-enum aim { AIM_KEPT, AIM_DELIVERED, AIM_READ, AIM_REPLY };
+enum goal { GOAL_QUEUED, GOAL_DELIVERED, GOAL_READ, GOAL_REPLY };
 
-struct sent {
+struct delivery {
 	struct cli *c;
-	enum aim aim;
+	enum goal goal;
 	json_t *result; /* of msg.send; each message gets a `state`, a `reason` and perhaps an `answer`, an `outcome`,
 			 * an `exit_code` and a count of `attempts` */
-	size_t open;    /* of whose the aim is not reached */
+	size_t outstanding;    /* of whose the aim is not reached */
 };
 
 int msg_put_body(struct cli *c, json_t *params, struct bytes body)
 {
-	struct buf coded = BUF_INIT;
+	struct buf encoded = BUF_INIT;
 
 	if (body.len > MESSAGE_BODY_MAX)
 		return out_fail(c, CLI_DATAERR, NULL, "the message is too large: %zu bytes, and the limit is %d",
@@ -40,9 +40,9 @@ int msg_put_body(struct cli *c, json_t *params, struct bytes body)
 		json_object_set_new(params, "body", json_stringn((const char *)body.at, body.len));
 		return 0;
 	}
-	(void)text_base64(&coded, body); /* no maximum, cannot fail */
-	json_object_set_new(params, "body_base64", json_stringn((const char *)coded.data, coded.len));
-	buf_deinit(&coded);
+	(void)text_base64(&encoded, body); /* no maximum, cannot fail */
+	json_object_set_new(params, "body_base64", json_stringn((const char *)encoded.data, encoded.len));
+	buf_deinit(&encoded);
 	return 0;
 }
 
@@ -72,23 +72,23 @@ static int read_body(struct cli *c, struct buf *out, int *ret_receivers)
 	return buf_put_str(out, last) ? out_fail(c, CLI_DATAERR, NULL, "the message is too long") : 0;
 }
 
-static int read_options(struct cli *c, json_t *params, enum aim *ret_aim)
+static int read_options(struct cli *c, json_t *params, enum goal *ret_goal)
 {
-	static const char *const aims[] = {[AIM_DELIVERED] = "delivered", [AIM_READ] = "read", [AIM_REPLY] = "reply"};
+	static const char *const goals[] = {[GOAL_DELIVERED] = "delivered", [GOAL_READ] = "read", [GOAL_REPLY] = "reply"};
 	const char *life = cli_value(c, "expires"), *wait = cli_value(c, "wait");
 	int64_t ms = 0;
 
-	*ret_aim = AIM_KEPT;
-	for (enum aim a = AIM_DELIVERED; wait && a <= AIM_REPLY; a++)
-		if (strcmp(wait, aims[a]) == 0)
-			*ret_aim = a;
-	if (wait && *ret_aim == AIM_KEPT)
+	*ret_goal = GOAL_QUEUED;
+	for (enum goal a = GOAL_DELIVERED; wait && a <= GOAL_REPLY; a++)
+		if (strcmp(wait, goals[a]) == 0)
+			*ret_goal = a;
+	if (wait && *ret_goal == GOAL_QUEUED)
 		return out_fail(c, CLI_USAGE, "use delivered, read or reply", "--wait: invalid value '%s'", wait);
-	if (cli_given(c, "batch") && wait && *ret_aim != AIM_REPLY)
+	if (cli_given(c, "batch") && wait && *ret_goal != GOAL_REPLY)
 		return out_fail(c, CLI_USAGE, NULL, "--batch waits for replies and cannot be combined with --wait %s",
 			wait);
 	if (cli_given(c, "batch"))
-		*ret_aim = AIM_REPLY;
+		*ret_goal = GOAL_REPLY;
 	if (cli_given(c, "file") && (cli_given(c, "type") || !cli_given(c, "topic")))
 		return out_fail(c, CLI_USAGE, NULL, "--file requires --topic and cannot be combined with --type");
 	if (cli_given(c, "name") && !cli_given(c, "file"))
@@ -104,7 +104,7 @@ static int read_options(struct cli *c, json_t *params, enum aim *ret_aim)
 	if (cli_given(c, "reply"))
 		json_object_set_new(params, "in_reply_to", json_string(cli_value(c, "reply")));
 	/* A receipt also asks a handler to report a success without output, and each failed attempt. */
-	if (*ret_aim >= AIM_READ || cli_given(c, "receipt"))
+	if (*ret_goal >= GOAL_READ || cli_given(c, "receipt"))
 		json_object_set_new(params, "receipt", json_true());
 	if (cli_given(c, "lazy"))
 		json_object_set_new(params, "lazy", json_true());
@@ -114,17 +114,17 @@ static int read_options(struct cli *c, json_t *params, enum aim *ret_aim)
 /* ---- signed by an admin, here: the key never reaches the daemon ---- */
 
 /* As options and body became the parameters of msg.send. */
-static struct message as_message(const json_t *params, struct buf *body)
+static struct message build_message(const json_t *params, struct buf *body)
 {
-	const json_t *text = json_object_get(params, "body"), *coded = json_object_get(params, "body_base64"),
+	const json_t *text = json_object_get(params, "body"), *encoded = json_object_get(params, "body_base64"),
 		     *life = json_object_get(params, "life_s"), *reply = json_object_get(params, "in_reply_to");
 	wall_t now = cli_now();
 	struct message m = {.created_ms = now.sec * 1000 + now.nsec / 1000000,
 		.wants_receipt = json_is_true(json_object_get(params, "receipt"))};
 
-	if (coded)
-		(void)text_unbase64(body, bytes_str(json_string_value(coded))); /* we made it */
-	m.body = coded ? buf_bytes(body) : bytes_of(json_string_value(text), json_string_length(text));
+	if (encoded)
+		(void)text_unbase64(body, bytes_str(json_string_value(encoded))); /* we made it */
+	m.body = encoded ? buf_bytes(body) : bytes_of(json_string_value(text), json_string_length(text));
 	if (json_object_get(params, "topic"))
 		m.topic = bytes_str(json_string_value(json_object_get(params, "topic")));
 	if (json_object_get(params, "type"))
@@ -212,7 +212,7 @@ static int send_signed(struct cli *c, const json_t *params, const struct admin *
 {
 	json_t *who, *list = json_array();
 	struct buf body = BUF_INIT;
-	struct message m = as_message(params, &body);
+	struct message m = build_message(params, &body);
 	int code = rpc_call(c, "msg.receivers", json_pack("{s:O}", "to", json_object_get(params, "to")), 0, &who);
 
 	if (!code) {
@@ -228,7 +228,7 @@ static int send_signed(struct cli *c, const json_t *params, const struct admin *
 
 /* ---- what becomes of it ---- */
 
-static json_t *message_of(struct sent *s, const char *id)
+static json_t *find_message(struct delivery *s, const char *id)
 {
 	json_t *m;
 	size_t i;
@@ -273,12 +273,12 @@ static void describe_result(const json_t *m, struct buf *out)
 }
 
 /* A line as each comes, while others are still waited for. */
-static void tell(struct sent *s, json_t *m)
+static void finish_recipient(struct delivery *s, json_t *m)
 {
 	struct buf text = BUF_INIT;
 	char who[OUT_WHO_SIZE];
 
-	s->open--;
+	s->outstanding--;
 	if (s->c->json || s->c->quiet || s->c->field)
 		return;
 	describe_result(m, &text);
@@ -292,7 +292,7 @@ static bool has_failed(const json_t *m)
 	return strcmp(out_text(m, "state"), "dead") == 0 || has_outcome(m, "failed");
 }
 
-static bool is_reached(const struct sent *s, const json_t *m)
+static bool is_finished(const struct delivery *s, const json_t *m)
 {
 	const char *state = out_text(m, "state");
 
@@ -301,8 +301,8 @@ static bool is_reached(const struct sent *s, const json_t *m)
 	/* Any other reply may be a progress report from a handler that fails later. */
 	if (cli_given(s->c, "batch"))
 		return has_outcome(m, "ok");
-	return s->aim == AIM_REPLY	 ? json_object_get(m, "answer") && !has_outcome(m, "retrying")
-	       : s->aim == AIM_READ ? strcmp(state, "read") == 0
+	return s->goal == GOAL_REPLY	 ? json_object_get(m, "answer") && !has_outcome(m, "retrying")
+	       : s->goal == GOAL_READ ? strcmp(state, "read") == 0
 				    : strcmp(state, "delivered") == 0 || strcmp(state, "read") == 0;
 }
 
@@ -314,7 +314,7 @@ static void forget_failed_attempt(json_t *m)
 		(void)json_object_del(m, keys[i]);
 }
 
-static void take_answer(struct sent *s, json_t *m, const char *id)
+static void handle_reply(struct delivery *s, json_t *m, const char *id)
 {
 	struct buf body = BUF_INIT;
 	char reason[32];
@@ -352,7 +352,7 @@ static json_t *output_to_json(struct bytes output)
 	return value ? value : json_string("(no text)");
 }
 
-static void take_report(struct sent *s, const json_t *e)
+static void handle_report(struct delivery *s, const json_t *e)
 {
 	char id[MESSAGE_ID_TEXT_SIZE];
 	struct buf body = BUF_INIT;
@@ -360,40 +360,40 @@ static void take_report(struct sent *s, const json_t *e)
 	json_t *m = NULL;
 
 	if (msg_fetch_body(s->c, out_text(e, "id"), &body) && outcome_parse(buf_bytes(&body), &o) == 0)
-		m = message_of(s, message_id_text(&o.id, id));
-	if (m && !is_reached(s, m) && strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) == 0 &&
-		(s->aim == AIM_REPLY || o.state == OUTCOME_FAILED)) {
+		m = find_message(s, message_id_text(&o.id, id));
+	if (m && !is_finished(s, m) && strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) == 0 &&
+		(s->goal == GOAL_REPLY || o.state == OUTCOME_FAILED)) {
 		json_object_update_new(m, json_pack("{s:s, s:I, s:I, s:o}", "outcome", outcome_state_name(o.state),
 			"exit_code", (json_int_t)o.exit_code, "attempts", (json_int_t)o.attempt,
 			"answer", output_to_json(o.output)));
-		if (is_reached(s, m))
-			tell(s, m);
+		if (is_finished(s, m))
+			finish_recipient(s, m);
 	}
 	buf_deinit(&body);
 }
 
-static void take_event(struct sent *s, const json_t *e)
+static void handle_event(struct delivery *s, const json_t *e)
 {
 	const char *type = out_text(e, "type");
-	bool is_answer = strcmp(type, "msg.received") == 0;
-	json_t *m = message_of(s, out_text(e, is_answer ? "in_reply_to" : "id"));
+	bool is_reply = strcmp(type, "msg.received") == 0;
+	json_t *m = find_message(s, out_text(e, is_reply ? "in_reply_to" : "id"));
 
-	if (is_answer && s->aim >= AIM_READ && strcmp(out_text(e, "topic"), OUTCOME_TOPIC) == 0)
-		take_report(s, e);
-	if (!m || is_reached(s, m) || strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) != 0)
+	if (is_reply && s->goal >= GOAL_READ && strcmp(out_text(e, "topic"), OUTCOME_TOPIC) == 0)
+		handle_report(s, e);
+	if (!m || is_finished(s, m) || strcmp(out_text(m, "peer_id"), out_text(e, "peer_id")) != 0)
 		return;
-	if (is_answer && s->aim == AIM_REPLY)
-		take_answer(s, m, out_text(e, "id"));
-	else if (!is_answer)
+	if (is_reply && s->goal == GOAL_REPLY)
+		handle_reply(s, m, out_text(e, "id"));
+	else if (!is_reply)
 		json_object_set_new(m, "state", json_string(strrchr(type, '.') + 1));
 	if (json_is_string(json_object_get(e, "reason")))
 		json_object_set(m, "reason", json_object_get(e, "reason"));
-	if (is_reached(s, m))
-		tell(s, m);
+	if (is_finished(s, m))
+		finish_recipient(s, m);
 }
 
 /* Those of whom nothing was heard: as the node knows them now. */
-static void tell_rest(struct sent *s)
+static void finish_remaining(struct delivery *s)
 {
 	json_t *m, *r;
 	char reason[32];
@@ -402,7 +402,7 @@ static void tell_rest(struct sent *s)
 	json_array_foreach(json_object_get(s->result, "messages"), i, m) {
 		bool is_full = false;
 
-		if (is_reached(s, m))
+		if (is_finished(s, m))
 			continue;
 		if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &r, reason) == 0) {
 			json_object_set(m, "state", json_object_get(json_object_get(r, "message"), "state"));
@@ -412,43 +412,43 @@ static void tell_rest(struct sent *s)
 		if (is_full)
 			json_object_set_new(m, "reason",
 				json_string("the recipient's queue is full; delivery will be retried"));
-		else if (!is_reached(s, m) && !has_outcome(m, "retrying"))
+		else if (!is_finished(s, m) && !has_outcome(m, "retrying"))
 			json_object_set_new(m, "reason", json_string(strcmp(out_text(m, "state"), "pending") == 0
 					? "not delivered yet; delivery will be retried"
 					: strcmp(out_text(m, "state"), "held") == 0
 					? "offline; another member stores the message until it returns"
 					: json_object_get(m, "answer") ? "no result yet"
-					: s->aim == AIM_REPLY ? "no reply yet" : "not read yet"));
-		tell(s, m);
+					: s->goal == GOAL_REPLY ? "no reply yet" : "not read yet"));
+		finish_recipient(s, m);
 	}
 }
 
-static int await(struct sent *s)
+static int wait_for_recipients(struct delivery *s)
 {
 	int64_t until = cli_clock_ms() + (s->c->timeout_ms ? s->c->timeout_ms : WAIT_MS_DEFAULT);
-	size_t i, good = 0;
+	size_t i, succeeded = 0;
 	json_t *e, *m;
 	int code = 0;
 
-	s->open = json_array_size(json_object_get(s->result, "messages"));
-	while (!code && s->open > 0 && cli_clock_ms() < until) {
+	s->outstanding = json_array_size(json_object_get(s->result, "messages"));
+	while (!code && s->outstanding > 0 && cli_clock_ms() < until) {
 		code = rpc_next_event(s->c, until - cli_clock_ms(), &e);
 		if (code)
 			break;
-		take_event(s, e);
+		handle_event(s, e);
 		json_decref(e);
 	}
 	if (code && code != CLI_TEMPFAIL)
 		return code;
-	tell_rest(s);
+	finish_remaining(s);
 	json_array_foreach(json_object_get(s->result, "messages"), i, m)
-		good += is_reached(s, m) && !has_failed(m);
-	return good == i && json_array_size(json_object_get(s->result, "failed")) == 0 ? CLI_OK : CLI_FAILED;
+		succeeded += is_finished(s, m) && !has_failed(m);
+	return succeeded == i && json_array_size(json_object_get(s->result, "failed")) == 0 ? CLI_OK : CLI_FAILED;
 }
 
 /* ---- the command ---- */
 
-static void print_kept(struct cli *c, json_t *r)
+static void print_queued(struct cli *c, json_t *r)
 {
 	const json_t *list = json_object_get(r, "messages"), *failed = json_object_get(r, "failed"), *m;
 	char who[OUT_WHO_SIZE];
@@ -475,20 +475,20 @@ static int subscribe(struct cli *c)
 }
 
 /* Sends the message to the recipients in `params`, and waits as --wait says. `admin` may be NULL. */
-static int send_and_wait(struct sent *s, json_t *params, const struct admin *admin)
+static int send_and_wait(struct delivery *s, json_t *params, const struct admin *admin)
 {
 	int code = admin ? send_signed(s->c, params, admin, &s->result)
 			 : rpc_call(s->c, "msg.send", json_incref(params), 0, &s->result);
 
 	if (code)
 		return code;
-	if (s->aim != AIM_KEPT)
-		return await(s);
+	if (s->goal != GOAL_QUEUED)
+		return wait_for_recipients(s);
 	return json_array_size(json_object_get(s->result, "failed")) ? CLI_FAILED : CLI_OK;
 }
 
 /* A batch starts when all nodes of the previous one have succeeded. */
-static int send_in_batches(struct sent *s, json_t *params, const struct admin *admin, size_t size)
+static int send_in_batches(struct delivery *s, json_t *params, const struct admin *admin, size_t size)
 {
 	json_t *who, *peers, *peer;
 	size_t next;
@@ -505,7 +505,7 @@ static int send_in_batches(struct sent *s, json_t *params, const struct admin *a
 	json_decref(who);
 	s->result = json_pack("{s:[], s:[], s:[]}", "messages", "failed", "skipped");
 	for (next = 0; next < json_array_size(peers) && !code;) {
-		struct sent batch = {.c = s->c, .aim = s->aim};
+		struct delivery batch = {.c = s->c, .goal = s->goal};
 		json_t *to = json_array();
 
 		while (json_array_size(to) < size && next < json_array_size(peers))
@@ -554,7 +554,7 @@ static int attach_file(struct cli *c, json_t *params, struct buf *body)
 	return 0;
 }
 
-static int build_params(struct sent *s, json_t *params)
+static int build_params(struct delivery *s, json_t *params)
 {
 	struct cli *c = s->c;
 	struct buf body = BUF_WITH_MAX(MESSAGE_BODY_MAX + 1);
@@ -575,10 +575,10 @@ static int build_params(struct sent *s, json_t *params)
 int cmd_msg_send(struct cli *c)
 {
 	json_t *params = json_object();
-	struct sent s = {.c = c};
+	struct delivery s = {.c = c};
 	struct admin key, *admin = NULL;
 	uint64_t batch = 0;
-	int code = read_options(c, params, &s.aim);
+	int code = read_options(c, params, &s.goal);
 
 	if (!code)
 		code = msg_read_count(c, "batch", CLI_ARGS_MAX, &batch);
@@ -588,12 +588,12 @@ int cmd_msg_send(struct cli *c)
 	}
 	if (!code)
 		code = build_params(&s, params);
-	if (!code && s.aim != AIM_KEPT)
+	if (!code && s.goal != GOAL_QUEUED)
 		code = subscribe(c);
 	if (!code)
 		code = batch ? send_in_batches(&s, params, admin, (size_t)batch) : send_and_wait(&s, params, admin);
 	if (admin)
 		admin_deinit(admin);
 	json_decref(params);
-	return s.result ? out_result(c, s.result, code, print_kept) : code;
+	return s.result ? out_result(c, s.result, code, print_queued) : code;
 }

@@ -17,7 +17,7 @@
 #include "proto/messages/outcome.h"
 
 #define WAIT_MS          45000 /* one question of many */
-#define ALIVE_MS         60000 /* the daemon closes a connection that is silent for longer than some minutes */
+#define KEEPALIVE_MS         60000 /* the daemon closes a connection that is silent for longer than some minutes */
 #define FILE_POLL_MS_MIN 50    /* between checks for a file that is still arriving; it doubles */
 #define FILE_POLL_MS_MAX 2000
 #define TIMEOUT_MS_MAX   MESSAGE_LIFE_MS_MAX
@@ -33,20 +33,20 @@ struct job {
 };
 
 /* Says that we are still there, while a command runs. */
-static void stay(void *arg)
+static void send_keepalive(void *arg)
 {
 	struct job *j = arg;
 	char reason[32];
 	json_t *r;
 
-	if (cli_clock_ms() < j->alive_at + ALIVE_MS)
+	if (cli_clock_ms() < j->alive_at + KEEPALIVE_MS)
 		return;
 	j->alive_at = cli_clock_ms();
 	if (rpc_try(j->c, "rpc.hello", NULL, 0, &r, reason) == 0)
 		json_decref(r);
 }
 
-static void tell_command(const json_t *m)
+static void export_message_env(const json_t *m)
 {
 	static const char *const names[][2] = {{"P2POS_MSG_ID", "id"}, {"P2POS_MSG_FROM", "peer_id"}, {"P2POS_MSG_FROM_NAME", "name"},
 		{"P2POS_MSG_TOPIC", "topic"}, {"P2POS_MSG_TYPE", "type"}, {"P2POS_MSG_CREATED_AT", "created_at"},
@@ -61,10 +61,10 @@ static void tell_command(const json_t *m)
 
 /* ---- the file that a command refers to ---- */
 
-static void stay_while_hashing(void *arg, uint64_t bytes)
+static void keepalive_while_hashing(void *arg, uint64_t bytes)
 {
 	(void)bytes;
-	stay(arg);
+	send_keepalive(arg);
 }
 
 static bool has_content(struct job *j, const json_t *file, bool needs_same_kind)
@@ -78,7 +78,7 @@ static bool has_content(struct job *j, const json_t *file, bool needs_same_kind)
 		return false;
 	is_same = file_source_init(&s, fd, false) == 0 && s.offer.size == (uint64_t)out_number(file, "size") &&
 		  needs_same_kind == (strcmp(file_kind_name(s.offer.attributes.kind), out_text(file, "kind")) == 0);
-	s.on_progress = stay_while_hashing;
+	s.on_progress = keepalive_while_hashing;
 	s.arg = j;
 	is_same = is_same && file_source_hash(&s) == 0 &&
 		  strcmp(file_hash_text(&s.offer.root, root), out_text(file, "root")) == 0;
@@ -144,7 +144,7 @@ static int run_attempt(struct job *j, struct handler_output *output)
 {
 	const json_t *file = json_object_get(j->start, "file");
 	const bool needs_file = strcmp(out_text(j->message, "type"), OUTCOME_FILE_TYPE) == 0;
-	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = stay,
+	struct handler_opts o = {.command = cli_value(j->c, "exec"), .umask = j->c->caller_umask, .on_tick = send_keepalive,
 		.arg = j, .timeout_ms = j->timeout_ms};
 	const char *problem = needs_file ? "the command does not name a valid file" : NULL;
 	struct buf body = BUF_INIT;
@@ -163,7 +163,7 @@ static int run_attempt(struct job *j, struct handler_output *output)
 	else if (msg_body(j->message, &body))
 		buf_reset(&body); /* the daemon made it: it is base64 */
 	o.input = buf_bytes(&body);
-	tell_command(j->message);
+	export_message_env(j->message);
 	(void)snprintf(attempt, sizeof(attempt), "%lld", out_number(j->start, "attempt"));
 	(void)setenv("P2POS_MSG_ATTEMPT", attempt, 1);
 	(void)setenv("P2POS_MSG_FILE", j->file_path, 1);
@@ -183,7 +183,7 @@ static int run_attempt(struct job *j, struct handler_output *output)
 /* The reply to a success is the standard output. A failure is reported with the end of both outputs. */
 static int finish_attempt(struct job *j, int status, bool will_retry, struct handler_output *output)
 {
-	struct buf failure = BUF_INIT, coded = BUF_INIT;
+	struct buf failure = BUF_INIT, encoded = BUF_INIT;
 	struct bytes text = buf_bytes(&output->out);
 	json_t *r = NULL;
 	int code;
@@ -200,13 +200,13 @@ static int finish_attempt(struct job *j, int status, bool will_retry, struct han
 	} else if (output->is_cut) {
 		out_note(j->c, "the command's output exceeds the message size limit; the reply was truncated");
 	}
-	(void)text_base64(&coded, text);
+	(void)text_base64(&encoded, text);
 	code = call_for_message(j, "msg.finish",
-		json_pack("{s:i, s:s, s:b}", "exit_code", status, "output_base64", buf_cstr(&coded),
+		json_pack("{s:i, s:s, s:b}", "exit_code", status, "output_base64", buf_cstr(&encoded),
 			"retry", will_retry), &r);
 	json_decref(r);
 	buf_deinit(&failure);
-	buf_deinit(&coded);
+	buf_deinit(&encoded);
 	return code;
 }
 
@@ -258,7 +258,7 @@ static void print_message(struct cli *c, json_t *m)
 }
 
 /* The oldest one, if any came. 0 or the exit code. */
-static int take(struct cli *c, json_t **ret)
+static int take_message(struct cli *c, json_t **ret)
 {
 	json_t *r, *params = json_pack("{s:s*, s:i, s:b}", "topic", cli_value(c, "topic"), "wait_ms", WAIT_MS, "hold", 1),
 		   *from = json_array();
@@ -278,7 +278,7 @@ static int take(struct cli *c, json_t **ret)
 	return 0;
 }
 
-static int confirm(struct cli *c, const json_t *m)
+static int mark_read(struct cli *c, const json_t *m)
 {
 	json_t *r;
 	int code = rpc_call(c, "msg.read", json_pack("{s:[s]}", "ids", out_text(m, "id")), 0, &r);
@@ -306,14 +306,14 @@ int cmd_msg_watch(struct cli *c)
 	while (!code && !is_over) {
 		json_t *m = NULL;
 
-		code = take(c, &m);
+		code = take_message(c, &m);
 		if (!m)
 			continue;
 		is_over = once;
 		if (executes)
 			code = run_handler(c, m, (unsigned)attempts, timeout_ms);
 		else if (out_line(c, m, print_message))
-			code = confirm(c, m);
+			code = mark_read(c, m);
 		else
 			is_over = true; /* the output has been closed */
 		json_decref(m);
