@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* file send, file list. The daemon gives us an open file of its own: what we may read it may not, and it has to be there
- * when we are long gone. */
+/* file send and file list. The source is copied into a file that the daemon provides, because the daemon may lack
+ * permission to read it, and the transfer outlives this process. */
 #include <stdio.h>
 #include <string.h>
 
@@ -14,22 +14,22 @@
 #include "proto/messages/file.h"
 #include "proto/messages/message.h"
 
-#define IDLE_TIMEOUT_MS  60000 /* nothing moves: the rest is left to the daemon */
-#define PATHS_MAX 100   /* of one command; a recipient refuses more pending files than this from one sender */
+#define IDLE_TIMEOUT_MS  60000 /* after this long without progress, the daemon continues alone */
+#define PATHS_MAX 100   /* per command; a recipient refuses more pending files than this from one sender */
 
 struct transfer {
 	struct cli *c;
 	bool is_one_of_several;
 	bool is_directory;
-	char name[FILE_NAME_MAX + 1]; /* in the inbox, if it is free */
+	char name[FILE_NAME_MAX + 1]; /* in the recipient's inbox, unless that name is taken */
 	uint64_t size;
 	char root[FILE_HASH_TEXT_SIZE];
 	json_t *result;  /* of file.send; each message gets a `state`, a `reason`, `bytes`, `file` and `stored_as` */
-	size_t outstanding;     /* of whom more is to be heard */
+	size_t outstanding;     /* recipients without a final state */
 	struct progress progress;
 };
 
-/* ---- how it arrives ---- */
+/* ---- waiting for the recipients ---- */
 
 static void describe_received(const struct transfer *s, const json_t *m, struct buf *out)
 {
@@ -130,7 +130,7 @@ static void handle_event(struct transfer *s, const json_t *e)
 		finish_recipient(s, m, "dead", out_text(e, "reason"));
 }
 
-/* Those that are not connected are told at once, and not waited for. */
+/* Offline recipients are reported at once and not waited for. */
 static void finish_offline_recipients(struct transfer *s)
 {
 	json_t *r, *p, *m;
@@ -236,7 +236,7 @@ static json_t *list_receivers(const struct cli *c)
 	return to;
 }
 
-/* Does anybody bear these names? To be asked before gigabytes are read. */
+/* Resolves the receivers before the upload, which may read gigabytes. */
 static int check_receivers(struct cli *c)
 {
 	json_t *r;
@@ -256,7 +256,7 @@ static void print_code(struct cli *c, json_t *r)
 		out_time(c, out_text(r, "expires_at"), time));
 }
 
-/* For whoever is told. */
+/* Uploads the file and prints a code with which any member can download it. */
 static int create_download_code(struct cli *c, int64_t life_ms)
 {
 	struct file_offer offer;
@@ -349,7 +349,7 @@ int cmd_file_send(struct cli *c)
 	return by_code ? create_download_code(c, life_ms) : send_paths(c, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
 }
 
-/* What people call its state. */
+/* Describes the state of a transfer for the table. */
 static const char *describe_state(const json_t *m, const json_t *file, struct buf *to)
 {
 	const char *state = out_text(file, "state");

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* file accept, file get, file cancel. A file lands in the node's inbox; where the daemon may not write, we carry it. */
+/* file accept, file get and file cancel. A file arrives in the node's inbox. If the user names a directory, this
+ * process moves the file there, because the daemon may lack permission to write to it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -18,11 +19,11 @@
 #include "proto/base/mem.h"
 #include "proto/messages/file_code.h"
 
-#define IDLE_TIMEOUT_MS   60000 /* nothing moves: the rest is left to the daemon */
+#define IDLE_TIMEOUT_MS   60000 /* after this long without progress, the daemon continues alone */
 #define PATH_BYTES 8192
 #define COPY_BYTES (256 * 1024)
 
-/* ---- into a directory of the caller's ---- */
+/* ---- moving a file out of the inbox ---- */
 
 static int copy_times(int to, const struct stat *st)
 {
@@ -47,7 +48,7 @@ static int copy_file(int from, const struct stat *st, int to)
 }
 
 struct tree_copy {
-	int root;    /* of the new tree, which only we can write to */
+	int root;    /* of the new tree, which only this user can write to */
 	uid_t owner; /* of every entry of the source */
 };
 
@@ -111,7 +112,7 @@ static int copy_tree(int from, const struct stat *st, int to)
 	return e ? e : copy_times(to, st);
 }
 
-/* Moves `part` to a free name in `dir`. 0 or an errno. */
+/* Moves `part` to a free name in `dir`. Returns 0 or an errno. */
 static int rename_to_free_name(const char *part, bool is_directory, const char *dir, const char *name, char to[PATH_BYTES])
 {
 	char copy_name[FILE_STORED_MAX + 1];
@@ -155,7 +156,7 @@ static int copy_atomically(int from, const struct stat *st, const char *dir, con
 	return e;
 }
 
-/* Moves `source` in `parent`, whole or not at all, if all of it belongs to `owner`. 0 or an errno. */
+/* Moves `source` in `parent` atomically, provided that all of it belongs to `owner`. Returns 0 or an errno. */
 static int move_owned(int parent, const char *source, uid_t owner, const char *dir, const char *name,
 	char to[PATH_BYTES])
 {
@@ -174,14 +175,14 @@ static int move_owned(int parent, const char *source, uid_t owner, const char *d
 		offer.attributes.kind = FILE_DIRECTORY;
 	if (!e)
 		e = copy_atomically(from, &st, dir, file_offer_inbox_name(&offer, inbox_name), to);
-	if (!e) /* where that is not ours to do, it stays in the inbox, too */
+	if (!e) /* without permission to remove it, a copy stays in the inbox */
 		remove_tree(parent, source, from);
 	close(from);
 	return e;
 }
 
 /* `path` and `name` come from the daemon, which has fewer privileges than a caller that is root. So only the daemon's
- * own files are moved, and their directory is resolved only once. 0 or an errno. */
+ * own files are moved, and their directory is resolved only once. Returns 0 or an errno. */
 static int move_from_inbox(struct cli *c, const char *path, const char *dir, const char *name, char to[PATH_BYTES])
 {
 	const char *slash = strrchr(path, '/');
@@ -204,7 +205,7 @@ static int move_from_inbox(struct cli *c, const char *path, const char *dir, con
 	return e;
 }
 
-/* ---- until it is here ---- */
+/* ---- waiting for the transfer ---- */
 
 static int subscribe(struct cli *c)
 {
@@ -216,7 +217,7 @@ static int subscribe(struct cli *c)
 	return code;
 }
 
-/* The event that it is over, or NULL when nothing moved for long. */
+/* Sets `ret` to the file.done event, or to NULL after a timeout. Returns 0 or the exit code. */
 static int wait_for_transfer(struct cli *c, const json_t *offer, json_t **ret)
 {
 	int64_t timeout_ms = c->timeout_ms ? c->timeout_ms : IDLE_TIMEOUT_MS, until = cli_clock_ms() + timeout_ms;
@@ -262,7 +263,7 @@ static void print_received(struct cli *c, json_t *r)
 	buf_deinit(&text);
 }
 
-/* `take_offer` is on its way: to `dir`, or to the inbox. */
+/* Waits for an accepted offer and moves the file to `dir`. If `dir` is NULL, the file stays in the inbox. */
 static int complete_transfer(struct cli *c, json_t *take_offer, const char *dir)
 {
 	char to[PATH_BYTES];
@@ -302,7 +303,7 @@ static int check_dir(struct cli *c, const char *dir)
 	return 0;
 }
 
-/* `method` has it offered or accepted; `param` is what it calls the first word. */
+/* Starts the transfer with `method`, which receives the first argument as the parameter `param`. */
 static int receive_file(struct cli *c, const char *method, const char *param)
 {
 	const char *dir = c->argc > 1 ? c->argv[1] : NULL;
@@ -325,7 +326,7 @@ int cmd_file_get(struct cli *c)
 {
 	struct file_code unused;
 
-	if (file_code_parse(bytes_str(c->argv[0]), &unused)) /* what was typed is nobody else's business */
+	if (file_code_parse(bytes_str(c->argv[0]), &unused)) /* the code is a secret, so it is not echoed */
 		return out_fail(c, CLI_DATAERR, NULL, "invalid code: a character is missing or wrong");
 	return receive_file(c, "file.get", "code");
 }

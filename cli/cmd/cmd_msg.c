@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg list, show, read, queue, dead: what came, what went, what still waits. */
+/* msg list, show, read, queue and dead: inspect received, sent and queued messages. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,8 +12,8 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
-#define EXPORT_ROWS    100 /* at once */
-#define LINE_BYTES_MAX 60 /* of a message in a table; the rest is for `msg show` */
+#define EXPORT_ROWS    100 /* per request */
+#define LINE_BYTES_MAX 60 /* of a message in a table; `msg show` prints all of it */
 
 int msg_body(const json_t *m, struct buf *out)
 {
@@ -37,7 +37,7 @@ bool msg_fetch_body(struct cli *c, const char *id, struct buf *out)
 	return err == 0;
 }
 
-/* The first line of it, as far as it fits. */
+/* Returns the first line of a message, escaped and truncated for a table. */
 static const char *first_line(const json_t *m, struct buf *to)
 {
 	const json_t *text = json_object_get(m, "preview");
@@ -145,7 +145,7 @@ void msg_print(struct cli *c, const json_t *m)
 	if (json_is_string(json_object_get(m, "in_reply_to")))
 		printf("Reply to  %s\n", out_text(m, "in_reply_to"));
 	if (msg_body(m, &body))
-		buf_reset(&body); /* the daemon made it: it is base64 */
+		buf_reset(&body); /* not expected: the daemon sends valid base64 */
 	escape_text(&text, buf_bytes(&body), true);
 	printf("\n%s%s", buf_cstr(&text), text.len && text.data[text.len - 1] == '\n' ? "" : "\n");
 	buf_deinit(&text);
@@ -193,7 +193,7 @@ int cmd_msg_read(struct cli *c)
 	return change_messages(c, "msg.read", 0);
 }
 
-/* All of them, whole, a JSON document a line. */
+/* Prints every dead letter in full, as one JSON document per line. */
 static int export_dead(struct cli *c)
 {
 	json_t *r, *one, *m, *next = json_integer(0);

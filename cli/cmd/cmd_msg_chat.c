@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg chat: people at their terminals, two or a group. What is shown is what the nodes have on their disks. */
+/* msg chat: an interactive chat with one node or a group. It displays the messages that the daemon has stored. */
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,28 +15,28 @@
 #include "cli/ui/screen.h"
 #include "proto/base/rfc3339.h"
 
-#define HISTORY_SHOWN 20    /* messages of earlier, at the start */
-#define NEW_MESSAGES_MAX     500   /* at once; more of them are for `msg list` */
-#define LATE_MS	     1000  /* a message that is not delivered by then is told */
-#define KEEPALIVE_MS     60000 /* the daemon closes a connection that is silent for longer than some minutes */
+#define HISTORY_SHOWN 20    /* earlier messages shown at the start */
+#define NEW_MESSAGES_MAX     500   /* per refresh; `msg list` shows the rest */
+#define LATE_MS	     1000  /* the prompt reports a message that is undelivered for this long */
+#define KEEPALIVE_MS     60000 /* the daemon closes a connection that is idle for some minutes */
 #define NAME_MAX_SHOWN 16
 
 struct chat {
 	struct cli *c;
-	char target[72];  /* an id, or %ID of a group */
+	char target[72];  /* a peer id, or %ID of a group */
 	bool is_group;
 	int name_width;
-	char copy[48];  /* the last one of ours to a group, but for the end of its id: each member has its own */
+	char copy[48];  /* id prefix of the last sent group message, shared by its copies */
 	struct line_editor line;
-	long long last;     /* number of the newest one that was looked at */
-	long long waiting;  /* of ours, not delivered */
+	long long last;     /* number of the newest message shown */
+	long long waiting;  /* sent messages that are not delivered yet */
 	int64_t sent_at;
-	int day;            /* of the message above, of the year */
-	bool is_daemon_down;       /* the daemon */
-	struct buf out;     /* for the terminal */
+	int day;            /* day of the year of the previous message */
+	bool is_daemon_down;
+	struct buf out;     /* pending terminal output */
 };
 
-/* ---- what is seen ---- */
+/* ---- display ---- */
 
 static void draw_prompt(struct chat *h)
 {
@@ -48,9 +48,9 @@ static void draw_prompt(struct chat *h)
 		(void)snprintf(label, sizeof(label), "(p2posd is not responding) > ");
 	else if (h->waiting && cli_clock_ms() - h->sent_at >= LATE_MS)
 		(void)snprintf(label, sizeof(label), "(%lld not delivered yet) > ", h->waiting);
-	(void)buf_put_str(&h->out, "\r\033[K"); /* no maximum, cannot fail */
+	(void)buf_put_str(&h->out, "\r\033[K"); /* the buffer is unlimited, so this cannot fail */
 	line_editor_draw(&h->line, label, width, &h->out);
-	(void)screen_write(buf_bytes(&h->out)); /* who has gone away is noticed where keys are read */
+	(void)screen_write(buf_bytes(&h->out)); /* a hangup is detected when reading keys */
 	buf_reset(&h->out);
 }
 
@@ -59,7 +59,7 @@ static void put_note(struct chat *h, const char *what, const char *reason)
 	(void)buf_printf(&h->out, "\r\033[K(%s: %s)\n", what, reason);
 }
 
-/* "09:12 web2  is it done?"; the day before, when it is another one than that of the message above. */
+/* Appends a line such as "09:12 web2  is it done?". The date precedes it if it differs from the previous message's. */
 static void put_message(struct chat *h, const json_t *m)
 {
 	struct buf body = BUF_INIT, text = BUF_INIT;
@@ -71,7 +71,7 @@ static void put_message(struct chat *h, const json_t *m)
 	time_t seconds;
 
 	screen_size(&width, &height);
-	(void)rfc3339_parse(bytes_str(out_text(m, "created_at")), &at); /* the daemon made it */
+	(void)rfc3339_parse(bytes_str(out_text(m, "created_at")), &at); /* the daemon sends valid times */
 	seconds = (time_t)at.sec;
 	(void)localtime_r(&seconds, &when);
 	(void)buf_put_str(&h->out, "\r\033[K");
@@ -81,7 +81,7 @@ static void put_message(struct chat *h, const json_t *m)
 	(void)buf_printf(&h->out, "%02d:%02d %s%-*.*s%s  ", when.tm_hour, when.tm_min, bold ? "\033[1m" : "", h->name_width,
 		h->name_width, name, bold ? "\033[0m" : "");
 	if (msg_body(m, &body))
-		buf_reset(&body); /* the daemon made it: it is base64 */
+		buf_reset(&body); /* not expected: the daemon sends valid base64 */
 	while (body.len && body.data[body.len - 1] == '\n')
 		buf_truncate(&body, body.len - 1);
 	escape_text(&text, buf_bytes(&body), true);
@@ -93,7 +93,7 @@ static void put_message(struct chat *h, const json_t *m)
 
 /* ---- the daemon ---- */
 
-/* Connects when need be. */
+/* Connects and subscribes if necessary. Returns false if the daemon is unreachable. */
 static bool ensure_connected(struct chat *h)
 {
 	json_t *r;
@@ -108,7 +108,7 @@ static bool ensure_connected(struct chat *h)
 	return !h->is_daemon_down;
 }
 
-/* Whether it was shown already, as it went to another one of the group. */
+/* A group message is stored once per recipient. Returns true if another copy of it was already shown. */
 static bool is_duplicate(struct chat *h, const json_t *m)
 {
 	char copy[sizeof(h->copy)];
@@ -122,7 +122,7 @@ static bool is_duplicate(struct chat *h, const json_t *m)
 	return false;
 }
 
-/* Shows what is new between them. An error is for the next try. */
+/* Shows the new messages of this chat and marks them as read. After an error, the next refresh tries again. */
 static void show_new_messages(struct chat *h, int limit)
 {
 	json_t *r, *one, *read = json_array();
@@ -141,7 +141,7 @@ static void show_new_messages(struct chat *h, int limit)
 		long long number = out_number(m, "number");
 
 		if (json_is_string(json_object_get(m, "topic")) || json_is_string(json_object_get(m, "group")) != h->is_group)
-			continue; /* for programs, or said elsewhere */
+			continue; /* meant for a program, or part of another chat */
 		h->waiting += strcmp(out_text(m, "state"), "pending") == 0;
 		if (number <= h->last || is_duplicate(h, m) || rpc_try(h->c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &one, reason))
 			continue;
@@ -164,10 +164,10 @@ static void send_line(struct chat *h)
 	char reason[32];
 
 	if (msg_put_body(h->c, params, buf_bytes(&h->line.text))) {
-		json_decref(params); /* a line is never too long */
+		json_decref(params); /* not expected: a line is below the size limit */
 		return;
 	}
-	/* It stays where it was typed until it is kept. */
+	/* The text stays in the input line until the daemon has stored it. */
 	if (!ensure_connected(h)) {
 		json_decref(params);
 		return;
@@ -192,7 +192,7 @@ static void handle_events(struct chat *h)
 	json_t *e;
 	int code;
 
-	while ((code = rpc_poll_event(h->c, 1 /* 0 would not look at the socket */, &e)) == 0) {
+	while ((code = rpc_poll_event(h->c, 1 /* 0 would not read the socket */, &e)) == 0) {
 		bool is_relevant = h->is_group || strcmp(out_text(e, "peer_id"), h->target) == 0;
 
 		if (is_relevant && strcmp(out_text(e, "type"), "msg.dead") == 0)
@@ -206,9 +206,9 @@ static void handle_events(struct chat *h)
 		show_new_messages(h, NEW_MESSAGES_MAX);
 }
 
-/* ---- all of it ---- */
+/* ---- main loop ---- */
 
-/* False when nobody types any more. */
+/* Returns false at the end of input. */
 static bool on_keys(struct chat *h)
 {
 	uint8_t keys[4096];
@@ -237,13 +237,13 @@ static void run_chat(struct chat *h)
 			show_new_messages(h, NEW_MESSAGES_MAX);
 		if (p[0].revents && !on_keys(h))
 			return;
-		/* Also those that came while an answer was awaited. */
+		/* Events may also have been buffered during a call. */
 		if (rpc_fd(h->c) >= 0)
 			handle_events(h);
 	}
 }
 
-/* Whom it is with: one node, or a group. */
+/* Resolves the argument to one node or a group. */
 static int resolve_target(struct chat *h)
 {
 	json_t *r, *peer;
@@ -292,7 +292,7 @@ int cmd_msg_chat(struct cli *c)
 	code = resolve_target(&h);
 	if (code)
 		return code;
-	rpc_close(c); /* is opened again with the news */
+	rpc_close(c); /* ensure_connected() reconnects with a subscription */
 	if (screen_open_line())
 		return out_fail(c, CLI_IOERR, NULL, "cannot set up the terminal");
 	show_new_messages(&h, HISTORY_SHOWN);

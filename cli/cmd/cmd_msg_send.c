@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg send: a message to one or many, and what becomes of it. */
+/* msg send: sends a message to one or more recipients, and optionally waits for delivery or replies. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -17,7 +17,8 @@
 #include "proto/messages/scan.h"
 
 #define WAIT_MS_DEFAULT 60000
-#define PLAIN_MAX	(200 * 1024) /* a longer text goes in base64: escaped, it could be too long for a line of the socket */
+/* a longer text is sent in base64, because JSON escapes could exceed the line limit of the socket */
+#define PLAIN_MAX	(200 * 1024)
 
 enum goal { GOAL_QUEUED, GOAL_DELIVERED, GOAL_READ, GOAL_REPLY };
 
@@ -26,7 +27,7 @@ struct delivery {
 	enum goal goal;
 	json_t *result; /* of msg.send; each message gets a `state`, a `reason` and perhaps an `answer`, an `outcome`,
 			 * an `exit_code` and a count of `attempts` */
-	size_t outstanding;    /* of whose the aim is not reached */
+	size_t outstanding;    /* messages that are still waited for */
 };
 
 int msg_put_body(struct cli *c, json_t *params, struct bytes body)
@@ -40,7 +41,7 @@ int msg_put_body(struct cli *c, json_t *params, struct bytes body)
 		json_object_set_new(params, "body", json_stringn((const char *)body.at, body.len));
 		return 0;
 	}
-	(void)text_base64(&encoded, body); /* no maximum, cannot fail */
+	(void)text_base64(&encoded, body); /* the buffer is unlimited, so this cannot fail */
 	json_object_set_new(params, "body_base64", json_stringn((const char *)encoded.data, encoded.len));
 	buf_deinit(&encoded);
 	return 0;
@@ -57,7 +58,7 @@ int msg_read_count(struct cli *c, const char *option, uint64_t max, uint64_t *re
 	return 0;
 }
 
-/* The text is the last word; "-" or nothing is standard input, "@FILE" a file. */
+/* The text is the last argument. "-" or no text means standard input, and "@FILE" means a file. */
 static int read_body(struct cli *c, struct buf *out, int *ret_receivers)
 {
 	const char *last = c->argv[c->argc - 1];
@@ -111,9 +112,9 @@ static int read_options(struct cli *c, json_t *params, enum goal *ret_goal)
 	return 0;
 }
 
-/* ---- signed by an admin, here: the key never reaches the daemon ---- */
+/* ---- admin signatures, made here so that the key never reaches the daemon ---- */
 
-/* As options and body became the parameters of msg.send. */
+/* Builds the message that the parameters of msg.send describe. */
 static struct message build_message(const json_t *params, struct buf *body)
 {
 	const json_t *text = json_object_get(params, "body"), *encoded = json_object_get(params, "body_base64"),
@@ -123,7 +124,8 @@ static struct message build_message(const json_t *params, struct buf *body)
 		.wants_receipt = json_is_true(json_object_get(params, "receipt"))};
 
 	if (encoded)
-		(void)text_unbase64(body, bytes_str(json_string_value(encoded))); /* we made it */
+		/* encoded by msg_put_body(), so it is valid */
+		(void)text_unbase64(body, bytes_str(json_string_value(encoded)));
 	m.body = encoded ? buf_bytes(body) : bytes_of(json_string_value(text), json_string_length(text));
 	if (json_object_get(params, "topic"))
 		m.topic = bytes_str(json_string_value(json_object_get(params, "topic")));
@@ -169,7 +171,7 @@ static struct bytes pin_file(const json_t *files, const char *peer, struct bytes
 	return BYTES_NONE;
 }
 
-/* One to each of `peers`, signed, in base64. */
+/* Appends one signed message per recipient to `list`, in base64. */
 static int sign_all(struct cli *c, const json_t *who, struct message *m, const struct admin *a, json_t *list)
 {
 	json_t *files = list_files_for(c, m);
@@ -194,7 +196,7 @@ static int sign_all(struct cli *c, const json_t *who, struct message *m, const s
 			err = message_sign(&raw, &a->key, &a->proof);
 		if (err)
 			break;
-		(void)text_base64(&text, buf_bytes(&raw)); /* no maximum, cannot fail */
+		(void)text_base64(&text, buf_bytes(&raw)); /* the buffer is unlimited, so this cannot fail */
 		json_array_append_new(list, json_string(buf_cstr(&text)));
 	}
 	if (files)
@@ -226,7 +228,7 @@ static int send_signed(struct cli *c, const json_t *params, const struct admin *
 	return code;
 }
 
-/* ---- what becomes of it ---- */
+/* ---- waiting for the result ---- */
 
 static json_t *find_message(struct delivery *s, const char *id)
 {
@@ -272,7 +274,7 @@ static void describe_result(const json_t *m, struct buf *out)
 		(void)buf_printf(out, ": %s", out_text(m, "reason"));
 }
 
-/* A line as each comes, while others are still waited for. */
+/* Prints one recipient's result at once, while others may still be outstanding. */
 static void finish_recipient(struct delivery *s, json_t *m)
 {
 	struct buf text = BUF_INIT;
@@ -330,7 +332,7 @@ static void handle_reply(struct delivery *s, json_t *m, const char *id)
 	else
 		json_object_set_new(m, "answer", json_string("(no text)"));
 	json_object_set_new(m, "answer_id", json_string(id));
-	/* It has its reader. */
+	/* The reply is part of this command's result, so it counts as read. */
 	if (rpc_try(s->c, "msg.read", json_pack("{s:[s]}", "ids", id), 0, &read, reason) == 0)
 		json_decref(read);
 	json_decref(r);
@@ -392,7 +394,7 @@ static void handle_event(struct delivery *s, const json_t *e)
 		finish_recipient(s, m);
 }
 
-/* Those of whom nothing was heard: as the node knows them now. */
+/* After the timeout, reports the current state of each message that is still outstanding. */
 static void finish_remaining(struct delivery *s)
 {
 	json_t *m, *r;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg watch: messages as they come, for eyes or for a command. */
+/* msg watch: prints messages as they arrive, or runs a command for each. */
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -16,8 +16,8 @@
 #include "proto/base/text.h"
 #include "proto/messages/outcome.h"
 
-#define WAIT_MS          45000 /* one question of many */
-#define KEEPALIVE_MS         60000 /* the daemon closes a connection that is silent for longer than some minutes */
+#define WAIT_MS          45000 /* duration of one long poll */
+#define KEEPALIVE_MS         60000 /* the daemon closes a connection that is idle for some minutes */
 #define FILE_POLL_MS_MIN 50    /* between checks for a file that is still arriving; it doubles */
 #define FILE_POLL_MS_MAX 2000
 #define TIMEOUT_MS_MAX   MESSAGE_LIFE_MS_MAX
@@ -32,7 +32,7 @@ struct job {
 	char file_path[PATH_MAX + FILE_STORED_MAX + 2]; /* empty if it has no verified file */
 };
 
-/* Says that we are still there, while a command runs. */
+/* Keeps the connection to the daemon open while a command runs. */
 static void send_keepalive(void *arg)
 {
 	struct job *j = arg;
@@ -124,7 +124,7 @@ static int call_for_message(struct job *j, const char *method, json_t *take_para
 	return out_fail(j->c, code, NULL, "%s failed for message %s: %s", method, out_text(j->message, "id"), reason);
 }
 
-/* Waits while the command's file is still arriving. 0 or the exit code. */
+/* Waits while the command's file is still arriving. Returns 0 or the exit code. */
 static int start_attempt(struct job *j)
 {
 	for (int ms = FILE_POLL_MS_MIN;; ms = ms * 2 < FILE_POLL_MS_MAX ? ms * 2 : FILE_POLL_MS_MAX) {
@@ -161,7 +161,7 @@ static int run_attempt(struct job *j, struct handler_output *output)
 	if (needs_file)
 		(void)buf_put_str(&body, strrchr(j->file_path, '/') + 1);
 	else if (msg_body(j->message, &body))
-		buf_reset(&body); /* the daemon made it: it is base64 */
+		buf_reset(&body); /* not expected: the daemon sends valid base64 */
 	o.input = buf_bytes(&body);
 	export_message_env(j->message);
 	(void)snprintf(attempt, sizeof(attempt), "%lld", out_number(j->start, "attempt"));
@@ -210,7 +210,7 @@ static int finish_attempt(struct job *j, int status, bool will_retry, struct han
 	return code;
 }
 
-/* Makes one attempt, and waits for the backoff if another one follows. 0 or our own exit code. */
+/* Makes one attempt, and waits for the backoff if another one follows. Returns 0 or our own exit code. */
 static int attempt_message(struct job *j, unsigned attempts_max, int *ret_status, bool *ret_will_retry)
 {
 	struct handler_output output = {.out = BUF_WITH_MAX(MESSAGE_BODY_MAX)};
@@ -257,7 +257,7 @@ static void print_message(struct cli *c, json_t *m)
 	putchar('\n');
 }
 
-/* The oldest one, if any came. 0 or the exit code. */
+/* Waits up to WAIT_MS for the oldest unread message. `ret` is NULL if none arrived. Returns 0 or the exit code. */
 static int take_message(struct cli *c, json_t **ret)
 {
 	json_t *r, *params = json_pack("{s:s*, s:i, s:b}", "topic", cli_value(c, "topic"), "wait_ms", WAIT_MS, "hold", 1),
