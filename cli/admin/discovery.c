@@ -14,8 +14,8 @@
 #include "proto/libp2p/mdns.h"
 #include "proto/multi/netif.h"
 
-#define SOCKETS_MAX 32   /* one per interface and address family; the rest are skipped */
-#define QUERY_INTERVAL_MS    1000 /* packets can be lost, and a node responds only once a second */
+#define SOCKETS_MAX       32   /* one per interface and address family; the rest are skipped */
+#define QUERY_INTERVAL_MS 1000 /* packets can be lost, and a node responds only once a second */
 
 struct mdns_socket {
 	int fd;
@@ -78,7 +78,8 @@ static bool open_socket(struct mdns_socket *d, int family)
 	d->fd = socket(family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (d->fd < 0)
 		return false;
-	ok = set_option(d->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) && set_option(d->fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
+	ok = set_option(d->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) &&
+	     set_option(d->fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
 	if (family == AF_INET) {
 		d->group.in = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(MDNS_PORT)};
 		(void)inet_pton(AF_INET, MDNS_GROUP_4, &d->group.in.sin_addr); /* a valid constant */
@@ -159,7 +160,8 @@ static void add_address(struct discovered_cluster *c, const struct mdns_found *f
 		c->at[c->count++] = full;
 }
 
-static void receive_response(const struct mdns_socket *d, const struct ifaddrs *own, struct discovered_clusters *all, struct mdns_packet *p)
+static void receive_response(
+	const struct mdns_socket *d, const struct ifaddrs *own, struct discovered_clusters *all, struct mdns_packet *p)
 {
 	uint8_t datagram[MDNS_PACKET_MAX + 1];
 	struct sockaddr_storage from;
@@ -168,7 +170,9 @@ static void receive_response(const struct mdns_socket *d, const struct ifaddrs *
 	struct discovered_cluster *c;
 	struct cluster_note note;
 
-	if (n <= 0 || !is_on_link(own, (const struct sockaddr *)&from) || mdns_parse(bytes_of(datagram, (size_t)n), NULL, p) || !p->found_count || cluster_note_parse(p->note, &note))
+	if (n <= 0 || !is_on_link(own, (const struct sockaddr *)&from) ||
+		mdns_parse(bytes_of(datagram, (size_t)n), NULL, p) || !p->found_count ||
+		cluster_note_parse(p->note, &note))
 		return;
 	c = find_or_add_cluster(all, &note);
 	for (size_t i = 0; c && i < p->found_count; i++)
@@ -179,9 +183,10 @@ static void send_queries(const struct mdns_socket *sockets, size_t count)
 {
 	struct buf packet = BUF_INIT;
 
-	(void)mdns_encode_query(&packet); /* the buffer is unlimited */
+	(void)mdns_encode_query(&packet);  /* the buffer is unlimited */
 	for (size_t i = 0; i < count; i++) /* the next round repeats a lost query */
-		(void)sendto(sockets[i].fd, packet.data, packet.len, MSG_NOSIGNAL, &sockets[i].group.sa, sockets[i].len);
+		(void)sendto(
+			sockets[i].fd, packet.data, packet.len, MSG_NOSIGNAL, &sockets[i].group.sa, sockets[i].len);
 	buf_deinit(&packet);
 }
 

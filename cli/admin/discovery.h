@@ -9,10 +9,10 @@
 #include "proto/p2pos/cluster_note.h"
 #include "proto/p2pos/tokens.h"
 
-#define DISCOVERY_WAIT_MS           2000 /* how long responses are collected */
-#define DISCOVERY_CLUSTERS_MAX 16   /* further clusters are dropped, with a note */
-#define DISCOVERY_ADDRESSES_MAX    JOIN_BOOTSTRAP_MAX /* per cluster; further ones are dropped silently */
-#define DISCOVERY_PER_NODE_MAX     2    /* leaves room for the addresses of several nodes */
+#define DISCOVERY_WAIT_MS       2000               /* how long responses are collected */
+#define DISCOVERY_CLUSTERS_MAX  16                 /* further clusters are dropped, with a note */
+#define DISCOVERY_ADDRESSES_MAX JOIN_BOOTSTRAP_MAX /* per cluster; further ones are dropped silently */
+#define DISCOVERY_PER_NODE_MAX  2                  /* leaves room for the addresses of several nodes */
 
 struct discovered_cluster {
 	struct cluster_note note;

@@ -68,7 +68,8 @@ static void print_clusters(struct cli *c, const struct discovered_clusters *all)
 		struct maddr bare = all->at[i].at[0];
 
 		(void)maddr_split_peer(&bare, NULL);
-		out_table_row(t, (const char *const[]){all->at[i].note.cluster_id, format_fingerprint(&all->at[i], groups), maddr_text(&bare, text)});
+		out_table_row(t, (const char *const[]){all->at[i].note.cluster_id,
+					 format_fingerprint(&all->at[i], groups), maddr_text(&bare, text)});
 	}
 	out_table_print(t);
 	if (all->is_truncated)
@@ -88,7 +89,8 @@ static int make_join_token(const struct discovered_cluster *n, struct join_token
 
 static int choose_cluster(struct cli *c, const struct discovered_clusters *all, struct join_token *ret)
 {
-	static const char advice[] = "compare the fingerprint with the output of \"p2posctl node id\" on a member, then "
+	static const char advice[] =
+		"compare the fingerprint with the output of \"p2posctl node id\" on a member, then "
 		"run: p2posctl join --local --yes --key FINGERPRINT";
 	const char *key = cli_value(c, "key");
 	const struct discovered_cluster *chosen = all->count == 1 ? &all->at[0] : NULL;

@@ -12,8 +12,8 @@
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/protocols.h"
 
-#define TOTAL_TIMEOUT_MS         20000
-#define ATTEMPT_TIMEOUT_MS         3000
+#define TOTAL_TIMEOUT_MS   20000
+#define ATTEMPT_TIMEOUT_MS 3000
 #define ADDRESSES_MAX  64
 #define PORT_DEFAULT   4100
 #define DNS_BYTES_MAX  65536

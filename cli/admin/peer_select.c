@@ -11,7 +11,7 @@
 #include "proto/base/mem.h"
 #include "proto/p2pos/short_id.h"
 
-#define CANDIDATES_MAX 8 /* listed in the error for an ambiguous argument */
+#define CANDIDATES_MAX 8      /* listed in the error for an ambiguous argument */
 #define ID_START "12D3" /* of every Ed25519 peer ID */
 
 static int by_text(const void *a, const void *b)
@@ -140,7 +140,8 @@ static int resolve_request(struct cli *c, const char *arg, const json_t *request
 	} else if (find_named(requests, arg, found)) {
 		(void)find_named(members, arg, found);
 		if (json_array_size(found) == 1)
-			out_note(c, "%s is %s (the name is not verified)", arg, json_string_value(json_array_get(found, 0)));
+			out_note(c, "%s is %s (the name is not verified)", arg,
+				json_string_value(json_array_get(found, 0)));
 	}
 	if (json_array_size(found) > 1)
 		return refuse_ambiguous(c, arg, found);
@@ -158,7 +159,8 @@ int peer_select_requests(struct cli *c, json_t **ret)
 	if (!code)
 		(void)rpc_try(c, "member.list", NULL, 0, &list, reason); /* a node without a membership has no members */
 	for (int k = 0; k < c->argc && !code; k++)
-		code = resolve_request(c, c->argv[k], json_object_get(pending, "pending"), json_object_get(list, "members"), ids);
+		code = resolve_request(
+			c, c->argv[k], json_object_get(pending, "pending"), json_object_get(list, "members"), ids);
 	json_decref(pending);
 	json_decref(list);
 	if (code)

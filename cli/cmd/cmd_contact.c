@@ -11,7 +11,7 @@
 #include "cli/ui/out.h"
 
 #define WORDS_PER_LINE 8
-#define PAGE_ROWS         500
+#define PAGE_ROWS      500
 
 void msg_print_key(const json_t *o)
 {
@@ -92,7 +92,9 @@ static int list_contacts(struct cli *c, const char *method, const char *text)
 	int code;
 
 	do {
-		code = rpc_call(c, method, json_pack("{s:I, s:i, s:s*}", "from", (json_int_t)from, "limit", PAGE_ROWS, "text", text), 0, &r);
+		code = rpc_call(c, method,
+			json_pack("{s:I, s:i, s:s*}", "from", (json_int_t)from, "limit", PAGE_ROWS, "text", text), 0,
+			&r);
 		if (code) {
 			json_decref(all);
 			return code;
@@ -162,11 +164,13 @@ int cmd_contact_block(struct cli *c)
 
 int cmd_contact_verify(struct cli *c)
 {
-	return call_and_print(c, "contact.verify", json_pack("{s:s, s:s*}", "contact", c->argv[0], "address", c->argc > 1 ? c->argv[1] : NULL),
+	return call_and_print(c, "contact.verify",
+		json_pack("{s:s, s:s*}", "contact", c->argv[0], "address", c->argc > 1 ? c->argv[1] : NULL),
 		print_changed);
 }
 
 int cmd_contact_remove(struct cli *c)
 {
-	return call_and_print(c, "contact.remove", json_pack("{s:s, s:b}", "contact", c->argv[0], "purge", cli_given(c, "purge")), print_changed);
+	return call_and_print(c, "contact.remove",
+		json_pack("{s:s, s:b}", "contact", c->argv[0], "purge", cli_given(c, "purge")), print_changed);
 }

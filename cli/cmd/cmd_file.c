@@ -14,8 +14,8 @@
 #include "proto/messages/file.h"
 #include "proto/messages/message.h"
 
-#define IDLE_TIMEOUT_MS  60000 /* after this long without progress, the daemon continues alone */
-#define PATHS_MAX 100   /* per command; a recipient refuses more pending files than this from one sender */
+#define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
+#define PATHS_MAX       100   /* per command; a recipient refuses more pending files than this from one sender */
 
 struct transfer {
 	struct cli *c;
@@ -25,7 +25,7 @@ struct transfer {
 	uint64_t size;
 	char root[FILE_HASH_TEXT_SIZE];
 	json_t *result;  /* of file.send; each message gets a `state`, a `reason`, `bytes`, `file` and `stored_as` */
-	size_t outstanding;     /* recipients without a final state */
+	size_t outstanding; /* recipients without a final state */
 	struct progress progress;
 };
 
@@ -114,7 +114,8 @@ static void handle_event(struct transfer *s, const json_t *e)
 {
 	const char *type = out_text(e, "type");
 	bool is_reply = strcmp(type, "msg.received") == 0, is_progress = strcmp(type, "file.progress") == 0;
-	json_t *m = is_progress ? find_outstanding(s, "peer_id", out_text(e, "peer_id")) : find_outstanding(s, "id", out_text(e, is_reply ? "in_reply_to" : "id"));
+	json_t *m = is_progress ? find_outstanding(s, "peer_id", out_text(e, "peer_id"))
+				: find_outstanding(s, "id", out_text(e, is_reply ? "in_reply_to" : "id"));
 
 	if (is_reply && strcmp(out_text(e, "topic"), FILE_STORED_TOPIC) == 0)
 		handle_stored_name(s, e);
@@ -140,7 +141,9 @@ static void finish_offline_recipients(struct transfer *s)
 	if (rpc_try(s->c, "msg.queue", NULL, 0, &r, reason))
 		return;
 	json_array_foreach(json_object_get(r, "peers"), i, p) {
-		m = json_is_false(json_object_get(p, "reached")) ? find_outstanding(s, "peer_id", out_text(p, "peer_id")) : NULL;
+		m = json_is_false(json_object_get(p, "reached"))
+			    ? find_outstanding(s, "peer_id", out_text(p, "peer_id"))
+			    : NULL;
 		if (m)
 			finish_recipient(s, m, "pending", NULL);
 	}
@@ -308,7 +311,9 @@ static int send_paths(struct cli *c, int64_t life_ms)
 		code = offer_path(&s, c->argv[i], life_ms);
 		if (code)
 			break;
-		code = waits ? wait_for_recipients(&s) : json_array_size(json_object_get(s.result, "failed")) ? CLI_FAILED : CLI_OK;
+		code = waits                                                  ? wait_for_recipients(&s)
+		       : json_array_size(json_object_get(s.result, "failed")) ? CLI_FAILED
+									      : CLI_OK;
 		has_failed |= code == CLI_FAILED;
 		code = code == CLI_FAILED ? CLI_OK : code;
 		json_array_extend(json_object_get(all, "messages"), json_object_get(s.result, "messages"));

@@ -19,7 +19,7 @@
 #include "proto/base/mem.h"
 #include "proto/messages/file_code.h"
 
-#define IDLE_TIMEOUT_MS   60000 /* after this long without progress, the daemon continues alone */
+#define IDLE_TIMEOUT_MS 60000 /* after this long without progress, the daemon continues alone */
 #define PATH_BYTES 8192
 #define COPY_BYTES (256 * 1024)
 
@@ -113,7 +113,8 @@ static int copy_tree(int from, const struct stat *st, int to)
 }
 
 /* Moves `part` to a free name in `dir`. Returns 0 or an errno. */
-static int rename_to_free_name(const char *part, bool is_directory, const char *dir, const char *name, char to[PATH_BYTES])
+static int rename_to_free_name(
+	const char *part, bool is_directory, const char *dir, const char *name, char to[PATH_BYTES])
 {
 	char copy_name[FILE_STORED_MAX + 1];
 
@@ -269,7 +270,8 @@ static int complete_transfer(struct cli *c, json_t *take_offer, const char *dir)
 	char to[PATH_BYTES];
 	json_t *done = NULL;
 	const char *path, *why;
-	int code = json_is_true(json_object_get(take_offer, "reached")) ? wait_for_transfer(c, take_offer, &done) : 0, e = 0;
+	int code = json_is_true(json_object_get(take_offer, "reached")) ? wait_for_transfer(c, take_offer, &done) : 0,
+	    e = 0;
 
 	if (code) {
 		json_decref(take_offer);

@@ -100,8 +100,10 @@ static int fail_changed(struct cli *c, const struct snapshot *s, const struct sn
 	struct snapshot base = {0};
 	struct member_diff lost = {0};
 	int code = find_base(c, s, current, &base);
-	json_t *data = json_pack("{s:s,s:s,s:s}", "detail", "base_changed", "current_issuer", peer_id_text(&current->issuer, issuer),
-		"current_issued_at", rfc3339_text(current->issued_at, at)), *what, *names;
+	json_t *data = json_pack("{s:s,s:s,s:s}", "detail", "base_changed", "current_issuer",
+		       peer_id_text(&current->issuer, issuer), "current_issued_at",
+		       rfc3339_text(current->issued_at, at)),
+	       *what, *names;
 
 	if (!code && base.member_count) {
 		member_diff_missing(&base, current, s, &lost);
@@ -147,7 +149,7 @@ int cmd_member_merge(struct cli *c)
 	const char *which = c->argc ? c->argv[0] : NULL;
 	struct snapshot change = {0}, current = {0}, base = {0};
 	struct member_diff d = {0};
-	int code = !which ? fetch_newest_lost(c, &change)
+	int code = !which                                     ? fetch_newest_lost(c, &change)
 		   : *which == '@' || strcmp(which, "-") == 0 ? read_file(c, which, &change)
 							      : history_fetch(c, which, &change);
 
@@ -160,7 +162,8 @@ int cmd_member_merge(struct cli *c)
 			"this node does not have the snapshot that the change was based on");
 	if (!code) {
 		member_diff_missing(&base, &change, &current, &d);
-		code = change_members(c, json_pack("{s:o,s:o}", "add", serialize_ids(&d.added), "remove", serialize_ids(&d.removed)));
+		code = change_members(
+			c, json_pack("{s:o,s:o}", "add", serialize_ids(&d.added), "remove", serialize_ids(&d.removed)));
 		member_diff_deinit(&d);
 	}
 	snapshot_deinit(&change);

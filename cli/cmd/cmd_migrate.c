@@ -26,7 +26,7 @@
 #define MEMBERS_BYTES_MAX (8 * 1024 * 1024) /* limits the output of p2posd --original */
 #define EXIT_IN_USE       75
 /* exists while the unit is enabled */
-#define OLD_UNIT_LINK              "/etc/systemd/system/multi-user.target.wants/p2pos.service"
+#define OLD_UNIT_LINK "/etc/systemd/system/multi-user.target.wants/p2pos.service"
 
 struct migration {
 	struct cli *c;
@@ -40,7 +40,7 @@ struct migration {
 	struct snapshot snapshot;
 	bool has_snapshot;
 	const char *snapshot_from; /* "member", "admin" or NULL */
-	struct maddr member_at; /* the member that provided the snapshot */
+	struct maddr member_at;    /* the member that provided the snapshot */
 };
 
 /* ---- the old configuration ---- */
@@ -299,7 +299,8 @@ static int sign_snapshot(struct migration *m)
 	(void)member_list_add(&members, &self);
 	for (size_t i = 0; i < m->member_count; i++)
 		(void)member_list_add(&members, &m->members[i].peer); /* this node is a duplicate */
-	if (snapshot_build(&m->snapshot, m->cfg->cluster_id, cli_now(), &members, &admin.proof, &admin.key, &why) == 0) {
+	if (snapshot_build(&m->snapshot, m->cfg->cluster_id, cli_now(), &members, &admin.proof, &admin.key, &why) ==
+		0) {
 		m->has_snapshot = true;
 		m->snapshot_from = "admin";
 		(void)snapshot_check(&m->snapshot, &rules, &why);
@@ -387,8 +388,8 @@ static int report_result(struct migration *m, bool changed)
 	put_next_command(m, &next);
 	r = json_pack("{s:b,s:{s:s},s:{s:s,s:I},s:{s:s},s:s?,s:s}", "changed", changed, "node", "peer_id",
 		peer_id_text(&self, id), "cluster", "id", m->cfg->cluster_id, "members",
-		(json_int_t)(m->has_snapshot ? m->snapshot.member_count : m->member_count), "files", "config", m->place.config,
-		"list_from", m->snapshot_from, "next", buf_cstr(&next));
+		(json_int_t)(m->has_snapshot ? m->snapshot.member_count : m->member_count), "files", "config",
+		m->place.config, "list_from", m->snapshot_from, "next", buf_cstr(&next));
 	buf_deinit(&next);
 	return out_result(m->c, r, CLI_OK, print_migrated);
 }

@@ -13,7 +13,7 @@
 #include "proto/base/text.h"
 
 #define EXPORT_ROWS    100 /* per request */
-#define LINE_BYTES_MAX 60 /* of a message in a table; `msg show` prints all of it */
+#define LINE_BYTES_MAX 60  /* of a message in a table; `msg show` prints all of it */
 
 int msg_body(const json_t *m, struct buf *out)
 {

@@ -15,25 +15,25 @@
 #include "cli/ui/screen.h"
 #include "proto/base/rfc3339.h"
 
-#define HISTORY_SHOWN 20    /* earlier messages shown at the start */
-#define NEW_MESSAGES_MAX     500   /* per refresh; `msg list` shows the rest */
-#define LATE_MS	     1000  /* the prompt reports a message that is undelivered for this long */
+#define HISTORY_SHOWN    20    /* earlier messages shown at the start */
+#define NEW_MESSAGES_MAX 500   /* per refresh; `msg list` shows the rest */
+#define LATE_MS          1000  /* the prompt reports a message that is undelivered for this long */
 #define KEEPALIVE_MS     60000 /* the daemon closes a connection that is idle for some minutes */
 #define NAME_MAX_SHOWN 16
 
 struct chat {
 	struct cli *c;
-	char target[72];  /* a peer id, or %ID of a group */
+	char target[72]; /* a peer id, or %ID of a group */
 	bool is_group;
 	int name_width;
-	char copy[48];  /* id prefix of the last sent group message, shared by its copies */
+	char copy[48]; /* id prefix of the last sent group message, shared by its copies */
 	struct line_editor line;
-	long long last;     /* number of the newest message shown */
-	long long waiting;  /* sent messages that are not delivered yet */
+	long long last;    /* number of the newest message shown */
+	long long waiting; /* sent messages that are not delivered yet */
 	int64_t sent_at;
-	int day;            /* day of the year of the previous message */
+	int day; /* day of the year of the previous message */
 	bool is_daemon_down;
-	struct buf out;     /* pending terminal output */
+	struct buf out; /* pending terminal output */
 };
 
 /* ---- display ---- */
@@ -130,7 +130,9 @@ static void show_new_messages(struct chat *h, int limit)
 	char reason[32];
 
 	if (!ensure_connected(h) ||
-		rpc_try(h->c, "msg.list", json_pack("{s:s, s:i}", h->is_group ? "group" : "peer", h->target, "limit", limit), 0, &r, reason)) {
+		rpc_try(h->c, "msg.list",
+			json_pack("{s:s, s:i}", h->is_group ? "group" : "peer", h->target, "limit", limit), 0, &r,
+			reason)) {
 		json_decref(read);
 		return;
 	}
@@ -143,7 +145,8 @@ static void show_new_messages(struct chat *h, int limit)
 		if (json_is_string(json_object_get(m, "topic")) || json_is_string(json_object_get(m, "group")) != h->is_group)
 			continue; /* meant for a program, or part of another chat */
 		h->waiting += strcmp(out_text(m, "state"), "pending") == 0;
-		if (number <= h->last || is_duplicate(h, m) || rpc_try(h->c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &one, reason))
+		if (number <= h->last || is_duplicate(h, m) ||
+			rpc_try(h->c, "msg.get", json_pack("{s:s}", "id", out_text(m, "id")), 0, &one, reason))
 			continue;
 		put_message(h, json_object_get(one, "message"));
 		if (strcmp(out_text(m, "direction"), "in") == 0 && strcmp(out_text(m, "state"), "delivered") == 0)

@@ -18,7 +18,7 @@
 
 #define WAIT_MS_DEFAULT 60000
 /* a longer text is sent in base64, because JSON escapes could exceed the line limit of the socket */
-#define PLAIN_MAX	(200 * 1024)
+#define PLAIN_MAX (200 * 1024)
 
 enum goal { GOAL_QUEUED, GOAL_DELIVERED, GOAL_READ, GOAL_REPLY };
 
@@ -27,7 +27,7 @@ struct delivery {
 	enum goal goal;
 	json_t *result; /* of msg.send; each message gets a `state`, a `reason` and perhaps an `answer`, an `outcome`,
 			 * an `exit_code` and a count of `attempts` */
-	size_t outstanding;    /* messages that are still waited for */
+	size_t outstanding; /* messages that are still waited for */
 };
 
 int msg_put_body(struct cli *c, json_t *params, struct bytes body)
@@ -75,7 +75,8 @@ static int read_body(struct cli *c, struct buf *out, int *ret_receivers)
 
 static int read_options(struct cli *c, json_t *params, enum goal *ret_goal)
 {
-	static const char *const goals[] = {[GOAL_DELIVERED] = "delivered", [GOAL_READ] = "read", [GOAL_REPLY] = "reply"};
+	static const char *const goals[] = {
+		[GOAL_DELIVERED] = "delivered", [GOAL_READ] = "read", [GOAL_REPLY] = "reply"};
 	const char *life = cli_value(c, "expires"), *wait = cli_value(c, "wait");
 	int64_t ms = 0;
 
@@ -303,7 +304,7 @@ static bool is_finished(const struct delivery *s, const json_t *m)
 	/* Any other reply may be a progress report from a handler that fails later. */
 	if (cli_given(s->c, "batch"))
 		return has_outcome(m, "ok");
-	return s->goal == GOAL_REPLY	 ? json_object_get(m, "answer") && !has_outcome(m, "retrying")
+	return s->goal == GOAL_REPLY  ? json_object_get(m, "answer") && !has_outcome(m, "retrying")
 	       : s->goal == GOAL_READ ? strcmp(state, "read") == 0
 				    : strcmp(state, "delivered") == 0 || strcmp(state, "read") == 0;
 }

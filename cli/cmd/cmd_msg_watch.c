@@ -17,7 +17,7 @@
 #include "proto/messages/outcome.h"
 
 #define WAIT_MS          45000 /* duration of one long poll */
-#define KEEPALIVE_MS         60000 /* the daemon closes a connection that is idle for some minutes */
+#define KEEPALIVE_MS     60000 /* the daemon closes a connection that is idle for some minutes */
 #define FILE_POLL_MS_MIN 50    /* between checks for a file that is still arriving; it doubles */
 #define FILE_POLL_MS_MAX 2000
 #define TIMEOUT_MS_MAX   MESSAGE_LIFE_MS_MAX

@@ -84,7 +84,8 @@ static int read_keys(struct cli *c, const char *path, struct release_host *host)
 		rest = bytes_from(rest, line.len + 1);
 		if (!bytes_starts(line, BYTES_LIT("key ")))
 			continue;
-		if (host->key_count == RELEASE_KEYS_MAX || key_public_parse_text(bytes_from(line, 4), &host->keys[host->key_count]) != 0)
+		if (host->key_count == RELEASE_KEYS_MAX ||
+			key_public_parse_text(bytes_from(line, 4), &host->keys[host->key_count]) != 0)
 			code = out_fail(c, CLI_DATAERR, "use up to 8 lines of the form: key CAESI...",
 				"%s contains an invalid key, or too many keys", path);
 		else
@@ -109,8 +110,11 @@ static struct bytes option_or(struct cli *c, const char *name, const char *fallb
 
 int cmd_release_verify(struct cli *c)
 {
-	struct release_host host = {.channel = option_or(c, "channel", "stable"), .system = option_or(c, "system", "linux-amd64"),
-		.installed = option_or(c, "installed", ""), .seen = option_or(c, "seen", ""), .now = cli_now()};
+	struct release_host host = {.channel = option_or(c, "channel", "stable"),
+		.system = option_or(c, "system", "linux-amd64"),
+		.installed = option_or(c, "installed", ""),
+		.seen = option_or(c, "seen", ""),
+		.now = cli_now()};
 	struct buf text = BUF_WITH_MAX(MANIFEST_BYTES_MAX);
 	enum release_verdict verdict;
 	struct release_verdict_info info;
@@ -135,7 +139,8 @@ int cmd_release_verify(struct cli *c)
 					(json_int_t)r.size, "sha256", r.size ? (const char *)r.sha256.at : "", r.sha256.len),
 				CLI_OK, print_verdict);
 		else
-			code = out_fail_reason(c, CLI_DATAERR, CLI_DATAERR, info.word, info.hint, NULL, "%s: %s", c->argv[0], info.text);
+			code = out_fail_reason(c, CLI_DATAERR, CLI_DATAERR, info.word, info.hint, NULL, "%s: %s",
+				c->argv[0], info.text);
 	}
 	buf_deinit(&text);
 	return code;

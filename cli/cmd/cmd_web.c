@@ -25,7 +25,7 @@
 #define PATH_SIZE      4096
 #define TOKEN_FILE_MAX 256  /* bytes; a longer file holds no token */
 #define READ_ONLY_PORT 4180 /* a permanent URL needs a fixed port */
-#define BACKLOG	       64 /* a browser opens six connections */
+#define BACKLOG        64   /* a browser opens six connections */
 
 /* Looks for the page relative to p2posctl, in the layout of an installation and of a build. */
 static int read_page(struct cli *c, struct buf *out)
