@@ -172,7 +172,7 @@ static int take_original(const struct arguments *a)
 	char why[STORE_WHY_SIZE] = "", id[PEER_ID_TEXT_SIZE];
 	struct store_start st;
 	struct store *s;
-	int err = store_take_original(opts.dir, a->original, why);
+	int err = store_import_go_db(opts.dir, a->original, why);
 	int code = err == P2P_ERR_BUSY ? NODE_EXIT_TEMPFAIL : NODE_EXIT_CANTCREAT;
 
 	if (!err)

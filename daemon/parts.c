@@ -302,7 +302,7 @@ void node_build_cluster(struct node *n)
 		n->contacts = n->messenger ? contacts_new(&contacts) : NULL;
 		n->groups = n->messenger ? groups_new(n->messenger, n->key.pair, n->core, n->contacts) : NULL;
 		if (n->messenger)
-			letters_settle(messenger_db(n->messenger));
+			msgdb_wait_idle(messenger_db(n->messenger));
 	}
 	n->bootstrap = bootstrap_new(&boot);
 	node_added_load(n);

@@ -224,7 +224,7 @@ void wiring_mail(struct node *n, struct messenger_opts *ret)
 void wiring_contacts(struct node *n, struct contacts_opts *ret)
 {
 	*ret = (struct contacts_opts){.loop = n->loop, .swarm = n->swarm, .dialer = n->dialer, .core = n->core,
-		.letters = n->messenger ? messenger_db(n->messenger) : NULL, .arg = n, .on_changed = on_contact,
+		.msgdb = n->messenger ? messenger_db(n->messenger) : NULL, .arg = n, .on_changed = on_contact,
 		.on_loaded = on_contacts_loaded, .on_lost = on_lost};
 }
 

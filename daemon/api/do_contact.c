@@ -137,7 +137,7 @@ struct change {
 	json_t *result; /* gets the contact, if there is one */
 };
 
-static void on_kept(void *arg, const struct letters_answer *a)
+static void on_kept(void *arg, const struct msgdb_result *a)
 {
 	struct change *x = arg;
 	const struct control_node *n = ticket_node(x->ticket);

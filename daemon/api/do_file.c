@@ -154,15 +154,15 @@ static struct bytes find_answer(const struct message *list, size_t count, const 
 	return BYTES_NONE;
 }
 
-static const char *state_of(const struct control_node *n, const struct letter_row *row, const struct message *m, bool is_refused,
+static const char *state_of(const struct control_node *n, const struct msgdb_row *row, const struct message *m, bool is_refused,
 	uint64_t *ret_there)
 {
-	if (is_refused || row->state == LETTER_DEAD)
+	if (is_refused || row->state == MSGDB_DEAD)
 		return "ended";
-	if (row->state == LETTER_READ)
+	if (row->state == MSGDB_READ)
 		return "there";
 	if (row->is_out)
-		return row->state == LETTER_DELIVERED ? "offered" : "waits";
+		return row->state == MSGDB_DELIVERED ? "offered" : "waits";
 	switch (files_stage(n->files, &m->id, ret_there)) {
 	case FILES_NEEDS_APPROVAL: return "offered";
 	case FILES_QUEUED: return "waits";
@@ -171,7 +171,7 @@ static const char *state_of(const struct control_node *n, const struct letter_ro
 	return "moves";
 }
 
-static void add_file(json_t *list, const struct control_node *n, const struct letter_row *row, const struct message *m, struct bytes why)
+static void add_file(json_t *list, const struct control_node *n, const struct msgdb_row *row, const struct message *m, struct bytes why)
 {
 	struct file_offer o;
 	uint64_t there = 0;
@@ -186,7 +186,7 @@ static void add_file(json_t *list, const struct control_node *n, const struct le
 		json_pack("{s:o, s:I, s:s, s:I, s:o}", "name", shape_file_name(o.name), "size", (json_int_t)o.size, "state", state, "there",
 			(json_int_t)there, "reason",
 			why.len			   ? shape_bytes(why)
-			: row->state == LETTER_DEAD ? json_string(message_refusal_text(row->why))
+			: row->state == MSGDB_DEAD ? json_string(message_refusal_text(row->why))
 						   : json_null()));
 	json_object_set_new(json_object_get(message, "file"), "kind", json_string(file_kind_name(o.attributes.kind)));
 	json_object_set_new(json_object_get(message, "file"), "stored_as", json_null());
@@ -195,11 +195,11 @@ static void add_file(json_t *list, const struct control_node *n, const struct le
 
 struct listing {
 	struct ticket *ticket;
-	struct letters_query query;
+	struct msgdb_query query;
 	json_t *result;
 };
 
-static void add_stored_name(json_t *offers, const struct letter_row *row)
+static void add_stored_name(json_t *offers, const struct msgdb_row *row)
 {
 	char id_text[MESSAGE_ID_TEXT_SIZE], peer[PEER_ID_TEXT_SIZE];
 	struct message_id id;
@@ -219,7 +219,7 @@ static void add_stored_name(json_t *offers, const struct letter_row *row)
 				json_stringn((const char *)name.at, name.len));
 }
 
-static void on_stored_names(void *arg, const struct letters_answer *a)
+static void on_stored_names(void *arg, const struct msgdb_result *a)
 {
 	struct listing *l = arg;
 
@@ -229,7 +229,7 @@ static void on_stored_names(void *arg, const struct letters_answer *a)
 	free(l);
 }
 
-static void on_list(void *arg, const struct letters_answer *a)
+static void on_list(void *arg, const struct msgdb_result *a)
 {
 	struct listing *l = arg;
 	struct ticket *t = l->ticket;
@@ -250,33 +250,33 @@ static void on_list(void *arg, const struct letters_answer *a)
 	l->result = json_pack("{s:o, s:o}", "messages", list,
 		"next", a->more ? json_integer((json_int_t)a->last) : json_null());
 	l->query.topic = FILE_STORED_TOPIC;
-	l->query.limit = LETTERS_ROWS_MAX;
-	letters_ask(messenger_db(ticket_node(t)->messenger), &l->query, on_stored_names, l);
+	l->query.limit = MSGDB_ROWS_MAX;
+	msgdb_find(messenger_db(ticket_node(t)->messenger), &l->query, on_stored_names, l);
 }
 
 struct answer *do_FILE_LIST(struct call *c)
 {
-	struct letters_query q = {.what = LETTERS_HISTORY, .topic = FILE_TOPIC};
+	struct msgdb_query q = {.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC};
 	struct answer *answer = mailbox_check_mode(c);
 	uint64_t limit, before;
 	struct listing *l;
 
 	if (!answer)
-		answer = call_uint(c, "limit", 1, LETTERS_ROWS_MAX, LETTERS_ROWS_MAX, &limit);
+		answer = call_uint(c, "limit", 1, MSGDB_ROWS_MAX, MSGDB_ROWS_MAX, &limit);
 	if (!answer)
 		answer = call_uint(c, "before", 0, INT64_MAX, 0, &before);
 	if (!answer && call_text(c, "peer"))
 		answer = call_peer(c, "peer", &q.peer);
 	if (answer)
 		return answer;
-	if (!letters_exist(messenger_db(call_node(c)->messenger)))
+	if (!msgdb_exists(messenger_db(call_node(c)->messenger)))
 		return call_ok(c, json_pack("{s:[], s:n}", "messages", "next"));
 	q.limit = (size_t)limit;
 	q.before = (int64_t)before;
 	l = xcalloc(1, sizeof(*l));
 	l->query = q;
 	answer = call_later(c, &l->ticket);
-	letters_ask(messenger_db(call_node(c)->messenger), &q, on_list, l);
+	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_list, l);
 	return answer;
 }
 
@@ -301,7 +301,7 @@ static void no_such(struct deciding *d, const char *why)
 	free(d);
 }
 
-static void on_accepted(void *arg, const struct letters_answer *a)
+static void on_accepted(void *arg, const struct msgdb_result *a)
 {
 	struct deciding *d = arg;
 
@@ -357,7 +357,7 @@ static void decide(struct deciding *d, const struct message *m, const struct fil
 	free(d);
 }
 
-static void on_offer(void *arg, const struct letters_answer *a)
+static void on_offer(void *arg, const struct msgdb_result *a)
 {
 	struct deciding *d = arg;
 	struct file_offer o;
@@ -368,7 +368,7 @@ static void on_offer(void *arg, const struct letters_answer *a)
 		no_such(d, "file offer not found on this node");
 	else if (a->rows[0].is_out)
 		files_cancel(ticket_node(d->ticket)->files, m.body, on_taken_back, d);
-	else if (a->rows[0].state != LETTER_DELIVERED || file_offer_parse(m.body, &o))
+	else if (a->rows[0].state != MSGDB_DELIVERED || file_offer_parse(m.body, &o))
 		no_such(d, "that file has already been received or refused");
 	else
 		decide(d, &m, &o);
@@ -377,7 +377,7 @@ static void on_offer(void *arg, const struct letters_answer *a)
 static struct answer *find_offer(struct call *c, bool accepts)
 {
 	struct answer *answer = mailbox_check_mode(c);
-	struct letters_query q;
+	struct msgdb_query q;
 	struct file_code code;
 	struct deciding *d;
 
@@ -391,7 +391,7 @@ static struct answer *find_offer(struct call *c, bool accepts)
 	d->control = call_client(c)->control;
 	d->accepts = accepts;
 	answer = call_later(c, &d->ticket);
-	letters_ask(messenger_db(call_node(c)->messenger), &q, on_offer, d);
+	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_offer, d);
 	return answer;
 }
 

@@ -22,7 +22,7 @@ struct making {
 	struct file_code code;
 };
 
-static void on_written(void *arg, const struct letters_answer *a)
+static void on_written(void *arg, const struct msgdb_result *a)
 {
 	struct making *m = arg;
 	char text[FILE_CODE_TEXT_SIZE];
@@ -92,7 +92,7 @@ struct getting {
 	json_t *result;
 };
 
-static void on_accepted(void *arg, const struct letters_answer *a)
+static void on_accepted(void *arg, const struct msgdb_result *a)
 {
 	struct getting *g = arg;
 

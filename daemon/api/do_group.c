@@ -65,7 +65,7 @@ struct changing {
 	struct message_id id;
 };
 
-static void on_kept(void *arg, const struct letters_answer *a)
+static void on_kept(void *arg, const struct msgdb_result *a)
 {
 	struct changing *w = arg;
 	const struct control_node *n = ticket_node(w->ticket);

@@ -380,7 +380,7 @@ struct answer *do_MSG_SUBMIT(struct call *c)
 
 /* ---- looking ---- */
 
-static void on_talks(void *arg, const struct letters_answer *a)
+static void on_talks(void *arg, const struct msgdb_result *a)
 {
 	struct ticket *t = arg;
 	json_t *talks = json_array();
@@ -401,7 +401,7 @@ static void on_talks(void *arg, const struct letters_answer *a)
 
 struct answer *do_MSG_TALKS(struct call *c)
 {
-	struct letters_query q = {.what = LETTERS_TALKS, .limit = LETTERS_ROWS_MAX};
+	struct msgdb_query q = {.what = MSGDB_FIND_CONVERSATIONS, .limit = MSGDB_ROWS_MAX};
 	struct answer *answer = mailbox_check_mode(c);
 	uint64_t before;
 	struct ticket *t;
@@ -410,19 +410,19 @@ struct answer *do_MSG_TALKS(struct call *c)
 		answer = call_uint(c, "before", 0, INT64_MAX, 0, &before);
 	if (answer)
 		return answer;
-	if (!letters_exist(messenger_db(call_node(c)->messenger)))
+	if (!msgdb_exists(messenger_db(call_node(c)->messenger)))
 		return call_ok(c, json_pack("{s:[], s:n}", "talks", "next"));
 	q.before = (int64_t)before;
 	answer = call_later(c, &t);
-	letters_ask(messenger_db(call_node(c)->messenger), &q, on_talks, t);
+	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_talks, t);
 	return answer;
 }
 
-bool mailbox_query(const char *word, struct letters_query *ret)
+bool mailbox_query(const char *word, struct msgdb_query *ret)
 {
 	char *end;
 
-	*ret = (struct letters_query){.what = LETTERS_ONE, .limit = 1};
+	*ret = (struct msgdb_query){.what = MSGDB_FIND_ONE, .limit = 1};
 	ret->has_id = message_id_parse(bytes_str(word), &ret->id) == 0;
 	if (ret->has_id)
 		return true;
@@ -430,7 +430,7 @@ bool mailbox_query(const char *word, struct letters_query *ret)
 	return ret->before > 0 && *end == '\0';
 }
 
-static void on_get(void *arg, const struct letters_answer *a)
+static void on_get(void *arg, const struct msgdb_result *a)
 {
 	struct ticket *t = arg;
 
@@ -446,7 +446,7 @@ static void on_get(void *arg, const struct letters_answer *a)
 struct answer *do_MSG_GET(struct call *c)
 {
 	struct answer *answer = mailbox_check_mode(c);
-	struct letters_query q;
+	struct msgdb_query q;
 	struct ticket *t;
 
 	if (!answer && !mailbox_query(call_text(c, "id"), &q))
@@ -454,18 +454,18 @@ struct answer *do_MSG_GET(struct call *c)
 	if (answer)
 		return answer;
 	answer = call_later(c, &t);
-	letters_ask(messenger_db(call_node(c)->messenger), &q, on_get, t);
+	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_get, t);
 	return answer;
 }
 
-static void on_counted(void *arg, const struct letters_answer *a)
+static void on_counted(void *arg, const struct msgdb_result *a)
 {
 	struct ticket *t = arg;
 	const struct control_node *n = ticket_node(t);
 	json_t *peers = json_array();
 
-	for (size_t i = 0; i < a->tally_count; i++) {
-		const struct letters_tally *x = &a->tallies[i];
+	for (size_t i = 0; i < a->backlog_count; i++) {
+		const struct msgdb_backlog *x = &a->backlogs[i];
 
 		json_array_append_new(peers,
 			json_pack("{s:o, s:b, s:b, s:I, s:I, s:I, s:I}", "peer_id", shape_peer(&x->peer), "reached",
@@ -489,10 +489,10 @@ struct answer *do_MSG_QUEUE(struct call *c)
 
 	if (answer)
 		return answer;
-	if (!letters_exist(messenger_db(call_node(c)->messenger)))
+	if (!msgdb_exists(messenger_db(call_node(c)->messenger)))
 		return call_ok(c, json_pack("{s:[]}", "peers"));
 	answer = call_later(c, &t);
-	letters_count(messenger_db(call_node(c)->messenger), on_counted, t);
+	msgdb_get_backlogs(messenger_db(call_node(c)->messenger), on_counted, t);
 	return answer;
 }
 
@@ -508,9 +508,9 @@ struct each_call {
 	int err;
 };
 
-static void retry_any(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg)
+static void retry_any(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
-	mailbox_revive(m, id, LETTER_DELIVERED, messenger_retry, fn, arg);
+	mailbox_revive(m, id, MSGDB_DELIVERED, messenger_retry, fn, arg);
 }
 
 static void each_done(struct each_call *e)
@@ -539,7 +539,7 @@ struct each_one {
 	struct message_id id;
 };
 
-static void on_deed(void *arg, const struct letters_answer *a)
+static void on_deed(void *arg, const struct msgdb_result *a)
 {
 	struct each_one *one = arg;
 	struct each_call *e = one->of;
@@ -552,7 +552,7 @@ static void on_deed(void *arg, const struct letters_answer *a)
 	each_done(e);
 }
 
-static void on_found(void *arg, const struct letters_answer *a)
+static void on_found(void *arg, const struct msgdb_result *a)
 {
 	struct each_one *one = arg;
 	struct message m;
@@ -569,7 +569,7 @@ struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
 {
 	const json_t *ids = call_param(c, "ids"), *id;
 	struct answer *answer = mailbox_check_mode(c);
-	struct letters_query q;
+	struct msgdb_query q;
 	struct each_call *e;
 	size_t i;
 
@@ -595,7 +595,7 @@ struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
 		if (q.has_id)
 			deed(e->messenger, &one->id, on_deed, one);
 		else
-			letters_ask(messenger_db(e->messenger), &q, on_found, one);
+			msgdb_find(messenger_db(e->messenger), &q, on_found, one);
 	}
 	each_done(e);
 	return answer;
@@ -606,15 +606,15 @@ struct answer *do_MSG_RETRY(struct call *c)
 	return mailbox_each(c, retry_any);
 }
 
-static void drop_one(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg)
+static void drop_one(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
-	letters_drop(messenger_db(m), id, fn, arg);
+	msgdb_delete_dead(messenger_db(m), id, fn, arg);
 }
 
 /* A received message stays in the history, so that a second copy is still recognized as a duplicate. */
-static void drop_any(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg)
+static void drop_any(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
-	mailbox_revive(m, id, LETTER_READ, drop_one, fn, arg);
+	mailbox_revive(m, id, MSGDB_READ, drop_one, fn, arg);
 }
 
 struct answer *do_MSG_DROP(struct call *c)

@@ -13,7 +13,7 @@
 #include "proto/base/text.h"
 #include "proto/messages/outcome.h"
 
-#define OFFER_PAGES_MAX 20 /* of LETTERS_ROWS_MAX file messages each; an older offer is not found */
+#define OFFER_PAGES_MAX 20 /* of MSGDB_ROWS_MAX file messages each; an older offer is not found */
 
 /* One call of either method. */
 struct handling {
@@ -47,9 +47,9 @@ static bool end_on_error(struct handling *h, int err)
 	return true;
 }
 
-static struct answer *load_command(struct call *c, struct handling *take_h, letters_fn *fn)
+static struct answer *load_command(struct call *c, struct handling *take_h, msgdb_fn *fn)
 {
-	struct letters_query q = {.what = LETTERS_ONE, .limit = 1};
+	struct msgdb_query q = {.what = MSGDB_FIND_ONE, .limit = 1};
 	struct answer *answer = mailbox_check_mode(c);
 	uint64_t number;
 
@@ -63,15 +63,15 @@ static struct answer *load_command(struct call *c, struct handling *take_h, lett
 	take_h->messenger = call_node(c)->messenger;
 	take_h->box = call_client(c)->control->mailbox;
 	answer = call_later(c, &take_h->ticket);
-	letters_ask(messenger_db(take_h->messenger), &q, fn, take_h);
+	msgdb_find(messenger_db(take_h->messenger), &q, fn, take_h);
 	return answer;
 }
 
-static int read_command(struct handling *h, const struct letters_answer *a, struct message *ret)
+static int read_command(struct handling *h, const struct msgdb_result *a, struct message *ret)
 {
 	if (a->err)
 		return a->err;
-	if (a->rows[0].is_out || a->rows[0].state != LETTER_DELIVERED || message_parse(a->rows[0].raw, ret))
+	if (a->rows[0].is_out || a->rows[0].state != MSGDB_DELIVERED || message_parse(a->rows[0].raw, ret))
 		return P2P_ERR_NOT_FOUND;
 	h->outcome.id = ret->id;
 	h->outcome.attempt = a->rows[0].tries;
@@ -79,13 +79,13 @@ static int read_command(struct handling *h, const struct letters_answer *a, stru
 	return 0;
 }
 
-static void mark_command(struct handling *h, enum letter_state state, letters_fn *fn)
+static void mark_command(struct handling *h, enum msgdb_state state, msgdb_fn *fn)
 {
-	const struct letters_mark mark = {.id = h->outcome.id, .only_from = LETTER_DELIVERED, .state = state,
-		.tries = h->outcome.attempt, .why = state == LETTER_DEAD ? MESSAGE_HANDLER_FAILED : MESSAGE_NONE,
+	const struct msgdb_mark mark = {.id = h->outcome.id, .only_from = MSGDB_DELIVERED, .state = state,
+		.tries = h->outcome.attempt, .why = state == MSGDB_DEAD ? MESSAGE_HANDLER_FAILED : MESSAGE_NONE,
 		.now_ms = messenger_unix_ms(h->messenger)};
 
-	letters_mark(messenger_db(h->messenger), &mark, fn, h);
+	msgdb_mark(messenger_db(h->messenger), &mark, fn, h);
 }
 
 /* ---- msg.start ---- */
@@ -110,7 +110,7 @@ static void answer_start(struct handling *h, unsigned attempt)
 	handling_free(h);
 }
 
-static void on_attempt_counted(void *arg, const struct letters_answer *a)
+static void on_attempt_counted(void *arg, const struct msgdb_result *a)
 {
 	struct handling *h = arg;
 
@@ -122,12 +122,12 @@ static void on_attempt_counted(void *arg, const struct letters_answer *a)
 static void count_attempt(struct handling *h)
 {
 	h->outcome.attempt++;
-	mark_command(h, LETTER_DELIVERED, on_attempt_counted);
+	mark_command(h, MSGDB_DELIVERED, on_attempt_counted);
 }
 
 static void search_offers(struct handling *h, int64_t before);
 
-static void on_offers(void *arg, const struct letters_answer *a)
+static void on_offers(void *arg, const struct msgdb_result *a)
 {
 	struct handling *h = arg;
 	bool is_settled = false;
@@ -136,13 +136,13 @@ static void on_offers(void *arg, const struct letters_answer *a)
 	if (end_on_error(h, a->err))
 		return;
 	for (size_t i = 0; i < a->count && !is_settled; i++) {
-		const struct letter_row *row = &a->rows[i];
+		const struct msgdb_row *row = &a->rows[i];
 
 		if (row->is_out || message_parse(row->raw, &m) ||
 			(!peer_id_eq(&m.from, &h->from) && !core_is_member(ticket_node(h->ticket)->core, &m.from)))
 			continue;
 		is_settled = command_file_consider(&h->file, &m, row->number < h->number,
-			row->state == LETTER_DELIVERED && m.expires_ms > messenger_unix_ms(h->messenger));
+			row->state == MSGDB_DELIVERED && m.expires_ms > messenger_unix_ms(h->messenger));
 	}
 	if (!is_settled && a->more && ++h->pages < OFFER_PAGES_MAX) {
 		search_offers(h, a->last);
@@ -158,13 +158,13 @@ static void on_offers(void *arg, const struct letters_answer *a)
 
 static void search_offers(struct handling *h, int64_t before)
 {
-	const struct letters_query q = {.what = LETTERS_HISTORY, .topic = FILE_TOPIC, .before = before,
-		.limit = LETTERS_ROWS_MAX};
+	const struct msgdb_query q = {.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC, .before = before,
+		.limit = MSGDB_ROWS_MAX};
 
-	letters_ask(messenger_db(h->messenger), &q, on_offers, h);
+	msgdb_find(messenger_db(h->messenger), &q, on_offers, h);
 }
 
-static void on_command_to_start(void *arg, const struct letters_answer *a)
+static void on_command_to_start(void *arg, const struct msgdb_result *a)
 {
 	struct handling *h = arg;
 	struct message m = {0};
@@ -184,7 +184,7 @@ struct answer *do_MSG_START(struct call *c)
 
 /* ---- msg.finish ---- */
 
-static void on_finished(void *arg, const struct letters_answer *a)
+static void on_finished(void *arg, const struct msgdb_result *a)
 {
 	struct handling *h = arg;
 	char id[MESSAGE_ID_TEXT_SIZE];
@@ -211,12 +211,12 @@ static void on_report_queued(void *arg, int err, const struct message_id *id)
 		return;
 	switch (h->outcome.state) {
 	case OUTCOME_OK: messenger_mark_read(h->messenger, &h->outcome.id, on_finished, h); break;
-	case OUTCOME_FAILED: mark_command(h, LETTER_DEAD, on_finished); break;
-	case OUTCOME_RETRYING: on_finished(h, &(struct letters_answer){0}); break;
+	case OUTCOME_FAILED: mark_command(h, MSGDB_DEAD, on_finished); break;
+	case OUTCOME_RETRYING: on_finished(h, &(struct msgdb_result){0}); break;
 	}
 }
 
-static void on_command_to_finish(void *arg, const struct letters_answer *a)
+static void on_command_to_finish(void *arg, const struct msgdb_result *a)
 {
 	struct handling *h = arg;
 	struct message m = {0}, report;
@@ -285,11 +285,11 @@ struct revival {
 	struct messenger *messenger;
 	struct message_id id;
 	mailbox_deed_fn *if_outgoing;
-	letters_fn *fn;
+	msgdb_fn *fn;
 	void *arg;
 };
 
-static void on_revived(void *arg, const struct letters_answer *a)
+static void on_revived(void *arg, const struct msgdb_result *a)
 {
 	struct revival *r = arg;
 
@@ -300,13 +300,13 @@ static void on_revived(void *arg, const struct letters_answer *a)
 	free(r);
 }
 
-void mailbox_revive(struct messenger *m, const struct message_id *id, enum letter_state state, mailbox_deed_fn *if_outgoing,
-	letters_fn *fn, void *arg)
+void mailbox_revive(struct messenger *m, const struct message_id *id, enum msgdb_state state, mailbox_deed_fn *if_outgoing,
+	msgdb_fn *fn, void *arg)
 {
-	const struct letters_mark mark = {.id = *id, .only_from = LETTER_DEAD, .state = state,
+	const struct msgdb_mark mark = {.id = *id, .only_from = MSGDB_DEAD, .state = state,
 		.now_ms = messenger_unix_ms(m)};
 	struct revival *r = xcalloc(1, sizeof(*r));
 
 	*r = (struct revival){m, *id, if_outgoing, fn, arg};
-	letters_mark(messenger_db(m), &mark, on_revived, r);
+	msgdb_mark(messenger_db(m), &mark, on_revived, r);
 }

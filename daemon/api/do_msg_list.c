@@ -9,16 +9,16 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-/* The database scans LETTERS_LOOK_MAX messages at a time, so that a long search does not hold up deliveries. */
+/* The database scans MSGDB_SCAN_MAX messages at a time, so that a long search does not hold up deliveries. */
 struct listing {
 	struct ticket *ticket;
 	size_t preview;
-	struct letters_query query; /* of the next slice */
-	char topic[MESSAGE_TOPIC_MAX + 1], text[LETTERS_TEXT_MAX + 1];
+	struct msgdb_query query; /* of the next slice */
+	char topic[MESSAGE_TOPIC_MAX + 1], text[MSGDB_TEXT_MAX + 1];
 	json_t *messages;
 };
 
-static void on_list(void *arg, const struct letters_answer *a)
+static void on_list(void *arg, const struct msgdb_result *a)
 {
 	struct listing *l = arg;
 	struct ticket *t = l->ticket;
@@ -28,7 +28,7 @@ static void on_list(void *arg, const struct letters_answer *a)
 	l->query.limit -= a->count;
 	l->query.before = a->last;
 	if (a->more && l->query.limit > 0 && ticket_is_wanted(t)) {
-		letters_ask(messenger_db(ticket_node(t)->messenger), &l->query, on_list, l);
+		msgdb_find(messenger_db(ticket_node(t)->messenger), &l->query, on_list, l);
 		return;
 	}
 	if (a->err)
@@ -41,7 +41,7 @@ static void on_list(void *arg, const struct letters_answer *a)
 }
 
 /* By its id also one that this node has left: what was said there is still here. */
-static struct answer *group_param(struct call *c, struct letters_query *q)
+static struct answer *group_param(struct call *c, struct msgdb_query *q)
 {
 	const char *word = call_text(c, "group");
 	const struct group_list *g;
@@ -58,15 +58,15 @@ static struct answer *group_param(struct call *c, struct letters_query *q)
 
 struct answer *do_MSG_LIST(struct call *c)
 {
-	struct letters_query q = {.what = call_flag(c, "dead") ? LETTERS_DEAD : LETTERS_HISTORY, .topic = call_text(c, "topic"),
-		.is_talk = call_flag(c, "talk"), .text = call_text(c, "text")};
+	struct msgdb_query q = {.what = call_flag(c, "dead") ? MSGDB_FIND_DEAD : MSGDB_FIND_HISTORY, .topic = call_text(c, "topic"),
+		.is_conversation = call_flag(c, "talk"), .text = call_text(c, "text")};
 	struct answer *answer = mailbox_check_mode(c);
 	uint64_t limit, before, preview;
 	struct listing *l;
 	wall_t since;
 
 	if (!answer)
-		answer = call_uint(c, "limit", 1, LETTERS_ROWS_MAX, 50, &limit);
+		answer = call_uint(c, "limit", 1, MSGDB_ROWS_MAX, 50, &limit);
 	if (!answer)
 		answer = call_uint(c, "before", 0, INT64_MAX, 0, &before);
 	if (!answer)
@@ -77,8 +77,8 @@ struct answer *do_MSG_LIST(struct call *c)
 		answer = call_peer(c, "peer", &q.peer);
 	if (!answer && call_text(c, "group"))
 		answer = group_param(c, &q);
-	if (!answer && q.text && strlen(q.text) > LETTERS_TEXT_MAX)
-		answer = call_refuse_param(c, "text", "must be at most %d bytes long", LETTERS_TEXT_MAX);
+	if (!answer && q.text && strlen(q.text) > MSGDB_TEXT_MAX)
+		answer = call_refuse_param(c, "text", "must be at most %d bytes long", MSGDB_TEXT_MAX);
 	if (answer)
 		return answer;
 	q.limit = (size_t)limit;
@@ -97,6 +97,6 @@ struct answer *do_MSG_LIST(struct call *c)
 		l->query.text = l->text;
 	}
 	answer = call_later(c, &l->ticket);
-	letters_ask(messenger_db(call_node(c)->messenger), &q, on_list, l);
+	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_list, l);
 	return answer;
 }

@@ -146,11 +146,11 @@ static bool may_have(const struct taker *k, const struct message *m)
 /* Nobody is to act on it, now or later. */
 static void refuse(const struct taker *k, const struct message *m)
 {
-	const struct letters_mark mark = {.id = m->id, .state = LETTER_READ, .now_ms = m->created_ms};
+	const struct msgdb_mark mark = {.id = m->id, .state = MSGDB_READ, .now_ms = m->created_ms};
 
 	log_warn("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("topic", k->topic),
 		kv_text("reason", k->admins ? "not_signed_by_an_admin" : "sender_not_wanted"));
-	letters_mark(messenger_db(k->box->control->node->messenger), &mark, NULL, NULL);
+	msgdb_mark(messenger_db(k->box->control->node->messenger), &mark, NULL, NULL);
 	if (k->topic[0])
 		mailbox_report_rejected(k->box->control->node, m, k->admins ? "the command is not signed by an admin"
 			: "the handler does not accept this sender");
@@ -174,7 +174,7 @@ static void wait_more(struct taker *k)
 	loop_timer_set(k->box->control->loop, &k->timer, when);
 }
 
-static void on_unread(void *arg, const struct letters_answer *a)
+static void on_unread(void *arg, const struct msgdb_result *a)
 {
 	struct taker *k = arg;
 	struct buf result = BUF_INIT; /* no maximum */
@@ -218,7 +218,7 @@ static void on_unread(void *arg, const struct letters_answer *a)
 static void look(struct taker *k)
 {
 	int64_t taken[MAILBOX_TAKEN_MAX];
-	struct letters_query q = {.what = LETTERS_UNREAD, .topic = k->topic, .limit = k->limit, .skip = taken};
+	struct msgdb_query q = {.what = MSGDB_FIND_UNREAD, .topic = k->topic, .limit = k->limit, .skip = taken};
 
 	k->is_called = k->is_asking;
 	if (k->is_asking)
@@ -230,7 +230,7 @@ static void look(struct taker *k)
 			taken[q.skip_count++] = t->number;
 	}
 	k->is_asking = true;
-	letters_ask(messenger_db(k->box->control->node->messenger), &q, on_unread, k);
+	msgdb_find(messenger_db(k->box->control->node->messenger), &q, on_unread, k);
 }
 
 static void on_timer(void *arg, mono_t at)

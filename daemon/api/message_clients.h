@@ -42,16 +42,16 @@ void mailbox_address(struct call *c, struct message *m, struct peer_id *to, size
 void mailbox_send(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count, uint64_t life_s, bool is_lazy);
 
 /* For the message of this id, or of this number on this node; false when `word` is neither. */
-bool mailbox_query(const char *word, struct letters_query *ret);
+bool mailbox_query(const char *word, struct msgdb_query *ret);
 
 /* Carries out something on each message that the parameter `ids` names, then answers with "changed"; P2P_ERR_NOT_FOUND
  * for one that is not there. */
-typedef void mailbox_deed_fn(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg);
+typedef void mailbox_deed_fn(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);
 struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed);
 
 /* Moves a received dead letter to `state`. For any other message it calls `if_outgoing` instead. */
-void mailbox_revive(struct messenger *m, const struct message_id *id, enum letter_state state, mailbox_deed_fn *if_outgoing,
-	letters_fn *fn, void *arg);
+void mailbox_revive(struct messenger *m, const struct message_id *id, enum msgdb_state state, mailbox_deed_fn *if_outgoing,
+	msgdb_fn *fn, void *arg);
 /* Makes the waiting calls of msg.take look for unread messages again. */
 void mailbox_wake(struct mailbox *b);
 /* Tells a member that waits for the result of `command` that it was not run. */
@@ -61,13 +61,13 @@ void mailbox_report_rejected(const struct control_node *n, const struct message 
 struct answer *mailbox_read_attributes(struct call *c, const char *name, struct file_attributes *ret);
 
 #define MAILBOX_PREVIEW	    200
-#define MAILBOX_PREVIEW_MAX 2000 /* so that LETTERS_ROWS_MAX of them fit into an answer, each byte escaped */
+#define MAILBOX_PREVIEW_MAX 2000 /* so that MSGDB_ROWS_MAX of them fit into an answer, each byte escaped */
 #define MAILBOX_WHOLE	    0
 
 /* MESSAGE with its body; or with so many bytes of its beginning, as text for people. */
-json_t *mailbox_shape(const struct control_node *n, const struct letter_row *row, size_t preview);
+json_t *mailbox_shape(const struct control_node *n, const struct msgdb_row *row, size_t preview);
 /* The whole one as text, with the names of naming.h, for ticket_ok_text(). */
-void mailbox_print(struct buf *out, const struct control_node *n, const struct letter_row *row);
+void mailbox_print(struct buf *out, const struct control_node *n, const struct msgdb_row *row);
 
 /* Who signed it, if that is an admin now. */
 bool mailbox_signer(const struct control_node *n, const struct message *m, struct peer_id *ret);

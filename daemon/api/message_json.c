@@ -100,14 +100,14 @@ static void put_name(struct buf *out, const char *key, const char *name)
 }
 
 /* All but the last brace. */
-static void put_message(struct buf *out, const struct message *m, const struct letter_row *row)
+static void put_message(struct buf *out, const struct message *m, const struct msgdb_row *row)
 {
 	(void)buf_reserve(out, m->body.len + 704); /* the rest is about as long */
 	put_id(out, "{\"id\":", &m->id);
 	put_int(out, ",\"number\":", row->number);
 	put_text(out, ",\"direction\":", row->is_out ? "out" : "in");
 	put_peer(out, ",\"peer_id\":", row->is_out ? &m->to : &m->from);
-	put_text(out, ",\"state\":", letter_state_name(row->state));
+	put_text(out, ",\"state\":", msgdb_state_name(row->state));
 	(void)buf_put_str(out, ",\"topic\":");
 	(void)(m->topic.len ? jsontext_put_string(out, m->topic) : buf_put_str(out, "null"));
 	put_type(out, m->type);
@@ -117,20 +117,20 @@ static void put_message(struct buf *out, const struct message *m, const struct l
 	put_int(out, ",\"size\":", (int64_t)m->body.len);
 	put_int(out, ",\"tries\":", row->tries);
 	put_id(out, ",\"in_reply_to\":", m->is_reply ? &m->in_reply_to : NULL);
-	put_text(out, ",\"reason\":", row->state == LETTER_DEAD ? message_refusal_name(row->why) : NULL);
+	put_text(out, ",\"reason\":", row->state == MSGDB_DEAD ? message_refusal_name(row->why) : NULL);
 	put_id(out, ",\"group\":", m->has_group ? &m->group : NULL);
 	put_time(out, ",\"delivered_at\":", row->delivered_ms);
 	put_time(out, ",\"read_at\":", row->read_ms);
 }
 
-static void put_whole(struct buf *out, const struct message *m, const struct letter_row *row, const struct peer_id *signer)
+static void put_whole(struct buf *out, const struct message *m, const struct msgdb_row *row, const struct peer_id *signer)
 {
 	put_message(out, m, row);
 	put_body(out, m->body);
 	put_peer(out, ",\"signed_by\":", signer);
 }
 
-json_t *mailbox_shape(const struct control_node *n, const struct letter_row *row, size_t preview)
+json_t *mailbox_shape(const struct control_node *n, const struct msgdb_row *row, size_t preview)
 {
 	struct buf text = BUF_INIT;
 	struct peer_id signer;
@@ -145,7 +145,7 @@ json_t *mailbox_shape(const struct control_node *n, const struct letter_row *row
 		put_message(&text, &m, row);
 		put_preview(&text, m.body, preview);
 	}
-	if (row->is_out && row->state < LETTER_DELIVERED && n->messenger && messenger_is_peer_full(n->messenger, &m.to))
+	if (row->is_out && row->state < MSGDB_DELIVERED && n->messenger && messenger_is_peer_full(n->messenger, &m.to))
 		put_text(&text, ",\"delayed\":", message_refusal_name(MESSAGE_FULL));
 	(void)buf_put_str(&text, "}");
 	o = jsontext_parse(buf_bytes(&text));
@@ -153,7 +153,7 @@ json_t *mailbox_shape(const struct control_node *n, const struct letter_row *row
 	return o;
 }
 
-void mailbox_print(struct buf *out, const struct control_node *n, const struct letter_row *row)
+void mailbox_print(struct buf *out, const struct control_node *n, const struct msgdb_row *row)
 {
 	struct peer_id signer;
 	struct message m;

@@ -260,7 +260,7 @@ bool contacts_has_any(const struct contacts *c)
 
 /* ---- changes ---- */
 
-int contacts_put(struct contacts *c, const struct contact *what, const struct peer_id *before, letters_fn *fn, void *arg)
+int contacts_put(struct contacts *c, const struct contact *what, const struct peer_id *before, msgdb_fn *fn, void *arg)
 {
 	struct buf raw = BUF_INIT;
 	struct entry *e;
@@ -271,7 +271,7 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 		return err;
 	}
 	/* In this order: power that fails in between leaves two of one name, and on_loaded() knows which one counts. */
-	letters_keep(c->o.letters, LETTERS_CONTACT, peer_id_bytes(&what->peer), buf_bytes(&raw), fn, arg);
+	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what->peer), buf_bytes(&raw), fn, arg);
 	if (!peer_id_eq(before, &what->peer))
 		contacts_drop(c, before, NULL, NULL);
 	e = set(c, &raw); /* `what` may have borrowed from either, and is not looked at any more */
@@ -289,12 +289,12 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 	return 0;
 }
 
-void contacts_drop(struct contacts *c, const struct peer_id *peer, letters_fn *fn, void *arg)
+void contacts_drop(struct contacts *c, const struct peer_id *peer, msgdb_fn *fn, void *arg)
 {
 	struct peer_id gone = *peer; /* it may be the entry's own */
 	struct entry *e = find(c, peer);
 
-	letters_keep(c->o.letters, LETTERS_CONTACT, peer_id_bytes(&gone), BYTES_NONE, fn, arg);
+	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&gone), BYTES_NONE, fn, arg);
 	if (!e)
 		return;
 	take_out(c, e);
@@ -315,7 +315,7 @@ static void keep_seen(struct contacts *c, struct entry *e)
 		buf_deinit(&raw);
 		return;
 	}
-	letters_keep(c->o.letters, LETTERS_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
+	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
 	(void)set(c, &raw);
 }
 
@@ -338,7 +338,7 @@ void contacts_learn(struct contacts *c, const struct identify_news *news)
 	contact_learn(&learned, &what, fresh, count);
 	what.learned = buf_bytes(&learned);
 	if (!bytes_eq(what.learned, e->c.learned) && contact_encode(&raw, &what) == 0) {
-		letters_keep(c->o.letters, LETTERS_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
+		msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
 		(void)set(c, &raw);
 	} else {
 		buf_deinit(&raw);
@@ -348,14 +348,14 @@ void contacts_learn(struct contacts *c, const struct identify_news *news)
 
 /* ---- the way to them ---- */
 
-static void on_counted(void *arg, const struct letters_answer *a);
+static void on_counted(void *arg, const struct msgdb_result *a);
 
 static void look(struct contacts *c)
 {
 	if (c->is_asking || c->is_stopping)
 		return;
 	c->is_asking = true;
-	letters_count(c->o.letters, on_counted, c);
+	msgdb_get_backlogs(c->o.msgdb, on_counted, c);
 }
 
 static void look_at(struct contacts *c, mono_t when)
@@ -432,7 +432,7 @@ static mono_t dial_if_due(struct contacts *c, struct entry *e, mono_t now)
 }
 
 /* Contacts with waiting messages get the free dials first. */
-static void on_counted(void *arg, const struct letters_answer *a)
+static void on_counted(void *arg, const struct msgdb_result *a)
 {
 	struct contacts *c = arg;
 	mono_t now = loop_now(c->o.loop), next = MONO_NEVER;
@@ -440,9 +440,9 @@ static void on_counted(void *arg, const struct letters_answer *a)
 	c->is_asking = false;
 	if (c->is_stopping)
 		return;
-	for (size_t i = 0; i < a->tally_count; i++)
-		if (a->tallies[i].out)
-			next = mono_min(next, dial_if_due(c, find(c, &a->tallies[i].peer), now));
+	for (size_t i = 0; i < a->backlog_count; i++)
+		if (a->backlogs[i].out)
+			next = mono_min(next, dial_if_due(c, find(c, &a->backlogs[i].peer), now));
 	for (size_t i = 0; i < c->watched_count; i++)
 		next = mono_min(next, dial_if_due(c, c->watched[i], now));
 	if (next.ns != MONO_NEVER.ns)
@@ -524,7 +524,7 @@ void contacts_on_connection_change(struct contacts *c, const struct peer_id *pee
 
 /* ---- life ---- */
 
-static void on_loaded(void *arg, const struct letters_answer *a)
+static void on_loaded(void *arg, const struct msgdb_result *a)
 {
 	struct contacts *c = arg;
 	const struct contact *like;
@@ -557,8 +557,8 @@ struct contacts *contacts_new(const struct contacts_opts *o)
 
 	c->o = *o;
 	c->timer = TIMER(on_timer, c);
-	if (letters_exist(o->letters))
-		letters_kept(o->letters, LETTERS_CONTACT, on_loaded, c);
+	if (msgdb_exists(o->msgdb))
+		msgdb_list_records(o->msgdb, MSGDB_RECORD_CONTACT, on_loaded, c);
 	return c;
 }
 

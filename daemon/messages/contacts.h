@@ -8,7 +8,7 @@
 #define P2POS_MESSAGES_CONTACTS_H
 
 #include "daemon/net/dialer.h"
-#include "daemon/store/letters.h"
+#include "daemon/store/msgdb.h"
 #include "proto/cluster/core.h"
 #include "proto/messages/contact.h"
 
@@ -25,7 +25,7 @@ struct contacts_opts {
 	struct swarm *swarm;
 	struct dialer *dialer;
 	const struct core *core;
-	struct letters *letters;
+	struct msgdb *msgdb;
 	void *arg;
 	/* What contacts_get_status() says of `peer` has changed. */
 	void (*on_changed)(void *arg, const struct peer_id *peer);
@@ -38,7 +38,7 @@ struct contacts_opts {
 struct contacts *contacts_new(const struct contacts_opts *o);
 /* Ends the running dials and starts no more, because the node is shutting down. */
 void contacts_stop(struct contacts *c);
-/* After letters_free(). NULL is fine. */
+/* After msgdb_free(). NULL is fine. */
 void contacts_free(struct contacts *c);
 
 enum contact_status { CONTACTS_UNKNOWN, CONTACTS_KNOWN, CONTACTS_BLOCKED };
@@ -61,9 +61,9 @@ bool contacts_has_any(const struct contacts *c);
 
 /* Keeps it, in the place of what was there of its key and of `before`, which may be the same. P2P_ERR_FULL,
  * P2P_ERR_INVALID; else `fn` is told when it is on the disk. */
-int contacts_put(struct contacts *c, const struct contact *what, const struct peer_id *before, letters_fn *fn, void *arg);
+int contacts_put(struct contacts *c, const struct contact *what, const struct peer_id *before, msgdb_fn *fn, void *arg);
 /* Forgets it. */
-void contacts_drop(struct contacts *c, const struct peer_id *peer, letters_fn *fn, void *arg);
+void contacts_drop(struct contacts *c, const struct peer_id *peer, msgdb_fn *fn, void *arg);
 
 /* Facts: a message waits for it, or its answer came; its connection is there, or gone. */
 void contacts_on_demand(struct contacts *c, const struct peer_id *peer);

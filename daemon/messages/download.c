@@ -134,7 +134,7 @@ static void keep(struct download *c)
 	loop_timer_in_ms(f->o.loop, &c->again, LANDED_MS);
 }
 
-static void on_confirmed(void *arg, const struct letters_answer *a)
+static void on_confirmed(void *arg, const struct msgdb_result *a)
 {
 	struct download *c = arg;
 	struct files *f = c->f;

@@ -70,9 +70,9 @@ uint64_t files_find_member_conn(const struct files *f, const struct peer_id *pee
 /* Nobody has to look at it any more, and the other side is not told that it was read. */
 static void set_aside(struct files *f, const struct message_id *id, bool is_out, const struct peer_id *peer)
 {
-	const struct letters_mark mark = {.id = *id, .peer = *peer, .is_out = is_out, .state = LETTER_READ, .now_ms = files_unix_ms(f)};
+	const struct msgdb_mark mark = {.id = *id, .peer = *peer, .is_out = is_out, .state = MSGDB_READ, .now_ms = files_unix_ms(f)};
 
-	letters_mark(messenger_db(f->o.messenger), &mark, NULL, NULL);
+	msgdb_mark(messenger_db(f->o.messenger), &mark, NULL, NULL);
 }
 
 static void on_told(void *arg, int err, const struct message_id *id)
@@ -98,7 +98,7 @@ static size_t find_accepted(const struct files *f, const struct message_id *id)
 	return i;
 }
 
-static void on_forgotten(void *arg, const struct letters_answer *a)
+static void on_forgotten(void *arg, const struct msgdb_result *a)
 {
 	(void)arg;
 	(void)a; /* it would be forgotten after the next start */
@@ -111,7 +111,7 @@ void files_clear_accepted(struct files *f, const struct message_id *id)
 	if (i == f->accepted_count)
 		return;
 	f->accepted[i] = f->accepted[--f->accepted_count];
-	letters_keep(messenger_db(f->o.messenger), LETTERS_FILE, bytes_of(id->at, sizeof(id->at)), BYTES_NONE, on_forgotten, NULL);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(id->at, sizeof(id->at)), BYTES_NONE, on_forgotten, NULL);
 }
 
 void files_refuse(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer,
@@ -132,7 +132,7 @@ struct over {
 };
 
 /* That sender has made no such offer, or it is over. */
-static void on_over(void *arg, const struct letters_answer *a)
+static void on_over(void *arg, const struct msgdb_result *a)
 {
 	struct over *o = arg;
 	char part[FILES_PATH_MAX];
@@ -149,12 +149,12 @@ static void on_over(void *arg, const struct letters_answer *a)
 /* Nothing comes of an offer any more. */
 static void end_offer(struct files *f, const struct message_id *id, const struct peer_id *from)
 {
-	const struct letters_mark mark = {.id = *id, .peer = *from, .state = LETTER_READ, .now_ms = files_unix_ms(f)};
+	const struct msgdb_mark mark = {.id = *id, .peer = *from, .state = MSGDB_READ, .now_ms = files_unix_ms(f)};
 	struct over *o = xcalloc(1, sizeof(*o));
 
 	*o = (struct over){f, *id};
 	f->errands++;
-	letters_mark(messenger_db(f->o.messenger), &mark, on_over, o);
+	msgdb_mark(messenger_db(f->o.messenger), &mark, on_over, o);
 }
 
 void files_decline(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
@@ -183,7 +183,7 @@ struct owing {
 
 struct look {
 	struct files *f;
-	struct owing owing[LETTERS_ROWS_MAX];
+	struct owing owing[MSGDB_ROWS_MAX];
 	size_t count;
 };
 
@@ -234,7 +234,7 @@ static void judge(struct look *l, const struct message *m)
 		download_start(f, &m->id, &m->from, &offer);
 }
 
-static void on_offers(void *arg, const struct letters_answer *a)
+static void on_offers(void *arg, const struct msgdb_result *a)
 {
 	struct files *f = arg;
 	struct look *l;
@@ -255,19 +255,19 @@ static void on_offers(void *arg, const struct letters_answer *a)
 
 void files_process_offers(struct files *f)
 {
-	const struct letters_query q = {.what = LETTERS_UNREAD, .topic = FILE_TOPIC, .limit = LETTERS_ROWS_MAX};
+	const struct msgdb_query q = {.what = MSGDB_FIND_UNREAD, .topic = FILE_TOPIC, .limit = MSGDB_ROWS_MAX};
 
 	f->is_called = f->is_looking;
 	if (f->is_looking)
 		return;
 	f->is_looking = true;
 	f->errands++;
-	letters_ask(messenger_db(f->o.messenger), &q, on_offers, f);
+	msgdb_find(messenger_db(f->o.messenger), &q, on_offers, f);
 }
 
 /* ---- people decide ---- */
 
-int files_accept(struct files *f, const struct message_id *id, letters_fn *fn, void *arg)
+int files_accept(struct files *f, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
 	if (find_accepted(f, id) == f->accepted_count) {
 		if (f->accepted_count == FILES_ACCEPTED_MAX)
@@ -275,12 +275,12 @@ int files_accept(struct files *f, const struct message_id *id, letters_fn *fn, v
 		f->accepted = xrealloc(f->accepted, (f->accepted_count + 1) * sizeof(*f->accepted));
 		f->accepted[f->accepted_count++] = *id;
 	}
-	letters_keep(messenger_db(f->o.messenger), LETTERS_FILE, bytes_of(id->at, sizeof(id->at)), bytes_of(id->at, sizeof(id->at)), fn, arg);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(id->at, sizeof(id->at)), bytes_of(id->at, sizeof(id->at)), fn, arg);
 	files_process_offers(f);
 	return 0;
 }
 
-static void on_accepted(void *arg, const struct letters_answer *a)
+static void on_accepted(void *arg, const struct msgdb_result *a)
 {
 	struct files *f = arg;
 
@@ -310,7 +310,7 @@ void files_configure(struct files *f, enum file_accept accept, const char *inbox
 {
 	f->accept = accept;
 	(void)snprintf(f->inbox, sizeof(f->inbox), "%s%s%s", *inbox == '/' ? "" : f->o.dir, *inbox == '/' ? "" : "/", inbox);
-	if (letters_exist(messenger_db(f->o.messenger)))
+	if (msgdb_exists(messenger_db(f->o.messenger)))
 		files_process_offers(f);
 }
 
@@ -338,7 +338,7 @@ void files_on_message_event(struct files *f, const struct messenger_event *news)
 void files_on_connect(struct files *f, const struct peer_id *peer)
 {
 	download_resume_from(f, peer);
-	if (letters_exist(messenger_db(f->o.messenger)))
+	if (msgdb_exists(messenger_db(f->o.messenger)))
 		files_process_offers(f);
 }
 
@@ -353,9 +353,9 @@ struct files *files_new(const struct files_opts *o)
 	list_init(&f->takers);
 	codes_open(f);
 	(void)streams_serve(o->streams, PROTOCOL_FILE, uploader_accept_stream, f);
-	if (letters_exist(messenger_db(o->messenger))) { /* it answers in order: this before the first offers */
+	if (msgdb_exists(messenger_db(o->messenger))) { /* it answers in order: this before the first offers */
 		f->errands++;
-		letters_kept(messenger_db(o->messenger), LETTERS_FILE, on_accepted, f);
+		msgdb_list_records(messenger_db(o->messenger), MSGDB_RECORD_FILE, on_accepted, f);
 	}
 	files_configure(f, o->accept, o->inbox);
 	spool_open(f);

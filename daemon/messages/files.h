@@ -12,7 +12,7 @@
 #include "daemon/messages/messenger.h"
 #include "proto/messages/file_code.h"
 
-#define FILES_DOWNLOADS_MAX   4   /* at once; further ones wait for their turn, LETTERS_ROWS_MAX of them in sight */
+#define FILES_DOWNLOADS_MAX   4   /* at once; further ones wait for their turn, MSGDB_ROWS_MAX of them in sight */
 #define FILES_OFFERS_MAX   100 /* of one member that are not here yet, and … */
 #define FILES_OFFERED_MAX  (UINT64_C(64) << 30) /* … so many bytes; the next one is refused */
 #define FILES_ACCEPTED_MAX 500 /* offers that somebody has accepted and that are not here yet; then: P2P_ERR_FULL */
@@ -86,7 +86,7 @@ void files_cancel(struct files *f, struct bytes offer, files_cancelled_fn *fn, v
 
 /* Keeps a file, as files_spool() found it, for any member that is told the code in `ret`. It is good when `fn` says that it is on
  * the disk. P2P_ERR_FULL: there are FILES_CODES_MAX, and `fn` is not called. */
-int files_code_new(struct files *f, const struct file_offer *offer, int64_t life_ms, struct file_code *ret, letters_fn *fn, void *arg);
+int files_code_new(struct files *f, const struct file_offer *offer, int64_t life_ms, struct file_code *ret, msgdb_fn *fn, void *arg);
 /* False: there is none like that. */
 bool files_code_drop(struct files *f, const struct file_code *code);
 /* Asks the member whose code it is to offer the file to this node. P2P_ERR_NOT_FOUND, P2P_ERR_UNREACHABLE (it is away),
@@ -96,7 +96,7 @@ void files_claim(struct files *f, const struct file_code *code, files_claimed_fn
 
 /* An offer of somebody else is taken, whatever file.accept says, also when its sender comes back only later; or it is not
  * wanted, and its sender is told. P2P_ERR_FULL: `fn` is not called. */
-int files_accept(struct files *f, const struct message_id *id, letters_fn *fn, void *arg);
+int files_accept(struct files *f, const struct message_id *id, msgdb_fn *fn, void *arg);
 void files_decline(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
 
 /* How far an offer of somebody else is that nobody has read or refused. */

@@ -36,7 +36,7 @@ struct codes {
 
 /* ---- here ---- */
 
-static void on_kept(void *arg, const struct letters_answer *a)
+static void on_kept(void *arg, const struct msgdb_result *a)
 {
 	(void)arg;
 	(void)a;
@@ -51,7 +51,7 @@ static void keep_attributes(struct files *f, const struct file_code *code, struc
 	(void)buf_put(&value, bytes_of(code->secret, sizeof(code->secret)));
 	(void)buf_put_u8(&value, ' ');
 	(void)buf_put(&value, type);
-	letters_keep(messenger_db(f->o.messenger), LETTERS_FILE, bytes_head(buf_bytes(&value), sizeof(code->secret) + 1),
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_head(buf_bytes(&value), sizeof(code->secret) + 1),
 		type.len ? buf_bytes(&value) : BYTES_NONE, on_kept, NULL);
 	buf_deinit(&value);
 }
@@ -59,7 +59,7 @@ static void keep_attributes(struct files *f, const struct file_code *code, struc
 static void drop(struct files *f, struct code *c)
 {
 	keep_attributes(f, &c->code, BYTES_NONE);
-	letters_keep(messenger_db(f->o.messenger), LETTERS_FILE, bytes_of(c->code.secret, sizeof(c->code.secret)), BYTES_NONE, on_kept, NULL);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(c->code.secret, sizeof(c->code.secret)), BYTES_NONE, on_kept, NULL);
 	list_remove(&c->node);
 	f->codes->count--;
 	free(c);
@@ -84,7 +84,7 @@ static void add(struct files *f, const struct code *what)
 	f->codes->count++;
 }
 
-int files_code_new(struct files *f, const struct file_offer *offer, int64_t life_ms, struct file_code *ret, letters_fn *fn, void *arg)
+int files_code_new(struct files *f, const struct file_offer *offer, int64_t life_ms, struct file_code *ret, msgdb_fn *fn, void *arg)
 {
 	struct code c = {.offer = *offer, .expires_ms = files_unix_ms(f) + life_ms};
 	struct buf value = BUF_INIT;
@@ -99,7 +99,7 @@ int files_code_new(struct files *f, const struct file_offer *offer, int64_t life
 	(void)buf_put(&value, bytes_of(c.code.secret, sizeof(c.code.secret)));
 	(void)buf_printf(&value, "%lld ", (long long)c.expires_ms);
 	(void)file_offer_print(&value, offer); /* its name was looked at */
-	letters_keep(messenger_db(f->o.messenger), LETTERS_FILE, bytes_of(c.code.secret, sizeof(c.code.secret)), buf_bytes(&value), fn, arg);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(c.code.secret, sizeof(c.code.secret)), buf_bytes(&value), fn, arg);
 	buf_deinit(&value);
 	*ret = c.code;
 	return 0;

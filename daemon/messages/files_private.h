@@ -92,7 +92,7 @@ void spool_schedule_cleanup(struct files *f);
 /* files_codes.c */
 void codes_open(struct files *f);
 void codes_free(struct files *f);
-void codes_load(struct files *f, struct bytes value); /* as LETTERS_FILE has it */
+void codes_load(struct files *f, struct bytes value); /* as MSGDB_RECORD_FILE has it */
 bool codes_refer_to(const struct files *f, const struct file_hash *root);
 /* Is `peer` being asked for a file by a code just now? */
 bool codes_is_claiming(const struct files *f, const struct peer_id *peer);

@@ -105,7 +105,7 @@ static void ring_take(struct ring *r, size_t count, struct seal_keys *ret)
 }
 
 /* In messages of at most SEALED_KEYS_MAX each, one behind the other, each behind its length. */
-static void write_down(struct box *b, const struct ring *r, letters_fn *fn, void *arg)
+static void write_down(struct box *b, const struct ring *r, msgdb_fn *fn, void *arg)
 {
 	struct buf record = BUF_INIT, one = BUF_INIT;
 	struct seal_keys k = {.of = r->of, .has_fallback = r->has_fallback, .fallback = r->fallback};
@@ -118,7 +118,7 @@ static void write_down(struct box *b, const struct ring *r, letters_fn *fn, void
 		seal_keys_encode(&one, &k);
 		frames_put(&record, buf_bytes(&one));
 	} while (at < r->count);
-	letters_keep(b->m->letters, LETTERS_KEYS, peer_id_bytes(&r->of), buf_bytes(&record), fn, arg);
+	msgdb_put_record(b->m->msgdb, MSGDB_RECORD_KEYS, peer_id_bytes(&r->of), buf_bytes(&record), fn, arg);
 	buf_deinit(&one);
 	buf_deinit(&record);
 }
@@ -366,9 +366,9 @@ void forwarder_on_ack(struct box *b, const struct peer_id *keeper, const struct 
 
 /* ---- those of others, here ---- */
 
-static enum message_refusal is_done(letters_fn *on_kept, void *kept_arg)
+static enum message_refusal is_done(msgdb_fn *on_kept, void *kept_arg)
 {
-	static const struct letters_answer fine;
+	static const struct msgdb_result fine;
 
 	on_kept(kept_arg, &fine);
 	return MESSAGE_NONE;
@@ -377,13 +377,13 @@ static enum message_refusal is_done(letters_fn *on_kept, void *kept_arg)
 /* Whoever waits for the disk's word. */
 struct waiting {
 	struct box *b;
-	letters_fn *fn;
+	msgdb_fn *fn;
 	void *arg;
 	struct seal_key key; /* to be forgotten then */
 	bool has_key;
 };
 
-static struct waiting *waiting_new(struct box *b, letters_fn *fn, void *arg)
+static struct waiting *waiting_new(struct box *b, msgdb_fn *fn, void *arg)
 {
 	struct waiting *w = xcalloc(1, sizeof(*w));
 
@@ -396,14 +396,14 @@ static struct waiting *waiting_new(struct box *b, letters_fn *fn, void *arg)
 static void on_held(void *arg, int err, const struct message_id *id)
 {
 	struct waiting *w = arg;
-	const struct letters_answer a = {.err = err};
+	const struct msgdb_result a = {.err = err};
 
 	(void)id;
 	w->fn(w->arg, &a);
 	free(w);
 }
 
-static enum message_refusal take_hold(void *arg, const struct message *m, letters_fn *on_kept, void *kept_arg)
+static enum message_refusal take_hold(void *arg, const struct message *m, msgdb_fn *on_kept, void *kept_arg)
 {
 	struct message on = {.id = m->id, .topic = BYTES_LIT(SEALED_TOPIC)};
 	struct box *b = arg;
@@ -421,10 +421,10 @@ static enum message_refusal take_hold(void *arg, const struct message *m, letter
 	return MESSAGE_NONE;
 }
 
-static void on_opened(void *arg, const struct letters_answer *a)
+static void on_opened(void *arg, const struct msgdb_result *a)
 {
 	struct waiting *w = arg;
-	struct letters_answer outcome = *a;
+	struct msgdb_result outcome = *a;
 
 	/* Its predecessor is missing. The copy is discarded, and the sender delivers both in order when it connects. */
 	if (a->err == P2P_ERR_NOT_FOUND)
@@ -435,7 +435,7 @@ static void on_opened(void *arg, const struct letters_answer *a)
 	free(w);
 }
 
-static enum message_refusal take_sealed(void *arg, const struct message *m, letters_fn *on_kept, void *kept_arg)
+static enum message_refusal take_sealed(void *arg, const struct message *m, msgdb_fn *on_kept, void *kept_arg)
 {
 	struct buf raw = BUF_INIT;
 	struct box *b = arg;
@@ -470,7 +470,7 @@ static enum message_refusal take_sealed(void *arg, const struct message *m, lett
 	return refusal;
 }
 
-static enum message_refusal lend(struct box *b, const struct message *m, const struct peer_id *of, letters_fn *on_kept, void *kept_arg)
+static enum message_refusal lend(struct box *b, const struct message *m, const struct peer_id *of, msgdb_fn *on_kept, void *kept_arg)
 {
 	bool is_served = b->m->o.limits.kept_bytes > 0 && core_is_member(b->m->o.core, of);
 	bool is_connected = is_served && messenger_can_reach(b->m, of);
@@ -496,7 +496,7 @@ static enum message_refusal lend(struct box *b, const struct message *m, const s
 	return MESSAGE_NONE;
 }
 
-static enum message_refusal take_keys(void *arg, const struct message *m, letters_fn *on_kept, void *kept_arg)
+static enum message_refusal take_keys(void *arg, const struct message *m, msgdb_fn *on_kept, void *kept_arg)
 {
 	struct box *b = arg;
 	struct seal_keys k;
@@ -540,7 +540,7 @@ void forwarder_maintain(struct box *b)
 	secrets_maintain(b->secrets);
 }
 
-static void on_stock(void *arg, const struct letters_answer *a)
+static void on_stock(void *arg, const struct msgdb_result *a)
 {
 	struct box *b = arg;
 
@@ -560,9 +560,9 @@ struct box *forwarder_new(struct messenger *m)
 	messenger_register_topic(m, SEALED_TOPIC, take_sealed, b);
 	messenger_register_topic(m, SEALED_KEYS_TOPIC, take_keys, b);
 	b->secrets = secrets_new(m);
-	b->is_loading = letters_exist(m->letters);
+	b->is_loading = msgdb_exists(m->msgdb);
 	if (b->is_loading)
-		letters_kept(m->letters, LETTERS_KEYS, on_stock, b);
+		msgdb_list_records(m->msgdb, MSGDB_RECORD_KEYS, on_stock, b);
 	return b;
 }
 

@@ -79,14 +79,14 @@ int groups_find(const struct groups *g, struct bytes word, const struct group_li
 
 /* ---- the disk ---- */
 
-static void write_down(struct groups *g, const struct held *h, letters_fn *fn, void *arg)
+static void write_down(struct groups *g, const struct held *h, msgdb_fn *fn, void *arg)
 {
 	struct buf record = BUF_INIT;
 
 	for (int i = 0; i < LEFT_BYTES; i++)
 		(void)buf_put_u8(&record, (uint8_t)(h->group.left >> (8 * i))); /* no maximum, cannot fail */
 	(void)buf_put(&record, buf_bytes(&h->list));
-	letters_keep(messenger_db(g->messenger), LETTERS_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), buf_bytes(&record), fn, arg);
+	msgdb_put_record(messenger_db(g->messenger), MSGDB_RECORD_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), buf_bytes(&record), fn, arg);
 	buf_deinit(&record);
 }
 
@@ -106,14 +106,14 @@ static struct held *put(struct groups *g, const struct group_list *next, struct 
 	return h;
 }
 
-static void forget(struct groups *g, struct held *h, letters_fn *fn, void *arg)
+static void forget(struct groups *g, struct held *h, msgdb_fn *fn, void *arg)
 {
-	letters_keep(messenger_db(g->messenger), LETTERS_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), BYTES_NONE, fn, arg);
+	msgdb_put_record(messenger_db(g->messenger), MSGDB_RECORD_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), BYTES_NONE, fn, arg);
 	buf_deinit(&h->list);
 	*h = g->all[--g->count];
 }
 
-static void on_loaded(void *arg, const struct letters_answer *a)
+static void on_loaded(void *arg, const struct msgdb_result *a)
 {
 	struct groups *g = arg;
 	struct group_list group;
@@ -157,7 +157,7 @@ static void tell(struct groups *g, const struct group_list *whom, const struct g
 }
 
 /* The next list of a group of ours: to all who are in it, and to those who were. */
-static void publish(struct groups *g, const struct group_list *was, struct group_list *next, letters_fn *fn, void *arg)
+static void publish(struct groups *g, const struct group_list *was, struct group_list *next, msgdb_fn *fn, void *arg)
 {
 	struct buf list = BUF_INIT;
 	struct message m = {0};
@@ -178,7 +178,7 @@ static void publish(struct groups *g, const struct group_list *was, struct group
 }
 
 int groups_create(struct groups *g, const char *name, const struct peer_id *peers, size_t count, struct message_id *ret_id,
-	letters_fn *fn, void *arg)
+	msgdb_fn *fn, void *arg)
 {
 	struct group_list group = {.creator = g->self, .count = 1, .members = {g->self}};
 	const struct group_list *other;
@@ -198,7 +198,7 @@ int groups_create(struct groups *g, const char *name, const struct peer_id *peer
 }
 
 int groups_change(struct groups *g, const struct message_id *id, const struct peer_id *peers, size_t count, bool is_add,
-	letters_fn *fn, void *arg)
+	msgdb_fn *fn, void *arg)
 {
 	struct group_list was = held_of(g, id)->group, next = was;
 	int err = peer_id_eq(&was.creator, &g->self) ? group_change(&next, peers, count, is_add) : P2P_ERR_DENIED;
@@ -210,7 +210,7 @@ int groups_change(struct groups *g, const struct message_id *id, const struct pe
 	return err;
 }
 
-void groups_leave(struct groups *g, const struct message_id *id, letters_fn *fn, void *arg)
+void groups_leave(struct groups *g, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
 	struct held *h = held_of(g, id);
 	struct group_list was = h->group, next = was;
@@ -228,15 +228,15 @@ void groups_leave(struct groups *g, const struct message_id *id, letters_fn *fn,
 
 /* ---- what the others tell ---- */
 
-static enum message_refusal is_known(letters_fn *on_kept, void *kept_arg)
+static enum message_refusal is_known(msgdb_fn *on_kept, void *kept_arg)
 {
-	static const struct letters_answer as_before;
+	static const struct msgdb_result as_before;
 
 	on_kept(kept_arg, &as_before);
 	return MESSAGE_NONE;
 }
 
-static enum message_refusal take_leaving(struct groups *g, const struct message *m, letters_fn *on_kept, void *kept_arg)
+static enum message_refusal take_leaving(struct groups *g, const struct message *m, msgdb_fn *on_kept, void *kept_arg)
 {
 	struct held *h = m->has_group ? held_of(g, &m->group) : NULL;
 	struct group_list was;
@@ -270,7 +270,7 @@ static bool accepts_from_contact(const struct groups *g, const struct peer_id *f
 	return held_of(g, &list->id) || (own < GROUPS_OF_CONTACT_MAX && outside < GROUPS_OF_CONTACTS_MAX);
 }
 
-static enum message_refusal take(void *arg, const struct message *m, letters_fn *on_kept, void *kept_arg)
+static enum message_refusal take(void *arg, const struct message *m, msgdb_fn *on_kept, void *kept_arg)
 {
 	struct groups *g = arg;
 	struct group_list next;
@@ -310,9 +310,9 @@ struct groups *groups_new(struct messenger *messenger, const struct key_pair *id
 	g->contacts = contacts;
 	key_pair_peer_id(identity, &g->self);
 	messenger_register_topic(messenger, GROUP_TOPIC, take, g);
-	g->is_loaded = !letters_exist(messenger_db(messenger));
+	g->is_loaded = !msgdb_exists(messenger_db(messenger));
 	if (!g->is_loaded)
-		letters_kept(messenger_db(messenger), LETTERS_GROUP, on_loaded, g);
+		msgdb_list_records(messenger_db(messenger), MSGDB_RECORD_GROUP, on_loaded, g);
 	return g;
 }
 

@@ -32,12 +32,12 @@ int groups_find(const struct groups *g, struct bytes word, const struct group_li
 /* Makes one of this node and `peers`; `ret_id` is its id. P2P_ERR_FULL: too many members, or groups; P2P_ERR_EXISTS: there
  * is one of that name; P2P_ERR_BUSY: the disk has not said yet which there are. */
 int groups_create(struct groups *g, const char *name, const struct peer_id *peers, size_t count, struct message_id *ret_id,
-	letters_fn *fn, void *arg);
+	msgdb_fn *fn, void *arg);
 /* Its creator adds `peers`, or takes them out. P2P_ERR_FULL; P2P_ERR_DENIED: this node did not make it;
  * P2P_ERR_INVALID: it cannot take itself out. */
 int groups_change(struct groups *g, const struct message_id *id, const struct peer_id *peers, size_t count, bool is_add,
-	letters_fn *fn, void *arg);
+	msgdb_fn *fn, void *arg);
 /* This node leaves it; one without its creator has ended. */
-void groups_leave(struct groups *g, const struct message_id *id, letters_fn *fn, void *arg);
+void groups_leave(struct groups *g, const struct message_id *id, msgdb_fn *fn, void *arg);
 
 #endif

@@ -41,7 +41,7 @@ struct arrival {
 	struct message_id in_reply_to;
 	size_t len;
 	bool is_quiet;    /* for the daemon alone */
-	letters_fn *then; /* whoever unsealed it is told, too; or NULL */
+	msgdb_fn *then; /* whoever unsealed it is told, too; or NULL */
 	void *then_arg;
 };
 
@@ -101,7 +101,7 @@ static void flush(void *arg)
 		unsent_flush(&i->out, i->s);
 }
 
-static void on_kept(void *arg, const struct letters_answer *a)
+static void on_kept(void *arg, const struct msgdb_result *a)
 {
 	struct arrival *r = arg;
 	const struct messenger_event news = {.kind = MESSENGER_RECEIVED, .id = r->id, .peer = r->from, .topic = r->topic,
@@ -128,7 +128,7 @@ struct receipt {
 	struct peer_id by;
 };
 
-static void on_receipt(void *arg, const struct letters_answer *a)
+static void on_receipt(void *arg, const struct msgdb_result *a)
 {
 	struct receipt *r = arg;
 	const struct messenger_event news = {.kind = MESSENGER_READ, .id = r->id, .peer = r->by};
@@ -141,13 +141,13 @@ static void on_receipt(void *arg, const struct letters_answer *a)
 static void take_receipt(struct messenger *m, const struct message *msg)
 {
 	for (size_t at = 0; at < msg->read.len; at += sizeof(msg->id.at)) {
-		struct letters_mark mark = {.peer = msg->from, .is_out = true, .state = LETTER_READ, .was_read = true,
+		struct msgdb_mark mark = {.peer = msg->from, .is_out = true, .state = MSGDB_READ, .was_read = true,
 			.now_ms = messenger_unix_ms(m)};
 		struct receipt *r = xcalloc(1, sizeof(*r));
 
 		memcpy(mark.id.at, msg->read.at + at, sizeof(mark.id.at));
 		*r = (struct receipt){m, mark.id, msg->from};
-		letters_mark(m->letters, &mark, on_receipt, r);
+		msgdb_mark(m->msgdb, &mark, on_receipt, r);
 	}
 }
 
@@ -192,9 +192,9 @@ static void put(struct messenger *m, const struct message *msg, struct bytes raw
 
 	(void)buf_put(&copy, raw); /* no maximum; checked by whoever parsed it */
 	if (previous)
-		letters_put_after(m->letters, previous, msg, &copy, messenger_unix_ms(m), on_kept, r);
+		msgdb_put_after(m->msgdb, previous, msg, &copy, messenger_unix_ms(m), on_kept, r);
 	else
-		letters_put(m->letters, false, msg, &copy, messenger_unix_ms(m), false, on_kept, r);
+		msgdb_put(m->msgdb, false, msg, &copy, messenger_unix_ms(m), false, on_kept, r);
 }
 
 static void keep(struct inbound *i, const struct message *msg, struct bytes raw)
@@ -223,9 +223,9 @@ static void keep(struct inbound *i, const struct message *msg, struct bytes raw)
 }
 
 enum message_refusal messenger_receive_unsealed(struct messenger *m, const struct message *msg, struct bytes raw,
-	const struct sealed_order *order, letters_fn *then, void *then_arg)
+	const struct sealed_order *order, msgdb_fn *then, void *then_arg)
 {
-	static const struct letters_answer fine;
+	static const struct msgdb_result fine;
 	const struct messenger_topic *t = topic_of(m, msg->topic);
 	struct arrival *r;
 

@@ -39,43 +39,43 @@ struct fetch {
 	struct peer_id peer;
 };
 
-static void on_fetched(void *arg, const struct letters_answer *a)
+static void on_fetched(void *arg, const struct msgdb_result *a)
 {
 	struct fetch *f = arg;
-	struct delivery_message letters[DELIVERY_BATCH_MAX];
+	struct delivery_message msgdb[DELIVERY_BATCH_MAX];
 	struct message msg;
 	size_t count = 0;
 
 	for (size_t i = 0; i < a->count; i++)
 		if (message_parse(a->rows[i].raw, &msg) == 0)
-			letters[count++] = (struct delivery_message){msg.id, a->rows[i].tries, a->rows[i].raw};
+			msgdb[count++] = (struct delivery_message){msg.id, a->rows[i].tries, a->rows[i].raw};
 	if (a->err)
 		delivery_on_fetch_failed(f->m->post, &f->peer, now(f->m));
 	else
-		delivery_on_fetched(f->m->post, &f->peer, letters, count, a->more, now(f->m));
+		delivery_on_fetched(f->m->post, &f->peer, msgdb, count, a->more, now(f->m));
 	messenger_schedule_delivery(f->m);
 	free(f);
 }
 
 static void fetch(struct messenger *m, const struct delivery_decision *x)
 {
-	static const enum letters_what whats[] = {[DELIVERY_SELECT_PENDING] = LETTERS_WAITING, [DELIVERY_SELECT_OWN] = LETTERS_OWN, [DELIVERY_SELECT_HELD] = LETTERS_HELD};
-	const struct letters_query q = {.what = whats[x->which], .peer = x->peer, .limit = x->limit, .now_ms = messenger_unix_ms(m)};
+	static const enum msgdb_query_kind whats[] = {[DELIVERY_SELECT_PENDING] = MSGDB_FIND_PENDING, [DELIVERY_SELECT_OWN] = MSGDB_FIND_OWN, [DELIVERY_SELECT_HELD] = MSGDB_FIND_HELD};
+	const struct msgdb_query q = {.what = whats[x->which], .peer = x->peer, .limit = x->limit, .now_ms = messenger_unix_ms(m)};
 	struct fetch *f = xcalloc(1, sizeof(*f));
 
 	f->m = m;
 	f->peer = x->peer;
 	if (x->must_unhold)
-		letters_unhold(m->letters, &x->peer);
-	letters_ask(m->letters, &q, on_fetched, f);
+		msgdb_unhold(m->msgdb, &x->peer);
+	msgdb_find(m->msgdb, &q, on_fetched, f);
 }
 
-static void mark(struct messenger *m, const struct delivery_decision *x, enum letter_state state)
+static void mark(struct messenger *m, const struct delivery_decision *x, enum msgdb_state state)
 {
-	const struct letters_mark mark = {.id = x->id, .is_out = true, .state = state, .tries = x->tries, .why = x->why,
+	const struct msgdb_mark mark = {.id = x->id, .is_out = true, .state = state, .tries = x->tries, .why = x->why,
 		.now_ms = messenger_unix_ms(m)};
 
-	letters_mark(m->letters, &mark, NULL, NULL);
+	msgdb_mark(m->msgdb, &mark, NULL, NULL);
 }
 
 static void ended(struct messenger *m, const struct message_id *id, const struct peer_id *peer, enum message_refusal why)
@@ -99,14 +99,14 @@ static void pump(void *arg)
 		switch (x.what) {
 		case DELIVERY_SEND: messenger_transmit(m, &x.peer, x.raw, x.tries > 0); break;
 		case DELIVERY_FETCH: fetch(m, &x); break;
-		case DELIVERY_HELD: mark(m, &x, LETTER_HELD); break;
-		case DELIVERY_TRIED: mark(m, &x, LETTER_PENDING); break;
+		case DELIVERY_HELD: mark(m, &x, MSGDB_HELD); break;
+		case DELIVERY_TRIED: mark(m, &x, MSGDB_PENDING); break;
 		case DELIVERY_DONE:
-			mark(m, &x, LETTER_DELIVERED);
+			mark(m, &x, MSGDB_DELIVERED);
 			ended(m, &x.id, &x.peer, MESSAGE_NONE);
 			break;
 		case DELIVERY_DEAD:
-			mark(m, &x, LETTER_DEAD);
+			mark(m, &x, MSGDB_DEAD);
 			ended(m, &x.id, &x.peer, x.why);
 			break;
 		}
@@ -132,7 +132,7 @@ struct sending {
 	void *arg;
 };
 
-static void on_written(void *arg, const struct letters_answer *a)
+static void on_written(void *arg, const struct msgdb_result *a)
 {
 	struct sending *s = arg;
 	const struct delivery_message l = {.id = s->id, .raw = a->raw};
@@ -165,7 +165,7 @@ static void keep(struct messenger *m, const struct message *msg, struct buf *tak
 	s->arg = arg;
 	if (is_lazy)
 		on_kept(arg, 0, &s->id);
-	letters_put(m->letters, true, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
+	msgdb_put(m->msgdb, true, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
 	messenger_schedule_maintenance(m);
 }
 
@@ -213,7 +213,7 @@ int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stor
 
 struct moving {
 	struct messenger *m;
-	letters_fn *fn;
+	msgdb_fn *fn;
 	void *arg;
 };
 
@@ -224,7 +224,7 @@ static void on_receipt_kept(void *arg, int err, const struct message_id *id)
 	(void)id;
 }
 
-static void tell_sender(struct messenger *m, const struct letters_answer *a)
+static void tell_sender(struct messenger *m, const struct msgdb_result *a)
 {
 	struct message msg, receipt = {0};
 
@@ -235,7 +235,7 @@ static void tell_sender(struct messenger *m, const struct letters_answer *a)
 	(void)messenger_send(m, &receipt, MESSAGE_LIFE_MS_DEFAULT, true, on_receipt_kept, NULL);
 }
 
-static void on_read(void *arg, const struct letters_answer *a)
+static void on_read(void *arg, const struct msgdb_result *a)
 {
 	struct moving *r = arg;
 
@@ -245,16 +245,16 @@ static void on_read(void *arg, const struct letters_answer *a)
 	free(r);
 }
 
-void messenger_mark_read(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg)
+void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
-	const struct letters_mark mark = {.id = *id, .state = LETTER_READ, .was_read = true, .now_ms = messenger_unix_ms(m)};
+	const struct msgdb_mark mark = {.id = *id, .state = MSGDB_READ, .was_read = true, .now_ms = messenger_unix_ms(m)};
 	struct moving *r = xcalloc(1, sizeof(*r));
 
 	*r = (struct moving){m, fn, arg};
-	letters_mark(m->letters, &mark, on_read, r);
+	msgdb_mark(m->msgdb, &mark, on_read, r);
 }
 
-static void on_retried(void *arg, const struct letters_answer *a)
+static void on_retried(void *arg, const struct msgdb_result *a)
 {
 	struct moving *r = arg;
 	struct message msg;
@@ -270,16 +270,16 @@ static void on_retried(void *arg, const struct letters_answer *a)
 	free(r);
 }
 
-static void on_retry_found(void *arg, const struct letters_answer *a)
+static void on_retry_found(void *arg, const struct msgdb_result *a)
 {
 	struct moving *r = arg;
-	struct letters_mark mark = {.is_out = true, .state = LETTER_PENDING, .now_ms = messenger_unix_ms(r->m)};
-	struct letters_answer refusal = {.err = a->err};
+	struct msgdb_mark mark = {.is_out = true, .state = MSGDB_PENDING, .now_ms = messenger_unix_ms(r->m)};
+	struct msgdb_result refusal = {.err = a->err};
 	struct message msg;
 
 	if (!refusal.err)
 		refusal.err = message_parse(a->rows[0].raw, &msg);
-	if (!refusal.err && a->rows[0].is_out && a->rows[0].state == LETTER_DEAD &&
+	if (!refusal.err && a->rows[0].is_out && a->rows[0].state == MSGDB_DEAD &&
 		(msg.expires_ms <= mark.now_ms || a->rows[0].why == MESSAGE_CANCELLED))
 		refusal.err = P2P_ERR_STALE;
 	if (refusal.err) {
@@ -288,21 +288,21 @@ static void on_retry_found(void *arg, const struct letters_answer *a)
 		return;
 	}
 	mark.id = msg.id;
-	letters_mark(r->m->letters, &mark, on_retried, r);
+	msgdb_mark(r->m->msgdb, &mark, on_retried, r);
 }
 
-void messenger_retry(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg)
+void messenger_retry(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
-	const struct letters_query q = {.what = LETTERS_ONE, .id = *id, .has_id = true, .limit = 1};
+	const struct msgdb_query q = {.what = MSGDB_FIND_ONE, .id = *id, .has_id = true, .limit = 1};
 	struct moving *r = xcalloc(1, sizeof(*r));
 
 	*r = (struct moving){m, fn, arg};
-	letters_ask(m->letters, &q, on_retry_found, r);
+	msgdb_find(m->msgdb, &q, on_retry_found, r);
 }
 
 /* ---- time ---- */
 
-static void on_aged(void *arg, const struct letters_answer *a)
+static void on_aged(void *arg, const struct msgdb_result *a)
 {
 	struct messenger *m = arg;
 	struct message msg;
@@ -311,10 +311,10 @@ static void on_aged(void *arg, const struct letters_answer *a)
 		if (message_parse(a->rows[i].raw, &msg) == 0)
 			ended(m, &msg.id, &msg.to, MESSAGE_EXPIRED);
 	if (a->more && !a->err)
-		letters_age(m->letters, messenger_unix_ms(m), on_aged, m);
+		msgdb_run_retention(m->msgdb, messenger_unix_ms(m), on_aged, m);
 }
 
-static void on_counted(void *arg, const struct letters_answer *a);
+static void on_counted(void *arg, const struct msgdb_result *a);
 
 static void on_minute(void *arg, mono_t at)
 {
@@ -322,8 +322,8 @@ static void on_minute(void *arg, mono_t at)
 
 	(void)at;
 	if (!m->is_counted)
-		letters_count(m->letters, on_counted, m);
-	letters_age(m->letters, messenger_unix_ms(m), on_aged, m);
+		msgdb_get_backlogs(m->msgdb, on_counted, m);
+	msgdb_run_retention(m->msgdb, messenger_unix_ms(m), on_aged, m);
 	forwarder_maintain(m->box);
 	messenger_schedule_maintenance(m);
 }
@@ -336,14 +336,14 @@ void messenger_schedule_maintenance(struct messenger *m)
 }
 
 /* What was left by an earlier life. Where the disk gave no answer it is asked again. */
-static void on_counted(void *arg, const struct letters_answer *a)
+static void on_counted(void *arg, const struct msgdb_result *a)
 {
 	struct messenger *m = arg;
 
 	m->is_counted = a->err == 0;
-	for (size_t i = 0; i < a->tally_count; i++)
-		if (a->tallies[i].out) {
-			const struct letters_tally *t = &a->tallies[i];
+	for (size_t i = 0; i < a->backlog_count; i++)
+		if (a->backlogs[i].out) {
+			const struct msgdb_backlog *t = &a->backlogs[i];
 
 			if (t->held)
 				delivery_on_held_backlog(m->post, &t->peer, now(m));
@@ -369,20 +369,20 @@ static void on_wake(void *arg)
 {
 	struct messenger *m = arg;
 
-	letters_dispatch(m->letters);
+	msgdb_dispatch(m->msgdb);
 }
 
 struct messenger *messenger_new(const struct messenger_opts *o)
 {
 	struct messenger *m = xcalloc(1, sizeof(*m));
-	const struct letters_opts letters = {.dir = o->dir, .limits = o->limits, .wake = wake_thread, .arg = m};
+	const struct msgdb_opts msgdb = {.dir = o->dir, .limits = o->limits, .wake = wake_thread, .arg = m};
 
 	if (wake_open(o->loop, on_wake, m, &m->wake)) {
 		free(m);
 		return NULL;
 	}
 	m->o = *o;
-	m->letters = letters_new(&letters);
+	m->msgdb = msgdb_new(&msgdb);
 	m->post = delivery_new(swarm_rng(o->swarm));
 	delivery_set_reachable(m->post, swarm_self(o->swarm), true, loop_now(o->loop));
 	m->pump = (struct turn_end){.run = pump, .arg = m};
@@ -392,9 +392,9 @@ struct messenger *messenger_new(const struct messenger_opts *o)
 	(void)streams_serve(o->streams, PROTOCOL_MESSAGE, messenger_accept_stream, m);
 	m->box = forwarder_new(m);
 	m->summaries = summaries_new(m);
-	m->is_counted = !letters_exist(m->letters);
+	m->is_counted = !msgdb_exists(m->msgdb);
 	if (!m->is_counted) {
-		letters_count(m->letters, on_counted, m);
+		msgdb_get_backlogs(m->msgdb, on_counted, m);
 		messenger_schedule_maintenance(m);
 	}
 	return m;
@@ -405,7 +405,7 @@ void messenger_free(struct messenger *m)
 	if (!m)
 		return;
 	/* Answers that are still due find everything in place, and what they then ask goes nowhere. */
-	letters_free(m->letters);
+	msgdb_free(m->msgdb);
 	messenger_free_outbounds(m);
 	messenger_free_inbounds(m);
 	loop_timer_stop(m->o.loop, &m->timer);
@@ -418,7 +418,7 @@ void messenger_free(struct messenger *m)
 	free(m);
 }
 
-struct letters *messenger_db(struct messenger *m)
+struct msgdb *messenger_db(struct messenger *m)
 {
-	return m->letters;
+	return m->msgdb;
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* messenger.h: messages between members, and with contacts, on real time: the rules of proto/messages/delivery.h, the streams of
- * /p2pos/message/1.0.0, the disk (daemon/store/letters.h). */
+ * /p2pos/message/1.0.0, the disk (daemon/store/msgdb.h). */
 #ifndef P2POS_MESSAGES_MESSENGER_H
 #define P2POS_MESSAGES_MESSENGER_H
 
 #include "daemon/net/identify.h"
 #include "daemon/net/streams.h"
-#include "daemon/store/letters.h"
+#include "daemon/store/msgdb.h"
 #include "proto/cluster/core.h"
 
 #define MESSENGER_ARRIVALS_MAX 1000               /* messages of one member that wait for our disk; beyond: its stream is
@@ -32,7 +32,7 @@ struct messenger_opts {
 	const struct core *core;
 	const struct key_pair *identity;
 	const char *dir;   /* the data directory */
-	struct letters_limits limits;
+	struct msgdb_limits limits;
 	void *arg;
 	void (*on_news)(void *arg, const struct messenger_event *news);
 	/* Something is kept for one that is not there. */
@@ -46,7 +46,7 @@ void messenger_free(struct messenger *m);
 
 /* Messages of `topic` are no one's to read: `take` keeps what they say on the disk and has `on_kept` called by that,
  * once, so that it is confirmed then; or it says why not. */
-typedef enum message_refusal messenger_topic_fn(void *arg, const struct message *m, letters_fn *on_kept, void *kept_arg);
+typedef enum message_refusal messenger_topic_fn(void *arg, const struct message *m, msgdb_fn *on_kept, void *kept_arg);
 void messenger_register_topic(struct messenger *m, const char *topic, messenger_topic_fn *take, void *arg);
 
 /* Facts. */
@@ -70,12 +70,12 @@ int messenger_send(struct messenger *m, const struct message *what, int64_t life
 int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stored_fn *on_kept, void *arg);
 
 /* A message that came in was read: written down, and told to a sender who asked for it. P2P_ERR_NOT_FOUND. */
-void messenger_mark_read(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg);
+void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);
 /* Queues a dead message again. P2P_ERR_STALE if it has expired or was cancelled, because it could never arrive. */
-void messenger_retry(struct messenger *m, const struct message_id *id, letters_fn *fn, void *arg);
+void messenger_retry(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);
 
 /* For questions. */
-struct letters *messenger_db(struct messenger *m);
+struct msgdb *messenger_db(struct messenger *m);
 
 /* Whether `peer` is connected and takes messages. */
 bool messenger_can_reach(const struct messenger *m, const struct peer_id *peer);

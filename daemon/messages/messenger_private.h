@@ -24,7 +24,7 @@ struct messenger_topic {
 
 struct messenger {
 	struct messenger_opts o;
-	struct letters *letters;
+	struct msgdb *msgdb;
 	struct wake *wake;
 	struct delivery *post;
 	struct turn_end pump;
@@ -100,7 +100,7 @@ void summaries_compare_later(struct summaries *s, const struct peer_id *peer);
 /* One that came sealed, over another member; its sender is who it says. `then` is called once, unless it is refused.
  * It gets P2P_ERR_NOT_FOUND if the predecessor that `order` names has not arrived. */
 enum message_refusal messenger_receive_unsealed(struct messenger *m, const struct message *msg, struct bytes raw,
-	const struct sealed_order *order, letters_fn *then, void *then_arg);
+	const struct sealed_order *order, msgdb_fn *then, void *then_arg);
 bool messenger_accept_stream(void *arg, struct stream *s);
 void messenger_receive_local(struct messenger *m, struct bytes raw); /* it is for this node itself */
 void messenger_free_inbounds(struct messenger *m);

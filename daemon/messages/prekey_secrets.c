@@ -14,8 +14,8 @@
 #define EXPIRED_MAX 500  /* keys deleted per maintenance; the rest follow a minute later */
 #define TIME_BYTES  8
 
-/* On disk: the pair, `since_ms` in little-endian order, and then the peer ID of the mailbox node (LETTERS_SECRET) or one
- * byte that is 1 for a retired key (LETTERS_FALLBACK). */
+/* On disk: the pair, `since_ms` in little-endian order, and then the peer ID of the mailbox node (MSGDB_RECORD_SECRET) or one
+ * byte that is 1 for a retired key (MSGDB_RECORD_FALLBACK). */
 struct secret {
 	struct seal_secret pair;
 	enum prekey_kind kind;
@@ -65,7 +65,7 @@ static void free_secret(struct secret *k)
 
 static void write_record(struct secrets *s, const struct secret *k, struct bytes record)
 {
-	letters_keep(s->m->letters, k->kind == PREKEY_KIND_ONE_TIME ? LETTERS_SECRET : LETTERS_FALLBACK,
+	msgdb_put_record(s->m->msgdb, k->kind == PREKEY_KIND_ONE_TIME ? MSGDB_RECORD_SECRET : MSGDB_RECORD_FALLBACK,
 		bytes_of(k->pair.key.at, sizeof(k->pair.key.at)), record, NULL, NULL);
 }
 
@@ -111,7 +111,7 @@ static void load_secret(struct secrets *s, struct bytes record)
 	sodium_memzero(&k, sizeof(k));
 }
 
-static void on_loaded(void *arg, const struct letters_answer *a)
+static void on_loaded(void *arg, const struct msgdb_result *a)
 {
 	struct secrets *s = arg;
 
@@ -125,8 +125,8 @@ static void load_secrets(struct secrets *s)
 {
 	s->has_failed = false;
 	s->loading = 2;
-	letters_kept(s->m->letters, LETTERS_SECRET, on_loaded, s);
-	letters_kept(s->m->letters, LETTERS_FALLBACK, on_loaded, s);
+	msgdb_list_records(s->m->msgdb, MSGDB_RECORD_SECRET, on_loaded, s);
+	msgdb_list_records(s->m->msgdb, MSGDB_RECORD_FALLBACK, on_loaded, s);
 }
 
 bool secrets_are_loaded(const struct secrets *s)
@@ -326,7 +326,7 @@ struct secrets *secrets_new(struct messenger *m)
 	struct secrets *s = xcalloc(1, sizeof(*s));
 
 	s->m = m;
-	if (letters_exist(m->letters))
+	if (msgdb_exists(m->msgdb))
 		load_secrets(s);
 	return s;
 }

@@ -145,15 +145,15 @@ static void sweep_free(struct sweep *w)
 
 static void sweep_next(struct sweep *w);
 
-static bool is_waited_for(const struct sweep *w, const struct letter_row *row)
+static bool is_waited_for(const struct sweep *w, const struct msgdb_row *row)
 {
 	struct message m;
 
-	return row->is_out && row->state < LETTER_READ && message_parse(row->raw, &m) == 0 && !m.is_reply &&
+	return row->is_out && row->state < MSGDB_READ && message_parse(row->raw, &m) == 0 && !m.is_reply &&
 	       m.expires_ms > files_unix_ms(w->f);
 }
 
-static void on_offered(void *arg, const struct letters_answer *a)
+static void on_offered(void *arg, const struct msgdb_result *a)
 {
 	struct sweep *w = arg;
 	char path[FILES_PATH_MAX];
@@ -184,7 +184,7 @@ static void sweep_next(struct sweep *w)
 {
 	struct files *f = w->f;
 	char text[FILE_HASH_TEXT_SIZE];
-	struct letters_query q = {.what = LETTERS_HISTORY, .topic = FILE_TOPIC, .before = w->before, .limit = LETTERS_ROWS_MAX};
+	struct msgdb_query q = {.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC, .before = w->before, .limit = MSGDB_ROWS_MAX};
 
 	if (w->at == w->count) {
 		f->sweep = NULL;
@@ -196,7 +196,7 @@ static void sweep_next(struct sweep *w)
 	}
 	q.text = file_hash_text(&w->all[w->at], text);
 	f->errands++;
-	letters_ask(messenger_db(f->o.messenger), &q, on_offered, w);
+	msgdb_find(messenger_db(f->o.messenger), &q, on_offered, w);
 }
 
 static void on_listed(void *arg)
@@ -259,27 +259,27 @@ struct taking_back {
 static void take_back(struct taking_back *t);
 
 /* One that its receiver does not have yet. */
-static void end_offer(struct taking_back *t, const struct letter_row *row, const struct message *m)
+static void end_offer(struct taking_back *t, const struct msgdb_row *row, const struct message *m)
 {
-	const bool is_there = row->state == LETTER_DELIVERED; /* the offer */
-	const struct letters_mark mark = {.id = m->id, .is_out = true, .state = is_there ? LETTER_READ : LETTER_DEAD,
+	const bool is_there = row->state == MSGDB_DELIVERED; /* the offer */
+	const struct msgdb_mark mark = {.id = m->id, .is_out = true, .state = is_there ? MSGDB_READ : MSGDB_DEAD,
 		.why = MESSAGE_CANCELLED, .now_ms = files_unix_ms(t->f)};
 
-	letters_mark(messenger_db(t->f->o.messenger), &mark, NULL, NULL);
+	msgdb_mark(messenger_db(t->f->o.messenger), &mark, NULL, NULL);
 	if (is_there)
 		files_send_reason(t->f, &m->id, &m->to, "the sender cancelled it");
 	t->offers = xrealloc(t->offers, (t->count + 1) * sizeof(*t->offers));
 	t->offers[t->count++] = (struct files_offer){m->id, m->to};
 }
 
-static void on_rows(void *arg, const struct letters_answer *a)
+static void on_rows(void *arg, const struct msgdb_result *a)
 {
 	struct taking_back *t = arg;
 	bool is_open = files_finish_job(t->f);
 	struct message m;
 
 	for (size_t i = 0; i < a->count && is_open; i++)
-		if (a->rows[i].is_out && a->rows[i].state < LETTER_READ && message_parse(a->rows[i].raw, &m) == 0 && !m.is_reply &&
+		if (a->rows[i].is_out && a->rows[i].state < MSGDB_READ && message_parse(a->rows[i].raw, &m) == 0 && !m.is_reply &&
 			bytes_eq(m.body, buf_bytes(&t->body)))
 			end_offer(t, &a->rows[i], &m);
 	if (a->more && is_open) {
@@ -297,11 +297,11 @@ static void on_rows(void *arg, const struct letters_answer *a)
 
 static void take_back(struct taking_back *t)
 {
-	const struct letters_query q = {.what = LETTERS_HISTORY, .topic = FILE_TOPIC, .text = buf_cstr(&t->body), .before = t->before,
-		.limit = LETTERS_ROWS_MAX};
+	const struct msgdb_query q = {.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC, .text = buf_cstr(&t->body), .before = t->before,
+		.limit = MSGDB_ROWS_MAX};
 
 	t->f->errands++;
-	letters_ask(messenger_db(t->f->o.messenger), &q, on_rows, t);
+	msgdb_find(messenger_db(t->f->o.messenger), &q, on_rows, t);
 }
 
 void files_cancel(struct files *f, struct bytes offer, files_cancelled_fn *fn, void *arg)

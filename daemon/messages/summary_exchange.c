@@ -64,13 +64,13 @@ static void finish_comparison(struct comparison *c, int err)
 
 /* ---- the sender's side ---- */
 
-static void on_listed(void *arg, const struct letters_answer *a);
+static void on_listed(void *arg, const struct msgdb_result *a);
 
 static void list_page(struct comparison *c)
 {
 	struct messenger *m = c->owner->m;
 
-	letters_list_unsettled(m->letters, &c->peer, c->cursor, c->page, on_listed, c);
+	msgdb_list_unsettled(m->msgdb, &c->peer, c->cursor, c->page, on_listed, c);
 }
 
 static void finish_page(struct comparison *c, int err)
@@ -81,7 +81,7 @@ static void finish_page(struct comparison *c, int err)
 		finish_comparison(c, err);
 }
 
-static void on_applied(void *arg, const struct letters_answer *a)
+static void on_applied(void *arg, const struct msgdb_result *a)
 {
 	struct comparison *c = arg;
 	struct messenger *m = c->owner->m;
@@ -121,10 +121,10 @@ static void on_response(void *arg, int err, struct bytes response)
 	if (err)
 		finish_comparison(c, err);
 	else
-		letters_apply_summary(m->letters, &c->peer, c->page, messenger_unix_ms(m), on_applied, c);
+		msgdb_apply_summary(m->msgdb, &c->peer, c->page, messenger_unix_ms(m), on_applied, c);
 }
 
-static void on_listed(void *arg, const struct letters_answer *a)
+static void on_listed(void *arg, const struct msgdb_result *a)
 {
 	struct comparison *c = arg;
 	struct messenger *m = c->owner->m;
@@ -190,7 +190,7 @@ void summaries_compare_now(struct summaries *s, const struct peer_id *peer)
 {
 	struct comparison *c;
 
-	if (!letters_exist(s->m->letters))
+	if (!msgdb_exists(s->m->msgdb))
 		return;
 	c = get_comparison(s, peer);
 	c->must_repeat = true;
@@ -212,7 +212,7 @@ struct request {
 	struct summary summary;
 };
 
-static void on_states(void *arg, const struct letters_answer *a)
+static void on_states(void *arg, const struct msgdb_result *a)
 {
 	struct request *r = arg;
 	struct buf response = BUF_INIT;
@@ -241,7 +241,7 @@ static void on_request(void *arg, struct ask_call *call, int err, struct bytes t
 	r->owner = s;
 	r->call = call;
 	s->request_count++;
-	letters_get_states(s->m->letters, ask_call_peer(call), &r->summary, on_states, r);
+	msgdb_get_states(s->m->msgdb, ask_call_peer(call), &r->summary, on_states, r);
 }
 
 struct summaries *summaries_new(struct messenger *m)

@@ -204,7 +204,7 @@ int store_open(const struct store_opts *opts, struct store **ret, struct store_s
 /* Copies the database of a node of the original out of its directory `from`, which is only read, to where
  * store_open() then finds and migrates it. Does nothing when `dir` has a database, or `from` none.
  * P2P_ERR_BUSY: that node runs; P2P_ERR_STORAGE; `why` holds the sentence. */
-int store_take_original(const char *dir, const char *from, char why[STORE_WHY_SIZE]);
+int store_import_go_db(const char *dir, const char *from, char why[STORE_WHY_SIZE]);
 
 /* Runs the callbacks of finished work. Call it on the loop's thread after each wake-up. */
 void store_dispatch(struct store *s);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* delivery.h: which message goes out when, and when one is given up. Pure.
  *
- * The store (daemon/store/letters.h) has every message that is not delivered yet. Here is only what is on its way:
+ * The store (daemon/store/msgdb.h) has every message that is not delivered yet. Here is only what is on its way:
  * a window for each receiver that is there. What does not fit waits in the store and is fetched from there, oldest
  * first: DELIVERY_BATCH of them, and when all of a batch are answered twice as many, up to DELIVERY_BATCH_MAX. A receiver that
  * is away costs no memory and no try.

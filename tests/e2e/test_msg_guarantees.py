@@ -12,7 +12,7 @@ from advice import heeded, runs, said
 from p2pos import Cluster, Line, Node, fault_library, wait_until
 
 OLDER = os.environ.get("P2POS_OLDER")
-ONE_TIME, STOCK, FALLBACK = 3, 5, 16  # enum letters_kind
+ONE_TIME, STOCK, FALLBACK = 3, 5, 16  # enum msgdb_record_kind
 DAY_S = 86400
 SEND_AGAIN = "send its contents as a new message"
 

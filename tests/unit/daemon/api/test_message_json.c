@@ -51,16 +51,16 @@ static json_t *time_of(int64_t unix_ms)
 	return shape_time((wall_t){unix_ms / 1000, (int32_t)(unix_ms % 1000) * 1000000});
 }
 
-static json_t *tree_of(const struct message *m, const struct letter_row *row)
+static json_t *tree_of(const struct message *m, const struct msgdb_row *row)
 {
 	struct buf base64 = BUF_INIT;
 	json_t *o = json_pack("{s:o, s:I, s:s, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:o, s:o, s:o}", "id", id_or_null(true, &m->id),
 		"number", (json_int_t)row->number, "direction", row->is_out ? "out" : "in", "peer_id",
-		shape_peer(row->is_out ? &m->to : &m->from), "state", letter_state_name(row->state), "topic", shape_bytes(m->topic),
+		shape_peer(row->is_out ? &m->to : &m->from), "state", msgdb_state_name(row->state), "topic", shape_bytes(m->topic),
 		"type", m->type.len ? shape_bytes(m->type) : json_string(MESSAGE_TYPE_DEFAULT), "created_at", time_of(m->created_ms),
 		"expires_at", time_of(m->expires_ms), "changed_at", time_of(row->changed_ms), "size", (json_int_t)m->body.len, "tries",
 		(json_int_t)row->tries, "in_reply_to", id_or_null(m->is_reply, &m->in_reply_to), "reason",
-		row->state == LETTER_DEAD ? json_string(message_refusal_name(row->why)) : json_null(), "group",
+		row->state == MSGDB_DEAD ? json_string(message_refusal_name(row->why)) : json_null(), "group",
 		id_or_null(m->has_group, &m->group));
 
 	json_object_set_new(o, "delivered_at", time_of(row->delivered_ms));
@@ -78,8 +78,8 @@ static json_t *tree_of(const struct message *m, const struct letter_row *row)
 
 static void same_as_the_tree(const struct message *m)
 {
-	struct letter_row row = {.number = (int64_t)rng_below(&rng.rng, 1 << 20), .is_out = rng_below(&rng.rng, 2) == 0,
-		.state = (enum letter_state)rng_below(&rng.rng, LETTER_DEAD + 1), .tries = (unsigned)rng_below(&rng.rng, 6),
+	struct msgdb_row row = {.number = (int64_t)rng_below(&rng.rng, 1 << 20), .is_out = rng_below(&rng.rng, 2) == 0,
+		.state = (enum msgdb_state)rng_below(&rng.rng, MSGDB_DEAD + 1), .tries = (unsigned)rng_below(&rng.rng, 6),
 		.delivered_ms = m->created_ms + 1,
 		.why = MESSAGE_EXPIRED, .changed_ms = m->created_ms + (int64_t)rng_below(&rng.rng, 5000)};
 	struct buf raw = BUF_INIT, text = BUF_INIT, wanted = BUF_INIT;

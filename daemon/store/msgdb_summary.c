@@ -1,25 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* letters_summary.c: the database side of proto/messages/summary.h. Runs on the thread of letters_db.c. */
-#include "daemon/store/letters_parts.h"
+/* msgdb_summary.c: the database side of proto/messages/summary.h. Runs on the thread of msgdb_jobs.c. */
+#include "daemon/store/msgdb_private.h"
 
-static int settle_row(struct letters_db *db, int64_t number)
+static int settle_row(struct msgdb_conn *db, int64_t number)
 {
-	sqlite3_stmt *st = db->statements[LETTERS_SQL_SETTLE];
+	sqlite3_stmt *st = db->statements[MSGDB_SQL_SETTLE];
 
 	(void)sqlite3_bind_int64(st, 1, number);
-	return letters_done(st);
+	return msgdb_execute(st);
 }
 
-int letters_find_unsettled(struct letters_db *db, struct letters_job *j)
+int msgdb_find_unsettled(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	sqlite3_stmt *row = db->statements[LETTERS_SQL_UNSETTLED];
+	sqlite3_stmt *row = db->statements[MSGDB_SQL_UNSETTLED];
 	struct summary *s = j->summary;
 	int64_t skipped[SUMMARY_IDS_MAX];
 	size_t skipped_count = 0;
 	int rc = SQLITE_ROW;
 
 	s->count = 0;
-	letters_bind(row, 1, peer_id_bytes(&j->peer));
+	msgdb_bind_bytes(row, 1, peer_id_bytes(&j->peer));
 	(void)sqlite3_bind_int64(row, 2, j->query.before);
 	while (s->count + skipped_count < SUMMARY_IDS_MAX && (rc = sqlite3_step(row)) == SQLITE_ROW) {
 		struct bytes topic = bytes_str((const char *)sqlite3_column_text(row, 2));
@@ -40,22 +40,22 @@ int letters_find_unsettled(struct letters_db *db, struct letters_job *j)
 	return rc;
 }
 
-/* The columns of LETTERS_SQL_STATE. */
+/* The columns of MSGDB_SQL_STATE. */
 enum { STATE_NUMBER, STATE_STATE, STATE_WAS_READ, STATE_CREATED, STATE_EXPIRES };
 
-static int find_state(struct letters_db *db, const struct letters_job *j, const struct message_id *id, bool is_out)
+static int find_state(struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id, bool is_out)
 {
-	sqlite3_stmt *row = db->statements[LETTERS_SQL_STATE];
+	sqlite3_stmt *row = db->statements[MSGDB_SQL_STATE];
 
-	letters_bind(row, 1, bytes_of(id->at, sizeof(id->at)));
+	msgdb_bind_bytes(row, 1, bytes_of(id->at, sizeof(id->at)));
 	(void)sqlite3_bind_int(row, 2, is_out);
-	letters_bind(row, 3, peer_id_bytes(&j->peer));
+	msgdb_bind_bytes(row, 3, peer_id_bytes(&j->peer));
 	return sqlite3_step(row);
 }
 
-int letters_fill_states(struct letters_db *db, struct letters_job *j)
+int msgdb_fill_states(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	sqlite3_stmt *row = db->statements[LETTERS_SQL_STATE];
+	sqlite3_stmt *row = db->statements[MSGDB_SQL_STATE];
 
 	for (size_t i = 0; i < j->summary->count; i++) {
 		struct summary_entry *e = &j->summary->entries[i];
@@ -63,7 +63,7 @@ int letters_fill_states(struct letters_db *db, struct letters_job *j)
 
 		if (rc != SQLITE_ROW)
 			e->state = SUMMARY_MISSING;
-		else if (sqlite3_column_int(row, STATE_STATE) == LETTER_DELIVERED)
+		else if (sqlite3_column_int(row, STATE_STATE) == MSGDB_DELIVERED)
 			e->state = SUMMARY_STORED;
 		else
 			e->state = sqlite3_column_int(row, STATE_WAS_READ) ? SUMMARY_READ : SUMMARY_CLOSED;
@@ -74,48 +74,48 @@ int letters_fill_states(struct letters_db *db, struct letters_job *j)
 	return SQLITE_OK;
 }
 
-static int read_wants_receipt(struct letters_db *db, int64_t number, bool *ret)
+static int read_wants_receipt(struct msgdb_conn *db, int64_t number, bool *ret)
 {
-	sqlite3_stmt *row = db->statements[LETTERS_SQL_ROW];
+	sqlite3_stmt *row = db->statements[MSGDB_SQL_ROW];
 	struct message m;
 	int rc;
 
 	(void)sqlite3_bind_int64(row, 1, number);
 	rc = sqlite3_step(row);
-	*ret = rc == SQLITE_ROW && message_parse(letters_raw(row), &m) == 0 && m.wants_receipt;
+	*ret = rc == SQLITE_ROW && message_parse(msgdb_read_raw(row), &m) == 0 && m.wants_receipt;
 	(void)sqlite3_reset(row);
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-static int correct_state(struct letters_db *db, const struct letters_job *j, const struct message_id *id,
-	enum letter_state from, enum letter_state state)
+static int correct_state(struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id,
+	enum msgdb_state from, enum msgdb_state state)
 {
-	struct letters_job correction = {.mark = {.id = *id, .is_out = true, .state = state, .only_from = from,
-		.was_read = state == LETTER_READ, .now_ms = j->now_ms}};
-	int rc = letters_mark_row(db, &correction);
+	struct msgdb_job correction = {.mark = {.id = *id, .is_out = true, .state = state, .only_from = from,
+		.was_read = state == MSGDB_READ, .now_ms = j->now_ms}};
+	int rc = msgdb_mark_row(db, &correction);
 
-	return rc == SQLITE_OK ? letters_settle_rows(db) : rc;
+	return rc == SQLITE_OK ? msgdb_flush_rows(db) : rc;
 }
 
-static int apply_entry(struct letters_db *db, const struct letters_job *j, struct summary_entry *e)
+static int apply_entry(struct msgdb_conn *db, const struct msgdb_job *j, struct summary_entry *e)
 {
-	sqlite3_stmt *row = db->statements[LETTERS_SQL_STATE];
+	sqlite3_stmt *row = db->statements[MSGDB_SQL_STATE];
 	struct summary_record sent = {0};
-	enum letter_state state = LETTER_PENDING;
+	enum msgdb_state state = MSGDB_PENDING;
 	int rc = find_state(db, j, &e->id, true);
 	int64_t number = 0;
 
 	if (rc == SQLITE_ROW) {
 		number = sqlite3_column_int64(row, STATE_NUMBER);
-		state = (enum letter_state)sqlite3_column_int(row, STATE_STATE);
-		sent.is_dead = state == LETTER_DEAD;
+		state = (enum msgdb_state)sqlite3_column_int(row, STATE_STATE);
+		sent.is_dead = state == MSGDB_DEAD;
 		sent.created_ms = sqlite3_column_int64(row, STATE_CREATED);
 		sent.expires_ms = sqlite3_column_int64(row, STATE_EXPIRES);
 	}
 	(void)sqlite3_reset(row);
 	rc = rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 	e->action = SUMMARY_SETTLE;
-	if (state != LETTER_DELIVERED && state != LETTER_DEAD)
+	if (state != MSGDB_DELIVERED && state != MSGDB_DEAD)
 		return rc; /* it was read, retried or deleted during the request */
 	if (e->state == SUMMARY_READ)
 		rc = read_wants_receipt(db, number, &sent.wants_receipt);
@@ -125,14 +125,14 @@ static int apply_entry(struct letters_db *db, const struct letters_job *j, struc
 	switch (e->action) {
 	case SUMMARY_WAIT: break;
 	case SUMMARY_SETTLE: return settle_row(db, number);
-	case SUMMARY_RESEND: return correct_state(db, j, &e->id, state, LETTER_PENDING);
-	case SUMMARY_MARK_DELIVERED: return correct_state(db, j, &e->id, state, LETTER_DELIVERED);
-	case SUMMARY_MARK_READ: return correct_state(db, j, &e->id, state, LETTER_READ);
+	case SUMMARY_RESEND: return correct_state(db, j, &e->id, state, MSGDB_PENDING);
+	case SUMMARY_MARK_DELIVERED: return correct_state(db, j, &e->id, state, MSGDB_DELIVERED);
+	case SUMMARY_MARK_READ: return correct_state(db, j, &e->id, state, MSGDB_READ);
 	}
 	return SQLITE_OK;
 }
 
-int letters_apply_states(struct letters_db *db, struct letters_job *j)
+int msgdb_apply_states(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	int rc = SQLITE_OK;
 

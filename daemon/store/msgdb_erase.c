@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* letters_erase.c: removes forwarded mailbox copies and deleted secret keys from the files on disk.
+/* msgdb_erase.c: removes forwarded mailbox copies and deleted secret keys from the files on disk.
  *
  * With secure_delete, SQLite overwrites a deleted row with zeros. Earlier versions of its page remain in the database
  * file and the write-ahead log until a checkpoint has overwritten the first and truncated the second. */
 #include "daemon/io/clocks.h"
-#include "daemon/store/letters_parts.h"
+#include "daemon/store/msgdb_private.h"
 
 #define ERASE_INTERVAL_MS 1000 /* at most one erasure in this time while the database is busy */
 
@@ -14,22 +14,22 @@ static const char rewrite_records[] =
 	"BEGIN;CREATE TEMP TABLE live_records AS SELECT * FROM records;DELETE FROM records;"
 	"INSERT INTO records SELECT * FROM live_records;DROP TABLE live_records;COMMIT";
 
-int letters_delete_spent_copies(struct letters_db *db)
+int msgdb_delete_spent_copies(struct msgdb_conn *db)
 {
 	int rc;
 
 	if (!db->has_spent_copies)
 		return SQLITE_OK;
 	db->has_spent_copies = false;
-	rc = letters_done(db->statements[LETTERS_SQL_DELETE_COPIES]);
+	rc = msgdb_execute(db->statements[MSGDB_SQL_DELETE_COPIES]);
 	if (rc == SQLITE_OK && sqlite3_changes(db->handle) > 0) {
-		letters_forget_known(db);
+		msgdb_clear_row_cache(db);
 		db->must_erase = true;
 	}
 	return rc;
 }
 
-void letters_erase(struct letters_db *db, bool is_idle)
+void msgdb_erase(struct msgdb_conn *db, bool is_idle)
 {
 	if (!db->must_erase || (!is_idle && mono_since_ms(clock_mono(), db->erased_at) < ERASE_INTERVAL_MS))
 		return;
@@ -42,5 +42,5 @@ void letters_erase(struct letters_db *db, bool is_idle)
 		(void)sqlite3_exec(db->handle, "ROLLBACK", NULL, NULL, NULL);
 	if (sqlite3_wal_checkpoint_v2(db->handle, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL) == SQLITE_OK)
 		db->must_erase = db->has_deleted_secret;
-	(void)sqlite3_busy_timeout(db->handle, LETTERS_BUSY_MS);
+	(void)sqlite3_busy_timeout(db->handle, MSGDB_BUSY_MS);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/store/letters_parts.h"
+#include "daemon/store/msgdb_private.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -15,11 +15,11 @@
 #define COUNT_MAX 10000
 
 static struct tempdir dir;
-static struct letters *letters;
+static struct msgdb *msgdb;
 static int bell;
 static struct peer_id bob, eve;
 
-static struct letters_limits limits;
+static struct msgdb_limits limits;
 
 static void on_wake(void *arg)
 {
@@ -31,9 +31,9 @@ static void on_wake(void *arg)
 
 static void open_them(void)
 {
-	const struct letters_opts o = {.dir = dir.path, .limits = limits, .wake = on_wake};
+	const struct msgdb_opts o = {.dir = dir.path, .limits = limits, .wake = on_wake};
 
-	letters = letters_new(&o);
+	msgdb = msgdb_new(&o);
 }
 
 static int set_up(void **state)
@@ -43,7 +43,7 @@ static int set_up(void **state)
 	bell = eventfd(0, EFD_CLOEXEC);
 	bob = person_id(0x12);
 	eve = person_id(0x13);
-	limits = (struct letters_limits){.count = COUNT_MAX, .bytes = 64 << 20, .total_bytes = 1 << 30, .kept_bytes = 3000};
+	limits = (struct msgdb_limits){.count = COUNT_MAX, .bytes = 64 << 20, .total_bytes = 1 << 30, .kept_bytes = 3000};
 	open_them();
 	return 0;
 }
@@ -51,7 +51,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
 	(void)state;
-	letters_free(letters);
+	msgdb_free(msgdb);
 	close(bell);
 	tempdir_remove(&dir);
 	return 0;
@@ -62,14 +62,14 @@ static struct {
 	bool is_here;
 	int err;
 	bool is_new, more;
-	size_t count, tally_count;
+	size_t count, backlog_count;
 	int64_t last;
-	struct letter_row rows[60];
+	struct msgdb_row rows[60];
 	char bodies[60][16];
-	struct letters_tally tally;
+	struct msgdb_backlog tally;
 } answer;
 
-static void on_answer(void *arg, const struct letters_answer *a)
+static void on_answer(void *arg, const struct msgdb_result *a)
 {
 	struct message m;
 
@@ -80,9 +80,9 @@ static void on_answer(void *arg, const struct letters_answer *a)
 	answer.more = a->more;
 	answer.count = a->count;
 	answer.last = a->last;
-	answer.tally_count = a->tally_count;
-	if (a->tally_count)
-		answer.tally = a->tallies[0];
+	answer.backlog_count = a->backlog_count;
+	if (a->backlog_count)
+		answer.tally = a->backlogs[0];
 	for (size_t i = 0; i < a->count && i < 60; i++) {
 		answer.rows[i] = a->rows[i];
 		assert_ok(message_parse(a->rows[i].raw, &m));
@@ -94,7 +94,7 @@ static void await(void)
 {
 	uint64_t rings;
 
-	for (letters_dispatch(letters); !answer.is_here; letters_dispatch(letters))
+	for (msgdb_dispatch(msgdb); !answer.is_here; msgdb_dispatch(msgdb))
 		assert_int_equal(read(bell, &rings, sizeof(rings)), sizeof(rings));
 	answer.is_here = false;
 }
@@ -112,30 +112,30 @@ static int put(unsigned n, bool is_out, const struct peer_id *peer, const char *
 	struct message m = {.id = id_of(n), .from = is_out ? person_id(0x11) : *peer, .to = is_out ? *peer : person_id(0x11),
 		.topic = bytes_str(topic), .created_ms = NOW_MS + n, .expires_ms = NOW_MS + n + MESSAGE_LIFE_MS_MIN};
 	struct buf raw = BUF_INIT;
-	char body[LETTERS_APART_BYTES] = "";
+	char body[MSGDB_LARGE_BYTES] = "";
 	int len = snprintf(body, sizeof(body), "body %u", n);
 
 	m.body = bytes_of(body, n % 2 ? sizeof(body) : (size_t)len);
 	assert_ok(message_encode(&raw, &m));
-	letters_put(letters, is_out, &m, &raw, NOW_MS, false, on_answer, NULL);
+	msgdb_put(msgdb, is_out, &m, &raw, NOW_MS, false, on_answer, NULL);
 	buf_deinit(&raw);
 	await();
 	return answer.err;
 }
 
-static int mark(unsigned n, bool is_out, enum letter_state state)
+static int mark(unsigned n, bool is_out, enum msgdb_state state)
 {
-	const struct letters_mark m = {.id = id_of(n), .is_out = is_out, .state = state, .now_ms = NOW_MS};
+	const struct msgdb_mark m = {.id = id_of(n), .is_out = is_out, .state = state, .now_ms = NOW_MS};
 
-	letters_mark(letters, &m, on_answer, NULL);
+	msgdb_mark(msgdb, &m, on_answer, NULL);
 	await();
 	return answer.err;
 }
 
-static void ask(struct letters_query q)
+static void ask(struct msgdb_query q)
 {
 	q.limit = q.limit ? q.limit : 50;
-	letters_ask(letters, &q, on_answer, NULL);
+	msgdb_find(msgdb, &q, on_answer, NULL);
 	await();
 	assert_ok(answer.err);
 }
@@ -143,10 +143,10 @@ static void ask(struct letters_query q)
 static void nothing_is_there_before_the_first_message(void **state)
 {
 	(void)state;
-	assert_false(letters_exist(letters));
+	assert_false(msgdb_exists(msgdb));
 	assert_ok(put(1, true, &bob, ""));
 	assert_true(answer.is_new);
-	assert_true(letters_exist(letters));
+	assert_true(msgdb_exists(msgdb));
 }
 
 static void what_waits_comes_oldest_first_and_survives(void **state)
@@ -154,21 +154,21 @@ static void what_waits_comes_oldest_first_and_survives(void **state)
 	(void)state;
 	for (unsigned i = 1; i <= 60; i++)
 		assert_ok(put(i, true, i == 30 ? &eve : &bob, ""));
-	letters_free(letters);
+	msgdb_free(msgdb);
 	open_them();
-	ask((struct letters_query){.what = LETTERS_WAITING, .peer = bob, .now_ms = NOW_MS});
+	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS});
 	assert_int_equal(answer.count, 50);
 	assert_true(answer.more);
 	assert_string_equal(answer.bodies[0], "body 1");
 	assert_string_equal(answer.bodies[29], "body 31");
 	for (unsigned i = 1; i <= 55; i++)
 		if (i != 30)
-			assert_ok(mark(i, true, LETTER_DELIVERED));
-	ask((struct letters_query){.what = LETTERS_WAITING, .peer = bob, .now_ms = NOW_MS});
+			assert_ok(mark(i, true, MSGDB_DELIVERED));
+	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS});
 	assert_int_equal(answer.count, 5);
 	assert_false(answer.more);
 	/* Nobody sends what is too old. */
-	ask((struct letters_query){.what = LETTERS_WAITING, .peer = bob, .now_ms = NOW_MS + MESSAGE_LIFE_MS_MIN + 58});
+	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS + MESSAGE_LIFE_MS_MIN + 58});
 	assert_int_equal(answer.count, 2);
 }
 
@@ -179,12 +179,12 @@ static void a_message_comes_in_once(void **state)
 	assert_true(answer.is_new);
 	assert_ok(put(1, false, &bob, "deploy"));
 	assert_false(answer.is_new);
-	ask((struct letters_query){.what = LETTERS_UNREAD, .topic = "deploy"});
+	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "deploy"});
 	assert_int_equal(answer.count, 1);
-	assert_ok(mark(1, false, LETTER_READ));
+	assert_ok(mark(1, false, MSGDB_READ));
 	assert_ok(put(1, false, &bob, "deploy"));
 	assert_false(answer.is_new);
-	ask((struct letters_query){.what = LETTERS_UNREAD, .topic = "deploy"});
+	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "deploy"});
 	assert_int_equal(answer.count, 0);
 }
 
@@ -195,14 +195,14 @@ static void those_in_hand_are_left_out(void **state)
 	(void)state;
 	for (uint8_t i = 1; i <= 4; i++)
 		assert_ok(put(i, false, &bob, "deploy"));
-	ask((struct letters_query){.what = LETTERS_UNREAD, .topic = "deploy"});
+	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "deploy"});
 	in_hand[0] = answer.rows[2].number;
 	in_hand[1] = answer.rows[0].number;
-	ask((struct letters_query){.what = LETTERS_UNREAD, .topic = "deploy", .limit = 1, .skip = in_hand, .skip_count = 2});
+	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "deploy", .limit = 1, .skip = in_hand, .skip_count = 2});
 	assert_int_equal(answer.count, 1);
 	assert_int_equal(answer.rows[0].number, in_hand[1] + 1);
 	assert_true(answer.more);
-	ask((struct letters_query){.what = LETTERS_UNREAD, .topic = "deploy", .limit = 2, .skip = in_hand, .skip_count = 2});
+	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "deploy", .limit = 2, .skip = in_hand, .skip_count = 2});
 	assert_int_equal(answer.count, 2);
 	assert_int_equal(answer.rows[1].number, in_hand[0] + 1);
 	assert_false(answer.more);
@@ -212,29 +212,29 @@ static void states_go_forward_only(void **state)
 {
 	(void)state;
 	assert_ok(put(1, true, &bob, ""));
-	assert_ok(mark(1, true, LETTER_DELIVERED));
+	assert_ok(mark(1, true, MSGDB_DELIVERED));
 	assert_true(answer.is_new);
-	assert_ok(mark(1, true, LETTER_DEAD));
+	assert_ok(mark(1, true, MSGDB_DEAD));
 	assert_false(answer.is_new);
-	assert_ok(mark(1, true, LETTER_READ));
+	assert_ok(mark(1, true, MSGDB_READ));
 	assert_true(answer.is_new);
-	assert_ok(mark(1, true, LETTER_DELIVERED));
+	assert_ok(mark(1, true, MSGDB_DELIVERED));
 	assert_false(answer.is_new);
 	assert_ok(put(2, true, &bob, ""));
-	assert_ok(mark(2, true, LETTER_DEAD));
-	assert_ok(mark(2, true, LETTER_PENDING)); /* another chance */
+	assert_ok(mark(2, true, MSGDB_DEAD));
+	assert_ok(mark(2, true, MSGDB_PENDING)); /* another chance */
 	assert_true(answer.is_new);
-	assert_int_equal(mark(3, true, LETTER_DELIVERED), P2P_ERR_NOT_FOUND);
+	assert_int_equal(mark(3, true, MSGDB_DELIVERED), P2P_ERR_NOT_FOUND);
 }
 
 /* A receipt counts only from whom the message went to. */
 static void a_mark_may_be_bound_to_the_other_side(void **state)
 {
-	const struct letters_mark m = {.id = id_of(1), .peer = eve, .is_out = true, .state = LETTER_READ, .now_ms = NOW_MS};
+	const struct msgdb_mark m = {.id = id_of(1), .peer = eve, .is_out = true, .state = MSGDB_READ, .now_ms = NOW_MS};
 
 	(void)state;
 	assert_ok(put(1, true, &bob, ""));
-	letters_mark(letters, &m, on_answer, NULL);
+	msgdb_mark(msgdb, &m, on_answer, NULL);
 	await();
 	assert_int_equal(answer.err, P2P_ERR_NOT_FOUND);
 }
@@ -245,15 +245,15 @@ static void counts_are_right_after_a_restart_too(void **state)
 	assert_ok(put(1, true, &bob, ""));
 	assert_ok(put(2, true, &bob, ""));
 	assert_ok(put(3, false, &bob, ""));
-	assert_ok(mark(2, true, LETTER_DELIVERED));
+	assert_ok(mark(2, true, MSGDB_DELIVERED));
 	for (int i = 0; i < 2; i++) {
-		letters_count(letters, on_answer, NULL);
+		msgdb_get_backlogs(msgdb, on_answer, NULL);
 		await();
-		assert_int_equal(answer.tally_count, 1);
+		assert_int_equal(answer.backlog_count, 1);
 		assert_int_equal(answer.tally.out, 1);
 		assert_int_equal(answer.tally.in, 1);
-		assert_in_range(answer.tally.out_bytes, LETTERS_APART_BYTES + 90, LETTERS_APART_BYTES + 200);
-		letters_free(letters);
+		assert_in_range(answer.tally.out_bytes, MSGDB_LARGE_BYTES + 90, MSGDB_LARGE_BYTES + 200);
+		msgdb_free(msgdb);
 		open_them();
 	}
 }
@@ -267,7 +267,7 @@ struct step {
 };
 static unsigned steps_done;
 
-static void on_step(void *arg, const struct letters_answer *a)
+static void on_step(void *arg, const struct msgdb_result *a)
 {
 	const struct step *wanted = arg;
 
@@ -281,20 +281,20 @@ static void put_unawaited(unsigned n, bool is_out, struct step *wanted)
 	struct message m = {.id = id_of(n), .from = bob, .to = bob, .created_ms = NOW_MS, .expires_ms = NOW_MS + MESSAGE_LIFE_MS_MIN,
 		.wants_receipt = n % 5 == 0};
 	struct buf raw = BUF_INIT;
-	char body[LETTERS_APART_BYTES] = "";
+	char body[MSGDB_LARGE_BYTES] = "";
 	int len = snprintf(body, sizeof(body), "body %u", n);
 
 	m.body = bytes_of(body, n % 3 ? (size_t)len : sizeof(body));
 	assert_ok(message_encode(&raw, &m));
-	letters_put(letters, is_out, &m, &raw, NOW_MS, false, on_step, wanted);
+	msgdb_put(msgdb, is_out, &m, &raw, NOW_MS, false, on_step, wanted);
 	buf_deinit(&raw);
 }
 
-static bool moves(int from, enum letter_state to)
+static bool moves(int from, enum msgdb_state to)
 {
-	if (to == LETTER_PENDING)
-		return from == LETTER_PENDING || from == LETTER_DEAD;
-	return to == LETTER_DEAD ? from < LETTER_DELIVERED : from < (int)to;
+	if (to == MSGDB_PENDING)
+		return from == MSGDB_PENDING || from == MSGDB_DEAD;
+	return to == MSGDB_DEAD ? from < MSGDB_DELIVERED : from < (int)to;
 }
 
 /* All that comes together goes through few statements; it has to end as if it had come one by one. */
@@ -303,7 +303,7 @@ static void many_at_once_are_as_one_by_one(void **state)
 	static struct step steps[3000];
 	int is[2][CROWD]; /* its state; -1: it is not there */
 	struct rng_seeded rng;
-	struct letters_tally before;
+	struct msgdb_backlog before;
 
 	(void)state;
 	rng_seed(&rng, 11);
@@ -313,34 +313,34 @@ static void many_at_once_are_as_one_by_one(void **state)
 		bool is_out = rng_below(&rng.rng, 2), is_put = rng_below(&rng.rng, 3) == 0;
 		/* Mostly neighbours, as in life. */
 		unsigned n = (unsigned)(i / 12 + rng_below(&rng.rng, 1 + i % 50)) % CROWD;
-		const struct letters_mark m = {.id = id_of(n), .is_out = is_out, .state = (enum letter_state)rng_below(&rng.rng, LETTER_DEAD + 1),
+		const struct msgdb_mark m = {.id = id_of(n), .is_out = is_out, .state = (enum msgdb_state)rng_below(&rng.rng, MSGDB_DEAD + 1),
 			.tries = i % 3, .now_ms = NOW_MS + i / 100};
 		int *it = &is[is_out][n];
 
 		if (is_put) {
 			steps[i] = (struct step){0, *it < 0};
-			*it = *it < 0 ? (is_out ? LETTER_PENDING : LETTER_DELIVERED) : *it;
+			*it = *it < 0 ? (is_out ? MSGDB_PENDING : MSGDB_DELIVERED) : *it;
 			put_unawaited(n, is_out, &steps[i]);
 			continue;
 		}
 		steps[i] = (struct step){*it < 0 ? P2P_ERR_NOT_FOUND : 0, *it >= 0 && moves(*it, m.state)};
 		*it = steps[i].is_new ? (int)m.state : *it;
-		letters_mark(letters, &m, on_step, &steps[i]);
+		msgdb_mark(msgdb, &m, on_step, &steps[i]);
 	}
-	letters_count(letters, on_answer, NULL);
+	msgdb_get_backlogs(msgdb, on_answer, NULL);
 	await();
 	assert_int_equal(steps_done, 3000);
 	before = answer.tally;
-	letters_free(letters);
+	msgdb_free(msgdb);
 	open_them();
-	letters_count(letters, on_answer, NULL);
+	msgdb_get_backlogs(msgdb, on_answer, NULL);
 	await();
 	assert_memory_equal(&answer.tally, &before, sizeof(before));
 	for (unsigned n = 0; n < CROWD; n++) {
 		int theirs = is[1][n] >= 0 ? is[1][n] : is[0][n]; /* the one that went out comes first */
 		char body[16];
 
-		letters_ask(letters, &(struct letters_query){.what = LETTERS_ONE, .id = id_of(n), .has_id = true, .limit = 1}, on_answer, NULL);
+		msgdb_find(msgdb, &(struct msgdb_query){.what = MSGDB_FIND_ONE, .id = id_of(n), .has_id = true, .limit = 1}, on_answer, NULL);
 		await();
 		assert_int_equal(answer.count, theirs >= 0);
 		if (theirs < 0)
@@ -359,14 +359,14 @@ static void a_receiver_can_have_too_much(void **state)
 		struct buf raw = BUF_INIT;
 
 		assert_ok(message_encode(&raw, &m));
-		letters_put(letters, true, &m, &raw, NOW_MS, true, i == COUNT_MAX - 1 ? on_answer : NULL, NULL);
+		msgdb_put(msgdb, true, &m, &raw, NOW_MS, true, i == COUNT_MAX - 1 ? on_answer : NULL, NULL);
 		buf_deinit(&raw);
 	}
 	await();
 	assert_ok(answer.err);
 	assert_int_equal(put(COUNT_MAX, true, &eve, ""), P2P_ERR_FULL);
 	assert_ok(put(COUNT_MAX, true, &bob, ""));
-	assert_ok(mark(7, true, LETTER_DEAD));
+	assert_ok(mark(7, true, MSGDB_DEAD));
 	assert_ok(put(COUNT_MAX + 1, true, &eve, ""));
 }
 
@@ -375,53 +375,53 @@ static void history_has_pages(void **state)
 	(void)state;
 	for (unsigned i = 1; i <= 9; i++)
 		assert_ok(put(i, i % 2 == 0, i % 3 ? &bob : &eve, i % 4 ? "" : "deploy"));
-	ask((struct letters_query){.what = LETTERS_HISTORY, .limit = 4});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .limit = 4});
 	assert_int_equal(answer.count, 4);
 	assert_true(answer.more);
 	assert_string_equal(answer.bodies[0], "body 9");
-	ask((struct letters_query){.what = LETTERS_HISTORY, .limit = 50, .before = answer.last});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .limit = 50, .before = answer.last});
 	assert_int_equal(answer.count, 5);
 	assert_false(answer.more);
-	ask((struct letters_query){.what = LETTERS_HISTORY, .peer = eve});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .peer = eve});
 	assert_int_equal(answer.count, 3);
-	ask((struct letters_query){.what = LETTERS_HISTORY, .topic = "deploy"});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .topic = "deploy"});
 	assert_int_equal(answer.count, 2);
-	ask((struct letters_query){.what = LETTERS_HISTORY, .text = "Y 5"});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .text = "Y 5"});
 	assert_int_equal(answer.count, 1);
-	ask((struct letters_query){.what = LETTERS_HISTORY, .since_ms = NOW_MS + 8});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .since_ms = NOW_MS + 8});
 	assert_int_equal(answer.count, 2);
-	ask((struct letters_query){.what = LETTERS_ONE, .id = id_of(5), .has_id = true});
+	ask((struct msgdb_query){.what = MSGDB_FIND_ONE, .id = id_of(5), .has_id = true});
 	assert_string_equal(answer.bodies[0], "body 5");
-	ask((struct letters_query){.what = LETTERS_ONE, .before = answer.rows[0].number + 1});
+	ask((struct msgdb_query){.what = MSGDB_FIND_ONE, .before = answer.rows[0].number + 1});
 	assert_string_equal(answer.bodies[0], "body 6");
 }
 
 /* Small and large messages alternate irregularly, and the text moves through every offset of a stride. */
 static void search_finds_a_text_at_every_offset(void **state)
 {
-	static const size_t sizes[] = {0, 40, LETTERS_APART_BYTES, LETTERS_APART_BYTES + 1, LETTERS_APART_BYTES + 2};
+	static const size_t sizes[] = {0, 40, MSGDB_LARGE_BYTES, MSGDB_LARGE_BYTES + 1, MSGDB_LARGE_BYTES + 2};
 	enum { COUNT = 200 };
 
 	(void)state;
 	for (unsigned i = 0; i < COUNT; i++) {
 		struct message m = {.id = id_of(i), .from = bob, .to = i % 4 ? bob : eve, .created_ms = NOW_MS,
 			.expires_ms = NOW_MS + MESSAGE_LIFE_MS_MIN};
-		char body[2 * LETTERS_APART_BYTES];
+		char body[2 * MSGDB_LARGE_BYTES];
 		struct buf raw = BUF_INIT;
 		int len = snprintf(body, sizeof(body), "%*s%s%*s", (int)(sizes[i % 5] + i / 5), "",
 			i % 2 ? "NxeDlE [" : "NeeDlE [", (int)(i % 3 * 20), "");
 
 		m.body = bytes_of(body, (size_t)len);
 		assert_ok(message_encode(&raw, &m));
-		letters_put(letters, true, &m, &raw, NOW_MS, true, NULL, NULL);
+		msgdb_put(msgdb, true, &m, &raw, NOW_MS, true, NULL, NULL);
 	}
-	ask((struct letters_query){.what = LETTERS_HISTORY, .text = "nEedle [", .limit = COUNT});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .text = "nEedle [", .limit = COUNT});
 	assert_int_equal(answer.count, COUNT / 2);
-	ask((struct letters_query){.what = LETTERS_HISTORY, .text = "nEedle [", .limit = COUNT, .peer = eve});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .text = "nEedle [", .limit = COUNT, .peer = eve});
 	assert_int_equal(answer.count, COUNT / 4);
-	ask((struct letters_query){.what = LETTERS_HISTORY, .text = "[", .limit = COUNT});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .text = "[", .limit = COUNT});
 	assert_int_equal(answer.count, COUNT);
-	ask((struct letters_query){.what = LETTERS_HISTORY, .text = "needle {"}); /* differs in the case bit only */
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .text = "needle {"}); /* differs in the case bit only */
 	assert_int_equal(answer.count, 0);
 }
 
@@ -433,21 +433,21 @@ static void what_people_write_stands_apart(void **state)
 	assert_ok(put(3, false, &bob, "p2pos.file"));
 	assert_ok(put(4, false, &eve, ""));
 	assert_ok(put(5, false, &bob, "deploy"));
-	ask((struct letters_query){.what = LETTERS_TALKS});
+	ask((struct msgdb_query){.what = MSGDB_FIND_CONVERSATIONS});
 	assert_int_equal(answer.count, 2);
 	assert_string_equal(answer.bodies[0], "body 4");
 	assert_string_equal(answer.bodies[1], "body 3");
 	assert_int_equal(answer.rows[0].unread, 2);
 	assert_int_equal(answer.rows[1].unread, 0); /* files are read by the node itself */
-	ask((struct letters_query){.what = LETTERS_HISTORY, .is_talk = true, .peer = bob});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .is_conversation = true, .peer = bob});
 	assert_int_equal(answer.count, 2);
 	assert_string_equal(answer.bodies[0], "body 3");
-	ask((struct letters_query){.what = LETTERS_HISTORY, .is_talk = true, .text = "body"});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .is_conversation = true, .text = "body"});
 	assert_int_equal(answer.count, 4);
 	assert_ok(put(6, true, &bob, "")); /* also once there is an index */
-	ask((struct letters_query){.what = LETTERS_TALKS});
+	ask((struct msgdb_query){.what = MSGDB_FIND_CONVERSATIONS});
 	assert_string_equal(answer.bodies[0], "body 6");
-	ask((struct letters_query){.what = LETTERS_TALKS, .before = answer.rows[0].number});
+	ask((struct msgdb_query){.what = MSGDB_FIND_CONVERSATIONS, .before = answer.rows[0].number});
 	assert_int_equal(answer.count, 1);
 	assert_string_equal(answer.bodies[0], "body 4");
 }
@@ -461,17 +461,17 @@ static void a_group_is_a_conversation_of_its_own(void **state)
 	(void)state;
 	assert_ok(put(1, false, &bob, ""));
 	assert_ok(message_encode(&raw, &m));
-	letters_put(letters, false, &m, &raw, NOW_MS, false, on_answer, NULL);
+	msgdb_put(msgdb, false, &m, &raw, NOW_MS, false, on_answer, NULL);
 	await();
 	buf_deinit(&raw);
-	ask((struct letters_query){.what = LETTERS_TALKS});
+	ask((struct msgdb_query){.what = MSGDB_FIND_CONVERSATIONS});
 	assert_int_equal(answer.count, 2);
 	assert_int_equal(answer.rows[0].unread, 1);
 	assert_int_equal(answer.rows[1].unread, 1);
-	ask((struct letters_query){.what = LETTERS_HISTORY, .is_talk = true, .peer = bob});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .is_conversation = true, .peer = bob});
 	assert_int_equal(answer.count, 1);
 	assert_string_equal(answer.bodies[0], "body 1");
-	ask((struct letters_query){.what = LETTERS_HISTORY, .is_talk = true, .in_group = true, .id = id_of(99)});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .is_conversation = true, .in_group = true, .id = id_of(99)});
 	assert_int_equal(answer.count, 1);
 	assert_string_equal(answer.bodies[0], "to all");
 }
@@ -486,14 +486,14 @@ static void receipts_wait_and_are_no_history(void **state)
 	(void)state;
 	m.read = bytes_of(read.at, sizeof(read.at));
 	assert_ok(message_encode(&raw, &m));
-	letters_put(letters, true, &m, &raw, NOW_MS, false, on_answer, NULL);
+	msgdb_put(msgdb, true, &m, &raw, NOW_MS, false, on_answer, NULL);
 	await();
 	buf_deinit(&raw);
-	ask((struct letters_query){.what = LETTERS_WAITING, .peer = bob, .now_ms = NOW_MS});
+	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS});
 	assert_int_equal(answer.count, 1);
-	ask((struct letters_query){.what = LETTERS_HISTORY});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
 	assert_int_equal(answer.count, 0);
-	ask((struct letters_query){.what = LETTERS_TALKS});
+	ask((struct msgdb_query){.what = MSGDB_FIND_CONVERSATIONS});
 	assert_int_equal(answer.count, 0);
 }
 
@@ -503,18 +503,18 @@ static void old_age(void **state)
 	assert_ok(put(1, true, &bob, ""));
 	assert_ok(put(2, true, &bob, ""));
 	assert_ok(put(3, false, &bob, ""));
-	assert_ok(mark(1, true, LETTER_DELIVERED));
-	letters_age(letters, NOW_MS + MESSAGE_LIFE_MS_MIN + 2, on_answer, NULL);
+	assert_ok(mark(1, true, MSGDB_DELIVERED));
+	msgdb_run_retention(msgdb, NOW_MS + MESSAGE_LIFE_MS_MIN + 2, on_answer, NULL);
 	await();
 	assert_int_equal(answer.count, 1);
 	assert_string_equal(answer.bodies[0], "body 2");
 	assert_int_equal(answer.rows[0].why, MESSAGE_EXPIRED);
-	ask((struct letters_query){.what = LETTERS_DEAD});
+	ask((struct msgdb_query){.what = MSGDB_FIND_DEAD});
 	assert_int_equal(answer.count, 1);
 	/* A month later history goes; what nobody has read stays. */
-	letters_age(letters, NOW_MS + 2 * LETTERS_KEPT_MS, on_answer, NULL);
+	msgdb_run_retention(msgdb, NOW_MS + 2 * MSGDB_HISTORY_MS, on_answer, NULL);
 	await();
-	ask((struct letters_query){.what = LETTERS_HISTORY});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
 	assert_int_equal(answer.count, 1);
 	assert_string_equal(answer.bodies[0], "body 3");
 }
@@ -524,26 +524,26 @@ static void a_dead_command_is_known_until_it_expires(void **state)
 	char *newer = sqlite3_mprintf("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<%d) "
 		"INSERT INTO messages(id,out,peer,state,at,expires,changed,topic,size,raw) "
 		"SELECT randomblob(16),1,peer,state,at,expires,changed,topic,size,raw FROM n,messages WHERE number=1",
-		LETTERS_DEAD_MAX);
-	const struct letters_mark dead = {.id = id_of(2), .only_from = LETTER_DELIVERED, .state = LETTER_DEAD,
+		MSGDB_DEAD_MAX);
+	const struct msgdb_mark dead = {.id = id_of(2), .only_from = MSGDB_DELIVERED, .state = MSGDB_DEAD,
 		.why = MESSAGE_HANDLER_FAILED, .now_ms = NOW_MS};
 	sqlite3 *db;
 
 	(void)state;
 	assert_ok(put(2, false, &bob, "deploy"));
-	letters_mark(letters, &dead, on_answer, NULL);
+	msgdb_mark(msgdb, &dead, on_answer, NULL);
 	await();
-	letters_free(letters);
-	assert_int_equal(sqlite3_open(tempdir_path(&dir, LETTERS_DB_NAME), &db), SQLITE_OK);
+	msgdb_free(msgdb);
+	assert_int_equal(sqlite3_open(tempdir_path(&dir, MSGDB_FILE_NAME), &db), SQLITE_OK);
 	assert_int_equal(sqlite3_exec(db, newer, NULL, NULL, NULL), SQLITE_OK);
 	sqlite3_close(db);
 	sqlite3_free(newer);
 	open_them();
-	letters_age(letters, NOW_MS + 3, on_answer, NULL);
+	msgdb_run_retention(msgdb, NOW_MS + 3, on_answer, NULL);
 	await();
 	assert_ok(put(2, false, &bob, "deploy"));
 	assert_false(answer.is_new);
-	letters_age(letters, NOW_MS + MESSAGE_LIFE_MS_MIN + 3, on_answer, NULL);
+	msgdb_run_retention(msgdb, NOW_MS + MESSAGE_LIFE_MS_MIN + 3, on_answer, NULL);
 	await();
 	assert_ok(put(2, false, &bob, "deploy"));
 	assert_true(answer.is_new);
@@ -554,25 +554,25 @@ static void what_another_one_has_still_waits(void **state)
 	(void)state;
 	assert_ok(put(1, true, &bob, ""));
 	assert_ok(put(2, true, &bob, ""));
-	assert_ok(mark(1, true, LETTER_HELD));
-	letters_free(letters);
+	assert_ok(mark(1, true, MSGDB_HELD));
+	msgdb_free(msgdb);
 	open_them();
-	ask((struct letters_query){.what = LETTERS_WAITING, .peer = bob, .now_ms = NOW_MS});
+	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS});
 	assert_string_equal(answer.bodies[0], "body 2");
 	assert_int_equal(answer.count, 1);
-	ask((struct letters_query){.what = LETTERS_HELD, .peer = bob, .now_ms = NOW_MS});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HELD, .peer = bob, .now_ms = NOW_MS});
 	assert_string_equal(answer.bodies[0], "body 1");
-	letters_count(letters, on_answer, NULL);
+	msgdb_get_backlogs(msgdb, on_answer, NULL);
 	await();
 	assert_int_equal(answer.tally.out, 2);
 	assert_int_equal(answer.tally.held, 1);
-	assert_ok(mark(1, true, LETTER_DELIVERED));
-	letters_count(letters, on_answer, NULL);
+	assert_ok(mark(1, true, MSGDB_DELIVERED));
+	msgdb_get_backlogs(msgdb, on_answer, NULL);
 	await();
 	assert_int_equal(answer.tally.out, 1);
 	assert_int_equal(answer.tally.held, 0);
-	assert_ok(mark(2, true, LETTER_HELD));
-	letters_age(letters, NOW_MS + MESSAGE_LIFE_MS_MIN + 10, on_answer, NULL);
+	assert_ok(mark(2, true, MSGDB_HELD));
+	msgdb_run_retention(msgdb, NOW_MS + MESSAGE_LIFE_MS_MIN + 10, on_answer, NULL);
 	await();
 	assert_int_equal(answer.count, 1); /* not delivered in time is dead, wherever it lies */
 }
@@ -588,13 +588,13 @@ static void not_too_much_is_kept_for_others(void **state)
 	assert_in_range(n, 20, 60); /* of 3000 bytes */
 	assert_ok(put(100, true, &bob, "")); /* our own has room */
 	assert_ok(put(101, true, &eve, SEALED_TOPIC));
-	letters_free(letters);
+	msgdb_free(msgdb);
 	open_them();
 	assert_int_equal(put(102, true, &bob, SEALED_TOPIC), P2P_ERR_FULL);
-	ask((struct letters_query){.what = LETTERS_OWN, .peer = bob, .now_ms = NOW_MS});
+	ask((struct msgdb_query){.what = MSGDB_FIND_OWN, .peer = bob, .now_ms = NOW_MS});
 	assert_int_equal(answer.count, 1);
 	assert_string_equal(answer.bodies[0], "body 100");
-	assert_ok(mark(2, true, LETTER_DELIVERED));
+	assert_ok(mark(2, true, MSGDB_DELIVERED));
 	assert_ok(put(102, true, &bob, SEALED_TOPIC));
 }
 
@@ -605,7 +605,7 @@ static int large_ones(void)
 	sqlite3 *db;
 	int count;
 
-	assert_int_equal(sqlite3_open(tempdir_path(&dir, LETTERS_DB_NAME), &db), SQLITE_OK);
+	assert_int_equal(sqlite3_open(tempdir_path(&dir, MSGDB_FILE_NAME), &db), SQLITE_OK);
 	assert_int_equal(sqlite3_prepare_v2(db, "SELECT count(*) FROM bodies", -1, &row, NULL), SQLITE_OK);
 	assert_int_equal(sqlite3_step(row), SQLITE_ROW);
 	count = sqlite3_column_int(row, 0);
@@ -620,24 +620,24 @@ static void history_has_a_size(void **state)
 	(void)state;
 	for (unsigned i = 1; i <= 40; i++) {
 		assert_ok(put(i, i > 20, &bob, ""));
-		assert_ok(mark(i, i > 20, i > 20 ? LETTER_DELIVERED : LETTER_READ));
+		assert_ok(mark(i, i > 20, i > 20 ? MSGDB_DELIVERED : MSGDB_READ));
 	}
-	letters_age(letters, NOW_MS + 1, on_answer, NULL);
+	msgdb_run_retention(msgdb, NOW_MS + 1, on_answer, NULL);
 	await();
-	ask((struct letters_query){.what = LETTERS_HISTORY});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
 	assert_int_equal(answer.count, 40);
-	letters_free(letters);
+	msgdb_free(msgdb);
 	limits.total_bytes = 1;
 	open_them();
-	letters_age(letters, NOW_MS + 1, on_answer, NULL);
+	msgdb_run_retention(msgdb, NOW_MS + 1, on_answer, NULL);
 	await();
-	ask((struct letters_query){.what = LETTERS_HISTORY});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
 	assert_int_equal(answer.count, 20);
 	assert_string_equal(answer.bodies[0], "body 20");
 	assert_int_equal(large_ones(), 10);
-	letters_age(letters, NOW_MS + LETTERS_KNOWN_MS + 1, on_answer, NULL);
+	msgdb_run_retention(msgdb, NOW_MS + MSGDB_HISTORY_MS_MIN + 1, on_answer, NULL);
 	await();
-	ask((struct letters_query){.what = LETTERS_HISTORY});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
 	assert_int_equal(answer.count, 0);
 	assert_int_equal(large_ones(), 0);
 }
@@ -650,37 +650,37 @@ static bool receive_command(unsigned n, int64_t created_ms)
 	struct buf raw = BUF_INIT;
 
 	assert_ok(message_encode(&raw, &m));
-	letters_put(letters, false, &m, &raw, NOW_MS, false, on_answer, NULL);
+	msgdb_put(msgdb, false, &m, &raw, NOW_MS, false, on_answer, NULL);
 	await();
 	assert_ok(answer.err);
 	if (!answer.is_new)
 		return false;
-	assert_ok(mark(n, false, LETTER_READ));
+	assert_ok(mark(n, false, MSGDB_READ));
 	return true;
 }
 
 static void run_retention(int64_t now_ms)
 {
-	letters_age(letters, now_ms, on_answer, NULL);
+	msgdb_run_retention(msgdb, now_ms, on_answer, NULL);
 	await();
 	assert_ok(answer.err);
 }
 
 static void a_deleted_command_is_a_duplicate_until_it_expires(void **state)
 {
-	const int64_t deleted_ms = NOW_MS + LETTERS_KNOWN_MS + 1, future_ms = NOW_MS + 100 * MESSAGE_LIFE_MS_MAX;
+	const int64_t deleted_ms = NOW_MS + MSGDB_HISTORY_MS_MIN + 1, future_ms = NOW_MS + 100 * MESSAGE_LIFE_MS_MAX;
 
 	(void)state;
-	letters_free(letters);
+	msgdb_free(msgdb);
 	limits.total_bytes = 1000; /* less than an empty database */
 	open_them();
 	assert_true(receive_command(1, NOW_MS));
 	assert_true(receive_command(2, future_ms));
 	run_retention(deleted_ms);
-	ask((struct letters_query){.what = LETTERS_HISTORY});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
 	assert_int_equal(answer.count, 0);
 	assert_false(receive_command(1, NOW_MS));
-	letters_free(letters);
+	msgdb_free(msgdb);
 	open_them();
 	assert_false(receive_command(1, NOW_MS));
 	run_retention(NOW_MS + MESSAGE_LIFE_MS_MAX - 1);
@@ -695,7 +695,7 @@ static void a_deleted_command_is_a_duplicate_until_it_expires(void **state)
 
 static char kept[64];
 
-static void on_kept(void *arg, const struct letters_answer *a)
+static void on_kept(void *arg, const struct msgdb_result *a)
 {
 	(void)arg;
 	answer.is_here = true;
@@ -705,17 +705,17 @@ static void on_kept(void *arg, const struct letters_answer *a)
 			(const char *)a->rows[i].raw.at);
 }
 
-static bool keep(enum letters_kind kind, const char *key, const char *value)
+static bool keep(enum msgdb_record_kind kind, const char *key, const char *value)
 {
-	letters_keep(letters, kind, bytes_str(key), bytes_str(value), on_answer, NULL);
+	msgdb_put_record(msgdb, kind, bytes_str(key), bytes_str(value), on_answer, NULL);
 	await();
 	assert_ok(answer.err);
 	return answer.is_new;
 }
 
-static const char *all_of(enum letters_kind kind)
+static const char *all_of(enum msgdb_record_kind kind)
 {
-	letters_kept(letters, kind, on_kept, NULL);
+	msgdb_list_records(msgdb, kind, on_kept, NULL);
 	await();
 	return kept;
 }
@@ -723,30 +723,30 @@ static const char *all_of(enum letters_kind kind)
 static void records_last_and_have_one_value(void **state)
 {
 	(void)state;
-	assert_true(keep(LETTERS_GROUP, "b", "second"));
-	assert_true(keep(LETTERS_GROUP, "a", "first"));
-	assert_true(keep(LETTERS_CONTACT, "a", "of another kind"));
-	assert_true(keep(LETTERS_GROUP, "b", "changed"));
-	letters_free(letters);
+	assert_true(keep(MSGDB_RECORD_GROUP, "b", "second"));
+	assert_true(keep(MSGDB_RECORD_GROUP, "a", "first"));
+	assert_true(keep(MSGDB_RECORD_CONTACT, "a", "of another kind"));
+	assert_true(keep(MSGDB_RECORD_GROUP, "b", "changed"));
+	msgdb_free(msgdb);
 	open_them();
-	letters_kept(letters, LETTERS_GROUP, on_kept, NULL);
-	letters_settle(letters); /* as a node that starts */
+	msgdb_list_records(msgdb, MSGDB_RECORD_GROUP, on_kept, NULL);
+	msgdb_wait_idle(msgdb); /* as a node that starts */
 	assert_string_equal(kept, "first;changed;");
 	answer.is_here = false;
-	letters_settle(letters); /* nothing was asked: it does not wait */
-	assert_true(keep(LETTERS_GROUP, "a", ""));
-	assert_false(keep(LETTERS_GROUP, "a", ""));
-	assert_string_equal(all_of(LETTERS_GROUP), "changed;");
-	assert_string_equal(all_of(LETTERS_CONTACT), "of another kind;");
+	msgdb_wait_idle(msgdb); /* nothing was asked: it does not wait */
+	assert_true(keep(MSGDB_RECORD_GROUP, "a", ""));
+	assert_false(keep(MSGDB_RECORD_GROUP, "a", ""));
+	assert_string_equal(all_of(MSGDB_RECORD_GROUP), "changed;");
+	assert_string_equal(all_of(MSGDB_RECORD_CONTACT), "of another kind;");
 }
 
 static void a_damaged_file_is_moved_aside(void **state)
 {
 	(void)state;
-	tempdir_write(tempdir_path(&dir, LETTERS_DB_NAME), "this is no database, and it is long enough to be looked at as one: "
+	tempdir_write(tempdir_path(&dir, MSGDB_FILE_NAME), "this is no database, and it is long enough to be looked at as one: "
 							   "a header has a hundred bytes, and these are more.", 0600);
 	assert_ok(put(1, true, &bob, ""));
-	assert_int_equal(access(tempdir_path(&dir, LETTERS_DB_NAME ".damaged"), F_OK), 0);
+	assert_int_equal(access(tempdir_path(&dir, MSGDB_FILE_NAME ".damaged"), F_OK), 0);
 }
 
 /* As a program of version 1 made it, with a large message that waits. */
@@ -773,27 +773,27 @@ static void one_of_an_earlier_program_opens_whole(void **state)
 
 	(void)state;
 	assert_ok(message_encode(&raw, &m));
-	assert_int_equal(sqlite3_open(tempdir_path(&dir, LETTERS_DB_NAME), &db), SQLITE_OK);
+	assert_int_equal(sqlite3_open(tempdir_path(&dir, MSGDB_FILE_NAME), &db), SQLITE_OK);
 	assert_int_equal(sqlite3_exec(db, earlier, NULL, NULL, NULL), SQLITE_OK);
 	assert_int_equal(sqlite3_prepare_v2(db, "INSERT INTO messages(id,out,peer,state,at,expires,changed,topic,size,raw) "
 						"VALUES(?1,1,?2,0,?3,?4,?3,'',?5,?6)", -1, &row, NULL), SQLITE_OK);
-	letters_bind(row, 1, bytes_of(m.id.at, sizeof(m.id.at)));
-	letters_bind(row, 2, peer_id_bytes(&bob));
+	msgdb_bind_bytes(row, 1, bytes_of(m.id.at, sizeof(m.id.at)));
+	msgdb_bind_bytes(row, 2, peer_id_bytes(&bob));
 	(void)sqlite3_bind_int64(row, 3, m.created_ms);
 	(void)sqlite3_bind_int64(row, 4, m.expires_ms);
 	(void)sqlite3_bind_int64(row, 5, (int64_t)raw.len);
-	letters_bind(row, 6, buf_bytes(&raw));
-	assert_int_equal(letters_done(row), SQLITE_OK);
+	msgdb_bind_bytes(row, 6, buf_bytes(&raw));
+	assert_int_equal(msgdb_execute(row), SQLITE_OK);
 	(void)sqlite3_finalize(row);
 	(void)sqlite3_close(db);
 	buf_deinit(&raw);
 	assert_ok(put(3, true, &bob, ""));
-	ask((struct letters_query){.what = LETTERS_WAITING, .peer = bob, .now_ms = NOW_MS});
+	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS});
 	assert_int_equal(answer.count, 2);
 	assert_string_equal(answer.bodies[0], "from before");
 	assert_string_equal(answer.bodies[1], "body 3");
-	assert_ok(mark(1, true, LETTER_DELIVERED));
-	ask((struct letters_query){.what = LETTERS_HISTORY});
+	assert_ok(mark(1, true, MSGDB_DELIVERED));
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
 	assert_int_equal(answer.count, 2);
 	assert_string_equal(answer.bodies[1], "from before");
 }
@@ -803,11 +803,11 @@ static void one_of_a_newer_program_stays_as_it_is(void **state)
 	sqlite3 *db;
 
 	(void)state;
-	assert_int_equal(sqlite3_open(tempdir_path(&dir, LETTERS_DB_NAME), &db), SQLITE_OK);
+	assert_int_equal(sqlite3_open(tempdir_path(&dir, MSGDB_FILE_NAME), &db), SQLITE_OK);
 	assert_int_equal(sqlite3_exec(db, "CREATE TABLE future(a);PRAGMA user_version=3", NULL, NULL, NULL), SQLITE_OK);
 	sqlite3_close(db);
 	assert_int_equal(put(1, true, &bob, ""), P2P_ERR_STORAGE);
-	assert_int_equal(access(tempdir_path(&dir, LETTERS_DB_NAME ".damaged"), F_OK), -1);
+	assert_int_equal(access(tempdir_path(&dir, MSGDB_FILE_NAME ".damaged"), F_OK), -1);
 }
 
 static void messages_leave_in_order_when_the_clock_steps_back(void **state)
@@ -815,59 +815,59 @@ static void messages_leave_in_order_when_the_clock_steps_back(void **state)
 	(void)state;
 	assert_ok(put(2, true, &bob, ""));
 	assert_ok(put(1, true, &bob, ""));
-	assert_ok(mark(2, true, LETTER_HELD));
-	letters_unhold(letters, &bob);
-	ask((struct letters_query){.what = LETTERS_WAITING, .peer = bob, .now_ms = NOW_MS});
+	assert_ok(mark(2, true, MSGDB_HELD));
+	msgdb_unhold(msgdb, &bob);
+	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS});
 	assert_string_equal(answer.bodies[0], "body 2");
-	ask((struct letters_query){.what = LETTERS_HISTORY, .since_ms = NOW_MS + 2});
+	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY, .since_ms = NOW_MS + 2});
 	assert_int_equal(answer.count, 1);
 }
 
 static void no_message_overtakes_one_that_did_not_fit(void **state)
 {
 	(void)state;
-	letters_free(letters);
+	msgdb_free(msgdb);
 	limits.count = 1;
 	open_them();
 	assert_ok(put(1, false, &bob, ""));
 	assert_int_equal(put(2, false, &bob, ""), P2P_ERR_FULL);
 	assert_ok(put(1, false, &bob, "")); /* a duplicate needs no room */
-	assert_ok(mark(1, false, LETTER_READ));
+	assert_ok(mark(1, false, MSGDB_READ));
 	assert_int_equal(put(3, false, &bob, ""), P2P_ERR_FULL);
 	assert_ok(put(2, false, &bob, ""));
-	assert_ok(mark(2, false, LETTER_READ));
+	assert_ok(mark(2, false, MSGDB_READ));
 	assert_ok(put(3, false, &bob, ""));
 }
 
 static void summaries_correct_and_settle_messages(void **state)
 {
 	static struct summary s;
-	const struct letters_mark dead = {.id = id_of(2), .is_out = true, .state = LETTER_DEAD, .why = MESSAGE_EXPIRED};
+	const struct msgdb_mark dead = {.id = id_of(2), .is_out = true, .state = MSGDB_DEAD, .why = MESSAGE_EXPIRED};
 
 	(void)state;
 	for (unsigned i = 1; i <= 3; i++)
 		assert_ok(put(i, true, &bob, i == 3 ? SEALED_KEYS_TOPIC : ""));
-	letters_mark(letters, &dead, NULL, NULL);
-	assert_ok(mark(1, true, LETTER_DELIVERED));
-	assert_ok(mark(3, true, LETTER_DELIVERED));
-	letters_list_unsettled(letters, &bob, 0, &s, on_answer, NULL);
+	msgdb_mark(msgdb, &dead, NULL, NULL);
+	assert_ok(mark(1, true, MSGDB_DELIVERED));
+	assert_ok(mark(3, true, MSGDB_DELIVERED));
+	msgdb_list_unsettled(msgdb, &bob, 0, &s, on_answer, NULL);
 	await();
 	assert_int_equal(s.count, 2);
 	s.entries[0].state = SUMMARY_READ;
 	s.entries[1].state = SUMMARY_STORED;
-	letters_apply_summary(letters, &bob, &s, NOW_MS, on_answer, NULL);
-	letters_list_unsettled(letters, &bob, 0, &s, NULL, NULL);
+	msgdb_apply_summary(msgdb, &bob, &s, NOW_MS, on_answer, NULL);
+	msgdb_list_unsettled(msgdb, &bob, 0, &s, NULL, NULL);
 	await();
-	ask((struct letters_query){.what = LETTERS_DEAD});
+	ask((struct msgdb_query){.what = MSGDB_FIND_DEAD});
 	assert_int_equal(answer.count, 0);
 	assert_int_equal(s.count, 1);
 	/* A peer learns nothing about the messages of another peer. */
 	assert_ok(put(2, false, &bob, ""));
-	letters_get_states(letters, &eve, &s, on_answer, NULL);
+	msgdb_get_states(msgdb, &eve, &s, on_answer, NULL);
 	await();
 	assert_int_equal(s.entries[0].state, SUMMARY_MISSING);
-	assert_ok(mark(2, false, LETTER_READ)); /* discarded, not read by a client */
-	letters_get_states(letters, &bob, &s, on_answer, NULL);
+	assert_ok(mark(2, false, MSGDB_READ)); /* discarded, not read by a client */
+	msgdb_get_states(msgdb, &bob, &s, on_answer, NULL);
 	await();
 	assert_int_equal(s.entries[0].state, SUMMARY_CLOSED);
 }

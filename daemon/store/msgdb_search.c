@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* letters_search.c: what came and went, as people look for it. Runs on the thread of letters_db.c. */
+/* msgdb_search.c: what came and went, as people look for it. Runs on the thread of msgdb_jobs.c. */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-#include "daemon/store/letters_parts.h"
+#include "daemon/store/msgdb_private.h"
 #include "proto/messages/file.h"
 #include "proto/messages/group.h"
 
 /* What daemons tell each other is shown to who asks for it by its name. */
 #define NOT_OF_DAEMONS                                                                                                 \
-	"topic NOT IN ('" LETTERS_RECEIPT "','" GROUP_TOPIC "','" SEALED_TOPIC "','" SEALED_HOLD_TOPIC "','" SEALED_KEYS_TOPIC \
+	"topic NOT IN ('" MSGDB_RECEIPT_TOPIC "','" GROUP_TOPIC "','" SEALED_TOPIC "','" SEALED_HOLD_TOPIC "','" SEALED_KEYS_TOPIC \
 	"','" FILE_STORED_TOPIC "')"
 
 /* What people write and send, and to which conversation it belongs. The index is made when somebody first asks for that:
@@ -94,7 +94,7 @@ static bool contains(struct bytes raw, const char *text)
 }
 
 /* What the columns do not tell. */
-static bool fits(const struct letters_query *q, struct bytes raw)
+static bool fits(const struct msgdb_query *q, struct bytes raw)
 {
 	struct message m;
 
@@ -104,14 +104,14 @@ static bool fits(const struct letters_query *q, struct bytes raw)
 }
 
 /* Adds the row with the number `answer.last`, unless its topic is not wanted. The scan reads only three columns. */
-static int add_match(struct letters_job *j, sqlite3_stmt *row)
+static int add_match(struct msgdb_job *j, sqlite3_stmt *row)
 {
 	int rc;
 
 	(void)sqlite3_bind_int64(row, 1, j->answer.last);
 	rc = sqlite3_step(row);
 	if (rc == SQLITE_ROW)
-		letters_add_row(j, row);
+		msgdb_add_row(j, row);
 	(void)sqlite3_reset(row);
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
@@ -123,22 +123,22 @@ struct search {
 	sqlite3_stmt *match;  /* the whole row of a match */
 };
 
-static int prepare_search(struct letters_db *db, const struct letters_query *q, struct search *s)
+static int prepare_search(struct msgdb_conn *db, const struct msgdb_query *q, struct search *s)
 {
-	bool has_peer = !peer_id_is_none(&q->peer), is_one = q->is_talk && (has_peer || q->in_group);
+	bool has_peer = !peer_id_is_none(&q->peer), is_one = q->is_conversation && (has_peer || q->in_group);
 	char text[600];
 	int rc = is_one ? sqlite3_exec(db->handle, talk_index, NULL, NULL, NULL) : SQLITE_OK;
 
 	(void)snprintf(text, sizeof(text), "SELECT number,raw,at FROM messages WHERE number<?1%s%s%s ORDER BY number DESC",
-		q->what == LETTERS_DEAD ? " AND state=4" : "",
+		q->what == MSGDB_FIND_DEAD ? " AND state=4" : "",
 		is_one ? " AND " TALK "=?2 AND " OF_PEOPLE : has_peer ? " AND peer=?2" : "", q->topic ? " AND topic=?3" : "");
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(db->handle, text, -1, &s->rows, NULL);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(db->handle, "SELECT number,raw FROM bodies WHERE number<=?1 ORDER BY number DESC", -1,
 			&s->bodies, NULL);
-	(void)snprintf(text, sizeof(text), "SELECT " LETTERS_ROW " FROM messages WHERE number=?1 AND %s",
-		q->is_talk ? OF_PEOPLE : q->topic ? "1" : NOT_OF_DAEMONS);
+	(void)snprintf(text, sizeof(text), "SELECT " MSGDB_ROW " FROM messages WHERE number=?1 AND %s",
+		q->is_conversation ? OF_PEOPLE : q->topic ? "1" : NOT_OF_DAEMONS);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(db->handle, text, -1, &s->match, NULL);
 	if (rc != SQLITE_OK)
@@ -176,16 +176,16 @@ static int read_body(sqlite3_stmt *bodies, int64_t number, struct bytes *ret)
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-static int scan_rows(const struct search *s, struct letters_job *j)
+static int scan_rows(const struct search *s, struct msgdb_job *j)
 {
-	const struct letters_query *q = &j->query;
+	const struct msgdb_query *q = &j->query;
 	size_t scanned = 0;
 	int rc;
 
 	while ((rc = sqlite3_step(s->rows)) == SQLITE_ROW) {
 		struct bytes raw;
 
-		if (j->answer.count == q->limit || scanned++ == LETTERS_LOOK_MAX || j->bytes.len > MESSAGE_BYTES_MAX) {
+		if (j->answer.count == q->limit || scanned++ == MSGDB_SCAN_MAX || j->bytes.len > MESSAGE_BYTES_MAX) {
 			j->answer.more = true;
 			return SQLITE_OK;
 		}
@@ -202,8 +202,8 @@ static int scan_rows(const struct search *s, struct letters_job *j)
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-/* Newest first. A search for a text or a group looks at LETTERS_LOOK_MAX and says where it stopped. */
-int letters_search(struct letters_db *db, struct letters_job *j)
+/* Newest first. A search for a text or a group looks at MSGDB_SCAN_MAX and says where it stopped. */
+int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	struct search s = {0};
 	int rc = prepare_search(db, &j->query, &s);
@@ -214,20 +214,20 @@ int letters_search(struct letters_db *db, struct letters_job *j)
 	sqlite3_finalize(s.match);
 	sqlite3_finalize(s.bodies);
 	sqlite3_finalize(s.rows);
-	letters_place_rows(j);
+	msgdb_finish_rows(j);
 	return rc;
 }
 
 /* By the indexes alone, but for one row of each conversation. */
-int letters_talks(struct letters_db *db, struct letters_job *j)
+int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	static const char newest[] =
 		"WITH RECURSIVE t(k) AS (SELECT min(" TALK ") FROM messages WHERE " OF_PEOPLE " UNION ALL "
 		"SELECT (SELECT min(" TALK ") FROM messages WHERE " OF_PEOPLE " AND " TALK ">t.k) FROM t WHERE t.k IS NOT NULL),"
 		"u(k,n) AS (SELECT " TALK ",count(*) FROM messages WHERE out=0 AND state=2 AND topic='' GROUP BY 1) "
-		"SELECT " LETTERS_ROW ",n FROM messages LEFT JOIN u ON u.k=" TALK " WHERE number<?1 AND number IN "
+		"SELECT " MSGDB_ROW ",n FROM messages LEFT JOIN u ON u.k=" TALK " WHERE number<?1 AND number IN "
 		"(SELECT (SELECT max(number) FROM messages WHERE " TALK "=t.k AND " OF_PEOPLE ") FROM t) ORDER BY number DESC";
-	const struct letters_query *q = &j->query;
+	const struct msgdb_query *q = &j->query;
 	sqlite3_stmt *row;
 	int rc = sqlite3_exec(db->handle, talk_index, NULL, NULL, NULL);
 
@@ -243,10 +243,10 @@ int letters_talks(struct letters_db *db, struct letters_job *j)
 			break;
 		}
 		j->answer.last = sqlite3_column_int64(row, 0);
-		letters_add_row(j, row);
-		j->rows[j->answer.count - 1].unread = (size_t)sqlite3_column_int64(row, LETTERS_ROW_COLUMNS);
+		msgdb_add_row(j, row);
+		j->rows[j->answer.count - 1].unread = (size_t)sqlite3_column_int64(row, MSGDB_ROW_COLUMNS);
 	}
 	sqlite3_finalize(row);
-	letters_place_rows(j);
+	msgdb_finish_rows(j);
 	return rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : rc;
 }

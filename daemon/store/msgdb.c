@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* letters.c: the queue between the loop and the thread that writes. */
+/* msgdb.c: the queue between the loop and the thread that writes. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,15 +7,15 @@
 
 #include "daemon/io/clocks.h"
 #include "daemon/store/job_queue.h"
-#include "daemon/store/letters_parts.h"
+#include "daemon/store/msgdb_private.h"
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 
 #define STACK_BYTES (2 * 1024 * 1024) /* what is not used takes no memory */
 #define LATER_MAX   500               /* marks that wait for company; beyond, all are written */
 
-struct letters {
-	struct letters_opts o;
+struct msgdb {
+	struct msgdb_opts o;
 	char path[PATH_MAX];
 
 	uint64_t asked, told; /* the loop's: how many questions, and answers */
@@ -27,55 +27,55 @@ struct letters {
 	bool is_hurried;  /* something in the queue is waited for … */
 	bool wants_later; /* … and must find written what is in `later` */
 
-	struct letters_db db; /* the thread's alone */
+	struct msgdb_conn db; /* the thread's alone */
 };
 
-const char *letter_state_name(enum letter_state s)
+const char *msgdb_state_name(enum msgdb_state s)
 {
 	switch (s) {
-	case LETTER_PENDING: return "pending";
-	case LETTER_HELD: return "held";
-	case LETTER_DELIVERED: return "delivered";
-	case LETTER_READ: return "read";
-	case LETTER_DEAD: return "dead";
+	case MSGDB_PENDING: return "pending";
+	case MSGDB_HELD: return "held";
+	case MSGDB_DELIVERED: return "delivered";
+	case MSGDB_READ: return "read";
+	case MSGDB_DEAD: return "dead";
 	}
 	return "unknown";
 }
 
-static void job_free(struct letters_job *j)
+static void job_free(struct msgdb_job *j)
 {
-	if ((j->of == LETTERS_SECRET || j->of == LETTERS_FALLBACK) && j->bytes.len)
+	if ((j->of == MSGDB_RECORD_SECRET || j->of == MSGDB_RECORD_FALLBACK) && j->bytes.len)
 		explicit_bzero(j->bytes.data, j->bytes.len);
 	buf_deinit(&j->bytes);
 	free(j->rows);
-	free(j->tallies);
+	free(j->backlogs);
 	free(j->skip);
 	free(j);
 }
 
 /* Under load most of what is delivered is read a moment later. That it was delivered is therefore written with others
- * of its kind, within LETTERS_LAZY_MS, and costs next to nothing where it has been read by then. */
-static bool waits_for_company(const struct letters_job *j)
+ * of its kind, within MSGDB_LAZY_MS, and costs next to nothing where it has been read by then. */
+static bool waits_for_company(const struct msgdb_job *j)
 {
-	return j->kind == LETTERS_MARK && !j->fn && j->mark.is_out && j->mark.state == LETTER_DELIVERED;
+	return j->kind == MSGDB_JOB_MARK && !j->fn && j->mark.is_out && j->mark.state == MSGDB_DELIVERED;
 }
 
 /* A new message, and one that was read, come to the same before and after these marks: states go forward only. */
-static bool goes_ahead(const struct letters_job *j)
+static bool goes_ahead(const struct msgdb_job *j)
 {
-	return j->kind == LETTERS_PUT || (j->kind == LETTERS_MARK && j->mark.state == LETTER_READ);
+	return j->kind == MSGDB_JOB_PUT || (j->kind == MSGDB_JOB_MARK && j->mark.state == MSGDB_READ);
 }
 
 /* ---- the thread ---- */
 
-static bool must_write_all(const struct letters *s)
+static bool must_write_all(const struct msgdb *s)
 {
 	return !s->is_hurried || s->wants_later || s->jobs.is_closing || s->later_count >= LATER_MAX ||
-	       mono_since_ms(clock_mono(), s->later_since) >= LETTERS_LAZY_MS;
+	       mono_since_ms(clock_mono(), s->later_since) >= MSGDB_LAZY_MS;
 }
 
 /* Sleeps until there is something to do; false at the end. */
-static bool take(struct letters *s, struct list *work)
+static bool take(struct msgdb *s, struct list *work)
 {
 	bool is_over;
 
@@ -85,9 +85,9 @@ static bool take(struct letters *s, struct list *work)
 		bool is_woken;
 
 		job_queue_unlock(&s->jobs);
-		is_woken = job_queue_sleep(&s->jobs, LETTERS_LAZY_MS);
+		is_woken = job_queue_sleep(&s->jobs, MSGDB_LAZY_MS);
 		if (!is_woken && is_idle) {
-			letters_db_rest(&s->db);
+			msgdb_release_caches(&s->db);
 			is_woken = job_queue_sleep(&s->jobs, -1);
 		}
 		job_queue_lock(&s->jobs);
@@ -108,21 +108,21 @@ static bool take(struct letters *s, struct list *work)
 
 static void *run(void *arg)
 {
-	struct letters *s = arg;
+	struct msgdb *s = arg;
 	LIST_HEAD(work);
 
 	while (take(s, &work)) {
-		letters_db_run(&s->db, s->path, &work);
+		msgdb_run_jobs(&s->db, s->path, &work);
 		job_queue_complete_all(&s->jobs, &work);
 	}
-	letters_erase(&s->db, true);
-	letters_db_close(&s->db);
+	msgdb_erase(&s->db, true);
+	msgdb_close_conn(&s->db);
 	return NULL;
 }
 
 /* ---- the loop's side ---- */
 
-static void enqueue(struct letters *s, struct letters_job *take_j)
+static void enqueue(struct msgdb *s, struct msgdb_job *take_j)
 {
 	bool must_ring;
 
@@ -149,9 +149,9 @@ static void enqueue(struct letters *s, struct letters_job *take_j)
 		job_queue_wake(&s->jobs);
 }
 
-static struct letters_job *job_new(enum letters_job_kind kind, letters_fn *fn, void *arg)
+static struct msgdb_job *job_new(enum msgdb_job_kind kind, msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = xcalloc(1, sizeof(*j));
+	struct msgdb_job *j = xcalloc(1, sizeof(*j));
 
 	j->kind = kind;
 	j->fn = fn;
@@ -159,13 +159,13 @@ static struct letters_job *job_new(enum letters_job_kind kind, letters_fn *fn, v
 	return j;
 }
 
-static void enqueue_message(struct letters *s, struct letters_job *j, bool is_out, const struct message *m,
+static void enqueue_message(struct msgdb *s, struct msgdb_job *j, bool is_out, const struct message *m,
 	struct buf *take_raw, int64_t now_ms)
 {
 	j->now_ms = now_ms;
-	j->mark = (struct letters_mark){.id = m->id, .is_out = is_out};
+	j->mark = (struct msgdb_mark){.id = m->id, .is_out = is_out};
 	j->peer = is_out ? m->to : m->from;
-	(void)text_copy(j->topic, sizeof(j->topic), m->read.len ? BYTES_LIT(LETTERS_RECEIPT) : m->topic);
+	(void)text_copy(j->topic, sizeof(j->topic), m->read.len ? BYTES_LIT(MSGDB_RECEIPT_TOPIC) : m->topic);
 	j->created_ms = m->created_ms;
 	j->expires_ms = m->expires_ms;
 	j->limits = &s->o.limits;
@@ -177,84 +177,84 @@ static void enqueue_message(struct letters *s, struct letters_job *j, bool is_ou
 	enqueue(s, j);
 }
 
-void letters_put(struct letters *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms,
-	bool is_lazy, letters_fn *fn, void *arg)
+void msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms,
+	bool is_lazy, msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = job_new(LETTERS_PUT, fn, arg);
+	struct msgdb_job *j = job_new(MSGDB_JOB_PUT, fn, arg);
 
 	j->is_lazy = is_lazy;
 	enqueue_message(s, j, is_out, m, take_raw, now_ms);
 }
 
-void letters_put_after(struct letters *s, const struct message_id *previous, const struct message *m,
-	struct buf *take_raw, int64_t now_ms, letters_fn *fn, void *arg)
+void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const struct message *m,
+	struct buf *take_raw, int64_t now_ms, msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = job_new(LETTERS_PUT, fn, arg);
+	struct msgdb_job *j = job_new(MSGDB_JOB_PUT, fn, arg);
 
 	j->has_previous = true;
 	j->previous = *previous;
 	enqueue_message(s, j, false, m, take_raw, now_ms);
 }
 
-static struct letters_job *new_peer_job(enum letters_job_kind kind, const struct peer_id *peer, struct summary *summary,
-	letters_fn *fn, void *arg)
+static struct msgdb_job *new_peer_job(enum msgdb_job_kind kind, const struct peer_id *peer, struct summary *summary,
+	msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = job_new(kind, fn, arg);
+	struct msgdb_job *j = job_new(kind, fn, arg);
 
 	j->peer = *peer;
 	j->summary = summary;
 	return j;
 }
 
-void letters_unhold(struct letters *s, const struct peer_id *peer)
+void msgdb_unhold(struct msgdb *s, const struct peer_id *peer)
 {
-	enqueue(s, new_peer_job(LETTERS_UNHOLD, peer, NULL, NULL, NULL));
+	enqueue(s, new_peer_job(MSGDB_JOB_UNHOLD, peer, NULL, NULL, NULL));
 }
 
-void letters_list_unsettled(struct letters *s, const struct peer_id *to, int64_t after, struct summary *summary,
-	letters_fn *fn, void *arg)
+void msgdb_list_unsettled(struct msgdb *s, const struct peer_id *to, int64_t after, struct summary *summary,
+	msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = new_peer_job(LETTERS_UNSETTLED, to, summary, fn, arg);
+	struct msgdb_job *j = new_peer_job(MSGDB_JOB_UNSETTLED, to, summary, fn, arg);
 
 	j->query.before = after;
 	enqueue(s, j);
 }
 
-void letters_get_states(struct letters *s, const struct peer_id *from, struct summary *summary, letters_fn *fn,
+void msgdb_get_states(struct msgdb *s, const struct peer_id *from, struct summary *summary, msgdb_fn *fn,
 	void *arg)
 {
-	enqueue(s, new_peer_job(LETTERS_STATES, from, summary, fn, arg));
+	enqueue(s, new_peer_job(MSGDB_JOB_STATES, from, summary, fn, arg));
 }
 
-void letters_apply_summary(struct letters *s, const struct peer_id *to, struct summary *summary, int64_t now_ms,
-	letters_fn *fn, void *arg)
+void msgdb_apply_summary(struct msgdb *s, const struct peer_id *to, struct summary *summary, int64_t now_ms,
+	msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = new_peer_job(LETTERS_APPLY, to, summary, fn, arg);
+	struct msgdb_job *j = new_peer_job(MSGDB_JOB_APPLY_SUMMARY, to, summary, fn, arg);
 
 	j->now_ms = now_ms;
 	enqueue(s, j);
 }
 
-void letters_mark(struct letters *s, const struct letters_mark *m, letters_fn *fn, void *arg)
+void msgdb_mark(struct msgdb *s, const struct msgdb_mark *m, msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = job_new(LETTERS_MARK, fn, arg);
+	struct msgdb_job *j = job_new(MSGDB_JOB_MARK, fn, arg);
 
 	j->is_lazy = fn == NULL;
 	j->mark = *m;
 	enqueue(s, j);
 }
 
-void letters_drop(struct letters *s, const struct message_id *id, letters_fn *fn, void *arg)
+void msgdb_delete_dead(struct msgdb *s, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = job_new(LETTERS_DROP, fn, arg);
+	struct msgdb_job *j = job_new(MSGDB_JOB_DELETE_DEAD, fn, arg);
 
 	j->mark.id = *id;
 	enqueue(s, j);
 }
 
-void letters_ask(struct letters *s, const struct letters_query *q, letters_fn *fn, void *arg)
+void msgdb_find(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = job_new(LETTERS_ASK, fn, arg);
+	struct msgdb_job *j = job_new(MSGDB_JOB_FIND, fn, arg);
 
 	j->query = *q;
 	if (q->topic)
@@ -271,9 +271,9 @@ void letters_ask(struct letters *s, const struct letters_query *q, letters_fn *f
 	enqueue(s, j);
 }
 
-void letters_keep(struct letters *s, enum letters_kind kind, struct bytes key, struct bytes value, letters_fn *fn, void *arg)
+void msgdb_put_record(struct msgdb *s, enum msgdb_record_kind kind, struct bytes key, struct bytes value, msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = job_new(LETTERS_KEEP, fn, arg);
+	struct msgdb_job *j = job_new(MSGDB_JOB_PUT_RECORD, fn, arg);
 
 	assert(key.len <= sizeof(j->key));
 	j->of = kind;
@@ -283,37 +283,37 @@ void letters_keep(struct letters *s, enum letters_kind kind, struct bytes key, s
 	enqueue(s, j);
 }
 
-void letters_kept(struct letters *s, enum letters_kind kind, letters_fn *fn, void *arg)
+void msgdb_list_records(struct msgdb *s, enum msgdb_record_kind kind, msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = job_new(LETTERS_KEPT, fn, arg);
+	struct msgdb_job *j = job_new(MSGDB_JOB_LIST_RECORDS, fn, arg);
 
 	j->of = kind;
 	enqueue(s, j);
 }
 
-void letters_count(struct letters *s, letters_fn *fn, void *arg)
+void msgdb_get_backlogs(struct msgdb *s, msgdb_fn *fn, void *arg)
 {
-	enqueue(s, job_new(LETTERS_COUNT, fn, arg));
+	enqueue(s, job_new(MSGDB_JOB_BACKLOGS, fn, arg));
 }
 
-void letters_age(struct letters *s, int64_t now_ms, letters_fn *fn, void *arg)
+void msgdb_run_retention(struct msgdb *s, int64_t now_ms, msgdb_fn *fn, void *arg)
 {
-	struct letters_job *j = job_new(LETTERS_AGE, fn, arg);
+	struct msgdb_job *j = job_new(MSGDB_JOB_RETENTION, fn, arg);
 
 	j->now_ms = now_ms;
 	j->limits = &s->o.limits;
 	enqueue(s, j);
 }
 
-void letters_dispatch(struct letters *s)
+void msgdb_dispatch(struct msgdb *s)
 {
 	struct list *node;
 
 	while ((node = job_queue_pop_completed(&s->jobs))) {
-		struct letters_job *j = list_entry(node, struct letters_job, node);
+		struct msgdb_job *j = list_entry(node, struct msgdb_job, node);
 
 		s->told++;
-		if (j->kind == LETTERS_PUT)
+		if (j->kind == MSGDB_JOB_PUT)
 			j->answer.raw = buf_bytes(&j->bytes);
 		if (j->fn)
 			j->fn(j->arg, &j->answer);
@@ -321,37 +321,37 @@ void letters_dispatch(struct letters *s)
 	}
 }
 
-void letters_settle(struct letters *s)
+void msgdb_wait_idle(struct msgdb *s)
 {
 	uint64_t until = s->asked; /* answers may ask more */
 
-	letters_dispatch(s);
-	while (s->told < until && job_queue_await_completed(&s->jobs, LETTERS_SETTLE_MS))
-		letters_dispatch(s);
+	msgdb_dispatch(s);
+	while (s->told < until && job_queue_await_completed(&s->jobs, MSGDB_WAIT_MS))
+		msgdb_dispatch(s);
 }
 
-bool letters_exist(const struct letters *s)
+bool msgdb_exists(const struct msgdb *s)
 {
 	return access(s->path, F_OK) == 0;
 }
 
-struct letters *letters_new(const struct letters_opts *o)
+struct msgdb *msgdb_new(const struct msgdb_opts *o)
 {
-	struct letters *s = xcalloc(1, sizeof(*s));
+	struct msgdb *s = xcalloc(1, sizeof(*s));
 
 	s->o = *o;
-	(void)snprintf(s->path, sizeof(s->path), "%s/" LETTERS_DB_NAME, o->dir);
+	(void)snprintf(s->path, sizeof(s->path), "%s/" MSGDB_FILE_NAME, o->dir);
 	(void)job_queue_init(&s->jobs, o->wake, o->arg); /* after a failure, enqueue() fails every job */
 	list_init(&s->later);
 	return s;
 }
 
-void letters_free(struct letters *s)
+void msgdb_free(struct msgdb *s)
 {
 	if (!s)
 		return;
 	job_queue_stop(&s->jobs);
-	letters_dispatch(s);
+	msgdb_dispatch(s);
 	job_queue_deinit(&s->jobs);
 	free(s);
 }

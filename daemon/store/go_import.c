@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* original.c: the database of a node of the original becomes ours, and stays there as it is.
+/* go_import.c: the database of a node of the original becomes ours, and stays there as it is.
  *
  * What the other program left may still lie in the write-ahead log alone, so that is copied, too, and SQLite
  * plays it back here; the shared-memory file is of no use to anybody else. */
@@ -80,7 +80,7 @@ static int copy_logs(const char *db, const char *ours, char *why)
 	return err == P2P_ERR_NOT_FOUND ? 0 : err;
 }
 
-int store_take_original(const char *dir, const char *from, char why[STORE_WHY_SIZE])
+int store_import_go_db(const char *dir, const char *from, char why[STORE_WHY_SIZE])
 {
 	char db[PATH_MAX], part[PATH_MAX], ours[PATH_MAX];
 	int err;

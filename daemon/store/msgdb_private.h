@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* msgdb_private.h: what msgdb.c (the queue and its thread) and msgdb_jobs.c (the tables) share. */
+#ifndef P2POS_STORE_MSGDB_PRIVATE_H
+#define P2POS_STORE_MSGDB_PRIVATE_H
+
+#include <limits.h>
+#include <sqlite3.h>
+
+#include "daemon/store/msgdb.h"
+#include "proto/base/list.h"
+#include "proto/base/mem.h"
+#include "proto/messages/sealed_message.h"
+
+#define uthash_malloc(size) xmalloc(size)
+#include <uthash.h>
+
+#define MSGDB_FILE_NAME "messages.db"
+#define MSGDB_BUSY_MS 5000
+#define MSGDB_RECEIPT_TOPIC "p2pos.read" /* the topic under which receipts are kept: they wait as messages do, and are no history */
+
+enum msgdb_job_kind { MSGDB_JOB_PUT, MSGDB_JOB_MARK, MSGDB_JOB_DELETE_DEAD, MSGDB_JOB_FIND, MSGDB_JOB_BACKLOGS, MSGDB_JOB_RETENTION, MSGDB_JOB_PUT_RECORD, MSGDB_JOB_LIST_RECORDS,
+	MSGDB_JOB_UNHOLD, MSGDB_JOB_UNSETTLED, MSGDB_JOB_STATES, MSGDB_JOB_APPLY_SUMMARY };
+
+struct msgdb_job {
+	struct list node;
+	enum msgdb_job_kind kind;
+	bool is_lazy; /* it may wait for MSGDB_LAZY_MS */
+	msgdb_fn *fn; /* may be NULL */
+	void *arg;
+	int64_t now_ms;
+	struct msgdb_mark mark; /* of a new one, too: its id and direction */
+	struct peer_id peer;      /* of a new one: the other side */
+	char topic[MESSAGE_TOPIC_MAX + 1];
+	char text[MSGDB_TEXT_MAX + 1];
+	int64_t created_ms, expires_ms;
+	const struct msgdb_limits *limits; /* of a new one */
+	bool has_group, wants_receipt;
+	struct message_id group;
+	bool has_previous;
+	struct message_id previous; /* of msgdb_put_after() */
+	struct summary *summary;    /* borrowed */
+	enum msgdb_record_kind of;     /* of a record */
+	uint8_t key[MSGDB_KEY_MAX];
+	size_t key_len;
+	struct msgdb_query query; /* its texts lie in `topic` and `text` */
+	int64_t *skip;              /* owned: the query's */
+	struct buf bytes; /* the message; of an answer those of its rows */
+	struct msgdb_result answer;
+	struct msgdb_row *rows;       /* owned */
+	struct msgdb_backlog *backlogs; /* owned */
+};
+
+struct msgdb_peer {
+	struct msgdb_backlog t;
+	/* An incoming message that did not fit. Later ones are refused as well, so that they do not overtake it. */
+	struct message_id refused;
+	int64_t refused_ms; /* 0: none */
+	UT_hash_handle hh;
+};
+
+/* A message of this size lies in a table of its own: what becomes of it changes several times, and each time a row is written
+ * again with all that lies beside it. */
+#define MSGDB_LARGE_BYTES 512
+#define MSGDB_RAW "CASE length(raw) WHEN 0 THEN (SELECT b.raw FROM bodies b WHERE b.number=messages.number) ELSE raw END"
+#define MSGDB_ROW "number,out,state,tries,why,changed," MSGDB_RAW ",delivered,read"
+#define MSGDB_ROW_COLUMNS 9
+#define MSGDB_UNSETTLED_ROWS "out=1 AND (state=2 OR state=4) AND settled IS NULL"
+/* The finished messages among the ?3 oldest that last changed before ?1 (outgoing) or ?2 (incoming). */
+#define MSGDB_OLD_ROWS                                                                                               \
+	"number IN (SELECT number FROM (SELECT number,out,state,changed FROM messages ORDER BY number LIMIT ?3) "      \
+	"WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))"
+
+#define MSGDB_PUT_ROWS    8 /* of one statement */
+#define MSGDB_PUT_COLUMNS 11
+#define MSGDB_PUT_INTO    "INTO messages(id,out,peer,state,at,expires,changed,topic,size,raw,grp) VALUES"
+#define MSGDB_PUT_ROW	    "(?,?,?,?,?,?,?,?,?,?,?)"
+
+#define MSGDB_STATEMENTS(X)                                                                                          \
+	X(BEGIN, "BEGIN")                                                                                              \
+	X(COMMIT, "COMMIT")                                                                                            \
+	X(PUT, "INSERT " MSGDB_PUT_INTO MSGDB_PUT_ROW " ON CONFLICT(id,out) DO NOTHING")                                     \
+	/* Of what fails nothing is taken back but the whole transaction: so there is no journal for the statement. */ \
+	X(PUT_SEVERAL, "INSERT OR FAIL " MSGDB_PUT_INTO MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW \
+		       "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW)                                    \
+	X(PUT_BODY, "INSERT INTO bodies(number,raw) VALUES(?1,?2)")                                                   \
+	X(FIND, "SELECT " MSGDB_ROW ",peer,size,topic FROM messages WHERE id=?1 AND out=?2")                         \
+	/* The time of delivery is in `changed` until the message moves on; only then is it copied. */                 \
+	X(SET_STATE, "UPDATE OR FAIL messages SET state=?3,tries=?4,why=?5,changed=?6,settled=NULL,"                        \
+		"read=CASE WHEN ?7 THEN ?6 END,delivered=CASE WHEN ?3<2 THEN NULL ELSE coalesce(delivered,"            \
+		"CASE WHEN state=2 THEN changed WHEN ?3=3 THEN ?6 END) END WHERE number BETWEEN ?1 AND ?2")            \
+	X(UNHOLD, "UPDATE messages SET state=0 WHERE out=1 AND state=1 AND peer=?1")                                   \
+	/* Of the dead messages, only those that expired or got no answer can have arrived. */                         \
+	X(UNSETTLED, "SELECT number,id,topic,state=2 OR why IN (2,5) FROM messages INDEXED BY messages_unsettled "     \
+		     "WHERE " MSGDB_UNSETTLED_ROWS " AND peer=?1 AND number>?2 ORDER BY number")                     \
+	X(STATE, "SELECT number,state,read IS NOT NULL,at,expires FROM messages WHERE id=?1 AND out=?2 AND peer=?3")   \
+	X(SETTLE, "UPDATE messages SET settled=1 WHERE number=?1")                                                     \
+	X(DELETE_COPIES, "DELETE FROM messages WHERE topic='" SEALED_TOPIC "' AND topic<>'' AND out=1 AND state>1")    \
+	X(DELETE_DEAD, "DELETE FROM messages WHERE id=?1 AND out=1 AND state=4")                                              \
+	X(WAITING, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1 "                         \
+		   "AND expires>?2 ORDER BY number LIMIT ?3")                                                          \
+	X(OWN, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1 "                             \
+	       "AND expires>?2 AND topic<>'" SEALED_TOPIC "' ORDER BY number LIMIT ?3")                                \
+	X(HELD, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=1 AND peer=?1 "                            \
+		"AND expires>?2 ORDER BY number LIMIT ?3")                                                             \
+	/* Without the messages themselves: those that somebody has in hand need not be read. */                       \
+	X(UNREAD, "SELECT number FROM messages WHERE out=0 AND state=2 AND topic=?1 ORDER BY number LIMIT ?2")         \
+	X(ROW, "SELECT " MSGDB_ROW " FROM messages WHERE number=?1")                                                 \
+	X(OVERDUE, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 "                                     \
+		   "AND expires<=?1 UNION ALL SELECT " MSGDB_ROW " FROM messages WHERE out=1 "                       \
+		   "AND state=1 AND expires<=?1 LIMIT ?2")                                                             \
+	X(PUT_RECORD, "INSERT INTO records(kind,key,value) VALUES(?1,?2,?3) ON CONFLICT(kind,key) DO UPDATE SET value=?3")  \
+	X(DELETE_RECORD, "DELETE FROM records WHERE kind=?1 AND key=?2")                                                     \
+	X(LIST_RECORDS, "SELECT 0,0,0,0,0,0,value,0,0 FROM records WHERE kind=?1 ORDER BY key")                               \
+	X(DELETE_OLD, "DELETE FROM messages WHERE " MSGDB_OLD_ROWS)                                                      \
+	/* Until an incoming message expires, only its row or its tombstone prevents a replay. */                      \
+	X(ADD_TOMBSTONES, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?5) FROM messages "     \
+			  "WHERE " MSGDB_OLD_ROWS " AND out=0 AND expires>?4")                                       \
+	X(FIND_TOMBSTONE, "SELECT 1 FROM tombstones WHERE id=?1")                                                      \
+	X(ANY_TOMBSTONE, "SELECT 1 FROM tombstones LIMIT 1")                                                           \
+	X(DELETE_TOMBSTONES, "DELETE FROM tombstones WHERE id IN (SELECT id FROM tombstones WHERE expires<=?1 LIMIT ?2)") \
+	X(DELETE_OLD_DEAD, "DELETE FROM messages WHERE number IN (SELECT number FROM messages WHERE state=4 "              \
+		       "AND (out=1 OR expires<=?2) ORDER BY number DESC LIMIT 500 OFFSET ?1)")
+
+enum msgdb_statement {
+#define X(id, sql) MSGDB_SQL_##id,
+	MSGDB_STATEMENTS(X)
+#undef X
+	MSGDB_STATEMENT_COUNT
+};
+
+/* Neighbours that all get the same state. */
+struct msgdb_pending_update {
+	int64_t first, last; /* 0: none */
+	struct msgdb_mark as;
+};
+
+/* The thread's alone. */
+struct msgdb_conn {
+	sqlite3 *handle; /* NULL: not open */
+	sqlite3_stmt *statements[MSGDB_STATEMENT_COUNT];
+	bool is_synced;  /* as the next commit will be */
+	struct msgdb_peer *tallied;
+	int64_t bytes;   /* of all that is not done with */
+	struct msgdb_job *fresh[MSGDB_PUT_ROWS]; /* not written yet … */
+	size_t fresh_count;
+	struct msgdb_pending_update moving;                /* … nor these */
+	struct msgdb_cached_row *known; /* owned: what was written lately */
+	bool has_tombstones;         /* if not, incoming messages need no lookup in that table */
+	bool has_spent_copies;       /* a mailbox copy was delivered or given up, and is not deleted yet */
+	bool has_deleted_secret;     /* since the last erasure */
+	bool must_erase;             /* deleted copies or secrets may remain in the files */
+	mono_t erased_at;
+};
+
+/* Carries out `jobs` (struct msgdb_job) in one transaction and writes their answers. */
+void msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs);
+/* Its rows on their way into an answer: the bytes of one; it is added; all of them are placed when there are no more. */
+struct bytes msgdb_read_raw(sqlite3_stmt *row);
+void msgdb_add_row(struct msgdb_job *j, sqlite3_stmt *row);
+void msgdb_finish_rows(struct msgdb_job *j);
+/* As many as are wanted and one answer may carry. */
+int msgdb_collect_rows(struct msgdb_job *j, sqlite3_stmt *row, size_t limit);
+struct peer_id msgdb_read_peer(sqlite3_stmt *row, int i);
+void msgdb_bind_bytes(sqlite3_stmt *st, int i, struct bytes b);
+/* Runs a query and reports whether it has a row. */
+int msgdb_has_row(sqlite3_stmt *st, bool *ret);
+/* Runs a statement that has no rows. */
+int msgdb_execute(sqlite3_stmt *st);
+
+/* What is known of a peer; stays where it is until the database is closed. */
+struct msgdb_backlog *msgdb_get_backlog(struct msgdb_conn *db, const struct peer_id *peer);
+/* One message more or less in that state. `is_kept`: another member's, that this node keeps for its receiver. */
+void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool is_out, bool is_kept, int state, int64_t size, int sign);
+
+/* msgdb_rows.c: these may wait for others of their kind: msgdb_flush_rows() writes what waits, before anything else is
+ * read or written. */
+int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_mark_row(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_flush_rows(struct msgdb_conn *db);
+/* Rows went, or are let go of. */
+void msgdb_clear_row_cache(struct msgdb_conn *db);
+
+/* msgdb_summary.c */
+int msgdb_find_unsettled(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_fill_states(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_apply_states(struct msgdb_conn *db, struct msgdb_job *j);
+
+/* msgdb_erase.c. The first runs inside a transaction, and the second between transactions. */
+int msgdb_delete_spent_copies(struct msgdb_conn *db);
+void msgdb_erase(struct msgdb_conn *db, bool is_idle);
+
+/* msgdb_search.c */
+int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j);
+int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j);
+
+/* What is cached goes back. */
+void msgdb_release_caches(struct msgdb_conn *db);
+void msgdb_close_conn(struct msgdb_conn *db);
+
+#endif
