@@ -6,9 +6,9 @@
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
 
-#define AWAY_MS 2000 /* until addresses that are not here are looked for again */
+#define MISSING_RETRY_MS 2000 /* until addresses that are not here are looked for again */
 
-static void say(const struct maddr_ip *ip, bool is_here)
+static void log_address_change(const struct maddr_ip *ip, bool is_here)
 {
 	char text[CONFIG_ENDPOINT_SIZE];
 
@@ -29,36 +29,36 @@ static void on_timer(void *arg, mono_t now)
 
 void node_announce(struct node *n)
 {
-	struct listen_door doors[LISTEN_DOORS_MAX];
+	struct listen_door sockets[LISTEN_DOORS_MAX];
 	size_t count, here = 0;
 	uint32_t away = 0;
 
 	if (n->is_stopping) /* the listener may be gone */
 		return;
-	count = listener_doors(n->listener, doors, LISTEN_DOORS_MAX);
+	count = listener_doors(n->listener, sockets, LISTEN_DOORS_MAX);
 	for (size_t i = 0; i < count; i++) {
-		bool is_here = interface_has(&doors[i].ip);
+		bool is_here = interface_has(&sockets[i].ip);
 		uint32_t bit = UINT32_C(1) << i;
 
 		if (!is_here)
 			away |= bit;
 		if ((away & bit) != (n->away & bit))
-			say(&doors[i].ip, is_here);
+			log_address_change(&sockets[i].ip, is_here);
 		if (is_here)
-			doors[here++] = doors[i];
+			sockets[here++] = sockets[i];
 	}
 	n->away = away;
-	if (self_set_addrs(n->self, doors, here, n->config->announce, n->config->announce_count)) {
+	if (self_set_addrs(n->self, sockets, here, n->config->announce, n->config->announce_count)) {
 		identify_push_all(n->identify);
 		uplinks_announce(n);
 		if (n->contacts)
 			contacts_retry(n->contacts);
 	}
-	reach_set_doors(n->reach, doors, here, n->config->announce_count > 0);
-	outside_look_at_router(n);
+	reach_set_listeners(n->reach, sockets, here, n->config->announce_count > 0);
+	node_update_port_mapping(n);
 	if (away) {
 		if (!timer_is_armed(&n->away_timer))
 			n->away_timer = TIMER(on_timer, n);
-		loop_timer_in_ms(n->loop, &n->away_timer, AWAY_MS);
+		loop_timer_in_ms(n->loop, &n->away_timer, MISSING_RETRY_MS);
 	}
 }

@@ -11,16 +11,16 @@
 #include "proto/base/text.h"
 #include "proto/p2pos/tokens.h"
 
-#define NOTE "bootstrap"
+#define NOTE_KEY "bootstrap"
 
-static bool is_same(const struct config_bootstrap *a, const struct config_bootstrap *b)
+static bool is_same_entry(const struct config_bootstrap *a, const struct config_bootstrap *b)
 {
 	if (a->type != b->type)
 		return false;
 	return a->type == BOOTSTRAP_DNS ? strcmp(a->name, b->name) == 0 : maddr_eq(&a->maddr, &b->maddr);
 }
 
-static int parse(struct bytes text, struct config_bootstrap *ret)
+static int parse_entry(struct bytes text, struct config_bootstrap *ret)
 {
 	*ret = (struct config_bootstrap){.type = BOOTSTRAP_DNS};
 	if (!bootstrap_is_valid(text))
@@ -31,16 +31,16 @@ static int parse(struct bytes text, struct config_bootstrap *ret)
 	return maddr_parse(text, &ret->maddr);
 }
 
-static struct added_entry *find(const struct added *a, const struct config_bootstrap *e)
+static struct added_entry *find_entry(const struct added *a, const struct config_bootstrap *e)
 {
 	for (size_t i = 0; i < a->count; i++)
-		if (is_same(&a->at[i].entry, e))
+		if (is_same_entry(&a->at[i].entry, e))
 			return &a->at[i];
 	return NULL;
 }
 
 /* What is disabled makes room. */
-static struct added_entry *make_room(struct added *a)
+static struct added_entry *allocate_entry(struct added *a)
 {
 	if (!a->at)
 		a->at = xcalloc(ADDED_MAX, sizeof(*a->at));
@@ -52,7 +52,7 @@ static struct added_entry *make_room(struct added *a)
 	return NULL;
 }
 
-static int print(const struct added *a, struct buf *out)
+static int encode_entries(const struct added *a, struct buf *out)
 {
 	char text[MADDR_TEXT_MAX + 1];
 	int err = 0;
@@ -66,33 +66,33 @@ static int print(const struct added *a, struct buf *out)
 	return err;
 }
 
-static void take_line(struct added *a, struct bytes line)
+static void load_line(struct added *a, struct bytes line)
 {
 	struct config_bootstrap e;
 	struct added_entry *to;
 
-	if (line.len < 2 || parse(bytes_from(line, 1), &e) || !(to = make_room(a)))
+	if (line.len < 2 || parse_entry(bytes_from(line, 1), &e) || !(to = allocate_entry(a)))
 		return; /* of a later version */
 	*to = (struct added_entry){.entry = e, .is_disabled = line.at[0] == '-'};
 }
 
-void node_added_load(struct node *n)
+void node_load_bootstrap_entries(struct node *n)
 {
 	for (size_t i = 0; i < n->start.note_count; i++) {
 		struct bytes rest = n->start.notes[i].value;
 
-		while (strcmp(n->start.notes[i].key, NOTE) == 0 && rest.len) {
+		while (strcmp(n->start.notes[i].key, NOTE_KEY) == 0 && rest.len) {
 			const uint8_t *end = memchr(rest.at, '\n', rest.len);
 			size_t len = end ? (size_t)(end - rest.at) : rest.len;
 
-			take_line(&n->added, bytes_head(rest, len));
+			load_line(&n->added, bytes_head(rest, len));
 			rest = bytes_from(rest, len + 1);
 		}
 	}
-	node_added_apply(n);
+	node_apply_bootstrap_entries(n);
 }
 
-void node_added_apply(struct node *n)
+void node_apply_bootstrap_entries(struct node *n)
 {
 	struct config_bootstrap *all = xcalloc(CONFIG_BOOTSTRAP_MAX + ADDED_MAX, sizeof(*all));
 	size_t count = n->config->bootstrap_count;
@@ -108,43 +108,43 @@ void node_added_apply(struct node *n)
 static bool is_configured(const struct node *n, const struct config_bootstrap *e)
 {
 	for (size_t i = 0; i < n->config->bootstrap_count; i++)
-		if (is_same(&n->config->bootstrap[i], e))
+		if (is_same_entry(&n->config->bootstrap[i], e))
 			return true;
 	return false;
 }
 
-int node_added_change(struct node *n, struct bytes address, bool on, bool *ret_changed)
+int node_set_bootstrap_entry(struct node *n, struct bytes address, bool on, bool *ret_changed)
 {
 	struct buf text = BUF_WITH_MAX(STORE_RECORD_BYTES_MAX);
 	size_t count = n->added.count;
 	struct added_entry *to, before;
 	struct config_bootstrap e;
-	int err = parse(address, &e);
+	int err = parse_entry(address, &e);
 
 	*ret_changed = false;
 	if (err)
 		return err;
 	if (is_configured(n, &e))
 		return on ? 0 : P2P_ERR_DENIED;
-	to = find(&n->added, &e);
+	to = find_entry(&n->added, &e);
 	if (!to && !on)
 		return P2P_ERR_NOT_FOUND;
 	if (to && to->is_disabled != on)
 		return 0;
-	if (!to && !(to = make_room(&n->added)))
+	if (!to && !(to = allocate_entry(&n->added)))
 		return P2P_ERR_FULL;
 	before = *to;
 	*to = (struct added_entry){.entry = e, .is_disabled = !on};
-	err = print(&n->added, &text);
+	err = encode_entries(&n->added, &text);
 	if (err) { /* long addresses: fewer have room */
 		*to = before;
 		n->added.count = count;
 		buf_deinit(&text);
 		return P2P_ERR_FULL;
 	}
-	store_put_note(n->store, &(struct store_note){NOTE, buf_bytes(&text), .at_once = true});
+	store_put_note(n->store, &(struct store_note){NOTE_KEY, buf_bytes(&text), .at_once = true});
 	buf_deinit(&text);
-	node_added_apply(n);
+	node_apply_bootstrap_entries(n);
 	drive_bootstrap_now(n->drive);
 	*ret_changed = true;
 	return 0;

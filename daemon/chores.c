@@ -176,7 +176,7 @@ static bool is_our_relay(const struct node *n, const struct peer_id *peer)
 {
 	struct peer_id relay;
 
-	for (size_t i = 0; relay_client_at(n->relays.client, i, &relay, NULL); i++)
+	for (size_t i = 0; relay_client_reservation_at(n->relays.client, i, &relay, NULL); i++)
 		if (peer_id_eq(&relay, peer))
 			return true;
 	return false;
@@ -196,11 +196,11 @@ static void on_minute(void *arg, mono_t now)
 	struct node *n = arg;
 
 	chores_look_at_clock(n);
-	node_describe(n);    /* the machine may have another name by now */
+	node_publish_metadata(n);    /* the machine may have another name by now */
 	(void)log_tick(now); /* what it says is within the next minute anyway */
 	node_announce(n);    /* interfaces change */
 	if (n->nearby)
-		nearby_look(n->nearby);
+		mdns_discovery_scan_links(n->nearby);
 	node_refresh_certs(n);
 	offer_idle_conns(n);
 	warn_of_expiry(n);
@@ -258,7 +258,7 @@ void chores_stop(struct node *n)
 	loop_timer_stop(n->loop, &n->chores.watchdog);
 	loop_timer_stop(n->loop, &n->chores.calm);
 	loop_timer_stop(n->loop, &n->away_timer);
-	node_drain_stop(n);
+	node_stop_drain(n);
 	loop_turn_end_cancel(&n->chores.status);
 }
 
@@ -317,7 +317,7 @@ static void measure_relay(struct node *n)
 
 	relay_server_stats(n->relays.server, &s);
 	metric_set(M_RELAY_RESERVATIONS, (double)s.places);
-	outside_measure(n);
+	node_measure_nat(n);
 }
 
 static void measure_cluster(struct node *n)

@@ -4,9 +4,9 @@
 #include "daemon/node_private.h"
 #include "proto/base/err.h"
 
-#define LOOK_MS 20
+#define POLL_MS 20
 
-void node_remember_drain(struct node *n)
+void node_restore_drain(struct node *n)
 {
 	struct metadata own;
 
@@ -17,7 +17,7 @@ void node_remember_drain(struct node *n)
 	lease_drive_drain(n->leases, true);
 }
 
-static void told(struct node *n, size_t members, size_t known)
+static void finish_drain(struct node *n, size_t members, size_t known)
 {
 	void (*on_done)(void *arg, size_t members, size_t told) = n->drain.on_done;
 
@@ -25,7 +25,7 @@ static void told(struct node *n, size_t members, size_t known)
 	on_done(n->drain.arg, members, known);
 }
 
-static void on_look(void *arg, mono_t now)
+static void on_poll(void *arg, mono_t now)
 {
 	struct node *n = arg;
 	size_t members, known = core_card_known(n->core, &members);
@@ -33,9 +33,9 @@ static void on_look(void *arg, mono_t now)
 
 	store_figures(n->store, &disk);
 	if (mono_is_never(disk.waiting_since) && (known == members || mono_since_ms(now, n->drain.asked) >= NODE_TELL_MS))
-		told(n, members, known);
+		finish_drain(n, members, known);
 	else
-		loop_timer_in_ms(n->loop, &n->drain.timer, LOOK_MS);
+		loop_timer_in_ms(n->loop, &n->drain.timer, POLL_MS);
 }
 
 int node_drain(struct node *n, bool on, void (*on_done)(void *arg, size_t members, size_t told), void *arg)
@@ -45,19 +45,19 @@ int node_drain(struct node *n, bool on, void (*on_done)(void *arg, size_t member
 	if (on != !wall_is_zero(n->drain.since)) {
 		n->drain.since = on ? loop_wall(n->loop) : WALL_ZERO;
 		lease_drive_drain(n->leases, on);
-		node_describe(n);
+		node_publish_metadata(n);
 	}
 	n->drain.on_done = on_done;
 	n->drain.arg = arg;
 	n->drain.asked = loop_now(n->loop);
-	n->drain.timer = TIMER(on_look, n);
+	n->drain.timer = TIMER(on_poll, n);
 	loop_timer_in_ms(n->loop, &n->drain.timer, 0);
 	return 0;
 }
 
-void node_drain_stop(struct node *n)
+void node_stop_drain(struct node *n)
 {
 	loop_timer_stop(n->loop, &n->drain.timer);
 	if (n->drain.on_done)
-		told(n, 0, 0);
+		finish_drain(n, 0, 0);
 }

@@ -8,7 +8,7 @@
 #include "proto/base/text.h"
 
 /* Letters, digits, '.', '_' and '-' of what a machine or a directory is called. */
-static void add(char name[NODE_NAME_SIZE], const char *text)
+static void append_to_name(char name[NODE_NAME_SIZE], const char *text)
 {
 	size_t len = strlen(name);
 
@@ -23,47 +23,47 @@ static void add(char name[NODE_NAME_SIZE], const char *text)
 
 /* A machine has one name, but room for several nodes that are somebody's own: the directory tells them
  * apart. */
-static void name_by_default(const struct node *n, char name[NODE_NAME_SIZE])
+static void make_default_name(const struct node *n, char name[NODE_NAME_SIZE])
 {
 	char host[256] = "", dir[256];
 	size_t len = strlen(n->paths.data_dir);
 
 	(void)gethostname(host, sizeof(host) - 1); /* without one the directory has to do */
-	add(name, host);
+	append_to_name(name, host);
 	if (n->paths.is_system)
 		return;
 	while (len > 0 && n->paths.data_dir[len - 1] == '/')
 		len--;
 	(void)text_copy(dir, sizeof(dir), bytes_of(n->paths.data_dir, len)); /* a cut one will do */
 	if (name[0])
-		add(name, "-");
-	add(name, strrchr(dir, '/') ? strrchr(dir, '/') + 1 : dir);
+		append_to_name(name, "-");
+	append_to_name(name, strrchr(dir, '/') ? strrchr(dir, '/') + 1 : dir);
 }
 
-bool node_leave(struct node *n, bool on)
+bool node_set_leaving(struct node *n, bool on)
 {
 	if (n->leaves == on)
 		return false;
 	n->leaves = on;
-	node_describe(n);
+	node_publish_metadata(n);
 	return true;
 }
 
-static void describe(void *arg)
+static void on_republish(void *arg)
 {
-	node_describe(arg);
+	node_publish_metadata(arg);
 }
 
-void node_was_put_out(struct node *n)
+void node_note_removed(struct node *n)
 {
 	if (!n->leaves)
 		return;
 	n->leaves = false;
-	n->describe = (struct turn_end){.run = describe, .arg = n};
+	n->describe = (struct turn_end){.run = on_republish, .arg = n};
 	loop_at_turn_end(n->loop, &n->describe);
 }
 
-void node_describe(struct node *n)
+void node_publish_metadata(struct node *n)
 {
 	const struct config_tags *tags = &n->config->node.tags;
 	struct metadata card = {.version = BYTES_LIT(P2POS_VERSION), .leaves = n->leaves,
@@ -73,7 +73,7 @@ void node_describe(struct node *n)
 	if (*n->config->node.name)
 		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* the same size */
 	else
-		name_by_default(n, name);
+		make_default_name(n, name);
 	memcpy(n->name, name, sizeof(n->name));
 	card.name = bytes_str(n->name);
 	for (; card.tag_count < tags->count; card.tag_count++)

@@ -90,7 +90,7 @@ static void on_goodbyes(void *arg, mono_t now)
 
 static void say_goodbye(struct node *n)
 {
-	punches_set_listener(n->relays.punches, NULL);
+	hole_puncher_set_listener(n->relays.punches, NULL);
 	listener_free(n->listener);
 	n->listener = NULL;
 	n->face.listener = NULL;
@@ -190,8 +190,8 @@ static int build(struct node *n)
 	node_build_cluster(n);
 	wiring_log(n);
 	n->leaves = core_card(n->core, &n->key.id, &before) && before.leaves;
-	node_remember_drain(n);
-	node_describe(n);
+	node_restore_drain(n);
+	node_publish_metadata(n);
 	code = node_open_listener(n);
 	if (!code)
 		code = node_open_http(n);
@@ -213,7 +213,7 @@ static void tear_down(struct node *n)
 		chores_stop(n);
 	autotls_free(n->autotls);
 	n->autotls = NULL;
-	node_relays_stop(n);
+	node_stop_relays(n);
 	uplinks_stop(n);
 	wss_free(n->wss);
 	n->wss = NULL;
@@ -224,7 +224,7 @@ static void tear_down(struct node *n)
 	n->control = NULL; /* news of what is torn down next reach nobody */
 	http_free(n->http);
 	listener_free(n->listener);
-	nearby_free(n->nearby);
+	mdns_discovery_free(n->nearby);
 	bootstrap_free(n->bootstrap);
 	free(n->added.at);
 	files_free(n->files);
@@ -240,12 +240,12 @@ static void tear_down(struct node *n)
 	dht_free(n->dht);
 	n->dht = NULL;
 	drive_free(n->drive);
-	punches_free(n->relays.punches);
-	paths_free(n->routes);
+	hole_puncher_free(n->relays.punches);
+	path_prober_free(n->routes);
 	dialer_free(n->dialer);
 	if (n->swarm) {
 		streams_free(n->streams);
-		outside_free(n);
+		node_free_nat(n);
 		relay_client_free(n->relays.client);
 		relay_client_free(n->relays.named);
 		relay_server_free(n->relays.server);
@@ -286,9 +286,9 @@ static void run(struct node *n)
 	chores_review(n);
 	chores_start(n);
 	node_configure_autotls(n, false);
-	node_nearby_configure(n);
+	node_configure_mdns(n);
 	uplinks_review(n);
-	node_relays_look(n);
+	node_update_relays(n);
 	control_set_ready(n->control);
 	last_words_clear();
 	log_info("NODE", "ready", kv_peer("peer_id", &n->key.id), kv_text("cluster_id", n->config->cluster_id),

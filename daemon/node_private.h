@@ -57,12 +57,12 @@ struct drain {
 	void *arg;
 };
 
-/* relays.c: the way round a router that lets nobody in. */
+/* wiring_relay.c: the way round a router that lets nobody in. */
 struct relays {
 	struct relay_server *server;
 	struct relay_client *client;
 	struct relay_client *named; /* reservations at the relays of relay.via */
-	struct punches *punches;
+	struct hole_puncher *punches;
 	struct turn_end look;
 	mono_t looked_at; /* at the interfaces */
 	bool looks_public;
@@ -81,7 +81,7 @@ struct uplinks {
 	struct timer dial, sweep, announce;
 };
 
-/* added.c: where to look beside init_connections. */
+/* bootstrap_entries.c: where to look beside init_connections. */
 #define ADDED_MAX 32 /* the next takes the place of a disabled one, or is refused */
 
 struct added_entry {
@@ -113,11 +113,11 @@ struct node {
 	struct dialer *dialer;
 	struct pings *pings;
 	struct perfs *perfs;
-	struct paths *routes;
+	struct path_prober *routes;
 	struct reach *reach;
 	bool was_mapping_on; /* a mapping made under port_mapping `on` is not kept under `auto` */
-	struct router *router;
-	struct turn_end outside; /* outside.c: what others are told has changed */
+	struct port_mapper *router;
+	struct turn_end outside; /* wiring_nat.c: what others are told has changed */
 	struct relays relays;
 	struct uplinks uplinks;
 	struct core *core;
@@ -133,7 +133,7 @@ struct node {
 	char kad_protocol[DHT_PROTOCOL_SIZE];
 	struct dht *dht;
 	struct added added;    /* beside the configuration's */
-	struct nearby *nearby; /* NULL: discover.mdns is off */
+	struct mdns_discovery *nearby; /* NULL: discover.mdns is off */
 	struct listener *listener;
 	struct http *http;
 	struct control_node face;
@@ -147,7 +147,7 @@ struct node {
 	struct timer away_timer; /* announce.c */
 	uint32_t away;           /* doors, by number, whose address this machine does not have */
 
-	char name[NODE_NAME_SIZE]; /* what people call it (describe.c) */
+	char name[NODE_NAME_SIZE]; /* what people call it (metadata.c) */
 	mono_t started;
 	mono_t restarting; /* the members were told last that this node restarts; MONO_ZERO = never */
 	bool leaves;                  /* this node asks to be put out */
@@ -159,11 +159,11 @@ struct node {
 };
 
 /* drain.c */
-void node_remember_drain(struct node *n); /* it lasts over a restart; before node_describe() */
+void node_restore_drain(struct node *n); /* it lasts over a restart; before node_publish_metadata() */
 /* From now on it gives its leases away, takes none, and says so; or takes part again. `on_done` is told
  * once, now or within NODE_TELL_MS. P2P_ERR_BUSY while others are being told. */
 int node_drain(struct node *n, bool on, void (*on_done)(void *arg, size_t members, size_t told), void *arg);
-void node_drain_stop(struct node *n);
+void node_stop_drain(struct node *n);
 
 /* node.c */
 void node_stop(struct node *n, const char *why);
@@ -196,14 +196,14 @@ int node_reload(struct node *n, struct config_report *report, struct config_chan
  * listen on and that this machine has. Looks by itself for those that it does not have yet. */
 void node_announce(struct node *n);
 
-/* relays.c */
-void node_relays_build(struct node *n);
+/* wiring_relay.c */
+void node_build_relays(struct node *n);
 /* Whether this node relays for members, and whether it needs a place at others, as things are now. Also after a
  * reload. */
-void node_relays_look(struct node *n);
+void node_update_relays(struct node *n);
 /* A peer has said what it speaks, and how it sees us. */
-void node_relays_heard(struct node *n, const struct identify_news *news);
-void node_relays_stop(struct node *n);
+void node_relays_on_identify(struct node *n, const struct identify_news *news);
+void node_stop_relays(struct node *n);
 
 /* uplinks.c */
 void uplinks_init(struct node *n);
@@ -221,25 +221,25 @@ void uplinks_note_up(struct node *n, const struct swarm_conn *c);
 void uplinks_note_gone(struct node *n, const struct swarm_conn *c);
 void uplinks_stop(struct node *n);
 
-/* added.c */
-/* Out of what the database remembered; then, and after a reload, node_added_apply(). */
-void node_added_load(struct node *n);
-void node_added_apply(struct node *n);
+/* bootstrap_entries.c */
+/* Out of what the database remembered; then, and after a reload, node_apply_bootstrap_entries(). */
+void node_load_bootstrap_entries(struct node *n);
+void node_apply_bootstrap_entries(struct node *n);
 /* Looks there too from now on, or does not any more. P2P_ERR_INVALID, P2P_ERR_NOT_FOUND, P2P_ERR_DENIED (the
  * configuration has it), P2P_ERR_FULL. */
-int node_added_change(struct node *n, struct bytes address, bool on, bool *ret_changed);
+int node_set_bootstrap_entry(struct node *n, struct bytes address, bool on, bool *ret_changed);
 
-/* nearby.c */
+/* wiring_mdns.c */
 /* The configuration says whether nodes of the same segment are looked for. After node_announce(). */
-void node_nearby_configure(struct node *n);
+void node_configure_mdns(struct node *n);
 
-/* outside.c */
+/* wiring_nat.c */
 /* Makes `reach`, and takes it down. */
-void outside_build(struct node *n);
-void outside_free(struct node *n);
-void outside_measure(const struct node *n);
+void node_build_nat(struct node *n);
+void node_free_nat(struct node *n);
+void node_measure_nat(const struct node *n);
 /* Whether the router is to forward our ports, and which. */
-void outside_look_at_router(struct node *n);
+void node_update_port_mapping(struct node *n);
 
 /* wiring_certs.c */
 /* Opens the secure WebSocket listener, if there is a certificate. The node's listener must exist. */
@@ -253,13 +253,13 @@ void node_note_dialed_from_outside(struct node *n);
 /* The CAs that this host trusts, loaded on first use and borrowed; NULL if there are none. `arg` is the node. */
 struct web_cert *node_authorities(void *arg);
 
-/* describe.c */
+/* metadata.c */
 /* The members are told what this node says of itself, if that has changed. */
-void node_describe(struct node *n);
+void node_publish_metadata(struct node *n);
 /* Whether it asks to be put out; false when that is nothing new. */
-bool node_leave(struct node *n, bool on);
+bool node_set_leaving(struct node *n, bool on);
 /* It is in no list any more, so it does not ask. Does no more than to note it: may be called anywhere. */
-void node_was_put_out(struct node *n);
+void node_note_removed(struct node *n);
 
 /* wiring.c: who hears which news. */
 struct drive_watch wiring_drive(struct node *n);

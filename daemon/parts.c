@@ -169,10 +169,10 @@ void node_build_net(struct node *n)
 	dialer_opts_of(n, &dialer);
 	n->dialer = dialer_new(&dialer);
 	n->pings = pings_new(n->streams);
-	n->routes = paths_new(&(struct paths_opts){n->swarm, n->dialer, n->pings});
+	n->routes = path_prober_new(&(struct path_prober_opts){n->swarm, n->dialer, n->pings});
 	n->perfs = perfs_new(n->streams, n->config->perf.serve == PERF_SERVE_MEMBERS);
-	outside_build(n);
-	node_relays_build(n);
+	node_build_nat(n);
+	node_build_relays(n);
 	uplinks_init(n);
 }
 
@@ -305,7 +305,7 @@ void node_build_cluster(struct node *n)
 			msgdb_wait_idle(messenger_db(n->messenger));
 	}
 	n->bootstrap = bootstrap_new(&boot);
-	node_added_load(n);
+	node_load_bootstrap_entries(n);
 }
 
 static bool is_known_source(void *arg, const struct maddr_ip *ip)
@@ -343,7 +343,7 @@ int node_open_listener(struct node *n)
 	char what[CONFIG_ENDPOINT_SIZE + 16];
 
 	n->listener = listener_new(&opts);
-	punches_set_listener(n->relays.punches, n->listener);
+	hole_puncher_set_listener(n->relays.punches, n->listener);
 	for (size_t i = 0; i < n->config->listen_count; i++) {
 		const struct maddr_ip *ip = &n->config->listen[i];
 		int err = listener_open(n->listener, ip);

@@ -45,21 +45,21 @@ static int apply(struct node *n, struct config *fresh, struct config_report *rep
 	node_core_opts(n, &opts);
 	drive_configure(n->drive, &opts);
 	swarm_set_conns_max(n->swarm, fresh->limits.connections);
-	node_added_apply(n);
+	node_apply_bootstrap_entries(n);
 	(void)log_set_level(NULL, fresh->log.level); /* NULL is always known */
 	if (n->files)
 		files_configure(n->files, fresh->file.accept, fresh->msg.inbox);
 	n->away = 0;                                 /* doors have other numbers */
 	node_announce(n);
 	uplinks_review(n);
-	node_relays_look(n);
+	node_update_relays(n);
 	wss_configure(n->wss);
-	node_nearby_configure(n);
+	node_configure_mdns(n);
 	if (n->contacts)
 		contacts_retry(n->contacts);
 	if (asks_anew)
 		node_configure_autotls(n, true);
-	node_describe(n);
+	node_publish_metadata(n);
 	chores_review(n);
 	return 0;
 }

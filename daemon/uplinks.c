@@ -241,7 +241,7 @@ void uplinks_note_up(struct node *n, const struct swarm_conn *c)
 	if (slot == COUNT(n->uplinks.servers))
 		return;
 	uplinks_announce(n);
-	node_relays_look(n);
+	node_update_relays(n);
 }
 
 void uplinks_note_gone(struct node *n, const struct swarm_conn *c)

@@ -35,11 +35,11 @@ static void on_decision(void *arg, const struct core_decision *x)
 	if (x->kind == CORE_FIND && n->dht && !n->is_stopping)
 		dht_find(n->dht, &x->peer);
 	if (x->kind == CORE_MEMBERSHIP && n->nearby)
-		nearby_ask(n->nearby);
+		mdns_discovery_query(n->nearby);
 	if (x->kind == CORE_MEMBERSHIP && !core_is_member(n->core, &n->key.id))
-		node_was_put_out(n);
+		node_note_removed(n);
 	if (x->kind == CORE_MEMBERSHIP) {
-		node_relays_look(n);
+		node_update_relays(n);
 		uplinks_review(n);
 		loop_at_turn_end(n->loop, &n->outside);
 	}
@@ -95,7 +95,7 @@ static bool expects(void *arg, const struct swarm_conn *c, struct swarm_grant *r
 {
 	const struct node *n = arg;
 
-	return reach_expects(n->reach, c, ret_grant) || uplinks_expects(n, c, ret_grant);
+	return reach_admit_dial_back(n->reach, c, ret_grant) || uplinks_expects(n, c, ret_grant);
 }
 
 /* With relay.via, the cluster's relays let their clients call this node, too (relays.c, may_call). That must open it
@@ -209,7 +209,7 @@ static void on_lost(void *arg, const struct peer_id *peer)
 	if (n->dht && !n->is_stopping)
 		dht_find(n->dht, peer);
 	if (n->nearby && !n->is_stopping)
-		nearby_ask(n->nearby);
+		mdns_discovery_query(n->nearby);
 }
 
 void wiring_mail(struct node *n, struct messenger_opts *ret)
@@ -295,9 +295,9 @@ static void on_identified(void *arg, const struct identify_news *news)
 	invite_drive_met(n->invites, news);
 	service_drive_notify_members(n->services);
 	/* A punch was let in as an answer: nobody else would be. */
-	if (!punches_made(n->relays.punches, news->conn) && reach_met(n->reach, news))
+	if (!hole_puncher_made_conn(n->relays.punches, news->conn) && reach_on_identify(n->reach, news))
 		node_note_dialed_from_outside(n);
-	node_relays_heard(n, news);
+	node_relays_on_identify(n, news);
 	if (n->contacts && !news->err)
 		contacts_learn(n->contacts, news);
 	if (n->messenger)
@@ -413,7 +413,7 @@ static int face_restarting(void *arg, void (*on_done)(void *arg, size_t members,
 
 static bool face_leave(void *arg, bool on)
 {
-	return node_leave(arg, on);
+	return node_set_leaving(arg, on);
 }
 
 static int face_drain(void *arg, bool on, void (*on_done)(void *arg, size_t members, size_t told), void *done_arg)
@@ -551,7 +551,7 @@ static bool face_seed_off_at(void *arg, size_t i, struct control_seed *ret)
 
 static int face_seed_change(void *arg, struct bytes address, bool on, bool *ret_changed)
 {
-	return node_added_change(arg, address, on, ret_changed);
+	return node_set_bootstrap_entry(arg, address, on, ret_changed);
 }
 
 struct lookup_call {

@@ -49,7 +49,7 @@ void node_note_dialed_from_outside(struct node *n)
 {
 	struct maddr_ip ip;
 
-	if (maddr_to_ip(reach_dialled(n->reach), &ip) == 0)
+	if (maddr_to_ip(reach_last_inbound_addr(n->reach), &ip) == 0)
 		self_set_reached(n->self, &ip); /* advertised within a minute, or together with the certificate */
 	if (!n->is_stopping)
 		autotls_renew_if_due(n->autotls);

@@ -14,7 +14,7 @@ static void on_addr(void *arg, const struct peer_id *peer, const struct maddr *a
 }
 
 /* Who is no member yet has no cluster to show to others. */
-static bool cluster_of(void *arg, struct cluster_note *ret)
+static bool get_cluster(void *arg, struct cluster_note *ret)
 {
 	const struct node *n = arg;
 
@@ -25,15 +25,15 @@ static bool cluster_of(void *arg, struct cluster_note *ret)
 	return true;
 }
 
-void node_nearby_configure(struct node *n)
+void node_configure_mdns(struct node *n)
 {
-	const struct nearby_opts opts = {.loop = n->loop, .rng = rng_system(), .self = n->self, .on_addr = on_addr,
-		.cluster = cluster_of, .arg = n};
+	const struct mdns_discovery_opts opts = {.loop = n->loop, .rng = rng_system(), .self = n->self, .on_addr = on_addr,
+		.cluster = get_cluster, .arg = n};
 
 	if (n->config->discover.mdns && !n->nearby) {
-		n->nearby = nearby_new(&opts);
+		n->nearby = mdns_discovery_new(&opts);
 	} else if (!n->config->discover.mdns) {
-		nearby_free(n->nearby);
+		mdns_discovery_free(n->nearby);
 		n->nearby = NULL;
 	}
 }

@@ -33,7 +33,7 @@ static void on_address(void *arg, const struct dialable_addr *a)
 }
 
 /* Self leaves out what it tells anyway. */
-static void tell(void *arg)
+static void advertise_addrs(void *arg)
 {
 	struct node *n = arg;
 	struct maddr found[SELF_FOUND_MAX];
@@ -42,21 +42,21 @@ static void tell(void *arg)
 
 	if (n->is_stopping)
 		return;
-	for (size_t i = 0; count < SELF_FOUND_MAX && (a = reach_at(n->reach, i)) != NULL; i++)
+	for (size_t i = 0; count < SELF_FOUND_MAX && (a = reach_addr_at(n->reach, i)) != NULL; i++)
 		if (a->state == REACH_PUBLIC)
 			found[count++] = a->addr;
 	self_set_found(n->self, found, count);
 	if (self_refresh(n->self))
 		identify_push_all(n->identify);
-	outside_look_at_router(n);
+	node_update_port_mapping(n);
 }
 
 /* ---- ports that a router forwards ---- */
 
-static void on_router(void *arg)
+static void on_mappings_changed(void *arg)
 {
 	struct node *n = arg;
-	const struct portmap *map = router_view(n->router);
+	const struct portmap *map = port_mapper_view(n->router);
 	struct maddr addrs[PORTMAP_PORTS_MAX];
 	size_t count = 0;
 
@@ -78,7 +78,7 @@ static void on_router(void *arg)
 	reach_set_mapped(n->reach, addrs, count);
 }
 
-static bool has_promise(const struct portmap *map)
+static bool has_mapping(const struct portmap *map)
 {
 	for (size_t i = 0; map && i < map->count; i++)
 		if (map->ports[i].outside.family)
@@ -93,22 +93,22 @@ static bool needs_mapping(const struct node *n)
 	if (n->config->port_mapping == PORT_MAPPING_ON)
 		return true;
 	return n->config->port_mapping == PORT_MAPPING_AUTO && !n->config->announce_count &&
-	       (reach_now(n->reach) == REACH_PRIVATE || (!n->was_mapping_on && has_promise(router_view(n->router))));
+	       (reach_get_state(n->reach) == REACH_PRIVATE || (!n->was_mapping_on && has_mapping(port_mapper_view(n->router))));
 }
 
-void outside_look_at_router(struct node *n)
+void node_update_port_mapping(struct node *n)
 {
-	struct listen_door doors[LISTEN_DOORS_MAX];
+	struct listen_door sockets[LISTEN_DOORS_MAX];
 	struct maddr_ip ips[INTERFACE_IPS_MAX];
-	size_t count = n->listener ? listener_doors(n->listener, doors, LISTEN_DOORS_MAX) : 0;
+	size_t count = n->listener ? listener_doors(n->listener, sockets, LISTEN_DOORS_MAX) : 0;
 	bool is_wanted = !n->is_stopping && needs_mapping(n);
 
 	n->was_mapping_on = n->config->port_mapping == PORT_MAPPING_ON;
 	if (is_wanted)
 		is_wanted = config_network_mode(n->config->network_mode, ips, interface_ips(ips, INTERFACE_IPS_MAX)) == NETWORK_PRIVATE;
-	if (!is_wanted && has_promise(router_view(n->router)))
+	if (!is_wanted && has_mapping(port_mapper_view(n->router)))
 		reach_set_mapped(n->reach, NULL, 0);
-	router_set(n->router, is_wanted, doors, count);
+	port_mapper_configure(n->router, is_wanted, sockets, count);
 }
 
 /* ---- life ---- */
@@ -121,33 +121,33 @@ static void on_reach(void *arg, enum reach_state state)
 	loop_at_turn_end(n->loop, &n->outside);
 }
 
-void outside_measure(const struct node *n)
+void node_measure_nat(const struct node *n)
 {
-	enum reach_state now = reach_now(n->reach);
+	enum reach_state now = reach_get_state(n->reach);
 
 	for (enum reach_state s = REACH_UNKNOWN; s <= REACH_PRIVATE; s++)
 		metric_set(M_NAT_REACHABILITY, s == now, reach_state_name(s));
 }
 
-void outside_build(struct node *n)
+void node_build_nat(struct node *n)
 {
 	const struct reach_opts opts = {.swarm = n->swarm, .streams = n->streams, .identify = n->identify, .self = n->self,
 		.speaks_tcp = node_speaks(n, NET_TCP), .speaks_quic = node_speaks(n, NET_QUIC), .is_member = is_member,
 		.on_address = on_address, .arg = n};
-	struct router_opts router = {.loop = n->loop, .on_changed = on_router, .arg = n};
+	struct port_mapper_opts router = {.loop = n->loop, .on_changed = on_mappings_changed, .arg = n};
 
 	/* Derived from the node key, so that it survives a crash without being stored. The sizes are valid. */
 	(void)crypto_kdf_derive_from_key(router.secret, sizeof(router.secret), 1, "p2pospcp", n->key.pair->secret);
-	n->outside = (struct turn_end){.run = tell, .arg = n};
+	n->outside = (struct turn_end){.run = advertise_addrs, .arg = n};
 	n->reach = reach_new(&opts);
-	reach_listen(n->reach, on_reach, n);
-	n->router = router_new(&router);
+	reach_subscribe(n->reach, on_reach, n);
+	n->router = port_mapper_new(&router);
 }
 
-void outside_free(struct node *n)
+void node_free_nat(struct node *n)
 {
 	if (n->outside.run)
 		loop_turn_end_cancel(&n->outside);
-	router_free(n->router);
+	port_mapper_free(n->router);
 	reach_free(n->reach);
 }

@@ -13,9 +13,9 @@
 #include "proto/libp2p/relay.h"
 #include "proto/p2pos/protocols.h"
 
-#define LOOK_MS 1000 /* what the interfaces say is looked at again after so long */
+#define INTERFACES_CACHE_MS 1000 /* what the interfaces say is looked at again after so long */
 
-static bool speaks(const struct node *n, uint64_t conn, const char *protocol)
+static bool speaks_protocol(const struct node *n, uint64_t conn, const char *protocol)
 {
 	for (const char *p = NULL; (p = identify_next(n->identify, conn, p)) != NULL;)
 		if (strcmp(p, protocol) == 0)
@@ -30,12 +30,12 @@ static bool is_member_conn(const struct node *n, uint64_t conn)
 
 /* A circuit between two of us lasts: both would make a new one the moment that it ends. Relay clients get the same
  * terms, because contacts behind symmetric NATs have no other path. */
-static bool lasts(void *arg, uint64_t conn)
+static bool keeps_connections(void *arg, uint64_t conn)
 {
-	return speaks(arg, conn, PROTOCOL_HEARTBEAT) || !is_member_conn(arg, conn);
+	return speaks_protocol(arg, conn, PROTOCOL_HEARTBEAT) || !is_member_conn(arg, conn);
 }
 
-static bool admits(void *arg, uint64_t conn)
+static bool admit_client(void *arg, uint64_t conn)
 {
 	struct node *n = arg;
 	struct swarm_conn c;
@@ -55,7 +55,7 @@ static bool may_call(void *arg, const struct peer_id *caller, uint64_t called)
 	if (!swarm_get(n->swarm, called, &c))
 		return false;
 	return core_is_member(n->core, caller) || !core_is_member(n->core, &c.peer) ||
-	       (speaks(n, called, PROTOCOL_HEARTBEAT) && speaks(n, called, RELAY_STOP_PROTOCOL));
+	       (speaks_protocol(n, called, PROTOCOL_HEARTBEAT) && speaks_protocol(n, called, RELAY_STOP_PROTOCOL));
 }
 
 static bool is_member_peer(void *arg, const struct peer_id *peer)
@@ -85,10 +85,10 @@ static void report_reservations(struct node *n)
 	struct peer_id relays[RELAY_SLOTS];
 	size_t count = 0;
 
-	while (count < RELAY_SLOTS && relay_client_at(n->relays.client, count, &relays[count], NULL))
+	while (count < RELAY_SLOTS && relay_client_reservation_at(n->relays.client, count, &relays[count], NULL))
 		count++;
 	/* A member that relay.via lists relays for the cluster, too. */
-	for (size_t i = 0; count < RELAY_SLOTS && relay_client_at(n->relays.named, i, &relays[count], NULL); i++)
+	for (size_t i = 0; count < RELAY_SLOTS && relay_client_reservation_at(n->relays.named, i, &relays[count], NULL); i++)
 		count += core_is_member(n->core, &relays[count]);
 	if (n->core)
 		core_set_reservations(n->core, relays, count,
@@ -118,7 +118,7 @@ static void on_named_changed(void *arg)
 	struct peer_id relay;
 
 	on_changed(n);
-	if (n->is_stopping || !relay_client_at(n->relays.named, 0, &relay, NULL))
+	if (n->is_stopping || !relay_client_reservation_at(n->relays.named, 0, &relay, NULL))
 		return;
 	uplinks_announce(n);
 	if (n->contacts)
@@ -131,17 +131,17 @@ static void review_named(struct node *n)
 	bool is_wanted = n->config->relay.via_count > 0;
 	struct peer_id relay;
 
-	for (size_t i = 0; relay_client_at(n->relays.named, i, &relay, NULL); i++)
+	for (size_t i = 0; relay_client_reservation_at(n->relays.named, i, &relay, NULL); i++)
 		if (!uplinks_is_named_relay(n, &relay))
-			relay_client_want(n->relays.named, false);
-	relay_client_want(n->relays.named, is_wanted);
-	relay_client_look(n->relays.named);
+			relay_client_set_wanted(n->relays.named, false);
+	relay_client_set_wanted(n->relays.named, is_wanted);
+	relay_client_update(n->relays.named);
 	if (streams_tell(n->streams, RELAY_STOP_PROTOCOL, is_wanted))
 		identify_push_all(n->identify);
 }
 
 /* Not where somebody saw it come from: that is what a punch tries. */
-static size_t listens(void *arg, const struct peer_id *peer, struct maddr *ret, size_t max)
+static size_t list_peer_addrs(void *arg, const struct peer_id *peer, struct maddr *ret, size_t max)
 {
 	const struct node *n = arg;
 	struct core_addr a;
@@ -153,7 +153,7 @@ static size_t listens(void *arg, const struct peer_id *peer, struct maddr *ret, 
 	return count;
 }
 
-static struct relay_terms terms_of(const struct config *c)
+static struct relay_terms get_limits(const struct config *c)
 {
 	return (struct relay_terms){.places = c->relay.reservations + c->relay.clients, .circuits = c->relay.circuits,
 		.circuit = {.duration_sec = c->relay.duration_ms / 1000, .bytes = (uint64_t)c->relay.data_kib * 1024},
@@ -166,7 +166,7 @@ static bool looks_public(struct node *n)
 	mono_t now = loop_now(n->loop);
 	struct maddr_ip ips[INTERFACE_IPS_MAX];
 
-	if (n->relays.looked_at.ns && mono_since_ms(now, n->relays.looked_at) < LOOK_MS)
+	if (n->relays.looked_at.ns && mono_since_ms(now, n->relays.looked_at) < INTERFACES_CACHE_MS)
 		return n->relays.looks_public;
 	n->relays.looked_at = now;
 	n->relays.looks_public = config_network_mode(n->config->network_mode, ips, interface_ips(ips, INTERFACE_IPS_MAX)) ==
@@ -181,7 +181,7 @@ static bool is_public(struct node *n)
 
 	if (c->network_mode != NETWORK_AUTO)
 		return c->network_mode == NETWORK_PUBLIC;
-	switch (reach_now(n->reach)) {
+	switch (reach_get_state(n->reach)) {
 	case REACH_PUBLIC: return true;
 	case REACH_PRIVATE: return false;
 	case REACH_UNKNOWN: break;
@@ -189,7 +189,7 @@ static bool is_public(struct node *n)
 	return c->announce_count || looks_public(n);
 }
 
-static void on_look(void *arg)
+static void update_roles(void *arg)
 {
 	struct node *n = arg;
 	const struct config *c = n->config;
@@ -197,12 +197,12 @@ static void on_look(void *arg)
 
 	if (n->is_stopping)
 		return;
-	relay_server_open(n->relays.server,
+	relay_server_set_open(n->relays.server,
 		(c->relay.serve == RELAY_SERVE_MEMBERS && reached && is_member) || c->relay.clients);
 	review_named(n);
-	relay_client_want(n->relays.client,
+	relay_client_set_wanted(n->relays.client,
 		is_member && (c->relay.use == RELAY_USE_ON || (c->relay.use == RELAY_USE_AUTO && !reached)));
-	relay_client_look(n->relays.client);
+	relay_client_update(n->relays.client);
 	report_reservations(n);
 }
 
@@ -214,43 +214,43 @@ static void on_reach(void *arg, enum reach_state state)
 	loop_at_turn_end(n->loop, &n->relays.look);
 }
 
-void node_relays_look(struct node *n)
+void node_update_relays(struct node *n)
 {
-	struct relay_terms terms = terms_of(n->config);
+	struct relay_terms terms = get_limits(n->config);
 
-	relay_server_set(n->relays.server, &terms);
+	relay_server_set_limits(n->relays.server, &terms);
 	loop_at_turn_end(n->loop, &n->relays.look);
 }
 
-void node_relays_heard(struct node *n, const struct identify_news *news)
+void node_relays_on_identify(struct node *n, const struct identify_news *news)
 {
-	punches_met(n->relays.punches, news);
+	hole_puncher_on_identify(n->relays.punches, news);
 	loop_at_turn_end(n->loop, &n->relays.look);
 }
 
-void node_relays_build(struct node *n)
+void node_build_relays(struct node *n)
 {
 	const struct relay_server_opts server = {.streams = n->streams, .identify = n->identify, .self = n->self,
-		.terms = terms_of(n->config), .lasts = lasts, .admits = admits, .may_call = may_call,
+		.terms = get_limits(n->config), .lasts = keeps_connections, .admits = admit_client, .may_call = may_call,
 		.is_member = is_member_peer, .arg = n};
 	const struct relay_client_opts named = {.streams = n->streams, .identify = n->identify, .self = n->self,
 		.rng = rng_system(), .may_ask = may_ask_named, .on_changed = on_named_changed, .arg = n,
 		.is_named = true};
 	struct relay_client_opts client = {.streams = n->streams, .identify = n->identify, .self = n->self,
 		.rng = rng_system(), .may_ask = may_ask, .on_changed = on_changed, .arg = n};
-	const struct punches_opts punches = {.streams = n->streams, .dialer = n->dialer, .ports = n->ports,
-		.identify = n->identify, .self = n->self, .rng = rng_system(), .listens = listens, .arg = n};
+	const struct hole_puncher_opts punches = {.streams = n->streams, .dialer = n->dialer, .ports = n->ports,
+		.identify = n->identify, .self = n->self, .rng = rng_system(), .listens = list_peer_addrs, .arg = n};
 
-	n->relays.look = (struct turn_end){.run = on_look, .arg = n};
+	n->relays.look = (struct turn_end){.run = update_roles, .arg = n};
 	n->relays.server = relay_server_new(&server);
 	n->relays.named = relay_client_new(&named);
 	client.named = n->relays.named;
 	n->relays.client = relay_client_new(&client);
-	n->relays.punches = punches_new(&punches);
-	reach_listen(n->reach, on_reach, n);
+	n->relays.punches = hole_puncher_new(&punches);
+	reach_subscribe(n->reach, on_reach, n);
 }
 
-void node_relays_stop(struct node *n)
+void node_stop_relays(struct node *n)
 {
 	if (n->relays.look.run)
 		loop_turn_end_cancel(&n->relays.look);

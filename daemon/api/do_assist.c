@@ -26,7 +26,7 @@ struct assist {
 /* ---- what is to be tried ---- */
 
 struct targets {
-	struct paths_target at[PATHS_MAX];
+	struct path_probe_target at[PATH_PROBE_ADDRS_MAX];
 	size_t count;
 };
 
@@ -37,12 +37,12 @@ static void add(struct targets *t, const struct maddr *addr, uint64_t conn)
 
 	if (kind != MADDR_CIRCUIT)
 		(void)maddr_split_peer(&bare, NULL);
-	if (t->count == PATHS_MAX || kind == MADDR_OTHER || kind == MADDR_DNS || kind == MADDR_DNSADDR)
+	if (t->count == PATH_PROBE_ADDRS_MAX || kind == MADDR_OTHER || kind == MADDR_DNS || kind == MADDR_DNSADDR)
 		return;
 	for (size_t i = 0; i < t->count; i++)
 		if (maddr_eq(&t->at[i].addr, &bare))
 			return;
-	t->at[t->count++] = (struct paths_target){bare, conn};
+	t->at[t->count++] = (struct path_probe_target){bare, conn};
 }
 
 /* The path in use first, where we dialled it: of one who came to us the other end is no address to dial. */
@@ -109,7 +109,7 @@ static json_t *shape_relays(const struct control_node *n)
 	struct peer_id id;
 	wall_t until;
 
-	for (size_t i = 0; n->relay_client && relay_client_at(n->relay_client, i, &id, &until); i++)
+	for (size_t i = 0; n->relay_client && relay_client_reservation_at(n->relay_client, i, &id, &until); i++)
 		json_array_append_new(list, json_pack("{s:o, s:o}", "peer_id", shape_peer(&id), "until", shape_time(until)));
 	return list;
 }
@@ -198,7 +198,7 @@ int assist_ask(const struct control_node *n, const struct assist_question *q, as
 	a = xcalloc(1, sizeof(*a));
 	*a = (struct assist){.n = n, .peer = peer, .unsupported = unsupported(q->wishes), .on_done = on_done, .arg = arg};
 	a->shows_members = may_see_members(n, q->asker);
-	err = paths_measure(n->paths, &peer, t.at, t.count, on_measured, a);
+	err = path_probe_start(n->paths, &peer, t.at, t.count, on_measured, a);
 	if (err) {
 		json_decref(a->unsupported);
 		free(a);

@@ -30,7 +30,7 @@ static bool is_found_shut(const struct control_node *n, const struct maddr *addr
 {
 	const struct dialable_addr *a;
 
-	for (size_t i = 0; n->reach && (a = reach_at(n->reach, i)) != NULL; i++)
+	for (size_t i = 0; n->reach && (a = reach_addr_at(n->reach, i)) != NULL; i++)
 		if (maddr_eq(&a->addr, addr))
 			return a->state == REACH_PRIVATE;
 	return false;
@@ -40,7 +40,7 @@ static bool is_found_shut(const struct control_node *n, const struct maddr *addr
  * try: one that is wrong costs him a dial. */
 static size_t add_promised(const struct control_node *n, struct maddr *all, size_t count)
 {
-	const struct portmap *map = n->router ? router_view(n->router) : NULL;
+	const struct portmap *map = n->router ? port_mapper_view(n->router) : NULL;
 
 	for (size_t i = 0; map && i < map->count && count < SELF_ADDRS_MAX; i++) {
 		struct maddr addr = portmap_addr(&map->ports[i]);
@@ -119,7 +119,7 @@ static const char *find_relay_problem(const struct control_node *n)
 bool join_string_contact_address(struct call *c, struct maddr *ret, const char **ret_only_here)
 {
 	const struct control_node *n = call_node(c);
-	enum reach_state tested = n->reach ? reach_now(n->reach) : REACH_UNKNOWN;
+	enum reach_state tested = n->reach ? reach_get_state(n->reach) : REACH_UNKNOWN;
 	bool has_one = pick_direct_address(c, ret), is_public = has_one && maddr_reach(ret) == MADDR_REACH_PUBLIC;
 
 	*ret_only_here = NULL;
@@ -140,7 +140,7 @@ bool join_string_contact_address(struct call *c, struct maddr *ret, const char *
 /* Why only servers of this network can join with these addresses; NULL: others can, or all is on this machine. */
 static const char *why_only_here(const struct control_node *n, const struct join_token *t)
 {
-	const struct portmap *map = n->router ? router_view(n->router) : NULL;
+	const struct portmap *map = n->router ? port_mapper_view(n->router) : NULL;
 	bool is_over = !map || map->is_silent;
 
 	if (!join_token_is_local(t))

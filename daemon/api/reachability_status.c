@@ -52,11 +52,11 @@ json_t *reach_json(const struct control_node *n)
 	if (!n->reach)
 		return json_null();
 	list = json_array();
-	for (size_t i = 0; (a = reach_at(n->reach, i)) != NULL; i++)
+	for (size_t i = 0; (a = reach_addr_at(n->reach, i)) != NULL; i++)
 		json_array_append_new(list, address_json(a));
 	reach_stats(n->reach, &stats);
-	return json_pack("{s:s, s:o, s:{s:I, s:I}, s:o}", "state", reach_state_name(reach_now(n->reach)), "addresses", list, "checks",
-		"served", (json_int_t)stats.served, "refused", (json_int_t)stats.refused, "mapping", mapping_json(n->router ? router_view(n->router) : NULL));
+	return json_pack("{s:s, s:o, s:{s:I, s:I}, s:o}", "state", reach_state_name(reach_get_state(n->reach)), "addresses", list, "checks",
+		"served", (json_int_t)stats.served, "refused", (json_int_t)stats.refused, "mapping", mapping_json(n->router ? port_mapper_view(n->router) : NULL));
 }
 
 void reach_explain(const struct control_node *n, json_t *notes)
@@ -64,7 +64,7 @@ void reach_explain(const struct control_node *n, json_t *notes)
 	const struct dialable_addr *a;
 	char addr[MADDR_TEXT_MAX + 1];
 
-	for (size_t i = 0; n->reach && (a = reach_at(n->reach, i)) != NULL; i++)
+	for (size_t i = 0; n->reach && (a = reach_addr_at(n->reach, i)) != NULL; i++)
 		if (a->state == REACH_PRIVATE && is_here(a))
 			json_array_append_new(notes, json_sprintf(
 				"members outside this network cannot dial %s: a firewall blocks it",

@@ -6,7 +6,7 @@
 json_t *relay_json(const struct control_node *n)
 {
 	struct relay_server_stats s;
-	struct punches_stats punches;
+	struct hole_puncher_stats punches;
 	struct peer_id relay;
 	json_t *places;
 
@@ -14,12 +14,12 @@ json_t *relay_json(const struct control_node *n)
 		return json_null();
 	places = json_array();
 	relay_server_stats(n->relay_server, &s);
-	punches_stats(n->punches, &punches);
-	for (size_t i = 0; relay_client_at(n->relay_client, i, &relay, NULL); i++)
+	hole_puncher_stats(n->punches, &punches);
+	for (size_t i = 0; relay_client_reservation_at(n->relay_client, i, &relay, NULL); i++)
 		json_array_append_new(places, json_pack("{s:o}", "peer_id", shape_peer(&relay)));
 	return json_pack("{s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:{s:I, s:I}}", "serves", s.is_open ? 1 : 0,
 		"reservations", (json_int_t)s.places, "reservations_max", (json_int_t)n->config->relay.reservations,
-		"circuits", (json_int_t)s.circuits, "refused", (json_int_t)s.refused_places + (json_int_t)s.refused_circuits, "cut",
+		"circuits", (json_int_t)s.circuits, "refused", (json_int_t)s.refused_reservations + (json_int_t)s.refused_circuits, "cut",
 		(json_int_t)s.cut, "bytes", (json_int_t)s.bytes, "places", places, "holepunch", "ok",
 		(json_int_t)punches.ok, "failed", (json_int_t)punches.failed);
 }

@@ -16,13 +16,13 @@
 
 /* ---- whether it is time ---- */
 
-static bool is_wanted(const struct autotls_opts *o)
+static bool is_enabled(const struct autotls_opts *o)
 {
 	return o->config->auto_tls.mode != AUTOTLS_OFF && !*o->config->wss.cert && o->has_tcp;
 }
 
 /* A next try further away than any pace would have it was noted by a clock that was wrong. */
-static bool is_shut_out(const struct autotls *t, wall_t now)
+static bool is_backing_off(const struct autotls *t, wall_t now)
 {
 	return wall_cmp(now, t->next) < 0 && wall_diff_ms(t->next, now) <= AUTOTLS_RETRY_MAX_SEC * INT64_C(1000);
 }
@@ -34,34 +34,34 @@ void autotls_renew_if_due(struct autotls *t)
 	if (!t)
 		return;
 	now = loop_wall(t->loop);
-	if (t->runs || is_shut_out(t, now))
+	if (t->is_running || is_backing_off(t, now))
 		return;
 	if (t->cert && wall_cmp(now, autotls_renewal_time(t->cert->from, t->cert->until)) < 0)
 		return;
-	if (t->opts.config->auto_tls.mode == AUTOTLS_AUTO && !reach_dialled(t->opts.reach)->len) {
-		autotls_mark(t, AUTOTLS_REACHABILITY, AUTOTLS_WAITS,
+	if (t->opts.config->auto_tls.mode == AUTOTLS_AUTO && !reach_last_inbound_addr(t->opts.reach)->len) {
+		autotls_set_step(t, AUTOTLS_REACHABILITY, AUTOTLS_WAITING,
 			"this node has not been reached from outside yet; if no other server can test it, order a "
 			"certificate anyway: p2posctl config set auto_tls.mode on");
 		return;
 	}
-	autotls_begin(t);
+	autotls_start_order(t);
 }
 
 /* ---- what people ask ---- */
 
-int autotls_renew(struct autotls *t, const struct autotls_observer *who)
+int autotls_renew(struct autotls *t, const struct autotls_observer *observer)
 {
-	if (!t || t->waits.on_end)
+	if (!t || t->observer.on_end)
 		return t ? P2P_ERR_BUSY : P2P_ERR_UNSUPPORTED;
-	t->waits = *who;
-	if (!t->runs)
-		autotls_begin(t);
+	t->observer = *observer;
+	if (!t->is_running)
+		autotls_start_order(t);
 	return 0;
 }
 
-static const char *state_of(const struct autotls *t, wall_t now)
+static const char *state_name(const struct autotls *t, wall_t now)
 {
-	if (t->runs)
+	if (t->is_running)
 		return "asking";
 	if (t->cert && wall_cmp(now, t->cert->until) < 0)
 		return "ok";
@@ -81,7 +81,7 @@ void autotls_get_status(const struct autotls *t, const struct config *config, st
 	}
 	if (!t)
 		return;
-	ret->state = state_of(t, loop_wall(t->loop));
+	ret->state = state_name(t, loop_wall(t->loop));
 	ret->domain = t->zone;
 	ret->failures = t->failures;
 	ret->last_error = t->last_error;
@@ -89,7 +89,7 @@ void autotls_get_status(const struct autotls *t, const struct config *config, st
 		ret->not_after = t->cert->until;
 		ret->renew_at = autotls_renewal_time(t->cert->from, t->cert->until);
 	}
-	if (!t->runs && (t->failures || !t->cert) && is_shut_out(t, loop_wall(t->loop)))
+	if (!t->is_running && (t->failures || !t->cert) && is_backing_off(t, loop_wall(t->loop)))
 		ret->next_try = t->next;
 }
 
@@ -99,12 +99,12 @@ void autotls_free(struct autotls *t)
 {
 	if (!t)
 		return;
-	if (t->runs) { /* it was no failure */
+	if (t->is_running) { /* it was no failure */
 		t->next = WALL_ZERO;
-		autotls_keep_pace(t);
+		autotls_save_backoff(t);
 	}
-	autotls_end_run(t);
-	autotls_tell_end(t, autotls_step_names[AUTOTLS_ORDER],
+	autotls_stop_order(t);
+	autotls_notify_end(t, autotls_step_names[AUTOTLS_ORDER],
 		"the order was cancelled: the configuration changed, or the node is stopping");
 	autotls_probe_cancel(t);
 	fetcher_free(t->fetcher);
@@ -123,7 +123,7 @@ struct autotls *autotls_new(const struct autotls_opts *opts)
 	struct url broker;
 	struct peer_id id;
 
-	if (!is_wanted(opts)) {
+	if (!is_enabled(opts)) {
 		wss_offer_cert(opts->wss, NULL, "");
 		return NULL;
 	}

@@ -78,7 +78,7 @@ void autotls_renew_if_due(struct autotls *t);
 
 /* Orders a certificate regardless of the backoff, or follows the running order. Returns P2P_ERR_UNSUPPORTED if AutoTLS
  * is disabled, or P2P_ERR_BUSY if the order already has an observer. */
-int autotls_renew(struct autotls *t, const struct autotls_observer *who);
+int autotls_renew(struct autotls *t, const struct autotls_observer *observer);
 
 /* Checks the CA, the broker and this node's DNS names without ordering anything. Unless it fails like autotls_renew(),
  * it calls `on_done` once, possibly before it returns. */

@@ -26,7 +26,7 @@
 
 #define FAILURES_MAX 1000000 /* that somebody can have lived to see */
 
-static const struct json_limits pace_limits = {4096, 16, 1024};
+static const struct json_limits backoff_limits = {4096, 16, 1024};
 
 static char *path_of(const struct autotls *t, const char *name)
 {
@@ -57,7 +57,7 @@ static void on_saved(void *arg, int err)
 			kv_text("text", "cannot write to auto_tls.cache_dir"));
 }
 
-static void save(struct autotls *t, const char *name, struct bytes text)
+static void save_file(struct autotls *t, const char *name, struct bytes text)
 {
 	char *path = path_of(t, name);
 
@@ -79,7 +79,7 @@ static void read_key(const struct autotls *t, const char *name, struct es256 *re
 	buf_deinit(&pem);
 }
 
-static int need_key(struct autotls *t, const char *name, struct es256 *key)
+static int ensure_key(struct autotls *t, const char *name, struct es256 *key)
 {
 	struct buf pem = BUF_SECRET(ES256_PEM_BYTES_MAX);
 	int err = 0;
@@ -90,21 +90,21 @@ static int need_key(struct autotls *t, const char *name, struct es256 *key)
 	if (!err)
 		err = es256_write(key, &pem);
 	if (!err)
-		save(t, name, buf_bytes(&pem));
+		save_file(t, name, buf_bytes(&pem));
 	buf_deinit(&pem);
 	return err;
 }
 
-int autotls_need_keys(struct autotls *t)
+int autotls_ensure_keys(struct autotls *t)
 {
-	int err = need_key(t, "account.key", &t->account);
+	int err = ensure_key(t, "account.key", &t->account);
 
-	return err ? err : need_key(t, "key.pem", &t->key);
+	return err ? err : ensure_key(t, "key.pem", &t->key);
 }
 
 /* ---- the certificate ---- */
 
-static int judge(const struct autotls *t, struct bytes chain, struct web_cert **ret, const char **ret_why)
+static int load_chain(const struct autotls *t, struct bytes chain, struct web_cert **ret, const char **ret_why)
 {
 	struct buf pem = BUF_SECRET(ES256_PEM_BYTES_MAX);
 	int err = es256_write(&t->key, &pem);
@@ -116,9 +116,9 @@ static int judge(const struct autotls *t, struct bytes chain, struct web_cert **
 	return err;
 }
 
-int autotls_take_chain(struct autotls *t, struct bytes chain, struct web_cert **ret, const char **ret_why)
+int autotls_store_chain(struct autotls *t, struct bytes chain, struct web_cert **ret, const char **ret_why)
 {
-	int err = judge(t, chain, ret, ret_why);
+	int err = load_chain(t, chain, ret, ret_why);
 
 	if (err)
 		return err;
@@ -127,11 +127,11 @@ int autotls_take_chain(struct autotls *t, struct bytes chain, struct web_cert **
 		*ret_why = "the certificate is for another name";
 		return P2P_ERR_MISMATCH;
 	}
-	save(t, "cert.pem", chain);
+	save_file(t, "cert.pem", chain);
 	return 0;
 }
 
-void autotls_show(struct autotls *t, struct web_cert *take_cert)
+void autotls_install_cert(struct autotls *t, struct web_cert *take_cert)
 {
 	web_cert_release(t->cert);
 	t->cert = take_cert;
@@ -141,41 +141,41 @@ void autotls_show(struct autotls *t, struct web_cert *take_cert)
 
 /* ---- when to try again ---- */
 
-void autotls_keep_pace(struct autotls *t)
+void autotls_save_backoff(struct autotls *t)
 {
 	struct buf text = BUF_INIT;
 	char at[RFC3339_SIZE];
 
-	(void)buf_printf(&text, "{\"failures\":%u,\"heard\":%u,\"next_try\":\"%s\",\"last_error\":", t->failures, t->heard,
+	(void)buf_printf(&text, "{\"failures\":%u,\"heard\":%u,\"next_try\":\"%s\",\"last_error\":", t->failures, t->server_failures,
 		rfc3339_text(t->next, at));
 	(void)message_put_string(&text, bytes_str(t->last_error)); /* there is room */
 	(void)buf_put_str(&text, "}\n");
-	save(t, "pace.json", buf_bytes(&text));
+	save_file(t, "pace.json", buf_bytes(&text));
 	buf_deinit(&text);
 }
 
 /* A file that is damaged says nothing. */
-static void take_pace(struct autotls *t, const json_t *o)
+static void parse_backoff(struct autotls *t, const json_t *o)
 {
 	json_int_t failures = json_integer_value(json_object_get(o, "failures"));
-	json_int_t heard = json_integer_value(json_object_get(o, "heard"));
+	json_int_t server_failures = json_integer_value(json_object_get(o, "heard"));
 	wall_t next;
 
-	if (failures < 0 || failures > FAILURES_MAX || heard < 0 || heard > failures || message_time(o, "next_try", &next) ||
+	if (failures < 0 || failures > FAILURES_MAX || server_failures < 0 || server_failures > failures || message_time(o, "next_try", &next) ||
 		message_text_cut(o, "last_error", t->last_error, sizeof(t->last_error)))
 		return;
 	t->failures = (unsigned)failures;
-	t->heard = (unsigned)heard;
+	t->server_failures = (unsigned)server_failures;
 	t->next = next;
 }
 
-static void load_pace(struct autotls *t)
+static void load_backoff(struct autotls *t)
 {
-	struct buf text = BUF_WITH_MAX(pace_limits.bytes_max);
+	struct buf text = BUF_WITH_MAX(backoff_limits.bytes_max);
 	json_t *o;
 
-	if (read_file(t, "pace.json", &text) == 0 && message_load(buf_bytes(&text), &pace_limits, &o) == 0) {
-		take_pace(t, o);
+	if (read_file(t, "pace.json", &text) == 0 && message_load(buf_bytes(&text), &backoff_limits, &o) == 0) {
+		parse_backoff(t, o);
 		json_decref(o);
 	}
 	buf_deinit(&text);
@@ -193,12 +193,12 @@ void autotls_load(struct autotls *t)
 	t->next = WALL_ZERO;
 	read_key(t, "account.key", &t->account);
 	read_key(t, "key.pem", &t->key);
-	if (t->key.key && read_file(t, "cert.pem", &chain) == 0 && judge(t, buf_bytes(&chain), &cert, &why) == 0) {
+	if (t->key.key && read_file(t, "cert.pem", &chain) == 0 && load_chain(t, buf_bytes(&chain), &cert, &why) == 0) {
 		if (wall_cmp(loop_wall(t->loop), cert->until) < 0 && strcmp(cert->wildcard, t->zone) == 0)
-			autotls_show(t, cert);
+			autotls_install_cert(t, cert);
 		else
 			web_cert_release(cert);
 	}
 	buf_deinit(&chain);
-	load_pace(t);
+	load_backoff(t);
 }

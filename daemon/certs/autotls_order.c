@@ -9,109 +9,109 @@
 #include "proto/autotls/schedule.h"
 #include "proto/base/err.h"
 
-#define ANSWER_MS     30000 /* of the authority */
-#define DIALLED_MS    90000 /* of the broker, which dials us meanwhile */
+#define CA_TIMEOUT_MS     30000 /* of the authority */
+#define BROKER_TIMEOUT_MS    90000 /* of the broker, which dials us meanwhile */
 #define RECORD_MS     1000  /* between two looks at the name server; doubling … */
 #define RECORD_MS_MAX 60000 /* … up to this */
-#define RECORD_ALL_MS (3 * 60 * 1000)
+#define RECORD_TIMEOUT_MS (3 * 60 * 1000)
 
 /* The words of the metric's label "step", which operator.md lists. */
 const char *const autotls_step_names[AUTOTLS_STEPS] = {"reachability", "order", "registration", "certificate"};
 
-static void go_on(struct autotls *t);
+static void advance_order(struct autotls *t);
 
 /* ---- what is shown ---- */
 
-void autotls_mark(struct autotls *t, enum autotls_step step, enum autotls_result result, const char *text)
+void autotls_set_step(struct autotls *t, enum autotls_step step, enum autotls_result result, const char *text)
 {
 	t->steps[step].result = result;
 	(void)snprintf(t->steps[step].text, sizeof(t->steps[step].text), "%s", text);
 	if (result == AUTOTLS_OK || result == AUTOTLS_FAILED)
 		metric_inc(M_AUTOTLS_ATTEMPTS, autotls_step_names[step], result == AUTOTLS_OK ? "ok" : "failed");
-	if (t->waits.on_end && result != AUTOTLS_NONE)
-		t->waits.on_step(t->waits.arg, (unsigned)step + 1, autotls_step_names[step], result == AUTOTLS_OK ? "ok" : text);
+	if (t->observer.on_end && result != AUTOTLS_NONE)
+		t->observer.on_step(t->observer.arg, (unsigned)step + 1, autotls_step_names[step], result == AUTOTLS_OK ? "ok" : text);
 }
 
 /* ---- the end of a run ---- */
 
-void autotls_end_run(struct autotls *t)
+void autotls_stop_order(struct autotls *t)
 {
-	if (!t->runs)
+	if (!t->is_running)
 		return;
-	t->runs = false;
-	if (t->asked)
-		fetch_cancel(t->asked);
+	t->is_running = false;
+	if (t->request)
+		fetch_cancel(t->request);
 	if (t->query)
 		dns_cancel(t->query);
-	t->asked = NULL;
+	t->request = NULL;
 	t->query = NULL;
 	loop_timer_stop(t->loop, &t->timer);
 	acme_deinit(&t->acme);
 	broker_deinit(&t->broker);
 }
 
-void autotls_tell_end(struct autotls *t, const char *step, const char *why)
+void autotls_notify_end(struct autotls *t, const char *step, const char *why)
 {
-	const struct autotls_observer who = t->waits;
+	const struct autotls_observer observer = t->observer;
 
-	t->waits.on_end = NULL;
-	if (who.on_end)
-		who.on_end(who.arg, step, why);
+	t->observer.on_end = NULL;
+	if (observer.on_end)
+		observer.on_end(observer.arg, step, why);
 }
 
-static void fail(struct autotls *t, enum autotls_step step, const char *why, int64_t retry_after)
+static void fail_order(struct autotls *t, enum autotls_step step, const char *why, int64_t retry_after)
 {
 	char text[HTTPS_ERROR_SIZE];
 
 	(void)snprintf(text, sizeof(text), "%s", why); /* it may lie in what ends now */
-	autotls_mark(t, step, AUTOTLS_FAILED, text);
-	autotls_end_run(t);
+	autotls_set_step(t, step, AUTOTLS_FAILED, text);
+	autotls_stop_order(t);
 	t->failures++;
-	t->heard += t->is_heard;
-	t->next = wall_add_sec(loop_wall(t->loop), t->is_heard ? autotls_retry_sec(t->heard, retry_after) : AUTOTLS_RETRY_OFFLINE_SEC);
+	t->server_failures += t->got_response;
+	t->next = wall_add_sec(loop_wall(t->loop), t->got_response ? autotls_retry_sec(t->server_failures, retry_after) : AUTOTLS_RETRY_OFFLINE_SEC);
 	log_warn("AUTOTLS", "autotls_failed", kv_text("step", autotls_step_names[step]), kv_text("reason", text),
 		kv_wall("next_try", t->next));
 	(void)snprintf(t->last_error, sizeof(t->last_error), "%s: %s", autotls_step_names[step], text);
-	autotls_keep_pace(t);
-	autotls_tell_end(t, autotls_step_names[step], text);
+	autotls_save_backoff(t);
+	autotls_notify_end(t, autotls_step_names[step], text);
 }
 
-static void succeed(struct autotls *t)
+static void complete_order(struct autotls *t)
 {
 	struct web_cert *cert;
 	const char *why;
 
-	if (autotls_take_chain(t, buf_bytes(&t->acme.chain), &cert, &why)) {
-		fail(t, AUTOTLS_CERTIFICATE, why, 0);
+	if (autotls_store_chain(t, buf_bytes(&t->acme.chain), &cert, &why)) {
+		fail_order(t, AUTOTLS_CERTIFICATE, why, 0);
 		return;
 	}
-	autotls_mark(t, AUTOTLS_CERTIFICATE, AUTOTLS_OK, "");
-	autotls_end_run(t);
-	t->failures = t->heard = 0;
+	autotls_set_step(t, AUTOTLS_CERTIFICATE, AUTOTLS_OK, "");
+	autotls_stop_order(t);
+	t->failures = t->server_failures = 0;
 	t->last_error[0] = '\0';
 	t->next = wall_add_sec(loop_wall(t->loop), AUTOTLS_RETRY_MAX_SEC); /* whatever a clock that is wrong makes of its dates */
-	autotls_keep_pace(t);
-	autotls_show(t, cert);
-	autotls_tell_end(t, NULL, NULL);
+	autotls_save_backoff(t);
+	autotls_install_cert(t, cert);
+	autotls_notify_end(t, NULL, NULL);
 }
 
 /* ---- a run ---- */
 
-static void on_answer(void *arg, const struct fetched *a)
+static void on_response(void *arg, const struct fetched *a)
 {
 	struct autotls *t = arg;
 	const struct https_response answer = {a->err ? a->why : NULL, a->head, a->body};
 
-	t->asked = NULL;
-	t->is_heard |= !a->err;
+	t->request = NULL;
+	t->got_response |= !a->err;
 	if (t->phase == AUTOTLS_AT_BROKER)
 		broker_handle_response(&t->broker, &answer);
 	else
 		acme_handle_response(&t->acme, &answer, loop_now(t->loop));
-	go_on(t);
+	advance_order(t);
 }
 
-static void ask(struct autotls *t)
+static void send_request(struct autotls *t)
 {
 	struct https_request q = HTTPS_REQUEST_INIT;
 	struct fetch_question f;
@@ -122,55 +122,55 @@ static void ask(struct autotls *t)
 	else
 		acme_build_request(&t->acme, &q);
 	f = (struct fetch_question){.method = q.method, .url = q.url, .fields = buf_cstr(&q.fields), .body = buf_bytes(&q.body),
-		.timeout_ms = t->phase == AUTOTLS_AT_BROKER ? DIALLED_MS : ANSWER_MS, .on_done = on_answer, .arg = t};
-	err = fetch(t->fetcher, &f, &t->asked);
+		.timeout_ms = t->phase == AUTOTLS_AT_BROKER ? BROKER_TIMEOUT_MS : CA_TIMEOUT_MS, .on_done = on_response, .arg = t};
+	err = fetch(t->fetcher, &f, &t->request);
 	https_request_deinit(&q);
 	if (err)
-		on_answer(t, &(struct fetched){.err = err, .why = err_text(err)});
+		on_response(t, &(struct fetched){.err = err, .why = err_text(err)});
 }
 
 /* The name server has said `said`, which is not it. */
-static void look_again(struct autotls *t, const char *said)
+static void retry_record(struct autotls *t, const char *found)
 {
 	char text[HTTPS_ERROR_SIZE];
 	mono_t at = mono_add_ms(loop_now(t->loop), t->record_ms);
 
-	(void)snprintf(text, sizeof(text), "the name server still returns %s", said);
+	(void)snprintf(text, sizeof(text), "the name server still returns %s", found);
 	t->record_ms = t->record_ms * 2 < RECORD_MS_MAX ? t->record_ms * 2 : RECORD_MS_MAX;
 	if (mono_before(t->record_by, at)) {
-		fail(t, AUTOTLS_REGISTRATION, text, 0);
+		fail_order(t, AUTOTLS_REGISTRATION, text, 0);
 		return;
 	}
-	autotls_mark(t, AUTOTLS_REGISTRATION, AUTOTLS_RUNS, text);
+	autotls_set_step(t, AUTOTLS_REGISTRATION, AUTOTLS_RUNNING, text);
 	loop_timer_set(t->loop, &t->timer, at);
 }
 
 static void on_record(void *arg, int err, const struct dns_answer *a)
 {
-	struct buf said = BUF_INIT;
+	struct buf found = BUF_INIT;
 	struct autotls *t = arg;
-	bool is_there = false;
+	bool is_published = false;
 
 	t->query = NULL;
 	for (size_t i = 0; !err && i < a->text_count; i++)
-		is_there |= bytes_eq(a->texts[i], bytes_str(t->acme.value));
-	if (is_there) {
-		autotls_mark(t, AUTOTLS_REGISTRATION, AUTOTLS_OK, "");
-		t->phase = AUTOTLS_AT_AUTHORITY;
+		is_published |= bytes_eq(a->texts[i], bytes_str(t->acme.value));
+	if (is_published) {
+		autotls_set_step(t, AUTOTLS_REGISTRATION, AUTOTLS_OK, "");
+		t->phase = AUTOTLS_AT_CA;
 		acme_published(&t->acme);
-		go_on(t);
+		advance_order(t);
 		return;
 	}
-	(void)buf_printf(&said, "%s", err ? err_text(err) : "'");
+	(void)buf_printf(&found, "%s", err ? err_text(err) : "'");
 	if (!err) {
-		https_quote_text(&said, a->texts[0], 64);
-		(void)buf_put_str(&said, "'");
+		https_quote_text(&found, a->texts[0], 64);
+		(void)buf_put_str(&found, "'");
 	}
-	look_again(t, buf_cstr(&said));
-	buf_deinit(&said);
+	retry_record(t, buf_cstr(&found));
+	buf_deinit(&found);
 }
 
-static void look_at_record(struct autotls *t)
+static void query_record(struct autotls *t)
 {
 	char name[AUTOTLS_NAME_SIZE + 16];
 	int err;
@@ -178,7 +178,7 @@ static void look_at_record(struct autotls *t)
 	(void)snprintf(name, sizeof(name), "_acme-challenge.%s", t->zone);
 	err = dns_ask(t->opts.dns, DNS_TXT, name, on_record, t, &t->query);
 	if (err)
-		look_again(t, err_text(err));
+		retry_record(t, err_text(err));
 }
 
 static void register_record(struct autotls *t)
@@ -187,55 +187,55 @@ static void register_record(struct autotls *t)
 		.rng = rng_system(), .token = t->opts.config->auto_tls.forge_auth, .value = t->acme.value, .addrs = t->addrs,
 		.addr_count = t->addr_count};
 
-	autotls_mark(t, AUTOTLS_ORDER, AUTOTLS_OK, "");
-	autotls_mark(t, AUTOTLS_REGISTRATION, AUTOTLS_RUNS, "the broker is dialling this node");
+	autotls_set_step(t, AUTOTLS_ORDER, AUTOTLS_OK, "");
+	autotls_set_step(t, AUTOTLS_REGISTRATION, AUTOTLS_RUNNING, "the broker is dialling this node");
 	t->phase = AUTOTLS_AT_BROKER;
 	broker_deinit(&t->broker);
 	broker_init(&t->broker, &opts);
-	go_on(t);
+	advance_order(t);
 }
 
-static void go_on_at_broker(struct autotls *t)
+static void advance_at_broker(struct autotls *t)
 {
 	switch (t->broker.state) {
-	case BROKER_REQUESTING: ask(t); break;
-	case BROKER_FAILED: fail(t, AUTOTLS_REGISTRATION, t->broker.why, t->broker.retry_after); break;
+	case BROKER_REQUESTING: send_request(t); break;
+	case BROKER_FAILED: fail_order(t, AUTOTLS_REGISTRATION, t->broker.why, t->broker.retry_after); break;
 	case BROKER_DONE:
 		t->phase = AUTOTLS_AT_RECORD;
 		t->record_ms = RECORD_MS;
-		t->record_by = mono_add_ms(loop_now(t->loop), RECORD_ALL_MS);
-		look_at_record(t);
+		t->record_by = mono_add_ms(loop_now(t->loop), RECORD_TIMEOUT_MS);
+		query_record(t);
 		break;
 	}
 }
 
-static void go_on_at_authority(struct autotls *t)
+static void advance_at_ca(struct autotls *t)
 {
 	bool is_ordered = t->acme.step > ACME_AUTHORIZATION;
 
-	if (is_ordered && t->steps[AUTOTLS_ORDER].result == AUTOTLS_RUNS) {
-		autotls_mark(t, AUTOTLS_ORDER, AUTOTLS_OK, "");
-		autotls_mark(t, AUTOTLS_REGISTRATION, AUTOTLS_OK, "not needed: the CA has already validated this name");
+	if (is_ordered && t->steps[AUTOTLS_ORDER].result == AUTOTLS_RUNNING) {
+		autotls_set_step(t, AUTOTLS_ORDER, AUTOTLS_OK, "");
+		autotls_set_step(t, AUTOTLS_REGISTRATION, AUTOTLS_OK, "not needed: the CA has already validated this name");
 	}
 	if (is_ordered && t->steps[AUTOTLS_CERTIFICATE].result == AUTOTLS_NONE)
-		autotls_mark(t, AUTOTLS_CERTIFICATE, AUTOTLS_RUNS, "");
+		autotls_set_step(t, AUTOTLS_CERTIFICATE, AUTOTLS_RUNNING, "");
 	switch (t->acme.state) {
-	case ACME_REQUESTING: ask(t); break;
+	case ACME_REQUESTING: send_request(t); break;
 	case ACME_WAITING: loop_timer_set(t->loop, &t->timer, t->acme.until); break;
 	case ACME_CHALLENGED: register_record(t); break;
-	case ACME_DONE: succeed(t); break;
+	case ACME_DONE: complete_order(t); break;
 	case ACME_FAILED:
-		fail(t, is_ordered ? AUTOTLS_CERTIFICATE : AUTOTLS_ORDER, t->acme.why, t->acme.retry_after);
+		fail_order(t, is_ordered ? AUTOTLS_CERTIFICATE : AUTOTLS_ORDER, t->acme.why, t->acme.retry_after);
 		break;
 	}
 }
 
-static void go_on(struct autotls *t)
+static void advance_order(struct autotls *t)
 {
 	if (t->phase == AUTOTLS_AT_BROKER)
-		go_on_at_broker(t);
+		advance_at_broker(t);
 	else
-		go_on_at_authority(t);
+		advance_at_ca(t);
 }
 
 void autotls_on_timer(void *arg, mono_t now)
@@ -244,18 +244,18 @@ void autotls_on_timer(void *arg, mono_t now)
 
 	(void)now;
 	if (t->phase == AUTOTLS_AT_RECORD) {
-		look_at_record(t);
+		query_record(t);
 		return;
 	}
 	acme_tick(&t->acme);
-	go_on(t);
+	advance_order(t);
 }
 
-size_t autotls_addrs(const struct autotls *t, struct maddr ret[BROKER_ADDRS_MAX])
+size_t autotls_list_addrs(const struct autotls *t, struct maddr ret[BROKER_ADDRS_MAX])
 {
 	struct maddr all[SELF_ADDRS_MAX];
 	size_t all_count = self_addrs(t->opts.self, NULL, all, SELF_ADDRS_MAX), count = 0;
-	const struct maddr *reached = reach_dialled(t->opts.reach);
+	const struct maddr *reached = reach_last_inbound_addr(t->opts.reach);
 	bool has_public = reached->len > 0;
 
 	for (size_t i = 0; i < all_count; i++)
@@ -268,31 +268,31 @@ size_t autotls_addrs(const struct autotls *t, struct maddr ret[BROKER_ADDRS_MAX]
 	return count;
 }
 
-void autotls_begin(struct autotls *t)
+void autotls_start_order(struct autotls *t)
 {
 	const struct config *c = t->opts.config;
 	const struct acme_opts opts = {.directory = c->auto_tls.acme, .name = t->name, .email = c->auto_tls.user_email,
 		.account = &t->account, .key = &t->key};
 
 	for (int i = 0; i < AUTOTLS_STEPS; i++)
-		autotls_mark(t, (enum autotls_step)i, AUTOTLS_NONE, "");
-	if (autotls_need_keys(t)) {
-		fail(t, AUTOTLS_ORDER, "cannot generate a key", 0);
+		autotls_set_step(t, (enum autotls_step)i, AUTOTLS_NONE, "");
+	if (autotls_ensure_keys(t)) {
+		fail_order(t, AUTOTLS_ORDER, "cannot generate a key", 0);
 		return;
 	}
-	t->addr_count = autotls_addrs(t, t->addrs);
-	autotls_mark(t, AUTOTLS_REACHABILITY, AUTOTLS_OK,
+	t->addr_count = autotls_list_addrs(t, t->addrs);
+	autotls_set_step(t, AUTOTLS_REACHABILITY, AUTOTLS_OK,
 		t->addr_count && maddr_reach(&t->addrs[0]) == MADDR_REACH_PUBLIC
 			? ""
 			: "this node has no known public address; set one in announce");
-	autotls_mark(t, AUTOTLS_ORDER, AUTOTLS_RUNS, "");
+	autotls_set_step(t, AUTOTLS_ORDER, AUTOTLS_RUNNING, "");
 	/* A node that is killed meanwhile, and started again and again, leaves them alone, too. */
-	t->next = wall_add_sec(loop_wall(t->loop), autotls_retry_sec(t->heard + 1, 0));
-	autotls_keep_pace(t);
+	t->next = wall_add_sec(loop_wall(t->loop), autotls_retry_sec(t->server_failures + 1, 0));
+	autotls_save_backoff(t);
 	log_info("AUTOTLS", "autotls_begins", kv_text("name", t->name), kv_text("authority", c->auto_tls.acme));
-	t->runs = true;
-	t->is_heard = false;
-	t->phase = AUTOTLS_AT_AUTHORITY;
+	t->is_running = true;
+	t->got_response = false;
+	t->phase = AUTOTLS_AT_CA;
 	acme_init(&t->acme, &opts);
-	go_on(t);
+	advance_order(t);
 }

@@ -15,51 +15,51 @@
 #include "proto/base/mem.h"
 #include "proto/multi/ip.h"
 
-#define ANSWER_MS 15000
+#define HTTP_TIMEOUT_MS 15000
 
 struct autotls_probe {
-	struct autotls *of;
+	struct autotls *owner;
 	size_t count, open;
 	struct autotls_check checks[AUTOTLS_CHECKS_MAX];
-	struct probed {
-		struct autotls_probe *of;
-		struct fetch *asked;
+	struct pending_check {
+		struct autotls_probe *owner;
+		struct fetch *request;
 		struct dns_query *query;
 		struct maddr_ip wanted;
 		unsigned status; /* the good one, of HTTP */
-	} probed[AUTOTLS_CHECKS_MAX];
+	} pending[AUTOTLS_CHECKS_MAX];
 	void (*on_done)(void *arg, const struct autotls_check *checks, size_t count);
 	void *arg;
 };
 
-static struct autotls_check *check_of(const struct probed *x)
+static struct autotls_check *check_of(const struct pending_check *x)
 {
-	return &x->of->checks[x - x->of->probed];
+	return &x->owner->checks[x - x->owner->pending];
 }
 
-static void end(struct autotls_probe *p)
+static void finish_probe(struct autotls_probe *p)
 {
-	p->of->probe = NULL;
+	p->owner->probe = NULL;
 	p->on_done(p->arg, p->checks, p->count);
 	free(p);
 }
 
-static void answered(struct probed *x, bool is_good, const char *answer)
+static void finish_check(struct pending_check *x, bool is_good, const char *answer)
 {
 	struct autotls_check *c = check_of(x);
 
 	c->is_good = is_good;
 	(void)snprintf(c->answer, sizeof(c->answer), "%s", answer);
-	if (--x->of->open == 0)
-		end(x->of);
+	if (--x->owner->open == 0)
+		finish_probe(x->owner);
 }
 
-static struct probed *begin(struct autotls_probe *p, const char *name, const char *subject)
+static struct pending_check *begin_check(struct autotls_probe *p, const char *name, const char *subject)
 {
-	struct probed *x = &p->probed[p->count];
+	struct pending_check *x = &p->pending[p->count];
 	struct autotls_check *c = &p->checks[p->count++];
 
-	x->of = p;
+	x->owner = p;
 	p->open++;
 	c->name = name;
 	(void)snprintf(c->subject, sizeof(c->subject), "%s", subject);
@@ -68,41 +68,41 @@ static struct probed *begin(struct autotls_probe *p, const char *name, const cha
 
 /* ---- web servers ---- */
 
-static void on_answer(void *arg, const struct fetched *a)
+static void on_response(void *arg, const struct fetched *a)
 {
-	struct probed *x = arg;
+	struct pending_check *x = arg;
 	char text[32];
 
-	x->asked = NULL;
+	x->request = NULL;
 	if (!a->err)
 		(void)snprintf(text, sizeof(text), "HTTP status %u", a->head->status);
-	answered(x, !a->err && a->head->status == x->status, a->err ? a->why : a->head->status == x->status ? "answers" : text);
+	finish_check(x, !a->err && a->head->status == x->status, a->err ? a->why : a->head->status == x->status ? "answers" : text);
 }
 
 static void probe_server(struct autotls_probe *p, const char *name, const char *url, unsigned status)
 {
-	struct probed *x = begin(p, name, url);
-	const struct fetch_question q = {.method = "GET", .url = url, .timeout_ms = ANSWER_MS, .on_done = on_answer, .arg = x};
+	struct pending_check *x = begin_check(p, name, url);
+	const struct fetch_question q = {.method = "GET", .url = url, .timeout_ms = HTTP_TIMEOUT_MS, .on_done = on_response, .arg = x};
 	int err;
 
 	x->status = status;
-	err = fetch(p->of->fetcher, &q, &x->asked);
+	err = fetch(p->owner->fetcher, &q, &x->request);
 	if (err)
-		answered(x, false, err_text(err));
+		finish_check(x, false, err_text(err));
 }
 
 /* ---- names ---- */
 
 static void on_text(void *arg, int err, const struct dns_answer *a)
 {
-	struct buf said = BUF_INIT;
-	struct probed *x = arg;
+	struct buf found = BUF_INIT;
+	struct pending_check *x = arg;
 
 	x->query = NULL;
 	if (!err)
-		https_quote_text(&said, a->texts[0], 64);
-	answered(x, !err, err ? err_text(err) : buf_cstr(&said));
-	buf_deinit(&said);
+		https_quote_text(&found, a->texts[0], 64);
+	finish_check(x, !err, err ? err_text(err) : buf_cstr(&found));
+	buf_deinit(&found);
 }
 
 static void put_ip(struct buf *out, const struct maddr_ip *ip)
@@ -113,36 +113,36 @@ static void put_ip(struct buf *out, const struct maddr_ip *ip)
 
 static void on_addrs(void *arg, int err, const struct dns_answer *a)
 {
-	struct probed *x = arg;
-	struct buf said = BUF_INIT;
-	bool is_there = false;
+	struct pending_check *x = arg;
+	struct buf found = BUF_INIT;
+	bool is_found = false;
 
 	x->query = NULL;
 	for (size_t i = 0; !err && i < a->ip_count; i++) {
-		is_there |= a->ips[i].family == x->wanted.family && memcmp(a->ips[i].ip, x->wanted.ip, 16) == 0;
-		put_ip(&said, &a->ips[i]);
+		is_found |= a->ips[i].family == x->wanted.family && memcmp(a->ips[i].ip, x->wanted.ip, 16) == 0;
+		put_ip(&found, &a->ips[i]);
 	}
-	answered(x, is_there, err ? err_text(err) : buf_cstr(&said));
-	buf_deinit(&said);
+	finish_check(x, is_found, err ? err_text(err) : buf_cstr(&found));
+	buf_deinit(&found);
 }
 
 static void probe_name(struct autotls_probe *p, const char *what, const char *label, const struct maddr_ip *ip)
 {
 	char name[AUTOTLS_NAME_SIZE + AUTOTLS_LABEL_SIZE];
-	struct probed *x;
+	struct pending_check *x;
 	int err;
 
-	(void)snprintf(name, sizeof(name), "%s.%s", label, p->of->zone);
-	x = begin(p, what, name);
+	(void)snprintf(name, sizeof(name), "%s.%s", label, p->owner->zone);
+	x = begin_check(p, what, name);
 	if (ip)
 		x->wanted = *ip;
-	err = dns_ask(p->of->opts.dns, !ip ? DNS_TXT : ip->family == 4 ? DNS_A : DNS_AAAA, name, ip ? on_addrs : on_text, x,
+	err = dns_ask(p->owner->opts.dns, !ip ? DNS_TXT : ip->family == 4 ? DNS_A : DNS_AAAA, name, ip ? on_addrs : on_text, x,
 		&x->query);
 	if (err)
-		answered(x, false, err_text(err));
+		finish_check(x, false, err_text(err));
 }
 
-static bool is_earlier(const struct maddr_ip *ips, size_t count, const struct maddr_ip *ip)
+static bool contains_ip(const struct maddr_ip *ips, size_t count, const struct maddr_ip *ip)
 {
 	for (size_t i = 0; i < count; i++)
 		if (ips[i].family == ip->family && memcmp(ips[i].ip, ip->ip, sizeof(ip->ip)) == 0)
@@ -155,11 +155,11 @@ static void probe_names(struct autotls_probe *p)
 	struct maddr_ip ips[AUTOTLS_CHECKS_MAX];
 	struct maddr addrs[BROKER_ADDRS_MAX];
 	char label[AUTOTLS_LABEL_SIZE];
-	size_t addr_count = autotls_addrs(p->of, addrs), count = 0;
+	size_t addr_count = autotls_list_addrs(p->owner, addrs), count = 0;
 
 	probe_name(p, "name server", "_acme-challenge", NULL);
 	for (size_t i = 0; i < addr_count && p->count < AUTOTLS_CHECKS_MAX; i++)
-		if (maddr_to_ip(&addrs[i], &ips[count]) == 0 && !is_earlier(ips, count, &ips[count]) &&
+		if (maddr_to_ip(&addrs[i], &ips[count]) == 0 && !contains_ip(ips, count, &ips[count]) &&
 			*autotls_label(&ips[count], label)) {
 			probe_name(p, "name", label, &ips[count]);
 			count++;
@@ -170,14 +170,14 @@ static void probe_names(struct autotls_probe *p)
 
 static void probe_address(struct autotls_probe *p)
 {
-	const struct autotls *t = p->of;
-	const struct maddr *reached = reach_dialled(t->opts.reach);
+	const struct autotls *t = p->owner;
+	const struct maddr *reached = reach_last_inbound_addr(t->opts.reach);
 	char text[MADDR_TEXT_MAX + 1];
 
 	if (reached->len)
-		answered(begin(p, "address", maddr_text(reached, text)), true, "reachable from outside");
+		finish_check(begin_check(p, "address", maddr_text(reached, text)), true, "reachable from outside");
 	else
-		answered(begin(p, "address", "this node"), t->opts.config->auto_tls.mode == AUTOTLS_ON,
+		finish_check(begin_check(p, "address", "this node"), t->opts.config->auto_tls.mode == AUTOTLS_ON,
 			"not reached from outside yet");
 }
 
@@ -190,7 +190,7 @@ int autotls_probe(struct autotls *t, bool names_only,
 	if (!t || t->probe)
 		return t ? P2P_ERR_BUSY : P2P_ERR_UNSUPPORTED;
 	p = xcalloc(1, sizeof(*p));
-	*p = (struct autotls_probe){.of = t, .open = 1, .on_done = on_done, .arg = arg}; /* until all are asked */
+	*p = (struct autotls_probe){.owner = t, .open = 1, .on_done = on_done, .arg = arg}; /* until all are asked */
 	t->probe = p;
 	if (!names_only) {
 		probe_address(p);
@@ -200,7 +200,7 @@ int autotls_probe(struct autotls *t, bool names_only,
 	}
 	probe_names(p);
 	if (--p->open == 0)
-		end(p);
+		finish_probe(p);
 	return 0;
 }
 
@@ -209,11 +209,11 @@ void autotls_probe_cancel(struct autotls *t)
 	struct autotls_probe *p = t->probe;
 
 	for (size_t i = 0; p && i < p->count; i++) {
-		if (p->probed[i].asked)
-			fetch_cancel(p->probed[i].asked);
-		if (p->probed[i].query)
-			dns_cancel(p->probed[i].query);
+		if (p->pending[i].request)
+			fetch_cancel(p->pending[i].request);
+		if (p->pending[i].query)
+			dns_cancel(p->pending[i].query);
 	}
 	if (p)
-		end(p);
+		finish_probe(p);
 }

@@ -15,8 +15,8 @@
 #include "proto/base/mem.h"
 #include "proto/tls/web_cert.h"
 
-#define SETTLE_MS             500 /* between a change and a look at the files */
-#define WSS_FAULT_SIZE 256
+#define DEBOUNCE_MS             500 /* between a change and a look at the files */
+#define WSS_ERROR_SIZE 256
 
 struct wss {
 	struct wss_opts opts;
@@ -26,14 +26,14 @@ struct wss {
 	char zone[WEB_NAME_SIZE];     /* of its names */
 	char *path[2];                /* owned: certificate and key; NULL: none are wanted */
 	struct file_watch *watch[2];
-	uint8_t seen[32];             /* hash of the files when they were last judged */
-	char pair_fault[WSS_FAULT_SIZE]; /* what was found then; "" = nothing */
-	char fault[WSS_FAULT_SIZE];   /* what was told last */
-	struct timer settle;          /* certificate and key are written one after the other */
+	uint8_t files_hash[32];             /* hash of the files when they were last judged */
+	char pair_error[WSS_ERROR_SIZE]; /* what was found then; "" = nothing */
+	char error[WSS_ERROR_SIZE];   /* what was told last */
+	struct timer debounce;          /* certificate and key are written one after the other */
 };
 
 /* Certificates are named as the configuration does, else from the data directory on. */
-static char *absolute(const struct wss *w, const char *path)
+static char *resolve_path(const struct wss *w, const char *path)
 {
 	struct buf full = BUF_INIT;
 	char *ret;
@@ -44,32 +44,32 @@ static char *absolute(const struct wss *w, const char *path)
 	return ret;
 }
 
-static void say(char fault[WSS_FAULT_SIZE], const char *what, const char *why)
+static void format_error(char error[WSS_ERROR_SIZE], const char *what, const char *why)
 {
-	(void)snprintf(fault, WSS_FAULT_SIZE, "%s: %s", what, why);
+	(void)snprintf(error, WSS_ERROR_SIZE, "%s: %s", what, why);
 }
 
 /* What is wrong is told once, until something else is. */
-static void tell(struct wss *w, const char fault[WSS_FAULT_SIZE])
+static void report_error(struct wss *w, const char error[WSS_ERROR_SIZE])
 {
-	if (strcmp(fault, w->fault) == 0)
+	if (strcmp(error, w->error) == 0)
 		return;
-	memcpy(w->fault, fault, WSS_FAULT_SIZE);
-	if (*fault)
-		log_error("NETWORK", "certificate_failed", kv_text("reason", fault),
+	memcpy(w->error, error, WSS_ERROR_SIZE);
+	if (*error)
+		log_error("NETWORK", "certificate_failed", kv_text("reason", error),
 			kv_text("text", w->cert ? "the previous certificate stays in use"
 						    : "secure WebSocket is unavailable until this is fixed"));
 }
 
 /* A new pair in place of the old one, if it is good. */
-static void take_pair(struct wss *w, struct bytes cert, struct bytes key)
+static void load_pair(struct wss *w, struct bytes cert, struct bytes key)
 {
 	struct web_cert *fresh;
 	const char *why;
 
-	w->pair_fault[0] = '\0';
+	w->pair_error[0] = '\0';
 	if (web_cert_server(cert, key, &fresh, &why)) {
-		say(w->pair_fault, w->path[0], why);
+		format_error(w->pair_error, w->path[0], why);
 		return;
 	}
 	web_cert_release(w->cert);
@@ -79,23 +79,23 @@ static void take_pair(struct wss *w, struct bytes cert, struct bytes key)
 }
 
 /* False when they are as they were. */
-static bool is_new(struct wss *w, struct bytes cert, struct bytes key)
+static bool have_files_changed(struct wss *w, struct bytes cert, struct bytes key)
 {
 	crypto_generichash_state st;
-	uint8_t hash[sizeof(w->seen)];
+	uint8_t hash[sizeof(w->files_hash)];
 
 	(void)crypto_generichash_init(&st, NULL, 0, sizeof(hash));
 	(void)crypto_generichash_update(&st, cert.at, cert.len);
 	(void)crypto_generichash_update(&st, (const uint8_t *)"", 1);
 	(void)crypto_generichash_update(&st, key.at, key.len);
 	(void)crypto_generichash_final(&st, hash, sizeof(hash));
-	if (memcmp(hash, w->seen, sizeof(hash)) == 0)
+	if (memcmp(hash, w->files_hash, sizeof(hash)) == 0)
 		return false;
-	memcpy(w->seen, hash, sizeof(hash));
+	memcpy(w->files_hash, hash, sizeof(hash));
 	return true;
 }
 
-static void look_at_files(struct wss *w, char fault[WSS_FAULT_SIZE])
+static void read_files(struct wss *w, char error[WSS_ERROR_SIZE])
 {
 	struct buf file[2] = {BUF_WITH_MAX(WEB_PEM_BYTES_MAX), BUF_SECRET(WEB_PEM_BYTES_MAX)};
 	int err = 0;
@@ -103,18 +103,18 @@ static void look_at_files(struct wss *w, char fault[WSS_FAULT_SIZE])
 	for (int i = 0; i < 2 && !err; i++) {
 		err = file_read(w->path[i], &file[i], NULL);
 		if (err)
-			say(fault, w->path[i], err_text(err));
+			format_error(error, w->path[i], err_text(err));
 	}
-	if (!err && is_new(w, buf_bytes(&file[0]), buf_bytes(&file[1])))
-		take_pair(w, buf_bytes(&file[0]), buf_bytes(&file[1]));
+	if (!err && have_files_changed(w, buf_bytes(&file[0]), buf_bytes(&file[1])))
+		load_pair(w, buf_bytes(&file[0]), buf_bytes(&file[1]));
 	if (!err)
-		memcpy(fault, w->pair_fault, WSS_FAULT_SIZE);
+		memcpy(error, w->pair_error, WSS_ERROR_SIZE);
 	buf_deinit(&file[0]);
 	buf_deinit(&file[1]);
 }
 
 /* The addresses of `listen`, each once, with the port of secure WebSocket. */
-static void open_doors(struct wss *w, char fault[WSS_FAULT_SIZE])
+static void update_listener(struct wss *w, char error[WSS_ERROR_SIZE])
 {
 	const struct config *c = w->opts.config;
 	struct maddr_ip at[CONFIG_LISTEN_MAX], failed;
@@ -136,21 +136,21 @@ static void open_doors(struct wss *w, char fault[WSS_FAULT_SIZE])
 	}
 	err = listener_set_wss(w->opts.listener, w->cert, at, count, &failed);
 	if (err)
-		say(fault, config_endpoint_text(&failed, text), listener_error_text(err));
+		format_error(error, config_endpoint_text(&failed, text), listener_error_text(err));
 	self_set_names(w->opts.self, w->cert, w->path[0] ? "" : w->zone);
 	w->opts.on_listen(w->opts.arg);
 }
 
 void wss_refresh(struct wss *w)
 {
-	char fault[WSS_FAULT_SIZE] = "";
+	char error[WSS_ERROR_SIZE] = "";
 
 	if (w->is_stopping || (!w->path[0] && !w->cert))
 		return;
 	if (w->path[0])
-		look_at_files(w, fault);
-	open_doors(w, fault);
-	tell(w, fault);
+		read_files(w, error);
+	update_listener(w, error);
+	report_error(w, error);
 }
 
 static void on_settled(void *arg, mono_t now)
@@ -163,13 +163,13 @@ static void on_change(void *arg)
 {
 	struct wss *w = arg;
 
-	loop_timer_in_ms(w->opts.loop, &w->settle, SETTLE_MS);
+	loop_timer_in_ms(w->opts.loop, &w->debounce, DEBOUNCE_MS);
 }
 
-static void forget_files(struct wss *w)
+static void stop_watching(struct wss *w)
 {
-	if (timer_is_armed(&w->settle))
-		loop_timer_stop(w->opts.loop, &w->settle);
+	if (timer_is_armed(&w->debounce))
+		loop_timer_stop(w->opts.loop, &w->debounce);
 	for (int i = 0; i < 2; i++) {
 		file_watch_close(w->watch[i]);
 		free(w->path[i]);
@@ -181,20 +181,20 @@ static void forget_files(struct wss *w)
 void wss_configure(struct wss *w)
 {
 	const char *const path[2] = {w->opts.config->wss.cert, w->opts.config->wss.key};
-	char fault[WSS_FAULT_SIZE] = "";
+	char error[WSS_ERROR_SIZE] = "";
 
-	forget_files(w);
+	stop_watching(w);
 	if (!*path[0]) {
 		web_cert_release(w->cert);
 		w->cert = w->offered ? web_cert_hold(w->offered) : NULL;
-		memset(w->seen, 0, sizeof(w->seen));
-		open_doors(w, fault);
-		tell(w, fault);
+		memset(w->files_hash, 0, sizeof(w->files_hash));
+		update_listener(w, error);
+		report_error(w, error);
 		return;
 	}
-	w->settle = TIMER(on_settled, w);
+	w->debounce = TIMER(on_settled, w);
 	for (int i = 0; i < 2; i++) {
-		w->path[i] = absolute(w, path[i]);
+		w->path[i] = resolve_path(w, path[i]);
 		/* Without it a change is seen within a minute. */
 		(void)file_watch_open(w->opts.loop, w->path[i], on_change, w, &w->watch[i]);
 	}
@@ -232,7 +232,7 @@ void wss_free(struct wss *w)
 {
 	if (!w)
 		return;
-	forget_files(w);
+	stop_watching(w);
 	web_cert_release(w->offered);
 	web_cert_release(w->cert);
 	free(w);
@@ -250,5 +250,5 @@ bool wss_is_enabled(const struct wss *w)
 
 const char *wss_error(const struct wss *w)
 {
-	return w->fault;
+	return w->error;
 }

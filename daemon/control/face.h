@@ -87,11 +87,11 @@ struct control_node {
 	struct pings *pings;
 	struct perfs *perfs;
 	struct reach *reach;
-	struct router *router;
+	struct port_mapper *router;
 	struct relay_client *named_relays; /* reservations at the relays of relay.via; may be NULL */
 	struct relay_server *relay_server; /* NULL: neither this nor the next two */
 	struct relay_client *relay_client;
-	struct punches *punches;
+	struct hole_puncher *punches;
 	struct identify_service *identify;
 	struct self *self;
 	struct lease_drive *leases;
@@ -101,7 +101,7 @@ struct control_node {
 	struct files *files;            /* likewise */
 	struct contacts *contacts;      /* likewise */
 	struct groups *groups;          /* likewise */
-	struct paths *paths;
+	struct path_prober *paths;
 	struct http *http;              /* the HTTP door, maybe closed */
 	struct listener *listener;      /* NULL when it listens nowhere */
 	const struct config *config;    /* in force */

@@ -15,29 +15,29 @@
 #include "proto/libp2p/uplink.h"
 
 /* One who is asked: dialled where there is no connection, then a question on a stream. */
-struct question {
-	struct search *of; /* NULL: free */
+struct query {
+	struct search *owner; /* NULL: free */
 	struct peer_id peer;
 	struct dial *dial;
 	struct stream *stream;
-	struct framed answer;
+	struct framed response;
 	uint64_t conn;
 	mono_t until;
 };
 
 /* A dial to where the one that is looked for may be. */
 struct attempt {
-	struct search *of;
+	struct search *owner;
 	struct dial *dial; /* NULL: free */
 };
 
 struct search {
 	struct dht *d;
-	bool is_on, is_member;
+	bool is_active, is_member;
 	struct kad_lookup lookup;
 	struct timer timer;
-	struct question questions[KAD_OPEN_MAX];
-	struct attempt attempts[DHT_TRIES_MAX];
+	struct query queries[KAD_OPEN_MAX];
+	struct attempt attempts[DHT_DIALS_MAX];
 };
 
 struct dht {
@@ -45,7 +45,7 @@ struct dht {
 	struct search searches[DHT_LOOKUPS_MAX];
 };
 
-static void go_on(struct search *s);
+static void advance_search(struct search *s);
 
 char *dht_protocol(const char *cluster_id, char *to)
 {
@@ -56,24 +56,24 @@ char *dht_protocol(const char *cluster_id, char *to)
 /* ---- one question ---- */
 
 /* A connection to a public server stays for a moment, so that the server learns our addresses (daemon/uplinks.c). */
-static void question_end(struct question *q)
+static void end_query(struct query *q)
 {
 	if (q->dial)
 		dial_cancel(q->dial);
 	if (q->stream)
 		stream_reset(q->stream);
-	framed_deinit(&q->answer);
+	framed_deinit(&q->response);
 	memset(q, 0, sizeof(*q));
 }
 
-static void question_failed(struct question *q)
+static void fail_query(struct query *q)
 {
-	struct search *s = q->of;
+	struct search *s = q->owner;
 	struct peer_id peer = q->peer;
 
-	question_end(q);
+	end_query(q);
 	kad_lookup_failed(&s->lookup, &peer);
-	go_on(s);
+	advance_search(s);
 }
 
 static bool is_member(void *arg, const struct peer_id *peer)
@@ -85,90 +85,90 @@ static bool is_member(void *arg, const struct peer_id *peer)
 
 static void on_data(struct stream *stream, struct bytes in)
 {
-	struct question *q = stream_user(stream);
-	struct search *s = q->of;
+	struct query *q = stream_user(stream);
+	struct search *s = q->owner;
 	struct peer_id peer = q->peer;
 	struct bytes message;
-	int err = framed_take(&q->answer, &in, &message);
+	int err = framed_take(&q->response, &in, &message);
 
 	if (err == P2P_ERR_AGAIN)
 		return;
 	if (err) {
-		question_failed(q);
+		fail_query(q);
 		return;
 	}
 	/* The members are known: whoever else is named there is nobody to ask. */
 	kad_lookup_answer(&s->lookup, &peer, message, s->is_member ? is_member : NULL, s->d);
-	question_end(q);
-	go_on(s);
+	end_query(q);
+	advance_search(s);
 }
 
 static void on_gone(struct stream *stream, int err)
 {
-	struct question *q = stream_user(stream);
+	struct query *q = stream_user(stream);
 
 	(void)err;
 	q->stream = NULL;
-	question_failed(q);
+	fail_query(q);
 }
 
-static void ask(struct question *q)
+static void send_query(struct query *q)
 {
 	static const struct stream_handler handler = {.on_data = on_data, .on_gone = on_gone};
-	struct dht *d = q->of->d;
+	struct dht *d = q->owner->d;
 	struct buf out = BUF_INIT;
 
-	framed_init(&q->answer, KAD_MESSAGE_MAX);
-	if (stream_open(d->o.streams, q->conn, q->of->is_member ? d->o.protocol : KAD_PROTOCOL, &handler, q, q->until, &q->stream)) {
+	framed_init(&q->response, KAD_MESSAGE_MAX);
+	if (stream_open(d->o.streams, q->conn, q->owner->is_member ? d->o.protocol : KAD_PROTOCOL, &handler, q, q->until, &q->stream)) {
 		q->stream = NULL;
-		q->until = loop_now(d->o.loop); /* the timer notices: this may be inside of go_on() */
+		q->until = loop_now(d->o.loop); /* the timer notices: this may be inside of advance_search() */
 		return;
 	}
-	(void)kad_encode_find(&out, &q->of->lookup.target); /* no limit of its own */
+	(void)kad_encode_find(&out, &q->owner->lookup.target); /* no limit of its own */
 	(void)stream_write(q->stream, buf_bytes(&out)); /* a few bytes always fit */
 	buf_deinit(&out);
 }
 
 static void on_dialled(void *arg, const struct dial_result *r)
 {
-	struct question *q = arg;
+	struct query *q = arg;
 
 	q->dial = NULL;
 	if (r->err) {
-		question_failed(q);
+		fail_query(q);
 		return;
 	}
 	q->conn = r->conn;
-	ask(q);
-	go_on(q->of);
+	send_query(q);
+	advance_search(q->owner);
 }
 
-static void question_begin(struct search *s, struct question *q, const struct kad_peer *p)
+static void start_query(struct search *s, struct query *q, const struct kad_peer *p)
 {
 	struct dht *d = s->d;
 	const struct dial_request req = {.expected = p->id, .addrs = p->addrs, .addr_count = p->addr_count, .may_reuse = true,
 		.id = s->is_member ? 0 : DIAL_ID_UPLINK, .on_done = on_dialled, .arg = q};
 
-	*q = (struct question){.of = s, .peer = p->id, .until = mono_add_ms(loop_now(d->o.loop), KAD_ANSWER_MS)};
+	*q = (struct query){.owner = s, .peer = p->id, .until = mono_add_ms(loop_now(d->o.loop), KAD_ANSWER_MS)};
 	q->conn = swarm_find(d->o.swarm, &p->id);
 	if (q->conn)
-		ask(q);
+		send_query(q);
 	else if (!p->addr_count || dialer_dial(d->o.dialer, &req, &q->dial))
 		q->until = loop_now(d->o.loop);
 }
 
 /* ---- the one that is looked for ---- */
 
-static void search_end(struct search *s, bool is_found)
+static void end_search(struct search *s, bool is_found)
 {
 	struct dht *d = s->d;
 
-	s->is_on = false;
+	s->is_active = false;
 	loop_timer_stop(d->o.loop, &s->timer);
 	for (size_t i = 0; i < KAD_OPEN_MAX; i++)
-		if (s->questions[i].of)
-			question_end(&s->questions[i]);
-	for (size_t i = 0; i < DHT_TRIES_MAX; i++)
+		if (s->queries[i].owner)
+			end_query(&s->queries[i]);
+	for (size_t i = 0; i < DHT_DIALS_MAX; i++)
 		if (s->attempts[i].dial)
 			dial_cancel(s->attempts[i].dial);
 	if (!peer_id_eq(&s->lookup.target, swarm_self(d->o.swarm)))
@@ -185,23 +185,23 @@ static void on_attempt(void *arg, const struct dial_result *r)
 
 	a->dial = NULL;
 	if (r->err)
-		go_on(a->of);
+		advance_search(a->owner);
 	else
-		search_end(a->of, true);
+		end_search(a->owner, true);
 }
 
-static bool try_found(struct search *s)
+static bool dial_found_addrs(struct search *s)
 {
 	bool is_trying = false;
 
-	for (size_t i = 0; i < DHT_TRIES_MAX; i++) {
+	for (size_t i = 0; i < DHT_DIALS_MAX; i++) {
 		struct attempt *a = &s->attempts[i];
 		const struct kad_peer *p = a->dial ? NULL : kad_lookup_found(&s->lookup);
 		struct dial_request req = {.expected = s->lookup.target, .may_reuse = true,
 			.relay_id = s->is_member ? 0 : DIAL_ID_UPLINK, .on_done = on_attempt, .arg = a};
 
 		if (p) {
-			a->of = s;
+			a->owner = s;
 			req.addrs = p->addrs;
 			req.addr_count = p->addr_count;
 			if (dialer_dial(s->d->o.dialer, &req, &a->dial))
@@ -212,24 +212,24 @@ static bool try_found(struct search *s)
 	return is_trying;
 }
 
-static void go_on(struct search *s)
+static void advance_search(struct search *s)
 {
 	mono_t now = loop_now(s->d->o.loop), at;
 	const struct kad_peer *p;
 
-	if (!s->is_on)
+	if (!s->is_active)
 		return;
 	for (size_t i = 0; i < KAD_OPEN_MAX; i++)
-		if (!s->questions[i].of && (p = kad_lookup_next(&s->lookup, now)))
-			question_begin(s, &s->questions[i], p);
-	if (!try_found(s) && kad_lookup_is_over(&s->lookup, now)) {
-		search_end(s, false);
+		if (!s->queries[i].owner && (p = kad_lookup_next(&s->lookup, now)))
+			start_query(s, &s->queries[i], p);
+	if (!dial_found_addrs(s) && kad_lookup_is_over(&s->lookup, now)) {
+		end_search(s, false);
 		return;
 	}
 	at = mono_max(kad_lookup_deadline(&s->lookup, now), mono_add_ms(now, 1));
 	for (size_t i = 0; i < KAD_OPEN_MAX; i++)
-		if (s->questions[i].of)
-			at = mono_min(at, s->questions[i].until);
+		if (s->queries[i].owner)
+			at = mono_min(at, s->queries[i].until);
 	loop_timer_set(s->d->o.loop, &s->timer, at);
 }
 
@@ -238,15 +238,15 @@ static void on_timer(void *arg, mono_t now)
 	struct search *s = arg;
 
 	for (size_t i = 0; i < KAD_OPEN_MAX; i++) {
-		struct question *q = &s->questions[i];
+		struct query *q = &s->queries[i];
 		struct peer_id peer = q->peer;
 
-		if (!q->of || !mono_reached(q->until, now))
+		if (!q->owner || !mono_reached(q->until, now))
 			continue;
-		question_end(q);
+		end_query(q);
 		kad_lookup_failed(&s->lookup, &peer);
 	}
-	go_on(s);
+	advance_search(s);
 }
 
 /* ---- whom to begin with ---- */
@@ -282,29 +282,29 @@ static void add_servers(struct search *s)
 }
 
 /* False if no lookup was started. */
-static bool start_search(struct dht *d, const struct peer_id *peer, bool is_of_us)
+static bool start_search(struct dht *d, const struct peer_id *peer, bool in_cluster)
 {
 	struct search *s = NULL;
 	size_t public_count = 0;
 
 	for (size_t i = 0; i < DHT_LOOKUPS_MAX; i++) {
-		if (d->searches[i].is_on && peer_id_eq(&d->searches[i].lookup.target, peer))
+		if (d->searches[i].is_active && peer_id_eq(&d->searches[i].lookup.target, peer))
 			return false;
-		if (!d->searches[i].is_on)
+		if (!d->searches[i].is_active)
 			s = &d->searches[i];
 		else if (!d->searches[i].is_member)
 			public_count++;
 	}
-	if (!is_of_us && public_count >= DHT_LOOKUPS_MAX - 1) /* one lookup is reserved for members */
+	if (!in_cluster && public_count >= DHT_LOOKUPS_MAX - 1) /* one lookup is reserved for members */
 		return false;
-	if (!s || swarm_find(d->o.swarm, peer) || (!is_of_us && !d->o.config->discover.dht_count))
+	if (!s || swarm_find(d->o.swarm, peer) || (!in_cluster && !d->o.config->discover.dht_count))
 		return false;
 	s->d = d;
-	s->is_on = true;
-	s->is_member = is_of_us;
+	s->is_active = true;
+	s->is_member = in_cluster;
 	s->timer = TIMER(on_timer, s);
 	kad_lookup_init(&s->lookup, peer, loop_now(d->o.loop));
-	if (is_of_us)
+	if (in_cluster)
 		add_members(s);
 	else
 		add_servers(s);
@@ -337,7 +337,7 @@ void dht_free(struct dht *d)
 	if (!d)
 		return;
 	for (size_t i = 0; i < DHT_LOOKUPS_MAX; i++)
-		if (d->searches[i].is_on)
-			search_end(&d->searches[i], false);
+		if (d->searches[i].is_active)
+			end_search(&d->searches[i], false);
 	free(d);
 }

@@ -13,9 +13,9 @@
 #include "proto/cluster/core.h"
 
 #define DHT_LOOKUPS_MAX  4     /* at once; who is looked for beyond that is looked for again later */
-#define DHT_TRIES_MAX    4     /* dials to the one that is looked for, at once, each by another's word */
-#define DHT_ANSWERS      20    /* that members get at once, and then … */
-#define DHT_ANSWER_MS    50    /* … one in this time; a question beyond that is reset */
+#define DHT_DIALS_MAX    4     /* dials to the one that is looked for, at once, each by another's word */
+#define DHT_RESPONSE_BURST      20    /* that members get at once, and then … */
+#define DHT_RESPONSE_INTERVAL_MS    50    /* … one in this time; a question beyond that is reset */
 #define DHT_PROTOCOL_SIZE (CONFIG_CLUSTER_ID_MAX + 24)
 
 struct dht;

@@ -18,28 +18,28 @@ struct service {
 	struct bucket rate; /* of all: in a large cluster an answer looks at thousands */
 };
 
-struct asker {
-	struct service *of;
+struct client {
+	struct service *server;
 	struct framed in;
 };
 
 /* What it signed, said or where it was reached, and nothing that failed since. */
-static void take_addrs(const struct core *core, struct kad_peer *p, enum maddr_reach asker)
+static void collect_addrs(const struct core *core, struct kad_peer *p, enum maddr_reach client)
 {
 	struct core_addr a;
 
 	for (size_t i = 0; p->addr_count < KAD_ADDRS_MAX && core_addr_at(core, &p->id, i, &a); i++)
-		if (!a.failures && a.from <= CORE_ADDR_IDENTIFY && identify_may_tell(maddr_reach(&a.addr), asker))
+		if (!a.failures && a.from <= CORE_ADDR_IDENTIFY && identify_may_tell(maddr_reach(&a.addr), client))
 			p->addrs[p->addr_count++] = a.addr;
 }
 
-struct near {
+struct neighbor {
 	struct kad_id at;
 	struct peer_id id;
 };
 
 /* The nearest members, the first one the target itself where it is one. */
-static size_t nearest(const struct core *core, const struct peer_id *target, const struct peer_id *asker, struct near *best)
+static size_t find_closest(const struct core *core, const struct peer_id *target, const struct peer_id *client, struct neighbor *best)
 {
 	const struct snapshot *list = core_snapshot(core);
 	struct kad_id to;
@@ -47,11 +47,11 @@ static size_t nearest(const struct core *core, const struct peer_id *target, con
 
 	kad_id_of(target, &to);
 	for (size_t i = 0; list && i < list->member_count; i++) {
-		struct near one;
+		struct neighbor one;
 		size_t k;
 
 		one.id = list->members[i].peer;
-		if (peer_id_is_none(&one.id) || peer_id_eq(&one.id, asker))
+		if (peer_id_is_none(&one.id) || peer_id_eq(&one.id, client))
 			continue;
 		kad_id_of(&one.id, &one.at);
 		if (count == KAD_PEERS_MAX && kad_cmp(&to, &best[count - 1].at, &one.at) < 0)
@@ -64,11 +64,11 @@ static size_t nearest(const struct core *core, const struct peer_id *target, con
 	return count;
 }
 
-static void answer(struct stream *s, const struct peer_id *target)
+static void send_response(struct stream *s, const struct peer_id *target)
 {
-	const struct asker *a = stream_user(s);
-	struct near best[KAD_PEERS_MAX];
-	size_t count = nearest(a->of->core, target, stream_peer(s), best);
+	const struct client *a = stream_user(s);
+	struct neighbor best[KAD_PEERS_MAX];
+	size_t count = find_closest(a->server->core, target, stream_peer(s), best);
 	struct kad_answer out;
 	struct buf wire = BUF_INIT;
 	struct swarm_conn c;
@@ -77,7 +77,7 @@ static void answer(struct stream *s, const struct peer_id *target)
 	for (size_t i = 0; i < count && swarm_get(stream_swarm(s), stream_conn(s), &c); i++) {
 		struct kad_peer p = {.id = best[i].id};
 
-		take_addrs(a->of->core, &p, maddr_reach(&c.remote));
+		collect_addrs(a->server->core, &p, maddr_reach(&c.remote));
 		if (p.addr_count)
 			(void)kad_answer_add(&out, &p); /* as many as have room */
 	}
@@ -89,16 +89,16 @@ static void answer(struct stream *s, const struct peer_id *target)
 
 static void on_data(struct stream *s, struct bytes in)
 {
-	struct asker *a = stream_user(s);
+	struct client *a = stream_user(s);
 	mono_t now = loop_now(stream_loop(s));
 	struct peer_id target;
 	struct bytes message;
 	int err;
 
 	while (!(err = framed_take(&a->in, &in, &message))) {
-		if (!bucket_take(&a->of->rate, DHT_ANSWERS, DHT_ANSWER_MS, now) || kad_parse_find(message, &target))
+		if (!bucket_take(&a->server->rate, DHT_RESPONSE_BURST, DHT_RESPONSE_INTERVAL_MS, now) || kad_parse_find(message, &target))
 			break;
-		answer(s, &target);
+		send_response(s, &target);
 	}
 	if (err == P2P_ERR_AGAIN) {
 		stream_set_deadline(s, mono_add_ms(now, IDLE_MS));
@@ -116,7 +116,7 @@ static void on_end(struct stream *s)
 
 static void on_gone(struct stream *s, int err)
 {
-	struct asker *a = stream_user(s);
+	struct client *a = stream_user(s);
 
 	(void)err;
 	framed_deinit(&a->in);
@@ -126,9 +126,9 @@ static void on_gone(struct stream *s, int err)
 static bool on_open(void *arg, struct stream *s)
 {
 	static const struct stream_handler handler = {.on_data = on_data, .on_end = on_end, .on_gone = on_gone};
-	struct asker *a = xcalloc(1, sizeof(*a));
+	struct client *a = xcalloc(1, sizeof(*a));
 
-	a->of = arg;
+	a->server = arg;
 	framed_init(&a->in, KAD_MESSAGE_MAX);
 	stream_attach(s, &handler, a, mono_add_ms(loop_now(stream_loop(s)), IDLE_MS));
 	return true;

@@ -11,24 +11,24 @@
 #include "proto/libp2p/mdns.h"
 
 struct segment {
-	struct nearby *n;
+	struct mdns_discovery *n;
 	struct multicast_link link;
-	struct multicast_door *door; /* NULL: it could not be opened */
-	struct mdns_schedule pace;
+	struct multicast_door *sock; /* NULL: it could not be opened */
+	struct mdns_schedule schedule;
 };
 
-struct nearby {
-	struct nearby_opts o;
+struct mdns_discovery {
+	struct mdns_discovery_opts o;
 	char label[MDNS_LABEL_BYTES + 1];
 	struct timer timer;
 	size_t count;
 	struct segment *at[MULTICAST_LINKS_MAX]; /* owned */
-	struct mdns_packet heard;
+	struct mdns_packet packet;
 };
 
 /* ---- what we say ---- */
 
-static bool is_on(const struct multicast_link *link, const struct maddr *addr)
+static bool is_on_link(const struct multicast_link *link, const struct maddr *addr)
 {
 	struct maddr_ip ip;
 
@@ -40,9 +40,9 @@ static bool is_on(const struct multicast_link *link, const struct maddr *addr)
 	return false;
 }
 
-static void answer(const struct segment *s, uint32_t ttl_sec)
+static void send_response(const struct segment *s, uint32_t ttl_sec)
 {
-	const struct nearby_opts *o = &s->n->o;
+	const struct mdns_discovery_opts *o = &s->n->o;
 	struct maddr all[SELF_ADDRS_MAX], here[SELF_ADDRS_MAX];
 	size_t count = self_addrs(o->self, NULL, all, SELF_ADDRS_MAX);
 	struct mdns_self self = {.label = s->n->label, .peer = self_peer(o->self), .addrs = here, .ttl_sec = ttl_sec};
@@ -52,48 +52,48 @@ static void answer(const struct segment *s, uint32_t ttl_sec)
 
 	_Static_assert(CLUSTER_NOTE_SIZE <= MDNS_NOTE_MAX, "it fits beside the addresses");
 	for (size_t i = 0; i < count; i++)
-		if (is_on(&s->link, &all[i]))
+		if (is_on_link(&s->link, &all[i]))
 			here[self.addr_count++] = all[i];
 	self.host = &s->link.ips[0]; /* its port is 0: there is no one service */
 	if (o->cluster(o->arg, &cluster))
 		self.note = cluster_note_text(&cluster, note);
 	if (mdns_encode_response(&packet, &self) == 0)
-		multicast_send(s->door, buf_bytes(&packet));
+		multicast_send(s->sock, buf_bytes(&packet));
 	buf_deinit(&packet);
 }
 
-static void ask(const struct segment *s)
+static void send_query(const struct segment *s)
 {
 	struct buf packet = BUF_INIT;
 
 	(void)mdns_encode_query(&packet); /* no limit of its own */
-	multicast_send(s->door, buf_bytes(&packet));
+	multicast_send(s->sock, buf_bytes(&packet));
 	buf_deinit(&packet);
 }
 
-static void plan(struct nearby *n)
+static void set_timer(struct mdns_discovery *n)
 {
 	mono_t at = MONO_NEVER;
 
 	for (size_t i = 0; i < n->count; i++)
-		if (n->at[i]->door)
-			at = mono_min(at, mdns_schedule_deadline(&n->at[i]->pace));
+		if (n->at[i]->sock)
+			at = mono_min(at, mdns_schedule_deadline(&n->at[i]->schedule));
 	loop_timer_set(n->o.loop, &n->timer, at);
 }
 
 static void on_timer(void *arg, mono_t now)
 {
-	struct nearby *n = arg;
+	struct mdns_discovery *n = arg;
 
 	for (size_t i = 0; i < n->count; i++) {
 		struct segment *s = n->at[i];
 
-		if (s->door && mdns_take_due_query(&s->pace, n->o.rng, now))
-			ask(s);
-		if (s->door && mdns_take_due_response(&s->pace, now))
-			answer(s, MDNS_TTL_SEC);
+		if (s->sock && mdns_take_due_query(&s->schedule, n->o.rng, now))
+			send_query(s);
+		if (s->sock && mdns_take_due_response(&s->schedule, now))
+			send_response(s, MDNS_TTL_SEC);
 	}
-	plan(n);
+	set_timer(n);
 }
 
 /* ---- what we hear ---- */
@@ -103,14 +103,14 @@ static void on_timer(void *arg, mono_t now)
 static void on_packet(void *arg, struct bytes packet)
 {
 	struct segment *s = arg;
-	struct nearby *n = s->n;
-	struct mdns_packet *p = &n->heard;
+	struct mdns_discovery *n = s->n;
+	struct mdns_packet *p = &n->packet;
 
 	if (mdns_parse(packet, n->label, p))
 		return;
 	if (p->asks) {
-		mdns_schedule_response(&s->pace, n->o.rng, loop_now(n->o.loop));
-		plan(n);
+		mdns_schedule_response(&s->schedule, n->o.rng, loop_now(n->o.loop));
+		set_timer(n);
 	}
 	for (size_t i = 0; i < p->found_count; i++)
 		if (!p->found[i].is_gone && !peer_id_eq(&p->found[i].peer, self_peer(n->o.self)))
@@ -121,11 +121,11 @@ static void on_packet(void *arg, struct bytes packet)
 
 static void segment_free(struct segment *s)
 {
-	multicast_close(s->door);
+	multicast_close(s->sock);
 	free(s);
 }
 
-static void segment_open(struct nearby *n, const struct multicast_link *link)
+static void segment_open(struct mdns_discovery *n, const struct multicast_link *link)
 {
 	struct segment *s = xcalloc(1, sizeof(*s));
 	struct maddr_ip group;
@@ -138,15 +138,15 @@ static void segment_open(struct nearby *n, const struct multicast_link *link)
 		&text); /* our own text is right */
 	(void)maddr_to_ip(&text, &group);
 	group.port = MDNS_PORT;
-	err = multicast_open(n->o.loop, link, &group, on_packet, s, &s->door);
+	err = multicast_open(n->o.loop, link, &group, on_packet, s, &s->sock);
 	if (err)
 		log_warn("BOOTSTRAP", "mdns_failed", kv_uint("interface", link->index), kv_uint("family", link->family),
 			kv_err("reason", err));
-	mdns_schedule_init(&s->pace, loop_now(n->o.loop));
+	mdns_schedule_init(&s->schedule, loop_now(n->o.loop));
 	n->at[n->count++] = s;
 }
 
-static bool is_same(const struct multicast_link *a, const struct multicast_link *b)
+static bool is_same_link(const struct multicast_link *a, const struct multicast_link *b)
 {
 	if (a->index != b->index || a->family != b->family || a->ip_count != b->ip_count)
 		return false;
@@ -156,7 +156,7 @@ static bool is_same(const struct multicast_link *a, const struct multicast_link 
 	return true;
 }
 
-void nearby_look(struct nearby *n)
+void mdns_discovery_scan_links(struct mdns_discovery *n)
 {
 	struct multicast_link links[MULTICAST_LINKS_MAX];
 	size_t count = multicast_links(links), kept = 0;
@@ -164,7 +164,7 @@ void nearby_look(struct nearby *n)
 	for (size_t i = 0; i < n->count; i++) {
 		size_t k = 0;
 
-		while (k < count && !is_same(&links[k], &n->at[i]->link))
+		while (k < count && !is_same_link(&links[k], &n->at[i]->link))
 			k++;
 		if (k == count) {
 			segment_free(n->at[i]);
@@ -176,35 +176,35 @@ void nearby_look(struct nearby *n)
 	n->count = kept;
 	for (size_t i = 0; i < count; i++)
 		segment_open(n, &links[i]);
-	plan(n);
+	set_timer(n);
 }
 
-void nearby_ask(struct nearby *n)
+void mdns_discovery_query(struct mdns_discovery *n)
 {
 	for (size_t i = 0; i < n->count; i++)
-		mdns_schedule_init(&n->at[i]->pace, loop_now(n->o.loop));
-	plan(n);
+		mdns_schedule_init(&n->at[i]->schedule, loop_now(n->o.loop));
+	set_timer(n);
 }
 
-struct nearby *nearby_new(const struct nearby_opts *opts)
+struct mdns_discovery *mdns_discovery_new(const struct mdns_discovery_opts *opts)
 {
-	struct nearby *n = xcalloc(1, sizeof(*n));
+	struct mdns_discovery *n = xcalloc(1, sizeof(*n));
 
 	n->o = *opts;
 	n->timer = TIMER(on_timer, n);
 	mdns_new_label(opts->rng, n->label);
-	nearby_look(n);
+	mdns_discovery_scan_links(n);
 	return n;
 }
 
-void nearby_free(struct nearby *n)
+void mdns_discovery_free(struct mdns_discovery *n)
 {
 	if (!n)
 		return;
 	loop_timer_stop(n->o.loop, &n->timer);
 	for (size_t i = 0; i < n->count; i++) {
-		if (n->at[i]->door)
-			answer(n->at[i], 0);
+		if (n->at[i]->sock)
+			send_response(n->at[i], 0);
 		segment_free(n->at[i]);
 	}
 	free(n);

@@ -7,9 +7,9 @@
 #include "daemon/net/self.h"
 #include "proto/p2pos/cluster_note.h"
 
-struct nearby;
+struct mdns_discovery;
 
-struct nearby_opts {
+struct mdns_discovery_opts {
 	struct loop *loop;
 	struct rng *rng;
 	const struct self *self; /* borrowed */
@@ -21,12 +21,12 @@ struct nearby_opts {
 };
 
 /* Asks at once. */
-struct nearby *nearby_new(const struct nearby_opts *opts);
+struct mdns_discovery *mdns_discovery_new(const struct mdns_discovery_opts *opts);
 /* Interfaces may have come, gone or changed. To be called now and then. */
-void nearby_look(struct nearby *n);
+void mdns_discovery_scan_links(struct mdns_discovery *n);
 /* There are others to look for: asks as at the start. */
-void nearby_ask(struct nearby *n);
+void mdns_discovery_query(struct mdns_discovery *n);
 /* Says goodbye. NULL is fine. */
-void nearby_free(struct nearby *n);
+void mdns_discovery_free(struct mdns_discovery *n);
 
 #endif

@@ -115,7 +115,7 @@ static const char *check_fields(const json_t *fields)
 	const json_t *paths = json_object_get(fields, "paths"), *min = json_object_get(fields, "min_paths");
 	const json_t *addresses = json_object_get(fields, "addresses");
 
-	_Static_assert(PATHS_MAX == 8, "the message for min_paths states the limit");
+	_Static_assert(PATH_PROBE_ADDRS_MAX == 8, "the message for min_paths states the limit");
 	if (hint && !json_is_string(hint))
 		return "peer_hint must be a string: the name or peer ID of a member.";
 	if (hint && !json_equal(hint, peer))
@@ -126,7 +126,7 @@ static const char *check_fields(const json_t *fields)
 		return "addresses must be an array of multiaddrs.";
 	if (paths && (!json_is_array(paths) || json_array_size(paths) > 0))
 		return "paths is not supported. To test your own addresses, list them as multiaddrs in addresses.";
-	if (min && (!json_is_integer(min) || json_integer_value(min) < 0 || json_integer_value(min) > PATHS_MAX))
+	if (min && (!json_is_integer(min) || json_integer_value(min) < 0 || json_integer_value(min) > PATH_PROBE_ADDRS_MAX))
 		return "min_paths must be an integer from 0 to 8.";
 	return NULL;
 }

@@ -8,82 +8,82 @@
 #include "proto/base/mem.h"
 #include "proto/libp2p/ping.h"
 
-#define PAY_MS 60000 /* data are sent for an answer once in that time; who wants them earlier says nothing */
+#define DIAL_DATA_INTERVAL_MS 60000 /* data are sent for an answer once in that time; who wants them earlier says nothing */
 
-struct question {
+struct request {
 	struct list node; /* in reach.questions */
 	struct reach *r;
 	struct stream *stream;
-	struct autonat_client ask;
+	struct autonat_client client;
 	struct buf out;
-	struct peer_id of;
+	struct peer_id server;
 	struct maddr at; /* where that one is */
 };
 
 /* ---- the question ---- */
 
-static void question_free(struct question *q)
+static void request_free(struct request *q)
 {
 	list_remove(&q->node);
-	autonat_client_deinit(&q->ask);
+	autonat_client_deinit(&q->client);
 	buf_deinit(&q->out);
 	free(q);
 }
 
 /* The stream is dealt with by the caller. */
-static void finish(struct question *q)
+static void finish_request(struct request *q)
 {
 	static const char *const results[] = {
 		[AUTONAT_INCONCLUSIVE] = "no_answer", [AUTONAT_REACHED] = "reached", [AUTONAT_NOT_REACHED] = "not_reached"};
 	char text[MADDR_TEXT_MAX + 1];
 	struct reach *r = q->r;
-	enum autonat_result found = autonat_client_result(&q->ask);
-	struct maddr addr = q->ask.addr;
-	struct peer_id of = q->of;
+	enum autonat_result found = autonat_client_result(&q->client);
+	struct maddr addr = q->client.addr;
+	struct peer_id server = q->server;
 
-	log_debug("NETWORK", "reachability_asked", kv_text("address", maddr_text(&addr, text)), kv_peer("peer_id", &of),
+	log_debug("NETWORK", "reachability_asked", kv_text("address", maddr_text(&addr, text)), kv_peer("peer_id", &server),
 		kv_text("result", results[found]));
-	question_free(q);
-	reach_tried(r, &addr, &of, found);
-	reach_ask_next(r);
+	request_free(q);
+	reach_record_result(r, &addr, &server, found);
+	reach_client_send_due(r);
 }
 
-static void say(struct question *q)
+static void send_output(struct request *q)
 {
-	while (reach_write(q->stream, &q->out) && autonat_client_send(&q->ask, &q->out))
+	while (reach_flush(q->stream, &q->out) && autonat_client_send(&q->client, &q->out))
 		;
 }
 
 static void on_data(struct stream *s, struct bytes in)
 {
-	struct question *q = stream_user(s);
+	struct request *q = stream_user(s);
 	struct reach *r = q->r;
 	mono_t now = loop_now(r->loop);
-	bool had_paid = q->ask.has_paid;
-	int err = autonat_client_recv(&q->ask, in, !r->paid_at.ns || mono_since_ms(now, r->paid_at) >= PAY_MS);
+	bool had_paid = q->client.has_paid;
+	int err = autonat_client_recv(&q->client, in, !r->dial_data_sent_at.ns || mono_since_ms(now, r->dial_data_sent_at) >= DIAL_DATA_INTERVAL_MS);
 
 	if (err == P2P_ERR_AGAIN) {
-		if (q->ask.has_paid && !had_paid)
-			r->paid_at = now;
-		say(q);
+		if (q->client.has_paid && !had_paid)
+			r->dial_data_sent_at = now;
+		send_output(q);
 		return;
 	}
 	stream_reset(s); /* there is nothing more to say, or it is no server that we understand */
-	finish(q);
+	finish_request(q);
 }
 
 static void on_room(struct stream *s)
 {
-	say(stream_user(s));
+	send_output(stream_user(s));
 }
 
 static void on_gone(struct stream *s, int err)
 {
 	(void)err;
-	finish(stream_user(s));
+	finish_request(stream_user(s));
 }
 
-static const struct stream_handler question_handler = {.on_data = on_data, .on_room = on_room, .on_gone = on_gone};
+static const struct stream_handler request_handler = {.on_data = on_data, .on_room = on_room, .on_gone = on_gone};
 
 /* ---- whom to ask ---- */
 
@@ -93,7 +93,7 @@ struct servers {
 	size_t count;
 };
 
-static bool speaks(const struct reach *r, uint64_t conn)
+static bool speaks_autonat(const struct reach *r, uint64_t conn)
 {
 	for (const char *p = NULL; (p = identify_next(r->o.identify, conn, p));)
 		if (strcmp(p, AUTONAT_PROTOCOL) == 0)
@@ -115,35 +115,35 @@ static void find_servers(struct reach *r, struct servers *ret)
 	struct swarm_conn c;
 
 	ret->count = 0;
-	reach_look_at_nets(r);
+	reach_refresh_networks(r);
 	for (uint64_t id = swarm_next(r->o.swarm, 0); id && ret->count < DIALABLE_PEERS_MAX; id = swarm_next(r->o.swarm, id))
-		if (swarm_get(r->o.swarm, id, &c) && c.is_up && reach_is_elsewhere(&c) &&
-			r->o.is_member(r->o.arg, &c.peer) && speaks(r, id) && is_outside(r, &c.remote)) {
+		if (swarm_get(r->o.swarm, id, &c) && c.is_up && reach_is_direct_public(&c) &&
+			r->o.is_member(r->o.arg, &c.peer) && speaks_autonat(r, id) && is_outside(r, &c.remote)) {
 			ret->peers[ret->count] = c.peer;
 			ret->conns[ret->count++] = id;
 		}
 }
 
-static void ask(struct reach *r, const struct maddr *about, uint64_t conn, const struct peer_id *of)
+static void send_request(struct reach *r, const struct maddr *about, uint64_t conn, const struct peer_id *server)
 {
-	struct question *q = xcalloc(1, sizeof(*q));
+	struct request *q = xcalloc(1, sizeof(*q));
 	struct swarm_conn c;
 
 	q->r = r;
-	q->of = *of;
+	q->server = *server;
 	if (swarm_get(r->o.swarm, conn, &c))
 		q->at = c.remote;
-	autonat_client_init(&q->ask, about, rng_u64(swarm_rng(r->o.swarm)));
-	list_append(&r->questions, &q->node);
-	if (stream_open(r->o.streams, conn, AUTONAT_PROTOCOL, &question_handler, q,
+	autonat_client_init(&q->client, about, rng_u64(swarm_rng(r->o.swarm)));
+	list_append(&r->requests, &q->node);
+	if (stream_open(r->o.streams, conn, AUTONAT_PROTOCOL, &request_handler, q,
 		    mono_add_ms(loop_now(r->loop), AUTONAT_REQUEST_MS), &q->stream)) {
-		finish(q);
+		finish_request(q);
 		return;
 	}
-	say(q);
+	send_output(q);
 }
 
-void reach_ask_next(struct reach *r)
+void reach_client_send_due(struct reach *r)
 {
 	struct servers all;
 	size_t addr, peer;
@@ -155,14 +155,14 @@ void reach_ask_next(struct reach *r)
 	find_servers(r, &all);
 	while (dialable_next(&r->d, all.peers, all.count, now, &addr, &peer)) {
 		dialable_mark_pending(&r->d, addr, &all.peers[peer], now);
-		ask(r, &r->d.at[addr].addr, all.conns[peer], &all.peers[peer]);
+		send_request(r, &r->d.at[addr].addr, all.conns[peer], &all.peers[peer]);
 	}
 	loop_timer_set(r->loop, &r->timer, dialable_deadline(&r->d, all.peers, all.count, now));
 }
 
 /* ---- who comes to prove it ---- */
 
-static bool is_there(const struct maddr *remote, const struct maddr *server)
+static bool is_from_server(const struct maddr *remote, const struct maddr *server)
 {
 	struct maddr_ip a, b;
 
@@ -173,63 +173,63 @@ static bool is_there(const struct maddr *remote, const struct maddr *server)
 
 static bool is_awaited(const struct reach *r, const struct swarm_conn *c)
 {
-	list_each(node, &r->questions) {
-		const struct question *q = list_entry(node, struct question, node);
+	list_each(node, &r->requests) {
+		const struct request *q = list_entry(node, struct request, node);
 
-		if (maddr_kind(&c->local) == maddr_kind(&q->ask.addr) && is_there(&c->remote, &q->at))
+		if (maddr_kind(&c->local) == maddr_kind(&q->client.addr) && is_from_server(&c->remote, &q->at))
 			return true;
 	}
 	return false;
 }
 
 /* Those that were not gone by themselves have had their time. */
-static void on_leave(void *arg, mono_t now)
+static void close_dial_backs(void *arg, mono_t now)
 {
 	struct reach *r = arg;
 
 	(void)now;
-	while (r->visitor_count)
-		swarm_close(r->o.swarm, r->visitors[--r->visitor_count], "closed");
+	while (r->dial_back_count)
+		swarm_close(r->o.swarm, r->dial_backs[--r->dial_back_count], "closed");
 }
 
-bool reach_expects(struct reach *r, const struct swarm_conn *c, struct swarm_grant *ret_grant)
+bool reach_admit_dial_back(struct reach *r, const struct swarm_conn *c, struct swarm_grant *ret_grant)
 {
 	static const char *const protocols[] = {AUTONAT_BACK_PROTOCOL, PING_PROTOCOL};
 
-	if (c->side != CONN_LISTENER || r->visitor_count == REACH_VISITORS_MAX || !is_awaited(r, c))
+	if (c->side != CONN_LISTENER || r->dial_back_count == REACH_DIAL_BACKS_MAX || !is_awaited(r, c))
 		return false;
-	if (!timer_is_armed(&r->leave))
-		loop_timer_in_ms(r->loop, &r->leave, REACH_BACK_MS);
-	r->visitors[r->visitor_count++] = c->id;
+	if (!timer_is_armed(&r->dial_back_timer))
+		loop_timer_in_ms(r->loop, &r->dial_back_timer, REACH_NONCE_MS);
+	r->dial_backs[r->dial_back_count++] = c->id;
 	*ret_grant = (struct swarm_grant){.conn = {protocols, 2, 4, 2, 4, 64 * 1024, 256 * 1024}, .is_expendable = true, .is_visit = true};
 	return true;
 }
 
-struct back {
+struct nonce_stream {
 	struct list node; /* in reach.backs */
 	struct reach *r;
 	struct framed in;
 };
 
-static void back_free(struct back *b)
+static void nonce_stream_free(struct nonce_stream *b)
 {
 	list_remove(&b->node);
-	b->r->back_count--;
+	b->r->nonce_stream_count--;
 	framed_deinit(&b->in);
 	free(b);
 }
 
-static bool is_answer(struct reach *r, uint64_t nonce, enum maddr_kind over)
+static bool accept_nonce(struct reach *r, uint64_t nonce, enum maddr_kind over)
 {
-	list_each(node, &r->questions)
-		if (autonat_client_accept_nonce(&list_entry(node, struct question, node)->ask, nonce, over))
+	list_each(node, &r->requests)
+		if (autonat_client_accept_nonce(&list_entry(node, struct request, node)->client, nonce, over))
 			return true;
 	return false;
 }
 
-static void back_on_data(struct stream *s, struct bytes in)
+static void on_nonce_data(struct stream *s, struct bytes in)
 {
-	struct back *b = stream_user(s);
+	struct nonce_stream *b = stream_user(s);
 	struct buf out = BUF_INIT;
 	struct bytes message;
 	struct swarm_conn c;
@@ -239,54 +239,54 @@ static void back_on_data(struct stream *s, struct bytes in)
 	if (err == P2P_ERR_AGAIN)
 		return;
 	if (err || autonat_back_read(message, &nonce) || !swarm_get(b->r->o.swarm, stream_conn(s), &c) ||
-		!is_answer(b->r, nonce, maddr_kind(&c.local))) {
+		!accept_nonce(b->r, nonce, maddr_kind(&c.local))) {
 		stream_reset(s);
-		back_free(b);
+		nonce_stream_free(b);
 		return;
 	}
 	(void)autonat_back_answer_put(&out);
-	(void)reach_write(s, &out); /* two bytes: a stream has room for them */
+	(void)reach_flush(s, &out); /* two bytes: a stream has room for them */
 	buf_deinit(&out);
 	stream_end(s);
 }
 
-static void back_on_gone(struct stream *s, int err)
+static void on_nonce_gone(struct stream *s, int err)
 {
 	(void)err;
-	back_free(stream_user(s));
+	nonce_stream_free(stream_user(s));
 }
 
-static const struct stream_handler back_handler = {.on_data = back_on_data, .on_gone = back_on_gone};
+static const struct stream_handler nonce_handler = {.on_data = on_nonce_data, .on_gone = on_nonce_gone};
 
-static bool on_open_back(void *arg, struct stream *s)
+static bool on_nonce_open(void *arg, struct stream *s)
 {
 	struct reach *r = arg;
-	struct back *b;
+	struct nonce_stream *b;
 
-	if (list_is_empty(&r->questions) || r->back_count == REACH_VISITORS_MAX)
+	if (list_is_empty(&r->requests) || r->nonce_stream_count == REACH_DIAL_BACKS_MAX)
 		return false;
 	b = xcalloc(1, sizeof(*b));
 	b->r = r;
-	list_append(&r->backs, &b->node);
-	r->back_count++;
+	list_append(&r->nonce_streams, &b->node);
+	r->nonce_stream_count++;
 	framed_init(&b->in, AUTONAT_BACK_BYTES_MAX);
-	stream_attach(s, &back_handler, b, mono_add_ms(loop_now(r->loop), REACH_BACK_MS));
+	stream_attach(s, &nonce_handler, b, mono_add_ms(loop_now(r->loop), REACH_NONCE_MS));
 	return true;
 }
 
-void reach_ask_serve(struct reach *r)
+void reach_client_init(struct reach *r)
 {
-	list_init(&r->questions);
-	list_init(&r->backs);
-	r->leave = TIMER(on_leave, r);
-	(void)streams_serve(r->o.streams, AUTONAT_BACK_PROTOCOL, on_open_back, r); /* served once a process */
+	list_init(&r->requests);
+	list_init(&r->nonce_streams);
+	r->dial_back_timer = TIMER(close_dial_backs, r);
+	(void)streams_serve(r->o.streams, AUTONAT_BACK_PROTOCOL, on_nonce_open, r); /* served once a process */
 }
 
-void reach_ask_deinit(struct reach *r)
+void reach_client_deinit(struct reach *r)
 {
-	list_each(node, &r->backs)
-		back_free(list_entry(node, struct back, node));
-	list_each(node, &r->questions)
-		question_free(list_entry(node, struct question, node));
-	loop_timer_stop(r->loop, &r->leave);
+	list_each(node, &r->nonce_streams)
+		nonce_stream_free(list_entry(node, struct nonce_stream, node));
+	list_each(node, &r->requests)
+		request_free(list_entry(node, struct request, node));
+	loop_timer_stop(r->loop, &r->dial_back_timer);
 }

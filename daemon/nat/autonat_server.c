@@ -17,7 +17,7 @@
 #include "proto/tls/tls.h"
 
 /* The other self that dials. */
-struct shadow {
+struct dial_host {
 	struct key_pair key;
 	struct noise_static noise;
 	struct tls_identity tls;
@@ -29,8 +29,8 @@ struct shadow {
 
 struct reach_server {
 	struct reach *r;
-	struct shadow *shadow; /* NULL: nobody has asked yet */
-	struct autonat_limiter pace;
+	struct dial_host *dial_host; /* NULL: nobody has asked yet */
+	struct autonat_limiter limiter;
 	struct list jobs;
 	unsigned job_count;
 	struct reach_stats stats;
@@ -38,9 +38,9 @@ struct reach_server {
 
 struct job {
 	struct list node;
-	struct reach_server *of;
+	struct reach_server *server;
 	struct stream *stream; /* the question */
-	bool is_old;           /* version 1 */
+	bool is_v1;           /* version 1 */
 	bool is_counted, is_allowed; /* by the pace */
 	struct peer_id peer;
 	struct autonat_server s; /* of version 1 only `in`, `asker` and `addr` */
@@ -48,13 +48,13 @@ struct job {
 	struct dial *dial;     /* NULL: not dialling */
 	struct timer timer;    /* the dial has taken too long */
 	uint64_t conn;         /* of the shadow's; 0: none */
-	struct stream *back;   /* NULL: none */
-	struct framed answer;
+	struct stream *nonce_stream;   /* NULL: none */
+	struct framed nonce_response;
 };
 
 /* ---- the shadow ---- */
 
-static const char *judge(void *arg, const struct swarm_conn *c, struct swarm_grant *ret_grant)
+static const char *admit_conn(void *arg, const struct swarm_conn *c, struct swarm_grant *ret_grant)
 {
 	(void)arg;
 	(void)c;
@@ -63,7 +63,7 @@ static const char *judge(void *arg, const struct swarm_conn *c, struct swarm_gra
 	return NULL;
 }
 
-static void shadow_free(struct shadow *x)
+static void dial_host_free(struct dial_host *x)
 {
 	if (!x)
 		return;
@@ -77,10 +77,10 @@ static void shadow_free(struct shadow *x)
 	free(x);
 }
 
-static struct shadow *shadow_new(const struct reach *r)
+static struct dial_host *dial_host_new(const struct reach *r)
 {
 	struct rng *rng = swarm_rng(r->o.swarm);
-	struct shadow *x = xcalloc(1, sizeof(*x));
+	struct dial_host *x = xcalloc(1, sizeof(*x));
 	struct swarm_opts swarm = {.loop = r->loop, .identity = &x->key, .noise = &x->noise, .tls = &x->tls,
 		.securities = {CONN_NOISE, CONN_TLS}, .security_count = 2, .rng = rng, .conns_max = 2 * REACH_JOBS_MAX};
 	struct quic_ports_opts ports = {.tls = &x->tls, .identity = &x->key, .rng = rng};
@@ -94,7 +94,7 @@ static struct shadow *shadow_new(const struct reach *r)
 		return NULL;
 	}
 	x->swarm = swarm_new(&swarm);
-	swarm_set_judge(x->swarm, judge, x);
+	swarm_set_judge(x->swarm, admit_conn, x);
 	ports.swarm = x->swarm;
 	x->ports = quic_ports_new(&ports);
 	x->streams = streams_new(x->swarm);
@@ -108,30 +108,30 @@ static struct shadow *shadow_new(const struct reach *r)
 
 static void job_free(struct job *j)
 {
-	struct reach_server *s = j->of;
+	struct reach_server *s = j->server;
 
 	loop_timer_stop(s->r->loop, &j->timer);
 	if (j->dial)
 		dial_cancel(j->dial);
-	if (j->back)
-		stream_reset(j->back);
+	if (j->nonce_stream)
+		stream_reset(j->nonce_stream);
 	if (j->conn)
-		swarm_close(s->shadow->swarm, j->conn, "closed");
+		swarm_close(s->dial_host->swarm, j->conn, "closed");
 	list_remove(&j->node);
 	s->job_count--;
 	autonat_server_deinit(&j->s);
-	framed_deinit(&j->answer);
+	framed_deinit(&j->nonce_response);
 	buf_deinit(&j->out);
 	free(j);
 }
 
-static void say(struct job *j)
+static void send_output(struct job *j)
 {
-	if (reach_write(j->stream, &j->out) && j->s.phase == AUTONAT_ENDED)
+	if (reach_flush(j->stream, &j->out) && j->s.phase == AUTONAT_ENDED)
 		stream_end(j->stream);
 }
 
-static int say_old(struct job *j, enum autonat_dial result)
+static int encode_v1_response(struct job *j, enum autonat_dial result)
 {
 	bool is_reached = result == AUTONAT_DIAL_OK || result == AUTONAT_BACK_ERROR;
 
@@ -141,56 +141,56 @@ static int say_old(struct job *j, enum autonat_dial result)
 }
 
 /* The dial is over, whatever it came to. */
-static void answer(struct job *j, enum autonat_dial result)
+static void send_result(struct job *j, enum autonat_dial result)
 {
-	struct reach_server *s = j->of;
+	struct reach_server *s = j->server;
 
 	loop_timer_stop(s->r->loop, &j->timer);
-	j->back = NULL;
+	j->nonce_stream = NULL;
 	if (j->conn)
-		swarm_close(s->shadow->swarm, j->conn, "closed");
+		swarm_close(s->dial_host->swarm, j->conn, "closed");
 	j->conn = 0;
 	s->stats.served++;
-	(void)(j->is_old ? say_old(j, result) : autonat_server_end(&j->s, result, &j->out)); /* there is no limit */
-	say(j);
+	(void)(j->is_v1 ? encode_v1_response(j, result) : autonat_server_end(&j->s, result, &j->out)); /* there is no limit */
+	send_output(j);
 }
 
 /* ---- telling the nonce there ---- */
 
-static void back_on_data(struct stream *st, struct bytes in)
+static void on_nonce_data(struct stream *st, struct bytes in)
 {
 	struct job *j = stream_user(st);
 	struct bytes message;
-	int err = framed_take(&j->answer, &in, &message);
+	int err = framed_take(&j->nonce_response, &in, &message);
 
 	if (err == P2P_ERR_AGAIN)
 		return;
 	stream_reset(st);
-	answer(j, !err && autonat_back_answer_read(message) == 0 ? AUTONAT_DIAL_OK : AUTONAT_BACK_ERROR);
+	send_result(j, !err && autonat_back_answer_read(message) == 0 ? AUTONAT_DIAL_OK : AUTONAT_BACK_ERROR);
 }
 
 /* go-libp2p resets the stream behind its answer, and over QUIC the reset comes first. Whether the nonce has come the
  * asker knows best, and an answer that it did not expect tells it nothing. */
-static void back_on_gone(struct stream *st, int err)
+static void on_nonce_gone(struct stream *st, int err)
 {
-	answer(stream_user(st), !err || err == P2P_ERR_RESET ? AUTONAT_DIAL_OK : AUTONAT_BACK_ERROR);
+	send_result(stream_user(st), !err || err == P2P_ERR_RESET ? AUTONAT_DIAL_OK : AUTONAT_BACK_ERROR);
 }
 
-static const struct stream_handler back_handler = {.on_data = back_on_data, .on_gone = back_on_gone};
+static const struct stream_handler nonce_handler = {.on_data = on_nonce_data, .on_gone = on_nonce_gone};
 
-static void tell_nonce(struct job *j)
+static void send_nonce(struct job *j)
 {
-	struct reach_server *s = j->of;
+	struct reach_server *s = j->server;
 	struct buf nonce = BUF_INIT;
 
-	framed_init(&j->answer, AUTONAT_BACK_BYTES_MAX);
-	if (stream_open(s->shadow->streams, j->conn, AUTONAT_BACK_PROTOCOL, &back_handler, j,
-		    mono_add_ms(loop_now(s->r->loop), REACH_BACK_MS), &j->back)) {
-		answer(j, AUTONAT_BACK_ERROR);
+	framed_init(&j->nonce_response, AUTONAT_BACK_BYTES_MAX);
+	if (stream_open(s->dial_host->streams, j->conn, AUTONAT_BACK_PROTOCOL, &nonce_handler, j,
+		    mono_add_ms(loop_now(s->r->loop), REACH_NONCE_MS), &j->nonce_stream)) {
+		send_result(j, AUTONAT_BACK_ERROR);
 		return;
 	}
 	(void)autonat_back_put(&nonce, j->s.nonce);
-	(void)reach_write(j->back, &nonce); /* ten bytes: a new stream has room for them */
+	(void)reach_flush(j->nonce_stream, &nonce); /* ten bytes: a new stream has room for them */
 	buf_deinit(&nonce);
 }
 
@@ -200,13 +200,13 @@ static void on_dialled(void *arg, const struct dial_result *result)
 
 	j->dial = NULL;
 	j->conn = result->conn;
-	if (result->err || j->is_old)
-		answer(j, result->err ? AUTONAT_DIAL_ERROR : AUTONAT_DIAL_OK);
+	if (result->err || j->is_v1)
+		send_result(j, result->err ? AUTONAT_DIAL_ERROR : AUTONAT_DIAL_OK);
 	else
-		tell_nonce(j);
+		send_nonce(j);
 }
 
-static void on_late(void *arg, mono_t now)
+static void on_dial_timeout(void *arg, mono_t now)
 {
 	struct job *j = arg;
 
@@ -214,19 +214,19 @@ static void on_late(void *arg, mono_t now)
 	if (j->dial)
 		dial_cancel(j->dial);
 	j->dial = NULL;
-	answer(j, AUTONAT_DIAL_ERROR);
+	send_result(j, AUTONAT_DIAL_ERROR);
 }
 
-static void dial(struct job *j)
+static void dial_back(struct job *j)
 {
-	struct reach_server *s = j->of;
+	struct reach_server *s = j->server;
 	const struct dial_request req = {
 		.expected = j->peer, .addrs = &j->s.addr, .addr_count = 1, .on_done = on_dialled, .arg = j};
 
-	if (!s->shadow)
-		s->shadow = shadow_new(s->r);
-	if (!s->shadow || dialer_dial(s->shadow->dialer, &req, &j->dial)) {
-		answer(j, AUTONAT_DIAL_UNUSED);
+	if (!s->dial_host)
+		s->dial_host = dial_host_new(s->r);
+	if (!s->dial_host || dialer_dial(s->dial_host->dialer, &req, &j->dial)) {
+		send_result(j, AUTONAT_DIAL_UNUSED);
 		return;
 	}
 	loop_timer_in_ms(s->r->loop, &j->timer, REACH_DIAL_MS);
@@ -235,10 +235,10 @@ static void dial(struct job *j)
 /* ---- the question's stream ---- */
 
 /* What we are ourselves is not dialled, nor the router before us: whoever is behind it, too, learns nothing that way. */
-static void means_of(struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + REACH_SEEN_MAX], struct autonat_capabilities *ret)
+static void get_capabilities(struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + REACH_OBSERVED_MAX], struct autonat_capabilities *ret)
 {
 	*ret = (struct autonat_capabilities){.tcp = r->o.speaks_tcp, .quic = r->o.speaks_quic, .own = own};
-	reach_look_at_nets(r);
+	reach_refresh_networks(r);
 	for (size_t i = 0; i < r->net_count; i++) {
 		struct maddr_ip ip = r->nets[i].ip;
 		enum maddr_reach reach;
@@ -249,32 +249,32 @@ static void means_of(struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + RE
 		ret->ip4 |= ip.family == 4 && reach > MADDR_REACH_LINK;
 		ret->ip6 |= ip.family == 6 && reach == MADDR_REACH_PUBLIC;
 	}
-	for (unsigned i = 0; i < r->seen_count; i++)
-		own[ret->own_count++] = r->seen[i];
+	for (unsigned i = 0; i < r->observed_count; i++)
+		own[ret->own_count++] = r->observed_ips[i];
 }
 
-static int take_old(struct job *j, struct bytes in, const struct autonat_capabilities *means, bool is_allowed)
+static int recv_v1_request(struct job *j, struct bytes in, const struct autonat_capabilities *capabilities, bool is_allowed)
 {
-	struct autonat_1_dial asked;
+	struct autonat_1_dial request;
 	struct bytes message;
 	size_t kept = 0, i;
 	int err = framed_take(&j->s.in, &in, &message);
 
 	if (err)
 		return err == P2P_ERR_AGAIN ? 0 : err;
-	err = autonat_1_read(message, &asked);
+	err = autonat_1_read(message, &request);
 	if (err)
 		return err;
-	for (i = 0; i < asked.addr_count; i++) /* nobody pays here: his own address or none */
-		if (autonat_is_client_ip(&asked.addrs[i], &j->s.asker))
-			asked.addrs[kept++] = asked.addrs[i];
-	i = autonat_choose(asked.addrs, kept, means);
-	if (!peer_id_eq(&asked.peer, &j->peer) || !is_allowed || i == kept) {
+	for (i = 0; i < request.addr_count; i++) /* nobody pays here: his own address or none */
+		if (autonat_is_client_ip(&request.addrs[i], &j->s.asker))
+			request.addrs[kept++] = request.addrs[i];
+	i = autonat_choose(request.addrs, kept, capabilities);
+	if (!peer_id_eq(&request.peer, &j->peer) || !is_allowed || i == kept) {
 		j->s.phase = AUTONAT_ENDED;
-		return autonat_1_put(&j->out, peer_id_eq(&asked.peer, &j->peer) ? AUTONAT_1_REFUSED : AUTONAT_1_BAD_REQUEST,
+		return autonat_1_put(&j->out, peer_id_eq(&request.peer, &j->peer) ? AUTONAT_1_REFUSED : AUTONAT_1_BAD_REQUEST,
 			"refused", NULL);
 	}
-	j->s.addr = asked.addrs[i];
+	j->s.addr = request.addrs[i];
 	(void)maddr_split_peer(&j->s.addr, NULL);
 	j->s.phase = AUTONAT_DIALING;
 	return 0;
@@ -282,21 +282,21 @@ static int take_old(struct job *j, struct bytes in, const struct autonat_capabil
 
 static void on_data(struct stream *st, struct bytes in)
 {
-	struct maddr_ip own[INTERFACE_IPS_MAX + REACH_SEEN_MAX];
+	struct maddr_ip own[INTERFACE_IPS_MAX + REACH_OBSERVED_MAX];
 	struct job *j = stream_user(st);
-	struct reach_server *s = j->of;
-	struct autonat_capabilities means;
+	struct reach_server *s = j->server;
+	struct autonat_capabilities capabilities;
 	int err;
 
 	if (j->s.phase == AUTONAT_DIALING || j->s.phase == AUTONAT_ENDED)
 		return; /* there is nothing to say any more */
 	if (!j->is_counted) {
 		j->is_counted = true;
-		j->is_allowed = autonat_limiter_admit(&s->pace, &j->peer, loop_now(s->r->loop));
+		j->is_allowed = autonat_limiter_admit(&s->limiter, &j->peer, loop_now(s->r->loop));
 	}
-	means_of(s->r, own, &means);
-	err = j->is_old ? take_old(j, in, &means, j->is_allowed)
-			: autonat_server_recv(&j->s, in, &means, j->is_allowed, swarm_rng(s->r->o.swarm), &j->out);
+	get_capabilities(s->r, own, &capabilities);
+	err = j->is_v1 ? recv_v1_request(j, in, &capabilities, j->is_allowed)
+			: autonat_server_recv(&j->s, in, &capabilities, j->is_allowed, swarm_rng(s->r->o.swarm), &j->out);
 	if (err) {
 		s->stats.refused++;
 		stream_reset(st);
@@ -304,14 +304,14 @@ static void on_data(struct stream *st, struct bytes in)
 		return;
 	}
 	s->stats.refused += j->s.phase == AUTONAT_ENDED;
-	say(j);
+	send_output(j);
 	if (j->s.phase == AUTONAT_DIALING)
-		dial(j);
+		dial_back(j);
 }
 
 static void on_room(struct stream *st)
 {
-	say(stream_user(st));
+	send_output(stream_user(st));
 }
 
 static void on_gone(struct stream *st, int err)
@@ -322,7 +322,7 @@ static void on_gone(struct stream *st, int err)
 
 static const struct stream_handler handler = {.on_data = on_data, .on_room = on_room, .on_gone = on_gone};
 
-static bool take(struct reach_server *s, struct stream *st, bool is_old)
+static bool accept_request(struct reach_server *s, struct stream *st, bool is_v1)
 {
 	struct maddr_ip from;
 	struct swarm_conn c;
@@ -331,17 +331,17 @@ static bool take(struct reach_server *s, struct stream *st, bool is_old)
 
 	list_each(node, &s->jobs)
 		same += peer_id_eq(&list_entry(node, struct job, node)->peer, stream_peer(st));
-	if (s->job_count == REACH_JOBS_MAX || same >= REACH_JOBS_PEER || !swarm_get(s->r->o.swarm, stream_conn(st), &c) ||
+	if (s->job_count == REACH_JOBS_MAX || same >= REACH_JOBS_PER_PEER || !swarm_get(s->r->o.swarm, stream_conn(st), &c) ||
 		maddr_kind(&c.remote) == MADDR_CIRCUIT || maddr_to_ip(&c.remote, &from)) {
 		s->stats.refused++; /* through a relay, too: nobody knows from where that comes */
 		return false;
 	}
 	j = xcalloc(1, sizeof(*j));
-	j->of = s;
+	j->server = s;
 	j->stream = st;
-	j->is_old = is_old;
+	j->is_v1 = is_v1;
 	j->peer = *stream_peer(st);
-	j->timer = TIMER(on_late, j);
+	j->timer = TIMER(on_dial_timeout, j);
 	autonat_server_init(&j->s, &from);
 	list_append(&s->jobs, &j->node);
 	s->job_count++;
@@ -351,12 +351,12 @@ static bool take(struct reach_server *s, struct stream *st, bool is_old)
 
 static bool on_open(void *arg, struct stream *st)
 {
-	return take(arg, st, false);
+	return accept_request(arg, st, false);
 }
 
-static bool on_open_old(void *arg, struct stream *st)
+static bool on_open_v1(void *arg, struct stream *st)
 {
-	return take(arg, st, true);
+	return accept_request(arg, st, true);
 }
 
 /* ---- life ---- */
@@ -368,7 +368,7 @@ struct reach_server *reach_server_new(struct reach *r)
 	s->r = r;
 	list_init(&s->jobs);
 	(void)streams_serve(r->o.streams, AUTONAT_PROTOCOL, on_open, s); /* both are served once a process */
-	(void)streams_serve(r->o.streams, AUTONAT_1_PROTOCOL, on_open_old, s);
+	(void)streams_serve(r->o.streams, AUTONAT_1_PROTOCOL, on_open_v1, s);
 	return s;
 }
 
@@ -376,7 +376,7 @@ void reach_server_free(struct reach_server *s)
 {
 	list_each(node, &s->jobs)
 		job_free(list_entry(node, struct job, node));
-	shadow_free(s->shadow);
+	dial_host_free(s->dial_host);
 	free(s);
 }
 

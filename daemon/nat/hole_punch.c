@@ -13,24 +13,24 @@
 /* ---- where we are, as seen from outside ---- */
 
 /* True when it is a new one. */
-static bool note_seen(struct punches *p, const struct maddr *at)
+static bool note_observed(struct hole_puncher *p, const struct maddr *at)
 {
 	size_t i = 0;
 	bool is_new;
 
-	while (i < p->seen_count && !maddr_eq(&p->seen[i], at))
+	while (i < p->observed_count && !maddr_eq(&p->observed_addrs[i], at))
 		i++;
-	is_new = i == p->seen_count;
+	is_new = i == p->observed_count;
 	if (is_new)
-		p->seen_count += p->seen_count < PUNCHES_SEEN_MAX;
-	if (i == PUNCHES_SEEN_MAX)
+		p->observed_count += p->observed_count < HOLE_PUNCH_OBSERVED_MAX;
+	if (i == HOLE_PUNCH_OBSERVED_MAX)
 		i--;
-	memmove(&p->seen[1], &p->seen[0], i * sizeof(*at));
-	p->seen[0] = *at;
+	memmove(&p->observed_addrs[1], &p->observed_addrs[0], i * sizeof(*at));
+	p->observed_addrs[0] = *at;
 	return is_new;
 }
 
-static void add(struct dcutr_message *m, const struct maddr *a)
+static void add_addr(struct dcutr_message *m, const struct maddr *a)
 {
 	for (size_t i = 0; i < m->addr_count; i++)
 		if (maddr_eq(&m->addrs[i], a))
@@ -41,29 +41,29 @@ static void add(struct dcutr_message *m, const struct maddr *a)
 
 /* QUIC leaves by the port that listens, so others see what they have to dial. TCP does not, but for a punch: most
  * routers keep its number then. */
-static void put_ours(const struct punches *p, struct dcutr_message *m)
+static void add_own_addrs(const struct hole_puncher *p, struct dcutr_message *m)
 {
 	struct maddr own[SELF_ADDRS_MAX];
 	size_t count = self_addrs(p->opts.self, NULL, own, SELF_ADDRS_MAX);
 
 	for (size_t i = 0; i < count; i++)
-		add(m, &own[i]);
-	for (size_t i = 0; i < p->seen_count; i++)
-		if (maddr_kind(&p->seen[i]) == MADDR_QUIC)
-			add(m, &p->seen[i]);
-	for (size_t i = 0; i < p->seen_count; i++) {
-		struct listen_door doors[LISTEN_DOORS_MAX];
-		size_t n = p->listener ? listener_doors(p->listener, doors, LISTEN_DOORS_MAX) : 0;
+		add_addr(m, &own[i]);
+	for (size_t i = 0; i < p->observed_count; i++)
+		if (maddr_kind(&p->observed_addrs[i]) == MADDR_QUIC)
+			add_addr(m, &p->observed_addrs[i]);
+	for (size_t i = 0; i < p->observed_count; i++) {
+		struct listen_door sockets[LISTEN_DOORS_MAX];
+		size_t n = p->listener ? listener_doors(p->listener, sockets, LISTEN_DOORS_MAX) : 0;
 		struct maddr_ip ip;
 		struct maddr a;
 
-		if (maddr_to_ip(&p->seen[i], &ip))
+		if (maddr_to_ip(&p->observed_addrs[i], &ip))
 			continue;
 		for (size_t k = 0; k < n; k++)
-			if (doors[k].has_tcp && doors[k].ip.family == ip.family) {
-				ip.port = doors[k].ip.port;
+			if (sockets[k].has_tcp && sockets[k].ip.family == ip.family) {
+				ip.port = sockets[k].ip.port;
 				maddr_from_ip_tcp(&ip, &a);
-				add(m, &a);
+				add_addr(m, &a);
 				break;
 			}
 	}
@@ -81,7 +81,7 @@ static void punch_free(struct punch *h)
 	free(h);
 }
 
-static struct punch *find(const struct punches *p, uint64_t conn)
+static struct punch *find_punch(const struct hole_puncher *p, uint64_t conn)
 {
 	list_each(node, &p->all) {
 		struct punch *h = list_entry(node, struct punch, node);
@@ -92,7 +92,7 @@ static struct punch *find(const struct punches *p, uint64_t conn)
 	return NULL;
 }
 
-static bool is_direct(struct punches *p, const struct peer_id *peer)
+static bool is_direct(struct hole_puncher *p, const struct peer_id *peer)
 {
 	struct swarm_conn c;
 	uint64_t conn = swarm_find(p->swarm, peer);
@@ -102,19 +102,19 @@ static bool is_direct(struct punches *p, const struct peer_id *peer)
 
 /* There was nothing to send, or the other side did not agree: it may know no address of its own yet. That is no try, and
  * soon looked at again. */
-static void not_yet(struct punch *h)
+static void postpone_attempt(struct punch *h)
 {
-	struct punches *p = h->owner;
+	struct hole_puncher *p = h->owner;
 
-	h->step = PUNCH_RESTS;
+	h->step = PUNCH_IDLE;
 	if (h->side == CONN_LISTENER)
-		loop_timer_in_ms(p->loop, &h->timer, dcutr_start_retry_ms(h->not_yets++));
+		loop_timer_in_ms(p->loop, &h->timer, dcutr_start_retry_ms(h->postponements++));
 }
 
 /* One try is over. Who was called has the next ones to plan. */
-static void failed(struct punch *h)
+static void fail_attempt(struct punch *h)
 {
-	struct punches *p = h->owner;
+	struct hole_puncher *p = h->owner;
 	mono_t now = loop_now(p->loop);
 
 	punch_stop(h);
@@ -122,7 +122,7 @@ static void failed(struct punch *h)
 		return; /* on_up has seen to it, or will */
 	p->stats.failed++;
 	metric_inc(M_HOLEPUNCH, "failed");
-	h->step = PUNCH_RESTS;
+	h->step = PUNCH_IDLE;
 	if (h->side == CONN_DIALER) {
 		loop_timer_stop(p->loop, &h->timer);
 		return;
@@ -133,28 +133,28 @@ static void failed(struct punch *h)
 		loop_timer_in_ms(p->loop, &h->timer, dcutr_backoff_ms(h->tries / DCUTR_TRIES));
 }
 
-static void say(struct stream *s, enum dcutr_type type, const struct punches *with_ours)
+static void send_message(struct stream *s, enum dcutr_type type, const struct hole_puncher *with_ours)
 {
 	struct dcutr_message m = {.type = type};
 	struct buf out = BUF_INIT;
 
 	if (with_ours)
-		put_ours(with_ours, &m);
+		add_own_addrs(with_ours, &m);
 	(void)dcutr_put(&out, &m); /* no maximum */
 	(void)stream_write(s, buf_bytes(&out)); /* a stream that says so little has room for it */
 	buf_deinit(&out);
 }
 
-static void begin(struct punch *h)
+static void start_dialing(struct punch *h)
 {
-	h->step = PUNCH_DIALS;
-	h->not_yets = 0;
+	h->step = PUNCH_DIALING;
+	h->postponements = 0;
 	h->until = mono_add_ms(loop_now(h->owner->loop), DCUTR_PUNCH_MS);
 	punch_start(h);
 }
 
 /* The next message, if it is there: 0, or as framed_take(). */
-static int hear(struct punch *h, struct bytes *in, struct dcutr_message *ret)
+static int read_message(struct punch *h, struct bytes *in, struct dcutr_message *ret)
 {
 	struct bytes text;
 	int err = framed_take(&h->in, in, &text);
@@ -162,7 +162,7 @@ static int hear(struct punch *h, struct bytes *in, struct dcutr_message *ret)
 	return err ? err : dcutr_parse(text, ret);
 }
 
-static void stream_over(struct punch *h)
+static void forget_stream(struct punch *h)
 {
 	h->stream = NULL;
 	framed_deinit(&h->in);
@@ -176,48 +176,48 @@ static void on_gone(struct stream *s, int err)
 	(void)err;
 	if (!h) /* said all */
 		return;
-	stream_over(h);
-	if (h->step == PUNCH_TALKS)
-		not_yet(h);
+	forget_stream(h);
+	if (h->step == PUNCH_NEGOTIATING)
+		postpone_attempt(h);
 }
 
-static const struct stream_handler ends = {.on_gone = on_gone};
+static const struct stream_handler closing_handler = {.on_gone = on_gone};
 
 /* Everything is said on this stream. */
-static void leave_stream(struct punch *h)
+static void close_stream(struct punch *h)
 {
 	struct stream *s = h->stream;
 
-	stream_over(h);
-	stream_attach(s, &ends, NULL, mono_add_ms(loop_now(h->owner->loop), DCUTR_STREAM_MS));
+	forget_stream(h);
+	stream_attach(s, &closing_handler, NULL, mono_add_ms(loop_now(h->owner->loop), DCUTR_STREAM_MS));
 	stream_end(s);
 }
 
 /* ---- who was called ---- */
 
-static void called_on_data(struct stream *s, struct bytes in)
+static void on_initiator_data(struct stream *s, struct bytes in)
 {
 	struct punch *h = stream_user(s);
-	struct punches *p = h->owner;
+	struct hole_puncher *p = h->owner;
 	struct dcutr_message m;
-	int err = hear(h, &in, &m);
+	int err = read_message(h, &in, &m);
 
 	if (err == P2P_ERR_AGAIN)
 		return;
 	if (err || m.type != DCUTR_CONNECT || !m.addr_count) {
 		stream_reset(s);
-		stream_over(h);
-		not_yet(h);
+		forget_stream(h);
+		postpone_attempt(h);
 		return;
 	}
-	punch_aim(h, &m);
-	say(s, DCUTR_SYNC, NULL);
-	leave_stream(h);
-	h->step = PUNCH_WAITS;
-	loop_timer_in_ms(p->loop, &h->timer, mono_since_ms(loop_clock(p->loop), h->asked) / 2);
+	punch_set_targets(h, &m);
+	send_message(s, DCUTR_SYNC, NULL);
+	close_stream(h);
+	h->step = PUNCH_WAITING;
+	loop_timer_in_ms(p->loop, &h->timer, mono_since_ms(loop_clock(p->loop), h->connect_sent_at) / 2);
 }
 
-static const struct stream_handler called = {.on_data = called_on_data, .on_gone = on_gone};
+static const struct stream_handler initiator_handler = {.on_data = on_initiator_data, .on_gone = on_gone};
 
 static void on_direct_dial(void *arg, const struct dial_result *r)
 {
@@ -230,7 +230,7 @@ static void on_direct_dial(void *arg, const struct dial_result *r)
 /* Where it says that it listens: with luck its router lets us in. */
 static void dial_directly(struct punch *h)
 {
-	struct punches *p = h->owner;
+	struct hole_puncher *p = h->owner;
 	struct maddr addrs[DCUTR_ADDRS_MAX];
 	struct dial_request req = {.expected = h->peer, .addrs = addrs, .on_done = on_direct_dial, .arg = h,
 		.addr_count = p->opts.listens(p->opts.arg, &h->peer, addrs, DCUTR_ADDRS_MAX)};
@@ -239,71 +239,71 @@ static void dial_directly(struct punch *h)
 		h->dial = NULL;
 }
 
-static void ask(struct punch *h)
+static void start_attempt(struct punch *h)
 {
-	struct punches *p = h->owner;
+	struct hole_puncher *p = h->owner;
 	struct dcutr_message ours = {.type = DCUTR_CONNECT};
 
-	if (!h->tries && !h->not_yets)
+	if (!h->tries && !h->postponements)
 		dial_directly(h);
-	put_ours(p, &ours);
-	h->step = PUNCH_TALKS;
-	if (!ours.addr_count || stream_open(p->opts.streams, h->conn, DCUTR_PROTOCOL, &called, h,
+	add_own_addrs(p, &ours);
+	h->step = PUNCH_NEGOTIATING;
+	if (!ours.addr_count || stream_open(p->opts.streams, h->conn, DCUTR_PROTOCOL, &initiator_handler, h,
 					mono_add_ms(loop_now(p->loop), DCUTR_STREAM_MS), &h->stream)) {
 		h->stream = NULL;
-		not_yet(h);
+		postpone_attempt(h);
 		return;
 	}
-	h->asked = loop_clock(p->loop);
-	say(h->stream, DCUTR_CONNECT, p);
+	h->connect_sent_at = loop_clock(p->loop);
+	send_message(h->stream, DCUTR_CONNECT, p);
 }
 
 /* ---- who called ---- */
 
-static void caller_on_data(struct stream *s, struct bytes in)
+static void on_responder_data(struct stream *s, struct bytes in)
 {
 	struct punch *h = stream_user(s);
 
 	while (h->stream == s) {
 		struct dcutr_message m;
-		int err = hear(h, &in, &m);
+		int err = read_message(h, &in, &m);
 
 		if (err == P2P_ERR_AGAIN)
 			return;
-		if (!err && m.type == DCUTR_CONNECT && !h->aim_count && m.addr_count) {
-			punch_aim(h, &m);
-			say(s, DCUTR_CONNECT, h->owner);
-		} else if (!err && m.type == DCUTR_SYNC && h->aim_count) {
-			leave_stream(h);
-			begin(h);
+		if (!err && m.type == DCUTR_CONNECT && !h->target_count && m.addr_count) {
+			punch_set_targets(h, &m);
+			send_message(s, DCUTR_CONNECT, h->owner);
+		} else if (!err && m.type == DCUTR_SYNC && h->target_count) {
+			close_stream(h);
+			start_dialing(h);
 		} else {
 			stream_reset(s);
-			stream_over(h);
-			not_yet(h);
+			forget_stream(h);
+			postpone_attempt(h);
 		}
 	}
 }
 
-static const struct stream_handler caller = {.on_data = caller_on_data, .on_gone = on_gone};
+static const struct stream_handler responder_handler = {.on_data = on_responder_data, .on_gone = on_gone};
 
 static void on_timer(void *arg, mono_t now)
 {
 	struct punch *h = arg;
 
 	switch (h->step) {
-	case PUNCH_RESTS: ask(h); break;
-	case PUNCH_WAITS: begin(h); break;
-	case PUNCH_TALKS: break; /* the stream has a deadline of its own */
-	case PUNCH_DIALS:
+	case PUNCH_IDLE: start_attempt(h); break;
+	case PUNCH_WAITING: start_dialing(h); break;
+	case PUNCH_NEGOTIATING: break; /* the stream has a deadline of its own */
+	case PUNCH_DIALING:
 		if (mono_reached(h->until, now))
-			failed(h);
+			fail_attempt(h);
 		else
-			punch_go_on(h);
+			punch_send_next(h);
 		break;
 	}
 }
 
-static struct punch *punch_new(struct punches *p, const struct swarm_conn *c)
+static struct punch *punch_new(struct hole_puncher *p, const struct swarm_conn *c)
 {
 	struct punch *h = xcalloc(1, sizeof(*h));
 
@@ -322,37 +322,37 @@ static struct punch *punch_new(struct punches *p, const struct swarm_conn *c)
  * addresses of his choice. */
 static bool on_open(void *arg, struct stream *s)
 {
-	struct punches *p = arg;
+	struct hole_puncher *p = arg;
 	struct swarm_conn c;
-	struct punch *h = find(p, stream_conn(s));
+	struct punch *h = find_punch(p, stream_conn(s));
 
 	if (!swarm_get(p->swarm, stream_conn(s), &c) || maddr_kind(&c.remote) != MADDR_CIRCUIT ||
-		c.side != CONN_DIALER || is_direct(p, &c.peer) || (h && h->step != PUNCH_RESTS) ||
-		(!h && p->count >= PUNCHES_MAX))
+		c.side != CONN_DIALER || is_direct(p, &c.peer) || (h && h->step != PUNCH_IDLE) ||
+		(!h && p->count >= HOLE_PUNCHES_MAX))
 		return false;
 	if (!h)
 		h = punch_new(p, &c);
-	h->aim_count = 0;
-	h->step = PUNCH_TALKS;
+	h->target_count = 0;
+	h->step = PUNCH_NEGOTIATING;
 	h->stream = s;
-	stream_attach(s, &caller, h, mono_add_ms(loop_now(p->loop), DCUTR_STREAM_MS));
+	stream_attach(s, &responder_handler, h, mono_add_ms(loop_now(p->loop), DCUTR_STREAM_MS));
 	return true;
 }
 
 /* ---- news ---- */
 
 /* There is an address to tell that was not there before. */
-static void wake_waiting(struct punches *p)
+static void wake_waiting(struct hole_puncher *p)
 {
 	list_each(node, &p->all) {
 		struct punch *h = list_entry(node, struct punch, node);
 
-		if (h->step == PUNCH_RESTS && h->not_yets && h->side == CONN_LISTENER)
+		if (h->step == PUNCH_IDLE && h->postponements && h->side == CONN_LISTENER)
 			loop_timer_in_ms(p->loop, &h->timer, 0);
 	}
 }
 
-void punches_met(struct punches *p, const struct identify_news *news)
+void hole_puncher_on_identify(struct hole_puncher *p, const struct identify_news *news)
 {
 	struct swarm_conn c;
 	struct punch *h;
@@ -361,22 +361,22 @@ void punches_met(struct punches *p, const struct identify_news *news)
 	if (news->err || !swarm_get(p->swarm, news->conn, &c))
 		return;
 	if (maddr_kind(&c.remote) != MADDR_CIRCUIT) {
-		if (c.side == CONN_DIALER && dcutr_may_punch(&news->observed) && note_seen(p, &news->observed))
+		if (c.side == CONN_DIALER && dcutr_may_punch(&news->observed) && note_observed(p, &news->observed))
 			wake_waiting(p);
 		return;
 	}
 	for (size_t i = 0; i < news->protocol_count; i++)
 		speaks |= bytes_eq(news->protocols[i], bytes_str(DCUTR_PROTOCOL));
-	if (!speaks || c.side != CONN_LISTENER || find(p, c.id) || p->count >= PUNCHES_MAX || is_direct(p, &c.peer))
+	if (!speaks || c.side != CONN_LISTENER || find_punch(p, c.id) || p->count >= HOLE_PUNCHES_MAX || is_direct(p, &c.peer))
 		return;
 	h = punch_new(p, &c);
-	h->step = PUNCH_RESTS;
+	h->step = PUNCH_IDLE;
 	loop_timer_in_ms(p->loop, &h->timer, 0);
 }
 
 static void on_up(void *arg, const struct swarm_conn *c)
 {
-	struct punches *p = arg;
+	struct hole_puncher *p = arg;
 
 	if (maddr_kind(&c->remote) == MADDR_CIRCUIT)
 		return;
@@ -396,7 +396,7 @@ static void on_up(void *arg, const struct swarm_conn *c)
 
 static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, int err, const char *why)
 {
-	struct punch *h = find(arg, c->id);
+	struct punch *h = find_punch(arg, c->id);
 
 	(void)how;
 	(void)err;
@@ -407,9 +407,9 @@ static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end h
 
 /* ---- life ---- */
 
-struct punches *punches_new(const struct punches_opts *opts)
+struct hole_puncher *hole_puncher_new(const struct hole_puncher_opts *opts)
 {
-	struct punches *p = xcalloc(1, sizeof(*p));
+	struct hole_puncher *p = xcalloc(1, sizeof(*p));
 
 	p->opts = *opts;
 	p->swarm = streams_swarm(opts->streams);
@@ -421,7 +421,7 @@ struct punches *punches_new(const struct punches_opts *opts)
 	return p;
 }
 
-void punches_free(struct punches *p)
+void hole_puncher_free(struct hole_puncher *p)
 {
 	if (!p)
 		return;
@@ -430,20 +430,20 @@ void punches_free(struct punches *p)
 	free(p);
 }
 
-void punches_set_listener(struct punches *p, struct listener *l)
+void hole_puncher_set_listener(struct hole_puncher *p, struct listener *l)
 {
 	p->listener = l;
 }
 
-bool punches_made(const struct punches *p, uint64_t conn)
+bool hole_puncher_made_conn(const struct hole_puncher *p, uint64_t conn)
 {
-	for (unsigned i = 0; i < PUNCHES_MAX; i++)
+	for (unsigned i = 0; i < HOLE_PUNCHES_MAX; i++)
 		if (p->made[i] == conn)
 			return true;
 	return false;
 }
 
-void punches_stats(const struct punches *p, struct punches_stats *ret)
+void hole_puncher_stats(const struct hole_puncher *p, struct hole_puncher_stats *ret)
 {
 	*ret = p->stats;
 }

@@ -11,12 +11,12 @@
 #include "daemon/net/dialer.h"
 #include "daemon/net/listener.h"
 
-#define PUNCHES_MAX      64 /* relayed connections that are worked on; further ones stay as they are */
-#define PUNCHES_SEEN_MAX 8  /* the newest addresses under which others see us */
+#define HOLE_PUNCHES_MAX      64 /* relayed connections that are worked on; further ones stay as they are */
+#define HOLE_PUNCH_OBSERVED_MAX 8  /* the newest addresses under which others see us */
 
-struct punches;
+struct hole_puncher;
 
-struct punches_opts {
+struct hole_puncher_opts {
 	struct streams *streams;
 	struct dialer *dialer;
 	struct quic_ports *ports;
@@ -28,21 +28,21 @@ struct punches_opts {
 	void *arg;
 };
 
-struct punches *punches_new(const struct punches_opts *opts);
+struct hole_puncher *hole_puncher_new(const struct hole_puncher_opts *opts);
 /* Before dialer_free() and streams_free(). NULL is fine. */
-void punches_free(struct punches *p);
+void hole_puncher_free(struct hole_puncher *p);
 /* Punches by TCP leave from its doors; NULL: there are none (any more). */
-void punches_set_listener(struct punches *p, struct listener *l);
+void hole_puncher_set_listener(struct hole_puncher *p, struct listener *l);
 
 /* The peer of a connection has said what it speaks, and how it sees us. */
-void punches_met(struct punches *p, const struct identify_news *news);
+void hole_puncher_on_identify(struct hole_puncher *p, const struct identify_news *news);
 
-/* Did this connection come of a punch, rather than of a dial that found us? For the latest PUNCHES_MAX of them. */
-bool punches_made(const struct punches *p, uint64_t conn);
+/* Did this connection come of a punch, rather than of a dial that found us? For the latest HOLE_PUNCHES_MAX of them. */
+bool hole_puncher_made_conn(const struct hole_puncher *p, uint64_t conn);
 
-struct punches_stats {
+struct hole_puncher_stats {
 	uint64_t ok, failed;
 };
-void punches_stats(const struct punches *p, struct punches_stats *ret);
+void hole_puncher_stats(const struct hole_puncher *p, struct hole_puncher_stats *ret);
 
 #endif

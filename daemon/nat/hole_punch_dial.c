@@ -7,22 +7,22 @@
 
 #include "proto/base/err.h"
 
-#define TURN_MS      1000 /* after so long who was called dials, too: its router may be the one that chooses a new port for
+#define REVERSE_DIAL_MS      1000 /* after so long who was called dials, too: its router may be the one that chooses a new port for
                            * everybody, and the other one may let anybody in */
-#define TCP_AGAIN_MS 100  /* a router without a way in may refuse until the other side has sent something */
+#define TCP_RETRY_MS 100  /* a router without a way in may refuse until the other side has sent something */
 
-void punch_aim(struct punch *h, const struct dcutr_message *m)
+void punch_set_targets(struct punch *h, const struct dcutr_message *m)
 {
 	for (size_t i = 0; i < m->addr_count; i++)
-		h->aims[i] = (struct aim){.punch = h, .at = m->addrs[i]};
-	h->aim_count = m->addr_count;
+		h->targets[i] = (struct target){.punch = h, .at = m->addrs[i]};
+	h->target_count = m->addr_count;
 }
 
 static void on_connected(void *arg, int err, struct flow *take_flow)
 {
-	struct aim *a = arg;
+	struct target *a = arg;
 	struct punch *h = a->punch;
-	struct punches *p = h->owner;
+	struct hole_puncher *p = h->owner;
 	struct maddr_ip local = {.family = 4}, remote = {.family = 4};
 
 	a->tcp = NULL;
@@ -31,11 +31,11 @@ static void on_connected(void *arg, int err, struct flow *take_flow)
 	a->is_taken = true;
 	(void)tcp_addresses(take_flow, &local, &remote); /* for display; a dead one fails right after */
 	/* Whoever the other end is has to prove it, as with any connection. */
-	p->made[p->made_count++ % PUNCHES_MAX] = swarm_take(
+	p->made[p->made_count++ % HOLE_PUNCHES_MAX] = swarm_take(
 		p->swarm, take_flow, h->side, h->side == CONN_DIALER ? &h->peer : NULL, &remote, &local, NULL);
 }
 
-static void connect_tcp(struct aim *a)
+static void connect_tcp(struct target *a)
 {
 	struct punch *h = a->punch;
 	struct maddr_ip to;
@@ -61,9 +61,9 @@ static void dial_quic(struct punch *h)
 	struct maddr addrs[DCUTR_ADDRS_MAX];
 	struct dial_request req = {.expected = h->peer, .addrs = addrs, .on_done = on_dialled, .arg = h};
 
-	for (size_t i = 0; i < h->aim_count; i++)
-		if (maddr_kind(&h->aims[i].at) == MADDR_QUIC)
-			addrs[req.addr_count++] = h->aims[i].at;
+	for (size_t i = 0; i < h->target_count; i++)
+		if (maddr_kind(&h->targets[i].at) == MADDR_QUIC)
+			addrs[req.addr_count++] = h->targets[i].at;
 	if (h->dial) {
 		dial_cancel(h->dial);
 		h->dial = NULL;
@@ -72,22 +72,22 @@ static void dial_quic(struct punch *h)
 		h->dial = NULL;
 }
 
-void punch_go_on(struct punch *h)
+void punch_send_next(struct punch *h)
 {
-	struct punches *p = h->owner;
-	int64_t wait = TCP_AGAIN_MS;
+	struct hole_puncher *p = h->owner;
+	int64_t wait = TCP_RETRY_MS;
 
-	for (size_t i = 0; i < h->aim_count; i++) {
+	for (size_t i = 0; i < h->target_count; i++) {
 		struct maddr_ip to;
 
-		connect_tcp(&h->aims[i]);
-		if (h->side == CONN_LISTENER && h->packets < DCUTR_PACKETS_MAX && maddr_kind(&h->aims[i].at) == MADDR_QUIC &&
-			maddr_to_ip(&h->aims[i].at, &to) == 0)
+		connect_tcp(&h->targets[i]);
+		if (h->side == CONN_LISTENER && h->packets < DCUTR_PACKETS_MAX && maddr_kind(&h->targets[i].at) == MADDR_QUIC &&
+			maddr_to_ip(&h->targets[i].at, &to) == 0)
 			quic_ports_punch(p->opts.ports, &to);
 	}
-	if (h->side == CONN_LISTENER && !h->took_turn &&
-		mono_since_ms(h->until, loop_now(p->loop)) <= DCUTR_PUNCH_MS - TURN_MS) {
-		h->took_turn = true;
+	if (h->side == CONN_LISTENER && !h->has_dialed &&
+		mono_since_ms(h->until, loop_now(p->loop)) <= DCUTR_PUNCH_MS - REVERSE_DIAL_MS) {
+		h->has_dialed = true;
 		dial_quic(h);
 	}
 	if (h->side == CONN_LISTENER)
@@ -98,18 +98,18 @@ void punch_go_on(struct punch *h)
 void punch_start(struct punch *h)
 {
 	h->packets = 0;
-	h->took_turn = false;
+	h->has_dialed = false;
 	if (h->side == CONN_DIALER)
 		dial_quic(h);
-	punch_go_on(h);
+	punch_send_next(h);
 }
 
 void punch_stop(struct punch *h)
 {
-	for (size_t i = 0; i < h->aim_count; i++)
-		if (h->aims[i].tcp)
-			tcp_dial_cancel(h->aims[i].tcp);
-	h->aim_count = 0;
+	for (size_t i = 0; i < h->target_count; i++)
+		if (h->targets[i].tcp)
+			tcp_dial_cancel(h->targets[i].tcp);
+	h->target_count = 0;
 	if (h->dial)
 		dial_cancel(h->dial);
 	h->dial = NULL;

@@ -7,9 +7,9 @@
 #include "daemon/net/listener.h"
 #include "proto/portmap/portmap.h"
 
-struct router;
+struct port_mapper;
 
-struct router_opts {
+struct port_mapper_opts {
 	struct loop *loop; /* borrowed */
 	uint8_t secret[PORTMAP_SECRET_BYTES]; /* see portmap_init() */
 	/* The router promises something else than before. */
@@ -17,15 +17,15 @@ struct router_opts {
 	void *arg;
 };
 
-struct router *router_new(const struct router_opts *opts);
+struct port_mapper *port_mapper_new(const struct port_mapper_opts *opts);
 /* Gives up what the router forwards; its answer is not waited for. NULL is fine. */
-void router_free(struct router *r);
+void port_mapper_free(struct port_mapper *r);
 
 /* Has these doors forwarded, as far as others than this machine can get to them; not `wanted`: none. To be called again
  * now and then: the machine may have come into another network. */
-void router_set(struct router *r, bool wanted, const struct listen_door *doors, size_t count);
+void port_mapper_configure(struct port_mapper *r, bool wanted, const struct listen_door *doors, size_t count);
 
 /* What is known; borrowed. NULL: nothing is wanted of it. */
-const struct portmap *router_view(const struct router *r);
+const struct portmap *port_mapper_view(const struct port_mapper *r);
 
 #endif

@@ -8,13 +8,13 @@
 #include "daemon/nat/reachability_private.h"
 #include "proto/base/mem.h"
 
-#define LOOK_MS   5000 /* the interfaces are looked at no oftener */
+#define NETWORKS_CACHE_MS   5000 /* the interfaces are looked at no oftener */
 #define SETTLE_MS 1000 /* connections come up in numbers: they are looked at together */
 
 static void on_timer(void *arg, mono_t now)
 {
 	(void)now;
-	reach_ask_next(arg);
+	reach_client_send_due(arg);
 }
 
 struct reach *reach_new(const struct reach_opts *opts)
@@ -24,7 +24,7 @@ struct reach *reach_new(const struct reach_opts *opts)
 	r->o = *opts;
 	r->loop = swarm_loop(opts->swarm);
 	r->timer = TIMER(on_timer, r);
-	reach_ask_serve(r);
+	reach_client_init(r);
 	r->server = reach_server_new(r);
 	return r;
 }
@@ -34,23 +34,23 @@ void reach_free(struct reach *r)
 	if (!r)
 		return;
 	loop_timer_stop(r->loop, &r->timer);
-	reach_ask_deinit(r);
+	reach_client_deinit(r);
 	reach_server_free(r->server);
 	free(r);
 }
 
-enum reach_state reach_now(const struct reach *r)
+enum reach_state reach_get_state(const struct reach *r)
 {
 	return r->state;
 }
 
-void reach_listen(struct reach *r, void (*on_changed)(void *arg, enum reach_state state), void *arg)
+void reach_subscribe(struct reach *r, void (*on_changed)(void *arg, enum reach_state state), void *arg)
 {
 	assert(r->listener_count < REACH_LISTENERS_MAX);
 	r->listeners[r->listener_count++] = (struct reach_listener){on_changed, arg};
 }
 
-static void settle(struct reach *r)
+static void update_state(struct reach *r)
 {
 	enum reach_state state = dialable_get_state(&r->d);
 
@@ -61,17 +61,17 @@ static void settle(struct reach *r)
 		r->listeners[i].on_changed(r->listeners[i].arg, state);
 }
 
-const struct dialable_addr *reach_at(const struct reach *r, size_t i)
+const struct dialable_addr *reach_addr_at(const struct reach *r, size_t i)
 {
 	return i < r->d.count ? &r->d.at[i] : NULL;
 }
 
-const struct maddr *reach_dialled(const struct reach *r)
+const struct maddr *reach_last_inbound_addr(const struct reach *r)
 {
-	return &r->dialled;
+	return &r->last_inbound;
 }
 
-bool reach_write(struct stream *s, struct buf *out)
+bool reach_flush(struct stream *s, struct buf *out)
 {
 	buf_drop(out, stream_write(s, buf_bytes(out)));
 	return out->len == 0;
@@ -84,7 +84,7 @@ struct candidates {
 	size_t count;
 };
 
-static void add(struct candidates *to, const struct maddr *addr)
+static void add_candidate(struct candidates *to, const struct maddr *addr)
 {
 	enum maddr_kind kind = maddr_kind(addr);
 
@@ -93,47 +93,47 @@ static void add(struct candidates *to, const struct maddr *addr)
 }
 
 /* A router may hand on to us what comes to our port there: somebody has told it to. */
-static void add_behind(struct candidates *to, const struct maddr_ip *router, const struct listen_door *door)
+static void add_forwarded_candidate(struct candidates *to, const struct maddr_ip *router, const struct listen_door *sock)
 {
 	struct maddr_ip ip = *router;
 	struct maddr addr;
 
-	if (door->ip.family != ip.family)
+	if (sock->ip.family != ip.family)
 		return;
-	ip.port = door->ip.port;
+	ip.port = sock->ip.port;
 	maddr_from_ip_quic(&ip, &addr);
-	if (door->has_quic)
-		add(to, &addr);
+	if (sock->has_quic)
+		add_candidate(to, &addr);
 	maddr_from_ip_tcp(&ip, &addr);
-	if (door->has_tcp)
-		add(to, &addr);
+	if (sock->has_tcp)
+		add_candidate(to, &addr);
 }
 
-static void look_at_addresses(struct reach *r)
+static void update_candidates(struct reach *r)
 {
 	struct maddr all[SELF_ADDRS_MAX];
 	size_t count = self_addrs(r->o.self, NULL, all, SELF_ADDRS_MAX);
 	struct candidates now = {.count = 0};
 
 	for (size_t i = 0; i < count; i++)
-		add(&now, &all[i]);
-	for (size_t i = 0; i < r->mapped_count && !r->is_told; i++)
-		add(&now, &r->mapped[i]);
-	for (unsigned i = 0; i < r->seen_count && !r->is_told; i++)
-		for (size_t k = 0; k < r->door_count; k++)
-			add_behind(&now, &r->seen[i], &r->doors[k]);
+		add_candidate(&now, &all[i]);
+	for (size_t i = 0; i < r->mapped_count && !r->is_announced; i++)
+		add_candidate(&now, &r->mapped[i]);
+	for (unsigned i = 0; i < r->observed_count && !r->is_announced; i++)
+		for (size_t k = 0; k < r->socket_count; k++)
+			add_forwarded_candidate(&now, &r->observed_ips[i], &r->sockets[k]);
 	dialable_set(&r->d, now.at, now.count, loop_now(r->loop));
-	settle(r);
+	update_state(r);
 }
 
-void reach_set_doors(struct reach *r, const struct listen_door *doors, size_t count, bool is_told)
+void reach_set_listeners(struct reach *r, const struct listen_door *sockets, size_t count, bool is_announced)
 {
 	for (size_t i = 0; i < count; i++)
-		r->doors[i] = doors[i];
-	r->door_count = count;
-	r->is_told = is_told;
-	look_at_addresses(r);
-	reach_ask_next(r);
+		r->sockets[i] = sockets[i];
+	r->socket_count = count;
+	r->is_announced = is_announced;
+	update_candidates(r);
+	reach_client_send_due(r);
 }
 
 void reach_set_mapped(struct reach *r, const struct maddr *addrs, size_t count)
@@ -141,34 +141,34 @@ void reach_set_mapped(struct reach *r, const struct maddr *addrs, size_t count)
 	r->mapped_count = count < REACH_MAPPED_MAX ? count : REACH_MAPPED_MAX;
 	for (size_t i = 0; i < r->mapped_count; i++)
 		r->mapped[i] = addrs[i];
-	look_at_addresses(r);
+	update_candidates(r);
 	for (size_t i = 0; i < r->mapped_count; i++)
 		dialable_recheck(&r->d, &r->mapped[i], loop_now(r->loop));
-	reach_ask_next(r);
+	reach_client_send_due(r);
 }
 
 /* ---- who has proven them ---- */
 
-void reach_look_at_nets(struct reach *r)
+void reach_refresh_networks(struct reach *r)
 {
 	struct maddr_ip ips[INTERFACE_IPS_MAX];
 	uint8_t bits[INTERFACE_IPS_MAX];
 	mono_t now = loop_now(r->loop);
 
-	if (r->looked_at.ns && mono_since_ms(now, r->looked_at) < LOOK_MS)
+	if (r->nets_read_at.ns && mono_since_ms(now, r->nets_read_at) < NETWORKS_CACHE_MS)
 		return;
-	r->looked_at = now;
+	r->nets_read_at = now;
 	r->net_count = interface_networks(ips, bits, INTERFACE_IPS_MAX);
 	for (size_t i = 0; i < r->net_count; i++)
 		r->nets[i] = (struct reach_net){ips[i], bits[i]};
 }
 
-bool reach_is_elsewhere(const struct swarm_conn *c)
+bool reach_is_direct_public(const struct swarm_conn *c)
 {
 	return maddr_reach(&c->remote) == MADDR_REACH_PUBLIC && maddr_kind(&c->remote) != MADDR_CIRCUIT;
 }
 
-void reach_tried(struct reach *r, const struct maddr *addr, const struct peer_id *by, enum autonat_result found)
+void reach_record_result(struct reach *r, const struct maddr *addr, const struct peer_id *by, enum autonat_result found)
 {
 	for (size_t i = 0; i < r->d.count; i++) {
 		enum reach_state before = r->d.at[i].state;
@@ -180,7 +180,7 @@ void reach_tried(struct reach *r, const struct maddr *addr, const struct peer_id
 			r->o.on_address(r->o.arg, &r->d.at[i]);
 		break;
 	}
-	settle(r);
+	update_state(r);
 }
 
 static bool is_same_ip(const struct maddr_ip *a, const struct maddr_ip *b)
@@ -196,23 +196,23 @@ static void note_router(struct reach *r, const struct maddr *observed)
 	if (maddr_reach(observed) != MADDR_REACH_PUBLIC || maddr_to_ip(observed, &ip))
 		return;
 	ip.port = 0;
-	for (unsigned i = 0; i < r->seen_count; i++)
-		if (is_same_ip(&r->seen[i], &ip))
+	for (unsigned i = 0; i < r->observed_count; i++)
+		if (is_same_ip(&r->observed_ips[i], &ip))
 			return;
-	reach_look_at_nets(r);
+	reach_refresh_networks(r);
 	for (size_t i = 0; i < r->net_count; i++)
 		if (is_same_ip(&r->nets[i].ip, &ip))
 			return;
-	for (unsigned i = REACH_SEEN_MAX - 1; i > 0; i--)
-		r->seen[i] = r->seen[i - 1];
-	r->seen[0] = ip;
-	r->seen_count += r->seen_count < REACH_SEEN_MAX;
-	look_at_addresses(r);
+	for (unsigned i = REACH_OBSERVED_MAX - 1; i > 0; i--)
+		r->observed_ips[i] = r->observed_ips[i - 1];
+	r->observed_ips[0] = ip;
+	r->observed_count += r->observed_count < REACH_OBSERVED_MAX;
+	update_candidates(r);
 }
 
 /* What comes from the port at which the other one listens, as QUIC does and whoever punches a hole, may come from where
  * we have sent something just before: any router and firewall takes that for an answer, and lets it in. */
-static bool may_be_an_answer(const struct swarm_conn *c, const struct identify_news *news)
+static bool may_be_return_traffic(const struct swarm_conn *c, const struct identify_news *news)
 {
 	struct maddr_ip from, listens;
 
@@ -224,7 +224,7 @@ static bool may_be_an_answer(const struct swarm_conn *c, const struct identify_n
 	return false;
 }
 
-bool reach_met(struct reach *r, const struct identify_news *news)
+bool reach_on_identify(struct reach *r, const struct identify_news *news)
 {
 	const struct maddr *at;
 	struct swarm_conn c;
@@ -233,7 +233,7 @@ bool reach_met(struct reach *r, const struct identify_news *news)
 	if (news->err || !swarm_get(r->o.swarm, news->conn, &c))
 		return false;
 	is_member = r->o.is_member(r->o.arg, &c.peer);
-	if (!reach_is_elsewhere(&c))
+	if (!reach_is_direct_public(&c))
 		return false;
 	if (is_member) { /* anybody may say anything */
 		note_router(r, &news->observed);
@@ -242,15 +242,15 @@ bool reach_met(struct reach *r, const struct identify_news *news)
 	}
 	/* Where a router hands on to us, the other one alone knows. */
 	at = maddr_reach(&c.local) == MADDR_REACH_PUBLIC ? &c.local : &news->observed;
-	is_proof = !may_be_an_answer(&c, news);
+	is_proof = !may_be_return_traffic(&c, news);
 	if (c.side != CONN_LISTENER || news->is_push || (at != &c.local && (!is_member || !is_proof)))
 		return false;
-	reach_look_at_nets(r);
+	reach_refresh_networks(r);
 	if (!reach_is_from_outside(&c.remote, at, r->nets, r->net_count))
 		return false;
-	is_new = !maddr_eq(&r->dialled, at);
-	r->dialled = *at;
+	is_new = !maddr_eq(&r->last_inbound, at);
+	r->last_inbound = *at;
 	if (is_proof)
-		reach_tried(r, at, &c.peer, AUTONAT_REACHED);
+		reach_record_result(r, at, &c.peer, AUTONAT_REACHED);
 	return is_new;
 }

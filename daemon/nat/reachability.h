@@ -10,13 +10,13 @@
 #include "proto/libp2p/dialable.h" /* enum reach_state */
 
 #define REACH_LISTENERS_MAX 4 /* beyond: our bug */
-#define REACH_SEEN_MAX      2 /* addresses of routers before us; the newest count */
+#define REACH_OBSERVED_MAX      2 /* addresses of routers before us; the newest count */
 #define REACH_MAPPED_MAX    8 /* ports that a router forwards; further ones are not looked at */
-#define REACH_VISITORS_MAX  4 /* connections that come to prove an address; further ones are guests */
+#define REACH_DIAL_BACKS_MAX  4 /* connections that come to prove an address; further ones are guests */
 #define REACH_JOBS_MAX      8 /* questions of others being answered; further streams are reset … */
-#define REACH_JOBS_PEER     2 /* …as is one peer's third */
+#define REACH_JOBS_PER_PEER     2 /* …as is one peer's third */
 #define REACH_DIAL_MS       5000 /* for a dial that somebody has asked for */
-#define REACH_BACK_MS       5000 /* to tell the nonce there */
+#define REACH_NONCE_MS       5000 /* to tell the nonce there */
 
 struct reach;
 
@@ -38,30 +38,30 @@ struct reach *reach_new(const struct reach_opts *opts);
 void reach_free(struct reach *r);
 
 /* Public when one of our addresses is, private when none of them can be dialled. */
-enum reach_state reach_now(const struct reach *r);
+enum reach_state reach_get_state(const struct reach *r);
 
-/* Told each time reach_now() changes, from the loop; not for what it is now. */
-void reach_listen(struct reach *r, void (*on_changed)(void *arg, enum reach_state state), void *arg);
+/* Told each time reach_get_state() changes, from the loop; not for what it is now. */
+void reach_subscribe(struct reach *r, void (*on_changed)(void *arg, enum reach_state state), void *arg);
 
 /* The public addresses under which this node may be found, with what is known of each; NULL beyond. */
-const struct dialable_addr *reach_at(const struct reach *r, size_t i);
+const struct dialable_addr *reach_addr_at(const struct reach *r, size_t i);
 
-/* What listens, as for self_set_addrs(), which is to be called first. `is_told`: the operator says himself what our
+/* What listens, as for self_set_addrs(), which is to be called first. `is_announced`: the operator says himself what our
  * addresses are, so nothing is guessed. */
-void reach_set_doors(struct reach *r, const struct listen_door *doors, size_t count, bool is_told);
+void reach_set_listeners(struct reach *r, const struct listen_door *sockets, size_t count, bool is_announced);
 
 /* What a router promises to hand on to us, which is to be tried at once; replaces what it promised before. */
 void reach_set_mapped(struct reach *r, const struct maddr *addrs, size_t count);
 
 /* A peer has said how it sees us. True when it has dialled us from outside, at another address than the one
  * before did. */
-bool reach_met(struct reach *r, const struct identify_news *news);
+bool reach_on_identify(struct reach *r, const struct identify_news *news);
 
 /* Where somebody from outside has dialled us last; empty: nobody yet. */
-const struct maddr *reach_dialled(const struct reach *r);
+const struct maddr *reach_last_inbound_addr(const struct reach *r);
 
 /* Does this connection come to prove an address? Then it is let in whoever it is, for that alone (`ret_grant`). */
-bool reach_expects(struct reach *r, const struct swarm_conn *c, struct swarm_grant *ret_grant);
+bool reach_admit_dial_back(struct reach *r, const struct swarm_conn *c, struct swarm_grant *ret_grant);
 
 /* What was done for others. */
 struct reach_stats {

@@ -16,48 +16,48 @@ struct reach {
 	struct loop *loop;
 	struct dialable d;
 	enum reach_state state;
-	struct maddr dialled;
-	struct maddr_ip seen[REACH_SEEN_MAX]; /* at which members see us, and which are no interface's; newest first */
-	unsigned seen_count;
+	struct maddr last_inbound;
+	struct maddr_ip observed_ips[REACH_OBSERVED_MAX]; /* at which members see us, and which are no interface's; newest first */
+	unsigned observed_count;
 	struct maddr mapped[REACH_MAPPED_MAX];
 	size_t mapped_count;
-	struct listen_door doors[LISTEN_DOORS_MAX];
-	size_t door_count;
-	bool is_told;
+	struct listen_door sockets[LISTEN_DOORS_MAX];
+	size_t socket_count;
+	bool is_announced;
 	struct reach_net nets[INTERFACE_IPS_MAX]; /* of this machine … */
 	size_t net_count;
-	mono_t looked_at; /* …then */
+	mono_t nets_read_at; /* …then */
 	struct reach_listener {
 		void (*on_changed)(void *arg, enum reach_state state);
 		void *arg;
 	} listeners[REACH_LISTENERS_MAX];
 	unsigned listener_count;
 	struct timer timer; /* the next question */
-	struct list questions; /* that we have asked */
-	mono_t paid_at;     /* data were sent for an answer last */
-	struct list backs;  /* streams on which a nonce is told */
-	unsigned back_count;
-	uint64_t visitors[REACH_VISITORS_MAX];
-	unsigned visitor_count;
-	struct timer leave; /* they have to be gone by then */
+	struct list requests; /* that we have asked */
+	mono_t dial_data_sent_at;     /* data were sent for an answer last */
+	struct list nonce_streams;  /* streams on which a nonce is told */
+	unsigned nonce_stream_count;
+	uint64_t dial_backs[REACH_DIAL_BACKS_MAX];
+	unsigned dial_back_count;
+	struct timer dial_back_timer; /* they have to be gone by then */
 	struct reach_server *server;
 };
 
 /* ---- reach.c ---- */
 
 /* The networks of this machine; `r->nets` is not older than a moment. */
-void reach_look_at_nets(struct reach *r);
+void reach_refresh_networks(struct reach *r);
 /* Does the other end have a public address, and are we connected to it ourselves, by no relay? */
-bool reach_is_elsewhere(const struct swarm_conn *c);
+bool reach_is_direct_public(const struct swarm_conn *c);
 /* An attempt at one of our addresses. */
-void reach_tried(struct reach *r, const struct maddr *addr, const struct peer_id *by, enum autonat_result found);
+void reach_record_result(struct reach *r, const struct maddr *addr, const struct peer_id *by, enum autonat_result found);
 
 /* ---- reach_ask.c ---- */
 
-void reach_ask_serve(struct reach *r); /* the dial-back */
+void reach_client_init(struct reach *r); /* the dial-back */
 /* Asks what it is time to ask, and looks again when it is time for more. */
-void reach_ask_next(struct reach *r);
-void reach_ask_deinit(struct reach *r);
+void reach_client_send_due(struct reach *r);
+void reach_client_deinit(struct reach *r);
 
 /* ---- reach_serve.c ---- */
 
@@ -65,6 +65,6 @@ struct reach_server *reach_server_new(struct reach *r);
 void reach_server_free(struct reach_server *s);
 
 /* Writes what the stream takes. True when nothing is left. */
-bool reach_write(struct stream *s, struct buf *out);
+bool reach_flush(struct stream *s, struct buf *out);
 
 #endif

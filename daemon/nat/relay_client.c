@@ -14,7 +14,7 @@
 #define TIME_MAX_SEC INT64_C(253402300799) /* a relay may say what it likes; this is the last that can be written */
 
 /* A question for a place, or a call that begins. */
-struct talk {
+struct exchange {
 	struct list node;
 	struct relay_client *client;
 	struct stream *stream;
@@ -27,57 +27,57 @@ struct relay_client {
 	struct relay_client_opts opts;
 	struct swarm *swarm;
 	struct loop *loop;
-	struct relay_selector seek;
+	struct relay_selector selector;
 	bool is_wanted;
-	struct list talks;
-	size_t calls;
+	struct list exchanges;
+	size_t inbound_count;
 	struct {
 		uint64_t conn;
 		struct peer_id relay;
 		wall_t until; /* it is asked for again before */
-		struct maddr addrs[RELAY_ADDRS_EACH];
+		struct maddr addrs[RELAY_ADDRS_PER_RELAY];
 		size_t count;
-	} places[RELAY_SLOTS]; /* held; conn 0: none */
+	} reservations[RELAY_SLOTS]; /* held; conn 0: none */
 	struct timer timer;
 };
 
-static void talk_free(struct talk *t)
+static void exchange_free(struct exchange *t)
 {
 	framed_deinit(&t->in);
 	list_remove(&t->node);
 	free(t);
 }
 
-static struct talk *talk_new(struct relay_client *r, uint64_t conn)
+static struct exchange *exchange_new(struct relay_client *r, uint64_t conn)
 {
-	struct talk *t = xcalloc(1, sizeof(*t));
+	struct exchange *t = xcalloc(1, sizeof(*t));
 
 	framed_init(&t->in, RELAY_BYTES_MAX);
 	t->client = r;
 	t->conn = conn;
-	list_append(&r->talks, &t->node);
+	list_append(&r->exchanges, &t->node);
 	return t;
 }
 
 /* ---- places ---- */
 
-static void place_end(struct relay_client *r, uint64_t conn)
+static void drop_reservation(struct relay_client *r, uint64_t conn)
 {
 	for (size_t i = 0; i < RELAY_SLOTS; i++)
-		if (r->places[i].conn == conn) {
-			log_info("NETWORK", "relay_place_gone", kv_peer("relay", &r->places[i].relay));
-			r->places[i].conn = 0;
+		if (r->reservations[i].conn == conn) {
+			log_info("NETWORK", "relay_place_gone", kv_peer("relay", &r->reservations[i].relay));
+			r->reservations[i].conn = 0;
 			r->opts.on_changed(r->opts.arg);
 		}
 }
 
 /* Those that the relay names, if any of them is one; else where we dialled it. */
-static size_t addresses(const struct relay_message *m, const struct swarm_conn *c, struct maddr ret[RELAY_ADDRS_EACH])
+static size_t list_circuit_addrs(const struct relay_message *m, const struct swarm_conn *c, struct maddr ret[RELAY_ADDRS_PER_RELAY])
 {
 	enum maddr_reach reach = maddr_reach(&c->remote);
 	size_t count = 0;
 
-	for (size_t i = 0; i < m->addr_count && count < RELAY_ADDRS_EACH; i++)
+	for (size_t i = 0; i < m->addr_count && count < RELAY_ADDRS_PER_RELAY; i++)
 		/* Behind the same router there may be others who reach it as we do, but more who do not. */
 		if (maddr_reach(&m->addrs[i]) == reach && maddr_to_circuit(&m->addrs[i], &c->peer, &ret[count]) == 0)
 			count++;
@@ -86,55 +86,55 @@ static size_t addresses(const struct relay_message *m, const struct swarm_conn *
 	return count;
 }
 
-static void place_note(struct relay_client *r, const struct swarm_conn *c, const struct relay_message *m)
+static void store_reservation(struct relay_client *r, const struct swarm_conn *c, const struct relay_message *m)
 {
 	size_t at = 0;
 	bool is_new = true;
 
 	for (size_t i = 0; i < RELAY_SLOTS; i++) {
-		if (r->places[i].conn == c->id)
+		if (r->reservations[i].conn == c->id)
 			is_new = false;
-		if (r->places[i].conn == c->id || (is_new && !r->places[i].conn))
+		if (r->reservations[i].conn == c->id || (is_new && !r->reservations[i].conn))
 			at = i;
 	}
-	r->places[at].conn = c->id;
-	r->places[at].relay = c->peer;
-	r->places[at].until = (wall_t){m->expires < (uint64_t)TIME_MAX_SEC ? (int64_t)m->expires : TIME_MAX_SEC, 0};
-	r->places[at].count = addresses(m, c, r->places[at].addrs);
+	r->reservations[at].conn = c->id;
+	r->reservations[at].relay = c->peer;
+	r->reservations[at].until = (wall_t){m->expires < (uint64_t)TIME_MAX_SEC ? (int64_t)m->expires : TIME_MAX_SEC, 0};
+	r->reservations[at].count = list_circuit_addrs(m, c, r->reservations[at].addrs);
 	if (!is_new)
 		return;
 	log_info("NETWORK", "relay_place", kv_peer("relay", &c->peer));
 	r->opts.on_changed(r->opts.arg);
 }
 
-static void refused(struct relay_client *r, uint64_t conn, const char *why)
+static void on_refused(struct relay_client *r, uint64_t conn, const char *why)
 {
 	log_debug("NETWORK", "relay_place_refused", kv_uint("conn", conn), kv_text("reason", why));
-	relay_selector_on_refused(&r->seek, conn, loop_now(r->loop));
-	place_end(r, conn);
-	relay_client_look(r);
+	relay_selector_on_refused(&r->selector, conn, loop_now(r->loop));
+	drop_reservation(r, conn);
+	relay_client_update(r);
 }
 
-static void given(struct relay_client *r, uint64_t conn, const struct relay_message *m)
+static void on_granted(struct relay_client *r, uint64_t conn, const struct relay_message *m)
 {
 	wall_t wall = loop_wall(r->loop);
 	struct swarm_conn c;
 
 	if (!r->is_wanted || !swarm_get(r->swarm, conn, &c)) {
-		(void)relay_selector_on_closed(&r->seek, conn);
+		(void)relay_selector_on_closed(&r->selector, conn);
 		return;
 	}
 	if (relay_reservation_check(m, &c.peer, swarm_self(r->swarm), wall)) {
-		refused(r, conn, "voucher");
+		on_refused(r, conn, "voucher");
 		return;
 	}
-	if (relay_selector_on_granted(&r->seek, conn, (int64_t)(m->expires - (uint64_t)wall.sec) * 1000, loop_now(r->loop)))
-		place_note(r, &c, m);
-	relay_client_look(r);
+	if (relay_selector_on_granted(&r->selector, conn, (int64_t)(m->expires - (uint64_t)wall.sec) * 1000, loop_now(r->loop)))
+		store_reservation(r, &c, m);
+	relay_client_update(r);
 }
 
 /* The one message that is said on a stream, taken from the front of `in`; false: not yet, or no more. */
-static bool hears(struct talk *t, struct bytes *in, struct bytes *ret, int *ret_err)
+static bool read_message(struct exchange *t, struct bytes *in, struct bytes *ret, int *ret_err)
 {
 	*ret = BYTES_NONE;
 	*ret_err = t->is_answered ? P2P_ERR_AGAIN : framed_take(&t->in, in, ret);
@@ -144,46 +144,46 @@ static bool hears(struct talk *t, struct bytes *in, struct bytes *ret, int *ret_
 
 static void reserve_on_data(struct stream *s, struct bytes in)
 {
-	struct talk *t = stream_user(s);
+	struct exchange *t = stream_user(s);
 	struct relay_message m;
 	struct bytes text;
 	int err;
 
-	if (!hears(t, &in, &text, &err))
+	if (!read_message(t, &in, &text, &err))
 		return;
 	if (!err)
 		err = relay_hop_parse(text, &m);
 	stream_end(s);
 	if (!err && m.type == RELAY_STATUS && m.status == RELAY_OK)
-		given(t->client, t->conn, &m);
+		on_granted(t->client, t->conn, &m);
 	else
-		refused(t->client, t->conn, err || m.type != RELAY_STATUS ? "malformed" : relay_status_name(m.status));
+		on_refused(t->client, t->conn, err || m.type != RELAY_STATUS ? "malformed" : relay_status_name(m.status));
 }
 
 static void reserve_on_gone(struct stream *s, int err)
 {
-	struct talk *t = stream_user(s);
+	struct exchange *t = stream_user(s);
 	struct relay_client *r = t->client;
 	bool is_answered = t->is_answered;
 	uint64_t conn = t->conn;
 
-	talk_free(t);
+	exchange_free(t);
 	if (!is_answered)
-		refused(r, conn, err_name(err));
+		on_refused(r, conn, err_name(err));
 }
 
-static const struct stream_handler reserves = {.on_data = reserve_on_data, .on_gone = reserve_on_gone};
+static const struct stream_handler reserve_handler = {.on_data = reserve_on_data, .on_gone = reserve_on_gone};
 
-static void reserve(struct relay_client *r, uint64_t conn)
+static void request_reservation(struct relay_client *r, uint64_t conn)
 {
-	struct talk *t = talk_new(r, conn);
+	struct exchange *t = exchange_new(r, conn);
 	struct buf text = BUF_INIT;
 
-	if (stream_open(r->opts.streams, conn, RELAY_HOP_PROTOCOL, &reserves, t,
+	if (stream_open(r->opts.streams, conn, RELAY_HOP_PROTOCOL, &reserve_handler, t,
 		    mono_add_ms(loop_now(r->loop), RELAY_RESERVE_MS), &t->stream)) {
-		talk_free(t);
-		relay_selector_on_refused(&r->seek, conn, loop_now(r->loop));
-		place_end(r, conn); /* it was to be renewed */
+		exchange_free(t);
+		relay_selector_on_refused(&r->selector, conn, loop_now(r->loop));
+		drop_reservation(r, conn); /* it was to be renewed */
 		return;
 	}
 	(void)relay_hop_put(&text, &(struct relay_message){.type = RELAY_RESERVE}, NULL); /* no maximum */
@@ -191,7 +191,7 @@ static void reserve(struct relay_client *r, uint64_t conn)
 	buf_deinit(&text);
 }
 
-static bool relays(const struct relay_client *r, uint64_t conn)
+static bool offers_relay(const struct relay_client *r, uint64_t conn)
 {
 	for (const char *p = NULL; (p = identify_next(r->opts.identify, conn, p)) != NULL;)
 		if (strcmp(p, RELAY_HOP_PROTOCOL) == 0)
@@ -199,13 +199,13 @@ static bool relays(const struct relay_client *r, uint64_t conn)
 	return false;
 }
 
-static size_t offers(const struct relay_client *r, struct relay_offer ret[OFFERS_MAX])
+static size_t list_offers(const struct relay_client *r, struct relay_offer ret[OFFERS_MAX])
 {
 	struct swarm_conn c;
 	size_t count = 0;
 
 	for (uint64_t id = 0; count < OFFERS_MAX && (id = swarm_next(r->swarm, id)) != 0;)
-		if ((r->opts.is_named || relays(r, id)) && swarm_get(r->swarm, id, &c) && c.is_up &&
+		if ((r->opts.is_named || offers_relay(r, id)) && swarm_get(r->swarm, id, &c) && c.is_up &&
 			maddr_kind(&c.remote) != MADDR_CIRCUIT && r->opts.may_ask(r->opts.arg, &c))
 			ret[count++] = (struct relay_offer){c.peer, id};
 	return count;
@@ -215,14 +215,14 @@ static size_t offers(const struct relay_client *r, struct relay_offer ret[OFFERS
 static void drop_withdrawn(struct relay_client *r)
 {
 	for (size_t i = 0; i < RELAY_SLOTS; i++) {
-		uint64_t conn = r->places[i].conn;
+		uint64_t conn = r->reservations[i].conn;
 
-		if (conn && !relays(r, conn) && relay_selector_on_closed(&r->seek, conn))
-			place_end(r, conn);
+		if (conn && !offers_relay(r, conn) && relay_selector_on_closed(&r->selector, conn))
+			drop_reservation(r, conn);
 	}
 }
 
-void relay_client_look(struct relay_client *r)
+void relay_client_update(struct relay_client *r)
 {
 	struct relay_offer all[OFFERS_MAX];
 	mono_t now = loop_now(r->loop);
@@ -233,32 +233,32 @@ void relay_client_look(struct relay_client *r)
 		return;
 	if (!r->opts.is_named)
 		drop_withdrawn(r);
-	count = offers(r, all);
-	while ((conn = relay_selector_next(&r->seek, all, count, r->opts.rng, now)) != 0)
-		reserve(r, conn);
-	loop_timer_set(r->loop, &r->timer, mono_max(relay_selector_deadline(&r->seek), mono_add_ms(now, RELAY_BACKOFF_MS / 10)));
+	count = list_offers(r, all);
+	while ((conn = relay_selector_next(&r->selector, all, count, r->opts.rng, now)) != 0)
+		request_reservation(r, conn);
+	loop_timer_set(r->loop, &r->timer, mono_max(relay_selector_deadline(&r->selector), mono_add_ms(now, RELAY_BACKOFF_MS / 10)));
 }
 
 static void on_timer(void *arg, mono_t now)
 {
 	(void)now;
-	relay_client_look(arg);
+	relay_client_update(arg);
 }
 
 /* The relay keeps the place until its time is over, or our connection is; nothing comes by it that is not judged. */
-void relay_client_want(struct relay_client *r, bool is_wanted)
+void relay_client_set_wanted(struct relay_client *r, bool is_wanted)
 {
 	if (r->is_wanted == is_wanted)
 		return;
 	r->is_wanted = is_wanted;
 	for (size_t i = 0; i < RELAY_SLOTS; i++)
-		if (!is_wanted && r->places[i].conn) {
-			(void)relay_selector_on_closed(&r->seek, r->places[i].conn);
-			place_end(r, r->places[i].conn);
+		if (!is_wanted && r->reservations[i].conn) {
+			(void)relay_selector_on_closed(&r->selector, r->reservations[i].conn);
+			drop_reservation(r, r->reservations[i].conn);
 		}
 	if (!is_wanted)
 		loop_timer_stop(r->loop, &r->timer);
-	relay_client_look(r);
+	relay_client_update(r);
 }
 
 bool relay_client_is_wanted(const struct relay_client *r)
@@ -271,18 +271,18 @@ size_t relay_client_addrs(const struct relay_client *r, struct maddr *ret, size_
 	size_t count = 0;
 
 	for (size_t i = 0; i < RELAY_SLOTS; i++)
-		for (size_t k = 0; r->places[i].conn && k < r->places[i].count && count < max; k++)
-			ret[count++] = r->places[i].addrs[k];
+		for (size_t k = 0; r->reservations[i].conn && k < r->reservations[i].count && count < max; k++)
+			ret[count++] = r->reservations[i].addrs[k];
 	return count;
 }
 
-bool relay_client_at(const struct relay_client *r, size_t i, struct peer_id *ret, wall_t *ret_until)
+bool relay_client_reservation_at(const struct relay_client *r, size_t i, struct peer_id *ret, wall_t *ret_until)
 {
 	for (size_t at = 0; at < RELAY_SLOTS; at++)
-		if (r->places[at].conn && i-- == 0) {
-			*ret = r->places[at].relay;
+		if (r->reservations[at].conn && i-- == 0) {
+			*ret = r->reservations[at].relay;
 			if (ret_until)
-				*ret_until = r->places[at].until;
+				*ret_until = r->reservations[at].until;
 			return true;
 		}
 	return false;
@@ -290,13 +290,13 @@ bool relay_client_at(const struct relay_client *r, size_t i, struct peer_id *ret
 
 /* ---- calls ---- */
 
-static void call_over(struct talk *t)
+static void end_inbound(struct exchange *t)
 {
-	t->client->calls--;
-	talk_free(t);
+	t->client->inbound_count--;
+	exchange_free(t);
 }
 
-static void answer(struct stream *s, enum relay_status status)
+static void send_status(struct stream *s, enum relay_status status)
 {
 	struct buf text = BUF_INIT;
 
@@ -306,9 +306,9 @@ static void answer(struct stream *s, enum relay_status status)
 }
 
 /* What the relay says of the caller is nothing to us: the caller will prove who it is. */
-static void call_on_data(struct stream *s, struct bytes in)
+static void on_stop_data(struct stream *s, struct bytes in)
 {
-	struct talk *t = stream_user(s);
+	struct exchange *t = stream_user(s);
 	struct relay_client *r = t->client;
 	struct relay_message m;
 	struct swarm_conn relay;
@@ -316,53 +316,53 @@ static void call_on_data(struct stream *s, struct bytes in)
 	struct bytes text;
 	int err;
 
-	if (!hears(t, &in, &text, &err))
+	if (!read_message(t, &in, &text, &err))
 		return;
 	if (!err)
 		err = relay_stop_parse(text, &m);
 	if (err || m.type != RELAY_CONNECT || !swarm_get(r->swarm, t->conn, &relay) ||
 		maddr_to_circuit(&relay.remote, &relay.peer, &remote)) {
-		answer(s, err ? RELAY_MALFORMED_MESSAGE : RELAY_UNEXPECTED_MESSAGE);
+		send_status(s, err ? RELAY_MALFORMED_MESSAGE : RELAY_UNEXPECTED_MESSAGE);
 		stream_end(s);
 		return;
 	}
-	answer(s, RELAY_OK);
+	send_status(s, RELAY_OK);
 	stream_lasts(s); /* the relay counts it */
-	call_over(t);
+	end_inbound(t);
 	(void)circuit_take(s, in, CONN_LISTENER, NULL, &remote, NULL);
 }
 
-static void call_on_gone(struct stream *s, int err)
+static void on_stop_gone(struct stream *s, int err)
 {
 	(void)err;
-	call_over(stream_user(s));
+	end_inbound(stream_user(s));
 }
 
-static const struct stream_handler is_called = {.on_data = call_on_data, .on_gone = call_on_gone};
+static const struct stream_handler stop_handler = {.on_data = on_stop_data, .on_gone = on_stop_gone};
 
-static bool has_place(const struct relay_client *r, uint64_t conn)
+static bool has_reservation(const struct relay_client *r, uint64_t conn)
 {
 	for (size_t i = 0; i < RELAY_SLOTS; i++)
-		if (r->places[i].conn == conn)
+		if (r->reservations[i].conn == conn)
 			return true;
 	return false;
 }
 
-static bool accepts_calls(const struct relay_client *r, uint64_t conn)
+static bool accepts_circuits(const struct relay_client *r, uint64_t conn)
 {
-	return has_place(r, conn) || (r->opts.named && has_place(r->opts.named, conn));
+	return has_reservation(r, conn) || (r->opts.named && has_reservation(r->opts.named, conn));
 }
 
-static bool on_call(void *arg, struct stream *s)
+static bool on_stop_open(void *arg, struct stream *s)
 {
 	struct relay_client *r = arg;
-	struct talk *t;
+	struct exchange *t;
 
-	if (!accepts_calls(r, stream_conn(s)) || r->calls >= RELAY_CALLS_MAX)
+	if (!accepts_circuits(r, stream_conn(s)) || r->inbound_count >= RELAY_INBOUND_MAX)
 		return false;
-	t = talk_new(r, stream_conn(s));
-	r->calls++;
-	stream_attach(s, &is_called, t, mono_add_ms(loop_now(r->loop), RELAY_RESERVE_MS));
+	t = exchange_new(r, stream_conn(s));
+	r->inbound_count++;
+	stream_attach(s, &stop_handler, t, mono_add_ms(loop_now(r->loop), RELAY_RESERVE_MS));
 	return true;
 }
 
@@ -375,9 +375,9 @@ static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end h
 	(void)how;
 	(void)err;
 	(void)why;
-	if (relay_selector_on_closed(&r->seek, c->id)) {
-		place_end(r, c->id);
-		relay_client_look(r);
+	if (relay_selector_on_closed(&r->selector, c->id)) {
+		drop_reservation(r, c->id);
+		relay_client_update(r);
 	}
 }
 
@@ -389,10 +389,10 @@ struct relay_client *relay_client_new(const struct relay_client_opts *opts)
 	r->swarm = streams_swarm(opts->streams);
 	r->loop = swarm_loop(r->swarm);
 	r->timer = TIMER(on_timer, r);
-	list_init(&r->talks);
+	list_init(&r->exchanges);
 	if (!opts->is_named) {
 		/* Served once a process, with room for it. */
-		(void)streams_serve(opts->streams, RELAY_STOP_PROTOCOL, on_call, r);
+		(void)streams_serve(opts->streams, RELAY_STOP_PROTOCOL, on_stop_open, r);
 		(void)streams_tell(opts->streams, RELAY_STOP_PROTOCOL, false); /* not advertised */
 	}
 	swarm_watch(r->swarm, &(struct swarm_watch){.arg = r, .on_gone = on_conn_gone});
@@ -403,8 +403,8 @@ void relay_client_free(struct relay_client *r)
 {
 	if (!r)
 		return;
-	list_each(node, &r->talks)
-		talk_free(list_entry(node, struct talk, node));
+	list_each(node, &r->exchanges)
+		exchange_free(list_entry(node, struct exchange, node));
 	loop_timer_stop(r->loop, &r->timer);
 	free(r);
 }

@@ -10,9 +10,9 @@
 #include "daemon/net/identify.h"
 #include "proto/libp2p/relay_selector.h"
 
-#define RELAY_ADDRS_EACH  2     /* of a relay's addresses lead to us; further ones would say nothing new */
+#define RELAY_ADDRS_PER_RELAY  2     /* of a relay's addresses lead to us; further ones would say nothing new */
 #define RELAY_RESERVE_MS  10000 /* for the answer */
-#define RELAY_CALLS_MAX   64    /* on the way to a connection; the next is refused */
+#define RELAY_INBOUND_MAX   64    /* on the way to a connection; the next is refused */
 
 struct relay_client;
 
@@ -38,14 +38,14 @@ struct relay_client *relay_client_new(const struct relay_client_opts *opts);
 void relay_client_free(struct relay_client *r);
 
 /* Places are wanted from now on, or not any more: those that are held are given up. */
-void relay_client_want(struct relay_client *r, bool is_wanted);
+void relay_client_set_wanted(struct relay_client *r, bool is_wanted);
 bool relay_client_is_wanted(const struct relay_client *r);
 /* Somebody new may be asked. */
-void relay_client_look(struct relay_client *r);
+void relay_client_update(struct relay_client *r);
 
 /* Where others find us: addresses of kind MADDR_CIRCUIT. Returns how many were written. */
 size_t relay_client_addrs(const struct relay_client *r, struct maddr *ret, size_t max);
 /* The relay of place number `i`, and for how long it is ours (may be NULL); false beyond the last. */
-bool relay_client_at(const struct relay_client *r, size_t i, struct peer_id *ret, wall_t *ret_until);
+bool relay_client_reservation_at(const struct relay_client *r, size_t i, struct peer_id *ret, wall_t *ret_until);
 
 #endif

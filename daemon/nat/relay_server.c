@@ -7,29 +7,29 @@
 #include "proto/base/mem.h"
 #include "proto/libp2p/framed.h"
 
-enum { CALLER, CALLED };
+enum { SOURCE, TARGET };
 
 /* One question, and the circuit that may come of it.
  *
  *   asked ──► calling ──► joined ──► over
  */
-struct carried {
+struct session {
 	struct list node;
 	struct relay_server *server;
 	struct {
 		struct stream *stream; /* NULL: not there yet, or over */
 		struct peer_id peer;
-		struct relay_bucket pace; /* of what it says */
+		struct relay_bucket bucket; /* of what it says */
 		bool has_ended;      /* it says nothing more … */
-		bool is_ended;       /* … and neither does the other one to it */
+		bool is_end_forwarded;       /* … and neither does the other one to it */
 	} end[2];
 	struct framed in;
 	bool is_counted; /* in the book */
 	bool is_joined;
-	bool is_outside; /* the caller is not a member */
+	bool is_non_member; /* the caller is not a member */
 	bool lasts;
 	mono_t until;    /* of a circuit that does not last; MONO_NEVER: none */
-	mono_t moved;    /* something passed last */
+	mono_t last_progress;    /* something passed last */
 	struct timer timer;
 };
 
@@ -37,134 +37,134 @@ struct relay_server {
 	struct relay_server_opts opts;
 	struct swarm *swarm;
 	struct loop *loop;
-	struct relay_table *book;
+	struct relay_table *table;
 	struct list carried;
-	size_t asks; /* of these, not joined */
+	size_t pending_count; /* of these, not joined */
 	struct relay_server_stats stats;
 };
 
-static void carried_free(struct carried *c)
+static void session_free(struct session *c)
 {
 	struct relay_server *r = c->server;
 
 	if (c->is_counted)
-		relay_table_close_circuit(r->book, &c->end[CALLER].peer, &c->end[CALLED].peer);
-	r->asks -= !c->is_joined;
+		relay_table_close_circuit(r->table, &c->end[SOURCE].peer, &c->end[TARGET].peer);
+	r->pending_count -= !c->is_joined;
 	loop_timer_stop(r->loop, &c->timer);
 	framed_deinit(&c->in);
 	list_remove(&c->node);
 	free(c);
 }
 
-static void give_up(struct carried *c)
+static void abort_session(struct session *c)
 {
-	for (int i = CALLER; i <= CALLED; i++)
+	for (int i = SOURCE; i <= TARGET; i++)
 		if (c->end[i].stream)
 			stream_reset(c->end[i].stream);
-	carried_free(c);
+	session_free(c);
 }
 
 /* ---- a circuit: bytes to and fro ---- */
 
-static int end_of(const struct carried *c, const struct stream *s)
+static int end_of(const struct session *c, const struct stream *s)
 {
-	return c->end[CALLED].stream == s;
+	return c->end[TARGET].stream == s;
 }
 
 /* Sends on what fits now. */
-static size_t pass(struct carried *c, int from, struct bytes in)
+static size_t forward_bytes(struct session *c, int from, struct bytes in)
 {
 	struct relay_server *r = c->server;
 	mono_t now = loop_now(r->loop);
-	size_t n = relay_bucket_available(&c->end[from].pace, in.len, now);
+	size_t n = relay_bucket_available(&c->end[from].bucket, in.len, now);
 
 	if (!c->end[!from].stream)
 		return in.len;
 	n = n ? stream_write(c->end[!from].stream, bytes_head(in, n)) : 0;
-	relay_bucket_consume(&c->end[from].pace, n);
+	relay_bucket_consume(&c->end[from].bucket, n);
 	r->stats.bytes += n;
 	if (n)
-		c->moved = now;
+		c->last_progress = now;
 	return n;
 }
 
-static size_t waits(const struct carried *c, int from)
+static size_t unread_bytes(const struct session *c, int from)
 {
 	return c->end[from].stream ? stream_unread(c->end[from].stream).len : 0;
 }
 
 /* An end is passed on behind the last byte before it. Ending a stream forgets what is unread of it, so that has to be
  * gone first. */
-static void pass_ends(struct carried *c)
+static void forward_ends(struct session *c)
 {
-	for (int from = CALLER; from <= CALLED; from++) {
-		if (!c->end[from].has_ended || c->end[!from].is_ended || waits(c, from) ||
-			(c->end[!from].has_ended && waits(c, !from)))
+	for (int from = SOURCE; from <= TARGET; from++) {
+		if (!c->end[from].has_ended || c->end[!from].is_end_forwarded || unread_bytes(c, from) ||
+			(c->end[!from].has_ended && unread_bytes(c, !from)))
 			continue;
-		c->end[!from].is_ended = true;
+		c->end[!from].is_end_forwarded = true;
 		if (c->end[!from].stream)
 			stream_end(c->end[!from].stream);
 	}
 }
 
 /* When to look again, if nothing happens. */
-static void arm(struct carried *c)
+static void set_timer(struct session *c)
 {
 	mono_t at = c->until;
 
-	for (int from = CALLER; from <= CALLED; from++) {
-		if (!waits(c, from))
+	for (int from = SOURCE; from <= TARGET; from++) {
+		if (!unread_bytes(c, from))
 			continue;
-		at = mono_min(at, mono_add_ms(c->moved, RELAY_STALL_MS));
-		if (!relay_bucket_available(&c->end[from].pace, 1, loop_now(c->server->loop)))
-			at = mono_min(at, relay_bucket_next_refill(&c->end[from].pace));
+		at = mono_min(at, mono_add_ms(c->last_progress, RELAY_STALL_MS));
+		if (!relay_bucket_available(&c->end[from].bucket, 1, loop_now(c->server->loop)))
+			at = mono_min(at, relay_bucket_next_refill(&c->end[from].bucket));
 	}
 	loop_timer_set(c->server->loop, &c->timer, at);
 }
 
 /* Its bytes are used up. */
-static bool is_spent(struct carried *c, int from)
+static bool is_quota_spent(struct session *c, int from)
 {
-	return mono_is_never(relay_bucket_next_refill(&c->end[from].pace)) &&
-	       !relay_bucket_available(&c->end[from].pace, 1, loop_now(c->server->loop));
+	return mono_is_never(relay_bucket_next_refill(&c->end[from].bucket)) &&
+	       !relay_bucket_available(&c->end[from].bucket, 1, loop_now(c->server->loop));
 }
 
 /* What did not fit before. */
-static void go_on(struct carried *c)
+static void forward_unread(struct session *c)
 {
-	for (int from = CALLER; from <= CALLED; from++) {
+	for (int from = SOURCE; from <= TARGET; from++) {
 		struct bytes in = c->end[from].stream ? stream_unread(c->end[from].stream) : BYTES_NONE;
 
 		if (in.len)
-			stream_took(c->end[from].stream, pass(c, from, in));
+			stream_took(c->end[from].stream, forward_bytes(c, from, in));
 	}
-	if ((waits(c, CALLER) && is_spent(c, CALLER)) || (waits(c, CALLED) && is_spent(c, CALLED))) {
+	if ((unread_bytes(c, SOURCE) && is_quota_spent(c, SOURCE)) || (unread_bytes(c, TARGET) && is_quota_spent(c, TARGET))) {
 		c->server->stats.cut++;
-		give_up(c);
+		abort_session(c);
 		return;
 	}
-	pass_ends(c);
-	arm(c);
+	forward_ends(c);
+	set_timer(c);
 }
 
 static void on_timer(void *arg, mono_t now)
 {
-	struct carried *c = arg;
-	bool stands_still = (waits(c, CALLER) || waits(c, CALLED)) && mono_since_ms(now, c->moved) >= RELAY_STALL_MS;
+	struct session *c = arg;
+	bool is_stalled = (unread_bytes(c, SOURCE) || unread_bytes(c, TARGET)) && mono_since_ms(now, c->last_progress) >= RELAY_STALL_MS;
 
-	if (c->is_joined && !mono_reached(c->until, now) && !stands_still) {
-		go_on(c);
+	if (c->is_joined && !mono_reached(c->until, now) && !is_stalled) {
+		forward_unread(c);
 		return;
 	}
 	c->server->stats.cut += c->is_joined;
-	give_up(c);
+	abort_session(c);
 }
 
-static void joined_on_data(struct stream *s, struct bytes in)
+static void on_circuit_data(struct stream *s, struct bytes in)
 {
-	struct carried *c = stream_user(s);
+	struct session *c = stream_user(s);
 	int from = end_of(c, s);
-	size_t n = pass(c, from, in);
+	size_t n = forward_bytes(c, from, in);
 
 	if (n == in.len)
 		return;
@@ -173,41 +173,41 @@ static void joined_on_data(struct stream *s, struct bytes in)
 	loop_timer_in_ms(c->server->loop, &c->timer, 0);
 }
 
-static void joined_on_room(struct stream *s)
+static void on_circuit_room(struct stream *s)
 {
-	go_on(stream_user(s));
+	forward_unread(stream_user(s));
 }
 
-static void joined_on_end(struct stream *s)
+static void on_circuit_end(struct stream *s)
 {
-	struct carried *c = stream_user(s);
+	struct session *c = stream_user(s);
 
 	c->end[end_of(c, s)].has_ended = true;
-	pass_ends(c);
+	forward_ends(c);
 }
 
-static void joined_on_gone(struct stream *s, int err)
+static void on_circuit_gone(struct stream *s, int err)
 {
-	struct carried *c = stream_user(s);
+	struct session *c = stream_user(s);
 
 	c->end[end_of(c, s)].stream = NULL;
-	if (err || (!c->end[CALLER].stream && !c->end[CALLED].stream))
-		give_up(c);
+	if (err || (!c->end[SOURCE].stream && !c->end[TARGET].stream))
+		abort_session(c);
 }
 
-static const struct stream_handler joined = {.on_data = joined_on_data,
-	.on_room = joined_on_room,
-	.on_end = joined_on_end,
-	.on_gone = joined_on_gone};
+static const struct stream_handler circuit_handler = {.on_data = on_circuit_data,
+	.on_room = on_circuit_room,
+	.on_end = on_circuit_end,
+	.on_gone = on_circuit_gone};
 
 /* ---- questions ---- */
 
-static struct relay_limit limit_of(const struct carried *c)
+static struct relay_limit limit_of(const struct session *c)
 {
 	return c->lasts ? (struct relay_limit){0} : c->server->opts.terms.circuit;
 }
 
-static void say(struct stream *s, const struct relay_message *m, bool is_hop, const struct peer_id *self)
+static void send_message(struct stream *s, const struct relay_message *m, bool is_hop, const struct peer_id *self)
 {
 	struct buf out = BUF_INIT;
 
@@ -217,34 +217,34 @@ static void say(struct stream *s, const struct relay_message *m, bool is_hop, co
 }
 
 /* Nothing but its end is awaited of who was answered. */
-static void answered_on_gone(struct stream *s, int err)
+static void on_closing_gone(struct stream *s, int err)
 {
 	(void)s;
 	(void)err;
 }
-static const struct stream_handler answered = {.on_gone = answered_on_gone};
+static const struct stream_handler closing_handler = {.on_gone = on_closing_gone};
 
 /* The last word on this stream. */
-static void answer(struct carried *c, const struct relay_message *m)
+static void respond_and_close(struct session *c, const struct relay_message *m)
 {
 	struct relay_server *r = c->server;
-	struct stream *s = c->end[CALLER].stream;
+	struct stream *s = c->end[SOURCE].stream;
 
-	say(s, m, true, self_peer(r->opts.self));
-	stream_attach(s, &answered, NULL, mono_add_ms(loop_now(r->loop), RELAY_ASK_MS));
+	send_message(s, m, true, self_peer(r->opts.self));
+	stream_attach(s, &closing_handler, NULL, mono_add_ms(loop_now(r->loop), RELAY_REQUEST_MS));
 	stream_end(s);
-	c->end[CALLER].stream = NULL;
-	give_up(c);
+	c->end[SOURCE].stream = NULL;
+	abort_session(c);
 }
 
-static void refuse(struct carried *c, enum relay_status why)
+static void refuse_request(struct session *c, enum relay_status why)
 {
 	struct relay_server_stats *st = &c->server->stats;
 
-	st->refused_places += why == RELAY_RESERVATION_REFUSED;
+	st->refused_reservations += why == RELAY_RESERVATION_REFUSED;
 	st->refused_circuits += why == RELAY_RESOURCE_LIMIT_EXCEEDED;
 	st->failed += why == RELAY_NO_RESERVATION || why == RELAY_CONNECTION_FAILED;
-	answer(c, &(struct relay_message){.type = RELAY_STATUS, .status = why});
+	respond_and_close(c, &(struct relay_message){.type = RELAY_STATUS, .status = why});
 }
 
 /* Those at which we are ourselves. */
@@ -259,18 +259,18 @@ static size_t own_addrs(const struct relay_server *r, const struct maddr *remote
 	return kept;
 }
 
-static void reserve(struct carried *c)
+static void grant_reservation(struct session *c)
 {
 	struct relay_server *r = c->server;
-	const struct peer_id *peer = &c->end[CALLER].peer;
-	uint64_t conn = stream_conn(c->end[CALLER].stream);
+	const struct peer_id *peer = &c->end[SOURCE].peer;
+	uint64_t conn = stream_conn(c->end[SOURCE].stream);
 	struct relay_message m = {.type = RELAY_STATUS, .status = RELAY_OK, .has_reservation = true, .has_limit = true};
 	struct buf voucher = BUF_INIT;
 	struct swarm_conn at;
-	enum relay_status status = relay_table_reserve(r->book, peer, conn, loop_now(r->loop));
+	enum relay_status status = relay_table_reserve(r->table, peer, conn, loop_now(r->loop));
 
 	if (status != RELAY_OK) {
-		refuse(c, status);
+		refuse_request(c, status);
 		return;
 	}
 	r->stats.reserved++;
@@ -282,12 +282,12 @@ static void reserve(struct carried *c)
 	if (!r->opts.lasts(r->opts.arg, conn))
 		m.limit = r->opts.terms.circuit;
 	m.has_limit = m.limit.duration_sec || m.limit.bytes;
-	answer(c, &m);
+	respond_and_close(c, &m);
 	buf_deinit(&voucher);
 }
 
 /* Both ends are told of the limit, if there is one; without, it is a connection like any other to them. */
-static void join(struct carried *c)
+static void join_streams(struct session *c)
 {
 	struct relay_server *r = c->server;
 	struct relay_limit limit = limit_of(c);
@@ -295,24 +295,24 @@ static void join(struct carried *c)
 		.has_limit = limit.duration_sec || limit.bytes};
 	mono_t now = loop_now(r->loop);
 
-	say(c->end[CALLER].stream, &m, true, NULL);
-	r->asks--;
+	send_message(c->end[SOURCE].stream, &m, true, NULL);
+	r->pending_count--;
 	r->stats.carried++;
 	c->is_joined = true;
-	c->moved = now;
+	c->last_progress = now;
 	if (limit.duration_sec)
 		c->until = mono_add_ms(now, limit.duration_sec * INT64_C(1000));
-	for (int i = CALLER; i <= CALLED; i++) {
-		relay_bucket_init(&c->end[i].pace, &r->opts.terms, c->lasts, now);
-		stream_attach(c->end[i].stream, &joined, c, MONO_NEVER);
+	for (int i = SOURCE; i <= TARGET; i++) {
+		relay_bucket_init(&c->end[i].bucket, &r->opts.terms, c->lasts, now);
+		stream_attach(c->end[i].stream, &circuit_handler, c, MONO_NEVER);
 	}
-	stream_lasts(c->end[CALLER].stream); /* else this member could not have its place prolonged some day */
+	stream_lasts(c->end[SOURCE].stream); /* else this member could not have its place prolonged some day */
 	loop_timer_in_ms(r->loop, &c->timer, 0); /* more may have come behind the last message */
 }
 
-static void called_on_data(struct stream *s, struct bytes in)
+static void on_target_data(struct stream *s, struct bytes in)
 {
-	struct carried *c = stream_user(s);
+	struct session *c = stream_user(s);
 	struct relay_message m;
 	struct bytes text, rest = in;
 	int err = framed_take(&c->in, &rest, &text);
@@ -323,27 +323,27 @@ static void called_on_data(struct stream *s, struct bytes in)
 		err = relay_stop_parse(text, &m);
 	stream_took(s, in.len - rest.len);
 	if (err || m.type != RELAY_STATUS || m.status != RELAY_OK)
-		refuse(c, RELAY_CONNECTION_FAILED);
+		refuse_request(c, RELAY_CONNECTION_FAILED);
 	else
-		join(c);
+		join_streams(c);
 }
 
-static void called_on_end(struct stream *s)
+static void on_target_end(struct stream *s)
 {
-	refuse(stream_user(s), RELAY_CONNECTION_FAILED);
+	refuse_request(stream_user(s), RELAY_CONNECTION_FAILED);
 }
 
-static void called_on_gone(struct stream *s, int err)
+static void on_target_gone(struct stream *s, int err)
 {
-	struct carried *c = stream_user(s);
+	struct session *c = stream_user(s);
 
 	(void)err;
-	c->end[CALLED].stream = NULL;
-	refuse(c, RELAY_CONNECTION_FAILED);
+	c->end[TARGET].stream = NULL;
+	refuse_request(c, RELAY_CONNECTION_FAILED);
 }
 
-static const struct stream_handler called = {
-	.on_data = called_on_data, .on_end = called_on_end, .on_gone = called_on_gone};
+static const struct stream_handler target_handler = {
+	.on_data = on_target_data, .on_end = on_target_end, .on_gone = on_target_gone};
 
 static bool is_member(const struct relay_server *r, const struct peer_id *peer)
 {
@@ -351,63 +351,63 @@ static bool is_member(const struct relay_server *r, const struct peer_id *peer)
 }
 
 /* Counts the circuits from non-members to `to`, or with NULL their requests that are not yet circuits. */
-static size_t count_outside(const struct relay_server *r, const struct peer_id *to)
+static size_t count_non_members(const struct relay_server *r, const struct peer_id *to)
 {
 	size_t count = 0;
 
 	for (const struct list *n = r->carried.next; n != &r->carried; n = n->next) {
-		const struct carried *c = list_entry(n, struct carried, node);
+		const struct session *c = list_entry(n, struct session, node);
 
-		count += c->is_outside && (to ? c->is_counted && peer_id_eq(&c->end[CALLED].peer, to) : !c->is_joined);
+		count += c->is_non_member && (to ? c->is_counted && peer_id_eq(&c->end[TARGET].peer, to) : !c->is_joined);
 	}
 	return count;
 }
 
-static enum relay_status begin_circuit(const struct carried *c, const struct peer_id *to)
+static enum relay_status begin_circuit(const struct session *c, const struct peer_id *to)
 {
 	struct relay_server *r = c->server;
 
-	if (c->is_outside && is_member(r, to) && 2 * count_outside(r, to) >= r->opts.terms.circuits)
+	if (c->is_non_member && is_member(r, to) && 2 * count_non_members(r, to) >= r->opts.terms.circuits)
 		return RELAY_RESOURCE_LIMIT_EXCEEDED;
-	return relay_table_open_circuit(r->book, &c->end[CALLER].peer, to);
+	return relay_table_open_circuit(r->table, &c->end[SOURCE].peer, to);
 }
 
-static void connect_to(struct carried *c, const struct peer_id *peer)
+static void connect_to(struct session *c, const struct peer_id *peer)
 {
 	struct relay_server *r = c->server;
 	mono_t now = loop_now(r->loop);
-	uint64_t conn = relay_table_find(r->book, peer, now);
-	struct relay_message m = {.type = RELAY_CONNECT, .peer = c->end[CALLER].peer};
-	bool may_call = conn && (!r->opts.may_call || r->opts.may_call(r->opts.arg, &c->end[CALLER].peer, conn));
-	enum relay_status status = may_call && !peer_id_eq(peer, &c->end[CALLER].peer)
+	uint64_t conn = relay_table_find(r->table, peer, now);
+	struct relay_message m = {.type = RELAY_CONNECT, .peer = c->end[SOURCE].peer};
+	bool may_call = conn && (!r->opts.may_call || r->opts.may_call(r->opts.arg, &c->end[SOURCE].peer, conn));
+	enum relay_status status = may_call && !peer_id_eq(peer, &c->end[SOURCE].peer)
 		? begin_circuit(c, peer) : RELAY_NO_RESERVATION;
 
 	if (status != RELAY_OK) {
-		refuse(c, status);
+		refuse_request(c, status);
 		return;
 	}
-	c->end[CALLED].peer = *peer;
+	c->end[TARGET].peer = *peer;
 	c->is_counted = true;
-	c->lasts = r->opts.lasts(r->opts.arg, conn) && r->opts.lasts(r->opts.arg, stream_conn(c->end[CALLER].stream));
+	c->lasts = r->opts.lasts(r->opts.arg, conn) && r->opts.lasts(r->opts.arg, stream_conn(c->end[SOURCE].stream));
 	m.limit = limit_of(c);
 	m.has_limit = m.limit.duration_sec || m.limit.bytes;
-	if (stream_open(r->opts.streams, conn, RELAY_STOP_PROTOCOL, &called, c, mono_add_ms(now, RELAY_ASK_MS),
-		    &c->end[CALLED].stream)) {
-		refuse(c, RELAY_CONNECTION_FAILED);
+	if (stream_open(r->opts.streams, conn, RELAY_STOP_PROTOCOL, &target_handler, c, mono_add_ms(now, RELAY_REQUEST_MS),
+		    &c->end[TARGET].stream)) {
+		refuse_request(c, RELAY_CONNECTION_FAILED);
 		return;
 	}
-	stream_set_deadline(c->end[CALLER].stream, mono_add_ms(now, 2 * RELAY_ASK_MS)); /* the other one's is sooner */
-	say(c->end[CALLED].stream, &m, false, NULL);
+	stream_set_deadline(c->end[SOURCE].stream, mono_add_ms(now, 2 * RELAY_REQUEST_MS)); /* the other one's is sooner */
+	send_message(c->end[TARGET].stream, &m, false, NULL);
 }
 
-static void asked_on_data(struct stream *s, struct bytes in)
+static void on_request_data(struct stream *s, struct bytes in)
 {
-	struct carried *c = stream_user(s);
+	struct session *c = stream_user(s);
 	struct relay_message m;
 	struct bytes text, rest = in;
 	int err;
 
-	if (c->end[CALLED].stream) { /* early: it belongs to the circuit */
+	if (c->end[TARGET].stream) { /* early: it belongs to the circuit */
 		stream_took(s, 0);
 		return;
 	}
@@ -420,62 +420,62 @@ static void asked_on_data(struct stream *s, struct bytes in)
 	framed_deinit(&c->in);
 	framed_init(&c->in, RELAY_BYTES_MAX); /* for who is called */
 	if (err)
-		refuse(c, RELAY_MALFORMED_MESSAGE);
+		refuse_request(c, RELAY_MALFORMED_MESSAGE);
 	else if (m.type == RELAY_RESERVE)
-		reserve(c);
+		grant_reservation(c);
 	else if (m.type == RELAY_CONNECT)
 		connect_to(c, &m.peer);
 	else
-		refuse(c, RELAY_UNEXPECTED_MESSAGE);
+		refuse_request(c, RELAY_UNEXPECTED_MESSAGE);
 }
 
 /* Nobody is left to answer. */
-static void asked_on_gone(struct stream *s, int err)
+static void on_request_gone(struct stream *s, int err)
 {
-	struct carried *c = stream_user(s);
+	struct session *c = stream_user(s);
 
 	(void)err;
-	c->end[CALLER].stream = NULL;
-	give_up(c);
+	c->end[SOURCE].stream = NULL;
+	abort_session(c);
 }
 
 /* Some end their direction behind the question; whoever wants a circuit then gets one that says nothing. */
-static void asked_on_end(struct stream *s)
+static void on_request_end(struct stream *s)
 {
-	struct carried *c = stream_user(s);
+	struct session *c = stream_user(s);
 
-	c->end[CALLER].has_ended = true;
+	c->end[SOURCE].has_ended = true;
 }
 
-static const struct stream_handler asked = {
-	.on_data = asked_on_data, .on_end = asked_on_end, .on_gone = asked_on_gone};
+static const struct stream_handler request_handler = {
+	.on_data = on_request_data, .on_end = on_request_end, .on_gone = on_request_gone};
 
 static bool on_open(void *arg, struct stream *s)
 {
 	struct relay_server *r = arg;
 	struct swarm_conn conn;
-	struct carried *c;
+	struct session *c;
 
-	if (!r->stats.is_open || r->asks >= RELAY_ASKS_MAX || !swarm_get(r->swarm, stream_conn(s), &conn))
+	if (!r->stats.is_open || r->pending_count >= RELAY_REQUESTS_MAX || !swarm_get(r->swarm, stream_conn(s), &conn))
 		return false;
-	if (!is_member(r, &conn.peer) && count_outside(r, NULL) >= RELAY_ASKS_MAX / 2)
+	if (!is_member(r, &conn.peer) && count_non_members(r, NULL) >= RELAY_REQUESTS_MAX / 2)
 		return false;
 	if (r->opts.admits && !r->opts.admits(r->opts.arg, conn.id))
 		return false;
 	c = xcalloc(1, sizeof(*c));
 	framed_init(&c->in, RELAY_BYTES_MAX);
 	c->server = r;
-	c->is_outside = !is_member(r, &conn.peer);
-	c->end[CALLER].stream = s;
-	c->end[CALLER].peer = *stream_peer(s);
+	c->is_non_member = !is_member(r, &conn.peer);
+	c->end[SOURCE].stream = s;
+	c->end[SOURCE].peer = *stream_peer(s);
 	c->until = MONO_NEVER;
 	c->timer = TIMER(on_timer, c);
 	list_append(&r->carried, &c->node);
-	r->asks++;
-	stream_attach(s, &asked, c, mono_add_ms(loop_now(r->loop), RELAY_ASK_MS));
+	r->pending_count++;
+	stream_attach(s, &request_handler, c, mono_add_ms(loop_now(r->loop), RELAY_REQUEST_MS));
 	/* A place, or a way on, that itself needs a relay is of no use to anybody. */
 	if (maddr_kind(&conn.remote) == MADDR_CIRCUIT)
-		refuse(c, RELAY_PERMISSION_DENIED);
+		refuse_request(c, RELAY_PERMISSION_DENIED);
 	return true;
 }
 
@@ -488,7 +488,7 @@ static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end h
 	(void)how;
 	(void)err;
 	(void)why;
-	relay_table_remove_conn(r->book, c->id);
+	relay_table_remove_conn(r->table, c->id);
 }
 
 struct relay_server *relay_server_new(const struct relay_server_opts *opts)
@@ -498,7 +498,7 @@ struct relay_server *relay_server_new(const struct relay_server_opts *opts)
 	r->opts = *opts;
 	r->swarm = streams_swarm(opts->streams);
 	r->loop = swarm_loop(r->swarm);
-	r->book = relay_table_new(&opts->terms);
+	r->table = relay_table_new(&opts->terms);
 	list_init(&r->carried);
 	/* Served once a process, with room for it. */
 	(void)streams_serve(opts->streams, RELAY_HOP_PROTOCOL, on_open, r);
@@ -512,38 +512,38 @@ void relay_server_free(struct relay_server *r)
 	if (!r)
 		return;
 	list_each(node, &r->carried) {
-		struct carried *c = list_entry(node, struct carried, node);
+		struct session *c = list_entry(node, struct session, node);
 
-		c->end[CALLER].stream = c->end[CALLED].stream = NULL; /* freed already */
-		carried_free(c);
+		c->end[SOURCE].stream = c->end[TARGET].stream = NULL; /* freed already */
+		session_free(c);
 	}
-	relay_table_free(r->book);
+	relay_table_free(r->table);
 	free(r);
 }
 
-void relay_server_open(struct relay_server *r, bool is_open)
+void relay_server_set_open(struct relay_server *r, bool is_open)
 {
 	r->stats.is_open = is_open;
 	if (streams_tell(r->opts.streams, RELAY_HOP_PROTOCOL, is_open))
 		identify_push_all(r->opts.identify);
 }
 
-void relay_server_set(struct relay_server *r, const struct relay_terms *terms)
+void relay_server_set_limits(struct relay_server *r, const struct relay_terms *terms)
 {
 	r->opts.terms = *terms;
-	relay_table_set_limits(r->book, terms);
+	relay_table_set_limits(r->table, terms);
 }
 
 void relay_server_stats(const struct relay_server *r, struct relay_server_stats *ret)
 {
 	*ret = r->stats;
-	ret->places = relay_table_count_reservations(r->book);
-	ret->circuits = relay_table_count_circuits(r->book);
+	ret->places = relay_table_count_reservations(r->table);
+	ret->circuits = relay_table_count_circuits(r->table);
 }
 
 bool relay_server_has_reservation(const struct relay_server *r, const struct peer_id *peer)
 {
-	return relay_table_find(r->book, peer, loop_now(r->loop)) != 0;
+	return relay_table_find(r->table, peer, loop_now(r->loop)) != 0;
 }
 
 size_t relay_server_list_circuits(const struct relay_server *r, struct relay_circuit *ret, size_t max)
@@ -551,10 +551,10 @@ size_t relay_server_list_circuits(const struct relay_server *r, struct relay_cir
 	size_t count = 0;
 
 	list_each(node, &r->carried) {
-		const struct carried *c = list_entry(node, struct carried, node);
+		const struct session *c = list_entry(node, struct session, node);
 
 		if (c->is_joined && count < max)
-			ret[count++] = (struct relay_circuit){{c->end[CALLER].peer, c->end[CALLED].peer}};
+			ret[count++] = (struct relay_circuit){{c->end[SOURCE].peer, c->end[TARGET].peer}};
 	}
 	return count;
 }

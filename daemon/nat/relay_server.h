@@ -10,8 +10,8 @@
 #include "daemon/net/identify.h"
 #include "proto/libp2p/relay_table.h"
 
-#define RELAY_ASK_MS   10000 /* for a question, and for the one who is called to answer */
-#define RELAY_ASKS_MAX 256   /* streams that are still being asked on; the next is reset. Non-members get half */
+#define RELAY_REQUEST_MS   10000 /* for a question, and for the one who is called to answer */
+#define RELAY_REQUESTS_MAX 256   /* streams that are still being asked on; the next is reset. Non-members get half */
 
 struct relay_server;
 
@@ -26,25 +26,25 @@ struct relay_server_opts {
 	bool (*admits)(void *arg, uint64_t conn);
 	/* May `caller` open a circuit to the peer that has a reservation on `called`? NULL: always. */
 	bool (*may_call)(void *arg, const struct peer_id *caller, uint64_t called);
-	/* Non-members get half of RELAY_ASKS_MAX, and half of the circuits to each member. NULL: all are members. */
+	/* Non-members get half of RELAY_REQUESTS_MAX, and half of the circuits to each member. NULL: all are members. */
 	bool (*is_member)(void *arg, const struct peer_id *peer);
 	void *arg;
 };
 
-/* Serves nobody until relay_server_open(). */
+/* Serves nobody until relay_server_set_open(). */
 struct relay_server *relay_server_new(const struct relay_server_opts *opts);
 /* After streams_free(). NULL is fine. */
 void relay_server_free(struct relay_server *r);
 
 /* From now on it serves, or takes nothing new; circuits that stand go on. */
-void relay_server_open(struct relay_server *r, bool is_open);
-void relay_server_set(struct relay_server *r, const struct relay_terms *terms);
+void relay_server_set_open(struct relay_server *r, bool is_open);
+void relay_server_set_limits(struct relay_server *r, const struct relay_terms *terms);
 
 struct relay_server_stats {
 	bool is_open;
 	size_t places, circuits;              /* now */
 	uint64_t reserved, carried;           /* granted so far */
-	uint64_t refused_places, refused_circuits; /* over a limit */
+	uint64_t refused_reservations, refused_circuits; /* over a limit */
 	uint64_t failed;                      /* the one who was called is not there, or did not answer */
 	uint64_t cut;                         /* circuits that came to the end of their time or bytes, or stood still */
 	uint64_t bytes;

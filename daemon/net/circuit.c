@@ -47,16 +47,16 @@ static void on_gone(struct stream *s, int err)
 	swarm_pipe_end(c->swarm, c->conn, err ? err : P2P_ERR_CLOSED);
 }
 
-static const struct stream_handler carries = {
+static const struct stream_handler circuit_handler = {
 	.on_data = on_data, .on_room = on_room, .on_end = on_end, .on_gone = on_gone};
 
 /* Nothing but the end of it is awaited. */
-static void on_left(struct stream *s, int err)
+static void on_closing_gone(struct stream *s, int err)
 {
 	(void)s;
 	(void)err;
 }
-static const struct stream_handler leaves = {.on_gone = on_left};
+static const struct stream_handler closing_handler = {.on_gone = on_closing_gone};
 
 static size_t pipe_write(void *arg, struct bytes data)
 {
@@ -74,12 +74,12 @@ static void pipe_resume(void *arg)
 		stream_took(c->stream, swarm_pipe_recv(c->swarm, c->conn, in));
 }
 
-static void pipe_close(void *arg, bool gently)
+static void pipe_close(void *arg, bool is_graceful)
 {
 	struct circuit *c = arg;
 
-	if (c->stream && gently) {
-		stream_attach(c->stream, &leaves, NULL, mono_add_ms(loop_now(stream_loop(c->stream)), CIRCUIT_LAST_MS));
+	if (c->stream && is_graceful) {
+		stream_attach(c->stream, &closing_handler, NULL, mono_add_ms(loop_now(stream_loop(c->stream)), CIRCUIT_CLOSE_MS));
 		stream_end(c->stream);
 	} else if (c->stream) {
 		stream_reset(c->stream);
@@ -96,7 +96,7 @@ uint64_t circuit_take(struct stream *take_stream, struct bytes early, enum conn_
 	uint64_t conn;
 
 	*c = (struct circuit){.swarm = swarm, .stream = take_stream};
-	stream_attach(take_stream, &carries, c, MONO_NEVER);
+	stream_attach(take_stream, &circuit_handler, c, MONO_NEVER);
 	conn = swarm_take_pipe(swarm, &pipe, side, expected, remote, birth);
 	if (!conn)
 		return 0; /* closed, and freed */
@@ -121,7 +121,7 @@ static void dial_free(struct circuit_dial *d)
 	free(d);
 }
 
-static int err_of(unsigned status)
+static int status_to_err(unsigned status)
 {
 	switch (status) {
 	case RELAY_NO_RESERVATION: return P2P_ERR_NOT_FOUND;
@@ -159,7 +159,7 @@ static void dial_on_data(struct stream *s, struct bytes in)
 		bool is_answer = !err && m.type == RELAY_STATUS;
 
 		stream_reset(s);
-		dial_failed(d, is_answer ? err_of(m.status) : P2P_ERR_PROTOCOL,
+		dial_failed(d, is_answer ? status_to_err(m.status) : P2P_ERR_PROTOCOL,
 			is_answer ? relay_status_name(m.status) : "relay_malformed");
 		return;
 	}
@@ -180,7 +180,7 @@ static void dial_on_gone(struct stream *s, int err)
 	dial_failed(stream_user(s), err ? err : P2P_ERR_CLOSED, err == P2P_ERR_UNSUPPORTED ? "no_relay" : "");
 }
 
-static const struct stream_handler asks = {.on_data = dial_on_data, .on_end = dial_on_end, .on_gone = dial_on_gone};
+static const struct stream_handler dial_handler = {.on_data = dial_on_data, .on_end = dial_on_end, .on_gone = dial_on_gone};
 
 int circuit_dial(struct streams *st, uint64_t conn, const struct peer_id *peer, circuit_dialled_fn *on_done, void *arg,
 	struct circuit_dial **ret)
@@ -189,7 +189,7 @@ int circuit_dial(struct streams *st, uint64_t conn, const struct peer_id *peer, 
 	struct circuit_dial *d = xcalloc(1, sizeof(*d));
 	struct buf text = BUF_INIT;
 	mono_t deadline = mono_add_ms(loop_now(swarm_loop(streams_swarm(st))), CIRCUIT_DIAL_MS);
-	int err = stream_open(st, conn, RELAY_HOP_PROTOCOL, &asks, d, deadline, &d->stream);
+	int err = stream_open(st, conn, RELAY_HOP_PROTOCOL, &dial_handler, d, deadline, &d->stream);
 
 	framed_init(&d->in, RELAY_BYTES_MAX);
 	if (err) {

@@ -9,7 +9,7 @@
 #include "daemon/net/streams.h"
 
 #define CIRCUIT_DIAL_MS 10000 /* for the relay to bring us together */
-#define CIRCUIT_LAST_MS 1000  /* a goodbye may take so long to be read */
+#define CIRCUIT_CLOSE_MS 1000  /* a goodbye may take so long to be read */
 
 /* Makes a connection of a stream on which nothing more is to be said to the relay. `early` arrived already. `remote` and
  * the rest as swarm_take_pipe(). */

@@ -8,35 +8,35 @@
 #include "daemon/net/ping.h"
 #include "proto/rpc/path_ranking.h"
 
-#define PATHS_MAX      8   /* addresses of one run; further ones are not tried */
-#define PATHS_TRIES    3
-#define PATHS_TRY_MS   200 /* an answer that takes longer is none */
-#define PATHS_RUNS_MAX 8   /* at a time; beyond: P2P_ERR_FULL */
-#define PATHS_DIAL_MS  3000 /* for a connection to stand, before it is tried */
+#define PATH_PROBE_ADDRS_MAX      8   /* addresses of one run; further ones are not tried */
+#define PATH_PROBE_PINGS    3
+#define PATH_PROBE_PING_MS   200 /* an answer that takes longer is none */
+#define PATH_PROBE_RUNS_MAX 8   /* at a time; beyond: P2P_ERR_FULL */
+#define PATH_PROBE_DIAL_MS  3000 /* for a connection to stand, before it is tried */
 
-struct paths;
+struct path_prober;
 
-struct paths_opts {
+struct path_prober_opts {
 	struct swarm *swarm; /* all borrowed, outlive it */
 	struct dialer *dialer;
 	struct pings *pings;
 };
 
-struct paths *paths_new(const struct paths_opts *opts);
+struct path_prober *path_prober_new(const struct path_prober_opts *opts);
 /* Runs that go on end with nothing measured. NULL is fine. */
-void paths_free(struct paths *p);
+void path_prober_free(struct path_prober *p);
 
 /* One address to be tried. */
-struct paths_target {
+struct path_probe_target {
 	struct maddr addr; /* without /p2p */
 	uint64_t conn;     /* that is there already and comes by it; 0: none is */
 };
 
-/* Told once, never from inside paths_measure(): those that carry data, best first. */
-typedef void paths_done_fn(void *arg, const struct ranked_path *paths, size_t count);
+/* Told once, never from inside path_probe_start(): those that carry data, best first. */
+typedef void path_probe_done_fn(void *arg, const struct ranked_path *paths, size_t count);
 
 /* P2P_ERR_FULL. `targets` is copied. */
-int paths_measure(struct paths *p, const struct peer_id *peer, const struct paths_target *targets, size_t count,
-	paths_done_fn *on_done, void *arg);
+int path_probe_start(struct path_prober *p, const struct peer_id *peer, const struct path_probe_target *targets, size_t count,
+	path_probe_done_fn *on_done, void *arg);
 
 #endif

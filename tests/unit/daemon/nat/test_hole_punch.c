@@ -13,7 +13,7 @@ static struct loop *l;
 static struct node relay, called, caller;
 static struct relay_server *server;
 static struct relay_client *client;
-static struct punches *punches;
+static struct hole_puncher *punches;
 static int places, asked, refusals_left, last_err;
 
 static const char *const protocols[] = {
@@ -50,7 +50,7 @@ static size_t listens(void *arg, const struct peer_id *peer, struct maddr *ret, 
 static void on_identified(void *arg, const struct identify_news *news)
 {
 	(void)arg;
-	punches_met(punches, news);
+	hole_puncher_on_identify(punches, news);
 }
 
 static void ignore(struct stream *s, struct bytes in)
@@ -84,7 +84,7 @@ static void is_seen_at(const char *at)
 	uint64_t conn = swarm_find(called.swarm, &relay.id);
 	struct identify_news news = {.conn = conn, .peer = &relay.id, .observed = iw_addr(at)};
 
-	punches_met(punches, &news);
+	hole_puncher_on_identify(punches, &news);
 }
 
 static void init(struct node *n, uint8_t seed)
@@ -99,7 +99,7 @@ static int setup(void **state)
 	const struct relay_terms terms = {.places = 1, .circuits = 1, .circuit = {60, 100000}};
 	struct relay_server_opts s = {.terms = terms, .lasts = lasts};
 	struct relay_client_opts c = {.may_ask = may_ask, .on_changed = on_changed};
-	struct punches_opts p = {.listens = listens};
+	struct hole_puncher_opts p = {.listens = listens};
 
 	(void)state;
 	if (loop_new(&l))
@@ -123,13 +123,13 @@ static int setup(void **state)
 	p.identify = called.identify;
 	p.self = called.self;
 	p.rng = &called.rng.rng;
-	punches = punches_new(&p);
+	punches = hole_puncher_new(&p);
 	identify_listen(called.identify, on_identified, NULL);
 	assert_ok(streams_serve(caller.streams, DCUTR_PROTOCOL, on_asked, NULL));
-	relay_server_open(server, true);
+	relay_server_set_open(server, true);
 	(void)nodes_connect(&called, &relay);
 	(void)nodes_connect(&caller, &relay);
-	relay_client_want(client, true);
+	relay_client_set_wanted(client, true);
 	turn_until(l, places == 1);
 	return 0;
 }
@@ -137,7 +137,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
 	(void)state;
-	punches_free(punches);
+	hole_puncher_free(punches);
 	node_deinit(&caller);
 	node_deinit(&called);
 	node_deinit(&relay);
@@ -161,9 +161,9 @@ static void call(void)
 
 static void assert_none_failed(void)
 {
-	struct punches_stats s;
+	struct hole_puncher_stats s;
 
-	punches_stats(punches, &s);
+	hole_puncher_stats(punches, &s);
 	assert_int_equal(s.failed, 0);
 }
 
@@ -199,7 +199,7 @@ static void nobody_else_is_listened_to(void **state)
 		{&relay, swarm_find(relay.swarm, &called.id)}, /* came directly */
 		{&caller, (call(), swarm_find(caller.swarm, &called.id))}, /* called, and so has to wait to be asked */
 	};
-	struct punches_stats s;
+	struct hole_puncher_stats s;
 
 	(void)state;
 	for (size_t i = 0; i < 2; i++) {
@@ -216,7 +216,7 @@ static void nobody_else_is_listened_to(void **state)
 		assert_int_equal(last_err, P2P_ERR_RESET);
 		buf_deinit(&out);
 	}
-	punches_stats(punches, &s);
+	hole_puncher_stats(punches, &s);
 	assert_int_equal(s.ok + s.failed, 0);
 }
 

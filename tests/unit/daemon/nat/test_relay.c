@@ -75,10 +75,10 @@ static int setup(void **state)
 	client = relay_client_new(&c);
 	asks = perfs_new(caller.streams, false);
 	answers = perfs_new(called.streams, true);
-	relay_server_open(server, true);
+	relay_server_set_open(server, true);
 	(void)nodes_connect(&called, &relay);
 	(void)nodes_connect(&caller, &relay);
-	relay_client_want(client, true);
+	relay_client_set_wanted(client, true);
 	turn_until(l, changes == 1);
 	return 0;
 }
@@ -183,7 +183,7 @@ static void circuits_are_counted_by_the_relay_alone(void **state)
 
 	(void)state;
 	they_last = true;
-	relay_server_set(server, &terms);
+	relay_server_set_limits(server, &terms);
 	for (int i = 0; i < 40; i++)
 		assert_ok(call().err);
 	assert_int_equal(call().err, P2P_ERR_FULL);
@@ -197,7 +197,7 @@ static void non_members_get_half_of_the_circuits_to_a_member(void **state)
 
 	(void)state;
 	they_last = caller_is_outside = true;
-	relay_server_set(server, &terms);
+	relay_server_set_limits(server, &terms);
 	assert_ok(call().err);
 	assert_ok(call().err);
 	assert_int_equal(call().err, P2P_ERR_FULL);
@@ -227,7 +227,7 @@ static void who_comes_through_a_relay_gets_none(void **state)
 
 	(void)state;
 	they_last = true;
-	relay_server_open(second, true);
+	relay_server_set_open(second, true);
 	assert_ok(circuit_dial(caller.streams, call().conn, &relay.id, on_circuit, &why, &d));
 	turn_until(l, why);
 	assert_string_equal(why, "permission_denied");
@@ -241,7 +241,7 @@ static void a_reservation_is_made_on_a_connection_that_the_relay_dialled(void **
 	swarm_close(called.swarm, swarm_find(called.swarm, &relay.id), "idle");
 	turn_until(l, changes == 2 && relay.gones == 1);
 	(void)nodes_connect(&relay, &called);
-	relay_client_look(client);
+	relay_client_update(client);
 	turn_until(l, changes == 3);
 	assert_ok(call().err);
 }
@@ -251,8 +251,8 @@ static void a_reservation_is_dropped_when_the_peer_stops_relaying(void **state)
 	struct maddr at;
 
 	(void)state;
-	relay_server_open(server, false);
-	turn_until(l, (relay_client_look(client), changes == 2));
+	relay_server_set_open(server, false);
+	turn_until(l, (relay_client_update(client), changes == 2));
 	assert_int_equal(relay_client_addrs(client, &at, 1), 0);
 }
 
