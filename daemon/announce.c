@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* announce.c: which addresses others are told. One in `listen` may come later than we do, go, and come back
- * (DHCP, VPN, an address that moves between machines): its socket stands open all the time, but only while
- * the address is here is it ours to tell. */
+/* announce.c: selects the addresses that this node advertises.
+ *
+ * An address in `listen` may appear after start-up, disappear and return, as with DHCP, a VPN or a virtual IP. Its
+ * socket stays open throughout, but the address is advertised only while the host has it. */
 #include "daemon/io/interfaces.h"
 #include "daemon/node_private.h"
 #include "daemon/sys/log.h"
 
-#define MISSING_RETRY_MS 2000 /* until addresses that are not here are looked for again */
+#define MISSING_RETRY_MS 2000 /* interval for checking whether a missing address has appeared */
 
 static void log_address_change(const struct maddr_ip *ip, bool is_here)
 {
@@ -33,7 +34,7 @@ void node_announce(struct node *n)
 	size_t count, here = 0;
 	uint32_t away = 0;
 
-	if (n->is_stopping) /* the listener may be gone */
+	if (n->is_stopping) /* the listener may have been freed */
 		return;
 	count = listener_doors(n->listener, sockets, LISTEN_DOORS_MAX);
 	for (size_t i = 0; i < count; i++) {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bootstrap_entries.c: where to look beside init_connections: what the operator said with `p2posctl bootstrap add`. The
- * configuration file is his; this is kept in the database, as one text: a line each, '+' or '-' (disabled) and
- * the address. */
+/* bootstrap_entries.c: the entries from `p2posctl bootstrap add`, which supplement init_connections.
+ *
+ * The configuration file belongs to the operator, so these entries are stored in the database. They form one text with
+ * a line for each entry: '+' (enabled) or '-' (disabled), followed by the address. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -39,7 +40,7 @@ static struct added_entry *find_entry(const struct added *a, const struct config
 	return NULL;
 }
 
-/* What is disabled makes room. */
+/* Returns a free slot. In a full table it reuses a disabled entry, or returns NULL. */
 static struct added_entry *allocate_entry(struct added *a)
 {
 	if (!a->at)
@@ -72,7 +73,7 @@ static void load_line(struct added *a, struct bytes line)
 	struct added_entry *to;
 
 	if (line.len < 2 || parse_entry(bytes_from(line, 1), &e) || !(to = allocate_entry(a)))
-		return; /* of a later version */
+		return; /* a later version may have written it */
 	*to = (struct added_entry){.entry = e, .is_disabled = line.at[0] == '-'};
 }
 
@@ -136,7 +137,7 @@ int node_set_bootstrap_entry(struct node *n, struct bytes address, bool on, bool
 	before = *to;
 	*to = (struct added_entry){.entry = e, .is_disabled = !on};
 	err = encode_entries(&n->added, &text);
-	if (err) { /* long addresses: fewer have room */
+	if (err) { /* with long addresses, the record fills up before the table does */
 		*to = before;
 		n->added.count = count;
 		buf_deinit(&text);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* drain.c: a node that is to go down: it gives its leases away, takes none, and is not missed. Its card
- * says so to the others (proto/p2pos/metadata.h), and remembers it here. */
+/* drain.c: prepares the node for maintenance. A drained node hands over its leases and takes no new ones, and the
+ * members expect its absence. The flag is part of the node's metadata (proto/p2pos/card.h), which carries it to the
+ * members and across restarts. */
 #include "daemon/node_private.h"
 #include "proto/base/err.h"
 
@@ -32,7 +33,8 @@ static void on_poll(void *arg, mono_t now)
 	struct store_figures disk;
 
 	store_figures(n->store, &disk);
-	if (mono_is_never(disk.waiting_since) && (known == members || mono_since_ms(now, n->drain.asked) >= NODE_TELL_MS))
+	if (mono_is_never(disk.waiting_since) &&
+		(known == members || mono_since_ms(now, n->drain.asked) >= NODE_TELL_MS))
 		finish_drain(n, members, known);
 	else
 		loop_timer_in_ms(n->loop, &n->drain.timer, POLL_MS);

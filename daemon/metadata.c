@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* metadata.c: what this node says of itself to the others: its name, its tags, its version. */
+/* metadata.c: publishes this node's metadata to the members: name, tags, version, and the drain and leave flags. */
 #include <string.h>
 #include <unistd.h>
 
@@ -7,7 +7,7 @@
 #include "daemon/sys/log.h"
 #include "proto/base/text.h"
 
-/* Letters, digits, '.', '_' and '-' of what a machine or a directory is called. */
+/* Appends the characters of `text` that are valid in a name: letters, digits, '.', '_' and '-'. */
 static void append_to_name(char name[NODE_NAME_SIZE], const char *text)
 {
 	size_t len = strlen(name);
@@ -21,20 +21,19 @@ static void append_to_name(char name[NODE_NAME_SIZE], const char *text)
 	name[len] = '\0';
 }
 
-/* A machine has one name, but room for several nodes that are somebody's own: the directory tells them
- * apart. */
+/* The default name is the host name. A host can run several user nodes, so those add the name of their directory. */
 static void make_default_name(const struct node *n, char name[NODE_NAME_SIZE])
 {
 	char host[256] = "", dir[256];
 	size_t len = strlen(n->paths.data_dir);
 
-	(void)gethostname(host, sizeof(host) - 1); /* without one the directory has to do */
+	(void)gethostname(host, sizeof(host) - 1); /* on failure, only the directory is used */
 	append_to_name(name, host);
 	if (n->paths.is_system)
 		return;
 	while (len > 0 && n->paths.data_dir[len - 1] == '/')
 		len--;
-	(void)text_copy(dir, sizeof(dir), bytes_of(n->paths.data_dir, len)); /* a cut one will do */
+	(void)text_copy(dir, sizeof(dir), bytes_of(n->paths.data_dir, len)); /* truncation is fine */
 	if (name[0])
 		append_to_name(name, "-");
 	append_to_name(name, strrchr(dir, '/') ? strrchr(dir, '/') + 1 : dir);
@@ -71,7 +70,7 @@ void node_publish_metadata(struct node *n)
 	char name[NODE_NAME_SIZE] = "";
 
 	if (*n->config->node.name)
-		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* the same size */
+		(void)text_copy(name, sizeof(name), bytes_str(n->config->node.name)); /* both have the same size */
 	else
 		make_default_name(n, name);
 	memcpy(n->name, name, sizeof(n->name));

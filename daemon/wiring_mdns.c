@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wiring_mdns.c: whether nodes of the same network segment are looked for, and what they are told. */
+/* wiring_mdns.c: enables and disables mDNS discovery, and passes its results on. */
 #include "daemon/io/rng_sodium.h"
 #include "daemon/node_private.h"
 #include "proto/base/text.h"
@@ -13,7 +13,7 @@ static void on_addr(void *arg, const struct peer_id *peer, const struct maddr *a
 		contacts_add_hint(n->contacts, peer, addr);
 }
 
-/* Who is no member yet has no cluster to show to others. */
+/* A node advertises its cluster only after it has become a member. */
 static bool get_cluster(void *arg, struct cluster_note *ret)
 {
 	const struct node *n = arg;
@@ -27,8 +27,12 @@ static bool get_cluster(void *arg, struct cluster_note *ret)
 
 void node_configure_mdns(struct node *n)
 {
-	const struct mdns_discovery_opts opts = {.loop = n->loop, .rng = rng_system(), .self = n->self, .on_addr = on_addr,
-		.cluster = get_cluster, .arg = n};
+	const struct mdns_discovery_opts opts = {.loop = n->loop,
+		.rng = rng_system(),
+		.self = n->self,
+		.on_addr = on_addr,
+		.cluster = get_cluster,
+		.arg = n};
 
 	if (n->config->discover.mdns && !n->nearby) {
 		n->nearby = mdns_discovery_new(&opts);

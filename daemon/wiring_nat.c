@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wiring_nat.c: what follows from it when others can dial this node from outside, or cannot (nat.md;
- * features.md P-036): a line in the log, an event, a metric, and what others are told.
+/* wiring_nat.c: reacts to changes in reachability with a log line, an event, a metric, new advertised addresses and
+ * port mapping (nat.md; features.md P-036).
  *
- * An address of a router is told as soon as somebody has reached us there, and no more once nobody can. Those of this
- * machine are told in any case: members beside it may be able to dial what others cannot. */
+ * A router's address is advertised only while it is confirmed reachable. The host's own addresses are always
+ * advertised, because members in the same network may reach them when others cannot. */
 #include <sodium.h>
 
 #include "daemon/api/reachability_status.h"
@@ -32,7 +32,7 @@ static void on_address(void *arg, const struct dialable_addr *a)
 	loop_at_turn_end(n->loop, &n->outside);
 }
 
-/* Self leaves out what it tells anyway. */
+/* self_set_found() skips the addresses that are advertised anyway. */
 static void advertise_addrs(void *arg)
 {
 	struct node *n = arg;
@@ -51,7 +51,7 @@ static void advertise_addrs(void *arg)
 	node_update_port_mapping(n);
 }
 
-/* ---- ports that a router forwards ---- */
+/* ---- port mapping ---- */
 
 static void on_mappings_changed(void *arg)
 {
@@ -66,7 +66,8 @@ static void on_mappings_changed(void *arg)
 		char text[MADDR_TEXT_MAX + 1];
 
 		if (why_not)
-			log_info("NETWORK", "port_not_mapped", kv_text("protocol", portmap_protocol_name(map->protocol)),
+			log_info("NETWORK", "port_not_mapped",
+				kv_text("protocol", portmap_protocol_name(map->protocol)),
 				kv_uint("port", port->inside), kv_text("reason", why_not));
 		if (why_not || !port->outside.family)
 			continue;
@@ -93,7 +94,8 @@ static bool needs_mapping(const struct node *n)
 	if (n->config->port_mapping == PORT_MAPPING_ON)
 		return true;
 	return n->config->port_mapping == PORT_MAPPING_AUTO && !n->config->announce_count &&
-	       (reach_get_state(n->reach) == REACH_PRIVATE || (!n->was_mapping_on && has_mapping(port_mapper_view(n->router))));
+		(reach_get_state(n->reach) == REACH_PRIVATE ||
+			(!n->was_mapping_on && has_mapping(port_mapper_view(n->router))));
 }
 
 void node_update_port_mapping(struct node *n)
@@ -105,19 +107,20 @@ void node_update_port_mapping(struct node *n)
 
 	n->was_mapping_on = n->config->port_mapping == PORT_MAPPING_ON;
 	if (is_wanted)
-		is_wanted = config_network_mode(n->config->network_mode, ips, interface_ips(ips, INTERFACE_IPS_MAX)) == NETWORK_PRIVATE;
+		is_wanted = config_network_mode(n->config->network_mode, ips, interface_ips(ips, INTERFACE_IPS_MAX)) ==
+			NETWORK_PRIVATE;
 	if (!is_wanted && has_mapping(port_mapper_view(n->router)))
 		reach_set_mapped(n->reach, NULL, 0);
 	port_mapper_configure(n->router, is_wanted, sockets, count);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_reach(void *arg, enum reach_state state)
 {
 	struct node *n = arg;
 
-	(void)state; /* looked at with everything else */
+	(void)state; /* read again at the end of the loop iteration */
 	loop_at_turn_end(n->loop, &n->outside);
 }
 
@@ -131,9 +134,15 @@ void node_measure_nat(const struct node *n)
 
 void node_build_nat(struct node *n)
 {
-	const struct reach_opts opts = {.swarm = n->swarm, .streams = n->streams, .identify = n->identify, .self = n->self,
-		.speaks_tcp = node_speaks(n, NET_TCP), .speaks_quic = node_speaks(n, NET_QUIC), .is_member = is_member,
-		.on_address = on_address, .arg = n};
+	const struct reach_opts opts = {.swarm = n->swarm,
+		.streams = n->streams,
+		.identify = n->identify,
+		.self = n->self,
+		.speaks_tcp = node_speaks(n, NET_TCP),
+		.speaks_quic = node_speaks(n, NET_QUIC),
+		.is_member = is_member,
+		.on_address = on_address,
+		.arg = n};
 	struct port_mapper_opts router = {.loop = n->loop, .on_changed = on_mappings_changed, .arg = n};
 
 	/* Derived from the node key, so that it survives a crash without being stored. The sizes are valid. */

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wiring_relay.c: when this node relays for members, and when it needs members to relay for it (nat.md sections 1 and 3;
- * features.md P-034, P-035).
+/* wiring_relay.c: decides when this node serves as a relay and when it uses one (nat.md sections 1 and 3; features.md
+ * P-034, P-035).
  *
- * The world can reach a node that somebody outside has dialled, or whose machine has a public address as long as nobody
- * has tried; the operator may say so himself. Such a one relays. Any other one looks for a place at those that do: where there is none, as in a
- * cluster within one network, nothing comes of it. */
+ * A node is public if the operator says so, if it was dialed from outside, or, while that is untested, if the host has
+ * a public address. A public node relays for the members. Any other node requests reservations at them. In a cluster
+ * within one network there are no relays, and nothing happens. */
 #include "daemon/io/interfaces.h"
 #include "daemon/io/rng_sodium.h"
 #include "daemon/node_private.h"
@@ -13,7 +13,7 @@
 #include "proto/libp2p/relay.h"
 #include "proto/p2pos/protocols.h"
 
-#define INTERFACES_CACHE_MS 1000 /* what the interfaces say is looked at again after so long */
+#define INTERFACES_CACHE_MS 1000 /* how long the result of listing the interfaces is reused */
 
 static bool speaks_protocol(const struct node *n, uint64_t conn, const char *protocol)
 {
@@ -28,7 +28,7 @@ static bool is_member_conn(const struct node *n, uint64_t conn)
 	return core_conn_class(n->core, conn) == CORE_MEMBER;
 }
 
-/* A circuit between two of us lasts: both would make a new one the moment that it ends. Relay clients get the same
+/* A circuit between two p2pos nodes has no limit, because both would reopen it at once. Relay clients get the same
  * terms, because contacts behind symmetric NATs have no other path. */
 static bool keeps_connections(void *arg, uint64_t conn)
 {
@@ -88,14 +88,15 @@ static void report_reservations(struct node *n)
 	while (count < RELAY_SLOTS && relay_client_reservation_at(n->relays.client, count, &relays[count], NULL))
 		count++;
 	/* A member that relay.via lists relays for the cluster, too. */
-	for (size_t i = 0; count < RELAY_SLOTS && relay_client_reservation_at(n->relays.named, i, &relays[count], NULL); i++)
+	for (size_t i = 0; count < RELAY_SLOTS && relay_client_reservation_at(n->relays.named, i, &relays[count], NULL);
+		i++)
 		count += core_is_member(n->core, &relays[count]);
 	if (n->core)
 		core_set_reservations(n->core, relays, count,
 			relay_client_is_wanted(n->relays.client) ? RELAY_SLOTS : 0);
 }
 
-/* Others are told where we can be reached now. */
+/* Advertises the current relay addresses. */
 static void on_changed(void *arg)
 {
 	struct node *n = arg;
@@ -140,7 +141,7 @@ static void review_named(struct node *n)
 		identify_push_all(n->identify);
 }
 
-/* Not where somebody saw it come from: that is what a punch tries. */
+/* Omits observed source addresses, since hole punching tries those anyway. */
 static size_t list_peer_addrs(void *arg, const struct peer_id *peer, struct maddr *ret, size_t max)
 {
 	const struct node *n = arg;
@@ -160,7 +161,8 @@ static struct relay_terms get_limits(const struct config *c)
 		.bytes_per_sec = (uint64_t)c->relay.rate_kib * 1024};
 }
 
-/* By its interfaces. To list them the kernel may wait for whoever changes one, and this is asked for each connection. */
+/* Checks the interfaces for a public address. The result is cached, because this runs for every connection and listing
+ * interfaces can block while one is being changed. */
 static bool looks_public(struct node *n)
 {
 	mono_t now = loop_now(n->loop);
@@ -169,12 +171,12 @@ static bool looks_public(struct node *n)
 	if (n->relays.looked_at.ns && mono_since_ms(now, n->relays.looked_at) < INTERFACES_CACHE_MS)
 		return n->relays.looks_public;
 	n->relays.looked_at = now;
-	n->relays.looks_public = config_network_mode(n->config->network_mode, ips, interface_ips(ips, INTERFACE_IPS_MAX)) ==
-				 NETWORK_PUBLIC;
+	n->relays.looks_public = config_network_mode(n->config->network_mode, ips,
+					 interface_ips(ips, INTERFACE_IPS_MAX)) == NETWORK_PUBLIC;
 	return n->relays.looks_public;
 }
 
-/* What the operator says counts; then what others have tried; then what the machine looks like. */
+/* The configuration takes precedence over AutoNAT results, and those over the host's interfaces. */
 static bool is_public(struct node *n)
 {
 	const struct config *c = n->config;
@@ -210,7 +212,7 @@ static void on_reach(void *arg, enum reach_state state)
 {
 	struct node *n = arg;
 
-	(void)state; /* looked at with everything else */
+	(void)state; /* read again at the end of the loop iteration */
 	loop_at_turn_end(n->loop, &n->relays.look);
 }
 
@@ -230,9 +232,15 @@ void node_relays_on_identify(struct node *n, const struct identify_news *news)
 
 void node_build_relays(struct node *n)
 {
-	const struct relay_server_opts server = {.streams = n->streams, .identify = n->identify, .self = n->self,
-		.terms = get_limits(n->config), .lasts = keeps_connections, .admits = admit_client, .may_call = may_call,
-		.is_member = is_member_peer, .arg = n};
+	const struct relay_server_opts server = {.streams = n->streams,
+		.identify = n->identify,
+		.self = n->self,
+		.terms = get_limits(n->config),
+		.lasts = keeps_connections,
+		.admits = admit_client,
+		.may_call = may_call,
+		.is_member = is_member_peer,
+		.arg = n};
 	const struct relay_client_opts named = {.streams = n->streams, .identify = n->identify, .self = n->self,
 		.rng = rng_system(), .may_ask = may_ask_named, .on_changed = on_named_changed, .arg = n,
 		.is_named = true};

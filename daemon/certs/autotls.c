@@ -1,10 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autotls.c: a certificate for browsers that the node gets by itself (websocket.md 1.2; features.md P-029, P-030).
- * proto/autotls knows what to say, autotls_run.c says it; what comes of it is kept in auto_tls.cache_dir and shown at
- * the door of secure WebSocket.
- *
- * Once a minute, and when something changes, somebody looks whether it is time: node_autotls_look(). Whatever ends a
- * run early is a reason to leave the servers alone for an hour or more, over a restart too. */
+/* autotls.c: decides when to order a certificate, and reports the status. autotls_order.c performs the order. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -14,14 +9,14 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-/* ---- whether it is time ---- */
+/* ---- scheduling ---- */
 
 static bool is_enabled(const struct autotls_opts *o)
 {
 	return o->config->auto_tls.mode != AUTOTLS_OFF && !*o->config->wss.cert && o->has_tcp;
 }
 
-/* A next try further away than any pace would have it was noted by a clock that was wrong. */
+/* A retry time beyond the longest backoff was recorded by a wrong clock, and is ignored. */
 static bool is_backing_off(const struct autotls *t, wall_t now)
 {
 	return wall_cmp(now, t->next) < 0 && wall_diff_ms(t->next, now) <= AUTOTLS_RETRY_MAX_SEC * INT64_C(1000);
@@ -47,7 +42,7 @@ void autotls_renew_if_due(struct autotls *t)
 	autotls_start_order(t);
 }
 
-/* ---- what people ask ---- */
+/* ---- operator requests ---- */
 
 int autotls_renew(struct autotls *t, const struct autotls_observer *observer)
 {
@@ -93,13 +88,13 @@ void autotls_get_status(const struct autotls *t, const struct config *config, st
 		ret->next_try = t->next;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void autotls_free(struct autotls *t)
 {
 	if (!t)
 		return;
-	if (t->is_running) { /* it was no failure */
+	if (t->is_running) { /* a cancelled order causes no backoff */
 		t->next = WALL_ZERO;
 		autotls_save_backoff(t);
 	}

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autotls_files.c: what AutoTLS keeps in auto_tls.cache_dir, mode 0600:
+/* autotls_files.c: the files in auto_tls.cache_dir, all with mode 0600.
  *
- *   account.key  who we are to the certificate authority
- *   key.pem      the key of the certificate, the same for all that follow it
- *   cert.pem     the certificate with its chain
- *   pace.json    when the next try may be, and why the last one came to nothing */
+ * account.key  the ACME account key
+ * key.pem      the private key, which is reused for every certificate
+ * cert.pem     the certificate and its chain
+ * pace.json    the backoff: the time of the next attempt and the last error */
 #include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -24,7 +24,7 @@
 #define FILE_MODE 0600
 #define DIR_MODE  0700
 
-#define FAILURES_MAX 1000000 /* that somebody can have lived to see */
+#define FAILURES_MAX 1000000 /* a larger count means that the file is damaged */
 
 static const struct json_limits backoff_limits = {4096, 16, 1024};
 
@@ -48,7 +48,7 @@ static int read_file(const struct autotls *t, const char *name, struct buf *out)
 	return err;
 }
 
-/* All goes on from memory; after a restart it is asked for again. */
+/* A failed write is not fatal: the node works from memory, and orders again after a restart. */
 static void on_saved(void *arg, int err)
 {
 	(void)arg;
@@ -75,7 +75,7 @@ static void read_key(const struct autotls *t, const char *name, struct es256 *re
 	struct buf pem = BUF_SECRET(ES256_PEM_BYTES_MAX);
 
 	if (read_file(t, name, &pem) == 0)
-		(void)es256_read(buf_bytes(&pem), ret); /* a damaged one is replaced */
+		(void)es256_read(buf_bytes(&pem), ret); /* a damaged key is replaced */
 	buf_deinit(&pem);
 }
 
@@ -139,29 +139,30 @@ void autotls_install_cert(struct autotls *t, struct web_cert *take_cert)
 	wss_offer_cert(t->opts.wss, t->cert, t->zone);
 }
 
-/* ---- when to try again ---- */
+/* ---- backoff ---- */
 
 void autotls_save_backoff(struct autotls *t)
 {
 	struct buf text = BUF_INIT;
 	char at[RFC3339_SIZE];
 
-	(void)buf_printf(&text, "{\"failures\":%u,\"heard\":%u,\"next_try\":\"%s\",\"last_error\":", t->failures, t->server_failures,
-		rfc3339_text(t->next, at));
-	(void)message_put_string(&text, bytes_str(t->last_error)); /* there is room */
+	(void)buf_printf(&text, "{\"failures\":%u,\"heard\":%u,\"next_try\":\"%s\",\"last_error\":", t->failures,
+		t->server_failures, rfc3339_text(t->next, at));
+	(void)message_put_string(&text, bytes_str(t->last_error)); /* unbounded buffer */
 	(void)buf_put_str(&text, "}\n");
 	save_file(t, "pace.json", buf_bytes(&text));
 	buf_deinit(&text);
 }
 
-/* A file that is damaged says nothing. */
+/* A damaged file is ignored. */
 static void parse_backoff(struct autotls *t, const json_t *o)
 {
 	json_int_t failures = json_integer_value(json_object_get(o, "failures"));
 	json_int_t server_failures = json_integer_value(json_object_get(o, "heard"));
 	wall_t next;
 
-	if (failures < 0 || failures > FAILURES_MAX || server_failures < 0 || server_failures > failures || message_time(o, "next_try", &next) ||
+	if (failures < 0 || failures > FAILURES_MAX || server_failures < 0 || server_failures > failures ||
+		message_time(o, "next_try", &next) ||
 		message_text_cut(o, "last_error", t->last_error, sizeof(t->last_error)))
 		return;
 	t->failures = (unsigned)failures;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autotls_order.c: one run, from the order to the certificate, and whatever ends it early. */
+/* autotls_order.c: one certificate order. It requests a DNS-01 challenge from the CA, has the broker publish the TXT
+ * record, waits until the record is visible, and then fetches the certificate. */
 #include <stdio.h>
 
 #include "daemon/certs/autotls_private.h"
@@ -9,18 +10,18 @@
 #include "proto/autotls/schedule.h"
 #include "proto/base/err.h"
 
-#define CA_TIMEOUT_MS     30000 /* of the authority */
-#define BROKER_TIMEOUT_MS    90000 /* of the broker, which dials us meanwhile */
-#define RECORD_MS     1000  /* between two looks at the name server; doubling … */
-#define RECORD_MS_MAX 60000 /* … up to this */
+#define CA_TIMEOUT_MS     30000
+#define BROKER_TIMEOUT_MS    90000 /* longer, because the broker dials this node before it responds */
+#define RECORD_MS     1000  /* first interval between DNS queries; it doubles each time */
+#define RECORD_MS_MAX 60000 /* the longest interval */
 #define RECORD_TIMEOUT_MS (3 * 60 * 1000)
 
-/* The words of the metric's label "step", which operator.md lists. */
+/* These are also the values of the metric label "step", which operator.md lists. */
 const char *const autotls_step_names[AUTOTLS_STEPS] = {"reachability", "order", "registration", "certificate"};
 
 static void advance_order(struct autotls *t);
 
-/* ---- what is shown ---- */
+/* ---- progress ---- */
 
 void autotls_set_step(struct autotls *t, enum autotls_step step, enum autotls_result result, const char *text)
 {
@@ -29,10 +30,11 @@ void autotls_set_step(struct autotls *t, enum autotls_step step, enum autotls_re
 	if (result == AUTOTLS_OK || result == AUTOTLS_FAILED)
 		metric_inc(M_AUTOTLS_ATTEMPTS, autotls_step_names[step], result == AUTOTLS_OK ? "ok" : "failed");
 	if (t->observer.on_end && result != AUTOTLS_NONE)
-		t->observer.on_step(t->observer.arg, (unsigned)step + 1, autotls_step_names[step], result == AUTOTLS_OK ? "ok" : text);
+		t->observer.on_step(t->observer.arg, (unsigned)step + 1, autotls_step_names[step],
+			result == AUTOTLS_OK ? "ok" : text);
 }
 
-/* ---- the end of a run ---- */
+/* ---- ending an order ---- */
 
 void autotls_stop_order(struct autotls *t)
 {
@@ -63,12 +65,13 @@ static void fail_order(struct autotls *t, enum autotls_step step, const char *wh
 {
 	char text[HTTPS_ERROR_SIZE];
 
-	(void)snprintf(text, sizeof(text), "%s", why); /* it may lie in what ends now */
+	(void)snprintf(text, sizeof(text), "%s", why); /* `why` may point into state that is freed next */
 	autotls_set_step(t, step, AUTOTLS_FAILED, text);
 	autotls_stop_order(t);
 	t->failures++;
 	t->server_failures += t->got_response;
-	t->next = wall_add_sec(loop_wall(t->loop), t->got_response ? autotls_retry_sec(t->server_failures, retry_after) : AUTOTLS_RETRY_OFFLINE_SEC);
+	t->next = wall_add_sec(loop_wall(t->loop),
+		t->got_response ? autotls_retry_sec(t->server_failures, retry_after) : AUTOTLS_RETRY_OFFLINE_SEC);
 	log_warn("AUTOTLS", "autotls_failed", kv_text("step", autotls_step_names[step]), kv_text("reason", text),
 		kv_wall("next_try", t->next));
 	(void)snprintf(t->last_error, sizeof(t->last_error), "%s: %s", autotls_step_names[step], text);
@@ -89,13 +92,13 @@ static void complete_order(struct autotls *t)
 	autotls_stop_order(t);
 	t->failures = t->server_failures = 0;
 	t->last_error[0] = '\0';
-	t->next = wall_add_sec(loop_wall(t->loop), AUTOTLS_RETRY_MAX_SEC); /* whatever a clock that is wrong makes of its dates */
+	t->next = wall_add_sec(loop_wall(t->loop), AUTOTLS_RETRY_MAX_SEC); /* limits orders if the clock is wrong */
 	autotls_save_backoff(t);
 	autotls_install_cert(t, cert);
 	autotls_notify_end(t, NULL, NULL);
 }
 
-/* ---- a run ---- */
+/* ---- running an order ---- */
 
 static void on_response(void *arg, const struct fetched *a)
 {
@@ -121,15 +124,20 @@ static void send_request(struct autotls *t)
 		broker_build_request(&t->broker, &q);
 	else
 		acme_build_request(&t->acme, &q);
-	f = (struct fetch_question){.method = q.method, .url = q.url, .fields = buf_cstr(&q.fields), .body = buf_bytes(&q.body),
-		.timeout_ms = t->phase == AUTOTLS_AT_BROKER ? BROKER_TIMEOUT_MS : CA_TIMEOUT_MS, .on_done = on_response, .arg = t};
+	f = (struct fetch_question){.method = q.method,
+		.url = q.url,
+		.fields = buf_cstr(&q.fields),
+		.body = buf_bytes(&q.body),
+		.timeout_ms = t->phase == AUTOTLS_AT_BROKER ? BROKER_TIMEOUT_MS : CA_TIMEOUT_MS,
+		.on_done = on_response,
+		.arg = t};
 	err = fetch(t->fetcher, &f, &t->request);
 	https_request_deinit(&q);
 	if (err)
 		on_response(t, &(struct fetched){.err = err, .why = err_text(err)});
 }
 
-/* The name server has said `said`, which is not it. */
+/* Schedules another query, because the name server returned `found` instead of the challenge. */
 static void retry_record(struct autotls *t, const char *found)
 {
 	char text[HTTPS_ERROR_SIZE];
@@ -183,8 +191,12 @@ static void query_record(struct autotls *t)
 
 static void register_record(struct autotls *t)
 {
-	const struct broker_opts opts = {.url = t->opts.config->auto_tls.broker, .identity = t->opts.identity,
-		.rng = rng_system(), .token = t->opts.config->auto_tls.forge_auth, .value = t->acme.value, .addrs = t->addrs,
+	const struct broker_opts opts = {.url = t->opts.config->auto_tls.broker,
+		.identity = t->opts.identity,
+		.rng = rng_system(),
+		.token = t->opts.config->auto_tls.forge_auth,
+		.value = t->acme.value,
+		.addrs = t->addrs,
 		.addr_count = t->addr_count};
 
 	autotls_set_step(t, AUTOTLS_ORDER, AUTOTLS_OK, "");
@@ -215,7 +227,8 @@ static void advance_at_ca(struct autotls *t)
 
 	if (is_ordered && t->steps[AUTOTLS_ORDER].result == AUTOTLS_RUNNING) {
 		autotls_set_step(t, AUTOTLS_ORDER, AUTOTLS_OK, "");
-		autotls_set_step(t, AUTOTLS_REGISTRATION, AUTOTLS_OK, "not needed: the CA has already validated this name");
+		autotls_set_step(
+			t, AUTOTLS_REGISTRATION, AUTOTLS_OK, "not needed: the CA has already validated this name");
 	}
 	if (is_ordered && t->steps[AUTOTLS_CERTIFICATE].result == AUTOTLS_NONE)
 		autotls_set_step(t, AUTOTLS_CERTIFICATE, AUTOTLS_RUNNING, "");
@@ -261,7 +274,7 @@ size_t autotls_list_addrs(const struct autotls *t, struct maddr ret[BROKER_ADDRS
 	for (size_t i = 0; i < all_count; i++)
 		has_public |= maddr_reach(&all[i]) == MADDR_REACH_PUBLIC;
 	if (reached->len)
-		ret[count++] = *reached; /* perhaps a router's, which hands on to us */
+		ret[count++] = *reached; /* it may be a router's address with port forwarding */
 	for (size_t i = 0; i < all_count && count < BROKER_ADDRS_MAX; i++)
 		if ((!has_public || maddr_reach(&all[i]) == MADDR_REACH_PUBLIC) && !maddr_eq(&all[i], reached))
 			ret[count++] = all[i];
@@ -286,7 +299,7 @@ void autotls_start_order(struct autotls *t)
 			? ""
 			: "this node has no known public address; set one in announce");
 	autotls_set_step(t, AUTOTLS_ORDER, AUTOTLS_RUNNING, "");
-	/* A node that is killed meanwhile, and started again and again, leaves them alone, too. */
+	/* Save the backoff in advance, so that a node in a crash loop does not flood the CA. */
 	t->next = wall_add_sec(loop_wall(t->loop), autotls_retry_sec(t->server_failures + 1, 0));
 	autotls_save_backoff(t);
 	log_info("AUTOTLS", "autotls_begins", kv_text("name", t->name), kv_text("authority", c->auto_tls.acme));

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autotls_private.h: what the files of autotls share. */
+/* autotls_private.h: state shared by the AutoTLS files. */
 #ifndef P2POS_CERTS_AUTOTLS_PRIVATE_H
 #define P2POS_CERTS_AUTOTLS_PRIVATE_H
 
@@ -16,65 +16,66 @@ enum autotls_result { AUTOTLS_NONE, AUTOTLS_WAITING, AUTOTLS_RUNNING, AUTOTLS_OK
 struct autotls {
 	struct autotls_opts opts;
 	struct loop *loop;
-	char zone[AUTOTLS_NAME_SIZE], name[AUTOTLS_NAME_SIZE + 2]; /* "k51….libp2p.direct", and with "*." in front */
+	char zone[AUTOTLS_NAME_SIZE], name[AUTOTLS_NAME_SIZE + 2]; /* "k51….libp2p.direct", and with the prefix "*." */
 	char *dir;             /* owned */
-	struct es256 account;  /* known to the authority */
-	struct es256 key;      /* of all certificates: so that the two files cannot come apart */
-	struct web_cert *cert; /* held; the newest; NULL: none yet */
+	struct es256 account;  /* the ACME account key */
+	struct es256 key;      /* reused for every certificate, so that key.pem always matches cert.pem */
+	struct web_cert *cert; /* held; NULL: none yet */
 	struct fetcher *fetcher;
 
 	struct {
 		enum autotls_result result;
 		char text[HTTPS_ERROR_SIZE];
-	} steps[AUTOTLS_STEPS]; /* of the last run */
-	unsigned failures;      /* in a row … */
-	unsigned server_failures;         /* … and those of them that some server knows of */
-	wall_t next;            /* nothing is asked before */
-	char last_error[AUTOTLS_ERROR_SIZE]; /* of the last run: "STEP: why"; "" = none */
-	struct autotls_observer observer; /* who does, for the end of this run; on_end NULL: nobody */
-	struct autotls_probe *probe; /* owned; NULL: none is under way */
+	} steps[AUTOTLS_STEPS]; /* of the last order */
+	unsigned failures;      /* consecutive failed orders */
+	unsigned server_failures;         /* those in which a server responded; they set the backoff */
+	wall_t next;            /* no order starts before this time */
+	char last_error[AUTOTLS_ERROR_SIZE]; /* "STEP: reason"; "" = none */
+	struct autotls_observer observer; /* of the running order; on_end NULL: none */
+	struct autotls_probe *probe; /* owned; NULL: none is running */
 
-	bool is_running, got_response; /* some server has answered in this run */
+	bool is_running, got_response; /* in the running order */
 	enum { AUTOTLS_AT_CA, AUTOTLS_AT_BROKER, AUTOTLS_AT_RECORD } phase;
 	struct acme acme;
 	struct broker broker;
-	struct maddr addrs[BROKER_ADDRS_MAX]; /* told to the broker */
+	struct maddr addrs[BROKER_ADDRS_MAX]; /* sent to the broker */
 	size_t addr_count;
 	struct fetch *request;
 	struct dns_query *query;
 	struct timer timer;
-	int64_t record_ms; /* until the next look at the name server */
-	mono_t record_by;  /* it has had its time by then */
+	int64_t record_ms; /* interval until the next DNS query */
+	mono_t record_by;  /* deadline for the TXT record to appear */
 };
 
-/* autotls_run.c */
+/* autotls_order.c */
 extern const char *const autotls_step_names[AUTOTLS_STEPS];
 void autotls_set_step(struct autotls *t, enum autotls_step step, enum autotls_result result, const char *text);
-/* Whatever the pace. It may have ended when this returns. */
+/* Starts an order regardless of the backoff. The order may fail before this returns. */
 void autotls_start_order(struct autotls *t);
-/* Without a word to anybody; nothing when there is none. */
+/* Stops the running order, if any, without notifying the observer. */
 void autotls_stop_order(struct autotls *t);
-/* Whoever waits for the end of this run hears of it, once. */
+/* Reports the result to the observer and removes it. */
 void autotls_notify_end(struct autotls *t, const char *step, const char *why);
 void autotls_on_timer(void *arg, mono_t now);
-/* Where the broker will look for us: public addresses; where there is none, as in a network of its own, all. Returns
- * how many. */
+/* Lists the addresses that the broker should dial, and returns their number. These are the public addresses, or all
+ * addresses if none is public. */
 size_t autotls_list_addrs(const struct autotls *t, struct maddr ret[BROKER_ADDRS_MAX]);
 
 /* autotls_probe.c */
-/* Whoever waits for it is told what is known by now. */
+/* Ends the running probe, if any, and reports the results so far. */
 void autotls_probe_cancel(struct autotls *t);
 
 /* autotls_files.c */
-/* What earlier runs left behind; a certificate that is still good is shown at once. */
+/* Loads the cache directory. A certificate that is still valid is installed at once. */
 void autotls_load(struct autotls *t);
-/* Makes and keeps those that are missing. P2P_ERR_CRYPTO. */
+/* Generates and saves the missing keys. Returns 0 or P2P_ERR_CRYPTO. */
 int autotls_ensure_keys(struct autotls *t);
-/* A fresh certificate: is it ours? It is kept then, and `ret` is held. Errors as web_cert_server(). */
+/* Saves a new certificate if it matches our key and name, and returns a reference in `ret`. Fails with P2P_ERR_MISMATCH
+ * or an error of web_cert_server(). */
 int autotls_store_chain(struct autotls *t, struct bytes chain, struct web_cert **ret, const char **ret_why);
-/* How long the servers are to be left alone is known after a restart. */
+/* Saves the backoff, so that it survives a restart. */
 void autotls_save_backoff(struct autotls *t);
-/* Takes over `cert` and shows it at the door. */
+/* Takes ownership of the certificate and offers it to the secure WebSocket listener. */
 void autotls_install_cert(struct autotls *t, struct web_cert *take_cert);
 
 #endif

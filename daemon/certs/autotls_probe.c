@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autotls_probe.c: do those answer whom AutoTLS needs, and where do the names of this node lead? Nothing is ordered.
+/* autotls_probe.c: checks what AutoTLS depends on, without ordering a certificate.
  *
- *   address      this node can be reached from outside
- *   authority    its directory answers
- *   broker       it is well
- *   name server  it answers for the record that the authority will look at
- *   name         one for each address that browsers are told, and the address that it leads to */
+ * address      this node is reachable from outside
+ * authority    the CA serves its ACME directory
+ * broker       the broker passes its health check
+ * name server  the challenge record resolves
+ * name         each name that browsers use resolves to its address */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,7 +26,7 @@ struct autotls_probe {
 		struct fetch *request;
 		struct dns_query *query;
 		struct maddr_ip wanted;
-		unsigned status; /* the good one, of HTTP */
+		unsigned status; /* the expected HTTP status */
 	} pending[AUTOTLS_CHECKS_MAX];
 	void (*on_done)(void *arg, const struct autotls_check *checks, size_t count);
 	void *arg;
@@ -66,7 +66,7 @@ static struct pending_check *begin_check(struct autotls_probe *p, const char *na
 	return x;
 }
 
-/* ---- web servers ---- */
+/* ---- HTTP checks ---- */
 
 static void on_response(void *arg, const struct fetched *a)
 {
@@ -76,13 +76,17 @@ static void on_response(void *arg, const struct fetched *a)
 	x->request = NULL;
 	if (!a->err)
 		(void)snprintf(text, sizeof(text), "HTTP status %u", a->head->status);
-	finish_check(x, !a->err && a->head->status == x->status, a->err ? a->why : a->head->status == x->status ? "answers" : text);
+	finish_check(x, !a->err && a->head->status == x->status,
+		a->err                                 ? a->why
+			: a->head->status == x->status ? "answers"
+						       : text);
 }
 
 static void probe_server(struct autotls_probe *p, const char *name, const char *url, unsigned status)
 {
 	struct pending_check *x = begin_check(p, name, url);
-	const struct fetch_question q = {.method = "GET", .url = url, .timeout_ms = HTTP_TIMEOUT_MS, .on_done = on_response, .arg = x};
+	const struct fetch_question q = {
+		.method = "GET", .url = url, .timeout_ms = HTTP_TIMEOUT_MS, .on_done = on_response, .arg = x};
 	int err;
 
 	x->status = status;
@@ -91,7 +95,7 @@ static void probe_server(struct autotls_probe *p, const char *name, const char *
 		finish_check(x, false, err_text(err));
 }
 
-/* ---- names ---- */
+/* ---- DNS checks ---- */
 
 static void on_text(void *arg, int err, const struct dns_answer *a)
 {
@@ -108,7 +112,7 @@ static void on_text(void *arg, int err, const struct dns_answer *a)
 static void put_ip(struct buf *out, const struct maddr_ip *ip)
 {
 	(void)buf_put_str(out, out->len ? ", " : "");
-	(void)(ip->family == 4 ? ip4_put(out, ip->ip) : ip6_put(out, ip->ip)); /* there is room */
+	(void)(ip->family == 4 ? ip4_put(out, ip->ip) : ip6_put(out, ip->ip)); /* unbounded buffer */
 }
 
 static void on_addrs(void *arg, int err, const struct dns_answer *a)
@@ -136,8 +140,11 @@ static void probe_name(struct autotls_probe *p, const char *what, const char *la
 	x = begin_check(p, what, name);
 	if (ip)
 		x->wanted = *ip;
-	err = dns_ask(p->owner->opts.dns, !ip ? DNS_TXT : ip->family == 4 ? DNS_A : DNS_AAAA, name, ip ? on_addrs : on_text, x,
-		&x->query);
+	err = dns_ask(p->owner->opts.dns,
+		!ip                       ? DNS_TXT
+			: ip->family == 4 ? DNS_A
+					  : DNS_AAAA,
+		name, ip ? on_addrs : on_text, x, &x->query);
 	if (err)
 		finish_check(x, false, err_text(err));
 }
@@ -166,7 +173,7 @@ static void probe_names(struct autotls_probe *p)
 		}
 }
 
-/* ---- all of it ---- */
+/* ---- the probe ---- */
 
 static void probe_address(struct autotls_probe *p)
 {
@@ -190,7 +197,8 @@ int autotls_probe(struct autotls *t, bool names_only,
 	if (!t || t->probe)
 		return t ? P2P_ERR_BUSY : P2P_ERR_UNSUPPORTED;
 	p = xcalloc(1, sizeof(*p));
-	*p = (struct autotls_probe){.owner = t, .open = 1, .on_done = on_done, .arg = arg}; /* until all are asked */
+	/* Open until all have started. */
+	*p = (struct autotls_probe){.owner = t, .open = 1, .on_done = on_done, .arg = arg};
 	t->probe = p;
 	if (!names_only) {
 		probe_address(p);

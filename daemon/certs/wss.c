@@ -1,6 +1,4 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wss.c: secure WebSocket: its certificate, read anew when it changes, and its doors beside those of `listen`
- * (features.md P-023, P-031). Nothing that is wrong with it keeps a node from its work. */
 #include "daemon/certs/wss.h"
 
 #include <sodium.h>
@@ -15,24 +13,24 @@
 #include "proto/base/mem.h"
 #include "proto/tls/web_cert.h"
 
-#define DEBOUNCE_MS             500 /* between a change and a look at the files */
+#define DEBOUNCE_MS             500 /* delay between a change and reading the files */
 #define WSS_ERROR_SIZE 256
 
 struct wss {
 	struct wss_opts opts;
 	bool is_stopping;
-	struct web_cert *cert;        /* held; shown at present; NULL: none */
-	struct web_cert *offered;     /* held; shown while the configuration names none; NULL: none */
-	char zone[WEB_NAME_SIZE];     /* of its names */
-	char *path[2];                /* owned: certificate and key; NULL: none are wanted */
+	struct web_cert *cert;        /* held; in use; NULL: none */
+	struct web_cert *offered;     /* held; from AutoTLS, used while wss.cert is empty */
+	char zone[WEB_NAME_SIZE];     /* the domain of `offered` */
+	char *path[2];                /* owned; certificate and key; NULL: not configured */
 	struct file_watch *watch[2];
-	uint8_t files_hash[32];             /* hash of the files when they were last judged */
-	char pair_error[WSS_ERROR_SIZE]; /* what was found then; "" = nothing */
-	char error[WSS_ERROR_SIZE];   /* what was told last */
-	struct timer debounce;          /* certificate and key are written one after the other */
+	uint8_t files_hash[32];             /* of the files that were last loaded */
+	char pair_error[WSS_ERROR_SIZE]; /* why they were rejected; "" = they were not */
+	char error[WSS_ERROR_SIZE];   /* the last error that was logged */
+	struct timer debounce;          /* certificate and key are not written at the same moment */
 };
 
-/* Certificates are named as the configuration does, else from the data directory on. */
+/* Returns a new string. A relative path starts at the data directory. */
 static char *resolve_path(const struct wss *w, const char *path)
 {
 	struct buf full = BUF_INIT;
@@ -49,7 +47,7 @@ static void format_error(char error[WSS_ERROR_SIZE], const char *what, const cha
 	(void)snprintf(error, WSS_ERROR_SIZE, "%s: %s", what, why);
 }
 
-/* What is wrong is told once, until something else is. */
+/* Logs an error once, until it changes. */
 static void report_error(struct wss *w, const char error[WSS_ERROR_SIZE])
 {
 	if (strcmp(error, w->error) == 0)
@@ -61,7 +59,7 @@ static void report_error(struct wss *w, const char error[WSS_ERROR_SIZE])
 						    : "secure WebSocket is unavailable until this is fixed"));
 }
 
-/* A new pair in place of the old one, if it is good. */
+/* Replaces the certificate if the new pair is valid. */
 static void load_pair(struct wss *w, struct bytes cert, struct bytes key)
 {
 	struct web_cert *fresh;
@@ -78,7 +76,7 @@ static void load_pair(struct wss *w, struct bytes cert, struct bytes key)
 		kv_text("name", fresh->name_count ? fresh->names[0] : ""), kv_wall("valid_to", fresh->until));
 }
 
-/* False when they are as they were. */
+/* Compares the files with their last hash, and updates the hash. */
 static bool have_files_changed(struct wss *w, struct bytes cert, struct bytes key)
 {
 	crypto_generichash_state st;
@@ -113,7 +111,7 @@ static void read_files(struct wss *w, char error[WSS_ERROR_SIZE])
 	buf_deinit(&file[1]);
 }
 
-/* The addresses of `listen`, each once, with the port of secure WebSocket. */
+/* Listens on each distinct IP address of `listen`, with the secure WebSocket port. */
 static void update_listener(struct wss *w, char error[WSS_ERROR_SIZE])
 {
 	const struct config *c = w->opts.config;
@@ -122,7 +120,7 @@ static void update_listener(struct wss *w, char error[WSS_ERROR_SIZE])
 	size_t count = 0;
 	int err;
 
-	if (w->is_stopping) /* a certificate can still arrive when the listener is gone */
+	if (w->is_stopping) /* a certificate can still arrive after the listener was freed */
 		return;
 	for (size_t i = 0; i < c->listen_count; i++) {
 		size_t k = 0;
@@ -195,7 +193,7 @@ void wss_configure(struct wss *w)
 	w->debounce = TIMER(on_settled, w);
 	for (int i = 0; i < 2; i++) {
 		w->path[i] = resolve_path(w, path[i]);
-		/* Without it a change is seen within a minute. */
+		/* If the watch fails, wss_refresh() detects a change within a minute. */
 		(void)file_watch_open(w->opts.loop, w->path[i], on_change, w, &w->watch[i]);
 	}
 	wss_refresh(w);

@@ -14,7 +14,7 @@
 #include "proto/libp2p/kad_lookup.h"
 #include "proto/libp2p/uplink.h"
 
-/* One who is asked: dialled where there is no connection, then a question on a stream. */
+/* A query to one peer, which is dialed first if there is no connection. */
 struct query {
 	struct search *owner; /* NULL: free */
 	struct peer_id peer;
@@ -25,7 +25,7 @@ struct query {
 	mono_t until;
 };
 
-/* A dial to where the one that is looked for may be. */
+/* A dial to addresses that a response gave for the target. */
 struct attempt {
 	struct search *owner;
 	struct dial *dial; /* NULL: free */
@@ -53,7 +53,7 @@ char *dht_protocol(const char *cluster_id, char *to)
 	return to;
 }
 
-/* ---- one question ---- */
+/* ---- one query ---- */
 
 /* A connection to a public server stays for a moment, so that the server learns our addresses (daemon/uplinks.c). */
 static void end_query(struct query *q)
@@ -97,7 +97,7 @@ static void on_data(struct stream *stream, struct bytes in)
 		fail_query(q);
 		return;
 	}
-	/* The members are known: whoever else is named there is nobody to ask. */
+	/* In the cluster's DHT, non-members in a response are ignored. */
 	kad_lookup_answer(&s->lookup, &peer, message, s->is_member ? is_member : NULL, s->d);
 	end_query(q);
 	advance_search(s);
@@ -119,12 +119,13 @@ static void send_query(struct query *q)
 	struct buf out = BUF_INIT;
 
 	framed_init(&q->response, KAD_MESSAGE_MAX);
-	if (stream_open(d->o.streams, q->conn, q->owner->is_member ? d->o.protocol : KAD_PROTOCOL, &handler, q, q->until, &q->stream)) {
+	if (stream_open(d->o.streams, q->conn, q->owner->is_member ? d->o.protocol : KAD_PROTOCOL, &handler, q,
+		    q->until, &q->stream)) {
 		q->stream = NULL;
-		q->until = loop_now(d->o.loop); /* the timer notices: this may be inside of advance_search() */
+		q->until = loop_now(d->o.loop); /* fail from the timer, since advance_search() may be the caller */
 		return;
 	}
-	(void)kad_encode_find(&out, &q->owner->lookup.target); /* no limit of its own */
+	(void)kad_encode_find(&out, &q->owner->lookup.target); /* unbounded buffer */
 	(void)stream_write(q->stream, buf_bytes(&out)); /* a few bytes always fit */
 	buf_deinit(&out);
 }
@@ -146,8 +147,13 @@ static void on_dialled(void *arg, const struct dial_result *r)
 static void start_query(struct search *s, struct query *q, const struct kad_peer *p)
 {
 	struct dht *d = s->d;
-	const struct dial_request req = {.expected = p->id, .addrs = p->addrs, .addr_count = p->addr_count, .may_reuse = true,
-		.id = s->is_member ? 0 : DIAL_ID_UPLINK, .on_done = on_dialled, .arg = q};
+	const struct dial_request req = {.expected = p->id,
+		.addrs = p->addrs,
+		.addr_count = p->addr_count,
+		.may_reuse = true,
+		.id = s->is_member ? 0 : DIAL_ID_UPLINK,
+		.on_done = on_dialled,
+		.arg = q};
 
 	*q = (struct query){.owner = s, .peer = p->id, .until = mono_add_ms(loop_now(d->o.loop), KAD_ANSWER_MS)};
 	q->conn = swarm_find(d->o.swarm, &p->id);
@@ -157,7 +163,7 @@ static void start_query(struct search *s, struct query *q, const struct kad_peer
 		q->until = loop_now(d->o.loop);
 }
 
-/* ---- the one that is looked for ---- */
+/* ---- the target ---- */
 
 static void end_search(struct search *s, bool is_found)
 {
@@ -205,7 +211,7 @@ static bool dial_found_addrs(struct search *s)
 			req.addrs = p->addrs;
 			req.addr_count = p->addr_count;
 			if (dialer_dial(s->d->o.dialer, &req, &a->dial))
-				a->dial = NULL; /* too many dials are under way: another word, or another time */
+				a->dial = NULL; /* too many dials are running; a later response or lookup retries */
 		}
 		is_trying |= a->dial != NULL;
 	}
@@ -249,7 +255,7 @@ static void on_timer(void *arg, mono_t now)
 	advance_search(s);
 }
 
-/* ---- whom to begin with ---- */
+/* ---- initial peers ---- */
 
 static void add_members(struct search *s)
 {
@@ -308,7 +314,7 @@ static bool start_search(struct dht *d, const struct peer_id *peer, bool in_clus
 		add_members(s);
 	else
 		add_servers(s);
-	/* Not from inside: whoever calls may be told of a dial. */
+	/* Start from the timer, so that the caller is not re-entered by a dial event. */
 	loop_timer_in_ms(d->o.loop, &s->timer, 0);
 	return true;
 }

@@ -11,11 +11,11 @@
 #include "proto/libp2p/identify.h"
 #include "proto/libp2p/kad.h"
 
-#define IDLE_MS 60000 /* a stream carries any number of questions */
+#define IDLE_MS 60000 /* a stream may carry any number of requests */
 
 struct service {
 	const struct core *core;
-	struct bucket rate; /* of all: in a large cluster an answer looks at thousands */
+	struct bucket rate; /* shared by all clients, because a response may scan thousands of members */
 };
 
 struct client {
@@ -23,7 +23,7 @@ struct client {
 	struct framed in;
 };
 
-/* What it signed, said or where it was reached, and nothing that failed since. */
+/* Takes the addresses that the peer signed or advertised, or at which it was reached, unless they have failed since. */
 static void collect_addrs(const struct core *core, struct kad_peer *p, enum maddr_reach client)
 {
 	struct core_addr a;
@@ -38,8 +38,9 @@ struct neighbor {
 	struct peer_id id;
 };
 
-/* The nearest members, the first one the target itself where it is one. */
-static size_t find_closest(const struct core *core, const struct peer_id *target, const struct peer_id *client, struct neighbor *best)
+/* Finds the members closest to the target. If the target is a member, it comes first. */
+static size_t find_closest(
+	const struct core *core, const struct peer_id *target, const struct peer_id *client, struct neighbor *best)
 {
 	const struct snapshot *list = core_snapshot(core);
 	struct kad_id to;
@@ -79,11 +80,11 @@ static void send_response(struct stream *s, const struct peer_id *target)
 
 		collect_addrs(a->server->core, &p, maddr_reach(&c.remote));
 		if (p.addr_count)
-			(void)kad_answer_add(&out, &p); /* as many as have room */
+			(void)kad_answer_add(&out, &p); /* peers that do not fit are omitted */
 	}
-	(void)kad_answer_end(&out, &wire); /* no limit of its own */
+	(void)kad_answer_end(&out, &wire); /* unbounded buffer */
 	if (stream_write(s, buf_bytes(&wire)) < wire.len)
-		stream_end(s); /* it does not read what it asks for */
+		stream_end(s); /* the client is not reading its responses */
 	buf_deinit(&wire);
 }
 
@@ -96,7 +97,8 @@ static void on_data(struct stream *s, struct bytes in)
 	int err;
 
 	while (!(err = framed_take(&a->in, &in, &message))) {
-		if (!bucket_take(&a->server->rate, DHT_RESPONSE_BURST, DHT_RESPONSE_INTERVAL_MS, now) || kad_parse_find(message, &target))
+		if (!bucket_take(&a->server->rate, DHT_RESPONSE_BURST, DHT_RESPONSE_INTERVAL_MS, now) ||
+			kad_parse_find(message, &target))
 			break;
 		send_response(s, &target);
 	}
@@ -139,5 +141,5 @@ void dht_serve(const struct dht_opts *opts)
 	const struct service service = {.core = opts->core};
 
 	(void)streams_serve(opts->streams, opts->protocol, on_open,
-		streams_keep(opts->streams, &service, sizeof(service))); /* there are names left */
+		streams_keep(opts->streams, &service, sizeof(service))); /* the protocol table has room */
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* dht_server.h: answers members who look for another one: those whose addresses we know, the nearest first. */
+/* dht_server.h: answers the lookups of members with the closest members whose addresses are known. */
 #ifndef P2POS_DISCOVER_DHT_SERVER_H
 #define P2POS_DISCOVER_DHT_SERVER_H
 
 #include "daemon/discover/dht.h"
 
-/* Until the streams end; who may ask is a matter of the grants. */
+/* Serves the protocol until the streams are freed. The connection's grant decides who may use it. */
 void dht_serve(const struct dht_opts *opts);
 
 #endif

@@ -26,7 +26,7 @@ struct mdns_discovery {
 	struct mdns_packet packet;
 };
 
-/* ---- what we say ---- */
+/* ---- sending ---- */
 
 static bool is_on_link(const struct multicast_link *link, const struct maddr *addr)
 {
@@ -54,7 +54,7 @@ static void send_response(const struct segment *s, uint32_t ttl_sec)
 	for (size_t i = 0; i < count; i++)
 		if (is_on_link(&s->link, &all[i]))
 			here[self.addr_count++] = all[i];
-	self.host = &s->link.ips[0]; /* its port is 0: there is no one service */
+	self.host = &s->link.ips[0]; /* its port is 0, since there is no single service */
 	if (o->cluster(o->arg, &cluster))
 		self.note = cluster_note_text(&cluster, note);
 	if (mdns_encode_response(&packet, &self) == 0)
@@ -66,7 +66,7 @@ static void send_query(const struct segment *s)
 {
 	struct buf packet = BUF_INIT;
 
-	(void)mdns_encode_query(&packet); /* no limit of its own */
+	(void)mdns_encode_query(&packet); /* unbounded buffer */
 	multicast_send(s->sock, buf_bytes(&packet));
 	buf_deinit(&packet);
 }
@@ -96,10 +96,10 @@ static void on_timer(void *arg, mono_t now)
 	set_timer(n);
 }
 
-/* ---- what we hear ---- */
+/* ---- receiving ---- */
 
-/* Our own question comes back, too, and is answered like others': so everybody hears of a newcomer. From which port an
- * answer comes says nothing: rust-libp2p takes any, and only what is sent to the group on this segment gets here. */
+/* Our own query is looped back and answered like any other, which announces a new node to the link. The source port of
+ * a response is not checked: rust-libp2p uses any port, and only packets sent to the group on this link arrive here. */
 static void on_packet(void *arg, struct bytes packet)
 {
 	struct segment *s = arg;
@@ -117,7 +117,7 @@ static void on_packet(void *arg, struct bytes packet)
 			n->o.on_addr(n->o.arg, &p->found[i].peer, &p->found[i].addr);
 }
 
-/* ---- segments ---- */
+/* ---- links ---- */
 
 static void segment_free(struct segment *s)
 {
@@ -134,8 +134,9 @@ static void segment_open(struct mdns_discovery *n, const struct multicast_link *
 
 	s->n = n;
 	s->link = *link;
-	(void)maddr_parse(link->family == 4 ? BYTES_LIT("/ip4/" MDNS_GROUP_4 "/udp/1") : BYTES_LIT("/ip6/" MDNS_GROUP_6 "/udp/1"),
-		&text); /* our own text is right */
+	(void)maddr_parse(
+		link->family == 4 ? BYTES_LIT("/ip4/" MDNS_GROUP_4 "/udp/1") : BYTES_LIT("/ip6/" MDNS_GROUP_6 "/udp/1"),
+		&text); /* a valid constant */
 	(void)maddr_to_ip(&text, &group);
 	group.port = MDNS_PORT;
 	err = multicast_open(n->o.loop, link, &group, on_packet, s, &s->sock);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mdns.h: nodes on the same network segment: says where we are, and hears where others are (multicast
- * DNS; rules and packets in proto/libp2p/mdns.h). Each segment is told our addresses on that segment alone. */
+/* mdns.h: advertises this node and discovers others on the local network, by multicast DNS. The packet format and the
+ * timing are in proto/libp2p/mdns.h. Each link learns only the addresses that this node has on that link. */
 #ifndef P2POS_DISCOVER_MDNS_H
 #define P2POS_DISCOVER_MDNS_H
 
@@ -13,20 +13,20 @@ struct mdns_discovery_opts {
 	struct loop *loop;
 	struct rng *rng;
 	const struct self *self; /* borrowed */
-	/* Somebody says that `peer` is there; nothing is proven. */
+	/* A response gives `addr` for `peer`. The claim is not authenticated. */
 	void (*on_addr)(void *arg, const struct peer_id *peer, const struct maddr *addr);
-	/* Of which cluster this node is a member; false: of none yet. */
+	/* Gets this node's cluster. Returns false if the node is not a member of one. */
 	bool (*cluster)(void *arg, struct cluster_note *ret);
 	void *arg;
 };
 
-/* Asks at once. */
+/* Sends the first query at once. */
 struct mdns_discovery *mdns_discovery_new(const struct mdns_discovery_opts *opts);
-/* Interfaces may have come, gone or changed. To be called now and then. */
+/* Updates the set of network interfaces. Call it periodically. */
 void mdns_discovery_scan_links(struct mdns_discovery *n);
-/* There are others to look for: asks as at the start. */
+/* Restarts the query schedule, because there are new peers to find. */
 void mdns_discovery_query(struct mdns_discovery *n);
-/* Says goodbye. NULL is fine. */
+/* Withdraws the advertisement. Accepts NULL. */
 void mdns_discovery_free(struct mdns_discovery *n);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autonat_client.c: asks members from outside whether they can dial us, and lets in who comes to prove it. */
+/* autonat_client.c: asks members in other networks to dial this node, and accepts their dial-backs. */
 #include <stdlib.h>
 
 #include "daemon/nat/reachability_private.h"
@@ -8,19 +8,19 @@
 #include "proto/base/mem.h"
 #include "proto/libp2p/ping.h"
 
-#define DIAL_DATA_INTERVAL_MS 60000 /* data are sent for an answer once in that time; who wants them earlier says nothing */
+#define DIAL_DATA_INTERVAL_MS 60000 /* dial data is sent at most this often; an earlier demand is declined */
 
 struct request {
-	struct list node; /* in reach.questions */
+	struct list node; /* in reach.requests */
 	struct reach *r;
 	struct stream *stream;
 	struct autonat_client client;
 	struct buf out;
 	struct peer_id server;
-	struct maddr at; /* where that one is */
+	struct maddr at; /* the server's address */
 };
 
-/* ---- the question ---- */
+/* ---- requests ---- */
 
 static void request_free(struct request *q)
 {
@@ -30,19 +30,20 @@ static void request_free(struct request *q)
 	free(q);
 }
 
-/* The stream is dealt with by the caller. */
+/* The caller is responsible for the stream. */
 static void finish_request(struct request *q)
 {
-	static const char *const results[] = {
-		[AUTONAT_INCONCLUSIVE] = "no_answer", [AUTONAT_REACHED] = "reached", [AUTONAT_NOT_REACHED] = "not_reached"};
+	static const char *const results[] = {[AUTONAT_INCONCLUSIVE] = "no_answer",
+		[AUTONAT_REACHED] = "reached",
+		[AUTONAT_NOT_REACHED] = "not_reached"};
 	char text[MADDR_TEXT_MAX + 1];
 	struct reach *r = q->r;
 	enum autonat_result found = autonat_client_result(&q->client);
 	struct maddr addr = q->client.addr;
 	struct peer_id server = q->server;
 
-	log_debug("NETWORK", "reachability_asked", kv_text("address", maddr_text(&addr, text)), kv_peer("peer_id", &server),
-		kv_text("result", results[found]));
+	log_debug("NETWORK", "reachability_asked", kv_text("address", maddr_text(&addr, text)),
+		kv_peer("peer_id", &server), kv_text("result", results[found]));
 	request_free(q);
 	reach_record_result(r, &addr, &server, found);
 	reach_client_send_due(r);
@@ -60,7 +61,8 @@ static void on_data(struct stream *s, struct bytes in)
 	struct reach *r = q->r;
 	mono_t now = loop_now(r->loop);
 	bool had_paid = q->client.has_paid;
-	int err = autonat_client_recv(&q->client, in, !r->dial_data_sent_at.ns || mono_since_ms(now, r->dial_data_sent_at) >= DIAL_DATA_INTERVAL_MS);
+	int err = autonat_client_recv(&q->client, in,
+		!r->dial_data_sent_at.ns || mono_since_ms(now, r->dial_data_sent_at) >= DIAL_DATA_INTERVAL_MS);
 
 	if (err == P2P_ERR_AGAIN) {
 		if (q->client.has_paid && !had_paid)
@@ -68,7 +70,7 @@ static void on_data(struct stream *s, struct bytes in)
 		send_output(q);
 		return;
 	}
-	stream_reset(s); /* there is nothing more to say, or it is no server that we understand */
+	stream_reset(s); /* the exchange is complete, or the response is invalid */
 	finish_request(q);
 }
 
@@ -85,7 +87,7 @@ static void on_gone(struct stream *s, int err)
 
 static const struct stream_handler request_handler = {.on_data = on_data, .on_room = on_room, .on_gone = on_gone};
 
-/* ---- whom to ask ---- */
+/* ---- choosing servers ---- */
 
 struct servers {
 	struct peer_id peers[DIALABLE_PEERS_MAX];
@@ -101,7 +103,7 @@ static bool speaks_autonat(const struct reach *r, uint64_t conn)
 	return false;
 }
 
-/* What somebody beside us can dial, others may not. */
+/* A server in our own network may reach addresses that others cannot, so its result would prove nothing. */
 static bool is_outside(const struct reach *r, const struct maddr *remote)
 {
 	for (size_t i = 0; i < r->d.count; i++)
@@ -116,7 +118,8 @@ static void find_servers(struct reach *r, struct servers *ret)
 
 	ret->count = 0;
 	reach_refresh_networks(r);
-	for (uint64_t id = swarm_next(r->o.swarm, 0); id && ret->count < DIALABLE_PEERS_MAX; id = swarm_next(r->o.swarm, id))
+	for (uint64_t id = swarm_next(r->o.swarm, 0); id && ret->count < DIALABLE_PEERS_MAX;
+		id = swarm_next(r->o.swarm, id))
 		if (swarm_get(r->o.swarm, id, &c) && c.is_up && reach_is_direct_public(&c) &&
 			r->o.is_member(r->o.arg, &c.peer) && speaks_autonat(r, id) && is_outside(r, &c.remote)) {
 			ret->peers[ret->count] = c.peer;
@@ -160,13 +163,13 @@ void reach_client_send_due(struct reach *r)
 	loop_timer_set(r->loop, &r->timer, dialable_deadline(&r->d, all.peers, all.count, now));
 }
 
-/* ---- who comes to prove it ---- */
+/* ---- dial-backs ---- */
 
 static bool is_from_server(const struct maddr *remote, const struct maddr *server)
 {
 	struct maddr_ip a, b;
 
-	/* Over the other family of addresses it comes from one that we have not seen. */
+	/* In the other address family the server's address is unknown to us, so any source is accepted. */
 	return maddr_to_ip(remote, &a) == 0 && maddr_to_ip(server, &b) == 0 &&
 	       (a.family != b.family || memcmp(a.ip, b.ip, sizeof(a.ip)) == 0);
 }
@@ -182,7 +185,7 @@ static bool is_awaited(const struct reach *r, const struct swarm_conn *c)
 	return false;
 }
 
-/* Those that were not gone by themselves have had their time. */
+/* Closes the dial-back connections that their servers have not closed in time. */
 static void close_dial_backs(void *arg, mono_t now)
 {
 	struct reach *r = arg;
@@ -201,12 +204,13 @@ bool reach_admit_dial_back(struct reach *r, const struct swarm_conn *c, struct s
 	if (!timer_is_armed(&r->dial_back_timer))
 		loop_timer_in_ms(r->loop, &r->dial_back_timer, REACH_NONCE_MS);
 	r->dial_backs[r->dial_back_count++] = c->id;
-	*ret_grant = (struct swarm_grant){.conn = {protocols, 2, 4, 2, 4, 64 * 1024, 256 * 1024}, .is_expendable = true, .is_visit = true};
+	*ret_grant = (struct swarm_grant){
+		.conn = {protocols, 2, 4, 2, 4, 64 * 1024, 256 * 1024}, .is_expendable = true, .is_visit = true};
 	return true;
 }
 
 struct nonce_stream {
-	struct list node; /* in reach.backs */
+	struct list node; /* in reach.nonce_streams */
 	struct reach *r;
 	struct framed in;
 };
@@ -245,7 +249,7 @@ static void on_nonce_data(struct stream *s, struct bytes in)
 		return;
 	}
 	(void)autonat_back_answer_put(&out);
-	(void)reach_flush(s, &out); /* two bytes: a stream has room for them */
+	(void)reach_flush(s, &out); /* two bytes always fit */
 	buf_deinit(&out);
 	stream_end(s);
 }
@@ -279,7 +283,8 @@ void reach_client_init(struct reach *r)
 	list_init(&r->requests);
 	list_init(&r->nonce_streams);
 	r->dial_back_timer = TIMER(close_dial_backs, r);
-	(void)streams_serve(r->o.streams, AUTONAT_BACK_PROTOCOL, on_nonce_open, r); /* served once a process */
+	/* Cannot fail: it is registered once. */
+	(void)streams_serve(r->o.streams, AUTONAT_BACK_PROTOCOL, on_nonce_open, r);
 }
 
 void reach_client_deinit(struct reach *r)

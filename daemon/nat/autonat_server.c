@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autonat_server.c: dials members at their request, and says how it went: AutoNAT 2, and 1 for old peers. Strangers are not
- * granted the protocols.
+/* autonat_server.c: dials members at their request and reports the result. It serves AutoNAT v2, and v1 for older
+ * peers. Non-members are not granted these protocols.
  *
- * What is dialled so is no connection of this node: it has an identity of its own, made for the purpose, ports of its
- * own, and ends at once. So it takes nobody's place, neither here nor there, and a router before the asker does not
- * take it for an answer to something. */
+ * The dial-back uses a separate libp2p host with a temporary identity and its own ports, and is closed at once. It
+ * therefore displaces no connection on either side, and the client's NAT cannot mistake it for return traffic. */
 #include <stdlib.h>
 
 #include "daemon/nat/reachability_private.h"
@@ -16,7 +15,7 @@
 #include "proto/noise/noise.h"
 #include "proto/tls/tls.h"
 
-/* The other self that dials. */
+/* The separate host that dials back. */
 struct dial_host {
 	struct key_pair key;
 	struct noise_static noise;
@@ -29,7 +28,7 @@ struct dial_host {
 
 struct reach_server {
 	struct reach *r;
-	struct dial_host *dial_host; /* NULL: nobody has asked yet */
+	struct dial_host *dial_host; /* NULL until the first dial */
 	struct autonat_limiter limiter;
 	struct list jobs;
 	unsigned job_count;
@@ -39,26 +38,26 @@ struct reach_server {
 struct job {
 	struct list node;
 	struct reach_server *server;
-	struct stream *stream; /* the question */
-	bool is_v1;           /* version 1 */
-	bool is_counted, is_allowed; /* by the pace */
+	struct stream *stream; /* carries the request */
+	bool is_v1;
+	bool is_counted, is_allowed; /* by the rate limiter */
 	struct peer_id peer;
-	struct autonat_server s; /* of version 1 only `in`, `asker` and `addr` */
+	struct autonat_server s; /* version 1 uses only its input, client address and target */
 	struct buf out;
-	struct dial *dial;     /* NULL: not dialling */
-	struct timer timer;    /* the dial has taken too long */
-	uint64_t conn;         /* of the shadow's; 0: none */
+	struct dial *dial;     /* NULL: not dialing */
+	struct timer timer;    /* the dial timeout */
+	uint64_t conn;         /* in the dial host's swarm; 0: none */
 	struct stream *nonce_stream;   /* NULL: none */
 	struct framed nonce_response;
 };
 
-/* ---- the shadow ---- */
+/* ---- the dial host ---- */
 
 static const char *admit_conn(void *arg, const struct swarm_conn *c, struct swarm_grant *ret_grant)
 {
 	(void)arg;
 	(void)c;
-	/* It may open nothing: we have come to say one thing. */
+	/* The peer may open no streams, because the connection only delivers the nonce. */
 	*ret_grant = (struct swarm_grant){.conn = {NULL, 0, 4, 4, 4, 64 * 1024, 256 * 1024}, .is_expendable = true};
 	return NULL;
 }
@@ -104,7 +103,7 @@ static struct dial_host *dial_host_new(const struct reach *r)
 	return x;
 }
 
-/* ---- one question ---- */
+/* ---- one request ---- */
 
 static void job_free(struct job *j)
 {
@@ -140,7 +139,7 @@ static int encode_v1_response(struct job *j, enum autonat_dial result)
 		is_reached ? &j->s.addr : NULL);
 }
 
-/* The dial is over, whatever it came to. */
+/* Reports the result of the dial to the client. */
 static void send_result(struct job *j, enum autonat_dial result)
 {
 	struct reach_server *s = j->server;
@@ -151,11 +150,12 @@ static void send_result(struct job *j, enum autonat_dial result)
 		swarm_close(s->dial_host->swarm, j->conn, "closed");
 	j->conn = 0;
 	s->stats.served++;
-	(void)(j->is_v1 ? encode_v1_response(j, result) : autonat_server_end(&j->s, result, &j->out)); /* there is no limit */
+	/* Unbounded buffer. */
+	(void)(j->is_v1 ? encode_v1_response(j, result) : autonat_server_end(&j->s, result, &j->out));
 	send_output(j);
 }
 
-/* ---- telling the nonce there ---- */
+/* ---- delivering the nonce ---- */
 
 static void on_nonce_data(struct stream *st, struct bytes in)
 {
@@ -169,8 +169,8 @@ static void on_nonce_data(struct stream *st, struct bytes in)
 	send_result(j, !err && autonat_back_answer_read(message) == 0 ? AUTONAT_DIAL_OK : AUTONAT_BACK_ERROR);
 }
 
-/* go-libp2p resets the stream behind its answer, and over QUIC the reset comes first. Whether the nonce has come the
- * asker knows best, and an answer that it did not expect tells it nothing. */
+/* go-libp2p resets the stream after its response, and over QUIC the reset arrives first. Treating that as success is
+ * safe: the client knows whether the nonce arrived, and ignores a result that contradicts it. */
 static void on_nonce_gone(struct stream *st, int err)
 {
 	send_result(stream_user(st), !err || err == P2P_ERR_RESET ? AUTONAT_DIAL_OK : AUTONAT_BACK_ERROR);
@@ -190,7 +190,7 @@ static void send_nonce(struct job *j)
 		return;
 	}
 	(void)autonat_back_put(&nonce, j->s.nonce);
-	(void)reach_flush(j->nonce_stream, &nonce); /* ten bytes: a new stream has room for them */
+	(void)reach_flush(j->nonce_stream, &nonce); /* ten bytes always fit */
 	buf_deinit(&nonce);
 }
 
@@ -232,10 +232,12 @@ static void dial_back(struct job *j)
 	loop_timer_in_ms(s->r->loop, &j->timer, REACH_DIAL_MS);
 }
 
-/* ---- the question's stream ---- */
+/* ---- the request stream ---- */
 
-/* What we are ourselves is not dialled, nor the router before us: whoever is behind it, too, learns nothing that way. */
-static void get_capabilities(struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + REACH_OBSERVED_MAX], struct autonat_capabilities *ret)
+/* The server never dials its own addresses or its router's. A client behind the same router would learn nothing from
+ * that. */
+static void get_capabilities(
+	struct reach *r, struct maddr_ip own[INTERFACE_IPS_MAX + REACH_OBSERVED_MAX], struct autonat_capabilities *ret)
 {
 	*ret = (struct autonat_capabilities){.tcp = r->o.speaks_tcp, .quic = r->o.speaks_quic, .own = own};
 	reach_refresh_networks(r);
@@ -244,7 +246,7 @@ static void get_capabilities(struct reach *r, struct maddr_ip own[INTERFACE_IPS_
 		enum maddr_reach reach;
 
 		own[ret->own_count++] = ip;
-		ip.port = 1; /* without one it reaches nobody */
+		ip.port = 1; /* an address without a port counts as unreachable */
 		reach = maddr_ip_reach(&ip);
 		ret->ip4 |= ip.family == 4 && reach > MADDR_REACH_LINK;
 		ret->ip6 |= ip.family == 6 && reach == MADDR_REACH_PUBLIC;
@@ -253,7 +255,8 @@ static void get_capabilities(struct reach *r, struct maddr_ip own[INTERFACE_IPS_
 		own[ret->own_count++] = r->observed_ips[i];
 }
 
-static int recv_v1_request(struct job *j, struct bytes in, const struct autonat_capabilities *capabilities, bool is_allowed)
+static int recv_v1_request(
+	struct job *j, struct bytes in, const struct autonat_capabilities *capabilities, bool is_allowed)
 {
 	struct autonat_1_dial request;
 	struct bytes message;
@@ -265,14 +268,15 @@ static int recv_v1_request(struct job *j, struct bytes in, const struct autonat_
 	err = autonat_1_read(message, &request);
 	if (err)
 		return err;
-	for (i = 0; i < request.addr_count; i++) /* nobody pays here: his own address or none */
+	for (i = 0; i < request.addr_count; i++) /* v1 has no dial data, so only the client's own IP is dialed */
 		if (autonat_is_client_ip(&request.addrs[i], &j->s.asker))
 			request.addrs[kept++] = request.addrs[i];
 	i = autonat_choose(request.addrs, kept, capabilities);
 	if (!peer_id_eq(&request.peer, &j->peer) || !is_allowed || i == kept) {
 		j->s.phase = AUTONAT_ENDED;
-		return autonat_1_put(&j->out, peer_id_eq(&request.peer, &j->peer) ? AUTONAT_1_REFUSED : AUTONAT_1_BAD_REQUEST,
-			"refused", NULL);
+		return autonat_1_put(&j->out,
+			peer_id_eq(&request.peer, &j->peer) ? AUTONAT_1_REFUSED : AUTONAT_1_BAD_REQUEST, "refused",
+			NULL);
 	}
 	j->s.addr = request.addrs[i];
 	(void)maddr_split_peer(&j->s.addr, NULL);
@@ -289,14 +293,15 @@ static void on_data(struct stream *st, struct bytes in)
 	int err;
 
 	if (j->s.phase == AUTONAT_DIALING || j->s.phase == AUTONAT_ENDED)
-		return; /* there is nothing to say any more */
+		return; /* the request is already complete */
 	if (!j->is_counted) {
 		j->is_counted = true;
 		j->is_allowed = autonat_limiter_admit(&s->limiter, &j->peer, loop_now(s->r->loop));
 	}
 	get_capabilities(s->r, own, &capabilities);
-	err = j->is_v1 ? recv_v1_request(j, in, &capabilities, j->is_allowed)
-			: autonat_server_recv(&j->s, in, &capabilities, j->is_allowed, swarm_rng(s->r->o.swarm), &j->out);
+	err = j->is_v1
+		? recv_v1_request(j, in, &capabilities, j->is_allowed)
+		: autonat_server_recv(&j->s, in, &capabilities, j->is_allowed, swarm_rng(s->r->o.swarm), &j->out);
 	if (err) {
 		s->stats.refused++;
 		stream_reset(st);
@@ -331,9 +336,10 @@ static bool accept_request(struct reach_server *s, struct stream *st, bool is_v1
 
 	list_each(node, &s->jobs)
 		same += peer_id_eq(&list_entry(node, struct job, node)->peer, stream_peer(st));
-	if (s->job_count == REACH_JOBS_MAX || same >= REACH_JOBS_PER_PEER || !swarm_get(s->r->o.swarm, stream_conn(st), &c) ||
-		maddr_kind(&c.remote) == MADDR_CIRCUIT || maddr_to_ip(&c.remote, &from)) {
-		s->stats.refused++; /* through a relay, too: nobody knows from where that comes */
+	if (s->job_count == REACH_JOBS_MAX || same >= REACH_JOBS_PER_PEER ||
+		!swarm_get(s->r->o.swarm, stream_conn(st), &c) || maddr_kind(&c.remote) == MADDR_CIRCUIT ||
+		maddr_to_ip(&c.remote, &from)) {
+		s->stats.refused++; /* a relayed request is refused because its source address is unknown */
 		return false;
 	}
 	j = xcalloc(1, sizeof(*j));
@@ -359,7 +365,7 @@ static bool on_open_v1(void *arg, struct stream *st)
 	return accept_request(arg, st, true);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct reach_server *reach_server_new(struct reach *r)
 {
@@ -367,7 +373,7 @@ struct reach_server *reach_server_new(struct reach *r)
 
 	s->r = r;
 	list_init(&s->jobs);
-	(void)streams_serve(r->o.streams, AUTONAT_PROTOCOL, on_open, s); /* both are served once a process */
+	(void)streams_serve(r->o.streams, AUTONAT_PROTOCOL, on_open, s); /* each is registered once */
 	(void)streams_serve(r->o.streams, AUTONAT_1_PROTOCOL, on_open_v1, s);
 	return s;
 }

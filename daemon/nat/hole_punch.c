@@ -10,9 +10,9 @@
 #include "proto/base/mem.h"
 #include "proto/libp2p/framed.h"
 
-/* ---- where we are, as seen from outside ---- */
+/* ---- observed addresses ---- */
 
-/* True when it is a new one. */
+/* Moves the address to the front of the list. Returns true if it is new. */
 static bool note_observed(struct hole_puncher *p, const struct maddr *at)
 {
 	size_t i = 0;
@@ -39,8 +39,8 @@ static void add_addr(struct dcutr_message *m, const struct maddr *a)
 		m->addrs[m->addr_count++] = *a;
 }
 
-/* QUIC leaves by the port that listens, so others see what they have to dial. TCP does not, but for a punch: most
- * routers keep its number then. */
+/* QUIC sends from its listening port, so an observed QUIC address can be dialed as it is. TCP does so only while
+ * punching. Its candidates combine the observed IP with the listening port, which most routers preserve. */
 static void add_own_addrs(const struct hole_puncher *p, struct dcutr_message *m)
 {
 	struct maddr own[SELF_ADDRS_MAX];
@@ -69,7 +69,7 @@ static void add_own_addrs(const struct hole_puncher *p, struct dcutr_message *m)
 	}
 }
 
-/* ---- one punch ---- */
+/* ---- one upgrade ---- */
 
 static void punch_free(struct punch *h)
 {
@@ -100,8 +100,7 @@ static bool is_direct(struct hole_puncher *p, const struct peer_id *peer)
 	return conn && swarm_get(p->swarm, conn, &c) && maddr_kind(&c.remote) != MADDR_CIRCUIT;
 }
 
-/* There was nothing to send, or the other side did not agree: it may know no address of its own yet. That is no try, and
- * soon looked at again. */
+/* One side has no address to offer yet, or the peer declined. This does not count as a failure, and is retried soon. */
 static void postpone_attempt(struct punch *h)
 {
 	struct hole_puncher *p = h->owner;
@@ -111,7 +110,7 @@ static void postpone_attempt(struct punch *h)
 		loop_timer_in_ms(p->loop, &h->timer, dcutr_start_retry_ms(h->postponements++));
 }
 
-/* One try is over. Who was called has the next ones to plan. */
+/* Ends a failed attempt. The initiator schedules the next one. */
 static void fail_attempt(struct punch *h)
 {
 	struct hole_puncher *p = h->owner;
@@ -119,7 +118,7 @@ static void fail_attempt(struct punch *h)
 
 	punch_stop(h);
 	if (is_direct(p, &h->peer))
-		return; /* on_up has seen to it, or will */
+		return; /* on_up() handles the success */
 	p->stats.failed++;
 	metric_inc(M_HOLEPUNCH, "failed");
 	h->step = PUNCH_IDLE;
@@ -140,8 +139,8 @@ static void send_message(struct stream *s, enum dcutr_type type, const struct ho
 
 	if (with_ours)
 		add_own_addrs(with_ours, &m);
-	(void)dcutr_put(&out, &m); /* no maximum */
-	(void)stream_write(s, buf_bytes(&out)); /* a stream that says so little has room for it */
+	(void)dcutr_put(&out, &m); /* unbounded buffer */
+	(void)stream_write(s, buf_bytes(&out)); /* these few bytes always fit */
 	buf_deinit(&out);
 }
 
@@ -153,7 +152,7 @@ static void start_dialing(struct punch *h)
 	punch_start(h);
 }
 
-/* The next message, if it is there: 0, or as framed_take(). */
+/* Parses the next message. Returns 0, or an error such as P2P_ERR_AGAIN. */
 static int read_message(struct punch *h, struct bytes *in, struct dcutr_message *ret)
 {
 	struct bytes text;
@@ -174,7 +173,7 @@ static void on_gone(struct stream *s, int err)
 	struct punch *h = stream_user(s);
 
 	(void)err;
-	if (!h) /* said all */
+	if (!h) /* the negotiation was complete */
 		return;
 	forget_stream(h);
 	if (h->step == PUNCH_NEGOTIATING)
@@ -183,7 +182,7 @@ static void on_gone(struct stream *s, int err)
 
 static const struct stream_handler closing_handler = {.on_gone = on_gone};
 
-/* Everything is said on this stream. */
+/* Closes the stream after the negotiation. */
 static void close_stream(struct punch *h)
 {
 	struct stream *s = h->stream;
@@ -193,7 +192,7 @@ static void close_stream(struct punch *h)
 	stream_end(s);
 }
 
-/* ---- who was called ---- */
+/* ---- the initiator: the side that accepted the relayed connection ---- */
 
 static void on_initiator_data(struct stream *s, struct bytes in)
 {
@@ -223,11 +222,11 @@ static void on_direct_dial(void *arg, const struct dial_result *r)
 {
 	struct punch *h = arg;
 
-	(void)r; /* on_up tells if it came to anything */
+	(void)r; /* on_up() handles the success */
 	h->dial = NULL;
 }
 
-/* Where it says that it listens: with luck its router lets us in. */
+/* Tries the peer's advertised addresses first, in case its router admits the connection. */
 static void dial_directly(struct punch *h)
 {
 	struct hole_puncher *p = h->owner;
@@ -258,7 +257,7 @@ static void start_attempt(struct punch *h)
 	send_message(h->stream, DCUTR_CONNECT, p);
 }
 
-/* ---- who called ---- */
+/* ---- the responder: the side that dialed through the relay ---- */
 
 static void on_responder_data(struct stream *s, struct bytes in)
 {
@@ -293,7 +292,7 @@ static void on_timer(void *arg, mono_t now)
 	switch (h->step) {
 	case PUNCH_IDLE: start_attempt(h); break;
 	case PUNCH_WAITING: start_dialing(h); break;
-	case PUNCH_NEGOTIATING: break; /* the stream has a deadline of its own */
+	case PUNCH_NEGOTIATING: break; /* the stream has its own deadline */
 	case PUNCH_DIALING:
 		if (mono_reached(h->until, now))
 			fail_attempt(h);
@@ -318,8 +317,8 @@ static struct punch *punch_new(struct hole_puncher *p, const struct swarm_conn *
 	return h;
 }
 
-/* Only over a relayed connection, and only from the one whom we called there: nobody else may have us send packets to
- * addresses of his choice. */
+/* Accepts the protocol only on a relayed connection that we dialed. Otherwise any peer could make this node send
+ * packets to addresses of its choice. */
 static bool on_open(void *arg, struct stream *s)
 {
 	struct hole_puncher *p = arg;
@@ -339,9 +338,9 @@ static bool on_open(void *arg, struct stream *s)
 	return true;
 }
 
-/* ---- news ---- */
+/* ---- events ---- */
 
-/* There is an address to tell that was not there before. */
+/* Retries the postponed attempts, because there is a new address to offer. */
 static void wake_waiting(struct hole_puncher *p)
 {
 	list_each(node, &p->all) {
@@ -367,7 +366,8 @@ void hole_puncher_on_identify(struct hole_puncher *p, const struct identify_news
 	}
 	for (size_t i = 0; i < news->protocol_count; i++)
 		speaks |= bytes_eq(news->protocols[i], bytes_str(DCUTR_PROTOCOL));
-	if (!speaks || c.side != CONN_LISTENER || find_punch(p, c.id) || p->count >= HOLE_PUNCHES_MAX || is_direct(p, &c.peer))
+	if (!speaks || c.side != CONN_LISTENER || find_punch(p, c.id) || p->count >= HOLE_PUNCHES_MAX ||
+		is_direct(p, &c.peer))
 		return;
 	h = punch_new(p, &c);
 	h->step = PUNCH_IDLE;
@@ -390,7 +390,7 @@ static void on_up(void *arg, const struct swarm_conn *c)
 		log_info("NETWORK", "direct_connection", kv_peer("peer_id", &c->peer),
 			kv_text("transport", c->transport));
 		punch_free(h);
-		return; /* there is one a peer */
+		return; /* each peer has at most one upgrade */
 	}
 }
 
@@ -405,7 +405,7 @@ static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end h
 		punch_free(h);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct hole_puncher *hole_puncher_new(const struct hole_puncher_opts *opts)
 {
@@ -415,7 +415,7 @@ struct hole_puncher *hole_puncher_new(const struct hole_puncher_opts *opts)
 	p->swarm = streams_swarm(opts->streams);
 	p->loop = swarm_loop(p->swarm);
 	list_init(&p->all);
-	/* Served once a process, with room for it. */
+	/* This cannot fail: the protocol is registered once, and the table has room. */
 	(void)streams_serve(opts->streams, DCUTR_PROTOCOL, on_open, p);
 	swarm_watch(p->swarm, &(struct swarm_watch){.arg = p, .on_up = on_up, .on_gone = on_conn_gone});
 	return p;

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hole_punch.h: relayed connections become direct ones where routers let them (nat.md section 4; proto/libp2p/dcutr.h).
+/* hole_punch.h: upgrades relayed connections to direct ones by hole punching (nat.md section 4; proto/libp2p/dcutr.h).
  *
- * Who was called through a relay begins: it dials the caller where that says it listens, and agrees with it on the
- * moment at which both dial each other. What comes of it is one more connection to that peer, and judged like any; the
- * judge's owner prefers it to the relayed one (proto/cluster/conns.c). Where nothing comes of it the relayed one stays,
- * and some time later there is another try: a router may have been changed. */
+ * The side that accepted the relayed connection starts. It dials the peer's listening addresses, and agrees with the
+ * peer on a moment at which both dial each other. The result is an additional connection that passes the usual
+ * admission check; the cluster core then prefers it to the relayed one. After a failure the relayed connection stays,
+ * and the attempt is repeated later, because a router may have changed. */
 #ifndef P2POS_NAT_HOLE_PUNCH_H
 #define P2POS_NAT_HOLE_PUNCH_H
 
 #include "daemon/net/dialer.h"
 #include "daemon/net/listener.h"
 
-#define HOLE_PUNCHES_MAX      64 /* relayed connections that are worked on; further ones stay as they are */
-#define HOLE_PUNCH_OBSERVED_MAX 8  /* the newest addresses under which others see us */
+#define HOLE_PUNCHES_MAX      64 /* concurrent upgrades; further connections stay relayed */
+#define HOLE_PUNCH_OBSERVED_MAX 8  /* observed addresses of this node; the newest are kept */
 
 struct hole_puncher;
 
@@ -23,21 +23,21 @@ struct hole_puncher_opts {
 	struct identify_service *identify;
 	struct self *self;
 	struct rng *rng;
-	/* Where the peer says that it listens: up to `max` addresses. */
+	/* Writes up to `max` of the peer's advertised addresses, and returns their number. */
 	size_t (*listens)(void *arg, const struct peer_id *peer, struct maddr *ret, size_t max);
 	void *arg;
 };
 
 struct hole_puncher *hole_puncher_new(const struct hole_puncher_opts *opts);
-/* Before dialer_free() and streams_free(). NULL is fine. */
+/* Call it before dialer_free() and streams_free(). Accepts NULL. */
 void hole_puncher_free(struct hole_puncher *p);
-/* Punches by TCP leave from its doors; NULL: there are none (any more). */
+/* TCP hole punching connects from this listener's ports. NULL disables it. */
 void hole_puncher_set_listener(struct hole_puncher *p, struct listener *l);
 
-/* The peer of a connection has said what it speaks, and how it sees us. */
+/* Learns our observed address from an identify result, or starts an upgrade if the connection is relayed. */
 void hole_puncher_on_identify(struct hole_puncher *p, const struct identify_news *news);
 
-/* Did this connection come of a punch, rather than of a dial that found us? For the latest HOLE_PUNCHES_MAX of them. */
+/* Returns whether hole punching, not an ordinary dial, made this connection. The last HOLE_PUNCHES_MAX are known. */
 bool hole_puncher_made_conn(const struct hole_puncher *p, uint64_t conn);
 
 struct hole_puncher_stats {

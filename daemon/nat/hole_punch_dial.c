@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hole_punch_dial.c: the packets of a punch, which both sides send at one moment (nat.md 4; quic.md 9).
+/* hole_punch_dial.c: the packets that both sides send at the same moment (nat.md 4; quic.md 9).
  *
- * Over QUIC the caller dials, and the other one sends noise until that arrives. Over TCP both connect from the port on
- * which they listen; the kernels make one connection of the two, whoever was first. */
+ * With QUIC, the side that dialed the relayed connection dials, and the other side sends random packets to open its
+ * NAT. With TCP, both connect from their listening ports, and simultaneous open yields one connection. */
 #include "daemon/nat/hole_punch_private.h"
 
 #include "proto/base/err.h"
 
-#define REVERSE_DIAL_MS      1000 /* after so long who was called dials, too: its router may be the one that chooses a new port for
-                           * everybody, and the other one may let anybody in */
-#define TCP_RETRY_MS 100  /* a router without a way in may refuse until the other side has sent something */
+/* After this delay the listening side also dials. Its NAT may be symmetric while the peer's admits any source. */
+#define REVERSE_DIAL_MS      1000
+#define TCP_RETRY_MS 100  /* a NAT may refuse the connection until the peer has sent a packet */
 
 void punch_set_targets(struct punch *h, const struct dcutr_message *m)
 {
@@ -27,10 +27,10 @@ static void on_connected(void *arg, int err, struct flow *take_flow)
 
 	a->tcp = NULL;
 	if (err)
-		return; /* the timer tries again */
+		return; /* the timer retries */
 	a->is_taken = true;
-	(void)tcp_addresses(take_flow, &local, &remote); /* for display; a dead one fails right after */
-	/* Whoever the other end is has to prove it, as with any connection. */
+	(void)tcp_addresses(take_flow, &local, &remote); /* for display only; a dead socket fails next */
+	/* The handshake authenticates the peer, as on any connection. */
 	p->made[p->made_count++ % HOLE_PUNCHES_MAX] = swarm_take(
 		p->swarm, take_flow, h->side, h->side == CONN_DIALER ? &h->peer : NULL, &remote, &local, NULL);
 }
@@ -45,14 +45,14 @@ static void connect_tcp(struct target *a)
 		maddr_to_ip(&a->at, &to))
 		return;
 	if (listener_dial(h->owner->listener, &to, left_ms, on_connected, a, &a->tcp))
-		a->is_taken = true; /* no door of that family */
+		a->is_taken = true; /* no listener in that address family */
 }
 
 static void on_dialled(void *arg, const struct dial_result *r)
 {
 	struct punch *h = arg;
 
-	(void)r; /* a connection that came of it is told by the swarm */
+	(void)r; /* the swarm reports a new connection */
 	h->dial = NULL;
 }
 
@@ -81,8 +81,8 @@ void punch_send_next(struct punch *h)
 		struct maddr_ip to;
 
 		connect_tcp(&h->targets[i]);
-		if (h->side == CONN_LISTENER && h->packets < DCUTR_PACKETS_MAX && maddr_kind(&h->targets[i].at) == MADDR_QUIC &&
-			maddr_to_ip(&h->targets[i].at, &to) == 0)
+		if (h->side == CONN_LISTENER && h->packets < DCUTR_PACKETS_MAX &&
+			maddr_kind(&h->targets[i].at) == MADDR_QUIC && maddr_to_ip(&h->targets[i].at, &to) == 0)
 			quic_ports_punch(p->opts.ports, &to);
 	}
 	if (h->side == CONN_LISTENER && !h->has_dialed &&

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hole_punch_private.h: what punches.c (what is agreed) and punch_dial.c (what is sent) share. */
+/* hole_punch_private.h: state shared by hole_punch.c (negotiation) and hole_punch_dial.c (packets). */
 #ifndef P2POS_NAT_HOLE_PUNCH_PRIVATE_H
 #define P2POS_NAT_HOLE_PUNCH_PRIVATE_H
 
@@ -7,38 +7,39 @@
 #include "proto/libp2p/dcutr.h"
 #include "proto/libp2p/framed.h"
 
-/*   rests ──► talks ──► waits ──► dials ──► rests … until there is a direct connection, or none at all */
+/* idle ──► negotiating ──► waiting ──► dialing ──► idle, until there is a direct connection or the relayed one
+ * closes */
 enum punch_step {
 	PUNCH_IDLE,
-	PUNCH_NEGOTIATING, /* on the stream */
-	PUNCH_WAITING, /* half a round trip: the other one hears SYNC now */
+	PUNCH_NEGOTIATING, /* exchanging CONNECT messages */
+	PUNCH_WAITING, /* half a round trip, until SYNC reaches the peer */
 	PUNCH_DIALING,
 };
 
 struct punch {
 	struct list node;
 	struct hole_puncher *owner;
-	uint64_t conn;        /* the relayed one */
+	uint64_t conn;        /* the relayed connection */
 	struct peer_id peer;
-	enum conn_side side;  /* of that one, and ours in the direct one */
+	enum conn_side side;  /* our side of the relayed connection, and of the direct one */
 	enum punch_step step;
 	unsigned tries;
-	unsigned postponements;    /* in a row: attempts at a try that came to nothing before a packet was sent */
+	unsigned postponements;    /* consecutive attempts that ended before a packet was sent */
 	struct stream *stream;
 	struct framed in;
 	mono_t connect_sent_at;
-	/* While it dials. */
+	/* The following fields are used while dialing. */
 	mono_t until;
-	unsigned packets;     /* sent so far, to each address for QUIC */
-	bool has_dialed;       /* …and dialled, although it was the other one's part */
+	unsigned packets;     /* sent so far to each QUIC address */
+	bool has_dialed;       /* the listening side has also dialed */
 	struct target {
 		struct punch *punch;
 		struct maddr at;
 		struct tcp_dial *tcp;
-		bool is_taken;    /* TCP is through, the handshake goes on */
+		bool is_taken;    /* TCP has connected, or cannot be tried */
 	} targets[DCUTR_ADDRS_MAX];
 	size_t target_count;
-	struct dial *dial;    /* QUIC to all of them, or where the peer says that it listens */
+	struct dial *dial;    /* to the QUIC targets, or to the peer's advertised addresses */
 	struct timer timer;
 };
 
@@ -51,20 +52,20 @@ struct hole_puncher {
 	unsigned count;
 	struct maddr observed_addrs[HOLE_PUNCH_OBSERVED_MAX]; /* newest first */
 	size_t observed_count;
-	uint64_t made[HOLE_PUNCHES_MAX]; /* by TCP; the oldest makes room */
+	uint64_t made[HOLE_PUNCHES_MAX]; /* TCP connections from hole punching; a ring buffer */
 	unsigned made_count;
 	struct hole_puncher_stats stats;
 };
 
-/* ---- punch_dial.c ---- */
+/* ---- hole_punch_dial.c ---- */
 
-/* Those are the addresses of the other side. */
+/* Takes the peer's addresses from its CONNECT message. */
 void punch_set_targets(struct punch *h, const struct dcutr_message *m);
-/* Both sides begin at this moment. */
+/* Starts sending. Both sides call it at the same moment. */
 void punch_start(struct punch *h);
-/* The next packets; sets the timer for those behind them. */
+/* Sends the next packets and sets the timer. */
 void punch_send_next(struct punch *h);
-/* Nothing is sent any more. */
+/* Cancels all dials and resets the stream. */
 void punch_stop(struct punch *h);
 
 #endif

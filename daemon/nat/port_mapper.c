@@ -14,11 +14,11 @@
 struct port_mapper {
 	struct port_mapper_opts o;
 	struct portmap map;
-	struct udp_socket *udp; /* NULL: nothing is wanted, or there is no router */
+	struct udp_socket *udp; /* NULL: no mapping is wanted, or there is no gateway */
 	struct timer timer;
 	struct buf out;
-	struct upnp_job *upnp_job;    /* UPnP is being spoken; NULL: it is not */
-	char url[UPNP_URL_SIZE]; /* of the router that speaks it */
+	struct upnp_job *upnp_job;    /* running in the thread pool; NULL: none */
+	char url[UPNP_URL_SIZE]; /* of the UPnP router */
 };
 
 static void send_datagram(struct port_mapper *r)
@@ -32,7 +32,7 @@ static void send_datagram(struct port_mapper *r)
 /* ---- UPnP ---- */
 
 struct upnp_job {
-	struct port_mapper *r; /* NULL: nobody waits for it any more */
+	struct port_mapper *r; /* NULL: the result is no longer needed */
 	struct upnp_errand e;
 };
 
@@ -82,7 +82,7 @@ static void start_upnp(struct port_mapper *r)
 	aside(r->o.loop, on_work, on_done, r->upnp_job);
 }
 
-/* Its end is not waited for, but by the end of the process. */
+/* Only the exit of the process waits for this job. */
 static void delete_upnp_mappings(struct port_mapper *r)
 {
 	struct upnp_job *x = upnp_job_new(r);
@@ -91,15 +91,15 @@ static void delete_upnp_mappings(struct port_mapper *r)
 	memcpy(x->e.url, r->url, sizeof(r->url));
 	for (size_t i = 0; r->map.protocol == PORTMAP_UPNP && i < r->map.count; i++)
 		if (r->map.ports[i].outside.family)
-			x->e.ports[x->e.count++] =
-				(struct portmap_upnp_port){r->map.ports[i].is_udp, r->map.ports[i].inside, r->map.ports[i].outside.port, NULL};
+			x->e.ports[x->e.count++] = (struct portmap_upnp_port){
+				r->map.ports[i].is_udp, r->map.ports[i].inside, r->map.ports[i].outside.port, NULL};
 	if (x->e.count)
 		aside(r->o.loop, on_work, on_done, x);
 	else
 		free(x);
 }
 
-/* ---- all of them ---- */
+/* ---- all protocols ---- */
 
 static void advance(struct port_mapper *r)
 {
@@ -121,7 +121,8 @@ static bool is_router(const struct port_mapper *r, const struct maddr_ip *from)
 {
 	const struct maddr_ip *router = &r->map.router;
 
-	return from->family == router->family && from->port == router->port && memcmp(from->ip, router->ip, sizeof(from->ip)) == 0;
+	return from->family == router->family && from->port == router->port &&
+		memcmp(from->ip, router->ip, sizeof(from->ip)) == 0;
 }
 
 static void on_unreachable(void *arg, const struct maddr_ip *remote, int err)
@@ -192,7 +193,7 @@ static size_t list_ports(const struct listen_door *sockets, size_t count, struct
 	size_t n = 0;
 
 	for (size_t i = 0; i < count && n + 2 <= PORTMAP_PORTS_MAX; i++) {
-		/* "Any" is no address that reaches somewhere, and listens everywhere. */
+		/* The wildcard address is not reachable itself but listens everywhere, so only loopback is skipped. */
 		if (sockets[i].ip.family != 4 || maddr_ip_reach(&sockets[i].ip) == MADDR_REACH_LOOPBACK)
 			continue;
 		if (sockets[i].has_quic)
@@ -215,7 +216,7 @@ void port_mapper_configure(struct port_mapper *r, bool wanted, const struct list
 		return;
 	}
 	if (!r->udp && udp_open(r->o.loop, &any, &handler, r, &r->udp))
-		return; /* looked at again within a minute */
+		return; /* retried within a minute */
 	gateway.port = PORTMAP_ROUTER_PORT;
 	portmap_set_router(&r->map, &gateway, &client, now);
 	portmap_set_ports(&r->map, ports, port_count, now);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reachability.c: which addresses may be ours, and who has proven them. */
+/* reachability.c: collects the addresses at which this node may be reachable, and the evidence for each. */
 #include "daemon/nat/reachability.h"
 
 #include <assert.h>
@@ -8,8 +8,8 @@
 #include "daemon/nat/reachability_private.h"
 #include "proto/base/mem.h"
 
-#define NETWORKS_CACHE_MS   5000 /* the interfaces are looked at no oftener */
-#define SETTLE_MS 1000 /* connections come up in numbers: they are looked at together */
+#define NETWORKS_CACHE_MS   5000 /* how long the list of local networks is reused */
+#define SETTLE_MS 1000 /* connections arrive in bursts, so new servers are considered together */
 
 static void on_timer(void *arg, mono_t now)
 {
@@ -77,7 +77,7 @@ bool reach_flush(struct stream *s, struct buf *out)
 	return out->len == 0;
 }
 
-/* ---- which addresses may be ours ---- */
+/* ---- candidate addresses ---- */
 
 struct candidates {
 	struct maddr at[DIALABLE_ADDRS_MAX];
@@ -88,12 +88,14 @@ static void add_candidate(struct candidates *to, const struct maddr *addr)
 {
 	enum maddr_kind kind = maddr_kind(addr);
 
-	if (to->count < DIALABLE_ADDRS_MAX && (kind == MADDR_TCP || kind == MADDR_QUIC) && maddr_reach(addr) == MADDR_REACH_PUBLIC)
+	if (to->count < DIALABLE_ADDRS_MAX && (kind == MADDR_TCP || kind == MADDR_QUIC) &&
+		maddr_reach(addr) == MADDR_REACH_PUBLIC)
 		to->at[to->count++] = *addr;
 }
 
-/* A router may hand on to us what comes to our port there: somebody has told it to. */
-static void add_forwarded_candidate(struct candidates *to, const struct maddr_ip *router, const struct listen_door *sock)
+/* The operator may have set up port forwarding, so the router's address with our port is a candidate. */
+static void add_forwarded_candidate(
+	struct candidates *to, const struct maddr_ip *router, const struct listen_door *sock)
 {
 	struct maddr_ip ip = *router;
 	struct maddr addr;
@@ -147,7 +149,7 @@ void reach_set_mapped(struct reach *r, const struct maddr *addrs, size_t count)
 	reach_client_send_due(r);
 }
 
-/* ---- who has proven them ---- */
+/* ---- evidence ---- */
 
 void reach_refresh_networks(struct reach *r)
 {
@@ -188,7 +190,7 @@ static bool is_same_ip(const struct maddr_ip *a, const struct maddr_ip *b)
 	return a->family == b->family && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
 }
 
-/* A member from elsewhere sees us at an address that this machine does not have: a router's before us. */
+/* If a remote member observes an address that no local interface has, it belongs to a NAT router. */
 static void note_router(struct reach *r, const struct maddr *observed)
 {
 	struct maddr_ip ip;
@@ -210,8 +212,8 @@ static void note_router(struct reach *r, const struct maddr *observed)
 	update_candidates(r);
 }
 
-/* What comes from the port at which the other one listens, as QUIC does and whoever punches a hole, may come from where
- * we have sent something just before: any router and firewall takes that for an answer, and lets it in. */
+/* QUIC and hole punching connect from the peer's listening port. We may just have sent a packet there, in which case
+ * any NAT or firewall admits the connection as return traffic. It then proves nothing. */
 static bool may_be_return_traffic(const struct swarm_conn *c, const struct identify_news *news)
 {
 	struct maddr_ip from, listens;
@@ -235,12 +237,12 @@ bool reach_on_identify(struct reach *r, const struct identify_news *news)
 	is_member = r->o.is_member(r->o.arg, &c.peer);
 	if (!reach_is_direct_public(&c))
 		return false;
-	if (is_member) { /* anybody may say anything */
+	if (is_member) { /* a non-member's observation is not trusted */
 		note_router(r, &news->observed);
 		if (mono_before(mono_add_ms(loop_now(r->loop), SETTLE_MS), timer_when(&r->timer)))
-			loop_timer_in_ms(r->loop, &r->timer, SETTLE_MS); /* one more who can be asked */
+			loop_timer_in_ms(r->loop, &r->timer, SETTLE_MS); /* it may be a new AutoNAT server */
 	}
-	/* Where a router hands on to us, the other one alone knows. */
+	/* Behind port forwarding, only the peer knows which address it dialed. */
 	at = maddr_reach(&c.local) == MADDR_REACH_PUBLIC ? &c.local : &news->observed;
 	is_proof = !may_be_return_traffic(&c, news);
 	if (c.side != CONN_LISTENER || news->is_push || (at != &c.local && (!is_member || !is_proof)))

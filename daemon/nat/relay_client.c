@@ -10,10 +10,10 @@
 #include "proto/libp2p/framed.h"
 #include "proto/libp2p/relay.h"
 
-#define OFFERS_MAX 64 /* connections looked at; beyond, chance has enough to choose from */
-#define TIME_MAX_SEC INT64_C(253402300799) /* a relay may say what it likes; this is the last that can be written */
+#define OFFERS_MAX 64 /* relays considered; that is enough for a random choice */
+#define TIME_MAX_SEC INT64_C(253402300799) /* caps the expiry that a relay claims at the end of year 9999 */
 
-/* A question for a place, or a call that begins. */
+/* A reservation request, or an inbound circuit that is being set up. */
 struct exchange {
 	struct list node;
 	struct relay_client *client;
@@ -34,10 +34,10 @@ struct relay_client {
 	struct {
 		uint64_t conn;
 		struct peer_id relay;
-		wall_t until; /* it is asked for again before */
+		wall_t until; /* renewed before this time */
 		struct maddr addrs[RELAY_ADDRS_PER_RELAY];
 		size_t count;
-	} reservations[RELAY_SLOTS]; /* held; conn 0: none */
+	} reservations[RELAY_SLOTS]; /* conn 0: unused */
 	struct timer timer;
 };
 
@@ -59,7 +59,7 @@ static struct exchange *exchange_new(struct relay_client *r, uint64_t conn)
 	return t;
 }
 
-/* ---- places ---- */
+/* ---- reservations ---- */
 
 static void drop_reservation(struct relay_client *r, uint64_t conn)
 {
@@ -71,14 +71,16 @@ static void drop_reservation(struct relay_client *r, uint64_t conn)
 		}
 }
 
-/* Those that the relay names, if any of them is one; else where we dialled it. */
-static size_t list_circuit_addrs(const struct relay_message *m, const struct swarm_conn *c, struct maddr ret[RELAY_ADDRS_PER_RELAY])
+/* Uses the addresses that the relay reports. If none is usable, it falls back to the address that we dialed. */
+static size_t list_circuit_addrs(
+	const struct relay_message *m, const struct swarm_conn *c, struct maddr ret[RELAY_ADDRS_PER_RELAY])
 {
 	enum maddr_reach reach = maddr_reach(&c->remote);
 	size_t count = 0;
 
 	for (size_t i = 0; i < m->addr_count && count < RELAY_ADDRS_PER_RELAY; i++)
-		/* Behind the same router there may be others who reach it as we do, but more who do not. */
+		/* Only addresses with the scope of our connection count. A private one would be useless to most
+		 * peers. */
 		if (maddr_reach(&m->addrs[i]) == reach && maddr_to_circuit(&m->addrs[i], &c->peer, &ret[count]) == 0)
 			count++;
 	if (!count && maddr_to_circuit(&c->remote, &c->peer, &ret[0]) == 0)
@@ -99,7 +101,8 @@ static void store_reservation(struct relay_client *r, const struct swarm_conn *c
 	}
 	r->reservations[at].conn = c->id;
 	r->reservations[at].relay = c->peer;
-	r->reservations[at].until = (wall_t){m->expires < (uint64_t)TIME_MAX_SEC ? (int64_t)m->expires : TIME_MAX_SEC, 0};
+	r->reservations[at].until =
+		(wall_t){m->expires < (uint64_t)TIME_MAX_SEC ? (int64_t)m->expires : TIME_MAX_SEC, 0};
 	r->reservations[at].count = list_circuit_addrs(m, c, r->reservations[at].addrs);
 	if (!is_new)
 		return;
@@ -128,12 +131,13 @@ static void on_granted(struct relay_client *r, uint64_t conn, const struct relay
 		on_refused(r, conn, "voucher");
 		return;
 	}
-	if (relay_selector_on_granted(&r->selector, conn, (int64_t)(m->expires - (uint64_t)wall.sec) * 1000, loop_now(r->loop)))
+	if (relay_selector_on_granted(
+		    &r->selector, conn, (int64_t)(m->expires - (uint64_t)wall.sec) * 1000, loop_now(r->loop)))
 		store_reservation(r, &c, m);
 	relay_client_update(r);
 }
 
-/* The one message that is said on a stream, taken from the front of `in`; false: not yet, or no more. */
+/* Takes the stream's only message from the front of `in`. Returns false if it is incomplete or was already read. */
 static bool read_message(struct exchange *t, struct bytes *in, struct bytes *ret, int *ret_err)
 {
 	*ret = BYTES_NONE;
@@ -157,7 +161,8 @@ static void reserve_on_data(struct stream *s, struct bytes in)
 	if (!err && m.type == RELAY_STATUS && m.status == RELAY_OK)
 		on_granted(t->client, t->conn, &m);
 	else
-		on_refused(t->client, t->conn, err || m.type != RELAY_STATUS ? "malformed" : relay_status_name(m.status));
+		on_refused(
+			t->client, t->conn, err || m.type != RELAY_STATUS ? "malformed" : relay_status_name(m.status));
 }
 
 static void reserve_on_gone(struct stream *s, int err)
@@ -183,11 +188,11 @@ static void request_reservation(struct relay_client *r, uint64_t conn)
 		    mono_add_ms(loop_now(r->loop), RELAY_RESERVE_MS), &t->stream)) {
 		exchange_free(t);
 		relay_selector_on_refused(&r->selector, conn, loop_now(r->loop));
-		drop_reservation(r, conn); /* it was to be renewed */
+		drop_reservation(r, conn); /* if this was a renewal */
 		return;
 	}
-	(void)relay_hop_put(&text, &(struct relay_message){.type = RELAY_RESERVE}, NULL); /* no maximum */
-	(void)stream_write(t->stream, buf_bytes(&text)); /* a fresh stream has room for it */
+	(void)relay_hop_put(&text, &(struct relay_message){.type = RELAY_RESERVE}, NULL); /* unbounded */
+	(void)stream_write(t->stream, buf_bytes(&text)); /* the first message always fits */
 	buf_deinit(&text);
 }
 
@@ -236,7 +241,8 @@ void relay_client_update(struct relay_client *r)
 	count = list_offers(r, all);
 	while ((conn = relay_selector_next(&r->selector, all, count, r->opts.rng, now)) != 0)
 		request_reservation(r, conn);
-	loop_timer_set(r->loop, &r->timer, mono_max(relay_selector_deadline(&r->selector), mono_add_ms(now, RELAY_BACKOFF_MS / 10)));
+	loop_timer_set(r->loop, &r->timer,
+		mono_max(relay_selector_deadline(&r->selector), mono_add_ms(now, RELAY_BACKOFF_MS / 10)));
 }
 
 static void on_timer(void *arg, mono_t now)
@@ -245,7 +251,8 @@ static void on_timer(void *arg, mono_t now)
 	relay_client_update(arg);
 }
 
-/* The relay keeps the place until its time is over, or our connection is; nothing comes by it that is not judged. */
+/* The protocol cannot cancel a reservation: the relay keeps it until it expires or the connection closes. That is
+ * harmless, because every inbound circuit is checked. */
 void relay_client_set_wanted(struct relay_client *r, bool is_wanted)
 {
 	if (r->is_wanted == is_wanted)
@@ -288,7 +295,7 @@ bool relay_client_reservation_at(const struct relay_client *r, size_t i, struct 
 	return false;
 }
 
-/* ---- calls ---- */
+/* ---- inbound circuits ---- */
 
 static void end_inbound(struct exchange *t)
 {
@@ -300,12 +307,12 @@ static void send_status(struct stream *s, enum relay_status status)
 {
 	struct buf text = BUF_INIT;
 
-	(void)relay_stop_put(&text, &(struct relay_message){.type = RELAY_STATUS, .status = status}); /* no maximum */
-	(void)stream_write(s, buf_bytes(&text)); /* nothing was said before: there is room */
+	(void)relay_stop_put(&text, &(struct relay_message){.type = RELAY_STATUS, .status = status}); /* unbounded */
+	(void)stream_write(s, buf_bytes(&text)); /* the first message always fits */
 	buf_deinit(&text);
 }
 
-/* What the relay says of the caller is nothing to us: the caller will prove who it is. */
+/* The peer ID that the relay reports is ignored, because the handshake authenticates the source. */
 static void on_stop_data(struct stream *s, struct bytes in)
 {
 	struct exchange *t = stream_user(s);
@@ -327,7 +334,7 @@ static void on_stop_data(struct stream *s, struct bytes in)
 		return;
 	}
 	send_status(s, RELAY_OK);
-	stream_lasts(s); /* the relay counts it */
+	stream_lasts(s); /* the relay limits the number of circuits */
 	end_inbound(t);
 	(void)circuit_take(s, in, CONN_LISTENER, NULL, &remote, NULL);
 }
@@ -366,7 +373,7 @@ static bool on_stop_open(void *arg, struct stream *s)
 	return true;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, int err, const char *why)
 {
@@ -391,7 +398,7 @@ struct relay_client *relay_client_new(const struct relay_client_opts *opts)
 	r->timer = TIMER(on_timer, r);
 	list_init(&r->exchanges);
 	if (!opts->is_named) {
-		/* Served once a process, with room for it. */
+		/* This cannot fail: the protocol is registered once, and the table has room. */
 		(void)streams_serve(opts->streams, RELAY_STOP_PROTOCOL, on_stop_open, r);
 		(void)streams_tell(opts->streams, RELAY_STOP_PROTOCOL, false); /* not advertised */
 	}

@@ -9,27 +9,26 @@
 
 enum { SOURCE, TARGET };
 
-/* One question, and the circuit that may come of it.
+/* One hop request, and the circuit that may result from it.
  *
- *   asked ──► calling ──► joined ──► over
- */
+ * reading the request ──► connecting to the target ──► joined ──► closed */
 struct session {
 	struct list node;
 	struct relay_server *server;
 	struct {
-		struct stream *stream; /* NULL: not there yet, or over */
+		struct stream *stream; /* NULL: not yet open, or closed */
 		struct peer_id peer;
-		struct relay_bucket bucket; /* of what it says */
-		bool has_ended;      /* it says nothing more … */
-		bool is_end_forwarded;       /* … and neither does the other one to it */
+		struct relay_bucket bucket; /* limits what this end sends */
+		bool has_ended;      /* this end has closed its sending side */
+		bool is_end_forwarded;       /* we have closed our sending side towards it */
 	} end[2];
 	struct framed in;
-	bool is_counted; /* in the book */
+	bool is_counted; /* in the relay table */
 	bool is_joined;
-	bool is_non_member; /* the caller is not a member */
+	bool is_non_member; /* describes the source */
 	bool lasts;
-	mono_t until;    /* of a circuit that does not last; MONO_NEVER: none */
-	mono_t last_progress;    /* something passed last */
+	mono_t until;    /* the time limit; MONO_NEVER: none */
+	mono_t last_progress;    /* when bytes were last forwarded */
 	struct timer timer;
 };
 
@@ -39,7 +38,7 @@ struct relay_server {
 	struct loop *loop;
 	struct relay_table *table;
 	struct list carried;
-	size_t pending_count; /* of these, not joined */
+	size_t pending_count; /* sessions that are not joined */
 	struct relay_server_stats stats;
 };
 
@@ -64,14 +63,14 @@ static void abort_session(struct session *c)
 	session_free(c);
 }
 
-/* ---- a circuit: bytes to and fro ---- */
+/* ---- forwarding ---- */
 
 static int end_of(const struct session *c, const struct stream *s)
 {
 	return c->end[TARGET].stream == s;
 }
 
-/* Sends on what fits now. */
+/* Forwards as much as the rate limit and the receiver allow, and returns that amount. */
 static size_t forward_bytes(struct session *c, int from, struct bytes in)
 {
 	struct relay_server *r = c->server;
@@ -93,8 +92,8 @@ static size_t unread_bytes(const struct session *c, int from)
 	return c->end[from].stream ? stream_unread(c->end[from].stream).len : 0;
 }
 
-/* An end is passed on behind the last byte before it. Ending a stream forgets what is unread of it, so that has to be
- * gone first. */
+/* Forwards an end of stream after the last byte. Ending a stream discards its unread bytes, so these must have been
+ * forwarded first. */
 static void forward_ends(struct session *c)
 {
 	for (int from = SOURCE; from <= TARGET; from++) {
@@ -107,7 +106,7 @@ static void forward_ends(struct session *c)
 	}
 }
 
-/* When to look again, if nothing happens. */
+/* Sets the timer to the time limit, the stall timeout or the next refill, whichever is first. */
 static void set_timer(struct session *c)
 {
 	mono_t at = c->until;
@@ -122,14 +121,14 @@ static void set_timer(struct session *c)
 	loop_timer_set(c->server->loop, &c->timer, at);
 }
 
-/* Its bytes are used up. */
+/* Returns whether this end has reached the circuit's data limit. */
 static bool is_quota_spent(struct session *c, int from)
 {
 	return mono_is_never(relay_bucket_next_refill(&c->end[from].bucket)) &&
 	       !relay_bucket_available(&c->end[from].bucket, 1, loop_now(c->server->loop));
 }
 
-/* What did not fit before. */
+/* Forwards the bytes that did not fit earlier. */
 static void forward_unread(struct session *c)
 {
 	for (int from = SOURCE; from <= TARGET; from++) {
@@ -138,7 +137,8 @@ static void forward_unread(struct session *c)
 		if (in.len)
 			stream_took(c->end[from].stream, forward_bytes(c, from, in));
 	}
-	if ((unread_bytes(c, SOURCE) && is_quota_spent(c, SOURCE)) || (unread_bytes(c, TARGET) && is_quota_spent(c, TARGET))) {
+	if ((unread_bytes(c, SOURCE) && is_quota_spent(c, SOURCE)) ||
+		(unread_bytes(c, TARGET) && is_quota_spent(c, TARGET))) {
 		c->server->stats.cut++;
 		abort_session(c);
 		return;
@@ -150,7 +150,8 @@ static void forward_unread(struct session *c)
 static void on_timer(void *arg, mono_t now)
 {
 	struct session *c = arg;
-	bool is_stalled = (unread_bytes(c, SOURCE) || unread_bytes(c, TARGET)) && mono_since_ms(now, c->last_progress) >= RELAY_STALL_MS;
+	bool is_stalled = (unread_bytes(c, SOURCE) || unread_bytes(c, TARGET)) &&
+		mono_since_ms(now, c->last_progress) >= RELAY_STALL_MS;
 
 	if (c->is_joined && !mono_reached(c->until, now) && !is_stalled) {
 		forward_unread(c);
@@ -169,7 +170,7 @@ static void on_circuit_data(struct stream *s, struct bytes in)
 	if (n == in.len)
 		return;
 	stream_took(s, n);
-	/* Which bytes wait is known when this event is over. */
+	/* stream_unread() is accurate only after this callback has returned. */
 	loop_timer_in_ms(c->server->loop, &c->timer, 0);
 }
 
@@ -200,7 +201,7 @@ static const struct stream_handler circuit_handler = {.on_data = on_circuit_data
 	.on_end = on_circuit_end,
 	.on_gone = on_circuit_gone};
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static struct relay_limit limit_of(const struct session *c)
 {
@@ -211,12 +212,12 @@ static void send_message(struct stream *s, const struct relay_message *m, bool i
 {
 	struct buf out = BUF_INIT;
 
-	(void)(is_hop ? relay_hop_put(&out, m, self) : relay_stop_put(&out, m)); /* no maximum */
-	(void)stream_write(s, buf_bytes(&out)); /* nothing was said before: there is room */
+	(void)(is_hop ? relay_hop_put(&out, m, self) : relay_stop_put(&out, m)); /* unbounded buffer */
+	(void)stream_write(s, buf_bytes(&out)); /* the first message always fits */
 	buf_deinit(&out);
 }
 
-/* Nothing but its end is awaited of who was answered. */
+/* After the final response, the stream only waits to be closed. */
 static void on_closing_gone(struct stream *s, int err)
 {
 	(void)s;
@@ -224,7 +225,7 @@ static void on_closing_gone(struct stream *s, int err)
 }
 static const struct stream_handler closing_handler = {.on_gone = on_closing_gone};
 
-/* The last word on this stream. */
+/* Sends the final response and frees the session. */
 static void respond_and_close(struct session *c, const struct relay_message *m)
 {
 	struct relay_server *r = c->server;
@@ -247,7 +248,7 @@ static void refuse_request(struct session *c, enum relay_status why)
 	respond_and_close(c, &(struct relay_message){.type = RELAY_STATUS, .status = why});
 }
 
-/* Those at which we are ourselves. */
+/* Lists this node's direct addresses. */
 static size_t own_addrs(const struct relay_server *r, const struct maddr *remote, struct maddr ret[RELAY_ADDRS_MAX])
 {
 	struct maddr all[SELF_ADDRS_MAX];
@@ -286,7 +287,7 @@ static void grant_reservation(struct session *c)
 	buf_deinit(&voucher);
 }
 
-/* Both ends are told of the limit, if there is one; without, it is a connection like any other to them. */
+/* Establishes the circuit. Both ends learn its limit; without one, they treat it as an ordinary connection. */
 static void join_streams(struct session *c)
 {
 	struct relay_server *r = c->server;
@@ -306,8 +307,9 @@ static void join_streams(struct session *c)
 		relay_bucket_init(&c->end[i].bucket, &r->opts.terms, c->lasts, now);
 		stream_attach(c->end[i].stream, &circuit_handler, c, MONO_NEVER);
 	}
-	stream_lasts(c->end[SOURCE].stream); /* else this member could not have its place prolonged some day */
-	loop_timer_in_ms(r->loop, &c->timer, 0); /* more may have come behind the last message */
+	/* Otherwise circuits could use up the streams needed to renew a reservation. */
+	stream_lasts(c->end[SOURCE].stream);
+	loop_timer_in_ms(r->loop, &c->timer, 0); /* data may have followed the last message */
 }
 
 static void on_target_data(struct stream *s, struct bytes in)
@@ -358,7 +360,8 @@ static size_t count_non_members(const struct relay_server *r, const struct peer_
 	for (const struct list *n = r->carried.next; n != &r->carried; n = n->next) {
 		const struct session *c = list_entry(n, struct session, node);
 
-		count += c->is_non_member && (to ? c->is_counted && peer_id_eq(&c->end[TARGET].peer, to) : !c->is_joined);
+		count += c->is_non_member &&
+			(to ? c->is_counted && peer_id_eq(&c->end[TARGET].peer, to) : !c->is_joined);
 	}
 	return count;
 }
@@ -391,12 +394,13 @@ static void connect_to(struct session *c, const struct peer_id *peer)
 	c->lasts = r->opts.lasts(r->opts.arg, conn) && r->opts.lasts(r->opts.arg, stream_conn(c->end[SOURCE].stream));
 	m.limit = limit_of(c);
 	m.has_limit = m.limit.duration_sec || m.limit.bytes;
-	if (stream_open(r->opts.streams, conn, RELAY_STOP_PROTOCOL, &target_handler, c, mono_add_ms(now, RELAY_REQUEST_MS),
-		    &c->end[TARGET].stream)) {
+	if (stream_open(r->opts.streams, conn, RELAY_STOP_PROTOCOL, &target_handler, c,
+		    mono_add_ms(now, RELAY_REQUEST_MS), &c->end[TARGET].stream)) {
 		refuse_request(c, RELAY_CONNECTION_FAILED);
 		return;
 	}
-	stream_set_deadline(c->end[SOURCE].stream, mono_add_ms(now, 2 * RELAY_REQUEST_MS)); /* the other one's is sooner */
+	/* The target's expires first. */
+	stream_set_deadline(c->end[SOURCE].stream, mono_add_ms(now, 2 * RELAY_REQUEST_MS));
 	send_message(c->end[TARGET].stream, &m, false, NULL);
 }
 
@@ -407,7 +411,7 @@ static void on_request_data(struct stream *s, struct bytes in)
 	struct bytes text, rest = in;
 	int err;
 
-	if (c->end[TARGET].stream) { /* early: it belongs to the circuit */
+	if (c->end[TARGET].stream) { /* early data belongs to the circuit */
 		stream_took(s, 0);
 		return;
 	}
@@ -418,7 +422,7 @@ static void on_request_data(struct stream *s, struct bytes in)
 		err = relay_hop_parse(text, &m);
 	stream_took(s, in.len - rest.len);
 	framed_deinit(&c->in);
-	framed_init(&c->in, RELAY_BYTES_MAX); /* for who is called */
+	framed_init(&c->in, RELAY_BYTES_MAX); /* for the target's response */
 	if (err)
 		refuse_request(c, RELAY_MALFORMED_MESSAGE);
 	else if (m.type == RELAY_RESERVE)
@@ -429,7 +433,7 @@ static void on_request_data(struct stream *s, struct bytes in)
 		refuse_request(c, RELAY_UNEXPECTED_MESSAGE);
 }
 
-/* Nobody is left to answer. */
+/* The source is gone, so no response is sent. */
 static void on_request_gone(struct stream *s, int err)
 {
 	struct session *c = stream_user(s);
@@ -439,7 +443,7 @@ static void on_request_gone(struct stream *s, int err)
 	abort_session(c);
 }
 
-/* Some end their direction behind the question; whoever wants a circuit then gets one that says nothing. */
+/* Some clients close their sending side after the request. Their circuit then carries data in one direction only. */
 static void on_request_end(struct stream *s)
 {
 	struct session *c = stream_user(s);
@@ -473,13 +477,13 @@ static bool on_open(void *arg, struct stream *s)
 	list_append(&r->carried, &c->node);
 	r->pending_count++;
 	stream_attach(s, &request_handler, c, mono_add_ms(loop_now(r->loop), RELAY_REQUEST_MS));
-	/* A place, or a way on, that itself needs a relay is of no use to anybody. */
+	/* A reservation or circuit over a relayed connection would be useless. */
 	if (maddr_kind(&conn.remote) == MADDR_CIRCUIT)
 		refuse_request(c, RELAY_PERMISSION_DENIED);
 	return true;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_conn_gone(void *arg, const struct swarm_conn *c, enum swarm_end how, int err, const char *why)
 {
@@ -500,7 +504,7 @@ struct relay_server *relay_server_new(const struct relay_server_opts *opts)
 	r->loop = swarm_loop(r->swarm);
 	r->table = relay_table_new(&opts->terms);
 	list_init(&r->carried);
-	/* Served once a process, with room for it. */
+	/* This cannot fail: the protocol is registered once, and the table has room. */
 	(void)streams_serve(opts->streams, RELAY_HOP_PROTOCOL, on_open, r);
 	(void)streams_tell(opts->streams, RELAY_HOP_PROTOCOL, false);
 	swarm_watch(r->swarm, &(struct swarm_watch){.arg = r, .on_gone = on_conn_gone});
@@ -514,7 +518,7 @@ void relay_server_free(struct relay_server *r)
 	list_each(node, &r->carried) {
 		struct session *c = list_entry(node, struct session, node);
 
-		c->end[SOURCE].stream = c->end[TARGET].stream = NULL; /* freed already */
+		c->end[SOURCE].stream = c->end[TARGET].stream = NULL; /* streams_free() has freed them */
 		session_free(c);
 	}
 	relay_table_free(r->table);

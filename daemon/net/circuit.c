@@ -13,7 +13,7 @@
 struct circuit {
 	struct swarm *swarm;
 	struct stream *stream;
-	uint64_t conn; /* owns this */
+	uint64_t conn; /* owns this struct */
 };
 
 static void on_data(struct stream *s, struct bytes in)
@@ -50,7 +50,7 @@ static void on_gone(struct stream *s, int err)
 static const struct stream_handler circuit_handler = {
 	.on_data = on_data, .on_room = on_room, .on_end = on_end, .on_gone = on_gone};
 
-/* Nothing but the end of it is awaited. */
+/* After a graceful close, the stream only waits to be freed. */
 static void on_closing_gone(struct stream *s, int err)
 {
 	(void)s;
@@ -62,7 +62,7 @@ static size_t pipe_write(void *arg, struct bytes data)
 {
 	struct circuit *c = arg;
 
-	return c->stream ? stream_write(c->stream, data) : data.len; /* the end was told */
+	return c->stream ? stream_write(c->stream, data) : data.len; /* after the end, discard */
 }
 
 static void pipe_resume(void *arg)
@@ -79,7 +79,8 @@ static void pipe_close(void *arg, bool is_graceful)
 	struct circuit *c = arg;
 
 	if (c->stream && is_graceful) {
-		stream_attach(c->stream, &closing_handler, NULL, mono_add_ms(loop_now(stream_loop(c->stream)), CIRCUIT_CLOSE_MS));
+		stream_attach(c->stream, &closing_handler, NULL,
+			mono_add_ms(loop_now(stream_loop(c->stream)), CIRCUIT_CLOSE_MS));
 		stream_end(c->stream);
 	} else if (c->stream) {
 		stream_reset(c->stream);
@@ -87,8 +88,8 @@ static void pipe_close(void *arg, bool is_graceful)
 	free(c);
 }
 
-uint64_t circuit_take(struct stream *take_stream, struct bytes early, enum conn_side side, const struct peer_id *expected,
-	const struct maddr *remote, const struct swarm_birth *birth)
+uint64_t circuit_take(struct stream *take_stream, struct bytes early, enum conn_side side,
+	const struct peer_id *expected, const struct maddr *remote, const struct swarm_birth *birth)
 {
 	struct circuit *c = xcalloc(1, sizeof(*c));
 	struct swarm_pipe pipe = {.arg = c, .write = pipe_write, .resume = pipe_resume, .close = pipe_close};
@@ -99,14 +100,14 @@ uint64_t circuit_take(struct stream *take_stream, struct bytes early, enum conn_
 	stream_attach(take_stream, &circuit_handler, c, MONO_NEVER);
 	conn = swarm_take_pipe(swarm, &pipe, side, expected, remote, birth);
 	if (!conn)
-		return 0; /* closed, and freed */
+		return 0; /* the swarm has closed the pipe and freed `c` */
 	c->conn = conn;
 	if (early.len)
-		(void)swarm_pipe_recv(swarm, conn, early); /* a fresh one takes all */
+		(void)swarm_pipe_recv(swarm, conn, early); /* a new connection accepts all of it */
 	return conn;
 }
 
-/* ---- asking a relay ---- */
+/* ---- dialing through a relay ---- */
 
 struct circuit_dial {
 	struct stream *stream;
@@ -180,7 +181,8 @@ static void dial_on_gone(struct stream *s, int err)
 	dial_failed(stream_user(s), err ? err : P2P_ERR_CLOSED, err == P2P_ERR_UNSUPPORTED ? "no_relay" : "");
 }
 
-static const struct stream_handler dial_handler = {.on_data = dial_on_data, .on_end = dial_on_end, .on_gone = dial_on_gone};
+static const struct stream_handler dial_handler = {
+	.on_data = dial_on_data, .on_end = dial_on_end, .on_gone = dial_on_gone};
 
 int circuit_dial(struct streams *st, uint64_t conn, const struct peer_id *peer, circuit_dialled_fn *on_done, void *arg,
 	struct circuit_dial **ret)
@@ -198,8 +200,8 @@ int circuit_dial(struct streams *st, uint64_t conn, const struct peer_id *peer, 
 	}
 	d->on_done = on_done;
 	d->arg = arg;
-	(void)relay_hop_put(&text, &m, NULL);                  /* no maximum */
-	(void)stream_write(d->stream, buf_bytes(&text)); /* a fresh stream has room for it */
+	(void)relay_hop_put(&text, &m, NULL);                  /* unbounded buffer */
+	(void)stream_write(d->stream, buf_bytes(&text)); /* the first message always fits */
 	buf_deinit(&text);
 	*ret = d;
 	return 0;

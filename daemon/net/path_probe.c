@@ -18,10 +18,10 @@ struct run;
 struct probe {
 	struct run *run;
 	struct ranked_path path;
-	struct dial *dial;         /* one of the two is under way, or neither */
+	struct dial *dial;         /* at most one of dial and ping is active */
 	struct ping_run *ping;
 	struct timer timeout;
-	int64_t connect_ns;        /* of the dial; 0: none was needed */
+	int64_t connect_ns;        /* duration of the dial; 0: none was needed */
 	bool is_done;
 };
 
@@ -36,7 +36,7 @@ struct run {
 	struct probe at[PATH_PROBE_ADDRS_MAX];
 };
 
-/* Ends what is under way. */
+/* Cancels the dial or the pings. */
 static void cancel_probe(struct probe *t)
 {
 	if (t->dial)
@@ -109,8 +109,8 @@ static void on_pinged(void *arg, int err, unsigned sent, unsigned received)
 
 	(void)sent;
 	t->ping = NULL;
-	/* Of two connections one is let go, maybe before all was asked: what was not is no failure, and that it stood is an
-	 * answer, too. */
+	/* A duplicate connection may be closed before all pings are sent. Those do not count as lost, and the
+	 * successful connect counts as a response. */
 	if (err && err != P2P_ERR_TIMEOUT && t->connect_ns) {
 		t->path.tries = received ? received : 1;
 		if (!received)
@@ -121,7 +121,8 @@ static void on_pinged(void *arg, int err, unsigned sent, unsigned received)
 
 static void start_ping(struct probe *t, uint64_t conn)
 {
-	const struct ping_opts o = {.conn = conn, .count = PATH_PROBE_PINGS, .on_echo = on_echo, .on_done = on_pinged, .arg = t};
+	const struct ping_opts o = {
+		.conn = conn, .count = PATH_PROBE_PINGS, .on_echo = on_echo, .on_done = on_pinged, .arg = t};
 
 	loop_timer_in_ms(t->run->p->loop, &t->timeout, (int64_t)PATH_PROBE_PINGS * PATH_PROBE_PING_MS);
 	if (ping_run_start(t->run->p->o.pings, &o, &t->ping)) {
@@ -149,7 +150,8 @@ static void on_dialled(void *arg, const struct dial_result *r)
 
 static void start_dial(struct probe *t)
 {
-	const struct dial_request q = {.expected = t->run->peer, .addrs = &t->path.addr, .addr_count = 1, .on_done = on_dialled, .arg = t};
+	const struct dial_request q = {
+		.expected = t->run->peer, .addrs = &t->path.addr, .addr_count = 1, .on_done = on_dialled, .arg = t};
 
 	loop_timer_in_ms(t->run->p->loop, &t->timeout, PATH_PROBE_DIAL_MS);
 	if (dialer_dial(t->run->p->o.dialer, &q, &t->dial)) {
@@ -158,15 +160,19 @@ static void start_dial(struct probe *t)
 	}
 }
 
-int path_probe_start(struct path_prober *p, const struct peer_id *peer, const struct path_probe_target *targets, size_t count,
-	path_probe_done_fn *on_done, void *arg)
+int path_probe_start(struct path_prober *p, const struct peer_id *peer, const struct path_probe_target *targets,
+	size_t count, path_probe_done_fn *on_done, void *arg)
 {
 	struct run *r;
 
 	if (p->count == PATH_PROBE_RUNS_MAX)
 		return P2P_ERR_FULL;
 	r = xcalloc(1, sizeof(*r));
-	*r = (struct run){.p = p, .peer = *peer, .on_done = on_done, .arg = arg, .count = count < PATH_PROBE_ADDRS_MAX ? count : PATH_PROBE_ADDRS_MAX};
+	*r = (struct run){.p = p,
+		.peer = *peer,
+		.on_done = on_done,
+		.arg = arg,
+		.count = count < PATH_PROBE_ADDRS_MAX ? count : PATH_PROBE_ADDRS_MAX};
 	r->open = r->count + 1;
 	r->end = (struct turn_end){.run = on_all_done, .arg = r};
 	list_append(&p->runs, &r->node);
@@ -174,8 +180,11 @@ int path_probe_start(struct path_prober *p, const struct peer_id *peer, const st
 	for (size_t i = 0; i < r->count; i++) {
 		struct probe *t = &r->at[i];
 
-		*t = (struct probe){.run = r, .timeout = TIMER(on_timeout, t),
-			.path = {.addr = targets[i].addr, .transport = ranked_path_transport(&targets[i].addr), .tries = PATH_PROBE_PINGS}};
+		*t = (struct probe){.run = r,
+			.timeout = TIMER(on_timeout, t),
+			.path = {.addr = targets[i].addr,
+				.transport = ranked_path_transport(&targets[i].addr),
+				.tries = PATH_PROBE_PINGS}};
 		if (targets[i].conn)
 			start_ping(t, targets[i].conn);
 		else

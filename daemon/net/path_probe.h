@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* path_probe.h: which addresses of a peer carry data now, and how fast: each is tried three times. One that is in use is asked
- * over its connection, another one is dialled for it, and the connection that is too many ends by itself (R-17). */
+/* path_probe.h: measures which addresses of a peer work, and their latency. Each address is pinged three times, over
+ * its existing connection or over a new one. A redundant connection is then closed by the usual rule (R-17). */
 #ifndef P2POS_NET_PATH_PROBE_H
 #define P2POS_NET_PATH_PROBE_H
 
@@ -8,35 +8,35 @@
 #include "daemon/net/ping.h"
 #include "proto/rpc/path_ranking.h"
 
-#define PATH_PROBE_ADDRS_MAX      8   /* addresses of one run; further ones are not tried */
+#define PATH_PROBE_ADDRS_MAX      8   /* addresses in one run; further ones are ignored */
 #define PATH_PROBE_PINGS    3
-#define PATH_PROBE_PING_MS   200 /* an answer that takes longer is none */
-#define PATH_PROBE_RUNS_MAX 8   /* at a time; beyond: P2P_ERR_FULL */
-#define PATH_PROBE_DIAL_MS  3000 /* for a connection to stand, before it is tried */
+#define PATH_PROBE_PING_MS   200 /* a slower response counts as lost */
+#define PATH_PROBE_RUNS_MAX 8   /* concurrent runs; the next fails with P2P_ERR_FULL */
+#define PATH_PROBE_DIAL_MS  3000 /* timeout for connecting, before the pings */
 
 struct path_prober;
 
 struct path_prober_opts {
-	struct swarm *swarm; /* all borrowed, outlive it */
+	struct swarm *swarm; /* all pointers are borrowed and must outlive the prober */
 	struct dialer *dialer;
 	struct pings *pings;
 };
 
 struct path_prober *path_prober_new(const struct path_prober_opts *opts);
-/* Runs that go on end with nothing measured. NULL is fine. */
+/* Ends the active runs and calls their callbacks. Accepts NULL. */
 void path_prober_free(struct path_prober *p);
 
-/* One address to be tried. */
+/* An address to probe. */
 struct path_probe_target {
 	struct maddr addr; /* without /p2p */
-	uint64_t conn;     /* that is there already and comes by it; 0: none is */
+	uint64_t conn;     /* an existing connection to this address; 0: none */
 };
 
-/* Told once, never from inside path_probe_start(): those that carry data, best first. */
+/* Receives the working addresses, best first. It is called once, and never from within path_probe_start(). */
 typedef void path_probe_done_fn(void *arg, const struct ranked_path *paths, size_t count);
 
-/* P2P_ERR_FULL. `targets` is copied. */
-int path_probe_start(struct path_prober *p, const struct peer_id *peer, const struct path_probe_target *targets, size_t count,
-	path_probe_done_fn *on_done, void *arg);
+/* Copies `targets`. Returns 0 or P2P_ERR_FULL. */
+int path_probe_start(struct path_prober *p, const struct peer_id *peer, const struct path_probe_target *targets,
+	size_t count, path_probe_done_fn *on_done, void *arg);
 
 #endif
