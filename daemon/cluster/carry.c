@@ -273,12 +273,13 @@ static void regrant(struct drive *d, uint64_t conn, const struct peer_id *peer, 
 }
 
 /* One that needed a relay, and has been replaced by one that does not, goes a little later. */
-static void close_conn(struct drive *d, uint64_t conn, const char *why)
+static void close_conn(struct drive *d, uint64_t conn, enum close_reason reason)
 {
+	const char *why = close_reason_name(reason);
 	struct swarm_conn c;
 
 	if (swarm_get(d->o.swarm, conn, &c) && maddr_kind(&c.remote) == MADDR_CIRCUIT &&
-		(strcmp(why, "replaced") == 0 || strcmp(why, "duplicate") == 0))
+		(reason == CLOSE_REPLACED || reason == CLOSE_DUPLICATE))
 		swarm_leave(d->o.swarm, conn, why, RELAYED_GRACE_MS);
 	else
 		swarm_close(d->o.swarm, conn, why);
@@ -296,7 +297,7 @@ void carry_out(struct drive *d, const struct core_decision *x)
 			d->watch.on_resolve(d->watch.arg);
 		break;
 	case CORE_FIND: break; /* those above hear of it, as of each */
-	case CORE_CLOSE: close_conn(d, x->conn, x->why); break;
+	case CORE_CLOSE: close_conn(d, x->conn, x->u.close); break;
 	case CORE_GRANT: regrant(d, x->conn, &x->peer, x->klass); break;
 	case CORE_PING: swarm_ping(d->o.swarm, x->conn); break;
 	case CORE_POKE: swarm_poke(d->o.swarm, x->conn); break;

@@ -88,7 +88,7 @@ static void tell_presence(struct drive *d, const struct core_decision *x)
 
 static void tell_drained(struct drive *d, const struct core_decision *x)
 {
-	bool is_drained = strcmp(x->why, "drained") == 0;
+	bool is_drained = x->u.is_drained;
 	struct store_presence row = {.at = drive_wall(d), .peer = x->peer, .rtt_ms = -1,
 		.kind = is_drained ? STORE_DRAINED : STORE_UNDRAINED, .reason = "by an operator"};
 

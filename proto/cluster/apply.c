@@ -190,7 +190,8 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 	c->configured = c->me->is_member;
 	if (d.added_count > 0 && c->members.held_source != SNAPSHOT_STORED)
 		c->grown = now;
-	if (was_configured && !c->configured)
+	c->trigger_is_removal = was_configured && !c->configured;
+	if (c->trigger_is_removal)
 		note_removal_of_self(c);
 	else
 		(void)snprintf(c->trigger, sizeof(c->trigger), "membership_changed");

@@ -203,6 +203,7 @@ static void put_card(struct core *c, struct peer *p, struct bytes sealed, const 
 		struct news *n = news_add(c, CORE_MEMBER_DRAINED);
 
 		n->d.peer = p->id;
+		n->d.u.is_drained = h->drained_sec != 0;
 		n->d.why = h->drained_sec ? "drained" : "undrained";
 	}
 	h->sum = sum_of(sealed);

@@ -194,18 +194,20 @@ static void part(
 		rumour_ask(c, p, false, now);
 }
 
-void conn_give_up(struct core *c, struct link *l, const char *why, enum alive_loss loss,
+void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum alive_loss loss,
 	mono_t lost, wall_t wall, mono_t now)
 {
 	struct peer *p = l->peer;
 
-	news_link(c, CORE_CLOSE, l, why);
-	(void)text_copy(p->down_detail, sizeof(p->down_detail), bytes_str(why));
+	assert(why != CLOSE_NONE);
+	news_link(c, CORE_CLOSE, l, close_reason_name(why))->d.u.close = why;
+	p->down_reason = why;
+	(void)text_copy(p->down_detail, sizeof(p->down_detail), bytes_str(close_reason_name(why)));
 	part(c, l, loss, lost, wall, now);
 	peer_let_go(c, p);
 }
 
-static void settle(struct core *c, struct link *loser, const char *why, wall_t wall, mono_t now)
+static void settle(struct core *c, struct link *loser, enum close_reason why, wall_t wall, mono_t now)
 {
 	conn_give_up(c, loser, why, LOSS_OURS, now, wall, now);
 }
@@ -222,7 +224,7 @@ static void settle_when_sure(struct core *c, struct peer *p, struct link *winner
 	struct link *loser, wall_t wall, mono_t now)
 {
 	if (winner->side == CONN_LISTENER || mono_before(winner->up, winner->heard)) {
-		settle(c, loser, "duplicate", wall, now);
+		settle(c, loser, CLOSE_DUPLICATE, wall, now);
 		return;
 	}
 	winner->wins = true;
@@ -236,7 +238,7 @@ void conn_sure(struct core *c, struct link *winner, wall_t wall, mono_t now)
 
 	winner->wins = false;
 	if (loser)
-		settle(c, loser, "duplicate", wall, now);
+		settle(c, loser, CLOSE_DUPLICATE, wall, now);
 }
 
 /* It was dialled for want of an answer on the old one. If none has come since, the old one goes, and the peer is
@@ -244,7 +246,7 @@ void conn_sure(struct core *c, struct link *winner, wall_t wall, mono_t now)
 static void settle_spare(struct core *c, struct peer *p, struct link *old, struct link *fresh, wall_t wall, mono_t now)
 {
 	if (!old->suspected) {
-		settle(c, fresh, "duplicate", wall, now);
+		settle(c, fresh, CLOSE_DUPLICATE, wall, now);
 		return;
 	}
 	if (old->speaks & CORE_SPEAKS_SUSPECT)
@@ -257,7 +259,7 @@ void conn_complained(struct core *c, struct link *l, wall_t wall, mono_t now)
 	struct peer *p = l->peer;
 
 	if (p->rival == l && l->side == CONN_LISTENER)
-		settle(c, p->link, "replaced", wall, now);
+		settle(c, p->link, CLOSE_REPLACED, wall, now);
 }
 
 static void begin_rivalry(
@@ -285,7 +287,7 @@ static void begin_rivalry(
 	}
 	/* The side that accepts it judges, so that the other has it already when the old one ends. */
 	if (fresh->side == CONN_LISTENER && is_upgrade(old, fresh)) {
-		settle(c, old, "replaced", wall, now);
+		settle(c, old, CLOSE_REPLACED, wall, now);
 		return;
 	}
 	link_want(c, old, WANT_PING);
@@ -313,8 +315,8 @@ static void judge_rival(struct core *c, struct peer *p, wall_t wall, mono_t now)
 		return;
 	switch (twins_compare(c, p, now)) {
 	case TWINS_UNDECIDED: break;
-	case TWINS_SAME_PROCESS: settle(c, fresh, "duplicate", wall, now); break; /* no reason for a backoff */
-	case TWINS_OTHER_HOST: settle(c, fresh, "supplanted", wall, now); break;
+	case TWINS_SAME_PROCESS: settle(c, fresh, CLOSE_DUPLICATE, wall, now); break; /* no reason for a backoff */
+	case TWINS_OTHER_HOST: settle(c, fresh, CLOSE_SUPPLANTED, wall, now); break;
 	case TWINS_PROVEN: fresh->is_clone = true; break;
 	}
 }
@@ -328,7 +330,7 @@ static void accepted_rival_answered(struct core *c, struct link *l, wall_t wall,
 	l->answered_as_rival = true;
 	if (l == p->link) {
 		if (!link_is_member(l) || !l->has_instance) { /* there is nothing to compare with */
-			settle(c, p->rival, "supplanted", wall, now);
+			settle(c, p->rival, CLOSE_SUPPLANTED, wall, now);
 			return;
 		}
 		link_want(c, p->rival, WANT_PING);
@@ -361,9 +363,9 @@ void conn_rival_answered(struct core *c, struct link *l, mono_t asked, wall_t wa
 		/* The end of what the peer closed may take long to arrive; an answer does not lie.
 		 */
 		if (kept_by_both(c, p, l) == fresh)
-			settle(c, p->link, "replaced", wall, now);
+			settle(c, p->link, CLOSE_REPLACED, wall, now);
 		else
-			settle(c, fresh, "duplicate", wall, now);
+			settle(c, fresh, CLOSE_DUPLICATE, wall, now);
 	}
 }
 
@@ -373,13 +375,13 @@ void conn_rival_timer(struct core *c, struct link *fresh, wall_t wall, mono_t no
 
 	assert(old && old != fresh && fresh->peer->rival == fresh);
 	if (fresh->side == CONN_LISTENER && old->answered_as_rival) {
-		settle(c, fresh, "supplanted", wall, now);
+		settle(c, fresh, CLOSE_SUPPLANTED, wall, now);
 		return;
 	}
 	/* The other side had its time to judge; if nothing comes from there, neither of the two may count
 	 * for long, and only the one that stands is asked. */
 	if (fresh->side == CONN_LISTENER || old->silent) {
-		settle(c, old, "replaced", wall, now);
+		settle(c, old, CLOSE_REPLACED, wall, now);
 		return;
 	}
 	link_want(c, old, WANT_PING);
@@ -387,17 +389,17 @@ void conn_rival_timer(struct core *c, struct link *fresh, wall_t wall, mono_t no
 	timer_arm(&c->timers, &fresh->timer, mono_add_ms(now, RIVAL_WAIT_MS));
 }
 
-/* NULL, or why it is not taken. */
-static const char *refusal(const struct core *c, const struct peer *p, enum core_class wish,
+/* CLOSE_NONE, or why it is not taken. */
+static enum close_reason refusal(const struct core *c, const struct peer *p, enum core_class wish,
 	enum conn_side side)
 {
 	if (p->rival && p->rival->side == side)
-		return "duplicate";
+		return CLOSE_DUPLICATE;
 	if (wish == CORE_GUEST && side == CONN_DIALER)
-		return "not_a_member";
+		return CLOSE_NOT_A_MEMBER;
 	if (wish != CORE_MEMBER && HASH_COUNT(c->links) >= c->conns_max)
-		return "connections_full";
-	return NULL;
+		return CLOSE_CONNECTIONS_FULL;
+	return CLOSE_NONE;
 }
 
 static void came_up(
@@ -418,9 +420,9 @@ static void came_up(
 		core_recount(c, p, wall, now);
 	}
 	if (p->rival && p->rival->side != kept_side(c, p)) {
-		settle(c, p->rival, "duplicate", wall, now);
+		settle(c, p->rival, CLOSE_DUPLICATE, wall, now);
 	} else if (p->rival) {
-		settle(c, l, "duplicate", wall, now);
+		settle(c, l, CLOSE_DUPLICATE, wall, now);
 		return;
 	}
 	if (p->link)
@@ -433,27 +435,29 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	enum conn_side side, const struct maddr *remote, uint64_t dial, mono_t since, const char **ret_why,
 	wall_t wall, mono_t now)
 {
+	enum close_reason why;
 	enum core_class klass;
 	struct peer *p;
 	struct link *l;
 
-	*ret_why = "self";
+	*ret_why = close_reason_name(CLOSE_SELF);
 	if (peer_id_eq(peer, &c->self)) {
 		mesh_reached_self(c, dial, wall, now);
 		return CORE_REFUSED;
 	}
-	*ret_why = "connections_full";
+	*ret_why = close_reason_name(CLOSE_CONNECTIONS_FULL);
 	p = peer_get(c, peer);
 	if (!p)
 		return CORE_REFUSED;
 	klass = gate_class(c, p);
-	*ret_why = refusal(c, p, klass, side);
-	if (!*ret_why)
-		klass = gate_room(c, klass, side, ret_why, wall, now);
+	why = refusal(c, p, klass, side);
+	if (why == CLOSE_NONE)
+		klass = gate_room(c, klass, side, &why, wall, now);
+	*ret_why = close_reason_name(why);
 	/* Making room may have closed the last conn of this very peer, and forgotten it. */
 	p = peer_get(c, peer);
-	if (*ret_why || !p) {
-		if (*ret_why && strcmp(*ret_why, "guests_full") == 0)
+	if (why != CLOSE_NONE || !p) {
+		if (why == CLOSE_GUESTS_FULL)
 			c->guests_full_at = wall;
 		if (p)
 			peer_let_go(c, p);
@@ -481,10 +485,9 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 /* Without a goodbye the end of a relayed conn tells of its way, not of its peer: the relay went down, or lost the
  * other half. So the peer counts for as long as if it had fallen silent; meanwhile another way is sought, and it is
  * asked through others (through.c). */
-static bool only_the_way_is_gone(const struct link *l, enum alive_loss loss, const char *detail)
+static bool only_the_way_is_gone(const struct link *l, enum alive_loss loss, enum close_reason reason)
 {
-	return loss != LOSS_OURS && detail && is_relayed(l) &&
-	       (strcmp(detail, "remote_eof") == 0 || strcmp(detail, "transport_failed") == 0);
+	return loss != LOSS_OURS && is_relayed(l) && (reason == CLOSE_REMOTE_EOF || reason == CLOSE_TRANSPORT_FAILED);
 }
 
 void core_conn_down(struct core *c, uint64_t conn, enum core_down why, const char *detail,
@@ -493,6 +496,7 @@ void core_conn_down(struct core *c, uint64_t conn, enum core_down why, const cha
 	enum alive_loss loss = why == CORE_DOWN_REMOTE ? LOSS_REMOTE
 			       : why == CORE_DOWN_OURS ? LOSS_OURS
 						       : LOSS_ERROR;
+	enum close_reason reason = close_reason_parse(detail);
 	struct link *l = NULL;
 	struct peer *p;
 
@@ -505,15 +509,16 @@ void core_conn_down(struct core *c, uint64_t conn, enum core_down why, const cha
 		 * confirmed. */
 		mono_t lost = l->asked && l->suspected ? l->asked_at : now;
 
-		if (!core_is_mesh(c) && link_is_member(l) && !p->rival && detail && strcmp(detail, "remote_idle") == 0) {
+		if (!core_is_mesh(c) && link_is_member(l) && !p->rival && reason == CLOSE_REMOTE_IDLE) {
 			loss = LOSS_NONE; /* it has other neighbours */
-		} else if (only_the_way_is_gone(l, loss, detail)) {
+		} else if (only_the_way_is_gone(l, loss, reason)) {
 			loss = LOSS_ERROR;
 			alive_excuse_way(&p->alive, mono_add_ms(l->heard, c->dead_ms));
-		} else if (loss == LOSS_REMOTE && detail && strcmp(detail, "remote_close") == 0) {
+		} else if (loss == LOSS_REMOTE && reason == CLOSE_REMOTE_CLOSE) {
 			/* A process that lives said goodbye, as when it missed us on a bad line: it comes back, or we do. */
 			alive_excuse_way(&p->alive, mono_min(mono_add_ms(now, COME_BACK_MS), mono_add_ms(l->met, c->dead_ms)));
 		}
+		p->down_reason = reason;
 		(void)text_copy(
 			p->down_detail, sizeof(p->down_detail), bytes_str(detail ? detail : ""));
 		part(c, l, loss, lost, wall, now);

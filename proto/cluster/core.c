@@ -277,6 +277,7 @@ void core_recount(struct core *c, struct peer *p, wall_t wall, mono_t now)
 	if (!on && p->is_member) {
 		(void)snprintf(c->trigger, sizeof(c->trigger), "%s:%s", alive_end_name(&p->alive),
 			peer_id_text(&p->id, id));
+		c->trigger_is_removal = false;
 		if (c->cut_off_at.ns == MONO_ZERO.ns || p->target) /* else nothing speaks against this one */
 			doubts_begin(c, p, now);
 	} else if (on && !p->is_self && !p->link) {
@@ -373,7 +374,8 @@ void core_stalled(struct core *c, int64_t ms, wall_t wall, mono_t now)
 
 /* ---- the state ---- */
 
-static void reason_of(struct core *c, enum core_state next, char *to, size_t size)
+/* Returns whether the reason is the removal of this node. */
+static bool reason_of(struct core *c, enum core_state next, char *to, size_t size)
 {
 	const char *why = "quorum";
 
@@ -383,10 +385,9 @@ static void reason_of(struct core *c, enum core_state next, char *to, size_t siz
 			why = "no_system_pubkey";
 		else if (!c->members.has_held)
 			why = c->members.floor.issued_at.sec ? "list_lost" : "no_snapshot";
-		else if (c->state != CORE_UNCONFIGURED &&
-			 strncmp(c->trigger, "removed_by", 10) == 0)
+		else if (c->state != CORE_UNCONFIGURED && c->trigger_is_removal)
 			why = c->trigger;
-		else if (strncmp(c->reason, "removed_by", 10) == 0)
+		else if (c->reason_is_removal)
 			why = c->reason; /* still so */
 		else
 			why = "not_a_member";
@@ -407,6 +408,7 @@ static void reason_of(struct core *c, enum core_state next, char *to, size_t siz
 		break;
 	}
 	(void)snprintf(to, size, "%s", why);
+	return why == c->trigger ? c->trigger_is_removal : why == c->reason && c->reason_is_removal;
 }
 
 static size_t missing_members(const struct core *c, struct peer_id *to, size_t max)
@@ -445,8 +447,8 @@ static void evaluate(struct core *c, wall_t wall)
 		.online = c->online};
 	enum core_state next = state_of(&f);
 	char reason[sizeof(c->reason)];
+	bool is_removal = reason_of(c, next, reason, sizeof(reason));
 
-	reason_of(c, next, reason, sizeof(reason));
 	if (next == c->state && strcmp(reason, c->reason) == 0 && c->started)
 		return;
 	/* What everybody relies on, whatever led here: with half of the members, or outside, nobody is. */
@@ -457,6 +459,7 @@ static void evaluate(struct core *c, wall_t wall)
 	c->started = true;
 	c->state = next;
 	memcpy(c->reason, reason, sizeof(c->reason));
+	c->reason_is_removal = is_removal;
 }
 
 void core_settle(struct core *c, wall_t wall, mono_t now)
@@ -467,6 +470,7 @@ void core_settle(struct core *c, wall_t wall, mono_t now)
 	c->state_dirty = false;
 	evaluate(c, wall);
 	c->trigger[0] = '\0';
+	c->trigger_is_removal = false;
 }
 
 /* ---- time ---- */

@@ -19,6 +19,7 @@
 #define P2POS_CLUSTER_CORE_H
 
 #include "proto/conn/conn.h"
+#include "proto/mesh/close_reason.h"
 #include "proto/mesh/dial.h"
 #include "proto/multi/maddr.h"
 #include "proto/p2pos/metadata.h"
@@ -138,7 +139,7 @@ enum core_down {
 	CORE_DOWN_OURS,   /* we did, also when a CORE_CLOSE was carried out */
 	CORE_DOWN_ERROR,  /* the transport or the protocol failed */
 };
-/* It is gone. `detail` is a short word or text for display, copied (cut at 63 bytes). A conn that
+/* It is gone. `detail` is the transport's reason code (close_reason.h), copied (cut at 63 bytes). A conn that
  * was refused need not be told. Unknown numbers are ignored. */
 void core_conn_down(struct core *c, uint64_t conn, enum core_down why, const char *detail,
 	wall_t wall, mono_t now);
@@ -324,7 +325,7 @@ enum core_decision_kind {
 	/* Carry these out. */
 	CORE_DIAL,      /* u.dial */
 	CORE_RESOLVE,   /* ask all bootstrap entries (DNS) now, and give core_addrs() what comes */
-	CORE_CLOSE,     /* conn, why; answered by core_conn_down(CORE_DOWN_OURS) */
+	CORE_CLOSE,     /* conn, why, u.close; answered by core_conn_down(CORE_DOWN_OURS) */
 	CORE_GRANT,     /* conn, klass: from now on it may do that */
 	CORE_PING,      /* conn; answered by core_pong(), or by silence */
 	CORE_POKE,      /* conn: send its machine a datagram that means nothing. A living process ignores
@@ -360,7 +361,7 @@ enum core_decision_kind {
 	CORE_MEMBERSHIP,   /* u.membership: a snapshot is in force now */
 	CORE_PUSH_FAILED,  /* peer, conn, why: word for the log (P-072) */
 	CORE_PULL_REFUSED, /* peer, conn, u.reason: what it gave is no snapshot that may be taken */
-	CORE_MEMBER_DRAINED, /* peer, perhaps this node: why "drained" or "undrained" */
+	CORE_MEMBER_DRAINED, /* peer, perhaps this node; u.is_drained; why is "drained" or "undrained" */
 	CORE_NAME_CONFLICT, /* peer calls itself `text`, which is u.old's */
 	CORE_DUPLICATE,    /* peer, perhaps this node; u.is_duplicate: two processes use its key, or no longer do */
 	CORE_ALERT,        /* why = kind word, text; peer or none */
@@ -425,6 +426,8 @@ struct core_decision {
 		uint64_t seq;
 		struct peer_id old;
 		bool is_duplicate;
+		bool is_drained;
+		enum close_reason close;
 	} u;
 };
 
@@ -437,6 +440,7 @@ struct core_view {
 	struct peer_id self;
 	enum core_state state;
 	const char *reason; /* as in core_state_change; borrowed */
+	bool was_removed;   /* the reason is that an admin removed this node */
 	wall_t state_since;
 	size_t members, online, needed;  /* N, k, majority; 0 without a list */
 	size_t relayed; /* of k: known to live only through others */

@@ -78,7 +78,7 @@ bool gate_is_standalone(const struct core *c);
 /* The class that there is room for; CORE_REFUSED with a reason when there is none. May close an
  * idle stranger to make room. */
 enum core_class gate_room(struct core *c, enum core_class wish, enum conn_side side,
-	const char **ret_why, wall_t wall, mono_t now);
+	enum close_reason *ret_why, wall_t wall, mono_t now);
 /* Gives an admin session; false when there are too many. */
 bool gate_admin(struct core *c, struct link *l, mono_t now);
 /* A list came into force: everyone gets the class that it gives. */
@@ -110,7 +110,7 @@ void twins_sent_away(struct core *c, struct peer *p, mono_t now);
  * does not. */
 void conn_knock(struct core *c, const struct link *l, wall_t wall);
 /* Says CORE_CLOSE, and draws the conclusions as if it were closed already. LOSS_NONE: both ends go on counting each other. */
-void conn_give_up(struct core *c, struct link *l, const char *why, enum alive_loss loss,
+void conn_give_up(struct core *c, struct link *l, enum close_reason why, enum alive_loss loss,
 	mono_t lost, wall_t wall, mono_t now);
 /* One of the two conns of a peer answered a ping that was sent at `asked`. */
 void conn_rival_answered(struct core *c, struct link *l, mono_t asked, wall_t wall, mono_t now);

@@ -108,7 +108,8 @@ struct peer {
 	wall_t changed_at;      /* online or offline since */
 	struct signs signs;     /* of how its conns and dials end, for explain */
 	struct twin_counts twins;
-	char down_detail[64];   /* what was said when its conn ended last */
+	enum close_reason down_reason; /* why its last connection ended */
+	char down_detail[64];          /* the same as text, for display only */
 	wall_t beat_ts;         /* of the last heartbeat accepted (own: sent, of those that others could take); WALL_ZERO = none */
 	wall_t direct_ts;       /* of the last one that came from itself; never above beat_ts */
 	struct heartbeat *beat; /* owned; the newest accepted one, to be passed on; may be NULL */
@@ -388,6 +389,7 @@ struct core {
 	enum core_state state;
 	char reason[128];
 	char trigger[128]; /* what may have caused the next change */
+	bool reason_is_removal, trigger_is_removal; /* the text describes the removal of this node */
 	wall_t state_since;
 	bool state_dirty, started;
 	bool proof_expired;    /* of the list in force, when it was looked at last */

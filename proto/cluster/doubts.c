@@ -191,7 +191,7 @@ void doubts_begin(struct core *c, struct peer *about, mono_t now)
 
 void doubts_lose(struct core *c, struct peer *p, enum alive_loss loss, mono_t lost, mono_t ended, mono_t now)
 {
-	bool is_gone = loss == LOSS_REMOTE && strcmp(p->down_detail, "remote_close") != 0;
+	bool is_gone = loss == LOSS_REMOTE && p->down_reason != CLOSE_REMOTE_CLOSE;
 
 	if (!core_is_mesh(c) && !is_gone) {
 		if (!mono_before(lost, p->alive.signed_at))

@@ -193,10 +193,10 @@ static void explain_unconfigured(
 			peer_id_text(&c->self, id));
 		return;
 	}
-	e->cause = strncmp(c->reason, "removed_by", 10) == 0 ? "removed" : "not_a_member";
+	e->cause = v->was_removed ? "removed" : "not_a_member";
 	HEAD(e, "the snapshot issued at %s has %zu members, and this node is not one of them\n",
 		rfc3339_text(v->snapshot->issued_at, at), v->members);
-	if (strncmp(c->reason, "removed_by", 10) == 0)
+	if (v->was_removed)
 		NOTE(e, "%s\n", c->reason);
 	ADVISE(e, "to add this node, run on a member: p2posctl member add %s --admin-key @admin.key\n",
 		peer_id_text(&c->self, id));

@@ -168,7 +168,7 @@ static void look_at_removal(
 {
 	char self[PEER_ID_TEXT_SIZE], issuer[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
 
-	if (!v->snapshot || strncmp(c->reason, "removed_by", 10) != 0)
+	if (!v->snapshot || !v->was_removed)
 		return;
 	finding_name(f, CAUSE_REMOVED, signs,
 		&(struct cause_words){.t = rfc3339_text(v->snapshot->issued_at, at),

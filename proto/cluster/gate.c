@@ -46,7 +46,7 @@ static bool make_room(struct core *c, enum core_class klass, wall_t wall, mono_t
 			return false; /* the rest was heard of later still */
 		if (l->klass != klass || (klass == CORE_OPEN && l->side == CONN_DIALER))
 			continue;
-		conn_give_up(c, l, "made_room", LOSS_OURS, now, wall, now);
+		conn_give_up(c, l, CLOSE_MADE_ROOM, LOSS_OURS, now, wall, now);
 		return true;
 	}
 	return false;
@@ -65,12 +65,12 @@ static bool contact_makes_room(struct core *c, wall_t wall, mono_t now)
 	}
 	if (!oldest || mono_since_ms(now, oldest->up) < CORE_CONTACT_MS)
 		return false;
-	conn_give_up(c, oldest, "made_room", LOSS_OURS, now, wall, now);
+	conn_give_up(c, oldest, CLOSE_MADE_ROOM, LOSS_OURS, now, wall, now);
 	return true;
 }
 
 enum core_class gate_room(struct core *c, enum core_class wish, enum conn_side side,
-	const char **ret_why, wall_t wall, mono_t now)
+	enum close_reason *ret_why, wall_t wall, mono_t now)
 {
 	if (wish == CORE_MEMBER || wish == CORE_REFUSED)
 		return wish;
@@ -80,18 +80,18 @@ enum core_class gate_room(struct core *c, enum core_class wish, enum conn_side s
 		if (side == CONN_DIALER || c->accepted_open < CORE_OPEN_MAX ||
 			make_room(c, CORE_OPEN, wall, now))
 			return CORE_OPEN;
-		*ret_why = "guests_full";
+		*ret_why = CLOSE_GUESTS_FULL;
 		return CORE_REFUSED;
 	}
 	if (wish == CORE_CONTACT) {
 		if (c->class_count[CORE_CONTACT] < CORE_CONTACTS_MAX || contact_makes_room(c, wall, now))
 			return CORE_CONTACT;
-		*ret_why = "contacts_full";
+		*ret_why = CLOSE_CONTACTS_FULL;
 		return CORE_REFUSED;
 	}
 	if (c->class_count[CORE_GUEST] < c->guests_max || make_room(c, CORE_GUEST, wall, now))
 		return CORE_GUEST;
-	*ret_why = wish == CORE_ADMIN ? "admins_full" : "guests_full";
+	*ret_why = wish == CORE_ADMIN ? CLOSE_ADMINS_FULL : CLOSE_GUESTS_FULL;
 	return CORE_REFUSED;
 }
 
@@ -109,9 +109,9 @@ void gate_arm(struct core *c, struct link *l)
 
 void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
-	const char *why = l->leaving               ? "removed"
-			  : l->klass == CORE_ADMIN ? "admin_time_over"
-						   : "guest_time_over";
+	enum close_reason why = l->leaving               ? CLOSE_REMOVED
+				: l->klass == CORE_ADMIN ? CLOSE_ADMIN_TIME_OVER
+							 : CLOSE_GUEST_TIME_OVER;
 
 	if (l->klass == CORE_CONTACT) {
 		if (mono_since_ms(now, l->heard) < 3 * CORE_CONTACT_PING_MS) {
@@ -119,7 +119,7 @@ void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 			timer_arm(&c->timers, &l->timer, mono_add_ms(now, CORE_CONTACT_PING_MS));
 			return;
 		}
-		why = "silence";
+		why = CLOSE_SILENCE;
 	}
 	conn_give_up(c, l, why, LOSS_OURS, now, wall, now);
 }
@@ -175,7 +175,7 @@ static void dismiss(struct core *c, struct link *l, mono_t now)
 static void review_link(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	bool was_member = l->klass == CORE_MEMBER;
-	const char *why = NULL;
+	enum close_reason why = CLOSE_NONE;
 	enum core_class klass = gate_class(c, l->peer);
 
 	if ((klass == CORE_GUEST || klass == CORE_CONTACT) && l->klass == CORE_ADMIN && !wall_is_zero(l->proven_until) &&
@@ -190,7 +190,7 @@ static void review_link(struct core *c, struct link *l, wall_t wall, mono_t now)
 	}
 	if (klass == CORE_MEMBER && l->klass == CORE_CONTACT) {
 		/* What the two told each other is not what members have to know. */
-		conn_give_up(c, l, "replaced", LOSS_OURS, now, wall, now);
+		conn_give_up(c, l, CLOSE_REPLACED, LOSS_OURS, now, wall, now);
 		return;
 	}
 	klass = gate_room(c, klass, l->side, &why, wall, now);

@@ -27,7 +27,7 @@ void narrow_note_conn_end(const struct core *c, const struct link *l, enum alive
 {
 	struct peer *p = l->peer;
 	/* The side whose large packets are lost may still hear the other one, and sees only that it gives up. */
-	bool was_given_up = loss == LOSS_REMOTE && strcmp(p->down_detail, "remote_close") == 0 &&
+	bool was_given_up = loss == LOSS_REMOTE && p->down_reason == CLOSE_REMOTE_CLOSE &&
 			    mono_since_ms(now, l->up) >= c->dead_ms * 3 / 4;
 	bool is_stall = l->klass == CORE_MEMBER && (loss == LOSS_SILENCE || l->silent || l->suspected || was_given_up);
 
@@ -35,7 +35,7 @@ void narrow_note_conn_end(const struct core *c, const struct link *l, enum alive
 		return;
 	if (mono_since_ms(now, l->up) >= RELATED_MS)
 		p->stalls = 0;
-	if (strcmp(p->down_detail, "path_too_narrow") == 0)
+	if (p->down_reason == CLOSE_PATH_TOO_NARROW)
 		p->stalls = NARROW_STALLS;
 	else
 		p->stalls = is_stall ? p->stalls + 1 : 0;

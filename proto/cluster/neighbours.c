@@ -124,7 +124,7 @@ void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now)
 	 * death. */
 	if (p->target || l->side != CONN_DIALER || 4 * c->target_linked < 3 * c->target_count || !(l->speaks & CORE_SPEAKS_ROLL))
 		return;
-	conn_give_up(c, l, "idle", LOSS_NONE, now, wall, now);
+	conn_give_up(c, l, CLOSE_IDLE, LOSS_NONE, now, wall, now);
 	core_settle(c, wall, now);
 }
 

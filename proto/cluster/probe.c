@@ -323,7 +323,7 @@ void probe_stalled(struct core *c, int64_t ms, mono_t now)
 static void died(struct core *c, struct link *l, mono_t lost, wall_t wall, mono_t now)
 {
 	c->died_at = now;
-	conn_give_up(c, l, "silence", LOSS_SILENCE, lost, wall, now);
+	conn_give_up(c, l, CLOSE_SILENCE, LOSS_SILENCE, lost, wall, now);
 }
 
 /* The conn does not count as one from now on, and another is sought. What others brought since `lost` goes on

@@ -36,12 +36,12 @@ void signs_conn_over(const struct core *c, struct peer *p, const struct link *l,
 	mono_t now)
 {
 	struct signs *s = &p->signs;
-	bool said_goodbye = strcmp(p->down_detail, "remote_shutdown") == 0;
+	bool said_goodbye = p->down_reason == CLOSE_REMOTE_SHUTDOWN;
 
 	if (loss == LOSS_OURS)
 		return;
 	s->may_have_ended = loss != LOSS_SILENCE && !said_goodbye;
-	if (strcmp(p->down_detail, "remote_unreachable") == 0)
+	if (p->down_reason == CLOSE_REMOTE_UNREACHABLE)
 		note_end(s, now);
 	else if (lost_a_list(c, l, loss, now) && !said_goodbye)
 		s->lists_lost += s->lists_lost < UINT8_MAX;

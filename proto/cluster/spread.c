@@ -346,7 +346,7 @@ void core_pull_done(
 		core_arm_by(c, TIMER_SYNC, mono_add_ms(now, rng_jitter(c->rng, AGAIN_MS, 50)));
 		/* Who is no member sends no probes, and TCP keeps a dead conn for a quarter of an hour. */
 		if (mono_since_ms(now, l->heard) >= SILENT_DEADS * c->dead_ms)
-			conn_give_up(c, l, "silence", LOSS_SILENCE, l->heard, wall, now);
+			conn_give_up(c, l, CLOSE_SILENCE, LOSS_SILENCE, l->heard, wall, now);
 	}
 	spread_pulls(c, now);
 	accept_review(c, false, wall, now);

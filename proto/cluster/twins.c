@@ -180,7 +180,7 @@ void twins_sent_away(struct core *c, struct peer *p, mono_t now)
 {
 	unsigned step;
 
-	if (strcmp(p->down_detail, "remote_supplanted") != 0)
+	if (p->down_reason != CLOSE_REMOTE_SUPPLANTED)
 		return;
 	step = count_event(&p->twins, &p->twins.rejections, now);
 	assert(step > 0);

@@ -41,6 +41,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.self = c->self,
 		.state = c->state,
 		.reason = c->reason,
+		.was_removed = c->reason_is_removal,
 		.state_since = c->state_since,
 		.is_member = c->configured,
 		.floor = m->floor,
