@@ -316,7 +316,7 @@ static void measure_relay(struct node *n)
 	struct relay_server_stats s;
 
 	relay_server_stats(n->relays.server, &s);
-	metric_set(M_RELAY_RESERVATIONS, (double)s.places);
+	metric_set(M_RELAY_RESERVATIONS, (double)s.reservations);
 	node_measure_nat(n);
 }
 

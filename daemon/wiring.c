@@ -372,12 +372,12 @@ static void want_log(void *arg)
 		control_want_log(n->control);
 }
 
-static int assist(void *arg, const json_t *wishes, const struct peer_id *asker, const struct maddr_ip *from,
+static int assist(void *arg, const json_t *params, const struct peer_id *asker, const struct maddr_ip *from,
 	void (*on_done)(void *arg, json_t *take_result), void *done_arg)
 {
 	const struct node *n = arg;
 
-	return assist_ask(&n->face, &(struct assist_question){wishes, asker, from}, on_done, done_arg);
+	return assist_start(&n->face, &(struct assist_request){params, asker, from}, on_done, done_arg);
 }
 
 static bool passes_probe(void *arg, const struct probe *p)

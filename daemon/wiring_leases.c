@@ -32,7 +32,7 @@ static void on_lease(void *arg, const struct leases_decision *d)
 	if (d->kind != LEASES_WANTED)
 		store_put_presence(n->store, &row);
 	if (n->control)
-		control_hear_lease(n->control, d);
+		control_send_lease_event(n->control, d);
 }
 
 static void on_lease_renewal(void *arg)

@@ -28,7 +28,7 @@ static void on_address(void *arg, const struct dialable_addr *a)
 	log_info("NETWORK", "reachability", kv_text("address", maddr_text(&a->addr, addr)),
 		kv_text("state", reach_state_name(a->state)), kv_peer("checked_by", &newest->by));
 	if (n->control)
-		control_hear_reach(n->control, a);
+		control_send_reach_event(n->control, a);
 	loop_at_turn_end(n->loop, &n->outside);
 }
 

@@ -31,7 +31,7 @@ int history_each(struct cli *c, int (*on_list)(void *arg, const json_t *list), v
 
 /* {id: name} of the members that have one; without a word empty when nobody answers. */
 json_t *history_names(struct cli *c);
-/* Puts the ids into `o` under that key, and their names beside them as the daemon would (its naming.h). */
+/* Puts the ids into `o` under that key, and their names beside them as the daemon would (its peer_names.h). */
 void history_put_ids(json_t *o, const char *key, const struct member_list *l, const json_t *names);
 
 #endif

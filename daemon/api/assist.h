@@ -8,8 +8,8 @@
 
 #include "daemon/control/face.h"
 
-struct assist_question {
-	const json_t *wishes;         /* an object: "peer", "addresses"; the rest is none of ours */
+struct assist_request {
+	const json_t *params;         /* an object: "peer", "addresses"; the rest is none of ours */
 	const struct peer_id *asker;  /* none: not a peer */
 	const struct maddr_ip *from;  /* NULL: asked on this machine */
 };
@@ -19,6 +19,6 @@ typedef void assist_done_fn(void *arg, json_t *take_result);
 
 /* P2P_ERR_NOT_FOUND (not a member), P2P_ERR_INVALID (not an address), P2P_ERR_DENIED (another peer's address),
  * P2P_ERR_FULL, P2P_ERR_EXISTS ("peer" matches several members). */
-int assist_ask(const struct control_node *n, const struct assist_question *q, assist_done_fn *on_done, void *arg);
+int assist_start(const struct control_node *n, const struct assist_request *q, assist_done_fn *on_done, void *arg);
 
 #endif

@@ -36,7 +36,7 @@ static const struct {
 	const char *rule, *name;
 	uint64_t max;
 	const char *past;
-} each[] = {
+} per_item_limits[] = {
 	{"R-10", "cluster_id_bytes", CLUSTER_ID_MAX, "refused"},
 	{"R-13", "first_list_ms", MEMBERS_JOIN_MS, "partial results are used"},
 	{"R-14", "lists_of_issuer", MEMBERS_APPLY_BURST, "the newest is deferred"},
@@ -145,13 +145,13 @@ static const struct {
 	{"R-64", "slow_commit_ms", NOTIFY_COMMIT_MS, "no watchdog notification"},
 };
 
-static void add(json_t *list, const char *rule, const char *name, uint64_t used, uint64_t max, const char *past)
+static void add_row(json_t *list, const char *rule, const char *name, uint64_t used, uint64_t max, const char *past)
 {
 	json_array_append_new(list, json_pack("{s:s, s:s, s:I, s:I, s:s}", "rule", rule, "name", name, "used",
 					    (json_int_t)used, "max", (json_int_t)max, "past", past));
 }
 
-static size_t streams_open(const struct control_node *n)
+static size_t count_streams(const struct control_node *n)
 {
 	struct stream_line line;
 	size_t iter = 0, count = 0;
@@ -170,25 +170,25 @@ static void add_net(const struct control_node *n, json_t *list)
 	swarm_stats(n->swarm, &swarm);
 	dialer_stats(n->dialer, &dialer);
 	core_view(n->core, loop_wall(n->loop), loop_now(n->loop), &view);
-	add(list, "R-20", "unproven", n->listener ? listener_unproven(n->listener) : 0, SLOTS_MAX,
+	add_row(list, "R-20", "unproven", n->listener ? listener_unproven(n->listener) : 0, SLOTS_MAX,
 		"closed immediately");
-	add(list, "R-22", "member_sources", view.sources, SOURCES_KNOWN_MAX, "the oldest is evicted");
-	add(list, "R-23", "connecting_sources", n->listener ? listener_sources(n->listener) : 0, BUCKETS_MAX,
+	add_row(list, "R-22", "member_sources", view.sources, SOURCES_KNOWN_MAX, "the oldest is evicted");
+	add_row(list, "R-23", "connecting_sources", n->listener ? listener_sources(n->listener) : 0, BUCKETS_MAX,
 		"idle evicted, or rate shared");
-	add(list, "R-25", "connections", swarm.conns, n->config->limits.connections, "non-members are closed");
-	add(list, "R-25", "connection_memory_bytes", swarm.memory, SWARM_MEMORY_HARD, "guests, then largest closed");
-	add(list, "R-25", "streams", streams_open(n), STREAMS_MAX, "reset");
-	add(list, "R-25", "guests", view.conns_guest, n->config->limits.guests, "an idle one is evicted");
-	add(list, "R-25", "admin_sessions", view.conns_admin, CORE_ADMINS_MAX, "remains a guest");
-	add(list, "R-25", "contacts", view.conns_contact, CORE_CONTACTS_MAX, "the oldest is evicted");
-	add(list, "R-29", "pending", view.pending, CORE_PENDING_MAX, "the oldest is evicted");
-	add(list, "R-29", "known_peers", view.strangers, CORE_STRANGERS_MAX, "a disconnected one is evicted");
-	add(list, "R-29", "members", view.members, MEMBERS_MAX, "the snapshot is rejected");
-	add(list, "R-38", "dials", dialer.dialling, DIAL_DIALS_MAX, "refused");
-	add(list, "R-38", "dials_of_members", view.dials, CORE_DIALS_MAX, "wait");
+	add_row(list, "R-25", "connections", swarm.conns, n->config->limits.connections, "non-members are closed");
+	add_row(list, "R-25", "connection_memory_bytes", swarm.memory, SWARM_MEMORY_HARD, "guests, then largest closed");
+	add_row(list, "R-25", "streams", count_streams(n), STREAMS_MAX, "reset");
+	add_row(list, "R-25", "guests", view.conns_guest, n->config->limits.guests, "an idle one is evicted");
+	add_row(list, "R-25", "admin_sessions", view.conns_admin, CORE_ADMINS_MAX, "remains a guest");
+	add_row(list, "R-25", "contacts", view.conns_contact, CORE_CONTACTS_MAX, "the oldest is evicted");
+	add_row(list, "R-29", "pending", view.pending, CORE_PENDING_MAX, "the oldest is evicted");
+	add_row(list, "R-29", "known_peers", view.strangers, CORE_STRANGERS_MAX, "a disconnected one is evicted");
+	add_row(list, "R-29", "members", view.members, MEMBERS_MAX, "the snapshot is rejected");
+	add_row(list, "R-38", "dials", dialer.dialling, DIAL_DIALS_MAX, "refused");
+	add_row(list, "R-38", "dials_of_members", view.dials, CORE_DIALS_MAX, "wait");
 }
 
-json_t *bounds_of_all(const struct control *c)
+json_t *bounds_list_global(const struct control *c)
 {
 	const struct control_node *n = c->node;
 	uint64_t readers = (uint64_t)metric_value(M_HTTP_READERS, NULL, 0);
@@ -197,20 +197,20 @@ json_t *bounds_of_all(const struct control *c)
 
 	add_net(n, list);
 	store_figures(n->store, &store);
-	add(list, "R-53", "store_queue", store.queued, STORE_QUEUE_MAX, "observations are dropped");
-	add(list, "R-60", "control_clients", server_counted_clients(c), CONTROL_CLIENTS_MAX, "busy error");
-	add(list, "R-60", "control_backlog_bytes", server_backlog(c), CONTROL_BACKLOG_BYTES_MAX, "the largest is closed");
-	add(list, "R-65", "http_readers", readers, HTTP_READERS_MAX, "told 503");
-	add(list, "R-65", "http_tokens", n->http ? http_tokens(n->http)->count : 0, TOKENS_MAX, "refused");
+	add_row(list, "R-53", "store_queue", store.queued, STORE_QUEUE_MAX, "observations are dropped");
+	add_row(list, "R-60", "control_clients", server_counted_clients(c), CONTROL_CLIENTS_MAX, "busy error");
+	add_row(list, "R-60", "control_backlog_bytes", server_backlog(c), CONTROL_BACKLOG_BYTES_MAX, "the largest is closed");
+	add_row(list, "R-65", "http_readers", readers, HTTP_READERS_MAX, "told 503");
+	add_row(list, "R-65", "http_tokens", n->http ? http_tokens(n->http)->count : 0, TOKENS_MAX, "refused");
 	return list;
 }
 
-json_t *bounds_of_each(void)
+json_t *bounds_list_per_item(void)
 {
 	json_t *list = json_array();
 
-	for (size_t i = 0; i < sizeof(each) / sizeof(each[0]); i++)
-		json_array_append_new(list, json_pack("{s:s, s:s, s:I, s:s}", "rule", each[i].rule, "name", each[i].name,
-						    "max", (json_int_t)each[i].max, "past", each[i].past));
+	for (size_t i = 0; i < sizeof(per_item_limits) / sizeof(per_item_limits[0]); i++)
+		json_array_append_new(list, json_pack("{s:s, s:s, s:I, s:s}", "rule", per_item_limits[i].rule, "name", per_item_limits[i].name,
+						    "max", (json_int_t)per_item_limits[i].max, "past", per_item_limits[i].past));
 	return list;
 }

@@ -8,9 +8,9 @@
 struct control;
 
 /* Of the whole node, with what is in use now: [{"rule","name","used","max","past"}]. */
-json_t *bounds_of_all(const struct control *c);
+json_t *bounds_list_global(const struct control *c);
 
 /* Of one connection, question, file or time: [{"rule","name","max","past"}]. */
-json_t *bounds_of_each(void);
+json_t *bounds_list_per_item(void);
 
 #endif

@@ -30,7 +30,7 @@ struct targets {
 	size_t count;
 };
 
-static void add(struct targets *t, const struct maddr *addr, uint64_t conn)
+static void add_target(struct targets *t, const struct maddr *addr, uint64_t conn)
 {
 	struct maddr bare = *addr;
 	enum maddr_kind kind = maddr_kind(addr);
@@ -52,9 +52,9 @@ static void add_member(const struct control_node *n, const struct peer_id *peer,
 	struct core_addr a;
 
 	if (swarm_get(n->swarm, swarm_find(n->swarm, peer), &c) && c.side == CONN_DIALER)
-		add(t, &c.remote, c.id);
+		add_target(t, &c.remote, c.id);
 	for (size_t i = 0; core_addr_at(n->core, peer, i, &a); i++)
-		add(t, &a.addr, 0);
+		add_target(t, &a.addr, 0);
 }
 
 /* Where others have reached this node, and are connected now. */
@@ -64,13 +64,13 @@ static void add_self(const struct control_node *n, struct targets *t)
 
 	for (uint64_t id = swarm_next(n->swarm, 0); id; id = swarm_next(n->swarm, id))
 		if (swarm_get(n->swarm, id, &c) && c.is_up && c.side == CONN_LISTENER)
-			add(t, &c.local, id);
+			add_target(t, &c.local, id);
 }
 
 /* Addresses that the asker names must be its own. */
-static int add_asker(const struct assist_question *q, struct targets *t)
+static int add_client_addrs(const struct assist_request *q, struct targets *t)
 {
-	const json_t *list = json_object_get(q->wishes, "addresses"), *v;
+	const json_t *list = json_object_get(q->params, "addresses"), *v;
 	size_t i;
 
 	json_array_foreach(list, i, v) {
@@ -83,7 +83,7 @@ static int add_asker(const struct assist_question *q, struct targets *t)
 		if (peer_id_is_none(q->asker) || !q->from || maddr_to_ip(&addr, &ip) || ip.family != q->from->family ||
 			memcmp(ip.ip, q->from->ip, sizeof(ip.ip)) != 0)
 			return P2P_ERR_DENIED;
-		add(t, &addr, 0);
+		add_target(t, &addr, 0);
 	}
 	return 0;
 }
@@ -127,13 +127,13 @@ static void on_measured(void *arg, const struct ranked_path *paths, size_t count
 }
 
 /* What others can do, and this node cannot. */
-static json_t *unsupported(const json_t *wishes)
+static json_t *list_unsupported(const json_t *params)
 {
 	static const char *const known[] = {"reality", "fec"};
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
-		if (json_object_get(wishes, known[i]))
+		if (json_object_get(params, known[i]))
 			json_array_append_new(list, json_string(known[i]));
 	return list;
 }
@@ -171,20 +171,20 @@ static int find_member(const struct control_node *n, const struct peer_id *asker
 	return err;
 }
 
-int assist_ask(const struct control_node *n, const struct assist_question *q, assist_done_fn *on_done, void *arg)
+int assist_start(const struct control_node *n, const struct assist_request *q, assist_done_fn *on_done, void *arg)
 {
-	const char *typed = json_string_value(json_object_get(q->wishes, "peer"));
+	const char *typed = json_string_value(json_object_get(q->params, "peer"));
 	struct peer_id peer = *swarm_self(n->swarm);
 	struct targets t = {.count = 0};
 	struct assist *a;
-	int err = typed && !json_object_get(q->wishes, "addresses") ? find_member(n, q->asker, typed, &peer) : 0;
+	int err = typed && !json_object_get(q->params, "addresses") ? find_member(n, q->asker, typed, &peer) : 0;
 
 	if (err)
 		return err;
-	if (json_object_get(q->wishes, "addresses")) {
+	if (json_object_get(q->params, "addresses")) {
 		peer = *q->asker;
-		err = add_asker(q, &t);
-	} else if (json_object_get(q->wishes, "peer") && !typed) {
+		err = add_client_addrs(q, &t);
+	} else if (json_object_get(q->params, "peer") && !typed) {
 		err = P2P_ERR_NOT_FOUND;
 	} else if (peer_id_eq(&peer, swarm_self(n->swarm))) {
 		add_self(n, &t);
@@ -196,7 +196,7 @@ int assist_ask(const struct control_node *n, const struct assist_question *q, as
 	if (err)
 		return err;
 	a = xcalloc(1, sizeof(*a));
-	*a = (struct assist){.n = n, .peer = peer, .unsupported = unsupported(q->wishes), .on_done = on_done, .arg = arg};
+	*a = (struct assist){.n = n, .peer = peer, .unsupported = list_unsupported(q->params), .on_done = on_done, .arg = arg};
 	a->shows_members = may_see_members(n, q->asker);
 	err = path_probe_start(n->paths, &peer, t.at, t.count, on_measured, a);
 	if (err) {
@@ -218,7 +218,7 @@ struct answer *do_ASSIST_GET(struct call *c)
 	const struct control_node *n = call_node(c);
 	struct peer_id peer = *swarm_self(n->swarm);
 	const struct peer_id nobody = PEER_ID_NONE;
-	json_t *wishes;
+	json_t *params;
 	char text[PEER_ID_TEXT_SIZE];
 	struct answer *answer = call_text(c, "peer") ? call_peer(c, "peer", &peer) : NULL;
 	struct ticket *t;
@@ -226,10 +226,10 @@ struct answer *do_ASSIST_GET(struct call *c)
 
 	if (answer)
 		return answer;
-	wishes = json_pack("{s:s}", "peer", peer_id_text(&peer, text));
+	params = json_pack("{s:s}", "peer", peer_id_text(&peer, text));
 	answer = call_later(c, &t);
-	err = assist_ask(n, &(struct assist_question){.wishes = wishes, .asker = &nobody}, on_answer, t);
-	json_decref(wishes);
+	err = assist_start(n, &(struct assist_request){.params = params, .asker = &nobody}, on_answer, t);
+	json_decref(params);
 	if (err == P2P_ERR_FULL)
 		ticket_fail(t, RPC_ERR_BUSY, NULL);
 	else if (err)

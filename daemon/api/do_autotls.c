@@ -10,7 +10,7 @@
 #define RENEW_MS_MAX (12 * 60000) /* a run gives up by itself before */
 
 /* "" stands for none. */
-static json_t *text(const char *s)
+static json_t *shape_optional_text(const char *s)
 {
 	return *s ? shape_text(s) : json_null();
 }
@@ -26,11 +26,11 @@ json_t *autotls_json(const struct control_node *n)
 	steps = json_array();
 	for (int i = 0; i < AUTOTLS_STEPS; i++)
 		json_array_append_new(steps, json_pack("{s:s, s:s, s:o}", "name", a.steps[i].name, "state", a.steps[i].state,
-						     "text", text(a.steps[i].text)));
-	return json_pack("{s:s, s:o, s:i, s:o, s:o, s:o, s:o, s:I, s:o}", "state", a.state, "domain", text(a.domain), "port",
+						     "text", shape_optional_text(a.steps[i].text)));
+	return json_pack("{s:s, s:o, s:i, s:o, s:o, s:o, s:o, s:I, s:o}", "state", a.state, "domain", shape_optional_text(a.domain), "port",
 		(int)n->config->auto_tls.port, "steps", steps, "not_after", shape_time(a.not_after), "renew_at",
 		shape_time(a.renew_at), "next_try_at", shape_time(a.next_try), "failures", (json_int_t)a.failures, "last_error",
-		text(a.last_error));
+		shape_optional_text(a.last_error));
 }
 
 struct answer *do_AUTOTLS_STATUS(struct call *c)
@@ -38,7 +38,7 @@ struct answer *do_AUTOTLS_STATUS(struct call *c)
 	return call_ok(c, autotls_json(call_node(c)));
 }
 
-static void refuse(struct ticket *t, int err)
+static void refuse_request(struct ticket *t, int err)
 {
 	if (err == P2P_ERR_BUSY)
 		ticket_fail(t, RPC_ERR_BUSY, "the same request is already in progress");
@@ -48,9 +48,9 @@ static void refuse(struct ticket *t, int err)
 			"AutoTLS is disabled on this node");
 }
 
-static void on_step(void *arg, unsigned num, const char *step, const char *said)
+static void on_step(void *arg, unsigned num, const char *step, const char *text)
 {
-	ticket_progress(arg, num, AUTOTLS_STEPS, step, "%s", said);
+	ticket_progress(arg, num, AUTOTLS_STEPS, step, "%s", text);
 }
 
 static void on_end(void *arg, const char *step, const char *why)
@@ -74,7 +74,7 @@ struct answer *do_AUTOTLS_RENEW(struct call *c)
 	ticket_limit(t, RENEW_MS_MAX);
 	err = n->autotls_renew(n->arg, &(struct autotls_observer){t, on_step, on_end});
 	if (err)
-		refuse(t, err);
+		refuse_request(t, err);
 	return later;
 }
 
@@ -87,12 +87,12 @@ static void on_checked(void *arg, const struct autotls_check *checks, size_t cou
 		all = all && checks[i].is_good;
 		json_array_append_new(list, json_pack("{s:s, s:o, s:b, s:o}", "name", checks[i].name, "subject",
 						    shape_text(checks[i].subject), "ok", checks[i].is_good, "answer",
-						    text(checks[i].answer)));
+						    shape_optional_text(checks[i].answer)));
 	}
 	ticket_ok(arg, json_pack("{s:b, s:o}", "ok", all, "checks", list));
 }
 
-static struct answer *probe(struct call *c, bool names_only)
+static struct answer *start_probe(struct call *c, bool names_only)
 {
 	const struct control_node *n = call_node(c);
 	struct ticket *t;
@@ -100,16 +100,16 @@ static struct answer *probe(struct call *c, bool names_only)
 	int err = n->autotls_probe(n->arg, names_only, on_checked, t);
 
 	if (err)
-		refuse(t, err);
+		refuse_request(t, err);
 	return later;
 }
 
 struct answer *do_AUTOTLS_DNS(struct call *c)
 {
-	return probe(c, true);
+	return start_probe(c, true);
 }
 
 struct answer *do_AUTOTLS_TEST(struct call *c)
 {
-	return probe(c, false);
+	return start_probe(c, false);
 }

@@ -7,36 +7,36 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define BY_HEARTBEAT_NS NS_PER_SEC /* how well heartbeats tell the clock of who does not answer */
+#define HEARTBEAT_PRECISION_NS NS_PER_SEC /* how well heartbeats tell the clock of who does not answer */
 
-struct asked {
+struct request {
 	struct ticket *t;
 	bool with_events, with_links;
 };
 
 /* Whole microseconds: nobody measured more. */
-static json_t *ms_of(int64_t ns)
+static json_t *shape_offset_ms(int64_t ns)
 {
 	const int64_t us = ns / 1000;
 
 	return json_real((double)us / 1000.0);
 }
 
-static json_t *list_of(const struct history_self *s)
+static json_t *shape_snapshot(const struct history_self *s)
 {
 	return s->hash[0] ? json_pack("{s:o, s:s}", "issued_at", shape_stamp(s->issued_at), "hash", s->hash)
 			  : json_null();
 }
 
 /* By our clock, as all times here. */
-static json_t *since_of(const struct history_told *x)
+static json_t *shape_since(const struct history_told *x)
 {
 	return x->err || wall_is_zero(x->self.since) ? json_null()
 						     : shape_time(wall_add_ns(x->self.since, -x->ahead_ns));
 }
 
 /* What the member says of itself; what this node knows of it beside that. */
-static json_t *node_of(const struct control_node *n, const struct history_told *x, const struct asked *a)
+static json_t *shape_node(const struct control_node *n, const struct history_told *x, const struct request *a)
 {
 	struct core_member m = {.since = WALL_ZERO, .last_seen = WALL_ZERO};
 	bool is_self = peer_id_eq(&x->peer, swarm_self(n->swarm)), told = x->err == 0;
@@ -51,13 +51,13 @@ static json_t *node_of(const struct control_node *n, const struct history_told *
 		shape_time(is_self ? loop_wall(n->loop) : m.last_seen), "error",
 		told ? json_null()
 		     : json_string(x->err == P2P_ERR_CLOSED ? "not_connected" : err_name(x->err)),
-		"state", shape_text(x->self.state), "state_since", since_of(x),
+		"state", shape_text(x->self.state), "state_since", shape_since(x),
 		"state_reason", shape_text(x->self.reason), "version",
 		x->self.version[0] ? shape_text(x->self.version) : shape_bytes(card.version), "uptime_s",
 		told ? json_integer((json_int_t)x->self.uptime_s) : json_null(), "snapshot",
-		told ? list_of(&x->self) : json_null(), "clock_ahead_ms",
-		told ? ms_of(x->ahead_ns) : m.has_skew ? ms_of(m.skew_ms * NS_PER_MS) : json_null(), "clock_within_ms",
-		told ? ms_of(x->within_ns) : m.has_skew ? ms_of(BY_HEARTBEAT_NS) : json_null());
+		told ? shape_snapshot(&x->self) : json_null(), "clock_ahead_ms",
+		told ? shape_offset_ms(x->ahead_ns) : m.has_skew ? shape_offset_ms(m.skew_ms * NS_PER_MS) : json_null(), "clock_within_ms",
+		told ? shape_offset_ms(x->within_ns) : m.has_skew ? shape_offset_ms(HEARTBEAT_PRECISION_NS) : json_null());
 	if (a->with_links)
 		json_object_set_new(o, "links", x->links ? json_incref(x->links) : json_null());
 	if (a->with_events) {
@@ -67,16 +67,16 @@ static json_t *node_of(const struct control_node *n, const struct history_told *
 	return o;
 }
 
-static void on_told(void *arg, int err, const struct history_told *told, size_t count)
+static void on_reports(void *arg, int err, const struct history_told *told, size_t count)
 {
-	struct asked *a = arg;
+	struct request *a = arg;
 	struct ticket *t = a->t;
 	const struct control_node *n = ticket_node(t);
 	json_t *nodes = json_array();
 	bool complete = true;
 
 	for (size_t i = 0; i < count && !err; i++) {
-		json_array_append_new(nodes, node_of(n, &told[i], a));
+		json_array_append_new(nodes, shape_node(n, &told[i], a));
 		complete = complete && !told[i].err && (told[i].complete || !a->with_events);
 	}
 	free(a);
@@ -93,7 +93,7 @@ struct answer *do_STATUS_NODES(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	struct history_request q = {.since = WALL_ZERO, .until = WALL_ZERO};
-	struct asked *a;
+	struct request *a;
 	uint64_t limit;
 	struct answer *answer = call_time(c, "since", &q.since);
 
@@ -109,6 +109,6 @@ struct answer *do_STATUS_NODES(struct call *c)
 	a->with_events = limit > 0;
 	a->with_links = q.links;
 	answer = call_later(c, &a->t);
-	n->history(n->arg, &q, on_told, a);
+	n->history(n->arg, &q, on_reports, a);
 	return answer;
 }

@@ -25,7 +25,7 @@ struct answer *do_DEBUG_MEMORY(struct call *c)
 
 	return call_ok(c, json_pack("{s:o, s:o, s:o}", "resident_bytes",
 				  resident > 0 ? json_integer((json_int_t)resident) : json_null(),
-				  "limits", bounds_of_all(call_client(c)->control), "each", bounds_of_each()));
+				  "limits", bounds_list_global(call_client(c)->control), "each", bounds_list_per_item()));
 }
 
 struct answer *do_DEBUG_STREAMS(struct call *c)

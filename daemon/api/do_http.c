@@ -36,15 +36,15 @@ static json_t *shape_url(const struct control_node *n)
 
 static struct answer *read_scopes(struct call *c, unsigned *ret)
 {
-	const json_t *words = call_param(c, "scopes");
+	const json_t *names = call_param(c, "scopes");
 
-	*ret = words ? 0 : 1u << TOKEN_SCOPE_EVENTS;
-	for (size_t i = 0; i < json_array_size(words); i++) {
-		const char *word = json_string_value(json_array_get(words, i));
-		unsigned bit = token_scope_parse(word);
+	*ret = names ? 0 : 1u << TOKEN_SCOPE_EVENTS;
+	for (size_t i = 0; i < json_array_size(names); i++) {
+		const char *text = json_string_value(json_array_get(names, i));
+		unsigned bit = token_scope_parse(text);
 
 		if (!bit)
-			return call_refuse_param(c, "scopes", "%.32s is not one of events, assist, relay", word);
+			return call_refuse_param(c, "scopes", "%.32s is not one of events, assist, relay", text);
 		*ret |= bit;
 	}
 	return *ret ? NULL : call_refuse_param(c, "scopes", "must not be empty; omit it to get the events scope");
@@ -61,7 +61,7 @@ struct answer *do_HTTP_TOKEN_CREATE(struct call *c)
 	const struct control_node *n = call_node(c);
 	const char *name = call_text(c, "name");
 	struct token t = {.used_at = WALL_ZERO};
-	char word[TOKEN_SECRET_SIZE];
+	char text[TOKEN_SECRET_SIZE];
 	uint64_t ttl;
 	struct answer *refused = read_scopes(c, &t.scopes);
 	int err;
@@ -77,7 +77,7 @@ struct answer *do_HTTP_TOKEN_CREATE(struct call *c)
 			TOKEN_NAME_SIZE - 1);
 	t.made_at = (wall_t){loop_wall(n->loop).sec, 0};
 	t.until = wall_add_sec(t.made_at, (int64_t)ttl);
-	err = http_token_make(n->http, &t, word);
+	err = http_token_make(n->http, &t, text);
 	if (err == P2P_ERR_INVALID)
 		return call_refuse_param(c, "name", "must be 1 to %d characters from A-Z a-z 0-9 . _ -",
 			TOKEN_NAME_SIZE - 1);
@@ -86,7 +86,7 @@ struct answer *do_HTTP_TOKEN_CREATE(struct call *c)
 	if (err)
 		return call_fail_with(c, RPC_ERR_BUSY, NULL, "list the tokens: p2posctl http token list",
 			"the limit of %d tokens is reached", TOKENS_MAX);
-	return call_ok(c, json_pack("{s:o, s:s, s:o}", "token", shape_token(n, &t), "secret", word, "url", shape_url(n)));
+	return call_ok(c, json_pack("{s:o, s:s, s:o}", "token", shape_token(n, &t), "secret", text, "url", shape_url(n)));
 }
 
 struct answer *do_HTTP_TOKEN_LIST(struct call *c)

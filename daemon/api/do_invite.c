@@ -26,16 +26,16 @@ static json_t *shape_invite(const struct control_node *n, const struct invite *i
 }
 
 /* The invitation that a parameter names, or the answer that refuses it. */
-static struct answer *find(struct call *c, const char *param, const struct invite **ret)
+static struct answer *find_invite(struct call *c, const char *param, const struct invite **ret)
 {
-	const struct invites *book = invite_drive_book(call_node(c)->invites);
+	const struct invites *table = invite_drive_book(call_node(c)->invites);
 	const char *typed = call_text(c, param);
 	const struct invite *i, *found = NULL;
 	char id[INVITE_ID_SIZE];
 
 	if (strlen(typed) < ID_TEXT_MIN)
 		return call_refuse_param(c, param, "must have at least %d characters", ID_TEXT_MIN);
-	for (size_t at = 0; (i = invites_at(book, at)); at++) {
+	for (size_t at = 0; (i = invites_at(table, at)); at++) {
 		if (strncmp(invite_id(&i->key, id), typed, strlen(typed)) != 0)
 			continue;
 		if (found)
@@ -64,7 +64,7 @@ struct answer *do_INVITE_REVOKE(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	const struct invite *i;
-	struct answer *refused = find(c, "id", &i);
+	struct answer *refused = find_invite(c, "id", &i);
 	bool changed;
 
 	if (refused)
@@ -76,7 +76,7 @@ struct answer *do_INVITE_REVOKE(struct call *c)
 /* ---- making one ---- */
 
 /* Bounds, time and tags; what is left out is that of `old` (may be NULL). */
-static struct answer *fill(struct call *c, const struct invite *old, struct invite *ret)
+static struct answer *read_invite_params(struct call *c, const struct invite *old, struct invite *ret)
 {
 	const char *tags = call_text(c, "tags");
 	uint64_t ttl, uses;
@@ -102,7 +102,7 @@ static struct answer *fill(struct call *c, const struct invite *old, struct invi
 	return NULL;
 }
 
-static struct answer *make(struct call *c, const struct invite *old, struct join_token *t, json_t *take_left_out)
+static struct answer *issue_invite(struct call *c, const struct invite *old, struct join_token *t, json_t *take_left_out)
 {
 	const struct control_node *n = call_node(c);
 	struct buf text = BUF_SECRET(0);
@@ -129,14 +129,14 @@ struct answer *do_INVITE_MAKE(struct call *c)
 	struct invite old = {0};
 	struct join_token t = {0};
 	json_t *left_out = NULL;
-	struct answer *answer = call_text(c, "instead") ? find(c, "instead", &found) : NULL;
+	struct answer *answer = call_text(c, "instead") ? find_invite(c, "instead", &found) : NULL;
 
 	if (found)
 		old = *found; /* its place may be given to the next one */
 	if (!answer)
 		answer = join_string_fill(c, &t, &left_out);
 	if (!answer)
-		answer = fill(c, found ? &old : NULL, &t.invite);
+		answer = read_invite_params(c, found ? &old : NULL, &t.invite);
 	if (answer) {
 		json_decref(left_out);
 		join_token_deinit(&t);
@@ -148,7 +148,7 @@ struct answer *do_INVITE_MAKE(struct call *c)
 	key_generate(swarm_rng(n->swarm), &t.secret);
 	key_public_of(&t.secret, &t.invite.key);
 	(void)invite_sign(&t.invite, n->identity); /* it is in bounds */
-	answer = make(c, found ? &old : NULL, &t, left_out);
+	answer = issue_invite(c, found ? &old : NULL, &t, left_out);
 	join_token_deinit(&t);
 	return answer;
 }
@@ -159,16 +159,16 @@ struct answer *do_INVITE_STATUS(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	struct invite_own own;
-	bool is_heard;
+	bool has_verdict;
 	size_t met = 0;
 
 	invite_drive_own(n->invites, &own);
-	is_heard = own.id[0] && own.verdict != INVITES_VERDICT_COUNT;
+	has_verdict = own.id[0] && own.verdict != INVITES_VERDICT_COUNT;
 	for (uint64_t id = swarm_next(n->swarm, 0); id; id = swarm_next(n->swarm, id))
 		met += core_conn_class(n->core, id) != CORE_REFUSED;
 	return call_ok(c,
 		json_pack("{s:o, s:o, s:o, s:o, s:I}", "id", shape_text(own.id), "state",
-			is_heard ? json_string(invites_verdict_name(own.verdict)) : json_null(), "text",
-			is_heard ? json_string(invites_verdict_text(own.verdict)) : json_null(), "peer_id",
-			is_heard ? shape_peer(&own.by) : json_null(), "met", (json_int_t)met));
+			has_verdict ? json_string(invites_verdict_name(own.verdict)) : json_null(), "text",
+			has_verdict ? json_string(invites_verdict_text(own.verdict)) : json_null(), "peer_id",
+			has_verdict ? shape_peer(&own.by) : json_null(), "met", (json_int_t)met));
 }

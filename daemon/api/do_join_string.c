@@ -12,7 +12,7 @@
 #include "daemon/net/self.h"
 
 /* By how many members this node is reached there: others will be able to do the same. */
-static unsigned reached_by(const struct control_node *n, const struct observed *seen, const struct maddr *addr)
+static unsigned count_observers(const struct control_node *n, const struct observed *seen, const struct maddr *addr)
 {
 	struct maddr_ip own, ip;
 	unsigned count = 0;
@@ -26,7 +26,7 @@ static unsigned reached_by(const struct control_node *n, const struct observed *
 }
 
 /* Nobody outside got through there, although the router promises it. */
-static bool is_found_shut(const struct control_node *n, const struct maddr *addr)
+static bool is_known_unreachable(const struct control_node *n, const struct maddr *addr)
 {
 	const struct dialable_addr *a;
 
@@ -38,7 +38,7 @@ static bool is_found_shut(const struct control_node *n, const struct maddr *addr
 
 /* Others are told an address of the router once somebody got through. Whoever joins a cluster of one may be the first to
  * try: one that is wrong costs him a dial. */
-static size_t add_promised(const struct control_node *n, struct maddr *all, size_t count)
+static size_t add_mapped_addrs(const struct control_node *n, struct maddr *all, size_t count)
 {
 	const struct portmap *map = n->router ? port_mapper_view(n->router) : NULL;
 
@@ -48,7 +48,7 @@ static size_t add_promised(const struct control_node *n, struct maddr *all, size
 
 		while (at < count && !maddr_eq(&all[at], &addr))
 			at++;
-		if (at == count && addr.len && !portmap_get_problem(&map->ports[i]) && !is_found_shut(n, &addr))
+		if (at == count && addr.len && !portmap_get_problem(&map->ports[i]) && !is_known_unreachable(n, &addr))
 			all[count++] = addr;
 	}
 	return count;
@@ -56,14 +56,14 @@ static size_t add_promised(const struct control_node *n, struct maddr *all, size
 
 /* Proven ones first, then public ones; else in the order in which they are announced. Those for browsers are long,
  * and lead nowhere that the others do not. */
-static size_t best_first(const struct control_node *n, const struct observed *seen, struct maddr *ret)
+static size_t rank_addrs(const struct control_node *n, const struct observed *seen, struct maddr *ret)
 {
 	struct maddr all[SELF_ADDRS_MAX];
 	unsigned rank[SELF_ADDRS_MAX];
-	size_t count = add_promised(n, all, n->self ? self_addrs(n->self, NULL, all, SELF_ADDRS_MAX) : 0), kept = 0;
+	size_t count = add_mapped_addrs(n, all, n->self ? self_addrs(n->self, NULL, all, SELF_ADDRS_MAX) : 0), kept = 0;
 
 	for (size_t i = 0; i < count; i++) {
-		unsigned r = 2 * reached_by(n, seen, &all[i]) + (maddr_reach(&all[i]) == MADDR_REACH_PUBLIC);
+		unsigned r = 2 * count_observers(n, seen, &all[i]) + (maddr_reach(&all[i]) == MADDR_REACH_PUBLIC);
 		size_t at = kept;
 
 		if (maddr_kind(&all[i]) == MADDR_WSS)
@@ -82,7 +82,7 @@ static size_t best_first(const struct control_node *n, const struct observed *se
 static bool pick_direct_address(struct call *c, struct maddr *ret)
 {
 	struct maddr addrs[SELF_ADDRS_MAX];
-	size_t count = best_first(call_node(c), &call_client(c)->control->observed, addrs), at = 0;
+	size_t count = rank_addrs(call_node(c), &call_client(c)->control->observed, addrs), at = 0;
 
 	while (at < count && maddr_kind(&addrs[at]) != MADDR_TCP)
 		at++;
@@ -138,7 +138,7 @@ bool join_string_contact_address(struct call *c, struct maddr *ret, const char *
 }
 
 /* Why only servers of this network can join with these addresses; NULL: others can, or all is on this machine. */
-static const char *why_only_here(const struct control_node *n, const struct join_token *t)
+static const char *find_local_only_reason(const struct control_node *n, const struct join_token *t)
 {
 	const struct portmap *map = n->router ? port_mapper_view(n->router) : NULL;
 	bool is_over = !map || map->is_silent;
@@ -168,7 +168,7 @@ struct answer *join_string_fill(struct call *c, struct join_token *ret, json_t *
 		if (config->bootstrap[i].type == BOOTSTRAP_DNS)
 			(void)join_token_add_bootstrap(&t, bytes_str(config->bootstrap[i].name)); /* 16 are enough */
 	left_out = json_array();
-	count = best_first(n, &call_client(c)->control->observed, addrs);
+	count = rank_addrs(n, &call_client(c)->control->observed, addrs);
 	for (size_t i = 0; i < count; i++) {
 		char full[MADDR_TEXT_MAX + 1];
 
@@ -192,7 +192,7 @@ struct answer *do_NODE_JOIN_STRING(struct call *c)
 		return refused;
 	(void)join_token_print(&text, &t); /* the id is valid, and the buffer has no limit */
 	result = json_pack("{s:s, s:o, s:o}", "join", buf_cstr(&text), "left_out", left_out, "only_here",
-		shape_text(why_only_here(call_node(c), &t)));
+		shape_text(find_local_only_reason(call_node(c), &t)));
 	buf_deinit(&text);
 	join_token_deinit(&t);
 	return call_ok(c, result);

@@ -23,7 +23,7 @@
 
 /* ---- events ---- */
 
-static const char *action_of(enum leases_decision_kind kind)
+static const char *action_name(enum leases_decision_kind kind)
 {
 	switch (kind) {
 	case LEASES_TAKEN: return "taken";
@@ -46,13 +46,13 @@ static const char *action_of(enum leases_decision_kind kind)
 	return "other";
 }
 
-void control_hear_lease(struct control *c, const struct leases_decision *d)
+void control_send_lease_event(struct control *c, const struct leases_decision *d)
 {
 	lease_clients_notify(c, d->name);
 	if (events_wanted(c, EVENT_LEASE))
 		events_send(c, EVENT_LEASE,
 			json_pack("{s:s, s:s, s:o, s:o, s:o}", "lease", d->name, "action",
-				action_of(d->kind), "token",
+				action_name(d->kind), "token",
 				d->token ? json_integer((json_int_t)d->token) : json_null(), "peer_id",
 				shape_peer(&d->peer), "reason",
 				d->why == LEASES_WHY_NONE ? json_null() : json_string(leases_why_text(d->why))));
@@ -60,7 +60,7 @@ void control_hear_lease(struct control *c, const struct leases_decision *d)
 
 /* ---- reading ---- */
 
-static const char *state_of(const struct leases_view *v)
+static const char *state_name(const struct leases_view *v)
 {
 	switch (v->state) {
 	case LEASES_WAITING: return "waiting";
@@ -71,7 +71,7 @@ static const char *state_of(const struct leases_view *v)
 	return "none";
 }
 
-static json_t *promise_text(const struct lease_promise *p)
+static json_t *shape_promise(const struct lease_promise *p)
 {
 	struct buf text = BUF_INIT;
 	json_t *v = json_null();
@@ -85,7 +85,7 @@ static json_t *promise_text(const struct lease_promise *p)
 }
 
 /* Tokens are the time at which a lease was taken, in ms, unless a clock was ahead. */
-static json_t *since_of(const struct leases_view *v, wall_t now)
+static json_t *shape_since(const struct leases_view *v, wall_t now)
 {
 	wall_t at = {(int64_t)(v->token / 1000), (int32_t)(v->token % 1000 * 1000000)};
 
@@ -102,13 +102,13 @@ static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 	for (size_t i = 0; lease_drive_waiter_at(n->leases, v->name, i, &peer); i++)
 		json_array_append_new(waiting, shape_peer(&peer));
 	lease = json_pack("{s:s, s:o, s:o, s:o, s:s, s:o, s:I, s:I, s:I, s:o, s:I, s:I, s:I, s:I, s:o}", "lease",
-		v->name, "since", since_of(v, loop_wall(n->loop)), "holder", shape_peer(&v->holder), "token",
-		v->token ? json_integer((json_int_t)v->token) : json_null(), "here", state_of(v), "reason",
+		v->name, "since", shape_since(v, loop_wall(n->loop)), "holder", shape_peer(&v->holder), "token",
+		v->token ? json_integer((json_int_t)v->token) : json_null(), "here", state_name(v), "reason",
 		v->why == LEASES_WHY_NONE ? json_null() : json_string(leases_why_text(v->why)), "left_ms",
 		(json_int_t)v->left_ms, "hard_ms", (json_int_t)v->hard_ms, "fresh_ms",
 		(json_int_t)v->fresh_ms, "waiting", waiting, "yes", (json_int_t)v->yes, "answers",
 		(json_int_t)v->answers, "members", (json_int_t)v->members, "needed", (json_int_t)v->needed,
-		"promise", promise_text(&v->own));
+		"promise", shape_promise(&v->own));
 	json_object_update_new(lease,
 		json_pack("{s:s?, s:s?, s:b}", "reason_code", v->why == LEASES_WHY_NONE ? NULL : leases_why_name(v->why),
 			"supervision", lease_clients_supervision(c, v->name), "pinned", v->is_pinned));
@@ -119,10 +119,10 @@ static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 	return lease;
 }
 
-static void explain_one(const struct control_node *n, const struct leases_view *v, json_t *lines)
+static void explain_lease(const struct control_node *n, const struct leases_view *v, json_t *lines)
 {
 	const char *name = core_name(n->core, &v->holder);
-	json_t *since = since_of(v, loop_wall(n->loop));
+	json_t *since = shape_since(v, loop_wall(n->loop));
 	char peer[PEER_ID_TEXT_SIZE], line[400], from[64] = "";
 
 	if (json_is_string(since))
@@ -149,7 +149,7 @@ void control_explain_leases(const struct control_node *n, json_t *lines)
 	for (char name[LEASE_NAME_SIZE] = ""; left > 0 && lease_drive_after(n->leases, name, &v);
 		memcpy(name, v.name, sizeof(name)))
 		if (v.state != LEASES_NOT_WANTED) {
-			explain_one(n, &v, lines);
+			explain_lease(n, &v, lines);
 			left--;
 		}
 }
@@ -208,7 +208,7 @@ struct answer *do_LEASE_GET(struct call *c)
 
 /* ---- taking ---- */
 
-static struct answer *want_param(struct call *c, struct leases_want *ret)
+static struct answer *read_want_params(struct call *c, struct leases_want *ret)
 {
 	const char *promise = call_text(c, "promise");
 	struct buf raw = BUF_WITH_MAX(LEASE_PROMISE_BYTES);
@@ -236,7 +236,7 @@ static struct answer *want_param(struct call *c, struct leases_want *ret)
 	return NULL;
 }
 
-static struct answer *refuse_twice(struct call *c, const char *name)
+static struct answer *refuse_second_client(struct call *c, const char *name)
 {
 	struct leases_view v;
 
@@ -246,7 +246,7 @@ static struct answer *refuse_twice(struct call *c, const char *name)
 		"another client on this node holds or waits for lease '%s'", name);
 }
 
-static struct answer *client_params(struct call *c, struct lease_client_opts *o)
+static struct answer *read_client_params(struct call *c, struct lease_client_opts *o)
 {
 	const char *supervision = call_text(c, "supervision");
 	struct answer *refused = NULL;
@@ -288,9 +288,9 @@ struct answer *do_LEASE_TAKE(struct call *c)
 	}
 	refused = control_lease_name_param(c, &name);
 	if (!refused)
-		refused = want_param(c, &want);
+		refused = read_want_params(c, &want);
 	if (!refused)
-		refused = client_params(c, &o);
+		refused = read_client_params(c, &o);
 	if (!refused && lease_term_is_short(want.term_ms) && !want.token)
 		refused = lease_status_refuse_old_node(c, "a term below 5 s");
 	if (refused) {
@@ -299,7 +299,7 @@ struct answer *do_LEASE_TAKE(struct call *c)
 	}
 	err = lease_clients_add(client, name, &want, &o);
 	if (err == P2P_ERR_EXISTS)
-		return refuse_twice(c, name);
+		return refuse_second_client(c, name);
 	if (err)
 		return call_fail_with(c, RPC_ERR_BUSY, json_pack("{s:i}", "limit", LEASES_WANTS_MAX),
 			"list the leases: p2posctl lease list",
@@ -308,7 +308,7 @@ struct answer *do_LEASE_TAKE(struct call *c)
 }
 
 /* An optional peer. */
-static struct answer *next_param(struct call *c, struct peer_id *ret)
+static struct answer *read_next_param(struct call *c, struct peer_id *ret)
 {
 	*ret = PEER_ID_NONE;
 	return call_text(c, "peer") ? call_peer(c, "peer", ret) : NULL;
@@ -322,7 +322,7 @@ struct answer *do_LEASE_LEAVE(struct call *c)
 	bool changed = false;
 
 	if (!refused)
-		refused = next_param(c, &next);
+		refused = read_next_param(c, &next);
 	if (refused)
 		return refused;
 	if (call_flag(c, "stuck"))
@@ -372,7 +372,7 @@ static void on_moved(void *arg, int err)
 	free(m);
 }
 
-static bool waits(const struct control_node *n, const char *name, const struct peer_id *who)
+static bool is_waiting(const struct control_node *n, const char *name, const struct peer_id *who)
 {
 	struct peer_id peer;
 
@@ -392,13 +392,13 @@ struct answer *do_LEASE_MOVE(struct call *c)
 	struct answer *refused = control_lease_name_param(c, &name), *later;
 
 	if (!refused)
-		refused = next_param(c, &next);
+		refused = read_next_param(c, &next);
 	if (refused)
 		return refused;
 	if (!lease_drive_get(n->leases, name, &v))
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL, "list the leases: p2posctl lease list",
 			"unknown lease '%s': it has no holder and no waiting node", name);
-	if (!peer_id_is_none(&next) && !waits(n, name, &next))
+	if (!peer_id_is_none(&next) && !is_waiting(n, name, &next))
 		return call_fail_with(c, RPC_ERR_NOT_FOUND, NULL,
 			"list the leases: p2posctl lease list",
 			"%s is not waiting for lease '%s'", call_text(c, "peer"), name);

@@ -159,7 +159,7 @@ static void tell_sent(struct send_call *s)
 {
 	struct buf result = BUF_INIT;
 
-	naming_add(ticket_node(s->ticket), s->failed);
+	peer_names_add(ticket_node(s->ticket), s->failed);
 	(void)buf_put_str(&result, "{\"messages\":[");
 	(void)buf_put(&result, buf_bytes(&s->messages));
 	(void)buf_put_str(&result, "],\"failed\":");
@@ -186,7 +186,7 @@ static void send_done(struct send_call *s)
 static void put_sent(struct send_call *s, const struct message_id *id, const struct peer_id *to)
 {
 	char text[MESSAGE_ID_TEXT_SIZE], peer[PEER_ID_TEXT_SIZE];
-	const char *name = naming_of(ticket_node(s->ticket), to);
+	const char *name = peer_names_get(ticket_node(s->ticket), to);
 
 	(void)buf_printf(&s->messages, "%s{\"id\":\"%s\",\"peer_id\":\"%s\"", s->messages.len ? "," : "", message_id_text(id, text),
 		peer_id_text(to, peer));

@@ -99,7 +99,7 @@ struct answer *do_NODE_STATUS(struct call *c)
 	struct core_view view = view_of(n);
 	wall_t wall = loop_wall(n->loop);
 	json_t *alerts = alerts_json(&call_client(c)->control->alerts, &view, wall);
-	json_t *wss = certificate_json(n, alerts);
+	json_t *wss = wss_status_json(n, alerts);
 	json_t *status, *services = n->services ? service_status_list(n) : NULL;
 	struct around around;
 

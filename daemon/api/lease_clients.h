@@ -60,7 +60,7 @@ unsigned lease_clients_connections(const struct control *c);
 /* ---- do_lease.c ---- */
 
 /* Passes LEASES_TAKEN, _LOST, _GIVEN, _REFUSED and _WANTED on to subscribers. */
-void control_hear_lease(struct control *c, const struct leases_decision *d);
+void control_send_lease_event(struct control *c, const struct leases_decision *d);
 
 /* Reads the parameter `lease`. Returns NULL, or the answer that refuses it. */
 struct answer *control_lease_name_param(struct call *c, const char **ret);

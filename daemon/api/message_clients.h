@@ -66,7 +66,7 @@ struct answer *mailbox_read_attributes(struct call *c, const char *name, struct 
 
 /* MESSAGE with its body; or with so many bytes of its beginning, as text for people. */
 json_t *mailbox_shape(const struct control_node *n, const struct msgdb_row *row, size_t preview);
-/* The whole one as text, with the names of naming.h, for ticket_ok_text(). */
+/* The whole one as text, with the names of peer_names.h, for ticket_ok_text(). */
 void mailbox_print(struct buf *out, const struct control_node *n, const struct msgdb_row *row);
 
 /* Who signed it, if that is an admin now. */

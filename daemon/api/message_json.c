@@ -166,9 +166,9 @@ void mailbox_print(struct buf *out, const struct control_node *n, const struct m
 	}
 	is_signed = mailbox_signer(n, &m, &signer);
 	put_whole(out, &m, row, is_signed ? &signer : NULL);
-	put_name(out, ",\"name\":", naming_of(n, row->is_out ? &m.to : &m.from));
-	name = naming_in(n, m.body);
+	put_name(out, ",\"name\":", peer_names_get(n, row->is_out ? &m.to : &m.from));
+	name = peer_names_find(n, m.body);
 	put_name(out, ",\"body_name\":", name && is_text(m.body) ? name : NULL);
-	put_name(out, ",\"signed_by_name\":", is_signed ? naming_of(n, &signer) : NULL);
+	put_name(out, ",\"signed_by_name\":", is_signed ? peer_names_get(n, &signer) : NULL);
 	(void)buf_put_str(out, "}");
 }

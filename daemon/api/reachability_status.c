@@ -6,7 +6,7 @@
 #include "daemon/io/interfaces.h"
 
 /* Is it an address of this machine, or that of a router before it? */
-static bool is_here(const struct dialable_addr *a)
+static bool is_local(const struct dialable_addr *a)
 {
 	struct maddr_ip ip;
 
@@ -18,7 +18,7 @@ static json_t *address_json(const struct dialable_addr *a)
 	const struct dialable_try *newest = dialable_newest(a);
 
 	return json_pack("{s:o, s:s, s:b, s:o, s:o}", "address", shape_addr(&a->addr), "state", reach_state_name(a->state),
-		"router", is_here(a) ? 0 : 1, "checked_by", newest ? shape_peer(&newest->by) : json_null(), "checked_at",
+		"router", is_local(a) ? 0 : 1, "checked_by", newest ? shape_peer(&newest->by) : json_null(), "checked_at",
 		newest ? shape_time(newest->wall) : json_null());
 }
 
@@ -65,13 +65,13 @@ void reach_explain(const struct control_node *n, json_t *notes)
 	char addr[MADDR_TEXT_MAX + 1];
 
 	for (size_t i = 0; n->reach && (a = reach_addr_at(n->reach, i)) != NULL; i++)
-		if (a->state == REACH_PRIVATE && is_here(a))
+		if (a->state == REACH_PRIVATE && is_local(a))
 			json_array_append_new(notes, json_sprintf(
 				"members outside this network cannot dial %s: a firewall blocks it",
 							     maddr_text(&a->addr, addr)));
 }
 
-void control_hear_reach(struct control *c, const struct dialable_addr *a)
+void control_send_reach_event(struct control *c, const struct dialable_addr *a)
 {
 	if (events_wanted(c, EVENT_REACHABILITY))
 		events_send(c, EVENT_REACHABILITY, address_json(a));

@@ -14,6 +14,6 @@ json_t *reach_json(const struct control_node *n);
 void reach_explain(const struct control_node *n, json_t *notes);
 
 /* From wiring: something else holds for one of our addresses. */
-void control_hear_reach(struct control *c, const struct dialable_addr *a);
+void control_send_reach_event(struct control *c, const struct dialable_addr *a);
 
 #endif

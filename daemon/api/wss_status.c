@@ -8,27 +8,27 @@
 
 #define DAY_SEC 86400
 
-static void add(json_t *alerts, const char *text)
+static void add_alert(json_t *alerts, const char *text)
 {
 	json_array_append_new(alerts,
 		json_pack("{s:s, s:o, s:n}", "type", "certificate", "text", shape_text(text), "since"));
 }
 
-static void look_at_end(const struct web_cert *c, wall_t now, json_t *alerts)
+static void check_expiry(const struct web_cert *c, wall_t now, json_t *alerts)
 {
 	long long days = (c->until.sec - now.sec) / DAY_SEC;
 	char text[96];
 
-	if (days >= CERTIFICATE_DAYS)
+	if (days >= CERTIFICATE_ALERT_DAYS)
 		return;
 	if (c->until.sec <= now.sec)
 		(void)snprintf(text, sizeof(text), "the secure WebSocket certificate has expired: browsers reject it");
 	else
 		(void)snprintf(text, sizeof(text), "the secure WebSocket certificate expires in %lld days", days);
-	add(alerts, text);
+	add_alert(alerts, text);
 }
 
-json_t *certificate_json(const struct control_node *n, json_t *alerts)
+json_t *wss_status_json(const struct control_node *n, json_t *alerts)
 {
 	struct control_wss w = {0};
 	json_t *names;
@@ -46,9 +46,9 @@ json_t *certificate_json(const struct control_node *n, json_t *alerts)
 		json_array_append_new(names, shape_text(name));
 	}
 	if (*w.fault)
-		add(alerts, w.fault);
+		add_alert(alerts, w.fault);
 	if (w.cert)
-		look_at_end(w.cert, now, alerts);
+		check_expiry(w.cert, now, alerts);
 	return json_pack("{s:i, s:o, s:o, s:o, s:o}", "port", (int)n->config->auto_tls.port, "names", names, "valid_to",
 		w.cert ? shape_time(w.cert->until) : json_null(), "days_left",
 		w.cert ? json_integer((w.cert->until.sec - now.sec) / DAY_SEC) : json_null(), "fault",

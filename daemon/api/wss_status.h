@@ -7,10 +7,10 @@
 
 #include "daemon/control/face.h"
 
-#define CERTIFICATE_DAYS 14 /* one that ends earlier is worth a line */
+#define CERTIFICATE_ALERT_DAYS 14 /* one that ends earlier is worth a line */
 
 /* {"port","names","valid_to","days_left","fault"}; null where none is wanted. What is wrong with it is
  * appended to `alerts` ({"type","text","since"}). */
-json_t *certificate_json(const struct control_node *n, json_t *alerts);
+json_t *wss_status_json(const struct control_node *n, json_t *alerts);
 
 #endif

@@ -145,7 +145,7 @@ static void succeed(struct ticket *t, json_t *take_result)
 
 void ticket_ok(struct ticket *t, json_t *take_result)
 {
-	naming_add(t->of, take_result);
+	peer_names_add(t->of, take_result);
 	succeed(t, take_result);
 }
 
@@ -172,7 +172,7 @@ static void fail(struct ticket *t, int code, json_t *take_data, const char *hint
 
 	if (fmt)
 		(void)vsnprintf(sentence, sizeof(sentence), fmt, ap);
-	naming_add(t->of, take_data);
+	peer_names_add(t->of, take_data);
 	if (t->client)
 		count_result(t, code == RPC_ERR_TIMEOUT ? "timeout" : "failed");
 	deliver(t, rpc_answer_error(t->id, code, fmt ? sentence : NULL, hint, take_data));

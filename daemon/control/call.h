@@ -77,7 +77,7 @@ int ticket_give_file(struct ticket *t, int fd);
 
 /* Each answers and frees the ticket. */
 void ticket_ok(struct ticket *t, json_t *take_result);
-/* For what passes by the thousand: an object as text, with the names that naming.h gives it. */
+/* For what passes by the thousand: an object as text, with the names that peer_names.h gives it. */
 void ticket_ok_text(struct ticket *t, struct bytes result);
 void ticket_fail(struct ticket *t, int code, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));

@@ -79,7 +79,7 @@ static struct buf printed(const json_t *doc, size_t max)
 /* There is but one document for it: progress comes of no question, and it has no subscription. */
 static void answer_page(struct client *c, const json_t *doc)
 {
-	struct buf out = printed(doc, PAGES_ANSWER_BYTES_MAX);
+	struct buf out = printed(doc, WEB_RPC_RESPONSE_BYTES_MAX);
 
 	ask_answer(c->page, buf_bytes(&out));
 	buf_deinit(&out);
@@ -276,7 +276,7 @@ static struct client *client_new(struct control *control, enum rpc_role role)
 
 void client_ask(struct control *control, struct ask_call *take_page, const struct rpc_request *q)
 {
-	struct client *c = client_new(control, RPC_ROLE_ADMIN); /* pages.c has checked the method */
+	struct client *c = client_new(control, RPC_ROLE_ADMIN); /* web_rpc.c has checked the method */
 
 	c->page = take_page;
 	call_run(c, NULL, q);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* client.h: one client of the control socket: lines in, answers out, slow readers dropped. A question that came over
- * libp2p (pages.h) is a client, too, for as long as it has no answer.
+ * libp2p (web_rpc.h) is a client, too, for as long as it has no answer.
  *
  *   reading ──► doomed          a doomed client takes and sends nothing, and is freed at the end of
  *                               the turn, so that nobody frees his own caller */

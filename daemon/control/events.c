@@ -107,7 +107,7 @@ void events_send(struct control *c, enum event_type type, json_t *take_fields)
 	json_t *time = shape_time(loop_wall(c->loop));
 	size_t count = 0;
 
-	naming_add(c->node, take_fields);
+	peer_names_add(c->node, take_fields);
 	/* A client that turns out too slow is closed on the way, and what that logs is an event
 	 * again: so the walk is over a copy. The doomed stay in memory until the turn ends. */
 	list_each (node, &c->clients)

@@ -8,7 +8,7 @@
 #define KEY_MAX 64 /* a longer key is none of ours */
 
 /* Where the name belongs that goes with an id. */
-static void name_key(const json_t *o, const char *key, char to[KEY_MAX])
+static void make_name_key(const json_t *o, const char *key, char to[KEY_MAX])
 {
 	size_t len = strlen(key), tail = strlen(ID_KEY);
 
@@ -20,7 +20,7 @@ static void name_key(const json_t *o, const char *key, char to[KEY_MAX])
 		(void)snprintf(to, KEY_MAX, "%.*sname", (int)(len - tail < 48 ? len - tail : 48), key);
 }
 
-const char *naming_of(const struct control_node *n, const struct peer_id *peer)
+const char *peer_names_get(const struct control_node *n, const struct peer_id *peer)
 {
 	const char *name = n->core ? core_name(n->core, peer) : NULL;
 
@@ -28,7 +28,7 @@ const char *naming_of(const struct control_node *n, const struct peer_id *peer)
 }
 
 /* Most texts are told apart from ids by how these begin, and need not be decoded. */
-const char *naming_in(const struct control_node *n, struct bytes text)
+const char *peer_names_find(const struct control_node *n, struct bytes text)
 {
 	const uint8_t *colon = text.len ? memrchr(text.at, ':', text.len) : NULL;
 	struct bytes id = colon ? bytes_from(text, (size_t)(colon + 1 - text.at)) : text;
@@ -36,15 +36,15 @@ const char *naming_in(const struct control_node *n, struct bytes text)
 
 	if (!bytes_starts(id, BYTES_LIT("12D3KooW")) && !bytes_starts(id, BYTES_LIT("Qm")))
 		return NULL;
-	return peer_id_parse(id, &peer) ? NULL : naming_of(n, &peer);
+	return peer_id_parse(id, &peer) ? NULL : peer_names_get(n, &peer);
 }
 
-static const char *name_in(const struct control_node *n, const json_t *v)
+static const char *find_name(const struct control_node *n, const json_t *v)
 {
-	return json_is_string(v) ? naming_in(n, bytes_of(json_string_value(v), json_string_length(v))) : NULL;
+	return json_is_string(v) ? peer_names_find(n, bytes_of(json_string_value(v), json_string_length(v))) : NULL;
 }
 
-static void add_list(const struct control_node *n, json_t *o, const char *key, const json_t *ids)
+static void add_names(const struct control_node *n, json_t *o, const char *key, const json_t *ids)
 {
 	json_t *names = json_array();
 	char to[KEY_MAX];
@@ -53,7 +53,7 @@ static void add_list(const struct control_node *n, json_t *o, const char *key, c
 	size_t i;
 
 	json_array_foreach(ids, i, v) {
-		const char *name = name_in(n, v);
+		const char *name = find_name(n, v);
 
 		json_array_append_new(names, name ? json_string(name) : json_null());
 		any |= name != NULL;
@@ -64,21 +64,21 @@ static void add_list(const struct control_node *n, json_t *o, const char *key, c
 	json_decref(names);
 }
 
-static void add_one(const struct control_node *n, json_t *o, const char *key, const json_t *v)
+static void add_name(const struct control_node *n, json_t *o, const char *key, const json_t *v)
 {
-	const char *name = name_in(n, v);
+	const char *name = find_name(n, v);
 	char to[KEY_MAX];
 
 	if (json_is_string(json_array_get(v, 0)))
-		add_list(n, o, key, v);
+		add_names(n, o, key, v);
 	if (!name)
 		return;
-	name_key(o, key, to);
+	make_name_key(o, key, to);
 	if (!json_is_string(json_object_get(o, to)))
 		json_object_set_new(o, to, json_string(name));
 }
 
-void naming_add(const struct control_node *n, json_t *doc)
+void peer_names_add(const struct control_node *n, json_t *doc)
 {
 	const char *key;
 	void *next;
@@ -88,13 +88,13 @@ void naming_add(const struct control_node *n, json_t *doc)
 	if (!n->core)
 		return;
 	json_array_foreach(doc, i, v)
-		naming_add(n, v);
+		peer_names_add(n, v);
 	if (!json_is_object(doc) || json_object_get(doc, "sig"))
 		return;
 	json_object_foreach_safe(doc, next, key, v) {
 		if (strcmp(key, "draft") == 0)
 			continue;
-		naming_add(n, v);
-		add_one(n, doc, key, v);
+		peer_names_add(n, v);
+		add_name(n, doc, key, v);
 	}
 }

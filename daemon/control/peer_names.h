@@ -20,10 +20,10 @@
 
 #include "daemon/control/face.h"
 
-void naming_add(const struct control_node *n, json_t *doc);
+void peer_names_add(const struct control_node *n, json_t *doc);
 
 /* For what is written as text: the name of a peer, and that of the id which a text is or ends in, behind a colon. NULL: none. */
-const char *naming_of(const struct control_node *n, const struct peer_id *peer);
-const char *naming_in(const struct control_node *n, struct bytes text);
+const char *peer_names_get(const struct control_node *n, const struct peer_id *peer);
+const char *peer_names_find(const struct control_node *n, struct bytes text);
 
 #endif

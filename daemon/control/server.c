@@ -195,7 +195,7 @@ int control_open(const struct control_opts *opts, struct control **ret)
 	if (c->roles.readers_have_door)
 		open_readers(c, opts);
 	name_methods_for_metrics();
-	pages_open(c);
+	web_rpc_open(c);
 	*ret = c;
 	return 0;
 }
@@ -222,7 +222,7 @@ void control_close(struct control *c)
 	control_hold_clients(c, false);
 	pipe_listener_close(c->listener);
 	pipe_listener_close(c->readers);
-	pages_close(c);
+	web_rpc_close(c);
 	/* Those who wait for news hear that there will be none, and free themselves. */
 	list_each (node, &c->waits) {
 		struct wait *w = list_entry(node, struct wait, node);

@@ -42,7 +42,7 @@ struct control {
 	struct list lease_clients; /* lease_clients.h */
 	struct list service_clients, service_moves; /* service_clients.h */
 	struct observed observed;  /* how others see our address */
-	struct pages *pages;       /* questions over libp2p; NULL while there is no network */
+	struct web_rpc *pages;       /* questions over libp2p; NULL while there is no network */
 	struct mailbox *mailbox;   /* who reads messages */
 };
 

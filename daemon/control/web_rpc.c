@@ -9,12 +9,12 @@
 #include "proto/p2pos/protocols.h"
 
 /* Lives as long as the streams do, which is longer than the socket. */
-struct pages {
+struct web_rpc {
 	struct control *control; /* NULL once that has closed */
-	struct bucket pace;
+	struct bucket rate;
 };
 
-static void refuse(struct ask_call *call, const struct rpc_request *q, int code, const char *message)
+static void send_error(struct ask_call *call, const struct rpc_request *q, int code, const char *message)
 {
 	json_t *doc = rpc_answer_error(q ? q->id : NULL, code, message, NULL, NULL);
 	struct buf out = BUF_INIT;
@@ -25,25 +25,25 @@ static void refuse(struct ask_call *call, const struct rpc_request *q, int code,
 	json_decref(doc);
 }
 
-static void take(struct pages *p, struct ask_call *call, const struct rpc_request *q)
+static void run_request(struct web_rpc *p, struct ask_call *call, const struct rpc_request *q)
 {
 	const struct rpc_method *m = q->method ? rpc_method_find(q->method) : NULL;
 	struct control *c = p->control;
 
 	if (q->error || !q->id)
-		refuse(call, q, RPC_ERR_REQUEST, NULL);
+		send_error(call, q, RPC_ERR_REQUEST, NULL);
 	else if (m && !rpc_method_is_for_pages(m) && !rpc_method_is_for_operators(m))
-		refuse(call, q, RPC_ERR_PERMISSION_DENIED, "this method is not available to the web UI");
-	else if (server_counted_clients(c) >= PAGES_CLIENTS_MAX ||
-		 !bucket_take(&p->pace, PAGES_BURST, PAGES_EACH_MS, loop_now(c->loop)))
-		refuse(call, q, RPC_ERR_BUSY, NULL);
+		send_error(call, q, RPC_ERR_PERMISSION_DENIED, "this method is not available to the web UI");
+	else if (server_counted_clients(c) >= WEB_RPC_CLIENTS_MAX ||
+		 !bucket_take(&p->rate, WEB_RPC_BURST, WEB_RPC_INTERVAL_MS, loop_now(c->loop)))
+		send_error(call, q, RPC_ERR_BUSY, NULL);
 	else
 		client_ask(c, call, q);
 }
 
-static void on_question(void *arg, struct ask_call *call, int err, struct bytes question)
+static void on_request(void *arg, struct ask_call *call, int err, struct bytes request)
 {
-	struct pages *p = arg;
+	struct web_rpc *p = arg;
 	struct rpc_requests r;
 	int code = err == P2P_ERR_TOO_LARGE ? RPC_ERR_REQUEST : RPC_ERR_PARSE;
 
@@ -52,23 +52,23 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 		return;
 	}
 	if (!core_conn_is_proven(p->control->node->core, ask_call_conn(call), loop_wall(p->control->loop))) {
-		refuse(call, NULL, RPC_ERR_PERMISSION_DENIED, "present a valid admin proof first");
+		send_error(call, NULL, RPC_ERR_PERMISSION_DENIED, "present a valid admin proof first");
 		return;
 	}
-	if (err || rpc_requests_parse(question, &r, &code)) {
-		refuse(call, NULL, code, NULL);
+	if (err || rpc_requests_parse(request, &r, &code)) {
+		send_error(call, NULL, code, NULL);
 		return;
 	}
-	take(p, call, &r.at[0]); /* an object, so it is one */
+	run_request(p, call, &r.at[0]); /* an object, so it is one */
 	rpc_requests_deinit(&r);
 }
 
-void pages_open(struct control *c)
+void web_rpc_open(struct control *c)
 {
-	static const struct json_limits limits = {PAGES_QUESTION_BYTES_MAX, RPC_VALUES_MAX, PAGES_QUESTION_BYTES_MAX};
+	static const struct json_limits limits = {WEB_RPC_REQUEST_BYTES_MAX, RPC_VALUES_MAX, WEB_RPC_REQUEST_BYTES_MAX};
 	struct ask_service s = {
-		.protocol = PROTOCOL_ASK, .limits = &limits, .forgives_json = true, .on_question = on_question};
-	const struct pages fresh = {.control = c};
+		.protocol = PROTOCOL_ASK, .limits = &limits, .forgives_json = true, .on_question = on_request};
+	const struct web_rpc fresh = {.control = c};
 
 	if (!c->node->streams)
 		return;
@@ -77,7 +77,7 @@ void pages_open(struct control *c)
 	(void)ask_serve(c->node->streams, &s);
 }
 
-void pages_close(struct control *c)
+void web_rpc_close(struct control *c)
 {
 	if (c->pages)
 		c->pages->control = NULL;

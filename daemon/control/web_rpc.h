@@ -5,16 +5,16 @@
 #ifndef P2POS_CONTROL_WEB_RPC_H
 #define P2POS_CONTROL_WEB_RPC_H
 
-#define PAGES_QUESTION_BYTES_MAX (1024 * 1024)     /* a longer one is an invalid request */
-#define PAGES_ANSWER_BYTES_MAX   (4 * 1024 * 1024) /* a longer one becomes an error that says so */
-#define PAGES_CLIENTS_MAX        32 /* beside clients of the socket: with so many in all the next question is `busy` */
-#define PAGES_BURST              64 /* questions of all pages at once, then … */
-#define PAGES_EACH_MS            31 /* … one each; beyond: `busy` */
+#define WEB_RPC_REQUEST_BYTES_MAX (1024 * 1024)     /* a longer one is an invalid request */
+#define WEB_RPC_RESPONSE_BYTES_MAX   (4 * 1024 * 1024) /* a longer one becomes an error that says so */
+#define WEB_RPC_CLIENTS_MAX        32 /* beside clients of the socket: with so many in all the next question is `busy` */
+#define WEB_RPC_BURST              64 /* questions of all pages at once, then … */
+#define WEB_RPC_INTERVAL_MS            31 /* … one each; beyond: `busy` */
 
 struct control;
 
-/* From now on questions are answered, until pages_close(). Without a network nothing happens. */
-void pages_open(struct control *c);
-void pages_close(struct control *c);
+/* From now on questions are answered, until web_rpc_close(). Without a network nothing happens. */
+void web_rpc_open(struct control *c);
+void web_rpc_close(struct control *c);
 
 #endif

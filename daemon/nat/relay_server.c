@@ -541,7 +541,7 @@ void relay_server_set_limits(struct relay_server *r, const struct relay_terms *t
 void relay_server_stats(const struct relay_server *r, struct relay_server_stats *ret)
 {
 	*ret = r->stats;
-	ret->places = relay_table_count_reservations(r->table);
+	ret->reservations = relay_table_count_reservations(r->table);
 	ret->circuits = relay_table_count_circuits(r->table);
 }
 

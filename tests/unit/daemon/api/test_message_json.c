@@ -91,7 +91,7 @@ static void same_as_the_tree(const struct message *m)
 	shape = mailbox_shape(&node, &row, MAILBOX_WHOLE);
 	assert_true(json_equal(shape, tree));
 	json_decref(shape);
-	naming_add(&node, tree);
+	peer_names_add(&node, tree);
 	assert_ok(jsontext_put(&wanted, tree));
 	mailbox_print(&text, &node, &row);
 	assert_string_equal(buf_cstr(&text), buf_cstr(&wanted));

@@ -35,7 +35,7 @@ static int free_node(void **state)
 static void assert_named(json_t *take_doc, json_t *take_wanted)
 {
 	assert_non_null(take_doc);
-	naming_add(&node, take_doc);
+	peer_names_add(&node, take_doc);
 	assert_true(json_equal(take_doc, take_wanted));
 	json_decref(take_doc);
 	json_decref(take_wanted);

@@ -8,7 +8,7 @@
 
 #define QUESTION(method) "{\"jsonrpc\":\"2.0\",\"id\":7,\"method\":\"" method "\"}"
 
-static const struct json_limits answer_limits = {PAGES_ANSWER_BYTES_MAX, 128 * 1024, PAGES_ANSWER_BYTES_MAX};
+static const struct json_limits answer_limits = {WEB_RPC_RESPONSE_BYTES_MAX, 128 * 1024, WEB_RPC_RESPONSE_BYTES_MAX};
 
 struct heard {
 	int dones, err;
@@ -130,7 +130,7 @@ static void who_asks_too_fast_waits(void **state)
 	unsigned busy = 0;
 
 	show_proof(w, "2099-01-01T00:00:00Z");
-	for (unsigned i = 0; i < 10 * PAGES_BURST && busy == 0; i++) {
+	for (unsigned i = 0; i < 10 * WEB_RPC_BURST && busy == 0; i++) {
 		json_t *doc = ask(w, conn, QUESTION("node.id"));
 
 		busy += rig_code(doc) == RPC_ERR_BUSY;
