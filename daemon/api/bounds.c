@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Each constant whose comment names a rule has its row here (tests/lint/bounds.py); the ends of the names, _bytes,
- * _ms and _s, are units. */
+/* Every constant whose comment names a rule must have a row in this file; tests/lint/bounds.py checks that. The
+ * suffixes _bytes, _ms and _s of the names are units. */
 #include "daemon/api/bounds.h"
 
 #include "daemon/control/client.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bounds.h: the table of bounds (reliability.md 2.4): how much there may be, and what happens beyond. */
+/* bounds.h: the resource limits that debug.memory shows, and what happens beyond each (reliability.md 2.4). */
 #ifndef P2POS_API_BOUNDS_H
 #define P2POS_API_BOUNDS_H
 
@@ -7,10 +7,10 @@
 
 struct control;
 
-/* Of the whole node, with what is in use now: [{"rule","name","used","max","past"}]. */
+/* Lists the limits of the whole node with their current use, as [{"rule","name","used","max","past"}]. */
 json_t *bounds_list_global(const struct control *c);
 
-/* Of one connection, question, file or time: [{"rule","name","max","past"}]. */
+/* Lists the limits for one connection, request, file or interval, as [{"rule","name","max","past"}]. */
 json_t *bounds_list_per_item(void);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* assist.get, and the same question over HTTP. */
+/* do_assist.c: assist.get, and the same request over HTTP. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,7 +23,7 @@ struct assist {
 	void *arg;
 };
 
-/* ---- what is to be tried ---- */
+/* ---- targets ---- */
 
 struct targets {
 	struct path_probe_target at[PATH_PROBE_ADDRS_MAX];
@@ -45,7 +45,7 @@ static void add_target(struct targets *t, const struct maddr *addr, uint64_t con
 	t->at[t->count++] = (struct path_probe_target){bare, conn};
 }
 
-/* The path in use first, where we dialled it: of one who came to us the other end is no address to dial. */
+/* The current connection comes first if we dialed it. The source address of an inbound connection cannot be dialed. */
 static void add_member(const struct control_node *n, const struct peer_id *peer, struct targets *t)
 {
 	struct swarm_conn c;
@@ -57,7 +57,7 @@ static void add_member(const struct control_node *n, const struct peer_id *peer,
 		add_target(t, &a.addr, 0);
 }
 
-/* Where others have reached this node, and are connected now. */
+/* Adds the local addresses of the current inbound connections. */
 static void add_self(const struct control_node *n, struct targets *t)
 {
 	struct swarm_conn c;
@@ -67,7 +67,7 @@ static void add_self(const struct control_node *n, struct targets *t)
 			add_target(t, &c.local, id);
 }
 
-/* Addresses that the asker names must be its own. */
+/* A client may name only addresses with its own IP. */
 static int add_client_addrs(const struct assist_request *q, struct targets *t)
 {
 	const json_t *list = json_object_get(q->params, "addresses"), *v;
@@ -88,7 +88,7 @@ static int add_client_addrs(const struct assist_request *q, struct targets *t)
 	return 0;
 }
 
-/* ---- the answer ---- */
+/* ---- the result ---- */
 
 static json_t *shape_paths(const struct ranked_path *paths, size_t count)
 {
@@ -96,13 +96,14 @@ static json_t *shape_paths(const struct ranked_path *paths, size_t count)
 
 	for (size_t i = 0; i < count; i++)
 		json_array_append_new(list,
-			json_pack("{s:s, s:o, s:i, s:o, s:i, s:i, s:o}", "transport", paths[i].transport, "address", shape_addr(&paths[i].addr),
-				"priority", (int)i + 1, "rtt_ms", shape_ms(paths[i].rtt_ns), "tries", (int)paths[i].tries, "answered",
-				(int)paths[i].answered, "measured_at", shape_time(paths[i].at)));
+			json_pack("{s:s, s:o, s:i, s:o, s:i, s:i, s:o}", "transport", paths[i].transport, "address",
+				shape_addr(&paths[i].addr), "priority", (int)i + 1, "rtt_ms", shape_ms(paths[i].rtt_ns),
+				"tries", (int)paths[i].tries, "answered", (int)paths[i].answered, "measured_at",
+				shape_time(paths[i].at)));
 	return list;
 }
 
-/* Relays that keep a place for this node. */
+/* Lists the relays at which this node has a reservation. */
 static json_t *shape_relays(const struct control_node *n)
 {
 	json_t *list = json_array();
@@ -110,7 +111,8 @@ static json_t *shape_relays(const struct control_node *n)
 	wall_t until;
 
 	for (size_t i = 0; n->relay_client && relay_client_reservation_at(n->relay_client, i, &id, &until); i++)
-		json_array_append_new(list, json_pack("{s:o, s:o}", "peer_id", shape_peer(&id), "until", shape_time(until)));
+		json_array_append_new(
+			list, json_pack("{s:o, s:o}", "peer_id", shape_peer(&id), "until", shape_time(until)));
 	return list;
 }
 
@@ -119,14 +121,14 @@ static void on_measured(void *arg, const struct ranked_path *paths, size_t count
 	struct assist *a = arg;
 
 	a->on_done(a->arg,
-		json_pack("{s:o, s:o, s:o, s:i, s:{s:i, s:i}, s:o}", "peer_id", shape_peer(&a->peer), "paths", shape_paths(paths, count),
-			"relays", a->shows_members ? shape_relays(a->n) : json_array(),
-			"keep_alive_s", KEEP_ALIVE_S, "reconnect", "first_ms", RECONNECT_MS, "max_ms",
-			RECONNECT_MS_MAX, "unsupported", a->unsupported));
+		json_pack("{s:o, s:o, s:o, s:i, s:{s:i, s:i}, s:o}", "peer_id", shape_peer(&a->peer), "paths",
+			shape_paths(paths, count), "relays", a->shows_members ? shape_relays(a->n) : json_array(),
+			"keep_alive_s", KEEP_ALIVE_S, "reconnect", "first_ms", RECONNECT_MS, "max_ms", RECONNECT_MS_MAX,
+			"unsupported", a->unsupported));
 	free(a);
 }
 
-/* What others can do, and this node cannot. */
+/* Lists the requested features that this implementation lacks. */
 static json_t *list_unsupported(const json_t *params)
 {
 	static const char *const known[] = {"reality", "fec"};
@@ -196,7 +198,8 @@ int assist_start(const struct control_node *n, const struct assist_request *q, a
 	if (err)
 		return err;
 	a = xcalloc(1, sizeof(*a));
-	*a = (struct assist){.n = n, .peer = peer, .unsupported = list_unsupported(q->params), .on_done = on_done, .arg = arg};
+	*a = (struct assist){
+		.n = n, .peer = peer, .unsupported = list_unsupported(q->params), .on_done = on_done, .arg = arg};
 	a->shows_members = may_see_members(n, q->asker);
 	err = path_probe_start(n->paths, &peer, t.at, t.count, on_measured, a);
 	if (err) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* autotls.*: the certificate that the node gets by itself. */
+/* do_autotls.c: the autotls.* methods. */
 #include <string.h>
 
 #include "daemon/api/autotls_status.h"
@@ -7,9 +7,9 @@
 #include "daemon/control/shape.h"
 #include "proto/base/err.h"
 
-#define RENEW_MS_MAX (12 * 60000) /* a run gives up by itself before */
+#define RENEW_MS_MAX (12 * 60000) /* an order times out by itself before this */
 
-/* "" stands for none. */
+/* An empty string becomes null. */
 static json_t *shape_optional_text(const char *s)
 {
 	return *s ? shape_text(s) : json_null();
@@ -25,12 +25,13 @@ json_t *autotls_json(const struct control_node *n)
 	n->autotls(n->arg, &a);
 	steps = json_array();
 	for (int i = 0; i < AUTOTLS_STEPS; i++)
-		json_array_append_new(steps, json_pack("{s:s, s:s, s:o}", "name", a.steps[i].name, "state", a.steps[i].state,
-						     "text", shape_optional_text(a.steps[i].text)));
-	return json_pack("{s:s, s:o, s:i, s:o, s:o, s:o, s:o, s:I, s:o}", "state", a.state, "domain", shape_optional_text(a.domain), "port",
-		(int)n->config->auto_tls.port, "steps", steps, "not_after", shape_time(a.not_after), "renew_at",
-		shape_time(a.renew_at), "next_try_at", shape_time(a.next_try), "failures", (json_int_t)a.failures, "last_error",
-		shape_optional_text(a.last_error));
+		json_array_append_new(steps,
+			json_pack("{s:s, s:s, s:o}", "name", a.steps[i].name, "state", a.steps[i].state, "text",
+				shape_optional_text(a.steps[i].text)));
+	return json_pack("{s:s, s:o, s:i, s:o, s:o, s:o, s:o, s:I, s:o}", "state", a.state, "domain",
+		shape_optional_text(a.domain), "port", (int)n->config->auto_tls.port, "steps", steps, "not_after",
+		shape_time(a.not_after), "renew_at", shape_time(a.renew_at), "next_try_at", shape_time(a.next_try),
+		"failures", (json_int_t)a.failures, "last_error", shape_optional_text(a.last_error));
 }
 
 struct answer *do_AUTOTLS_STATUS(struct call *c)
@@ -58,8 +59,8 @@ static void on_end(void *arg, const char *step, const char *why)
 	struct ticket *t = arg;
 
 	if (step)
-		ticket_fail_with(t, RPC_ERR_AUTOTLS_FAILED, json_pack("{s:s, s:o}", "step", step, "detail", shape_text(why)), NULL,
-			"%s: %s", step, why);
+		ticket_fail_with(t, RPC_ERR_AUTOTLS_FAILED,
+			json_pack("{s:s, s:o}", "step", step, "detail", shape_text(why)), NULL, "%s: %s", step, why);
 	else
 		ticket_ok(t, autotls_json(ticket_node(t)));
 }

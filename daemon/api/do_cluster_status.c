@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* status.nodes: each member's own word about itself, and what it remembers. */
+/* do_cluster_status.c: status.nodes, which collects each member's own status and history. */
 #include <stdlib.h>
 
 #include "daemon/api/dispatch.h"
@@ -7,14 +7,14 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define HEARTBEAT_PRECISION_NS NS_PER_SEC /* how well heartbeats tell the clock of who does not answer */
+#define HEARTBEAT_PRECISION_NS NS_PER_SEC /* error of a clock offset that is estimated from heartbeats */
 
 struct request {
 	struct ticket *t;
 	bool with_events, with_links;
 };
 
-/* Whole microseconds: nobody measured more. */
+/* Truncates to microseconds, which is the precision of the measurement. */
 static json_t *shape_offset_ms(int64_t ns)
 {
 	const int64_t us = ns / 1000;
@@ -28,14 +28,14 @@ static json_t *shape_snapshot(const struct history_self *s)
 			  : json_null();
 }
 
-/* By our clock, as all times here. */
+/* Converts the time to this node's clock, like all times in the result. */
 static json_t *shape_since(const struct history_told *x)
 {
 	return x->err || wall_is_zero(x->self.since) ? json_null()
 						     : shape_time(wall_add_ns(x->self.since, -x->ahead_ns));
 }
 
-/* What the member says of itself; what this node knows of it beside that. */
+/* Combines the member's own report with what this node knows about it. */
 static json_t *shape_node(const struct control_node *n, const struct history_told *x, const struct request *a)
 {
 	struct core_member m = {.since = WALL_ZERO, .last_seen = WALL_ZERO};
@@ -43,21 +43,27 @@ static json_t *shape_node(const struct control_node *n, const struct history_tol
 	struct metadata card = {0};
 	json_t *o;
 
-	(void)core_card(n->core, &x->peer, &card); /* what it said before it went away */
+	(void)core_card(n->core, &x->peer, &card); /* the last known metadata, for an offline member */
 	(void)core_member_get(n->core, &x->peer, loop_wall(n->loop), loop_now(n->loop), &m);
-	o = json_pack("{s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id", shape_peer(&x->peer),
-		"name", is_self ? shape_text(n->name) : json_null(), "seen",
-		is_self ? "self" : m.online ? "online" : "offline", "last_seen_at",
-		shape_time(is_self ? loop_wall(n->loop) : m.last_seen), "error",
-		told ? json_null()
-		     : json_string(x->err == P2P_ERR_CLOSED ? "not_connected" : err_name(x->err)),
-		"state", shape_text(x->self.state), "state_since", shape_since(x),
-		"state_reason", shape_text(x->self.reason), "version",
+	o = json_pack("{s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id",
+		shape_peer(&x->peer), "name", is_self ? shape_text(n->name) : json_null(), "seen",
+		is_self            ? "self"
+			: m.online ? "online"
+				   : "offline",
+		"last_seen_at", shape_time(is_self ? loop_wall(n->loop) : m.last_seen), "error",
+		told ? json_null() : json_string(x->err == P2P_ERR_CLOSED ? "not_connected" : err_name(x->err)),
+		"state", shape_text(x->self.state), "state_since", shape_since(x), "state_reason",
+		shape_text(x->self.reason), "version",
 		x->self.version[0] ? shape_text(x->self.version) : shape_bytes(card.version), "uptime_s",
 		told ? json_integer((json_int_t)x->self.uptime_s) : json_null(), "snapshot",
 		told ? shape_snapshot(&x->self) : json_null(), "clock_ahead_ms",
-		told ? shape_offset_ms(x->ahead_ns) : m.has_skew ? shape_offset_ms(m.skew_ms * NS_PER_MS) : json_null(), "clock_within_ms",
-		told ? shape_offset_ms(x->within_ns) : m.has_skew ? shape_offset_ms(HEARTBEAT_PRECISION_NS) : json_null());
+		told                 ? shape_offset_ms(x->ahead_ns)
+			: m.has_skew ? shape_offset_ms(m.skew_ms * NS_PER_MS)
+				     : json_null(),
+		"clock_within_ms",
+		told                 ? shape_offset_ms(x->within_ns)
+			: m.has_skew ? shape_offset_ms(HEARTBEAT_PRECISION_NS)
+				     : json_null());
 	if (a->with_links)
 		json_object_set_new(o, "links", x->links ? json_incref(x->links) : json_null());
 	if (a->with_events) {

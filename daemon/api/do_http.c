@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* http.*: who may use the HTTP door. */
+/* do_http.c: the http.* methods, which manage the tokens of the HTTP API. */
 #include <stdio.h>
 #include <string.h>
 
@@ -19,11 +19,11 @@ static json_t *shape_token(const struct control_node *n, const struct token *t)
 		if (t->scopes & 1u << i)
 			json_array_append_new(scopes, json_string(token_scope_name((enum token_scope)i)));
 	return json_pack("{s:s, s:o, s:s, s:o, s:o, s:o}", "name", t->name, "scopes", scopes, "state",
-		wall_cmp(t->until, loop_wall(n->loop)) > 0 ? "valid" : "over", "made_at", shape_time(t->made_at), "until",
-		shape_time(t->until), "used_at", shape_time(t->used_at));
+		wall_cmp(t->until, loop_wall(n->loop)) > 0 ? "valid" : "over", "made_at", shape_time(t->made_at),
+		"until", shape_time(t->until), "used_at", shape_time(t->used_at));
 }
 
-/* Where the door is, as somebody on this machine writes it; null while it is closed. */
+/* Returns the base URL of the HTTP API, or null if it is disabled. */
 static json_t *shape_url(const struct control_node *n)
 {
 	const struct maddr_ip *at = http_at(n->http);
@@ -31,7 +31,8 @@ static json_t *shape_url(const struct control_node *n)
 
 	if (!at)
 		return json_null();
-	return json_sprintf("%s://%s", maddr_ip_reach(at) == MADDR_REACH_LOOPBACK ? "http" : "https", config_endpoint_text(at, text));
+	return json_sprintf("%s://%s", maddr_ip_reach(at) == MADDR_REACH_LOOPBACK ? "http" : "https",
+		config_endpoint_text(at, text));
 }
 
 static struct answer *read_scopes(struct call *c, unsigned *ret)
@@ -50,7 +51,7 @@ static struct answer *read_scopes(struct call *c, unsigned *ret)
 	return *ret ? NULL : call_refuse_param(c, "scopes", "must not be empty; omit it to get the events scope");
 }
 
-/* One that nobody has taken, for who does not care. */
+/* Generates a random name for a token that was created without one. */
 static void make_name(const struct control_node *n, char to[TOKEN_NAME_SIZE])
 {
 	(void)snprintf(to, TOKEN_NAME_SIZE, "token-%06x", (unsigned)rng_below(swarm_rng(n->swarm), 1u << 24));
@@ -86,7 +87,8 @@ struct answer *do_HTTP_TOKEN_CREATE(struct call *c)
 	if (err)
 		return call_fail_with(c, RPC_ERR_BUSY, NULL, "list the tokens: p2posctl http token list",
 			"the limit of %d tokens is reached", TOKENS_MAX);
-	return call_ok(c, json_pack("{s:o, s:s, s:o}", "token", shape_token(n, &t), "secret", text, "url", shape_url(n)));
+	return call_ok(
+		c, json_pack("{s:o, s:s, s:o}", "token", shape_token(n, &t), "secret", text, "url", shape_url(n)));
 }
 
 struct answer *do_HTTP_TOKEN_LIST(struct call *c)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* invite.make, list, revoke, status: who may say by whom it was invited. */
+/* do_invite.c: the invite.* methods. */
 #include <string.h>
 
 #include "daemon/api/dispatch.h"
@@ -9,7 +9,7 @@
 #include "proto/base/text.h"
 
 #define TTL_S       86400
-#define ID_TEXT_MIN 4 /* characters of an id that are enough, if no other one begins so */
+#define ID_TEXT_MIN 4 /* the shortest accepted prefix of an ID */
 
 static json_t *shape_invite(const struct control_node *n, const struct invite *i)
 {
@@ -25,7 +25,7 @@ static json_t *shape_invite(const struct control_node *n, const struct invite *i
 		shape_text(i->tags), "made_by", shape_peer(&i->by), "pending", pending);
 }
 
-/* The invitation that a parameter names, or the answer that refuses it. */
+/* Finds the invitation that the parameter names. Returns NULL, or the error response. */
 static struct answer *find_invite(struct call *c, const char *param, const struct invite **ret)
 {
 	const struct invites *table = invite_drive_book(call_node(c)->invites);
@@ -73,9 +73,9 @@ struct answer *do_INVITE_REVOKE(struct call *c)
 	return call_ok(c, json_pack("{s:b, s:o}", "changed", changed ? 1 : 0, "invite", shape_invite(n, i)));
 }
 
-/* ---- making one ---- */
+/* ---- creating an invitation ---- */
 
-/* Bounds, time and tags; what is left out is that of `old` (may be NULL). */
+/* Reads the lifetime, the number of uses and the tags. The defaults come from `old`, which may be NULL. */
 static struct answer *read_invite_params(struct call *c, const struct invite *old, struct invite *ret)
 {
 	const char *tags = call_text(c, "tags");
@@ -94,7 +94,7 @@ static struct answer *read_invite_params(struct call *c, const struct invite *ol
 			"must be comma-separated NAME=VALUE pairs, at most %d characters from a-z A-Z 0-9 . _ - "
 			"(values may also contain : / @ +)",
 			INVITE_TAGS_SIZE - 1);
-	/* To the second, as the join string's own end is. */
+	/* Whole seconds, like the expiry in the join string. */
 	ret->from = (wall_t){loop_wall(call_node(c)->loop).sec, 0};
 	ret->until = wall_add_sec(ret->from, (int64_t)ttl);
 	ret->uses = (unsigned)uses;
@@ -102,7 +102,8 @@ static struct answer *read_invite_params(struct call *c, const struct invite *ol
 	return NULL;
 }
 
-static struct answer *issue_invite(struct call *c, const struct invite *old, struct join_token *t, json_t *take_left_out)
+static struct answer *issue_invite(
+	struct call *c, const struct invite *old, struct join_token *t, json_t *take_left_out)
 {
 	const struct control_node *n = call_node(c);
 	struct buf text = BUF_SECRET(0);
@@ -115,7 +116,7 @@ static struct answer *issue_invite(struct call *c, const struct invite *old, str
 		return call_fail_with(c, RPC_ERR_BUSY, NULL, "revoke an invitation first: p2posctl invite revoke ID",
 			"the limit of %d open invitations is reached", INVITES_MAX);
 	}
-	(void)join_token_print(&text, t); /* all of it is valid, and the buffer has no limit */
+	(void)join_token_print(&text, t); /* valid input and an unbounded buffer */
 	answer = call_ok(c, json_pack("{s:o, s:s, s:o}", "invite", shape_invite(n, &t->invite), "join",
 				   buf_cstr(&text), "left_out", take_left_out));
 	buf_deinit(&text);
@@ -132,7 +133,7 @@ struct answer *do_INVITE_MAKE(struct call *c)
 	struct answer *answer = call_text(c, "instead") ? find_invite(c, "instead", &found) : NULL;
 
 	if (found)
-		old = *found; /* its place may be given to the next one */
+		old = *found; /* the new invitation may reuse its slot */
 	if (!answer)
 		answer = join_string_fill(c, &t, &left_out);
 	if (!answer)
@@ -147,13 +148,13 @@ struct answer *do_INVITE_MAKE(struct call *c)
 	memcpy(t.invite.cluster_id, t.cluster_id, sizeof(t.cluster_id));
 	key_generate(swarm_rng(n->swarm), &t.secret);
 	key_public_of(&t.secret, &t.invite.key);
-	(void)invite_sign(&t.invite, n->identity); /* it is in bounds */
+	(void)invite_sign(&t.invite, n->identity); /* the fields were validated */
 	answer = issue_invite(c, found ? &old : NULL, &t, left_out);
 	join_token_deinit(&t);
 	return answer;
 }
 
-/* ---- this node's own ---- */
+/* ---- the invitation with which this node joins ---- */
 
 struct answer *do_INVITE_STATUS(struct call *c)
 {

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* node.join_string: what other servers need to find this cluster and to know it again, with the addresses
- * that this node has today. */
+/* do_join_string.c: node.join_string. A join string identifies the cluster and lists this node's current addresses. */
 #include "daemon/api/join_string.h"
 
 #include <stdlib.h>
@@ -11,7 +10,7 @@
 #include "daemon/control/shape.h"
 #include "daemon/net/self.h"
 
-/* By how many members this node is reached there: others will be able to do the same. */
+/* Counts the members that observe this node at that IP address, which suggests that others can reach it there. */
 static unsigned count_observers(const struct control_node *n, const struct observed *seen, const struct maddr *addr)
 {
 	struct maddr_ip own, ip;
@@ -25,7 +24,7 @@ static unsigned count_observers(const struct control_node *n, const struct obser
 	return count;
 }
 
-/* Nobody outside got through there, although the router promises it. */
+/* Returns whether AutoNAT failed at this address, even though the router has mapped it. */
 static bool is_known_unreachable(const struct control_node *n, const struct maddr *addr)
 {
 	const struct dialable_addr *a;
@@ -36,8 +35,8 @@ static bool is_known_unreachable(const struct control_node *n, const struct madd
 	return false;
 }
 
-/* Others are told an address of the router once somebody got through. Whoever joins a cluster of one may be the first to
- * try: one that is wrong costs him a dial. */
+/* A mapped address is normally advertised only after it was confirmed. In a cluster of one, the joining node is the
+ * first that can test it, and a wrong address costs it only one dial. */
 static size_t add_mapped_addrs(const struct control_node *n, struct maddr *all, size_t count)
 {
 	const struct portmap *map = n->router ? port_mapper_view(n->router) : NULL;
@@ -54,8 +53,8 @@ static size_t add_mapped_addrs(const struct control_node *n, struct maddr *all, 
 	return count;
 }
 
-/* Proven ones first, then public ones; else in the order in which they are announced. Those for browsers are long,
- * and lead nowhere that the others do not. */
+/* Sorts observed addresses first and public ones next, and otherwise keeps the advertised order. WSS addresses are
+ * omitted, because they are long and add no path. */
 static size_t rank_addrs(const struct control_node *n, const struct observed *seen, struct maddr *ret)
 {
 	struct maddr all[SELF_ADDRS_MAX];
@@ -137,7 +136,8 @@ bool join_string_contact_address(struct call *c, struct maddr *ret, const char *
 	return has_one;
 }
 
-/* Why only servers of this network can join with these addresses; NULL: others can, or all is on this machine. */
+/* Returns the reason why only hosts in this network can join with the token. Returns NULL if other hosts can, or if all
+ * addresses are on loopback. */
 static const char *find_local_only_reason(const struct control_node *n, const struct join_token *t)
 {
 	const struct portmap *map = n->router ? port_mapper_view(n->router) : NULL;
@@ -190,7 +190,7 @@ struct answer *do_NODE_JOIN_STRING(struct call *c)
 
 	if (refused)
 		return refused;
-	(void)join_token_print(&text, &t); /* the id is valid, and the buffer has no limit */
+	(void)join_token_print(&text, &t); /* a valid ID and an unbounded buffer */
 	result = json_pack("{s:s, s:o, s:o}", "join", buf_cstr(&text), "left_out", left_out, "only_here",
 		shape_text(find_local_only_reason(call_node(c), &t)));
 	buf_deinit(&text);

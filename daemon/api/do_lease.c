@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lease.list, get, take, leave, move: exactly one node at a time. */
+/* do_lease.c: the lease.* methods, except those for stored values, and lease events. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -84,7 +84,7 @@ static json_t *shape_promise(const struct lease_promise *p)
 	return v;
 }
 
-/* Tokens are the time at which a lease was taken, in ms, unless a clock was ahead. */
+/* A fencing token is the time of acquisition in milliseconds, unless a clock was ahead. */
 static json_t *shape_since(const struct leases_view *v, wall_t now)
 {
 	wall_t at = {(int64_t)(v->token / 1000), (int32_t)(v->token % 1000 * 1000000)};
@@ -110,8 +110,9 @@ static json_t *shape_lease(const struct control *c, const struct leases_view *v)
 		(json_int_t)v->answers, "members", (json_int_t)v->members, "needed", (json_int_t)v->needed,
 		"promise", shape_promise(&v->own));
 	json_object_update_new(lease,
-		json_pack("{s:s?, s:s?, s:b}", "reason_code", v->why == LEASES_WHY_NONE ? NULL : leases_why_name(v->why),
-			"supervision", lease_clients_supervision(c, v->name), "pinned", v->is_pinned));
+		json_pack("{s:s?, s:s?, s:b}", "reason_code",
+			v->why == LEASES_WHY_NONE ? NULL : leases_why_name(v->why), "supervision",
+			lease_clients_supervision(c, v->name), "pinned", v->is_pinned));
 	json_object_update_new(lease,
 		json_pack("{s:b, s:o, s:o}", "service", service_drive_knows(n->services, v->name), "last_holder",
 			orphan ? shape_peer(&orphan->peer) : json_null(), "vacant_since",
@@ -307,7 +308,7 @@ struct answer *do_LEASE_TAKE(struct call *c)
 	return call_ok(c, json_pack("{s:b}", "changed", 1));
 }
 
-/* An optional peer. */
+/* Reads the optional parameter `peer`. */
 static struct answer *read_next_param(struct call *c, struct peer_id *ret)
 {
 	*ret = PEER_ID_NONE;
@@ -343,7 +344,7 @@ struct answer *do_LEASE_DISMISS(struct call *c)
 		return refused;
 	orphan = lease_status_find_orphan(n, name);
 	if (orphan) {
-		(void)service_drive_dismiss(n->services, name, orphan->token); /* without room, the others still list it */
+		(void)service_drive_dismiss(n->services, name, orphan->token); /* if full, other nodes still list it */
 		lease_drive_dismiss(n->leases, name, orphan->token);
 	}
 	return call_ok(c, json_pack("{s:b}", "changed", orphan != NULL));

@@ -5,7 +5,7 @@
 #include "daemon/control/shape.h"
 #include "daemon/io/interfaces.h"
 
-/* Is it an address of this machine, or that of a router before it? */
+/* Returns whether the address belongs to this host and not to a router. */
 static bool is_local(const struct dialable_addr *a)
 {
 	struct maddr_ip ip;
@@ -17,12 +17,13 @@ static json_t *address_json(const struct dialable_addr *a)
 {
 	const struct dialable_try *newest = dialable_newest(a);
 
-	return json_pack("{s:o, s:s, s:b, s:o, s:o}", "address", shape_addr(&a->addr), "state", reach_state_name(a->state),
-		"router", is_local(a) ? 0 : 1, "checked_by", newest ? shape_peer(&newest->by) : json_null(), "checked_at",
+	return json_pack("{s:o, s:s, s:b, s:o, s:o}", "address", shape_addr(&a->addr), "state",
+		reach_state_name(a->state), "router", is_local(a) ? 0 : 1, "checked_by",
+		newest ? shape_peer(&newest->by) : json_null(), "checked_at",
 		newest ? shape_time(newest->wall) : json_null());
 }
 
-/* What the router forwards to this node, or why it does not. */
+/* Describes the port mappings, or why they failed. */
 static json_t *mapping_json(const struct portmap *map)
 {
 	json_t *ports = json_array();
@@ -32,15 +33,17 @@ static json_t *mapping_json(const struct portmap *map)
 		const char *why_not = portmap_get_problem(p);
 		struct maddr a = why_not ? MADDR_NONE : portmap_addr(p);
 
-		json_array_append_new(ports, json_pack("{s:i, s:s, s:o, s:o}", "port", (int)p->inside, "transport",
-						     p->is_udp ? "udp" : "tcp", "address", shape_addr(&a), "error", shape_text(why_not)));
+		json_array_append_new(ports,
+			json_pack("{s:i, s:s, s:o, s:o}", "port", (int)p->inside, "transport",
+				p->is_udp ? "udp" : "tcp", "address", shape_addr(&a), "error", shape_text(why_not)));
 	}
 	if (!map) {
 		json_decref(ports);
 		return json_null();
 	}
-	return json_pack("{s:o, s:b, s:o}", "protocol", map->has_answered ? json_string(portmap_protocol_name(map->protocol)) : json_null(),
-		"silent", map->is_silent ? 1 : 0, "ports", ports);
+	return json_pack("{s:o, s:b, s:o}", "protocol",
+		map->has_answered ? json_string(portmap_protocol_name(map->protocol)) : json_null(), "silent",
+		map->is_silent ? 1 : 0, "ports", ports);
 }
 
 json_t *reach_json(const struct control_node *n)
@@ -55,8 +58,9 @@ json_t *reach_json(const struct control_node *n)
 	for (size_t i = 0; (a = reach_addr_at(n->reach, i)) != NULL; i++)
 		json_array_append_new(list, address_json(a));
 	reach_stats(n->reach, &stats);
-	return json_pack("{s:s, s:o, s:{s:I, s:I}, s:o}", "state", reach_state_name(reach_get_state(n->reach)), "addresses", list, "checks",
-		"served", (json_int_t)stats.served, "refused", (json_int_t)stats.refused, "mapping", mapping_json(n->router ? port_mapper_view(n->router) : NULL));
+	return json_pack("{s:s, s:o, s:{s:I, s:I}, s:o}", "state", reach_state_name(reach_get_state(n->reach)),
+		"addresses", list, "checks", "served", (json_int_t)stats.served, "refused", (json_int_t)stats.refused,
+		"mapping", mapping_json(n->router ? port_mapper_view(n->router) : NULL));
 }
 
 void reach_explain(const struct control_node *n, json_t *notes)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reachability_status.h: whether others can dial this node, for node.status, node.addresses, explain and subscribers. */
+/* reachability_status.h: reports whether this node can be dialed, in node.status, node.addresses, node.explain and
+ * events. */
 #ifndef P2POS_API_REACHABILITY_STATUS_H
 #define P2POS_API_REACHABILITY_STATUS_H
 
@@ -7,13 +8,13 @@
 
 #include "daemon/control/control.h"
 
-/* REACHABILITY of proto/rpc/README.md. */
+/* Returns REACHABILITY of proto/rpc/README.md. */
 json_t *reach_json(const struct control_node *n);
 
-/* A line for each address of this machine that only those beside it can dial. */
+/* Adds a note for each public address of this host that cannot be dialed from outside. */
 void reach_explain(const struct control_node *n, json_t *notes);
 
-/* From wiring: something else holds for one of our addresses. */
+/* Tells subscribers that the state of an address has changed. */
 void control_send_reach_event(struct control *c, const struct dialable_addr *a);
 
 #endif

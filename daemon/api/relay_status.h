@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay_status.h: what this node relays, and through whom it is reached itself, for node.status. */
+/* relay_status.h: serializes the relay server, this node's reservations and hole punching for node.status. */
 #ifndef P2POS_API_RELAY_STATUS_H
 #define P2POS_API_RELAY_STATUS_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wss_status.h: secure WebSocket and its certificate, as an operator should see them. */
+/* wss_status.h: serializes the secure WebSocket listener and its certificate for node.status. */
 #ifndef P2POS_API_WSS_STATUS_H
 #define P2POS_API_WSS_STATUS_H
 
@@ -7,10 +7,10 @@
 
 #include "daemon/control/face.h"
 
-#define CERTIFICATE_ALERT_DAYS 14 /* one that ends earlier is worth a line */
+#define CERTIFICATE_ALERT_DAYS 14 /* a certificate that expires sooner raises an alert */
 
-/* {"port","names","valid_to","days_left","fault"}; null where none is wanted. What is wrong with it is
- * appended to `alerts` ({"type","text","since"}). */
+/* Returns {"port","names","valid_to","days_left","fault"}, or null if secure WebSocket is not enabled. Problems are
+ * appended to `alerts` as {"type","text","since"}. */
 json_t *wss_status_json(const struct control_node *n, json_t *alerts);
 
 #endif

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #define ID_KEY  "peer_id"
-#define KEY_MAX 64 /* a longer key is none of ours */
+#define KEY_MAX 64 /* our keys are shorter */
 
-/* Where the name belongs that goes with an id. */
+/* Derives the key for the name from the key of the ID. */
 static void make_name_key(const json_t *o, const char *key, char to[KEY_MAX])
 {
 	size_t len = strlen(key), tail = strlen(ID_KEY);
@@ -27,7 +27,7 @@ const char *peer_names_get(const struct control_node *n, const struct peer_id *p
 	return name || !n->contacts ? name : contacts_name(n->contacts, peer);
 }
 
-/* Most texts are told apart from ids by how these begin, and need not be decoded. */
+/* Checking the prefix first avoids decoding most strings. */
 const char *peer_names_find(const struct control_node *n, struct bytes text)
 {
 	const uint8_t *colon = text.len ? memrchr(text.at, ':', text.len) : NULL;

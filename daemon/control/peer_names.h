@@ -1,18 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* peer_names.h: names beside peer ids in all that the control socket says.
+/* peer_names.h: adds names to the peer IDs in results and events.
  *
- * Handlers and events write ids alone. Whatever leaves through call_ok(), ticket_ok() or events_send()
- * gets the names here, so nobody else adds any:
+ * Handlers write only IDs. call_ok(), ticket_ok() and events_send() add the names by these rules:
  *
- *   "peer_id":ID         →  "name":NAME beside it; "peer_name" where `name` is taken already
- *   "issuer_peer_id":ID  →  "issuer_name":NAME, and so on for every key that ends in peer_id
- *   "holder":ID          →  "holder_name":NAME, and so on for every other key
+ * "peer_id":ID         →  "name":NAME, or "peer_name" if "name" is already in use
+ * "issuer_peer_id":ID  →  "issuer_name":NAME, and likewise for every key that ends in peer_id
+ * "holder":ID          →  "holder_name":NAME, and likewise for every other key
+ * "reason":"lost:ID"   →  "reason_name":NAME, for an ID after a colon
+ * "added":[ID,…]       →  "added_names":[NAME|null,…] of the same length, if any peer has a name
  *
- *   "reason":"lost:ID"   →  "reason_name":NAME, for an id behind a colon
- *   "added":[ID,…]       →  "added_names":[NAME|null,…], as long as the other, where any has one
- *
- * A peer without a name gets no key, but a `name` that is null stays. What is signed,
- * or will be (`draft`), is left as it is. */
+ * A peer without a name gets no key, but an existing null "name" stays. Signed objects and drafts are not changed. */
 #ifndef P2POS_CONTROL_PEER_NAMES_H
 #define P2POS_CONTROL_PEER_NAMES_H
 
@@ -22,7 +19,8 @@
 
 void peer_names_add(const struct control_node *n, json_t *doc);
 
-/* For what is written as text: the name of a peer, and that of the id which a text is or ends in, behind a colon. NULL: none. */
+/* For results that are written as text. The first function returns the name of a peer. The second returns the name for
+ * a text that is an ID, or ends in a colon and an ID. Both return NULL if there is no name. */
 const char *peer_names_get(const struct control_node *n, const struct peer_id *peer);
 const char *peer_names_find(const struct control_node *n, struct bytes text);
 

@@ -8,9 +8,9 @@
 #include "proto/base/err.h"
 #include "proto/p2pos/protocols.h"
 
-/* Lives as long as the streams do, which is longer than the socket. */
+/* The streams own this struct, because they outlive the control server. */
 struct web_rpc {
-	struct control *control; /* NULL once that has closed */
+	struct control *control; /* NULL after the control server has closed */
 	struct bucket rate;
 };
 
@@ -19,7 +19,7 @@ static void send_error(struct ask_call *call, const struct rpc_request *q, int c
 	json_t *doc = rpc_answer_error(q ? q->id : NULL, code, message, NULL, NULL);
 	struct buf out = BUF_INIT;
 
-	(void)rpc_put(&out, doc); /* no maximum, cannot fail */
+	(void)rpc_put(&out, doc); /* unbounded buffer */
 	ask_answer(call, buf_bytes(&out));
 	buf_deinit(&out);
 	json_decref(doc);
@@ -59,7 +59,7 @@ static void on_request(void *arg, struct ask_call *call, int err, struct bytes r
 		send_error(call, NULL, code, NULL);
 		return;
 	}
-	run_request(p, call, &r.at[0]); /* an object, so it is one */
+	run_request(p, call, &r.at[0]); /* a JSON object, so never a batch */
 	rpc_requests_deinit(&r);
 }
 
