@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* naming.c: the kinds of what a node says of itself: its name, its tags. */
+/* naming.c: the configuration value types for node metadata: the node's name and its tags. */
 #include "config/keys.h"
 
 #include "proto/base/text.h"
 
 #include <stdio.h>
 
-/* ---- a name ---- */
+/* ---- name ---- */
 
 static bool set_name(const struct config_key *k, const json_t *v, void *at,
 	struct config_report *r)
@@ -55,7 +55,7 @@ static bool add_tag(const struct config_key *k, struct config_tags *tags, struct
 			"characters", t.key);
 	if (!metadata_can_add_tag(so_far, &t))
 		return key_fault(k, r, "exceeds the limit of 16 tags or 1 KiB at this tag", t.key);
-	(void)text_copy(to->key, sizeof(to->key), t.key);       /* valid ones fit */
+	(void)text_copy(to->key, sizeof(to->key), t.key);       /* a valid tag always fits */
 	(void)text_copy(to->value, sizeof(to->value), t.value);
 	tags->count++;
 	so_far->tags[so_far->tag_count++] = t;

@@ -14,7 +14,7 @@
 
 static const struct json_limits limits = {64 * 1024, 1024, 8192};
 
-/* ---- how it ends early ---- */
+/* ---- errors ---- */
 
 static void fail(struct acme *a, const char *why)
 {
@@ -35,7 +35,7 @@ static void fail(struct acme *a, const char *why)
 	(void)snprintf(a->why, sizeof(a->why), "%s: %s", steps[a->step], why);
 }
 
-/* "rateLimited: too many certificates already issued" */
+/* Fails with the text of an ACME problem document, such as "rateLimited: too many certificates already issued". */
 static void fail_quoting(struct acme *a, const json_t *problem, const char *otherwise)
 {
 	struct buf text = BUF_INIT;
@@ -65,7 +65,7 @@ static void fail_by_status(struct acme *a, unsigned status, const json_t *proble
 	fail_quoting(a, problem, text);
 }
 
-/* ---- what the server says ---- */
+/* ---- responses ---- */
 
 static void go(struct acme *a, enum acme_step step)
 {
@@ -137,7 +137,7 @@ static void take_order(struct acme *a, const struct http1_head *h, const json_t 
 		fail(a, "the response lacks a required URL");
 }
 
-/* The challenge that we can meet; NULL when there is none. */
+/* Returns the dns-01 challenge, or NULL if it is not offered. */
 static const json_t *by_dns(const json_t *authorization)
 {
 	const json_t *all = json_object_get(authorization, "challenges"), *c;
@@ -157,7 +157,7 @@ static void take_authorization(struct acme *a, const struct http1_head *h, const
 	struct bytes token;
 
 	(void)h;
-	if (is_status(o, "valid")) { /* it remembers that the name is ours */
+	if (is_status(o, "valid")) { /* the CA still has a valid authorization for the name */
 		go(a, ACME_FINALIZATION);
 		return;
 	}
@@ -182,7 +182,7 @@ static void begin_polling(struct acme *a, enum acme_step step, mono_t now)
 	go(a, step);
 }
 
-/* It has not made up its mind yet. */
+/* Schedules the next poll, because the CA has not finished yet. */
 static void wait(struct acme *a, const struct http1_head *h, mono_t now)
 {
 	int64_t ms = https_get_retry_after(h) * 1000;
@@ -245,11 +245,11 @@ static void take(struct acme *a, const struct http1_head *h, const json_t *o, mo
 		break;
 	case ACME_ISSUE: take_issue(a, h, o, now); break;
 	case ACME_NONCE:
-	case ACME_DOWNLOAD: break; /* have no object */
+	case ACME_DOWNLOAD: break; /* these responses have no JSON body */
 	}
 }
 
-/* Each answer brings the nonce of the next question. */
+/* Each response carries the nonce for the next request. */
 static void keep_nonce(struct acme *a, const struct http1_head *h)
 {
 	const struct http1_field *f = http1_field(h, "replay-nonce", 0);
@@ -271,10 +271,10 @@ static void refused(struct acme *a, const struct https_response *answer)
 {
 	json_t *problem = NULL;
 
-	(void)message_load(answer->body, &limits, &problem); /* a bare status is an answer, too */
+	(void)message_load(answer->body, &limits, &problem); /* an error without a JSON body is also valid */
 	if (is_bad_nonce(problem) && a->nonce[0] && ++a->nonces < ACME_NONCES_MAX) {
 		json_decref(problem);
-		return; /* the same again with the fresh one */
+		return; /* repeat the request with the new nonce */
 	}
 	a->retry_after = https_get_retry_after(answer->head);
 	fail_by_status(a, answer->head->status, problem);
@@ -322,7 +322,7 @@ void acme_published(struct acme *a)
 		go(a, ACME_RESPONSE);
 }
 
-/* ---- what it is asked ---- */
+/* ---- requests ---- */
 
 static int put_account(const struct acme *a, struct buf *out)
 {
@@ -354,7 +354,7 @@ static int put_request(const struct acme *a, struct buf *out)
 	return err ? err : buf_put_str(out, "\"}");
 }
 
-/* Nothing at all stands for "show me". */
+/* An empty payload makes the request a POST-as-GET. */
 static int put_payload(const struct acme *a, struct buf *out)
 {
 	switch (a->step) {
@@ -398,7 +398,7 @@ void acme_build_request(struct acme *a, struct https_request *ret)
 		if (a->step == ACME_DOWNLOAD)
 			(void)buf_put_str(&ret->fields, "Accept: application/pem-certificate-chain\r\n");
 		if (put_payload(a, &payload) || jws_sign(&j, buf_bytes(&payload), &ret->body))
-			buf_reset(&ret->body); /* refused as malformed, with our own words in the reason */
+			buf_reset(&ret->body); /* the server rejects the empty body, which fails this step */
 	}
 	buf_deinit(&payload);
 }

@@ -59,10 +59,10 @@ void broker_build_request(struct broker *b, struct https_request *ret)
 	(void)buf_put_str(&ret->fields, "Content-Type: application/json\r\n");
 	if (*b->o.token)
 		(void)buf_printf(&ret->fields, "Forge-Authorization: %s\r\n", b->o.token);
-	(void)put_body(b, &ret->body); /* as many addresses as there may be fit in */
+	(void)put_body(b, &ret->body); /* the maximum number of addresses fits */
 }
 
-/* NAME=VALUE of each, whatever else it says: they live as long as this one registration. */
+/* Keeps NAME=VALUE of each cookie and ignores its attributes. Cookies last only for this registration. */
 static void keep_cookies(struct broker *b, const struct http1_head *h)
 {
 	const struct http1_field *f;
@@ -78,7 +78,7 @@ static void keep_cookies(struct broker *b, const struct http1_head *h)
 	}
 }
 
-/* What stands behind `words`; BYTES_NONE when they are not in it. */
+/* Returns the text after `words`, or BYTES_NONE if they do not occur. */
 static struct bytes behind(struct bytes text, const char *words)
 {
 	size_t len = strlen(words);
@@ -103,7 +103,7 @@ static void refused(struct broker *b, const struct https_response *a)
 
 void broker_handle_response(struct broker *b, const struct https_response *a)
 {
-	bool was_asked = peer_auth_is_server_verified(&b->auth); /* with all that we want of it */
+	bool was_asked = peer_auth_is_server_verified(&b->auth); /* if so, the request included the body */
 	int err;
 
 	if (a->why) {

@@ -12,7 +12,7 @@ int64_t https_get_retry_after(const struct http1_head *h)
 
 	for (size_t i = 0; f && i < f->value.len; i++) {
 		if (f->value.at[i] < '0' || f->value.at[i] > '9')
-			return 0; /* a date: our own pace is slower than any that they name */
+			return 0; /* an HTTP date is ignored; our own backoff is longer in practice */
 		sec = sec * 10 + f->value.at[i] - '0';
 		if (sec > DAY_SEC)
 			return DAY_SEC;
@@ -30,9 +30,10 @@ void https_quote_text(struct buf *out, struct bytes text, size_t max)
 		bool is_blank = text.at[i] == ' ' || text.at[i] == '\n' || text.at[i] == '\r' || text.at[i] == '\t';
 
 		if (!is_blank || !blank)
-			(void)buf_put_u8(&line, is_blank ? ' ' : text.at[i]); /* there is room */
+			/* The loop condition ensures that there is room. */
+			(void)buf_put_u8(&line, is_blank ? ' ' : text.at[i]);
 		blank = is_blank;
 	}
-	(void)text_escape(out, buf_bytes(&line), max); /* what does not fit is left out */
+	(void)text_escape(out, buf_bytes(&line), max); /* truncated if it does not fit */
 	buf_deinit(&line);
 }

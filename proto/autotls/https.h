@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* https.h: what the clients of this folder ask web servers, and what they are handed back. Whoever has
- * sockets carries both. */
+/* https.h: the HTTP requests and responses of the clients in this folder. The caller performs the I/O. */
 #ifndef P2POS_AUTOTLS_HTTPS_H
 #define P2POS_AUTOTLS_HTTPS_H
 
@@ -13,8 +12,8 @@
 
 struct https_request {
 	const char *method; /* static */
-	const char *url;    /* borrowed from whoever asks */
-	struct buf fields;  /* lines behind the usual ones, each with its CR LF */
+	const char *url;    /* borrowed from the client that built the request */
+	struct buf fields;  /* additional header lines, each ending with CR LF */
 	struct buf body;
 };
 
@@ -28,15 +27,15 @@ static inline void https_request_deinit(struct https_request *q)
 }
 
 struct https_response {
-	const char *why;               /* there is none: a sentence without an end; else NULL */
-	const struct http1_head *head; /* status and fields */
+	const char *why;               /* why there is no response, without a full stop; otherwise NULL */
+	const struct http1_head *head; /* status and header fields */
 	struct bytes body;
 };
 
-/* Seconds that a server wants to be left alone for, at most a day; 0 when it does not say so in seconds. */
+/* Returns the Retry-After header in seconds, capped at one day. Returns 0 if it is absent or not a number. */
 int64_t https_get_retry_after(const struct http1_head *h);
 
-/* What a server says in its own words, at most `max` of them made safe for a line, appended. */
+/* Appends at most `max` bytes of a server's text, with white space collapsed and escaped for use in a log line. */
 void https_quote_text(struct buf *out, struct bytes text, size_t max);
 
 #endif

@@ -18,7 +18,7 @@ static int put_coordinate(struct buf *out, const char *name, const uint8_t at[32
 	return err ? err : buf_put_str(out, "\"");
 }
 
-/* Members in the order of the alphabet and without blanks, for it is hashed as it stands. */
+/* Writes the canonical JWK, with sorted members and no white space, because the thumbprint hashes this text. */
 static int put_key(struct buf *out, const struct es256 *key)
 {
 	uint8_t x[32], y[32];
@@ -39,7 +39,8 @@ static void hash(struct bytes what, char ret[JWS_HASH_SIZE])
 	uint8_t h[crypto_hash_sha256_BYTES];
 
 	crypto_hash_sha256(h, what.at, what.len);
-	(void)multibase_encode_bare(MULTIBASE_BASE64URL, bytes_of(h, sizeof(h)), &text); /* it has no limit */
+	/* Cannot fail: no size limit. */
+	(void)multibase_encode_bare(MULTIBASE_BASE64URL, bytes_of(h, sizeof(h)), &text);
 	memcpy(ret, text.data, JWS_HASH_SIZE - 1);
 	ret[JWS_HASH_SIZE - 1] = '\0';
 	buf_deinit(&text);
@@ -83,7 +84,7 @@ static int put_header(struct buf *out, const struct jws *j)
 	return err ? err : buf_put_str(out, "}");
 }
 
-/* "HEADER.PAYLOAD", which is what is signed. */
+/* Appends the signing input, "HEADER.PAYLOAD". */
 static int put_signed(struct buf *out, const struct jws *j, struct bytes payload)
 {
 	struct buf header = BUF_WITH_MAX(out->max);

@@ -6,7 +6,7 @@
 #include "proto/base/err.h"
 #include "proto/multi/ip.h"
 
-#define LABELS_BYTES_MAX 64 /* in front of the zone: the longest label and its dot, or _acme-challenge. */
+#define LABELS_BYTES_MAX 64 /* reserved before the zone for an address label or _acme-challenge */
 
 char *autotls_label(const struct maddr_ip *ip, char to[AUTOTLS_LABEL_SIZE])
 {
@@ -18,7 +18,7 @@ char *autotls_label(const struct maddr_ip *ip, char to[AUTOTLS_LABEL_SIZE])
 		return to;
 	if (ip->family == 4 ? ip4_put(&text, ip->ip) : ip6_put(&text, ip->ip))
 		return to;
-	/* A label neither begins nor ends with a dash. */
+	/* A DNS label must not start or end with a hyphen. */
 	if (text.data[0] == ':')
 		to[len++] = '0';
 	for (size_t i = 0; i < text.len; i++)

@@ -27,7 +27,7 @@ static void sign(const struct peer_auth *a, uint8_t ret[KEY_SIGNATURE_BYTES])
 	buf_deinit(&text);
 }
 
-/* ---- what is written ---- */
+/* ---- requests ---- */
 
 void peer_auth_init(struct peer_auth *a, const struct key_pair *identity, const char *host, struct rng *rng)
 {
@@ -66,9 +66,9 @@ int peer_auth_put(struct peer_auth *a, struct buf *out)
 	return err ? err : buf_put_str(out, "\r\n");
 }
 
-/* ---- what is read ---- */
+/* ---- responses ---- */
 
-/* 401: what it wants to be signed. */
+/* Handles a 401 response, which contains the challenge that we must sign. */
 static int take_challenge(struct peer_auth *a, const struct http1_head *h)
 {
 	struct auth_params w;
@@ -88,7 +88,7 @@ static int take_challenge(struct peer_auth *a, const struct http1_head *h)
 	return P2P_ERR_AGAIN;
 }
 
-/* It has looked at our proof, whatever it thought of the question around it. */
+/* Handles the response to our proof, which carries a bearer token even if the request itself failed. */
 static int take_word(struct peer_auth *a, const struct http1_head *h)
 {
 	struct auth_params w;

@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* schedule.h: when a certificate is asked for again. Authorities and brokers serve everybody and shut out who hurries
- * (websocket.md 1.2). */
+/* schedule.h: when to retry a certificate order and when to renew. Certificate authorities and brokers are shared
+ * services that block clients who retry too often (websocket.md 1.2). */
 #ifndef P2POS_AUTOTLS_SCHEDULE_H
 #define P2POS_AUTOTLS_SCHEDULE_H
 
 #include "proto/base/clock.h"
 
-#define AUTOTLS_RETRY_FIRST_SEC   (60 * 60)      /* after the first failure; doubling … */
-#define AUTOTLS_RETRY_MAX_SEC     (24 * 60 * 60) /* … up to this */
-#define AUTOTLS_RETRY_OFFLINE_SEC (5 * 60)       /* no server has heard of us: the network may not be up yet */
+#define AUTOTLS_RETRY_FIRST_SEC   (60 * 60)      /* delay after the first failure; doubles each time */
+#define AUTOTLS_RETRY_MAX_SEC     (24 * 60 * 60) /* upper limit of that delay */
+#define AUTOTLS_RETRY_OFFLINE_SEC (5 * 60)       /* delay if no server was reached; the network may not be up yet */
 
-/* Seconds until the next try after so many failures in a row (1 or more); `asked` is what the server wants, 0 if
- * it did not say. */
+/* Returns the backoff in seconds after `failures` consecutive failures (at least 1). `asked` is the server's
+ * Retry-After, or 0. */
 int64_t autotls_retry_sec(unsigned failures, int64_t asked);
 
-/* When a certificate is to be replaced: two thirds of its time are over. */
+/* Returns when to renew a certificate, which is after two thirds of its lifetime. */
 wall_t autotls_renewal_time(wall_t from, wall_t until);
 
 #endif

@@ -6,8 +6,8 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 
-/* What stands around copied text beside the white space of ASCII: the space characters of Unicode, and
- * marks without width that browsers and chats put there. Ranges, in the order of their code points. */
+/* Characters that may surround pasted text: ASCII white space, Unicode spaces, and the zero-width marks that browsers
+ * and chat programs insert. The ranges are sorted by code point. */
 static const struct {
 	uint32_t first, last;
 } blanks[] = {
@@ -23,7 +23,7 @@ static bool is_blank(uint32_t c)
 	return false;
 }
 
-/* The character at the front of valid UTF-8, and its length. */
+/* Decodes the first character of valid UTF-8 and its length in bytes. */
 static uint32_t first_of(struct bytes in, size_t *ret_len)
 {
 	uint8_t b = in.at[0];
@@ -54,7 +54,7 @@ static struct bytes without_blanks(struct bytes in)
 	return in;
 }
 
-/* Marked as such, or every other byte of its first characters is zero, as in English text without a mark. */
+/* Detects a UTF-16 byte order mark, or the alternating zero bytes of ASCII text in UTF-16 without a mark. */
 static bool is_utf16(struct bytes in)
 {
 	if (in.len < 2)

@@ -1,26 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* plain.h: text as people hand it over: saved by whatever editor, copied from a page or a mail.
+/* plain.h: normalizes text that a user saved with an editor or copied from a web page or an email.
  *
- * Every file, standard input and word that somebody gives us comes through here first, so that all
- * of them take the same: a byte-order mark, line ends of Windows and blanks around are fine;
- * another encoding is named instead of misread. */
+ * Files, standard input and arguments all pass through this module, so they accept the same input. A byte order mark,
+ * Windows line endings and surrounding white space are allowed. Other encodings than UTF-8 are reported instead of
+ * being misread. */
 #ifndef P2POS_BASE_PLAIN_H
 #define P2POS_BASE_PLAIN_H
 
 #include "proto/base/bytes.h"
 
-/* Why a text cannot be read. */
+/* Describes why a text was rejected. */
 struct plain_error {
-	const char *what; /* static; follows the name of the text: "is empty" */
-	size_t line;      /* from 1 on; 0 = the whole text */
+	const char *what; /* static; completes a sentence about the text: "is empty" */
+	size_t line;      /* starts at 1; 0 means the whole text */
 };
 
-/* The text without a byte-order mark and without blanks around, no-break and invisible ones too; line
- * breaks in front stay, so that the numbers of lines hold. Borrowed from `in`. P2P_ERR_INVALID with
- * `ret_flaw`: empty, UTF-16, another encoding than UTF-8, a zero byte. */
+/* Strips the byte order mark and surrounding white space, including non-breaking and invisible characters. Leading line
+ * breaks are kept so that line numbers stay correct. `ret` borrows from `in`. Returns P2P_ERR_INVALID and sets
+ * `ret_flaw` if the text is empty, is not UTF-8, or contains a NUL byte. */
 int plain_text(struct bytes in, struct bytes *ret, struct plain_error *ret_flaw);
 
-/* The same of a single word, which has no lines; what is wrong with it is not told. */
+/* Like plain_text(), for a single value. It also strips leading line breaks, and gives no error details. */
 int plain_word(struct bytes in, struct bytes *ret);
 
 #endif

@@ -7,7 +7,7 @@ void recent_put(struct recent *r, int64_t slot, uint32_t value)
 
 	if (slot < r->newest)
 		return;
-	/* What stands where the passed slots go is a round old. */
+	/* Clear the slots that have passed since the last call. They still hold values from the previous cycle. */
 	for (int64_t s = slot - r->newest >= RECENT_SLOTS ? slot - RECENT_SLOTS + 1 : r->newest + 1; s <= slot; s++)
 		r->high[s % RECENT_SLOTS] = 0;
 	r->newest = slot;

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The WebSocket below the pipe, and TLS around it where its address says so: all that they bring is
- * handed up in one piece, and what a turn of the pipe has to say leaves as one message
- * (performance.md D11). */
+/* The WebSocket layer below a connection's byte pipe, and the outer TLS layer if the address has one. All payload of
+ * one read is passed up together, and the output of one send call leaves as one message (performance.md D11). */
 #include <stdlib.h>
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/conn/ladder.h"
 
-#define WEB_SESSION_BYTES 10240 /* of the heap that GnuTLS holds for one, about */
+#define WEB_SESSION_BYTES 10240 /* approximate heap use of one GnuTLS session */
 
 void over_ws_begin(struct conn *c)
 {
@@ -20,7 +19,7 @@ void over_ws_begin(struct conn *c)
 	}
 	c->ws = xcalloc(1, sizeof(*c->ws));
 	ws_init(c->ws, dials, c->opts.ws_host, c->opts.rng);
-	c->opts.ws_host = BYTES_NONE; /* borrowed for that alone, like the next two */
+	c->opts.ws_host = BYTES_NONE; /* this field and the next two were borrowed only for this call */
 	c->opts.web_host = NULL;
 	c->opts.web = NULL;
 }
@@ -56,7 +55,7 @@ size_t over_ws_memory(const struct conn *c)
 	return sum;
 }
 
-/* A layer below has ended, and the pipe with it. */
+/* Ends the connection because the WebSocket or TLS layer has ended. */
 static void ended(struct conn *c, int err, const char *why, const char *detail)
 {
 	if (err == P2P_ERR_CLOSED)
@@ -65,12 +64,12 @@ static void ended(struct conn *c, int err, const char *why, const char *detail)
 		conn_over_after_input(c, err, why, detail);
 }
 
-/* What the WebSocket is made of. */
+/* Decodes WebSocket frames and passes their payload to the pipe. */
 static int recv_frames(struct conn *c, struct bytes in, struct buf *carried, mono_t now)
 {
 	int err, pipe_err = 0;
 
-	(void)buf_reserve(carried, in.len); /* it has no maximum */
+	(void)buf_reserve(carried, in.len); /* the buffer has no size limit */
 	err = ws_recv(c->ws, in, carried);
 	if (carried->len)
 		pipe_err = pipe_recv(c, buf_bytes(carried), now);
@@ -113,7 +112,7 @@ static void send_frames(struct conn *c, struct buf *out, size_t budget, mono_t n
 {
 	size_t begin;
 
-	ws_send(c->ws, out); /* a listener's welcome stands before everything else */
+	ws_send(c->ws, out); /* a listener's upgrade response must precede all frames */
 	if (c->ws->state == WS_OPEN) {
 		begin = ws_begin_message(c->ws, out);
 		if (begin == SIZE_MAX)

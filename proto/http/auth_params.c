@@ -6,14 +6,14 @@
 #include "proto/multi/multibase.h"
 #include "proto/multi/varint.h"
 
-/* ---- what is signed ---- */
+/* ---- signed text ---- */
 
 struct part {
 	const char *name;
 	struct bytes value;
 };
 
-/* The parts come in the order of their names. */
+/* The caller passes the parts sorted by name. */
 static void put_signed(struct buf *out, const struct part parts[3])
 {
 	(void)buf_put_str(out, AUTH_SCHEME);
@@ -42,7 +42,7 @@ void auth_put_server_text(struct buf *out, struct bytes challenge, struct bytes 
 				{"hostname", host}});
 }
 
-/* ---- what is written ---- */
+/* ---- encoding ---- */
 
 int auth_put_param(struct buf *out, const char *name, const void *at, size_t len)
 {
@@ -74,9 +74,9 @@ void auth_make_challenge(struct rng *rng, char ret[AUTH_CHALLENGE_TEXT_SIZE])
 	buf_deinit(&text);
 }
 
-/* ---- what is read ---- */
+/* ---- parsing ---- */
 
-/* Some pad it, some do not. */
+/* Implementations differ in whether they pad the value. */
 int auth_decode_value(struct bytes word, struct buf *out)
 {
 	while (word.len && word.at[word.len - 1] == '=')
@@ -100,7 +100,7 @@ static bool is_gap(uint8_t c)
 	return c == ' ' || c == '\t' || c == ',';
 }
 
-/* The next NAME="VALUE"; false at the end, or where something else stands. */
+/* Parses the next NAME="VALUE". Returns false at the end of the input or at any other syntax. */
 static bool next_word(struct bytes *rest, struct bytes *ret_name, struct bytes *ret_value)
 {
 	const uint8_t *eq, *end;

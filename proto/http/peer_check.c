@@ -5,7 +5,8 @@
 
 #include "proto/base/err.h"
 
-/* A word of ours: its kind, when it was made, what it is about, and the code over them and the host. */
+/* A token consists of its kind, its creation time, its subject (a challenge or the client's key), and a MAC over these
+ * fields and the host. */
 #define ABOUT      32
 #define HEAD_BYTES (1 + 8 + ABOUT)
 #define WORD_BYTES (HEAD_BYTES + crypto_auth_BYTES)
@@ -23,7 +24,7 @@ void peer_check_deinit(struct peer_check *c)
 	sodium_memzero(c, sizeof(*c));
 }
 
-/* Without the port: clients differ in whether it belongs to the name. */
+/* Removes the port, because clients differ in whether they include it in the host name. */
 static struct bytes bare(struct bytes host)
 {
 	size_t len = host.len;
@@ -54,7 +55,7 @@ static void put_word(const struct peer_check *c, enum word kind, const uint8_t a
 		word[1 + i] = (uint8_t)(at >> (56 - 8 * i));
 	memcpy(word + 1 + 8, about, ABOUT);
 	make_code(c, word, host, word + HEAD_BYTES);
-	(void)auth_put_param(out, name, word, sizeof(word)); /* `out` has no maximum */
+	(void)auth_put_param(out, name, word, sizeof(word)); /* `out` has no size limit */
 }
 
 static int read_word(const struct peer_check *c, struct bytes text, enum word kind, struct bytes host, mono_t now,
@@ -103,7 +104,7 @@ void peer_check_put_challenge(struct peer_check *c, struct bytes host, mono_t no
 	(void)buf_put_str(fields, "\r\n");
 }
 
-/* Our side of the proof, and the word that stands for the client's from now on. */
+/* Appends the server's signature and the bearer token that replaces the client's proof in later requests. */
 static void prove(struct peer_check *c, const struct auth_params *w, struct bytes signed_host, struct bytes host,
 	const struct key_public *client, mono_t now, struct buf *fields)
 {

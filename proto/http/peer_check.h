@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* peer_check.h: a web server that finds out which peer asks (libp2p-PeerID; websocket.md 3.3). proto/autotls/peer_auth.h
- * is the other side.
+/* peer_check.h: the server side of libp2p's HTTP peer ID authentication (websocket.md 3.3). The client is in
+ * proto/autotls/peer_auth.h.
  *
- * Nothing is kept for a client: what the server has to know again is in words that the client repeats, with a code that
- * only this server can make. Whoever opens with a challenge of its own is answered with ours, which clients follow. */
+ * The server keeps no state per client. The state is in tokens that the client sends back, protected by a MAC that only
+ * this server can compute. A client that starts with its own challenge gets our challenge instead; clients support
+ * this. */
 #ifndef P2POS_HTTP_PEER_CHECK_H
 #define P2POS_HTTP_PEER_CHECK_H
 
 #include "proto/base/clock.h"
 #include "proto/http/auth_params.h"
 
-#define PEER_CHECK_ANSWER_SEC 300  /* for a client to answer a challenge; then it gets another one */
-#define PEER_CHECK_BEARER_SEC 3600 /* a word stands so long for a proof */
+#define PEER_CHECK_ANSWER_SEC 300  /* lifetime of a challenge; a late client gets a new one */
+#define PEER_CHECK_BEARER_SEC 3600 /* lifetime of a bearer token */
 
 struct peer_check {
-	const struct key_pair *identity; /* borrowed, as the next one */
+	const struct key_pair *identity; /* borrowed, as is `rng` */
 	struct rng *rng;
 	uint8_t secret[32];
 };
@@ -22,15 +23,16 @@ struct peer_check {
 void peer_check_init(struct peer_check *c, const struct key_pair *identity, struct rng *rng);
 void peer_check_deinit(struct peer_check *c);
 
-/* Appends the line of a 401 that asks a client to prove itself. */
+/* Appends the WWW-Authenticate header for a 401 response. */
 void peer_check_put_challenge(struct peer_check *c, struct bytes host, mono_t now, struct buf *fields);
 
-/* Reads the Authorization field of a question to `host`. 0 with the peer, and in `fields` what its answer has to carry,
- * whatever else the answer says. P2P_ERR_REFUSED: ask it (again). */
+/* Verifies the Authorization header of a request to `host`. On success, it returns 0 and the peer, and appends to
+ * `fields` the headers that the response must carry, whatever its status. On P2P_ERR_REFUSED, the caller sends a new
+ * challenge. */
 int peer_check(struct peer_check *c, const struct http1_field *authorization, struct bytes host, mono_t now,
 	struct peer_id *ret_peer, struct buf *fields);
 
-/* The same for a word alone: what stood behind "bearer=". */
+/* Like peer_check(), for only the value of the `bearer` parameter. */
 int peer_check_bearer(struct peer_check *c, struct bytes word, struct bytes host, mono_t now, struct peer_id *ret_peer);
 
 #endif

@@ -43,7 +43,7 @@ static void make_word(struct rng *rng, char to[RELAY_SESSION_TOKEN_SIZE])
 	(void)sodium_bin2hex(to, RELAY_SESSION_TOKEN_SIZE, raw, sizeof(raw));
 }
 
-/* Only those that it made count: nobody can use up what is another's. */
+/* Only the sessions that a client created count towards its limit, so that no client can exhaust another's quota. */
 static unsigned made_by(const struct relay_sessions *m, const char *maker)
 {
 	unsigned count = 0;
@@ -75,7 +75,7 @@ int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char 
 	return 0;
 }
 
-/* In a time that does not tell how much of it is right. */
+/* Compares in constant time. */
 static bool is_word(struct bytes said, const char *word)
 {
 	return *word && said.len == RELAY_SESSION_TOKEN_SIZE - 1 && sodium_memcmp(said.at, word, said.len) == 0;
@@ -93,7 +93,7 @@ int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char 
 			if (mono_reached(it->until, now))
 				return P2P_ERR_NOT_FOUND;
 			if (strcmp(it->sides[i].name, name) != 0)
-				return P2P_ERR_DENIED; /* stolen; it stays good for its owner */
+				return P2P_ERR_DENIED; /* a stolen token stays valid for its owner */
 			sodium_memzero(it->sides[i].word, RELAY_SESSION_TOKEN_SIZE);
 			it->sides[i].client = client;
 			it->until = it->sides[1 - i].client ? MONO_NEVER : mono_min(it->until, mono_add_ms(now, RELAY_SESSION_WAIT_MS));

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay_sessions.h: two clients that cannot reach each other meet at a node (http.md H-20 to H-22): who was given which word,
- * and who is there.
+/* relay_sessions.h: the table of relay sessions, in which a node connects two HTTP clients that cannot reach each other
+ * directly (http.md H-20 to H-22).
  *
- *   made ──► one is there ──► both are there ──► over
- *     └────────────┴───────────────┴──────────────▲
+ *   created ──► one client joined ──► both joined ──► ended
+ *      └────────────────┴──────────────────┴────────────▲
  *
- * One of the two has the meeting made. Each gets a word of 128 random bits, which lets in that client alone, once. */
+ * One of the two clients creates the session. Each client gets a token of 128 random bits, which only that client can
+ * use, and only once. */
 #ifndef P2POS_HTTP_RELAY_SESSIONS_H
 #define P2POS_HTTP_RELAY_SESSIONS_H
 
@@ -14,21 +15,21 @@
 #include "proto/base/list.h"
 #include "proto/base/rng.h"
 
-#define RELAY_SESSIONS_MAX      1024 /* made and going on; the next is refused */
-#define RELAY_SESSIONS_PER_CLIENT_MAX 4    /* made by one client; likewise */
+#define RELAY_SESSIONS_MAX      1024 /* waiting and active sessions; further ones are refused */
+#define RELAY_SESSIONS_PER_CLIENT_MAX 4    /* sessions created by one client; further ones are refused */
 #define RELAY_SESSION_TOKEN_SIZE 33   /* 128 bits in hex, and a NUL */
-#define RELAY_SESSION_NAME_SIZE 64   /* a peer id, or the name of a token */
-#define RELAY_SESSION_TOKEN_MS   120000 /* for both to come */
-#define RELAY_SESSION_WAIT_MS   30000  /* that the first one waits for the other */
+#define RELAY_SESSION_NAME_SIZE 64   /* a peer id, or the name of an access token */
+#define RELAY_SESSION_TOKEN_MS   120000 /* both clients must join within this time */
+#define RELAY_SESSION_WAIT_MS   30000  /* how long the first client waits for the second */
 
 struct relay_session {
 	struct list node;
 	struct {
 		char name[RELAY_SESSION_NAME_SIZE];
-		char word[RELAY_SESSION_TOKEN_SIZE]; /* "": it was used */
-		void *client;                 /* who has come; NULL: nobody yet. Borrowed from the caller */
-	} sides[2]; /* the first one had it made */
-	mono_t until; /* it is over then; MONO_NEVER: both are there */
+		char word[RELAY_SESSION_TOKEN_SIZE]; /* "" once it has been used */
+		void *client;                 /* borrowed from the caller; NULL until this side joins */
+	} sides[2]; /* sides[0] created the session */
+	mono_t until; /* expiry; MONO_NEVER once both clients have joined */
 };
 
 struct relay_sessions {
@@ -37,24 +38,25 @@ struct relay_sessions {
 };
 
 void relay_sessions_init(struct relay_sessions *m);
-/* Safe on a zeroed one. */
+/* Accepts a zeroed struct. */
 void relay_sessions_deinit(struct relay_sessions *m);
 
-/* P2P_ERR_INVALID (both are one, or a name is too long), P2P_ERR_FULL. */
+/* Creates a session. Returns P2P_ERR_INVALID if the names are equal, empty or too long, and P2P_ERR_FULL at a limit. */
 int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char *maker, const char *other, mono_t now,
 	const struct relay_session **ret);
 
-/* `client` comes with a word: *ret_side is its own, and whether the other one is there, `client` of that tells.
- * P2P_ERR_NOT_FOUND (no such word, or used up), P2P_ERR_DENIED (it is somebody else's). */
+/* Joins `client` to the session that the token belongs to. *ret_side is its side; the `client` field of the other side
+ * shows whether that side has joined. Returns P2P_ERR_NOT_FOUND if the token is unknown, used or expired, and
+ * P2P_ERR_DENIED if it was issued to another name. */
 int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char *name, void *client, mono_t now, struct relay_session **ret,
 	unsigned *ret_side);
 
-/* Forgets it. */
+/* Removes and frees the session. */
 void relay_sessions_remove(struct relay_sessions *m, struct relay_session *meeting);
 
-/* One whose time is over, for relay_sessions_remove(); NULL when none is. */
+/* Returns an expired session to pass to relay_sessions_remove(), or NULL. */
 struct relay_session *relay_sessions_find_expired(const struct relay_sessions *m, mono_t now);
-/* When there will be one; MONO_NEVER. */
+/* Returns when the next session expires, or MONO_NEVER. */
 mono_t relay_sessions_deadline(const struct relay_sessions *m);
 
 #endif

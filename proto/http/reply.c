@@ -5,7 +5,7 @@
 
 #include "proto/base/err.h"
 
-#define SIZE_DIGITS_MAX 8 /* of a chunk; more than any that is taken */
+#define SIZE_DIGITS_MAX 8 /* hex digits of a chunk size; enough for any accepted chunk */
 
 void reply_init(struct reply *r, bool is_head_asked, size_t body_max)
 {
@@ -20,7 +20,7 @@ void reply_deinit(struct reply *r)
 	buf_deinit(&r->body);
 }
 
-/* Digits alone, at most the largest body. */
+/* Parses a Content-Length, which must consist of digits and not exceed `max`. */
 static int read_length(struct bytes text, size_t max, size_t *ret)
 {
 	size_t n = 0;
@@ -36,7 +36,7 @@ static int read_length(struct bytes text, size_t max, size_t *ret)
 	return text.len ? 0 : P2P_ERR_PROTOCOL;
 }
 
-/* The head is whole: how far does the body go? */
+/* Determines from the complete head how the body is delimited. */
 static int begin_body(struct reply *r)
 {
 	const struct http1_field *length = http1_field(&r->head, "content-length", 0);
@@ -87,7 +87,7 @@ static int take_head(struct reply *r, struct bytes *in)
 	return 0;
 }
 
-/* Bytes of the body, at most `left`; then comes `next`. */
+/* Consumes up to `left` bytes of the body, and switches to the state `next` after the last one. */
 static int take_body(struct reply *r, struct bytes *in, enum reply_state next)
 {
 	struct bytes piece = bytes_head(*in, r->left);
@@ -108,7 +108,7 @@ static int digit_of(uint8_t c)
 	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* Hexadecimal digits, and whatever is said behind a semicolon or a blank. */
+/* Parses a hexadecimal chunk size. Anything after a semicolon or white space is ignored. */
 static int read_size(struct reply *r, struct bytes line)
 {
 	size_t n = 0;
@@ -127,7 +127,7 @@ static int read_size(struct reply *r, struct bytes line)
 	return 0;
 }
 
-/* What stands between chunks, line by line. */
+/* Consumes one line of the chunked framing: a size, the end of a chunk, or a trailer. */
 static int take_line(struct reply *r, struct bytes *in)
 {
 	const uint8_t *feed = memchr(in->at, '\n', in->len);

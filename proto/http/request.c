@@ -4,7 +4,7 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 
-/* Digits alone; more than any body may have when it is none. */
+/* Parses a Content-Length. An invalid or excessive value gives a result above the body limit. */
 static size_t length_of(struct bytes text)
 {
 	size_t n = 0;
@@ -84,7 +84,7 @@ static int decode(struct bytes text, struct buf *out)
 		if (c == '%') {
 			int high = text.len - i > 2 ? hex(text.at[i + 1]) : -1, low = text.len - i > 2 ? hex(text.at[i + 2]) : -1;
 
-			if (high < 0 || low < 0 || high + low == 0) /* a NUL would end a text */
+			if (high < 0 || low < 0 || high + low == 0) /* a NUL would truncate the C string */
 				return P2P_ERR_INVALID;
 			c = (uint8_t)(high << 4 | low);
 			i += 2;

@@ -62,7 +62,7 @@ static int add(struct tokens *t, const struct token *token)
 	return 0;
 }
 
-/* As many random bits need no slow hash: nobody tries them all. */
+/* A fast hash is enough, because 128 random bits cannot be guessed by brute force. */
 static void hash(struct bytes word, uint8_t ret[TOKEN_HASH_BYTES])
 {
 	(void)crypto_hash_sha256(ret, word.at, word.len);
@@ -89,7 +89,7 @@ void token_store(const struct token *t, uint8_t ret[TOKEN_BYTES])
 {
 	struct buf out = {.data = ret, .cap = TOKEN_BYTES, .max = TOKEN_BYTES};
 
-	(void)buf_put(&out, bytes_of(t->hash, sizeof(t->hash))); /* just so long */
+	(void)buf_put(&out, bytes_of(t->hash, sizeof(t->hash))); /* the fields fit exactly */
 	(void)buf_put_u8(&out, (uint8_t)t->scopes);
 	for (int i = 0; i < 2; i++) {
 		uint64_t sec = (uint64_t)(i ? t->until : t->made_at).sec;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tokens.h: who may use the HTTP door without a key of libp2p: words of 128 random bits, each with a name, an end and
- * what it is good for. A word is shown once; what is kept is its hash. */
+/* tokens.h: bearer tokens for HTTP API clients that have no libp2p key. A token has a name, an expiry, scopes and a
+ * secret of 128 random bits. The secret is shown once, and only its hash is stored. */
 #ifndef P2POS_HTTP_TOKENS_H
 #define P2POS_HTTP_TOKENS_H
 
@@ -8,12 +8,12 @@
 #include "proto/base/clock.h"
 #include "proto/base/rng.h"
 
-#define TOKENS_MAX       256 /* the next is refused until one is revoked or over */
+#define TOKENS_MAX       256 /* further tokens are refused until one is revoked or expires */
 #define TOKEN_SECRET_SIZE  33  /* 128 bits in hex, and a NUL */
-#define TOKEN_NAME_SIZE  41  /* A-Z a-z 0-9 . _ -: shorter than any peer id, so that neither is taken for the other */
+#define TOKEN_NAME_SIZE  41  /* A-Z a-z 0-9 . _ -; shorter than a peer id, so the two cannot be confused */
 #define TOKEN_SEC_MAX    (366 * 86400)
 #define TOKEN_HASH_BYTES 32
-#define TOKEN_BYTES      (TOKEN_HASH_BYTES + 1 + 8 + 8) /* as it is stored, without its name */
+#define TOKEN_BYTES      (TOKEN_HASH_BYTES + 1 + 8 + 8) /* the stored form, without the name */
 
 #define TOKEN_SCOPE_LIST(X)                                                                        \
 	X(EVENTS, "events", "read events")                                                         \
@@ -29,39 +29,39 @@ enum token_scope {
 #define TOKEN_SCOPES_ALL ((1u << TOKEN_SCOPE_COUNT) - 1)
 
 const char *token_scope_name(enum token_scope scope);
-/* The bit of a word; 0 for another one. */
+/* Returns the bit of the named scope, or 0 for an unknown name. */
 unsigned token_scope_parse(const char *word);
 
 struct token {
 	char name[TOKEN_NAME_SIZE];
 	uint8_t hash[TOKEN_HASH_BYTES];
-	unsigned scopes; /* bits */
+	unsigned scopes; /* bit mask of enum token_scope */
 	wall_t made_at, until;
-	wall_t used_at;  /* since this node runs; WALL_ZERO: not yet */
+	wall_t used_at;  /* WALL_ZERO if unused since the node started */
 };
 
 struct tokens {
 	unsigned count;
-	struct token *at; /* owned; NULL while there is none */
+	struct token *at; /* owned; NULL before the first token */
 };
 
 void tokens_deinit(struct tokens *t);
 
-/* `t->name`, `scopes` and the times are the caller's, the rest is filled in. P2P_ERR_INVALID (the name), P2P_ERR_EXISTS,
- * P2P_ERR_FULL. */
+/* Generates a secret and adds the token. The caller sets the name, scopes and times in `token`. Returns P2P_ERR_INVALID
+ * for an invalid name, P2P_ERR_EXISTS or P2P_ERR_FULL. */
 int tokens_create(struct tokens *t, struct rng *rng, struct token *token, char ret_word[TOKEN_SECRET_SIZE]);
-/* One that was stored. P2P_ERR_INVALID, P2P_ERR_FULL. */
+/* Adds a stored token. Returns 0, P2P_ERR_INVALID, P2P_ERR_EXISTS or P2P_ERR_FULL. */
 int tokens_load(struct tokens *t, const char *name, struct bytes stored);
 void token_store(const struct token *t, uint8_t ret[TOKEN_BYTES]);
 
 bool tokens_remove(struct tokens *t, const char *name);
-/* The name of one that is over; NULL when none is. */
+/* Returns the name of an expired token, or NULL. */
 const char *tokens_find_expired(const struct tokens *t, wall_t now);
 
-/* The one of that name, while it holds; or NULL. */
+/* Returns the unexpired token with this name, or NULL. */
 const struct token *tokens_find_by_name(const struct tokens *t, const char *name, wall_t now);
 
-/* Whose word it is, while it holds; NULL for any other. Notes that it was used. */
+/* Returns the unexpired token with this secret and records its use, or returns NULL. */
 const struct token *tokens_authenticate(struct tokens *t, struct bytes word, wall_t now);
 
 #endif

@@ -39,13 +39,13 @@ void ui_access_deinit(struct ui_access *d)
 	sodium_memzero(d, sizeof(*d));
 }
 
-/* In a time that does not tell how much of it is right. */
+/* Compares in constant time. */
 static bool is_word(struct bytes said, const char word[UI_TOKEN_SIZE])
 {
 	return word[0] && said.len == UI_TOKEN_SIZE - 1 && sodium_memcmp(said.at, word, said.len) == 0;
 }
 
-/* "localhost" or "127.0.0.1" with any port: one that ssh forwards has another number there. */
+/* Accepts "localhost" or "127.0.0.1" with any port, because SSH port forwarding may change the port. */
 static bool is_own_host(struct bytes host)
 {
 	static const struct bytes own[] = {BYTES_LIT("localhost"), BYTES_LIT("127.0.0.1")};
@@ -65,7 +65,7 @@ static bool is_own_host(struct bytes host)
 	return false;
 }
 
-/* The one value of a field, or none. */
+/* Returns the value of a header field that occurs exactly once, and BYTES_NONE otherwise. */
 static struct bytes only(const struct http1_head *h, const char *name)
 {
 	const struct http1_field *f = http1_field(h, name, 0);
@@ -73,7 +73,7 @@ static struct bytes only(const struct http1_head *h, const char *name)
 	return f && !http1_field(h, name, 1) ? f->value : BYTES_NONE;
 }
 
-/* A page's own questions come from http://HOST, and browsers always say so. */
+/* Browsers send the origin http://HOST with every POST of our own page. */
 static bool is_own_origin(struct bytes origin, struct bytes host)
 {
 	static const struct bytes scheme = BYTES_LIT("http://");
@@ -81,7 +81,7 @@ static bool is_own_origin(struct bytes origin, struct bytes host)
 	return bytes_starts(origin, scheme) && bytes_eq(bytes_from(origin, scheme.len), host);
 }
 
-/* Digits alone; more than the limit when it is none or too large. */
+/* Parses a Content-Length. An invalid or excessive value gives a result above the body limit. */
 static size_t length_of(struct bytes text)
 {
 	size_t n = 0;
@@ -111,7 +111,7 @@ static struct ui_request open_door(struct ui_access *d, struct bytes said)
 
 static const struct bytes piece = BYTES_LIT("/piece/");
 
-/* UI_REQUEST_REFUSED: there is no such thing. */
+/* Returns UI_REQUEST_REFUSED for an unknown path. */
 static enum ui_request_kind kind_of(struct bytes target)
 {
 	return bytes_eq(target, BYTES_LIT("/open"))   ? UI_REQUEST_OPEN
@@ -146,7 +146,7 @@ static bool is_known_target(const struct ui_access *d, struct bytes target, bool
 	return bytes_eq(target, BYTES_LIT("/")) || (d->is_read_only && bytes_starts(target, BYTES_LIT("/?")));
 }
 
-/* The head is whole. False when the body is not. */
+/* Validates a request whose head is complete. Returns false if its body is still incomplete. */
 static bool judge(struct ui_access *d, const struct http1_head *h, struct bytes in, struct ui_request *ret)
 {
 	bool is_post = bytes_eq(h->method, BYTES_LIT("POST")), has_body = http1_field(h, "content-length", 0) != NULL;
@@ -168,7 +168,7 @@ static bool judge(struct ui_access *d, const struct http1_head *h, struct bytes 
 	else if (!is_post)
 		*ret = (struct ui_request){.kind = UI_REQUEST_PAGE, .status = 200, .text = "OK"};
 	else if (kind_of(h->target) != UI_REQUEST_OPEN && !is_of_visit(d, h))
-		/* before its body takes room */
+		/* Refuse before the body is buffered. */
 		*ret = refuse(403, d->is_read_only ? "The token is missing or wrong." : "This session has ended.");
 	else if (in.len - h->len < length)
 		return false;

@@ -15,7 +15,7 @@ static bool is_name(struct bytes host)
 	return host.len > 0;
 }
 
-/* ":PORT", or nothing. */
+/* Parses ":PORT". An empty text means the default port. */
 static bool take_port(struct bytes text, uint16_t *ret)
 {
 	unsigned port = 0;

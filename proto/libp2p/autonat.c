@@ -7,7 +7,7 @@
 
 /* ---- reading ---- */
 
-/* What cannot be read keeps its place: others count the addresses, too. */
+/* An unparsable address keeps its position, because responses refer to addresses by index. */
 static void take_addr(struct maddr *addrs, size_t *count, struct bytes raw)
 {
 	if (*count == AUTONAT_ADDRS_MAX)
@@ -90,7 +90,7 @@ int autonat_read(struct bytes message, struct autonat_message *ret)
 
 	while (pb_next(&r, &f))
 		if (f.wire == PB_BYTES && f.number <= AUTONAT_DATA)
-			last = f; /* of several the last one counts, as everywhere in protobuf */
+			last = f; /* as usual in protobuf, the last occurrence wins */
 	if (r.err)
 		return r.err;
 	if (!last.number)
@@ -148,7 +148,7 @@ int autonat_1_read(struct bytes message, struct autonat_1_dial *ret)
 
 	while (pb_next(&r, &f)) {
 		if (pb_is(&f, 1, PB_VARINT) && f.value != 0)
-			return P2P_ERR_UNSUPPORTED; /* a response */
+			return P2P_ERR_UNSUPPORTED; /* a response, not a request */
 		if (pb_is(&f, 2, PB_BYTES))
 			in = f.data;
 	}
@@ -166,13 +166,13 @@ int autonat_1_read(struct bytes message, struct autonat_1_dial *ret)
 
 /* ---- writing ---- */
 
-/* Numbers that are 0 are left out, as in the official encoders of this version of protobuf. */
+/* Omits zero values, as proto3 encoders do. */
 static int put_uint(struct buf *out, uint32_t number, uint64_t value)
 {
 	return value ? pb_put_uint(out, number, value) : 0;
 }
 
-/* Appends `body` as field `number` of a message behind its length, and frees it. */
+/* Appends a length-prefixed message that has `body` as field `number`, and frees `body`. */
 static int wrap(struct buf *out, uint32_t number, struct buf *body, int err)
 {
 	struct buf message = BUF_INIT;

@@ -83,7 +83,7 @@ static int take_request(struct autonat_server *s, const struct autonat_message *
 	if (i == m->addr_count)
 		return refuse(s, AUTONAT_REFUSED, out);
 	s->addr = m->addrs[i];
-	(void)maddr_split_peer(&s->addr, NULL); /* the asker's: who else answers there is not dialled */
+	(void)maddr_split_peer(&s->addr, NULL); /* only the client is dialled, whichever peer id it names */
 	s->place = (uint32_t)i;
 	s->nonce = m->nonce;
 	s->phase = AUTONAT_DIALING;
@@ -100,7 +100,7 @@ static int take_data(struct autonat_server *s, const struct autonat_message *m)
 {
 	if (m->bytes < AUTONAT_CHUNK_MIN && m->bytes < s->owed)
 		return P2P_ERR_PROTOCOL;
-	s->owed -= m->bytes < s->owed ? m->bytes : s->owed; /* the last may be more than was asked for */
+	s->owed -= m->bytes < s->owed ? m->bytes : s->owed; /* the last chunk may exceed the request */
 	if (!s->owed)
 		s->phase = AUTONAT_DIALING;
 	return 0;

@@ -52,7 +52,7 @@ int dcutr_put(struct buf *out, const struct dcutr_message *m)
 	struct buf text = BUF_INIT;
 	int err;
 
-	(void)pb_put_uint(&text, FIELD_TYPE, m->type); /* no maximum, here and below */
+	(void)pb_put_uint(&text, FIELD_TYPE, m->type); /* cannot fail: `text` has no size limit */
 	for (size_t i = 0; i < m->addr_count; i++)
 		(void)pb_put_bytes(&text, FIELD_ADDRS, maddr_bytes(&m->addrs[i]));
 	err = varint_put_bytes(out, buf_bytes(&text));
@@ -64,7 +64,7 @@ int64_t dcutr_packet_wait_ms(unsigned i, uint64_t random)
 {
 	uint64_t most = DCUTR_PACKET_MS_MAX;
 
-	/* Many at first, when the other side is about to begin, then fewer. */
+	/* Send more often at first, when the other side is about to start. */
 	if (i < 4)
 		most = DCUTR_PACKET_MS_MIN * (uint64_t)(i + 1) * (i + 1);
 	return DCUTR_PACKET_MS_MIN + (int64_t)(random % most);

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* dcutr.h: two peers that met through a relay agree on the instant at which both dial each other (nat.md section 4).
+/* dcutr.h: Direct Connection Upgrade through Relay. Two peers with a relayed connection agree on when to dial each
+ * other, in order to punch holes in their NATs (nat.md section 4).
  *
- *   who was called      CONNECT, its addresses  ──►            who called
- *                       ◄──  CONNECT, its addresses            (the time between is a round trip)
- *                       SYNC  ──►                              dials when that arrives
+ *   listener of the relayed connection             dialer of the relayed connection
+ *   CONNECT (its addresses)               ──►
+ *   measures the round-trip time          ◄──      CONNECT (its addresses)
+ *   SYNC                                  ──►      dials when SYNC arrives
  *   dials half a round trip later
  *
- * The caller is the client of what comes of it, whoever's packet was first. The messages make both send packets to
- * addresses that the other one chose: these are few, and never private ones. */
+ * The dialer of the relayed connection is the client of the new connection, whichever packet arrives first. Each side
+ * sends packets to addresses that the other side chose, so the addresses are limited in number and must be public. */
 #ifndef P2POS_LIBP2P_DCUTR_H
 #define P2POS_LIBP2P_DCUTR_H
 
@@ -17,18 +19,18 @@
 
 #define DCUTR_PROTOCOL "/libp2p/dcutr"
 
-#define DCUTR_BYTES_MAX      4096  /* of a message; a longer one is refused before it is read */
-#define DCUTR_ADDRS_MAX      8     /* said and taken; further ones are dropped */
-#define DCUTR_STREAM_MS      10000 /* for the messages of one try */
-#define DCUTR_PUNCH_MS       5000  /* for which either side then tries */
-#define DCUTR_TRIES          3     /* one after the other */
-#define DCUTR_BACKOFF_MS       60000 /* after that many, twice as long each time … */
-#define DCUTR_BACKOFF_MS_MAX   3600000 /* … up to this */
-#define DCUTR_START_RETRY_MS     250   /* after a try that could not begin, twice as long each time, up to DCUTR_BACKOFF_MS */
-#define DCUTR_PACKET_BYTES   64    /* of noise that opens the way for QUIC (quic.md section 9) … */
+#define DCUTR_BYTES_MAX      4096  /* message size; a longer message is refused unread */
+#define DCUTR_ADDRS_MAX      8     /* sent and accepted; further addresses are dropped */
+#define DCUTR_STREAM_MS      10000 /* timeout for the messages of one attempt */
+#define DCUTR_PUNCH_MS       5000  /* how long each side then tries to connect */
+#define DCUTR_TRIES          3     /* consecutive attempts in one round */
+#define DCUTR_BACKOFF_MS       60000 /* delay after a failed round; doubles each time */
+#define DCUTR_BACKOFF_MS_MAX   3600000 /* upper limit of that delay */
+#define DCUTR_START_RETRY_MS     250   /* delay after an attempt that could not start; doubles up to DCUTR_BACKOFF_MS */
+#define DCUTR_PACKET_BYTES   64    /* size of the random packets that open a NAT for QUIC (quic.md section 9) */
 #define DCUTR_PACKET_MS_MIN  10
-#define DCUTR_PACKET_MS_MAX  200   /* … so long apart … */
-#define DCUTR_PACKETS_MAX    30    /* … and so many to an address */
+#define DCUTR_PACKET_MS_MAX  200   /* range of the interval between these packets */
+#define DCUTR_PACKETS_MAX    30    /* packets per address */
 
 enum dcutr_type { DCUTR_CONNECT = 100, DCUTR_SYNC = 300 };
 
@@ -38,23 +40,23 @@ struct dcutr_message {
 	size_t addr_count;
 };
 
-/* Is an address worth a try, and harmless to a third party? Public ones over TCP and QUIC alone. */
+/* Accepts only public TCP and QUIC addresses. Others are useless for hole punching or could harm a third party. */
 bool dcutr_may_punch(const struct maddr *a);
 
-/* One message without its length. P2P_ERR_INVALID, P2P_ERR_TRUNCATED. Addresses that dcutr_may_punch() refuses are left
- * out. */
+/* Parses one message without its length prefix, and omits the addresses that dcutr_may_punch() rejects. Returns 0,
+ * P2P_ERR_INVALID or P2P_ERR_TRUNCATED. */
 int dcutr_parse(struct bytes in, struct dcutr_message *ret);
 
-/* Appends the message behind its length. P2P_ERR_TOO_LARGE. */
+/* Appends the length-prefixed message. Returns 0 or P2P_ERR_TOO_LARGE. */
 int dcutr_put(struct buf *out, const struct dcutr_message *m);
 
-/* How long after packet number `i` (from 0) the next one leaves; `random` is any number. */
+/* Returns the delay between packet `i` (counted from 0) and the next one. `random` is any random number. */
 int64_t dcutr_packet_wait_ms(unsigned i, uint64_t random);
 
-/* How long to wait after `rounds` rounds of DCUTR_TRIES that failed. */
+/* Returns the backoff after `rounds` failed rounds of DCUTR_TRIES attempts. */
 int64_t dcutr_backoff_ms(unsigned rounds);
 
-/* How long to wait when a try could not begin, as `before` others in a row could not. */
+/* Returns the delay after an attempt that could not start. `before` counts the consecutive earlier ones. */
 int64_t dcutr_start_retry_ms(unsigned before);
 
 #endif

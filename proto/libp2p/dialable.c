@@ -40,7 +40,7 @@ void dialable_recheck(struct dialable *d, const struct maddr *addr, mono_t now)
 		a->next = now;
 }
 
-/* How many of the newest attempts came to that; of failures those that say nothing are passed over. */
+/* Counts the newest consecutive attempts with the result `found`. Inconclusive attempts do not interrupt a series. */
 static unsigned in_a_row(const struct dialable_addr *a, enum autonat_result found)
 {
 	unsigned n = 0;
@@ -85,7 +85,7 @@ bool dialable_record_result(struct dialable *d, const struct maddr *addr, const 
 	return true;
 }
 
-/* When that member may be asked about the address. */
+/* Returns the earliest time at which `peer` may be asked about this address. */
 static mono_t free_at(const struct dialable *d, const struct dialable_addr *about, const struct peer_id *peer)
 {
 	mono_t free = MONO_ZERO;
@@ -102,7 +102,8 @@ static mono_t free_at(const struct dialable *d, const struct dialable_addr *abou
 	return free;
 }
 
-/* Who has tried this address longest ago, or never, so that the newest answers are of different members. */
+/* Returns when `peer` last tried this address, or MONO_ZERO if it never did. The least recent peer is preferred, so
+ * that consecutive results come from different members. */
 static mono_t turn_of(const struct dialable_addr *a, const struct peer_id *peer)
 {
 	for (unsigned k = 0; k < a->try_count; k++)
@@ -120,7 +121,8 @@ static unsigned under_way(const struct dialable *d)
 	return n;
 }
 
-/* The best one for this address and when it may be asked; `count` when there is none, or one is being asked. */
+/* Returns the index of the best peer for this address, and when it may be asked. Returns `count` if there is no peer,
+ * if a request for the address is pending, or if too many requests are pending. */
 static size_t whom(const struct dialable *d, const struct dialable_addr *a, const struct peer_id *peers, size_t count,
 	mono_t *ret_when)
 {

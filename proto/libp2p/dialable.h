@@ -1,39 +1,39 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* dialable.h: which of our addresses can be dialled from outside (nat.md): which one is asked about when, and of
- * whom, and what the answers come to.
+/* dialable.h: determines which of our addresses are reachable from outside (nat.md). It schedules AutoNAT requests and
+ * evaluates their results.
  *
- * An address is public when the newest attempt reached us there, whoever made it: a member that was asked, or anybody
- * who came of its own accord. It is private after DIALABLE_FAILURES attempts in a row that did not, by as many
- * different members as there are. In between it stays what it was.
+ * An address is public if the latest attempt reached it. That attempt may be a member's dial-back or an unsolicited
+ * inbound connection. An address is private after DIALABLE_FAILURES consecutive failed attempts, made by different
+ * members where possible. Otherwise its state does not change.
  *
- * Nothing here is about networks without a way out: an address that is no public one is not asked about. */
+ * Only public IP addresses are checked, so this module does not apply to isolated networks. */
 #ifndef P2POS_LIBP2P_DIALABLE_H
 #define P2POS_LIBP2P_DIALABLE_H
 
 #include "proto/base/clock.h"
 #include "proto/libp2p/autonat_client.h"
 
-#define DIALABLE_ADDRS_MAX  16 /* further ones are not looked at */
-#define DIALABLE_TRIES      8  /* remembered of an address */
+#define DIALABLE_ADDRS_MAX  16 /* further addresses are ignored */
+#define DIALABLE_TRIES      8  /* attempts remembered per address */
 #define DIALABLE_FAILURES   3
-#define DIALABLE_REFUSALS   5  /* answers in a row that say nothing; then the address rests */
-#define DIALABLE_PEERS_MAX  32 /* members that can be asked, looked at for one question */
+#define DIALABLE_REFUSALS   5  /* consecutive inconclusive results that start the backoff */
+#define DIALABLE_PEERS_MAX  32 /* members considered for one request */
 
-#define DIALABLE_FIRST_MS   5000    /* from a new address to the first question: connections come up meanwhile */
-#define DIALABLE_PUBLIC_MS  3600000 /* while it is public it is asked about once an hour */
-#define DIALABLE_PRIVATE_MS 900000  /* somebody may be mending it */
-#define DIALABLE_RETRY_MS   1000    /* while it is not decided, by somebody else … */
-#define DIALABLE_SAME_MS    10000   /* …or by the same one */
-#define DIALABLE_PEER_GAP_MS    6000    /* between two questions to one member: ten a minute, a server takes twelve */
+#define DIALABLE_FIRST_MS   5000    /* delay before the first check, while connections come up */
+#define DIALABLE_PUBLIC_MS  3600000 /* check interval of a public address */
+#define DIALABLE_PRIVATE_MS 900000  /* check interval of a private address, which may get fixed */
+#define DIALABLE_RETRY_MS   1000    /* delay before another member is asked about an undecided address */
+#define DIALABLE_SAME_MS    10000   /* delay before the same member is asked about it again */
+#define DIALABLE_PEER_GAP_MS    6000    /* between requests to one member: 10 per minute, and a server allows 12 */
 #define DIALABLE_BACKOFF_MS    600000
-#define DIALABLE_AT_ONCE    4 /* questions under way */
+#define DIALABLE_AT_ONCE    4 /* concurrent requests */
 
 enum reach_state {
-	REACH_UNKNOWN, /* nobody has tried, or not often enough */
-	REACH_PUBLIC,  /* it can be dialled from outside */
-	REACH_PRIVATE, /* it cannot */
+	REACH_UNKNOWN, /* not enough attempts yet */
+	REACH_PUBLIC,  /* reachable from outside */
+	REACH_PRIVATE, /* not reachable from outside */
 };
-/* "unknown", "public", "private". */
+/* Returns "unknown", "public" or "private". */
 const char *reach_state_name(enum reach_state state);
 
 struct dialable_try {
@@ -48,8 +48,8 @@ struct dialable_addr {
 	enum reach_state state;
 	struct dialable_try tries[DIALABLE_TRIES]; /* newest first */
 	unsigned try_count;
-	mono_t next; /* it is asked about again */
-	struct peer_id asked; /* who is trying just now; none: nobody */
+	mono_t next; /* time of the next check */
+	struct peer_id asked; /* the peer with a pending request, if any */
 	mono_t asked_at;
 };
 
@@ -58,29 +58,30 @@ struct dialable {
 	size_t count;
 };
 
-/* These are our addresses now; of those that were there before everything stays known. */
+/* Replaces the set of addresses. Addresses that remain keep their state. */
 void dialable_set(struct dialable *d, const struct maddr *addrs, size_t count, mono_t now);
 
-/* Something was done about this address: it is asked about at once. */
+/* Schedules an immediate check, because something that affects this address has changed. */
 void dialable_recheck(struct dialable *d, const struct maddr *addr, mono_t now);
 
-/* What an attempt of `by` came to. False when `addr` is none of ours (any more). */
+/* Records the result of an attempt by `by`. Returns false if `addr` is not one of our current addresses. */
 bool dialable_record_result(struct dialable *d, const struct maddr *addr, const struct peer_id *by, enum autonat_result found,
 	wall_t wall, mono_t now);
 
-/* Whom to ask now, and about what: indexes into `at` and into `peers`, those that are there to be asked and come from
- * outside. False: nobody, before dialable_deadline(). */
+/* Selects the next request, as indexes into `at` and `peers`. `peers` are the available AutoNAT servers outside our
+ * network. Returns false if no request is due before dialable_deadline(). */
 bool dialable_next(const struct dialable *d, const struct peer_id *peers, size_t peer_count, mono_t now, size_t *ret_addr,
 	size_t *ret_peer);
-/* That question is on its way: dialable_record_result() has to follow. Others may be asked about other addresses meanwhile. */
+/* Marks the request as pending; the caller must later call dialable_record_result(). Requests about other addresses may
+ * run concurrently. */
 void dialable_mark_pending(struct dialable *d, size_t addr, const struct peer_id *peer, mono_t now);
-/* When that may be true; MONO_NEVER without addresses or peers. */
+/* Returns when dialable_next() can next succeed, or MONO_NEVER if there are no addresses or peers. */
 mono_t dialable_deadline(const struct dialable *d, const struct peer_id *peers, size_t peer_count, mono_t now);
 
-/* Of all: public when one is, private when all are. */
+/* Returns the overall state: public if any address is public, and private if all are private. */
 enum reach_state dialable_get_state(const struct dialable *d);
 
-/* The newest attempt that says anything; NULL: none. */
+/* Returns the latest conclusive attempt, or NULL. */
 const struct dialable_try *dialable_newest(const struct dialable_addr *a);
 
 #endif

@@ -4,7 +4,7 @@
 #include "proto/base/err.h"
 #include "proto/multi/varint.h"
 
-#define PREFIX_BYTES_MAX 3 /* two million; no message here comes near */
+#define PREFIX_BYTES_MAX 3 /* allows 2 MiB, far more than any of these messages */
 
 void framed_init(struct framed *f, size_t bytes_max)
 {
@@ -16,7 +16,7 @@ void framed_deinit(struct framed *f)
 	buf_deinit(&f->part);
 }
 
-/* Byte by byte: what follows the length belongs to the message. */
+/* Reads one byte at a time, because the bytes after the prefix belong to the message. */
 static int take_length(struct framed *f, struct bytes *in)
 {
 	uint64_t value;

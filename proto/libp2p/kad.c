@@ -26,7 +26,7 @@ int kad_cmp(const struct kad_id *target, const struct kad_id *a, const struct ka
 
 static void put_head(struct buf *message, const struct peer_id *target)
 {
-	(void)pb_put_uint(message, TYPE, FIND_NODE); /* no limit of its own: here and below */
+	(void)pb_put_uint(message, TYPE, FIND_NODE); /* cannot fail: the buffers in this file have no size limit */
 	(void)pb_put_bytes(message, KEY, peer_id_bytes(target));
 }
 
@@ -120,7 +120,8 @@ static bool read_peer(struct bytes in, struct kad_peer *ret)
 		if (!pb_is(&f, PEER_ADDRS, PB_BYTES) || ret->addr_count == KAD_ADDRS_MAX)
 			continue;
 		if (maddr_from_bytes(f.data, &ret->addrs[ret->addr_count]) == 0) {
-			(void)maddr_split_peer(&ret->addrs[ret->addr_count], &of); /* the handshake decides */
+			/* The handshake verifies the peer id. */
+			(void)maddr_split_peer(&ret->addrs[ret->addr_count], &of);
 			ret->addr_count += can_be_dialled(&ret->addrs[ret->addr_count]);
 		}
 	}

@@ -33,7 +33,8 @@ static struct kad_candidate *find(const struct kad_lookup *l, const struct peer_
 	return NULL;
 }
 
-/* What was asked stays: its answer is still to come, or its teller answers for it. */
+/* Evicts the most distant candidate that has not been queried. Queried candidates stay, because their response is
+ * pending or counts against their referrer. */
 static bool make_room(struct kad_lookup *l, const struct kad_id *for_one)
 {
 	size_t i = l->count;
@@ -57,7 +58,7 @@ static bool has_addr(const struct kad_peer *p, const struct maddr *a)
 	return false;
 }
 
-/* One who was named before, perhaps with addresses where it is not. */
+/* Merges a repeated referral, because the earlier one may have had wrong addresses. */
 static void add_again(struct kad_candidate *c, const struct kad_peer *p, const struct peer_id *teller)
 {
 	for (size_t i = 0; i < p->addr_count; i++) {
@@ -115,7 +116,7 @@ static bool is_trusted(const struct kad_lookup *l, struct kad_candidate *c)
 	return !is_liar(l, &c->teller);
 }
 
-/* Questions that hold up others. */
+/* Counts the pending requests that are not yet slow. Only these count towards KAD_AT_ONCE. */
 static size_t fresh(const struct kad_lookup *l, mono_t now)
 {
 	size_t count = 0;
@@ -125,7 +126,7 @@ static size_t fresh(const struct kad_lookup *l, mono_t now)
 	return count;
 }
 
-/* Of those that one peer named, so many are being asked. */
+/* Counts the pending requests to candidates that one peer referred us to. */
 static size_t children(const struct kad_lookup *l, const struct peer_id *teller)
 {
 	size_t count = 0;
@@ -171,7 +172,7 @@ static bool is_told(const struct kad_lookup *l, const struct maddr *a)
 	return false;
 }
 
-/* Many say the same of one who has moved. */
+/* Records only new addresses, because many peers report the same stale address of a target that has moved. */
 static void take_found(struct kad_lookup *l, const struct kad_peer *p)
 {
 	struct kad_peer fresh = {.id = p->id};

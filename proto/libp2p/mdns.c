@@ -9,11 +9,11 @@
 #include "proto/base/err.h"
 
 #define SERVICE     "_p2p._udp.local"
-#define SERVICES    "_services._dns-sd._udp.local" /* asks which services there are */
+#define SERVICES    "_services._dns-sd._udp.local" /* the DNS-SD query that lists all services */
 #define ADDR_PREFIX "dnsaddr="
 
 #define HEADER_BYTES 12
-#define NAME_SIZE    256 /* a whole name and its NUL */
+#define NAME_SIZE    256 /* a full name and its NUL */
 #define JUMPS_MAX    16
 #define TEXT_MAX     255
 
@@ -24,9 +24,9 @@
 #define TYPE_SRV    33
 #define TYPE_ANY    255
 #define CLASS_IN    1
-#define CLASS_FLUSH 0x8000 /* of a record: replaces older ones; of a question: prefers a direct answer */
+#define CLASS_FLUSH 0x8000 /* in a record: flush the cache; in a query: prefer a unicast response */
 #define FLAG_ANSWER 0x8000
-#define FLAGS_OWN   0x8400 /* an answer, by who knows */
+#define FLAGS_OWN   0x8400 /* an authoritative response */
 
 #define ASK_MS_FIRST   1000
 #define ASK_MS_MAX     300000
@@ -36,8 +36,8 @@
 
 /* ---- names ---- */
 
-/* Labels with dots between them; a dot inside of one, which no name that we look for has, becomes 1. A
- * pointer leads backwards from where the present piece began, so there are no loops. */
+/* Reads a name as dot-separated labels. A dot or NUL inside a label becomes the byte 1, which matches no name that we
+ * look for. A compression pointer must point before the start of the current part, so loops are impossible. */
 static void read_name(struct cursor *c, char to[NAME_SIZE])
 {
 	struct cursor at = *c;
@@ -85,7 +85,7 @@ static void put_name(struct buf *out, const char *name)
 		size_t n = strcspn(name, ".");
 
 		assert(n > 0 && n <= 63);
-		(void)buf_put_u8(out, (uint8_t)n); /* whether all fits is looked at once, at the end */
+		(void)buf_put_u8(out, (uint8_t)n); /* the size is checked once, at the end */
 		(void)buf_put(out, bytes_of(name, n));
 		name += n + (name[n] == '.');
 	}
@@ -99,13 +99,13 @@ static bool is_ours(const char *name, const char *label)
 	return n && strncasecmp(name, label, n) == 0 && name[n] == '.' && strcasecmp(name + n + 1, SERVICE) == 0;
 }
 
-/* ---- what comes ---- */
+/* ---- parsing ---- */
 
 static bool is_near(const struct maddr *a)
 {
 	enum maddr_reach reach = maddr_reach(a);
 
-	/* A link-local address needs the name of an interface, which an address of ours has no place for. */
+	/* A link-local address needs an interface name, which our multiaddrs cannot hold. */
 	if (reach != MADDR_REACH_PRIVATE && reach != MADDR_REACH_PUBLIC)
 		return false;
 	switch (maddr_kind(a)) {
@@ -151,7 +151,7 @@ static void take_question(struct cursor *c, const char *label, struct mdns_packe
 		     ((type == TYPE_PTR || type == TYPE_ANY) && strcasecmp(name, SERVICE) == 0);
 }
 
-/* Whose name a text stands under is of no interest: there are two customs. */
+/* Ignores the owner name of a TXT record, because implementations use two different conventions. */
 static bool take_record(struct cursor *c, struct mdns_packet *ret)
 {
 	char name[NAME_SIZE];
@@ -185,7 +185,7 @@ int mdns_parse(struct bytes in, const char *label, struct mdns_packet *ret)
 	ret->note = BYTES_NONE;
 	if (in.len > MDNS_PACKET_MAX)
 		return P2P_ERR_TOO_LARGE;
-	(void)cursor_u16be(&c); /* the id means nothing here */
+	(void)cursor_u16be(&c); /* mDNS does not use the message id */
 	flags = cursor_u16be(&c);
 	questions = cursor_u16be(&c);
 	records = cursor_u16be(&c);
@@ -198,7 +198,7 @@ int mdns_parse(struct bytes in, const char *label, struct mdns_packet *ret)
 	while (questions-- && !c.err)
 		take_question(&c, label, ret);
 	if (!(flags & FLAG_ANSWER))
-		return c.err; /* the records of a question are what its sender knows */
+		return c.err; /* the records in a query are only the sender's known answers */
 	ret->asks = false;
 	while (records-- && !c.err)
 		is_about_us |= take_record(&c, ret);
@@ -209,7 +209,7 @@ int mdns_parse(struct bytes in, const char *label, struct mdns_packet *ret)
 	return c.err;
 }
 
-/* ---- what we say ---- */
+/* ---- encoding ---- */
 
 static void put_header(struct buf *out, uint16_t flags, uint16_t questions, uint16_t answers, uint16_t more)
 {
@@ -264,7 +264,7 @@ static void put_record(struct buf *out, const char *name, uint16_t type, uint16_
 	(void)buf_put(out, data);
 }
 
-/* What it costs beside the names and the address. */
+/* The size of the host records, excluding the names and the address. */
 #define HOST_BYTES (2 * (10 + 2) + 6)
 
 static void put_host(struct buf *out, const char *name, const struct mdns_self *self)
@@ -300,7 +300,7 @@ int mdns_encode_response(struct buf *out, const struct mdns_self *self)
 	put_record(out, SERVICE, TYPE_PTR, CLASS_IN, self->ttl_sec, buf_bytes(&data));
 	buf_reset(&data);
 	note = self->note ? 1 + strlen(MDNS_NOTE_PREFIX) + strlen(self->note) : 0;
-	/* What stands before the texts: the name, an empty label, ten bytes. */
+	/* The TXT strings are preceded by the encoded name (its length plus 2) and 10 bytes of record header. */
 	put_texts(&data, self, MDNS_OWN_PACKET_MAX - (out->len - begin) - strlen(name) - 2 - 10 - host_len(name, self));
 	put_record(out, name, TYPE_TXT, CLASS_IN | CLASS_FLUSH, self->ttl_sec, buf_bytes(&data));
 	if (self->host)
@@ -321,7 +321,7 @@ void mdns_new_label(struct rng *rng, char *to)
 	to[MDNS_LABEL_BYTES] = '\0';
 }
 
-/* ---- when ---- */
+/* ---- schedule ---- */
 
 void mdns_schedule_init(struct mdns_schedule *p, mono_t now)
 {

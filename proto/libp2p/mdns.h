@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mdns.h: peers on the same network segment, by multicast DNS: packets, and when to send them
+/* mdns.h: discovers peers on the local network with multicast DNS. It contains the packet codec and the send schedule
  * (docs/p2pos.md section 5).
  *
- * Nothing in a packet is proven: an address out of one is a hint, and who is there shows in the
- * handshake. Questions are answered to the group only, never to an address, so nobody can have
- * answers sent to a third one. */
+ * Packets are not authenticated. An address is only a hint, and the handshake verifies the peer. Responses go only to
+ * the multicast group, so an attacker cannot reflect them to a third party. */
 #ifndef P2POS_LIBP2P_MDNS_H
 #define P2POS_LIBP2P_MDNS_H
 
@@ -17,36 +16,36 @@
 #define MDNS_GROUP_4        "224.0.0.251"
 #define MDNS_GROUP_6        "ff02::fb"
 #define MDNS_HOPS           255
-#define MDNS_PACKET_MAX     9000 /* a larger one is ignored */
-#define MDNS_OWN_PACKET_MAX 1232 /* fits any link that has IPv6; addresses beyond are not told */
-#define MDNS_RECORDS_MAX    64   /* of a packet; one with more is ignored */
-#define MDNS_FOUND_MAX      64   /* addresses taken out of a packet; further ones are dropped */
-#define MDNS_PEER_ADDRS_MAX 16   /* of one peer in it, likewise */
+#define MDNS_PACKET_MAX     9000 /* a larger packet is ignored */
+#define MDNS_OWN_PACKET_MAX 1232 /* fits on any IPv6 link; further addresses are omitted */
+#define MDNS_RECORDS_MAX    64   /* a packet with more records is ignored */
+#define MDNS_FOUND_MAX      64   /* addresses per packet; further ones are dropped */
+#define MDNS_PEER_ADDRS_MAX 16   /* addresses per peer in a packet; further ones are dropped */
 #define MDNS_TTL_SEC        120
-#define MDNS_LABEL_BYTES    32   /* of our own name, which is new at each start and tells nothing */
-#define MDNS_NOTE_PREFIX    "p2pos=" /* a text beside the addresses, for our own kind */
+#define MDNS_LABEL_BYTES    32   /* our instance name: random at each start, so it reveals nothing */
+#define MDNS_NOTE_PREFIX    "p2pos=" /* an extra TXT string for other p2pos nodes */
 #define MDNS_NOTE_MAX       (255 - (sizeof(MDNS_NOTE_PREFIX) - 1))
 
 /* ---- packets ---- */
 
 struct mdns_found {
 	struct peer_id peer;
-	struct maddr addr; /* without /p2p; one that can be dialled on this segment */
-	bool is_gone;      /* the peer says that it leaves */
+	struct maddr addr; /* without /p2p; dialable on this network */
+	bool is_gone;      /* the peer announces that it is leaving */
 };
 
 struct mdns_packet {
-	bool asks;         /* a question that our answer belongs to */
+	bool asks;         /* it is a query that we should answer */
 	size_t found_count;
 	struct mdns_found found[MDNS_FOUND_MAX];
-	struct bytes note; /* behind MDNS_NOTE_PREFIX; borrowed from the packet; BYTES_NONE: none */
+	struct bytes note; /* the text after MDNS_NOTE_PREFIX, borrowed from the packet; or BYTES_NONE */
 };
 
-/* `label`: our own name; NULL when we have none. What is about other services gives an empty result.
- * P2P_ERR_INVALID, P2P_ERR_TRUNCATED, P2P_ERR_TOO_LARGE: ignore the packet. */
+/* Parses a packet. `label` is our instance name, or NULL. A packet about other services gives an empty result. On
+ * P2P_ERR_INVALID, P2P_ERR_TRUNCATED or P2P_ERR_TOO_LARGE, ignore the packet. */
 int mdns_parse(struct bytes in, const char *label, struct mdns_packet *ret);
 
-/* Who is there? */
+/* Appends the query for libp2p peers. */
 int mdns_encode_query(struct buf *out);
 
 struct mdns_self {
@@ -54,30 +53,30 @@ struct mdns_self {
 	const struct peer_id *peer;
 	const struct maddr *addrs; /* without /p2p */
 	size_t addr_count;
-	const char *note;          /* NULL: none; at most MDNS_NOTE_MAX bytes */
-	const struct maddr_ip *host; /* also as the records of a host, without which go-libp2p passes over all that we say;
-				      * NULL: without */
-	uint32_t ttl_sec;          /* 0: we leave */
+	const char *note;          /* at most MDNS_NOTE_MAX bytes; may be NULL */
+	/* Adds SRV and address records, without which go-libp2p ignores the response; may be NULL. */
+	const struct maddr_ip *host;
+	uint32_t ttl_sec;          /* 0 announces that we are leaving */
 };
-/* Our answer. P2P_ERR_NOT_FOUND when no address fits or there is none. */
+/* Appends our response. Returns P2P_ERR_NOT_FOUND if there is no usable address or none fits. */
 int mdns_encode_response(struct buf *out, const struct mdns_self *self);
 
-/* `to` has MDNS_LABEL_BYTES + 1 bytes. */
+/* Generates a random instance name. `to` has MDNS_LABEL_BYTES + 1 bytes. */
 void mdns_new_label(struct rng *rng, char *to);
 
-/* ---- when ----
+/* ---- schedule ----
  *
- * One of these for each interface and family. It asks at once, then after 1 s, 3 s, 9 s … up to 5 min,
- * and answers 20 to 120 ms after a question, at most once a second. */
+ * There is one schedule per interface and address family. It sends a query immediately, and then at intervals of 1 s, 3
+ * s, 9 s and so on, up to 5 min. It responds 20 to 120 ms after a query, at most once per second. */
 struct mdns_schedule {
-	mono_t ask_at, answer_at, answered; /* answer_at: MONO_NEVER when nobody asked */
+	mono_t ask_at, answer_at, answered; /* answer_at is MONO_NEVER if no response is pending */
 	int64_t wait_ms;
 };
 
 void mdns_schedule_init(struct mdns_schedule *p, mono_t now);
-/* Somebody asked. */
+/* Schedules a response because a query has arrived. */
 void mdns_schedule_response(struct mdns_schedule *p, struct rng *rng, mono_t now);
-/* Is it time? True counts as done. */
+/* These return whether a query or response is due. If so, it counts as sent. */
 bool mdns_take_due_query(struct mdns_schedule *p, struct rng *rng, mono_t now);
 bool mdns_take_due_response(struct mdns_schedule *p, mono_t now);
 mono_t mdns_schedule_deadline(const struct mdns_schedule *p);

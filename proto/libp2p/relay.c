@@ -9,7 +9,7 @@
 #define DOMAIN       BYTES_LIT("libp2p-relay-rsvp")
 #define PAYLOAD_TYPE BYTES_LIT("\x03\x02")
 
-/* Field numbers. Hop and stop count the same fields differently; the fields within them are the same. */
+/* Field numbers, which differ between hop and stop messages. The nested messages are the same for both. */
 struct numbers {
 	uint8_t type, peer, reservation, limit, status;
 	uint8_t connect, state; /* values of `type` */
@@ -68,14 +68,14 @@ static int read_limit(struct bytes in, struct relay_message *m)
 	return r.err;
 }
 
-/* One that cannot be used costs only itself. */
+/* An unusable address is skipped and does not invalidate the message. */
 static void add_addr(struct relay_message *m, struct bytes in)
 {
 	struct maddr a;
 
 	if (m->addr_count == RELAY_ADDRS_MAX || maddr_from_bytes(in, &a))
 		return;
-	(void)maddr_split_peer(&a, NULL); /* the relay's, whose connection this came by */
+	(void)maddr_split_peer(&a, NULL); /* the connection already identifies the relay */
 	if (a.len)
 		m->addrs[m->addr_count++] = a;
 }
@@ -103,7 +103,7 @@ static int type_of(const struct numbers *n, uint64_t value, enum relay_type *ret
 		*ret = RELAY_CONNECT;
 	else if (value == n->state)
 		*ret = RELAY_STATUS;
-	else if (value == 0) /* of hop alone: stop's 0 is CONNECT */
+	else if (value == 0) /* hop only: in a stop message, 0 is CONNECT */
 		*ret = RELAY_RESERVE;
 	else
 		return P2P_ERR_INVALID;
@@ -114,7 +114,7 @@ static int parse(const struct numbers *n, struct bytes in, struct relay_message 
 {
 	struct pb_reader r = pb_begin(in);
 	struct relay_message m = {.peer = PEER_ID_NONE};
-	uint64_t type = 0; /* some leave out what is 0 */
+	uint64_t type = 0; /* some encoders omit a zero value */
 	struct pb_field f;
 	int err = 0;
 
@@ -151,7 +151,7 @@ int relay_stop_parse(struct bytes in, struct relay_message *ret)
 	return parse(&stop, in, ret);
 }
 
-/* ---- writing; a buffer without a maximum refuses nothing ---- */
+/* ---- writing; appending to a buffer without a size limit cannot fail ---- */
 
 static void put_peer(struct buf *out, uint8_t number, const struct peer_id *peer)
 {
@@ -181,7 +181,7 @@ static void put_reservation(
 	for (size_t i = 0; i < m->addr_count; i++) {
 		struct maddr a = m->addrs[i];
 
-		if (!relay || maddr_append_peer(&a, relay) == 0) /* one without room for it is left out */
+		if (!relay || maddr_append_peer(&a, relay) == 0) /* skipped if the peer id does not fit */
 			(void)pb_put_bytes(&inner, RESERVATION_ADDRS, maddr_bytes(&a));
 	}
 	if (m->voucher.len)
@@ -190,7 +190,7 @@ static void put_reservation(
 	buf_deinit(&inner);
 }
 
-/* `type` is written when it is 0, too: go wants to see it. */
+/* `type` is written even if it is 0, because go-libp2p requires the field. */
 static int put(struct buf *out, const struct numbers *n, const struct relay_message *m, const struct peer_id *relay)
 {
 	struct buf text = BUF_INIT;
@@ -232,7 +232,7 @@ int relay_voucher_seal(struct buf *out, const struct key_pair *relay, const stru
 	int err;
 
 	key_pair_peer_id(relay, &self);
-	(void)pb_put_bytes(&payload, VOUCHER_RELAY, bytes_of(self.at, self.len)); /* no maximum, here and below */
+	(void)pb_put_bytes(&payload, VOUCHER_RELAY, bytes_of(self.at, self.len)); /* cannot fail: no size limit */
 	(void)pb_put_bytes(&payload, VOUCHER_PEER, bytes_of(peer->at, peer->len));
 	(void)pb_put_uint(&payload, VOUCHER_EXPIRATION, expires);
 	err = envelope_seal(out, relay, DOMAIN, PAYLOAD_TYPE, buf_bytes(&payload));

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay.h: what is said to and by a circuit relay, version 2 (nat.md section 3).
+/* relay.h: the messages of Circuit Relay v2 (nat.md section 3).
  *
- *   who can be reached by nobody      RESERVE ──hop──►  relay   a place, until it expires or its connection ends
- *   who wants to reach it             CONNECT ──hop──►  relay  ──stop──►  CONNECT at the one who has the place
+ *   unreachable peer  ── hop: RESERVE ──►  relay      the reservation lasts until it expires or the connection ends
+ *   dialer            ── hop: CONNECT ──►  relay  ── stop: CONNECT ──►  the peer with the reservation
  *
- * After an OK on both streams they are one raw pipe, on which the two secure a connection as over any other. A
- * relay is trusted with nothing: what it says of a peer is only whom to expect in that handshake. */
+ * After an OK on both streams, they form one byte pipe, on which the two peers run the usual security handshake. The
+ * relay is not trusted: the peer id that it reports only says which peer to expect in that handshake. */
 #ifndef P2POS_LIBP2P_RELAY_H
 #define P2POS_LIBP2P_RELAY_H
 
@@ -17,11 +17,11 @@
 #define RELAY_HOP_PROTOCOL  "/libp2p/circuit/relay/0.2.0/hop"
 #define RELAY_STOP_PROTOCOL "/libp2p/circuit/relay/0.2.0/stop"
 
-#define RELAY_BYTES_MAX 4096 /* of a message; a longer one is refused before it is read */
-#define RELAY_ADDRS_MAX 8    /* of a relay, said and kept; further ones are dropped */
+#define RELAY_BYTES_MAX 4096 /* message size; a longer message is refused unread */
+#define RELAY_ADDRS_MAX 8    /* relay addresses sent and accepted; further ones are dropped */
 
 enum relay_type {
-	RELAY_RESERVE, /* hop alone */
+	RELAY_RESERVE, /* hop only */
 	RELAY_CONNECT,
 	RELAY_STATUS,
 };
@@ -37,10 +37,10 @@ enum relay_status {
 	RELAY_MALFORMED_MESSAGE = 400,
 	RELAY_UNEXPECTED_MESSAGE = 401,
 };
-/* A reason word ("no_reservation"); "unknown" for other numbers. */
+/* Returns a reason code such as "no_reservation", or "unknown" for an unknown status. */
 const char *relay_status_name(unsigned status);
 
-/* Of a circuit; 0: without end. */
+/* The limits of a circuit; 0 means unlimited. */
 struct relay_limit {
 	uint32_t duration_sec;
 	uint64_t bytes; /* in each direction */
@@ -48,33 +48,33 @@ struct relay_limit {
 
 struct relay_message {
 	enum relay_type type;
-	unsigned status;          /* of RELAY_STATUS; an unknown number is kept */
-	struct peer_id peer;      /* of RELAY_CONNECT: who is wanted, or who calls; none elsewhere */
+	unsigned status;          /* RELAY_STATUS only; an unknown value is preserved */
+	struct peer_id peer;      /* RELAY_CONNECT only: the destination (hop) or the dialer (stop) */
 	bool has_limit;
 	struct relay_limit limit;
-	/* Of a place that was given. */
+	/* A granted reservation. */
 	bool has_reservation;
-	uint64_t expires;         /* seconds of UTC */
-	struct maddr addrs[RELAY_ADDRS_MAX]; /* the relay's own, without /p2p */
+	uint64_t expires;         /* Unix time in seconds */
+	struct maddr addrs[RELAY_ADDRS_MAX]; /* the relay's addresses, without /p2p */
 	size_t addr_count;
-	struct bytes voucher;     /* sealed; borrowed from the message; may be empty */
+	struct bytes voucher;     /* a signed envelope, borrowed from the message; may be empty */
 };
 
-/* One message without its length. P2P_ERR_INVALID, P2P_ERR_TRUNCATED: it is none, it says something that cannot be,
- * or CONNECT names nobody. Other addresses of a peer than its relay's are never looked at. */
+/* Parse one message without its length prefix. They return P2P_ERR_INVALID or P2P_ERR_TRUNCATED if it is malformed, has
+ * an invalid value, or is a CONNECT without a peer. Addresses in the peer field are ignored. */
 int relay_hop_parse(struct bytes in, struct relay_message *ret);
 int relay_stop_parse(struct bytes in, struct relay_message *ret);
 
-/* Appends the message behind its length. P2P_ERR_TOO_LARGE. `relay` stands behind each address; NULL where there
- * are none. */
+/* Append the length-prefixed message, and return 0 or P2P_ERR_TOO_LARGE. The peer id `relay` is added to each address;
+ * it is NULL if there are no addresses. */
 int relay_hop_put(struct buf *out, const struct relay_message *m, const struct peer_id *relay);
 int relay_stop_put(struct buf *out, const struct relay_message *m);
 
-/* The relay's signed word that `peer` has a place until then. Appended. */
+/* Appends a voucher: the relay's signed statement that `peer` has a reservation until `expires`. */
 int relay_voucher_seal(struct buf *out, const struct key_pair *relay, const struct peer_id *peer, uint64_t expires);
 
-/* Is a place that was given one? `wall` is now. P2P_ERR_STALE (over already), P2P_ERR_MISMATCH (its voucher speaks of
- * others), or what envelope_open() says. One without a voucher is as good. */
+/* Validates a granted reservation at the time `wall`. Returns P2P_ERR_STALE if it is missing or has expired,
+ * P2P_ERR_MISMATCH if its voucher is for other peers, or an error of envelope_open(). The voucher is optional. */
 int relay_reservation_check(const struct relay_message *m, const struct peer_id *relay, const struct peer_id *self,
 	wall_t wall);
 

@@ -77,7 +77,7 @@ bool relay_selector_on_granted(struct relay_selector *k, uint64_t conn, int64_t 
 		return false;
 	seat->is_asked = false;
 	seat->is_held = true;
-	/* Early enough for a second try, and a third. */
+	/* Renew early enough to leave time for two retries. */
 	seat->renew_at = mono_add_ms(now, ms / 4 * 3);
 	forgive(k, &seat->at.peer);
 	return true;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay_selector.h: where a node that nobody can reach has a place (nat.md 3.1, 3.5; features.md P-034).
+/* relay_selector.h: selects the relays at which an unreachable node keeps reservations (nat.md 3.1, 3.5; features.md
+ * P-034).
  *
- * It wants RELAY_SLOTS of them, so that one relay may go down. Which relays, does not matter: whoever the owner offers
- * is a connected member that says that it relays. They are taken by chance, so that they share the work. */
+ * The node keeps RELAY_SLOTS reservations, so that one relay may fail. The caller offers connected peers that advertise
+ * the relay service. Relays are selected at random, which spreads the load. */
 #ifndef P2POS_LIBP2P_RELAY_SELECTOR_H
 #define P2POS_LIBP2P_RELAY_SELECTOR_H
 
@@ -11,9 +12,9 @@
 #include "proto/multi/peer_id.h"
 
 #define RELAY_SLOTS       2
-#define RELAY_REFUSED_MAX 16     /* relays that are left alone for a while; the one that waited longest makes room */
-#define RELAY_BACKOFF_MS     15000  /* after a first refusal; each further one doubles it … */
-#define RELAY_BACKOFF_MS_MAX 600000 /* … up to this */
+#define RELAY_REFUSED_MAX 16     /* relays in backoff; when full, the backoff that ends first is evicted */
+#define RELAY_BACKOFF_MS     15000  /* after the first refusal; doubles with each further one */
+#define RELAY_BACKOFF_MS_MAX 600000 /* upper limit of the backoff */
 
 struct relay_offer {
 	struct peer_id peer;
@@ -21,10 +22,10 @@ struct relay_offer {
 };
 
 struct relay_slot {
-	struct relay_offer at; /* conn 0: free */
-	bool is_asked;         /* an answer is due */
+	struct relay_offer at; /* the slot is free if at.conn is 0 */
+	bool is_asked;         /* a request is pending */
 	bool is_held;
-	mono_t renew_at;       /* while it is held */
+	mono_t renew_at;       /* valid while is_held */
 };
 
 struct relay_selector {
@@ -37,20 +38,20 @@ struct relay_selector {
 	} refused[RELAY_REFUSED_MAX];
 };
 
-/* Zeroed it is ready. */
+/* A zeroed struct relay_selector is ready for use. */
 
-/* The connection on which to ask for a place now, one that is there or a new one; 0: none. Its answer is owed. */
+/* Returns the connection on which to request or renew a reservation now, or 0. The caller must report the outcome. */
 uint64_t relay_selector_next(struct relay_selector *k, const struct relay_offer *offers, size_t count, struct rng *rng,
 	mono_t now);
 
-/* It is given for `ms`. False when nobody asked for it. */
+/* Records a reservation that was granted for `ms`. Returns false if none was requested on this connection. */
 bool relay_selector_on_granted(struct relay_selector *k, uint64_t conn, int64_t ms, mono_t now);
-/* It is not, for whatever reason: that relay rests. */
+/* Records a failed request, whatever the cause, and starts the backoff for that relay. */
 void relay_selector_on_refused(struct relay_selector *k, uint64_t conn, mono_t now);
-/* That connection is gone, and the place with it. True when there was one. */
+/* Frees the slot of a closed connection. Returns true if it held a reservation. */
 bool relay_selector_on_closed(struct relay_selector *k, uint64_t conn);
 
-/* When relay_selector_next() may have something new to say, if no offer is added. */
+/* Returns when relay_selector_next() may next have work, assuming that no offer is added. */
 mono_t relay_selector_deadline(const struct relay_selector *k);
 
 #endif

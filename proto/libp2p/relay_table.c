@@ -7,12 +7,12 @@
 
 #include "proto/base/mem.h"
 
-#define PACE_MS 20 /* a paced circuit goes on in steps of this */
+#define PACE_MS 20 /* refill interval of a rate-limited circuit */
 
-/* A peer with a place, with circuits, or both. */
+/* A peer that has a reservation, circuits, or both. */
 struct entry {
 	struct peer_id peer;
-	uint64_t conn; /* 0: no place */
+	uint64_t conn; /* 0 means no reservation */
 	mono_t until;
 	unsigned circuits;
 	UT_hash_handle hh;
@@ -88,7 +88,7 @@ static void end_place(struct relay_table *b, struct entry *e)
 	let_go(b, e);
 }
 
-/* Those whose time is over make room when it is needed. */
+/* Removes expired reservations. This is done only when the table is full. */
 static void end_old(struct relay_table *b, mono_t now)
 {
 	struct entry *next;
@@ -135,7 +135,7 @@ void relay_table_remove_conn(struct relay_table *b, uint64_t conn)
 	for (struct entry *e = b->table; e; e = e->hh.next)
 		if (e->conn == conn) {
 			end_place(b, e);
-			return; /* a connection is one peer's */
+			return; /* a connection belongs to one peer */
 		}
 }
 
@@ -183,7 +183,7 @@ size_t relay_table_count_circuits(const struct relay_table *b)
 	return b->circuits;
 }
 
-/* ---- how much ---- */
+/* ---- bandwidth limit ---- */
 
 static uint64_t burst(const struct relay_bucket *p)
 {
@@ -209,7 +209,7 @@ size_t relay_bucket_available(struct relay_bucket *p, size_t len, mono_t now)
 	if (p->is_endless)
 		return len;
 	if (p->bytes_per_sec && ms > 0) {
-		/* Whole milliseconds; what is left of one counts the next time. */
+		/* Refill for whole milliseconds. The remainder counts towards the next call. */
 		uint64_t more = ms < RELAY_BURST_MS ? p->bytes_per_sec * (uint64_t)ms / 1000 : burst(p);
 
 		p->left = p->left + more < burst(p) ? p->left + more : burst(p);

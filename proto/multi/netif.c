@@ -6,7 +6,7 @@
 
 bool netif_is_host_local(const char *name)
 {
-	/* As Docker, Podman, LXC, LXD, libvirt and the plugins of Kubernetes name them. */
+	/* The name prefixes used by Docker, Podman, LXC, LXD, libvirt and the Kubernetes network plugins. */
 	static const char *const begin[] = {"docker", "br-", "veth", "cni", "podman", "lxcbr", "lxdbr", "incusbr",
 		"virbr", "vnet", "flannel", "cali", "cilium", "kube-", "weave"};
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* netif.h: what the name of a network interface tells. */
+/* netif.h: classifies network interfaces by name. */
 #ifndef P2POS_MULTI_NETIF_H
 #define P2POS_MULTI_NETIF_H
 
 #include <stdbool.h>
 
-/* Does it lead to containers and virtual machines of this host alone? Others cannot reach its address,
- * and often have the same one themselves; so it is told last. A VPN's leads to others. */
+/* Returns whether the interface leads only to containers and virtual machines on this host. Other hosts cannot reach
+ * its address and often use the same one, so it is advertised last. VPN interfaces do not count. */
 bool netif_is_host_local(const char *name);
 
 #endif

@@ -36,7 +36,7 @@ void chain_signed_text(
 	struct buf *out, const struct chain *ch, const char *cluster_id, const uint8_t hash[CHAIN_HASH_BYTES])
 {
 	assert(ch->is_given);
-	/* No limit of its own. */
+	/* Appending cannot fail, because the buffer has no size limit. */
 	(void)buf_printf(out, "p2pos/chain|%s|", cluster_id);
 	(void)text_hex(out, bytes_of(hash, CHAIN_HASH_BYTES));
 	(void)buf_put_u8(out, '|');
@@ -45,7 +45,7 @@ void chain_signed_text(
 	(void)put_before(out, ch);
 }
 
-/* Hex of at most `max` bytes. */
+/* Decodes a hex field of at most `max` bytes. */
 static int read_hex(const json_t *o, const char *key, size_t max, uint8_t *to, size_t *ret_len)
 {
 	struct buf bytes = BUF_WITH_MAX(max);
@@ -85,7 +85,7 @@ int chain_print(struct buf *out, const struct chain *ch)
 	return P2P_ERR_TOO_LARGE;
 }
 
-/* Whose hash begins so? */
+/* Returns whether the hash of one of the ancestors starts with these bytes. */
 static bool names(const struct chain *ch, const uint8_t beginning[CHAIN_BEFORE_BYTES])
 {
 	if (!ch->is_given || ch->is_first)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cluster_note.h: of which cluster a node is, as it tells strangers on its network segment who look for
- * one to join: "CLUSTER_ID|SYSTEM_PUBKEY", and nothing more. Anybody can say it of any cluster. */
+/* cluster_note.h: the cluster announcement that a node sends on its local network, for hosts that look for a cluster to
+ * join. The text is "CLUSTER_ID|SYSTEM_PUBKEY". It is not authenticated, so anyone can announce any cluster. */
 #ifndef P2POS_P2POS_CLUSTER_NOTE_H
 #define P2POS_P2POS_CLUSTER_NOTE_H
 
@@ -17,7 +17,7 @@ struct cluster_note {
 /* `to` has CLUSTER_NOTE_SIZE bytes. Returns `to`. */
 char *cluster_note_text(const struct cluster_note *n, char *to);
 
-/* P2P_ERR_INVALID. */
+/* Returns 0 or P2P_ERR_INVALID. */
 int cluster_note_parse(struct bytes text, struct cluster_note *ret);
 
 #endif

@@ -29,7 +29,7 @@ bool heartbeat_sync_is_newer(uint8_t age, uint8_t than)
 void heartbeat_sync_add(struct heartbeat_sync *r, size_t place, const struct heartbeat *h)
 {
 	assert(place <= UINT16_MAX && heartbeat_sync_count(r) < HEARTBEAT_SYNC_ENTRIES_MAX);
-	(void)buf_put_u16be(&r->bytes, (uint16_t)place); /* no maximum */
+	(void)buf_put_u16be(&r->bytes, (uint16_t)place); /* the buffer has no size limit */
 	(void)buf_put_u8(&r->bytes, (uint8_t)(h->ts.sec >> 32));
 	(void)buf_put_u32be(&r->bytes, (uint32_t)h->ts.sec);
 	(void)buf_put_u32be(&r->bytes, (uint32_t)h->ts.nsec);

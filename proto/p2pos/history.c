@@ -22,7 +22,7 @@ static bool is_printable(const char *text)
 	return *text == '\0';
 }
 
-/* Somebody else's text in the end: nothing in it may move a cursor. */
+/* The text may come from another node, so control characters are escaped before they can reach a terminal. */
 static json_t *text_value(const char *text)
 {
 	struct buf safe = BUF_INIT;
@@ -171,7 +171,7 @@ int history_event_read(const json_t *o, struct history_event *ret)
 
 /* ---- messages ---- */
 
-/* Appends the document, which is freed, and a newline. */
+/* Appends the document and a newline, and frees the document. */
 static int put_document(struct buf *out, json_t *take_doc)
 {
 	char *text = json_dumps(take_doc, JSON_COMPACT);
@@ -243,7 +243,7 @@ int history_response_encode(struct buf *out, const struct history_response *a)
 	return put_document(out, o);
 }
 
-/* What is not known is left out, and so is what no terminal should get. */
+/* Rebuilds the events without unknown fields, and with text that is safe for a terminal. */
 static json_t *clean_events(const json_t *events)
 {
 	json_t *clean = json_array();
@@ -257,7 +257,7 @@ static json_t *clean_events(const json_t *events)
 	return clean;
 }
 
-/* Ids in their one spelling, with a number or null each; NULL when nothing was told. */
+/* Rebuilds the links with canonical peer ids, each with a number or null. Returns NULL if the response has no links. */
 static json_t *clean_links(json_t *links)
 {
 	json_t *clean = json_is_object(links) ? json_object() : NULL, *v;

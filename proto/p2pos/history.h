@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* history.h: what a member says of itself and remembers (docs/p2pos.md section 3.7).
+/* history.h: the exchange in which a member reports its state and its timeline (docs/p2pos.md section 3.7).
  *
- * Question {"since","until","limit","links"}; answer {"now","self":{…},"links":{ID:MS},"events":[EVENT…],"more"}.
- * Without a limit it is about the member itself alone. Events come newest first and a page at a time: `more` is
- * the `until` of the next question, absent when nothing is left. `now` is the answerer's clock, so that
- * the asker can tell how far it is from its own.
+ *   Request:  {"since","until","limit","links"}
+ *   Response: {"now","self":{…},"links":{ID:MS},"events":[EVENT…],"more"}
  *
- * EVENT is what `timeline.get` of the control socket gives, too, and what a support bundle holds. */
+ * A request without a limit asks for no events. Events are paged, newest first. `more` is the `until` for the next
+ * request, and is absent on the last page. `now` is the responder's time, from which the client estimates the clock
+ * offset.
+ *
+ * `timeline.get` on the control socket and support bundles use the same EVENT format. */
 #ifndef P2POS_P2POS_HISTORY_H
 #define P2POS_P2POS_HISTORY_H
 
@@ -17,35 +19,35 @@
 #include "proto/base/jsonscan.h"
 #include "proto/multi/peer_id.h"
 
-#define HISTORY_PAGE_EVENTS_MAX 200 /* more wait for the next question */
-#define HISTORY_TEXT_MAX        256 /* of a reason or an address; a longer one is cut */
-#define HISTORY_LINKS_MAX       128 /* members to which it is connected itself; more are left out */
+#define HISTORY_PAGE_EVENTS_MAX 200 /* further events are on the next page */
+#define HISTORY_TEXT_MAX        256 /* a longer reason or address is truncated */
+#define HISTORY_LINKS_MAX       128 /* directly connected members; further ones are omitted */
 #define HISTORY_REQUEST_LIMITS ((struct json_limits){256, 8, 64})
 #define HISTORY_RESPONSE_LIMITS   ((struct json_limits){256 * 1024, HISTORY_PAGE_EVENTS_MAX * 16, 1024})
 
 enum history_kind { HISTORY_STATE, HISTORY_PRESENCE, HISTORY_SNAPSHOT };
 
-/* One event; which fields count depends on `kind`. Texts are borrowed and may be NULL. */
+/* One event. `kind` determines which fields apply. Strings are borrowed and may be NULL. */
 struct history_event {
 	enum history_kind kind;
-	wall_t at;               /* by the clock of the node that wrote it down */
+	wall_t at;               /* by the clock of the node that recorded it */
 	const char *from, *to;   /* state */
-	uint64_t online, members; /* members: of a snapshot too */
+	uint64_t online, members; /* state; `members` also for snapshot */
 	const char *reason;      /* state, presence */
 	const char *what;        /* presence: "up", "stopped", …; snapshot: "applied", "evidence" */
-	struct peer_id peer;     /* presence: who it is about; snapshot: the issuer */
+	struct peer_id peer;     /* presence: the member concerned; snapshot: the issuer */
 	const char *address;
-	double rtt_ms;           /* < 0: none */
-	uint64_t seq;            /* presence: grows as they are written, whatever the clock does; 0: not known */
-	wall_t issued_at;        /* snapshot, as the next two */
+	double rtt_ms;           /* negative if unknown */
+	uint64_t seq;            /* presence: increases even if the clock jumps; 0 if unknown */
+	wall_t issued_at;        /* snapshot, as are the next two fields */
 	const char *hash;        /* hex */
 	const char *source;
 };
 
-/* A new object. `exact`: with all digits of its time, else to the millisecond. */
+/* Returns a new JSON object. The event time is truncated to milliseconds unless `exact` is set. */
 json_t *history_event_json(const struct history_event *e, bool exact);
 
-/* Texts are borrowed from `o`. P2P_ERR_INVALID for what is no event of a known kind. */
+/* Parses an event, whose strings borrow from `o`. Returns P2P_ERR_INVALID if it is malformed or of an unknown kind. */
 int history_event_read(const json_t *o, struct history_event *ret);
 
 /* The facts of a presence event about a service or about the holder of a lease. They are kept in its `reason`, which
@@ -62,34 +64,34 @@ struct history_change {
 const char *history_change_text(const struct history_change *c, char to[HISTORY_CHANGE_SIZE]);
 
 struct history_request {
-	wall_t since, until; /* WALL_ZERO: no bound */
-	size_t limit;        /* events; 0: none */
-	bool links;          /* to whom is it connected? */
+	wall_t since, until; /* WALL_ZERO means unbounded */
+	size_t limit;        /* maximum number of events; may be 0 */
+	bool links;          /* requests the list of connected members */
 };
 int history_request_encode(struct buf *out, const struct history_request *q);
-/* A limit above HISTORY_PAGE_EVENTS_MAX becomes that. P2P_ERR_INVALID and those of message_load(). */
+/* Caps the limit at HISTORY_PAGE_EVENTS_MAX. Returns P2P_ERR_INVALID or an error of message_load(). */
 int history_request_parse(struct bytes json, struct history_request *ret);
 
-/* What a node says of itself. A value. */
+/* A node's own state. The struct owns no memory. */
 struct history_self {
-	char version[64], state[16], reason[HISTORY_TEXT_MAX]; /* "" where unknown */
-	wall_t since;     /* of the state */
+	char version[64], state[16], reason[HISTORY_TEXT_MAX]; /* "" if unknown */
+	wall_t since;     /* when the node entered the state */
 	uint64_t uptime_s;
-	wall_t issued_at; /* of the list that it holds; WALL_ZERO: none */
-	char hash[65];    /* of that list, hex */
+	wall_t issued_at; /* of its current snapshot; WALL_ZERO if it has none */
+	char hash[65];    /* of that snapshot, in hex */
 };
 
 struct history_response {
 	wall_t now;
 	struct history_self self;
-	json_t *links;  /* owned; {"PEER ID": round trip in ms, or null}; NULL: not told */
+	json_t *links;  /* owned; {"PEER ID": round-trip time in ms, or null}; NULL if absent */
 	json_t *events; /* owned; newest first */
-	wall_t more;    /* WALL_ZERO: that was all */
+	wall_t more;    /* WALL_ZERO on the last page */
 };
-/* Appends the message with its newline. P2P_ERR_TOO_LARGE. */
+/* Appends the message and a newline. Returns P2P_ERR_TOO_LARGE if `out` is full. */
 int history_response_encode(struct buf *out, const struct history_response *a);
-/* Events that are none are left out; of the others only what is known is kept, made printable. The
- * caller frees `links` and `events` (json_decref). */
+/* Skips invalid events, drops unknown fields and makes all text printable. The caller frees `links` and `events` with
+ * json_decref(). */
 int history_response_parse(struct bytes json, struct history_response *ret);
 
 #endif

@@ -20,7 +20,7 @@ static void signed_text(struct buf *out, const struct indirect_probe *a, const c
 {
 	char asker[PEER_ID_TEXT_SIZE], peer[PEER_ID_TEXT_SIZE];
 
-	/* Its parts are bounded far below the limit. */
+	/* Appending cannot fail; see the assertion on SIGNED_TEXT_MAX. */
 	(void)buf_printf(out, "p2pos/ask-through|%s|%s|%s|", cluster_id, peer_id_text(&a->asker, asker),
 		peer_id_text(&a->peer, peer));
 	(void)text_base64(out, nonce_of(a));

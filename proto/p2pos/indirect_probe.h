@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* indirect_probe.h: "ask this member for me", and what it answers (p2pos.md section 3.7).
+/* indirect_probe.h: the request and response of an indirect probe (p2pos.md section 3.7).
  *
- * JSON: {"asker","peer_id","nonce"} and a newline; the answer is the same with "sig". Both go by way
- * of one member that is connected to the two: who gets a question about another passes it on to that
- * one, who gets an answer for another passes it on likewise. Signed text:
- * p2pos/ask-through|cluster_id|asker|peer_id|nonce; its first word has a character that no cluster_id
- * has, so no other signed text reads the same.
+ * The request is the JSON object {"asker","peer_id","nonce"} and a newline. The response adds "sig". Both pass through
+ * one member that is connected to both nodes: it forwards the request to `peer_id` and the response to `asker`.
  *
- * The nonce is of the asker's own making, and fresh: so nobody between can make an answer, or keep one
- * for later. */
+ * The signed text is p2pos/ask-through|cluster_id|asker|peer_id|nonce. The prefix contains a character that is invalid
+ * in a cluster_id, so the text cannot be confused with another signed text.
+ *
+ * The prober generates a new nonce for each request, so the intermediary can neither forge nor replay a response. */
 #ifndef P2POS_P2POS_INDIRECT_PROBE_H
 #define P2POS_P2POS_INDIRECT_PROBE_H
 
@@ -18,24 +17,25 @@
 #define INDIRECT_PROBE_LIMITS      ((struct json_limits){1024, 16, 256})
 #define INDIRECT_PROBE_NONCE_BYTES 32
 
-/* A value. */
+/* The struct owns no memory. */
 struct indirect_probe {
-	struct peer_id asker, peer; /* who wants to know; who is asked */
+	struct peer_id asker, peer; /* the prober and the target */
 	uint8_t nonce[INDIRECT_PROBE_NONCE_BYTES];
-	struct signature sig; /* of `peer`; SIGNATURE_NONE: it is a question */
+	struct signature sig; /* by `peer`; SIGNATURE_NONE in a request */
 };
 
-/* Appends the message. P2P_ERR_TOO_LARGE. */
+/* Appends the message. Returns 0 or P2P_ERR_TOO_LARGE. */
 int indirect_probe_encode(struct buf *out, const struct indirect_probe *a);
 
-/* Grammar only, which needs all but the signature. P2P_ERR_JSON, P2P_ERR_TRUNCATED,
- * P2P_ERR_TOO_LARGE, P2P_ERR_INVALID. */
+/* Checks only the syntax. All fields except the signature are required. Returns 0, P2P_ERR_JSON, P2P_ERR_TRUNCATED,
+ * P2P_ERR_TOO_LARGE or P2P_ERR_INVALID. */
 int indirect_probe_parse(struct bytes json, struct indirect_probe *ret);
 
-/* Makes the answer of a question: signs it with `k`, the key of `a->peer`. */
+/* Turns a request into its response by signing it with `k`, the key of `a->peer`. */
 void indirect_probe_sign(struct indirect_probe *a, const char *cluster_id, const struct key_pair *k);
 
-/* Did `a->peer` sign this? 0 or P2P_ERR_SIGNATURE. Whether it was asked is for the asker to know. */
+/* Returns 0 if `a->peer` signed the message, and P2P_ERR_SIGNATURE otherwise. The caller must check that it matches a
+ * pending request. */
 int indirect_probe_verify(const struct indirect_probe *a, const char *cluster_id);
 
 #endif

@@ -90,7 +90,7 @@ static void invite_text(struct buf *out, const struct invite *i)
 {
 	char from[RFC3339_SIZE], until[RFC3339_SIZE], by[PEER_ID_TEXT_SIZE];
 
-	(void)buf_printf(out, "p2pos/invite|%s|", i->cluster_id); /* without a limit of its own none fails */
+	(void)buf_printf(out, "p2pos/invite|%s|", i->cluster_id); /* cannot fail: the buffer has no size limit */
 	(void)put_key(out, &i->key);
 	(void)buf_printf(out, "|%s|%s|%u|%s|%s", rfc3339_text(i->from, from), rfc3339_text(i->until, until), i->uses,
 		peer_id_text(&i->by, by), i->tags);
@@ -163,7 +163,7 @@ int invite_request_verify(const struct invite *i, const struct invite_request *k
 	return err;
 }
 
-/* ---- printing ---- */
+/* ---- encoding ---- */
 
 static int put_knock(struct buf *out, const struct invite_request *k)
 {
@@ -220,7 +220,7 @@ int invite_list_print(struct buf *out, const struct invite *const *at, size_t co
 	return err;
 }
 
-/* ---- reading ---- */
+/* ---- parsing ---- */
 
 static int read_knock(const json_t *o, struct invite_request *k)
 {

@@ -7,7 +7,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-/* The costs belong to the version of the bundle: nobody can hand out one that takes all memory. */
+/* The cost parameters are fixed by the bundle version, so a crafted bundle cannot exhaust memory. */
 #define PASSES       3
 #define MEMORY_BYTES (64 * 1024 * 1024)
 #define KEY_SIZE     crypto_aead_xchacha20poly1305_ietf_KEYBYTES
@@ -22,11 +22,11 @@ bool passphrase_is_strong(struct bytes passphrase)
 	size_t characters = 0;
 
 	for (size_t i = 0; i < passphrase.len; i++)
-		characters += (passphrase.at[i] & 0xc0) != 0x80; /* what continues a character of UTF-8 */
+		characters += (passphrase.at[i] & 0xc0) != 0x80; /* skips UTF-8 continuation bytes */
 	return characters >= PASSPHRASE_MIN && passphrase.len <= PASSPHRASE_MAX;
 }
 
-/* Fails for want of memory alone. */
+/* Fails only if memory is exhausted. */
 static int make_key(struct bytes passphrase, const uint8_t *salt, uint8_t *ret_key)
 {
 	return crypto_pwhash_argon2id(ret_key, KEY_SIZE, (const char *)passphrase.at, passphrase.len, salt, PASSES,
@@ -53,7 +53,8 @@ int locked_put(struct buf *json, struct bytes text, struct bytes passphrase, str
 	rng_fill(rng, s.nonce, sizeof(s.nonce));
 	if (make_key(passphrase, s.salt, key))
 		return P2P_ERR_FULL;
-	(void)crypto_aead_xchacha20poly1305_ietf_encrypt(s.box, NULL, text.at, text.len, NULL, 0, NULL, s.nonce, key); /* returns 0 */
+	/* Cannot fail. */
+	(void)crypto_aead_xchacha20poly1305_ietf_encrypt(s.box, NULL, text.at, text.len, NULL, 0, NULL, s.nonce, key);
 	mem_wipe(key, sizeof(key));
 	return put_field(json, "salt", bytes_of(s.salt, sizeof(s.salt))) || buf_put_u8(json, ',') ||
 			       put_field(json, "nonce", bytes_of(s.nonce, sizeof(s.nonce))) || buf_put_u8(json, ',') ||
@@ -62,7 +63,7 @@ int locked_put(struct buf *json, struct bytes text, struct bytes passphrase, str
 		       : 0;
 }
 
-/* Base64 of `min` to `max` bytes. */
+/* Decodes a base64 field of `min` to `max` bytes. */
 static int read_field(const json_t *o, const char *name, size_t min, size_t max, uint8_t *to, size_t *ret_len)
 {
 	struct buf value = BUF_WITH_MAX(max);

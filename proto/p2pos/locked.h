@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* locked.h: a secret text under a passphrase, as it lies in an admin's bundle of version 2 (p2pos.md section 10).
+/* locked.h: encrypts a secret with a passphrase, as in version 2 of the admin bundle (p2pos.md section 10).
  *
- * The members "salt", "nonce" and "sealed" of a JSON object, in base64. Argon2id makes the key out of passphrase and
- * salt; XChaCha20-Poly1305 seals the text. Making the key takes 64 MiB and about a fifth of a second of one core, which
- * is what whoever guesses pays for each guess. */
+ * The result is the base64 members "salt", "nonce" and "sealed" of a JSON object. Argon2id derives the key from the
+ * passphrase and the salt, and XChaCha20-Poly1305 seals the text. Each derivation, and therefore each guess by an
+ * attacker, takes 64 MiB and about 0.2 s of CPU time. */
 #ifndef P2POS_P2POS_LOCKED_H
 #define P2POS_P2POS_LOCKED_H
 
@@ -11,13 +11,13 @@
 #include "proto/base/rng.h"
 #include "proto/p2pos/json.h"
 
-#define PASSPHRASE_MIN    8    /* characters: nothing is sealed with a shorter one */
+#define PASSPHRASE_MIN    8    /* characters; a shorter passphrase cannot be used to encrypt */
 #define PASSPHRASE_MAX    1024 /* bytes */
-#define LOCKED_BYTES_MAX  4096 /* of the text; a longer one is refused */
+#define LOCKED_BYTES_MAX  4096 /* a longer plaintext is refused */
 #define LOCKED_SALT_SIZE  16
 #define LOCKED_NONCE_SIZE 24
 
-/* As read, and still closed. */
+/* A parsed secret that is still encrypted. */
 struct locked {
 	uint8_t salt[LOCKED_SALT_SIZE];
 	uint8_t nonce[LOCKED_NONCE_SIZE];
@@ -25,18 +25,18 @@ struct locked {
 	size_t box_len;
 };
 
-/* May something be sealed with it? One that is longer than PASSPHRASE_MAX opens nothing either. */
+/* Returns whether the passphrase may be used to encrypt. One that exceeds PASSPHRASE_MAX cannot decrypt either. */
 bool passphrase_is_strong(struct bytes passphrase);
 
-/* Appends `"salt":…,"nonce":…,"sealed":…`. P2P_ERR_INVALID for a passphrase that is not strong, P2P_ERR_TOO_LARGE,
- * P2P_ERR_FULL where the memory cannot be had. */
+/* Appends `"salt":…,"nonce":…,"sealed":…`. Returns P2P_ERR_INVALID for a weak passphrase, P2P_ERR_TOO_LARGE, or
+ * P2P_ERR_FULL if there is not enough memory for Argon2id. */
 int locked_put(struct buf *json, struct bytes text, struct bytes passphrase, struct rng *rng);
 
-/* Only looks at the form. P2P_ERR_INVALID. */
+/* Checks only the format. Returns 0 or P2P_ERR_INVALID. */
 int locked_from_json(const json_t *o, struct locked *ret);
 
-/* Appends the text; give a secret buffer. P2P_ERR_CRYPTO: the passphrase is another one, or something was altered; which
- * of them cannot be told. P2P_ERR_FULL as above. */
+/* Appends the plaintext to `ret_text`, which should be a BUF_SECRET buffer. P2P_ERR_CRYPTO means a wrong passphrase or
+ * modified data; the two cannot be distinguished. P2P_ERR_FULL is as for locked_put(). */
 int locked_open(const struct locked *s, struct bytes passphrase, struct buf *ret_text);
 
 #endif

@@ -40,7 +40,7 @@ bool metadata_name_is_valid(struct bytes name)
 {
 	struct peer_id id;
 
-	/* Nearly every id begins so, and whoever types the beginning of one means the id. */
+	/* Almost every peer id has this prefix, so a name with it would be mistaken for an abbreviated id. */
 	return is_word(name) && !bytes_starts(name, BYTES_LIT("12D3KooW")) && peer_id_parse(name, &id) != 0;
 }
 
@@ -132,7 +132,7 @@ static void read_tag(struct bytes in, struct metadata *c)
 		c->tags[c->tag_count++] = t;
 }
 
-/* Peer and number say what it is about and whether it counts: each once, or the card is none. */
+/* The peer id and the sequence number identify and order the record, so a duplicate of either makes it invalid. */
 static int read_payload(struct bytes payload, struct metadata *ret)
 {
 	struct pb_reader r = pb_begin(payload);
@@ -192,5 +192,5 @@ int metadata_open(struct bytes sealed, struct metadata *ret)
 void metadata_read(struct bytes sealed, struct metadata *ret)
 {
 	*ret = (struct metadata){0};
-	(void)read_payload(envelope_payload(sealed), ret); /* it was good before */
+	(void)read_payload(envelope_payload(sealed), ret); /* metadata_open() has validated it */
 }

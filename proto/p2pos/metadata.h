@@ -1,26 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* metadata.h: what a node says of itself to its cluster: a name for people, tags, its version
- * (docs/p2pos.md, cards).
+/* metadata.h: the metadata that a node publishes to its cluster: its name, tags and version. The wire protocol calls
+ * such a record a card (docs/p2pos.md).
  *
- * A libp2p signed envelope of a domain and type of its own, so that none can be taken for a peer
- * record. The payload is protobuf, and is passed on as it was signed: fields that this version does
- * not know reach those who do.
+ * The record is a libp2p signed envelope with its own domain and payload type, so it cannot be mistaken for a peer
+ * record. The protobuf payload is forwarded exactly as it was signed, so fields that this version does not know still
+ * reach newer nodes.
  *
  *   1 peer, 2 seq, 3 name, 4 tag {1 key, 2 value} (up to 16), 5 version, 6 drained, 7 leaves
  *
- * What a card says is a claim, not a right. Its texts are safe to print: what is not, is left out. */
+ * Metadata is the node's own claim and grants no rights. Its strings are safe to print, because the parser omits any
+ * that are not. */
 #ifndef P2POS_P2POS_METADATA_H
 #define P2POS_P2POS_METADATA_H
 
 #include "proto/keys/envelope.h"
 
-#define METADATA_BYTES_MAX      2048 /* of the sealed envelope; a larger one is refused */
-#define METADATA_BYTES_MIN      96   /* key and signature alone are longer */
-#define NODE_NAME_SIZE      64   /* up to 63 characters, as a label of DNS, and a NUL */
+#define METADATA_BYTES_MAX      2048 /* size of the signed envelope; a larger one is refused */
+#define METADATA_BYTES_MIN      96   /* the key and signature alone exceed this */
+#define NODE_NAME_SIZE      64   /* up to 63 characters, like a DNS label, and a NUL */
 #define METADATA_VALUE_MAX      255
-#define METADATA_SEC_MAX        253402300799 /* the end of the year 9999; later times are none */
+#define METADATA_SEC_MAX        253402300799 /* the end of the year 9999; a later time is read as 0 */
 #define METADATA_TAGS_MAX       16
-#define METADATA_TAGS_BYTES_MAX 1024 /* keys and values of all together */
+#define METADATA_TAGS_BYTES_MAX 1024 /* total size of all keys and values */
 
 struct metadata_tag {
 	struct bytes key, value;
@@ -28,33 +29,36 @@ struct metadata_tag {
 
 struct metadata {
 	struct peer_id peer;
-	uint64_t seq;         /* a higher one replaces a lower */
-	struct bytes name;    /* BYTES_NONE: none */
-	struct bytes version; /* of its p2posd; BYTES_NONE: not said */
-	int64_t drained_sec;  /* since then (UTC) it takes no leases, and is not missed; 0: it is not drained */
-	bool leaves;          /* it asks an admin to put it out */
+	uint64_t seq;         /* a higher number replaces a lower one */
+	struct bytes name;    /* may be BYTES_NONE */
+	struct bytes version; /* of the node's p2posd; may be BYTES_NONE */
+	/* When the node was drained (Unix time), or 0. A drained node takes no leases, and its absence is expected. */
+	int64_t drained_sec;
+	bool leaves;          /* the node asks an admin to remove it */
 	uint8_t tag_count;
 	struct metadata_tag tags[METADATA_TAGS_MAX];
 };
 
-/* 1 to 63 of A-Z a-z 0-9 . _ -, the first a letter or digit, and nothing that could be a peer id. */
+/* A name has 1 to 63 characters from A-Z a-z 0-9 . _ -, starts with a letter or digit, and does not look like a peer
+ * id. */
 bool metadata_name_is_valid(struct bytes name);
-/* Upper and lower case are one, as in host names. */
+/* Compares case-insensitively, as for host names. */
 bool metadata_name_eq(struct bytes a, struct bytes b);
-/* A key is made as a name; a value is up to 255 printable ASCII characters. */
+/* A key has the syntax of a name. A value has up to 255 printable ASCII characters. */
 bool metadata_tag_is_valid(const struct metadata_tag *t);
-/* May `t` be added to them? False for a key that is there, and beyond the limits above. */
+/* Returns false if the key is already present, or if adding `t` would exceed the tag limits. */
 bool metadata_can_add_tag(const struct metadata *c, const struct metadata_tag *t);
 
-/* Signs it (its peer must be k's; all texts valid) and appends the envelope. P2P_ERR_TOO_LARGE. */
+/* Signs the metadata and appends the envelope. `c->peer` must match `k`, and all strings must be valid. Returns 0 or
+ * P2P_ERR_TOO_LARGE. */
 int metadata_seal(struct buf *out, const struct key_pair *k, const struct metadata *c);
 
-/* Parses and verifies; what `ret` points to is borrowed from `sealed`. Texts that are not valid, and
- * tags beyond the limits, are left out. Errors as envelope_open(), and P2P_ERR_MISMATCH when the
- * signer is not the peer that it speaks of. */
+/* Parses and verifies an envelope. `ret` borrows from `sealed`. Invalid strings and tags beyond the limits are omitted.
+ * Returns the errors of envelope_open(), or P2P_ERR_MISMATCH if the signer is not the peer that the record
+ * describes. */
 int metadata_open(struct bytes sealed, struct metadata *ret);
 
-/* One that metadata_open() took before, without verifying it again. */
+/* Parses an envelope that metadata_open() has already accepted, without verifying it again. */
 void metadata_read(struct bytes sealed, struct metadata *ret);
 
 #endif

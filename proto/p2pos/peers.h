@@ -4,7 +4,7 @@
  * JSON both ways: {"records":["base64 of an envelope",…]} and a newline. Each envelope proves
  * itself (keys/peer_record.h); who may be spoken of is the caller's to judge.
  *
- * Who talks about cards (p2pos/card.h) sends {"records":[],"cards":[…],"held":"16 hex digits"}, and is
+ * Who talks about cards (p2pos/metadata.h) sends {"records":[],"cards":[…],"held":"16 hex digits"}, and is
  * answered likewise. `held` is a sum over all cards that the sender has, so that two who have the same
  * need not tell each other. Nodes that know no cards pass over both fields. */
 #ifndef P2POS_P2POS_PEERS_H

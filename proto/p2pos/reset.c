@@ -8,11 +8,11 @@
 
 #include <assert.h>
 
-#define IN_A_STRING 15 /* so that it stays below JSON_TEXT_MAX, also for those who ignore it */
+#define IN_A_STRING 15 /* keeps each string below JSON_TEXT_MAX, which older parsers also enforce */
 
 #define KEY_PIECES   (sizeof(struct key_public) / RESET_VOID_BYTES)
-/* Of the hash of the list that stands, its second half: the beginning would be a list that does not count, for
- * programs that know no more. Nobody can make another list with as much of it. */
+/* The exempt snapshot is identified by the second half of its hash, because older versions would read the first half as
+ * a voided snapshot. 128 bits are enough to prevent a second preimage. */
 #define STAND_PIECES 2
 #define STAND_FROM   16
 
@@ -21,8 +21,8 @@ static const uint8_t stand_mark[RESET_VOID_BYTES] = {'s', 't', 'a', 'n', 'd', 'i
 
 enum item { ITEM_LIST, ITEM_REVOKED, ITEM_STANDS };
 
-/* What begins at piece `*i`, which becomes that of the next one. A mark without room for the rest is the hash
- * of a list. */
+/* Decodes the item at piece `*i`, and advances `*i` to the next item. A marker without enough pieces after it is read
+ * as a snapshot hash. */
 static enum item next_item(const struct reset *r, size_t *i, const uint8_t **ret_at)
 {
 	const uint8_t *at = r->voided[*i];
@@ -54,7 +54,7 @@ static bool names(const struct reset *r, enum item what, const uint8_t *bytes, s
 	return false;
 }
 
-/* All of it or nothing. */
+/* Appends a complete item, or nothing if it does not fit. */
 static bool put(struct reset *r, const uint8_t mark[RESET_VOID_BYTES], const uint8_t *bytes, size_t pieces)
 {
 	if (r->void_count + 1 + pieces > RESET_VOID_MAX)
@@ -114,7 +114,7 @@ struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *s
 	struct peer_id admin;
 
 	if (stands)
-		(void)put(&r, stand_mark, stands + STAND_FROM, STAND_PIECES); /* all this fits into an empty one */
+		(void)put(&r, stand_mark, stands + STAND_FROM, STAND_PIECES); /* all of this fits into an empty reset */
 	for (size_t i = 0; reset_revoked_at(last, i, &admin); i++)
 		(void)reset_revoke(&r, &admin);
 	return r;
@@ -147,7 +147,7 @@ static void signed_text(struct buf *out, const struct reset *r, const char *clus
 {
 	char from[RFC3339_SIZE], until[RFC3339_SIZE];
 
-	/* No limit of its own. */
+	/* Appending cannot fail, because the buffer has no size limit. */
 	(void)buf_printf(out, "p2pos/reset|%s|%lld|%s|%s|", cluster_id, (long long)r->number,
 		rfc3339_text(r->from, from), rfc3339_text(r->until, until));
 	(void)text_hex(out, bytes_of(r->voided, r->void_count * RESET_VOID_BYTES));

@@ -9,7 +9,7 @@
 #define HEAD 12
 #define TAIL 7
 _Static_assert(SHORT_ID_SIZE > HEAD + 2 + TAIL, "head, two points, tail and a NUL");
-#define LONGEST 60 /* a base58 text has up to 52 characters; more is something else */
+#define LONGEST 60 /* a peer id has up to 52 characters in base58 */
 
 char *short_id_text(const char *peer_id, char *to)
 {

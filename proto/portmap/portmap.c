@@ -95,7 +95,8 @@ static int64_t rest_ms(unsigned before)
 	return ms < PORTMAP_BACKOFF_MS_MAX ? ms : PORTMAP_BACKOFF_MS_MAX;
 }
 
-/* It does not answer: the other protocol, or a rest. What it has promised before holds until its time is over. */
+/* Handles a router that does not respond, by trying the next protocol or backing off. Existing mappings stay valid
+ * until they expire. */
 static void give_up(struct portmap *p, mono_t now)
 {
 	if (p->protocol != PORTMAP_UPNP && !p->has_answered) {
@@ -131,7 +132,7 @@ bool portmap_send(struct portmap *p, struct buf *out, mono_t now)
 			continue;
 		if (port->tries == PORTMAP_TRIES) {
 			give_up(p, now);
-			return portmap_send(p, out, now); /* the other protocol, or nothing */
+			return portmap_send(p, out, now); /* continue with the next protocol, if any */
 		}
 		port->next = mono_add_ms(now, (int64_t)PORTMAP_FIRST_MS << port->tries++);
 		/* A NAT-PMP mapping reply does not contain the external address, which may have changed. */
@@ -146,8 +147,8 @@ bool portmap_send(struct portmap *p, struct buf *out, mono_t now)
 	return false;
 }
 
-/* A clock of the router that runs back, or slower than ours by more than an eighth, was begun anew: so was its memory
- * (RFC 6887, 8.5; RFC 6886, 3.6). */
+/* Detects a router restart, which loses all mappings: its epoch went backwards, or advanced more than an eighth slower
+ * than our clock (RFC 6887, 8.5; RFC 6886, 3.6). */
 static bool has_forgotten(struct portmap *p, uint32_t epoch, mono_t now)
 {
 	int64_t passed = mono_since_ms(now, p->epoch_at) / 1000;
@@ -194,7 +195,7 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 	}
 	port = find(p, a.is_udp, a.inside);
 	if (!port || !port->tries)
-		return false; /* nobody has asked */
+		return false; /* no request is pending */
 	derive_nonce(p, port, nonce);
 	if (a.protocol == PORTMAP_PCP && memcmp(nonce, a.nonce, sizeof(nonce)) != 0)
 		return false;
@@ -234,7 +235,7 @@ size_t portmap_begin_upnp(struct portmap *p, struct portmap_upnp_port ret[PORTMA
 	for (size_t i = 0; is_due && i < p->count; i++) {
 		struct portmap_port *port = &p->ports[i];
 
-		port->next = MONO_NEVER; /* until it is over */
+		port->next = MONO_NEVER; /* until portmap_finish_upnp() */
 		ret[i] = (struct portmap_upnp_port){port->is_udp, port->inside, port->outside.family ? port->outside.port : port->inside, NULL};
 	}
 	return is_due ? p->count : 0;
@@ -245,7 +246,7 @@ bool portmap_finish_upnp(struct portmap *p, const struct maddr_ip *ip, const str
 	bool is_news = false;
 
 	if (p->protocol != PORTMAP_UPNP)
-		return false; /* another router by now */
+		return false; /* the router has changed in the meantime */
 	p->has_answered = ip->family != 0;
 	if (!p->has_answered) {
 		give_up(p, now);
@@ -253,7 +254,7 @@ bool portmap_finish_upnp(struct portmap *p, const struct maddr_ip *ip, const str
 	}
 	p->is_silent = false;
 	p->silences = 0;
-	begin_again(p, now); /* those that were not among them */
+	begin_again(p, now); /* for ports that were not part of this request */
 	for (size_t i = 0; i < count; i++) {
 		const struct portmap_answer a = {.outside = ports[i].outside, .seconds = PORTMAP_SECONDS};
 		struct portmap_port *port = find(p, ports[i].is_udp, ports[i].inside);

@@ -15,7 +15,7 @@ const char *portmap_protocol_name(enum portmap_protocol p)
 	return p == PORTMAP_PCP ? "PCP" : p == PORTMAP_NAT_PMP ? "NAT-PMP" : "UPnP";
 }
 
-/* ---- writing: a buffer without a limit takes everything ---- */
+/* ---- writing; appending to a buffer without a size limit cannot fail ---- */
 
 static void put_zeros(struct buf *out, size_t len)
 {
@@ -23,7 +23,7 @@ static void put_zeros(struct buf *out, size_t len)
 		(void)buf_put_u8(out, 0);
 }
 
-/* PCP writes IPv4 as the IPv6 address that stands for it. */
+/* PCP encodes IPv4 addresses as IPv4-mapped IPv6 addresses. */
 static void put_ip(struct buf *out, const struct maddr_ip *ip)
 {
 	if (ip->family == 6) {
@@ -126,7 +126,7 @@ static int read_nat_pmp(struct bytes in, struct portmap_answer *ret)
 	ret->refusal = result < sizeof(refusals) / sizeof(refusals[0]) ? refusals[result] : "unknown error";
 	ret->is_other_version = result == 1;
 	if (ret->is_other_version)
-		return 0; /* as long as whoever wrote it pleased */
+		return 0; /* routers differ in the length of this response */
 	if (in.len < (op == 0 ? 12 : 16) || op > 2)
 		return P2P_ERR_INVALID;
 	ret->epoch = u32(in, 4);

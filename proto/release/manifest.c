@@ -19,7 +19,7 @@ struct release_verdict_info release_describe_verdict(enum release_verdict v)
 	return all[v];
 }
 
-/* Takes what stands before `end`, and `end` with it. False where there is none. */
+/* Splits off the text before `end`, and consumes `end`. Returns false if `end` does not occur. */
 static bool take_until(struct bytes *in, char end, struct bytes *ret)
 {
 	const uint8_t *at = in->len ? memchr(in->at, end, in->len) : NULL;
@@ -31,9 +31,9 @@ static bool take_until(struct bytes *in, char end, struct bytes *ret)
 	return true;
 }
 
-/* ---- signatures */
+/* ---- signatures ---- */
 
-/* The lines that are signed; all of the text when nobody has. */
+/* Returns the lines that signatures cover. For an unsigned manifest, these are all lines. */
 static struct bytes signed_part(struct bytes manifest)
 {
 	struct bytes rest = manifest, line;
@@ -43,7 +43,7 @@ static struct bytes signed_part(struct bytes manifest)
 	return bytes_head(manifest, manifest.len - rest.len);
 }
 
-/* The next signature. Ends at whatever is none, and past MANIFEST_SIGNED_MAX of them. */
+/* Parses the next signature line. Returns false at the end or at any other line. */
 static bool take_signature(struct bytes *rest, struct key_public *ret_key, uint8_t ret_sig[KEY_SIGNATURE_BYTES])
 {
 	struct bytes line, word;
@@ -71,7 +71,7 @@ size_t manifest_signers(struct bytes manifest, const struct key_public *keys, si
 	if (manifest.len > MANIFEST_BYTES_MAX || !bytes_starts(manifest, BYTES_LIT(FIRST_LINE)))
 		return 0;
 	for (i = 0; i < count; i++) {
-		/* A key that is listed twice still signs once. */
+		/* A key that is listed twice counts only once. */
 		for (before = 0; before < i && memcmp(keys[before].at, keys[i].at, sizeof(keys[i].at)) != 0; before++)
 			;
 		found += before == i && is_signed_by(manifest, &keys[i]);
@@ -97,7 +97,7 @@ int manifest_sign(struct buf *manifest, const struct key_pair *key)
 	return err ? err : buf_printf(manifest, "signed %s %s\n", key_public_text(&public, key_text), key_signature_text(sig, sig_text));
 }
 
-/* ---- lines */
+/* ---- lines ---- */
 
 static bool take_line(struct bytes *rest, struct bytes word, struct bytes *ret)
 {
@@ -131,7 +131,7 @@ static bool read_number(struct bytes text, int64_t *ret)
 	return text.len > 0 && *ret > 0 && *ret <= MANIFEST_FILE_MAX;
 }
 
-/* Names become paths on the machine that installs them. */
+/* The file name is checked strictly, because it becomes a path on the installing host. */
 static bool read_file(struct bytes line, struct bytes system, struct release *r)
 {
 	struct bytes is_for, name, size;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* manifest.h: what is released, signed by two, and whether this machine may take it
+/* manifest.h: release manifests, which need two signatures, and the decision whether this host may install a release
  * (reliability.md R-71, R-72, R-73, R-75, R-78).
  *
  *     p2pos release 1
@@ -11,9 +11,10 @@
  *     signed PUBLIC-KEY SIGNATURE
  *     signed PUBLIC-KEY SIGNATURE
  *
- * Lines have this order and single blanks; `since`, the oldest version that may be updated to this one, and
- * further files may be left out. A signature covers all lines before the first `signed`. Nothing else in p2pos
- * signs a text that begins with the first line, so no signature can be carried over from elsewhere. */
+ * The lines must be in this order, with single spaces between fields. `since` is optional, and is the oldest version
+ * that may be upgraded to this one. There may be several `file` lines. A signature covers all lines before the first
+ * `signed` line. No other signed text in p2pos starts with the same first line, so a signature cannot be reused from
+ * another context. */
 #ifndef P2POS_RELEASE_MANIFEST_H
 #define P2POS_RELEASE_MANIFEST_H
 
@@ -21,34 +22,34 @@
 #include "proto/base/clock.h"
 #include "proto/keys/key.h"
 
-#define MANIFEST_BYTES_MAX   (16 * 1024)        /* a longer one is refused unread */
-#define MANIFEST_SIGNERS_MIN 2                  /* different ones of the keys that are trusted */
-#define MANIFEST_SIGNED_MAX  16                 /* signatures; a manifest with more is refused */
-#define MANIFEST_VALID_SEC   (31 * 24 * 3600)   /* one that is valid for longer is refused */
-#define MANIFEST_FILE_MAX    (64 * 1024 * 1024) /* so is one with a larger file */
-#define RELEASE_KEYS_MAX     8                  /* that an installation trusts; more are refused */
+#define MANIFEST_BYTES_MAX   (16 * 1024)        /* a longer manifest is refused unread */
+#define MANIFEST_SIGNERS_MIN 2                  /* distinct trusted keys */
+#define MANIFEST_SIGNED_MAX  16                 /* signatures after this many are ignored */
+#define MANIFEST_VALID_SEC   (31 * 24 * 3600)   /* a longer validity is refused */
+#define MANIFEST_FILE_MAX    (64 * 1024 * 1024) /* a manifest with a larger file is refused */
+#define RELEASE_KEYS_MAX     8                  /* trusted keys per installation; more are refused */
 
-/* What asks. Versions may be empty: then nothing is installed, or nothing was announced before. */
+/* The host that checks for a release. A version is empty if none has been installed or announced yet. */
 struct release_host {
 	struct key_public keys[RELEASE_KEYS_MAX];
 	size_t key_count;
 	struct bytes channel;   /* "stable", "develop" */
 	struct bytes system;    /* "linux-amd64" */
-	struct bytes installed; /* version */
-	struct bytes seen;      /* the newest one that a manifest ever named here */
+	struct bytes installed; /* the installed version */
+	struct bytes seen;      /* the newest version that any manifest has announced to this host */
 	wall_t now;
 };
 
-/* What it names for that system; borrowed from the manifest. */
+/* The release for this host's platform. The strings borrow from the manifest. */
 struct release {
 	struct bytes version, since;
 	wall_t from, until;
 	struct bytes file;
 	int64_t size;
-	struct bytes sha256; /* 64 digits of hex */
+	struct bytes sha256; /* 64 hex digits */
 };
 
-/* Word, text, and what can be done. */
+/* Each verdict has a reason code, a message and a hint. */
 #define RELEASE_VERDICTS(X) \
 	X(NEWER, "newer", "it can be installed", "") \
 	X(CURRENT, "current", "no newer version is available", "") \
@@ -79,15 +80,15 @@ struct release_verdict_info {
 };
 struct release_verdict_info release_describe_verdict(enum release_verdict v);
 
-/* May what the manifest names be installed? Signatures come first: of what nobody trusted has signed no line is
- * read. `ret` is filled for NEWER and CURRENT. */
+/* Decides whether the release may be installed. Signatures are verified first, so the content of an untrusted manifest
+ * is never parsed. `ret` is written for RELEASE_NEWER and RELEASE_CURRENT. */
 enum release_verdict release_validate(struct bytes manifest, const struct release_host *here, struct release *ret);
 
-/* Adds a signature, and a newline where the text ends without one. P2P_ERR_INVALID when it does not begin as a manifest,
- * P2P_ERR_EXISTS when this key has signed it, P2P_ERR_TOO_LARGE. */
+/* Appends a signature, after adding a final newline if it is missing. Returns P2P_ERR_INVALID if the text does not
+ * start like a manifest, P2P_ERR_EXISTS if this key has already signed it, or P2P_ERR_TOO_LARGE. */
 int manifest_sign(struct buf *manifest, const struct key_pair *key);
 
-/* How many of these keys have signed it. */
+/* Returns how many of these keys have signed the manifest. */
 size_t manifest_signers(struct bytes manifest, const struct key_public *keys, size_t count);
 
 #endif

@@ -22,7 +22,7 @@ int64_t version_rank(struct bytes text)
 	for (size_t i = 0; i < MINUTE_BYTES; i++)
 		if (i != 8)
 			time[place[i]] = (char)text.at[i];
-	/* It knows how many days a month has, and takes nothing but digits there. */
+	/* rfc3339_parse() checks the digits and the length of the month. */
 	if (rfc3339_parse(bytes_of(time, sizeof(form) - 1), &at) || at.sec <= 0)
 		return 0;
 	return at.sec / 60 * 2 + (is_dev ? 0 : 1);

@@ -46,7 +46,7 @@ const char *event_name(const json_t *event, const char *key)
 	return json_string_value(json_object_get(event, at));
 }
 
-/* A peer may be named as everywhere: here by a beginning, or as tables show him. */
+/* Matches a peer id by a prefix or by the abbreviation that tables show. */
 static bool is_peer(const char *key, const char *id, const char *typed)
 {
 	struct short_id s;
@@ -78,7 +78,7 @@ static int add_type(struct event_filter *f, struct bytes value)
 			f->types |= EVENT_BIT(type);
 			return 0;
 		}
-	f->types = EVENT_BIT(type); /* the first type that is named: the others were only meant by default */
+	f->types = EVENT_BIT(type); /* the first explicit type replaces the default set */
 	return 0;
 }
 
@@ -110,7 +110,7 @@ void event_filter_deinit(struct event_filter *f)
 	*f = (struct event_filter){0};
 }
 
-/* One of the values named for the key of pair `i`. */
+/* Returns whether the event has any of the values that the filter lists for the key of pair `i`. */
 static bool has_any(const struct event_filter *f, unsigned i, const json_t *event)
 {
 	const char *key = f->pairs[i].key;

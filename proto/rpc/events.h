@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* events.h: the kinds of events, and which of them somebody wants to hear of.
+/* events.h: event types and subscription filters.
  *
- * A filter is pairs KEY=VALUE, as `p2posctl events --filter` and the HTTP door take them. An event passes when each
- * KEY that is named has one of the values named for it. A peer may be meant by its whole id, the beginning of it, an
- * id as tables shorten it, or its name. */
+ * A filter is a list of KEY=VALUE pairs, as accepted by `p2posctl events --filter` and the HTTP API. An event passes
+ * if, for every KEY in the filter, it has one of the values listed for that KEY. A peer may be given by its full id, a
+ * prefix, the abbreviation that tables show, or its name. */
 #ifndef P2POS_RPC_EVENTS_H
 #define P2POS_RPC_EVENTS_H
 
@@ -39,19 +39,19 @@ enum event_type {
 };
 
 #define EVENT_BIT(type)   (1u << (type))
-/* Without those that come in numbers. */
+/* All types except the high-volume ones. */
 #define EVENT_ALL_BUT_LOG (((1u << EVENT_TYPE_COUNT) - 1) & ~EVENT_BIT(EVENT_LOG) & ~EVENT_BIT(EVENT_FILE_PROGRESS))
 
 const char *event_type_name(enum event_type type);
-/* P2P_ERR_INVALID for another word. */
+/* Returns P2P_ERR_INVALID for an unknown name. */
 int event_type_parse(const char *word, enum event_type *ret);
 
-/* The name beside an id (proto/rpc/README.md): of "peer_id" that is "name", or "peer_name" where there is one. NULL
- * when there is none. */
+/* Returns the node name that accompanies the peer id in the field `key`, or NULL (proto/rpc/README.md). For "peer_id",
+ * this is "peer_name" if present, and otherwise "name". */
 const char *event_name(const json_t *event, const char *key);
 
-#define EVENT_PAIRS_MAX 16 /* of one filter; more are P2P_ERR_FULL */
-#define EVENT_KEY_MAX   32 /* bytes of a KEY; a longer one names nothing that an event has */
+#define EVENT_PAIRS_MAX 16 /* per filter; more cause P2P_ERR_FULL */
+#define EVENT_KEY_MAX   32 /* no event has a longer field name */
 #define EVENT_VALUE_MAX 128
 
 struct event_pair {
@@ -59,20 +59,20 @@ struct event_pair {
 };
 
 struct event_filter {
-	unsigned types; /* bits; which kinds can pass at all */
+	unsigned types; /* bit mask of the types that can pass */
 	unsigned count;
-	struct event_pair *pairs; /* owned; NULL while there is none */
+	struct event_pair *pairs; /* owned; NULL while the filter is empty */
 };
 
-/* Everything but what comes in numbers passes. */
+/* The default filter passes all events except the high-volume types. */
 #define EVENT_FILTER_INIT ((struct event_filter){.types = EVENT_ALL_BUT_LOG})
 
-/* P2P_ERR_INVALID: an unknown type, an empty key; P2P_ERR_TOO_LARGE, P2P_ERR_FULL. */
+/* Adds a pair. Returns P2P_ERR_INVALID for an unknown type or an empty key, P2P_ERR_TOO_LARGE or P2P_ERR_FULL. */
 int event_filter_add(struct event_filter *f, struct bytes key, struct bytes value);
 void event_filter_deinit(struct event_filter *f);
 bool event_passes(const struct event_filter *f, enum event_type type, const json_t *event);
 
-/* Does the event have this field with this value? */
+/* Returns whether the event's field `key` matches `value`. */
 bool event_has(const json_t *event, const char *key, const char *value);
 
 #endif

@@ -7,7 +7,8 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-/* A million events a second leave room until the year 2255, and every reader of JSON agrees on such numbers. */
+/* With a million numbers per second, sequence numbers stay below 2^53 until the year 2255, so every JSON parser keeps
+ * them exact. */
 #define NUMBERS_A_SECOND 1000000
 
 static struct feed_event *event_at(const struct feed *f, uint64_t number)
@@ -54,7 +55,7 @@ void feed_put(struct feed *f, enum event_type type, json_t *take_event)
 
 	json_object_set_new(take_event, "seq", json_integer((json_int_t)e.number));
 	text = json_dumps(take_event, JSON_COMPACT);
-	(void)buf_put_str(&e.text, text ? text : "{}"); /* NULL: no memory for it */
+	(void)buf_put_str(&e.text, text ? text : "{}"); /* NULL if out of memory */
 	free(text);
 	if (f->next - f->oldest == FEED_EVENTS_MAX)
 		drop_oldest(f);
@@ -70,7 +71,7 @@ void feed_put(struct feed *f, enum event_type type, json_t *take_event)
 void feed_reader_init(struct feed_reader *r, const struct feed *f, struct event_filter take_filter, uint64_t from)
 {
 	*r = (struct feed_reader){.filter = take_filter, .next = from ? from : f->next, .from = f->next, .counted = f->next};
-	/* Of a clock that was put back, or of another node. */
+	/* A number from the future comes from another node, or from before the clock was set back. */
 	if (r->next > f->next) {
 		r->next = f->oldest;
 		r->lost_to = f->next;
@@ -92,7 +93,8 @@ static bool passes(const struct feed_reader *r, const struct feed_event *e)
 	if (!r->filter.count)
 		return true;
 	if (!e->tree)
-		parsed = json_loadb((const char *)e->text.data, e->text.len, 0, NULL); /* our own text */
+		/* We serialized it, so it is valid. */
+		parsed = json_loadb((const char *)e->text.data, e->text.len, 0, NULL);
 	is_for_it = event_passes(&r->filter, e->type, e->tree ? e->tree : parsed);
 	json_decref(parsed);
 	return is_for_it;
@@ -138,7 +140,7 @@ enum feed_result feed_next(struct feed *f, struct feed_reader *r, struct feed_it
 void feed_count_unread(struct feed *f, struct feed_reader *r)
 {
 	if (r->counted < f->oldest)
-		r->lost_to = f->next; /* what was to be counted is gone */
+		r->lost_to = f->next; /* uncounted events were already evicted */
 	for (; r->counted < f->next && !r->lost_to; r->counted++) {
 		const struct feed_event *e = event_at(f, r->counted);
 
@@ -150,5 +152,5 @@ void feed_count_unread(struct feed *f, struct feed_reader *r)
 			r->lost_to = f->next;
 	}
 	if (r->lost_to)
-		r->lost_to = f->next; /* what came since is lost to it as well */
+		r->lost_to = f->next; /* the gap also covers the events that arrived since */
 }

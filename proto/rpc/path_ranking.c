@@ -19,7 +19,7 @@ static int compare(const void *a, const void *b)
 	const struct ranked_path *x = a, *y = b;
 	unsigned rx = rank(x->transport), ry = rank(y->transport);
 
-	unsigned ax = x->answered * y->tries, ay = y->answered * x->tries; /* as shares */
+	unsigned ax = x->answered * y->tries, ay = y->answered * x->tries; /* compares the ratios */
 
 	if (ax != ay)
 		return ax > ay ? -1 : 1;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* path_ranking.h: which way to a peer is the best one: how many of its tries were answered, then how fast, then by which transport
- * (http.md H-12). The same ways come in the same order, whatever their order was. */
+/* path_ranking.h: ranks the network paths to a peer by success rate, then by latency, then by transport (http.md H-12).
+ * The result does not depend on the input order. */
 #ifndef P2POS_RPC_PATH_RANKING_H
 #define P2POS_RPC_PATH_RANKING_H
 
@@ -9,16 +9,16 @@
 
 struct ranked_path {
 	struct maddr addr;     /* without /p2p */
-	const char *transport; /* "quic-v1", "tcp", "wss", "ws", "relay"; another one comes last */
-	unsigned tries, answered; /* at least one try */
-	int64_t rtt_ns;        /* the fastest answer; counts only when there is one */
+	const char *transport; /* "quic-v1", "tcp", "wss", "ws" or "relay"; others rank last */
+	unsigned tries, answered; /* `tries` is at least 1 */
+	int64_t rtt_ns;        /* the lowest round-trip time; valid only if answered > 0 */
 	wall_t at;             /* when it was measured */
 };
 
-/* Best first. */
+/* Sorts the best path first. */
 void ranked_paths_sort(struct ranked_path *paths, size_t count);
 
-/* The word for how an address is dialled. */
+/* Returns the name of the address's transport. */
 const char *ranked_path_transport(const struct maddr *addr);
 
 #endif

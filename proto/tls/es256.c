@@ -18,7 +18,7 @@ static int take(struct buf *out, gnutls_datum_t *d)
 	return err;
 }
 
-/* A number as GnuTLS gives it: with a zero in front, or shorter than it could be. */
+/* Converts an integer to exactly HALF bytes. GnuTLS may add a leading zero or return fewer bytes. */
 static bool fit(const gnutls_datum_t *d, uint8_t to[HALF])
 {
 	struct bytes n = bytes_of(d->data, d->size);
@@ -92,7 +92,7 @@ int es256_point(const struct es256 *k, uint8_t ret_x[32], uint8_t ret_y[32])
 	return is_good ? 0 : P2P_ERR_CRYPTO;
 }
 
-/* The same key as GnuTLS signs with it; borrows it. */
+/* Wraps the key in the type that GnuTLS signs with. The result borrows the key. */
 static int borrow(const struct es256 *k, gnutls_privkey_t *ret)
 {
 	if (gnutls_privkey_init(ret) < 0)

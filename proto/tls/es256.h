@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* es256.h: a P-256 key by which web servers know their clients, or which a certificate is asked for
- * (ES256 of RFC 7518 section 3.4). GnuTLS draws its randomness. */
+/* es256.h: P-256 keys for ACME accounts and certificate requests (ES256, RFC 7518 section 3.4). GnuTLS supplies the
+ * randomness. */
 #ifndef P2POS_TLS_ES256_H
 #define P2POS_TLS_ES256_H
 
@@ -12,27 +12,28 @@
 
 struct gnutls_x509_privkey_int;
 
-/* Zero is none. */
+/* A zeroed struct holds no key. */
 struct es256 {
 	struct gnutls_x509_privkey_int *key; /* owned */
 };
 
-/* A fresh one. P2P_ERR_CRYPTO. */
+/* Generates a key. Returns 0 or P2P_ERR_CRYPTO. */
 int es256_generate(struct es256 *ret);
-/* P2P_ERR_INVALID when it is no PEM key without a passphrase, or one of another kind. */
+/* Parses a key. Returns P2P_ERR_INVALID unless it is an unencrypted P-256 key in PEM format. */
 int es256_read(struct bytes pem, struct es256 *ret);
 void es256_deinit(struct es256 *k);
 
-/* Appends it as PEM. */
+/* Appends the private key in PEM format. */
 int es256_write(const struct es256 *k, struct buf *out);
 
-/* The coordinates of its public half. P2P_ERR_CRYPTO. */
+/* Gets the coordinates of the public key. Returns 0 or P2P_ERR_CRYPTO. */
 int es256_point(const struct es256 *k, uint8_t ret_x[32], uint8_t ret_y[32]);
 
-/* r and s, each of 32 bytes, as web servers want it; not DER. P2P_ERR_CRYPTO. */
+/* Signs `what`. The signature is r followed by s, 32 bytes each, as JWS requires; it is not DER. Returns 0 or
+ * P2P_ERR_CRYPTO. */
 int es256_sign(const struct es256 *k, struct bytes what, uint8_t ret[ES256_SIGNATURE_BYTES]);
 
-/* Appends a request for a certificate of this key and this name, as DER. P2P_ERR_CRYPTO. */
+/* Appends a DER certificate signing request for this key and DNS name. Returns P2P_ERR_CRYPTO if GnuTLS fails. */
 int es256_request(const struct es256 *k, const char *name, struct buf *out);
 
 #endif

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sha1.h: SHA-1, which a WebSocket's handshake asks for. It protects nothing there, and nothing else here
- * may use it. */
+/* sha1.h: SHA-1 for the WebSocket handshake, where it has no security function. Do not use it for anything else. */
 #ifndef P2POS_TLS_SHA1_H
 #define P2POS_TLS_SHA1_H
 
@@ -8,7 +7,7 @@
 
 #define SHA1_BYTES 20
 
-/* P2P_ERR_CRYPTO where the system forbids it. */
+/* Returns P2P_ERR_CRYPTO if the system's crypto policy forbids SHA-1. */
 int sha1(struct bytes in, uint8_t ret[SHA1_BYTES]);
 
 #endif

@@ -26,13 +26,13 @@ static int pull_timeout(gnutls_transport_ptr_t arg, unsigned ms)
 {
 	const struct web *w = arg;
 
-	(void)ms; /* nothing comes while we are called */
+	(void)ms; /* no input can arrive during this call */
 	return w->in.len > 0;
 }
 
 static ssize_t push(gnutls_transport_ptr_t arg, const void *at, size_t len)
 {
-	(void)buf_put(&((struct web *)arg)->wire, bytes_of(at, len)); /* it has no maximum */
+	(void)buf_put(&((struct web *)arg)->wire, bytes_of(at, len)); /* the buffer has no size limit */
 	return (ssize_t)len;
 }
 
@@ -72,7 +72,7 @@ static int shake(struct web *w)
 	return 0;
 }
 
-/* Who is asked for and has to be proven. An IP address is no name for the server to choose by. */
+/* Sets the host that the certificate must match. SNI is sent only for names, because it cannot carry an IP address. */
 static int expect(gnutls_session_t s, const struct web_cert *cert, const char *host)
 {
 	uint8_t ip[16];
@@ -91,7 +91,7 @@ void web_init(struct web *w, struct web_cert *cert, const char *host)
 
 	*w = (struct web){.cert = web_cert_hold(cert)};
 	if (gnutls_init(&s, flags) < 0) {
-		(void)die(w, P2P_ERR_CRYPTO, "web_protocol", NULL); /* web_recv() will say so */
+		(void)die(w, P2P_ERR_CRYPTO, "web_protocol", NULL); /* web_recv() reports the failure */
 		return;
 	}
 	w->session = s;
@@ -99,8 +99,8 @@ void web_init(struct web *w, struct web_cert *cert, const char *host)
 	gnutls_transport_set_pull_function(s, pull);
 	gnutls_transport_set_pull_timeout_function(s, pull_timeout);
 	gnutls_transport_set_push_function(s, push);
-	gnutls_handshake_set_timeout(s, 0); /* the deadline is the owner's */
-	/* A chain of certificates is long; what a client says is not. */
+	gnutls_handshake_set_timeout(s, 0); /* the caller enforces the deadline */
+	/* A server's certificate chain can be long, but a client's messages are short. */
 	gnutls_handshake_set_max_packet_length(s, host ? WEB_HANDSHAKE_BYTES_MAX : WEB_HELLO_BYTES_MAX);
 	if (gnutls_priority_set(s, cert->priority) < 0 ||
 		gnutls_credentials_set(s, GNUTLS_CRD_CERTIFICATE, cert->credentials) < 0 ||
@@ -119,13 +119,13 @@ void web_deinit(struct web *w)
 	*w = (struct web){0};
 }
 
-/* One record; what it carried is in `out`. P2P_ERR_AGAIN when no whole one is there. */
+/* Decrypts one record into `out`. Returns P2P_ERR_AGAIN if no complete record is available. */
 static int open_one(struct web *w, struct buf *out)
 {
 	uint8_t *to;
 	ssize_t n;
 
-	(void)buf_reserve(out, 16384); /* what one record may carry */
+	(void)buf_reserve(out, 16384); /* the maximum plaintext of one record */
 	to = out->data + out->len;
 	n = gnutls_record_recv(w->session, to, out->cap - out->len);
 	if (n == GNUTLS_E_AGAIN)
@@ -155,7 +155,7 @@ int web_recv(struct web *w, struct bytes in, struct buf *out)
 		size_t left = w->in.len;
 
 		err = open_one(w, out);
-		/* A change of keys is a record, too. */
+		/* A key update consumes input without producing data, so more records may follow. */
 		if (err == P2P_ERR_AGAIN && w->in.len > 0 && w->in.len < left)
 			err = 0;
 	}

@@ -8,7 +8,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-/* What browsers speak today. */
+/* The protocol versions and ciphers that current browsers support. */
 #define PRIORITY "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2:-CIPHER-ALL:+AES-128-GCM:+AES-256-GCM:+CHACHA20-POLY1305"
 
 static gnutls_datum_t datum(struct bytes b)
@@ -46,7 +46,7 @@ void web_cert_release(struct web_cert *c)
 	free(c);
 }
 
-/* Names that somebody could be told to come to. */
+/* Collects the certificate's DNS names, which the node can advertise. */
 static void list_names(struct web_cert *c, gnutls_x509_crt_t crt)
 {
 	for (unsigned i = 0; c->name_count < WEB_NAMES_MAX; i++) {
@@ -65,7 +65,7 @@ static void list_names(struct web_cert *c, gnutls_x509_crt_t crt)
 	}
 }
 
-/* The first certificate is the server's own; the rest is its chain. */
+/* Reads the validity period and names of the first certificate, which is the server's own. */
 static int look_inside(struct web_cert *c, struct bytes pem)
 {
 	gnutls_datum_t in = datum(pem);

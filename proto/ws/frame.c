@@ -9,8 +9,8 @@
 #define RESERVED    0x70
 #define KIND        0x0f
 #define MASKED      0x80
-#define LEN_U16     126 /* the length stands behind, in two bytes … */
-#define LEN_U64     127 /* … or in eight */
+#define LEN_U16     126 /* a 16-bit length follows */
+#define LEN_U64     127 /* a 64-bit length follows */
 
 #define CODE_NORMAL   1000
 #define CODE_PROTOCOL 1002
@@ -39,7 +39,7 @@ static bool is_control(const struct ws_reader *r)
 	return r->header[0] & 0x08;
 }
 
-/* How long the header is, as far as it is read: its second byte says it. */
+/* Returns the expected header size. It is 2 until the second byte, which determines the rest, has been read. */
 static size_t header_bytes(const struct ws_reader *r)
 {
 	uint8_t len = r->header[1] & 0x7f;
@@ -49,7 +49,7 @@ static size_t header_bytes(const struct ws_reader *r)
 	return 2u + (len == LEN_U16 ? 2 : len == LEN_U64 ? 8 : 0) + (r->header[1] & MASKED ? WS_MASK_BYTES : 0);
 }
 
-/* The first two bytes, before the rest of the header is waited for. */
+/* Validates the first two bytes, without waiting for the rest of the header. */
 static int check_kind(struct ws_reader *r)
 {
 	uint8_t len = r->header[1] & 0x7f;
@@ -67,7 +67,7 @@ static int check_kind(struct ws_reader *r)
 			return fail(r, P2P_ERR_UNSUPPORTED, CODE_TEXT, "ws_text");
 		return r->is_in_message ? fail_frame(r) : 0;
 	}
-	return fail_frame(r); /* the number is the peer's */
+	return fail_frame(r); /* the peer sent an unknown opcode */
 }
 
 static int check_len(struct ws_reader *r)
@@ -85,7 +85,7 @@ static int check_len(struct ws_reader *r)
 	return 0;
 }
 
-/* A header is whole: the frame begins. */
+/* Starts a frame whose header is complete. */
 static int begin_frame(struct ws_reader *r)
 {
 	int err = check_len(r);
@@ -132,7 +132,7 @@ static void take_content(struct ws_reader *r, struct bytes *in, struct buf *out)
 		to = buf_grow(out, piece.len);
 		r->barren = 0;
 	}
-	assert(to); /* there is room for all that comes in */
+	assert(to); /* the caller guarantees room for all input */
 	if (r->wants_mask)
 		ws_mask(to, piece, r->mask, r->at);
 	else
@@ -202,7 +202,7 @@ size_t ws_header(uint8_t to[WS_HEADER_BYTES_MAX], enum ws_kind kind, uint64_t le
 	return n + (mask ? WS_MASK_BYTES : 0);
 }
 
-/* Eight bytes at a time: sixteen times as fast as one (performance.md D11). */
+/* Processing eight bytes at a time is sixteen times as fast as a byte loop (performance.md D11). */
 void ws_mask(uint8_t *to, struct bytes in, const uint8_t mask[WS_MASK_BYTES], uint64_t offset)
 {
 	uint8_t turned[8];

@@ -5,7 +5,7 @@
 
 #define CODE_LARGE  1009
 #define CODE_POLICY 1008
-#define KEPT_BYTES  1024 /* of room for frames, by who sends none at present */
+#define KEPT_BYTES  1024 /* buffer capacity that an idle session keeps */
 
 void ws_session_init(struct ws_session *t, mono_t now)
 {
@@ -67,7 +67,7 @@ void ws_session_put_frame(struct buf *out, uint8_t first, struct bytes content)
 	size_t len = ws_header(header, WS_BINARY, content.len, NULL);
 
 	header[0] = first;
-	(void)buf_put(out, bytes_of(header, len)); /* `out` has no maximum */
+	(void)buf_put(out, bytes_of(header, len)); /* `out` has no size limit */
 	(void)buf_put(out, content);
 }
 

@@ -35,13 +35,13 @@ static int refuse(struct buf *out, int err, const char *status, const char *text
 	return err;
 }
 
-/* The only field of this name, or NULL. */
+/* Returns the header field if it occurs exactly once, and NULL otherwise. */
 static const struct http1_field *only(const struct http1_head *h, const char *name)
 {
 	return http1_field(h, name, 1) ? NULL : http1_field(h, name, 0);
 }
 
-/* An element of a list that may stand in several fields. */
+/* Returns whether a comma-separated list, which may span several header fields, contains `element`. */
 static bool lists(const struct http1_head *h, const char *name, const char *element)
 {
 	const struct http1_field *f;
@@ -61,7 +61,7 @@ static bool is_key(const struct http1_field *f)
 		bytes.len == sizeof(room);
 }
 
-/* A body would be taken for frames, and by a proxy perhaps for another request. */
+/* A body is rejected because we would read it as frames, and a proxy might read it as another request. */
 static bool has_body(const struct http1_head *h)
 {
 	const struct http1_field *len = http1_field(h, "content-length", 0);

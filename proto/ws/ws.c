@@ -19,7 +19,7 @@ void ws_init(struct ws *w, bool dials, struct bytes host, struct rng *rng)
 	if (!dials)
 		return;
 	rng_fill(rng, nonce, sizeof(nonce));
-	(void)text_base64(&key, bytes_of(nonce, sizeof(nonce))); /* just so long */
+	(void)text_base64(&key, bytes_of(nonce, sizeof(nonce))); /* fits exactly */
 	ws_put_request(&w->wire, host, w->key);
 }
 
@@ -30,7 +30,7 @@ void ws_deinit(struct ws *w)
 	*w = (struct ws){.state = WS_ENDED};
 }
 
-/* One short message of our own. */
+/* Queues a control frame. */
 static void say(struct ws *w, enum ws_kind kind, struct bytes what)
 {
 	uint8_t header[WS_HEADER_BYTES_MAX], mask[WS_MASK_BYTES], *to;
@@ -38,7 +38,7 @@ static void say(struct ws *w, enum ws_kind kind, struct bytes what)
 	if (w->dials)
 		rng_fill(w->rng, mask, sizeof(mask));
 	(void)buf_put(&w->wire, bytes_of(header, ws_header(header, kind, what.len, w->dials ? mask : NULL)));
-	to = buf_grow(&w->wire, what.len); /* `wire` has no maximum: at most a pong and a close are there */
+	to = buf_grow(&w->wire, what.len); /* no size limit; holds at most a pong and a close frame */
 	if (w->dials)
 		ws_mask(to, what, mask, 0);
 	else if (what.len)
@@ -61,7 +61,7 @@ static int fail_upgrade(struct ws *w, int err)
 	return err;
 }
 
-/* As much of the head as has come; what stands behind it is left in `in`. */
+/* Collects the HTTP head. Any bytes after the head are left in `in`. */
 static int upgrade(struct ws *w, struct bytes *in)
 {
 	size_t before = w->head.len, len;
@@ -70,8 +70,8 @@ static int upgrade(struct ws *w, struct bytes *in)
 
 	(void)buf_put(&w->head, piece);
 	lines = buf_bytes(&w->head);
-	/* Only whole lines are judged, when a new one is there: who sends byte by byte does not have all of
-	 * it read over and over. */
+	/* Parse only when a new line is complete. Otherwise a peer that sends one byte at a time would make us parse
+	 * the head again for every byte. */
 	while (lines.len < w->head.max && lines.len > before && lines.at[lines.len - 1] != '\n')
 		lines.len--;
 	if (lines.len > before)
@@ -143,7 +143,7 @@ void ws_end_message(struct ws *w, struct buf *out, size_t begin)
 	if (w->dials)
 		rng_fill(w->rng, mask, sizeof(mask));
 	header = ws_header(out->data + begin, WS_BINARY, len, w->dials ? mask : NULL);
-	/* The header is as short as it can be, which shows only now. */
+	/* The header length is known only now, so the payload moves to close the gap. */
 	if (w->dials)
 		ws_mask(out->data + begin + header, bytes_of(out->data + from, len), mask, 0);
 	else

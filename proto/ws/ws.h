@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ws.h: a WebSocket that carries one byte pipe, from its first HTTP line to its close frame (spec
- * websocket.md section 2).
+/* ws.h: a byte stream over a WebSocket, from the HTTP upgrade to the close frame (websocket.md section 2).
  *
  *   upgrading ──► open ──► ended
  *       └─────────────────────▲
  *
- * What comes from the transport goes to ws_recv(), which gives out what was carried. What is to be
- * carried is written behind ws_begin_message() and ends with ws_end_message(); our own words (the upgrade, a pong, the
- * close) are appended by ws_send(). A failure is final; ws_send() still has a word for the peer then.
+ * Pass input from the transport to ws_recv(), which returns the payload. Write outgoing payload between
+ * ws_begin_message() and ws_end_message(). ws_send() appends the protocol's own output: the upgrade, pongs and the
+ * close frame. A failure is final, but ws_send() may still have a refusal or close frame to send. `why` is one of:
  *
- *   ws_upgrade   not an upgrade that RFC 6455 allows, or not the answer to ours
- *   ws_refused   an HTTP server answers there, and does not change to WebSocket
- *   ws_…         as frame.h has them */
+ *   ws_upgrade   the request or response violates RFC 6455, or the response does not match our request
+ *   ws_refused   an HTTP server responded, but did not switch to WebSocket
+ *   ws_…         the reason codes of frame.h */
 #ifndef P2POS_WS_WS_H
 #define P2POS_WS_WS_H
 
@@ -19,8 +18,8 @@
 #include "proto/ws/frame.h"
 #include "proto/ws/upgrade.h"
 
-/* A listener knows an HTTP client by its first byte: a method is in capitals, and neither
- * multistream-select nor TLS begins so. */
+/* Lets a listener recognize an HTTP client by its first byte. HTTP methods are upper case, and neither
+ * multistream-select nor TLS starts with such a byte. */
 static inline bool ws_is_likely(uint8_t first)
 {
 	return first >= 'A' && first <= 'Z';
@@ -31,32 +30,32 @@ enum ws_state { WS_UPGRADING, WS_OPEN, WS_ENDED };
 struct ws {
 	enum ws_state state;
 	bool dials;
-	struct rng *rng; /* borrowed, outlives it */
+	struct rng *rng; /* borrowed; must outlive this struct */
 	uint8_t key[WS_KEY_BYTES];
-	struct buf head; /* what came of the peer's HTTP head */
-	struct buf wire; /* our own words, until they leave */
+	struct buf head; /* the peer's HTTP head so far */
+	struct buf wire; /* pending handshake and control frames */
 	struct ws_reader reader;
-	const char *why; /* of the end; NULL before */
+	const char *why; /* the reason code; NULL until an error or the peer's close */
 };
 
-/* `host` as ws_put_request() wants it; a listener has none. */
+/* `host` is as for ws_put_request(). A listener does not use it. */
 void ws_init(struct ws *w, bool dials, struct bytes host, struct rng *rng);
 void ws_deinit(struct ws *w);
 
-/* Takes all of `in`, appends what it carried to `out` (which has room for it). An error has ended it:
- * P2P_ERR_CLOSED for the peer's plain end. What came before it is in `out`. */
+/* Consumes all of `in` and appends the payload to `out`, which must have room for it. An error ends the connection;
+ * P2P_ERR_CLOSED is a normal close by the peer. `out` keeps the payload that preceded the error. */
 int ws_recv(struct ws *w, struct bytes in, struct buf *out);
 
-/* Appends our own words, if there are any. */
+/* Appends any pending handshake or control frames. */
 void ws_send(struct ws *w, struct buf *out);
 bool ws_wants_send(const struct ws *w);
 
-/* What is appended to `out` between these two travels as one message; nothing, as none. Only while it is
- * open. ws_begin_message() returns what ws_end_message() wants to know, SIZE_MAX when `out` has no room. */
+/* The bytes appended to `out` between these two calls are sent as one message. If there are none, no frame is sent. The
+ * state must be WS_OPEN. ws_begin_message() returns the offset to pass as `begin`, or SIZE_MAX if `out` is full. */
 size_t ws_begin_message(struct ws *w, struct buf *out);
 void ws_end_message(struct ws *w, struct buf *out, size_t begin);
 
-/* We end it: a close frame is our last word. Does nothing unless it is open. */
+/* Queues a close frame and ends the connection. Does nothing unless the state is WS_OPEN. */
 void ws_shutdown(struct ws *w);
 
 #endif

@@ -6,13 +6,13 @@
 
 #include "proto/base/mem.h"
 
-#define FIRST_BYTES 64   /* of a block; the next one has twice as many */
-#define KEEP_BYTES  1024 /* a block that is not worth making smaller */
+#define FIRST_BYTES 64   /* minimum block size; each further block doubles it */
+#define KEEP_BYTES  1024 /* blocks up to this size are never shrunk */
 
 struct yamux_block {
 	struct yamux_block *next;
-	uint32_t cap, begin, end; /* what waits of it: begin .. end */
-	_Alignas(16) uint8_t data[]; /* copies are slower elsewhere */
+	uint32_t cap, begin, end; /* the queued bytes are data[begin..end) */
+	_Alignas(16) uint8_t data[]; /* unaligned copies are slower */
 };
 
 static size_t at_most(size_t n, size_t max)
@@ -64,7 +64,8 @@ void yamux_queue_put(struct yamux_queue *q, struct bytes what)
 	}
 }
 
-/* Many streams that each hold on to one byte must not hold on to a block each. */
+/* Moves the remaining bytes to a smaller block, so that many streams with one queued byte do not pin a large block
+ * each. */
 static void shrink(struct yamux_queue *q)
 {
 	struct yamux_queue small = {0};

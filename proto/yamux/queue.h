@@ -1,28 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* queue.h: bytes that wait to leave, in blocks.
+/* queue.h: a queue of outgoing bytes, stored in blocks.
  *
- * Each byte is copied in and out, and seldom moved in between. The memory goes back block by block: it is never more
- * than what waits and two blocks, a single one is never more than four times what waits (small amounts aside), and
- * there is none when nothing does. */
+ * Each byte is copied in once and out once, and is rarely moved in between. Blocks are freed as they drain, so memory
+ * use is at most the queued bytes plus two blocks. A queue with a single block uses at most four times its content,
+ * except for small blocks. An empty queue uses no memory. */
 #ifndef P2POS_YAMUX_QUEUE_H
 #define P2POS_YAMUX_QUEUE_H
 
 #include "proto/base/bytes.h"
 
-#define YAMUX_BLOCK_BYTES 16384 /* the largest */
+#define YAMUX_BLOCK_BYTES 16384 /* maximum block size */
 
 struct yamux_block;
 
-/* Zeroed, it is empty. */
+/* A zeroed queue is empty. */
 struct yamux_queue {
 	struct yamux_block *first, *last;
-	size_t len;    /* bytes that wait */
-	size_t memory; /* of the blocks */
+	size_t len;    /* queued bytes */
+	size_t memory; /* bytes allocated for blocks */
 };
 
 void yamux_queue_put(struct yamux_queue *q, struct bytes what);
 
-/* Takes `n` <= q->len bytes off the front, to where there is room for them. */
+/* Moves the first `n` bytes to `to`. `n` must not exceed q->len. */
 void yamux_queue_take(struct yamux_queue *q, uint8_t *to, size_t n);
 
 void yamux_queue_deinit(struct yamux_queue *q);
