@@ -60,12 +60,12 @@ static void on_data(struct stream *s, struct bytes in)
 	struct request *q = stream_user(s);
 	struct reach *r = q->r;
 	mono_t now = loop_now(r->loop);
-	bool had_paid = q->client.has_paid;
+	bool had_paid = q->client.has_data_request;
 	int err = autonat_client_recv(&q->client, in,
 		!r->dial_data_sent_at.ns || mono_since_ms(now, r->dial_data_sent_at) >= DIAL_DATA_INTERVAL_MS);
 
 	if (err == P2P_ERR_AGAIN) {
-		if (q->client.has_paid && !had_paid)
+		if (q->client.has_data_request && !had_paid)
 			r->dial_data_sent_at = now;
 		send_output(q);
 		return;

@@ -269,7 +269,7 @@ static int recv_v1_request(
 	if (err)
 		return err;
 	for (i = 0; i < request.addr_count; i++) /* v1 has no dial data, so only the client's own IP is dialed */
-		if (autonat_is_client_ip(&request.addrs[i], &j->s.asker))
+		if (autonat_is_client_ip(&request.addrs[i], &j->s.client))
 			request.addrs[kept++] = request.addrs[i];
 	i = autonat_choose(request.addrs, kept, capabilities);
 	if (!peer_id_eq(&request.peer, &j->peer) || !is_allowed || i == kept) {

@@ -67,13 +67,13 @@ static void fail_by_status(struct acme *a, unsigned status, const json_t *proble
 
 /* ---- responses ---- */
 
-static void go(struct acme *a, enum acme_step step)
+static void begin_step(struct acme *a, enum acme_step step)
 {
 	a->step = step;
 	a->state = ACME_REQUESTING;
 }
 
-static bool keep_url(struct acme *a, enum acme_url which, struct bytes text)
+static bool store_url(struct acme *a, enum acme_url which, struct bytes text)
 {
 	struct url url;
 
@@ -83,21 +83,21 @@ static bool keep_url(struct acme *a, enum acme_url which, struct bytes text)
 	return true;
 }
 
-static bool take_url(struct acme *a, enum acme_url which, const json_t *o, const char *key)
+static bool read_url(struct acme *a, enum acme_url which, const json_t *o, const char *key)
 {
 	struct bytes text;
 
-	if (message_text(o, key, ACME_URL_SIZE - 1, &text) == 0 && keep_url(a, which, text))
+	if (message_text(o, key, ACME_URL_SIZE - 1, &text) == 0 && store_url(a, which, text))
 		return true;
 	fail(a, "the response lacks a required URL");
 	return false;
 }
 
-static bool take_location(struct acme *a, enum acme_url which, const struct http1_head *h)
+static bool read_location(struct acme *a, enum acme_url which, const struct http1_head *h)
 {
 	const struct http1_field *f = http1_field(h, "location", 0);
 
-	if (f && keep_url(a, which, f->value))
+	if (f && store_url(a, which, f->value))
 		return true;
 	fail(a, "the response lacks a required URL");
 	return false;
@@ -110,35 +110,35 @@ static bool is_status(const json_t *o, const char *word)
 	return message_text(o, "status", 64, &status) == 0 && bytes_eq(status, bytes_str(word));
 }
 
-static void take_directory(struct acme *a, const struct http1_head *h, const json_t *o)
+static void handle_directory(struct acme *a, const struct http1_head *h, const json_t *o)
 {
 	(void)h;
-	if (take_url(a, ACME_URL_NEW_NONCE, o, "newNonce") && take_url(a, ACME_URL_NEW_ACCOUNT, o, "newAccount") &&
-		take_url(a, ACME_URL_NEW_ORDER, o, "newOrder"))
-		go(a, ACME_NONCE);
+	if (read_url(a, ACME_URL_NEW_NONCE, o, "newNonce") && read_url(a, ACME_URL_NEW_ACCOUNT, o, "newAccount") &&
+		read_url(a, ACME_URL_NEW_ORDER, o, "newOrder"))
+		begin_step(a, ACME_NONCE);
 }
 
-static void take_account(struct acme *a, const struct http1_head *h, const json_t *o)
+static void handle_account(struct acme *a, const struct http1_head *h, const json_t *o)
 {
 	(void)o;
-	if (take_location(a, ACME_URL_ACCOUNT, h))
-		go(a, ACME_ORDER);
+	if (read_location(a, ACME_URL_ACCOUNT, h))
+		begin_step(a, ACME_ORDER);
 }
 
-static void take_order(struct acme *a, const struct http1_head *h, const json_t *o)
+static void handle_order(struct acme *a, const struct http1_head *h, const json_t *o)
 {
 	const json_t *first = json_array_get(json_object_get(o, "authorizations"), 0);
 
-	if (!take_location(a, ACME_URL_ORDER, h) || !take_url(a, ACME_URL_FINALIZE, o, "finalize"))
+	if (!read_location(a, ACME_URL_ORDER, h) || !read_url(a, ACME_URL_FINALIZE, o, "finalize"))
 		return;
-	if (json_is_string(first) && keep_url(a, ACME_URL_AUTHORIZATION, bytes_str(json_string_value(first))))
-		go(a, ACME_AUTHORIZATION);
+	if (json_is_string(first) && store_url(a, ACME_URL_AUTHORIZATION, bytes_str(json_string_value(first))))
+		begin_step(a, ACME_AUTHORIZATION);
 	else
 		fail(a, "the response lacks a required URL");
 }
 
 /* Returns the dns-01 challenge, or NULL if it is not offered. */
-static const json_t *by_dns(const json_t *authorization)
+static const json_t *find_dns_challenge(const json_t *authorization)
 {
 	const json_t *all = json_object_get(authorization, "challenges"), *c;
 	struct bytes type;
@@ -150,22 +150,22 @@ static const json_t *by_dns(const json_t *authorization)
 	return NULL;
 }
 
-static void take_authorization(struct acme *a, const struct http1_head *h, const json_t *o)
+static void handle_authorization(struct acme *a, const struct http1_head *h, const json_t *o)
 {
-	const json_t *challenge = by_dns(o);
+	const json_t *challenge = find_dns_challenge(o);
 	char thumbprint[JWS_HASH_SIZE];
 	struct bytes token;
 
 	(void)h;
 	if (is_status(o, "valid")) { /* the CA still has a valid authorization for the name */
-		go(a, ACME_FINALIZATION);
+		begin_step(a, ACME_FINALIZATION);
 		return;
 	}
 	if (!challenge || message_text(challenge, "token", 256, &token) || !token.len) {
 		fail(a, "the CA does not offer the dns-01 challenge");
 		return;
 	}
-	if (!take_url(a, ACME_URL_CHALLENGE, challenge, "url"))
+	if (!read_url(a, ACME_URL_CHALLENGE, challenge, "url"))
 		return;
 	if (jws_thumbprint(a->o.account, thumbprint)) {
 		fail(a, "the account key is invalid");
@@ -179,11 +179,11 @@ static void begin_polling(struct acme *a, enum acme_step step, mono_t now)
 {
 	a->poll_ms = ACME_POLL_MS;
 	a->give_up = mono_add_ms(now, ACME_POLL_MS_MAX);
-	go(a, step);
+	begin_step(a, step);
 }
 
 /* Schedules the next poll, because the CA has not finished yet. */
-static void wait(struct acme *a, const struct http1_head *h, mono_t now)
+static void schedule_poll(struct acme *a, const struct http1_head *h, mono_t now)
 {
 	int64_t ms = https_get_retry_after(h) * 1000;
 
@@ -197,31 +197,31 @@ static void wait(struct acme *a, const struct http1_head *h, mono_t now)
 		a->state = ACME_WAITING;
 }
 
-static void take_validation(struct acme *a, const struct http1_head *h, const json_t *o, mono_t now)
+static void handle_validation(struct acme *a, const struct http1_head *h, const json_t *o, mono_t now)
 {
-	const json_t *challenge = by_dns(o);
+	const json_t *challenge = find_dns_challenge(o);
 
 	if (is_status(o, "valid"))
-		go(a, ACME_FINALIZATION);
+		begin_step(a, ACME_FINALIZATION);
 	else if (is_status(o, "pending") || is_status(o, "processing"))
-		wait(a, h, now);
+		schedule_poll(a, h, now);
 	else
 		fail_quoting(a, json_object_get(challenge, "error"), "the CA rejected the TXT record");
 }
 
-static void take_issue(struct acme *a, const struct http1_head *h, const json_t *o, mono_t now)
+static void handle_issue(struct acme *a, const struct http1_head *h, const json_t *o, mono_t now)
 {
 	if (is_status(o, "valid")) {
-		if (take_url(a, ACME_URL_CERTIFICATE, o, "certificate"))
-			go(a, ACME_DOWNLOAD);
+		if (read_url(a, ACME_URL_CERTIFICATE, o, "certificate"))
+			begin_step(a, ACME_DOWNLOAD);
 	} else if (is_status(o, "processing") || is_status(o, "ready")) {
-		wait(a, h, now);
+		schedule_poll(a, h, now);
 	} else {
 		fail_quoting(a, json_object_get(o, "error"), "the CA rejected the request");
 	}
 }
 
-static void take_chain(struct acme *a, struct bytes pem)
+static void handle_chain(struct acme *a, struct bytes pem)
 {
 	buf_reset(&a->chain);
 	if (buf_put(&a->chain, pem) || !pem.len)
@@ -230,27 +230,27 @@ static void take_chain(struct acme *a, struct bytes pem)
 		a->state = ACME_DONE;
 }
 
-static void take(struct acme *a, const struct http1_head *h, const json_t *o, mono_t now)
+static void handle_json(struct acme *a, const struct http1_head *h, const json_t *o, mono_t now)
 {
 	switch (a->step) {
-	case ACME_DIRECTORY: take_directory(a, h, o); break;
-	case ACME_ACCOUNT: take_account(a, h, o); break;
-	case ACME_ORDER: take_order(a, h, o); break;
-	case ACME_AUTHORIZATION: take_authorization(a, h, o); break;
+	case ACME_DIRECTORY: handle_directory(a, h, o); break;
+	case ACME_ACCOUNT: handle_account(a, h, o); break;
+	case ACME_ORDER: handle_order(a, h, o); break;
+	case ACME_AUTHORIZATION: handle_authorization(a, h, o); break;
 	case ACME_RESPONSE: begin_polling(a, ACME_VALIDATION, now); break;
-	case ACME_VALIDATION: take_validation(a, h, o, now); break;
+	case ACME_VALIDATION: handle_validation(a, h, o, now); break;
 	case ACME_FINALIZATION:
 		begin_polling(a, ACME_ISSUE, now);
-		take_issue(a, h, o, now);
+		handle_issue(a, h, o, now);
 		break;
-	case ACME_ISSUE: take_issue(a, h, o, now); break;
+	case ACME_ISSUE: handle_issue(a, h, o, now); break;
 	case ACME_NONCE:
 	case ACME_DOWNLOAD: break; /* these responses have no JSON body */
 	}
 }
 
 /* Each response carries the nonce for the next request. */
-static void keep_nonce(struct acme *a, const struct http1_head *h)
+static void store_nonce(struct acme *a, const struct http1_head *h)
 {
 	const struct http1_field *f = http1_field(h, "replay-nonce", 0);
 
@@ -267,45 +267,45 @@ static bool is_bad_nonce(const json_t *problem)
 	       bytes_eq(type, BYTES_LIT("urn:ietf:params:acme:error:badNonce"));
 }
 
-static void refused(struct acme *a, const struct https_response *answer)
+static void handle_error(struct acme *a, const struct https_response *response)
 {
 	json_t *problem = NULL;
 
-	(void)message_load(answer->body, &limits, &problem); /* an error without a JSON body is also valid */
+	(void)message_load(response->body, &limits, &problem); /* an error without a JSON body is also valid */
 	if (is_bad_nonce(problem) && a->nonce[0] && ++a->nonces < ACME_NONCES_MAX) {
 		json_decref(problem);
 		return; /* repeat the request with the new nonce */
 	}
-	a->retry_after = https_get_retry_after(answer->head);
-	fail_by_status(a, answer->head->status, problem);
+	a->retry_after = https_get_retry_after(response->head);
+	fail_by_status(a, response->head->status, problem);
 	json_decref(problem);
 }
 
-void acme_handle_response(struct acme *a, const struct https_response *answer, mono_t now)
+void acme_handle_response(struct acme *a, const struct https_response *response, mono_t now)
 {
 	json_t *o;
 
-	if (answer->why) {
-		fail(a, answer->why);
+	if (response->why) {
+		fail(a, response->why);
 		return;
 	}
-	keep_nonce(a, answer->head);
-	if (answer->head->status < 200 || answer->head->status > 299) {
-		refused(a, answer);
+	store_nonce(a, response->head);
+	if (response->head->status < 200 || response->head->status > 299) {
+		handle_error(a, response);
 		return;
 	}
 	a->nonces = 0;
 	if (a->step == ACME_DOWNLOAD) {
-		take_chain(a, answer->body);
+		handle_chain(a, response->body);
 	} else if (a->step == ACME_NONCE) {
 		if (a->nonce[0])
-			go(a, ACME_ACCOUNT);
+			begin_step(a, ACME_ACCOUNT);
 		else
 			fail(a, "the response is empty");
-	} else if (message_load(answer->body, &limits, &o)) {
+	} else if (message_load(response->body, &limits, &o)) {
 		fail(a, "the response is not the expected JSON");
 	} else {
-		take(a, answer->head, o, now);
+		handle_json(a, response->head, o, now);
 		json_decref(o);
 	}
 }
@@ -319,7 +319,7 @@ void acme_tick(struct acme *a)
 void acme_published(struct acme *a)
 {
 	if (a->state == ACME_CHALLENGED)
-		go(a, ACME_RESPONSE);
+		begin_step(a, ACME_RESPONSE);
 }
 
 /* ---- requests ---- */
@@ -341,7 +341,7 @@ static int put_account(const struct acme *a, struct buf *out)
 	return err ? err : buf_put_str(out, "}");
 }
 
-static int put_request(const struct acme *a, struct buf *out)
+static int put_csr(const struct acme *a, struct buf *out)
 {
 	struct buf der = BUF_WITH_MAX(ES256_CSR_BYTES_MAX);
 	int err = es256_request(a->o.key, a->o.name, &der);
@@ -362,7 +362,7 @@ static int put_payload(const struct acme *a, struct buf *out)
 	case ACME_ORDER:
 		return buf_printf(out, "{\"identifiers\":[{\"type\":\"dns\",\"value\":\"%s\"}]}", a->o.name);
 	case ACME_RESPONSE: return buf_put_str(out, "{}");
-	case ACME_FINALIZATION: return put_request(a, out);
+	case ACME_FINALIZATION: return put_csr(a, out);
 	case ACME_DIRECTORY:
 	case ACME_NONCE:
 	case ACME_AUTHORIZATION:
@@ -406,7 +406,7 @@ void acme_build_request(struct acme *a, struct https_request *ret)
 void acme_init(struct acme *a, const struct acme_opts *opts)
 {
 	*a = (struct acme){.o = *opts, .chain = BUF_WITH_MAX(WEB_PEM_BYTES_MAX)};
-	if (!keep_url(a, ACME_URL_DIRECTORY, bytes_str(opts->directory)))
+	if (!store_url(a, ACME_URL_DIRECTORY, bytes_str(opts->directory)))
 		fail(a, "the URL must start with https://");
 }
 

@@ -85,7 +85,7 @@ void acme_deinit(struct acme *a);
 
 /* Builds the next request. `ret` must be initialized with HTTPS_REQUEST_INIT. */
 void acme_build_request(struct acme *a, struct https_request *ret);
-void acme_handle_response(struct acme *a, const struct https_response *answer, mono_t now);
+void acme_handle_response(struct acme *a, const struct https_response *response, mono_t now);
 void acme_tick(struct acme *a);
 void acme_published(struct acme *a);
 

@@ -63,7 +63,7 @@ void broker_build_request(struct broker *b, struct https_request *ret)
 }
 
 /* Keeps NAME=VALUE of each cookie and ignores its attributes. Cookies last only for this registration. */
-static void keep_cookies(struct broker *b, const struct http1_head *h)
+static void store_cookies(struct broker *b, const struct http1_head *h)
 {
 	const struct http1_field *f;
 
@@ -79,7 +79,7 @@ static void keep_cookies(struct broker *b, const struct http1_head *h)
 }
 
 /* Returns the text after `words`, or BYTES_NONE if they do not occur. */
-static struct bytes behind(struct bytes text, const char *words)
+static struct bytes text_after(struct bytes text, const char *words)
 {
 	size_t len = strlen(words);
 	const uint8_t *at = text.len ? memmem(text.at, text.len, words, len) : NULL;
@@ -87,14 +87,14 @@ static struct bytes behind(struct bytes text, const char *words)
 	return at ? bytes_from(text, (size_t)(at - text.at) + len) : BYTES_NONE;
 }
 
-static void refused(struct broker *b, const struct https_response *a)
+static void handle_error(struct broker *b, const struct https_response *a)
 {
-	struct bytes said = behind(a->body, "error testing addresses: "), each = behind(said, "all dials failed\n  * ");
+	struct bytes detail = text_after(a->body, "error testing addresses: "), each = text_after(detail, "all dials failed\n  * ");
 	struct buf text = BUF_INIT;
-	bool is_dial = said.len > 0;
+	bool is_dial = detail.len > 0;
 
 	b->retry_after = https_get_retry_after(a->head);
-	https_quote_text(&text, each.len ? each : is_dial ? said : a->body, QUOTE_MAX);
+	https_quote_text(&text, each.len ? each : is_dial ? detail : a->body, QUOTE_MAX);
 	if (!text.len)
 		(void)buf_printf(&text, "HTTP status %u", a->head->status);
 	fail(b, is_dial ? "the broker could not dial this node" : "the broker rejected the request", buf_cstr(&text));
@@ -103,21 +103,21 @@ static void refused(struct broker *b, const struct https_response *a)
 
 void broker_handle_response(struct broker *b, const struct https_response *a)
 {
-	bool was_asked = peer_auth_is_server_verified(&b->auth); /* if so, the request included the body */
+	bool was_body_sent = peer_auth_is_server_verified(&b->auth); /* if so, the request included the body */
 	int err;
 
 	if (a->why) {
 		fail(b, "the broker", a->why);
 		return;
 	}
-	keep_cookies(b, a->head);
+	store_cookies(b, a->head);
 	err = peer_auth_handle_response(&b->auth, a->head);
 	if (err == P2P_ERR_AGAIN)
 		return;
 	if (err)
 		fail(b, "peer ID authentication with the broker failed", err_text(err));
-	else if (a->head->status == 200 && was_asked)
+	else if (a->head->status == 200 && was_body_sent)
 		b->state = BROKER_DONE;
 	else
-		refused(b, a);
+		handle_error(b, a);
 }

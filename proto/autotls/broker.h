@@ -42,6 +42,6 @@ void broker_deinit(struct broker *b);
 
 /* Builds the next request. `ret` must be initialized with HTTPS_REQUEST_INIT. */
 void broker_build_request(struct broker *b, struct https_request *ret);
-void broker_handle_response(struct broker *b, const struct https_response *answer);
+void broker_handle_response(struct broker *b, const struct https_response *response);
 
 #endif

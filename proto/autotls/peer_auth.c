@@ -69,7 +69,7 @@ int peer_auth_put(struct peer_auth *a, struct buf *out)
 /* ---- responses ---- */
 
 /* Handles a 401 response, which contains the challenge that we must sign. */
-static int take_challenge(struct peer_auth *a, const struct http1_head *h)
+static int handle_challenge(struct peer_auth *a, const struct http1_head *h)
 {
 	struct auth_params w;
 	int err = auth_params_parse(http1_field(h, "www-authenticate", 0), &w);
@@ -89,7 +89,7 @@ static int take_challenge(struct peer_auth *a, const struct http1_head *h)
 }
 
 /* Handles the response to our proof, which carries a bearer token even if the request itself failed. */
-static int take_word(struct peer_auth *a, const struct http1_head *h)
+static int handle_bearer(struct peer_auth *a, const struct http1_head *h)
 {
 	struct auth_params w;
 	int err = auth_params_parse(http1_field(h, "authentication-info", 0), &w);
@@ -108,8 +108,8 @@ static int take_word(struct peer_auth *a, const struct http1_head *h)
 int peer_auth_handle_response(struct peer_auth *a, const struct http1_head *h)
 {
 	switch (a->state) {
-	case PEER_AUTH_START: return h->status == 401 ? take_challenge(a, h) : 0;
-	case PEER_AUTH_CLIENT_FIRST: return h->status == 401 ? P2P_ERR_REFUSED : take_word(a, h);
+	case PEER_AUTH_START: return h->status == 401 ? handle_challenge(a, h) : 0;
+	case PEER_AUTH_CLIENT_FIRST: return h->status == 401 ? P2P_ERR_REFUSED : handle_bearer(a, h);
 	case PEER_AUTH_SERVER_VERIFIED:
 	case PEER_AUTH_HAS_BEARER: break;
 	}

@@ -24,7 +24,7 @@ static bool is_blank(uint32_t c)
 }
 
 /* Decodes the first character of valid UTF-8 and its length in bytes. */
-static uint32_t first_of(struct bytes in, size_t *ret_len)
+static uint32_t decode_first(struct bytes in, size_t *ret_len)
 {
 	uint8_t b = in.at[0];
 	uint32_t c = b < 0x80 ? b : b < 0xe0 ? b & 0x1f : b < 0xf0 ? b & 0x0f : b & 0x07;
@@ -36,18 +36,18 @@ static uint32_t first_of(struct bytes in, size_t *ret_len)
 	return c;
 }
 
-static struct bytes without_blanks(struct bytes in)
+static struct bytes trim_blanks(struct bytes in)
 {
 	size_t n;
 
-	while (in.len && in.at[0] != '\n' && is_blank(first_of(in, &n)))
+	while (in.len && in.at[0] != '\n' && is_blank(decode_first(in, &n)))
 		in = bytes_from(in, n);
 	while (in.len) {
 		size_t at = in.len - 1;
 
 		while (at && (in.at[at] & 0xc0) == 0x80)
 			at--;
-		if (!is_blank(first_of(bytes_from(in, at), &n)))
+		if (!is_blank(decode_first(bytes_from(in, at), &n)))
 			break;
 		in.len = at;
 	}
@@ -64,40 +64,40 @@ static bool is_utf16(struct bytes in)
 	return in.len >= 4 && !in.at[0] != !in.at[1] && !in.at[0] == !in.at[2] && !in.at[1] == !in.at[3];
 }
 
-static int flawed(struct plain_error *ret, const char *what, size_t line)
+static int reject(struct plain_error *ret, const char *what, size_t line)
 {
 	*ret = (struct plain_error){what, line};
 	return P2P_ERR_INVALID;
 }
 
-static int check_lines(struct bytes in, struct plain_error *ret_flaw)
+static int check_lines(struct bytes in, struct plain_error *ret_error)
 {
 	for (size_t line = 1; in.len; line++) {
 		const uint8_t *end = memchr(in.at, '\n', in.len);
 		struct bytes one = bytes_head(in, end ? (size_t)(end - in.at) + 1 : in.len);
 
 		if (memchr(one.at, 0, one.len))
-			return flawed(ret_flaw, "contains a NUL byte and is not a text file", line);
+			return reject(ret_error, "contains a NUL byte and is not a text file", line);
 		if (!text_is_utf8(one))
-			return flawed(ret_flaw, "is not UTF-8 (it may be Latin-1 or Windows-1252)", line);
+			return reject(ret_error, "is not UTF-8 (it may be Latin-1 or Windows-1252)", line);
 		in = bytes_from(in, one.len);
 	}
 	return 0;
 }
 
-int plain_text(struct bytes in, struct bytes *ret, struct plain_error *ret_flaw)
+int plain_text(struct bytes in, struct bytes *ret, struct plain_error *ret_error)
 {
 	struct bytes text;
 	int err;
 
 	if (is_utf16(in))
-		return flawed(ret_flaw, "is encoded in UTF-16 instead of UTF-8", 0);
-	err = check_lines(in, ret_flaw);
+		return reject(ret_error, "is encoded in UTF-16 instead of UTF-8", 0);
+	err = check_lines(in, ret_error);
 	if (err)
 		return err;
-	text = without_blanks(in);
+	text = trim_blanks(in);
 	if (text_trim(text).len == 0)
-		return flawed(ret_flaw, "is empty", 0);
+		return reject(ret_error, "is empty", 0);
 	*ret = text;
 	return 0;
 }

@@ -17,8 +17,8 @@ struct plain_error {
 
 /* Strips the byte order mark and surrounding white space, including non-breaking and invisible characters. Leading line
  * breaks are kept so that line numbers stay correct. `ret` borrows from `in`. Returns P2P_ERR_INVALID and sets
- * `ret_flaw` if the text is empty, is not UTF-8, or contains a NUL byte. */
-int plain_text(struct bytes in, struct bytes *ret, struct plain_error *ret_flaw);
+ * `ret_error` if the text is empty, is not UTF-8, or contains a NUL byte. */
+int plain_text(struct bytes in, struct bytes *ret, struct plain_error *ret_error);
 
 /* Like plain_text(), for a single value. It also strips leading line breaks, and gives no error details. */
 int plain_word(struct bytes in, struct bytes *ret);

@@ -56,7 +56,7 @@ size_t over_ws_memory(const struct conn *c)
 }
 
 /* Ends the connection because the WebSocket or TLS layer has ended. */
-static void ended(struct conn *c, int err, const char *why, const char *detail)
+static void end_connection(struct conn *c, int err, const char *why, const char *detail)
 {
 	if (err == P2P_ERR_CLOSED)
 		conn_eof(c, err);
@@ -75,25 +75,25 @@ static int recv_frames(struct conn *c, struct bytes in, struct buf *carried, mon
 		pipe_err = pipe_recv(c, buf_bytes(carried), now);
 	buf_reset(carried);
 	if (err)
-		ended(c, err, c->ws->why, NULL);
+		end_connection(c, err, c->ws->why, NULL);
 	return pipe_err ? pipe_err : err;
 }
 
-static int recv_tls(struct conn *c, struct bytes in, struct conn_scratch *room, mono_t now)
+static int recv_tls(struct conn *c, struct bytes in, struct conn_scratch *scratch, mono_t now)
 {
-	int err = web_recv(c->web, in, &room->opened), ws_err = 0;
+	int err = web_recv(c->web, in, &scratch->opened), ws_err = 0;
 
-	if (room->opened.len)
-		ws_err = recv_frames(c, buf_bytes(&room->opened), &room->carried, now);
-	buf_reset(&room->opened);
+	if (scratch->opened.len)
+		ws_err = recv_frames(c, buf_bytes(&scratch->opened), &scratch->carried, now);
+	buf_reset(&scratch->opened);
 	if (err)
-		ended(c, err, c->web->why, c->web->detail);
+		end_connection(c, err, c->web->why, c->web->detail);
 	return ws_err ? ws_err : err;
 }
 
 int over_ws_recv(struct conn *c, struct bytes in, mono_t now)
 {
-	struct conn_scratch own = {0}, *room = c->opts.scratch ? c->opts.scratch : &own;
+	struct conn_scratch own = {0}, *scratch = c->opts.scratch ? c->opts.scratch : &own;
 	int err;
 
 	if (conn_at(c) == AT_CLOSED)
@@ -102,7 +102,7 @@ int over_ws_recv(struct conn *c, struct bytes in, mono_t now)
 		return 0;
 	c->now = now;
 	ladder_heard(c);
-	err = c->web ? recv_tls(c, in, room, now) : recv_frames(c, in, &room->carried, now);
+	err = c->web ? recv_tls(c, in, scratch, now) : recv_frames(c, in, &scratch->carried, now);
 	buf_deinit(&own.carried);
 	buf_deinit(&own.opened);
 	return err;
@@ -137,7 +137,7 @@ void over_ws_send(struct conn *c, struct buf *out, size_t budget, mono_t now)
 	if (c->web->is_ready) {
 		send_frames(c, frames, budget, now);
 		if (frames->len && web_seal(c->web, buf_bytes(frames)))
-			ended(c, P2P_ERR_CRYPTO, c->web->why, c->web->detail);
+			end_connection(c, P2P_ERR_CRYPTO, c->web->why, c->web->detail);
 		buf_reset(frames);
 	}
 	if (conn_at(c) == AT_CLOSED)

@@ -77,17 +77,17 @@ void auth_make_challenge(struct rng *rng, char ret[AUTH_CHALLENGE_TEXT_SIZE])
 /* ---- parsing ---- */
 
 /* Implementations differ in whether they pad the value. */
-int auth_decode_value(struct bytes word, struct buf *out)
+int auth_decode_value(struct bytes encoded, struct buf *out)
 {
-	while (word.len && word.at[word.len - 1] == '=')
-		word.len--;
-	return multibase_decode_bare(MULTIBASE_BASE64URL, word, out);
+	while (encoded.len && encoded.at[encoded.len - 1] == '=')
+		encoded.len--;
+	return multibase_decode_bare(MULTIBASE_BASE64URL, encoded, out);
 }
 
-int auth_parse_key(struct bytes word, struct key_public *ret)
+int auth_parse_key(struct bytes encoded, struct key_public *ret)
 {
 	struct buf raw = BUF_WITH_MAX(KEY_PUBLIC_PB_MAX);
-	int err = auth_decode_value(word, &raw) ? P2P_ERR_PROTOCOL : 0;
+	int err = auth_decode_value(encoded, &raw) ? P2P_ERR_PROTOCOL : 0;
 
 	if (!err)
 		err = key_public_parse(buf_bytes(&raw), ret, NULL);
@@ -95,17 +95,17 @@ int auth_parse_key(struct bytes word, struct key_public *ret)
 	return err;
 }
 
-static bool is_gap(uint8_t c)
+static bool is_separator(uint8_t c)
 {
 	return c == ' ' || c == '\t' || c == ',';
 }
 
 /* Parses the next NAME="VALUE". Returns false at the end of the input or at any other syntax. */
-static bool next_word(struct bytes *rest, struct bytes *ret_name, struct bytes *ret_value)
+static bool next_param(struct bytes *rest, struct bytes *ret_name, struct bytes *ret_value)
 {
 	const uint8_t *eq, *end;
 
-	while (rest->len && is_gap(rest->at[0]))
+	while (rest->len && is_separator(rest->at[0]))
 		*rest = bytes_from(*rest, 1);
 	eq = rest->len ? memchr(rest->at, '=', rest->len) : NULL;
 	if (!eq || eq + 1 >= rest->at + rest->len || eq[1] != '"')
@@ -133,7 +133,7 @@ int auth_params_parse(const struct http1_field *field, struct auth_params *ret)
 	if (!scheme)
 		return P2P_ERR_UNSUPPORTED;
 	rest = bytes_from(field->value, (size_t)(scheme - field->value.at) + sizeof(AUTH_SCHEME) - 1);
-	while (next_word(&rest, &name, &value)) {
+	while (next_param(&rest, &name, &value)) {
 		struct bytes *to = bytes_eq(name, BYTES_LIT("challenge-client"))   ? &ret->challenge_client
 				   : bytes_eq(name, BYTES_LIT("challenge-server")) ? &ret->challenge_server
 				   : bytes_eq(name, BYTES_LIT("public-key"))	   ? &ret->key

@@ -22,9 +22,9 @@ struct auth_params {
 int auth_params_parse(const struct http1_field *field, struct auth_params *ret);
 
 /* Decodes a public key parameter. Returns P2P_ERR_PROTOCOL or an error of key_public_parse(). */
-int auth_parse_key(struct bytes word, struct key_public *ret);
+int auth_parse_key(struct bytes encoded, struct key_public *ret);
 /* Decodes base64url, with or without padding. */
-int auth_decode_value(struct bytes word, struct buf *out);
+int auth_decode_value(struct bytes encoded, struct buf *out);
 
 /* Appends NAME="VALUE", with the bytes encoded as base64url. Returns 0 or P2P_ERR_TOO_LARGE. */
 int auth_put_param(struct buf *out, const char *name, const void *at, size_t len);

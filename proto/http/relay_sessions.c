@@ -14,17 +14,17 @@ void relay_sessions_init(struct relay_sessions *m)
 	list_init(&m->all);
 }
 
-static struct relay_session *at(struct list *node)
+static struct relay_session *get_session(struct list *node)
 {
 	return list_entry(node, struct relay_session, node);
 }
 
-void relay_sessions_remove(struct relay_sessions *m, struct relay_session *meeting)
+void relay_sessions_remove(struct relay_sessions *m, struct relay_session *session)
 {
-	list_remove(&meeting->node);
+	list_remove(&session->node);
 	m->count--;
-	sodium_memzero(meeting, sizeof(*meeting));
-	free(meeting);
+	sodium_memzero(session, sizeof(*session));
+	free(session);
 }
 
 void relay_sessions_deinit(struct relay_sessions *m)
@@ -32,10 +32,10 @@ void relay_sessions_deinit(struct relay_sessions *m)
 	if (!m->all.next)
 		return;
 	list_each (node, &m->all)
-		relay_sessions_remove(m, at(node));
+		relay_sessions_remove(m, get_session(node));
 }
 
-static void make_word(struct rng *rng, char to[RELAY_SESSION_TOKEN_SIZE])
+static void make_token(struct rng *rng, char to[RELAY_SESSION_TOKEN_SIZE])
 {
 	uint8_t raw[(RELAY_SESSION_TOKEN_SIZE - 1) / 2];
 
@@ -44,29 +44,29 @@ static void make_word(struct rng *rng, char to[RELAY_SESSION_TOKEN_SIZE])
 }
 
 /* Only the sessions that a client created count towards its limit, so that no client can exhaust another's quota. */
-static unsigned made_by(const struct relay_sessions *m, const char *maker)
+static unsigned count_created_by(const struct relay_sessions *m, const char *creator)
 {
 	unsigned count = 0;
 
 	for (const struct list *n = m->all.next; n != &m->all; n = n->next)
-		count += strcmp(list_entry(n, struct relay_session, node)->sides[0].name, maker) == 0;
+		count += strcmp(list_entry(n, struct relay_session, node)->sides[0].name, creator) == 0;
 	return count;
 }
 
-int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char *maker, const char *other, mono_t now,
+int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char *creator, const char *other, mono_t now,
 	const struct relay_session **ret)
 {
-	const char *const names[] = {maker, other};
+	const char *const names[] = {creator, other};
 	struct relay_session *fresh;
 
-	if (!*maker || !*other || strlen(maker) >= RELAY_SESSION_NAME_SIZE || strlen(other) >= RELAY_SESSION_NAME_SIZE || strcmp(maker, other) == 0)
+	if (!*creator || !*other || strlen(creator) >= RELAY_SESSION_NAME_SIZE || strlen(other) >= RELAY_SESSION_NAME_SIZE || strcmp(creator, other) == 0)
 		return P2P_ERR_INVALID;
-	if (m->count == RELAY_SESSIONS_MAX || made_by(m, maker) == RELAY_SESSIONS_PER_CLIENT_MAX)
+	if (m->count == RELAY_SESSIONS_MAX || count_created_by(m, creator) == RELAY_SESSIONS_PER_CLIENT_MAX)
 		return P2P_ERR_FULL;
 	fresh = xcalloc(1, sizeof(*fresh));
 	for (int i = 0; i < 2; i++) {
 		(void)text_copy(fresh->sides[i].name, RELAY_SESSION_NAME_SIZE, bytes_str(names[i]));
-		make_word(rng, fresh->sides[i].word);
+		make_token(rng, fresh->sides[i].word);
 	}
 	fresh->until = mono_add_ms(now, RELAY_SESSION_TOKEN_MS);
 	list_append(&m->all, &fresh->node);
@@ -76,9 +76,9 @@ int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char 
 }
 
 /* Compares in constant time. */
-static bool is_word(struct bytes said, const char *word)
+static bool is_token(struct bytes presented, const char *word)
 {
-	return *word && said.len == RELAY_SESSION_TOKEN_SIZE - 1 && sodium_memcmp(said.at, word, said.len) == 0;
+	return *word && presented.len == RELAY_SESSION_TOKEN_SIZE - 1 && sodium_memcmp(presented.at, word, presented.len) == 0;
 }
 
 int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char *name, void *client, mono_t now, struct relay_session **ret,
@@ -86,9 +86,9 @@ int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char 
 {
 	list_each (node, &m->all)
 		for (unsigned i = 0; i < 2; i++) {
-			struct relay_session *it = at(node);
+			struct relay_session *it = get_session(node);
 
-			if (!is_word(word, it->sides[i].word))
+			if (!is_token(word, it->sides[i].word))
 				continue;
 			if (mono_reached(it->until, now))
 				return P2P_ERR_NOT_FOUND;
@@ -107,8 +107,8 @@ int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char 
 struct relay_session *relay_sessions_find_expired(const struct relay_sessions *m, mono_t now)
 {
 	for (struct list *n = m->all.next; n != &m->all; n = n->next)
-		if (mono_reached(at(n)->until, now))
-			return at(n);
+		if (mono_reached(get_session(n)->until, now))
+			return get_session(n);
 	return NULL;
 }
 
@@ -117,6 +117,6 @@ mono_t relay_sessions_deadline(const struct relay_sessions *m)
 	mono_t when = MONO_NEVER;
 
 	for (struct list *n = m->all.next; n != &m->all; n = n->next)
-		when = mono_min(when, at(n)->until);
+		when = mono_min(when, get_session(n)->until);
 	return when;
 }

@@ -42,7 +42,7 @@ void relay_sessions_init(struct relay_sessions *m);
 void relay_sessions_deinit(struct relay_sessions *m);
 
 /* Creates a session. Returns P2P_ERR_INVALID if the names are equal, empty or too long, and P2P_ERR_FULL at a limit. */
-int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char *maker, const char *other, mono_t now,
+int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char *creator, const char *other, mono_t now,
 	const struct relay_session **ret);
 
 /* Joins `client` to the session that the token belongs to. *ret_side is its side; the `client` field of the other side
@@ -52,7 +52,7 @@ int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char 
 	unsigned *ret_side);
 
 /* Removes and frees the session. */
-void relay_sessions_remove(struct relay_sessions *m, struct relay_session *meeting);
+void relay_sessions_remove(struct relay_sessions *m, struct relay_session *session);
 
 /* Returns an expired session to pass to relay_sessions_remove(), or NULL. */
 struct relay_session *relay_sessions_find_expired(const struct relay_sessions *m, mono_t now);

@@ -66,7 +66,7 @@ static int begin_body(struct reply *r)
 	return err;
 }
 
-static int take_head(struct reply *r, struct bytes *in)
+static int read_head(struct reply *r, struct bytes *in)
 {
 	size_t before = r->text.len;
 	struct bytes piece = bytes_head(*in, HTTP1_HEAD_BYTES_MAX - before);
@@ -88,7 +88,7 @@ static int take_head(struct reply *r, struct bytes *in)
 }
 
 /* Consumes up to `left` bytes of the body, and switches to the state `next` after the last one. */
-static int take_body(struct reply *r, struct bytes *in, enum reply_state next)
+static int read_body(struct reply *r, struct bytes *in, enum reply_state next)
 {
 	struct bytes piece = bytes_head(*in, r->left);
 	int err = buf_put(&r->body, piece);
@@ -128,7 +128,7 @@ static int read_size(struct reply *r, struct bytes line)
 }
 
 /* Consumes one line of the chunked framing: a size, the end of a chunk, or a trailer. */
-static int take_line(struct reply *r, struct bytes *in)
+static int read_line(struct reply *r, struct bytes *in)
 {
 	const uint8_t *feed = memchr(in->at, '\n', in->len);
 	struct bytes piece = bytes_head(*in, feed ? (size_t)(feed - in->at) + 1 : in->len), line;
@@ -161,16 +161,16 @@ int reply_recv(struct reply *r, struct bytes in)
 
 	while (!err && in.len > 0 && r->state != REPLY_WHOLE) {
 		switch (r->state) {
-		case REPLY_HEAD: err = take_head(r, &in); break;
-		case REPLY_LENGTH: err = take_body(r, &in, REPLY_WHOLE); break;
-		case REPLY_CHUNK: err = take_body(r, &in, REPLY_GAP); break;
+		case REPLY_HEAD: err = read_head(r, &in); break;
+		case REPLY_LENGTH: err = read_body(r, &in, REPLY_WHOLE); break;
+		case REPLY_CHUNK: err = read_body(r, &in, REPLY_GAP); break;
 		case REPLY_TO_END:
 			err = buf_put(&r->body, in);
 			in = BYTES_NONE;
 			break;
 		case REPLY_SIZE:
 		case REPLY_GAP:
-		case REPLY_TRAILER: err = take_line(r, &in); break;
+		case REPLY_TRAILER: err = read_line(r, &in); break;
 		case REPLY_WHOLE: break;
 		}
 	}

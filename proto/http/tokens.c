@@ -68,7 +68,7 @@ static void hash(struct bytes word, uint8_t ret[TOKEN_HASH_BYTES])
 	(void)crypto_hash_sha256(ret, word.at, word.len);
 }
 
-int tokens_create(struct tokens *t, struct rng *rng, struct token *token, char ret_word[TOKEN_SECRET_SIZE])
+int tokens_create(struct tokens *t, struct rng *rng, struct token *token, char ret_secret[TOKEN_SECRET_SIZE])
 {
 	uint8_t raw[(TOKEN_SECRET_SIZE - 1) / 2];
 	char word[TOKEN_SECRET_SIZE];
@@ -79,7 +79,7 @@ int tokens_create(struct tokens *t, struct rng *rng, struct token *token, char r
 	hash(bytes_str(word), token->hash);
 	err = add(t, token);
 	if (!err)
-		memcpy(ret_word, word, sizeof(word));
+		memcpy(ret_secret, word, sizeof(word));
 	sodium_memzero(raw, sizeof(raw));
 	sodium_memzero(word, sizeof(word));
 	return err;

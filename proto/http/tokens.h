@@ -49,7 +49,7 @@ void tokens_deinit(struct tokens *t);
 
 /* Generates a secret and adds the token. The caller sets the name, scopes and times in `token`. Returns P2P_ERR_INVALID
  * for an invalid name, P2P_ERR_EXISTS or P2P_ERR_FULL. */
-int tokens_create(struct tokens *t, struct rng *rng, struct token *token, char ret_word[TOKEN_SECRET_SIZE]);
+int tokens_create(struct tokens *t, struct rng *rng, struct token *token, char ret_secret[TOKEN_SECRET_SIZE]);
 /* Adds a stored token. Returns 0, P2P_ERR_INVALID, P2P_ERR_EXISTS or P2P_ERR_FULL. */
 int tokens_load(struct tokens *t, const char *name, struct bytes stored);
 void token_store(const struct token *t, uint8_t ret[TOKEN_BYTES]);

@@ -6,7 +6,7 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 
-static void make_word(char to[UI_TOKEN_SIZE], struct rng *rng)
+static void make_token(char to[UI_TOKEN_SIZE], struct rng *rng)
 {
 	uint8_t raw[(UI_TOKEN_SIZE - 1) / 2];
 
@@ -17,8 +17,8 @@ static void make_word(char to[UI_TOKEN_SIZE], struct rng *rng)
 
 void ui_access_init(struct ui_access *d, struct rng *rng)
 {
-	make_word(d->secret, rng);
-	make_word(d->key, rng);
+	make_token(d->secret, rng);
+	make_token(d->key, rng);
 	d->is_read_only = false;
 }
 
@@ -40,9 +40,9 @@ void ui_access_deinit(struct ui_access *d)
 }
 
 /* Compares in constant time. */
-static bool is_word(struct bytes said, const char word[UI_TOKEN_SIZE])
+static bool is_token(struct bytes presented, const char expected[UI_TOKEN_SIZE])
 {
-	return word[0] && said.len == UI_TOKEN_SIZE - 1 && sodium_memcmp(said.at, word, said.len) == 0;
+	return expected[0] && presented.len == UI_TOKEN_SIZE - 1 && sodium_memcmp(presented.at, expected, presented.len) == 0;
 }
 
 /* Accepts "localhost" or "127.0.0.1" with any port, because SSH port forwarding may change the port. */
@@ -66,7 +66,7 @@ static bool is_own_host(struct bytes host)
 }
 
 /* Returns the value of a header field that occurs exactly once, and BYTES_NONE otherwise. */
-static struct bytes only(const struct http1_head *h, const char *name)
+static struct bytes get_unique_field(const struct http1_head *h, const char *name)
 {
 	const struct http1_field *f = http1_field(h, name, 0);
 
@@ -82,7 +82,7 @@ static bool is_own_origin(struct bytes origin, struct bytes host)
 }
 
 /* Parses a Content-Length. An invalid or excessive value gives a result above the body limit. */
-static size_t length_of(struct bytes text)
+static size_t parse_length(struct bytes text)
 {
 	size_t n = 0;
 
@@ -99,11 +99,11 @@ static struct ui_request refuse(unsigned status, const char *text)
 	return (struct ui_request){.kind = UI_REQUEST_REFUSED, .status = status, .text = text};
 }
 
-static struct ui_request open_door(struct ui_access *d, struct bytes said)
+static struct ui_request open_session(struct ui_access *d, struct bytes presented)
 {
 	if (!d->secret[0])
 		return refuse(403, "This one-time link has already been used.");
-	if (!is_word(said, d->secret))
+	if (!is_token(presented, d->secret))
 		return refuse(403, "This is not the link that was printed in the terminal.");
 	sodium_memzero(d->secret, sizeof(d->secret));
 	return (struct ui_request){.kind = UI_REQUEST_OPEN, .status = 200, .text = "OK"};
@@ -121,20 +121,20 @@ static enum ui_request_kind kind_of(struct bytes target)
 						      : UI_REQUEST_REFUSED;
 }
 
-static bool is_of_visit(const struct ui_access *d, const struct http1_head *h)
+static bool has_session_key(const struct ui_access *d, const struct http1_head *h)
 {
 	static const struct bytes bearer = BYTES_LIT("Bearer ");
-	struct bytes said = only(h, "authorization");
+	struct bytes presented = get_unique_field(h, "authorization");
 
-	return bytes_starts(said, bearer) && is_word(bytes_from(said, bearer.len), d->key);
+	return bytes_starts(presented, bearer) && is_token(bytes_from(presented, bearer.len), d->key);
 }
 
-static struct ui_request take_post(struct ui_access *d, const struct http1_head *h, struct bytes body)
+static struct ui_request handle_post(struct ui_access *d, const struct http1_head *h, struct bytes body)
 {
 	enum ui_request_kind kind = kind_of(h->target);
 
 	if (kind == UI_REQUEST_OPEN)
-		return open_door(d, body);
+		return open_session(d, body);
 	return (struct ui_request){.kind = kind, .status = 200, .text = "OK", .body = body,
 		.which = kind == UI_REQUEST_PIECE ? bytes_from(h->target, piece.len) : BYTES_NONE};
 }
@@ -147,11 +147,11 @@ static bool is_known_target(const struct ui_access *d, struct bytes target, bool
 }
 
 /* Validates a request whose head is complete. Returns false if its body is still incomplete. */
-static bool judge(struct ui_access *d, const struct http1_head *h, struct bytes in, struct ui_request *ret)
+static bool validate_request(struct ui_access *d, const struct http1_head *h, struct bytes in, struct ui_request *ret)
 {
 	bool is_post = bytes_eq(h->method, BYTES_LIT("POST")), has_body = http1_field(h, "content-length", 0) != NULL;
-	struct bytes host = only(h, "host"), origin = only(h, "origin");
-	size_t length = has_body ? length_of(only(h, "content-length")) : 0;
+	struct bytes host = get_unique_field(h, "host"), origin = get_unique_field(h, "origin");
+	size_t length = has_body ? parse_length(get_unique_field(h, "content-length")) : 0;
 
 	if (!d->is_read_only && !is_own_host(host))
 		*ret = refuse(421, "This page is available only on localhost.");
@@ -167,13 +167,13 @@ static bool judge(struct ui_access *d, const struct http1_head *h, struct bytes 
 		*ret = refuse(405, "This method is not allowed for this page.");
 	else if (!is_post)
 		*ret = (struct ui_request){.kind = UI_REQUEST_PAGE, .status = 200, .text = "OK"};
-	else if (kind_of(h->target) != UI_REQUEST_OPEN && !is_of_visit(d, h))
+	else if (kind_of(h->target) != UI_REQUEST_OPEN && !has_session_key(d, h))
 		/* Refuse before the body is buffered. */
 		*ret = refuse(403, d->is_read_only ? "The token is missing or wrong." : "This session has ended.");
 	else if (in.len - h->len < length)
 		return false;
 	else
-		*ret = take_post(d, h, bytes_head(bytes_from(in, h->len), length));
+		*ret = handle_post(d, h, bytes_head(bytes_from(in, h->len), length));
 	return true;
 }
 
@@ -185,7 +185,7 @@ bool ui_access_read_request(struct ui_access *d, struct bytes in, struct ui_requ
 	if (err == P2P_ERR_AGAIN)
 		return false;
 	if (!err)
-		return judge(d, &h, in, ret);
+		return validate_request(d, &h, in, ret);
 	*ret = err == P2P_ERR_TOO_LARGE	    ? refuse(431, "The request headers are too large.")
 	       : err == P2P_ERR_UNSUPPORTED ? refuse(505, "Only HTTP/1.1 is supported.")
 					    : refuse(400, "This is not a valid HTTP request.");

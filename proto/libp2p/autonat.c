@@ -8,7 +8,7 @@
 /* ---- reading ---- */
 
 /* An unparsable address keeps its position, because responses refer to addresses by index. */
-static void take_addr(struct maddr *addrs, size_t *count, struct bytes raw)
+static void add_addr(struct maddr *addrs, size_t *count, struct bytes raw)
 {
 	if (*count == AUTONAT_ADDRS_MAX)
 		return;
@@ -17,7 +17,7 @@ static void take_addr(struct maddr *addrs, size_t *count, struct bytes raw)
 	(*count)++;
 }
 
-static uint32_t small(uint64_t value)
+static uint32_t clamp_u32(uint64_t value)
 {
 	return value < UINT32_MAX ? (uint32_t)value : UINT32_MAX;
 }
@@ -29,7 +29,7 @@ static int read_request(struct bytes in, struct autonat_message *ret)
 
 	while (pb_next(&r, &f)) {
 		if (pb_is(&f, 1, PB_BYTES))
-			take_addr(ret->addrs, &ret->addr_count, f.data);
+			add_addr(ret->addrs, &ret->addr_count, f.data);
 		else if (pb_is(&f, 2, PB_FIXED64))
 			ret->nonce = f.value;
 	}
@@ -43,11 +43,11 @@ static int read_response(struct bytes in, struct autonat_message *ret)
 
 	while (pb_next(&r, &f)) {
 		if (pb_is(&f, 1, PB_VARINT))
-			ret->status = small(f.value);
+			ret->status = clamp_u32(f.value);
 		else if (pb_is(&f, 2, PB_VARINT))
-			ret->addr = small(f.value);
+			ret->addr = clamp_u32(f.value);
 		else if (pb_is(&f, 3, PB_VARINT))
-			ret->dial = small(f.value);
+			ret->dial = clamp_u32(f.value);
 	}
 	return r.err;
 }
@@ -59,7 +59,7 @@ static int read_data_request(struct bytes in, struct autonat_message *ret)
 
 	while (pb_next(&r, &f)) {
 		if (pb_is(&f, 1, PB_VARINT))
-			ret->addr = small(f.value);
+			ret->addr = clamp_u32(f.value);
 		else if (pb_is(&f, 2, PB_VARINT))
 			ret->bytes = f.value;
 	}
@@ -134,7 +134,7 @@ static int read_peer(struct bytes in, struct autonat_1_dial *ret)
 		if (pb_is(&f, 1, PB_BYTES) && peer_id_from_bytes(f.data, &ret->peer))
 			return P2P_ERR_INVALID;
 		if (pb_is(&f, 2, PB_BYTES))
-			take_addr(ret->addrs, &ret->addr_count, f.data);
+			add_addr(ret->addrs, &ret->addr_count, f.data);
 	}
 	return r.err;
 }
@@ -173,7 +173,7 @@ static int put_uint(struct buf *out, uint32_t number, uint64_t value)
 }
 
 /* Appends a length-prefixed message that has `body` as field `number`, and frees `body`. */
-static int wrap(struct buf *out, uint32_t number, struct buf *body, int err)
+static int put_wrapped(struct buf *out, uint32_t number, struct buf *body, int err)
 {
 	struct buf message = BUF_INIT;
 
@@ -212,7 +212,7 @@ int autonat_put(struct buf *out, const struct autonat_message *m)
 					       : pb_put_bytes(&body, 1, bytes_of(zeros, (size_t)m->bytes));
 		break;
 	}
-	return wrap(out, m->kind, &body, err);
+	return put_wrapped(out, m->kind, &body, err);
 }
 
 int autonat_back_put(struct buf *out, uint64_t nonce)

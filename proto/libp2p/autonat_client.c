@@ -14,7 +14,7 @@ void autonat_client_deinit(struct autonat_client *a)
 	framed_deinit(&a->in);
 }
 
-int autonat_client_recv(struct autonat_client *a, struct bytes in, bool may_pay)
+int autonat_client_recv(struct autonat_client *a, struct bytes in, bool may_send_data)
 {
 	struct bytes message;
 	int err;
@@ -25,11 +25,11 @@ int autonat_client_recv(struct autonat_client *a, struct bytes in, bool may_pay)
 			return err;
 		if (a->answer.kind == AUTONAT_DIAL_RESPONSE)
 			return 0;
-		if (a->answer.kind != AUTONAT_DATA_REQUEST || a->has_paid || a->answer.addr != 0)
+		if (a->answer.kind != AUTONAT_DATA_REQUEST || a->has_data_request || a->answer.addr != 0)
 			return P2P_ERR_PROTOCOL;
-		if (!may_pay || a->answer.bytes > AUTONAT_DATA_MAX)
+		if (!may_send_data || a->answer.bytes > AUTONAT_DATA_MAX)
 			return P2P_ERR_REFUSED;
-		a->has_paid = true;
+		a->has_data_request = true;
 		a->owed = a->answer.bytes;
 	}
 	return err;

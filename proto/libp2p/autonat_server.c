@@ -8,33 +8,33 @@ static bool is_same_ip(const struct maddr_ip *a, const struct maddr_ip *b)
 	return a->family == b->family && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
 }
 
-static bool may_dial(const struct maddr *addr, const struct autonat_capabilities *means)
+static bool may_dial(const struct maddr *addr, const struct autonat_capabilities *caps)
 {
 	enum maddr_kind kind = maddr_kind(addr);
 	struct maddr_ip ip;
 
-	if (maddr_to_ip(addr, &ip) || maddr_reach(addr) != MADDR_REACH_PUBLIC || !(ip.family == 4 ? means->ip4 : means->ip6) ||
-		!(kind == MADDR_QUIC ? means->quic : kind == MADDR_TCP && means->tcp))
+	if (maddr_to_ip(addr, &ip) || maddr_reach(addr) != MADDR_REACH_PUBLIC || !(ip.family == 4 ? caps->ip4 : caps->ip6) ||
+		!(kind == MADDR_QUIC ? caps->quic : kind == MADDR_TCP && caps->tcp))
 		return false;
-	for (size_t i = 0; i < means->own_count; i++)
-		if (is_same_ip(&ip, &means->own[i]))
+	for (size_t i = 0; i < caps->own_count; i++)
+		if (is_same_ip(&ip, &caps->own[i]))
 			return false;
 	return true;
 }
 
-size_t autonat_choose(const struct maddr *addrs, size_t count, const struct autonat_capabilities *means)
+size_t autonat_choose(const struct maddr *addrs, size_t count, const struct autonat_capabilities *caps)
 {
 	for (size_t i = 0; i < count; i++)
-		if (may_dial(&addrs[i], means))
+		if (may_dial(&addrs[i], caps))
 			return i;
 	return count;
 }
 
-bool autonat_is_client_ip(const struct maddr *addr, const struct maddr_ip *asker)
+bool autonat_is_client_ip(const struct maddr *addr, const struct maddr_ip *client)
 {
 	struct maddr_ip ip;
 
-	return maddr_to_ip(addr, &ip) == 0 && is_same_ip(&ip, asker);
+	return maddr_to_ip(addr, &ip) == 0 && is_same_ip(&ip, client);
 }
 
 bool autonat_limiter_admit(struct autonat_limiter *p, const struct peer_id *by, mono_t now)
@@ -53,9 +53,9 @@ bool autonat_limiter_admit(struct autonat_limiter *p, const struct peer_id *by, 
 	return true;
 }
 
-void autonat_server_init(struct autonat_server *s, const struct maddr_ip *asker)
+void autonat_server_init(struct autonat_server *s, const struct maddr_ip *client)
 {
-	*s = (struct autonat_server){.asker = *asker};
+	*s = (struct autonat_server){.client = *client};
 	framed_init(&s->in, AUTONAT_BYTES_MAX);
 }
 
@@ -72,11 +72,11 @@ static int refuse(struct autonat_server *s, enum autonat_status status, struct b
 	return autonat_put(out, &m);
 }
 
-static int take_request(struct autonat_server *s, const struct autonat_message *m, const struct autonat_capabilities *means,
+static int handle_request(struct autonat_server *s, const struct autonat_message *m, const struct autonat_capabilities *caps,
 	bool is_allowed, struct rng *rng, struct buf *out)
 {
-	struct autonat_message price = {.kind = AUTONAT_DATA_REQUEST};
-	size_t i = autonat_choose(m->addrs, m->addr_count, means);
+	struct autonat_message data_request = {.kind = AUTONAT_DATA_REQUEST};
+	size_t i = autonat_choose(m->addrs, m->addr_count, caps);
 
 	if (!is_allowed)
 		return refuse(s, AUTONAT_REJECTED, out);
@@ -84,19 +84,19 @@ static int take_request(struct autonat_server *s, const struct autonat_message *
 		return refuse(s, AUTONAT_REFUSED, out);
 	s->addr = m->addrs[i];
 	(void)maddr_split_peer(&s->addr, NULL); /* only the client is dialled, whichever peer id it names */
-	s->place = (uint32_t)i;
+	s->addr_index = (uint32_t)i;
 	s->nonce = m->nonce;
 	s->phase = AUTONAT_DIALING;
-	if (autonat_is_client_ip(&s->addr, &s->asker))
+	if (autonat_is_client_ip(&s->addr, &s->client))
 		return 0;
 	s->phase = AUTONAT_AWAITING_DATA;
 	s->owed = AUTONAT_DATA_MIN + rng_below(rng, AUTONAT_DATA_MAX - AUTONAT_DATA_MIN + 1);
-	price.addr = s->place;
-	price.bytes = s->owed;
-	return autonat_put(out, &price);
+	data_request.addr = s->addr_index;
+	data_request.bytes = s->owed;
+	return autonat_put(out, &data_request);
 }
 
-static int take_data(struct autonat_server *s, const struct autonat_message *m)
+static int handle_data(struct autonat_server *s, const struct autonat_message *m)
 {
 	if (m->bytes < AUTONAT_CHUNK_MIN && m->bytes < s->owed)
 		return P2P_ERR_PROTOCOL;
@@ -106,7 +106,7 @@ static int take_data(struct autonat_server *s, const struct autonat_message *m)
 	return 0;
 }
 
-int autonat_server_recv(struct autonat_server *s, struct bytes in, const struct autonat_capabilities *means, bool is_allowed,
+int autonat_server_recv(struct autonat_server *s, struct bytes in, const struct autonat_capabilities *caps, bool is_allowed,
 	struct rng *rng, struct buf *out)
 {
 	struct autonat_message m;
@@ -116,9 +116,9 @@ int autonat_server_recv(struct autonat_server *s, struct bytes in, const struct 
 	while (!(err = framed_take(&s->in, &in, &message))) {
 		err = autonat_read(message, &m);
 		if (!err && s->phase == AUTONAT_AWAITING_REQUEST && m.kind == AUTONAT_DIAL_REQUEST)
-			err = take_request(s, &m, means, is_allowed, rng, out);
+			err = handle_request(s, &m, caps, is_allowed, rng, out);
 		else if (!err && s->phase == AUTONAT_AWAITING_DATA && m.kind == AUTONAT_DATA)
-			err = take_data(s, &m);
+			err = handle_data(s, &m);
 		else if (!err)
 			err = P2P_ERR_PROTOCOL;
 		if (err)
@@ -130,7 +130,7 @@ int autonat_server_recv(struct autonat_server *s, struct bytes in, const struct 
 int autonat_server_end(struct autonat_server *s, enum autonat_dial result, struct buf *out)
 {
 	const struct autonat_message m = {
-		.kind = AUTONAT_DIAL_RESPONSE, .status = AUTONAT_OK, .addr = s->place, .dial = result};
+		.kind = AUTONAT_DIAL_RESPONSE, .status = AUTONAT_OK, .addr = s->addr_index, .dial = result};
 
 	s->phase = AUTONAT_ENDED;
 	return autonat_put(out, &m);

@@ -34,9 +34,9 @@ struct autonat_capabilities {
 };
 
 /* Returns the index of the first address that may be dialled, or `count` if there is none. */
-size_t autonat_choose(const struct maddr *addrs, size_t count, const struct autonat_capabilities *means);
+size_t autonat_choose(const struct maddr *addrs, size_t count, const struct autonat_capabilities *caps);
 /* Returns whether `addr` has the IP address from which the client connected. */
-bool autonat_is_client_ip(const struct maddr *addr, const struct maddr_ip *asker);
+bool autonat_is_client_ip(const struct maddr *addr, const struct maddr_ip *client);
 
 /* The most recent requests of all clients. A zeroed struct is empty. */
 struct autonat_limiter {
@@ -52,7 +52,7 @@ bool autonat_limiter_admit(struct autonat_limiter *p, const struct peer_id *by, 
 /* The state of one version 2 request. */
 struct autonat_server {
 	struct framed in;
-	struct maddr_ip asker; /* the client's source address */
+	struct maddr_ip client; /* the client's source address */
 	enum autonat_serving {
 		AUTONAT_AWAITING_REQUEST,
 		AUTONAT_AWAITING_DATA, /* the client is sending dial data */
@@ -60,17 +60,17 @@ struct autonat_server {
 		AUTONAT_ENDED,   /* the response is written; close the stream */
 	} phase;
 	struct maddr addr;
-	uint32_t place;     /* index of `addr` in the request */
+	uint32_t addr_index;     /* index of `addr` in the request */
 	uint64_t nonce;
 	uint64_t owed;      /* bytes of dial data still expected */
 };
 
-void autonat_server_init(struct autonat_server *s, const struct maddr_ip *asker);
+void autonat_server_init(struct autonat_server *s, const struct maddr_ip *client);
 void autonat_server_deinit(struct autonat_server *s);
 
 /* Handles input and appends responses to `out`. Check `phase` afterwards. `is_allowed` is the rate limiter's decision.
  * On an error, the caller resets the stream. */
-int autonat_server_recv(struct autonat_server *s, struct bytes in, const struct autonat_capabilities *means, bool is_allowed,
+int autonat_server_recv(struct autonat_server *s, struct bytes in, const struct autonat_capabilities *caps, bool is_allowed,
 	struct rng *rng, struct buf *out);
 
 /* Appends the response with the result of the dial. */

@@ -70,7 +70,7 @@ int64_t dcutr_packet_wait_ms(unsigned i, uint64_t random)
 	return DCUTR_PACKET_MS_MIN + (int64_t)(random % most);
 }
 
-static int64_t doubled(int64_t ms, unsigned times, int64_t max)
+static int64_t double_up_to(int64_t ms, unsigned times, int64_t max)
 {
 	while (times-- && ms < max)
 		ms *= 2;
@@ -79,10 +79,10 @@ static int64_t doubled(int64_t ms, unsigned times, int64_t max)
 
 int64_t dcutr_backoff_ms(unsigned rounds)
 {
-	return doubled(DCUTR_BACKOFF_MS, rounds - 1, DCUTR_BACKOFF_MS_MAX);
+	return double_up_to(DCUTR_BACKOFF_MS, rounds - 1, DCUTR_BACKOFF_MS_MAX);
 }
 
 int64_t dcutr_start_retry_ms(unsigned before)
 {
-	return doubled(DCUTR_START_RETRY_MS, before, DCUTR_BACKOFF_MS);
+	return double_up_to(DCUTR_START_RETRY_MS, before, DCUTR_BACKOFF_MS);
 }

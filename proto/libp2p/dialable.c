@@ -41,7 +41,7 @@ void dialable_recheck(struct dialable *d, const struct maddr *addr, mono_t now)
 }
 
 /* Counts the newest consecutive attempts with the result `found`. Inconclusive attempts do not interrupt a series. */
-static unsigned in_a_row(const struct dialable_addr *a, enum autonat_result found)
+static unsigned count_consecutive(const struct dialable_addr *a, enum autonat_result found)
 {
 	unsigned n = 0;
 
@@ -54,15 +54,15 @@ static unsigned in_a_row(const struct dialable_addr *a, enum autonat_result foun
 	return n;
 }
 
-static void decide(struct dialable_addr *a, mono_t now)
+static void update_state(struct dialable_addr *a, mono_t now)
 {
-	if (in_a_row(a, AUTONAT_REACHED))
+	if (count_consecutive(a, AUTONAT_REACHED))
 		a->state = REACH_PUBLIC;
-	else if (in_a_row(a, AUTONAT_NOT_REACHED) >= DIALABLE_FAILURES)
+	else if (count_consecutive(a, AUTONAT_NOT_REACHED) >= DIALABLE_FAILURES)
 		a->state = REACH_PRIVATE;
 	else {
 		a->next = mono_add_ms(
-			now, in_a_row(a, AUTONAT_INCONCLUSIVE) >= DIALABLE_REFUSALS ? DIALABLE_BACKOFF_MS : DIALABLE_RETRY_MS);
+			now, count_consecutive(a, AUTONAT_INCONCLUSIVE) >= DIALABLE_REFUSALS ? DIALABLE_BACKOFF_MS : DIALABLE_RETRY_MS);
 		return;
 	}
 	a->next = mono_add_ms(now, a->state == REACH_PUBLIC ? DIALABLE_PUBLIC_MS : DIALABLE_PRIVATE_MS);
@@ -81,12 +81,12 @@ bool dialable_record_result(struct dialable *d, const struct maddr *addr, const 
 	a->try_count += a->try_count < DIALABLE_TRIES;
 	if (peer_id_eq(&a->asked, by))
 		a->asked = PEER_ID_NONE;
-	decide(a, now);
+	update_state(a, now);
 	return true;
 }
 
 /* Returns the earliest time at which `peer` may be asked about this address. */
-static mono_t free_at(const struct dialable *d, const struct dialable_addr *about, const struct peer_id *peer)
+static mono_t get_earliest_time(const struct dialable *d, const struct dialable_addr *about, const struct peer_id *peer)
 {
 	mono_t free = MONO_ZERO;
 
@@ -104,7 +104,7 @@ static mono_t free_at(const struct dialable *d, const struct dialable_addr *abou
 
 /* Returns when `peer` last tried this address, or MONO_ZERO if it never did. The least recent peer is preferred, so
  * that consecutive results come from different members. */
-static mono_t turn_of(const struct dialable_addr *a, const struct peer_id *peer)
+static mono_t get_last_try(const struct dialable_addr *a, const struct peer_id *peer)
 {
 	for (unsigned k = 0; k < a->try_count; k++)
 		if (peer_id_eq(&a->tries[k].by, peer))
@@ -112,7 +112,7 @@ static mono_t turn_of(const struct dialable_addr *a, const struct peer_id *peer)
 	return MONO_ZERO;
 }
 
-static unsigned under_way(const struct dialable *d)
+static unsigned count_pending(const struct dialable *d)
 {
 	unsigned n = 0;
 
@@ -123,16 +123,16 @@ static unsigned under_way(const struct dialable *d)
 
 /* Returns the index of the best peer for this address, and when it may be asked. Returns `count` if there is no peer,
  * if a request for the address is pending, or if too many requests are pending. */
-static size_t whom(const struct dialable *d, const struct dialable_addr *a, const struct peer_id *peers, size_t count,
+static size_t select_peer(const struct dialable *d, const struct dialable_addr *a, const struct peer_id *peers, size_t count,
 	mono_t *ret_when)
 {
 	size_t best = count;
 
-	if (!peer_id_is_none(&a->asked) || under_way(d) == DIALABLE_AT_ONCE)
+	if (!peer_id_is_none(&a->asked) || count_pending(d) == DIALABLE_AT_ONCE)
 		return count;
 	for (size_t i = 0; i < count && i < DIALABLE_PEERS_MAX; i++) {
-		mono_t when = mono_max(a->next, free_at(d, a, &peers[i]));
-		int sooner = best == count ? -1 : mono_cmp(turn_of(a, &peers[i]), turn_of(a, &peers[best]));
+		mono_t when = mono_max(a->next, get_earliest_time(d, a, &peers[i]));
+		int sooner = best == count ? -1 : mono_cmp(get_last_try(a, &peers[i]), get_last_try(a, &peers[best]));
 
 		if (sooner < 0 || (sooner == 0 && mono_before(when, *ret_when))) {
 			best = i;
@@ -147,7 +147,7 @@ bool dialable_next(const struct dialable *d, const struct peer_id *peers, size_t
 {
 	for (size_t i = 0; i < d->count; i++) {
 		mono_t when = MONO_NEVER;
-		size_t peer = whom(d, &d->at[i], peers, peer_count, &when);
+		size_t peer = select_peer(d, &d->at[i], peers, peer_count, &when);
 
 		if (peer < peer_count && mono_reached(when, now)) {
 			*ret_addr = i;
@@ -171,7 +171,7 @@ mono_t dialable_deadline(const struct dialable *d, const struct peer_id *peers, 
 	for (size_t i = 0; i < d->count; i++) {
 		mono_t when = MONO_NEVER;
 
-		if (whom(d, &d->at[i], peers, peer_count, &when) < peer_count)
+		if (select_peer(d, &d->at[i], peers, peer_count, &when) < peer_count)
 			soonest = mono_min(soonest, mono_max(when, now));
 	}
 	return soonest;

@@ -14,14 +14,14 @@ void kad_lookup_init(struct kad_lookup *l, const struct peer_id *target, mono_t 
 	kad_id_of(target, &l->at);
 	l->list = xcalloc(KAD_CANDIDATES_MAX, sizeof(*l->list));
 	l->found = xcalloc(KAD_FOUND_MAX, sizeof(*l->found));
-	l->heard = xcalloc(KAD_PEERS_MAX, sizeof(*l->heard));
+	l->parsed = xcalloc(KAD_PEERS_MAX, sizeof(*l->parsed));
 }
 
 void kad_lookup_deinit(struct kad_lookup *l)
 {
 	free(l->list);
 	free(l->found);
-	free(l->heard);
+	free(l->parsed);
 	*l = (struct kad_lookup){.count = 0};
 }
 
@@ -35,7 +35,7 @@ static struct kad_candidate *find(const struct kad_lookup *l, const struct peer_
 
 /* Evicts the most distant candidate that has not been queried. Queried candidates stay, because their response is
  * pending or counts against their referrer. */
-static bool make_room(struct kad_lookup *l, const struct kad_id *for_one)
+static bool evict_for(struct kad_lookup *l, const struct kad_id *for_one)
 {
 	size_t i = l->count;
 
@@ -59,35 +59,35 @@ static bool has_addr(const struct kad_peer *p, const struct maddr *a)
 }
 
 /* Merges a repeated referral, because the earlier one may have had wrong addresses. */
-static void add_again(struct kad_candidate *c, const struct kad_peer *p, const struct peer_id *teller)
+static void merge_referral(struct kad_candidate *c, const struct kad_peer *p, const struct peer_id *referrer)
 {
 	for (size_t i = 0; i < p->addr_count; i++) {
 		if (has_addr(&c->peer, &p->addrs[i]) || (c->state != NEW && c->state != FAILED))
 			continue;
 		if (c->state == FAILED) {
 			c->peer = *p;
-			c->teller = *teller;
+			c->referrer = *referrer;
 			c->state = NEW;
 			return;
 		}
 		if (c->peer.addr_count < KAD_ADDRS_MAX)
 			c->peer.addrs[c->peer.addr_count++] = p->addrs[i];
 	}
-	if (!peer_id_eq(&c->teller, teller))
-		c->other = *teller;
+	if (!peer_id_eq(&c->referrer, referrer))
+		c->second_referrer = *referrer;
 }
 
-static void add(struct kad_lookup *l, const struct kad_peer *p, const struct peer_id *teller)
+static void add_candidate(struct kad_lookup *l, const struct kad_peer *p, const struct peer_id *referrer)
 {
-	struct kad_candidate c = {.peer = *p, .teller = *teller, .state = NEW}, *known = find(l, &p->id);
+	struct kad_candidate c = {.peer = *p, .referrer = *referrer, .state = NEW}, *known = find(l, &p->id);
 	size_t i;
 
 	if (known) {
-		add_again(known, p, teller);
+		merge_referral(known, p, referrer);
 		return;
 	}
 	kad_id_of(&p->id, &c.at);
-	if (!make_room(l, &c.at))
+	if (!evict_for(l, &c.at))
 		return;
 	for (i = l->count; i > 0 && kad_cmp(&l->at, &c.at, &l->list[i - 1].at) < 0; i--)
 		l->list[i] = l->list[i - 1];
@@ -99,25 +99,25 @@ static void add(struct kad_lookup *l, const struct kad_peer *p, const struct pee
 void kad_lookup_add(struct kad_lookup *l, const struct kad_peer *p)
 {
 	if (!peer_id_eq(&p->id, &l->target))
-		add(l, p, &PEER_ID_NONE);
+		add_candidate(l, p, &PEER_ID_NONE);
 }
 
-static bool is_liar(const struct kad_lookup *l, const struct peer_id *id)
+static bool is_distrusted(const struct kad_lookup *l, const struct peer_id *id)
 {
 	const struct kad_candidate *c = find(l, id);
 
-	return c && c->wrong >= KAD_BAD_REFERRALS_MAX;
+	return c && c->bad_referrals >= KAD_BAD_REFERRALS_MAX;
 }
 
 static bool is_trusted(const struct kad_lookup *l, struct kad_candidate *c)
 {
-	if (is_liar(l, &c->teller) && !peer_id_is_none(&c->other))
-		c->teller = c->other;
-	return !is_liar(l, &c->teller);
+	if (is_distrusted(l, &c->referrer) && !peer_id_is_none(&c->second_referrer))
+		c->referrer = c->second_referrer;
+	return !is_distrusted(l, &c->referrer);
 }
 
 /* Counts the pending requests that are not yet slow. Only these count towards KAD_AT_ONCE. */
-static size_t fresh(const struct kad_lookup *l, mono_t now)
+static size_t count_active(const struct kad_lookup *l, mono_t now)
 {
 	size_t count = 0;
 
@@ -127,22 +127,22 @@ static size_t fresh(const struct kad_lookup *l, mono_t now)
 }
 
 /* Counts the pending requests to candidates that one peer referred us to. */
-static size_t children(const struct kad_lookup *l, const struct peer_id *teller)
+static size_t count_pending_referrals(const struct kad_lookup *l, const struct peer_id *referrer)
 {
 	size_t count = 0;
 
 	for (size_t i = 0; i < l->count; i++)
-		count += l->list[i].state == ASKED && peer_id_eq(&l->list[i].teller, teller);
+		count += l->list[i].state == ASKED && peer_id_eq(&l->list[i].referrer, referrer);
 	return count;
 }
 
-static struct kad_candidate *best(const struct kad_lookup *l)
+static struct kad_candidate *find_best(const struct kad_lookup *l)
 {
 	for (size_t i = 0; i < l->count; i++) {
 		struct kad_candidate *c = &l->list[i];
 
 		if (c->state == NEW && is_trusted(l, c) &&
-			(peer_id_is_none(&c->teller) || children(l, &c->teller) < KAD_BAD_REFERRALS_MAX))
+			(peer_id_is_none(&c->referrer) || count_pending_referrals(l, &c->referrer) < KAD_BAD_REFERRALS_MAX))
 			return c;
 	}
 	return NULL;
@@ -152,9 +152,9 @@ const struct kad_peer *kad_lookup_next(struct kad_lookup *l, mono_t now)
 {
 	struct kad_candidate *c;
 
-	if (mono_reached(l->ends, now) || l->asked == KAD_ASKED_MAX || l->open == KAD_OPEN_MAX || fresh(l, now) >= KAD_AT_ONCE)
+	if (mono_reached(l->ends, now) || l->asked == KAD_ASKED_MAX || l->open == KAD_OPEN_MAX || count_active(l, now) >= KAD_AT_ONCE)
 		return NULL;
-	c = best(l);
+	c = find_best(l);
 	if (!c)
 		return NULL;
 	c->state = ASKED;
@@ -164,7 +164,7 @@ const struct kad_peer *kad_lookup_next(struct kad_lookup *l, mono_t now)
 	return &c->peer;
 }
 
-static bool is_told(const struct kad_lookup *l, const struct maddr *a)
+static bool is_reported(const struct kad_lookup *l, const struct maddr *a)
 {
 	for (size_t i = 0; i < l->found_count; i++)
 		if (has_addr(&l->found[i], a))
@@ -173,12 +173,12 @@ static bool is_told(const struct kad_lookup *l, const struct maddr *a)
 }
 
 /* Records only new addresses, because many peers report the same stale address of a target that has moved. */
-static void take_found(struct kad_lookup *l, const struct kad_peer *p)
+static void record_found(struct kad_lookup *l, const struct kad_peer *p)
 {
 	struct kad_peer fresh = {.id = p->id};
 
 	for (size_t i = 0; i < p->addr_count; i++)
-		if (!is_told(l, &p->addrs[i]))
+		if (!is_reported(l, &p->addrs[i]))
 			fresh.addrs[fresh.addr_count++] = p->addrs[i];
 	if (fresh.addr_count && l->found_count < KAD_FOUND_MAX)
 		l->found[l->found_count++] = fresh;
@@ -192,42 +192,42 @@ void kad_lookup_answer(struct kad_lookup *l, const struct peer_id *from, struct 
 
 	if (!c || c->state != ASKED)
 		return;
-	if (kad_parse_answer(message, l->heard, &count)) {
+	if (kad_parse_answer(message, l->parsed, &count)) {
 		kad_lookup_failed(l, from);
 		return;
 	}
 	c->state = ANSWERED;
 	l->open--;
 	for (size_t i = 0; i < count; i++)
-		if (peer_id_eq(&l->heard[i].id, &l->target))
-			take_found(l, &l->heard[i]);
-		else if (!may_ask || may_ask(arg, &l->heard[i].id))
-			add(l, &l->heard[i], from);
+		if (peer_id_eq(&l->parsed[i].id, &l->target))
+			record_found(l, &l->parsed[i]);
+		else if (!may_ask || may_ask(arg, &l->parsed[i].id))
+			add_candidate(l, &l->parsed[i], from);
 }
 
 void kad_lookup_failed(struct kad_lookup *l, const struct peer_id *from)
 {
-	struct kad_candidate *c = find(l, from), *teller;
+	struct kad_candidate *c = find(l, from), *referrer;
 
 	if (!c || c->state != ASKED)
 		return;
 	c->state = FAILED;
 	l->open--;
-	teller = find(l, &c->teller);
-	if (teller && teller->wrong < KAD_BAD_REFERRALS_MAX)
-		teller->wrong++;
+	referrer = find(l, &c->referrer);
+	if (referrer && referrer->bad_referrals < KAD_BAD_REFERRALS_MAX)
+		referrer->bad_referrals++;
 }
 
 const struct kad_peer *kad_lookup_found(struct kad_lookup *l)
 {
-	return l->found_told < l->found_count ? &l->found[l->found_told++] : NULL;
+	return l->found_returned < l->found_count ? &l->found[l->found_returned++] : NULL;
 }
 
 bool kad_lookup_is_over(const struct kad_lookup *l, mono_t now)
 {
 	if (mono_reached(l->ends, now))
 		return true;
-	return l->open == 0 && l->found_told == l->found_count && (l->asked == KAD_ASKED_MAX || !best(l));
+	return l->open == 0 && l->found_returned == l->found_count && (l->asked == KAD_ASKED_MAX || !find_best(l));
 }
 
 mono_t kad_lookup_deadline(const struct kad_lookup *l, mono_t now)

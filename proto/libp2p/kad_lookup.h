@@ -30,9 +30,9 @@ struct kad_candidate {
 	struct kad_peer peer;
 	struct kad_id at;
 	uint8_t state;    /* enum in kad_lookup.c */
-	uint8_t wrong;    /* how many of its referrals failed */
-	struct peer_id teller; /* the peer that referred us to it; none for an initial peer */
-	struct peer_id other;  /* a second referrer, used if the first is distrusted; may be none */
+	uint8_t bad_referrals;    /* how many of its referrals failed */
+	struct peer_id referrer; /* the peer that referred us to it; none for an initial peer */
+	struct peer_id second_referrer;  /* a second referrer, used if the first is distrusted; may be none */
 	mono_t asked;
 };
 
@@ -43,9 +43,9 @@ struct kad_lookup {
 	size_t count;
 	struct kad_candidate *list; /* owned; closest first */
 	size_t asked, open;
-	size_t found_count, found_told;
+	size_t found_count, found_returned;
 	struct kad_peer *found; /* owned; one entry per report */
-	struct kad_peer *heard; /* owned; scratch space for one response */
+	struct kad_peer *parsed; /* owned; scratch space for one response */
 };
 
 void kad_lookup_init(struct kad_lookup *l, const struct peer_id *target, mono_t now);

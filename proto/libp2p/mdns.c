@@ -101,7 +101,7 @@ static bool is_ours(const char *name, const char *label)
 
 /* ---- parsing ---- */
 
-static bool is_near(const struct maddr *a)
+static bool is_usable_addr(const struct maddr *a)
 {
 	enum maddr_reach reach = maddr_reach(a);
 
@@ -121,7 +121,7 @@ static bool is_near(const struct maddr *a)
 	return false;
 }
 
-static void take_text(struct mdns_packet *p, struct bytes text, bool is_gone)
+static void parse_text(struct mdns_packet *p, struct bytes text, bool is_gone)
 {
 	struct mdns_found f = {.is_gone = is_gone};
 	size_t of_peer = 0;
@@ -130,7 +130,7 @@ static void take_text(struct mdns_packet *p, struct bytes text, bool is_gone)
 		p->note = bytes_from(text, sizeof(MDNS_NOTE_PREFIX) - 1);
 	if (!bytes_starts(text, BYTES_LIT(ADDR_PREFIX)) || p->found_count == MDNS_FOUND_MAX ||
 		maddr_parse(bytes_from(text, sizeof(ADDR_PREFIX) - 1), &f.addr) ||
-		!maddr_split_peer(&f.addr, &f.peer) || !is_near(&f.addr))
+		!maddr_split_peer(&f.addr, &f.peer) || !is_usable_addr(&f.addr))
 		return;
 	for (size_t i = 0; i < p->found_count; i++)
 		of_peer += peer_id_eq(&p->found[i].peer, &f.peer);
@@ -138,7 +138,7 @@ static void take_text(struct mdns_packet *p, struct bytes text, bool is_gone)
 		p->found[p->found_count++] = f;
 }
 
-static void take_question(struct cursor *c, const char *label, struct mdns_packet *ret)
+static void parse_question(struct cursor *c, const char *label, struct mdns_packet *ret)
 {
 	char name[NAME_SIZE];
 	uint16_t type;
@@ -152,7 +152,7 @@ static void take_question(struct cursor *c, const char *label, struct mdns_packe
 }
 
 /* Ignores the owner name of a TXT record, because implementations use two different conventions. */
-static bool take_record(struct cursor *c, struct mdns_packet *ret)
+static bool parse_record(struct cursor *c, struct mdns_packet *ret)
 {
 	char name[NAME_SIZE];
 	uint16_t type, class;
@@ -167,7 +167,7 @@ static bool take_record(struct cursor *c, struct mdns_packet *ret)
 	if (c->err || (class & ~CLASS_FLUSH) != CLASS_IN)
 		return false;
 	while (type == TYPE_TXT && !cursor_at_end(&data) && !data.err)
-		take_text(ret, cursor_take(&data, cursor_u8(&data)), ttl == 0);
+		parse_text(ret, cursor_take(&data, cursor_u8(&data)), ttl == 0);
 	if (data.err)
 		cursor_fail(c, data.err);
 	return type == TYPE_PTR && strcasecmp(name, SERVICE) == 0;
@@ -196,12 +196,12 @@ int mdns_parse(struct bytes in, const char *label, struct mdns_packet *ret)
 	if (questions > MDNS_RECORDS_MAX || records > MDNS_RECORDS_MAX)
 		return P2P_ERR_TOO_LARGE;
 	while (questions-- && !c.err)
-		take_question(&c, label, ret);
+		parse_question(&c, label, ret);
 	if (!(flags & FLAG_ANSWER))
 		return c.err; /* the records in a query are only the sender's known answers */
 	ret->asks = false;
 	while (records-- && !c.err)
-		is_about_us |= take_record(&c, ret);
+		is_about_us |= parse_record(&c, ret);
 	if (c.err || !is_about_us) {
 		ret->found_count = 0;
 		ret->note = BYTES_NONE;
@@ -249,7 +249,7 @@ static void put_texts(struct buf *out, const struct mdns_self *self, size_t room
 	for (size_t i = 0; i < self->addr_count; i++) {
 		struct maddr a = self->addrs[i];
 
-		if (is_near(&a) && maddr_append_peer(&a, self->peer) == 0)
+		if (is_usable_addr(&a) && maddr_append_peer(&a, self->peer) == 0)
 			put_text(out, ADDR_PREFIX, maddr_text(&a, text), room);
 	}
 }

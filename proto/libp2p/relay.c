@@ -240,7 +240,7 @@ int relay_voucher_seal(struct buf *out, const struct key_pair *relay, const stru
 	return err;
 }
 
-static bool names(struct bytes in, const struct peer_id *peer)
+static bool is_peer_id(struct bytes in, const struct peer_id *peer)
 {
 	return bytes_eq(in, bytes_of(peer->at, peer->len));
 }
@@ -259,9 +259,9 @@ static int check_voucher(struct bytes sealed, const struct peer_id *relay, const
 	r = pb_begin(e.payload);
 	while (pb_next(&r, &f)) {
 		if (pb_is(&f, VOUCHER_RELAY, PB_BYTES))
-			has_relay = names(f.data, relay);
+			has_relay = is_peer_id(f.data, relay);
 		else if (pb_is(&f, VOUCHER_PEER, PB_BYTES))
-			has_peer = names(f.data, self);
+			has_peer = is_peer_id(f.data, self);
 	}
 	key_peer_id(&e.signer, &signer);
 	if (r.err)

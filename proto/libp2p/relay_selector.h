@@ -29,7 +29,7 @@ struct relay_slot {
 };
 
 struct relay_selector {
-	struct relay_slot seats[RELAY_SLOTS];
+	struct relay_slot slots[RELAY_SLOTS];
 	struct {
 		struct peer_id peer;
 		uint64_t conn; /* the backoff ends with this connection, because the relay may have restarted */

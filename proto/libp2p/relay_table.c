@@ -7,7 +7,7 @@
 
 #include "proto/base/mem.h"
 
-#define PACE_MS 20 /* refill interval of a rate-limited circuit */
+#define REFILL_MS 20 /* refill interval of a rate-limited circuit */
 
 /* A peer that has a reservation, circuits, or both. */
 struct entry {
@@ -21,7 +21,7 @@ struct entry {
 struct relay_table {
 	struct relay_terms terms;
 	struct entry *table;
-	size_t places, circuits;
+	size_t reservations, circuits;
 };
 
 struct relay_table *relay_table_new(const struct relay_terms *terms)
@@ -60,7 +60,7 @@ static struct entry *find(const struct relay_table *b, const struct peer_id *pee
 	return e;
 }
 
-static struct entry *get(struct relay_table *b, const struct peer_id *peer)
+static struct entry *find_or_add(struct relay_table *b, const struct peer_id *peer)
 {
 	struct entry *e = find(b, peer);
 
@@ -72,7 +72,7 @@ static struct entry *get(struct relay_table *b, const struct peer_id *peer)
 	return e;
 }
 
-static void let_go(struct relay_table *b, struct entry *e)
+static void free_if_unused(struct relay_table *b, struct entry *e)
 {
 	if (e->conn || e->circuits)
 		return;
@@ -80,23 +80,23 @@ static void let_go(struct relay_table *b, struct entry *e)
 	free(e);
 }
 
-static void end_place(struct relay_table *b, struct entry *e)
+static void end_reservation(struct relay_table *b, struct entry *e)
 {
-	assert(e->conn && b->places > 0);
+	assert(e->conn && b->reservations > 0);
 	e->conn = 0;
-	b->places--;
-	let_go(b, e);
+	b->reservations--;
+	free_if_unused(b, e);
 }
 
 /* Removes expired reservations. This is done only when the table is full. */
-static void end_old(struct relay_table *b, mono_t now)
+static void remove_expired(struct relay_table *b, mono_t now)
 {
 	struct entry *next;
 
 	for (struct entry *e = b->table; e; e = next) {
 		next = e->hh.next;
 		if (e->conn && mono_reached(e->until, now))
-			end_place(b, e);
+			end_reservation(b, e);
 	}
 }
 
@@ -106,12 +106,12 @@ enum relay_status relay_table_reserve(struct relay_table *b, const struct peer_i
 
 	assert(conn);
 	if (!e || !e->conn) {
-		if (b->places >= b->terms.places)
-			end_old(b, now);
-		if (b->places >= b->terms.places)
+		if (b->reservations >= b->terms.reservations)
+			remove_expired(b, now);
+		if (b->reservations >= b->terms.reservations)
 			return RELAY_RESERVATION_REFUSED;
-		e = get(b, peer);
-		b->places++;
+		e = find_or_add(b, peer);
+		b->reservations++;
 	}
 	e->conn = conn;
 	e->until = mono_add_ms(now, RELAY_RESERVATION_SEC * INT64_C(1000));
@@ -126,7 +126,7 @@ uint64_t relay_table_find(struct relay_table *b, const struct peer_id *peer, mon
 		return 0;
 	if (!mono_reached(e->until, now))
 		return e->conn;
-	end_place(b, e);
+	end_reservation(b, e);
 	return 0;
 }
 
@@ -134,14 +134,14 @@ void relay_table_remove_conn(struct relay_table *b, uint64_t conn)
 {
 	for (struct entry *e = b->table; e; e = e->hh.next)
 		if (e->conn == conn) {
-			end_place(b, e);
+			end_reservation(b, e);
 			return; /* a connection belongs to one peer */
 		}
 }
 
 size_t relay_table_count_reservations(const struct relay_table *b)
 {
-	return b->places;
+	return b->reservations;
 }
 
 static bool is_full(const struct relay_table *b, const struct peer_id *peer)
@@ -155,8 +155,8 @@ enum relay_status relay_table_open_circuit(struct relay_table *b, const struct p
 {
 	if (is_full(b, from) || is_full(b, to))
 		return RELAY_RESOURCE_LIMIT_EXCEEDED;
-	get(b, from)->circuits++;
-	get(b, to)->circuits++;
+	find_or_add(b, from)->circuits++;
+	find_or_add(b, to)->circuits++;
 	b->circuits++;
 	return RELAY_OK;
 }
@@ -167,7 +167,7 @@ static void end_circuit(struct relay_table *b, const struct peer_id *peer)
 
 	assert(e && e->circuits > 0);
 	e->circuits--;
-	let_go(b, e);
+	free_if_unused(b, e);
 }
 
 void relay_table_close_circuit(struct relay_table *b, const struct peer_id *from, const struct peer_id *to)
@@ -185,17 +185,17 @@ size_t relay_table_count_circuits(const struct relay_table *b)
 
 /* ---- bandwidth limit ---- */
 
-static uint64_t burst(const struct relay_bucket *p)
+static uint64_t get_burst(const struct relay_bucket *p)
 {
 	return p->bytes_per_sec * RELAY_BURST_MS / 1000;
 }
 
-void relay_bucket_init(struct relay_bucket *p, const struct relay_terms *terms, bool lasts, mono_t now)
+void relay_bucket_init(struct relay_bucket *p, const struct relay_terms *terms, bool is_long_lived, mono_t now)
 {
 	*p = (struct relay_bucket){.at = now};
-	if (lasts) {
+	if (is_long_lived) {
 		p->bytes_per_sec = terms->bytes_per_sec;
-		p->left = burst(p);
+		p->left = get_burst(p);
 	} else {
 		p->left = terms->circuit.bytes;
 	}
@@ -210,9 +210,9 @@ size_t relay_bucket_available(struct relay_bucket *p, size_t len, mono_t now)
 		return len;
 	if (p->bytes_per_sec && ms > 0) {
 		/* Refill for whole milliseconds. The remainder counts towards the next call. */
-		uint64_t more = ms < RELAY_BURST_MS ? p->bytes_per_sec * (uint64_t)ms / 1000 : burst(p);
+		uint64_t more = ms < RELAY_BURST_MS ? p->bytes_per_sec * (uint64_t)ms / 1000 : get_burst(p);
 
-		p->left = p->left + more < burst(p) ? p->left + more : burst(p);
+		p->left = p->left + more < get_burst(p) ? p->left + more : get_burst(p);
 		p->at = mono_add_ms(p->at, ms);
 	}
 	return len < p->left ? len : (size_t)p->left;
@@ -228,5 +228,5 @@ void relay_bucket_consume(struct relay_bucket *p, size_t len)
 
 mono_t relay_bucket_next_refill(const struct relay_bucket *p)
 {
-	return p->bytes_per_sec || p->is_endless ? mono_add_ms(p->at, PACE_MS) : MONO_NEVER;
+	return p->bytes_per_sec || p->is_endless ? mono_add_ms(p->at, REFILL_MS) : MONO_NEVER;
 }

@@ -19,7 +19,7 @@
 #define RELAY_STALL_MS     10000 /* a circuit is reset if its receiver accepts nothing for this long */
 
 struct relay_terms {
-	unsigned places;           /* total; further ones get RELAY_RESERVATION_REFUSED */
+	unsigned reservations;           /* total; further ones get RELAY_RESERVATION_REFUSED */
 	unsigned circuits;         /* per peer; further ones get RELAY_RESOURCE_LIMIT_EXCEEDED */
 	struct relay_limit circuit; /* limits of a short-lived circuit */
 	uint64_t bytes_per_sec;      /* rate of a long-lived circuit, in each direction */
@@ -59,7 +59,7 @@ struct relay_bucket {
 	mono_t at;            /* time of the last refill */
 };
 
-void relay_bucket_init(struct relay_bucket *p, const struct relay_terms *terms, bool lasts, mono_t now);
+void relay_bucket_init(struct relay_bucket *p, const struct relay_terms *terms, bool is_long_lived, mono_t now);
 /* Returns how many of `len` bytes may be forwarded now. */
 size_t relay_bucket_available(struct relay_bucket *p, size_t len, mono_t now);
 void relay_bucket_consume(struct relay_bucket *p, size_t len);

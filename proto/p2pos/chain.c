@@ -86,7 +86,7 @@ int chain_print(struct buf *out, const struct chain *ch)
 }
 
 /* Returns whether the hash of one of the ancestors starts with these bytes. */
-static bool names(const struct chain *ch, const uint8_t beginning[CHAIN_BEFORE_BYTES])
+static bool has_ancestor_prefix(const struct chain *ch, const uint8_t beginning[CHAIN_BEFORE_BYTES])
 {
 	if (!ch->is_given || ch->is_first)
 		return false;
@@ -100,17 +100,17 @@ static bool names(const struct chain *ch, const uint8_t beginning[CHAIN_BEFORE_B
 
 bool chain_has_ancestor(const struct chain *ch, const uint8_t hash[CHAIN_HASH_BYTES])
 {
-	return names(ch, hash);
+	return has_ancestor_prefix(ch, hash);
 }
 
 bool chain_shares_ancestor(const struct chain *a, const struct chain *b)
 {
 	if (!a->is_given || a->is_first)
 		return false;
-	if (names(b, a->prev))
+	if (has_ancestor_prefix(b, a->prev))
 		return true;
 	for (size_t i = 0; i < a->before_count; i++)
-		if (names(b, a->before[i]))
+		if (has_ancestor_prefix(b, a->before[i]))
 			return true;
 	return false;
 }

@@ -26,10 +26,10 @@ bool heartbeat_sync_is_newer(uint8_t age, uint8_t than)
 	return than == HEARTBEAT_SYNC_NONE || (ahead > 0 && ahead <= STEPS / 2);
 }
 
-void heartbeat_sync_add(struct heartbeat_sync *r, size_t place, const struct heartbeat *h)
+void heartbeat_sync_add(struct heartbeat_sync *r, size_t member_index, const struct heartbeat *h)
 {
-	assert(place <= UINT16_MAX && heartbeat_sync_count(r) < HEARTBEAT_SYNC_ENTRIES_MAX);
-	(void)buf_put_u16be(&r->bytes, (uint16_t)place); /* the buffer has no size limit */
+	assert(member_index <= UINT16_MAX && heartbeat_sync_count(r) < HEARTBEAT_SYNC_ENTRIES_MAX);
+	(void)buf_put_u16be(&r->bytes, (uint16_t)member_index); /* the buffer has no size limit */
 	(void)buf_put_u8(&r->bytes, (uint8_t)(h->ts.sec >> 32));
 	(void)buf_put_u32be(&r->bytes, (uint32_t)h->ts.sec);
 	(void)buf_put_u32be(&r->bytes, (uint32_t)h->ts.nsec);
@@ -44,7 +44,7 @@ size_t heartbeat_sync_count(const struct heartbeat_sync *r)
 size_t heartbeat_sync_get(const struct heartbeat_sync *r, size_t i, struct heartbeat *ret)
 {
 	struct cursor c = cursor_of(bytes_from(buf_bytes(&r->bytes), i * HEARTBEAT_SYNC_ENTRY_BYTES));
-	size_t place = cursor_u16be(&c);
+	size_t member_index = cursor_u16be(&c);
 
 	assert(i < heartbeat_sync_count(r));
 	ret->ts.sec = (int64_t)cursor_u8(&c) << 32;
@@ -52,7 +52,7 @@ size_t heartbeat_sync_get(const struct heartbeat_sync *r, size_t i, struct heart
 	ret->ts.nsec = (int32_t)(cursor_u32be(&c) % NS_PER_SEC);
 	ret->sig.form = SIGNATURE_GIVEN;
 	memcpy(ret->sig.at, cursor_take(&c, sizeof(ret->sig.at)).at, sizeof(ret->sig.at));
-	return place;
+	return member_index;
 }
 
 int heartbeat_sync_encode(struct buf *out, const struct heartbeat_sync *r)

@@ -36,7 +36,7 @@ uint8_t heartbeat_sync_stamp(wall_t ts, int64_t step_ms);
 bool heartbeat_sync_is_newer(uint8_t age, uint8_t than);
 
 /* Adds a verified heartbeat to a response, which can hold HEARTBEAT_SYNC_ENTRIES_MAX of them. */
-void heartbeat_sync_add(struct heartbeat_sync *r, size_t place, const struct heartbeat *h);
+void heartbeat_sync_add(struct heartbeat_sync *r, size_t member_index, const struct heartbeat *h);
 size_t heartbeat_sync_count(const struct heartbeat_sync *r);
 /* Writes the timestamp and signature of entry `i` to `ret`. Returns the member index, which the sender chose and the
  * caller must validate. */

@@ -96,7 +96,7 @@ static void invite_text(struct buf *out, const struct invite *i)
 		peer_id_text(&i->by, by), i->tags);
 }
 
-static void knock_text(struct buf *out, const char *cluster_id, const struct invite_request *k)
+static void put_request_text(struct buf *out, const char *cluster_id, const struct invite_request *k)
 {
 	char peer[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
 
@@ -144,7 +144,7 @@ int invite_request_sign(struct invite *i, const struct peer_id *peer, wall_t at,
 
 	if (i->knock_count == INVITE_REQUESTS_MAX)
 		return P2P_ERR_FULL;
-	knock_text(&text, i->cluster_id, &k);
+	put_request_text(&text, i->cluster_id, &k);
 	signature_make(secret, buf_bytes(&text), &k.sig);
 	buf_deinit(&text);
 	i->knocks = xrealloc(i->knocks, (i->knock_count + 1) * sizeof(*i->knocks));
@@ -157,7 +157,7 @@ int invite_request_verify(const struct invite *i, const struct invite_request *k
 	struct buf text = BUF_INIT;
 	int err;
 
-	knock_text(&text, i->cluster_id, k);
+	put_request_text(&text, i->cluster_id, k);
 	err = signature_verify(&i->key, buf_bytes(&text), &k->sig);
 	buf_deinit(&text);
 	return err;
@@ -165,7 +165,7 @@ int invite_request_verify(const struct invite *i, const struct invite_request *k
 
 /* ---- encoding ---- */
 
-static int put_knock(struct buf *out, const struct invite_request *k)
+static int put_request(struct buf *out, const struct invite_request *k)
 {
 	return buf_put_str(out, "{\"peer_id\":") || message_put_peer(out, &k->peer) || buf_put_str(out, ",\"at\":") ||
 			       message_put_time(out, k->at) || buf_put_str(out, ",\"sig\":") ||
@@ -198,7 +198,7 @@ int invite_print(struct buf *out, const struct invite *i)
 	if (!err && i->knock_count)
 		err = buf_put_str(out, ",\"knocks\":[");
 	for (size_t k = 0; !err && k < i->knock_count; k++)
-		err = (k && buf_put_u8(out, ',')) || put_knock(out, &i->knocks[k]) ? P2P_ERR_TOO_LARGE : 0;
+		err = (k && buf_put_u8(out, ',')) || put_request(out, &i->knocks[k]) ? P2P_ERR_TOO_LARGE : 0;
 	if (!err)
 		err = buf_put_str(out, i->knock_count ? "]}" : "}");
 	if (err)
@@ -222,7 +222,7 @@ int invite_list_print(struct buf *out, const struct invite *const *at, size_t co
 
 /* ---- parsing ---- */
 
-static int read_knock(const json_t *o, struct invite_request *k)
+static int read_request(const json_t *o, struct invite_request *k)
 {
 	struct bytes name;
 
@@ -237,7 +237,7 @@ static int read_knock(const json_t *o, struct invite_request *k)
 		       : 0;
 }
 
-static int read_knocks(const json_t *list, struct invite *i)
+static int read_requests(const json_t *list, struct invite *i)
 {
 	size_t count = json_array_size(list);
 
@@ -247,7 +247,7 @@ static int read_knocks(const json_t *list, struct invite *i)
 		return P2P_ERR_INVALID;
 	i->knocks = count ? xcalloc(count, sizeof(*i->knocks)) : NULL;
 	for (; i->knock_count < count; i->knock_count++)
-		if (read_knock(json_array_get(list, i->knock_count), &i->knocks[i->knock_count]))
+		if (read_request(json_array_get(list, i->knock_count), &i->knocks[i->knock_count]))
 			return P2P_ERR_INVALID;
 	return 0;
 }
@@ -276,7 +276,7 @@ int invite_from_json(const json_t *o, struct invite *ret)
 	int err = json_is_object(o) ? read_statement(o, &i) : P2P_ERR_INVALID;
 
 	if (!err)
-		err = read_knocks(json_object_get(o, "knocks"), &i);
+		err = read_requests(json_object_get(o, "knocks"), &i);
 	if (err)
 		invite_deinit(&i);
 	else

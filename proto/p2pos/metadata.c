@@ -10,7 +10,7 @@
 #define DOMAIN       BYTES_LIT("p2pos-card")
 #define PAYLOAD_TYPE BYTES_LIT("/p2pos/card")
 
-enum { CARD_PEER = 1, CARD_SEQ, CARD_NAME, CARD_TAG, CARD_VERSION, CARD_DRAINED, CARD_LEAVES };
+enum { FIELD_PEER = 1, FIELD_SEQ, FIELD_NAME, FIELD_TAG, FIELD_VERSION, FIELD_DRAINED, FIELD_LEAVES };
 enum { TAG_KEY = 1, TAG_VALUE };
 
 static bool is_alnum(uint8_t b)
@@ -18,7 +18,7 @@ static bool is_alnum(uint8_t b)
 	return (b >= '0' && b <= '9') || (b >= 'A' && b <= 'Z') || (b >= 'a' && b <= 'z');
 }
 
-static bool is_word(struct bytes text)
+static bool is_identifier(struct bytes text)
 {
 	if (text.len == 0 || text.len >= NODE_NAME_SIZE || !is_alnum(text.at[0]))
 		return false;
@@ -41,7 +41,7 @@ bool metadata_name_is_valid(struct bytes name)
 	struct peer_id id;
 
 	/* Almost every peer id has this prefix, so a name with it would be mistaken for an abbreviated id. */
-	return is_word(name) && !bytes_starts(name, BYTES_LIT("12D3KooW")) && peer_id_parse(name, &id) != 0;
+	return is_identifier(name) && !bytes_starts(name, BYTES_LIT("12D3KooW")) && peer_id_parse(name, &id) != 0;
 }
 
 bool metadata_name_eq(struct bytes a, struct bytes b)
@@ -51,7 +51,7 @@ bool metadata_name_eq(struct bytes a, struct bytes b)
 
 bool metadata_tag_is_valid(const struct metadata_tag *t)
 {
-	return is_word(t->key) && is_printable(t->value, METADATA_VALUE_MAX);
+	return is_identifier(t->key) && is_printable(t->value, METADATA_VALUE_MAX);
 }
 
 bool metadata_can_add_tag(const struct metadata *c, const struct metadata_tag *t)
@@ -74,27 +74,27 @@ static int put_tag(struct buf *out, const struct metadata_tag *t)
 	if (!err)
 		err = pb_put_bytes(&tag, TAG_VALUE, t->value);
 	if (!err)
-		err = pb_put_bytes(out, CARD_TAG, buf_bytes(&tag));
+		err = pb_put_bytes(out, FIELD_TAG, buf_bytes(&tag));
 	buf_deinit(&tag);
 	return err;
 }
 
-static int put_card(struct buf *out, const struct metadata *c)
+static int put_payload(struct buf *out, const struct metadata *c)
 {
-	int err = pb_put_bytes(out, CARD_PEER, peer_id_bytes(&c->peer));
+	int err = pb_put_bytes(out, FIELD_PEER, peer_id_bytes(&c->peer));
 
 	if (!err)
-		err = pb_put_uint(out, CARD_SEQ, c->seq);
+		err = pb_put_uint(out, FIELD_SEQ, c->seq);
 	if (!err && c->name.len)
-		err = pb_put_bytes(out, CARD_NAME, c->name);
+		err = pb_put_bytes(out, FIELD_NAME, c->name);
 	for (size_t i = 0; !err && i < c->tag_count; i++)
 		err = put_tag(out, &c->tags[i]);
 	if (!err && c->version.len)
-		err = pb_put_bytes(out, CARD_VERSION, c->version);
+		err = pb_put_bytes(out, FIELD_VERSION, c->version);
 	if (!err && c->drained_sec > 0)
-		err = pb_put_uint(out, CARD_DRAINED, (uint64_t)c->drained_sec);
+		err = pb_put_uint(out, FIELD_DRAINED, (uint64_t)c->drained_sec);
 	if (!err && c->leaves)
-		err = pb_put_uint(out, CARD_LEAVES, 1);
+		err = pb_put_uint(out, FIELD_LEAVES, 1);
 	return err;
 }
 
@@ -107,7 +107,7 @@ int metadata_seal(struct buf *out, const struct key_pair *k, const struct metada
 	key_pair_peer_id(k, &self);
 	assert(peer_id_eq(&self, &c->peer));
 	assert(c->name.len == 0 || metadata_name_is_valid(c->name));
-	err = put_card(&payload, c);
+	err = put_payload(&payload, c);
 	if (!err)
 		err = envelope_seal(&sealed, k, DOMAIN, PAYLOAD_TYPE, buf_bytes(&payload));
 	if (!err)
@@ -141,24 +141,24 @@ static int read_payload(struct bytes payload, struct metadata *ret)
 	struct pb_field f;
 
 	while (pb_next(&r, &f)) {
-		if (pb_is(&f, CARD_PEER, PB_BYTES)) {
+		if (pb_is(&f, FIELD_PEER, PB_BYTES)) {
 			if (has_peer || peer_id_from_bytes(f.data, &c.peer))
 				return P2P_ERR_INVALID;
 			has_peer = true;
-		} else if (pb_is(&f, CARD_SEQ, PB_VARINT)) {
+		} else if (pb_is(&f, FIELD_SEQ, PB_VARINT)) {
 			if (has_seq)
 				return P2P_ERR_INVALID;
 			has_seq = true;
 			c.seq = f.value;
-		} else if (pb_is(&f, CARD_NAME, PB_BYTES)) {
+		} else if (pb_is(&f, FIELD_NAME, PB_BYTES)) {
 			c.name = metadata_name_is_valid(f.data) ? f.data : BYTES_NONE;
-		} else if (pb_is(&f, CARD_TAG, PB_BYTES)) {
+		} else if (pb_is(&f, FIELD_TAG, PB_BYTES)) {
 			read_tag(f.data, &c);
-		} else if (pb_is(&f, CARD_VERSION, PB_BYTES)) {
+		} else if (pb_is(&f, FIELD_VERSION, PB_BYTES)) {
 			c.version = is_printable(f.data, NODE_NAME_SIZE - 1) ? f.data : BYTES_NONE;
-		} else if (pb_is(&f, CARD_DRAINED, PB_VARINT)) {
+		} else if (pb_is(&f, FIELD_DRAINED, PB_VARINT)) {
 			c.drained_sec = f.value <= METADATA_SEC_MAX ? (int64_t)f.value : 0;
-		} else if (pb_is(&f, CARD_LEAVES, PB_VARINT)) {
+		} else if (pb_is(&f, FIELD_LEAVES, PB_VARINT)) {
 			c.leaves = f.value != 0;
 		}
 	}

@@ -8,18 +8,18 @@
 
 #include <assert.h>
 
-#define IN_A_STRING 15 /* keeps each string below JSON_TEXT_MAX, which older parsers also enforce */
+#define PIECES_PER_STRING 15 /* keeps each string below JSON_TEXT_MAX, which older parsers also enforce */
 
 #define KEY_PIECES   (sizeof(struct key_public) / RESET_VOID_BYTES)
 /* The exempt snapshot is identified by the second half of its hash, because older versions would read the first half as
  * a voided snapshot. 128 bits are enough to prevent a second preimage. */
-#define STAND_PIECES 2
-#define STAND_FROM   16
+#define EXEMPT_PIECES 2
+#define EXEMPT_OFFSET   16
 
 static const uint8_t revoked_mark[RESET_VOID_BYTES] = {'r', 'e', 'v', 'o', 'k', 'e', 'd', '!'};
-static const uint8_t stand_mark[RESET_VOID_BYTES] = {'s', 't', 'a', 'n', 'd', 'i', 'n', 'g'};
+static const uint8_t exempt_mark[RESET_VOID_BYTES] = {'s', 't', 'a', 'n', 'd', 'i', 'n', 'g'};
 
-enum item { ITEM_LIST, ITEM_REVOKED, ITEM_STANDS };
+enum item { ITEM_VOIDED, ITEM_REVOKED, ITEM_EXEMPT };
 
 /* Decodes the item at piece `*i`, and advances `*i` to the next item. A marker without enough pieces after it is read
  * as a snapshot hash. */
@@ -34,17 +34,17 @@ static enum item next_item(const struct reset *r, size_t *i, const uint8_t **ret
 		*i += 1 + KEY_PIECES;
 		return ITEM_REVOKED;
 	}
-	if (left >= STAND_PIECES && memcmp(at, stand_mark, RESET_VOID_BYTES) == 0) {
+	if (left >= EXEMPT_PIECES && memcmp(at, exempt_mark, RESET_VOID_BYTES) == 0) {
 		*ret_at = at + RESET_VOID_BYTES;
-		*i += 1 + STAND_PIECES;
-		return ITEM_STANDS;
+		*i += 1 + EXEMPT_PIECES;
+		return ITEM_EXEMPT;
 	}
 	*ret_at = at;
 	(*i)++;
-	return ITEM_LIST;
+	return ITEM_VOIDED;
 }
 
-static bool names(const struct reset *r, enum item what, const uint8_t *bytes, size_t len)
+static bool has_item(const struct reset *r, enum item what, const uint8_t *bytes, size_t len)
 {
 	const uint8_t *at;
 
@@ -55,7 +55,7 @@ static bool names(const struct reset *r, enum item what, const uint8_t *bytes, s
 }
 
 /* Appends a complete item, or nothing if it does not fit. */
-static bool put(struct reset *r, const uint8_t mark[RESET_VOID_BYTES], const uint8_t *bytes, size_t pieces)
+static bool append_item(struct reset *r, const uint8_t mark[RESET_VOID_BYTES], const uint8_t *bytes, size_t pieces)
 {
 	if (r->void_count + 1 + pieces > RESET_VOID_MAX)
 		return false;
@@ -67,12 +67,12 @@ static bool put(struct reset *r, const uint8_t mark[RESET_VOID_BYTES], const uin
 
 bool reset_is_void(const struct reset *r, const uint8_t hash[32])
 {
-	return names(r, ITEM_LIST, hash, RESET_VOID_BYTES);
+	return has_item(r, ITEM_VOIDED, hash, RESET_VOID_BYTES);
 }
 
 bool reset_void(struct reset *r, const uint8_t hash[32])
 {
-	return reset_is_void(r, hash) || put(r, hash, hash, 0);
+	return reset_is_void(r, hash) || append_item(r, hash, hash, 0);
 }
 
 bool reset_revoked_at(const struct reset *r, size_t i, struct peer_id *ret)
@@ -94,7 +94,7 @@ bool reset_is_revoked(const struct reset *r, const struct peer_id *admin)
 {
 	struct bytes key;
 
-	return peer_id_ed25519(admin, &key) == 0 && names(r, ITEM_REVOKED, key.at, key.len);
+	return peer_id_ed25519(admin, &key) == 0 && has_item(r, ITEM_REVOKED, key.at, key.len);
 }
 
 bool reset_revoke(struct reset *r, const struct peer_id *admin)
@@ -105,16 +105,16 @@ bool reset_revoke(struct reset *r, const struct peer_id *admin)
 	if (peer_id_ed25519(admin, &key))
 		return false;
 	return reset_is_revoked(r, admin) ||
-	       (!reset_revoked_at(r, RESET_REVOKED_MAX - 1, &last) && put(r, revoked_mark, key.at, KEY_PIECES));
+	       (!reset_revoked_at(r, RESET_REVOKED_MAX - 1, &last) && append_item(r, revoked_mark, key.at, KEY_PIECES));
 }
 
-struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *stands)
+struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *exempt_hash)
 {
 	struct reset r = {.number = last->number + 1, .from = from, .until = from};
 	struct peer_id admin;
 
-	if (stands)
-		(void)put(&r, stand_mark, stands + STAND_FROM, STAND_PIECES); /* all of this fits into an empty reset */
+	if (exempt_hash)
+		(void)append_item(&r, exempt_mark, exempt_hash + EXEMPT_OFFSET, EXEMPT_PIECES); /* all of this fits into an empty reset */
 	for (size_t i = 0; reset_revoked_at(last, i, &admin); i++)
 		(void)reset_revoke(&r, &admin);
 	return r;
@@ -129,13 +129,13 @@ void reset_inherit_voided(struct reset *r, const struct reset *last)
 	if (wall_cmp(last->until, r->until) > 0)
 		r->until = last->until;
 	for (size_t i = 0; i < last->void_count;)
-		if (next_item(last, &i, &hash) == ITEM_LIST)
+		if (next_item(last, &i, &hash) == ITEM_VOIDED)
 			(void)reset_void(r, hash);
 }
 
 bool reset_is_exempt(const struct reset *r, const uint8_t hash[32])
 {
-	return names(r, ITEM_STANDS, hash + STAND_FROM, STAND_PIECES * (size_t)RESET_VOID_BYTES);
+	return has_item(r, ITEM_EXEMPT, hash + EXEMPT_OFFSET, EXEMPT_PIECES * (size_t)RESET_VOID_BYTES);
 }
 
 bool reset_refuses(const struct reset *r, const struct peer_id *issuer, const uint8_t hash[32])
@@ -216,7 +216,7 @@ static int print_void(struct buf *out, const struct reset *r)
 	int err = 0;
 
 	for (size_t i = 0; !err && i < r->void_count; i++) {
-		if (i % IN_A_STRING == 0)
+		if (i % PIECES_PER_STRING == 0)
 			err = buf_put_str(out, i ? "\",\"" : "\"");
 		if (!err)
 			err = text_hex(out, bytes_of(r->voided[i], RESET_VOID_BYTES));

@@ -43,9 +43,9 @@ struct reset {
 	struct signature sig;
 };
 
-/* Returns the unsigned reset that follows `last`, for snapshots from `from` on. Revocations carry over. `stands` is the
+/* Returns the unsigned reset that follows `last`, for snapshots from `from` on. Revocations carry over. `exempt_hash` is the
  * hash of the snapshot to exempt, if only the system key vouches for it, and otherwise NULL. */
-struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *stands);
+struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *exempt_hash);
 /* Also voids the snapshots that `last` voided, unless their dates have passed. Call it last, because space is limited
  * and the newest entries matter most. */
 void reset_inherit_voided(struct reset *r, const struct reset *last);

@@ -25,7 +25,7 @@ static bool is_same_ip(const struct maddr_ip *a, const struct maddr_ip *b)
 	return a->family == b->family && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
 }
 
-static void begin_again(struct portmap *p, mono_t now)
+static void reschedule_all(struct portmap *p, mono_t now)
 {
 	for (size_t i = 0; i < p->count; i++) {
 		p->ports[i].tries = 0;
@@ -48,7 +48,7 @@ void portmap_set_router(struct portmap *p, const struct maddr_ip *router, const 
 		p->ports[i].outside = (struct maddr_ip){0};
 		p->ports[i].refusal = NULL;
 	}
-	begin_again(p, now);
+	reschedule_all(p, now);
 }
 
 static struct portmap_port *find(struct portmap *p, bool is_udp, uint16_t inside)
@@ -79,14 +79,14 @@ void portmap_set_ports(struct portmap *p, const struct portmap_port *ports, size
 	*p = fresh;
 }
 
-static void request_of(const struct portmap *p, const struct portmap_port *port, uint32_t seconds, struct portmap_request *ret)
+static void build_request(const struct portmap *p, const struct portmap_port *port, uint32_t seconds, struct portmap_request *ret)
 {
 	*ret = (struct portmap_request){.is_udp = port->is_udp, .inside = port->inside,
 		.outside = port->outside.family ? port->outside.port : port->inside, .seconds = seconds, .client = p->client};
 	derive_nonce(p, port, ret->nonce);
 }
 
-static int64_t rest_ms(unsigned before)
+static int64_t get_backoff_ms(unsigned before)
 {
 	int64_t ms = PORTMAP_BACKOFF_MS;
 
@@ -97,20 +97,20 @@ static int64_t rest_ms(unsigned before)
 
 /* Handles a router that does not respond, by trying the next protocol or backing off. Existing mappings stay valid
  * until they expire. */
-static void give_up(struct portmap *p, mono_t now)
+static void handle_silence(struct portmap *p, mono_t now)
 {
 	if (p->protocol != PORTMAP_UPNP && !p->has_answered) {
 		p->protocol = p->protocol == PORTMAP_PCP ? PORTMAP_NAT_PMP : PORTMAP_UPNP;
-		begin_again(p, now);
+		reschedule_all(p, now);
 		return;
 	}
 	p->is_silent = !p->has_answered;
 	p->has_answered = false;
 	p->protocol = PORTMAP_PCP;
-	begin_again(p, mono_add_ms(now, rest_ms(p->silences++)));
+	reschedule_all(p, mono_add_ms(now, get_backoff_ms(p->silences++)));
 }
 
-static void expire(struct portmap *p, mono_t now)
+static void expire_mappings(struct portmap *p, mono_t now)
 {
 	for (size_t i = 0; i < p->count; i++)
 		if (p->ports[i].outside.family && mono_reached(p->ports[i].until, now))
@@ -124,14 +124,14 @@ bool portmap_send(struct portmap *p, struct buf *out, mono_t now)
 	buf_reset(out);
 	if (!p->router.family)
 		return false;
-	expire(p, now);
+	expire_mappings(p, now);
 	for (size_t i = 0; i < p->count && p->protocol != PORTMAP_UPNP; i++) {
 		struct portmap_port *port = &p->ports[i];
 
 		if (!mono_reached(port->next, now))
 			continue;
 		if (port->tries == PORTMAP_TRIES) {
-			give_up(p, now);
+			handle_silence(p, now);
 			return portmap_send(p, out, now); /* continue with the next protocol, if any */
 		}
 		port->next = mono_add_ms(now, (int64_t)PORTMAP_FIRST_MS << port->tries++);
@@ -140,7 +140,7 @@ bool portmap_send(struct portmap *p, struct buf *out, mono_t now)
 			portmap_put_address(out);
 			return true;
 		}
-		request_of(p, port, PORTMAP_SECONDS, &r);
+		build_request(p, port, PORTMAP_SECONDS, &r);
 		portmap_put(out, p->protocol, &r);
 		return true;
 	}
@@ -149,7 +149,7 @@ bool portmap_send(struct portmap *p, struct buf *out, mono_t now)
 
 /* Detects a router restart, which loses all mappings: its epoch went backwards, or advanced more than an eighth slower
  * than our clock (RFC 6887, 8.5; RFC 6886, 3.6). */
-static bool has_forgotten(struct portmap *p, uint32_t epoch, mono_t now)
+static bool detect_restart(struct portmap *p, uint32_t epoch, mono_t now)
 {
 	int64_t passed = mono_since_ms(now, p->epoch_at) / 1000;
 	bool is_less = p->epoch_at.ns && (int64_t)epoch + 2 < (int64_t)p->epoch + passed - passed / 8;
@@ -159,7 +159,7 @@ static bool has_forgotten(struct portmap *p, uint32_t epoch, mono_t now)
 	return is_less;
 }
 
-static void take_promise(struct portmap_port *port, const struct portmap_answer *a, const struct maddr_ip *ip, mono_t now)
+static void store_mapping(struct portmap_port *port, const struct portmap_answer *a, const struct maddr_ip *ip, mono_t now)
 {
 	int64_t seconds = a->seconds < PORTMAP_SECONDS ? a->seconds : PORTMAP_SECONDS;
 
@@ -180,7 +180,7 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 		return false;
 	if (a.is_other_version && p->protocol == PORTMAP_PCP && !p->has_answered) {
 		p->protocol = PORTMAP_NAT_PMP;
-		begin_again(p, now);
+		reschedule_all(p, now);
 		return false;
 	}
 	if (a.protocol != p->protocol || a.is_other_version)
@@ -190,7 +190,7 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 			p->ip = a.ip;
 			p->ip_at = now;
 		}
-		begin_again(p, a.refusal ? mono_add_ms(now, PORTMAP_BACKOFF_MS_MAX) : now);
+		reschedule_all(p, a.refusal ? mono_add_ms(now, PORTMAP_BACKOFF_MS_MAX) : now);
 		return false;
 	}
 	port = find(p, a.is_udp, a.inside);
@@ -209,9 +209,9 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 		port->outside = (struct maddr_ip){0};
 		port->next = mono_add_ms(now, PORTMAP_BACKOFF_MS_MAX);
 	} else {
-		take_promise(port, &a, a.protocol == PORTMAP_PCP ? &a.ip : &p->ip, now);
+		store_mapping(port, &a, a.protocol == PORTMAP_PCP ? &a.ip : &p->ip, now);
 	}
-	if (has_forgotten(p, a.epoch, now))
+	if (detect_restart(p, a.epoch, now))
 		for (size_t i = 0; i < p->count; i++)
 			if (&p->ports[i] != port)
 				p->ports[i].next = now;
@@ -223,7 +223,7 @@ void portmap_on_port_unreachable(struct portmap *p, mono_t now)
 	if (p->protocol == PORTMAP_UPNP || p->has_answered)
 		return;
 	p->protocol = PORTMAP_UPNP;
-	begin_again(p, now);
+	reschedule_all(p, now);
 }
 
 size_t portmap_begin_upnp(struct portmap *p, struct portmap_upnp_port ret[PORTMAP_PORTS_MAX], mono_t now)
@@ -243,35 +243,35 @@ size_t portmap_begin_upnp(struct portmap *p, struct portmap_upnp_port ret[PORTMA
 
 bool portmap_finish_upnp(struct portmap *p, const struct maddr_ip *ip, const struct portmap_upnp_port *ports, size_t count, mono_t now)
 {
-	bool is_news = false;
+	bool has_changed = false;
 
 	if (p->protocol != PORTMAP_UPNP)
 		return false; /* the router has changed in the meantime */
 	p->has_answered = ip->family != 0;
 	if (!p->has_answered) {
-		give_up(p, now);
+		handle_silence(p, now);
 		return false;
 	}
 	p->is_silent = false;
 	p->silences = 0;
-	begin_again(p, now); /* for ports that were not part of this request */
+	reschedule_all(p, now); /* for ports that were not part of this request */
 	for (size_t i = 0; i < count; i++) {
 		const struct portmap_answer a = {.outside = ports[i].outside, .seconds = PORTMAP_SECONDS};
 		struct portmap_port *port = find(p, ports[i].is_udp, ports[i].inside);
 
 		if (!port)
 			continue;
-		is_news |= !port->outside.family != (ports[i].refusal != NULL) || port->refusal != ports[i].refusal;
+		has_changed |= !port->outside.family != (ports[i].refusal != NULL) || port->refusal != ports[i].refusal;
 		if (ports[i].refusal) {
 			port->refusal = ports[i].refusal;
 			port->outside = (struct maddr_ip){0};
 			port->next = mono_add_ms(now, PORTMAP_BACKOFF_MS_MAX);
 		} else {
-			is_news |= !is_same_ip(&port->outside, ip);
-			take_promise(port, &a, ip, now);
+			has_changed |= !is_same_ip(&port->outside, ip);
+			store_mapping(port, &a, ip, now);
 		}
 	}
-	return is_news;
+	return has_changed;
 }
 
 mono_t portmap_deadline(const struct portmap *p)
@@ -308,7 +308,7 @@ bool portmap_put_delete(const struct portmap *p, size_t i, struct buf *out)
 	buf_reset(out);
 	if (i >= p->count || !p->ports[i].outside.family || p->protocol == PORTMAP_UPNP)
 		return false;
-	request_of(p, &p->ports[i], 0, &r);
+	build_request(p, &p->ports[i], 0, &r);
 	portmap_put(out, p->protocol, &r);
 	return true;
 }

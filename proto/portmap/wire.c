@@ -83,7 +83,7 @@ static uint32_t u32(struct bytes in, size_t at)
 	return (uint32_t)u16(in, at) << 16 | u16(in, at + 2);
 }
 
-static void take_ip(struct bytes in, size_t at, struct maddr_ip *ret)
+static void read_ip(struct bytes in, size_t at, struct maddr_ip *ret)
 {
 	static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
 	bool is_4 = memcmp(in.at + at, mapped, sizeof(mapped)) == 0;
@@ -111,7 +111,7 @@ static int read_pcp(struct bytes in, struct portmap_answer *ret)
 	ret->is_udp = in.at[36] == UDP;
 	ret->inside = u16(in, 40);
 	ret->outside = u16(in, 42);
-	take_ip(in, 44, &ret->ip);
+	read_ip(in, 44, &ret->ip);
 	return 0;
 }
 

@@ -159,7 +159,7 @@ static bool has_word(struct bytes words, struct bytes word)
 	return bytes_eq(words, word);
 }
 
-static bool read_lines(struct bytes text, const struct release_host *here, struct release *r, struct bytes *ret_channels)
+static bool read_lines(struct bytes text, const struct release_host *host, struct release *r, struct bytes *ret_channels)
 {
 	struct bytes rest = bytes_from(text, sizeof(FIRST_LINE) - 1), line, from;
 
@@ -173,29 +173,29 @@ static bool read_lines(struct bytes text, const struct release_host *here, struc
 		rfc3339_parse(line, &r->until) || wall_cmp(r->until, wall_add_sec(r->from, MANIFEST_VALID_SEC)) > 0)
 		return false;
 	while (take_line(&rest, BYTES_LIT("file"), &line))
-		if (!read_file(line, here->system, r))
+		if (!read_file(line, host->system, r))
 			return false;
 	return rest.len == 0;
 }
 
-enum release_verdict release_validate(struct bytes manifest, const struct release_host *here, struct release *ret)
+enum release_verdict release_validate(struct bytes manifest, const struct release_host *host, struct release *ret)
 {
 	struct bytes channels;
-	int64_t rank, installed = version_rank(here->installed);
+	int64_t rank, installed = version_rank(host->installed);
 	struct release r;
 
-	if (manifest_signers(manifest, here->keys, here->key_count) < MANIFEST_SIGNERS_MIN)
+	if (manifest_signers(manifest, host->keys, host->key_count) < MANIFEST_SIGNERS_MIN)
 		return RELEASE_UNSIGNED;
-	if (!read_lines(signed_part(manifest), here, &r, &channels))
+	if (!read_lines(signed_part(manifest), host, &r, &channels))
 		return RELEASE_MALFORMED;
 	rank = version_rank(r.version);
-	if (!has_word(channels, here->channel) || (version_is_dev(rank) && bytes_eq(here->channel, BYTES_LIT("stable"))))
+	if (!has_word(channels, host->channel) || (version_is_dev(rank) && bytes_eq(host->channel, BYTES_LIT("stable"))))
 		return RELEASE_CHANNEL;
-	if (wall_cmp(here->now, r.from) < 0)
+	if (wall_cmp(host->now, r.from) < 0)
 		return RELEASE_EARLY;
-	if (wall_cmp(here->now, r.until) >= 0)
+	if (wall_cmp(host->now, r.until) >= 0)
 		return RELEASE_EXPIRED;
-	if (rank < version_rank(here->seen))
+	if (rank < version_rank(host->seen))
 		return RELEASE_OLDER;
 	if (installed && rank > installed && installed < version_rank(r.since))
 		return RELEASE_GAP;

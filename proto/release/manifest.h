@@ -82,7 +82,7 @@ struct release_verdict_info release_describe_verdict(enum release_verdict v);
 
 /* Decides whether the release may be installed. Signatures are verified first, so the content of an untrusted manifest
  * is never parsed. `ret` is written for RELEASE_NEWER and RELEASE_CURRENT. */
-enum release_verdict release_validate(struct bytes manifest, const struct release_host *here, struct release *ret);
+enum release_verdict release_validate(struct bytes manifest, const struct release_host *host, struct release *ret);
 
 /* Appends a signature, after adding a final newline if it is missing. Returns P2P_ERR_INVALID if the text does not
  * start like a manifest, P2P_ERR_EXISTS if this key has already signed it, or P2P_ERR_TOO_LARGE. */

@@ -9,7 +9,7 @@
 
 /* With a million numbers per second, sequence numbers stay below 2^53 until the year 2255, so every JSON parser keeps
  * them exact. */
-#define NUMBERS_A_SECOND 1000000
+#define NUMBERS_PER_SECOND 1000000
 
 static struct feed_event *event_at(const struct feed *f, uint64_t number)
 {
@@ -20,7 +20,7 @@ static struct feed_event *event_at(const struct feed *f, uint64_t number)
 void feed_init(struct feed *f, wall_t now)
 {
 	*f = (struct feed){.at = xcalloc(FEED_EVENTS_MAX, sizeof(*f->at))};
-	f->next = now.sec > 0 ? (uint64_t)now.sec * NUMBERS_A_SECOND : 1;
+	f->next = now.sec > 0 ? (uint64_t)now.sec * NUMBERS_PER_SECOND : 1;
 	f->oldest = f->next;
 }
 
@@ -83,10 +83,10 @@ void feed_reader_deinit(struct feed_reader *r)
 	event_filter_deinit(&r->filter);
 }
 
-static bool passes(const struct feed_reader *r, const struct feed_event *e)
+static bool matches_filter(const struct feed_reader *r, const struct feed_event *e)
 {
 	json_t *parsed = NULL;
-	bool is_for_it;
+	bool matches;
 
 	if (!(r->filter.types & EVENT_BIT(e->type)))
 		return false;
@@ -95,36 +95,36 @@ static bool passes(const struct feed_reader *r, const struct feed_event *e)
 	if (!e->tree)
 		/* We serialized it, so it is valid. */
 		parsed = json_loadb((const char *)e->text.data, e->text.len, 0, NULL);
-	is_for_it = event_passes(&r->filter, e->type, e->tree ? e->tree : parsed);
+	matches = event_passes(&r->filter, e->type, e->tree ? e->tree : parsed);
 	json_decref(parsed);
-	return is_for_it;
+	return matches;
 }
 
-static void caught_up(struct feed_reader *r)
+static void reset_unread(struct feed_reader *r)
 {
 	r->from = r->counted = r->next;
 	r->unread = 0;
 	r->unread_bytes = 0;
 }
 
-static enum feed_result tell_gap(struct feed_reader *r, uint64_t to, struct feed_item *ret)
+static enum feed_result report_gap(struct feed_reader *r, uint64_t to, struct feed_item *ret)
 {
 	*ret = (struct feed_item){.first = r->next, .number = to - 1};
 	r->next = to;
 	r->lost_to = 0;
 	if (r->counted < to)
-		caught_up(r);
+		reset_unread(r);
 	return FEED_GAP;
 }
 
 enum feed_result feed_next(struct feed *f, struct feed_reader *r, struct feed_item *ret)
 {
 	if (r->lost_to || r->next < f->oldest)
-		return tell_gap(r, r->lost_to > f->oldest ? r->lost_to : f->oldest, ret);
+		return report_gap(r, r->lost_to > f->oldest ? r->lost_to : f->oldest, ret);
 	while (r->next < f->next) {
 		const struct feed_event *e = event_at(f, r->next++);
 
-		if (!passes(r, e))
+		if (!matches_filter(r, e))
 			continue;
 		if (e->number >= r->from && e->number < r->counted) {
 			r->unread--;
@@ -133,7 +133,7 @@ enum feed_result feed_next(struct feed *f, struct feed_reader *r, struct feed_it
 		*ret = (struct feed_item){.number = e->number, .type = e->type, .text = buf_bytes(&e->text)};
 		return FEED_EVENT;
 	}
-	caught_up(r);
+	reset_unread(r);
 	return FEED_NOTHING;
 }
 
@@ -144,7 +144,7 @@ void feed_count_unread(struct feed *f, struct feed_reader *r)
 	for (; r->counted < f->next && !r->lost_to; r->counted++) {
 		const struct feed_event *e = event_at(f, r->counted);
 
-		if (!passes(r, e))
+		if (!matches_filter(r, e))
 			continue;
 		r->unread++;
 		r->unread_bytes += e->text.len;

@@ -36,7 +36,7 @@ static ssize_t push(gnutls_transport_ptr_t arg, const void *at, size_t len)
 	return (ssize_t)len;
 }
 
-static int die(struct web *w, int err, const char *why, const char *detail)
+static int end_session(struct web *w, int err, const char *why, const char *detail)
 {
 	if (w->session)
 		gnutls_deinit(w->session);
@@ -52,15 +52,15 @@ static int fail(struct web *w, int code)
 	int level, alert;
 
 	if (code == GNUTLS_E_FATAL_ALERT_RECEIVED || code == GNUTLS_E_WARNING_ALERT_RECEIVED)
-		return die(w, P2P_ERR_REFUSED, "web_alert", gnutls_alert_get_strname(gnutls_alert_get(w->session)));
+		return end_session(w, P2P_ERR_REFUSED, "web_alert", gnutls_alert_get_strname(gnutls_alert_get(w->session)));
 	alert = gnutls_error_to_alert(code, &level);
 	(void)gnutls_alert_send(w->session, GNUTLS_AL_FATAL, (gnutls_alert_description_t)alert);
 	if (code == GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR)
-		return die(w, P2P_ERR_SIGNATURE, "web_cert", NULL);
-	return die(w, P2P_ERR_PROTOCOL, "web_protocol", gnutls_strerror_name(code));
+		return end_session(w, P2P_ERR_SIGNATURE, "web_cert", NULL);
+	return end_session(w, P2P_ERR_PROTOCOL, "web_protocol", gnutls_strerror_name(code));
 }
 
-static int shake(struct web *w)
+static int run_handshake(struct web *w)
 {
 	int code = gnutls_handshake(w->session);
 
@@ -73,7 +73,7 @@ static int shake(struct web *w)
 }
 
 /* Sets the host that the certificate must match. SNI is sent only for names, because it cannot carry an IP address. */
-static int expect(gnutls_session_t s, const struct web_cert *cert, const char *host)
+static int set_expected_host(gnutls_session_t s, const struct web_cert *cert, const char *host)
 {
 	uint8_t ip[16];
 	bool is_ip = ip4_parse(bytes_str(host), ip) || ip6_parse(bytes_str(host), ip);
@@ -91,7 +91,7 @@ void web_init(struct web *w, struct web_cert *cert, const char *host)
 
 	*w = (struct web){.cert = web_cert_hold(cert)};
 	if (gnutls_init(&s, flags) < 0) {
-		(void)die(w, P2P_ERR_CRYPTO, "web_protocol", NULL); /* web_recv() reports the failure */
+		(void)end_session(w, P2P_ERR_CRYPTO, "web_protocol", NULL); /* web_recv() reports the failure */
 		return;
 	}
 	w->session = s;
@@ -104,10 +104,10 @@ void web_init(struct web *w, struct web_cert *cert, const char *host)
 	gnutls_handshake_set_max_packet_length(s, host ? WEB_HANDSHAKE_BYTES_MAX : WEB_HELLO_BYTES_MAX);
 	if (gnutls_priority_set(s, cert->priority) < 0 ||
 		gnutls_credentials_set(s, GNUTLS_CRD_CERTIFICATE, cert->credentials) < 0 ||
-		gnutls_alpn_set_protocols(s, &http, 1, 0) < 0 || (host && expect(s, cert, host) < 0))
-		(void)die(w, P2P_ERR_CRYPTO, "web_protocol", NULL);
+		gnutls_alpn_set_protocols(s, &http, 1, 0) < 0 || (host && set_expected_host(s, cert, host) < 0))
+		(void)end_session(w, P2P_ERR_CRYPTO, "web_protocol", NULL);
 	else if (host)
-		(void)shake(w);
+		(void)run_handshake(w);
 }
 
 void web_deinit(struct web *w)
@@ -120,7 +120,7 @@ void web_deinit(struct web *w)
 }
 
 /* Decrypts one record into `out`. Returns P2P_ERR_AGAIN if no complete record is available. */
-static int open_one(struct web *w, struct buf *out)
+static int read_record(struct web *w, struct buf *out)
 {
 	uint8_t *to;
 	ssize_t n;
@@ -131,7 +131,7 @@ static int open_one(struct web *w, struct buf *out)
 	if (n == GNUTLS_E_AGAIN)
 		return P2P_ERR_AGAIN;
 	if (n == 0)
-		return die(w, P2P_ERR_CLOSED, "web_closed", NULL);
+		return end_session(w, P2P_ERR_CLOSED, "web_closed", NULL);
 	if (n < 0)
 		return fail(w, (int)n);
 	out->len += (size_t)n;
@@ -147,14 +147,14 @@ int web_recv(struct web *w, struct bytes in, struct buf *out)
 	w->in = in;
 	if (!w->is_ready) {
 		w->handshake_bytes += (uint32_t)bytes_head(in, WEB_HANDSHAKE_BYTES_MAX).len;
-		err = shake(w);
+		err = run_handshake(w);
 		if (!err && !w->is_ready && w->handshake_bytes > WEB_HANDSHAKE_BYTES_MAX)
-			err = die(w, P2P_ERR_TOO_LARGE, "web_protocol", "handshake too large");
+			err = end_session(w, P2P_ERR_TOO_LARGE, "web_protocol", "handshake too large");
 	}
 	while (!err && w->is_ready) {
 		size_t left = w->in.len;
 
-		err = open_one(w, out);
+		err = read_record(w, out);
 		/* A key update consumes input without producing data, so more records may follow. */
 		if (err == P2P_ERR_AGAIN && w->in.len > 0 && w->in.len < left)
 			err = 0;
@@ -181,5 +181,5 @@ void web_shutdown(struct web *w)
 	if (!w->is_ready)
 		return;
 	(void)gnutls_bye(w->session, GNUTLS_SHUT_WR); /* best effort: the connection ends anyway */
-	(void)die(w, 0, "web_closed", NULL);
+	(void)end_session(w, 0, "web_closed", NULL);
 }

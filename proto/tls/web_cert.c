@@ -16,7 +16,7 @@ static gnutls_datum_t datum(struct bytes b)
 	return (gnutls_datum_t){(unsigned char *)b.at, (unsigned)b.len};
 }
 
-static struct web_cert *begin(void)
+static struct web_cert *new_credentials(void)
 {
 	struct web_cert *c = xcalloc(1, sizeof(*c));
 
@@ -66,7 +66,7 @@ static void list_names(struct web_cert *c, gnutls_x509_crt_t crt)
 }
 
 /* Reads the validity period and names of the first certificate, which is the server's own. */
-static int look_inside(struct web_cert *c, struct bytes pem)
+static int read_leaf(struct web_cert *c, struct bytes pem)
 {
 	gnutls_datum_t in = datum(pem);
 	gnutls_x509_crt_t crt;
@@ -95,24 +95,24 @@ static bool is_key(struct bytes pem)
 {
 	gnutls_datum_t in = datum(pem);
 	gnutls_x509_privkey_t key;
-	bool is_one;
+	bool is_valid;
 
 	if (gnutls_x509_privkey_init(&key) < 0)
 		return false;
-	is_one = gnutls_x509_privkey_import2(key, &in, GNUTLS_X509_FMT_PEM, NULL, 0) >= 0;
+	is_valid = gnutls_x509_privkey_import2(key, &in, GNUTLS_X509_FMT_PEM, NULL, 0) >= 0;
 	gnutls_x509_privkey_deinit(key);
-	return is_one;
+	return is_valid;
 }
 
 int web_cert_server(struct bytes cert, struct bytes key, struct web_cert **ret, const char **ret_why)
 {
 	gnutls_datum_t c_pem = datum(cert), k_pem = datum(key);
-	struct web_cert *c = begin();
+	struct web_cert *c = new_credentials();
 	int code;
 
 	if (!c)
 		return fail(NULL, P2P_ERR_CRYPTO, "GnuTLS initialisation failed", ret_why);
-	if (look_inside(c, cert))
+	if (read_leaf(c, cert))
 		return fail(c, P2P_ERR_INVALID, "the certificate is not in PEM format", ret_why);
 	if (!is_key(key))
 		return fail(c, P2P_ERR_INVALID, "the key is not an unencrypted PEM key", ret_why);
@@ -127,7 +127,7 @@ int web_cert_server(struct bytes cert, struct bytes key, struct web_cert **ret, 
 
 struct web_cert *web_cert_unverified_client(void)
 {
-	struct web_cert *c = begin();
+	struct web_cert *c = new_credentials();
 
 	if (c)
 		c->trusts_any = true;
@@ -137,7 +137,7 @@ struct web_cert *web_cert_unverified_client(void)
 int web_cert_client(struct bytes authorities, struct web_cert **ret)
 {
 	gnutls_datum_t pem = datum(authorities);
-	struct web_cert *c = begin();
+	struct web_cert *c = new_credentials();
 
 	if (!c)
 		return P2P_ERR_CRYPTO;

@@ -102,12 +102,12 @@ static int begin_frame(struct ws_reader *r)
 	}
 	if (r->fragments > WS_FRAGMENTS_MAX)
 		return fail(r, P2P_ERR_PROTOCOL, CODE_PROTOCOL, "ws_fragments");
-	if ((is_control(r) || r->len == 0) && r->barren++ == WS_EMPTY_FRAMES_MAX)
+	if ((is_control(r) || r->len == 0) && r->empty_frames++ == WS_EMPTY_FRAMES_MAX)
 		return fail(r, P2P_ERR_PROTOCOL, CODE_PROTOCOL, "ws_empty");
 	return 0;
 }
 
-static int take_header(struct ws_reader *r, struct bytes *in)
+static int read_header(struct ws_reader *r, struct bytes *in)
 {
 	while (in->len > 0 && r->header_len < header_bytes(r)) {
 		int err;
@@ -121,7 +121,7 @@ static int take_header(struct ws_reader *r, struct bytes *in)
 	return r->header_len == header_bytes(r) ? begin_frame(r) : 0;
 }
 
-static void take_content(struct ws_reader *r, struct bytes *in, struct buf *out)
+static void read_payload(struct ws_reader *r, struct bytes *in, struct buf *out)
 {
 	struct bytes piece = bytes_head(*in, (size_t)(r->len - r->at));
 	uint8_t *to;
@@ -130,7 +130,7 @@ static void take_content(struct ws_reader *r, struct bytes *in, struct buf *out)
 		to = r->control + r->at;
 	} else {
 		to = buf_grow(out, piece.len);
-		r->barren = 0;
+		r->empty_frames = 0;
 	}
 	assert(to); /* the caller guarantees room for all input */
 	if (r->wants_mask)
@@ -167,9 +167,9 @@ int ws_read_frame(struct ws_reader *r, struct bytes *in, struct buf *out, bool *
 		return P2P_ERR_CLOSED;
 	while (!err && !*ret_whole && in->len > 0) {
 		if (r->is_in_frame)
-			take_content(r, in, out);
+			read_payload(r, in, out);
 		else
-			err = take_header(r, in);
+			err = read_header(r, in);
 		if (!err && r->is_in_frame && r->at == r->len) {
 			err = end_frame(r);
 			*ret_whole = !err && !is_control(r);
@@ -205,18 +205,18 @@ size_t ws_header(uint8_t to[WS_HEADER_BYTES_MAX], enum ws_kind kind, uint64_t le
 /* Processing eight bytes at a time is sixteen times as fast as a byte loop (performance.md D11). */
 void ws_mask(uint8_t *to, struct bytes in, const uint8_t mask[WS_MASK_BYTES], uint64_t offset)
 {
-	uint8_t turned[8];
+	uint8_t rotated[8];
 	uint64_t word, eight;
 	size_t i = 0;
 
-	for (size_t k = 0; k < sizeof(turned); k++)
-		turned[k] = mask[(offset + k) % WS_MASK_BYTES];
-	memcpy(&eight, turned, sizeof(eight));
+	for (size_t k = 0; k < sizeof(rotated); k++)
+		rotated[k] = mask[(offset + k) % WS_MASK_BYTES];
+	memcpy(&eight, rotated, sizeof(eight));
 	for (; i + sizeof(word) <= in.len; i += sizeof(word)) {
 		memcpy(&word, in.at + i, sizeof(word));
 		word ^= eight;
 		memcpy(to + i, &word, sizeof(word));
 	}
 	for (; i < in.len; i++)
-		to[i] = in.at[i] ^ turned[i % sizeof(turned)];
+		to[i] = in.at[i] ^ rotated[i % sizeof(rotated)];
 }

@@ -44,7 +44,7 @@ struct ws_reader {
 	uint8_t header[WS_HEADER_BYTES_MAX], header_len;
 	uint8_t mask[WS_MASK_BYTES];
 	uint64_t at, len; /* position in the payload, and its length */
-	uint16_t fragments, barren;
+	uint16_t fragments, empty_frames;
 	uint8_t control[WS_CONTROL_BYTES_MAX];
 	uint8_t ping[WS_CONTROL_BYTES_MAX], ping_len;
 	uint16_t code;   /* for our close frame: 1000 after a normal close, otherwise the error */

@@ -76,9 +76,9 @@ void ws_session_send(struct ws_session *t, struct buf *out)
 	if (t->is_over) {
 		const uint8_t code[2] = {(uint8_t)(t->code >> 8), (uint8_t)t->code};
 
-		if (!t->has_said_so)
+		if (!t->is_close_sent)
 			ws_session_put_frame(out, 0x80 | WS_CLOSE, bytes_of(code, sizeof(code)));
-		t->has_said_so = true;
+		t->is_close_sent = true;
 		return;
 	}
 	if (t->reader.has_ping)

@@ -26,7 +26,7 @@ struct ws_session {
 	mono_t pinged;
 	bool wants_ping, wants_pong; /* a ping is to be sent; a pong is awaited */
 	unsigned missed;
-	bool is_over, has_said_so;
+	bool is_over, is_close_sent;
 	uint16_t code;        /* status for our close frame */
 	const char *why;      /* static reason code; NULL while the session is open */
 };

@@ -36,13 +36,13 @@ static int refuse(struct buf *out, int err, const char *status, const char *text
 }
 
 /* Returns the header field if it occurs exactly once, and NULL otherwise. */
-static const struct http1_field *only(const struct http1_head *h, const char *name)
+static const struct http1_field *get_unique_field(const struct http1_head *h, const char *name)
 {
 	return http1_field(h, name, 1) ? NULL : http1_field(h, name, 0);
 }
 
 /* Returns whether a comma-separated list, which may span several header fields, contains `element`. */
-static bool lists(const struct http1_head *h, const char *name, const char *element)
+static bool list_contains(const struct http1_head *h, const char *name, const char *element)
 {
 	const struct http1_field *f;
 
@@ -82,13 +82,13 @@ int ws_handle_request(struct bytes in, struct buf *out, size_t *ret_len)
 		return refuse(out, err, "431 Request Header Fields Too Large", "");
 	if (err)
 		return refuse(out, err, "400 Bad Request", "");
-	if (!lists(&h, "upgrade", "websocket"))
+	if (!list_contains(&h, "upgrade", "websocket"))
 		return refuse(out, P2P_ERR_UNSUPPORTED, "426 Upgrade Required",
 			"this port serves libp2p over WebSocket\n");
-	key = only(&h, "sec-websocket-key");
-	version = only(&h, "sec-websocket-version");
-	if (!bytes_eq(h.method, BYTES_LIT("GET")) || h.minor == 0 || !only(&h, "host") || has_body(&h) ||
-		!lists(&h, "connection", "upgrade") || !is_key(key) || !version)
+	key = get_unique_field(&h, "sec-websocket-key");
+	version = get_unique_field(&h, "sec-websocket-version");
+	if (!bytes_eq(h.method, BYTES_LIT("GET")) || h.minor == 0 || !get_unique_field(&h, "host") || has_body(&h) ||
+		!list_contains(&h, "connection", "upgrade") || !is_key(key) || !version)
 		return refuse(out, P2P_ERR_PROTOCOL, "400 Bad Request", "");
 	if (!bytes_eq(version->value, BYTES_LIT("13")))
 		return refuse(out, P2P_ERR_UNSUPPORTED, "426 Upgrade Required\r\nSec-WebSocket-Version: 13", "");
@@ -114,8 +114,8 @@ int ws_check_response(struct bytes in, const uint8_t key[WS_KEY_BYTES], size_t *
 		return err;
 	if (h.status != 101)
 		return P2P_ERR_REFUSED;
-	accept = only(&h, "sec-websocket-accept");
-	if (!lists(&h, "upgrade", "websocket") || !lists(&h, "connection", "upgrade") || !accept ||
+	accept = get_unique_field(&h, "sec-websocket-accept");
+	if (!list_contains(&h, "upgrade", "websocket") || !list_contains(&h, "connection", "upgrade") || !accept ||
 		ws_accept(key, wanted) || !bytes_eq(accept->value, bytes_of(wanted, sizeof(wanted))) ||
 		http1_field(&h, "sec-websocket-extensions", 0) || http1_field(&h, "sec-websocket-protocol", 0))
 		return P2P_ERR_PROTOCOL;

@@ -31,7 +31,7 @@ void ws_deinit(struct ws *w)
 }
 
 /* Queues a control frame. */
-static void say(struct ws *w, enum ws_kind kind, struct bytes what)
+static void queue_control(struct ws *w, enum ws_kind kind, struct bytes what)
 {
 	uint8_t header[WS_HEADER_BYTES_MAX], mask[WS_MASK_BYTES], *to;
 
@@ -45,12 +45,12 @@ static void say(struct ws *w, enum ws_kind kind, struct bytes what)
 		memcpy(to, what.at, what.len);
 }
 
-static void say_close(struct ws *w, uint16_t code)
+static void queue_close(struct ws *w, uint16_t code)
 {
 	const uint8_t bytes[2] = {(uint8_t)(code >> 8), (uint8_t)code};
 
 	w->state = WS_ENDED;
-	say(w, WS_CLOSE, bytes_of(bytes, sizeof(bytes)));
+	queue_control(w, WS_CLOSE, bytes_of(bytes, sizeof(bytes)));
 }
 
 static int fail_upgrade(struct ws *w, int err)
@@ -102,7 +102,7 @@ int ws_recv(struct ws *w, struct bytes in, struct buf *out)
 	err = ws_read(&w->reader, in, out);
 	if (err) {
 		w->why = w->reader.why;
-		say_close(w, w->reader.code);
+		queue_close(w, w->reader.code);
 	}
 	return err;
 }
@@ -116,7 +116,7 @@ void ws_send(struct ws *w, struct buf *out)
 {
 	if (w->state == WS_OPEN && w->reader.has_ping) {
 		w->reader.has_ping = false;
-		say(w, WS_PONG, bytes_of(w->reader.ping, w->reader.ping_len));
+		queue_control(w, WS_PONG, bytes_of(w->reader.ping, w->reader.ping_len));
 	}
 	if (w->wire.len && buf_put(out, buf_bytes(&w->wire)) == 0)
 		buf_deinit(&w->wire);
@@ -154,5 +154,5 @@ void ws_end_message(struct ws *w, struct buf *out, size_t begin)
 void ws_shutdown(struct ws *w)
 {
 	if (w->state == WS_OPEN)
-		say_close(w, CODE_NORMAL);
+		queue_close(w, CODE_NORMAL);
 }

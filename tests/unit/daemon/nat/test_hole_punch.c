@@ -96,7 +96,7 @@ static void init(struct node *n, uint8_t seed)
 
 static int setup(void **state)
 {
-	const struct relay_terms terms = {.places = 1, .circuits = 1, .circuit = {60, 100000}};
+	const struct relay_terms terms = {.reservations = 1, .circuits = 1, .circuit = {60, 100000}};
 	struct relay_server_opts s = {.terms = terms, .lasts = lasts};
 	struct relay_client_opts c = {.may_ask = may_ask, .on_changed = on_changed};
 	struct hole_puncher_opts p = {.listens = listens};

@@ -52,7 +52,7 @@ static void init(struct node *n, uint8_t seed)
 
 static int setup(void **state)
 {
-	const struct relay_terms terms = {.places = 1, .circuits = 1, .circuit = {60, 100000}};
+	const struct relay_terms terms = {.reservations = 1, .circuits = 1, .circuit = {60, 100000}};
 	struct relay_server_opts s = {.terms = terms, .lasts = lasts, .is_member = is_member};
 	struct relay_client_opts c = {.may_ask = may_ask, .on_changed = on_changed};
 
@@ -178,7 +178,7 @@ static void others_are_cut_at_their_limit(void **state)
 /* There may be more of them than a peer may have open of any other protocol. */
 static void circuits_are_counted_by_the_relay_alone(void **state)
 {
-	const struct relay_terms terms = {.places = 1, .circuits = 40, .circuit = {60, 100000}};
+	const struct relay_terms terms = {.reservations = 1, .circuits = 40, .circuit = {60, 100000}};
 	struct relay_server_stats s;
 
 	(void)state;
@@ -193,7 +193,7 @@ static void circuits_are_counted_by_the_relay_alone(void **state)
 
 static void non_members_get_half_of_the_circuits_to_a_member(void **state)
 {
-	const struct relay_terms terms = {.places = 1, .circuits = 4, .circuit = {60, 100000}};
+	const struct relay_terms terms = {.reservations = 1, .circuits = 4, .circuit = {60, 100000}};
 
 	(void)state;
 	they_last = caller_is_outside = true;
@@ -220,7 +220,7 @@ static void who_comes_through_a_relay_gets_none(void **state)
 {
 	const char *why = NULL;
 	struct circuit_dial *d;
-	const struct relay_terms terms = {.places = 1, .circuits = 1, .circuit = {60, 100000}};
+	const struct relay_terms terms = {.reservations = 1, .circuits = 1, .circuit = {60, 100000}};
 	const struct relay_server_opts opts = {
 		.terms = terms, .lasts = lasts, .streams = called.streams, .identify = called.identify, .self = called.self};
 	struct relay_server *second = relay_server_new(&opts);

@@ -4,7 +4,7 @@
 #include "proto/libp2p/relay_table.h"
 
 static const struct relay_terms terms = {
-	.places = 3, .circuits = 2, .circuit = {120, 1000}, .bytes_per_sec = 10000};
+	.reservations = 3, .circuits = 2, .circuit = {120, 1000}, .bytes_per_sec = 10000};
 
 static struct peer_id peer(uint8_t n)
 {
@@ -104,7 +104,7 @@ static void a_lasting_circuit_keeps_its_pace(void **state)
 
 static void without_limits_all_passes(void **state)
 {
-	const struct relay_terms none = {.places = 1, .circuits = 1};
+	const struct relay_terms none = {.reservations = 1, .circuits = 1};
 	struct relay_bucket p;
 
 	(void)state;
