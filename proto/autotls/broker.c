@@ -89,7 +89,8 @@ static struct bytes text_after(struct bytes text, const char *words)
 
 static void handle_error(struct broker *b, const struct https_response *a)
 {
-	struct bytes detail = text_after(a->body, "error testing addresses: "), each = text_after(detail, "all dials failed\n  * ");
+	struct bytes detail = text_after(a->body, "error testing addresses: "),
+		     each = text_after(detail, "all dials failed\n  * ");
 	struct buf text = BUF_INIT;
 	bool is_dial = detail.len > 0;
 

@@ -18,7 +18,8 @@ struct https_request {
 };
 
 #define HTTPS_REQUEST_INIT \
-	((struct https_request){.fields = BUF_SECRET(HTTPS_FIELDS_BYTES_MAX), .body = BUF_WITH_MAX(HTTPS_BODY_BYTES_MAX)})
+	((struct https_request){.fields = BUF_SECRET(HTTPS_FIELDS_BYTES_MAX), \
+		.body = BUF_WITH_MAX(HTTPS_BODY_BYTES_MAX)})
 
 static inline void https_request_deinit(struct https_request *q)
 {

@@ -12,7 +12,8 @@ static int verify_server(const struct peer_auth *a, struct bytes sig)
 
 	key_public_of(a->identity, &public);
 	auth_put_server_text(&text, bytes_str(a->ours), bytes_str(a->host), &public);
-	err = auth_decode_value(sig, &raw) ? P2P_ERR_SIGNATURE : key_verify(&a->server, buf_bytes(&text), buf_bytes(&raw));
+	err = auth_decode_value(sig, &raw) ? P2P_ERR_SIGNATURE
+					   : key_verify(&a->server, buf_bytes(&text), buf_bytes(&raw));
 	buf_deinit(&text);
 	buf_deinit(&raw);
 	return err;
@@ -76,7 +77,8 @@ static int handle_challenge(struct peer_auth *a, const struct http1_head *h)
 
 	if (err)
 		return err;
-	if (w.challenge_client.len < AUTH_CHALLENGE_TEXT_MIN || !text_copy(a->theirs, sizeof(a->theirs), w.challenge_client) ||
+	if (w.challenge_client.len < AUTH_CHALLENGE_TEXT_MIN ||
+		!text_copy(a->theirs, sizeof(a->theirs), w.challenge_client) ||
 		!text_copy(a->repeated, sizeof(a->repeated), w.opaque))
 		return P2P_ERR_PROTOCOL;
 	err = auth_parse_key(w.key, &a->server);

@@ -17,6 +17,7 @@ struct reach_net {
 
 /* Returns true for a connection from `from` to our address `at` if both are public, and `from` is neither in one of our
  * networks nor in the same network as `at`. */
-bool reach_is_from_outside(const struct maddr *from, const struct maddr *at, const struct reach_net *ours, size_t count);
+bool reach_is_from_outside(
+	const struct maddr *from, const struct maddr *at, const struct reach_net *ours, size_t count);
 
 #endif

@@ -38,8 +38,8 @@ void auth_put_server_text(struct buf *out, struct bytes challenge, struct bytes 
 	uint8_t key[KEY_PUBLIC_PB_BYTES];
 
 	key_public_pb(client, key);
-	put_signed(out, (const struct part[3]){{"challenge-server", challenge}, {"client-public-key", bytes_of(key, sizeof(key))},
-				{"hostname", host}});
+	put_signed(out, (const struct part[3]){{"challenge-server", challenge},
+				{"client-public-key", bytes_of(key, sizeof(key))}, {"hostname", host}});
 }
 
 /* ---- encoding ---- */
@@ -129,7 +129,8 @@ int auth_params_parse(const struct http1_field *field, struct auth_params *ret)
 		return P2P_ERR_PROTOCOL;
 	if (field->value.len > AUTH_FIELD_BYTES_MAX)
 		return P2P_ERR_TOO_LARGE;
-	scheme = field->value.len ? memmem(field->value.at, field->value.len, AUTH_SCHEME, sizeof(AUTH_SCHEME) - 1) : NULL;
+	scheme = field->value.len ? memmem(field->value.at, field->value.len, AUTH_SCHEME, sizeof(AUTH_SCHEME) - 1)
+				  : NULL;
 	if (!scheme)
 		return P2P_ERR_UNSUPPORTED;
 	rest = bytes_from(field->value, (size_t)(scheme - field->value.at) + sizeof(AUTH_SCHEME) - 1);

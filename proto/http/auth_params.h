@@ -7,11 +7,11 @@
 #include "proto/http/http1.h"
 #include "proto/keys/key.h"
 
-#define AUTH_SCHEME     "libp2p-PeerID"
-#define AUTH_FIELD_BYTES_MAX  2048 /* a longer header field is refused */
+#define AUTH_SCHEME              "libp2p-PeerID"
+#define AUTH_FIELD_BYTES_MAX     2048 /* a longer header field is refused */
 #define AUTH_CHALLENGE_BYTES     32   /* random bytes in a challenge */
-#define AUTH_CHALLENGE_TEXT_SIZE  45   /* an encoded challenge and its NUL */
-#define AUTH_CHALLENGE_TEXT_MIN   32   /* we refuse to sign a shorter challenge */
+#define AUTH_CHALLENGE_TEXT_SIZE 45   /* an encoded challenge and its NUL */
+#define AUTH_CHALLENGE_TEXT_MIN  32   /* we refuse to sign a shorter challenge */
 
 struct auth_params {
 	struct bytes challenge_client, challenge_server, key, sig, opaque, bearer; /* borrowed; empty if absent */

@@ -25,7 +25,8 @@ static int parse(struct bytes word, enum http_mode *ret)
 	};
 
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-		if (strlen(words[i].word) == word.len && strncasecmp(words[i].word, (const char *)word.at, word.len) == 0) {
+		if (strlen(words[i].word) == word.len &&
+			strncasecmp(words[i].word, (const char *)word.at, word.len) == 0) {
 			*ret = words[i].mode;
 			return 0;
 		}
@@ -42,7 +43,8 @@ int http_mode_of(const struct request *r, enum http_mode *ret)
 		f = http1_field(&r->head, "x-commucat-connect-mode", 0);
 	for (int i = 0; i < 2; i++)
 		if (request_has(r, names[i]))
-			return request_value(r, names[i], word, sizeof(word)) ? P2P_ERR_INVALID : parse(bytes_str(word), ret);
+			return request_value(r, names[i], word, sizeof(word)) ? P2P_ERR_INVALID
+									      : parse(bytes_str(word), ret);
 	if (f)
 		return parse(f->value, ret);
 	*ret = request_lists(r, "upgrade", "websocket")		? HTTP_WEBSOCKET

@@ -7,9 +7,9 @@
 
 /* A token consists of its kind, its creation time, its subject (a challenge or the client's key), and a MAC over these
  * fields and the host. */
-#define SUBJECT_BYTES      32
-#define HEAD_BYTES (1 + 8 + SUBJECT_BYTES)
-#define TOKEN_BYTES (HEAD_BYTES + crypto_auth_BYTES)
+#define SUBJECT_BYTES 32
+#define HEAD_BYTES    (1 + 8 + SUBJECT_BYTES)
+#define TOKEN_BYTES   (HEAD_BYTES + crypto_auth_BYTES)
 
 enum token_kind { TOKEN_CHALLENGE = 'c', TOKEN_BEARER = 'b' };
 
@@ -45,8 +45,8 @@ static void compute_mac(const struct peer_check *c, const uint8_t head[HEAD_BYTE
 	(void)crypto_auth_hmacsha512256_final(&st, ret);
 }
 
-static void put_token(const struct peer_check *c, enum token_kind kind, const uint8_t subject[SUBJECT_BYTES], struct bytes host, mono_t now,
-	const char *name, struct buf *out)
+static void put_token(const struct peer_check *c, enum token_kind kind, const uint8_t subject[SUBJECT_BYTES],
+	struct bytes host, mono_t now, const char *name, struct buf *out)
 {
 	uint8_t token[TOKEN_BYTES] = {(uint8_t)kind};
 	uint64_t at = (uint64_t)now.ns;
@@ -58,8 +58,8 @@ static void put_token(const struct peer_check *c, enum token_kind kind, const ui
 	(void)auth_put_param(out, name, token, sizeof(token)); /* `out` has no size limit */
 }
 
-static int verify_token(const struct peer_check *c, struct bytes text, enum token_kind kind, struct bytes host, mono_t now,
-	uint8_t ret_subject[SUBJECT_BYTES])
+static int verify_token(const struct peer_check *c, struct bytes text, enum token_kind kind, struct bytes host,
+	mono_t now, uint8_t ret_subject[SUBJECT_BYTES])
 {
 	struct buf raw = BUF_WITH_MAX(TOKEN_BYTES);
 	int64_t max = (kind == TOKEN_BEARER ? PEER_CHECK_BEARER_SEC : PEER_CHECK_ANSWER_SEC) * 1000;

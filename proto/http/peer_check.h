@@ -33,6 +33,7 @@ int peer_check(struct peer_check *c, const struct http1_field *authorization, st
 	struct peer_id *ret_peer, struct buf *fields);
 
 /* Like peer_check(), for only the value of the `bearer` parameter. */
-int peer_check_bearer(struct peer_check *c, struct bytes token, struct bytes host, mono_t now, struct peer_id *ret_peer);
+int peer_check_bearer(
+	struct peer_check *c, struct bytes token, struct bytes host, mono_t now, struct peer_id *ret_peer);
 
 #endif

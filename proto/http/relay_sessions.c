@@ -59,7 +59,8 @@ int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char 
 	const char *const names[] = {creator, other};
 	struct relay_session *fresh;
 
-	if (!*creator || !*other || strlen(creator) >= RELAY_SESSION_NAME_SIZE || strlen(other) >= RELAY_SESSION_NAME_SIZE || strcmp(creator, other) == 0)
+	if (!*creator || !*other || strlen(creator) >= RELAY_SESSION_NAME_SIZE ||
+		strlen(other) >= RELAY_SESSION_NAME_SIZE || strcmp(creator, other) == 0)
 		return P2P_ERR_INVALID;
 	if (m->count == RELAY_SESSIONS_MAX || count_created_by(m, creator) == RELAY_SESSIONS_PER_CLIENT_MAX)
 		return P2P_ERR_FULL;
@@ -78,11 +79,12 @@ int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char 
 /* Compares in constant time. */
 static bool is_token(struct bytes presented, const char *word)
 {
-	return *word && presented.len == RELAY_SESSION_TOKEN_SIZE - 1 && sodium_memcmp(presented.at, word, presented.len) == 0;
+	return *word && presented.len == RELAY_SESSION_TOKEN_SIZE - 1 &&
+	       sodium_memcmp(presented.at, word, presented.len) == 0;
 }
 
-int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char *name, void *client, mono_t now, struct relay_session **ret,
-	unsigned *ret_side)
+int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char *name, void *client, mono_t now,
+	struct relay_session **ret, unsigned *ret_side)
 {
 	list_each (node, &m->all)
 		for (unsigned i = 0; i < 2; i++) {
@@ -96,7 +98,9 @@ int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char 
 				return P2P_ERR_DENIED; /* a stolen token stays valid for its owner */
 			sodium_memzero(it->sides[i].word, RELAY_SESSION_TOKEN_SIZE);
 			it->sides[i].client = client;
-			it->until = it->sides[1 - i].client ? MONO_NEVER : mono_min(it->until, mono_add_ms(now, RELAY_SESSION_WAIT_MS));
+			it->until = it->sides[1 - i].client
+					    ? MONO_NEVER
+					    : mono_min(it->until, mono_add_ms(now, RELAY_SESSION_WAIT_MS));
 			*ret = it;
 			*ret_side = i;
 			return 0;

@@ -15,12 +15,12 @@
 #include "proto/base/list.h"
 #include "proto/base/rng.h"
 
-#define RELAY_SESSIONS_MAX      1024 /* waiting and active sessions; further ones are refused */
-#define RELAY_SESSIONS_PER_CLIENT_MAX 4    /* sessions created by one client; further ones are refused */
-#define RELAY_SESSION_TOKEN_SIZE 33   /* 128 bits in hex, and a NUL */
-#define RELAY_SESSION_NAME_SIZE 64   /* a peer id, or the name of an access token */
-#define RELAY_SESSION_TOKEN_MS   120000 /* both clients must join within this time */
-#define RELAY_SESSION_WAIT_MS   30000  /* how long the first client waits for the second */
+#define RELAY_SESSIONS_MAX            1024   /* waiting and active sessions; further ones are refused */
+#define RELAY_SESSIONS_PER_CLIENT_MAX 4      /* sessions created by one client; further ones are refused */
+#define RELAY_SESSION_TOKEN_SIZE      33     /* 128 bits in hex, and a NUL */
+#define RELAY_SESSION_NAME_SIZE       64     /* a peer id, or the name of an access token */
+#define RELAY_SESSION_TOKEN_MS        120000 /* both clients must join within this time */
+#define RELAY_SESSION_WAIT_MS         30000  /* how long the first client waits for the second */
 
 struct relay_session {
 	struct list node;
@@ -48,8 +48,8 @@ int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char 
 /* Joins `client` to the session that the token belongs to. *ret_side is its side; the `client` field of the other side
  * shows whether that side has joined. Returns P2P_ERR_NOT_FOUND if the token is unknown, used or expired, and
  * P2P_ERR_DENIED if it was issued to another name. */
-int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char *name, void *client, mono_t now, struct relay_session **ret,
-	unsigned *ret_side);
+int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char *name, void *client, mono_t now,
+	struct relay_session **ret, unsigned *ret_side);
 
 /* Removes and frees the session. */
 void relay_sessions_remove(struct relay_sessions *m, struct relay_session *session);

@@ -70,7 +70,10 @@ int request_read(struct bytes in, struct request *ret, struct refusal *ret_refus
 
 static int hex(uint8_t c)
 {
-	return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+	return c >= '0' && c <= '9'   ? c - '0'
+	       : c >= 'a' && c <= 'f' ? c - 'a' + 10
+	       : c >= 'A' && c <= 'F' ? c - 'A' + 10
+				      : -1;
 }
 
 static int decode(struct bytes text, struct buf *out)
@@ -82,7 +85,8 @@ static int decode(struct bytes text, struct buf *out)
 		uint8_t c = text.at[i];
 
 		if (c == '%') {
-			int high = text.len - i > 2 ? hex(text.at[i + 1]) : -1, low = text.len - i > 2 ? hex(text.at[i + 2]) : -1;
+			int high = text.len - i > 2 ? hex(text.at[i + 1]) : -1,
+			    low = text.len - i > 2 ? hex(text.at[i + 2]) : -1;
 
 			if (high < 0 || low < 0 || high + low == 0) /* a NUL would truncate the C string */
 				return P2P_ERR_INVALID;

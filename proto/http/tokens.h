@@ -8,12 +8,12 @@
 #include "proto/base/clock.h"
 #include "proto/base/rng.h"
 
-#define TOKENS_MAX       256 /* further tokens are refused until one is revoked or expires */
-#define TOKEN_SECRET_SIZE  33  /* 128 bits in hex, and a NUL */
-#define TOKEN_NAME_SIZE  41  /* A-Z a-z 0-9 . _ -; shorter than a peer id, so the two cannot be confused */
-#define TOKEN_SEC_MAX    (366 * 86400)
-#define TOKEN_HASH_BYTES 32
-#define TOKEN_BYTES      (TOKEN_HASH_BYTES + 1 + 8 + 8) /* the stored form, without the name */
+#define TOKENS_MAX        256 /* further tokens are refused until one is revoked or expires */
+#define TOKEN_SECRET_SIZE 33  /* 128 bits in hex, and a NUL */
+#define TOKEN_NAME_SIZE   41  /* A-Z a-z 0-9 . _ -; shorter than a peer id, so the two cannot be confused */
+#define TOKEN_SEC_MAX     (366 * 86400)
+#define TOKEN_HASH_BYTES  32
+#define TOKEN_BYTES       (TOKEN_HASH_BYTES + 1 + 8 + 8) /* the stored form, without the name */
 
 #define TOKEN_SCOPE_LIST(X)                                                                        \
 	X(EVENTS, "events", "read events")                                                         \

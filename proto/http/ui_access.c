@@ -42,7 +42,8 @@ void ui_access_deinit(struct ui_access *d)
 /* Compares in constant time. */
 static bool is_token(struct bytes presented, const char expected[UI_TOKEN_SIZE])
 {
-	return expected[0] && presented.len == UI_TOKEN_SIZE - 1 && sodium_memcmp(presented.at, expected, presented.len) == 0;
+	return expected[0] && presented.len == UI_TOKEN_SIZE - 1 &&
+	       sodium_memcmp(presented.at, expected, presented.len) == 0;
 }
 
 /* Accepts "localhost" or "127.0.0.1" with any port, because SSH port forwarding may change the port. */

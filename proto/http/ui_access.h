@@ -24,9 +24,9 @@
 #include "proto/base/rng.h"
 #include "proto/http/http1.h"
 
-#define UI_TOKEN_SIZE      33          /* 128 bits in hex, and a NUL */
-#define UI_BODY_BYTES_MAX (320 * 1024) /* fits a 256 KiB file part; a longer body gets 413 */
-#define UI_REQUEST_BYTES_MAX      (HTTP1_HEAD_BYTES_MAX + UI_BODY_BYTES_MAX)
+#define UI_TOKEN_SIZE        33 /* 128 bits in hex, and a NUL */
+#define UI_BODY_BYTES_MAX    (320 * 1024) /* fits a 256 KiB file part; a longer body gets 413 */
+#define UI_REQUEST_BYTES_MAX (HTTP1_HEAD_BYTES_MAX + UI_BODY_BYTES_MAX)
 
 struct ui_access {
 	char secret[UI_TOKEN_SIZE]; /* from the link; "" once it has been used */
@@ -34,7 +34,14 @@ struct ui_access {
 	bool is_read_only;
 };
 
-enum ui_request_kind { UI_REQUEST_PAGE, UI_REQUEST_OPEN, UI_REQUEST_CALL, UI_REQUEST_EVENTS, UI_REQUEST_PIECE, UI_REQUEST_REFUSED };
+enum ui_request_kind {
+	UI_REQUEST_PAGE,
+	UI_REQUEST_OPEN,
+	UI_REQUEST_CALL,
+	UI_REQUEST_EVENTS,
+	UI_REQUEST_PIECE,
+	UI_REQUEST_REFUSED
+};
 
 struct ui_request {
 	enum ui_request_kind kind;

@@ -10,7 +10,8 @@
 static bool is_name(struct bytes host)
 {
 	for (size_t i = 0; i < host.len; i++)
-		if (!strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.", host.at[i]) || !host.at[i])
+		if (!strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.", host.at[i]) ||
+			!host.at[i])
 			return false;
 	return host.len > 0;
 }

@@ -27,8 +27,8 @@ void autonat_client_deinit(struct autonat_client *a);
 bool autonat_client_send(struct autonat_client *a, struct buf *out);
 
 /* Handles input. Returns 0 when the response has arrived; the caller then closes the stream. Returns P2P_ERR_AGAIN if
- * it has not; there may then be data to send. On any other error, the caller resets the stream. Unless `may_send_data` is
- * set, a request for dial data fails with P2P_ERR_REFUSED. */
+ * it has not; there may then be data to send. On any other error, the caller resets the stream. Unless `may_send_data`
+ * is set, a request for dial data fails with P2P_ERR_REFUSED. */
 int autonat_client_recv(struct autonat_client *a, struct bytes in, bool may_send_data);
 
 /* Handles a dial-back. Returns true if both the nonce and the transport match this request. */

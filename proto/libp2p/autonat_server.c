@@ -13,7 +13,8 @@ static bool may_dial(const struct maddr *addr, const struct autonat_capabilities
 	enum maddr_kind kind = maddr_kind(addr);
 	struct maddr_ip ip;
 
-	if (maddr_to_ip(addr, &ip) || maddr_reach(addr) != MADDR_REACH_PUBLIC || !(ip.family == 4 ? caps->ip4 : caps->ip6) ||
+	if (maddr_to_ip(addr, &ip) || maddr_reach(addr) != MADDR_REACH_PUBLIC ||
+		!(ip.family == 4 ? caps->ip4 : caps->ip6) ||
 		!(kind == MADDR_QUIC ? caps->quic : kind == MADDR_TCP && caps->tcp))
 		return false;
 	for (size_t i = 0; i < caps->own_count; i++)
@@ -72,8 +73,8 @@ static int refuse(struct autonat_server *s, enum autonat_status status, struct b
 	return autonat_put(out, &m);
 }
 
-static int handle_request(struct autonat_server *s, const struct autonat_message *m, const struct autonat_capabilities *caps,
-	bool is_allowed, struct rng *rng, struct buf *out)
+static int handle_request(struct autonat_server *s, const struct autonat_message *m,
+	const struct autonat_capabilities *caps, bool is_allowed, struct rng *rng, struct buf *out)
 {
 	struct autonat_message data_request = {.kind = AUTONAT_DATA_REQUEST};
 	size_t i = autonat_choose(m->addrs, m->addr_count, caps);
@@ -106,8 +107,8 @@ static int handle_data(struct autonat_server *s, const struct autonat_message *m
 	return 0;
 }
 
-int autonat_server_recv(struct autonat_server *s, struct bytes in, const struct autonat_capabilities *caps, bool is_allowed,
-	struct rng *rng, struct buf *out)
+int autonat_server_recv(struct autonat_server *s, struct bytes in, const struct autonat_capabilities *caps,
+	bool is_allowed, struct rng *rng, struct buf *out)
 {
 	struct autonat_message m;
 	struct bytes message;

@@ -18,12 +18,12 @@
 #include "proto/libp2p/autonat.h"
 #include "proto/libp2p/framed.h"
 
-#define AUTONAT_WINDOW_MS       60000
+#define AUTONAT_WINDOW_MS         60000
 #define AUTONAT_REQUESTS_MAX      60 /* per window, in total; further requests get AUTONAT_REJECTED */
-#define AUTONAT_PEER_REQUESTS_MAX     12 /* the same limit for each client */
+#define AUTONAT_PEER_REQUESTS_MAX 12 /* the same limit for each client */
 /* Minimum payload of each DATA message except the last. Smaller chunks could keep the stream open indefinitely, so they
  * cause P2P_ERR_PROTOCOL. */
-#define AUTONAT_CHUNK_MIN     100
+#define AUTONAT_CHUNK_MIN 100
 
 /* What this server can dial. */
 struct autonat_capabilities {
@@ -70,8 +70,8 @@ void autonat_server_deinit(struct autonat_server *s);
 
 /* Handles input and appends responses to `out`. Check `phase` afterwards. `is_allowed` is the rate limiter's decision.
  * On an error, the caller resets the stream. */
-int autonat_server_recv(struct autonat_server *s, struct bytes in, const struct autonat_capabilities *caps, bool is_allowed,
-	struct rng *rng, struct buf *out);
+int autonat_server_recv(struct autonat_server *s, struct bytes in, const struct autonat_capabilities *caps,
+	bool is_allowed, struct rng *rng, struct buf *out);
 
 /* Appends the response with the result of the dial. */
 int autonat_server_end(struct autonat_server *s, enum autonat_dial result, struct buf *out);

@@ -19,18 +19,18 @@
 
 #define DCUTR_PROTOCOL "/libp2p/dcutr"
 
-#define DCUTR_BYTES_MAX      4096  /* message size; a longer message is refused unread */
-#define DCUTR_ADDRS_MAX      8     /* sent and accepted; further addresses are dropped */
-#define DCUTR_STREAM_MS      10000 /* timeout for the messages of one attempt */
-#define DCUTR_PUNCH_MS       5000  /* how long each side then tries to connect */
-#define DCUTR_TRIES          3     /* consecutive attempts in one round */
-#define DCUTR_BACKOFF_MS       60000 /* delay after a failed round; doubles each time */
-#define DCUTR_BACKOFF_MS_MAX   3600000 /* upper limit of that delay */
-#define DCUTR_START_RETRY_MS     250   /* delay after an attempt that could not start; doubles up to DCUTR_BACKOFF_MS */
-#define DCUTR_PACKET_BYTES   64    /* size of the random packets that open a NAT for QUIC (quic.md section 9) */
+#define DCUTR_BYTES_MAX      4096    /* message size; a longer message is refused unread */
+#define DCUTR_ADDRS_MAX      8       /* sent and accepted; further addresses are dropped */
+#define DCUTR_STREAM_MS      10000   /* timeout for the messages of one attempt */
+#define DCUTR_PUNCH_MS       5000    /* how long each side then tries to connect */
+#define DCUTR_TRIES          3       /* consecutive attempts in one round */
+#define DCUTR_BACKOFF_MS     60000   /* delay after a failed round; doubles each time */
+#define DCUTR_BACKOFF_MS_MAX 3600000 /* upper limit of that delay */
+#define DCUTR_START_RETRY_MS 250     /* delay after an attempt that could not start; doubles up to DCUTR_BACKOFF_MS */
+#define DCUTR_PACKET_BYTES   64      /* size of the random packets that open a NAT for QUIC (quic.md section 9) */
 #define DCUTR_PACKET_MS_MIN  10
-#define DCUTR_PACKET_MS_MAX  200   /* range of the interval between these packets */
-#define DCUTR_PACKETS_MAX    30    /* packets per address */
+#define DCUTR_PACKET_MS_MAX  200     /* range of the interval between these packets */
+#define DCUTR_PACKETS_MAX    30      /* packets per address */
 
 enum dcutr_type { DCUTR_CONNECT = 100, DCUTR_SYNC = 300 };
 

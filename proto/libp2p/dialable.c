@@ -27,7 +27,8 @@ void dialable_set(struct dialable *d, const struct maddr *addrs, size_t count, m
 		if (find(&fresh, &addrs[i]))
 			continue;
 		fresh.at[fresh.count++] =
-			old ? *old : (struct dialable_addr){.addr = addrs[i], .next = mono_add_ms(now, DIALABLE_FIRST_MS)};
+			old ? *old
+			    : (struct dialable_addr){.addr = addrs[i], .next = mono_add_ms(now, DIALABLE_FIRST_MS)};
 	}
 	*d = fresh;
 }
@@ -61,15 +62,16 @@ static void update_state(struct dialable_addr *a, mono_t now)
 	else if (count_consecutive(a, AUTONAT_NOT_REACHED) >= DIALABLE_FAILURES)
 		a->state = REACH_PRIVATE;
 	else {
-		a->next = mono_add_ms(
-			now, count_consecutive(a, AUTONAT_INCONCLUSIVE) >= DIALABLE_REFUSALS ? DIALABLE_BACKOFF_MS : DIALABLE_RETRY_MS);
+		a->next = mono_add_ms(now, count_consecutive(a, AUTONAT_INCONCLUSIVE) >= DIALABLE_REFUSALS
+						   ? DIALABLE_BACKOFF_MS
+						   : DIALABLE_RETRY_MS);
 		return;
 	}
 	a->next = mono_add_ms(now, a->state == REACH_PUBLIC ? DIALABLE_PUBLIC_MS : DIALABLE_PRIVATE_MS);
 }
 
-bool dialable_record_result(struct dialable *d, const struct maddr *addr, const struct peer_id *by, enum autonat_result found,
-	wall_t wall, mono_t now)
+bool dialable_record_result(struct dialable *d, const struct maddr *addr, const struct peer_id *by,
+	enum autonat_result found, wall_t wall, mono_t now)
 {
 	struct dialable_addr *a = find(d, addr);
 
@@ -97,7 +99,8 @@ static mono_t get_earliest_time(const struct dialable *d, const struct dialable_
 			free = mono_max(free, mono_add_ms(a->asked_at, DIALABLE_PEER_GAP_MS));
 		for (unsigned k = 0; k < a->try_count; k++)
 			if (peer_id_eq(&a->tries[k].by, peer))
-				free = mono_max(free, mono_add_ms(a->tries[k].at, a == about ? DIALABLE_SAME_MS : DIALABLE_PEER_GAP_MS));
+				free = mono_max(free, mono_add_ms(a->tries[k].at,
+							      a == about ? DIALABLE_SAME_MS : DIALABLE_PEER_GAP_MS));
 	}
 	return free;
 }
@@ -123,8 +126,8 @@ static unsigned count_pending(const struct dialable *d)
 
 /* Returns the index of the best peer for this address, and when it may be asked. Returns `count` if there is no peer,
  * if a request for the address is pending, or if too many requests are pending. */
-static size_t select_peer(const struct dialable *d, const struct dialable_addr *a, const struct peer_id *peers, size_t count,
-	mono_t *ret_when)
+static size_t select_peer(const struct dialable *d, const struct dialable_addr *a, const struct peer_id *peers,
+	size_t count, mono_t *ret_when)
 {
 	size_t best = count;
 
@@ -142,8 +145,8 @@ static size_t select_peer(const struct dialable *d, const struct dialable_addr *
 	return best;
 }
 
-bool dialable_next(const struct dialable *d, const struct peer_id *peers, size_t peer_count, mono_t now, size_t *ret_addr,
-	size_t *ret_peer)
+bool dialable_next(const struct dialable *d, const struct peer_id *peers, size_t peer_count, mono_t now,
+	size_t *ret_addr, size_t *ret_peer)
 {
 	for (size_t i = 0; i < d->count; i++) {
 		mono_t when = MONO_NEVER;

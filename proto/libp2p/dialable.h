@@ -19,14 +19,14 @@
 #define DIALABLE_REFUSALS   5  /* consecutive inconclusive results that start the backoff */
 #define DIALABLE_PEERS_MAX  32 /* members considered for one request */
 
-#define DIALABLE_FIRST_MS   5000    /* delay before the first check, while connections come up */
-#define DIALABLE_PUBLIC_MS  3600000 /* check interval of a public address */
-#define DIALABLE_PRIVATE_MS 900000  /* check interval of a private address, which may get fixed */
-#define DIALABLE_RETRY_MS   1000    /* delay before another member is asked about an undecided address */
-#define DIALABLE_SAME_MS    10000   /* delay before the same member is asked about it again */
-#define DIALABLE_PEER_GAP_MS    6000    /* between requests to one member: 10 per minute, and a server allows 12 */
-#define DIALABLE_BACKOFF_MS    600000
-#define DIALABLE_AT_ONCE    4 /* concurrent requests */
+#define DIALABLE_FIRST_MS    5000    /* delay before the first check, while connections come up */
+#define DIALABLE_PUBLIC_MS   3600000 /* check interval of a public address */
+#define DIALABLE_PRIVATE_MS  900000  /* check interval of a private address, which may get fixed */
+#define DIALABLE_RETRY_MS    1000    /* delay before another member is asked about an undecided address */
+#define DIALABLE_SAME_MS     10000   /* delay before the same member is asked about it again */
+#define DIALABLE_PEER_GAP_MS 6000    /* between requests to one member: 10 per minute, and a server allows 12 */
+#define DIALABLE_BACKOFF_MS  600000
+#define DIALABLE_AT_ONCE     4       /* concurrent requests */
 
 enum reach_state {
 	REACH_UNKNOWN, /* not enough attempts yet */
@@ -65,13 +65,13 @@ void dialable_set(struct dialable *d, const struct maddr *addrs, size_t count, m
 void dialable_recheck(struct dialable *d, const struct maddr *addr, mono_t now);
 
 /* Records the result of an attempt by `by`. Returns false if `addr` is not one of our current addresses. */
-bool dialable_record_result(struct dialable *d, const struct maddr *addr, const struct peer_id *by, enum autonat_result found,
-	wall_t wall, mono_t now);
+bool dialable_record_result(struct dialable *d, const struct maddr *addr, const struct peer_id *by,
+	enum autonat_result found, wall_t wall, mono_t now);
 
 /* Selects the next request, as indexes into `at` and `peers`. `peers` are the available AutoNAT servers outside our
  * network. Returns false if no request is due before dialable_deadline(). */
-bool dialable_next(const struct dialable *d, const struct peer_id *peers, size_t peer_count, mono_t now, size_t *ret_addr,
-	size_t *ret_peer);
+bool dialable_next(const struct dialable *d, const struct peer_id *peers, size_t peer_count, mono_t now,
+	size_t *ret_addr, size_t *ret_peer);
 /* Marks the request as pending; the caller must later call dialable_record_result(). Requests about other addresses may
  * run concurrently. */
 void dialable_mark_pending(struct dialable *d, size_t addr, const struct peer_id *peer, mono_t now);

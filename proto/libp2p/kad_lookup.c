@@ -142,7 +142,8 @@ static struct kad_candidate *find_best(const struct kad_lookup *l)
 		struct kad_candidate *c = &l->list[i];
 
 		if (c->state == NEW && is_trusted(l, c) &&
-			(peer_id_is_none(&c->referrer) || count_pending_referrals(l, &c->referrer) < KAD_BAD_REFERRALS_MAX))
+			(peer_id_is_none(&c->referrer) ||
+				count_pending_referrals(l, &c->referrer) < KAD_BAD_REFERRALS_MAX))
 			return c;
 	}
 	return NULL;
@@ -152,7 +153,8 @@ const struct kad_peer *kad_lookup_next(struct kad_lookup *l, mono_t now)
 {
 	struct kad_candidate *c;
 
-	if (mono_reached(l->ends, now) || l->asked == KAD_ASKED_MAX || l->open == KAD_OPEN_MAX || count_active(l, now) >= KAD_AT_ONCE)
+	if (mono_reached(l->ends, now) || l->asked == KAD_ASKED_MAX || l->open == KAD_OPEN_MAX ||
+		count_active(l, now) >= KAD_AT_ONCE)
 		return NULL;
 	c = find_best(l);
 	if (!c)

@@ -16,15 +16,15 @@
 #include "proto/base/clock.h"
 #include "proto/libp2p/kad.h"
 
-#define KAD_CANDIDATES_MAX 160   /* when full, the most distant candidate is evicted */
-#define KAD_ASKED_MAX      64    /* the lookup ends after this many requests */
-#define KAD_AT_ONCE        10    /* concurrent requests, not counting slow ones */
-#define KAD_SLOW_MS        1000  /* a request is slow after this time */
-#define KAD_OPEN_MAX       20
-#define KAD_ANSWER_MS      5000  /* the caller reports a failure after this time */
-#define KAD_LOOKUP_MS      30000 /* the lookup ends after this time */
-#define KAD_BAD_REFERRALS_MAX      3
-#define KAD_FOUND_MAX      16    /* reports of the target's addresses; further ones are ignored */
+#define KAD_CANDIDATES_MAX    160   /* when full, the most distant candidate is evicted */
+#define KAD_ASKED_MAX         64    /* the lookup ends after this many requests */
+#define KAD_AT_ONCE           10    /* concurrent requests, not counting slow ones */
+#define KAD_SLOW_MS           1000  /* a request is slow after this time */
+#define KAD_OPEN_MAX          20
+#define KAD_ANSWER_MS         5000  /* the caller reports a failure after this time */
+#define KAD_LOOKUP_MS         30000 /* the lookup ends after this time */
+#define KAD_BAD_REFERRALS_MAX 3
+#define KAD_FOUND_MAX         16    /* reports of the target's addresses; further ones are ignored */
 
 struct kad_candidate {
 	struct kad_peer peer;

@@ -254,7 +254,8 @@ static void put_texts(struct buf *out, const struct mdns_self *self, size_t room
 	}
 }
 
-static void put_record(struct buf *out, const char *name, uint16_t type, uint16_t class, uint32_t ttl, struct bytes data)
+static void put_record(
+	struct buf *out, const char *name, uint16_t type, uint16_t class, uint32_t ttl, struct bytes data)
 {
 	put_name(out, name);
 	(void)buf_put_u16be(out, type);

@@ -32,14 +32,15 @@ static uint64_t begin_request(struct relay_slot *slot, const struct relay_offer 
 	return at->conn;
 }
 
-static const struct relay_offer *choose_offer(const struct relay_selector *k, const struct relay_offer *offers, size_t count,
-	struct rng *rng, mono_t now)
+static const struct relay_offer *choose_offer(
+	const struct relay_selector *k, const struct relay_offer *offers, size_t count, struct rng *rng, mono_t now)
 {
 	const struct relay_offer *chosen = NULL;
 	uint64_t seen = 0;
 
 	for (size_t i = 0; i < count; i++)
-		if (!has_slot_at(k, &offers[i].peer) && !is_in_backoff(k, &offers[i], now) && rng_below(rng, ++seen) == 0)
+		if (!has_slot_at(k, &offers[i].peer) && !is_in_backoff(k, &offers[i], now) &&
+			rng_below(rng, ++seen) == 0)
 			chosen = &offers[i];
 	return chosen;
 }
@@ -93,7 +94,8 @@ static void note_refusal(struct relay_selector *k, const struct peer_id *peer, u
 			at = i;
 			break;
 		}
-		if (!k->refused[i].times || (k->refused[at].times && mono_before(k->refused[i].until, k->refused[at].until)))
+		if (!k->refused[i].times ||
+			(k->refused[at].times && mono_before(k->refused[i].until, k->refused[at].until)))
 			at = i;
 	}
 	if (!peer_id_eq(&k->refused[at].peer, peer) || k->refused[at].conn != conn)

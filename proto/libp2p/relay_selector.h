@@ -11,8 +11,8 @@
 #include "proto/base/rng.h"
 #include "proto/multi/peer_id.h"
 
-#define RELAY_SLOTS       2
-#define RELAY_REFUSED_MAX 16     /* relays in backoff; when full, the backoff that ends first is evicted */
+#define RELAY_SLOTS          2
+#define RELAY_REFUSED_MAX    16     /* relays in backoff; when full, the backoff that ends first is evicted */
 #define RELAY_BACKOFF_MS     15000  /* after the first refusal; doubles with each further one */
 #define RELAY_BACKOFF_MS_MAX 600000 /* upper limit of the backoff */
 

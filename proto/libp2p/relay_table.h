@@ -14,9 +14,9 @@
 #include "proto/base/clock.h"
 #include "proto/libp2p/relay.h"
 
-#define RELAY_RESERVATION_SEC    3600 /* expires unless renewed; also ends with its connection */
-#define RELAY_BURST_MS     1000 /* a long-lived circuit may send this much of its rate in one burst */
-#define RELAY_STALL_MS     10000 /* a circuit is reset if its receiver accepts nothing for this long */
+#define RELAY_RESERVATION_SEC 3600  /* expires unless renewed; also ends with its connection */
+#define RELAY_BURST_MS        1000  /* a long-lived circuit may send this much of its rate in one burst */
+#define RELAY_STALL_MS        10000 /* a circuit is reset if its receiver accepts nothing for this long */
 
 struct relay_terms {
 	unsigned reservations;           /* total; further ones get RELAY_RESERVATION_REFUSED */

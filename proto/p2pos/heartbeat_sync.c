@@ -84,7 +84,8 @@ static int from_json(const json_t *o, struct heartbeat_sync *r)
 	if (r->step_ms < 0 || read_bytes(o, "list", &r->bytes) || r->bytes.len != sizeof(r->list))
 		return P2P_ERR_INVALID;
 	memcpy(r->list, r->bytes.data, sizeof(r->list));
-	if (read_bytes(o, r->step_ms ? "have" : "beats", &r->bytes) || (!r->step_ms && r->bytes.len % HEARTBEAT_SYNC_ENTRY_BYTES))
+	if (read_bytes(o, r->step_ms ? "have" : "beats", &r->bytes) ||
+		(!r->step_ms && r->bytes.len % HEARTBEAT_SYNC_ENTRY_BYTES))
 		return P2P_ERR_INVALID;
 	return 0;
 }

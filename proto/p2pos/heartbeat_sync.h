@@ -14,13 +14,13 @@
 
 #include "proto/p2pos/heartbeat.h"
 
-#define HEARTBEAT_SYNC_HASH_BYTES 6
+#define HEARTBEAT_SYNC_HASH_BYTES  6
 #define HEARTBEAT_SYNC_ENTRY_BYTES (2 + 5 + 4 + KEY_SIGNATURE_BYTES)
 /* Per response, about 50 ms of verification; after a full response, ask again. */
-#define HEARTBEAT_SYNC_ENTRIES_MAX  1024
-#define HEARTBEAT_SYNC_TEXT_MAX   (HEARTBEAT_SYNC_ENTRIES_MAX * HEARTBEAT_SYNC_ENTRY_BYTES * 4 / 3)
-#define HEARTBEAT_SYNC_LIMITS     {HEARTBEAT_SYNC_TEXT_MAX + 256, 16, HEARTBEAT_SYNC_TEXT_MAX}
-#define HEARTBEAT_SYNC_NONE       0 /* in `have`: any heartbeat of this member is wanted */
+#define HEARTBEAT_SYNC_ENTRIES_MAX 1024
+#define HEARTBEAT_SYNC_TEXT_MAX    (HEARTBEAT_SYNC_ENTRIES_MAX * HEARTBEAT_SYNC_ENTRY_BYTES * 4 / 3)
+#define HEARTBEAT_SYNC_LIMITS      {HEARTBEAT_SYNC_TEXT_MAX + 256, 16, HEARTBEAT_SYNC_TEXT_MAX}
+#define HEARTBEAT_SYNC_NONE        0 /* in `have`: any heartbeat of this member is wanted */
 
 /* A request or a response. */
 struct heartbeat_sync {

@@ -105,12 +105,14 @@ static void add_change_fields(json_t *event)
 	const char *what = text_in(event, "what"), *reason = text_in(event, "reason");
 
 	if (!what || !reason ||
-		(strncmp(what, "service_", 8) != 0 && strcmp(what, "lease_moved") != 0 && strcmp(what, "lease_no_holder") != 0))
+		(strncmp(what, "service_", 8) != 0 && strcmp(what, "lease_moved") != 0 &&
+			strcmp(what, "lease_no_holder") != 0))
 		return;
-	json_object_update_new(event,
-		json_pack("{s:o, s:o, s:o, s:o, s:o}", "subject", change_field(reason, "", false), "token",
-			change_field(reason, " token=", true), "previous", change_field(reason, " from=", false), "cause",
-			change_field(reason, " cause=", false), "gap_ms", change_field(reason, " gap_ms=", true)));
+	json_object_update_new(
+		event, json_pack("{s:o, s:o, s:o, s:o, s:o}", "subject", change_field(reason, "", false), "token",
+			       change_field(reason, " token=", true), "previous", change_field(reason, " from=", false),
+			       "cause", change_field(reason, " cause=", false), "gap_ms",
+			       change_field(reason, " gap_ms=", true)));
 }
 
 json_t *history_event_json(const struct history_event *e, bool exact)

@@ -22,8 +22,8 @@
 #define HISTORY_PAGE_EVENTS_MAX 200 /* further events are on the next page */
 #define HISTORY_TEXT_MAX        256 /* a longer reason or address is truncated */
 #define HISTORY_LINKS_MAX       128 /* directly connected members; further ones are omitted */
-#define HISTORY_REQUEST_LIMITS ((struct json_limits){256, 8, 64})
-#define HISTORY_RESPONSE_LIMITS   ((struct json_limits){256 * 1024, HISTORY_PAGE_EVENTS_MAX * 16, 1024})
+#define HISTORY_REQUEST_LIMITS  ((struct json_limits){256, 8, 64})
+#define HISTORY_RESPONSE_LIMITS ((struct json_limits){256 * 1024, HISTORY_PAGE_EVENTS_MAX * 16, 1024})
 
 enum history_kind { HISTORY_STATE, HISTORY_PRESENCE, HISTORY_SNAPSHOT };
 

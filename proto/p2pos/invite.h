@@ -26,13 +26,13 @@
 #include "proto/p2pos/cluster_id.h"
 #include "proto/p2pos/signature.h"
 
-#define INVITE_USES_MAX   64                   /* an invitation with more uses is invalid */
+#define INVITE_USES_MAX     64  /* an invitation with more uses is invalid */
 #define INVITE_REQUESTS_MAX (INVITE_USES_MAX + 4) /* per invitation; a message with more is invalid */
-#define INVITE_TAGS_SIZE  257                  /* including the NUL */
-#define INVITE_SEC_MAX    (30 * 86400)         /* an invitation with a longer validity is invalid */
-#define INVITE_ID_SIZE    13                   /* including the NUL */
-#define INVITES_BYTES_MAX (128 * 1024)         /* message size */
-#define INVITES_LIMITS    ((struct json_limits){INVITES_BYTES_MAX, 8192, 512})
+#define INVITE_TAGS_SIZE    257 /* including the NUL */
+#define INVITE_SEC_MAX      (30 * 86400) /* an invitation with a longer validity is invalid */
+#define INVITE_ID_SIZE      13  /* including the NUL */
+#define INVITES_BYTES_MAX   (128 * 1024) /* message size */
+#define INVITES_LIMITS      ((struct json_limits){INVITES_BYTES_MAX, 8192, 512})
 
 /* A join request that was made with an invitation. */
 struct invite_request {

@@ -37,7 +37,9 @@ static int make_key(struct bytes passphrase, const uint8_t *salt, uint8_t *ret_k
 
 static int put_field(struct buf *json, const char *name, struct bytes value)
 {
-	return buf_printf(json, "\"%s\":\"", name) || text_base64(json, value) || buf_put_u8(json, '"') ? P2P_ERR_TOO_LARGE : 0;
+	return buf_printf(json, "\"%s\":\"", name) || text_base64(json, value) || buf_put_u8(json, '"')
+		       ? P2P_ERR_TOO_LARGE
+		       : 0;
 }
 
 int locked_put(struct buf *json, struct bytes text, struct bytes passphrase, struct rng *rng)
@@ -68,7 +70,9 @@ static int read_field(const json_t *o, const char *name, size_t min, size_t max,
 {
 	struct buf value = BUF_WITH_MAX(max);
 	struct bytes text;
-	int err = message_text(o, name, BOX_TEXT_MAX, &text) || text_unbase64(&value, text) || value.len < min ? P2P_ERR_INVALID : 0;
+	int err = message_text(o, name, BOX_TEXT_MAX, &text) || text_unbase64(&value, text) || value.len < min
+			  ? P2P_ERR_INVALID
+			  : 0;
 
 	if (!err) {
 		memcpy(to, value.data, value.len);
@@ -100,7 +104,8 @@ int locked_open(const struct locked *s, struct bytes passphrase, struct buf *ret
 	if (make_key(passphrase, s->salt, key))
 		return P2P_ERR_FULL;
 	to = buf_grow(ret_text, len);
-	err = !to || crypto_aead_xchacha20poly1305_ietf_decrypt(to, NULL, NULL, s->box, s->box_len, NULL, 0, s->nonce, key);
+	err = !to ||
+	      crypto_aead_xchacha20poly1305_ietf_decrypt(to, NULL, NULL, s->box, s->box_len, NULL, 0, s->nonce, key);
 	mem_wipe(key, sizeof(key));
 	if (to && err)
 		buf_truncate(ret_text, start);

@@ -17,7 +17,7 @@
 
 #define METADATA_BYTES_MAX      2048 /* size of the signed envelope; a larger one is refused */
 #define METADATA_BYTES_MIN      96   /* the key and signature alone exceed this */
-#define NODE_NAME_SIZE      64   /* up to 63 characters, like a DNS label, and a NUL */
+#define NODE_NAME_SIZE          64   /* up to 63 characters, like a DNS label, and a NUL */
 #define METADATA_VALUE_MAX      255
 #define METADATA_SEC_MAX        253402300799 /* the end of the year 9999; a later time is read as 0 */
 #define METADATA_TAGS_MAX       16

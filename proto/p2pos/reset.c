@@ -10,11 +10,11 @@
 
 #define PIECES_PER_STRING 15 /* keeps each string below JSON_TEXT_MAX, which older parsers also enforce */
 
-#define KEY_PIECES   (sizeof(struct key_public) / RESET_VOID_BYTES)
+#define KEY_PIECES (sizeof(struct key_public) / RESET_VOID_BYTES)
 /* The exempt snapshot is identified by the second half of its hash, because older versions would read the first half as
  * a voided snapshot. 128 bits are enough to prevent a second preimage. */
 #define EXEMPT_PIECES 2
-#define EXEMPT_OFFSET   16
+#define EXEMPT_OFFSET 16
 
 static const uint8_t revoked_mark[RESET_VOID_BYTES] = {'r', 'e', 'v', 'o', 'k', 'e', 'd', '!'};
 static const uint8_t exempt_mark[RESET_VOID_BYTES] = {'s', 't', 'a', 'n', 'd', 'i', 'n', 'g'};
@@ -114,7 +114,8 @@ struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *e
 	struct peer_id admin;
 
 	if (exempt_hash)
-		(void)append_item(&r, exempt_mark, exempt_hash + EXEMPT_OFFSET, EXEMPT_PIECES); /* all of this fits into an empty reset */
+		(void)append_item(&r, exempt_mark, exempt_hash + EXEMPT_OFFSET,
+			EXEMPT_PIECES); /* all of this fits into an empty reset */
 	for (size_t i = 0; reset_revoked_at(last, i, &admin); i++)
 		(void)reset_revoke(&r, &admin);
 	return r;
@@ -181,10 +182,9 @@ static int read_void(const json_t *array, struct reset *r)
 	size_t i;
 	int err = json_is_array(array) ? 0 : P2P_ERR_INVALID;
 
-	json_array_foreach(array, i, v)
-		if (!err)
-			err = !json_is_string(v) ? P2P_ERR_INVALID
-						 : text_unhex(&all, bytes_of(json_string_value(v), json_string_length(v)));
+	json_array_foreach(array, i, v) if (!err) err =
+		!json_is_string(v) ? P2P_ERR_INVALID
+				   : text_unhex(&all, bytes_of(json_string_value(v), json_string_length(v)));
 	if (!err && all.len % RESET_VOID_BYTES)
 		err = P2P_ERR_INVALID;
 	if (!err && all.len) {

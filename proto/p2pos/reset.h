@@ -26,10 +26,10 @@
 #include "proto/base/clock.h"
 #include "proto/p2pos/signature.h"
 
-#define RESET_VOID_MAX   60 /* snapshots that one reset can void */
-#define RESET_VOID_BYTES 8  /* hash prefix of each */
-#define RESET_REVOKED_MAX 8 /* revoked admins; each takes the space of 5 snapshots */
-#define RESET_NUMBER_MAX (INT64_C(1) << 53) /* the largest range that every JSON parser keeps exact */
+#define RESET_VOID_MAX    60 /* snapshots that one reset can void */
+#define RESET_VOID_BYTES  8  /* hash prefix of each */
+#define RESET_REVOKED_MAX 8  /* revoked admins; each takes the space of 5 snapshots */
+#define RESET_NUMBER_MAX  (INT64_C(1) << 53) /* the largest range that every JSON parser keeps exact */
 
 struct json_t;
 
@@ -43,8 +43,8 @@ struct reset {
 	struct signature sig;
 };
 
-/* Returns the unsigned reset that follows `last`, for snapshots from `from` on. Revocations carry over. `exempt_hash` is the
- * hash of the snapshot to exempt, if only the system key vouches for it, and otherwise NULL. */
+/* Returns the unsigned reset that follows `last`, for snapshots from `from` on. Revocations carry over. `exempt_hash`
+ * is the hash of the snapshot to exempt, if only the system key vouches for it, and otherwise NULL. */
 struct reset reset_after(const struct reset *last, wall_t from, const uint8_t *exempt_hash);
 /* Also voids the snapshots that `last` voided, unless their dates have passed. Call it last, because space is limited
  * and the newest entries matter most. */

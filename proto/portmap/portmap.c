@@ -79,10 +79,14 @@ void portmap_set_ports(struct portmap *p, const struct portmap_port *ports, size
 	*p = fresh;
 }
 
-static void build_request(const struct portmap *p, const struct portmap_port *port, uint32_t seconds, struct portmap_request *ret)
+static void build_request(
+	const struct portmap *p, const struct portmap_port *port, uint32_t seconds, struct portmap_request *ret)
 {
-	*ret = (struct portmap_request){.is_udp = port->is_udp, .inside = port->inside,
-		.outside = port->outside.family ? port->outside.port : port->inside, .seconds = seconds, .client = p->client};
+	*ret = (struct portmap_request){.is_udp = port->is_udp,
+		.inside = port->inside,
+		.outside = port->outside.family ? port->outside.port : port->inside,
+		.seconds = seconds,
+		.client = p->client};
 	derive_nonce(p, port, ret->nonce);
 }
 
@@ -136,7 +140,8 @@ bool portmap_send(struct portmap *p, struct buf *out, mono_t now)
 		}
 		port->next = mono_add_ms(now, (int64_t)PORTMAP_FIRST_MS << port->tries++);
 		/* A NAT-PMP mapping reply does not contain the external address, which may have changed. */
-		if (p->protocol == PORTMAP_NAT_PMP && (!p->ip.family || mono_since_ms(now, p->ip_at) >= PORTMAP_ADDRESS_MS)) {
+		if (p->protocol == PORTMAP_NAT_PMP &&
+			(!p->ip.family || mono_since_ms(now, p->ip_at) >= PORTMAP_ADDRESS_MS)) {
 			portmap_put_address(out);
 			return true;
 		}
@@ -159,7 +164,8 @@ static bool detect_restart(struct portmap *p, uint32_t epoch, mono_t now)
 	return is_less;
 }
 
-static void store_mapping(struct portmap_port *port, const struct portmap_answer *a, const struct maddr_ip *ip, mono_t now)
+static void store_mapping(
+	struct portmap_port *port, const struct portmap_answer *a, const struct maddr_ip *ip, mono_t now)
 {
 	int64_t seconds = a->seconds < PORTMAP_SECONDS ? a->seconds : PORTMAP_SECONDS;
 
@@ -215,7 +221,8 @@ bool portmap_recv(struct portmap *p, struct bytes in, mono_t now)
 		for (size_t i = 0; i < p->count; i++)
 			if (&p->ports[i] != port)
 				p->ports[i].next = now;
-	return !is_same_ip(&before.outside, &port->outside) || before.outside.port != port->outside.port || before.refusal != port->refusal;
+	return !is_same_ip(&before.outside, &port->outside) || before.outside.port != port->outside.port ||
+	       before.refusal != port->refusal;
 }
 
 void portmap_on_port_unreachable(struct portmap *p, mono_t now)
@@ -236,12 +243,14 @@ size_t portmap_begin_upnp(struct portmap *p, struct portmap_upnp_port ret[PORTMA
 		struct portmap_port *port = &p->ports[i];
 
 		port->next = MONO_NEVER; /* until portmap_finish_upnp() */
-		ret[i] = (struct portmap_upnp_port){port->is_udp, port->inside, port->outside.family ? port->outside.port : port->inside, NULL};
+		ret[i] = (struct portmap_upnp_port){
+			port->is_udp, port->inside, port->outside.family ? port->outside.port : port->inside, NULL};
 	}
 	return is_due ? p->count : 0;
 }
 
-bool portmap_finish_upnp(struct portmap *p, const struct maddr_ip *ip, const struct portmap_upnp_port *ports, size_t count, mono_t now)
+bool portmap_finish_upnp(
+	struct portmap *p, const struct maddr_ip *ip, const struct portmap_upnp_port *ports, size_t count, mono_t now)
 {
 	bool has_changed = false;
 

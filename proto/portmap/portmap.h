@@ -10,17 +10,17 @@
 #include "proto/base/clock.h"
 #include "proto/portmap/wire.h"
 
-#define PORTMAP_PORTS_MAX  8       /* further ports are not forwarded */
+#define PORTMAP_PORTS_MAX 8 /* further ports are not forwarded */
 /* Requested lifetime. A mapping is renewed after half of the granted lifetime, which also detects a router that has
  * lost it. */
-#define PORTMAP_SECONDS    1200
-#define PORTMAP_SECONDS_MIN 120    /* a shorter lifetime counts as this one when scheduling the renewal */
-#define PORTMAP_ADDRESS_MS 30000   /* NAT-PMP: an external address older than this is requested again before a renewal */
-#define PORTMAP_SECRET_BYTES 32
-#define PORTMAP_FIRST_MS   250     /* first response timeout; doubles with each retry */
-#define PORTMAP_TRIES      5       /* nearly eight seconds in total */
-#define PORTMAP_BACKOFF_MS   60000   /* delay after no response, as the router may be starting; doubles each time */
-#define PORTMAP_BACKOFF_MS_MAX    900000  /* upper limit of that delay, and the delay after a refusal */
+#define PORTMAP_SECONDS        1200
+#define PORTMAP_SECONDS_MIN    120    /* a shorter lifetime counts as this one when scheduling the renewal */
+#define PORTMAP_ADDRESS_MS 30000 /* NAT-PMP: an external address older than this is requested again before a renewal */
+#define PORTMAP_SECRET_BYTES   32
+#define PORTMAP_FIRST_MS       250    /* first response timeout; doubles with each retry */
+#define PORTMAP_TRIES          5      /* nearly eight seconds in total */
+#define PORTMAP_BACKOFF_MS     60000  /* delay after no response, as the router may be starting; doubles each time */
+#define PORTMAP_BACKOFF_MS_MAX 900000 /* upper limit of that delay, and the delay after a refusal */
 
 struct portmap_port {
 	bool is_udp;
@@ -76,7 +76,8 @@ struct portmap_upnp_port {
 size_t portmap_begin_upnp(struct portmap *p, struct portmap_upnp_port ret[PORTMAP_PORTS_MAX], mono_t now);
 /* Handles the UPnP result, and returns true if a mapping or refusal has changed. `ip` is the router's external address,
  * or has family 0 if no UPnP router responded. */
-bool portmap_finish_upnp(struct portmap *p, const struct maddr_ip *ip, const struct portmap_upnp_port *ports, size_t count, mono_t now);
+bool portmap_finish_upnp(
+	struct portmap *p, const struct maddr_ip *ip, const struct portmap_upnp_port *ports, size_t count, mono_t now);
 
 /* Returns the external address of the mapping, or MADDR_NONE if there is none. */
 struct maddr portmap_addr(const struct portmap_port *port);

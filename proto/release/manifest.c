@@ -6,7 +6,7 @@
 #include "proto/base/text.h"
 #include "proto/release/version.h"
 
-#define FIRST_LINE "p2pos release 1\n"
+#define FIRST_LINE     "p2pos release 1\n"
 #define NAME_MAX_BYTES 128
 
 struct release_verdict_info release_describe_verdict(enum release_verdict v)
@@ -49,7 +49,8 @@ static bool take_signature(struct bytes *rest, struct key_public *ret_key, uint8
 	struct bytes line, word;
 
 	return take_until(rest, '\n', &line) && take_until(&line, ' ', &word) && bytes_eq(word, BYTES_LIT("signed")) &&
-		take_until(&line, ' ', &word) && key_public_parse_text(word, ret_key) == 0 && key_signature_parse(line, ret_sig) == 0;
+	       take_until(&line, ' ', &word) && key_public_parse_text(word, ret_key) == 0 &&
+	       key_signature_parse(line, ret_sig) == 0;
 }
 
 static bool is_signed_by(struct bytes manifest, const struct key_public *key)
@@ -94,7 +95,9 @@ int manifest_sign(struct buf *manifest, const struct key_pair *key)
 	if (is_signed_by(buf_bytes(manifest), &public))
 		return P2P_ERR_EXISTS;
 	key_sign(key, signed_part(buf_bytes(manifest)), sig);
-	return err ? err : buf_printf(manifest, "signed %s %s\n", key_public_text(&public, key_text), key_signature_text(sig, sig_text));
+	return err ? err
+		   : buf_printf(manifest, "signed %s %s\n", key_public_text(&public, key_text),
+			     key_signature_text(sig, sig_text));
 }
 
 /* ---- lines ---- */
@@ -138,8 +141,8 @@ static bool read_file(struct bytes line, struct bytes system, struct release *r)
 	int64_t n;
 
 	if (!take_until(&line, ' ', &is_for) || !take_until(&line, ' ', &name) || !take_until(&line, ' ', &size) ||
-		!is_made_of(name, "._-", NAME_MAX_BYTES) || name.at[0] == '.' || name.at[0] == '-' || !read_number(size, &n) ||
-		!is_made_of(line, "", 64) || line.len != 64)
+		!is_made_of(name, "._-", NAME_MAX_BYTES) || name.at[0] == '.' || name.at[0] == '-' ||
+		!read_number(size, &n) || !is_made_of(line, "", 64) || line.len != 64)
 		return false;
 	if (!r->size && bytes_eq(is_for, system)) {
 		r->file = name;
@@ -159,18 +162,20 @@ static bool has_word(struct bytes words, struct bytes word)
 	return bytes_eq(words, word);
 }
 
-static bool read_lines(struct bytes text, const struct release_host *host, struct release *r, struct bytes *ret_channels)
+static bool read_lines(
+	struct bytes text, const struct release_host *host, struct release *r, struct bytes *ret_channels)
 {
 	struct bytes rest = bytes_from(text, sizeof(FIRST_LINE) - 1), line, from;
 
 	*r = (struct release){0};
-	if (!take_line(&rest, BYTES_LIT("version"), &r->version) || !version_rank(r->version) || r->version.at[0] == 'v' ||
-		!take_line(&rest, BYTES_LIT("channels"), ret_channels))
+	if (!take_line(&rest, BYTES_LIT("version"), &r->version) || !version_rank(r->version) ||
+		r->version.at[0] == 'v' || !take_line(&rest, BYTES_LIT("channels"), ret_channels))
 		return false;
 	if (take_line(&rest, BYTES_LIT("since"), &r->since) && !version_rank(r->since))
 		return false;
-	if (!take_line(&rest, BYTES_LIT("valid"), &line) || !take_until(&line, ' ', &from) || rfc3339_parse(from, &r->from) ||
-		rfc3339_parse(line, &r->until) || wall_cmp(r->until, wall_add_sec(r->from, MANIFEST_VALID_SEC)) > 0)
+	if (!take_line(&rest, BYTES_LIT("valid"), &line) || !take_until(&line, ' ', &from) ||
+		rfc3339_parse(from, &r->from) || rfc3339_parse(line, &r->until) ||
+		wall_cmp(r->until, wall_add_sec(r->from, MANIFEST_VALID_SEC)) > 0)
 		return false;
 	while (take_line(&rest, BYTES_LIT("file"), &line))
 		if (!read_file(line, host->system, r))
@@ -189,7 +194,8 @@ enum release_verdict release_validate(struct bytes manifest, const struct releas
 	if (!read_lines(signed_part(manifest), host, &r, &channels))
 		return RELEASE_MALFORMED;
 	rank = version_rank(r.version);
-	if (!has_word(channels, host->channel) || (version_is_dev(rank) && bytes_eq(host->channel, BYTES_LIT("stable"))))
+	if (!has_word(channels, host->channel) ||
+		(version_is_dev(rank) && bytes_eq(host->channel, BYTES_LIT("stable"))))
 		return RELEASE_CHANNEL;
 	if (wall_cmp(host->now, r.from) < 0)
 		return RELEASE_EARLY;

@@ -51,8 +51,8 @@ static bool is_peer(const char *key, const char *id, const char *typed)
 {
 	struct short_id s;
 
-	return strcmp(key, "peer_id") == 0 && short_id_parse(bytes_str(typed), &s) == 0 && s.head.len >= SHORT_ID_HEAD_MIN &&
-	       short_id_fits(&s, id);
+	return strcmp(key, "peer_id") == 0 && short_id_parse(bytes_str(typed), &s) == 0 &&
+	       s.head.len >= SHORT_ID_HEAD_MIN && short_id_fits(&s, id);
 }
 
 bool event_has(const json_t *event, const char *key, const char *value)
@@ -60,7 +60,8 @@ bool event_has(const json_t *event, const char *key, const char *value)
 	const json_t *v = json_object_get(event, key);
 	char *printed = json_is_string(v) ? NULL : json_dumps(v, JSON_COMPACT | JSON_ENCODE_ANY);
 	const char *text = printed ? printed : json_string_value(v), *name = event_name(event, key);
-	bool has = text && (strcmp(text, value) == 0 || is_peer(key, text, value) || (name && strcasecmp(name, value) == 0));
+	bool has = text &&
+		   (strcmp(text, value) == 0 || is_peer(key, text, value) || (name && strcasecmp(name, value) == 0));
 
 	free(printed);
 	return has;

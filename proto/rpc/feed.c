@@ -70,7 +70,8 @@ void feed_put(struct feed *f, enum event_type type, json_t *take_event)
 
 void feed_reader_init(struct feed_reader *r, const struct feed *f, struct event_filter take_filter, uint64_t from)
 {
-	*r = (struct feed_reader){.filter = take_filter, .next = from ? from : f->next, .from = f->next, .counted = f->next};
+	*r = (struct feed_reader){.filter = take_filter, .next = from ? from : f->next, .from = f->next,
+		.counted = f->next};
 	/* A number from the future comes from another node, or from before the clock was set back. */
 	if (r->next > f->next) {
 		r->next = f->oldest;

@@ -38,7 +38,8 @@ int es256_generate(struct es256 *ret)
 
 	if (gnutls_x509_privkey_init(&key) < 0)
 		return P2P_ERR_CRYPTO;
-	if (gnutls_x509_privkey_generate(key, GNUTLS_PK_ECDSA, GNUTLS_CURVE_TO_BITS(GNUTLS_ECC_CURVE_SECP256R1), 0) < 0) {
+	if (gnutls_x509_privkey_generate(key, GNUTLS_PK_ECDSA, GNUTLS_CURVE_TO_BITS(GNUTLS_ECC_CURVE_SECP256R1), 0) <
+		0) {
 		gnutls_x509_privkey_deinit(key);
 		return P2P_ERR_CRYPTO;
 	}
@@ -73,7 +74,8 @@ int es256_write(const struct es256 *k, struct buf *out)
 {
 	gnutls_datum_t pem;
 
-	return gnutls_x509_privkey_export2(k->key, GNUTLS_X509_FMT_PEM, &pem) < 0 ? P2P_ERR_CRYPTO : append_datum(out, &pem);
+	return gnutls_x509_privkey_export2(k->key, GNUTLS_X509_FMT_PEM, &pem) < 0 ? P2P_ERR_CRYPTO
+										  : append_datum(out, &pem);
 }
 
 int es256_point(const struct es256 *k, uint8_t ret_x[32], uint8_t ret_y[32])

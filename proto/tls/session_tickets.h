@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session_tickets.h: skips the session tickets that some QUIC servers send after the handshake (RFC 8446 section 4.6.1).
+/* session_tickets.h: skips the session tickets that some QUIC servers send after the handshake (RFC 8446 section
+ * 4.6.1).
  *
  * QUIC allows no other TLS message at that point (RFC 9001 sections 4.4 and 6), so a connection can free its GnuTLS
  * session when the handshake is confirmed. */

@@ -52,7 +52,8 @@ static int fail(struct web *w, int code)
 	int level, alert;
 
 	if (code == GNUTLS_E_FATAL_ALERT_RECEIVED || code == GNUTLS_E_WARNING_ALERT_RECEIVED)
-		return end_session(w, P2P_ERR_REFUSED, "web_alert", gnutls_alert_get_strname(gnutls_alert_get(w->session)));
+		return end_session(
+			w, P2P_ERR_REFUSED, "web_alert", gnutls_alert_get_strname(gnutls_alert_get(w->session)));
 	alert = gnutls_error_to_alert(code, &level);
 	(void)gnutls_alert_send(w->session, GNUTLS_AL_FATAL, (gnutls_alert_description_t)alert);
 	if (code == GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR)

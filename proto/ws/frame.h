@@ -20,7 +20,7 @@
 #define WS_FRAME_BYTES_MAX   (1024 * 1024) /* payload of one frame; a longer one is refused */
 #define WS_CONTROL_BYTES_MAX 125
 #define WS_FRAGMENTS_MAX     1024 /* frames per message */
-#define WS_EMPTY_FRAMES_MAX        1024 /* consecutive frames without data, including pings */
+#define WS_EMPTY_FRAMES_MAX  1024 /* consecutive frames without data, including pings */
 #define WS_HEADER_BYTES_MAX  14
 #define WS_MASK_BYTES        4
 

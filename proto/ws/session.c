@@ -9,7 +9,8 @@
 
 void ws_session_init(struct ws_session *t, mono_t now)
 {
-	*t = (struct ws_session){.reader = {.wants_mask = true, .takes_text = true, .frame_max = WS_SESSION_FRAME_BYTES_MAX},
+	*t = (struct ws_session){
+		.reader = {.wants_mask = true, .takes_text = true, .frame_max = WS_SESSION_FRAME_BYTES_MAX},
 		.heard = now, .pinged = now};
 }
 
@@ -53,7 +54,8 @@ int ws_session_recv(struct ws_session *t, struct bytes *in, mono_t now, struct w
 		return 0;
 	}
 	*ret = (struct ws_session_frame){t->reader.header[0], buf_bytes(&t->frame)};
-	t->message_bytes = (ret->first & 0x0f) == WS_CONTINUATION ? t->message_bytes + ret->content.len : ret->content.len;
+	t->message_bytes =
+		(ret->first & 0x0f) == WS_CONTINUATION ? t->message_bytes + ret->content.len : ret->content.len;
 	if (t->message_bytes > WS_SESSION_MESSAGE_BYTES_MAX) {
 		ws_session_close(t, CODE_LARGE, "ws_large");
 		return P2P_ERR_TOO_LARGE;

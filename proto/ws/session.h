@@ -16,7 +16,7 @@
 #define WS_SESSION_PING_MS           30000 /* ping interval */
 #define WS_SESSION_PONG_MS           10000 /* timeout for the pong */
 #define WS_SESSION_PINGS_MISSED      3
-#define WS_SESSION_STALL_MS        10000
+#define WS_SESSION_STALL_MS          10000
 
 struct ws_session {
 	struct ws_reader reader;
