@@ -78,7 +78,7 @@ struct answer *do_HTTP_TOKEN_CREATE(struct call *c)
 			TOKEN_NAME_SIZE - 1);
 	t.made_at = (wall_t){loop_wall(n->loop).sec, 0};
 	t.until = wall_add_sec(t.made_at, (int64_t)ttl);
-	err = http_token_make(n->http, &t, text);
+	err = http_token_create(n->http, &t, text);
 	if (err == P2P_ERR_INVALID)
 		return call_refuse_param(c, "name", "must be 1 to %d characters from A-Z a-z 0-9 . _ -",
 			TOKEN_NAME_SIZE - 1);

@@ -38,7 +38,7 @@ bool events_wanted(const struct control *c, enum event_type type)
 	for (const struct list *n = c->clients.next; n != &c->clients; n = n->next)
 		if (wanted_by(list_entry(n, struct client, node)) & EVENT_BIT(type))
 			return true;
-	return http_wants(c->node->http, type);
+	return http_wants_event(c->node->http, type);
 }
 
 static void on_log_line(void *arg, const struct log_line *line)
@@ -119,11 +119,11 @@ void events_send(struct control *c, enum event_type type, json_t *take_fields)
 			if (s->number && (s->types & EVENT_BIT(type)))
 				send_one(all[i], s, type, take_fields, time);
 		}
-	if (http_wants(c->node->http, type)) {
+	if (http_wants_event(c->node->http, type)) {
 		json_t *event = json_pack("{s:O, s:s}", "time", time, "type", event_type_name(type));
 
 		json_object_update(event, take_fields);
-		http_hear(c->node->http, type, event);
+		http_publish_event(c->node->http, type, event);
 	}
 	json_decref(time);
 	json_decref(take_fields);

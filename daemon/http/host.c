@@ -6,34 +6,34 @@
 
 #include "config/config.h"
 
-static bool is_name(struct bytes host, const char *name)
+static bool equals_name(struct bytes host, const char *name)
 {
 	return *name && strlen(name) == host.len && strncasecmp(name, (const char *)host.at, host.len) == 0;
 }
 
 /* One label in front of what stands behind "*.". */
-static bool is_below(struct bytes host, const char *zone)
+static bool matches_wildcard(struct bytes host, const char *zone)
 {
 	const uint8_t *dot = host.len ? memchr(host.at, '.', host.len) : NULL;
 
-	return dot && dot > host.at && is_name(bytes_from(host, (size_t)(dot - host.at) + 1), zone);
+	return dot && dot > host.at && equals_name(bytes_from(host, (size_t)(dot - host.at) + 1), zone);
 }
 
-static bool is_certified(const struct web_cert *cert, uint16_t port, struct bytes host)
+static bool matches_certificate(const struct web_cert *cert, uint16_t port, struct bytes host)
 {
 	const uint8_t *colon = host.len ? memrchr(host.at, ':', host.len) : NULL;
 	char text[8];
 
 	if (colon) {
 		(void)snprintf(text, sizeof(text), ":%u", port);
-		if (!is_name(bytes_from(host, (size_t)(colon - host.at)), text))
+		if (!equals_name(bytes_from(host, (size_t)(colon - host.at)), text))
 			return false;
 		host.len = (size_t)(colon - host.at);
 	}
 	for (unsigned i = 0; i < cert->name_count; i++)
-		if (is_name(host, cert->names[i]))
+		if (equals_name(host, cert->names[i]))
 			return true;
-	return is_below(host, cert->wildcard);
+	return matches_wildcard(host, cert->wildcard);
 }
 
 bool host_is_named(const struct maddr_ip *at, const char *name, struct bytes host)
@@ -42,7 +42,7 @@ bool host_is_named(const struct maddr_ip *at, const char *name, struct bytes hos
 	char port[8];
 
 	(void)snprintf(port, sizeof(port), ":%u", at->port);
-	return host.len > len && is_name(bytes_head(host, len), name) && is_name(bytes_from(host, len), port);
+	return host.len > len && equals_name(bytes_head(host, len), name) && equals_name(bytes_from(host, len), port);
 }
 
 bool host_is_own(const struct maddr_ip *at, const struct web_cert *cert, struct bytes host)
@@ -57,7 +57,7 @@ bool host_is_own(const struct maddr_ip *at, const struct web_cert *cert, struct 
 		return true;
 	if (bytes_eq(host, bytes_str(local)))
 		return maddr_ip_reach(at) == MADDR_REACH_LOOPBACK;
-	if (cert && is_certified(cert, at->port, host))
+	if (cert && matches_certificate(cert, at->port, host))
 		return true;
 	return memcmp(at->ip, any, sizeof(any)) == 0 && host.len > 0 && host.at[0] != ':' &&
 	       config_parse_listen(host, ip) == 1 && ip[0].port == at->port;

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/http/inside.h"
+#include "daemon/http/http_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define NOTE "http-token:" /* and a name: where the store keeps a token */
+#define TOKEN_KEY_PREFIX "http-token:" /* and a name: where the store keeps a token */
 
 bool http_has_metrics(const struct config *c)
 {
@@ -22,31 +22,31 @@ bool http_has_metrics(const struct config *c)
 
 /* ---- tokens ---- */
 
-static void store(struct http *h, const char *name, struct bytes value)
+static void save_token(struct http *h, const char *name, struct bytes value)
 {
-	char key[sizeof(NOTE) + TOKEN_NAME_SIZE];
+	char key[sizeof(TOKEN_KEY_PREFIX) + TOKEN_NAME_SIZE];
 
-	(void)snprintf(key, sizeof(key), NOTE "%s", name);
+	(void)snprintf(key, sizeof(key), TOKEN_KEY_PREFIX "%s", name);
 	store_put_note(h->o.store, &(struct store_note){key, value, .at_once = true});
 }
 
-int http_token_make(struct http *h, struct token *token, char ret_word[TOKEN_SECRET_SIZE])
+int http_token_create(struct http *h, struct token *token, char ret_secret[TOKEN_SECRET_SIZE])
 {
 	uint8_t stored[TOKEN_BYTES];
-	const char *over;
+	const char *expired;
 	int err;
 
-	while ((over = tokens_find_expired(&h->tokens, loop_wall(h->o.loop)))) {
+	while ((expired = tokens_find_expired(&h->tokens, loop_wall(h->o.loop)))) {
 		char name[TOKEN_NAME_SIZE];
 
-		memcpy(name, over, sizeof(name));
+		memcpy(name, expired, sizeof(name));
 		(void)http_token_revoke(h, name);
 	}
-	err = tokens_create(&h->tokens, h->o.rng, token, ret_word);
+	err = tokens_create(&h->tokens, h->o.rng, token, ret_secret);
 	if (err)
 		return err;
 	token_store(token, stored);
-	store(h, token->name, bytes_of(stored, sizeof(stored)));
+	save_token(h, token->name, bytes_of(stored, sizeof(stored)));
 	return 0;
 }
 
@@ -54,9 +54,9 @@ bool http_token_revoke(struct http *h, const char *name)
 {
 	if (!tokens_remove(&h->tokens, name))
 		return false;
-	store(h, name, BYTES_NONE);
-	readers_review(h);
-	meet_review(h);
+	save_token(h, name, BYTES_NONE);
+	readers_drop_revoked(h);
+	relay_peers_drop_revoked(h);
 	return true;
 }
 
@@ -65,31 +65,31 @@ const struct tokens *http_tokens(const struct http *h)
 	return &h->tokens;
 }
 
-static void load(struct http *h, const struct store_start *start)
+static void load_tokens(struct http *h, const struct store_start *start)
 {
-	size_t len = strlen(NOTE);
+	size_t len = strlen(TOKEN_KEY_PREFIX);
 
 	for (size_t i = 0; i < start->note_count; i++)
-		if (strncmp(start->notes[i].key, NOTE, len) == 0 &&
+		if (strncmp(start->notes[i].key, TOKEN_KEY_PREFIX, len) == 0 &&
 			tokens_load(&h->tokens, start->notes[i].key + len, start->notes[i].value))
 			log_warn("HTTP", "token_unreadable", kv_text("name", start->notes[i].key + len));
 }
 
 /* ---- events ---- */
 
-bool http_wants(const struct http *h, enum event_type type)
+bool http_wants_event(const struct http *h, enum event_type type)
 {
 	return h && h->listener && ((EVENT_ALL_BUT_LOG & EVENT_BIT(type)) || mono_before(loop_now(h->o.loop), h->wanted_until[type]));
 }
 
-void http_hear(struct http *h, enum event_type type, json_t *take_event)
+void http_publish_event(struct http *h, enum event_type type, json_t *take_event)
 {
-	if (!http_wants(h, type)) {
+	if (!http_wants_event(h, type)) {
 		json_decref(take_event);
 		return;
 	}
 	feed_put(&h->feed, type, take_event);
-	loop_at_turn_end(h->o.loop, &h->pump);
+	loop_at_turn_end(h->o.loop, &h->send_events);
 }
 
 /* ---- life ---- */
@@ -99,14 +99,14 @@ struct http *http_new(const struct http_opts *opts)
 	struct http *h = xcalloc(1, sizeof(*h));
 
 	h->o = *opts;
-	h->pump = (struct turn_end){.run = readers_pump, .arg = h};
+	h->send_events = (struct turn_end){.run = readers_send_events, .arg = h};
 	list_init(&h->askers);
 	list_init(&h->readers);
-	list_init(&h->waiters);
-	list_init(&h->guests);
-	relay_sessions_init(&h->meetings);
-	h->sweep = TIMER(meet_sweep, h);
-	load(h, opts->start);
+	list_init(&h->assist_calls);
+	list_init(&h->relay_peers);
+	relay_sessions_init(&h->sessions);
+	h->session_timer = TIMER(relay_expire_sessions, h);
+	load_tokens(h, opts->start);
 	h->o.start = NULL;
 	return h;
 }
@@ -145,9 +145,9 @@ void http_free(struct http *h)
 	h->listener = NULL;
 	askers_close(h);
 	readers_close(h);
-	waiters_close(h);
-	meet_close(h);
-	loop_turn_end_cancel(&h->pump);
+	assist_calls_close(h);
+	relay_peers_close(h);
+	loop_turn_end_cancel(&h->send_events);
 	if (h->feed.at)
 		feed_deinit(&h->feed);
 	peer_check_deinit(&h->peers);

@@ -15,12 +15,12 @@
 #include "proto/keys/key.h"
 #include "proto/rpc/events.h"
 
-#define HTTP_ASKERS_MAX        64    /* clients whose request is not answered yet; more are hung up on … */
-#define HTTP_ASKERS_SOURCE_MAX 8     /* … and more from one address */
-#define HTTP_ASK_MS            10000 /* for a request to be there; then it is hung up on */
+#define HTTP_PENDING_MAX        64    /* clients whose request is not answered yet; more are hung up on … */
+#define HTTP_PENDING_PER_IP_MAX 8     /* … and more from one address */
+#define HTTP_REQUEST_MS            10000 /* for a request to be there; then it is hung up on */
 #define HTTP_READERS_MAX       1024  /* who read events; the next one is told 503 */
-#define HTTP_GUESTS_MAX        2112  /* who has come to meet somebody: two for each meeting, and some without a word yet */
-#define HTTP_STUCK_MS          600000 /* a reader that takes nothing for so long is hung up on */
+#define HTTP_RELAY_PEERS_MAX        2112  /* who has come to meet somebody: two for each meeting, and some without a word yet */
+#define HTTP_STALLED_MS          600000 /* a reader that takes nothing for so long is hung up on */
 
 struct http;
 
@@ -36,11 +36,11 @@ struct http_opts {
 	unsigned (*get_peer_scopes)(void *arg, const struct peer_id *peer);
 	/* Of secure WebSocket, borrowed; NULL: there is none. */
 	struct web_cert *(*cert)(void *arg);
-	/* Somebody wants log lines: http_hear() is to be told of them. */
+	/* Somebody wants log lines: http_publish_event() is to be told of them. */
 	void (*want_log)(void *arg);
 	/* The addresses of a peer that carry data, as assist.get has it; `wishes` is an object. 0, and on_done is told once, later;
 	 * or P2P_ERR_NOT_FOUND, _INVALID, _DENIED, _FULL, _EXISTS. */
-	int (*assist)(void *arg, const json_t *wishes, const struct peer_id *asker, const struct maddr_ip *from,
+	int (*assist)(void *arg, const json_t *params, const struct peer_id *client, const struct maddr_ip *from,
 		void (*on_done)(void *arg, json_t *take_result), void *done_arg);
 	/* Counts what is counted on demand, before metrics are printed. */
 	void (*measure)(void *arg);
@@ -62,13 +62,13 @@ bool http_has_metrics(const struct config *c);
 /* --- events --- */
 
 /* Is anybody to hear of these? */
-bool http_wants(const struct http *h, enum event_type type);
-void http_hear(struct http *h, enum event_type type, json_t *take_event);
+bool http_wants_event(const struct http *h, enum event_type type);
+void http_publish_event(struct http *h, enum event_type type, json_t *take_event);
 
 /* --- tokens --- */
 
 /* As tokens_create(); it is stored, and what is over makes room. */
-int http_token_make(struct http *h, struct token *token, char ret_word[TOKEN_SECRET_SIZE]);
+int http_token_create(struct http *h, struct token *token, char ret_secret[TOKEN_SECRET_SIZE]);
 bool http_token_revoke(struct http *h, const char *name);
 const struct tokens *http_tokens(const struct http *h);
 

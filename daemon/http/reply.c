@@ -3,7 +3,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "daemon/http/inside.h"
+#include "daemon/http/http_private.h"
 #include "daemon/sys/metrics.h"
 
 static const char *status_text(unsigned status)
@@ -28,26 +28,26 @@ void reply_put_head(struct buf *out, const struct reply *r, size_t length)
 {
 	(void)buf_printf(out, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n",
 		r->status, status_text(r->status), r->type ? r->type : "application/json");
-	if (!r->is_endless)
+	if (!r->is_stream)
 		(void)buf_printf(out, "Content-Length: %zu\r\n", length);
 	(void)buf_put(out, r->fields);
 	(void)buf_put_str(out, "Connection: close\r\n\r\n");
 }
 
-void reply_send(struct wire *take_wire, const struct reply *r, struct bytes body)
+void reply_send(struct http_conn *take_conn, const struct reply *r, struct bytes body)
 {
 	struct buf out = BUF_INIT;
 
 	reply_put_head(&out, r, body.len);
 	if (!r->is_head)
 		(void)buf_put(&out, body);
-	wire_write(take_wire, buf_bytes(&out));
+	http_conn_write(take_conn, buf_bytes(&out));
 	buf_deinit(&out);
 	metric_inc(M_HTTP_REQUESTS, r->status < 300 ? "ok" : r->status < 500 ? "refused" : "failed");
-	wire_close(take_wire, HTTP_LINGER_MS);
+	http_conn_close(take_conn, HTTP_LINGER_MS);
 }
 
-void reply_refuse(struct wire *take_wire, unsigned status, struct bytes fields, const char *reason, const char *message,
+void reply_send_error(struct http_conn *take_conn, unsigned status, struct bytes fields, const char *reason, const char *message,
 	const char *hint)
 {
 	json_t *doc = json_pack("{s:{s:s, s:s, s:s*}}", "error", "reason", reason, "message", message, "hint", hint);
@@ -55,7 +55,7 @@ void reply_refuse(struct wire *take_wire, unsigned status, struct bytes fields, 
 	struct buf body = BUF_INIT;
 
 	(void)buf_printf(&body, "%s\n", text ? text : "{}"); /* NULL: no memory for it */
-	reply_send(take_wire, &(struct reply){.status = status, .fields = fields}, buf_bytes(&body));
+	reply_send(take_conn, &(struct reply){.status = status, .fields = fields}, buf_bytes(&body));
 	buf_deinit(&body);
 	free(text);
 	json_decref(doc);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* asker.c: a client of the HTTP door until its request is judged: what it may ask, by which name, from which page, with
+/* router.c: a client of the HTTP door until its request is judged: what it may ask, by which name, from which page, with
  * which right. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "daemon/http/host.h"
-#include "daemon/http/inside.h"
+#include "daemon/http/http_private.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -18,7 +18,7 @@
 struct asker {
 	struct list node; /* in http.askers */
 	struct http *http;
-	struct wire *wire;
+	struct http_conn *conn;
 	struct maddr_ip from;
 	struct buf in;
 	struct timer late;
@@ -36,7 +36,7 @@ static void asker_free(struct asker *a)
 
 static void hang_up(struct asker *a)
 {
-	wire_close(a->wire, 0);
+	http_conn_close(a->conn, 0);
 	asker_free(a);
 }
 
@@ -49,7 +49,7 @@ static bool is_bearer(struct bytes field)
 	return field.len > bearer.len && strncasecmp((const char *)field.at, (const char *)bearer.at, bearer.len) == 0;
 }
 
-static void take_peer(const struct http *h, const struct peer_id *peer, struct who *ret)
+static void identify_peer(const struct http *h, const struct peer_id *peer, struct principal *ret)
 {
 	(void)peer_id_text(peer, ret->name);
 	ret->peer = *peer;
@@ -58,9 +58,9 @@ static void take_peer(const struct http *h, const struct peer_id *peer, struct w
 
 /* A token, or the word that stands for a peer's proof: pages cannot set a field for an EventSource or a WebSocket, so
  * either may stand in the query. */
-static bool take_word(struct http *h, struct bytes word, struct bytes host, struct who *ret)
+static bool authenticate_bearer(struct http *h, struct bytes secret, struct bytes host, struct principal *ret)
 {
-	const struct token *t = tokens_authenticate(&h->tokens, word, loop_wall(h->o.loop));
+	const struct token *t = tokens_authenticate(&h->tokens, secret, loop_wall(h->o.loop));
 	struct peer_id peer;
 
 	if (t) {
@@ -68,30 +68,30 @@ static bool take_word(struct http *h, struct bytes word, struct bytes host, stru
 		ret->scopes = t->scopes;
 		return true;
 	}
-	if (peer_check_bearer(&h->peers, word, host, loop_now(h->o.loop), &peer))
+	if (peer_check_bearer(&h->peers, secret, host, loop_now(h->o.loop), &peer))
 		return false;
-	take_peer(h, &peer, ret);
+	identify_peer(h, &peer, ret);
 	return true;
 }
 
-static bool find_out_who(struct http *h, const struct request *r, struct bytes host, struct buf *fields, struct who *ret)
+static bool authenticate(struct http *h, const struct request *r, struct bytes host, struct buf *fields, struct principal *ret)
 {
-	struct bytes said = request_field(r, "authorization");
-	char word[512];
+	struct bytes header = request_field(r, "authorization");
+	char secret[512];
 	struct peer_id peer;
 
-	if (is_bearer(said))
-		return take_word(h, bytes_from(said, bearer.len), host, ret);
-	if (said.len) {
+	if (is_bearer(header))
+		return authenticate_bearer(h, bytes_from(header, bearer.len), host, ret);
+	if (header.len) {
 		if (peer_check(&h->peers, http1_field(&r->head, "authorization", 0), host, loop_now(h->o.loop), &peer, fields))
 			return false;
-		take_peer(h, &peer, ret);
+		identify_peer(h, &peer, ret);
 		return true;
 	}
-	return request_value(r, "token", word, sizeof(word)) == 0 && take_word(h, bytes_str(word), host, ret);
+	return request_value(r, "token", secret, sizeof(secret)) == 0 && authenticate_bearer(h, bytes_str(secret), host, ret);
 }
 
-bool who_may(const struct http *h, const struct who *w, enum token_scope scope)
+bool principal_has_scope(const struct http *h, const struct principal *w, enum token_scope scope)
 {
 	if (peer_id_is_none(&w->peer))
 		return tokens_find_by_name(&h->tokens, w->name, loop_wall(h->o.loop)) != NULL;
@@ -101,14 +101,14 @@ bool who_may(const struct http *h, const struct who *w, enum token_scope scope)
 /* ---- which page ---- */
 
 /* A page that this server gave itself, through whatever is in front of it. */
-static bool is_same(const struct http *h, struct bytes origin, struct bytes host)
+static bool is_same_origin(const struct http *h, struct bytes origin, struct bytes host)
 {
 	struct bytes scheme = h->is_tls ? BYTES_LIT("https://") : BYTES_LIT("http://");
 
 	return bytes_starts(origin, scheme) && bytes_eq(bytes_from(origin, scheme.len), host);
 }
 
-static bool is_allowed(const struct http *h, struct bytes origin, struct buf *fields)
+static bool allow_cross_origin(const struct http *h, struct bytes origin, struct buf *fields)
 {
 	const struct config *c = h->o.config;
 
@@ -125,60 +125,60 @@ static bool is_allowed(const struct http *h, struct bytes origin, struct buf *fi
 
 /* ---- what is there ---- */
 
-static void give_metrics(const struct asked *a, struct wire *take_wire)
+static void serve_metrics(const struct api_call *call, struct http_conn *take_conn)
 {
 	struct buf body = BUF_WITH_MAX(METRICS_BYTES_MAX);
-	bool openmetrics = request_lists(a->request, "accept", "application/openmetrics-text");
-	struct reply r = {.status = 200, .type = metrics_type(openmetrics), .fields = a->fields,
-		.is_head = bytes_eq(a->request->head.method, BYTES_LIT("HEAD"))};
+	bool openmetrics = request_lists(call->request, "accept", "application/openmetrics-text");
+	struct reply r = {.status = 200, .type = metrics_type(openmetrics), .fields = call->fields,
+		.is_head = bytes_eq(call->request->head.method, BYTES_LIT("HEAD"))};
 
-	a->http->o.measure(a->http->o.arg);
+	call->http->o.measure(call->http->o.arg);
 	if (metrics_print(&body, openmetrics))
 		r.status = 500;
-	reply_send(take_wire, &r, buf_bytes(&body));
+	reply_send(take_conn, &r, buf_bytes(&body));
 	buf_deinit(&body);
 }
 
-static void give_probe(const struct http *h, const struct request *r, const struct probe *p, struct wire *take_wire)
+static void serve_probe(const struct http *h, const struct request *r, const struct probe *p, struct http_conn *take_conn)
 {
 	bool passes = h->o.passes(h->o.arg, p);
 	const struct reply reply = {.status = passes ? 200 : 503, .type = "text/plain; charset=utf-8",
 		.is_head = bytes_eq(r->head.method, BYTES_LIT("HEAD"))};
 
-	reply_send(take_wire, &reply, passes ? BYTES_LIT("200 OK\n") : BYTES_LIT("503 Service Unavailable\n"));
+	reply_send(take_conn, &reply, passes ? BYTES_LIT("200 OK\n") : BYTES_LIT("503 Service Unavailable\n"));
 }
 
-static const struct page {
+static const struct route {
 	const char *path, *methods;
 	unsigned scope; /* bit; 0: anybody may */
-	void (*give)(const struct asked *a, struct wire *take_wire);
-} pages[] = {
-	{"/events", "GET, POST", 1u << TOKEN_SCOPE_EVENTS, reader_open},
-	{"/connect", "GET, POST", 1u << TOKEN_SCOPE_EVENTS, reader_open},
-	{"/api/p2p/assist", "POST", 1u << TOKEN_SCOPE_ASSIST, waiter_open},
-	{"/p2p/session", "POST", 1u << TOKEN_SCOPE_RELAY, meet_make},
-	{"/p2p", "GET", 1u << TOKEN_SCOPE_RELAY, meet_open},
-	{"/metrics", "GET, HEAD", 0, give_metrics},
+	void (*handle)(const struct api_call *call, struct http_conn *take_conn);
+} routes[] = {
+	{"/events", "GET, POST", 1u << TOKEN_SCOPE_EVENTS, reader_handle_request},
+	{"/connect", "GET, POST", 1u << TOKEN_SCOPE_EVENTS, reader_handle_request},
+	{"/api/p2p/assist", "POST", 1u << TOKEN_SCOPE_ASSIST, assist_handle_request},
+	{"/p2p/session", "POST", 1u << TOKEN_SCOPE_RELAY, relay_handle_create},
+	{"/p2p", "GET", 1u << TOKEN_SCOPE_RELAY, relay_handle_connect},
+	{"/metrics", "GET, HEAD", 0, serve_metrics},
 };
 
-static const struct page *find_page(const struct http *h, const struct request *r)
+static const struct route *find_route(const struct http *h, const struct request *r)
 {
-	for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++)
-		if (bytes_eq(r->path, bytes_str(pages[i].path)) && (pages[i].scope || http_has_metrics(h->o.config)))
-			return &pages[i];
+	for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++)
+		if (bytes_eq(r->path, bytes_str(routes[i].path)) && (routes[i].scope || http_has_metrics(h->o.config)))
+			return &routes[i];
 	return NULL;
 }
 
-static bool takes(const struct page *p, struct bytes method)
+static bool allows_method(const struct route *p, struct bytes method)
 {
-	char word[8];
+	char name[8];
 
-	return text_copy(word, sizeof(word), method) && http1_lists(bytes_str(p->methods), word);
+	return text_copy(name, sizeof(name), method) && http1_lists(bytes_str(p->methods), name);
 }
 
 /* ---- judging ---- */
 
-static const char *describe_denial(const struct who *w)
+static const char *describe_denial(const struct principal *w)
 {
 	if (!w->scopes)
 		return "This peer is not a member, contact or admin.";
@@ -187,7 +187,7 @@ static const char *describe_denial(const struct who *w)
 	return "A contact needs a token for this endpoint.";
 }
 
-static void ask_who(const struct asked *a, const struct page *p, struct bytes host, struct buf *fields, struct wire *take_wire)
+static void deny_access(const struct api_call *call, const struct route *p, struct bytes host, struct buf *fields, struct http_conn *take_conn)
 {
 	char hint[160];
 	unsigned scope = 0;
@@ -196,51 +196,51 @@ static void ask_who(const struct asked *a, const struct page *p, struct bytes ho
 		scope++;
 	(void)snprintf(hint, sizeof(hint), "to create a token, run on the node: p2posctl http token create --scope %s",
 		token_scope_name((enum token_scope)scope));
-	if (a->who.scopes || *a->who.name) {
-		(void)buf_put(fields, a->fields);
-		reply_refuse(take_wire, 403, buf_bytes(fields), "permission_denied", describe_denial(&a->who), hint);
+	if (call->principal.scopes || *call->principal.name) {
+		(void)buf_put(fields, call->fields);
+		reply_send_error(take_conn, 403, buf_bytes(fields), "permission_denied", describe_denial(&call->principal), hint);
 		return;
 	}
-	peer_check_put_challenge(&a->http->peers, host, loop_now(a->http->o.loop), fields);
+	peer_check_put_challenge(&call->http->peers, host, loop_now(call->http->o.loop), fields);
 	(void)buf_put_str(fields, "WWW-Authenticate: Bearer\r\n");
-	reply_refuse(take_wire, 401, buf_bytes(fields), "unauthorized",
+	reply_send_error(take_conn, 401, buf_bytes(fields), "unauthorized",
 		"Authentication is required: use Authorization: Bearer TOKEN, or libp2p-PeerID.", hint);
 }
 
-static void answer(struct http *h, const struct request *r, struct bytes raw, const struct maddr_ip *from, struct wire *take_wire)
+static void route_request(struct http *h, const struct request *r, struct bytes raw, const struct maddr_ip *from, struct http_conn *take_conn)
 {
 	struct bytes host = request_field(r, "host"), origin = request_field(r, "origin");
-	const struct page *page = find_page(h, r);
-	struct asked a = {.http = h, .request = r, .raw = raw, .from = *from};
+	const struct route *route = find_route(h, r);
+	struct api_call call = {.http = h, .request = r, .raw = raw, .from = *from};
 	struct buf fields = BUF_INIT;
 	struct probe probe;
 
 	if (http_has_metrics(h->o.config) && probe_parse(&r->head, &probe))
-		give_probe(h, r, &probe, take_wire);
+		serve_probe(h, r, &probe, take_conn);
 	else if (!host_is_own(&h->at, h->is_tls ? h->o.cert(h->o.arg) : NULL, host))
-		reply_refuse(take_wire, 421, BYTES_NONE, "host", "The Host header does not match this node.",
+		reply_send_error(take_conn, 421, BYTES_NONE, "host", "The Host header does not match this node.",
 			"use the address in http.listen as the host");
-	else if (http1_field(&r->head, "origin", 0) && !is_same(h, origin, host) && !is_allowed(h, origin, &fields))
-		reply_refuse(take_wire, 403, BYTES_NONE, "origin", "Requests from this origin are not allowed.",
+	else if (http1_field(&r->head, "origin", 0) && !is_same_origin(h, origin, host) && !allow_cross_origin(h, origin, &fields))
+		reply_send_error(take_conn, 403, BYTES_NONE, "origin", "Requests from this origin are not allowed.",
 			"add the page's origin to http.origins");
-	else if (!page)
-		reply_refuse(take_wire, 404, buf_bytes(&fields), "not_found", "Page not found.",
+	else if (!route)
+		reply_send_error(take_conn, 404, buf_bytes(&fields), "not_found", "Page not found.",
 			"the endpoints are listed in docs/reference/http.md");
 	else if (bytes_eq(r->head.method, BYTES_LIT("OPTIONS"))) {
 		(void)buf_printf(&fields,
 			"Access-Control-Allow-Methods: %s\r\nAccess-Control-Allow-Headers: Authorization, Content-Type, "
 			"Last-Event-ID, X-Connect-Mode, X-CommuCat-Connect-Mode\r\nAccess-Control-Max-Age: 600\r\n",
-			page->methods);
-		reply_send(take_wire, &(struct reply){.status = 204, .fields = buf_bytes(&fields), .is_endless = true}, BYTES_NONE);
-	} else if (!takes(page, r->head.method)) {
-		(void)buf_printf(&fields, "Allow: %s, OPTIONS\r\n", page->methods);
-		reply_refuse(take_wire, 405, buf_bytes(&fields), "method",
+			route->methods);
+		reply_send(take_conn, &(struct reply){.status = 204, .fields = buf_bytes(&fields), .is_stream = true}, BYTES_NONE);
+	} else if (!allows_method(route, r->head.method)) {
+		(void)buf_printf(&fields, "Allow: %s, OPTIONS\r\n", route->methods);
+		reply_send_error(take_conn, 405, buf_bytes(&fields), "method",
 			"This method is not allowed for this endpoint.", NULL);
-	} else if (page->scope && (!find_out_who(h, r, host, &fields, &a.who) || !(a.who.scopes & page->scope))) {
-		ask_who(&a, page, host, &fields, take_wire);
+	} else if (route->scope && (!authenticate(h, r, host, &fields, &call.principal) || !(call.principal.scopes & route->scope))) {
+		deny_access(&call, route, host, &fields, take_conn);
 	} else {
-		a.fields = buf_bytes(&fields);
-		page->give(&a, take_wire);
+		call.fields = buf_bytes(&fields);
+		route->handle(&call, take_conn);
 	}
 	buf_deinit(&fields);
 }
@@ -255,7 +255,7 @@ static void refuse_early(struct asker *a, const struct refusal *why)
 	(void)buf_printf(&body, "{\"error\":{\"reason\":\"request\",\"message\":\"%s\"}}\n", why->text);
 	reply_put_head(&out, &(struct reply){.status = why->status}, body.len);
 	(void)buf_put(&out, buf_bytes(&body));
-	wire_write(a->wire, buf_bytes(&out));
+	http_conn_write(a->conn, buf_bytes(&out));
 	buf_deinit(&out);
 	buf_deinit(&body);
 	buf_deinit(&a->in);
@@ -270,7 +270,7 @@ static void on_data(void *arg, struct bytes in)
 	struct request r;
 	struct refusal why;
 	struct http *h = a->http;
-	struct wire *wire = a->wire;
+	struct http_conn *conn = a->conn;
 	struct maddr_ip from = a->from;
 	struct buf raw;
 	int err;
@@ -289,7 +289,7 @@ static void on_data(void *arg, struct bytes in)
 	raw = a->in; /* `r` lies in it */
 	a->in = BUF_INIT;
 	asker_free(a);
-	answer(h, &r, buf_bytes(&raw), &from, wire);
+	route_request(h, &r, buf_bytes(&raw), &from, conn);
 	buf_deinit(&raw);
 }
 
@@ -314,22 +314,22 @@ static bool on_knock(void *arg, const struct maddr_ip *remote)
 
 		from_there += from->family == remote->family && memcmp(from->ip, remote->ip, sizeof(from->ip)) == 0;
 	}
-	return h->asker_count < HTTP_ASKERS_MAX && from_there < HTTP_ASKERS_SOURCE_MAX && (!h->is_tls || h->o.cert(h->o.arg));
+	return h->asker_count < HTTP_PENDING_MAX && from_there < HTTP_PENDING_PER_IP_MAX && (!h->is_tls || h->o.cert(h->o.arg));
 }
 
 static void on_accept(void *arg, struct flow *take_flow, const struct maddr_ip *remote, const struct maddr_ip *local)
 {
-	static const struct wire_handler handler = {.on_data = on_data, .on_end = on_end};
+	static const struct http_conn_handler handler = {.on_data = on_data, .on_end = on_end};
 	struct http *h = arg;
 	struct asker *a = xcalloc(1, sizeof(*a));
 
 	(void)local;
 	*a = (struct asker){.http = h, .from = *remote, .late = TIMER(on_late, a),
-		.wire = wire_new(take_flow, h->is_tls ? h->o.cert(h->o.arg) : NULL)};
+		.conn = http_conn_new(take_flow, h->is_tls ? h->o.cert(h->o.arg) : NULL)};
 	list_append(&h->askers, &a->node);
 	h->asker_count++;
-	loop_timer_in_ms(h->o.loop, &a->late, HTTP_ASK_MS);
-	wire_start(a->wire, &handler, a);
+	loop_timer_in_ms(h->o.loop, &a->late, HTTP_REQUEST_MS);
+	http_conn_start(a->conn, &handler, a);
 }
 
 const struct tcp_listen_handler http_door = {.on_knock = on_knock, .on_accept = on_accept};

@@ -1,23 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "daemon/http/wire.h"
+#include "daemon/http/connection.h"
 
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
 #include "proto/tls/web.h"
 
-struct wire {
+struct http_conn {
 	struct flow *flow;
 	struct web tls;
 	bool is_tls;
-	const struct wire_handler *handler;
+	const struct http_conn_handler *handler;
 	void *arg;
-	bool *ret_gone; /* of the callback that is running: it was closed meanwhile */
+	bool *ret_closed; /* of the callback that is running: it was closed meanwhile */
 };
 
-struct wire *wire_new(struct flow *take_flow, struct web_cert *cert)
+struct http_conn *http_conn_new(struct flow *take_flow, struct web_cert *cert)
 {
-	struct wire *w = xcalloc(1, sizeof(*w));
+	struct http_conn *w = xcalloc(1, sizeof(*w));
 
 	w->flow = take_flow;
 	w->is_tls = cert != NULL;
@@ -27,7 +27,7 @@ struct wire *wire_new(struct flow *take_flow, struct web_cert *cert)
 }
 
 /* What TLS has to say. */
-static void flush(struct wire *w)
+static void flush_tls(struct http_conn *w)
 {
 	if (w->tls.wire.len)
 		(void)flow_write(w->flow, buf_bytes(&w->tls.wire)); /* on_end tells of errors */
@@ -37,9 +37,9 @@ static void flush(struct wire *w)
 
 static void on_data(void *arg, struct bytes in)
 {
-	struct wire *w = arg;
+	struct http_conn *w = arg;
 	struct buf plain = BUF_INIT;
-	bool gone = false;
+	bool is_closed = false;
 	int err;
 
 	if (!w->is_tls) {
@@ -47,21 +47,21 @@ static void on_data(void *arg, struct bytes in)
 		return;
 	}
 	err = web_recv(&w->tls, in, &plain);
-	flush(w);
-	w->ret_gone = &gone;
+	flush_tls(w);
+	w->ret_closed = &is_closed;
 	if (plain.len)
 		w->handler->on_data(w->arg, buf_bytes(&plain));
 	buf_deinit(&plain);
-	if (gone)
+	if (is_closed)
 		return;
-	w->ret_gone = NULL;
+	w->ret_closed = NULL;
 	if (err)
 		w->handler->on_end(w->arg);
 }
 
 static void on_room(void *arg)
 {
-	struct wire *w = arg;
+	struct http_conn *w = arg;
 
 	if (w->handler->on_room)
 		w->handler->on_room(w->arg);
@@ -69,13 +69,13 @@ static void on_room(void *arg)
 
 static void on_end(void *arg, int err)
 {
-	struct wire *w = arg;
+	struct http_conn *w = arg;
 
 	(void)err; /* a client that leaves in whatever way is no news */
 	w->handler->on_end(w->arg);
 }
 
-void wire_start(struct wire *w, const struct wire_handler *handler, void *arg)
+void http_conn_start(struct http_conn *w, const struct http_conn_handler *handler, void *arg)
 {
 	static const struct flow_handler flow = {.on_data = on_data, .on_room = on_room, .on_end = on_end};
 	bool is_first = !w->handler;
@@ -86,7 +86,7 @@ void wire_start(struct wire *w, const struct wire_handler *handler, void *arg)
 		flow_start(w->flow, &flow, w);
 }
 
-void wire_write(struct wire *w, struct bytes data)
+void http_conn_write(struct http_conn *w, struct bytes data)
 {
 	if (!w->is_tls) {
 		(void)flow_write(w->flow, data); /* on_end tells of errors */
@@ -94,46 +94,46 @@ void wire_write(struct wire *w, struct bytes data)
 	}
 	if (w->tls.is_ready)
 		(void)web_seal(&w->tls, data); /* likewise */
-	flush(w);
+	flush_tls(w);
 }
 
-void wire_limit_unread(struct wire *w, int bytes)
+void http_conn_limit_unread(struct http_conn *w, int bytes)
 {
 	flow_limit_unread(w->flow, bytes);
 }
 
-size_t wire_queued(const struct wire *w)
+size_t http_conn_queued(const struct http_conn *w)
 {
 	return flow_queued(w->flow);
 }
 
-uint64_t wire_taken(const struct wire *w)
+uint64_t http_conn_bytes_sent(const struct http_conn *w)
 {
 	return flow_bytes_out(w->flow);
 }
 
-void wire_pause(struct wire *w)
+void http_conn_pause(struct http_conn *w)
 {
 	flow_pause(w->flow);
 }
 
-void wire_resume(struct wire *w)
+void http_conn_resume(struct http_conn *w)
 {
 	flow_resume(w->flow);
 }
 
-void wire_close(struct wire *w, int64_t linger_ms)
+void http_conn_close(struct http_conn *w, int64_t linger_ms)
 {
 	if (w->is_tls) {
 		web_shutdown(&w->tls);
-		flush(w);
+		flush_tls(w);
 		web_deinit(&w->tls);
 	}
 	if (linger_ms > 0)
 		flow_close_after_write(w->flow, linger_ms);
 	else
 		flow_close(w->flow);
-	if (w->ret_gone)
-		*w->ret_gone = true;
+	if (w->ret_closed)
+		*w->ret_closed = true;
 	free(w);
 }

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reader.c: who reads events, in one of four forms (http.md H-01 to H-07).
+/* event_stream.c: who reads events, in one of four forms (http.md H-01 to H-07).
  *
  * What a reader has not read stays in the feed that all share. It is given more when the kernel has taken what it was
- * given before, so one that stops keeps PIECE_BYTES and an event at most, and the kernel KERNEL_BYTES. */
+ * given before, so one that stops keeps BATCH_BYTES and an event at most, and the kernel SEND_BUFFER_BYTES. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/http/inside.h"
+#include "daemon/http/http_private.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -15,8 +15,8 @@
 #include "proto/ws/session.h"
 #include "proto/ws/upgrade.h"
 
-#define PIECE_BYTES      8192
-#define KERNEL_BYTES     32768
+#define BATCH_BYTES      8192
+#define SEND_BUFFER_BYTES     32768
 #define POLL_MS          25000 /* for a long poll to find an event */
 #define POLL_EVENTS_MAX  256   /* of one answer; the next one goes on */
 #define POLL_BYTES_MAX   (1024 * 1024)
@@ -25,16 +25,16 @@
 struct reader {
 	struct list node; /* in http.readers */
 	struct http *http;
-	struct wire *wire;
-	struct who who;
+	struct http_conn *conn;
+	struct principal principal;
 	enum http_mode mode;
 	struct feed_reader feed;
 	struct timer timer;
-	mono_t said;       /* something was written last */
-	uint64_t taken;    /* by the client, when we looked last … */
-	mono_t taken_at;   /* … and when that had grown */
-	struct ws_session talk;  /* of a WebSocket */
-	bool is_over;      /* its last word is said; closed at once, the client might get a reset in place of it */
+	mono_t written_at;       /* something was written last */
+	uint64_t sent;    /* by the client, when we looked last … */
+	mono_t progress_at;   /* … and when that had grown */
+	struct ws_session ws;  /* of a WebSocket */
+	bool is_closing;      /* its last word is said; closed at once, the client might get a reset in place of it */
 	struct buf fields; /* for the answer of a long poll */
 };
 
@@ -45,14 +45,14 @@ static void reader_free(struct reader *r)
 	r->http->reader_count--;
 	metric_set(M_HTTP_READERS, r->http->reader_count);
 	feed_reader_deinit(&r->feed);
-	ws_session_deinit(&r->talk);
+	ws_session_deinit(&r->ws);
 	buf_deinit(&r->fields);
 	free(r);
 }
 
-static void hang_up(struct reader *r, int64_t linger_ms)
+static void close_reader(struct reader *r, int64_t linger_ms)
 {
-	wire_close(r->wire, linger_ms);
+	http_conn_close(r->conn, linger_ms);
 	reader_free(r);
 }
 
@@ -93,7 +93,7 @@ static void put_item(const struct reader *r, struct buf *out, enum feed_result g
 }
 
 /* Where a browser goes on that has seen no event yet, or none for long. */
-static void put_place(const struct reader *r, struct buf *out, const char *comment)
+static void put_last_event_id(const struct reader *r, struct buf *out, const char *comment)
 {
 	(void)buf_printf(out, ":%s\nid: %llu\n\n", comment, (unsigned long long)r->feed.next - 1);
 }
@@ -102,33 +102,33 @@ static void put_place(const struct reader *r, struct buf *out, const char *comme
 static void put_ping(struct reader *r, struct buf *out)
 {
 	if (r->mode == HTTP_SSE)
-		put_place(r, out, "ping");
+		put_last_event_id(r, out, "ping");
 	else if (r->mode == HTTP_LINES)
 		(void)buf_put_u8(out, '\n');
 	else if (r->mode == HTTP_BINARY)
 		put_frame(out, BYTES_NONE);
 }
 
-static void write_out(struct reader *r, struct buf *out)
+static void write_buffer(struct reader *r, struct buf *out)
 {
 	if (out->len) {
-		r->said = loop_now(r->http->o.loop);
-		wire_write(r->wire, buf_bytes(out));
+		r->written_at = loop_now(r->http->o.loop);
+		http_conn_write(r->conn, buf_bytes(out));
 	}
 	buf_reset(out);
 }
 
 /* As much as is taken at once. */
-static void stream(struct reader *r)
+static void stream_events(struct reader *r)
 {
 	struct buf out = BUF_INIT;
 	enum feed_result got = FEED_EVENT;
 	struct feed_item item;
 
-	while (got && !wire_queued(r->wire)) {
-		while (out.len < PIECE_BYTES && (got = feed_next(&r->http->feed, &r->feed, &item)))
+	while (got && !http_conn_queued(r->conn)) {
+		while (out.len < BATCH_BYTES && (got = feed_next(&r->http->feed, &r->feed, &item)))
 			put_item(r, &out, got, &item);
-		write_out(r, &out);
+		write_buffer(r, &out);
 	}
 	if (got)
 		feed_count_unread(&r->http->feed, &r->feed);
@@ -137,19 +137,19 @@ static void stream(struct reader *r)
 
 /* ---- long poll: one answer ---- */
 
-static void answer_poll(struct reader *r, struct buf *events)
+static void send_poll_response(struct reader *r, struct buf *events)
 {
 	struct buf body = BUF_INIT;
 
 	(void)buf_printf(&body, "{\"after\":%llu,\"events\":[", (unsigned long long)r->feed.next - 1);
 	(void)buf_put(&body, buf_bytes(events));
 	(void)buf_put_str(&body, "]}\n");
-	reply_send(r->wire, &(struct reply){.status = 200, .fields = buf_bytes(&r->fields)}, buf_bytes(&body));
+	reply_send(r->conn, &(struct reply){.status = 200, .fields = buf_bytes(&r->fields)}, buf_bytes(&body));
 	buf_deinit(&body);
 	reader_free(r);
 }
 
-static void refuse_poll(struct reader *r, const struct feed_item *gap)
+static void send_poll_gap(struct reader *r, const struct feed_item *gap)
 {
 	char body[256];
 	int len = snprintf(body, sizeof(body),
@@ -157,12 +157,12 @@ static void refuse_poll(struct reader *r, const struct feed_item *gap)
 		"stored.\"},\"after\":%llu}\n",
 		(unsigned long long)gap->first - 1, (unsigned long long)gap->number);
 
-	reply_send(r->wire, &(struct reply){.status = 409, .fields = buf_bytes(&r->fields)}, bytes_of(body, (size_t)len));
+	reply_send(r->conn, &(struct reply){.status = 409, .fields = buf_bytes(&r->fields)}, bytes_of(body, (size_t)len));
 	reader_free(r);
 }
 
 /* Answers when there is something to tell. */
-static void poll(struct reader *r)
+static void poll_events(struct reader *r)
 {
 	struct buf events = BUF_INIT;
 	struct feed_item item;
@@ -175,119 +175,119 @@ static void poll(struct reader *r)
 		put_item(r, &events, got, &item);
 	}
 	if (count)
-		answer_poll(r, &events);
+		send_poll_response(r, &events);
 	else if (got == FEED_GAP)
-		refuse_poll(r, &item);
+		send_poll_gap(r, &item);
 	buf_deinit(&events);
 }
 
 /* ---- all of them ---- */
 
-static void pump(struct reader *r)
+static void send_events(struct reader *r)
 {
-	if (r->is_over)
+	if (r->is_closing)
 		return;
 	if (r->mode == HTTP_LONG_POLL)
-		poll(r);
+		poll_events(r);
 	else
-		stream(r);
+		stream_events(r);
 }
 
-void readers_pump(void *http)
+void readers_send_events(void *http)
 {
 	struct http *h = http;
 
 	list_each (node, &h->readers)
-		pump(list_entry(node, struct reader, node));
+		send_events(list_entry(node, struct reader, node));
 }
 
-void readers_review(struct http *h)
+void readers_drop_revoked(struct http *h)
 {
 	list_each (node, &h->readers) {
 		struct reader *r = list_entry(node, struct reader, node);
 
-		if (!who_may(h, &r->who, TOKEN_SCOPE_EVENTS))
-			hang_up(r, HTTP_LINGER_MS);
+		if (!principal_has_scope(h, &r->principal, TOKEN_SCOPE_EVENTS))
+			close_reader(r, HTTP_LINGER_MS);
 	}
 }
 
 void readers_close(struct http *h)
 {
 	list_each (node, &h->readers)
-		hang_up(list_entry(node, struct reader, node), HTTP_LINGER_MS);
+		close_reader(list_entry(node, struct reader, node), HTTP_LINGER_MS);
 }
 
 /* ---- time ---- */
 
 /* What comes in numbers is kept for those who read it, and for a while after. */
-static void want(struct reader *r)
+static void retain_wanted_types(struct reader *r)
 {
-	if ((r->feed.filter.types & EVENT_BIT(EVENT_LOG)) && !http_wants(r->http, EVENT_LOG))
+	if ((r->feed.filter.types & EVENT_BIT(EVENT_LOG)) && !http_wants_event(r->http, EVENT_LOG))
 		r->http->o.want_log(r->http->o.arg);
 	for (unsigned i = 0; i < EVENT_TYPE_COUNT; i++)
 		if (r->feed.filter.types & EVENT_BIT(i))
 			r->http->wanted_until[i] = mono_add_ms(loop_now(r->http->o.loop), KEEP_MS);
 }
 
-static bool is_stuck(struct reader *r, mono_t now)
+static bool is_stalled(struct reader *r, mono_t now)
 {
-	uint64_t taken = wire_taken(r->wire);
+	uint64_t sent = http_conn_bytes_sent(r->conn);
 
-	if (taken != r->taken || !wire_queued(r->wire)) {
-		r->taken = taken;
-		r->taken_at = now;
+	if (sent != r->sent || !http_conn_queued(r->conn)) {
+		r->sent = sent;
+		r->progress_at = now;
 	}
-	return mono_reached(mono_add_ms(r->taken_at, HTTP_STUCK_MS), now);
+	return mono_reached(mono_add_ms(r->progress_at, HTTP_STALLED_MS), now);
 }
 
 static void set_timer(struct reader *r, mono_t now)
 {
-	mono_t when = mono_add_ms(r->said, r->http->o.config->http.ping_ms);
+	mono_t when = mono_add_ms(r->written_at, r->http->o.config->http.ping_ms);
 
 	if (r->mode == HTTP_LONG_POLL)
-		when = mono_add_ms(r->said, POLL_MS);
+		when = mono_add_ms(r->written_at, POLL_MS);
 	else if (r->mode == HTTP_WEBSOCKET)
-		when = ws_session_deadline(&r->talk);
+		when = ws_session_deadline(&r->ws);
 	/* Nothing can be said to it at present. */
 	if (!mono_before(now, when))
 		when = mono_add_ms(now, r->http->o.config->http.ping_ms);
 	loop_timer_set(r->http->o.loop, &r->timer, when);
 }
 
-static void end_talk(struct reader *r)
+static void close_after_linger(struct reader *r)
 {
-	r->is_over = true;
+	r->is_closing = true;
 	loop_timer_in_ms(r->http->o.loop, &r->timer, HTTP_LINGER_MS);
 }
 
-static void on_time(void *arg, mono_t now)
+static void on_timer(void *arg, mono_t now)
 {
 	struct reader *r = arg;
 	struct buf out = BUF_INIT;
 	int err = 0;
 
-	if (r->is_over || !who_may(r->http, &r->who, TOKEN_SCOPE_EVENTS)) {
-		hang_up(r, 0);
+	if (r->is_closing || !principal_has_scope(r->http, &r->principal, TOKEN_SCOPE_EVENTS)) {
+		close_reader(r, 0);
 		return;
 	}
-	want(r);
+	retain_wanted_types(r);
 	if (r->mode == HTTP_LONG_POLL) {
-		answer_poll(r, &out);
+		send_poll_response(r, &out);
 		return;
 	}
 	if (r->mode == HTTP_WEBSOCKET) {
-		err = ws_session_tick(&r->talk, now);
-		if (err || !wire_queued(r->wire))
-			ws_session_send(&r->talk, &out);
-	} else if (!wire_queued(r->wire) && mono_reached(mono_add_ms(r->said, r->http->o.config->http.ping_ms), now)) {
+		err = ws_session_tick(&r->ws, now);
+		if (err || !http_conn_queued(r->conn))
+			ws_session_send(&r->ws, &out);
+	} else if (!http_conn_queued(r->conn) && mono_reached(mono_add_ms(r->written_at, r->http->o.config->http.ping_ms), now)) {
 		put_ping(r, &out);
 	}
-	write_out(r, &out);
+	write_buffer(r, &out);
 	buf_deinit(&out);
 	if (err)
-		end_talk(r);
-	else if (is_stuck(r, now))
-		hang_up(r, 0);
+		close_after_linger(r);
+	else if (is_stalled(r, now))
+		close_reader(r, 0);
 	else
 		set_timer(r, now);
 }
@@ -303,16 +303,16 @@ static void on_data(void *arg, struct bytes in)
 	mono_t now = loop_now(r->http->o.loop);
 	int got = 1;
 
-	if (r->mode != HTTP_WEBSOCKET || r->is_over)
+	if (r->mode != HTTP_WEBSOCKET || r->is_closing)
 		return;
 	while (got == 1)
-		got = ws_session_recv(&r->talk, &in, now, &unread);
-	if (got < 0 || !wire_queued(r->wire))
-		ws_session_send(&r->talk, &out);
-	write_out(r, &out);
+		got = ws_session_recv(&r->ws, &in, now, &unread);
+	if (got < 0 || !http_conn_queued(r->conn))
+		ws_session_send(&r->ws, &out);
+	write_buffer(r, &out);
 	buf_deinit(&out);
 	if (got < 0)
-		end_talk(r);
+		close_after_linger(r);
 	else
 		set_timer(r, now);
 }
@@ -322,22 +322,22 @@ static void on_room(void *arg)
 	struct reader *r = arg;
 
 	if (r->mode != HTTP_LONG_POLL)
-		pump(r);
+		send_events(r);
 }
 
 static void on_end(void *arg)
 {
-	hang_up(arg, 0);
+	close_reader(arg, 0);
 }
 
 /* ---- the beginning ---- */
 
-static bool is_ours(struct bytes name)
+static bool is_reserved_param(struct bytes name)
 {
-	static const char *const ours[] = {"mode", "transport", "token", "after"};
+	static const char *const reserved[] = {"mode", "transport", "token", "after"};
 
-	for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
-		if (bytes_eq(name, bytes_str(ours[i])))
+	for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++)
+		if (bytes_eq(name, bytes_str(reserved[i])))
 			return true;
 	return false;
 }
@@ -351,7 +351,7 @@ static int read_filter(const struct request *q, struct event_filter *ret)
 
 	*ret = EVENT_FILTER_INIT;
 	while (!bad && request_next(&rest, &name, &value, &err))
-		if (!is_ours(buf_bytes(&name)))
+		if (!is_reserved_param(buf_bytes(&name)))
 			bad = event_filter_add(ret, buf_bytes(&name), buf_bytes(&value));
 	buf_deinit(&name);
 	buf_deinit(&value);
@@ -380,7 +380,7 @@ static void put_mode(const struct reader *r, struct buf *fields)
 	(void)buf_printf(fields, "X-Accel-Buffering: no\r\nX-P2pos-Connect-Mode: %s\r\n", http_mode_name(r->mode));
 }
 
-static const char *type_of(enum http_mode mode)
+static const char *get_content_type(enum http_mode mode)
 {
 	return mode == HTTP_SSE	     ? "text/event-stream"
 	       : mode == HTTP_LINES  ? "application/x-ndjson"
@@ -389,88 +389,88 @@ static const char *type_of(enum http_mode mode)
 }
 
 /* False when it is no upgrade, and has been told so. */
-static bool upgrade(struct reader *r, const struct asked *a, struct buf *out)
+static bool upgrade_to_websocket(struct reader *r, const struct api_call *call, struct buf *out)
 {
 	size_t len;
-	int err = ws_handle_request(a->raw, out, &len);
+	int err = ws_handle_request(call->raw, out, &len);
 
 	if (!err) {
 		buf_truncate(out, out->len - 2); /* the empty line */
 		(void)buf_put(out, buf_bytes(&r->fields));
 		(void)buf_put_str(out, "Cache-Control: no-store\r\n\r\n");
-		ws_session_init(&r->talk, loop_now(r->http->o.loop));
+		ws_session_init(&r->ws, loop_now(r->http->o.loop));
 	}
 	return !err;
 }
 
-static void begin(struct reader *r, const struct asked *a)
+static void start_reader(struct reader *r, const struct api_call *call)
 {
-	static const struct wire_handler handler = {.on_data = on_data, .on_room = on_room, .on_end = on_end};
-	const struct reply head = {.status = 200, .type = type_of(r->mode), .fields = buf_bytes(&r->fields), .is_endless = true};
+	static const struct http_conn_handler handler = {.on_data = on_data, .on_room = on_room, .on_end = on_end};
+	const struct reply head = {.status = 200, .type = get_content_type(r->mode), .fields = buf_bytes(&r->fields), .is_stream = true};
 	struct buf out = BUF_INIT;
-	bool is_good = true;
+	bool is_accepted = true;
 
 	if (r->mode == HTTP_WEBSOCKET)
-		is_good = upgrade(r, a, &out);
+		is_accepted = upgrade_to_websocket(r, call, &out);
 	else if (r->mode != HTTP_LONG_POLL)
 		reply_put_head(&out, &head, 0);
 	if (r->mode == HTTP_SSE)
-		put_place(r, &out, "ready");
-	write_out(r, &out);
+		put_last_event_id(r, &out, "ready");
+	write_buffer(r, &out);
 	buf_deinit(&out);
-	if (!is_good) {
-		hang_up(r, HTTP_LINGER_MS);
+	if (!is_accepted) {
+		close_reader(r, HTTP_LINGER_MS);
 		return;
 	}
 	if (r->mode != HTTP_LONG_POLL)
-		wire_limit_unread(r->wire, KERNEL_BYTES);
+		http_conn_limit_unread(r->conn, SEND_BUFFER_BYTES);
 	metric_inc(M_HTTP_REQUESTS, "ok");
-	want(r);
-	r->said = loop_now(r->http->o.loop);
-	set_timer(r, r->said);
-	wire_start(r->wire, &handler, r);
-	pump(r);
+	retain_wanted_types(r);
+	r->written_at = loop_now(r->http->o.loop);
+	set_timer(r, r->written_at);
+	http_conn_start(r->conn, &handler, r);
+	send_events(r);
 }
 
-void reader_open(const struct asked *a, struct wire *take_wire)
+void reader_handle_request(const struct api_call *call, struct http_conn *take_conn)
 {
-	struct http *h = a->http;
+	struct http *h = call->http;
 	struct event_filter filter;
 	enum http_mode mode;
 	uint64_t after;
 	struct reader *r;
 
-	if (http_mode_of(a->request, &mode) == 0 && mode == HTTP_WEBSOCKET && !request_lists(a->request, "upgrade", "websocket")) {
-		reply_refuse(take_wire, 400, a->fields, "upgrade",
+	if (http_mode_of(call->request, &mode) == 0 && mode == HTTP_WEBSOCKET && !request_lists(call->request, "upgrade", "websocket")) {
+		reply_send_error(take_conn, 400, call->fields, "upgrade",
 			"WebSocket mode requires the header Upgrade: websocket.",
 			"check whether a proxy removes the Upgrade header");
 		return;
 	}
-	if (http_mode_of(a->request, &mode)) {
-		reply_refuse(take_wire, 400, a->fields, "mode", HTTP_MODES_SENTENCE, NULL);
+	if (http_mode_of(call->request, &mode)) {
+		reply_send_error(take_conn, 400, call->fields, "mode", HTTP_MODES_SENTENCE, NULL);
 		return;
 	}
-	if (read_after(a->request, &after)) {
-		reply_refuse(take_wire, 400, a->fields, "after", "The event number is invalid.", NULL);
+	if (read_after(call->request, &after)) {
+		reply_send_error(take_conn, 400, call->fields, "after", "The event number is invalid.", NULL);
 		return;
 	}
 	if (h->reader_count == HTTP_READERS_MAX) {
-		reply_refuse(take_wire, 503, a->fields, "busy", "Too many clients are reading events.", NULL);
+		reply_send_error(take_conn, 503, call->fields, "busy", "Too many clients are reading events.", NULL);
 		return;
 	}
-	if (read_filter(a->request, &filter)) {
-		reply_refuse(take_wire, 400, a->fields, "filter",
+	if (read_filter(call->request, &filter)) {
+		reply_send_error(take_conn, 400, call->fields, "filter",
 			"The filter is invalid: it has an unknown event type or is too long.",
 			"the event types are listed in proto/rpc/README.md");
 		return;
 	}
 	r = xcalloc(1, sizeof(*r));
-	*r = (struct reader){.http = h, .wire = take_wire, .who = a->who, .mode = mode, .timer = TIMER(on_time, r),
-		.taken_at = loop_now(h->o.loop)};
+	*r = (struct reader){.http = h, .conn = take_conn, .principal = call->principal, .mode = mode, .timer = TIMER(on_timer, r),
+		.progress_at = loop_now(h->o.loop)};
 	feed_reader_init(&r->feed, &h->feed, filter, after ? after + 1 : 0);
-	(void)buf_put(&r->fields, a->fields);
+	(void)buf_put(&r->fields, call->fields);
 	put_mode(r, &r->fields);
 	list_append(&h->readers, &r->node);
 	metric_set(M_HTTP_READERS, ++h->reader_count);
-	begin(r, a);
+	start_reader(r, call);
 }

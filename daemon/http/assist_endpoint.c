@@ -1,53 +1,53 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* waiter.c: a client whose answer takes a moment: how a peer is reached (http.md H-10). */
+/* assist_endpoint.c: a client whose answer takes a moment: how a peer is reached (http.md H-10). */
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "daemon/http/inside.h"
+#include "daemon/http/http_private.h"
 #include "daemon/net/path_probe.h"
 #include "proto/base/err.h"
 #include "proto/base/jsonscan.h"
 #include "proto/base/mem.h"
 
-struct waiter {
+struct assist_call {
 	struct list node;  /* in http.waiters; in none once the door has closed */
-	struct wire *wire; /* NULL: the client has gone */
+	struct http_conn *conn; /* NULL: the client has gone */
 	struct buf fields; /* for the head of the answer */
 	size_t min_paths;  /* with fewer working paths, the response is an error */
 };
 
-static void waiter_free(struct waiter *w)
+static void assist_call_free(struct assist_call *w)
 {
 	list_remove(&w->node);
 	buf_deinit(&w->fields);
 	free(w);
 }
 
-static void refuse_too_few(const struct waiter *w, size_t found)
+static void send_too_few_paths(const struct assist_call *w, size_t found)
 {
 	char message[96];
 
 	(void)snprintf(message, sizeof(message), "min_paths is %zu, but the number of working paths is %zu.",
 		w->min_paths, found);
-	reply_refuse(w->wire, 409, buf_bytes(&w->fields), "too_few_paths", message, NULL);
+	reply_send_error(w->conn, 409, buf_bytes(&w->fields), "too_few_paths", message, NULL);
 }
 
-static void on_answer(void *arg, json_t *take_result)
+static void on_result(void *arg, json_t *take_result)
 {
-	struct waiter *w = arg;
+	struct assist_call *w = arg;
 	char *text = json_dumps(take_result, JSON_COMPACT);
 	size_t found = json_array_size(json_object_get(take_result, "paths"));
 	struct buf body = BUF_INIT;
 
 	(void)buf_printf(&body, "%s\n", text ? text : "{}"); /* NULL: no memory for it */
-	if (w->wire && found < w->min_paths)
-		refuse_too_few(w, found);
-	else if (w->wire)
-		reply_send(w->wire, &(struct reply){.status = 200, .fields = buf_bytes(&w->fields)}, buf_bytes(&body));
+	if (w->conn && found < w->min_paths)
+		send_too_few_paths(w, found);
+	else if (w->conn)
+		reply_send(w->conn, &(struct reply){.status = 200, .fields = buf_bytes(&w->fields)}, buf_bytes(&body));
 	buf_deinit(&body);
 	free(text);
 	json_decref(take_result);
-	waiter_free(w);
+	assist_call_free(w);
 }
 
 static void on_data(void *arg, struct bytes in)
@@ -59,13 +59,13 @@ static void on_data(void *arg, struct bytes in)
 /* The answer comes all the same, and then frees it. */
 static void on_end(void *arg)
 {
-	struct waiter *w = arg;
+	struct assist_call *w = arg;
 
-	wire_close(w->wire, 0);
-	w->wire = NULL;
+	http_conn_close(w->conn, 0);
+	w->conn = NULL;
 }
 
-json_t *request_object(const struct request *r)
+json_t *request_parse_json(const struct request *r)
 {
 	struct bytes body = r->body;
 	static const struct json_limits limits = {REQUEST_BODY_BYTES_MAX, 256, REQUEST_BODY_BYTES_MAX};
@@ -75,19 +75,19 @@ json_t *request_object(const struct request *r)
 	return jsonscan_text(body, &limits) ? NULL : json_loadb((const char *)body.at, body.len, JSON_REJECT_DUPLICATES, NULL);
 }
 
-static void refuse(const struct asked *a, struct wire *take_wire, int err)
+static void send_failure(const struct api_call *call, struct http_conn *take_conn, int err)
 {
 	if (err == P2P_ERR_DENIED)
-		reply_refuse(take_wire, 403, a->fields, "foreign_address", "You can test only your own addresses.",
+		reply_send_error(take_conn, 403, call->fields, "foreign_address", "You can test only your own addresses.",
 			"specify a member, or the address that your request comes from");
 	else if (err == P2P_ERR_NOT_FOUND)
-		reply_refuse(take_wire, 404, a->fields, "not_found", "Member not found.", NULL);
+		reply_send_error(take_conn, 404, call->fields, "not_found", "Member not found.", NULL);
 	else if (err == P2P_ERR_EXISTS)
-		reply_refuse(take_wire, 409, a->fields, "ambiguous", "The name matches more than one member.", NULL);
+		reply_send_error(take_conn, 409, call->fields, "ambiguous", "The name matches more than one member.", NULL);
 	else if (err == P2P_ERR_FULL)
-		reply_refuse(take_wire, 503, a->fields, "busy", "Too many requests are in progress.", NULL);
+		reply_send_error(take_conn, 503, call->fields, "busy", "Too many requests are in progress.", NULL);
 	else
-		reply_refuse(take_wire, 400, a->fields, "invalid",
+		reply_send_error(take_conn, 400, call->fields, "invalid",
 			"The body must be a JSON object with \"peer\" or \"addresses\".", NULL);
 }
 
@@ -131,47 +131,47 @@ static const char *check_fields(const json_t *fields)
 	return NULL;
 }
 
-void waiter_open(const struct asked *a, struct wire *take_wire)
+void assist_handle_request(const struct api_call *call, struct http_conn *take_conn)
 {
-	static const struct wire_handler handler = {.on_data = on_data, .on_end = on_end};
-	json_t *wishes = request_object(a->request);
-	struct http *h = a->http;
-	const char *fault;
-	struct waiter *w;
+	static const struct http_conn_handler handler = {.on_data = on_data, .on_end = on_end};
+	json_t *params = request_parse_json(call->request);
+	struct http *h = call->http;
+	const char *problem;
+	struct assist_call *w;
 	int err;
 
-	if (!wishes) {
-		refuse(a, take_wire, P2P_ERR_INVALID);
+	if (!params) {
+		send_failure(call, take_conn, P2P_ERR_INVALID);
 		return;
 	}
-	normalize_fields(wishes);
-	fault = check_fields(wishes);
-	if (fault) {
-		json_decref(wishes);
-		reply_refuse(take_wire, 400, a->fields, "invalid", fault, NULL);
+	normalize_fields(params);
+	problem = check_fields(params);
+	if (problem) {
+		json_decref(params);
+		reply_send_error(take_conn, 400, call->fields, "invalid", problem, NULL);
 		return;
 	}
 	w = xcalloc(1, sizeof(*w));
-	w->min_paths = (size_t)json_integer_value(json_object_get(wishes, "min_paths"));
-	err = h->o.assist(h->o.arg, wishes, &a->who.peer, &a->from, on_answer, w);
-	json_decref(wishes);
+	w->min_paths = (size_t)json_integer_value(json_object_get(params, "min_paths"));
+	err = h->o.assist(h->o.arg, params, &call->principal.peer, &call->from, on_result, w);
+	json_decref(params);
 	if (err) {
 		free(w);
-		refuse(a, take_wire, err);
+		send_failure(call, take_conn, err);
 		return;
 	}
-	w->wire = take_wire;
-	(void)buf_put(&w->fields, a->fields);
-	list_append(&h->waiters, &w->node);
-	wire_start(take_wire, &handler, w);
+	w->conn = take_conn;
+	(void)buf_put(&w->fields, call->fields);
+	list_append(&h->assist_calls, &w->node);
+	http_conn_start(take_conn, &handler, w);
 }
 
-void waiters_close(struct http *h)
+void assist_calls_close(struct http *h)
 {
-	list_each (node, &h->waiters) {
-		struct waiter *w = list_entry(node, struct waiter, node);
+	list_each (node, &h->assist_calls) {
+		struct assist_call *w = list_entry(node, struct assist_call, node);
 
-		if (w->wire)
+		if (w->conn)
 			on_end(w);
 		list_remove(node);
 	}
