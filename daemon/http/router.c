@@ -100,14 +100,6 @@ bool principal_has_scope(const struct http *h, const struct principal *w, enum t
 
 /* ---- which page ---- */
 
-/* A page that this server gave itself, through whatever is in front of it. */
-static bool is_same_origin(const struct http *h, struct bytes origin, struct bytes host)
-{
-	struct bytes scheme = h->is_tls ? BYTES_LIT("https://") : BYTES_LIT("http://");
-
-	return bytes_starts(origin, scheme) && bytes_eq(bytes_from(origin, scheme.len), host);
-}
-
 static bool allow_cross_origin(const struct http *h, struct bytes origin, struct buf *fields)
 {
 	const struct config *c = h->o.config;
@@ -220,7 +212,8 @@ static void route_request(struct http *h, const struct request *r, struct bytes 
 	else if (!host_is_own(&h->at, h->is_tls ? h->o.cert(h->o.arg) : NULL, host))
 		reply_send_error(take_conn, 421, BYTES_NONE, "host", "The Host header does not match this node.",
 			"use the address in http.listen as the host");
-	else if (http1_field(&r->head, "origin", 0) && !is_same_origin(h, origin, host) && !allow_cross_origin(h, origin, &fields))
+	else if (http1_field(&r->head, "origin", 0) && !request_is_same_origin(origin, host, h->is_tls) &&
+		 !allow_cross_origin(h, origin, &fields))
 		reply_send_error(take_conn, 403, BYTES_NONE, "origin", "Requests from this origin are not allowed.",
 			"add the page's origin to http.origins");
 	else if (!route)

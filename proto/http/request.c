@@ -4,17 +4,44 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 
-/* Parses a Content-Length. An invalid or excessive value gives a result above the body limit. */
-static size_t length_of(struct bytes text)
+struct refusal request_refusal_from_error(int err)
 {
+	if (err == P2P_ERR_TOO_LARGE)
+		return (struct refusal){431, "The request headers are too large."};
+	if (err == P2P_ERR_UNSUPPORTED)
+		return (struct refusal){505, "Only HTTP/1.1 is supported."};
+	return (struct refusal){400, "This is not a valid HTTP request."};
+}
+
+struct bytes request_head_field(const struct http1_head *head, const char *name)
+{
+	const struct http1_field *f = http1_field(head, name, 0);
+
+	return f && !http1_field(head, name, 1) ? f->value : BYTES_NONE;
+}
+
+size_t request_content_length(const struct http1_head *head, size_t max)
+{
+	struct bytes text = request_head_field(head, "content-length");
 	size_t n = 0;
 
+	if (!text.len)
+		return http1_field(head, "content-length", 0) ? SIZE_MAX : 0;
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] < '0' || text.at[i] > '9' || n > REQUEST_BODY_BYTES_MAX)
+		if (text.at[i] < '0' || text.at[i] > '9')
 			return SIZE_MAX;
 		n = n * 10 + text.at[i] - '0';
+		if (n > max)
+			return SIZE_MAX;
 	}
-	return text.len ? n : SIZE_MAX;
+	return n;
+}
+
+bool request_is_same_origin(struct bytes origin, struct bytes host, bool is_tls)
+{
+	struct bytes scheme = is_tls ? BYTES_LIT("https://") : BYTES_LIT("http://");
+
+	return bytes_starts(origin, scheme) && bytes_eq(bytes_from(origin, scheme.len), host);
 }
 
 static int refuse(struct refusal *to, unsigned status, const char *text)
@@ -25,9 +52,7 @@ static int refuse(struct refusal *to, unsigned status, const char *text)
 
 struct bytes request_field(const struct request *r, const char *name)
 {
-	const struct http1_field *f = http1_field(&r->head, name, 0);
-
-	return f && !http1_field(&r->head, name, 1) ? f->value : BYTES_NONE;
+	return request_head_field(&r->head, name);
 }
 
 bool request_lists(const struct request *r, const char *field, const char *element)
@@ -44,18 +69,17 @@ int request_read(struct bytes in, struct request *ret, struct refusal *ret_refus
 {
 	int err = http1_request_head(in, &ret->head);
 	const uint8_t *mark;
-	size_t length = 0;
+	size_t length;
 
 	if (err == P2P_ERR_AGAIN)
 		return err;
-	if (err)
-		return err == P2P_ERR_TOO_LARGE	    ? refuse(ret_refusal, 431, "The request headers are too large.")
-		       : err == P2P_ERR_UNSUPPORTED ? refuse(ret_refusal, 505, "Only HTTP/1.1 is supported.")
-						    : refuse(ret_refusal, 400, "This is not a valid HTTP request.");
+	if (err) {
+		*ret_refusal = request_refusal_from_error(err);
+		return P2P_ERR_REFUSED;
+	}
 	if (http1_field(&ret->head, "transfer-encoding", 0))
 		return refuse(ret_refusal, 411, "A request with a body needs a Content-Length header.");
-	if (http1_field(&ret->head, "content-length", 0))
-		length = length_of(request_field(ret, "content-length"));
+	length = request_content_length(&ret->head, REQUEST_BODY_BYTES_MAX);
 	if (length > REQUEST_BODY_BYTES_MAX)
 		return refuse(ret_refusal, 413, "The request body must not exceed 16 KiB.");
 	if (in.len - ret->head.len < length)

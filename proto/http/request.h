@@ -42,4 +42,18 @@ bool request_lists(const struct request *r, const char *field, const char *eleme
 /* Returns the value of a header field that occurs exactly once, and BYTES_NONE otherwise. */
 struct bytes request_field(const struct request *r, const char *name);
 
+/* --- For servers that parse only the head with http1_request_head(), or have their own body limit --- */
+
+/* Returns the status and message for an error of http1_request_head() other than P2P_ERR_AGAIN. */
+struct refusal request_refusal_from_error(int err);
+
+/* Returns the value of a header field, or nothing if the field is absent or repeated. */
+struct bytes request_head_field(const struct http1_head *head, const char *name);
+
+/* Returns the Content-Length, or 0 without that field. Returns SIZE_MAX if it is malformed, repeated or above `max`. */
+size_t request_content_length(const struct http1_head *head, size_t max);
+
+/* Returns true if the Origin header `origin` names the server that was addressed as `host`. */
+bool request_is_same_origin(struct bytes origin, struct bytes host, bool is_tls);
+
 #endif

@@ -5,6 +5,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/text.h"
+#include "proto/http/request.h"
 
 static void make_token(char to[UI_TOKEN_SIZE], struct rng *rng)
 {
@@ -66,35 +67,6 @@ static bool is_own_host(struct bytes host)
 	return false;
 }
 
-/* Returns the value of a header field that occurs exactly once, and BYTES_NONE otherwise. */
-static struct bytes get_unique_field(const struct http1_head *h, const char *name)
-{
-	const struct http1_field *f = http1_field(h, name, 0);
-
-	return f && !http1_field(h, name, 1) ? f->value : BYTES_NONE;
-}
-
-/* Browsers send the origin http://HOST with every POST of our own page. */
-static bool is_own_origin(struct bytes origin, struct bytes host)
-{
-	static const struct bytes scheme = BYTES_LIT("http://");
-
-	return bytes_starts(origin, scheme) && bytes_eq(bytes_from(origin, scheme.len), host);
-}
-
-/* Parses a Content-Length. An invalid or excessive value gives a result above the body limit. */
-static size_t parse_length(struct bytes text)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] < '0' || text.at[i] > '9' || n > UI_BODY_BYTES_MAX)
-			return UI_BODY_BYTES_MAX + 1;
-		n = n * 10 + text.at[i] - '0';
-	}
-	return text.len ? n : UI_BODY_BYTES_MAX + 1;
-}
-
 static struct ui_request refuse(unsigned status, const char *text)
 {
 	return (struct ui_request){.kind = UI_REQUEST_REFUSED, .status = status, .text = text};
@@ -125,7 +97,7 @@ static enum ui_request_kind kind_of(struct bytes target)
 static bool has_session_key(const struct ui_access *d, const struct http1_head *h)
 {
 	static const struct bytes bearer = BYTES_LIT("Bearer ");
-	struct bytes presented = get_unique_field(h, "authorization");
+	struct bytes presented = request_head_field(h, "authorization");
 
 	return bytes_starts(presented, bearer) && is_token(bytes_from(presented, bearer.len), d->key);
 }
@@ -151,12 +123,13 @@ static bool is_known_target(const struct ui_access *d, struct bytes target, bool
 static bool validate_request(struct ui_access *d, const struct http1_head *h, struct bytes in, struct ui_request *ret)
 {
 	bool is_post = bytes_eq(h->method, BYTES_LIT("POST")), has_body = http1_field(h, "content-length", 0) != NULL;
-	struct bytes host = get_unique_field(h, "host"), origin = get_unique_field(h, "origin");
-	size_t length = has_body ? parse_length(get_unique_field(h, "content-length")) : 0;
+	struct bytes host = request_head_field(h, "host"), origin = request_head_field(h, "origin");
+	size_t length = request_content_length(h, UI_BODY_BYTES_MAX);
 
 	if (!d->is_read_only && !is_own_host(host))
 		*ret = refuse(421, "This page is available only on localhost.");
-	else if (!d->is_read_only && (http1_field(h, "origin", 0) ? !is_own_origin(origin, host) : is_post))
+	else if (!d->is_read_only &&
+		 (http1_field(h, "origin", 0) ? !request_is_same_origin(origin, host, false) : is_post))
 		*ret = refuse(403, "Cross-origin requests are not allowed.");
 	else if (http1_field(h, "transfer-encoding", 0) || (is_post && !has_body))
 		*ret = refuse(411, "A request with a body needs a Content-Length header.");
@@ -181,14 +154,14 @@ static bool validate_request(struct ui_access *d, const struct http1_head *h, st
 bool ui_access_read_request(struct ui_access *d, struct bytes in, struct ui_request *ret)
 {
 	struct http1_head h;
+	struct refusal why;
 	int err = http1_request_head(in, &h);
 
 	if (err == P2P_ERR_AGAIN)
 		return false;
 	if (!err)
 		return validate_request(d, &h, in, ret);
-	*ret = err == P2P_ERR_TOO_LARGE	    ? refuse(431, "The request headers are too large.")
-	       : err == P2P_ERR_UNSUPPORTED ? refuse(505, "Only HTTP/1.1 is supported.")
-					    : refuse(400, "This is not a valid HTTP request.");
+	why = request_refusal_from_error(err);
+	*ret = refuse(why.status, why.text);
 	return true;
 }

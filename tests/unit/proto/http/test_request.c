@@ -133,6 +133,45 @@ static void the_mode_is_found_in_its_order(void **state)
 	}
 }
 
+static void content_length_is_one_number_within_the_limit(void **state)
+{
+	static const struct {
+		const char *fields;
+		size_t length;
+	} rows[] = {
+		{"", 0},
+		{"Content-Length: 0\r\n", 0},
+		{"Content-Length: 0100\r\n", 100},
+		{"Content-Length: 101\r\n", SIZE_MAX},
+		{"Content-Length: 18446744073709551617\r\n", SIZE_MAX},
+		{"Content-Length: -1\r\n", SIZE_MAX},
+		{"Content-Length:\r\n", SIZE_MAX},
+		{"Content-Length: 1\r\nContent-Length: 1\r\n", SIZE_MAX},
+	};
+	char text[128];
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct http1_head head;
+
+		(void)snprintf(text, sizeof(text), "POST / HTTP/1.1\r\n%s\r\n", rows[i].fields);
+		assert_int_equal(http1_request_head(bytes_str(text), &head), 0);
+		assert_that(request_content_length(&head, 100) == rows[i].length, text);
+	}
+}
+
+static void the_same_origin_has_the_same_scheme_host_and_port(void **state)
+{
+	const struct bytes host = BYTES_LIT("localhost:80");
+
+	(void)state;
+	assert_true(request_is_same_origin(BYTES_LIT("http://localhost:80"), host, false));
+	assert_true(request_is_same_origin(BYTES_LIT("https://localhost:80"), host, true));
+	assert_false(request_is_same_origin(BYTES_LIT("http://localhost:80"), host, true));
+	assert_false(request_is_same_origin(BYTES_LIT("http://localhost:8080"), host, false));
+	assert_false(request_is_same_origin(BYTES_NONE, host, false));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -141,6 +180,8 @@ int main(void)
 		cmocka_unit_test(a_query_is_decoded),
 		cmocka_unit_test(what_is_no_encoding_is_told),
 		cmocka_unit_test(the_mode_is_found_in_its_order),
+		cmocka_unit_test(content_length_is_one_number_within_the_limit),
+		cmocka_unit_test(the_same_origin_has_the_same_scheme_host_and_port),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
