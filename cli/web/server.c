@@ -13,6 +13,7 @@
 #include "cli/ui/out.h"
 #include "cli/web/upload.h"
 #include "proto/base/err.h"
+#include "proto/http/response.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/rpc/methods.h"
 
@@ -68,12 +69,15 @@ static void hang_up(struct visitor *v)
  * nobody else, and knows by Server-Timing that it is. */
 static void answer_with_mode(struct visitor *v, unsigned status, const char *type, const char *mode, struct bytes body)
 {
-	(void)buf_printf(&v->out,
-		"HTTP/1.1 %u %s\r\nContent-Type: %s; charset=utf-8\r\nContent-Length: %zu\r\nConnection: close\r\n"
+	char content_type[64], fields[512];
+
+	(void)snprintf(content_type, sizeof(content_type), "%s; charset=utf-8", type);
+	(void)snprintf(fields, sizeof(fields),
 		"Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n"
 		"Cross-Origin-Resource-Policy: same-origin\r\nCross-Origin-Opener-Policy: same-origin\r\n"
-		"Content-Security-Policy: frame-ancestors 'none'; connect-src 'self'\r\nServer-Timing: %s\r\n\r\n",
-		status, status == 200 ? "OK" : "Refused", type, body.len, mode);
+		"Content-Security-Policy: frame-ancestors 'none'; connect-src 'self'\r\nServer-Timing: %s\r\n",
+		mode);
+	response_put_head(&v->out, status, status == 200 ? "OK" : "Refused", content_type, body.len, fields);
 	(void)buf_put(&v->out, body); /* no maximum, cannot fail */
 	v->asked = 0;
 	v->waits = false;

@@ -15,7 +15,8 @@
 #include "proto/base/err.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
-#include "proto/http/http1.h"
+#include "proto/http/request.h"
+#include "proto/http/response.h"
 
 #define BODY_BYTES_MAX (4u * 1024 * 1024) /* the table is bounded far below */
 #define LINGER_MS      2000               /* for the answer to leave */
@@ -50,7 +51,6 @@ static void hang_up(struct asker *a)
 
 struct reply {
 	unsigned code;
-	const char *text;
 	bool openmetrics, head_only, is_probe;
 };
 
@@ -72,20 +72,20 @@ static bool is_allowed_host(const struct metrics_http *m, struct bytes host)
 static struct reply judge(const struct metrics_http *m, const struct http1_head *h)
 {
 	const struct http1_field *host = http1_field(h, "host", 0), *accept;
-	struct reply r = {.code = 200, .text = "OK", .head_only = bytes_eq(h->method, BYTES_LIT("HEAD"))};
+	struct reply r = {.code = 200, .head_only = bytes_eq(h->method, BYTES_LIT("HEAD"))};
 	struct probe probe;
 
 	r.is_probe = probe_parse(h, &probe);
 	if (r.is_probe)
-		return probe_passes(m->node, &probe) ? r : (struct reply){503, "Service Unavailable", false, r.head_only, true};
+		return probe_passes(m->node, &probe) ? r : (struct reply){503, false, r.head_only, true};
 	if (!host || http1_field(h, "host", 1) || !is_allowed_host(m, host->value))
-		return (struct reply){421, "Misdirected Request", false, false, false};
+		return (struct reply){421, false, false, false};
 	if (http1_field(h, "content-length", 0) || http1_field(h, "transfer-encoding", 0))
-		return (struct reply){400, "Bad Request", false, false, false};
+		return (struct reply){400, false, false, false};
 	if (!r.head_only && !bytes_eq(h->method, BYTES_LIT("GET")))
-		return (struct reply){405, "Method Not Allowed", false, false, false};
+		return (struct reply){405, false, false, false};
 	if (!bytes_eq(h->target, BYTES_LIT("/metrics")))
-		return (struct reply){404, "Not Found", false, r.head_only, false};
+		return (struct reply){404, false, r.head_only, false};
 	for (size_t n = 0; (accept = http1_field(h, "accept", n)); n++)
 		r.openmetrics =
 			r.openmetrics || http1_lists(accept->value, "application/openmetrics-text");
@@ -95,7 +95,7 @@ static struct reply judge(const struct metrics_http *m, const struct http1_head 
 static const char *type_of(const struct reply *r)
 {
 	if (r->code != 200 || r->is_probe)
-		return "text/plain; charset=utf-8";
+		return RESPONSE_TYPE_TEXT;
 	return metrics_type(r->openmetrics);
 }
 
@@ -110,14 +110,12 @@ static void answer(struct asker *a, struct reply r)
 	if (r.code == 200 && !r.is_probe) {
 		n->measure(n->arg);
 		if (metrics_print(&body, r.openmetrics))
-			r = (struct reply){500, "Internal Server Error", false, r.head_only, false};
+			r = (struct reply){500, false, r.head_only, false};
 	}
 	if (r.code != 200 || r.is_probe)
-		(void)buf_printf(&body, "%u %s\n", r.code, r.text);
-	(void)buf_printf(&out,
-		"HTTP/1.1 %u %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\nConnection: "
-		"close\r\n%s\r\n",
-		r.code, r.text, type_of(&r), body.len, r.code == 405 ? "Allow: GET, HEAD\r\n" : r.is_probe ? "Cache-Control: no-store\r\n" : "");
+		(void)buf_printf(&body, "%u %s\n", r.code, response_reason(r.code));
+	response_put_head(&out, r.code, response_reason(r.code), type_of(&r), body.len,
+		r.code == 405 ? "Allow: GET, HEAD\r\n" : r.is_probe ? "Cache-Control: no-store\r\n" : "");
 	if (!r.head_only)
 		(void)buf_put(&out, buf_bytes(&body));
 	(void)flow_write(flow, buf_bytes(&out)); /* if it cannot, it is closed all the same */
@@ -130,24 +128,19 @@ static void answer(struct asker *a, struct reply r)
 
 static void on_data(void *arg, struct bytes in)
 {
-	static const struct reply bad = {400, "Bad Request", false, false, false};
-	static const struct reply large = {431, "Request Header Fields Too Large", false, false, false};
-	static const struct reply version = {505, "HTTP Version Not Supported", false, false, false};
 	struct asker *a = arg;
 	struct http1_head h;
 	int err;
 
 	if (buf_put(&a->in, in)) {
-		answer(a, large);
+		answer(a, (struct reply){.code = 431});
 		return;
 	}
 	err = http1_request_head(buf_bytes(&a->in), &h);
 	if (!err)
 		answer(a, judge(a->m, &h));
 	else if (err != P2P_ERR_AGAIN)
-		answer(a, err == P2P_ERR_TOO_LARGE     ? large
-			  : err == P2P_ERR_UNSUPPORTED ? version
-						       : bad);
+		answer(a, (struct reply){.code = request_refusal_from_error(err).status});
 }
 
 static void on_end(void *arg, int err)

@@ -5,29 +5,12 @@
 
 #include "daemon/http/http_private.h"
 #include "daemon/sys/metrics.h"
-
-static const char *status_text(unsigned status)
-{
-	static const struct {
-		unsigned status;
-		const char *text;
-	} all[] = {
-		{200, "OK"}, {201, "Created"}, {204, "No Content"}, {400, "Bad Request"}, {401, "Unauthorized"}, {403, "Forbidden"},
-		{404, "Not Found"}, {405, "Method Not Allowed"}, {409, "Conflict"}, {411, "Length Required"},
-		{413, "Content Too Large"}, {421, "Misdirected Request"}, {431, "Request Header Fields Too Large"},
-		{500, "Internal Server Error"}, {503, "Service Unavailable"}, {505, "HTTP Version Not Supported"},
-	};
-
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
-		if (all[i].status == status)
-			return all[i].text;
-	return "Error";
-}
+#include "proto/http/response.h"
 
 void reply_put_head(struct buf *out, const struct reply *r, size_t length)
 {
-	(void)buf_printf(out, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n",
-		r->status, status_text(r->status), r->type ? r->type : "application/json");
+	response_put_status(out, r->status, response_reason(r->status), r->type ? r->type : "application/json");
+	(void)buf_put_str(out, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
 	if (!r->is_stream)
 		(void)buf_printf(out, "Content-Length: %zu\r\n", length);
 	(void)buf_put(out, r->fields);

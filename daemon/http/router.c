@@ -12,6 +12,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/http/response.h"
 
 #define METRICS_BYTES_MAX (4u * 1024 * 1024) /* the table is bounded far below */
 
@@ -134,7 +135,7 @@ static void serve_metrics(const struct api_call *call, struct http_conn *take_co
 static void serve_probe(const struct http *h, const struct request *r, const struct probe *p, struct http_conn *take_conn)
 {
 	bool passes = h->o.passes(h->o.arg, p);
-	const struct reply reply = {.status = passes ? 200 : 503, .type = "text/plain; charset=utf-8",
+	const struct reply reply = {.status = passes ? 200 : 503, .type = RESPONSE_TYPE_TEXT,
 		.is_head = bytes_eq(r->head.method, BYTES_LIT("HEAD"))};
 
 	reply_send(take_conn, &reply, passes ? BYTES_LIT("200 OK\n") : BYTES_LIT("503 Service Unavailable\n"));
