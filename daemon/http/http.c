@@ -79,7 +79,7 @@ static void load_tokens(struct http *h, const struct store_start *start)
 
 bool http_wants_event(const struct http *h, enum event_type type)
 {
-	return h && h->listener && ((EVENT_ALL_BUT_LOG & EVENT_BIT(type)) || mono_before(loop_now(h->o.loop), h->wanted_until[type]));
+	return h && h->server && ((EVENT_ALL_BUT_LOG & EVENT_BIT(type)) || mono_before(loop_now(h->o.loop), h->wanted_until[type]));
 }
 
 void http_publish_event(struct http *h, enum event_type type, json_t *take_event)
@@ -100,7 +100,6 @@ struct http *http_new(const struct http_opts *opts)
 
 	h->o = *opts;
 	h->send_events = (struct turn_end){.run = readers_send_events, .arg = h};
-	list_init(&h->askers);
 	list_init(&h->readers);
 	list_init(&h->assist_calls);
 	list_init(&h->relay_peers);
@@ -111,8 +110,18 @@ struct http *http_new(const struct http_opts *opts)
 	return h;
 }
 
+static struct web_cert *get_cert(void *arg)
+{
+	const struct http *h = arg;
+
+	return h->o.cert(h->o.arg);
+}
+
 int http_open(struct http *h)
 {
+	struct http_server_opts server = {.loop = h->o.loop, .pending_max = HTTP_PENDING_MAX,
+		.pending_per_ip_max = HTTP_PENDING_PER_IP_MAX, .request_ms = HTTP_REQUEST_MS,
+		.request_bytes_max = REQUEST_BYTES_MAX, .on_input = router_handle_input, .arg = h};
 	const struct config *c = h->o.config;
 	struct maddr_ip at = c->http.listen.at;
 	char text[CONFIG_ENDPOINT_SIZE];
@@ -122,10 +131,11 @@ int http_open(struct http *h)
 		return 0;
 	at.port = 1; /* 0 asks for any, and by itself reaches nobody */
 	h->is_tls = maddr_ip_reach(&at) != MADDR_REACH_LOOPBACK;
-	err = tcp_listen(h->o.loop, &c->http.listen.at, &http_door, h, &h->listener);
+	server.get_cert = h->is_tls ? get_cert : NULL;
+	err = http_server_open(&server, &c->http.listen.at, &h->server);
 	if (err)
 		return err;
-	tcp_listener_addr(h->listener, &h->at);
+	http_server_get_addr(h->server, &h->at);
 	peer_check_init(&h->peers, h->o.identity, h->o.rng);
 	feed_init(&h->feed, loop_wall(h->o.loop));
 	log_info("HTTP", "http_listen", kv_text("address", config_endpoint_text(&h->at, text)), kv_text("security", h->is_tls ? "tls" : "none"));
@@ -134,16 +144,15 @@ int http_open(struct http *h)
 
 const struct maddr_ip *http_at(const struct http *h)
 {
-	return h && h->listener ? &h->at : NULL;
+	return h && h->server ? &h->at : NULL;
 }
 
 void http_free(struct http *h)
 {
 	if (!h)
 		return;
-	tcp_listener_close(h->listener);
-	h->listener = NULL;
-	askers_close(h);
+	http_server_close(h->server);
+	h->server = NULL;
 	readers_close(h);
 	assist_calls_close(h);
 	relay_peers_close(h);

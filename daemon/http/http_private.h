@@ -5,16 +5,13 @@
 
 #include <jansson.h>
 
-#include "daemon/http/connection.h"
 #include "daemon/http/http.h"
-#include "daemon/io/uv_tcp.h"
+#include "daemon/http/server.h"
 #include "proto/base/bucket.h"
 #include "proto/http/mode.h"
 #include "proto/http/peer_check.h"
 #include "proto/http/relay_sessions.h"
 #include "proto/rpc/feed.h"
-
-#define HTTP_LINGER_MS 2000 /* for an answer to leave */
 
 /* Who asks. */
 struct principal {
@@ -25,13 +22,11 @@ struct principal {
 
 struct http {
 	struct http_opts o;
-	struct tcp_listener *listener; /* NULL while it is closed */
+	struct http_server *server; /* NULL while it is closed */
 	struct maddr_ip at;
 	bool is_tls;
 	struct tokens tokens;
 	struct peer_check peers;
-	struct list askers;            /* struct asker.node */
-	unsigned asker_count;
 	struct feed feed;
 	struct list readers;           /* struct reader.node */
 	unsigned reader_count;
@@ -50,8 +45,7 @@ struct http {
 /* router.c: a connection until its request is judged. */
 /* May it still, who was let in some time ago? */
 bool principal_has_scope(const struct http *h, const struct principal *w, enum token_scope scope);
-extern const struct tcp_listen_handler http_door;
-void askers_close(struct http *h);
+enum http_input_result router_handle_input(void *http, const struct http_input *in);
 
 /* An answer: what stands between the status and the body. */
 struct reply {

@@ -2,44 +2,16 @@
 /* router.c: a client of the HTTP door until its request is judged: what it may ask, by which name, from which page, with
  * which right. */
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 
 #include "daemon/http/host.h"
 #include "daemon/http/http_private.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
-#include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/http/response.h"
 
 #define METRICS_BYTES_MAX (4u * 1024 * 1024) /* the table is bounded far below */
-
-struct asker {
-	struct list node; /* in http.askers */
-	struct http *http;
-	struct http_conn *conn;
-	struct maddr_ip from;
-	struct buf in;
-	struct timer late;
-	bool is_refused; /* before all of it had come: what follows is not read, but the answer has to arrive */
-};
-
-static void asker_free(struct asker *a)
-{
-	loop_timer_stop(a->http->o.loop, &a->late);
-	list_remove(&a->node);
-	a->http->asker_count--;
-	buf_deinit(&a->in);
-	free(a);
-}
-
-static void hang_up(struct asker *a)
-{
-	http_conn_close(a->conn, 0);
-	asker_free(a);
-}
 
 /* ---- who may ---- */
 
@@ -239,97 +211,34 @@ static void route_request(struct http *h, const struct request *r, struct bytes 
 	buf_deinit(&fields);
 }
 
-/* ---- reading ---- */
+/* ---- Parsing ---- */
 
-/* The client may still be writing: closed now, it would get a reset in place of the answer. */
-static void refuse_early(struct asker *a, const struct refusal *why)
+static void write_refusal(struct http_conn *conn, const struct refusal *why)
 {
 	struct buf out = BUF_INIT, body = BUF_INIT;
 
 	(void)buf_printf(&body, "{\"error\":{\"reason\":\"request\",\"message\":\"%s\"}}\n", why->text);
 	reply_put_head(&out, &(struct reply){.status = why->status}, body.len);
 	(void)buf_put(&out, buf_bytes(&body));
-	http_conn_write(a->conn, buf_bytes(&out));
+	http_conn_write(conn, buf_bytes(&out));
 	buf_deinit(&out);
 	buf_deinit(&body);
-	buf_deinit(&a->in);
 	metric_inc(M_HTTP_REQUESTS, "refused");
-	a->is_refused = true;
-	loop_timer_in_ms(a->http->o.loop, &a->late, HTTP_LINGER_MS);
 }
 
-static void on_data(void *arg, struct bytes in)
+/* Truncation needs no handling: what was dropped follows either a complete request or one that is too large. */
+enum http_input_result router_handle_input(void *http, const struct http_input *in)
 {
-	struct asker *a = arg;
 	struct request r;
 	struct refusal why;
-	struct http *h = a->http;
-	struct http_conn *conn = a->conn;
-	struct maddr_ip from = a->from;
-	struct buf raw;
-	int err;
+	int err = request_read(in->data, &r, &why);
 
-	if (a->is_refused)
-		return;
-	/* More than fits is judged by what fits: it is a body that is too long, or nobody's business. */
-	(void)buf_put(&a->in, bytes_head(in, REQUEST_BYTES_MAX - a->in.len));
-	err = request_read(buf_bytes(&a->in), &r, &why);
 	if (err == P2P_ERR_AGAIN)
-		return;
+		return HTTP_INPUT_INCOMPLETE;
 	if (err) {
-		refuse_early(a, &why);
-		return;
+		write_refusal(in->conn, &why);
+		return HTTP_INPUT_REJECTED;
 	}
-	raw = a->in; /* `r` lies in it */
-	a->in = BUF_INIT;
-	asker_free(a);
-	route_request(h, &r, buf_bytes(&raw), &from, conn);
-	buf_deinit(&raw);
-}
-
-static void on_end(void *arg)
-{
-	hang_up(arg);
-}
-
-static void on_late(void *arg, mono_t now)
-{
-	(void)now;
-	hang_up(arg);
-}
-
-static bool on_knock(void *arg, const struct maddr_ip *remote)
-{
-	const struct http *h = arg;
-	unsigned from_there = 0;
-
-	for (const struct list *n = h->askers.next; n != &h->askers; n = n->next) {
-		const struct maddr_ip *from = &list_entry(n, struct asker, node)->from;
-
-		from_there += from->family == remote->family && memcmp(from->ip, remote->ip, sizeof(from->ip)) == 0;
-	}
-	return h->asker_count < HTTP_PENDING_MAX && from_there < HTTP_PENDING_PER_IP_MAX && (!h->is_tls || h->o.cert(h->o.arg));
-}
-
-static void on_accept(void *arg, struct flow *take_flow, const struct maddr_ip *remote, const struct maddr_ip *local)
-{
-	static const struct http_conn_handler handler = {.on_data = on_data, .on_end = on_end};
-	struct http *h = arg;
-	struct asker *a = xcalloc(1, sizeof(*a));
-
-	(void)local;
-	*a = (struct asker){.http = h, .from = *remote, .late = TIMER(on_late, a),
-		.conn = http_conn_new(take_flow, h->is_tls ? h->o.cert(h->o.arg) : NULL)};
-	list_append(&h->askers, &a->node);
-	h->asker_count++;
-	loop_timer_in_ms(h->o.loop, &a->late, HTTP_REQUEST_MS);
-	http_conn_start(a->conn, &handler, a);
-}
-
-const struct tcp_listen_handler http_door = {.on_knock = on_knock, .on_accept = on_accept};
-
-void askers_close(struct http *h)
-{
-	list_each (node, &h->askers)
-		hang_up(list_entry(node, struct asker, node));
+	route_request(http, &r, in->data, in->from, in->conn);
+	return HTTP_INPUT_TAKEN;
 }
