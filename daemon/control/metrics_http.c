@@ -9,43 +9,23 @@
 #include "daemon/control/probes.h"
 #include "daemon/http/host.h"
 #include "daemon/http/http.h"
-#include "daemon/io/uv_tcp.h"
+#include "daemon/http/server.h"
 #include "daemon/sys/log.h"
 #include "daemon/sys/metrics.h"
 #include "proto/base/err.h"
-#include "proto/base/list.h"
 #include "proto/base/mem.h"
 #include "proto/http/request.h"
 #include "proto/http/response.h"
 
 #define BODY_BYTES_MAX (4u * 1024 * 1024) /* the table is bounded far below */
-#define LINGER_MS      2000               /* for the answer to leave */
-
-struct asker {
-	struct list node; /* in metrics_http.askers */
-	struct metrics_http *m;
-	struct flow *flow;
-	struct buf in; /* the head as far as it came */
-	struct timer late;
-};
+/* One read may bring more than a head: what is behind it is of no interest. */
+#define INPUT_BYTES_MAX (HTTP1_HEAD_BYTES_MAX + 65536)
 
 struct metrics_http {
 	struct control_node *node; /* borrowed */
-	struct tcp_listener *listener;
+	struct http_server *server;
 	struct maddr_ip at; /* where it really listens */
-	struct list askers;
-	unsigned count;
 };
-
-static void hang_up(struct asker *a)
-{
-	flow_close(a->flow);
-	loop_timer_stop(a->m->node->loop, &a->late);
-	list_remove(&a->node);
-	a->m->count--;
-	buf_deinit(&a->in);
-	free(a);
-}
 
 /* ---- who asks for what ---- */
 
@@ -101,11 +81,9 @@ static const char *type_of(const struct reply *r)
 
 /* ---- answering ---- */
 
-static void answer(struct asker *a, struct reply r)
+static void answer(struct control_node *n, struct http_conn *take_conn, struct reply r)
 {
-	struct control_node *n = a->m->node;
 	struct buf body = BUF_WITH_MAX(BODY_BYTES_MAX), out = BUF_INIT;
-	struct flow *flow = a->flow;
 
 	if (r.code == 200 && !r.is_probe) {
 		n->measure(n->arg);
@@ -118,78 +96,29 @@ static void answer(struct asker *a, struct reply r)
 		r.code == 405 ? "Allow: GET, HEAD\r\n" : r.is_probe ? "Cache-Control: no-store\r\n" : "");
 	if (!r.head_only)
 		(void)buf_put(&out, buf_bytes(&body));
-	(void)flow_write(flow, buf_bytes(&out)); /* if it cannot, it is closed all the same */
-	a->flow = NULL;
-	hang_up(a);
-	flow_close_after_write(flow, LINGER_MS);
+	http_conn_write(take_conn, buf_bytes(&out));
+	http_conn_close(take_conn, HTTP_LINGER_MS);
 	buf_deinit(&body);
 	buf_deinit(&out);
 }
 
-static void on_data(void *arg, struct bytes in)
-{
-	struct asker *a = arg;
-	struct http1_head h;
-	int err;
-
-	if (buf_put(&a->in, in)) {
-		answer(a, (struct reply){.code = 431});
-		return;
-	}
-	err = http1_request_head(buf_bytes(&a->in), &h);
-	if (!err)
-		answer(a, judge(a->m, &h));
-	else if (err != P2P_ERR_AGAIN)
-		answer(a, (struct reply){.code = request_refusal_from_error(err).status});
-}
-
-static void on_end(void *arg, int err)
-{
-	(void)err;
-	hang_up(arg);
-}
-
-static void on_late(void *arg, mono_t now)
-{
-	(void)now;
-	hang_up(arg);
-}
-
-static const struct flow_handler handler = {.on_data = on_data, .on_end = on_end};
-
-/* ---- the door ---- */
-
-static bool on_knock(void *arg, const struct maddr_ip *remote)
-{
-	const struct metrics_http *m = arg;
-
-	(void)remote;
-	return m->count < METRICS_HTTP_CLIENTS_MAX;
-}
-
-static void on_accept(void *arg, struct flow *take_flow, const struct maddr_ip *remote,
-	const struct maddr_ip *local)
+static enum http_input_result on_input(void *arg, const struct http_input *in)
 {
 	struct metrics_http *m = arg;
-	struct asker *a = xcalloc(1, sizeof(*a));
+	struct http1_head h;
+	int err = in->is_truncated ? P2P_ERR_TOO_LARGE : http1_request_head(in->data, &h);
 
-	(void)remote;
-	(void)local;
-	/* One read may bring more than a head: what is behind it is of no interest. */
-	*a = (struct asker){.m = m,
-		.flow = take_flow,
-		.in = BUF_WITH_MAX(HTTP1_HEAD_BYTES_MAX + 65536),
-		.late = TIMER(on_late, a)};
-	list_append(&m->askers, &a->node);
-	m->count++;
-	loop_timer_in_ms(m->node->loop, &a->late, METRICS_HTTP_MS);
-	flow_start(take_flow, &handler, a);
+	if (err == P2P_ERR_AGAIN)
+		return HTTP_INPUT_INCOMPLETE;
+	answer(m->node, in->conn, err ? (struct reply){.code = request_refusal_from_error(err).status} : judge(m, &h));
+	return HTTP_INPUT_TAKEN;
 }
-
-static const struct tcp_listen_handler door = {.on_knock = on_knock, .on_accept = on_accept};
 
 int metrics_http_open(struct control_node *node, struct metrics_http **ret)
 {
+	struct http_server_opts opts = {.loop = node->loop, .pending_max = METRICS_HTTP_CLIENTS_MAX,
+		.pending_per_ip_max = METRICS_HTTP_CLIENTS_MAX, .request_ms = METRICS_HTTP_MS,
+		.request_bytes_max = INPUT_BYTES_MAX, .on_input = on_input};
 	struct metrics_http *m;
 	char text[CONFIG_ENDPOINT_SIZE];
 	int err;
@@ -199,13 +128,13 @@ int metrics_http_open(struct control_node *node, struct metrics_http **ret)
 		return 0;
 	m = xcalloc(1, sizeof(*m));
 	m->node = node;
-	list_init(&m->askers);
-	err = tcp_listen(node->loop, &node->config->metrics.listen.at, &door, m, &m->listener);
+	opts.arg = m;
+	err = http_server_open(&opts, &node->config->metrics.listen.at, &m->server);
 	if (err) {
 		free(m);
 		return err;
 	}
-	tcp_listener_addr(m->listener, &m->at);
+	http_server_get_addr(m->server, &m->at);
 	log_info("CONTROL", "metrics_listen",
 		kv_text("address", config_endpoint_text(&m->at, text)));
 	*ret = m;
@@ -216,8 +145,6 @@ void metrics_http_close(struct metrics_http *m)
 {
 	if (!m)
 		return;
-	tcp_listener_close(m->listener);
-	list_each (node, &m->askers)
-		hang_up(list_entry(node, struct asker, node));
+	http_server_close(m->server);
 	free(m);
 }
