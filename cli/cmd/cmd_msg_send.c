@@ -120,8 +120,7 @@ static struct message build_message(const json_t *params, struct buf *body)
 {
 	const json_t *text = json_object_get(params, "body"), *encoded = json_object_get(params, "body_base64"),
 		     *life = json_object_get(params, "life_s"), *reply = json_object_get(params, "in_reply_to");
-	wall_t now = cli_now();
-	struct message m = {.created_ms = now.sec * 1000 + now.nsec / 1000000,
+	struct message m = {.created_ms = wall_to_ms(cli_now()),
 		.wants_receipt = json_is_true(json_object_get(params, "receipt"))};
 
 	if (encoded)

@@ -47,7 +47,7 @@ static const char *find_outcome(struct cli *c, const char *lease, const struct j
 
 static json_t *describe_run(struct cli *c, const char *lease, const struct job_run *run)
 {
-	wall_t started = {run->started_ms / 1000, (int32_t)(run->started_ms % 1000 * 1000000)};
+	wall_t started = wall_from_ms((uint64_t)run->started_ms);
 	json_t *job = identify_node(c, &run->node);
 	bool has_ended = run->state == JOB_ENDED;
 	char time[RFC3339_SIZE];

@@ -17,14 +17,12 @@
 
 static int64_t unix_ms(const struct control_node *n)
 {
-	wall_t now = loop_wall(n->loop);
-
-	return now.sec * 1000 + now.nsec / 1000000;
+	return wall_to_ms(loop_wall(n->loop));
 }
 
 static json_t *time_of(int64_t ms)
 {
-	return ms ? shape_time((wall_t){ms / 1000, (int32_t)(ms % 1000) * 1000000}) : json_null();
+	return ms ? shape_time(wall_from_ms((uint64_t)ms)) : json_null();
 }
 
 static json_t *shape_learned(const struct contact *c)

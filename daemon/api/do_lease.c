@@ -87,7 +87,7 @@ static json_t *shape_promise(const struct lease_promise *p)
 /* A fencing token is the time of acquisition in milliseconds, unless a clock was ahead. */
 static json_t *shape_since(const struct leases_view *v, wall_t now)
 {
-	wall_t at = {(int64_t)(v->token / 1000), (int32_t)(v->token % 1000 * 1000000)};
+	wall_t at = wall_from_ms(v->token);
 
 	return peer_id_is_none(&v->holder) || wall_cmp(at, now) > 0 ? json_null() : shape_time(at);
 }

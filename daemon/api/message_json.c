@@ -26,7 +26,7 @@ static void put_time(struct buf *out, const char *key, int64_t unix_ms)
 {
 	char text[RFC3339_SIZE];
 
-	put_text(out, key, unix_ms ? rfc3339_text((wall_t){unix_ms / 1000, (int32_t)(unix_ms % 1000) * 1000000}, text) : NULL);
+	put_text(out, key, unix_ms ? rfc3339_text(wall_from_ms((uint64_t)unix_ms), text) : NULL);
 }
 
 static void put_id(struct buf *out, const char *key, const struct message_id *id)

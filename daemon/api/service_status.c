@@ -22,7 +22,7 @@ static json_t *shape_token(uint64_t token)
 
 static json_t *shape_unix_ms(uint64_t ms)
 {
-	return ms ? shape_time((wall_t){(int64_t)(ms / 1000), (int32_t)(ms % 1000 * NS_PER_MS)}) : json_null();
+	return ms ? shape_time(wall_from_ms(ms)) : json_null();
 }
 
 /* The address of the last direct connection. A relayed one has none. */

@@ -189,7 +189,7 @@ static void add_to_timeline(struct service_drive *d, enum store_presence_kind ki
 	const struct failover *f = &x->failover;
 	const struct history_change change = {.subject = x->name, .token = f->token, .gap_ms = f->gap_ms,
 		.previous = x->kind == REGISTRY_MOVED ? f->from : PEER_ID_NONE, .cause = report_cause_name(f->cause)};
-	wall_t at = {(int64_t)(f->time_ms / 1000), (int32_t)(f->time_ms % 1000 * NS_PER_MS)};
+	wall_t at = wall_from_ms(f->time_ms);
 	char text[HISTORY_CHANGE_SIZE];
 
 	/* A node that was down learns of an event long after it happened. */

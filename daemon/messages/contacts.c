@@ -48,9 +48,7 @@ struct contacts {
 
 static int64_t unix_ms(const struct contacts *c)
 {
-	wall_t now = loop_wall(c->o.loop);
-
-	return now.sec * 1000 + now.nsec / 1000000;
+	return wall_to_ms(loop_wall(c->o.loop));
 }
 
 /* ---- the table ---- */

@@ -55,9 +55,7 @@ int files_make_dir(const char *path)
 
 int64_t files_unix_ms(const struct files *f)
 {
-	wall_t now = loop_wall(f->o.loop);
-
-	return now.sec * 1000 + now.nsec / 1000000;
+	return wall_to_ms(loop_wall(f->o.loop));
 }
 
 uint64_t files_find_member_conn(const struct files *f, const struct peer_id *peer)

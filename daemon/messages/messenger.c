@@ -17,9 +17,7 @@
 
 int64_t messenger_unix_ms(const struct messenger *m)
 {
-	wall_t now = loop_wall(m->o.loop);
-
-	return now.sec * 1000 + now.nsec / 1000000;
+	return wall_to_ms(loop_wall(m->o.loop));
 }
 
 void messenger_schedule_delivery(struct messenger *m)

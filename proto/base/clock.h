@@ -109,6 +109,23 @@ static inline bool wall_is_zero(wall_t t)
 	return wall_cmp(t, WALL_ZERO) == 0;
 }
 
+/* Returns Unix time in milliseconds, rounded down. It is negative before 1970. */
+static inline int64_t wall_to_ms(wall_t t)
+{
+	return (int64_t)((uint64_t)t.sec * 1000 + (uint64_t)(t.nsec / NS_PER_MS));
+}
+
+/* Like wall_to_ms(), for sequence numbers that follow the clock. Returns 0 unless `t.sec` is positive. */
+static inline uint64_t wall_to_unsigned_ms(wall_t t)
+{
+	return t.sec > 0 ? (uint64_t)wall_to_ms(t) : 0;
+}
+
+static inline wall_t wall_from_ms(uint64_t unix_ms)
+{
+	return (wall_t){(int64_t)(unix_ms / 1000), (int32_t)(unix_ms % 1000 * NS_PER_MS)};
+}
+
 /* Moves by whole seconds (either way). Years stay far from int64's ends. */
 static inline wall_t wall_add_sec(wall_t t, int64_t sec)
 {

@@ -271,7 +271,7 @@ void core_describe(struct core *c, const struct metadata *what, wall_t wall, mon
 		return;
 	own.peer = c->self;
 	/* The clock lets it grow also where the database was lost. */
-	own.seq = wall.sec > 0 ? (uint64_t)wall.sec * 1000 + (uint64_t)(wall.nsec / NS_PER_MS) : 1;
+	own.seq = wall.sec > 0 ? (uint64_t)wall_to_ms(wall) : 1;
 	if (own.seq <= old.seq)
 		own.seq = old.seq + 1;
 	seal_own(c, &own, wall, now);

@@ -102,9 +102,4 @@ static inline uint64_t max_u64(uint64_t a, uint64_t b)
 	return a > b ? a : b;
 }
 
-static inline uint64_t wall_to_ms(wall_t wall)
-{
-	return wall.sec > 0 ? (uint64_t)wall.sec * 1000 + (uint64_t)wall.nsec / 1000000 : 0;
-}
-
 #endif

@@ -225,7 +225,7 @@ static void copy_members(const struct leases *l, struct voter_set *ret)
 /* A chain that starts anew outranks every older chain, of which some node may still have a link. */
 static uint64_t starting_epoch(const struct leases *l, wall_t wall)
 {
-	uint64_t by_clock = wall_to_ms(wall) * 1000;
+	uint64_t by_clock = wall_to_unsigned_ms(wall) * 1000;
 
 	return max_u64(l->voters.config.epoch + 1, by_clock < (uint64_t)LEASE_NUMBER_MAX / 2 ? by_clock : 0);
 }

@@ -13,7 +13,7 @@
 
 uint8_t heartbeat_sync_stamp(wall_t ts, int64_t step_ms)
 {
-	uint64_t ms = (uint64_t)ts.sec * 1000 + (uint64_t)(ts.nsec / NS_PER_MS);
+	uint64_t ms = (uint64_t)wall_to_ms(ts);
 
 	assert(step_ms > 0);
 	return (uint8_t)(1 + ms / (uint64_t)step_ms % STEPS);

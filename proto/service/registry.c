@@ -125,15 +125,10 @@ static bool is_tombstone(const struct record *record)
 	return record->is_removed || record->kind == RECORD_DISMISS;
 }
 
-static uint64_t to_unix_ms(wall_t wall)
-{
-	return wall.sec > 0 ? (uint64_t)wall.sec * 1000 + (uint64_t)wall.nsec / NS_PER_MS : 0;
-}
-
 /* The number of a tombstone is at least the time at which it was written. */
 static bool has_expired(const struct record *record, wall_t wall)
 {
-	return is_tombstone(record) && record->seq + REGISTRY_TOMBSTONE_MS < to_unix_ms(wall);
+	return is_tombstone(record) && record->seq + REGISTRY_TOMBSTONE_MS < wall_to_unsigned_ms(wall);
 }
 
 static bool make_room(struct registry *r)
@@ -266,7 +261,7 @@ static int publish(struct registry *r, struct record draft, mono_t send_at, mono
 
 static struct record draft_record(const struct registry *r, enum record_kind kind, const char *name, wall_t wall)
 {
-	struct record draft = {.kind = kind, .peer = r->self, .seq = to_unix_ms(wall)};
+	struct record draft = {.kind = kind, .peer = r->self, .seq = wall_to_unsigned_ms(wall)};
 
 	(void)text_copy(draft.name, sizeof(draft.name), bytes_str(name));
 	return draft;
@@ -389,7 +384,7 @@ static void note_start(struct registry *r, struct registry_service *s, uint64_t 
 
 	if ((last && last->token >= token) || s->start.token == token)
 		return;
-	s->start = (struct failover){.token = token, .time_ms = to_unix_ms(wall), .to = r->self};
+	s->start = (struct failover){.token = token, .time_ms = wall_to_unsigned_ms(wall), .to = r->self};
 	s->start_by = now;
 	if (!last || peer_id_eq(&last->peer, &r->self))
 		return;

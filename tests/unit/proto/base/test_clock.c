@@ -99,6 +99,18 @@ static void adding_and_subtracting_undo_each_other(void **state)
 	}
 }
 
+static void unix_milliseconds_convert_both_ways(void **state)
+{
+	(void)state;
+	assert_int_equal(wall_to_ms((wall_t){1700000000, 123999999}), INT64_C(1700000000123));
+	assert_int_equal(wall_to_ms((wall_t){-1, 999999999}), -1);
+	assert_int_equal(wall_to_unsigned_ms((wall_t){1, 2000000}), 1002);
+	assert_int_equal(wall_to_unsigned_ms((wall_t){0, 2000000}), 0);
+	assert_int_equal(wall_to_unsigned_ms(WALL_ZERO), 0);
+	assert_int_equal(wall_cmp(wall_from_ms(UINT64_C(1700000000123)), (wall_t){1700000000, 123000000}), 0);
+	assert_int_equal(wall_cmp(wall_from_ms(UINT64_MAX), (wall_t){INT64_C(18446744073709551), 615000000}), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -108,6 +120,7 @@ int main(void)
 		cmocka_unit_test(calendar_time_orders_by_second_then_nanosecond),
 		cmocka_unit_test(differences_round_towards_zero),
 		cmocka_unit_test(adding_and_subtracting_undo_each_other),
+		cmocka_unit_test(unix_milliseconds_convert_both_ways),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
