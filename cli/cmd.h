@@ -6,8 +6,6 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include <jansson.h>
-
 #include "cli/cli.h"
 
 /* cmd_status.c */
@@ -16,6 +14,10 @@ int cmd_status(struct cli *c);
 void status_print_node(struct cli *c, const json_t *status);
 void status_print_members(struct cli *c, const json_t *members);
 void status_print_pending(const json_t *status, const char *before);
+/* cmd_status_terminal.c */
+/* Print the terminal layouts from the result of node.status or node.explain. They ask the daemon for the rest. */
+void status_print_terminal(struct cli *c, json_t *status);
+void explain_print_terminal(struct cli *c, json_t *explain);
 /* cmd_status_cluster.c */
 int status_show_cluster(struct cli *c);
 int cmd_health(struct cli *c);
@@ -37,9 +39,6 @@ struct peer_id;
 /* Like out_who(); asks the daemon for the name. `to` has OUT_WHO_SIZE bytes. */
 const char *once_describe_node(struct cli *c, const struct peer_id *node, char *to);
 int lease_health(struct cli *c, const char *lease);
-/* Describes the voters of a `lease_status` object in one line, and returns `to`. */
-#define LEASE_VOTERS_TEXT_SIZE 400
-const char *lease_describe_voters(const struct cli *c, const json_t *status, char to[LEASE_VOTERS_TEXT_SIZE]);
 int cmd_service_postgres(struct cli *c); /* service/postgres.c */
 int cmd_explain(struct cli *c);
 int cmd_version(struct cli *c);

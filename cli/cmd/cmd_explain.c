@@ -9,7 +9,6 @@
 #include "cli/cmd.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
-#include "cli/ui/overview.h"
 
 #define HASH_SHOWN 12 /* digits of a hash in a sentence */
 
@@ -148,5 +147,5 @@ int cmd_explain(struct cli *c)
 		return explain_snapshot(c, c->argv[1]);
 	params = c->argc ? json_pack("{s:s}", "peer", c->argv[0]) : NULL;
 	code = rpc_call(c, "node.explain", params, 0, &r);
-	return code ? code : out_result(c, r, CLI_OK, c->tty ? overview_print_explain : print_explain);
+	return code ? code : out_result(c, r, CLI_OK, c->tty ? explain_print_terminal : print_explain);
 }

@@ -8,6 +8,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
+#include "cli/ui/overview.h"
 #include "proto/base/text.h"
 #include "proto/lease/value_wire.h"
 
@@ -47,34 +48,17 @@ static const char *format_time_left(const json_t *l, char *to, size_t size)
 	return to;
 }
 
-const char *lease_describe_voters(const struct cli *c, const json_t *status, char to[LEASE_VOTERS_TEXT_SIZE])
-{
-	const json_t *voters = json_object_get(status, "voters"), *voter;
-	bool is_agreed = strcmp(out_text(status, "phase"), "agreed") == 0;
-	bool has_old_node = json_is_string(json_object_get(status, "old_node"));
-	char peer[OUT_WHO_SIZE];
-	size_t i, online = 0;
-
-	json_array_foreach(voters, i, voter)
-		online += json_is_true(json_object_get(voter, "online"));
-	(void)snprintf(to, LEASE_VOTERS_TEXT_SIZE, "%zu of %zu voters online, need %lld%s%s%s%s", online,
-		json_array_size(voters), out_number(status, "quorum"), is_agreed ? "" : "; ",
-		is_agreed ? "" : out_text(status, "phase_text"), has_old_node ? "; not upgraded yet: " : "",
-		has_old_node ? out_who(c, status, "old_node", peer) : "");
-	return to;
-}
-
 /* On standard error, because scripts read the table. Older daemons send no status. */
 static void print_lease_problems(struct cli *c, const json_t *status)
 {
 	const json_t *problem = json_object_get(status, "problem"), *v;
-	char voters[LEASE_VOTERS_TEXT_SIZE];
+	char voters[OVERVIEW_VOTERS_SIZE];
 	size_t i;
 
 	(void)fflush(stdout);
 	if (json_is_true(json_object_get(status, "used")) &&
 		(json_is_object(problem) || strcmp(out_text(status, "phase"), "agreed") != 0))
-		out_note(c, "%s", lease_describe_voters(c, status, voters));
+		out_note(c, "%s", overview_describe_voters(c, status, voters));
 	json_array_foreach(json_object_get(status, "without_holder"), i, v)
 		out_note(c, "lease '%s' has no known holder: %s", out_text(v, "lease"), out_text(v, "reason"));
 	if (json_is_object(problem))

@@ -118,14 +118,14 @@ static void print_mapping(const json_t *mapping)
 /* Problems appear among the alerts. This line is shown only while the voter set is not in its normal phase. */
 static void print_lease_voters(struct cli *c, const json_t *status)
 {
-	char text[LEASE_VOTERS_TEXT_SIZE];
+	char text[OVERVIEW_VOTERS_SIZE];
 
 	if (!json_is_true(json_object_get(status, "used")) || strcmp(out_text(status, "phase"), "agreed") == 0)
 		return;
 	if (c->tty)
-		wrap_print("Leases    ", lease_describe_voters(c, status, text));
+		wrap_print("Leases    ", overview_describe_voters(c, status, text));
 	else
-		printf("Leases    %s\n", lease_describe_voters(c, status, text));
+		printf("Leases    %s\n", overview_describe_voters(c, status, text));
 }
 
 void status_print_node(struct cli *c, const json_t *r)
@@ -218,7 +218,7 @@ void status_print_pending(const json_t *r, const char *before)
 static void print_status(struct cli *c, json_t *r)
 {
 	if (c->tty) {
-		overview_print_status(c, r);
+		status_print_terminal(c, r);
 		return;
 	}
 	status_print_node(c, r);

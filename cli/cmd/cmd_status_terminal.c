@@ -149,7 +149,7 @@ static void print_events(const struct top *t)
 	}
 }
 
-void overview_print_status(struct cli *c, json_t *status)
+void status_print_terminal(struct cli *c, json_t *status)
 {
 	json_t *services, *leases;
 	struct top t;
@@ -270,7 +270,7 @@ static void print_cluster(struct cli *c, const struct top *t)
 	print_text("- ", &text);
 }
 
-void overview_print_explain(struct cli *c, json_t *explain)
+void explain_print_terminal(struct cli *c, json_t *explain)
 {
 	const json_t *peer = json_object_get(explain, "peer");
 	struct top t;

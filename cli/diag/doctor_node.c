@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/cmd.h"
 #include "cli/diag/doctor.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "cli/ui/overview.h"
 #include "proto/base/mem.h"
 
 #define SKEW_MS_MAX      2000 /* P-138 */
@@ -97,7 +97,7 @@ static void check_leases(struct doctor *d, const json_t *status)
 {
 	const json_t *problem = json_object_get(status, "problem");
 	const json_t *vacancies = json_object_get(status, "without_holder"), *v;
-	char voters[LEASE_VOTERS_TEXT_SIZE];
+	char voters[OVERVIEW_VOTERS_SIZE];
 	size_t i;
 
 	if (!json_is_true(json_object_get(status, "used")))
@@ -106,7 +106,7 @@ static void check_leases(struct doctor *d, const json_t *status)
 		doctor_say(d, DOCTOR_FAIL, "leases", json_string_value(json_object_get(problem, "fix")),
 			"leases are unavailable on this node: %s", out_text(problem, "reason"));
 	else if (json_array_size(vacancies) == 0)
-		doctor_say(d, DOCTOR_OK, "leases", NULL, "%s", lease_describe_voters(d->c, status, voters));
+		doctor_say(d, DOCTOR_OK, "leases", NULL, "%s", overview_describe_voters(d->c, status, voters));
 	json_array_foreach(vacancies, i, v)
 		doctor_say(d, DOCTOR_WARN, "leases", NULL, "lease '%s' has no known holder: %s", out_text(v, "lease"),
 			out_text(v, "reason"));

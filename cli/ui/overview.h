@@ -29,8 +29,8 @@ bool overview_put_offline(const struct top *t, size_t most, struct buf *out);
 /* False for the remedies of node.explain that only count members, which the verdict does already. */
 bool overview_is_advice(const char *remedy);
 
-/* Print the terminal layouts from the result of node.status or node.explain. They ask the daemon for the rest. */
-void overview_print_status(struct cli *c, json_t *status);
-void overview_print_explain(struct cli *c, json_t *explain);
+/* Describes the voters of a `lease_status` object in one line, and returns `to`. */
+#define OVERVIEW_VOTERS_SIZE 400
+const char *overview_describe_voters(const struct cli *c, const json_t *status, char to[OVERVIEW_VOTERS_SIZE]);
 
 #endif

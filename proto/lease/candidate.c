@@ -119,8 +119,7 @@ static void start_taking(struct leases *l, struct want *w, wall_t wall, mono_t i
 	uint64_t used = max_u64(max_u64(w->seen_token, l->wants.last_token), n ? n->token : 0);
 
 	/* Tokens follow the wall clock, so that they keep growing when every voter has forgotten the name. */
-	w->token = l->wants.last_token =
-		max_u64(max_u64(used, l->voter.token_floor) + 1, wall_to_unsigned_ms(wall));
+	w->token = l->wants.last_token = max_u64(max_u64(used, l->voter.token_floor) + 1, wall_to_unsigned_ms(wall));
 	w->state = WANT_TAKING;
 	w->is_spoiled = false;
 	w->insists_until = insists_until;
