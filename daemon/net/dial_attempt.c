@@ -99,14 +99,14 @@ static void fail(struct attempt *a, int err, const char *why)
 	dial_go_on(dial);
 }
 
-static void on_state(void *arg, uint64_t conn, const char *state)
+static void on_state(void *arg, uint64_t conn, enum conn_at at)
 {
 	struct attempt *a = arg;
 
 	(void)conn;
-	if (strcmp(state, "muxing") == 0)
+	if (at == AT_MUXING)
 		attempt_enter(a, DIAL_MUXER);
-	else if (strcmp(state, "proven") == 0)
+	else if (at == AT_PROVEN)
 		attempt_enter(a, DIAL_ADMIT);
 }
 

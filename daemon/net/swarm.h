@@ -205,7 +205,7 @@ struct swarm_birth {
 	uint8_t security_from; /* a dialer's: swarm_opts.securities before that were refused there */
 	void *arg;
 	/* Each time conn_info's state word changes, the first time included. */
-	void (*on_state)(void *arg, uint64_t conn, const char *state);
+	void (*on_state)(void *arg, uint64_t conn, enum conn_at at);
 	/* Told once: err 0 when it is up, else it is over; P2P_ERR_DENIED when the judge refused it.
 	 * `peer` may be none. */
 	void (*on_settled)(void *arg, uint64_t conn, int err, const char *why,

@@ -41,7 +41,7 @@ static void tell_state(struct swarm_entry *e)
 	if (info.state == e->state)
 		return;
 	e->state = info.state;
-	e->birth.on_state(e->birth.arg, e->id, info.state);
+	e->birth.on_state(e->birth.arg, e->id, info.at);
 }
 
 static void settle(struct swarm_entry *e, int err, const char *why)

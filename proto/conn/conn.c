@@ -417,6 +417,7 @@ void conn_info(const struct conn *c, struct conn_info *ret)
 	mux_info(&c->mux, &mux);
 	*ret = (struct conn_info){
 		.side = c->opts.side,
+		.at = conn_at(c),
 		.state = sm_name(&c->state),
 		.carrier = c->web ? "wss" : c->ws ? "ws" : "",
 		.security = security_of(c),

@@ -83,6 +83,16 @@ struct quic_conn;    /* proto/quic/quic.h */
 
 enum conn_side { CONN_DIALER, CONN_LISTENER };
 
+enum conn_at {
+	AT_NEGOTIATING, /* nothing is known of the peer */
+	AT_SECURING,    /* it speaks a security that we speak */
+	AT_MUXING,      /* it is who it says, and speaks no early muxer */
+	AT_PROVEN,      /* it is who it says and has a muxer; the owner has not judged it */
+	AT_OPEN,        /* admitted: streams live */
+	AT_CLOSING,     /* conn_close() was called; what is queued and a go-away leave */
+	AT_CLOSED,      /* over; a last go-away may leave, a last event may be told */
+};
+
 /* What secures a byte pipe; QUIC brings its own. */
 enum conn_security { CONN_NOISE, CONN_TLS, CONN_SECURITIES };
 
@@ -260,7 +270,8 @@ void conn_abort(struct conn *c, int err, const char *why);
 struct conn_info {
 	enum conn_side side;
 	struct peer_id peer;        /* none before CONN_PROVEN */
-	const char *state;          /* "negotiating", "securing", … */
+	enum conn_at at;
+	const char *state;          /* the name of `at`: "negotiating", "securing", … */
 	const char *carrier;        /* "ws", "wss"; "" for the bare pipe, and over QUIC */
 	const char *security;       /* "noise", "tls", "" before */
 	const char *muxer;          /* "yamux", "quic", "" before */

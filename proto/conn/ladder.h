@@ -27,16 +27,6 @@
 
 _Static_assert(CONN_PROTOCOL_MAX == SELECT_NAME_BYTES_MAX + 1, "a name and its NUL");
 
-enum conn_at {
-	AT_NEGOTIATING, /* nothing is known of the peer */
-	AT_SECURING,    /* it speaks a security that we speak */
-	AT_MUXING,      /* it is who it says, and speaks no early muxer */
-	AT_PROVEN,      /* it is who it says and has a muxer; the owner has not judged it */
-	AT_OPEN,        /* admitted: streams live */
-	AT_CLOSING,     /* conn_close() was called; what is queued and a go-away leave */
-	AT_CLOSED,      /* over; a last go-away may leave, a last event may be told */
-};
-
 /* What a dialer may have sent behind a proposal that we refused (propose.c). */
 struct surplus {
 	bool is_possible;
