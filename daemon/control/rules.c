@@ -14,11 +14,19 @@ static struct snapshot_rules local(const struct control_node *n)
 	};
 }
 
+static bool is_proof_reason(enum snapshot_reason reason)
+{
+	return reason == SNAPSHOT_PROOF_MISSING || reason == SNAPSHOT_PROOF_ROLE || reason == SNAPSHOT_PROOF_CLUSTER ||
+	       reason == SNAPSHOT_PROOF_PEER || reason == SNAPSHOT_PROOF_WINDOW ||
+	       reason == SNAPSHOT_PROOF_NOT_YET_VALID || reason == SNAPSHOT_PROOF_EXPIRED ||
+	       reason == SNAPSHOT_PROOF_SIGNATURE;
+}
+
 enum rpc_error_code rules_error(enum snapshot_reason reason)
 {
 	if (reason == SNAPSHOT_STALE)
 		return RPC_ERR_SNAPSHOT_STALE;
-	if (strncmp(snapshot_reason_name(reason), "proof_", 6) == 0)
+	if (is_proof_reason(reason))
 		return RPC_ERR_ADMIN_PROOF_INVALID;
 	return RPC_ERR_SNAPSHOT_REJECTED;
 }
@@ -27,7 +35,7 @@ const char *rules_detail(enum snapshot_reason reason)
 {
 	const char *name = snapshot_reason_name(reason);
 
-	return strncmp(name, "proof_", 6) == 0 ? name + 6 : name;
+	return is_proof_reason(reason) ? name + strlen("proof_") : name;
 }
 
 enum snapshot_reason rules_judge(const struct control_node *n, const struct snapshot *s)
