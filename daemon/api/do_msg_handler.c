@@ -150,7 +150,7 @@ static void on_offers(void *arg, const struct msgdb_result *a)
 	}
 	if (!is_settled && a->more)
 		command_file_give_up(&h->file);
-	if (strcmp(command_file_state(&h->file), "pending") == 0)
+	if (command_file_result(&h->file) == COMMAND_FILE_PENDING)
 		answer_start(h, 0);
 	else
 		count_attempt(h);

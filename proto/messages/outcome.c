@@ -129,11 +129,19 @@ void command_file_give_up(struct command_file *f)
 		f->is_ambiguous = true;
 }
 
-const char *command_file_state(const struct command_file *f)
+enum command_file_result command_file_result(const struct command_file *f)
 {
 	if (f->is_ambiguous)
-		return "ambiguous";
+		return COMMAND_FILE_AMBIGUOUS;
 	if (!f->is_found || (f->is_pinned && !file_hash_eq(&f->pin, &f->offer.root)))
-		return "unknown";
-	return f->is_pending ? "pending" : "done";
+		return COMMAND_FILE_UNKNOWN;
+	return f->is_pending ? COMMAND_FILE_PENDING : COMMAND_FILE_DONE;
+}
+
+const char *command_file_state(const struct command_file *f)
+{
+	static const char *const names[] = {[COMMAND_FILE_UNKNOWN] = "unknown", [COMMAND_FILE_AMBIGUOUS] = "ambiguous",
+		[COMMAND_FILE_PENDING] = "pending", [COMMAND_FILE_DONE] = "done"};
+
+	return names[command_file_result(f)];
 }

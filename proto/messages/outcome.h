@@ -73,7 +73,16 @@ bool command_file_init(struct command_file *f, const struct message *command);
 bool command_file_consider(struct command_file *f, const struct message *offer, bool is_earlier, bool is_pending);
 /* Call it if the search ends before the result is settled and older offers remain. */
 void command_file_give_up(struct command_file *f);
-/* The result: "unknown" (the file was not offered), "ambiguous", "pending" or "done". */
+
+enum command_file_result {
+	COMMAND_FILE_UNKNOWN, /* the file was not offered */
+	COMMAND_FILE_AMBIGUOUS,
+	COMMAND_FILE_PENDING,
+	COMMAND_FILE_DONE,
+};
+
+enum command_file_result command_file_result(const struct command_file *f);
+/* The name of the result: "unknown", "ambiguous", "pending" or "done". */
 const char *command_file_state(const struct command_file *f);
 
 #endif
