@@ -161,7 +161,7 @@ static void on_mail(void *arg, const struct messenger_event *news)
 	if (n->contacts && news->kind != MESSENGER_DEAD)
 		contacts_on_activity(n->contacts, &news->peer);
 	if (n->control)
-		control_hear_mail(n->control, news);
+		control_send_message_event(n->control, news);
 }
 
 static void on_wanted(void *arg, const struct peer_id *peer)
@@ -199,7 +199,7 @@ static void on_file(void *arg, const struct files_event *news)
 	struct node *n = arg;
 
 	if (n->control)
-		control_hear_file(n->control, news);
+		control_send_file_event(n->control, news);
 }
 
 static void on_lost(void *arg, const struct peer_id *peer)

@@ -11,13 +11,13 @@
 
 static void open_api(struct control *c)
 {
-	c->mailbox = mailbox_new(c);
+	c->message_clients = message_clients_new(c);
 }
 
 static void close_api(struct control *c)
 {
-	mailbox_free(c->mailbox);
-	c->mailbox = NULL;
+	message_clients_free(c->message_clients);
+	c->message_clients = NULL;
 	lease_clients_close(c);
 	service_clients_close(c);
 }
@@ -26,7 +26,7 @@ static void on_disconnect(struct client *client)
 {
 	lease_clients_disconnect(client);
 	service_clients_disconnect(client);
-	mailbox_client_gone(client->control, client);
+	message_clients_disconnect(client->control, client);
 }
 
 const struct control_api api_methods = {

@@ -13,14 +13,14 @@
 #include "proto/base/text.h"
 
 #define LISTED_MAX 500
-#define FOUND      100 /* who looks for one reads no more, and has them at once */
+#define FIND_LIMIT      100 /* who looks for one reads no more, and has them at once */
 
 static int64_t unix_ms(const struct control_node *n)
 {
 	return wall_to_ms(loop_wall(n->loop));
 }
 
-static json_t *time_of(int64_t ms)
+static json_t *shape_unix_ms(int64_t ms)
 {
 	return ms ? shape_time(wall_from_ms((uint64_t)ms)) : json_null();
 }
@@ -40,9 +40,9 @@ static json_t *shape_learned(const struct contact *c)
 static json_t *shape_contact(const struct control_node *n, const struct contact *c)
 {
 	struct swarm_conn conn;
-	bool is_there = swarm_get(n->swarm, swarm_find(n->swarm, &c->peer), &conn);
+	bool is_connected = swarm_get(n->swarm, swarm_find(n->swarm, &c->peer), &conn);
 	bool is_known = c->is_blocked || contacts_is_watched(n->contacts, &c->peer);
-	const char *status = is_there ? "connected" : is_known ? "away" : "unknown";
+	const char *status = is_connected ? "connected" : is_known ? "away" : "unknown";
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
 
 	contact_fingerprint(&c->peer, groups, words);
@@ -50,18 +50,18 @@ static json_t *shape_contact(const struct control_node *n, const struct contact 
 		"peer_id", shape_peer(&c->peer), "name",
 		c->name.len ? json_stringn((const char *)c->name.at, c->name.len) : json_null(), "address",
 		shape_bytes(c->address), "status", status, "last_seen_at",
-		time_of(is_there ? unix_ms(n) : c->seen_ms), "added_at", time_of(c->added_ms), "notes",
+		shape_unix_ms(is_connected ? unix_ms(n) : c->seen_ms), "added_at", shape_unix_ms(c->added_ms), "notes",
 		c->notes.len ? json_stringn((const char *)c->notes.at, c->notes.len) : json_null(), "blocked", c->is_blocked, "verified",
 		c->is_verified, "fingerprint", groups, "words", words, "error",
-		is_there ? json_null() : shape_err(contacts_error(n->contacts, &c->peer)), "transport",
-		is_there ? conn.transport : NULL, "learned_addresses", shape_learned(c));
+		is_connected ? json_null() : shape_err(contacts_error(n->contacts, &c->peer)), "transport",
+		is_connected ? conn.transport : NULL, "learned_addresses", shape_learned(c));
 }
 
 /* ---- looking ---- */
 
-static struct answer *list(struct call *c, const char *text)
+static struct answer *list_contacts(struct call *c, const char *text)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	const struct control_node *n = call_node(c);
 	const struct contact *contact;
 	uint64_t from, limit;
@@ -71,7 +71,7 @@ static struct answer *list(struct call *c, const char *text)
 	if (!answer)
 		answer = call_uint(c, "from", 0, CONTACTS_MAX, 0, &from);
 	if (!answer)
-		answer = call_uint(c, "limit", 1, LISTED_MAX, text ? FOUND : LISTED_MAX, &limit);
+		answer = call_uint(c, "limit", 1, LISTED_MAX, text ? FIND_LIMIT : LISTED_MAX, &limit);
 	if (answer)
 		return answer;
 	found = json_array();
@@ -84,17 +84,17 @@ static struct answer *list(struct call *c, const char *text)
 
 struct answer *do_CONTACT_LIST(struct call *c)
 {
-	return list(c, NULL);
+	return list_contacts(c, NULL);
 }
 
 struct answer *do_CONTACT_FIND(struct call *c)
 {
-	return list(c, call_text(c, "text"));
+	return list_contacts(c, call_text(c, "text"));
 }
 
 /* The one that the parameter `contact` means, borrowed until one is changed; NULL with the answer that refuses. `removed`: also
  * one that was removed, but whose name still belongs to its key. */
-static const struct contact *find(struct call *c, bool removed, struct answer **ret_refused)
+static const struct contact *find_contact(struct call *c, bool removed, struct answer **ret_refused)
 {
 	const struct contacts *all = call_node(c)->contacts;
 	const char *word = call_text(c, "contact");
@@ -103,7 +103,7 @@ static const struct contact *find(struct call *c, bool removed, struct answer **
 	const struct contact *named;
 	size_t count;
 
-	*ret_refused = mailbox_check_mode(c);
+	*ret_refused = call_require_messaging(c);
 	if (*ret_refused)
 		return NULL;
 	named = removed ? contacts_find_by_name(all, text_trim(bytes_str(word))) : NULL;
@@ -122,7 +122,7 @@ static const struct contact *find(struct call *c, bool removed, struct answer **
 struct answer *do_CONTACT_SHOW(struct call *c)
 {
 	struct answer *refused;
-	const struct contact *contact = find(c, false, &refused);
+	const struct contact *contact = find_contact(c, false, &refused);
 
 	return !contact ? refused : call_ok(c, json_pack("{s:o}", "contact", shape_contact(call_node(c), contact)));
 }
@@ -135,7 +135,7 @@ struct change {
 	json_t *result; /* gets the contact, if there is one */
 };
 
-static void on_kept(void *arg, const struct msgdb_result *a)
+static void on_stored(void *arg, const struct msgdb_result *a)
 {
 	struct change *x = arg;
 	const struct control_node *n = ticket_node(x->ticket);
@@ -162,11 +162,11 @@ static struct change *change_new(const struct peer_id *peer, json_t *take_result
 }
 
 /* `before`: whose place it takes, mostly its own. */
-static struct answer *put(struct call *c, const struct contact *what, const struct peer_id *before, json_t *take_result)
+static struct answer *store_contact(struct call *c, const struct contact *what, const struct peer_id *before, json_t *take_result)
 {
 	struct change *x = change_new(&what->peer, take_result);
 	struct answer *later = call_later(c, &x->ticket);
-	int err = contacts_put(call_node(c)->contacts, what, before, on_kept, x);
+	int err = contacts_put(call_node(c)->contacts, what, before, on_stored, x);
 
 	if (!err)
 		return later;
@@ -259,7 +259,7 @@ static json_t *own_address(struct call *c)
 
 struct answer *do_CONTACT_ADD(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	const struct control_node *n = call_node(c);
 	char address[MADDR_TEXT_MAX + 1];
 	const char *notes = call_text(c, "notes");
@@ -290,36 +290,36 @@ struct answer *do_CONTACT_ADD(struct call *c)
 	what.notes = notes ? bytes_str(notes) : what.notes;
 	what.is_removed = false;
 	what.added_ms = old ? old->added_ms : unix_ms(n);
-	return put(c, &what, &peer, json_pack("{s:b, s:o}", "changed", 1, "self", own_address(c)));
+	return store_contact(c, &what, &peer, json_pack("{s:b, s:o}", "changed", 1, "self", own_address(c)));
 }
 
-static struct answer *block(struct call *c, bool on)
+static struct answer *set_blocked(struct call *c, bool on)
 {
 	struct answer *refused;
-	const struct contact *contact = find(c, false, &refused);
+	const struct contact *contact = find_contact(c, false, &refused);
 	struct contact what;
 
 	if (!contact)
 		return refused;
 	what = *contact;
 	what.is_blocked = on;
-	return put(c, &what, &contact->peer, json_pack("{s:b}", "changed", contact->is_blocked != on));
+	return store_contact(c, &what, &contact->peer, json_pack("{s:b}", "changed", contact->is_blocked != on));
 }
 
 struct answer *do_CONTACT_BLOCK(struct call *c)
 {
-	return block(c, true);
+	return set_blocked(c, true);
 }
 
 struct answer *do_CONTACT_UNBLOCK(struct call *c)
 {
-	return block(c, false);
+	return set_blocked(c, false);
 }
 
 struct answer *do_CONTACT_VERIFY(struct call *c)
 {
 	struct answer *refused;
-	const struct contact *contact = find(c, call_text(c, "address") != NULL, &refused);
+	const struct contact *contact = find_contact(c, call_text(c, "address") != NULL, &refused);
 	char address[MADDR_TEXT_MAX + 1];
 	struct peer_id before;
 	struct contact what;
@@ -343,13 +343,13 @@ struct answer *do_CONTACT_VERIFY(struct call *c)
 		what.seen_ms = 0;
 		what.learned = BYTES_NONE;
 	}
-	return put(c, &what, &before, json_pack("{s:b}", "changed", changed));
+	return store_contact(c, &what, &before, json_pack("{s:b}", "changed", changed));
 }
 
 struct answer *do_CONTACT_REMOVE(struct call *c)
 {
 	struct answer *refused;
-	const struct contact *contact = find(c, call_flag(c, "purge"), &refused);
+	const struct contact *contact = find_contact(c, call_flag(c, "purge"), &refused);
 	struct contact what;
 	struct change *x;
 
@@ -359,9 +359,9 @@ struct answer *do_CONTACT_REMOVE(struct call *c)
 	what.is_removed = true;
 	what.notes = BYTES_NONE;
 	if (!call_flag(c, "purge") && what.name.len)
-		return put(c, &what, &contact->peer, json_pack("{s:b}", "changed", 1));
+		return store_contact(c, &what, &contact->peer, json_pack("{s:b}", "changed", 1));
 	x = change_new(&what.peer, json_pack("{s:b}", "changed", 1));
 	refused = call_later(c, &x->ticket);
-	contacts_drop(call_node(c)->contacts, &x->peer, on_kept, x);
+	contacts_drop(call_node(c)->contacts, &x->peer, on_stored, x);
 	return refused;
 }

@@ -15,9 +15,9 @@
 #include "proto/base/text.h"
 #include "proto/messages/archive.h"
 
-#define KEEP_MS (10 * 60000) /* gigabytes on a slow disk take their time */
+#define SPOOL_TIMEOUT_MS (10 * 60000) /* gigabytes on a slow disk take their time */
 
-static void on_made(void *arg, int err, int take_fd, const char *name)
+static void on_created(void *arg, int err, int take_fd, const char *name)
 {
 	struct ticket *t = arg;
 
@@ -36,7 +36,7 @@ static void on_made(void *arg, int err, int take_fd, const char *name)
 
 struct answer *do_FILE_NEW(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	struct ticket *t;
 	uint64_t size;
 
@@ -45,7 +45,7 @@ struct answer *do_FILE_NEW(struct call *c)
 	if (answer)
 		return answer;
 	answer = call_later(c, &t);
-	files_create(call_node(c)->files, size, on_made, t);
+	files_create(call_node(c)->files, size, on_created, t);
 	return answer;
 }
 
@@ -59,7 +59,7 @@ struct offering {
 	struct message m; /* what is said of it before its bytes are known */
 };
 
-static void on_kept(void *arg, int err, const struct file_offer *offer)
+static void on_spooled(void *arg, int err, const struct file_offer *offer)
 {
 	struct offering *o = arg;
 	struct file_offer whole = *offer;
@@ -73,7 +73,7 @@ static void on_kept(void *arg, int err, const struct file_offer *offer)
 	} else {
 		(void)file_offer_print(&text, &whole); /* its name was looked at */
 		o->m.body = buf_bytes(&text);
-		mailbox_send(o->ticket, &o->m, o->to, o->count, o->life_s, false);
+		ticket_send_message(o->ticket, &o->m, o->to, o->count, o->life_s, false);
 		files_end_offering(ticket_node(o->ticket)->files);
 	}
 	buf_deinit(&text);
@@ -81,7 +81,7 @@ static void on_kept(void *arg, int err, const struct file_offer *offer)
 	free(o);
 }
 
-struct answer *mailbox_check_name(struct call *c, const char *name)
+struct answer *call_check_file_name(struct call *c, const char *name)
 {
 	if (file_name_is_safe(bytes_str(name)))
 		return NULL;
@@ -90,7 +90,7 @@ struct answer *mailbox_check_name(struct call *c, const char *name)
 		FILE_NAME_MAX);
 }
 
-struct answer *mailbox_read_attributes(struct call *c, const char *name, struct file_attributes *ret)
+struct answer *call_file_attributes(struct call *c, const char *name, struct file_attributes *ret)
 {
 	const char *kind = call_text(c, "kind");
 	uint64_t seconds = 0, nanoseconds = 0;
@@ -110,7 +110,7 @@ struct answer *mailbox_read_attributes(struct call *c, const char *name, struct 
 
 struct answer *do_FILE_SEND(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	const char *name = call_text(c, "name");
 	struct file_attributes attributes;
 	struct offering *o;
@@ -119,9 +119,9 @@ struct answer *do_FILE_SEND(struct call *c)
 	size_t count;
 
 	if (!answer)
-		answer = mailbox_check_name(c, name);
+		answer = call_check_file_name(c, name);
 	if (!answer)
-		answer = mailbox_read_attributes(c, name, &attributes);
+		answer = call_file_attributes(c, name, &attributes);
 	if (!answer)
 		answer = call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000, MESSAGE_LIFE_MS_DEFAULT / 1000,
 			&life_s);
@@ -135,18 +135,18 @@ struct answer *do_FILE_SEND(struct call *c)
 	o->life_s = life_s;
 	o->m = (struct message){.topic = BYTES_LIT(FILE_TOPIC), .wants_receipt = true};
 	o->m.type = file_attributes_print(&attributes, o->type);
-	mailbox_address(c, &o->m, to, &o->count);
+	call_address_to_group(c, &o->m, to, &o->count);
 	(void)text_copy(o->name, sizeof(o->name), bytes_str(name));
 	answer = call_later(c, &o->ticket);
-	ticket_limit(o->ticket, KEEP_MS);
-	files_spool(call_node(c)->files, call_text(c, "upload"), on_kept, o);
+	ticket_limit(o->ticket, SPOOL_TIMEOUT_MS);
+	files_spool(call_node(c)->files, call_text(c, "upload"), on_spooled, o);
 	return answer;
 }
 
 /* ---- looking ---- */
 
 /* Why nothing came of the offer `id`, if one side has said so; BYTES_NONE. */
-static struct bytes find_answer(const struct message *list, size_t count, const struct message_id *id)
+static struct bytes find_refusal(const struct message *list, size_t count, const struct message_id *id)
 {
 	for (size_t i = 0; i < count; i++)
 		if (list[i].is_reply && message_id_eq(&list[i].in_reply_to, id))
@@ -154,8 +154,8 @@ static struct bytes find_answer(const struct message *list, size_t count, const 
 	return BYTES_NONE;
 }
 
-static const char *state_of(const struct control_node *n, const struct msgdb_row *row, const struct message *m, bool is_refused,
-	uint64_t *ret_there)
+static const char *state_name(const struct control_node *n, const struct msgdb_row *row, const struct message *m, bool is_refused,
+	uint64_t *ret_received)
 {
 	if (is_refused || row->state == MSGDB_DEAD)
 		return "ended";
@@ -163,7 +163,7 @@ static const char *state_of(const struct control_node *n, const struct msgdb_row
 		return "there";
 	if (row->is_out)
 		return row->state == MSGDB_DELIVERED ? "offered" : "waits";
-	switch (files_stage(n->files, &m->id, ret_there)) {
+	switch (files_stage(n->files, &m->id, ret_received)) {
 	case FILES_NEEDS_APPROVAL: return "offered";
 	case FILES_QUEUED: return "waits";
 	case FILES_ACTIVE: break;
@@ -174,17 +174,17 @@ static const char *state_of(const struct control_node *n, const struct msgdb_row
 static void add_file(json_t *list, const struct control_node *n, const struct msgdb_row *row, const struct message *m, struct bytes why)
 {
 	struct file_offer o;
-	uint64_t there = 0;
+	uint64_t received = 0;
 	const char *state;
 	json_t *message;
 
 	if (m->is_reply || file_offer_read(m, &o))
 		return;
-	state = state_of(n, row, m, why.len != 0, &there);
-	message = mailbox_shape(n, row, MAILBOX_PREVIEW);
+	state = state_name(n, row, m, why.len != 0, &received);
+	message = message_json(n, row, MESSAGE_JSON_PREVIEW);
 	json_object_set_new(message, "file",
 		json_pack("{s:o, s:I, s:s, s:I, s:o}", "name", shape_file_name(o.name), "size", (json_int_t)o.size, "state", state, "there",
-			(json_int_t)there, "reason",
+			(json_int_t)received, "reason",
 			why.len			   ? shape_bytes(why)
 			: row->state == MSGDB_DEAD ? json_string(message_refusal_text(row->why))
 						   : json_null()));
@@ -239,7 +239,7 @@ static void on_list(void *arg, const struct msgdb_result *a)
 	for (size_t i = 0; i < a->count; i++)
 		(void)message_parse(a->rows[i].raw, &all[i]); /* only what parses is kept */
 	for (size_t i = 0; i < a->count && !a->err; i++)
-		add_file(list, ticket_node(t), &a->rows[i], &all[i], find_answer(all, a->count, &all[i].id));
+		add_file(list, ticket_node(t), &a->rows[i], &all[i], find_refusal(all, a->count, &all[i].id));
 	free(all);
 	if (a->err || !ticket_is_wanted(t)) {
 		json_decref(list);
@@ -257,7 +257,7 @@ static void on_list(void *arg, const struct msgdb_result *a)
 struct answer *do_FILE_LIST(struct call *c)
 {
 	struct msgdb_query q = {.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC};
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	uint64_t limit, before;
 	struct listing *l;
 
@@ -282,20 +282,20 @@ struct answer *do_FILE_LIST(struct call *c)
 
 /* ---- accepting, cancelling ---- */
 
-struct deciding {
+struct decision_call {
 	struct ticket *ticket;
 	struct control *control;
 	bool accepts;
 	json_t *result;
 };
 
-static void decided(struct deciding *d)
+static void finish_decision(struct decision_call *d)
 {
 	ticket_ok(d->ticket, d->result);
 	free(d);
 }
 
-static void no_such(struct deciding *d, const char *why)
+static void fail_not_found(struct decision_call *d, const char *why)
 {
 	ticket_fail_with(d->ticket, RPC_ERR_NOT_FOUND, NULL, "list the files: p2posctl file list", "%s", why);
 	free(d);
@@ -303,10 +303,10 @@ static void no_such(struct deciding *d, const char *why)
 
 static void on_accepted(void *arg, const struct msgdb_result *a)
 {
-	struct deciding *d = arg;
+	struct decision_call *d = arg;
 
 	if (!a->err) {
-		decided(d);
+		finish_decision(d);
 		return;
 	}
 	json_decref(d->result);
@@ -314,28 +314,28 @@ static void on_accepted(void *arg, const struct msgdb_result *a)
 	free(d);
 }
 
-static void on_taken_back(void *arg, int err, const struct files_offer *ended, size_t count)
+static void on_cancelled(void *arg, int err, const struct files_offer *ended, size_t count)
 {
-	struct deciding *d = arg;
+	struct decision_call *d = arg;
 	json_t *peers = json_array();
 
 	for (size_t i = 0; i < count && !err; i++) {
-		const struct messenger_event news = {.kind = MESSENGER_DEAD, .id = ended[i].id, .peer = ended[i].to, .why = MESSAGE_CANCELLED};
+		const struct messenger_event event = {.kind = MESSENGER_DEAD, .id = ended[i].id, .peer = ended[i].to, .why = MESSAGE_CANCELLED};
 
-		control_hear_mail(d->control, &news);
+		control_send_message_event(d->control, &event);
 		json_array_append_new(peers, json_pack("{s:o}", "peer_id", shape_peer(&ended[i].to)));
 	}
 	if (err || count == 0) {
 		json_decref(peers);
-		no_such(d, "no recipient is still waiting for that file");
+		fail_not_found(d, "no recipient is still waiting for that file");
 		return;
 	}
 	d->result = json_pack("{s:b, s:o}", "changed", 1, "peers", peers);
-	decided(d);
+	finish_decision(d);
 }
 
 /* Of somebody else, and not here yet. */
-static void decide(struct deciding *d, const struct message *m, const struct file_offer *o)
+static void decide_offer(struct decision_call *d, const struct message *m, const struct file_offer *o)
 {
 	const struct control_node *n = ticket_node(d->ticket);
 	char id[MESSAGE_ID_TEXT_SIZE], root[FILE_HASH_TEXT_SIZE];
@@ -343,7 +343,7 @@ static void decide(struct deciding *d, const struct message *m, const struct fil
 	if (!d->accepts) {
 		files_decline(n->files, &m->id, &m->from, o);
 		d->result = json_pack("{s:b, s:[{s:o}]}", "changed", 1, "peers", "peer_id", shape_peer(&m->from));
-		decided(d);
+		finish_decision(d);
 		return;
 	}
 	d->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id", message_id_text(&m->id, id), "peer_id",
@@ -359,31 +359,31 @@ static void decide(struct deciding *d, const struct message *m, const struct fil
 
 static void on_offer(void *arg, const struct msgdb_result *a)
 {
-	struct deciding *d = arg;
+	struct decision_call *d = arg;
 	struct file_offer o;
 	struct message m;
 
 	if (a->err || message_parse(a->rows[0].raw, &m) || !bytes_eq(m.topic, BYTES_LIT(FILE_TOPIC)) || m.is_reply ||
 		(d->accepts && a->rows[0].is_out))
-		no_such(d, "file offer not found on this node");
+		fail_not_found(d, "file offer not found on this node");
 	else if (a->rows[0].is_out)
-		files_cancel(ticket_node(d->ticket)->files, m.body, on_taken_back, d);
+		files_cancel(ticket_node(d->ticket)->files, m.body, on_cancelled, d);
 	else if (a->rows[0].state != MSGDB_DELIVERED || file_offer_parse(m.body, &o))
-		no_such(d, "that file has already been received or refused");
+		fail_not_found(d, "that file has already been received or refused");
 	else
-		decide(d, &m, &o);
+		decide_offer(d, &m, &o);
 }
 
 static struct answer *find_offer(struct call *c, bool accepts)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	struct msgdb_query q;
 	struct file_code code;
-	struct deciding *d;
+	struct decision_call *d;
 
 	if (!answer && !accepts && file_code_parse(bytes_str(call_text(c, "id")), &code) == 0 && files_code_drop(call_node(c)->files, &code))
 		return call_ok(c, json_pack("{s:b, s:[]}", "changed", 1, "peers"));
-	if (!answer && !mailbox_query(call_text(c, "id"), &q))
+	if (!answer && !parse_message_ref(call_text(c, "id"), &q))
 		answer = call_refuse_param(c, "id", "must be an offer ID or a number from the file list");
 	if (answer)
 		return answer;
@@ -407,9 +407,9 @@ struct answer *do_FILE_CANCEL(struct call *c)
 
 /* ---- news ---- */
 
-void control_hear_file(struct control *c, const struct files_event *news)
+void control_send_file_event(struct control *c, const struct files_event *event)
 {
-	bool is_over = news->kind == FILES_RECEIVED || news->kind == FILES_REFUSED;
+	bool is_over = event->kind == FILES_RECEIVED || event->kind == FILES_REFUSED;
 	enum event_type type = is_over ? EVENT_FILE_DONE : EVENT_FILE_PROGRESS;
 	char root[FILE_HASH_TEXT_SIZE], id[MESSAGE_ID_TEXT_SIZE];
 	json_t *e;
@@ -417,13 +417,13 @@ void control_hear_file(struct control *c, const struct files_event *news)
 	if (!events_wanted(c, type))
 		return;
 	if (is_over)
-		e = json_pack("{s:o, s:o, s:I, s:o, s:o}", "peer_id", shape_peer(news->peer), "name", shape_file_name(news->offer->name), "size",
-			(json_int_t)news->offer->size, "path", news->path ? shape_file_name(news->path) : json_null(), "reason",
-			news->why ? shape_text(news->why) : json_null());
+		e = json_pack("{s:o, s:o, s:I, s:o, s:o}", "peer_id", shape_peer(event->peer), "name", shape_file_name(event->offer->name), "size",
+			(json_int_t)event->offer->size, "path", event->path ? shape_file_name(event->path) : json_null(), "reason",
+			event->why ? shape_text(event->why) : json_null());
 	else
-		e = json_pack("{s:s, s:o, s:s, s:I, s:I}", "direction", news->kind == FILES_UPLOADING ? "out" : "in", "peer_id",
-			shape_peer(news->peer), "root", file_hash_text(&news->offer->root, root), "bytes", (json_int_t)news->bytes, "there",
-			(json_int_t)(news->there ? news->there : news->bytes));
-	json_object_set_new(e, "id", news->id ? json_string(message_id_text(news->id, id)) : json_null());
+		e = json_pack("{s:s, s:o, s:s, s:I, s:I}", "direction", event->kind == FILES_UPLOADING ? "out" : "in", "peer_id",
+			shape_peer(event->peer), "root", file_hash_text(&event->offer->root, root), "bytes", (json_int_t)event->bytes, "there",
+			(json_int_t)(event->there ? event->there : event->bytes));
+	json_object_set_new(e, "id", event->id ? json_string(message_id_text(event->id, id)) : json_null());
 	events_send(c, type, e);
 }

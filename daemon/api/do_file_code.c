@@ -9,12 +9,12 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-#define KEEP_MS    (10 * 60000) /* gigabytes on a slow disk take their time */
+#define SPOOL_TIMEOUT_MS    (10 * 60000) /* gigabytes on a slow disk take their time */
 #define LIFE_S     86400
 
 /* ---- a new one ---- */
 
-struct making {
+struct code_call {
 	struct ticket *ticket;
 	char name[FILE_NAME_MAX + 1];
 	uint64_t life_s;
@@ -24,7 +24,7 @@ struct making {
 
 static void on_written(void *arg, const struct msgdb_result *a)
 {
-	struct making *m = arg;
+	struct code_call *m = arg;
 	char text[FILE_CODE_TEXT_SIZE];
 	wall_t until = loop_wall(ticket_node(m->ticket)->loop);
 
@@ -36,9 +36,9 @@ static void on_written(void *arg, const struct msgdb_result *a)
 	free(m);
 }
 
-static void on_kept(void *arg, int err, const struct file_offer *offer)
+static void on_spooled(void *arg, int err, const struct file_offer *offer)
 {
-	struct making *m = arg;
+	struct code_call *m = arg;
 	struct file_offer whole = *offer;
 	struct files *files = ticket_node(m->ticket)->files;
 
@@ -61,16 +61,16 @@ static void on_kept(void *arg, int err, const struct file_offer *offer)
 
 struct answer *do_FILE_CODE(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	const char *name = call_text(c, "name");
 	struct file_attributes attributes;
-	struct making *m;
+	struct code_call *m;
 	uint64_t life_s;
 
 	if (!answer)
-		answer = mailbox_check_name(c, name);
+		answer = call_check_file_name(c, name);
 	if (!answer)
-		answer = mailbox_read_attributes(c, name, &attributes);
+		answer = call_file_attributes(c, name, &attributes);
 	if (!answer)
 		answer = call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000, LIFE_S, &life_s);
 	if (answer)
@@ -80,21 +80,21 @@ struct answer *do_FILE_CODE(struct call *c)
 	m->attributes = attributes;
 	(void)text_copy(m->name, sizeof(m->name), bytes_str(name));
 	answer = call_later(c, &m->ticket);
-	ticket_limit(m->ticket, KEEP_MS);
-	files_spool(call_node(c)->files, call_text(c, "upload"), on_kept, m);
+	ticket_limit(m->ticket, SPOOL_TIMEOUT_MS);
+	files_spool(call_node(c)->files, call_text(c, "upload"), on_spooled, m);
 	return answer;
 }
 
 /* ---- one that somebody was told ---- */
 
-struct getting {
+struct get_call {
 	struct ticket *ticket;
 	json_t *result;
 };
 
 static void on_accepted(void *arg, const struct msgdb_result *a)
 {
-	struct getting *g = arg;
+	struct get_call *g = arg;
 
 	if (a->err) {
 		json_decref(g->result);
@@ -105,7 +105,7 @@ static void on_accepted(void *arg, const struct msgdb_result *a)
 	free(g);
 }
 
-static void fail(struct getting *g, int err)
+static void fail_get(struct get_call *g, int err)
 {
 	static const char another[] = "create a new code: p2posctl file send PATH --code";
 
@@ -127,7 +127,7 @@ static void fail(struct getting *g, int err)
 
 static void on_claimed(void *arg, int err, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
 {
-	struct getting *g = arg;
+	struct get_call *g = arg;
 	char id_text[MESSAGE_ID_TEXT_SIZE], root[FILE_HASH_TEXT_SIZE];
 
 	if (!err) {
@@ -139,14 +139,14 @@ static void on_claimed(void *arg, int err, const struct message_id *id, const st
 			json_decref(g->result);
 	}
 	if (err)
-		fail(g, err);
+		fail_get(g, err);
 }
 
 struct answer *do_FILE_GET(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	struct file_code code;
-	struct getting *g;
+	struct get_call *g;
 
 	if (!answer && file_code_parse(bytes_str(call_text(c, "code")), &code))
 		answer = call_refuse_param(c, "code", "is not a valid code: a character is missing or wrong");

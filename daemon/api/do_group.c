@@ -28,9 +28,9 @@ struct answer *call_group(struct call *c, const char *param, const struct group_
 	}
 }
 
-static json_t *shape(const struct control_node *n, const struct group_list *g)
+static json_t *shape_group(const struct control_node *n, const struct group_list *g)
 {
-	json_t *members = json_array(), *strangers = json_array();
+	json_t *members = json_array(), *unreachable = json_array();
 	char id[MESSAGE_ID_TEXT_SIZE];
 
 	for (size_t i = 0; i < g->count; i++) {
@@ -38,15 +38,15 @@ static json_t *shape(const struct control_node *n, const struct group_list *g)
 			continue;
 		json_array_append_new(members, shape_peer(&g->members[i]));
 		if (!groups_can_reach(n->groups, &g->members[i]))
-			json_array_append_new(strangers, shape_peer(&g->members[i]));
+			json_array_append_new(unreachable, shape_peer(&g->members[i]));
 	}
 	return json_pack("{s:s, s:s, s:o, s:I, s:o, s:o}", "id", message_id_text(&g->id, id), "name", g->name, "creator",
-		shape_peer(&g->creator), "number", (json_int_t)g->number, "members", members, "strangers", strangers);
+		shape_peer(&g->creator), "number", (json_int_t)g->number, "members", members, "strangers", unreachable);
 }
 
 struct answer *do_GROUP_LIST(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	json_t *groups;
 	const struct group_list *g;
 
@@ -54,20 +54,20 @@ struct answer *do_GROUP_LIST(struct call *c)
 		return answer;
 	groups = json_array();
 	for (size_t i = 0; (g = groups_at(call_node(c)->groups, i)); i++)
-		json_array_append_new(groups, shape(call_node(c), g));
+		json_array_append_new(groups, shape_group(call_node(c), g));
 	return call_ok(c, json_pack("{s:o}", "groups", groups));
 }
 
 /* ---- changes ---- */
 
-struct changing {
+struct pending_change {
 	struct ticket *ticket;
 	struct message_id id;
 };
 
-static void on_kept(void *arg, const struct msgdb_result *a)
+static void on_stored(void *arg, const struct msgdb_result *a)
 {
-	struct changing *w = arg;
+	struct pending_change *w = arg;
 	const struct control_node *n = ticket_node(w->ticket);
 	char id[MESSAGE_ID_TEXT_SIZE];
 	const struct group_list *g;
@@ -75,14 +75,14 @@ static void on_kept(void *arg, const struct msgdb_result *a)
 	if (a->err)
 		ticket_fail(w->ticket, RPC_ERR_STORAGE, NULL);
 	else if (groups_find(n->groups, bytes_str(message_id_text(&w->id, id)), &g) == 0)
-		ticket_ok(w->ticket, json_pack("{s:b, s:o}", "changed", 1, "group", shape(n, g)));
+		ticket_ok(w->ticket, json_pack("{s:b, s:o}", "changed", 1, "group", shape_group(n, g)));
 	else
 		ticket_ok(w->ticket, json_pack("{s:b}", "changed", 1));
 	free(w);
 }
 
 /* `err` is of groups.h: then nothing has begun. */
-static struct answer *outcome(struct call *c, int err, struct changing *take_w)
+static struct answer *answer_change(struct call *c, int err, struct pending_change *take_w)
 {
 	struct answer *refused;
 
@@ -114,10 +114,10 @@ static struct answer *outcome(struct call *c, int err, struct changing *take_w)
 
 struct answer *do_GROUP_CREATE(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	const char *name = call_text(c, "name");
 	struct peer_id *to = NULL;
-	struct changing *w;
+	struct pending_change *w;
 	size_t count;
 
 	name += name[0] == '%';
@@ -128,17 +128,17 @@ struct answer *do_GROUP_CREATE(struct call *c)
 	if (answer)
 		return answer;
 	w = xcalloc(1, sizeof(*w));
-	answer = outcome(c, groups_create(call_node(c)->groups, name, to, count, &w->id, on_kept, w), w);
+	answer = answer_change(c, groups_create(call_node(c)->groups, name, to, count, &w->id, on_stored, w), w);
 	free(to);
 	return answer;
 }
 
-static struct answer *change(struct call *c, bool is_add)
+static struct answer *change_members(struct call *c, bool is_add)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	struct peer_id *to = NULL;
 	const struct group_list *g;
-	struct changing *w;
+	struct pending_change *w;
 	size_t count;
 
 	if (!answer)
@@ -149,26 +149,26 @@ static struct answer *change(struct call *c, bool is_add)
 		return answer;
 	w = xcalloc(1, sizeof(*w));
 	w->id = g->id;
-	answer = outcome(c, groups_change(call_node(c)->groups, &w->id, to, count, is_add, on_kept, w), w);
+	answer = answer_change(c, groups_change(call_node(c)->groups, &w->id, to, count, is_add, on_stored, w), w);
 	free(to);
 	return answer;
 }
 
 struct answer *do_GROUP_ADD(struct call *c)
 {
-	return change(c, true);
+	return change_members(c, true);
 }
 
 struct answer *do_GROUP_REMOVE(struct call *c)
 {
-	return change(c, false);
+	return change_members(c, false);
 }
 
 struct answer *do_GROUP_LEAVE(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	const struct group_list *g;
-	struct changing *w;
+	struct pending_change *w;
 
 	if (!answer)
 		answer = call_group(c, "group", &g);
@@ -176,6 +176,6 @@ struct answer *do_GROUP_LEAVE(struct call *c)
 		return answer;
 	w = xcalloc(1, sizeof(*w));
 	w->id = g->id;
-	groups_leave(call_node(c)->groups, &w->id, on_kept, w);
-	return outcome(c, 0, w);
+	groups_leave(call_node(c)->groups, &w->id, on_stored, w);
+	return answer_change(c, 0, w);
 }

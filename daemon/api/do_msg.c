@@ -16,7 +16,7 @@
 #include "proto/base/text.h"
 
 /* NULL, or the answer where messages are switched off. */
-struct answer *mailbox_check_mode(struct call *c)
+struct answer *call_require_messaging(struct call *c)
 {
 	return call_node(c)->messenger ? NULL
 				  : call_fail_with(c, RPC_ERR_UNSUPPORTED, NULL,
@@ -35,7 +35,7 @@ static void add_peer(struct peer_id **peers, size_t *count, const struct peer_id
 	(*peers)[(*count)++] = *peer;
 }
 
-static bool may_get(const struct control_node *n, const struct peer_id *peer)
+static bool is_recipient(const struct control_node *n, const struct peer_id *peer)
 {
 	if (core_is_member(n->core, peer))
 		return true;
@@ -44,7 +44,7 @@ static bool may_get(const struct control_node *n, const struct peer_id *peer)
 		(contacts_has_any(n->contacts) && peer_id_eq(peer, swarm_self(n->swarm))));
 }
 
-static struct answer *refuse_word(struct call *c, const char *word, const struct peer_id *peer)
+static struct answer *refuse_recipient(struct call *c, const char *word, const struct peer_id *peer)
 {
 	const struct control_node *n = call_node(c);
 
@@ -56,7 +56,7 @@ static struct answer *refuse_word(struct call *c, const char *word, const struct
 }
 
 /* Whom one word means. */
-static struct answer *add_word(struct call *c, struct known *known, const char *param, const char *word,
+static struct answer *add_selector(struct call *c, struct known *known, const char *param, const char *word,
 	struct peer_id **ret, size_t *ret_count)
 {
 	const struct control_node *n = call_node(c);
@@ -66,10 +66,10 @@ static struct answer *add_word(struct call *c, struct known *known, const char *
 	known_choose(known, word, &ch);
 	refused = known_refuse(c, known, param, word, &ch);
 	for (size_t k = 0; k < ch.count && !refused; k++)
-		if (may_get(n, &ch.peers[k]))
+		if (is_recipient(n, &ch.peers[k]))
 			add_peer(ret, ret_count, &ch.peers[k]);
 		else
-			refused = refuse_word(c, word, &ch.peers[k]);
+			refused = refuse_recipient(c, word, &ch.peers[k]);
 	known_choice_deinit(&ch);
 	return refused;
 }
@@ -86,13 +86,13 @@ struct answer *call_receivers(struct call *c, const char *param, struct peer_id 
 	*ret_count = 0;
 	json_array_foreach(words, i, word) {
 		/* Programs write whole ids; only others need to be looked for. */
-		if (known_parse(json_string_value(word), &peer) == 0 && may_get(call_node(c), &peer)) {
+		if (known_parse(json_string_value(word), &peer) == 0 && is_recipient(call_node(c), &peer)) {
 			add_peer(ret, ret_count, &peer);
 			continue;
 		}
 		if (!known.node)
 			known_init(&known, call_node(c));
-		refused = add_word(c, &known, param, json_string_value(word), ret, ret_count);
+		refused = add_selector(c, &known, param, json_string_value(word), ret, ret_count);
 		if (refused)
 			break;
 	}
@@ -107,7 +107,7 @@ struct answer *call_receivers(struct call *c, const char *param, struct peer_id 
 }
 
 /* The group that `to` names alone; a message to it says so. NULL: none. */
-static const struct group_list *whole_group(struct call *c)
+static const struct group_list *find_sole_group(struct call *c)
 {
 	const json_t *to = call_param(c, "to");
 	const char *word = json_string_value(json_array_get(to, 0));
@@ -118,7 +118,7 @@ static const struct group_list *whole_group(struct call *c)
 
 struct answer *do_MSG_RECEIVERS(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	json_t *peers = json_array();
 	struct peer_id *to = NULL, self;
 	char id[MESSAGE_ID_TEXT_SIZE];
@@ -135,7 +135,7 @@ struct answer *do_MSG_RECEIVERS(struct call *c)
 		return answer;
 	}
 	key_pair_peer_id(call_node(c)->identity, &self);
-	g = whole_group(c);
+	g = find_sole_group(c);
 	return call_ok(c, json_pack("{s:o, s:o, s:o}", "from", shape_peer(&self), "peers", peers, "group",
 				  g ? json_string(message_id_text(&g->id, id)) : json_null()));
 }
@@ -155,7 +155,7 @@ struct send_one {
 	struct peer_id to;
 };
 
-static void tell_sent(struct send_call *s)
+static void answer_sent(struct send_call *s)
 {
 	struct buf result = BUF_INIT;
 
@@ -174,7 +174,7 @@ static void send_done(struct send_call *s)
 	if (--s->open)
 		return;
 	if (s->messages.len)
-		tell_sent(s);
+		answer_sent(s);
 	else
 		ticket_fail_with(s->ticket, s->err == P2P_ERR_FULL ? RPC_ERR_QUEUE_FULL : RPC_ERR_STORAGE,
 			json_pack("{s:O}", "failed", s->failed), NULL, NULL);
@@ -197,7 +197,7 @@ static void put_sent(struct send_call *s, const struct message_id *id, const str
 	(void)buf_put_str(&s->messages, "}");
 }
 
-static void on_kept(void *arg, int err, const struct message_id *id)
+static void on_stored(void *arg, int err, const struct message_id *id)
 {
 	struct send_one *one = arg;
 	struct send_call *s = one->call;
@@ -216,7 +216,7 @@ static void on_kept(void *arg, int err, const struct message_id *id)
 }
 
 /* Texts are borrowed from the call; a decoded body lies in `body`. */
-static struct answer *message_param(struct call *c, struct message *ret, struct buf *body)
+static struct answer *read_message_params(struct call *c, struct message *ret, struct buf *body)
 {
 	const char *raw = call_text(c, "body_base64"), *topic = call_text(c, "topic"), *type = call_text(c, "type"),
 		   *reply = call_text(c, "in_reply_to");
@@ -252,7 +252,7 @@ static struct send_call *send_begin(struct ticket *take_ticket)
 	return s;
 }
 
-void mailbox_send(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count, uint64_t life_s, bool is_lazy)
+void ticket_send_message(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count, uint64_t life_s, bool is_lazy)
 {
 	struct messenger *messenger = ticket_node(take_ticket)->messenger;
 	struct send_call *s = send_begin(take_ticket);
@@ -270,9 +270,9 @@ void mailbox_send(struct ticket *take_ticket, struct message *m, const struct pe
 		m->to = to[i];
 		if (m->has_group)
 			m->id.at[sizeof(m->id.at) - 1] = (uint8_t)i;
-		err = messenger_send(messenger, m, (int64_t)life_s * 1000, is_lazy, on_kept, one);
+		err = messenger_send(messenger, m, (int64_t)life_s * 1000, is_lazy, on_stored, one);
 		if (err)
-			on_kept(one, err, NULL);
+			on_stored(one, err, NULL);
 	}
 	send_done(s);
 }
@@ -288,9 +288,9 @@ static void leave_out_self(struct call *c, struct peer_id *to, size_t *count)
 			to[i--] = to[--*count];
 }
 
-void mailbox_address(struct call *c, struct message *m, struct peer_id *to, size_t *count)
+void call_address_to_group(struct call *c, struct message *m, struct peer_id *to, size_t *count)
 {
-	const struct group_list *g = whole_group(c);
+	const struct group_list *g = find_sole_group(c);
 
 	if (!g)
 		return;
@@ -301,7 +301,7 @@ void mailbox_address(struct call *c, struct message *m, struct peer_id *to, size
 
 struct answer *do_MSG_SEND(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	struct message m = {0};
 	struct buf body = BUF_INIT;
 	struct peer_id *to = NULL;
@@ -313,16 +313,16 @@ struct answer *do_MSG_SEND(struct call *c)
 		answer = call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000,
 			MESSAGE_LIFE_MS_DEFAULT / 1000, &life_s);
 	if (!answer)
-		answer = message_param(c, &m, &body);
+		answer = read_message_params(c, &m, &body);
 	if (!answer)
 		answer = call_receivers(c, "to", &to, &count);
 	if (!answer)
-		mailbox_address(c, &m, to, &count);
+		call_address_to_group(c, &m, to, &count);
 	if (!answer && count == 0)
 		answer = call_refuse_param(c, "to", "matches only this node");
 	if (!answer) {
 		answer = call_later(c, &t);
-		mailbox_send(t, &m, to, count, life_s, call_flag(c, "lazy"));
+		ticket_send_message(t, &m, to, count, life_s, call_flag(c, "lazy"));
 	}
 	buf_deinit(&body);
 	free(to);
@@ -330,13 +330,13 @@ struct answer *do_MSG_SEND(struct call *c)
 }
 
 /* The bytes of a signed message that goes to somebody who may get it. */
-static struct answer *read_made(struct call *c, const json_t *text, struct buf *ret, struct peer_id *ret_to)
+static struct answer *read_signed_message(struct call *c, const json_t *text, struct buf *ret, struct peer_id *ret_to)
 {
 	struct message m;
 
 	if (text_unbase64(ret, bytes_str(json_string_value(text))) || message_parse(buf_bytes(ret), &m))
 		return call_refuse_param(c, "messages", "contains an invalid message");
-	if (!may_get(call_node(c), &m.to))
+	if (!is_recipient(call_node(c), &m.to))
 		return call_refuse_param(c, "messages", "recipients must be members or contacts");
 	*ret_to = m.to;
 	return NULL;
@@ -345,7 +345,7 @@ static struct answer *read_made(struct call *c, const json_t *text, struct buf *
 struct answer *do_MSG_SUBMIT(struct call *c)
 {
 	const json_t *list = call_param(c, "messages"), *text;
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	struct buf raw = BUF_INIT;
 	struct peer_id to;
 	struct send_call *s;
@@ -355,7 +355,7 @@ struct answer *do_MSG_SUBMIT(struct call *c)
 	json_array_foreach(list, i, text) {
 		buf_reset(&raw);
 		if (!answer)
-			answer = read_made(c, text, &raw, &to);
+			answer = read_signed_message(c, text, &raw, &to);
 	}
 	if (!answer) {
 		answer = call_later(c, &t);
@@ -367,10 +367,10 @@ struct answer *do_MSG_SUBMIT(struct call *c)
 
 			one->call = s;
 			buf_reset(&raw);
-			(void)read_made(c, text, &raw, &one->to); /* it is one: see above */
-			err = messenger_send_signed(call_node(c)->messenger, buf_bytes(&raw), on_kept, one);
+			(void)read_signed_message(c, text, &raw, &one->to); /* it is one: see above */
+			err = messenger_send_signed(call_node(c)->messenger, buf_bytes(&raw), on_stored, one);
 			if (err)
-				on_kept(one, err, NULL);
+				on_stored(one, err, NULL);
 		}
 		send_done(s);
 	}
@@ -380,13 +380,13 @@ struct answer *do_MSG_SUBMIT(struct call *c)
 
 /* ---- looking ---- */
 
-static void on_talks(void *arg, const struct msgdb_result *a)
+static void on_conversations(void *arg, const struct msgdb_result *a)
 {
 	struct ticket *t = arg;
 	json_t *talks = json_array();
 
 	for (size_t i = 0; i < a->count; i++) {
-		json_t *last = mailbox_shape(ticket_node(t), &a->rows[i], MAILBOX_PREVIEW);
+		json_t *last = message_json(ticket_node(t), &a->rows[i], MESSAGE_JSON_PREVIEW);
 
 		json_array_append_new(talks, json_pack("{s:O?, s:O?, s:I, s:o}", "peer_id", json_object_get(last, "peer_id"), "group",
 						     json_object_get(last, "group"), "unread", (json_int_t)a->rows[i].unread, "last", last));
@@ -402,7 +402,7 @@ static void on_talks(void *arg, const struct msgdb_result *a)
 struct answer *do_MSG_TALKS(struct call *c)
 {
 	struct msgdb_query q = {.what = MSGDB_FIND_CONVERSATIONS, .limit = MSGDB_ROWS_MAX};
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	uint64_t before;
 	struct ticket *t;
 
@@ -414,11 +414,11 @@ struct answer *do_MSG_TALKS(struct call *c)
 		return call_ok(c, json_pack("{s:[], s:n}", "talks", "next"));
 	q.before = (int64_t)before;
 	answer = call_later(c, &t);
-	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_talks, t);
+	msgdb_find(messenger_db(call_node(c)->messenger), &q, on_conversations, t);
 	return answer;
 }
 
-bool mailbox_query(const char *word, struct msgdb_query *ret)
+bool parse_message_ref(const char *word, struct msgdb_query *ret)
 {
 	char *end;
 
@@ -440,16 +440,16 @@ static void on_get(void *arg, const struct msgdb_result *a)
 	else if (a->err)
 		ticket_fail(t, RPC_ERR_STORAGE, NULL);
 	else
-		ticket_ok(t, json_pack("{s:o}", "message", mailbox_shape(ticket_node(t), &a->rows[0], MAILBOX_WHOLE)));
+		ticket_ok(t, json_pack("{s:o}", "message", message_json(ticket_node(t), &a->rows[0], MESSAGE_JSON_WHOLE)));
 }
 
 struct answer *do_MSG_GET(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	struct msgdb_query q;
 	struct ticket *t;
 
-	if (!answer && !mailbox_query(call_text(c, "id"), &q))
+	if (!answer && !parse_message_ref(call_text(c, "id"), &q))
 		answer = call_refuse_param(c, "id", "must be a message ID or a number from the message list");
 	if (answer)
 		return answer;
@@ -484,7 +484,7 @@ static void on_counted(void *arg, const struct msgdb_result *a)
 
 struct answer *do_MSG_QUEUE(struct call *c)
 {
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	struct ticket *t;
 
 	if (answer)
@@ -501,8 +501,8 @@ struct answer *do_MSG_QUEUE(struct call *c)
 struct each_call {
 	struct ticket *ticket;
 	struct messenger *messenger;
-	struct mailbox *box;
-	mailbox_deed_fn *deed;
+	struct message_clients *box;
+	message_action_fn *action;
 	size_t open;
 	bool changed;
 	int err;
@@ -510,15 +510,15 @@ struct each_call {
 
 static void retry_any(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
-	mailbox_revive(m, id, MSGDB_DELIVERED, messenger_retry, fn, arg);
+	revive_dead_letter(m, id, MSGDB_DELIVERED, messenger_retry, fn, arg);
 }
 
 static void each_done(struct each_call *e)
 {
 	if (--e->open)
 		return;
-	if (e->deed == retry_any && ticket_is_wanted(e->ticket))
-		mailbox_wake(e->box);
+	if (e->action == retry_any && ticket_is_wanted(e->ticket))
+		message_clients_wake(e->box);
 	if (e->err == P2P_ERR_NOT_FOUND)
 		ticket_fail_with(e->ticket, RPC_ERR_NOT_FOUND, json_pack("{s:b}", "changed", e->changed),
 			"list the messages: p2posctl msg list", "message not found on this node");
@@ -535,19 +535,19 @@ static void each_done(struct each_call *e)
 
 /* One of them. */
 struct each_one {
-	struct each_call *of;
+	struct each_call *call;
 	struct message_id id;
 };
 
-static void on_deed(void *arg, const struct msgdb_result *a)
+static void on_action_done(void *arg, const struct msgdb_result *a)
 {
 	struct each_one *one = arg;
-	struct each_call *e = one->of;
+	struct each_call *e = one->call;
 
 	e->err = a->err ? a->err : e->err;
 	e->changed |= a->is_new;
 	if (ticket_is_wanted(e->ticket)) /* else its client is gone, and nothing is in its hands any more */
-		mailbox_release(e->box, &one->id);
+		message_clients_release(e->box, &one->id);
 	free(one);
 	each_done(e);
 }
@@ -558,23 +558,23 @@ static void on_found(void *arg, const struct msgdb_result *a)
 	struct message m;
 
 	if (a->err || message_parse(a->rows[0].raw, &m)) {
-		on_deed(one, a);
+		on_action_done(one, a);
 		return;
 	}
 	one->id = m.id;
-	one->of->deed(one->of->messenger, &one->id, on_deed, one);
+	one->call->action(one->call->messenger, &one->id, on_action_done, one);
 }
 
-struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
+struct answer *call_for_each_message(struct call *c, message_action_fn *action)
 {
 	const json_t *ids = call_param(c, "ids"), *id;
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	struct msgdb_query q;
 	struct each_call *e;
 	size_t i;
 
 	json_array_foreach(ids, i, id)
-		if (!answer && !mailbox_query(json_string_value(id), &q))
+		if (!answer && !parse_message_ref(json_string_value(id), &q))
 			answer = call_refuse_param(c, "ids",
 				"%.64s is not a message ID or a number from the message list",
 				json_string_value(id));
@@ -582,18 +582,18 @@ struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
 		return answer;
 	e = xcalloc(1, sizeof(*e));
 	e->messenger = call_node(c)->messenger;
-	e->box = call_client(c)->control->mailbox;
-	e->deed = deed;
+	e->box = call_client(c)->control->message_clients;
+	e->action = action;
 	e->open = json_array_size(ids) + 1;
 	answer = call_later(c, &e->ticket);
 	json_array_foreach(ids, i, id) {
 		struct each_one *one = xcalloc(1, sizeof(*one));
 
-		(void)mailbox_query(json_string_value(id), &q); /* it is one: see above */
-		one->of = e;
+		(void)parse_message_ref(json_string_value(id), &q); /* it is one: see above */
+		one->call = e;
 		one->id = q.id;
 		if (q.has_id)
-			deed(e->messenger, &one->id, on_deed, one);
+			action(e->messenger, &one->id, on_action_done, one);
 		else
 			msgdb_find(messenger_db(e->messenger), &q, on_found, one);
 	}
@@ -603,7 +603,7 @@ struct answer *mailbox_each(struct call *c, mailbox_deed_fn *deed)
 
 struct answer *do_MSG_RETRY(struct call *c)
 {
-	return mailbox_each(c, retry_any);
+	return call_for_each_message(c, retry_any);
 }
 
 static void drop_one(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
@@ -614,10 +614,10 @@ static void drop_one(struct messenger *m, const struct message_id *id, msgdb_fn 
 /* A received message stays in the history, so that a second copy is still recognized as a duplicate. */
 static void drop_any(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
-	mailbox_revive(m, id, MSGDB_READ, drop_one, fn, arg);
+	revive_dead_letter(m, id, MSGDB_READ, drop_one, fn, arg);
 }
 
 struct answer *do_MSG_DROP(struct call *c)
 {
-	return mailbox_each(c, drop_any);
+	return call_for_each_message(c, drop_any);
 }

@@ -18,7 +18,7 @@
 /* One call of either method. */
 struct handling {
 	struct ticket *ticket;
-	struct mailbox *box;
+	struct message_clients *box;
 	struct messenger *messenger;
 	int64_t number;
 	struct outcome outcome;
@@ -50,7 +50,7 @@ static bool end_on_error(struct handling *h, int err)
 static struct answer *load_command(struct call *c, struct handling *take_h, msgdb_fn *fn)
 {
 	struct msgdb_query q = {.what = MSGDB_FIND_ONE, .limit = 1};
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	uint64_t number;
 
 	if (!answer)
@@ -61,7 +61,7 @@ static struct answer *load_command(struct call *c, struct handling *take_h, msgd
 	}
 	q.before = take_h->number = (int64_t)number;
 	take_h->messenger = call_node(c)->messenger;
-	take_h->box = call_client(c)->control->mailbox;
+	take_h->box = call_client(c)->control->message_clients;
 	answer = call_later(c, &take_h->ticket);
 	msgdb_find(messenger_db(take_h->messenger), &q, fn, take_h);
 	return answer;
@@ -195,7 +195,7 @@ static void on_finished(void *arg, const struct msgdb_result *a)
 	if (end_on_error(h, a->err))
 		return;
 	if (h->outcome.state != OUTCOME_RETRYING)
-		mailbox_release(h->box, &h->outcome.id);
+		message_clients_release(h->box, &h->outcome.id);
 	ticket_ok(h->ticket, json_pack("{s:b}", "changed", a->is_new));
 	handling_free(h);
 }
@@ -267,7 +267,7 @@ static void ignore_result(void *arg, int err, const struct message_id *id)
 	(void)id;
 }
 
-void mailbox_report_rejected(const struct control_node *n, const struct message *command, const char *why)
+void report_rejected_command(const struct control_node *n, const struct message *command, const char *why)
 {
 	const struct outcome o = {.id = command->id, .state = OUTCOME_FAILED, .exit_code = OUTCOME_NOT_RUN,
 		.output = bytes_str(why)};
@@ -284,7 +284,7 @@ void mailbox_report_rejected(const struct control_node *n, const struct message 
 struct revival {
 	struct messenger *messenger;
 	struct message_id id;
-	mailbox_deed_fn *if_outgoing;
+	message_action_fn *if_outgoing;
 	msgdb_fn *fn;
 	void *arg;
 };
@@ -300,7 +300,7 @@ static void on_revived(void *arg, const struct msgdb_result *a)
 	free(r);
 }
 
-void mailbox_revive(struct messenger *m, const struct message_id *id, enum msgdb_state state, mailbox_deed_fn *if_outgoing,
+void revive_dead_letter(struct messenger *m, const struct message_id *id, enum msgdb_state state, message_action_fn *if_outgoing,
 	msgdb_fn *fn, void *arg)
 {
 	const struct msgdb_mark mark = {.id = *id, .only_from = MSGDB_DEAD, .state = state,

@@ -24,7 +24,7 @@ static void on_list(void *arg, const struct msgdb_result *a)
 	struct ticket *t = l->ticket;
 
 	for (size_t i = 0; i < a->count; i++)
-		json_array_append_new(l->messages, mailbox_shape(ticket_node(t), &a->rows[i], l->preview));
+		json_array_append_new(l->messages, message_json(ticket_node(t), &a->rows[i], l->preview));
 	l->query.limit -= a->count;
 	l->query.before = a->last;
 	if (a->more && l->query.limit > 0 && ticket_is_wanted(t)) {
@@ -41,7 +41,7 @@ static void on_list(void *arg, const struct msgdb_result *a)
 }
 
 /* By its id also one that this node has left: what was said there is still here. */
-static struct answer *group_param(struct call *c, struct msgdb_query *q)
+static struct answer *read_group_param(struct call *c, struct msgdb_query *q)
 {
 	const char *word = call_text(c, "group");
 	const struct group_list *g;
@@ -60,7 +60,7 @@ struct answer *do_MSG_LIST(struct call *c)
 {
 	struct msgdb_query q = {.what = call_flag(c, "dead") ? MSGDB_FIND_DEAD : MSGDB_FIND_HISTORY, .topic = call_text(c, "topic"),
 		.is_conversation = call_flag(c, "talk"), .text = call_text(c, "text")};
-	struct answer *answer = mailbox_check_mode(c);
+	struct answer *answer = call_require_messaging(c);
 	uint64_t limit, before, preview;
 	struct listing *l;
 	wall_t since;
@@ -70,13 +70,13 @@ struct answer *do_MSG_LIST(struct call *c)
 	if (!answer)
 		answer = call_uint(c, "before", 0, INT64_MAX, 0, &before);
 	if (!answer)
-		answer = call_uint(c, "preview", 1, MAILBOX_PREVIEW_MAX, MAILBOX_PREVIEW, &preview);
+		answer = call_uint(c, "preview", 1, MESSAGE_JSON_PREVIEW_MAX, MESSAGE_JSON_PREVIEW, &preview);
 	if (!answer)
 		answer = call_time(c, "since", &since);
 	if (!answer && call_text(c, "peer"))
 		answer = call_peer(c, "peer", &q.peer);
 	if (!answer && call_text(c, "group"))
-		answer = group_param(c, &q);
+		answer = read_group_param(c, &q);
 	if (!answer && q.text && strlen(q.text) > MSGDB_TEXT_MAX)
 		answer = call_refuse_param(c, "text", "must be at most %d bytes long", MSGDB_TEXT_MAX);
 	if (answer)

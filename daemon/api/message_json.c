@@ -82,7 +82,7 @@ static void put_preview(struct buf *out, struct bytes body, size_t preview)
 	(void)(is_text(bytes_head(body, len)) ? jsontext_put_string(out, bytes_head(body, len)) : buf_put_str(out, "null"));
 }
 
-bool mailbox_signer(const struct control_node *n, const struct message *m, struct peer_id *ret)
+bool find_admin_signer(const struct control_node *n, const struct message *m, struct peer_id *ret)
 {
 	enum admin_proof_reason reason;
 	struct admin_proof proof;
@@ -130,7 +130,7 @@ static void put_whole(struct buf *out, const struct message *m, const struct msg
 	put_peer(out, ",\"signed_by\":", signer);
 }
 
-json_t *mailbox_shape(const struct control_node *n, const struct msgdb_row *row, size_t preview)
+json_t *message_json(const struct control_node *n, const struct msgdb_row *row, size_t preview)
 {
 	struct buf text = BUF_INIT;
 	struct peer_id signer;
@@ -139,8 +139,8 @@ json_t *mailbox_shape(const struct control_node *n, const struct msgdb_row *row,
 
 	if (message_parse(row->raw, &m))
 		return json_object(); /* not from here: only what parses is kept */
-	if (preview == MAILBOX_WHOLE) {
-		put_whole(&text, &m, row, mailbox_signer(n, &m, &signer) ? &signer : NULL);
+	if (preview == MESSAGE_JSON_WHOLE) {
+		put_whole(&text, &m, row, find_admin_signer(n, &m, &signer) ? &signer : NULL);
 	} else {
 		put_message(&text, &m, row);
 		put_preview(&text, m.body, preview);
@@ -153,7 +153,7 @@ json_t *mailbox_shape(const struct control_node *n, const struct msgdb_row *row,
 	return o;
 }
 
-void mailbox_print(struct buf *out, const struct control_node *n, const struct msgdb_row *row)
+void message_json_write(struct buf *out, const struct control_node *n, const struct msgdb_row *row)
 {
 	struct peer_id signer;
 	struct message m;
@@ -164,7 +164,7 @@ void mailbox_print(struct buf *out, const struct control_node *n, const struct m
 		(void)buf_put_str(out, "{}");
 		return;
 	}
-	is_signed = mailbox_signer(n, &m, &signer);
+	is_signed = find_admin_signer(n, &m, &signer);
 	put_whole(out, &m, row, is_signed ? &signer : NULL);
 	put_name(out, ",\"name\":", peer_names_get(n, row->is_out ? &m.to : &m.from));
 	name = peer_names_find(n, m.body);

@@ -43,7 +43,7 @@ struct control {
 	struct list service_clients, service_moves; /* service_clients.h */
 	struct observed observed;  /* how others see our address */
 	struct web_rpc *pages;       /* questions over libp2p; NULL while there is no network */
-	struct mailbox *mailbox;   /* who reads messages */
+	struct message_clients *message_clients;   /* who reads messages */
 };
 
 /* Moves a client to the doomed ones. For client_doom(). */

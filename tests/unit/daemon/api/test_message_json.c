@@ -76,7 +76,7 @@ static json_t *tree_of(const struct message *m, const struct msgdb_row *row)
 	return o;
 }
 
-static void same_as_the_tree(const struct message *m)
+static void assert_equals_tree(const struct message *m)
 {
 	struct msgdb_row row = {.number = (int64_t)rng_below(&rng.rng, 1 << 20), .is_out = rng_below(&rng.rng, 2) == 0,
 		.state = (enum msgdb_state)rng_below(&rng.rng, MSGDB_DEAD + 1), .tries = (unsigned)rng_below(&rng.rng, 6),
@@ -88,12 +88,12 @@ static void same_as_the_tree(const struct message *m)
 	assert_ok(message_encode(&raw, m));
 	row.raw = buf_bytes(&raw);
 	tree = tree_of(m, &row);
-	shape = mailbox_shape(&node, &row, MAILBOX_WHOLE);
+	shape = message_json(&node, &row, MESSAGE_JSON_WHOLE);
 	assert_true(json_equal(shape, tree));
 	json_decref(shape);
 	peer_names_add(&node, tree);
 	assert_ok(jsontext_put(&wanted, tree));
-	mailbox_print(&text, &node, &row);
+	message_json_write(&text, &node, &row);
 	assert_string_equal(buf_cstr(&text), buf_cstr(&wanted));
 	json_decref(tree);
 	buf_deinit(&raw);
@@ -115,7 +115,7 @@ static struct message some_message(struct bytes body)
 	return m;
 }
 
-static void what_is_written_is_what_a_tree_says(void **state)
+static void the_written_text_equals_the_json_tree(void **state)
 {
 	static const char *const pieces[] = {"x", "text ", "\"", "\\", "\n", "\x01", "\x7f", "\303\274", "\xe2\x82\xac", "\xf0\x9f\x98\x80", "\xff", ":"};
 	struct buf body = BUF_INIT;
@@ -130,28 +130,28 @@ static void what_is_written_is_what_a_tree_says(void **state)
 		if (rng_below(&rng.rng, 20) == 0)
 			(void)buf_put_u8(&body, '\0');
 		m = some_message(buf_bytes(&body));
-		same_as_the_tree(&m);
+		assert_equals_tree(&m);
 	}
 	buf_deinit(&body);
 }
 
-static void an_id_as_the_text_has_its_name_beside_it(void **state)
+static void a_peer_id_in_the_body_gets_a_name(void **state)
 {
 	char id[PEER_ID_TEXT_SIZE];
 	struct message m;
 
 	(void)state;
 	m = some_message(bytes_str(peer_id_text(&self, id)));
-	same_as_the_tree(&m);
+	assert_equals_tree(&m);
 	m = some_message(bytes_str(peer_id_text(&stranger, id)));
-	same_as_the_tree(&m);
+	assert_equals_tree(&m);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(what_is_written_is_what_a_tree_says),
-		cmocka_unit_test(an_id_as_the_text_has_its_name_beside_it),
+		cmocka_unit_test(the_written_text_equals_the_json_tree),
+		cmocka_unit_test(a_peer_id_in_the_body_gets_a_name),
 	};
 
 	return cmocka_run_group_tests(tests, make_node, free_node);

@@ -41,7 +41,7 @@ static void assert_named(json_t *take_doc, json_t *take_wanted)
 	json_decref(take_wanted);
 }
 
-static void a_name_stands_beside_each_id(void **state)
+static void each_peer_id_gets_a_name(void **state)
 {
 	(void)state;
 	assert_named(json_pack("{s:s}", "peer_id", id), json_pack("{s:s, s:s}", "peer_id", id, "name", "fra1-b"));
@@ -55,7 +55,7 @@ static void a_name_stands_beside_each_id(void **state)
 		json_pack("{s:[{s:{s:s, s:s}}]}", "a", "b", "peer_id", id, "name", "fra1-b"));
 }
 
-static void also_behind_a_colon_and_in_lists(void **state)
+static void ids_after_a_colon_and_in_arrays_get_names(void **state)
 {
 	(void)state;
 	assert_named(json_pack("{s:s+}", "reason", "lost:", id),
@@ -64,7 +64,7 @@ static void also_behind_a_colon_and_in_lists(void **state)
 		json_pack("{s:[s,s], s:[n,s]}", "added", "12D3KooWx", id, "added_names", "fra1-b"));
 }
 
-static void what_is_signed_or_unknown_stays_as_it_is(void **state)
+static void signed_objects_and_unknown_peers_are_unchanged(void **state)
 {
 	(void)state;
 	assert_named(json_pack("{s:{s:s, s:s}}", "proof", "peer_id", id, "sig", "x"),
@@ -77,9 +77,9 @@ static void what_is_signed_or_unknown_stays_as_it_is(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_name_stands_beside_each_id),
-		cmocka_unit_test(also_behind_a_colon_and_in_lists),
-		cmocka_unit_test(what_is_signed_or_unknown_stays_as_it_is),
+		cmocka_unit_test(each_peer_id_gets_a_name),
+		cmocka_unit_test(ids_after_a_colon_and_in_arrays_get_names),
+		cmocka_unit_test(signed_objects_and_unknown_peers_are_unchanged),
 	};
 
 	return cmocka_run_group_tests(tests, make_node, free_node);

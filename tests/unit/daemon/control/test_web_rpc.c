@@ -25,7 +25,7 @@ static void on_answer(void *arg, int err, struct bytes answer)
 }
 
 /* The other stack is the page; it may open this protocol, as an admin session may. Returns its connection. */
-static uint64_t arrive(struct whole *w)
+static uint64_t connect_web_client(struct whole *w)
 {
 	static const char *const protocols[] = {PROTOCOL_ASK, "/ipfs/id/1.0.0"};
 
@@ -34,7 +34,7 @@ static uint64_t arrive(struct whole *w)
 	return nodes_connect(&w->other, &w->self);
 }
 
-static void show_proof(struct whole *w, const char *until)
+static void present_proof(struct whole *w, const char *until)
 {
 	struct admin_proof proof = proof_for("prod", WHOLE_PEER, GOLDEN_SYSTEM_SEED, "2020-01-01T00:00:00Z", until);
 	struct buf json = BUF_INIT, answer = BUF_INIT;
@@ -47,7 +47,7 @@ static void show_proof(struct whole *w, const char *until)
 	buf_deinit(&answer);
 }
 
-static void say(struct whole *w, uint64_t conn, struct bytes question, struct heard *h)
+static void send_request(struct whole *w, uint64_t conn, struct bytes question, struct heard *h)
 {
 	const struct ask_opts opts = {.conn = conn, .protocol = PROTOCOL_ASK, .question = question,
 		.answer_limits = &answer_limits, .timeout_ms = 60000, .on_done = on_answer, .arg = h};
@@ -56,11 +56,11 @@ static void say(struct whole *w, uint64_t conn, struct bytes question, struct he
 	assert_ok(ask_send(w->other.streams, &opts, NULL));
 }
 
-static json_t *ask(struct whole *w, uint64_t conn, const char *question)
+static json_t *call_method(struct whole *w, uint64_t conn, const char *question)
 {
 	struct heard h;
 
-	say(w, conn, bytes_str(question), &h);
+	send_request(w, conn, bytes_str(question), &h);
 	turn_until(w->rig.loop, h.dones == 1);
 	assert_ok(h.err);
 	assert_non_null(h.doc);
@@ -70,68 +70,68 @@ static json_t *ask(struct whole *w, uint64_t conn, const char *question)
 static void an_admin_may_query(void **state)
 {
 	struct whole *w = *state;
-	uint64_t conn = arrive(w);
+	uint64_t conn = connect_web_client(w);
 	json_t *doc;
 
-	rig_assert_error(ask(w, conn, QUESTION("node.status")), RPC_ERR_PERMISSION_DENIED);
-	show_proof(w, "2099-01-01T00:00:00Z");
-	doc = ask(w, conn, QUESTION("node.status"));
+	rig_assert_error(call_method(w, conn, QUESTION("node.status")), RPC_ERR_PERMISSION_DENIED);
+	present_proof(w, "2099-01-01T00:00:00Z");
+	doc = call_method(w, conn, QUESTION("node.status"));
 	assert_int_equal(json_integer_value(json_object_get(doc, "id")), 7);
 	rig_assert_result(doc, "node.status");
-	doc = ask(w, conn, QUESTION("rpc.hello"));
+	doc = call_method(w, conn, QUESTION("rpc.hello"));
 	assert_string_equal(json_string_value(rig_result(doc, "role")), "admin");
 	rig_assert_result(doc, "rpc.hello");
-	rig_assert_result(ask(w, conn, QUESTION("status.cluster")), "status.cluster");
+	rig_assert_result(call_method(w, conn, QUESTION("status.cluster")), "status.cluster");
 	assert_int_equal(control_clients(w->rig.control), 0);
 }
 
-static void nothing_is_changed_and_no_secret_told(void **state)
+static void other_changes_and_secrets_are_refused(void **state)
 {
 	static const char *const kept[] = {QUESTION("node.stop"), QUESTION("member.sync"), QUESTION("config.get"),
 		QUESTION("log.tail"), QUESTION("events.subscribe"), QUESTION("db.backup")};
 	struct whole *w = *state;
-	uint64_t conn = arrive(w);
+	uint64_t conn = connect_web_client(w);
 
-	show_proof(w, "2099-01-01T00:00:00Z");
+	present_proof(w, "2099-01-01T00:00:00Z");
 	for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
-		rig_assert_error(ask(w, conn, kept[i]), RPC_ERR_PERMISSION_DENIED);
-	rig_assert_error(ask(w, conn, QUESTION("no.such")), RPC_ERR_METHOD);
-	rig_assert_error(ask(w, conn, QUESTION("member.get")), RPC_ERR_PARAMS);
-	rig_assert_error(ask(w, conn, "{\"jsonrpc\":\"2.0\",\"method\":\"node.id\"}"), RPC_ERR_REQUEST);
-	rig_assert_error(ask(w, conn, "{]"), RPC_ERR_PARSE);
+		rig_assert_error(call_method(w, conn, kept[i]), RPC_ERR_PERMISSION_DENIED);
+	rig_assert_error(call_method(w, conn, QUESTION("no.such")), RPC_ERR_METHOD);
+	rig_assert_error(call_method(w, conn, QUESTION("member.get")), RPC_ERR_PARAMS);
+	rig_assert_error(call_method(w, conn, "{\"jsonrpc\":\"2.0\",\"method\":\"node.id\"}"), RPC_ERR_REQUEST);
+	rig_assert_error(call_method(w, conn, "{]"), RPC_ERR_PARSE);
 }
 
 static void operations_need_an_admin_proof(void **state)
 {
 	static const char question[] = "{\"jsonrpc\":\"2.0\",\"id\":7,\"method\":\"member.reject\",\"params\":{\"peer\":\"db9\"}}";
 	struct whole *w = *state;
-	uint64_t conn = arrive(w);
+	uint64_t conn = connect_web_client(w);
 
-	rig_assert_error(ask(w, conn, question), RPC_ERR_PERMISSION_DENIED);
-	show_proof(w, "2099-01-01T00:00:00Z");
-	rig_assert_error(ask(w, conn, question), RPC_ERR_NOT_FOUND);
+	rig_assert_error(call_method(w, conn, question), RPC_ERR_PERMISSION_DENIED);
+	present_proof(w, "2099-01-01T00:00:00Z");
+	rig_assert_error(call_method(w, conn, question), RPC_ERR_NOT_FOUND);
 }
 
-static void a_proof_that_has_ended_opens_nothing(void **state)
+static void an_expired_proof_is_refused(void **state)
 {
 	struct whole *w = *state;
-	uint64_t conn = arrive(w), at_node = swarm_find(w->self.swarm, &w->other.id);
+	uint64_t conn = connect_web_client(w), at_node = swarm_find(w->self.swarm, &w->other.id);
 
-	show_proof(w, "2099-01-01T00:00:00Z");
+	present_proof(w, "2099-01-01T00:00:00Z");
 	assert_true(core_conn_is_proven(w->core, at_node, at("2099-01-01T00:05:00Z")));
 	assert_false(core_conn_is_proven(w->core, at_node, at("2099-01-01T00:05:01Z")));
 	assert_false(core_conn_is_proven(w->core, conn + 1000, whole_wall(w)));
 }
 
-static void who_asks_too_fast_waits(void **state)
+static void requests_are_rate_limited(void **state)
 {
 	struct whole *w = *state;
-	uint64_t conn = arrive(w);
+	uint64_t conn = connect_web_client(w);
 	unsigned busy = 0;
 
-	show_proof(w, "2099-01-01T00:00:00Z");
+	present_proof(w, "2099-01-01T00:00:00Z");
 	for (unsigned i = 0; i < 10 * WEB_RPC_BURST && busy == 0; i++) {
-		json_t *doc = ask(w, conn, QUESTION("node.id"));
+		json_t *doc = call_method(w, conn, QUESTION("node.id"));
 
 		busy += rig_code(doc) == RPC_ERR_BUSY;
 		json_decref(doc);
@@ -152,15 +152,15 @@ static void answer_later(void *arg, const struct history_request *q, history_don
 	waits.arg = done_arg;
 }
 
-static void the_socket_closes_while_one_waits(void **state)
+static void the_server_can_close_during_a_request(void **state)
 {
 	struct whole *w = *state;
-	uint64_t conn = arrive(w);
+	uint64_t conn = connect_web_client(w);
 	struct heard h, late;
 
-	show_proof(w, "2099-01-01T00:00:00Z");
+	present_proof(w, "2099-01-01T00:00:00Z");
 	w->rig.node.history = answer_later;
-	say(w, conn, BYTES_LIT(QUESTION("status.nodes")), &h);
+	send_request(w, conn, BYTES_LIT(QUESTION("status.nodes")), &h);
 	turn_until(w->rig.loop, waits.on_done);
 	assert_int_equal(control_clients(w->rig.control), 1);
 	control_close(w->rig.control);
@@ -168,7 +168,7 @@ static void the_socket_closes_while_one_waits(void **state)
 	waits.on_done(waits.arg, P2P_ERR_CLOSED, NULL, 0);
 	turn_until(w->rig.loop, h.dones == 1);
 	assert_err(h.err, P2P_ERR_RESET);
-	say(w, conn, BYTES_LIT(QUESTION("node.id")), &late);
+	send_request(w, conn, BYTES_LIT(QUESTION("node.id")), &late);
 	turn_until(w->rig.loop, late.dones == 1);
 	assert_err(late.err, P2P_ERR_RESET);
 }
@@ -195,12 +195,12 @@ int main(void)
 #define CASE(f) cmocka_unit_test_setup_teardown(f, whole_setup_configured, teardown)
 	const struct CMUnitTest tests[] = {
 		CASE(an_admin_may_query),
-		CASE(nothing_is_changed_and_no_secret_told),
+		CASE(other_changes_and_secrets_are_refused),
 		CASE(operations_need_an_admin_proof),
 		CASE(operations_need_an_admin_proof),
-		CASE(a_proof_that_has_ended_opens_nothing),
-		CASE(who_asks_too_fast_waits),
-		CASE(the_socket_closes_while_one_waits),
+		CASE(an_expired_proof_is_refused),
+		CASE(requests_are_rate_limited),
+		CASE(the_server_can_close_during_a_request),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -67,7 +67,7 @@ static void learn(const struct node *where)
 	core_addrs(asked.c, &x.id, &m, 1, CORE_ADDR_RECORD, asked.wall, asked.now);
 }
 
-static void a_member_that_has_moved_is_found_by_another_one(void **state)
+static void a_moved_member_is_found_through_another_member(void **state)
 {
 	(void)state;
 	rig_begin(&asker, 3);
@@ -81,7 +81,7 @@ static void a_member_that_has_moved_is_found_by_another_one(void **state)
 	turn_until(l, swarm_find(a.swarm, &x.id));
 }
 
-static void a_stranger_is_found_by_the_servers_of_the_configuration_alone(void **state)
+static void a_non_member_is_found_only_through_configured_servers(void **state)
 {
 	(void)state;
 	rig_begin(&asker, 2); /* the third is somebody's contact here */
@@ -99,7 +99,7 @@ static void a_stranger_is_found_by_the_servers_of_the_configuration_alone(void *
 }
 
 /* It says that somebody is where another one is. */
-static void a_wrong_address_is_not_believed(void **state)
+static void a_wrong_address_is_rejected(void **state)
 {
 	struct dialer_stats st;
 
@@ -122,9 +122,9 @@ static void a_wrong_address_is_not_believed(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(a_member_that_has_moved_is_found_by_another_one, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_stranger_is_found_by_the_servers_of_the_configuration_alone, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_wrong_address_is_not_believed, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_moved_member_is_found_through_another_member, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_non_member_is_found_only_through_configured_servers, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_wrong_address_is_rejected, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

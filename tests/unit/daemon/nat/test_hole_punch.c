@@ -79,7 +79,7 @@ static bool on_asked(void *arg, struct stream *s)
 }
 
 /* What a connection that we dialled tells: how its peer sees us. */
-static void is_seen_at(const char *at)
+static void report_observed_addr(const char *at)
 {
 	uint64_t conn = swarm_find(called.swarm, &relay.id);
 	struct identify_news news = {.conn = conn, .peer = &relay.id, .observed = iw_addr(at)};
@@ -167,22 +167,22 @@ static void assert_none_failed(void)
 	assert_int_equal(s.failed, 0);
 }
 
-static void it_begins_once_there_is_an_address_to_tell(void **state)
+static void punching_starts_when_an_address_is_known(void **state)
 {
 	(void)state;
 	call();
 	turn_times(l, 50);
 	assert_int_equal(asked, 0);
-	is_seen_at("/ip4/8.8.8.8/udp/4100/quic-v1");
+	report_observed_addr("/ip4/8.8.8.8/udp/4100/quic-v1");
 	turn_until(l, asked == 1);
 	assert_none_failed();
 }
 
 /* More often than there are tries. */
-static void a_peer_that_is_not_ready_is_asked_again(void **state)
+static void a_peer_that_is_not_ready_is_retried(void **state)
 {
 	(void)state;
-	is_seen_at("/ip4/8.8.8.8/udp/4100/quic-v1");
+	report_observed_addr("/ip4/8.8.8.8/udp/4100/quic-v1");
 	refusals_left = DCUTR_TRIES;
 	call();
 	turn_until(l, asked == DCUTR_TRIES + 1);
@@ -190,7 +190,7 @@ static void a_peer_that_is_not_ready_is_asked_again(void **state)
 }
 
 /* Else anybody could have us send packets to addresses of his choice. */
-static void nobody_else_is_listened_to(void **state)
+static void only_the_dialed_peer_may_start_punching(void **state)
 {
 	const struct {
 		struct node *from;
@@ -223,9 +223,9 @@ static void nobody_else_is_listened_to(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(it_begins_once_there_is_an_address_to_tell, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_peer_that_is_not_ready_is_asked_again, setup, teardown),
-		cmocka_unit_test_setup_teardown(nobody_else_is_listened_to, setup, teardown),
+		cmocka_unit_test_setup_teardown(punching_starts_when_an_address_is_known, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_peer_that_is_not_ready_is_retried, setup, teardown),
+		cmocka_unit_test_setup_teardown(only_the_dialed_peer_may_start_punching, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -134,7 +134,7 @@ static int move(uint64_t conn, uint64_t up, uint64_t down)
 }
 
 /* More than any window or queue on the way holds, so that each has to slow down the one before. */
-static void much_passes_where_both_last(void **state)
+static void an_unlimited_circuit_carries_a_large_transfer(void **state)
 {
 	struct relay_server_stats s;
 	struct dial_outcome out;
@@ -157,7 +157,7 @@ static void much_passes_where_both_last(void **state)
 	turn_until(l, (relay_server_stats(server, &s), s.circuits == 0));
 }
 
-static void others_are_cut_at_their_limit(void **state)
+static void a_limited_circuit_closes_at_its_limit(void **state)
 {
 	struct relay_server_stats s;
 	struct dial_outcome out;
@@ -216,7 +216,7 @@ static void on_circuit(void *arg, int err, const char *why, struct stream *take_
 }
 
 /* Neither a place nor a way on is had by way of another relay. */
-static void who_comes_through_a_relay_gets_none(void **state)
+static void requests_over_a_relayed_connection_are_refused(void **state)
 {
 	const char *why = NULL;
 	struct circuit_dial *d;
@@ -256,7 +256,7 @@ static void a_reservation_is_dropped_when_the_peer_stops_relaying(void **state)
 	assert_int_equal(relay_client_addrs(client, &at, 1), 0);
 }
 
-static void refusals_say_why(void **state)
+static void refusals_report_their_reason(void **state)
 {
 	struct dial_outcome out;
 	struct maddr at;
@@ -279,12 +279,12 @@ static void refusals_say_why(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(much_passes_where_both_last, setup, teardown),
-		cmocka_unit_test_setup_teardown(others_are_cut_at_their_limit, setup, teardown),
+		cmocka_unit_test_setup_teardown(an_unlimited_circuit_carries_a_large_transfer, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_limited_circuit_closes_at_its_limit, setup, teardown),
 		cmocka_unit_test_setup_teardown(circuits_are_counted_by_the_relay_alone, setup, teardown),
 		cmocka_unit_test_setup_teardown(non_members_get_half_of_the_circuits_to_a_member, setup, teardown),
-		cmocka_unit_test_setup_teardown(who_comes_through_a_relay_gets_none, setup, teardown),
-		cmocka_unit_test_setup_teardown(refusals_say_why, setup, teardown),
+		cmocka_unit_test_setup_teardown(requests_over_a_relayed_connection_are_refused, setup, teardown),
+		cmocka_unit_test_setup_teardown(refusals_report_their_reason, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			a_reservation_is_made_on_a_connection_that_the_relay_dialled, setup, teardown),
 		cmocka_unit_test_setup_teardown(
