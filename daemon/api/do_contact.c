@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* contact.*: people outside the cluster, and which key is theirs. */
+/* do_contact.c: the contact.* methods. A contact is a peer outside the cluster whose key is pinned to a name. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,7 +13,7 @@
 #include "proto/base/text.h"
 
 #define LISTED_MAX 500
-#define FIND_LIMIT      100 /* who looks for one reads no more, and has them at once */
+#define FIND_LIMIT      100 /* the default for contact.find, which keeps a search fast */
 
 static int64_t unix_ms(const struct control_node *n)
 {
@@ -36,7 +36,7 @@ static json_t *shape_learned(const struct contact *c)
 	return list;
 }
 
-/* CONTACT. */
+/* Returns CONTACT of proto/rpc/README.md. */
 static json_t *shape_contact(const struct control_node *n, const struct contact *c)
 {
 	struct swarm_conn conn;
@@ -46,18 +46,18 @@ static json_t *shape_contact(const struct control_node *n, const struct contact 
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE];
 
 	contact_fingerprint(&c->peer, groups, words);
-	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o}",
-		"peer_id", shape_peer(&c->peer), "name",
+	return json_pack("{s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:b, s:b, s:s, s:s, s:o, s:s?, s:o}", "peer_id",
+		shape_peer(&c->peer), "name",
 		c->name.len ? json_stringn((const char *)c->name.at, c->name.len) : json_null(), "address",
 		shape_bytes(c->address), "status", status, "last_seen_at",
 		shape_unix_ms(is_connected ? unix_ms(n) : c->seen_ms), "added_at", shape_unix_ms(c->added_ms), "notes",
-		c->notes.len ? json_stringn((const char *)c->notes.at, c->notes.len) : json_null(), "blocked", c->is_blocked, "verified",
-		c->is_verified, "fingerprint", groups, "words", words, "error",
+		c->notes.len ? json_stringn((const char *)c->notes.at, c->notes.len) : json_null(), "blocked",
+		c->is_blocked, "verified", c->is_verified, "fingerprint", groups, "words", words, "error",
 		is_connected ? json_null() : shape_err(contacts_error(n->contacts, &c->peer)), "transport",
 		is_connected ? conn.transport : NULL, "learned_addresses", shape_learned(c));
 }
 
-/* ---- looking ---- */
+/* ---- queries ---- */
 
 static struct answer *list_contacts(struct call *c, const char *text)
 {
@@ -92,8 +92,8 @@ struct answer *do_CONTACT_FIND(struct call *c)
 	return list_contacts(c, call_text(c, "text"));
 }
 
-/* The one that the parameter `contact` means, borrowed until one is changed; NULL with the answer that refuses. `removed`: also
- * one that was removed, but whose name still belongs to its key. */
+/* Finds the contact in the parameter `contact`. It is borrowed until any contact changes. On failure, returns NULL and
+ * sets the error response. With `removed`, it also finds a removed contact whose name is still pinned. */
 static const struct contact *find_contact(struct call *c, bool removed, struct answer **ret_refused)
 {
 	const struct contacts *all = call_node(c)->contacts;
@@ -127,12 +127,12 @@ struct answer *do_CONTACT_SHOW(struct call *c)
 	return !contact ? refused : call_ok(c, json_pack("{s:o}", "contact", shape_contact(call_node(c), contact)));
 }
 
-/* ---- changing ---- */
+/* ---- changes ---- */
 
 struct change {
 	struct ticket *ticket;
 	struct peer_id peer;
-	json_t *result; /* gets the contact, if there is one */
+	json_t *result; /* the contact is added to it, unless it was removed */
 };
 
 static void on_stored(void *arg, const struct msgdb_result *a)
@@ -141,7 +141,7 @@ static void on_stored(void *arg, const struct msgdb_result *a)
 	const struct control_node *n = ticket_node(x->ticket);
 	const struct contact *contact = n->contacts ? contacts_get(n->contacts, &x->peer) : NULL;
 
-	if (a->err) { /* it holds until the next start */
+	if (a->err) { /* the change lasts only until the next restart */
 		json_decref(x->result);
 		ticket_fail(x->ticket, RPC_ERR_STORAGE, NULL);
 	} else {
@@ -161,8 +161,9 @@ static struct change *change_new(const struct peer_id *peer, json_t *take_result
 	return x;
 }
 
-/* `before`: whose place it takes, mostly its own. */
-static struct answer *store_contact(struct call *c, const struct contact *what, const struct peer_id *before, json_t *take_result)
+/* Stores the contact in place of `before`, which is usually the same peer. */
+static struct answer *store_contact(
+	struct call *c, const struct contact *what, const struct peer_id *before, json_t *take_result)
 {
 	struct change *x = change_new(&what->peer, take_result);
 	struct answer *later = call_later(c, &x->ticket);
@@ -181,7 +182,7 @@ static struct answer *store_contact(struct call *c, const struct contact *what, 
 	return later;
 }
 
-/* The parameter `address`; `text` is how it is kept. */
+/* Reads the parameter `address`. `text` receives its canonical form. */
 static struct answer *read_address(struct call *c, char text[MADDR_TEXT_MAX + 1], struct peer_id *ret)
 {
 	const char *typed = call_text(c, "address");
@@ -208,8 +209,9 @@ static struct answer *read_address(struct call *c, char text[MADDR_TEXT_MAX + 1]
 	return NULL;
 }
 
-/* The first key that came with a name is the one that counts (M-35). */
-static struct answer *refuse_key(struct call *c, const struct contact *known, const struct peer_id *other, const char *address)
+/* A name stays pinned to the first key that was seen with it (M-35). */
+static struct answer *refuse_key(
+	struct call *c, const struct contact *known, const struct peer_id *other, const char *address)
 {
 	char groups[CONTACT_GROUPS_SIZE], words[CONTACT_WORDS_SIZE], name[NODE_NAME_SIZE], hint[MADDR_TEXT_MAX + 256];
 
@@ -220,8 +222,8 @@ static struct answer *refuse_key(struct call *c, const struct contact *known, co
 		"p2posctl contact verify %s %s",
 		name, address);
 	return call_fail_with(c, RPC_ERR_PEER_ID_MISMATCH,
-		json_pack("{s:o, s:o, s:s, s:s}", "known_peer_id", shape_peer(&known->peer), "peer_id", shape_peer(other), "fingerprint",
-			groups, "words", words),
+		json_pack("{s:o, s:o, s:s, s:s}", "known_peer_id", shape_peer(&known->peer), "peer_id",
+			shape_peer(other), "fingerprint", groups, "words", words),
 		hint, "%s previously had a different key; the fingerprint words of the new key are %s", name, words);
 }
 

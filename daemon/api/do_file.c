@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* file.new, send, list, accept, cancel, and what becomes of files that come. */
+/* do_file.c: file.new, file.send, file.list, file.accept and file.cancel, and file events. */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -15,7 +15,7 @@
 #include "proto/base/text.h"
 #include "proto/messages/archive.h"
 
-#define SPOOL_TIMEOUT_MS (10 * 60000) /* gigabytes on a slow disk take their time */
+#define SPOOL_TIMEOUT_MS (10 * 60000) /* spooling gigabytes on a slow disk takes minutes */
 
 static void on_created(void *arg, int err, int take_fd, const char *name)
 {
@@ -56,7 +56,7 @@ struct offering {
 	size_t count;
 	uint64_t life_s;
 	char type[MESSAGE_TYPE_MAX + 1];
-	struct message m; /* what is said of it before its bytes are known */
+	struct message m; /* the message, except for its body */
 };
 
 static void on_spooled(void *arg, int err, const struct file_offer *offer)
@@ -71,7 +71,7 @@ static void on_spooled(void *arg, int err, const struct file_offer *offer)
 	} else if (err) {
 		ticket_fail(o->ticket, RPC_ERR_STORAGE, NULL);
 	} else {
-		(void)file_offer_print(&text, &whole); /* its name was looked at */
+		(void)file_offer_print(&text, &whole); /* the name was validated */
 		o->m.body = buf_bytes(&text);
 		ticket_send_message(o->ticket, &o->m, o->to, o->count, o->life_s, false);
 		files_end_offering(ticket_node(o->ticket)->files);
@@ -123,8 +123,8 @@ struct answer *do_FILE_SEND(struct call *c)
 	if (!answer)
 		answer = call_file_attributes(c, name, &attributes);
 	if (!answer)
-		answer = call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000, MESSAGE_LIFE_MS_DEFAULT / 1000,
-			&life_s);
+		answer = call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000,
+			MESSAGE_LIFE_MS_DEFAULT / 1000, &life_s);
 	if (!answer)
 		answer = call_receivers(c, "to", &to, &count);
 	if (answer)
@@ -143,9 +143,9 @@ struct answer *do_FILE_SEND(struct call *c)
 	return answer;
 }
 
-/* ---- looking ---- */
+/* ---- listing ---- */
 
-/* Why nothing came of the offer `id`, if one side has said so; BYTES_NONE. */
+/* Returns the reason that either side gave for ending the offer `id`, or BYTES_NONE. */
 static struct bytes find_refusal(const struct message *list, size_t count, const struct message_id *id)
 {
 	for (size_t i = 0; i < count; i++)
@@ -154,8 +154,8 @@ static struct bytes find_refusal(const struct message *list, size_t count, const
 	return BYTES_NONE;
 }
 
-static const char *state_name(const struct control_node *n, const struct msgdb_row *row, const struct message *m, bool is_refused,
-	uint64_t *ret_received)
+static const char *state_name(const struct control_node *n, const struct msgdb_row *row, const struct message *m,
+	bool is_refused, uint64_t *ret_received)
 {
 	if (is_refused || row->state == MSGDB_DEAD)
 		return "ended";
@@ -171,7 +171,8 @@ static const char *state_name(const struct control_node *n, const struct msgdb_r
 	return "moves";
 }
 
-static void add_file(json_t *list, const struct control_node *n, const struct msgdb_row *row, const struct message *m, struct bytes why)
+static void add_file(json_t *list, const struct control_node *n, const struct msgdb_row *row, const struct message *m,
+	struct bytes why)
 {
 	struct file_offer o;
 	uint64_t received = 0;
@@ -183,11 +184,11 @@ static void add_file(json_t *list, const struct control_node *n, const struct ms
 	state = state_name(n, row, m, why.len != 0, &received);
 	message = message_json(n, row, MESSAGE_JSON_PREVIEW);
 	json_object_set_new(message, "file",
-		json_pack("{s:o, s:I, s:s, s:I, s:o}", "name", shape_file_name(o.name), "size", (json_int_t)o.size, "state", state, "there",
-			(json_int_t)received, "reason",
-			why.len			   ? shape_bytes(why)
-			: row->state == MSGDB_DEAD ? json_string(message_refusal_text(row->why))
-						   : json_null()));
+		json_pack("{s:o, s:I, s:s, s:I, s:o}", "name", shape_file_name(o.name), "size", (json_int_t)o.size,
+			"state", state, "there", (json_int_t)received, "reason",
+			why.len                            ? shape_bytes(why)
+				: row->state == MSGDB_DEAD ? json_string(message_refusal_text(row->why))
+							   : json_null()));
 	json_object_set_new(json_object_get(message, "file"), "kind", json_string(file_kind_name(o.attributes.kind)));
 	json_object_set_new(json_object_get(message, "file"), "stored_as", json_null());
 	json_array_append_new(list, message);
@@ -237,7 +238,7 @@ static void on_list(void *arg, const struct msgdb_result *a)
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < a->count; i++)
-		(void)message_parse(a->rows[i].raw, &all[i]); /* only what parses is kept */
+		(void)message_parse(a->rows[i].raw, &all[i]); /* only valid messages are stored */
 	for (size_t i = 0; i < a->count && !a->err; i++)
 		add_file(list, ticket_node(t), &a->rows[i], &all[i], find_refusal(all, a->count, &all[i].id));
 	free(all);
@@ -280,7 +281,7 @@ struct answer *do_FILE_LIST(struct call *c)
 	return answer;
 }
 
-/* ---- accepting, cancelling ---- */
+/* ---- accepting and cancelling ---- */
 
 struct decision_call {
 	struct ticket *ticket;
@@ -320,7 +321,8 @@ static void on_cancelled(void *arg, int err, const struct files_offer *ended, si
 	json_t *peers = json_array();
 
 	for (size_t i = 0; i < count && !err; i++) {
-		const struct messenger_event event = {.kind = MESSENGER_DEAD, .id = ended[i].id, .peer = ended[i].to, .why = MESSAGE_CANCELLED};
+		const struct messenger_event event = {
+			.kind = MESSENGER_DEAD, .id = ended[i].id, .peer = ended[i].to, .why = MESSAGE_CANCELLED};
 
 		control_send_message_event(d->control, &event);
 		json_array_append_new(peers, json_pack("{s:o}", "peer_id", shape_peer(&ended[i].to)));
@@ -334,7 +336,7 @@ static void on_cancelled(void *arg, int err, const struct files_offer *ended, si
 	finish_decision(d);
 }
 
-/* Of somebody else, and not here yet. */
+/* Accepts or declines an incoming offer whose file has not been received yet. */
 static void decide_offer(struct decision_call *d, const struct message *m, const struct file_offer *o)
 {
 	const struct control_node *n = ticket_node(d->ticket);
@@ -346,9 +348,10 @@ static void decide_offer(struct decision_call *d, const struct message *m, const
 		finish_decision(d);
 		return;
 	}
-	d->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id", message_id_text(&m->id, id), "peer_id",
-		shape_peer(&m->from), "root", file_hash_text(&o->root, root), "name", shape_file_name(o->name), "size", (json_int_t)o->size,
-		"reached", messenger_can_reach(n->messenger, &m->from) || core_is_on_call(n->core, &m->from));
+	d->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id", message_id_text(&m->id, id),
+		"peer_id", shape_peer(&m->from), "root", file_hash_text(&o->root, root), "name",
+		shape_file_name(o->name), "size", (json_int_t)o->size, "reached",
+		messenger_can_reach(n->messenger, &m->from) || core_is_on_call(n->core, &m->from));
 	if (files_accept(n->files, &m->id, on_accepted, d) == 0)
 		return;
 	json_decref(d->result);
@@ -381,7 +384,8 @@ static struct answer *find_offer(struct call *c, bool accepts)
 	struct file_code code;
 	struct decision_call *d;
 
-	if (!answer && !accepts && file_code_parse(bytes_str(call_text(c, "id")), &code) == 0 && files_code_drop(call_node(c)->files, &code))
+	if (!answer && !accepts && file_code_parse(bytes_str(call_text(c, "id")), &code) == 0 &&
+		files_code_drop(call_node(c)->files, &code))
 		return call_ok(c, json_pack("{s:b, s:[]}", "changed", 1, "peers"));
 	if (!answer && !parse_message_ref(call_text(c, "id"), &q))
 		answer = call_refuse_param(c, "id", "must be an offer ID or a number from the file list");
@@ -405,7 +409,7 @@ struct answer *do_FILE_CANCEL(struct call *c)
 	return find_offer(c, false);
 }
 
-/* ---- news ---- */
+/* ---- events ---- */
 
 void control_send_file_event(struct control *c, const struct files_event *event)
 {
@@ -417,13 +421,14 @@ void control_send_file_event(struct control *c, const struct files_event *event)
 	if (!events_wanted(c, type))
 		return;
 	if (is_over)
-		e = json_pack("{s:o, s:o, s:I, s:o, s:o}", "peer_id", shape_peer(event->peer), "name", shape_file_name(event->offer->name), "size",
-			(json_int_t)event->offer->size, "path", event->path ? shape_file_name(event->path) : json_null(), "reason",
+		e = json_pack("{s:o, s:o, s:I, s:o, s:o}", "peer_id", shape_peer(event->peer), "name",
+			shape_file_name(event->offer->name), "size", (json_int_t)event->offer->size, "path",
+			event->path ? shape_file_name(event->path) : json_null(), "reason",
 			event->why ? shape_text(event->why) : json_null());
 	else
-		e = json_pack("{s:s, s:o, s:s, s:I, s:I}", "direction", event->kind == FILES_UPLOADING ? "out" : "in", "peer_id",
-			shape_peer(event->peer), "root", file_hash_text(&event->offer->root, root), "bytes", (json_int_t)event->bytes, "there",
-			(json_int_t)(event->there ? event->there : event->bytes));
+		e = json_pack("{s:s, s:o, s:s, s:I, s:I}", "direction", event->kind == FILES_UPLOADING ? "out" : "in",
+			"peer_id", shape_peer(event->peer), "root", file_hash_text(&event->offer->root, root), "bytes",
+			(json_int_t)event->bytes, "there", (json_int_t)(event->there ? event->there : event->bytes));
 	json_object_set_new(e, "id", event->id ? json_string(message_id_text(event->id, id)) : json_null());
 	events_send(c, type, e);
 }

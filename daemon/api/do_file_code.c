@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* file.code, file.get: a file for whoever is told a code. */
+/* do_file_code.c: file.code and file.get, which share a file with any peer that knows its code. */
 #include <stdlib.h>
 
 #include "daemon/api/dispatch.h"
@@ -9,10 +9,10 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-#define SPOOL_TIMEOUT_MS    (10 * 60000) /* gigabytes on a slow disk take their time */
+#define SPOOL_TIMEOUT_MS    (10 * 60000) /* spooling gigabytes on a slow disk takes minutes */
 #define LIFE_S     86400
 
-/* ---- a new one ---- */
+/* ---- file.code ---- */
 
 struct code_call {
 	struct ticket *ticket;
@@ -32,7 +32,9 @@ static void on_written(void *arg, const struct msgdb_result *a)
 	if (a->err)
 		ticket_fail(m->ticket, RPC_ERR_STORAGE, NULL);
 	else
-		ticket_ok(m->ticket, json_pack("{s:s, s:o}", "code", file_code_text(&m->code, text), "expires_at", shape_time(until)));
+		ticket_ok(m->ticket,
+			json_pack(
+				"{s:s, s:o}", "code", file_code_text(&m->code, text), "expires_at", shape_time(until)));
 	free(m);
 }
 
@@ -72,7 +74,8 @@ struct answer *do_FILE_CODE(struct call *c)
 	if (!answer)
 		answer = call_file_attributes(c, name, &attributes);
 	if (!answer)
-		answer = call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000, LIFE_S, &life_s);
+		answer =
+			call_uint(c, "life_s", MESSAGE_LIFE_MS_MIN / 1000, MESSAGE_LIFE_MS_MAX / 1000, LIFE_S, &life_s);
 	if (answer)
 		return answer;
 	m = xcalloc(1, sizeof(*m));
@@ -85,7 +88,7 @@ struct answer *do_FILE_CODE(struct call *c)
 	return answer;
 }
 
-/* ---- one that somebody was told ---- */
+/* ---- file.get ---- */
 
 struct get_call {
 	struct ticket *ticket;
@@ -125,14 +128,16 @@ static void fail_get(struct get_call *g, int err)
 	free(g);
 }
 
-static void on_claimed(void *arg, int err, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
+static void on_claimed(
+	void *arg, int err, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
 {
 	struct get_call *g = arg;
 	char id_text[MESSAGE_ID_TEXT_SIZE], root[FILE_HASH_TEXT_SIZE];
 
 	if (!err) {
-		g->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id", message_id_text(id, id_text), "peer_id",
-			shape_peer(from), "root", file_hash_text(&offer->root, root), "name", shape_file_name(offer->name), "size",
+		g->result = json_pack("{s:b, s:s, s:o, s:s, s:o, s:I, s:b}", "changed", 1, "id",
+			message_id_text(id, id_text), "peer_id", shape_peer(from), "root",
+			file_hash_text(&offer->root, root), "name", shape_file_name(offer->name), "size",
 			(json_int_t)offer->size, "reached", 1);
 		err = files_accept(ticket_node(g->ticket)->files, id, on_accepted, g);
 		if (err)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* group.create, list, add, remove, leave. */
+/* do_group.c: the group.* methods. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -40,8 +40,9 @@ static json_t *shape_group(const struct control_node *n, const struct group_list
 		if (!groups_can_reach(n->groups, &g->members[i]))
 			json_array_append_new(unreachable, shape_peer(&g->members[i]));
 	}
-	return json_pack("{s:s, s:s, s:o, s:I, s:o, s:o}", "id", message_id_text(&g->id, id), "name", g->name, "creator",
-		shape_peer(&g->creator), "number", (json_int_t)g->number, "members", members, "strangers", unreachable);
+	return json_pack("{s:s, s:s, s:o, s:I, s:o, s:o}", "id", message_id_text(&g->id, id), "name", g->name,
+		"creator", shape_peer(&g->creator), "number", (json_int_t)g->number, "members", members, "strangers",
+		unreachable);
 }
 
 struct answer *do_GROUP_LIST(struct call *c)
@@ -81,7 +82,7 @@ static void on_stored(void *arg, const struct msgdb_result *a)
 	free(w);
 }
 
-/* `err` is of groups.h: then nothing has begun. */
+/* `err` is the result of a function in groups.h. After an error, its callback is not called. */
 static struct answer *answer_change(struct call *c, int err, struct pending_change *take_w)
 {
 	struct answer *refused;

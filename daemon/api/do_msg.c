@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg.send, talks, get, queue, retry, drop. */
+/* do_msg.c: msg.send, msg.submit, msg.receivers, msg.talks, msg.get, msg.queue, msg.retry and msg.drop. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,7 +15,6 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
-/* NULL, or the answer where messages are switched off. */
 struct answer *call_require_messaging(struct call *c)
 {
 	return call_node(c)->messenger ? NULL
@@ -24,7 +23,7 @@ struct answer *call_require_messaging(struct call *c)
 					    "messaging is disabled on this node: msg.mode is off");
 }
 
-/* ---- to whom ---- */
+/* ---- recipients ---- */
 
 static void add_peer(struct peer_id **peers, size_t *count, const struct peer_id *peer)
 {
@@ -55,7 +54,7 @@ static struct answer *refuse_recipient(struct call *c, const char *word, const s
 		"%.64s is neither a member nor a contact", word);
 }
 
-/* Whom one word means. */
+/* Adds the recipients that one selector matches. */
 static struct answer *add_selector(struct call *c, struct known *known, const char *param, const char *word,
 	struct peer_id **ret, size_t *ret_count)
 {
@@ -85,7 +84,7 @@ struct answer *call_receivers(struct call *c, const char *param, struct peer_id 
 	*ret = NULL;
 	*ret_count = 0;
 	json_array_foreach(words, i, word) {
-		/* Programs write whole ids; only others need to be looked for. */
+		/* Programs usually pass full IDs, which need no search. */
 		if (known_parse(json_string_value(word), &peer) == 0 && is_recipient(call_node(c), &peer)) {
 			add_peer(ret, ret_count, &peer);
 			continue;
@@ -106,14 +105,17 @@ struct answer *call_receivers(struct call *c, const char *param, struct peer_id 
 	return refused;
 }
 
-/* The group that `to` names alone; a message to it says so. NULL: none. */
+/* Returns the group if `to` is exactly one group, and otherwise NULL. */
 static const struct group_list *find_sole_group(struct call *c)
 {
 	const json_t *to = call_param(c, "to");
 	const char *word = json_string_value(json_array_get(to, 0));
 	const struct group_list *g;
 
-	return json_array_size(to) == 1 && word[0] == '%' && groups_find(call_node(c)->groups, bytes_str(word + 1), &g) == 0 ? g : NULL;
+	return json_array_size(to) == 1 && word[0] == '%' &&
+			groups_find(call_node(c)->groups, bytes_str(word + 1), &g) == 0
+		? g
+		: NULL;
 }
 
 struct answer *do_MSG_RECEIVERS(struct call *c)
@@ -145,8 +147,8 @@ struct answer *do_MSG_RECEIVERS(struct call *c)
 struct send_call {
 	struct ticket *ticket;
 	size_t open;
-	int err; /* of the last that failed */
-	struct buf messages; /* as text, with commas; no maximum */
+	int err; /* of the last failure */
+	struct buf messages; /* comma-separated JSON text; unbounded */
 	json_t *failed;
 };
 
@@ -188,8 +190,8 @@ static void put_sent(struct send_call *s, const struct message_id *id, const str
 	char text[MESSAGE_ID_TEXT_SIZE], peer[PEER_ID_TEXT_SIZE];
 	const char *name = peer_names_get(ticket_node(s->ticket), to);
 
-	(void)buf_printf(&s->messages, "%s{\"id\":\"%s\",\"peer_id\":\"%s\"", s->messages.len ? "," : "", message_id_text(id, text),
-		peer_id_text(to, peer));
+	(void)buf_printf(&s->messages, "%s{\"id\":\"%s\",\"peer_id\":\"%s\"", s->messages.len ? "," : "",
+		message_id_text(id, text), peer_id_text(to, peer));
 	if (name) {
 		(void)buf_put_str(&s->messages, ",\"name\":");
 		(void)jsontext_put_string(&s->messages, bytes_str(name));
@@ -215,7 +217,7 @@ static void on_stored(void *arg, int err, const struct message_id *id)
 	send_done(s);
 }
 
-/* Texts are borrowed from the call; a decoded body lies in `body`. */
+/* The strings are borrowed from the call. A base64 body is decoded into `body`. */
 static struct answer *read_message_params(struct call *c, struct message *ret, struct buf *body)
 {
 	const char *raw = call_text(c, "body_base64"), *topic = call_text(c, "topic"), *type = call_text(c, "type"),
@@ -232,7 +234,9 @@ static struct answer *read_message_params(struct call *c, struct message *ret, s
 		return call_refuse_param(c, "type", "must be a media type, such as application/json");
 	if (reply && message_id_parse(bytes_str(reply), &ret->in_reply_to))
 		return call_refuse_param(c, "in_reply_to", "is not a valid message ID");
-	ret->body = raw ? buf_bytes(body) : text ? bytes_of(json_string_value(text), json_string_length(text)) : BYTES_NONE;
+	ret->body = raw ? buf_bytes(body)
+		: text  ? bytes_of(json_string_value(text), json_string_length(text))
+			: BYTES_NONE;
 	ret->topic = topic ? bytes_str(topic) : BYTES_NONE;
 	ret->type = type ? bytes_str(type) : BYTES_NONE;
 	ret->is_reply = reply != NULL;
@@ -252,13 +256,14 @@ static struct send_call *send_begin(struct ticket *take_ticket)
 	return s;
 }
 
-void ticket_send_message(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count, uint64_t life_s, bool is_lazy)
+void ticket_send_message(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count,
+	uint64_t life_s, bool is_lazy)
 {
 	struct messenger *messenger = ticket_node(take_ticket)->messenger;
 	struct send_call *s = send_begin(take_ticket);
 
-	s->open = count + 1; /* so that it does not end while we are here */
-	/* All that went to a group at once have the same id but for its last byte. */
+	s->open = count + 1; /* keeps the call open until the loop has ended */
+	/* The copies of a group message have the same ID, except for its last byte. */
 	if (m->has_group)
 		messenger_new_id(messenger, &m->id);
 	for (size_t i = 0; i < count; i++) {
@@ -277,7 +282,7 @@ void ticket_send_message(struct ticket *take_ticket, struct message *m, const st
 	send_done(s);
 }
 
-/* Whoever speaks to a group does not hear himself. */
+/* The sender of a group message does not receive a copy. */
 static void leave_out_self(struct call *c, struct peer_id *to, size_t *count)
 {
 	struct peer_id self;
@@ -329,7 +334,7 @@ struct answer *do_MSG_SEND(struct call *c)
 	return answer;
 }
 
-/* The bytes of a signed message that goes to somebody who may get it. */
+/* Decodes a signed message and checks that its recipient is allowed. */
 static struct answer *read_signed_message(struct call *c, const json_t *text, struct buf *ret, struct peer_id *ret_to)
 {
 	struct message m;
@@ -367,7 +372,7 @@ struct answer *do_MSG_SUBMIT(struct call *c)
 
 			one->call = s;
 			buf_reset(&raw);
-			(void)read_signed_message(c, text, &raw, &one->to); /* it is one: see above */
+			(void)read_signed_message(c, text, &raw, &one->to); /* validated above */
 			err = messenger_send_signed(call_node(c)->messenger, buf_bytes(&raw), on_stored, one);
 			if (err)
 				on_stored(one, err, NULL);
@@ -378,7 +383,7 @@ struct answer *do_MSG_SUBMIT(struct call *c)
 	return answer;
 }
 
-/* ---- looking ---- */
+/* ---- queries ---- */
 
 static void on_conversations(void *arg, const struct msgdb_result *a)
 {
@@ -388,15 +393,18 @@ static void on_conversations(void *arg, const struct msgdb_result *a)
 	for (size_t i = 0; i < a->count; i++) {
 		json_t *last = message_json(ticket_node(t), &a->rows[i], MESSAGE_JSON_PREVIEW);
 
-		json_array_append_new(talks, json_pack("{s:O?, s:O?, s:I, s:o}", "peer_id", json_object_get(last, "peer_id"), "group",
-						     json_object_get(last, "group"), "unread", (json_int_t)a->rows[i].unread, "last", last));
+		json_array_append_new(talks,
+			json_pack("{s:O?, s:O?, s:I, s:o}", "peer_id", json_object_get(last, "peer_id"), "group",
+				json_object_get(last, "group"), "unread", (json_int_t)a->rows[i].unread, "last", last));
 	}
 	if (a->err) {
 		json_decref(talks);
 		ticket_fail(t, RPC_ERR_STORAGE, NULL);
 		return;
 	}
-	ticket_ok(t, json_pack("{s:o, s:o}", "talks", talks, "next", a->more ? json_integer((json_int_t)a->last) : json_null()));
+	ticket_ok(t,
+		json_pack("{s:o, s:o}", "talks", talks, "next",
+			a->more ? json_integer((json_int_t)a->last) : json_null()));
 }
 
 struct answer *do_MSG_TALKS(struct call *c)
@@ -440,7 +448,8 @@ static void on_get(void *arg, const struct msgdb_result *a)
 	else if (a->err)
 		ticket_fail(t, RPC_ERR_STORAGE, NULL);
 	else
-		ticket_ok(t, json_pack("{s:o}", "message", message_json(ticket_node(t), &a->rows[0], MESSAGE_JSON_WHOLE)));
+		ticket_ok(t,
+			json_pack("{s:o}", "message", message_json(ticket_node(t), &a->rows[0], MESSAGE_JSON_WHOLE)));
 }
 
 struct answer *do_MSG_GET(struct call *c)
@@ -496,7 +505,7 @@ struct answer *do_MSG_QUEUE(struct call *c)
 	return answer;
 }
 
-/* ---- one by one ---- */
+/* ---- actions on several messages ---- */
 
 struct each_call {
 	struct ticket *ticket;
@@ -533,7 +542,7 @@ static void each_done(struct each_call *e)
 	free(e);
 }
 
-/* One of them. */
+/* The action on one message. */
 struct each_one {
 	struct each_call *call;
 	struct message_id id;
@@ -546,7 +555,7 @@ static void on_action_done(void *arg, const struct msgdb_result *a)
 
 	e->err = a->err ? a->err : e->err;
 	e->changed |= a->is_new;
-	if (ticket_is_wanted(e->ticket)) /* else its client is gone, and nothing is in its hands any more */
+	if (ticket_is_wanted(e->ticket)) /* otherwise the client is gone, and its claims were released */
 		message_clients_release(e->box, &one->id);
 	free(one);
 	each_done(e);
@@ -589,7 +598,7 @@ struct answer *call_for_each_message(struct call *c, message_action_fn *action)
 	json_array_foreach(ids, i, id) {
 		struct each_one *one = xcalloc(1, sizeof(*one));
 
-		(void)parse_message_ref(json_string_value(id), &q); /* it is one: see above */
+		(void)parse_message_ref(json_string_value(id), &q); /* validated above */
 		one->call = e;
 		one->id = q.id;
 		if (q.has_id)

@@ -40,7 +40,7 @@ static void on_list(void *arg, const struct msgdb_result *a)
 	free(l);
 }
 
-/* By its id also one that this node has left: what was said there is still here. */
+/* A group ID may also name a group that this node has left, because its messages remain in the history. */
 static struct answer *read_group_param(struct call *c, struct msgdb_query *q)
 {
 	const char *word = call_text(c, "group");
@@ -58,8 +58,10 @@ static struct answer *read_group_param(struct call *c, struct msgdb_query *q)
 
 struct answer *do_MSG_LIST(struct call *c)
 {
-	struct msgdb_query q = {.what = call_flag(c, "dead") ? MSGDB_FIND_DEAD : MSGDB_FIND_HISTORY, .topic = call_text(c, "topic"),
-		.is_conversation = call_flag(c, "talk"), .text = call_text(c, "text")};
+	struct msgdb_query q = {.what = call_flag(c, "dead") ? MSGDB_FIND_DEAD : MSGDB_FIND_HISTORY,
+		.topic = call_text(c, "topic"),
+		.is_conversation = call_flag(c, "talk"),
+		.text = call_text(c, "text")};
 	struct answer *answer = call_require_messaging(c);
 	uint64_t limit, before, preview;
 	struct listing *l;

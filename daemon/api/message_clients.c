@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msg.take and msg.read: each message to one program at a time, again when it did not say that it is done. */
+/* message_clients.c: msg.take and msg.read. A message is given to one client at a time, and is delivered again unless
+ * that client confirms it. */
 #include "daemon/api/message_clients.h"
 
 #include <assert.h>
@@ -21,45 +22,45 @@
 
 #define WAIT_MS_MAX   50000
 #define NO_MESSAGES       BYTES_LIT("{\"messages\":[]}")
-#define ADMINS        "admins" /* among the words of `from`: whoever sends it, an admin has signed it */
+#define ADMINS        "admins" /* in `from`: accepts any message that an admin has signed */
 
-/* A message in the hands of a client. */
+/* A message that a client is processing. */
 struct claim {
 	struct list node;
 	struct message_id id;
 	int64_t number;
 	const struct client *client;
 	mono_t until;
-	UT_hash_handle hh; /* in mailbox.by_id */
+	UT_hash_handle hh; /* in message_clients.by_id */
 };
 
 /* A call of msg.take. */
 struct take_call {
 	struct list node;
-	struct message_clients *owner; /* NULL: the socket is closed */
+	struct message_clients *owner; /* NULL: the control server has closed */
 	struct ticket *ticket;
 	const struct client *client;
 	char topic[MESSAGE_TOPIC_MAX + 1];
 	size_t limit;
-	bool has_filter, admins; /* those of `from` alone, and what admins signed */
+	bool has_filter, admins; /* only senders in `from`; also messages signed by an admin */
 	struct peer_id *from;
 	size_t from_count;
 	bool holds;
 	mono_t until;
-	bool is_querying;      /* the disk */
-	bool must_requery;      /* another one came meanwhile */
+	bool is_querying;      /* a database query is running */
+	bool must_requery;      /* a message may have arrived or been skipped meanwhile */
 	struct timer timer;
 };
 
 struct message_clients {
 	struct control *control;
-	struct list claims; /* struct taken */
+	struct list claims; /* struct claim */
 	struct claim *by_id;
 	size_t claim_count;
 	struct list take_calls;
 };
 
-/* ---- taking ---- */
+/* ---- msg.take ---- */
 
 static mono_t now(const struct message_clients *b)
 {
@@ -68,7 +69,7 @@ static mono_t now(const struct message_clients *b)
 
 static void release_claim(struct message_clients *b, struct claim *t)
 {
-	assert(b->by_id); /* what stands in `taken` stands there too */
+	assert(b->by_id); /* the list and the hash table hold the same claims */
 	list_remove(&t->node);
 	HASH_DEL(b->by_id, t);
 	b->claim_count--;
@@ -108,7 +109,7 @@ static void claim_message(struct take_call *k, const struct message_id *id, int6
 	struct claim *t = find_claim(k->owner, id);
 
 	if (t)
-		release_claim(k->owner, t); /* somebody had it for too long */
+		release_claim(k->owner, t); /* the previous claim has expired */
 	t = xcalloc(1, sizeof(*t));
 	t->id = *id;
 	t->number = number;
@@ -137,13 +138,13 @@ static bool accepts_sender(const struct take_call *k, const struct message *m)
 	for (size_t i = 0; i < k->from_count; i++)
 		if (peer_id_eq(&k->from[i], &m->from))
 			return true;
-	/* What is for programs comes from members, unless a contact is named. */
+	/* Without a filter, messages with a topic are accepted only from members. */
 	if (!k->has_filter)
 		return !k->topic[0] || core_is_member(n->core, &m->from);
 	return k->admins && find_admin_signer(n, m, &signer);
 }
 
-/* Nobody is to act on it, now or later. */
+/* Marks the message as read, so that no client acts on it later. */
 static void reject_message(const struct take_call *k, const struct message *m)
 {
 	const struct msgdb_mark mark = {.id = m->id, .state = MSGDB_READ, .now_ms = m->created_ms};
@@ -156,7 +157,7 @@ static void reject_message(const struct take_call *k, const struct message *m)
 			: "the handler does not accept this sender");
 }
 
-/* Waits for another one, or for one that somebody took and did not confirm. */
+/* Waits for a new message, or for a claim to expire. */
 static void wait_more(struct take_call *k)
 {
 	mono_t when = k->until;
@@ -177,14 +178,14 @@ static void wait_more(struct take_call *k)
 static void on_unread(void *arg, const struct msgdb_result *a)
 {
 	struct take_call *k = arg;
-	struct buf result = BUF_INIT; /* no maximum */
+	struct buf result = BUF_INIT; /* unbounded */
 	const struct claim *t;
 	struct message m;
 	size_t count = 0;
 
 	k->is_querying = false;
 	if (!k->owner || a->err || !ticket_is_wanted(k->ticket)) {
-		finish_take(k, NO_MESSAGES); /* an error of the disk shows where messages are sent */
+		finish_take(k, NO_MESSAGES); /* a storage error is reported by msg.send */
 		return;
 	}
 	(void)buf_put_str(&result, "{\"messages\":[");
@@ -192,7 +193,7 @@ static void on_unread(void *arg, const struct msgdb_result *a)
 		if (message_parse(a->rows[i].raw, &m) || k->owner->claim_count >= MESSAGE_CLAIMS_MAX)
 			continue;
 		t = find_claim(k->owner, &m.id);
-		if (t && !mono_reached(t->until, now(k->owner))) { /* while the disk was asked: there may be others behind it, too */
+		if (t && !mono_reached(t->until, now(k->owner))) { /* claimed during the query; more may follow it */
 			k->must_requery = true;
 			continue;
 		}
@@ -239,7 +240,7 @@ static void on_timer(void *arg, mono_t at)
 	query_unread(arg);
 }
 
-/* Whose messages it wants. */
+/* Reads the sender filter. */
 static struct answer *read_from(struct call *c, struct take_call *k)
 {
 	const json_t *words = call_param(c, "from"), *word;
@@ -292,7 +293,7 @@ struct answer *do_MSG_READ(struct call *c)
 	return call_for_each_message(c, messenger_mark_read);
 }
 
-/* ---- news ---- */
+/* ---- events ---- */
 
 static enum event_type event_type_of(enum messenger_event_kind kind)
 {
@@ -314,8 +315,9 @@ void control_send_message_event(struct control *c, const struct messenger_event 
 		events_send(c, type,
 			json_pack("{s:s, s:o, s:o, s:o, s:o}", "id", message_id_text(&event->id, id), "peer_id",
 				shape_peer(&event->peer), "topic", shape_text(event->topic), "in_reply_to",
-				event->in_reply_to ? json_string(message_id_text(event->in_reply_to, reply)) : json_null(), "reason",
-				event->why ? json_string(message_refusal_name(event->why)) : json_null()));
+				event->in_reply_to ? json_string(message_id_text(event->in_reply_to, reply))
+						   : json_null(),
+				"reason", event->why ? json_string(message_refusal_name(event->why)) : json_null()));
 	if (event->kind != MESSENGER_RECEIVED)
 		return;
 	list_each (node, &c->message_clients->take_calls) {
@@ -341,13 +343,13 @@ void message_clients_disconnect(struct control *c, const struct client *client)
 		struct take_call *k = list_entry(node, struct take_call, node);
 
 		if (k->client == client)
-			k->until = MONO_ZERO; /* ends as soon as somebody looks at it */
+			k->until = MONO_ZERO; /* ends after its next query */
 		if (any || k->client == client)
 			query_unread(k);
 	}
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct message_clients *message_clients_new(struct control *c)
 {
@@ -368,7 +370,7 @@ void message_clients_free(struct message_clients *b)
 
 		loop_timer_stop(b->control->loop, &k->timer);
 		if (k->is_querying) {
-			k->owner = NULL; /* the disk's answer finds nobody */
+			k->owner = NULL; /* on_unread() ends the call */
 			list_remove(node);
 		} else {
 			finish_take(k, NO_MESSAGES);

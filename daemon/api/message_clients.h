@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* message_clients.h: messages for the clients of the control socket: who has taken which one, and who waits for one. */
+/* message_clients.h: tracks which control client is processing which message, and which clients wait for one. It also
+ * declares the helpers that the message and file handlers share. */
 #ifndef P2POS_API_MESSAGE_CLIENTS_H
 #define P2POS_API_MESSAGE_CLIENTS_H
 
@@ -10,48 +11,49 @@
 #include "daemon/messages/files.h"
 #include "daemon/messages/messenger.h"
 
-#define MESSAGE_CLAIMS_MAX 400   /* messages that were taken and are not confirmed; then nobody gets more */
-#define MESSAGE_CLAIM_MS  30000 /* a taken one that is not confirmed by then comes again */
+#define MESSAGE_CLAIMS_MAX 400   /* taken but unconfirmed messages; beyond it, msg.take returns none */
+#define MESSAGE_CLAIM_MS  30000 /* an unconfirmed message is delivered again after this time */
 
 struct client;
 struct message_clients;
 
 struct message_clients *message_clients_new(struct control *c);
-/* Calls that still wait are answered. NULL is fine. */
+/* Answers the calls that are still waiting. Accepts NULL. */
 void message_clients_free(struct message_clients *b);
 
-/* It is read: nobody has it in hand any more. */
+/* Releases the claim on a message that has been processed. */
 void message_clients_release(struct message_clients *b, const struct message_id *id);
 
-/* From wiring: told to subscribers, and to who waits. */
+/* Passes a message event to subscribers and to waiting calls. */
 void control_send_message_event(struct control *c, const struct messenger_event *event);
 
-/* Likewise: how far a file is. */
+/* Passes the progress or the end of a file transfer to subscribers. */
 void control_send_file_event(struct control *c, const struct files_event *event);
 
-/* What the client took and did not confirm comes again. */
+/* Makes the client's unconfirmed messages available again. */
 void message_clients_disconnect(struct control *c, const struct client *client);
 
-/* NULL, or the answer where messages are switched off. */
+/* Returns NULL, or the error response if messaging is disabled. */
 struct answer *call_require_messaging(struct call *c);
-/* Likewise where no file can have that name. */
+/* Returns NULL, or the error response if `name` is not a valid file name. */
 struct answer *call_check_file_name(struct call *c, const char *name);
-/* When the parameter `to` names a group alone, `m` says so, and this node itself is left out of those that it means. */
+/* If the parameter `to` is exactly one group, marks `m` as a group message and removes this node from `to`. */
 void call_address_to_group(struct call *c, struct message *m, struct peer_id *to, size_t *count);
-/* Sends it to each, and answers when it is kept for all. */
-void ticket_send_message(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count, uint64_t life_s, bool is_lazy);
+/* Queues the message for each recipient, and answers when all copies are stored. */
+void ticket_send_message(struct ticket *take_ticket, struct message *m, const struct peer_id *to, size_t count,
+	uint64_t life_s, bool is_lazy);
 
-/* For the message of this id, or of this number on this node; false when `word` is neither. */
+/* Builds the query for a message ID or a local message number. Returns false if `word` is neither. */
 bool parse_message_ref(const char *word, struct msgdb_query *ret);
 
-/* Carries out something on each message that the parameter `ids` names, then answers with "changed"; P2P_ERR_NOT_FOUND
- * for one that is not there. */
+/* Applies an action to each message in the parameter `ids`, and then answers with "changed". An action reports an
+ * unknown message as P2P_ERR_NOT_FOUND. */
 typedef void message_action_fn(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);
 struct answer *call_for_each_message(struct call *c, message_action_fn *action);
 
 /* Moves a received dead letter to `state`. For any other message it calls `if_outgoing` instead. */
-void revive_dead_letter(struct messenger *m, const struct message_id *id, enum msgdb_state state, message_action_fn *if_outgoing,
-	msgdb_fn *fn, void *arg);
+void revive_dead_letter(struct messenger *m, const struct message_id *id, enum msgdb_state state,
+	message_action_fn *if_outgoing, msgdb_fn *fn, void *arg);
 /* Makes the waiting calls of msg.take look for unread messages again. */
 void message_clients_wake(struct message_clients *b);
 /* Tells a member that waits for the result of `command` that it was not run. */
@@ -61,22 +63,23 @@ void report_rejected_command(const struct control_node *n, const struct message 
 struct answer *call_file_attributes(struct call *c, const char *name, struct file_attributes *ret);
 
 #define MESSAGE_JSON_PREVIEW	    200
-#define MESSAGE_JSON_PREVIEW_MAX 2000 /* so that MSGDB_ROWS_MAX of them fit into an answer, each byte escaped */
+#define MESSAGE_JSON_PREVIEW_MAX 2000 /* lets MSGDB_ROWS_MAX fully escaped previews fit into a response */
 #define MESSAGE_JSON_WHOLE	    0
 
-/* MESSAGE with its body; or with so many bytes of its beginning, as text for people. */
+/* Returns MESSAGE with the first `preview` bytes of the body, or with all of it for MESSAGE_JSON_WHOLE. */
 json_t *message_json(const struct control_node *n, const struct msgdb_row *row, size_t preview);
-/* The whole one as text, with the names of peer_names.h, for ticket_ok_text(). */
+/* Writes the whole MESSAGE as text for ticket_ok_text(), including the names of peer_names.h. */
 void message_json_write(struct buf *out, const struct control_node *n, const struct msgdb_row *row);
 
-/* Who signed it, if that is an admin now. */
+/* Gets the signer of the message, if it has a valid signature from a current admin. */
 bool find_admin_signer(const struct control_node *n, const struct message *m, struct peer_id *ret);
 
-/* The group that a parameter names, with or without '%'; borrowed. NULL, or the answer that refuses. */
+/* Gets the group that the parameter names, with or without '%'. The group is borrowed. Returns NULL, or the error
+ * response. */
 struct answer *call_group(struct call *c, const char *param, const struct group_list **ret);
 
-/* The members and contacts that the words of a parameter mean, each once; `ret` is the caller's. NULL, or the answer
- * that refuses. */
+/* Resolves the selectors in the parameter to distinct members and contacts. The caller frees `ret`. Returns NULL, or
+ * the error response. */
 struct answer *call_receivers(struct call *c, const char *param, struct peer_id **ret, size_t *ret_count);
 
 #endif

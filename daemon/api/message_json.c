@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* MESSAGE, as the list of methods has it. It is written as text, because messages pass by the thousand; where a document
- * is wanted that text is read. */
+/* message_json.c: serializes MESSAGE of proto/rpc/README.md. It writes text directly, because building a JSON tree is
+ * too slow for thousands of messages. A caller that needs a tree parses that text. */
 #include <stdlib.h>
 
 #include "daemon/api/message_clients.h"
@@ -9,7 +9,7 @@
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 
-/* No buffer here has a maximum: nothing that is put into one can fail. */
+/* All buffers in this file are unbounded, so writing cannot fail. */
 static void put_text(struct buf *out, const char *key, const char *text)
 {
 	(void)buf_put_str(out, key);
@@ -43,7 +43,7 @@ static void put_peer(struct buf *out, const char *key, const struct peer_id *pee
 	put_text(out, key, peer ? peer_id_text(peer, text) : NULL);
 }
 
-/* It is printable; a backslash is written as everywhere else. */
+/* The type is printable ASCII. A backslash is escaped as in all other output. */
 static void put_type(struct buf *out, struct bytes type)
 {
 	struct buf safe = BUF_INIT;
@@ -53,7 +53,7 @@ static void put_type(struct buf *out, struct bytes type)
 	buf_deinit(&safe);
 }
 
-/* Can JSON say it, and readers of C strings take it? */
+/* Returns whether the body is valid both as a JSON string and as a C string. */
 static bool is_text(struct bytes body)
 {
 	return body.len == 0 || (text_is_utf8(body) && !memchr(body.at, '\0', body.len));
@@ -75,11 +75,12 @@ static void put_preview(struct buf *out, struct bytes body, size_t preview)
 {
 	size_t len = body.len < preview ? body.len : preview;
 
-	/* Not in the middle of a character. */
+	/* Do not cut a UTF-8 character in two. */
 	while (len < body.len && len > 0 && (body.at[len] & 0xc0) == 0x80)
 		len--;
 	(void)buf_put_str(out, ",\"preview\":");
-	(void)(is_text(bytes_head(body, len)) ? jsontext_put_string(out, bytes_head(body, len)) : buf_put_str(out, "null"));
+	(void)(is_text(bytes_head(body, len)) ? jsontext_put_string(out, bytes_head(body, len))
+					      : buf_put_str(out, "null"));
 }
 
 bool find_admin_signer(const struct control_node *n, const struct message *m, struct peer_id *ret)
@@ -87,7 +88,8 @@ bool find_admin_signer(const struct control_node *n, const struct message *m, st
 	enum admin_proof_reason reason;
 	struct admin_proof proof;
 
-	if (!m->is_signed || message_verify(m, &proof) || core_check_proof(n->core, &proof, loop_wall(n->loop), &reason))
+	if (!m->is_signed || message_verify(m, &proof) ||
+		core_check_proof(n->core, &proof, loop_wall(n->loop), &reason))
 		return false;
 	*ret = proof.peer;
 	return true;
@@ -99,10 +101,10 @@ static void put_name(struct buf *out, const char *key, const char *name)
 		put_text(out, key, name);
 }
 
-/* All but the last brace. */
+/* Writes the common fields, without the closing brace. */
 static void put_message(struct buf *out, const struct message *m, const struct msgdb_row *row)
 {
-	(void)buf_reserve(out, m->body.len + 704); /* the rest is about as long */
+	(void)buf_reserve(out, m->body.len + 704); /* the approximate size of the other fields */
 	put_id(out, "{\"id\":", &m->id);
 	put_int(out, ",\"number\":", row->number);
 	put_text(out, ",\"direction\":", row->is_out ? "out" : "in");
@@ -123,7 +125,8 @@ static void put_message(struct buf *out, const struct message *m, const struct m
 	put_time(out, ",\"read_at\":", row->read_ms);
 }
 
-static void put_whole(struct buf *out, const struct message *m, const struct msgdb_row *row, const struct peer_id *signer)
+static void put_whole(
+	struct buf *out, const struct message *m, const struct msgdb_row *row, const struct peer_id *signer)
 {
 	put_message(out, m, row);
 	put_body(out, m->body);
@@ -138,7 +141,7 @@ json_t *message_json(const struct control_node *n, const struct msgdb_row *row, 
 	json_t *o;
 
 	if (message_parse(row->raw, &m))
-		return json_object(); /* not from here: only what parses is kept */
+		return json_object(); /* unreachable: only valid messages are stored */
 	if (preview == MESSAGE_JSON_WHOLE) {
 		put_whole(&text, &m, row, find_admin_signer(n, &m, &signer) ? &signer : NULL);
 	} else {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* MESSAGE is written as text. What it should be is told here by a tree, which gets its names as all others do. */
+/* MESSAGE is written directly as text. These tests compare it with a JSON tree that gets its names in the usual way. */
 #include <stdlib.h>
 
 #include "daemon/api/message_clients.h"
@@ -54,19 +54,21 @@ static json_t *time_of(int64_t unix_ms)
 static json_t *tree_of(const struct message *m, const struct msgdb_row *row)
 {
 	struct buf base64 = BUF_INIT;
-	json_t *o = json_pack("{s:o, s:I, s:s, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:o, s:o, s:o}", "id", id_or_null(true, &m->id),
-		"number", (json_int_t)row->number, "direction", row->is_out ? "out" : "in", "peer_id",
-		shape_peer(row->is_out ? &m->to : &m->from), "state", msgdb_state_name(row->state), "topic", shape_bytes(m->topic),
-		"type", m->type.len ? shape_bytes(m->type) : json_string(MESSAGE_TYPE_DEFAULT), "created_at", time_of(m->created_ms),
-		"expires_at", time_of(m->expires_ms), "changed_at", time_of(row->changed_ms), "size", (json_int_t)m->body.len, "tries",
-		(json_int_t)row->tries, "in_reply_to", id_or_null(m->is_reply, &m->in_reply_to), "reason",
+	json_t *o = json_pack("{s:o, s:I, s:s, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:o, s:o, s:o}", "id",
+		id_or_null(true, &m->id), "number", (json_int_t)row->number, "direction", row->is_out ? "out" : "in",
+		"peer_id", shape_peer(row->is_out ? &m->to : &m->from), "state", msgdb_state_name(row->state), "topic",
+		shape_bytes(m->topic), "type", m->type.len ? shape_bytes(m->type) : json_string(MESSAGE_TYPE_DEFAULT),
+		"created_at", time_of(m->created_ms), "expires_at", time_of(m->expires_ms), "changed_at",
+		time_of(row->changed_ms), "size", (json_int_t)m->body.len, "tries", (json_int_t)row->tries,
+		"in_reply_to", id_or_null(m->is_reply, &m->in_reply_to), "reason",
 		row->state == MSGDB_DEAD ? json_string(message_refusal_name(row->why)) : json_null(), "group",
 		id_or_null(m->has_group, &m->group));
 
 	json_object_set_new(o, "delivered_at", time_of(row->delivered_ms));
 	json_object_set_new(o, "read_at", json_null());
 	if (text_is_utf8(m->body) && !(m->body.len && memchr(m->body.at, '\0', m->body.len))) {
-		json_object_set_new(o, "body", m->body.len ? json_stringn((const char *)m->body.at, m->body.len) : json_string(""));
+		json_object_set_new(
+			o, "body", m->body.len ? json_stringn((const char *)m->body.at, m->body.len) : json_string(""));
 	} else {
 		assert_ok(text_base64(&base64, m->body));
 		json_object_set_new(o, "body_base64", json_string(buf_cstr(&base64)));
@@ -78,10 +80,13 @@ static json_t *tree_of(const struct message *m, const struct msgdb_row *row)
 
 static void assert_equals_tree(const struct message *m)
 {
-	struct msgdb_row row = {.number = (int64_t)rng_below(&rng.rng, 1 << 20), .is_out = rng_below(&rng.rng, 2) == 0,
-		.state = (enum msgdb_state)rng_below(&rng.rng, MSGDB_DEAD + 1), .tries = (unsigned)rng_below(&rng.rng, 6),
+	struct msgdb_row row = {.number = (int64_t)rng_below(&rng.rng, 1 << 20),
+		.is_out = rng_below(&rng.rng, 2) == 0,
+		.state = (enum msgdb_state)rng_below(&rng.rng, MSGDB_DEAD + 1),
+		.tries = (unsigned)rng_below(&rng.rng, 6),
 		.delivered_ms = m->created_ms + 1,
-		.why = MESSAGE_EXPIRED, .changed_ms = m->created_ms + (int64_t)rng_below(&rng.rng, 5000)};
+		.why = MESSAGE_EXPIRED,
+		.changed_ms = m->created_ms + (int64_t)rng_below(&rng.rng, 5000)};
 	struct buf raw = BUF_INIT, text = BUF_INIT, wanted = BUF_INIT;
 	json_t *tree, *shape;
 
@@ -103,7 +108,10 @@ static void assert_equals_tree(const struct message *m)
 
 static struct message some_message(struct bytes body)
 {
-	struct message m = {.from = self, .to = stranger, .created_ms = 1766000000000 + (int64_t)rng_below(&rng.rng, 1 << 30), .body = body};
+	struct message m = {.from = self,
+		.to = stranger,
+		.created_ms = 1766000000000 + (int64_t)rng_below(&rng.rng, 1 << 30),
+		.body = body};
 
 	message_id_make(&m.id, m.created_ms, &rng.rng);
 	m.expires_ms = m.created_ms + MESSAGE_LIFE_MS_DEFAULT;
@@ -117,7 +125,8 @@ static struct message some_message(struct bytes body)
 
 static void the_written_text_equals_the_json_tree(void **state)
 {
-	static const char *const pieces[] = {"x", "text ", "\"", "\\", "\n", "\x01", "\x7f", "\303\274", "\xe2\x82\xac", "\xf0\x9f\x98\x80", "\xff", ":"};
+	static const char *const pieces[] = {"x", "text ", "\"", "\\", "\n", "\x01", "\x7f", "\303\274", "\xe2\x82\xac",
+		"\xf0\x9f\x98\x80", "\xff", ":"};
 	struct buf body = BUF_INIT;
 
 	(void)state;
@@ -125,7 +134,8 @@ static void the_written_text_equals_the_json_tree(void **state)
 		struct message m;
 
 		buf_reset(&body);
-		for (uint64_t n = rng_below(&rng.rng, 12); n > 0; n--) /* the last but one is no text, and comes seldom */
+		for (uint64_t n = rng_below(&rng.rng, 12); n > 0;
+			n--) /* the last but one is no text, and comes seldom */
 			(void)buf_put_str(&body, pieces[rng_below(&rng.rng, rng_below(&rng.rng, 4) ? 10 : 12)]);
 		if (rng_below(&rng.rng, 20) == 0)
 			(void)buf_put_u8(&body, '\0');

@@ -24,7 +24,7 @@ static void on_answer(void *arg, int err, struct bytes answer)
 	h->doc = err ? NULL : json_loadb((const char *)answer.at, answer.len, 0, NULL);
 }
 
-/* The other stack is the page; it may open this protocol, as an admin session may. Returns its connection. */
+/* Connects the second stack as the web UI, with an admin session's right to this protocol. Returns the connection. */
 static uint64_t connect_web_client(struct whole *w)
 {
 	static const char *const protocols[] = {PROTOCOL_ASK, "/ipfs/id/1.0.0"};
@@ -40,8 +40,8 @@ static void present_proof(struct whole *w, const char *until)
 	struct buf json = BUF_INIT, answer = BUF_INIT;
 
 	assert_ok(admin_request_print(&json, &proof));
-	assert_ok(core_admin_in(w->core, swarm_find(w->self.swarm, &w->other.id), buf_bytes(&json), &answer, whole_wall(w),
-		whole_now(w)));
+	assert_ok(core_admin_in(w->core, swarm_find(w->self.swarm, &w->other.id), buf_bytes(&json), &answer,
+		whole_wall(w), whole_now(w)));
 	whole_pump(w);
 	buf_deinit(&json);
 	buf_deinit(&answer);
@@ -103,7 +103,8 @@ static void other_changes_and_secrets_are_refused(void **state)
 
 static void operations_need_an_admin_proof(void **state)
 {
-	static const char question[] = "{\"jsonrpc\":\"2.0\",\"id\":7,\"method\":\"member.reject\",\"params\":{\"peer\":\"db9\"}}";
+	static const char question[] =
+		"{\"jsonrpc\":\"2.0\",\"id\":7,\"method\":\"member.reject\",\"params\":{\"peer\":\"db9\"}}";
 	struct whole *w = *state;
 	uint64_t conn = connect_web_client(w);
 
@@ -181,7 +182,7 @@ static bool has_streams(const struct whole *w)
 	return streams_list(w->self.streams, &iter, &line);
 }
 
-/* An answer belongs to its stream until both sides have ended that. */
+/* A response belongs to its stream until both sides have closed it. */
 static int teardown(void **state)
 {
 	struct whole *w = *state;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Real nodes on loopback: one looks for another whose address only a third one knows. */
+/* Real nodes on loopback. One looks up a peer whose address only a third node knows. */
 #include "daemon/discover/dht.h"
 
 #include <stdlib.h>
@@ -11,17 +11,22 @@
 
 #define CLUSTER_PROTOCOL "/p2pos/prod/kad/1.0.0"
 
-/* SELF looks for THIRD; FRIEND is asked. */
+/* SELF looks up THIRD by querying FRIEND. */
 static struct loop *l;
 static struct node a, b, x;
-static struct rig asker, asked; /* what each of the two knows of the cluster */
+static struct rig asker, asked; /* the cluster state of the two nodes */
 static struct config *config;
 static struct dht *of_a, *of_b;
 
 static struct dht *open_dht(struct node *n, struct rig *r, const char *protocol)
 {
-	return dht_new(&(struct dht_opts){.loop = l, .swarm = n->swarm, .streams = n->streams, .dialer = n->dialer, .core = r->c,
-		.protocol = protocol, .config = config});
+	return dht_new(&(struct dht_opts){.loop = l,
+		.swarm = n->swarm,
+		.streams = n->streams,
+		.dialer = n->dialer,
+		.core = r->c,
+		.protocol = protocol,
+		.config = config});
 }
 
 static int setup(void **state)
@@ -57,13 +62,13 @@ static int teardown(void **state)
 	return 0;
 }
 
-/* Whoever is asked has it signed. */
+/* Gives the queried node a signed address record. */
 static void learn(const struct node *where)
 {
 	struct maddr m = node_maddr(where);
 
 	(void)maddr_split_peer(&m, NULL);
-	(void)rig_up_from(&asked, 9, THIRD, "/ip4/127.0.0.1/tcp/9"); /* on this machine, so that it may be here */
+	(void)rig_up_from(&asked, 9, THIRD, "/ip4/127.0.0.1/tcp/9"); /* a local source may give a loopback address */
 	core_addrs(asked.c, &x.id, &m, 1, CORE_ADDR_RECORD, asked.wall, asked.now);
 }
 
@@ -77,28 +82,28 @@ static void a_moved_member_is_found_through_another_member(void **state)
 	of_b = open_dht(&b, &asked, CLUSTER_PROTOCOL);
 	(void)nodes_connect(&a, &b);
 	dht_find(of_a, &x.id);
-	dht_find(of_a, &x.id); /* it is being looked for */
+	dht_find(of_a, &x.id); /* the lookup is already running */
 	turn_until(l, swarm_find(a.swarm, &x.id));
 }
 
 static void a_non_member_is_found_only_through_configured_servers(void **state)
 {
 	(void)state;
-	rig_begin(&asker, 2); /* the third is somebody's contact here */
+	rig_begin(&asker, 2); /* THIRD is a contact in this test */
 	rig_begin(&asked, 3);
 	learn(&x);
 	of_a = open_dht(&a, &asker, CLUSTER_PROTOCOL);
 	of_b = open_dht(&b, &asked, KAD_PROTOCOL);
 	dht_find(of_a, &x.id);
 	turn_times(l, 20);
-	assert_int_equal(b.ups, 0); /* nobody is asked without being told to */
+	assert_int_equal(b.ups, 0); /* no server is configured yet */
 	config->discover.dht[0] = node_maddr(&b);
 	config->discover.dht_count = 1;
 	dht_find(of_a, &x.id);
 	turn_until(l, swarm_find(a.swarm, &x.id));
 }
 
-/* It says that somebody is where another one is. */
+/* The queried node returns the address of a different peer. */
 static void a_wrong_address_is_rejected(void **state)
 {
 	struct dialer_stats st;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A relay, who is called through it and wants to punch, and a caller that the test speaks for. */
+/* A relay, a node behind it that starts hole punching, and a dialing peer that the test controls. */
 #include "daemon/nat/hole_punch.h"
 #include "daemon/nat/relay_client.h"
 #include "daemon/nat/relay_server.h"
@@ -67,7 +67,7 @@ static void gone(struct stream *s, int err)
 
 static const struct stream_handler silent = {.on_data = ignore, .on_gone = gone};
 
-/* The caller's side of a try: it has no address yet for the first `refusals_left` of them. */
+/* The dialing peer's side. It has no address during the first `refusals_left` attempts. */
 static bool on_asked(void *arg, struct stream *s)
 {
 	(void)arg;
@@ -78,7 +78,7 @@ static bool on_asked(void *arg, struct stream *s)
 	return true;
 }
 
-/* What a connection that we dialled tells: how its peer sees us. */
+/* Simulates an identify result with the address at which a dialed peer observes us. */
 static void report_observed_addr(const char *at)
 {
 	uint64_t conn = swarm_find(called.swarm, &relay.id);
@@ -178,7 +178,7 @@ static void punching_starts_when_an_address_is_known(void **state)
 	assert_none_failed();
 }
 
-/* More often than there are tries. */
+/* The peer declines more often than DCUTR_TRIES. */
 static void a_peer_that_is_not_ready_is_retried(void **state)
 {
 	(void)state;
@@ -189,21 +189,22 @@ static void a_peer_that_is_not_ready_is_retried(void **state)
 	assert_none_failed();
 }
 
-/* Else anybody could have us send packets to addresses of his choice. */
+/* Otherwise any peer could make the node send packets to addresses of its choice. */
 static void only_the_dialed_peer_may_start_punching(void **state)
 {
 	const struct {
 		struct node *from;
 		uint64_t conn;
 	} others[] = {
-		{&relay, swarm_find(relay.swarm, &called.id)}, /* came directly */
-		{&caller, (call(), swarm_find(caller.swarm, &called.id))}, /* called, and so has to wait to be asked */
+		{&relay, swarm_find(relay.swarm, &called.id)}, /* a direct connection */
+		{&caller, (call(), swarm_find(caller.swarm, &called.id))}, /* the dialing side may not start */
 	};
 	struct hole_puncher_stats s;
 
 	(void)state;
 	for (size_t i = 0; i < 2; i++) {
-		struct dcutr_message m = {.type = DCUTR_CONNECT, .addr_count = 1, .addrs = {iw_addr("/ip4/8.8.8.8/tcp/4100")}};
+		struct dcutr_message m = {
+			.type = DCUTR_CONNECT, .addr_count = 1, .addrs = {iw_addr("/ip4/8.8.8.8/tcp/4100")}};
 		struct buf out = BUF_INIT;
 		struct stream *st;
 

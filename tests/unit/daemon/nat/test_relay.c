@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Three stacks: one cannot be dialled, one relays, one calls. */
+/* Three stacks: a node that cannot be dialed, a relay, and a node that dials through it. */
 #include "daemon/nat/relay_client.h"
 #include "daemon/nat/relay_server.h"
 #include "daemon/net/circuit.h"
@@ -133,7 +133,7 @@ static int move(uint64_t conn, uint64_t up, uint64_t down)
 	return m.err;
 }
 
-/* More than any window or queue on the way holds, so that each has to slow down the one before. */
+/* The transfer exceeds every window and queue on the path, so each must apply backpressure. */
 static void an_unlimited_circuit_carries_a_large_transfer(void **state)
 {
 	struct relay_server_stats s;
@@ -151,7 +151,7 @@ static void an_unlimited_circuit_carries_a_large_transfer(void **state)
 	relay_server_stats(server, &s);
 	assert_int_equal(s.circuits, 1);
 	assert_true(s.bytes > 10 * 1024 * 1024);
-	/* Both ends hear of it when it is over. */
+	/* Both ends are notified when the circuit closes. */
 	swarm_close(caller.swarm, out.conn, "idle");
 	turn_until(l, called.gones == 1 && caller.gones == 1);
 	turn_until(l, (relay_server_stats(server, &s), s.circuits == 0));
@@ -175,7 +175,7 @@ static void a_limited_circuit_closes_at_its_limit(void **state)
 	assert_true(s.bytes < 200000);
 }
 
-/* There may be more of them than a peer may have open of any other protocol. */
+/* Circuits may exceed the stream limit that applies to other protocols. */
 static void circuits_are_counted_by_the_relay_alone(void **state)
 {
 	const struct relay_terms terms = {.reservations = 1, .circuits = 40, .circuit = {60, 100000}};
@@ -215,14 +215,17 @@ static void on_circuit(void *arg, int err, const char *why, struct stream *take_
 	*ret = why;
 }
 
-/* Neither a place nor a way on is had by way of another relay. */
+/* Neither a reservation nor a circuit is granted through another relay. */
 static void requests_over_a_relayed_connection_are_refused(void **state)
 {
 	const char *why = NULL;
 	struct circuit_dial *d;
 	const struct relay_terms terms = {.reservations = 1, .circuits = 1, .circuit = {60, 100000}};
-	const struct relay_server_opts opts = {
-		.terms = terms, .lasts = lasts, .streams = called.streams, .identify = called.identify, .self = called.self};
+	const struct relay_server_opts opts = {.terms = terms,
+		.lasts = lasts,
+		.streams = called.streams,
+		.identify = called.identify,
+		.self = called.self};
 	struct relay_server *second = relay_server_new(&opts);
 
 	(void)state;
@@ -270,7 +273,7 @@ static void refusals_report_their_reason(void **state)
 	turn_until(l, out.is_done);
 	assert_int_equal(out.err, P2P_ERR_FULL);
 	assert_string_equal(out.why, "resource_limit_exceeded");
-	/* The place ends with the connection that it came by. */
+	/* A reservation ends with its connection. */
 	swarm_close(called.swarm, swarm_find(called.swarm, &relay.id), "idle");
 	turn_until(l, changes == 2);
 	assert_int_equal(relay_client_addrs(client, &at, 1), 0);
