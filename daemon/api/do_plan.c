@@ -56,7 +56,7 @@ static json_t *plan_json(const struct control_node *n, const struct member_list 
 		shape_peers(diff.removed.peers, diff.removed.count), "members",
 		two("before", diff.before, "after", diff.after), "quorum",
 		two("before", diff.quorum_before, "after", diff.quorum_after), "online",
-		two("now", view.online, "after", e.online), "state_after",
+		two("now", view.online, "after", e.change.online), "state_after",
 		core_state_name(e.state), "warnings", effect_warnings(&e));
 	departure_warn_of_holders(n, after->peers, after->count, json_object_get(result, "warnings"));
 	member_diff_deinit(&diff);

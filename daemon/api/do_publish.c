@@ -307,8 +307,8 @@ static struct answer *check_effect(struct call *c, const struct snapshot *s, jso
 		return check_leases(c, &e);
 	return call_fail_with(c, RPC_ERR_WOULD_LOCK_OUT,
 		json_pack("{s:s, s:I, s:I, s:I}", "detail", effect_lock_out(&e), "members",
-			(json_int_t)e.members, "quorum", (json_int_t)e.quorum, "online",
-			(json_int_t)e.online),
+			(json_int_t)e.change.members, "quorum", (json_int_t)e.change.quorum, "online",
+			(json_int_t)e.change.online),
 		NULL, NULL);
 }
 

@@ -8,33 +8,16 @@
 
 #include "daemon/control/face.h"
 #include "proto/lease/change.h"
-
-/* A server that asks to join is sent away after a minute and comes again at once. Between the two it
- * counts as present, unless it went by itself. */
-#define EFFECT_KNOCK_SEC 10
+#include "proto/membership/change_check.h"
 
 #define EFFECT_NODES_MAX 64 /* other nodes that a first list is held against */
 
-/* A clock that is further off the median of the members' clocks signs nothing that would be in
- * order with what others sign (N-15). */
-#define EFFECT_SKEW_MS 5000
-
 struct effect {
-	size_t members, quorum;  /* after */
-	size_t online;           /* of them, now: online, connected, or knocking */
-	size_t cut_off;          /* online now, but only through a relay that is removed; not in `online` */
-	enum core_state state;   /* after; of this node */
-	bool locks_out_self;     /* this node is a member and would not be */
-	bool locks_out_issuer;   /* the same of whoever issued the snapshot in force */
-	bool locks_out_quorum;   /* there is a cluster, and it would have no majority present */
-	size_t left_out;         /* this node holds no list, and sees or seeks so many nodes that… */
-	struct peer_id stranger; /* …would be none: one of them */
-	bool is_alone;           /* likewise, but it met nobody yet: there may be a cluster already */
-	bool no_spare;           /* healthy, but not with one less */
+	struct change_effect change;
+	enum core_state state; /* after; of this node */
 	struct lease_risks lease_risks;
 	size_t members_up_to_date; /* members that are online and hold the current snapshot */
 	bool uses_leases;          /* otherwise the lease risks do not refuse the change */
-	int64_t skew_ms;         /* of this clock, when it is off; 0 = it is not. Positive: ahead */
 };
 
 /* `text_count` entries are counted (N of the quorum rule), of which `peers` are peer ids. */

@@ -17,3 +17,12 @@ struct lease_risks lease_change_risks(const struct lease_change *c)
 	risks.is_spreading = c->members_up_to_date < members_quorum(c->before->member_count);
 	return risks;
 }
+
+enum lease_refusal lease_change_find_refusal(const struct lease_risks *risks, bool uses_leases)
+{
+	if (!uses_leases)
+		return LEASE_REFUSAL_NONE;
+	if (risks->is_spreading)
+		return LEASE_REFUSAL_SPREADING;
+	return risks->splits_majority ? LEASE_REFUSAL_MAJORITIES : LEASE_REFUSAL_NONE;
+}

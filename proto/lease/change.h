@@ -25,4 +25,9 @@ struct lease_risks {
 
 struct lease_risks lease_change_risks(const struct lease_change *c);
 
+enum lease_refusal { LEASE_REFUSAL_NONE, LEASE_REFUSAL_SPREADING, LEASE_REFUSAL_MAJORITIES };
+
+/* Returns the reason to refuse the change unless the operator forces it. A cluster that uses no leases has none. */
+enum lease_refusal lease_change_find_refusal(const struct lease_risks *risks, bool uses_leases);
+
 #endif

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/membership/change_check.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+bool change_is_present(const struct change_node *node)
+{
+	if (node->is_member)
+		return node->is_online;
+	return node->is_connected || (node->has_join_request && node->join_request_age_sec <= CHANGE_JOIN_GAP_SEC);
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+	return peer_id_cmp(a, b);
+}
+
+static bool is_listed(const struct change_facts *f, const struct peer_id *peer)
+{
+	return f->peer_count && bsearch(peer, f->peers, f->peer_count, sizeof(*f->peers), compare_ids);
+}
+
+static void check_first_snapshot(const struct change_facts *f, struct change_effect *e)
+{
+	for (size_t i = 0; i < f->known_count; i++) {
+		if (is_listed(f, &f->known[i]))
+			continue;
+		if (e->omitted_count == 0)
+			e->first_omitted = f->known[i];
+		e->omitted_count++;
+	}
+	e->is_isolated = e->outcome == CHANGE_QUORUM && f->known_count == 0 && f->has_seeds;
+}
+
+struct change_effect change_predict_effect(const struct change_facts *f)
+{
+	struct change_effect e = {
+		.members = f->entry_count, .quorum = members_quorum(f->entry_count), .cut_off = f->cut_off};
+	bool has_self = is_listed(f, &f->self), has_quorum;
+
+	assert(f->present <= f->peer_count && f->peer_count <= f->entry_count);
+	assert(!has_self || f->present > 0);
+	/* `cut_off` counts entries of the current snapshot, which may name one peer twice. */
+	e.online = f->present > f->cut_off ? f->present - f->cut_off : 0;
+	has_quorum = e.online >= e.quorum;
+	e.outcome = !has_self ? CHANGE_NOT_MEMBER : has_quorum ? CHANGE_QUORUM : CHANGE_NO_QUORUM;
+	e.tolerates_no_failure = has_self && e.online == e.quorum;
+	if (f->skew_ms > CHANGE_SKEW_MAX_MS || f->skew_ms < -CHANGE_SKEW_MAX_MS)
+		e.skew_ms = f->skew_ms;
+	if (!f->current) {
+		check_first_snapshot(f, &e);
+		return e;
+	}
+	e.removes_self = !has_self && snapshot_has_member(f->current, &f->self);
+	e.removes_issuer = snapshot_has_member(f->current, &f->current->issuer) && !is_listed(f, &f->current->issuer);
+	e.loses_quorum = !has_quorum;
+	return e;
+}
+
+enum change_lockout change_find_lockout(const struct change_effect *e)
+{
+	if (e->removes_self)
+		return CHANGE_LOCKOUT_SELF;
+	if (e->removes_issuer)
+		return CHANGE_LOCKOUT_ISSUER;
+	if (e->loses_quorum)
+		return CHANGE_LOCKOUT_QUORUM;
+	if (e->omitted_count > 0 || e->is_isolated)
+		return CHANGE_LOCKOUT_OTHERS;
+	return CHANGE_LOCKOUT_NONE;
+}

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* change_check.h: predicts the effect of a membership change, and decides whether it would lock out any node.
+ *
+ * The daemon runs the check before an admin signs (member.plan) and again before it accepts the snapshot
+ * (member.publish). The risks to leases are checked by proto/lease/change.h. */
+#ifndef P2POS_MEMBERSHIP_CHANGE_CHECK_H
+#define P2POS_MEMBERSHIP_CHANGE_CHECK_H
+
+#include "proto/p2pos/snapshot.h"
+
+/* A node that requests to join is disconnected after a minute and reconnects at once. It counts as present for this
+ * long after it was last seen, which covers the gap. */
+#define CHANGE_JOIN_GAP_SEC 10
+
+/* A snapshot that is signed with a larger clock skew may be ordered wrongly against those of other admins (N-15). */
+#define CHANGE_SKEW_MAX_MS 5000
+
+/* What this node knows about another node. */
+struct change_node {
+	bool is_member; /* of the current membership */
+	bool is_online; /* according to the failure detector; only for a member */
+	bool is_connected;
+	bool has_join_request; /* one that the node did not end itself */
+	int64_t join_request_age_sec;
+};
+
+/* Returns whether the node would count towards quorum right after the change. */
+bool change_is_present(const struct change_node *node);
+
+struct change_facts {
+	struct peer_id self;
+	const struct snapshot *current; /* NULL if this node has none */
+	const struct peer_id *peers;    /* the next membership, in the order of peer_id_cmp() */
+	size_t peer_count;
+	size_t entry_count; /* N of the quorum rule: it also counts entries that are not peer IDs */
+	size_t present;     /* how many of `peers` are this node, or present according to change_is_present() */
+	size_t cut_off;     /* how many of those depend on a relay that the change removes */
+	int64_t skew_ms;    /* of this node's clock against the members' median; positive if it is ahead, 0 if unknown */
+
+	/* These are used only without a current snapshot. */
+	const struct peer_id *known; /* the other nodes that this node has seen or is looking for */
+	size_t known_count;
+	bool has_seeds; /* it is configured to look for other nodes */
+};
+
+/* The state of this node after the change. */
+enum change_outcome { CHANGE_NOT_MEMBER, CHANGE_NO_QUORUM, CHANGE_QUORUM };
+
+struct change_effect {
+	enum change_outcome outcome;
+	size_t members, quorum, online; /* after the change */
+	size_t cut_off;                 /* present now, but not counted in `online` */
+	bool tolerates_no_failure;      /* the outcome is quorum, but one more failure would lose it */
+	int64_t skew_ms;                /* 0 unless it exceeds CHANGE_SKEW_MAX_MS */
+
+	/* With a current snapshot: */
+	bool removes_self;
+	bool removes_issuer; /* of the current snapshot */
+	bool loses_quorum;
+
+	/* Without one, the other nodes may already form a cluster, and a newer snapshot would replace theirs. */
+	size_t omitted_count; /* known nodes that the snapshot omits */
+	struct peer_id first_omitted;
+	bool is_isolated; /* the snapshot would give this node quorum before it has found any node through its seeds */
+};
+
+struct change_effect change_predict_effect(const struct change_facts *facts);
+
+enum change_lockout {
+	CHANGE_LOCKOUT_NONE,
+	CHANGE_LOCKOUT_SELF,
+	CHANGE_LOCKOUT_ISSUER,
+	CHANGE_LOCKOUT_QUORUM,
+	CHANGE_LOCKOUT_OTHERS,
+};
+
+/* Returns the first reason, in the order of the enum, to refuse the change unless the operator forces it. */
+enum change_lockout change_find_lockout(const struct change_effect *effect);
+
+#endif

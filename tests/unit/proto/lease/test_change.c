@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/lease/change.h"
+
+#include "tests/lib/p2ptest.h"
+#include "tests/lib/people.h"
+
+static void without_agreed_voters_only_small_settled_changes_are_safe(void **state)
+{
+	/* The membership grows from three members. */
+	static const struct {
+		const char *name;
+		unsigned members_after;
+		size_t members_up_to_date, voters, voters_online;
+		struct lease_risks expected;
+	} cases[] = {
+		{"one more member", 4, 2, 0, 0, {0}},
+		{"the previous change is spreading", 4, 1, 0, 0, {.is_spreading = true}},
+		{"two more members", 5, 3, 0, 0, {.splits_majority = true}},
+		{"agreed voters make any change safe", 5, 1, 3, 2, {0}},
+		{"the voters have no quorum", 5, 1, 3, 1, {.needs_reset = true}},
+		{"as many members as can vote", LEASES_VOTERS_MAX, 3, 3, 3, {0}},
+		{"more members than can vote", LEASES_VOTERS_MAX + 1, 3, 3, 3, {.splits_majority = true}},
+	};
+	struct snapshot before = snapshot_of("2026-03-01T00:00:00Z", 3);
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		const struct voter_set voters = {.count = cases[i].voters};
+		struct member_list after = {0};
+		struct lease_risks risks;
+
+		for (unsigned k = 0; k < cases[i].members_after; k++) {
+			struct peer_id id = person_id((uint8_t)(0x11 + k));
+
+			assert_ok(member_list_add(&after, &id));
+		}
+		risks = lease_change_risks(&(struct lease_change){.before = &before, .after = &after, .voters = &voters,
+			.voters_online = cases[i].voters_online, .members_up_to_date = cases[i].members_up_to_date});
+		assert_that(risks.is_spreading == cases[i].expected.is_spreading, cases[i].name);
+		assert_that(risks.splits_majority == cases[i].expected.splits_majority, cases[i].name);
+		assert_that(risks.needs_reset == cases[i].expected.needs_reset, cases[i].name);
+		member_list_deinit(&after);
+	}
+	snapshot_deinit(&before);
+}
+
+static void a_risky_change_is_refused_only_if_leases_are_in_use(void **state)
+{
+	static const struct {
+		struct lease_risks risks;
+		enum lease_refusal expected;
+	} cases[] = {
+		{{.needs_reset = true}, LEASE_REFUSAL_NONE},
+		{{.splits_majority = true}, LEASE_REFUSAL_MAJORITIES},
+		{{.is_spreading = true, .splits_majority = true}, LEASE_REFUSAL_SPREADING},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		assert_int_equal(lease_change_find_refusal(&cases[i].risks, true), cases[i].expected);
+		assert_int_equal(lease_change_find_refusal(&cases[i].risks, false), LEASE_REFUSAL_NONE);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(without_agreed_voters_only_small_settled_changes_are_safe),
+		cmocka_unit_test(a_risky_change_is_refused_only_if_leases_are_in_use),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
