@@ -11,6 +11,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "proto/lease/wire.h"
+#include "proto/membership/stop_check.h"
 
 #define TERM_LOW  5000      /* of a lease */
 #define TERM_HIGH 300000
@@ -27,10 +28,23 @@ static int answer(struct cli *c, bool can, const char *reason)
 		print_answer);
 }
 
+static enum stop_availability classify_member(const json_t *m)
+{
+	const char *state = out_text(m, "state");
+	const struct stop_member member = {.is_self = strcmp(state, "self") == 0,
+		.is_online = strcmp(state, "online") == 0,
+		.is_restarting = json_is_true(json_object_get(m, "restarting")),
+		.is_drained = json_is_string(json_object_get(m, "drained_at"))};
+
+	return stop_classify_member(&member);
+}
+
 int can_go(struct cli *c, bool *ret, char *reason, size_t size)
 {
-	long long stay = 0, drained = 0, quorum, cut_off;
+	struct stop_facts facts = {0};
+	enum stop_verdict verdict;
 	const json_t *members, *m;
+	bool has_drained = false;
 	json_t *r;
 	size_t i;
 	int code = rpc_call(c, "member.list", NULL, 0, &r);
@@ -38,28 +52,25 @@ int can_go(struct cli *c, bool *ret, char *reason, size_t size)
 	if (code)
 		return code;
 	members = json_object_get(r, "members");
-	quorum = out_number(r, "quorum");
 	json_array_foreach(members, i, m) {
-		if (strcmp(out_text(m, "state"), "online") != 0)
-			continue;
-		if (json_is_true(json_object_get(m, "restarting")))
-			continue; /* it is away at this moment */
-		if (json_is_string(json_object_get(m, "drained_at")))
-			drained++; /* it may go at any time */
-		else
-			stay++;
+		enum stop_availability availability = classify_member(m);
+
+		facts.staying += availability == STOP_MEMBER_STAYS;
+		has_drained = has_drained || availability == STOP_MEMBER_DRAINED;
 	}
-	cut_off = out_number(r, "cut_off_by_restart"); /* absent, and so 0, in the reply of an older daemon */
-	*ret = quorum > 0 && stay - cut_off >= quorum;
-	if (quorum == 0)
+	facts.quorum = (size_t)out_number(r, "quorum");
+	facts.cut_off = (size_t)out_number(r, "cut_off_by_restart"); /* an older daemon omits it, which reads as 0 */
+	verdict = stop_check_quorum(&facts);
+	*ret = verdict == STOP_KEEPS_QUORUM;
+	if (verdict == STOP_NO_CLUSTER)
 		(void)snprintf(reason, size, "this node is not a member of a cluster yet");
-	else if (cut_off > 0)
+	else if (facts.cut_off > 0)
 		(void)snprintf(reason, size,
-			"no relay would remain, so only %lld of %zu members would stay connected; quorum is %lld",
-			stay - cut_off, json_array_size(members), quorum);
+			"no relay would remain, so only %lld of %zu members would stay connected; quorum is %zu",
+			(long long)facts.staying - (long long)facts.cut_off, json_array_size(members), facts.quorum);
 	else
-		(void)snprintf(reason, size, "%lld of %zu members would stay online%s; quorum is %lld", stay,
-			json_array_size(members), drained ? " and not drained" : "", quorum);
+		(void)snprintf(reason, size, "%zu of %zu members would stay online%s; quorum is %zu", facts.staying,
+			json_array_size(members), has_drained ? " and not drained" : "", facts.quorum);
 	json_decref(r);
 	return 0;
 }

@@ -7,6 +7,7 @@
 #include "daemon/cluster/services.h"
 #include "proto/base/mem.h"
 #include "proto/membership/departure.h"
+#include "proto/membership/stop_check.h"
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -40,7 +41,12 @@ static struct departure_member describe_member(const struct control_node *n, con
 
 static bool stays_during_restart(const struct core_member *m)
 {
-	return !m->self && m->online && wall_is_zero(m->drained_at) && !(m->why && strcmp(m->why, "restarting") == 0);
+	const struct stop_member member = {.is_self = m->self,
+		.is_online = m->online,
+		.is_restarting = m->why && strcmp(m->why, "restarting") == 0,
+		.is_drained = !wall_is_zero(m->drained_at)};
+
+	return stop_classify_member(&member) == STOP_MEMBER_STAYS;
 }
 
 /* `sorted` is the next membership, or NULL for a restart of this node. */
