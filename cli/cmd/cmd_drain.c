@@ -13,17 +13,11 @@
 #include "cli/ui/out.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
-#include "proto/membership/departure.h"
-#include "proto/lease/wire.h"
+#include "proto/lease/drain.h"
 
 #define LOOK_MS      100
 #define TIMELINES_MS 250 /* the members are asked for their timelines at most this often */
 #define EVENTS_MAX   256 /* per member; a successor whose event is older is recognized by the age of its promise */
-
-struct handover {
-	char lease[LEASE_NAME_SIZE];
-	struct departure_handover progress;
-};
 
 struct drain {
 	struct cli *c;
@@ -31,8 +25,7 @@ struct drain {
 	bool changed;    /* …by us */
 	char reason[320]; /* what it waits for; when all is well, why the node may go */
 	char said[320];
-	struct handover *handovers; /* the open ones */
-	size_t handover_count;
+	struct drain_handovers handovers;
 	wall_t began;         /* of the handovers */
 	int64_t timelines_at; /* when they may be requested again */
 };
@@ -111,16 +104,15 @@ static int ask(struct drain *d, const char *method)
 /* Whether a member's part of the reply to status.nodes shows that it acquired `lease` after `began`. */
 static bool shows_takeover(const json_t *node, const char *lease, wall_t began)
 {
-	/* Events carry the member's own time. */
-	double ahead_ms = json_number_value(json_object_get(node, "clock_ahead_ms")) -
-			  json_number_value(json_object_get(node, "clock_within_ms"));
-	wall_t earliest = wall_add_ns(began, ((int64_t)ahead_ms - 1) * NS_PER_MS), at;
+	const struct drain_clock clock = {.ahead_ms = json_number_value(json_object_get(node, "clock_ahead_ms")),
+		.error_ms = json_number_value(json_object_get(node, "clock_within_ms"))};
 	const json_t *e;
+	wall_t at;
 	size_t i;
 
 	json_array_foreach(json_object_get(node, "events"), i, e)
 		if (strcmp(out_text(e, "what"), "lease_taken") == 0 && strcmp(out_text(e, "reason"), lease) == 0 &&
-			rfc3339_parse(bytes_str(out_text(e, "at")), &at) == 0 && wall_cmp(at, earliest) >= 0)
+			rfc3339_parse(bytes_str(out_text(e, "at")), &at) == 0 && drain_is_recent_event(at, &clock, began))
 			return true;
 	return false;
 }
@@ -132,7 +124,7 @@ static json_t *fetch_timelines(struct drain *d)
 	char since[RFC3339_SIZE], reason[32];
 	json_t *r = NULL;
 
-	if (d->handover_count == 0 || cli_clock_ms() < d->timelines_at)
+	if (d->handovers.count == 0 || cli_clock_ms() < d->timelines_at)
 		return NULL;
 	(void)rfc3339_text((wall_t){d->began.sec - 1, 0}, since);
 	if (rpc_try(d->c, "status.nodes", json_pack("{s:s, s:i}", "since", since, "limit", EVENTS_MAX), 0, &r, reason))
@@ -141,10 +133,10 @@ static json_t *fetch_timelines(struct drain *d)
 	return r;
 }
 
-static struct departure_lease describe_lease(const struct drain *d, const char *name, const json_t *leases,
+static struct drain_lease describe_lease(const struct drain *d, const char *name, const json_t *leases,
 	const json_t *timelines)
 {
-	struct departure_lease seen = {0};
+	struct drain_lease seen = {0};
 	const json_t *l, *node;
 	size_t i;
 
@@ -162,22 +154,13 @@ static struct departure_lease describe_lease(const struct drain *d, const char *
 	return seen;
 }
 
-static void track_lease(struct drain *d, const char *name)
-{
-	for (size_t i = 0; i < d->handover_count; i++)
-		if (strcmp(d->handovers[i].lease, name) == 0)
-			return;
-	d->handovers = xrealloc(d->handovers, (d->handover_count + 1) * sizeof(*d->handovers));
-	d->handovers[d->handover_count] = (struct handover){0};
-	(void)snprintf(d->handovers[d->handover_count++].lease, LEASE_NAME_SIZE, "%s", name);
-}
-
 /* Opens a handover for each lease that needs a successor, and closes those that are complete. */
 static int update_handovers(struct drain *d)
 {
 	json_t *timelines = fetch_timelines(d), *r;
 	const json_t *leases, *l;
-	size_t i, open = 0;
+	struct drain_lease *observed;
+	size_t i;
 	int code = rpc_call(d->c, "lease.list", NULL, 0, &r);
 
 	if (code) {
@@ -186,15 +169,12 @@ static int update_handovers(struct drain *d)
 	}
 	leases = json_object_get(r, "leases");
 	json_array_foreach(leases, i, l)
-		if (strcmp(out_text(l, "lease"), LEASE_RESTART) != 0)
-			track_lease(d, out_text(l, "lease"));
-	for (i = 0; i < d->handover_count; i++) {
-		struct departure_lease seen = describe_lease(d, d->handovers[i].lease, leases, timelines);
-
-		if (!departure_observe_lease(&d->handovers[i].progress, &seen, cli_clock_ms()))
-			d->handovers[open++] = d->handovers[i];
-	}
-	d->handover_count = open;
+		drain_track_lease(&d->handovers, out_text(l, "lease"));
+	observed = xcalloc(d->handovers.count + 1, sizeof(*observed));
+	for (i = 0; i < d->handovers.count; i++)
+		observed[i] = describe_lease(d, d->handovers.entries[i].lease, leases, timelines);
+	drain_observe_leases(&d->handovers, observed, cli_clock_ms());
+	free(observed);
 	json_decref(r);
 	json_decref(timelines);
 	return 0;
@@ -216,32 +196,43 @@ static int is_free(struct drain *d, bool *ret)
 {
 	int code = update_handovers(d);
 
-	*ret = d->handover_count == 0;
+	*ret = d->handovers.count == 0;
 	if (!*ret)
 		(void)snprintf(d->reason, sizeof(d->reason), "no other node has taken over lease '%s' yet",
-			d->handovers[0].lease);
-	else if (!code)
-		*ret = !service_is_changing_holder(d->c, d->reason, sizeof(d->reason));
+			d->handovers.entries[0].lease);
 	return code;
 }
 
 /* ---- the command ---- */
 
-/* One look at everything, in the order in which it has to be. */
-static int look(struct drain *d, bool *ret)
+/* Returns 0 or the exit code. If the step has to wait, `d->reason` says why. */
+static int run_step(struct drain *d, enum drain_step step, bool *ret_is_done)
 {
-	int code = can_go(d->c, ret, d->reason, sizeof(d->reason));
+	*ret_is_done = true;
+	switch (step) {
+	case DRAIN_CHECK_QUORUM:
+	case DRAIN_RECHECK_QUORUM: return can_go(d->c, ret_is_done, d->reason, sizeof(d->reason));
+	case DRAIN_TAKE_RESTART_LEASE: return has_turn(d, ret_is_done);
+	case DRAIN_ANNOUNCE: return begin_drain(d);
+	case DRAIN_AWAIT_LEASES: return is_free(d, ret_is_done);
+	case DRAIN_CHECK_STANDBYS:
+		*ret_is_done = !service_lacks_standby(d->c, d->reason, sizeof(d->reason));
+		break;
+	case DRAIN_AWAIT_SERVICES:
+		*ret_is_done = !service_is_changing_holder(d->c, d->reason, sizeof(d->reason));
+		break;
+	case DRAIN_DONE: break;
+	}
+	return 0;
+}
 
-	if (!code && *ret && !d->drained)
-		*ret = !service_lacks_standby(d->c, d->reason, sizeof(d->reason));
-	if (!code && *ret)
-		code = has_turn(d, ret);
-	if (!code && *ret) /* once more: somebody else may have gone before */
-		code = can_go(d->c, ret, d->reason, sizeof(d->reason));
-	if (!code && *ret && !d->drained)
-		code = begin_drain(d);
-	if (!code && *ret)
-		code = is_free(d, ret);
+static int look(struct drain *d, bool *ret_is_done)
+{
+	enum drain_step step = DRAIN_CHECK_QUORUM;
+	int code;
+
+	while ((code = run_step(d, step, ret_is_done)) == 0 && *ret_is_done && step != DRAIN_DONE)
+		step = drain_next_step(step, d->drained != NULL);
 	return code;
 }
 
@@ -260,7 +251,7 @@ static int give_up(struct drain *d)
 		(void)ask(d, "node.undrain"); /* it has said what went wrong */
 	(void)leave_turn(d->c);
 	json_decref(d->drained);
-	free(d->handovers);
+	drain_handovers_deinit(&d->handovers);
 	return out_fail_reason(d->c, CLI_TEMPFAIL, 1003, "timeout", "allow more time: --timeout 1m", NULL,
 		"timed out; this node is not safe to stop, and its drain state is unchanged: %s", d->reason);
 }
@@ -279,7 +270,7 @@ static int drain_in_turn(struct cli *c)
 		say_waiting(&d);
 		cli_pause_ms(LOOK_MS);
 	}
-	free(d.handovers);
+	drain_handovers_deinit(&d.handovers);
 	if (!code)
 		code = leave_turn(c);
 	if (code) {

@@ -5,8 +5,6 @@
 
 #include "proto/base/mem.h"
 
-/* ---- relays ---- */
-
 /* The pairs of members that cannot reach each other without a relay. */
 struct gaps {
 	struct relay_circuit *circuits; /* sorted, the smaller peer id first */
@@ -104,23 +102,4 @@ size_t departure_count_cut_off(struct departure_member *members, size_t member_c
 	free(order);
 	free(g.circuits);
 	return staying - largest;
-}
-
-/* ---- leases ---- */
-
-bool departure_observe_lease(struct departure_handover *h, const struct departure_lease *l, int64_t now_ms)
-{
-	if (l->is_held_here || (l->is_wanted && !l->other_token && !l->is_taken)) {
-		*h = (struct departure_handover){.is_open = true};
-		return false;
-	}
-	if (!h->is_open)
-		return true;
-	if (!h->is_watching || h->token != l->other_token) {
-		h->is_watching = true;
-		h->token = l->other_token;
-		h->since_ms = now_ms;
-	}
-	h->is_open = !l->is_taken && now_ms - h->since_ms < (h->token ? DEPARTURE_PROMISE_MS : DEPARTURE_QUIET_MS);
-	return !h->is_open;
 }

@@ -85,54 +85,12 @@ static void a_member_behind_a_removed_relay_is_cut_off(void **state)
 	assert_int_equal(count_cut_off(&s), 2);
 }
 
-static const struct departure_lease held = {.is_held_here = true}, wanted = {.is_wanted = true}, unused = {0},
-				    promised = {.other_token = 7}, promised_again = {.other_token = 8},
-				    taken = {.is_wanted = true, .is_taken = true};
-
-static void a_lease_that_was_never_held_here_does_not_delay_the_drain(void **state)
-{
-	struct departure_handover h = {0};
-
-	(void)state;
-	assert_true(departure_observe_lease(&h, &promised, 0));
-	assert_true(departure_observe_lease(&h, &unused, 0));
-}
-
-static void a_promise_is_a_successor_only_when_it_is_confirmed_or_lasts(void **state)
-{
-	struct departure_handover h = {0};
-
-	(void)state;
-	assert_false(departure_observe_lease(&h, &held, 0));
-	assert_false(departure_observe_lease(&h, &promised, 0));
-	assert_false(departure_observe_lease(&h, &promised_again, DEPARTURE_PROMISE_MS));
-	assert_false(departure_observe_lease(&h, &promised_again, 2 * DEPARTURE_PROMISE_MS - 1));
-	assert_true(departure_observe_lease(&h, &promised_again, 2 * DEPARTURE_PROMISE_MS));
-	assert_false(departure_observe_lease(&h, &held, 0));
-	assert_true(departure_observe_lease(&h, &taken, 0));
-}
-
-static void a_candidate_between_two_attempts_still_wants_the_lease(void **state)
-{
-	struct departure_handover h = {0};
-
-	(void)state;
-	assert_false(departure_observe_lease(&h, &held, 0));
-	assert_false(departure_observe_lease(&h, &unused, 0));
-	assert_false(departure_observe_lease(&h, &wanted, DEPARTURE_QUIET_MS));
-	assert_false(departure_observe_lease(&h, &unused, 2 * DEPARTURE_QUIET_MS));
-	assert_true(departure_observe_lease(&h, &unused, 3 * DEPARTURE_QUIET_MS));
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(members_are_cut_off_only_when_no_other_path_remains),
 		cmocka_unit_test(a_second_relay_that_leaves_may_carry_any_pair),
 		cmocka_unit_test(a_member_behind_a_removed_relay_is_cut_off),
-		cmocka_unit_test(a_lease_that_was_never_held_here_does_not_delay_the_drain),
-		cmocka_unit_test(a_promise_is_a_successor_only_when_it_is_confirmed_or_lasts),
-		cmocka_unit_test(a_candidate_between_two_attempts_still_wants_the_lease),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* drain.h: the rules of `node drain --wait`, which takes one node at a time out of service.
+ *
+ * The lease LEASE_RESTART serializes the nodes. Its holder checks that the others keep quorum without it, announces
+ * that it is drained, waits until its leases have successors, and only then lets the next node run the same check. */
+#ifndef P2POS_LEASE_DRAIN_H
+#define P2POS_LEASE_DRAIN_H
+
+#include "proto/base/clock.h"
+#include "proto/lease/wire.h"
+
+/* ---- the order of the steps ---- */
+
+/* Each round starts at the first step, and ends at the first one that has to wait. */
+enum drain_step {
+	DRAIN_CHECK_QUORUM,
+	DRAIN_CHECK_STANDBYS, /* every service that runs here has a ready standby */
+	DRAIN_TAKE_RESTART_LEASE,
+	DRAIN_RECHECK_QUORUM, /* the previous holder of the lease may have drained since the first check */
+	DRAIN_ANNOUNCE,
+	DRAIN_AWAIT_LEASES,
+	DRAIN_AWAIT_SERVICES,
+	DRAIN_DONE,
+};
+
+/* Returns the step that follows the success of `step`. `is_announced` is true once DRAIN_ANNOUNCE has succeeded. */
+enum drain_step drain_next_step(enum drain_step step, bool is_announced);
+
+/* ---- the handover of leases ---- */
+
+/* A candidate that fails to win a quorum returns its promises within this time, so an older promise is a holder's. */
+#define DRAIN_PROMISE_MS INT64_C(10000)
+/* A candidate whose attempt failed asks again within a second. Until then, no voter lists it as waiting. */
+#define DRAIN_QUIET_MS INT64_C(1500)
+
+/* What the draining node knows about a lease at one instant. */
+struct drain_lease {
+	bool is_held_here;    /* its work may still run here */
+	bool is_wanted;       /* another node waits for it */
+	bool is_taken;        /* another node reports that it has acquired the lease since the drain began */
+	uint64_t other_token; /* this voter promised it to another node under this fencing token; 0 if not */
+};
+
+/* The progress of the handover of one lease. */
+struct drain_handover {
+	char lease[LEASE_NAME_SIZE];
+	bool is_open;     /* the lease was held here, or was wanted and had no holder */
+	bool is_watching; /* `token` and `since_ms` are valid */
+	uint64_t token;
+	int64_t since_ms; /* since when `token` has been unchanged */
+};
+
+/* The leases that delay the drain, at most one entry for each lease that the daemon lists. Starts zeroed. Callers may
+ * read the fields. */
+struct drain_handovers {
+	struct drain_handover *entries;
+	size_t count;
+};
+
+void drain_handovers_deinit(struct drain_handovers *h);
+
+/* Adds an entry for the lease unless it has one. LEASE_RESTART is ignored, because the drain itself holds it. */
+void drain_track_lease(struct drain_handovers *h, const char *name);
+
+/* Records one observation for each entry, in the order of the entries. Removes the entries whose lease has a successor
+ * or is wanted by no other node. One voter's promise is no proof of a successor: the other voters may have refused the
+ * candidate. */
+void drain_observe_leases(struct drain_handovers *h, const struct drain_lease *observed, int64_t now_ms);
+
+/* A member's clock relative to this node's. */
+struct drain_clock {
+	double ahead_ms;
+	double error_ms;
+};
+
+/* Returns whether a member's event, stamped `at` by that member's clock, may have happened after the drain began. */
+bool drain_is_recent_event(wall_t at, const struct drain_clock *clock, wall_t began);
+
+#endif
