@@ -14,17 +14,17 @@
 #include "cli/local/secret.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
+#include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/membership/revocation.h"
 
-struct revocation {
+struct revoke_command {
 	struct key_pair system;
-	struct peer_id admin;
-	wall_t since;
+	struct revocation revocation;
 	struct snapshot held, stands;
 	json_t *lists;  /* those that this node has accepted, newest first */
 	json_t *fallen; /* of these: those that count no more */
-	bool has_heirs; /* others signed lists over his, perhaps with his changes in them */
 	json_t *plan;   /* what comes of it, as `member.plan` says it */
 };
 
@@ -111,12 +111,12 @@ int cmd_admin_list(struct cli *c)
 
 /* ---- what falls ---- */
 
-static int read_admin(struct cli *c, struct revocation *v)
+static int read_admin(struct cli *c, struct revoke_command *v)
 {
 	json_t *admins = admins_of(v->lists, &v->held), *ids = NULL;
 	int code = peer_select_from(c, admins, &ids);
 
-	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->admin))
+	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->revocation.admin))
 		code = out_fail(c, CLI_USAGE, "give the full peer ID, or list the known admins: p2posctl admin list",
 			"'%s' is not an admin known to this node", c->argv[0]);
 	json_decref(ids);
@@ -124,90 +124,52 @@ static int read_admin(struct cli *c, struct revocation *v)
 	return code;
 }
 
-static bool is_fallen(const struct revocation *v, const struct peer_id *issuer, wall_t issued_at)
+static bool parse_entry(const json_t *info, struct revocation_entry *ret)
 {
-	return peer_id_eq(issuer, &v->admin) && wall_cmp(issued_at, v->since) >= 0;
+	struct buf hash = BUF_INIT;
+	bool is_valid = peer_id_parse(bytes_str(out_text(info, "issuer_peer_id")), &ret->issuer) == 0 &&
+			rfc3339_parse(bytes_str(out_text(info, "issued_at")), &ret->issued_at) == 0 &&
+			text_unhex(&hash, bytes_str(out_text(info, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES;
+
+	if (is_valid)
+		memcpy(ret->hash, hash.data, SNAPSHOT_HASH_BYTES);
+	buf_deinit(&hash);
+	return is_valid;
 }
 
-/* Was it taken back before? */
-static bool is_void(const struct revocation *v, const struct peer_id *issuer, const uint8_t *hash)
+/* Unreadable entries are removed from the JSON array, so that both arrays have the same indices. */
+static void parse_history(struct revoke_command *v)
 {
-	return reset_is_void(&v->held.reset, hash) || reset_refuses(&v->held.reset, issuer, hash);
+	struct revocation *r = &v->revocation;
+
+	r->history = xcalloc(json_array_size(v->lists) + 1, sizeof(*r->history));
+	while (r->history_count < json_array_size(v->lists))
+		if (parse_entry(json_array_get(v->lists, r->history_count), &r->history[r->history_count]))
+			r->history_count++;
+		else
+			json_array_remove(v->lists, r->history_count);
 }
 
-/* Older ones than the list that stands were replaced before. */
-static void drop_replaced(struct revocation *v, wall_t stands)
+static json_t *list_voided(const struct revoke_command *v)
 {
-	wall_t at;
+	json_t *voided = json_array();
 
-	for (size_t i = json_array_size(v->fallen); i-- > 0;)
-		if (rfc3339_parse(bytes_str(out_text(json_array_get(v->fallen, i), "issued_at")), &at) || wall_cmp(at, stands) < 0) {
-			json_array_remove(v->fallen, i);
-			v->has_heirs = true;
-		}
+	for (size_t i = 0; i < v->revocation.history_count; i++)
+		if (v->revocation.history[i].is_voided)
+			json_array_append(voided, json_array_get(v->lists, i));
+	return voided;
 }
 
-/* Sorts what this node has accepted. 0 with the list that stands and its hash (lives as long as `lists`),
- * or the exit code. */
-static int choose(struct cli *c, struct revocation *v, const char **ret_hash)
+static int sign(struct cli *c, struct revoke_command *v)
 {
-	const char *stands = NULL;
-	wall_t newest = WALL_ZERO, at;
-	struct peer_id issuer;
-	json_t *l;
-	size_t i;
-
-	v->fallen = json_array();
-	json_array_foreach(v->lists, i, l) {
-		struct buf hash = BUF_INIT;
-		bool is_good = peer_id_parse(bytes_str(out_text(l, "issuer_peer_id")), &issuer) == 0 &&
-			       rfc3339_parse(bytes_str(out_text(l, "issued_at")), &at) == 0 &&
-			       text_unhex(&hash, bytes_str(out_text(l, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES &&
-			       !is_void(v, &issuer, hash.data);
-
-		buf_deinit(&hash);
-		if (!is_good)
-			continue;
-		if (is_fallen(v, &issuer, at)) {
-			json_array_append(v->fallen, l);
-		} else if (!stands || wall_cmp(at, newest) > 0) {
-			stands = out_text(l, "hash");
-			newest = at;
-		}
-	}
-	if (!stands)
-		return out_fail(c, CLI_FAILED,
-			"have another admin sign the membership first: p2posctl member rollback 0 --admin-key "
-			"@admin.key",
-			"no valid snapshot would remain: the revocation would void every snapshot that this node has");
-	drop_replaced(v, newest);
-	*ret_hash = stands;
-	return history_fetch(c, stands, &v->stands);
-}
-
-/* ---- the word of the system key ---- */
-
-static int sign(struct cli *c, struct revocation *v)
-{
-	struct reset r = reset_after(&v->held.reset, v->stands.issued_at, v->stands.hash);
-	const json_t *l;
-	size_t i;
-
-	if (!reset_revoke(&r, &v->admin))
+	switch (revocation_sign(&v->revocation, &v->system, &v->stands)) {
+	case REVOCATION_TOO_MANY_ADMINS:
 		return out_fail(c, CLI_FAILED, NULL,
 			"cannot revoke another admin: the limit of %d revoked admins is reached", RESET_REVOKED_MAX);
-	/* Programs that know no revocations go by this. */
-	json_array_foreach(v->fallen, i, l) {
-		struct buf hash = BUF_INIT;
-
-		if (text_unhex(&hash, bytes_str(out_text(l, "hash"))) == 0 && hash.len == SNAPSHOT_HASH_BYTES)
-			(void)reset_void(&r, hash.data);
-		buf_deinit(&hash);
-	}
-	reset_inherit_voided(&r, &v->held.reset);
-	reset_sign(&r, v->held.cluster_id, &v->system);
-	if (snapshot_put_reset(&v->stands, &r))
+	case REVOCATION_TOO_LARGE:
 		return out_fail(c, CLI_DATAERR, NULL, "the snapshot is too large to include the revocation");
+	case REVOCATION_SIGNED: break;
+	}
 	return 0;
 }
 
@@ -220,7 +182,7 @@ static json_t *info(const struct snapshot *s)
 }
 
 /* What would be done, for people and for --dry-run. */
-static void show(FILE *to, const struct revocation *v)
+static void show(FILE *to, const struct revoke_command *v)
 {
 	bool stays = memcmp(v->stands.hash, v->held.hash, sizeof(v->held.hash)) == 0;
 	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
@@ -228,19 +190,19 @@ static void show(FILE *to, const struct revocation *v)
 	size_t i;
 
 	fprintf(to, "Cluster %s: nodes will reject new snapshots signed by %s\n",
-		v->held.cluster_id, peer_id_text(&v->admin, id));
+		v->held.cluster_id, peer_id_text(&v->revocation.admin, id));
 	json_array_foreach(v->fallen, i, l)
 		fprintf(to, "  void    %s  %.12s  %lld members\n", out_text(l, "issued_at"), out_text(l, "hash"),
 			(long long)json_integer_value(json_object_get(l, "members")));
 	fprintf(to, "  %-7s %s  by %s\n", stays ? "stays" : "returns", rfc3339_text(v->stands.issued_at, at),
 		peer_id_text(&v->stands.issuer, id));
 	change_show_effect(to, v->plan);
-	if (v->has_heirs)
+	if (v->revocation.may_keep_changes)
 		fprintf(to, "Another admin built on earlier snapshots of this admin, so those changes remain. Review "
 			"them: p2posctl member log\n");
 }
 
-static int confirm(struct cli *c, const struct revocation *v)
+static int confirm(struct cli *c, const struct revoke_command *v)
 {
 	bool asked;
 
@@ -262,16 +224,27 @@ static void print_known(struct cli *c, json_t *r)
 		out_text(r, "peer_id"));
 }
 
-static int revoke(struct cli *c, struct revocation *v)
+static int revoke(struct cli *c, struct revoke_command *v)
 {
 	char id[PEER_ID_TEXT_SIZE];
-	const char *hash = NULL;
-	int code = choose(c, v, &hash);
+	enum revocation_verdict verdict;
+	const char *hash;
+	int code;
 
+	parse_history(v);
+	verdict = revocation_plan(&v->revocation);
+	if (verdict == REVOCATION_LEAVES_NO_SNAPSHOT)
+		return out_fail(c, CLI_FAILED,
+			"have another admin sign the membership first: p2posctl member rollback 0 --admin-key "
+			"@admin.key",
+			"no valid snapshot would remain: the revocation would void every snapshot that this node has");
+	v->fallen = list_voided(v);
+	hash = out_text(json_array_get(v->lists, v->revocation.standing), "hash");
+	code = history_fetch(c, hash, &v->stands);
 	if (code)
 		return code;
-	(void)peer_id_text(&v->admin, id);
-	if (reset_is_revoked(&v->held.reset, &v->admin) && memcmp(v->stands.hash, v->held.hash, sizeof(v->held.hash)) == 0)
+	(void)peer_id_text(&v->revocation.admin, id);
+	if (verdict == REVOCATION_ALREADY_DONE)
 		return out_result(c, json_pack("{s:b,s:s}", "changed", 0, "peer_id", id), CLI_OK, print_known);
 	code = rpc_call(c, "member.plan", json_pack("{s:s}", "rollback", hash), 0, &v->plan);
 	if (!code && cli_given(c, "dry-run")) {
@@ -293,7 +266,7 @@ static int revoke(struct cli *c, struct revocation *v)
 }
 
 /* Did it sign the proof that is behind the list in force? */
-static int check_key(struct cli *c, const struct revocation *v)
+static int check_key(struct cli *c, const struct revoke_command *v)
 {
 	struct key_public system;
 
@@ -308,10 +281,10 @@ static int check_key(struct cli *c, const struct revocation *v)
 int cmd_admin_revoke(struct cli *c)
 {
 	const char *where = cli_value(c, "system-key");
-	struct revocation v = {.since = cli_now()};
+	struct revoke_command v = {.revocation = {.current = &v.held, .since = cli_now()}};
 	char reason[32];
 	json_t *r = NULL;
-	int code = cli_time(c, "since", &v.since);
+	int code = cli_time(c, "since", &v.revocation.since);
 
 	if (!code && !where)
 		code = out_fail(c, CLI_NOPERM, "specify the key file: --system-key @FILE",
@@ -333,6 +306,7 @@ int cmd_admin_revoke(struct cli *c)
 	key_pair_deinit(&v.system);
 	snapshot_deinit(&v.held);
 	snapshot_deinit(&v.stands);
+	free(v.revocation.history);
 	json_decref(v.lists);
 	json_decref(v.fallen);
 	json_decref(v.plan);

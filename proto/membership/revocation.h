@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* revocation.h: plans and signs the revocation of an admin key (reliability.md, R-16).
+ *
+ * A revocation is a reset (proto/p2pos/reset.h), signed with the system key. It invalidates every snapshot of that
+ * admin, except possibly the standing snapshot: the newest one that this node has accepted and that the revocation does
+ * not undo. The reset is attached to the standing snapshot and propagates with it. */
+#ifndef P2POS_MEMBERSHIP_REVOCATION_H
+#define P2POS_MEMBERSHIP_REVOCATION_H
+
+#include "proto/p2pos/snapshot.h"
+
+/* A snapshot that this node has accepted. */
+struct revocation_entry {
+	struct peer_id issuer;
+	wall_t issued_at;
+	uint8_t hash[SNAPSHOT_HASH_BYTES];
+	bool is_voided; /* set by revocation_plan() */
+};
+
+struct revocation {
+	const struct snapshot *current;
+	struct peer_id admin;
+	wall_t since;                     /* the admin's snapshots from this time on are undone */
+	struct revocation_entry *history; /* borrowed; newest first */
+	size_t history_count;
+
+	/* Set by revocation_plan(), unless no snapshot would remain. */
+	size_t standing; /* index into `history` */
+	/* Another admin signed the standing snapshot after one that should be undone, and may have kept its changes. */
+	bool may_keep_changes;
+};
+
+enum revocation_verdict {
+	REVOCATION_NEEDED,
+	REVOCATION_ALREADY_DONE, /* the admin is revoked, and the current snapshot is the standing one */
+	REVOCATION_LEAVES_NO_SNAPSHOT,
+};
+
+/* Selects the standing snapshot, and marks the snapshots that the revocation voids. */
+enum revocation_verdict revocation_plan(struct revocation *r);
+
+enum revocation_result {
+	REVOCATION_SIGNED,
+	REVOCATION_TOO_MANY_ADMINS, /* RESET_REVOKED_MAX are revoked already */
+	REVOCATION_TOO_LARGE,       /* the snapshot has no room for the reset */
+};
+
+/* Signs the planned revocation and attaches it to `standing`, the snapshot that revocation_plan() selected. On failure,
+ * `standing` is unchanged. */
+enum revocation_result revocation_sign(const struct revocation *r, const struct key_pair *system,
+	struct snapshot *standing);
+
+#endif
