@@ -3,6 +3,7 @@
  * was made from the one before, which needs no daemon (features.md N-02).
  *
  * It is followed from the newest list back, as each names the one before by its hash. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,44 +13,15 @@
 #include "cli/local/tar.h"
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
-#include "proto/base/mem.h"
 #include "proto/base/plain.h"
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
+#include "proto/membership/snapshot_log.h"
 #include "proto/p2pos/draft.h"
 
-#define LISTS_MAX       1024 /* further ones are refused */
 #define FILE_BYTES_MAX  (160 * 1024 * 1024) /* 128 lists of the largest size, and some air */
 
-struct entry {
-	struct snapshot s;
-	bool on_line; /* the newest list goes back to it */
-	bool is_lost; /* another admin's list left it out, or the system key took it back */
-};
-
-struct chronicle {
-	size_t count;
-	struct entry at[LISTS_MAX]; /* newest first once all are in */
-};
-
-/* Where the line from the newest list back ends, and why. */
-struct line_end {
-	size_t at;           /* the last list that was reached */
-	size_t proven;       /* lists that hold */
-	size_t silent;       /* older ones, all from before lists said what they were made from */
-	bool is_complete;    /* that is the first one of the cluster */
-	const char *detail;  /* NULL: it is whole as far as it goes */
-	const char *message;
-};
-
-static void chronicle_free(struct chronicle *h)
-{
-	for (size_t i = 0; i < h->count; i++)
-		snapshot_deinit(&h->at[i].s);
-	free(h);
-}
-
-static int add(struct cli *c, struct chronicle *h, const json_t *doc, const char *where)
+static int add(struct cli *c, struct snapshot_log *h, const json_t *doc, const char *where)
 {
 	char *text = json_dumps(doc, JSON_COMPACT);
 	struct snapshot s;
@@ -61,30 +33,14 @@ static int add(struct cli *c, struct chronicle *h, const json_t *doc, const char
 		return out_fail(c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all",
 			"%s: snapshot %zu is invalid: %s",
 			where, h->count + 1, snapshot_reason_text(why));
-	for (size_t i = 0; i < h->count; i++) {
-		struct entry *e = &h->at[i];
-
-		if (snapshot_cmp(&e->s, &s) != 0)
-			continue;
-		if (!e->s.chain.is_given) { /* the same from somebody who knows more of it */
-			struct snapshot poor = e->s;
-
-			e->s = s;
-			s = poor;
-		}
-		snapshot_deinit(&s);
-		return 0;
-	}
-	if (h->count == LISTS_MAX) {
-		snapshot_deinit(&s);
-		return out_fail(c, CLI_DATAERR, "give fewer files", "too many snapshots: the limit is %d", LISTS_MAX);
-	}
-	h->at[h->count++].s = s;
+	if (snapshot_log_add(h, &s))
+		return out_fail(c, CLI_DATAERR, "give fewer files", "too many snapshots: the limit is %d",
+			SNAPSHOT_LOG_MAX);
 	return 0;
 }
 
 /* One JSON document after the other. */
-static int read_text(struct cli *c, struct chronicle *h, const char *where, struct bytes left)
+static int read_text(struct cli *c, struct snapshot_log *h, const char *where, struct bytes left)
 {
 	char flaw[JSON_FLAW_SIZE];
 	int code = 0;
@@ -104,7 +60,7 @@ static int read_text(struct cli *c, struct chronicle *h, const char *where, stru
 	return code;
 }
 
-static int read_bundle(struct cli *c, struct chronicle *h, const char *where, struct bytes packed)
+static int read_bundle(struct cli *c, struct snapshot_log *h, const char *where, struct bytes packed)
 {
 	struct buf archive = BUF_WITH_MAX(FILE_BYTES_MAX);
 	char path[TAR_NAME_MAX + 1];
@@ -130,7 +86,7 @@ static int read_bundle(struct cli *c, struct chronicle *h, const char *where, st
 	return code;
 }
 
-static int read_file(struct cli *c, struct chronicle *h, const char *where)
+static int read_file(struct cli *c, struct snapshot_log *h, const char *where)
 {
 	struct buf file = BUF_WITH_MAX(FILE_BYTES_MAX);
 	int code = secret_read_bytes(c, "the snapshots", where, SECRET_PLAIN, &file);
@@ -149,7 +105,7 @@ static int read_file(struct cli *c, struct chronicle *h, const char *where)
 
 struct reading {
 	struct cli *c;
-	struct chronicle *h;
+	struct snapshot_log *h;
 };
 
 static int take_list(void *arg, const json_t *list)
@@ -157,95 +113,6 @@ static int take_list(void *arg, const json_t *list)
 	struct reading *r = arg;
 
 	return add(r->c, r->h, list, "the node");
-}
-
-static int newest_first(const void *a, const void *b)
-{
-	return snapshot_cmp(&((const struct entry *)b)->s, &((const struct entry *)a)->s);
-}
-
-/* ---- the line ---- */
-
-static size_t find(const struct chronicle *h, const uint8_t hash[CHAIN_HASH_BYTES])
-{
-	size_t i = 0;
-
-	while (i < h->count && memcmp(h->at[i].s.hash, hash, CHAIN_HASH_BYTES) != 0)
-		i++;
-	return i;
-}
-
-/* Marks what was left out by the list at `i`, and says whether older ones remain that were not. */
-static bool is_last(struct chronicle *h, size_t i)
-{
-	bool last = true;
-
-	for (size_t k = i + 1; k < h->count; k++) {
-		h->at[k].is_lost = h->at[k].is_lost || snapshot_left_out(&h->at[i].s, &h->at[k].s) ||
-				   reset_is_void(&h->at[i].s.reset, h->at[k].s.hash);
-		last = last && h->at[k].is_lost;
-	}
-	return last;
-}
-
-/* How many lists older than the one at `i` were not left out; 0 when one of them says what it was made from:
- * who could say it then would say it now. */
-static size_t count_silent(const struct chronicle *h, size_t i)
-{
-	size_t count = 0;
-
-	for (size_t k = i + 1; k < h->count; k++) {
-		if (h->at[k].s.chain.is_given)
-			return 0;
-		count += !h->at[k].is_lost;
-	}
-	return count;
-}
-
-/* `system` NULL: signatures are not looked at. */
-static struct line_end follow(struct chronicle *h, const struct key_public *system)
-{
-	struct line_end end = {0};
-
-	for (size_t i = 0;; i = end.at) {
-		struct snapshot *s = &h->at[i].s;
-		struct snapshot_rules rules = {.cluster_id = h->at[0].s.cluster_id, .system = system, .source = SNAPSHOT_STORED};
-		bool last = is_last(h, i);
-		enum snapshot_reason why = SNAPSHOT_OK;
-		size_t prev;
-
-		h->at[i].on_line = true;
-		end.at = i;
-		if (system && snapshot_check(s, &rules, &why)) {
-			end.detail = snapshot_reason_name(why);
-			end.message = snapshot_reason_text(why);
-			return end;
-		}
-		if (system && !snapshot_check_chain(s)) {
-			end.detail = "chain_signature";
-			end.message = "the signature on its link to the previous snapshot is invalid";
-			return end;
-		}
-		end.proven++;
-		end.is_complete = s->chain.is_given && s->chain.is_first;
-		if (end.is_complete && last)
-			return end;
-		prev = s->chain.is_given && !s->chain.is_first ? find(h, s->chain.prev) : h->count;
-		if (prev <= i || prev == h->count) {
-			if (last)
-				return end; /* older ones are kept no longer */
-			end.silent = s->chain.is_given ? 0 : count_silent(h, i);
-			if (end.silent)
-				return end;
-			end.detail = !s->chain.is_given ? "unlinked" : end.is_complete ? "first_again" : "missing";
-			end.message = !s->chain.is_given ? "it does not name its previous snapshot"
-				      : end.is_complete 
-				? "it claims to be the cluster's first snapshot, but older ones exist"
-							 : "its previous snapshot is missing";
-			return end;
-		}
-		end.at = prev;
-	}
 }
 
 /* ---- telling ---- */
@@ -261,21 +128,9 @@ static json_t *text_of_hash(const uint8_t hash[CHAIN_HASH_BYTES])
 	return text;
 }
 
-/* The list that it was made from, or else the one before it by date; NULL: there is none. */
-static const struct snapshot *base_of(const struct chronicle *h, size_t i)
+static json_t *entry_json(const struct snapshot_log *h, size_t i, const json_t *names)
 {
-	const struct chain *ch = &h->at[i].s.chain;
-	size_t base = ch->is_given && !ch->is_first ? find(h, ch->prev) : h->count;
-
-	if (base == h->count && !ch->is_first)
-		for (base = i + 1; base < h->count && h->at[base].is_lost;)
-			base++;
-	return base < h->count ? &h->at[base].s : NULL;
-}
-
-static json_t *entry_json(const struct chronicle *h, size_t i, const json_t *names)
-{
-	const struct snapshot *s = &h->at[i].s, *base = base_of(h, i);
+	const struct snapshot *s = &h->entries[i].snapshot, *base = snapshot_log_find_base(h, i);
 	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
 	struct member_list after;
 	struct member_diff d;
@@ -287,7 +142,7 @@ static json_t *entry_json(const struct chronicle *h, size_t i, const json_t *nam
 		member_list_deinit(&d.added); /* there is nothing to tell it from */
 	o = json_pack("{s:s,s:s,s:I,s:o,s:o,s:b}", "issued_at", rfc3339_text(s->issued_at, at), "issuer_peer_id",
 		peer_id_text(&s->issuer, id), "members", (json_int_t)s->member_count, "hash", text_of_hash(s->hash), "prev",
-		s->chain.is_given && !s->chain.is_first ? text_of_hash(s->chain.prev) : json_null(), "lost", h->at[i].is_lost);
+		s->chain.is_given && !s->chain.is_first ? text_of_hash(s->chain.prev) : json_null(), "lost", h->entries[i].is_lost);
 	history_put_ids(o, "added", &d.added, names);
 	history_put_ids(o, "removed", &d.removed, names);
 	member_diff_deinit(&d);
@@ -343,16 +198,52 @@ static void print_proof(struct cli *c, json_t *r)
 			silent == 1 ? "" : "s", silent == 1 ? "it was" : "they were");
 }
 
-static json_t *proof_json(const struct chronicle *h, const struct line_end *end)
+/* Returns the `break` field of the result: null if the chain is intact. */
+static json_t *describe_break(const struct snapshot *s, const struct snapshot_log_proof *proof)
 {
-	const struct snapshot *s = &h->at[end->at].s;
+	const char *detail = NULL, *message = NULL;
 	char at[RFC3339_SIZE];
-	json_t *broken = !end->detail ? json_null()
-				      : json_pack("{s:s,s:o,s:s,s:s}", "issued_at", rfc3339_text(s->issued_at, at), "hash",
-						text_of_hash(s->hash), "detail", end->detail, "message", end->message);
 
-	return json_pack("{s:b,s:b,s:I,s:I,s:s,s:o}", "valid", !end->detail, "complete", end->is_complete && !end->detail, "proven",
-		(json_int_t)end->proven, "silent", (json_int_t)end->silent, "since", rfc3339_text(s->issued_at, at), "break", broken);
+	switch (proof->end) {
+	case SNAPSHOT_LOG_COMPLETE:
+	case SNAPSHOT_LOG_TRUNCATED:
+	case SNAPSHOT_LOG_LEGACY: return json_null();
+	case SNAPSHOT_LOG_INVALID:
+		detail = snapshot_reason_name(proof->reason);
+		message = snapshot_reason_text(proof->reason);
+		break;
+	case SNAPSHOT_LOG_FORGED_LINK:
+		detail = "chain_signature";
+		message = "the signature on its link to the previous snapshot is invalid";
+		break;
+	case SNAPSHOT_LOG_UNLINKED:
+		detail = "unlinked";
+		message = "it does not name its previous snapshot";
+		break;
+	case SNAPSHOT_LOG_FALSE_FIRST:
+		detail = "first_again";
+		message = "it claims to be the cluster's first snapshot, but older ones exist";
+		break;
+	case SNAPSHOT_LOG_MISSING_PARENT:
+		detail = "missing";
+		message = "its previous snapshot is missing";
+		break;
+	}
+	return json_pack("{s:s,s:o,s:s,s:s}", "issued_at", rfc3339_text(s->issued_at, at), "hash",
+		text_of_hash(s->hash), "detail", detail, "message", message);
+}
+
+static int show_proof(struct cli *c, const struct snapshot_log *h, const struct snapshot_log_proof *proof)
+{
+	const struct snapshot *s = &h->entries[proof->last].snapshot;
+	json_t *broken = describe_break(s, proof);
+	bool is_valid = json_is_null(broken);
+	char at[RFC3339_SIZE];
+	json_t *result = json_pack("{s:b,s:b,s:I,s:I,s:s,s:o}", "valid", is_valid, "complete",
+		proof->end == SNAPSHOT_LOG_COMPLETE, "proven", (json_int_t)proof->verified_count, "silent",
+		(json_int_t)proof->legacy_count, "since", rfc3339_text(s->issued_at, at), "break", broken);
+
+	return out_result(c, result, is_valid ? CLI_OK : CLI_DATAERR, print_proof);
 }
 
 /* From the command line, or from the node whose lists these are. */
@@ -376,10 +267,10 @@ static int system_key(struct cli *c, struct key_public *ret)
 
 int cmd_member_log(struct cli *c)
 {
-	struct chronicle *h = xcalloc(1, sizeof(*h));
+	struct snapshot_log *h = snapshot_log_new();
 	bool verifies = cli_given(c, "verify");
 	struct key_public system;
-	struct line_end end;
+	struct snapshot_log_proof proof;
 	json_t *lists, *names;
 	int code = 0;
 
@@ -392,10 +283,9 @@ int cmd_member_log(struct cli *c)
 	if (!code && !h->count)
 		code = out_fail_error(c, RPC_ERR_UNCONFIGURED, NULL, NULL, "this node has no membership snapshot yet");
 	if (!code) {
-		qsort(h->at, h->count, sizeof(h->at[0]), newest_first);
-		end = follow(h, verifies ? &system : NULL);
+		proof = snapshot_log_verify(h, verifies ? &system : NULL);
 		if (verifies) {
-			code = out_result(c, proof_json(h, &end), end.detail ? CLI_DATAERR : CLI_OK, print_proof);
+			code = show_proof(c, h, &proof);
 		} else {
 			lists = json_array();
 			names = c->argc ? json_object() : history_names(c);
@@ -405,6 +295,6 @@ int cmd_member_log(struct cli *c)
 			code = out_result(c, json_pack("{s:o}", "lists", lists), CLI_OK, print_log);
 		}
 	}
-	chronicle_free(h);
+	snapshot_log_free(h);
 	return code;
 }
