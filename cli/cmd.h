@@ -22,9 +22,9 @@ void explain_print_terminal(struct cli *c, json_t *explain);
 int status_show_cluster(struct cli *c);
 int cmd_health(struct cli *c);
 int cmd_can(struct cli *c);
-/* Would a majority stay while this node is away? Members that are drained count as gone. 0 with the reason,
- * or an exit code. */
-int can_go(struct cli *c, bool *ret, char *reason, size_t size);
+/* Checks whether the cluster keeps quorum if this node stops. Returns 0 and explains the result in `reason`, or returns
+ * the exit code. */
+int check_quorum_without_self(struct cli *c, bool *ret_has_quorum, char *reason, size_t size);
 /* cmd_drain.c */
 int cmd_node_drain(struct cli *c);
 int cmd_node_undrain(struct cli *c);

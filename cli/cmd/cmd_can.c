@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* can restart|upgrade|remove: may this be done without ending the majority? */
+/* can restart, can upgrade, can remove: check whether the cluster would keep quorum. The rules are in
+ * proto/membership/stop_check.h and change_check.h. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,8 +14,9 @@
 #include "proto/lease/wire.h"
 #include "proto/membership/stop_check.h"
 
-#define TERM_LOW  5000      /* of a lease */
-#define TERM_HIGH 300000
+/* The range of --hold, which becomes the term of the lease. */
+#define HOLD_MIN_MS 5000
+#define HOLD_MAX_MS 300000
 
 static void print_answer(struct cli *c, json_t *r)
 {
@@ -22,7 +24,7 @@ static void print_answer(struct cli *c, json_t *r)
 	printf("%s: %s\n", json_is_true(json_object_get(r, "can")) ? "yes" : "no", out_text(r, "reason"));
 }
 
-static int answer(struct cli *c, bool can, const char *reason)
+static int show_answer(struct cli *c, bool can, const char *reason)
 {
 	return out_result(c, json_pack("{s:b, s:s}", "can", can, "reason", reason), can ? CLI_OK : CLI_FAILED,
 		print_answer);
@@ -39,7 +41,7 @@ static enum stop_availability classify_member(const json_t *m)
 	return stop_classify_member(&member);
 }
 
-int can_go(struct cli *c, bool *ret, char *reason, size_t size)
+int check_quorum_without_self(struct cli *c, bool *ret_has_quorum, char *reason, size_t size)
 {
 	struct stop_facts facts = {0};
 	enum stop_verdict verdict;
@@ -61,7 +63,7 @@ int can_go(struct cli *c, bool *ret, char *reason, size_t size)
 	facts.quorum = (size_t)out_number(r, "quorum");
 	facts.cut_off = (size_t)out_number(r, "cut_off_by_restart"); /* an older daemon omits it, which reads as 0 */
 	verdict = stop_check_quorum(&facts);
-	*ret = verdict == STOP_KEEPS_QUORUM;
+	*ret_has_quorum = verdict == STOP_KEEPS_QUORUM;
 	if (verdict == STOP_NO_CLUSTER)
 		(void)snprintf(reason, size, "this node is not a member of a cluster yet");
 	else if (facts.cut_off > 0)
@@ -75,8 +77,8 @@ int can_go(struct cli *c, bool *ret, char *reason, size_t size)
 	return 0;
 }
 
-/* Who holds it, as a reason; "" when nobody does. */
-static int is_taken(struct cli *c, char *reason, size_t size)
+/* Names the holder of the restart lease in `reason`, which is empty if the lease is free. */
+static int describe_restart_holder(struct cli *c, char *reason, size_t size)
 {
 	json_t *r;
 	int code = rpc_call(c, "lease.get", json_pack("{s:s}", "lease", LEASE_RESTART), 0, &r);
@@ -94,9 +96,9 @@ static int is_taken(struct cli *c, char *reason, size_t size)
 	return 0;
 }
 
-/* Holds the lease from now on, in the background, for as long as `hold` says; `ret` is false when another
- * node has it. The command under the lease writes a line once it runs. */
-static int hold_lease(struct cli *c, const char *hold, bool *ret)
+/* Starts a background process that holds the restart lease for the duration `hold`. The command under the lease writes
+ * a line when it starts, which shows that the lease was acquired. */
+static int hold_restart_lease(struct cli *c, const char *hold, bool *ret_is_held)
 {
 	int pipes[2], status;
 	char line[8];
@@ -114,49 +116,50 @@ static int hold_lease(struct cli *c, const char *hold, bool *ret)
 		(void)dup2(null, STDIN_FILENO);
 		(void)dup2(pipes[1], STDOUT_FILENO);
 		(void)dup2(null, STDERR_FILENO);
-		execl("/proc/self/exe", "p2posctl", "--socket", rpc_socket_path(c), "--timeout", "15s", "lease", "run", LEASE_RESTART,
-			"--term", hold, "--", "sh", "-c", "echo held; exec sleep \"$0\" >/dev/null", hold, (char *)NULL);
+		execl("/proc/self/exe", "p2posctl", "--socket", rpc_socket_path(c), "--timeout", "15s", "lease", "run",
+			LEASE_RESTART, "--term", hold, "--", "sh", "-c", "echo held; exec sleep \"$0\" >/dev/null",
+			hold, (char *)NULL);
 		_exit(CLI_SOFTWARE);
 	}
 	close(pipes[1]);
-	*ret = pid > 0 && read(pipes[0], line, sizeof(line)) > 0;
+	*ret_is_held = pid > 0 && read(pipes[0], line, sizeof(line)) > 0;
 	close(pipes[0]);
-	if (!*ret && pid > 0)
+	if (!*ret_is_held && pid > 0)
 		(void)waitpid(pid, &status, 0);
 	return 0;
 }
 
-static int can_restart(struct cli *c)
+static int check_restart(struct cli *c)
 {
 	const char *hold = cli_value(c, "hold");
 	char reason[320];
-	int64_t ms = TERM_LOW;
+	int64_t ms = HOLD_MIN_MS;
 	bool can = false, held = false;
 	int code;
 
-	if (hold && (cli_duration_ms(hold, &ms) || ms < TERM_LOW || ms > TERM_HIGH))
+	if (hold && (cli_duration_ms(hold, &ms) || ms < HOLD_MIN_MS || ms > HOLD_MAX_MS))
 		return out_fail(c, CLI_USAGE, "write it like 2m, from 5s to 5m",
 			"--hold must be a duration between 5s and 5m, not '%s'", hold);
-	code = can_go(c, &can, reason, sizeof(reason));
+	code = check_quorum_without_self(c, &can, reason, sizeof(reason));
 	/* An upgrade restarts only the daemon, which does not interrupt a service. */
 	if (!code && can && strcmp(c->argv[0], "restart") == 0)
 		can = !service_lacks_standby(c, reason, sizeof(reason));
 	if (code || !can || !hold)
-		return code ? code : answer(c, can, reason);
-	code = is_taken(c, reason, sizeof(reason));
+		return code ? code : show_answer(c, can, reason);
+	code = describe_restart_holder(c, reason, sizeof(reason));
 	if (code || *reason)
-		return code ? code : answer(c, false, reason);
-	code = hold_lease(c, hold, &held);
+		return code ? code : show_answer(c, false, reason);
+	code = hold_restart_lease(c, hold, &held);
 	if (code)
 		return code;
 	if (!held)
-		return answer(c, false, "timed out after 15 s waiting for lease '" LEASE_RESTART "'");
-	/* Somebody may have gone down while we waited. */
-	code = can_go(c, &can, reason, sizeof(reason));
-	return code ? code : answer(c, can, reason);
+		return show_answer(c, false, "timed out after 15 s waiting for lease '" LEASE_RESTART "'");
+	/* Another member may have stopped during the wait for the lease. */
+	code = check_quorum_without_self(c, &can, reason, sizeof(reason));
+	return code ? code : show_answer(c, can, reason);
 }
 
-static int can_remove(struct cli *c)
+static int check_removal(struct cli *c)
 {
 	json_t *r;
 	int code = rpc_call(c, "member.plan", json_pack("{s:[s]}", "remove", c->argv[1]), 0, &r);
@@ -170,7 +173,7 @@ static int can_remove(struct cli *c)
 		out_number(json_object_get(r, "online"), "after"), out_number(json_object_get(r, "members"), "after"),
 		out_number(json_object_get(r, "quorum"), "after"));
 	json_decref(r);
-	return answer(c, can, reason);
+	return show_answer(c, can, reason);
 }
 
 int cmd_can(struct cli *c)
@@ -178,8 +181,9 @@ int cmd_can(struct cli *c)
 	const char *what = c->argv[0];
 
 	if (c->argc == 1 && (strcmp(what, "restart") == 0 || strcmp(what, "upgrade") == 0))
-		return can_restart(c);
+		return check_restart(c);
 	if (c->argc == 2 && strcmp(what, "remove") == 0)
-		return can_remove(c);
-	return out_fail(c, CLI_USAGE, "restart, upgrade or remove ID", "cannot check '%s': wrong operation or arguments", what);
+		return check_removal(c);
+	return out_fail(c, CLI_USAGE, "restart, upgrade or remove ID",
+		"cannot check '%s': wrong operation or arguments", what);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* member log: the lists that were in force, each with who made it and what it changed; and the proof that each
- * was made from the one before, which needs no daemon (features.md N-02).
+/* member log: list the accepted snapshots with their issuers and changes, or verify their chain.
  *
- * It is followed from the newest list back, as each names the one before by its hash. */
+ * The snapshots come from the daemon, from exported files or from support bundles. Files need no daemon. The chain is
+ * verified by proto/membership/snapshot_log.h. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,9 +19,9 @@
 #include "proto/membership/snapshot_log.h"
 #include "proto/p2pos/draft.h"
 
-#define FILE_BYTES_MAX  (160 * 1024 * 1024) /* 128 lists of the largest size, and some air */
+#define FILE_BYTES_MAX (160 * 1024 * 1024) /* 128 snapshots of the largest size, plus a margin */
 
-static int add(struct cli *c, struct snapshot_log *h, const json_t *doc, const char *where)
+static int add_snapshot(struct cli *c, struct snapshot_log *log, const json_t *doc, const char *where)
 {
 	char *text = json_dumps(doc, JSON_COMPACT);
 	struct snapshot s;
@@ -32,15 +32,15 @@ static int add(struct cli *c, struct snapshot_log *h, const json_t *doc, const c
 	if (err)
 		return out_fail(c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all",
 			"%s: snapshot %zu is invalid: %s",
-			where, h->count + 1, snapshot_reason_text(why));
-	if (snapshot_log_add(h, &s))
+			where, log->count + 1, snapshot_reason_text(why));
+	if (snapshot_log_add(log, &s))
 		return out_fail(c, CLI_DATAERR, "give fewer files", "too many snapshots: the limit is %d",
 			SNAPSHOT_LOG_MAX);
 	return 0;
 }
 
-/* One JSON document after the other. */
-static int read_text(struct cli *c, struct snapshot_log *h, const char *where, struct bytes left)
+/* Reads a sequence of JSON documents. */
+static int read_text(struct cli *c, struct snapshot_log *log, const char *where, struct bytes left)
 {
 	char flaw[JSON_FLAW_SIZE];
 	int code = 0;
@@ -49,7 +49,7 @@ static int read_text(struct cli *c, struct snapshot_log *h, const char *where, s
 		json_error_t e;
 		json_t *doc = json_loadb((const char *)left.at, left.len, JSON_DISABLE_EOF_CHECK, &e);
 
-		code = doc ? add(c, h, doc, where)
+		code = doc ? add_snapshot(c, log, doc, where)
 			   : out_fail(c, CLI_DATAERR, "export the signed snapshots: p2posctl member export --all",
 			"%s contains no signed snapshots%s",
 				     where, secret_json_flaw(left, flaw));
@@ -60,7 +60,7 @@ static int read_text(struct cli *c, struct snapshot_log *h, const char *where, s
 	return code;
 }
 
-static int read_bundle(struct cli *c, struct snapshot_log *h, const char *where, struct bytes packed)
+static int read_bundle(struct cli *c, struct snapshot_log *log, const char *where, struct bytes packed)
 {
 	struct buf archive = BUF_WITH_MAX(FILE_BYTES_MAX);
 	char path[TAR_NAME_MAX + 1];
@@ -74,11 +74,12 @@ static int read_bundle(struct cli *c, struct snapshot_log *h, const char *where,
 	}
 	left = buf_bytes(&archive);
 	while (tar_next(&left, path, &content))
-		if (strlen(path) >= strlen(BUNDLE_LISTS) && strcmp(path + strlen(path) - strlen(BUNDLE_LISTS), BUNDLE_LISTS) == 0)
+		if (strlen(path) >= strlen(BUNDLE_LISTS) &&
+			strcmp(path + strlen(path) - strlen(BUNDLE_LISTS), BUNDLE_LISTS) == 0)
 			break;
 		else
 			content = BYTES_NONE;
-	code = content.len ? read_text(c, h, where, text_trim(content))
+	code = content.len ? read_text(c, log, where, text_trim(content))
 			   : out_fail(c, CLI_DATAERR,
 			"create a bundle that includes them: p2posctl debug bundle --lists",
 				     "%s: the support bundle contains no signed snapshots", where);
@@ -86,7 +87,7 @@ static int read_bundle(struct cli *c, struct snapshot_log *h, const char *where,
 	return code;
 }
 
-static int read_file(struct cli *c, struct snapshot_log *h, const char *where)
+static int read_file(struct cli *c, struct snapshot_log *log, const char *where)
 {
 	struct buf file = BUF_WITH_MAX(FILE_BYTES_MAX);
 	int code = secret_read_bytes(c, "the snapshots", where, SECRET_PLAIN, &file);
@@ -94,30 +95,30 @@ static int read_file(struct cli *c, struct snapshot_log *h, const char *where)
 	struct plain_error flaw;
 
 	if (!code && text.len > 2 && memcmp(text.at, "\x1f\x8b", 2) == 0) {
-		code = read_bundle(c, h, where, text);
+		code = read_bundle(c, log, where, text);
 	} else if (!code) {
-		(void)plain_text(buf_bytes(&file), &text, &flaw); /* else JSON says what is wrong with it */
-		code = read_text(c, h, where, text);
+		(void)plain_text(buf_bytes(&file), &text, &flaw); /* on failure, the JSON parser reports the error */
+		code = read_text(c, log, where, text);
 	}
 	buf_deinit(&file);
 	return code;
 }
 
-struct reading {
+struct log_reader {
 	struct cli *c;
-	struct snapshot_log *h;
+	struct snapshot_log *log;
 };
 
-static int take_list(void *arg, const json_t *list)
+static int on_snapshot(void *arg, const json_t *snapshot)
 {
-	struct reading *r = arg;
+	struct log_reader *r = arg;
 
-	return add(r->c, r->h, list, "the node");
+	return add_snapshot(r->c, r->log, snapshot, "the node");
 }
 
-/* ---- telling ---- */
+/* ---- output ---- */
 
-static json_t *text_of_hash(const uint8_t hash[CHAIN_HASH_BYTES])
+static json_t *format_hash(const uint8_t hash[CHAIN_HASH_BYTES])
 {
 	struct buf hex = BUF_INIT;
 	json_t *text;
@@ -128,9 +129,9 @@ static json_t *text_of_hash(const uint8_t hash[CHAIN_HASH_BYTES])
 	return text;
 }
 
-static json_t *entry_json(const struct snapshot_log *h, size_t i, const json_t *names)
+static json_t *describe_entry(const struct snapshot_log *log, size_t i, const json_t *names)
 {
-	const struct snapshot *s = &h->entries[i].snapshot, *base = snapshot_log_find_base(h, i);
+	const struct snapshot *s = &log->entries[i].snapshot, *base = snapshot_log_find_base(log, i);
 	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
 	struct member_list after;
 	struct member_diff d;
@@ -139,10 +140,11 @@ static json_t *entry_json(const struct snapshot_log *h, size_t i, const json_t *
 	member_list_from_snapshot(&after, s, NULL);
 	member_diff_make(base, &after, &d);
 	if (!base && !s->chain.is_first)
-		member_list_deinit(&d.added); /* there is nothing to tell it from */
+		member_list_deinit(&d.added); /* without a base, the additions are unknown */
 	o = json_pack("{s:s,s:s,s:I,s:o,s:o,s:b}", "issued_at", rfc3339_text(s->issued_at, at), "issuer_peer_id",
-		peer_id_text(&s->issuer, id), "members", (json_int_t)s->member_count, "hash", text_of_hash(s->hash), "prev",
-		s->chain.is_given && !s->chain.is_first ? text_of_hash(s->chain.prev) : json_null(), "lost", h->entries[i].is_lost);
+		peer_id_text(&s->issuer, id), "members", (json_int_t)s->member_count, "hash", format_hash(s->hash),
+		"prev", s->chain.is_given && !s->chain.is_first ? format_hash(s->chain.prev) : json_null(), "lost",
+		log->entries[i].is_lost);
 	history_put_ids(o, "added", &d.added, names);
 	history_put_ids(o, "removed", &d.removed, names);
 	member_diff_deinit(&d);
@@ -230,12 +232,12 @@ static json_t *describe_break(const struct snapshot *s, const struct snapshot_lo
 		break;
 	}
 	return json_pack("{s:s,s:o,s:s,s:s}", "issued_at", rfc3339_text(s->issued_at, at), "hash",
-		text_of_hash(s->hash), "detail", detail, "message", message);
+		format_hash(s->hash), "detail", detail, "message", message);
 }
 
-static int show_proof(struct cli *c, const struct snapshot_log *h, const struct snapshot_log_proof *proof)
+static int show_proof(struct cli *c, const struct snapshot_log *log, const struct snapshot_log_proof *proof)
 {
-	const struct snapshot *s = &h->entries[proof->last].snapshot;
+	const struct snapshot *s = &log->entries[proof->last].snapshot;
 	json_t *broken = describe_break(s, proof);
 	bool is_valid = json_is_null(broken);
 	char at[RFC3339_SIZE];
@@ -246,8 +248,8 @@ static int show_proof(struct cli *c, const struct snapshot_log *h, const struct 
 	return out_result(c, result, is_valid ? CLI_OK : CLI_DATAERR, print_proof);
 }
 
-/* From the command line, or from the node whose lists these are. */
-static int system_key(struct cli *c, struct key_public *ret)
+/* Takes the key from --system-pubkey, or from the daemon if the snapshots come from there too. */
+static int get_system_key(struct cli *c, struct key_public *ret)
 {
 	const char *text = cli_value(c, "system-pubkey");
 	json_t *r = NULL;
@@ -267,34 +269,34 @@ static int system_key(struct cli *c, struct key_public *ret)
 
 int cmd_member_log(struct cli *c)
 {
-	struct snapshot_log *h = snapshot_log_new();
-	bool verifies = cli_given(c, "verify");
+	struct snapshot_log *log = snapshot_log_new();
+	bool must_verify = cli_given(c, "verify");
 	struct key_public system;
 	struct snapshot_log_proof proof;
-	json_t *lists, *names;
+	json_t *entries, *names;
 	int code = 0;
 
 	for (int i = 0; i < c->argc && !code; i++)
-		code = read_file(c, h, c->argv[i]);
-	if (!code && verifies)
-		code = system_key(c, &system);
+		code = read_file(c, log, c->argv[i]);
+	if (!code && must_verify)
+		code = get_system_key(c, &system);
 	if (!code && !c->argc)
-		code = history_each(c, take_list, &(struct reading){c, h});
-	if (!code && !h->count)
+		code = history_each(c, on_snapshot, &(struct log_reader){c, log});
+	if (!code && !log->count)
 		code = out_fail_error(c, RPC_ERR_UNCONFIGURED, NULL, NULL, "this node has no membership snapshot yet");
 	if (!code) {
-		proof = snapshot_log_verify(h, verifies ? &system : NULL);
-		if (verifies) {
-			code = show_proof(c, h, &proof);
+		proof = snapshot_log_verify(log, must_verify ? &system : NULL);
+		if (must_verify) {
+			code = show_proof(c, log, &proof);
 		} else {
-			lists = json_array();
+			entries = json_array();
 			names = c->argc ? json_object() : history_names(c);
-			for (size_t i = 0; i < h->count; i++)
-				json_array_append_new(lists, entry_json(h, i, names));
+			for (size_t i = 0; i < log->count; i++)
+				json_array_append_new(entries, describe_entry(log, i, names));
 			json_decref(names);
-			code = out_result(c, json_pack("{s:o}", "lists", lists), CLI_OK, print_log);
+			code = out_result(c, json_pack("{s:o}", "lists", entries), CLI_OK, print_log);
 		}
 	}
-	snapshot_log_free(h);
+	snapshot_log_free(log);
 	return code;
 }

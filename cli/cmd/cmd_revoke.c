@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* admin list, revoke: whose word counts, and the end of it before the proof ends (docs/reliability.md, R-16).
+/* admin list, admin revoke: list the known admins, and revoke an admin key before its proof expires.
  *
- * The system key signs that no list of that admin counts, but perhaps the one that stands from now on: the
- * newest that this node has accepted and that is not taken back. That list brings the word around. */
+ * proto/membership/revocation.h selects the standing snapshot and signs the revocation. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,15 +21,15 @@
 struct revoke_command {
 	struct key_pair system;
 	struct revocation revocation;
-	struct snapshot held, stands;
-	json_t *lists;  /* those that this node has accepted, newest first */
-	json_t *fallen; /* of these: those that count no more */
-	json_t *plan;   /* what comes of it, as `member.plan` says it */
+	struct snapshot current, standing;
+	json_t *history; /* the snapshots that this node has accepted, newest first */
+	json_t *voided;  /* those of them that the revocation voids */
+	json_t *plan;    /* the result of member.plan for the standing snapshot */
 };
 
-/* ---- who there is ---- */
+/* ---- admin list ---- */
 
-static json_t *find_admin(json_t *admins, const char *id)
+static json_t *find_or_add_admin(json_t *admins, const char *id)
 {
 	json_t *a;
 	size_t i;
@@ -38,13 +37,14 @@ static json_t *find_admin(json_t *admins, const char *id)
 	json_array_foreach(admins, i, a)
 		if (strcmp(out_text(a, "peer_id"), id) == 0)
 			return a;
-	a = json_pack("{s:s,s:i,s:n,s:b,s:b}", "peer_id", id, "lists", 0, "last_issued_at", "in_force", 0, "revoked", 0);
+	a = json_pack("{s:s,s:i,s:n,s:b,s:b}", "peer_id", id, "lists", 0, "last_issued_at", "in_force", 0,
+		"revoked", 0);
 	json_array_append_new(admins, a);
 	return a;
 }
 
-/* Out of the lists that this node has accepted, newest first, and out of the one in force. */
-static json_t *admins_of(const json_t *lists, const struct snapshot *held)
+/* Collects the issuers in `history`, which is newest first, and the admins that the current snapshot revokes. */
+static json_t *collect_admins(const json_t *history, const struct snapshot *current)
 {
 	json_t *admins = json_array(), *a;
 	char id[PEER_ID_TEXT_SIZE];
@@ -52,30 +52,30 @@ static json_t *admins_of(const json_t *lists, const struct snapshot *held)
 	const json_t *l;
 	size_t i;
 
-	json_array_foreach(lists, i, l) {
-		a = find_admin(admins, out_text(l, "issuer_peer_id"));
+	json_array_foreach(history, i, l) {
+		a = find_or_add_admin(admins, out_text(l, "issuer_peer_id"));
 		if (json_is_null(json_object_get(a, "last_issued_at")))
 			json_object_set(a, "last_issued_at", json_object_get(l, "issued_at"));
 		json_object_set_new(a, "lists", json_integer(json_integer_value(json_object_get(a, "lists")) + 1));
 	}
-	json_object_set_new(find_admin(admins, peer_id_text(&held->issuer, id)), "in_force", json_true());
-	for (i = 0; reset_revoked_at(&held->reset, i, &peer); i++)
-		json_object_set_new(find_admin(admins, peer_id_text(&peer, id)), "revoked", json_true());
+	json_object_set_new(find_or_add_admin(admins, peer_id_text(&current->issuer, id)), "in_force", json_true());
+	for (i = 0; reset_revoked_at(&current->reset, i, &peer); i++)
+		json_object_set_new(find_or_add_admin(admins, peer_id_text(&peer, id)), "revoked", json_true());
 	return admins;
 }
 
-static int get_lists(struct cli *c, struct snapshot *ret_held, json_t **ret_lists)
+static int fetch_history(struct cli *c, struct snapshot *ret_current, json_t **ret_history)
 {
 	json_t *r;
 	int code = rpc_call(c, "member.export", NULL, 0, &r);
 
 	if (!code)
-		code = history_parse(c, r, ret_held);
+		code = history_parse(c, r, ret_current);
 	if (!code)
 		code = rpc_call(c, "member.history", NULL, 0, &r);
 	if (code)
 		return code;
-	*ret_lists = json_incref(json_object_get(r, "snapshots"));
+	*ret_history = json_incref(json_object_get(r, "snapshots"));
 	json_decref(r);
 	return 0;
 }
@@ -90,7 +90,8 @@ static void print_admins(struct cli *c, json_t *r)
 	json_array_foreach(json_object_get(r, "admins"), i, a) {
 		last = json_object_get(a, "last_issued_at");
 		printf("%-52s  %5lld  %-30s  %s%s\n", out_text(a, "peer_id"),
-			(long long)json_integer_value(json_object_get(a, "lists")), json_is_string(last) ? json_string_value(last) : "-",
+			(long long)json_integer_value(json_object_get(a, "lists")),
+			json_is_string(last) ? json_string_value(last) : "-",
 			json_is_true(json_object_get(a, "revoked")) ? "revoked" : "can sign",
 			json_is_true(json_object_get(a, "in_force")) ? ", signed the current snapshot" : "");
 	}
@@ -98,22 +99,23 @@ static void print_admins(struct cli *c, json_t *r)
 
 int cmd_admin_list(struct cli *c)
 {
-	struct snapshot held = {0};
-	json_t *lists = NULL;
-	int code = get_lists(c, &held, &lists);
+	struct snapshot current = {0};
+	json_t *history = NULL;
+	int code = fetch_history(c, &current, &history);
 
 	if (!code)
-		code = out_result(c, json_pack("{s:o}", "admins", admins_of(lists, &held)), CLI_OK, print_admins);
-	json_decref(lists);
-	snapshot_deinit(&held);
+		code = out_result(
+			c, json_pack("{s:o}", "admins", collect_admins(history, &current)), CLI_OK, print_admins);
+	json_decref(history);
+	snapshot_deinit(&current);
 	return code;
 }
 
-/* ---- what falls ---- */
+/* ---- admin revoke ---- */
 
-static int read_admin(struct cli *c, struct revoke_command *v)
+static int select_admin(struct cli *c, struct revoke_command *v)
 {
-	json_t *admins = admins_of(v->lists, &v->held), *ids = NULL;
+	json_t *admins = collect_admins(v->history, &v->current), *ids = NULL;
 	int code = peer_select_from(c, admins, &ids);
 
 	if (!code && peer_id_parse(bytes_str(json_string_value(json_array_get(ids, 0))), &v->revocation.admin))
@@ -142,12 +144,12 @@ static void parse_history(struct revoke_command *v)
 {
 	struct revocation *r = &v->revocation;
 
-	r->history = xcalloc(json_array_size(v->lists) + 1, sizeof(*r->history));
-	while (r->history_count < json_array_size(v->lists))
-		if (parse_entry(json_array_get(v->lists, r->history_count), &r->history[r->history_count]))
+	r->history = xcalloc(json_array_size(v->history) + 1, sizeof(*r->history));
+	while (r->history_count < json_array_size(v->history))
+		if (parse_entry(json_array_get(v->history, r->history_count), &r->history[r->history_count]))
 			r->history_count++;
 		else
-			json_array_remove(v->lists, r->history_count);
+			json_array_remove(v->history, r->history_count);
 }
 
 static json_t *list_voided(const struct revoke_command *v)
@@ -156,13 +158,13 @@ static json_t *list_voided(const struct revoke_command *v)
 
 	for (size_t i = 0; i < v->revocation.history_count; i++)
 		if (v->revocation.history[i].is_voided)
-			json_array_append(voided, json_array_get(v->lists, i));
+			json_array_append(voided, json_array_get(v->history, i));
 	return voided;
 }
 
-static int sign(struct cli *c, struct revoke_command *v)
+static int sign_revocation(struct cli *c, struct revoke_command *v)
 {
-	switch (revocation_sign(&v->revocation, &v->system, &v->stands)) {
+	switch (revocation_sign(&v->revocation, &v->system, &v->standing)) {
 	case REVOCATION_TOO_MANY_ADMINS:
 		return out_fail(c, CLI_FAILED, NULL,
 			"cannot revoke another admin: the limit of %d revoked admins is reached", RESET_REVOKED_MAX);
@@ -173,7 +175,7 @@ static int sign(struct cli *c, struct revoke_command *v)
 	return 0;
 }
 
-static json_t *info(const struct snapshot *s)
+static json_t *describe_snapshot(const struct snapshot *s)
 {
 	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
 
@@ -181,35 +183,35 @@ static json_t *info(const struct snapshot *s)
 		peer_id_text(&s->issuer, id), "members", (json_int_t)s->member_count);
 }
 
-/* What would be done, for people and for --dry-run. */
-static void show(FILE *to, const struct revoke_command *v)
+/* Describes the revocation, for the confirmation prompt and for --dry-run. */
+static void print_plan(FILE *to, const struct revoke_command *v)
 {
-	bool stays = memcmp(v->stands.hash, v->held.hash, sizeof(v->held.hash)) == 0;
+	bool stays = memcmp(v->standing.hash, v->current.hash, sizeof(v->current.hash)) == 0;
 	char at[RFC3339_SIZE], id[PEER_ID_TEXT_SIZE];
 	const json_t *l;
 	size_t i;
 
 	fprintf(to, "Cluster %s: nodes will reject new snapshots signed by %s\n",
-		v->held.cluster_id, peer_id_text(&v->revocation.admin, id));
-	json_array_foreach(v->fallen, i, l)
+		v->current.cluster_id, peer_id_text(&v->revocation.admin, id));
+	json_array_foreach(v->voided, i, l)
 		fprintf(to, "  void    %s  %.12s  %lld members\n", out_text(l, "issued_at"), out_text(l, "hash"),
 			(long long)json_integer_value(json_object_get(l, "members")));
-	fprintf(to, "  %-7s %s  by %s\n", stays ? "stays" : "returns", rfc3339_text(v->stands.issued_at, at),
-		peer_id_text(&v->stands.issuer, id));
+	fprintf(to, "  %-7s %s  by %s\n", stays ? "stays" : "returns", rfc3339_text(v->standing.issued_at, at),
+		peer_id_text(&v->standing.issuer, id));
 	change_show_effect(to, v->plan);
 	if (v->revocation.may_keep_changes)
 		fprintf(to, "Another admin built on earlier snapshots of this admin, so those changes remain. Review "
 			"them: p2posctl member log\n");
 }
 
-static int confirm(struct cli *c, const struct revoke_command *v)
+static int confirm_revocation(struct cli *c, const struct revoke_command *v)
 {
 	bool asked;
 
 	if (c->yes)
 		return 0;
 	if (!c->json && !c->quiet)
-		show(stderr, v);
+		print_plan(stderr, v);
 	if (out_confirm(c, "Revoke? [y/N]", &asked))
 		return 0;
 	return asked ? out_fail(c, CLI_FAILED, NULL, "nothing was changed")
@@ -217,14 +219,14 @@ static int confirm(struct cli *c, const struct revoke_command *v)
 		"confirmation is required, but prompting is not possible");
 }
 
-static void print_known(struct cli *c, json_t *r)
+static void print_already_revoked(struct cli *c, json_t *r)
 {
 	(void)c;
 	printf("nothing to change: %s is already revoked, and the current snapshot is not affected\n",
 		out_text(r, "peer_id"));
 }
 
-static int revoke(struct cli *c, struct revoke_command *v)
+static int revoke_admin(struct cli *c, struct revoke_command *v)
 {
 	char id[PEER_ID_TEXT_SIZE];
 	enum revocation_verdict verdict;
@@ -238,40 +240,41 @@ static int revoke(struct cli *c, struct revoke_command *v)
 			"have another admin sign the membership first: p2posctl member rollback 0 --admin-key "
 			"@admin.key",
 			"no valid snapshot would remain: the revocation would void every snapshot that this node has");
-	v->fallen = list_voided(v);
-	hash = out_text(json_array_get(v->lists, v->revocation.standing), "hash");
-	code = history_fetch(c, hash, &v->stands);
+	v->voided = list_voided(v);
+	hash = out_text(json_array_get(v->history, v->revocation.standing), "hash");
+	code = history_fetch(c, hash, &v->standing);
 	if (code)
 		return code;
 	(void)peer_id_text(&v->revocation.admin, id);
 	if (verdict == REVOCATION_ALREADY_DONE)
-		return out_result(c, json_pack("{s:b,s:s}", "changed", 0, "peer_id", id), CLI_OK, print_known);
+		return out_result(
+			c, json_pack("{s:b,s:s}", "changed", 0, "peer_id", id), CLI_OK, print_already_revoked);
 	code = rpc_call(c, "member.plan", json_pack("{s:s}", "rollback", hash), 0, &v->plan);
 	if (!code && cli_given(c, "dry-run")) {
 		if (!c->json) {
-			show(stdout, v);
+			print_plan(stdout, v);
 			return 0;
 		}
-		json_object_set(v->plan, "falls", v->fallen);
-		json_object_set_new(v->plan, "stands", info(&v->stands));
+		json_object_set(v->plan, "falls", v->voided);
+		json_object_set_new(v->plan, "stands", describe_snapshot(&v->standing));
 		return out_result(c, json_incref(v->plan), CLI_OK, NULL);
 	}
 	if (!code)
-		code = confirm(c, v);
+		code = confirm_revocation(c, v);
 	if (!code)
-		code = sign(c, v);
+		code = sign_revocation(c, v);
 	if (!code)
-		code = publish_shown(c, json_loadb((const char *)v->stands.raw.data, v->stands.raw.len, 0, NULL));
+		code = publish_shown(c, json_loadb((const char *)v->standing.raw.data, v->standing.raw.len, 0, NULL));
 	return code;
 }
 
-/* Did it sign the proof that is behind the list in force? */
-static int check_key(struct cli *c, const struct revoke_command *v)
+/* The cluster's system key is the one that signed the admin proof of the current snapshot. */
+static int check_system_key(struct cli *c, const struct revoke_command *v)
 {
 	struct key_public system;
 
 	key_public_of(&v->system, &system);
-	return admin_proof_verify(&v->held.proof, &system) == 0
+	return admin_proof_verify(&v->current.proof, &system) == 0
 		       ? 0
 		       : out_fail(c, CLI_DATAERR,
 		"get the key from a node's configuration: p2posctl config get system_pubkey",
@@ -281,7 +284,7 @@ static int check_key(struct cli *c, const struct revoke_command *v)
 int cmd_admin_revoke(struct cli *c)
 {
 	const char *where = cli_value(c, "system-key");
-	struct revoke_command v = {.revocation = {.current = &v.held, .since = cli_now()}};
+	struct revoke_command v = {.revocation = {.current = &v.current, .since = cli_now()}};
 	char reason[32];
 	json_t *r = NULL;
 	int code = cli_time(c, "since", &v.revocation.since);
@@ -291,24 +294,24 @@ int cmd_admin_revoke(struct cli *c)
 			"this command requires the system key");
 	if (!code)
 		code = secret_read_key(c, "the system key", where, &v.system);
-	/* So that nothing newer falls with it; without anybody to ask, this node's lists have to do. */
+	/* Fetch newer snapshots first, or the revocation would undo them. A failure leaves the local ones. */
 	if (!code)
 		(void)rpc_try(c, "member.sync", NULL, 0, &r, reason);
 	json_decref(r);
 	if (!code)
-		code = get_lists(c, &v.held, &v.lists);
+		code = fetch_history(c, &v.current, &v.history);
 	if (!code)
-		code = check_key(c, &v);
+		code = check_system_key(c, &v);
 	if (!code)
-		code = read_admin(c, &v);
+		code = select_admin(c, &v);
 	if (!code)
-		code = revoke(c, &v);
+		code = revoke_admin(c, &v);
 	key_pair_deinit(&v.system);
-	snapshot_deinit(&v.held);
-	snapshot_deinit(&v.stands);
+	snapshot_deinit(&v.current);
+	snapshot_deinit(&v.standing);
 	free(v.revocation.history);
-	json_decref(v.lists);
-	json_decref(v.fallen);
+	json_decref(v.history);
+	json_decref(v.voided);
 	json_decref(v.plan);
 	return code;
 }

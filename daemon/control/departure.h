@@ -9,10 +9,10 @@
 
 #define DEPARTURE_LEASES_NAMED 4 /* in the warning of a plan; further leases are only counted */
 
-/* How many online members would be cut off from the rest if this node and all drained members stopped. */
+/* Counts the online members that would be cut off from the rest if this node and all drained members stopped. */
 size_t departure_cut_off_by_restart(const struct control_node *n);
 
-/* The same if the membership became `sorted`, which is in the order of peer_id_cmp(). */
+/* Counts them for the case that the membership becomes `sorted`, which is in the order of peer_id_cmp(). */
 size_t departure_cut_off_by_change(const struct control_node *n, const struct peer_id *sorted, size_t count);
 
 /* Appends a `removes_lease_holder` warning if a member that is missing from `peers` holds a lease. */
