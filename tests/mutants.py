@@ -5,6 +5,7 @@ then the simulator, and lists the changes that nobody noticed: each is a case th
     make mutants                                                      8 of each module
     make mutants MUTANTS="--seed 7 --count 20 leases"                 others, of one; the same seed chooses the same
     make mutants MUTANTS="--all --unit proto/cluster/accept.c"        all of one file, without the simulator
+    make mutants MUTANTS="--all --own safety"                         each file against its own unit test only
     make planted                                                      the broken rules of tests/sim/planted instead:
                                                                       each must be found by tests/sim/mixed.c
 
@@ -38,6 +39,8 @@ DECIDE = {
     "evidence": ["liveness/alive", "cluster/beat", "cluster/probe", "cluster/pongs", "cluster/restart", "cluster/through"],
     "time": ["cluster/clocks"],
     "floor": ["membership/members"],
+    "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/revocation",
+               "membership/snapshot_log", "membership/stop_check"],
     "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
                "lease/table", "lease/voter", "lease/voters", "lease/want"],
     "messages": ["messages/mailbox_route", "messages/delivery"],
@@ -118,8 +121,16 @@ def tests_for(file: str, only_units: bool) -> list[str]:
     if "/messages/" in file:
         sims = ["tests/sim/messages"]
     units = letters if "/messages/" in file else rules if file.split("/")[1] in CLUSTER else words + rules
+    if file.startswith("proto/lease/"):
+        units = tests_of("tests/unit/proto/lease") + units
     units.sort(key=lambda t: not t.split("/")[-1].startswith(f"test_{pathlib.Path(file).stem}"))
     return units + ([] if only_units else sims)
+
+
+def own_test_of(file: str) -> str:
+    """The unit test that mirrors a source file."""
+    path = pathlib.Path(file)
+    return f"tests/unit/{path.parent}/test_{path.stem}"
 
 
 def fault_of(file: str, text: str, seeds: str) -> str | None:
@@ -162,6 +173,7 @@ def main() -> int:
     ask.add_argument("--count", type=int, default=8, help="of each")
     ask.add_argument("--all", action="store_true", help="every operator of these files")
     ask.add_argument("--unit", action="store_true", help="unit tests only")
+    ask.add_argument("--own", action="store_true", help="only the unit test that is named after the file")
     ask.add_argument("--minutes", type=int, default=60, help="ends after so long, whatever is left")
     o = ask.parse_args()
     if o.planted:
@@ -173,8 +185,9 @@ def main() -> int:
         found = [m for f in of for m in mutants_of(f) if str(m) not in same]
         chosen += found if o.all else random.Random(o.seed).sample(found, min(o.count, len(found)))
     before = {f: (ROOT / f).read_text().splitlines() for of in files.values() for f in of}  # whatever is edited meanwhile
-    for first in [of[0] for of in files.values()]:
-        by = noticed_by(tests_for(first, o.unit)) if compiled("\n".join(before[first]) + "\n") else COMPILER
+    tests = {f: [own_test_of(f)] if o.own else tests_for(f, o.unit) for f in before}
+    for first in list(before) if o.own else [of[0] for of in files.values()]:
+        by = noticed_by(tests[first]) if compiled("\n".join(before[first]) + "\n") else COMPILER
         if by:
             print(f"{by} fails before anything is changed")
             return 1
@@ -189,7 +202,7 @@ def main() -> int:
         if not compiled("\n".join(lines) + "\n"):
             continue
         # The tests of that very file first: most often they are enough.
-        by = noticed_by(tests_for(m.file, o.unit))
+        by = noticed_by(tests[m.file])
         of = next(w for w, names in files.items() if m.file in names)
         done[of] += by != COMPILER
         missed[of] += by is None
