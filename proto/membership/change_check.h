@@ -35,7 +35,7 @@ struct change_facts {
 	size_t entry_count; /* N of the quorum rule: it also counts entries that are not peer IDs */
 	size_t present;     /* how many of `peers` are this node, or present according to change_is_present() */
 	size_t cut_off;     /* how many of those depend on a relay that the change removes */
-	int64_t skew_ms;    /* of this node's clock against the members' median; positive if it is ahead, 0 if unknown */
+	int64_t skew_ms;    /* of this clock against the median of the members; positive if ahead, 0 if unknown */
 
 	/* These are used only without a current snapshot. */
 	const struct peer_id *known; /* the other nodes that this node has seen or is looking for */

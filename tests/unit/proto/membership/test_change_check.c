@@ -60,7 +60,8 @@ static void a_member_is_present_if_online_and_a_new_node_if_it_is_in_contact(voi
 		{"unknown node", {.is_member = false}, false},
 		{"connected node", {.is_connected = true}, true},
 		{"recent join request", {.has_join_request = true, .join_request_age_sec = CHANGE_JOIN_GAP_SEC}, true},
-		{"old join request", {.has_join_request = true, .join_request_age_sec = CHANGE_JOIN_GAP_SEC + 1}, false},
+		{"old join request", {.has_join_request = true, .join_request_age_sec = CHANGE_JOIN_GAP_SEC + 1},
+			false},
 	};
 
 	(void)state;
@@ -186,7 +187,8 @@ static void clock_skew_is_reported_only_beyond_the_limit(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-		assert_int_equal(predict((struct change_facts){.present = 1, .skew_ms = cases[i].skew_ms}, "a", "").skew_ms,
+		assert_int_equal(
+			predict((struct change_facts){.present = 1, .skew_ms = cases[i].skew_ms}, "a", "").skew_ms,
 			cases[i].reported_ms);
 }
 

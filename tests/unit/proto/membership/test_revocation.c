@@ -18,8 +18,8 @@ static wall_t time_of(char digit)
 	return (wall_t){at("2026-03-01T00:00:00Z").sec + (digit - '0'), 0};
 }
 
-/* A history is written as "A3 B2": the issuer and the time of each snapshot, starting with the current one. Admin 'A' is
- * the one to revoke. The caller frees `history`. */
+/* A history is written as "A3 B2": the issuer and the time of each snapshot, starting with the current one. Admin 'A'
+ * is the one to revoke. The caller frees `history`. */
 static struct revocation make_revocation(const char *history, char since, struct snapshot *current)
 {
 	struct revocation r = {.current = current, .admin = admin_id('A'), .since = time_of(since),
