@@ -231,7 +231,11 @@ void download_retry_later(struct download *c, int err)
 
 	log_debug("MESSAGE", "file_interrupted", kv_peer("peer_id", download_sender(c)), kv_err("reason", err));
 	if (c->failures == FAILURES_MAX) {
-		download_refuse(c, "the download failed");
+		/* A download resumes only at a piece boundary. A relay that allows less than one piece per
+		 * connection (go-libp2p allows 128 KiB by default) therefore interrupts every attempt. */
+		download_refuse(c, c->sources[0].is_relayed
+			? "the download failed repeatedly on a relayed connection; the relay may limit the data per connection"
+			: "the download failed");
 		return;
 	}
 	source_close(&c->sources[0]);

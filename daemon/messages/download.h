@@ -28,6 +28,7 @@ struct source {
 	struct unsent out;
 	size_t asked;     /* that it has not answered */
 	bool is_out;      /* it did not give what it was asked for: not asked again */
+	bool is_relayed;  /* the last stream was opened on a relayed connection */
 };
 
 struct download {

@@ -230,7 +230,10 @@ static int source_open(struct source *x)
 	/* Who may offer a file gives it, too; others are members. */
 	uint64_t conn = is_sender(x) ? swarm_find(f->o.swarm, &x->peer) : files_find_member_conn(f, &x->peer);
 	int err = conn ? stream_open(f->o.streams, conn, PROTOCOL_FILE, &handler, x, MONO_NEVER, &x->s) : P2P_ERR_CLOSED;
+	struct swarm_conn info;
 
+	if (swarm_get(f->o.swarm, conn, &info))
+		x->is_relayed = strcmp(info.transport, "relay") == 0;
 	frames_init(&x->in, FILE_RESPONSE_MAX);
 	if (err)
 		x->s = NULL;

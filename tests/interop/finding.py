@@ -59,7 +59,8 @@ def homes() -> None:
             go.do("relay")
             go.do("dht", prefix="/ipfs")
             server = f"/ip4/{w.hosts[0]}/tcp/4001/p2p/{go.peer_id}"
-            a, b = (start_home(c, netns=name, relay={"via": [server]}, discover={"dht": [server]}) for name in w.private)
+            a, b = (start_home(c, netns=name, relay={"via": [server]}, discover={"dht": [server]}, file={"accept": "contacts"})
+                    for name in w.private)
             with row("go <- p2posd", f"contacts behind {kinds[0]} NATs meet by peer ID through go's DHT and relay"):
                 a.ctl("contact", "add", b.peer_id, "--name", "bob")
                 b.ctl("contact", "add", a.peer_id, "--name", "alice")
@@ -69,6 +70,22 @@ def homes() -> None:
             with row("go <- p2posd", f"contacts behind {kinds[0]} NATs chat beyond the 128 KiB of go's relay"):
                 for _ in range(8):
                     a.ctl("msg", "send", "bob", "x" * 20_000, "--wait", "delivered")
+            if kinds[0] == SYMMETRIC and os.environ.get("P2POS_LONG"):
+                send_files_through_limited_relay(a, b)
+
+
+def send_files_through_limited_relay(sender: Node, recipient: Node) -> None:
+    """The recipient retries with a backoff for about 15 seconds before it gives up, so this runs only in the long tier."""
+    small, large = sender.dir / "small", sender.dir / "large"
+    small.write_bytes(os.urandom(100_000))
+    large.write_bytes(os.urandom(1 << 20))
+    with row("go <- p2posd", "a file below the 128 KiB of go's relay arrives"):
+        sender.ctl("file", "send", small, "bob")
+        check((recipient.dir / "inbox" / small.name).read_bytes() == small.read_bytes())
+    with row("go <- p2posd", "a larger file fails, and the error names the relay"):
+        sent = sender.ctl("file", "send", large, "bob", check=False)
+        check(sent.code == 1 and "the relay may limit the data per connection" in sent.out, sent.out, sent.err)
+        check(not (recipient.dir / "inbox" / large.name).exists())
 
 
 def members() -> None:

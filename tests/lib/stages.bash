@@ -42,7 +42,7 @@ install_tools() { # stage
       ;;
     e2e) tests/lib/promtool build/promtool && { has go || tests/lib/install-packages golang-go; } ;;
     web) install_node ;;
-    peers | interop) install_node && install_go ;;
+    peers | interop | long-faults) install_node && install_go ;;
   esac
 }
 install_node() { { has node && has npm; } || tests/lib/install-packages nodejs npm; }
@@ -148,7 +148,10 @@ stage_postgres() {
   build all && P2POS_LONG=1 python3 tests/e2e/run.py service_postgres && tests/e2e/fleet-postgres &&
     python3 tests/bench/postgres.py failovers --term 3s
 }
-stage_long_faults() { P2POS_LONG=1 make -s faults && P2POS_LONG=1 python3 tests/e2e/run.py test_contact_nat.BehindRouters; }
+stage_long_faults() {
+  P2POS_LONG=1 make -s faults && P2POS_LONG=1 python3 tests/e2e/run.py test_contact_nat.BehindRouters &&
+    P2POS_LONG=1 flock --close build/peers.lock tests/interop/run finding
+}
 stage_chaos() { build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill; }
 # The kernel is unpacked, not installed.
 stage_watchdog() {
