@@ -236,7 +236,8 @@ export interface Talk {
 export interface Contact {
 	peer_id: Id;
 	name: string | null;
-	status: 'connected' | 'away';
+	/** `unknown`: there is no connection, and the node dials this contact only while a message is waiting. */
+	status: 'connected' | 'away' | 'unknown';
 	blocked: boolean;
 }
 

@@ -230,7 +230,10 @@ function Head({ id, mail, status }: { id: Id; mail: Mail; status: Status }): JSX
 	}
 	if (isGroup(id)) return <><h1>{name}</h1><p class="lead">{w.talk.noGroup}</p></>;
 	const contact = mail.contacts.find((x) => x.peer_id === id);
-	if (!m && contact) return <><h1>{w.talk.isContact(name)}</h1>{contact.blocked || contact.status === 'away' ? <p class="lead">{contact.blocked ? w.talk.blocked : w.talk.contactAway}</p> : null}</>;
+	if (!m && contact) {
+		const lead = contact.blocked ? w.talk.blocked : { connected: null, away: w.talk.contactAway, unknown: w.talk.contactUnknown }[contact.status];
+		return <><h1>{w.talk.isContact(name)}</h1>{lead ? <p class="lead">{lead}</p> : null}</>;
+	}
 	if (!m) return <><h1>{w.isStranger(name)}</h1><p class="lead">{w.talk.gone}</p></>;
 	return (
 		<>
