@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One file to several nodes, by p2posctl file send and by rsync, one receiver after the other, in one run:
+"""Sends one file to several nodes with `p2posctl file send`, and with rsync to one receiver after the other.
 
     python3 tests/bench/files.py [MIB [RECEIVERS [MBIT]]]
 
-First over loopback, where processors are the limit; then, as root, between hosts whose lines carry MBIT each way out. Both sync what they have written.
-rsync goes to a daemon at each receiver, without encryption. Wants the package rsync.
+The first run uses loopback, where the CPU is the limit. As root, a second run limits each host's uplink to MBIT.
+Both tools sync what they write. rsync connects to a daemon on each receiver, without encryption. Needs the rsync
+package.
 """
 from __future__ import annotations
 
@@ -21,22 +22,22 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 from p2pos import Cluster, Net, Node, free_port, run, wait_until
 
 
-class Took(typing.NamedTuple):
+class Result(typing.NamedTuple):
     seconds: float
-    sent_mb: float  # by the node or host that had the file
+    sent_mb: float  # by the sending node or host
 
 
-def by_p2pos(nodes: list[Node], path: pathlib.Path) -> Took:
+def by_p2pos(nodes: list[Node], path: pathlib.Path) -> Result:
     def sent() -> int:
         return sum(p["bytes_out"] for p in nodes[0].json("peer", "list")["peers"])
     before, began = sent(), time.monotonic()
     nodes[0].ctl("file", "send", path, *[n.peer_id for n in nodes[1:]], patience=3600)
-    return Took(time.monotonic() - began, (sent() - before) / 1e6)
+    return Result(time.monotonic() - began, (sent() - before) / 1e6)
 
 
 @contextlib.contextmanager
 def daemon(node: Node) -> typing.Iterator[str]:
-    """Where it takes files."""
+    """Runs an rsync daemon on the node's host, and yields its URL."""
     place, port = node.dir / "rsync", free_port()
     place.mkdir()
     config = node.dir / "rsyncd.conf"
@@ -52,14 +53,14 @@ def daemon(node: Node) -> typing.Iterator[str]:
         p.wait()
 
 
-def by_rsync(nodes: list[Node], path: pathlib.Path) -> Took:
+def by_rsync(nodes: list[Node], path: pathlib.Path) -> Result:
     with contextlib.ExitStack() as daemons:
         places = [daemons.enter_context(daemon(n)) for n in nodes[1:]]
         began, sent = time.monotonic(), 0
         for place in places:
             told = run(["rsync", "-v", "--fsync", path, place], netns=nodes[0].netns, patience=3600).out
             sent += int(re.findall(r"sent ([\d,]+) bytes", told)[0].replace(",", ""))
-        return Took(time.monotonic() - began, sent / 1e6)
+        return Result(time.monotonic() - began, sent / 1e6)
 
 
 def measure(where: str, cluster: Cluster, size: int) -> None:
@@ -68,8 +69,8 @@ def measure(where: str, cluster: Cluster, size: int) -> None:
     nodes = list(cluster)
     path = cluster.dir / "file"
     path.write_bytes(os.urandom(size))
-    for name, way in (("p2posctl file send", by_p2pos), ("rsync, one by one", by_rsync)):
-        took = way(nodes, path)
+    for name, send in (("p2posctl file send", by_p2pos), ("rsync, one by one", by_rsync)):
+        took = send(nodes, path)
         print(f"{where:16} {name:20} {took.seconds:8.1f} s {took.sent_mb:9.0f} MB", flush=True)
 
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The same work each time, for fixed.py, which has its instructions counted: more of them are more work, on whatever
- * machine and however busy that is. What is prepared is not counted. */
+/* Fixed workloads whose instructions fixed.py counts. The count does not depend on the host or its load. The setup
+ * of a workload is not counted. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -14,23 +14,23 @@
 #define MESSAGES      16384u
 #define HANDSHAKES    8
 
-/* Valgrind counts what happens within this function, and knows it by its name. */
+/* Valgrind counts the instructions inside this function, which it finds by name. */
 __attribute__((noinline)) void bench_counted(void (*work)(void *arg), void *arg)
 {
 	work(arg);
-	__asm__ volatile("" ::: "memory"); /* so that it is a call that comes back here */
+	__asm__ volatile("" ::: "memory"); /* prevents a tail call */
 }
 
-struct talk {
+struct workload {
 	struct tie_pair pair;
 	struct tie t;
 	uint32_t streams[STREAMS_MAX];
 	unsigned count;
-	size_t each, total; /* of a write; of all streams together */
+	size_t each, total; /* bytes per write; bytes on all streams together */
 	uint8_t text[WRITE_BYTES];
 };
 
-static void open_streams(struct talk *k, unsigned count)
+static void open_streams(struct workload *k, unsigned count)
 {
 	tie_open(&k->t, &k->pair);
 	k->count = count;
@@ -42,10 +42,10 @@ static void open_streams(struct talk *k, unsigned count)
 	}
 }
 
-/* Each stream says its share, as much at a time as is taken. */
-static void say(void *arg)
+/* Sends an equal share on each stream, as fast as flow control allows. */
+static void send_all(void *arg)
 {
-	struct talk *k = arg;
+	struct workload *k = arg;
 	size_t left[STREAMS_MAX] = {0}, share = k->total / k->count;
 	uint64_t end = k->t.arrived[1] + k->total;
 
@@ -66,20 +66,20 @@ static void say(void *arg)
 	}
 }
 
-static void count_talk(struct talk *k, const char *what, unsigned streams, size_t each, size_t total)
+static void count_transfer(struct workload *k, const char *what, unsigned streams, size_t each, size_t total)
 {
 	open_streams(k, streams);
 	k->each = each;
 	k->total = total;
-	say(k); /* windows, buffers and, over QUIC, the path's size are then as in the middle of work */
-	bench_counted(say, k);
+	send_all(k); /* warms up the windows, the buffers and QUIC's path MTU */
+	bench_counted(send_all, k);
 	puts(what);
 	tie_free(&k->t);
 }
 
-static void shake(void *arg)
+static void run_handshakes(void *arg)
 {
-	struct talk *k = arg;
+	struct workload *k = arg;
 	struct tie t;
 
 	for (int i = 0; i < HANDSHAKES; i++) {
@@ -88,27 +88,27 @@ static void shake(void *arg)
 	}
 }
 
-static void count_handshakes(struct talk *k, enum tie_stack stack, const char *what)
+static void count_handshakes(struct workload *k, enum tie_stack stack, const char *what)
 {
 	k->pair.stack = stack;
-	shake(k);
-	bench_counted(shake, k);
+	run_handshakes(k);
+	bench_counted(run_handshakes, k);
 	puts(what);
 }
 
 void bench_fixed(void)
 {
-	struct talk *k = calloc(1, sizeof(*k));
+	struct workload *k = calloc(1, sizeof(*k));
 
 	bench_need(k != NULL);
 	tie_pair_init(&k->pair);
-	count_talk(k, "bytes, Noise", 1, WRITE_BYTES, BULK_BYTES);
-	count_talk(k, "bytes, eight streams, Noise", STREAMS_MAX, WRITE_BYTES, BULK_BYTES);
-	count_talk(k, "messages of 64 bytes", 1, MESSAGE_BYTES, MESSAGE_BYTES * MESSAGES);
+	count_transfer(k, "bytes, Noise", 1, WRITE_BYTES, BULK_BYTES);
+	count_transfer(k, "bytes, eight streams, Noise", STREAMS_MAX, WRITE_BYTES, BULK_BYTES);
+	count_transfer(k, "messages of 64 bytes", 1, MESSAGE_BYTES, MESSAGE_BYTES * MESSAGES);
 	k->pair.stack = TIE_TLS;
-	count_talk(k, "bytes, TLS", 1, WRITE_BYTES, BULK_BYTES);
+	count_transfer(k, "bytes, TLS", 1, WRITE_BYTES, BULK_BYTES);
 	k->pair.stack = TIE_QUIC;
-	count_talk(k, "bytes, QUIC", 1, WRITE_BYTES, BULK_BYTES);
+	count_transfer(k, "bytes, QUIC", 1, WRITE_BYTES, BULK_BYTES);
 	count_handshakes(k, TIE_NOISE, "set-up, Noise");
 	count_handshakes(k, TIE_TLS, "set-up, TLS");
 	count_handshakes(k, TIE_QUIC, "set-up, QUIC");

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nine fixed workloads of the pure code (fixed.c), counted in instructions: a change that makes one of them dearer shows
-here, however busy the machine is.
+"""Counts the instructions of nine fixed workloads of the pure code (fixed.c). This shows a regression even on a busy
+host.
 
-    fixed.py          compares with fixed.txt; exits with 1 when one is 3 % away from it
-    fixed.py renew    writes fixed.txt anew, for the commit that changes a figure
+    fixed.py          compares with fixed.txt; exits with 1 if a count differs by more than 3 %
+    fixed.py renew    rewrites fixed.txt, for a commit that changes a count
 
-Valgrind counts, and shows each program the same processor. Counts still change with the versions of the libraries and of
-the compiler: fixed.txt names the Debian that it is of, and on another one nothing is compared.
+Valgrind does the counting, and emulates the same CPU everywhere. The counts still depend on the compiler and the
+libraries. fixed.txt therefore names its Debian release, and nothing is compared on another one.
 """
 import os
 import pathlib
@@ -27,7 +27,7 @@ def system() -> str:
 
 
 def count() -> dict[str, int]:
-    """The instructions of each workload, by its name."""
+    """Returns the instruction count of each workload by name."""
     program = pathlib.Path(os.environ.get("P2POS_BUILD", HERE.parent.parent / "build"), "bench")
     with tempfile.TemporaryDirectory() as d:
         names = subprocess.run(
@@ -48,15 +48,15 @@ def main(args: list[str]) -> int:
         print(f"not compared: fixed.txt is of {where}, and this is {system()}")
         return 0
     known = {name: int(n) for n, name in (line.split(maxsplit=1) for line in lines)}
-    got, away = count(), 0
+    got, deviations = count(), 0
     for name in known | got:
         change = got.get(name, 0) / known.get(name, 1) - 1
-        is_away = abs(change) > TOLERANCE
-        away += is_away
-        print(f"{got.get(name, 0):>11} {change:+7.1%} {name}{'  <- more than 3 %' if is_away else ''}")
-    if away:
+        deviates = abs(change) > TOLERANCE
+        deviations += deviates
+        print(f"{got.get(name, 0):>11} {change:+7.1%} {name}{'  <- more than 3 %' if deviates else ''}")
+    if deviations:
         print("where that is meant: python3 tests/bench/fixed.py renew, in the same commit")
-    return 1 if away else 0
+    return 1 if deviations else 0
 
 
 if __name__ == "__main__":

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a node costs as its cluster grows: the rules themselves, in the simulator (tests/sim/growth.c).
+"""Measures in the simulator (tests/sim/growth.c) how the cost of a node grows with the cluster.
 
-    growth.py                     sizes from 5 to 600; writes docs/internals/growth.svg, prints each exponent beside its law
-    growth.py 8 16 32             these sizes, and no plot
+    growth.py             sizes 5 to 600; writes docs/internals/growth.svg and prints each exponent with its limit
+    growth.py 8 16 32     these sizes, without a plot
 
-Up to mesh.full_limit members all are connected to each other, beyond it each to a few: two ways to work, each with
-laws of its own. Ends with 1 when something grows faster than its law allows. Sizes run beside each other, one on each
-processor; the largest takes minutes.
+Clusters of up to mesh.full_limit members use a full mesh, and larger ones a partial mesh. Each mode has its own
+limits. Exits with 1 if a cost grows faster than its limit allows. Sizes run in parallel, one per CPU, and the
+largest takes minutes.
 """
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build"))
 PLOT = ROOT / "docs" / "internals" / "growth.svg"
 FULL_LIMIT = 128
 SIZES = [5, 16, 64, 150, 300, 600]
-WIDTH, HEIGHT, LEFT, TOP, ACROSS = 300, 190, 52, 46, 3  # of a panel, of its axes in it, panels in a row
+WIDTH, HEIGHT, LEFT, TOP, ACROSS = 300, 190, 52, 46, 3  # panel size, axis offset, and panels per row
 
 Row = dict[str, float]
 
@@ -33,8 +33,8 @@ class Law(NamedTuple):
     key: str
     title: str
     unit: str
-    most: float  # the exponent: what is measured grows as the members to that power
-    beyond: float  # the same beyond FULL_LIMIT
+    most: float  # the largest allowed exponent of the member count
+    beyond: float  # the same above FULL_LIMIT
 
 
 LAWS = [
@@ -54,13 +54,13 @@ def measure(size: int) -> Row:
     return row
 
 
-def ways(rows: list[Row]) -> list[list[Row]]:
-    """Those with all connections, and those beyond."""
+def split_by_mesh(rows: list[Row]) -> list[list[Row]]:
+    """Splits the rows into those with a full mesh and those with a partial mesh."""
     return [[r for r in rows if (r["nodes"] > FULL_LIMIT) is is_beyond] for is_beyond in (False, True)]
 
 
 def exponent(rows: list[Row], key: str) -> float:
-    """The slope of the straight line that fits best where both axes are logarithms."""
+    """Returns the slope of the least-squares line on logarithmic axes."""
     points = [(math.log(r["nodes"]), math.log(max(r[key], 1e-3))) for r in rows]
     x, y = (sum(p[i] for p in points) / len(points) for i in (0, 1))
     return sum((a - x) * (b - y) for a, b in points) / sum((a - x) ** 2 for a, _ in points)
@@ -71,13 +71,13 @@ def short(value: float) -> str:
 
 
 def panel(rows: list[Row], law: Law, at: int) -> str:
-    """One law: a dot for each size with its value, and what the law allows from the first one on."""
+    """Draws one metric: a dot for each size, and the allowed growth from the first size."""
     left, top = at % ACROSS * WIDTH + LEFT, at // ACROSS * HEIGHT + TOP
     wide, high = WIDTH - LEFT - 24, HEIGHT - TOP - 34
     nodes, values = [r["nodes"] for r in rows], [max(r[law.key], 1e-3) for r in rows]
-    allowed = [[(r["nodes"], max(way[0][law.key], 1e-3) * (r["nodes"] / way[0]["nodes"]) ** most) for r in way]
-               for way, most in zip(ways(rows), (law.most, law.beyond))]
-    low, top_value = min(values) / 1.5, max(values + [v for way in allowed for _, v in way]) * 1.5
+    allowed = [[(r["nodes"], max(group[0][law.key], 1e-3) * (r["nodes"] / group[0]["nodes"]) ** most) for r in group]
+               for group, most in zip(split_by_mesh(rows), (law.most, law.beyond))]
+    low, top_value = min(values) / 1.5, max(values + [v for group in allowed for _, v in group]) * 1.5
 
     def place(n: float, v: float) -> tuple[float, float]:
         return (left + wide * math.log(n / nodes[0]) / math.log(nodes[-1] / nodes[0]),
@@ -86,8 +86,8 @@ def panel(rows: list[Row], law: Law, at: int) -> str:
     def line(series: list[tuple[float, float]], kind: str) -> str:
         return f'<polyline class="{kind}" points="' + " ".join("{:.1f},{:.1f}".format(*place(n, v)) for n, v in series) + '"/>'
     parts = [f'<text class="title" x="{left - 30}" y="{top - 20}">{law.title}{", " + law.unit if law.unit else ""}</text>',
-             f'<path class="axis" d="M{left},{top}V{top + high}H{left + wide}"/>', *[line(way, "law") for way in allowed],
-             *[line([(r["nodes"], max(r[law.key], 1e-3)) for r in way], "found") for way in ways(rows)]]
+             f'<path class="axis" d="M{left},{top}V{top + high}H{left + wide}"/>', *[line(group, "law") for group in allowed],
+             *[line([(r["nodes"], max(r[law.key], 1e-3)) for r in group], "found") for group in split_by_mesh(rows)]]
     for i, (n, v) in enumerate(zip(nodes, values)):
         x, y = place(n, v)
         parts.append(f'<circle cx="{x:.1f}" cy="{y:.1f}" r="3"/><text class="tick" x="{x:.1f}" y="{top + high + 15}">{n:.0f}</text>')
@@ -119,14 +119,14 @@ def main() -> int:
     if not sys.argv[1:]:
         PLOT.write_text(plot(rows), encoding="utf-8")
     broken = 0
-    for is_beyond, way in enumerate(ways(rows)):
-        if len(way) < 2:
+    for is_beyond, group in enumerate(split_by_mesh(rows)):
+        if len(group) < 2:
             continue
-        print(f"{'A NODE, AND MEMBERS:':<34}" + "".join(f"{r['nodes']:>9.0f}" for r in way) + f"{'EXPONENT':>10}{'LAW':>8}")
+        print(f"{'A NODE, AND MEMBERS:':<34}" + "".join(f"{r['nodes']:>9.0f}" for r in group) + f"{'EXPONENT':>10}{'LAW':>8}")
         for law in LAWS:
-            found, most = exponent(way, law.key), law.beyond if is_beyond else law.most
+            found, most = exponent(group, law.key), law.beyond if is_beyond else law.most
             broken += found > most
-            print(f"{law.title + ' ' + law.unit:<34}" + "".join(f"{short(r[law.key]):>9}" for r in way)
+            print(f"{law.title + ' ' + law.unit:<34}" + "".join(f"{short(r[law.key]):>9}" for r in group)
                   + f"{found:>10.2f}{'<= ' + str(most):>8}{'  BROKEN' if found > most else ''}")
     return broken > 0
 

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""What 1,000 readers of events over HTTP cost, half of whom have stopped reading (H-06).
+"""Measures the cost of 1,000 HTTP event readers, half of which have stopped reading (H-06).
 
     python3 tests/bench/http_readers.py [READERS]
 
-Prints the resident memory of the node before, with all readers, and after 3,000 events that the stopped ones have not
-read, and how late the others were told of an event that was made after it.
+Prints the node's resident memory without readers, with all readers, and after 3,000 events that the stopped readers
+have not read. It also prints the event latency for the other readers.
 """
 import pathlib
 import re
@@ -17,7 +17,7 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from door import open_door
+from http_api import enable_api
 from p2pos import Cluster, Line, Node
 
 EVENTS, STEP = 3000, 100
@@ -28,7 +28,7 @@ def resident_mib(node: Node) -> float:
     return int(re.findall(r"VmRSS:\s+(\d+)", status)[0]) / 1024
 
 
-def greet(node: Node, first: int, count: int) -> None:
+def emit_events(node: Node, first: int, count: int) -> None:
     with Line(node) as c:
         for i in range(first, first + count):
             c.ask("rpc.hello", version=f"n{i}:{'x' * 400}")
@@ -40,13 +40,13 @@ def main() -> None:
     with Cluster(1) as c:
         n = c[0]
         n.init()
-        door = open_door(n)
+        api = enable_api(n)
         n.ctl("log", "level", "CONTROL", "debug")
         before = resident_mib(n)
         readers = []
         for _ in range(count):
-            s = socket.create_connection(("127.0.0.1", door.port))
-            s.sendall(f"GET /events?mode=stream&type=log&token={door.token} HTTP/1.1\r\nHost: 127.0.0.1:{door.port}\r\n\r\n".encode())
+            s = socket.create_connection(("127.0.0.1", api.port))
+            s.sendall(f"GET /events?mode=stream&type=log&token={api.token} HTTP/1.1\r\nHost: 127.0.0.1:{api.port}\r\n\r\n".encode())
             s.recv(4096)
             readers.append(s)
         reading, connected = readers[count // 2:], resident_mib(n)
@@ -57,9 +57,9 @@ def main() -> None:
         at = {s.fileno(): s for s in reading}
         late = []
         for first in range(0, EVENTS, STEP):
-            greet(n, first, STEP - 1)
+            emit_events(n, first, STEP - 1)
             began, last = time.monotonic(), first + STEP - 1
-            greet(n, last, 1)
+            emit_events(n, last, 1)
             waiting = set(at)
             tail = dict.fromkeys(at, b"")
             while waiting:

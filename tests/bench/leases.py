@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who may act, and when the next one may: p2posctl lease run, etcdctl lock and keepalived side by side.
+"""Compares the failover of `p2posctl lease run`, `etcdctl lock` and keepalived.
 
-Five machines (network namespaces) on one switch run the same command under each of the three. Measured are
-a clean hand-over, the time until another machine acts after the acting one was cut off, and for how long
-two acted at once meanwhile (looked at for 30 s). Needs root, and Debian's etcd-server, etcd-client and keepalived for their rows.
+Five hosts (network namespaces) on one switch run the same command under each tool. The benchmark measures a clean
+handover, the time until another host takes over from a partitioned holder, and how long two holders overlap within
+30 s. Needs root, and Debian's etcd-server, etcd-client and keepalived for their rows.
 
     sudo python3 tests/bench/leases.py [ROUNDS]
 
-What a lease costs while it is held, in processor time of all five nodes and of its `lease run`:
+This measures the CPU time that a held lease costs, on all five nodes and in its `lease run`:
 
     python3 tests/bench/leases.py cost
 """
@@ -27,7 +27,7 @@ from p2pos import P2POSCTL, Cluster, Net, run, wait_until  # noqa: E402
 
 SIZE = 5
 TERM_S = 10
-HOLDERS = 20  # of the cost
+HOLDERS = 20  # leases in the cost measurement
 COST_S = 20
 
 
@@ -36,12 +36,12 @@ class Kind(Protocol):
 
     def start(self, i: int) -> None: ...
     def stop(self, i: int) -> None: ...
-    def acts(self, i: int) -> bool: ...
+    def is_active(self, i: int) -> bool: ...
     def close(self) -> None: ...
 
 
 class Command:
-    """Something that runs a command while it has the lock."""
+    """A tool that runs a command while it holds the lock."""
 
     def __init__(self, net: Net, directory: pathlib.Path) -> None:
         self.net, self.dir = net, directory
@@ -63,7 +63,7 @@ class Command:
         p.send_signal(signal.SIGTERM)
         p.wait()
 
-    def acts(self, i: int) -> bool:
+    def is_active(self, i: int) -> bool:
         note = self.dir / f"pid{i}"
         pid = note.read_text().strip() if note.exists() else ""
         return bool(pid) and pathlib.Path(f"/proc/{pid}").exists()
@@ -110,7 +110,7 @@ class Etcd(Command):
                 f"--ttl={TERM_S}", "--", "bench"]
 
     def stop(self, i: int) -> None:
-        if self.acts(i):  # it waits for its command, and does not end it
+        if self.is_active(i):  # etcdctl waits for its command and does not stop it
             run(["kill", (self.dir / f"pid{i}").read_text().strip()], check=False)
         super().stop(i)
 
@@ -137,20 +137,20 @@ class Keepalived(Command):
             ["ip", "netns", "exec", self.net.names[i], "keepalived", "-n", "-P", "-f", str(config), "-p",
              str(self.dir / f"k{i}"), "-r", str(self.dir / f"v{i}")], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
-    def acts(self, i: int) -> bool:
+    def is_active(self, i: int) -> bool:
         return (self.dir / f"master{i}").exists()
 
 
-def actors(kind: Kind) -> list[int]:
-    return [i for i in range(SIZE) if kind.acts(i)]
+def active_hosts(kind: Kind) -> list[int]:
+    return [i for i in range(SIZE) if kind.is_active(i)]
 
 
 def until_next(kind: Kind, old: int, most_s: float) -> tuple[float, float]:
-    """Seconds until another one acts, and for how long both did."""
+    """Returns the seconds until another host takes over, and how long both were active."""
     since, both = time.monotonic(), 0.0
     last, found = since, 0.0
     while time.monotonic() - since < most_s:
-        now, who = time.monotonic(), actors(kind)
+        now, who = time.monotonic(), active_hosts(kind)
         if not found and any(i != old for i in who):
             found = now - since
         if len(who) > 1:
@@ -165,32 +165,32 @@ def until_next(kind: Kind, old: int, most_s: float) -> tuple[float, float]:
 def measure(kind: Kind, net: Net, rounds: int) -> None:
     for i in range(SIZE):
         kind.start(i)
-    wait_until("one acts", lambda: len(actors(kind)) == 1)
+    wait_until("one acts", lambda: len(active_hosts(kind)) == 1)
     clean, cut, both = [], [], []
     for _ in range(rounds):
         time.sleep(2)
-        holder = actors(kind)[0]
+        holder = active_hosts(kind)[0]
         began = time.monotonic()
         kind.stop(holder)
         stopped = time.monotonic()
         clean.append(stopped - began + until_next(kind, holder, 60)[0])
         kind.start(holder)
         time.sleep(2)
-        holder = actors(kind)[0]
+        holder = active_hosts(kind)[0]
         net.split([holder], [i for i in range(SIZE) if i != holder])
         next_s, both_s = until_next(kind, holder, 3 * TERM_S)
         cut.append(next_s)
         both.append(both_s)
         net.heal()
-        if len(actors(kind)) > 1:  # what it ran is never ended by itself
+        if len(active_hosts(kind)) > 1:  # the old holder's command is never stopped automatically
             kind.stop(holder)
             kind.start(holder)
-        wait_until("one acts again", lambda: len(actors(kind)) == 1, 120)
+        wait_until("one acts again", lambda: len(active_hosts(kind)) == 1, 120)
     print(f"| {kind.name} | {statistics.median(clean):.3f} s | {statistics.median(cut):.1f} s | {max(both):.1f} s |", flush=True)
 
 
-def spent(pids: list[int]) -> float:
-    """Milliseconds of processor time a second."""
+def measure_cpu(pids: list[int]) -> float:
+    """Returns the CPU time of these processes in milliseconds per second."""
     before, began = sum(map(cpu_ms, pids)), time.monotonic()
     time.sleep(COST_S)
     return (sum(map(cpu_ms, pids)) - before) / (time.monotonic() - began)
@@ -201,14 +201,14 @@ def cost() -> None:
         cluster.form()
         nodes = [n.proc.pid for n in cluster]
         time.sleep(TERM_S)
-        idle = spent(nodes)
+        idle = measure_cpu(nodes)
         runs = [subprocess.Popen([str(P2POSCTL), "--socket", str(cluster[i % SIZE].socket), "lease", "run", f"l{i}", "--",
                                   "sleep", "1000"], stdin=subprocess.DEVNULL) for i in range(HOLDERS)]
         wait_until("all are held", lambda: sum(
             bool(lease["holder"]) for lease in cluster[0].json("lease", "list")["leases"]) == HOLDERS)
         time.sleep(2)
-        held = spent(nodes)
-        own = spent([r.pid for r in runs])
+        held = measure_cpu(nodes)
+        own = measure_cpu([r.pid for r in runs])
         for r in runs:
             r.terminate()
         for r in runs:

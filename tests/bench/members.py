@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters of 5, 50 and 200 processes, p2posd and then Serf on the same machines (network namespaces; needs root).
+"""Compares p2posd and Serf in clusters of 5, 50 and 200 processes, in the same network namespaces. Needs root.
 
-    members.py             how soon they are together, what one takes when nothing happens, how soon a death is known
-    members.py 50          this size alone
+    members.py       measures the time to form the cluster, the idle cost, and the time to detect a failure
+    members.py 50    measures only this size
 
-All start at once and join by the first. Bytes are those of the interface, with the headers of Ethernet, IP and UDP. Each
-member that is killed, frozen or cut off is another one; a time is the median of the rounds, until
-the last of the others has logged it. Serf (`apt install serf`) is left out where it is missing, or has too few cores. 40 minutes in all;
-200 want two cores to themselves.
+All nodes start at once and join through the first. Traffic is measured at the interface, including the Ethernet, IP
+and UDP headers. Each round kills, freezes or disconnects a different member. A detection time is the median over the
+rounds of the time until the last other member has logged the failure. Serf (`apt install serf`) is skipped if it is
+missing or the host has too few cores. A full run takes 40 minutes, and 200 members need two idle cores.
 """
 import os
 import pathlib
@@ -27,13 +27,13 @@ SIZES = [5, 50, 200]
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 IDLE_S = 30
 LOSS_S = 60
-SERF_EACH_CORE = 50  # agents; of 100 each calls all others dead once a minute, and they never settle
+SERF_EACH_CORE = 50  # with 100 agents per core, each declares all others dead once a minute, and they never settle
 
 
 class Ours:
     name = "p2posd"
-    calm_s = 120  # who has just joined still asks around
-    rest_s = 10  # between two deaths: many in a row make nodes patient
+    settle_s = 120  # a node sends extra requests just after it has joined
+    rest_s = 10  # between two failures, because a series of them extends the timeouts
     gone = re.compile(r"action=member_offline .*?peer_id=(\w+)")
     back = re.compile(r"action=member_online .*?peer_id=(\w+)")
 
@@ -46,7 +46,7 @@ class Ours:
         first.start().wait_state("healthy")
         for node in others:
             node.join(joined)
-        # None of them runs yet, which it says by its exit code.
+        # The exit code is not zero, because the new members are not running yet.
         first.ctl("member", "add", *(n.peer_id for n in others), "--admin-key", self.cluster.admin_key, "--yes", "--force", check=False)
 
     def start(self, node: Node) -> None:
@@ -58,7 +58,7 @@ class Ours:
 
 class Serf(Ours):
     name = "Serf"
-    calm_s, rest_s = 30, 2
+    settle_s, rest_s = 30, 2
     gone = re.compile(r"EventMemberFailed: (\w+)")
     back = re.compile(r"EventMemberJoin: (\w+)")
 
@@ -79,22 +79,22 @@ class Serf(Ours):
 
 
 class Logs:
-    """What nodes log from now on."""
+    """Reads what the nodes log from now on."""
 
     def __init__(self, program: Ours, nodes: list[Node]) -> None:
         self.gone = program.gone
         self.begins = {node: node.log_path.stat().st_size for node in nodes}
 
-    def missed(self, node: Node) -> list[str]:
+    def offline_peers(self, node: Node) -> list[str]:
         with open(node.log_path, "rb") as log:
             log.seek(self.begins[node])
             return self.gone.findall(log.read().decode())
 
-    def all_miss(self, victim: Node) -> None:
+    def wait_for_detection(self, victim: Node) -> None:
         for node in self.begins:
             try:
-                wait_until(f"{node.name} misses {victim.name}", lambda node=node: victim.peer_id in self.missed(node), 120, 0.005)
-            except Failed as never:  # it may count it still, or have missed it before
+                wait_until(f"{node.name} misses {victim.name}", lambda node=node: victim.peer_id in self.offline_peers(node), 120, 0.005)
+            except Failed as never:  # it still sees the victim online, or marked it offline earlier
                 told = [line for line in node.log().splitlines() if victim.peer_id in line]
                 raise Failed("\n".join([f"{never}; it runs: {node.running}, and said of it:", *told[-10:]])) from None
 
@@ -113,17 +113,17 @@ def idle(nodes: list[Node]) -> dict[str, float]:
             "idle: resident memory, MB": statistics.mean(memory_mb(n.proc.pid)[0] for n in nodes)}
 
 
-def counts(program: Ours, node: Node, other: Node) -> bool:
+def sees_online(program: Ours, node: Node, other: Node) -> bool:
     said = [line for line in node.log().splitlines() if other.peer_id in line]
     words = [word for line in said for word in (program.gone, program.back) if other.peer_id in word.findall(line)]
     return words[-1:] == [program.back]
 
 
-def known_after(program: Ours, net: Net, victim: Node, how: str) -> float:
+def measure_detection(program: Ours, net: Net, victim: Node, how: str) -> float:
     time.sleep(program.rest_s + random.random())
     others = [n for n in program.cluster if n is not victim and n.running]
-    for node in others:  # who misses it already has nothing to log of its death
-        wait_until(f"{node.name} counts {victim.name}", lambda node=node: counts(program, node, victim), 120, 0.5)
+    for node in others:  # a node that already sees it offline would not log the failure
+        wait_until(f"{node.name} counts {victim.name}", lambda node=node: sees_online(program, node, victim), 120, 0.5)
     logs = Logs(program, others)
     if how == "cut off":
         net.unplug(victim.netns)
@@ -132,12 +132,12 @@ def known_after(program: Ours, net: Net, victim: Node, how: str) -> float:
         victim.kill()
     elif how == "frozen":
         victim.freeze()
-    logs.all_miss(victim)
+    logs.wait_for_detection(victim)
     took = time.monotonic() - began
     if victim.running:
         victim.kill()
     net.heal([victim.netns])
-    if len(net.hosts) < 8 * ROUNDS:  # else enough are left without it
+    if len(net.hosts) < 8 * ROUNDS:  # a larger cluster has enough members without it
         program.start(victim)
     return took
 
@@ -152,13 +152,13 @@ def measure(kind: type[Ours], net: Net) -> dict[str, float]:
         for node in nodes:
             wait_until(f"{node.name} has a majority", lambda node=node: program.has_majority(node), 300, 0.1)
         figures = {"all have a majority after, s": time.monotonic() - began}
-        time.sleep(program.calm_s)
+        time.sleep(program.settle_s)
         figures |= idle(nodes)
         deaths = 0
         for how in ("killed", "frozen", "cut off"):
             took = []
             for _ in range(ROUNDS):
-                took.append(known_after(program, net, nodes[1 + deaths % (len(nodes) - 1)], how))
+                took.append(measure_detection(program, net, nodes[1 + deaths % (len(nodes) - 1)], how))
                 deaths += 1
             figures[f"{how}: known to all after, s"] = statistics.median(took)
         time.sleep(IDLE_S)
@@ -166,7 +166,7 @@ def measure(kind: type[Ours], net: Net) -> dict[str, float]:
         logs = Logs(program, nodes)
         net.loss(30)
         time.sleep(LOSS_S)
-        figures[f"30 % loss for {LOSS_S} s: members missed"] = len({who for node in nodes for who in logs.missed(node)})
+        figures[f"30 % loss for {LOSS_S} s: members missed"] = len({who for node in nodes for who in logs.offline_peers(node)})
         for node in nodes:
             node.kill()
         net.heal()

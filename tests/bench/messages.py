@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Messages beside NATS JetStream and Mosquitto, in one run on one machine:
+"""Compares messaging in p2pos with NATS JetStream and Mosquitto, in one run on one host.
 
     python3 tests/bench/messages.py [COUNT]
 
-Each message is written down before it is confirmed, as far as the system can do that, and goes from a sender to a reader
-who confirms it. p2posd is two nodes, the others are one server. NATS syncs its file store at each message
-(sync_interval: always); Mosquitto has no such switch, QoS 1 and persistent sessions are the most that it offers. Wants Go and the
-package mosquitto, and builds what it asks with (tests/bench/messages).
+Each message is stored before it is acknowledged, as far as the system supports that, and is delivered to a reader
+that acknowledges it. p2posd runs as two nodes, and the others as one server. NATS syncs its file store for each
+message (sync_interval: always). Mosquitto has no such setting, so it uses QoS 1 and persistent sessions. Needs Go
+and the mosquitto package, and builds its client from tests/bench/messages.
 """
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def cost(pids: list[int]) -> Cost:
     return Cost(ticks / os.sysconf("SC_CLK_TCK"), resident)
 
 
-def ask(system: str, size: int, count: int, *where: str) -> dict[str, float]:
+def run_client(system: str, size: int, count: int, *where: str) -> dict[str, float]:
     done = subprocess.run([CLIENT, system, str(size), str(count), *where], stdout=subprocess.PIPE, check=True, text=True)
     return typing.cast("dict[str, float]", json.loads(done.stdout))
 
@@ -95,11 +95,11 @@ def main() -> None:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 40000
     build()
     print(f"{'':22} {'bytes':>6} {'a second':>9} {'p50 ms':>7} {'p99 ms':>7} {'CPU us':>7} {'MB':>6}")
-    for name, way in (("p2posd, two nodes", p2pos), ("NATS JetStream", nats), ("Mosquitto, not synced", mqtt)):
+    for name, system_under_test in (("p2posd, two nodes", p2pos), ("NATS JetStream", nats), ("Mosquitto, not synced", mqtt)):
         for size in SIZES:
-            with way() as (pids, where):
+            with system_under_test() as (pids, where):
                 before = cost(pids)
-                got = ask("mqtt" if way is mqtt else way.__name__, size, count, *where)
+                got = run_client("mqtt" if system_under_test is mqtt else system_under_test.__name__, size, count, *where)
                 after = cost(pids)
             print(f"{name:22} {size:6} {got['a_second']:9.0f} {got['p50_ms']:7.2f} {got['p99_ms']:7.2f} "
                   f"{(after.cpu_s - before.cpu_s) / count * 1e6:7.0f} {after.memory_mb:6.1f}", flush=True)

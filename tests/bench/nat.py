@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How soon two servers behind routers are connected: two p2posd with a p2posd that relays, two go-libp2p with a go-libp2p.
+"""Measures how quickly two servers behind NAT connect: p2posd through a p2posd relay, and go-libp2p through its own.
 
-    sudo python3 tests/bench/nat.py [KIND…]    these kinds of router (tests/e2e/nat.py), each end behind one; all without a word
+    sudo python3 tests/bench/nat.py [KIND…]    the NAT types (tests/e2e/nat.py) of both ends; the default is all
 
-Each round has two routers that neither program has used, in one world for both, and new processes. The one who is called has
-a place at the relay, the caller is connected to that relay, and the time begins when it is told to call.
-go-libp2p punches only once four others have told it the same address: it gets these four, and the time to
-ask them, beforehand. p2posd has the relay alone. Who has no direct connection after GIVE_UP_S stays relayed.
-Medians of five rounds, or P2POS_ROUNDS, as a table for docs/performance.md. Wants the go peer of `tests/interop/run --bench`.
+Each round uses new processes and two unused routers, in one network for both programs. The callee has a reservation,
+the caller is connected to the relay, and the clock starts when the caller is told to dial. go-libp2p punches holes
+only after four peers have reported the same observed address, so it gets four such peers, and time to ask them, in
+advance. p2posd has only the relay. A pair without a direct connection after GIVE_UP_S counts as relayed.
+
+Prints the medians of five rounds (or P2POS_ROUNDS) as a table for docs/performance.md. Needs the Go peer from
+`tests/interop/run --bench`.
 """
 import contextlib
 import os
@@ -26,14 +28,14 @@ from p2pos import Cluster, Failed, Line, Node, wait_until  # noqa: E402
 from peer import QUIC, TCP_NOISE, Peer, missing  # noqa: E402
 
 ROUNDS = int(os.environ.get("P2POS_ROUNDS", "5"))
-OBSERVERS = 4  # for go-libp2p, its relay among them
-KNOWN_S = 8    # so long it may take to learn how others see it; behind some routers it never does
-GIVE_UP_S = 20  # both have had three tries by then
-Times = tuple[float, float | None]  # until there is a connection, until there is a direct one
+OBSERVERS = 4  # for go-libp2p, including its relay
+KNOWN_S = 8    # the time allowed to learn the observed address; behind some routers, that never succeeds
+GIVE_UP_S = 20  # both programs have made three attempts by then
+Times = tuple[float, float | None]  # seconds until the first connection, and until a direct one
 
 
 def clock(since: float, how: Callable[[], set[bool]]) -> Times:
-    """`how` says of each connection that there is now whether it is a direct one."""
+    """Times the connection. `how` returns, for each current connection, whether it is direct."""
     first = None
     while time.monotonic() - since < GIVE_UP_S:
         there, now = how(), time.monotonic() - since
@@ -73,7 +75,7 @@ def ours(w: World, i: int) -> Times:
         with Line(called) as at_called, wait_until("it answers", lambda: line(caller), pause=0.001) as at_caller:
             wait_until("it knows the other one", lambda: called.peer_id in [
                 m["peer_id"] for m in at_caller.ask("member.list")["result"]["members"]], pause=0.001)
-            since = time.monotonic()  # it calls by itself soon, too
+            since = time.monotonic()  # it would soon dial by itself
             at_caller.send({"jsonrpc": "2.0", "id": 1, "method": "peer.connect",
                             "params": {"address": f"{relay.addr}/p2p-circuit/p2p/{called.peer_id}"}})
             return clock(since, lambda: transports(at_called, caller))
@@ -109,7 +111,7 @@ def go(w: World, i: int) -> Times:
 
 
 def shown(times: list[Times]) -> str:
-    """Medians, and how many of them came to a direct connection."""
+    """Formats the medians, and the number of rounds that reached a direct connection."""
     direct = [t for _, t in times if t is not None]
     first = statistics.median(t for t, _ in times)
     late = f"{statistics.median(direct) * 1000:.0f} ms ({len(direct)} of {len(times)})" if direct else "never"

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a relay carries, and the processor time that it takes: p2posd's, go-libp2p's and rust-libp2p's, between the same two ends.
+"""Measures the throughput and CPU cost of the p2posd, go-libp2p and rust-libp2p relays between the same two
+endpoints.
 
-    python3 tests/bench/relays.py [STACK…]    what ends and relay speak: tcp+noise+yamux, quic-v1; both without a word
+    python3 tests/bench/relays.py [STACK…]    tcp+noise+yamux or quic-v1; the default is both
 
-The ends are go-libp2p and speak the protocols of p2pos, so that p2posd gives them a circuit that lasts; the other two relays are told to have no
-limits. They encrypt to each other whatever the relay is, and take most of the processor: MiB/s say how well it keeps up with
-them, CPU-s/GB what it takes itself. In turns, medians of five rounds, or P2POS_ROUNDS, as a table for docs/performance.md.
-Wants the peers of `tests/interop/run --bench`; all traffic is on loopback.
+The endpoints are go-libp2p peers that speak the p2pos protocols, so p2posd gives them an unlimited circuit. The
+other two relays are configured without limits. The endpoints encrypt end to end and use most of the CPU. MiB/s
+therefore shows how well the relay keeps up with them, and CPU-s/GB what the relay itself costs.
+
+The relays take turns. Prints the medians of five rounds (or P2POS_ROUNDS) as a table for docs/performance.md. Needs
+the peers from `tests/interop/run --bench`. All traffic is on loopback.
 """
 import contextlib
 import os
@@ -25,11 +28,11 @@ from peer import NET, QUIC, TCP_NOISE, Peer, dial_addr, missing, use_release  # 
 
 ROUNDS = int(os.environ.get("P2POS_ROUNDS", "5"))
 BYTES = 256 * 2**20
-RATE_KIB = 1048576  # the most that relay.rate takes
+RATE_KIB = 1048576  # the maximum of relay.rate
 
 
-class Way:
-    """Two ends and the relay between them."""
+class Circuit:
+    """Two endpoints and the relay between them."""
 
     def __init__(self, relay: str, stack: str, ends: contextlib.ExitStack) -> None:
         def peer(kind: str, **more: Any) -> Peer:
@@ -51,8 +54,8 @@ class Way:
         self.caller.do("dial", addr=addr)
         self.caller.do("dial", addr=self.called.do("reserve", addr=addr)["addr"])
 
-    def carry(self) -> tuple[float, float]:
-        """MiB/s, and processor seconds of the relay for a gigabyte."""
+    def measure(self) -> tuple[float, float]:
+        """Returns the throughput in MiB/s, and the relay's CPU seconds per gigabyte."""
         cpu = cpu_ms(self.pid)
         took = self.caller.do("perf", peer=self.called.peer_id, up=BYTES, down=0)["wall_s"]
         return BYTES / took / 2**20, (cpu_ms(self.pid) - cpu) / 1000 / (BYTES / 1e9)
@@ -68,12 +71,12 @@ def main(wanted: list[str]) -> int:
     print("| --- |" + " --- |" * len(relays), flush=True)
     for stack in wanted or [TCP_NOISE, QUIC]:
         with contextlib.ExitStack() as ends:
-            ways = {name: Way(name, stack, ends) for name in relays}
+            circuits = {name: Circuit(name, stack, ends) for name in relays}
             got: dict[str, list[tuple[float, float]]] = {name: [] for name in relays}
             for i in range(ROUNDS + 1):
-                for name, way in ways.items():
-                    figures = way.carry()
-                    if i:  # the first warms up
+                for name, circuit in circuits.items():
+                    figures = circuit.measure()
+                    if i:  # the first round is a warm-up
                         got[name].append(figures)
         cells = (", ".join(f"{statistics.median(f[at] for f in got[name]):.3g} {unit}" for at, unit in enumerate(("MiB/s", "CPU-s/GB")))
                  for name in relays)

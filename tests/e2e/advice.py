@@ -1,34 +1,34 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whatever the programs tell people to do is done here, word for word.
+"""Finds every hint that the programs print, and lets tests follow it exactly as printed.
 
-Every text in the sources that tells what to do is *advice*: what stands where a hint or a cure stands
-(HINTS), and every other text that holds a command (PROGRAMS). `texts()` finds them all, and
-test_advice.py fails for each that no test follows. So whoever writes a new one adds a line to a table there:
+A hint is a string in the C sources that tells the user what to do: an argument of a function in HINTS, or any other
+string that contains a command (PROGRAMS). `texts()` finds them all, and test_advice.py fails for each hint that no
+test follows. Most new hints need only a row in one of the tables in test_advice*.py:
 
-    Row("write it like 2s",                                  # the text as it stands in the source
-        "p2posctl status --watch=soon",                      # what makes it appear
-        "p2posctl status --watch=2s | head -n 1")            # what was meant works, once it is heeded
+    Row("write it like 2s",                                  # the hint, exactly as in the source
+        "p2posctl status --watch=soon",                      # a command that prints it
+        "p2posctl status --watch=2s | head -n 1")            # a command that works when the hint is followed
 
-Commands in the text are typed first, as they stand, and each must work. What takes more to come about is a
-test of its own, in any test_*.py:
+The commands in the hint run first, unchanged, and each must succeed. A hint that needs more setup gets its own test,
+in any test_*.py:
 
     @runs("%lld server%s to join:  p2posctl member pending")
-    def test_who_knocks_is_named(self):
-        answers = Desk(node).follow(printed)                 # types its commands
-        self.assertIn(newcomer, answers[0].out)              # did it do what it said?
+    def test_status_points_to_the_join_requests(self):
+        answers = Desk(node).follow(printed)                 # runs the commands in the hint
+        self.assertIn(newcomer, answers[0].out)              # checks that they had the promised effect
 
-The decorator fails when the test ends without having followed the text. For advice without a command
-("make room there") the test does it by itself and calls `heeded(printed)` then.
+The decorator fails the test if it ends without having followed the hint. If a hint has no command ("free up disk
+space"), the test performs the action itself and then calls `heeded(printed)`.
 
-How to write advice: "what for: COMMAND; what else: COMMAND". A command ends with the text or at one of
-`;`, `, `, ` (`, `)`, two spaces, a newline; nothing else may follow it. A word in capitals stands for
-something that the reader has (`FILE`, `Desk(..., FILE=...)`); `@admin.key`, `@admin.proof` and
-`@system.key` are in the directory where the reader sits. "--option VALUE" alone means: the same command
-again, with that; "use sudo": the same as root. The reader sits at a terminal and answers y.
+Write a hint as "purpose: COMMAND; other purpose: COMMAND". A command ends at the end of the text, or at `;`, `, `, `
+(`, `)`, two spaces or a newline. Nothing else may follow it. A word in capitals is a placeholder (`FILE`, set with
+`Desk(..., FILE=...)`). The files `@admin.key`, `@admin.proof` and `@system.key` are in the working directory. A bare
+"--option VALUE" means to repeat the command with that option, and "use sudo" means to repeat it as root. Commands
+run on a terminal, and every question is answered with y.
 
-systemctl, journalctl, timedatectl, chronyc, sysctl, usermod and sudo are stand-ins (see STAND_IN): they know
-the units of packaging/ and start, stop and show the node of the test; `init` and `join` fill a directory of
-their own instead of the system's. tests/e2e/fleet has machines with the real ones.
+systemctl, journalctl, timedatectl, chronyc, sysctl, usermod and sudo are stubs (see STAND_IN). They know the units
+in packaging/, and start, stop and show the node of the test. `init` and `join` write to a temporary directory
+instead of the system's. tests/e2e/fleet uses machines with the real programs.
 """
 import functools
 import os
@@ -47,14 +47,14 @@ Test = typing.Callable[..., None]
 Path = pathlib.Path | str | None
 Words = typing.Mapping[str, object] | None
 
-# Functions that take advice, and as which argument.
+# Functions that take a hint, and the position of that argument.
 HINTS = {"address_refuse": 2, "out_fail": 2, "out_fail_reason": 4, "out_fail_error": 2, "call_fail_with": 3, "ticket_fail_with": 3,
          "finding_cure": 1, "change_check_base": 2, "ADVISE": 1, "doctor_say": 3, "found": 2, "rpc_answer_error": 3}
-# Functions that return it, and arrays that keep it.
+# Functions that return a hint, and variables that hold one.
 RETURNS = {"hint_of"}
 NAMES = {"fix", "hint"}
 PROGRAMS = r"(?:p2posctl|systemctl|journalctl|timedatectl|chronyc|sysctl|chmod|chown|usermod|sudo(?= )|ip(?= (?:-s )?link)|top(?= -b)|\./install\.sh)"
-# Help, usage and completion: other tests read them against the table of commands.
+# Help, usage and completion texts. Other tests check these against the command table.
 HELP = {"cli/commands.c", "cli/help.c", "cli/man.c", "cli/cmd/cmd_completion.c", "cli/main.c", "cli/state/main.c",
         "daemon/main.c", "config/keys.c"}
 
@@ -63,7 +63,7 @@ ESCAPES = {"n": "\n", "t": "\t", '"': '"', "\\": "\\"}
 
 
 def tokens(path: pathlib.Path) -> list[str]:
-    """Of C; strings that stand side by side are one."""
+    """Splits a C file into tokens, and joins adjacent string literals."""
     found = []
     for t in TOKEN.findall(path.read_text()):
         if t.isspace() or t.startswith(("/*", "//", "\\\n")):
@@ -81,7 +81,7 @@ def plain(token: str) -> str:
 
 def advice_in(path: pathlib.Path, name: str) -> typing.Iterator[str]:
     calls: list[list[typing.Any]] = []
-    function, depth = "", 0  # [callee, argument, first word] of every open bracket
+    function, depth = "", 0  # `calls` has [callee, argument, first token] for each open parenthesis
     last = ["", "", "", "", ""]
     for t in tokens(path):
         if t == "(":
@@ -111,37 +111,37 @@ def advice_in(path: pathlib.Path, name: str) -> typing.Iterator[str]:
 
 
 def texts(root: pathlib.Path = ROOT) -> dict[str, list[str]]:
-    """{text: the files that have it}"""
+    """Maps each hint to the files that contain it."""
     found = {}
     for folder in ("cli", "config", "daemon", "proto"):
         for path in sorted((root / folder).rglob("*.[ch]")):
             name = str(path.relative_to(root))
             for text in advice_in(path, name):
-                if re.search(r"[a-z]{3}", re.sub(r"%\S+", "", text)):  # "%s\n" is somebody else's
+                if re.search(r"[a-z]{3}", re.sub(r"%\S+", "", text)):  # a bare format such as "%s\n" is not a hint
                     found.setdefault(text, []).append(name)
     return found
 
 
 def pattern(text: str) -> re.Pattern[str]:
-    """What a format prints."""
+    """Returns a pattern that matches the output of a printf format."""
     parts = [p for p in re.split(r"(%(?:[-0-9.*]*(?:ll|z)?[a-z]|%))", text.strip()) if p]
     return re.compile("".join("%" if p == "%%" else re.escape(p) if not p.startswith("%") or len(p) == 1 else
                               ".*?" if i + 1 < len(parts) else "[^\n\"]*" for i, p in enumerate(parts)), re.DOTALL)
 
 
-# ---- who follows what
+# ---- recording which test follows which hint
 
-followers = {}  # text: the name of the test
-heard = []      # what was followed, by the test that runs now
+followers = {}  # maps a hint to the name of its test
+heard = []      # the hints that the current test has followed
 
 
 def heeded(printed: str) -> None:
-    """The test did by itself what `printed` says."""
+    """Records that the test itself did what the hint in `printed` says."""
     heard.append(printed)
 
 
 def runs(*wanted: str) -> typing.Callable[[Test], Test]:
-    """This test follows these texts of the sources."""
+    """Declares that the decorated test follows these hints, and fails the test if it does not."""
     def wrap(test: Test) -> Test:
         for text in wanted:
             followers[text] = test.__qualname__
@@ -157,7 +157,7 @@ def runs(*wanted: str) -> typing.Callable[[Test], Test]:
     return wrap
 
 
-# ---- following it
+# ---- following a hint
 
 COMMAND = re.compile(rf"(?:^|(?<=[\s:;,(]))({PROGRAMS}(?: (?:\$\([^)]*\)|.)*?)?|--[a-z][a-z-]+(?:[ =][^\s;,)]+)?|use sudo)"
                      r"(?=;|:\s|,\s|\s\(|\)|  |\n|$)")
@@ -185,25 +185,25 @@ case "$me $*" in
 esac
 """
 STAND_INS = ("p2posctl", "systemctl", "journalctl", "timedatectl", "chronyc", "sysctl", "usermod", "sudo", "nobody")
-# The places of the system's service, for `machine`: nothing of the real ones is written.
+# With `machine`, private directories are mounted over those of the system service, so the real ones are never written.
 MACHINE = """for at in etc run var/lib; do mount --bind "$DESK/machine/$at" "/$at" || exit; done; exec sh -c "$0" """
 
 
 def commands(text: str) -> list[str]:
-    """The commands in a text, and the options that it says to add."""
+    """Returns the commands in a hint, and the options that it says to add."""
     return [m.strip() for m in COMMAND.findall(text)]
 
 
 class Row(typing.NamedTuple):
-    text: str                  # as it stands in the source
-    typed: str                 # what makes it appear
-    then: str | None = None  # what works once it is heeded
+    text: str                  # the hint, exactly as in the source
+    typed: str                 # a command that prints it
+    then: str | None = None  # a command that works when the hint is followed
     words: typing.Mapping[str, object] = {}
-    codes: typing.Sequence[int] = (0,)  # with which the commands of the text may end
+    codes: typing.Sequence[int] = (0,)  # allowed exit codes of the commands in the hint
 
 
 def said(text: str, answer: Answer) -> str:
-    """What a program printed of that text."""
+    """Returns the hint as the program printed it. Fails if it was not printed."""
     found = pattern(text).search(answer.err + answer.out)
     if not found:
         raise Failed(f"it never said: {text}\n{answer.out}{answer.err}")
@@ -211,7 +211,7 @@ def said(text: str, answer: Answer) -> str:
 
 
 class Desk:
-    """Where somebody sits who does what a node says: the admin's files lie here, p2posctl asks that node."""
+    """An operator's shell: its directory contains the admin files, and p2posctl connects to the given node."""
 
     def __init__(self, node: Node, admin: Path = None, place: Path = None, machine: bool = False, **words: object) -> None:
         self.node, self.words, self.machine = node, words, machine
@@ -227,7 +227,7 @@ class Desk:
             path.chmod(0o755)
         for path in pathlib.Path(admin or first.dir / "admin").glob("*"):
             shutil.copy2(path, self.dir)
-        if machine:  # with an /etc and a /var/lib of its own
+        if machine:  # private /etc, /run and /var/lib
             shutil.copy2(self.dir / "bin" / "sudo", self.dir / "install.sh")
             for each in ("etc/p2pos", "run/p2pos", "var/lib"):
                 (self.dir / "machine" / each).mkdir(parents=True)
@@ -235,7 +235,7 @@ class Desk:
                 (self.dir / "machine" / "etc" / name).write_text("root:x:0:0::/:/bin/sh\n" if name == "passwd" else "root:x:0:\n")
 
     def type(self, command: str, after: str | None = None, check: bool = True, words: Words = None) -> Answer:
-        """Runs one line as it stands, words in capitals replaced. `after`: the command that said it."""
+        """Runs one command line after replacing its placeholders. `after` is the command that printed it."""
         if command == "use sudo" or command.startswith("--"):
             if not after:
                 raise Failed(f"no command to do again: {command}")
@@ -266,7 +266,7 @@ class Desk:
         return a
 
     def serve(self, line: str) -> None:
-        """What systemd would do."""
+        """Stops or starts the node, as systemd would for this systemctl command."""
         if line in ("systemctl stop p2posd", "systemctl restart p2posd"):
             self.node.stop()
         if line in ("systemctl start p2posd", "systemctl restart p2posd") and not self.node.running:
@@ -274,7 +274,7 @@ class Desk:
 
     def follow(self, printed: str, after: str | None = None, words: Words = None,
                codes: typing.Sequence[int] = (0,)) -> list[Answer]:
-        """Types every command of a text; their answers."""
+        """Runs every command in a hint and returns their results."""
         found = commands(printed)
         if not found:
             raise Failed(f"there is no command in it: {printed}")
@@ -288,7 +288,7 @@ class Desk:
         return answers
 
     def heed(self, row: Row) -> None:
-        """A line of a table."""
+        """Triggers the hint of a table row, follows it, and checks the outcome."""
         printed = said(row.text, self.type(row.typed, check=False, words=row.words))
         if commands(printed):
             self.follow(printed, row.typed, row.words, row.codes)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`p2posctl web`, and Chromium that opens what it prints. Each test gets its own context in one shared Chromium."""
+"""Runs `p2posctl web`, and opens its address in Chromium. Each test gets its own context in one shared Chromium."""
 import atexit
 import functools
 import json
@@ -11,7 +11,7 @@ from p2pos import P2POSCTL, PATIENCE, ROOT, Failed, Node, strangers
 
 
 class Served:
-    """p2posctl web at a node."""
+    """A running `p2posctl web` that is connected to a node."""
 
     def __init__(self, node: Node, *args: str) -> None:
         self.proc = subprocess.Popen([P2POSCTL, "--socket", node.socket, "--json", "web", *args], stdout=subprocess.PIPE, text=True)
@@ -41,7 +41,7 @@ def start_chromium() -> subprocess.Popen[str]:
 
 
 class Browser:
-    """What a test wants of it, it says in the words of Playwright: js("await page.click('nav a')"). One at a time."""
+    """A browser context that runs Playwright code, such as js("await page.click('nav a')"). Only one can be open."""
 
     def __init__(self) -> None:
         self.proc = start_chromium()
@@ -57,7 +57,9 @@ class Browser:
         return answer["ok"]
 
     def js(self, code: str, **values: object) -> typing.Any:
-        """The body of an async function of page, context, browser and `values`; what it returns."""
+        """Runs `code` as the body of an async function with page, context, browser and `values`, and returns its
+        result.
+        """
         return self.send("".join(f"const {name} = {json.dumps(value)};" for name, value in values.items()) + code)
 
     def go(self, route: str) -> None:
@@ -81,14 +83,14 @@ class Browser:
         return str(self.js("return (await page.innerText(selector)).replace(/\\s+/g, ' ')", selector=selector))
 
     def sees(self, selector: str, text: str) -> None:
-        """Waits until one of these says so."""
+        """Waits until an element that matches the selector contains the text."""
         try:
             self.js("await page.locator(selector).filter({ hasText: text }).first().waitFor()", selector=selector, text=text)
         except Failed as e:
             raise Failed(f"no {selector} says {text!r} in: {self.text('body')}") from e
 
     def misses(self, selector: str) -> None:
-        """Waits until there is none."""
+        """Waits until no element matches the selector."""
         self.js("await page.locator(selector).first().waitFor({ state: 'detached' })", selector=selector)
 
     def __enter__(self) -> "Browser":

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A certificate authority for the length of a test, made by openssl."""
+"""A temporary certificate authority for tests, created with openssl."""
 import pathlib
 
 from p2pos import run
@@ -8,7 +8,7 @@ CURVE = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
 
 
 class Authority:
-    """Whom programs trust that are told of `path` (SSL_CERT_FILE, NODE_EXTRA_CA_CERTS)."""
+    """Programs trust this CA when SSL_CERT_FILE or NODE_EXTRA_CA_CERTS is set to `path`."""
 
     def __init__(self, directory: pathlib.Path) -> None:
         self.dir = directory

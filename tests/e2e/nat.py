@@ -1,26 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Hosts behind routers that translate addresses, each of a kind that is found in the wild.
+"""Hosts behind NAT routers of the common types.
 
-There is one network that stands for the internet, with public addresses of its own; it exists in namespaces and leads
-nowhere. Needs root.
+One network with public addresses simulates the internet. It exists only in network namespaces and has no route out.
+Needs root.
 """
 import os
 from typing import Self
 
 from p2pos import Failed, run
 
-# What lets a packet in from outside, and which port a host has there.
-CONE = "cone"              # one port for all; whoever knows it
-ADDRESS = "address"        # one port for all; whom the host has written to
-PORT = "port"              # one port for all; the very port that it has written to
-SYMMETRIC = "symmetric"    # another port for each whom it writes to, and only that one is let in
-DOUBLE = "double"          # two routers of kind PORT, one behind the other
-NO_UDP = "no-udp"          # as PORT, and UDP does not get through at all
+# The NAT types: how external ports are assigned, and which inbound packets are accepted.
+CONE = "cone"              # one external port; accepts any sender
+ADDRESS = "address"        # one external port; accepts addresses that the host has sent to
+PORT = "port"              # one external port; accepts the address and port that the host has sent to
+SYMMETRIC = "symmetric"    # a new external port for each destination; accepts only that destination
+DOUBLE = "double"          # two PORT routers in series
+NO_UDP = "no-udp"          # like PORT, and drops all UDP
 KINDS = (CONE, ADDRESS, PORT, SYMMETRIC, DOUBLE, NO_UDP)
 
 INSIDE = "192.168.7"
 
-# Sets remember for whom the host has opened the door; Linux itself keeps the port where it is free.
+# The set records the mappings that the host has opened. Linux keeps the source port if it is free.
 RULES = """
 flush ruleset
 table ip nat {{
@@ -44,7 +44,7 @@ def rules(kind: str) -> str:
 
 
 class World:
-    """`public` hosts with addresses of their own, and one behind a router of each of `kinds`."""
+    """Creates `public` hosts with public addresses, and one host behind a router of each type in `kinds`."""
 
     def __init__(self, public: int, kinds: list[str]) -> None:
         self.tag = f"w{os.getpid() % 100000}"
@@ -56,20 +56,20 @@ class World:
         self.routers = [[f"{self.tag}r{i}", *([f"{self.tag}s{i}"] if kind == DOUBLE else [])] for i, kind in enumerate(self.kinds)]
         self.made = []
 
-    def space(self, name: str) -> None:
+    def add_namespace(self, name: str) -> None:
         run(["ip", "netns", "add", name])
         self.made.append(name)
         run(["ip", "link", "set", "lo", "up"], netns=name)
 
-    def cable(self, inner: str, dev: str, address: str, outer: str, port: str) -> None:
-        """From `dev` of a namespace, which has the address, to `port` of another one."""
+    def add_veth(self, inner: str, dev: str, address: str, outer: str, port: str) -> None:
+        """Connects `dev` in namespace `inner`, which gets the address, to `port` in namespace `outer`."""
         run(["ip", "link", "add", dev, "netns", inner, "type", "veth", "peer", "name", port, "netns", outer])
         run(["ip", "addr", "add", address, "dev", dev], netns=inner)
         run(["ip", "link", "set", dev, "up"], netns=inner)
         run(["ip", "link", "set", port, "up"], netns=outer)
 
     def plug(self, name: str, dev: str, address: str, port: str) -> None:
-        self.cable(name, dev, address, self.hub, port)
+        self.add_veth(name, dev, address, self.hub, port)
         run(["ip", "link", "set", port, "master", "br0"], netns=self.hub)
 
     def __enter__(self) -> Self:
@@ -81,21 +81,21 @@ class World:
         return self
 
     def build(self) -> None:
-        self.space(self.hub)
+        self.add_namespace(self.hub)
         run(["ip", "link", "add", "br0", "type", "bridge"], netns=self.hub)
         run(["ip", "link", "set", "br0", "up"], netns=self.hub)
         for i, name in enumerate(self.public):
-            self.space(name)
+            self.add_namespace(name)
             self.plug(name, "eth0", f"{self.hosts[i]}/16", f"p{i}")
         for i, chain in enumerate(self.routers):
             for name in [*chain, self.private[i]]:
-                self.space(name)
+                self.add_namespace(name)
             self.plug(chain[0], "wan", f"45.9.{i + 1}.1/16", f"r{i}")
             for outer, inner, net in zip(chain, [*chain[1:], self.private[i]], ([INSIDE] if len(chain) == 1 else ["192.168.6", INSIDE])):
-                self.cable(inner, "eth0" if inner == self.private[i] else "wan", f"{net}.2/24", outer, "lan")
+                self.add_veth(inner, "eth0" if inner == self.private[i] else "wan", f"{net}.2/24", outer, "lan")
                 run(["ip", "addr", "add", f"{net}.1/24", "dev", "lan"], netns=outer)
                 run(["ip", "route", "add", "default", "via", f"{net}.1"], netns=inner)
-                # In a container the /proc that it was given cannot be written to; one of this command's own can.
+                # In a container, /proc is read-only, so the command mounts its own.
                 run(["sh", "-c", "mount -t proc proc /proc && sysctl -qw net.ipv4.ip_forward=1"], netns=outer)
             self.open(i)
 
@@ -108,7 +108,7 @@ class World:
             run(["nft", "-f", "-"], netns=router, stdin=rules(PORT if self.kinds[i] == DOUBLE else self.kinds[i]))
 
     def restart(self, i: int) -> None:
-        """The router of host `i` forgets everybody: what it has translated so far gets another port, or nowhere."""
+        """Restarts the router of host `i`, which loses all its mappings."""
         router = self.routers[i][0]
         run(["ip", "link", "set", "wan", "down"], netns=router)
         run(["conntrack", "-F"], netns=router, check=False)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A release site over HTTPS on loopback, honest or not: release_site.py DIRECTORY CERTIFICATE KEY PORT
+"""An HTTPS release site on loopback that can misbehave: release_site.py DIRECTORY CERTIFICATE KEY PORT
 
-It serves the files of DIRECTORY. A file NAME.how beside one says how that is served: `cut` in the middle, `endless`,
-`silent` (nothing comes), or the address to which it sends on. Each path that is asked for is a line of `asked`.
+It serves the files in DIRECTORY. A file NAME.how changes how NAME is served: `cut` truncates it, `endless` never
+ends it, `silent` sends no body, and a URL redirects to it. Each requested name is appended to the file `asked`.
 """
 import http.server
 import pathlib
@@ -11,7 +11,7 @@ import sys
 import time
 
 
-class Door(http.server.BaseHTTPRequestHandler):
+class Handler(http.server.BaseHTTPRequestHandler):
     root = pathlib.Path()
 
     def log_message(self, format: str, *args: object) -> None:
@@ -45,10 +45,10 @@ class Door(http.server.BaseHTTPRequestHandler):
 
 def main() -> None:
     directory, certificate, key, port = sys.argv[1:]
-    Door.root = pathlib.Path(directory)
+    Handler.root = pathlib.Path(directory)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", int(port)), Door)
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", int(port)), Handler)
     server.handle_error = lambda *_: None  # type: ignore[method-assign] # whoever had enough hangs up
     server.socket = context.wrap_socket(server.socket, server_side=True)
     print("open", flush=True)

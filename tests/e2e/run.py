@@ -56,11 +56,11 @@ class Lines(unittest.TextTestResult):
 
 
 MAIN = ("test_lease", "test_cluster", "test_membership", "test_cli", "test_invite", "test_control")
-APART = ("test_web", "test_web_door", "test_web_changes", "test_web_talk", "test_web_events")  # takes a browser: tests/run web
+APART = ("test_web", "test_web_remote", "test_web_changes", "test_web_messages", "test_web_events")  # takes a browser: tests/run web
 # These start first, so that the short ones fill the gaps.
-LONG = ("test_chaos", "test_advice_cures", "test_durability", "test_docs", "test_clock", "test_lease")
+LONG = ("test_chaos", "test_advice_explain", "test_durability", "test_docs", "test_clock", "test_lease")
 # These measure time and need little CPU. Two run at a time.
-MEASURE = ("test_drill", "test_faults", "test_hostile", "test_meeting")
+MEASURE = ("test_drill", "test_faults", "test_hostile", "test_address_changes")
 # These measure time and use the whole CPU. Each runs alone.
 EXCLUSIVE = ("test_perf", "test_large", "test_explain")
 PARALLEL = int(os.environ.get("P2POS_JOBS", "0")) or 2 * len(os.sched_getaffinity(0)) + 1

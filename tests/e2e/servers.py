@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Servers to type at: each has its own network, /etc, /var/lib, /run and /root, and p2pos installed.
+"""Simulated servers, each with its own network, /etc, /var/lib, /run and /root, and with p2pos installed.
 
-What is typed runs as it would there, by a shell at a terminal, as root. Of systemd there is as much as
-p2posd's unit needs; nothing leaves the machine. Needs root.
+Commands run as root in a shell on a terminal. A stub provides the parts of systemd that p2posd's unit needs. No
+traffic leaves the host. Needs root.
 """
 import contextlib
 import os
@@ -21,10 +21,10 @@ from typing import Self
 
 from p2pos import P2POSCTL, P2POSD, PATIENCE, Failed, Net, run, wait_until
 
-# Where a server has its own files instead of this machine's.
+# The directories that are private to each server.
 OWN = ("/etc", "/var/lib", "/run", "/root", "/usr/local/bin")
 ETC = ("passwd", "group", "nsswitch.conf", "hosts", "alternatives", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "ssl")
-UID = 61234  # of the service's user
+UID = 61234  # the service user
 PROMPT = "<<<$?>>>"
 
 SUDO = '#!/bin/sh\nexec "$@"\n'
@@ -81,7 +81,7 @@ class Server:
         self.path("/etc/hostname").write_text(f"{name}\n")
         for program in (P2POSD, P2POSCTL):
             shutil.copy(program, self.path("/usr/local/bin"))
-        for made, mode in (("/etc/p2pos", 0o750), ("/var/lib/p2pos", 0o750)):  # by packaging/tmpfiles.d
+        for made, mode in (("/etc/p2pos", 0o750), ("/var/lib/p2pos", 0o750)):  # as packaging/tmpfiles.d creates them
             self.path(made).mkdir(mode)
             os.chown(self.path(made), 0 if made == "/etc/p2pos" else UID, UID)
         self.script("/usr/local/bin/sudo", SUDO)
@@ -97,7 +97,7 @@ class Server:
         self.path(there).chmod(0o755)
 
     def terminal(self) -> int:
-        """A shell there, which goes on from line to line."""
+        """Returns the terminal of the server's shell, which keeps its state between commands."""
         if self.shell is None:
             mounts = "".join(f"mount --bind {self.path(own)} {own} && " for own in OWN)
             argv = ["ip", "netns", "exec", self.netns, "unshare", "--mount", "--uts", "/bin/sh", "-c",
@@ -112,32 +112,32 @@ class Server:
         return self.shell
 
     def read(self, line: str) -> tuple[int, str]:
-        """Up to the next prompt. Whoever asks a question is told yes."""
+        """Reads up to the next prompt, and answers every question with y."""
         assert self.shell is not None
-        said, until = "", time.monotonic() + 2 * PATIENCE
-        while not (end := re.search(r"<<<(\d+)>>>$", said)):
+        output, until = "", time.monotonic() + 2 * PATIENCE
+        while not (end := re.search(r"<<<(\d+)>>>$", output)):
             if time.monotonic() > until:
-                raise Failed(f"{self.name}$ {line}\nnever ends:\n{said}")
+                raise Failed(f"{self.name}$ {line}\nnever ends:\n{output}")
             if select.select([self.shell], [], [], 0.2)[0]:
-                said += os.read(self.shell, 65536).decode(errors="replace").replace("\r\n", "\n")
-                if said.endswith("[y/N] "):
+                output += os.read(self.shell, 65536).decode(errors="replace").replace("\r\n", "\n")
+                if output.endswith("[y/N] "):
                     os.write(self.shell, b"y\n")
-                    said += "y\n"
-        return int(end[1]), said[:end.start()]
+                    output += "y\n"
+        return int(end[1]), output[:end.start()]
 
     def type(self, line: str) -> tuple[int, str]:
-        """Exit code, and what stood on the terminal."""
+        """Runs a command line. Returns its exit code and terminal output."""
         os.write(self.terminal(), f"{line}\n".encode())
         return self.read(line)
 
     def do(self, line: str, fails: bool = False) -> str:
-        code, said = self.type(line)
+        code, output = self.type(line)
         if bool(code) != fails:
-            raise Failed(f"{self.name}$ {line}\n{said}exit {code}\n{self.log()[-3000:]}")
-        return said
+            raise Failed(f"{self.name}$ {line}\n{output}exit {code}\n{self.log()[-3000:]}")
+        return output
 
     def end(self) -> None:
-        """Everything that runs there."""
+        """Kills every process in the server's network namespace."""
         for pid in run(["ip", "netns", "pids", self.netns]).out.split():
             with contextlib.suppress(ProcessLookupError):
                 os.kill(int(pid), signal.SIGKILL)
@@ -154,13 +154,13 @@ class Server:
 
 
 class Site:
-    """Servers web1, web2, … on one network."""
+    """The servers web1, web2 and so on, on one network."""
 
     def __init__(self, net: Net) -> None:
         self.net = net
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="p2pos-site-"))
-        self.joined = ""  # the join string that was printed last
-        self.invited = "48075a597e72"  # the invitation likewise
+        self.joined = ""  # the most recently printed join string
+        self.invited = "48075a597e72"  # the most recently printed invitation ID
         self.servers = {f"web{i + 1}": Server(f"web{i + 1}", ns, self.dir / f"web{i + 1}") for i, ns in enumerate(net.names)}
 
     def __enter__(self) -> Self:
@@ -175,33 +175,33 @@ class Site:
         return self.servers[name]
 
     def fill_in(self, line: str) -> str:
-        """What a page writes for the join string and for the ids of these servers."""
+        """Replaces the manual's placeholders for the join string, the invitation and the peer IDs."""
         line = line.replace("p2pos-join://…", self.joined).replace("48075a597e72", self.invited)
         line = re.sub(r"12D3KooWadmin", lambda _: self["web1"].id_of("/root/p2pos-demo/admin.key"), line)
         line = re.sub(r"12D3KooW(n\d)", lambda m: self["web1"].id_of(f"/root/{m[1]}/node.key"), line)
         return re.sub(r"12D3KooW(web\d)", lambda m: self[m[1]].id_of("/var/lib/p2pos/node.key"), line)
 
     def type(self, name: str, line: str, fails: bool = False) -> str:
-        """As a page has it; what it says."""
+        """Runs a command line from the manual and returns its output."""
         line = self.fill_in(line)
         if approval := re.match(r"(.*p2posctl .*)member approve ((?:(?:12D3KooW|web)\w+ )+)", line):
-            for knocks in approval[2].split():  # a reader is not as fast as that
-                self.wait(name, f"{approval[1]} member pending | grep -w {knocks}")
+            for applicant in approval[2].split():  # a person would type slowly enough for the request to arrive
+                self.wait(name, f"{approval[1]} member pending | grep -w {applicant}")
         if approval := re.match(r"(.*p2posctl .*)member approve --invite (\w+)", line):
             self.wait(name, f"{approval[1]} member pending | grep {approval[2]}")
-        said = self[name].do(line, fails)
-        if invitation := re.search(r"--invite (\w+)", said):
+        output = self[name].do(line, fails)
+        if invitation := re.search(r"--invite (\w+)", output):
             self.invited = invitation[1]
-        if join := re.search(r"p2pos-join://[\w-]+", said):
+        if join := re.search(r"p2pos-join://[\w-]+", output):
             self.joined = join[0]
-        return said
+        return output
 
     def wait(self, name: str, line: str) -> None:
-        """Until this ends well there."""
+        """Repeats a command until it succeeds."""
         wait_until(f"{name}$ {line}", lambda: self[name].type(line)[0] == 0)
 
     def form(self, cluster: str, size: int) -> str:
-        """A cluster of the first servers; its join string."""
+        """Forms a cluster of the first `size` servers and returns its join string."""
         first, *others = list(self.servers.values())[:size]
         first.do(f"p2posctl init --cluster {cluster} && systemctl start p2posd")
         self.type("web1", f"p2posctl init --cluster {cluster}")

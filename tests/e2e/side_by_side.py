@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Scores: many cases of one kind, some at a time, each a process of its own where nothing but loopback exists.
+"""Runs many cases of one kind in parallel, each in its own process and network namespace.
 
-A module of cases has `judge(name) -> (ok, what was seen, seconds)` and runs each for real. Ports, addresses and
-names of one case are unknown to the others; only the processor is shared.
+A module of cases provides `judge(name) -> (ok, observation, seconds)`, which runs one case on real nodes. The cases
+share no ports, addresses or names, only the CPU.
 """
 import concurrent.futures
 import json
@@ -25,12 +25,12 @@ def run_one(module: str, name: str) -> tuple[bool, str, float]:
     except (IndexError, ValueError):
         return False, f"it broke: {done.stderr.strip()[-2000:]}", 0.0
     if not ok:
-        seen += "\n" + "\n".join(done.stdout.splitlines()[:-1])  # logs of its nodes
+        seen += "\n" + "\n".join(done.stdout.splitlines()[:-1])  # the logs of its nodes
     return ok, seen, took
 
 
 def run_all(module: str, names: list[str]) -> int:
-    """Prints a line for each and returns how many were right. Long ones should stand first."""
+    """Prints a line for each case and returns the number that passed. List the slow cases first."""
     right = 0
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
         jobs = {pool.submit(run_one, module, name): name for name in names}

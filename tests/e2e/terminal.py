@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A terminal for a program that draws on all of it: a pseudo-terminal whose screen can be read."""
+"""A pseudo-terminal whose screen can be read, for testing full-screen programs."""
 import fcntl
 import os
 import pty
@@ -18,23 +18,23 @@ SEQUENCE = re.compile(rb"\x1b\[([?0-9;]*)([A-Za-z])")
 
 
 class Terminal:
-    """Runs a command on `width` x `height` cells. Whatever a terminal would not show as text fails the test."""
+    """Runs a command on `width` x `height` cells. An unexpected control character or sequence fails the test."""
 
     def __init__(self, argv: typing.Sequence[object], width: int = 80, height: int = 24,
                  env: typing.Mapping[str, str] | None = None) -> None:
         self.main, self.side = pty.openpty()
         self.before = termios.tcgetattr(self.side)
-        self.page = "main"  # or "own", of the program
+        self.page = "main"  # "own" while the program uses the alternate screen
         self.has_cursor = True
         self.styles: set[str] = set()
         self.rest = b""
         self.resize(width, height, tell=False)
         clean = {k: v for k, v in os.environ.items() if k not in ("LC_ALL", "LC_CTYPE", "NO_COLOR", "COLUMNS", "LINES")}
         self.proc = subprocess.Popen([str(a) for a in argv], stdin=self.side, stdout=self.side, stderr=self.side,
-                                     start_new_session=True, preexec_fn=self.own,
+                                     start_new_session=True, preexec_fn=self.acquire_terminal,
                                      env={**clean, "TERM": "xterm", "LANG": "C.UTF-8", **(env or {})})
 
-    def own(self) -> None:
+    def acquire_terminal(self) -> None:
         fcntl.ioctl(self.side, termios.TIOCSCTTY, 0)
 
     def resize(self, width: int, height: int, tell: bool = True) -> None:
@@ -45,8 +45,8 @@ class Terminal:
         if tell:
             os.killpg(self.proc.pid, signal.SIGWINCH)
 
-    # -- what arrives
-    def obey(self, numbers: str, letter: str) -> None:
+    # -- output
+    def apply_sequence(self, numbers: str, letter: str) -> None:
         first, _, second = numbers.partition(";")
         if letter == "H":
             self.row, self.col = min(int(first or 1), self.height) - 1, int(second or 1) - 1
@@ -74,7 +74,7 @@ class Terminal:
             elif not char.isprintable():
                 raise Failed(f"a control character reached the terminal: {char!r}")
             elif self.page == "main" and self.col == self.width:
-                pass  # others may write there what they like
+                pass  # overlong lines are allowed on the main screen
             elif self.row < self.height and self.col < self.width:
                 self.cells[self.row][self.col] = char
                 self.col += 1
@@ -82,7 +82,7 @@ class Terminal:
                 raise Failed(f"{char!r} was written outside of the screen ({self.row + 1}, {self.col + 1})")
 
     def read(self, seconds: float = 0.05) -> bool:
-        """Takes in what comes within that time; False at the end."""
+        """Processes the output that arrives within `seconds`. Returns False at its end."""
         if not select.select([self.main], [], [], seconds)[0]:
             return True
         try:
@@ -93,10 +93,10 @@ class Terminal:
             found = SEQUENCE.match(self.rest)
             plain = self.rest.split(b"\x1b")[0]
             if found:
-                self.obey(found[1].decode(), found[2].decode())
+                self.apply_sequence(found[1].decode(), found[2].decode())
                 self.rest = self.rest[found.end():]
             elif plain:
-                text = plain.decode(errors="ignore")  # a character that is cut comes again
+                text = plain.decode(errors="ignore")  # an incomplete character is decoded after the next read
                 self.show(text)
                 self.rest = self.rest[len(text.encode()):]
                 if not text:
@@ -110,24 +110,24 @@ class Terminal:
         return "\n".join("".join(line).rstrip() for line in self.cells)
 
     def wait(self, pattern: str) -> str:
-        """Until the screen has this; returns all of it."""
+        """Waits until the screen matches the pattern, and returns its text."""
         deadline = time.monotonic() + PATIENCE
         while not re.search(pattern, self.text):
             if time.monotonic() > deadline or not self.read():
                 raise Failed(f"never came: {pattern!r}; the screen has:\n{self.text}")
         return self.text
 
-    # -- what is done
+    # -- input
     def press(self, keys: str) -> None:
         os.write(self.main, keys.encode())
 
     def hang_up(self) -> None:
-        """The window is closed, the line to the server is cut."""
+        """Closes the terminal, as when a window is closed or an SSH connection drops."""
         os.close(self.side)
         os.close(self.main)
 
     def end(self) -> int:
-        """Waits for the end of the program and returns its exit code; the terminal must be as it was found."""
+        """Waits for the program to exit and returns its exit code. Fails unless it has restored the terminal."""
         deadline = time.monotonic() + PATIENCE
         while self.proc.poll() is None:
             self.read()

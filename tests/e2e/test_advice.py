@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the programs tell people to do is typed as it stands, and does what was said (see advice.py)."""
+"""Every hint has a test, and the hints about joining, admins and the service work as printed (see advice.py)."""
 import importlib
 import json
 import os
@@ -19,11 +19,11 @@ from test_membership import stamp
 
 HERE = pathlib.Path(__file__).resolve().parent
 
-LET_OTHERS = "To add a server, run this on it (the join string contains no secret):\n  p2posctl join '%s'\n"
-LET_IT_IN = "\nStart the node, then approve it on a member that has the admin key:\n  p2posctl member approve %.20s --admin-key @admin.key\n"
-ASKS = "%lld server%s to join:  p2posctl member pending\n"
+ADD_SERVER = "To add a server, run this on it (the join string contains no secret):\n  p2posctl join '%s'\n"
+START_AND_APPROVE = "\nStart the node, then approve it on a member that has the admin key:\n  p2posctl member approve %.20s --admin-key @admin.key\n"
+PENDING = "%lld server%s to join:  p2posctl member pending\n"
 APPROVE = "Approve: p2posctl member approve %.20s --admin-key @admin.key\n"
-STRANGER = "approve this node on an existing member: p2posctl member approve %s --admin-key @admin.key"
+APPROVE_ELSEWHERE = "approve this node on an existing member: p2posctl member approve %s --admin-key @admin.key"
 RENEWED = "Sign the current membership with the renewed proof:\n  p2posctl member rollback 0 --admin-key @admin.key --admin-proof @%s"
 ROTATED = ("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\nSign the "
            "current membership with the new key, then destroy the old key:\n  p2posctl member rollback 0 "
@@ -32,22 +32,22 @@ AHEAD = "correct the clock, or sign on another machine; to sign anyway: --force"
 
 
 def followed() -> set[str]:
-    """The texts that any test of this folder follows."""
+    """Returns the hints that the tests in this folder follow."""
     for path in sorted(HERE.glob("test_*.py")):
         importlib.import_module(path.stem)
     return set(advice.followers)
 
 
-class Texts(unittest.TestCase):
-    """Nothing here needs a node."""
+class HintCoverage(unittest.TestCase):
+    """These tests need no node."""
 
-    def test_every_text_that_tells_what_to_do_is_followed_by_a_test(self):
+    def test_every_hint_is_followed_by_a_test(self):
         known, done = advice.texts(), followed()
         self.assertFalse([f"{known[t][0]}: {t!r}" for t in known if t not in done],
                          "no test follows these; tests/e2e/advice.py says how to write one")
         self.assertFalse(done - set(known), "tests follow what no source says any more")
 
-    def test_a_new_text_is_found_wherever_it_stands(self):
+    def test_the_scanner_finds_hints_in_every_position(self):
         source = """
             static const char fix[] = "turn the first"  " key";
             static int f(struct cli *c) {
@@ -62,7 +62,7 @@ class Texts(unittest.TestCase):
             self.assertEqual(list(advice.texts(pathlib.Path(tmp))), [
                 "turn the first key", "next:\n  p2posctl frobnicate %s\n", "turn the second key", 'turn the "third"'])
 
-    def test_a_command_ends_where_the_form_says(self):
+    def test_commands_are_extracted_up_to_their_delimiter(self):
         for text, wanted in {
                 "start it: systemctl start p2posd; see why it stopped: journalctl -u p2posd -n 30":
                     ["systemctl start p2posd", "journalctl -u p2posd -n 30"],
@@ -70,16 +70,16 @@ class Texts(unittest.TestCase):
                     ["p2posctl init --cluster ID", "p2posctl join STRING"],
                 "name its file: --admin-key @FILE": ["--admin-key @FILE"],
                 "use sudo, or wait": ["use sudo"],
-                "p2posctl explain tells why": ["p2posctl explain tells why"],  # and that fails when it is typed
+                "p2posctl explain tells why": ["p2posctl explain tells why"],  # running this would fail
                 "it is one line of base64": []}.items():
             self.assertEqual(advice.commands(text), wanted)
 
 
 class Joining(unittest.TestCase):
-    """From nothing to a cluster, by what is printed on the way."""
+    """Builds a cluster using only the commands that the programs print."""
 
     def enter(self, c: Cluster, first: Node, join: str) -> tuple[Node, Answer]:
-        """A further node, as the join string's line says; and what that said."""
+        """Runs the printed join command for a new node. Returns the node and the result of the command."""
         n = c.add()
         a = Desk(n, place=n.dir).follow(join)[0]
         n.peer_id = json.loads(Desk(n).type("p2posctl key show-id @$NODE/node.key --json").out)["peer_id"]
@@ -87,23 +87,23 @@ class Joining(unittest.TestCase):
         wait_until("it knocks", lambda: n.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
         return n, a
 
-    @runs(LET_OTHERS, LET_IT_IN, ASKS, APPROVE, "approve it on a member: p2posctl member approve ID --admin-key @admin.key",
+    @runs(ADD_SERVER, START_AND_APPROVE, PENDING, APPROVE, "approve it on a member: p2posctl member approve ID --admin-key @admin.key",
           "to approve this node, run on a member: p2posctl member approve ID --admin-key @admin.key",
           "list its protocols: p2posctl peer identify ID", "get a new join string on any member: p2posctl node join-string",
           "copy the whole string, or print it again on any member: p2posctl node join-string")
-    def test_four_nodes(self):
+    def test_four_nodes_join_by_following_the_hints(self):
         with Cluster() as c:
             first = c.add()
             made = Desk(first, place=first.dir).type("p2posctl init --cluster demo --out $NODE/admin")
             first.start().wait_state("healthy")
             first.peer_id = first.json("node", "id")["peer_id"]
-            desk, join = Desk(first), said(LET_OTHERS, made)
+            desk, join = Desk(first), said(ADD_SERVER, made)
 
             second, a = self.enter(c, first, join)
-            self.assertIn(second.peer_id, desk.follow(said(ASKS, desk.type("p2posctl status")))[0].out)
+            self.assertIn(second.peer_id, desk.follow(said(PENDING, desk.type("p2posctl status")))[0].out)
             waits = Desk(second, place=second.dir).type(f"{advice.commands(join)[0]} --wait 1s", check=False)
             self.assertIn("--admin-key", said("approve it on a member: p2posctl member approve ID --admin-key @admin.key", waits))
-            desk.follow(said(LET_IT_IN, a))
+            desk.follow(said(START_AND_APPROVE, a))
             heeded("approve it on a member: p2posctl member approve ID --admin-key @admin.key")
             second.wait_state("healthy")
 
@@ -120,7 +120,7 @@ class Joining(unittest.TestCase):
             desk.follow(said(text, there.type("p2posctl member export", check=False)), words={"ID": fourth.peer_id})
             fourth.wait_state("healthy")
 
-            # Whoever lost the string, or has one that is over, gets another from any member.
+            # Any member can replace a truncated or expired join string.
             member = Desk(second)
             old = desk.type("p2posctl init --cluster demo --data-dir $NODE --join-valid 1s --json").out
             old = json.loads(old)["join"]
@@ -131,8 +131,8 @@ class Joining(unittest.TestCase):
                 fresh = member.follow(said(text, refused))[0].out.strip()
                 member.type(f"rm -rf over; p2posctl join {fresh} --data-dir over")
 
-    @runs(STRANGER, "          %s; for details: p2posctl explain\n")
-    def test_who_was_never_let_in_makes_no_cluster_of_its_own(self):
+    @runs(APPROVE_ELSEWHERE, "          %s; for details: p2posctl explain\n")
+    def test_an_unapproved_node_cannot_approve_itself(self):
         with Cluster(3) as c:
             c.form()
             n = c.add()
@@ -141,16 +141,16 @@ class Joining(unittest.TestCase):
             wait_until("it knocks", lambda: c[0].json("member", "pending")["pending"])
             there = Desk(n, admin=c[0].dir / "admin")
             why = there.follow(said("          %s; for details: p2posctl explain\n", there.type("p2posctl status")))[0].out
-            self.assertIn(f"on a member: p2posctl member approve {n.peer_id}", why)  # never: make a cluster of your own
+            self.assertIn(f"on a member: p2posctl member approve {n.peer_id}", why)  # the hint must not suggest creating a cluster
             refused = there.type(f"p2posctl member approve {n.peer_id} --admin-key @admin.key --yes </dev/null", check=False)
             self.assertEqual((refused.code, n.state), (1, "unconfigured"))
             self.assertEqual(len(c[0].members()), 3)
-            Desk(c[1], admin=c[0].dir / "admin").follow(said(STRANGER, refused))
+            Desk(c[1], admin=c[0].dir / "admin").follow(said(APPROVE_ELSEWHERE, refused))
             n.wait_state("healthy")
             self.assertEqual(len(n.members()), 4)
 
-    def test_a_lost_list_is_made_again_of_all(self):
-        """Every node has lost its database: whoever names them all may begin anew."""
+    def test_a_lost_membership_is_recreated_only_with_all_nodes(self):
+        """After every node has lost its database, a new snapshot is accepted only if it names all of them."""
         with Cluster(3) as c:
             c.form()
             for n in c:
@@ -169,7 +169,7 @@ class Joining(unittest.TestCase):
             desk.type("p2posctl member set @all --admin-key @admin.key")
             c.wait_all("healthy")
 
-    def test_a_plan_counts_who_is_there_now(self):
+    def test_a_dry_run_counts_the_members_that_are_online_now(self):
         with Cluster(1) as c:
             c.form()
             n = c.add()
@@ -183,7 +183,7 @@ class Joining(unittest.TestCase):
             plan = Desk(c[0]).type(f"p2posctl member approve {n.peer_id} --dry-run").out
             self.assertIn("online now 1 of 2: degraded after the change", plan)
 
-    def test_who_brings_a_list_does_not_ask_to_join(self):
+    def test_publishing_to_a_node_creates_no_join_request(self):
         with Cluster(1) as c:
             c.form()
             desk = Desk(c[0])
@@ -191,7 +191,7 @@ class Joining(unittest.TestCase):
             desk.type(f"p2posctl member publish @s.json --to {c[0].addr}")
             self.assertEqual((c[0].status()["pending"], c[0].json("member", "pending")["pending"]), (0, []))
 
-    def test_a_join_string_tells_the_ways_that_lead_here(self):
+    def test_a_join_string_contains_the_addresses_of_its_node(self):
         with Cluster(2) as c:
             c.form()
             for n in list(c):
@@ -200,11 +200,11 @@ class Joining(unittest.TestCase):
                 new = c.add()
                 new.join(string["join"])
                 self.assertEqual([e["address"].split("/p2p/")[1] for e in new.config["init_connections"]], [n.peer_id] * 2)
-            again = Desk(c[0]).type("p2posctl init --cluster demo --data-dir $NODE --json")  # without its first options
+            again = Desk(c[0]).type("p2posctl init --cluster demo --data-dir $NODE --json")  # without the original options
             self.assertEqual(json.loads(again.out)["join"], c[0].json("node", "join-string")["join"])
 
     @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
-    def test_of_many_addresses_the_one_that_members_take_comes_first(self):
+    def test_a_join_string_starts_with_the_address_that_members_use(self):
         with Net(2) as net, Cluster(2, hosts=["10.88.0.1", "10.88.0.2"], netns=net.names) as c:
             for name, host in zip(net.names, ("10.88.0.1", "10.88.0.2"), strict=True):
                 run(["ip", "addr", "add", f"{host}/16", "dev", "eth0"], netns=name)
@@ -224,7 +224,7 @@ class Joining(unittest.TestCase):
             def told() -> list[str]:
                 a = c[0].ctl("node", "join-string")
                 new.join(a.out.strip())
-                self.assertIn(bridges[-1], a.err)  # there is no room for all
+                self.assertIn(bridges[-1], a.err)  # not all addresses fit
                 addresses = [e["address"].split("/")[2] for e in new.config["init_connections"]]
                 (new.dir / "config.json").unlink()
                 return addresses
@@ -232,32 +232,32 @@ class Joining(unittest.TestCase):
 
 
 class Admins(unittest.TestCase):
-    def under(self, n: Node) -> tuple[str, bool, list[str]]:
-        """The admin behind the list in force, and whether its end is near."""
+    def read_signer(self, n: Node) -> tuple[str, bool, list[str]]:
+        """Returns the admin that signed the current snapshot, whether its proof expires soon, and the proof alerts."""
         s = n.status()
         return (s["cluster"]["admin_proof"]["peer_id"], s["cluster"]["admin_proof"]["days_left"] < 30,
                 [a["type"] for a in s["alerts"] if a["type"].startswith("admin_proof")])
 
     @runs(RENEWED, ROTATED)
-    def test_renewed_and_rotated(self):
+    def test_the_hints_after_renewing_and_rotating_an_admin_work(self):
         with Cluster(1) as c:
             n = c[0]
             n.init("demo", "--admin-valid", "5d")
             n.start().wait_state("healthy")
             desk = Desk(n)
             who = Admin(desk.dir).peer_id
-            self.assertEqual(self.under(n), (who, True, ["admin_proof_ends"]))
+            self.assertEqual(self.read_signer(n), (who, True, ["admin_proof_ends"]))
             a = desk.type("p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof")
             desk.follow(said(RENEWED, a))
-            self.assertEqual(self.under(n), (who, False, []))
+            self.assertEqual(self.read_signer(n), (who, False, []))
             a = desk.type("p2posctl admin rotate @admin.proof --system-key @system.key --out new")
             desk.follow(said(ROTATED, a))
-            self.assertEqual(self.under(n), (Admin(desk.dir / "new").peer_id, False, []))
-            # Once is enough.
+            self.assertEqual(self.read_signer(n), (Admin(desk.dir / "new").peer_id, False, []))
+            # Repeating the command changes nothing.
             self.assertIn("nothing to change", desk.type("p2posctl member rollback 0 --admin-key @new/admin.key").out)
 
     @runs(AHEAD)
-    def test_a_clock_that_is_off_signs_only_when_told_to(self):
+    def test_signing_with_a_skewed_clock_needs_force(self):
         with Cluster(3) as c:
             c.form()
             odd = c[2]
@@ -273,19 +273,19 @@ class Admins(unittest.TestCase):
             wait_until("it is in", lambda: len(c[0].members()) == 4)
 
 
-class Sockets(Formed):
-    """Programs that speak to the socket themselves are told what to do as well."""
+class ControlSocket(Formed):
+    """Errors on the control socket also carry hints."""
 
     @runs("send one JSON-RPC 2.0 object or batch per line, UTF-8, at most 16 levels deep", "a request line must not exceed 1600 KiB",
           'send {"jsonrpc":"2.0","id":1,"method":"node.status"}', "wait for earlier requests to finish, then try again", "request less data at a time")
-    def test_hints(self):
+    def test_the_hints_for_rpc_clients_work(self):
         with Line(self.node) as c:
             def hint(sent: object) -> str:
                 c.send(sent)
                 return c.read()["error"]["data"]["hint"]
 
             printed = hint(b"{\n")
-            self.assertIn("result", c.ask("node.id"))  # one object on a line
+            self.assertIn("result", c.ask("node.id"))  # one object per line
             heeded(printed)
             printed = hint(b"[]\n")
             c.send(re.search(r"\{.*\}", printed)[0].encode() + b"\n")
@@ -307,7 +307,7 @@ class Sockets(Formed):
             heeded(printed)
         with Line(self.node) as c:
             c.send(b'{"x":"' + b"x" * (1601 * 1024) + b'"}\n')
-            heeded(c.read()["error"]["data"]["hint"])  # the lines above were shorter
+            heeded(c.read()["error"]["data"]["hint"])  # the shorter lines above were accepted
 
 
 START = "start it: systemctl start p2posd; see why it stopped: journalctl -u p2posd -n 30"
@@ -320,7 +320,7 @@ BACKUP = "choose a file that does not exist yet, in a directory that the service
 
 class Service(unittest.TestCase):
     @runs(START, KEY_OPEN, KEY_OWNER)
-    def test_a_node_that_does_not_run(self):
+    def test_the_hints_for_a_stopped_node_work(self):
         with Cluster(1) as c:
             n = c.form()[0]
             desk = Desk(n)
@@ -337,7 +337,7 @@ class Service(unittest.TestCase):
             n.start().wait_state("healthy")
 
     @runs("check whether its file system is full or read-only", BACKUP)
-    def test_a_disk_that_takes_nothing(self):
+    def test_the_hints_for_an_unwritable_disk_work(self):
         with Cluster(1) as c:
             n = c.form()[0]
             n.stop()
@@ -357,7 +357,7 @@ class Service(unittest.TestCase):
 
     @unittest.skipUnless(os.geteuid() == 0, "mounts, and becomes another user")
     @runs(ELSEWHERE, "run the command where the node runs")
-    def test_a_node_in_a_container(self):
+    def test_the_hints_for_a_node_in_a_container_work(self):
         with Cluster(1) as c:
             n = c.form()[0]
             n.stop()
@@ -376,7 +376,7 @@ class Service(unittest.TestCase):
 
     @unittest.skipUnless(os.geteuid() == 0, "becomes another user")
     @runs("the service has read-only access to the file, so run: sudo p2posctl config set KEY VALUE", BUFFER)
-    def test_a_service_that_may_not_write_its_configuration(self):
+    def test_the_hints_for_a_read_only_configuration_work(self):
         with Cluster(1) as c, tempfile.TemporaryDirectory() as etc:
             n = c.form()[0]
             n.stop()
@@ -395,12 +395,12 @@ class Service(unittest.TestCase):
             if int(pathlib.Path("/proc/sys/net/core/rmem_max").read_text()) < 7340032:
                 desk.heed(Row(BUFFER, "cat $NODE/p2posd.log"))
             else:
-                heeded(BUFFER)  # it was long before
+                heeded(BUFFER)  # the limit is already high enough
 
     @unittest.skipUnless(os.geteuid() == 0, "mounts")
     @runs("install p2pos and run this as root; or set up a standalone node: --data-dir DIR", "run the installer to create it: ./install.sh",
           "if this is the right file, change its owner: chown p2pos:p2pos %s")
-    def test_the_place_of_the_service(self):
+    def test_the_hints_about_the_service_directories_work(self):
         with Cluster(1) as c:
             c[0].dir.joinpath("admin").mkdir()
             desk = Desk(c[0], machine=True)
@@ -415,7 +415,7 @@ class Service(unittest.TestCase):
 
     @unittest.skipUnless(os.geteuid() == 0, "mounts")
     @runs(STOP)
-    def test_the_service_is_stopped_by_systemd(self):
+    def test_node_stop_points_to_systemctl_for_the_service(self):
         with Cluster(1) as c:
             n = c[0]
             n.dir.joinpath("admin").mkdir()

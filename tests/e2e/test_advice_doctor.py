@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What `p2posctl doctor` says to do is done, and then it finds that well (see advice.py)."""
+"""Follows the hints of `p2posctl doctor` and checks that the problem is gone (see advice.py)."""
 import contextlib
 import os
 import pathlib
@@ -31,7 +31,7 @@ CHECKS = [
     Row("try again in a moment: p2posctl doctor", "python3 starting.py p2posctl --socket starting.sock doctor", codes=(0, 1)),
 ]
 
-# One that answers hello, and nothing else yet.
+# A fake daemon that answers rpc.hello, and reports "busy" for every other method.
 STARTING = """
 import json, socket, subprocess, sys, threading
 s = socket.socket(socket.AF_UNIX)
@@ -58,13 +58,13 @@ class Doctor(Formed):
     SIZE = 2
 
     @runs(*[r.text for r in CHECKS], FIREWALL)
-    def test_checks(self):
+    def test_hints_of_the_general_checks_work(self):
         desk = Desk(self.node, ADDR=self.other.addr, PRELOAD=" ".join(f"{k}={v}" for k, v in fault_library().items()))
         (desk.dir / "starting.py").write_text(STARTING)
         for row in CHECKS:
             with self.subTest(row.text):
                 desk.heed(row)
-        # Whoever dialled everybody itself has no proof that others get in.
+        # A node that dialled all its connections itself has no evidence that its port is open.
         printed = wait_until("nobody came in", lambda: [said(FIREWALL, a) for a in [
             n.ctl("doctor", "--first-node", check=False) for n in self.cluster] if "firewall in front of" in a.out])[0]
         for n, other in ((self.node, self.other), (self.other, self.node)):
@@ -73,7 +73,7 @@ class Doctor(Formed):
 
     @unittest.skipUnless(os.geteuid() == 0, "mounts")
     @runs(BUFFERS, INSTALLED, OWNER, "use sudo")
-    def test_files_and_buffers_of_the_machine(self):
+    def test_the_hints_about_file_owners_and_udp_buffers_work(self):
         desk = Desk(self.node)
         desk.heed(Row(BUFFERS, SMALL % ""))
         desk.heed(Row(INSTALLED, SMALL % "touch /usr/lib/sysctl.d/00-p2pos.conf; "))
@@ -90,7 +90,7 @@ class Doctor(Formed):
         self.assertEqual(key.stat().st_uid, 990)
 
     @runs("p2posctl explain")
-    def test_what_has_no_cure(self):
+    def test_without_a_direct_fix_doctor_points_to_explain(self):
         desk = Desk(self.node)
         admin = Admin(desk.dir)
         admin.proof = admin.prove("2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z")
@@ -100,9 +100,9 @@ class Doctor(Formed):
         desk.heed(Row("p2posctl explain", "p2posctl doctor | grep -A 1 ' state '"))
 
 
-class Names(unittest.TestCase):
+class Dns(unittest.TestCase):
     @runs(NAMES, RESOLVER, RECORD)
-    def test_records(self):
+    def test_the_hints_about_dns_records_work(self):
         with Cluster(1) as c:
             n = c[0]
             n.init(c.cluster_id, "--dns", "init.test")
@@ -124,7 +124,7 @@ class Names(unittest.TestCase):
 class Disk(unittest.TestCase):
     @unittest.skipUnless(os.geteuid() == 0, "mounts")
     @runs("free up disk space", "remount it read-write")
-    def test_room(self):
+    def test_the_hints_about_a_full_or_read_only_disk_work(self):
         with small_disk("2g") as (at, n):
             n.init()
             n.start().wait_state("healthy")

@@ -1,34 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whom a node asks for a certificate, and when: nobody, until it is told to, or somebody from outside has dialled it.
-Those whom it would ask are ports of its own machine where nobody listens; tests/interop/autotls.py has the real ones."""
+"""A node orders a certificate only when it is told to, or after it has been dialled from outside.
+
+The broker and the CA are closed local ports here. tests/interop/autotls.py uses real ones.
+"""
 import unittest
 from typing import Any
 
 from advice import Desk, runs
 from p2pos import Cluster, Net, Node, free_port, run, wait_until
 
-ASKS = "action=autotls_begins"
+ORDER_BEGINS = "action=autotls_begins"
 
 
-def nobody(**more: Any) -> dict[str, Any]:
-    """Settings with a broker and an authority that are not there."""
+def unreachable_ca(**more: Any) -> dict[str, Any]:
+    """Returns settings with an unreachable broker and CA."""
     return {"auto_tls": {"port": free_port(), "broker": "https://registration.forge.test:1", "acme": "https://127.0.0.1:1/dir",
                          **more},
             "dns": {"servers": ["127.0.0.1:1"]}}
 
 
-class Whether(unittest.TestCase):
-    def test_a_node_that_was_not_told_to_asks_nobody(self):
+class Activation(unittest.TestCase):
+    def test_autotls_is_off_by_default(self):
         with Cluster(2) as c:
             c.form()
             for n in c:
                 self.assertNotIn("auto_tls", n.config)
                 self.assertEqual(n.json("autotls", "status")["state"], "off")
                 self.assertNotIn("AutoTLS", n.ctl("status").out)
-                self.assertNotIn(ASKS, n.log())
+                self.assertNotIn(ORDER_BEGINS, n.log())
 
-    def test_auto_waits_for_somebody_from_outside(self):
-        here, neighbour, far = "20.0.0.1", "20.0.0.2", "21.0.0.1"  # three servers on the internet
+    def test_auto_mode_waits_for_a_connection_from_another_network(self):
+        here, neighbour, far = "20.0.0.1", "20.0.0.2", "21.0.0.1"  # three public addresses
         with Net(3) as net, Cluster(3, hosts=[here, neighbour, far], netns=net.names) as c:
             for name, host in zip(net.names, (here, neighbour, far), strict=True):
                 run(["ip", "addr", "add", f"{host}/32", "dev", "eth0"], netns=name)
@@ -37,17 +39,17 @@ class Whether(unittest.TestCase):
                     run(["ip", "route", "add", other, "dev", "eth0", "src", host], netns=name)
             first = c[0]
             join = first.init("demo")["join"]
-            first.configure(**nobody(mode="auto"))
+            first.configure(**unreachable_ca(mode="auto"))
             first.start()
             for n in (c[1], c[2]):
-                self.assertNotIn(ASKS, first.log())
+                self.assertNotIn(ORDER_BEGINS, first.log())
                 status = first.json("autotls", "status")
                 self.assertEqual((status["state"], status["steps"][0]["state"]), ("waiting", "waiting"))
                 n.join(join)
                 n.start()
                 wait_until("it was seen", lambda n=n: any(o["peers"] for o in first.json("node", "addresses")["observed"])
                            and n.peer_id in first.ctl("--json", "peer", "list").out)
-            first.wait_log(ASKS)
+            first.wait_log(ORDER_BEGINS)
             self.assertIn("/ip4/20.0.0.1/", first.ctl("autotls", "test", check=False).out)
 
     @runs("State     off; to get a certificate automatically: p2posctl config set auto_tls.mode on\n",
@@ -56,11 +58,11 @@ class Whether(unittest.TestCase):
           "Next try  in %s (attempt %lld)      Try now: p2posctl autotls renew\n",
           "this node has not been reached from outside yet; if no other server can test it, order a certificate anyway: "
           "p2posctl config set auto_tls.mode on")
-    def test_it_says_how_to_switch_it_on_and_to_try_again(self):
+    def test_the_hints_to_enable_and_to_retry_work(self):
         with Cluster(1) as c:
             n = c[0]
             n.init("demo")
-            n.configure(**nobody())
+            n.configure(**unreachable_ca())
             n.start()
             desk = Desk(n)
             refused = desk.type("p2posctl autotls renew", check=False)
@@ -78,7 +80,7 @@ class Whether(unittest.TestCase):
             desk.follow(desk.type("p2posctl autotls renew", check=False).err)
             status = desk.type("p2posctl autotls status").out
             self.assertRegex(status, r"order FAIL -> registration - (?s:.*)\n +order: fetching the ACME directory.*refused\n")
-            desk.follow(status, codes=(1,))  # nobody is there
+            desk.follow(status, codes=(1,))  # the CA is unreachable
             self.assertRegex(desk.type("p2posctl doctor", check=False).out, r"WARN +autotls +order: fetching the ACME directory")
 
     def switch_off(self, n: Node) -> None:

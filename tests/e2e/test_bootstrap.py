@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where a node looks: addresses that worked, and those that the operator adds beside the configuration."""
+"""Bootstrap addresses: those that have worked, and those that the operator adds outside the configuration."""
 import contextlib
 import sqlite3
 
@@ -18,11 +18,11 @@ def entry(node: Node, address: str) -> dict:
 class Bootstrap(Formed):
     SIZE = 2
 
-    def test_what_worked_is_used_after_a_restart(self) -> None:
+    def test_working_addresses_are_remembered_across_a_restart(self) -> None:
         a, b = self.node, self.other
         a.stop()
         a.configure(init_connections=[])
-        b.stop()  # so that only the first one knows where the other is
+        b.stop()  # only the first node may know the other's address
         b.configure(init_connections=[])
         with contextlib.closing(sqlite3.connect(b.dir / "p2pos.db")) as db:
             db.execute("UPDATE peers SET last_remote_addr=''")
@@ -32,7 +32,7 @@ class Bootstrap(Formed):
         self.assertEqual(known(b, a), [])
         a.start()
         wait_until("they are connected", lambda: a.json("peer", "list")["peers"])
-        # Where the other one came from by TCP was seen, too, and leads nowhere.
+        # The peer's ephemeral TCP source port was also recorded, but cannot be dialled.
         best = wait_until("what worked comes first", lambda: next((x for x in known(a, b)[:1] if x["address"].split("/")[4] == str(b.port)), None))
         self.assertEqual(best["source"], "seen")
         self.assertTrue(best["last_success"])
@@ -72,7 +72,7 @@ class Bootstrap(Formed):
         n.ctl("bootstrap", "disable", "more.invalid")
 
     @runs("show the configured addresses: p2posctl config get init_connections", "list the added addresses: p2posctl bootstrap list")
-    def test_the_configuration_stays_the_operators(self) -> None:
+    def test_configured_addresses_cannot_be_disabled(self) -> None:
         n = self.other
         mine = n.config["init_connections"] or [{"type": "dns", "address": "mine.invalid"}]
         n.configure(init_connections=mine)

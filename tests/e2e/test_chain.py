@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two admins change one list: who is told, what is lost, and how it comes back.
+"""Concurrent membership changes by two admins: how a lost change is reported and restored.
 
-P2POS_OLDER names the build of an older version, which then runs one of the nodes: it drops what it does not know.
+P2POS_OLDER names the build of an older version. One node then runs it, and drops the fields that it does not know.
 """
 import contextlib
 import json
@@ -56,7 +56,7 @@ class TwoAdmins(Formed):
         return typing.cast(Answer, a)
 
     @runs(AGAIN, AGAIN_HASH)
-    def test_a_change_that_was_lost_is_told_of_everywhere_and_comes_back(self) -> None:
+    def test_a_lost_change_is_reported_on_every_node_and_can_be_merged(self) -> None:
         x, y = strangers(2)[-2:]
         one, two = self.signed("--add", x, key=self.cluster.admin_key), self.signed("--add", y, key=self.second)
         self.published(self.cluster[1], one)
@@ -71,11 +71,11 @@ class TwoAdmins(Formed):
         for n in self.cluster:
             wait_until("both are in", lambda n=n: {x, y} <= set(n.members()))
         self.assertNotIn("change was lost", self.node.ctl("explain", check=False).out)
-        # And by its hash, from wherever.
+        # The merge also works by hash, and on another node.
         Desk(self.cluster[2]).follow(said(AGAIN_HASH, self.cluster[2].ctl("member", "history")))
 
     @runs(MERGE)
-    def test_the_second_of_two_is_told_who_was_faster_and_what_would_be_lost(self) -> None:
+    def test_publishing_a_conflicting_change_is_refused_and_names_the_loss(self) -> None:
         x, y = strangers(4)[-2:]
         one, two = self.signed("--add", x, key=self.cluster.admin_key), self.signed("--add", y, key=self.second)
         self.published(self.node, one)
@@ -84,7 +84,7 @@ class TwoAdmins(Formed):
         self.assertEqual((a.code, error["reason"], error["data"]["detail"]), (1, "snapshot_stale", "base_changed"), a.out)
         self.assertEqual((error["data"]["current_issuer"], error["data"]["lost"]),
                          (one["issuer_peer_id"], {"added": [x], "removed": []}))
-        # Whoever speaks to the node without p2posctl is refused, too; and on another node, and from afar.
+        # The change is also refused over raw RPC, on another node, and when it is published remotely.
         raw = self.cluster[1].ctl("--json", "rpc", "call", "member.publish", json.dumps({"snapshot": two}), check=False)
         self.assertEqual((raw.code, raw.json["error"]["data"]["detail"]), (1, "base_changed"), raw.out)
         away = ctl("--json", "member", "publish", "-", "--to", self.node.addr, "--admin-key", self.cluster.admin_key,
@@ -100,7 +100,7 @@ class TwoAdmins(Formed):
         over = publish(self.node, one)
         self.assertEqual((over.code, over.json["error"]["data"].get("detail")), (1, None), over.out)
 
-    def test_what_came_without_its_chain_gets_it_later(self) -> None:
+    def test_snapshots_without_the_chain_field_are_completed_later(self) -> None:
         last = self.cluster[2]
         whole = self.signed("--add", strangers(9)[-1], key=self.second)
         bare = {k: v for k, v in whole.items() if k != "chain"}
@@ -108,18 +108,18 @@ class TwoAdmins(Formed):
         self.assertNotIn("chain", json.loads(last.ctl("member", "export").out))
         again = publish(last, whole)
         self.assertFalse(again.json["changed"], again.out)
-        for _ in range(2):  # and keeps it over a restart
+        for _ in range(2):  # the chain survives a restart
             self.assertEqual(json.loads(last.ctl("member", "export").out)["chain"], whole["chain"])
             last.stop()
             last.start()
         self.cluster.wait_full()
 
     @runs(RUN_AGAIN)
-    def test_who_thinks_long_about_a_plan_starts_again(self) -> None:
+    def test_stale_plans_must_be_repeated(self) -> None:
         x, y = strangers(6)[-2:]
         desk = Desk(self.node)
         command = f"p2posctl member add {y} --admin-key @admin.key"
-        # The key comes when the change is planned, and another one was made since.
+        # The script supplies the key only after the change has been planned and another change has been published.
         (desk.dir / "late.sh").write_text(f"""
             plans() {{ p2posctl metrics | grep 'rpc_requests_total.*"member.plan"'; }}
             before=$(plans)
@@ -133,7 +133,7 @@ class TwoAdmins(Formed):
 
     @runs("export the signed snapshots: p2posctl member export --all", "give fewer files",
           "create a bundle that includes them: p2posctl debug bundle --lists")
-    def test_the_log_is_proven_without_a_daemon(self) -> None:
+    def test_log_verification_works_without_a_daemon(self) -> None:
         x, y = strangers(8)[-2:]
         n, nowhere = self.node, ["--socket", "/nonexistent.sock"]
         one, two = self.signed("--add", x, key=self.cluster.admin_key), self.signed("--add", y, key=self.second)
@@ -157,7 +157,7 @@ class TwoAdmins(Formed):
         lost = [e["issued_at"] for e in log if e["lost"]]
         line = [s for s in by_date if s["issued_at"] not in lost]
         texts = [json.dumps(s) for s in line]
-        # One is missing, or another than it was; one says nothing of the one before, or lies about it; one is not signed.
+        # A snapshot is missing, altered, unlinked, wrongly signed, or has a forged link to its predecessor.
         for what, damaged, at in (("missing", texts[:1] + texts[2:], 2), ("missing", self.changed(line, 1, members=[x]), 2),
                                   ("unlinked", self.changed(line, 2, chain=None), 2),
                                   ("signature", self.changed(line, 1, sig=line[2]["sig"]), 1),
@@ -166,7 +166,7 @@ class TwoAdmins(Formed):
             self.assertEqual((r["valid"], r["break"]["detail"], r["break"]["issued_at"]), (False, what, line[at]["issued_at"]), r)
         part = proof(texts[2:])
         self.assertEqual((part["valid"], part["complete"], part["proven"]), (True, False, len(texts) - 2))
-        # What older versions made says nothing of the one before: no break, only not proven.
+        # Snapshots from older versions have no link to their predecessor. They are unproven, but do not break the log.
         upgraded = [json.dumps({k: v for k, v in s.items() if k != "chain"}) for s in line[:2]] + texts[2:]
         r = proof(upgraded)
         self.assertEqual((r["valid"], r["complete"], r["proven"], r["silent"]), (True, False, len(texts) - 1, 1), r)
@@ -187,7 +187,7 @@ class TwoAdmins(Formed):
         heeded(printed)
 
     def changed(self, line: list[dict[str, typing.Any]], at: int, **fields: object) -> list[str]:
-        """The list at that place with other fields; those that are None are left out."""
+        """Returns the snapshots as JSON, with these fields changed in the one at `at`. None removes a field."""
         other = {k: v for k, v in {**line[at], **fields}.items() if v is not None}
         return [json.dumps(other if i == at else s) for i, s in enumerate(line)]
 
@@ -218,7 +218,7 @@ class Leases(Formed):
         n, desk = self.node, Desk(self.node)
         x, y, z = strangers(3)
         many = f"p2posctl member add {x} {y} --admin-key @admin.key --yes"
-        # Where none are used it is only said.
+        # While no lease is in use, this is only a warning.
         self.assertIn("two nodes could hold one lease", desk.type(many).out)
         desk.type(f"p2posctl member remove {x} --admin-key @admin.key --yes; p2posctl member remove {y} --admin-key @admin.key --yes")
         holder = subprocess.Popen([BUILD / "p2posctl", "--socket", n.socket, "lease", "run", "db", "--", "sleep", "1000"])

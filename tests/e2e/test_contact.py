@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""People of two clusters who know each other: p2posctl contact."""
+"""Contacts between nodes of different clusters, with `p2posctl contact`."""
 from __future__ import annotations
 
 import json
@@ -19,7 +19,7 @@ COMPARE = ("compare the words by phone with the output on that node: p2posctl no
 
 class Contacts(unittest.TestCase):
     def node(self, name: str) -> Node:
-        """A cluster of one."""
+        """Starts a single-node cluster."""
         cluster = Cluster(1, cluster_id=name).__enter__()
         self.addCleanup(cluster.__exit__, None, None, None)
         cluster.form()
@@ -28,12 +28,12 @@ class Contacts(unittest.TestCase):
     def setUp(self) -> None:
         self.a, self.b = self.node("here"), self.node("there")
 
-    def meet(self) -> None:
+    def add_each_other(self) -> None:
         for node, name, other in ((self.a, "bob", self.b), (self.b, "alice", self.a)):
             node.ctl("contact", "add", other.addr, "--name", name)
 
     @runs(THERE)
-    def test_two_who_know_each_other(self) -> None:
+    def test_two_contacts_exchange_messages(self) -> None:
         a, b = self.a, self.b
         shown = b.json("node", "id", "--share")
         self.assertEqual((shown["address"], shown["address_at"]), (b.addr, f"{b.peer_id}@{b.addr.rsplit('/p2p/', 1)[0]}"))
@@ -54,7 +54,7 @@ class Contacts(unittest.TestCase):
         self.assertEqual(a.json("msg", "watch", "--once", "--from", "bob")["body"], "and to you")
         self.assertEqual(a.json("contact", "find", "MONDAYS")["contacts"][0]["status"], "connected")
 
-        # It has no part in the cluster, and the cluster none in it.
+        # A contact is not a member of the cluster.
         status = a.status()
         self.assertEqual((status["cluster"]["members"], status["cluster"]["online"], status["pending"]), (1, 1, 0))
         self.assertNotIn(b.peer_id, a.ctl("--json", "msg", "send", "@all", "to all", check=False).out)
@@ -68,7 +68,7 @@ class Contacts(unittest.TestCase):
 
     def test_the_status_follows_the_contact_without_any_message(self) -> None:
         a, b = self.a, self.b
-        self.meet()
+        self.add_each_other()
         for restarted, other, name in ((b, a, "bob"), (a, b, "alice")):
             restarted.stop()
             wait_until("it is offline", lambda other=other, name=name: self.state(other, name) == "away")
@@ -76,7 +76,7 @@ class Contacts(unittest.TestCase):
             wait_until("both are online", lambda: self.state(a, "bob") == self.state(b, "alice") == "connected")
 
     def test_a_new_address_is_remembered(self) -> None:
-        """Bob's node is added by its ID alone, and later cannot dial, so only the stored address leads to it."""
+        """Bob's node is added by its ID alone and later cannot dial, so it is reachable only at the stored address."""
         a, b = self.a, self.b
         a.ctl("contact", "add", b.peer_id, "--name", "bob")
         self.assertEqual(self.state(a, "bob"), "away")
@@ -88,7 +88,7 @@ class Contacts(unittest.TestCase):
         a.start()
         a.ctl("msg", "send", "bob", "I have moved", "--wait", "delivered")
 
-    def test_names_in_any_script(self) -> None:
+    def test_contact_names_may_use_any_script(self) -> None:
         a, b = self.a, self.b
         b.ctl("contact", "add", a.addr, "--name", "李明")
         for name in ("Иван", "José", "مریم", "देवी"):
@@ -102,9 +102,9 @@ class Contacts(unittest.TestCase):
         a.start()
         self.assertEqual(a.json("contact", "show", "देवी")["contact"]["peer_id"], b.peer_id)
 
-    def test_contacts_in_a_group(self) -> None:
+    def test_a_group_may_contain_contacts(self) -> None:
         a, b, c = self.a, self.b, self.node("elsewhere")
-        self.meet()
+        self.add_each_other()
         a.ctl("contact", "add", c.addr, "--name", "carol")
         c.ctl("contact", "add", a.addr, "--name", "alice")
         a.ctl("group", "create", "family", "bob", "carol")
@@ -118,7 +118,7 @@ class Contacts(unittest.TestCase):
 
     def test_a_contact_cannot_take_over_the_groups(self) -> None:
         a, b = self.a, self.b
-        self.meet()
+        self.add_each_other()
         own = a.json("group", "create", "g0", a.peer_id)["group"]["id"]
         for i in range(17):
             b.rpc("group.create", name=f"g{i}", to=["alice"])
@@ -128,8 +128,8 @@ class Contacts(unittest.TestCase):
         later = a.json("group", "create", "g1", a.peer_id)["group"]["id"]
         self.assertEqual(a.json("group", "add", "g1", "bob")["group"]["id"], later)
 
-    def test_one_is_away(self) -> None:
-        self.meet()
+    def test_messages_to_an_offline_contact_arrive_later(self) -> None:
+        self.add_each_other()
         self.b.stop()
         for i in range(3):
             self.a.ctl("msg", "send", "bob", f"number {i}")
@@ -141,9 +141,9 @@ class Contacts(unittest.TestCase):
         wait_until("the sender knows", lambda: self.a.json("msg", "queue")["peers"] == [])
 
     @runs(UNBLOCK)
-    def test_one_is_blocked(self) -> None:
+    def test_a_blocked_contact_can_neither_send_nor_receive(self) -> None:
         a, b = self.a, self.b
-        self.meet()
+        self.add_each_other()
         b.ctl("msg", "send", "alice", "first", "--wait", "delivered")
         a.ctl("contact", "block", "bob")
         wait_until("it is put out", lambda: b.json("peer", "list")["peers"] == [])
@@ -155,12 +155,12 @@ class Contacts(unittest.TestCase):
         Desk(a, NAME="bob").follow(said(UNBLOCK, refused))
         wait_until("it arrives", lambda: a.json("msg", "list")["messages"][0]["preview"] == "second")
 
-    def test_a_stranger(self) -> None:
+    def test_messages_from_an_unknown_peer_are_denied(self) -> None:
         self.a.ctl("contact", "add", self.b.addr, "--name", "bob")
         told = self.a.json("msg", "send", "bob", "you do not know me", "--wait", "delivered", check=False)
         self.assertEqual([(m["state"], m["reason"]) for m in told["messages"]], [("dead", "denied")])
         self.assertEqual(self.b.json("msg", "list")["messages"], [])
-        self.assertEqual(self.b.json("member", "pending")["pending"], [])  # that is not what it wants
+        self.assertEqual(self.b.json("member", "pending")["pending"], [])  # sending a message is not a join request
         self.b.ctl("contact", "add", self.a.addr)
         self.b.stop()
         self.b.start()
@@ -170,13 +170,13 @@ class Contacts(unittest.TestCase):
         self.assertEqual([(m["number"], m["reason"]) for m in exported if "body" in m][:1], [(number, "denied")])
         self.a.ctl("msg", "dead", "retry", str(number))
         wait_until("it arrives", lambda: len(self.b.json("msg", "list")["messages"]) == 1)
-        # Removed, it is a stranger again.
+        # After its removal, its messages are denied again.
         self.b.ctl("contact", "remove", self.a.peer_id)
         told = self.a.json("msg", "send", "bob", "once more", "--wait", "delivered", check=False)
         self.assertEqual(told["messages"][0]["reason"], "denied")
 
     @runs(COMPARE)
-    def test_another_key_under_a_known_name(self) -> None:
+    def test_a_known_name_with_another_key_needs_verification(self) -> None:
         a, b = self.a, self.b
         other = self.node("elsewhere")
         a.ctl("contact", "add", b.addr, "--name", "bob")
@@ -185,7 +185,7 @@ class Contacts(unittest.TestCase):
             self.assertEqual(refused.code, 76)
             self.assertIn(other.json("node", "id", "--share")["words"], refused.err)
             self.assertEqual(a.json("contact", "show", "bob")["contact"]["peer_id"], b.peer_id)
-            a.ctl("contact", "remove", "bob", check=False)  # its name stays with its key …
+            a.ctl("contact", "remove", "bob", check=False)  # the name stays bound to the key
             a.ctl("contact", "add", b.addr)
         printed = said(COMPARE, refused)
         there, here = commands(printed)
@@ -197,12 +197,12 @@ class Contacts(unittest.TestCase):
         a.stop()
         a.start()
         self.assertEqual([c["peer_id"] for c in a.json("contact", "list")["contacts"]], [other.peer_id])
-        a.ctl("contact", "remove", "bob", "--purge")  # … until that is forgotten
+        a.ctl("contact", "remove", "bob", "--purge")  # --purge releases the name
         a.ctl("contact", "add", b.addr, "--name", "bob")
 
-    def test_what_a_contact_may_not(self) -> None:
+    def test_a_contact_cannot_run_commands_or_send_files_by_default(self) -> None:
         a, b = self.a, self.b
-        self.meet()
+        self.add_each_other()
         b.ctl("msg", "send", "alice", "rm -rf", "--topic", "deploy", "--wait", "delivered")
         self.assertEqual(a.rpc("msg.take", topic="deploy")["messages"], [])
         a.wait_log("sender_not_wanted")
@@ -214,9 +214,9 @@ class Contacts(unittest.TestCase):
         self.assertIn("/p2pos/message/1.0.0", peer["protocols"])
         self.assertTrue(a.rpc("peer.get", peer=b.peer_id)["peer"]["contact"])
 
-    def test_files_where_they_are_wanted(self) -> None:
+    def test_files_from_contacts_follow_file_accept(self) -> None:
         a, b = self.a, self.b
-        self.meet()
+        self.add_each_other()
         path = b.dir / "holiday.jpg"
         path.write_bytes(bytes(range(256)) * 3000)
         a.ctl("config", "set", "file.accept", "contacts")
@@ -231,7 +231,7 @@ class Contacts(unittest.TestCase):
         self.assertTrue(a.json("file", "accept", asked[0]["id"])["path"].endswith("/asked"))
 
     @runs(LISTED, PRINTED, ROOM)
-    def test_what_cannot_be(self) -> None:
+    def test_invalid_contacts_and_too_many_contacts_are_refused(self) -> None:
         a, b = self.a, self.b
         desk = Desk(a, NAME="n00000")
         desk.follow(said(LISTED, a.ctl("contact", "show", "nobody", check=False)))
@@ -249,7 +249,7 @@ class Contacts(unittest.TestCase):
         a.stop()
         a.start()
         self.assertEqual([(c["name"], c["status"]) for c in a.json("contact", "find", "N09999")["contacts"]], [("n09999", "away")])
-        self.assertEqual(self.state(a, "n00001"), "unknown")  # only the most recent ones are watched
+        self.assertEqual(self.state(a, "n00001"), "unknown")  # the node stays connected only to the most recent contacts
         refused = a.ctl("contact", "add", b.addr, check=False)
         self.assertEqual(refused.code, 75)
         desk.follow(said(ROOM, refused))

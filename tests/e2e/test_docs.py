@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every command of README.md, SECURITY.md and docs/ is typed as it stands there, at the server that its prompt names,
-and what the page shows of its answer has to be in the answer.
+"""Runs every command in README.md, SECURITY.md and docs/ as written, on the server that its prompt names. The output
+shown on the page must appear in the real output.
 
-Each section finds a cluster of its own. Four things are put in: the join string for
-'p2pos-join://…', the invitation for 48075a597e72, the id of a server for 12D3KooWweb2 and the like, and
-the server web1 where a prompt names none. In an answer all ids, times and numbers count as the same, and … stands for anything.
-A p2posctl command without sudo runs as an unprivileged user.
+Each section gets its own cluster. Three placeholders are replaced: 'p2pos-join://…' by the join string, 48075a597e72
+by the invitation ID, and 12D3KooWweb2 and the like by that server's peer ID. A prompt without a name means web1.
+When output is compared, all IDs, times and numbers are equal, and … matches anything. A p2posctl command without
+sudo runs as an unprivileged user.
 """
 import json
 import os
@@ -15,14 +15,14 @@ import unittest
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-import original
+import go_node_files
 from p2pos import ROOT, Net, strangers
 from servers import Site
 
 GENERATED = "p2posctl.md"
 TUTORIAL = "first-failover.md"  # needs a real systemd: test_tutorial.py
-POSTGRES = "postgresql.md"  # likewise: fleet-postgres
-# What other tests run, and the file that shows it.
+POSTGRES = "postgresql.md"  # also needs systemd: fleet-postgres
+# Commands that other tests cover, and the file that runs each.
 ELSEWHERE = {
     "./install.sh --init": "tests/fresh-machine",
     "./install.sh --demo": "tests/e2e/test_demo.py",
@@ -53,7 +53,7 @@ ADMIN = "--admin-key @/root/p2pos-demo/admin.key"
 class Command(NamedTuple):
     server: str
     line: str
-    answer: list[str]  # as the page shows it
+    answer: list[str]  # the output shown on the page
 
 
 class Section(NamedTuple):
@@ -63,7 +63,7 @@ class Section(NamedTuple):
 
 
 def commands(block: list[str], is_script: bool) -> Iterator[Command]:
-    """Those behind a prompt, with what follows them; of a script each line."""
+    """Yields the commands after a prompt with their output, or every line of a script."""
     command = None
     for line in block:
         if is_script:
@@ -101,7 +101,7 @@ def sections(path: pathlib.Path) -> Iterator[Section]:
 
 
 def plain(text: str) -> str:
-    """Without what differs from run to run."""
+    """Replaces the parts that differ between runs with placeholders."""
     for pattern, word in ((r"^~", ""), (r"p2pos-join://[\w-]+", "JOIN"), (r"12D3KooW\w*(\.\.\w+)?", "ID"), (r"\b[0-9a-f]{64}\b", "HASH"), (r"\b[0-9a-f]{12}\b", "INVITATION"),
                           (r"\d{4}-\d\d-\d\dT[\d:.]+Z", "TIME"), (r"\d[\d.]*", "N"), (r"\s+", " ")):
         text = re.sub(pattern, word, text)
@@ -109,7 +109,7 @@ def plain(text: str) -> str:
 
 
 def missing(shown: list[str], answer: str) -> str | None:
-    """The first line of the page that the answer does not have behind those before it."""
+    """Returns the first line shown on the page that the output does not contain in order, or None."""
     said, at = [plain(line) for line in answer.splitlines()], 0
     for line in shown:
         pattern = re.escape(plain(line)).replace("…", ".*")
@@ -126,7 +126,7 @@ def as_reader_types(command: Command) -> str:
     return WITHOUT_SUDO.sub(rf"\1{AS_USER} \2", command.line)
 
 
-# ---- how a section finds the servers ----
+# ---- the initial state of the servers for each section ----
 
 def one_asks_to_join(site: Site) -> None:
     joined = site.form("demo", 1)
@@ -154,8 +154,8 @@ def one_was_removed(site: Site) -> None:
     site["web1"].do(site.fill_in(f"p2posctl member remove 12D3KooWweb3 {ADMIN} --yes"))
 
 
-def another_was_faster(site: Site) -> None:
-    """Than who planned signed.json."""
+def another_admin_published_first(site: Site) -> None:
+    """Another change was published after signed.json had been planned."""
     site.form("demo", 3)
     for name in ("web4", "web5"):
         site[name].do(f"p2posctl join '{site.joined}'")
@@ -164,8 +164,8 @@ def another_was_faster(site: Site) -> None:
     site["web1"].do(f"p2posctl member sign draft.json {ADMIN} >signed.json")
 
 
-def a_thief_signed(site: Site) -> None:
-    """With the first admin's key, after another one had signed."""
+def a_stolen_key_signed(site: Site) -> None:
+    """The first admin's key signs a change after another admin has signed."""
     site.form("demo", 3)
     web1, sign = site["web1"], "--admin-key @alice/admin.key --yes"
     web1.do("cd /root/p2pos-demo && p2posctl admin new --cluster demo --system-key @system.key --out alice")
@@ -173,7 +173,7 @@ def a_thief_signed(site: Site) -> None:
     web1.do(site.fill_in(f"p2posctl member remove 12D3KooWweb3 {ADMIN} --yes"))
 
 
-def one_is_away(site: Site) -> None:
+def one_is_offline(site: Site) -> None:
     site.form("demo", 3)
     site["web1"].do("tar -czf release.tar.gz /etc/hostname")
     site["web3"].do("systemctl stop p2posd")
@@ -203,39 +203,39 @@ def collects_metrics(site: Site) -> None:
     site["web1"].do("mkdir -p /var/lib/prometheus/node-exporter")
 
 
-def three_of_the_original(site: Site) -> None:
-    """Nobody has the signed list any more."""
-    members = original_members(site)
+def three_go_nodes(site: Site) -> None:
+    """Three nodes of the Go implementation. No node has the signed snapshot any more."""
+    members = form_members(site)
     for name in members:
         site[name].do("systemctl stop p2posd")
     for name in members:
-        was_original(site, name, members)
-    site["web1"].path("/root/admin.bundle").write_text(original.bundle(site["web1"].path("/root/p2pos-demo")))
+        convert_to_go_node(site, name, members)
+    site["web1"].path("/root/admin.bundle").write_text(go_node_files.bundle(site["web1"].path("/root/p2pos-demo")))
 
 
-def one_of_the_original(site: Site) -> None:
-    """The others run, and have the signed list."""
-    members = original_members(site)
+def one_go_node(site: Site) -> None:
+    """One node of the Go implementation. The other nodes are running and have the signed snapshot."""
+    members = form_members(site)
     site["web1"].do("systemctl stop p2posd")
-    was_original(site, "web1", members)
+    convert_to_go_node(site, "web1", members)
 
 
-def original_members(site: Site) -> dict[str, str]:
+def form_members(site: Site) -> dict[str, str]:
     site.form("demo", 3)
     return {name: site[name].id_of("/var/lib/p2pos/node.key") for name in ("web1", "web2", "web3")}
 
 
-def was_original(site: Site, name: str, members: dict[str, str]) -> None:
-    """What the server has of p2posd becomes what the original would have left there."""
+def convert_to_go_node(site: Site, name: str, members: dict[str, str]) -> None:
+    """Replaces the server's p2posd files with those of the Go implementation."""
     server = site[name]
     config = json.loads(server.path("/etc/p2pos/config.json").read_text())
     seen = {member: f"/ip4/{site.net.hosts[int(other[3:]) - 1]}/tcp/{40000 + int(other[3:])}" for other, member in members.items()}
-    original.leave(server.path("/root/p2pos"), {**config, "init_connections": []}, server.path("/var/lib/p2pos/node.key").read_text(),
+    go_node_files.write_directory(server.path("/root/p2pos"), {**config, "init_connections": []}, server.path("/var/lib/p2pos/node.key").read_text(),
                    seen)
     server.do("rm -rf /etc/p2pos/config.json /var/lib/p2pos/*")
 
 
-def the_door_is_open(site: Site) -> None:
+def http_api_is_enabled(site: Site) -> None:
     site.form("demo", 3)
     site["web1"].do("p2posctl config set http.listen 127.0.0.1:4103 && systemctl restart p2posd")
     site.wait("web1", "p2posctl http token list")
@@ -255,21 +255,21 @@ def a_service_runs(site: Site) -> None:
 
 STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("README.md", "Install and try it"): one_asks_to_join,
-    ("SECURITY.md", "A stolen admin key"): a_thief_signed,
+    ("SECURITY.md", "A stolen admin key"): a_stolen_key_signed,
     ("backup.md", "Recover from permanent loss of quorum"): two_were_killed,
     ("contacts.md", "Set up a node without a cluster"): lambda _: None,
     ("contacts.md", "Add a contact"): two_without_a_cluster,
     ("contacts.md", "Run a relay"): two_without_a_cluster,
     ("contacts.md", "Use a relay"): one_relays_for_others,
-    ("http.md", "How a member is reached"): the_door_is_open,
-    ("http.md", "Authentication"): the_door_is_open,
+    ("http.md", "How a member is reached"): http_api_is_enabled,
+    ("http.md", "Authentication"): http_api_is_enabled,
     ("install.md", "Three nodes on one machine, without root"): in_a_checkout,
     ("membership.md", "Add a server"): one_asks_to_join,
     ("membership.md", "Audit changes"): one_was_removed,
-    ("membership.md", "Two admins"): another_was_faster,
-    ("messages.md", "Files"): one_is_away,
-    ("migrate.md", "All at once"): three_of_the_original,
-    ("migrate.md", "One server at a time"): one_of_the_original,
+    ("membership.md", "Two admins"): another_admin_published_first,
+    ("messages.md", "Files"): one_is_offline,
+    ("migrate.md", "All at once"): three_go_nodes,
+    ("migrate.md", "One server at a time"): one_go_node,
     ("monitoring.md", "Prometheus"): collects_metrics,
     ("services.md", "Add a service"): on_the_example_subnet,
     ("services.md", "Move, pause and remove"): a_service_runs,
@@ -286,7 +286,7 @@ class Docs(unittest.TestCase):
     def run_section(self, section: Section) -> None:
         with Site(self.net) as site:
             STAGES.get((section.page, section.title), lambda s: s.form("demo", 3))(site)
-            site["web1"].path("/root").chmod(0o1777)  # the working directory of the unprivileged user, too
+            site["web1"].path("/root").chmod(0o1777)  # also the working directory of the unprivileged user
             for command in section.commands:
                 if command.line.removeprefix("sudo ").startswith(tuple(ELSEWHERE)):
                     continue
@@ -294,8 +294,8 @@ class Docs(unittest.TestCase):
                 answer = site.type(command.server, as_reader_types(command), fails)
                 self.assertIsNone(missing(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")
 
-    def test_commands_in_the_text_are_understood(self) -> None:
-        """Those between words, and the examples of the reference: none is a usage that there is not."""
+    def test_inline_commands_and_examples_have_valid_syntax(self) -> None:
+        """No inline command and no example in the reference causes a usage error."""
         found = {line for path in pages() for line in INLINE.findall(path.read_text()) if not PLACEHOLDER.search(line)}
         examples = EXAMPLE.findall((ROOT / "docs" / "reference" / GENERATED).read_text())
         with Site(self.net) as site:
@@ -307,11 +307,11 @@ class Docs(unittest.TestCase):
                     site["web1"].do("systemctl start p2posd")
                     who = strangers(1)[0] if "contact" in line else site.fill_in("12D3KooWweb2")
                     line = EXAMPLE_ID.sub(who, line).replace("192.0.2.7", self.net.hosts[1])
-                    code, said = site["web1"].type(f"timeout 5 {line}")  # some go on for ever
-                    # What only names a command may lack its arguments.
+                    code, said = site["web1"].type(f"timeout 5 {line}")  # some commands never exit
+                    # A bare command name may lack its arguments.
                     self.assertTrue(code not in (64, 70) or code == 64 and NAME.fullmatch(line), said)
 
-    def test_what_the_pages_say_is_typed(self) -> None:
+    def test_documented_commands_print_the_documented_output(self) -> None:
         """P2POS_PAGES="backup.md witness.md" limits the run to those pages."""
         only = os.environ.get("P2POS_PAGES", "").split()
         for path in pages():

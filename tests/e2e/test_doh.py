@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""DNS over HTTPS: a resolver of the test's own on loopback, beside name servers that are dead, silent or fine."""
+"""DNS over HTTPS, with a test resolver on loopback and with name servers that are down, silent or working."""
 import contextlib
 import http.server
 import re
@@ -17,7 +17,7 @@ from test_dns import ID, Server, maddr
 A, TXT, AAAA = 1, 16, 28
 RECORDS = {("_dnsaddr.c.test", TXT): [f"dnsaddr=/dns/n1.c.test/tcp/4100/p2p/{ID[0]}", f"dnsaddr={maddr(ID[1])}"],
            ("n1.c.test", A): ["203.0.113.5"], ("n1.c.test", AAAA): ["2001:db8::5"]}
-THERE = sorted([maddr(ID[1]), maddr(ID[0], "203.0.113.5"), f"/ip6/2001:db8::5/tcp/4100/p2p/{ID[0]}"])
+EXPECTED = sorted([maddr(ID[1]), maddr(ID[0], "203.0.113.5"), f"/ip6/2001:db8::5/tcp/4100/p2p/{ID[0]}"])
 
 
 def rdata(kind: int, text: str) -> bytes:
@@ -27,7 +27,7 @@ def rdata(kind: int, text: str) -> bytes:
 
 
 class Https(http.server.ThreadingHTTPServer):
-    """Answers DNS messages by RECORDS, or does what `fault` says."""
+    """Answers DNS queries from RECORDS, or misbehaves as `fault` says."""
     daemon_threads = True
 
     def __init__(self, authority: Authority, names: str = "IP:127.0.0.1"):
@@ -38,16 +38,16 @@ class Https(http.server.ThreadingHTTPServer):
         context.load_cert_chain(cert, key)
         self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
         self.asked: list[tuple[str, int]] = []
-        self.visits = 0
+        self.connections = 0
         self.fault, self.is_over = "", threading.Event()
 
     def get_request(self) -> tuple[socket.socket, typing.Any]:
         request = super().get_request()
-        self.visits += 1
+        self.connections += 1
         return request
 
     def handle_error(self, request: object, client_address: object) -> None:
-        """Whoever refuses the certificate hangs up."""
+        """A client that rejects the certificate closes the connection, which is expected."""
 
     @property
     def url(self) -> str:
@@ -115,7 +115,7 @@ class Doh(unittest.TestCase):
         self.node.extra_env = {"SSL_CERT_FILE": str(self.authority.path)}
 
     def start(self, doh: str, server: str = "", **more: str):
-        """Without a name server of its own the node gets one that nobody is."""
+        """Restarts the node with this DoH mode. Without `server`, its name server is a closed port."""
         self.node.stop()
         self.node.configure(dns={"servers": [server or f"127.0.0.1:{free_port()}"], "doh": doh, "doh_url": self.https.url, **more})
         self.node.start()
@@ -123,16 +123,16 @@ class Doh(unittest.TestCase):
     def resolve(self, name: str = "c.test") -> typing.Any:
         return self.node.json("bootstrap", "resolve", name)["names"][0]
 
-    def test_names_are_found_where_name_servers_are_dead_or_silent(self):
+    def test_doh_resolves_names_when_the_name_servers_are_down_or_silent(self):
         self.start("fallback")
         r = self.resolve()
-        self.assertEqual((sorted(r["addresses"]), r["error"], r["doh_error"]), (THERE, None, None))
+        self.assertEqual((sorted(r["addresses"]), r["error"], r["doh_error"]), (EXPECTED, None, None))
         self.assertIn(("n1.c.test", AAAA), self.https.asked)
         self.assertRegex(self.node.ctl("metrics").out, r'(?m)^p2pos_dns_lookups_total\{resolver="doh",result="ok"\} [1-9]')
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as silent:
             silent.bind(("127.0.0.1", 0))
             self.start("fallback", f"127.0.0.1:{silent.getsockname()[1]}")
-            self.assertEqual(sorted(self.resolve()["addresses"]), THERE)
+            self.assertEqual(sorted(self.resolve()["addresses"]), EXPECTED)
 
     def test_off_sends_nothing_and_fallback_only_when_it_is_needed(self):
         self.start("off")
@@ -143,12 +143,12 @@ class Doh(unittest.TestCase):
             self.start("fallback", s.address)
             self.assertEqual(self.resolve()["addresses"], [maddr(ID[2])])
             self.assertEqual(self.resolve("n1.c.test")["error"], "not found")
-        self.assertEqual(self.https.visits, 0)
+        self.assertEqual(self.https.connections, 0)
 
-    def test_preferred_it_is_first_and_the_name_servers_know_the_rest(self):
+    def test_prefer_uses_doh_first_and_the_name_servers_for_the_rest(self):
         with Server([("_dnsaddr.c.test", maddr(ID[2])), ("_dnsaddr.inside.test", maddr(ID[3]))]) as s:
             self.start("prefer", s.address)
-            self.assertEqual(sorted(self.resolve()["addresses"]), THERE)
+            self.assertEqual(sorted(self.resolve()["addresses"]), EXPECTED)
             self.assertNotIn("_dnsaddr.c.test", s.asked())
             r = self.resolve("inside.test")
             self.assertEqual((r["addresses"], r["doh_error"]), ([maddr(ID[3])], None))
@@ -163,15 +163,15 @@ class Doh(unittest.TestCase):
             self.https.fault = "status"
             self.assertRegex(self.node.ctl("doctor", check=False).out, r"c\.test resolves only through plain DNS; over HTTPS: .*500")
 
-    def test_what_it_does_not_know_is_not_waited_for_where_name_servers_are_silent(self):
+    def test_a_missing_record_does_not_wait_for_silent_name_servers(self):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as silent:
             silent.bind(("127.0.0.1", 0))
             self.start("prefer", f"127.0.0.1:{silent.getsockname()[1]}")
-            r = self.resolve("n1.c.test")  # a machine, which has no TXT record
+            r = self.resolve("n1.c.test")  # a host name without a TXT record
             self.assertEqual((r["error"], {a for a in r["addresses"] if "/tcp/" in a}),
                              (None, {"/ip4/203.0.113.5/tcp/4100", "/ip6/2001:db8::5/tcp/4100"}))
 
-    def test_a_fault_is_forgotten_when_it_is_not_needed_any_more(self):
+    def test_a_doh_error_is_cleared_when_plain_dns_works_again(self):
         port = free_port()
         self.https.fault = "status"
         self.start("fallback", f"127.0.0.1:{port}")
@@ -180,7 +180,7 @@ class Doh(unittest.TestCase):
             r = self.resolve()
             self.assertEqual((r["addresses"], r["doh_error"]), ([maddr(ID[2])], None))
 
-    def test_each_fault_has_its_words(self):
+    def test_each_doh_failure_has_its_own_message(self):
         faults = {"status": "the DoH server returned HTTP status 500", "another type": "is not a DNS message",
                   "too much": "no valid response from the server: size limit exceeded", "damage": "is a malformed DNS message",
                   "failure": "the DoH resolver reported a failure"}
@@ -194,13 +194,13 @@ class Doh(unittest.TestCase):
             self.https.fault = "another name"
             self.assertEqual(self.resolve()["addresses"], [])
             self.https.fault = ""
-            self.assertEqual(sorted(self.resolve()["addresses"]), THERE)
+            self.assertEqual(sorted(self.resolve()["addresses"]), EXPECTED)
             self.assertEqual(len(re.findall(r"action=doh_failed", self.node.log())), 1)
         self.start("fallback")
         self.https.fault = "silence"
         self.assertIn("no valid response from the server: timed out", self.resolve()["doh_error"])
 
-    def test_a_certificate_for_somebody_else_is_said_wherever_dns_is_told(self):
+    def test_a_wrong_certificate_is_reported_by_resolve_doctor_and_explain(self):
         newcomer = self.cluster.add()
         with Https(self.authority, "DNS:example.org") as other:
             self.node.start()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes that are to go down: leases move on, the majority stays, and nobody misses who was drained."""
+"""Draining a node: its leases move, quorum is preserved, and its absence raises no alert."""
 import os
 import signal
 import threading
@@ -16,7 +16,7 @@ REBOOT_S = 0.5
 
 
 def rows(node: Node) -> dict[str, str]:
-    """What `status` shows of each member."""
+    """Returns the state that `member list` shows for each member."""
     return {line.split()[0]: line.split()[1] for line in node.ctl("member", "list").out.splitlines()
             if line.startswith("12D3")}
 
@@ -38,7 +38,7 @@ class Drain(unittest.TestCase):
         self.addCleanup(lambda: run.proc.poll() is None and run.end())
         return run
 
-    def test_five_that_restart_at_once_never_end_the_majority(self) -> None:
+    def test_five_concurrent_restarts_never_lose_quorum(self) -> None:
         lock, down, most = threading.Lock(), 0, 0
         ended: list[str] = []
 
@@ -64,13 +64,13 @@ class Drain(unittest.TestCase):
         for s in scripts:
             s.join()
         self.assertEqual(len(ended), SIZE)
-        self.assertIn(most, (1, 2))  # of five
+        self.assertIn(most, (1, 2))  # out of five
         for node in self.cluster:
             self.assertNotIn("prev=healthy next=degraded", node.log())
-        self.assertEqual(holder.end(0), 143)  # it gave the lease away
+        self.assertEqual(holder.end(0), 143)  # the drain released the lease
         self.cluster.wait_full()
 
-    def test_who_was_drained_is_not_missed(self) -> None:
+    def test_the_shutdown_of_a_drained_node_raises_no_alert(self) -> None:
         a, b, c = self.cluster[:3]
         first = self.run_lease(a, "db")
         first.wait_held()
@@ -81,7 +81,7 @@ class Drain(unittest.TestCase):
         second.wait_held()
         self.assertEqual(first.end(0), 143)
         wait_until("all know it", lambda: all(rows(n)[a.peer_id] == "drained" for n in self.cluster[1:]))
-        wait_until("b may restart", lambda: b.ctl("can", "restart", check=False).code == 0)  # b, and a, which may go at any time
+        wait_until("b may restart", lambda: b.ctl("can", "restart", check=False).code == 0)  # quorum holds even if both a and b stop
         a.stop()
         wait_until("c sees it go", lambda: rows(c)[a.peer_id] == "away")
         since = answer["drained_at"].rstrip("Z").split(".")[0]
@@ -92,7 +92,7 @@ class Drain(unittest.TestCase):
         gone = [e["reason"] for e in c.json("timeline")["events"]
                 if e["kind"] == "presence" and e["what"] == "down" and e["peer_id"] == a.peer_id]
         self.assertEqual(gone[-1], "drained")
-        # It lasts over a restart, until its operator ends it.
+        # The drain survives a restart and lasts until the operator ends it.
         a.start()
         self.cluster.wait_full()
         self.assertIn("Drained   by an operator since", a.ctl("status").out)
@@ -106,7 +106,7 @@ class Drain(unittest.TestCase):
 
     @runs("to return it to service: p2posctl node undrain\n",
           "Drained   by an operator since %s; to undo: p2posctl node undrain\n")
-    def test_what_is_printed_ends_it(self) -> None:
+    def test_the_printed_undrain_command_works(self) -> None:
         node = self.cluster[-1]
         for print_it in (lambda: node.ctl("node", "drain"), lambda: node.ctl("status")):
             node.ctl("node", "drain")
@@ -145,7 +145,7 @@ class Drain(unittest.TestCase):
         self.assertIn("no other node has taken over lease 'stuck'", late.err)
         self.assertEqual(second.began, [])
 
-    def test_its_operators_word_outlives_a_kill(self) -> None:
+    def test_the_drain_state_survives_a_kill(self) -> None:
         a = self.cluster[0]
         for word, since in (("drain", self.assertIsNotNone), ("undrain", self.assertIsNone)):
             a.ctl("node", word)
@@ -154,7 +154,7 @@ class Drain(unittest.TestCase):
             since(a.json("status")["node"]["drained_at"], word)
         self.cluster.wait_full()
 
-    def test_nobody_goes_while_the_others_are_too_few(self) -> None:
+    def test_the_drain_waits_while_too_few_others_are_online(self) -> None:
         a, b, c = self.cluster[:3]
         b.kill()
         c.kill()
@@ -170,7 +170,7 @@ class Drain(unittest.TestCase):
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
 class Relays(unittest.TestCase):
-    def test_the_last_relay_between_members_must_stay(self) -> None:
+    def test_the_last_relay_between_members_cannot_be_drained(self) -> None:
         world = self.enterContext(World(1, [SYMMETRIC] * 2))
         cluster = self.enterContext(Cluster())
         relay = cluster.add(host=world.hosts[0], netns=world.public[0])

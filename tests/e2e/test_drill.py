@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Seven machines and what happens to machines: no node is `healthy` beside a majority that it does not reach.
-test_chaos.py does the same for leases.
+"""Chaos test of the health state: of seven nodes, none stays `healthy` without reaching a quorum. test_chaos.py does
+the same for leases.
 
-Machines are cut apart, cut one way, killed and frozen at random, several at a time. Meanwhile their admins restart and
-upgrade them, and put members in and out. All the while each is asked for its state, and what it may say follows from what
-was done to the network: it and more than half of the members of its list have to reach each other, directly or through a
-third. The longest time for which a node was healthy after it had lost them is printed, and bounded.
-Two machines are never killed: neither their memory nor their descriptors may grow.
+Nodes are partitioned (also asymmetrically), killed and frozen at random, several at a time. Meanwhile, admins
+restart and upgrade nodes, and add and remove members. The test polls every node and derives the allowed state from
+the injected faults: a node may be healthy only if it reaches more than half of the members of its snapshot, directly
+or through one other node. The longest time that a node stayed healthy after losing quorum is printed and must be
+within a limit.
 
-DRILL_S=3600 for an hour; DRILL_SEED repeats a run's faults. P2POS_OLDER names the build of an older version, which all begin with.
+Two nodes are never killed. Their memory use and descriptor count must not grow.
+
+DRILL_S=3600 runs for an hour, and DRILL_SEED repeats the faults of a run. P2POS_OLDER names the build of an older
+version, on which the other nodes start.
 """
 import collections
 import concurrent.futures
@@ -26,38 +29,38 @@ from test_hostile import descriptors, rss
 
 SIZE = 7
 SECONDS = float(os.environ.get("DRILL_S", "150"))
-CUT_S, KILLED_S = 4.5, 1.0  # healthy for no longer than that
-SETTLED_S = 15  # after the last cut all are connected again
-OLD = {SIZE - 2, SIZE - 1}  # live through all of it
-WORK_S = 10, 30  # from one work of the admins to the next
-STRANGERS = strangers(2)  # in the list or not: members that never come
+CUT_S, KILLED_S = 4.5, 1.0  # the longest time that a node may stay healthy without quorum
+SETTLED_S = 15  # time after the last partition until all nodes are connected again
+LONG_LIVED = {SIZE - 2, SIZE - 1}  # these nodes are never killed or restarted
+WORK_S = 10, 30  # the range of the pause between admin operations
+ABSENT_MEMBERS = strangers(2)  # members that never come online
 SAMPLE_S = 5
-GROWN_KIB = 1024  # from the second quarter of the run to the last one
+GROWN_KIB = 1024  # allowed growth from the second quarter of the run to the last
 
 
-class Town:
-    """The cluster, and what each machine can reach."""
+class FaultInjector:
+    """Injects faults into the cluster, and tracks which nodes can reach each other."""
 
     def __init__(self, net: Net, cluster: Cluster, rng: random.Random) -> None:
         self.net, self.nodes, self.rng = net, list(cluster), rng
-        self.deaf: list[set[int]] = [set() for _ in range(SIZE)]  # whom each does not hear
-        self.cold: set[int] = set()
-        self.in_work: set[int] = set()  # somebody restarts them
-        self.met = [[time.monotonic()] * SIZE for _ in range(SIZE)]  # when each last reached each
+        self.blocked: list[set[int]] = [set() for _ in range(SIZE)]  # for each node, the senders whose packets it drops
+        self.frozen: set[int] = set()
+        self.restarting: set[int] = set()  # nodes that an admin is restarting
+        self.met = [[time.monotonic()] * SIZE for _ in range(SIZE)]  # when each pair was last connected
 
-    def lives(self, i: int) -> bool:
-        return self.nodes[i].running and i not in self.cold
+    def is_alive(self, i: int) -> bool:
+        return self.nodes[i].running and i not in self.frozen
 
-    def meets(self, i: int, j: int) -> bool:
-        return i == j or (self.lives(i) and self.lives(j) and j not in self.deaf[i] and i not in self.deaf[j])
+    def is_connected(self, i: int, j: int) -> bool:
+        return i == j or (self.is_alive(i) and self.is_alive(j) and j not in self.blocked[i] and i not in self.blocked[j])
 
     def reached(self, i: int) -> set[int]:
-        """The members that reach machine i, itself too."""
-        near = {j for j in range(SIZE) if self.meets(i, j)}
-        return near | {k for k in range(SIZE) for j in near if self.meets(j, k)}
+        """Returns the nodes that node i reaches directly or through one other node, including itself."""
+        near = {j for j in range(SIZE) if self.is_connected(i, j)}
+        return near | {k for k in range(SIZE) for j in near if self.is_connected(j, k)}
 
-    def meet(self, reached: list[set[int]]) -> None:
-        """So it is up to now."""
+    def record_contact(self, reached: list[set[int]]) -> None:
+        """Records that these nodes could reach each other until now."""
         for i, others in enumerate(reached):
             for j in others:
                 self.met[i][j] = time.monotonic()
@@ -66,25 +69,26 @@ class Town:
         return sum(self.nodes[j].peer_id in members for j in self.reached(i)) > len(members) // 2
 
     def lost_at(self, i: int, members: set[str]) -> float:
-        """When it last reached one member too many to be without a majority: as the simulator has it (reliability.md 3.4)."""
+        """Returns when node i last reached a quorum, computed as in the simulator (reliability.md 3.4)."""
         met = [at if n.peer_id in members else 0.0 for n, at in zip(self.nodes, self.met[i], strict=True)]
         return sorted(met, reverse=True)[len(members) // 2]
 
     @property
     def is_whole(self) -> bool:
-        """Nothing is wrong but processes that are gone without a word."""
-        return not self.cold and not any(self.deaf) and not self.in_work
+        """Whether killed processes are the only current fault."""
+        return not self.frozen and not any(self.blocked) and not self.restarting
 
-    def cut(self, deaf: list[set[int]]) -> None:
-        """From now on each does not hear these. Until the last machine has its rules, the others have theirs of before or
-        of now: whoever may have met meanwhile has met."""
-        self.deaf = [new & old for new, old in zip(deaf, self.deaf, strict=True)]
-        for name, whom in zip(self.net.names, deaf, strict=True):
+    def cut(self, blocked: list[set[int]]) -> None:
+        """Makes each node drop the packets of the given senders. The rules are installed one node at a time, so
+        every pair that may have been connected during the change counts as connected.
+        """
+        self.blocked = [new & old for new, old in zip(blocked, self.blocked, strict=True)]
+        for name, whom in zip(self.net.names, blocked, strict=True):
             rules = " ".join(f"ip saddr {self.net.hosts[j]} drop;" for j in sorted(whom))
             run(["nft", "-f", "-"], netns=name, stdin="table inet fault\ndelete table inet fault\ntable inet fault {\nchain input {\n"
                                                       f"type filter hook input priority 0; {rules}\n}}\n}}\n")
-        self.meet([self.reached(i) for i in range(SIZE)])
-        self.deaf = deaf
+        self.record_contact([self.reached(i) for i in range(SIZE)])
+        self.blocked = blocked
 
     def split(self) -> None:
         left = set(self.rng.sample(range(SIZE), self.rng.randint(1, 3)))
@@ -93,59 +97,59 @@ class Town:
     def one_way(self) -> None:
         i = self.rng.randrange(SIZE)
         more = set(self.rng.sample([j for j in range(SIZE) if j != i], self.rng.randint(1, SIZE - 1)))
-        self.cut([whom | more if k == i else whom for k, whom in enumerate(self.deaf)])
+        self.cut([whom | more if k == i else whom for k, whom in enumerate(self.blocked)])
 
     def heal(self) -> None:
         self.cut([set() for _ in range(SIZE)])
 
     def kill(self) -> None:
         i = self.rng.randrange(SIZE)
-        if self.nodes[i].running and i not in OLD | self.in_work:
+        if self.nodes[i].running and i not in LONG_LIVED | self.restarting:
             self.nodes[i].thaw()
-            self.cold.discard(i)
+            self.frozen.discard(i)
             self.nodes[i].kill()
 
     def start(self) -> None:
         for i, node in enumerate(self.nodes):
-            if i not in self.in_work and not node.running:
+            if i not in self.restarting and not node.running:
                 node.start(wait=False)
 
     def freeze(self) -> None:
         i = self.rng.randrange(SIZE)
-        if self.lives(i) and i not in self.in_work:
+        if self.is_alive(i) and i not in self.restarting:
             self.nodes[i].freeze()
-            self.cold.add(i)
+            self.frozen.add(i)
 
     def thaw(self) -> None:
-        for i in self.cold:
+        for i in self.frozen:
             self.nodes[i].thaw()
-        self.cold = set()
+        self.frozen = set()
 
-    def something(self) -> str:
+    def inject_random_fault(self) -> str:
         what = self.rng.choice([self.split, self.split, self.one_way, self.heal, self.kill, self.kill, self.start,
                                 self.start, self.freeze, self.thaw])
         before = [self.reached(i) for i in range(SIZE)]
         what()
-        self.meet(before)
+        self.record_contact(before)
         return what.__name__
 
 
-class Work:
-    """What admins do meanwhile, one thing at a time. It may fail: the network does."""
+class AdminOperations:
+    """Runs admin operations in the background, one at a time. They may fail because of the injected faults."""
 
-    def __init__(self, town: Town, cluster: Cluster, rng: random.Random) -> None:
-        self.town, self.cluster, self.rng = town, cluster, rng
+    def __init__(self, injector: FaultInjector, cluster: Cluster, rng: random.Random) -> None:
+        self.injector, self.cluster, self.rng = injector, cluster, rng
         self.thread = concurrent.futures.ThreadPoolExecutor(1)
         self.now: concurrent.futures.Future[bool] | None = None
         self.due = 0.0
         self.done: collections.Counter[str] = collections.Counter()
         self.failed = 0
-        self.out: set[str] = set(STRANGERS)  # who could be put in
+        self.out: set[str] = set(ABSENT_MEMBERS)  # peers that can be added
 
-    def go_on(self) -> None:
+    def step(self) -> None:
         if self.now and self.now.done():
             self.failed += not self.now.result()
-            self.town.in_work = set()
+            self.injector.restarting = set()
             self.now, self.due = None, time.monotonic() + self.rng.uniform(*WORK_S)
         elif not self.now and time.monotonic() > self.due:
             what = self.rng.choice([self.restart, self.restart, self.put_in, self.put_in, self.put_out])
@@ -156,12 +160,12 @@ class Work:
         return self.thread.submit(job)
 
     def restart(self) -> concurrent.futures.Future[bool] | None:
-        """With the version of now, if it ran an older one."""
-        i = self.rng.choice([i for i in range(SIZE) if i not in OLD])
-        node = self.town.nodes[i]
-        if not self.town.lives(i):
+        """Restarts a node, which upgrades it if it ran the older version."""
+        i = self.rng.choice([i for i in range(SIZE) if i not in LONG_LIVED])
+        node = self.injector.nodes[i]
+        if not self.injector.is_alive(i):
             return None
-        self.town.in_work = {i}
+        self.injector.restarting = {i}
 
         def job() -> bool:
             node.stop()
@@ -171,47 +175,47 @@ class Work:
         return self.begin(job)
 
     def change(self, word: str, whom: str) -> concurrent.futures.Future[bool] | None:
-        able = [i for i in range(SIZE) if self.town.lives(i) and i not in self.town.in_work and len(self.town.reached(i)) > SIZE // 2]
+        able = [i for i in range(SIZE) if self.injector.is_alive(i) and i not in self.injector.restarting and len(self.injector.reached(i)) > SIZE // 2]
         if not able:
             return None
-        node = self.town.nodes[self.rng.choice(able)]
+        node = self.injector.nodes[self.rng.choice(able)]
         return self.begin(lambda: node.ctl("member", word, whom, "--admin-key", self.cluster.admin_key, "--yes", check=False).code == 0)
 
     def put_in(self) -> concurrent.futures.Future[bool] | None:
-        whom = self.rng.choice(sorted(self.out)) if self.out else STRANGERS[0]
+        whom = self.rng.choice(sorted(self.out)) if self.out else ABSENT_MEMBERS[0]
         self.out.discard(whom)
         return self.change("add", whom)
 
     def put_out(self) -> concurrent.futures.Future[bool] | None:
-        whom = self.rng.choice([*STRANGERS, *(n.peer_id for i, n in enumerate(self.town.nodes) if i not in OLD)])
+        whom = self.rng.choice([*ABSENT_MEMBERS, *(n.peer_id for i, n in enumerate(self.injector.nodes) if i not in LONG_LIVED)])
         self.out.add(whom)
         return self.change("remove", whom)
 
     def end(self) -> None:
-        """All are members again."""
+        """Waits for the current operation to finish."""
         if self.now:
             self.now.result()
-        self.town.in_work = set()
+        self.injector.restarting = set()
         self.thread.shutdown()
 
 
-def kept_waiting(node: Node) -> float:
-    """For how many seconds it wanted a processor and got none, so far."""
+def read_cpu_wait(node: Node) -> float:
+    """Returns the total number of seconds that the process has waited for a CPU."""
     try:
         return int(pathlib.Path(f"/proc/{node.proc.pid}/schedstat").read_text().split()[1]) / 1e9
-    except (OSError, AttributeError):  # it has ended
+    except (OSError, AttributeError):  # the process has exited
         return 0.0
 
 
 class Watch:
-    """Asks one node, over one connection, whether it is healthy, and beside whom."""
+    """Polls the health and the membership of one node over one control connection."""
 
     def __init__(self, node: Node) -> None:
         self.node = node
         self.line: Line | None = None
         self.members: set[str] = set()
-        self.since = 0.0  # it has this list
-        self.waited = 0.0  # when what it said was true
+        self.since = 0.0  # when the current membership was first seen
+        self.waited = 0.0  # the CPU wait time when its state was last correct
 
     def ask(self, method: str) -> dict:
         try:
@@ -221,7 +225,7 @@ class Watch:
             if answer is None:
                 raise ConnectionResetError
             return answer.get("result", {})
-        except OSError:  # it was killed, or is not up yet
+        except OSError:  # the node was killed or has not started yet
             if self.line:
                 self.line.close()
             self.line = None
@@ -230,97 +234,97 @@ class Watch:
     def is_healthy(self) -> bool:
         return bool(self.ask("node.health").get("healthy"))
 
-    def look(self) -> bool:
-        """At its list; whether it has one."""
+    def refresh_members(self) -> bool:
+        """Refreshes the membership. Returns whether the node has one."""
         members = {m["peer_id"] for m in self.ask("member.list").get("members", [])}
         if members != self.members:
             self.members, self.since = members, time.monotonic()
         return bool(members)
 
 
-class Size:
-    """What those that live through all of it take."""
+class ResourceUse:
+    """Samples the memory use and descriptor count of the nodes that are never restarted."""
 
-    def __init__(self, town: Town) -> None:
-        self.nodes = [town.nodes[i] for i in sorted(OLD)]
+    def __init__(self, injector: FaultInjector) -> None:
+        self.nodes = [injector.nodes[i] for i in sorted(LONG_LIVED)]
         self.kib: list[list[int]] = [[] for _ in self.nodes]
         self.files = [descriptors(n) for n in self.nodes]
         self.due = 0.0
 
-    def go_on(self) -> None:
+    def step(self) -> None:
         if time.monotonic() > self.due:
             self.due = time.monotonic() + SAMPLE_S
             for node, kib in zip(self.nodes, self.kib, strict=True):
                 kib.append(rss(node))
 
     def grown(self) -> list[tuple[int, int]]:
-        """For each: from how many KiB to how many."""
+        """Returns each node's median memory use in KiB, in the second quarter of the run and in the last."""
         quarter = len(self.kib[0]) // 4
         return [(int(statistics.median(kib[quarter:2 * quarter])), int(statistics.median(kib[-quarter:]))) for kib in self.kib]
 
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
 class Drill(unittest.TestCase):
-    def test_nobody_is_healthy_beside_the_majority(self) -> None:
+    def test_no_node_stays_healthy_without_quorum(self) -> None:
         seed = int(os.environ.get("DRILL_SEED", str(random.randrange(10**6))))
         with Net(SIZE) as net, Cluster(SIZE, hosts=net.hosts, netns=net.names) as cluster:
             cluster.form()
-            for i in set(range(SIZE)) - OLD:
+            for i in set(range(SIZE)) - LONG_LIVED:
                 older(cluster[i])
             cluster.wait_mesh()
-            town = Town(net, cluster, random.Random(seed))
+            injector = FaultInjector(net, cluster, random.Random(seed))
             watches = [Watch(n) for n in cluster]
-            work, size = Work(town, cluster, random.Random(seed)), Size(town)
-            woke = [0.0] * SIZE  # one that stands still says nothing; it has as long as any from when it goes on
-            whole = time.monotonic()  # since then
+            work, size = AdminOperations(injector, cluster, random.Random(seed)), ResourceUse(injector)
+            woke = [0.0] * SIZE  # the time limit of a frozen node starts when it resumes
+            whole = time.monotonic()  # the last time with a fault other than a killed process
             worst = {"cut": 0.0, "killed": 0.0}
             told: list[str] = []
             started = last = time.monotonic()
             due, faults, lag = started, 0, 0.0
             while time.monotonic() - started < SECONDS:
                 if time.monotonic() >= due:
-                    told = [*told[-8:], f"{time.monotonic() - started:.1f} {town.something()}"]
-                    due = time.monotonic() + town.rng.uniform(0.5, 12)
+                    told = [*told[-8:], f"{time.monotonic() - started:.1f} {injector.inject_random_fault()}"]
+                    due = time.monotonic() + injector.rng.uniform(0.5, 12)
                     faults += 1
                 for part in (work, size):
-                    part.go_on()
-                if not town.is_whole:
+                    part.step()
+                if not injector.is_whole:
                     whole = time.monotonic()
-                town.meet([town.reached(i) for i in range(SIZE)])
+                injector.record_contact([injector.reached(i) for i in range(SIZE)])
                 for i, watch in enumerate(watches):
                     now = time.monotonic()
-                    if not town.lives(i):
+                    if not injector.is_alive(i):
                         woke[i] = now
-                    # Who reaches all machines has a majority in any of the lists.
-                    if (not town.lives(i) or len(town.reached(i)) == SIZE or not watch.is_healthy() or not watch.look() or
-                            town.has_majority(i, watch.members)):
-                        watch.waited = kept_waiting(watch.node)
+                    # A node that reaches all others has quorum in every snapshot.
+                    if (not injector.is_alive(i) or len(injector.reached(i)) == SIZE or not watch.is_healthy() or not watch.refresh_members() or
+                            injector.has_majority(i, watch.members)):
+                        watch.waited = read_cpu_wait(watch.node)
                         continue
-                    for_s = now - max(town.lost_at(i, watch.members), woke[i], watch.since)
-                    for_s -= min(for_s, kept_waiting(watch.node) - watch.waited)
-                    # Connections that were there tell at once of a process that ended.
+                    for_s = now - max(injector.lost_at(i, watch.members), woke[i], watch.since)
+                    for_s -= min(for_s, read_cpu_wait(watch.node) - watch.waited)
+                    # On established connections, a killed process is noticed immediately.
                     kind = "killed" if now - for_s - whole > SETTLED_S else "cut"
                     worst[kind] = max(worst[kind], for_s)
-                    # A machine that is late to wake this loop is late with the nodes' timers, too.
+                    # A host that delays this loop also delays the nodes' timers.
                     self.assertLess(for_s - lag, KILLED_S if kind == "killed" else CUT_S,
-                                    f"node {i + 1} is healthy with {len(town.reached(i))} of {SIZE}; DRILL_SEED={seed}; {told}")
+                                    f"node {i + 1} is healthy with {len(injector.reached(i))} of {SIZE}; DRILL_SEED={seed}; {told}")
                 rest = time.monotonic()
                 time.sleep(0.05)
                 lag = max(0.98 * lag, time.monotonic() - rest - 0.05, time.monotonic() - last - 0.3)
                 last = time.monotonic()
-            town.thaw()
+            injector.thaw()
             print(f"{faults} faults in {SECONDS:.0f} s on {SIZE} nodes (seed {seed}): healthy without a majority for "
                   f"{worst['cut']:.1f} s at most, {worst['killed']:.1f} s after processes were killed")
-            self.all_is_well_again(cluster, town, work)
-            self.nothing_has_grown(size)
+            self.assert_recovery(cluster, injector, work)
+            self.assert_no_growth(size)
 
-    def all_is_well_again(self, cluster: Cluster, town: Town, work: Work) -> None:
+    def assert_recovery(self, cluster: Cluster, injector: FaultInjector, work: AdminOperations) -> None:
         work.end()
-        town.heal()
-        town.start()
+        injector.heal()
+        injector.start()
         began = time.monotonic()
-        cluster.wait_all("healthy", [town.nodes[i] for i in OLD])
-        old = town.nodes[min(OLD)]
+        cluster.wait_all("healthy", [injector.nodes[i] for i in LONG_LIVED])
+        old = injector.nodes[min(LONG_LIVED)]
         old.ctl("member", "set", "-", "--admin-key", cluster.admin_key, "--yes", "--force", stdin="\n".join(n.peer_id for n in cluster))
         cluster.wait_all("healthy")
         cluster.wait_mesh()
@@ -328,7 +332,7 @@ class Drill(unittest.TestCase):
               f"{', '.join(f'{n} {word}' for word, n in sorted(work.done.items()))}; "
               f"all members again, connected and healthy after {time.monotonic() - began:.1f} s")
 
-    def nothing_has_grown(self, size: Size) -> None:
+    def assert_no_growth(self, size: ResourceUse) -> None:
         for node, files, (was, now) in zip(size.nodes, size.files, size.grown(), strict=True):
             print(f"        {node.name}: resident memory from {was} to {now} KiB, {files} descriptors")
             wait_until("descriptors are free again", lambda node=node, files=files: descriptors(node) <= files + 2)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files between members: p2posctl file."""
+"""File transfers between members with `p2posctl file`."""
 from __future__ import annotations
 
 import hashlib
@@ -17,13 +17,13 @@ PIECE = 256 * 1024
 
 
 def inbox(node: Node) -> dict[str, bytes]:
-    """What has come, by name."""
+    """Returns the contents of the received files by name."""
     there = node.dir / "inbox"
     return {p.name: p.read_bytes() for p in there.iterdir() if p.name[0] != "."} if there.exists() else {}
 
 
 def root(data: bytes) -> str:
-    """As docs/files.proto has it."""
+    """Computes the root hash of a file as docs/files.proto specifies."""
     pieces = b"".join(hashlib.blake2b(data[i:i + PIECE], digest_size=32).digest() for i in range(0, len(data), PIECE))
     return hashlib.blake2b(len(data).to_bytes(8, "little") + pieces, digest_size=32).hexdigest()
 
@@ -41,7 +41,7 @@ class Files(unittest.TestCase):
         path.write_bytes(os.urandom(size))
         return path
 
-    def test_each_has_it_whole(self) -> None:
+    def test_every_recipient_gets_the_whole_file(self) -> None:
         a, b, c = self.cluster
         for name, size in (("empty", 0), ("one piece", PIECE), ("more", 9 * PIECE + 1)):
             path = self.make(name, size)
@@ -50,15 +50,15 @@ class Files(unittest.TestCase):
             for node in (b, c):
                 self.assertEqual(inbox(node)[name], path.read_bytes())
         self.assertEqual(a.ctl("file", "list").out.count(" there "), 6)
-        # It is kept once, and no longer than somebody waits for it.
+        # The sender keeps one copy, and only while a recipient still needs it.
         wait_until("nothing is kept any more", lambda: not list((a.dir / "files").iterdir()))
-        # What is there is never written over.
+        # An existing file is never overwritten.
         again = self.make("more", 5)
         a.ctl("file", "send", again, b.peer_id)
         self.assertEqual(inbox(b)["more.2"], again.read_bytes())
         self.assertEqual(len(inbox(b)["more"]), 9 * PIECE + 1)
 
-    def test_who_is_away_gets_it_later(self) -> None:
+    def test_an_offline_recipient_gets_the_file_later(self) -> None:
         a, b, c = self.cluster
         c.stop()
         path = self.make("later", PIECE + 7)
@@ -71,7 +71,7 @@ class Files(unittest.TestCase):
         c.start()
         wait_until("it is there", lambda: inbox(c).get("later") == data)
 
-    def test_either_side_is_killed_on_the_way(self) -> None:
+    def test_a_transfer_survives_a_kill_of_either_side(self) -> None:
         a, b, _ = self.cluster
         path = self.make("large", 96 * 1024 * 1024)
         with Line(a) as line:
@@ -89,7 +89,7 @@ class Files(unittest.TestCase):
         wait_until("the sender knows", lambda: a.json("msg", "list")["messages"][0]["state"] == "read")
         wait_until("no half of it is left", lambda: len(list((b.dir / "inbox").iterdir())) == 1)
 
-    def test_only_what_is_missing_is_fetched(self) -> None:
+    def test_a_resumed_transfer_fetches_only_the_missing_pieces(self) -> None:
         a, b, _ = self.cluster
         path = self.make("half", 40 * PIECE)
         b.stop()
@@ -106,20 +106,21 @@ class Files(unittest.TestCase):
         self.assertEqual(given, 10 * PIECE)
         self.assertEqual(inbox(b), {"half": path.read_bytes()})
 
-    def test_what_is_offered_is_not_trusted(self) -> None:
+    def test_invalid_offers_and_corrupt_data_are_refused(self) -> None:
         a, b, c = self.cluster
         data = b"never sent"
         for offer, why in ((f"{root(data)} 10 ../../escaped", "its name or size is not allowed"), ("nonsense", "its name or size is not allowed"),
                            (f"{root(data)} 10 ghost", "the sender no longer has it")):
             told = a.json("msg", "send", b.peer_id, offer, "--topic", "p2pos.file", "--wait", "reply")
             self.assertEqual(told["messages"][0]["answer"], why)
-        # Another size than that of the file with this root; it is kept because somebody is away.
+        # This offer has a real root hash but the wrong size. The sender still has the file, because one recipient is
+        # offline.
         c.stop()
         path = self.make("true", 3 * PIECE)
         a.ctl("file", "send", path, b.peer_id, c.peer_id)
         told = a.json("msg", "send", b.peer_id, f"{root(path.read_bytes())} {2 * PIECE} false", "--topic", "p2pos.file", "--wait", "reply")
         self.assertEqual(told["messages"][0]["answer"], "the received data does not match the offer")
-        # Bytes that changed on the sender's disk.
+        # The sender's copy is corrupted on disk.
         kept = a.dir / "files" / root(path.read_bytes())
         with kept.open("r+b") as f:
             f.seek(PIECE + 5)
@@ -130,27 +131,27 @@ class Files(unittest.TestCase):
         self.assertEqual(list(inbox(b)), ["true"])
         self.assertFalse(list(b.dir.parent.glob("escaped")))
 
-    def test_who_gives_wrong_bytes_is_asked_no_more(self) -> None:
-        """One that has it and keeps it for a further one, on a disk that has gone bad."""
+    def test_a_source_of_corrupt_pieces_is_not_asked_again(self) -> None:
+        """An earlier recipient keeps the file for another node, and its copy is corrupted."""
         with Cluster(4) as cluster:
             cluster.form()
-            a, b, c, away = cluster
+            a, b, c, offline = cluster
             path = self.make("passed on", 30 * PIECE)
             data = path.read_bytes()
-            away.stop()
+            offline.stop()
             a.ctl("file", "send", path, b.peer_id)
-            b.ctl("file", "send", path, away.peer_id)
+            b.ctl("file", "send", path, offline.peer_id)
             b.stop()
             with (b.dir / "files" / root(data)).open("r+b") as f:
                 f.write(b"bad" * (len(data) // 3))
             b.start()
-            # Both, the sender and who fetches, have to reach it, or nobody is sent to it.
+            # A recipient is redirected to that node only if both the sender and the recipient are connected to it.
             cluster.wait_mesh([a, b, c])
             a.ctl("file", "send", path, c.peer_id)
             self.assertEqual(inbox(c), {"passed on": data})
             self.assertEqual(c.log().count("action=file_piece_wrong"), 1, c.log())
 
-    def test_all_is_this_node_too(self) -> None:
+    def test_sending_to_all_includes_the_sender(self) -> None:
         a, b, c = self.cluster
         path = self.make("for all", PIECE + 1)
         told = a.json("file", "send", path, "@all")
@@ -158,7 +159,7 @@ class Files(unittest.TestCase):
         for node in (a, b, c):
             self.assertEqual(inbox(node), {"for all": path.read_bytes()})
 
-    def test_what_cannot_be(self) -> None:
+    def test_invalid_arguments_are_refused(self) -> None:
         a, b, _ = self.cluster
         large = self.cluster.dir / "large"
         with large.open("wb") as f:
@@ -170,7 +171,7 @@ class Files(unittest.TestCase):
         self.assertEqual(refused.json["error"]["reason"], "not_found")
         self.assertEqual(inbox(b), {})
 
-    def test_it_is_seen_arriving(self) -> None:
+    def test_a_terminal_shows_the_progress(self) -> None:
         a, b, c = self.cluster
         line = r" +[0-9.]+ MB +\d+ %  +[0-9.]+ MB/s  \d+ s left"
         large = self.cluster.dir / "large"
@@ -189,12 +190,14 @@ class Files(unittest.TestCase):
 
 
 class Accepting(Formed):
-    """file.accept, msg.inbox; file accept and file cancel. Each test leaves the keys as it found them."""
+    """The keys file.accept and msg.inbox, `file accept` and `file cancel`. Each test restores the keys that it
+    changes.
+    """
 
     SIZE = 3
 
     def offer(self, name: str, size: int = PIECE + 9) -> bytes:
-        """From the first node to the last, which does not take it by itself."""
+        """Offers a new file from the first node to the last, without waiting. Returns its content."""
         path = self.cluster.dir / name
         path.write_bytes(os.urandom(size))
         self.node.ctl("file", "send", path, self.other.peer_id, "--no-wait")
@@ -212,7 +215,7 @@ class Accepting(Formed):
         self.other.ctl("config", "set", "file.accept", what)
         self.addCleanup(self.other.ctl, "config", "set", "file.accept", "members")
 
-    def test_it_waits_until_somebody_takes_it(self) -> None:
+    def test_in_ask_mode_a_file_waits_until_it_is_accepted(self) -> None:
         self.ask("ask")
         data = self.offer("asked")
         m = wait_until("it is offered", lambda: self.listed(self.other, "asked"))
@@ -235,7 +238,7 @@ class Accepting(Formed):
         self.assertEqual(self.state(self.other, "asked"), "there")
         wait_until("the sender knows", lambda: self.state(self.node, "asked") == "there")
 
-    def test_what_is_accepted_comes_when_its_sender_is_back(self) -> None:
+    def test_the_accepted_file_arrives_when_its_sender_returns(self) -> None:
         self.ask("ask")
         data = self.offer("accepted")
         m = wait_until("it is offered", lambda: self.listed(self.other, "accepted"))
@@ -248,7 +251,7 @@ class Accepting(Formed):
         self.node.start()
         wait_until("it is there", lambda: inbox(self.other).get("accepted") == data)
 
-    def test_what_is_not_wanted_is_ended_and_the_sender_told(self) -> None:
+    def test_the_sender_learns_that_a_file_was_declined(self) -> None:
         self.ask("ask")
         self.offer("unwanted")
         m = wait_until("it is offered", lambda: self.listed(self.other, "unwanted"))
@@ -259,33 +262,33 @@ class Accepting(Formed):
         for what in ("accept", "cancel"):
             self.fails(1, "file", what, str(m["number"] if what == "accept" else self.listed(self.node, "unwanted")["number"]), reason="not_found")
 
-    def test_an_offer_is_taken_back(self) -> None:
-        """For one that has not accepted it, and for one that is away."""
+    def test_an_offer_can_be_cancelled(self) -> None:
+        """One recipient has not accepted the offer, and the other is offline."""
         self.ask("ask")
-        away = self.cluster[1]
-        away.stop()
+        offline = self.cluster[1]
+        offline.stop()
         path = self.cluster.dir / "mistake"
         path.write_bytes(os.urandom(3 * PIECE))
-        self.node.ctl("file", "send", path, self.other.peer_id, away.peer_id, "--no-wait")
+        self.node.ctl("file", "send", path, self.other.peer_id, offline.peer_id, "--no-wait")
         wait_until("it is offered", lambda: self.state(self.other, "mistake") == "offered")
         wait_until("the sender knows", lambda: {m["file"]["state"] for m in self.node.json("file", "list")["messages"]
                                                 if m["file"]["name"] == "mistake"} == {"offered", "waits"})
         told = self.node.json("file", "cancel", self.listed(self.node, "mistake")["id"])
-        self.assertEqual({p["peer_id"] for p in told["peers"]}, {self.other.peer_id, away.peer_id})
+        self.assertEqual({p["peer_id"] for p in told["peers"]}, {self.other.peer_id, offline.peer_id})
         wait_until("it is told", lambda: self.state(self.other, "mistake") == "ended")
         self.assertEqual(self.listed(self.other, "mistake")["file"]["reason"], "the sender cancelled it")
         self.assertEqual(self.node.ctl("file", "list").out.count("the sender cancelled it"), 2)
-        away.start()
+        offline.start()
         self.cluster.wait_full()
-        self.assertIsNone(self.listed(away, "mistake"))
+        self.assertIsNone(self.listed(offline, "mistake"))
         wait_until("nothing is kept for it", lambda: root(path.read_bytes()) not in [p.name for p in (self.node.dir / "files").iterdir()])
 
-    def test_one_that_is_on_its_way_is_taken_back(self) -> None:
-        """By its sender, and by its receiver."""
+    def test_running_transfers_can_be_cancelled_by_either_side(self) -> None:
+        """First the sender cancels, then the recipient."""
         for ends, name in ((self.node, "back"), (self.other, "away")):
             with Line(self.other) as line:
                 line.ask("events.subscribe", types=["file.progress"])
-                self.offer(name, 256 << 20)  # longer on its way than p2posctl takes to say so
+                self.offer(name, 256 << 20)  # the transfer takes longer than running p2posctl
                 self.assertLess(line.read()["params"]["bytes"], 256 << 20)
             ends.ctl("file", "cancel", self.listed(ends, name)["id"])
             for node in (self.node, self.other):
@@ -294,15 +297,15 @@ class Accepting(Formed):
             wait_until("nothing of it is left", lambda place=place: not list(place.glob(".*.part")))
             self.assertFalse((place / name).exists())
 
-    def test_one_that_takes_none_says_so(self) -> None:
+    def test_sending_to_a_node_that_accepts_no_files_fails(self) -> None:
         self.ask("off")
         path = self.cluster.dir / "refused"
         path.write_text("x")
         told = self.node.ctl("file", "send", path, self.other.peer_id, check=False)
         self.assertEqual((told.code, told.out.split(": ")[1]), (1, "the recipient does not accept files\n"))
 
-    def test_nobody_can_pile_up_offers(self) -> None:
-        """Eight of 8 GiB are as much as one sender may have waiting, or a hundred small ones."""
+    def test_pending_offers_are_limited_per_sender(self) -> None:
+        """One sender may have eight pending files of 8 GiB, or a hundred small ones."""
         self.ask("ask")
         from_one = self.cluster[1]
 
@@ -322,7 +325,7 @@ class Accepting(Formed):
         for i in range(8):
             self.other.ctl("file", "cancel", self.listed(self.other, f"large{i}")["id"])
 
-    def test_another_inbox(self) -> None:
+    def test_files_land_in_the_configured_inbox(self) -> None:
         place = self.cluster.dir / "arrivals"
         self.other.ctl("config", "set", "msg.inbox", str(place))
         self.addCleanup(self.other.ctl, "config", "set", "msg.inbox", "inbox")
@@ -333,7 +336,7 @@ class Accepting(Formed):
 
 
 class Codes(Formed):
-    """file send --code, file get."""
+    """Download codes: `file send --code` and `file get`."""
 
     SIZE = 3
 
@@ -342,7 +345,7 @@ class Codes(Formed):
         path.write_bytes(data)
         return self.node.json("file", "send", path, "--code", "--name", "told", *more)["code"]
 
-    def test_who_was_told_gets_it(self) -> None:
+    def test_the_code_downloads_the_file_until_it_is_cancelled(self) -> None:
         data = os.urandom(3 * PIECE)
         code = self.offer(data)
         self.assertRegex(code, r"^[0-9a-z]{5}(-[0-9a-z]{5}){4}$")
@@ -352,7 +355,7 @@ class Codes(Formed):
         self.refused(self.other, code, "not_connected")
         self.node.start()
         self.cluster.wait_mesh()
-        # As somebody types it who was told it on the telephone, and where no files are taken otherwise.
+        # The code is typed as if heard over the phone, on a node that accepts no other files.
         self.other.ctl("config", "set", "file.accept", "off")
         self.addCleanup(self.other.ctl, "config", "set", "file.accept", "members")
         typed = code.upper().replace("-", " ").replace("0", "O").replace("1", "l")
@@ -368,14 +371,14 @@ class Codes(Formed):
         a = node.ctl("--json", "file", "get", code, check=False)
         self.assertEqual(a.json["error"]["reason"], reason, a.out)
 
-    def test_a_code_that_is_wrong(self) -> None:
+    def test_a_mistyped_code_is_rejected(self) -> None:
         code = self.offer(b"x")
         wrong = code[:-1] + ("0" if code[-1] != "0" else "1")
         a = self.other.ctl("file", "get", wrong, check=False)
         self.assertEqual((a.code, a.err.splitlines()[0]), (65, "p2posctl: invalid code: a character is missing or wrong"))
-        self.refused(self.node, code)  # it has the file itself
+        self.refused(self.node, code)  # the sender already has the file
 
-    def test_a_code_ends_in_its_time(self) -> None:
+    def test_a_code_expires(self) -> None:
         holder = self.cluster[1]
         path = self.cluster.dir / "short"
         path.write_text("x")
@@ -389,18 +392,18 @@ class Codes(Formed):
         self.refused(self.other, codes[0])
         self.other.ctl("file", "get", codes[1])
 
-    def test_guesses_are_few(self) -> None:
-        """Codes that only this node can judge, ten a minute; who has not guessed is not hindered."""
+    def test_guesses_are_rate_limited(self) -> None:
+        """A peer may try ten wrong codes per minute. Other peers are not affected."""
         code = self.offer(b"guessed")
         for i in range(10):
-            self.refused(self.other, another(code, i))
-        self.refused(self.other, another(code, 10), "busy")
+            self.refused(self.other, forge_code(code, i))
+        self.refused(self.other, forge_code(code, 10), "busy")
         self.refused(self.other, code, "busy")
         self.cluster[1].ctl("file", "get", code)
 
 
-def another(code: str, secret: int) -> str:
-    """One of the same node."""
+def forge_code(code: str, secret: int) -> str:
+    """Returns a well-formed code for the same node, with another secret."""
     letters = "0123456789abcdefghjkmnpqrstvwxyz"
     number = 0
     for letter in code.replace("-", ""):
@@ -410,8 +413,8 @@ def another(code: str, secret: int) -> str:
     return "".join(letters[number >> 5 * i & 31] for i in reversed(range(25)))
 
 
-class Many(unittest.TestCase):
-    """What one of them has, others need not get from the sender."""
+class ManyRecipients(unittest.TestCase):
+    """Recipients fetch pieces from each other, which reduces the load on the sender."""
 
     def setUp(self) -> None:
         self.cluster = Cluster(11).__enter__()
@@ -422,10 +425,10 @@ class Many(unittest.TestCase):
         self.path.write_bytes(os.urandom(24 * 1024 * 1024 + 5))
 
     def given(self) -> int:
-        """Bytes that have left the sender."""
+        """Returns the number of bytes that the sender has sent."""
         return sum(p["bytes_out"] for p in self.cluster[0].json("peer", "list")["peers"])
 
-    def test_ten_cost_the_sender_less_than_three(self) -> None:
+    def test_ten_recipients_cost_the_sender_less_than_three_copies(self) -> None:
         a, *others = self.cluster
         before = self.given()
         told = a.json("file", "send", self.path, *[n.peer_id for n in others])
@@ -436,7 +439,7 @@ class Many(unittest.TestCase):
         self.assertGreater(copies, 1)
         self.assertLess(copies, 3)
 
-    def test_one_dies_on_the_way_and_others_change_theirs(self) -> None:
+    def test_a_killed_recipient_resumes_although_the_others_changed_their_copies(self) -> None:
         a, *others = self.cluster
         dying = others[3]
         with Line(a) as line:
@@ -449,7 +452,7 @@ class Many(unittest.TestCase):
         for node in others:
             if node is not dying:
                 wait_until(f"{node.name} has it", lambda node=node: inbox(node).get("release") == data)
-        # What others have now is no more what it was: they do not give it, and the right pieces come from the sender.
+        # Recipients do not serve a copy that was modified, so the sender provides the remaining pieces.
         for node in others:
             if node is not dying:
                 with (node.dir / "inbox" / "release").open("r+b") as f:
@@ -459,12 +462,12 @@ class Many(unittest.TestCase):
 
 
 class Speed(unittest.TestCase):
-    """Over a line of 100 Mbit/s, so that it does not matter what else this machine does."""
+    """The link is limited to 100 Mbit/s, so that other load on the host does not affect the result."""
 
     def growth(self, nodes: list[Node], before: list[int]) -> list[int]:
-        return [anonymous(n) - b for n, b in zip(nodes, before)]
+        return [read_anonymous_memory(n) - b for n, b in zip(nodes, before)]
 
-    def test_as_fast_as_the_line_and_in_two_mebibytes(self) -> None:
+    def test_a_transfer_fills_the_link_and_needs_two_mebibytes(self) -> None:
         net = self.enterContext(Net(2))
         for name in net.names:
             run(["tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "100mbit", "burst", "512k", "latency", "30ms"], netns=name)
@@ -476,7 +479,7 @@ class Speed(unittest.TestCase):
         line = a.json("peer", "perf", b.peer_id, "--up", "30MiB", "--down", "0")
         path = cluster.dir / "large"
         path.write_bytes(os.urandom(60 << 20))
-        before, most, seen = [anonymous(n) for n in nodes], [0, 0], []
+        before, most, seen = [read_anonymous_memory(n) for n in nodes], [0, 0], []
         with Line(b) as events:
             events.ask("events.subscribe", types=["file.progress", "file.done"])
             a.ctl("file", "send", path, b.peer_id, "--no-wait")
@@ -489,15 +492,15 @@ class Speed(unittest.TestCase):
             self.assertLess(max(most), 2 << 20)
 
 
-def anonymous(node: Node) -> int:
-    """Bytes of memory that no file is behind."""
+def read_anonymous_memory(node: Node) -> int:
+    """Returns the node's anonymous resident memory in bytes."""
     status = pathlib.Path(f"/proc/{node.proc.pid}/status").read_text()
     return int(status.split("RssAnon:")[1].split()[0]) * 1024
 
 
 class Deploy(unittest.TestCase):
-    def test_a_release_for_all(self) -> None:
-        """The example of docs/messages.md: a file, then a command that an admin signed, then what each says."""
+    def test_a_release_is_sent_and_installed_on_every_node(self) -> None:
+        """The example in docs/messages.md: a file, then a command signed by an admin, then each node's reply."""
         with Cluster(3) as cluster:
             cluster.form()
             a, *others = cluster

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The HTTP door: who may ask, and events in four modes (H-01 to H-07)."""
+"""The HTTP API: authentication, event streams in four modes (H-01 to H-07), path assist and relay sessions."""
 import base64
 import contextlib
 import json
@@ -14,7 +14,7 @@ from typing import Any
 
 from advice import heeded, runs
 from certificates import Authority
-from door import NGINX, Door, Nginx, Reply, Socket, open_door
+from http_api import NGINX, ApiClient, Nginx, Reply, Socket, enable_api
 from p2pos import PATIENCE, Answer, Cluster, Line, Net, Node, ctl, run, strangers, wait_until
 from signing import Key
 
@@ -26,35 +26,35 @@ def auth_param(text: str, name: str) -> str:
     return re.findall(rf'{name}="([^"]*)"', text)[0]
 
 
-def ask_as_peer(door: Door, key: Key, path: str, method: str = "GET", body: bytes | None = None) -> Reply:
-    asked = Door(door.port).ask("/events")
+def request_as_peer(api: ApiClient, key: Key, path: str, method: str = "GET", body: bytes | None = None) -> Reply:
+    asked = ApiClient(api.port).ask("/events")
     text = next(v for k, v in asked.headers.items() if k == "WWW-Authenticate" and "libp2p-PeerID" in v)
     server = base64.urlsafe_b64decode(auth_param(text, "public-key"))
     parts = (b"challenge-client=" + auth_param(text, "challenge-client").encode(), b"hostname=127.0.0.1", b"server-public-key=" + server)
     signed = b"libp2p-PeerID" + b"".join(bytes([len(p)]) + p for p in parts)
     say = {"public-key": base64.urlsafe_b64encode(b"\x08\x01\x12\x20" + key.public).decode(), "opaque": auth_param(text, "opaque"),
            "challenge-server": "s" * 32, "sig": base64.urlsafe_b64encode(key.sign_bytes(signed)).decode()}
-    return Door(door.port).ask(path, method, body, Host=f"127.0.0.1:{door.port}", Authorization="libp2p-PeerID " + ", ".join(
+    return ApiClient(api.port).ask(path, method, body, Host=f"127.0.0.1:{api.port}", Authorization="libp2p-PeerID " + ", ".join(
         f'{k}="{v}"' for k, v in say.items()))
 
 
-class Opened(unittest.TestCase):
-    """Tests that share one node whose door is open."""
+class WithApi(unittest.TestCase):
+    """Base class for tests that share one node with the HTTP API enabled."""
 
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(1)
         cls.node = cls.cluster[0]
         cls.node.init()
-        cls.door = open_door(cls.node, ping="5s", origins=["https://status.example.org"])
-        cls.node.ctl("log", "level", "CONTROL", "debug")  # each greeting is a log line, and so an event
+        cls.api = enable_api(cls.node, ping="5s", origins=["https://status.example.org"])
+        cls.node.ctl("log", "level", "CONTROL", "debug")  # each rpc.hello call then produces a log event
 
     @classmethod
     def tearDownClass(cls):
         cls.cluster.__exit__(None, None, None)
 
-    def greet(self, first: int, count: int, text: str = "") -> None:
-        """Makes an event of each number."""
+    def emit_events(self, first: int, count: int, text: str = "") -> None:
+        """Produces `count` log events, numbered from `first`."""
         with Line(self.node) as c:
             for i in range(first, first + count):
                 c.send({"jsonrpc": "2.0", "id": i, "method": "rpc.hello", "params": {"version": f"n{i}:{text}"}})
@@ -63,16 +63,16 @@ class Opened(unittest.TestCase):
                         c.read()
 
 
-class Readers(threading.Thread):
-    """One who reads events in a mode, beside the test."""
+class EventReader(threading.Thread):
+    """Collects the events of one mode in a background thread."""
 
-    def __init__(self, door: Door, mode: str, query: str = HELLO) -> None:
+    def __init__(self, api: ApiClient, mode: str, query: str = HELLO) -> None:
         super().__init__(daemon=True)
         self.events: list[dict[str, Any]] = []
         self.numbers: list[int] = []
         self.head: dict[str, Any] | None = None
         self.error: Exception | None = None
-        self.source = door.read(mode, query)
+        self.source = api.read(mode, query)
         self.start()
 
     def run(self):
@@ -83,17 +83,17 @@ class Readers(threading.Thread):
                     self.events.append(e)
                 if greeting := re.search(r"version=n(\d+):", e.get("text", "")):
                     self.numbers.append(int(greeting[1]))
-        except Exception as e:  # the node ends before its readers
+        except Exception as e:  # the node stops before its readers do
             self.error = e
 
 
-class Events(Opened):
+class Events(WithApi):
     def test_h01_ten_thousand_events_are_the_same_in_every_mode(self):
-        readers = {mode: Readers(self.door, mode) for mode in MODES}
+        readers = {mode: EventReader(self.api, mode) for mode in MODES}
         wait_until("all read", lambda: all(r.head for r in readers.values()))
         total, step = 10000, 200
         for first in range(0, total, step):
-            self.greet(first, step)
+            self.emit_events(first, step)
             wait_until("all have read", lambda n=first + step - 1: all(r.numbers[-1:] == [n] for r in readers.values()))
         expected = [(e["seq"], e["text"]) for e in readers["binary"].events if "version=n" in e["text"]]
         self.assertEqual(len(expected), total)
@@ -103,57 +103,57 @@ class Events(Opened):
                 self.assertEqual([(e["seq"], e["text"]) for e in r.events if "version=n" in e["text"]], expected)
         self.assertEqual([e["sse"]["id"] for e in readers["sse"].events[:3]], [str(e["seq"]) for e in readers["sse"].events[:3]])
 
-    def test_h01_filters_are_those_of_p2posctl(self):
-        mine = Readers(self.door, "stream", "type=log&type=state&level=debug&module=CONTROL")
+    def test_h01_filters_match_those_of_p2posctl(self):
+        mine = EventReader(self.api, "stream", "type=log&type=state&level=debug&module=CONTROL")
         wait_until("it reads", lambda: mine.head)
-        self.greet(0, 8)
+        self.emit_events(0, 8)
         wait_until("greetings", lambda: len(mine.numbers) == 8)
         self.assertEqual({(e["type"], e["level"], e["module"]) for e in mine.events}, {("log", "debug", "CONTROL")})
-        a = self.door.ask("/events?type=weather")
+        a = self.api.ask("/events?type=weather")
         self.assertEqual((a.status, a.json["error"]["reason"]), (400, "filter"))
 
-    def test_h02_an_unknown_mode_is_told_of_the_four(self):
+    def test_h02_an_unknown_mode_is_rejected_with_the_list_of_modes(self):
         for path, headers in (("/events?mode=pigeon", {}), ("/connect", {"X_Connect_Mode": "pigeon"})):
-            a = self.door.ask(path, **headers)
+            a = self.api.ask(path, **headers)
             self.assertEqual(a.status, 400)
             for mode in ("binary", "sse", "long-poll", "websocket"):
                 self.assertIn(mode, a.json["error"]["message"])
 
-    def test_h03_what_is_between_is_told_to_keep_nothing(self):
-        with self.door.send("/events", Accept="text/event-stream") as r:
+    def test_h03_response_headers_disable_caching_and_proxy_buffering(self):
+        with self.api.send("/events", Accept="text/event-stream") as r:
             self.assertEqual((r.headers["Cache-Control"], r.headers["X-Accel-Buffering"], r.headers["X-P2pos-Connect-Mode"]),
                              ("no-store", "no", "sse"))
 
     @unittest.skipUnless(os.path.exists(NGINX), "no nginx here: apt install nginx-light")
-    def test_h03_nginx_passes_events_on_as_they_come(self):
-        with Nginx(self.cluster.dir, self.door) as proxy:
-            readers = {mode: Readers(proxy.door, mode) for mode in ("binary", "stream", "sse", "long-poll")}
+    def test_h03_nginx_forwards_events_without_delay(self):
+        with Nginx(self.cluster.dir, self.api) as proxy:
+            readers = {mode: EventReader(proxy.api, mode) for mode in ("binary", "stream", "sse", "long-poll")}
             wait_until("all read", lambda: all(r.head for r in readers.values()))
-            for i in range(3):  # each is there before the next one is made
-                self.greet(8 * i, 8)
+            for i in range(3):  # each batch must arrive before the next is produced
+                self.emit_events(8 * i, 8)
                 wait_until("greetings", lambda n=8 * i + 7: all(r.numbers[-1:] == [n] for r in readers.values()))
             self.assertEqual(readers["sse"].head["x-p2pos-connect-mode"], "sse")
 
-    def test_h04_sse_says_where_it_is_and_goes_on_there(self):
-        source = self.door.read("sse", HELLO)
+    def test_h04_sse_resumes_from_the_last_event_id(self):
+        source = self.api.read("sse", HELLO)
         next(source)
         ready = next(source)["sse"]
         self.assertEqual(ready[""], "ready")
-        self.greet(0, 8)  # while nobody has told it of an event yet
+        self.emit_events(0, 8)  # before the client has received any event
         source.close()
-        again = self.door.read("sse", HELLO, Last_Event_ID=ready["id"])
+        again = self.api.read("sse", HELLO, Last_Event_ID=ready["id"])
         next(again)
         seen = [e for e in (next(again) for _ in range(9)) if "data" in e["sse"]]
         self.assertEqual(len(seen), 8)
         self.assertEqual((seen[0]["sse"]["event"], seen[0]["sse"]["id"]), ("log", str(seen[0]["seq"])))
         again.close()
-        lost = self.door.read("sse", HELLO, Last_Event_ID="5")
+        lost = self.api.read("sse", HELLO, Last_Event_ID="5")
         next(lost)
         next(lost)
         self.assertEqual(next(lost)["sse"]["event"], "gap")
 
-    def test_h04_silence_is_broken_by_pings(self):
-        sources = {mode: self.door.send(f"/events?mode={mode}&type=lease") for mode in ("sse", "stream", "binary")}
+    def test_h04_an_idle_stream_carries_pings(self):
+        sources = {mode: self.api.send(f"/events?mode={mode}&type=lease") for mode in ("sse", "stream", "binary")}
         began = time.monotonic()
         self.assertEqual(sources["stream"].readline(), b"\n")
         self.assertGreaterEqual(time.monotonic() - began, 4.5)
@@ -163,32 +163,32 @@ class Events(Opened):
 
     def test_h05_a_long_poll_returns_at_the_first_event_or_after_25_s(self):
         began = time.monotonic()
-        empty = Readers(self.door, "long-poll", "type=lease")
-        source = self.door.read("sse")
+        empty = EventReader(self.api, "long-poll", "type=lease")
+        source = self.api.read("sse")
         after = [next(source), next(source)][1]["sse"]["id"]
         source.close()
-        self.greet(0, 8)
-        a = self.door.ask(f"/events?mode=poll&after={after}&{HELLO}").json
+        self.emit_events(0, 8)
+        a = self.api.ask(f"/events?mode=poll&after={after}&{HELLO}").json
         self.assertIn("version=n", json.dumps(a["events"]))
         self.assertGreaterEqual(a["after"], a["events"][-1]["seq"])
-        with self.door.send("/events?mode=poll&type=lease") as r:
+        with self.api.send("/events?mode=poll&type=lease") as r:
             self.assertEqual(json.loads(r.read())["events"], [])
         self.assertGreaterEqual(time.monotonic() - began, 24.5)
         self.assertIsNone(empty.error)
 
-    def test_h06_who_does_not_read_is_told_what_it_lost(self):
+    def test_h06_a_slow_reader_gets_a_gap_event(self):
         stopped = {mode: socket.socket() for mode in ("sse", "binary")}
         for mode, s in stopped.items():
             s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
             s.settimeout(PATIENCE)
-            s.connect(("127.0.0.1", self.door.port))
-            s.sendall(f"GET /events?mode={mode}&{HELLO}&token={self.door.token} HTTP/1.1\r\nHost: 127.0.0.1:{self.door.port}\r\n\r\n".encode())
+            s.connect(("127.0.0.1", self.api.port))
+            s.sendall(f"GET /events?mode={mode}&{HELLO}&token={self.api.token} HTTP/1.1\r\nHost: 127.0.0.1:{self.api.port}\r\n\r\n".encode())
             self.assertIn(b"200 OK", s.recv(15))
-        on_time = Readers(self.door, "stream")
+        on_time = EventReader(self.api, "stream")
         wait_until("it reads", lambda: on_time.head)
         count = 1000
         for first in range(0, count, 200):
-            self.greet(first, 200, "x" * 900)
+            self.emit_events(first, 200, "x" * 900)
             wait_until("the other one is on time", lambda n=first + 199: on_time.numbers[-1:] == [n])
         self.assertEqual(on_time.numbers, list(range(count)))
         for mode, s in stopped.items():
@@ -196,16 +196,16 @@ class Events(Opened):
             while b'"type":"gap"' not in said:
                 said = said[-100:] + s.recv(65536)
             with self.subTest(mode=mode):
-                self.greet(count, 8)
+                self.emit_events(count, 8)
                 while b"version=n%d:" % count not in said:
                     said = said[-2000:] + s.recv(65536)
             s.close()
 
-    def test_h07_frames_that_are_too_long_end_a_websocket(self):
-        s = Socket(self.door, "/events?type=lease")
+    def test_h07_an_oversized_frame_closes_the_websocket(self):
+        s = Socket(self.api, "/events?type=lease")
         self.assertEqual(s.status, 101)
         self.assertIn("X-P2pos-Connect-Mode: websocket", s.head)
-        s.send(b"x" * 65536)  # is read by nobody
+        s.send(b"x" * 65536)  # the node discards it
         s.send(b"are you there", 0x89)
         self.assertEqual(s.frame(), (10, b"are you there"))
         with contextlib.suppress(ConnectionError):
@@ -214,19 +214,19 @@ class Events(Opened):
         s.close()
 
 
-class Advice(unittest.TestCase):
-    """H-10 to H-12: how a member is reached."""
+class Assist(unittest.TestCase):
+    """Path assist (H-10 to H-12): the addresses at which a member can be reached."""
 
-    def test_paths_that_carry_data_are_told_best_first(self):
+    def test_working_paths_are_listed_best_first(self):
         with Cluster(2) as c:
             c.form()
             c.wait_mesh()
             n, other = c
-            door = open_door(n)
+            api = enable_api(n)
             c.wait_mesh()
 
             def ask(**wishes: object) -> Reply:
-                return door.ask("/api/p2p/assist", "POST", json.dumps(wishes).encode())
+                return api.ask("/api/p2p/assist", "POST", json.dumps(wishes).encode())
 
             a = ask(peer=other.peer_id, reality=True, fec={"k": 3}, mood="curious")
             self.assertEqual(a.status, 200, a.body)
@@ -241,12 +241,12 @@ class Advice(unittest.TestCase):
             self.assertEqual((a.json["unsupported"], a.json["keep_alive_s"], a.json["reconnect"]),
                              (["reality", "fec"], 30, {"first_ms": 1000, "max_ms": 60000}))
             self.assertEqual(n.rpc("assist.get", peer=other.peer_id)["peer_id"], other.peer_id)
-            c.wait_mesh()  # what was tried has cost nobody a connection
+            c.wait_mesh()  # the probes have not closed any connection
 
-            # H-11: nobody else's addresses, and nobody else.
+            # H-11: the node probes neither arbitrary addresses nor unknown peers.
             self.assertEqual(ask(addresses=["/ip4/192.0.2.1/tcp/22"]).status, 403)
             self.assertEqual(ask(peer=strangers(1)[0]).status, 404)
-            self.assertEqual(door.ask("/api/p2p/assist", "POST", b"[]").status, 400)
+            self.assertEqual(api.ask("/api/p2p/assist", "POST", b"[]").status, 400)
 
             # Names work like peer IDs, and no field of a CommuCat request is silently ignored.
             other.ctl("config", "set", "node.name", "web2")
@@ -272,7 +272,7 @@ class Advice(unittest.TestCase):
             # A contact can ask about this node, but learns nothing about other members.
             def status_for(node: Node, peer: str) -> int:
                 body = json.dumps({"peer": peer}).encode()
-                return ask_as_peer(door, Key.load(node.dir / "node.key"), "/api/p2p/assist", "POST", body).status
+                return request_as_peer(api, Key.load(node.dir / "node.key"), "/api/p2p/assist", "POST", body).status
 
             contact = c.add()
             contact.init("elsewhere")
@@ -285,52 +285,52 @@ class Advice(unittest.TestCase):
             self.assertEqual(ask(peer=other.peer_id).json["paths"], [])
 
 
-class Meeting(Opened):
-    """H-20 to H-22: two clients meet at the node."""
+class RelaySessions(WithApi):
+    """Relay sessions (H-20 to H-22): two HTTP clients exchange frames through the node."""
 
     def setUp(self) -> None:
-        self.doors = {}
+        self.clients = {}
         for name in ("anna", "bob", "eve"):
             name = f"{name}-{self.id().rsplit('.', 1)[1]}"[:40]
             secret = self.node.json("http", "token", "create", name, "--scope", "relay")["secret"]
-            self.doors[name.partition("-")[0]] = (name, Door(self.door.port, secret))
+            self.clients[name.partition("-")[0]] = (name, ApiClient(self.api.port, secret))
         self.open: list[Socket] = []
 
     def tearDown(self) -> None:
         for s in self.open:
             s.close()
 
-    def make(self, maker: str, *peers: str) -> Reply:
-        names = [self.doors[p][0] for p in peers]
-        return self.doors[maker][1].ask("/p2p/session", "POST", json.dumps({"peers": names}).encode())
+    def create_session(self, maker: str, *peers: str) -> Reply:
+        names = [self.clients[p][0] for p in peers]
+        return self.clients[maker][1].ask("/p2p/session", "POST", json.dumps({"peers": names}).encode())
 
-    def enter(self, who: str, word: str) -> Socket:
-        s = Socket(self.doors[who][1], "/p2p")
+    def join_session(self, who: str, word: str) -> Socket:
+        s = Socket(self.clients[who][1], "/p2p")
         self.assertEqual(s.status, 101)
         self.open.append(s)
         s.send(word.encode())
         return s
 
-    def meet(self) -> tuple[Socket, Socket]:
-        words = self.make("anna", "anna", "bob").json["tokens"]
-        first, second = (self.enter(who, words[self.doors[who][0]]) for who in ("anna", "bob"))
+    def connect_pair(self) -> tuple[Socket, Socket]:
+        tokens = self.create_session("anna", "anna", "bob").json["tokens"]
+        first, second = (self.join_session(who, tokens[self.clients[who][0]]) for who in ("anna", "bob"))
         self.assertEqual((first.frame(), second.frame()), ((1, b"OK"), (1, b"OK")))
         return first, second
 
-    def test_h20_a_word_lets_in_whom_it_was_made_for(self):
-        self.assertEqual(self.make("eve", "anna", "bob").status, 403)
-        made = self.make("anna", "bob", "anna")
+    def test_h20_a_session_token_admits_only_its_own_client(self):
+        self.assertEqual(self.create_session("eve", "anna", "bob").status, 403)
+        made = self.create_session("anna", "bob", "anna")
         self.assertEqual(made.status, 201)
-        words = made.json["tokens"]
-        self.assertEqual(self.enter("eve", words[self.doors["bob"][0]]).frame(), (8, (1008).to_bytes(2, "big")))
-        self.assertEqual(self.enter("bob", "0" * 32).frame(), (8, (1008).to_bytes(2, "big")))
-        bob = self.enter("bob", words[self.doors["bob"][0]])
-        self.assertEqual(self.enter("bob", words[self.doors["bob"][0]]).frame(), (8, (1008).to_bytes(2, "big")))
-        anna = self.enter("anna", words[self.doors["anna"][0]])
+        tokens = made.json["tokens"]
+        self.assertEqual(self.join_session("eve", tokens[self.clients["bob"][0]]).frame(), (8, (1008).to_bytes(2, "big")))
+        self.assertEqual(self.join_session("bob", "0" * 32).frame(), (8, (1008).to_bytes(2, "big")))
+        bob = self.join_session("bob", tokens[self.clients["bob"][0]])
+        self.assertEqual(self.join_session("bob", tokens[self.clients["bob"][0]]).frame(), (8, (1008).to_bytes(2, "big")))
+        anna = self.join_session("anna", tokens[self.clients["anna"][0]])
         self.assertEqual((anna.frame(), bob.frame()), ((1, b"OK"), (1, b"OK")))
 
-    def test_h21_frames_go_both_ways_as_they_are(self):
-        anna, bob = self.meet()
+    def test_h21_frames_are_forwarded_unchanged_in_both_directions(self):
+        anna, bob = self.connect_pair()
         anna.send("café".encode())
         bob.send(bytes(range(256)), 0x82)
         bob.send(b"half", 0x01)
@@ -338,8 +338,8 @@ class Meeting(Opened):
         self.assertEqual(bob.frame(), (1, "café".encode()))
         self.assertEqual([anna.frame() for _ in range(3)], [(2, bytes(range(256))), (1, b"half"), (0, b"")])
 
-    def test_h22_who_does_not_read_slows_the_other_down_and_loses_nothing(self):
-        anna, bob = self.meet()
+    def test_h22_slow_readers_cause_backpressure_and_lose_nothing(self):
+        anna, bob = self.connect_pair()
         count = 1000
         sent = []
 
@@ -350,30 +350,30 @@ class Meeting(Opened):
 
         sender = threading.Thread(target=send, daemon=True)
         sender.start()
-        wait_until("it is held up", lambda: self.is_still(sent))
+        wait_until("it is held up", lambda: self.is_stalled(sent))
         self.assertLess(len(sent), count)
         for i in range(count):
             kind, content = bob.frame()
             self.assertEqual((kind, content[:4], len(content)), (2, i.to_bytes(4, "big"), 64000))
         sender.join(PATIENCE)
         anna.close()
-        self.assertEqual(bob.frame(), (8, (1000).to_bytes(2, "big")))  # one ends, both end
+        self.assertEqual(bob.frame(), (8, (1000).to_bytes(2, "big")))  # closing one side closes the other
 
     @staticmethod
-    def is_still(sent: list[int]) -> bool:
+    def is_stalled(sent: list[int]) -> bool:
         before = len(sent)
         time.sleep(0.3)
         return 0 < before == len(sent)
 
-    def test_h22_meetings_and_their_bytes_have_bounds(self):
+    def test_h22_sessions_and_their_traffic_are_limited(self):
         for _ in range(4):
-            self.assertEqual(self.make("anna", "anna", "bob").status, 201)
-        self.assertEqual(self.make("anna", "anna", "bob").status, 503)
-        self.assertEqual(self.make("bob", "anna", "bob").status, 201)
+            self.assertEqual(self.create_session("anna", "anna", "bob").status, 201)
+        self.assertEqual(self.create_session("anna", "anna", "bob").status, 503)
+        self.assertEqual(self.create_session("bob", "anna", "bob").status, 201)
         metrics = self.node.ctl("metrics").out
         self.assertGreaterEqual(int(re.findall(r"^p2pos_http_sessions (\d+)", metrics, re.M)[0]), 5)
-        words = self.make("eve", "eve", "bob").json["tokens"]
-        eve, bob = (self.enter(who, words[self.doors[who][0]]) for who in ("eve", "bob"))
+        tokens = self.create_session("eve", "eve", "bob").json["tokens"]
+        eve, bob = (self.join_session(who, tokens[self.clients[who][0]]) for who in ("eve", "bob"))
         self.assertEqual((eve.frame(), bob.frame()), ((1, b"OK"), (1, b"OK")))
         self.node.ctl("config", "set", "http.relay_limit", "0")
         eve.send(b"x")
@@ -381,114 +381,114 @@ class Meeting(Opened):
         self.node.ctl("config", "set", "http.relay_limit", "2048")
 
 
-class Rights(Opened):
+class Access(WithApi):
     @runs("to create a token, run on the node: p2posctl http token create --scope %s")
-    def test_whoever_has_no_token_is_told_how_to_get_one(self):
-        a = Door(self.door.port).ask("/events")
+    def test_requests_without_a_token_get_a_hint_to_create_one(self):
+        a = ApiClient(self.api.port).ask("/events")
         self.assertEqual(a.status, 401)
         command = a.json["error"]["hint"].partition(": ")[2]
         self.assertTrue(command.startswith("p2posctl "), command)
         token = self.node.json(*command.split()[1:])
         heeded(a.json["error"]["hint"])
         self.assertNotIn(token["secret"], self.node.ctl("--json", "http", "token").out)
-        with Door(self.door.port, token["secret"]).send("/events?mode=binary&type=lease") as r:
+        with ApiClient(self.api.port, token["secret"]).send("/events?mode=binary&type=lease") as r:
             self.assertEqual(r.status, 200)
             self.node.ctl("http", "token", "revoke", token["token"]["name"])
-            self.assertEqual(r.read(), b"")  # who reads with it is hung up on
-        self.assertEqual(Door(self.door.port, token["secret"]).ask("/events").status, 401)
+            self.assertEqual(r.read(), b"")  # revoking a token closes its streams
+        self.assertEqual(ApiClient(self.api.port, token["secret"]).ask("/events").status, 401)
 
-    def test_a_token_has_scopes_an_end_and_outlives_the_node(self):
+    def test_a_token_has_scopes_and_an_expiry_and_survives_a_restart(self):
         with Cluster(1) as c:
             n = c[0]
             n.init()
-            door = open_door(n)
+            api = enable_api(n)
             other = n.json("http", "token", "create", "other", "--scope", "relay")["secret"]
             brief = n.json("http", "token", "create", "brief", "--ttl", "1s")["secret"]
-            a = Door(door.port, other).ask("/events")
+            a = ApiClient(api.port, other).ask("/events")
             self.assertEqual((a.status, a.json["error"]["reason"]), (403, "permission_denied"))
-            wait_until("it is over", lambda: Door(door.port, brief).ask("/events?mode=x").status == 401)
+            wait_until("it is over", lambda: ApiClient(api.port, brief).ask("/events?mode=x").status == 401)
             states = {t["name"]: t["state"] for t in n.json("http", "token", "list")["tokens"]}
             self.assertEqual((states["other"], states["brief"]), ("valid", "over"))
             for at_once in (True, False):
                 n.kill() if not at_once else n.stop()
                 n.start()
                 n.wait_state("healthy")
-                self.assertEqual(door.ask("/events?mode=x").status, 400)
+                self.assertEqual(api.ask("/events?mode=x").status, 400)
 
-    def test_a_peer_proves_itself_by_its_key(self):
-        known = ask_as_peer(self.door, Key.load(self.node.dir / "node.key"), "/events?mode=x")
-        self.assertEqual(known.status, 400)  # it may ask, and asks nonsense
+    def test_a_peer_authenticates_with_its_key(self):
+        known = request_as_peer(self.api, Key.load(self.node.dir / "node.key"), "/events?mode=x")
+        self.assertEqual(known.status, 400)  # authenticated, but the mode is invalid
         bearer = auth_param(known.headers["Authentication-Info"], "bearer")
-        self.assertEqual(Door(self.door.port).ask("/events?mode=x", Authorization=f'libp2p-PeerID bearer="{bearer}"').status, 400)
-        stranger = ask_as_peer(self.door, Key(bytes(32)), "/events?mode=x")
-        self.assertEqual((stranger.status, stranger.json["error"]["reason"]), (403, "permission_denied"))
+        self.assertEqual(ApiClient(self.api.port).ask("/events?mode=x", Authorization=f'libp2p-PeerID bearer="{bearer}"').status, 400)
+        non_member = request_as_peer(self.api, Key(bytes(32)), "/events?mode=x")
+        self.assertEqual((non_member.status, non_member.json["error"]["reason"]), (403, "permission_denied"))
 
     def test_a_contact_reads_events_only_with_a_token(self):
         with Cluster(1) as c:
             n = c[0]
             n.init()
-            door = open_door(n)
+            api = enable_api(n)
             contact = c.add()
             contact.init("elsewhere")
             n.ctl("contact", "add", contact.peer_id)
             key = Key.load(contact.dir / "node.key")
             for path in ("/events?mode=x", "/connect?mode=x"):  # an authorized client gets 400 for this mode
-                a = ask_as_peer(door, key, path)
+                a = request_as_peer(api, key, path)
                 self.assertEqual((a.status, a.json["error"]["reason"]), (403, "permission_denied"))
                 self.assertIn("--scope events", a.json["error"]["hint"])
-            self.assertEqual(ask_as_peer(door, key, "/api/p2p/assist", "POST", b"{}").status, 200)
-            session = ask_as_peer(door, key, "/p2p/session", "POST", json.dumps({"peers": [contact.peer_id, "bob"]}).encode())
+            self.assertEqual(request_as_peer(api, key, "/api/p2p/assist", "POST", b"{}").status, 200)
+            session = request_as_peer(api, key, "/p2p/session", "POST", json.dumps({"peers": [contact.peer_id, "bob"]}).encode())
             self.assertEqual(session.status, 201)
             bearer = auth_param(session.headers["Authentication-Info"], "bearer")
-            self.assertEqual(Door(door.port, bearer).ask("/events?mode=x").status, 403)
+            self.assertEqual(ApiClient(api.port, bearer).ask("/events?mode=x").status, 403)
             token = n.json("http", "token", "create", "friend", "--scope", "events")["secret"]
-            with Door(door.port, token).send("/events") as r:
+            with ApiClient(api.port, token).send("/events") as r:
                 self.assertEqual(r.status, 200)
 
-    def test_other_names_and_pages_are_refused(self):
-        self.assertEqual(self.door.ask("/events", Host="evil.example").status, 421)
-        self.assertEqual(self.door.ask("/events?mode=x", Host=f"localhost:{self.door.port}").status, 400)
-        self.assertEqual(self.door.ask("/events", Origin="https://evil.example").status, 403)
-        a = self.door.ask("/events", "OPTIONS", Origin="https://status.example.org")
+    def test_other_hosts_and_origins_are_rejected(self):
+        self.assertEqual(self.api.ask("/events", Host="evil.example").status, 421)
+        self.assertEqual(self.api.ask("/events?mode=x", Host=f"localhost:{self.api.port}").status, 400)
+        self.assertEqual(self.api.ask("/events", Origin="https://evil.example").status, 403)
+        a = self.api.ask("/events", "OPTIONS", Origin="https://status.example.org")
         self.assertEqual((a.status, a.headers["Access-Control-Allow-Origin"]), (204, "https://status.example.org"))
         self.assertIn("Authorization", a.headers["Access-Control-Allow-Headers"])
-        with self.door.send("/events", Origin="https://status.example.org") as r:
+        with self.api.send("/events", Origin="https://status.example.org") as r:
             self.assertEqual((r.status, r.headers["Access-Control-Allow-Origin"]), (200, "https://status.example.org"))
             self.assertIsNone(r.headers["Set-Cookie"])
 
-    def test_requests_and_clients_have_bounds(self):
-        self.assertEqual(self.door.ask("/events", X="x" * 8192).status, 431)
-        self.assertEqual(self.door.ask("/events", "POST", b"x" * 16385).status, 413)
-        self.assertEqual(self.door.ask("/nothing").status, 404)
-        self.assertEqual(self.door.ask("/events", "DELETE").status, 405)
-        idle = [socket.create_connection(("127.0.0.1", self.door.port), timeout=PATIENCE) for _ in range(9)]
-        self.assertEqual(idle[8].recv(1), b"")  # eight of one address may be asking
+    def test_request_size_and_client_count_are_limited(self):
+        self.assertEqual(self.api.ask("/events", X="x" * 8192).status, 431)
+        self.assertEqual(self.api.ask("/events", "POST", b"x" * 16385).status, 413)
+        self.assertEqual(self.api.ask("/nothing").status, 404)
+        self.assertEqual(self.api.ask("/events", "DELETE").status, 405)
+        idle = [socket.create_connection(("127.0.0.1", self.api.port), timeout=PATIENCE) for _ in range(9)]
+        self.assertEqual(idle[8].recv(1), b"")  # one address may have eight incomplete requests
         idle[0].sendall(b"GET /nothing HTTP/1.1\r\n\r\n")
         self.assertIn(b" 421 ", idle[0].recv(100))
         while not select.select([idle[1]], [], [], 0.2)[0]:
-            idle[1].sendall(b"G")  # a byte now and then buys no more time than silence
+            idle[1].sendall(b"G")  # sending single bytes does not extend the deadline
         for s in idle[1:3]:
             self.assertEqual(s.recv(1), b"")
         for s in idle:
             s.close()
 
-    def test_metrics_may_have_the_same_address(self):
+    def test_metrics_can_share_the_listen_address(self):
         with Cluster(1) as c:
             n = c[0]
             n.init()
-            door = open_door(n)
-            n.configure(metrics={"listen": f"127.0.0.1:{door.port}"})
+            api = enable_api(n)
+            n.configure(metrics={"listen": f"127.0.0.1:{api.port}"})
             n.stop()
             n.start()
-            a = Door(door.port).ask("/metrics")
+            a = ApiClient(api.port).ask("/metrics")
             self.assertEqual(a.status, 200)
             self.assertIn(b"p2pos_http_requests_total", a.body)
-            self.assertEqual(Door(door.port).ask("/events").status, 401)
+            self.assertEqual(ApiClient(api.port).ask("/events").status, 401)
 
 
 @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
 class Exposed(unittest.TestCase):
-    def test_beyond_loopback_it_speaks_tls_alone(self):
+    def test_a_listener_beyond_loopback_requires_tls(self):
         with Net(1) as net, Cluster(1, hosts=net.hosts, netns=net.names) as c:
             n, host = c[0], net.hosts[0]
             n.init()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Invitations: who came by which, on every member; and that nobody is let in without an admin's signature."""
+"""Invitations: every member knows which node used which invitation, and joining still needs an admin's signature."""
 import unittest
 from typing import Any
 
@@ -14,18 +14,18 @@ PENDING = "Approve by invitation: p2posctl member approve --invite %s --admin-ke
 FRESH = "create a new invitation on any member: p2posctl invite"
 LIST = "list the invitations: p2posctl invite list"
 AGAIN = "create a replacement: p2posctl invite reissue ID"
-WHO = "list the join requests: p2posctl member pending"
+LIST_REQUESTS = "list the join requests: p2posctl member pending"
 COMPARE = "compare the peer IDs with those shown on the new servers, and approve them by ID: p2posctl member pending"
 CLOCK = "correct this machine's clock, then join again"
 LEAVES = "%s requests to leave the cluster. To confirm: p2posctl member remove %s --admin-key @admin.key\n"
 LEFT = ("This node has requested to leave. It stays a member until an admin removes it:\n  p2posctl member remove "
         "%s --admin-key @admin.key\n")
-ROOM = "revoke an invitation first: p2posctl invite revoke ID"
-NOBODY = "see which addresses were tried and why they failed: p2posctl explain"
+REVOKE_FIRST = "revoke an invitation first: p2posctl invite revoke ID"
+UNREACHABLE = "see which addresses were tried and why they failed: p2posctl explain"
 
 
-def asks(member: Node, newcomer: Node) -> dict[str, Any]:
-    """The line of a newcomer among the pending of a member; {} when there is none."""
+def find_request(member: Node, newcomer: Node) -> dict[str, Any]:
+    """Returns the new node's join request on a member, or {} if there is none."""
     return next((p for p in member.json("member", "pending")["pending"] if p["peer_id"] == newcomer.peer_id), {})
 
 
@@ -42,12 +42,12 @@ class Invitations(unittest.TestCase):
         cls.cluster.__exit__(None, None, None)
 
     def invite(self, *more: str) -> tuple[str, str]:
-        """Join string and id."""
+        """Creates an invitation. Returns its join string and ID."""
         made = self.cluster[0].json("invite", *more)
         return made["join"], made["invite"]["id"]
 
     def fresh(self) -> Node:
-        """A machine without a node, which is off after the test."""
+        """Returns an uninitialized node that is stopped after the test."""
         n = self.cluster.add()
         self.addCleanup(n.stop)
         return n
@@ -61,15 +61,15 @@ class Invitations(unittest.TestCase):
         return member.ctl("--json", "member", "approve", "--invite", invitation, "--admin-key", self.cluster.admin_key,
                           "--yes", check=check)
 
-    def refused(self, a: Answer, code: int, reason: str) -> None:
+    def assert_refused(self, a: Answer, code: int, reason: str) -> None:
         self.assertEqual((a.code, a.json["error"]["reason"]), (code, reason), a.out)
         self.assertTrue(a.json["error"]["hint"])
 
-    def waits(self, n: Node, join: str, how_long: str = "60s") -> Answer:
+    def join_and_wait(self, n: Node, join: str, how_long: str = "60s") -> Answer:
         return ctl("--json", "join", join, "--data-dir", n.dir, "--wait", how_long, check=False)
 
     @runs(MADE, JOINED, PENDING)
-    def test_a_fresh_server_asks_after_one_command_and_is_in_after_one_signature(self) -> None:
+    def test_a_fresh_server_joins_with_one_command_and_one_signature(self) -> None:
         members = self.cluster.nodes[:3]
         made = said(MADE, Desk(members[0]).type("p2posctl invite --ttl 1h --uses 1 --tag role=db --tag zone=fra1"))
         join, approve = commands(made)
@@ -79,7 +79,7 @@ class Invitations(unittest.TestCase):
         n.peer_id = ctl("--json", "key", "show-id", f"@{n.dir}/node.key").json["peer_id"]
         n.start()
         for member in members:
-            line = wait_until(f"{member.name} sees it", lambda m=member: asks(m, n))
+            line = wait_until(f"{member.name} sees it", lambda m=member: find_request(m, n))
             self.assertEqual((line["tags"], line["name"]), ("role=db,zone=fra1", n.json("node", "id")["name"]))
             self.assertIn(f" --invite {line['invitation']} ", approve)
         pending = said(PENDING, Desk(members[2]).type("p2posctl member pending"))
@@ -87,7 +87,7 @@ class Invitations(unittest.TestCase):
 
         Desk(members[2]).type(approve)
         n.wait_state("healthy")
-        for printed in (made, joined, pending):  # all of them say the same
+        for printed in (made, joined, pending):  # all three print the same command
             self.assertIn(approve, printed)
             heeded(printed)
         self.assertFalse((n.dir / "invitation.json").exists())
@@ -95,67 +95,67 @@ class Invitations(unittest.TestCase):
 
         self.assertEqual(n.config["node"]["tags"], {"role": "db", "zone": "fra1"})
         string = join.split("'")[1]
-        self.refused(self.waits(self.newcomer(string), string), 65, "used_up")
+        self.assert_refused(self.join_and_wait(self.newcomer(string), string), 65, "used_up")
         members[0].ctl("member", "remove", n.peer_id, "--admin-key", self.cluster.admin_key, "--yes")
         n.wait_state("unconfigured")
-        self.refused(self.waits(n, string), 65, "used_up")  # it was let in by it once
+        self.assert_refused(self.join_and_wait(n, string), 65, "used_up")  # this node has already used the invitation
 
     @runs(FRESH, LIST, AGAIN)
-    def test_one_that_is_over_is_refused_by_its_word(self) -> None:
+    def test_expired_and_revoked_invitations_are_refused_with_their_reason(self) -> None:
         first, second, _ = self.cluster.nodes[:3]
         desk = Desk(second)
         join, over = self.invite("--ttl", "1s")
         n = self.fresh()
         late = wait_until("it has ended", lambda: [a for a in [ctl("--json", "join", join, "--data-dir", n.dir, check=False)]
                                                    if a.code])[0]
-        self.refused(late, 65, "expired")
+        self.assert_refused(late, 65, "expired")
         desk.follow(said(FRESH, late))
         self.assertEqual(ctl("join", join[:-7], "--data-dir", n.dir, check=False).code, 65)
 
         join, revoked = self.invite()
-        second.ctl("invite", "revoke", revoked[:6])  # any member can
+        second.ctl("invite", "revoke", revoked[:6])  # any member can revoke it
         self.assertEqual(second.json("invite", "revoke", revoked)["changed"], False)
-        self.refused(self.waits(self.newcomer(join), join), 65, "revoked")
+        self.assert_refused(self.join_and_wait(self.newcomer(join), join), 65, "revoked")
 
         for which, code, reason in ((revoked, 1, "revoked"), (over, 1, "expired"), ("0123456789ab", 1, "not_found")):
-            self.refused(self.approve(second, which, check=False), code, reason)
+            self.assert_refused(self.approve(second, which, check=False), code, reason)
         unknown = desk.type("p2posctl invite revoke 0123456789ab", check=False)
         self.assertIn(over, desk.follow(said(LIST, unknown))[0].out)
         ended = desk.type(f"p2posctl member approve --invite {over} --admin-key @admin.key", check=False)
         self.assertIn("for 1 node", desk.follow(said(AGAIN, ended), words={"ID": over})[0].out)
         self.assertEqual(len(first.members()), 3)
 
-    @runs(COMPARE, WHO)
-    def test_a_stolen_string_gives_a_line_and_no_more(self) -> None:
+    @runs(COMPARE, LIST_REQUESTS)
+    def test_a_stolen_join_string_only_creates_a_join_request(self) -> None:
         first, second, _ = self.cluster.nodes[:3]
         join, invitation = self.invite()
         desk = Desk(first)
         early = desk.type(f"p2posctl member approve --invite {invitation} --admin-key @admin.key", check=False)
         self.assertEqual(early.code, 75)
-        desk.follow(said(WHO, early))
+        desk.follow(said(LIST_REQUESTS, early))
         friend, thief = self.newcomer(join), self.newcomer(join)
         for n in (friend, thief):
-            wait_until("both are seen", lambda n=n: asks(second, n).get("invitation") == invitation)
-        self.refused(self.approve(second, invitation, check=False), 1, "too_many")
+            wait_until("both are seen", lambda n=n: find_request(second, n).get("invitation") == invitation)
+        self.assert_refused(self.approve(second, invitation, check=False), 1, "too_many")
         several = Desk(second).type(f"p2posctl member approve --invite {invitation} --admin-key @admin.key", check=False)
         self.assertIn(friend.peer_id, Desk(second).follow(said(COMPARE, several))[0].out)
         self.assertEqual([n.state for n in (friend, thief)], ["unconfigured"] * 2)
 
         second.ctl("invite", "revoke", invitation)
-        wait_until("all know", lambda: not any(asks(m, thief).get("invitation") for m in self.cluster.nodes[:3]))
-        self.refused(self.waits(thief, join), 65, "revoked")
+        wait_until("all know", lambda: not any(find_request(m, thief).get("invitation") for m in self.cluster.nodes[:3]))
+        self.assert_refused(self.join_and_wait(thief, join), 65, "revoked")
 
-    def test_what_is_known_survives_a_restart_and_reaches_who_was_away(self) -> None:
+    def test_the_state_survives_a_restart_and_reaches_a_member_that_was_offline(self) -> None:
         first, second, third = self.cluster.nodes[:3]
         third.stop()
         join, invitation = self.invite("--tag", "role=web")
         n = self.newcomer(join)
-        wait_until("it is seen", lambda: asks(second, n))
+        wait_until("it is seen", lambda: find_request(second, n))
         third.start()
-        wait_until("who was away is told", lambda: asks(third, n).get("tags") == "role=web")
+        wait_until("who was away is told", lambda: find_request(third, n).get("tags") == "role=web")
         second.stop()
         second.start()
-        self.assertEqual(asks(second, n)["invitation"], invitation)
+        self.assertEqual(find_request(second, n)["invitation"], invitation)
         first.ctl("invite", "revoke", invitation)
         self.cluster.wait_full([first, second, third])
 
@@ -164,8 +164,8 @@ class Invitations(unittest.TestCase):
         first, second, _ = self.cluster.nodes[:3]
         join, invitation = self.invite()
         n = self.newcomer(join)
-        self.assertEqual(n.ctl("member", "leave", check=False).code, 1)  # it is no member yet
-        wait_until("it is seen", lambda: asks(second, n))
+        self.assertEqual(n.ctl("member", "leave", check=False).code, 1)  # it is not a member yet
+        wait_until("it is seen", lambda: find_request(second, n))
         self.approve(second, invitation)
         n.wait_state("healthy")
 
@@ -178,7 +178,7 @@ class Invitations(unittest.TestCase):
         wait_until("it stays after all", lambda: not second.json("member", "pending")["leaving"])
         n.ctl("member", "leave")
         n.stop()
-        n.start()  # what it wants, it still wants after a restart
+        n.start()  # the leave request survives a restart
         wait_until("it is known again", lambda: second.json("member", "pending")["leaving"])
         self.assertEqual(len(second.members()), 4)
 
@@ -189,8 +189,8 @@ class Invitations(unittest.TestCase):
         self.assertNotIn(n.peer_id, second.members())
         self.assertEqual(second.json("member", "pending")["leaving"], [])
 
-    @runs(ROOM)
-    def test_there_is_room_for_so_many_and_no_more(self) -> None:
+    @runs(REVOKE_FIRST)
+    def test_the_number_of_invitations_is_limited(self) -> None:
         with Cluster(1) as c:
             c.form()
             with Line(c[0]) as line:
@@ -199,25 +199,25 @@ class Invitations(unittest.TestCase):
             desk = Desk(c[0])
             full = desk.type("p2posctl invite", check=False)
             self.assertEqual(full.code, 75)
-            desk.follow(said(ROOM, full), words={"ID": last})
+            desk.follow(said(REVOKE_FIRST, full), words={"ID": last})
             desk.type("p2posctl invite")
 
-    @runs(CLOCK, NOBODY)
-    def test_clocks_that_are_apart_and_members_that_are_away(self) -> None:
+    @runs(CLOCK, UNREACHABLE)
+    def test_clock_skew_and_unreachable_members_are_reported(self) -> None:
         with Cluster(1) as c:
             c.form()
             join = c[0].json("invite")["join"]
             n = self.fresh()
             slow = {**fault_library(), "P2POS_CLOCK_OFFSET_S": "-3600"}
             a = ctl("--json", "join", join, "--data-dir", n.dir, check=False, env=slow)
-            self.refused(a, 65, "clock")
+            self.assert_refused(a, 65, "clock")
             c[0].stop()
             self.assertEqual(ctl("join", join, "--data-dir", n.dir, "--listen", n.listen).code, 0)
-            heeded(said(CLOCK, a))  # the clock was set, and then it joined
+            heeded(said(CLOCK, a))  # the join succeeded with a correct clock
             n.start()
-            a = self.waits(n, join, "1s")
+            a = self.join_and_wait(n, join, "1s")
             self.assertEqual(a.code, 69, a.out)
-            self.assertIn("invitation", Desk(n).follow(said(NOBODY, a))[0].out)
+            self.assertIn("invitation", Desk(n).follow(said(UNREACHABLE, a))[0].out)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The largest lists of members: what a question costs the node grows with the list, never with its square."""
+"""Large clusters: members without a direct connection, and request costs that grow linearly with the membership."""
 import json
 import pathlib
 import random
@@ -10,33 +10,33 @@ from collections.abc import Callable
 from p2pos import Cluster, Line, Node, strangers, wait_until
 
 SMALL, LARGE = 2048, 16384
-# Eight times the members: eight times the work, and a square would be 64 times. Caches cost something, too.
+# Eight times the members means eight times the work, or 64 times if it is quadratic. The margin allows for CPU caches.
 GROWTH_MAX = 24.0
 
 
 def loop_ms(node: Node) -> float:
-    """Processor time that the node's loop has had."""
+    """Returns the CPU time that the node's event loop has used."""
     return int(pathlib.Path(f"/proc/{node.proc.pid}/schedstat").read_text().split()[0]) / 1e6
 
 
-def asked(node: Node, method: str, **params: object) -> dict[str, object]:
-    """The result; a whole list is too long for a word of p2posctl's command line."""
+def call(node: Node, method: str, **params: object) -> dict[str, object]:
+    """Returns the result of an RPC call. A full membership is too long for a p2posctl argument."""
     with Line(node) as line:
         answer: dict[str, object] = line.ask(method, **params)["result"]
         return answer
 
 
 class Neighbours(unittest.TestCase):
-    def test_those_without_a_connection_to_each_other_talk_and_know_who_is_gone(self) -> None:
+    def test_members_without_a_direct_connection_exchange_data_and_detect_failures(self) -> None:
         with Cluster(12) as c:
             c.form()
-            for n in c:  # as if there were hundreds
+            for n in c:  # use the partial mesh of a large cluster
                 n.stop()
                 n.configure(mesh={"full_limit": 6, "degree": 4})
             for n in c:
                 n.start()
             c.wait_full()
-            self.talk_with_who_is_no_neighbour(c)
+            self.exchange_with_non_neighbours(c)
             gone = min(c, key=lambda n: len(n.json("peer", "list")["peers"]))
             others = [n for n in c if n is not gone]
             far = [n for n in others if not n.json("explain", gone.peer_id)["peer"]["connected"]]
@@ -46,7 +46,7 @@ class Neighbours(unittest.TestCase):
             wait_until("all miss it", lambda: all(n.members()[gone.peer_id] == "offline" for n in others), pause=0.05)
             print(f"        {len(far)} of {len(others)} had no connection to it; all miss it after {time.monotonic() - began:.1f} s")
 
-    def talk_with_who_is_no_neighbour(self, c: Cluster) -> None:
+    def exchange_with_non_neighbours(self, c: Cluster) -> None:
         def far_from(node: Node) -> list[Node]:
             near = {p["peer_id"] for p in node.json("peer", "list")["peers"]}
             return [n for n in c.nodes if n is not node and n.peer_id not in near]
@@ -63,7 +63,7 @@ class Neighbours(unittest.TestCase):
 
 
 class Size(unittest.TestCase):
-    def test_no_question_costs_the_square_of_the_list(self) -> None:
+    def test_no_request_has_quadratic_cost(self) -> None:
         cost: dict[str, list[float]] = {}
         with Cluster(1) as c:
             c.form()
@@ -75,16 +75,16 @@ class Size(unittest.TestCase):
                 path = c.dir / "members.txt"
                 path.write_text("\n".join(ids))
                 node.ctl("--timeout", "1m", "member", "set", f"@{path}", "--admin-key", key, "--yes", "--force")
-                questions: dict[str, Callable[[], object]] = {
-                    "plan": lambda ids=ids: asked(node, "member.plan", set=ids),
-                    "plan by beginnings": lambda ids=ids: asked(node, "member.plan", set=[i[:20] for i in ids]),
-                    "plan without half": lambda ids=ids, n=size // 2: asked(node, "member.plan", remove=ids[:n]),
+                requests: dict[str, Callable[[], object]] = {
+                    "plan": lambda ids=ids: call(node, "member.plan", set=ids),
+                    "plan by beginnings": lambda ids=ids: call(node, "member.plan", set=[i[:20] for i in ids]),
+                    "plan without half": lambda ids=ids, n=size // 2: call(node, "member.plan", remove=ids[:n]),
                     "list": lambda: node.json("member", "list"),
                     "status": node.status,
                     "explain": lambda: node.json("explain"),
-                    "verify": lambda: asked(node, "member.verify", snapshot=asked(node, "member.export")["snapshot"]),
+                    "verify": lambda: call(node, "member.verify", snapshot=call(node, "member.export")["snapshot"]),
                 }
-                for name, ask in questions.items():
+                for name, ask in requests.items():
                     before = loop_ms(node)
                     ask()
                     cost.setdefault(name, []).append(loop_ms(node) - before)

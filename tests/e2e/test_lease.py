@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Leases: exactly one node at a time, whatever is killed, frozen or cut."""
+"""A lease has at most one holder, also when processes are killed or frozen."""
 import contextlib
 import json
 import os
@@ -21,7 +21,7 @@ TERM_S = 10.0
 
 
 class Run:
-    """One `lease run` whose command writes when it begins and ends."""
+    """A `lease run` whose command records the lease name, the fencing token and its pid when it starts."""
 
     def __init__(self, node: Node, lease: str, *more: str, command: str = "exec sleep 1000",
                  by: pathlib.Path | None = None, prefix: list[str] | None = None) -> None:
@@ -42,7 +42,7 @@ class Run:
         return bool(self.began) and pathlib.Path(f"/proc/{self.began[-1][2]}").exists()
 
     def said(self) -> str:
-        """On standard error, until it has ended."""
+        """Returns the standard error output. Blocks until the process has exited."""
         assert self.proc.stderr
         return self.proc.stderr.read()
 
@@ -60,9 +60,9 @@ class Run:
         return code
 
 
-def with_an_answer(door: socket.socket, node: Node, order: str) -> None:
-    """Stands between one client and its node, and lets the event `wanted` arrive in one piece with the next answer."""
-    client, _ = door.accept()
+def coalesce_event_with_response(listener: socket.socket, node: Node, order: str) -> None:
+    """Proxies one control client, and delivers the `wanted` event in the same write as the next response."""
+    client, _ = listener.accept()
     event = b""
     with client, Line(node) as daemon, contextlib.suppress(ConnectionError):
         while True:
@@ -113,7 +113,7 @@ class Leases(unittest.TestCase):
         c.ctl("lease", "release", "hop")
         self.assertEqual(second.end(0), 128 + signal.SIGTERM)
 
-    def test_explain_and_timeline_tell_who_has_it_and_why(self) -> None:
+    def test_explain_and_timeline_name_the_holder_and_the_reason(self) -> None:
         a, b, _ = self.cluster
         first = Run(a, "tell")
         first.wait_held()
@@ -135,7 +135,7 @@ class Leases(unittest.TestCase):
         self.assertEqual(told, [("lease_refused", f"tell: {a.peer_id} holds it"), ("lease_taken", "tell"),
                                 ("lease_given", "tell")])
 
-    def test_a_lease_is_transferred_to_who_waits_and_to_nobody_else(self) -> None:
+    def test_a_lease_is_transferred_only_to_a_waiting_node(self) -> None:
         a, b, c = self.cluster
         first = Run(a, "move")
         first.wait_held()
@@ -148,13 +148,13 @@ class Leases(unittest.TestCase):
         first.end(0)
         second.end()
 
-    def test_a_holder_hears_what_is_wanted_while_it_awaits_an_answer(self) -> None:
+    def test_a_holder_handles_a_release_request_that_arrives_with_a_response(self) -> None:
         a = self.cluster[0]
         for order in ("before", "behind"):
-            with self.subTest(order), socket.socket(socket.AF_UNIX) as door:
-                door.bind(str(a.dir / order))
-                door.listen()
-                threading.Thread(target=with_an_answer, args=(door, a, order), daemon=True).start()
+            with self.subTest(order), socket.socket(socket.AF_UNIX) as listener:
+                listener.bind(str(a.dir / order))
+                listener.listen()
+                threading.Thread(target=coalesce_event_with_response, args=(listener, a, order), daemon=True).start()
                 holds = Run(a, order, "--term", "5s", by=a.dir / order)
                 self.addCleanup(holds.end)
                 holds.wait_held()
@@ -181,7 +181,7 @@ class Leases(unittest.TestCase):
 
     def test_nothing_outlives_a_killed_lease_run(self) -> None:
         a, b, _ = self.cluster
-        # The shell starts one that leaves its process group, as daemons do.
+        # The command starts a child that leaves the process group, as daemons do.
         first = Run(a, "orphan", command="setsid sleep 1001 & exec sleep 1000")
         first.wait_held()
         daemon = pathlib.Path(f"/proc/{first.began[0][2]}")
@@ -193,24 +193,24 @@ class Leases(unittest.TestCase):
         second.wait_held()
         second.end()
 
-    def test_a_restarted_daemon_costs_nobody_a_lease(self) -> None:
+    def test_a_lease_survives_daemon_restarts(self) -> None:
         a, b, c = self.cluster
         holder = Run(a, "keep")
         holder.wait_held()
         token = leases(b)["keep"]["token"]
-        for node in (b, c, a, b, c):  # the holder after its voters, and before them
-            node.ctl("rpc", "call", "node.restarting")  # as the unit does
+        for node in (b, c, a, b, c):  # restart the holder both after and before its voters
+            node.ctl("rpc", "call", "node.restarting")  # as the systemd unit does
             node.stop()
             node.start()
             self.cluster.wait_full()
             self.assertTrue(holder.runs)
-        time.sleep(TERM_S)  # longer than any promise of before lasts
-        # A voter that started without a note of its promise votes again after one term, when it is asked next.
+        time.sleep(TERM_S)  # every promise made before the restarts has then expired
+        # A voter that restarted without a record of its promise waits one term, and then votes at the next request.
         wait_until("b votes for it", lambda: leases(b).get("keep", {}).get("token") == token)
         self.assertEqual((holder.runs, len(holder.began)), (True, 1))
         holder.end()
 
-    def test_a_stop_hands_over_at_once(self) -> None:
+    def test_a_stopping_holder_hands_the_lease_over_immediately(self) -> None:
         a, b, _ = self.cluster
         first = Run(a, "stop")
         first.wait_held()
@@ -226,7 +226,7 @@ class Leases(unittest.TestCase):
 
     @runs("list the leases: p2posctl lease list", "see the options: p2posctl lease run --help",
           "see the options: p2posctl %s --help", "see the options: p2posctl lease value --help", "raise the limit on open files: ulimit -n 1024")
-    def test_hints(self) -> None:
+    def test_hints_of_the_lease_commands_work(self) -> None:
         desk = Desk(self.cluster[0])
         for row in (Row("list the leases: p2posctl lease list", "p2posctl lease release nobody-has-it"),
                     Row("see the options: p2posctl lease value --help", "p2posctl lease value a --set x --delete",
@@ -239,11 +239,11 @@ class Leases(unittest.TestCase):
 
 
     @runs("restart, upgrade or remove ID", "write it like 2m, from 5s to 5m")
-    def test_who_may_restart(self) -> None:
+    def test_the_restart_check_refuses_an_unsafe_restart(self) -> None:
         a, b, c = self.cluster
         self.assertEqual(a.ctl("can", "restart").code, 0)
         self.assertEqual(a.ctl("can", "remove", c.peer_id).code, 0)
-        # Of two that ask at the same time one may.
+        # Only one of two concurrent requests is granted.
         self.assertTrue(a.json("can", "restart", "--hold", "5s")["can"])
         refused = b.ctl("--json", "can", "upgrade", "--hold", "5s", check=False)
         self.assertEqual((refused.code, refused.json["can"]), (1, False))
@@ -260,7 +260,7 @@ class Leases(unittest.TestCase):
 
 
 class Faults(unittest.TestCase):
-    def test_a_dead_holder_is_followed_and_a_minority_holds_nothing(self) -> None:
+    def test_a_lease_fails_over_and_is_lost_without_quorum(self) -> None:
         with Cluster(3) as cluster:
             cluster.form()
             a, b, c = cluster
@@ -272,7 +272,7 @@ class Faults(unittest.TestCase):
             while not second.runs:
                 self.assertFalse(first.runs and second.runs)
                 time.sleep(0.02)
-            self.assertFalse(first.runs)  # it ended by its own clock, before the other began
+            self.assertFalse(first.runs)  # its own timer stopped it before the next holder started
             c.kill()
             wait_until("b stops without a majority", lambda: not second.runs)
             self.assertEqual(first.end(), 128 + signal.SIGTERM)
@@ -282,7 +282,7 @@ class Faults(unittest.TestCase):
             self.assertEqual(alone.code, 75)
             self.assertIn("a majority of the voters does not answer", alone.json["error"]["message"])
 
-    def test_a_machine_that_sleeps_while_it_holds_stops_when_it_wakes(self) -> None:
+    def test_a_suspended_holder_stops_its_command_on_resume(self) -> None:
         with Cluster(3) as cluster:
             cluster.form()
             a, b, _ = cluster
@@ -291,7 +291,7 @@ class Faults(unittest.TestCase):
             second = Run(b, "db")
             command = int(first.began[0][2])
             helper = int(re.findall(r"PPid:\t(\d+)", pathlib.Path(f"/proc/{command}/status").read_text())[0])
-            machine = [helper, first.proc.pid, a.proc.pid]  # the command may be dead before its turn comes
+            machine = [helper, first.proc.pid, a.proc.pid]  # not the command, which may be killed before its SIGCONT
             for pid in (command, *reversed(machine)):
                 os.kill(pid, signal.SIGSTOP)
             second.wait_held()

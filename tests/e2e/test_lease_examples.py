@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The two examples of packaging/examples that run under a lease, on machines that fail."""
+"""The virtual IP and PostgreSQL scripts in packaging/examples, run under a lease on failing nodes."""
 import itertools
 import os
 import pathlib
@@ -19,8 +19,8 @@ ADDRESS = "10.98.7.7"
 POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups")
 PORTS = {"one": 55431, "two": 55432}
 TOKENS = itertools.count(1)
-# Somebody is there who refuses: a port that nobody listens on.
-KNOCK = f"""
+# Succeeds if a host has the address: it then refuses the connection to a closed port.
+PROBE = f"""
 import socket
 s = socket.socket()
 s.settimeout(1)
@@ -32,7 +32,7 @@ def start(node: Node, lease: str, *command: str) -> subprocess.Popen[bytes]:
     argv = [str(P2POSCTL), "--socket", str(node.socket), "lease", "run", lease, "--", *command]
     if node.netns:
         argv = ["ip", "netns", "exec", node.netns, *argv]
-    # What it prints must not hold the pipes of whoever runs the tests.
+    # The output goes to a file, so that the process does not keep the test runner's pipes open.
     with open(node.dir / f"run-{lease}.log", "ab") as log:
         return subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
@@ -50,7 +50,7 @@ def children(pid: int) -> list[int]:
 
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
-class MovingAddress(unittest.TestCase):
+class VirtualIp(unittest.TestCase):
     def hold(self, netns: str, address: str, **env: str) -> subprocess.Popen[bytes]:
         """Runs the script without a lease, and waits until it has added the address."""
         script = subprocess.Popen(["ip", "netns", "exec", netns, EXAMPLES / "moving-address.sh", address, "eth0"],
@@ -78,7 +78,7 @@ class MovingAddress(unittest.TestCase):
         self.assertTrue(select.select([child], [], [], PATIENCE)[0])
         self.assertFalse(self.has(netns, ADDRESS))
 
-    def test_the_address_is_given_up_without_a_carrier(self) -> None:
+    def test_the_address_is_removed_when_the_link_has_no_carrier(self) -> None:
         netns = self.enterContext(Net(1)).names[0]
         for command in ("del eth0", "add eth0 type veth peer name cable", "set eth0 up", "set cable up"):
             run(["ip", "link", *command.split()], netns=netns)
@@ -127,7 +127,7 @@ class MovingAddress(unittest.TestCase):
         self.assertIn(f"/{net.hosts[0]}/", advertised)
         self.assertNotIn(f"/{ADDRESS}/", advertised)
 
-    def test_one_machine_has_the_address_also_when_it_is_cut_off(self) -> None:
+    def test_at_most_one_host_has_the_address_during_a_partition(self) -> None:
         with Net(4) as net, Cluster(3, hosts=net.hosts[:3], netns=net.names[:3]) as cluster:
             cluster.form()
             client = net.names[3]
@@ -140,7 +140,7 @@ class MovingAddress(unittest.TestCase):
                 return [n for n in net.names[:3] if ADDRESS in run(["ip", "addr", "show", "eth0"], netns=n).out]
 
             def answers() -> bool:
-                return run(["python3", "-c", KNOCK], netns=client, check=False).code == 0
+                return run(["python3", "-c", PROBE], netns=client, check=False).code == 0
             wait_until("somebody has the address", answers)
             first = owners()
             self.assertEqual(len(first), 1)
@@ -186,7 +186,7 @@ class Postgres(unittest.TestCase):
             settings = f"listen_addresses = ''\nunix_socket_directories = '{base}'\nfsync = off\n"
             self.pg("initdb", "-D", first, "-A", "trust", "-N")
             (base / "one" / "postgresql.conf").write_text(settings + f"port = {ports[first]}\n")
-            example = shutil.copy(EXAMPLES / "postgres-primary.sh", base)  # the checkout may lie where only root looks
+            example = shutil.copy(EXAMPLES / "postgres-primary.sh", base)  # the postgres user may be unable to read the checkout
             holders = [start(cluster[0], "pg", *POSTGRES, example, first)]
             self.addCleanup(end, holders)
             wait_until("the first one is up", lambda: self.sql(ports[first], "select 1") == "1")
@@ -198,7 +198,7 @@ class Postgres(unittest.TestCase):
             self.assertIn("read-only", self.sql(ports[second], "insert into t values (2)"))
             holders.append(start(cluster[1], "pg", *POSTGRES, example, second))
             wait_until("it waits", lambda: cluster[2].json("lease", "show", "pg")["waiting"])
-            cluster[0].kill()  # its node is gone, and the server under the lease has to stop
+            cluster[0].kill()  # without its node, the server under the lease must stop
             since = time.monotonic()
 
             def writable() -> list[str]:

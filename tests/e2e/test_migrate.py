@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A node of the original becomes one of ours, and what `migrate` says is left to do is done literally.
+"""Migrates nodes from the Go implementation, and runs the next steps exactly as `migrate` prints them.
 
-docs/migrate.md has the whole move; test_docs.py types it.
+docs/migrate.md describes the whole procedure, and test_docs.py runs its commands.
 """
 import os
 import pathlib
@@ -10,11 +10,11 @@ import sqlite3
 import subprocess
 import unittest
 
-import original
+import go_node_files
 from advice import Desk, Row, heeded, runs, said
 from p2pos import P2POSCTL, Cluster, Net, Node, ctl, run, strangers
 from servers import UID, Site
-from test_docs import one_of_the_original
+from test_docs import one_go_node
 
 ENABLED = "[Service]\nWorkingDirectory={}\nExecStart={}/p2pos-linux\n"
 NEXT = "p2posctl migrate %s%s%s --admin-key @admin.bundle"
@@ -38,10 +38,10 @@ REFUSALS = [
 ]
 
 
-def turn_back(node: Node, members: dict[str, str], **config: object) -> pathlib.Path:
-    """The node's directory as the original would have it; what it had of ours is gone."""
+def convert_to_go_node(node: Node, members: dict[str, str], **config: object) -> pathlib.Path:
+    """Replaces the node's files with a directory of the Go implementation, and returns that directory."""
     there = node.dir.parent / f"old-{node.name}"
-    original.leave(there, {**node.config, **config}, (node.dir / "node.key").read_text(), members)
+    go_node_files.write_directory(there, {**node.config, **config}, (node.dir / "node.key").read_text(), members)
     for path in node.dir.iterdir():
         if path.is_file():
             path.unlink()
@@ -53,21 +53,21 @@ def contents(directory: pathlib.Path) -> dict[str, tuple[bytes, int]]:
 
 
 class Migrate(unittest.TestCase):
-    def go_on(self, node: Node, answer: str) -> None:
-        """Types what is left to do, which starts the node."""
+    def run_next_step(self, node: Node, answer: str) -> None:
+        """Checks the printed next command, and starts the node as it would."""
         words = shlex.split(answer)
         self.assertEqual(words, ["p2posd", "--data-dir", str(node.dir)])
         node.start()
 
     @runs(NEXT)
-    def test_all_at_once_by_what_is_printed(self) -> None:
+    def test_a_whole_cluster_migrates_by_following_the_hints(self) -> None:
         with Cluster(3) as c:
             c.form()
             members = {n.peer_id: "" if n is c[0] else f"/ip4/127.0.0.1/tcp/{n.port}" for n in c}
-            (c.dir / "admin.bundle").write_text(original.bundle(c[0].dir / "admin"))
+            (c.dir / "admin.bundle").write_text(go_node_files.bundle(c[0].dir / "admin"))
             for n in c:
                 n.stop()
-            old = [turn_back(n, members) for n in c]
+            old = [convert_to_go_node(n, members) for n in c]
             before = contents(old[0])
 
             a = ctl("migrate", old[0], "--data-dir", c[0].dir)
@@ -76,25 +76,25 @@ class Migrate(unittest.TestCase):
             (desk.dir / "admin.bundle").write_bytes((c.dir / "admin.bundle").read_bytes())
             again = desk.follow(printed)[0].out
             self.assertIn("from this admin", again)
-            self.assertEqual(contents(old[0]), before)  # it is only read
+            self.assertEqual(contents(old[0]), before)  # the old directory is unchanged
             self.assertEqual((c[0].dir / "node.key").stat().st_mode & 0o777, 0o600)
             self.assertNotIn("node_private_key", c[0].config)
-            self.go_on(c[0], again.splitlines()[-1].strip())
+            self.run_next_step(c[0], again.splitlines()[-1].strip())
 
             for n, there in zip(c.nodes[1:], old[1:], strict=True):
                 a = ctl("--json", "migrate", there, "--data-dir", n.dir).json
                 self.assertEqual((a["list_from"], a["node"]["peer_id"]), ("member", n.peer_id))
-                self.go_on(n, a["next"])
+                self.run_next_step(n, a["next"])
             c.wait_full()
             c.wait_all("healthy")
 
-    def test_one_by_one_with_its_history(self) -> None:
-        """The others go on; the members' last sightings come out of the write-ahead log."""
+    def test_a_single_node_migrates_with_its_history(self) -> None:
+        """The other nodes keep running. The last-seen times are read from the write-ahead log."""
         with Cluster(3) as c:
             c.form()
             node, gone = c[1], strangers(1)[0]
             node.stop()
-            old = turn_back(node, {n.peer_id: f"/ip4/127.0.0.1/tcp/{n.port}" for n in c} | {gone: ""}, init_connections=[])
+            old = convert_to_go_node(node, {n.peer_id: f"/ip4/127.0.0.1/tcp/{n.port}" for n in c} | {gone: ""}, init_connections=[])
             a = ctl("--json", "migrate", old, "--data-dir", node.dir).json
             self.assertEqual((a["changed"], a["list_from"], a["cluster"]["members"]), (True, "member", 3))
             with sqlite3.connect(node.dir / "p2pos.db") as db:
@@ -102,16 +102,16 @@ class Migrate(unittest.TestCase):
             self.assertEqual(rows, dict.fromkeys([*(n.peer_id for n in c), gone], "2026-02-21T11:11:01.5Z"))
             again = ctl("--json", "migrate", old, "--data-dir", node.dir).json
             self.assertEqual((again["changed"], again["next"]), (False, a["next"]))
-            self.go_on(node, a["next"])
+            self.run_next_step(node, a["next"])
             c.wait_full()
 
     @runs(IN_USE)
-    def test_never_beside_the_original(self) -> None:
+    def test_migration_is_refused_while_the_go_node_runs(self) -> None:
         with Cluster(1) as c:
             c[0].init("demo")
-            old = turn_back(c[0], {c[0].peer_id: ""})
+            old = convert_to_go_node(c[0], {c[0].peer_id: ""})
             running = sqlite3.connect(old / "sqlite.db")
-            running.execute("SELECT count(*) FROM peers").fetchall()  # holds it open, as a program does
+            running.execute("SELECT count(*) FROM peers").fetchall()  # keeps the database open, as a running node does
             a = ctl("migrate", old, "--data-dir", c[0].dir, check=False)
             self.assertIn("is in use", a.err)
             self.assertFalse((c[0].dir / "config.json").exists())
@@ -120,30 +120,30 @@ class Migrate(unittest.TestCase):
             self.assertEqual(ctl("--json", "migrate", old, "--data-dir", c[0].dir).json["changed"], True)
 
     @unittest.skipUnless(os.geteuid() == 0, "puts a unit where systemd has them")
-    def test_nor_while_systemd_would_start_it_again(self) -> None:
+    def test_migration_is_refused_while_the_old_unit_is_enabled(self) -> None:
         with Cluster(1) as c:
             c[0].init("demo")
-            old = turn_back(c[0], {c[0].peer_id: ""})
+            old = convert_to_go_node(c[0], {c[0].peer_id: ""})
             units = c.dir / "etc" / "systemd" / "system" / "multi-user.target.wants"
             units.mkdir(parents=True)
             argv = ["unshare", "-m", "sh", "-c", f'mount --bind {c.dir}/etc /etc && exec "$@"', "-", P2POSCTL.resolve(), "--json",
                     "migrate", old, "--data-dir", c[0].dir]
-            (units / "p2pos.service").write_text(ENABLED.format(f"{old}er", old))  # another directory
+            (units / "p2pos.service").write_text(ENABLED.format(f"{old}er", old))  # a unit for another directory
             self.assertTrue(run(argv).json["changed"])
             (units / "p2pos.service").write_text(ENABLED.format(old, old))
             self.assertIn("systemctl disable --now p2pos", run(argv, check=False).json["error"]["hint"])
 
     @runs(*[r.text for r in REFUSALS], "if p2posd is already running, stop it first: systemctl stop p2posd")
-    def test_what_cannot_be_taken_over_is_named(self) -> None:
+    def test_each_refusal_has_a_hint_that_works(self) -> None:
         with Cluster(2) as c:
             c.form()
             there, node = c
             node.stop()
             key, config = (node.dir / "node.key").read_text(), node.config
-            original.leave(c.dir / "old", {**config, "init_connections": []}, key, {node.peer_id: ""})
-            original.leave(c.dir / "bad", config, key, {node.peer_id: ""})
+            go_node_files.write_directory(c.dir / "old", {**config, "init_connections": []}, key, {node.peer_id: ""})
+            go_node_files.write_directory(c.dir / "bad", config, key, {node.peer_id: ""})
             desk = Desk(there, OLD=c.dir / "old", BAD=c.dir / "bad", JOIN=c.join_string)
-            (desk.dir / "admin.bundle").write_text(original.bundle(there.dir / "admin"))
+            (desk.dir / "admin.bundle").write_text(go_node_files.bundle(there.dir / "admin"))
             subprocess.run(["cp", "-r", c.dir / "old", desk.dir / "old"], check=True)
             desk.type("p2posctl init --cluster other --data-dir other --out other --listen 127.0.0.1:4999")
             for row in REFUSALS:
@@ -158,9 +158,9 @@ class Migrate(unittest.TestCase):
 
 class Service(unittest.TestCase):
     @runs("systemctl enable --now p2posd")
-    def test_the_service_has_what_it_needs_and_nobody_else(self) -> None:
+    def test_migrated_files_are_accessible_only_to_the_service(self) -> None:
         with Net(3) as net, Site(net) as site:
-            one_of_the_original(site)
+            one_go_node(site)
             server = site["web1"]
             last = server.do("p2posctl migrate /root/p2pos").strip().splitlines()[-1].strip()
             for path, mode in (("/var/lib/p2pos/node.key", 0o600), ("/var/lib/p2pos/p2pos.db", 0o600), ("/etc/p2pos/config.json", 0o640)):

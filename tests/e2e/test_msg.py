@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Messages between members: p2posctl msg. KILLS=1000 ends processes so often; a few dozen times otherwise."""
+"""Messages between members with `p2posctl msg`. KILLS sets the number of kills in the crash test; the default is 30."""
 from __future__ import annotations
 
 import base64
@@ -23,7 +23,7 @@ KILLS = int(os.environ.get("KILLS", "30"))
 
 
 def listed(node: Node, *more: str) -> list[dict]:
-    """All messages, newest first, page by page."""
+    """Returns all messages, newest first, by reading every page."""
     found: list[dict] = []
     before: tuple[str, ...] = ()
     while True:
@@ -53,7 +53,7 @@ class Messages(unittest.TestCase):
         self.addCleanup(p.kill)
         return p
 
-    def test_one_that_is_there(self) -> None:
+    def test_online_recipients_get_a_message_immediately(self) -> None:
         a, b, _ = self.cluster
         told = a.json("msg", "send", b.peer_id, "the disk is full", "--wait", "delivered")
         self.assertEqual(told["messages"][0]["state"], "delivered")
@@ -61,7 +61,7 @@ class Messages(unittest.TestCase):
         self.assertEqual((got["body"], got["peer_id"], got["state"]), ("the disk is full", a.peer_id, "delivered"))
         wait_until("it is read", lambda: listed(b)[0]["state"] == "read")
 
-    def test_one_that_is_away(self) -> None:
+    def test_offline_recipients_get_their_messages_later_in_order(self) -> None:
         a, _, c = self.cluster
         c.stop()
         for i in range(120):
@@ -73,7 +73,7 @@ class Messages(unittest.TestCase):
         self.assertEqual([m["preview"] for m in listed(c, "--topic", "away")], [f"number {i}" for i in reversed(range(120))])
         wait_until("all are confirmed", lambda: a.json("msg", "queue")["peers"] == [])
 
-    def test_a_question_and_its_answers(self) -> None:
+    def test_a_request_collects_the_replies_of_all_recipients(self) -> None:
         a, b, c = self.cluster
         for node in (b, c):
             self.watch(node, "--topic", "disk", "--exec", f'read x; echo "$x {node.port} for $P2POS_MSG_FROM"')
@@ -82,7 +82,7 @@ class Messages(unittest.TestCase):
                          {n.peer_id: f"free: {n.port} for {a.peer_id}\n" for n in (b, c)})
         self.assertEqual(a.json("msg", "queue")["peers"], [])
 
-    def test_a_command_that_fails_gets_it_again(self) -> None:
+    def test_a_failed_handler_gets_the_message_again(self) -> None:
         a, b, _ = self.cluster
         mark = b.dir / "second"
         p = self.watch(b, "--topic", "retry", "--exec", f"cat; [ -e {mark} ] || {{ touch {mark}; exit 3; }}")
@@ -91,7 +91,7 @@ class Messages(unittest.TestCase):
         p.kill()
         self.assertIn("exited with status 3", p.communicate()[1])
 
-    def test_a_reader_that_dies_leaves_it_to_the_next(self) -> None:
+    def test_a_second_reader_gets_the_message_of_one_that_died(self) -> None:
         a, b, _ = self.cluster
         began = b.dir / "began"
         first = self.watch(b, "--topic", "hand", "--exec", f"touch {began}; exec sleep 1000")
@@ -100,7 +100,7 @@ class Messages(unittest.TestCase):
         first.kill()
         self.assertEqual(b.json("msg", "watch", "--topic", "hand", "--once")["body"], "whose?")
 
-    def test_two_that_take_at_once_get_one_each(self) -> None:
+    def test_two_waiting_readers_get_one_message_each(self) -> None:
         a, b, _ = self.cluster
         for body in ("one", "two"):
             a.ctl("msg", "send", b.peer_id, body, "--topic", "shared", "--wait", "delivered")
@@ -110,7 +110,7 @@ class Messages(unittest.TestCase):
             got = [m["body"] for _ in range(2) for m in line.read()["result"]["messages"]]
         self.assertEqual(got, ["one", "two"])
 
-    def test_a_batch_is_answered_as_one(self) -> None:
+    def test_a_batch_gets_one_response(self) -> None:
         a, b, _ = self.cluster
         send = [{"jsonrpc": "2.0", "id": i, "method": "msg.send", "params": {"to": [b.peer_id], "body": str(i), "topic": "batch"}} for i in (1, 2)]
         with Line(a) as line:
@@ -118,7 +118,7 @@ class Messages(unittest.TestCase):
             said = {one["id"]: one["result"] for one in line.read()}
         self.assertEqual([(said[i]["messages"][0]["peer_id"], said[i]["failed"]) for i in (1, 2)], [(b.peer_id, [])] * 2)
 
-    def test_who_waits_while_too_many_are_in_hand_gets_one_when_another_is_read(self) -> None:
+    def test_waiting_readers_resume_when_the_limit_of_taken_messages_has_room(self) -> None:
         a, b, _ = self.cluster
         with Line(a) as line:
             for i in range(401):
@@ -128,18 +128,18 @@ class Messages(unittest.TestCase):
             for _ in range(4):
                 taken = busy.ask("msg.take", topic="many", limit=100)["result"]["messages"]
             idle.send({"jsonrpc": "2.0", "id": 1, "method": "msg.take", "params": {"topic": "many", "wait_ms": 50000}})
-            self.assertEqual(idle.ask("msg.take", topic="many")["result"]["messages"], [])  # by now the first one waits, too
+            self.assertEqual(idle.ask("msg.take", topic="many")["result"]["messages"], [])  # the first request is waiting by now
             busy.ask("msg.read", ids=[taken[0]["id"]])
             self.assertEqual([m["body"] for m in idle.read()["result"]["messages"]], ["400"])
 
-    def test_a_receipt(self) -> None:
+    def test_a_sender_can_wait_for_a_read_receipt(self) -> None:
         a, b, _ = self.cluster
         asked = subprocess.Popen([str(P2POSCTL), "--json", "--socket", str(a.socket), "msg", "send", b.peer_id, "seen?",  # noqa: S603
                                   "--topic", "seen", "--wait", "read"], stdout=subprocess.PIPE, text=True)
         b.ctl("msg", "watch", "--topic", "seen", "--once")
         self.assertEqual(json.loads(asked.communicate()[0])["messages"][0]["state"], "read")
 
-    def test_only_an_admins_word_is_followed(self) -> None:
+    def test_only_commands_signed_by_an_admin_are_run(self) -> None:
         a, b, c = self.cluster
         key = self.cluster.admin_key
         ran = b.dir / "ran"
@@ -149,14 +149,14 @@ class Messages(unittest.TestCase):
         admin = a.json("member", "history")["snapshots"][0]["issuer_peer_id"]
         self.assertEqual((ran.read_text(), told["messages"][0]["answer"]), ("by an admin ", admin + "\n"))
         b.wait_log("not_signed_by_an_admin")
-        # A key that the system key never named.
-        strange = Node(c.dir / "strange")
-        strange.init("demo")
-        a.ctl("msg", "send", b.peer_id, "by a stranger ", "--topic", "deploy", "--wait", "delivered", "--admin-key", f"@{strange.admin_key}")
+        # This admin key has no proof from the cluster's system key.
+        foreign = Node(c.dir / "strange")
+        foreign.init("demo")
+        a.ctl("msg", "send", b.peer_id, "by a stranger ", "--topic", "deploy", "--wait", "delivered", "--admin-key", f"@{foreign.admin_key}")
         a.json("msg", "send", b.peer_id, "again ", "--topic", "deploy", "--wait", "reply", "--admin-key", key)
         self.assertEqual(ran.read_text(), "by an admin again ")
 
-    def test_two_people(self) -> None:
+    def test_two_people_chat_on_terminals(self) -> None:
         a, b, _ = self.cluster
         screens = [Terminal([P2POSCTL, "--socket", n.socket, "msg", "chat", to.peer_id], 60) for n, to in ((a, b), (b, a))]
 
@@ -170,7 +170,7 @@ class Messages(unittest.TestCase):
         here.press("a word that comes between 你好, long enough for the next line\r")
         seen(there, "next line")
         rest = there.text[there.text.index("a word that"):].splitlines()[1]
-        self.assertTrue(rest.startswith(" " * 10), there.text)  # nothing of theirs begins where our lines begin
+        self.assertTrue(rest.startswith(" " * 10), there.text)  # the peer's continuation lines are indented, so they cannot imitate ours
         seen(there, "> half a thought")
         there.press("\r")
         seen(here, "half a thought")
@@ -186,7 +186,7 @@ class Messages(unittest.TestCase):
         there.press("\x03")
         self.assertEqual(there.end(), -signal.SIGINT)
 
-    def test_a_group(self) -> None:
+    def test_a_group_is_created_changed_and_left(self) -> None:
         a, b, c = self.cluster
 
         def members(node: Node) -> list[set[str]]:
@@ -204,7 +204,7 @@ class Messages(unittest.TestCase):
         self.assertEqual([m["preview"] for m in listed(c, "--group", "ops")], ["to all"])
         self.assertEqual(listed(c, "--with", b.peer_id)[0]["group"], b.json("group", "list")["groups"][0]["id"])
         self.assertEqual(a.json("msg", "watch", "--once")["body"], "to all")
-        # Who leaves tells all, whoever made it.
+        # A member that leaves notifies all others, even if it did not create the group.
         c.stop()
         b.ctl("group", "leave", "ops")
         wait_until("a leaves b out", lambda: members(a) == [{a.peer_id, c.peer_id}])
@@ -217,7 +217,7 @@ class Messages(unittest.TestCase):
         a.ctl("group", "leave", "ops")
         self.assertEqual(members(a), [])
 
-    def test_two_that_are_never_up_together(self) -> None:
+    def test_two_that_are_never_online_together_use_a_mailbox(self) -> None:
         a, b, c = self.cluster
 
         def state(node: Node, text: str) -> str | None:
@@ -236,7 +236,7 @@ class Messages(unittest.TestCase):
         wait_until("c keeps it", lambda: state(a, "while you were away") == "held")
         kept = c.ctl("msg", "list", "--topic", "p2pos.sealed", "--json")
         sealed = c.json("msg", "show", str(kept.json["messages"][0]["number"]))["message"]["body_base64"]
-        self.assertEqual(base64.b64decode(sealed)[:2], b"\x0a\x20")  # for a key that is used once
+        self.assertEqual(base64.b64decode(sealed)[:2], b"\x0a\x20")  # sealed to a one-time key
         self.assertNotIn("secret", kept.out)
         self.assertNotIn("while you were away", kept.out)
         self.assertNotIn(b"while you were away", (c.dir / "messages.db").read_bytes() + (c.dir / "messages.db-wal").read_bytes())
@@ -249,13 +249,13 @@ class Messages(unittest.TestCase):
         wait_until("its sender hears of it", lambda: state(a, "while you were away") == "delivered")
         self.assertEqual([m["preview"] for m in listed(b, "--topic", "secret")], ["while you were away"])
 
-    def test_to_all_is_to_oneself_too(self) -> None:
+    def test_the_selector_all_includes_the_sender(self) -> None:
         a = self.cluster[0]
         told = a.json("msg", "send", "@all", "df", "--topic", "own", "--wait", "delivered")
         self.assertEqual({m["peer_id"] for m in told["messages"]}, {n.peer_id for n in self.cluster})
         self.assertEqual(a.json("msg", "watch", "--topic", "own", "--once")["body"], "df")
 
-    def test_the_largest(self) -> None:
+    def test_the_largest_message_is_one_mebibyte(self) -> None:
         a, b, _ = self.cluster
         path = b.dir / "body"
         for body in (b"\n" * 1024 ** 2, os.urandom(1024 ** 2)):
@@ -266,7 +266,7 @@ class Messages(unittest.TestCase):
         path.write_bytes(b"x" * (1024 ** 2 + 1))
         self.assertEqual(a.ctl("msg", "send", b.peer_id, f"@{path}", check=False).code, 65)
 
-    def test_what_cannot_be(self) -> None:
+    def test_unknown_and_invalid_arguments_are_refused(self) -> None:
         a = self.cluster[0]
         for argv, code, reason in ((("send", "nobody", "x"), 1, "not_found"), (("send", a.peer_id, "x", "--topic", "../x"), 64, "invalid_params"),
                                    (("show", "99999"), 1, "not_found"), (("read", "abc"), 64, "invalid_params"),
@@ -274,7 +274,7 @@ class Messages(unittest.TestCase):
             done = a.ctl("--json", "msg", *argv, check=False)
             self.assertEqual((done.code, done.json["error"]["reason"]), (code, reason), argv)
 
-    def test_a_strangers_text_stays_text(self) -> None:
+    def test_control_characters_from_a_peer_are_escaped(self) -> None:
         a, b, _ = self.cluster
         evil = "\x1b]0;owned\x07\u202eabc\nGrüße 你好"
         a.ctl("msg", "send", b.peer_id, evil, "--topic", "evil", "--wait", "delivered")
@@ -285,8 +285,8 @@ class Messages(unittest.TestCase):
 
 
 @unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
-class Apart(unittest.TestCase):
-    def test_it_goes_by_way_of_the_one_that_reaches_both(self) -> None:
+class Partitioned(unittest.TestCase):
+    def test_a_message_is_forwarded_by_the_node_that_reaches_both(self) -> None:
         with Net(6) as net, Cluster(6, hosts=net.hosts, netns=net.names) as c:
             c.form()
             c.wait_mesh()
@@ -297,11 +297,11 @@ class Apart(unittest.TestCase):
             wait_until("the message is there", lambda: "by way of another" in b.ctl("msg", "list").out)
 
 
-class Alone(unittest.TestCase):
-    """Each with a cluster of its own."""
+class Settings(unittest.TestCase):
+    """Each test has its own cluster."""
 
     @runs(QUEUE)
-    def test_a_queue_has_an_end(self) -> None:
+    def test_a_full_queue_refuses_further_messages(self) -> None:
         with Cluster(2) as cluster:
             cluster.form()
             a, b = cluster
@@ -316,7 +316,7 @@ class Alone(unittest.TestCase):
             wait_until("all are delivered", lambda: a.json("msg", "queue")["peers"] == [])
             self.assertEqual(b.json("msg", "queue")["peers"][0]["unread"], 10000)
 
-    def test_a_queue_may_be_shorter(self) -> None:
+    def test_the_queue_limit_is_configurable(self) -> None:
         with Cluster(2) as cluster:
             cluster.form()
             a, b = cluster
@@ -329,7 +329,7 @@ class Alone(unittest.TestCase):
             self.assertEqual(a.ctl("msg", "send", b.peer_id, "one too many", check=False).code, 75)
 
     @runs(SWITCH)
-    def test_switched_off(self) -> None:
+    def test_disabled_messaging_prints_a_hint_to_enable_it(self) -> None:
         with Cluster(1) as cluster:
             cluster.form()
             a = cluster[0]
@@ -343,30 +343,30 @@ class Alone(unittest.TestCase):
 
 
 class Kills(unittest.TestCase):
-    def test_nothing_promised_is_lost_or_doubled(self) -> None:
-        """Both sides are killed at any moment while one writes to the other."""
-        promised: list[str] = []
+    def test_no_acknowledged_message_is_lost_or_duplicated(self) -> None:
+        """Both nodes are killed at random moments while one sends to the other."""
+        acknowledged: list[str] = []
         over = threading.Event()
 
         def write(a: Node, to: str) -> None:
             while not over.is_set():
                 try:
-                    promised.append(a.json("msg", "send", to, str(len(promised)))["messages"][0]["id"])
+                    acknowledged.append(a.json("msg", "send", to, str(len(acknowledged)))["messages"][0]["id"])
                 except (Failed, KeyError, ValueError):
-                    over.wait(0.01)  # it is dead just now
+                    over.wait(0.01)  # the sender is down
 
         with Cluster(2) as cluster:
             cluster.form()
             a, b = cluster
-            for node in cluster:  # nobody reads them; in force from the first kill on
+            for node in cluster:  # nothing reads the messages; the limit applies after the first restart
                 node.ctl("config", "set", "msg.limits.messages", "1000000")
             writers = [threading.Thread(target=write, args=(a, b.peer_id)) for _ in range(3)]
             for w in writers:
                 w.start()
             for i in range(KILLS):
                 node = cluster[i % 2]
-                before = len(promised)
-                wait_until("some more are promised", lambda n=before: len(promised) > n + random.randrange(6))  # noqa: S311
+                before = len(acknowledged)
+                wait_until("some more are promised", lambda n=before: len(acknowledged) > n + random.randrange(6))  # noqa: S311
                 node.kill()
                 node.start()
             over.set()
@@ -375,9 +375,9 @@ class Kills(unittest.TestCase):
             wait_until("all are delivered", lambda: a.json("msg", "queue")["peers"] == [])
             there = [m["id"] for m in listed(b)]
             self.assertEqual(len(there), len(set(there)))
-            self.assertEqual(set(promised) - set(there), set())
+            self.assertEqual(set(acknowledged) - set(there), set())
             self.assertEqual(a.json("msg", "dead")["messages"], [])
-            print(f"{KILLS} kills: {len(promised)} messages promised, {len(there)} there, each once")
+            print(f"{KILLS} kills: {len(acknowledged)} messages promised, {len(there)} there, each once")
 
 
 if __name__ == "__main__":

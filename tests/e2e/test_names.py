@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Names and tags: told to others, kept, typed in place of ids, and not to be stolen."""
+"""Node names and tags: they are propagated and stored, replace peer IDs in commands, and cannot be taken over."""
 import unittest
 
 from advice import Desk, heeded, runs, said
@@ -13,30 +13,30 @@ OTHERWISE = "list the members and their names: p2posctl member list"
 
 
 class Names(Formed):
-    """The tests go on with the cluster as the one before left it: a name has a history."""
+    """The tests run in alphabetical order, and each continues with the names that the previous one left."""
 
     SIZE = 3
 
     def names(self, node: Node) -> dict[str, str | None]:
         return {m["peer_id"]: m["name"] for m in node.json("member", "list")["members"]}
 
-    def call(self, node: Node, name: str, seen_by: list[Node] | None = None) -> None:
-        """Names a node, and waits until the others show it."""
+    def set_name(self, node: Node, name: str, seen_by: list[Node] | None = None) -> None:
+        """Sets a node's name, and waits until the others show it."""
         node.ctl("config", "set", "node.name", name)
         for n in seen_by or self.cluster:
             wait_until(f"{n.name} sees {name}", lambda n=n: (self.names(n)[node.peer_id] or "").rstrip("?") == name)
 
-    def test_a_everybody_has_a_name_from_the_start(self) -> None:
+    def test_a_every_node_has_a_name_from_the_start(self) -> None:
         for n in self.cluster:
             wait_until("all have names", lambda n=n: all(self.names(n).values()))
         for n in self.cluster:
             self.assertTrue(self.names(self.node)[n.peer_id].endswith(f"-{n.name}"))
 
-    def test_b_a_new_name_stands_everywhere_at_once(self) -> None:
+    def test_b_a_new_name_appears_everywhere_immediately(self) -> None:
         a, b, c = self.cluster
         with Line(a) as line:
             line.ask("events.subscribe", types=["member"])
-            self.call(b, "fra1-b")
+            self.set_name(b, "fra1-b")
             self.assertIn("fra1-b", a.ctl("status").out)
             self.assertIn("fra1-b", a.ctl("peer", "list").out)
             self.assertEqual(a.json("peer", "ping", "fra1-b", "--count", "1")["peer_id"], b.peer_id)
@@ -46,10 +46,10 @@ class Names(Formed):
         a.wait_log(f"member_offline name=fra1-b peer_id={b.peer_id}")
         self.assertIn("fra1-b", a.ctl("explain").out)
 
-    def test_c_absent_members_keep_theirs_also_for_who_restarts_and_who_is_new(self) -> None:
+    def test_c_names_of_offline_members_survive_restarts_and_reach_new_members(self) -> None:
         a, b, c = self.cluster
         self.assertFalse(b.running)
-        # What is on disk, not what others tell: it starts alone.
+        # The node starts alone, so it can know the name only from its database.
         wait_until("it is on disk", lambda: b"fra1-b" in (a.dir / "p2pos.db-wal").read_bytes())
         c.kill()
         a.kill()
@@ -57,7 +57,7 @@ class Names(Formed):
         self.addCleanup(supervisor.close)
         a.extra_env = {"NOTIFY_SOCKET": str(supervisor.path)}
         a.start()
-        supervisor.until(lambda t: "; away: " in t and "fra1-b" in t)  # what systemctl status shows
+        supervisor.until(lambda t: "; away: " in t and "fra1-b" in t)  # the text that systemctl status shows
         a.extra_env = {}
         self.assertEqual(self.names(a)[b.peer_id], "fra1-b")
         c.start()
@@ -70,9 +70,9 @@ class Names(Formed):
         b.start()
         self.cluster.wait_full()
 
-    def test_d_words_in_place_of_ids(self) -> None:
+    def test_d_names_and_tags_replace_peer_ids_in_commands(self) -> None:
         a, b, c, d = self.cluster
-        self.call(c, "fra1-c")
+        self.set_name(c, "fra1-c")
         for n in (b, c):
             n.ctl("config", "set", "node.tags", '{"role":"db","zone":"fra 1"}')
         wait_until("the tags are known", lambda: sum(
@@ -81,7 +81,7 @@ class Names(Formed):
         self.assertEqual(sorted(removed), sorted([b.peer_id, c.peer_id]))
         removed = a.json("member", "remove", "fra1-b", "zone=fra 1", "--dry-run")["removed"]
         self.assertEqual(sorted(removed), sorted([b.peer_id, c.peer_id]))
-        self.call(d, "12")  # as every id begins
+        self.set_name(d, "12")  # every peer ID also starts with 12
         self.assertEqual(a.json("member", "remove", "12", "--dry-run")["removed"], [d.peer_id])
         self.assertEqual(a.json("explain", "FRA1-C")["peer"]["peer_id"], c.peer_id)
         self.assertTrue(a.json("can", "remove", "fra1-c")["can"])
@@ -92,23 +92,23 @@ class Names(Formed):
         self.assertEqual(sorted(a.ctl("completion", "words", "--", "peer", "ping", "fra1").out.split()), ["fra1-b", "fra1-c"])
 
     @runs(SEVERAL, REFUSED, CONTESTED, OTHERWISE)
-    def test_e_a_name_is_not_stolen(self) -> None:
+    def test_e_a_name_cannot_be_taken_over_silently(self) -> None:
         a, b, c, d = self.cluster
         desk = Desk(a)
         with Line(a) as line:
             line.ask("events.subscribe", types=["name_conflict"])
-            self.call(d, "fra1-b", [a])
+            self.set_name(d, "fra1-b", [a])
             event = line.read()["params"]
         self.assertEqual((event["name"], event["old"], event["new"]), ("fra1-b", b.peer_id, d.peer_id))
         self.assertEqual(self.names(a)[d.peer_id], "fra1-b?")
-        # Two bear it: both are shown, and one of them is meant.
+        # Two members have the name, so it is ambiguous and the error lists both.
         both = desk.type("p2posctl peer ping fra1-b --count 1", check=False)
         self.assertEqual(both.code, 64)
         self.assertTrue(b.peer_id in both.err and d.peer_id in both.err)
         desk.type(f"p2posctl peer ping {b.peer_id} --count 1")
         heeded(said(SEVERAL, both))
-        # One bears it, who is not the one who did, and a restart does not forget that.
-        self.call(b, "fra1-old", [a])
+        # Only the later member has the name now. The node remembers the earlier owner across a restart.
+        self.set_name(b, "fra1-old", [a])
         a.stop()
         a.start()
         wait_until("it is connected", lambda: len(a.json("peer", "list")["peers"]) == 3)
@@ -125,9 +125,9 @@ class Names(Formed):
         self.assertIn("fra1-c", desk.follow(said(OTHERWISE, other))[0].out)
 
 
-class Lost(unittest.TestCase):
-    def test_a_node_without_its_database_is_still_believed(self) -> None:
-        """The others hold a card with a higher number than it remembers."""
+class LostDatabase(unittest.TestCase):
+    def test_a_node_that_lost_its_database_can_still_change_its_name(self) -> None:
+        """The other members hold metadata with a higher sequence number than the node remembers."""
         with Cluster(2) as c:
             c.form()
             a, b = c

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Members behind routers find each other, whatever these routers do: directly where that can be, else through members
-that the world can reach. P2POS_LONG=1: each kind of router with each, and a table of it."""
+"""Members behind NAT connect directly where possible, and otherwise through publicly reachable members.
+
+P2POS_LONG=1 tests every pair of NAT types and prints a table.
+"""
 import itertools
 import os
 import time
@@ -13,26 +15,27 @@ from test_lease import Run
 from test_lease_voters import wait_voters
 
 LONG = bool(os.environ.get("P2POS_LONG"))
-# Between these nothing helps: one has another port for everybody, the other one lets nobody in who comes from there.
-HOPELESS = [{SYMMETRIC, kind} for kind in (PORT, SYMMETRIC, DOUBLE, NO_UDP)]
-GOAL_S = 10  # from the moment at which a server, or its router, is there
+# Hole punching cannot connect these: one side uses a new port for each destination, and the other drops packets from
+# it.
+ALWAYS_RELAYED = [{SYMMETRIC, kind} for kind in (PORT, SYMMETRIC, DOUBLE, NO_UDP)]
+GOAL_S = 10  # from the time that a server or its router is up
 RELAYS = 2
 RESTORE_RELAY = "bring %q back, or forward the p2posd port to another member so that it becomes a relay"
 Pair = tuple[int, int]
 
 
 def connections(node: Node) -> dict[str, str]:
-    """To whom, and by what."""
+    """Returns the transport of each connection by peer ID."""
     return {p["peer_id"]: p["transport"] for p in node.json("peer", "list")["peers"]}
 
 
-def heard(node: Node) -> dict[str, tuple[str, int]]:
-    """What has come from whom, by which connection."""
+def read_traffic(node: Node) -> dict[str, tuple[str, int]]:
+    """Returns the start time and the received bytes of each connection by peer ID."""
     return {p["peer_id"]: (p["since"], p["bytes_in"]) for p in node.json("peer", "list")["peers"]}
 
 
 class Site:
-    """Two servers that the world can reach, and others behind routers of these kinds."""
+    """A cluster of public relays and of members behind routers of the given kinds."""
 
     def __init__(self, test: unittest.TestCase, kinds: list[str], relays: int = RELAYS) -> None:
         self.world = test.enterContext(World(relays, kinds))
@@ -47,14 +50,16 @@ class Site:
     def pairs(self) -> list[Pair]:
         return list(itertools.combinations(range(len(self.inside)), 2))
 
-    def meet(self, since: float, patience: float, pairs: list[Pair] | None = None,
+    def measure_connections(self, since: float, patience: float, pairs: list[Pair] | None = None,
              before: dict[int, dict[str, tuple[str, int]]] | None = None) -> dict[Pair, float]:
-        """When each pair had a connection, in seconds from `since` on. With what was heard `before`: one that brings more."""
+        """Returns when each pair was connected, in seconds after `since`. With `before`, the connection must also
+        have received new data.
+        """
         found = {}
         missing = set(pairs or self.pairs())
         while missing and time.monotonic() - since < patience:
             for i in {i for i, _ in missing}:
-                peers = heard(self.inside[i])
+                peers = read_traffic(self.inside[i])
                 for pair in [p for p in missing if p[0] == i]:
                     there = self.inside[pair[1]].peer_id
                     if there in peers and (before is None or peers[there] != before[i].get(there)):
@@ -66,25 +71,25 @@ class Site:
         return connections(self.inside[pair[0]]).get(self.inside[pair[1]].peer_id)
 
     def settle(self, pair: Pair, direct: bool, patience: float | None = None) -> None:
-        """Until the connection is a direct one, or surely a relayed one."""
+        """Waits until the pair has a direct connection, or a relayed one."""
         if direct:
             wait_until(f"{pair} are connected directly", lambda: self.by(pair) not in (None, "relay"), patience)
         else:
             wait_until(f"{pair} are connected through a relay", lambda: self.by(pair) == "relay", patience)
 
 
-class Behind(unittest.TestCase):
-    def test_members_behind_routers(self) -> None:
+class BehindNat(unittest.TestCase):
+    def test_members_behind_nat_connect_and_survive_the_loss_of_a_relay(self) -> None:
         site = Site(self, [PORT, PORT, SYMMETRIC, SYMMETRIC])
-        port, other, symmetric, hopeless = range(4)
+        port, other, symmetric, other_symmetric = range(4)
         c, inside = site.cluster, site.inside
 
-        # Every member is connected to every other one, and knows by what.
+        # Every member is connected to every other, and reports the transport.
         site.settle((port, other), direct=True)
         site.settle((port, symmetric), direct=False)
-        site.settle((symmetric, hopeless), direct=False)
+        site.settle((symmetric, other_symmetric), direct=False)
         c.wait_all("healthy")
-        shown = next(m for m in inside[symmetric].status()["members"] if m["peer_id"] == inside[hopeless].peer_id)
+        shown = next(m for m in inside[symmetric].status()["members"] if m["peer_id"] == inside[other_symmetric].peer_id)
         self.assertEqual((shown["state"], shown["transport"]), ("online", "relay"))
         self.assertIn(shown["relay_peer_id"], [n.peer_id for n in c.nodes[:RELAYS]])
         self.assertIn("  through ", inside[symmetric].ctl("status").out)
@@ -95,26 +100,26 @@ class Behind(unittest.TestCase):
         carried = [n.status()["relay"] for n in c.nodes[:RELAYS]]
         self.assertTrue(all(r["serves"] and r["reservations"] == 4 for r in carried), carried)
 
-        # A relay that dies takes nobody with it.
+        # The death of a relay does not make the members behind it appear offline.
         by = shown["relay_peer_id"]
         gone = next(n for n in c.nodes if n.peer_id == by)
         gone.kill()
-        wait_until("they are connected through the other relay", lambda: site.by((symmetric, hopeless)) == "relay" and next(
-            m for m in inside[symmetric].status()["members"] if m["peer_id"] == inside[hopeless].peer_id)["relay_peer_id"] != by)
-        offline = f"member_offline peer_id={inside[hopeless].peer_id}"
+        wait_until("they are connected through the other relay", lambda: site.by((symmetric, other_symmetric)) == "relay" and next(
+            m for m in inside[symmetric].status()["members"] if m["peer_id"] == inside[other_symmetric].peer_id)["relay_peer_id"] != by)
+        offline = f"member_offline peer_id={inside[other_symmetric].peer_id}"
         self.assertNotIn(offline, inside[symmetric].log())
         gone.start()
         c.wait_full()
 
-        # A member that dies behind it is missed as any other is.
-        inside[hopeless].kill()
-        wait_until("it is missed", lambda: inside[symmetric].members()[inside[hopeless].peer_id] == "offline")
-        inside[hopeless].start()
+        # The death of a relayed member is detected like any other.
+        inside[other_symmetric].kill()
+        wait_until("it is missed", lambda: inside[symmetric].members()[inside[other_symmetric].peer_id] == "offline")
+        inside[other_symmetric].start()
         c.wait_full()
 
 
-    def test_beyond_what_relays_carry_members_are_heard_through_others(self) -> None:
-        """One connection a member and relay: two of the four cannot be had by either."""
+    def test_members_beyond_the_relay_limit_are_seen_indirectly(self) -> None:
+        """Each relay allows one circuit per member, so some pairs get no connection."""
         site = Site(self, [SYMMETRIC] * 4)
         c, inside = site.cluster, site.inside
         for relay in c.nodes[:RELAYS]:
@@ -151,7 +156,7 @@ class OnlyRelay(unittest.TestCase):
         return run
 
     @runs(RESTORE_RELAY)
-    def test_members_and_leases_through_an_outage(self) -> None:
+    def test_members_and_leases_recover_from_an_outage_of_the_only_relay(self) -> None:
         """Three of the four voters meet only at the relay, so every majority needs a relayed connection."""
         site = Site(self, [SYMMETRIC] * 3, relays=1)
         relay, a, b, _ = site.cluster.nodes
@@ -177,7 +182,8 @@ class OnlyRelay(unittest.TestCase):
         heeded(printed)
         self.assertGreater(int(self.hold(a).began[0][1]), int(second.began[-1][1]))
 
-        # The relay has usually dialled through a mapping that the router still had. That is no open port.
+        # The relay has usually dialled through a mapping that the router still had, which does not show that the port
+        # is open.
         ports = [x["text"] for x in b.json("doctor", check=False)["checks"] if x["name"].startswith("port ")]
         self.assertTrue(ports)
         for text in ports:
@@ -186,7 +192,7 @@ class OnlyRelay(unittest.TestCase):
 
 @unittest.skipUnless(LONG, "P2POS_LONG=1")
 class Matrix(unittest.TestCase):
-    def test_each_kind_of_router_with_each(self) -> None:
+    def test_every_pair_of_nat_types_connects(self) -> None:
         kinds = [kind for kind in KINDS for _ in range(2)]
         site = Site(self, kinds)
         c, inside = site.cluster, site.inside
@@ -199,10 +205,10 @@ class Matrix(unittest.TestCase):
         since = time.monotonic()
         for n in inside:
             n.wait_ready()
-        first = site.meet(since, 3 * GOAL_S)
-        # Whoever gives up for now tries again after a minute.
+        first = site.measure_connections(since, 3 * GOAL_S)
+        # A failed hole punch is retried after a minute.
         for pair in pairs:
-            if {kinds[i] for i in pair} not in HOPELESS:
+            if {kinds[i] for i in pair} not in ALWAYS_RELAYED:
                 site.settle(pair, direct=True, patience=3 * PATIENCE)
         final = {pair: site.by(pair) for pair in pairs}
 
@@ -211,8 +217,8 @@ class Matrix(unittest.TestCase):
             site.world.restart(i)
             since = time.monotonic()
             mine = [p for p in pairs if i in p]
-            before = {k: heard(inside[k]) for k in {k for k, _ in mine}}
-            back.update({(i, p): t for p, t in site.meet(since, 3 * GOAL_S, mine, before).items()})
+            before = {k: read_traffic(inside[k]) for k in {k for k, _ in mine}}
+            back.update({(i, p): t for p, t in site.measure_connections(since, 3 * GOAL_S, mine, before).items()})
         c.wait_full()
         c.wait_all("healthy")
 

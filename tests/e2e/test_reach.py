@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether others can dial a node from outside: members try it, and everybody is told what they have found."""
+"""Reachability and port mapping: members test whether a node can be dialled from outside, and the node reports it."""
 import contextlib
 import json
 import pathlib
@@ -12,14 +12,14 @@ from advice import Desk, runs, said
 from nat import INSIDE, PORT, World
 from p2pos import Answer, Cluster, Line, Net, Node, run, wait_until
 
-HOSTS = ["20.0.0.1", "21.0.0.1", "22.0.0.1", "23.0.0.1"]  # servers in networks of their own
+HOSTS = ["20.0.0.1", "21.0.0.1", "22.0.0.1", "23.0.0.1"]  # each in a different network
 FORWARDS = f"""
 table ip forwards {{
   chain in {{ type nat hook prerouting priority dstnat - 1; iifname "wan" meta l4proto {{ tcp, udp }} th dport 4100 dnat to {INSIDE}.2; }}
 }}
 """
 REFUSES = 'table ip refuses { chain in { type filter hook input priority -1; iifname "wan" ct state new reject; }; }\n'
-# What Debian's miniupnpd wants of nftables, and of its configuration to speak UPnP alone.
+# The nftables chains that Debian's miniupnpd needs, and a configuration that enables only UPnP.
 TABLES = """
 table inet filter {
   chain forward { type filter hook forward priority 0; jump miniupnpd; }
@@ -55,7 +55,7 @@ def internet() -> Iterator[Net]:
 
 @contextlib.contextmanager
 def real_router(world: World, i: int, directory: pathlib.Path, also_pcp: bool = False) -> Iterator[None]:
-    """Router `i` has Debian's miniupnpd, which speaks UPnP."""
+    """Runs Debian's miniupnpd, a UPnP server, on router `i`."""
     router = world.routers[i][0]
     run(["nft", "-f", "-"], netns=router, stdin=REFUSES + TABLES)
     config = directory / "miniupnpd.conf"
@@ -68,46 +68,46 @@ def real_router(world: World, i: int, directory: pathlib.Path, also_pcp: bool = 
             box.kill()
 
 
-def found(node: Node) -> dict[str, str]:
-    """What is known of each address, by what it ends with."""
+def read_reachability(node: Node) -> dict[str, str]:
+    """Returns the reachability of the node's UDP and TCP addresses."""
     return {UDP if UDP in a["address"] else TCP: a["state"] for a in node.status()["reachability"]["addresses"]}
 
 
 def settle(node: Node, **want: str) -> None:
-    wait_until(f"{node.name} finds {want}", lambda: found(node) == {UDP: want["udp"], TCP: want["tcp"]})
+    wait_until(f"{node.name} finds {want}", lambda: read_reachability(node) == {UDP: want["udp"], TCP: want["tcp"]})
 
 
 class Outside(unittest.TestCase):
-    def test_members_find_out_who_can_be_dialled(self):
+    def test_members_determine_which_addresses_are_reachable(self):
         with internet() as net, Cluster(len(HOSTS), hosts=HOSTS, netns=net.names) as c:
-            open_, _, no_udp, shut = c
+            open_, _, no_udp, closed = c
             net.rules(no_udp.netns, 'iifname "eth0" meta l4proto udp ct state new reject')
-            net.rules(shut.netns, 'iifname "eth0" ct state new reject')
+            net.rules(closed.netns, 'iifname "eth0" ct state new reject')
             c.form()
-            with Line(shut) as line:
+            with Line(closed) as line:
                 line.ask("events.subscribe", types=["reachability"])
                 settle(open_, udp="public", tcp="public")
                 settle(no_udp, udp="private", tcp="public")
-                settle(shut, udp="private", tcp="private")
+                settle(closed, udp="private", tcp="private")
                 news = [line.read()["params"] for _ in range(2)]
             self.assertEqual({(n["type"], n["state"]) for n in news}, {("reachability", "private")})
-            self.assertEqual([n.status()["reachability"]["state"] for n in (open_, no_udp, shut)], ["public", "public", "private"])
+            self.assertEqual([n.status()["reachability"]["state"] for n in (open_, no_udp, closed)], ["public", "public", "private"])
             a = open_.status()["reachability"]["addresses"][0]
             self.assertIn(a["checked_by"], {n.peer_id for n in c} - {open_.peer_id})
             self.assertFalse(a["router"])
 
             self.assertIn("Inbound   this node is publicly reachable", open_.ctl("status").out)
             self.assertIn(f"          not reachable at /ip4/{no_udp.host}{UDP}", no_udp.ctl("status").out)
-            self.assertIn("Inbound   this node is not publicly reachable", shut.ctl("status").out)
+            self.assertIn("Inbound   this node is not publicly reachable", closed.ctl("status").out)
             self.assertIn("reachable from outside", open_.ctl("doctor", check=False).out)
             self.assertIn("open UDP port 4100 in every firewall", no_udp.ctl("doctor", check=False).out)
             self.assertNotIn("open TCP port 4100 in every firewall", no_udp.ctl("doctor", check=False).out)
-            self.assertIn(f"cannot dial /ip4/{shut.host}{TCP}", shut.ctl("explain").out)
-            self.assertIn('p2pos_nat_reachability{state="private"} 1', shut.ctl("metrics").out)
-            # Who comes to try leaves no trace among those who want to join.
+            self.assertIn(f"cannot dial /ip4/{closed.host}{TCP}", closed.ctl("explain").out)
+            self.assertIn('p2pos_nat_reachability{state="private"} 1', closed.ctl("metrics").out)
+            # A reachability probe does not appear as a join request.
             self.assertEqual([p for n in c for p in n.json("member", "pending")["pending"]], [])
 
-    def test_a_port_that_a_router_forwards_is_found_and_told(self):
+    def test_a_forwarded_port_is_detected_and_advertised(self):
         with World(2, [PORT]) as world, Cluster() as c:
             for host, name in zip(world.hosts, world.public, strict=True):
                 c.add(host=host, netns=name)
@@ -121,16 +121,16 @@ class Outside(unittest.TestCase):
 
 
 class Router(unittest.TestCase):
-    """Four behind routers that forward ports when they are asked to: by PCP, by NAT-PMP, by UPnP, and one that only says so."""
+    """Four nodes behind routers that map ports by PCP, NAT-PMP and UPnP, and one that only claims to."""
 
-    def test_ports_are_forwarded_and_what_a_router_says_is_tried(self):
+    def test_ports_are_mapped_and_each_mapping_is_verified(self):
         modes = ["pcp", "nat-pmp", "liar"]
         with World(3, [PORT] * (len(modes) + 1)) as world, Cluster() as c, contextlib.ExitStack() as stack:
             for host, name in zip(world.hosts, world.public, strict=True):
                 c.add(host=host, netns=name)
             for i, mode in enumerate(modes):
                 c.add(host="0.0.0.0", netns=world.private[i])
-                run(["nft", "-f", "-"], netns=world.routers[i][0], stdin=REFUSES)  # at once, where others let one wait
+                run(["nft", "-f", "-"], netns=world.routers[i][0], stdin=REFUSES)  # reject instead of drop, to avoid waiting for timeouts
                 box = subprocess.Popen(["ip", "netns", "exec", world.routers[i][0], sys.executable, pathlib.Path(__file__).with_name("router.py"),
                     f"{INSIDE}.2", f"45.9.{i + 1}.1", mode], stdout=subprocess.PIPE, text=True)
                 stack.callback(box.communicate)
@@ -152,7 +152,7 @@ class Router(unittest.TestCase):
                 if "4111" in a["address"] and a["state"] == "private"]) == 2)
             self.assertEqual([a for a in liar.json("node", "addresses")["announce"] if "4111" in a], [])
 
-            wait_until("UPnP makes it public", lambda: set(found(upnp).values()) == {"public"})
+            wait_until("UPnP makes it public", lambda: set(read_reachability(upnp).values()) == {"public"})
             self.assertEqual(upnp.status()["reachability"]["mapping"]["protocol"], "UPnP")
             upnp.stop()
             self.assertNotIn("dnat", run(["nft", "list", "table", "inet", "filter"], netns=world.routers[3][0]).out)
@@ -168,17 +168,17 @@ class Router(unittest.TestCase):
 INIT = ("\nThis join string works only in the local network. If servers in other networks must join, start this node and "
         "let it ask the router to open its port to the internet: p2posctl config set port_mapping on\nThe default (auto) "
         "opens the port only when members in other networks cannot dial this node; off never opens it.")
-ASKED = ("For now, only servers in the local network can use this string: port mapping on the router is still in "
+MAPPING_PENDING = ("For now, only servers in the local network can use this string: port mapping on the router is still in "
          "progress. Try again in 30 seconds: p2posctl node join-string")
-SHUT = ("Only servers in the local network can use this string, because this node has no public address. For "
+NO_PUBLIC_ADDRESS = ("Only servers in the local network can use this string, because this node has no public address. For "
         "other servers, forward this node's ports on the router and announce the public address: p2posctl config "
         "set announce '[\"/ip4/ADDRESS/tcp/PORT\"]'")
 
 
-class Alone(unittest.TestCase):
-    """The first node of a cluster lives behind a router, and the second one elsewhere."""
+class FirstNode(unittest.TestCase):
+    """The first node of a cluster is behind a router, and the second is in another network."""
 
-    def found_cluster(self, c: Cluster, netns: str) -> tuple[Node, Answer]:
+    def create_cluster(self, c: Cluster, netns: str) -> tuple[Node, Answer]:
         first = c.add(host="0.0.0.0", netns=netns)
         first.admin_key = first.dir / "admin" / "admin.key"
         made = Desk(first, place=first.dir).type("p2posctl init --cluster demo --out $NODE/admin")
@@ -186,34 +186,34 @@ class Alone(unittest.TestCase):
         first.wait_state("healthy")
         return first, made
 
-    def enter(self, c: Cluster, world: World, join: str) -> None:
-        """From a server outside, with nothing but the string."""
+    def join_from_outside(self, c: Cluster, world: World, join: str) -> None:
+        """Joins a public server using only the join string."""
         new = c.add(host=world.hosts[0], netns=world.public[0])
         new.join(join.strip())
         new.start()
         c.approve(new.peer_id)
         c.wait_all("healthy")
 
-    @runs(INIT, ASKED)
-    def test_the_port_that_its_router_forwards_stands_in_the_join_string(self):
+    @runs(INIT, MAPPING_PENDING)
+    def test_the_join_string_contains_the_mapped_port(self):
         with World(1, [PORT]) as world, Cluster() as c:
-            home, made = self.found_cluster(c, world.private[0])
+            home, made = self.create_cluster(c, world.private[0])
             desk = Desk(home)
             self.assertIsNone(home.status()["reachability"]["mapping"], "the default must not ask the router")
             desk.follow(said(INIT, made))
-            desk.follow(said(ASKED, desk.type("p2posctl node join-string")))
+            desk.follow(said(MAPPING_PENDING, desk.type("p2posctl node join-string")))
             with real_router(world, 0, c.dir, also_pcp=True):
-                self.assertEqual(home.stop(), 0)  # while it looks for one
+                self.assertEqual(home.stop(), 0)  # while it is searching for a router
                 home.start()
                 wait_until("its ports are forwarded", lambda: "forwards /ip4/45.9.1.1/tcp/4100 to this node (PCP)" in home.ctl("status").out)
                 string = home.ctl("node", "join-string")
                 self.assertEqual(string.err, "")
-                self.enter(c, world, string.out)
+                self.join_from_outside(c, world, string.out)
                 settle(home, udp="public", tcp="public")
 
     def test_a_mapping_survives_a_crash_and_ends_when_the_setting_returns_to_auto(self):
         with World(1, [PORT]) as world, Cluster() as c, real_router(world, 0, c.dir, also_pcp=True):
-            home, _ = self.found_cluster(c, world.private[0])
+            home, _ = self.create_cluster(c, world.private[0])
             home.ctl("config", "set", "port_mapping", "on")
 
             def is_mapped() -> bool:
@@ -227,16 +227,16 @@ class Alone(unittest.TestCase):
             wait_until("the router has deleted the mapping", lambda: "dnat" not in run(
                 ["nft", "list", "table", "inet", "filter"], netns=world.routers[0][0]).out)
 
-    @runs(SHUT)
-    def test_a_router_that_forwards_nothing_is_told_and_what_to_do(self):
+    @runs(NO_PUBLIC_ADDRESS)
+    def test_a_router_without_port_mapping_is_reported_with_a_working_hint(self):
         with World(1, [PORT]) as world, Cluster() as c:
-            home, _ = self.found_cluster(c, world.private[0])
+            home, _ = self.create_cluster(c, world.private[0])
             home.ctl("config", "set", "port_mapping", "on")
             wait_until("the router is given up", lambda: home.json("node", "join-string")["only_here"] == "no_public_address")
             run(["nft", "-f", "-"], netns=world.routers[0][0], stdin=FORWARDS)
             desk = Desk(home, ADDRESS="45.9.1.1", PORT=4100)
-            desk.follow(said(SHUT, desk.type("p2posctl node join-string")))
-            self.enter(c, world, home.ctl("node", "join-string").out)
+            desk.follow(said(NO_PUBLIC_ADDRESS, desk.type("p2posctl node join-string")))
+            self.join_from_outside(c, world, home.ctl("node", "join-string").out)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What `make release` packs: the same bytes each time, and what install.sh, rpm and p2pos-update take.
+"""`make release` is reproducible, and its files suit install.sh, rpm and p2pos-update.
 
-The compiling is left out: a stand-in for packaging/build-deb.sh has a Debian package of one small program.
+Nothing is compiled: a stub for packaging/build-deb.sh builds a Debian package of one small program.
 """
 import hashlib
 import os
@@ -26,8 +26,8 @@ class Releases(unittest.TestCase):
     def setUp(self) -> None:
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="p2pos-release-")))
         shutil.copytree(ROOT / "packaging", self.dir / "packaging")
-        stand_in = self.dir / "packaging/build-deb.sh"
-        stand_in.write_text(BUILD_DEB.format(program=shutil.which("true")))  # small, because it is compressed many times
+        stub = self.dir / "packaging/build-deb.sh"
+        stub.write_text(BUILD_DEB.format(program=shutil.which("true")))  # small, because it is compressed many times
         self.tarball = self.dir / f"p2pos-{VERSION}.tar.xz"
         run(["tar", "-C", ROOT, "--transform", f"s,^,p2pos-{VERSION}/,", "-cJf", self.tarball, "Makefile", "VERSION", "install.sh", "packaging"])
         keys = [run([P2POSCTL, "key", "generate", "--out", self.dir / f"{n}.key", "--field", "public_key"]).out for n in (1, 2)]
@@ -46,7 +46,7 @@ class Releases(unittest.TestCase):
             second = self.make("two")
         finally:
             os.umask(umask)
-        dated = {"SHA256SUMS", "p2pos-stable.manifest", "p2pos-develop.manifest"}  # by the time of the signing
+        dated = {"SHA256SUMS", "p2pos-stable.manifest", "p2pos-develop.manifest"}  # these contain the signing time
         self.assertEqual({name for name in first if first[name] != second.get(name)} - dated, set())
         self.assertEqual(set(first), dated | {f"p2pos-{VERSION}.tar.xz", *(
             name for cpu, rpm in (("amd64", "x86_64"), ("arm64", "aarch64"))

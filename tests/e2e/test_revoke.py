@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A stolen admin key: the system key ends its word, what it signed falls, and every node knows (P-078, R-16)."""
+"""Revoking a stolen admin key with the system key voids its snapshots on every node (P-078, R-16)."""
 import json
 import pathlib
 import re
@@ -18,8 +18,8 @@ SIGNED_OVER = "Another admin built on earlier snapshots of this admin, so those 
 WHO_SIGNED = "give the full peer ID, or list the known admins: p2posctl admin list"
 
 
-class Stolen(unittest.TestCase):
-    """Somebody has the key of the only admin, and puts nodes of his own in."""
+class StolenKey(unittest.TestCase):
+    """An attacker has the key of the only admin, and adds nodes with it."""
 
     def steal(self, c: Cluster, *members: str) -> None:
         self.thief = Admin(c[0].dir / "admin")
@@ -32,7 +32,7 @@ class Stolen(unittest.TestCase):
             f"p2posctl admin revoke {self.thief.peer_id} --system-key @system.key --since {self.before}", *more)), check=check)
 
     def refused(self, node: Node) -> None:
-        """His next list, by whichever door."""
+        """Asserts that snapshots signed with the stolen key are rejected on every path."""
         later = self.thief.snapshot([node.peer_id, *strangers(5)], stamp())
         for answer in publish(node, later, "--force"), publish(node, self.evil, "--force"):
             error = answer.json["error"]
@@ -43,23 +43,23 @@ class Stolen(unittest.TestCase):
         self.assertIn("the issuer has been revoked", pushed.out + pushed.err)
 
     @runs(OTHER_ADMIN)
-    def test_what_he_signed_falls_everywhere_and_he_signs_no_more(self) -> None:
+    def test_revocation_voids_the_snapshots_of_the_key_and_rejects_new_ones(self) -> None:
         with Cluster(4) as c:
             c.form()
             good = {n.peer_id for n in c}
-            away, out = c[1], c[3]
+            offline, out = c[1], c[3]
             self.steal(c, c[0].peer_id, c[1].peer_id)
             wait_until("all follow him", lambda: all(len(n.members()) == 5 for n in c))
-            away.stop()
+            offline.stop()
             plan = self.revoke(c[0], "--dry-run").out
             self.assertRegex(plan, r"void +\S+ +\w{12}  5 members\n +returns")
             self.assertIn("Members 5 -> 4, quorum 3 -> 3, online now", plan)
             self.assertIn(f"+ {out.peer_id}", plan)
             self.assertEqual(len(c[0].members()), 5)
             self.revoke(c[0])
-            wait_until("they are back", lambda: all(set(n.members()) == good for n in c if n is not away))
-            away.start()  # with his list; the first member that it meets tells it
-            wait_until("it learns of it", lambda: set(away.members()) == good)
+            wait_until("they are back", lambda: all(set(n.members()) == good for n in c if n is not offline))
+            offline.start()  # it has the attacker's snapshot, and learns of the revocation from the first member it reaches
+            wait_until("it learns of it", lambda: set(offline.members()) == good)
             c.wait_full()
             self.assertIn("nothing to change", self.revoke(c[2]).out)
             for n in c:
@@ -72,7 +72,7 @@ class Stolen(unittest.TestCase):
                 self.assertEqual([(a["peer_id"], a["revoked"]) for a in n.json("admin", "list")["admins"]],
                                  [(self.thief.peer_id, True)])
             self.assertIn("admin_revoked", str(c[2].status()["alerts"]) + c[2].log())
-            # The node that everybody asks, when it is asked to sign, says what to do.
+            # Signing with the revoked key prints a hint.
             desk = Desk(c[2], NAME="demo", DIR="next")
             add = f"p2posctl member add {strangers(1)[0]} --yes --force --admin-key"
             desk.follow(said(OTHER_ADMIN, desk.type(f"{add} @admin.key", check=False)))
@@ -82,7 +82,7 @@ class Stolen(unittest.TestCase):
             log = c[3].ctl("member", "log", "--verify")
             self.assertIn("proven:", log.out)
 
-    def test_a_cluster_that_was_taken_over_whole_comes_back(self) -> None:
+    def test_a_cluster_whose_members_were_all_replaced_recovers(self) -> None:
         with Cluster(3) as c:
             c.form()
             self.steal(c)
@@ -91,8 +91,8 @@ class Stolen(unittest.TestCase):
             c.wait_full()
             c.wait_all("healthy")
 
-    def test_an_older_version_goes_back_too_and_follows_the_next_admin(self) -> None:
-        """P2POS_OLDER names its build (test_chain.py)."""
+    def test_an_older_version_also_rolls_back_and_accepts_the_next_admin(self) -> None:
+        """P2POS_OLDER names the older build (see test_chain.py)."""
         with Cluster(3) as c:
             c.form()
             older(c[2])
@@ -102,7 +102,7 @@ class Stolen(unittest.TestCase):
             wait_until("all follow him", lambda: {held(n) for n in c} == {hash_of(self.evil)})
             self.revoke(c[0])
             wait_until("all are back", lambda: {held(n) for n in c} == {good})
-            # He goes on where he is believed.
+            # The attacker continues on the older node, which does not know revocations.
             publish(c[2], self.thief.snapshot([c[2].peer_id, *strangers(3)], stamp()), "--force")
             self.assertEqual({held(n) for n in c.nodes[:2]}, {good})
             Desk(c[0]).type("p2posctl admin new --cluster demo --system-key @system.key --out next && "
@@ -111,7 +111,7 @@ class Stolen(unittest.TestCase):
             c.wait_full()
 
     @runs(SIGN_FIRST, WHO_SIGNED, SIGNED_OVER)
-    def test_when_he_signed_everything_another_admin_signs_first(self) -> None:
+    def test_another_admin_must_sign_first_if_the_key_signed_every_snapshot(self) -> None:
         with Cluster(2) as c:
             c.form()
             thief = Admin(c[0].dir / "admin").peer_id
@@ -129,11 +129,11 @@ class Stolen(unittest.TestCase):
             self.assertEqual(states, {thief: "revoked", Admin(desk.dir).peer_id: "can sign"})
 
 
-class Bounds(Formed):
+class Limits(Formed):
     def revoke(self, who: str, key: pathlib.Path, *more: str) -> Answer:
         return self.node.ctl("--json", "admin", "revoke", who, "--system-key", f"@{key}", "--yes", *more, check=False)
 
-    def test_eight_admins_and_no_more(self) -> None:
+    def test_at_most_eight_admins_can_be_revoked(self) -> None:
         key = self.node.dir / "admin" / "system.key"
         *eight, last = strangers(9)
         for who in eight:
@@ -145,7 +145,7 @@ class Bounds(Formed):
         self.assertEqual({a["peer_id"] for a in self.node.json("admin", "list")["admins"] if a["revoked"]}, set(eight))
         self.assertEqual(len(self.node.json("member", "history")["snapshots"]), 1)
 
-    def test_the_system_key_has_to_be_that_of_the_cluster(self) -> None:
+    def test_the_system_key_must_belong_to_the_cluster(self) -> None:
         key = self.node.dir / "other.key"
         ctl("key", "generate", "--out", key)
         refused = self.revoke(strangers(1)[0], key)

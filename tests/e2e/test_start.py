@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What may pass does not keep a node from running: an address that comes later, a disk without room."""
+"""A node starts despite temporary problems: a listen address that does not exist yet, or a full disk."""
 import contextlib
 import os
 import pathlib
@@ -12,7 +12,7 @@ BLOCK = 4096
 
 @unittest.skipUnless(os.geteuid() == 0, "network namespaces and file systems need root")
 class Start(unittest.TestCase):
-    def test_an_address_in_listen_may_come_later(self) -> None:
+    def test_a_listen_address_is_used_once_it_appears(self) -> None:
         with Net(2) as net, Cluster(2, netns=net.names, hosts=[net.hosts[0], "10.77.0.50"]) as c:
             early, late = c[0], c[1]
             early.join(late.init()["join"])
@@ -29,7 +29,7 @@ class Start(unittest.TestCase):
             for stack in ("tcp/4100", "udp/4100/quic-v1"):
                 early.ctl("peer", "connect", f"/ip4/10.77.0.50/{stack}/p2p/{late.peer_id}")
 
-    def test_a_disk_that_is_full_at_the_start(self) -> None:
+    def test_a_node_starts_on_a_full_disk(self) -> None:
         with Cluster(1) as c:
             node = c[0]
             run(["mount", "-t", "tmpfs", "-o", "size=80m,mode=0700", "tmpfs", node.dir])
@@ -51,7 +51,7 @@ class Start(unittest.TestCase):
 
 
 def fill(path: pathlib.Path) -> None:
-    """Takes all the room that there is."""
+    """Fills the file system with this file."""
     with path.open("wb", buffering=0) as f, contextlib.suppress(OSError):
         while f.write(bytes(BLOCK)):
             pass

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Text and paths as people have them: files as editors save them, ids as tables show them, paths as the caller sees them."""
+"""Real-world input: files as editors save them, IDs as tables show them, and paths as the caller sees them."""
 import contextlib
 import fcntl
 import json
@@ -18,16 +18,16 @@ from p2pos import P2POSCTL, P2POSD, Cluster, Formed, Node, ctl, strangers, wait_
 BOM = b"\xef\xbb\xbf"
 
 
-def typed(socket: pathlib.Path, *words: bytes) -> subprocess.CompletedProcess[bytes]:
-    """p2posctl with words that are no text."""
+def run_raw(socket: pathlib.Path, *words: bytes) -> subprocess.CompletedProcess[bytes]:
+    """Runs p2posctl with raw byte arguments, which need not be valid UTF-8."""
     return subprocess.run([os.fsencode(P2POSCTL), b"--socket", os.fsencode(socket), *words], capture_output=True,
                           timeout=60, check=False)
 
 
-class Lists(Formed):
-    """A list of members: nobody is put out by a letter."""
+class MemberFiles(Formed):
+    """An encoding error in a file of members must never remove a member."""
 
-    def test_a_list_is_read_as_people_save_it(self) -> None:
+    def test_common_file_formats_are_accepted(self) -> None:
         key = self.cluster.admin_key
         ids = [*self.node.members(), *strangers(2)]
         plain = "\n".join(ids).encode()
@@ -43,7 +43,7 @@ class Lists(Formed):
                 a = self.node.json("member", "set", f"@{path}", "--admin-key", key, "--dry-run")
                 self.assertEqual((sorted(a["added"]), a["removed"]), (sorted(strangers(2)), []))
 
-    def test_what_cannot_be_read_is_refused_with_its_place(self) -> None:
+    def test_unreadable_files_are_rejected_with_the_cause_and_line(self) -> None:
         key = self.cluster.admin_key
         ids = [*self.node.members(), *strangers(3)]
         text = "\n".join(ids)
@@ -65,7 +65,7 @@ class Lists(Formed):
 
 
 class Configurations(unittest.TestCase):
-    def test_a_file_is_read_as_editors_save_it_or_its_fault_is_named(self) -> None:
+    def test_a_file_from_any_editor_is_accepted_or_its_error_is_named(self) -> None:
         text = '{"cluster_id": "demo",\n "x-place": "Z\xfcrich"}\n'
         with tempfile.TemporaryDirectory() as tmp:
             path = pathlib.Path(tmp) / "config.json"
@@ -85,16 +85,18 @@ class Configurations(unittest.TestCase):
                     self.assertEqual(daemon.returncode, a.code, daemon.stderr)
 
 
-class Words(Formed):
-    """Ids and strings that were copied from somewhere."""
+class PastedArguments(Formed):
+    """IDs and join strings that were copied and pasted."""
 
-    def test_a_word_that_is_no_text_is_refused_not_left_out(self) -> None:
-        a = typed(self.node.socket, b"--json", b"member", b"plan", b"--remove", self.node.peer_id.encode() + b"\xa0")
+    def test_an_argument_with_invalid_utf8_is_rejected_and_not_ignored(self) -> None:
+        a = run_raw(self.node.socket, b"--json", b"member", b"plan", b"--remove", self.node.peer_id.encode() + b"\xa0")
         self.assertEqual(a.returncode, 64)
         self.assertIn("not valid UTF-8", json.loads(a.stdout)["error"]["message"])
 
-    def test_a_result_is_never_left_out(self) -> None:
-        """A directory whose name is no text: its path cannot be said in JSON, and that is said."""
+    def test_a_result_that_json_cannot_represent_is_an_error(self) -> None:
+        """A path that is not valid UTF-8 cannot appear in JSON. The command must report that instead of printing
+        nothing.
+        """
         there = os.fsencode(self.cluster.dir) + b"/b\xfcro"
         os.mkdir(there)
         a = subprocess.run([P2POSCTL.resolve(), "--json", "init", "--cluster", "far", "--data-dir", "n", "--out", "n/admin"],
@@ -104,15 +106,15 @@ class Words(Formed):
                            timeout=60, check=False, env={**os.environb, b"P2POS_SOCKET": there + b"/n/p2posd.sock"})
         self.assertEqual((a.returncode, json.loads(a.stdout)["error"]["reason"]), (65, "data_invalid"))
 
-    def test_an_id_is_found_as_a_table_shows_it(self) -> None:
+    def test_an_id_abbreviated_by_a_table_is_accepted(self) -> None:
         one = self.node.peer_id
         for short in (f"{one[:12]}..{one[-7:]}", f"{one[:12]}\u2026{one[-4:]}", f" {one}\u00a0", one[:14] + "\r"):
             with self.subTest(short):
                 self.assertEqual(self.node.json("member", "show", short)["member"]["peer_id"], one)
         self.fails(1, "member", "show", f"{one[:12]}..zzzzzzz", reason="not_found")
 
-    def test_what_fits_several_is_refused_with_their_ids(self) -> None:
-        """Every id begins with 12D3KooW; strangers who are members make two that go on alike."""
+    def test_prefixes_that_match_several_members_are_rejected_with_the_candidates(self) -> None:
+        """Every ID starts with 12D3KooW. The test adds two members whose IDs also share the next two characters."""
         pair = next((a, b) for a in strangers(400) for b in strangers(400) if a < b and a[:10] == b[:10])
         with Cluster(1) as c:
             c.form()
@@ -121,9 +123,9 @@ class Words(Formed):
                 with self.subTest(words):
                     a = c[0].ctl("--json", *words, pair[0][:10], check=False)
                     self.assertEqual((a.code, sorted(a.json["error"]["data"]["candidates"])), (code, sorted(pair)))
-                    self.assertTrue(all(i in a.json["error"]["message"] for i in pair), a.out)  # for people, too
+                    self.assertTrue(all(i in a.json["error"]["message"] for i in pair), a.out)  # the message lists them too
 
-    def test_a_join_string_may_come_out_of_a_mail(self) -> None:
+    def test_a_folded_or_padded_join_string_is_accepted(self) -> None:
         text = self.cluster.join_string
         folded = "\r\n".join(text[i:i + 70] for i in range(0, len(text), 70))
         for name, words in {"folded": (folded,), "pasted": (f" {text}\u00a0",)}.items():
@@ -133,10 +135,10 @@ class Words(Formed):
 
 
 class Paths(unittest.TestCase):
-    """A path is the caller's, whatever the daemon sees under that name."""
+    """A path means the file that the caller sees, even if the daemon sees another file under that name."""
 
-    def test_the_file_of_the_node_that_is_asked_is_written(self) -> None:
-        """Two nodes with the same relative --data-dir; the one is asked from the other's directory."""
+    def test_config_set_writes_the_file_of_the_addressed_node(self) -> None:
+        """Two nodes use the same relative --data-dir, and one is addressed from the other's directory."""
         with Cluster() as c:
             for name in ("a", "b"):
                 (c.dir / name).mkdir()
@@ -152,7 +154,7 @@ class Paths(unittest.TestCase):
             self.assertEqual(json.loads(done.stdout)["file"], str(a.dir.resolve() / "config.json"))
             self.assertEqual((a.config["log"]["level"], b.config), ("debug", before))
 
-    def test_without_the_node_its_own_file_is_meant_or_none(self) -> None:
+    def test_config_set_on_a_stopped_node_writes_its_file_or_fails(self) -> None:
         with Cluster(1) as c:
             c[0].init("alone")
             self.assertEqual(c[0].json("config", "set", "log.level", "warn")["file"], str(c[0].dir / "config.json"))
@@ -160,8 +162,8 @@ class Paths(unittest.TestCase):
             self.assertEqual(a.code, 69, a.out)
 
     @unittest.skipUnless(os.geteuid() == 0, "makes a mount namespace")
-    def test_what_the_node_sees_otherwise_is_handed_over_or_refused(self) -> None:
-        """As in a container, or under PrivateTmp: other files under the same names."""
+    def test_files_in_another_mount_namespace_are_passed_to_the_node_or_refused(self) -> None:
+        """In a container or with PrivateTmp, the daemon sees different files under the same names."""
         with Cluster(1) as c:
             node, hidden = c[0], c.dir / "hidden"
             node.init("inside")
@@ -185,13 +187,13 @@ class Paths(unittest.TestCase):
 
 
 def on_terminal(columns: int, *argv: str | os.PathLike[str]) -> list[str]:
-    """The lines that a program prints where it finds a terminal of that width."""
+    """Returns the lines that a program prints on a terminal of this width."""
     pid, fd = pty.fork()
     if pid == 0:
         fcntl.ioctl(0, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
         os.execve(argv[0], [os.fspath(a) for a in argv], {**os.environ, "TERM": "xterm", "NO_COLOR": "1"})
     out = b""
-    with contextlib.suppress(OSError):  # how Linux tells that the program has ended
+    with contextlib.suppress(OSError):  # Linux returns EIO when the program has exited
         while data := os.read(fd, 65536):
             out += data
     os.waitpid(pid, 0)
@@ -202,20 +204,20 @@ def on_terminal(columns: int, *argv: str | os.PathLike[str]) -> list[str]:
 class Terminal(Formed):
     SIZE = 3
 
-    def test_tables_fit_eighty_columns_and_ids_in_them_are_taken(self) -> None:
-        stranger = self.cluster.add()
-        stranger.join(self.cluster.join_string)
-        stranger.start()
+    def test_tables_fit_eighty_columns_and_their_ids_are_accepted_as_arguments(self) -> None:
+        applicant = self.cluster.add()
+        applicant.join(self.cluster.join_string)
+        applicant.start()
         wait_until("it knocks", lambda: self.node.json("member", "pending")["pending"])
         self.cluster.wait_mesh(self.cluster.nodes[:3])
         gone = self.cluster[2]
-        news = subprocess.Popen([P2POSCTL, "--socket", self.node.socket, "events", "--filter", "type=member", "--filter",
+        listener = subprocess.Popen([P2POSCTL, "--socket", self.node.socket, "events", "--filter", "type=member", "--filter",
                                  f"peer_id={gone.peer_id[:12]}..{gone.peer_id[-7:]}", "--until", "type=member"], stdout=subprocess.PIPE)
-        self.addCleanup(news.kill)
+        self.addCleanup(listener.kill)
         wait_until("it listens", lambda: [x for x in self.node.json("debug", "memory")["limits"]
                                           if x["name"] == "control_clients" and x["used"] > 1])
         gone.kill()
-        self.assertIn(gone.peer_id, news.communicate(timeout=60)[0].decode())
+        self.assertIn(gone.peer_id, listener.communicate(timeout=60)[0].decode())
         wait_until("it is missed", lambda: "offline" in self.node.members().values())
         ctl_argv = (P2POSCTL, "--socket", str(self.node.socket))
         for words in ("status", "member list", "member pending", "member history", "peer list", "rpc list",
@@ -223,8 +225,8 @@ class Terminal(Formed):
             with self.subTest(words):
                 lines = on_terminal(80, *ctl_argv, *words.split())
                 self.assertLessEqual(max(map(len, lines)), 80, "\n".join(lines))
-        table = on_terminal(160, *ctl_argv, "member", "list")[1:4]  # names in front, ids behind
+        table = on_terminal(160, *ctl_argv, "member", "list")[1:4]  # the first column has names, the last has IDs
         for shown in ([line.split()[0] for line in table], [line.split()[-1] for line in table]):
             self.assertEqual([self.node.json("member", "show", s)["member"]["peer_id"] for s in shown], list(self.node.members()))
-        full = self.node.ctl("member", "list").out  # in a pipe nothing is cut
+        full = self.node.ctl("member", "list").out  # piped output is not abbreviated
         self.assertTrue(all(i in full for i in self.node.members()))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The live view: what it shows of a cluster, its keys, and how it leaves the terminal."""
+"""The live view (`p2posctl top`): its content, its keys, and how it restores the terminal."""
 import signal
 import time
 import unittest
@@ -26,11 +26,11 @@ class Top(unittest.TestCase):
     def tearDownClass(cls) -> None:
         cls.cluster.__exit__(None, None, None)
 
-    def test_what_happens_is_seen(self) -> None:
+    def test_the_view_shows_a_failure_and_the_recovery(self) -> None:
         a, _, c = self.cluster
         screen = top(a)
         screen.wait("demo  healthy  3 of 3 servers online, need 2")
-        # A round trip that was measured, and its first bar.
+        # A measured round-trip time and the first bar of its plot.
         screen.wait(r"online +\d+ s +[\d.]+ ms +▁ +(quic|tcp) +127\.0\.0\.1:\d+")
         c.kill()
         seen = screen.wait("offline: .* for [0-9]+ s")
@@ -38,7 +38,7 @@ class Top(unittest.TestCase):
         screen.wait("demo  at risk  2 of 3 servers online, need 2")
         screen.wait(r"OFFLINE +\d+ s +- +[▁-█x ]*x ")
         screen.wait(r"\d\d:\d\d:\d\d  .* went offline: ")
-        # What is known of it: the first row is the one with the trouble.
+        # Open the details of the first row, which is the member with the problem.
         screen.press("\x1b[B\r")
         screen.wait(f"{c.peer_id}\n(.*\n)+.*is offline: ")
         screen.press("\x1b")
@@ -48,29 +48,29 @@ class Top(unittest.TestCase):
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
-    def test_leases_are_there_as_soon_as_somebody_wants_one(self) -> None:
+    def test_leases_appear_as_soon_as_one_is_requested(self) -> None:
         screen = top(self.cluster[0])
         screen.wait("RECENT EVENTS")
         self.assertNotIn("LEASE", screen.text)
         waits = Run(self.cluster[1], "db-primary")
-        # Nobody gets it for one term after a start: then it waits.
+        # No lease is granted during the first term after a start, so it may have no holder yet.
         screen.wait(r"LEASE +STATE +HOLDER +STANDBYS +SINCE\ndb-primary +(NO HOLDER +- +\S+|held +\S+ +none)")
         screen.press("q")
         self.assertEqual(screen.end(), 0)
         waits.end()
 
-    def test_a_daemon_that_goes_is_waited_for(self) -> None:
+    def test_a_stalled_or_stopped_daemon_is_waited_for(self) -> None:
         node = self.cluster[0]
         screen = top(node)
         screen.wait("healthy")
         node.freeze()
         screen.wait(r"demo  unknown .*\np2posd has not responded for \d+ s")
-        screen.press("h")  # keys work all the time
+        screen.press("h")  # keys work while the daemon is unresponsive
         screen.wait("quit\n")
         screen.press("h")
         node.thaw()
         screen.wait("demo  healthy")
-        # The time that it stood still is not held against it: the next change is seen soon.
+        # After the pause, the next change is still shown promptly.
         other = self.cluster[1]
         since = time.monotonic()
         other.kill()
@@ -84,7 +84,7 @@ class Top(unittest.TestCase):
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
-    def test_the_terminal_is_left_as_it_was_found(self) -> None:
+    def test_the_terminal_is_restored_after_a_signal(self) -> None:
         node = self.cluster[0]
         for sig in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGSEGV, signal.SIGABRT):
             screen = top(node)
@@ -95,18 +95,18 @@ class Top(unittest.TestCase):
             else:
                 screen.proc.send_signal(sig)
             code = screen.end()
-            if sig in (signal.SIGSEGV, signal.SIGABRT):  # a sanitizer ends it in its own way
+            if sig in (signal.SIGSEGV, signal.SIGABRT):  # a sanitizer uses its own exit code
                 self.assertNotEqual(code, 0)
             else:
                 self.assertEqual(code, 128 + sig)
 
-    def test_it_ends_with_its_terminal(self) -> None:
+    def test_it_exits_when_its_terminal_closes(self) -> None:
         screen = top(self.cluster[0])
         screen.wait("demo  healthy")
         screen.hang_up()
         self.assertEqual(screen.proc.wait(timeout=PATIENCE), 128 + signal.SIGHUP)
 
-    def test_a_suspended_view_goes_on(self) -> None:
+    def test_a_suspended_view_resumes(self) -> None:
         screen = top(self.cluster[0])
         screen.wait("demo  healthy")
         screen.press("\x1a")
@@ -117,9 +117,9 @@ class Top(unittest.TestCase):
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
-    def test_plots_begin_before_the_view_does(self) -> None:
+    def test_plots_include_samples_from_before_the_start(self) -> None:
         node = self.cluster[0]
-        # Two slots with a round trip each, which a view that measures alone could not have at once.
+        # Wait for two samples in the daemon. A view that measured by itself could not show two at its start.
         wait_until("round trips are remembered", lambda: any(
             len([ms for ms in p["rtt_recent_ms"] if ms]) > 1 for p in node.json("peer", "list")["peers"]))
         screen = top(node, width=200)
@@ -127,7 +127,7 @@ class Top(unittest.TestCase):
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
-    def test_it_fits_and_follows_the_size(self) -> None:
+    def test_it_fits_the_terminal_and_follows_a_resize(self) -> None:
         screen = top(self.cluster[0], width=40, height=10)
         screen.wait("3/3 online(.*\n)+q quit")
         screen.resize(200, 60)
@@ -139,7 +139,7 @@ class Top(unittest.TestCase):
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
-    def test_colour_and_signs_are_those_of_the_terminal(self) -> None:
+    def test_colour_and_symbols_follow_the_terminal_settings(self) -> None:
         node = self.cluster[0]
         for words, env, has_color in (((), {}, True), ((), {"NO_COLOR": "1"}, False), (("--color", "never"), {}, False),
                                       (("--color", "always"), {"NO_COLOR": "1"}, True)):
@@ -153,14 +153,14 @@ class Top(unittest.TestCase):
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
-    def test_status_watch_is_the_same_on_a_terminal(self) -> None:
+    def test_status_watch_shows_the_same_view_on_a_terminal(self) -> None:
         screen = top(self.cluster[0], "status", "--watch=1s")
         screen.wait("RECENT EVENTS")
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
     @runs("in scripts, use: p2posctl --json status")
-    def test_without_a_terminal_it_says_what_to_use(self) -> None:
+    def test_without_a_terminal_it_suggests_json_status(self) -> None:
         Desk(self.cluster[0]).heed(Row("in scripts, use: p2posctl --json status", "p2posctl top"))
         self.assertEqual(self.cluster[0].ctl("top", check=False).code, 64)
         refused = self.cluster[0].ctl("--json", "top", check=False)

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""p2pos-update on machines to throw away (tests/bats/machine-init), with a release site on loopback.
+"""p2pos-update on disposable machines (tests/bats/machine-init), with a release site on loopback.
 
-install.sh has put p2pos there, out of a file that is made as a release is. Newer versions are the same programs with
-another version in them, or programs that fail. Of systemd there is as much as p2posd.service needs. Needs root.
+install.sh installs p2pos from an archive that is built like a release. Newer versions are the same programs with
+another version string, or programs that fail. A stub provides the parts of systemd that p2posd.service needs. Needs
+root.
 """
 import datetime
 import functools
@@ -23,10 +24,10 @@ from certificates import Authority
 from p2pos import P2POSCTL, P2POSD, PATIENCE, ROOT, Answer, Failed, run, wait_until
 
 SYSTEM = "linux-" + {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
-HERE = run([P2POSD, "--version"]).out.split()[1]
-# As long as the one in the programs, and later.
-NEW, NEWER = (f"2099{month}01-0000{HERE[13:]}" for month in ("01", "02"))
-CHANNEL = "develop" if HERE.endswith("-dev") else "stable"
+CURRENT = run([P2POSD, "--version"]).out.split()[1]
+# Later versions of the same length, so that they can be patched into the programs.
+NEW, NEWER = (f"2099{month}01-0000{CURRENT[13:]}" for month in ("01", "02"))
+CHANNEL = "develop" if CURRENT.endswith("-dev") else "stable"
 SITE = "https://127.0.0.1:4443"
 SYSTEMCTL = """#!/bin/bash
 # The unit that is in force: its user, its steps before the start, new starts when it fails.
@@ -62,7 +63,7 @@ case "$*" in
   stop*) stop ;;
 esac
 """
-# Ends whoever calls, as a power cut does, at the n-th call of a kind.
+# A stub that kills its caller, like a power cut, when it is called with the given argument.
 CUT = """#!/bin/sh
 case "$*" in *"{what}"*) kill -9 $PPID; exit 1 ;; esac
 exec /usr/bin/{name} "$@"
@@ -77,8 +78,10 @@ def stripped(program: pathlib.Path) -> bytes:
 
 
 def release(version: str, to: pathlib.Path, trust: str, p2posd: str | None = None) -> pathlib.Path:
-    """What `make release` puts on a site for this system; `p2posd` is a script in place of the program."""
-    files = {f"bin/{program.name}": stripped(program).replace(HERE.encode(), version.encode()) for program in (P2POSD, P2POSCTL)}
+    """Builds the archive that `make release` publishes for this system. `p2posd` is a script that replaces the
+    program.
+    """
+    files = {f"bin/{program.name}": stripped(program).replace(CURRENT.encode(), version.encode()) for program in (P2POSD, P2POSCTL)}
     if p2posd:
         files["bin/p2posd"] = f'#!/bin/sh\n[ "$1" != --version ] || {{ echo p2posd {version}; exit; }}\n{p2posd}\n'.encode()
     files["libexec/p2pos/p2pos-update"] = (ROOT / "packaging/update.sh").read_bytes()
@@ -88,7 +91,7 @@ def release(version: str, to: pathlib.Path, trust: str, p2posd: str | None = Non
         unit = unit.replace(f"@{name}@", f"/usr/local/{place}")
     files["lib/systemd/system/p2posd.service"] = unit.encode()
     files["share/p2pos/releases"] = trust.encode()
-    files["share/p2pos/version"] = version.encode()  # of all files the last one: is it all there?
+    files["share/p2pos/version"] = version.encode()  # installed last, so it shows that the installation is complete
     with tempfile.TemporaryDirectory() as tree:
         for name, data in files.items():
             file = pathlib.Path(tree, name)
@@ -101,7 +104,7 @@ def release(version: str, to: pathlib.Path, trust: str, p2posd: str | None = Non
 
 
 class Machine:
-    """One that p2pos is installed on, and its release site."""
+    """A disposable machine with p2pos installed, and its release site."""
 
     def __init__(self, material: pathlib.Path) -> None:
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="p2pos-update-"))
@@ -152,9 +155,9 @@ class Machine:
         subprocess.run(self.argv(f"mkdir -p $(dirname {path}); cat >{path}; chmod 755 {path}"), input=text, text=True, check=True)
 
     def install(self) -> None:
-        """By install.sh, as the node of a cluster of its own."""
+        """Installs p2pos with install.sh and starts a single-node cluster."""
         self.write("/usr/local/stubs/systemctl", SYSTEMCTL)
-        self.do(f"/mnt/install.sh --offline /mnt --version {HERE} --no-start && p2posctl init --cluster demo --listen 127.0.0.1:4100 && mkdir -p /run/systemd/system")
+        self.do(f"/mnt/install.sh --offline /mnt --version {CURRENT} --no-start && p2posctl init --cluster demo --listen 127.0.0.1:4100 && mkdir -p /run/systemd/system")
         self.do(f"p2posctl --socket /none config set update_channel {CHANNEL} --file /etc/p2pos/config.json; systemctl start p2posd")
         self.wait_healthy()
 
@@ -173,7 +176,7 @@ class Machine:
 
 
 class Site:
-    """Who publishes: three keys, and what lies on the site."""
+    """The publisher: creates three trusted keys and an untrusted one, and signs manifests."""
 
     def __init__(self, directory: pathlib.Path) -> None:
         self.dir = directory
@@ -207,7 +210,7 @@ class Updates(unittest.TestCase):
         authority.sign(cls.material / "site.pem", cls.material / "site.key")
         for file in (authority.path, ROOT / "install.sh", ROOT / "tests/e2e/release_site.py"):
             shutil.copy(file, cls.material)
-        release(HERE, cls.material, cls.site.trust)
+        release(CURRENT, cls.material, cls.site.trust)
         cls.new = release(NEW, cls.material, cls.site.trust)
         cls.newer = release(NEWER, cls.material, cls.site.trust)
         sums = run(["sh", "-c", f"cd {cls.material} && sha256sum *"]).out
@@ -220,22 +223,22 @@ class Updates(unittest.TestCase):
     def publish(self, text: str) -> None:
         self.machine.write(f"/mnt/p2pos-{CHANNEL}.manifest", text)
 
-    def is_at(self, version: str) -> None:
-        """All of it, and it runs."""
+    def assert_version(self, version: str) -> None:
+        """Asserts that this version is completely installed and running."""
         m = self.machine
         self.assertEqual(m.running, version)
         self.assertEqual(m.do("p2posd --version; cat /usr/local/share/p2pos/version").split(), ["p2posd", version, version])
         self.assertEqual(m.do("ls -d /run/systemd/system/* /usr/local/libexec/p2pos-next 2>/dev/null || true"), "")
 
     @advice.runs("check the update state: p2posctl update status")
-    def test_to_a_newer_version_and_back(self) -> None:
+    def test_the_update_and_its_rollback_work(self) -> None:
         m = self.machine
         self.publish(self.site.manifest(self.new, NEW))
         key = m.do("sha256sum /var/lib/p2pos/node.key")
         self.assertEqual(m.update("check").code, 0)
         self.assertEqual(m.status()["available"], NEW)
-        self.is_at(HERE)
-        answer = m.update("apply")  # without it there is no majority of one
+        self.assert_version(CURRENT)
+        answer = m.update("apply")  # restarting the only node would lose quorum
         self.assertEqual((answer.code, "not now" in answer.err), (75, True), answer.err)
         error = m.type("p2posctl --json update apply").json["error"]
         self.assertEqual((error["code"], error["message"][:7]), (75, "not now"))
@@ -244,21 +247,21 @@ class Updates(unittest.TestCase):
         advice.heeded(error["hint"])
         answer = m.update("apply --force")
         self.assertEqual(answer.code, 0, answer.err)
-        self.is_at(NEW)
+        self.assert_version(NEW)
         m.wait_healthy()
-        self.assertEqual({k: v for k, v in m.status().items() if k != "api"}, {"installed": NEW, "available": None, "before": HERE, "refused": None})
+        self.assertEqual({k: v for k, v in m.status().items() if k != "api"}, {"installed": NEW, "available": None, "before": CURRENT, "refused": None})
         asked = m.do("cat /mnt/asked")
         self.assertEqual(m.update("apply --force").code, 0)
         self.assertEqual(m.do("cat /mnt/asked"), f"{asked}p2pos-{CHANNEL}.manifest\n", "nothing is fetched twice")
         answer = m.update("rollback --force")
         self.assertEqual(answer.code, 0, answer.err)
-        self.is_at(HERE)
+        self.assert_version(CURRENT)
         self.assertEqual(m.status()["refused"], NEW)
         self.assertEqual(m.update("apply").code, 0)
-        self.is_at(HERE)
+        self.assert_version(CURRENT)
         self.assertEqual(m.do("sha256sum /var/lib/p2pos/node.key"), key)
 
-    def test_one_node_at_a_time_and_only_where_the_others_are_enough(self) -> None:
+    def test_nodes_update_one_at_a_time_and_only_if_quorum_remains(self) -> None:
         m = self.machine
         join = m.do("p2posctl node join-string --field join").strip()
         for n in (2, 3):
@@ -272,9 +275,9 @@ class Updates(unittest.TestCase):
         def refused(why: str) -> None:
             answer = m.update("apply")
             self.assertEqual((answer.code, why in answer.err), (75, True), answer.err)
-            self.assertEqual(m.running, HERE)
+            self.assertEqual(m.running, CURRENT)
 
-        # The members have just changed, and voters wait for a term after that.
+        # After a membership change, the voters wait for one term.
         wait_until("n2 has the lease", lambda: m.type("p2posctl --socket /root/n2/p2posd.sock can restart --hold 20s").code == 0)
         refused("holds the restart lease")
         m.do("p2posctl lease release restart; kill -STOP $(cat /root/n3.pid)")
@@ -284,10 +287,10 @@ class Updates(unittest.TestCase):
         wait_until("three are there again", lambda: m.do("p2posctl can restart || true").startswith("yes"))
         answer = m.update("apply")
         self.assertEqual(answer.code, 0, answer.err)
-        self.is_at(NEW)
+        self.assert_version(NEW)
         self.assertEqual(m.do("p2posctl lease show restart --field holder || true").strip(), "", "others may go now")
 
-    def test_what_a_bad_site_offers_changes_nothing(self) -> None:
+    def test_untrusted_or_broken_releases_change_nothing(self) -> None:
         m, site = self.machine, self.site
         pid = m.do("cat /run/service/main")
 
@@ -322,7 +325,7 @@ class Updates(unittest.TestCase):
         m.do(f"cp /mnt/{self.newer.name} /mnt/kept; printf x | dd of=/mnt/{self.newer.name} conv=notrunc bs=1 seek=5000 2>/dev/null")
         refused(65, "does not match the checksum")
         m.do(f"mv /mnt/kept /mnt/{self.newer.name}")
-        self.publish(site.manifest(self.new, NEW))  # NEWER was announced already
+        self.publish(site.manifest(self.new, NEW))  # the site has already announced NEWER
         refused(65, "offers an older version")
         m.do("mv /mnt/authority.pem /mnt/other.pem; cp /mnt/site.pem /mnt/authority.pem; sed -i s/A/B/ /mnt/authority.pem")
         refused(69, "curl:")
@@ -332,11 +335,11 @@ class Updates(unittest.TestCase):
         refused(1, "trusts no release key")
         m.do("rm /usr/local/share/p2pos/installed")
         refused(1, "install.sh did not install this p2pos")
-        self.assertEqual(m.running, HERE)
+        self.assertEqual(m.running, CURRENT)
 
-    def test_a_version_that_does_not_come_up_gives_way(self) -> None:
+    def test_a_version_that_fails_to_start_is_rolled_back(self) -> None:
         m = self.machine
-        # As a migration does it: a copy is kept, and the file is one that the version before cannot read.
+        # Like a schema migration, this keeps a copy and leaves a database that the previous version cannot read.
         spoil = "cd /var/lib/p2pos; [ -e p2pos.db.v9 ] || cp p2pos.db p2pos.db.v9; printf 'no database' >p2pos.db; "
         for version, how in ((NEW, "exit 1"), (NEWER, "exec sleep 1000")):
             with self.subTest(how), tempfile.TemporaryDirectory() as to:
@@ -346,20 +349,20 @@ class Updates(unittest.TestCase):
                 answer = m.type("PROBATION=3 p2posctl update apply --force")
                 self.assertEqual((answer.code, "did not come up" in answer.err), (1, True), answer.err)
                 m.wait_healthy()
-                self.is_at(HERE)
+                self.assert_version(CURRENT)
                 self.assertIn(version, str(m.status()["refused"]))
                 self.assertEqual(m.do("ls /var/lib/p2pos | grep db.v || true"), "")
         self.assertIn("waiting for a newer version", m.update("apply --force").err)
 
-    def test_a_power_cut_at_any_step_leaves_a_node_that_runs_and_goes_on(self) -> None:
+    def test_a_power_cut_at_any_step_leaves_a_working_node_that_can_update(self) -> None:
         m = self.machine
         for name, what in (("tar", "-xzf"), ("mv", "trying"), ("mv", "/run/systemd/system"), ("tar", "-czPf"), ("mv", "installing"),
                            ("mv", "/bin/p2posd"), ("mv", "share/p2pos/version"), ("rm", "trying"), ("rm", "p2pos-next")):
             with self.subTest(f"{name} {what}"):
-                here, there, file = (HERE, NEW, self.new) if m.running == HERE else (NEW, NEWER, self.newer)
+                here, there, file = (CURRENT, NEW, self.new) if m.running == CURRENT else (NEW, NEWER, self.newer)
                 if m.running == NEWER:
-                    m.do(f"/mnt/install.sh --offline /mnt --version {HERE} --no-start; rm -rf /var/lib/p2pos-update; systemctl restart p2posd")
-                    here, there, file = HERE, NEW, self.new
+                    m.do(f"/mnt/install.sh --offline /mnt --version {CURRENT} --no-start; rm -rf /var/lib/p2pos-update; systemctl restart p2posd")
+                    here, there, file = CURRENT, NEW, self.new
                 self.publish(self.site.manifest(file, there))
                 m.write(f"/usr/local/stubs/{name}", CUT.format(name=name, what=what))
                 self.assertNotEqual(m.update("apply --force").code, 0)
@@ -368,7 +371,7 @@ class Updates(unittest.TestCase):
                 self.assertIn(m.running, (here, there))
                 answer = m.update("apply --force")
                 self.assertEqual(answer.code, 0, answer.err)
-                self.is_at(there)
+                self.assert_version(there)
 
 
 if __name__ == "__main__":

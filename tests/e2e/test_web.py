@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Web Admin by its local door: `p2posctl web`, and its page in a real browser at real nodes."""
+"""The web UI through `p2posctl web`: the local server, and the page in a real browser with real nodes."""
 import http.client
 import json
 import pathlib
@@ -20,7 +20,7 @@ NAMES = ("fra1-a", "fra1-b", "ams1-a", "sgp1-a")
 
 
 def form(c: Cluster, size: int) -> None:
-    """Nodes with names."""
+    """Forms a cluster of named nodes."""
     for _ in range(size):
         c.add()
     c.form()
@@ -38,15 +38,15 @@ def ask(port: int, method: str, path: str, body: str = "", **headers: str) -> tu
     return answer.status, text
 
 
-class Door(unittest.TestCase):
-    """Without a browser: who gets in, and to what."""
+class LocalServer(unittest.TestCase):
+    """Access control of the local server, tested without a browser."""
 
     @classmethod
     def setUpClass(cls) -> None:
         cls.cluster = cls.enterClassContext(Cluster(1))
         cls.node: Node = cls.cluster.form()[0]
 
-    def test_only_the_page_itself_gets_to_the_socket(self):
+    def test_only_the_page_itself_reaches_the_control_socket(self):
         with Served(self.node) as web:
             own = f"http://127.0.0.1:{web.port}"
             secret = web.address.partition("#")[2]
@@ -114,14 +114,14 @@ class Door(unittest.TestCase):
                     "http://127.0.0.1:4180/call | grep demo")
         self.assertNotIn(server.do("cat /var/lib/p2pos-web/token").strip(), server.do("journalctl --no-pager"))
 
-    def test_it_ends_when_nobody_reads_any_more(self):
+    def test_it_exits_when_its_output_is_closed(self):
         web = Served(self.node)
         assert web.proc.stdout
         web.proc.stdout.close()
         self.assertEqual(web.proc.wait(), 0)
 
     @runs("leave out the option to use any free port", "use a port from 1 to 65535, such as --port 4180")
-    def test_a_port_that_cannot_be_had(self):
+    def test_an_unavailable_or_invalid_port_has_a_hint(self):
         with Served(self.node) as web:
             taken = self.node.ctl("web", "--port", str(web.port), check=False)
             heeded(said("leave out the option to use any free port", taken))
@@ -132,7 +132,7 @@ class Door(unittest.TestCase):
             self.assertEqual(again.port, web.port)
 
     @runs("build it in the source directory (needs Node.js): make web")
-    def test_where_the_page_is_missing_it_is_said_how_to_build_it(self):
+    def test_without_the_page_it_says_how_to_build_it(self):
         with tempfile.TemporaryDirectory() as tmp:
             program = shutil.copy(P2POSCTL, tmp)
             alone = subprocess.run([program, "--socket", self.node.socket, "web"], capture_output=True, text=True, check=False)
@@ -149,7 +149,7 @@ class Door(unittest.TestCase):
 
 
 class Page(unittest.TestCase):
-    """As somebody uses it who has typed `p2posctl web` at the first of three servers."""
+    """The page as served by `p2posctl web` on the first of three servers."""
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -168,13 +168,13 @@ class Page(unittest.TestCase):
     def shown_command(self) -> str:
         return self.browser.text(".command code")
 
-    def test_a_server_goes_and_comes_back(self):
-        b, away = self.browser, self.cluster[2]
+    def test_a_server_failure_and_its_recovery_are_shown(self):
+        b, offline = self.browser, self.cluster[2]
         b.sees("h1", "Healthy. All 3 members are online; quorum is 2.")
         b.sees(".lead", "Tolerates 1 more failure.")
         b.sees(".matrix tbody tr", "fra1-b")
         b.sees("section", "All 3 responding servers have this snapshot.")
-        away.kill()
+        offline.kill()
         b.sees("h1", "At risk. 2 of 3 members are online; quorum is 2.")
         b.sees("h1 .warning", "At risk.")
         b.sees(".lead", "ams1-a has been offline")
@@ -194,14 +194,14 @@ class Page(unittest.TestCase):
         prose = b.js("return page.evaluate(() => [...document.querySelectorAll('h1, h2, .lead, .advice > span, section > p')].map((e) => e.innerText).join(' '))")
         self.assertEqual(set(re.findall(r"[A-Za-z][\w-]+", prose)), {"p2posd", "ams1-a"})
         b.js("await page.click('.language')")
-        Desk(away).type(self.shown_command())
+        Desk(offline).type(self.shown_command())
         b.sees("h1", "Healthy. All 3 members are online")
         b.js("await page.click('nav a')")
         b.js("await page.click('text=ams1-a')")
         b.sees("h1", "ams1-a is online.")
-        b.sees("dd", away.peer_id)
+        b.sees("dd", offline.peer_id)
 
-    def test_the_list_is_changed_by_the_commands_that_it_shows(self):
+    def test_the_membership_is_changed_by_the_shown_commands(self):
         b, first = self.browser, self.cluster[0]
         new = self.cluster.add()
         desk = Desk(first)
@@ -248,7 +248,7 @@ class Page(unittest.TestCase):
             b.sees("h1", "The membership was changed.")
             self.assertEqual(other in first.members(), draft.startswith("+"))
 
-    def test_an_admin_comes_and_is_revoked(self):
+    def test_an_admin_is_created_and_revoked(self):
         b, desk = self.browser, Desk(self.cluster[0])
         b.sees("h1", "Healthy.")
         b.js("await page.click('nav >> text=Admins')")
@@ -322,7 +322,7 @@ class Page(unittest.TestCase):
         b.sees("[role=status]", "5 of 200 servers")
         self.assertEqual(names(), ["web100", "web10", "web130", "web160", "web190"])
 
-    def test_one_browser_which_keeps_nothing_and_asks_nobody_else(self):
+    def test_one_tab_gets_access_stores_nothing_and_contacts_no_other_host(self):
         b = self.browser
         b.sees("h1", "Healthy.")
         print(f"\nfrom the address to the cluster: {b.js('return Date.now() - began')} ms")
@@ -336,14 +336,14 @@ class Page(unittest.TestCase):
         self.assertIn("one-time link has already been used", other)
         bare = b.js("const second = await context.newPage(); await second.goto(address); const text = await second.innerText('main');"
                     "await second.close(); return text", address=self.web.address.partition("#")[0])
-        self.assertIn("one-time link has already been used", bare)  # and no bundle is asked for
+        self.assertIn("one-time link has already been used", bare)  # the page does not ask for a bundle
         self.assertEqual(b.js("return page.evaluate(async () => [document.cookie, localStorage.length, sessionStorage.length,"
                               "(await indexedDB.databases()).length, (await caches.keys()).length])"), ["", 0, 0, 0, 0])
         self.assertEqual(b.js("return context.cookies()"), [])
         self.assertEqual([u for u in b.js("return asked") if not u.startswith((f"http://127.0.0.1:{self.web.port}/", "data:"))], [])
         self.assertEqual(b.js("return wrong"), [])
 
-    def test_by_keyboard_and_in_chinese(self):
+    def test_it_can_be_used_by_keyboard_and_in_chinese(self):
         b = self.browser
         b.sees("h1", "Healthy.")
         b.js("await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
@@ -352,12 +352,12 @@ class Page(unittest.TestCase):
         b.js("for (let i = 0; i < 2; i++) await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
         b.sees("h1", "集群共有 3 个成员。")
 
-    def test_it_says_when_nobody_answers(self):
+    def test_it_reports_an_unresponsive_daemon(self):
         b, first = self.browser, self.cluster[0]
         b.sees("h1", "Healthy.")
         first.stop()
         b.sees("[role=alert]", "The daemon is not responding")
-        b.sees("h1", "Healthy.")  # as it was known before, faint
+        b.sees("h1", "Healthy.")  # the last known state stays visible, dimmed
         first.start()
         b.misses("[role=alert]")
         self.web.proc.send_signal(signal.SIGINT)
@@ -396,7 +396,7 @@ class Services(unittest.TestCase):
     def run_command(self, node: Node) -> None:
         Desk(node).type(self.browser.text(".command code"))
 
-    def test_a_failover_and_then_no_holder(self):
+    def test_a_failover_and_a_missing_holder_are_shown(self):
         b, (witness, first, second) = self.browser, list(self.cluster)
         markup = "<img src=x onerror=alert(1)>"
         _, standby = self.start_candidates("db", summary=markup)

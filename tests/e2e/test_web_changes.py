@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Web Admin changes the list: a browser signs with an admin's bundle, and real nodes take it."""
+"""Membership changes from the web UI: the browser signs with an admin bundle, and real nodes accept the snapshot."""
 import json
 import pathlib
 import tempfile
@@ -7,10 +7,10 @@ import unittest
 
 from advice import Desk
 from p2pos import strangers
-from test_web_door import Opened, bundle
+from test_web_remote import WithStaticPage, bundle
 
 
-class Changes(Opened):
+class Changes(WithStaticPage):
     """Each test begins and ends with the same three members."""
     size = 3
 
@@ -32,7 +32,7 @@ class Changes(Opened):
         self.browser.js("await page.fill('[name=system-key]', key)", key=(self.cluster[0].dir / "admin" / "system.key").read_text())
         self.publish(done)
 
-    def test_several_changes_in_one_list(self) -> None:
+    def test_several_changes_are_published_in_one_snapshot(self) -> None:
         b, (first, second, third), (one, two) = self.browser, list(self.cluster), strangers(2)
         b.js("await page.click('nav a >> nth=1'); await page.fill('.add input', id); await page.click('.add button')", id=one)
         b.sees("h1", "Add 12D3KooW")
@@ -40,7 +40,7 @@ class Changes(Opened):
         b.sees(".ask", "1 change not published yet")
         b.js("await page.click('[aria-label=\"Remove… ams1-a\"]')")
         b.sees("h1", "Apply these 2 changes?")
-        # Two of three are up then, and one more stranger ends the majority.
+        # Two of three members would be online, and one more offline member loses quorum.
         self.go(f"change/+{one}/+{two}/-{third.peer_id}")
         b.sees(".lead", "the cluster loses quorum")
         self.assertTrue(b.js("return page.isDisabled('.go')"))
@@ -60,7 +60,7 @@ class Changes(Opened):
         self.publish("The membership was rolled back.")
         self.assertEqual(set(second.members()), {n.peer_id for n in self.cluster})
 
-    def test_whoever_was_faster_is_not_overwritten(self) -> None:
+    def test_the_concurrent_change_of_another_admin_is_not_overwritten(self) -> None:
         b, first, (one, two) = self.browser, self.cluster[0], strangers(2)
         self.go(f"change/+{one}")
         b.sees(".go", "Sign and publish")
@@ -86,15 +86,15 @@ class Changes(Opened):
         self.system_key("The admin proof is valid for 729 more days")
         b.js("await page.click('text=Sign the membership again')")
         b.sees(".lead", "The current snapshot contains the new proof.")
-        self.assertIn(first.status()["cluster"]["admin_proof"]["days_left"], (729, 730))  # 730 within its first second
+        self.assertIn(first.status()["cluster"]["admin_proof"]["days_left"], (729, 730))  # 730 during the first second
         with tempfile.TemporaryDirectory() as tmp:
             b.js("const [file] = await Promise.all([page.waitForEvent('download'), page.click('text=Save the bundle >> nth=-1')]); await file.saveAs(to)", to=f"{tmp}/new")
             first.ctl("admin", "import", f"@{tmp}/new", "--out", tmp)
             self.assertEqual(first.json("admin", "proof", "show", f"@{tmp}/admin.proof")["proof"]["days_left"], 729)
         self.assertEqual(json.dumps(b.js("return wrong")), "[]")
 
-    def test_an_admin_is_made_signs_and_is_revoked(self) -> None:
-        b, first, stranger = self.browser, self.cluster[0], strangers(1)[0]
+    def test_an_admin_is_created_signs_and_is_revoked(self) -> None:
+        b, first, new_member = self.browser, self.cluster[0], strangers(1)[0]
         self.go("new-admin")
         b.sees("section", "p2posctl admin bundle")
         desk = Desk(first)
@@ -108,14 +108,14 @@ class Changes(Opened):
             words.write_text("four words of it")
             b.js("const [file] = await Promise.all([page.waitForEvent('download'), page.click('text=Save the bundle')]); await file.saveAs(to)", to=str(file))
             first.ctl("admin", "import", f"@{file}", "--passphrase", f"@{words}", "--out", tmp)
-            first.ctl("member", "add", stranger, "--admin-key", f"@{tmp}/admin.key", "--yes", "--force")
+            first.ctl("member", "add", new_member, "--admin-key", f"@{tmp}/admin.key", "--yes", "--force")
         b.js("await page.click('nav a >> nth=3')")
         b.sees("h1", "2 admins can change")
         b.js("await page.click('tr:has-text(\"signed the current snapshot\") a')")
         b.js("await page.selectOption('select', { index: 1 })")
         b.sees("dt", "To remove")
         self.system_key("is revoked.")
-        self.assertNotIn(stranger, first.members())
+        self.assertNotIn(new_member, first.members())
         self.assertEqual([a["revoked"] for a in first.json("admin", "list")["admins"]], [False, True])
         self.assertEqual(json.dumps(b.js("return wrong")), "[]")
 

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Events in a browser: an EventSource behind nginx that loses its connection, and misses nothing (H-04)."""
+"""A browser's EventSource behind nginx reconnects without losing events (H-04)."""
 import json
 import os
 import re
 import unittest
 
 from browser import Browser
-from door import NGINX, Nginx
+from http_api import NGINX, Nginx
 from p2pos import wait_until
-from test_http import HELLO, Opened
+from test_http import HELLO, WithApi
 
 LISTEN = f"""
 await page.evaluate((token) => {{
@@ -20,11 +20,11 @@ await page.evaluate((token) => {{
 """
 
 
-class Source(Opened):
+class Source(WithApi):
     @unittest.skipUnless(os.path.exists(NGINX), "no nginx here: apt install nginx-light")
     def test_h04_an_event_source_reconnects_and_misses_nothing(self) -> None:
         page = "location = /page { default_type text/html; return 200 '<!doctype html><title>events</title>'; }"
-        with Nginx(self.cluster.dir, self.door, page) as proxy, Browser() as browser:
+        with Nginx(self.cluster.dir, self.api, page) as proxy, Browser() as browser:
             def numbers() -> list[int]:
                 seen = [json.loads(text) for text in browser.js("return await page.evaluate(() => window.seen)")]
                 self.assertNotIn("gap", [e["type"] for e in seen])
@@ -34,15 +34,15 @@ class Source(Opened):
                 return int(browser.js("return await page.evaluate(() => window.opened)"))
 
             browser.js("await page.goto(url)", url=f"http://127.0.0.1:{proxy.port}/page")
-            browser.js(LISTEN, token=self.door.token)
+            browser.js(LISTEN, token=self.api.token)
             wait_until("it is open", lambda: opened() == 1)
-            self.greet(0, 8)
+            self.emit_events(0, 8)
             wait_until("the first ones", lambda: len(numbers()) == 8)
             proxy.stop()
-            self.greet(8, 800)  # while nobody can hear of them
+            self.emit_events(8, 800)  # while the browser is disconnected
             proxy.start()
             wait_until("it is open again", lambda: opened() == 2)
-            self.greet(808, 8)
+            self.emit_events(808, 8)
             wait_until("the last one", lambda: numbers()[-1:] == [815])
             self.assertEqual(numbers(), list(range(816)))
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Secure WebSocket: its certificate, what happens when that changes, and who comes through it."""
+"""Secure WebSocket: loading and replacing the certificate, and connections over this transport."""
 import json
 import signal
 import socket
@@ -16,14 +16,14 @@ UPGRADE = (b"GET / HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnecti
 
 class Secure(unittest.TestCase):
     def prepare(self, c: Cluster, node: Node) -> None:
-        """It gets a port for secure WebSocket, and names files that are not there yet."""
+        """Configures a secure WebSocket port, and certificate files that do not exist yet."""
         node.authority = Authority(c.dir)
         node.cert, node.key, node.wss = node.dir / "cert.pem", node.dir / "key.pem", free_port()
         node.configure(wss={"cert": "cert.pem", "key": str(node.key)},
                        auto_tls={**node.config.get("auto_tls", {}), "port": node.wss})
 
     def browse(self, node: Node) -> bytes | None:
-        """What a browser does, and the certificate that it is shown; None where nobody listens."""
+        """Connects as a browser does. Returns the server's certificate, or None if the port is closed."""
         context = ssl.create_default_context(cafile=node.authority.path)
         try:
             with socket.create_connection(("127.0.0.1", node.wss)) as s, \
@@ -35,16 +35,16 @@ class Secure(unittest.TestCase):
             return None
 
     def certificate(self, node: Node) -> dict[str, Any]:
-        """What doctor says of it."""
+        """Returns the certificate check of `doctor`."""
         return next(x for x in node.json("doctor", check=False)["checks"] if x["name"] == "certificate")
 
-    def test_a_certificate_may_come_change_and_be_damaged_while_the_node_runs(self):
+    def test_the_certificate_can_appear_change_and_break_while_the_node_runs(self):
         with Cluster(1) as c:
             n = c[0]
             n.init("demo")
             self.prepare(c, n)
             n.start()
-            n.wait_state("healthy")  # whatever is wrong with it
+            n.wait_state("healthy")  # despite the missing certificate
             self.assertIsNone(self.browse(n))
             self.assertIn("cert.pem: not found", n.status()["wss"]["fault"])
             self.assertIn("cert.pem: not found", n.ctl("status").out)
@@ -77,7 +77,7 @@ class Secure(unittest.TestCase):
             wait_until("it is closed", lambda: self.browse(n) is None)
             self.assertIsNone(n.status()["wss"])
 
-    def test_one_that_ends_soon_is_told(self):
+    def test_a_certificate_that_expires_soon_causes_a_warning(self):
         with Cluster(1) as c:
             n = c[0]
             n.init("demo")
@@ -87,7 +87,7 @@ class Secure(unittest.TestCase):
             self.assertRegex(n.ctl("status").out, r"secure WebSocket certificate expires in [45] days")
             self.assertEqual(self.certificate(n)["result"], "warn")
 
-    def test_without_tcp_there_is_none(self):
+    def test_there_is_no_listener_without_the_tcp_transport(self):
         with Cluster(1) as c:
             n = c[0]
             n.init("demo")
@@ -97,7 +97,7 @@ class Secure(unittest.TestCase):
             n.start()
             self.assertIsNone(self.browse(n))
 
-    def test_a_node_that_knows_no_other_way_comes_through_it(self):
+    def test_a_node_joins_over_secure_websocket_alone(self):
         with Cluster(2) as c:
             a, b = c
             b.join(a.init(c.cluster_id)["join"])
@@ -107,7 +107,7 @@ class Secure(unittest.TestCase):
             b.configure(init_connections=[{"type": "multiaddr", "address": f"{addr}/p2p/{a.peer_id}"}])
             a.start()
             a.wait_state("healthy")
-            b.start()  # without the authority among those that it trusts
+            b.start()  # it does not trust the test CA yet
             t = b.json("peer", "trace", f"{addr}/p2p/{a.peer_id}", check=False)
             self.assertIn("web_cert", json.dumps(t))
             b.stop()

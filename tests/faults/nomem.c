@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* nomem.c: a library for LD_PRELOAD whose memory ends at a chosen allocation (FM-27).
+/* nomem.c: an LD_PRELOAD library that fails selected allocations (FM-27).
  *
- * The orders lie in the file that P2POS_NOMEM_FILE names, which the test maps, too. Not for programs under
- * the sanitizers, which have an allocator of their own; tests/e2e/fault.c is. */
+ * The test controls it through the file named by P2POS_NOMEM_FILE, which both map. Unlike tests/e2e/fault.c, it does
+ * not work under the sanitizers, which have their own allocator. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <execinfo.h>
@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 struct orders {
-	_Atomic uint32_t from, to; /* the numbers of the allocations that fail; 0 = none */
-	_Atomic uint32_t seen;     /* so far */
+	_Atomic uint32_t from, to; /* the range of allocations that fail; 0 = none */
+	_Atomic uint32_t seen;     /* allocations so far */
 };
 static struct orders *orders;
 
@@ -39,7 +39,7 @@ __attribute__((constructor)) static void find_orders(void)
 		orders = at;
 }
 
-/* These do not look whether they got what they asked for, or abort(): nothing of ours can be learned there. */
+/* These libraries ignore a failed allocation or call abort(), so a failure there tests none of our code. */
 static int is_careless(const void *caller)
 {
 	static const char *const names[] = {"libtasn1", "libgmp", "libnettle", "libhogweed"};

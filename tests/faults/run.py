@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the fault matrix (rows.py) and prints it as a table; exit 1 when a row is red.
+"""Runs the fault matrix (rows.py) and prints it as a table. Exits with 1 if a row fails.
 
-    tests/faults/run.py            all rows
-    tests/faults/run.py 17 20      these
-    tests/faults/run.py --new      the tests of this folder alone, as tests/run does: the others run in its other stages
-    tests/faults/run.py --check    only whether each row has its tests
+    tests/faults/run.py            runs all rows
+    tests/faults/run.py 17 20      runs these rows
+    tests/faults/run.py --new      runs only this folder's tests; tests/run has other stages for the rest
+    tests/faults/run.py --check    only checks that the tests of every row exist
 
-A row is red when one of its tests fails, is skipped, or is not there. Tests that several rows name run once. They run
-some at a time, each program where nothing but loopback exists; those that measure time come last, one by one.
+A row fails if one of its tests fails, is skipped or does not exist. A test that several rows name runs once. Test
+programs run in parallel, each in its own network namespace. Those that measure time run last, one at a time.
 """
 import ast
 import concurrent.futures
@@ -25,17 +25,17 @@ HERE = pathlib.Path(__file__).resolve().parent
 TESTS = HERE.parent
 ROOT = TESTS.parent
 BUILD = pathlib.Path(os.environ.get("P2POS_BUILD", ROOT / "build"))
-MEASURE = ("test_faults", "test_large", "test_meeting")  # want the machine for themselves
+MEASURE = ("test_faults", "test_large", "test_address_changes")  # these need an otherwise idle host
 
 
-class Came(NamedTuple):
+class Result(NamedTuple):
     ok: bool
     seconds: float
     why: str = ""
 
 
 def program(test: str) -> str:
-    """What is run for it: a module, a program in C, a file of bats."""
+    """Returns the program that contains a test: a Python module, a C program or a bats file."""
     return test.split(".")[0] if test.startswith("test_") else test.rpartition(".")[0]
 
 
@@ -46,13 +46,13 @@ def source(name: str) -> pathlib.Path:
     return TESTS / (name.replace(".", "/") + (".bats" if name.startswith("bats.") else ".c"))
 
 
-def word(text: str) -> str:
-    """The name of a test of bats, which is a sentence, as one word."""
+def to_identifier(text: str) -> str:
+    """Converts the name of a bats test, which is a sentence, to an identifier."""
     return re.sub(r"\W+", "_", text).strip("_")
 
 
-def written(name: str) -> set[str]:
-    """The tests of a program."""
+def list_tests(name: str) -> set[str]:
+    """Returns the tests that a program defines."""
     path = source(name)
     if not path.exists():
         return set()
@@ -61,66 +61,66 @@ def written(name: str) -> set[str]:
         return {f"{name}.{c.name}.{f.name}" for c in ast.parse(text).body if isinstance(c, ast.ClassDef)
                 for f in c.body if isinstance(f, ast.FunctionDef) and f.name.startswith("test_")}
     found = re.findall(r'^@test "(.*)" \{', text, re.M) if path.suffix == ".bats" else re.findall(r"^static void (\w+)\(void \*\*", text, re.M)
-    return {f"{name}.{word(f)}" for f in found}
+    return {f"{name}.{to_identifier(f)}" for f in found}
 
 
-def alone(argv: list[str]) -> list[str]:
+def isolate(argv: list[str]) -> list[str]:
     return ["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$@"', "-", *argv] if os.geteuid() == 0 else argv
 
 
-def run(name: str, tests: list[str]) -> dict[str, Came]:
-    """Runs these tests of one program. What it does not speak of did not pass."""
+def run(name: str, tests: list[str]) -> dict[str, Result]:
+    """Runs these tests of one program. A test that its output does not mention has failed."""
     path = source(name)
     env = {**os.environ, "PYTHONPATH": str(HERE)}
     if path.suffix == ".py":
-        argv = alone([sys.executable, str(TESTS / "e2e/run.py"), *tests])
+        argv = isolate([sys.executable, str(TESTS / "e2e/run.py"), *tests])
         line = re.compile(r"^(ok|FAILED|ERROR) +([\d.]+) s  (\S+)", re.M)
     elif path.suffix == ".bats":
-        pattern = "|".join(re.escape(m) for m in re.findall(r'^@test "(.*)" \{', path.read_text(), re.M) if f"{name}.{word(m)}" in tests)
+        pattern = "|".join(re.escape(m) for m in re.findall(r'^@test "(.*)" \{', path.read_text(), re.M) if f"{name}.{to_identifier(m)}" in tests)
         argv = ["bats", "--timing", "--filter", pattern, str(path)]
         line = re.compile(r"^(ok|not ok) \d+ (.*) in (\d+)ms", re.M)
     else:
         binary = BUILD / name.replace("unit.", "tests.", 1).replace(".", "/")
-        argv = alone([str(binary)])
+        argv = isolate([str(binary)])
         line = re.compile(r"^\[ +(OK|FAILED) +\] (\w+)", re.M)
     done = subprocess.run(argv, cwd=ROOT, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, errors="replace", check=False)
     (BUILD / "faults").mkdir(exist_ok=True)
     (BUILD / "faults" / f"{name}.log").write_text(done.stdout)
-    came = {}
+    results = {}
     for m in line.finditer(done.stdout):
         if path.suffix == ".py":
-            came[m[3]] = Came(m[1] == "ok", float(m[2]), reason(done.stdout, m[3]))
+            results[m[3]] = Result(m[1] == "ok", float(m[2]), reason(done.stdout, m[3]))
         elif path.suffix == ".bats":
-            came[f"{name}.{word(m[2])}"] = Came(m[1] == "ok", int(m[3]) / 1000, "")
+            results[f"{name}.{to_identifier(m[2])}"] = Result(m[1] == "ok", int(m[3]) / 1000, "")
         else:
-            came[f"{name}.{m[2]}"] = Came(m[1] == "OK", 0, "")
-    return {t: came.get(t, Came(False, 0, "did not run")) for t in tests}
+            results[f"{name}.{m[2]}"] = Result(m[1] == "OK", 0, "")
+    return {t: results.get(t, Result(False, 0, "did not run")) for t in tests}
 
 
 def reason(text: str, test: str) -> str:
-    """The last line of a failure."""
+    """Returns the last line of a test's failure report."""
     found = re.search(rf"^(?:FAIL|ERROR): \w+ \({re.escape(test)}\)\n(.*?)\n\n", text, re.M | re.S)
     return found[1].splitlines()[-1] if found else ""
 
 
-def missing(rows: dict[int, Row]) -> dict[str, Came]:
-    there = set().union(*(written(name) for name in {program(t) for r in rows.values() for t in r.tests}))
-    return {t: Came(False, 0, "no such test") for r in rows.values() for t in r.tests if t not in there}
+def missing(rows: dict[int, Row]) -> dict[str, Result]:
+    there = set().union(*(list_tests(name) for name in {program(t) for r in rows.values() for t in r.tests}))
+    return {t: Result(False, 0, "no such test") for r in rows.values() for t in r.tests if t not in there}
 
 
-def run_all(tests: set[str]) -> dict[str, Came]:
+def run_all(tests: set[str]) -> dict[str, Result]:
     parts = defaultdict(list)
     for test in sorted(tests):
         parts[program(test)].append(test)
     in_c = [str(BUILD / name.replace("unit.", "tests.", 1).replace(".", "/")) for name in parts if name.startswith(("unit.", "sim."))]
     subprocess.run(["make", "-s", "-C", ROOT, f"BUILD={BUILD}", *in_c, str(BUILD / "libfault.so")], check=True)
-    came: dict[str, Came] = {}
+    results: dict[str, Result] = {}
 
-    def take(name: str, result: dict[str, Came]) -> None:
-        came.update(result)
+    def take(name: str, result: dict[str, Result]) -> None:
+        results.update(result)
         if sys.stderr.isatty():
-            print(f"\r{len(came)} of {len(tests)}: {name:50.50}", end="\r", file=sys.stderr)
+            print(f"\r{len(results)} of {len(tests)}: {name:50.50}", end="\r", file=sys.stderr)
 
     with concurrent.futures.ThreadPoolExecutor((os.cpu_count() or 1) + 1) as pool:
         jobs = {pool.submit(run, name, parts[name]): name for name in parts if name not in MEASURE}
@@ -129,15 +129,15 @@ def run_all(tests: set[str]) -> dict[str, Came]:
     for name in MEASURE:
         if name in parts:
             take(name, run(name, parts[name]))
-    return came
+    return results
 
 
-def table(rows: dict[int, Row], came: dict[str, Came]) -> bool:
-    """Prints it; whether all is green."""
+def table(rows: dict[int, Row], results: dict[str, Result]) -> bool:
+    """Prints the table. Returns whether every row passed."""
     red = 0
     print(f"{'':5} {'fault':45} {'passed':>7} {'seconds':>8}")
     for number, row in rows.items():
-        ran = {t: came[t] for t in row.tests if t in came}
+        ran = {t: results[t] for t in row.tests if t in results}
         bad = {t: c for t, c in ran.items() if not c.ok}
         red += bool(bad)
         print(f"FM-{number:02} {row.fault:45} {len(ran) - len(bad):3}/{len(ran):<3} {sum(c.seconds for c in ran.values()):8.1f}{'  RED' if bad else ''}")
@@ -152,18 +152,18 @@ def table(rows: dict[int, Row], came: dict[str, Came]) -> bool:
 def main() -> int:
     words = sys.argv[1:]
     rows = {n: r for n, r in ROWS.items() if not any(w.isdigit() for w in words) or str(n) in [w.lstrip("0") for w in words]}
-    came = missing(ROWS if "--new" in words or "--check" in words else rows)
+    results = missing(ROWS if "--new" in words or "--check" in words else rows)
     if "--check" in words:
-        for test, c in came.items():
+        for test, c in results.items():
             print(f"{c.why}: {test}")
         print(f"{len(ROWS)} rows, {len({t for r in ROWS.values() for t in r.tests})} tests")
-        return bool(came)
-    tests = {t for r in rows.values() for t in r.tests} - set(came)
+        return bool(results)
+    tests = {t for r in rows.values() for t in r.tests} - set(results)
     if "--new" in words:
         tests = {t for t in tests if source(program(t)).parent == HERE}
-    came.update(run_all(tests))
-    rows = {n: r for n, r in rows.items() if any(t in came for t in r.tests)}
-    return 0 if table(rows, came) else 1
+    results.update(run_all(tests))
+    rows = {n: r for n, r in rows.items() if any(t in results for t in r.tests)}
+    return 0 if table(rows, results) else 1
 
 
 if __name__ == "__main__":

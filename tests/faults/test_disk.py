@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Disks that are full, read-only, slow, locked or gone (FM-04, FM-07, FM-09, FM-10)."""
+"""Storage faults: a full, read-only or slow disk, and a locked or lost database (FM-04, FM-07, FM-09, FM-10)."""
 import contextlib
 import os
 import pathlib
@@ -10,32 +10,32 @@ from p2pos import Cluster, Node, strangers, wait_until
 from signing import Admin
 from test_durability import SYNC, Faults, died
 from test_membership import held, publish, stamp
-from tools import accused, beside, slowest_answer, small_disk
+from tools import offline_reports, run_in_background, slowest_response, small_disk
 
-SLOW = 6  # ACT_SLOW of tests/e2e/fault.c: five seconds
-LOCKED_S = 6  # longer than a lock is waited for in one go
+SLOW = 6  # ACT_SLOW in tests/e2e/fault.c: a delay of five seconds
+LOCKED_S = 6  # longer than a single wait for the database lock
 
 
-def new_list(node: Node, count: int) -> str | None:
-    """Gives it a list with so many strangers; its hash, if the node says that it is in force."""
+def publish_snapshot(node: Node, count: int) -> str | None:
+    """Publishes a snapshot with `count` extra members. Returns its hash, or None if the node did not accept it."""
     members = [n.peer_id for n in node.cluster] if node.cluster else [node.peer_id]
     a = publish(node, Admin(node.dir / "admin").snapshot([*members, *strangers(count)], stamp()), "--force")
     return a.json["snapshot"]["hash"] if a.code == 0 else None
 
 
 @unittest.skipUnless(os.geteuid() == 0, "mounts")
-class Small(unittest.TestCase):
+class SmallDisk(unittest.TestCase):
     def at(self, place: str) -> Node:
         node = Node(f"{place}/n1")
         node.dir.mkdir()
-        node.log_path = pathlib.Path(f"{place}.log")  # beside it
+        node.log_path = pathlib.Path(f"{place}.log")  # outside the small disk
         self.addCleanup(node.log_path.unlink, missing_ok=True)
         self.addCleanup(node.stop)
         node.init()
         node.start().wait_state("healthy")
         return node
 
-    def test_a_neighbour_fills_the_disk_and_lists_still_come_into_force(self) -> None:
+    def test_snapshots_are_still_accepted_when_another_program_fills_the_disk(self) -> None:
         with small_disk(24) as place:
             node = self.at(place)
             ballast = pathlib.Path(place, "ballast")
@@ -43,7 +43,7 @@ class Small(unittest.TestCase):
                 while f.write(bytes(4096)):
                     pass
             for count in (1, 2, 3):
-                now = new_list(node, count)
+                now = publish_snapshot(node, count)
                 self.assertIsNotNone(now, node.log()[-2000:])
                 self.assertEqual(held(node), now)
             self.assertEqual([a["type"] for a in node.status()["alerts"]].count("disk_full"), 1, node.status()["alerts"])
@@ -51,15 +51,15 @@ class Small(unittest.TestCase):
             node.start()
             self.assertEqual(held(node), now)
             ballast.unlink()
-            self.assertIsNotNone(new_list(node, 4))
+            self.assertIsNotNone(publish_snapshot(node, 4))
             self.assertEqual(node.stop(), 0)
 
-    def test_a_disk_that_becomes_read_only(self) -> None:
+    def test_a_disk_that_becomes_read_only_ends_the_node_with_73(self) -> None:
         with small_disk(24) as place:
             node = self.at(place)
             device = next(line.split()[0] for line in open("/proc/mounts", encoding="utf-8") if line.split()[1] == place)
             pathlib.Path("/sys/fs/ext4", os.path.basename(device), "trigger_fs_error").write_text("a test\n")
-            self.assertIsNone(new_list(node, 1))
+            self.assertIsNone(publish_snapshot(node, 1))
             died(node, 73)
             self.assertIn("storage failed", node.log())
             node.start(wait=False)
@@ -67,8 +67,8 @@ class Small(unittest.TestCase):
             self.assertIn("read-only", node.log().lower())
 
 
-class Gone(unittest.TestCase):
-    def test_without_database_and_floor_it_joins_as_a_new_one(self) -> None:
+class LostDatabase(unittest.TestCase):
+    def test_a_node_without_database_and_floor_fetches_the_membership_again(self) -> None:
         with Cluster(3) as c:
             c.form()
             now = held(c[0])
@@ -85,23 +85,23 @@ class Gone(unittest.TestCase):
             self.assertEqual(held(c[2]), now)
 
 
-class Held(unittest.TestCase):
-    def test_a_lock_of_another_process_is_waited_for(self) -> None:
+class LockedDatabase(unittest.TestCase):
+    def test_the_node_waits_for_the_lock_of_another_process(self) -> None:
         with Cluster(1) as c:
             node = c.form()[0]
             other = sqlite3.connect(node.dir / "p2pos.db", isolation_level=None)
             other.execute("BEGIN IMMEDIATE")
-            said = beside(lambda: new_list(node, 1))
-            self.assertLess(slowest_answer(node, LOCKED_S), 3)
-            self.assertFalse(said.done(), "it was acknowledged while nothing could be written")
+            publishing = run_in_background(lambda: publish_snapshot(node, 1))
+            self.assertLess(slowest_response(node, LOCKED_S), 3)
+            self.assertFalse(publishing.done(), "it was acknowledged while nothing could be written")
             other.execute("ROLLBACK")
             other.close()
-            self.assertEqual(said.result(), held(node))
+            self.assertEqual(publishing.result(), held(node))
             self.assertEqual(node.stop(), 0)
 
 
-class Slow(unittest.TestCase):
-    def test_the_loop_goes_on_and_the_acknowledgement_waits(self) -> None:
+class SlowDisk(unittest.TestCase):
+    def test_a_slow_sync_delays_the_acknowledgement_but_not_the_event_loop(self) -> None:
         with Cluster(3) as c:
             c.form()
             slow = c[0]
@@ -111,13 +111,13 @@ class Slow(unittest.TestCase):
             c.wait_full()
             began = {n: len(n.log()) for n in c}
             faults.order(SLOW, SYNC, 1)
-            said = beside(lambda: new_list(slow, 1))
+            publishing = run_in_background(lambda: publish_snapshot(slow, 1))
             wait_until("it syncs", lambda: faults.seen)
-            self.assertLess(slowest_answer(slow, 4), 3)
-            self.assertFalse(said.done(), "it was acknowledged before it was synced")
+            self.assertLess(slowest_response(slow, 4), 3)
+            self.assertFalse(publishing.done(), "it was acknowledged before it was synced")
             faults.off()
-            self.assertEqual(said.result(), held(slow))
-            self.assertNotIn("member_offline", "".join(n.log()[at:] for n, at in began.items()), accused(c))
+            self.assertEqual(publishing.result(), held(slow))
+            self.assertNotIn("member_offline", "".join(n.log()[at:] for n, at in began.items()), offline_reports(c))
 
 
 if __name__ == "__main__":

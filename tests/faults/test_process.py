@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a process may lack: memory, processor time, random numbers, a reader of its log, a library; and reloads that come
-at the wrong moment (FM-27, FM-28, FM-31 to FM-33, FM-35, FM-45, FM-48)."""
+"""Process-level faults: lack of memory, CPU time or random numbers, a blocked log, an old library, and badly timed
+reloads (FM-27, FM-28, FM-31 to FM-33, FM-35, FM-45, FM-48).
+"""
 import contextlib
 import mmap
 import os
@@ -16,16 +17,16 @@ from p2pos import BUILD, P2POSCTL, PATIENCE, ROOT, Cluster, Node, fault_library,
 from signing import Admin
 from test_hostile import NOISE, SELECT, knock, rss
 from test_membership import held, publish, stamp
-from tools import accused, slowest_answer, spinning, without
+from tools import offline_reports, slowest_response, spinning, without
 
 LONG = bool(os.environ.get("P2POS_LONG"))
 SMALL_BYTES = 128 << 20
 EXIT_NO_MEMORY = 70
-LAST_S = 600 if LONG else 10
+DURATION_S = 600 if LONG else 10
 
 
 class Allocations:
-    """Of one node: how many there were, and which of them fail (struct orders of nomem.c)."""
+    """Counts the allocations of a node and makes selected ones fail (struct orders in nomem.c)."""
 
     def __init__(self, node: Node) -> None:
         library = BUILD / "libnomem.so"
@@ -37,7 +38,7 @@ class Allocations:
         node.extra_env = {"LD_PRELOAD": str(library), "P2POS_NOMEM_FILE": str(path)}
 
     def fail(self, first: int = 0, last: int = 0) -> None:
-        """Counts from 1 on."""
+        """Resets the counter and fails allocations `first` to `last`, counted from 1."""
         struct.pack_into("3I", self.map, 0, first, last, 0)
 
     @property
@@ -46,8 +47,8 @@ class Allocations:
 
 
 class Memory(unittest.TestCase):
-    def ended(self, node: Node, where: str) -> None:
-        """Cleanly, if at all."""
+    def assert_clean_exit(self, node: Node, where: str) -> None:
+        """Asserts that the node, if it has exited, did so with an error code and not by a signal."""
         with contextlib.suppress(subprocess.TimeoutExpired):
             code = node.proc.wait(timeout=0.2)
             self.assertGreater(code, 0, (where, code, node.log()[-1500:]))
@@ -55,7 +56,7 @@ class Memory(unittest.TestCase):
             node.proc = None
 
     @unittest.skipIf("asan" in BUILD.parts, "the sanitizers have an allocator of their own")
-    def test_an_allocation_that_fails_ends_it_or_one_operation(self) -> None:
+    def test_a_failed_allocation_ends_the_process_or_one_operation_cleanly(self) -> None:
         self.codes: set[int] = set()
         rng = random.Random(27)
         with Cluster(1) as c:
@@ -75,7 +76,7 @@ class Memory(unittest.TestCase):
                     allocations.fail(n, last)
                     node.start(wait=False)
                     wait_until("it has started, or ended", lambda: not node.running or node.ctl("health", check=False).code in (0, 1))
-                    self.ended(node, f"start, {n} of {start}")
+                    self.assert_clean_exit(node, f"start, {n} of {start}")
                     if node.running:
                         node.kill()
             for n in sorted(rng.randint(1, change) for _ in range(tries)):
@@ -85,7 +86,7 @@ class Memory(unittest.TestCase):
                     self.assertEqual(held(node), now)
                     allocations.fail(n, n + more)
                     a = publish(node, admin.snapshot([node.peer_id, *strangers(rng.randint(1, 5))], stamp()), "--force")
-                    self.ended(node, f"change, {n} of {change}")
+                    self.assert_clean_exit(node, f"change, {n} of {change}")
                     if node.running:
                         node.kill()
                     allocations.fail()
@@ -97,7 +98,7 @@ class Memory(unittest.TestCase):
         print(f"        {start} allocations of a start and {change} of a change: {4 * tries} failed, exit codes {sorted(self.codes)}")
 
     @unittest.skipIf("asan" in BUILD.parts, "the sanitizers want terabytes of addresses")
-    def test_a_crowd_of_strangers_fits_into_a_small_machine(self) -> None:
+    def test_a_connection_flood_fits_into_128_mib(self) -> None:
         with Cluster(2) as c:
             c.form()
             node, member = c
@@ -124,34 +125,34 @@ class Memory(unittest.TestCase):
 
 
 class Stopped(unittest.TestCase):
-    def test_again_and_again(self) -> None:
+    def test_a_repeatedly_paused_node_causes_no_false_deaths(self) -> None:
         with Cluster(5) as c:
             c.form()
             c.wait_mesh()
-            cold = c[4]
+            paused = c[4]
             for seconds in (1, 1, 1, 5, 5, *((60,) if LONG else ())):
-                cold.freeze()
-                time.sleep(seconds)  # time itself is what is tested here
-                cold.thaw()
+                paused.freeze()
+                time.sleep(seconds)  # the duration is part of the fault
+                paused.thaw()
                 c.wait_full()
             c.wait_all("healthy")
-            self.assertEqual(accused(c, but=cold), [])
+            self.assertEqual(offline_reports(c, but=paused), [])
 
 
 class Starved(unittest.TestCase):
-    def test_a_starved_node_is_not_believed_about_others(self) -> None:
+    def test_a_cpu_starved_node_causes_no_false_deaths(self) -> None:
         with Cluster(4) as c:
             c.form()
-            poor = c[3]
-            poor.stop()
-            poor.runner = ["taskset", "-c", "0", "chrt", "--idle", "0"]
-            poor.start()
+            starved = c[3]
+            starved.stop()
+            starved.runner = ["taskset", "-c", "0", "chrt", "--idle", "0"]
+            starved.start()
             c.wait_full()
-            before = len(accused(c, but=poor))
+            before = len(offline_reports(c, but=starved))
             with spinning(4, cpu=0):
-                time.sleep(LAST_S)  # time itself is what is tested here
+                time.sleep(DURATION_S)  # the duration is part of the fault
                 self.assertEqual([n.state for n in c.nodes[:3]], ["healthy"] * 3)
-            self.assertEqual(accused(c, but=poor)[before:], [])
+            self.assertEqual(offline_reports(c, but=starved)[before:], [])
             c.wait_full()
             c.wait_all("healthy")
 
@@ -176,7 +177,7 @@ class Entropy(unittest.TestCase):
 
 
 class Reload(unittest.TestCase):
-    def test_while_lists_are_published_names_resolved_and_it_stops(self) -> None:
+    def test_reloads_are_safe_during_publishing_lookups_and_shutdown(self) -> None:
         with Cluster(1) as c:
             node = c.form()[0]
             admin = Admin(node.dir / "admin")
@@ -196,7 +197,7 @@ class Reload(unittest.TestCase):
 
 
 class Log(unittest.TestCase):
-    def test_a_pipe_that_nobody_reads(self) -> None:
+    def test_an_unread_log_pipe_does_not_block_the_node(self) -> None:
         with Cluster(2) as c:
             c.form()
             node = c[1]
@@ -212,7 +213,7 @@ class Log(unittest.TestCase):
                 for _ in range(100):
                     node.ctl("peer", "connect", f"/ip4/127.0.0.1/tcp/1/p2p/{strangers(1)[0]}", check=False)
                     node.ctl("node", "reload")
-                self.assertLess(slowest_answer(node, 1), 3)
+                self.assertLess(slowest_response(node, 1), 3)
                 self.assertEqual([n.state for n in c], ["healthy"] * 2)
                 self.assertEqual(node.stop(), 0)
             finally:
@@ -220,7 +221,7 @@ class Log(unittest.TestCase):
 
 
 class Library(unittest.TestCase):
-    def test_an_old_ngtcp2_is_refused_in_a_sentence(self) -> None:
+    def test_an_old_ngtcp2_is_refused_with_a_clear_error(self) -> None:
         with Cluster(1) as c:
             node = c[0]
             node.init()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What several of these tests need."""
+"""Helpers that the fault tests share."""
 import contextlib
 import ctypes
 import os
@@ -19,7 +19,7 @@ OFFLINE = "action=member_offline"
 
 
 class Clocks:
-    """The clocks of a node, to be set while it runs (struct orders of tests/e2e/fault.c)."""
+    """Shifts the clocks of a running node (struct orders in tests/e2e/fault.c)."""
 
     def __init__(self, node: Node) -> None:
         self.path = node.dir / "clocks"
@@ -32,22 +32,24 @@ class Clocks:
             f.write(struct.pack("2i", utc_s, slept_s))
 
 
-def accused(cluster: Cluster, but: Node | None = None) -> list[str]:
-    """Who was called offline by whom. `but` is left out: others may miss it, and it has lost them, which it tells nobody."""
+def offline_reports(cluster: Cluster, but: Node | None = None) -> list[str]:
+    """Returns the log lines that mark a member offline. Lines about the node `but` are ignored. So are its own
+    lines, because it may lose the others but does not spread that.
+    """
     return [f"{n.name}: {line}" for n in cluster if n is not but for line in n.log().splitlines()
             if OFFLINE in line and not (but and but.peer_id in line)]
 
 
-def beside(job: Callable[[], Any]) -> Future[Any]:
-    """Does it while the test goes on."""
+def run_in_background(job: Callable[[], Any]) -> Future[Any]:
+    """Runs a job in a background thread."""
     pool = ThreadPoolExecutor(1)
     future = pool.submit(job)
     pool.shutdown(wait=False)
     return future
 
 
-def slowest_answer(node: Node, seconds: float) -> float:
-    """Of a node that is asked all the time for so long."""
+def slowest_response(node: Node, seconds: float) -> float:
+    """Polls the node for `seconds` and returns its longest response time."""
     began, worst = time.monotonic(), 0.0
     while time.monotonic() - began < seconds:
         asked = time.monotonic()
@@ -58,7 +60,7 @@ def slowest_answer(node: Node, seconds: float) -> float:
 
 @contextlib.contextmanager
 def small_disk(megabytes: int) -> Iterator[str]:
-    """An ext4 of its own, which becomes read-only at the first error."""
+    """Mounts a new ext4 file system that becomes read-only at the first error."""
     with tempfile.TemporaryDirectory(prefix="p2pos-e2e-") as at:
         image, place = f"{at}/image", f"{at}/disk"
         os.mkdir(place)
@@ -72,7 +74,7 @@ def small_disk(megabytes: int) -> Iterator[str]:
             run(["umount", "-l", place])
 
 
-# ---- a program for which the kernel refuses a system call: tools.py CALL ERRNO PROGRAM…
+# ---- running a program with a failing system call: tools.py CALL ERRNO PROGRAM…
 
 NUMBERS = {"x86_64": {"getrandom": 318}, "aarch64": {"getrandom": 278}}
 LOAD, IF_EQUAL, RETURN = 0x20, 0x15, 0x06
@@ -80,7 +82,7 @@ ALLOW, FAIL = 0x7FFF0000, 0x00050000
 
 
 def refuse(call: str, error: int) -> None:
-    """By seccomp, for this process and its children."""
+    """Makes a system call fail in this process and its children, using seccomp."""
     program = b"".join(struct.pack("HBBI", *line) for line in (
         (LOAD, 0, 0, 0), (IF_EQUAL, 0, 1, NUMBERS[platform.machine()][call]), (RETURN, 0, 0, FAIL | error), (RETURN, 0, 0, ALLOW)))
     text = ctypes.create_string_buffer(program, len(program))
@@ -91,13 +93,13 @@ def refuse(call: str, error: int) -> None:
 
 
 def without(call: str, error: int) -> list[str]:
-    """In front of a command."""
+    """Returns a command prefix that makes the system call fail with this errno."""
     return [sys.executable, __file__, call, str(error)]
 
 
 @contextlib.contextmanager
 def spinning(count: int, cpu: int) -> Iterator[None]:
-    """So many programs want this processor all the time."""
+    """Runs `count` busy loops on one CPU."""
     jobs = [subprocess.Popen(["nice", "-n", "19", "taskset", "-c", str(cpu), "sh", "-c", "while :; do :; done"]) for _ in range(count)]
     try:
         yield

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""p2posd gets a certificate from a broker and an authority as they are published, and serves browsers with it."""
+"""p2posd gets a certificate from an unmodified broker and CA, and serves browsers with it."""
 import base64
 import hashlib
 import socket
@@ -20,8 +20,8 @@ def zone(node: Node) -> str:
     return f"{node.json('node', 'id')['peer_id_cid']}.{DOMAIN}"
 
 
-def shown(forge: Forge, node: Node) -> str | None:
-    """The certificate that a browser is shown and takes, by its hash; None where nobody listens."""
+def read_certificate(forge: Forge, node: Node) -> str | None:
+    """Returns the hash of the certificate that a browser would receive and accept, or None if the port is closed."""
     context = ssl.create_default_context(cadata=forge.root())
     try:
         with socket.create_connection(("127.0.0.1", node.config["auto_tls"]["port"])) as s, \
@@ -32,7 +32,7 @@ def shown(forge: Forge, node: Node) -> str | None:
 
 
 def refused(node: Node, step: str, why: str) -> None:
-    """A run comes to nothing, and says so."""
+    """Asserts that a renewal fails at this step, and that the status shows the reason."""
     error = node.json("autotls", "renew", check=False)["error"]
     check(error["reason"] == "autotls_failed" and error["data"]["step"] == step and why in error["message"], error)
     status = node.json("autotls", "status")
@@ -55,35 +55,35 @@ def autotls() -> None:
         n.init("demo")
         forge.prepare(n, mode="on", forge_auth=TOKEN)
         n.start()
-        with row(WITH, "a certificate that browsers take"):
-            first = wait_until("it is shown", lambda: shown(forge, n))
+        with row(WITH, "p2posd gets a certificate that browsers accept"):
+            first = wait_until("it is shown", lambda: read_certificate(forge, n))
             check(n.json("autotls", "status")["state"] == "ok")
         address = f"/ip4/127.0.0.1/tcp/{n.config['auto_tls']['port']}/tls/sni/127-0-0-1.{zone(n)}/ws"
-        with row(WITH, "its address is told"):
+        with row(WITH, "the secure address is announced"):
             announced = n.json("node", "addresses")["announce"]
             check(address in announced, announced)
             join = n.json("node", "join-string")["join"].removeprefix("p2pos-join://")
-            check("/sni/" not in base64.urlsafe_b64decode(join + "==").decode())  # servers have shorter ones
+            check("/sni/" not in base64.urlsafe_b64decode(join + "==").decode())  # servers use the shorter addresses
         browse(forge, n, address)
-        with row(WITH, "all that it takes answers, and the names lead here"):
+        with row(WITH, "autotls test and autotls dns pass"):
             tested = n.json("autotls", "test")
             check(tested["ok"] and len(tested["checks"]) == 5, tested)
             names = n.json("autotls", "dns")["checks"]
             check([x["answer"] for x in names][1:] == ["127.0.0.1"], names)
-        with row(WITH, "it is kept over a restart"):
-            asked = restart(forge, n)
-            check(shown(forge, n) == first and forge.door.asked == asked)
+        with row(WITH, "the certificate survives a restart"):
+            connections = restart(forge, n)
+            check(read_certificate(forge, n) == first and forge.proxy.connections == connections)
             for file in ("account.key", "key.pem", "cert.pem"):
                 mode = (n.dir / "autotls" / file).stat().st_mode & 0o777
                 check(mode == 0o600, file, oct(mode))
-        with row(WITH, "a new one when somebody asks for it"):
-            be_unknown(forge, n)
+        with row(WITH, "autotls renew gets a new certificate"):
+            forget_account(forge, n)
             steps = n.ctl("-v", "autotls", "renew").err
             check("registration: the broker is dialling this node\n" in steps and "certificate: ok\n" in steps, steps)
-            second = shown(forge, n)
+            second = read_certificate(forge, n)
             check(second and second != first)
         refusals(forge, n)
-        with row(WITH, "a name server that has not heard of it yet"):
+        with row(WITH, "a lagging name server is waited for"):
             ordinary = n.config["dns"]
             n.configure(dns={"servers": [f"127.0.0.1:{forge.lagging_name_server()}"]})
             restart(forge, n)
@@ -92,45 +92,49 @@ def autotls() -> None:
                        n.ctl("autotls", "status").out)
             n.configure(dns=ordinary)
             change(n, cache_dir="autotls")
-        with row(WITH, "a new one after two thirds of its time"):
+        with row(WITH, "it is renewed after two thirds of its lifetime"):
             n.extra_env = {**n.extra_env, **fault_library(), "P2POS_CLOCK_OFFSET_S": str(61 * 86400)}
             restart(forge, n)
-            wait_until("it is another one", lambda: shown(forge, n) not in (None, second))
+            wait_until("it is another one", lambda: read_certificate(forge, n) not in (None, second))
 
 
-def be_unknown(forge: Forge, node: Node) -> None:
-    """Pebble remembers one name in a hundred, whatever it is told, and then the broker is not needed."""
+def forget_account(forge: Forge, node: Node) -> None:
+    """Deletes the ACME account. Pebble reuses one authorization in a hundred despite its settings, which would skip
+    the broker.
+    """
     node.stop()
     (node.dir / "autotls" / "account.key").unlink()
     restart(forge, node)
 
 
 def restart(forge: Forge, node: Node) -> int:
-    """How often the broker had been asked before."""
+    """Restarts the node. Returns the number of broker connections before the start."""
     node.stop()
-    asked = forge.door.asked
+    connections = forge.proxy.connections
     node.start()
-    wait_until("a certificate is shown", lambda: shown(forge, node))
-    return asked
+    wait_until("a certificate is shown", lambda: read_certificate(forge, node))
+    return connections
 
 
 def browse(forge: Forge, node: Node, address: str) -> None:
-    """js-libp2p, as a browser, would ask the machine's name server, which knows nothing of ours."""
+    """Dials the address with go-libp2p. js-libp2p, like a browser, would use the host's resolver, which does not
+    know the zone.
+    """
     root = forge.dir / "root.pem"
     root.write_text(forge.root())
     why = no_peer("go")
     if why:
-        skip("go -> p2posd", "comes by that address", why)
+        skip("go -> p2posd", "go connects to the secure address", why)
         return
-    with row("go -> p2posd", "comes by that address"), Peer("go", trusts=root, stacks=[WSS]) as peer:
+    with row("go -> p2posd", "go connects to the secure address"), Peer("go", trusts=root, stacks=[WSS]) as peer:
         peer.do("dial", addr=f"{address}/p2p/{node.peer_id}")
 
 
 def refusals(forge: Forge, node: Node) -> None:
-    """Whatever they refuse, the certificate that is there stays in use."""
-    be_unknown(forge, node)
-    before = shown(forge, node)
-    with row(WITH, "a broker that wants another token"):
+    """After any refusal, the existing certificate stays in use."""
+    forget_account(forge, node)
+    before = read_certificate(forge, node)
+    with row(WITH, "a wrong broker token is reported"):
         change(node, forge_auth="wrong")
         refused(node, "registration", "403 Forbidden")
     with row(WITH, "a broker that cannot dial this node"):
@@ -140,10 +144,10 @@ def refusals(forge: Forge, node: Node) -> None:
         refused(node, "registration", "the broker could not dial this node")
         node.configure(announce=[])
         node.ctl("node", "reload")
-    with row(WITH, "an authority that does not like the address of its owner"):
+    with row(WITH, "an email address that the CA rejects is reported"):
         old = node.config["auto_tls"]
-        check(shown(forge, node) == before)
+        check(read_certificate(forge, node) == before)
         change(node, cache_dir="another", user_email="nobody")
         wait_until("it is refused", lambda: "invalidContact" in (node.json("autotls", "status")["last_error"] or ""))
         change(node, **{**old, "cache_dir": "autotls", "user_email": ""})
-        check(wait_until("it is shown again", lambda: shown(forge, node)) == before)
+        check(wait_until("it is shown again", lambda: read_certificate(forge, node)) == before)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The registration broker and the certificate authority that AutoTLS asks, as they are published, on loopback: p2p-forge
-with its name server, and Pebble. Nothing of it knows a way out of this machine."""
+"""The unmodified servers that AutoTLS uses, on loopback: the broker p2p-forge with its name server, and the CA
+Pebble. Neither is configured to contact another host.
+"""
 import contextlib
 import json
 import os
@@ -27,7 +28,7 @@ registration 60 IN A 127.0.0.1
 
 
 def missing() -> str | None:
-    """Why there is none on this machine; None where there is."""
+    """Returns why the broker is unavailable, or None if it is installed."""
     return None if (PROGRAMS / "p2p-forge").exists() else "no broker: Go is missing"
 
 
@@ -40,15 +41,15 @@ def copy(a: socket.socket, b: socket.socket) -> None:
             s.shutdown(socket.SHUT_RDWR)
 
 
-class Door:
-    """TLS in front of the broker, as the public one has it, too."""
+class TlsProxy:
+    """Terminates TLS in front of the broker, as in the public deployment."""
 
-    def __init__(self, port: int, behind: int, cert: pathlib.Path, key: pathlib.Path) -> None:
-        self.behind = behind
+    def __init__(self, port: int, backend: int, cert: pathlib.Path, key: pathlib.Path) -> None:
+        self.backend = backend
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.context.load_cert_chain(cert, key)
         self.listener = socket.create_server(("127.0.0.1", port))
-        self.asked = 0  # connections that came
+        self.connections = 0  # accepted so far
         threading.Thread(target=self.serve, daemon=True).start()
 
     def serve(self) -> None:
@@ -57,9 +58,9 @@ class Door:
                 threading.Thread(target=self.carry, args=(self.listener.accept()[0],), daemon=True).start()
 
     def carry(self, outer: socket.socket) -> None:
-        self.asked += 1
+        self.connections += 1
         with contextlib.suppress(OSError), self.context.wrap_socket(outer, server_side=True) as client, \
-                socket.create_connection(("127.0.0.1", self.behind)) as inner:
+                socket.create_connection(("127.0.0.1", self.backend)) as inner:
             threading.Thread(target=copy, args=(inner, client), daemon=True).start()
             copy(client, inner)
 
@@ -68,12 +69,14 @@ class Door:
 
 
 class Forge:
-    """`token`: what the broker wants to be told by those who may ask it. `lifetime_s`: of the certificates."""
+    """Runs the broker and the CA. `token` is the broker's access token, and `lifetime_s` the validity of the
+    certificates.
+    """
 
     def __init__(self, directory: pathlib.Path, token: str = "", lifetime_s: int = 90 * 86400) -> None:
         self.dir = directory / "forge"
         self.dir.mkdir()
-        self.dns, self.acme, self.roots, behind, port = (free_port() for _ in range(5))
+        self.dns, self.acme, self.roots, backend, port = (free_port() for _ in range(5))
         self.host = f"registration.{DOMAIN}:{port}"
         self.trusted = Authority(self.dir)
         cert, key = self.dir / "cert.pem", self.dir / "key.pem"
@@ -86,29 +89,29 @@ class Forge:
             "retryAfter": {"authz": 1, "order": 1},
             "domainBlocklist": [], "profiles": {"default": {"description": "", "validityPeriod": lifetime_s}}}}))
         self.procs = [
-            self.run_broker("values", self.dns, behind, token),
+            self.run_broker("values", self.dns, backend, token),
             self.run("pebble", "-config", "pebble.json", "-dnsserver", f"127.0.0.1:{self.dns}",
                      PEBBLE_VA_NOSLEEP="1", PEBBLE_AUTHZREUSE="0", PEBBLE_WFE_NONCEREJECT="15"),
         ]
-        self.door = Door(port, behind, cert, key)
+        self.proxy = TlsProxy(port, backend, cert, key)
         try:
-            wait_until("the broker listens", lambda: self.answers(behind))
+            wait_until("the broker listens", lambda: self.answers(backend))
             wait_until("the authority listens", lambda: self.answers(self.acme) and self.answers(self.roots))
         except BaseException:
             self.close()
             raise
 
-    def run_broker(self, values: str, dns: int, behind: int, token: str = "") -> subprocess.Popen[bytes]:
-        """`values`: where it keeps what it is told."""
+    def run_broker(self, values: str, dns: int, backend: int, token: str = "") -> subprocess.Popen[bytes]:
+        """Starts a broker. `values` names its database and configuration file."""
         (self.dir / f"{values}.conf").write_text(
             f"{DOMAIN} {{\n bind 127.0.0.1\n log\n errors\n ipparser {DOMAIN}\n file zones/{DOMAIN}\n acme {DOMAIN} {{\n"
-            f"  registration-domain {self.host} listen-address=127.0.0.1:{behind} external-tls=true\n"
+            f"  registration-domain {self.host} listen-address=127.0.0.1:{backend} external-tls=true\n"
             f"  database-type badger {values}\n }}\n}}\n")
         return self.run("p2p-forge", "-conf", f"{values}.conf", "-dns.port", str(dns),
                         **({"FORGE_ACCESS_TOKEN": token} if token else {}))
 
     def lagging_name_server(self) -> int:
-        """The port of one that never hears what the broker is told."""
+        """Starts a name server that never sees the broker's records, and returns its port."""
         dns, unused = free_port(), free_port()
         self.procs.append(self.run_broker("old", dns, unused))
         wait_until("the other name server answers", lambda: self.answers(unused))
@@ -130,7 +133,7 @@ class Forge:
         return "\n".join(p.read_text(errors="replace") for p in self.dir.glob(f"{program}.log"))
 
     def settings(self, **more: Any) -> dict[str, Any]:
-        """What `auto_tls` has to say so that a node asks these two, and nobody else."""
+        """Returns the `auto_tls` settings that make a node use only these servers."""
         return {"port": free_port(), "broker": f"https://{self.host}", "acme": f"https://127.0.0.1:{self.acme}/dir", **more}
 
     def prepare(self, node: Node, **more: Any) -> None:
@@ -138,13 +141,13 @@ class Forge:
         node.extra_env = {**node.extra_env, "SSL_CERT_FILE": str(self.trusted.path)}
 
     def root(self) -> str:
-        """Whom a browser would have to trust: the authority makes itself a new key at each start."""
+        """Returns the CA's root certificate, which is new at each start."""
         context = ssl.create_default_context(cafile=str(self.trusted.path))
         with urllib.request.urlopen(f"https://127.0.0.1:{self.roots}/roots/0", context=context) as answer:
             return str(answer.read().decode())
 
     def close(self) -> None:
-        self.door.close()
+        self.proxy.close()
         for p in self.procs:
             p.terminate()
             p.wait()

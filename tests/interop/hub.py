@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three p2posd that know nobody but one go-libp2p node, which is a member as the original is: it tells no
-peer records, only whom it sees and from where. They find each other all the same."""
+"""Three p2posd nodes find each other through one go-libp2p member. Like the Go implementation, that member sends no
+peer records, only the peers that it sees and their source addresses.
+"""
 import json
 import time
 
@@ -8,9 +9,9 @@ from p2pos import Cluster, wait_until
 from peer import QUIC, Peer, missing
 from rows import Admin, chapter, check, row, skip
 
-WHAT = "three p2posd around a hub as the original is one"
+WHAT = "three p2posd find each other through one Go member"
 GO = "go <-> p2posd"
-WHOLE_S = 30
+MESH_S = 30
 
 
 @chapter
@@ -19,13 +20,13 @@ def hub() -> None:
     if why:
         skip(GO, WHAT, why)
         return
-    # Over TCP it would see ports that nobody listens at, and on one machine each node has a port of its own.
+    # Over TCP, it would see only ephemeral ports. The default port does not help, because all nodes share one host.
     with row(GO, WHAT) as note, Cluster(3) as c, Peer("go", stacks=[QUIC]) as go:
         note(f"whole after {form(c, go):.1f} s")
 
 
 def form(c: Cluster, go: Peer) -> float:
-    """The seconds until each has a connection to each."""
+    """Forms the cluster. Returns the seconds until the mesh is complete."""
     first = c[0]
     join = first.init("demo")["join"]
     for node in c.nodes[1:]:
@@ -39,7 +40,7 @@ def form(c: Cluster, go: Peer) -> float:
     go.do("publish", snapshot=made)
     first.ctl("member", "publish", "-", "--yes", "--force", stdin=json.dumps(made))
     since = time.monotonic()
-    c.wait_mesh(patience=WHOLE_S)
+    c.wait_mesh(patience=MESH_S)
     took = time.monotonic() - since
     for node in c:
         wait_until(f"{node.name} sees the hub", lambda node=node: node.members().get(go.peer_id) == "online")

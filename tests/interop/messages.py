@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A member of somebody else's making and p2posd write to each other: all that it knows is docs/messages.proto."""
+"""p2posd exchanges messages with an independent client that was written from docs/messages.proto alone."""
 import uuid
 
 from js_rows import JS, P2POSD, scene
@@ -19,23 +19,23 @@ def messages() -> None:
             got = node.json("msg", "watch", "--topic", "hello", "--once")
             check((got["body"], got["peer_id"]) == ("Grüße", js.peer_id), got)
             check(uuid.UUID(got["id"]).hex == sent["message_id"], got, sent)
-        with row(JS, "the same one again is confirmed again, and there once"):
+        with row(JS, "a duplicate is acknowledged and stored once"):
             again = js.do("message", peer=node.peer_id, body="Grüße", topic="hello", message_id=sent["message_id"])
             check(again["taken"] == sent["taken"], again)
             check(len(node.json("msg", "list", "--topic", "hello")["messages"]) == 1)
-        with row(JS, "one in the name of somebody else is refused"):
+        with row(JS, "a forged sender is refused"):
             a = js.do("message", peer=node.peer_id, body="it was not me", **{"from": strangers(1)[0]})
             check(a["refused"] == [{"message_id": a["message_id"], "why": DENIED}] and not a["taken"], a)
-        with row(P2POSD, "a message is delivered when js says so"):
+        with row(P2POSD, "a message is delivered when js acknowledges it"):
             told = node.json("msg", "send", js.peer_id, "to js", "--topic", "back", "--wait", "delivered")["messages"][0]
             heard = js.wait("message", topic="back")
             check(told["state"] == "delivered" and heard["body"] == "to js", told, heard)
-        with row(JS, "an answer finds its question"):
+        with row(JS, "a reply is linked to its request"):
             js.do("message", peer=node.peer_id, body="it was js", in_reply_to=heard["message_id"])
             wait_until("it is there", lambda: any(
                 m["preview"] == "it was js" for m in node.json("msg", "list")["messages"]))
             answer = next(m for m in node.json("msg", "list")["messages"] if m["preview"] == "it was js")
             check(node.json("msg", "show", answer["id"])["message"]["in_reply_to"] == told["id"], answer, told)
-        with row(JS, "who is no member is not heard"), Js() as stranger:
-            stranger.do("dial", addr=node.addr)
-            stranger.refused("message", peer=node.peer_id, body="let me in")
+        with row(JS, "a non-member is refused"), Js() as non_member:
+            non_member.do("dial", addr=node.addr)
+            non_member.refused("message", peer=node.peer_id, body="let me in")

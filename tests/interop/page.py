@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The browser client of the original, as p2posd meets it: over secure WebSocket, with an admin's key and no identify,
-it reads the list, asks who is up, and pushes a list that it has signed."""
+"""The browser client of the Go implementation against p2posd. It connects over secure WebSocket with an admin key
+and without identify, pulls the snapshot, requests the status, and pushes a snapshot that it has signed.
+"""
 import json
 
 from certificates import Authority
@@ -21,30 +22,30 @@ def page() -> None:
         node.start()
         c.wait_full()
         with Peer("js", trusts=authority.path, begin="page", admin_key=(keys / "admin.key").read_text()) as js:
-            admin, stranger = Admin(node, js), strangers(1)[0]
-            with row(JS, "a page of the original connects") as note:
+            admin, extra_member = Admin(node, js), strangers(1)[0]
+            with row(JS, "the browser client of the Go implementation connects") as note:
                 seen = js.do("dial", addr=dial_addr(node, WSS))
                 check((seen["stack"], seen["muxer"]) == (WSS, "/yamux/1.0.0"), seen)
                 note(seen["stack"])
-            with row(JS, "it reads the list in force"):
+            with row(JS, "it reads the current snapshot"):
                 a = js.do("pull", peer=node.peer_id)["answer"]
                 check(same(a["snapshot"], held(node)) and "error" not in a, a)
-            with row(JS, "it sees who is up"):
+            with row(JS, "it sees which members are online"):
                 a = js.do("status", peer=node.peer_id, scope="cluster")["answer"]
                 check({p["peer_id"]: p["reachability"] for p in a["peers"]} == {n.peer_id: "online" for n in c}, a)
-            with row(JS, "it publishes a list"):
-                a = js.do("push", peer=node.peer_id, snapshot=admin.sign([*(n.peer_id for n in c), stranger]))["answer"]
+            with row(JS, "it publishes a snapshot"):
+                a = js.do("push", peer=node.peer_id, snapshot=admin.sign([*(n.peer_id for n in c), extra_member]))["answer"]
                 check(a["applied"] is True, a)
-                check(stranger in c[1].members() or stranger in node.members(), node.members())
-            with row(JS, "it puts a member out again"):
+                check(extra_member in c[1].members() or extra_member in node.members(), node.members())
+            with row(JS, "it removes a member"):
                 a = js.do("push", peer=node.peer_id, snapshot=admin.sign([n.peer_id for n in c]))["answer"]
-                check(a["applied"] is True and stranger not in node.members(), a)
-        # It has a proof, and no way to show it before it has signed: what is asked of an admin is refused until then.
+                check(a["applied"] is True and extra_member not in node.members(), a)
+        # This client can present its proof only inside a signed snapshot, so its admin requests are refused until then.
         ctl("admin", "new", "--cluster", "demo", "--system-key", f"@{keys}/system.key", "--out", c.dir / "second")
         with Peer("js", trusts=authority.path, begin="page", admin_key=(c.dir / "second/admin.key").read_text()) as js:
             js.do("dial", addr=dial_addr(node, WSS))
             proof = json.loads((c.dir / "second/admin.proof").read_text())
-            with row(JS, "an admin who has signed no list yet is let in by his first one"):
+            with row(JS, "a new admin gets access with its first snapshot"):
                 js.refused("pull", peer=node.peer_id)
                 admin = Admin(node, js)
                 admin.key, admin.proof = (c.dir / "second/admin.key").read_text(), proof

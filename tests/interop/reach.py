@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether others can dial a node: go-libp2p asks p2posd, by both versions of AutoNAT, and p2posd asks go. Needs root:
-the two live in networks of their own, with public addresses."""
+"""Reachability probes: go-libp2p asks p2posd with both versions of AutoNAT, and p2posd asks go-libp2p.
+
+Needs root, because each runs in its own network with a public address.
+"""
 import os
 from typing import Any
 
 from p2pos import Cluster, Node, run, wait_until
 from peer import QUIC, TCP_NOISE, Peer, missing
 from rows import chapter, check, row, skip
-from test_reach import HOSTS, TCP, UDP, found, internet
+from test_reach import HOSTS, TCP, UDP, read_reachability, internet
 
-WHAT = "can others dial it"
-OTHER = "22.0.0.9"  # a second address of the machine where go lives
+WHAT = "reachability probes"
+OTHER = "22.0.0.9"  # a second address of the go-libp2p host
 
 
 @chapter
@@ -34,20 +36,20 @@ def rows_of(node: Node, go: Peer) -> None:
         with row("go -> p2posd", f"AutoNAT 2: go is reached over {transport}"):
             r = ask(go, f"/ip4/{HOSTS[2]}/{there}")
             check(r["state"] == "Public", r)
-    with row("go -> p2posd", "AutoNAT 2: a port where nobody listens"):
+    with row("go -> p2posd", "AutoNAT 2: a closed port is unreachable"):
         r = ask(go, f"/ip4/{HOSTS[2]}/tcp/4999")
         check(r["state"] == "Private", r)
-    with row("go -> p2posd", "AutoNAT 2: an address that it does not come from costs data"):
+    with row("go -> p2posd", "AutoNAT 2: another IP address is probed after dial data"):
         r = ask(go, f"/ip4/{OTHER}/tcp/4001")
         check(r["state"] == "Public", r)
     with row("go -> p2posd", "AutoNAT 1"):
         go.do("dial_back", peer=node.peer_id)
-    with row("p2posd -> go", "AutoNAT 2: go dials it and finds it"):
-        wait_until("both are public", lambda: found(node) == {UDP: "public", TCP: "public"})
+    with row("p2posd -> go", "AutoNAT 2: go confirms that p2posd is reachable"):
+        wait_until("both are public", lambda: read_reachability(node) == {UDP: "public", TCP: "public"})
         check(all(a["checked_by"] == go.peer_id for a in node.status()["reachability"]["addresses"]), node.status()["reachability"])
 
 
 def ask(go: Peer, address: str) -> dict[str, Any]:
-    """It asks a server once in two minutes; begun anew it does not know that it has."""
+    """Probes an address. go-libp2p asks a server only once in two minutes, so its client is restarted first."""
     go.do("autonat")
     return go.do("reachable", addr=address)

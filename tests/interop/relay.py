@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Circuit relays and hole punching with go- and rust-libp2p: they have places at p2posd and p2posd at go, each calls the other
-through a relay, and both go on directly where their routers let them. Needs root: the routers are made for it."""
+"""Circuit relays and hole punching with go- and rust-libp2p: reservations, relayed connections in both directions,
+and the upgrade to a direct connection. Needs root to create the NAT routers.
+"""
 import os
 
 from nat import PORT, SYMMETRIC, World
@@ -10,11 +11,11 @@ from rows import chapter, check, row, skip
 
 WHAT = "relays and hole punching"
 GO = "go <-> p2posd"
-SERVERS = 2  # with a public address, beside go's own
+SERVERS = 2  # public p2posd nodes, in addition to the public go-libp2p peer
 
 
-def by(node: Node, peer: Node | Peer) -> str | None:
-    """What node and peer are connected by, as the node sees it."""
+def transport_to(node: Node, peer: Node | Peer) -> str | None:
+    """Returns the transport of the node's connection to the peer, or None."""
     return next((p["transport"] for p in node.json("peer", "list")["peers"] if p["peer_id"] == peer.peer_id), None)
 
 
@@ -39,7 +40,7 @@ def relay() -> None:
         c.form()
         c[0].ctl("member", "add", go.peer_id, third.peer_id, "--admin-key", c.admin_key, "--yes")
         c.wait_mesh()
-        rows_of(w, c, go, third)
+        go_rows(w, c, go, third)
     if missing("rust"):
         skip("rust <-> p2posd", WHAT, missing("rust"))
         return
@@ -57,56 +58,56 @@ def relay() -> None:
 
 def rust_rows(c: Cluster, rust: Peer) -> None:
     server, _, caller, called, inside = c
-    with row("rust -> p2posd", "p2posd is called, and punches"):
+    with row("rust -> p2posd", "p2posd is dialled through a relay and punches a hole"):
         rust.do("dial", addr=server.addr)
         wait_until("rust knows how others see it", lambda: any(n["event"] == "identified" for n in rust.news))
         check(rust.do("dial", addr=f"{server.addr}/p2p-circuit/p2p/{called.peer_id}")["relayed"])
         wait_until("they are connected directly", lambda: direct(rust, called))
-    with row("p2posd -> rust", "rust has a place at p2posd, and is called there"):
+    with row("p2posd -> rust", "rust is dialled through its reservation at p2posd"):
         inside.ctl("peer", "connect", rust.do("reserve", addr=server.addr)["addr"])
-        check(by(inside, rust) == "relay", inside.json("peer", "list"))
+        check(transport_to(inside, rust) == "relay", inside.json("peer", "list"))
         inside.ctl("peer", "disconnect", rust.peer_id)
         rust.wait("gone", peer=inside.peer_id)
-    with row("rust -> p2posd", "it calls p2posd through p2posd"):
+    with row("rust -> p2posd", "rust dials p2posd through a p2posd relay"):
         got = rust.do("dial", addr=f"{server.addr}/p2p-circuit/p2p/{inside.peer_id}")
         check(got["relayed"] and got["peer_id"] == inside.peer_id, got)
         check(rust.do("ping", peer=inside.peer_id)["rtt_ms"])
-    with row("p2posd -> rust", "rust is called, and punches"):
+    with row("p2posd -> rust", "rust is dialled through a relay and punches a hole"):
         caller.ctl("peer", "connect", f"{server.addr}/p2p-circuit/p2p/{rust.peer_id}")
-        wait_until("they are connected directly", lambda: by(caller, rust) not in (None, "relay"))
+        wait_until("they are connected directly", lambda: transport_to(caller, rust) not in (None, "relay"))
         check(direct(rust, caller))
 
 
-def rows_of(w: World, c: Cluster, go: Peer, third: Peer) -> None:
+def go_rows(w: World, c: Cluster, go: Peer, third: Peer) -> None:
     server, other, caller, called, symmetric = c
-    # Before go has a reservation: p2posd would then find it in the DHT and call first.
-    with row("go -> p2posd", "p2posd is called, and punches"):
+    # This must run before go has a reservation. Otherwise p2posd would find it in the DHT and dial first.
+    with row("go -> p2posd", "p2posd is dialled through a relay and punches a hole"):
         for relay_node in (server, other):
             go.do("dial", addr=relay_node.addr)
         wait_until("go knows how others see it",
                    lambda: "/libp2p/dcutr" in server.rpc("peer.get", peer=go.peer_id)["peer"]["protocols"])
         check(go.do("dial", addr=f"{other.addr}/p2p-circuit/p2p/{called.peer_id}")["relayed"])
         wait_until("they are connected directly", lambda: direct(go, called))
-    with row(GO, "go has a place at p2posd, with a voucher and the usual limits") as note:
-        place = go.do("reserve", addr=server.addr)
-        check(place["voucher"] and place["limit_s"] == 120 and place["limit_bytes"] == 131072, place)
-        check(3000 < place["seconds"] <= 3600, place)
-        note(f"{place['seconds']:.0f} s")
-    with row("p2posd -> go", "a call through p2posd, and back, for a while"):
-        symmetric.ctl("peer", "connect", place["addr"])
-        check(by(symmetric, go) == "relay", symmetric.json("peer", "list"), go.do("connections"))
+    with row(GO, "go gets a reservation with a voucher and default limits") as note:
+        reservation = go.do("reserve", addr=server.addr)
+        check(reservation["voucher"] and reservation["limit_s"] == 120 and reservation["limit_bytes"] == 131072, reservation)
+        check(3000 < reservation["seconds"] <= 3600, reservation)
+        note(f"{reservation['seconds']:.0f} s")
+    with row("p2posd -> go", "a limited relayed connection works in both directions"):
+        symmetric.ctl("peer", "connect", reservation["addr"])
+        check(transport_to(symmetric, go) == "relay", symmetric.json("peer", "list"), go.do("connections"))
         check(symmetric.json("peer", "ping", go.peer_id, "--count", "2")["received"] == 2)
         check(go.do("ping", peer=symmetric.peer_id)["rtt_ms"])
         check(any(x["peer_id"] == symmetric.peer_id and x["relayed"] and x["limited"] for x in go.do("connections")["connections"]))
-    with row("p2posd -> go", "go is called, and punches"):
-        # Not before it knows how others see it.
+    with row("p2posd -> go", "go is dialled through a relay and punches a hole"):
+        # go offers hole punching only when it knows its observed address.
         wait_until("go speaks of it", lambda: "/libp2p/dcutr" in server.rpc("peer.get", peer=go.peer_id)["peer"]["protocols"])
         # p2posd also calls this member by itself. go punches once, and may choose the connection that is then closed as
         # a duplicate.
         for attempts_left in (2, 1, 0):
-            caller.ctl("peer", "connect", place["addr"], check=False)
+            caller.ctl("peer", "connect", reservation["addr"], check=False)
             try:
-                wait_until("they are connected directly", lambda: by(caller, go) not in (None, "relay"),
+                wait_until("they are connected directly", lambda: transport_to(caller, go) not in (None, "relay"),
                            patience=10 if attempts_left else None)
                 break
             except Failed:
@@ -114,12 +115,12 @@ def rows_of(w: World, c: Cluster, go: Peer, third: Peer) -> None:
                     raise
                 caller.ctl("peer", "disconnect", go.peer_id, check=False)
         check(direct(go, caller))
-    with row("p2posd -> go -> p2posd", "p2posd has a place at go, and is called there"):
+    with row("p2posd -> go -> p2posd", "p2posd is dialled through its reservation at go"):
         third.do("relay")
         third.do("dial", addr=server.addr)
         for n in (server, other):
             n.ctl("config", "set", "relay.serve", "off")
-        for n in (server, other):  # a place that was given lasts as long as its connection
+        for n in (server, other):  # a reservation lasts as long as its connection
             n.stop()
             n.start()
         there = f"/ip4/{w.hosts[SERVERS]}/tcp/4001/p2p/{third.peer_id}"
@@ -128,10 +129,10 @@ def rows_of(w: World, c: Cluster, go: Peer, third: Peer) -> None:
         called.ctl("peer", "connect", there)
         called.ctl("peer", "disconnect", symmetric.peer_id, check=False)
         called.ctl("peer", "connect", f"{there}/p2p-circuit/p2p/{symmetric.peer_id}")
-        wait_until("they are connected through it", lambda: by(called, symmetric) == "relay")
-    with row("p2posd -> go -> p2posd", "go cuts them at its limit, and they are connected anew"):
+        wait_until("they are connected through it", lambda: transport_to(called, symmetric) == "relay")
+    with row("p2posd -> go -> p2posd", "they reconnect after go closes the circuit at its limit"):
         cut = called.ctl("peer", "perf", symmetric.peer_id, "--up", "1MiB", "--down", "0", check=False)
         check(cut.code != 0, cut.out)
-        wait_until("they are connected again", lambda: by(called, symmetric) == "relay")
+        wait_until("they are connected again", lambda: transport_to(called, symmetric) == "relay")
         check(symmetric.peer_id in [m for m, state in called.members().items() if state == "online"])
         check(f"member_offline peer_id={symmetric.peer_id}" not in called.log().split("relay_place")[-1])

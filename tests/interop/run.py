@@ -10,7 +10,7 @@ sys.path.insert(0, str(HERE))
 
 import among  # noqa: E402,F401 (chapters register themselves)
 import autotls  # noqa: E402,F401
-import finding  # noqa: E402,F401
+import discovery  # noqa: E402,F401
 import hub  # noqa: E402,F401
 import js_rows  # noqa: E402
 import messages  # noqa: E402

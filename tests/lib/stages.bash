@@ -128,7 +128,7 @@ stage_web() {
     echo "web: the page differs from web/index.html.sha256. If that is intended, run: make web-update"
     return 1
   }
-  build all && make -s check-web && python3 tests/e2e/run.py web web_door web_changes web_talk web_events
+  build all && make -s check-web && python3 tests/e2e/run.py web web_remote web_changes web_messages web_events
 }
 # The lock makes the interop stage wait for peers that are still being built.
 stage_peers() { mkdir -p build && flock --close build/peers.lock tests/interop/run --build; }
@@ -150,7 +150,7 @@ stage_postgres() {
 }
 stage_long_faults() {
   P2POS_LONG=1 make -s faults && P2POS_LONG=1 python3 tests/e2e/run.py test_contact_nat.BehindRouters &&
-    P2POS_LONG=1 flock --close build/peers.lock tests/interop/run finding
+    P2POS_LONG=1 flock --close build/peers.lock tests/interop/run discovery
 }
 stage_chaos() { build all && use_previous_release && CHAOS_S=3600 DRILL_S=3600 python3 tests/e2e/run.py chaos drill; }
 # The kernel is unpacked, not installed.

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// One program for three systems, so that each is asked by clients of the same kind: how many messages a second come
-// from a sender to a reader, each of them written down before it is confirmed, and how long one takes.
+// One client for all three systems, so that the comparison is fair. It measures the throughput and the latency from a
+// sender to a reader, with each message stored before it is acknowledged.
 //
 //	messages SYSTEM SIZE COUNT WHERE [FROM TO]
 //
-// SYSTEM is p2pos (WHERE: the sender's socket and the reader's, with a comma; then the reader's id), nats or mqtt
-// (WHERE: an address). Prints one line of JSON.
+// SYSTEM is p2pos, nats or mqtt. For p2pos, WHERE is the sender's and the reader's socket, separated by a comma, and
+// then the reader's peer ID. For the others, it is an address. Prints one line of JSON.
 package main
 
 import (
@@ -19,18 +19,18 @@ import (
 	"time"
 )
 
-// A way from a sender to a reader.
+// A way is a path from a sender to a reader through one system.
 type way interface {
-	// Sends them all, as fast as they are confirmed.
+	// Sends `count` messages, as fast as they are acknowledged.
 	send(body []byte, count int) error
-	// Calls got for each message that arrives, and confirms it.
+	// Calls got for each message that arrives, and acknowledges it.
 	read(got func()) error
 }
 
 const (
-	single = 300  // messages that go one by one, for the time that each takes
-	part   = 1000 // are sent and confirmed before the next part …
-	ahead  = 5000 // … and no more than this wait for the reader
+	single = 300  // messages sent one at a time to measure latency
+	part   = 1000 // messages per batch; a batch is acknowledged before the next is sent
+	ahead  = 5000 // the most messages that may wait for the reader
 )
 
 func run(w way, size, count int) (map[string]any, error) {

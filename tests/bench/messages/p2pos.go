@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	senders = 16 // connections to the sending node, each with 16 calls under way, as many as one may have
+	senders = 16 // connections to the sending node, each with the maximum of 16 calls in flight
 	calls   = 16
 	readers = 2
 )
@@ -47,8 +47,8 @@ func openP2pos(from, to, peer string) (way, error) {
 	return p, err
 }
 
-// One call after the other on one connection, `window` of them at a time. Answers that came together are followed by
-// as many calls together.
+// Makes calls on one connection, with `window` of them in flight. Responses that arrive together are followed by as
+// many calls in one write.
 func (p *p2pos) share(i int, line []byte, count, window int) error {
 	lines := bytes.Repeat(line, window)
 	next := min(count, window)
@@ -103,7 +103,7 @@ func (p *p2pos) send(body []byte, count int) error {
 	return nil
 }
 
-// The ids of the messages in an answer. Reading all of its JSON would cost the client as much as the node.
+// Extracts the message IDs from a response. Parsing all the JSON would cost the client as much CPU as the node uses.
 func idsOf(answer []byte) []string {
 	mark := []byte(`{"id":"`)
 	var ids []string

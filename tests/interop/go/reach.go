@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Whether others can dial us: both versions of AutoNAT.
+// Reachability probes with both versions of AutoNAT.
 package main
 
 import (
@@ -16,7 +16,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// From now on it asks others by version 2, and answers them. Once more: it forgets whom it has asked within two minutes.
+// autonat starts an AutoNAT 2 client and server. A second call restarts them, which resets the two-minute limit per
+// server.
 func (n *node) autonat(params) (fields, error) {
 	if n.nat != nil {
 		n.nat.Close()
@@ -40,7 +41,7 @@ func (n *node) autonat(params) (fields, error) {
 		return nil, err
 	}
 	defer met.Close()
-	for _, id := range n.host.Network().Peers() { // it knows only whom it hears of
+	for _, id := range n.host.Network().Peers() { // the client learns of servers only from these events
 		if err := met.Emit(event.EvtPeerIdentificationCompleted{Peer: id}); err != nil {
 			return nil, err
 		}
@@ -48,7 +49,7 @@ func (n *node) autonat(params) (fields, error) {
 	return nil, nil
 }
 
-// Has somebody dial that address of ours.
+// reachable asks a server to dial one of our addresses.
 func (n *node) reachable(p params) (fields, error) {
 	var in struct{ Addr string }
 	if err := p.into(&in); err != nil {
@@ -62,7 +63,7 @@ func (n *node) reachable(p params) (fields, error) {
 	defer stop()
 	asked := []autonatv2.Request{{Addr: a, SendDialData: true}}
 	r, err := n.nat.GetReachability(ctx, asked)
-	// It learns of its servers in the background, and tells nobody when it has.
+	// The client discovers its servers in the background, without a notification.
 	for errors.Is(err, autonatv2.ErrNoPeers) && ctx.Err() == nil {
 		runtime.Gosched()
 		r, err = n.nat.GetReachability(ctx, asked)
@@ -73,7 +74,7 @@ func (n *node) reachable(p params) (fields, error) {
 	return fields{"state": r.Reachability.String(), "refused": r.AllAddrsRefused}, nil
 }
 
-// The same by version 1, which asks about all addresses that we listen on.
+// dialBack probes all our listen addresses with AutoNAT 1.
 func (n *node) dialBack(p params) (fields, error) {
 	var in struct{ Peer string }
 	if err := p.into(&in); err != nil {

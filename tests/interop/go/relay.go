@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Circuit relays, all three parts: having a place at one, being one, and going on without.
+// Circuit relays: making a reservation, acting as a relay, and recognizing a relayed connection.
 package main
 
 import (
@@ -19,7 +19,7 @@ func isRelayed(c network.Conn) bool {
 	return strings.Contains(c.RemoteMultiaddr().String(), "/p2p-circuit")
 }
 
-// A place at the relay of `addr`; what others may dial then.
+// reserve makes a reservation at the relay `addr`, and returns the relayed address.
 func (n *node) reserve(p params) (fields, error) {
 	var in struct{ Addr string }
 	if err := p.into(&in); err != nil {
@@ -44,7 +44,7 @@ func (n *node) reserve(p params) (fields, error) {
 		"voucher": r.Voucher != nil}, nil
 }
 
-// From now on it is a relay for everybody, with the limits of go-libp2p or with none.
+// relay starts an open relay, with the default limits of go-libp2p or without limits.
 func (n *node) relay(p params) (fields, error) {
 	in := struct{ Limits bool }{Limits: true}
 	if err := p.into(&in); err != nil {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Messages between members, by a program that knows nothing of them but docs/messages.proto.
+// A messaging client that was written from docs/messages.proto alone.
 import protobuf from 'protobufjs'
 import { peerIdFromString } from '@libp2p/peer-id'
 
@@ -13,7 +13,7 @@ const Answer = root.lookupType('p2pos.Answer')
 const bytesOf = (peerId) => peerIdFromString(peerId).toMultihash().bytes
 const hex = (bytes) => Buffer.from(bytes).toString('hex')
 
-// A UUID of version 7: when it was made, then chance.
+// Returns a version 7 UUID: a timestamp followed by random bits.
 function newId (ms) {
   const id = Buffer.from(crypto.getRandomValues(new Uint8Array(16)))
   id.writeUIntBE(ms, 0, 6)
@@ -22,7 +22,7 @@ function newId (ms) {
   return id
 }
 
-// What stands behind its length, one after the other, as it becomes complete.
+// Yields each length-prefixed frame of a stream when it is complete.
 async function * framesOf (stream, type) {
   let all = Buffer.alloc(0)
   for await (const chunk of stream) {
@@ -33,7 +33,7 @@ async function * framesOf (stream, type) {
       try {
         frame = type.decodeDelimited(reader)
       } catch (e) {
-        if (e instanceof RangeError) break // more of it has to come
+        if (e instanceof RangeError) break // the frame is incomplete
         throw e
       }
       all = all.subarray(reader.pos)
@@ -42,7 +42,7 @@ async function * framesOf (stream, type) {
   }
 }
 
-// Says of each message that it is here: `heard` has it by then.
+// Receives messages. Each is passed to `heard` and then acknowledged.
 export async function serve (node, heard) {
   const self = bytesOf(node.peerId.toString())
   await node.handle(PROTOCOL, async (stream, connection) => {
@@ -67,7 +67,7 @@ export async function serve (node, heard) {
   })
 }
 
-// Sends one, and tells what became of it.
+// Sends one message, and returns whether it was accepted or refused.
 export async function send (node, peer, { from = node.peerId.toString(), body, topic, message_id: id, in_reply_to: replyTo }) {
   const now = Date.now()
   const message = {

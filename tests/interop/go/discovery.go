@@ -14,14 +14,14 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// Tells whom multicast DNS has found.
+// finder reports the peers that mDNS discovers.
 type finder struct{}
 
 func (finder) HandlePeerFound(p peer.AddrInfo) {
 	say(fields{"event": "found", "peer_id": p.ID.String(), "addrs": texts(p.Addrs)})
 }
 
-// It listens on the network segments of this machine, too, says so there, and tells who else does.
+// segment listens on all interfaces, announces this peer by mDNS, and reports the peers that it finds.
 func (n *node) segment(params) (fields, error) {
 	if err := n.host.Network().Listen(ma.StringCast("/ip4/0.0.0.0/tcp/0")); err != nil {
 		return nil, err
@@ -29,7 +29,8 @@ func (n *node) segment(params) (fields, error) {
 	return nil, mdns.NewMdnsService(n.host, "", finder{}).Start() // ends with the process
 }
 
-// A server or a client of the DHT of that prefix ("/ipfs" is the public one's), which is connected to `dial`.
+// dht starts a DHT server or client for the prefix ("/ipfs" is the public one), and connects to the addresses in
+// `dial`.
 func (n *node) dht(p params) (fields, error) {
 	var want struct {
 		Prefix string   `json:"prefix"`
@@ -52,7 +53,7 @@ func (n *node) dht(p params) (fields, error) {
 	return nil, err
 }
 
-// Where others say that a peer is.
+// find looks up the addresses of a peer in the DHT.
 func (n *node) find(p params) (fields, error) {
 	id, err := peerOf(p)
 	if err != nil {
@@ -60,7 +61,7 @@ func (n *node) find(p params) (fields, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	for n.book.RoutingTable().Size() == 0 && ctx.Err() == nil { // who was dialled is asked first whether it serves
+	for n.book.RoutingTable().Size() == 0 && ctx.Err() == nil { // a peer is added only after it has confirmed that it is a server
 		time.Sleep(10 * time.Millisecond)
 	}
 	found, err := n.book.FindPeer(ctx, id)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What p2posctl says to do about wrong words, files and keys is done, and then it works (see advice.py)."""
+"""Follows the hints that p2posctl prints for wrong arguments, files and keys (see advice.py)."""
 import json
 import os
 import pathlib
@@ -12,13 +12,13 @@ from advice import Desk, Row, runs
 from p2pos import Formed, fault_library, join_string, strangers
 from signing import Admin
 
-NOBODY = strangers(4)
+UNKNOWN_IDS = strangers(4)
 SIGN = "p2posctl member sign draft.json"
-SIGN_NEW = f"p2posctl member plan > draft.json && {SIGN} --admin-key @admin.key"  # of the list in force
+SIGN_NEW = f"p2posctl member plan > draft.json && {SIGN} --admin-key @admin.key"  # signs the current membership again
 MANUAL = "p2posctl help --man errors"
-STANDS = "pid=$(tr -dc 0-9 <$NODE/p2pos.lock); kill -STOP $pid; (sleep 2; kill -CONT $pid) >/dev/null 2>&1 &"  # for two seconds
+PAUSE = "pid=$(tr -dc 0-9 <$NODE/p2pos.lock); kill -STOP $pid; (sleep 2; kill -CONT $pid) >/dev/null 2>&1 &"  # pauses the daemon for two seconds
 
-# A socket at which somebody answers every line with one of his own, or with a result, or hangs up.
+# A fake control socket that answers every request with a fixed line or an empty result, or closes the connection.
 ODD = """
 import json, os, socket, subprocess, sys, threading
 if os.path.exists('odd.sock'): os.remove('odd.sock')
@@ -37,7 +37,8 @@ threading.Thread(target=talk, daemon=True).start()
 sys.exit(subprocess.run(sys.argv[2:], check=False).returncode)
 """
 
-# Asked of a node of a cluster of two. Beside the admin's files lie those that Words.setUpClass() makes.
+# These run against a two-node cluster. The working directory has the admin files and those of
+# CommandHints.setUpClass().
 WORDS = [
     Row("use a duration such as 500ms, 30s or 5m", "p2posctl --timeout soon status", "p2posctl --timeout 30s status"),
     Row("use auto, always or never", "p2posctl --color red status", "p2posctl --color never status"),
@@ -96,7 +97,7 @@ WORDS = [
     Row("use a duration from 1m to 30d", "p2posctl msg send ID x --expires 5s", "p2posctl msg send ID x --expires 1m"),
     Row("a topic has 1 to 64 characters from a-z 0-9 . _ -; a media type looks like text/plain",
         "p2posctl msg send ID x --topic Deploy --admin-key @admin.key", "p2posctl msg send ID x --topic deploy --admin-key @admin.key"),
-    Row("list the members: p2posctl member list", f"p2posctl msg send {NOBODY[0]} x"),
+    Row("list the members: p2posctl member list", f"p2posctl msg send {UNKNOWN_IDS[0]} x"),
     Row("list the messages: p2posctl msg list", "p2posctl msg show 99999"),
     Row("list all keys: p2posctl config schema", "p2posctl config get log.lvl", "p2posctl config get log.level"),
     Row("show the allowed values: p2posctl config schema", "p2posctl config set heartbeat.interval soon",
@@ -116,14 +117,14 @@ WORDS = [
     Row("check that this is the control socket of p2posd", "python3 odd.py hello p2posctl --socket odd.sock status", "p2posctl --socket $P2POS_SOCKET status"),
     Row("check that p2posd and this client have the same version: p2posctl version", "python3 odd.py '{}' p2posctl --socket odd.sock member plan"),
     Row("see why it stopped: journalctl -u p2posd -n 30", "python3 odd.py '' p2posctl --socket odd.sock status"),
-    Row("try again, or allow more time: --timeout 1m", f"{STANDS} p2posctl status --timeout 500ms"),
+    Row("try again, or allow more time: --timeout 1m", f"{PAUSE} p2posctl status --timeout 500ms"),
     Row("start it again: systemctl start p2posd", MANUAL, "p2posctl health --wait-for healthy"),
     Row("show the errors: p2posctl config check", "cp $NODE/config.json good; echo '{' > $NODE/config.json; p2posctl node reload",
         "cat good > $NODE/config.json; p2posctl node reload", codes=(78,)),
     Row("is in a world-readable file; run: chmod o= %s", "p2posctl config check forge.json",
         "p2posctl config check forge.json --strict"),
     Row("is in a file that other users can read; run: chmod 600 %s", "p2posctl config check key.json", "p2posctl config check key.json"),
-    # Those that hardly ever come stand in the manual, too.
+    # Hints for rare errors are taken from the manual page that lists them.
     Row("this is a bug; please report it and attach a support bundle: p2posctl debug bundle", MANUAL),
     Row("try again shortly, or wait for the node to start: --wait", MANUAL, "p2posctl status --wait"),
     Row("systemctl restart p2posd", MANUAL, "p2posctl health --wait-for healthy"),
@@ -133,12 +134,12 @@ WORDS = [
         "p2posctl rpc call node.id", words={"NAME": "node.id"}),
     Row("list the available methods: p2posctl rpc list", "p2posctl rpc call no.method"),
     Row("list the available methods: p2posctl rpc list", "p2posctl rpc call rpc.describe '{\"method\":\"no.method\"}'"),
-    Row("list the members: p2posctl member list; list the join requests: p2posctl member pending", f"p2posctl member show {NOBODY[0]}"),
+    Row("list the members: p2posctl member list; list the join requests: p2posctl member pending", f"p2posctl member show {UNKNOWN_IDS[0]}"),
     Row("list the members: p2posctl member list; list the connected peers: p2posctl peer list", "p2posctl member show 12D3KooWxxxxxxx"),
-    Row("trace the connection: p2posctl peer trace ADDR", f"p2posctl peer connect /ip4/127.0.0.1/tcp/1/p2p/{NOBODY[0]}"),
-    Row("correct the /p2p/ID part of the address, or its DNS record", f"p2posctl peer connect $(echo ADDR | sed s,/p2p/.*,/p2p/{NOBODY[0]},)",
+    Row("trace the connection: p2posctl peer trace ADDR", f"p2posctl peer connect /ip4/127.0.0.1/tcp/1/p2p/{UNKNOWN_IDS[0]}"),
+    Row("correct the /p2p/ID part of the address, or its DNS record", f"p2posctl peer connect $(echo ADDR | sed s,/p2p/.*,/p2p/{UNKNOWN_IDS[0]},)",
         "p2posctl peer connect ADDR"),
-    Row("connect to it: p2posctl peer connect ADDR", f"p2posctl peer ping {NOBODY[0]}", "p2posctl peer ping ID -c 1"),
+    Row("connect to it: p2posctl peer connect ADDR", f"p2posctl peer ping {UNKNOWN_IDS[0]}", "p2posctl peer ping ID -c 1"),
 ]
 
 KEYS = [
@@ -227,11 +228,11 @@ SIGNING = [
         f"{SIGN} --admin-key @admin.key > s2.json; p2posctl member publish @s2.json --to ADDR --expect-hash $(p2posctl member export --field hash)",
         words={"FILE": "admin.key"}),
     Row("check the address, and verify the snapshot: p2posctl member verify @FILE",
-        f"{SIGN} --admin-key @admin.key > s3.json; p2posctl member publish @s3.json --to /ip4/127.0.0.1/tcp/1/p2p/{NOBODY[0]}",
+        f"{SIGN} --admin-key @admin.key > s3.json; p2posctl member publish @s3.json --to /ip4/127.0.0.1/tcp/1/p2p/{UNKNOWN_IDS[0]}",
         "p2posctl member publish @s3.json --to ADDR", words={"FILE": "s3.json"}),
     Row("see which check fails: p2posctl member verify @FILE", "p2posctl rpc call member.publish '{\"snapshot\":{}}'",
         words={"FILE": "draft.json"}, codes=(65,)),
-    Row("run it on a terminal, or add --yes", f"p2posctl member add {NOBODY[0]} --admin-key @admin.key --force </dev/null"),
+    Row("run it on a terminal, or add --yes", f"p2posctl member add {UNKNOWN_IDS[0]} --admin-key @admin.key --force </dev/null"),
     Row("create a new plan from the current membership: p2posctl member plan", f"{SIGN_NEW} > s4.json; p2posctl member publish @s4.json --expect-hash 00"),
     Row("enter more characters of the hash", "p2posctl explain snapshot SHORT", "p2posctl explain snapshot HASH"),
     Row("show its changes:   p2posctl member diff %lld %lld\n", "p2posctl explain snapshot 1"),
@@ -263,12 +264,12 @@ SETTING_UP = [
     Row("locate the error: p2posctl config check %s", f"echo '{{' > s3/config.json; {INIT} --data-dir s3",
         f"rm s3/config.json && {INIT} --data-dir s3", codes=(78,)),
     Row("p2posctl join 'p2pos-join://...', or: p2posctl join --local", "p2posctl join", "p2posctl join JOIN --data-dir MEMBER",
-        codes=(0, 65, 69)),  # the string is none, and nobody is on this segment
+        codes=(0, 65, 69)),  # the join string is a placeholder, and there is no node on this network
     Row("use a duration such as 60s or 5m", "p2posctl join JOIN --data-dir MEMBER --wait long", "p2posctl join JOIN --data-dir MEMBER --wait 60s"),
 ]
 
-# As a user who may not; the directory of the node is root's.
-MAY_NOT = [
+# These run as an unprivileged user. The node's directory belongs to root.
+UNPRIVILEGED = [
     Row("use sudo, or add your user to the p2pos group: usermod -aG p2pos YOU", "nobody p2posctl status", words={"YOU": "me"}),
     Row("use sudo, or run this as a user with read access", "nobody p2posctl key show-id @$NODE/node.key"),
     Row("use sudo: the configuration is owned by root", "nobody p2posctl config set log.level debug --file $NODE/config.json"),
@@ -277,7 +278,7 @@ MAY_NOT = [
 ]
 
 
-class Words(Formed):
+class CommandHints(Formed):
     SIZE = 2
 
     @classmethod
@@ -303,7 +304,7 @@ class Words(Formed):
             (desk.dir / f"{name}.json").chmod(0o644)
         members = [cls.node.peer_id, cls.other.peer_id]
         (desk.dir / "two.txt").write_text("\n".join(members))
-        (desk.dir / "five.txt").write_text("\n".join([*members, *NOBODY[1:]]))
+        (desk.dir / "five.txt").write_text("\n".join([*members, *UNKNOWN_IDS[1:]]))
         draft = json.loads(desk.type("p2posctl member plan").out)
         for name, change in (("draft", {}), ("bare", {"base": None}), ("named", {"issuer_peer_id": Admin(desk.dir / "bob").peer_id})):
             (desk.dir / f"{name}.json").write_text(json.dumps({k: v for k, v in {**draft, **change}.items() if v is not None}))
@@ -315,30 +316,30 @@ class Words(Formed):
                 self.desk.heed(row)
 
     @runs(*[r.text for r in WORDS])
-    def test_words(self):
+    def test_the_hints_for_wrong_arguments_work(self):
         self.heed(WORDS)
 
     @runs(*[r.text for r in KEYS])
-    def test_keys_and_files(self):
+    def test_the_hints_for_keys_and_files_work(self):
         self.heed(KEYS)
 
     @runs(*[r.text for r in SETTING_UP])
-    def test_setting_up(self):
+    def test_the_hints_for_setup_commands_work(self):
         self.desk.words.update(JOIN=self.cluster.join_string, MEMBER=self.other.dir)
         self.heed(SETTING_UP)
 
     @unittest.skipUnless(os.geteuid() == 0, "becomes another user")
-    @runs(*[r.text for r in MAY_NOT])
-    def test_what_only_root_may(self):
+    @runs(*[r.text for r in UNPRIVILEGED])
+    def test_the_hints_for_unprivileged_users_work(self):
         with tempfile.TemporaryDirectory() as tmp:
             pathlib.Path(tmp).chmod(0o755)
             shutil.copy(self.node.dir / "config.json", tmp)
             (pathlib.Path(tmp) / "config.json").chmod(0o644)
             self.desk.words["OPEN"] = tmp
-            self.heed(MAY_NOT)
+            self.heed(UNPRIVILEGED)
 
     @runs(*[r.text for r in SIGNING])
-    def test_signing_and_publishing(self):
+    def test_the_hints_for_signing_and_publishing_work(self):
         hashes = []
         while not hashes or sum(h[0] == hashes[0][0] for h in hashes) < 2 or hashes[0][0].isdigit():
             self.desk.type(f"{SIGN_NEW} > x.json && p2posctl member publish @x.json")

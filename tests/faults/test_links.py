@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lines that are cut while members are connected: without a goodbye, one way, with another address behind them, with an
-interface that is down (FM-17, FM-18, FM-25, FM-46)."""
+"""Link faults between connected members: a silent cut, an asymmetric partition, an address change, and an interface
+that goes down (FM-17, FM-18, FM-25, FM-46).
+"""
 import itertools
 import os
 import time
@@ -8,9 +9,9 @@ import unittest
 
 from p2pos import Cluster, Net, Node, run, wait_until
 from test_transports import set_net_all
-from tools import accused
+from tools import offline_reports
 
-MISSED_S = 6  # net.dead_after, and what asking takes on a machine that is busy
+DETECTION_S = 6  # net.dead_after, plus the time that polling takes on a busy host
 
 
 def reaches(x: Node, y: Node) -> bool:
@@ -18,9 +19,11 @@ def reaches(x: Node, y: Node) -> bool:
 
 
 @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
-class Lines(unittest.TestCase):
-    def missed(self, c: Cluster, net: Net) -> float:
-        """How long the others take to miss the last one, whose line goes dead without a word; then it is back."""
+class Links(unittest.TestCase):
+    def measure_detection(self, c: Cluster, net: Net) -> float:
+        """Silently cuts off the last node, then heals the network. Returns the time until the others marked it
+        offline.
+        """
         gone, others = c.nodes[-1], c.nodes[:-1]
         began = time.monotonic()
         for name in net.names[:-1]:
@@ -34,16 +37,16 @@ class Lines(unittest.TestCase):
         c.wait_all("healthy")
         return took
 
-    def test_a_member_that_vanishes_is_missed_in_four_seconds(self) -> None:
+    def test_a_silently_disconnected_member_is_detected_in_four_seconds(self) -> None:
         for transport in ("quic-v1", "tcp"):
             with self.subTest(transport), Net(3) as net, Cluster(3, hosts=net.hosts, netns=net.names) as c:
                 set_net_all(c, transports=[transport])
-                took = self.missed(c, net)
+                took = self.measure_detection(c, net)
                 print(f"        {transport}: missed after {took:.1f} s")
-                self.assertLess(took, MISSED_S)
-                self.assertEqual(accused(c, but=c[2]), [])
+                self.assertLess(took, DETECTION_S)
+                self.assertEqual(offline_reports(c, but=c[2]), [])
 
-    def test_each_pair_cut_one_way(self) -> None:
+    def test_an_asymmetric_partition_of_any_pair_causes_no_false_deaths(self) -> None:
         with Net(5) as net, Cluster(5, hosts=net.hosts, netns=net.names) as c:
             c.form()
             c.wait_mesh()
@@ -55,9 +58,9 @@ class Lines(unittest.TestCase):
                 self.assertEqual([n.state for n in c], ["healthy"] * 5)
                 net.heal()
                 c.wait_mesh()
-            self.assertEqual(accused(c), [])
+            self.assertEqual(offline_reports(c), [])
 
-    def test_an_address_changes_while_they_are_connected(self) -> None:
+    def test_a_member_is_reached_after_its_address_changes(self) -> None:
         with Net(3) as net, Cluster(3, hosts=["0.0.0.0"] * 3, netns=net.names) as c:
             c.form()
             c.wait_mesh()
@@ -71,7 +74,7 @@ class Lines(unittest.TestCase):
             print(f"        reached at another address after {time.monotonic() - began:.1f} s")
             c.wait_all("healthy")
 
-    def test_an_interface_goes_down_and_comes_back(self) -> None:
+    def test_a_member_recovers_after_its_interface_was_down(self) -> None:
         with Net(3) as net, Cluster(3, hosts=net.hosts, netns=net.names) as c:
             c.form()
             c.wait_mesh()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How peers are found: by multicast DNS on one network segment, and in a DHT, on both sides of it."""
+"""Peer discovery by mDNS and by the DHT, in both directions, and contacts behind NAT that use a go-libp2p relay."""
 import os
 
 from homes import start_home, transport
@@ -13,14 +13,14 @@ def is_linked(node: Node, peer_id: str) -> bool:
 
 
 def segment(kind: str) -> None:
-    """A peer that is a member of a cluster of one: neither knows an address of the other."""
+    """A peer becomes a member of a single-node cluster. Neither knows an address of the other."""
     with Net(2) as net, Cluster(1, hosts=["0.0.0.0"], netns=net.names[:1]) as c:
         node = c[0]
         node.init()
         node.configure(discover={"mdns": "on"})
         node.start()
         node.wait_state("healthy")
-        # js-libp2p leaves it to the routes by which interface it sends to a group.
+        # js-libp2p uses the routing table to choose the interface for multicast.
         run(["ip", "route", "add", "224.0.0.0/4", "dev", "eth0"], netns=net.names[1])
         with Peer(kind, netns=net.names[1], stacks=[TCP_NOISE], segment=True) as other:
             if kind != "js":
@@ -35,7 +35,7 @@ def segment(kind: str) -> None:
 
 
 def lookup() -> None:
-    """Two clusters of one on loopback; somebody of the first has a contact in the second, which has moved."""
+    """Two single-node clusters on loopback. One node has an outdated address for its contact in the other."""
     with Cluster(1, cluster_id="here") as here, Cluster(1, cluster_id="there") as there, Peer("go", stacks=[TCP_NOISE]) as go:
         a, b = here[0], there[0]
         here.form()
@@ -52,7 +52,7 @@ def lookup() -> None:
 
 
 def homes() -> None:
-    """Two nodes without a cluster, behind routers, know each other's peer ID and one server of go's."""
+    """Two nodes without a cluster are behind NAT. Each knows only the other's peer ID and one go-libp2p server."""
     for kinds in ([PORT, PORT], [SYMMETRIC, SYMMETRIC]):
         with World(1, kinds) as w, Cluster() as c, \
                 Peer("go", stacks=[QUIC, TCP_NOISE], relays=True, protocols=False, listen_on=w.hosts[0], netns=w.public[0]) as go:
@@ -89,7 +89,7 @@ def send_files_through_limited_relay(sender: Node, recipient: Node) -> None:
 
 
 def members() -> None:
-    """A go peer that is a member asks p2posd in the cluster's own DHT."""
+    """A go-libp2p member queries p2posd in the cluster's own DHT."""
     with Cluster(2) as c, Peer("go", stacks=[TCP_NOISE]) as go:
         c.form()
         c.wait_mesh()
@@ -101,7 +101,7 @@ def members() -> None:
 
 
 @chapter
-def finding() -> None:
+def discovery() -> None:
     for kind in ("go", "rust", "js"):
         why = missing(kind) or (None if os.geteuid() == 0 else "makes network namespaces")
         if why:

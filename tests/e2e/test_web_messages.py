@@ -13,8 +13,8 @@ from test_web import form
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b> \u202ereversed"
 
 
-class Talk(unittest.TestCase):
-    """As somebody uses it who has typed `p2posctl web` at the first of three servers."""
+class Messages(unittest.TestCase):
+    """The page as served by `p2posctl web` on the first of three servers."""
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -41,10 +41,10 @@ class Talk(unittest.TestCase):
         self.browser.js("await page.fill('textarea', text); await page.press('textarea', 'Enter')", text=text)
 
     def states(self, text: str) -> str:
-        """What stands beside a message."""
+        """Returns the selector of the status label beside a message."""
         return f".pane li:has-text({text!r}) small"
 
-    def test_one_is_answered(self) -> None:
+    def test_a_reply_and_a_read_receipt_are_shown(self) -> None:
         b, other = self.browser, self.cluster[1]
         self.open(other)
         b.sees("h1", "fra1-b is online.")
@@ -59,10 +59,10 @@ class Talk(unittest.TestCase):
         wait_until("its sender knows that it was read", lambda: other.json("msg", "list", "--limit", "1")["messages"][0]["state"] in ("delivered", "read"))
         screen.press("\x04")
         self.assertEqual(screen.end(), 0)
-        self.assertNotRegex(screen.text, r"you +\n")  # a receipt is no line
+        self.assertNotRegex(screen.text, r"you +\n")  # a receipt does not appear as a line
         self.assertEqual([m["preview"] for m in other.json("msg", "list", "--with", "fra1-a", "--limit", "2")["messages"]], ["it is", "is it done?"])
 
-    def test_what_is_new_is_marked_until_it_was_seen(self) -> None:
+    def test_new_messages_are_marked_until_they_are_seen(self) -> None:
         b, first, other = self.browser, self.cluster[0], self.cluster[2]
         for i in range(70):
             other.ctl("msg", "send", "fra1-a", f"number {i}.", "--lazy")
@@ -72,7 +72,7 @@ class Talk(unittest.TestCase):
         self.open(other)
         b.sees(".fresh", "new")
         b.js("await page.click('.below')")
-        b.sees("nav .count", "20")  # those that are not in sight
+        b.sees("nav .count", "20")  # the messages outside the visible area
         b.js("await page.locator('text=Earlier messages').scrollIntoViewIfNeeded()")
         b.sees(".pane li", "number 0.")
         b.js("await page.hover('.pane'); await page.mouse.wheel(0, 10000)")
@@ -87,41 +87,41 @@ class Talk(unittest.TestCase):
         b.js("await page.click('text=Jump to latest')")
         b.sees(".pane li:last-child", "number 69.")
 
-    def test_one_for_who_is_away_waits(self) -> None:
-        b, away = self.browser, self.cluster[2]
-        away.stop()
-        self.addCleanup(lambda: away.running or away.start())
-        self.open(away)
+    def test_a_message_to_an_offline_member_is_queued(self) -> None:
+        b, offline = self.browser, self.cluster[2]
+        offline.stop()
+        self.addCleanup(lambda: offline.running or offline.start())
+        self.open(offline)
         b.sees("h1", "ams1-a is offline.")
         self.write("when you are back")
         b.sees(self.states("when you are back"), "queued")
-        away.start()
+        offline.start()
         b.sees(self.states("when you are back"), "delivered")
-        newest = away.json("msg", "list", "--limit", "1")["messages"][0]
+        newest = offline.json("msg", "list", "--limit", "1")["messages"][0]
         self.assertEqual(newest["preview"], "when you are back")
-        away.ctl("msg", "read", newest["id"])
+        offline.ctl("msg", "read", newest["id"])
         b.sees(self.states("when you are back"), "read")
 
-    def test_a_group(self) -> None:
+    def test_a_group_is_created_used_and_left(self) -> None:
         b = self.browser
-        first, here, away = self.cluster
+        first, here, offline = self.cluster
         b.js("await page.click('nav a:has-text(\"Messages\")'); await page.click('text=New group…'); await page.fill('#name', 'ops')")
         b.js("await page.check('label:has-text(\"fra1-b\") input'); await page.click('text=Create group')")
         b.sees(".lead", "You, fra1-b.")
         wait_until("the other hears of it", lambda: here.json("group", "list")["groups"])
         b.js("await page.click('text=Change…'); await page.check('label:has-text(\"ams1-a\") input'); await page.click('text=Save')")
         b.sees(".lead", "ams1-a")
-        wait_until("the third hears of it", lambda: away.json("group", "list")["groups"])
-        away.stop()
-        self.addCleanup(lambda: away.running or away.start())
+        wait_until("the third hears of it", lambda: offline.json("group", "list")["groups"])
+        offline.stop()
+        self.addCleanup(lambda: offline.running or offline.start())
         self.write("the switch is changed at 22:00")
         b.sees(self.states("the switch"), "1 delivered, 1 queued")
-        self.assertEqual(b.js("return page.locator('.pane li').count()"), 1)  # once, whoever gets it
+        self.assertEqual(b.js("return page.locator('.pane li').count()"), 1)  # one entry for all recipients
         here.ctl("msg", "send", "%ops", "fine with me")
         b.sees(".pane li", "fine with me")
-        away.start()
+        offline.start()
         b.sees(self.states("the switch"), "delivered")
-        away.ctl("msg", "send", "%ops", "with me, too")
+        offline.ctl("msg", "send", "%ops", "with me, too")
         b.sees(".pane li:last-child", "ams1-a")
         b.js("await page.click('nav a:has-text(\"Messages\")')")
         b.sees("tr", "%ops")
@@ -129,11 +129,11 @@ class Talk(unittest.TestCase):
         b.sees(".ask", "This server created the group, so leaving deletes it for all members.")
         b.js("await page.click('text=Leave now')")
         wait_until("it is over", lambda: not first.json("group", "list")["groups"] + here.json("group", "list")["groups"])
-        b.js("await page.click('th a[href*=\"-\"]')")  # what was said there stays
+        b.js("await page.click('th a[href*=\"-\"]')")  # the conversation is kept
         b.sees(".lead", "This server is no longer in this group.")
         b.sees(".pane li", "with me, too")
 
-    def test_a_contact(self) -> None:
+    def test_a_contact_exchanges_messages_with_the_page(self) -> None:
         b, first = self.browser, self.cluster[0]
         with Cluster(1, cluster_id="elsewhere") as other:
             alice = other.form()[0]
@@ -147,7 +147,7 @@ class Talk(unittest.TestCase):
             b.sees(".pane li", "and to you")
             first.ctl("contact", "remove", "alice", "--purge")
 
-    def test_text_stays_text(self) -> None:
+    def test_markup_from_a_peer_stays_text(self) -> None:
         b, other = self.browser, self.cluster[1]
         other.ctl("msg", "send", "fra1-a", MARKUP)
         path = self.cluster.dir / "<i>name<"
@@ -163,7 +163,7 @@ class Talk(unittest.TestCase):
         wait_until("it is there as it was written", lambda: other.json("msg", "list", "--limit", "1")["messages"][0]["preview"] == MARKUP)
         self.assertEqual(b.js("return page.locator('.pane img, .pane bdi i').count()"), 0)
 
-    def test_a_file_is_seen_going(self) -> None:
+    def test_a_file_transfer_shows_its_progress(self) -> None:
         b, other = self.browser, self.cluster[1]
         data = os.urandom(48 * 1024 * 1024 + 5)
         path = self.cluster.dir / "release.tar"
@@ -171,7 +171,7 @@ class Talk(unittest.TestCase):
         self.open(other)
         other.stop()
         self.addCleanup(lambda: other.running or other.start())
-        # Each step that the page shows, once.
+        # Record each distinct progress text that the page shows.
         b.js("await page.evaluate(() => { globalThis.steps = new Set(); new MutationObserver(() => {"
              "for (const p of document.querySelectorAll('.upload, .pane li')) if (p.innerText.includes('release.tar')) steps.add(p.className + p.innerText.replace(/\\s+/g, ' ')); })"
              ".observe(document.body, { childList: true, subtree: true, characterData: true }) });"
@@ -184,7 +184,7 @@ class Talk(unittest.TestCase):
         self.assertTrue([s for s in steps if s.startswith("upload") and " % uploaded to this server" in s], steps)
         self.assertTrue([s for s in steps if not s.startswith("upload") and re.search(r"\d %$", s)], steps)
         wait_until("nothing is kept", lambda: not list((self.cluster[0].dir / "files").iterdir()))
-        # Others come only when somebody says so.
+        # With file.accept set to ask, a file arrives only after it has been accepted.
         self.cluster[0].ctl("config", "set", "file.accept", "ask")
         self.addCleanup(self.cluster[0].ctl, "config", "set", "file.accept", "members")
         other.ctl("file", "send", path, "fra1-a", "--name", "wanted", "--no-wait")
@@ -197,13 +197,13 @@ class Talk(unittest.TestCase):
         b.js("await page.setInputFiles('[type=file]', { name: '.hidden', mimeType: '', buffer: Buffer.from('x') })")
         b.sees("[role=alert]", "Invalid file name")
 
-    def test_what_was_given_up_gets_another_chance(self) -> None:
+    def test_undeliverable_messages_can_be_retried_or_deleted(self) -> None:
         b, first, other = self.browser, self.cluster[0], self.cluster[1]
         other.stop()
         for text in ("second chance", "no chance"):
             first.ctl("msg", "send", "fra1-b", text)
         first.stop()
-        # As after five tries on a living connection, which take a minute.
+        # Simulate five failed attempts on a live connection, which would take a minute.
         with sqlite3.connect(first.dir / "messages.db") as db:
             db.execute("UPDATE messages SET state = 4, why = 5, tries = 5 WHERE out = 1 AND state = 0")
         db.close()

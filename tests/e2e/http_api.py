@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The HTTP door as programs use it: requests, readers of events in each mode, and nginx in front of it."""
+"""Clients for the HTTP API: requests, event readers for each mode, and an nginx reverse proxy."""
 import base64
 import contextlib
 import http.client
@@ -28,19 +28,19 @@ class Reply(NamedTuple):
         return json.loads(self.body)
 
 
-class Door:
-    """Where a node listens, or somebody in front of it, and the token with which it is asked."""
+class ApiClient:
+    """Sends requests with a token to the HTTP API of a node, or to a proxy in front of it."""
 
     def __init__(self, port: int, token: str = "", host: str = "127.0.0.1") -> None:
         self.port, self.token, self.host = port, token, host
 
     def send(self, path: str, method: str = "GET", body: bytes | None = None, **headers: str) -> http.client.HTTPResponse:
-        """Headers are written with _ for -."""
+        """Sends a request. Underscores in header names are sent as hyphens."""
         c = http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE)
-        said = {name.replace("_", "-"): value for name, value in headers.items()}
+        fields = {name.replace("_", "-"): value for name, value in headers.items()}
         if self.token:
-            said.setdefault("Authorization", f"Bearer {self.token}")
-        c.request(method, path, body, said)
+            fields.setdefault("Authorization", f"Bearer {self.token}")
+        c.request(method, path, body, fields)
         return c.getresponse()
 
     def ask(self, path: str, method: str = "GET", body: bytes | None = None, **headers: str) -> Reply:
@@ -48,12 +48,12 @@ class Door:
             return Reply(r.status, r.headers, r.read())
 
     def read(self, mode: str, query: str = "", **headers: str) -> Iterator[dict[str, Any]]:
-        """Events as they come; the first thing given is what the answer was."""
+        """Yields the status and headers of the response, and then each event as it arrives."""
         path = f"/events?mode={mode}&{query}"
         if mode == "long-poll":
             yield from self.poll(path)
         elif mode == "websocket":
-            yield from self.talk(path)
+            yield from self.read_websocket(path)
         else:
             with self.send(path, "GET", None, **headers) as r:
                 yield {"status": r.status, **{k.lower(): v for k, v in r.headers.items()}}
@@ -61,7 +61,7 @@ class Door:
 
     def poll(self, path: str) -> Iterator[dict[str, Any]]:
         source = self.read("sse")
-        head, after = next(source), next(source)["sse"]["id"]  # where to begin
+        head, after = next(source), next(source)["sse"]["id"]  # the cursor for the first poll
         source.close()
         yield head
         while True:
@@ -70,7 +70,7 @@ class Door:
             after = a.json["after"]
             yield from a.json["events"]
 
-    def talk(self, path: str) -> Iterator[dict[str, Any]]:
+    def read_websocket(self, path: str) -> Iterator[dict[str, Any]]:
         s = Socket(self, path)
         with contextlib.closing(s.s):
             yield {"status": s.status}
@@ -92,7 +92,7 @@ def frames(r: http.client.HTTPResponse) -> Iterator[dict[str, Any]]:
 
 
 def sse(r: http.client.HTTPResponse) -> Iterator[dict[str, Any]]:
-    """Each with what stood around it, as "sse"."""
+    """Yields each event, with its raw SSE fields under the key "sse"."""
     block: dict[str, str] = {}
     while line := r.readline().decode():
         if line.strip():
@@ -104,13 +104,13 @@ def sse(r: http.client.HTTPResponse) -> Iterator[dict[str, Any]]:
 
 
 class Socket:
-    """A WebSocket."""
+    """A minimal WebSocket client."""
 
-    def __init__(self, door: Door, path: str, **headers: str) -> None:
-        self.s = socket.create_connection((door.host, door.port), timeout=PATIENCE)
+    def __init__(self, api: ApiClient, path: str, **headers: str) -> None:
+        self.s = socket.create_connection((api.host, api.port), timeout=PATIENCE)
         more = "".join(f"{name.replace('_', '-')}: {value}\r\n" for name, value in headers.items())
         key = base64.b64encode(os.urandom(16)).decode()
-        self.s.sendall((f"GET {path} HTTP/1.1\r\nHost: {door.host}:{door.port}\r\nAuthorization: Bearer {door.token}\r\n"
+        self.s.sendall((f"GET {path} HTTP/1.1\r\nHost: {api.host}:{api.port}\r\nAuthorization: Bearer {api.token}\r\n"
                         f"Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {key}\r\n"
                         f"{more}\r\n").encode())
         self.f = self.s.makefile("rb")
@@ -120,7 +120,7 @@ class Socket:
             self.head += line
 
     def frame(self) -> tuple[int, bytes] | None:
-        """Its kind and content; None at the end."""
+        """Returns the opcode and payload of the next frame, or None at the end of the stream."""
         head = self.f.read(2)
         if len(head) < 2:
             return None
@@ -139,29 +139,29 @@ class Socket:
         self.s.close()
 
 
-def open_door(node: Node, **more: object) -> Door:
-    """Of a node that runs; it is started anew."""
+def enable_api(node: Node, **more: object) -> ApiClient:
+    """Enables the HTTP API, starts or restarts the node, and returns a client with a new token."""
     port = free_port()
     node.configure(http={"listen": f"127.0.0.1:{port}", **more})
     if node.running:
         node.stop()
     node.start()
     node.wait_state("healthy")
-    return Door(port, node.json("http", "token", "create", "--scope", "events,assist,relay")["secret"])
+    return ApiClient(port, node.json("http", "token", "create", "--scope", "events,assist,relay")["secret"])
 
 
 class Nginx:
-    """In front of a door, with the settings that it has when nobody says otherwise."""
+    """An nginx reverse proxy with default settings in front of the HTTP API."""
 
-    def __init__(self, directory: pathlib.Path, door: Door, pages: str = "") -> None:
+    def __init__(self, directory: pathlib.Path, api: ApiClient, pages: str = "") -> None:
         self.port, self.dir = free_port(), directory / "nginx"
         self.dir.mkdir()
         (self.dir / "nginx.conf").write_text(
             f"daemon off; pid {self.dir}/pid; error_log {self.dir}/log; events {{}} http {{ access_log off; "
             f"client_body_temp_path {self.dir}/a; proxy_temp_path {self.dir}/b; fastcgi_temp_path {self.dir}/c; "
             f"uwsgi_temp_path {self.dir}/d; scgi_temp_path {self.dir}/e; "
-            f"server {{ listen 127.0.0.1:{self.port}; {pages} location / {{ proxy_pass http://{door.host}:{door.port}; }} }} }}")
-        self.door = Door(self.port, door.token)
+            f"server {{ listen 127.0.0.1:{self.port}; {pages} location / {{ proxy_pass http://{api.host}:{api.port}; }} }} }}")
+        self.api = ApiClient(self.port, api.token)
 
     def start(self) -> None:
         self.proc = subprocess.Popen([NGINX, "-p", self.dir, "-c", self.dir / "nginx.conf"], stderr=subprocess.DEVNULL)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Web Admin by its second door: a static file that speaks libp2p to real nodes, with an admin bundle."""
+"""The web UI as a static file, which connects to real nodes over libp2p with an admin bundle."""
 import base64
 import functools
 import http.server
@@ -27,7 +27,7 @@ PULL, PUSH = "/p2pos/membership/1.0.0", "/p2pos/membership-push/1.0.0"
 
 
 class Host:
-    """Any static host: the page, and whoever asked for what. It knows names, too (DNS over HTTPS)."""
+    """A static web host that serves the page and records the requests. It also answers DNS over HTTPS."""
 
     def __init__(self, tls: ssl.SSLContext | None = None, **names: list[str]) -> None:
         self.asked: list[str] = []
@@ -68,7 +68,7 @@ class Host:
 
 
 class Peer:
-    """Somebody who speaks libp2p, and says what he is told to."""
+    """A libp2p peer that sends scripted responses."""
 
     def __init__(self, **answers: typing.Any) -> None:
         self.proc = subprocess.Popen(["node", ROOT / "web/tests/peer.mjs", json.dumps(answers)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -83,15 +83,15 @@ class Peer:
 
 
 def bundle(node: Node, bootstrap: str, key: pathlib.Path | None = None) -> str:
-    """As `p2posctl admin bundle` makes it, but with `bootstrap` as its only address."""
+    """Returns a bundle from `p2posctl admin bundle`, with `bootstrap` as its only address."""
     text = node.ctl("admin", "bundle", "--admin-key", f"@{key or node.admin_key}", "--bootstrap", bootstrap, "--show-bundle").out
     fields = json.loads(base64.b64decode(text.partition("//")[2]))
     fields.pop("addresses", None)
     return "p2pos-admin://" + base64.b64encode(json.dumps(fields).encode()).decode()
 
 
-class Opened(unittest.TestCase):
-    """A browser that has nothing but the file, and servers."""
+class WithStaticPage(unittest.TestCase):
+    """Base class: a cluster, and a browser that has only the static page."""
     size: int
 
     @classmethod
@@ -111,7 +111,7 @@ class Opened(unittest.TestCase):
         self.browser.js("await page.goto(address); await page.fill('textarea', text)", address=address or self.host.address, text=text)
 
     def fill(self, **fields: str) -> None:
-        """Those that are not needed lie folded."""
+        """Opens the collapsed sections and fills in these fields."""
         self.browser.js("await page.evaluate(() => document.querySelectorAll('details').forEach((d) => { d.open = true }));"
                         "for (const [name, text] of Object.entries(fields)) await page.fill(`[name=${name}]`, text)", fields=fields)
 
@@ -119,10 +119,10 @@ class Opened(unittest.TestCase):
         self.browser.js("await page.click('.go')")
 
 
-class Door(Opened):
+class Connection(WithStaticPage):
     size = 3
 
-    def test_a_static_host_and_nothing_kept(self) -> None:
+    def test_a_static_host_is_enough_and_nothing_is_stored(self) -> None:
         b, first = self.browser, self.cluster[0]
         text = bundle(first, first.addr)
         self.open(text)
@@ -148,7 +148,7 @@ class Door(Opened):
         self.assertEqual(b.js("return page.inputValue('textarea')"), "")
         self.assertNotIn(text[40:80], b.js("return page.content()"))
 
-    def test_a_file_and_another_server_takes_over(self) -> None:
+    def test_a_local_copy_of_the_page_fails_over_to_another_server(self) -> None:
         b, first = self.browser, self.cluster[0]
         self.open(bundle(first, first.addr), PAGE.resolve().as_uri())
         self.connect()
@@ -211,7 +211,7 @@ class Door(Opened):
         b.sees("h1", "Healthy.")
         self.assertEqual(b.js("return wrong"), [])
 
-    def test_a_name_is_looked_up_where_it_was_told(self) -> None:
+    def test_a_name_is_resolved_by_the_chosen_doh_server(self) -> None:
         b, first = self.browser, self.cluster[0]
         self.open(bundle(first, "demo.example"))
         self.fill(dns=f"{self.host.address}dns-query")
@@ -219,7 +219,7 @@ class Door(Opened):
         b.sees("header", "connected to ams1-a")
         self.assertIn("_dnsaddr.demo.example", self.host.asked)
 
-    def test_why_nobody_lets_it_in(self) -> None:
+    def test_the_page_explains_why_no_server_accepts_it(self) -> None:
         b, first = self.browser, self.cluster[0]
         made = json.loads(base64.b64decode(bundle(first, first.addr).partition("//")[2]))
         made["admin_proof"] = signing.Admin(first.dir / "admin").prove("2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z")
@@ -246,12 +246,12 @@ class Door(Opened):
         b.js("await page.click('text=Use this address')")
         b.sees("h1", "Healthy.")
 
-    def test_whoever_lies_is_called_out_and_another_one_asked(self) -> None:
+    def test_the_page_detects_forged_members_and_uses_another_server(self) -> None:
         b, first = self.browser, self.cluster[0]
         held, status = first.json("member", "export")["snapshot"], first.rpc("node.status")
-        stranger = strangers(1)[0]
-        invented = {**held, "members": sorted([*held["members"], stranger])}
-        status["members"].append({**status["members"][-1], "peer_id": stranger, "name": "mallory"})
+        extra_member = strangers(1)[0]
+        invented = {**held, "members": sorted([*held["members"], extra_member])}
+        status["members"].append({**status["members"][-1], "peer_id": extra_member, "name": "mallory"})
         answers = {"rpc.hello": {"role": "reader"}, "node.status": status, "member.export": {"snapshot": held}}
         with Peer(**{ADMIN: {"ok": True}, PULL: {"snapshot": invented}, ASK: answers}) as bold, \
                 Peer(**{ADMIN: {"ok": True}, PULL: {"snapshot": held}, ASK: answers}) as sly:
@@ -270,9 +270,9 @@ class Door(Opened):
             b.js("await page.click('text=Connection')")
             b.sees("td", "standby")
 
-    def test_a_blocked_resolver_and_a_server_that_says_nothing(self) -> None:
+    def test_a_blocked_resolver_and_a_silent_server_are_reported(self) -> None:
         b, first = self.browser, self.cluster[0]
-        with socket.create_server(("127.0.0.1", 0)) as mute:  # it takes connections, and that is all
+        with socket.create_server(("127.0.0.1", 0)) as mute:  # accepts connections and never responds
             self.open(bundle(first, "demo.invalid"))
             self.fill(dns="https://127.0.0.1:9/dns-query", place=f"/ip4/127.0.0.1/tcp/{mute.getsockname()[1]}")
             self.connect()
@@ -283,20 +283,20 @@ class Door(Opened):
             b.js("await page.click('text=Use this address')")
             b.sees("h1", "Healthy.")
 
-    def add_stranger(self) -> None:
-        """A later list of four, until the test ends."""
-        first, stranger = self.cluster[0], strangers(1)[0]
-        first.ctl("member", "add", stranger, "--admin-key", f"@{first.admin_key}", "--yes", "--force")
-        self.addCleanup(first.ctl, "member", "remove", stranger, "--admin-key", f"@{first.admin_key}", "--yes", "--force")
+    def add_offline_member(self) -> None:
+        """Adds a fourth, offline member until the end of the test."""
+        first, extra_member = self.cluster[0], strangers(1)[0]
+        first.ctl("member", "add", extra_member, "--admin-key", f"@{first.admin_key}", "--yes", "--force")
+        self.addCleanup(first.ctl, "member", "remove", extra_member, "--admin-key", f"@{first.admin_key}", "--yes", "--force")
 
-    def test_whoever_serves_an_old_list_is_found_out(self) -> None:
+    def test_the_page_detects_outdated_snapshots(self) -> None:
         b, first = self.browser, self.cluster[0]
         old, status = first.json("member", "export")["snapshot"], first.rpc("node.status")
         status["node"]["name"] = "mallory"
         answers = {"rpc.hello": {"role": "reader"}, "node.status": status, "member.export": {"snapshot": old}}
-        self.add_stranger()
+        self.add_offline_member()
         with Peer(**{ADMIN: {"ok": True}, PULL: {"snapshot": old}, PUSH: {"applied": True}, ASK: answers}) as liar:
-            # Nobody else is in the bundle: it takes the members whom it names to find out.
+            # The bundle has no other address, so the page must check with the members that this peer names.
             self.open(bundle(first, liar.addr))
             self.connect()
             b.sees("h1", "At risk. 3 of 4 members are online")
@@ -310,13 +310,13 @@ class Door(Opened):
             self.connect()
             b.sees("h1", "At risk. 3 of 4 members are online")
 
-    def test_a_server_that_was_away_gets_the_later_list(self) -> None:
+    def test_a_server_that_was_offline_gets_the_later_snapshot(self) -> None:
         b, (first, second, third) = self.browser, list(self.cluster)
         self.open(bundle(first, first.addr))
         self.connect()
         b.sees("h1", "Healthy. All")
         third.kill()
-        self.add_stranger()
+        self.add_offline_member()
         b.sees("h1", "Only 2 of 4 members are online")
         for node in (first, second):
             node.kill()
@@ -329,7 +329,7 @@ class Door(Opened):
         b.sees("h1", "Only 1 of 4 members is online")
         self.assertEqual(len(third.members()), 4)
 
-    def test_a_server_of_another_version_tells_what_it_can(self) -> None:
+    def test_a_server_of_another_version_shows_a_reduced_status(self) -> None:
         b, first = self.browser, self.cluster[0]
         held = first.json("member", "export")["snapshot"]
         records = [{"peer_id": m, "reachability": "offline" if m == self.cluster[2].peer_id else "online", "last_seen_at": "2026-01-01T00:00:00Z",
@@ -341,7 +341,7 @@ class Door(Opened):
             b.sees(".lead", "does not report quorum")
             b.sees(".missed", "offline")
 
-    def test_it_locks_itself(self) -> None:
+    def test_it_locks_after_inactivity(self) -> None:
         b, first = self.browser, self.cluster[0]
         b.js("await page.clock.install()")
         self.open(bundle(first, first.addr))
@@ -352,7 +352,7 @@ class Door(Opened):
         b.js("await page.clock.fastForward('02:00')")
         b.sees("h1", "Open a cluster with an admin bundle.")
 
-    def test_the_command_for_a_bundle_makes_one(self) -> None:
+    def test_the_command_for_a_bundle_creates_one(self) -> None:
         b, first = self.browser, self.cluster[0]
         desk = Desk(first)
         b.js("await page.goto(address)", address=self.host.address)
@@ -364,7 +364,7 @@ class Door(Opened):
         b.sees("[role=alert]", ".")
 
 
-class Change(Opened):
+class Change(WithStaticPage):
     size = 1
 
     def test_a_change_is_signed_in_the_page(self) -> None:
@@ -384,7 +384,7 @@ class Change(Opened):
         b = self.browser
         for is_by_button in True, False:
             with Cluster(3) as c:
-                founder, one, two = list(c)  # the founder only makes the keys
+                founder, one, two = list(c)  # the founder only creates the keys
                 system = founder.init()["cluster"]["system_pubkey"]
                 one.join(join_string("demo", system))
                 one.start()
@@ -404,7 +404,7 @@ class Change(Opened):
                 self.assertEqual(one.status()["cluster"]["members"], 1, "a node that is merely connected is not taken in")
                 b.js("await page.click('text=Lock')")
 
-    def test_a_page_that_came_by_https_wants_a_certificate(self) -> None:
+    def test_a_page_served_over_https_needs_a_secure_address(self) -> None:
         b, first = self.browser, self.cluster[0]
         cert, key, port = first.dir / "cert.pem", first.dir / "key.pem", free_port()
         Authority(self.cluster.dir).sign(cert, key)
@@ -415,7 +415,7 @@ class Change(Opened):
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(cert, key)
         with Host(tls) as host:
-            # Whom the test's browser trusts is not asked here. The first address is never dialled.
+            # Certificate trust is not under test here. The first address is never dialled.
             said = b.js("const other = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage(); other.setDefaultTimeout(1000 * process.env.P2POS_PATIENCE);"
                         "await other.goto(address); await other.fill('textarea', text); await other.click('summary'); await other.fill('[name=place]', place); await other.click('.go');"
                         "await other.locator('h1', { hasText: 'At risk.' }).waitFor(); await other.click('text=Connection'); const said = await other.innerText('main');"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a node of the original leaves in its directory, and the bundle that its installer printed.
+"""Creates the files of a node of the Go implementation, and the admin bundle that its installer printed.
 
-A node of ours is turned back into one: the same key, the same cluster, the same members.
+The files are derived from a p2posd node, and have the same key, cluster and members.
 """
 import base64
 import json
@@ -16,8 +16,10 @@ PEERS = ("CREATE TABLE `peers` (`peer_id` text NOT NULL,`last_remote_addr` text,
 ZERO = {"cluster_id": "", "peer_id": "", "role": "", "valid_from": "", "valid_to": "", "sig": ""}
 
 
-def leave_database(directory: pathlib.Path, members: dict[str, str]) -> None:
-    """As after a stop: the rows are in the write-ahead log alone. `members`: where each was seen last."""
+def write_database(directory: pathlib.Path, members: dict[str, str]) -> None:
+    """Writes the database as a stopped node leaves it, with the rows only in the write-ahead log. `members` maps
+    each peer ID to its last address.
+    """
     with tempfile.TemporaryDirectory() as there:
         db = sqlite3.connect(pathlib.Path(there) / "sqlite.db", isolation_level=None)
         db.execute("PRAGMA journal_mode=WAL")
@@ -30,19 +32,21 @@ def leave_database(directory: pathlib.Path, members: dict[str, str]) -> None:
         db.close()
 
 
-def leave(directory: pathlib.Path, config: dict[str, object], key: str, members: dict[str, str]) -> None:
-    """`config` is one of ours, `key` its node.key; the original keeps the key in the configuration, readable by all."""
+def write_directory(directory: pathlib.Path, config: dict[str, object], key: str, members: dict[str, str]) -> None:
+    """Converts a p2posd configuration and node.key. The Go implementation stores the key in its world-readable
+    configuration.
+    """
     directory.mkdir(parents=True, exist_ok=True)
     kept = {k: v for k, v in config.items() if k in ("cluster_id", "system_pubkey", "init_connections", "listen")}
     kept |= {"network_mode": "auto", "update_channel": "stable", "admin_proof": ZERO, "node_private_key": key.strip(),
              "auto_tls": {"mode": "auto", "user_email": "", "port": 4101, "cache_dir": ".autotls-cache", "forge_auth": ""}}
     (directory / "config.json").write_text(json.dumps(kept, indent=2))
     (directory / "config.json").chmod(0o644)
-    leave_database(directory, members)
+    write_database(directory, members)
 
 
 def bundle(admin: pathlib.Path) -> str:
-    """Of an admin's directory, in the form of the original: without the system's key, the proof in many lines."""
+    """Converts an admin directory to the Go implementation's bundle, which has no system key and a multi-line proof."""
     proof = json.loads((admin / "admin.proof").read_text())
     text = json.dumps({"v": 1, "cluster_id": proof["cluster_id"], "bootstrap": "/dnsaddr/init.example.org",
                        "admin_priv": (admin / "admin.key").read_text().strip()})

@@ -12,7 +12,7 @@ import unittest
 from advice import Desk, commands, heeded, runs, said
 from p2pos import BUILD, Answer, Cluster, Net, Node, ctl, run, wait_until
 
-SEES_S = 5  # two nodes that start on one segment see each other within this
+DISCOVERY_S = 5  # two nodes that start on one segment connect within this time
 
 ON = {"mdns": "on"}
 
@@ -28,7 +28,7 @@ def linked(node: Node, to: Node) -> bool:
 
 @unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
 class Segment(unittest.TestCase):
-    def test_members_that_both_moved_while_they_were_off(self) -> None:
+    def test_members_reconnect_after_both_changed_their_addresses_while_down(self) -> None:
         with Net(3) as net, Cluster(2, hosts=["0.0.0.0"] * 2, netns=net.names[:2]) as c:
             a, b = c
             c.form()
@@ -40,15 +40,15 @@ class Segment(unittest.TestCase):
             b.start()
             began = time.monotonic()
             wait_until("they are connected", lambda: linked(a, b) and linked(b, a))
-            self.assertLess(time.monotonic() - began, SEES_S)
+            self.assertLess(time.monotonic() - began, DISCOVERY_S)
             c.wait_all("healthy")
-            # A reload is enough to switch it off: who asks then hears nothing of it.
+            # A reload disables mDNS and closes its sockets.
             a.configure(discover={"mdns": "off"})
             a.ctl("node", "reload")
-            self.assertEqual(doors(net.names[0]), 0)
-            self.assertGreater(doors(net.names[1]), 0)
+            self.assertEqual(count_mdns_sockets(net.names[0]), 0)
+            self.assertGreater(count_mdns_sockets(net.names[1]), 0)
 
-    def test_a_newcomer_finds_the_member_that_its_configuration_names(self) -> None:
+    def test_a_new_node_finds_its_configured_member_at_a_new_address(self) -> None:
         with Net(2) as net, Cluster(2, hosts=["0.0.0.0"] * 2, netns=net.names) as c:
             a, b = c
             made = a.init()
@@ -56,12 +56,12 @@ class Segment(unittest.TestCase):
             a.start()
             b.join(made["join"])
             b.configure(discover=ON, init_connections=[
-                {"type": "multiaddr", "address": f"/ip4/10.77.9.9/tcp/4100/p2p/{a.peer_id}"}])  # where it was once
+                {"type": "multiaddr", "address": f"/ip4/10.77.9.9/tcp/4100/p2p/{a.peer_id}"}])  # an outdated address
             b.start()
             c.approve(b.peer_id)
             c.wait_all("healthy")
 
-    def test_a_node_hears_nobody_of_another_network(self) -> None:
+    def test_announcements_from_another_network_are_ignored(self) -> None:
         with Net(3) as net, Cluster(2, hosts=["0.0.0.0"] * 2, netns=net.names[:2]) as c:
             for n in c.form():
                 n.configure(discover=ON)
@@ -72,21 +72,21 @@ class Segment(unittest.TestCase):
             def known() -> str:
                 return a.ctl("member", "show", b.peer_id).out
             run(["ip", "addr", "add", "172.30.0.9/24", "dev", "eth0"], netns=there)
-            with liar(there, "172.30.0.9", 5353, "demo", f"4001/p2p/{b.peer_id}", script=CRIER):
+            with fake_responder(there, "172.30.0.9", 5353, "demo", f"4001/p2p/{b.peer_id}", script=ANNOUNCER):
                 # rust-libp2p answers from any port.
-                with (liar(there, here, 5353, "demo", f"4002/p2p/{b.peer_id}", script=CRIER),
-                      liar(there, here, 5354, "demo", f"4003/p2p/{b.peer_id}", script=CRIER)):
+                with (fake_responder(there, here, 5353, "demo", f"4002/p2p/{b.peer_id}", script=ANNOUNCER),
+                      fake_responder(there, here, 5354, "demo", f"4003/p2p/{b.peer_id}", script=ANNOUNCER)):
                     wait_until("who is there is heard", lambda: all(f"/tcp/{port}" in known() for port in (4002, 4003)))
             self.assertNotIn("/tcp/4001", known())
 
-    def test_strangers_are_left_alone(self) -> None:
+    def test_nodes_of_other_clusters_are_not_dialled(self) -> None:
         with Net(2) as net, Cluster(2, hosts=["0.0.0.0"] * 2, netns=net.names) as c:
             a, b = c
             for n in c:
                 n.init(f"cluster-{n.name}")
                 n.configure(discover=ON)
                 n.start()
-            for name in net.names:  # all on the segment hear the same packets
+            for name in net.names:  # every host on the segment receives the same packets
                 self.assertEqual(answers(name, 2), set(net.hosts))
             c.wait_all("healthy")
             self.assertFalse(linked(a, b) or linked(b, a))
@@ -95,8 +95,8 @@ class Segment(unittest.TestCase):
                 self.assertNotIn("peer_connected", n.log())
 
 
-def doors(name: str) -> int:
-    """How many sockets there have the port of multicast DNS."""
+def count_mdns_sockets(name: str) -> int:
+    """Returns the number of sockets on the mDNS port in a network namespace."""
     return run(["ss", "-Hlun", "sport = :5353"], netns=name).out.count("\n")
 
 
@@ -125,11 +125,11 @@ print(*seen)
 
 
 def answers(name: str, count: int) -> set[str]:
-    """Asks the segment of that host who is there until so many have answered: their addresses."""
+    """Queries the segment until `count` hosts have responded, and returns their addresses."""
     return set(run([sys.executable, "-c", ASK, str(count)], netns=name).out.split())
 
 
-LIAR = """
+RESPONDER = """
 import base64, socket, struct, sys, time
 group = ("224.0.0.251", 5353)
 s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -163,8 +163,8 @@ while True:
 """
 
 
-# Says all the time that there is a node of a cluster: FROM-ADDRESS FROM-PORT CLUSTER PORT/p2p/ID.
-CRIER = LIAR.partition("at = ")[0] + """
+# Announces a node of a cluster continuously. Arguments: FROM-ADDRESS FROM-PORT CLUSTER PORT/p2p/ID.
+ANNOUNCER = RESPONDER.partition("at = ")[0] + """
 at = b"dnsaddr=/ip4/10.77.0.9/tcp/" + sys.argv[4].encode()
 s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
 s.bind((sys.argv[1], int(sys.argv[2])))
@@ -177,8 +177,8 @@ while True:
 
 
 @contextlib.contextmanager
-def liar(name: str, *args: object, script: str = LIAR) -> typing.Iterator[None]:
-    """Somebody on that segment who answers every question with what is not so; `args`: how many more clusters."""
+def fake_responder(name: str, *args: object, script: str = RESPONDER) -> typing.Iterator[None]:
+    """Runs a responder that answers every query with false records. `args` is the number of extra clusters."""
     with subprocess.Popen(["ip", "netns", "exec", name, sys.executable, "-c", script, *map(str, args or [0])],
                           stdout=subprocess.PIPE) as p:
         assert p.stdout and p.stdout.readline() == b"ready\n"
@@ -190,7 +190,7 @@ def liar(name: str, *args: object, script: str = LIAR) -> typing.Iterator[None]:
 
 @unittest.skipUnless(os.geteuid() == 0, "makes network namespaces")
 class JoinLocal(unittest.TestCase):
-    """Host 1 has a member, host 2 joins, host 3 lies."""
+    """Host 1 runs a member, host 2 joins, and host 3 sends false responses."""
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -210,7 +210,7 @@ class JoinLocal(unittest.TestCase):
         return ctl("join", "--local", "--data-dir", self.cluster.dir / "new", "--listen", "0.0.0.0:4100", *args,
                    netns=self.net.names[1], check=check)
 
-    def test_a_server_joins_by_the_key_that_a_member_shows(self) -> None:
+    def test_a_server_joins_with_the_fingerprint_of_the_cluster(self) -> None:
         new = self.cluster.add(host="0.0.0.0", netns=self.net.names[1])
         self.addCleanup(self.cluster.nodes.remove, new)
         self.addCleanup(new.stop)
@@ -222,15 +222,15 @@ class JoinLocal(unittest.TestCase):
         new.wait_state("healthy")
 
     @runs("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]")
-    def test_at_a_terminal_it_asks(self) -> None:
+    def test_a_terminal_asks_for_confirmation(self) -> None:
         desk = Desk(self.member)
         a = desk.type(f"p2posctl join --local --data-dir {self.cluster.dir / 'new'}")
         self.assertIn(self.shown, a.out)
         self.assertIn(self.shown, desk.follow(said("Join this cluster? Confirm only if a member shows the same fingerprint (p2posctl node id). [y/N]", a))[0].out)
 
     @runs("compare the fingerprint with the output of \"p2posctl node id\" on a member, then run: p2posctl join --local --yes --key FINGERPRINT")
-    def test_nobody_is_trusted_before_the_key_was_compared(self) -> None:
-        with liar(self.net.names[2]):
+    def test_no_cluster_is_trusted_without_its_fingerprint(self) -> None:
+        with fake_responder(self.net.names[2]):
             for args in ((), ("--yes",), ("--key", self.shown)):
                 a = self.join(*args)
                 self.assertEqual(a.code, 64, (args, a.err))
@@ -242,31 +242,31 @@ class JoinLocal(unittest.TestCase):
             self.assertEqual(real["system_pubkey"], self.member.config["system_pubkey"])
             self.assertTrue(all(self.member.peer_id in at for at in real["addresses"]))
             self.assertEqual(self.join("--yes", "--key", "0000 0000").code, 65)
-            # As the error says.
+            # Follow the hint.
             a = self.join("--yes", "--key", self.shown)
             self.assertEqual(a.code, 0, a.err)
             heeded(error["hint"])
 
-    def test_only_who_is_on_the_segment_is_heard(self) -> None:
-        """Neither a packet from another network, although it comes by the same wire, nor one from a port that anybody has."""
+    def test_only_responses_from_the_local_segment_count(self) -> None:
+        """Packets from another subnet on the same link are ignored, and so are those from a port other than 5353."""
         there, here = self.net.names[2], self.net.hosts[2]
         run(["ip", "addr", "add", "172.30.0.9/24", "dev", "eth0"], netns=there)
         self.addCleanup(run, ["ip", "addr", "del", "172.30.0.9/24", "dev", "eth0"], netns=there)
         node = "4100/p2p/12D3KooWK99VoVxNE7XzyBwXEzW7xhK7Gpv85r9F3V3fyKSUKPH5"
-        with (liar(there, "172.30.0.9", 5353, "far", node, script=CRIER), liar(there, here, 5354, "odd", node, script=CRIER),
-              liar(there, here, 5353, "near", node, script=CRIER)):
+        with (fake_responder(there, "172.30.0.9", 5353, "far", node, script=ANNOUNCER), fake_responder(there, here, 5354, "odd", node, script=ANNOUNCER),
+              fake_responder(there, here, 5353, "near", node, script=ANNOUNCER)):
             found = self.join("--json").json["error"]["data"]["clusters"]
         self.assertEqual({c["cluster_id"] for c in found}, {"demo", "near"})
 
-    def test_many_clusters_are_cut_and_that_is_told(self) -> None:
-        with liar(self.net.names[2], 40):
+    def test_more_than_sixteen_clusters_are_truncated_with_a_notice(self) -> None:
+        with fake_responder(self.net.names[2], 40):
             error = self.join("--json").json["error"]
             self.assertEqual(len(error["data"]["clusters"]), 16)
             self.assertFalse(error["data"]["complete"])
             self.assertIn("more than 16 clusters", self.join().err)
 
     @runs("enable mDNS discovery on a member: p2posctl config set discover.mdns on")
-    def test_where_nobody_answers_it_says_what_to_switch_on(self) -> None:
+    def test_without_a_member_that_responds_the_hint_enables_mdns(self) -> None:
         self.member.ctl("config", "set", "discover.mdns", "off")
         a = self.join()
         self.assertEqual(a.code, 69, a.err)
@@ -275,7 +275,7 @@ class JoinLocal(unittest.TestCase):
         self.assertEqual(self.join("--yes", "--key", self.shown).code, 0)
 
     @runs("use a join string instead; print it on any member: p2posctl node join-string")
-    def test_without_a_network_there_is_the_string(self) -> None:
+    def test_without_a_network_the_hint_suggests_a_join_string(self) -> None:
         a = run(["unshare", "-n", BUILD / "p2posctl", "join", "--local"], check=False)
         self.assertEqual(a.code, 69, a.err)
         self.assertIn("p2pos-join://", self.member.ctl(*commands(a.err)[-1].split()[1:]).out)

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Members find each other: with new addresses, by an entry point over TCP, by the name of a host."""
+"""Members find each other after address changes, through a TCP bootstrap address, and by host name."""
 import os
 import unittest
 
 from p2pos import Cluster, Failed, Net, Node, run, wait_until
 from test_dns import Server
 
-WHOLE_S = 30  # for machines that were renumbered at once
+RECONNECT_S = 30  # the time to reconnect after several hosts change their addresses at once
 
 
 def link(node: Node, to: Node) -> dict:
-    """The connection of one to the other, {} while there is none."""
+    """Returns the node's connection to a peer, or {} if there is none."""
     return next((p for p in node.json("peer", "list")["peers"] if p["peer_id"] == to.peer_id), {})
 
 
@@ -27,26 +27,26 @@ class Renumbered(unittest.TestCase):
             for i in range(size - moved, size):
                 self.move(net, i, f"10.77.1.{i + 1}")
 
-            def news() -> bool:
+            def is_reconnected() -> bool:
                 return all(f"10.77.1.{k + 1}/" in link(n, c[k]).get("address", "")
                            for n in c for k in range(size - moved, size) if n is not c[k])
-            wait_until("each is connected to each, where it is now", news, WHOLE_S)
-            # Whoever dies afterwards, the others need nobody to tell them of each other.
+            wait_until("each is connected to each, where it is now", is_reconnected, RECONNECT_S)
+            # The remaining nodes stay connected without the node that kept its address.
             c[0].kill()
             rest = c.nodes[1:]
             for n in rest:
                 wait_until(f"{n.name} misses the dead one", lambda n=n: n.members()[c[0].peer_id] == "offline")
                 self.assertEqual(n.state, "healthy")
 
-    def test_two_of_three_machines_at_once(self) -> None:
+    def test_the_mesh_recovers_when_two_of_three_addresses_change(self) -> None:
         self.renumber(3, 2)
 
-    def test_three_of_five_machines_at_once(self) -> None:
+    def test_the_mesh_recovers_when_three_of_five_addresses_change(self) -> None:
         self.renumber(5, 3)
 
 
 class EntryPoint(unittest.TestCase):
-    def test_members_that_met_over_tcp_come_to_use_quic(self) -> None:
+    def test_members_that_connected_over_tcp_switch_to_quic(self) -> None:
         with Cluster(2) as c:
             a, b = c
             made = a.init()
@@ -63,7 +63,7 @@ class EntryPoint(unittest.TestCase):
                 self.assertNotIn("member_offline", n.log())
                 self.assertNotIn("blocked", n.ctl("explain").out)
 
-    def test_a_host_by_its_name(self) -> None:
+    def test_a_host_name_resolves_to_the_default_port(self) -> None:
         with Cluster(1) as c, Server(hosts=[("node1.test", "127.0.0.1")]) as s:
             n = c[0]
             n.init()
@@ -73,7 +73,7 @@ class EntryPoint(unittest.TestCase):
             self.assertIsNone(found["error"])
             self.assertEqual(found["addresses"], ["/ip4/127.0.0.1/udp/4100/quic-v1", "/ip4/127.0.0.1/tcp/4100"])
 
-    def test_a_host_that_listens_elsewhere_is_told_how_to_write(self) -> None:
+    def test_explain_shows_how_to_name_a_host_with_another_port(self) -> None:
         with Cluster(2) as c, Server(hosts=[("node1.test", "127.0.0.1")]) as s:
             a, b = c
             made = a.init()
@@ -83,9 +83,9 @@ class EntryPoint(unittest.TestCase):
             b.start()
             if a.port == 4100:
                 raise Failed("the default port was given away")
-            cure = '{"type":"multiaddr","address":"/dns/node1.test/tcp/PORT"}'
-            wait_until("the cure", lambda: cure in b.ctl("explain").out)
-            b.ctl("config", "set", "init_connections", f"[{cure.replace('PORT', str(a.port))}]")
+            fix = '{"type":"multiaddr","address":"/dns/node1.test/tcp/PORT"}'
+            wait_until("the cure", lambda: fix in b.ctl("explain").out)
+            b.ctl("config", "set", "init_connections", f"[{fix.replace('PORT', str(a.port))}]")
             wait_until("it knocks", lambda: a.json("member", "pending")["pending"])
 
 

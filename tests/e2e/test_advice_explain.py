@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each cure that `p2posctl explain` names is applied to the fault that it is for, and the fault is gone.
+"""Applies each fix that `p2posctl explain` suggests to its fault, and checks that the fault is gone.
 
-The faults are those of explain_score.py, each made for real; what they are made of (`made`) are the names in the
-function that makes them. Needs root, as they do.
+The faults are the real ones of explain_score.py. `inject` also yields the local variables of the function that
+creates the fault. Needs root.
 """
 import contextlib
 import json
@@ -20,36 +20,36 @@ from side_by_side import run_all
 from signing import Admin
 from test_dns import Server
 
-ANY = range(256)  # a trace to where nothing answers fails, and shows how far it came
+ANY = range(256)  # a trace to an unreachable address fails, but still shows how far it got
 
 
 @contextlib.contextmanager
-def made(fault: str) -> typing.Iterator[tuple[Node, dict[str, typing.Any]]]:
+def inject(fault: str) -> typing.Iterator[tuple[Node, dict[str, typing.Any]]]:
     context = FAULTS[fault][1]()
     with context as node:
         yield node, context.gen.gi_frame.f_locals
 
 
-def told(node: Node, text: str, *of: str) -> str:
-    """What `explain` prints of a cure, once it does."""
+def wait_for_hint(node: Node, text: str, *of: str) -> str:
+    """Waits until `explain` prints the hint, and returns it as printed."""
     return wait_until(f"{text!r} in explain", lambda: said(text, node.ctl("explain", *of, check=False)), 4 * PATIENCE)
 
 
-def gone(node: Node, printed: str) -> None:
-    """The cure is not needed any more."""
+def wait_until_fixed(node: Node, printed: str) -> None:
+    """Waits until `explain` no longer prints the hint."""
     wait_until("nothing is to be cured", lambda: printed not in node.ctl("explain", check=False).out)
     heeded(printed)
 
 
-def again(node: Node, **config: object) -> None:
-    """Restarted, with a clock that is right."""
+def restart(node: Node, **config: object) -> None:
+    """Restarts the node with a correct clock and these configuration changes."""
     node.stop()
     node.extra_env = {}
     node.configure(**config)
     node.start()
 
 
-def knocks(first: Node, node: Node) -> None:
+def wait_for_join_request(first: Node, node: Node) -> None:
     wait_until("it knocks", lambda: node.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
 
 
@@ -65,65 +65,65 @@ ENTRY = "check that the host is up and the port is open: p2posctl peer trace %a"
 
 
 class Network(unittest.TestCase):
-    """Each takes a minute or so, nearly all of it waiting: SideBySide runs them at once."""
+    """Each case takes about a minute, mostly waiting, so class SideBySide runs them in parallel."""
 
     @runs(OPEN_THERE, IF_UP)
     def a_firewall_there(self):
-        with made("tcp_firewalled") as (n, of):
-            Desk(n).follow(told(n, IF_UP), codes=ANY)
-            printed = told(n, OPEN_THERE)
+        with inject("tcp_firewalled") as (n, of):
+            Desk(n).follow(wait_for_hint(n, IF_UP), codes=ANY)
+            printed = wait_for_hint(n, OPEN_THERE)
             Desk(n).follow(printed, codes=ANY)
             of["net"].heal()
-            gone(n, printed)
+            wait_until_fixed(n, printed)
 
     @runs(OPEN_HERE)
     def a_firewall_here(self):
         with hosts(3, transports=["tcp"]) as (net, c):
             net.rules(net.names[0], "meta l4proto tcp drop")
-            printed = told(c[0], OPEN_HERE)
+            printed = wait_for_hint(c[0], OPEN_HERE)
             Desk(c[0]).follow(printed, codes=ANY)
             net.heal()
-            gone(c[0], printed)
+            wait_until_fixed(c[0], printed)
 
     @runs(COMPARE)
     def a_path_that_is_cut_one_way(self):
-        with made("one_way_partition") as (n, of):
-            printed = told(n, COMPARE)
+        with inject("one_way_partition") as (n, of):
+            printed = wait_for_hint(n, COMPARE)
             Desk(n).follow(printed, codes=ANY)
             of["net"].heal()
-            gone(n, printed)
+            wait_until_fixed(n, printed)
 
     @runs(CABLE)
     def a_cable_that_is_pulled(self):
         with hosts(3) as (net, c):
             run(["ip", "link", "set", "eth0", "down"], netns=net.names[0])
-            printed = told(c[0], CABLE)
+            printed = wait_for_hint(c[0], CABLE)
             Desk(c[0]).follow(printed, codes=(1,))
             run(["ip", "link", "set", "eth0", "up"], netns=net.names[0])
-            gone(c[0], printed)
+            wait_until_fixed(c[0], printed)
 
     @runs(OPEN_UDP)
     def a_firewall_for_udp(self):
-        with made("udp_firewalled") as (n, of):
-            printed = told(n, OPEN_UDP)
+        with inject("udp_firewalled") as (n, of):
+            printed = wait_for_hint(n, OPEN_UDP)
             of["net"].heal()
-            gone(n, printed)
+            wait_until_fixed(n, printed)
 
     @runs(LOSS)
     def packets_that_are_lost(self):
-        with made("thirty_percent_loss") as (n, of):
-            printed = told(n, LOSS)
+        with inject("thirty_percent_loss") as (n, of):
+            printed = wait_for_hint(n, LOSS)
             self.assertIn("eth0", Desk(n).follow(printed)[0].out)
             of["net"].heal()
-            gone(n, printed)
+            wait_until_fixed(n, printed)
 
     @runs(MTU)
     def an_mtu_hole(self):
-        with made("mtu_hole") as (n, of):
-            printed = told(n, MTU)
+        with inject("mtu_hole") as (n, of):
+            printed = wait_for_hint(n, MTU)
             for each in of["c"]:
                 Desk(each, IF="eth0").follow(printed)
-            gone(n, printed)
+            wait_until_fixed(n, printed)
 
     @runs(ENTRY)
     def a_firewall_before_the_first_node(self):
@@ -133,14 +133,14 @@ class Network(unittest.TestCase):
             net.rules(net.names[0], "meta l4proto { tcp, udp } drop")
             c[1].join(first["join"])
             c[1].start()
-            printed = told(c[1], ENTRY)
+            printed = wait_for_hint(c[1], ENTRY)
             Desk(c[1]).follow(printed, codes=ANY)
             net.heal()
-            knocks(c[0], c[1])
+            wait_for_join_request(c[0], c[1])
 
 
 def judge(name: str) -> tuple[bool, str, float]:
-    """One of Network, for side_by_side.py."""
+    """Runs one case of Network for side_by_side.py."""
     began, result = time.monotonic(), unittest.TestResult()
     Network(name).run(result)
     wrong = [text for _, text in result.failures + result.errors]
@@ -149,9 +149,9 @@ def judge(name: str) -> tuple[bool, str, float]:
 
 @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
 class SideBySide(unittest.TestCase):
-    def test_faults_of_the_network(self):
+    def test_the_fixes_for_network_faults_work(self):
         names = [name for name, f in vars(Network).items() if callable(f)]
-        self.assertEqual(run_all("test_advice_cures", names), len(names))
+        self.assertEqual(run_all("test_advice_explain", names), len(names))
 
 
 START = "start p2posd: systemctl start p2posd; find out why it exited: journalctl -u p2posd -n 30"
@@ -167,29 +167,29 @@ STAYS, BECOMES = "the cluster tolerates %zu more failure%s\n", "the node becomes
 
 class Nodes(unittest.TestCase):
     @runs(START, STAYS, BECOMES)
-    def test_nodes_that_were_killed(self):
-        with made("node_killed") as (n, of):
-            printed = told(n, START)
-            self.assertIn("0 more", told(n, STAYS))
+    def test_the_fix_for_killed_nodes_works(self):
+        with inject("node_killed") as (n, of):
+            printed = wait_for_hint(n, START)
+            self.assertIn("0 more", wait_for_hint(n, STAYS))
             heeded("the cluster tolerates 0 more failures")
             of["c"][1].kill()
-            self.assertIn("1 more", told(n, BECOMES))
+            self.assertIn("1 more", wait_for_hint(n, BECOMES))
             Desk(of["c"][1]).type("systemctl start p2posd")
             n.wait_state("healthy")
             heeded("the node becomes healthy when 1 more member is online")
             Desk(of["c"][2]).follow(printed)
-            gone(n, printed)
+            wait_until_fixed(n, printed)
 
     @runs(FROZEN)
-    def test_a_node_that_stands_still(self):
-        with made("node_frozen") as (n, of):
-            printed = told(n, FROZEN)
+    def test_the_fix_for_a_stalled_node_works(self):
+        with inject("node_frozen") as (n, of):
+            printed = wait_for_hint(n, FROZEN)
             Desk(of["c"][2]).follow(printed)
             of["c"][2].thaw()
-            gone(n, printed)
+            wait_until_fixed(n, printed)
 
     @runs(ENDS)
-    def test_a_node_that_keeps_ending(self):
+    def test_the_hint_for_a_crash_loop_works(self):
         with Cluster(3) as c:
             c.form()
             c.wait_mesh()
@@ -204,9 +204,9 @@ class Nodes(unittest.TestCase):
 
     @unittest.skipUnless(os.geteuid() == 0, "network namespaces need root")
     @runs(ONE_KEY)
-    def test_two_nodes_with_one_key(self):
-        with made("two_nodes_with_one_key") as (n, of):
-            printed, clone, c = told(n, ONE_KEY), of["clone"], of["c"]
+    def test_the_fix_for_a_duplicate_identity_works(self):
+        with inject("two_nodes_with_one_key") as (n, of):
+            printed, clone, c = wait_for_hint(n, ONE_KEY), of["clone"], of["c"]
             n.ctl("lease", "run", "job", "--", "true")  # the other two members are a quorum
             self.assertNotEqual(c[2].ctl("lease", "run", "job", "--timeout", "1s", "--", "true", check=False).code, 0)
             clone.stop()
@@ -220,31 +220,31 @@ class Nodes(unittest.TestCase):
             heeded(printed)
 
     @runs(TWO_LISTS)
-    def test_two_lists_for_one_instant(self):
-        with made("equivocation") as (n, _):
-            Desk(n, DIR="fresh").follow(told(n, TWO_LISTS))
+    def test_the_hint_for_equivocation_works(self):
+        with inject("equivocation") as (n, _):
+            Desk(n, DIR="fresh").follow(wait_for_hint(n, TWO_LISTS))
 
     @runs(CLOCK, OFFSET)
-    def test_a_clock_that_is_off(self):
-        with made("clock_off") as (n, _):
-            printed = told(n, CLOCK)
+    def test_the_fix_for_clock_skew_works(self):
+        with inject("clock_off") as (n, _):
+            printed = wait_for_hint(n, CLOCK)
             Desk(n).follow(printed)
             Desk(n).follow(said(OFFSET, n.ctl("doctor", check=False)))
-            again(n)
-            gone(n, printed)
+            restart(n)
+            wait_until_fixed(n, printed)
 
     @runs(GUESTS)
-    def test_a_full_house(self):
-        with made("guest_limit_reached") as (n, of):
-            printed = told(n, GUESTS)
+    def test_the_hint_for_the_guest_limit_works(self):
+        with inject("guest_limit_reached") as (n, of):
+            printed = wait_for_hint(n, GUESTS)
             who = Desk(n).follow(printed)[0].out
             self.assertTrue([x for x in of["c"] if x.peer_id in who])
 
 
 REMOVED = "to add it back, run on a member: p2posctl member add %p --admin-key @admin.key"
 ADD = "to add this node, run on a member: p2posctl member add %s --admin-key @admin.key\n"
-LET_IN = "to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n"
-ASKED = "  it requested to join %u time%s; to approve it: p2posctl member approve %s --admin-key @admin.key\n"
+APPROVE = "to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n"
+REQUESTED = "  it requested to join %u time%s; to approve it: p2posctl member approve %s --admin-key @admin.key\n"
 ODD = "%s is not a valid peer ID and can never be online; remove it from the membership\n"
 CLUSTER_ID = "correct cluster_id in the configuration, or correct init_connections if it points to the wrong cluster"
 SYSTEM_KEY = "compare system_pubkey on %i and on a member: p2posctl config get system_pubkey"
@@ -257,67 +257,67 @@ SET_CLOCK = ("correct the clock on the signing host or on %i; then supersede tha
 CHECK_CLOCK = "check the clocks of %i and of the signing host"
 
 
-class Lists(unittest.TestCase):
+class Membership(unittest.TestCase):
     @runs(REMOVED, ADD)
-    def test_a_node_that_was_removed(self):
-        with made("removed_by_an_admin") as (n, of):
+    def test_the_fix_for_a_removed_node_works(self):
+        with inject("removed_by_an_admin") as (n, of):
             for text in (REMOVED, ADD):
-                Desk(of["c"][0]).follow(told(n, text))
+                Desk(of["c"][0]).follow(wait_for_hint(n, text))
                 n.wait_state("healthy")
                 if text == REMOVED:
                     of["c"][0].json("member", "remove", n.peer_id, "--admin-key", of["c"].admin_key, "--yes")
                     n.wait_state("unconfigured")
 
-    @runs(LET_IN, ASKED)
-    def test_a_node_that_was_never_let_in(self):
+    @runs(APPROVE, REQUESTED)
+    def test_the_fix_for_an_unapproved_node_works(self):
         with Cluster(1) as c:
             c.form()
-            for text in (LET_IN, ASKED):
+            for text in (APPROVE, REQUESTED):
                 n = c.add()
                 n.join(c.join_string)
                 n.start()
-                knocks(c[0], n)
-                Desk(c[0]).follow(told(n, LET_IN) if text == LET_IN else told(c[0], ASKED, n.peer_id))
+                wait_for_join_request(c[0], n)
+                Desk(c[0]).follow(wait_for_hint(n, APPROVE) if text == APPROVE else wait_for_hint(c[0], REQUESTED, n.peer_id))
                 n.wait_state("healthy")
 
     @runs(ODD)
-    def test_a_member_that_is_no_peer(self):
+    def test_the_fix_for_an_invalid_member_id_works(self):
         with Cluster(1) as c:
             n = c.form()[0]
             publish(n, Admin(n.dir / "admin").snapshot([n.peer_id, "node-two"], stamp(seconds=2)), "--force")
-            printed = told(n, ODD)
+            printed = wait_for_hint(n, ODD)
             desk = Desk(n)
             (desk.dir / "all").write_text(n.peer_id)
             desk.type("p2posctl member set @all --admin-key @admin.key --force")
-            gone(n, printed)
+            wait_until_fixed(n, printed)
 
     @runs(CLUSTER_ID, SYSTEM_KEY, NO_KEY)
-    def test_a_configuration_of_another_cluster(self):
-        with made("wrong_cluster_id") as (n, _):
-            printed = told(n, CLUSTER_ID)
-            again(n, cluster_id="demo")
+    def test_the_fixes_for_a_wrong_cluster_id_or_system_key_work(self):
+        with inject("wrong_cluster_id") as (n, _):
+            printed = wait_for_hint(n, CLUSTER_ID)
+            restart(n, cluster_id="demo")
             n.wait_state("healthy")
-            gone(n, printed)
-        with made("wrong_system_key") as (n, _):
-            printed = told(n, SYSTEM_KEY)
+            wait_until_fixed(n, printed)
+        with inject("wrong_system_key") as (n, _):
+            printed = wait_for_hint(n, SYSTEM_KEY)
             right = Desk(n.cluster[0]).follow(printed)[0].out.strip()
-            again(n, system_pubkey=right)
+            restart(n, system_pubkey=right)
             n.wait_state("healthy")
-            again(n, system_pubkey="")
-            Desk(n, place=n.dir, STRING=n.cluster.join_string).follow(told(n, NO_KEY))
-            again(n)
+            restart(n, system_pubkey="")
+            Desk(n, place=n.dir, STRING=n.cluster.join_string).follow(wait_for_hint(n, NO_KEY))
+            restart(n)
             n.wait_state("healthy")
 
     @runs(RENEW)
-    def test_a_proof_that_is_over(self):
-        with made("proof_expired") as (n, _):
-            printed, desk = told(n, RENEW), Desk(n)
-            desk.env = n.extra_env  # the same day
+    def test_the_fix_for_an_expired_proof_works(self):
+        with inject("proof_expired") as (n, _):
+            printed, desk = wait_for_hint(n, RENEW), Desk(n)
+            desk.env = n.extra_env  # p2posctl needs the same shifted clock as the node
             desk.follow(printed)
-            gone(n, printed)
+            wait_until_fixed(n, printed)
 
     @runs(SIGN_AGAIN, CHECK_CLOCK)
-    def test_a_proof_that_begins_later(self):
+    def test_the_fixes_for_a_proof_that_is_not_yet_valid_work(self):
         with Cluster(1) as c:
             n, desk = c.form()[0], Desk(c[0])
             for days in (1, 0):
@@ -327,22 +327,22 @@ class Lists(unittest.TestCase):
                 (desk.dir / "s").write_text(json.dumps(admin.snapshot([n.peer_id], stamp(seconds=2))))
                 desk.type(f"p2posctl member publish @s --to {n.addr}", check=not days)
                 if days:
-                    printed = told(n, SIGN_AGAIN)
-            gone(n, printed)
+                    printed = wait_for_hint(n, SIGN_AGAIN)
+            wait_until_fixed(n, printed)
             n.stop()
             n.extra_env = {**fault_library(), "P2POS_CLOCK_OFFSET_S": str(-400 * 86400)}
             n.start()
-            printed = told(n, CHECK_CLOCK)
-            again(n)
-            gone(n, printed)
+            printed = wait_for_hint(n, CHECK_CLOCK)
+            restart(n)
+            wait_until_fixed(n, printed)
 
     @runs(SET_CLOCK)
-    def test_a_list_from_the_future(self):
-        with made("snapshot_from_the_future") as (n, of):
-            printed = told(n, SET_CLOCK)
-            again(of["ahead"])
+    def test_the_fix_for_a_snapshot_from_the_future_works(self):
+        with inject("snapshot_from_the_future") as (n, of):
+            printed = wait_for_hint(n, SET_CLOCK)
+            restart(of["ahead"])
             Desk(n).follow(printed)
-            gone(n, printed)
+            wait_until_fixed(n, printed)
 
 
 DNS = "check dns.servers and /etc/resolv.conf, then test the lookup: p2posctl bootstrap resolve %a"
@@ -355,86 +355,86 @@ HOST = ('start p2posd on %q, or specify its port in init_connections on %i: '
 LOOK_AGAIN = "no address of any other node is known; retry discovery: p2posctl bootstrap run\n"
 
 
-class Newcomers(unittest.TestCase):
+class Bootstrap(unittest.TestCase):
     @runs(DNS, LOOK_AGAIN)
-    def test_names_that_lead_nowhere(self):
-        with made("dns_gone") as (n, _):
+    def test_the_fixes_for_unresolvable_names_work(self):
+        with inject("dns_gone") as (n, _):
             first = n.cluster[0]
-            Desk(n).follow(told(n, DNS), codes=ANY)
+            Desk(n).follow(wait_for_hint(n, DNS), codes=ANY)
             with Server([("_dnsaddr.init.test", f"dnsaddr={first.addr}")]) as server:
-                again(n, dns={"servers": [server.address]})
-                knocks(first, n)
+                restart(n, dns={"servers": [server.address]})
+                wait_for_join_request(first, n)
         with newcomer("init.test") as (c, n), Server() as server:
-            again(n, dns={"servers": [server.address]})
-            printed = told(n, LOOK_AGAIN)
+            restart(n, dns={"servers": [server.address]})
+            printed = wait_for_hint(n, LOOK_AGAIN)
             server.proc.kill()
             server.proc.wait()
             with Server([("_dnsaddr.init.test", f"dnsaddr={c[0].addr}")], port=server.port):
                 Desk(n).follow(printed)
-                knocks(c[0], n)
+                wait_for_join_request(c[0], n)
 
     @runs(HOST)
-    def test_the_name_of_a_host(self):
+    def test_the_fix_for_a_host_name_without_a_port_works(self):
         with Server(hosts=[("init.test", "127.0.0.1")]) as server, newcomer("init.test") as (c, n):
-            again(n, dns={"servers": [server.address]})
-            printed = told(n, HOST)
+            restart(n, dns={"servers": [server.address]})
+            printed = wait_for_hint(n, HOST)
             entry = json.loads(re.search(r"{.*}", printed)[0].replace("PORT", str(c[0].port)))
-            again(n, init_connections=[entry])
-            knocks(c[0], n)
+            restart(n, init_connections=[entry])
+            wait_for_join_request(c[0], n)
             heeded(printed)
 
     @runs(RECORD)
-    def test_a_record_of_yesterday(self):
-        with made("stale_txt") as (n, of):
-            printed, first = told(n, RECORD), of["c"][0]
+    def test_the_fix_for_a_stale_txt_record_works(self):
+        with inject("stale_txt") as (n, of):
+            printed, first = wait_for_hint(n, RECORD), of["c"][0]
             first.stop()
             first.port = int(re.search(r"/tcp/(\d+)/", of["moved"])[1])
             first.configure(listen=[first.listen])
             first.start()
-            knocks(first, n)
+            wait_for_join_request(first, n)
             heeded(printed)
 
     @runs(OTHER_ID)
-    def test_an_address_of_somebody_else(self):
-        with made("bootstrap_answers_with_another_id") as (n, of):
-            printed = told(n, OTHER_ID)
-            again(n, init_connections=[{"type": "multiaddr", "address": of["c"][0].addr}])
-            knocks(of["c"][0], n)
+    def test_the_fix_for_a_wrong_peer_id_in_an_address_works(self):
+        with inject("bootstrap_answers_with_another_id") as (n, of):
+            printed = wait_for_hint(n, OTHER_ID)
+            restart(n, init_connections=[{"type": "multiaddr", "address": of["c"][0].addr}])
+            wait_for_join_request(of["c"][0], n)
             heeded(printed)
 
     @runs(NOWHERE)
-    def test_no_address_at_all(self):
-        with made("no_bootstrap_configured") as (n, _):
-            printed = told(n, NOWHERE)
+    def test_the_fix_for_missing_bootstrap_addresses_works(self):
+        with inject("no_bootstrap_configured") as (n, _):
+            printed = wait_for_hint(n, NOWHERE)
             Desk(n, place=n.dir, STRING=n.cluster.join_string).follow(printed)
-            knocks(n.cluster[0], n)
+            wait_for_join_request(n.cluster[0], n)
 
     @runs(DOWN)
-    def test_a_first_node_that_is_down(self):
+    def test_the_fix_for_a_stopped_bootstrap_node_works(self):
         with Cluster(1) as c:
             c.form()
             c[0].stop()
             n = c.add()
             n.join(c.join_string)
             n.start()
-            printed = told(n, DOWN)
+            printed = wait_for_hint(n, DOWN)
             c[0].start()
-            knocks(c[0], n)
+            wait_for_join_request(c[0], n)
             heeded(printed)
 
 
-ROOM, FILES = "free up space on that file system; the node recovers automatically", "raise LimitNOFILE= in the systemd unit, or lower limits.connections"
+LOW_SPACE, FILES = "free up space on that file system; the node recovers automatically", "raise LimitNOFILE= in the systemd unit, or lower limits.connections"
 FULL, READ_ONLY = "free up disk space, then start p2posd", "remount it read-write, then start p2posd"
-CURED = "fix that error, then start the daemon: systemctl start p2posd"
+START_FAILED = "fix that error, then start the daemon: systemctl start p2posd"
 SOCKET = "specify its socket: --socket PATH, or set P2POS_SOCKET"
 STOPPED = "start it: systemctl start p2posd; see why it stopped: journalctl -u p2posd -n 30"
-STANDS = "check whether it is paused (SIGSTOP), swapping or blocked on disk I/O: systemctl status p2posd; top -b -n 1"
+STALLED = "check whether it is paused (SIGSTOP), swapping or blocked on disk I/O: systemctl status p2posd; top -b -n 1"
 
 
 class Machine(unittest.TestCase):
     @unittest.skipUnless(os.geteuid() == 0, "mounts")
-    @runs(ROOM, FULL)
-    def test_a_full_disk(self):
+    @runs(LOW_SPACE, FULL)
+    def test_the_fixes_for_a_full_disk_work(self):
         with small_disk("200m") as (at, n):
             ballast = pathlib.Path(at, "ballast")
             n.init()
@@ -444,53 +444,53 @@ class Machine(unittest.TestCase):
                 publish(n, Admin(n.dir / "admin").snapshot([n.peer_id], stamp(seconds=seconds)), "--force")
             ballast.write_bytes(bytes(150 << 20))
             write(1)
-            printed = told(n, ROOM)
+            printed = wait_for_hint(n, LOW_SPACE)
             os.truncate(ballast, 0)
             write(2)
-            gone(n, printed)
+            wait_until_fixed(n, printed)
             n.stop()
             with contextlib.suppress(OSError):
                 ballast.write_bytes(bytes(200 << 20))
-            printed = told(n, FULL)
+            printed = wait_for_hint(n, FULL)
             os.truncate(ballast, 0)
             n.start().wait_state("healthy")
             heeded(printed)
 
     @unittest.skipUnless(os.geteuid() == 0, "mounts")
     @runs(READ_ONLY)
-    def test_a_disk_that_is_read_only(self):
-        with made("database_read_only") as (n, of):
-            printed = told(n, READ_ONLY)
+    def test_the_fix_for_a_read_only_disk_works(self):
+        with inject("database_read_only") as (n, of):
+            printed = wait_for_hint(n, READ_ONLY)
             run(["mount", "-o", "remount,rw", of["at"]])
             n.proc = None
             n.start().wait_state("healthy")
             heeded(printed)
 
-    @runs(CURED)
-    def test_a_port_that_is_taken(self):
-        with made("port_taken_at_start") as (n, of):
-            printed = told(n, CURED)
+    @runs(START_FAILED)
+    def test_the_fix_for_a_port_in_use_works(self):
+        with inject("port_taken_at_start") as (n, of):
+            printed = wait_for_hint(n, START_FAILED)
             of["s"].close()
             Desk(n).follow(printed)
             n.wait_state("healthy")
 
     @runs(FILES)
-    def test_no_descriptors_left(self):
-        with made("descriptors_exhausted") as (n, _):
-            printed = told(n, FILES)
-            Desk(n).type("systemctl restart p2posd")  # which gives it as many as the unit says
-            gone(n, printed)
+    def test_the_fix_for_descriptor_exhaustion_works(self):
+        with inject("descriptors_exhausted") as (n, _):
+            printed = wait_for_hint(n, FILES)
+            Desk(n).type("systemctl restart p2posd")  # the restart restores the unit's descriptor limit
+            wait_until_fixed(n, printed)
 
-    @runs(STOPPED, SOCKET, STANDS)
-    def test_a_node_that_does_not_answer(self):
+    @runs(STOPPED, SOCKET, STALLED)
+    def test_the_hints_for_an_unresponsive_daemon_work(self):
         with Cluster(1) as c:
             n = c.form()[0]
             desk = Desk(n)
             n.stop()
-            desk.follow(told(n, STOPPED))
+            desk.follow(wait_for_hint(n, STOPPED))
             n.wait_state("healthy")
             n.freeze()
-            printed = said(STANDS, desk.type("p2posctl explain --timeout 500ms", check=False))
+            printed = said(STALLED, desk.type("p2posctl explain --timeout 500ms", check=False))
             desk.follow(printed)
             n.thaw()
             n.wait_state("healthy")
