@@ -526,7 +526,7 @@ static bool face_seed_at(void *arg, size_t i, struct control_seed *ret)
 	ret->asked_at = e.asked_at;
 	ret->err = e.err;
 	ret->was_host = e.was_host;
-	ret->doh_fault = dns_doh_fault(n->dns);
+	ret->doh_fault = dns_doh_error(n->dns);
 	return true;
 }
 
@@ -565,7 +565,7 @@ static void on_looked_up(void *arg, const struct resolved *r)
 	struct lookup_call *call = arg;
 	const struct control_lookup out = {.text_count = r->text_count, .texts = r->texts, .addrs = r->text_addrs,
 		.errs = r->text_errs, .found_count = r->addr_count, .found = r->addrs,
-		.doh_fault = dns_doh_fault(call->n->dns)};
+		.doh_fault = dns_doh_error(call->n->dns)};
 
 	call->on_done(call->arg, r->err, &out);
 	free(call);

@@ -100,7 +100,7 @@ static void complete_order(struct autotls *t)
 
 /* ---- running an order ---- */
 
-static void on_response(void *arg, const struct fetched *a)
+static void on_response(void *arg, const struct fetch_result *a)
 {
 	struct autotls *t = arg;
 	const struct https_response answer = {a->err ? a->why : NULL, a->head, a->body};
@@ -117,14 +117,14 @@ static void on_response(void *arg, const struct fetched *a)
 static void send_request(struct autotls *t)
 {
 	struct https_request q = HTTPS_REQUEST_INIT;
-	struct fetch_question f;
+	struct fetch_request f;
 	int err;
 
 	if (t->phase == AUTOTLS_AT_BROKER)
 		broker_build_request(&t->broker, &q);
 	else
 		acme_build_request(&t->acme, &q);
-	f = (struct fetch_question){.method = q.method,
+	f = (struct fetch_request){.method = q.method,
 		.url = q.url,
 		.fields = buf_cstr(&q.fields),
 		.body = buf_bytes(&q.body),
@@ -134,7 +134,7 @@ static void send_request(struct autotls *t)
 	err = fetch(t->fetcher, &f, &t->request);
 	https_request_deinit(&q);
 	if (err)
-		on_response(t, &(struct fetched){.err = err, .why = err_text(err)});
+		on_response(t, &(struct fetch_result){.err = err, .why = err_text(err)});
 }
 
 /* Schedules another query, because the name server returned `found` instead of the challenge. */

@@ -68,7 +68,7 @@ static struct pending_check *begin_check(struct autotls_probe *p, const char *na
 
 /* ---- HTTP checks ---- */
 
-static void on_response(void *arg, const struct fetched *a)
+static void on_response(void *arg, const struct fetch_result *a)
 {
 	struct pending_check *x = arg;
 	char text[32];
@@ -85,7 +85,7 @@ static void on_response(void *arg, const struct fetched *a)
 static void probe_server(struct autotls_probe *p, const char *name, const char *url, unsigned status)
 {
 	struct pending_check *x = begin_check(p, name, url);
-	const struct fetch_question q = {
+	const struct fetch_request q = {
 		.method = "GET", .url = url, .timeout_ms = HTTP_TIMEOUT_MS, .on_done = on_response, .arg = x};
 	int err;
 

@@ -13,7 +13,7 @@
 struct segment {
 	struct mdns_discovery *n;
 	struct multicast_link link;
-	struct multicast_door *sock; /* NULL: it could not be opened */
+	struct multicast_socket *sock; /* NULL: it could not be opened */
 	struct mdns_schedule schedule;
 };
 
@@ -160,7 +160,7 @@ static bool is_same_link(const struct multicast_link *a, const struct multicast_
 void mdns_discovery_scan_links(struct mdns_discovery *n)
 {
 	struct multicast_link links[MULTICAST_LINKS_MAX];
-	size_t count = multicast_links(links), kept = 0;
+	size_t count = multicast_list_links(links), kept = 0;
 
 	for (size_t i = 0; i < n->count; i++) {
 		size_t k = 0;

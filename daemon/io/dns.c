@@ -9,9 +9,9 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-enum way { BY_SERVERS, BY_HTTPS };
+enum resolver { BY_SERVERS, BY_HTTPS };
 
-static const char *const ways[] = {[BY_SERVERS] = "servers", [BY_HTTPS] = "doh"};
+static const char *const resolver_names[] = {[BY_SERVERS] = "servers", [BY_HTTPS] = "doh"};
 
 struct dns {
 	struct loop *loop;
@@ -28,22 +28,22 @@ struct dns_query {
 	char name[DNS_NAME_MAX + 1];
 	struct servers_query *by_servers; /* NULL: not asked, or over */
 	struct doh_query *by_https;
-	bool was_asked[2]; /* enum way */
-	mono_t asked_at[2];
-	struct timer other; /* the other way is tried as well */
+	bool was_queried[2]; /* enum way */
+	mono_t queried_at[2];
+	struct timer fallback_timer; /* the other way is tried as well */
 	int err; /* of the first that failed; P2P_ERR_NOT_FOUND: it does not exist over HTTPS, and may for the servers */
 	dns_done_fn *on_done;
 	void *arg;
 };
 
-static void come_back(struct dns_query *q, enum way way, int err, const struct dns_answer *a);
+static void handle_result(struct dns_query *q, enum resolver resolver, int err, const struct dns_answer *a);
 
 static void on_servers(void *arg, int err, const struct dns_answer *a)
 {
 	struct dns_query *q = arg;
 
 	q->by_servers = NULL;
-	come_back(q, BY_SERVERS, err, a);
+	handle_result(q, BY_SERVERS, err, a);
 }
 
 static void on_https(void *arg, int err, const struct dns_answer *a)
@@ -51,19 +51,19 @@ static void on_https(void *arg, int err, const struct dns_answer *a)
 	struct dns_query *q = arg;
 
 	q->by_https = NULL;
-	come_back(q, BY_HTTPS, err, a);
+	handle_result(q, BY_HTTPS, err, a);
 }
 
-static int ask(struct dns_query *q, enum way way)
+static int query_resolver(struct dns_query *q, enum resolver resolver)
 {
-	q->was_asked[way] = true;
-	q->asked_at[way] = loop_now(q->dns->loop);
-	return way == BY_SERVERS
+	q->was_queried[resolver] = true;
+	q->queried_at[resolver] = loop_now(q->dns->loop);
+	return resolver == BY_SERVERS
 		       ? servers_ask(q->dns->servers, q->kind, q->name, on_servers, q, &q->by_servers)
-		       : doh_ask(q->dns->doh, q->kind, q->name, on_https, q, &q->by_https);
+		       : doh_lookup(q->dns->doh, q->kind, q->name, on_https, q, &q->by_https);
 }
 
-static void finish(struct dns_query *q, int err, const struct dns_answer *a)
+static void finish_query(struct dns_query *q, int err, const struct dns_answer *a)
 {
 	dns_done_fn *on_done = q->on_done;
 	void *arg = q->arg;
@@ -72,51 +72,51 @@ static void finish(struct dns_query *q, int err, const struct dns_answer *a)
 	on_done(arg, err, a);
 }
 
-static void ask_other(struct dns_query *q)
+static void query_other_resolver(struct dns_query *q)
 {
-	for (int way = 0; way < 2; way++)
-		if (!q->was_asked[way])
-			(void)ask(q, (enum way)way); /* the first one's error is told then */
+	for (int resolver = 0; resolver < 2; resolver++)
+		if (!q->was_queried[resolver])
+			(void)query_resolver(q, (enum resolver)resolver); /* the first one's error is told then */
 }
 
 /* One has been silent for long enough. */
-static void on_other(void *arg, mono_t now)
+static void on_fallback_timer(void *arg, mono_t now)
 {
 	struct dns_query *q = arg;
 
 	(void)now;
 	if (q->err == P2P_ERR_NOT_FOUND)
-		finish(q, q->err, NULL);
+		finish_query(q, q->err, NULL);
 	else
-		ask_other(q);
+		query_other_resolver(q);
 }
 
-static void come_back(struct dns_query *q, enum way way, int err, const struct dns_answer *a)
+static void handle_result(struct dns_query *q, enum resolver resolver, int err, const struct dns_answer *a)
 {
-	bool is_answer = !err || (err == P2P_ERR_NOT_FOUND && (way == BY_SERVERS || q->dns->mode != DOH_PREFER));
+	bool is_answer = !err || (err == P2P_ERR_NOT_FOUND && (resolver == BY_SERVERS || q->dns->mode != DOH_PREFER));
 
-	metric_inc(M_DNS_LOOKUPS, ways[way], err == 0 ? "ok" : err == P2P_ERR_TIMEOUT ? "timeout" : "failed");
+	metric_inc(M_DNS_LOOKUPS, resolver_names[resolver], err == 0 ? "ok" : err == P2P_ERR_TIMEOUT ? "timeout" : "failed");
 	metric_observe(M_DNS_DURATION,
-		(double)mono_since_ns(loop_now(q->dns->loop), q->asked_at[way]) / (double)NS_PER_SEC);
+		(double)mono_since_ns(loop_now(q->dns->loop), q->queried_at[resolver]) / (double)NS_PER_SEC);
 	if (is_answer) {
-		if (q->dns->doh && !q->was_asked[BY_HTTPS])
-			doh_forget(q->dns->doh);
+		if (q->dns->doh && !q->was_queried[BY_HTTPS])
+			doh_clear_error(q->dns->doh);
 		else if (q->by_https && q->dns->mode == DOH_PREFER)
-			doh_is_silent(q->dns->doh);
-		finish(q, err, a);
+			doh_record_timeout(q->dns->doh);
+		finish_query(q, err, a);
 		return;
 	}
-	if (!q->err || (way == BY_SERVERS && q->err != P2P_ERR_NOT_FOUND))
+	if (!q->err || (resolver == BY_SERVERS && q->err != P2P_ERR_NOT_FOUND))
 		q->err = err;
-	ask_other(q);
+	query_other_resolver(q);
 	if (!q->by_servers && !q->by_https)
-		finish(q, q->err, NULL);
+		finish_query(q, q->err, NULL);
 	else if (q->err == P2P_ERR_NOT_FOUND)
-		loop_timer_in_ms(q->dns->loop, &q->other, DNS_OTHER_AFTER_MS);
+		loop_timer_in_ms(q->dns->loop, &q->fallback_timer, DNS_FALLBACK_MS);
 }
 
 /* Letters, digits, '-', '_' and dots: all that a name of ours can need. */
-static bool is_name(const char *name)
+static bool is_valid_name(const char *name)
 {
 	size_t len = strlen(name);
 
@@ -133,7 +133,7 @@ int dns_ask(struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on
 	struct dns_query *q;
 	int err;
 
-	if (!is_name(name))
+	if (!is_valid_name(name))
 		return P2P_ERR_INVALID;
 	q = xcalloc(1, sizeof(*q));
 	q->dns = d;
@@ -141,25 +141,25 @@ int dns_ask(struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on
 	memcpy(q->name, name, strlen(name) + 1);
 	q->on_done = on_done;
 	q->arg = arg;
-	q->other = TIMER(on_other, q);
-	q->was_asked[BY_HTTPS] = !has_https;
+	q->fallback_timer = TIMER(on_fallback_timer, q);
+	q->was_queried[BY_HTTPS] = !has_https;
 	list_append(&d->queries, &q->node);
-	err = ask(q, is_https_first ? BY_HTTPS : BY_SERVERS);
+	err = query_resolver(q, is_https_first ? BY_HTTPS : BY_SERVERS);
 	if (err && is_https_first)
-		err = ask(q, BY_SERVERS);
+		err = query_resolver(q, BY_SERVERS);
 	if (err) {
 		dns_cancel(q);
 		return err;
 	}
 	if (has_https)
-		loop_timer_in_ms(d->loop, &q->other, DNS_OTHER_AFTER_MS);
+		loop_timer_in_ms(d->loop, &q->fallback_timer, DNS_FALLBACK_MS);
 	*ret = q;
 	return 0;
 }
 
 void dns_cancel(struct dns_query *q)
 {
-	loop_timer_stop(q->dns->loop, &q->other);
+	loop_timer_stop(q->dns->loop, &q->fallback_timer);
 	if (q->by_servers)
 		servers_cancel(q->by_servers);
 	if (q->by_https)
@@ -168,9 +168,9 @@ void dns_cancel(struct dns_query *q)
 	free(q);
 }
 
-const char *dns_doh_fault(const struct dns *d)
+const char *dns_doh_error(const struct dns *d)
 {
-	return d->doh ? doh_fault(d->doh) : "";
+	return d->doh ? doh_last_error(d->doh) : "";
 }
 
 int dns_new(struct loop *l, const struct dns_opts *opts, struct dns **ret)

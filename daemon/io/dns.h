@@ -17,7 +17,7 @@
 #include "proto/base/bytes.h"
 #include "proto/multi/maddr.h"
 
-#define DNS_OTHER_AFTER_MS 2000 /* of silence, and the other way is tried as well */
+#define DNS_FALLBACK_MS 2000 /* of silence, and the other way is tried as well */
 #define DNS_TEXTS_MAX      100  /* TXT records of one answer; the rest is left out and counted */
 #define DNS_TEXT_BYTES_MAX 1024 /* of one record, its strings joined; a longer one is left out */
 #define DNS_IPS_MAX        32   /* addresses of one answer; the rest is left out and counted */
@@ -74,6 +74,6 @@ void dns_cancel(struct dns_query *q);
 
 /* Why the last question over HTTPS failed, as a sentence without an end; "" when it did not, when there was none, and
  * when the name servers have answered without it since. */
-const char *dns_doh_fault(const struct dns *d);
+const char *dns_doh_error(const struct dns *d);
 
 #endif

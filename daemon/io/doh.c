@@ -13,22 +13,22 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define MESSAGE    "application/dns-message"
+#define MEDIA_TYPE    "application/dns-message"
 #define TYPE_A     1
 #define TYPE_TXT   16
 #define TYPE_AAAA  28
 #define HEAD_BYTES 12 /* of a DNS message */
 
 struct doh {
-	struct dns *names; /* finds the server */
+	struct dns *bootstrap_dns; /* finds the server */
 	struct fetcher *fetcher;
 	char url[CONFIG_URL_SIZE];
-	char fault[FETCH_WHY_SIZE];
+	char last_error[FETCH_WHY_SIZE];
 };
 
 /* One question of a look-up; for addresses of both families there are two. */
-struct part {
-	struct doh_query *of;
+struct subquery {
+	struct doh_query *query;
 	struct fetch *fetch; /* NULL: answered, or not asked */
 	int type;
 };
@@ -36,7 +36,7 @@ struct part {
 struct doh_query {
 	struct doh *doh;
 	char name[DNS_NAME_MAX + 1];
-	struct part parts[2];
+	struct subquery subqueries[2];
 	int err; /* of the first that failed otherwise than by finding nothing */
 	size_t ip_count, dropped;
 	struct maddr_ip ips[DNS_IPS_MAX];
@@ -46,21 +46,21 @@ struct doh_query {
 };
 
 /* Told in the log once, until it works again. */
-static int fail(struct doh *d, int err, const char *why)
+static int record_error(struct doh *d, int err, const char *why)
 {
-	if (!d->fault[0])
+	if (!d->last_error[0])
 		log_warn("DNS", "doh_failed", kv_text("reason", why));
-	(void)snprintf(d->fault, sizeof(d->fault), "%s", why);
+	(void)snprintf(d->last_error, sizeof(d->last_error), "%s", why);
 	return err;
 }
 
-static void tell(struct doh_query *q, int err, const struct dns_answer *a)
+static void finish_query(struct doh_query *q, int err, const struct dns_answer *a)
 {
 	q->on_done(q->arg, err, a);
 	doh_cancel(q);
 }
 
-static void keep_ip(struct doh_query *q, uint8_t family, const void *ip, size_t len, int ttl)
+static void add_address(struct doh_query *q, uint8_t family, const void *ip, size_t len, int ttl)
 {
 	struct maddr_ip *to = &q->ips[q->ip_count];
 
@@ -75,7 +75,7 @@ static void keep_ip(struct doh_query *q, uint8_t family, const void *ip, size_t 
 	q->ip_count++;
 }
 
-static int take_addresses(struct doh_query *q, int type, struct bytes message)
+static int parse_addresses(struct doh_query *q, int type, struct bytes message)
 {
 	struct ares_addrttl ip4[DNS_IPS_MAX];
 	struct ares_addr6ttl ip6[DNS_IPS_MAX];
@@ -91,83 +91,83 @@ static int take_addresses(struct doh_query *q, int type, struct bytes message)
 		return P2P_ERR_PROTOCOL;
 	for (int i = 0; i < n; i++)
 		if (type == TYPE_A)
-			keep_ip(q, 4, &ip4[i].ipaddr, 4, ip4[i].ttl);
+			add_address(q, 4, &ip4[i].ipaddr, 4, ip4[i].ttl);
 		else
-			keep_ip(q, 6, &ip6[i].ip6addr, 16, ip6[i].ttl);
+			add_address(q, 6, &ip6[i].ip6addr, 16, ip6[i].ttl);
 	return 0;
 }
 
 /* The server's words about itself: 0, P2P_ERR_NOT_FOUND, or a fault. */
-static int judge(struct doh *d, const struct fetched *a)
+static int check_response(struct doh *d, const struct fetch_result *a)
 {
 	const struct http1_field *type;
 	char why[FETCH_WHY_SIZE];
 
 	if (a->err) /* that the server's name does not exist says nothing of the one that is looked up */
-		return fail(d, a->err == P2P_ERR_NOT_FOUND ? P2P_ERR_UNREACHABLE : a->err, a->why);
+		return record_error(d, a->err == P2P_ERR_NOT_FOUND ? P2P_ERR_UNREACHABLE : a->err, a->why);
 	if (a->head->status != 200) {
 		(void)snprintf(why, sizeof(why), "the DoH server returned HTTP status %u", a->head->status);
-		return fail(d, P2P_ERR_REFUSED, why);
+		return record_error(d, P2P_ERR_REFUSED, why);
 	}
 	type = http1_field(a->head, "content-type", 0);
-	if (!type || !http1_lists(type->value, MESSAGE) || a->body.len < HEAD_BYTES || !(a->body.at[2] & 0x80))
-		return fail(d, P2P_ERR_PROTOCOL, "the DoH response is not a DNS message (" MESSAGE ")");
+	if (!type || !http1_lists(type->value, MEDIA_TYPE) || a->body.len < HEAD_BYTES || !(a->body.at[2] & 0x80))
+		return record_error(d, P2P_ERR_PROTOCOL, "the DoH response is not a DNS message (" MEDIA_TYPE ")");
 	switch (a->body.at[3] & 0x0f) {
 	case 0: return 0;
 	case 3: return P2P_ERR_NOT_FOUND;
-	default: return fail(d, P2P_ERR_REFUSED, "the DoH resolver reported a failure");
+	default: return record_error(d, P2P_ERR_REFUSED, "the DoH resolver reported a failure");
 	}
 }
 
-static void on_fetched(void *arg, const struct fetched *a)
+static void on_fetched(void *arg, const struct fetch_result *a)
 {
-	struct part *p = arg;
-	struct doh_query *q = p->of;
+	struct subquery *p = arg;
+	struct doh_query *q = p->query;
 	struct dns_txt txt;
-	int err = judge(q->doh, a);
+	int err = check_response(q->doh, a);
 
 	p->fetch = NULL;
 	if (!err) {
-		err = p->type == TYPE_TXT ? dns_txt_parse(a->body, q->name, &txt) : take_addresses(q, p->type, a->body);
+		err = p->type == TYPE_TXT ? dns_txt_parse(a->body, q->name, &txt) : parse_addresses(q, p->type, a->body);
 		if (err == P2P_ERR_PROTOCOL)
-			(void)fail(q->doh, err, "the DoH response is a malformed DNS message");
+			(void)record_error(q->doh, err, "the DoH response is a malformed DNS message");
 	}
 	if (!err || err == P2P_ERR_NOT_FOUND)
-		doh_forget(q->doh);
+		doh_clear_error(q->doh);
 	if (!err && p->type == TYPE_TXT) {
-		tell(q, 0, &(struct dns_answer){.texts = txt.texts, .text_count = txt.count, .dropped = txt.dropped,
+		finish_query(q, 0, &(struct dns_answer){.texts = txt.texts, .text_count = txt.count, .dropped = txt.dropped,
 			.ttl_sec = txt.ttl_sec});
 		dns_txt_deinit(&txt);
 		return;
 	}
 	if (err && err != P2P_ERR_NOT_FOUND && !q->err)
 		q->err = err;
-	if (q->parts[0].fetch || q->parts[1].fetch)
+	if (q->subqueries[0].fetch || q->subqueries[1].fetch)
 		return;
 	if (q->ip_count)
-		tell(q, 0, &(struct dns_answer){.ips = q->ips, .ip_count = q->ip_count, .dropped = q->dropped,
+		finish_query(q, 0, &(struct dns_answer){.ips = q->ips, .ip_count = q->ip_count, .dropped = q->dropped,
 			.ttl_sec = q->ttl_sec});
 	else
-		tell(q, q->err ? q->err : P2P_ERR_NOT_FOUND, NULL);
+		finish_query(q, q->err ? q->err : P2P_ERR_NOT_FOUND, NULL);
 }
 
-static int ask(struct part *p)
+static int send_subquery(struct subquery *p)
 {
-	struct doh *d = p->of->doh;
+	struct doh *d = p->query->doh;
 	unsigned char *message;
 	int len, err;
 
-	if (ares_create_query(p->of->name, 1 /* IN */, p->type, 0, 1, &message, &len, 0) != ARES_SUCCESS)
+	if (ares_create_query(p->query->name, 1 /* IN */, p->type, 0, 1, &message, &len, 0) != ARES_SUCCESS)
 		return P2P_ERR_INVALID;
-	err = fetch(d->fetcher, &(struct fetch_question){.method = "POST", .url = d->url,
-		.fields = "Accept: " MESSAGE "\r\nContent-Type: " MESSAGE "\r\n",
+	err = fetch(d->fetcher, &(struct fetch_request){.method = "POST", .url = d->url,
+		.fields = "Accept: " MEDIA_TYPE "\r\nContent-Type: " MEDIA_TYPE "\r\n",
 		.body = bytes_of(message, (size_t)len), .timeout_ms = DOH_TIMEOUT_MS,
 		.on_done = on_fetched, .arg = p}, &p->fetch);
 	ares_free_string(message);
 	return err;
 }
 
-int doh_ask(struct doh *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg,
+int doh_lookup(struct doh *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg,
 	struct doh_query **ret)
 {
 	static const int types[][2] = {
@@ -181,9 +181,9 @@ int doh_ask(struct doh *d, enum dns_kind kind, const char *name, dns_done_fn *on
 	q->arg = arg;
 	memcpy(q->name, name, strlen(name) + 1);
 	for (int i = 0; i < 2 && !err; i++) {
-		q->parts[i] = (struct part){.of = q, .type = types[kind][i]};
+		q->subqueries[i] = (struct subquery){.query = q, .type = types[kind][i]};
 		if (types[kind][i])
-			err = ask(&q->parts[i]);
+			err = send_subquery(&q->subqueries[i]);
 	}
 	if (err)
 		doh_cancel(q);
@@ -195,37 +195,37 @@ int doh_ask(struct doh *d, enum dns_kind kind, const char *name, dns_done_fn *on
 void doh_cancel(struct doh_query *q)
 {
 	for (int i = 0; i < 2; i++)
-		if (q->parts[i].fetch)
-			fetch_cancel(q->parts[i].fetch);
+		if (q->subqueries[i].fetch)
+			fetch_cancel(q->subqueries[i].fetch);
 	free(q);
 }
 
-const char *doh_fault(const struct doh *d)
+const char *doh_last_error(const struct doh *d)
 {
-	return d->fault;
+	return d->last_error;
 }
 
-void doh_forget(struct doh *d)
+void doh_clear_error(struct doh *d)
 {
-	d->fault[0] = '\0';
+	d->last_error[0] = '\0';
 }
 
-void doh_is_silent(struct doh *d)
+void doh_record_timeout(struct doh *d)
 {
-	(void)fail(d, P2P_ERR_TIMEOUT, "the name servers responded before the DoH server");
+	(void)record_error(d, P2P_ERR_TIMEOUT, "the name servers responded before the DoH server");
 }
 
 int doh_new(struct loop *l, const struct dns_opts *opts, struct doh **ret)
 {
 	const struct dns_opts servers = {.servers = opts->servers, .server_count = opts->server_count};
 	struct doh *d = xcalloc(1, sizeof(*d));
-	int err = dns_new(l, &servers, &d->names);
+	int err = dns_new(l, &servers, &d->bootstrap_dns);
 
 	if (err) {
 		free(d);
 		return err;
 	}
-	d->fetcher = fetcher_new(&(struct fetcher_opts){.loop = l, .dns = d->names, .authorities = opts->authorities,
+	d->fetcher = fetcher_new(&(struct fetcher_opts){.loop = l, .dns = d->bootstrap_dns, .authorities = opts->authorities,
 		.arg = opts->arg});
 	(void)snprintf(d->url, sizeof(d->url), "%s", opts->doh_url);
 	*ret = d;
@@ -237,6 +237,6 @@ void doh_free(struct doh *d)
 	if (!d)
 		return;
 	fetcher_free(d->fetcher);
-	dns_free(d->names);
+	dns_free(d->bootstrap_dns);
 	free(d);
 }

@@ -17,15 +17,15 @@ int doh_new(struct loop *l, const struct dns_opts *opts, struct doh **ret);
 void doh_free(struct doh *d);
 
 /* As dns_ask() and dns_cancel(); the name has been judged. */
-int doh_ask(struct doh *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg,
+int doh_lookup(struct doh *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg,
 	struct doh_query **ret);
 void doh_cancel(struct doh_query *q);
 
-/* As dns_doh_fault(). */
-const char *doh_fault(const struct doh *d);
+/* As dns_doh_error(). */
+const char *doh_last_error(const struct doh *d);
 /* It is old news: the name servers have answered alone since. */
-void doh_forget(struct doh *d);
+void doh_clear_error(struct doh *d);
 /* It is silence: the name servers were asked later, and answer sooner. */
-void doh_is_silent(struct doh *d);
+void doh_record_timeout(struct doh *d);
 
 #endif

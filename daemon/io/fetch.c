@@ -12,14 +12,14 @@
 #include "proto/tls/web.h"
 
 /* Each is how far it has come, and stands in front of what went wrong there. */
-enum fetch_step { STEP_WAIT, STEP_RESOLVE, STEP_CONNECT, STEP_SECURE, STEP_ANSWER };
+enum fetch_step { STEP_WAIT, STEP_RESOLVE, STEP_CONNECT, STEP_SECURE, STEP_RESPONSE };
 
-static const char *const faults[] = {
+static const char *const step_errors[] = {
 	[STEP_WAIT] = "too many other requests are in progress",
 	[STEP_RESOLVE] = "cannot resolve the server's name",
 	[STEP_CONNECT] = "cannot connect to the server",
 	[STEP_SECURE] = "TLS handshake with the server failed",
-	[STEP_ANSWER] = "no valid response from the server",
+	[STEP_RESPONSE] = "no valid response from the server",
 };
 
 struct fetcher {
@@ -35,10 +35,10 @@ struct attempt {
 
 struct fetch {
 	struct list node;
-	struct fetcher *of;
+	struct fetcher *fetcher;
 	enum fetch_step step;
 	struct url url; /* its borrowed parts are gone */
-	struct buf question;
+	struct buf request;
 	int64_t timeout_ms;
 	struct timer deadline;
 	struct timer next; /* begins it; then tries another address */
@@ -50,12 +50,12 @@ struct fetch {
 	struct web web;
 	struct buf plain;
 	struct reply reply;
-	fetched_fn *on_done;
+	fetch_done_fn *on_done;
 	void *arg;
 };
 
 /* Those that wait have their turn while there is room. */
-static void go_on(struct fetcher *r)
+static void start_waiting(struct fetcher *r)
 {
 	while (r->open_count < FETCH_OPEN_MAX && !list_is_empty(&r->waiting)) {
 		struct fetch *f = list_entry(r->waiting.next, struct fetch, node);
@@ -69,9 +69,9 @@ static void go_on(struct fetcher *r)
 }
 
 /* Nothing calls back any more, and another one has its turn. */
-static void stop(struct fetch *f)
+static void stop_fetch(struct fetch *f)
 {
-	struct fetcher *r = f->of;
+	struct fetcher *r = f->fetcher;
 
 	loop_timer_stop(r->o.loop, &f->deadline);
 	loop_timer_stop(r->o.loop, &f->next);
@@ -84,53 +84,53 @@ static void stop(struct fetch *f)
 	list_remove(&f->node);
 	r->count--;
 	r->open_count -= f->step != STEP_WAIT;
-	go_on(r);
+	start_waiting(r);
 }
 
-static void release(struct fetch *f)
+static void free_fetch(struct fetch *f)
 {
 	web_deinit(&f->web);
 	reply_deinit(&f->reply);
 	buf_deinit(&f->plain);
-	buf_deinit(&f->question);
+	buf_deinit(&f->request);
 	free(f);
 }
 
-static void end(struct fetch *f, int err, const char *detail)
+static void finish_fetch(struct fetch *f, int err, const char *detail)
 {
 	char why[FETCH_WHY_SIZE] = "";
-	struct fetched a = {.err = err, .why = why};
+	struct fetch_result a = {.err = err, .why = why};
 
 	if (err) {
-		(void)snprintf(why, sizeof(why), "%s: %s", faults[f->step], detail ? detail : err_text(err));
+		(void)snprintf(why, sizeof(why), "%s: %s", step_errors[f->step], detail ? detail : err_text(err));
 	} else {
 		a.head = &f->reply.head;
 		a.body = buf_bytes(&f->reply.body);
 	}
-	stop(f);
+	stop_fetch(f);
 	f->on_done(f->arg, &a);
-	release(f);
+	free_fetch(f);
 }
 
 /* ---- the conversation ---- */
 
-static void flush(struct fetch *f)
+static void flush_tls(struct fetch *f)
 {
 	(void)flow_write(f->flow, buf_bytes(&f->web.wire)); /* on_end() tells what fails */
 	buf_reset(&f->web.wire);
 }
 
-static void end_insecurely(struct fetch *f, int err)
+static void fail_tls(struct fetch *f, int err)
 {
 	char why[FETCH_WHY_SIZE / 2];
 
 	if (err == P2P_ERR_SIGNATURE) {
-		end(f, err, "its certificate is for another name, has expired, or is not signed by a trusted CA");
+		finish_fetch(f, err, "its certificate is for another name, has expired, or is not signed by a trusted CA");
 		return;
 	}
 	(void)snprintf(why, sizeof(why), "%s%s%s", err_text(err), f->web.detail ? ", " : "",
 		f->web.detail ? f->web.detail : "");
-	end(f, err, why);
+	finish_fetch(f, err, why);
 }
 
 static void on_data(void *arg, struct bytes in)
@@ -139,60 +139,60 @@ static void on_data(void *arg, struct bytes in)
 	int tls = web_recv(&f->web, in, &f->plain), err;
 
 	if (f->step == STEP_SECURE && f->web.is_ready) {
-		f->step = STEP_ANSWER;
-		tls = web_seal(&f->web, buf_bytes(&f->question));
+		f->step = STEP_RESPONSE;
+		tls = web_seal(&f->web, buf_bytes(&f->request));
 	}
 	err = reply_recv(&f->reply, buf_bytes(&f->plain));
 	buf_reset(&f->plain);
-	if (!err && tls == P2P_ERR_CLOSED && f->step == STEP_ANSWER)
+	if (!err && tls == P2P_ERR_CLOSED && f->step == STEP_RESPONSE)
 		err = reply_end(&f->reply);
 	if (f->reply.state == REPLY_WHOLE)
 		web_shutdown(&f->web);
-	flush(f);
+	flush_tls(f);
 	if (err || f->reply.state == REPLY_WHOLE)
-		end(f, err, NULL);
+		finish_fetch(f, err, NULL);
 	else if (tls)
-		end_insecurely(f, tls);
+		fail_tls(f, tls);
 }
 
 /* Without the last word of TLS anybody could have cut it off, so it is never a whole answer. */
 static void on_end(void *arg, int err)
 {
-	end(arg, err, NULL);
+	finish_fetch(arg, err, NULL);
 }
 
 static void begin_tls(struct fetch *f)
 {
 	static const struct flow_handler handler = {.on_data = on_data, .on_end = on_end};
-	struct fetcher *r = f->of;
+	struct fetcher *r = f->fetcher;
 	struct web_cert *trusted = r->o.authorities(r->o.arg);
 
 	f->step = STEP_SECURE;
 	if (!trusted) {
-		end(f, P2P_ERR_UNSUPPORTED, "this host has no trusted CA certificates (install ca-certificates)");
+		finish_fetch(f, P2P_ERR_UNSUPPORTED, "this host has no trusted CA certificates (install ca-certificates)");
 		return;
 	}
 	web_init(&f->web, trusted, f->url.host);
-	flush(f);
+	flush_tls(f);
 	flow_start(f->flow, &handler, f);
 }
 
 /* ---- the connection ---- */
 
-static void try_next(struct fetch *f, int last_err);
+static void dial_next_address(struct fetch *f, int last_err);
 
 static void on_dialled(void *arg, int err, struct flow *take_flow)
 {
-	struct attempt *won = arg;
-	struct fetch *f = won->f;
+	struct attempt *attempt = arg;
+	struct fetch *f = attempt->f;
 
-	won->dial = NULL;
+	attempt->dial = NULL;
 	f->dialling--;
 	if (err) {
-		try_next(f, err);
+		dial_next_address(f, err);
 		return;
 	}
-	loop_timer_stop(f->of->o.loop, &f->next);
+	loop_timer_stop(f->fetcher->o.loop, &f->next);
 	for (unsigned i = 0; i < FETCH_ADDRS_MAX; i++) {
 		if (f->attempts[i].dial)
 			tcp_dial_cancel(f->attempts[i].dial);
@@ -203,9 +203,9 @@ static void on_dialled(void *arg, int err, struct flow *take_flow)
 }
 
 /* One more address; when there is none, and nothing is under way, `last_err` is the end. */
-static void try_next(struct fetch *f, int last_err)
+static void dial_next_address(struct fetch *f, int last_err)
 {
-	struct loop *l = f->of->o.loop;
+	struct loop *l = f->fetcher->o.loop;
 
 	while (f->tried < f->addr_count) {
 		struct attempt *a = &f->attempts[f->tried];
@@ -219,11 +219,11 @@ static void try_next(struct fetch *f, int last_err)
 		return;
 	}
 	if (!f->dialling)
-		end(f, last_err, NULL);
+		finish_fetch(f, last_err, NULL);
 }
 
 /* Both families in turn, for one of them may lead nowhere from here. */
-static void choose(struct fetch *f, const struct maddr_ip *ips, size_t count)
+static void choose_addresses(struct fetch *f, const struct maddr_ip *ips, size_t count)
 {
 	size_t at[2] = {0, 0};
 
@@ -242,8 +242,8 @@ static void choose(struct fetch *f, const struct maddr_ip *ips, size_t count)
 static void connect_to(struct fetch *f, const struct maddr_ip *ips, size_t count)
 {
 	f->step = STEP_CONNECT;
-	choose(f, ips, count);
-	try_next(f, P2P_ERR_NOT_FOUND);
+	choose_addresses(f, ips, count);
+	dial_next_address(f, P2P_ERR_NOT_FOUND);
 }
 
 static void on_resolved(void *arg, int err, const struct dns_answer *a)
@@ -252,7 +252,7 @@ static void on_resolved(void *arg, int err, const struct dns_answer *a)
 
 	f->query = NULL;
 	if (err)
-		end(f, err, NULL);
+		finish_fetch(f, err, NULL);
 	else
 		connect_to(f, a->ips, a->ip_count);
 }
@@ -264,30 +264,30 @@ static void on_next(void *arg, mono_t now)
 
 	(void)now;
 	if (f->step == STEP_CONNECT) {
-		try_next(f, 0); /* some attempt is still under way */
+		dial_next_address(f, 0); /* some attempt is still under way */
 	} else if (f->url.family) {
 		struct maddr_ip ip = {.family = f->url.family};
 
 		memcpy(ip.ip, f->url.ip, sizeof(ip.ip));
 		connect_to(f, &ip, 1);
 	} else {
-		err = dns_ask(f->of->o.dns, DNS_ADDR, f->url.host, on_resolved, f, &f->query);
+		err = dns_ask(f->fetcher->o.dns, DNS_ADDR, f->url.host, on_resolved, f, &f->query);
 		if (err)
-			end(f, err, NULL);
+			finish_fetch(f, err, NULL);
 	}
 }
 
 static void on_deadline(void *arg, mono_t now)
 {
 	(void)now;
-	end(arg, P2P_ERR_TIMEOUT, NULL);
+	finish_fetch(arg, P2P_ERR_TIMEOUT, NULL);
 }
 
 /* ---- asking ---- */
 
-static void write_question(struct fetch *f, const struct fetch_question *q)
+static void encode_request(struct fetch *f, const struct fetch_request *q)
 {
-	struct buf *b = &f->question;
+	struct buf *b = &f->request;
 
 	b->secret = true; /* some fields are keys to something */
 	(void)buf_printf(b,
@@ -300,7 +300,7 @@ static void write_question(struct fetch *f, const struct fetch_question *q)
 	(void)buf_put(b, q->body);
 }
 
-int fetch(struct fetcher *r, const struct fetch_question *q, struct fetch **ret)
+int fetch(struct fetcher *r, const struct fetch_request *q, struct fetch **ret)
 {
 	struct url url;
 	struct fetch *f;
@@ -310,28 +310,28 @@ int fetch(struct fetcher *r, const struct fetch_question *q, struct fetch **ret)
 	if (r->count == FETCH_MAX)
 		return P2P_ERR_FULL;
 	f = xcalloc(1, sizeof(*f));
-	f->of = r;
+	f->fetcher = r;
 	f->url = url;
 	f->timeout_ms = q->timeout_ms;
 	f->on_done = q->on_done;
 	f->arg = q->arg;
 	f->deadline = TIMER(on_deadline, f);
 	f->next = TIMER(on_next, f);
-	write_question(f, q);
+	encode_request(f, q);
 	reply_init(&f->reply, strcmp(q->method, "HEAD") == 0,
-		q->answer_bytes_max ? q->answer_bytes_max : FETCH_BODY_BYTES_MAX);
+		q->response_bytes_max ? q->response_bytes_max : FETCH_BODY_BYTES_MAX);
 	loop_timer_in_ms(r->o.loop, &f->deadline, q->timeout_ms);
 	list_append(&r->waiting, &f->node);
 	r->count++;
-	go_on(r);
+	start_waiting(r);
 	*ret = f;
 	return 0;
 }
 
 void fetch_cancel(struct fetch *f)
 {
-	stop(f);
-	release(f);
+	stop_fetch(f);
+	free_fetch(f);
 }
 
 struct fetcher *fetcher_new(const struct fetcher_opts *opts)

@@ -5,7 +5,7 @@
  * connection of its own. A redirection is an answer like any other, and no cookie is kept: whoever wants either
  * reads the fields and asks again.
  *
- *   static void on_done(void *arg, const struct fetched *a)
+ *   static void on_done(void *arg, const struct fetch_result *a)
  *   {
  *           if (a->err)
  *                   log_info(…, kv_text("reason", a->why));
@@ -36,23 +36,23 @@ struct fetcher_opts {
 };
 
 /* What it ended with. Borrowed until the callback returns. */
-struct fetched {
+struct fetch_result {
 	int err;                       /* 0: the server has answered, with whatever status */
 	const char *why;               /* of an error: a sentence without an end, which says at which step; else "" */
 	const struct http1_head *head; /* status and fields; NULL when `err` */
 	struct bytes body;
 };
-typedef void fetched_fn(void *arg, const struct fetched *a);
+typedef void fetch_done_fn(void *arg, const struct fetch_result *a);
 
-struct fetch_question {
+struct fetch_request {
 	const char *method; /* "GET", "HEAD", "POST" */
 	const char *url;    /* https://…, as proto/http/url.h has it */
 	const char *fields; /* further ones, each with its CR LF; NULL: none. Host, Connection, User-Agent and
 	                     * Content-Length are said anyway */
 	struct bytes body;
-	size_t answer_bytes_max; /* of its body; 0: FETCH_BODY_BYTES_MAX */
+	size_t response_bytes_max; /* of its body; 0: FETCH_BODY_BYTES_MAX */
 	int64_t timeout_ms;      /* for all of it, the wait for its turn included */
-	fetched_fn *on_done;     /* once, never from inside fetch() */
+	fetch_done_fn *on_done;     /* once, never from inside fetch() */
 	void *arg;
 };
 
@@ -64,7 +64,7 @@ struct fetcher *fetcher_new(const struct fetcher_opts *opts);
 void fetcher_free(struct fetcher *r);
 
 /* Copies what it needs of `q`. P2P_ERR_INVALID (the URL), P2P_ERR_FULL. */
-int fetch(struct fetcher *r, const struct fetch_question *q, struct fetch **ret);
+int fetch(struct fetcher *r, const struct fetch_request *q, struct fetch **ret);
 
 /* No callback follows. Not to be used after on_done. */
 void fetch_cancel(struct fetch *f);

@@ -23,7 +23,7 @@ struct file_save {
 static struct file_save *first, *last;
 
 /* On the other thread. */
-static void write_it(uv_work_t *work)
+static void write_file(uv_work_t *work)
 {
 	struct file_save *s = work->data;
 
@@ -32,9 +32,9 @@ static void write_it(uv_work_t *work)
 
 static void on_written(uv_work_t *work, int status);
 
-static void begin(struct file_save *s)
+static void start_save(struct file_save *s)
 {
-	(void)uv_queue_work(loop_uv(s->loop), &s->work, write_it, on_written); /* fails without a function only */
+	(void)uv_queue_work(loop_uv(s->loop), &s->work, write_file, on_written); /* fails without a function only */
 }
 
 static void on_written(uv_work_t *work, int status)
@@ -44,7 +44,7 @@ static void on_written(uv_work_t *work, int status)
 	loop_wake_up(s->loop);
 	first = s->next;
 	if (first)
-		begin(first);
+		start_save(first);
 	if (s->on_done)
 		s->on_done(s->arg, status ? io_error(status) : s->err);
 	buf_deinit(&s->text);
@@ -66,7 +66,7 @@ struct file_save *file_save(struct loop *l, const char *path, struct bytes text,
 		first = s;
 	last = s;
 	if (first == s)
-		begin(s);
+		start_save(s);
 	return s;
 }
 

@@ -15,7 +15,7 @@
 
 #define HOPS 255
 
-struct multicast_door {
+struct multicast_socket {
 	struct multicast_link link;
 	struct sockaddr_storage group;
 	socklen_t group_len;
@@ -27,7 +27,7 @@ struct multicast_door {
 	bool is_reading, is_closed; /* closed from inside: freed when the reading ends */
 };
 
-static struct multicast_link *link_of(struct multicast_link *all, size_t *count, unsigned index, uint8_t family)
+static struct multicast_link *find_or_add_link(struct multicast_link *all, size_t *count, unsigned index, uint8_t family)
 {
 	for (size_t i = 0; i < *count; i++)
 		if (all[i].index == index && all[i].family == family)
@@ -38,7 +38,7 @@ static struct multicast_link *link_of(struct multicast_link *all, size_t *count,
 	return &all[(*count)++];
 }
 
-static uint8_t bits_of(const struct sockaddr *mask)
+static uint8_t get_prefix_length(const struct sockaddr *mask)
 {
 	struct maddr_ip ip;
 	uint8_t bits = 0;
@@ -50,7 +50,7 @@ static uint8_t bits_of(const struct sockaddr *mask)
 	return bits;
 }
 
-size_t multicast_links(struct multicast_link ret[MULTICAST_LINKS_MAX])
+size_t multicast_list_links(struct multicast_link ret[MULTICAST_LINKS_MAX])
 {
 	struct ifaddrs *all;
 	struct expiring_ips expiring;
@@ -67,12 +67,12 @@ size_t multicast_links(struct multicast_link ret[MULTICAST_LINKS_MAX])
 		if (!i->ifa_addr || (i->ifa_flags & (wanted | IFF_LOOPBACK)) != wanted || netif_is_host_local(i->ifa_name) ||
 			!ip_from_sockaddr(i->ifa_addr, &ip) || interface_is_expiring(&expiring, &ip))
 			continue;
-		link = link_of(ret, &count, if_nametoindex(i->ifa_name), ip.family);
+		link = find_or_add_link(ret, &count, if_nametoindex(i->ifa_name), ip.family);
 		if (!link || link->ip_count == MULTICAST_IPS_MAX)
 			continue;
 		ip.port = 0;
 		link->ips[link->ip_count] = ip;
-		link->bits[link->ip_count++] = bits_of(i->ifa_netmask);
+		link->bits[link->ip_count++] = get_prefix_length(i->ifa_netmask);
 	}
 	freeifaddrs(all);
 	return count;
@@ -95,102 +95,102 @@ static bool is_on_link(const struct multicast_link *link, const struct maddr_ip 
 	return maddr_ip_reach(from) == MADDR_REACH_LINK;
 }
 
-static bool set(int fd, int level, int option, const void *value, socklen_t len)
+static bool set_option(int fd, int level, int option, const void *value, socklen_t len)
 {
 	return setsockopt(fd, level, option, value, len) == 0;
 }
 
-static bool set_int(int fd, int level, int option, int value)
+static bool set_int_option(int fd, int level, int option, int value)
 {
-	return set(fd, level, option, &value, sizeof(value));
+	return set_option(fd, level, option, &value, sizeof(value));
 }
 
 static bool join_4(int fd, const struct multicast_link *link, const struct sockaddr_in *group)
 {
 	struct ip_mreqn m = {.imr_multiaddr = group->sin_addr, .imr_ifindex = (int)link->index};
 
-	return set_int(fd, IPPROTO_IP, IP_MULTICAST_ALL, 0) && set(fd, IPPROTO_IP, IP_MULTICAST_IF, &m, sizeof(m)) &&
-	       set_int(fd, IPPROTO_IP, IP_MULTICAST_TTL, HOPS) && set(fd, IPPROTO_IP, IP_ADD_MEMBERSHIP, &m, sizeof(m));
+	return set_int_option(fd, IPPROTO_IP, IP_MULTICAST_ALL, 0) && set_option(fd, IPPROTO_IP, IP_MULTICAST_IF, &m, sizeof(m)) &&
+	       set_int_option(fd, IPPROTO_IP, IP_MULTICAST_TTL, HOPS) && set_option(fd, IPPROTO_IP, IP_ADD_MEMBERSHIP, &m, sizeof(m));
 }
 
 static bool join_6(int fd, const struct multicast_link *link, const struct sockaddr_in6 *group)
 {
 	struct ipv6_mreq m = {.ipv6mr_multiaddr = group->sin6_addr, .ipv6mr_interface = link->index};
 
-	return set_int(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1) && set_int(fd, IPPROTO_IPV6, IPV6_MULTICAST_IF, (int)link->index) &&
-	       set_int(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, HOPS) && set(fd, IPPROTO_IPV6, IPV6_JOIN_GROUP, &m, sizeof(m));
+	return set_int_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1) && set_int_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_IF, (int)link->index) &&
+	       set_int_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, HOPS) && set_option(fd, IPPROTO_IPV6, IPV6_JOIN_GROUP, &m, sizeof(m));
 }
 
 /* Bound to the group itself: what comes to one of our own addresses is for others who have the port. */
-static bool open_socket(struct multicast_door *d)
+static bool open_socket(struct multicast_socket *s)
 {
-	struct sockaddr *group = (struct sockaddr *)&d->group;
+	struct sockaddr *group = (struct sockaddr *)&s->group;
 
-	return set_int(d->fd, SOL_SOCKET, SO_REUSEADDR, 1) && set_int(d->fd, SOL_SOCKET, SO_REUSEPORT, 1) &&
-	       (d->link.family == 4 ? join_4(d->fd, &d->link, (struct sockaddr_in *)group)
-				    : join_6(d->fd, &d->link, (struct sockaddr_in6 *)group)) &&
-	       bind(d->fd, group, d->group_len) == 0;
+	return set_int_option(s->fd, SOL_SOCKET, SO_REUSEADDR, 1) && set_int_option(s->fd, SOL_SOCKET, SO_REUSEPORT, 1) &&
+	       (s->link.family == 4 ? join_4(s->fd, &s->link, (struct sockaddr_in *)group)
+				    : join_6(s->fd, &s->link, (struct sockaddr_in6 *)group)) &&
+	       bind(s->fd, group, s->group_len) == 0;
 }
 
 static void on_readable(void *arg)
 {
-	struct multicast_door *d = arg;
-	uint8_t *room = loop_read_buffer(d->loop);
+	struct multicast_socket *s = arg;
+	uint8_t *buffer = loop_read_buffer(s->loop);
 
-	d->is_reading = true;
-	for (unsigned i = 0; i < MULTICAST_PER_TURN && !d->is_closed; i++) {
+	s->is_reading = true;
+	for (unsigned i = 0; i < MULTICAST_PER_TURN && !s->is_closed; i++) {
 		struct sockaddr_storage sa;
 		socklen_t len = sizeof(sa);
 		struct maddr_ip from;
-		ssize_t n = recvfrom(d->fd, room, LOOP_READ_BYTES, 0, (struct sockaddr *)&sa, &len);
+		ssize_t n = recvfrom(s->fd, buffer, LOOP_READ_BYTES, 0, (struct sockaddr *)&sa, &len);
 
 		if (n < 0)
 			break;
-		if (ip_from_sockaddr((struct sockaddr *)&sa, &from) && is_on_link(&d->link, &from))
-			d->on_packet(d->arg, bytes_of(room, (size_t)n));
+		if (ip_from_sockaddr((struct sockaddr *)&sa, &from) && is_on_link(&s->link, &from))
+			s->on_packet(s->arg, bytes_of(buffer, (size_t)n));
 	}
-	d->is_reading = false;
-	if (d->is_closed)
-		free(d);
+	s->is_reading = false;
+	if (s->is_closed)
+		free(s);
 }
 
 int multicast_open(struct loop *l, const struct multicast_link *link, const struct maddr_ip *group,
-	multicast_fn *on_packet, void *arg, struct multicast_door **ret)
+	multicast_fn *on_packet, void *arg, struct multicast_socket **ret)
 {
-	struct multicast_door *d = xcalloc(1, sizeof(*d));
+	struct multicast_socket *s = xcalloc(1, sizeof(*s));
 	int err = 0;
 
-	*d = (struct multicast_door){.link = *link, .loop = l, .on_packet = on_packet, .arg = arg};
-	d->group_len = ip_to_sockaddr(group, &d->group);
+	*s = (struct multicast_socket){.link = *link, .loop = l, .on_packet = on_packet, .arg = arg};
+	s->group_len = ip_to_sockaddr(group, &s->group);
 	if (link->family == 6)
-		((struct sockaddr_in6 *)&d->group)->sin6_scope_id = link->index;
-	d->fd = socket(link->family == 4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (d->fd < 0 || !open_socket(d))
+		((struct sockaddr_in6 *)&s->group)->sin6_scope_id = link->index;
+	s->fd = socket(link->family == 4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (s->fd < 0 || !open_socket(s))
 		err = io_error(-errno);
 	if (!err)
-		err = fd_watch_open(l, d->fd, on_readable, d, &d->watch);
+		err = fd_watch_open(l, s->fd, on_readable, s, &s->watch);
 	if (err) {
-		if (d->fd >= 0)
-			close(d->fd);
-		free(d);
+		if (s->fd >= 0)
+			close(s->fd);
+		free(s);
 		return err;
 	}
-	*ret = d;
+	*ret = s;
 	return 0;
 }
 
-void multicast_send(struct multicast_door *d, struct bytes packet)
+void multicast_send(struct multicast_socket *s, struct bytes packet)
 {
-	(void)sendto(d->fd, packet.at, packet.len, MSG_NOSIGNAL, (struct sockaddr *)&d->group, d->group_len);
+	(void)sendto(s->fd, packet.at, packet.len, MSG_NOSIGNAL, (struct sockaddr *)&s->group, s->group_len);
 }
 
-void multicast_close(struct multicast_door *d)
+void multicast_close(struct multicast_socket *s)
 {
-	if (!d)
+	if (!s)
 		return;
-	fd_watch_close(d->watch);
-	close(d->fd);
-	d->is_closed = true;
-	if (!d->is_reading)
-		free(d);
+	fd_watch_close(s->watch);
+	close(s->fd);
+	s->is_closed = true;
+	if (!s->is_reading)
+		free(s);
 }

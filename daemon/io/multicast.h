@@ -24,9 +24,9 @@ struct multicast_link {
 
 /* Interfaces that are up and know multicast, without loopback and those that lead to containers of this
  * host alone (netif.h). */
-size_t multicast_links(struct multicast_link ret[MULTICAST_LINKS_MAX]);
+size_t multicast_list_links(struct multicast_link ret[MULTICAST_LINKS_MAX]);
 
-struct multicast_door;
+struct multicast_socket;
 
 /* The door may be closed from inside. */
 typedef void multicast_fn(void *arg, struct bytes packet);
@@ -34,10 +34,10 @@ typedef void multicast_fn(void *arg, struct bytes packet);
 /* `group` is of the link's family and has the port. Sends with the
  * highest hop limit. P2P_ERR_BUSY (somebody has the port for himself), P2P_ERR_IO. */
 int multicast_open(struct loop *l, const struct multicast_link *link, const struct maddr_ip *group,
-	multicast_fn *on_packet, void *arg, struct multicast_door **ret);
+	multicast_fn *on_packet, void *arg, struct multicast_socket **ret);
 /* Lost when the kernel has no room. */
-void multicast_send(struct multicast_door *d, struct bytes packet);
+void multicast_send(struct multicast_socket *d, struct bytes packet);
 /* NULL is fine. */
-void multicast_close(struct multicast_door *d);
+void multicast_close(struct multicast_socket *d);
 
 #endif

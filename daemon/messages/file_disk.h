@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* file_disk.h: files that come and go, on the disk. All of it may take its time: for another thread (daemon/io/aside.h). */
+/* file_disk.h: files that come and go, on the disk. All of it may take its time: for another thread (daemon/io/thread_pool.h). */
 #ifndef P2POS_MESSAGES_FILE_DISK_H
 #define P2POS_MESSAGES_FILE_DISK_H
 

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "daemon/io/aside.h"
+#include "daemon/io/thread_pool.h"
 #include "daemon/messages/files_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
@@ -21,7 +21,7 @@
 void files_start_job(struct files *f, void (*work)(void *arg), void (*done)(void *arg), void *arg)
 {
 	f->errands++;
-	aside(f->o.loop, work, done, arg);
+	thread_pool_run(f->o.loop, work, done, arg);
 }
 
 bool files_finish_job(struct files *f)

@@ -3,7 +3,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "daemon/io/aside.h"
+#include "daemon/io/thread_pool.h"
 #include "daemon/io/rng_sodium.h"
 #include "daemon/messages/messenger_private.h"
 #include "proto/messages/prekeys.h"
@@ -269,7 +269,7 @@ bool secrets_replenish(struct secrets *s, const struct peer_id *mailbox)
 	b->owner = s;
 	b->mailbox = *mailbox;
 	b->identity = s->m->o.identity;
-	aside(s->m->o.loop, generate_batch, on_generated, b);
+	thread_pool_run(s->m->o.loop, generate_batch, on_generated, b);
 	return true;
 }
 

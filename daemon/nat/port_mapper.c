@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "daemon/io/aside.h"
+#include "daemon/io/thread_pool.h"
 #include "daemon/io/gateway.h"
 #include "daemon/io/udp_source.h"
 #include "daemon/io/upnp.h"
@@ -33,7 +33,7 @@ static void send_datagram(struct port_mapper *r)
 
 struct upnp_job {
 	struct port_mapper *r; /* NULL: the result is no longer needed */
-	struct upnp_errand e;
+	struct upnp_request e;
 };
 
 static void advance(struct port_mapper *r);
@@ -79,7 +79,7 @@ static void start_upnp(struct port_mapper *r)
 	r->upnp_job->r = r;
 	r->upnp_job->e.count = count;
 	memcpy(r->upnp_job->e.ports, ports, count * sizeof(ports[0]));
-	aside(r->o.loop, on_work, on_done, r->upnp_job);
+	thread_pool_run(r->o.loop, on_work, on_done, r->upnp_job);
 }
 
 /* Only the exit of the process waits for this job. */
@@ -87,14 +87,14 @@ static void delete_upnp_mappings(struct port_mapper *r)
 {
 	struct upnp_job *x = upnp_job_new(r);
 
-	x->e.is_end = true;
+	x->e.is_removal = true;
 	memcpy(x->e.url, r->url, sizeof(r->url));
 	for (size_t i = 0; r->map.protocol == PORTMAP_UPNP && i < r->map.count; i++)
 		if (r->map.ports[i].outside.family)
 			x->e.ports[x->e.count++] = (struct portmap_upnp_port){
 				r->map.ports[i].is_udp, r->map.ports[i].inside, r->map.ports[i].outside.port, NULL};
 	if (x->e.count)
-		aside(r->o.loop, on_work, on_done, x);
+		thread_pool_run(r->o.loop, on_work, on_done, x);
 	else
 		free(x);
 }
@@ -159,7 +159,7 @@ static void stop_mapping(struct port_mapper *r)
 			send_datagram(r);
 	delete_upnp_mappings(r);
 	if (r->upnp_job) {
-		r->upnp_job->e.is_off = true;
+		r->upnp_job->e.is_cancelled = true;
 		r->upnp_job->r = NULL;
 	}
 	r->upnp_job = NULL;

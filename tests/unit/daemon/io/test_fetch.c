@@ -18,9 +18,9 @@
 static struct loop *l;
 static struct dns *dns;
 static struct authority ca;
-static struct web_cert *trusted, *shown;
+static struct web_cert *trusted, *server_cert;
 static struct fetcher *fetcher;
-static int64_t patience_ms;
+static int64_t timeout_ms;
 
 /* --- the name server --- */
 
@@ -76,7 +76,7 @@ static void open_names(void)
 
 enum ending { STAYS_OPEN, SAYS_GOODBYE, HANGS_UP };
 
-struct visitor {
+struct client {
 	struct flow *flow;
 	struct web web;
 	struct buf said;
@@ -88,17 +88,17 @@ static struct {
 	struct maddr_ip at;
 	const char *answer; /* NULL: never */
 	enum ending ending;
-	struct visitor visitors[FETCH_MAX];
+	struct client clients[FETCH_MAX];
 	unsigned count, left;
 } server;
 
-static void flush(struct visitor *v)
+static void flush(struct client *v)
 {
 	(void)flow_write(v->flow, buf_bytes(&v->web.wire));
 	buf_reset(&v->web.wire);
 }
 
-static void answer(struct visitor *v)
+static void answer(struct client *v)
 {
 	v->is_answered = true;
 	assert_ok(web_seal(&v->web, bytes_str(server.answer)));
@@ -113,7 +113,7 @@ static void answer(struct visitor *v)
 
 static void on_data(void *arg, struct bytes in)
 {
-	struct visitor *v = arg;
+	struct client *v = arg;
 
 	(void)web_recv(&v->web, in, &v->said);
 	flush(v);
@@ -123,7 +123,7 @@ static void on_data(void *arg, struct bytes in)
 
 static void on_end(void *arg, int err)
 {
-	struct visitor *v = arg;
+	struct client *v = arg;
 
 	(void)err;
 	server.left++;
@@ -141,24 +141,24 @@ static bool on_knock(void *arg, const struct maddr_ip *remote)
 static void on_accept(void *arg, struct flow *flow, const struct maddr_ip *remote, const struct maddr_ip *local)
 {
 	static const struct flow_handler handler = {.on_data = on_data, .on_end = on_end};
-	struct visitor *v = &server.visitors[server.count++];
+	struct client *v = &server.clients[server.count++];
 
 	(void)arg;
 	(void)remote;
 	(void)local;
 	v->flow = flow;
-	web_init(&v->web, shown, NULL);
+	web_init(&v->web, server_cert, NULL);
 	flow_start(flow, &handler, v);
 }
 
-static void show(const char *names)
+static void set_server_cert(const char *names)
 {
 	struct buf cert = BUF_INIT, key = BUF_INIT;
 	const char *why;
 
-	web_cert_release(shown);
+	web_cert_release(server_cert);
 	authority_sign(&ca, names, 30, &cert, &key);
-	assert_ok(web_cert_server(buf_bytes(&cert), buf_bytes(&key), &shown, &why));
+	assert_ok(web_cert_server(buf_bytes(&cert), buf_bytes(&key), &server_cert, &why));
 	buf_deinit(&cert);
 	buf_deinit(&key);
 }
@@ -176,7 +176,7 @@ static int setup(void **state)
 	(void)state;
 	memset(&server, 0, sizeof(server));
 	server.answer = HELLO;
-	patience_ms = 4000;
+	timeout_ms = 4000;
 	server.at = (struct maddr_ip){.family = 4, .ip = {127, 0, 0, 1}};
 	assert_ok(tls_global_init());
 	assert_ok(loop_new(&l));
@@ -185,7 +185,7 @@ static int setup(void **state)
 	tcp_listener_addr(server.door, &server.at);
 	authority_init(&ca);
 	assert_ok(web_cert_client(buf_bytes(&ca.pem), &trusted));
-	show("web.test,127.0.0.1");
+	set_server_cert("web.test,127.0.0.1");
 	fetcher = fetcher_new(&(struct fetcher_opts){.loop = l, .dns = dns, .authorities = authorities});
 	return 0;
 }
@@ -195,18 +195,18 @@ static int teardown(void **state)
 	(void)state;
 	fetcher_free(fetcher);
 	for (unsigned i = 0; i < server.count; i++) {
-		flow_close(server.visitors[i].flow);
-		web_deinit(&server.visitors[i].web);
-		buf_deinit(&server.visitors[i].said);
+		flow_close(server.clients[i].flow);
+		web_deinit(&server.clients[i].web);
+		buf_deinit(&server.clients[i].said);
 	}
 	tcp_listener_close(server.door);
 	dns_free(dns);
 	fd_watch_close(names_watch);
 	close(names_fd);
 	loop_free(l);
-	web_cert_release(shown);
+	web_cert_release(server_cert);
 	web_cert_release(trusted);
-	shown = NULL;
+	server_cert = NULL;
 	authority_deinit(&ca);
 	return 0;
 }
@@ -219,7 +219,7 @@ struct got {
 	char why[FETCH_WHY_SIZE], nonce[16], body[64];
 };
 
-static void on_done(void *arg, const struct fetched *a)
+static void on_done(void *arg, const struct fetch_result *a)
 {
 	struct got *g = arg;
 	const struct http1_field *nonce = a->head ? http1_field(a->head, "replay-nonce", 0) : NULL;
@@ -233,26 +233,26 @@ static void on_done(void *arg, const struct fetched *a)
 	snprintf(g->body, sizeof(g->body), "%.*s", (int)a->body.len, (const char *)a->body.at);
 }
 
-static int ask_of(const char *host, unsigned port, struct got *g, struct fetch **ret)
+static int start_request(const char *host, unsigned port, struct got *g, struct fetch **ret)
 {
 	char url[100];
 
 	*g = (struct got){.dones = 0};
 	snprintf(url, sizeof(url), "https://%s:%u/a?b=c", host, port);
-	return fetch(fetcher, &(struct fetch_question){.method = "POST", .url = url, .fields = "X-One: 1\r\n",
-		.body = BYTES_LIT("{}"), .timeout_ms = patience_ms, .on_done = on_done, .arg = g}, ret);
+	return fetch(fetcher, &(struct fetch_request){.method = "POST", .url = url, .fields = "X-One: 1\r\n",
+		.body = BYTES_LIT("{}"), .timeout_ms = timeout_ms, .on_done = on_done, .arg = g}, ret);
 }
 
-static void ask(const char *host, struct got *g)
+static void run_request(const char *host, struct got *g)
 {
 	struct fetch *f;
 
-	assert_ok(ask_of(host, server.at.port, g, &f));
+	assert_ok(start_request(host, server.at.port, g, &f));
 	assert_int_equal(g->dones, 0);
 	turn_until(l, g->dones);
 }
 
-static void a_server_that_proves_its_name_or_address_is_asked(void **state)
+static void a_server_with_a_valid_certificate_gets_the_request(void **state)
 {
 	static const char *const hosts[] = {"web.test", "127.0.0.1"};
 
@@ -261,7 +261,7 @@ static void a_server_that_proves_its_name_or_address_is_asked(void **state)
 		char want[300];
 		struct got g;
 
-		ask(hosts[i], &g);
+		run_request(hosts[i], &g);
 		assert_string_equal(g.why, "");
 		assert_ok(g.err);
 		assert_int_equal(g.status, 200);
@@ -271,71 +271,71 @@ static void a_server_that_proves_its_name_or_address_is_asked(void **state)
 			"POST /a?b=c HTTP/1.1\r\nHost: %s:%u\r\nConnection: close\r\n"
 			"User-Agent: p2posd/" P2POS_VERSION "\r\nX-One: 1\r\nContent-Length: 2\r\n\r\n{}",
 			hosts[i], server.at.port);
-		assert_string_equal(buf_cstr(&server.visitors[i].said), want);
+		assert_string_equal(buf_cstr(&server.clients[i].said), want);
 	}
 }
 
-static void one_that_does_not_is_told_nothing(void **state)
+static void a_server_with_an_invalid_certificate_gets_no_request(void **state)
 {
 	struct got g;
 
 	(void)state;
-	show("example.org");
-	ask("web.test", &g);
+	set_server_cert("example.org");
+	run_request("web.test", &g);
 	assert_err(g.err, P2P_ERR_SIGNATURE);
 	assert_string_equal(g.why, "TLS handshake with the server failed: its certificate is for another name, has expired, "
 				   "or is not signed by a trusted CA");
 	turn_until(l, server.left == 1);
-	assert_int_equal(server.visitors[0].said.len, 0);
+	assert_int_equal(server.clients[0].said.len, 0);
 
 	web_cert_release(trusted);
 	trusted = NULL;
-	ask("web.test", &g);
+	run_request("web.test", &g);
 	assert_err(g.err, P2P_ERR_UNSUPPORTED);
 	assert_non_null(strstr(g.why, "no trusted CA certificates"));
 }
 
-static void each_step_that_fails_is_named(void **state)
+static void an_error_names_the_step_that_failed(void **state)
 {
 	struct fetch *f;
 	struct got g;
 
 	(void)state;
-	assert_ok(ask_of("nobody.test", 443, &g, &f));
+	assert_ok(start_request("nobody.test", 443, &g, &f));
 	turn_until(l, g.dones);
 	assert_non_null(strstr(g.why, "cannot resolve the server's name: "));
-	assert_ok(ask_of("web.test", 1, &g, &f));
+	assert_ok(start_request("web.test", 1, &g, &f));
 	turn_until(l, g.dones);
 	assert_string_equal(g.why, "cannot connect to the server: refused");
 	server.answer = "SSH-2.0-OpenSSH\r\n";
-	ask("web.test", &g);
+	run_request("web.test", &g);
 	assert_string_equal(g.why, "no valid response from the server: protocol violation by the peer");
 	server.answer = NULL;
-	assert_ok(ask_of("web.test", server.at.port, &g, &f));
-	turn_until(l, server.visitors[1].said.len);
+	assert_ok(start_request("web.test", server.at.port, &g, &f));
+	turn_until(l, server.clients[1].said.len);
 	loop_skip_ms(l, 4000);
 	turn_until(l, g.dones);
 	assert_string_equal(g.why, "no valid response from the server: timed out");
-	assert_err(ask_of("a b", 443, &g, &f), P2P_ERR_INVALID);
+	assert_err(start_request("a b", 443, &g, &f), P2P_ERR_INVALID);
 }
 
-static void an_answer_without_length_needs_the_last_word_of_tls(void **state)
+static void a_response_without_a_length_needs_a_tls_close_notify(void **state)
 {
 	struct got g;
 
 	(void)state;
 	server.answer = "HTTP/1.1 200 OK\r\n\r\nhello";
 	server.ending = SAYS_GOODBYE;
-	ask("web.test", &g);
+	run_request("web.test", &g);
 	assert_ok(g.err);
 	assert_string_equal(g.body, "hello");
 	server.ending = HANGS_UP;
-	ask("web.test", &g);
+	run_request("web.test", &g);
 	assert_true(g.err);
 	assert_non_null(strstr(g.why, "no valid response from the server: "));
 }
 
-static void eight_are_on_their_way_and_others_wait(void **state)
+static void eight_requests_run_at_once_and_the_others_wait(void **state)
 {
 	struct got got[FETCH_MAX], one;
 	struct fetch *f[FETCH_MAX], *more;
@@ -344,11 +344,11 @@ static void eight_are_on_their_way_and_others_wait(void **state)
 	(void)state;
 	server.answer = NULL;
 	for (unsigned i = 0; i < FETCH_MAX; i++) {
-		patience_ms = i == FETCH_MAX - 2 ? 1000 : 4000;
-		assert_ok(ask_of("127.0.0.1", server.at.port, &got[i], &f[i]));
+		timeout_ms = i == FETCH_MAX - 2 ? 1000 : 4000;
+		assert_ok(start_request("127.0.0.1", server.at.port, &got[i], &f[i]));
 	}
-	assert_err(ask_of("127.0.0.1", server.at.port, &one, &more), P2P_ERR_FULL);
-	turn_until(l, server.count == FETCH_OPEN_MAX && server.visitors[FETCH_OPEN_MAX - 1].said.len);
+	assert_err(start_request("127.0.0.1", server.at.port, &one, &more), P2P_ERR_FULL);
+	turn_until(l, server.count == FETCH_OPEN_MAX && server.clients[FETCH_OPEN_MAX - 1].said.len);
 	turn_times(l, 20);
 	assert_int_equal(server.count, FETCH_OPEN_MAX);
 	loop_skip_ms(l, 1000);
@@ -371,11 +371,11 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
-		TEST(a_server_that_proves_its_name_or_address_is_asked),
-		TEST(one_that_does_not_is_told_nothing),
-		TEST(each_step_that_fails_is_named),
-		TEST(an_answer_without_length_needs_the_last_word_of_tls),
-		TEST(eight_are_on_their_way_and_others_wait),
+		TEST(a_server_with_a_valid_certificate_gets_the_request),
+		TEST(a_server_with_an_invalid_certificate_gets_no_request),
+		TEST(an_error_names_the_step_that_failed),
+		TEST(a_response_without_a_length_needs_a_tls_close_notify),
+		TEST(eight_requests_run_at_once_and_the_others_wait),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,13 +9,13 @@
 #include "tests/lib/turns.h"
 
 static int result;
-static unsigned told;
+static unsigned callbacks;
 
 static void on_done(void *arg, int err)
 {
 	(void)arg;
 	result = err;
-	told++;
+	callbacks++;
 }
 
 static void assert_holds(const char *path, const char *text)
@@ -29,7 +29,7 @@ static void assert_holds(const char *path, const char *text)
 	buf_deinit(&now);
 }
 
-static void a_file_is_replaced_and_that_is_told_later(void **state)
+static void files_are_replaced_in_order_and_the_callback_runs_later(void **state)
 {
 	struct tempdir dir;
 	struct loop *l;
@@ -37,22 +37,22 @@ static void a_file_is_replaced_and_that_is_told_later(void **state)
 	(void)state;
 	tempdir_make(&dir);
 	assert_ok(loop_new(&l));
-	told = 0;
+	callbacks = 0;
 	(void)file_save(l, tempdir_path(&dir, "key"), BYTES_LIT("one"), 0600, on_done, NULL);
-	assert_int_equal(told, 0);
-	turn_until(l, told == 1);
+	assert_int_equal(callbacks, 0);
+	turn_until(l, callbacks == 1);
 	assert_ok(result);
 	assert_holds(tempdir_path(&dir, "key"), "one");
 
 	(void)file_save(l, tempdir_path(&dir, "nowhere/key"), BYTES_LIT("one"), 0600, on_done, NULL);
-	turn_until(l, told == 2);
+	turn_until(l, callbacks == 2);
 	assert_int_not_equal(result, 0);
 
 	/* At the end at the latest, whether somebody wants to know or not. */
 	for (const char *text = "abcdefghijklmnopqrstuvwxyz"; *text; text++)
 		file_save_forget(file_save(l, tempdir_path(&dir, "key"), bytes_of(text, 1), 0600, on_done, NULL));
 	loop_free(l);
-	assert_int_equal(told, 2);
+	assert_int_equal(callbacks, 2);
 	assert_holds(tempdir_path(&dir, "key"), "z"); /* in order */
 	tempdir_remove(&dir);
 }
@@ -60,7 +60,7 @@ static void a_file_is_replaced_and_that_is_told_later(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_file_is_replaced_and_that_is_told_later),
+		cmocka_unit_test(files_are_replaced_in_order_and_the_callback_runs_later),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

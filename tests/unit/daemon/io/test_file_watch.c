@@ -17,7 +17,7 @@ static void on_change(void *arg)
 	changes++;
 }
 
-static void a_file_that_comes_is_written_and_is_replaced_is_told(void **state)
+static void creating_writing_and_replacing_a_file_is_reported(void **state)
 {
 	struct tempdir dir;
 	const char *path, *other;
@@ -50,7 +50,7 @@ static void a_file_that_comes_is_written_and_is_replaced_is_told(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_file_that_comes_is_written_and_is_replaced_is_told),
+		cmocka_unit_test(creating_writing_and_replacing_a_file_is_reported),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -58,7 +58,7 @@ static void *serve(void *arg)
 static void a_permanent_mapping_is_never_requested(void **state)
 {
 	struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-	struct upnp_errand e = {.ports = {{.inside = 4100, .outside = 4100}}, .count = 1};
+	struct upnp_request e = {.ports = {{.inside = 4100, .outside = 4100}}, .count = 1};
 	struct mock m = {.fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
 	socklen_t size = sizeof(at);
 	pthread_t thread;
