@@ -226,7 +226,7 @@ static void tear_down(struct node *n)
 	listener_free(n->listener);
 	mdns_discovery_free(n->nearby);
 	bootstrap_free(n->bootstrap);
-	free(n->added.at);
+	extra_bootstrap_deinit(&n->extra_bootstrap);
 	files_free(n->files);
 	n->files = NULL; /* what messenger_free() still has to tell is not for it */
 	messenger_free(n->messenger);

@@ -12,6 +12,7 @@
 #include "daemon/control/metrics_http.h"
 #include "daemon/discover/bootstrap.h"
 #include "daemon/discover/dht.h"
+#include "daemon/discover/extra_bootstrap.h"
 #include "daemon/discover/mdns.h"
 #include "daemon/http/http.h"
 #include "daemon/messages/contacts.h"
@@ -81,18 +82,6 @@ struct uplinks {
 	struct timer dial, sweep, announce;
 };
 
-/* bootstrap_entries.c: where to look beside init_connections. */
-#define ADDED_MAX 32 /* the next takes the place of a disabled one, or is refused */
-
-struct added_entry {
-	struct config_bootstrap entry;
-	bool is_disabled;
-};
-struct added {
-	size_t count;
-	struct added_entry *at; /* owned, ADDED_MAX; NULL before the first one */
-};
-
 struct node {
 	struct node_paths paths;
 	struct config *config; /* in force */
@@ -132,7 +121,7 @@ struct node {
 	struct bootstrap *bootstrap;
 	char kad_protocol[DHT_PROTOCOL_SIZE];
 	struct dht *dht;
-	struct added added;    /* beside the configuration's */
+	struct extra_bootstrap extra_bootstrap;
 	struct mdns_discovery *nearby; /* NULL: discover.mdns is off */
 	struct listener *listener;
 	struct http *http;
@@ -221,15 +210,13 @@ void uplinks_note_up(struct node *n, const struct swarm_conn *c);
 void uplinks_note_gone(struct node *n, const struct swarm_conn *c);
 void uplinks_stop(struct node *n);
 
-/* bootstrap_entries.c */
+/* wiring_discovery.c */
 /* Out of what the database remembered; then, and after a reload, node_apply_bootstrap_entries(). */
 void node_load_bootstrap_entries(struct node *n);
 void node_apply_bootstrap_entries(struct node *n);
 /* Looks there too from now on, or does not any more. P2P_ERR_INVALID, P2P_ERR_NOT_FOUND, P2P_ERR_DENIED (the
  * configuration has it), P2P_ERR_FULL. */
 int node_set_bootstrap_entry(struct node *n, struct bytes address, bool on, bool *ret_changed);
-
-/* wiring_mdns.c */
 /* The configuration says whether nodes of the same segment are looked for. After node_announce(). */
 void node_configure_mdns(struct node *n);
 

@@ -533,20 +533,16 @@ static bool face_seed_at(void *arg, size_t i, struct control_seed *ret)
 static bool face_seed_off_at(void *arg, size_t i, struct control_seed *ret)
 {
 	const struct node *n = arg;
+	const struct config_bootstrap *e = extra_bootstrap_at(&n->extra_bootstrap, false, i);
 
-	for (size_t k = 0; k < n->added.count; k++) {
-		const struct config_bootstrap *e = &n->added.at[k].entry;
-
-		if (!n->added.at[k].is_disabled || i-- > 0)
-			continue;
-		*ret = (struct control_seed){.is_dns = e->type == BOOTSTRAP_DNS, .is_added = true, .asked_at = WALL_ZERO};
-		if (ret->is_dns)
-			text_copy(ret->address, sizeof(ret->address), bytes_str(e->name));
-		else
-			maddr_text(&e->maddr, ret->address);
-		return true;
-	}
-	return false;
+	if (!e)
+		return false;
+	*ret = (struct control_seed){.is_dns = e->type == BOOTSTRAP_DNS, .is_added = true, .asked_at = WALL_ZERO};
+	if (ret->is_dns)
+		text_copy(ret->address, sizeof(ret->address), bytes_str(e->name));
+	else
+		maddr_text(&e->maddr, ret->address);
+	return true;
 }
 
 static int face_seed_change(void *arg, struct bytes address, bool on, bool *ret_changed)
