@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* assist_endpoint.c: a client whose answer takes a moment: how a peer is reached (http.md H-10). */
+/* assist_endpoint.c: /api/p2p/assist, which reports the working addresses of a peer (H-10). The response is delayed
+ * until the addresses have been probed. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,9 +11,9 @@
 #include "proto/base/mem.h"
 
 struct assist_call {
-	struct list node;  /* in http.waiters; in none once the door has closed */
-	struct http_conn *conn; /* NULL: the client has gone */
-	struct buf fields; /* for the head of the answer */
+	struct list node;  /* in http.assist_calls; unlinked once the API has closed */
+	struct http_conn *conn; /* NULL after the client has disconnected */
+	struct buf fields; /* header fields for the response */
 	size_t min_paths;  /* with fewer working paths, the response is an error */
 };
 
@@ -39,7 +40,7 @@ static void on_result(void *arg, json_t *take_result)
 	size_t found = json_array_size(json_object_get(take_result, "paths"));
 	struct buf body = BUF_INIT;
 
-	(void)buf_printf(&body, "%s\n", text ? text : "{}"); /* NULL: no memory for it */
+	(void)buf_printf(&body, "%s\n", text ? text : "{}"); /* NULL if out of memory */
 	if (w->conn && found < w->min_paths)
 		send_too_few_paths(w, found);
 	else if (w->conn)
@@ -53,10 +54,10 @@ static void on_result(void *arg, json_t *take_result)
 static void on_data(void *arg, struct bytes in)
 {
 	(void)arg;
-	(void)in; /* the request was whole */
+	(void)in; /* the request is already complete */
 }
 
-/* The answer comes all the same, and then frees it. */
+/* The result still arrives, and on_result() frees the call. */
 static void on_end(void *arg)
 {
 	struct assist_call *w = arg;

@@ -12,7 +12,7 @@ struct http_conn {
 	bool is_tls;
 	const struct http_conn_handler *handler;
 	void *arg;
-	bool *ret_closed; /* of the callback that is running: it was closed meanwhile */
+	bool *ret_closed; /* set to true if the running callback closes the connection */
 };
 
 struct http_conn *http_conn_new(struct flow *take_flow, struct web_cert *cert)
@@ -26,11 +26,11 @@ struct http_conn *http_conn_new(struct flow *take_flow, struct web_cert *cert)
 	return w;
 }
 
-/* What TLS has to say. */
+/* Sends the pending TLS records. */
 static void flush_tls(struct http_conn *w)
 {
 	if (w->tls.wire.len)
-		(void)flow_write(w->flow, buf_bytes(&w->tls.wire)); /* on_end tells of errors */
+		(void)flow_write(w->flow, buf_bytes(&w->tls.wire)); /* on_end reports errors */
 	buf_reset(&w->tls.wire);
 	buf_trim(&w->tls.wire, 0);
 }
@@ -71,7 +71,7 @@ static void on_end(void *arg, int err)
 {
 	struct http_conn *w = arg;
 
-	(void)err; /* a client that leaves in whatever way is no news */
+	(void)err; /* the reason for a disconnect does not matter */
 	w->handler->on_end(w->arg);
 }
 
@@ -89,11 +89,11 @@ void http_conn_start(struct http_conn *w, const struct http_conn_handler *handle
 void http_conn_write(struct http_conn *w, struct bytes data)
 {
 	if (!w->is_tls) {
-		(void)flow_write(w->flow, data); /* on_end tells of errors */
+		(void)flow_write(w->flow, data); /* on_end reports errors */
 		return;
 	}
 	if (w->tls.is_ready)
-		(void)web_seal(&w->tls, data); /* likewise */
+		(void)web_seal(&w->tls, data); /* on_end reports errors */
 	flush_tls(w);
 }
 

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* event_stream.c: who reads events, in one of four forms (http.md H-01 to H-07).
+/* event_stream.c: /events, in each of the modes of proto/http/mode.h (H-01 to H-07).
  *
- * What a reader has not read stays in the feed that all share. It is given more when the kernel has taken what it was
- * given before, so one that stops keeps BATCH_BYTES and an event at most, and the kernel SEND_BUFFER_BYTES. */
+ * Unread events stay in the feed that all readers share. A reader gets more only after the kernel has accepted the
+ * previous batch. A stalled reader therefore holds at most BATCH_BYTES plus one event, and SEND_BUFFER_BYTES in the
+ * kernel. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,10 +18,10 @@
 
 #define BATCH_BYTES      8192
 #define SEND_BUFFER_BYTES     32768
-#define POLL_MS          25000 /* for a long poll to find an event */
-#define POLL_EVENTS_MAX  256   /* of one answer; the next one goes on */
+#define POLL_MS          25000 /* a long poll waits this long for an event */
+#define POLL_EVENTS_MAX  256   /* per response; the next poll returns the rest */
 #define POLL_BYTES_MAX   (1024 * 1024)
-#define KEEP_MS          120000 /* what comes in numbers is kept so long for a reader that comes back */
+#define KEEP_MS          120000 /* high-volume events are recorded this long for a reader that reconnects */
 
 struct reader {
 	struct list node; /* in http.readers */
@@ -30,12 +31,12 @@ struct reader {
 	enum http_mode mode;
 	struct feed_reader feed;
 	struct timer timer;
-	mono_t written_at;       /* something was written last */
-	uint64_t sent;    /* by the client, when we looked last … */
-	mono_t progress_at;   /* … and when that had grown */
-	struct ws_session ws;  /* of a WebSocket */
-	bool is_closing;      /* its last word is said; closed at once, the client might get a reset in place of it */
-	struct buf fields; /* for the answer of a long poll */
+	mono_t written_at;       /* time of the last write */
+	uint64_t sent;    /* bytes sent at the last check */
+	mono_t progress_at;   /* when `sent` last grew, or nothing was queued */
+	struct ws_session ws;  /* only in WebSocket mode */
+	bool is_closing;      /* the close frame was sent; closing at once could replace it with a TCP reset */
+	struct buf fields; /* header fields for the response to a long poll */
 };
 
 static void reader_free(struct reader *r)
@@ -64,7 +65,7 @@ static void put_frame(struct buf *out, struct bytes json)
 	(void)buf_put(out, json);
 }
 
-/* One event, or that some are lost, as the mode has it. */
+/* Encodes an event or a gap in the format of the reader's mode. */
 static void put_item(const struct reader *r, struct buf *out, enum feed_result got, const struct feed_item *i)
 {
 	char gap[96];
@@ -84,7 +85,7 @@ static void put_item(const struct reader *r, struct buf *out, enum feed_result g
 	case HTTP_SSE:
 		(void)buf_printf(out, "event: %s\nid: %llu\ndata: ", got == FEED_GAP ? "gap" : event_type_name(i->type),
 			(unsigned long long)i->number);
-		(void)buf_put(out, json); /* in one line, as it is compact */
+		(void)buf_put(out, json); /* compact JSON has no line break */
 		(void)buf_put_str(out, "\n\n");
 		break;
 	case HTTP_WEBSOCKET: ws_session_put_frame(out, WS_FINAL_TEXT, json); break;
@@ -92,13 +93,13 @@ static void put_item(const struct reader *r, struct buf *out, enum feed_result g
 	}
 }
 
-/* Where a browser goes on that has seen no event yet, or none for long. */
+/* Sends the event ID from which a browser resumes, even if it has received no event yet or none recently. */
 static void put_last_event_id(const struct reader *r, struct buf *out, const char *comment)
 {
 	(void)buf_printf(out, ":%s\nid: %llu\n\n", comment, (unsigned long long)r->feed.next - 1);
 }
 
-/* That we are still there; what is in front of us ends connections that are silent. */
+/* Encodes a keep-alive, because proxies close idle connections. */
 static void put_ping(struct reader *r, struct buf *out)
 {
 	if (r->mode == HTTP_SSE)
@@ -118,7 +119,7 @@ static void write_buffer(struct reader *r, struct buf *out)
 	buf_reset(out);
 }
 
-/* As much as is taken at once. */
+/* Sends events until none is left or the kernel accepts no more. */
 static void stream_events(struct reader *r)
 {
 	struct buf out = BUF_INIT;
@@ -135,7 +136,7 @@ static void stream_events(struct reader *r)
 	buf_deinit(&out);
 }
 
-/* ---- long poll: one answer ---- */
+/* ---- long polling ---- */
 
 static void send_poll_response(struct reader *r, struct buf *events)
 {
@@ -161,7 +162,7 @@ static void send_poll_gap(struct reader *r, const struct feed_item *gap)
 	reader_free(r);
 }
 
-/* Answers when there is something to tell. */
+/* Responds and frees the reader if an event or a gap is available. */
 static void poll_events(struct reader *r)
 {
 	struct buf events = BUF_INIT;
@@ -181,7 +182,7 @@ static void poll_events(struct reader *r)
 	buf_deinit(&events);
 }
 
-/* ---- all of them ---- */
+/* ---- all readers ---- */
 
 static void send_events(struct reader *r)
 {
@@ -217,9 +218,9 @@ void readers_close(struct http *h)
 		close_reader(list_entry(node, struct reader, node), HTTP_LINGER_MS);
 }
 
-/* ---- time ---- */
+/* ---- timers ---- */
 
-/* What comes in numbers is kept for those who read it, and for a while after. */
+/* Keeps the high-volume event types of this reader recorded for another KEEP_MS. */
 static void retain_wanted_types(struct reader *r)
 {
 	if ((r->feed.filter.types & EVENT_BIT(EVENT_LOG)) && !http_wants_event(r->http, EVENT_LOG))
@@ -248,7 +249,7 @@ static void set_timer(struct reader *r, mono_t now)
 		when = mono_add_ms(r->written_at, POLL_MS);
 	else if (r->mode == HTTP_WEBSOCKET)
 		when = ws_session_deadline(&r->ws);
-	/* Nothing can be said to it at present. */
+	/* The keep-alive is overdue because the client accepts no data. Check again later. */
 	if (!mono_before(now, when))
 		when = mono_add_ms(now, r->http->o.config->http.ping_ms);
 	loop_timer_set(r->http->o.loop, &r->timer, when);
@@ -292,9 +293,9 @@ static void on_timer(void *arg, mono_t now)
 		set_timer(r, now);
 }
 
-/* ---- the client's side ---- */
+/* ---- connection callbacks ---- */
 
-/* Only a WebSocket has something to say, and of that only whether it is there. */
+/* Only a WebSocket client sends data, and only its control frames matter. */
 static void on_data(void *arg, struct bytes in)
 {
 	struct reader *r = arg;
@@ -330,7 +331,7 @@ static void on_end(void *arg)
 	close_reader(arg, 0);
 }
 
-/* ---- the beginning ---- */
+/* ---- starting a reader ---- */
 
 static bool is_reserved_param(struct bytes name)
 {
@@ -342,7 +343,7 @@ static bool is_reserved_param(struct bytes name)
 	return false;
 }
 
-/* Every other name in the query is that of a field of events. */
+/* Each query parameter that is not reserved filters on the event field of that name. */
 static int read_filter(const struct request *q, struct event_filter *ret)
 {
 	struct buf name = BUF_WITH_MAX(HTTP1_HEAD_BYTES_MAX), value = BUF_WITH_MAX(HTTP1_HEAD_BYTES_MAX);
@@ -360,7 +361,7 @@ static int read_filter(const struct request *q, struct event_filter *ret)
 	return err ? err : bad;
 }
 
-/* The event that it has seen last; 0: it wants those that come from now on. */
+/* Reads the number of the last event that the client has seen. 0 means that it wants only new events. */
 static int read_after(const struct request *q, uint64_t *ret)
 {
 	struct bytes id = request_field(q, "last-event-id");
@@ -388,14 +389,14 @@ static const char *get_content_type(enum http_mode mode)
 				     : NULL;
 }
 
-/* False when it is no upgrade, and has been told so. */
+/* Returns false if the handshake is invalid. `out` then contains the error response. */
 static bool upgrade_to_websocket(struct reader *r, const struct api_call *call, struct buf *out)
 {
 	size_t len;
 	int err = ws_handle_request(call->raw, out, &len);
 
 	if (!err) {
-		buf_truncate(out, out->len - 2); /* the empty line */
+		buf_truncate(out, out->len - 2); /* removes the empty line, to add header fields */
 		(void)buf_put(out, buf_bytes(&r->fields));
 		(void)buf_put_str(out, "Cache-Control: no-store\r\n\r\n");
 		ws_session_init(&r->ws, loop_now(r->http->o.loop));

@@ -11,7 +11,7 @@ static bool equals_name(struct bytes host, const char *name)
 	return *name && strlen(name) == host.len && strncasecmp(name, (const char *)host.at, host.len) == 0;
 }
 
-/* One label in front of what stands behind "*.". */
+/* Returns true if "*.ZONE" matches `host`. The asterisk stands for exactly one label. */
 static bool matches_wildcard(struct bytes host, const char *zone)
 {
 	const uint8_t *dot = host.len ? memchr(host.at, '.', host.len) : NULL;

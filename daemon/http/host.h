@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* host.h: is a Host field one of our own names? A page that reaches us under another one has tricked a browser (DNS
- * rebinding). */
+/* host.h: validates the Host header. This prevents DNS rebinding, in which a web page reaches the server through a
+ * name that the attacker controls. */
 #ifndef P2POS_DAEMON_HTTP_HOST_H
 #define P2POS_DAEMON_HTTP_HOST_H
 
@@ -8,8 +8,8 @@
 #include "proto/multi/maddr.h"
 #include "proto/tls/web_cert.h"
 
-/* The address that a server listens on, or localhost for a loopback one; any address where it listens on all of them.
- * With a certificate (may be NULL) also its names; else never a name. */
+/* Returns true if `host` is the listening address `at`, "localhost" for a loopback address, or any IP address for a
+ * wildcard address. Other names are accepted only if they are in `cert`, which may be NULL. */
 bool host_is_own(const struct maddr_ip *at, const struct web_cert *cert, struct bytes host);
 
 /* True if `host` is `name`, in any letter case, followed by the port of `at`. An empty name matches nothing. */

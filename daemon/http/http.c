@@ -10,7 +10,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define TOKEN_KEY_PREFIX "http-token:" /* and a name: where the store keeps a token */
+#define TOKEN_KEY_PREFIX "http-token:" /* followed by the name: the key of a token in the store */
 
 bool http_has_metrics(const struct config *c)
 {
@@ -92,7 +92,7 @@ void http_publish_event(struct http *h, enum event_type type, json_t *take_event
 	loop_at_turn_end(h->o.loop, &h->send_events);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct http *http_new(const struct http_opts *opts)
 {
@@ -129,7 +129,7 @@ int http_open(struct http *h)
 
 	if (!c->http.listen.is_set)
 		return 0;
-	at.port = 1; /* 0 asks for any, and by itself reaches nobody */
+	at.port = 1; /* maddr_ip_reach() treats port 0 as unreachable */
 	h->is_tls = maddr_ip_reach(&at) != MADDR_REACH_LOOPBACK;
 	server.get_cert = h->is_tls ? get_cert : NULL;
 	err = http_server_open(&server, &c->http.listen.at, &h->server);

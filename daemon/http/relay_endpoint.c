@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay_endpoint.c: two clients meet at this node, and frames go from one to the other unread (http.md H-20 to H-22).
+/* relay_endpoint.c: /p2p/session and /p2p, which forward WebSocket frames between two clients without inspecting
+ * them (H-20 to H-22).
  *
- *   hello ──► waits ──► talks ──► over        a client says its word, waits for the other one, and then whatever it likes */
+ *   HELLO --session token--> WAITING --partner joins--> RELAYING
+ *
+ * Every phase can change to CLOSING. */
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,14 +18,14 @@
 #include "proto/ws/session.h"
 #include "proto/ws/upgrade.h"
 
-#define HELLO_MS        10000       /* for the first frame */
-#define IDLE_MS         60000       /* without a byte of a client, an answer to a ping included */
-#define FRAMES_MAX      100         /* that a client has not taken; then the other one is not read … */
-#define QUEUE_BYTES_MAX (1024 * 1024) /* … and with so many bytes … */
-#define QUEUE_BYTES_MIN (32 * 1024)   /* … or fewer, when many talk: all queues together have … */
-#define QUEUES_BYTES    (64 * 1024 * 1024) /* … about so much */
-#define FAILED_JOINS_BURST   20          /* wrong words of all clients at once, then … */
-#define FAILED_JOIN_MS      3000        /* … one each; beyond: no word is looked at */
+#define HELLO_MS        10000       /* for the first frame, which carries the session token */
+#define IDLE_MS         60000       /* a client that sends nothing for this long, not even a pong, is closed */
+#define FRAMES_MAX      100         /* queued for a client; then its partner is no longer read */
+#define QUEUE_BYTES_MAX (1024 * 1024) /* the same limit in bytes */
+#define QUEUE_BYTES_MIN (32 * 1024)   /* the byte limit shrinks to this as the number of clients grows */
+#define QUEUES_BYTES    (64 * 1024 * 1024) /* approximate total of all queues */
+#define FAILED_JOINS_BURST   20          /* invalid session tokens, of all clients together */
+#define FAILED_JOIN_MS      3000        /* refill interval; while none is left, every token is refused */
 #define DAY_MS          86400000
 
 enum phase { PHASE_HELLO, PHASE_WAITING, PHASE_RELAYING, PHASE_CLOSING };
@@ -34,15 +37,15 @@ struct relay_peer {
 	struct ws_session ws;
 	struct timer timer;
 	enum phase phase;
-	mono_t connected_at;            /* it came */
+	mono_t connected_at;
 	struct principal principal;
-	struct relay_session *session; /* from its word on, until it is over */
+	struct relay_session *session; /* set from joining until CLOSING */
 	unsigned side;
-	unsigned frames;         /* kept for it since it had taken all */
-	bool is_paused;          /* the other one takes too little */
+	unsigned frames;         /* queued since the queue was last empty */
+	bool is_paused;          /* not read, because the partner's queue is full */
 };
 
-/* ---- the end ---- */
+/* ---- closing ---- */
 
 static void relay_peer_free(struct relay_peer *p)
 {
@@ -63,7 +66,8 @@ static void flush_control_frames(struct relay_peer *p)
 	buf_deinit(&out);
 }
 
-/* Says so, and waits a moment for the client to hang up: closed at once, it might get a reset instead. */
+/* Sends a close frame and waits for the client to disconnect. Closing at once could replace the frame with a TCP
+ * reset. */
 static void close_peer(struct relay_peer *p, uint16_t code, const char *why)
 {
 	if (p->phase == PHASE_CLOSING)
@@ -82,7 +86,7 @@ static void arm_session_timer(struct http *h)
 	metric_set(M_HTTP_SESSIONS, h->sessions.count);
 }
 
-/* When one side ends, both do. */
+/* Ends a session and closes both of its clients. */
 static void end_session(struct http *h, struct relay_session *m, uint16_t code, const char *why)
 {
 	struct relay_peer *both[] = {m->sides[0].client, m->sides[1].client};
@@ -140,14 +144,14 @@ static void on_timer(void *arg, mono_t now)
 	}
 }
 
-/* ---- from one to the other ---- */
+/* ---- forwarding ---- */
 
 static struct relay_peer *get_partner(const struct relay_peer *p)
 {
 	return p->session->sides[1 - p->side].client;
 }
 
-/* Its share of the memory for all of them. */
+/* Returns one client's share of QUEUES_BYTES. */
 static size_t get_queue_limit(const struct http *h)
 {
 	size_t share = QUEUES_BYTES / (h->relay_peer_count + 1);
@@ -155,7 +159,7 @@ static size_t get_queue_limit(const struct http *h)
 	return share > QUEUE_BYTES_MAX ? QUEUE_BYTES_MAX : share < QUEUE_BYTES_MIN ? QUEUE_BYTES_MIN : share;
 }
 
-/* Counts it in; false when that is more than a day's. */
+/* Adds `bytes` to the daily quota. Returns false if the quota is exceeded. */
 static bool charge_quota(struct http *h, size_t bytes)
 {
 	mono_t now = loop_now(h->o.loop);
@@ -168,7 +172,7 @@ static bool charge_quota(struct http *h, size_t bytes)
 	return h->quota_bytes <= (uint64_t)h->o.config->http.relay_mib << 20;
 }
 
-/* False when it is over with them. */
+/* Returns false if the session has ended. */
 static bool forward_frame(struct relay_peer *p, const struct ws_session_frame *f)
 {
 	struct relay_peer *to = get_partner(p);
@@ -197,12 +201,13 @@ static void on_room(void *arg)
 	p->frames = 0;
 	if (from && from->is_paused) {
 		from->is_paused = false;
-		from->ws.heard = loop_now(p->http->o.loop); /* it could not be heard */
+		/* The time during which it was paused does not count as idle. */
+		from->ws.heard = loop_now(p->http->o.loop);
 		http_conn_resume(from->conn);
 	}
 }
 
-/* ---- the first frame ---- */
+/* ---- joining a session ---- */
 
 static void start_relaying(struct relay_peer *p)
 {
@@ -247,7 +252,7 @@ static void on_data(void *arg, struct bytes in)
 
 	while (p->phase != PHASE_CLOSING && (got = ws_session_recv(&p->ws, &in, loop_now(p->http->o.loop), &f)) == 1) {
 		if (p->phase == PHASE_WAITING) {
-			close_with_partner(p, 1008, "too_early"); /* there is nobody yet who could read it */
+			close_with_partner(p, 1008, "too_early"); /* the partner has not joined yet */
 			return;
 		}
 		if (p->phase == PHASE_HELLO ? !join_session(p, f.content) : !forward_frame(p, &f))
@@ -268,14 +273,14 @@ static void on_end(void *arg)
 	struct relay_peer *p = arg;
 
 	if (p->session) {
-		p->session->sides[p->side].client = NULL; /* it hears nothing any more */
+		p->session->sides[p->side].client = NULL; /* it must not be sent a close frame */
 		end_session(p->http, p->session, 1000, "other_left");
 	}
 	http_conn_close(p->conn, 0);
 	relay_peer_free(p);
 }
 
-/* ---- the pages ---- */
+/* ---- endpoints ---- */
 
 void relay_handle_connect(const struct api_call *call, struct http_conn *take_conn)
 {
@@ -299,7 +304,7 @@ void relay_handle_connect(const struct api_call *call, struct http_conn *take_co
 		http_conn_close(take_conn, HTTP_LINGER_MS);
 		return;
 	}
-	buf_truncate(&out, out.len - 2); /* the empty line */
+	buf_truncate(&out, out.len - 2); /* removes the empty line, to add header fields */
 	(void)buf_put(&out, call->fields);
 	(void)buf_put_str(&out, "Cache-Control: no-store\r\n\r\n");
 	http_conn_write(take_conn, buf_bytes(&out));
@@ -314,7 +319,7 @@ void relay_handle_connect(const struct api_call *call, struct http_conn *take_co
 	set_timer(p);
 }
 
-/* A peer id in any spelling is one name. */
+/* Converts a peer ID to its canonical form, so that all its encodings name the same client. */
 static bool read_name(const json_t *v, char to[RELAY_SESSION_NAME_SIZE])
 {
 	struct bytes text = json_is_string(v) ? bytes_of(json_string_value(v), json_string_length(v)) : BYTES_NONE;

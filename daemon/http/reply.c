@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reply.c: answers of the HTTP door. Each ends its connection, so none needs to say where an endless one ends. */
+/* reply.c: the responses of the HTTP API. Each response closes its connection, so a stream needs no chunked
+ * encoding. */
 #include <jansson.h>
 #include <stdlib.h>
 
@@ -37,7 +38,7 @@ void reply_send_error(struct http_conn *take_conn, unsigned status, struct bytes
 	char *text = json_dumps(doc, JSON_COMPACT);
 	struct buf body = BUF_INIT;
 
-	(void)buf_printf(&body, "%s\n", text ? text : "{}"); /* NULL: no memory for it */
+	(void)buf_printf(&body, "%s\n", text ? text : "{}"); /* NULL if out of memory */
 	reply_send(take_conn, &(struct reply){.status = status, .fields = fields}, buf_bytes(&body));
 	buf_deinit(&body);
 	free(text);

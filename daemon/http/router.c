@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* router.c: a client of the HTTP door until its request is judged: what it may ask, by which name, from which page, with
- * which right. */
+/* router.c: parses a request, checks its Host, Origin and credentials, and passes it to its endpoint. */
 #include <stdio.h>
 #include <strings.h>
 
@@ -11,9 +10,9 @@
 #include "proto/base/text.h"
 #include "proto/http/response.h"
 
-#define METRICS_BYTES_MAX (4u * 1024 * 1024) /* the table is bounded far below */
+#define METRICS_BYTES_MAX (4u * 1024 * 1024) /* the limits of the registry keep the output far below this */
 
-/* ---- who may ---- */
+/* ---- authentication ---- */
 
 static const struct bytes bearer = BYTES_LIT("Bearer ");
 
@@ -29,8 +28,8 @@ static void identify_peer(const struct http *h, const struct peer_id *peer, stru
 	ret->scopes = h->o.get_peer_scopes(h->o.arg, peer);
 }
 
-/* A token, or the word that stands for a peer's proof: pages cannot set a field for an EventSource or a WebSocket, so
- * either may stand in the query. */
+/* Accepts an API token, or the bearer value that a peer received when it authenticated. Browsers cannot set headers
+ * for an EventSource or a WebSocket, so either may also be in the query. */
 static bool authenticate_bearer(struct http *h, struct bytes secret, struct bytes host, struct principal *ret)
 {
 	const struct token *t = tokens_authenticate(&h->tokens, secret, loop_wall(h->o.loop));
@@ -71,7 +70,7 @@ bool principal_has_scope(const struct http *h, const struct principal *w, enum t
 	return (h->o.get_peer_scopes(h->o.arg, &w->peer) & 1u << scope) != 0;
 }
 
-/* ---- which page ---- */
+/* ---- CORS ---- */
 
 static bool allow_cross_origin(const struct http *h, struct bytes origin, struct buf *fields)
 {
@@ -88,7 +87,7 @@ static bool allow_cross_origin(const struct http *h, struct bytes origin, struct
 	return false;
 }
 
-/* ---- what is there ---- */
+/* ---- routes ---- */
 
 static void serve_metrics(const struct api_call *call, struct http_conn *take_conn)
 {
@@ -115,7 +114,7 @@ static void serve_probe(const struct http *h, const struct request *r, const str
 
 static const struct route {
 	const char *path, *methods;
-	unsigned scope; /* bit; 0: anybody may */
+	unsigned scope; /* the bit of the required scope; 0 if no authentication is needed */
 	void (*handle)(const struct api_call *call, struct http_conn *take_conn);
 } routes[] = {
 	{"/events", "GET, POST", 1u << TOKEN_SCOPE_EVENTS, reader_handle_request},
@@ -141,7 +140,7 @@ static bool allows_method(const struct route *p, struct bytes method)
 	return text_copy(name, sizeof(name), method) && http1_lists(bytes_str(p->methods), name);
 }
 
-/* ---- judging ---- */
+/* ---- routing ---- */
 
 static const char *describe_denial(const struct principal *w)
 {
@@ -211,7 +210,7 @@ static void route_request(struct http *h, const struct request *r, struct bytes 
 	buf_deinit(&fields);
 }
 
-/* ---- Parsing ---- */
+/* ---- parsing ---- */
 
 static void write_refusal(struct http_conn *conn, const struct refusal *why)
 {
