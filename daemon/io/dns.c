@@ -17,7 +17,7 @@ struct dns {
 	struct loop *loop;
 	enum doh_mode mode;
 	struct servers *servers;
-	struct doh *doh; /* NULL: off */
+	struct doh *doh; /* NULL if DoH is disabled */
 	struct list queries;
 };
 
@@ -26,12 +26,13 @@ struct dns_query {
 	struct dns *dns;
 	enum dns_kind kind;
 	char name[DNS_NAME_MAX + 1];
-	struct servers_query *by_servers; /* NULL: not asked, or over */
+	struct servers_query *by_servers; /* NULL if not started or finished */
 	struct doh_query *by_https;
-	bool was_queried[2]; /* enum way */
+	bool was_queried[2]; /* indexed by enum resolver */
 	mono_t queried_at[2];
-	struct timer fallback_timer; /* the other way is tried as well */
-	int err; /* of the first that failed; P2P_ERR_NOT_FOUND: it does not exist over HTTPS, and may for the servers */
+	struct timer fallback_timer; /* queries the other resolver as well */
+	/* The first error. P2P_ERR_NOT_FOUND means that DoH does not know the name, but the name servers may. */
+	int err;
 	dns_done_fn *on_done;
 	void *arg;
 };
@@ -76,10 +77,11 @@ static void query_other_resolver(struct dns_query *q)
 {
 	for (int resolver = 0; resolver < 2; resolver++)
 		if (!q->was_queried[resolver])
-			(void)query_resolver(q, (enum resolver)resolver); /* the first one's error is told then */
+			/* On failure, the first resolver's error is reported. */
+			(void)query_resolver(q, (enum resolver)resolver);
 }
 
-/* One has been silent for long enough. */
+/* A resolver has not responded for DNS_FALLBACK_MS. */
 static void on_fallback_timer(void *arg, mono_t now)
 {
 	struct dns_query *q = arg;
@@ -115,7 +117,7 @@ static void handle_result(struct dns_query *q, enum resolver resolver, int err, 
 		loop_timer_in_ms(q->dns->loop, &q->fallback_timer, DNS_FALLBACK_MS);
 }
 
-/* Letters, digits, '-', '_' and dots: all that a name of ours can need. */
+/* Accepts letters, digits, '-', '_' and dots, which is enough for every name that p2pos looks up. */
 static bool is_valid_name(const char *name)
 {
 	size_t len = strlen(name);

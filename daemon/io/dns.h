@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* dns.h: TXT, A and AAAA look-ups without blocking: by the name servers (ares_dns.h), and over HTTPS (doh.h)
- * where `dns.doh` says so (features P-046, rule R-46).
+/* dns.h: non-blocking TXT, A and AAAA lookups through the name servers (ares_dns.h) and, if `dns.doh` enables it,
+ * through DNS over HTTPS (doh.h). See P-046 and R-46.
  *
- * `fallback` asks the name servers, and over HTTPS when they fail; `prefer` the other way round. Either is asked
- * as well when the first has been silent for a while. That a name does not exist is an answer, and no failure;
- * only with `prefer` the name servers are asked then, too, for they may know names that the world does not.
+ * The mode `fallback` queries the name servers first, and `prefer` queries DoH first. The other resolver is queried
+ * when the first one fails or has not responded for DNS_FALLBACK_MS. "No such name" is a result, not a failure. Only
+ * in the mode `prefer` are the name servers still queried after it, because they may know private names.
  *
- * A name with a dot means exactly that name. One without is tried in the domains of the system's
- * search list first, as everywhere else on the machine, and is never asked for over HTTPS. Address look-ups by
- * the name servers also read /etc/hosts. */
+ * A name with a dot is looked up exactly as given. A name without a dot is first tried with the system's search
+ * domains, as other programs do, and is never sent to DoH. Address lookups through the name servers also read
+ * /etc/hosts. */
 #ifndef P2POS_IO_DNS_H
 #define P2POS_IO_DNS_H
 
@@ -17,34 +17,34 @@
 #include "proto/base/bytes.h"
 #include "proto/multi/maddr.h"
 
-#define DNS_FALLBACK_MS 2000 /* of silence, and the other way is tried as well */
-#define DNS_TEXTS_MAX      100  /* TXT records of one answer; the rest is left out and counted */
-#define DNS_TEXT_BYTES_MAX 1024 /* of one record, its strings joined; a longer one is left out */
-#define DNS_IPS_MAX        32   /* addresses of one answer; the rest is left out and counted */
+#define DNS_FALLBACK_MS 2000 /* without a response; then the other resolver is queried as well */
+#define DNS_TEXTS_MAX      100  /* TXT records per answer; the rest are dropped and counted */
+#define DNS_TEXT_BYTES_MAX 1024 /* per record, with its strings joined; a longer record is dropped */
+#define DNS_IPS_MAX        32   /* addresses per answer; the rest are dropped and counted */
 #define DNS_QUERIES_MAX    64   /* in flight; beyond: P2P_ERR_FULL */
-#define DNS_TIMEOUT_MS     10000 /* a look-up in all, every server and retry included */
+#define DNS_TIMEOUT_MS     10000 /* for a whole lookup, including all servers and retries */
 #define DNS_NAME_MAX       253
 
 enum dns_kind {
 	DNS_TXT,
 	DNS_A,    /* IPv4 addresses */
 	DNS_AAAA, /* IPv6 addresses */
-	DNS_ADDR, /* both, each asked by itself: one that is not answered holds up the other for a second */
+	DNS_ADDR, /* both, as separate queries; a missing response delays the other one by 1 s */
 };
 
 struct dns_answer {
 	const struct bytes *texts; /* DNS_TXT: each record with its strings joined */
 	size_t text_count;
-	const struct maddr_ip *ips; /* the others; ports are 0 */
+	const struct maddr_ip *ips; /* the other kinds; ports are 0 */
 	size_t ip_count;
 	size_t dropped;   /* records left out by the limits above */
 	uint32_t ttl_sec; /* the smallest of the records; 0 when unknown */
 };
 
-/* Called once, unless cancelled; never from inside dns_ask(). `err` 0: `a` holds at least one record
- * and is borrowed until the call returns. Else `a` is NULL: P2P_ERR_NOT_FOUND (no such name, or it
- * has no such record), P2P_ERR_TIMEOUT, P2P_ERR_UNREACHABLE (no server answers, or every one says
- * that it failed), P2P_ERR_REFUSED, P2P_ERR_PROTOCOL (nonsense), P2P_ERR_INVALID (the name). */
+/* Called once unless the query is cancelled, and never from inside dns_ask(). If `err` is 0, `a` has at least one
+ * record and is borrowed for the call. Otherwise `a` is NULL, and `err` is P2P_ERR_NOT_FOUND (no such name or
+ * record), P2P_ERR_TIMEOUT, P2P_ERR_UNREACHABLE (no server responds, or all report a failure), P2P_ERR_REFUSED,
+ * P2P_ERR_PROTOCOL (malformed response) or P2P_ERR_INVALID (invalid name). */
 typedef void dns_done_fn(void *arg, int err, const struct dns_answer *a);
 
 struct dns;
@@ -52,28 +52,28 @@ struct dns_query;
 struct web_cert;
 
 struct dns_opts {
-	const char *const *servers; /* "192.0.2.1", "192.0.2.1:53", "[2001:db8::1]:53"; none: those of
-	                             * resolv.conf */
+	/* "192.0.2.1", "192.0.2.1:53" or "[2001:db8::1]:53". If there are none, resolv.conf is used. */
+	const char *const *servers;
 	size_t server_count;
-	enum doh_mode doh; /* the rest counts unless it is off */
+	enum doh_mode doh; /* the remaining fields are ignored for DOH_OFF */
 	const char *doh_url;
-	struct web_cert *(*authorities)(void *arg); /* whom we trust to prove the server there; as fetch.h has it */
+	struct web_cert *(*authorities)(void *arg); /* the CAs for the DoH server, as in fetch.h */
 	void *arg;
 };
 
-/* P2P_ERR_CONFIG when a server is no address, P2P_ERR_IO. */
+/* Returns P2P_ERR_CONFIG if a server is not a valid address, or P2P_ERR_IO. */
 int dns_new(struct loop *l, const struct dns_opts *opts, struct dns **ret);
-/* Look-ups in flight are dropped without a callback. NULL is fine. */
+/* Drops running lookups without calling their callbacks. Accepts NULL. */
 void dns_free(struct dns *d);
 
-/* P2P_ERR_INVALID, P2P_ERR_FULL. */
+/* Starts a lookup. Returns P2P_ERR_INVALID for an invalid name, or P2P_ERR_FULL. */
 int dns_ask(struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg,
 	struct dns_query **ret);
-/* No callback follows. Not to be used after on_done. */
+/* No callback follows. Must not be called after on_done. */
 void dns_cancel(struct dns_query *q);
 
-/* Why the last question over HTTPS failed, as a sentence without an end; "" when it did not, when there was none, and
- * when the name servers have answered without it since. */
+/* Returns why the last DoH request failed, as a sentence without a full stop. Returns "" if it succeeded, if there
+ * was none, or if the name servers have since resolved a name without DoH. */
 const char *dns_doh_error(const struct dns *d);
 
 #endif

@@ -17,19 +17,19 @@
 #define TYPE_A     1
 #define TYPE_TXT   16
 #define TYPE_AAAA  28
-#define HEAD_BYTES 12 /* of a DNS message */
+#define HEAD_BYTES 12 /* size of a DNS header */
 
 struct doh {
-	struct dns *bootstrap_dns; /* finds the server */
+	struct dns *bootstrap_dns; /* resolves the DoH server's name */
 	struct fetcher *fetcher;
 	char url[CONFIG_URL_SIZE];
 	char last_error[FETCH_WHY_SIZE];
 };
 
-/* One question of a look-up; for addresses of both families there are two. */
+/* One DNS query. A lookup of both address families has two. */
 struct subquery {
 	struct doh_query *query;
-	struct fetch *fetch; /* NULL: answered, or not asked */
+	struct fetch *fetch; /* NULL if finished or not started */
 	int type;
 };
 
@@ -37,7 +37,7 @@ struct doh_query {
 	struct doh *doh;
 	char name[DNS_NAME_MAX + 1];
 	struct subquery subqueries[2];
-	int err; /* of the first that failed otherwise than by finding nothing */
+	int err; /* the first error other than P2P_ERR_NOT_FOUND */
 	size_t ip_count, dropped;
 	struct maddr_ip ips[DNS_IPS_MAX];
 	uint32_t ttl_sec;
@@ -45,7 +45,7 @@ struct doh_query {
 	void *arg;
 };
 
-/* Told in the log once, until it works again. */
+/* Logs only the first of consecutive errors. */
 static int record_error(struct doh *d, int err, const char *why)
 {
 	if (!d->last_error[0])
@@ -97,13 +97,13 @@ static int parse_addresses(struct doh_query *q, int type, struct bytes message)
 	return 0;
 }
 
-/* The server's words about itself: 0, P2P_ERR_NOT_FOUND, or a fault. */
+/* Checks the HTTP response and the DNS response code. Returns 0, P2P_ERR_NOT_FOUND or another error. */
 static int check_response(struct doh *d, const struct fetch_result *a)
 {
 	const struct http1_field *type;
 	char why[FETCH_WHY_SIZE];
 
-	if (a->err) /* that the server's name does not exist says nothing of the one that is looked up */
+	if (a->err) /* an unknown DoH server does not mean that the queried name is unknown */
 		return record_error(d, a->err == P2P_ERR_NOT_FOUND ? P2P_ERR_UNREACHABLE : a->err, a->why);
 	if (a->head->status != 200) {
 		(void)snprintf(why, sizeof(why), "the DoH server returned HTTP status %u", a->head->status);

@@ -11,7 +11,7 @@
 #include "proto/http/url.h"
 #include "proto/tls/web.h"
 
-/* Each is how far it has come, and stands in front of what went wrong there. */
+/* The progress of a request. An error message starts with the text for the step that failed. */
 enum fetch_step { STEP_WAIT, STEP_RESOLVE, STEP_CONNECT, STEP_SECURE, STEP_RESPONSE };
 
 static const char *const step_errors[] = {
@@ -30,18 +30,18 @@ struct fetcher {
 
 struct attempt {
 	struct fetch *f;
-	struct tcp_dial *dial; /* NULL: not begun, or over */
+	struct tcp_dial *dial; /* NULL if not started or finished */
 };
 
 struct fetch {
 	struct list node;
 	struct fetcher *fetcher;
 	enum fetch_step step;
-	struct url url; /* its borrowed parts are gone */
+	struct url url; /* its borrowed fields are invalid after fetch() returns */
 	struct buf request;
 	int64_t timeout_ms;
 	struct timer deadline;
-	struct timer next; /* begins it; then tries another address */
+	struct timer next; /* starts the request, and later dials the next address */
 	struct dns_query *query;
 	struct maddr_ip addrs[FETCH_ADDRS_MAX];
 	struct attempt attempts[FETCH_ADDRS_MAX];
@@ -54,7 +54,7 @@ struct fetch {
 	void *arg;
 };
 
-/* Those that wait have their turn while there is room. */
+/* Starts waiting requests, up to FETCH_OPEN_MAX. */
 static void start_waiting(struct fetcher *r)
 {
 	while (r->open_count < FETCH_OPEN_MAX && !list_is_empty(&r->waiting)) {
@@ -68,7 +68,7 @@ static void start_waiting(struct fetcher *r)
 	}
 }
 
-/* Nothing calls back any more, and another one has its turn. */
+/* Cancels all I/O and timers of a request, and lets a waiting request start. */
 static void stop_fetch(struct fetch *f)
 {
 	struct fetcher *r = f->fetcher;
@@ -112,11 +112,11 @@ static void finish_fetch(struct fetch *f, int err, const char *detail)
 	free_fetch(f);
 }
 
-/* ---- the conversation ---- */
+/* ---- TLS and HTTP ---- */
 
 static void flush_tls(struct fetch *f)
 {
-	(void)flow_write(f->flow, buf_bytes(&f->web.wire)); /* on_end() tells what fails */
+	(void)flow_write(f->flow, buf_bytes(&f->web.wire)); /* on_end() reports errors */
 	buf_reset(&f->web.wire);
 }
 
@@ -155,7 +155,7 @@ static void on_data(void *arg, struct bytes in)
 		fail_tls(f, tls);
 }
 
-/* Without the last word of TLS anybody could have cut it off, so it is never a whole answer. */
+/* Without a TLS close_notify, an attacker may have truncated the response, so this is always an error. */
 static void on_end(void *arg, int err)
 {
 	finish_fetch(arg, err, NULL);
@@ -177,7 +177,7 @@ static void begin_tls(struct fetch *f)
 	flow_start(f->flow, &handler, f);
 }
 
-/* ---- the connection ---- */
+/* ---- connecting ---- */
 
 static void dial_next_address(struct fetch *f, int last_err);
 
@@ -202,7 +202,7 @@ static void on_dialled(void *arg, int err, struct flow *take_flow)
 	begin_tls(f);
 }
 
-/* One more address; when there is none, and nothing is under way, `last_err` is the end. */
+/* Dials the next address. Fails the request with `last_err` if no address is left and no dial is running. */
 static void dial_next_address(struct fetch *f, int last_err)
 {
 	struct loop *l = f->fetcher->o.loop;
@@ -222,7 +222,7 @@ static void dial_next_address(struct fetch *f, int last_err)
 		finish_fetch(f, last_err, NULL);
 }
 
-/* Both families in turn, for one of them may lead nowhere from here. */
+/* Alternates between IPv6 and IPv4, because one family may be unreachable from this host. */
 static void choose_addresses(struct fetch *f, const struct maddr_ip *ips, size_t count)
 {
 	size_t at[2] = {0, 0};
@@ -264,7 +264,7 @@ static void on_next(void *arg, mono_t now)
 
 	(void)now;
 	if (f->step == STEP_CONNECT) {
-		dial_next_address(f, 0); /* some attempt is still under way */
+		dial_next_address(f, 0); /* an earlier dial is still running */
 	} else if (f->url.family) {
 		struct maddr_ip ip = {.family = f->url.family};
 
@@ -283,13 +283,13 @@ static void on_deadline(void *arg, mono_t now)
 	finish_fetch(arg, P2P_ERR_TIMEOUT, NULL);
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
 static void encode_request(struct fetch *f, const struct fetch_request *q)
 {
 	struct buf *b = &f->request;
 
-	b->secret = true; /* some fields are keys to something */
+	b->secret = true; /* header fields may contain credentials */
 	(void)buf_printf(b,
 		"%s %.*s HTTP/1.1\r\nHost: %.*s\r\nConnection: close\r\nUser-Agent: p2posd/" P2POS_VERSION "\r\n%s",
 		q->method, (int)f->url.target.len, (const char *)f->url.target.at, (int)f->url.authority.len,
@@ -348,7 +348,7 @@ void fetcher_free(struct fetcher *r)
 {
 	if (!r)
 		return;
-	list_each(node, &r->waiting) /* first, or they would have their turn */
+	list_each(node, &r->waiting) /* first, so that they are not started below */
 		fetch_cancel(list_entry(node, struct fetch, node));
 	list_each(node, &r->open)
 		fetch_cancel(list_entry(node, struct fetch, node));

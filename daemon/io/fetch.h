@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fetch.h: one question to a web server over HTTPS, and its answer, without blocking.
+/* fetch.h: a non-blocking HTTPS client.
  *
- * The server has to prove its name by TLS 1.2 or 1.3 to the authorities that we trust. Each question has a
- * connection of its own. A redirection is an answer like any other, and no cookie is kept: whoever wants either
- * reads the fields and asks again.
+ * It uses TLS 1.2 or 1.3 and verifies the server's certificate against the trusted CAs. Each request has its own
+ * connection. It follows no redirects and stores no cookies: a caller that needs either reads the header fields and
+ * sends another request.
  *
  *   static void on_done(void *arg, const struct fetch_result *a)
  *   {
  *           if (a->err)
- *                   log_info(…, kv_text("reason", a->why));
+ *                   log_info(..., kv_text("reason", a->why));
  *           else if (a->head->status == 200)
- *                   take(a->body, http1_field(a->head, "replay-nonce", 0));
+ *                   handle_body(a->body, http1_field(a->head, "replay-nonce", 0));
  *   }
  */
 #ifndef P2POS_IO_FETCH_H
@@ -19,11 +19,11 @@
 #include "daemon/io/dns.h"
 #include "proto/http/http1.h"
 
-#define FETCH_OPEN_MAX       8   /* of one fetcher on their way; further ones wait for their turn */
-#define FETCH_MAX            64  /* of one fetcher with those that wait; beyond: P2P_ERR_FULL */
-#define FETCH_ADDRS_MAX      4   /* of a server that are tried */
-#define FETCH_NEXT_ADDR_MS   300 /* without a connection, and the next address is tried beside it */
-#define FETCH_BODY_BYTES_MAX (64 * 1024) /* of an answer; a question can have it smaller */
+#define FETCH_OPEN_MAX       8   /* running requests per fetcher; further ones wait */
+#define FETCH_MAX            64  /* running and waiting requests per fetcher; beyond: P2P_ERR_FULL */
+#define FETCH_ADDRS_MAX      4   /* addresses of a server that are tried */
+#define FETCH_NEXT_ADDR_MS   300 /* without a connection; then the next address is tried in parallel */
+#define FETCH_BODY_BYTES_MAX (64 * 1024) /* default limit for the body of a response */
 #define FETCH_WHY_SIZE       192
 
 struct web_cert;
@@ -31,14 +31,14 @@ struct web_cert;
 struct fetcher_opts {
 	struct loop *loop;
 	struct dns *dns; /* resolves the names of servers */
-	struct web_cert *(*authorities)(void *arg); /* whom we trust; borrowed; NULL when there is nobody */
+	struct web_cert *(*authorities)(void *arg); /* returns the borrowed trusted CAs, or NULL if there are none */
 	void *arg;
 };
 
-/* What it ended with. Borrowed until the callback returns. */
+/* The result of a request, borrowed for the callback. */
 struct fetch_result {
-	int err;                       /* 0: the server has answered, with whatever status */
-	const char *why;               /* of an error: a sentence without an end, which says at which step; else "" */
+	int err;                       /* 0 if the server responded, with any status */
+	const char *why;               /* the failed step and its cause, without a full stop; "" on success */
 	const struct http1_head *head; /* status and fields; NULL when `err` */
 	struct bytes body;
 };
@@ -46,13 +46,14 @@ typedef void fetch_done_fn(void *arg, const struct fetch_result *a);
 
 struct fetch_request {
 	const char *method; /* "GET", "HEAD", "POST" */
-	const char *url;    /* https://…, as proto/http/url.h has it */
-	const char *fields; /* further ones, each with its CR LF; NULL: none. Host, Connection, User-Agent and
-	                     * Content-Length are said anyway */
+	const char *url;    /* an https URL that proto/http/url.h accepts */
+	/* Additional header fields, each ending in CR LF, or NULL. Host, Connection, User-Agent and Content-Length
+	 * are added automatically. */
+	const char *fields;
 	struct bytes body;
-	size_t response_bytes_max; /* of its body; 0: FETCH_BODY_BYTES_MAX */
-	int64_t timeout_ms;      /* for all of it, the wait for its turn included */
-	fetch_done_fn *on_done;     /* once, never from inside fetch() */
+	size_t response_bytes_max; /* limit for the body; 0 means FETCH_BODY_BYTES_MAX */
+	int64_t timeout_ms;      /* for the whole request, including its time in the queue */
+	fetch_done_fn *on_done;     /* called once, never from inside fetch() */
 	void *arg;
 };
 
@@ -60,13 +61,13 @@ struct fetcher;
 struct fetch;
 
 struct fetcher *fetcher_new(const struct fetcher_opts *opts);
-/* Questions on their way are dropped without a callback. NULL is fine. */
+/* Drops all requests without calling their callbacks. Accepts NULL. */
 void fetcher_free(struct fetcher *r);
 
-/* Copies what it needs of `q`. P2P_ERR_INVALID (the URL), P2P_ERR_FULL. */
+/* Starts a request and copies what it needs from `q`. Returns P2P_ERR_INVALID for an invalid URL, or P2P_ERR_FULL. */
 int fetch(struct fetcher *r, const struct fetch_request *q, struct fetch **ret);
 
-/* No callback follows. Not to be used after on_done. */
+/* No callback follows. Must not be called after on_done. */
 void fetch_cancel(struct fetch *f);
 
 #endif

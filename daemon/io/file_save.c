@@ -14,15 +14,15 @@ struct file_save {
 	struct buf text;
 	mode_t mode;
 	int err;
-	file_saved_fn *on_done; /* NULL: nobody wants to know */
+	file_saved_fn *on_done; /* NULL after file_save_forget() */
 	void *arg;
 	struct file_save *next;
 };
 
-/* Of the process: the first is being written, the others wait. */
+/* One queue for the whole process. The first entry is being written, and the others wait. */
 static struct file_save *first, *last;
 
-/* On the other thread. */
+/* Runs in the thread pool. */
 static void write_file(uv_work_t *work)
 {
 	struct file_save *s = work->data;
@@ -34,7 +34,7 @@ static void on_written(uv_work_t *work, int status);
 
 static void start_save(struct file_save *s)
 {
-	(void)uv_queue_work(loop_uv(s->loop), &s->work, write_file, on_written); /* fails without a function only */
+	(void)uv_queue_work(loop_uv(s->loop), &s->work, write_file, on_written); /* fails only for a NULL callback */
 }
 
 static void on_written(uv_work_t *work, int status)
@@ -59,7 +59,7 @@ struct file_save *file_save(struct loop *l, const char *path, struct bytes text,
 
 	*s = (struct file_save){.work.data = s, .loop = l, .path = xstrdup(path), .text = BUF_SECRET(0), .mode = mode,
 		.on_done = on_done, .arg = arg};
-	(void)buf_put(&s->text, text); /* it has no limit */
+	(void)buf_put(&s->text, text); /* the buffer has no limit */
 	if (first)
 		last->next = s;
 	else

@@ -19,7 +19,7 @@ struct file_watch {
 	void *arg;
 };
 
-/* Which file of the directory it was does not matter: a certificate's directory is quiet. */
+/* A change of any file in the directory is reported, because a certificate's directory rarely changes. */
 static void on_readable(void *arg)
 {
 	struct file_watch *w = arg;

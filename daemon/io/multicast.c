@@ -24,7 +24,7 @@ struct multicast_socket {
 	int fd;
 	multicast_fn *on_packet;
 	void *arg;
-	bool is_reading, is_closed; /* closed from inside: freed when the reading ends */
+	bool is_reading, is_closed; /* a socket that its callback closed is freed after the read loop */
 };
 
 static struct multicast_link *find_or_add_link(struct multicast_link *all, size_t *count, unsigned index, uint8_t family)
@@ -121,7 +121,7 @@ static bool join_6(int fd, const struct multicast_link *link, const struct socka
 	       set_int_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, HOPS) && set_option(fd, IPPROTO_IPV6, IPV6_JOIN_GROUP, &m, sizeof(m));
 }
 
-/* Bound to the group itself: what comes to one of our own addresses is for others who have the port. */
+/* Binds to the group address, so that unicast packets go to the other programs that share the port. */
 static bool open_socket(struct multicast_socket *s)
 {
 	struct sockaddr *group = (struct sockaddr *)&s->group;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* multicast.h: a group on the network segments of this machine: one door for each interface and family.
+/* multicast.h: multicast sockets, one per interface and address family.
  *
- * A door hears what comes to the group on its own interface from somebody on that segment, by whatever port, and nothing
- * else; it shares its port with other programs. */
+ * A socket receives only the packets that reach its group on its own interface from a host on that link, with any
+ * source port. It shares its port with other programs. */
 #ifndef P2POS_IO_MULTICAST_H
 #define P2POS_IO_MULTICAST_H
 
@@ -10,34 +10,34 @@
 #include "proto/base/bytes.h"
 #include "proto/multi/maddr.h"
 
-#define MULTICAST_LINKS_MAX 16 /* the rest is left out */
-#define MULTICAST_IPS_MAX   8  /* addresses of an interface, likewise */
-#define MULTICAST_PER_TURN  32 /* packets of one door; the next ones wait for the next turn */
+#define MULTICAST_LINKS_MAX 16 /* further links are ignored */
+#define MULTICAST_IPS_MAX   8  /* addresses per link; further ones are ignored */
+#define MULTICAST_PER_TURN  32 /* packets read per socket and loop turn; the rest wait for the next turn */
 
 struct multicast_link {
-	unsigned index; /* of the interface */
+	unsigned index; /* interface index */
 	uint8_t family; /* 4 or 6 */
 	size_t ip_count;
-	struct maddr_ip ips[MULTICAST_IPS_MAX]; /* of the interface and family; ports 0 */
-	uint8_t bits[MULTICAST_IPS_MAX];        /* of each that belong to its network */
+	struct maddr_ip ips[MULTICAST_IPS_MAX]; /* the interface's addresses of this family, with port 0 */
+	uint8_t bits[MULTICAST_IPS_MAX];        /* the prefix length of each address */
 };
 
-/* Interfaces that are up and know multicast, without loopback and those that lead to containers of this
- * host alone (netif.h). */
+/* Lists the interfaces that are up and support multicast, except loopback and those that lead only to local
+ * containers (netif.h). Returns their number. */
 size_t multicast_list_links(struct multicast_link ret[MULTICAST_LINKS_MAX]);
 
 struct multicast_socket;
 
-/* The door may be closed from inside. */
+/* The callback may close the socket. */
 typedef void multicast_fn(void *arg, struct bytes packet);
 
-/* `group` is of the link's family and has the port. Sends with the
- * highest hop limit. P2P_ERR_BUSY (somebody has the port for himself), P2P_ERR_IO. */
+/* `group` has the link's family and includes the port. Packets are sent with the maximum hop limit. Returns
+ * P2P_ERR_BUSY if another program has bound the port exclusively, or P2P_ERR_IO. */
 int multicast_open(struct loop *l, const struct multicast_link *link, const struct maddr_ip *group,
 	multicast_fn *on_packet, void *arg, struct multicast_socket **ret);
-/* Lost when the kernel has no room. */
+/* The packet is dropped if the send buffer is full. */
 void multicast_send(struct multicast_socket *d, struct bytes packet);
-/* NULL is fine. */
+/* Accepts NULL. */
 void multicast_close(struct multicast_socket *d);
 
 #endif

@@ -25,7 +25,7 @@ static void on_job_done(uv_work_t *uv, int status)
 {
 	struct pool_job *job = uv->data;
 
-	(void)status; /* nobody cancels it */
+	(void)status; /* jobs are never cancelled */
 	loop_wake_up(job->loop);
 	job->done(job->arg);
 	free(job);
@@ -36,5 +36,5 @@ void thread_pool_run(struct loop *l, void (*work)(void *arg), void (*done)(void 
 	struct pool_job *job = xcalloc(1, sizeof(*job));
 
 	*job = (struct pool_job){.uv.data = job, .loop = l, .work = work, .done = done, .arg = arg};
-	(void)uv_queue_work(loop_uv(l), &job->uv, run_job, on_job_done); /* fails without a function only */
+	(void)uv_queue_work(loop_uv(l), &job->uv, run_job, on_job_done); /* fails only for a NULL callback */
 }

@@ -9,7 +9,7 @@
 
 #define SEARCH_TTL     2
 #define DESCRIPTION       "p2pos"
-#define ERROR_ONLY_PERMANENT 725 /* what some routers answer to a mapping that ends */
+#define ERROR_ONLY_PERMANENT 725 /* the error with which some routers reject a mapping that expires */
 
 static int get_valid_igd(struct UPNPDev *list, struct UPNPUrls *urls, struct IGDdatas *data, char *lan, int size)
 {
@@ -20,7 +20,7 @@ static int get_valid_igd(struct UPNPDev *list, struct UPNPUrls *urls, struct IGD
 #endif
 }
 
-/* By one name after the other, as upnpDiscover() does, which nobody can end. */
+/* Tries one search target after another, like upnpDiscover(), but can be cancelled in between. */
 static struct UPNPDev *discover_devices(struct upnp_request *req, const char *from)
 {
 	static const char *const names[] = {"urn:schemas-upnp-org:device:InternetGatewayDevice:1",
@@ -34,7 +34,7 @@ static struct UPNPDev *discover_devices(struct upnp_request *req, const char *fr
 	return found;
 }
 
-/* True when `urls` and `data` are there, to be freed. */
+/* Returns true if it has filled in `urls` and `data`. The caller must then free `urls`. */
 static bool find_router(struct upnp_request *req, struct UPNPUrls *urls, struct IGDdatas *data, char *lan, int size)
 {
 	char text[64];
@@ -50,7 +50,7 @@ static bool find_router(struct upnp_request *req, struct UPNPUrls *urls, struct 
 	kind = list ? get_valid_igd(list, urls, data, lan, size) : 0;
 	freeUPNPDevlist(list);
 	if (kind > 1)
-		FreeUPNPUrls(urls); /* it has no network itself, or forwards nothing */
+		FreeUPNPUrls(urls); /* the device is not connected, or is not a gateway */
 	if (kind == 1)
 		(void)snprintf(req->url, sizeof(req->url), "%s", urls->rootdescURL ? urls->rootdescURL : "");
 	return kind == 1;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A web server of our own on loopback, in the same loop, which says what it is told to say, and a name server
- * that knows where it is. */
+/* The tests run a scripted HTTPS server on loopback in the same event loop, and a name server that resolves its
+ * name. */
 #include "daemon/io/fetch.h"
 
 #include <arpa/inet.h>
@@ -27,7 +27,7 @@ static int64_t timeout_ms;
 static int names_fd;
 static struct fd_watch *names_watch;
 
-/* There is nothing at nobody.test. Anything else is at 127.0.0.1, and at ::1, where nobody listens. */
+/* nobody.test does not exist. Every other name resolves to 127.0.0.1, and to ::1, where no server listens. */
 static void on_name(void *arg)
 {
 	static const uint8_t ip4[] = {0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 127, 0, 0, 1};
@@ -86,7 +86,7 @@ struct client {
 static struct {
 	struct tcp_listener *door;
 	struct maddr_ip at;
-	const char *answer; /* NULL: never */
+	const char *answer; /* NULL: the server never responds */
 	enum ending ending;
 	struct client clients[FETCH_MAX];
 	unsigned count, left;
@@ -211,7 +211,7 @@ static int teardown(void **state)
 	return 0;
 }
 
-/* --- asking --- */
+/* --- the client --- */
 
 struct got {
 	int dones, err;

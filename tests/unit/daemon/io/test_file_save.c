@@ -48,7 +48,7 @@ static void files_are_replaced_in_order_and_the_callback_runs_later(void **state
 	turn_until(l, callbacks == 2);
 	assert_int_not_equal(result, 0);
 
-	/* At the end at the latest, whether somebody wants to know or not. */
+	/* Pending files are written by loop_free() at the latest, even without a callback. */
 	for (const char *text = "abcdefghijklmnopqrstuvwxyz"; *text; text++)
 		file_save_forget(file_save(l, tempdir_path(&dir, "key"), bytes_of(text, 1), 0600, on_done, NULL));
 	loop_free(l);
