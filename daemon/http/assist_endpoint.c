@@ -11,10 +11,10 @@
 #include "proto/base/mem.h"
 
 struct assist_call {
-	struct list node;  /* in http.assist_calls; unlinked once the API has closed */
+	struct list node;       /* in http.assist_calls; unlinked once the API has closed */
 	struct http_conn *conn; /* NULL after the client has disconnected */
-	struct buf fields; /* header fields for the response */
-	size_t min_paths;  /* with fewer working paths, the response is an error */
+	struct buf fields;      /* header fields for the response */
+	size_t min_paths;       /* with fewer working paths, the response is an error */
 };
 
 static void assist_call_free(struct assist_call *w)
@@ -73,18 +73,21 @@ json_t *request_parse_json(const struct request *r)
 
 	if (!body.len)
 		return json_object();
-	return jsonscan_text(body, &limits) ? NULL : json_loadb((const char *)body.at, body.len, JSON_REJECT_DUPLICATES, NULL);
+	return jsonscan_text(body, &limits) ? NULL
+					    : json_loadb((const char *)body.at, body.len, JSON_REJECT_DUPLICATES, NULL);
 }
 
 static void send_failure(const struct api_call *call, struct http_conn *take_conn, int err)
 {
 	if (err == P2P_ERR_DENIED)
-		reply_send_error(take_conn, 403, call->fields, "foreign_address", "You can test only your own addresses.",
+		reply_send_error(take_conn, 403, call->fields, "foreign_address",
+			"You can test only your own addresses.",
 			"specify a member, or the address that your request comes from");
 	else if (err == P2P_ERR_NOT_FOUND)
 		reply_send_error(take_conn, 404, call->fields, "not_found", "Member not found.", NULL);
 	else if (err == P2P_ERR_EXISTS)
-		reply_send_error(take_conn, 409, call->fields, "ambiguous", "The name matches more than one member.", NULL);
+		reply_send_error(
+			take_conn, 409, call->fields, "ambiguous", "The name matches more than one member.", NULL);
 	else if (err == P2P_ERR_FULL)
 		reply_send_error(take_conn, 503, call->fields, "busy", "Too many requests are in progress.", NULL);
 	else
@@ -99,9 +102,7 @@ static void normalize_fields(json_t *fields)
 	const char *key;
 	void *next;
 
-	json_object_foreach_safe(fields, next, key, value)
-		if (json_is_null(value))
-			(void)json_object_del(fields, key);
+	json_object_foreach_safe(fields, next, key, value) if (json_is_null(value))(void) json_object_del(fields, key);
 	value = json_object_get(fields, "peer_hint");
 	if (value && !json_object_get(fields, "peer"))
 		(void)json_object_set(fields, "peer", value);
@@ -127,7 +128,8 @@ static const char *check_fields(const json_t *fields)
 		return "addresses must be an array of multiaddrs.";
 	if (paths && (!json_is_array(paths) || json_array_size(paths) > 0))
 		return "paths is not supported. To test your own addresses, list them as multiaddrs in addresses.";
-	if (min && (!json_is_integer(min) || json_integer_value(min) < 0 || json_integer_value(min) > PATH_PROBE_ADDRS_MAX))
+	if (min && (!json_is_integer(min) || json_integer_value(min) < 0 ||
+			   json_integer_value(min) > PATH_PROBE_ADDRS_MAX))
 		return "min_paths must be an integer from 0 to 8.";
 	return NULL;
 }

@@ -16,12 +16,12 @@
 #include "proto/ws/session.h"
 #include "proto/ws/upgrade.h"
 
-#define BATCH_BYTES      8192
-#define SEND_BUFFER_BYTES     32768
-#define POLL_MS          25000 /* a long poll waits this long for an event */
-#define POLL_EVENTS_MAX  256   /* per response; the next poll returns the rest */
-#define POLL_BYTES_MAX   (1024 * 1024)
-#define KEEP_MS          120000 /* high-volume events are recorded this long for a reader that reconnects */
+#define BATCH_BYTES       8192
+#define SEND_BUFFER_BYTES 32768
+#define POLL_MS           25000 /* a long poll waits this long for an event */
+#define POLL_EVENTS_MAX   256   /* per response; the next poll returns the rest */
+#define POLL_BYTES_MAX    (1024 * 1024)
+#define KEEP_MS           120000 /* high-volume events are recorded this long for a reader that reconnects */
 
 struct reader {
 	struct list node; /* in http.readers */
@@ -31,12 +31,12 @@ struct reader {
 	enum http_mode mode;
 	struct feed_reader feed;
 	struct timer timer;
-	mono_t written_at;       /* time of the last write */
-	uint64_t sent;    /* bytes sent at the last check */
+	mono_t written_at;    /* time of the last write */
+	uint64_t sent;        /* bytes sent at the last check */
 	mono_t progress_at;   /* when `sent` last grew, or nothing was queued */
-	struct ws_session ws;  /* only in WebSocket mode */
+	struct ws_session ws; /* only in WebSocket mode */
 	bool is_closing;      /* the close frame was sent; closing at once could replace it with a TCP reset */
-	struct buf fields; /* header fields for the response to a long poll */
+	struct buf fields;    /* header fields for the response to a long poll */
 };
 
 static void reader_free(struct reader *r)
@@ -72,8 +72,8 @@ static void put_item(const struct reader *r, struct buf *out, enum feed_result g
 	struct bytes json = i->text;
 
 	if (got == FEED_GAP) {
-		(void)snprintf(gap, sizeof(gap), "{\"type\":\"gap\",\"since\":%llu,\"seq\":%llu}", (unsigned long long)i->first,
-			(unsigned long long)i->number);
+		(void)snprintf(gap, sizeof(gap), "{\"type\":\"gap\",\"since\":%llu,\"seq\":%llu}",
+			(unsigned long long)i->first, (unsigned long long)i->number);
 		json = bytes_str(gap);
 	}
 	switch (r->mode) {
@@ -158,7 +158,8 @@ static void send_poll_gap(struct reader *r, const struct feed_item *gap)
 		"stored.\"},\"after\":%llu}\n",
 		(unsigned long long)gap->first - 1, (unsigned long long)gap->number);
 
-	reply_send(r->conn, &(struct reply){.status = 409, .fields = buf_bytes(&r->fields)}, bytes_of(body, (size_t)len));
+	reply_send(
+		r->conn, &(struct reply){.status = 409, .fields = buf_bytes(&r->fields)}, bytes_of(body, (size_t)len));
 	reader_free(r);
 }
 
@@ -170,7 +171,8 @@ static void poll_events(struct reader *r)
 	enum feed_result got = FEED_NOTHING;
 	unsigned count = 0;
 
-	while (count < POLL_EVENTS_MAX && events.len < POLL_BYTES_MAX && (got = feed_next(&r->http->feed, &r->feed, &item)) == FEED_EVENT) {
+	while (count < POLL_EVENTS_MAX && events.len < POLL_BYTES_MAX &&
+		(got = feed_next(&r->http->feed, &r->feed, &item)) == FEED_EVENT) {
 		if (count++)
 			(void)buf_put_u8(&events, ',');
 		put_item(r, &events, got, &item);
@@ -280,7 +282,8 @@ static void on_timer(void *arg, mono_t now)
 		err = ws_session_tick(&r->ws, now);
 		if (err || !http_conn_queued(r->conn))
 			ws_session_send(&r->ws, &out);
-	} else if (!http_conn_queued(r->conn) && mono_reached(mono_add_ms(r->written_at, r->http->o.config->http.ping_ms), now)) {
+	} else if (!http_conn_queued(r->conn) &&
+		   mono_reached(mono_add_ms(r->written_at, r->http->o.config->http.ping_ms), now)) {
 		put_ping(r, &out);
 	}
 	write_buffer(r, &out);
@@ -383,7 +386,7 @@ static void put_mode(const struct reader *r, struct buf *fields)
 
 static const char *get_content_type(enum http_mode mode)
 {
-	return mode == HTTP_SSE	     ? "text/event-stream"
+	return mode == HTTP_SSE      ? "text/event-stream"
 	       : mode == HTTP_LINES  ? "application/x-ndjson"
 	       : mode == HTTP_BINARY ? "application/octet-stream"
 				     : NULL;
@@ -407,7 +410,8 @@ static bool upgrade_to_websocket(struct reader *r, const struct api_call *call, 
 static void start_reader(struct reader *r, const struct api_call *call)
 {
 	static const struct http_conn_handler handler = {.on_data = on_data, .on_room = on_room, .on_end = on_end};
-	const struct reply head = {.status = 200, .type = get_content_type(r->mode), .fields = buf_bytes(&r->fields), .is_stream = true};
+	const struct reply head = {
+		.status = 200, .type = get_content_type(r->mode), .fields = buf_bytes(&r->fields), .is_stream = true};
 	struct buf out = BUF_INIT;
 	bool is_accepted = true;
 
@@ -441,7 +445,8 @@ void reader_handle_request(const struct api_call *call, struct http_conn *take_c
 	uint64_t after;
 	struct reader *r;
 
-	if (http_mode_of(call->request, &mode) == 0 && mode == HTTP_WEBSOCKET && !request_lists(call->request, "upgrade", "websocket")) {
+	if (http_mode_of(call->request, &mode) == 0 && mode == HTTP_WEBSOCKET &&
+		!request_lists(call->request, "upgrade", "websocket")) {
 		reply_send_error(take_conn, 400, call->fields, "upgrade",
 			"WebSocket mode requires the header Upgrade: websocket.",
 			"check whether a proxy removes the Upgrade header");
@@ -466,7 +471,11 @@ void reader_handle_request(const struct api_call *call, struct http_conn *take_c
 		return;
 	}
 	r = xcalloc(1, sizeof(*r));
-	*r = (struct reader){.http = h, .conn = take_conn, .principal = call->principal, .mode = mode, .timer = TIMER(on_timer, r),
+	*r = (struct reader){.http = h,
+		.conn = take_conn,
+		.principal = call->principal,
+		.mode = mode,
+		.timer = TIMER(on_timer, r),
 		.progress_at = loop_now(h->o.loop)};
 	feed_reader_init(&r->feed, &h->feed, filter, after ? after + 1 : 0);
 	(void)buf_put(&r->fields, call->fields);

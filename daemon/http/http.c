@@ -16,8 +16,8 @@ bool http_has_metrics(const struct config *c)
 {
 	const struct maddr_ip *a = &c->http.listen.at, *b = &c->metrics.listen.at;
 
-	return c->http.listen.is_set && c->metrics.listen.is_set && a->port != 0 && a->port == b->port && a->family == b->family &&
-	       memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
+	return c->http.listen.is_set && c->metrics.listen.is_set && a->port != 0 && a->port == b->port &&
+	       a->family == b->family && memcmp(a->ip, b->ip, sizeof(a->ip)) == 0;
 }
 
 /* ---- tokens ---- */
@@ -79,7 +79,8 @@ static void load_tokens(struct http *h, const struct store_start *start)
 
 bool http_wants_event(const struct http *h, enum event_type type)
 {
-	return h && h->server && ((EVENT_ALL_BUT_LOG & EVENT_BIT(type)) || mono_before(loop_now(h->o.loop), h->wanted_until[type]));
+	return h && h->server &&
+	       ((EVENT_ALL_BUT_LOG & EVENT_BIT(type)) || mono_before(loop_now(h->o.loop), h->wanted_until[type]));
 }
 
 void http_publish_event(struct http *h, enum event_type type, json_t *take_event)
@@ -119,9 +120,13 @@ static struct web_cert *get_cert(void *arg)
 
 int http_open(struct http *h)
 {
-	struct http_server_opts server = {.loop = h->o.loop, .pending_max = HTTP_PENDING_MAX,
-		.pending_per_ip_max = HTTP_PENDING_PER_IP_MAX, .request_ms = HTTP_REQUEST_MS,
-		.request_bytes_max = REQUEST_BYTES_MAX, .on_input = router_handle_input, .arg = h};
+	struct http_server_opts server = {.loop = h->o.loop,
+		.pending_max = HTTP_PENDING_MAX,
+		.pending_per_ip_max = HTTP_PENDING_PER_IP_MAX,
+		.request_ms = HTTP_REQUEST_MS,
+		.request_bytes_max = REQUEST_BYTES_MAX,
+		.on_input = router_handle_input,
+		.arg = h};
 	const struct config *c = h->o.config;
 	struct maddr_ip at = c->http.listen.at;
 	char text[CONFIG_ENDPOINT_SIZE];
@@ -138,7 +143,8 @@ int http_open(struct http *h)
 	http_server_get_addr(h->server, &h->at);
 	peer_check_init(&h->peers, h->o.identity, h->o.rng);
 	feed_init(&h->feed, loop_wall(h->o.loop));
-	log_info("HTTP", "http_listen", kv_text("address", config_endpoint_text(&h->at, text)), kv_text("security", h->is_tls ? "tls" : "none"));
+	log_info("HTTP", "http_listen", kv_text("address", config_endpoint_text(&h->at, text)),
+		kv_text("security", h->is_tls ? "tls" : "none"));
 	return 0;
 }
 

@@ -19,17 +19,17 @@
 
 #define HTTP_PENDING_MAX        64    /* connections without a complete request; further ones are closed */
 #define HTTP_PENDING_PER_IP_MAX 8     /* the same, for one client address */
-#define HTTP_REQUEST_MS            10000 /* for the request to arrive; then the connection is closed */
-#define HTTP_READERS_MAX       1024  /* event streams; further requests get status 503 */
+#define HTTP_REQUEST_MS         10000 /* for the request to arrive; then the connection is closed */
+#define HTTP_READERS_MAX        1024  /* event streams; further requests get status 503 */
 /* Two per relay session, plus some that have not joined; beyond: status 503. */
-#define HTTP_RELAY_PEERS_MAX        2112
-#define HTTP_STALLED_MS          600000 /* a reader that accepts no data for this long is disconnected */
+#define HTTP_RELAY_PEERS_MAX 2112
+#define HTTP_STALLED_MS      600000 /* a reader that accepts no data for this long is disconnected */
 
 struct http;
 
 struct http_opts {
-	struct loop *loop;               /* all pointers are borrowed and must outlive the API */
-	struct store *store;             /* stores the tokens */
+	struct loop *loop;   /* all pointers are borrowed and must outlive the API */
+	struct store *store; /* stores the tokens */
 	struct rng *rng;
 	const struct key_pair *identity; /* authenticates this node to peers */
 	const struct config *config;     /* the configuration of the node */

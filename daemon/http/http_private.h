@@ -28,17 +28,17 @@ struct http {
 	struct tokens tokens;
 	struct peer_check peers;
 	struct feed feed;
-	struct list readers;           /* struct reader.node */
+	struct list readers; /* struct reader.node */
 	unsigned reader_count;
 	struct turn_end send_events;
-	struct list assist_calls;           /* struct assist_call.node */
+	struct list assist_calls; /* struct assist_call.node */
 	struct relay_sessions sessions;
-	struct list relay_peers;            /* struct relay_peer.node */
+	struct list relay_peers; /* struct relay_peer.node */
 	unsigned relay_peer_count;
-	struct timer session_timer;            /* ends sessions that a client did not join in time */
-	struct bucket failed_joins;         /* rate limit for invalid session tokens */
-	mono_t quota_start;                    /* start of the day to which http.relay_limit applies */
-	uint64_t quota_bytes;            /* bytes relayed since then */
+	struct timer session_timer; /* ends sessions that a client did not join in time */
+	struct bucket failed_joins; /* rate limit for invalid session tokens */
+	mono_t quota_start;         /* start of the day to which http.relay_limit applies */
+	uint64_t quota_bytes;       /* bytes relayed since then */
 	/* High-volume event types are recorded only until this time, which their readers keep extending. */
 	mono_t wanted_until[EVENT_TYPE_COUNT];
 };
@@ -54,25 +54,25 @@ enum http_input_result router_handle_input(void *http, const struct http_input *
 /* The head of a response. */
 struct reply {
 	unsigned status;
-	const char *type;   /* Content-Type; NULL for JSON */
+	const char *type;    /* Content-Type; NULL for JSON */
 	struct bytes fields; /* additional header fields, each ending in CR LF */
-	bool is_stream;    /* no Content-Length: the body ends when the connection closes */
-	bool is_head;       /* the request was HEAD, so no body is sent */
+	bool is_stream;      /* no Content-Length: the body ends when the connection closes */
+	bool is_head;        /* the request was HEAD, so no body is sent */
 };
 /* Appends the head for a body of `length` bytes. */
 void reply_put_head(struct buf *out, const struct reply *r, size_t length);
 /* Sends a response and closes the connection. */
 void reply_send(struct http_conn *take_conn, const struct reply *r, struct bytes body);
 /* Like reply_send(), with the body {"error":{"reason","message","hint"}}. `hint` may be NULL. */
-void reply_send_error(struct http_conn *take_conn, unsigned status, struct bytes fields, const char *reason, const char *message,
-	const char *hint);
+void reply_send_error(struct http_conn *take_conn, unsigned status, struct bytes fields, const char *reason,
+	const char *message, const char *hint);
 
 /* An authorized request, borrowed for the call of its endpoint. */
 struct api_call {
 	struct http *http;
 	const struct request *request;
-	struct bytes raw;     /* the request as it was received */
-	struct bytes fields;  /* header fields that the response must include */
+	struct bytes raw;    /* the request as it was received */
+	struct bytes fields; /* header fields that the response must include */
 	struct principal principal;
 	struct maddr_ip from;
 };

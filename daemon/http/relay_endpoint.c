@@ -18,20 +18,20 @@
 #include "proto/ws/session.h"
 #include "proto/ws/upgrade.h"
 
-#define HELLO_MS        10000       /* for the first frame, which carries the session token */
-#define IDLE_MS         60000       /* a client that sends nothing for this long, not even a pong, is closed */
-#define FRAMES_MAX      100         /* queued for a client; then its partner is no longer read */
-#define QUEUE_BYTES_MAX (1024 * 1024) /* the same limit in bytes */
-#define QUEUE_BYTES_MIN (32 * 1024)   /* the byte limit shrinks to this as the number of clients grows */
-#define QUEUES_BYTES    (64 * 1024 * 1024) /* approximate total of all queues */
-#define FAILED_JOINS_BURST   20          /* invalid session tokens, of all clients together */
-#define FAILED_JOIN_MS      3000        /* refill interval; while none is left, every token is refused */
-#define DAY_MS          86400000
+#define HELLO_MS           10000         /* for the first frame, which carries the session token */
+#define IDLE_MS            60000         /* a client that sends nothing for this long, not even a pong, is closed */
+#define FRAMES_MAX         100           /* queued for a client; then its partner is no longer read */
+#define QUEUE_BYTES_MAX    (1024 * 1024) /* the same limit in bytes */
+#define QUEUE_BYTES_MIN    (32 * 1024)   /* the byte limit shrinks to this as the number of clients grows */
+#define QUEUES_BYTES       (64 * 1024 * 1024) /* approximate total of all queues */
+#define FAILED_JOINS_BURST 20                 /* invalid session tokens, of all clients together */
+#define FAILED_JOIN_MS     3000               /* refill interval; while none is left, every token is refused */
+#define DAY_MS             86400000
 
 enum phase { PHASE_HELLO, PHASE_WAITING, PHASE_RELAYING, PHASE_CLOSING };
 
 struct relay_peer {
-	struct list node; /* in http.guests */
+	struct list node; /* in http.relay_peers */
 	struct http *http;
 	struct http_conn *conn;
 	struct ws_session ws;
@@ -41,8 +41,8 @@ struct relay_peer {
 	struct principal principal;
 	struct relay_session *session; /* set from joining until CLOSING */
 	unsigned side;
-	unsigned frames;         /* queued since the queue was last empty */
-	bool is_paused;          /* not read, because the partner's queue is full */
+	unsigned frames; /* queued since the queue was last empty */
+	bool is_paused;  /* not read, because the partner's queue is full */
 };
 
 /* ---- closing ---- */
@@ -310,7 +310,10 @@ void relay_handle_connect(const struct api_call *call, struct http_conn *take_co
 	http_conn_write(take_conn, buf_bytes(&out));
 	buf_deinit(&out);
 	p = xcalloc(1, sizeof(*p));
-	*p = (struct relay_peer){.http = h, .conn = take_conn, .timer = TIMER(on_timer, p), .connected_at = loop_now(h->o.loop),
+	*p = (struct relay_peer){.http = h,
+		.conn = take_conn,
+		.timer = TIMER(on_timer, p),
+		.connected_at = loop_now(h->o.loop),
 		.principal = call->principal};
 	ws_session_init(&p->ws, p->connected_at);
 	list_append(&h->relay_peers, &p->node);
@@ -334,8 +337,8 @@ static bool read_name(const json_t *v, char to[RELAY_SESSION_NAME_SIZE])
 
 static void send_session_tokens(const struct api_call *call, const struct relay_session *m, struct http_conn *take_conn)
 {
-	json_t *doc = json_pack("{s:{s:s, s:s}, s:i}", "tokens", m->sides[0].name, m->sides[0].word, m->sides[1].name, m->sides[1].word,
-		"valid_s", RELAY_SESSION_TOKEN_MS / 1000);
+	json_t *doc = json_pack("{s:{s:s, s:s}, s:i}", "tokens", m->sides[0].name, m->sides[0].word, m->sides[1].name,
+		m->sides[1].word, "valid_s", RELAY_SESSION_TOKEN_MS / 1000);
 	char *text = json_dumps(doc, JSON_COMPACT);
 
 	reply_send(take_conn, &(struct reply){.status = 201, .fields = call->fields}, bytes_str(text ? text : "{}"));
@@ -350,10 +353,14 @@ void relay_handle_create(const struct api_call *call, struct http_conn *take_con
 	char names[2][RELAY_SESSION_NAME_SIZE];
 	const struct relay_session *session;
 	bool is_valid = json_array_size(peers) == 2 && read_name(json_array_get(peers, 0), names[0]) &&
-		       read_name(json_array_get(peers, 1), names[1]);
-	int own = !is_valid ? -1 : strcmp(names[0], call->principal.name) == 0 ? 0 : strcmp(names[1], call->principal.name) == 0 ? 1 : -1;
+			read_name(json_array_get(peers, 1), names[1]);
+	int own = !is_valid                                     ? -1
+		  : strcmp(names[0], call->principal.name) == 0 ? 0
+		  : strcmp(names[1], call->principal.name) == 0 ? 1
+								: -1;
 	int err = own < 0 ? P2P_ERR_DENIED
-			  : relay_sessions_create(&h->sessions, h->o.rng, names[own], names[1 - own], loop_now(h->o.loop), &session);
+			  : relay_sessions_create(
+				    &h->sessions, h->o.rng, names[own], names[1 - own], loop_now(h->o.loop), &session);
 
 	json_decref(doc);
 	if (!is_valid || err == P2P_ERR_INVALID)

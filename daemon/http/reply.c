@@ -31,8 +31,8 @@ void reply_send(struct http_conn *take_conn, const struct reply *r, struct bytes
 	http_conn_close(take_conn, HTTP_LINGER_MS);
 }
 
-void reply_send_error(struct http_conn *take_conn, unsigned status, struct bytes fields, const char *reason, const char *message,
-	const char *hint)
+void reply_send_error(struct http_conn *take_conn, unsigned status, struct bytes fields, const char *reason,
+	const char *message, const char *hint)
 {
 	json_t *doc = json_pack("{s:{s:s, s:s, s:s*}}", "error", "reason", reason, "message", message, "hint", hint);
 	char *text = json_dumps(doc, JSON_COMPACT);

@@ -46,7 +46,8 @@ static bool authenticate_bearer(struct http *h, struct bytes secret, struct byte
 	return true;
 }
 
-static bool authenticate(struct http *h, const struct request *r, struct bytes host, struct buf *fields, struct principal *ret)
+static bool authenticate(
+	struct http *h, const struct request *r, struct bytes host, struct buf *fields, struct principal *ret)
 {
 	struct bytes header = request_field(r, "authorization");
 	char secret[512];
@@ -55,12 +56,14 @@ static bool authenticate(struct http *h, const struct request *r, struct bytes h
 	if (is_bearer(header))
 		return authenticate_bearer(h, bytes_from(header, bearer.len), host, ret);
 	if (header.len) {
-		if (peer_check(&h->peers, http1_field(&r->head, "authorization", 0), host, loop_now(h->o.loop), &peer, fields))
+		if (peer_check(&h->peers, http1_field(&r->head, "authorization", 0), host, loop_now(h->o.loop), &peer,
+			    fields))
 			return false;
 		identify_peer(h, &peer, ret);
 		return true;
 	}
-	return request_value(r, "token", secret, sizeof(secret)) == 0 && authenticate_bearer(h, bytes_str(secret), host, ret);
+	return request_value(r, "token", secret, sizeof(secret)) == 0 &&
+	       authenticate_bearer(h, bytes_str(secret), host, ret);
 }
 
 bool principal_has_scope(const struct http *h, const struct principal *w, enum token_scope scope)
@@ -79,7 +82,8 @@ static bool allow_cross_origin(const struct http *h, struct bytes origin, struct
 	for (size_t i = 0; i < c->http.origin_count; i++)
 		if (bytes_eq(origin, bytes_str(c->http.origins[i]))) {
 			(void)buf_printf(fields,
-				"Access-Control-Allow-Origin: %s\r\nAccess-Control-Expose-Headers: Authentication-Info, "
+				"Access-Control-Allow-Origin: %s\r\nAccess-Control-Expose-Headers: "
+				"Authentication-Info, "
 				"WWW-Authenticate, X-P2pos-Connect-Mode\r\nVary: Origin\r\n",
 				c->http.origins[i]);
 			return true;
@@ -93,7 +97,9 @@ static void serve_metrics(const struct api_call *call, struct http_conn *take_co
 {
 	struct buf body = BUF_WITH_MAX(METRICS_BYTES_MAX);
 	bool openmetrics = request_lists(call->request, "accept", "application/openmetrics-text");
-	struct reply r = {.status = 200, .type = metrics_type(openmetrics), .fields = call->fields,
+	struct reply r = {.status = 200,
+		.type = metrics_type(openmetrics),
+		.fields = call->fields,
 		.is_head = bytes_eq(call->request->head.method, BYTES_LIT("HEAD"))};
 
 	call->http->o.measure(call->http->o.arg);
@@ -103,10 +109,12 @@ static void serve_metrics(const struct api_call *call, struct http_conn *take_co
 	buf_deinit(&body);
 }
 
-static void serve_probe(const struct http *h, const struct request *r, const struct probe *p, struct http_conn *take_conn)
+static void serve_probe(
+	const struct http *h, const struct request *r, const struct probe *p, struct http_conn *take_conn)
 {
 	bool passes = h->o.passes(h->o.arg, p);
-	const struct reply reply = {.status = passes ? 200 : 503, .type = RESPONSE_TYPE_TEXT,
+	const struct reply reply = {.status = passes ? 200 : 503,
+		.type = RESPONSE_TYPE_TEXT,
 		.is_head = bytes_eq(r->head.method, BYTES_LIT("HEAD"))};
 
 	reply_send(take_conn, &reply, passes ? BYTES_LIT("200 OK\n") : BYTES_LIT("503 Service Unavailable\n"));
@@ -151,7 +159,8 @@ static const char *describe_denial(const struct principal *w)
 	return "A contact needs a token for this endpoint.";
 }
 
-static void deny_access(const struct api_call *call, const struct route *p, struct bytes host, struct buf *fields, struct http_conn *take_conn)
+static void deny_access(const struct api_call *call, const struct route *p, struct bytes host, struct buf *fields,
+	struct http_conn *take_conn)
 {
 	char hint[160];
 	unsigned scope = 0;
@@ -162,7 +171,8 @@ static void deny_access(const struct api_call *call, const struct route *p, stru
 		token_scope_name((enum token_scope)scope));
 	if (call->principal.scopes || *call->principal.name) {
 		(void)buf_put(fields, call->fields);
-		reply_send_error(take_conn, 403, buf_bytes(fields), "permission_denied", describe_denial(&call->principal), hint);
+		reply_send_error(take_conn, 403, buf_bytes(fields), "permission_denied",
+			describe_denial(&call->principal), hint);
 		return;
 	}
 	peer_check_put_challenge(&call->http->peers, host, loop_now(call->http->o.loop), fields);
@@ -171,7 +181,8 @@ static void deny_access(const struct api_call *call, const struct route *p, stru
 		"Authentication is required: use Authorization: Bearer TOKEN, or libp2p-PeerID.", hint);
 }
 
-static void route_request(struct http *h, const struct request *r, struct bytes raw, const struct maddr_ip *from, struct http_conn *take_conn)
+static void route_request(struct http *h, const struct request *r, struct bytes raw, const struct maddr_ip *from,
+	struct http_conn *take_conn)
 {
 	struct bytes host = request_field(r, "host"), origin = request_field(r, "origin");
 	const struct route *route = find_route(h, r);
@@ -193,15 +204,18 @@ static void route_request(struct http *h, const struct request *r, struct bytes 
 			"the endpoints are listed in docs/reference/http.md");
 	else if (bytes_eq(r->head.method, BYTES_LIT("OPTIONS"))) {
 		(void)buf_printf(&fields,
-			"Access-Control-Allow-Methods: %s\r\nAccess-Control-Allow-Headers: Authorization, Content-Type, "
+			"Access-Control-Allow-Methods: %s\r\nAccess-Control-Allow-Headers: Authorization, "
+			"Content-Type, "
 			"Last-Event-ID, X-Connect-Mode, X-CommuCat-Connect-Mode\r\nAccess-Control-Max-Age: 600\r\n",
 			route->methods);
-		reply_send(take_conn, &(struct reply){.status = 204, .fields = buf_bytes(&fields), .is_stream = true}, BYTES_NONE);
+		reply_send(take_conn, &(struct reply){.status = 204, .fields = buf_bytes(&fields), .is_stream = true},
+			BYTES_NONE);
 	} else if (!allows_method(route, r->head.method)) {
 		(void)buf_printf(&fields, "Allow: %s, OPTIONS\r\n", route->methods);
 		reply_send_error(take_conn, 405, buf_bytes(&fields), "method",
 			"This method is not allowed for this endpoint.", NULL);
-	} else if (route->scope && (!authenticate(h, r, host, &fields, &call.principal) || !(call.principal.scopes & route->scope))) {
+	} else if (route->scope &&
+		   (!authenticate(h, r, host, &fields, &call.principal) || !(call.principal.scopes & route->scope))) {
 		deny_access(&call, route, host, &fields, take_conn);
 	} else {
 		call.fields = buf_bytes(&fields);

@@ -59,9 +59,8 @@ static int query_resolver(struct dns_query *q, enum resolver resolver)
 {
 	q->was_queried[resolver] = true;
 	q->queried_at[resolver] = loop_now(q->dns->loop);
-	return resolver == BY_SERVERS
-		       ? servers_ask(q->dns->servers, q->kind, q->name, on_servers, q, &q->by_servers)
-		       : doh_lookup(q->dns->doh, q->kind, q->name, on_https, q, &q->by_https);
+	return resolver == BY_SERVERS ? servers_ask(q->dns->servers, q->kind, q->name, on_servers, q, &q->by_servers)
+				      : doh_lookup(q->dns->doh, q->kind, q->name, on_https, q, &q->by_https);
 }
 
 static void finish_query(struct dns_query *q, int err, const struct dns_answer *a)
@@ -97,7 +96,10 @@ static void handle_result(struct dns_query *q, enum resolver resolver, int err, 
 {
 	bool is_answer = !err || (err == P2P_ERR_NOT_FOUND && (resolver == BY_SERVERS || q->dns->mode != DOH_PREFER));
 
-	metric_inc(M_DNS_LOOKUPS, resolver_names[resolver], err == 0 ? "ok" : err == P2P_ERR_TIMEOUT ? "timeout" : "failed");
+	metric_inc(M_DNS_LOOKUPS, resolver_names[resolver],
+		err == 0                 ? "ok"
+		: err == P2P_ERR_TIMEOUT ? "timeout"
+					 : "failed");
 	metric_observe(M_DNS_DURATION,
 		(double)mono_since_ns(loop_now(q->dns->loop), q->queried_at[resolver]) / (double)NS_PER_SEC);
 	if (is_answer) {
@@ -127,8 +129,8 @@ static bool is_valid_name(const char *name)
 	return strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") == len;
 }
 
-int dns_ask(struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg,
-	struct dns_query **ret)
+int dns_ask(
+	struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg, struct dns_query **ret)
 {
 	bool has_https = d->doh && !servers_is_short(name);
 	bool is_https_first = has_https && d->mode == DOH_PREFER;
@@ -196,7 +198,7 @@ void dns_free(struct dns *d)
 {
 	if (!d)
 		return;
-	list_each(node, &d->queries)
+	list_each (node, &d->queries)
 		dns_cancel(list_entry(node, struct dns_query, node));
 	doh_free(d->doh);
 	servers_free(d->servers);

@@ -17,11 +17,11 @@
 #include "proto/base/bytes.h"
 #include "proto/multi/maddr.h"
 
-#define DNS_FALLBACK_MS 2000 /* without a response; then the other resolver is queried as well */
-#define DNS_TEXTS_MAX      100  /* TXT records per answer; the rest are dropped and counted */
-#define DNS_TEXT_BYTES_MAX 1024 /* per record, with its strings joined; a longer record is dropped */
-#define DNS_IPS_MAX        32   /* addresses per answer; the rest are dropped and counted */
-#define DNS_QUERIES_MAX    64   /* in flight; beyond: P2P_ERR_FULL */
+#define DNS_FALLBACK_MS    2000  /* without a response; then the other resolver is queried as well */
+#define DNS_TEXTS_MAX      100   /* TXT records per answer; the rest are dropped and counted */
+#define DNS_TEXT_BYTES_MAX 1024  /* per record, with its strings joined; a longer record is dropped */
+#define DNS_IPS_MAX        32    /* addresses per answer; the rest are dropped and counted */
+#define DNS_QUERIES_MAX    64    /* in flight; beyond: P2P_ERR_FULL */
 #define DNS_TIMEOUT_MS     10000 /* for a whole lookup, including all servers and retries */
 #define DNS_NAME_MAX       253
 
@@ -67,8 +67,8 @@ int dns_new(struct loop *l, const struct dns_opts *opts, struct dns **ret);
 void dns_free(struct dns *d);
 
 /* Starts a lookup. Returns P2P_ERR_INVALID for an invalid name, or P2P_ERR_FULL. */
-int dns_ask(struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg,
-	struct dns_query **ret);
+int dns_ask(
+	struct dns *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg, struct dns_query **ret);
 /* No callback follows. Must not be called after on_done. */
 void dns_cancel(struct dns_query *q);
 

@@ -13,7 +13,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define MEDIA_TYPE    "application/dns-message"
+#define MEDIA_TYPE "application/dns-message"
 #define TYPE_A     1
 #define TYPE_TXT   16
 #define TYPE_AAAA  28
@@ -128,15 +128,19 @@ static void on_fetched(void *arg, const struct fetch_result *a)
 
 	p->fetch = NULL;
 	if (!err) {
-		err = p->type == TYPE_TXT ? dns_txt_parse(a->body, q->name, &txt) : parse_addresses(q, p->type, a->body);
+		err = p->type == TYPE_TXT ? dns_txt_parse(a->body, q->name, &txt)
+					  : parse_addresses(q, p->type, a->body);
 		if (err == P2P_ERR_PROTOCOL)
 			(void)record_error(q->doh, err, "the DoH response is a malformed DNS message");
 	}
 	if (!err || err == P2P_ERR_NOT_FOUND)
 		doh_clear_error(q->doh);
 	if (!err && p->type == TYPE_TXT) {
-		finish_query(q, 0, &(struct dns_answer){.texts = txt.texts, .text_count = txt.count, .dropped = txt.dropped,
-			.ttl_sec = txt.ttl_sec});
+		finish_query(q, 0,
+			&(struct dns_answer){.texts = txt.texts,
+				.text_count = txt.count,
+				.dropped = txt.dropped,
+				.ttl_sec = txt.ttl_sec});
 		dns_txt_deinit(&txt);
 		return;
 	}
@@ -145,8 +149,9 @@ static void on_fetched(void *arg, const struct fetch_result *a)
 	if (q->subqueries[0].fetch || q->subqueries[1].fetch)
 		return;
 	if (q->ip_count)
-		finish_query(q, 0, &(struct dns_answer){.ips = q->ips, .ip_count = q->ip_count, .dropped = q->dropped,
-			.ttl_sec = q->ttl_sec});
+		finish_query(q, 0,
+			&(struct dns_answer){
+				.ips = q->ips, .ip_count = q->ip_count, .dropped = q->dropped, .ttl_sec = q->ttl_sec});
 	else
 		finish_query(q, q->err ? q->err : P2P_ERR_NOT_FOUND, NULL);
 }
@@ -159,16 +164,21 @@ static int send_subquery(struct subquery *p)
 
 	if (ares_create_query(p->query->name, 1 /* IN */, p->type, 0, 1, &message, &len, 0) != ARES_SUCCESS)
 		return P2P_ERR_INVALID;
-	err = fetch(d->fetcher, &(struct fetch_request){.method = "POST", .url = d->url,
-		.fields = "Accept: " MEDIA_TYPE "\r\nContent-Type: " MEDIA_TYPE "\r\n",
-		.body = bytes_of(message, (size_t)len), .timeout_ms = DOH_TIMEOUT_MS,
-		.on_done = on_fetched, .arg = p}, &p->fetch);
+	err = fetch(d->fetcher,
+		&(struct fetch_request){.method = "POST",
+			.url = d->url,
+			.fields = "Accept: " MEDIA_TYPE "\r\nContent-Type: " MEDIA_TYPE "\r\n",
+			.body = bytes_of(message, (size_t)len),
+			.timeout_ms = DOH_TIMEOUT_MS,
+			.on_done = on_fetched,
+			.arg = p},
+		&p->fetch);
 	ares_free_string(message);
 	return err;
 }
 
-int doh_lookup(struct doh *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg,
-	struct doh_query **ret)
+int doh_lookup(
+	struct doh *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg, struct doh_query **ret)
 {
 	static const int types[][2] = {
 		[DNS_TXT] = {TYPE_TXT}, [DNS_A] = {TYPE_A}, [DNS_AAAA] = {TYPE_AAAA}, [DNS_ADDR] = {TYPE_A, TYPE_AAAA}};
@@ -225,8 +235,8 @@ int doh_new(struct loop *l, const struct dns_opts *opts, struct doh **ret)
 		free(d);
 		return err;
 	}
-	d->fetcher = fetcher_new(&(struct fetcher_opts){.loop = l, .dns = d->bootstrap_dns, .authorities = opts->authorities,
-		.arg = opts->arg});
+	d->fetcher = fetcher_new(&(struct fetcher_opts){
+		.loop = l, .dns = d->bootstrap_dns, .authorities = opts->authorities, .arg = opts->arg});
 	(void)snprintf(d->url, sizeof(d->url), "%s", opts->doh_url);
 	*ret = d;
 	return 0;

@@ -17,8 +17,8 @@ int doh_new(struct loop *l, const struct dns_opts *opts, struct doh **ret);
 void doh_free(struct doh *d);
 
 /* Like dns_ask() and dns_cancel(). The caller has validated the name. */
-int doh_lookup(struct doh *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg,
-	struct doh_query **ret);
+int doh_lookup(
+	struct doh *d, enum dns_kind kind, const char *name, dns_done_fn *on_done, void *arg, struct doh_query **ret);
 void doh_cancel(struct doh_query *q);
 
 /* Like dns_doh_error(). */

@@ -125,7 +125,8 @@ static void fail_tls(struct fetch *f, int err)
 	char why[FETCH_WHY_SIZE / 2];
 
 	if (err == P2P_ERR_SIGNATURE) {
-		finish_fetch(f, err, "its certificate is for another name, has expired, or is not signed by a trusted CA");
+		finish_fetch(
+			f, err, "its certificate is for another name, has expired, or is not signed by a trusted CA");
 		return;
 	}
 	(void)snprintf(why, sizeof(why), "%s%s%s", err_text(err), f->web.detail ? ", " : "",
@@ -169,7 +170,8 @@ static void begin_tls(struct fetch *f)
 
 	f->step = STEP_SECURE;
 	if (!trusted) {
-		finish_fetch(f, P2P_ERR_UNSUPPORTED, "this host has no trusted CA certificates (install ca-certificates)");
+		finish_fetch(
+			f, P2P_ERR_UNSUPPORTED, "this host has no trusted CA certificates (install ca-certificates)");
 		return;
 	}
 	web_init(&f->web, trusted, f->url.host);
@@ -348,9 +350,9 @@ void fetcher_free(struct fetcher *r)
 {
 	if (!r)
 		return;
-	list_each(node, &r->waiting) /* first, so that they are not started below */
+	list_each (node, &r->waiting) /* first, so that they are not started below */
 		fetch_cancel(list_entry(node, struct fetch, node));
-	list_each(node, &r->open)
+	list_each (node, &r->open)
 		fetch_cancel(list_entry(node, struct fetch, node));
 	free(r);
 }

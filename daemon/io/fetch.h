@@ -19,10 +19,10 @@
 #include "daemon/io/dns.h"
 #include "proto/http/http1.h"
 
-#define FETCH_OPEN_MAX       8   /* running requests per fetcher; further ones wait */
-#define FETCH_MAX            64  /* running and waiting requests per fetcher; beyond: P2P_ERR_FULL */
-#define FETCH_ADDRS_MAX      4   /* addresses of a server that are tried */
-#define FETCH_NEXT_ADDR_MS   300 /* without a connection; then the next address is tried in parallel */
+#define FETCH_OPEN_MAX       8           /* running requests per fetcher; further ones wait */
+#define FETCH_MAX            64          /* running and waiting requests per fetcher; beyond: P2P_ERR_FULL */
+#define FETCH_ADDRS_MAX      4           /* addresses of a server that are tried */
+#define FETCH_NEXT_ADDR_MS   300         /* without a connection; then the next address is tried in parallel */
 #define FETCH_BODY_BYTES_MAX (64 * 1024) /* default limit for the body of a response */
 #define FETCH_WHY_SIZE       192
 
@@ -30,7 +30,7 @@ struct web_cert;
 
 struct fetcher_opts {
 	struct loop *loop;
-	struct dns *dns; /* resolves the names of servers */
+	struct dns *dns;                            /* resolves the names of servers */
 	struct web_cert *(*authorities)(void *arg); /* returns the borrowed trusted CAs, or NULL if there are none */
 	void *arg;
 };
@@ -52,8 +52,8 @@ struct fetch_request {
 	const char *fields;
 	struct bytes body;
 	size_t response_bytes_max; /* limit for the body; 0 means FETCH_BODY_BYTES_MAX */
-	int64_t timeout_ms;      /* for the whole request, including its time in the queue */
-	fetch_done_fn *on_done;     /* called once, never from inside fetch() */
+	int64_t timeout_ms;        /* for the whole request, including its time in the queue */
+	fetch_done_fn *on_done;    /* called once, never from inside fetch() */
 	void *arg;
 };
 

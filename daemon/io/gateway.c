@@ -60,7 +60,9 @@ bool gateway_find(struct maddr_ip *ret)
 		struct nlmsghdr head;
 		struct rtmsg body;
 	} request = {
-		.head = {.nlmsg_len = sizeof(request), .nlmsg_type = RTM_GETROUTE, .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
+		.head = {.nlmsg_len = sizeof(request),
+			.nlmsg_type = RTM_GETROUTE,
+			.nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
 		.body = {.rtm_family = AF_INET},
 	};
 	struct route best = {0};

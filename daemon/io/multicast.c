@@ -27,7 +27,8 @@ struct multicast_socket {
 	bool is_reading, is_closed; /* a socket that its callback closed is freed after the read loop */
 };
 
-static struct multicast_link *find_or_add_link(struct multicast_link *all, size_t *count, unsigned index, uint8_t family)
+static struct multicast_link *find_or_add_link(
+	struct multicast_link *all, size_t *count, unsigned index, uint8_t family)
 {
 	for (size_t i = 0; i < *count; i++)
 		if (all[i].index == index && all[i].family == family)
@@ -64,8 +65,9 @@ size_t multicast_list_links(struct multicast_link ret[MULTICAST_LINKS_MAX])
 		struct multicast_link *link;
 		struct maddr_ip ip;
 
-		if (!i->ifa_addr || (i->ifa_flags & (wanted | IFF_LOOPBACK)) != wanted || netif_is_host_local(i->ifa_name) ||
-			!ip_from_sockaddr(i->ifa_addr, &ip) || interface_is_expiring(&expiring, &ip))
+		if (!i->ifa_addr || (i->ifa_flags & (wanted | IFF_LOOPBACK)) != wanted ||
+			netif_is_host_local(i->ifa_name) || !ip_from_sockaddr(i->ifa_addr, &ip) ||
+			interface_is_expiring(&expiring, &ip))
 			continue;
 		link = find_or_add_link(ret, &count, if_nametoindex(i->ifa_name), ip.family);
 		if (!link || link->ip_count == MULTICAST_IPS_MAX)
@@ -109,16 +111,20 @@ static bool join_4(int fd, const struct multicast_link *link, const struct socka
 {
 	struct ip_mreqn m = {.imr_multiaddr = group->sin_addr, .imr_ifindex = (int)link->index};
 
-	return set_int_option(fd, IPPROTO_IP, IP_MULTICAST_ALL, 0) && set_option(fd, IPPROTO_IP, IP_MULTICAST_IF, &m, sizeof(m)) &&
-	       set_int_option(fd, IPPROTO_IP, IP_MULTICAST_TTL, HOPS) && set_option(fd, IPPROTO_IP, IP_ADD_MEMBERSHIP, &m, sizeof(m));
+	return set_int_option(fd, IPPROTO_IP, IP_MULTICAST_ALL, 0) &&
+	       set_option(fd, IPPROTO_IP, IP_MULTICAST_IF, &m, sizeof(m)) &&
+	       set_int_option(fd, IPPROTO_IP, IP_MULTICAST_TTL, HOPS) &&
+	       set_option(fd, IPPROTO_IP, IP_ADD_MEMBERSHIP, &m, sizeof(m));
 }
 
 static bool join_6(int fd, const struct multicast_link *link, const struct sockaddr_in6 *group)
 {
 	struct ipv6_mreq m = {.ipv6mr_multiaddr = group->sin6_addr, .ipv6mr_interface = link->index};
 
-	return set_int_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1) && set_int_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_IF, (int)link->index) &&
-	       set_int_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, HOPS) && set_option(fd, IPPROTO_IPV6, IPV6_JOIN_GROUP, &m, sizeof(m));
+	return set_int_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1) &&
+	       set_int_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_IF, (int)link->index) &&
+	       set_int_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, HOPS) &&
+	       set_option(fd, IPPROTO_IPV6, IPV6_JOIN_GROUP, &m, sizeof(m));
 }
 
 /* Binds to the group address, so that unicast packets go to the other programs that share the port. */
@@ -126,7 +132,8 @@ static bool open_socket(struct multicast_socket *s)
 {
 	struct sockaddr *group = (struct sockaddr *)&s->group;
 
-	return set_int_option(s->fd, SOL_SOCKET, SO_REUSEADDR, 1) && set_int_option(s->fd, SOL_SOCKET, SO_REUSEPORT, 1) &&
+	return set_int_option(s->fd, SOL_SOCKET, SO_REUSEADDR, 1) &&
+	       set_int_option(s->fd, SOL_SOCKET, SO_REUSEPORT, 1) &&
 	       (s->link.family == 4 ? join_4(s->fd, &s->link, (struct sockaddr_in *)group)
 				    : join_6(s->fd, &s->link, (struct sockaddr_in6 *)group)) &&
 	       bind(s->fd, group, s->group_len) == 0;

@@ -11,8 +11,8 @@
 #define UPNP_SEARCH_MS 1500 /* for a router to respond to each search target */
 
 struct upnp_request {
-	struct maddr_ip client;  /* the local address that faces the router */
-	bool is_removal;             /* delete the mappings instead of adding them */
+	struct maddr_ip client;                            /* the local address that faces the router */
+	bool is_removal;                                   /* delete the mappings instead of adding them */
 	struct portmap_upnp_port ports[PORTMAP_PORTS_MAX]; /* the requested mappings, and then their results */
 	size_t count;
 	struct maddr_ip ip;      /* the router's external address; family 0 if no router was found */

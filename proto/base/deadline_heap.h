@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* deadline_heap.h: a binary min-heap of deadlines, on which the timers of the event loop and of the protocols are built.
+/* deadline_heap.h: a binary min-heap of deadlines, on which the timers of the event loop and of the protocols are
+ * built.
  *
  * A timer embeds a `struct deadline_handle`, in which the heap records the timer's position. Adding, moving and
  * removing a deadline therefore take O(log n). A handle must not be moved or freed while it is in a heap.
@@ -28,7 +29,7 @@ struct deadline_heap {
 };
 
 /* Returns the struct of `type` whose member `field` is `handle`. */
-#define deadline_owner(handle, type, field) ((type *)((char *)(handle) - offsetof(type, field)))
+#define deadline_owner(handle, type, field) ((type *)((char *)(handle)-offsetof(type, field)))
 
 static inline bool deadline_is_set(const struct deadline_handle *handle)
 {

@@ -51,8 +51,12 @@ static enum http_input_result on_input(void *arg, const struct http_input *in)
 static void open_server(struct fixture *f, unsigned pending_max, unsigned pending_per_ip_max)
 {
 	const struct maddr_ip loopback = {.family = 4, .ip = {127, 0, 0, 1}};
-	struct http_server_opts opts = {.pending_max = pending_max, .pending_per_ip_max = pending_per_ip_max,
-		.request_ms = REQUEST_MS, .request_bytes_max = REQUEST_BYTES, .on_input = on_input, .arg = f};
+	struct http_server_opts opts = {.pending_max = pending_max,
+		.pending_per_ip_max = pending_per_ip_max,
+		.request_ms = REQUEST_MS,
+		.request_bytes_max = REQUEST_BYTES,
+		.on_input = on_input,
+		.arg = f};
 
 	*f = (struct fixture){.result = HTTP_INPUT_INCOMPLETE};
 	assert_int_equal(loop_new(&f->loop), 0);

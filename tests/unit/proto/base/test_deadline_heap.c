@@ -41,7 +41,8 @@ static void entries_come_out_by_deadline_and_then_by_order(void **state)
 			deadline_heap_remove(&h, &item->handle);
 			assert_false(deadline_is_set(&item->handle));
 		} else if (action == 1 && earliest) {
-			assert_ptr_equal(deadline_owner(deadline_heap_pop_due(&h, earliest->at), struct item, handle), earliest);
+			assert_ptr_equal(
+				deadline_owner(deadline_heap_pop_due(&h, earliest->at), struct item, handle), earliest);
 			assert_false(deadline_is_set(&earliest->handle));
 		} else {
 			item->at = (mono_t){(int64_t)rng_below(&rng.rng, 20)};
