@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* check.h: what a fuzzer holds true of every input. One for which it is not ends the program, and is kept. */
+/* check.h: asserts an invariant in a fuzz target. A violation aborts the program, and libFuzzer saves the input. */
 #ifndef P2POS_TESTS_FUZZ_CHECK_H
 #define P2POS_TESTS_FUZZ_CHECK_H
 

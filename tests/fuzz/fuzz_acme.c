@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Answers of a certificate authority, one after the other: "HEAD\0BODY\0HEAD\0BODY…". Whatever it says, it ends within
- * its bounds, what it is asked goes to addresses that are some, and what we say of it fits on a line. */
+/* The input is a series of ACME responses: "HEAD\0BODY\0HEAD\0BODY…". The client must stay within its limits, send
+ * requests only to valid URLs, and produce printable one-line errors. */
 #include <string.h>
 
 #include "proto/autotls/acme.h"

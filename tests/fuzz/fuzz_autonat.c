@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A member's AutoNAT stream, both ends of it. A server must never want to dial what is not allowed, and never without
- * the data that another's address costs; an asker never sends more than its limit.
+/* The input is an AutoNAT stream. The server must never dial a forbidden address, nor another IP without dial data. The
+ * client must never send more than its limit.
  *
- * The first byte chooses who reads (server, asker, version 1, dial-back), the second how the stream is cut. */
+ * The first byte selects the reader (server, client, version 1 or dial-back), and the second the fragment size. */
 #include "proto/base/err.h"
 #include "proto/libp2p/autonat_client.h"
 #include "proto/libp2p/autonat_server.h"
@@ -40,7 +40,7 @@ static void serve(struct bytes in, size_t step)
 		CHECK(autonat_server_end(&s, AUTONAT_DIAL_OK, &out) == 0 && s.phase == AUTONAT_ENDED);
 	}
 	CHECK(s.in.part.len <= AUTONAT_BYTES_MAX);
-	CHECK(out.len < 64); /* a price and an answer */
+	CHECK(out.len < 64); /* at most a data request and a response */
 	autonat_server_deinit(&s);
 	buf_deinit(&out);
 }
@@ -64,7 +64,7 @@ static void ask(struct bytes in, size_t step)
 			sent += out.len;
 	}
 	CHECK(sent <= AUTONAT_DATA_MAX + AUTONAT_DATA_MAX / 100);
-	CHECK(autonat_client_result(&a) != AUTONAT_REACHED); /* nobody came */
+	CHECK(autonat_client_result(&a) != AUTONAT_REACHED); /* there was no dial-back */
 	autonat_client_deinit(&a);
 	buf_deinit(&out);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Answers of a registration broker, one after the other: "HEAD\0BODY\0HEAD\0BODY…". Without the signature over our
- * challenge, which no input has, it learns neither the token nor the addresses, and never counts as done. */
+/* The input is a series of broker responses: "HEAD\0BODY\0HEAD\0BODY…". No input has a valid signature of our
+ * challenge, so the client must never send its token or addresses, and never succeed. */
 #include <string.h>
 
 #include "proto/autotls/broker.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What somebody was sent and pastes as an address, or what lies on the disk: what is understood can be kept and means
- * the same. */
+/* The input is a pasted contact address or a stored contact. Whatever parses must round-trip through the stored
+ * form. */
 #include "proto/messages/contact.h"
 #include "tests/fuzz/check.h"
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The mind of a node under whatever two members and a stranger say. The input is a row of acts: what, by whom, how much
- * of the input it says (two bytes), and that.
+/* Feeds the cluster logic with events from two members and a non-member. The input is a series of actions: a type byte,
+ * a sender byte, a two-byte length, and the payload.
  *
- * Nobody here has an admin's key, so the list in force stays, and a member of whom nothing was ever heard stays offline,
- * whatever the others tell of it. core_rig.h checks the books after each act. */
+ * No sender has an admin key, so the current snapshot must never change. A member that has never sent anything must
+ * stay offline, whatever the others claim. core_rig.h checks the internal invariants after each action. */
 #include <stdlib.h>
 
 #include "proto/base/cursor.h"
@@ -60,7 +60,7 @@ static void says(struct rig *r, uint64_t conn, unsigned what, struct bytes text)
 	case 10:
 		core_protocols(r->c, conn, text.len ? text.at[0] * 0x11u : ~0u, r->wall, r->now);
 		break;
-	case 11: /* a heartbeat of its own, at a time of its choice */
+	case 11: /* a valid heartbeat with a timestamp that the input selects */
 		(void)core_heartbeat_in(r->c, conn, rig_beat(&answer, who[conn], wall_add_sec(r->wall, (int64_t)text.len * 7 - 300)),
 			r->wall, r->now);
 		break;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A DCUtR message without its length: whatever it says, nobody is made to send packets to a private address. */
+/* The input is a DCUtR message without its length prefix. It must never yield a non-public address. */
 #include "proto/libp2p/dcutr.h"
 #include "tests/fuzz/check.h"
 

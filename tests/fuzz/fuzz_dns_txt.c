@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The answer of a name server to a TXT question. What is taken out of it lies within its own copy and its bounds. */
+/* The input is a DNS response to a TXT query. The parsed strings must respect the limits and lie within the parser's
+ * copy of the data. */
 #include <stdlib.h>
 
 #include "daemon/io/dns_txt.h"

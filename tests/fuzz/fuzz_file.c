@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a member offers, wants and gives, and a code: what is understood can be said again and means the same. The first byte chooses
- * which of the four it is. The rest is also read as attributes, a stored name, a report and an archive header. */
+/* The first byte selects a file offer, a request, a response or a transfer code. Whatever parses must round-trip. The
+ * rest of the input is also parsed as attributes, a stored name, a report and an archive header. */
 #include "proto/messages/archive.h"
 #include "proto/messages/file_code.h"
 #include "proto/messages/outcome.h"

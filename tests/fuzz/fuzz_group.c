@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The list of a group: what is understood is as its creator could have said it. A fuzzer cannot sign: so the input is
- * signed here, and what comes of it parses. */
+/* The input is the body of a group's member list. The target signs it, because a fuzzer cannot produce valid
+ * signatures. Whatever parses must respect the limits and round-trip. */
 #include "proto/base/err.h"
 #include "proto/keys/pb.h"
 #include "proto/messages/group.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_history.c: any text as what a member tells of itself. What is read must survive printing, and
- * nothing in it may move a cursor. */
+/* fuzz_history.c: the input is a history request or response. A response that parses must round-trip and contain no
+ * control characters. */
 #include "proto/p2pos/history.h"
 
 #include <assert.h>

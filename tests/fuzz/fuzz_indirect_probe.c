@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_ask_through.c: any text as a question to a third member, or its answer. What is read must
- * survive printing, and be judged the same before and after. */
+/* The input is the request or response of an indirect probe. Whatever parses must round-trip with the same verification
+ * result. */
 #include "proto/p2pos/indirect_probe.h"
 
 #include <assert.h>

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_invite.c: any text as a message of invitations. What is read must print as something that reads the same,
- * and be judged the same before and after. */
+/* fuzz_invite.c: the input is a list of invitations. Whatever parses must round-trip with the same verification
+ * result. */
 #include "proto/p2pos/invite.h"
 
 #include <assert.h>
 
-#define ENTRIES_MAX 8192 /* as many as INVITES_LIMITS lets values through */
+#define ENTRIES_MAX 8192 /* the limit on values in INVITES_LIMITS */
 
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len);
 
@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *at, size_t len)
 	assert(invite_list_parse(buf_bytes(&first), &again) == 0);
 	assert(again.count == l.count);
 	for (size_t i = 0; i < l.count; i++) {
-		/* An unreadable signature is printed as none. */
+		/* An unparsable signature is encoded as a missing one. */
 		assert((invite_verify(&l.at[i]) == 0) == (invite_verify(&again.at[i]) == 0));
 		list[i] = &again.at[i];
 	}

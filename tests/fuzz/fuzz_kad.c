@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A message of a DHT, as a question from anybody who may ask and as an answer in the middle of a search: what is
- * taken out of it has to be within its limits, and is told again as it was. */
+/* The input is a DHT message, parsed both as a request and as a response during a lookup. The results must respect the
+ * limits, the lookup must end, and a parsed request must encode again. */
 #include <stdlib.h>
 
 #include "proto/libp2p/kad_lookup.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A packet of multicast DNS from anybody on the segment; what is taken out of it has to be within its
- * limits, and what we would say of it has to be understood again. */
+/* The input is an mDNS packet. The results must respect the limits, and each address must round-trip through our own
+ * response. */
 #include "proto/libp2p/mdns.h"
 #include "tests/fuzz/check.h"
 
@@ -12,7 +12,7 @@ static void check_again(const struct mdns_found *f)
 	struct buf out = BUF_INIT;
 	struct mdns_packet p;
 
-	if (mdns_encode_response(&out, &self) == 0) { /* a name can be too long for a text */
+	if (mdns_encode_response(&out, &self) == 0) { /* an address can be too long for a TXT string */
 		CHECK(mdns_parse(buf_bytes(&out), NULL, &p) == 0 && p.found_count == 1);
 		CHECK(maddr_eq(&p.found[0].addr, &f->addr) && peer_id_eq(&p.found[0].peer, &f->peer));
 	}

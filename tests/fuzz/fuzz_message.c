@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A stranger's stream of messages and of answers: what is understood can be said again and means the same.
+/* The input is a stream of messages or of acknowledgements from an untrusted peer. Whatever parses must round-trip.
  *
- * The first byte chooses which of the two it is, the second how the stream is cut. */
+ * The first byte selects the kind of stream, and the second the fragment size. */
 #include "proto/base/err.h"
 #include "proto/messages/frames.h"
 #include "proto/messages/message.h"

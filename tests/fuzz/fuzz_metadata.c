@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_card.c: what a member says of itself. A mutation hardly ever carries a valid signature, so the
- * input is also taken as the payload that a hostile member signs. Whatever is taken is safe to print. */
+/* The input is a node metadata envelope. A mutation almost never has a valid signature, so the input is also signed as
+ * the payload of a malicious member. All accepted strings must be safe to print. */
 #include <stdlib.h>
 
 #include "proto/keys/pb.h"
@@ -35,7 +35,7 @@ static void check(const struct metadata *c, const struct key_pair *k)
 		so_far.tags[so_far.tag_count++] = c->tags[i];
 	}
 	if (k) {
-		require(metadata_seal(&sealed, k, c) == 0); /* what may be said fits */
+		require(metadata_seal(&sealed, k, c) == 0); /* all valid metadata fits into an envelope */
 		require(metadata_open(buf_bytes(&sealed), &again) == 0);
 		require(again.seq == c->seq && again.tag_count == c->tag_count);
 	}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Any text as what a client says of itself: without a key and the server's own words nobody is believed. */
+/* The input is an Authorization header or a bearer token. Without a token from this server, it must be refused. */
 #include "proto/base/err.h"
 #include "proto/http/peer_check.h"
 #include "tests/fuzz/check.h"

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Streams of ping and of perf, from both sides. The first byte chooses the side; each further part is one that has a
- * length in front and comes by itself. What is owed never exceeds what was asked for. */
+/* The input is a ping or perf stream. The first byte selects the protocol and the side. The rest is a series of
+ * length-prefixed parts that are delivered separately. The pending output must never exceed what was requested. */
 #include <stdlib.h>
 
 #include "proto/libp2p/perf.h"
 #include "proto/libp2p/ping.h"
 
-#define WANTED 5000 /* bytes each way that the client of perf asks for */
+#define WANTED 5000 /* bytes that the perf client requests in each direction */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -38,7 +38,7 @@ static void asks_ping(struct bytes in)
 	ping_init(&p, &rng.rng);
 	must(ping_start(&p, now).len == PING_BYTES);
 	while (in.len)
-		if (ping_recv(&p, next_part(&in), now, &rtt) == 0) { /* fuzzers do guess what was asked */
+		if (ping_recv(&p, next_part(&in), now, &rtt) == 0) { /* a fuzzer can guess the payload */
 			must(rtt == 0 && mono_is_never(ping_deadline(&p)));
 			return;
 		}
@@ -60,7 +60,7 @@ static void answers_ping(struct bytes in)
 		owed = ping_echo_owed(&e);
 		must(owed.len <= PING_ECHO_BLOCKS_MAX * PING_BYTES);
 		if (part.len % 2)
-			continue; /* it does not read now */
+			continue; /* the peer is not reading now */
 		ping_echo_sent(&e, owed.len);
 		said += owed.len;
 		must(said <= heard && said % PING_BYTES == 0);

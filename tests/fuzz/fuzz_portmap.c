@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Datagrams of a router, or of who pretends to be one, each behind its length: whatever it says, it is asked in its time and
- * no more, and no promise outlives PORTMAP_SECONDS.
- *
- * Seconds pass between two of them: the byte before the length. */
+/* The input is a series of datagrams from a real or spoofed router. Each is preceded by a delay in seconds and its
+ * length, one byte each. The number of requests must stay limited, and no mapping may outlive PORTMAP_SECONDS. */
 #include "proto/portmap/portmap.h"
 #include "tests/fuzz/check.h"
 
@@ -33,7 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			if (out.len == 60 && sent == 1)
 				memcpy(nonce, out.data + NONCE_AT, sizeof(nonce));
 		}
-		/* A nonce of zeros in a PCP answer stands for the right one, which the fuzzer could not guess. */
+		/* XOR in the correct PCP nonce, which the fuzzer could not guess, so that zeros match it. */
 		for (size_t i = 0; i < one.len; i++)
 			answer[i] = one.at[i] ^ (i >= NONCE_AT && i < NONCE_AT + sizeof(nonce) ? nonce[i - NONCE_AT] : 0);
 		(void)portmap_recv(&p, bytes_of(answer, one.len), now);

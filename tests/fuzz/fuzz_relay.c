@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a stranger says to a relay, or a relay to us, cut anywhere; what is understood can be said again, and means
- * the same then.
+/* The input is a stream of relay messages. Whatever parses must round-trip.
  *
- * The first byte chooses hop or stop, the second how the bytes are cut. */
+ * The first byte selects hop or stop, and the second the fragment size. */
 #include "proto/base/err.h"
 #include "proto/libp2p/framed.h"
 #include "proto/libp2p/relay.h"
@@ -25,7 +24,7 @@ static void check(struct bytes in, bool is_hop)
 	CHECK((is_hop ? relay_hop_put(&out, &m, NULL) : relay_stop_put(&out, &m)) == 0);
 	framed_init(&f, RELAY_BYTES_MAX);
 	rest = buf_bytes(&out);
-	if (framed_take(&f, &rest, &text) == 0) { /* else it grew too long */
+	if (framed_take(&f, &rest, &text) == 0) { /* fails if the new encoding exceeds the limit */
 		CHECK(rest.len == 0);
 		CHECK((is_hop ? relay_hop_parse : relay_stop_parse)(text, &again) == 0);
 		CHECK(again.type == m.type && peer_id_eq(&again.peer, &m.peer) && again.addr_count == m.addr_count);

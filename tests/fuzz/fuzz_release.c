@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_release.c: a manifest as it comes from a release site, and the same lines once two have signed them.
- * Whatever is then to be installed has a name that stays in its directory. */
+/* fuzz_release.c: the input is a release manifest, validated as it is and after two trusted keys have signed it. The
+ * file name of an accepted release must not escape its directory. */
 #include <stdlib.h>
 
 #include "proto/release/manifest.h"
@@ -25,7 +25,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	for (int i = 0; i < 2; i++) {
 		uint8_t seed[32];
 
-		memset(seed, i + 7, sizeof(seed)); /* those of the corpus are others */
+		memset(seed, i + 7, sizeof(seed)); /* the corpus is signed with other keys */
 		key_from_seed(seed, &keys[i]);
 		key_public_of(&keys[i], &here.keys[i]);
 	}

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The answer of a web server: however it is cut it must come to the same, and no body is longer than it may be.
- * The first byte says where it is cut. A URL is read from the same bytes: what is taken stands in one line. */
+/* The input is an HTTP response, and the first byte selects the fragment size. The result must not depend on the
+ * fragmentation, and the body must respect its limit. The input is also parsed as a URL, which must not contain white
+ * space. */
 #include "proto/base/err.h"
 #include "proto/http/reply.h"
 #include "proto/http/url.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Any text as a request to the HTTP door: its head, its query, the mode that it asks for, and a filter of events out of
- * it. It is judged at the latest when there is as much as a request may have. */
+/* The input is a request to the HTTP API. The target parses its head, query, stream mode and event filter. The parser
+ * must decide by the time the input reaches the maximum request size. */
 #include "proto/base/err.h"
 #include "proto/http/mode.h"
 #include "proto/rpc/events.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_reset.c: the word of the system key about lists and admins, as JSON, and as the pieces of its `void`.
- * Whatever is read is printed and read again, and the next one keeps who is revoked. */
+/* fuzz_reset.c: the input is a reset in JSON, and also the raw pieces of its `void` field. Whatever parses must
+ * round-trip, and the next reset must keep the revocations. */
 #include <stdlib.h>
 
 #include "proto/p2pos/json.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a member is told of messages that others keep: whatever stands there opens nothing, and keys of others are signed by
- * them. The first byte chooses. */
+/* The first byte selects a store-and-forward message: a hold request, published keys, a sealed message or a summary.
+ * Parsed values must respect the limits, and no sealed message from the fuzzer may decrypt. */
 #include "proto/base/err.h"
 #include "proto/messages/sealed_message.h"
 #include "proto/messages/summary.h"

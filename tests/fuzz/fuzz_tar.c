@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A support bundle that somebody sent: unpacked, and its files one after the other. What we pack reads the same. */
+/* The input is an untrusted support bundle, which is decompressed and read file by file. The input must also round-trip
+ * as the content of an archive that we create. */
 #include <stdlib.h>
 #include <string.h>
 

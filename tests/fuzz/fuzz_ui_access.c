@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Any text as a request to `p2posctl web`. Without the words of this door nobody gets further than the page,
- * and an answer comes at the latest when there is as much as the door takes. The seed has both words. */
+/* The input is a request to `p2posctl web`. Without the secret or the session key, it may only fetch the page. The
+ * parser must decide by the time the input reaches the maximum request size. The seed corpus contains both tokens. */
 #include <string.h>
 
 #include "proto/http/ui_access.h"

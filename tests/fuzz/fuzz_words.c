@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Short texts that people type, and that files and requests bring: addresses, ids, times, hex and base64, the note in a
- * cluster's DNS record, stored tokens. What is read prints as something that reads the same. */
+/* The input is a short text from a user, a file or a request: an address, id, duration, hex or base64 string, cluster
+ * announcement or stored token. Whatever parses must respect its limits and, if it has an encoder, round-trip. */
 #include <stdlib.h>
 
 #include "config/config.h"
@@ -44,7 +44,7 @@ static void bytes_as_text(struct bytes in)
 	must(text_hex(&text, in) == 0 && text_unhex(&back, buf_bytes(&text)) == 0 && bytes_eq(buf_bytes(&back), in));
 	buf_reset(&text);
 	buf_reset(&back);
-	/* There is one text for each: what is read strictly prints as it was. */
+	/* The encoding is canonical, so whatever decodes must encode to the same text. */
 	if (text_unbase64(&back, in) == 0)
 		must(text_base64(&text, buf_bytes(&back)) == 0 && bytes_eq(buf_bytes(&text), in));
 	buf_reset(&text);

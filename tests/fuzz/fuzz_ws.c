@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A WebSocket that is fed with anything. The first byte chooses who reads:
+/* The input is the byte stream of a WebSocket. The first byte selects the reader:
  *
- *   0  a listener from the start      1  a dialer from the start
- *   2  a listener that has upgraded   3  a dialer that has
+ *   0  a listener before the upgrade   1  a dialer before the upgrade
+ *   2  a listener after the upgrade    3  a dialer after the upgrade
  *
- * Whole and in two pieces it must come to the same, more never comes out than went in, and one that has
- * failed has a word for the peer and reads nothing more. */
+ * The result must be the same for the whole input and for two pieces, and the payload must not exceed the input. After
+ * a failure, the reader must have a refusal or close frame to send, and accept no more input. */
 #include "proto/base/err.h"
 #include "proto/ws/ws.h"
 #include "tests/fuzz/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* What came of it all. */
+/* The result of one run. */
 struct outcome {
 	int err;
 	const char *why;
@@ -43,7 +43,7 @@ static struct outcome feed(uint8_t mode, struct bytes in, size_t cut)
 	ws_send(&w, &o.said);
 	CHECK(!ws_wants_send(&w));
 	if (o.err) {
-		CHECK(mode == 1 || o.said.len > 0); /* an HTTP client has no last word */
+		CHECK(mode == 1 || o.said.len > 0); /* a dialer has no refusal to send during the upgrade */
 		CHECK(ws_recv(&w, in, &o.carried) == P2P_ERR_CLOSED);
 	}
 	ws_deinit(&w);

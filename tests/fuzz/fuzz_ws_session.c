@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Anything as the frames of a client of the HTTP door. In one piece and in two it must come to the same, frames and messages
- * stay within their bounds, and one that has ended has a word for the client and reads nothing more. */
+/* The input is the frames of an HTTP API client. The result must be the same for the whole input and for two pieces,
+ * and frames and messages must respect their limits. An ended session must send a close frame and accept no more
+ * input. */
 #include "proto/base/err.h"
 #include "proto/ws/session.h"
 #include "tests/fuzz/check.h"

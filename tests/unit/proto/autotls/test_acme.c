@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An authority that plays along, and the ways in which one does not. */
+/* Tests the ACME client against a scripted certificate authority, with valid and invalid responses. */
 #include <string.h>
 
 #include "proto/autotls/acme.h"
@@ -7,7 +7,7 @@
 
 #define PROBLEM(type, detail) "{\"type\":\"urn:ietf:params:acme:error:" type "\",\"detail\":\"" detail "\"}"
 
-/* What is asked in which step, and how a good authority answers. */
+/* The expected request of each step, and a valid response. */
 struct row {
 	enum acme_step step;
 	const char *method, *url, *head, *body;
@@ -76,7 +76,7 @@ static void play(struct run *r, const struct row *row)
 	answer(r, row->head, row->body);
 }
 
-/* Up to the question of a step, which is not asked yet. */
+/* Runs the order until the request of `step` is due. */
 static void play_until(struct run *r, enum acme_step step)
 {
 	begin(r, "https://ca.test/dir");
@@ -98,7 +98,7 @@ static void a_certificate_is_signed(void **state)
 		play(&r, &good[i]);
 		assert_int_equal(r.a.state == ACME_CHALLENGED, good[i].step == ACME_AUTHORIZATION);
 		if (good[i].step == ACME_FINALIZATION)
-			assert_int_equal(mono_since_ms(r.a.until, t0), 2000); /* as it wants */
+			assert_int_equal(mono_since_ms(r.a.until, t0), 2000); /* from Retry-After */
 	}
 	assert_int_equal(r.a.state, ACME_DONE);
 	assert_bytes(buf_bytes(&r.a.chain), BYTES_LIT("PEM"));

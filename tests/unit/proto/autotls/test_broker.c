@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who asks a broker, and whom it is that answers: with the known vectors, and against a broker that signs. */
+/* Tests the broker client and its peer ID authentication, with test vectors and against a simulated broker. */
 #include <string.h>
 
 #include "proto/autotls/broker.h"
@@ -127,7 +127,7 @@ static void a_server_that_proves_itself_gets_the_question(void **state)
 	begin(&r, "https://" HOST "/", "let-me-in");
 	ask(&r);
 	assert_string_equal(r.q.url, "https://" HOST "/v1/_acme-challenge");
-	assert_int_equal(r.q.body.len, 0); /* it has proven nothing yet */
+	assert_int_equal(r.q.body.len, 0); /* the server is not verified yet */
 	assert_null(strstr(buf_cstr(&r.q.fields), "let-me-in"));
 	answer(&r, challenge_field(&r, &r.server, &field), "");
 	assert_int_equal(r.b.state, BROKER_REQUESTING);
@@ -229,7 +229,7 @@ static void a_server_that_asks_nobody_has_not_taken_anything(void **state)
 	end(&r);
 }
 
-/* The vector names what was signed; here it is what the two of them say. */
+/* Uses the challenges of the vectors in a real exchange, and compares the signatures. */
 static void signatures_are_as_the_vectors_have_them(void **state)
 {
 	const json_t *all = json_object_get(vectors_group("http_peer_id_auth"), "vectors"), *of_server = json_array_get(all, 1),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Requests that an authority knows to be ours. */
+/* Tests the signing of ACME requests. */
 #include <gnutls/abstract.h>
 #include <gnutls/crypto.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/vectors.h"
 
-/* Made by openssl, and the hash by Python. */
+/* The key was generated with openssl, and its thumbprint was computed with Python. */
 static const char pem[] = "-----BEGIN EC PRIVATE KEY-----\n"
 			  "MHcCAQEEIN5Axo388yl0XAOiphmDKpjQpYES1ZIckJixK5alJzzBoAoGCCqGSM49\n"
 			  "AwEHoUQDQgAEfo7m3Ws+9lWvirHTxEEVgNwQm/IpBoTezTali+RmfYjMlJ/ycrGb\n"
@@ -96,7 +96,7 @@ static void a_request_is_signed_with_its_address_and_nonce(void **state)
 
 	(void)state;
 	assert_ok(es256_read(bytes_str(pem), &k));
-	for (int i = 0; i < 1000; i++) /* one number in 256 is shorter than the others */
+	for (int i = 0; i < 1000; i++) /* one integer in 256 has a leading zero byte */
 		seal(&k, NULL, "{}", "{\"alg\":\"ES256\",\"jwk\":" JWK ",\"nonce\":\"n0nce\",\"url\":\"https://ca.test/o/1\"}");
 	seal(&k, "https://ca.test/a/\"1", "",
 		"{\"alg\":\"ES256\",\"kid\":\"https://ca.test/a/\\\"1\",\"nonce\":\"n0nce\",\"url\":\"https://ca.test/o/1\"}");

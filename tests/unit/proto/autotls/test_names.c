@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The names that a broker serves. */
+/* Tests the DNS names of AutoTLS. */
 #include <stdio.h>
 #include <string.h>
 

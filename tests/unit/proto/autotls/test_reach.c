@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who counts as somebody from outside. */
+/* Tests which inbound connections count as coming from the internet. */
 #include "proto/autotls/reach.h"
 #include "tests/lib/p2ptest.h"
 
@@ -23,10 +23,10 @@ static void only_a_public_peer_of_another_network_is_from_outside(void **state)
 		{"/ip4/10.0.0.2/tcp/50000", "/ip4/5.6.7.8/tcp/4100", false},  /* from a private network */
 		{"/ip4/9.9.9.9/tcp/50000", "/ip4/10.0.0.1/tcp/4100", false},  /* to a private address */
 		{"/ip4/127.0.0.1/tcp/50000", "/ip4/127.0.0.1/tcp/4100", false},
-		{"/ip4/5.6.7.200/tcp/50000", "/ip4/5.6.7.8/tcp/4100", false}, /* the server beside */
-		{"/ip4/5.6.7.8/tcp/50000", "/ip4/5.6.7.8/tcp/4100", false},   /* ourselves, through a router */
-		{"/ip4/5.6.1.9/tcp/50000", "/ip4/8.8.4.4/tcp/4100", false},   /* of one of our networks */
-		{"/ip4/5.6.16.9/tcp/50000", "/ip4/8.8.4.4/tcp/4100", true},   /* just past it */
+		{"/ip4/5.6.7.200/tcp/50000", "/ip4/5.6.7.8/tcp/4100", false}, /* a neighbouring host */
+		{"/ip4/5.6.7.8/tcp/50000", "/ip4/5.6.7.8/tcp/4100", false},   /* ourselves, via a router */
+		{"/ip4/5.6.1.9/tcp/50000", "/ip4/8.8.4.4/tcp/4100", false},   /* in one of our networks */
+		{"/ip4/5.6.16.9/tcp/50000", "/ip4/8.8.4.4/tcp/4100", true},   /* just outside it */
 		{"/ip6/2a00:1450:0:1::2/tcp/50000", "/ip6/2a00:1450::1/tcp/4100", false},
 	};
 	struct reach_net ours = {.ip = {.family = 4, .ip = {5, 6, 7, 8}}, .bits = 20};

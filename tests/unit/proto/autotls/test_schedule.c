@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How long servers are left alone. */
+/* Tests the retry and renewal schedule. */
 #include "proto/autotls/schedule.h"
 #include "proto/autotls/https.h"
 #include "tests/unit/proto/autotls/web.h"

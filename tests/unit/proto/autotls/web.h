@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* web.h: answers of pretend web servers, for the tests of this folder. */
+/* web.h: builds simulated HTTP responses for the tests in this folder. */
 #ifndef P2POS_TESTS_AUTOTLS_WEB_H
 #define P2POS_TESTS_AUTOTLS_WEB_H
 

@@ -12,8 +12,8 @@ static void text_loses_what_editors_and_browsers_put_around_it(void **state)
 		{BYTES_LIT("\xef\xbb\xbf{}\r\n"), "{}"},
 		{BYTES_LIT("  \t{ }\r\n\r\n"), "{ }"},
 		{BYTES_LIT("\xc2\xa0" "abc\xc2\xa0"), "abc"},            /* no-break spaces */
-		{BYTES_LIT("\xe2\x80\x8b" "abc\xe2\x80\x8b\n"), "abc"},  /* without width */
-		{BYTES_LIT("\n\n{"), "\n\n{"},                           /* so that line 3 stays line 3 */
+		{BYTES_LIT("\xe2\x80\x8b" "abc\xe2\x80\x8b\n"), "abc"},  /* zero-width spaces */
+		{BYTES_LIT("\n\n{"), "\n\n{"},                           /* keeps line numbers correct */
 		{BYTES_LIT("Z\xc3\xbcrich"), "Z\xc3\xbcrich"},
 	};
 	struct plain_error flaw;
@@ -37,7 +37,7 @@ static void what_cannot_be_read_is_named_with_its_line(void **state)
 		{BYTES_LIT("\xef\xbb\xbf \r\n"), "is empty", 0},
 		{BYTES_LIT("\xff\xfe{\0}\0"), "UTF-16", 0},
 		{BYTES_LIT("\xfe\xff\0{\0}"), "UTF-16", 0},
-		{BYTES_LIT("{\0}\0"), "UTF-16", 0}, /* without a mark */
+		{BYTES_LIT("{\0}\0"), "UTF-16", 0}, /* without a byte order mark */
 		{BYTES_LIT("\0{\0}"), "UTF-16", 0},
 		{BYTES_LIT("one\ntwo\r\nZ\xfcrich\n"), "is not UTF-8", 3},
 		{BYTES_LIT("one\nt\0wo"), "NUL byte", 2},

@@ -28,7 +28,7 @@ static void values_go_after_their_time(void **state)
 	recent_put(&r, 1000 + RECENT_SLOTS, 3);
 	assert_int_equal(recent_at(&r, 1000), 0);
 	assert_int_equal(recent_at(&r, 1000 + RECENT_SLOTS - 1), 2);
-	recent_put(&r, 999, 8); /* late: not taken for a new one */
+	recent_put(&r, 999, 8); /* an old slot is ignored */
 	assert_int_equal(recent_at(&r, 999), 0);
 	assert_int_equal(recent_at(&r, 999 + RECENT_SLOTS), 2);
 	recent_put(&r, 100000, 4);

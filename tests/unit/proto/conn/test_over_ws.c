@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a conn inside a WebSocket has beyond the others. That it does all that they do is seen in
- * test_ladder.c, test_streams.c and test_bulk.c. */
+/* Tests what is specific to connections over WebSocket. test_ladder.c, test_streams.c and test_bulk.c cover the
+ * behaviour that they share with other connections. */
 #include <sodium.h>
 
 #include "tests/lib/p2ptest.h"
@@ -10,7 +10,7 @@
 	"GET / HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"               \
 	"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
 
-static struct pair p; /* large: not for the stack */
+static struct pair p; /* too large for the stack */
 
 static int teardown(void **state)
 {
@@ -20,7 +20,7 @@ static int teardown(void **state)
 	return 0;
 }
 
-/* A single conn in the dialer's or the listener's place. */
+/* Creates a single connection, as the dialer or the listener. */
 static struct conn *alone(int side, bool speaks_ws)
 {
 	struct pair_side *s = &p.side[side];
@@ -79,7 +79,7 @@ static void the_first_byte_tells_who_speaks_http(void **state)
 	buf_deinit(&out);
 	conn_free(p.side[PAIR_L].conn);
 
-	/* Where none is wanted. */
+	/* A listener without WebSocket support refuses HTTP. */
 	assert_err(conn_recv(alone(PAIR_L, false), BYTES_LIT(QUESTION), p.now), P2P_ERR_PROTOCOL);
 	pair_events(&p, PAIR_L);
 	pair_assert_closed(&p, PAIR_L, P2P_ERR_PROTOCOL, "select_malformed");
@@ -131,7 +131,7 @@ static void nothing_is_said_to_a_server_that_does_not_change(void **state)
 	buf_deinit(&out);
 }
 
-/* One side says goodbye: the other hears the muxer's word, and the WebSocket is closed behind it. */
+/* The peer receives the muxer's shutdown reason before the WebSocket close frame. */
 static void a_goodbye_ends_with_a_close_frame(void **state)
 {
 	struct buf out = BUF_INIT;

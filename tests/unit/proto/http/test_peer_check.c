@@ -10,7 +10,7 @@
 
 #define HOST "example.com:4103"
 
-/* A client of ours and the server, which talk in heads. */
+/* Our client and our server, which exchange HTTP heads. */
 struct both {
 	struct rng_seeded rng;
 	struct key_pair client_key, server_key;
@@ -32,7 +32,7 @@ static void begin(struct both *b, const char *host)
 	peer_check_init(&b->server, &b->server_key, &b->rng.rng);
 }
 
-/* What the client says now, as the server reads it. */
+/* Returns the client's next Authorization header, as the server parses it. */
 static const struct http1_field *said(struct both *b)
 {
 	struct buf fields = BUF_INIT;
@@ -57,7 +57,7 @@ static int answered(struct both *b, unsigned status, struct buf *fields)
 	return err;
 }
 
-/* Up to the word that stands for the client's proof. */
+/* Runs the handshake until the client has a bearer token. */
 static void meet(struct both *b, mono_t now)
 {
 	struct buf fields = BUF_INIT;
@@ -69,13 +69,13 @@ static void meet(struct both *b, mono_t now)
 	assert_ok(peer_check(&b->server, said(b), BYTES_LIT(HOST), now, &peer, &fields));
 	key_pair_peer_id(&b->client_key, &expected);
 	assert_true(peer_id_eq(&peer, &expected));
-	assert_err(answered(b, 200, &fields), P2P_ERR_AGAIN); /* it believes the server, and asks what it wanted to */
+	assert_err(answered(b, 200, &fields), P2P_ERR_AGAIN); /* the server is verified; repeat the request */
 	assert_true(peer_auth_is_server_verified(&b->client));
 }
 
 static void both_sides_learn_who_is_there(void **state)
 {
-	static const char *const hosts[] = {HOST, "example.com"}; /* clients differ */
+	static const char *const hosts[] = {HOST, "example.com"}; /* with and without the port */
 	struct both b;
 	struct buf fields = BUF_INIT;
 	struct peer_id peer;
@@ -122,7 +122,7 @@ static void an_answer_is_good_for_its_own_challenge_alone(void **state)
 	proof = said(&b);
 	assert_err(peer_check(&b.server, proof, BYTES_LIT(HOST), mono_add_ms(t0, PEER_CHECK_ANSWER_SEC * 1000 + 1), &peer, &fields),
 		P2P_ERR_REFUSED);
-	/* The word of the challenge is none that stands for a proof. */
+	/* A challenge token cannot be used as a bearer token. */
 	assert_err(peer_check_bearer(&b.server, bytes_str(b.client.repeated), BYTES_LIT(HOST), t0, &peer), P2P_ERR_REFUSED);
 	at = strstr(b.text, " sig=\"");
 	at[7] = at[7] == 'A' ? 'B' : 'A';

@@ -42,7 +42,7 @@ static void a_word_lets_in_its_owner_once(void **state)
 	assert_int_equal(strlen(f.words[0]), 32);
 	assert_err(enter(&f, 1, "eve", &anna, t0), P2P_ERR_DENIED);
 	assert_err(enter(&f, 1, "anna", &anna, t0), P2P_ERR_DENIED);
-	assert_ok(enter(&f, 1, "bob", &bob, t0)); /* that it was tried by others has not spoilt it */
+	assert_ok(enter(&f, 1, "bob", &bob, t0)); /* failed attempts do not invalidate the token */
 	assert_err(enter(&f, 1, "bob", &bob, t0), P2P_ERR_NOT_FOUND);
 	assert_null(f.made->sides[0].client);
 	assert_ok(enter(&f, 0, "anna", &anna, t0));

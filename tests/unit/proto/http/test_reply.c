@@ -7,7 +7,7 @@
 #define CHUNKED OK "Transfer-Encoding: chunked\r\n\r\n"
 #define BODY_MAX 100
 
-/* All of it, in pieces of `cut`. */
+/* Feeds all of `in` to the parser, in pieces of `cut` bytes. */
 static int read_cut(struct reply *r, struct bytes in, size_t cut)
 {
 	int err = 0;

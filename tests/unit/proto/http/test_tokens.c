@@ -28,7 +28,7 @@ static void a_word_opens_until_its_end(void **state)
 	assert_int_equal(strlen(word), 32);
 	assert_non_null(tokens_authenticate(&all, bytes_str(word), now));
 	assert_int_equal(all.at[0].used_at.sec, now.sec);
-	assert_null(memmem(all.at, sizeof(*all.at), word, 16)); /* it is kept nowhere */
+	assert_null(memmem(all.at, sizeof(*all.at), word, 16)); /* the secret is not stored */
 	memcpy(other, word, sizeof(other));
 	other[31] ^= 1;
 	assert_null(tokens_authenticate(&all, bytes_str(other), now));

@@ -116,7 +116,7 @@ static void version_1_is_as_in_the_vectors(void **state)
 	assert_ok(autonat_1_put(&out, AUTONAT_1_REFUSED, "dial refused", NULL));
 	assert_bytes(buf_bytes(&out), vector("autonat v1 DIAL_RESPONSE E_DIAL_REFUSED", "framed", &wire));
 	assert_err(autonat_1_read(bytes_from(buf_bytes(&out), 1), &d), P2P_ERR_UNSUPPORTED);
-	assert_err(autonat_1_read(BYTES_LIT("\x08\x00"), &d), P2P_ERR_INVALID); /* nobody to dial */
+	assert_err(autonat_1_read(BYTES_LIT("\x08\x00"), &d), P2P_ERR_INVALID); /* no peer id */
 	buf_deinit(&wire);
 	buf_deinit(&out);
 }
@@ -178,7 +178,7 @@ static void only_what_harms_nobody_is_dialled(void **state)
 	assert_int_equal(autonat_choose(&addrs[1], 1, &means), 0);
 }
 
-/* One question to a server; what it says goes to `out`. */
+/* Sends one request to the server, and collects its output in `out`. */
 static int question(struct autonat_server *s, const char *about, bool is_allowed, struct buf *out)
 {
 	struct autonat_message m = {.kind = AUTONAT_DIAL_REQUEST, .nonce = 7, .addr_count = 1};
@@ -221,7 +221,7 @@ static void the_askers_own_address_is_dialled_at_once(void **state)
 	assert_ok(autonat_server_end(&s, AUTONAT_DIAL_ERROR, &out));
 	assert_true(s.phase == AUTONAT_ENDED);
 	assert_true(said(&out).status == AUTONAT_OK && said(&out).dial == AUTONAT_DIAL_ERROR);
-	/* A second question on one stream is none. */
+	/* A second request on the same stream is a protocol error. */
 	assert_err(question(&s, "/ip4/8.8.8.8/tcp/4100", true, &out), P2P_ERR_PROTOCOL);
 	autonat_server_deinit(&s);
 	buf_deinit(&out);
@@ -250,7 +250,7 @@ static void another_address_has_to_be_paid_for(void **state)
 	}
 	assert_true(s.phase == AUTONAT_DIALING && paid >= price);
 	autonat_server_deinit(&s);
-	/* By single bytes it would take for ever. */
+	/* Tiny chunks could keep the stream open indefinitely. */
 	autonat_server_init(&s, &asker);
 	assert_ok(question(&s, "/ip4/8.8.8.8/tcp/4100", true, &out));
 	data.bytes = AUTONAT_CHUNK_MIN - 1;
@@ -307,9 +307,9 @@ static void one_asker_does_not_take_the_others_share(void **state)
 	assert_true(autonat_limiter_admit(&p, &greedy, mono_add_ms(t0, AUTONAT_WINDOW_MS)));
 }
 
-/* ---- the asker ---- */
+/* ---- the client ---- */
 
-/* Asks about an address, and a server says this. */
+/* Runs a request to which the server responds with `status` and `dial`. */
 static enum autonat_result outcome(enum autonat_status status, enum autonat_dial dial, bool is_dialled)
 {
 	struct autonat_message m = {.kind = AUTONAT_DIAL_RESPONSE, .status = status, .dial = dial};
@@ -323,7 +323,7 @@ static enum autonat_result outcome(enum autonat_status status, enum autonat_dial
 	assert_true(said(&out).nonce == 7 && said(&out).addr_count == 1);
 	assert_false(autonat_client_send(&a, &out));
 	assert_false(autonat_client_accept_nonce(&a, 8, MADDR_TCP));
-	assert_false(autonat_client_accept_nonce(&a, 7, MADDR_QUIC)); /* of another address of ours */
+	assert_false(autonat_client_accept_nonce(&a, 7, MADDR_QUIC)); /* the wrong transport */
 	if (is_dialled)
 		assert_true(autonat_client_accept_nonce(&a, 7, MADDR_TCP));
 	assert_ok(autonat_put(&wire, &m));

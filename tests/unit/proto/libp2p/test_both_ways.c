@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whatever the messages about ways to a peer can say reads as it was meant. How: tests/lib/both_ways.h. */
+/* Round-trip tests for the NAT traversal and DHT messages. tests/lib/both_ways.h describes the method. */
 #include <stdio.h>
 
 #include "proto/libp2p/autonat.h"
@@ -9,7 +9,7 @@
 #include "proto/multi/varint.h"
 #include "tests/lib/both_ways.h"
 
-/* Public, over TCP or QUIC. */
+/* Generates public TCP and QUIC addresses. */
 static size_t any_addrs(struct rng *rng, struct maddr *to, size_t max)
 {
 	size_t count = rng_below(rng, max + 1);
@@ -32,7 +32,7 @@ static bool are_same(const struct maddr *a, size_t a_count, const struct maddr *
 	return a_count == b_count;
 }
 
-/* Without the length that stands in front. */
+/* Strips the length prefix. */
 static struct bytes body(const struct buf *message)
 {
 	uint64_t len;

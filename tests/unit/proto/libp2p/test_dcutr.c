@@ -22,7 +22,7 @@ static void messages_are_those_of_the_vectors(void **state)
 		assert_ok(dcutr_parse(vectors_hex(row, "message", &known), &m));
 		assert_that((m.type == DCUTR_SYNC) == (strcmp(what, "dcutr SYNC") == 0), what);
 		if (m.type == DCUTR_CONNECT) {
-			/* Its example lives in a network for documentation, where nobody is. */
+			/* The vector uses a documentation address, which the parser drops. */
 			assert_int_equal(m.addr_count, 0);
 			assert_ok(maddr_from_bytes(bytes_from(buf_bytes(&known), 4), &m.addrs[0]));
 			m.addr_count = 1;
@@ -71,7 +71,7 @@ static void only_public_addresses_are_taken_and_few(void **state)
 	buf_deinit(&out);
 }
 
-/* The other side chose the address: what is sent there has to be little. */
+/* The other side chooses the address, so the packet rate must be low. */
 static void packets_are_few(void **state)
 {
 	(void)state;

@@ -21,17 +21,17 @@ static struct maddr addr_of(unsigned i)
 	return a;
 }
 
-/* One node with its addresses, the members it can ask, and what they would find. */
+/* A node with its addresses, the members that it can ask, and their results. */
 struct world {
 	struct dialable d;
 	struct maddr addrs[8];
 	struct peer_id peers[4];
 	size_t addr_count, peer_count;
-	bool is_open[8]; /* by address */
-	bool is_mute;    /* nobody says anything of use */
+	bool is_open[8]; /* indexed by address */
+	bool is_mute;    /* all results are inconclusive */
 	mono_t now;
 	unsigned asked, asked_of[4];
-	int64_t closest_ms; /* between two questions to one member */
+	int64_t closest_ms; /* shortest interval between requests to one member */
 	mono_t last[4];
 };
 
@@ -45,7 +45,7 @@ static void world_init(struct world *w, size_t addrs, size_t peers)
 	dialable_set(&w->d, w->addrs, addrs, t0);
 }
 
-/* Lets so much time pass and asks whenever it is time. */
+/* Advances the time by `ms` and performs every request that becomes due. */
 static void run(struct world *w, int64_t ms)
 {
 	mono_t end = mono_add_ms(w->now, ms);
@@ -82,7 +82,7 @@ static void one_success_is_enough_and_then_there_is_peace(void **state)
 	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 	assert_int_equal(w.asked, 2);
 	run(&w, 24 * 60 * MINUTE_MS);
-	assert_in_range(w.asked, 2 * 24, 2 * 25); /* an address and hour */
+	assert_in_range(w.asked, 2 * 24, 2 * 25); /* one per address and hour */
 }
 
 static void it_takes_three_failures_of_different_members(void **state)
@@ -135,7 +135,7 @@ static void a_change_is_found_and_a_single_failure_is_none(void **state)
 	run(&w, MINUTE_MS);
 	assert_true(dialable_record_result(&w.d, &w.addrs[0], &one, AUTONAT_NOT_REACHED, WALL_ZERO, w.now));
 	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
-	run(&w, MINUTE_MS); /* others are asked at once */
+	run(&w, MINUTE_MS); /* other members are asked promptly */
 	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 	w.is_open[0] = false;
 	run(&w, 61 * MINUTE_MS);

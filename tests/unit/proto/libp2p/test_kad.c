@@ -31,7 +31,8 @@ static void the_known_distances(void **state)
 		assert_bytes(bytes_of(at[i].at, 32), vectors_hex(v, "kad_id", &want));
 		buf_deinit(&want);
 	}
-	/* 2e, 75 and df begin them: the first two have one more bit in common than either with the third. */
+	/* The ids start with 2e, 75 and df, so the first two share one more leading bit than either does with the
+	 * third. */
 	assert_true(kad_cmp(&at[0], &at[1], &at[2]) < 0);
 	assert_true(kad_cmp(&at[0], &at[2], &at[1]) > 0);
 	assert_int_equal(kad_cmp(&at[0], &at[1], &at[1]), 0);
@@ -107,7 +108,7 @@ static void an_answer_has_twenty_peers_and_four_addresses_of_each(void **state)
 	for (size_t cut = 1; cut < len; cut++) {
 		int err = kad_parse_answer(bytes_of(out.data + head, cut), got, &count);
 
-		assert_true(err == 0 || count == 0); /* between two fields it is whole */
+		assert_true(err == 0 || count == 0); /* a cut between two fields leaves a valid message */
 	}
 	buf_deinit(&out);
 }

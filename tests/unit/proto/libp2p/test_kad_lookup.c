@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A pretend network of fifty nodes of which each knows a few, and one has moved: only those nearest to it know
- * where it is now. */
+/* A simulated network of fifty nodes that each know a few others. The target has moved, and only the nodes closest to
+ * it know its new address. */
 #include "proto/libp2p/kad_lookup.h"
 
 #include <sodium.h>
@@ -10,27 +10,27 @@
 #include "tests/lib/p2ptest.h"
 
 #define NODES      50
-#define NEAREST    3     /* know the new address */
-#define KNOWN      6     /* others that each names */
-#define FOUND_MS   10000 /* with liars, too */
+#define NEAREST    3     /* nodes that know the new address */
+#define KNOWN      6     /* other nodes in each response */
+#define FOUND_MS   10000 /* time limit, also with malicious nodes */
 #define EVENTS_MAX 64
 
 struct node {
-	struct kad_peer self; /* where it is */
+	struct kad_peer self; /* its real address */
 	struct kad_id at;
 	bool lies;
 };
 
 struct event {
 	mono_t when;
-	size_t who; /* NODES: nobody is there */
+	size_t who; /* NODES if no node is at the address */
 	struct peer_id asked;
-	bool is_found; /* a dial to the one that is looked for, which is there */
+	bool is_found; /* a successful dial to the target */
 };
 
 struct town {
 	struct rng_seeded rng;
-	struct node nodes[NODES]; /* the last one is looked for */
+	struct node nodes[NODES]; /* the last one is the target */
 	struct kad_lookup lookup;
 	mono_t now;
 	size_t event_count;
@@ -77,10 +77,10 @@ static void begin(struct town *t, uint64_t seed, size_t liars)
 		kad_id_of(&n->self.id, &n->at);
 		n->lies = i >= 3 && i < 3 + liars;
 	}
-	for (size_t i = 0; i < NODES - 1; i++) /* of those who know, one at least is honest */
+	for (size_t i = 0; i < NODES - 1; i++) /* the closest node is always honest */
 		t->nodes[i].lies = t->nodes[i].lies && rank(t, i) > 0;
 	kad_lookup_init(&t->lookup, &t->nodes[NODES - 1].self.id, t->now);
-	/* Two that are far off, and three that lie. */
+	/* Start with two distant nodes, and with three of the malicious ones if there are any. */
 	for (size_t i = 0, far = 0; i < NODES - 1 && far < 2; i++)
 		if (!t->nodes[i].lies && rank(t, i) >= NODES / 2) {
 			kad_lookup_add(&t->lookup, &t->nodes[i].self);
@@ -90,7 +90,7 @@ static void begin(struct town *t, uint64_t seed, size_t liars)
 		kad_lookup_add(&t->lookup, &t->nodes[i].self);
 }
 
-/* The names of others at wrong places, nearer and nearer ones that are nowhere, and a wrong address. */
+/* Responds with a wrong address for the target, real nodes at wrong addresses, and nonexistent close nodes. */
 static void lie(struct town *t, struct kad_answer *a)
 {
 	struct kad_peer p = t->nodes[NODES - 1].self;
@@ -106,7 +106,7 @@ static void lie(struct town *t, struct kad_answer *a)
 			do {
 				p.id = new_id(t);
 				kad_id_of(&p.id, &at);
-			} while ((at.at[0] ^ t->nodes[NODES - 1].at.at[0]) >> 2); /* nearer than most */
+			} while ((at.at[0] ^ t->nodes[NODES - 1].at.at[0]) >> 2); /* closer than most nodes */
 		}
 		(void)kad_answer_add(a, &p);
 	}
@@ -121,12 +121,12 @@ static void answer(struct town *t, size_t who, struct kad_answer *a)
 		return;
 	}
 	if (rank(t, who) >= NEAREST)
-		moved.addrs[0] = addr_of(0x10000u); /* where it was */
+		moved.addrs[0] = addr_of(0x10000u); /* its old address */
 	(void)kad_answer_add(a, &moved);
 	for (size_t i = 0; i < KNOWN; i++) {
 		size_t best = rng_below(&t->rng.rng, NODES - 1);
 
-		/* Of a few that it knows, the one nearest to what was asked for. */
+		/* Return the closest of a few random nodes. */
 		for (unsigned k = 0; k < 3; k++) {
 			size_t other = rng_below(&t->rng.rng, NODES - 1);
 
@@ -150,7 +150,7 @@ static void plan(struct town *t, const struct kad_peer *p, bool is_found)
 {
 	struct event e = {.who = who_is_at(t, p), .asked = p->id, .is_found = is_found};
 
-	/* Where nobody is, a firewall drops everything. */
+	/* A request to a wrong address times out, as behind a firewall that drops packets. */
 	e.when = mono_add_ms(t->now, e.who < NODES ? 20 + (int64_t)rng_below(&t->rng.rng, 100) : KAD_ANSWER_MS);
 	assert_true(t->event_count < EVENTS_MAX);
 	t->events[t->event_count++] = e;
@@ -176,7 +176,7 @@ static void happen(struct town *t, const struct event *e)
 	buf_deinit(&out);
 }
 
-/* How long it took; -1 when it was not found. */
+/* Returns the duration of the lookup in ms, or -1 if it failed. */
 static int64_t search(struct town *t)
 {
 	while (!kad_lookup_is_over(&t->lookup, t->now)) {
@@ -248,7 +248,7 @@ static void who_is_nowhere_is_given_up(void **state)
 	t.nodes[NODES - 1].self.addrs[0] = addr_of(0x30000u);
 	for (size_t i = 0; i < NODES - 1; i++)
 		t.nodes[i].lies = i % 2;
-	t.nodes[NODES - 1].self.addr_count = 0; /* nobody knows an address */
+	t.nodes[NODES - 1].self.addr_count = 0; /* the target has no address */
 	assert_int_equal(search(&t), -1);
 	assert_true(mono_since_ms(t.now, t0) <= KAD_LOOKUP_MS);
 	assert_true(t.asked <= KAD_ASKED_MAX);

@@ -32,7 +32,7 @@ static void vector(size_t i, struct buf *out)
 	(void)vectors_hex(json_array_get(vectors_list("mdns", "vectors"), i), "hex", out);
 }
 
-/* Its addresses are those of documentation, where nobody can be; others take their place. */
+/* Replaces the vector's documentation addresses, which the parser would drop, with private ones. */
 static void known_answer(struct buf *out)
 {
 	uint8_t *at;
@@ -69,7 +69,7 @@ static void the_known_packets_are_understood(void **state)
 	struct peer_id peer = id();
 
 	(void)state;
-	for (size_t i = 0; i < 2; i++) { /* the second one prefers a direct answer */
+	for (size_t i = 0; i < 2; i++) { /* the second query prefers a unicast response */
 		vector(i, &in);
 		assert_ok(mdns_parse(buf_bytes(&in), NULL, &p));
 		assert_true(p.asks && p.found_count == 0);
@@ -84,7 +84,7 @@ static void the_known_packets_are_understood(void **state)
 	buf_deinit(&in);
 }
 
-/* A packet put together by hand. */
+/* Appends bytes given in hex, for hand-made packets. */
 static void put(struct buf *out, const char *hex)
 {
 	struct buf b = BUF_INIT;
@@ -107,7 +107,7 @@ static void put_text_record(struct buf *out, const char *owner_hex, const char *
 #define SERVICE  "045f703270045f756470056c6f63616c00"
 #define POINTER  "000c000100000078"
 
-/* go and rust name the owner of the text in two ways, and abbreviate names by pointers. */
+/* go-libp2p and rust-libp2p use different owner names for the TXT record, and compress names. */
 static void an_answer_may_use_pointers_and_any_owner(void **state)
 {
 	struct buf in = BUF_INIT;
@@ -144,8 +144,8 @@ static void names_that_lead_forwards_or_to_themselves_are_refused(void **state)
 	}
 }
 
-/* The first record holds "a", then "a" and a pointer to the one before, and so on; the second one's name
- * is a pointer to the last of them. */
+/* The first record holds "a", then "a" with a pointer to the previous name, and so on. The name of the second record
+ * points to the last of these. */
 static void a_name_of_more_than_sixteen_jumps_is_refused(void **state)
 {
 	(void)state;
@@ -180,7 +180,7 @@ static void a_packet_that_ends_early_gives_nothing(void **state)
 	(void)state;
 	known_answer(&in);
 	for (size_t cut = 0; cut < in.len; cut++) {
-		uint8_t *copy = malloc(cut + !cut); /* so that a sanitizer sees a read behind it */
+		uint8_t *copy = malloc(cut + !cut); /* lets a sanitizer detect an overread */
 
 		memcpy(copy, in.data, cut);
 		assert_err(mdns_parse(bytes_of(copy, cut), NULL, &p), P2P_ERR_TRUNCATED);
@@ -199,7 +199,7 @@ static void only_what_is_near_and_can_be_dialled_is_taken(void **state)
 		{NEAR_TCP "/p2p/" ID_TEXT, true},
 		{"/ip6/fd00::7/udp/4001/quic-v1/p2p/" ID_TEXT, true},
 		{"/ip4/8.8.8.8/tcp/4001/p2p/" ID_TEXT, true},
-		{NEAR_TCP, false}, /* nobody's */
+		{NEAR_TCP, false}, /* no peer id */
 		{"/ip4/127.0.0.1/tcp/4001/p2p/" ID_TEXT, false},
 		{"/ip6/fe80::1/tcp/4001/p2p/" ID_TEXT, false},
 		{"/dns4/example.org/tcp/4001/p2p/" ID_TEXT, false},
@@ -251,7 +251,7 @@ static void answers_about_other_services_are_none_of_ours(void **state)
 	put_text_record(&in, "00", "dnsaddr=" NEAR_TCP "/p2p/" ID_TEXT);
 	assert_ok(mdns_parse(buf_bytes(&in), NULL, &p));
 	assert_int_equal(p.found_count, 0);
-	vector(3, &in); /* which services are there? Ours is a matter of those who ask for it */
+	vector(3, &in); /* we do not answer service enumeration */
 	assert_ok(mdns_parse(buf_bytes(&in), NULL, &p));
 	assert_false(p.asks);
 	buf_deinit(&in);
@@ -300,7 +300,7 @@ static void an_answer_carries_a_note_and_what_fits(void **state)
 	assert_true(out.len <= MDNS_OWN_PACKET_MAX && out.len > MDNS_OWN_PACKET_MAX - 140);
 	assert_ok(mdns_parse(buf_bytes(&out), NULL, &p));
 	assert_true(p.found_count > 4);
-	assert_true(p.found[0].is_gone); /* by its time to live, which is none */
+	assert_true(p.found[0].is_gone); /* because the TTL is 0 */
 	assert_bytes(p.note, bytes_str(note));
 	buf_deinit(&out);
 }
@@ -315,7 +315,7 @@ static void it_asks_less_and_less_and_answers_once_a_second(void **state)
 	(void)state;
 	rng_seed(&rng, 2);
 	mdns_schedule_init(&p, now);
-	/* An hour in which somebody asks in every tenth of a second. */
+	/* Simulate an hour with an incoming query every 100 ms. */
 	for (; mono_since_ms(now, t0) < 3600000; now = mono_add_ms(now, 100)) {
 		asked += mdns_take_due_query(&p, &rng.rng, now);
 		mdns_schedule_response(&p, &rng.rng, now);

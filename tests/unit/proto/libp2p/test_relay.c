@@ -8,7 +8,7 @@
 
 #define EXPIRES UINT64_C(1700003600) /* as in the vectors */
 
-/* The framed message of a vector whose name begins so. */
+/* Returns the length-prefixed message of the named vector. */
 static struct bytes framed(const char *what, struct buf *out)
 {
 	const json_t *row;
@@ -103,7 +103,7 @@ static void a_place_is_read_with_its_voucher(void **state)
 	(void)state;
 	assert_ok(relay_hop_parse(message(framed("relay hop STATUS OK with reservation and limit", &known)), &m));
 	assert_true(m.has_reservation && m.expires == EXPIRES && m.addr_count == 1 && m.voucher.len > 0);
-	/* The relay's own name is behind each address, and is taken off. */
+	/* The parser removes the relay's peer id from each address. */
 	assert_int_equal(maddr_kind(&m.addrs[0]), MADDR_TCP);
 	assert_ok(peer_id_from_key(bytes_head(bytes_from(m.voucher, 2), 36), &relay));
 	assert_ok(relay_reservation_check(&m, &relay, &self, (wall_t){(int64_t)EXPIRES - 1, 0}));
@@ -140,9 +140,9 @@ static void what_cannot_be_is_refused(void **state)
 		struct bytes in;
 		int err;
 	} rows[] = {
-		{BYTES_LIT("\x08\x03"), P2P_ERR_INVALID},             /* a type that there is not */
-		{BYTES_LIT("\x08\x01"), P2P_ERR_INVALID},             /* CONNECT to nobody */
-		{BYTES_LIT("\x08\x01\x12\x02\x0a\x00"), P2P_ERR_INVALID}, /* …to one without an ID */
+		{BYTES_LIT("\x08\x03"), P2P_ERR_INVALID},             /* unknown type */
+		{BYTES_LIT("\x08\x01"), P2P_ERR_INVALID},             /* CONNECT without a peer */
+		{BYTES_LIT("\x08\x01\x12\x02\x0a\x00"), P2P_ERR_INVALID}, /* CONNECT with an empty peer id */
 		{BYTES_LIT("\x08\x01\x12\x7f"), P2P_ERR_TRUNCATED},
 	};
 	struct relay_message m;
@@ -150,9 +150,9 @@ static void what_cannot_be_is_refused(void **state)
 	(void)state;
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
 		assert_err(relay_hop_parse(rows[i].in, &m), rows[i].err);
-	assert_ok(relay_hop_parse(BYTES_NONE, &m)); /* some leave out what is 0 */
+	assert_ok(relay_hop_parse(BYTES_NONE, &m)); /* encoders may omit a zero type */
 	assert_int_equal(m.type, RELAY_RESERVE);
-	assert_err(relay_stop_parse(BYTES_LIT("\x08\x02"), &m), P2P_ERR_INVALID); /* hop alone knows it */
+	assert_err(relay_stop_parse(BYTES_LIT("\x08\x02"), &m), P2P_ERR_INVALID); /* valid only in hop messages */
 	assert_string_equal(relay_status_name(204), "no_reservation");
 	assert_string_equal(relay_status_name(205), "unknown");
 }

@@ -34,10 +34,10 @@ static void two_places_are_wanted_at_two_relays(void **state)
 	assert_true(a && b && a != b);
 	assert_int_equal(relay_selector_next(&k, all, 3, rng, t0), 0);
 	assert_true(relay_selector_on_granted(&k, a, HOUR, t0));
-	assert_false(relay_selector_on_granted(&k, a, HOUR, t0)); /* nobody asked */
+	assert_false(relay_selector_on_granted(&k, a, HOUR, t0)); /* no request is pending */
 	assert_true(relay_selector_on_granted(&k, b, HOUR, t0));
 	assert_int_equal(relay_selector_next(&k, all, 3, rng, t0), 0);
-	/* One goes down: the third takes its place. */
+	/* When one relay fails, the third replaces it. */
 	assert_true(relay_selector_on_closed(&k, a));
 	assert_false(relay_selector_on_closed(&k, a));
 	assert_int_equal(relay_selector_next(&k, all, 3, rng, t0) + a + b, 1 + 2 + 3);
@@ -55,7 +55,7 @@ static void a_place_is_asked_for_again_before_it_ends(void **state)
 	assert_true(mono_before(relay_selector_deadline(&k), at_ms(HOUR)));
 	assert_int_equal(relay_selector_next(&k, all, 1, rng, mono_add_ms(relay_selector_deadline(&k), -1)), 0);
 	assert_int_equal(relay_selector_next(&k, all, 1, rng, relay_selector_deadline(&k)), 1);
-	assert_true(mono_is_never(relay_selector_deadline(&k))); /* until there is an answer */
+	assert_true(mono_is_never(relay_selector_deadline(&k))); /* while the request is pending */
 }
 
 static void who_refuses_rests_longer_and_longer(void **state)
@@ -75,7 +75,7 @@ static void who_refuses_rests_longer_and_longer(void **state)
 		now = relay_selector_deadline(&k);
 		rest = 2 * rest < RELAY_BACKOFF_MS_MAX ? 2 * rest : RELAY_BACKOFF_MS_MAX;
 	}
-	/* All is forgiven with the first place. */
+	/* A granted reservation resets the backoff. */
 	assert_int_equal(relay_selector_next(&k, all, 1, rng, now), 1);
 	assert_true(relay_selector_on_granted(&k, 1, HOUR, now));
 	assert_true(relay_selector_on_closed(&k, 1));

@@ -29,7 +29,7 @@ static void places_are_counted_and_end(void **state)
 		assert_int_equal(relay_table_reserve(b, &p, i, at_ms(i)), RELAY_OK);
 	}
 	assert_int_equal(relay_table_reserve(b, &d, 4, at_ms(10)), RELAY_RESERVATION_REFUSED);
-	/* Who has one may have it again, by another connection. */
+	/* A peer may renew its reservation over another connection. */
 	assert_int_equal(relay_table_reserve(b, &a, 9, at_ms(10)), RELAY_OK);
 	assert_int_equal(relay_table_count_reservations(b), 3);
 	assert_int_equal(relay_table_find(b, &a, at_ms(11)), 9);
@@ -38,7 +38,7 @@ static void places_are_counted_and_end(void **state)
 	relay_table_remove_conn(b, 9);
 	assert_int_equal(relay_table_find(b, &a, at_ms(11)), 0);
 	assert_int_equal(relay_table_reserve(b, &d, 4, at_ms(12)), RELAY_OK);
-	/* Old ones make room, and nobody is reached by them. */
+	/* Expired reservations free their space and can no longer be found. */
 	assert_int_equal(relay_table_reserve(b, &a, 5, at_ms(over + 1)), RELAY_RESERVATION_REFUSED);
 	assert_int_equal(relay_table_reserve(b, &a, 5, at_ms(over + 2)), RELAY_OK);
 	assert_int_equal(relay_table_find(b, &d, at_ms(over + 11)), 4);
@@ -75,7 +75,7 @@ static void a_moments_circuit_ends_with_its_bytes(void **state)
 	relay_bucket_init(&p, &terms, false, t0);
 	assert_int_equal(relay_bucket_available(&p, 400, t0), 400);
 	relay_bucket_consume(&p, 400);
-	assert_int_equal(relay_bucket_available(&p, 1000, at_ms(100000)), 600); /* time brings nothing back */
+	assert_int_equal(relay_bucket_available(&p, 1000, at_ms(100000)), 600); /* a quota is never refilled */
 	relay_bucket_consume(&p, 600);
 	assert_int_equal(relay_bucket_available(&p, 1, at_ms(100000)), 0);
 	assert_true(mono_is_never(relay_bucket_next_refill(&p)));
@@ -89,7 +89,7 @@ static void a_lasting_circuit_keeps_its_pace(void **state)
 
 	(void)state;
 	relay_bucket_init(&p, &terms, true, t0);
-	/* Ten seconds of somebody who always has more, at odd moments. */
+	/* Simulate ten seconds of a sender that always has data, at irregular times. */
 	while (mono_since_ms(now, t0) < 10000) {
 		size_t n = relay_bucket_available(&p, 100000, now);
 
@@ -97,8 +97,8 @@ static void a_lasting_circuit_keeps_its_pace(void **state)
 		all += n;
 		now = n ? mono_add_ms(now, 7) : relay_bucket_next_refill(&p);
 	}
-	assert_in_range(all, 10 * 10000, 11 * 10000 + 100); /* and what it may use at once */
-	/* Rest is not saved up. */
+	assert_in_range(all, 10 * 10000, 11 * 10000 + 100); /* includes the initial burst */
+	/* Idle time does not accumulate beyond one burst. */
 	assert_int_equal(relay_bucket_available(&p, 100000, mono_add_ms(now, 60000)), 10000);
 }
 

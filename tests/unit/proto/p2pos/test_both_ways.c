@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whatever a message can say reads as it was meant, and prints as it was read. How: tests/lib/both_ways.h.
- * Snapshots, status, rolls and tokens have such a test in their own files. */
+/* Round-trip tests for the cluster messages. tests/lib/both_ways.h describes the method. Snapshots, status records,
+ * heartbeat sync and tokens have such tests in their own files. */
 #include "proto/p2pos/indirect_probe.h"
 #include "proto/p2pos/metadata.h"
 #include "proto/p2pos/chain.h"

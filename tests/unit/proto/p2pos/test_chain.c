@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which list a list was made from: the same list with and without it, and what two of them prove. */
+/* Tests the ancestry of snapshots: a chain does not change its snapshot, and two chains reveal a fork. */
 #include "proto/p2pos/draft.h"
 
 #include "tests/lib/golden.h"
@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-/* The golden list with `chain` as its member of that name. */
+/* Returns the golden snapshot with the given text as its "chain" member. */
 static struct snapshot with(const char *chain)
 {
 	struct buf text = BUF_INIT;
@@ -76,10 +76,10 @@ static void one_that_the_issuer_did_not_sign_is_taken_away(void **state)
 	assert_false(snapshot_check_chain(&s));
 	assert_false(s.chain.is_given);
 	assert_bytes(buf_bytes(&s.raw), buf_bytes(&poor.raw));
-	assert_true(snapshot_check_chain(&s)); /* none is in order */
+	assert_true(snapshot_check_chain(&s)); /* a missing chain is valid */
 	snapshot_deinit(&s);
 	s = with(GOLDEN_CHAIN);
-	assert_ok(snapshot_put_chain(&later, &s.chain)); /* good, of another list */
+	assert_ok(snapshot_put_chain(&later, &s.chain)); /* valid, but for another snapshot */
 	assert_false(snapshot_check_chain(&later));
 	snapshot_deinit(&s);
 	snapshot_deinit(&poor);
@@ -103,9 +103,9 @@ static void what_is_no_chain_is_as_if_it_were_not_there(void **state)
 	}
 }
 
-/* ---- a cluster's lists ---- */
+/* ---- series of snapshots ---- */
 
-/* `count` members, made from `base` (NULL: the first). */
+/* Returns a snapshot with `count` members that is derived from `base`. `base` is NULL for the first one. */
 static struct snapshot after(const struct snapshot *base, const char *issued_at, unsigned count)
 {
 	struct key_pair admin = person(GOLDEN_ADMIN_SEED);
@@ -146,13 +146,13 @@ static void of_two_from_one_list_the_other_was_left_out(void **state)
 
 	(void)state;
 	assert_true(snapshot_left_out(&bob, &ann));
-	assert_true(snapshot_left_out(&more, &ann)); /* also from afar */
+	assert_true(snapshot_left_out(&more, &ann)); /* also through a descendant */
 	assert_false(snapshot_left_out(&bob, &base));
 	assert_false(snapshot_left_out(&more, &bob));
-	assert_false(snapshot_left_out(&old, &ann)); /* it does not say what it was made from */
+	assert_false(snapshot_left_out(&old, &ann)); /* it has no chain */
 	assert_false(snapshot_left_out(&bob, &old));
-	assert_false(snapshot_left_out(&stranger, &ann)); /* no list in common */
-	/* Ann let one in, Bob put one out. */
+	assert_false(snapshot_left_out(&stranger, &ann)); /* no common ancestor */
+	/* Ann added a member, and Bob removed one. */
 	member_diff_missing(&base, &ann, &bob, &d);
 	assert_int_equal(d.added.count, 1);
 	assert_int_equal(d.removed.count, 0);
@@ -162,7 +162,7 @@ static void of_two_from_one_list_the_other_was_left_out(void **state)
 	assert_int_equal(d.added.count, 0);
 	assert_int_equal(d.removed.count, 1);
 	member_diff_deinit(&d);
-	member_diff_missing(&base, &ann, &more, &d); /* who was let in all the same is not missing */
+	member_diff_missing(&base, &ann, &more, &d); /* a later snapshot added the member anyway */
 	assert_int_equal(d.added.count + d.removed.count, 0);
 	member_diff_deinit(&d);
 	snapshot_deinit(&first);
@@ -174,7 +174,7 @@ static void of_two_from_one_list_the_other_was_left_out(void **state)
 	snapshot_deinit(&stranger);
 }
 
-/* With all that may stand beside it, the largest list is still one that older programs read. */
+/* Older versions can still parse the largest snapshot, even with a full chain and a full reset. */
 static void the_largest_list_has_room_for_it(void **state)
 {
 	struct key_pair admin = person(GOLDEN_ADMIN_SEED), system = person(GOLDEN_SYSTEM_SEED), key;

@@ -47,7 +47,7 @@ static void what_is_printed_is_read_again(void **state)
 	}
 }
 
-/* Whoever carries it may change all he likes: it proves nothing then. */
+/* Any change by the intermediary invalidates the signature. */
 static void an_answer_is_for_one_question_of_one_asker_in_one_cluster(void **state)
 {
 	struct key_pair other = person(ASKER);

@@ -89,7 +89,7 @@ static void nothing_in_it_can_be_changed(void **state)
 	invite_deinit(&i);
 }
 
-/* What one newcomer showed is of no use to another one, nor under another invitation. */
+/* A join request cannot be reused by another node or with another invitation. */
 static void a_knock_is_one_peer_s_alone(void **state)
 {
 	struct invite i = golden();

@@ -81,7 +81,7 @@ static void a_changed_byte_anywhere_is_noticed(void **state)
 	buf_deinit(&out);
 }
 
-/* Signs `payload` as anybody with a key can. */
+/* Signs an arbitrary payload, as a malicious member could, and opens the result. */
 static int open_signed(const struct buf *payload, struct buf *sealed, struct metadata *ret)
 {
 	buf_reset(sealed);

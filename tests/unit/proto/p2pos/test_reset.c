@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The system key's word that dates which ran ahead do not count, alone and beside a list. */
+/* Tests resets and revocations, on their own and attached to snapshots. */
 #include "proto/p2pos/reset.h"
 
 #include "proto/base/text.h"
@@ -14,7 +14,7 @@ static void hash_of(unsigned n, uint8_t to[32])
 	memset(to, 0, 32);
 	to[0] = (uint8_t)n;
 	to[7] = 1;
-	to[8] = 0xee; /* does not count */
+	to[8] = 0xee; /* beyond the prefix that a reset stores */
 }
 
 static struct reset made(unsigned voided)
@@ -145,7 +145,7 @@ static void a_reset_says_for_which_lists_it_is_not(void **state)
 	reset_sign(&r, "prod", &system);
 	assert_ok(snapshot_put_reset(&after, &r));
 	assert_int_equal(judged(&after, true), SNAPSHOT_OK);
-	assert_true(snapshot_cmp(&after, &ahead) > 0); /* though it is dated earlier */
+	assert_true(snapshot_cmp(&after, &ahead) > 0); /* although it is dated earlier */
 	assert_ok(snapshot_parse(buf_bytes(&after.raw), &back, NULL));
 	assert_int_equal(snapshot_cmp(&after, &back), 0);
 	snapshot_deinit(&back);
@@ -156,13 +156,13 @@ static void a_reset_says_for_which_lists_it_is_not(void **state)
 	reset_sign(&r, "prod", &stranger);
 	assert_ok(snapshot_put_reset(&after, &r));
 	assert_int_equal(judged(&after, true), SNAPSHOT_RESET);
-	assert_int_equal(judged(&after, false), SNAPSHOT_OK); /* who takes any issuer takes any reset */
+	assert_int_equal(judged(&after, false), SNAPSHOT_OK); /* without a system key, resets are not verified */
 	snapshot_deinit(&ahead);
 	snapshot_deinit(&before);
 	snapshot_deinit(&after);
 }
 
-/* The form is fixed: programs of other versions read it. */
+/* The encoding must not change, because other versions read it. */
 static void admins_stand_among_the_lists_where_older_programs_keep_them(void **state)
 {
 	struct peer_id thief = person_id(0x21), other = person_id(0x22), found;
@@ -177,7 +177,7 @@ static void admins_stand_among_the_lists_where_older_programs_keep_them(void **s
 	(void)state;
 	hash_of(7, hash);
 	assert_true(reset_revoke(&r, &thief));
-	assert_true(reset_revoke(&r, &thief)); /* once is enough */
+	assert_true(reset_revoke(&r, &thief)); /* repeating it has no effect */
 	assert_true(reset_void(&r, hash));
 	assert_int_equal(r.void_count, 3 + 5 + 1);
 	assert_ok(buf_put_str(&want, "7374616e64696e67"));
@@ -190,7 +190,7 @@ static void admins_stand_among_the_lists_where_older_programs_keep_them(void **s
 	assert_string_equal(json_string_value(json_array_get(json_object_get(o, "void"), 0)), buf_cstr(&want));
 	assert_ok(reset_from_json(o, &back));
 	json_decref(o);
-	for (size_t i = 0; i < back.void_count; i++) /* as they look at it */
+	for (size_t i = 0; i < back.void_count; i++) /* as older versions read it */
 		assert_memory_not_equal(back.voided[i], good.hash, RESET_VOID_BYTES);
 	assert_true(reset_is_revoked(&back, &thief) && !reset_is_revoked(&back, &other));
 	assert_true(reset_revoked_at(&back, 0, &found) && peer_id_eq(&found, &thief));
@@ -225,20 +225,20 @@ static void who_is_revoked_stays_so_up_to_a_bound(void **state)
 	assert_int_equal(next.number, 5);
 	assert_true(reset_revoked_at(&next, RESET_REVOKED_MAX - 1, &found));
 	assert_true(reset_is_exempt(&next, stands));
-	/* The lists that were ahead still are; those that have no room are left out. */
+	/* Future-dated snapshots stay voided, as far as there is space. */
 	reset_inherit_voided(&next, &r);
 	assert_int_equal(wall_cmp(next.until, r.until), 0);
 	hash_of(0, hash);
 	assert_true(reset_is_void(&next, hash));
 	hash_of(19, hash);
 	assert_false(reset_is_void(&next, hash));
-	/* Once that time has come they are not named any more. */
+	/* They are dropped once their dates have passed. */
 	next = reset_after(&r, r.until, NULL);
 	reset_inherit_voided(&next, &r);
 	assert_int_equal(next.void_count, 5 * RESET_REVOKED_MAX);
 }
 
-/* What is cut off is a list that nobody has. */
+/* The remaining pieces are read as hashes of nonexistent snapshots. */
 static void a_mark_without_the_rest_is_a_hash(void **state)
 {
 	struct peer_id thief = person_id(0x21), found;
@@ -274,7 +274,7 @@ static void of_a_revoked_admin_only_the_list_that_stands_counts_and_needs_no_pro
 	assert_int_equal(judged(&good, true), SNAPSHOT_OK);
 	assert_int_equal(judged(&evil, true), SNAPSHOT_ISSUER_REVOKED);
 	assert_ok(snapshot_check(&good, &late, &reason));
-	/* Anybody can write that a list stands; the system key has to have signed it. */
+	/* An exemption is valid only with the system key's signature. */
 	r.sig.at[3] ^= 1;
 	assert_ok(snapshot_put_reset(&good, &r));
 	assert_err(snapshot_check(&good, &late, &reason), P2P_ERR_REFUSED);
@@ -283,7 +283,7 @@ static void of_a_revoked_admin_only_the_list_that_stands_counts_and_needs_no_pro
 	snapshot_deinit(&evil);
 }
 
-/* It would bring back what that list had changed. */
+/* Accepting it would restore the voided snapshot's changes. */
 static void a_list_that_was_made_from_one_taken_back_is_out_of_date(void **state)
 {
 	struct key_pair admin = person(GOLDEN_ADMIN_SEED);
@@ -298,7 +298,7 @@ static void a_list_that_was_made_from_one_taken_back_is_out_of_date(void **state
 	good.reset = reset_after(&good.reset, good.issued_at, good.hash);
 	assert_true(reset_void(&good.reset, evil.hash));
 	assert_true(snapshot_is_unaware(&next, &good));
-	assert_false(snapshot_is_unaware(&evil, &good)); /* that is refused for what it is */
+	assert_false(snapshot_is_unaware(&evil, &good)); /* this one is refused because it is voided */
 	snapshot_deinit(&good);
 	snapshot_deinit(&evil);
 	snapshot_deinit(&next);

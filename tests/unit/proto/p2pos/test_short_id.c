@@ -10,7 +10,7 @@ static const char *const ids[] = {
 };
 #define COUNT (sizeof(ids) / sizeof(ids[0]))
 
-/* How many are meant by it; the last of them in `ret`. */
+/* Returns the number of matching ids, and the last one in `ret`. */
 static size_t meant(const char *typed, const char **ret)
 {
 	struct short_id s;

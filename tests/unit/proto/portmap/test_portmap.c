@@ -9,7 +9,7 @@ static const struct maddr_ip gateway = {.family = 4, .ip = {192, 168, 7, 1}, .po
 static const struct maddr_ip client = {.family = 4, .ip = {192, 168, 7, 2}};
 static const struct portmap_port wanted[] = {{.is_udp = true, .inside = 4100}, {.inside = 4100}};
 
-/* A router by the RFCs: written anew here, from their figures, so that both sides are not wrong together. */
+/* A simulated router. It is written from the RFCs and does not use our codec, so the two cannot share a bug. */
 struct box {
 	uint8_t secret[PORTMAP_SECRET_BYTES];
 	uint8_t renumbered; /* added to the last byte of the external address */
@@ -17,11 +17,11 @@ struct box {
 	mono_t now;
 	bool is_mute, speaks_pcp, speaks_pmp;
 	uint8_t refuses;      /* result code */
-	uint16_t moves_by;    /* the port outside is another one */
-	uint32_t seconds;     /* given at most */
-	uint32_t began;       /* second at which it was switched on */
+	uint16_t moves_by;    /* offset of the granted external port */
+	uint32_t seconds;     /* granted lifetime */
+	uint32_t began;       /* boot time in seconds */
 	bool speaks_upnp;
-	unsigned pcp, pmp, upnp; /* questions heard */
+	unsigned pcp, pmp, upnp; /* requests received */
 	uint8_t last[64];
 };
 
@@ -159,7 +159,7 @@ static void who_does_not_answer_is_left_alone(void **state)
 	assert_true(b.p.is_silent);
 	assert_true(mono_since_ms(portmap_deadline(&b.p), b.now) > PORTMAP_BACKOFF_MS - 20000);
 	run(&b, 24 * 3600 * 1000);
-	assert_true(b.upnp > 90 && b.upnp < 105); /* four times an hour in the end */
+	assert_true(b.upnp > 90 && b.upnp < 105); /* about four per hour at the maximum backoff */
 	b.is_mute = false;
 	b.speaks_pcp = true;
 	run(&b, PORTMAP_BACKOFF_MS_MAX);
@@ -195,7 +195,7 @@ static void where_nothing_listens_upnp_comes_at_once(void **state)
 	portmap_on_port_unreachable(&b.p, b.now);
 	run(&b, 1);
 	assert_promised(&b, 4100);
-	/* Who has answered is believed more than a packet that anybody may have sent. */
+	/* A forgeable ICMP error is ignored once the router has responded. */
 	b = (struct box){.speaks_pcp = true};
 	begin(&b);
 	run(&b, 1);
@@ -223,12 +223,12 @@ static void a_router_that_was_switched_off_and_on_is_told_again(void **state)
 	begin(&b);
 	run(&b, PORTMAP_SECONDS * 400);
 	assert_int_equal(b.pcp, 2);
-	b.began = (uint32_t)(b.now.ns / NS_PER_SEC); /* the first one that is renewed shows it */
+	b.began = (uint32_t)(b.now.ns / NS_PER_SEC); /* the next renewal reveals the restart */
 	run(&b, PORTMAP_SECONDS * 101);
 	assert_int_equal(b.pcp, 4);
 }
 
-/* What it forwarded is gone with its memory: the sooner it is asked the better. */
+/* A restarting router loses its mappings, so the first retry must come soon. */
 static void a_router_that_starts_while_it_is_asked_is_asked_again_soon(void **state)
 {
 	struct box b = {.speaks_pcp = true};
@@ -245,7 +245,7 @@ static void a_router_that_starts_while_it_is_asked_is_asked_again_soon(void **st
 	assert_promised(&b, 4100);
 }
 
-/* Behind a second router its port leads to that one. */
+/* With double NAT, the mapped port is only reachable from the outer router's network. */
 static void a_promise_of_a_router_without_a_public_address_is_none(void **state)
 {
 	struct portmap_port port = {.inside = 4100, .outside = {.family = 4, .ip = {45, 9, 1, 1}, .port = 4107}};
@@ -285,13 +285,13 @@ static void what_nobody_asked_for_changes_nothing(void **state)
 	begin(&b);
 	assert_true(portmap_send(&b.p, &out, b.now));
 	assert_int_equal(answer(&b, buf_bytes(&out), a), 60);
-	a[24] ^= 1; /* of another host, or made up */
+	a[24] ^= 1; /* a wrong nonce */
 	assert_false(portmap_recv(&b.p, bytes_of(a, 60), b.now));
 	a[24] ^= 1;
 	for (size_t len = 0; len < 60; len++)
 		assert_false(portmap_recv(&b.p, bytes_of(a, len), b.now));
 	assert_true(portmap_recv(&b.p, bytes_of(a, 60), b.now));
-	assert_false(portmap_recv(&b.p, bytes_of(a, 60), b.now)); /* twice */
+	assert_false(portmap_recv(&b.p, bytes_of(a, 60), b.now)); /* a duplicate */
 	buf_deinit(&out);
 }
 

@@ -7,7 +7,7 @@
 #include "proto/base/rfc3339.h"
 #include "tests/lib/p2ptest.h"
 
-/* Signed by the keys of the seeds 01… and 02…, by tests/e2e/signing.py, which shares no line with us. */
+/* Signed with the keys of the seeds 01… and 02… by tests/e2e/signing.py, an independent implementation. */
 static const char known[] =
 	"p2pos release 1\n"
 	"version 20261120-0800\n"
@@ -19,7 +19,7 @@ static const char known[] =
 	"signed CAESIIqI4910CfGV/VLbLTy6XXLKZwm/HZQSG/N0iAG0D29c Bnmd7pY3/w8ezmH35/iSTZb8gTFw3wJJ0CWAYfe98cPc7989+oJA9cg3zHhVgStmC59YmucGPC4gkmJr7xiZBA==\n"
 	"signed CAESIIE5dw6ofRdfVqNUZsNMfszLjYqRtO43ol32D1uPybOU NDw2zBuy6vm/QYY/RzOmAwxoTvu4NtbfUpujjCYnuKND/4adclsz+zjJQCbsSV3zB0/nGImRxxVkqq8Iz+ipDQ==\n";
 
-/* Keys 1 to 3 are trusted; it is a machine of 2026-11-25 with the version before. */
+/* A host on 2026-11-25 that has the previous version and trusts keys 1 to 3. */
 static struct release_host here(void)
 {
 	struct release_host h = {.key_count = 3, .channel = BYTES_LIT("stable"), .system = BYTES_LIT("linux-amd64"),
@@ -47,7 +47,7 @@ static void sign_by(struct buf *text, uint8_t n)
 	assert_ok(manifest_sign(text, &k));
 }
 
-/* What is said of `lines` signed by 1 and 2. */
+/* Returns the verdict for `lines` signed with keys 1 and 2. */
 static enum release_verdict verdict_of(const char *lines, const struct release_host *h)
 {
 	struct buf text = BUF_INIT;
@@ -62,7 +62,7 @@ static enum release_verdict verdict_of(const char *lines, const struct release_h
 	return v;
 }
 
-/* `known` without its signatures, and with `from` as `to`. */
+/* Returns `known` without its signatures, and with `from` replaced by `to`. */
 static char *changed(const char *from, const char *to)
 {
 	static char text[1024];
@@ -104,7 +104,7 @@ static void one_key_is_not_enough_however_often_it_signs(void **state)
 	assert_ok(buf_put(&text, bytes_of(strstr(known, "signed "), (size_t)(second - strstr(known, "signed ")))));
 	h.keys[1] = h.keys[2] = h.keys[0];
 	assert_int_equal(release_validate(buf_bytes(&text), &h, &r), RELEASE_UNSIGNED);
-	sign_by(&text, 9); /* whom nobody knows */
+	sign_by(&text, 9); /* an untrusted key */
 	assert_int_equal(release_validate(buf_bytes(&text), &h, &r), RELEASE_UNSIGNED);
 	buf_deinit(&text);
 	h = here();
@@ -167,7 +167,7 @@ static void what_is_signed_and_odd_is_refused_all_the_same(void **state)
 		assert_that(verdict_of(changed(odd[i][0], odd[i][1]), &h) == RELEASE_MALFORMED, odd[i][1]);
 }
 
-/* Whatever one changes of the lines, cuts off or adds in front, nobody has signed that. */
+/* Flipping a bit in the signed lines or truncating the manifest makes it unsigned. */
 static void no_byte_may_be_another(void **state)
 {
 	struct release_host h = here();

@@ -35,7 +35,7 @@ static void other_texts_are_no_versions(void **state)
 	assert_true(version_rank(BYTES_NONE) == 0);
 }
 
-/* The order is that of the texts, where -dev comes first. */
+/* Versions sort like their text, except that -dev comes first. */
 static void any_two_are_ordered_as_their_texts(void **state)
 {
 	char text[2][32];

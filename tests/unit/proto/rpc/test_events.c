@@ -10,7 +10,7 @@ static json_t *member_online(void)
 	return json_pack("{s:s, s:s, s:s, s:s, s:i}", "type", "member", "peer_id", ID, "name", "fra1-a", "state", "online", "n", 5);
 }
 
-/* Does it pass a filter of these pairs? They end with NULL. */
+/* Returns whether the sample event passes a filter of these keys and values, which end with NULL. */
 static bool passes(const char *const *pairs)
 {
 	struct event_filter f = EVENT_FILTER_INIT;

@@ -6,7 +6,7 @@
 #include "tests/lib/p2ptest.h"
 
 static const wall_t begin = {1000, 0};
-#define FIRST 1000000000u /* the number of the first event then */
+#define FIRST 1000000000u /* the first sequence number at that time */
 
 static void put(struct feed *f, enum event_type type, int n)
 {
@@ -27,7 +27,7 @@ static struct feed_reader reader(const struct feed *f, uint64_t from)
 	return r;
 }
 
-/* Reads all that there is; returns how many events, and the first gap's end. */
+/* Reads all pending items. Returns the number of events, and the end of the last gap in `ret_gap`. */
 static unsigned read_all(struct feed *f, struct feed_reader *r, uint64_t *ret_gap)
 {
 	struct feed_item item;
@@ -58,7 +58,7 @@ static void a_reader_gets_what_comes_with_its_numbers(void **state)
 	put(&f, EVENT_STATE, 0);
 	r = reader(&f, 0);
 	assert_int_equal(feed_next(&f, &r, &item), FEED_NOTHING);
-	put(&f, EVENT_LOG, 1); /* not for it */
+	put(&f, EVENT_LOG, 1); /* filtered out */
 	put(&f, EVENT_MEMBER, 2);
 	assert_int_equal(feed_next(&f, &r, &item), FEED_EVENT);
 	assert_int_equal(item.number, FIRST + 2);
@@ -83,7 +83,7 @@ static void who_comes_back_misses_nothing_of_what_is_kept(void **state)
 	r = reader(&f, FIRST + 9);
 	assert_int_equal(read_all(&f, &r, &gap), FEED_EVENTS_MAX);
 	assert_int_equal(gap, FIRST + 9);
-	/* A number that is still to come: the clock of the run before was ahead. */
+	/* A number from the future, as after a run whose clock was ahead. */
 	r = reader(&f, 2 * (uint64_t)FIRST);
 	put(&f, EVENT_STATE, 1);
 	assert_int_equal(read_all(&f, &r, &gap), 1);
@@ -109,7 +109,7 @@ static void who_takes_nothing_loses_what_is_over_the_bound(void **state)
 	feed_count_unread(&f, &r);
 	assert_int_equal(read_all(&f, &r, &gap), 0);
 	assert_int_equal(gap, FIRST + FEED_UNREAD_MAX + 3);
-	/* It has caught up, and begins anew. */
+	/* After the reader has caught up, the count starts again. */
 	put_many(&f, 0, FEED_UNREAD_MAX);
 	feed_count_unread(&f, &r);
 	assert_int_equal(read_all(&f, &r, &gap), FEED_UNREAD_MAX);
@@ -117,7 +117,7 @@ static void who_takes_nothing_loses_what_is_over_the_bound(void **state)
 	feed_deinit(&f);
 }
 
-/* What it wanted to have again does not count against it; what comes meanwhile does. */
+/* Only new events count towards the unread limit, not those that the reader asked to replay. */
 static void a_replay_is_no_debt(void **state)
 {
 	struct feed f;
@@ -160,7 +160,7 @@ static void large_events_make_room_for_each_other(void **state)
 		if (i == 9)
 			feed_count_unread(&f, &slow);
 	}
-	assert_int_equal(slow.lost_to, 0); /* 1 MB is below the bound */
+	assert_int_equal(slow.lost_to, 0); /* 1 MB is below the limit */
 	feed_count_unread(&f, &slow);
 	assert_int_equal(read_all(&f, &slow, &gap), 0);
 	assert_int_equal(gap, FIRST + 99);

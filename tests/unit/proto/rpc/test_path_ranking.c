@@ -13,7 +13,7 @@ static struct ranked_path path(const char *addr, unsigned answered, int64_t rtt_
 	return p;
 }
 
-/* Of a connection that was let go after the first. */
+/* A path whose connection was closed after the first attempt. */
 static struct ranked_path one_of_one(const char *addr, int64_t rtt_ns)
 {
 	struct ranked_path p = path(addr, 1, rtt_ns);
@@ -22,7 +22,7 @@ static struct ranked_path one_of_one(const char *addr, int64_t rtt_ns)
 	return p;
 }
 
-/* http.md H-12: in this order, however they are given. */
+/* http.md H-12: the result has this order, whatever the input order. */
 static void the_best_way_comes_first(void **state)
 {
 	const struct ranked_path best_first[] = {

@@ -39,7 +39,7 @@ static struct web_cert *server_cert(const char *names, int days)
 	return c;
 }
 
-/* What one has to say, in pieces, to the other. */
+/* Delivers the pending output of one side to the other, in pieces of `cut` bytes. */
 static int carry(struct web *from, struct web *to, size_t cut, struct buf *out)
 {
 	struct buf wire = BUF_INIT;
@@ -52,7 +52,7 @@ static int carry(struct web *from, struct web *to, size_t cut, struct buf *out)
 	return err;
 }
 
-/* A client that wants `host`, and a server for `names`. What the client says in the end. */
+/* Runs a handshake between a client for `host` and a server for `names`. Returns the client's result. */
 static int shake_hands(const char *host, const char *names, int days, size_t cut)
 {
 	struct web_cert *theirs = server_cert(names, days), *ours;
@@ -63,7 +63,7 @@ static int shake_hands(const char *host, const char *names, int days, size_t cut
 	web_init(&client, ours, host);
 	web_init(&server, theirs, NULL);
 	web_cert_release(ours);
-	web_cert_release(theirs); /* sessions hold what they need */
+	web_cert_release(theirs); /* the sessions hold their own references */
 	for (int i = 0; i < 3 && !err; i++) {
 		assert_ok(carry(&client, &server, cut, &out));
 		err = carry(&server, &client, cut, &out);

@@ -7,7 +7,7 @@
 
 static const uint8_t mask[WS_MASK_BYTES] = {0x37, 0xfa, 0x21, 0x3d};
 
-/* One known frame, read by the side that may get it. */
+/* Reads a frame from the test vectors, as the side that may receive it. */
 static int read_known(const char *what, struct ws_reader *r)
 {
 	struct buf wire = BUF_INIT, out = BUF_INIT;
@@ -73,12 +73,12 @@ static void a_mask_is_the_same_from_any_place_on(void **state)
 		ws_mask(pieces + cut, bytes_of(plain + cut, sizeof(plain) - cut), mask, cut);
 		assert_bytes(bytes_of(pieces, sizeof(pieces)), bytes_of(whole, sizeof(whole)));
 	}
-	/* To a place before, over what is still to be read. */
+	/* The output may overlap the input at a lower address. */
 	ws_mask(plain, bytes_of(plain + 3, sizeof(plain) - 3), mask, 3);
 	assert_bytes(bytes_of(plain, sizeof(plain) - 3), bytes_of(whole + 3, sizeof(whole) - 3));
 }
 
-/* Appends a frame as a peer writes it. */
+/* Appends a frame with the given first header byte. */
 static void put_frame(struct buf *wire, uint8_t first, struct bytes what, bool is_masked)
 {
 	uint8_t header[WS_HEADER_BYTES_MAX];
@@ -94,7 +94,7 @@ static void put_frame(struct buf *wire, uint8_t first, struct bytes what, bool i
 		memcpy(to, what.at, what.len);
 }
 
-/* Messages in fragments, with pings between them, cut anywhere, are one stream of bytes. */
+/* Fragmented messages with interleaved pings form one byte stream, however the input is split. */
 static void content_comes_out_as_it_went_in_however_it_is_cut(void **state)
 {
 	struct rng_seeded seeded;
@@ -127,7 +127,7 @@ static void content_comes_out_as_it_went_in_however_it_is_cut(void **state)
 			in = bytes_from(in, piece.len);
 		}
 		assert_bytes(buf_bytes(&got), buf_bytes(&sent));
-		assert_bytes(bytes_of(r.ping, r.ping_len), bytes_of(bytes, 18)); /* the newest */
+		assert_bytes(bytes_of(r.ping, r.ping_len), bytes_of(bytes, 18)); /* the latest ping */
 		buf_deinit(&wire);
 		buf_deinit(&sent);
 		buf_deinit(&got);
@@ -144,16 +144,16 @@ static void what_no_peer_may_send_is_refused(void **state)
 		uint16_t code;
 	} bad[] = {
 		{BYTES_LIT("\xc2\x00"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* a reserved bit */
-		{BYTES_LIT("\x83\x00"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* unknown kinds */
+		{BYTES_LIT("\x83\x00"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* unknown opcodes */
 		{BYTES_LIT("\x8b\x00"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},
-		{BYTES_LIT("\x82\x00"), true, P2P_ERR_PROTOCOL, "ws_frame", 1002},          /* no mask */
-		{BYTES_LIT("\x82\x80"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* a mask */
-		{BYTES_LIT("\x80\x00"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* goes on with nothing */
-		{BYTES_LIT("\x02\x00\x82\x00"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002}, /* two at once */
-		{BYTES_LIT("\x09\x00"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* half a ping */
-		{BYTES_LIT("\x89\x7e"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* a long one */
-		{BYTES_LIT("\x88\x01x"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},        /* half a code */
-		{BYTES_LIT("\x82\x7e\x00\x7d"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002}, /* long-winded */
+		{BYTES_LIT("\x82\x00"), true, P2P_ERR_PROTOCOL, "ws_frame", 1002},          /* missing mask */
+		{BYTES_LIT("\x82\x80"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* unexpected mask */
+		{BYTES_LIT("\x80\x00"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* stray continuation */
+		{BYTES_LIT("\x02\x00\x82\x00"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002}, /* nested message */
+		{BYTES_LIT("\x09\x00"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* fragmented ping */
+		{BYTES_LIT("\x89\x7e"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},         /* oversized ping */
+		{BYTES_LIT("\x88\x01x"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},        /* partial close code */
+		{BYTES_LIT("\x82\x7e\x00\x7d"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002}, /* non-minimal length */
 		{BYTES_LIT("\x82\x7f\0\0\0\0\0\0\xff\xff"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},
 		{BYTES_LIT("\x82\x7f\x80\0\0\0\0\0\0\0"), false, P2P_ERR_PROTOCOL, "ws_frame", 1002},
 		{BYTES_LIT("\x82\x7f\0\0\0\0\0\x10\0\x01"), false, P2P_ERR_TOO_LARGE, "ws_large", 1009},
@@ -184,7 +184,7 @@ static void the_largest_frame_is_taken(void **state)
 	buf_deinit(&out);
 }
 
-/* How many of these frames are taken, behind one that begins a message; `why` is then said. */
+/* Returns how many repetitions of `frame` are accepted within a message before the reader fails with `why`. */
 static unsigned taken(struct bytes frame, const char *why)
 {
 	struct ws_reader r = {.wants_mask = false};

@@ -5,7 +5,7 @@
 
 #include "tests/lib/p2ptest.h"
 
-/* A client's frame; its mask is 0. */
+/* Appends a client frame with a mask of zeros. */
 static void put(struct buf *out, uint8_t first, size_t len)
 {
 	uint8_t header[WS_HEADER_BYTES_MAX];
@@ -66,7 +66,7 @@ static void expect_end(struct buf *in, int err, uint16_t code)
 	assert_int_equal(out.data[0], 0x80 | WS_CLOSE);
 	assert_int_equal(out.data[2] << 8 | out.data[3], code);
 	ws_session_send(&t, &out);
-	assert_int_equal(out.len, 4); /* said once */
+	assert_int_equal(out.len, 4); /* the close frame is sent only once */
 	assert_true(mono_is_never(ws_session_deadline(&t)));
 	buf_deinit(&out);
 	buf_deinit(in);
@@ -154,7 +154,7 @@ static void a_frame_that_trickles_in_ends_it(void **state)
 	ws_session_init(&t, t0);
 	assert_ok(ws_session_recv(&t, &in, t0, &f));
 	assert_ok(ws_session_tick(&t, then));
-	assert_ok(ws_session_recv(&t, &one, then, &f)); /* a byte in time keeps it */
+	assert_ok(ws_session_recv(&t, &one, then, &f)); /* progress resets the timer */
 	assert_int_equal(ws_session_deadline(&t).ns, mono_add_ms(then, WS_SESSION_STALL_MS).ns);
 	assert_err(ws_session_tick(&t, ws_session_deadline(&t)), P2P_ERR_TIMEOUT);
 	assert_string_equal(t.why, "ws_trickle");

@@ -114,7 +114,7 @@ static void our_question_is_answered_by_ourselves(void **state)
 			P2P_ERR_AGAIN);
 	assert_ok(ws_check_response(buf_bytes(&answer), key_bytes(KEY), &len));
 	assert_int_equal(len, answer.len);
-	/* An answer to somebody else. */
+	/* A response to a different key is refused. */
 	assert_err(ws_check_response(buf_bytes(&answer), key_bytes("AAAAAAAAAAAAAAAAAAAAAA=="), &len),
 		P2P_ERR_PROTOCOL);
 	buf_deinit(&question);

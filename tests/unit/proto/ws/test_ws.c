@@ -4,7 +4,7 @@
 #include "tests/lib/p2ptest.h"
 
 static struct rng_seeded seeded;
-static struct ws d, l; /* who dials, who listens */
+static struct ws d, l; /* dialer and listener */
 
 static int setup(void **state)
 {
@@ -23,7 +23,7 @@ static int teardown(void **state)
 	return 0;
 }
 
-/* What one has to say of its own, handed to the other in pieces. */
+/* Delivers the handshake and control frames of one side to the other, in pieces of `cut` bytes. */
 static int carry(struct ws *from, struct ws *to, size_t cut, struct buf *out)
 {
 	struct buf wire = BUF_INIT;
@@ -113,7 +113,7 @@ static void no_two_masks_are_the_same(void **state)
 	buf_deinit(&wire);
 }
 
-/* However many pings come before we get to answer, one pong is kept for them. */
+/* Only one pong is pending, however many pings arrive before we send it. */
 static void of_several_pings_the_newest_is_answered(void **state)
 {
 	struct buf wire = BUF_INIT, out = BUF_INIT;
@@ -156,7 +156,7 @@ static void a_broken_rule_is_named_in_the_last_word(void **state)
 	(void)state;
 	open_both(1000);
 	assert_err(ws_recv(&d, BYTES_LIT("\x82\x01x\x81\x01x"), &out), P2P_ERR_UNSUPPORTED);
-	assert_bytes(buf_bytes(&out), BYTES_LIT("x")); /* what came before */
+	assert_bytes(buf_bytes(&out), BYTES_LIT("x")); /* the payload before the error */
 	assert_string_equal(d.why, "ws_text");
 	ws_send(&d, &wire);
 	assert_err(ws_recv(&l, buf_bytes(&wire), &out), P2P_ERR_CLOSED);
@@ -185,7 +185,7 @@ static void what_stands_behind_the_head_is_read_as_frames(void **state)
 
 	(void)state;
 	ws_send(&d, &wire);
-	d.state = WS_OPEN; /* it does not wait for the answer */
+	d.state = WS_OPEN; /* the client does not wait for the response */
 	say(&d, &wire, 5, 'x');
 	assert_ok(ws_recv(&l, buf_bytes(&wire), &out));
 	assert_bytes(buf_bytes(&out), BYTES_LIT("xxxxx"));

@@ -14,7 +14,7 @@ static void what_goes_in_comes_out_in_order(void **state)
 	(void)state;
 	rng_seed(&rng, 3);
 	for (int i = 0; i < 4000; i++) {
-		/* Mostly small ones, and some that fill several blocks. */
+		/* Mostly small writes, and some that fill several blocks. */
 		size_t n = (size_t)rng_below(&rng.rng, i % 50 ? 300 : sizeof(piece)), before = q.len;
 
 		for (size_t k = 0; k < n; k++)
@@ -41,7 +41,7 @@ static void its_memory_follows_what_waits(void **state)
 		yamux_queue_put(&q, bytes_of(bulk, sizeof(bulk) - q.len));
 		yamux_queue_take(&q, bulk, sizeof(bulk) - left);
 		assert_true(q.memory <= left + 2 * YAMUX_BLOCK_BYTES + 1024);
-		if (left <= YAMUX_BLOCK_BYTES / 4) /* of the last block */
+		if (left <= YAMUX_BLOCK_BYTES / 4) /* only the last block remains */
 			assert_true(q.memory <= 1100 || q.memory <= 4 * left + 100);
 	}
 	yamux_queue_take(&q, bulk, q.len);
