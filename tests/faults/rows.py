@@ -150,7 +150,7 @@ ROWS = {
         unit.daemon.net.test_swarm.a_silent_stranger_is_closed_at_the_first_byte_deadline
         unit.daemon.net.test_swarm.a_slow_loris_is_closed_after_fifteen_seconds_in_all
         unit.daemon.net.test_ask.half_a_question_is_reset_after_ten_seconds
-        unit.proto.conn.test_over_ws.an_upgrade_has_ten_seconds
+        unit.proto.conn.test_over_ws.the_upgrade_times_out_after_ten_seconds
         unit.daemon.control.test_server.a_line_that_does_not_end_closes_the_client"""),
     30: row("a reader that never reads", """
         test_control.Lines.test_a_client_that_does_not_read_is_dropped

@@ -19,7 +19,7 @@ static struct bytes next_part(struct bytes *rest)
 	return part;
 }
 
-static void check_question(struct acme *a)
+static void check_request(struct acme *a)
 {
 	struct https_request q = HTTPS_REQUEST_INIT;
 	struct url url;
@@ -51,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			now = a.until;
 			acme_tick(&a);
 		}
-		check_question(&a);
+		check_request(&a);
 		if (http1_response_head(head, &h))
 			break;
 		acme_handle_response(&a, &(struct https_response){.head = &h, .body = body}, now);

@@ -10,11 +10,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const struct maddr_ip asker = {.family = 4, .ip = {8, 8, 8, 8}, .port = 50000};
+static const struct maddr_ip client = {.family = 4, .ip = {8, 8, 8, 8}, .port = 50000};
 static const struct maddr_ip own = {.family = 4, .ip = {9, 9, 9, 9}};
-static const struct autonat_capabilities means = {.tcp = true, .quic = true, .ip4 = true, .ip6 = true, .own = &own, .own_count = 1};
+static const struct autonat_capabilities caps = {.tcp = true, .quic = true, .ip4 = true, .ip6 = true, .own = &own, .own_count = 1};
 
-static void serve(struct bytes in, size_t step)
+static void run_server(struct bytes in, size_t step)
 {
 	struct rng_seeded rng;
 	struct autonat_server s;
@@ -23,11 +23,11 @@ static void serve(struct bytes in, size_t step)
 	int err = 0;
 
 	rng_seed(&rng, 1);
-	autonat_server_init(&s, &asker);
+	autonat_server_init(&s, &client);
 	while (!err && in.len && s.phase != AUTONAT_DIALING) {
 		struct bytes piece = bytes_head(in, step);
 
-		err = autonat_server_recv(&s, piece, &means, true, &rng.rng, &out);
+		err = autonat_server_recv(&s, piece, &caps, true, &rng.rng, &out);
 		taken += piece.len;
 		in = bytes_from(in, piece.len);
 	}
@@ -36,7 +36,7 @@ static void serve(struct bytes in, size_t step)
 
 		CHECK(maddr_to_ip(&s.addr, &to) == 0 && maddr_reach(&s.addr) == MADDR_REACH_PUBLIC);
 		CHECK(to.family != 4 || memcmp(to.ip, own.ip, 4) != 0);
-		CHECK(autonat_is_client_ip(&s.addr, &asker) || taken >= AUTONAT_DATA_MIN);
+		CHECK(autonat_is_client_ip(&s.addr, &client) || taken >= AUTONAT_DATA_MIN);
 		CHECK(autonat_server_end(&s, AUTONAT_DIAL_OK, &out) == 0 && s.phase == AUTONAT_ENDED);
 	}
 	CHECK(s.in.part.len <= AUTONAT_BYTES_MAX);
@@ -45,7 +45,7 @@ static void serve(struct bytes in, size_t step)
 	buf_deinit(&out);
 }
 
-static void ask(struct bytes in, size_t step)
+static void run_client(struct bytes in, size_t step)
 {
 	struct maddr addr;
 	struct autonat_client a;
@@ -53,7 +53,7 @@ static void ask(struct bytes in, size_t step)
 	size_t sent = 0;
 	int err = P2P_ERR_AGAIN;
 
-	maddr_from_ip_tcp(&asker, &addr);
+	maddr_from_ip_tcp(&client, &addr);
 	autonat_client_init(&a, &addr, 7);
 	while (err == P2P_ERR_AGAIN && in.len) {
 		struct bytes piece = bytes_head(in, step);
@@ -105,8 +105,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	in = bytes_of(data + 2, size - 2);
 	step = data[1] ? data[1] : size;
 	switch (data[0] % 4) {
-	case 0: serve(in, step); break;
-	case 1: ask(in, step); break;
+	case 0: run_server(in, step); break;
+	case 1: run_client(in, step); break;
 	case 2: read_once(in, step, AUTONAT_1_BYTES_MAX, true); break;
 	case 3: read_once(in, step, AUTONAT_BACK_BYTES_MAX, false); break;
 	}

@@ -48,15 +48,15 @@ static void as_signed_payload(struct bytes in)
 	struct buf payload = BUF_INIT, sealed = BUF_INIT;
 	struct peer_id self;
 	struct key_pair k;
-	struct metadata card;
+	struct metadata meta;
 
 	key_from_seed(seed, &k);
 	key_pair_peer_id(&k, &self);
 	require(pb_put_bytes(&payload, 1, peer_id_bytes(&self)) == 0);
 	require(buf_put(&payload, in) == 0);
 	if (envelope_seal(&sealed, &k, BYTES_LIT("p2pos-card"), BYTES_LIT("/p2pos/card"), buf_bytes(&payload)) == 0 &&
-		metadata_open(buf_bytes(&sealed), &card) == 0)
-		check(&card, &k);
+		metadata_open(buf_bytes(&sealed), &meta) == 0)
+		check(&meta, &k);
 	buf_deinit(&payload);
 	buf_deinit(&sealed);
 }
@@ -64,12 +64,12 @@ static void as_signed_payload(struct bytes in)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct bytes in = bytes_of(data, size);
-	struct metadata card;
+	struct metadata meta;
 
-	if (metadata_open(in, &card) == 0)
-		check(&card, NULL);
-	metadata_read(in, &card);
-	check(&card, NULL);
+	if (metadata_open(in, &meta) == 0)
+		check(&meta, NULL);
+	metadata_read(in, &meta);
+	check(&meta, NULL);
 	as_signed_payload(in);
 	return 0;
 }

@@ -27,7 +27,7 @@ static struct bytes next_part(struct bytes *in)
 	return part;
 }
 
-static void asks_ping(struct bytes in)
+static void run_ping_client(struct bytes in)
 {
 	struct rng_seeded rng;
 	struct ping p;
@@ -44,7 +44,7 @@ static void asks_ping(struct bytes in)
 		}
 }
 
-static void answers_ping(struct bytes in)
+static void run_ping_server(struct bytes in)
 {
 	struct ping_echo e;
 	mono_t now = {NS_PER_SEC};
@@ -67,7 +67,7 @@ static void answers_ping(struct bytes in)
 	}
 }
 
-static void answers_perf(struct bytes in)
+static void run_perf_server(struct bytes in)
 {
 	struct perf_server s;
 	mono_t now = {NS_PER_SEC};
@@ -88,7 +88,7 @@ static void answers_perf(struct bytes in)
 	}
 }
 
-static void asks_perf(struct bytes in)
+static void run_perf_client(struct bytes in)
 {
 	struct perf_client c;
 	struct perf_result r;
@@ -112,7 +112,7 @@ static void asks_perf(struct bytes in)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static void (*const sides[])(struct bytes in) = {asks_ping, answers_ping, answers_perf, asks_perf};
+	static void (*const sides[])(struct bytes in) = {run_ping_client, run_ping_server, run_perf_server, run_perf_client};
 
 	if (size)
 		sides[data[0] % 4](bytes_of(data + 1, size - 1));

@@ -34,7 +34,7 @@ static const struct row good[] = {
 struct run {
 	struct es256 account, key;
 	struct acme a;
-	struct said said;
+	struct response_storage storage;
 };
 
 static void begin(struct run *r, const char *directory)
@@ -56,7 +56,7 @@ static void end(struct run *r)
 
 static void answer(struct run *r, const char *head, const char *body)
 {
-	acme_handle_response(&r->a, web_says(&r->said, head, body), t0);
+	acme_handle_response(&r->a, make_response(&r->storage, head, body), t0);
 }
 
 static void play(struct run *r, const struct row *row)
@@ -88,7 +88,7 @@ static void play_until(struct run *r, enum acme_step step)
 	assert_int_equal(r->a.step, step);
 }
 
-static void a_certificate_is_signed(void **state)
+static void a_certificate_is_issued(void **state)
 {
 	struct run r;
 
@@ -105,7 +105,7 @@ static void a_certificate_is_signed(void **state)
 	end(&r);
 }
 
-static void a_name_that_it_remembers_needs_no_record(void **state)
+static void an_authorized_name_needs_no_challenge(void **state)
 {
 	struct run r;
 
@@ -116,7 +116,7 @@ static void a_name_that_it_remembers_needs_no_record(void **state)
 	end(&r);
 }
 
-static void a_refused_nonce_is_replaced_but_not_for_ever(void **state)
+static void a_rejected_nonce_is_retried_up_to_a_limit(void **state)
 {
 	struct run r;
 
@@ -133,7 +133,7 @@ static void a_refused_nonce_is_replaced_but_not_for_ever(void **state)
 	end(&r);
 }
 
-static void what_it_refuses_is_told_in_its_words(void **state)
+static void server_errors_are_quoted(void **state)
 {
 	struct run r;
 
@@ -159,7 +159,7 @@ static void what_it_refuses_is_told_in_its_words(void **state)
 	end(&r);
 }
 
-static void it_has_three_minutes_to_decide(void **state)
+static void polling_ends_after_three_minutes(void **state)
 {
 	struct run r;
 	mono_t now = t0;
@@ -168,7 +168,7 @@ static void it_has_three_minutes_to_decide(void **state)
 	play_until(&r, ACME_VALIDATION);
 	for (int i = 0; r.a.state == ACME_REQUESTING; i++) {
 		assert_true(i < 10);
-		acme_handle_response(&r.a, web_says(&r.said, "200 OK\r\nReplay-Nonce: 1", "{\"status\":\"pending\"}"), now);
+		acme_handle_response(&r.a, make_response(&r.storage, "200 OK\r\nReplay-Nonce: 1", "{\"status\":\"pending\"}"), now);
 		now = r.a.until;
 		acme_tick(&r.a);
 	}
@@ -178,7 +178,7 @@ static void it_has_three_minutes_to_decide(void **state)
 	end(&r);
 }
 
-static void answers_that_lack_something_end_it(void **state)
+static void incomplete_responses_fail_the_order(void **state)
 {
 	static const struct {
 		enum acme_step step;
@@ -210,7 +210,7 @@ static void answers_that_lack_something_end_it(void **state)
 	}
 }
 
-static void no_answer_and_no_address_end_it(void **state)
+static void a_network_error_or_invalid_url_fails_the_order(void **state)
 {
 	const struct https_response none = {.why = "cannot connect to the server: refused"};
 	struct run r;
@@ -228,13 +228,13 @@ static void no_answer_and_no_address_end_it(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_certificate_is_signed),
-		cmocka_unit_test(a_name_that_it_remembers_needs_no_record),
-		cmocka_unit_test(a_refused_nonce_is_replaced_but_not_for_ever),
-		cmocka_unit_test(what_it_refuses_is_told_in_its_words),
-		cmocka_unit_test(it_has_three_minutes_to_decide),
-		cmocka_unit_test(answers_that_lack_something_end_it),
-		cmocka_unit_test(no_answer_and_no_address_end_it),
+		cmocka_unit_test(a_certificate_is_issued),
+		cmocka_unit_test(an_authorized_name_needs_no_challenge),
+		cmocka_unit_test(a_rejected_nonce_is_retried_up_to_a_limit),
+		cmocka_unit_test(server_errors_are_quoted),
+		cmocka_unit_test(polling_ends_after_three_minutes),
+		cmocka_unit_test(incomplete_responses_fail_the_order),
+		cmocka_unit_test(a_network_error_or_invalid_url_fails_the_order),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,7 +14,7 @@ struct run {
 	struct key_pair us, server;
 	struct maddr addr;
 	struct broker b;
-	struct said said;
+	struct response_storage storage;
 	struct https_request q;
 	char field[4096];
 };
@@ -58,7 +58,7 @@ static void ask(struct run *r)
 
 static void answer(struct run *r, const char *head, const char *body)
 {
-	broker_handle_response(&r->b, web_says(&r->said, head, body));
+	broker_handle_response(&r->b, make_response(&r->storage, head, body));
 }
 
 /* The value of a parameter that we have sent. */
@@ -118,7 +118,7 @@ static const char *challenge_field(struct run *r, const struct key_pair *signer,
 	return buf_cstr(out);
 }
 
-static void a_server_that_proves_itself_gets_the_question(void **state)
+static void an_authenticated_server_gets_the_request(void **state)
 {
 	struct buf field = BUF_INIT;
 	struct run r;
@@ -168,7 +168,7 @@ static void a_server_may_want_our_proof_first(void **state)
 	end(&r);
 }
 
-static void a_server_without_the_key_that_it_names_learns_nothing(void **state)
+static void a_server_with_an_invalid_signature_is_rejected(void **state)
 {
 	struct buf field = BUF_INIT;
 	struct run r;
@@ -183,7 +183,7 @@ static void a_server_without_the_key_that_it_names_learns_nothing(void **state)
 	end(&r);
 }
 
-static void what_it_refuses_is_told_in_its_words(void **state)
+static void server_errors_are_quoted(void **state)
 {
 	static const struct {
 		const char *head, *body, *why;
@@ -217,7 +217,7 @@ static void what_it_refuses_is_told_in_its_words(void **state)
 	end(&r);
 }
 
-static void a_server_that_asks_nobody_has_not_taken_anything(void **state)
+static void a_success_without_authentication_is_a_failure(void **state)
 {
 	struct run r;
 
@@ -230,7 +230,7 @@ static void a_server_that_asks_nobody_has_not_taken_anything(void **state)
 }
 
 /* Uses the challenges of the vectors in a real exchange, and compares the signatures. */
-static void signatures_are_as_the_vectors_have_them(void **state)
+static void signatures_match_the_vectors(void **state)
 {
 	const json_t *all = json_object_get(vectors_group("http_peer_id_auth"), "vectors"), *of_server = json_array_get(all, 1),
 		     *of_client = json_array_get(all, 2);
@@ -239,7 +239,7 @@ static void signatures_are_as_the_vectors_have_them(void **state)
 	struct rng_seeded rng;
 	struct peer_auth a;
 	struct buf out = BUF_INIT;
-	struct said s;
+	struct response_storage s;
 	char head[2048];
 
 	(void)state;
@@ -249,7 +249,7 @@ static void signatures_are_as_the_vectors_have_them(void **state)
 	(void)snprintf(head, sizeof(head), "401 Who\r\nWWW-Authenticate: libp2p-PeerID challenge-client=\"%s\", public-key=\"%s\", "
 					   "sig=\"%s\", opaque=\"x\"",
 		vectors_text(params, "challenge-client"), vectors_text(params, "server-public-key"), vectors_text(of_server, "signature"));
-	assert_err(peer_auth_handle_response(&a, web_says(&s, head, "")->head), P2P_ERR_AGAIN);
+	assert_err(peer_auth_handle_response(&a, make_response(&s, head, "")->head), P2P_ERR_AGAIN);
 	assert_true(peer_auth_is_server_verified(&a));
 	assert_ok(peer_auth_put(&a, &out));
 	assert_non_null(strstr(buf_cstr(&out), vectors_text(of_client, "signature")));
@@ -259,12 +259,12 @@ static void signatures_are_as_the_vectors_have_them(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_server_that_proves_itself_gets_the_question),
+		cmocka_unit_test(an_authenticated_server_gets_the_request),
 		cmocka_unit_test(a_server_may_want_our_proof_first),
-		cmocka_unit_test(a_server_without_the_key_that_it_names_learns_nothing),
-		cmocka_unit_test(what_it_refuses_is_told_in_its_words),
-		cmocka_unit_test(a_server_that_asks_nobody_has_not_taken_anything),
-		cmocka_unit_test(signatures_are_as_the_vectors_have_them),
+		cmocka_unit_test(a_server_with_an_invalid_signature_is_rejected),
+		cmocka_unit_test(server_errors_are_quoted),
+		cmocka_unit_test(a_success_without_authentication_is_a_failure),
+		cmocka_unit_test(signatures_match_the_vectors),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

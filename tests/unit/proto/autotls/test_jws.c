@@ -29,7 +29,7 @@ static void the_record_is_the_hash_of_token_and_key(void **state)
 	assert_string_equal(value, vectors_text(v, "value"));
 }
 
-static void a_key_is_named_by_its_canonical_form(void **state)
+static void the_thumbprint_hashes_the_canonical_key(void **state)
 {
 	char thumbprint[JWS_HASH_SIZE];
 	struct es256 k;
@@ -90,7 +90,7 @@ static void seal(const struct es256 *k, const char *kid, const char *payload, co
 	buf_deinit(&part);
 }
 
-static void a_request_is_signed_with_its_address_and_nonce(void **state)
+static void a_request_is_signed_with_its_url_and_nonce(void **state)
 {
 	struct es256 k;
 
@@ -103,7 +103,7 @@ static void a_request_is_signed_with_its_address_and_nonce(void **state)
 	es256_deinit(&k);
 }
 
-static void a_key_outlives_the_program(void **state)
+static void a_key_round_trips_through_pem(void **state)
 {
 	struct buf text = BUF_INIT;
 	struct es256 k, again;
@@ -122,7 +122,7 @@ static void a_key_outlives_the_program(void **state)
 	buf_deinit(&text);
 }
 
-static void a_request_names_what_it_is_for(void **state)
+static void a_csr_contains_the_name(void **state)
 {
 	struct buf der = BUF_WITH_MAX(ES256_CSR_BYTES_MAX);
 	gnutls_x509_crq_t crq;
@@ -148,10 +148,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_record_is_the_hash_of_token_and_key),
-		cmocka_unit_test(a_key_is_named_by_its_canonical_form),
-		cmocka_unit_test(a_request_is_signed_with_its_address_and_nonce),
-		cmocka_unit_test(a_key_outlives_the_program),
-		cmocka_unit_test(a_request_names_what_it_is_for),
+		cmocka_unit_test(the_thumbprint_hashes_the_canonical_key),
+		cmocka_unit_test(a_request_is_signed_with_its_url_and_nonce),
+		cmocka_unit_test(a_key_round_trips_through_pem),
+		cmocka_unit_test(a_csr_contains_the_name),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -19,7 +19,7 @@ static struct maddr_ip ip_of(const char *text)
 	return ip;
 }
 
-static void an_address_is_a_label(void **state)
+static void labels_match_the_vectors(void **state)
 {
 	const json_t *v;
 	char label[AUTOTLS_LABEL_SIZE];
@@ -34,7 +34,7 @@ static void an_address_is_a_label(void **state)
 	}
 }
 
-static void an_address_in_the_clothes_of_another_has_none(void **state)
+static void an_ipv4_mapped_address_has_no_label(void **state)
 {
 	struct maddr_ip ip = ip_of("::ffff:1.2.3.4");
 	char label[AUTOTLS_LABEL_SIZE];
@@ -52,7 +52,7 @@ static void the_longest_label_fits(void **state)
 	assert_string_equal(autotls_label(&ip, label), "1111-2222-3333-4444-5555-6666-7777-8888");
 }
 
-static void the_domain_is_that_of_the_broker(void **state)
+static void the_zone_uses_the_brokers_domain(void **state)
 {
 	const json_t *v = json_object_get(vectors_group("autotls"), "peer_label");
 	char zone[AUTOTLS_NAME_SIZE], want[AUTOTLS_NAME_SIZE + 2], long_host[260];
@@ -74,10 +74,10 @@ static void the_domain_is_that_of_the_broker(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(an_address_is_a_label),
-		cmocka_unit_test(an_address_in_the_clothes_of_another_has_none),
+		cmocka_unit_test(labels_match_the_vectors),
+		cmocka_unit_test(an_ipv4_mapped_address_has_no_label),
 		cmocka_unit_test(the_longest_label_fits),
-		cmocka_unit_test(the_domain_is_that_of_the_broker),
+		cmocka_unit_test(the_zone_uses_the_brokers_domain),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

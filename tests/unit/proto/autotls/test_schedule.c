@@ -4,7 +4,7 @@
 #include "proto/autotls/https.h"
 #include "tests/unit/proto/autotls/web.h"
 
-static void each_failure_doubles_the_time_up_to_a_day(void **state)
+static void each_failure_doubles_the_backoff_up_to_a_day(void **state)
 {
 	static const int64_t hours[] = {1, 2, 4, 8, 16, 24, 24};
 
@@ -14,7 +14,7 @@ static void each_failure_doubles_the_time_up_to_a_day(void **state)
 	assert_int_equal(autotls_retry_sec(1u << 31, 0), 24 * 3600);
 }
 
-static void a_server_can_ask_for_more_but_not_for_less(void **state)
+static void retry_after_can_only_lengthen_the_backoff(void **state)
 {
 	(void)state;
 	assert_int_equal(autotls_retry_sec(1, 60), 3600);
@@ -30,30 +30,30 @@ static void a_certificate_is_renewed_after_two_thirds(void **state)
 	assert_int_equal(at.sec, 1000 + 60 * 86400);
 }
 
-static void seconds_of_a_server_are_bounded(void **state)
+static void retry_after_is_parsed_and_capped(void **state)
 {
 	static const struct {
 		const char *field;
 		int64_t sec;
 	} rows[] = {{"120", 120}, {"99999999999999999999999999", 86400}, {"-5", 0}, {"Wed, 21 Oct 2015 07:28:00 GMT", 0}, {"", 0}};
-	struct said s;
+	struct response_storage s;
 	char text[128];
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		(void)snprintf(text, sizeof(text), "503 Busy\r\nRetry-After: %s", rows[i].field);
-		assert_int_equal(https_get_retry_after(web_says(&s, text, "")->head), rows[i].sec);
+		assert_int_equal(https_get_retry_after(make_response(&s, text, "")->head), rows[i].sec);
 	}
-	assert_int_equal(https_get_retry_after(web_says(&s, "503 Busy\r\nX: y", "")->head), 0);
+	assert_int_equal(https_get_retry_after(make_response(&s, "503 Busy\r\nX: y", "")->head), 0);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(each_failure_doubles_the_time_up_to_a_day),
-		cmocka_unit_test(a_server_can_ask_for_more_but_not_for_less),
+		cmocka_unit_test(each_failure_doubles_the_backoff_up_to_a_day),
+		cmocka_unit_test(retry_after_can_only_lengthen_the_backoff),
 		cmocka_unit_test(a_certificate_is_renewed_after_two_thirds),
-		cmocka_unit_test(seconds_of_a_server_are_bounded),
+		cmocka_unit_test(retry_after_is_parsed_and_capped),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,14 +8,14 @@
 #include "proto/autotls/https.h"
 #include "tests/lib/p2ptest.h"
 
-struct said {
+struct response_storage {
 	char text[8192];
 	struct http1_head head;
 	struct https_response answer;
 };
 
 /* `status_and_fields` is "200 OK\r\nX: y". */
-static inline const struct https_response *web_says(struct said *s, const char *status_and_fields, const char *body)
+static inline const struct https_response *make_response(struct response_storage *s, const char *status_and_fields, const char *body)
 {
 	(void)snprintf(s->text, sizeof(s->text), "HTTP/1.1 %s\r\n\r\n", status_and_fields);
 	assert_ok(http1_response_head(bytes_str(s->text), &s->head));

@@ -2,7 +2,7 @@
 #include "proto/base/plain.h"
 #include "tests/lib/p2ptest.h"
 
-static void text_loses_what_editors_and_browsers_put_around_it(void **state)
+static void surrounding_whitespace_and_the_bom_are_stripped(void **state)
 {
 	static const struct {
 		struct bytes in;
@@ -26,7 +26,7 @@ static void text_loses_what_editors_and_browsers_put_around_it(void **state)
 	}
 }
 
-static void what_cannot_be_read_is_named_with_its_line(void **state)
+static void invalid_text_is_reported_with_its_line(void **state)
 {
 	static const struct {
 		struct bytes in;
@@ -53,7 +53,7 @@ static void what_cannot_be_read_is_named_with_its_line(void **state)
 	}
 }
 
-static void a_word_has_no_lines_around_it(void **state)
+static void a_single_value_loses_surrounding_line_breaks(void **state)
 {
 	struct bytes got;
 
@@ -66,9 +66,9 @@ static void a_word_has_no_lines_around_it(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(text_loses_what_editors_and_browsers_put_around_it),
-		cmocka_unit_test(what_cannot_be_read_is_named_with_its_line),
-		cmocka_unit_test(a_word_has_no_lines_around_it),
+		cmocka_unit_test(surrounding_whitespace_and_the_bom_are_stripped),
+		cmocka_unit_test(invalid_text_is_reported_with_its_line),
+		cmocka_unit_test(a_single_value_loses_surrounding_line_breaks),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,7 +16,7 @@ static void a_slot_keeps_its_highest_value(void **state)
 	assert_int_equal(recent_at(&r, 8), 0);
 }
 
-static void values_go_after_their_time(void **state)
+static void old_values_expire(void **state)
 {
 	struct recent r = {0};
 
@@ -41,7 +41,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_slot_keeps_its_highest_value),
-		cmocka_unit_test(values_go_after_their_time),
+		cmocka_unit_test(old_values_expire),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

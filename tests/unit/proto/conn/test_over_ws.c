@@ -6,7 +6,7 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/pair.h"
 
-#define QUESTION                                                                                   \
+#define UPGRADE_REQUEST                                                                                   \
 	"GET / HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"               \
 	"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
 
@@ -21,7 +21,7 @@ static int teardown(void **state)
 }
 
 /* Creates a single connection, as the dialer or the listener. */
-static struct conn *alone(int side, bool speaks_ws)
+static struct conn *new_single_conn(int side, bool speaks_ws)
 {
 	struct pair_side *s = &p.side[side];
 	struct conn_opts opts = {.side = side == PAIR_D ? CONN_DIALER : CONN_LISTENER, .identity = &s->identity,
@@ -40,7 +40,7 @@ static const char *carrier_of(int side)
 	return info.carrier;
 }
 
-static void a_conversation_may_be_cut_anywhere(void **state)
+static void a_connection_survives_any_fragmentation(void **state)
 {
 	(void)state;
 	for (p.cut = 1; p.cut < 100; p.cut += 6) {
@@ -60,36 +60,36 @@ static void a_conversation_may_be_cut_anywhere(void **state)
 	}
 }
 
-static void the_first_byte_tells_who_speaks_http(void **state)
+static void the_first_byte_identifies_an_http_client(void **state)
 {
 	struct buf out = BUF_INIT;
 
 	(void)state;
 	pair_init(&p, 1);
-	assert_ok(conn_recv(alone(PAIR_L, true), BYTES_LIT("\x13"), p.now));
+	assert_ok(conn_recv(new_single_conn(PAIR_L, true), BYTES_LIT("\x13"), p.now));
 	assert_string_equal(carrier_of(PAIR_L), "");
 	assert_ok(conn_recv(p.side[PAIR_L].conn, BYTES_LIT("/multistream/1.0.0\n"), p.now));
 	conn_free(p.side[PAIR_L].conn);
 
-	assert_ok(conn_recv(alone(PAIR_L, true), BYTES_LIT("G"), p.now));
+	assert_ok(conn_recv(new_single_conn(PAIR_L, true), BYTES_LIT("G"), p.now));
 	assert_string_equal(carrier_of(PAIR_L), "ws");
-	assert_ok(conn_recv(p.side[PAIR_L].conn, bytes_from(BYTES_LIT(QUESTION), 1), p.now));
+	assert_ok(conn_recv(p.side[PAIR_L].conn, bytes_from(BYTES_LIT(UPGRADE_REQUEST), 1), p.now));
 	conn_send(p.side[PAIR_L].conn, &out, 1 << 16, p.now);
 	assert_int_equal(memcmp(out.data, "HTTP/1.1 101 ", 13), 0);
 	buf_deinit(&out);
 	conn_free(p.side[PAIR_L].conn);
 
 	/* A listener without WebSocket support refuses HTTP. */
-	assert_err(conn_recv(alone(PAIR_L, false), BYTES_LIT(QUESTION), p.now), P2P_ERR_PROTOCOL);
+	assert_err(conn_recv(new_single_conn(PAIR_L, false), BYTES_LIT(UPGRADE_REQUEST), p.now), P2P_ERR_PROTOCOL);
 	pair_events(&p, PAIR_L);
 	pair_assert_closed(&p, PAIR_L, P2P_ERR_PROTOCOL, "select_malformed");
 }
 
-static void an_upgrade_has_ten_seconds(void **state)
+static void the_upgrade_times_out_after_ten_seconds(void **state)
 {
 	(void)state;
 	pair_init(&p, 1);
-	(void)alone(PAIR_L, true);
+	(void)new_single_conn(PAIR_L, true);
 	p.now = mono_add_ms(p.now, 4000);
 	assert_ok(conn_recv(p.side[PAIR_L].conn, BYTES_LIT("GET"), p.now));
 	assert_int_equal(mono_since_ms(conn_deadline(p.side[PAIR_L].conn), p.now), 10000);
@@ -99,13 +99,13 @@ static void an_upgrade_has_ten_seconds(void **state)
 	pair_assert_closed(&p, PAIR_L, P2P_ERR_TIMEOUT, "ws_timeout");
 }
 
-static void a_question_for_a_page_is_refused_with_a_word(void **state)
+static void a_plain_http_request_gets_426(void **state)
 {
 	struct buf out = BUF_INIT;
 
 	(void)state;
 	pair_init(&p, 1);
-	assert_err(conn_recv(alone(PAIR_L, true), BYTES_LIT("GET / HTTP/1.1\r\nHost: a\r\n\r\n"), p.now),
+	assert_err(conn_recv(new_single_conn(PAIR_L, true), BYTES_LIT("GET / HTTP/1.1\r\nHost: a\r\n\r\n"), p.now),
 		P2P_ERR_UNSUPPORTED);
 	pair_events(&p, PAIR_L);
 	pair_assert_closed(&p, PAIR_L, P2P_ERR_UNSUPPORTED, "ws_upgrade");
@@ -114,13 +114,13 @@ static void a_question_for_a_page_is_refused_with_a_word(void **state)
 	buf_deinit(&out);
 }
 
-static void nothing_is_said_to_a_server_that_does_not_change(void **state)
+static void no_data_is_sent_to_a_server_that_does_not_upgrade(void **state)
 {
 	struct buf out = BUF_INIT;
 
 	(void)state;
 	pair_init(&p, 1);
-	conn_send(alone(PAIR_D, true), &out, 1 << 16, p.now);
+	conn_send(new_single_conn(PAIR_D, true), &out, 1 << 16, p.now);
 	assert_non_null(strstr(buf_cstr(&out), "\r\n\r\n"));
 	assert_null(memmem(out.data, out.len, "multistream", 11));
 	assert_false(conn_wants_send(p.side[PAIR_D].conn));
@@ -132,7 +132,7 @@ static void nothing_is_said_to_a_server_that_does_not_change(void **state)
 }
 
 /* The peer receives the muxer's shutdown reason before the WebSocket close frame. */
-static void a_goodbye_ends_with_a_close_frame(void **state)
+static void a_graceful_close_ends_with_a_close_frame(void **state)
 {
 	struct buf out = BUF_INIT;
 
@@ -156,12 +156,12 @@ static void a_goodbye_ends_with_a_close_frame(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(a_conversation_may_be_cut_anywhere),
-		TEST(the_first_byte_tells_who_speaks_http),
-		TEST(an_upgrade_has_ten_seconds),
-		TEST(a_question_for_a_page_is_refused_with_a_word),
-		TEST(nothing_is_said_to_a_server_that_does_not_change),
-		TEST(a_goodbye_ends_with_a_close_frame),
+		TEST(a_connection_survives_any_fragmentation),
+		TEST(the_first_byte_identifies_an_http_client),
+		TEST(the_upgrade_times_out_after_ten_seconds),
+		TEST(a_plain_http_request_gets_426),
+		TEST(no_data_is_sent_to_a_server_that_does_not_upgrade),
+		TEST(a_graceful_close_ends_with_a_close_frame),
 	};
 
 	return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,7 +33,7 @@ static void begin(struct both *b, const char *host)
 }
 
 /* Returns the client's next Authorization header, as the server parses it. */
-static const struct http1_field *said(struct both *b)
+static const struct http1_field *next_authorization(struct both *b)
 {
 	struct buf fields = BUF_INIT;
 
@@ -44,7 +44,7 @@ static const struct http1_field *said(struct both *b)
 	return http1_field(&b->head, "authorization", 0);
 }
 
-static int answered(struct both *b, unsigned status, struct buf *fields)
+static int send_response(struct both *b, unsigned status, struct buf *fields)
 {
 	struct http1_head h;
 	char text[4096];
@@ -58,22 +58,22 @@ static int answered(struct both *b, unsigned status, struct buf *fields)
 }
 
 /* Runs the handshake until the client has a bearer token. */
-static void meet(struct both *b, mono_t now)
+static void authenticate(struct both *b, mono_t now)
 {
 	struct buf fields = BUF_INIT;
 	struct peer_id peer, expected;
 
-	assert_err(peer_check(&b->server, said(b), BYTES_LIT(HOST), now, &peer, &fields), P2P_ERR_REFUSED);
+	assert_err(peer_check(&b->server, next_authorization(b), BYTES_LIT(HOST), now, &peer, &fields), P2P_ERR_REFUSED);
 	peer_check_put_challenge(&b->server, BYTES_LIT(HOST), now, &fields);
-	assert_err(answered(b, 401, &fields), P2P_ERR_AGAIN);
-	assert_ok(peer_check(&b->server, said(b), BYTES_LIT(HOST), now, &peer, &fields));
+	assert_err(send_response(b, 401, &fields), P2P_ERR_AGAIN);
+	assert_ok(peer_check(&b->server, next_authorization(b), BYTES_LIT(HOST), now, &peer, &fields));
 	key_pair_peer_id(&b->client_key, &expected);
 	assert_true(peer_id_eq(&peer, &expected));
-	assert_err(answered(b, 200, &fields), P2P_ERR_AGAIN); /* the server is verified; repeat the request */
+	assert_err(send_response(b, 200, &fields), P2P_ERR_AGAIN); /* the server is verified; repeat the request */
 	assert_true(peer_auth_is_server_verified(&b->client));
 }
 
-static void both_sides_learn_who_is_there(void **state)
+static void client_and_server_authenticate_each_other(void **state)
 {
 	static const char *const hosts[] = {HOST, "example.com"}; /* with and without the port */
 	struct both b;
@@ -83,14 +83,14 @@ static void both_sides_learn_who_is_there(void **state)
 	(void)state;
 	for (int i = 0; i < 2; i++) {
 		begin(&b, hosts[i]);
-		meet(&b, t0);
-		assert_ok(peer_check(&b.server, said(&b), BYTES_LIT(HOST), t0, &peer, &fields));
+		authenticate(&b, t0);
+		assert_ok(peer_check(&b.server, next_authorization(&b), BYTES_LIT(HOST), t0, &peer, &fields));
 		assert_int_equal(fields.len, 0);
 		peer_check_deinit(&b.server);
 	}
 }
 
-static void a_word_is_good_for_one_host_and_an_hour(void **state)
+static void a_bearer_token_is_valid_for_one_host_and_one_hour(void **state)
 {
 	mono_t later = mono_add_ms(t0, PEER_CHECK_BEARER_SEC * 1000);
 	struct both b;
@@ -99,15 +99,15 @@ static void a_word_is_good_for_one_host_and_an_hour(void **state)
 
 	(void)state;
 	begin(&b, HOST);
-	meet(&b, t0);
-	assert_ok(peer_check(&b.server, said(&b), BYTES_LIT(HOST), later, &peer, &fields));
-	assert_err(peer_check(&b.server, said(&b), BYTES_LIT("example.org"), later, &peer, &fields), P2P_ERR_REFUSED);
-	assert_err(peer_check(&b.server, said(&b), BYTES_LIT(HOST), mono_add_ms(later, 1), &peer, &fields), P2P_ERR_REFUSED);
+	authenticate(&b, t0);
+	assert_ok(peer_check(&b.server, next_authorization(&b), BYTES_LIT(HOST), later, &peer, &fields));
+	assert_err(peer_check(&b.server, next_authorization(&b), BYTES_LIT("example.org"), later, &peer, &fields), P2P_ERR_REFUSED);
+	assert_err(peer_check(&b.server, next_authorization(&b), BYTES_LIT(HOST), mono_add_ms(later, 1), &peer, &fields), P2P_ERR_REFUSED);
 	b.server.secret[0] ^= 1; /* another server, or this one after a restart */
-	assert_err(peer_check(&b.server, said(&b), BYTES_LIT(HOST), t0, &peer, &fields), P2P_ERR_REFUSED);
+	assert_err(peer_check(&b.server, next_authorization(&b), BYTES_LIT(HOST), t0, &peer, &fields), P2P_ERR_REFUSED);
 }
 
-static void an_answer_is_good_for_its_own_challenge_alone(void **state)
+static void late_forged_and_misused_proofs_are_refused(void **state)
 {
 	struct both b;
 	struct buf fields = BUF_INIT;
@@ -118,8 +118,8 @@ static void an_answer_is_good_for_its_own_challenge_alone(void **state)
 	(void)state;
 	begin(&b, HOST);
 	peer_check_put_challenge(&b.server, BYTES_LIT(HOST), t0, &fields);
-	assert_err(answered(&b, 401, &fields), P2P_ERR_AGAIN);
-	proof = said(&b);
+	assert_err(send_response(&b, 401, &fields), P2P_ERR_AGAIN);
+	proof = next_authorization(&b);
 	assert_err(peer_check(&b.server, proof, BYTES_LIT(HOST), mono_add_ms(t0, PEER_CHECK_ANSWER_SEC * 1000 + 1), &peer, &fields),
 		P2P_ERR_REFUSED);
 	/* A challenge token cannot be used as a bearer token. */
@@ -129,7 +129,7 @@ static void an_answer_is_good_for_its_own_challenge_alone(void **state)
 	assert_err(peer_check(&b.server, proof, BYTES_LIT(HOST), t0, &peer, &fields), P2P_ERR_REFUSED);
 }
 
-static void what_is_signed_is_as_the_vectors_have_it(void **state)
+static void the_signed_text_matches_the_vectors(void **state)
 {
 	const json_t *v = json_array_get(json_object_get(vectors_group("http_peer_id_auth"), "vectors"), 2), *p = json_object_get(v, "params");
 	struct buf text = BUF_INIT, hex = BUF_INIT;
@@ -147,10 +147,10 @@ static void what_is_signed_is_as_the_vectors_have_it(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(both_sides_learn_who_is_there),
-		cmocka_unit_test(a_word_is_good_for_one_host_and_an_hour),
-		cmocka_unit_test(an_answer_is_good_for_its_own_challenge_alone),
-		cmocka_unit_test(what_is_signed_is_as_the_vectors_have_it),
+		cmocka_unit_test(client_and_server_authenticate_each_other),
+		cmocka_unit_test(a_bearer_token_is_valid_for_one_host_and_one_hour),
+		cmocka_unit_test(late_forged_and_misused_proofs_are_refused),
+		cmocka_unit_test(the_signed_text_matches_the_vectors),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,7 @@ struct fixture {
 	struct rng_seeded rng;
 	struct relay_sessions all;
 	const struct relay_session *made;
-	char words[2][RELAY_SESSION_TOKEN_SIZE];
+	char tokens[2][RELAY_SESSION_TOKEN_SIZE];
 };
 
 static void begin(struct fixture *f)
@@ -18,40 +18,40 @@ static void begin(struct fixture *f)
 	relay_sessions_init(&f->all);
 	assert_ok(relay_sessions_create(&f->all, &f->rng.rng, "anna", "bob", t0, &f->made));
 	for (int i = 0; i < 2; i++)
-		memcpy(f->words[i], f->made->sides[i].word, RELAY_SESSION_TOKEN_SIZE);
+		memcpy(f->tokens[i], f->made->sides[i].word, RELAY_SESSION_TOKEN_SIZE);
 }
 
-static int enter(struct fixture *f, int word, const char *name, void *client, mono_t now)
+static int join(struct fixture *f, int word, const char *name, void *client, mono_t now)
 {
 	struct relay_session *m;
 	unsigned side;
-	int err = relay_sessions_join(&f->all, bytes_str(f->words[word]), name, client, now, &m, &side);
+	int err = relay_sessions_join(&f->all, bytes_str(f->tokens[word]), name, client, now, &m, &side);
 
 	assert_true(err || side == (unsigned)word);
 	return err;
 }
 
 /* http.md H-20 */
-static void a_word_lets_in_its_owner_once(void **state)
+static void a_token_admits_its_owner_once(void **state)
 {
 	struct fixture f;
 	int anna, bob;
 
 	(void)state;
 	begin(&f);
-	assert_int_equal(strlen(f.words[0]), 32);
-	assert_err(enter(&f, 1, "eve", &anna, t0), P2P_ERR_DENIED);
-	assert_err(enter(&f, 1, "anna", &anna, t0), P2P_ERR_DENIED);
-	assert_ok(enter(&f, 1, "bob", &bob, t0)); /* failed attempts do not invalidate the token */
-	assert_err(enter(&f, 1, "bob", &bob, t0), P2P_ERR_NOT_FOUND);
+	assert_int_equal(strlen(f.tokens[0]), 32);
+	assert_err(join(&f, 1, "eve", &anna, t0), P2P_ERR_DENIED);
+	assert_err(join(&f, 1, "anna", &anna, t0), P2P_ERR_DENIED);
+	assert_ok(join(&f, 1, "bob", &bob, t0)); /* failed attempts do not invalidate the token */
+	assert_err(join(&f, 1, "bob", &bob, t0), P2P_ERR_NOT_FOUND);
 	assert_null(f.made->sides[0].client);
-	assert_ok(enter(&f, 0, "anna", &anna, t0));
+	assert_ok(join(&f, 0, "anna", &anna, t0));
 	assert_ptr_equal(f.made->sides[1].client, &bob);
 	assert_true(mono_is_never(relay_sessions_deadline(&f.all)));
 	relay_sessions_deinit(&f.all);
 }
 
-static void who_waits_has_a_time(void **state)
+static void a_waiting_session_expires(void **state)
 {
 	mono_t late = mono_add_ms(t0, RELAY_SESSION_TOKEN_MS), then = mono_add_ms(t0, 1000);
 	struct fixture f;
@@ -60,8 +60,8 @@ static void who_waits_has_a_time(void **state)
 	(void)state;
 	begin(&f);
 	assert_int_equal(relay_sessions_deadline(&f.all).ns, late.ns);
-	assert_err(enter(&f, 0, "anna", &anna, late), P2P_ERR_NOT_FOUND);
-	assert_ok(enter(&f, 0, "anna", &anna, then));
+	assert_err(join(&f, 0, "anna", &anna, late), P2P_ERR_NOT_FOUND);
+	assert_ok(join(&f, 0, "anna", &anna, then));
 	late = mono_add_ms(then, RELAY_SESSION_WAIT_MS);
 	assert_int_equal(relay_sessions_deadline(&f.all).ns, late.ns);
 	assert_null(relay_sessions_find_expired(&f.all, mono_add_ms(late, -1)));
@@ -71,7 +71,7 @@ static void who_waits_has_a_time(void **state)
 	relay_sessions_deinit(&f.all);
 }
 
-static void nobody_can_use_up_what_is_anothers(void **state)
+static void one_client_cannot_exhaust_the_quota_of_another(void **state)
 {
 	const struct relay_session *m;
 	struct fixture f;
@@ -96,9 +96,9 @@ static void nobody_can_use_up_what_is_anothers(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_word_lets_in_its_owner_once),
-		cmocka_unit_test(who_waits_has_a_time),
-		cmocka_unit_test(nobody_can_use_up_what_is_anothers),
+		cmocka_unit_test(a_token_admits_its_owner_once),
+		cmocka_unit_test(a_waiting_session_expires),
+		cmocka_unit_test(one_client_cannot_exhaust_the_quota_of_another),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

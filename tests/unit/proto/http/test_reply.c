@@ -18,7 +18,7 @@ static int read_cut(struct reply *r, struct bytes in, size_t cut)
 	return err;
 }
 
-static void a_body_is_the_same_however_it_is_framed_and_cut(void **state)
+static void the_body_survives_any_framing_and_fragmentation(void **state)
 {
 	static const char *const answers[] = {
 		OK "Content-Length: 11\r\nX-A: b\r\n\r\nhello world",
@@ -43,7 +43,7 @@ static void a_body_is_the_same_however_it_is_framed_and_cut(void **state)
 		}
 }
 
-static void some_answers_have_no_body(void **state)
+static void some_responses_have_no_body(void **state)
 {
 	struct reply r;
 
@@ -61,7 +61,7 @@ static void some_answers_have_no_body(void **state)
 	reply_deinit(&r);
 }
 
-static void one_that_ends_too_early_is_not_whole(void **state)
+static void a_truncated_response_is_an_error(void **state)
 {
 	static const char *const cut[] = {"", "HTTP/1.1 200 OK\r\n", OK "Content-Length: 11\r\n\r\nhello worl",
 		CHUNKED "5\r\nhello\r\n", CHUNKED "5\r\nhello\r\n0\r\n", "HTTP/1.1 100 Continue\r\n\r\n"};
@@ -75,7 +75,7 @@ static void one_that_ends_too_early_is_not_whole(void **state)
 	}
 }
 
-static void what_could_be_read_in_two_ways_is_refused(void **state)
+static void ambiguous_responses_are_refused(void **state)
 {
 	static const struct {
 		const char *text;
@@ -107,7 +107,7 @@ static void what_could_be_read_in_two_ways_is_refused(void **state)
 		}
 }
 
-static void too_much_is_refused(void **state)
+static void size_limits_are_enforced(void **state)
 {
 	struct buf text = BUF_INIT;
 	struct reply r;
@@ -158,11 +158,11 @@ static void too_much_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_body_is_the_same_however_it_is_framed_and_cut),
-		cmocka_unit_test(some_answers_have_no_body),
-		cmocka_unit_test(one_that_ends_too_early_is_not_whole),
-		cmocka_unit_test(what_could_be_read_in_two_ways_is_refused),
-		cmocka_unit_test(too_much_is_refused),
+		cmocka_unit_test(the_body_survives_any_framing_and_fragmentation),
+		cmocka_unit_test(some_responses_have_no_body),
+		cmocka_unit_test(a_truncated_response_is_an_error),
+		cmocka_unit_test(ambiguous_responses_are_refused),
+		cmocka_unit_test(size_limits_are_enforced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,7 +16,7 @@ static struct request read_good(const char *text)
 	return r;
 }
 
-static void a_request_may_be_cut_anywhere(void **state)
+static void a_request_survives_any_fragmentation(void **state)
 {
 	static const char text[] = "POST /events?mode=sse&x=1 HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\nbody";
 	struct request r;
@@ -31,7 +31,7 @@ static void a_request_may_be_cut_anywhere(void **state)
 	assert_bytes(r.body, BYTES_LIT("body"));
 }
 
-static void what_cannot_be_taken_is_refused_with_its_status(void **state)
+static void invalid_requests_get_the_right_status(void **state)
 {
 	static const struct {
 		const char *text;
@@ -73,7 +73,7 @@ static void a_query_is_decoded(void **state)
 	assert_true(request_has(&r, "three"));
 }
 
-static void what_is_no_encoding_is_told(void **state)
+static void invalid_percent_encoding_is_an_error(void **state)
 {
 	static const char *const bad[] = {"GET /?x=%2 HTTP/1.1\r\n\r\n", "GET /?x=%zz HTTP/1.1\r\n\r\n", "GET /?x=%00 HTTP/1.1\r\n\r\n",
 		"GET /?%=x HTTP/1.1\r\n\r\n"};
@@ -88,7 +88,7 @@ static void what_is_no_encoding_is_told(void **state)
 }
 
 /* http.md H-02: query, then X-Connect-Mode, then an upgrade, then Accept, else binary. */
-static void the_mode_is_found_in_its_order(void **state)
+static void the_mode_is_selected_in_order_of_precedence(void **state)
 {
 	static const struct {
 		const char *query, *fields;
@@ -175,11 +175,11 @@ static void the_same_origin_has_the_same_scheme_host_and_port(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_request_may_be_cut_anywhere),
-		cmocka_unit_test(what_cannot_be_taken_is_refused_with_its_status),
+		cmocka_unit_test(a_request_survives_any_fragmentation),
+		cmocka_unit_test(invalid_requests_get_the_right_status),
 		cmocka_unit_test(a_query_is_decoded),
-		cmocka_unit_test(what_is_no_encoding_is_told),
-		cmocka_unit_test(the_mode_is_found_in_its_order),
+		cmocka_unit_test(invalid_percent_encoding_is_an_error),
+		cmocka_unit_test(the_mode_is_selected_in_order_of_precedence),
 		cmocka_unit_test(content_length_is_one_number_within_the_limit),
 		cmocka_unit_test(the_same_origin_has_the_same_scheme_host_and_port),
 	};

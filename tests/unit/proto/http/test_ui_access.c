@@ -42,7 +42,7 @@ static struct ui_request post(struct ui_access *d, const char *target, const cha
 	return ask(d, text);
 }
 
-static void the_address_opens_once(void **state)
+static void the_link_works_only_once(void **state)
 {
 	struct ui_access d = fresh();
 	char secret[UI_TOKEN_SIZE];
@@ -58,7 +58,7 @@ static void the_address_opens_once(void **state)
 	assert_int_equal(post(&d, "/open", "", "").status, 403);
 }
 
-static void only_the_visit_may_ask(void **state)
+static void requests_need_the_session_key(void **state)
 {
 	struct ui_access d = fresh();
 	struct ui_request q = post(&d, "/call", d.key, "{\"a\":1}");
@@ -95,7 +95,7 @@ static void a_read_only_server_needs_its_token_for_every_call(void **state)
 	assert_int_equal(post(&d, "/piece/x/0", token, "bytes").status, 404);
 }
 
-static void other_pages_and_other_names_are_refused(void **state)
+static void foreign_hosts_origins_and_invalid_requests_are_refused(void **state)
 {
 	static const struct {
 		unsigned status;
@@ -134,10 +134,10 @@ static void other_pages_and_other_names_are_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_address_opens_once),
-		cmocka_unit_test(only_the_visit_may_ask),
+		cmocka_unit_test(the_link_works_only_once),
+		cmocka_unit_test(requests_need_the_session_key),
 		cmocka_unit_test(a_read_only_server_needs_its_token_for_every_call),
-		cmocka_unit_test(other_pages_and_other_names_are_refused),
+		cmocka_unit_test(foreign_hosts_origins_and_invalid_requests_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

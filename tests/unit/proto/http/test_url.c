@@ -4,7 +4,7 @@
 #include "proto/base/buf.h"
 #include "tests/lib/p2ptest.h"
 
-static void names_and_addresses_are_taken_with_and_without_a_port(void **state)
+static void valid_urls_are_parsed_with_and_without_a_port(void **state)
 {
 	static const struct {
 		const char *text, *host, *authority, *target;
@@ -31,7 +31,7 @@ static void names_and_addresses_are_taken_with_and_without_a_port(void **state)
 	}
 }
 
-static void everything_else_is_refused(void **state)
+static void invalid_urls_are_refused(void **state)
 {
 	static const char *const bad[] = {
 		"", "https:", "https://", "https:///a", "http://example.org", "HTTPS://example.org", "example.org",
@@ -60,8 +60,8 @@ static void everything_else_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(names_and_addresses_are_taken_with_and_without_a_port),
-		cmocka_unit_test(everything_else_is_refused),
+		cmocka_unit_test(valid_urls_are_parsed_with_and_without_a_port),
+		cmocka_unit_test(invalid_urls_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

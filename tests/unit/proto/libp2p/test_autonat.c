@@ -41,7 +41,7 @@ static struct bytes vector(const char *what, const char *key, struct buf *out)
 
 /* ---- messages ---- */
 
-static void each_message_is_as_in_the_vectors(void **state)
+static void messages_match_the_vectors(void **state)
 {
 	static const struct {
 		const char *what;
@@ -79,7 +79,7 @@ static void each_message_is_as_in_the_vectors(void **state)
 	buf_deinit(&out);
 }
 
-static void the_dial_back_is_as_in_the_vectors(void **state)
+static void the_dial_back_matches_the_vectors(void **state)
 {
 	struct buf wire = BUF_INIT, out = BUF_INIT;
 	uint64_t nonce = 0;
@@ -99,7 +99,7 @@ static void the_dial_back_is_as_in_the_vectors(void **state)
 	buf_deinit(&out);
 }
 
-static void version_1_is_as_in_the_vectors(void **state)
+static void version_1_matches_the_vectors(void **state)
 {
 	struct maddr there = addr_of(TCP);
 	struct buf wire = BUF_INIT, out = BUF_INIT;
@@ -121,7 +121,7 @@ static void version_1_is_as_in_the_vectors(void **state)
 	buf_deinit(&out);
 }
 
-static void a_message_may_be_cut_anywhere(void **state)
+static void messages_survive_any_fragmentation(void **state)
 {
 	struct buf wire = BUF_INIT;
 
@@ -143,7 +143,7 @@ static void a_message_may_be_cut_anywhere(void **state)
 	buf_deinit(&wire);
 }
 
-static void a_message_over_its_limit_is_refused_by_its_length(void **state)
+static void an_oversized_message_is_refused_by_its_prefix(void **state)
 {
 	struct bytes in = BYTES_LIT("\xc9\x01"), m;
 	struct framed f;
@@ -158,9 +158,9 @@ static void a_message_over_its_limit_is_refused_by_its_length(void **state)
 /* ---- the server ---- */
 
 static const struct maddr_ip server_ip = {.family = 4, .ip = {9, 9, 9, 9}};
-static const struct autonat_capabilities means = {.tcp = true, .quic = true, .ip4 = true, .own = &server_ip, .own_count = 1};
+static const struct autonat_capabilities caps = {.tcp = true, .quic = true, .ip4 = true, .own = &server_ip, .own_count = 1};
 
-static void only_what_harms_nobody_is_dialled(void **state)
+static void only_public_addresses_of_other_hosts_are_dialled(void **state)
 {
 	static const char *const never[] = {"/ip4/127.0.0.1/tcp/4100", "/ip4/10.0.0.1/tcp/4100", "/ip4/192.168.1.1/udp/4100/quic-v1",
 		"/ip4/100.64.0.1/tcp/4100", "/ip4/169.254.169.254/tcp/80", "/ip4/9.9.9.9/tcp/4100", "/ip4/8.8.8.8/tcp/0",
@@ -172,14 +172,14 @@ static void only_what_harms_nobody_is_dialled(void **state)
 	addrs[1] = addr_of("/ip4/8.8.8.8/tcp/4100");
 	for (size_t i = 0; i < sizeof(never) / sizeof(never[0]); i++) {
 		addrs[0] = addr_of(never[i]);
-		assert_that(autonat_choose(addrs, 1, &means) == 1, never[i]);
-		assert_that(autonat_choose(addrs, 2, &means) == 1, never[i]);
+		assert_that(autonat_choose(addrs, 1, &caps) == 1, never[i]);
+		assert_that(autonat_choose(addrs, 2, &caps) == 1, never[i]);
 	}
-	assert_int_equal(autonat_choose(&addrs[1], 1, &means), 0);
+	assert_int_equal(autonat_choose(&addrs[1], 1, &caps), 0);
 }
 
 /* Sends one request to the server, and collects its output in `out`. */
-static int question(struct autonat_server *s, const char *about, bool is_allowed, struct buf *out)
+static int send_request(struct autonat_server *s, const char *about, bool is_allowed, struct buf *out)
 {
 	struct autonat_message m = {.kind = AUTONAT_DIAL_REQUEST, .nonce = 7, .addr_count = 1};
 	struct rng_seeded rng;
@@ -189,12 +189,12 @@ static int question(struct autonat_server *s, const char *about, bool is_allowed
 	rng_seed(&rng, 1);
 	m.addrs[0] = addr_of(about);
 	assert_ok(autonat_put(&wire, &m));
-	err = autonat_server_recv(s, buf_bytes(&wire), &means, is_allowed, &rng.rng, out);
+	err = autonat_server_recv(s, buf_bytes(&wire), &caps, is_allowed, &rng.rng, out);
 	buf_deinit(&wire);
 	return err;
 }
 
-static struct autonat_message said(const struct buf *out)
+static struct autonat_message parse_output(const struct buf *out)
 {
 	struct bytes in = buf_bytes(out), message;
 	struct autonat_message m;
@@ -207,76 +207,76 @@ static struct autonat_message said(const struct buf *out)
 	return m;
 }
 
-static void the_askers_own_address_is_dialled_at_once(void **state)
+static void the_clients_own_ip_is_dialled_without_dial_data(void **state)
 {
-	struct maddr_ip asker = ip_of("/ip4/8.8.8.8/tcp/50000");
+	struct maddr_ip client = ip_of("/ip4/8.8.8.8/tcp/50000");
 	struct autonat_server s;
 	struct buf out = BUF_INIT;
 
 	(void)state;
-	autonat_server_init(&s, &asker);
-	assert_ok(question(&s, "/ip4/8.8.8.8/tcp/4100", true, &out));
+	autonat_server_init(&s, &client);
+	assert_ok(send_request(&s, "/ip4/8.8.8.8/tcp/4100", true, &out));
 	assert_int_equal(out.len, 0);
 	assert_true(s.phase == AUTONAT_DIALING && s.nonce == 7);
 	assert_ok(autonat_server_end(&s, AUTONAT_DIAL_ERROR, &out));
 	assert_true(s.phase == AUTONAT_ENDED);
-	assert_true(said(&out).status == AUTONAT_OK && said(&out).dial == AUTONAT_DIAL_ERROR);
+	assert_true(parse_output(&out).status == AUTONAT_OK && parse_output(&out).dial == AUTONAT_DIAL_ERROR);
 	/* A second request on the same stream is a protocol error. */
-	assert_err(question(&s, "/ip4/8.8.8.8/tcp/4100", true, &out), P2P_ERR_PROTOCOL);
+	assert_err(send_request(&s, "/ip4/8.8.8.8/tcp/4100", true, &out), P2P_ERR_PROTOCOL);
 	autonat_server_deinit(&s);
 	buf_deinit(&out);
 }
 
-static void another_address_has_to_be_paid_for(void **state)
+static void another_ip_requires_dial_data(void **state)
 {
-	struct maddr_ip asker = ip_of("/ip4/8.8.4.4/tcp/50000");
+	struct maddr_ip client = ip_of("/ip4/8.8.4.4/tcp/50000");
 	struct autonat_message data = {.kind = AUTONAT_DATA, .bytes = AUTONAT_CHUNK_BYTES};
 	struct buf out = BUF_INIT, wire = BUF_INIT;
 	struct autonat_server s;
-	uint64_t price, paid = 0;
+	uint64_t requested, sent_bytes = 0;
 
 	(void)state;
-	autonat_server_init(&s, &asker);
-	assert_ok(question(&s, "/ip4/8.8.8.8/tcp/4100", true, &out));
+	autonat_server_init(&s, &client);
+	assert_ok(send_request(&s, "/ip4/8.8.8.8/tcp/4100", true, &out));
 	assert_true(s.phase == AUTONAT_AWAITING_DATA);
-	assert_int_equal(said(&out).kind, AUTONAT_DATA_REQUEST);
-	price = said(&out).bytes;
-	assert_true(price >= AUTONAT_DATA_MIN && price <= AUTONAT_DATA_MAX);
+	assert_int_equal(parse_output(&out).kind, AUTONAT_DATA_REQUEST);
+	requested = parse_output(&out).bytes;
+	assert_true(requested >= AUTONAT_DATA_MIN && requested <= AUTONAT_DATA_MAX);
 	assert_ok(autonat_put(&wire, &data));
 	while (s.phase == AUTONAT_AWAITING_DATA) {
-		assert_true(paid < price);
-		assert_ok(autonat_server_recv(&s, buf_bytes(&wire), &means, true, NULL, &out));
-		paid += data.bytes;
+		assert_true(sent_bytes < requested);
+		assert_ok(autonat_server_recv(&s, buf_bytes(&wire), &caps, true, NULL, &out));
+		sent_bytes += data.bytes;
 	}
-	assert_true(s.phase == AUTONAT_DIALING && paid >= price);
+	assert_true(s.phase == AUTONAT_DIALING && sent_bytes >= requested);
 	autonat_server_deinit(&s);
 	/* Tiny chunks could keep the stream open indefinitely. */
-	autonat_server_init(&s, &asker);
-	assert_ok(question(&s, "/ip4/8.8.8.8/tcp/4100", true, &out));
+	autonat_server_init(&s, &client);
+	assert_ok(send_request(&s, "/ip4/8.8.8.8/tcp/4100", true, &out));
 	data.bytes = AUTONAT_CHUNK_MIN - 1;
 	buf_reset(&wire);
 	assert_ok(autonat_put(&wire, &data));
-	assert_err(autonat_server_recv(&s, buf_bytes(&wire), &means, true, NULL, &out), P2P_ERR_PROTOCOL);
+	assert_err(autonat_server_recv(&s, buf_bytes(&wire), &caps, true, NULL, &out), P2P_ERR_PROTOCOL);
 	autonat_server_deinit(&s);
 	buf_deinit(&wire);
 	buf_deinit(&out);
 }
 
-static void what_is_not_dialled_is_answered(void **state)
+static void refused_and_rejected_requests_get_a_response(void **state)
 {
-	struct maddr_ip asker = ip_of("/ip4/8.8.8.8/tcp/50000");
+	struct maddr_ip client = ip_of("/ip4/8.8.8.8/tcp/50000");
 	struct autonat_server s;
 	struct buf out = BUF_INIT;
 
 	(void)state;
-	autonat_server_init(&s, &asker);
-	assert_ok(question(&s, "/ip4/10.0.0.1/tcp/4100", true, &out));
-	assert_true(s.phase == AUTONAT_ENDED && said(&out).status == AUTONAT_REFUSED);
+	autonat_server_init(&s, &client);
+	assert_ok(send_request(&s, "/ip4/10.0.0.1/tcp/4100", true, &out));
+	assert_true(s.phase == AUTONAT_ENDED && parse_output(&out).status == AUTONAT_REFUSED);
 	autonat_server_deinit(&s);
 	buf_reset(&out);
-	autonat_server_init(&s, &asker);
-	assert_ok(question(&s, "/ip4/8.8.8.8/tcp/4100", false, &out));
-	assert_true(s.phase == AUTONAT_ENDED && said(&out).status == AUTONAT_REJECTED);
+	autonat_server_init(&s, &client);
+	assert_ok(send_request(&s, "/ip4/8.8.8.8/tcp/4100", false, &out));
+	assert_true(s.phase == AUTONAT_ENDED && parse_output(&out).status == AUTONAT_REJECTED);
 	autonat_server_deinit(&s);
 	buf_deinit(&out);
 }
@@ -288,7 +288,7 @@ static struct peer_id nth(unsigned i)
 	return id;
 }
 
-static void one_asker_does_not_take_the_others_share(void **state)
+static void one_client_cannot_exhaust_the_rate_limit(void **state)
 {
 	static struct autonat_limiter p;
 	struct peer_id greedy = nth(1), other;
@@ -320,7 +320,7 @@ static enum autonat_result outcome(enum autonat_status status, enum autonat_dial
 
 	autonat_client_init(&a, &about, 7);
 	assert_true(autonat_client_send(&a, &out));
-	assert_true(said(&out).nonce == 7 && said(&out).addr_count == 1);
+	assert_true(parse_output(&out).nonce == 7 && parse_output(&out).addr_count == 1);
 	assert_false(autonat_client_send(&a, &out));
 	assert_false(autonat_client_accept_nonce(&a, 8, MADDR_TCP));
 	assert_false(autonat_client_accept_nonce(&a, 7, MADDR_QUIC)); /* the wrong transport */
@@ -335,7 +335,7 @@ static enum autonat_result outcome(enum autonat_status status, enum autonat_dial
 	return found;
 }
 
-static void a_success_counts_when_it_was_seen_here(void **state)
+static void a_success_counts_only_with_the_dial_back(void **state)
 {
 	(void)state;
 	assert_int_equal(outcome(AUTONAT_OK, AUTONAT_DIAL_OK, true), AUTONAT_REACHED);
@@ -347,7 +347,7 @@ static void a_success_counts_when_it_was_seen_here(void **state)
 	assert_int_equal(outcome(AUTONAT_REFUSED, AUTONAT_DIAL_UNUSED, false), AUTONAT_INCONCLUSIVE);
 }
 
-static void data_are_sent_up_to_a_limit_and_once(void **state)
+static void dial_data_is_limited_and_sent_once(void **state)
 {
 	struct autonat_message m = {.kind = AUTONAT_DATA_REQUEST, .bytes = AUTONAT_DATA_MAX};
 	struct maddr about = addr_of(TCP);
@@ -361,7 +361,7 @@ static void data_are_sent_up_to_a_limit_and_once(void **state)
 	assert_true(autonat_client_send(&a, &out));
 	assert_err(autonat_client_recv(&a, buf_bytes(&wire), true), P2P_ERR_AGAIN);
 	for (buf_reset(&out); autonat_client_send(&a, &out); buf_reset(&out))
-		sent += said(&out).bytes;
+		sent += parse_output(&out).bytes;
 	assert_int_equal(sent, AUTONAT_DATA_MAX);
 	assert_err(autonat_client_recv(&a, buf_bytes(&wire), true), P2P_ERR_PROTOCOL);
 	autonat_client_deinit(&a);
@@ -382,18 +382,18 @@ static void data_are_sent_up_to_a_limit_and_once(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(each_message_is_as_in_the_vectors),
-		cmocka_unit_test(the_dial_back_is_as_in_the_vectors),
-		cmocka_unit_test(version_1_is_as_in_the_vectors),
-		cmocka_unit_test(a_message_may_be_cut_anywhere),
-		cmocka_unit_test(a_message_over_its_limit_is_refused_by_its_length),
-		cmocka_unit_test(only_what_harms_nobody_is_dialled),
-		cmocka_unit_test(the_askers_own_address_is_dialled_at_once),
-		cmocka_unit_test(another_address_has_to_be_paid_for),
-		cmocka_unit_test(what_is_not_dialled_is_answered),
-		cmocka_unit_test(one_asker_does_not_take_the_others_share),
-		cmocka_unit_test(a_success_counts_when_it_was_seen_here),
-		cmocka_unit_test(data_are_sent_up_to_a_limit_and_once),
+		cmocka_unit_test(messages_match_the_vectors),
+		cmocka_unit_test(the_dial_back_matches_the_vectors),
+		cmocka_unit_test(version_1_matches_the_vectors),
+		cmocka_unit_test(messages_survive_any_fragmentation),
+		cmocka_unit_test(an_oversized_message_is_refused_by_its_prefix),
+		cmocka_unit_test(only_public_addresses_of_other_hosts_are_dialled),
+		cmocka_unit_test(the_clients_own_ip_is_dialled_without_dial_data),
+		cmocka_unit_test(another_ip_requires_dial_data),
+		cmocka_unit_test(refused_and_rejected_requests_get_a_response),
+		cmocka_unit_test(one_client_cannot_exhaust_the_rate_limit),
+		cmocka_unit_test(a_success_counts_only_with_the_dial_back),
+		cmocka_unit_test(dial_data_is_limited_and_sent_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

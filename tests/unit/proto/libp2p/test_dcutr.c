@@ -5,7 +5,7 @@
 #include "tests/lib/identify_wire.h"
 #include "tests/lib/vectors.h"
 
-static void messages_are_those_of_the_vectors(void **state)
+static void messages_match_the_vectors(void **state)
 {
 	struct buf known = BUF_INIT, out = BUF_INIT;
 	const json_t *row;
@@ -36,7 +36,7 @@ static void messages_are_those_of_the_vectors(void **state)
 	buf_deinit(&out);
 }
 
-static void only_public_addresses_are_taken_and_few(void **state)
+static void only_a_limited_number_of_public_addresses_is_accepted(void **state)
 {
 	static const char *const refused[] = {"/ip4/10.0.0.1/udp/4100/quic-v1", "/ip4/127.0.0.1/tcp/4100",
 		"/ip4/224.0.0.1/udp/4100/quic-v1", "/ip4/8.8.8.8/tcp/4100/ws", "/ip4/8.8.8.8/udp/53",
@@ -72,7 +72,7 @@ static void only_public_addresses_are_taken_and_few(void **state)
 }
 
 /* The other side chooses the address, so the packet rate must be low. */
-static void packets_are_few(void **state)
+static void packets_are_paced_and_retries_back_off(void **state)
 {
 	(void)state;
 	for (uint64_t random = 0; random < 400; random++) {
@@ -98,9 +98,9 @@ static void packets_are_few(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(messages_are_those_of_the_vectors),
-		cmocka_unit_test(only_public_addresses_are_taken_and_few),
-		cmocka_unit_test(packets_are_few),
+		cmocka_unit_test(messages_match_the_vectors),
+		cmocka_unit_test(only_a_limited_number_of_public_addresses_is_accepted),
+		cmocka_unit_test(packets_are_paced_and_retries_back_off),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

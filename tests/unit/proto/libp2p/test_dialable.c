@@ -70,7 +70,7 @@ static void run(struct world *w, int64_t ms)
 	w->now = end;
 }
 
-static void one_success_is_enough_and_then_there_is_peace(void **state)
+static void a_reached_address_is_public_and_rechecked_hourly(void **state)
 {
 	static struct world w;
 
@@ -85,7 +85,7 @@ static void one_success_is_enough_and_then_there_is_peace(void **state)
 	assert_in_range(w.asked, 2 * 24, 2 * 25); /* one per address and hour */
 }
 
-static void it_takes_three_failures_of_different_members(void **state)
+static void three_failures_from_different_members_make_it_private(void **state)
 {
 	static struct world w;
 
@@ -124,7 +124,7 @@ static void one_public_address_makes_the_node_public(void **state)
 	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 }
 
-static void a_change_is_found_and_a_single_failure_is_none(void **state)
+static void a_change_is_detected_but_one_failure_is_tolerated(void **state)
 {
 	static struct world w;
 	struct peer_id one = nth(0);
@@ -145,7 +145,7 @@ static void a_change_is_found_and_a_single_failure_is_none(void **state)
 	assert_int_equal(dialable_get_state(&w.d), REACH_PUBLIC);
 }
 
-static void who_comes_of_his_own_accord_proves_it_without_a_question(void **state)
+static void an_inbound_connection_proves_reachability_without_a_request(void **state)
 {
 	static struct world w;
 	struct peer_id visitor = nth(77);
@@ -161,7 +161,7 @@ static void who_comes_of_his_own_accord_proves_it_without_a_question(void **stat
 	assert_int_equal(w.asked, 0);
 }
 
-static void answers_that_say_nothing_change_nothing_and_are_not_asked_for_without_end(void **state)
+static void inconclusive_results_change_nothing_and_back_off(void **state)
 {
 	static struct world w;
 
@@ -174,7 +174,7 @@ static void answers_that_say_nothing_change_nothing_and_are_not_asked_for_withou
 	assert_in_range(w.asked, DIALABLE_REFUSALS, DIALABLE_REFUSALS + 6); /* one every ten minutes */
 }
 
-static void addresses_that_stay_keep_what_is_known(void **state)
+static void remaining_addresses_keep_their_state(void **state)
 {
 	static struct world w;
 
@@ -191,7 +191,7 @@ static void addresses_that_stay_keep_what_is_known(void **state)
 	assert_true(mono_is_never(dialable_deadline(&w.d, w.peers, 3, w.now)));
 }
 
-static void several_are_asked_at_once_each_about_something_else(void **state)
+static void concurrent_requests_cover_different_addresses(void **state)
 {
 	static struct world w;
 	size_t a, p, count = 0;
@@ -210,7 +210,7 @@ static void several_are_asked_at_once_each_about_something_else(void **state)
 	assert_true(mono_is_never(dialable_deadline(&w.d, w.peers, 4, w.now)));
 }
 
-static void nobody_is_asked_where_nobody_is(void **state)
+static void no_request_is_made_without_peers(void **state)
 {
 	static struct world w;
 
@@ -224,16 +224,16 @@ static void nobody_is_asked_where_nobody_is(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(one_success_is_enough_and_then_there_is_peace),
-		cmocka_unit_test(it_takes_three_failures_of_different_members),
+		cmocka_unit_test(a_reached_address_is_public_and_rechecked_hourly),
+		cmocka_unit_test(three_failures_from_different_members_make_it_private),
 		cmocka_unit_test(a_single_member_is_asked_three_times),
 		cmocka_unit_test(one_public_address_makes_the_node_public),
-		cmocka_unit_test(a_change_is_found_and_a_single_failure_is_none),
-		cmocka_unit_test(who_comes_of_his_own_accord_proves_it_without_a_question),
-		cmocka_unit_test(answers_that_say_nothing_change_nothing_and_are_not_asked_for_without_end),
-		cmocka_unit_test(addresses_that_stay_keep_what_is_known),
-		cmocka_unit_test(several_are_asked_at_once_each_about_something_else),
-		cmocka_unit_test(nobody_is_asked_where_nobody_is),
+		cmocka_unit_test(a_change_is_detected_but_one_failure_is_tolerated),
+		cmocka_unit_test(an_inbound_connection_proves_reachability_without_a_request),
+		cmocka_unit_test(inconclusive_results_change_nothing_and_back_off),
+		cmocka_unit_test(remaining_addresses_keep_their_state),
+		cmocka_unit_test(concurrent_requests_cover_different_addresses),
+		cmocka_unit_test(no_request_is_made_without_peers),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

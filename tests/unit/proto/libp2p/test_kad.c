@@ -16,7 +16,7 @@ static struct peer_id key_of(const json_t *v)
 	return id;
 }
 
-static void the_known_distances(void **state)
+static void distances_match_the_vectors(void **state)
 {
 	const json_t *v;
 	struct kad_id at[3];
@@ -38,7 +38,7 @@ static void the_known_distances(void **state)
 	assert_int_equal(kad_cmp(&at[0], &at[1], &at[1]), 0);
 }
 
-static void the_known_questions(void **state)
+static void requests_match_the_vectors(void **state)
 {
 	const json_t *v;
 	size_t i, seen = 0;
@@ -77,7 +77,7 @@ static struct kad_peer peer_at(uint8_t who, size_t addrs)
 	return p;
 }
 
-static void an_answer_has_twenty_peers_and_four_addresses_of_each(void **state)
+static void a_response_has_up_to_twenty_peers_with_four_addresses(void **state)
 {
 	struct kad_peer got[KAD_PEERS_MAX], p;
 	struct peer_id target = person_id(1);
@@ -116,9 +116,9 @@ static void an_answer_has_twenty_peers_and_four_addresses_of_each(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_known_distances),
-		cmocka_unit_test(the_known_questions),
-		cmocka_unit_test(an_answer_has_twenty_peers_and_four_addresses_of_each),
+		cmocka_unit_test(distances_match_the_vectors),
+		cmocka_unit_test(requests_match_the_vectors),
+		cmocka_unit_test(a_response_has_up_to_twenty_peers_with_four_addresses),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

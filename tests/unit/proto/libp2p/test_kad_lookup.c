@@ -28,7 +28,7 @@ struct event {
 	bool is_found; /* a successful dial to the target */
 };
 
-struct town {
+struct network {
 	struct rng_seeded rng;
 	struct node nodes[NODES]; /* the last one is the target */
 	struct kad_lookup lookup;
@@ -47,7 +47,7 @@ static struct maddr addr_of(unsigned number)
 	return a;
 }
 
-static struct peer_id new_id(struct town *t)
+static struct peer_id new_id(struct network *t)
 {
 	uint8_t raw[38] = {0x00, 0x24, 0x08, 0x01, 0x12, 0x20};
 	struct peer_id id;
@@ -57,7 +57,7 @@ static struct peer_id new_id(struct town *t)
 	return id;
 }
 
-static size_t rank(const struct town *t, size_t who)
+static size_t rank(const struct network *t, size_t who)
 {
 	size_t nearer = 0;
 
@@ -66,9 +66,9 @@ static size_t rank(const struct town *t, size_t who)
 	return nearer;
 }
 
-static void begin(struct town *t, uint64_t seed, size_t liars)
+static void begin(struct network *t, uint64_t seed, size_t liars)
 {
-	*t = (struct town){.now = t0};
+	*t = (struct network){.now = t0};
 	rng_seed(&t->rng, seed);
 	for (size_t i = 0; i < NODES; i++) {
 		struct node *n = &t->nodes[i];
@@ -91,7 +91,7 @@ static void begin(struct town *t, uint64_t seed, size_t liars)
 }
 
 /* Responds with a wrong address for the target, real nodes at wrong addresses, and nonexistent close nodes. */
-static void lie(struct town *t, struct kad_answer *a)
+static void lie(struct network *t, struct kad_answer *a)
 {
 	struct kad_peer p = t->nodes[NODES - 1].self;
 
@@ -112,7 +112,7 @@ static void lie(struct town *t, struct kad_answer *a)
 	}
 }
 
-static void answer(struct town *t, size_t who, struct kad_answer *a)
+static void answer(struct network *t, size_t who, struct kad_answer *a)
 {
 	struct kad_peer moved = t->nodes[NODES - 1].self;
 
@@ -137,7 +137,7 @@ static void answer(struct town *t, size_t who, struct kad_answer *a)
 	}
 }
 
-static size_t who_is_at(const struct town *t, const struct kad_peer *p)
+static size_t who_is_at(const struct network *t, const struct kad_peer *p)
 {
 	for (size_t i = 0; i < NODES; i++)
 		for (size_t k = 0; k < p->addr_count; k++)
@@ -146,7 +146,7 @@ static size_t who_is_at(const struct town *t, const struct kad_peer *p)
 	return NODES;
 }
 
-static void plan(struct town *t, const struct kad_peer *p, bool is_found)
+static void plan(struct network *t, const struct kad_peer *p, bool is_found)
 {
 	struct event e = {.who = who_is_at(t, p), .asked = p->id, .is_found = is_found};
 
@@ -156,7 +156,7 @@ static void plan(struct town *t, const struct kad_peer *p, bool is_found)
 	t->events[t->event_count++] = e;
 }
 
-static void happen(struct town *t, const struct event *e)
+static void happen(struct network *t, const struct event *e)
 {
 	struct peer_id target = t->nodes[NODES - 1].self.id;
 	struct buf out = BUF_INIT;
@@ -177,7 +177,7 @@ static void happen(struct town *t, const struct event *e)
 }
 
 /* Returns the duration of the lookup in ms, or -1 if it failed. */
-static int64_t search(struct town *t)
+static int64_t search(struct network *t)
 {
 	while (!kad_lookup_is_over(&t->lookup, t->now)) {
 		mono_t next = kad_lookup_deadline(&t->lookup, t->now);
@@ -214,7 +214,7 @@ static int64_t search(struct town *t)
 static void runs(size_t liars)
 {
 	for (uint64_t seed = 1; seed <= 200; seed++) {
-		static struct town t;
+		static struct network t;
 		char what[64];
 		int64_t ms;
 
@@ -227,21 +227,21 @@ static void runs(size_t liars)
 	}
 }
 
-static void one_of_fifty_that_has_moved_is_found(void **state)
+static void a_moved_peer_is_found_among_fifty(void **state)
 {
 	(void)state;
 	runs(0);
 }
 
-static void it_is_found_though_ten_lie(void **state)
+static void it_is_found_despite_ten_malicious_peers(void **state)
 {
 	(void)state;
 	runs(10);
 }
 
-static void who_is_nowhere_is_given_up(void **state)
+static void a_lookup_for_an_unreachable_peer_ends(void **state)
 {
-	static struct town t;
+	static struct network t;
 
 	(void)state;
 	begin(&t, 1, 0);
@@ -258,9 +258,9 @@ static void who_is_nowhere_is_given_up(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(one_of_fifty_that_has_moved_is_found),
-		cmocka_unit_test(it_is_found_though_ten_lie),
-		cmocka_unit_test(who_is_nowhere_is_given_up),
+		cmocka_unit_test(a_moved_peer_is_found_among_fifty),
+		cmocka_unit_test(it_is_found_despite_ten_malicious_peers),
+		cmocka_unit_test(a_lookup_for_an_unreachable_peer_ends),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

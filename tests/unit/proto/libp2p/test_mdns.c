@@ -43,7 +43,7 @@ static void known_answer(struct buf *out)
 			at[i] = (uint8_t)"10.20.2.1"[i];
 }
 
-static void the_known_packets_are_written_byte_for_byte(void **state)
+static void encoded_packets_match_the_vectors(void **state)
 {
 	const struct maddr addrs[] = {addr("/ip4/10.20.2.1/tcp/4001"), addr("/ip4/10.20.2.1/udp/4001/quic-v1")};
 	const struct peer_id peer = id();
@@ -62,7 +62,7 @@ static void the_known_packets_are_written_byte_for_byte(void **state)
 	buf_deinit(&out);
 }
 
-static void the_known_packets_are_understood(void **state)
+static void the_vectors_are_parsed(void **state)
 {
 	struct mdns_packet p;
 	struct buf in = BUF_INIT;
@@ -108,7 +108,7 @@ static void put_text_record(struct buf *out, const char *owner_hex, const char *
 #define POINTER  "000c000100000078"
 
 /* go-libp2p and rust-libp2p use different owner names for the TXT record, and compress names. */
-static void an_answer_may_use_pointers_and_any_owner(void **state)
+static void a_response_may_use_compression_and_any_owner_name(void **state)
 {
 	struct buf in = BUF_INIT;
 	struct mdns_packet p;
@@ -126,7 +126,7 @@ static void an_answer_may_use_pointers_and_any_owner(void **state)
 	buf_deinit(&in);
 }
 
-static void names_that_lead_forwards_or_to_themselves_are_refused(void **state)
+static void forward_and_circular_pointers_are_refused(void **state)
 {
 	static const char *const names[] = {"c00c", "c00e", "c0ff", "0161c00c", "c000", "40"};
 
@@ -146,7 +146,7 @@ static void names_that_lead_forwards_or_to_themselves_are_refused(void **state)
 
 /* The first record holds "a", then "a" with a pointer to the previous name, and so on. The name of the second record
  * points to the last of these. */
-static void a_name_of_more_than_sixteen_jumps_is_refused(void **state)
+static void a_name_with_more_than_sixteen_pointers_is_refused(void **state)
 {
 	(void)state;
 	for (unsigned jumps = 16; jumps <= 17; jumps++) {
@@ -172,7 +172,7 @@ static void a_name_of_more_than_sixteen_jumps_is_refused(void **state)
 	}
 }
 
-static void a_packet_that_ends_early_gives_nothing(void **state)
+static void a_truncated_packet_yields_nothing(void **state)
 {
 	struct buf in = BUF_INIT;
 	struct mdns_packet p;
@@ -190,7 +190,7 @@ static void a_packet_that_ends_early_gives_nothing(void **state)
 	buf_deinit(&in);
 }
 
-static void only_what_is_near_and_can_be_dialled_is_taken(void **state)
+static void only_usable_addresses_are_accepted(void **state)
 {
 	static const struct {
 		const char *text;
@@ -221,7 +221,7 @@ static void only_what_is_near_and_can_be_dialled_is_taken(void **state)
 	}
 }
 
-static void a_peer_has_sixteen_addresses_and_a_packet_sixty_four_records(void **state)
+static void addresses_and_records_are_limited(void **state)
 {
 	struct buf in = BUF_INIT;
 	struct mdns_packet p;
@@ -241,7 +241,7 @@ static void a_peer_has_sixteen_addresses_and_a_packet_sixty_four_records(void **
 	buf_deinit(&in);
 }
 
-static void answers_about_other_services_are_none_of_ours(void **state)
+static void other_services_are_ignored(void **state)
 {
 	struct buf in = BUF_INIT;
 	struct mdns_packet p;
@@ -257,7 +257,7 @@ static void answers_about_other_services_are_none_of_ours(void **state)
 	buf_deinit(&in);
 }
 
-static void our_own_name_is_answered_too(void **state)
+static void a_query_for_our_instance_name_is_answered(void **state)
 {
 	struct buf in = BUF_INIT;
 	struct mdns_packet p;
@@ -271,7 +271,7 @@ static void our_own_name_is_answered_too(void **state)
 	buf_deinit(&in);
 }
 
-static void an_answer_carries_a_note_and_what_fits(void **state)
+static void a_response_has_the_note_and_the_addresses_that_fit(void **state)
 {
 	const struct peer_id peer = id();
 	struct maddr addrs[32];
@@ -305,7 +305,7 @@ static void an_answer_carries_a_note_and_what_fits(void **state)
 	buf_deinit(&out);
 }
 
-static void it_asks_less_and_less_and_answers_once_a_second(void **state)
+static void queries_back_off_and_responses_are_rate_limited(void **state)
 {
 	struct rng_seeded rng;
 	struct mdns_schedule p;
@@ -333,18 +333,18 @@ static void it_asks_less_and_less_and_answers_once_a_second(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_known_packets_are_written_byte_for_byte),
-		cmocka_unit_test(the_known_packets_are_understood),
-		cmocka_unit_test(an_answer_may_use_pointers_and_any_owner),
-		cmocka_unit_test(names_that_lead_forwards_or_to_themselves_are_refused),
-		cmocka_unit_test(a_name_of_more_than_sixteen_jumps_is_refused),
-		cmocka_unit_test(a_packet_that_ends_early_gives_nothing),
-		cmocka_unit_test(only_what_is_near_and_can_be_dialled_is_taken),
-		cmocka_unit_test(a_peer_has_sixteen_addresses_and_a_packet_sixty_four_records),
-		cmocka_unit_test(answers_about_other_services_are_none_of_ours),
-		cmocka_unit_test(our_own_name_is_answered_too),
-		cmocka_unit_test(an_answer_carries_a_note_and_what_fits),
-		cmocka_unit_test(it_asks_less_and_less_and_answers_once_a_second),
+		cmocka_unit_test(encoded_packets_match_the_vectors),
+		cmocka_unit_test(the_vectors_are_parsed),
+		cmocka_unit_test(a_response_may_use_compression_and_any_owner_name),
+		cmocka_unit_test(forward_and_circular_pointers_are_refused),
+		cmocka_unit_test(a_name_with_more_than_sixteen_pointers_is_refused),
+		cmocka_unit_test(a_truncated_packet_yields_nothing),
+		cmocka_unit_test(only_usable_addresses_are_accepted),
+		cmocka_unit_test(addresses_and_records_are_limited),
+		cmocka_unit_test(other_services_are_ignored),
+		cmocka_unit_test(a_query_for_our_instance_name_is_answered),
+		cmocka_unit_test(a_response_has_the_note_and_the_addresses_that_fit),
+		cmocka_unit_test(queries_back_off_and_responses_are_rate_limited),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

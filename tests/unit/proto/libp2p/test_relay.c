@@ -39,7 +39,7 @@ static struct peer_id edpeer(void)
 	return id;
 }
 
-static void hop_says_what_the_vectors_say(void **state)
+static void hop_messages_match_the_vectors(void **state)
 {
 	struct buf known = BUF_INIT, out = BUF_INIT;
 	struct relay_message reserve = {.type = RELAY_RESERVE}, connect = {.type = RELAY_CONNECT, .peer = edpeer()},
@@ -72,7 +72,7 @@ static void hop_says_what_the_vectors_say(void **state)
 	buf_deinit(&out);
 }
 
-static void stop_counts_its_fields_differently(void **state)
+static void stop_messages_use_their_own_field_numbers(void **state)
 {
 	struct buf known = BUF_INIT, out = BUF_INIT;
 	struct relay_message m;
@@ -93,7 +93,7 @@ static void stop_counts_its_fields_differently(void **state)
 	buf_deinit(&out);
 }
 
-static void a_place_is_read_with_its_voucher(void **state)
+static void a_reservation_is_parsed_and_its_voucher_verified(void **state)
 {
 	struct peer_id relay, self = edpeer(), other = iw_author(9).id;
 	struct buf known = BUF_INIT, out = BUF_INIT;
@@ -119,7 +119,7 @@ static void a_place_is_read_with_its_voucher(void **state)
 	buf_deinit(&out);
 }
 
-static void our_voucher_is_one(void **state)
+static void our_own_voucher_verifies(void **state)
 {
 	struct iw_author relay = iw_author(1), guest = iw_author(2);
 	struct relay_message m = {.has_reservation = true, .expires = EXPIRES};
@@ -134,7 +134,7 @@ static void our_voucher_is_one(void **state)
 	buf_deinit(&out);
 }
 
-static void what_cannot_be_is_refused(void **state)
+static void invalid_messages_are_refused(void **state)
 {
 	static const struct {
 		struct bytes in;
@@ -160,11 +160,11 @@ static void what_cannot_be_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(hop_says_what_the_vectors_say),
-		cmocka_unit_test(stop_counts_its_fields_differently),
-		cmocka_unit_test(a_place_is_read_with_its_voucher),
-		cmocka_unit_test(our_voucher_is_one),
-		cmocka_unit_test(what_cannot_be_is_refused),
+		cmocka_unit_test(hop_messages_match_the_vectors),
+		cmocka_unit_test(stop_messages_use_their_own_field_numbers),
+		cmocka_unit_test(a_reservation_is_parsed_and_its_voucher_verified),
+		cmocka_unit_test(our_own_voucher_verifies),
+		cmocka_unit_test(invalid_messages_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,7 +15,7 @@ static mono_t at_ms(int64_t ms)
 	return mono_add_ms(t0, ms);
 }
 
-static struct rng *dice(void)
+static struct rng *seeded_rng(void)
 {
 	static struct rng_seeded seeded;
 
@@ -23,11 +23,11 @@ static struct rng *dice(void)
 	return &seeded.rng;
 }
 
-static void two_places_are_wanted_at_two_relays(void **state)
+static void two_reservations_are_kept_at_different_relays(void **state)
 {
 	struct relay_offer all[] = {offer(1), offer(2), offer(3)};
 	struct relay_selector k = {0};
-	struct rng *rng = dice();
+	struct rng *rng = seeded_rng();
 	uint64_t a = relay_selector_next(&k, all, 3, rng, t0), b = relay_selector_next(&k, all, 3, rng, t0);
 
 	(void)state;
@@ -43,11 +43,11 @@ static void two_places_are_wanted_at_two_relays(void **state)
 	assert_int_equal(relay_selector_next(&k, all, 3, rng, t0) + a + b, 1 + 2 + 3);
 }
 
-static void a_place_is_asked_for_again_before_it_ends(void **state)
+static void a_reservation_is_renewed_before_it_expires(void **state)
 {
 	struct relay_offer all[] = {offer(1)};
 	struct relay_selector k = {0};
-	struct rng *rng = dice();
+	struct rng *rng = seeded_rng();
 
 	(void)state;
 	assert_int_equal(relay_selector_next(&k, all, 1, rng, t0), 1);
@@ -58,11 +58,11 @@ static void a_place_is_asked_for_again_before_it_ends(void **state)
 	assert_true(mono_is_never(relay_selector_deadline(&k))); /* while the request is pending */
 }
 
-static void who_refuses_rests_longer_and_longer(void **state)
+static void the_backoff_doubles_with_each_refusal(void **state)
 {
 	struct relay_offer all[] = {offer(1)};
 	struct relay_selector k = {0};
-	struct rng *rng = dice();
+	struct rng *rng = seeded_rng();
 	int64_t rest = RELAY_BACKOFF_MS;
 	mono_t now = t0;
 
@@ -88,7 +88,7 @@ static void a_new_connection_ends_the_backoff(void **state)
 {
 	struct relay_offer one = offer(1);
 	struct relay_selector k = {0};
-	struct rng *rng = dice();
+	struct rng *rng = seeded_rng();
 
 	(void)state;
 	assert_int_equal(relay_selector_next(&k, &one, 1, rng, t0), 1);
@@ -100,10 +100,10 @@ static void a_new_connection_ends_the_backoff(void **state)
 	assert_int_equal(mono_since_ms(relay_selector_deadline(&k), t0), RELAY_BACKOFF_MS);
 }
 
-static void of_many_refusals_the_latest_are_remembered(void **state)
+static void only_the_latest_refusals_are_remembered(void **state)
 {
 	struct relay_selector k = {0};
-	struct rng *rng = dice();
+	struct rng *rng = seeded_rng();
 
 	(void)state;
 	for (uint8_t i = 1; i <= RELAY_REFUSED_MAX + 1; i++) {
@@ -122,11 +122,11 @@ static void of_many_refusals_the_latest_are_remembered(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(two_places_are_wanted_at_two_relays),
-		cmocka_unit_test(a_place_is_asked_for_again_before_it_ends),
-		cmocka_unit_test(who_refuses_rests_longer_and_longer),
+		cmocka_unit_test(two_reservations_are_kept_at_different_relays),
+		cmocka_unit_test(a_reservation_is_renewed_before_it_expires),
+		cmocka_unit_test(the_backoff_doubles_with_each_refusal),
 		cmocka_unit_test(a_new_connection_ends_the_backoff),
-		cmocka_unit_test(of_many_refusals_the_latest_are_remembered),
+		cmocka_unit_test(only_the_latest_refusals_are_remembered),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

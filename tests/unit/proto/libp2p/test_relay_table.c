@@ -16,7 +16,7 @@ static mono_t at_ms(int64_t ms)
 	return mono_add_ms(t0, ms);
 }
 
-static void places_are_counted_and_end(void **state)
+static void reservations_are_limited_and_expire(void **state)
 {
 	const int64_t over = RELAY_RESERVATION_SEC * INT64_C(1000);
 	struct relay_table *b = relay_table_new(&terms);
@@ -67,7 +67,7 @@ static void circuits_are_counted_at_both_ends(void **state)
 	relay_table_free(b);
 }
 
-static void a_moments_circuit_ends_with_its_bytes(void **state)
+static void a_short_lived_circuit_ends_at_its_quota(void **state)
 {
 	struct relay_bucket p;
 
@@ -81,7 +81,7 @@ static void a_moments_circuit_ends_with_its_bytes(void **state)
 	assert_true(mono_is_never(relay_bucket_next_refill(&p)));
 }
 
-static void a_lasting_circuit_keeps_its_pace(void **state)
+static void a_long_lived_circuit_is_rate_limited(void **state)
 {
 	struct relay_bucket p;
 	uint64_t all = 0;
@@ -102,7 +102,7 @@ static void a_lasting_circuit_keeps_its_pace(void **state)
 	assert_int_equal(relay_bucket_available(&p, 100000, mono_add_ms(now, 60000)), 10000);
 }
 
-static void without_limits_all_passes(void **state)
+static void an_unlimited_circuit_forwards_everything(void **state)
 {
 	const struct relay_terms none = {.reservations = 1, .circuits = 1};
 	struct relay_bucket p;
@@ -120,11 +120,11 @@ static void without_limits_all_passes(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(places_are_counted_and_end),
+		cmocka_unit_test(reservations_are_limited_and_expire),
 		cmocka_unit_test(circuits_are_counted_at_both_ends),
-		cmocka_unit_test(a_moments_circuit_ends_with_its_bytes),
-		cmocka_unit_test(a_lasting_circuit_keeps_its_pace),
-		cmocka_unit_test(without_limits_all_passes),
+		cmocka_unit_test(a_short_lived_circuit_ends_at_its_quota),
+		cmocka_unit_test(a_long_lived_circuit_is_rate_limited),
+		cmocka_unit_test(an_unlimited_circuit_forwards_everything),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,7 +3,7 @@
 
 #include "tests/lib/p2ptest.h"
 
-static void only_bridges_to_containers_lead_nowhere_else(void **state)
+static void only_container_and_vm_interfaces_are_host_local(void **state)
 {
 	static const char *const inner[] = {"docker0", "br-5f0e1b2c3d4e", "veth12ab", "cni0", "virbr0", "lxdbr0"};
 	static const char *const outer[] = {"eth0", "enp3s0", "br0", "bridge0", "wg0", "tun0", "tailscale0", "bond0", "lo"};
@@ -17,7 +17,7 @@ static void only_bridges_to_containers_lead_nowhere_else(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(only_bridges_to_containers_lead_nowhere_else)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(only_container_and_vm_interfaces_are_host_local)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -37,7 +37,7 @@ static bool is_same_signature(const struct signature *a, const struct signature 
 	return a->form == b->form && memcmp(a->at, b->at, sizeof(a->at)) == 0;
 }
 
-static void question_through(struct rng *rng, struct texts *t)
+static void indirect_probe(struct rng *rng, struct texts *t)
 {
 	struct indirect_probe v = {.asker = any_peer(rng), .peer = any_peer(rng), .sig = any_signature(rng)}, w;
 
@@ -300,7 +300,7 @@ static void digest(struct rng *rng, struct texts *t)
 	digest_deinit(&w);
 }
 
-static void card(struct rng *rng, struct texts *t)
+static void metadata(struct rng *rng, struct texts *t)
 {
 	uint8_t who = (uint8_t)rng_below(rng, 256);
 	struct key_pair key = person(who);
@@ -462,8 +462,8 @@ static void draft(struct rng *rng, struct texts *t)
 }
 
 #define KINDS(X)                                                                                            \
-	X(question_through) X(suspicion) X(restart) X(lease_question) X(lease_vote) X(history_page)           \
+	X(indirect_probe) X(suspicion) X(restart) X(lease_question) X(lease_vote) X(history_page)           \
 	X(push_verdict) X(admin_verdict) X(admin_proof) X(reset) X(chain) X(digest) X(peer_records) X(invitation) \
-	X(equivocation) X(draft) X(heartbeat) X(card)
+	X(equivocation) X(draft) X(heartbeat) X(metadata)
 
 BOTH_WAYS_TESTS(KINDS)

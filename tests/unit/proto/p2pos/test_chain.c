@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 /* Returns the golden snapshot with the given text as its "chain" member. */
-static struct snapshot with(const char *chain)
+static struct snapshot parse_with_chain(const char *chain)
 {
 	struct buf text = BUF_INIT;
 	struct snapshot s;
@@ -23,7 +23,7 @@ static struct snapshot with(const char *chain)
 	return s;
 }
 
-static struct snapshot bare(void)
+static struct snapshot parse_without_chain(void)
 {
 	struct snapshot s;
 
@@ -31,13 +31,13 @@ static struct snapshot bare(void)
 	return s;
 }
 
-static void known_chains_verify_and_print_as_they_came(void **state)
+static void known_chains_verify_and_round_trip(void **state)
 {
 	static const char *const chains[] = {GOLDEN_CHAIN, GOLDEN_CHAIN_FIRST};
 
 	(void)state;
 	for (size_t i = 0; i < 2; i++) {
-		struct snapshot s = with(chains[i]);
+		struct snapshot s = parse_with_chain(chains[i]);
 		struct buf text = BUF_INIT;
 
 		assert_true(s.chain.is_given);
@@ -54,9 +54,9 @@ static void known_chains_verify_and_print_as_they_came(void **state)
 	}
 }
 
-static void the_list_is_the_same_with_and_without(void **state)
+static void the_snapshot_is_the_same_with_and_without_a_chain(void **state)
 {
-	struct snapshot rich = with(GOLDEN_CHAIN), poor = bare();
+	struct snapshot rich = parse_with_chain(GOLDEN_CHAIN), poor = parse_without_chain();
 
 	(void)state;
 	assert_int_equal(snapshot_cmp(&rich, &poor), 0);
@@ -67,9 +67,9 @@ static void the_list_is_the_same_with_and_without(void **state)
 	snapshot_deinit(&poor);
 }
 
-static void one_that_the_issuer_did_not_sign_is_taken_away(void **state)
+static void a_chain_with_an_invalid_signature_is_removed(void **state)
 {
-	struct snapshot s = with(GOLDEN_CHAIN), poor = bare(), later = snapshot_of("2026-03-01T00:00:00Z", 3);
+	struct snapshot s = parse_with_chain(GOLDEN_CHAIN), poor = parse_without_chain(), later = snapshot_of("2026-03-01T00:00:00Z", 3);
 
 	(void)state;
 	s.chain.before[1][7] ^= 1;
@@ -78,7 +78,7 @@ static void one_that_the_issuer_did_not_sign_is_taken_away(void **state)
 	assert_bytes(buf_bytes(&s.raw), buf_bytes(&poor.raw));
 	assert_true(snapshot_check_chain(&s)); /* a missing chain is valid */
 	snapshot_deinit(&s);
-	s = with(GOLDEN_CHAIN);
+	s = parse_with_chain(GOLDEN_CHAIN);
 	assert_ok(snapshot_put_chain(&later, &s.chain)); /* valid, but for another snapshot */
 	assert_false(snapshot_check_chain(&later));
 	snapshot_deinit(&s);
@@ -86,7 +86,7 @@ static void one_that_the_issuer_did_not_sign_is_taken_away(void **state)
 	snapshot_deinit(&later);
 }
 
-static void what_is_no_chain_is_as_if_it_were_not_there(void **state)
+static void a_malformed_chain_is_ignored(void **state)
 {
 	static const char *const odd[] = {"null", "7", "\"\"", "[]", "{\"prev\":7}", "{\"prev\":\"a1\"}", "{\"prev\":\"xy\"}",
 		"{\"prev\":\"\",\"before\":\"b0b1b2b3b4b5b6b7\"}",
@@ -95,7 +95,7 @@ static void what_is_no_chain_is_as_if_it_were_not_there(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++) {
-		struct snapshot s = with(odd[i]);
+		struct snapshot s = parse_with_chain(odd[i]);
 
 		assert_false(s.chain.is_given);
 		assert_int_equal(s.member_count, 3);
@@ -116,7 +116,7 @@ static struct snapshot after(const struct snapshot *base, const char *issued_at,
 	return s;
 }
 
-static void a_list_knows_those_before_it(void **state)
+static void a_chain_lists_its_recent_ancestors(void **state)
 {
 	struct snapshot s[CHAIN_BEFORE_MAX + 4];
 	size_t count = sizeof(s) / sizeof(s[0]);
@@ -136,12 +136,12 @@ static void a_list_knows_those_before_it(void **state)
 		snapshot_deinit(&s[i]);
 }
 
-static void of_two_from_one_list_the_other_was_left_out(void **state)
+static void a_fork_reveals_the_reverted_change(void **state)
 {
 	struct snapshot first = after(NULL, "2026-03-01T00:00:00Z", 1), base = after(&first, "2026-03-01T00:00:01Z", 3);
 	struct snapshot ann = after(&base, "2026-03-01T00:00:02Z", 4), bob = after(&base, "2026-03-01T00:00:03Z", 2);
 	struct snapshot more = after(&bob, "2026-03-01T00:00:04Z", 5), old = snapshot_of("2026-03-01T00:00:05Z", 2);
-	struct snapshot stranger = after(NULL, "2026-03-01T00:00:06Z", 2);
+	struct snapshot unrelated = after(NULL, "2026-03-01T00:00:06Z", 2);
 	struct member_diff d;
 
 	(void)state;
@@ -151,7 +151,7 @@ static void of_two_from_one_list_the_other_was_left_out(void **state)
 	assert_false(snapshot_left_out(&more, &bob));
 	assert_false(snapshot_left_out(&old, &ann)); /* it has no chain */
 	assert_false(snapshot_left_out(&bob, &old));
-	assert_false(snapshot_left_out(&stranger, &ann)); /* no common ancestor */
+	assert_false(snapshot_left_out(&unrelated, &ann)); /* no common ancestor */
 	/* Ann added a member, and Bob removed one. */
 	member_diff_missing(&base, &ann, &bob, &d);
 	assert_int_equal(d.added.count, 1);
@@ -171,11 +171,11 @@ static void of_two_from_one_list_the_other_was_left_out(void **state)
 	snapshot_deinit(&bob);
 	snapshot_deinit(&more);
 	snapshot_deinit(&old);
-	snapshot_deinit(&stranger);
+	snapshot_deinit(&unrelated);
 }
 
 /* Older versions can still parse the largest snapshot, even with a full chain and a full reset. */
-static void the_largest_list_has_room_for_it(void **state)
+static void the_largest_snapshot_has_room_for_a_chain(void **state)
 {
 	struct key_pair admin = person(GOLDEN_ADMIN_SEED), system = person(GOLDEN_SYSTEM_SEED), key;
 	struct admin_proof proof =
@@ -215,13 +215,13 @@ static void the_largest_list_has_room_for_it(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(known_chains_verify_and_print_as_they_came),
-		cmocka_unit_test(the_list_is_the_same_with_and_without),
-		cmocka_unit_test(one_that_the_issuer_did_not_sign_is_taken_away),
-		cmocka_unit_test(what_is_no_chain_is_as_if_it_were_not_there),
-		cmocka_unit_test(a_list_knows_those_before_it),
-		cmocka_unit_test(the_largest_list_has_room_for_it),
-		cmocka_unit_test(of_two_from_one_list_the_other_was_left_out),
+		cmocka_unit_test(known_chains_verify_and_round_trip),
+		cmocka_unit_test(the_snapshot_is_the_same_with_and_without_a_chain),
+		cmocka_unit_test(a_chain_with_an_invalid_signature_is_removed),
+		cmocka_unit_test(a_malformed_chain_is_ignored),
+		cmocka_unit_test(a_chain_lists_its_recent_ancestors),
+		cmocka_unit_test(the_largest_snapshot_has_room_for_a_chain),
+		cmocka_unit_test(a_fork_reveals_the_reverted_change),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,7 +5,7 @@
 #include "proto/base/rng.h"
 #include "tests/lib/p2ptest.h"
 
-static void a_question_is_this_text(void **state)
+static void a_request_has_the_expected_encoding(void **state)
 {
 	struct heartbeat_sync r = {.list = {1, 2, 3, 4, 5, 6}, .step_ms = 3750};
 	struct buf text = BUF_INIT;
@@ -27,7 +27,7 @@ static struct heartbeat any_beat(struct rng *rng)
 	return h;
 }
 
-static void heartbeats_come_back_as_they_were_up_to_a_full_answer(void **state)
+static void heartbeats_round_trip_up_to_a_full_response(void **state)
 {
 	(void)state;
 	for (size_t count = 0; count <= HEARTBEAT_SYNC_ENTRIES_MAX; count = count ? 4 * count : 1) {
@@ -58,7 +58,7 @@ static void heartbeats_come_back_as_they_were_up_to_a_full_answer(void **state)
 	}
 }
 
-static void later_is_newer_all_round_the_dial(void **state)
+static void stamps_compare_correctly_across_the_wraparound(void **state)
 {
 	(void)state;
 	for (int64_t sec = 0; sec < 600; sec++) {
@@ -70,7 +70,7 @@ static void later_is_newer_all_round_the_dial(void **state)
 	}
 }
 
-static void what_is_of_another_form_is_refused(void **state)
+static void malformed_messages_are_refused(void **state)
 {
 	static const char *const texts[] = {"{}", "{\"list\":\"AQID\"}", "{\"list\":7}", "{\"list\":\"AQIDBAUG\",\"beats\":\"AAAA\"}",
 		"{\"list\":\"AQIDBAUG\",\"step_ms\":-1,\"have\":\"AAAA\"}", "{\"list\":\"AQIDBAUG\",\"step_ms\":1,\"have\":\"A?AA\"}"};
@@ -84,10 +84,10 @@ static void what_is_of_another_form_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_question_is_this_text),
-		cmocka_unit_test(heartbeats_come_back_as_they_were_up_to_a_full_answer),
-		cmocka_unit_test(later_is_newer_all_round_the_dial),
-		cmocka_unit_test(what_is_of_another_form_is_refused),
+		cmocka_unit_test(a_request_has_the_expected_encoding),
+		cmocka_unit_test(heartbeats_round_trip_up_to_a_full_response),
+		cmocka_unit_test(stamps_compare_correctly_across_the_wraparound),
+		cmocka_unit_test(malformed_messages_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

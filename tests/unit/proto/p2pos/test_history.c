@@ -12,7 +12,7 @@
 	"\"reason\":\"silence\",\"online\":1,\"members\":3}"
 #define SELF "\"now\":\"2026-02-21T11:11:02Z\",\"self\":{\"version\":\"1\",\"state\":\"healthy\"}"
 
-static void a_question_is_read_as_it_was_asked(void **state)
+static void a_request_round_trips(void **state)
 {
 	const struct history_request q = {.since = at("2026-02-21T11:11:01.5Z"), .until = WALL_ZERO, .limit = 7};
 	struct history_request back;
@@ -47,7 +47,7 @@ static json_t *one_event(const char *text)
 	return e;
 }
 
-static void events_survive_the_way(void **state)
+static void events_round_trip(void **state)
 {
 	const struct peer_id peer = person_id(3);
 	const struct history_event events[] = {
@@ -72,7 +72,7 @@ static void events_survive_the_way(void **state)
 	}
 }
 
-static void what_is_unknown_or_would_move_a_cursor_is_left_out(void **state)
+static void unknown_data_is_dropped_and_control_characters_are_escaped(void **state)
 {
 	json_t *e = one_event("{\"at\":\"2026-02-21T11:11:01Z\",\"kind\":\"presence\",\"what\":\"up\","
 			      "\"reason\":\"\\u001b[2Jgone\",\"else\":[1,2]}");
@@ -91,7 +91,7 @@ static void what_is_unknown_or_would_move_a_cursor_is_left_out(void **state)
 	json_decref(e);
 }
 
-static void an_answer_says_who_and_when(void **state)
+static void a_response_needs_its_time_and_node_state(void **state)
 {
 	struct history_response a = {.now = at("2026-02-21T11:11:02Z"), .more = at("2026-02-21T11:11:01.000001Z"),
 		.self = {.version = "20261120", .state = "degraded", .reason = "silence", .since = at("2026-02-21T11:00:00Z"),
@@ -115,7 +115,7 @@ static void an_answer_says_who_and_when(void **state)
 	buf_deinit(&out);
 }
 
-static void who_is_linked_with_whom_is_told_when_asked(void **state)
+static void links_are_optional_and_validated(void **state)
 {
 	const struct history_request q = {.since = WALL_ZERO, .until = WALL_ZERO, .links = true};
 	const struct peer_id peer = person_id(3);
@@ -167,11 +167,11 @@ static void a_full_page_of_long_events_fits(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_question_is_read_as_it_was_asked),
-		cmocka_unit_test(events_survive_the_way),
-		cmocka_unit_test(what_is_unknown_or_would_move_a_cursor_is_left_out),
-		cmocka_unit_test(an_answer_says_who_and_when),
-		cmocka_unit_test(who_is_linked_with_whom_is_told_when_asked),
+		cmocka_unit_test(a_request_round_trips),
+		cmocka_unit_test(events_round_trip),
+		cmocka_unit_test(unknown_data_is_dropped_and_control_characters_are_escaped),
+		cmocka_unit_test(a_response_needs_its_time_and_node_state),
+		cmocka_unit_test(links_are_optional_and_validated),
 		cmocka_unit_test(a_full_page_of_long_events_fits),
 	};
 

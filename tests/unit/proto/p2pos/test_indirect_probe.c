@@ -5,29 +5,29 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
 
-#define ASKER 0x21
-#define ASKED 0x22
+#define PROBER 0x21
+#define TARGET 0x22
 
-static struct indirect_probe question(void)
+static struct indirect_probe make_request(void)
 {
-	struct indirect_probe a = {.asker = person_id(ASKER), .peer = person_id(ASKED)};
+	struct indirect_probe a = {.asker = person_id(PROBER), .peer = person_id(TARGET)};
 
 	memset(a.nonce, 0xa5, sizeof(a.nonce));
 	return a;
 }
 
-static struct indirect_probe answer(void)
+static struct indirect_probe make_response(void)
 {
-	struct key_pair k = person(ASKED);
-	struct indirect_probe a = question();
+	struct key_pair k = person(TARGET);
+	struct indirect_probe a = make_request();
 
 	indirect_probe_sign(&a, "prod", &k);
 	return a;
 }
 
-static void what_is_printed_is_read_again(void **state)
+static void messages_round_trip(void **state)
 {
-	const struct indirect_probe said[] = {question(), answer()};
+	const struct indirect_probe said[] = {make_request(), make_response()};
 
 	(void)state;
 	for (size_t i = 0; i < 2; i++) {
@@ -48,28 +48,28 @@ static void what_is_printed_is_read_again(void **state)
 }
 
 /* Any change by the intermediary invalidates the signature. */
-static void an_answer_is_for_one_question_of_one_asker_in_one_cluster(void **state)
+static void a_response_is_bound_to_its_nonce_peers_and_cluster(void **state)
 {
-	struct key_pair other = person(ASKER);
-	struct indirect_probe a = answer();
+	struct key_pair other = person(PROBER);
+	struct indirect_probe a = make_response();
 
 	(void)state;
 	assert_ok(indirect_probe_verify(&a, "prod"));
 	assert_err(indirect_probe_verify(&a, "prod2"), P2P_ERR_SIGNATURE);
 	a.nonce[31] ^= 1;
 	assert_err(indirect_probe_verify(&a, "prod"), P2P_ERR_SIGNATURE);
-	a = answer();
+	a = make_response();
 	a.asker = person_id(0x23);
 	assert_err(indirect_probe_verify(&a, "prod"), P2P_ERR_SIGNATURE);
-	a = answer();
+	a = make_response();
 	a.peer = person_id(0x23);
 	assert_err(indirect_probe_verify(&a, "prod"), P2P_ERR_SIGNATURE);
-	a = question();
+	a = make_request();
 	indirect_probe_sign(&a, "prod", &other);
 	assert_err(indirect_probe_verify(&a, "prod"), P2P_ERR_SIGNATURE);
 }
 
-static void what_is_missing_or_odd_is_refused(void **state)
+static void missing_or_malformed_fields_are_refused(void **state)
 {
 	static const char *const changes[][2] = {
 		{"\"asker\"", "\"askem\""},
@@ -78,7 +78,7 @@ static void what_is_missing_or_odd_is_refused(void **state)
 		{"\"nonce\":\"pa", "\"nonce\":\"p="},
 		{"\"sig\":\"", "\"sig\":\"="},
 	};
-	struct indirect_probe a = answer(), back;
+	struct indirect_probe a = make_response(), back;
 	struct buf out = BUF_INIT;
 
 	(void)state;
@@ -102,9 +102,9 @@ static void what_is_missing_or_odd_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(what_is_printed_is_read_again),
-		cmocka_unit_test(an_answer_is_for_one_question_of_one_asker_in_one_cluster),
-		cmocka_unit_test(what_is_missing_or_odd_is_refused),
+		cmocka_unit_test(messages_round_trip),
+		cmocka_unit_test(a_response_is_bound_to_its_nonce_peers_and_cluster),
+		cmocka_unit_test(missing_or_malformed_fields_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,7 +20,7 @@ static struct invite golden(void)
 	return i;
 }
 
-static void the_golden_invitation_goes_both_ways_and_verifies(void **state)
+static void the_golden_invitation_round_trips_and_verifies(void **state)
 {
 	struct peer_id by = person_id(GOLDEN_N1_SEED), newcomer = person_id(GOLDEN_N2_SEED);
 	struct invite i = golden();
@@ -44,7 +44,7 @@ static void the_golden_invitation_goes_both_ways_and_verifies(void **state)
 	invite_deinit(&i);
 }
 
-static void what_is_signed_here_is_the_golden_one(void **state)
+static void signing_reproduces_the_golden_invitation(void **state)
 {
 	struct key_pair maker = person(GOLDEN_N1_SEED), secret = person(GOLDEN_INVITE_SEED);
 	struct peer_id newcomer = person_id(GOLDEN_N2_SEED);
@@ -65,7 +65,7 @@ static void what_is_signed_here_is_the_golden_one(void **state)
 	invite_deinit(&i);
 }
 
-static void nothing_in_it_can_be_changed(void **state)
+static void every_term_is_covered_by_the_signature(void **state)
 {
 	static const struct invite zero;
 	struct invite i = golden();
@@ -90,7 +90,7 @@ static void nothing_in_it_can_be_changed(void **state)
 }
 
 /* A join request cannot be reused by another node or with another invitation. */
-static void a_knock_is_one_peer_s_alone(void **state)
+static void a_join_request_is_bound_to_its_peer_and_invitation(void **state)
 {
 	struct invite i = golden();
 	struct invite_request k = i.knocks[0];
@@ -106,7 +106,7 @@ static void a_knock_is_one_peer_s_alone(void **state)
 	invite_deinit(&i);
 }
 
-static void it_is_not_for_ever_nor_for_everybody(void **state)
+static void validity_and_uses_are_limited(void **state)
 {
 	struct key_pair maker = person(GOLDEN_N1_SEED);
 	struct invite good = golden(), i;
@@ -146,7 +146,7 @@ static void tags_are_names_with_values(void **state)
 	assert_false(invite_tags_are_valid(bytes_str(longest)));
 }
 
-static void a_message_has_several(void **state)
+static void a_message_can_hold_several_invitations(void **state)
 {
 	struct invite i = golden();
 	const struct invite *const two[] = {&i, &i};
@@ -173,13 +173,13 @@ static void a_message_has_several(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_golden_invitation_goes_both_ways_and_verifies),
-		cmocka_unit_test(what_is_signed_here_is_the_golden_one),
-		cmocka_unit_test(nothing_in_it_can_be_changed),
-		cmocka_unit_test(a_knock_is_one_peer_s_alone),
-		cmocka_unit_test(it_is_not_for_ever_nor_for_everybody),
+		cmocka_unit_test(the_golden_invitation_round_trips_and_verifies),
+		cmocka_unit_test(signing_reproduces_the_golden_invitation),
+		cmocka_unit_test(every_term_is_covered_by_the_signature),
+		cmocka_unit_test(a_join_request_is_bound_to_its_peer_and_invitation),
+		cmocka_unit_test(validity_and_uses_are_limited),
 		cmocka_unit_test(tags_are_names_with_values),
-		cmocka_unit_test(a_message_has_several),
+		cmocka_unit_test(a_message_can_hold_several_invitations),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

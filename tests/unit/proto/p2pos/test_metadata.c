@@ -25,7 +25,7 @@ static int make_key(void **state)
 	return 0;
 }
 
-static struct metadata full_card(void)
+static struct metadata full_metadata(void)
 {
 	return (struct metadata){.peer = self, .seq = 1766000000123, .name = BYTES_LIT("fra1-b"),
 		.version = BYTES_LIT("1.4.0"), .drained_sec = 1796000000, .leaves = true, .tag_count = 2,
@@ -47,17 +47,17 @@ static void assert_same(const struct metadata *a, const struct metadata *b)
 	}
 }
 
-static void what_is_sealed_comes_out_again(void **state)
+static void metadata_round_trips(void **state)
 {
-	struct metadata card = full_card(), bare = {.peer = self, .seq = 1}, got;
+	struct metadata meta = full_metadata(), bare = {.peer = self, .seq = 1}, got;
 	struct buf out = BUF_INIT;
 
 	(void)state;
-	assert_ok(metadata_seal(&out, &key, &card));
+	assert_ok(metadata_seal(&out, &key, &meta));
 	assert_ok(metadata_open(buf_bytes(&out), &got));
-	assert_same(&got, &card);
+	assert_same(&got, &meta);
 	metadata_read(buf_bytes(&out), &got);
-	assert_same(&got, &card);
+	assert_same(&got, &meta);
 	buf_reset(&out);
 	assert_ok(metadata_seal(&out, &key, &bare));
 	assert_true(out.len >= METADATA_BYTES_MIN);
@@ -68,11 +68,11 @@ static void what_is_sealed_comes_out_again(void **state)
 
 static void a_changed_byte_anywhere_is_noticed(void **state)
 {
-	struct metadata card = full_card(), got;
+	struct metadata meta = full_metadata(), got;
 	struct buf out = BUF_INIT;
 
 	(void)state;
-	assert_ok(metadata_seal(&out, &key, &card));
+	assert_ok(metadata_seal(&out, &key, &meta));
 	for (size_t i = 0; i < out.len; i++) {
 		out.data[i] ^= 1;
 		assert_true(metadata_open(buf_bytes(&out), &got) != 0);
@@ -106,7 +106,7 @@ static void put_tag(struct buf *payload, const char *k, struct bytes v)
 	buf_deinit(&tag);
 }
 
-static void a_text_that_is_no_name_costs_its_owner_only_that(void **state)
+static void invalid_strings_are_dropped_individually(void **state)
 {
 	static const struct bytes bad[] = {{(const uint8_t *)"a\033[2J", 5}, {(const uint8_t *)"a\0b", 3},
 		{(const uint8_t *)"-a", 2}, {(const uint8_t *)"a b", 3}, {(const uint8_t *)"\xc3\xa4", 2}};
@@ -168,7 +168,7 @@ static void tags_are_bounded_in_number_and_size(void **state)
 	buf_deinit(&sealed);
 }
 
-static void a_field_of_later_versions_is_passed_over(void **state)
+static void unknown_fields_are_ignored(void **state)
 {
 	struct buf payload = BUF_INIT, sealed = BUF_INIT;
 	struct metadata got;
@@ -183,7 +183,7 @@ static void a_field_of_later_versions_is_passed_over(void **state)
 	buf_deinit(&sealed);
 }
 
-static void nobody_speaks_for_another_or_twice(void **state)
+static void a_wrong_signer_or_duplicate_field_is_refused(void **state)
 {
 	struct peer_record rec = {.peer = self, .seq = 1};
 	struct buf payload = BUF_INIT, sealed = BUF_INIT;
@@ -214,7 +214,7 @@ static void nobody_speaks_for_another_or_twice(void **state)
 	buf_deinit(&sealed);
 }
 
-static void names_are_those_of_hosts_and_never_ids(void **state)
+static void names_are_like_host_names_and_never_peer_ids(void **state)
 {
 	static const char longest[] = "a23456789012345678901234567890123456789012345678901234567890123";
 	char id[PEER_ID_TEXT_SIZE];
@@ -247,13 +247,13 @@ static void names_are_those_of_hosts_and_never_ids(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(what_is_sealed_comes_out_again),
+		cmocka_unit_test(metadata_round_trips),
 		cmocka_unit_test(a_changed_byte_anywhere_is_noticed),
-		cmocka_unit_test(a_text_that_is_no_name_costs_its_owner_only_that),
+		cmocka_unit_test(invalid_strings_are_dropped_individually),
 		cmocka_unit_test(tags_are_bounded_in_number_and_size),
-		cmocka_unit_test(a_field_of_later_versions_is_passed_over),
-		cmocka_unit_test(nobody_speaks_for_another_or_twice),
-		cmocka_unit_test(names_are_those_of_hosts_and_never_ids),
+		cmocka_unit_test(unknown_fields_are_ignored),
+		cmocka_unit_test(a_wrong_signer_or_duplicate_field_is_refused),
+		cmocka_unit_test(names_are_like_host_names_and_never_peer_ids),
 	};
 
 	return cmocka_run_group_tests(tests, make_key, NULL);

@@ -17,7 +17,7 @@ static void hash_of(unsigned n, uint8_t to[32])
 	to[8] = 0xee; /* beyond the prefix that a reset stores */
 }
 
-static struct reset made(unsigned voided)
+static struct reset make_reset(unsigned voided)
 {
 	struct reset r = {.number = 3, .from = at("2026-06-01T12:00:00Z"), .until = at("2026-06-01T13:00:00.5Z")};
 	struct key_pair system = person(GOLDEN_SYSTEM_SEED);
@@ -43,13 +43,13 @@ static json_t *printed(const struct reset *r)
 	return o;
 }
 
-static void what_is_printed_is_read_and_verifies(void **state)
+static void a_reset_round_trips_and_verifies(void **state)
 {
 	struct key_public system = person_public(GOLDEN_SYSTEM_SEED), other = person_public(0x60);
 
 	(void)state;
 	for (unsigned n = 0; n <= RESET_VOID_MAX; n += 15) {
-		struct reset r = made(n), back;
+		struct reset r = make_reset(n), back;
 		json_t *o = printed(&r);
 
 		assert_ok(reset_from_json(o, &back));
@@ -65,26 +65,26 @@ static void what_is_printed_is_read_and_verifies(void **state)
 	}
 }
 
-static void nothing_of_it_can_be_changed(void **state)
+static void every_field_is_covered_by_the_signature(void **state)
 {
 	struct key_public system = person_public(GOLDEN_SYSTEM_SEED);
 	struct reset r;
 
 	(void)state;
-	r = made(2);
+	r = make_reset(2);
 	r.from = wall_add_sec(r.from, -1);
 	assert_err(reset_verify(&r, "prod", &system), P2P_ERR_SIGNATURE);
-	r = made(2);
+	r = make_reset(2);
 	r.until = wall_add_sec(r.until, 1);
 	assert_err(reset_verify(&r, "prod", &system), P2P_ERR_SIGNATURE);
-	r = made(2);
+	r = make_reset(2);
 	r.void_count--;
 	assert_err(reset_verify(&r, "prod", &system), P2P_ERR_SIGNATURE);
 }
 
-static void lists_are_named_once_and_up_to_a_bound(void **state)
+static void voided_snapshots_are_unique_and_limited(void **state)
 {
-	struct reset r = made(RESET_VOID_MAX);
+	struct reset r = make_reset(RESET_VOID_MAX);
 	uint8_t hash[32];
 
 	(void)state;
@@ -96,7 +96,7 @@ static void lists_are_named_once_and_up_to_a_bound(void **state)
 	assert_int_equal(r.void_count, RESET_VOID_MAX);
 }
 
-static void what_is_no_reset_is_refused(void **state)
+static void malformed_resets_are_refused(void **state)
 {
 	static const char *const texts[] = {
 		"7", "{}",
@@ -122,7 +122,7 @@ static void what_is_no_reset_is_refused(void **state)
 	}
 }
 
-static enum snapshot_reason judged(const struct snapshot *s, bool has_system)
+static enum snapshot_reason check_snapshot(const struct snapshot *s, bool has_system)
 {
 	struct key_public system = person_public(GOLDEN_SYSTEM_SEED);
 	struct snapshot_rules rules = {.cluster_id = "prod", .system = has_system ? &system : NULL,
@@ -133,37 +133,37 @@ static enum snapshot_reason judged(const struct snapshot *s, bool has_system)
 	return reason;
 }
 
-static void a_reset_says_for_which_lists_it_is_not(void **state)
+static void a_reset_does_not_apply_to_voided_or_earlier_snapshots(void **state)
 {
-	struct key_pair system = person(GOLDEN_SYSTEM_SEED), stranger = person(0x60);
+	struct key_pair system = person(GOLDEN_SYSTEM_SEED), other_key = person(0x60);
 	struct snapshot ahead = snapshot_of("2026-06-01T13:00:00Z", 3), before = snapshot_of("2026-06-01T11:00:00Z", 3),
 			after = snapshot_of("2026-06-01T12:30:00Z", 3), back;
-	struct reset r = made(0);
+	struct reset r = make_reset(0);
 
 	(void)state;
 	assert_true(reset_void(&r, ahead.hash));
 	reset_sign(&r, "prod", &system);
 	assert_ok(snapshot_put_reset(&after, &r));
-	assert_int_equal(judged(&after, true), SNAPSHOT_OK);
+	assert_int_equal(check_snapshot(&after, true), SNAPSHOT_OK);
 	assert_true(snapshot_cmp(&after, &ahead) > 0); /* although it is dated earlier */
 	assert_ok(snapshot_parse(buf_bytes(&after.raw), &back, NULL));
 	assert_int_equal(snapshot_cmp(&after, &back), 0);
 	snapshot_deinit(&back);
 	assert_ok(snapshot_put_reset(&ahead, &r));
-	assert_int_equal(judged(&ahead, true), SNAPSHOT_RESET);
+	assert_int_equal(check_snapshot(&ahead, true), SNAPSHOT_RESET);
 	assert_ok(snapshot_put_reset(&before, &r));
-	assert_int_equal(judged(&before, true), SNAPSHOT_RESET);
-	reset_sign(&r, "prod", &stranger);
+	assert_int_equal(check_snapshot(&before, true), SNAPSHOT_RESET);
+	reset_sign(&r, "prod", &other_key);
 	assert_ok(snapshot_put_reset(&after, &r));
-	assert_int_equal(judged(&after, true), SNAPSHOT_RESET);
-	assert_int_equal(judged(&after, false), SNAPSHOT_OK); /* without a system key, resets are not verified */
+	assert_int_equal(check_snapshot(&after, true), SNAPSHOT_RESET);
+	assert_int_equal(check_snapshot(&after, false), SNAPSHOT_OK); /* without a system key, resets are not verified */
 	snapshot_deinit(&ahead);
 	snapshot_deinit(&before);
 	snapshot_deinit(&after);
 }
 
 /* The encoding must not change, because other versions read it. */
-static void admins_stand_among_the_lists_where_older_programs_keep_them(void **state)
+static void revocations_are_encoded_so_that_older_versions_keep_them(void **state)
 {
 	struct peer_id thief = person_id(0x21), other = person_id(0x22), found;
 	struct snapshot good = snapshot_of("2026-06-01T12:00:00Z", 3);
@@ -202,7 +202,7 @@ static void admins_stand_among_the_lists_where_older_programs_keep_them(void **s
 	snapshot_deinit(&good);
 }
 
-static void who_is_revoked_stays_so_up_to_a_bound(void **state)
+static void revocations_carry_over_and_are_limited(void **state)
 {
 	struct reset r = {.number = 4, .from = at("2026-06-01T12:00:00Z"), .until = at("2026-06-01T13:00:00Z")}, next;
 	struct peer_id found, last = person_id(0x21 + RESET_REVOKED_MAX);
@@ -239,7 +239,7 @@ static void who_is_revoked_stays_so_up_to_a_bound(void **state)
 }
 
 /* The remaining pieces are read as hashes of nonexistent snapshots. */
-static void a_mark_without_the_rest_is_a_hash(void **state)
+static void a_truncated_marker_is_read_as_a_hash(void **state)
 {
 	struct peer_id thief = person_id(0x21), found;
 	struct reset r = {.number = 1};
@@ -253,7 +253,7 @@ static void a_mark_without_the_rest_is_a_hash(void **state)
 	}
 }
 
-static void of_a_revoked_admin_only_the_list_that_stands_counts_and_needs_no_proof(void **state)
+static void only_the_exempt_snapshot_survives_revocation_and_needs_no_proof(void **state)
 {
 	struct key_pair system = person(GOLDEN_SYSTEM_SEED);
 	struct key_public system_public = person_public(GOLDEN_SYSTEM_SEED);
@@ -271,8 +271,8 @@ static void of_a_revoked_admin_only_the_list_that_stands_counts_and_needs_no_pro
 	assert_int_equal(reason, SNAPSHOT_PROOF_EXPIRED);
 	assert_ok(snapshot_put_reset(&good, &r));
 	assert_ok(snapshot_put_reset(&evil, &r));
-	assert_int_equal(judged(&good, true), SNAPSHOT_OK);
-	assert_int_equal(judged(&evil, true), SNAPSHOT_ISSUER_REVOKED);
+	assert_int_equal(check_snapshot(&good, true), SNAPSHOT_OK);
+	assert_int_equal(check_snapshot(&evil, true), SNAPSHOT_ISSUER_REVOKED);
 	assert_ok(snapshot_check(&good, &late, &reason));
 	/* An exemption is valid only with the system key's signature. */
 	r.sig.at[3] ^= 1;
@@ -284,7 +284,7 @@ static void of_a_revoked_admin_only_the_list_that_stands_counts_and_needs_no_pro
 }
 
 /* Accepting it would restore the voided snapshot's changes. */
-static void a_list_that_was_made_from_one_taken_back_is_out_of_date(void **state)
+static void a_child_of_a_voided_snapshot_is_out_of_date(void **state)
 {
 	struct key_pair admin = person(GOLDEN_ADMIN_SEED);
 	struct snapshot good = snapshot_of("2026-06-01T12:00:00Z", 3), evil = snapshot_of("2026-06-01T12:30:00Z", 4),
@@ -307,16 +307,16 @@ static void a_list_that_was_made_from_one_taken_back_is_out_of_date(void **state
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(what_is_printed_is_read_and_verifies),
-		cmocka_unit_test(nothing_of_it_can_be_changed),
-		cmocka_unit_test(lists_are_named_once_and_up_to_a_bound),
-		cmocka_unit_test(what_is_no_reset_is_refused),
-		cmocka_unit_test(a_reset_says_for_which_lists_it_is_not),
-		cmocka_unit_test(admins_stand_among_the_lists_where_older_programs_keep_them),
-		cmocka_unit_test(who_is_revoked_stays_so_up_to_a_bound),
-		cmocka_unit_test(a_mark_without_the_rest_is_a_hash),
-		cmocka_unit_test(a_list_that_was_made_from_one_taken_back_is_out_of_date),
-		cmocka_unit_test(of_a_revoked_admin_only_the_list_that_stands_counts_and_needs_no_proof),
+		cmocka_unit_test(a_reset_round_trips_and_verifies),
+		cmocka_unit_test(every_field_is_covered_by_the_signature),
+		cmocka_unit_test(voided_snapshots_are_unique_and_limited),
+		cmocka_unit_test(malformed_resets_are_refused),
+		cmocka_unit_test(a_reset_does_not_apply_to_voided_or_earlier_snapshots),
+		cmocka_unit_test(revocations_are_encoded_so_that_older_versions_keep_them),
+		cmocka_unit_test(revocations_carry_over_and_are_limited),
+		cmocka_unit_test(a_truncated_marker_is_read_as_a_hash),
+		cmocka_unit_test(a_child_of_a_voided_snapshot_is_out_of_date),
+		cmocka_unit_test(only_the_exempt_snapshot_survives_revocation_and_needs_no_proof),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

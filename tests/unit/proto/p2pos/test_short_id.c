@@ -11,7 +11,7 @@ static const char *const ids[] = {
 #define COUNT (sizeof(ids) / sizeof(ids[0]))
 
 /* Returns the number of matching ids, and the last one in `ret`. */
-static size_t meant(const char *typed, const char **ret)
+static size_t count_matches(const char *typed, const char **ret)
 {
 	struct short_id s;
 	size_t n = 0;
@@ -27,7 +27,7 @@ static size_t meant(const char *typed, const char **ret)
 	return n;
 }
 
-static void what_a_table_shows_finds_the_id_again(void **state)
+static void an_abbreviation_resolves_to_its_id(void **state)
 {
 	char text[SHORT_ID_SIZE];
 	const char *found = NULL;
@@ -35,33 +35,33 @@ static void what_a_table_shows_finds_the_id_again(void **state)
 	(void)state;
 	for (size_t i = 0; i < COUNT; i++) {
 		assert_non_null(short_id_text(ids[i], text));
-		assert_int_equal(meant(text, &found), 1);
+		assert_int_equal(count_matches(text, &found), 1);
 		assert_string_equal(found, ids[i]);
 	}
 	assert_string_equal(short_id_text(ids[0], text), "12D3KooWDpJ7..kx6nXTN");
 	assert_null(short_id_text("12D3KooWDpJ7", text));
 }
 
-static void a_beginning_or_both_ends_may_fit_several(void **state)
+static void a_prefix_may_match_several_ids(void **state)
 {
 	const char *found = NULL;
 
 	(void)state;
-	assert_int_equal(meant("12D3KooWLrde", &found), 2);
-	assert_int_equal(meant("12D3KooWLrde..UDfF", &found), 1);
+	assert_int_equal(count_matches("12D3KooWLrde", &found), 2);
+	assert_int_equal(count_matches("12D3KooWLrde..UDfF", &found), 1);
 	assert_string_equal(found, ids[1]);
-	assert_int_equal(meant(" 12D3KooWLrde\xe2\x80\xa6UDfG\n", &found), 1);
+	assert_int_equal(count_matches(" 12D3KooWLrde\xe2\x80\xa6UDfG\n", &found), 1);
 	assert_string_equal(found, ids[2]);
-	assert_int_equal(meant("12D3KooWX", &found), 0);
-	assert_int_equal(meant("12D3KooWDpJ7..nope", &found), 0);
-	assert_int_equal(meant("", &found), 0);
+	assert_int_equal(count_matches("12D3KooWX", &found), 0);
+	assert_int_equal(count_matches("12D3KooWDpJ7..nope", &found), 0);
+	assert_int_equal(count_matches("", &found), 0);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(what_a_table_shows_finds_the_id_again),
-		cmocka_unit_test(a_beginning_or_both_ends_may_fit_several),
+		cmocka_unit_test(an_abbreviation_resolves_to_its_id),
+		cmocka_unit_test(a_prefix_may_match_several_ids),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

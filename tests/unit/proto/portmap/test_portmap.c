@@ -10,7 +10,7 @@ static const struct maddr_ip client = {.family = 4, .ip = {192, 168, 7, 2}};
 static const struct portmap_port wanted[] = {{.is_udp = true, .inside = 4100}, {.inside = 4100}};
 
 /* A simulated router. It is written from the RFCs and does not use our codec, so the two cannot share a bug. */
-struct box {
+struct router {
 	uint8_t secret[PORTMAP_SECRET_BYTES];
 	uint8_t renumbered; /* added to the last byte of the external address */
 	struct portmap p;
@@ -31,7 +31,7 @@ static void put32(uint8_t *to, uint32_t v)
 		to[i] = (uint8_t)(v >> (24 - 8 * i));
 }
 
-static size_t answer(struct box *b, struct bytes q, uint8_t *a)
+static size_t answer(struct router *b, struct bytes q, uint8_t *a)
 {
 	uint32_t epoch = (uint32_t)(b->now.ns / NS_PER_SEC) - b->began;
 
@@ -73,7 +73,7 @@ static size_t answer(struct box *b, struct bytes q, uint8_t *a)
 	return 16;
 }
 
-static void begin(struct box *b)
+static void begin(struct router *b)
 {
 	b->now = t0;
 	b->seconds = b->seconds ? b->seconds : PORTMAP_SECONDS;
@@ -82,9 +82,9 @@ static void begin(struct box *b)
 	portmap_set_router(&b->p, &gateway, &client, t0);
 }
 
-static void run(struct box *b, int64_t ms)
+static void run(struct router *b, int64_t ms)
 {
-	static const struct maddr_ip outside = {.family = 4, .ip = {45, 9, 1, 1}}, nobody;
+	static const struct maddr_ip outside = {.family = 4, .ip = {45, 9, 1, 1}}, no_router;
 	struct portmap_upnp_port ports[PORTMAP_PORTS_MAX];
 	mono_t end = mono_add_ms(b->now, ms);
 	size_t count;
@@ -103,7 +103,7 @@ static void run(struct box *b, int64_t ms)
 			ports[i].outside = (uint16_t)(ports[i].outside + b->moves_by);
 		if (count) {
 			b->upnp++;
-			(void)portmap_finish_upnp(&b->p, b->speaks_upnp ? &outside : &nobody, ports, count, b->now);
+			(void)portmap_finish_upnp(&b->p, b->speaks_upnp ? &outside : &no_router, ports, count, b->now);
 			continue;
 		}
 		if (!mono_reached(portmap_deadline(&b->p), end))
@@ -114,7 +114,7 @@ static void run(struct box *b, int64_t ms)
 	buf_deinit(&out);
 }
 
-static void assert_promised(const struct box *b, uint16_t port)
+static void assert_mapped(const struct router *b, uint16_t port)
 {
 	for (size_t i = 0; i < 2; i++) {
 		assert_int_equal(b->p.ports[i].outside.port, port);
@@ -122,36 +122,36 @@ static void assert_promised(const struct box *b, uint16_t port)
 	}
 }
 
-static void pcp_forwards_both_ports_and_is_asked_again_at_half_time(void **state)
+static void pcp_maps_both_ports_and_renews_at_half_the_lifetime(void **state)
 {
-	struct box b = {.speaks_pcp = true};
+	struct router b = {.speaks_pcp = true};
 
 	(void)state;
 	begin(&b);
 	run(&b, 1000);
-	assert_promised(&b, 4100);
+	assert_mapped(&b, 4100);
 	assert_int_equal(b.pcp, 2);
 	run(&b, PORTMAP_SECONDS * 500);
 	assert_int_equal(b.pcp, 4);
 	run(&b, 24 * 3600 * 1000);
-	assert_promised(&b, 4100);
+	assert_mapped(&b, 4100);
 	assert_int_equal(b.pmp, 0);
 }
 
-static void an_older_router_is_asked_in_its_own_words(void **state)
+static void an_older_router_is_asked_with_nat_pmp(void **state)
 {
-	struct box b = {.speaks_pmp = true, .moves_by = 7};
+	struct router b = {.speaks_pmp = true, .moves_by = 7};
 
 	(void)state;
 	begin(&b);
 	run(&b, 1000);
-	assert_promised(&b, 4107);
+	assert_mapped(&b, 4107);
 	assert_int_equal(b.p.protocol, PORTMAP_NAT_PMP);
 }
 
-static void who_does_not_answer_is_left_alone(void **state)
+static void a_silent_router_causes_a_backoff(void **state)
 {
-	struct box b = {.is_mute = true};
+	struct router b = {.is_mute = true};
 
 	(void)state;
 	begin(&b);
@@ -163,40 +163,40 @@ static void who_does_not_answer_is_left_alone(void **state)
 	b.is_mute = false;
 	b.speaks_pcp = true;
 	run(&b, PORTMAP_BACKOFF_MS_MAX);
-	assert_promised(&b, 4100);
+	assert_mapped(&b, 4100);
 	assert_false(b.p.is_silent);
 }
 
-static void upnp_is_the_last_that_is_tried_and_then_stays(void **state)
+static void upnp_is_tried_last_and_then_kept(void **state)
 {
-	struct box b = {.is_mute = true, .speaks_upnp = true};
+	struct router b = {.is_mute = true, .speaks_upnp = true};
 
 	(void)state;
 	begin(&b);
 	run(&b, 20000);
-	assert_promised(&b, 4100);
+	assert_mapped(&b, 4100);
 	assert_int_equal(b.p.protocol, PORTMAP_UPNP);
 	assert_int_equal(b.upnp, 1);
 	run(&b, PORTMAP_SECONDS * 500);
 	assert_int_equal(b.upnp, 2);
-	assert_promised(&b, 4100);
+	assert_mapped(&b, 4100);
 	b.speaks_upnp = false;
 	run(&b, 2 * PORTMAP_SECONDS * INT64_C(1000));
 	assert_int_equal(b.p.ports[0].outside.family, 0);
 }
 
-static void where_nothing_listens_upnp_comes_at_once(void **state)
+static void port_unreachable_switches_to_upnp_at_once(void **state)
 {
-	struct box b = {.is_mute = true, .speaks_upnp = true};
+	struct router b = {.is_mute = true, .speaks_upnp = true};
 
 	(void)state;
 	begin(&b);
 	run(&b, 1);
 	portmap_on_port_unreachable(&b.p, b.now);
 	run(&b, 1);
-	assert_promised(&b, 4100);
+	assert_mapped(&b, 4100);
 	/* A forgeable ICMP error is ignored once the router has responded. */
-	b = (struct box){.speaks_pcp = true};
+	b = (struct router){.speaks_pcp = true};
 	begin(&b);
 	run(&b, 1);
 	portmap_on_port_unreachable(&b.p, b.now);
@@ -205,7 +205,7 @@ static void where_nothing_listens_upnp_comes_at_once(void **state)
 
 static void a_refusal_is_kept_with_its_reason(void **state)
 {
-	struct box b = {.speaks_pcp = true, .refuses = 2};
+	struct router b = {.speaks_pcp = true, .refuses = 2};
 
 	(void)state;
 	begin(&b);
@@ -215,9 +215,9 @@ static void a_refusal_is_kept_with_its_reason(void **state)
 	assert_int_equal(b.pcp, 2);
 }
 
-static void a_router_that_was_switched_off_and_on_is_told_again(void **state)
+static void mappings_are_renewed_after_a_router_restart(void **state)
 {
-	struct box b = {.speaks_pcp = true};
+	struct router b = {.speaks_pcp = true};
 
 	(void)state;
 	begin(&b);
@@ -229,9 +229,9 @@ static void a_router_that_was_switched_off_and_on_is_told_again(void **state)
 }
 
 /* A restarting router loses its mappings, so the first retry must come soon. */
-static void a_router_that_starts_while_it_is_asked_is_asked_again_soon(void **state)
+static void a_briefly_silent_router_is_retried_soon(void **state)
 {
-	struct box b = {.speaks_pcp = true};
+	struct router b = {.speaks_pcp = true};
 
 	(void)state;
 	begin(&b);
@@ -242,11 +242,11 @@ static void a_router_that_starts_while_it_is_asked_is_asked_again_soon(void **st
 	b.pcp = 0;
 	run(&b, PORTMAP_BACKOFF_MS);
 	assert_int_equal(b.pcp, 2);
-	assert_promised(&b, 4100);
+	assert_mapped(&b, 4100);
 }
 
 /* With double NAT, the mapped port is only reachable from the outer router's network. */
-static void a_promise_of_a_router_without_a_public_address_is_none(void **state)
+static void a_mapping_without_a_public_address_is_a_problem(void **state)
 {
 	struct portmap_port port = {.inside = 4100, .outside = {.family = 4, .ip = {45, 9, 1, 1}, .port = 4107}};
 	struct maddr a = portmap_addr(&port);
@@ -263,9 +263,9 @@ static void a_promise_of_a_router_without_a_public_address_is_none(void **state)
 	assert_string_equal(portmap_get_problem(&port), "not allowed");
 }
 
-static void a_promise_ends_when_nobody_renews_it(void **state)
+static void a_mapping_expires_unless_renewed(void **state)
 {
-	struct box b = {.speaks_pcp = true};
+	struct router b = {.speaks_pcp = true};
 
 	(void)state;
 	begin(&b);
@@ -275,9 +275,9 @@ static void a_promise_ends_when_nobody_renews_it(void **state)
 	assert_int_equal(b.p.ports[0].outside.family, 0);
 }
 
-static void what_nobody_asked_for_changes_nothing(void **state)
+static void unsolicited_responses_are_ignored(void **state)
 {
-	struct box b = {.speaks_pcp = true};
+	struct router b = {.speaks_pcp = true};
 	struct buf out = BUF_INIT;
 	uint8_t a[64];
 
@@ -295,9 +295,9 @@ static void what_nobody_asked_for_changes_nothing(void **state)
 	buf_deinit(&out);
 }
 
-static void at_the_end_each_port_is_given_up(void **state)
+static void each_mapping_can_be_deleted(void **state)
 {
-	struct box b = {.speaks_pcp = true};
+	struct router b = {.speaks_pcp = true};
 	struct buf out = BUF_INIT;
 
 	(void)state;
@@ -315,8 +315,8 @@ static void at_the_end_each_port_is_given_up(void **state)
 
 static void the_pcp_nonce_is_the_same_after_a_restart_and_differs_between_nodes(void **state)
 {
-	struct box first = {.speaks_pcp = true}, restarted = first, other = {.speaks_pcp = true, .secret = {1}};
-	struct box *boxes[] = {&first, &restarted, &other};
+	struct router first = {.speaks_pcp = true}, restarted = first, other = {.speaks_pcp = true, .secret = {1}};
+	struct router *boxes[] = {&first, &restarted, &other};
 
 	(void)state;
 	for (size_t i = 0; i < 3; i++) {
@@ -329,12 +329,12 @@ static void the_pcp_nonce_is_the_same_after_a_restart_and_differs_between_nodes(
 
 static void a_new_external_address_is_noticed_at_the_next_nat_pmp_renewal(void **state)
 {
-	struct box b = {.speaks_pmp = true};
+	struct router b = {.speaks_pmp = true};
 
 	(void)state;
 	begin(&b);
 	run(&b, 1000);
-	assert_promised(&b, 4100);
+	assert_mapped(&b, 4100);
 	b.renumbered = 1;
 	run(&b, PORTMAP_SECONDS * 500);
 	assert_int_equal(b.p.ports[0].outside.ip[3], 2);
@@ -343,7 +343,7 @@ static void a_new_external_address_is_noticed_at_the_next_nat_pmp_renewal(void *
 
 static void a_new_external_address_is_reported_under_upnp(void **state)
 {
-	struct box b = {.is_mute = true, .speaks_upnp = true};
+	struct router b = {.is_mute = true, .speaks_upnp = true};
 	const struct portmap_upnp_port given = {.inside = 4100, .outside = 4100};
 	struct maddr_ip outside = {.family = 4, .ip = {45, 9, 1, 1}};
 
@@ -358,18 +358,18 @@ static void a_new_external_address_is_reported_under_upnp(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(pcp_forwards_both_ports_and_is_asked_again_at_half_time),
-		cmocka_unit_test(an_older_router_is_asked_in_its_own_words),
-		cmocka_unit_test(who_does_not_answer_is_left_alone),
-		cmocka_unit_test(upnp_is_the_last_that_is_tried_and_then_stays),
-		cmocka_unit_test(where_nothing_listens_upnp_comes_at_once),
+		cmocka_unit_test(pcp_maps_both_ports_and_renews_at_half_the_lifetime),
+		cmocka_unit_test(an_older_router_is_asked_with_nat_pmp),
+		cmocka_unit_test(a_silent_router_causes_a_backoff),
+		cmocka_unit_test(upnp_is_tried_last_and_then_kept),
+		cmocka_unit_test(port_unreachable_switches_to_upnp_at_once),
 		cmocka_unit_test(a_refusal_is_kept_with_its_reason),
-		cmocka_unit_test(a_router_that_was_switched_off_and_on_is_told_again),
-		cmocka_unit_test(a_router_that_starts_while_it_is_asked_is_asked_again_soon),
-		cmocka_unit_test(a_promise_of_a_router_without_a_public_address_is_none),
-		cmocka_unit_test(a_promise_ends_when_nobody_renews_it),
-		cmocka_unit_test(what_nobody_asked_for_changes_nothing),
-		cmocka_unit_test(at_the_end_each_port_is_given_up),
+		cmocka_unit_test(mappings_are_renewed_after_a_router_restart),
+		cmocka_unit_test(a_briefly_silent_router_is_retried_soon),
+		cmocka_unit_test(a_mapping_without_a_public_address_is_a_problem),
+		cmocka_unit_test(a_mapping_expires_unless_renewed),
+		cmocka_unit_test(unsolicited_responses_are_ignored),
+		cmocka_unit_test(each_mapping_can_be_deleted),
 		cmocka_unit_test(the_pcp_nonce_is_the_same_after_a_restart_and_differs_between_nodes),
 		cmocka_unit_test(a_new_external_address_is_noticed_at_the_next_nat_pmp_renewal),
 		cmocka_unit_test(a_new_external_address_is_reported_under_upnp),

@@ -75,7 +75,7 @@ static char *changed(const char *from, const char *to)
 	return text;
 }
 
-static void a_manifest_that_two_have_signed_is_taken(void **state)
+static void a_manifest_with_two_signatures_is_accepted(void **state)
 {
 	struct release_host h = here();
 	struct release r;
@@ -112,7 +112,7 @@ static void one_key_is_not_enough_however_often_it_signs(void **state)
 	assert_int_equal(release_validate(bytes_str(known), &h, &r), RELEASE_UNSIGNED);
 }
 
-static void nobody_signs_twice_or_what_is_no_manifest(void **state)
+static void signing_twice_or_signing_other_text_is_refused(void **state)
 {
 	struct buf text = BUF_INIT;
 	uint8_t seed[32] = {1, 1, 1};
@@ -129,7 +129,7 @@ static void nobody_signs_twice_or_what_is_no_manifest(void **state)
 	buf_deinit(&text);
 }
 
-static void each_rule_refuses_by_its_own_word(void **state)
+static void each_rule_has_its_own_verdict(void **state)
 {
 	struct release_host h = here();
 	struct release r;
@@ -152,7 +152,7 @@ static void each_rule_refuses_by_its_own_word(void **state)
 	assert_int_equal(release_validate(bytes_str(known), &h, &r), RELEASE_EXPIRED);
 }
 
-static void what_is_signed_and_odd_is_refused_all_the_same(void **state)
+static void a_signed_but_malformed_manifest_is_refused(void **state)
 {
 	static const char *const odd[][2] = {{"version 20261120-0800", "version 1.2"}, {"version 20261120-0800", "version v20261120-0800"},
 		{"version", "Version"}, {"channels", "channel"}, {"since 20260101-0000", "since ever"}, {"12-20T", "12-22T"}, {"12-20T08:00:00Z", "never"},
@@ -168,7 +168,7 @@ static void what_is_signed_and_odd_is_refused_all_the_same(void **state)
 }
 
 /* Flipping a bit in the signed lines or truncating the manifest makes it unsigned. */
-static void no_byte_may_be_another(void **state)
+static void any_modification_invalidates_the_signatures(void **state)
 {
 	struct release_host h = here();
 	size_t lines = (size_t)(strstr(known, "signed ") - known), len = sizeof(known) - 1;
@@ -185,7 +185,7 @@ static void no_byte_may_be_another(void **state)
 	}
 }
 
-static void a_manifest_that_is_too_long_is_not_looked_at(void **state)
+static void an_oversized_manifest_is_refused_unread(void **state)
 {
 	struct release_host h = here();
 	struct buf text = BUF_INIT;
@@ -204,13 +204,13 @@ static void a_manifest_that_is_too_long_is_not_looked_at(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_manifest_that_two_have_signed_is_taken),
+		cmocka_unit_test(a_manifest_with_two_signatures_is_accepted),
 		cmocka_unit_test(one_key_is_not_enough_however_often_it_signs),
-		cmocka_unit_test(nobody_signs_twice_or_what_is_no_manifest),
-		cmocka_unit_test(each_rule_refuses_by_its_own_word),
-		cmocka_unit_test(what_is_signed_and_odd_is_refused_all_the_same),
-		cmocka_unit_test(no_byte_may_be_another),
-		cmocka_unit_test(a_manifest_that_is_too_long_is_not_looked_at),
+		cmocka_unit_test(signing_twice_or_signing_other_text_is_refused),
+		cmocka_unit_test(each_rule_has_its_own_verdict),
+		cmocka_unit_test(a_signed_but_malformed_manifest_is_refused),
+		cmocka_unit_test(any_modification_invalidates_the_signatures),
+		cmocka_unit_test(an_oversized_manifest_is_refused_unread),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

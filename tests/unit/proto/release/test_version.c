@@ -11,7 +11,7 @@ static int64_t rank(const char *text)
 	return version_rank(bytes_str(text));
 }
 
-static void versions_have_an_order(void **state)
+static void versions_are_ordered(void **state)
 {
 	static const char *const sorted[] = {"19700101-0001-dev", "20251231-2359", "20260101-0000-dev", "20260101-0000",
 		"20260101-0001-dev", "20260228-2359", "20260301-0000", "99991231-2359"};
@@ -23,7 +23,7 @@ static void versions_have_an_order(void **state)
 	assert_true(version_is_dev(rank("20260101-0000-dev")) && !version_is_dev(rank("20260101-0000")));
 }
 
-static void other_texts_are_no_versions(void **state)
+static void invalid_versions_are_refused(void **state)
 {
 	static const char *const others[] = {"", "v", "1.2.3", "latest", "20260101", "20260101-000", "20260101-00000", "20260101-0000-",
 		"20260101-0000-rc", "20260101-0000-dev ", "20260101-0000-devel", "20260229-0000", "20261301-0000", "20260101-2400",
@@ -36,7 +36,7 @@ static void other_texts_are_no_versions(void **state)
 }
 
 /* Versions sort like their text, except that -dev comes first. */
-static void any_two_are_ordered_as_their_texts(void **state)
+static void ranks_follow_the_text_order(void **state)
 {
 	char text[2][32];
 	struct rng_seeded r;
@@ -66,9 +66,9 @@ static void any_two_are_ordered_as_their_texts(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(versions_have_an_order),
-		cmocka_unit_test(other_texts_are_no_versions),
-		cmocka_unit_test(any_two_are_ordered_as_their_texts),
+		cmocka_unit_test(versions_are_ordered),
+		cmocka_unit_test(invalid_versions_are_refused),
+		cmocka_unit_test(ranks_follow_the_text_order),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -41,7 +41,7 @@ static void every_key_needs_one_of_its_values(void **state)
 	assert_false(PASSES("nothing", "5"));
 }
 
-static void a_peer_is_meant_by_id_beginning_or_name(void **state)
+static void a_peer_matches_by_id_prefix_or_name(void **state)
 {
 	(void)state;
 	assert_true(PASSES("peer_id", ID));
@@ -51,7 +51,7 @@ static void a_peer_is_meant_by_id_beginning_or_name(void **state)
 	assert_false(PASSES("peer_id", "12D3KooWEyop"));
 }
 
-static void what_comes_in_numbers_is_asked_for_by_name(void **state)
+static void high_volume_types_must_be_requested(void **state)
 {
 	struct event_filter f = EVENT_FILTER_INIT;
 	json_t *e = json_pack("{s:s}", "text", "x");
@@ -65,7 +65,7 @@ static void what_comes_in_numbers_is_asked_for_by_name(void **state)
 	json_decref(e);
 }
 
-static void a_filter_has_bounds(void **state)
+static void filter_limits_are_enforced(void **state)
 {
 	struct event_filter f = EVENT_FILTER_INIT;
 	char longest[EVENT_VALUE_MAX + 1];
@@ -85,9 +85,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_key_needs_one_of_its_values),
-		cmocka_unit_test(a_peer_is_meant_by_id_beginning_or_name),
-		cmocka_unit_test(what_comes_in_numbers_is_asked_for_by_name),
-		cmocka_unit_test(a_filter_has_bounds),
+		cmocka_unit_test(a_peer_matches_by_id_prefix_or_name),
+		cmocka_unit_test(high_volume_types_must_be_requested),
+		cmocka_unit_test(filter_limits_are_enforced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

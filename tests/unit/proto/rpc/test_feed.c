@@ -47,7 +47,7 @@ static unsigned read_all(struct feed *f, struct feed_reader *r, uint64_t *ret_ga
 	return count;
 }
 
-static void a_reader_gets_what_comes_with_its_numbers(void **state)
+static void a_reader_gets_new_events_with_sequence_numbers(void **state)
 {
 	struct feed f;
 	struct feed_reader r;
@@ -68,7 +68,7 @@ static void a_reader_gets_what_comes_with_its_numbers(void **state)
 	feed_deinit(&f);
 }
 
-static void who_comes_back_misses_nothing_of_what_is_kept(void **state)
+static void a_resuming_reader_gets_all_retained_events(void **state)
 {
 	struct feed f;
 	struct feed_reader r;
@@ -91,7 +91,7 @@ static void who_comes_back_misses_nothing_of_what_is_kept(void **state)
 	feed_deinit(&f);
 }
 
-static void who_takes_nothing_loses_what_is_over_the_bound(void **state)
+static void a_blocked_reader_gets_a_gap_beyond_the_limit(void **state)
 {
 	struct feed f;
 	struct feed_reader r;
@@ -118,7 +118,7 @@ static void who_takes_nothing_loses_what_is_over_the_bound(void **state)
 }
 
 /* Only new events count towards the unread limit, not those that the reader asked to replay. */
-static void a_replay_is_no_debt(void **state)
+static void replayed_events_do_not_count_as_unread(void **state)
 {
 	struct feed f;
 	struct feed_reader r;
@@ -142,7 +142,7 @@ static void a_replay_is_no_debt(void **state)
 	feed_deinit(&f);
 }
 
-static void large_events_make_room_for_each_other(void **state)
+static void large_events_are_evicted_by_total_size(void **state)
 {
 	char *large = malloc(100001);
 	struct feed f;
@@ -168,7 +168,7 @@ static void large_events_make_room_for_each_other(void **state)
 	free(large);
 }
 
-static void a_filter_looks_at_old_events_too(void **state)
+static void filters_also_apply_to_old_events(void **state)
 {
 	struct event_filter filter = EVENT_FILTER_INIT;
 	struct feed f;
@@ -189,12 +189,12 @@ static void a_filter_looks_at_old_events_too(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_reader_gets_what_comes_with_its_numbers),
-		cmocka_unit_test(who_comes_back_misses_nothing_of_what_is_kept),
-		cmocka_unit_test(who_takes_nothing_loses_what_is_over_the_bound),
-		cmocka_unit_test(a_replay_is_no_debt),
-		cmocka_unit_test(large_events_make_room_for_each_other),
-		cmocka_unit_test(a_filter_looks_at_old_events_too),
+		cmocka_unit_test(a_reader_gets_new_events_with_sequence_numbers),
+		cmocka_unit_test(a_resuming_reader_gets_all_retained_events),
+		cmocka_unit_test(a_blocked_reader_gets_a_gap_beyond_the_limit),
+		cmocka_unit_test(replayed_events_do_not_count_as_unread),
+		cmocka_unit_test(large_events_are_evicted_by_total_size),
+		cmocka_unit_test(filters_also_apply_to_old_events),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,7 +23,7 @@ static struct ranked_path one_of_one(const char *addr, int64_t rtt_ns)
 }
 
 /* http.md H-12: the result has this order, whatever the input order. */
-static void the_best_way_comes_first(void **state)
+static void the_best_path_comes_first(void **state)
 {
 	const struct ranked_path best_first[] = {
 		path("/ip4/192.0.2.1/tcp/4100", 3, 1000000),
@@ -61,7 +61,7 @@ static void the_best_way_comes_first(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(the_best_way_comes_first)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(the_best_path_comes_first)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

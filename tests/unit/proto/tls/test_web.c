@@ -40,7 +40,7 @@ static struct web_cert *server_cert(const char *names, int days)
 }
 
 /* Delivers the pending output of one side to the other, in pieces of `cut` bytes. */
-static int carry(struct web *from, struct web *to, size_t cut, struct buf *out)
+static int deliver(struct web *from, struct web *to, size_t cut, struct buf *out)
 {
 	struct buf wire = BUF_INIT;
 	int err = 0;
@@ -53,7 +53,7 @@ static int carry(struct web *from, struct web *to, size_t cut, struct buf *out)
 }
 
 /* Runs a handshake between a client for `host` and a server for `names`. Returns the client's result. */
-static int shake_hands(const char *host, const char *names, int days, size_t cut)
+static int run_handshake(const char *host, const char *names, int days, size_t cut)
 {
 	struct web_cert *theirs = server_cert(names, days), *ours;
 	struct buf out = BUF_INIT;
@@ -65,15 +65,15 @@ static int shake_hands(const char *host, const char *names, int days, size_t cut
 	web_cert_release(ours);
 	web_cert_release(theirs); /* the sessions hold their own references */
 	for (int i = 0; i < 3 && !err; i++) {
-		assert_ok(carry(&client, &server, cut, &out));
-		err = carry(&server, &client, cut, &out);
+		assert_ok(deliver(&client, &server, cut, &out));
+		err = deliver(&server, &client, cut, &out);
 	}
 	assert_int_equal(out.len, 0);
 	buf_deinit(&out);
 	return err;
 }
 
-static void content_goes_both_ways_however_it_is_cut(void **state)
+static void data_flows_both_ways_with_any_fragmentation(void **state)
 {
 	static uint8_t much[100000];
 
@@ -81,15 +81,15 @@ static void content_goes_both_ways_however_it_is_cut(void **state)
 	for (size_t cut = 1; cut < 20000; cut = 3 * cut + 1) {
 		struct buf out = BUF_INIT;
 
-		assert_ok(shake_hands("node.example.org", "other.example.org,node.example.org", 30, cut));
+		assert_ok(run_handshake("node.example.org", "other.example.org,node.example.org", 30, cut));
 		assert_true(client.is_ready && server.is_ready);
 		assert_ok(web_seal(&client, bytes_of(much, sizeof(much))));
-		assert_ok(carry(&client, &server, cut, &out));
+		assert_ok(deliver(&client, &server, cut, &out));
 		assert_bytes(buf_bytes(&out), bytes_of(much, sizeof(much)));
 		buf_reset(&out);
 		assert_ok(web_seal(&server, BYTES_LIT("answer")));
 		web_shutdown(&server);
-		assert_err(carry(&server, &client, cut, &out), P2P_ERR_CLOSED);
+		assert_err(deliver(&server, &client, cut, &out), P2P_ERR_CLOSED);
 		assert_string_equal(client.why, "web_closed");
 		assert_bytes(buf_bytes(&out), BYTES_LIT("answer"));
 		buf_deinit(&out);
@@ -98,30 +98,30 @@ static void content_goes_both_ways_however_it_is_cut(void **state)
 	}
 }
 
-static void an_address_can_be_proven_as_well_as_a_name(void **state)
+static void a_certificate_for_an_ip_address_is_verified(void **state)
 {
 	(void)state;
-	assert_ok(shake_hands("192.0.2.7", "192.0.2.7", 30, 5000));
+	assert_ok(run_handshake("192.0.2.7", "192.0.2.7", 30, 5000));
 	assert_true(client.is_ready);
 }
 
-static void a_certificate_for_somebody_else_is_refused(void **state)
+static void a_certificate_for_another_host_is_refused(void **state)
 {
 	(void)state;
-	assert_err(shake_hands("node.example.org", "example.org", 30, 5000), P2P_ERR_SIGNATURE);
+	assert_err(run_handshake("node.example.org", "example.org", 30, 5000), P2P_ERR_SIGNATURE);
 	assert_string_equal(client.why, "web_cert");
 	assert_false(client.is_ready);
 }
 
-static void one_that_has_ended_is_refused(void **state)
+static void an_expired_certificate_is_refused(void **state)
 {
 	(void)state;
-	assert_err(shake_hands("example.org", "example.org", 0, 5000), P2P_ERR_SIGNATURE);
+	assert_err(run_handshake("example.org", "example.org", 0, 5000), P2P_ERR_SIGNATURE);
 }
 
-static void one_of_a_strange_authority_is_refused_and_the_server_hears_it(void **state)
+static void an_untrusted_issuer_is_refused_with_an_alert(void **state)
 {
-	struct authority strange = ca;
+	struct authority untrusted = ca;
 	struct web_cert *theirs = server_cert("example.org", 30), *ours;
 	struct buf out = BUF_INIT;
 
@@ -132,14 +132,14 @@ static void one_of_a_strange_authority_is_refused_and_the_server_hears_it(void *
 	web_init(&server, theirs, NULL);
 	web_cert_release(ours);
 	web_cert_release(theirs);
-	assert_ok(carry(&client, &server, 5000, &out));
-	assert_err(carry(&server, &client, 5000, &out), P2P_ERR_SIGNATURE);
-	assert_err(carry(&client, &server, 5000, &out), P2P_ERR_REFUSED);
+	assert_ok(deliver(&client, &server, 5000, &out));
+	assert_err(deliver(&server, &client, 5000, &out), P2P_ERR_SIGNATURE);
+	assert_err(deliver(&client, &server, 5000, &out), P2P_ERR_REFUSED);
 	assert_string_equal(server.why, "web_alert");
-	authority_deinit(&strange);
+	authority_deinit(&untrusted);
 }
 
-static void what_is_no_tls_ends_it(void **state)
+static void non_tls_input_ends_the_session(void **state)
 {
 	struct web_cert *c = server_cert("example.org", 30);
 	struct buf out = BUF_INIT;
@@ -152,7 +152,7 @@ static void what_is_no_tls_ends_it(void **state)
 	assert_err(web_recv(&server, BYTES_LIT("x"), &out), P2P_ERR_CLOSED);
 }
 
-static void a_certificate_says_for_whom_and_until_when(void **state)
+static void names_and_expiry_are_read_from_the_certificate(void **state)
 {
 	struct web_cert *c = server_cert("*.example.org,a.example.org,192.0.2.1,b.example.org", 30);
 
@@ -164,7 +164,7 @@ static void a_certificate_says_for_whom_and_until_when(void **state)
 	web_cert_release(c);
 }
 
-static void a_pair_of_no_use_says_why(void **state)
+static void an_invalid_certificate_or_key_is_explained(void **state)
 {
 	struct buf cert = BUF_INIT, key = BUF_INIT, other = BUF_INIT;
 	struct web_cert *c;
@@ -191,14 +191,14 @@ static void a_pair_of_no_use_says_why(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(content_goes_both_ways_however_it_is_cut),
-		TEST(an_address_can_be_proven_as_well_as_a_name),
-		TEST(a_certificate_for_somebody_else_is_refused),
-		TEST(one_that_has_ended_is_refused),
-		TEST(one_of_a_strange_authority_is_refused_and_the_server_hears_it),
-		TEST(what_is_no_tls_ends_it),
-		TEST(a_certificate_says_for_whom_and_until_when),
-		TEST(a_pair_of_no_use_says_why),
+		TEST(data_flows_both_ways_with_any_fragmentation),
+		TEST(a_certificate_for_an_ip_address_is_verified),
+		TEST(a_certificate_for_another_host_is_refused),
+		TEST(an_expired_certificate_is_refused),
+		TEST(an_untrusted_issuer_is_refused_with_an_alert),
+		TEST(non_tls_input_ends_the_session),
+		TEST(names_and_expiry_are_read_from_the_certificate),
+		TEST(an_invalid_certificate_or_key_is_explained),
 	};
 
 	return tls_global_init() ? 1 : cmocka_run_group_tests(tests, NULL, NULL);

@@ -58,7 +58,7 @@ static void known_headers_are_written(void **state)
 	assert_bytes(bytes_of(to, ws_header(to, WS_CLOSE, 2, NULL)), BYTES_LIT("\x88\x02"));
 }
 
-static void a_mask_is_the_same_from_any_place_on(void **state)
+static void masking_can_resume_at_any_offset(void **state)
 {
 	uint8_t plain[67], whole[67], pieces[67];
 
@@ -95,7 +95,7 @@ static void put_frame(struct buf *wire, uint8_t first, struct bytes what, bool i
 }
 
 /* Fragmented messages with interleaved pings form one byte stream, however the input is split. */
-static void content_comes_out_as_it_went_in_however_it_is_cut(void **state)
+static void the_payload_survives_any_fragmentation(void **state)
 {
 	struct rng_seeded seeded;
 	uint8_t bytes[70000];
@@ -134,7 +134,7 @@ static void content_comes_out_as_it_went_in_however_it_is_cut(void **state)
 	}
 }
 
-static void what_no_peer_may_send_is_refused(void **state)
+static void invalid_frames_are_refused(void **state)
 {
 	static const struct {
 		struct bytes wire;
@@ -173,7 +173,7 @@ static void what_no_peer_may_send_is_refused(void **state)
 	}
 }
 
-static void the_largest_frame_is_taken(void **state)
+static void the_largest_frame_is_accepted(void **state)
 {
 	struct ws_reader r = {.wants_mask = false};
 	struct buf out = BUF_INIT;
@@ -185,7 +185,7 @@ static void the_largest_frame_is_taken(void **state)
 }
 
 /* Returns how many repetitions of `frame` are accepted within a message before the reader fails with `why`. */
-static unsigned taken(struct bytes frame, const char *why)
+static unsigned count_accepted(struct bytes frame, const char *why)
 {
 	struct ws_reader r = {.wants_mask = false};
 	struct buf out = BUF_INIT;
@@ -199,12 +199,12 @@ static unsigned taken(struct bytes frame, const char *why)
 	return n;
 }
 
-static void frames_that_carry_nothing_come_to_an_end(void **state)
+static void fragments_and_empty_frames_are_limited(void **state)
 {
 	(void)state;
-	assert_int_equal(taken(BYTES_LIT("\x00\x01x"), "ws_fragments"), WS_FRAGMENTS_MAX - 1);
-	assert_int_equal(taken(BYTES_LIT("\x89\x01x"), "ws_empty"), WS_EMPTY_FRAMES_MAX);
-	assert_int_equal(taken(BYTES_LIT("\x80\x00\x02\x00"), "ws_empty"), WS_EMPTY_FRAMES_MAX / 2);
+	assert_int_equal(count_accepted(BYTES_LIT("\x00\x01x"), "ws_fragments"), WS_FRAGMENTS_MAX - 1);
+	assert_int_equal(count_accepted(BYTES_LIT("\x89\x01x"), "ws_empty"), WS_EMPTY_FRAMES_MAX);
+	assert_int_equal(count_accepted(BYTES_LIT("\x80\x00\x02\x00"), "ws_empty"), WS_EMPTY_FRAMES_MAX / 2);
 }
 
 int main(void)
@@ -212,11 +212,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(known_frames_are_read),
 		cmocka_unit_test(known_headers_are_written),
-		cmocka_unit_test(a_mask_is_the_same_from_any_place_on),
-		cmocka_unit_test(content_comes_out_as_it_went_in_however_it_is_cut),
-		cmocka_unit_test(what_no_peer_may_send_is_refused),
-		cmocka_unit_test(the_largest_frame_is_taken),
-		cmocka_unit_test(frames_that_carry_nothing_come_to_an_end),
+		cmocka_unit_test(masking_can_resume_at_any_offset),
+		cmocka_unit_test(the_payload_survives_any_fragmentation),
+		cmocka_unit_test(invalid_frames_are_refused),
+		cmocka_unit_test(the_largest_frame_is_accepted),
+		cmocka_unit_test(fragments_and_empty_frames_are_limited),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

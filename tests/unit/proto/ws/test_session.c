@@ -18,7 +18,7 @@ static void put(struct buf *out, uint8_t first, size_t len)
 		memset(buf_grow(out, len), 'x', len);
 }
 
-static void frames_keep_their_kind_and_their_ends(void **state)
+static void opcodes_and_frame_boundaries_are_preserved(void **state)
 {
 	static const struct {
 		uint8_t first;
@@ -74,7 +74,7 @@ static void expect_end(struct buf *in, int err, uint16_t code)
 }
 
 /* http.md H-07 */
-static void what_is_too_long_ends_it(void **state)
+static void oversized_invalid_and_close_frames_end_the_session(void **state)
 {
 	struct buf in = BUF_INIT;
 
@@ -91,7 +91,7 @@ static void what_is_too_long_ends_it(void **state)
 	expect_end(&in, P2P_ERR_PROTOCOL, 1002);
 }
 
-static size_t spoken(struct ws_session *t)
+static size_t drain_output(struct ws_session *t)
 {
 	struct buf out = BUF_INIT;
 	size_t len;
@@ -102,7 +102,7 @@ static size_t spoken(struct ws_session *t)
 	return len;
 }
 
-static void three_pings_without_an_answer_end_it(void **state)
+static void three_unanswered_pings_end_the_session(void **state)
 {
 	struct ws_session t;
 	mono_t now = t0;
@@ -113,7 +113,7 @@ static void three_pings_without_an_answer_end_it(void **state)
 	while (!t.is_over) {
 		now = ws_session_deadline(&t);
 		(void)ws_session_tick(&t, now);
-		pings += !t.is_over && spoken(&t) > 0;
+		pings += !t.is_over && drain_output(&t) > 0;
 	}
 	assert_int_equal(pings, WS_SESSION_PINGS_MISSED);
 	assert_int_equal(mono_since_ms(now, t0), 3 * WS_SESSION_PING_MS + WS_SESSION_PONG_MS);
@@ -121,7 +121,7 @@ static void three_pings_without_an_answer_end_it(void **state)
 	ws_session_deinit(&t);
 }
 
-static void who_answers_stays(void **state)
+static void a_client_that_answers_pings_stays_connected(void **state)
 {
 	struct buf pong = BUF_INIT;
 	struct ws_session_frame f;
@@ -135,14 +135,14 @@ static void who_answers_stays(void **state)
 		struct bytes in = buf_bytes(&pong);
 
 		assert_ok(ws_session_tick(&t, now));
-		(void)spoken(&t);
+		(void)drain_output(&t);
 		assert_ok(ws_session_recv(&t, &in, now, &f));
 	}
 	ws_session_deinit(&t);
 	buf_deinit(&pong);
 }
 
-static void a_frame_that_trickles_in_ends_it(void **state)
+static void a_stalled_frame_ends_the_session(void **state)
 {
 	static const uint8_t half[] = {0x80 | WS_TEXT, 0x85, 0, 0, 0, 0, 'h'};
 	struct bytes in = bytes_of(half, sizeof(half)), one = bytes_of("e", 1);
@@ -164,11 +164,11 @@ static void a_frame_that_trickles_in_ends_it(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(frames_keep_their_kind_and_their_ends),
-		cmocka_unit_test(what_is_too_long_ends_it),
-		cmocka_unit_test(three_pings_without_an_answer_end_it),
-		cmocka_unit_test(who_answers_stays),
-		cmocka_unit_test(a_frame_that_trickles_in_ends_it),
+		cmocka_unit_test(opcodes_and_frame_boundaries_are_preserved),
+		cmocka_unit_test(oversized_invalid_and_close_frames_end_the_session),
+		cmocka_unit_test(three_unanswered_pings_end_the_session),
+		cmocka_unit_test(a_client_that_answers_pings_stays_connected),
+		cmocka_unit_test(a_stalled_frame_ends_the_session),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -24,7 +24,7 @@ static int teardown(void **state)
 }
 
 /* Delivers the handshake and control frames of one side to the other, in pieces of `cut` bytes. */
-static int carry(struct ws *from, struct ws *to, size_t cut, struct buf *out)
+static int deliver(struct ws *from, struct ws *to, size_t cut, struct buf *out)
 {
 	struct buf wire = BUF_INIT;
 	int err = 0;
@@ -42,14 +42,14 @@ static void open_both(size_t cut)
 
 	assert_true(ws_wants_send(&d));
 	assert_false(ws_wants_send(&l));
-	assert_ok(carry(&d, &l, cut, &out));
-	assert_ok(carry(&l, &d, cut, &out));
+	assert_ok(deliver(&d, &l, cut, &out));
+	assert_ok(deliver(&l, &d, cut, &out));
 	assert_int_equal(d.state, WS_OPEN);
 	assert_int_equal(l.state, WS_OPEN);
 	assert_int_equal(out.len, 0);
 }
 
-static void both_sides_open_in_pieces_of_any_size(void **state)
+static void the_upgrade_survives_any_fragmentation(void **state)
 {
 	for (size_t cut = 1; cut < 300; cut += 7) {
 		open_both(cut);
@@ -59,7 +59,7 @@ static void both_sides_open_in_pieces_of_any_size(void **state)
 }
 
 /* Appends one message of `len` equal bytes. */
-static void say(struct ws *w, struct buf *wire, size_t len, uint8_t what)
+static void put_message(struct ws *w, struct buf *wire, size_t len, uint8_t what)
 {
 	size_t begin = ws_begin_message(w, wire);
 
@@ -67,7 +67,7 @@ static void say(struct ws *w, struct buf *wire, size_t len, uint8_t what)
 	ws_end_message(w, wire, begin);
 }
 
-static void content_goes_both_ways_as_one_message_each(void **state)
+static void each_write_is_one_message_in_both_directions(void **state)
 {
 	static const size_t lens[] = {1, 125, 126, 65535, 65536, 200000};
 
@@ -78,7 +78,7 @@ static void content_goes_both_ways_as_one_message_each(void **state)
 			struct buf wire = BUF_INIT, out = BUF_INIT;
 			size_t header = lens[i] < 126 ? 2 : lens[i] < 65536 ? 4 : 10;
 
-			say(way ? &d : &l, &wire, lens[i], 'x');
+			put_message(way ? &d : &l, &wire, lens[i], 'x');
 			assert_int_equal(wire.len, header + (way ? 4 : 0) + lens[i]);
 			assert_ok(ws_recv(way ? &l : &d, buf_bytes(&wire), &out));
 			assert_int_equal(out.len, lens[i]);
@@ -90,7 +90,7 @@ static void content_goes_both_ways_as_one_message_each(void **state)
 	}
 }
 
-static void nothing_to_say_is_no_message(void **state)
+static void an_empty_write_sends_no_frame(void **state)
 {
 	struct buf wire = BUF_INIT;
 
@@ -101,20 +101,20 @@ static void nothing_to_say_is_no_message(void **state)
 	buf_deinit(&wire);
 }
 
-static void no_two_masks_are_the_same(void **state)
+static void each_frame_has_a_new_mask(void **state)
 {
 	struct buf wire = BUF_INIT;
 
 	(void)state;
 	open_both(1000);
-	say(&d, &wire, 4, 0);
-	say(&d, &wire, 4, 0);
+	put_message(&d, &wire, 4, 0);
+	put_message(&d, &wire, 4, 0);
 	assert_memory_not_equal(wire.data + 2, wire.data + 12, 4);
 	buf_deinit(&wire);
 }
 
 /* Only one pong is pending, however many pings arrive before we send it. */
-static void of_several_pings_the_newest_is_answered(void **state)
+static void only_the_latest_ping_is_answered(void **state)
 {
 	struct buf wire = BUF_INIT, out = BUF_INIT;
 
@@ -131,14 +131,14 @@ static void of_several_pings_the_newest_is_answered(void **state)
 	buf_deinit(&out);
 }
 
-static void a_close_is_answered_and_ends_it(void **state)
+static void a_close_frame_is_answered_and_ends_the_connection(void **state)
 {
 	struct buf wire = BUF_INIT, out = BUF_INIT;
 
 	(void)state;
 	open_both(1000);
 	ws_shutdown(&d);
-	assert_err(carry(&d, &l, 1000, &out), P2P_ERR_CLOSED);
+	assert_err(deliver(&d, &l, 1000, &out), P2P_ERR_CLOSED);
 	assert_string_equal(l.why, "ws_closed");
 	ws_send(&l, &wire);
 	assert_bytes(buf_bytes(&wire), BYTES_LIT("\x88\x02\x03\xe8"));
@@ -149,7 +149,7 @@ static void a_close_is_answered_and_ends_it(void **state)
 	buf_deinit(&out);
 }
 
-static void a_broken_rule_is_named_in_the_last_word(void **state)
+static void a_protocol_violation_sends_a_close_frame(void **state)
 {
 	struct buf wire = BUF_INIT, out = BUF_INIT;
 
@@ -164,7 +164,7 @@ static void a_broken_rule_is_named_in_the_last_word(void **state)
 	buf_deinit(&out);
 }
 
-static void an_http_server_without_websocket_is_told_as_such(void **state)
+static void plain_http_peers_get_distinct_reason_codes(void **state)
 {
 	struct buf out = BUF_INIT;
 
@@ -179,14 +179,14 @@ static void an_http_server_without_websocket_is_told_as_such(void **state)
 	buf_deinit(&out);
 }
 
-static void what_stands_behind_the_head_is_read_as_frames(void **state)
+static void bytes_after_the_head_are_read_as_frames(void **state)
 {
 	struct buf wire = BUF_INIT, out = BUF_INIT;
 
 	(void)state;
 	ws_send(&d, &wire);
 	d.state = WS_OPEN; /* the client does not wait for the response */
-	say(&d, &wire, 5, 'x');
+	put_message(&d, &wire, 5, 'x');
 	assert_ok(ws_recv(&l, buf_bytes(&wire), &out));
 	assert_bytes(buf_bytes(&out), BYTES_LIT("xxxxx"));
 	buf_deinit(&wire);
@@ -196,15 +196,15 @@ static void what_stands_behind_the_head_is_read_as_frames(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(both_sides_open_in_pieces_of_any_size, setup, teardown),
-		cmocka_unit_test_setup_teardown(content_goes_both_ways_as_one_message_each, setup, teardown),
-		cmocka_unit_test_setup_teardown(nothing_to_say_is_no_message, setup, teardown),
-		cmocka_unit_test_setup_teardown(no_two_masks_are_the_same, setup, teardown),
-		cmocka_unit_test_setup_teardown(of_several_pings_the_newest_is_answered, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_close_is_answered_and_ends_it, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_broken_rule_is_named_in_the_last_word, setup, teardown),
-		cmocka_unit_test_setup_teardown(an_http_server_without_websocket_is_told_as_such, setup, teardown),
-		cmocka_unit_test_setup_teardown(what_stands_behind_the_head_is_read_as_frames, setup, teardown),
+		cmocka_unit_test_setup_teardown(the_upgrade_survives_any_fragmentation, setup, teardown),
+		cmocka_unit_test_setup_teardown(each_write_is_one_message_in_both_directions, setup, teardown),
+		cmocka_unit_test_setup_teardown(an_empty_write_sends_no_frame, setup, teardown),
+		cmocka_unit_test_setup_teardown(each_frame_has_a_new_mask, setup, teardown),
+		cmocka_unit_test_setup_teardown(only_the_latest_ping_is_answered, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_close_frame_is_answered_and_ends_the_connection, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_protocol_violation_sends_a_close_frame, setup, teardown),
+		cmocka_unit_test_setup_teardown(plain_http_peers_get_distinct_reason_codes, setup, teardown),
+		cmocka_unit_test_setup_teardown(bytes_after_the_head_are_read_as_frames, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

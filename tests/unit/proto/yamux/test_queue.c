@@ -4,7 +4,7 @@
 #include "proto/base/rng.h"
 #include "proto/yamux/queue.h"
 
-static void what_goes_in_comes_out_in_order(void **state)
+static void bytes_come_out_in_order(void **state)
 {
 	static uint8_t piece[3 * YAMUX_BLOCK_BYTES];
 	struct yamux_queue q = {0};
@@ -31,7 +31,7 @@ static void what_goes_in_comes_out_in_order(void **state)
 	assert_int_equal(q.memory, 0);
 }
 
-static void its_memory_follows_what_waits(void **state)
+static void memory_use_follows_the_queued_bytes(void **state)
 {
 	static uint8_t bulk[256 * 1024];
 	struct yamux_queue q = {0};
@@ -51,8 +51,8 @@ static void its_memory_follows_what_waits(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(what_goes_in_comes_out_in_order),
-		cmocka_unit_test(its_memory_follows_what_waits),
+		cmocka_unit_test(bytes_come_out_in_order),
+		cmocka_unit_test(memory_use_follows_the_queued_bytes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
