@@ -26,6 +26,9 @@ struct doctor {
 void doctor_say(struct doctor *d, enum doctor_result result, const char *name, const char *fix,
 	const char *fmt, ...) __attribute__((format(printf, 5, 6)));
 
+/* Returns true if one of the first `count` checks has `value` under `key`, and has this name unless `name` is NULL. */
+bool doctor_is_repeated(const json_t *checks, size_t count, const char *name, const char *key, const char *value);
+
 /* What can be seen without the daemon: files, clock, kernel, disk. */
 void doctor_look_at_machine(struct doctor *d);
 /* What the daemon tells: state, descriptors, DNS, ports, members' clocks, proof. */
