@@ -20,8 +20,7 @@ bool doctor_is_repeated(const json_t *checks, size_t count, const char *name, co
 	return false;
 }
 
-void doctor_say(struct doctor *d, enum doctor_result result, const char *name, const char *fix,
-	const char *fmt, ...)
+void doctor_say(struct doctor *d, enum doctor_result result, const char *name, const char *fix, const char *fmt, ...)
 {
 	char text[1200];
 	va_list ap;
@@ -35,5 +34,5 @@ void doctor_say(struct doctor *d, enum doctor_result result, const char *name, c
 	d->failures += result == DOCTOR_FAIL;
 	d->warnings += result == DOCTOR_WARN;
 	json_array_append_new(d->checks, json_pack("{s:s,s:s,s:s,s:o}", "name", name, "result", words[result], "text",
-		text, "fix", fix ? json_string(fix) : json_null()));
+						 text, "fix", fix ? json_string(fix) : json_null()));
 }
