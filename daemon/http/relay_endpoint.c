@@ -337,8 +337,8 @@ static bool read_name(const json_t *v, char to[RELAY_SESSION_NAME_SIZE])
 
 static void send_session_tokens(const struct api_call *call, const struct relay_session *m, struct http_conn *take_conn)
 {
-	json_t *doc = json_pack("{s:{s:s, s:s}, s:i}", "tokens", m->sides[0].name, m->sides[0].word, m->sides[1].name,
-		m->sides[1].word, "valid_s", RELAY_SESSION_TOKEN_MS / 1000);
+	json_t *doc = json_pack("{s:{s:s, s:s}, s:i}", "tokens", m->sides[0].name, m->sides[0].token, m->sides[1].name,
+		m->sides[1].token, "valid_s", RELAY_SESSION_TOKEN_MS / 1000);
 	char *text = json_dumps(doc, JSON_COMPACT);
 
 	reply_send(take_conn, &(struct reply){.status = 201, .fields = call->fields}, bytes_str(text ? text : "{}"));

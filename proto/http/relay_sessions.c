@@ -67,7 +67,7 @@ int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char 
 	fresh = xcalloc(1, sizeof(*fresh));
 	for (int i = 0; i < 2; i++) {
 		(void)text_copy(fresh->sides[i].name, RELAY_SESSION_NAME_SIZE, bytes_str(names[i]));
-		make_token(rng, fresh->sides[i].word);
+		make_token(rng, fresh->sides[i].token);
 	}
 	fresh->until = mono_add_ms(now, RELAY_SESSION_TOKEN_MS);
 	list_append(&m->all, &fresh->node);
@@ -77,26 +77,26 @@ int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char 
 }
 
 /* Compares in constant time. */
-static bool is_token(struct bytes presented, const char *word)
+static bool is_token(struct bytes presented, const char *token)
 {
-	return *word && presented.len == RELAY_SESSION_TOKEN_SIZE - 1 &&
-	       sodium_memcmp(presented.at, word, presented.len) == 0;
+	return *token && presented.len == RELAY_SESSION_TOKEN_SIZE - 1 &&
+	       sodium_memcmp(presented.at, token, presented.len) == 0;
 }
 
-int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char *name, void *client, mono_t now,
+int relay_sessions_join(struct relay_sessions *m, struct bytes token, const char *name, void *client, mono_t now,
 	struct relay_session **ret, unsigned *ret_side)
 {
 	list_each (node, &m->all)
 		for (unsigned i = 0; i < 2; i++) {
 			struct relay_session *it = get_session(node);
 
-			if (!is_token(word, it->sides[i].word))
+			if (!is_token(token, it->sides[i].token))
 				continue;
 			if (mono_reached(it->until, now))
 				return P2P_ERR_NOT_FOUND;
 			if (strcmp(it->sides[i].name, name) != 0)
 				return P2P_ERR_DENIED; /* a stolen token stays valid for its owner */
-			sodium_memzero(it->sides[i].word, RELAY_SESSION_TOKEN_SIZE);
+			sodium_memzero(it->sides[i].token, RELAY_SESSION_TOKEN_SIZE);
 			it->sides[i].client = client;
 			it->until = it->sides[1 - i].client
 					    ? MONO_NEVER

@@ -26,7 +26,7 @@ struct relay_session {
 	struct list node;
 	struct {
 		char name[RELAY_SESSION_NAME_SIZE];
-		char word[RELAY_SESSION_TOKEN_SIZE]; /* "" once it has been used */
+		char token[RELAY_SESSION_TOKEN_SIZE]; /* "" once it has been used */
 		void *client;                 /* borrowed from the caller; NULL until this side joins */
 	} sides[2]; /* sides[0] created the session */
 	mono_t until; /* expiry; MONO_NEVER once both clients have joined */
@@ -48,7 +48,7 @@ int relay_sessions_create(struct relay_sessions *m, struct rng *rng, const char 
 /* Joins `client` to the session that the token belongs to. *ret_side is its side; the `client` field of the other side
  * shows whether that side has joined. Returns P2P_ERR_NOT_FOUND if the token is unknown, used or expired, and
  * P2P_ERR_DENIED if it was issued to another name. */
-int relay_sessions_join(struct relay_sessions *m, struct bytes word, const char *name, void *client, mono_t now,
+int relay_sessions_join(struct relay_sessions *m, struct bytes token, const char *name, void *client, mono_t now,
 	struct relay_session **ret, unsigned *ret_side);
 
 /* Removes and frees the session. */

@@ -18,7 +18,7 @@ static void begin(struct fixture *f)
 	relay_sessions_init(&f->all);
 	assert_ok(relay_sessions_create(&f->all, &f->rng.rng, "anna", "bob", t0, &f->made));
 	for (int i = 0; i < 2; i++)
-		memcpy(f->tokens[i], f->made->sides[i].word, RELAY_SESSION_TOKEN_SIZE);
+		memcpy(f->tokens[i], f->made->sides[i].token, RELAY_SESSION_TOKEN_SIZE);
 }
 
 static int join(struct fixture *f, int word, const char *name, void *client, mono_t now)
