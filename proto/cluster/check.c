@@ -69,7 +69,7 @@ static void check_link(const struct link *l)
 	assert(list_is_linked(&l->transfer) == (l->pull_wanted || l->push_wanted));
 	assert(!l->suspected || l->asked);
 	assert(l->wants == 0 || list_is_linked(&l->dirty));
-	assert(l->late <= l->pongs && l->pongs <= LINK_PONGS);
+	assert(l->rtt.late <= l->rtt.responses && l->rtt.responses <= RTT_WINDOW);
 }
 
 static void check_links(const struct core *c)

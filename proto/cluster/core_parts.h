@@ -131,8 +131,6 @@ bool probe_may_ask(const struct core *c, const struct link *l); /* nothing is op
 struct link *probe_in_turn(const struct core *c, size_t nth, size_t of, wall_t wall);
 /* Has this node to wait for a processor, again and again, in a cluster of more than a few? */
 bool probe_is_starved(const struct core *c, mono_t now);
-bool probe_is_rough(const struct core *c, mono_t now); /* many answers were slow lately */
-int64_t probe_patience_ms(const struct link *l, int64_t least, int64_t most); /* an answer may well take so long */
 bool probe_just_stalled(const struct core *c, mono_t now); /* and not everybody has been heard since */
 void probe_fell_silent(struct core *c, struct link *l, mono_t lost, mono_t ended, wall_t wall, mono_t now);
 void probe_first(struct core *c, struct link *l); /* it counts as soon as it answers, not before */
@@ -162,9 +160,6 @@ size_t probe_witnesses(const struct core *c, const struct peer *p, mono_t now);
 size_t probe_witnesses_needed(const struct core *c);
 
 /* ---- pongs.c, which also has probe_pong(), probe_pong_missing(), probe_urged() and probe_is_unanswered() ---- */
-
-#define CORE_CALM_RTT_MS   100   /* a line is calm where answers take less, with room for how they differ, … */
-#define CORE_CALM_AGAIN_MS 30000 /* … and none was late on any conn for so long */
 
 void pongs_ask(struct core *c, struct link *l, mono_t now);
 void pongs_forget(struct core *c, struct link *l); /* it hears us, or is none of our business any more */

@@ -11,6 +11,8 @@
 #include "proto/cluster/signs.h"
 #include "proto/cluster/timer.h"
 #include "proto/liveness/alive.h"
+#include "proto/liveness/local_health.h"
+#include "proto/liveness/rtt.h"
 #include "proto/membership/members.h"
 #include "proto/membership/names.h"
 #include "proto/mesh/addrs.h"
@@ -21,9 +23,6 @@
 
 #define uthash_malloc(size) xmalloc(size)
 #include <uthash.h>
-
-#define LINK_PONGS           16     /* so many answers are looked at for late ones */
-#define LINK_PONGS_ENOUGH    12     /* fewer prove nothing */
 
 /* What only a node speaks: no admin's browser, no p2posctl. */
 #define CORE_SPEAKS_NODE (CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT)
@@ -188,7 +187,6 @@ struct link {
 	bool suspected;  /* …for longer than its patience */
 	bool silent;     /* …for so long that a replacement is sought */
 	bool one_way;    /* so long has it said that it does not hear us that one is sought */
-	bool has_rtt;
 	bool has_beaten; /* a heartbeat of its own came on it */
 	bool has_instance; /* a heartbeat came on it, valid or not, so `instance` is known */
 	mono_t asked_at; /* of the first unanswered one */
@@ -200,11 +198,7 @@ struct link {
 	mono_t urged_again_at; /* …and said so last */
 	mono_t spare_from;     /* another way is sought since then; MONO_ZERO = no */
 	struct timer pong_timer;
-	int64_t srtt_ns, rttvar_ns, last_rtt_ns;
-	int64_t answer_min_ns; /* from question to answer; a path without losses would show it again
-				  and again */
-	uint16_t late_bits; /* of the last LINK_PONGS answers, newest lowest: far later than that */
-	uint8_t pongs, late; /* how many there were, and late ones among them */
+	struct rtt rtt;
 	uint32_t digest_marks; /* doubts_mark() of all in its last digest together: the same need not go back to it */
 	wall_t pong_at;
 
@@ -362,17 +356,13 @@ struct core {
 	/* liveness */
 	size_t suspected;               /* member links that are */
 	mono_t doubt_from, doubt_until; /* after a stall (N-09) */
-	mono_t stalled_at;              /* our loop stood still last, if only for half a second … */
-	unsigned stalls;                /* … for so many times in a row */
-	mono_t late_at;                 /* the last answer on any conn that had to be sent again */
-	mono_t slow_at, rough_until;    /* …or was slow otherwise; too many were, and no conn is calm */
+	struct local_health health;
 	mono_t died_at;                 /* the last time that somebody was given up for silence */
 	mono_t round_at;                /* last round of probes for all */
 	bool round_was_wide;            /* …and it was for all */
 	struct bucket refute_rate, greet_rate, peers_rate, ask_rate, through_rate, spare_rate,
 		wide_rate, doubt_rate, doubt_all_rate, starved_rate,
-		catch_up_rate, tell_all_rate, vain_rate, slow_rate;
-	mono_t wary_until; /* too many doubts were in vain (doubts.c) */
+		catch_up_rate, tell_all_rate;
 	mono_t born;
 	mono_t grown; /* members were added last; MONO_ZERO = never */
 

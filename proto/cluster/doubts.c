@@ -19,8 +19,6 @@
 #define ANSWER_MS    1000  /* to the member and back, from node to node */
 #define ROUND_MS     50    /* what comes so close together goes in one message */
 #define ROUND_BUSY_MS 200  /* …while core_is_gathering() */
-#define VAIN_BURST   3     /* doubts that are answered in time: after more than so many at once, … */
-#define VAIN_EACH_MS 5000  /* … and one in each such time, we are wary until it is calm again */
 #define REFRESH_MS   600000 /* also of one that counts no longer: perhaps it is missed here alone */
 #define REFRESH_FROM 3     /* neighbours that are asked for what did not come round */
 #define CATCH_UP_MS  10000 /* at first so many are also asked for all that they have, then one each */
@@ -35,7 +33,7 @@
 /* Where many doubts are answered, members are slow rather than gone, and each further doubt makes them slower. */
 static bool is_wary(const struct core *c, mono_t now)
 {
-	return core_is_gathering(c, now) || probe_is_rough(c, now) || mono_before(now, c->wary_until);
+	return core_is_gathering(c, now) || local_health_is_congested(&c->health, now) || local_health_is_mistaken(&c->health, now);
 }
 
 static void hand(struct core *c, const struct link *to, const struct buf *json)
@@ -246,7 +244,7 @@ void doubts_answered(struct core *c, struct peer *about, mono_t now)
 {
 	if (core_is_mesh(c))
 		return;
-	if (mono_since_ms(now, about->doubted_at) < c->dead_ms && !bucket_take(&c->vain_rate, VAIN_BURST, VAIN_EACH_MS, now))
-		c->wary_until = mono_add_ms(now, CORE_CALM_AGAIN_MS);
+	if (mono_since_ms(now, about->doubted_at) < c->dead_ms)
+		local_health_note_refutation(&c->health, now);
 	go_round(c, about, now);
 }

@@ -13,6 +13,7 @@
 #define STEADY_MS   60000
 #define SILENT_MS   2000  /* shorter silences are usual on a busy machine */
 #define QUIC_DIAL_MS 10000 /* the longest that one dial over QUIC takes */
+#define PONGS_ENOUGH 12   /* fewer prove nothing */
 #define LATE_SHARE  4     /* one pong in so many late is a lossy path */
 
 /* ---- signs ---- */
@@ -237,11 +238,11 @@ void way_losses(const struct core *c, uint32_t signs, struct findings *f)
 		const struct link *l = list_entry(n, struct link, order);
 
 		links++;
-		if (l->pongs < LINK_PONGS_ENOUGH || LATE_SHARE * l->late < l->pongs)
+		if (l->rtt.responses < PONGS_ENOUGH || LATE_SHARE * l->rtt.late < l->rtt.responses)
 			continue;
 		lossy++;
-		late += l->late;
-		pongs += l->pongs;
+		late += l->rtt.late;
+		pongs += l->rtt.responses;
 	}
 	if (!lossy)
 		return;

@@ -11,11 +11,6 @@
  * As the line may have become slow, nobody waits for one answer to ask again: a question leaves each second. */
 #include "proto/cluster/core_parts.h"
 
-#define SLOW_BURST       3    /* of many conns: no more than so many in a row were, … */
-#define SLOW_EACH_MS     5000 /* … and one in each such time */
-#define SLOW_TOGETHER_MS 900
-#define LATE_QUIC_MS     22 /* it waits for the delay of acknowledgements at least, 25 ms */
-#define LATE_TCP_MS      180
 #define QUICK_MS         200 /* a round trip */
 #define AGAIN_MS_MIN     500 /* a peer takes four questions a second, and ends the conn of who asks more */
 #define URGED_MS         1500 /* who still does not hear us says so every second */
@@ -28,50 +23,16 @@ void pongs_forget(struct core *c, struct link *l)
 		l->one_way = l->silent = false;
 }
 
-/* Answers that are slow together count as one: something happened, and is over. */
-static void note_slow(struct core *c, mono_t now)
-{
-	if (mono_since_ms(now, c->slow_at) < SLOW_TOGETHER_MS)
-		return;
-	c->slow_at = now;
-	if (!bucket_take(&c->slow_rate, SLOW_BURST, SLOW_EACH_MS, now))
-		c->rough_until = mono_max(c->rough_until, mono_add_ms(now, CORE_CALM_AGAIN_MS));
-}
-
-/* A packet that was lost is sent again after a timeout, which an answer that is merely slow does not wait
- * for: neither a busy machine nor a long queue is packet loss. QUIC measures the round trip of the packet that
- * got through, so what is beyond it was spent on waiting; TCP waits for at least a fifth of a second. */
-static void note_lateness(struct core *c, struct link *l, int64_t ns, int64_t rtt_ns, mono_t now)
-{
-	int64_t usual_ns, waited_ms;
-
-	if (ns <= 0 || rtt_ns < 0)
-		return;
-	if (l->answer_min_ns == 0 || ns < l->answer_min_ns)
-		l->answer_min_ns = ns;
-	usual_ns = l->ends_untold ? rtt_ns : l->answer_min_ns;
-	waited_ms = (ns - usual_ns) / NS_PER_MS;
-	l->late_bits = (uint16_t)(l->late_bits << 1 | (waited_ms > (l->ends_untold ? LATE_QUIC_MS : LATE_TCP_MS)));
-	if (l->late_bits & 1)
-		c->late_at = now;
-	if ((l->late_bits & 1) || ns - l->answer_min_ns > CORE_CALM_RTT_MS * NS_PER_MS)
-		note_slow(c, now);
-	if (l->pongs < LINK_PONGS)
-		l->pongs++;
-	l->late = (uint8_t)__builtin_popcount(l->late_bits);
-}
-
 /* Did the last answer take far longer than others did, or than a line does? Then what is heard may be as old. */
 static bool was_late(const struct core *c, const struct link *l)
 {
-	return (l->answer_min_ns > 0 && l->last_rtt_ns - l->answer_min_ns > c->dead_ms / 4 * NS_PER_MS) ||
-	       l->last_rtt_ns > c->dead_ms * 3 / 8 * NS_PER_MS;
+	return rtt_last_was_delayed(&l->rtt, c->dead_ms);
 }
 
 /* When a pong is late enough to ask through others. */
 static mono_t pong_soft_at(const struct core *c, const struct link *l)
 {
-	return mono_add_ms(l->pinged, probe_patience_ms(l, c->dead_ms / 4, c->dead_ms));
+	return mono_add_ms(l->pinged, rtt_timeout_ms(&l->rtt, c->dead_ms / 4, c->dead_ms));
 }
 
 /* Where the majority depends on it, no conn counts for longer without a pong, whatever is heard on it. */
@@ -79,7 +40,7 @@ static mono_t pong_limit(const struct core *c, const struct link *l)
 {
 	if (was_late(c, l))
 		return mono_add_ms(l->met, c->dead_ms * 11 / 10);
-	return mono_max(mono_add_ms(l->pinged, probe_patience_ms(l, c->dead_ms * 5 / 8, c->dead_ms)),
+	return mono_max(mono_add_ms(l->pinged, rtt_timeout_ms(&l->rtt, c->dead_ms * 5 / 8, c->dead_ms)),
 		mono_add_ms(l->met, c->dead_ms * 7 / 8));
 }
 
@@ -91,7 +52,7 @@ bool probe_is_unanswered(const struct core *c, const struct link *l, mono_t now)
 		return false;
 	if ((was_late(c, l) || mono_since_ms(now, l->pinged) >= c->dead_ms) && mono_reached(pong_limit(c, l), now))
 		return true;
-	return l->late <= 1 && l->srtt_ns < QUICK_MS * NS_PER_MS && mono_reached(pong_soft_at(c, l), now);
+	return !rtt_is_lossy(&l->rtt) && l->rtt.smoothed_ns < QUICK_MS * NS_PER_MS && mono_reached(pong_soft_at(c, l), now);
 }
 
 static mono_t urge_limit(const struct core *c, const struct link *l)
@@ -132,18 +93,17 @@ static void await_pong(struct core *c, struct link *l, mono_t now)
 
 void probe_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mono_t now)
 {
-	int64_t off;
-
 	/* An answer proves nothing later than its question. */
 	if (rtt_ns < c->dead_ms * NS_PER_MS)
 		pongs_forget(c, l);
 	l->met = mono_max(l->met, mono_add_ns(now, rtt_ns > 0 ? -rtt_ns : 0));
 	l->pong_at = wall;
 	if (l->asked) /* else it answers somebody else's question, as that of two rivals */
-		note_lateness(c, l, mono_since_ns(now, l->asked_at), rtt_ns, now);
+		local_health_note_response(&c->health,
+			rtt_add_response(&l->rtt, mono_since_ns(now, l->asked_at), rtt_ns, l->ends_untold), now);
 	if (rtt_ns < 0)
 		return;
-	l->last_rtt_ns = rtt_ns;
+	rtt_add_sample(&l->rtt, rtt_ns);
 	if (was_late(c, l) && l->pinged.ns == MONO_ZERO.ns && c->configured && link_is_member(l) &&
 		l->peer->link == l) {
 		if (!mono_before(l->met, l->pinged_last)) /* else the next one is under way */
@@ -151,16 +111,6 @@ void probe_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mon
 		l->pinged = l->pinged_last;
 		await_pong(c, l, now);
 	}
-	if (!l->has_rtt) {
-		l->has_rtt = true;
-		l->srtt_ns = rtt_ns;
-		l->rttvar_ns = rtt_ns / 2;
-		return;
-	}
-	/* As TCP does (RFC 6298). */
-	off = l->srtt_ns > rtt_ns ? l->srtt_ns - rtt_ns : rtt_ns - l->srtt_ns;
-	l->rttvar_ns += (off - l->rttvar_ns) / 4;
-	l->srtt_ns += (rtt_ns - l->srtt_ns) / 8;
 }
 
 void pongs_ask(struct core *c, struct link *l, mono_t now)

@@ -38,7 +38,6 @@
 
 #define SOFT_MS_MIN      500
 #define SOFT_MS_CALM     300  /* where all answers come at once */
-#define SOFT_MS_FIRST    1000 /* before the first round trip was measured */
 #define UNSTEADY_MS      300 /* …beyond which a line is slow, rather than one that loses packets */
 #define WITNESS_FRESH_MS 2000
 #define WITNESSES_MAX    3
@@ -47,55 +46,28 @@
 #define ROUND_LINKS_MAX  16 /* asked because one is silent; when more are than chance explains, all are */
 #define ROUND_HEARD_MS   300 /* who was heard of later need not be asked in a round */
 #define GRACE_MS         2000
-#define STARVED_MS       10000 /* stalls no farther apart than that … */
-#define STARVED_STALLS   3     /* …and so many of them: this node is starved */
 #define STARVED_BURST    4     /* members of whose silence it tells others at once; further ones … */
 #define STARVED_EACH_MS  1000  /* … one each */
 #define REPLACE_MS_MAX   30000 /* a silent conn is kept for so long while a new one is sought */
 
-int64_t probe_patience_ms(const struct link *l, int64_t least, int64_t most)
-{
-	int64_t ms = SOFT_MS_FIRST;
-
-	if (l->has_rtt)
-		ms = (l->srtt_ns + 4 * l->rttvar_ns) / NS_PER_MS;
-	if (ms < least)
-		ms = least;
-	return ms < most ? ms : most;
-}
-
-/* Or processes wait for their turn. As that may begin at once for all, one late answer is enough to be careful with
- * everybody. */
-static bool loses_packets(const struct core *c, mono_t now)
-{
-	return c->late_at.ns != MONO_ZERO.ns && mono_since_ms(now, c->late_at) < CORE_CALM_AGAIN_MS;
-}
-
 bool probe_is_starved(const struct core *c, mono_t now)
 {
-	return c->stalls >= STARVED_STALLS && mono_since_ms(now, c->stalled_at) < STARVED_MS &&
-	       c->members.held.member_count > CORE_FEW_MEMBERS;
+	return local_health_is_overloaded(&c->health, now) && c->members.held.member_count > CORE_FEW_MEMBERS;
 }
 
 /* Of many conns each is asked so seldom that one slow answer would be held against it for a quarter of an hour, and one of
- * them has always had one: there all of them are judged together (note_slow()). */
+ * them has always had one: there all of them are judged together (local_health.h). */
 static bool are_many(const struct core *c)
 {
 	return c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS;
-}
-
-bool probe_is_rough(const struct core *c, mono_t now)
-{
-	return mono_before(now, c->rough_until);
 }
 
 /* Does a moment of silence mean something there? */
 static bool is_calm(const struct core *c, const struct link *l, mono_t now)
 {
 	if (are_many(c))
-		return l->answer_min_ns < CORE_CALM_RTT_MS * NS_PER_MS && !probe_is_rough(c, now);
-	return l->has_rtt && l->late == 0 && l->srtt_ns + 4 * l->rttvar_ns < CORE_CALM_RTT_MS * NS_PER_MS &&
-	       !loses_packets(c, now);
+		return l->rtt.min_response_ns < RTT_FAST_MS * NS_PER_MS && !local_health_is_congested(&c->health, now);
+	return rtt_is_fast(&l->rtt) && !local_health_sees_loss(&c->health, now);
 }
 
 /* Others are told early even where answers are slow: a refutation needs time to come round. */
@@ -103,18 +75,18 @@ static int64_t soft_ms(const struct core *c, const struct link *l, mono_t now)
 {
 	if (is_calm(c, l, now)) /* whom others miss is doubted sooner */
 		return probe_witnesses(c, l->peer, now) > 0 ? SOFT_MS_CALM / 2 : SOFT_MS_CALM;
-	return probe_patience_ms(l, SOFT_MS_MIN, c->dead_ms / 4);
+	return rtt_timeout_ms(&l->rtt, SOFT_MS_MIN, c->dead_ms / 4);
 }
 
 /* Are its answers quick, but for some that take long, as where packets get lost? Where all take long a
  * refutation needs every moment. */
 static bool is_unsteady(const struct core *c, const struct link *l, mono_t now)
 {
-	int64_t slow_ms = l->late > 1 ? c->dead_ms / 4 : UNSTEADY_MS;
+	int64_t slow_ms = rtt_is_lossy(&l->rtt) ? c->dead_ms / 4 : UNSTEADY_MS;
 
 	if (are_many(c))
-		return probe_is_rough(c, now) && l->answer_min_ns < UNSTEADY_MS * NS_PER_MS;
-	return l->has_rtt && l->srtt_ns < slow_ms * NS_PER_MS && (l->late > 1 || soft_ms(c, l, now) > SOFT_MS_MIN);
+		return local_health_is_congested(&c->health, now) && l->rtt.min_response_ns < UNSTEADY_MS * NS_PER_MS;
+	return l->rtt.is_known && l->rtt.smoothed_ns < slow_ms * NS_PER_MS && (rtt_is_lossy(&l->rtt) || soft_ms(c, l, now) > SOFT_MS_MIN);
 }
 
 /* Has everyone been heard since our loop stood still? */
@@ -178,7 +150,7 @@ static mono_t agreed_at(const struct core *c, const struct link *l, mono_t now)
 			since = mono_min(since, mono_max(mono_add_ms(t->list[i].since, -SOFT_MS_CALM), l->heard));
 	if (is_calm(c, l, now))
 		return mono_max(mono_add_ms(since, c->dead_ms * 11 / 40), mono_add_ms(l->asked_at, c->dead_ms * 3 / 20));
-	return mono_max(mono_add_ms(since, probe_patience_ms(l, c->dead_ms / 2, c->dead_ms * 3 / 4)),
+	return mono_max(mono_add_ms(since, rtt_timeout_ms(&l->rtt, c->dead_ms / 2, c->dead_ms * 3 / 4)),
 		mono_add_ms(l->asked_at, c->dead_ms * 3 / 8));
 }
 
@@ -229,7 +201,7 @@ void probe_heard(struct core *c, struct link *l)
 /* Where packets get lost, answers by way of others take long as well: they are asked for early. */
 bool probe_is_late(const struct link *l, mono_t now)
 {
-	return l->asked && l->late > 1 && mono_since_ms(now, l->asked_at) >= SOFT_MS_MIN;
+	return l->asked && rtt_is_lossy(&l->rtt) && mono_since_ms(now, l->asked_at) >= SOFT_MS_MIN;
 }
 
 bool probe_may_ask(const struct core *c, const struct link *l)
@@ -253,7 +225,7 @@ void probe_ask(struct core *c, struct link *l, mono_t now)
 /* One is silent: are the others? */
 static void ask_round(struct core *c, mono_t now, int64_t heard_ms)
 {
-	size_t by_chance = are_many(c) && probe_is_rough(c, now) ? ROUND_LINKS_MAX / 4 : 1;
+	size_t by_chance = are_many(c) && local_health_is_congested(&c->health, now) ? ROUND_LINKS_MAX / 4 : 1;
 	bool wide = c->suspected > by_chance && !probe_is_starved(c, now); /* perhaps they are heard, and do not hear us */
 	size_t left = c->class_count[CORE_MEMBER], n = wide ? left : ROUND_LINKS_MAX;
 
@@ -294,10 +266,9 @@ static void stalled_again(struct core *c, int64_t ms)
 
 void probe_stalled(struct core *c, int64_t ms, mono_t now)
 {
-	c->stalls = c->stalls > 0 && mono_since_ms(now, c->stalled_at) < STARVED_MS ? c->stalls + 1 : 1;
-	c->stalled_at = now;
+	local_health_note_stall(&c->health, now);
 	if (probe_is_starved(c, now)) /* what it has put off is still to be done afterwards */
-		c->rough_until = mono_add_ms(now, 2 * CORE_CALM_AGAIN_MS);
+		local_health_note_backlog(&c->health, now);
 	if (ms < 1000)
 		return;
 	if (probe_just_stalled(c, mono_add_ms(now, -ms))) {
@@ -368,7 +339,7 @@ static void suspect(struct core *c, struct link *l, mono_t now)
 		 * asks about it gets in the way of the answers. */
 		if (!is_unsteady(c, l, now) || l->told_at.ns != MONO_ZERO.ns) {
 			rumour_ask(c, l->peer, is_calm(c, l, now), now);
-			if (!probe_is_starved(c, now) && !(are_many(c) && probe_is_rough(c, now))) /* others are no better */
+			if (!probe_is_starved(c, now) && !(are_many(c) && local_health_is_congested(&c->health, now))) /* others are no better */
 				mesh_spare(c, l->peer, now);
 		}
 		l->told_at = now;
@@ -412,7 +383,7 @@ static mono_t proves_until(const struct core *c, const struct link *l, mono_t no
 		return close_limit(c, l);
 	return mono_add_ms(mono_max(mono_add_ms(l->asked_at, c->dead_ms * (is_patient ? 3 : 2) / 3),
 				   mono_add_ms(l->heard, c->dead_ms)),
-		loses_packets(c, now) ? GRACE_MS : 0); /* some are lost several times in a row */
+		local_health_sees_loss(&c->health, now) ? GRACE_MS : 0); /* some are lost several times in a row */
 }
 
 /* Beyond a full mesh few of those whom we tell are its neighbours. There the witness is a doubt that went round and was

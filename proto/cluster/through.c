@@ -37,7 +37,7 @@ static bool has_time(const struct core *c, const struct link *l, mono_t now)
 {
 	int64_t ms = c->dead_ms * 5 / 8;
 
-	if (!probe_is_rough(c, now) && probe_witnesses(c, l->peer, now) >= probe_witnesses_needed(c))
+	if (!local_health_is_congested(&c->health, now) && probe_witnesses(c, l->peer, now) >= probe_witnesses_needed(c))
 		return false;
 	return c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS && mono_since_ms(now, l->heard) < ms &&
 	       (l->pinged.ns == MONO_ZERO.ns || mono_since_ms(now, l->pinged) < ms);

@@ -122,8 +122,8 @@ static void put_conn(
 	ret->addr = place_get(p->seen_at ? p->seen_at : p->reached_at);
 	if (!l)
 		return;
-	ret->has_rtt = l->has_rtt;
-	ret->rtt_ns = l->srtt_ns;
+	ret->has_rtt = l->rtt.is_known;
+	ret->rtt_ns = l->rtt.smoothed_ns;
 	ret->last_pong = l->pong_at;
 	ret->suspected = l->suspected;
 	ret->witnesses = l->suspected ? probe_witnesses(c, p, now) : 0;

@@ -45,17 +45,17 @@ static void round_trips_are_smoothed_as_tcp_does(void **state)
 	later(&r, 1000);
 	l = link_find(r.c, 1);
 	probe_pong(r.c, l, -1, r.wall, r.now); /* not measured */
-	assert_false(l->has_rtt);
+	assert_false(l->rtt.is_known);
 	probe_pong(r.c, l, 0, r.wall, r.now);
-	assert_true(l->has_rtt);
+	assert_true(l->rtt.is_known);
 	l = link_find(r.c, 2);
 	probe_pong(r.c, l, 100 * MS, r.wall, r.now);
-	assert_true(l->srtt_ns == 100 * MS && l->rttvar_ns == 50 * MS);
+	assert_true(l->rtt.smoothed_ns == 100 * MS && l->rtt.variation_ns == 50 * MS);
 	assert_int_equal(l->met.ns, ago(&r, 100).ns);
 	probe_pong(r.c, l, 180 * MS, r.wall, r.now);
-	assert_true(l->srtt_ns == 110 * MS && l->rttvar_ns == 57500000);
+	assert_true(l->rtt.smoothed_ns == 110 * MS && l->rtt.variation_ns == 57500000);
 	probe_pong(r.c, l, 30 * MS, r.wall, r.now);
-	assert_true(l->srtt_ns == 100 * MS && l->rttvar_ns == 63125000);
+	assert_true(l->rtt.smoothed_ns == 100 * MS && l->rtt.variation_ns == 63125000);
 	rig_end(&r);
 }
 
@@ -88,8 +88,8 @@ static void only_what_was_sent_again_is_late(void **state)
 		l->asked = true;
 		l->asked_at = ago(&r, rows[i].answer_ms);
 		probe_pong(r.c, l, rows[i].rtt_ms * MS, r.wall, r.now);
-		assert_int_equal(l->pongs, rows[i].pongs);
-		assert_int_equal(l->late, rows[i].late);
+		assert_int_equal(l->rtt.responses, rows[i].pongs);
+		assert_int_equal(l->rtt.late, rows[i].late);
 		l->asked = false;
 	}
 	link_find(r.c, 2)->ends_untold = true;
@@ -112,11 +112,11 @@ static void a_moment_of_silence_is_told_at_once_on_good_lines_alone(void **state
 
 		meet(&r, 5);
 		l = link_find(r.c, 1);
-		l->late = rows[i].late;
-		l->pongs = LINK_PONGS;
-		l->has_rtt = rows[i].srtt_ms > 0;
-		l->srtt_ns = rows[i].srtt_ms * MS;
-		l->rttvar_ns = rows[i].rttvar_ms * MS;
+		l->rtt.late = rows[i].late;
+		l->rtt.responses = RTT_WINDOW;
+		l->rtt.is_known = rows[i].srtt_ms > 0;
+		l->rtt.smoothed_ns = rows[i].srtt_ms * MS;
+		l->rtt.variation_ns = rows[i].rttvar_ms * MS;
 		probe_ask(r.c, l, r.now);
 		later(&r, 1000);
 		probe_timer(r.c, l, r.wall, r.now);
@@ -257,12 +257,12 @@ static void set(struct rig *r, struct link *l, const struct question *q)
 	l->asked_at = ago(r, q->asked_ms);
 	l->pinged = q->pinged_ms ? ago(r, q->pinged_ms) : MONO_ZERO;
 	l->met = ago(r, q->met_ms);
-	l->late = q->late;
-	l->pongs = LINK_PONGS;
-	l->has_rtt = q->srtt_ms > 0;
-	l->srtt_ns = q->srtt_ms * MS;
-	l->last_rtt_ns = q->last_ms * MS;
-	l->answer_min_ns = MS;
+	l->rtt.late = q->late;
+	l->rtt.responses = RTT_WINDOW;
+	l->rtt.is_known = q->srtt_ms > 0;
+	l->rtt.smoothed_ns = q->srtt_ms * MS;
+	l->rtt.last_ns = q->last_ms * MS;
+	l->rtt.min_response_ns = MS;
 }
 
 static void a_conn_is_overdue_by_silence_or_for_want_of_an_answer(void **state)
@@ -316,7 +316,7 @@ static void after_a_late_answer_the_next_question_follows_at_once(void **state)
 	meet(&r, 3);
 	later(&r, 10000);
 	l = link_find(r.c, 1);
-	l->answer_min_ns = MS;
+	l->rtt.min_response_ns = MS;
 	core_pong(r.c, 1, 1001 * MS, r.wall, r.now);
 	assert_true(l->pinged.ns == MONO_ZERO.ns && !(l->wants & WANT_PING));
 	core_pong(r.c, 1, 1002 * MS, r.wall, r.now);
@@ -338,7 +338,7 @@ static void a_missing_answer_is_noticed_at_its_limit(void **state)
 	meet(&r, 3);
 	later(&r, 10000);
 	l = link_find(r.c, 1);
-	l->answer_min_ns = MS;
+	l->rtt.min_response_ns = MS;
 	core_pong(r.c, 1, 1002 * MS, r.wall, r.now);
 	limit = mono_add_ms(r.now, DEAD_MS * 11 / 10 - 1002);
 	later(&r, mono_since_ms(limit, r.now) - 100);
@@ -666,7 +666,7 @@ static int64_t closed_after(unsigned members, int64_t died_ms, size_t also_silen
 			core_pong(r.c, conn, MS, r.wall, r.now);
 		if (died_ms)
 			r.c->died_at = ago(&r, died_ms);
-		r.c->late_at = loses_packets ? r.now : MONO_ZERO;
+		r.c->health.late_at = loses_packets ? r.now : MONO_ZERO;
 		r.c->suspected += also_silent;
 		probe_timer(r.c, l, r.wall, r.now);
 		r.c->suspected -= also_silent;

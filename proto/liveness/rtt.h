@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* rtt.h: round-trip statistics of one connection, from the responses to probes.
+ *
+ * Two times are measured. The round-trip time is that of the packet that got through, and is smoothed as in TCP
+ * (RFC 6298). The response time runs from the probe to its response, so it includes retransmissions. A response is
+ * *late* if its delay indicates a retransmission, and therefore packet loss. */
+#ifndef P2POS_LIVENESS_RTT_H
+#define P2POS_LIVENESS_RTT_H
+
+#include "proto/base/clock.h"
+
+#define RTT_WINDOW  16  /* the number of recent responses among which late ones are counted */
+#define RTT_FAST_MS 100 /* a fast path responds within this time, including its variation */
+
+/* Zero means that nothing was measured. Other modules may read the fields; only the functions below change them. */
+struct rtt {
+	int64_t smoothed_ns, variation_ns, last_ns;
+	int64_t min_response_ns; /* what the path achieves without loss; 0 = unknown */
+	uint16_t late_bits;      /* one bit for each response in the window; the lowest is the newest */
+	uint8_t responses, late; /* in the window: all responses, and the late ones */
+	bool is_known;           /* there is at least one round-trip sample */
+};
+
+enum rtt_response {
+	RTT_ON_TIME, /* or not measured */
+	RTT_SLOW,    /* more than RTT_FAST_MS above the minimum, as on a busy host or behind a long queue */
+	RTT_LATE,    /* probably retransmitted */
+};
+
+/* Adds a round-trip time, which must not be negative. */
+void rtt_add_sample(struct rtt *r, int64_t rtt_ns);
+
+/* Classifies and counts a response. It is ignored if `response_ns` is not positive or `rtt_ns` is negative. */
+enum rtt_response rtt_add_response(struct rtt *r, int64_t response_ns, int64_t rtt_ns, bool is_quic);
+
+/* The time to wait for a response: the retransmission timeout of RFC 6298, or 1 s before the first sample. The result
+ * is raised to `min_ms` and then limited to `max_ms`. */
+int64_t rtt_timeout_ms(const struct rtt *r, int64_t min_ms, int64_t max_ms);
+
+/* Whether no response in the window was late, and the timeout is below RTT_FAST_MS. */
+bool rtt_is_fast(const struct rtt *r);
+
+/* Whether more than one response in the window was late. */
+bool rtt_is_lossy(const struct rtt *r);
+
+/* Whether the last round trip took so long, compared with `dead_ms`, that other received data may be stale too. */
+bool rtt_last_was_delayed(const struct rtt *r, int64_t dead_ms);
+
+#endif
