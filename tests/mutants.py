@@ -37,7 +37,7 @@ DECIDE = {
     "acceptance": ["cluster/accept", "mesh/sources", "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check"],
     "state": ["cluster/state"],
     "evidence": ["liveness/alive", "cluster/beat", "cluster/probe", "cluster/pongs", "cluster/restart", "cluster/through",
-                 "liveness/local_health", "liveness/rtt"],
+                 "liveness/challenges", "liveness/local_health", "liveness/reporters", "liveness/rtt"],
     "time": ["cluster/clocks"],
     "floor": ["membership/members"],
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/revocation",

@@ -11,7 +11,9 @@
 #include "proto/cluster/signs.h"
 #include "proto/cluster/timer.h"
 #include "proto/liveness/alive.h"
+#include "proto/liveness/challenges.h"
 #include "proto/liveness/local_health.h"
+#include "proto/liveness/reporters.h"
 #include "proto/liveness/rtt.h"
 #include "proto/membership/members.h"
 #include "proto/membership/names.h"
@@ -27,26 +29,13 @@
 /* What only a node speaks: no admin's browser, no p2posctl. */
 #define CORE_SPEAKS_NODE (CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT)
 
-#define CORE_TELLERS_MAX 16 /* who told us of one silent member; the oldest makes room */
-
 struct link;
 
-/* Somebody told us that a member does not answer (suspect.h). It counts as a witness while fresh,
- * and is owed news of that member for a while longer. */
-struct teller {
-	uint64_t serial; /* of the peer that told: one peer is one witness */
-	uint64_t conn;   /* where to send news */
-	mono_t at, since; /* the last time, and the first of those that came close together */
-};
-
+/* The suspicions about one member that were exchanged with others (rumour.c). */
 struct tellers {
-	size_t count;
-	struct teller list[CORE_TELLERS_MAX];
-	size_t told_count; /* whom we told lately that it does not answer us either */
-	struct teller told[CORE_TELLERS_MAX];
+	struct reporters received; /* they confirm our own suspicion, and are sent the member's next heartbeats */
+	struct reporters sent;
 };
-
-#define ASKING_OPEN_MAX 16 /* questions that may still be answered; the oldest makes room */
 
 /* A member that is asked through others (through.c). */
 struct asking {
@@ -55,11 +44,7 @@ struct asking {
 	int64_t wait_ms; /* to the one after the next */
 	bool carrier;    /* somebody carried an answer: … */
 	struct peer_id by; /* … this one did last */
-	size_t next;
-	struct {
-		uint8_t nonce[32];
-		mono_t at; /* MONO_ZERO = free, or answered */
-	} open[ASKING_OPEN_MAX];
+	struct challenges challenges;
 };
 
 /* Events within one window that hint at a duplicate identity (twins.c). */

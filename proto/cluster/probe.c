@@ -39,7 +39,6 @@
 #define SOFT_MS_MIN      500
 #define SOFT_MS_CALM     300  /* where all answers come at once */
 #define UNSTEADY_MS      300 /* …beyond which a line is slow, rather than one that loses packets */
-#define WITNESS_FRESH_MS 2000
 #define WITNESSES_MAX    3
 #define TELL_AGAIN_MS    1000
 #define ROUND_AGAIN_MS   1000
@@ -128,14 +127,8 @@ bool probe_is_broken(const struct core *c, const struct link *l, mono_t now)
 
 size_t probe_witnesses(const struct core *c, const struct peer *p, mono_t now)
 {
-	size_t n = 0;
-
 	(void)c;
-	if (!p->tellers)
-		return 0;
-	for (size_t i = 0; i < p->tellers->count; i++)
-		n += mono_since_ms(now, p->tellers->list[i].at) <= WITNESS_FRESH_MS;
-	return n;
+	return p->tellers ? reporters_count_fresh(&p->tellers->received, now) : 0;
 }
 
 /* When it is dead if enough others say so. What they say shortens the wait, too: who told us first had waited for an
@@ -143,11 +136,10 @@ size_t probe_witnesses(const struct core *c, const struct peer *p, mono_t now)
 static mono_t agreed_at(const struct core *c, const struct link *l, mono_t now)
 {
 	const struct tellers *t = l->peer->tellers;
-	mono_t since = l->asked_at;
+	mono_t since = l->asked_at, reported = t ? reporters_fresh_since(&t->received, now) : MONO_NEVER;
 
-	for (size_t i = 0; t && i < t->count; i++)
-		if (mono_since_ms(now, t->list[i].at) <= WITNESS_FRESH_MS)
-			since = mono_min(since, mono_max(mono_add_ms(t->list[i].since, -SOFT_MS_CALM), l->heard));
+	if (!mono_is_never(reported))
+		since = mono_min(since, mono_max(mono_add_ms(reported, -SOFT_MS_CALM), l->heard));
 	if (is_calm(c, l, now))
 		return mono_max(mono_add_ms(since, c->dead_ms * 11 / 40), mono_add_ms(l->asked_at, c->dead_ms * 3 / 20));
 	return mono_max(mono_add_ms(since, rtt_timeout_ms(&l->rtt, c->dead_ms / 2, c->dead_ms * 3 / 4)),

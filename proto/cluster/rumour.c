@@ -21,7 +21,6 @@
 #define WIDE_BURST      4    /* members of whom so many are told when they fall silent; further ones … */
 #define WIDE_EACH_MS    1000 /* … one each, and of the others TELL_TO */
 #define WIDE_LATELY_MS  5000 /* …and fewer when it is given up then */
-#define TELL_BACK_MS    2000 /* who told us within this is told, too */
 #define WISHES_MAX      16 /* members out of reach that are asked about in a round */
 #define WISH_PERCENT    10
 #define SETTLE_MS       5000
@@ -55,38 +54,11 @@ static struct tellers *tellers_of(struct peer *p)
 	return p->tellers;
 }
 
-/* Notes that `who` said it (or was told); true when it had not within `again_ms`. */
-static bool note(
-	struct teller *list, size_t *count, const struct link *who, mono_t now, int64_t again_ms)
-{
-	size_t at = 0, oldest = 0;
-	bool fresh = true;
-	mono_t since = now;
-
-	assert(*count <= CORE_TELLERS_MAX);
-	while (at < *count && list[at].serial != who->peer->serial)
-		at++;
-	if (at < *count) {
-		fresh = mono_since_ms(now, list[at].at) >= again_ms;
-		if (mono_since_ms(now, list[at].at) < TELL_BACK_MS)
-			since = list[at].since;
-	} else if (*count < CORE_TELLERS_MAX) {
-		++*count;
-	} else {
-		for (size_t i = 1; i < *count; i++)
-			if (mono_before(list[i].at, list[oldest].at))
-				oldest = i;
-		at = oldest;
-	}
-	list[at] = (struct teller){who->peer->serial, who->conn, now, since};
-	return fresh;
-}
-
 static void told(struct peer *about, const struct link *to, mono_t now)
 {
 	struct tellers *t = tellers_of(about);
 
-	(void)note(t->told, &t->told_count, to, now, 0); /* only to remember it */
+	(void)reporters_add(&t->sent, to->peer->serial, to->conn, 0, now); /* only to remember it */
 }
 
 /* Who told us waits for others who say the same. */
@@ -94,9 +66,9 @@ static void tell_back(struct core *c, struct peer *about, struct link *const *bu
 {
 	const struct tellers *t = about->tellers;
 
-	for (size_t i = 0; t && i < t->count; i++) {
-		const struct link *to = link_find(c, t->list[i].conn);
-		bool is_told = !link_is_member(to) || mono_since_ms(now, t->list[i].at) > TELL_BACK_MS;
+	for (size_t i = 0; t && i < t->received.count; i++) {
+		const struct link *to = link_find(c, t->received.list[i].conn);
+		bool is_told = !link_is_member(to) || mono_since_ms(now, t->received.list[i].at) > REPORTERS_FRESH_MS;
 
 		for (size_t k = 0; k < but_count; k++)
 			is_told |= but[k] == to;
@@ -215,7 +187,7 @@ static void doubted(struct core *c, struct peer *about, struct link *from, wall_
 {
 	struct tellers *t = tellers_of(about);
 
-	(void)note(t->list, &t->count, from, now, 0);
+	(void)reporters_add(&t->received, from->peer->serial, from->conn, 0, now);
 	/* Who can ask through others has no use for a heartbeat from before it missed it. */
 	if (about->beat && mono_since_ms(now, about->alive.signed_at) < (from->speaks & CORE_SPEAKS_THROUGH ? c->dead_ms : c->beat_ms))
 		rumour_beat_to(c, about, from);
@@ -223,7 +195,7 @@ static void doubted(struct core *c, struct peer *about, struct link *from, wall_
 		/* The teller should know that it is not alone, unless we told it lately: that
 		 * may be why it asks. */
 		if (!about->online && (from->speaks & CORE_SPEAKS_SUSPECT) &&
-			note(t->told, &t->told_count, from, now, TOLD_AGAIN_MS))
+			reporters_add(&t->sent, from->peer->serial, from->conn, TOLD_AGAIN_MS, now))
 			send_suspect(c, from, about);
 		return;
 	}
@@ -268,10 +240,10 @@ void rumour_beat(struct core *c, struct peer *about, const struct link *from, mo
 {
 	struct tellers *t = about->tellers;
 
-	for (size_t i = 0; t && i < t->count; i++) {
-		const struct link *to = link_find(c, t->list[i].conn);
+	for (size_t i = 0; t && i < t->received.count; i++) {
+		const struct link *to = link_find(c, t->received.list[i].conn);
 
-		if (mono_since_ms(now, t->list[i].at) <= c->timeout_ms && link_is_member(to) &&
+		if (mono_since_ms(now, t->received.list[i].at) <= c->timeout_ms && link_is_member(to) &&
 			to != from && to->peer != about && !(to->speaks & CORE_SPEAKS_THROUGH))
 			rumour_beat_to(c, about, to);
 	}

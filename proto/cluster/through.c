@@ -103,14 +103,11 @@ static void ask(struct core *c, struct peer *p, mono_t now)
 	struct link *by[CARRIERS];
 	size_t n = carriers(c, p, by);
 
-	assert(n <= CARRIERS && a->next < ASKING_OPEN_MAX);
+	assert(n <= CARRIERS);
 	a->asked_at = now;
 	if (n == 0)
 		return;
-	rng_fill(c->rng, question.nonce, sizeof(question.nonce));
-	memcpy(a->open[a->next].nonce, question.nonce, sizeof(question.nonce));
-	a->open[a->next].at = now;
-	a->next = (a->next + 1) % ASKING_OPEN_MAX;
+	challenges_add(&a->challenges, c->rng, now, question.nonce);
 	while (n > 0)
 		say(c, by[--n], &question);
 }
@@ -206,24 +203,17 @@ static int take_answer(
 {
 	struct peer *p = peer_find(c, &said->peer);
 	struct asking *a = p ? p->asking : NULL;
-	size_t i = 0;
+	struct challenge *challenge = a ? challenges_find(&a->challenges, said->nonce) : NULL;
 	int err;
 
-	while (a && i < ASKING_OPEN_MAX &&
-		(a->open[i].at.ns == MONO_ZERO.ns ||
-			memcmp(a->open[i].nonce, said->nonce, sizeof(said->nonce)) != 0))
-		i++;
-	if (!a || i == ASKING_OPEN_MAX)
+	if (!challenge)
 		return 0; /* it came by another way already, or too late */
 	err = indirect_probe_verify(said, c->cluster_id);
 	if (err)
 		return err;
-	/* It counts from when we asked, so that nobody can make an answer younger by holding it back. */
-	assert(!mono_before(now, a->open[i].at));
 	a->carrier = true;
 	a->by = from->peer->id;
-	alive_note(&p->alive, ALIVE_CARRIED, a->open[i].at);
-	a->open[i].at = MONO_ZERO;
+	alive_note(&p->alive, ALIVE_CARRIED, challenge_complete(challenge, now));
 	core_recount(c, p, wall, now);
 	ask_by(c, p, mono_max(now, mono_add_ms(a->asked_at, rng_jitter(c->rng, PACE_MS, 10))));
 	return 0;

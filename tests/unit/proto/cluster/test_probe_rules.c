@@ -221,7 +221,7 @@ static void a_conn_that_carries_nothing_is_not_shown(void **state)
 
 static void witnesses_count_for_two_seconds(void **state)
 {
-	struct tellers *t;
+	struct reporters *t;
 	struct peer *p;
 	struct rig r;
 
@@ -230,7 +230,8 @@ static void witnesses_count_for_two_seconds(void **state)
 	later(&r, 10000);
 	p = link_find(r.c, 1)->peer;
 	assert_int_equal(probe_witnesses(r.c, p, r.now), 0);
-	t = p->tellers = xcalloc(1, sizeof(*t));
+	p->tellers = xcalloc(1, sizeof(*p->tellers));
+	t = &p->tellers->received;
 	t->count = 2;
 	t->list[0].at = ago(&r, 2000);
 	t->list[1].at = ago(&r, 2001);
