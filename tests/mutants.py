@@ -38,7 +38,7 @@ DECIDE = {
     "state": ["cluster/state"],
     "evidence": ["liveness/alive", "cluster/beat", "cluster/probe", "cluster/pongs", "cluster/restart", "cluster/through",
                  "liveness/challenges", "liveness/local_health", "liveness/reporters", "liveness/rtt"],
-    "time": ["cluster/clocks"],
+    "time": ["cluster/clocks", "liveness/skew"],
     "floor": ["membership/members"],
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/revocation",
                "membership/snapshot_log", "membership/stop_check"],

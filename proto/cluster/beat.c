@@ -130,9 +130,9 @@ static void accept(struct core *c, struct peer *p, const struct heartbeat *h, st
 	p->beat->list = 0; /* which was for us alone */
 	p->beat->instance = 0;
 	if (!core_is_mesh(c) && !p->link)
-		p->has_offset = false; /* nothing would tell us that its clock was set */
+		peer_clock_forget(&p->clock); /* nothing would tell us that its clock was set */
 	if (relayed)
-		alive_note(&p->alive, ALIVE_RELAYED, clocks_instant(p, h->ts, wall, now));
+		alive_note(&p->alive, ALIVE_RELAYED, peer_clock_to_mono(&p->clock, h->ts, wall, now));
 	else
 		note_direct(p, from, now);
 	core_recount(c, p, wall, now);
@@ -195,7 +195,7 @@ enum heartbeat_reason core_heartbeat_in(
 		/* Also when it is out of the window: that is what there is to tell. The channel
 		 * proves who says it. One that was overtaken was slow, and tells little. */
 		if (!overtaken && tells_time(c, l, &h, wall, now))
-			clocks_learn(p, h.ts, now);
+			peer_clock_update(&p->clock, h.ts, now);
 	}
 	rules = (struct heartbeat_rules){.cluster_id = c->cluster_id,
 		.sender = &p->id,
@@ -228,7 +228,7 @@ int beat_passed_on(struct core *c, struct peer *p, const struct heartbeat *h, st
 
 	if (p->is_self || !is_newer(p, h, from))
 		return 0;
-	if (!core_is_mesh(c) && clocks_is_ahead(c, h->ts, wall, now))
+	if (!core_is_mesh(c) && skew_is_in_future(&c->skew, h->ts, wall, now))
 		return 0;
 	err = heartbeat_check(h, &rules, &reason);
 	if (!err)

@@ -244,12 +244,6 @@ void beat_refute(struct core *c, struct link *to, wall_t wall, mono_t now);
 
 /* The time that our next heartbeat bears; it is remembered unless nobody will take it. */
 wall_t clocks_next_ts(struct core *c, wall_t wall, mono_t now);
-/* Learns from a heartbeat that came straight from `p` how far its clock is from ours. */
-void clocks_learn(struct peer *p, wall_t ts, mono_t now);
-/* When it signed that, on our clock; never later than now. */
-mono_t clocks_instant(const struct peer *p, wall_t ts, wall_t wall, mono_t now);
-/* Is that time more than 10 s ahead, by our clock and by those of our neighbours? Then nobody knows how old its signature is. */
-bool clocks_is_ahead(const struct core *c, wall_t ts, wall_t wall, mono_t now);
 /* Tells of clocks that are wrong. */
 void clocks_review(struct core *c, wall_t wall, mono_t now);
 

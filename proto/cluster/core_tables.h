@@ -15,6 +15,7 @@
 #include "proto/liveness/local_health.h"
 #include "proto/liveness/reporters.h"
 #include "proto/liveness/rtt.h"
+#include "proto/liveness/skew.h"
 #include "proto/membership/members.h"
 #include "proto/membership/names.h"
 #include "proto/mesh/addrs.h"
@@ -77,9 +78,6 @@ struct peer {
 	bool doubted;    /* its newest heartbeat is (doubts.c) */
 	bool doubted_warily; /* …and it was given dead_after to answer */
 	bool outside;    /* it has another list, without us: that it is there proves nothing here */
-	bool skew_alerted;
-	bool has_offset;
-	bool offset_doubted; /* the last heartbeat was far slower than that, or its clock went back */
 	uint64_t serial;     /* never used twice */
 	uint64_t list_generation; /* of the last list that named it */
 	size_t listed_at;         /* where that list names it first */
@@ -97,7 +95,7 @@ struct peer {
 	wall_t beat_ts;         /* of the last heartbeat accepted (own: sent, of those that others could take); WALL_ZERO = none */
 	wall_t direct_ts;       /* of the last one that came from itself; never above beat_ts */
 	struct heartbeat *beat; /* owned; the newest accepted one, to be passed on; may be NULL */
-	int64_t offset_ns;   /* its clock minus our monotonic one, as of its quickest heartbeat */
+	struct peer_clock clock;
 	mono_t marked_at;    /* last CORE_STORE_MARK; MONO_ZERO = never */
 
 	mono_t restart_at;       /* when it last announced a restart; MONO_ZERO = never */
@@ -356,9 +354,8 @@ struct core {
 	mono_t beat_at;
 	mono_t neighbour_lost_at; /* beyond a full mesh; MONO_ZERO = never */
 	mono_t rolled_at; /* a neighbour with our list answered a roll call; MONO_ZERO = never */
-	bool has_skew, skew_alerted, clocks_off;
-	int64_t skew_ms;
-	int64_t others_offset_ns; /* with has_skew: the middle one of their clocks minus our monotonic one */
+	struct skew skew;
+	bool clocks_off; /* ours, or that of an online member */
 
 	/* state */
 	enum core_state state;

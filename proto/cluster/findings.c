@@ -138,13 +138,13 @@ static void look_at_refused(const struct core *c, const struct core_view *v, uin
 
 static void look_at_clock(const struct core *c, uint32_t signs, struct findings *f)
 {
-	int64_t off = c->skew_ms < 0 ? -c->skew_ms : c->skew_ms;
+	int64_t off = c->skew.own_ms < 0 ? -c->skew.own_ms : c->skew.own_ms;
 	char text[32];
 
-	if (!c->has_skew || off <= SKEW_MS_TOLD)
+	if (!c->skew.is_known || off <= SKEW_MS_TOLD)
 		return;
 	(void)snprintf(text, sizeof(text), "%.1f", (double)off / 1000.0);
-	finding_name(f, c->skew_ms < 0 ? CAUSE_CLOCK_BEHIND : CAUSE_CLOCK_AHEAD, signs,
+	finding_name(f, c->skew.own_ms < 0 ? CAUSE_CLOCK_BEHIND : CAUSE_CLOCK_AHEAD, signs,
 		&(struct cause_words){.s = text});
 }
 

@@ -50,7 +50,7 @@ int core_restart_in(struct core *c, uint64_t conn, struct bytes json, wall_t wal
 		return err;
 	l->peer->restart_at = now;
 	/* It may have been long on its way. */
-	alive_excuse(&l->peer->alive, mono_add_ms(clocks_instant(l->peer, n.ts, wall, now),
+	alive_excuse(&l->peer->alive, mono_add_ms(peer_clock_to_mono(&l->peer->clock, n.ts, wall, now),
 					      ms < c->dead_ms ? ms : c->dead_ms));
 	core_settle(c, wall, now);
 	return 0;

@@ -51,10 +51,10 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.single_source = m->single_source,
 		.self_doubt = doubt != NULL,
 		.self_doubt_why = doubt,
-		.has_skew = c->has_skew,
+		.has_skew = c->skew.is_known,
 		.clocks_off = c->clocks_off,
 		.duplicates = c->duplicate_count,
-		.skew_ms = c->skew_ms,
+		.skew_ms = c->skew.own_ms,
 		.need_open = mesh_needs(c),
 		.resolve_in_ms = timer_is_armed(&c->global[TIMER_RESOLVE])
 					 ? ms_until(c->global[TIMER_RESOLVE].at, now)
@@ -160,11 +160,9 @@ static void put_dials(const struct peer *p, mono_t now, struct core_member *ret)
 
 static void put_skew(const struct peer *p, wall_t wall, mono_t now, struct core_member *ret)
 {
-	int64_t own = wall.sec * NS_PER_SEC + wall.nsec - now.ns;
-
-	ret->has_skew = p->has_offset;
-	if (p->has_offset)
-		ret->skew_ms = (p->offset_ns - own) / NS_PER_MS;
+	ret->has_skew = p->clock.is_known;
+	if (p->clock.is_known)
+		ret->skew_ms = peer_clock_ahead_ms(&p->clock, wall, now);
 }
 
 static void fill(const struct core *c, const struct peer *p, wall_t wall, mono_t now,

@@ -130,8 +130,8 @@ static void the_words_say_how_far_and_which_way(void **state)
  * now taken to be behind what the first one said. */
 static int64_t learn(struct peer *p, int64_t ms, int64_t late_ms)
 {
-	clocks_learn(p, wall_add_ns((wall_t){1000, 0}, ms * NS_PER_MS), mono_add_ms((mono_t){5 * NS_PER_SEC}, ms + late_ms));
-	return 995 * NS_PER_SEC - p->offset_ns;
+	peer_clock_update(&p->clock, wall_add_ns((wall_t){1000, 0}, ms * NS_PER_MS), mono_add_ms((mono_t){5 * NS_PER_SEC}, ms + late_ms));
+	return 995 * NS_PER_SEC - p->clock.offset_ns;
 }
 
 static void the_quickest_heartbeat_tells_best(void **state)
@@ -166,8 +166,8 @@ static void our_time_goes_back_only_behind_what_nobody_took(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < 400; i++) {
-		others[i] = (struct peer){.is_member = true, .online = true, .has_offset = true};
-		others[i].offset_ns = right.sec * NS_PER_SEC;
+		others[i] = (struct peer){.is_member = true, .online = true, .clock.is_known = true};
+		others[i].clock.offset_ns = right.sec * NS_PER_SEC;
 		others[i].hh.next = i + 1 < 400 ? &others[i + 1] : NULL;
 	}
 	me.beat_ts = wall_add_sec(right, 86400);
