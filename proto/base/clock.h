@@ -97,6 +97,12 @@ static inline int64_t mono_since_ms(mono_t later, mono_t earlier)
 	return mono_since_ns(later, earlier) / NS_PER_MS;
 }
 
+/* Whole seconds, for timestamps that are stored for every peer and need no precision. */
+static inline uint32_t mono_sec(mono_t t)
+{
+	return (uint32_t)(t.ns / NS_PER_SEC);
+}
+
 static inline int wall_cmp(wall_t a, wall_t b)
 {
 	if (a.sec != b.sec)

@@ -85,7 +85,7 @@ void core_free(struct core *c)
 	names_deinit(&c->names);
 	addrs_deinit(&c->seeds);
 	free(c->mismatch_at);
-	free(c->duplicates);
+	duplicates_deinit(&c->duplicates);
 	free(c->knocks);
 	free(c->rejected);
 	buf_deinit(&c->beat_json);

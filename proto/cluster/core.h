@@ -22,8 +22,8 @@
 #include "proto/mesh/close_reason.h"
 #include "proto/mesh/dial.h"
 #include "proto/multi/maddr.h"
-#include "proto/p2pos/metadata.h"
 #include "proto/p2pos/heartbeat.h"
+#include "proto/p2pos/metadata.h"
 #include "proto/p2pos/snapshot.h"
 
 #define CORE_DIAL_ADDRS_MAX 8     /* of one dial */
@@ -36,8 +36,6 @@
 #define CORE_ADMINS_MAX     8     /* admin sessions; the next stays a guest */
 #define CORE_OPEN_MAX       64    /* accepted conns while unconfigured; the oldest makes room */
 #define CORE_RIVAL_MS       1000  /* for the older of two conns to answer, at the side that accepted the new */
-#define CORE_DUPLICATES_MAX 16     /* peers marked as duplicate identities; the mark that expires first makes room */
-#define CORE_DUPLICATE_MS   120000 /* such a mark is cleared this long after the last proof */
 #define CORE_GUEST_MS       60000 /* a guest's time */
 #define CORE_GUEST_YIELD_MS 10000 /* only a guest idle for this long makes room */
 #define CORE_ADMIN_MS       600000 /* an admin session's time (P-066) */

@@ -19,6 +19,7 @@
 #include "proto/membership/members.h"
 #include "proto/membership/names.h"
 #include "proto/mesh/addrs.h"
+#include "proto/mesh/duplicates.h"
 #include "proto/mesh/sources.h"
 
 #include <assert.h>
@@ -48,20 +49,6 @@ struct asking {
 	struct challenges challenges;
 };
 
-/* Events within one window that hint at a duplicate identity (twins.c). */
-struct twin_counts {
-	uint32_t first;     /* mono_sec() of the first one */
-	uint8_t rejections; /* it closed our connection in favour of another one with our key */
-	uint8_t sightings;  /* it has no instance id, and connected from a second host */
-};
-
-/* A peer whose key two processes use (twins.c). */
-struct duplicate {
-	struct peer_id peer;
-	mono_t until;
-	mono_t alerted_at, reported_at; /* MONO_ZERO = never */
-};
-
 struct peer {
 	struct peer_id id; /* key of core.peers; padded with zeros, so hashed whole */
 	bool is_member, is_self;
@@ -89,7 +76,7 @@ struct peer {
 	wall_t seen_before;     /* newest evidence of an earlier run; WALL_ZERO = none */
 	wall_t changed_at;      /* online or offline since */
 	struct signs signs;     /* of how its conns and dials end, for explain */
-	struct twin_counts twins;
+	struct duplicate_hints duplicate_hints;
 	enum close_reason down_reason; /* why its last connection ended */
 	char down_detail[64];          /* the same as text, for display only */
 	wall_t beat_ts;         /* of the last heartbeat accepted (own: sent, of those that others could take); WALL_ZERO = none */
@@ -294,8 +281,7 @@ struct core {
 	size_t knock_count;
 	struct peer_id *rejected; /* owned; oldest first */
 	size_t rejected_count;
-	struct duplicate *duplicates; /* owned; CORE_DUPLICATES_MAX of them, or NULL before the first */
-	size_t duplicate_count;
+	struct duplicates duplicates;
 
 	/* membership */
 	struct members members;

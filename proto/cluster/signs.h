@@ -13,12 +13,6 @@ struct core;
 struct link;
 struct peer;
 
-/* An instant in as few bytes as its purpose needs: every member has some. */
-static inline uint32_t mono_sec(mono_t t)
-{
-	return (uint32_t)(t.ns / NS_PER_SEC);
-}
-
 /* Zero: nothing was seen. */
 struct signs {
 	uint32_t first_end, last_end; /* mono_sec() of the ends in a row */

@@ -13,41 +13,7 @@
  * count. That verdict stays local, and reports without proof are ignored, because those releases send false ones. */
 #include "proto/cluster/core_parts.h"
 
-#include <assert.h>
-
 #include "proto/p2pos/suspect.h"
-
-#define COUNT_WINDOW_SEC  600 /* events that lie further apart are counted anew */
-#define LEGACY_SIGHTINGS  3
-#define ALERT_AGAIN_MS    600000
-#define REPORT_AGAIN_MS   15000 /* after any member's report, so that N members do not send N * N messages */
-#define BACKOFF_MS_MIN    2000
-#define BACKOFF_STEPS     6 /* doubling up to 64 s */
-#define BACKOFF_JITTER    25
-_Static_assert(CORE_DUPLICATE_MS >
-		       REPORT_AGAIN_MS + (BACKOFF_MS_MIN << (BACKOFF_STEPS - 1)) / 100 * (100 + BACKOFF_JITTER),
-	"a clone that still runs renews its mark in time");
-
-/* Increments `counter`, which is one of those in `t`, and returns its value in the current window. */
-static unsigned count_event(struct twin_counts *t, uint8_t *counter, mono_t now)
-{
-	uint32_t sec = mono_sec(now);
-
-	if (t->rejections + t->sightings == 0 || sec - t->first > COUNT_WINDOW_SEC)
-		*t = (struct twin_counts){.first = sec};
-	if (*counter < UINT8_MAX)
-		++*counter;
-	return *counter;
-}
-
-/* Returns true, and restarts the interval, if `*last` is unset or at least `interval_ms` ago. */
-static bool take_turn(mono_t *last, int64_t interval_ms, mono_t now)
-{
-	if (last->ns != MONO_ZERO.ns && mono_since_ms(now, *last) < interval_ms)
-		return false;
-	*last = now;
-	return true;
-}
 
 static void announce_mark(struct core *c, const struct peer_id *id, bool is_duplicate)
 {
@@ -57,55 +23,28 @@ static void announce_mark(struct core *c, const struct peer_id *id, bool is_dupl
 	n->d.u.is_duplicate = is_duplicate;
 }
 
-static void clear_mark(struct core *c, struct duplicate *d)
-{
-	announce_mark(c, &d->peer, false);
-	*d = c->duplicates[--c->duplicate_count];
-	/* Only the newest alert is displayed, and it may be about the peer that was just cleared. */
-	for (size_t i = 0; i < c->duplicate_count; i++)
-		c->duplicates[i].alerted_at = MONO_ZERO;
-}
-
-static struct duplicate *next_to_expire(struct core *c)
-{
-	struct duplicate *first = NULL;
-
-	for (size_t i = 0; i < c->duplicate_count; i++)
-		if (!first || mono_before(c->duplicates[i].until, first->until))
-			first = &c->duplicates[i];
-	return first;
-}
-
 /* Sets or renews the mark. */
 static struct duplicate *mark_peer(struct core *c, const struct peer_id *id, mono_t now)
 {
-	struct duplicate *d = NULL;
+	struct duplicate_change change;
+	struct duplicate *d = duplicates_mark(&c->duplicates, id, now, &change);
 
-	for (size_t i = 0; i < c->duplicate_count; i++)
-		if (peer_id_eq(&c->duplicates[i].peer, id))
-			d = &c->duplicates[i];
-	if (!d) {
-		if (!c->duplicates)
-			c->duplicates = xcalloc(CORE_DUPLICATES_MAX, sizeof(*c->duplicates));
-		if (c->duplicate_count == CORE_DUPLICATES_MAX)
-			clear_mark(c, next_to_expire(c));
-		d = &c->duplicates[c->duplicate_count++];
-		*d = (struct duplicate){.peer = *id};
+	if (!peer_id_is_none(&change.evicted))
+		announce_mark(c, &change.evicted, false);
+	if (change.is_new)
 		announce_mark(c, id, true);
-	}
-	d->until = mono_add_ms(now, CORE_DUPLICATE_MS);
-	core_arm_by(c, TIMER_DUPLICATES, d->until);
+	core_arm_by(c, TIMER_DUPLICATES, mono_add_ms(now, DUPLICATE_MS));
 	return d;
 }
 
 void twins_expire(struct core *c, mono_t now)
 {
-	struct duplicate *d;
+	struct peer_id id;
 
-	while ((d = next_to_expire(c)) && mono_reached(d->until, now))
-		clear_mark(c, d);
-	if (d)
-		core_arm(c, TIMER_DUPLICATES, d->until);
+	while (duplicates_pop_expired(&c->duplicates, now, &id))
+		announce_mark(c, &id, false);
+	if (c->duplicates.count > 0)
+		core_arm(c, TIMER_DUPLICATES, duplicates_deadline(&c->duplicates));
 }
 
 static void send_report(struct core *c, const struct link *to, const struct peer *about, const struct link *other,
@@ -124,13 +63,13 @@ static void report_duplicate(struct core *c, const struct peer *p, bool is_prove
 	char a[MADDR_TEXT_MAX + 1], b[MADDR_TEXT_MAX + 1], id[PEER_ID_TEXT_SIZE];
 	struct duplicate *d = mark_peer(c, &p->id, now);
 
-	if (take_turn(&d->alerted_at, ALERT_AGAIN_MS, now))
+	if (duplicate_take_alert(d, now))
 		news_alert(c, "identity_conflict", &p->id, "%s runs on two machines, at %s and at %s",
 			peer_id_text(&p->id, id), maddr_text(&one, a), maddr_text(&other, b));
 	/* The rejected process has no other connection on which it could learn of it. */
 	if (p->rival->instance)
 		send_report(c, p->rival, p, p->link, is_proven);
-	if (!take_turn(&d->reported_at, REPORT_AGAIN_MS, now))
+	if (!duplicate_take_report(d, now))
 		return;
 	list_each (node, &c->by_heard) {
 		const struct link *l = list_entry(node, struct link, order);
@@ -154,7 +93,7 @@ enum twins_verdict twins_compare(struct core *c, struct peer *p, mono_t now)
 	if (maddr_is_same_host(&one, &other))
 		return TWINS_SAME_PROCESS;
 	if (!old->instance && maddr_kind(&one) != MADDR_CIRCUIT && maddr_kind(&other) != MADDR_CIRCUIT &&
-		count_event(&p->twins, &p->twins.sightings, now) >= LEGACY_SIGHTINGS)
+		duplicate_hints_note_sighting(&p->duplicate_hints, now))
 		report_duplicate(c, p, false, now);
 	return TWINS_OTHER_HOST;
 }
@@ -165,8 +104,8 @@ void twins_reported(struct core *c, const struct peer *p, const struct peer *fro
 	char text[MADDR_TEXT_MAX + 1], id[PEER_ID_TEXT_SIZE], reporter[PEER_ID_TEXT_SIZE];
 	struct duplicate *d = mark_peer(c, &p->id, now);
 
-	d->reported_at = now;
-	if (!take_turn(&d->alerted_at, ALERT_AGAIN_MS, now))
+	duplicate_note_report(d, now);
+	if (!duplicate_take_alert(d, now))
 		return;
 	if (p->is_self)
 		news_alert(c, "identity_conflict", &p->id, "another machine uses the key of this node (%s), at %s",
@@ -178,14 +117,8 @@ void twins_reported(struct core *c, const struct peer *p, const struct peer *fro
 
 void twins_sent_away(struct core *c, struct peer *p, mono_t now)
 {
-	unsigned step;
-
 	if (p->down_reason != CLOSE_REMOTE_SUPPLANTED)
 		return;
-	step = count_event(&p->twins, &p->twins.rejections, now);
-	assert(step > 0);
-	if (step > BACKOFF_STEPS)
-		step = BACKOFF_STEPS;
-	p->dial_from = mono_add_ms(now, rng_jitter(c->rng, BACKOFF_MS_MIN << (step - 1), BACKOFF_JITTER));
+	p->dial_from = mono_add_ms(now, duplicate_hints_note_rejection(&p->duplicate_hints, c->rng, now));
 	mesh_plan(c, p, now);
 }

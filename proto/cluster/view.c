@@ -53,7 +53,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.self_doubt_why = doubt,
 		.has_skew = c->skew.is_known,
 		.clocks_off = c->clocks_off,
-		.duplicates = c->duplicate_count,
+		.duplicates = c->duplicates.count,
 		.skew_ms = c->skew.own_ms,
 		.need_open = mesh_needs(c),
 		.resolve_in_ms = timer_is_armed(&c->global[TIMER_RESOLVE])

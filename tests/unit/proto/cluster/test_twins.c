@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Duplicate identities: what proves one, what does not, who is told, and when the mark is cleared. */
+#include "proto/mesh/duplicates.h"
 #include <stdio.h>
 
 #include "proto/p2pos/suspect.h"
@@ -209,12 +210,12 @@ static void the_mark_lasts_while_the_clone_returns_and_is_cleared_afterwards(voi
 	(void)state;
 	begin(&r, ORIGINAL);
 	assert_int_equal(visit(&r, 2, THERE, CLONE).begun, 1);
-	pass_time(&r, CORE_DUPLICATE_MS * 3 / 4);
+	pass_time(&r, DUPLICATE_MS * 3 / 4);
 	assert_int_equal(visit(&r, 3, THERE, CLONE).ended, 0);
-	pass_time(&r, CORE_DUPLICATE_MS * 3 / 4);
+	pass_time(&r, DUPLICATE_MS * 3 / 4);
 	assert_int_equal(collect(&r).ended, 0);
 	assert_int_equal(count_duplicates(&r), 1);
-	pass_time(&r, CORE_DUPLICATE_MS / 4);
+	pass_time(&r, DUPLICATE_MS / 4);
 	assert_int_equal(collect(&r).ended, 1);
 	assert_int_equal(count_duplicates(&r), 0);
 	assert_int_equal(visit(&r, 4, THERE, CLONE).alerts, 1);
@@ -271,7 +272,7 @@ static void a_report_counts_only_with_proof(void **state)
 		assert_true(o.begun == 0 && o.alerts == 0);
 	}
 	assert_int_equal(receive_report(&r, STRANGER, true).begun, 0);
-	pass_time(&r, CORE_DUPLICATE_MS);
+	pass_time(&r, DUPLICATE_MS);
 	assert_int_equal(collect(&r).ended, 2);
 	rig_end(&r);
 }
@@ -281,13 +282,13 @@ static void a_full_table_clears_the_oldest_mark(void **state)
 	struct rig r;
 
 	(void)state;
-	rig_begin(&r, CORE_DUPLICATES_MAX + 3);
+	rig_begin(&r, DUPLICATES_MAX + 3);
 	assert_int_equal(rig_up(&r, FIRST_CONN, FRIEND), CORE_MEMBER);
-	for (unsigned i = 0; i <= CORE_DUPLICATES_MAX; i++) {
+	for (unsigned i = 0; i <= DUPLICATES_MAX; i++) {
 		r.now = mono_add_ms(r.now, 1);
-		assert_int_equal(receive_report(&r, (uint8_t)(THIRD + i), true).ended, i == CORE_DUPLICATES_MAX);
+		assert_int_equal(receive_report(&r, (uint8_t)(THIRD + i), true).ended, i == DUPLICATES_MAX);
 	}
-	assert_int_equal(count_duplicates(&r), CORE_DUPLICATES_MAX);
+	assert_int_equal(count_duplicates(&r), DUPLICATES_MAX);
 	assert_int_equal(receive_report(&r, THIRD + 1, true).begun, 0);
 	assert_int_equal(receive_report(&r, THIRD, true).begun, 1);
 	rig_end(&r);
