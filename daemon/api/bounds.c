@@ -181,7 +181,7 @@ static void add_net(const struct control_node *n, json_t *list)
 	add_row(list, "R-25", "guests", view.conns_guest, n->config->limits.guests, "an idle one is evicted");
 	add_row(list, "R-25", "admin_sessions", view.conns_admin, CORE_ADMINS_MAX, "remains a guest");
 	add_row(list, "R-25", "contacts", view.conns_contact, CORE_CONTACTS_MAX, "the oldest is evicted");
-	add_row(list, "R-29", "pending", view.pending, CORE_PENDING_MAX, "the oldest is evicted");
+	add_row(list, "R-29", "pending", view.pending, JOIN_REQUESTS_MAX, "the oldest is evicted");
 	add_row(list, "R-29", "known_peers", view.strangers, CORE_STRANGERS_MAX, "a disconnected one is evicted");
 	add_row(list, "R-29", "members", view.members, MEMBERS_MAX, "the snapshot is rejected");
 	add_row(list, "R-38", "dials", dialer.dialling, DIAL_DIALS_MAX, "refused");

@@ -117,7 +117,7 @@ struct answer *do_MEMBER_PENDING(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	json_t *list = json_array();
-	struct core_knock k;
+	struct join_request k;
 
 	for (size_t i = 0; core_pending_at(n->core, i, &k); i++)
 		json_array_append_new(list, shape_knock(n, &k));

@@ -351,7 +351,7 @@ static json_t *missing(const struct control_node *n)
 /* What is not a member is a guest or nobody that this node knows. */
 static const char *stranger_state(const struct control_node *n, const struct peer_id *peer)
 {
-	struct core_knock k;
+	struct join_request k;
 
 	if (n->swarm && swarm_find(n->swarm, peer))
 		return "guest";

@@ -17,7 +17,7 @@ static bool is_present(const struct control_node *n, const struct peer_id *peer)
 {
 	struct change_node node = {0};
 	struct core_member m;
-	struct core_knock k;
+	struct join_request k;
 
 	if (core_member_get(n->core, peer, loop_wall(n->loop), loop_now(n->loop), &m))
 		return change_is_present(&(struct change_node){.is_member = true, .is_online = m.self || m.online});

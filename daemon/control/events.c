@@ -258,7 +258,7 @@ static void tell_conn(struct control *c, const struct swarm_conn *conn, const ch
 
 static void tell_pending(struct control *c, const struct peer_id *peer)
 {
-	struct core_knock k;
+	struct join_request k;
 
 	for (size_t i = 0; core_pending_at(c->node->core, i, &k); i++)
 		if (peer_id_eq(&k.peer, peer)) {

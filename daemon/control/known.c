@@ -48,7 +48,7 @@ static void add_respelled(struct known *k)
 void known_init(struct known *k, const struct control_node *n)
 {
 	struct swarm_conn conn;
-	struct core_knock knock;
+	struct join_request knock;
 	struct peer_id self;
 
 	*k = (struct known){.node = n, .held = core_snapshot(n->core)};

@@ -255,7 +255,7 @@ json_t *shape_conn(const struct control_node *n, const struct swarm_conn *c)
 		core_is_member(n->core, &c->peer) ? 1 : 0);
 }
 
-json_t *shape_knock(const struct control_node *n, const struct core_knock *k)
+json_t *shape_knock(const struct control_node *n, const struct join_request *k)
 {
 	const char *name = NULL;
 	const struct invite *by = invites_of(invite_drive_book(n->invites), &k->peer, &name);

@@ -99,6 +99,6 @@ void core_check(const struct core *c)
 	check_members(&c->members);
 	check_peers(c);
 	check_links(c);
-	assert(c->dial_count <= CORE_DIALS_MAX && c->knock_count <= CORE_PENDING_MAX);
+	assert(c->dial_count <= CORE_DIALS_MAX && c->joins.count <= JOIN_REQUESTS_MAX);
 	assert(c->state_dirty || !c->started || c->state == state_of(&f));
 }

@@ -12,98 +12,41 @@
 #define COME_BACK_MS      1000 /* for a member that closed its conn, and lives, to be connected again */
 #define RIVAL_WAIT_MS     3000 /* the side that dialled it lets the other judge, and then asks both */
 
-static size_t knock_find(const struct core *c, const struct peer_id *peer)
-{
-	size_t at = 0;
-
-	assert(c->knock_count <= CORE_PENDING_MAX);
-	while (at < c->knock_count && !peer_id_eq(&c->knocks[at].peer, peer))
-		at++;
-	return at;
-}
-
-static void knock_put(struct core *c, struct core_knock k)
-{
-	size_t at = knock_find(c, &k.peer);
-
-	if (core_is_rejected(c, &k.peer))
-		return;
-	if (at < c->knock_count) {
-		memcpy(k.name, c->knocks[at].name, sizeof(k.name));
-		k.first_seen = c->knocks[at].first_seen;
-		k.tries = c->knocks[at].tries + (c->knocks[at].tries < UINT32_MAX);
-	} else if (c->knock_count < CORE_PENDING_MAX) {
-		c->knock_count++;
-	} else {
-		at = CORE_PENDING_MAX - 1; /* the oldest makes room */
-	}
-	if (!c->knocks)
-		c->knocks = xcalloc(CORE_PENDING_MAX, sizeof(*c->knocks));
-	memmove(&c->knocks[1], &c->knocks[0], at * sizeof(k));
-	c->knocks[0] = k;
-}
-
 void conn_knock(struct core *c, const struct link *l, wall_t wall)
 {
-	knock_put(c, (struct core_knock){.peer = l->peer->id, .from = place_get(l->remote), .first_seen = wall,
-			     .last_seen = wall, .tries = 1});
+	join_requests_add(&c->joins, &(struct join_request){.peer = l->peer->id, .from = place_get(l->remote),
+					     .first_seen = wall, .last_seen = wall, .tries = 1});
 }
 
 void core_knock_heard(struct core *c, const struct peer_id *peer, wall_t at)
 {
 	const struct peer *p = peer_find(c, peer);
 
-	if (knock_find(c, peer) == c->knock_count && !(p && (p->is_member || p->is_self)))
-		knock_put(c, (struct core_knock){.peer = *peer, .first_seen = at, .last_seen = at});
+	if (!join_requests_find(&c->joins, peer) && !(p && (p->is_member || p->is_self)))
+		join_requests_add(&c->joins, &(struct join_request){.peer = *peer, .first_seen = at, .last_seen = at});
 }
 
 void core_knock_named(struct core *c, uint64_t conn, struct bytes name, wall_t wall)
 {
 	const struct link *l = link_find(c, conn);
-	size_t at;
 
 	if (!l || !l->peer || !metadata_name_is_valid(name))
 		return;
 	/* The name can arrive before identify has finished. The request is counted as a try only then. */
-	if (!l->identified && l->klass == CORE_GUEST && knock_find(c, &l->peer->id) == c->knock_count)
-		knock_put(c, (struct core_knock){.peer = l->peer->id, .from = place_get(l->remote),
-				     .first_seen = wall, .last_seen = wall});
-	at = knock_find(c, &l->peer->id);
-	if (at < c->knock_count)
-		(void)text_copy(c->knocks[at].name, sizeof(c->knocks[at].name), name); /* a valid name fits */
+	if (!l->identified && l->klass == CORE_GUEST && !join_requests_find(&c->joins, &l->peer->id))
+		join_requests_add(&c->joins, &(struct join_request){.peer = l->peer->id, .from = place_get(l->remote),
+						     .first_seen = wall, .last_seen = wall});
+	join_requests_set_name(&c->joins, &l->peer->id, name);
 }
 
 bool core_is_rejected(const struct core *c, const struct peer_id *peer)
 {
-	for (size_t i = 0; i < c->rejected_count; i++)
-		if (peer_id_eq(&c->rejected[i], peer))
-			return true;
-	return false;
+	return join_requests_is_rejected(&c->joins, peer);
 }
 
 bool core_knock_reject(struct core *c, const struct peer_id *peer)
 {
-	size_t at = knock_find(c, peer);
-
-	if (at == c->knock_count)
-		return core_is_rejected(c, peer);
-	if (c->rejected_count == CORE_REJECTED_MAX)
-		memmove(c->rejected, c->rejected + 1, --c->rejected_count * sizeof(*c->rejected));
-	c->rejected = xrealloc(c->rejected, (c->rejected_count + 1) * sizeof(*c->rejected));
-	c->rejected[c->rejected_count++] = *peer;
-	memmove(&c->knocks[at], &c->knocks[at + 1], (--c->knock_count - at) * sizeof(c->knocks[0]));
-	return true;
-}
-
-/* Whom we send away comes again soon; who goes by itself may be gone for good. */
-static void note_leaving(
-	struct core *c, const struct peer_id *peer, enum alive_loss loss, wall_t wall)
-{
-	for (size_t i = 0; i < c->knock_count; i++)
-		if (peer_id_eq(&c->knocks[i].peer, peer)) {
-			c->knocks[i].last_seen = wall;
-			c->knocks[i].left = loss != LOSS_OURS;
-		}
+	return join_requests_reject(&c->joins, peer);
 }
 
 /* From now on this conn stands for its peer. */
@@ -178,7 +121,8 @@ static void part(
 		mesh_plan(c, p, now);
 		return;
 	}
-	note_leaving(c, &p->id, loss, wall);
+	/* Whom we send away comes again soon; who goes by itself may be gone for good. */
+	join_requests_note_close(&c->joins, &p->id, loss != LOSS_OURS, wall);
 	doubts_lose(c, p, loss, lost, now, now);
 	core_recount(c, p, wall, now);
 	mesh_lost(c, p, now);

@@ -86,8 +86,7 @@ void core_free(struct core *c)
 	addrs_deinit(&c->seeds);
 	free(c->mismatch_at);
 	duplicates_deinit(&c->duplicates);
-	free(c->knocks);
-	free(c->rejected);
+	join_requests_deinit(&c->joins);
 	buf_deinit(&c->beat_json);
 	buf_deinit(&c->lost_json);
 	buf_deinit(&c->scratch);

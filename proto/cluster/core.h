@@ -19,6 +19,7 @@
 #define P2POS_CLUSTER_CORE_H
 
 #include "proto/conn/conn.h"
+#include "proto/membership/join_requests.h"
 #include "proto/mesh/close_reason.h"
 #include "proto/mesh/dial.h"
 #include "proto/multi/maddr.h"
@@ -31,8 +32,6 @@
 #define CORE_PUSHES_MAX     16    /* under way at once; further peers wait for their turn (P-070) */
 #define CORE_SEEDS_MAX      128   /* bootstrap addresses without /p2p; further ones are dropped */
 #define CORE_STRANGERS_MAX  1024  /* non-members with addresses; one that is not connected makes room */
-#define CORE_REJECTED_MAX   256   /* rejected join requests; beyond it the oldest rejection is forgotten */
-#define CORE_PENDING_MAX    64    /* guests that knocked; the oldest makes room */
 #define CORE_ADMINS_MAX     8     /* admin sessions; the next stays a guest */
 #define CORE_OPEN_MAX       64    /* accepted conns while unconfigured; the oldest makes room */
 #define CORE_RIVAL_MS       1000  /* for the older of two conns to answer, at the side that accepted the new */
@@ -537,15 +536,7 @@ bool core_addr_at(
 	const struct core *c, const struct peer_id *peer, size_t i, struct core_addr *ret);
 
 /* Nodes that were connected as guests, newest first (`member pending`). */
-struct core_knock {
-	struct peer_id peer;
-	struct maddr from; /* none when it knocked at other members alone */
-	wall_t first_seen, last_seen;
-	unsigned tries;
-	bool left; /* it ended its last connection itself, or that broke off */
-	char name[NODE_NAME_SIZE]; /* as the peer states it, unverified; "" if it has not */
-};
-bool core_pending_at(const struct core *c, size_t i, struct core_knock *ret);
+bool core_pending_at(const struct core *c, size_t i, struct join_request *ret);
 
 /* Another member says that `peer` knocked there, by an invitation. Nothing changes for one who knocked here
  * already, or who need not. */

@@ -16,6 +16,7 @@
 #include "proto/liveness/reporters.h"
 #include "proto/liveness/rtt.h"
 #include "proto/liveness/skew.h"
+#include "proto/membership/join_requests.h"
 #include "proto/membership/members.h"
 #include "proto/membership/names.h"
 #include "proto/mesh/addrs.h"
@@ -277,10 +278,7 @@ struct core {
 	mono_t rounds_at;   /* … after those that went last */
 	struct sources sources;
 	struct bucket loose_rate; /* CORE_LOOSE_BURST */
-	struct core_knock *knocks; /* owned; CORE_PENDING_MAX of them, or NULL before the first */
-	size_t knock_count;
-	struct peer_id *rejected; /* owned; oldest first */
-	size_t rejected_count;
+	struct join_requests joins;
 	struct duplicates duplicates;
 
 	/* membership */

@@ -361,6 +361,7 @@ void core_explain_peer(const struct core *c, const struct peer_id *peer, wall_t 
 	struct explain *ret)
 {
 	const struct peer *p = peer_find(c, peer);
+	struct join_request request;
 	struct core_member m;
 	const char *name = core_name(c, peer);
 	char id[PEER_ID_TEXT_SIZE], called[PEER_ID_TEXT_SIZE + NODE_NAME_SIZE + 8];
@@ -377,12 +378,12 @@ void core_explain_peer(const struct core *c, const struct peer_id *peer, wall_t 
 		ret->cause = "not_a_member";
 		SAY(ret, "%s is not a member of the cluster\n", id);
 	}
-	for (size_t i = 0; i < c->knock_count; i++)
-		if (peer_id_eq(&c->knocks[i].peer, peer))
+	for (size_t i = 0; core_pending_at(c, i, &request); i++)
+		if (peer_id_eq(&request.peer, peer))
 			SAY(ret,
 				"  it requested to join %u time%s; to approve it: p2posctl member approve %s "
 				"--admin-key @admin.key\n",
-				c->knocks[i].tries, c->knocks[i].tries == 1 ? "" : "s", id);
+				request.tries, request.tries == 1 ? "" : "s", id);
 	if (p && p->down_detail[0])
 		SAY(ret, "  its last connection ended with: %s\n", p->down_detail);
 	say_addrs(c, peer, wall, ret);

@@ -138,16 +138,12 @@ static void grant(struct core *c, struct link *l, enum core_class klass)
 /* Members need not ask any more, and admins never did. */
 static void forget_knocks(struct core *c, const struct peer_id *admin)
 {
-	size_t kept = 0;
+	for (size_t i = c->joins.count; i-- > 0;) {
+		struct peer_id id = join_requests_at(&c->joins, i)->peer;
 
-	for (size_t i = 0; i < c->knock_count; i++) {
-		const struct peer_id *id = &c->knocks[i].peer;
-		const struct peer *p = peer_find(c, id);
-
-		if (!(p && p->is_member) && !known_admin(c, id) && !(admin && peer_id_eq(id, admin)))
-			c->knocks[kept++] = c->knocks[i];
+		if (core_is_member(c, &id) || known_admin(c, &id) || (admin && peer_id_eq(&id, admin)))
+			join_requests_remove(&c->joins, &id);
 	}
-	c->knock_count = kept;
 }
 
 bool gate_admin(struct core *c, struct link *l, mono_t now)

@@ -64,7 +64,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.conns_admin = c->class_count[CORE_ADMIN],
 		.conns_open = c->class_count[CORE_OPEN],
 		.conns_contact = c->class_count[CORE_CONTACT],
-		.pending = c->knock_count,
+		.pending = c->joins.count,
 		.pulls = c->pulls,
 		.dials = c->dial_count,
 		.strangers = c->stranger_count,
@@ -222,11 +222,13 @@ bool core_member_get(const struct core *c, const struct peer_id *peer, wall_t wa
 	return true;
 }
 
-bool core_pending_at(const struct core *c, size_t i, struct core_knock *ret)
+bool core_pending_at(const struct core *c, size_t i, struct join_request *ret)
 {
-	if (i >= c->knock_count)
+	const struct join_request *request = join_requests_at(&c->joins, i);
+
+	if (!request)
 		return false;
-	*ret = c->knocks[i];
+	*ret = *request;
 	return true;
 }
 

@@ -175,7 +175,7 @@ void town_check_node(struct town *t, struct node *n)
 	if (v.state == CORE_DEGRADED && 2 * v.online > v.members)
 		town_broken(t, n, "degraded with %zu of %zu", v.online, v.members);
 	if (v.conns_guest > (t->o.guests ? t->o.guests : 16) || v.conns_admin > CORE_ADMINS_MAX ||
-		v.dials > CORE_DIALS_MAX || v.pending > CORE_PENDING_MAX)
+		v.dials > CORE_DIALS_MAX || v.pending > JOIN_REQUESTS_MAX)
 		town_broken(t, n, "a table is over its bound");
 	/* After a thaw there are such; else timers are not armed for the past. */
 	if (mono_before(core_deadline(n->core), town_now(t)) &&

@@ -50,7 +50,7 @@ static void one_node_grows_to_nine_by_approval(void **state)
 		assert_int_equal(town_state(t, 0), CORE_HEALTHY);
 		for (unsigned n = 2; n <= 9; n++) {
 			struct snapshot s = town_list_of(t, n, 0, 0);
-			struct core_knock k;
+			struct join_request k;
 			struct peer_id newcomer = town_id(t, n - 1);
 			bool knocked = false;
 

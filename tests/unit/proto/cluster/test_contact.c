@@ -13,7 +13,7 @@ static enum core_class contact_up(struct rig *r, uint64_t conn, uint8_t who)
 static void they_stay_as_long_as_they_answer(void **state)
 {
 	struct core_view before, after;
-	struct core_knock k;
+	struct join_request k;
 	struct rig r;
 
 	(void)state;

@@ -60,7 +60,7 @@ static enum core_class node_up(struct rig *r, uint64_t conn, uint8_t who)
 static void guests_are_few_and_stay_a_minute(void **state)
 {
 	struct rig r;
-	struct core_knock k;
+	struct join_request k;
 
 	(void)state;
 	rig_begin(&r, 3);
@@ -88,7 +88,7 @@ static void guests_are_few_and_stay_a_minute(void **state)
 static void only_nodes_ask_to_join(void **state)
 {
 	struct rig r;
-	struct core_knock k;
+	struct join_request k;
 
 	(void)state;
 	rig_begin(&r, 3);
@@ -105,7 +105,7 @@ static void only_nodes_ask_to_join(void **state)
 static void pending_keeps_the_newest_of_many(void **state)
 {
 	struct rig r;
-	struct core_knock k;
+	struct join_request k;
 	struct peer_id first = person_id(0x60);
 
 	(void)state;
@@ -117,8 +117,8 @@ static void pending_keeps_the_newest_of_many(void **state)
 	assert_int_equal(node_up(&r, 200, 0x60 + 99), CORE_GUEST);
 	assert_true(core_pending_at(r.c, 0, &k));
 	assert_int_equal(k.tries, 2);
-	assert_true(core_pending_at(r.c, CORE_PENDING_MAX - 1, &k));
-	assert_false(core_pending_at(r.c, CORE_PENDING_MAX, &k));
+	assert_true(core_pending_at(r.c, JOIN_REQUESTS_MAX - 1, &k));
+	assert_false(core_pending_at(r.c, JOIN_REQUESTS_MAX, &k));
 	for (size_t i = 0; core_pending_at(r.c, i, &k); i++)
 		assert_false(peer_id_eq(&k.peer, &first));
 	rig_look(&r);
@@ -346,7 +346,7 @@ static void a_proof_makes_a_guest_an_admin(void **state)
 		"prod", 0x61, GOLDEN_SYSTEM_SEED, "2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
 	struct buf json = BUF_INIT, answer = BUF_INIT;
 	struct admin_answer a;
-	struct core_knock k;
+	struct join_request k;
 
 	(void)state;
 	rig_begin(&r, 3);

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* join_requests.h: the non-members that have asked to join (`p2posctl member pending`), and the rejected ones.
+ *
+ * A request grants nothing. It only shows an admin whom to approve. Neither table is stored on disk. */
+#ifndef P2POS_MEMBERSHIP_JOIN_REQUESTS_H
+#define P2POS_MEMBERSHIP_JOIN_REQUESTS_H
+
+#include "proto/base/clock.h"
+#include "proto/multi/maddr.h"
+#include "proto/p2pos/metadata.h"
+
+#define JOIN_REQUESTS_MAX   64  /* beyond it, the oldest request is evicted */
+#define JOIN_REJECTIONS_MAX 256 /* beyond it, the oldest rejection is forgotten */
+
+struct join_request {
+	struct peer_id peer;
+	struct maddr from; /* none if it has only connected to other members */
+	wall_t first_seen, last_seen;
+	unsigned tries;
+	bool left;                 /* its last connection was closed by the peer, or failed */
+	char name[NODE_NAME_SIZE]; /* as the peer states it, unverified; "" if it has not */
+};
+
+/* Zero is empty. The fields are private, except for `count`. */
+struct join_requests {
+	struct join_request *pending; /* owned; newest first; room for JOIN_REQUESTS_MAX, or NULL before the first */
+	size_t count;
+	struct peer_id *rejected; /* owned; oldest first */
+	size_t rejected_count;
+};
+
+void join_requests_deinit(struct join_requests *t);
+
+/* Makes `request` the newest entry, unless its peer was rejected. If the peer has an entry, that one keeps its name and
+ * `first_seen`, and counts one more try. */
+void join_requests_add(struct join_requests *t, const struct join_request *request);
+
+/* These two return NULL if there is no such request. The result is borrowed until the table changes. */
+const struct join_request *join_requests_at(const struct join_requests *t, size_t i);
+const struct join_request *join_requests_find(const struct join_requests *t, const struct peer_id *peer);
+
+/* These three do nothing if the peer has no request. `name` must be valid (metadata_name_is_valid()). */
+void join_requests_set_name(struct join_requests *t, const struct peer_id *peer, struct bytes name);
+void join_requests_note_close(struct join_requests *t, const struct peer_id *peer, bool left, wall_t wall);
+void join_requests_remove(struct join_requests *t, const struct peer_id *peer);
+
+/* Removes the peer's request and ignores its further ones. Returns false if it has neither a request nor a
+ * rejection. */
+bool join_requests_reject(struct join_requests *t, const struct peer_id *peer);
+bool join_requests_is_rejected(const struct join_requests *t, const struct peer_id *peer);
+
+#endif
