@@ -22,36 +22,6 @@
 #define CHANGE_BURST   32   /* new cards taken of one member … */
 #define CHANGE_EACH_MS 5000 /* … then one in that time; the newest comes with the next comparison */
 
-struct held_card {
-	uint64_t seq, sum;
-	int64_t drained_sec;
-	bool fresh;     /* others are still to be told */
-	bool contested; /* its name is somebody else's */
-	char label[NODE_NAME_SIZE + 1]; /* the name, with a mark behind it while it is contested; or "" */
-	size_t len;
-	uint8_t sealed[];
-};
-
-static struct bytes sealed_of(const struct held_card *h)
-{
-	return bytes_of(h->sealed, h->len);
-}
-
-static void read_held(const struct held_card *h, struct metadata *ret)
-{
-	metadata_read(sealed_of(h), ret);
-}
-
-/* It ends with the signature, which is as good as a hash. */
-static uint64_t sum_of(struct bytes sealed)
-{
-	uint64_t sum = 0;
-
-	for (size_t i = 0; i < sizeof(sum); i++)
-		sum = sum << 8 | sealed.at[sealed.len - 1 - i];
-	return sum;
-}
-
 /* ---- what is remembered: "card:ID" has the card, "name:NAME" whose it is ---- */
 
 static struct news *store_note(struct core *c, const char *kind, const char *of, struct bytes value)
@@ -107,21 +77,6 @@ static void load_owner(struct core *c, const char *name, struct bytes value, wal
 
 /* ---- names ---- */
 
-static struct bytes name_of(const struct held_card *h)
-{
-	size_t len = strlen(h->label);
-
-	return bytes_of(h->label, h->contested ? len - 1 : len);
-}
-
-static void set_label(struct held_card *h, struct bytes name, bool contested)
-{
-	/* No name can have this mark, so nobody who compares names takes it for the other's. */
-	(void)snprintf(h->label, sizeof(h->label), "%.*s%s", (int)name.len, (const char *)name.at,
-		contested ? "?" : "");
-	h->contested = contested;
-}
-
 static void tell_conflict(struct core *c, const struct peer *p, struct bytes name, wall_t wall)
 {
 	struct name_owner o;
@@ -145,12 +100,12 @@ static void claim(struct core *c, struct peer *p, struct bytes name, bool is_new
 		store_owner(c, &changed);
 	else if (is_news)
 		tell_conflict(c, p, name, wall);
-	set_label(p->card, name, !is_his);
+	held_metadata_set_name(p->card, name, !is_his);
 }
 
 static void leave(struct core *c, const struct peer *p, wall_t wall)
 {
-	struct bytes name = name_of(p->card);
+	struct bytes name = held_metadata_name(p->card);
 	struct name_owner changed, forgotten;
 
 	if (!name.len || !names_leave(&c->names, name, &p->id, wall, &changed, &forgotten))
@@ -159,15 +114,21 @@ static void leave(struct core *c, const struct peer *p, wall_t wall)
 	store_owner(c, &forgotten);
 }
 
+/* Evaluates again whether `p` owns the name that it uses. */
+static void claim_again(struct core *c, struct peer *p, wall_t wall)
+{
+	struct bytes name = held_metadata_name(p->card);
+	char copy[NODE_NAME_SIZE];
+
+	(void)snprintf(copy, sizeof(copy), "%.*s", (int)name.len, (const char *)name.at);
+	claim(c, p, bytes_str(copy), false, wall);
+}
+
 void cards_review(struct core *c, wall_t wall)
 {
 	for (struct peer *p = c->peers; p; p = p->hh.next)
-		if (p->card && p->card->contested) {
-			char name[NODE_NAME_SIZE];
-
-			(void)snprintf(name, sizeof(name), "%.*s", (int)name_of(p->card).len, p->card->label);
-			claim(c, p, bytes_str(name), false, wall);
-		}
+		if (p->card && held_metadata_is_contested(p->card))
+			claim_again(c, p, wall);
 }
 
 int core_accept_name(struct core *c, struct bytes name, const struct peer_id *peer, wall_t wall)
@@ -175,17 +136,13 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 	struct peer *p = peer_find(c, peer);
 	struct name_owner changed;
 
-	if (!p || !p->card || !name.len || !metadata_name_eq(name_of(p->card), name))
+	if (!p || !p->card || !name.len || !metadata_name_eq(held_metadata_name(p->card), name))
 		return P2P_ERR_NOT_FOUND;
 	names_accept(&c->names, name, &p->id, &changed);
 	store_owner(c, &changed);
 	for (struct peer *o = c->peers; o; o = o->hh.next)
-		if (o->card && metadata_name_eq(name_of(o->card), name)) {
-			char own[NODE_NAME_SIZE];
-
-			(void)snprintf(own, sizeof(own), "%.*s", (int)name_of(o->card).len, o->card->label);
-			claim(c, o, bytes_str(own), false, wall);
-		}
+		if (o->card && metadata_name_eq(held_metadata_name(o->card), name))
+			claim_again(c, o, wall);
 	return 0;
 }
 
@@ -194,26 +151,21 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 static void put_card(struct core *c, struct peer *p, struct bytes sealed, const struct metadata *card,
 	bool is_news, wall_t wall)
 {
-	struct held_card *h = xcalloc(1, sizeof(*h) + sealed.len), *old = p->card;
-	bool renamed = !old || !bytes_eq(name_of(old), card->name);
+	struct held_metadata *h = held_metadata_new(sealed, card), *old = p->card;
+	bool renamed = !old || !bytes_eq(held_metadata_name(old), card->name);
 
-	h->seq = card->seq;
-	h->drained_sec = card->drained_sec;
-	if (is_news && (old ? old->drained_sec : 0) != h->drained_sec) {
+	if (is_news && wall_cmp(held_metadata_drained_at(old), held_metadata_drained_at(h)) != 0) {
 		struct news *n = news_add(c, CORE_MEMBER_DRAINED);
 
 		n->d.peer = p->id;
-		n->d.u.is_drained = h->drained_sec != 0;
-		n->d.why = h->drained_sec ? "drained" : "undrained";
+		n->d.u.is_drained = card->drained_sec != 0;
+		n->d.why = card->drained_sec ? "drained" : "undrained";
 	}
-	h->sum = sum_of(sealed);
-	h->len = sealed.len;
-	memcpy(h->sealed, sealed.at, sealed.len);
-	c->cards_sum += h->sum - (old ? old->sum : 0);
+	c->cards_sum += held_metadata_checksum(h) - held_metadata_checksum(old);
 	if (old && renamed)
 		leave(c, p, wall);
 	if (old && !renamed)
-		set_label(h, name_of(old), old->contested);
+		held_metadata_set_name(h, held_metadata_name(old), held_metadata_is_contested(old));
 	p->card = h;
 	free(old);
 	if (renamed && card->name.len)
@@ -225,7 +177,7 @@ void card_forget(struct core *c, struct peer *p, wall_t wall)
 	if (!p->card)
 		return;
 	leave(c, p, wall);
-	c->cards_sum -= p->card->sum;
+	c->cards_sum -= held_metadata_checksum(p->card);
 	store_card(c, p, BYTES_NONE);
 	free(p->card);
 	p->card = NULL;
@@ -233,7 +185,7 @@ void card_forget(struct core *c, struct peer *p, wall_t wall)
 
 static void tell_soon(struct core *c, struct peer *p, mono_t now)
 {
-	p->card->fresh = true;
+	held_metadata_set_unsent(p->card, true);
 	core_arm_by(c, TIMER_CARDS, mono_add_ms(now, GATHER_MS));
 }
 
@@ -266,7 +218,7 @@ void core_describe(struct core *c, const struct metadata *what, wall_t wall, mon
 	struct metadata own = *what, old = {0};
 
 	if (c->me->card)
-		read_held(c->me->card, &old);
+		held_metadata_read(c->me->card, &old);
 	if (c->me->card && says_the_same(&own, &old))
 		return;
 	own.peer = c->self;
@@ -281,24 +233,17 @@ void core_describe(struct core *c, const struct metadata *what, wall_t wall, mon
 /* Somebody has a newer one of ours than we do: of a run that we do not remember. What we say now counts. */
 static void outdo(struct core *c, uint64_t seq, wall_t wall, mono_t now)
 {
-	struct held_card *h = c->me->card;
+	struct held_metadata *h = c->me->card;
 	struct buf copy = BUF_INIT;
 	struct metadata own;
 
-	if (!h || seq < h->seq || seq == UINT64_MAX)
+	if (!h || seq < held_metadata_seq(h) || seq == UINT64_MAX)
 		return;
-	(void)buf_put(&copy, sealed_of(h)); /* no maximum */
+	(void)buf_put(&copy, held_metadata_sealed(h)); /* no maximum */
 	metadata_read(buf_bytes(&copy), &own);
 	own.seq = seq + 1;
 	seal_own(c, &own, wall, now);
 	buf_deinit(&copy);
-}
-
-/* Of two with one number everybody keeps the same. */
-static bool is_newer(const struct held_card *h, const struct metadata *card, struct bytes sealed)
-{
-	return !h || card->seq > h->seq ||
-	       (card->seq == h->seq && bytes_cmp(sealed, sealed_of(h)) > 0);
 }
 
 static bool is_held(const struct core *c, struct bytes sealed)
@@ -309,7 +254,7 @@ static bool is_held(const struct core *c, struct bytes sealed)
 	if (!sealed_author(sealed, &author))
 		return false;
 	p = peer_find(c, &author);
-	return p && p->card && bytes_eq(sealed_of(p->card), sealed);
+	return p && p->card && bytes_eq(held_metadata_sealed(p->card), sealed);
 }
 
 static int learn(struct core *c, struct bytes sealed, bool is_news, wall_t wall, mono_t now)
@@ -330,7 +275,7 @@ static int learn(struct core *c, struct bytes sealed, bool is_news, wall_t wall,
 	}
 	if (!p || (!p->is_member && !p->is_self))
 		return P2P_ERR_REFUSED;
-	if (!is_newer(p->card, &card, sealed))
+	if (!held_metadata_is_replaced_by(p->card, &card, sealed))
 		return P2P_ERR_STALE;
 	if (is_news && !bucket_take(&p->card_rate, CHANGE_BURST, CHANGE_EACH_MS, now))
 		return P2P_ERR_FULL;
@@ -365,7 +310,7 @@ static void tell(struct core *c, struct link *l, const struct buf *json, bool ha
 		return;
 	(void)buf_put(&news_link(c, CORE_TELL_CARDS, l, NULL)->bytes, buf_bytes(json));
 	if (has_own)
-		l->card_told = c->me->card->seq;
+		l->card_told = held_metadata_seq(c->me->card);
 }
 
 static bool goes_wide(struct core *c, size_t cards, mono_t now)
@@ -377,7 +322,7 @@ static bool goes_wide(struct core *c, size_t cards, mono_t now)
 void cards_flush(struct core *c, mono_t now)
 {
 	struct buf json = BUF_WITH_MAX(PEERS_BYTES_MAX);
-	bool own = c->me->card && c->me->card->fresh;
+	bool own = c->me->card && held_metadata_is_unsent(c->me->card);
 	struct link *to[PASS_TO];
 	size_t n, count = 0;
 
@@ -387,13 +332,13 @@ void cards_flush(struct core *c, mono_t now)
 	}
 	(void)peers_begin_cards(&json); /* fits */
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
-		if (!p->card || !p->card->fresh)
+		if (!p->card || !held_metadata_is_unsent(p->card))
 			continue;
-		if (peers_add(&json, sealed_of(p->card)) == P2P_ERR_FULL) {
+		if (peers_add(&json, held_metadata_sealed(p->card)) == P2P_ERR_FULL) {
 			core_arm_by(c, TIMER_CARDS, mono_add_ms(now, GATHER_MS));
 			break;
 		}
-		p->card->fresh = false;
+		held_metadata_set_unsent(p->card, false);
 		count++;
 	}
 	(void)peers_end_cards(&json, c->cards_sum); /* peers_add() leaves room for it */
@@ -415,7 +360,7 @@ void cards_compare(struct core *c, struct link *l)
 	if (!c->configured || !c->me->card || !can_hear(l))
 		return;
 	(void)peers_begin_cards(&json); /* there is room for one */
-	(void)peers_add(&json, sealed_of(c->me->card));
+	(void)peers_add(&json, held_metadata_sealed(c->me->card));
 	(void)peers_end_cards(&json, c->cards_sum);
 	tell(c, l, &json, true);
 	buf_deinit(&json);
@@ -433,7 +378,7 @@ void cards_in(struct core *c, struct link *l, const struct peers *m, wall_t wall
 static void add_all(const struct core *c, struct buf *out)
 {
 	for (const struct peer *first = peer_any(c), *p = first; p; p = peer_after(c, p, first))
-		if (p->card && (p->is_member || p->is_self) && peers_add(out, sealed_of(p->card)) == P2P_ERR_FULL)
+		if (p->card && (p->is_member || p->is_self) && peers_add(out, held_metadata_sealed(p->card)) == P2P_ERR_FULL)
 			return;
 }
 
@@ -447,7 +392,7 @@ bool core_cards_answer(struct core *c, uint64_t conn, struct buf *out, mono_t no
 	if (l->cards_differ && !core_is_gathering(c, now) && bucket_take(&c->cards_rate, ALL_BURST, ALL_EACH_MS, now))
 		add_all(c, out);
 	else if (l->cards_differ && c->me->card)
-		(void)peers_add(out, sealed_of(c->me->card));
+		(void)peers_add(out, held_metadata_sealed(c->me->card));
 	(void)peers_end_cards(out, c->cards_sum);
 	return true;
 }
@@ -473,14 +418,14 @@ size_t core_card_known(const struct core *c, size_t *ret_members)
 		if (!can_hear(l) || !c->me->card)
 			continue;
 		++*ret_members;
-		known += l->card_known == c->me->card->seq;
+		known += l->card_known == held_metadata_seq(c->me->card);
 	}
 	return known;
 }
 
 wall_t card_drained_at(const struct peer *p)
 {
-	return p->card && p->card->drained_sec ? (wall_t){p->card->drained_sec, 0} : WALL_ZERO;
+	return held_metadata_drained_at(p->card);
 }
 
 /* ---- questions ---- */
@@ -489,15 +434,15 @@ const char *core_name(const struct core *c, const struct peer_id *peer)
 {
 	const struct peer *p = peer_find(c, peer);
 
-	return p && p->card && p->card->label[0] ? p->card->label : NULL;
+	return p && p->card ? held_metadata_label(p->card) : NULL;
 }
 
 const char *card_called(const struct core *c, const struct peer_id *id, char *to)
 {
 	const struct peer *p = peer_find(c, id);
-	bool is_sure = p && p->card && p->card->label[0] && !p->card->contested;
+	bool is_sure = p && p->card && held_metadata_label(p->card) && !held_metadata_is_contested(p->card);
 
-	return is_sure ? p->card->label : peer_id_text(id, to);
+	return is_sure ? held_metadata_label(p->card) : peer_id_text(id, to);
 }
 
 bool core_card(const struct core *c, const struct peer_id *peer, struct metadata *ret)
@@ -506,13 +451,13 @@ bool core_card(const struct core *c, const struct peer_id *peer, struct metadata
 
 	if (!p || !p->card)
 		return false;
-	read_held(p->card, ret);
+	held_metadata_read(p->card, ret);
 	return true;
 }
 
 struct bytes core_own_card(const struct core *c)
 {
-	return c->me->card ? sealed_of(c->me->card) : BYTES_NONE;
+	return c->me->card ? held_metadata_sealed(c->me->card) : BYTES_NONE;
 }
 
 size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, size_t max)
@@ -520,7 +465,7 @@ size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, 
 	size_t n = 0;
 
 	for (const struct peer *p = c->peers; p && n < max; p = p->hh.next)
-		if (p->card && (p->is_member || p->is_self) && name.len && metadata_name_eq(name_of(p->card), name))
+		if (p->card && (p->is_member || p->is_self) && name.len && metadata_name_eq(held_metadata_name(p->card), name))
 			ret[n++] = p->id;
 	return n;
 }

@@ -16,6 +16,7 @@
 #include "proto/liveness/reporters.h"
 #include "proto/liveness/rtt.h"
 #include "proto/liveness/skew.h"
+#include "proto/membership/held_metadata.h"
 #include "proto/membership/join_requests.h"
 #include "proto/membership/members.h"
 #include "proto/membership/names.h"
@@ -102,7 +103,7 @@ struct peer {
 	struct place *reached_at; /* owned; last address that a dial reached, may be NULL */
 	struct buf record;        /* its sealed peer record */
 	uint64_t record_seq;
-	struct held_card *card;   /* owned; may be NULL (cards.c) */
+	struct held_metadata *card;   /* owned; may be NULL (cards.c) */
 	struct bucket card_rate;
 	struct timer dial_timer, expiry;
 	struct list dirty; /* in core.dirty_peers */
