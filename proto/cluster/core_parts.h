@@ -385,6 +385,15 @@ static inline void core_arm_by(struct core *c, enum core_timer t, mono_t at)
 		timer_arm(&c->timers, &c->global[t], at);
 }
 
+/* ---- signs.c ------------------------------------------------------------------------------ */
+
+/* The peer's primary connection has ended. */
+void signs_conn_over(const struct core *c, struct peer *p, const struct link *l, enum alive_loss loss, mono_t now);
+/* A dial to the peer has failed. */
+void signs_dial_over(struct peer *p, mono_t now);
+/* failures_classify_dials() for the peer's addresses. */
+enum dial_failure peer_dial_failure(const struct peer *p, const struct addr **ret_example);
+
 /* ---- relays (relays.c) -------------------------------------------------------------------- */
 
 /* Marks the relay that a circuit address names. Other addresses are ignored. */

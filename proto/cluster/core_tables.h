@@ -8,7 +8,6 @@
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/core.h"
-#include "proto/cluster/signs.h"
 #include "proto/cluster/timer.h"
 #include "proto/liveness/alive.h"
 #include "proto/liveness/challenges.h"
@@ -22,6 +21,7 @@
 #include "proto/membership/names.h"
 #include "proto/mesh/addrs.h"
 #include "proto/mesh/duplicates.h"
+#include "proto/mesh/failures.h"
 #include "proto/mesh/sources.h"
 
 #include <assert.h>
@@ -77,7 +77,7 @@ struct peer {
 	struct alive alive;
 	wall_t seen_before;     /* newest evidence of an earlier run; WALL_ZERO = none */
 	wall_t changed_at;      /* online or offline since */
-	struct signs signs;     /* of how its conns and dials end, for explain */
+	struct failures failures;
 	struct duplicate_hints duplicate_hints;
 	enum close_reason down_reason; /* why its last connection ended */
 	char down_detail[64];          /* the same as text, for display only */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* findings_way.c: what was seen on the way to others: how far dials come (signs.h), how conns ended, and
+/* findings_way.c: what was seen on the way to others: how far dials come (failures.h), how conns ended, and
  * who else proves that they live. Each member has one cause, the strongest that remains (causes.h). */
 #include "proto/cluster/findings_parts.h"
 
@@ -40,12 +40,12 @@ static bool is_near(const struct core_surroundings *a, const struct maddr *m)
 }
 
 static uint32_t signs_of_dials(
-	const struct core_surroundings *a, enum reach reach, const struct addr *addr, mono_t now)
+	const struct core_surroundings *a, enum dial_failure reach, const struct addr *addr, mono_t now)
 {
-	static const uint32_t signs_of[] = {[REACH_NO_REPLY] = SIGN_NO_REPLY,
-		[REACH_NO_ROUTE] = SIGN_NO_ROUTE,
-		[REACH_REFUSED] = SIGN_REFUSED,
-		[REACH_STUCK] = SIGN_STUCK};
+	static const uint32_t signs_of[] = {[DIAL_NO_REPLY] = SIGN_NO_REPLY,
+		[DIAL_NO_ROUTE] = SIGN_NO_ROUTE,
+		[DIAL_REFUSED] = SIGN_REFUSED,
+		[DIAL_STUCK] = SIGN_STUCK};
 	uint32_t signs = signs_of[reach];
 	struct maddr m;
 
@@ -86,13 +86,13 @@ static uint32_t signs_of_link(const struct core *c, const struct peer *p, mono_t
 	return signs;
 }
 
-static uint32_t signs_of_ends(const struct signs *s, mono_t now)
+static uint32_t signs_of_ends(const struct failures *s, mono_t now)
 {
 	uint32_t signs = 0;
 
-	if (s->ends >= ENDS_TOLD && mono_sec(now) - s->last_end < SIGNS_FORGET_SEC)
+	if (failures_recent_crashes(s, now) >= ENDS_TOLD)
 		signs |= SIGN_ENDS;
-	if (s->lists_lost >= LISTS_TOLD)
+	if (s->lost_snapshots >= LISTS_TOLD)
 		signs |= SIGN_LISTS_LOST;
 	return signs;
 }
@@ -110,11 +110,11 @@ static bool lacks_relay(const struct core *c, const struct peer *p, uint32_t sig
 static uint32_t signs_of_peer(const struct core *c, const struct core_surroundings *a,
 	const struct peer *p, mono_t now, const struct addr **ret_addr)
 {
-	uint32_t signs = signs_of_link(c, p, now) | signs_of_ends(&p->signs, now);
+	uint32_t signs = signs_of_link(c, p, now) | signs_of_ends(&p->failures, now);
 
 	*ret_addr = NULL;
 	if (!(signs & SIGN_LINKED)) {
-		enum reach reach = signs_reach(&p->addrs, p, ret_addr);
+		enum dial_failure reach = peer_dial_failure(p, ret_addr);
 
 		signs |= signs_of_dials(a, reach, *ret_addr, now);
 		if (lacks_relay(c, p, signs))
@@ -175,7 +175,7 @@ static void name_relay_outage(const struct core *c, enum cause_id id, const stru
 static void name_tally(const struct core *c, enum cause_id id, const struct tally *t, size_t others, mono_t now, struct findings *f)
 {
 	char peer[PEER_ID_TEXT_SIZE], addr[MADDR_TEXT_MAX + 1], within[32];
-	const struct signs *s = &t->first->signs;
+	const struct failures *s = &t->first->failures;
 	struct maddr m = MADDR_NONE;
 	struct relay_outage outage;
 
@@ -190,9 +190,9 @@ static void name_tally(const struct core *c, enum cause_id id, const struct tall
 		&(struct cause_words){.p = card_called(c, &t->first->id, peer),
 			.m = t->count - 1,
 			.a = maddr_text(&m, addr),
-			.n = s->ends,
+			.n = s->crashes,
 			.o = others,
-			.s = span(mono_sec(now) - s->first_end, within, sizeof(within))});
+			.s = span(mono_sec(now) - s->first_crash, within, sizeof(within))});
 }
 
 void way_members(const struct core *c, const struct core_surroundings *a, uint32_t signs, mono_t now,
@@ -300,14 +300,14 @@ void way_udp(const struct core *c, uint32_t signs, struct findings *f)
 struct entry {
 	enum cause_id id;
 	const struct addr *addr;
-	enum reach reach;
+	enum dial_failure reach;
 };
 
 static void weigh_entry(const struct addrs *as, const struct peer *p, const struct core_surroundings *a,
 	uint32_t signs, mono_t now, struct entry *best)
 {
 	const struct addr *addr;
-	enum reach reach = signs_reach(as, p, &addr);
+	enum dial_failure reach = p ? peer_dial_failure(p, &addr) : failures_classify_dials(as, NULL, 0, &addr);
 	enum cause_id id = cause_weigh(
 		CAUSE_ENTRY_FIRST, CAUSE_ENTRY_LAST, signs | signs_of_dials(a, reach, addr, now));
 
@@ -338,8 +338,8 @@ void way_seeds(const struct core *c, const struct core_surroundings *a, uint32_t
 	finding_name(f, best.id, signs,
 		&(struct cause_words){.a = maddr_text(&m, addr),
 			.q = a->dns_host,
-			.s = best.reach == REACH_REFUSED ? "connection refused"
-			     : best.reach == REACH_STUCK ? "no response from p2posd"
-			     : best.reach == REACH_NO_ROUTE ? "host unreachable"
+			.s = best.reach == DIAL_REFUSED ? "connection refused"
+			     : best.reach == DIAL_STUCK ? "no response from p2posd"
+			     : best.reach == DIAL_NO_ROUTE ? "host unreachable"
 							    : "no reply"});
 }
