@@ -12,6 +12,6 @@
 
 /* Serves `page` until a signal ends the process or, unless it is read-only, standard output is closed. Returns the
  * exit code. */
-int web_serve(struct cli *c, int listener, struct bytes page, struct ui_access *door);
+int web_serve(struct cli *c, int listener, struct bytes page, struct ui_access *ui);
 
 #endif
