@@ -17,30 +17,30 @@
 #include "proto/rpc/jsonrpc.h"
 #include "proto/rpc/methods.h"
 
-#define CLIENTS_MAX 16    /* connections at once, each with one question; the next one waits */
-#define IO_TIMEOUT_MS	     10000 /* for a request to arrive, and for each part of an answer to leave; then it is closed */
-#define RPC_TIMEOUT_MS    65000 /* for the daemon, which gives up a little earlier; then it is closed */
-#define LONG_POLL_MS	     25000 /* without news, a page is told that there are none */
-#define EVENTS_MAX     256   /* are kept for a page; older ones go */
-#define UPLOAD_IDLE_MS	     60000 /* without another piece, a file is given up */
-#define FILE_SEND_TIMEOUT_MS	     (10 * 60000) /* the daemon puts a whole file onto its disk */
+#define CLIENTS_MAX 16    /* each sends one request; further connections wait in the backlog */
+#define IO_TIMEOUT_MS	     10000 /* for a request to arrive, and for each write of a response */
+#define RPC_TIMEOUT_MS    65000 /* a little longer than the daemon's own timeout */
+#define LONG_POLL_MS	     25000 /* then a poll gets an empty list of events */
+#define EVENTS_MAX     256   /* older events are dropped */
+#define UPLOAD_IDLE_MS	     60000 /* an upload is abandoned after this long without a piece */
+#define FILE_SEND_TIMEOUT_MS	     (10 * 60000) /* the daemon syncs the whole file to disk */
 
 struct client {
-	int fd;          /* -1: nobody */
+	int fd;          /* -1 if the slot is free */
 	struct buf in, out;
-	size_t sent;     /* of `out` */
-	long long rpc_id; /* number of its question at the daemon; 0: none */
-	bool is_polling;      /* for news behind the number `heard` */
+	size_t sent;     /* bytes of `out` */
+	long long rpc_id; /* of its outstanding call to the daemon; 0 if none */
+	bool is_polling;      /* waits for events after number `last_seen` */
 	long long last_seen;
-	int64_t until;   /* ms */
+	int64_t until;   /* monotonic deadline in ms */
 };
 
-/* What the daemon tells by itself. A page has no connection on which to be told: it comes for it. */
+/* The daemon's events. The page has no persistent connection, so it fetches them by long polling. */
 struct events {
-	json_t *recent;     /* the newest */
-	long long count;  /* of all; the number of the last one */
-	long long rpc_id;  /* the question that subscribes; 0: none */
-	bool is_subscribed;     /* subscribed */
+	json_t *recent;     /* the last EVENTS_MAX events */
+	long long count;  /* total, which is also the number of the last event */
+	long long rpc_id;  /* of the outstanding events.subscribe; 0 if none */
+	bool is_subscribed;
 };
 
 struct web {
@@ -48,9 +48,9 @@ struct web {
 	struct bytes page;
 	struct ui_access *ui;
 	struct events events;
-	struct upload upload; /* the page sends one file after the other */
+	struct upload upload; /* the page uploads one file at a time */
 	int64_t upload_until;
-	long long upload_rpc_id; /* the question for the next one */
+	long long upload_rpc_id; /* of the outstanding file.new; 0 if none */
 	uint64_t upload_size;
 	struct client clients[CLIENTS_MAX];
 };
@@ -63,10 +63,10 @@ static void close_client(struct client *v)
 	*v = (struct client){.fd = -1, .in = BUF_WITH_MAX(UI_REQUEST_BYTES_MAX)};
 }
 
-/* ---- answering ---- */
+/* ---- responses ---- */
 
-/* The page itself says what it may load; that it may stand in no other page, only a header can say. Served here it asks
- * nobody else, and knows by Server-Timing that it is. */
+/* The page has its own content security policy, but frame-ancestors works only in a header. When served from here, the
+ * page may connect to no other origin. Server-Timing tells it that it runs in this mode. */
 static void respond_with_mode(struct client *v, unsigned status, const char *type, const char *mode, struct bytes body)
 {
 	char content_type[64], fields[512];
@@ -78,7 +78,7 @@ static void respond_with_mode(struct client *v, unsigned status, const char *typ
 		"Content-Security-Policy: frame-ancestors 'none'; connect-src 'self'\r\nServer-Timing: %s\r\n",
 		mode);
 	response_put_head(&v->out, status, status == 200 ? "OK" : "Refused", content_type, body.len, fields);
-	(void)buf_put(&v->out, body); /* no maximum, cannot fail */
+	(void)buf_put(&v->out, body); /* the buffer is unlimited, so this cannot fail */
 	v->rpc_id = 0;
 	v->is_polling = false;
 	v->until = cli_clock_ms() + IO_TIMEOUT_MS;
@@ -93,7 +93,7 @@ static void respond_json(struct client *v, json_t *take_doc)
 {
 	struct buf text = BUF_INIT;
 
-	(void)rpc_put(&text, take_doc); /* no maximum, cannot fail */
+	(void)rpc_put(&text, take_doc); /* the buffer is unlimited, so this cannot fail */
 	respond(v, 200, "application/json", buf_bytes(&text));
 	buf_deinit(&text);
 	json_decref(take_doc);
@@ -104,7 +104,7 @@ static void respond_error(struct client *v, int code, const char *message)
 	respond_json(v, rpc_answer_error(NULL, code, message, NULL, NULL));
 }
 
-/* ---- news ---- */
+/* ---- events ---- */
 
 static void add_event(struct events *n, json_t *event)
 {
@@ -125,7 +125,7 @@ static void respond_events(struct web *w, struct client *v)
 	respond_json(v, rpc_answer_result(NULL, json_pack("{s:I, s:o}", "last", (json_int_t)w->events.count, "events", events)));
 }
 
-/* Those whose number is behind. */
+/* Responds to every long poll for which there are new events. */
 static void notify_pollers(struct web *w)
 {
 	for (size_t i = 0; i < CLIENTS_MAX; i++)
@@ -133,7 +133,7 @@ static void notify_pollers(struct web *w)
 			respond_events(w, &w->clients[i]);
 }
 
-/* A page that hears of this may have missed something before. */
+/* The "subscribed" event tells the page that it may have missed earlier events. */
 static void on_subscribed(struct web *w, const struct rpc_reply *r)
 {
 	json_t *e = json_pack("{s:s}", "type", "subscribed");
@@ -157,7 +157,7 @@ static void poll_events(struct web *w, struct client *v, struct bytes last_seen)
 		memcpy(text, last_seen.at, last_seen.len);
 	v->last_seen = text[0] ? strtoll(text, NULL, 10) : n->count;
 	if (v->last_seen < 0 || v->last_seen > n->count)
-		v->last_seen = 0; /* of an earlier p2posctl */
+		v->last_seen = 0; /* the number comes from an earlier run of p2posctl */
 	if (!n->is_subscribed && !n->rpc_id &&
 		rpc_ask(w->c, "events.subscribe",
 			json_pack("{s:[s,s,s,s,s,s]}", "types", "msg.received", "msg.delivered", "msg.read", "msg.dead", "file.progress",
@@ -172,7 +172,7 @@ static void poll_events(struct web *w, struct client *v, struct bytes last_seen)
 		respond_events(w, v);
 }
 
-/* ---- a file ---- */
+/* ---- uploads ---- */
 
 static void handle_piece(struct web *w, struct client *v, const struct ui_request *q)
 {
@@ -190,7 +190,8 @@ static void handle_piece(struct web *w, struct client *v, const struct ui_reques
 		respond_error(v, RPC_ERR_STORAGE, NULL);
 }
 
-/* What goes by here of files: the open one that comes with an answer, and the word that it is complete. */
+/* Watches the forwarded calls for uploads. The reply to file.new carries the descriptor, and file.send ends the
+ * upload. */
 static void track_upload_request(struct web *w, const struct rpc_method *m, const json_t *params, long long rpc_id)
 {
 	if (m->id == METHOD_FILE_NEW) {
@@ -207,12 +208,12 @@ static void begin_upload(struct web *w, const struct rpc_reply *r)
 
 	w->upload_rpc_id = 0;
 	if (fd < 0)
-		return; /* it was refused */
+		return; /* the daemon refused */
 	upload_begin(&w->upload, fd, out_text(r->result, "upload"), w->upload_size);
 	w->upload_until = cli_clock_ms() + UPLOAD_IDLE_MS;
 }
 
-/* ---- the way to the daemon ---- */
+/* ---- forwarding to the daemon ---- */
 
 static bool is_allowed(const struct web *w, const struct rpc_method *m)
 {
@@ -294,7 +295,7 @@ static void on_daemon(struct web *w)
 			respond_error(&w->clients[i], RPC_ERR_SHUTTING_DOWN, "p2posd closed the connection");
 }
 
-/* ---- the browser ---- */
+/* ---- HTTP connections ---- */
 
 static void handle_request(struct web *w, struct client *v)
 {
@@ -345,7 +346,7 @@ static void serve_client(struct web *w, struct client *v, int events)
 	if (v->out.len)
 		write_response(v);
 	else if (v->rpc_id || v->is_polling)
-		close_client(v); /* it said all that it had to say, so this is its end */
+		close_client(v); /* the request is complete, so this event is a hangup */
 	else if (events)
 		read_request(w, v);
 }
@@ -367,9 +368,9 @@ static void accept_client(struct web *w, int listener)
 		close(fd);
 }
 
-/* ---- all of it ---- */
+/* ---- main loop ---- */
 
-/* False when nobody is there any more to whom it was printed where the page is. */
+/* Returns false when standard output, on which the URL was printed, has been closed. */
 static bool poll_once(struct web *w, int listener)
 {
 	enum { LISTENER = CLIENTS_MAX, DAEMON, OUTPUT, ALL };

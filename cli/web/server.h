@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* server.h: the Web Admin by its local door: one page for one browser on this machine, whose questions go through
- * to the daemon's socket with the rights of whoever runs p2posctl.
+/* server.h: the local server of the web UI. It serves the page to one browser on this machine, and forwards its
+ * requests to the control socket with the privileges of the user who runs p2posctl.
  *
  * It forwards queries, messages and the operations of rpc_method_is_for_operators(). A read-only server forwards only
  * queries, for any number of browsers. Every other method is refused here, whatever the user's role. */
