@@ -17,29 +17,29 @@
 #include "proto/rpc/jsonrpc.h"
 #include "proto/rpc/methods.h"
 
-#define CLIENTS_MAX 16    /* each sends one request; further connections wait in the backlog */
-#define IO_TIMEOUT_MS	     10000 /* for a request to arrive, and for each write of a response */
-#define RPC_TIMEOUT_MS    65000 /* a little longer than the daemon's own timeout */
-#define LONG_POLL_MS	     25000 /* then a poll gets an empty list of events */
-#define EVENTS_MAX     256   /* older events are dropped */
-#define UPLOAD_IDLE_MS	     60000 /* an upload is abandoned after this long without a piece */
-#define FILE_SEND_TIMEOUT_MS	     (10 * 60000) /* the daemon syncs the whole file to disk */
+#define CLIENTS_MAX          16           /* each sends one request; further connections wait in the backlog */
+#define IO_TIMEOUT_MS        10000        /* for a request to arrive, and for each write of a response */
+#define RPC_TIMEOUT_MS       65000        /* a little longer than the daemon's own timeout */
+#define LONG_POLL_MS         25000        /* then a poll gets an empty list of events */
+#define EVENTS_MAX           256          /* older events are dropped */
+#define UPLOAD_IDLE_MS       60000        /* an upload is abandoned after this long without a piece */
+#define FILE_SEND_TIMEOUT_MS (10 * 60000) /* the daemon syncs the whole file to disk */
 
 struct client {
-	int fd;          /* -1 if the slot is free */
+	int fd; /* -1 if the slot is free */
 	struct buf in, out;
-	size_t sent;     /* bytes of `out` */
+	size_t sent;      /* bytes of `out` */
 	long long rpc_id; /* of its outstanding call to the daemon; 0 if none */
-	bool is_polling;      /* waits for events after number `last_seen` */
+	bool is_polling;  /* waits for events after number `last_seen` */
 	long long last_seen;
-	int64_t until;   /* monotonic deadline in ms */
+	int64_t until; /* monotonic deadline in ms */
 };
 
 /* The daemon's events. The page has no persistent connection, so it fetches them by long polling. */
-struct events {
-	json_t *recent;     /* the last EVENTS_MAX events */
+struct event_log {
+	json_t *recent;   /* the last EVENTS_MAX events */
 	long long count;  /* total, which is also the number of the last event */
-	long long rpc_id;  /* of the outstanding events.subscribe; 0 if none */
+	long long rpc_id; /* of the outstanding events.subscribe; 0 if none */
 	bool is_subscribed;
 };
 
@@ -47,7 +47,7 @@ struct web {
 	struct cli *c;
 	struct bytes page;
 	struct ui_access *ui;
-	struct events events;
+	struct event_log events;
 	struct upload upload; /* the page uploads one file at a time */
 	int64_t upload_until;
 	long long upload_rpc_id; /* of the outstanding file.new; 0 if none */
@@ -106,7 +106,7 @@ static void respond_error(struct client *v, int code, const char *message)
 
 /* ---- events ---- */
 
-static void add_event(struct events *n, json_t *event)
+static void add_event(struct event_log *n, json_t *event)
 {
 	if (json_array_size(n->recent) >= EVENTS_MAX)
 		json_array_remove(n->recent, 0);
@@ -122,7 +122,8 @@ static void respond_events(struct web *w, struct client *v)
 
 	for (size_t i = behind < (long long)recent ? recent - (size_t)behind : 0; i < recent; i++)
 		json_array_append(events, json_array_get(w->events.recent, i));
-	respond_json(v, rpc_answer_result(NULL, json_pack("{s:I, s:o}", "last", (json_int_t)w->events.count, "events", events)));
+	respond_json(v, rpc_answer_result(
+				NULL, json_pack("{s:I, s:o}", "last", (json_int_t)w->events.count, "events", events)));
 }
 
 /* Responds to every long poll for which there are new events. */
@@ -150,7 +151,7 @@ static void on_subscribed(struct web *w, const struct rpc_reply *r)
 
 static void poll_events(struct web *w, struct client *v, struct bytes last_seen)
 {
-	struct events *n = &w->events;
+	struct event_log *n = &w->events;
 	char text[24] = "";
 
 	if (last_seen.len && last_seen.len < sizeof(text))
@@ -271,7 +272,8 @@ static void handle_reply(struct web *w, struct rpc_reply *r)
 		if (r->kind == RPC_REPLY_RESULT)
 			respond_json(v, rpc_answer_result(NULL, json_incref(r->result)));
 		else
-			respond_json(v, rpc_answer_error(NULL, (int)r->code, r->message, r->hint, json_incref(r->data)));
+			respond_json(
+				v, rpc_answer_error(NULL, (int)r->code, r->message, r->hint, json_incref(r->data)));
 	}
 	rpc_reply_deinit(r);
 }
@@ -380,7 +382,10 @@ static bool poll_once(struct web *w, int listener)
 	for (size_t i = 0; i < CLIENTS_MAX; i++) {
 		const struct client *v = &w->clients[i];
 
-		p[i] = (struct pollfd){.fd = v->fd, .events = v->out.len ? POLLOUT : v->rpc_id || v->is_polling ? POLLRDHUP : POLLIN};
+		p[i] = (struct pollfd){.fd = v->fd,
+			.events = v->out.len                   ? POLLOUT
+				  : v->rpc_id || v->is_polling ? POLLRDHUP
+							       : POLLIN};
 		has_room = has_room || v->fd < 0;
 	}
 	p[LISTENER] = (struct pollfd){.fd = has_room ? listener : -1, .events = POLLIN};
