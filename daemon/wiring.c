@@ -217,7 +217,7 @@ void wiring_mail(struct node *n, struct messenger_opts *ret)
 	*ret = (struct messenger_opts){.loop = n->loop, .swarm = n->swarm, .streams = n->streams, .core = n->core, .identity = n->key.pair,
 		.limits = {.count = n->config->msg.limits.messages, .bytes = (size_t)n->config->msg.limits.receiver_mib << 20,
 			.total_bytes = (size_t)n->config->msg.limits.total_mib << 20,
-			.kept_bytes = (size_t)n->config->msg.mailbox_mib << 20},
+			.mailbox_bytes = (size_t)n->config->msg.mailbox_mib << 20},
 		.dir = n->paths.data_dir, .arg = n, .on_news = on_mail, .on_waiting = on_waiting};
 }
 

@@ -428,7 +428,7 @@ void control_send_file_event(struct control *c, const struct files_event *event)
 	else
 		e = json_pack("{s:s, s:o, s:s, s:I, s:I}", "direction", event->kind == FILES_UPLOADING ? "out" : "in",
 			"peer_id", shape_peer(event->peer), "root", file_hash_text(&event->offer->root, root), "bytes",
-			(json_int_t)event->bytes, "there", (json_int_t)(event->there ? event->there : event->bytes));
+			(json_int_t)event->bytes, "there", (json_int_t)(event->total_bytes ? event->total_bytes : event->bytes));
 	json_object_set_new(e, "id", event->id ? json_string(message_id_text(event->id, id)) : json_null());
 	events_send(c, type, e);
 }

@@ -17,15 +17,15 @@
 #define STABLE_MS     90000 /* a connection that lasts so long ends the backoff; a mere guest is closed earlier */
 
 struct entry {
-	struct contacts *of;
+	struct contacts *owner;
 	struct contact c; /* borrows from `raw` */
 	struct buf raw;
 	char name[NODE_NAME_SIZE];
 	struct dial *dial; /* NULL: none is under way */
 	unsigned failures; /* in a row */
 	int err;           /* of the last one */
-	mono_t again;      /* not dialled before */
-	int64_t kept_ms;   /* `seen_ms` as the disk has it */
+	mono_t next_dial_at;      /* not dialled before */
+	int64_t stored_seen_ms;   /* `seen_ms` as the disk has it */
 	mono_t dialled_at, up_at; /* MONO_ZERO: never; not connected */
 	struct maddr *hints;      /* owned, CONTACTS_HINTS_MAX; NULL before the first one */
 	size_t hint_count;        /* ever received */
@@ -43,7 +43,7 @@ struct contacts {
 	size_t watched_count;
 	struct timer timer;
 	bool is_stopping;
-	bool is_asking; /* what waits */
+	bool is_querying; /* what waits */
 };
 
 static int64_t unix_ms(const struct contacts *c)
@@ -53,7 +53,7 @@ static int64_t unix_ms(const struct contacts *c)
 
 /* ---- the table ---- */
 
-static struct entry *find(const struct contacts *c, const struct peer_id *peer)
+static struct entry *find_entry(const struct contacts *c, const struct peer_id *peer)
 {
 	struct entry *e;
 
@@ -61,7 +61,7 @@ static struct entry *find(const struct contacts *c, const struct peer_id *peer)
 	return e;
 }
 
-static int compare(const struct entry *a, const struct entry *b)
+static int compare_entries(const struct entry *a, const struct entry *b)
 {
 	int by_name = strcasecmp(a->name, b->name);
 
@@ -71,14 +71,14 @@ static int compare(const struct entry *a, const struct entry *b)
 }
 
 /* Where it stands, or belongs. */
-static size_t place_of(const struct contacts *c, const struct entry *e)
+static size_t find_position(const struct contacts *c, const struct entry *e)
 {
 	size_t from = 0, to = c->count;
 
 	while (from < to) {
 		size_t middle = from + (to - from) / 2;
 
-		if (compare(c->ordered[middle], e) < 0)
+		if (compare_entries(c->ordered[middle], e) < 0)
 			from = middle + 1;
 		else
 			to = middle;
@@ -86,17 +86,17 @@ static size_t place_of(const struct contacts *c, const struct entry *e)
 	return from;
 }
 
-static void take_out(struct contacts *c, struct entry *e)
+static void remove_from_order(struct contacts *c, struct entry *e)
 {
-	size_t at = place_of(c, e);
+	size_t at = find_position(c, e);
 
 	c->count--;
 	memmove(&c->ordered[at], &c->ordered[at + 1], (c->count - at) * sizeof(struct entry *));
 }
 
-static void put_in(struct contacts *c, struct entry *e)
+static void insert_in_order(struct contacts *c, struct entry *e)
 {
-	size_t at = place_of(c, e);
+	size_t at = find_position(c, e);
 
 	if (c->count == c->cap) {
 		c->cap = c->cap ? 2 * c->cap : 16;
@@ -113,7 +113,7 @@ static void end_dial(struct entry *e)
 		return;
 	dial_cancel(e->dial);
 	e->dial = NULL;
-	e->of->dialling--;
+	e->owner->dialling--;
 }
 
 static bool is_active(const struct entry *e)
@@ -163,37 +163,37 @@ static void refill_watched(struct contacts *c)
 
 static void entry_free(struct entry *e)
 {
-	unwatch(e->of, e);
+	unwatch(e->owner, e);
 	free(e->hints);
 	end_dial(e);
-	HASH_DEL(e->of->table, e);
+	HASH_DEL(e->owner->table, e);
 	buf_deinit(&e->raw);
 	free(e);
 }
 
 /* What is in `take_raw` parses. */
-static struct entry *set(struct contacts *c, struct buf *take_raw)
+static struct entry *set_entry(struct contacts *c, struct buf *take_raw)
 {
 	struct contact what;
 	struct entry *e;
 
 	(void)contact_parse(buf_bytes(take_raw), &what);
-	e = find(c, &what.peer);
+	e = find_entry(c, &what.peer);
 	if (e) {
-		take_out(c, e);
+		remove_from_order(c, e);
 		buf_deinit(&e->raw);
 	} else {
 		e = xcalloc(1, sizeof(*e));
-		e->of = c;
-		e->again = MONO_ZERO;
+		e->owner = c;
+		e->next_dial_at = MONO_ZERO;
 		e->c.peer = what.peer;
 		HASH_ADD(hh, c->table, c.peer, sizeof(e->c.peer), e);
 	}
 	e->raw = *take_raw;
 	e->c = what;
-	e->kept_ms = what.seen_ms;
+	e->stored_seen_ms = what.seen_ms;
 	(void)text_copy(e->name, sizeof(e->name), what.name);
-	put_in(c, e);
+	insert_in_order(c, e);
 	return e;
 }
 
@@ -201,14 +201,14 @@ static struct entry *set(struct contacts *c, struct buf *take_raw)
 
 enum contact_status contacts_get_status(const struct contacts *c, const struct peer_id *peer)
 {
-	const struct entry *e = find(c, peer);
+	const struct entry *e = find_entry(c, peer);
 
 	return !e || e->c.is_removed ? CONTACTS_UNKNOWN : e->c.is_blocked ? CONTACTS_BLOCKED : CONTACTS_KNOWN;
 }
 
 const struct contact *contacts_get(const struct contacts *c, const struct peer_id *peer)
 {
-	const struct entry *e = find(c, peer);
+	const struct entry *e = find_entry(c, peer);
 
 	return e ? &e->c : NULL;
 }
@@ -221,7 +221,7 @@ const struct contact *contacts_find_by_name(const struct contacts *c, struct byt
 	if (!contact_name_is_valid(name))
 		return NULL;
 	(void)text_copy(like.name, sizeof(like.name), name);
-	at = place_of(c, &like); /* no id comes before all others */
+	at = find_position(c, &like); /* no id comes before all others */
 	return at < c->count && strcasecmp(c->ordered[at]->name, like.name) == 0 ? &c->ordered[at]->c : NULL;
 }
 
@@ -232,21 +232,21 @@ const struct contact *contacts_at(const struct contacts *c, size_t i)
 
 const char *contacts_name(const struct contacts *c, const struct peer_id *peer)
 {
-	const struct entry *e = find(c, peer);
+	const struct entry *e = find_entry(c, peer);
 
 	return e && !e->c.is_removed && e->name[0] ? e->name : NULL;
 }
 
 int contacts_error(const struct contacts *c, const struct peer_id *peer)
 {
-	const struct entry *e = find(c, peer);
+	const struct entry *e = find_entry(c, peer);
 
 	return e ? e->err : 0;
 }
 
 bool contacts_is_watched(const struct contacts *c, const struct peer_id *peer)
 {
-	const struct entry *e = find(c, peer);
+	const struct entry *e = find_entry(c, peer);
 
 	return e && e->is_watched;
 }
@@ -262,7 +262,7 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 {
 	struct buf raw = BUF_INIT;
 	struct entry *e;
-	int err = c->count >= CONTACTS_MAX && !find(c, before) ? P2P_ERR_FULL : contact_encode(&raw, what);
+	int err = c->count >= CONTACTS_MAX && !find_entry(c, before) ? P2P_ERR_FULL : contact_encode(&raw, what);
 
 	if (err) {
 		buf_deinit(&raw);
@@ -272,7 +272,7 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what->peer), buf_bytes(&raw), fn, arg);
 	if (!peer_id_eq(before, &what->peer))
 		contacts_drop(c, before, NULL, NULL);
-	e = set(c, &raw); /* `what` may have borrowed from either, and is not looked at any more */
+	e = set_entry(c, &raw); /* `what` may have borrowed from either, and is not looked at any more */
 	end_dial(e); /* the address may be new */
 	if (is_active(e)) {
 		watch(c, e);
@@ -281,7 +281,7 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 		refill_watched(c);
 	}
 	e->failures = 0;
-	e->again = MONO_ZERO;
+	e->next_dial_at = MONO_ZERO;
 	c->o.on_changed(c->o.arg, &e->c.peer);
 	contacts_on_demand(c, &e->c.peer);
 	return 0;
@@ -290,36 +290,36 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 void contacts_drop(struct contacts *c, const struct peer_id *peer, msgdb_fn *fn, void *arg)
 {
 	struct peer_id gone = *peer; /* it may be the entry's own */
-	struct entry *e = find(c, peer);
+	struct entry *e = find_entry(c, peer);
 
 	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&gone), BYTES_NONE, fn, arg);
 	if (!e)
 		return;
-	take_out(c, e);
+	remove_from_order(c, e);
 	entry_free(e);
 	refill_watched(c);
 	c->o.on_changed(c->o.arg, &gone);
 }
 
 /* Small news: lost without harm. */
-static void keep_seen(struct contacts *c, struct entry *e)
+static void store_seen_time(struct contacts *c, struct entry *e)
 {
 	struct contact what = e->c;
 	struct buf raw = BUF_INIT;
 
 	what.seen_ms = unix_ms(c);
-	if (what.seen_ms - e->kept_ms < SEEN_MS || contact_encode(&raw, &what)) {
+	if (what.seen_ms - e->stored_seen_ms < SEEN_MS || contact_encode(&raw, &what)) {
 		e->c.seen_ms = what.seen_ms;
 		buf_deinit(&raw);
 		return;
 	}
 	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
-	(void)set(c, &raw);
+	(void)set_entry(c, &raw);
 }
 
 void contacts_learn(struct contacts *c, const struct identify_news *news)
 {
-	struct entry *e = find(c, news->peer);
+	struct entry *e = find_entry(c, news->peer);
 	struct buf learned = BUF_INIT, raw = BUF_INIT;
 	struct maddr fresh[1 + SELF_ADDRS_MAX];
 	struct swarm_conn conn;
@@ -337,7 +337,7 @@ void contacts_learn(struct contacts *c, const struct identify_news *news)
 	what.learned = buf_bytes(&learned);
 	if (!bytes_eq(what.learned, e->c.learned) && contact_encode(&raw, &what) == 0) {
 		msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
-		(void)set(c, &raw);
+		(void)set_entry(c, &raw);
 	} else {
 		buf_deinit(&raw);
 	}
@@ -346,17 +346,17 @@ void contacts_learn(struct contacts *c, const struct identify_news *news)
 
 /* ---- the way to them ---- */
 
-static void on_counted(void *arg, const struct msgdb_result *a);
+static void on_backlogs(void *arg, const struct msgdb_result *a);
 
-static void look(struct contacts *c)
+static void check_dials(struct contacts *c)
 {
-	if (c->is_asking || c->is_stopping)
+	if (c->is_querying || c->is_stopping)
 		return;
-	c->is_asking = true;
-	msgdb_get_backlogs(c->o.msgdb, on_counted, c);
+	c->is_querying = true;
+	msgdb_get_backlogs(c->o.msgdb, on_backlogs, c);
 }
 
-static void look_at(struct contacts *c, mono_t when)
+static void schedule_check(struct contacts *c, mono_t when)
 {
 	if (!timer_is_armed(&c->timer) || mono_before(when, timer_when(&c->timer)))
 		loop_timer_set(c->o.loop, &c->timer, when);
@@ -365,7 +365,7 @@ static void look_at(struct contacts *c, mono_t when)
 static void on_timer(void *arg, mono_t now)
 {
 	(void)now;
-	look(arg);
+	check_dials(arg);
 }
 
 static void on_dialled(void *arg, const struct dial_result *r)
@@ -373,12 +373,12 @@ static void on_dialled(void *arg, const struct dial_result *r)
 	struct entry *e = arg;
 
 	e->dial = NULL;
-	e->of->dialling--;
+	e->owner->dialling--;
 	e->err = r->err;
 	log_debug("MESSAGE", "contact_dialled", kv_peer("peer_id", &e->c.peer), kv_err("error", r->err));
-	if (r->err && e->of->o.on_lost)
-		e->of->o.on_lost(e->of->o.arg, &e->c.peer);
-	look_at(e->of, loop_now(e->of->o.loop)); /* others may have waited for their turn */
+	if (r->err && e->owner->o.on_lost)
+		e->owner->o.on_lost(e->owner->o.arg, &e->c.peer);
+	schedule_check(e->owner, loop_now(e->owner->o.loop)); /* others may have waited for their turn */
 }
 
 static size_t add_address(const struct contacts *c, struct maddr *addrs, size_t count, const struct maddr *a)
@@ -411,7 +411,7 @@ static void dial(struct contacts *c, struct entry *e)
 	for (size_t i = 0; i < e->hint_count && i < CONTACTS_HINTS_MAX; i++)
 		req.addr_count = add_address(c, addrs, req.addr_count, &e->hints[i]);
 	e->dialled_at = loop_now(c->o.loop);
-	e->again = mono_add_ms(e->dialled_at, rng_jitter(swarm_rng(c->o.swarm), contact_retry_ms(e->failures++), 20));
+	e->next_dial_at = mono_add_ms(e->dialled_at, rng_jitter(swarm_rng(c->o.swarm), contact_retry_ms(e->failures++), 20));
 	if (dialer_dial(c->o.dialer, &req, &e->dial))
 		e->dial = NULL; /* too many dials are under way: later */
 	else
@@ -424,39 +424,39 @@ static mono_t dial_if_due(struct contacts *c, struct entry *e, mono_t now)
 	if (!e || e->dial || !is_active(e) || swarm_find(c->o.swarm, &e->c.peer) ||
 		core_is_member(c->o.core, &e->c.peer))
 		return MONO_NEVER;
-	if (mono_reached(e->again, now) && c->dialling < CONTACTS_DIALS_MAX)
+	if (mono_reached(e->next_dial_at, now) && c->dialling < CONTACTS_DIALS_MAX)
 		dial(c, e);
-	return e->dial || mono_reached(e->again, now) ? MONO_NEVER : e->again;
+	return e->dial || mono_reached(e->next_dial_at, now) ? MONO_NEVER : e->next_dial_at;
 }
 
 /* Contacts with waiting messages get the free dials first. */
-static void on_counted(void *arg, const struct msgdb_result *a)
+static void on_backlogs(void *arg, const struct msgdb_result *a)
 {
 	struct contacts *c = arg;
 	mono_t now = loop_now(c->o.loop), next = MONO_NEVER;
 
-	c->is_asking = false;
+	c->is_querying = false;
 	if (c->is_stopping)
 		return;
 	for (size_t i = 0; i < a->backlog_count; i++)
 		if (a->backlogs[i].out)
-			next = mono_min(next, dial_if_due(c, find(c, &a->backlogs[i].peer), now));
+			next = mono_min(next, dial_if_due(c, find_entry(c, &a->backlogs[i].peer), now));
 	for (size_t i = 0; i < c->watched_count; i++)
 		next = mono_min(next, dial_if_due(c, c->watched[i], now));
 	if (next.ns != MONO_NEVER.ns)
-		look_at(c, next);
+		schedule_check(c, next);
 }
 
 /* Dials it as soon as the minimum interval between two dials allows. */
 static void end_backoff(struct contacts *c, struct entry *e)
 {
-	e->again = mono_min(e->again, mono_add_ms(e->dialled_at, CONTACT_RETRY_MS_MIN));
-	look_at(c, mono_max(e->again, loop_now(c->o.loop)));
+	e->next_dial_at = mono_min(e->next_dial_at, mono_add_ms(e->dialled_at, CONTACT_RETRY_MS_MIN));
+	schedule_check(c, mono_max(e->next_dial_at, loop_now(c->o.loop)));
 }
 
 void contacts_add_hint(struct contacts *c, const struct peer_id *peer, const struct maddr *addr)
 {
-	struct entry *e = find(c, peer);
+	struct entry *e = find_entry(c, peer);
 
 	if (!e || !is_active(e))
 		return;
@@ -479,35 +479,35 @@ void contacts_retry(struct contacts *c)
 
 void contacts_on_demand(struct contacts *c, const struct peer_id *peer)
 {
-	struct entry *e = find(c, peer);
+	struct entry *e = find_entry(c, peer);
 	mono_t soon;
 
 	if (!e || e->dial || e->c.is_removed || e->c.is_blocked || swarm_find(c->o.swarm, peer))
 		return;
 	/* Somebody is at it: what was in vain for long gets another chance, but not with each message. */
 	soon = e->failures ? mono_add_ms(loop_now(c->o.loop), CONTACTS_REDIAL_MS_MIN) : loop_now(c->o.loop);
-	e->again = mono_min(e->again, soon);
-	look_at(c, e->again);
+	e->next_dial_at = mono_min(e->next_dial_at, soon);
+	schedule_check(c, e->next_dial_at);
 }
 
 void contacts_on_activity(struct contacts *c, const struct peer_id *peer)
 {
-	struct entry *e = find(c, peer);
+	struct entry *e = find_entry(c, peer);
 
 	if (!e)
 		return;
 	e->failures = 0;
 	e->err = 0;
-	e->again = MONO_ZERO;
+	e->next_dial_at = MONO_ZERO;
 }
 
 void contacts_on_connection_change(struct contacts *c, const struct peer_id *peer)
 {
-	struct entry *e = find(c, peer);
+	struct entry *e = find_entry(c, peer);
 
 	if (!e || e->c.is_removed || e->c.is_blocked)
 		return;
-	keep_seen(c, e);
+	store_seen_time(c, e);
 	if (swarm_find(c->o.swarm, peer)) {
 		if (!e->up_at.ns)
 			e->up_at = loop_now(c->o.loop);
@@ -517,7 +517,7 @@ void contacts_on_connection_change(struct contacts *c, const struct peer_id *pee
 	if (e->up_at.ns && mono_since_ms(loop_now(c->o.loop), e->up_at) >= STABLE_MS)
 		contacts_on_activity(c, peer);
 	e->up_at = MONO_ZERO;
-	look_at(c, mono_max(e->again, loop_now(c->o.loop)));
+	schedule_check(c, mono_max(e->next_dial_at, loop_now(c->o.loop)));
 }
 
 /* ---- life ---- */
@@ -531,7 +531,7 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 	for (size_t i = 0; i < a->count; i++) {
 		struct buf raw = BUF_INIT;
 
-		if (contact_parse(a->rows[i].raw, &what) || find(c, &what.peer)) /* somebody was quicker */
+		if (contact_parse(a->rows[i].raw, &what) || find_entry(c, &what.peer)) /* somebody was quicker */
 			continue;
 		like = contacts_find_by_name(c, what.name);
 		if (like && like->added_ms > what.added_ms)
@@ -539,14 +539,14 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 		if (like)
 			contacts_drop(c, &like->peer, NULL, NULL);
 		(void)buf_put(&raw, a->rows[i].raw); /* no maximum */
-		watch(c, set(c, &raw));
+		watch(c, set_entry(c, &raw));
 	}
 	c->o.on_loaded(c->o.arg);
 	/* Some were quicker than the disk. */
 	for (size_t i = 0; i < c->count; i++)
 		if (swarm_find(c->o.swarm, &c->ordered[i]->c.peer))
 			c->o.on_changed(c->o.arg, &c->ordered[i]->c.peer);
-	look(c);
+	check_dials(c);
 }
 
 struct contacts *contacts_new(const struct contacts_opts *o)

@@ -9,15 +9,15 @@
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 
-#define AGAIN_MS_MIN 500    /* after a stream that failed; four times as long after each further one */
-#define AGAIN_MS_MAX 60000
+#define RETRY_MS_MIN 500    /* after a stream that failed; four times as long after each further one */
+#define RETRY_MS_MAX 60000
 #define FAILURES_MAX 8      /* in a row, with its sender connected: it is given up */
-#define LANDED_MAX   4      /* that others may still have pieces of; the oldest goes */
-#define LANDED_MS    600000 /* and no longer than this */
+#define FINISHED_MAX   4      /* that others may still have pieces of; the oldest goes */
+#define FINISHED_MS    600000 /* and no longer than this */
 
 /* A piece on its way to the disk. */
-struct writing {
-	struct writing *next;
+struct piece_write {
+	struct piece_write *next;
 	uint32_t piece;
 	struct peer_id from;
 	struct buf owner; /* of `data` */
@@ -32,10 +32,10 @@ static bool is_directory(const struct download *c)
 
 /* ---- its end ---- */
 
-static void forget_pieces(struct writing **list)
+static void free_writes(struct piece_write **list)
 {
 	while (*list) {
-		struct writing *w = *list;
+		struct piece_write *w = *list;
 
 		*list = w->next;
 		buf_deinit(&w->owner);
@@ -50,32 +50,32 @@ static void download_free(struct download *c)
 	free(c->list);
 	free(c->pieces);
 	free(c->checked);
-	forget_pieces(&c->spare);
-	forget_pieces(&c->waiting);
-	forget_pieces(&c->batch);
+	free_writes(&c->spare);
+	free_writes(&c->waiting);
+	free_writes(&c->batch);
 	free(c);
 }
 
 void download_close(struct download *c)
 {
 	sources_close(c);
-	loop_timer_stop(c->f->o.loop, &c->again);
+	loop_timer_stop(c->f->o.loop, &c->timer);
 	list_remove(&c->node);
 	c->f->download_count--;
-	c->is_over = true;
-	if (c->errands == 0)
+	c->is_closed = true;
+	if (c->jobs == 0)
 		download_free(c);
 }
 
 /* First in each errand's return. False: there is nothing to go on with. */
-static bool is_back(struct download *c)
+static bool finish_job(struct download *c)
 {
 	bool is_open = files_finish_job(c->f);
 
-	c->errands--;
-	if (is_open && !c->is_over)
+	c->jobs--;
+	if (is_open && !c->is_closed)
 		return true;
-	if (c->errands == 0)
+	if (c->jobs == 0)
 		download_free(c);
 	return false;
 }
@@ -91,7 +91,7 @@ void download_refuse(struct download *c, const char *why)
 	files_process_offers(f);
 }
 
-static void refuse_disk(struct download *c, int err)
+static void refuse_for_disk_error(struct download *c, int err)
 {
 	download_refuse(c, err == P2P_ERR_FULL ? "not enough disk space: 10% of the recipient's disk must stay free"
 		: err == P2P_ERR_EXISTS  ? "the recipient's inbox holds too many files with this name"
@@ -102,36 +102,36 @@ static void refuse_disk(struct download *c, int err)
 
 /* ---- complete ---- */
 
-static void forget(struct download *c)
+static void free_finished(struct download *c)
 {
-	loop_timer_stop(c->f->o.loop, &c->again);
+	loop_timer_stop(c->f->o.loop, &c->timer);
 	list_remove(&c->node);
-	c->f->landed_count--;
+	c->f->finished_count--;
 	download_free(c);
 }
 
-static void on_old(void *arg, mono_t now)
+static void on_finished_expired(void *arg, mono_t now)
 {
 	(void)now;
-	forget(arg);
+	free_finished(arg);
 }
 
 /* It is done with, but others may want pieces of it. */
-static void keep(struct download *c)
+static void keep_as_source(struct download *c)
 {
 	struct files *f = c->f;
 
 	close(c->fd);
-	forget_pieces(&c->spare);
+	free_writes(&c->spare);
 	c->fd = -1;
-	c->is_landed = true;
+	c->is_published = true;
 	list_remove(&c->node);
 	f->download_count--;
-	list_append(&f->landed, &c->node);
-	if (++f->landed_count > LANDED_MAX)
-		forget(list_entry(list_first(&f->landed), struct download, node));
-	c->again = TIMER(on_old, c);
-	loop_timer_in_ms(f->o.loop, &c->again, LANDED_MS);
+	list_append(&f->finished, &c->node);
+	if (++f->finished_count > FINISHED_MAX)
+		free_finished(list_entry(list_first(&f->finished), struct download, node));
+	c->timer = TIMER(on_finished_expired, c);
+	loop_timer_in_ms(f->o.loop, &c->timer, FINISHED_MS);
 }
 
 static void on_confirmed(void *arg, const struct msgdb_result *a)
@@ -140,25 +140,25 @@ static void on_confirmed(void *arg, const struct msgdb_result *a)
 	struct files *f = c->f;
 
 	(void)a; /* an error of the disk: it is found again, with its name, and confirmed then */
-	if (!is_back(c))
+	if (!finish_job(c))
 		return;
 	(void)unlink(c->part);
 	if (is_directory(c))
 		file_disk_unpack_clean(c->part);
 	files_clear_accepted(f, &c->id);
-	if (c->has_list && !is_directory(c))
-		keep(c);
+	if (c->has_hashes && !is_directory(c))
+		keep_as_source(c);
 	else /* it had landed before a restart, or its pieces are gone with the archive */
 		download_close(c);
 	files_process_offers(f);
 }
 
 /* The sender is told when that is written down. */
-static void confirm(struct download *c)
+static void confirm_offer(struct download *c)
 {
 	c->is_busy = true;
-	c->errands++;
-	c->f->errands++;
+	c->jobs++;
+	c->f->jobs++;
 	messenger_mark_read(c->f->o.messenger, &c->id, on_confirmed, c);
 }
 
@@ -166,8 +166,8 @@ static void on_name_queued(void *arg, int err, const struct message_id *id)
 {
 	(void)err; /* the sender then learns only that the file has arrived */
 	(void)id;
-	if (is_back(arg))
-		confirm(arg);
+	if (finish_job(arg))
+		confirm_offer(arg);
 }
 
 /* The name is queued before the receipt, so a sender that waits for the receipt has the name by then. */
@@ -176,50 +176,50 @@ static void report_name(struct download *c)
 	struct message m = {.to = *download_sender(c), .topic = BYTES_LIT(FILE_STORED_TOPIC)};
 	struct buf body = BUF_INIT;
 
-	file_stored_print(&body, &c->id, strrchr(c->landed, '/') + 1);
+	file_stored_print(&body, &c->id, strrchr(c->final_path, '/') + 1);
 	m.body = buf_bytes(&body);
 	c->is_busy = true;
-	c->errands++;
-	c->f->errands++;
+	c->jobs++;
+	c->f->jobs++;
 	if (messenger_send(c->f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_name_queued, c))
 		on_name_queued(c, P2P_ERR_INVALID, NULL);
 	buf_deinit(&body);
 }
 
-static void land(void *arg)
+static void publish_file(void *arg)
 {
 	struct download *c = arg;
 
-	c->err = is_directory(c) ? file_disk_unpack(c->fd, c->part, &c->offer, c->landed, sizeof(c->landed))
-				 : file_disk_publish(c->fd, c->part, &c->offer, c->landed, sizeof(c->landed));
+	c->err = is_directory(c) ? file_disk_unpack(c->fd, c->part, &c->offer, c->final_path, sizeof(c->final_path))
+				 : file_disk_publish(c->fd, c->part, &c->offer, c->final_path, sizeof(c->final_path));
 }
 
-static void on_landed(void *arg)
+static void on_published(void *arg)
 {
 	struct download *c = arg;
-	struct files_event news = {.kind = FILES_RECEIVED, .id = &c->id, .peer = download_sender(c), .offer = &c->offer, .bytes = c->offer.size,
-		.path = c->landed};
+	struct files_event event = {.kind = FILES_RECEIVED, .id = &c->id, .peer = download_sender(c), .offer = &c->offer, .bytes = c->offer.size,
+		.path = c->final_path};
 
-	if (!is_back(c))
+	if (!finish_job(c))
 		return;
 	c->is_busy = false;
 	if (c->err) {
-		refuse_disk(c, c->err);
+		refuse_for_disk_error(c, c->err);
 		return;
 	}
-	log_info("MESSAGE", "file_landed", kv_peer("peer_id", download_sender(c)), kv_text("path", c->landed),
+	log_info("MESSAGE", "file_landed", kv_peer("peer_id", download_sender(c)), kv_text("path", c->final_path),
 		kv_int("bytes", (int64_t)c->offer.size));
-	c->f->o.on_news(c->f->o.arg, &news);
+	c->f->o.on_news(c->f->o.arg, &event);
 	if (c->offer.attributes.is_known)
 		report_name(c);
 	else
-		confirm(c);
+		confirm_offer(c);
 }
 
-static void errand(struct download *c, void (*work)(void *arg), void (*done)(void *arg))
+static void start_job(struct download *c, void (*work)(void *arg), void (*done)(void *arg))
 {
 	c->is_busy = true;
-	c->errands++;
+	c->jobs++;
 	files_start_job(c->f, work, done, c);
 }
 
@@ -227,7 +227,7 @@ static void errand(struct download *c, void (*work)(void *arg), void (*done)(voi
 
 void download_retry_later(struct download *c, int err)
 {
-	int64_t ms = AGAIN_MS_MIN;
+	int64_t ms = RETRY_MS_MIN;
 
 	log_debug("MESSAGE", "file_interrupted", kv_peer("peer_id", download_sender(c)), kv_err("reason", err));
 	if (c->failures == FAILURES_MAX) {
@@ -239,10 +239,10 @@ void download_retry_later(struct download *c, int err)
 		return;
 	}
 	source_close(&c->sources[0]);
-	for (unsigned i = 0; i < c->failures && ms < AGAIN_MS_MAX; i++)
+	for (unsigned i = 0; i < c->failures && ms < RETRY_MS_MAX; i++)
 		ms *= 4;
 	c->failures++;
-	loop_timer_in_ms(c->f->o.loop, &c->again, ms < AGAIN_MS_MAX ? ms : AGAIN_MS_MAX);
+	loop_timer_in_ms(c->f->o.loop, &c->timer, ms < RETRY_MS_MAX ? ms : RETRY_MS_MAX);
 }
 
 /* All that came while the disk was busy goes at once: where processors are busy, each way to another thread costs. */
@@ -250,56 +250,56 @@ static void write_batch(void *arg)
 {
 	struct download *c = arg;
 
-	for (struct writing *w = c->batch; w; w = w->next)
+	for (struct piece_write *w = c->batch; w; w = w->next)
 		w->err = file_disk_put(c->fd, w->piece, w->data, &c->list[w->piece]);
 }
 
-static uint64_t bytes_there(const struct download *c)
+static uint64_t count_stored_bytes(const struct download *c)
 {
-	return c->there == c->count ? c->offer.size : (uint64_t)c->there * FILE_PIECE_BYTES;
+	return c->pieces_stored == c->count ? c->offer.size : (uint64_t)c->pieces_stored * FILE_PIECE_BYTES;
 }
 
-static void tell(struct download *c)
+static void report_progress(struct download *c)
 {
-	const struct files_event news = {.kind = FILES_DOWNLOADING, .id = &c->id, .peer = download_sender(c), .offer = &c->offer,
-		.bytes = bytes_there(c)};
+	const struct files_event event = {.kind = FILES_DOWNLOADING, .id = &c->id, .peer = download_sender(c), .offer = &c->offer,
+		.bytes = count_stored_bytes(c)};
 	mono_t now = loop_now(c->f->o.loop);
 
-	if (!mono_reached(mono_add_ms(c->told, FILES_PROGRESS_MS), now))
+	if (!mono_reached(mono_add_ms(c->reported_at, FILES_PROGRESS_MS), now))
 		return;
-	c->told = now;
-	c->f->o.on_news(c->f->o.arg, &news);
+	c->reported_at = now;
+	c->f->o.on_news(c->f->o.arg, &event);
 }
 
 /* From a sender whose bytes arrive as they were sent, more of them would be no better; it has the right ones where others have
  * not. 0, or why nothing will come of the file. */
-static int judge(struct download *c, const struct writing *w)
+static int handle_write_result(struct download *c, const struct piece_write *w)
 {
 	if (w->err != P2P_ERR_MISMATCH || peer_id_eq(&w->from, download_sender(c)))
 		return w->err;
 	log_info("MESSAGE", "file_piece_wrong", kv_peer("peer_id", &w->from), kv_text("name", c->offer.name));
-	c->pieces[w->piece].is_for_sender = true;
+	c->pieces[w->piece].needs_sender = true;
 	source_exclude(c, &w->from);
 	return 0;
 }
 
-static void write_more(struct download *c);
+static void start_next_batch(struct download *c);
 
 static void on_written(void *arg)
 {
 	struct download *c = arg;
-	struct writing *w;
+	struct piece_write *w;
 	int err = 0;
 
-	if (!is_back(c))
+	if (!finish_job(c))
 		return;
 	while ((w = c->batch)) {
 		c->batch = w->next;
-		c->on_way--;
-		c->pieces[w->piece].state = w->err ? MISSING : THERE;
-		c->there += !w->err;
-		c->news = w->err ? c->news : w->piece + 1;
-		err = err ? err : judge(c, w);
+		c->in_flight--;
+		c->pieces[w->piece].state = w->err ? PIECE_MISSING : PIECE_STORED;
+		c->pieces_stored += !w->err;
+		c->new_piece = w->err ? c->new_piece : w->piece + 1;
+		err = err ? err : handle_write_result(c, w);
 		w->next = c->spare;
 		c->spare = w;
 	}
@@ -308,29 +308,29 @@ static void on_written(void *arg)
 		return;
 	}
 	if (err) {
-		refuse_disk(c, err);
+		refuse_for_disk_error(c, err);
 		return;
 	}
 	c->failures = 0;
-	tell(c);
-	write_more(c);
+	report_progress(c);
+	start_next_batch(c);
 	download_continue(c);
 }
 
-static void write_more(struct download *c)
+static void start_next_batch(struct download *c)
 {
 	if (c->batch || !c->waiting)
 		return;
 	c->batch = c->waiting;
 	c->waiting = NULL;
-	c->errands++;
+	c->jobs++;
 	files_start_job(c->f, write_batch, on_written, c);
 }
 
 void download_write_piece(struct source *x, uint32_t piece, struct bytes data)
 {
 	struct download *c = x->c;
-	struct writing *w = c->spare ? c->spare : xcalloc(1, sizeof(*w));
+	struct piece_write *w = c->spare ? c->spare : xcalloc(1, sizeof(*w));
 
 	c->spare = w->next;
 	w->piece = piece;
@@ -341,13 +341,13 @@ void download_write_piece(struct source *x, uint32_t piece, struct bytes data)
 		(void)buf_put(&w->owner, data); /* no maximum; its length is right */
 		w->data = buf_bytes(&w->owner);
 	}
-	c->pieces[piece].state = WRITING;
+	c->pieces[piece].state = PIECE_WRITING;
 	w->next = c->waiting;
 	c->waiting = w;
-	write_more(c);
+	start_next_batch(c);
 }
 
-static void check(void *arg)
+static void check_stored_pieces(void *arg)
 {
 	struct download *c = arg;
 
@@ -358,16 +358,16 @@ static void on_checked(void *arg)
 {
 	struct download *c = arg;
 
-	if (!is_back(c))
+	if (!finish_job(c))
 		return;
 	c->is_busy = false;
 	for (uint32_t i = 0; i < c->count; i++)
 		if (c->checked[i]) {
-			c->pieces[i].state = THERE;
-			c->there++;
+			c->pieces[i].state = PIECE_STORED;
+			c->pieces_stored++;
 		}
 	if (c->err)
-		refuse_disk(c, c->err);
+		refuse_for_disk_error(c, c->err);
 	else
 		download_continue(c);
 }
@@ -381,15 +381,15 @@ bool download_set_hashes(struct download *c, struct bytes data)
 	if (data.len)
 		memcpy(c->list, data.at, data.len);
 	file_hash_list(c->offer.size, c->list, c->count, &root);
-	c->has_list = file_hash_eq(&root, &c->offer.root);
-	if (c->has_list && c->found == FILE_PARTIAL)
-		errand(c, check, on_checked);
-	return c->has_list;
+	c->has_hashes = file_hash_eq(&root, &c->offer.root);
+	if (c->has_hashes && c->found == FILE_PARTIAL)
+		start_job(c, check_stored_pieces, on_checked);
+	return c->has_hashes;
 }
 
 /* ---- from this node to itself, as with @all ---- */
 
-static void copy_own(void *arg)
+static void copy_from_spool(void *arg)
 {
 	struct download *c = arg;
 	char path[FILES_PATH_MAX];
@@ -402,13 +402,13 @@ static void on_copied(void *arg)
 {
 	struct download *c = arg;
 
-	if (!is_back(c))
+	if (!finish_job(c))
 		return;
 	c->is_busy = false;
 	if (c->err)
-		refuse_disk(c, c->err);
+		refuse_for_disk_error(c, c->err);
 	else
-		errand(c, land, on_landed);
+		start_job(c, publish_file, on_published);
 }
 
 /* ---- what is next ---- */
@@ -417,18 +417,18 @@ void download_continue(struct download *c)
 {
 	if (c->is_busy)
 		return;
-	if (c->has_list && c->there == c->count) {
-		loop_timer_stop(c->f->o.loop, &c->again);
+	if (c->has_hashes && c->pieces_stored == c->count) {
+		loop_timer_stop(c->f->o.loop, &c->timer);
 		sources_close(c);
-		errand(c, land, on_landed);
+		start_job(c, publish_file, on_published);
 	} else if (peer_id_eq(download_sender(c), swarm_self(c->f->o.swarm))) {
-		errand(c, copy_own, on_copied);
-	} else if (!timer_is_armed(&c->again)) {
+		start_job(c, copy_from_spool, on_copied);
+	} else if (!timer_is_armed(&c->timer)) {
 		sources_request_pieces(c);
 	}
 }
 
-static void on_again(void *arg, mono_t now)
+static void on_retry(void *arg, mono_t now)
 {
 	(void)now;
 	download_continue(arg);
@@ -436,7 +436,7 @@ static void on_again(void *arg, mono_t now)
 
 /* ---- its beginning ---- */
 
-static void open_it(void *arg)
+static void open_part_file(void *arg)
 {
 	struct download *c = arg;
 
@@ -447,13 +447,13 @@ static void on_open(void *arg)
 {
 	struct download *c = arg;
 
-	if (!is_back(c))
+	if (!finish_job(c))
 		return;
 	c->is_busy = false;
 	if (c->err)
-		refuse_disk(c, c->err);
+		refuse_for_disk_error(c, c->err);
 	else if (c->found == FILE_PUBLISHED)
-		errand(c, land, on_landed);
+		start_job(c, publish_file, on_published);
 	else
 		download_continue(c);
 }
@@ -468,21 +468,21 @@ void download_start(struct files *f, const struct message_id *id, const struct p
 	c->sources[0].peer = *from;
 	c->offer = *offer;
 	c->fd = -1;
-	c->again = TIMER(on_again, c);
-	c->told = MONO_ZERO;
+	c->timer = TIMER(on_retry, c);
+	c->reported_at = MONO_ZERO;
 	c->count = file_pieces(offer->size);
 	c->list = xcalloc(c->count + 1, sizeof(*c->list));
 	c->pieces = xcalloc(c->count + 1, sizeof(*c->pieces));
 	c->checked = xcalloc(c->count + 1, sizeof(*c->checked));
 	files_part_path(f, id, c->part);
-	list_append(&f->comings, &c->node);
+	list_append(&f->downloads, &c->node);
 	f->download_count++;
-	errand(c, open_it, on_open);
+	start_job(c, open_part_file, on_open);
 }
 
-static struct download *by_id(const struct files *f, const struct message_id *id)
+static struct download *find_by_id(const struct files *f, const struct message_id *id)
 {
-	for (struct list *n = f->comings.next; n != &f->comings; n = n->next)
+	for (struct list *n = f->downloads.next; n != &f->downloads; n = n->next)
 		if (message_id_eq(&list_entry(n, struct download, node)->id, id))
 			return list_entry(n, struct download, node);
 	return NULL;
@@ -490,19 +490,19 @@ static struct download *by_id(const struct files *f, const struct message_id *id
 
 bool download_exists(const struct files *f, const struct message_id *id)
 {
-	return by_id(f, id) != NULL;
+	return find_by_id(f, id) != NULL;
 }
 
 uint64_t download_get_progress(const struct files *f, const struct message_id *id)
 {
-	const struct download *c = by_id(f, id);
+	const struct download *c = find_by_id(f, id);
 
-	return c ? bytes_there(c) : 0;
+	return c ? count_stored_bytes(c) : 0;
 }
 
 bool download_cancel(struct files *f, const struct message_id *id)
 {
-	struct download *c = by_id(f, id);
+	struct download *c = find_by_id(f, id);
 
 	if (!c)
 		return false;
@@ -515,22 +515,22 @@ bool download_cancel(struct files *f, const struct message_id *id)
 
 void download_resume_from(struct files *f, const struct peer_id *peer)
 {
-	list_each(node, &f->comings) {
+	list_each(node, &f->downloads) {
 		struct download *c = list_entry(node, struct download, node);
 
 		if (!peer_id_eq(download_sender(c), peer) || c->sources[0].s)
 			continue;
-		loop_timer_stop(f->o.loop, &c->again);
+		loop_timer_stop(f->o.loop, &c->timer);
 		download_continue(c);
 	}
 }
 
-static const struct download *find(const struct list *in, const struct file_hash *root, uint32_t piece)
+static const struct download *find_with_piece(const struct list *in, const struct file_hash *root, uint32_t piece)
 {
 	for (const struct list *n = in->next; n != in; n = n->next) {
 		const struct download *c = list_entry(n, struct download, node);
 
-		if (file_hash_eq(&c->offer.root, root) && piece < c->count && c->pieces[piece].state == THERE)
+		if (file_hash_eq(&c->offer.root, root) && piece < c->count && c->pieces[piece].state == PIECE_STORED)
 			return c;
 	}
 	return NULL;
@@ -539,13 +539,13 @@ static const struct download *find(const struct list *in, const struct file_hash
 bool download_find_piece(const struct files *f, const struct file_request *w, struct piece_location *ret)
 {
 	uint32_t piece = w->number - 1; /* the list is its sender's to give */
-	const struct download *c = find(&f->comings, &w->root, piece);
+	const struct download *c = find_with_piece(&f->downloads, &w->root, piece);
 
 	if (!c)
-		c = find(&f->landed, &w->root, piece);
+		c = find_with_piece(&f->finished, &w->root, piece);
 	if (!c)
 		return false;
-	ret->path = c->is_landed ? c->landed : c->part;
+	ret->path = c->is_published ? c->final_path : c->part;
 	ret->fd = c->fd;
 	ret->size = c->offer.size;
 	ret->hash = c->list[piece];
@@ -554,8 +554,8 @@ bool download_find_piece(const struct files *f, const struct file_request *w, st
 
 void downloads_free(struct files *f)
 {
-	list_each(node, &f->comings)
+	list_each(node, &f->downloads)
 		download_close(list_entry(node, struct download, node));
-	list_each(node, &f->landed)
-		forget(list_entry(node, struct download, node));
+	list_each(node, &f->finished)
+		free_finished(list_entry(node, struct download, node));
 }

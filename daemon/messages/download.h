@@ -11,12 +11,12 @@
 #define DOWNLOAD_WINDOW     5  /* pieces that are asked for or being written: what a file takes of memory */
 #define DOWNLOAD_SOURCES_MAX 12 /* its sender, and others that have pieces; beyond: the sender gives them */
 
-enum piece_state { MISSING, ASKED, WRITING, THERE };
+enum piece_state { PIECE_MISSING, PIECE_REQUESTED, PIECE_WRITING, PIECE_STORED };
 
 struct piece {
 	uint8_t state;     /* enum piece_state */
 	uint8_t by;        /* of an asked one: its source */
-	bool is_for_sender; /* somebody else did not give it */
+	bool needs_sender; /* somebody else did not give it */
 };
 
 /* Who gives pieces of it. */
@@ -26,8 +26,8 @@ struct source {
 	struct stream *s; /* NULL: none is open */
 	struct frames in;
 	struct unsent out;
-	size_t asked;     /* that it has not answered */
-	bool is_out;      /* it did not give what it was asked for: not asked again */
+	size_t pending;     /* that it has not answered */
+	bool is_excluded;      /* it did not give what it was asked for: not asked again */
 	bool is_relayed;  /* the last stream was opened on a relayed connection */
 };
 
@@ -39,23 +39,23 @@ struct download {
 	char part[FILES_PATH_MAX]; /* where it lies until it is complete */
 	int fd;
 	enum file_progress found;
-	uint32_t count, there;
-	uint32_t next, in_a_row; /* to be asked for */
-	uint32_t news;           /* one that came, as others count them: the sender is told with the next question */
+	uint32_t count, pieces_stored;
+	uint32_t next, run_length; /* to be asked for */
+	uint32_t new_piece;           /* one that came, as others count them: the sender is told with the next question */
 	struct file_hash *list;
 	struct piece *pieces;
-	struct writing *batch, *waiting, *spare; /* pieces: with the disk, for it, and their memory to be used again */
+	struct piece_write *batch, *waiting, *spare; /* pieces: with the disk, for it, and their memory to be used again */
 	bool *checked;  /* by an errand */
-	bool has_list, is_list_asked;
+	bool has_hashes, has_requested_hashes;
 	bool is_busy;   /* an errand is about all of it */
-	bool is_over;   /* the last errand frees it */
-	size_t errands, on_way;
+	bool is_closed;   /* the last errand frees it */
+	size_t jobs, in_flight;
 	struct source sources[DOWNLOAD_SOURCES_MAX]; /* the first is its sender */
 	unsigned failures;  /* in a row */
-	struct timer again; /* armed: not before that. A landed one goes then */
-	mono_t told;
-	char landed[FILES_PATH_MAX]; /* its path in the end */
-	bool is_landed;              /* others may still get pieces of it */
+	struct timer timer; /* armed: not before that. A landed one goes then */
+	mono_t reported_at;
+	char final_path[FILES_PATH_MAX]; /* its path in the end */
+	bool is_published;              /* others may still get pieces of it */
 	int err; /* of that errand */
 };
 

@@ -7,9 +7,9 @@
 #include "proto/base/rng.h"
 #include "proto/p2pos/protocols.h"
 
-#define ANSWER_MS 30000
-#define OTHER_MS  10000 /* of others: then the sender is asked */
-#define IN_A_ROW  8     /* receivers begin anywhere, so that each has what others miss; a disk that turns likes rows */
+#define SENDER_TIMEOUT_MS 30000
+#define PEER_TIMEOUT_MS  10000 /* of others: then the sender is asked */
+#define RUN_PIECES  8     /* receivers begin anywhere, so that each has what others miss; a disk that turns likes rows */
 
 static bool is_sender(const struct source *x)
 {
@@ -26,16 +26,16 @@ void source_close(struct source *x)
 	frames_deinit(&x->in);
 	buf_deinit(&x->out.data);
 	x->out.sent = 0;
-	for (uint32_t i = 0; i < c->count && x->asked; i++)
-		if (c->pieces[i].state == ASKED && &c->sources[c->pieces[i].by] == x) {
-			c->pieces[i].state = MISSING;
-			c->pieces[i].is_for_sender |= !is_sender(x);
-			c->on_way--;
-			x->asked--;
+	for (uint32_t i = 0; i < c->count && x->pending; i++)
+		if (c->pieces[i].state == PIECE_REQUESTED && &c->sources[c->pieces[i].by] == x) {
+			c->pieces[i].state = PIECE_MISSING;
+			c->pieces[i].needs_sender |= !is_sender(x);
+			c->in_flight--;
+			x->pending--;
 		}
-	x->asked = 0;
+	x->pending = 0;
 	if (is_sender(x))
-		c->is_list_asked = false;
+		c->has_requested_hashes = false;
 }
 
 void sources_close(struct download *c)
@@ -49,13 +49,13 @@ void source_exclude(struct download *c, const struct peer_id *peer)
 {
 	for (size_t i = 1; i < DOWNLOAD_SOURCES_MAX; i++)
 		if (c->sources[i].c && peer_id_eq(&c->sources[i].peer, peer)) {
-			c->sources[i].is_out = true;
+			c->sources[i].is_excluded = true;
 			source_close(&c->sources[i]);
 		}
 }
 
 /* Another one is not asked again, its sender a little later. */
-static void lose(struct source *x, int err)
+static void handle_source_failure(struct source *x, int err)
 {
 	struct download *c = x->c;
 
@@ -63,46 +63,46 @@ static void lose(struct source *x, int err)
 		download_retry_later(c, err);
 		return;
 	}
-	x->is_out = true;
+	x->is_excluded = true;
 	source_close(x);
 	download_continue(c);
 }
 
 /* ---- questions ---- */
 
-static void ask(struct source *x, const struct file_request *w)
+static void send_request(struct source *x, const struct file_request *w)
 {
 	struct buf frame = BUF_INIT;
 
 	file_request_encode(&frame, w);
 	frames_put(&x->out.data, buf_bytes(&frame));
 	buf_deinit(&frame);
-	if (x->asked++ == 0)
-		stream_set_deadline(x->s, mono_add_ms(loop_now(x->c->f->o.loop), is_sender(x) ? ANSWER_MS : OTHER_MS));
+	if (x->pending++ == 0)
+		stream_set_deadline(x->s, mono_add_ms(loop_now(x->c->f->o.loop), is_sender(x) ? SENDER_TIMEOUT_MS : PEER_TIMEOUT_MS));
 	unsent_flush(&x->out, x->s);
 }
 
-static void ask_piece(struct source *x, uint32_t i)
+static void request_piece(struct source *x, uint32_t i)
 {
 	struct download *c = x->c;
 	struct file_request w = {.root = c->offer.root, .number = i + 1};
 
 	if (is_sender(x)) {
-		w.allows_referral = !c->pieces[i].is_for_sender;
-		w.has = c->news;
-		w.there = c->there;
-		c->news = 0;
+		w.allows_referral = !c->pieces[i].needs_sender;
+		w.new_piece = c->new_piece;
+		w.pieces_stored = c->pieces_stored;
+		c->new_piece = 0;
 	}
-	c->pieces[i].state = ASKED;
+	c->pieces[i].state = PIECE_REQUESTED;
 	c->pieces[i].by = (uint8_t)(x - c->sources);
-	c->on_way++;
-	ask(x, &w);
+	c->in_flight++;
+	send_request(x, &w);
 }
 
 static int source_open(struct source *x);
 
 /* The one of `peer`; else one that nobody uses, or that has nothing to do. NULL: there is none, or it is not asked again. */
-static struct source *source_of(struct download *c, const struct peer_id *peer)
+static struct source *get_source(struct download *c, const struct peer_id *peer)
 {
 	struct source *idle = NULL;
 
@@ -110,8 +110,8 @@ static struct source *source_of(struct download *c, const struct peer_id *peer)
 		struct source *x = &c->sources[k];
 
 		if (x->c && peer_id_eq(&x->peer, peer))
-			return x->is_out ? NULL : x;
-		if (!x->c || (!idle && !x->is_out && !x->asked))
+			return x->is_excluded ? NULL : x;
+		if (!x->c || (!idle && !x->is_excluded && !x->pending))
 			idle = x;
 	}
 	if (!idle || peer_id_eq(peer, download_sender(c)))
@@ -124,20 +124,20 @@ static struct source *source_of(struct download *c, const struct peer_id *peer)
 }
 
 /* Its sender says that `peer` has it. */
-static void pass_on(struct download *c, uint32_t i, const struct peer_id *peer)
+static void follow_referral(struct download *c, uint32_t i, const struct peer_id *peer)
 {
-	struct source *x = source_of(c, peer);
+	struct source *x = get_source(c, peer);
 
 	if (!x || (!x->s && source_open(x)))
-		c->pieces[i].is_for_sender = true;
+		c->pieces[i].needs_sender = true;
 	else
-		ask_piece(x, i);
+		request_piece(x, i);
 }
 
 /* ---- answers ---- */
 
 /* P2P_ERR_CLOSED: all of the file is refused, and nothing is left of it. Another error: `x` is of no use. */
-static int take(struct source *x, const struct file_response *p)
+static int handle_response(struct source *x, const struct file_response *p)
 {
 	struct download *c = x->c;
 	uint32_t i = p->number - 1;
@@ -149,23 +149,23 @@ static int take(struct source *x, const struct file_response *p)
 	if (p->is_gone)
 		return P2P_ERR_NOT_FOUND;
 	if (p->number == FILE_LIST) {
-		if (!is_sender(x) || c->has_list || !c->is_list_asked)
+		if (!is_sender(x) || c->has_hashes || !c->has_requested_hashes)
 			return P2P_ERR_PROTOCOL;
-		x->asked--;
+		x->pending--;
 		if (download_set_hashes(c, p->data))
 			return 0;
 		download_refuse(c, "the received data does not match the offer");
 		return P2P_ERR_CLOSED;
 	}
-	if (i >= c->count || c->pieces[i].state != ASKED || &c->sources[c->pieces[i].by] != x)
+	if (i >= c->count || c->pieces[i].state != PIECE_REQUESTED || &c->sources[c->pieces[i].by] != x)
 		return P2P_ERR_PROTOCOL;
-	if (p->ask.len ? !is_sender(x) || c->pieces[i].is_for_sender : p->data.len != file_piece_len(c->offer.size, i))
+	if (p->referral.len ? !is_sender(x) || c->pieces[i].needs_sender : p->data.len != file_piece_len(c->offer.size, i))
 		return P2P_ERR_PROTOCOL;
-	x->asked--;
-	if (p->ask.len) {
-		c->pieces[i].state = MISSING;
-		c->on_way--;
-		pass_on(c, i, &p->ask);
+	x->pending--;
+	if (p->referral.len) {
+		c->pieces[i].state = PIECE_MISSING;
+		c->in_flight--;
+		follow_referral(c, i, &p->referral);
 	} else {
 		download_write_piece(x, i, p->data);
 	}
@@ -184,18 +184,18 @@ static void on_data(struct stream *s, struct bytes in)
 	while ((err = frames_next(&x->in, &frame)) == 0) {
 		err = file_response_parse(frame, &part);
 		if (!err)
-			err = take(x, &part);
+			err = handle_response(x, &part);
 		if (err == P2P_ERR_CLOSED)
 			return;
 		if (err)
 			break;
 	}
 	if (err != P2P_ERR_AGAIN) {
-		lose(x, err);
+		handle_source_failure(x, err);
 		return;
 	}
 	stream_set_deadline(s,
-		x->asked ? mono_add_ms(loop_now(c->f->o.loop), is_sender(x) ? ANSWER_MS : OTHER_MS) : MONO_NEVER);
+		x->pending ? mono_add_ms(loop_now(c->f->o.loop), is_sender(x) ? SENDER_TIMEOUT_MS : PEER_TIMEOUT_MS) : MONO_NEVER);
 	download_continue(c);
 }
 
@@ -216,8 +216,8 @@ static void on_gone(struct stream *s, int err)
 	struct source *x = stream_user(s);
 
 	x->s = NULL;
-	if (x->asked)
-		lose(x, err);
+	if (x->pending)
+		handle_source_failure(x, err);
 	else
 		source_close(x); /* it had nothing to do for long */
 }
@@ -242,13 +242,13 @@ static int source_open(struct source *x)
 
 /* ---- what is next ---- */
 
-static bool pick(struct download *c, uint32_t *ret)
+static bool pick_piece(struct download *c, uint32_t *ret)
 {
-	if (c->there + c->on_way == c->count || c->on_way == DOWNLOAD_WINDOW)
+	if (c->pieces_stored + c->in_flight == c->count || c->in_flight == DOWNLOAD_WINDOW)
 		return false;
-	if (c->in_a_row++ % IN_A_ROW == 0)
+	if (c->run_length++ % RUN_PIECES == 0)
 		c->next = (uint32_t)rng_below(swarm_rng(c->f->o.swarm), c->count);
-	while (c->pieces[c->next].state != MISSING)
+	while (c->pieces[c->next].state != PIECE_MISSING)
 		c->next = (c->next + 1) % c->count;
 	*ret = c->next;
 	return true;
@@ -260,7 +260,7 @@ void sources_request_pieces(struct download *c)
 	struct files *f = c->f;
 	uint32_t i = 0;
 
-	while (c->has_list ? pick(c, &i) : !c->is_list_asked) {
+	while (c->has_hashes ? pick_piece(c, &i) : !c->has_requested_hashes) {
 		int err = 0;
 
 		if (!swarm_find(f->o.swarm, &sender->peer)) { /* others take its place; it goes on where it was when its sender is back */
@@ -274,10 +274,10 @@ void sources_request_pieces(struct download *c)
 			download_retry_later(c, err);
 			return;
 		}
-		if (c->has_list)
-			ask_piece(sender, i);
+		if (c->has_hashes)
+			request_piece(sender, i);
 		else
-			ask(sender, &(struct file_request){.root = c->offer.root, .number = FILE_LIST});
-		c->is_list_asked = true;
+			send_request(sender, &(struct file_request){.root = c->offer.root, .number = FILE_LIST});
+		c->has_requested_hashes = true;
 	}
 }

@@ -117,7 +117,7 @@ size_t file_disk_len(uint64_t size, uint32_t number)
 	return number == FILE_LIST ? file_pieces(size) * sizeof(struct file_hash) : file_piece_len(size, number - 1);
 }
 
-int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_hasty, uint8_t *to)
+int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_nonblocking, uint8_t *to)
 {
 	uint64_t from = number == FILE_LIST ? size : (uint64_t)(number - 1) * FILE_PIECE_BYTES;
 	struct stat st;
@@ -126,7 +126,7 @@ int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_hasty, uint8_
 	if (number > file_pieces(size) || fstat(fd, &st) != 0 || st.st_nlink == 0)
 		return P2P_ERR_NOT_FOUND;
 	at = (struct iovec){to, file_disk_len(size, number)};
-	if (!is_hasty)
+	if (!is_nonblocking)
 		return file_disk_read_at(fd, to, at.iov_len, from);
 	/* Some file systems do not know the flag. */
 	return preadv2(fd, &at, 1, (off_t)from, RWF_NOWAIT) == (ssize_t)at.iov_len ? 0 : P2P_ERR_AGAIN;
@@ -157,7 +157,7 @@ int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_progr
 	return err;
 }
 
-int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *ret_there)
+int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *ret_stored)
 {
 	uint8_t *piece = xmalloc(FILE_PIECE_BYTES);
 	uint32_t count = file_pieces(size);
@@ -169,7 +169,7 @@ int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *r
 
 		err = file_disk_read_at(fd, piece, len, (uint64_t)i * FILE_PIECE_BYTES);
 		file_hash_piece(bytes_of(piece, len), &hash);
-		ret_there[i] = !err && file_hash_eq(&hash, &list[i]);
+		ret_stored[i] = !err && file_hash_eq(&hash, &list[i]);
 	}
 	free(piece);
 	return err;

@@ -15,9 +15,9 @@ int file_disk_finish_spooled(const char *path, struct file_offer *ret);
 int file_disk_open_spooled(const char *path, int *ret_fd, uint64_t *ret_size);
 /* How long the piece is, or FILE_LIST. */
 size_t file_disk_len(uint64_t size, uint32_t number);
-/* Writes it to `to`. P2P_ERR_NOT_FOUND when there is none, or the file is deleted. With `is_hasty` it reads from memory alone, for
+/* Writes it to `to`. P2P_ERR_NOT_FOUND when there is none, or the file is deleted. With `is_nonblocking` it reads from memory alone, for
  * the loop's thread: P2P_ERR_AGAIN when the disk has to be asked. */
-int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_hasty, uint8_t *to);
+int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_nonblocking, uint8_t *to);
 
 /* ---- one that arrives ---- */
 
@@ -29,7 +29,7 @@ enum file_progress {
 /* Opens what is there of it, or makes room. P2P_ERR_FULL: less than a tenth of the disk would stay free. */
 int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_progress *ret);
 /* Which pieces are there. */
-int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *ret_there);
+int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *ret_stored);
 /* Appends a piece, counted from 1, of one that is there in part, or that has landed. P2P_ERR_MISMATCH: somebody changed it. */
 int file_disk_read_part(const char *path, uint64_t size, uint32_t number, const struct file_hash *hash, struct buf *out);
 /* P2P_ERR_MISMATCH: it is another one. */

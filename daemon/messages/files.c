@@ -20,16 +20,16 @@
 
 void files_start_job(struct files *f, void (*work)(void *arg), void (*done)(void *arg), void *arg)
 {
-	f->errands++;
+	f->jobs++;
 	thread_pool_run(f->o.loop, work, done, arg);
 }
 
 bool files_finish_job(struct files *f)
 {
-	f->errands--;
+	f->jobs--;
 	if (!f->is_closed)
 		return true;
-	if (f->errands == 0)
+	if (f->jobs == 0)
 		free(f);
 	return false;
 }
@@ -66,14 +66,14 @@ uint64_t files_find_member_conn(const struct files *f, const struct peer_id *pee
 /* ---- the end of an offer ---- */
 
 /* Nobody has to look at it any more, and the other side is not told that it was read. */
-static void set_aside(struct files *f, const struct message_id *id, bool is_out, const struct peer_id *peer)
+static void close_message(struct files *f, const struct message_id *id, bool is_out, const struct peer_id *peer)
 {
 	const struct msgdb_mark mark = {.id = *id, .peer = *peer, .is_out = is_out, .state = MSGDB_READ, .now_ms = files_unix_ms(f)};
 
 	msgdb_mark(messenger_db(f->o.messenger), &mark, NULL, NULL);
 }
 
-static void on_told(void *arg, int err, const struct message_id *id)
+static void on_reason_stored(void *arg, int err, const struct message_id *id)
 {
 	(void)arg;
 	(void)err; /* without it, the other side only sees that nothing comes */
@@ -84,7 +84,7 @@ void files_send_reason(struct files *f, const struct message_id *id, const struc
 {
 	const struct message m = {.to = *to, .topic = BYTES_LIT(FILE_TOPIC), .body = bytes_str(why), .is_reply = true, .in_reply_to = *id};
 
-	(void)messenger_send(f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, true, on_told, NULL);
+	(void)messenger_send(f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, true, on_reason_stored, NULL);
 }
 
 static size_t find_accepted(const struct files *f, const struct message_id *id)
@@ -96,7 +96,7 @@ static size_t find_accepted(const struct files *f, const struct message_id *id)
 	return i;
 }
 
-static void on_forgotten(void *arg, const struct msgdb_result *a)
+static void on_record_deleted(void *arg, const struct msgdb_result *a)
 {
 	(void)arg;
 	(void)a; /* it would be forgotten after the next start */
@@ -109,30 +109,30 @@ void files_clear_accepted(struct files *f, const struct message_id *id)
 	if (i == f->accepted_count)
 		return;
 	f->accepted[i] = f->accepted[--f->accepted_count];
-	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(id->at, sizeof(id->at)), BYTES_NONE, on_forgotten, NULL);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(id->at, sizeof(id->at)), BYTES_NONE, on_record_deleted, NULL);
 }
 
 void files_refuse(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer,
 	const char *why)
 {
-	const struct files_event news = {.kind = FILES_REFUSED, .id = id, .peer = from, .offer = offer, .why = why};
+	const struct files_event event = {.kind = FILES_REFUSED, .id = id, .peer = from, .offer = offer, .why = why};
 
 	log_info("MESSAGE", "file_refused", kv_peer("peer_id", from), kv_text("name", offer->name), kv_text("reason", why));
-	set_aside(f, id, false, from);
+	close_message(f, id, false, from);
 	files_clear_accepted(f, id);
 	files_send_reason(f, id, from, why);
-	f->o.on_news(f->o.arg, &news);
+	f->o.on_news(f->o.arg, &event);
 }
 
-struct over {
+struct ending {
 	struct files *f;
 	struct message_id id;
 };
 
 /* That sender has made no such offer, or it is over. */
-static void on_over(void *arg, const struct msgdb_result *a)
+static void on_offer_ended(void *arg, const struct msgdb_result *a)
 {
-	struct over *o = arg;
+	struct ending *o = arg;
 	char part[FILES_PATH_MAX];
 
 	if (files_finish_job(o->f) && !a->err && a->is_new) {
@@ -148,11 +148,11 @@ static void on_over(void *arg, const struct msgdb_result *a)
 static void end_offer(struct files *f, const struct message_id *id, const struct peer_id *from)
 {
 	const struct msgdb_mark mark = {.id = *id, .peer = *from, .state = MSGDB_READ, .now_ms = files_unix_ms(f)};
-	struct over *o = xcalloc(1, sizeof(*o));
+	struct ending *o = xcalloc(1, sizeof(*o));
 
-	*o = (struct over){f, *id};
-	f->errands++;
-	msgdb_mark(messenger_db(f->o.messenger), &mark, on_over, o);
+	*o = (struct ending){f, *id};
+	f->jobs++;
+	msgdb_mark(messenger_db(f->o.messenger), &mark, on_offer_ended, o);
 }
 
 void files_decline(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
@@ -162,10 +162,10 @@ void files_decline(struct files *f, const struct message_id *id, const struct pe
 }
 
 /* The other side says why nothing comes of an offer: of one of ours, or of its own. */
-static void hear_answer(struct files *f, const struct message *m)
+static void handle_reply(struct files *f, const struct message *m)
 {
-	set_aside(f, &m->id, false, &m->from);
-	set_aside(f, &m->in_reply_to, true, &m->from);
+	close_message(f, &m->id, false, &m->from);
+	close_message(f, &m->in_reply_to, true, &m->from);
 	end_offer(f, &m->in_reply_to, &m->from);
 	spool_schedule_cleanup(f);
 }
@@ -173,26 +173,26 @@ static void hear_answer(struct files *f, const struct message *m)
 /* ---- offers ---- */
 
 /* What a member has offered that is not here yet. */
-struct owing {
+struct sender_usage {
 	struct peer_id from;
 	size_t count;
 	uint64_t bytes;
 };
 
-struct look {
+struct offer_scan {
 	struct files *f;
-	struct owing owing[MSGDB_ROWS_MAX];
+	struct sender_usage usage[MSGDB_ROWS_MAX];
 	size_t count;
 };
 
-static bool has_room(struct look *l, const struct peer_id *from, uint64_t size)
+static bool reserve_quota(struct offer_scan *l, const struct peer_id *from, uint64_t size)
 {
-	struct owing *o = l->owing;
+	struct sender_usage *o = l->usage;
 
-	while (o < l->owing + l->count && !peer_id_eq(&o->from, from))
+	while (o < l->usage + l->count && !peer_id_eq(&o->from, from))
 		o++;
-	if (o == l->owing + l->count)
-		l->owing[l->count++].from = *from;
+	if (o == l->usage + l->count)
+		l->usage[l->count++].from = *from;
 	if (o->count == FILES_OFFERS_MAX || o->bytes + size > FILES_OFFERED_MAX)
 		return false;
 	o->count++;
@@ -200,7 +200,7 @@ static bool has_room(struct look *l, const struct peer_id *from, uint64_t size)
 	return true;
 }
 
-static void judge(struct look *l, const struct message *m)
+static void process_offer(struct offer_scan *l, const struct message *m)
 {
 	struct files *f = l->f;
 	struct file_offer offer = {.name = "?"};
@@ -209,12 +209,12 @@ static void judge(struct look *l, const struct message *m)
 	const bool is_bad = !m->is_reply && file_offer_read(m, &offer);
 
 	if (m->is_reply)
-		hear_answer(f, m);
+		handle_reply(f, m);
 	else if (m->expires_ms <= files_unix_ms(f) && !download_exists(f, &m->id))
 		end_offer(f, &m->id, &m->from); /* its sender keeps it no longer */
 	else if (is_bad)
 		files_refuse(f, &m->id, &m->from, &offer, "its name or size is not allowed");
-	else if (!has_room(l, &m->from, offer.size) && !is_accepted && !download_exists(f, &m->id))
+	else if (!reserve_quota(l, &m->from, offer.size) && !is_accepted && !download_exists(f, &m->id))
 		files_refuse(f, &m->id, &m->from, &offer, "the recipient has too many pending files from this sender");
 	else if (download_exists(f, &m->id) || (!is_accepted && codes_is_claiming(f, &m->from)))
 		return;
@@ -235,19 +235,19 @@ static void judge(struct look *l, const struct message *m)
 static void on_offers(void *arg, const struct msgdb_result *a)
 {
 	struct files *f = arg;
-	struct look *l;
+	struct offer_scan *l;
 	struct message m;
 
 	if (!files_finish_job(f))
 		return;
 	l = xcalloc(1, sizeof(*l));
 	l->f = f;
-	f->is_looking = false;
+	f->is_querying = false;
 	for (size_t i = 0; i < a->count; i++)
 		if (message_parse(a->rows[i].raw, &m) == 0)
-			judge(l, &m);
+			process_offer(l, &m);
 	free(l);
-	if (f->is_called)
+	if (f->must_query_again)
 		files_process_offers(f);
 }
 
@@ -255,11 +255,11 @@ void files_process_offers(struct files *f)
 {
 	const struct msgdb_query q = {.what = MSGDB_FIND_UNREAD, .topic = FILE_TOPIC, .limit = MSGDB_ROWS_MAX};
 
-	f->is_called = f->is_looking;
-	if (f->is_looking)
+	f->must_query_again = f->is_querying;
+	if (f->is_querying)
 		return;
-	f->is_looking = true;
-	f->errands++;
+	f->is_querying = true;
+	f->jobs++;
 	msgdb_find(messenger_db(f->o.messenger), &q, on_offers, f);
 }
 
@@ -293,10 +293,10 @@ static void on_accepted(void *arg, const struct msgdb_result *a)
 	files_process_offers(f);
 }
 
-enum files_stage files_stage(const struct files *f, const struct message_id *id, uint64_t *ret_there)
+enum files_stage files_stage(const struct files *f, const struct message_id *id, uint64_t *ret_stored)
 {
 	if (download_exists(f, id)) {
-		*ret_there = download_get_progress(f, id);
+		*ret_stored = download_get_progress(f, id);
 		return FILES_ACTIVE;
 	}
 	return f->accept == FILE_ACCEPT_ASK && find_accepted(f, id) == f->accepted_count ? FILES_NEEDS_APPROVAL : FILES_QUEUED;
@@ -323,13 +323,13 @@ const char *files_inbox(const struct files *f)
 	return f->inbox;
 }
 
-void files_on_message_event(struct files *f, const struct messenger_event *news)
+void files_on_message_event(struct files *f, const struct messenger_event *event)
 {
-	if (news->kind == MESSENGER_RECEIVED && strcmp(news->topic, FILE_TOPIC) == 0)
+	if (event->kind == MESSENGER_RECEIVED && strcmp(event->topic, FILE_TOPIC) == 0)
 		files_process_offers(f);
-	else if (news->kind == MESSENGER_RECEIVED && is_report(news->topic))
-		set_aside(f, &news->id, false, &news->peer);
-	else if (news->kind == MESSENGER_READ || news->kind == MESSENGER_DEAD)
+	else if (event->kind == MESSENGER_RECEIVED && is_report(event->topic))
+		close_message(f, &event->id, false, &event->peer);
+	else if (event->kind == MESSENGER_READ || event->kind == MESSENGER_DEAD)
 		spool_schedule_cleanup(f);
 }
 
@@ -345,14 +345,14 @@ struct files *files_new(const struct files_opts *o)
 	struct files *f = xcalloc(1, sizeof(*f));
 
 	f->o = *o;
-	list_init(&f->comings);
-	list_init(&f->landed);
-	list_init(&f->shares);
-	list_init(&f->takers);
+	list_init(&f->downloads);
+	list_init(&f->finished);
+	list_init(&f->availability);
+	list_init(&f->uploaders);
 	codes_open(f);
 	(void)streams_serve(o->streams, PROTOCOL_FILE, uploader_accept_stream, f);
 	if (msgdb_exists(messenger_db(o->messenger))) { /* it answers in order: this before the first offers */
-		f->errands++;
+		f->jobs++;
 		msgdb_list_records(messenger_db(o->messenger), MSGDB_RECORD_FILE, on_accepted, f);
 	}
 	files_configure(f, o->accept, o->inbox);
@@ -364,7 +364,7 @@ void files_free(struct files *f)
 {
 	if (!f)
 		return;
-	loop_timer_stop(f->o.loop, &f->tidy);
+	loop_timer_stop(f->o.loop, &f->cleanup_timer);
 	codes_free(f);
 	downloads_free(f);
 	uploaders_free(f);
@@ -373,6 +373,6 @@ void files_free(struct files *f)
 	f->accepted = NULL;
 	f->accepted_count = 0;
 	f->is_closed = true;
-	if (f->errands == 0)
+	if (f->jobs == 0)
 		free(f);
 }

@@ -33,7 +33,7 @@ struct files_event {
 	const struct peer_id *peer;
 	const struct file_offer *offer; /* without a name for FILES_UPLOADING */
 	uint64_t bytes;
-	uint64_t there; /* of FILES_UPLOADING: so much it has in all, from others, too; 0: it does not say */
+	uint64_t total_bytes; /* of FILES_UPLOADING: so much it has in all, from others, too; 0: it does not say */
 	const char *path, *why;
 };
 
@@ -105,6 +105,6 @@ enum files_stage {
 	FILES_QUEUED, /* for its sender, or for its turn */
 	FILES_ACTIVE,
 };
-enum files_stage files_stage(const struct files *f, const struct message_id *id, uint64_t *ret_there);
+enum files_stage files_stage(const struct files *f, const struct message_id *id, uint64_t *ret_stored);
 
 #endif

@@ -9,7 +9,7 @@
 #include "proto/base/err.h"
 #include "proto/p2pos/protocols.h"
 
-#define ASK_MS      10000
+#define REQUEST_MS      10000
 #define GUESSES_MAX 10    /* wrong codes of one member within GUESS_MS; then it has to wait */
 #define GUESS_MS    60000
 #define GUESSERS_MAX 64   /* members that are remembered for it; while there are more, all have to wait */
@@ -36,7 +36,7 @@ struct codes {
 
 /* ---- here ---- */
 
-static void on_kept(void *arg, const struct msgdb_result *a)
+static void on_stored(void *arg, const struct msgdb_result *a)
 {
 	(void)arg;
 	(void)a;
@@ -44,7 +44,7 @@ static void on_kept(void *arg, const struct msgdb_result *a)
 
 /* The attributes of a code's file are a record of their own, which earlier releases skip. Its key sorts after that
  * of the code, so it is loaded second. An empty `type` deletes it. */
-static void keep_attributes(struct files *f, const struct file_code *code, struct bytes type)
+static void store_attributes(struct files *f, const struct file_code *code, struct bytes type)
 {
 	struct buf value = BUF_INIT;
 
@@ -52,29 +52,29 @@ static void keep_attributes(struct files *f, const struct file_code *code, struc
 	(void)buf_put_u8(&value, ' ');
 	(void)buf_put(&value, type);
 	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_head(buf_bytes(&value), sizeof(code->secret) + 1),
-		type.len ? buf_bytes(&value) : BYTES_NONE, on_kept, NULL);
+		type.len ? buf_bytes(&value) : BYTES_NONE, on_stored, NULL);
 	buf_deinit(&value);
 }
 
-static void drop(struct files *f, struct code *c)
+static void delete_code(struct files *f, struct code *c)
 {
-	keep_attributes(f, &c->code, BYTES_NONE);
-	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(c->code.secret, sizeof(c->code.secret)), BYTES_NONE, on_kept, NULL);
+	store_attributes(f, &c->code, BYTES_NONE);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(c->code.secret, sizeof(c->code.secret)), BYTES_NONE, on_stored, NULL);
 	list_remove(&c->node);
 	f->codes->count--;
 	free(c);
 }
 
-static void drop_old(struct files *f)
+static void delete_expired_codes(struct files *f)
 {
 	int64_t now = files_unix_ms(f);
 
 	list_each(node, &f->codes->all)
 		if (list_entry(node, struct code, node)->expires_ms <= now)
-			drop(f, list_entry(node, struct code, node));
+			delete_code(f, list_entry(node, struct code, node));
 }
 
-static void add(struct files *f, const struct code *what)
+static void add_code(struct files *f, const struct code *what)
 {
 	struct code *c = xcalloc(1, sizeof(*c));
 
@@ -90,12 +90,12 @@ int files_code_new(struct files *f, const struct file_offer *offer, int64_t life
 	struct buf value = BUF_INIT;
 	char type[MESSAGE_TYPE_MAX + 1];
 
-	drop_old(f);
+	delete_expired_codes(f);
 	if (f->codes->count == FILES_CODES_MAX)
 		return P2P_ERR_FULL;
 	file_code_make(&c.code, swarm_self(f->o.swarm), swarm_rng(f->o.swarm));
-	add(f, &c);
-	keep_attributes(f, &c.code, file_attributes_print(&offer->attributes, type));
+	add_code(f, &c);
+	store_attributes(f, &c.code, file_attributes_print(&offer->attributes, type));
 	(void)buf_put(&value, bytes_of(c.code.secret, sizeof(c.code.secret)));
 	(void)buf_printf(&value, "%lld ", (long long)c.expires_ms);
 	(void)file_offer_print(&value, offer); /* its name was looked at */
@@ -118,7 +118,7 @@ void codes_load(struct files *f, struct bytes value)
 	if (i == value.len)
 		return;
 	if (file_offer_parse(bytes_from(value, i + 1), &c.offer) == 0) {
-		add(f, &c);
+		add_code(f, &c);
 		return;
 	}
 	list_each(node, &f->codes->all) {
@@ -135,7 +135,7 @@ bool files_code_drop(struct files *f, const struct file_code *code)
 		struct code *c = list_entry(node, struct code, node);
 
 		if (memcmp(c->code.secret, code->secret, sizeof(code->secret)) == 0) {
-			drop(f, c);
+			delete_code(f, c);
 			spool_schedule_cleanup(f);
 			return true;
 		}
@@ -157,7 +157,7 @@ bool codes_refer_to(const struct files *f, const struct file_hash *root)
 /* ---- somebody shows that he knows one ---- */
 
 /* His place in the list; NULL: there is none. */
-static struct guesser *guesser_of(struct files *f, const struct peer_id *peer)
+static struct guesser *get_guesser(struct files *f, const struct peer_id *peer)
 {
 	mono_t now = loop_now(f->o.loop);
 	struct guesser *empty = NULL;
@@ -176,7 +176,7 @@ static struct guesser *guesser_of(struct files *f, const struct peer_id *peer)
 	return empty;
 }
 
-static const struct code *find(const struct files *f, const struct file_hash *proof, const struct peer_id *asker)
+static const struct code *find_by_proof(const struct files *f, const struct file_hash *proof, const struct peer_id *asker)
 {
 	struct file_hash right;
 
@@ -190,7 +190,7 @@ static const struct code *find(const struct files *f, const struct file_hash *pr
 	return NULL;
 }
 
-struct showing {
+struct redemption {
 	struct files *f;
 	struct buf text;
 	codes_redeemed_fn *fn;
@@ -199,7 +199,7 @@ struct showing {
 
 static void on_offered(void *arg, int err, const struct message_id *id)
 {
-	struct showing *s = arg;
+	struct redemption *s = arg;
 	struct buf data = BUF_INIT;
 
 	if (!files_finish_job(s->f))
@@ -216,20 +216,20 @@ static void on_offered(void *arg, int err, const struct message_id *id)
 
 void codes_redeem(struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_redeemed_fn *fn, void *arg)
 {
-	struct guesser *g = guesser_of(f, asker);
-	const struct code *c = g && g->wrong < GUESSES_MAX ? find(f, proof, asker) : NULL;
+	struct guesser *g = get_guesser(f, asker);
+	const struct code *c = g && g->wrong < GUESSES_MAX ? find_by_proof(f, proof, asker) : NULL;
 	struct message m = {.to = *asker, .topic = BYTES_LIT(FILE_TOPIC), .wants_receipt = true};
 	char type[MESSAGE_TYPE_MAX + 1];
-	struct showing *s;
+	struct redemption *s;
 
 	if (!core_is_member(f->o.core, asker))
 		c = NULL; /* codes are for members */
 	if (!c) {
-		bool is_later = !g || g->wrong >= GUESSES_MAX;
+		bool is_throttled = !g || g->wrong >= GUESSES_MAX;
 
-		if (g && !is_later && ++g->wrong == GUESSES_MAX)
+		if (g && !is_throttled && ++g->wrong == GUESSES_MAX)
 			log_warn("MESSAGE", "file_codes_guessed", kv_peer("peer_id", asker));
-		fn(arg, &(struct file_response){.is_gone = true, .is_later = is_later});
+		fn(arg, &(struct file_response){.is_gone = true, .is_throttled = is_throttled});
 		return;
 	}
 	s = xcalloc(1, sizeof(*s));
@@ -239,7 +239,7 @@ void codes_redeem(struct files *f, const struct file_hash *proof, const struct p
 	(void)file_offer_print(&s->text, &c->offer); /* no maximum, and its name was looked at */
 	m.body = buf_bytes(&s->text);
 	m.type = file_attributes_print(&c->offer.attributes, type);
-	f->errands++;
+	f->jobs++;
 	if (messenger_send(f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_offered, s)) /* cannot be: it is a small one */
 		on_offered(s, P2P_ERR_INVALID, NULL);
 }
@@ -251,7 +251,7 @@ struct claim {
 	struct files *f;
 	struct file_code code;
 	size_t next; /* of the members, to be asked */
-	bool is_away; /* one that may have it is */
+	bool is_holder_offline; /* one that may have it is */
 	struct peer_id peer; /* that is asked */
 	struct stream *s;
 	struct frames in;
@@ -260,7 +260,7 @@ struct claim {
 	void *arg;
 };
 
-static void end(struct claim *c, int err, const struct message_id *id, const struct file_offer *offer)
+static void end_claim(struct claim *c, int err, const struct message_id *id, const struct file_offer *offer)
 {
 	if (c->s)
 		stream_reset(c->s);
@@ -271,15 +271,15 @@ static void end(struct claim *c, int err, const struct message_id *id, const str
 	free(c);
 }
 
-static void finish(struct claim *c, int err, const struct message_id *id, const struct file_offer *offer)
+static void finish_claim(struct claim *c, int err, const struct message_id *id, const struct file_offer *offer)
 {
 	struct files *f = c->f;
 
-	end(c, err, id, offer);
+	end_claim(c, err, id, offer);
 	files_process_offers(f); /* offers of that member had to wait, the one for the code, too */
 }
 
-static void ask_next(struct claim *c);
+static void try_next_member(struct claim *c);
 
 static void on_data(struct stream *s, struct bytes in)
 {
@@ -297,16 +297,16 @@ static void on_data(struct stream *s, struct bytes in)
 	if (!err)
 		err = file_response_parse(frame, &part);
 	if (err) {
-		finish(c, P2P_ERR_PROTOCOL, NULL, NULL);
-	} else if (part.is_later) {
-		finish(c, P2P_ERR_BUSY, NULL, NULL);
+		finish_claim(c, P2P_ERR_PROTOCOL, NULL, NULL);
+	} else if (part.is_throttled) {
+		finish_claim(c, P2P_ERR_BUSY, NULL, NULL);
 	} else if (part.is_gone || part.data.len < sizeof(id.at) || file_offer_parse(bytes_from(part.data, sizeof(id.at)), &offer)) {
 		stream_reset(s);
 		c->s = NULL;
-		ask_next(c);
+		try_next_member(c);
 	} else {
 		memcpy(id.at, part.data.at, sizeof(id.at));
-		finish(c, 0, &id, &offer);
+		finish_claim(c, 0, &id, &offer);
 	}
 }
 
@@ -323,18 +323,18 @@ static void on_gone(struct stream *s, int err)
 
 	(void)err; /* it went away, or is of an earlier version and knows no codes */
 	c->s = NULL;
-	c->is_away = true;
-	ask_next(c);
+	c->is_holder_offline = true;
+	try_next_member(c);
 }
 
-static bool ask(struct claim *c, uint64_t conn)
+static bool send_claim(struct claim *c, uint64_t conn)
 {
 	static const struct stream_handler handler = {.on_data = on_data, .on_room = on_room, .on_gone = on_gone};
 	struct files *f = c->f;
 	struct file_request w = {.has_code = true};
 	struct buf frame = BUF_INIT;
 
-	if (stream_open(f->o.streams, conn, PROTOCOL_FILE, &handler, c, mono_add_ms(loop_now(f->o.loop), ASK_MS), &c->s)) {
+	if (stream_open(f->o.streams, conn, PROTOCOL_FILE, &handler, c, mono_add_ms(loop_now(f->o.loop), REQUEST_MS), &c->s)) {
 		c->s = NULL;
 		return false;
 	}
@@ -349,7 +349,7 @@ static bool ask(struct claim *c, uint64_t conn)
 }
 
 /* Mostly there is one member whose code it may be. */
-static void ask_next(struct claim *c)
+static void try_next_member(struct claim *c)
 {
 	const struct snapshot *s = core_snapshot(c->f->o.core);
 
@@ -360,14 +360,14 @@ static void ask_next(struct claim *c)
 			continue;
 		c->peer = *peer;
 		if (peer_id_eq(peer, swarm_self(c->f->o.swarm))) {
-			finish(c, P2P_ERR_EXISTS, NULL, NULL);
+			finish_claim(c, P2P_ERR_EXISTS, NULL, NULL);
 			return;
 		}
-		if (files_find_member_conn(c->f, peer) && ask(c, files_find_member_conn(c->f, peer)))
+		if (files_find_member_conn(c->f, peer) && send_claim(c, files_find_member_conn(c->f, peer)))
 			return;
-		c->is_away = true;
+		c->is_holder_offline = true;
 	}
-	finish(c, c->is_away ? P2P_ERR_UNREACHABLE : P2P_ERR_NOT_FOUND, NULL, NULL);
+	finish_claim(c, c->is_holder_offline ? P2P_ERR_UNREACHABLE : P2P_ERR_NOT_FOUND, NULL, NULL);
 }
 
 void files_claim(struct files *f, const struct file_code *code, files_claimed_fn *fn, void *arg)
@@ -379,7 +379,7 @@ void files_claim(struct files *f, const struct file_code *code, files_claimed_fn
 	c->fn = fn;
 	c->arg = arg;
 	list_append(&f->codes->claims, &c->node);
-	ask_next(c);
+	try_next_member(c);
 }
 
 bool codes_is_claiming(const struct files *f, const struct peer_id *peer)
@@ -402,7 +402,7 @@ void codes_open(struct files *f)
 void codes_free(struct files *f)
 {
 	list_each(node, &f->codes->claims)
-		end(list_entry(node, struct claim, node), P2P_ERR_CLOSED, NULL, NULL);
+		end_claim(list_entry(node, struct claim, node), P2P_ERR_CLOSED, NULL, NULL);
 	list_each(node, &f->codes->all) {
 		list_remove(node);
 		free(list_entry(node, struct code, node));

@@ -15,26 +15,26 @@
 
 struct files {
 	struct files_opts o;
-	struct list comings; /* struct download */
+	struct list downloads; /* struct download */
 	size_t download_count;
-	struct list landed;  /* likewise: those of which others may still want pieces */
-	size_t landed_count;
+	struct list finished;  /* likewise: those of which others may still want pieces */
+	size_t finished_count;
 	struct codes *codes;
-	struct list shares;  /* struct share */
+	struct list availability;  /* struct availability */
 	size_t availability_count;
-	struct list takers;  /* struct taker: those who fetch */
-	size_t taker_count, held;
+	struct list uploaders;  /* struct uploader: those who fetch */
+	size_t uploader_count, held;
 	enum file_accept accept;
 	char inbox[PATH_MAX];
 	struct message_id *accepted; /* by people here, whatever `accept` says */
 	size_t accepted_count;
-	size_t errands;      /* on other threads; the last one frees this when it is closed */
+	size_t jobs;      /* on other threads; the last one frees this when it is closed */
 	bool is_closed;
-	bool is_looking, is_called; /* for offers; once more after that */
-	bool has_shelf;
+	bool is_querying, must_query_again; /* for offers; once more after that */
+	bool has_spool;
 	size_t offering;     /* about to be kept, and no message says so yet */
 	struct sweep *sweep; /* NULL: none goes on */
-	struct timer tidy;
+	struct timer cleanup_timer;
 };
 
 /* Work on another thread: `done` is called also when this is closed, and then only frees what is its own. */

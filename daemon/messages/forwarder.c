@@ -14,7 +14,7 @@
 #define RESTOCK_MS 5000 /* a request for keys waits this long for a connected member to send a new batch */
 
 /* Keys of another member. */
-struct ring {
+struct key_set {
 	struct peer_id of;
 	size_t count;
 	struct signed_prekey keys[STOCK_MAX];
@@ -31,50 +31,50 @@ struct ring {
 	UT_hash_handle hh;
 };
 
-struct box {
+struct forwarder {
 	struct messenger *m;
-	struct mailbox_routes *detours;
+	struct mailbox_routes *routes;
 	struct timer timer;
-	struct ring *stock; /* of those whose keeper this node is; on the disk, too */
-	struct ring *lent;  /* of those to whom this node writes while they are away */
+	struct key_set *stock; /* of those whose keeper this node is; on the disk, too */
+	struct key_set *lent;  /* of those to whom this node writes while they are away */
 	struct secrets *secrets;
 	bool is_loading; /* the stock */
 };
 
-static mono_t now(const struct box *b)
+static mono_t now(const struct forwarder *b)
 {
 	return loop_now(b->m->o.loop);
 }
 
-static const struct peer_id *self_of(const struct box *b)
+static const struct peer_id *get_self(const struct forwarder *b)
 {
 	return swarm_self(b->m->o.swarm);
 }
 
 /* ---- rings of keys ---- */
 
-static struct ring *ring_of(struct ring **rings, const struct peer_id *of, bool make)
+static struct key_set *get_key_set(struct key_set **sets, const struct peer_id *of, bool make)
 {
-	struct ring *r;
+	struct key_set *r;
 
-	HASH_FIND(hh, *rings, of, sizeof(*of), r);
+	HASH_FIND(hh, *sets, of, sizeof(*of), r);
 	if (r || !make)
 		return r;
 	r = xcalloc(1, sizeof(*r));
 	r->of = *of;
-	HASH_ADD(hh, *rings, of, sizeof(r->of), r);
+	HASH_ADD(hh, *sets, of, sizeof(r->of), r);
 	return r;
 }
 
-static void ring_drop(struct ring **rings, struct ring *r)
+static void delete_key_set(struct key_set **sets, struct key_set *r)
 {
 	if (!r)
 		return;
-	HASH_DEL(*rings, r);
+	HASH_DEL(*sets, r);
 	free(r);
 }
 
-static bool ring_has(const struct ring *r, const struct seal_key *key)
+static bool has_key_in_set(const struct key_set *r, const struct seal_key *key)
 {
 	for (size_t i = 0; i < r->count; i++)
 		if (memcmp(&r->keys[i].key, key, sizeof(*key)) == 0)
@@ -83,10 +83,10 @@ static bool ring_has(const struct ring *r, const struct seal_key *key)
 }
 
 /* A message with keys can arrive twice, but each key must be handed out once. */
-static void ring_add(struct ring *r, const struct seal_keys *keys)
+static void add_keys(struct key_set *r, const struct seal_keys *keys)
 {
 	for (size_t i = 0; i < keys->count; i++) {
-		if (ring_has(r, &keys->keys[i].key))
+		if (has_key_in_set(r, &keys->keys[i].key))
 			continue;
 		if (r->count == STOCK_MAX)
 			memmove(&r->keys[0], &r->keys[1], --r->count * sizeof(r->keys[0]));
@@ -98,14 +98,14 @@ static void ring_add(struct ring *r, const struct seal_keys *keys)
 	}
 }
 
-static void ring_take(struct ring *r, size_t count, struct seal_keys *ret)
+static void remove_keys(struct key_set *r, size_t count, struct seal_keys *ret)
 {
 	while (r && r->count && ret->count < count)
 		ret->keys[ret->count++] = r->keys[--r->count];
 }
 
 /* In messages of at most SEALED_KEYS_MAX each, one behind the other, each behind its length. */
-static void write_down(struct box *b, const struct ring *r, msgdb_fn *fn, void *arg)
+static void store_key_set(struct forwarder *b, const struct key_set *r, msgdb_fn *fn, void *arg)
 {
 	struct buf record = BUF_INIT, one = BUF_INIT;
 	struct seal_keys k = {.of = r->of, .has_fallback = r->has_fallback, .fallback = r->fallback};
@@ -123,7 +123,7 @@ static void write_down(struct box *b, const struct ring *r, msgdb_fn *fn, void *
 	buf_deinit(&record);
 }
 
-static void read_ring(struct box *b, struct bytes record)
+static void load_key_set(struct forwarder *b, struct bytes record)
 {
 	struct seal_keys k;
 	struct frames f;
@@ -133,7 +133,7 @@ static void read_ring(struct box *b, struct bytes record)
 	frames_feed(&f, record);
 	while (frames_next(&f, &one) == 0)
 		if (seal_keys_parse(one, &k) == 0)
-			ring_add(ring_of(&b->stock, &k.of, true), &k);
+			add_keys(get_key_set(&b->stock, &k.of, true), &k);
 	frames_deinit(&f);
 }
 
@@ -146,7 +146,7 @@ static void on_sent(void *arg, int err, const struct message_id *id)
 	(void)id;
 }
 
-void forwarder_send_keys(struct box *b, const struct peer_id *to, const struct seal_keys *keys)
+void forwarder_send_keys(struct forwarder *b, const struct peer_id *to, const struct seal_keys *keys)
 {
 	struct buf body = BUF_INIT;
 	struct message m = {.to = *to, .topic = BYTES_LIT(SEALED_KEYS_TOPIC)};
@@ -157,34 +157,34 @@ void forwarder_send_keys(struct box *b, const struct peer_id *to, const struct s
 	buf_deinit(&body);
 }
 
-static void ask_for_keys(struct box *b, const struct peer_id *whom, const struct peer_id *of)
+static void request_keys(struct forwarder *b, const struct peer_id *whom, const struct peer_id *of)
 {
-	const struct seal_keys wish = {.of = *of, .is_request = true};
+	const struct seal_keys request = {.of = *of, .is_request = true};
 
-	forwarder_send_keys(b, whom, &wish);
+	forwarder_send_keys(b, whom, &request);
 }
 
-static struct prekey_supply get_supply(const struct ring *lent)
+static struct prekey_supply get_supply(const struct key_set *lent)
 {
 	return (struct prekey_supply){.count = lent->count, .has_fallback = lent->has_fallback,
 		.is_exhausted = lent->is_exhausted, .request_due = lent->request_due};
 }
 
-static void request_keys_if_low(struct box *b, struct ring *lent, const struct peer_id *mailbox)
+static void request_keys_if_low(struct forwarder *b, struct key_set *lent, const struct peer_id *mailbox)
 {
 	const struct prekey_supply supply = get_supply(lent);
 
 	if (!prekey_must_request(&supply, now(b)))
 		return;
 	lent->request_due = mono_add_ms(now(b), PREKEY_REQUEST_MS);
-	ask_for_keys(b, mailbox, &lent->of);
+	request_keys(b, mailbox, &lent->of);
 }
 
 /* Starts over with another mailbox node. This node may have the recipient's fallback key in its own stock. */
-static void switch_mailbox(struct box *b, const struct peer_id *to, const struct peer_id *mailbox)
+static void switch_mailbox(struct forwarder *b, const struct peer_id *to, const struct peer_id *mailbox)
 {
-	struct ring *lent = ring_of(&b->lent, to, true);
-	const struct ring *stock = ring_of(&b->stock, to, false);
+	struct key_set *lent = get_key_set(&b->lent, to, true);
+	const struct key_set *stock = get_key_set(&b->stock, to, false);
 
 	lent->mailbox = *mailbox;
 	lent->is_exhausted = false;
@@ -196,12 +196,12 @@ static void switch_mailbox(struct box *b, const struct peer_id *to, const struct
 	}
 	request_keys_if_low(b, lent, mailbox);
 	if (lent->count > 0)
-		mailbox_routes_on_keys(b->detours, to);
+		mailbox_routes_on_keys(b->routes, to);
 }
 
 /* ---- who keeps ---- */
 
-static size_t put_first(const struct peer_id *first, struct peer_id ret[MAILBOX_NODES_MAX], size_t count)
+static size_t move_to_front(const struct peer_id *first, struct peer_id ret[MAILBOX_NODES_MAX], size_t count)
 {
 	size_t at = 0;
 
@@ -215,7 +215,7 @@ static size_t put_first(const struct peer_id *first, struct peer_id ret[MAILBOX_
 }
 
 /* Those whom we reach. Who lives where we do not reach it has a carrier, the one keeper of whom we know that he does. */
-size_t forwarder_find_mailboxes(const struct box *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX])
+size_t forwarder_find_mailboxes(const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX])
 {
 	const struct snapshot *list = core_snapshot(b->m->o.core);
 	size_t count = list ? list->member_count : 0, found, reached = 0;
@@ -227,70 +227,70 @@ size_t forwarder_find_mailboxes(const struct box *b, const struct peer_id *to, s
 	found = core_is_member(b->m->o.core, to) ? mailbox_rank_nodes(to, members, count, ret) : 0;
 	free(members);
 	if (found && core_member_get(b->m->o.core, to, loop_wall(b->m->o.loop), now(b), &m) && m.online && messenger_can_reach(b->m, &m.carrier))
-		found = put_first(&m.carrier, ret, found);
+		found = move_to_front(&m.carrier, ret, found);
 	for (size_t i = 0; i < found; i++)
-		if (!peer_id_eq(&ret[i], self_of(b)) && messenger_can_reach(b->m, &ret[i]))
+		if (!peer_id_eq(&ret[i], get_self(b)) && messenger_can_reach(b->m, &ret[i]))
 			ret[reached++] = ret[i];
 	return reached;
 }
 
 static void on_timer(void *arg, mono_t at);
 
-static void run(struct box *b)
+static void apply_route_decisions(struct forwarder *b)
 {
-	struct peer_id keepers[MAILBOX_NODES_MAX];
+	struct peer_id mailboxes[MAILBOX_NODES_MAX];
 	struct mailbox_route_decision x;
 	size_t count;
 
-	while (mailbox_routes_next(b->detours, &x))
+	while (mailbox_routes_next(b->routes, &x))
 		switch (x.what) {
 		case MAILBOX_ROUTE_CHOOSE:
-			count = forwarder_find_mailboxes(b, &x.to, keepers);
-			mailbox_routes_set_candidates(b->detours, &x.to, keepers, count, now(b));
+			count = forwarder_find_mailboxes(b, &x.to, mailboxes);
+			mailbox_routes_set_candidates(b->routes, &x.to, mailboxes, count, now(b));
 			break;
-		case MAILBOX_ROUTE_REQUEST_KEYS: switch_mailbox(b, &x.to, &x.keeper); break;
-		case MAILBOX_ROUTE_OPEN: delivery_set_mailbox_route(b->m->post, &x.to, true, now(b)); break;
-		case MAILBOX_ROUTE_CLOSE: delivery_set_mailbox_route(b->m->post, &x.to, false, now(b)); break;
+		case MAILBOX_ROUTE_REQUEST_KEYS: switch_mailbox(b, &x.to, &x.mailbox); break;
+		case MAILBOX_ROUTE_OPEN: delivery_set_mailbox_route(b->m->delivery, &x.to, true, now(b)); break;
+		case MAILBOX_ROUTE_CLOSE: delivery_set_mailbox_route(b->m->delivery, &x.to, false, now(b)); break;
 		}
 	messenger_schedule_delivery(b->m);
-	loop_timer_set(b->m->o.loop, &b->timer, mailbox_routes_deadline(b->detours));
+	loop_timer_set(b->m->o.loop, &b->timer, mailbox_routes_deadline(b->routes));
 }
 
 static void on_timer(void *arg, mono_t at)
 {
-	struct box *b = arg;
+	struct forwarder *b = arg;
 
-	mailbox_routes_tick(b->detours, at);
-	run(b);
+	mailbox_routes_tick(b->routes, at);
+	apply_route_decisions(b);
 }
 
-void forwarder_request_route(struct box *b, const struct peer_id *to)
+void forwarder_request_route(struct forwarder *b, const struct peer_id *to)
 {
 	if (messenger_can_reach(b->m, to) || !core_is_member(b->m->o.core, to))
 		return;
-	mailbox_routes_request(b->detours, to, now(b));
-	run(b);
+	mailbox_routes_request(b->routes, to, now(b));
+	apply_route_decisions(b);
 }
 
-void forwarder_set_reachable(struct box *b, const struct peer_id *peer, bool is_there)
+void forwarder_set_reachable(struct forwarder *b, const struct peer_id *peer, bool is_reachable)
 {
-	if (is_there) {
-		mailbox_routes_on_recipient_up(b->detours, peer);
-		ring_drop(&b->lent, ring_of(&b->lent, peer, false));
-		mailbox_routes_on_node_up(b->detours);
+	if (is_reachable) {
+		mailbox_routes_on_recipient_up(b->routes, peer);
+		delete_key_set(&b->lent, get_key_set(&b->lent, peer, false));
+		mailbox_routes_on_node_up(b->routes);
 		secrets_supply(b->secrets);
 	} else {
-		mailbox_routes_on_node_down(b->detours, peer);
-		if (delivery_is_pending(b->m->post, peer, NULL))
+		mailbox_routes_on_node_down(b->routes, peer);
+		if (delivery_is_pending(b->m->delivery, peer, NULL))
 			forwarder_request_route(b, peer);
 	}
-	run(b);
+	apply_route_decisions(b);
 }
 
 /* ---- ours, at others ---- */
 
 /* Returns P2P_ERR_AGAIN while keys are on their way, or an error of sealed_message_encode(). */
-static int seal_message(struct box *b, struct ring *lent, struct bytes raw, struct buf *out)
+static int seal_message(struct forwarder *b, struct key_set *lent, struct bytes raw, struct buf *out)
 {
 	const struct prekey_supply supply = get_supply(lent);
 	enum prekey_choice choice = prekey_choose(&supply);
@@ -309,56 +309,56 @@ static int seal_message(struct box *b, struct ring *lent, struct bytes raw, stru
 	return err;
 }
 
-void forwarder_send(struct box *b, const struct peer_id *to, struct bytes raw)
+void forwarder_send(struct forwarder *b, const struct peer_id *to, struct bytes raw)
 {
-	const struct peer_id *keeper = mailbox_routes_get_node(b->detours, to);
+	const struct peer_id *mailbox = mailbox_routes_get_node(b->routes, to);
 	struct buf sealed = BUF_INIT, body = BUF_INIT, held = BUF_INIT;
-	struct ring *lent = ring_of(&b->lent, to, false);
-	struct message m, h = {.topic = BYTES_LIT(SEALED_HOLD_TOPIC), .from = *self_of(b), .created_ms = messenger_unix_ms(b->m)};
-	int err = keeper && lent ? message_parse(raw, &m) : P2P_ERR_CLOSED;
+	struct key_set *lent = get_key_set(&b->lent, to, false);
+	struct message m, h = {.topic = BYTES_LIT(SEALED_HOLD_TOPIC), .from = *get_self(b), .created_ms = messenger_unix_ms(b->m)};
+	int err = mailbox && lent ? message_parse(raw, &m) : P2P_ERR_CLOSED;
 
 	if (err)
 		return; /* the rules are told, or will be */
 	err = m.expires_ms - h.created_ms < MESSAGE_LIFE_MS_MIN ? P2P_ERR_STALE : seal_message(b, lent, raw, &sealed);
-	request_keys_if_low(b, lent, keeper);
+	request_keys_if_low(b, lent, mailbox);
 	/* The recipient can look up only the messages that it stores. */
 	lent->sent = !m.read.len && summary_covers_topic(m.topic) ? (struct sealed_order){m.id, m.expires_ms} : lent->held;
 	if (!err) {
 		sealed_encode_hold(&body, to, buf_bytes(&sealed));
 		h.id = sealed_wrap_id(m.id);
-		h.to = *keeper;
+		h.to = *mailbox;
 		h.body = buf_bytes(&body);
 		h.expires_ms = m.expires_ms;
 		err = message_encode(&held, &h);
 	}
 	if (err) /* too large, about to expire or without a key yet: it waits here, and so do the later ones */
-		delivery_on_ack(b->m->post, to, &(struct message_ack){m.id, MESSAGE_FULL}, now(b));
+		delivery_on_ack(b->m->delivery, to, &(struct message_ack){m.id, MESSAGE_FULL}, now(b));
 	else
-		messenger_transmit(b->m, keeper, buf_bytes(&held), false);
+		messenger_transmit(b->m, mailbox, buf_bytes(&held), false);
 	buf_deinit(&sealed);
 	buf_deinit(&body);
 	buf_deinit(&held);
 }
 
-void forwarder_on_ack(struct box *b, const struct peer_id *keeper, const struct message_ack *v)
+void forwarder_on_ack(struct forwarder *b, const struct peer_id *mailbox, const struct message_ack *v)
 {
 	const struct message_id id = sealed_unwrap_id(v->id);
 	const struct peer_id *at;
 	struct peer_id to;
 
-	for (size_t i = 0; (at = mailbox_routes_get_recipient(b->detours, keeper, i)); i++) {
-		if (!delivery_is_pending(b->m->post, at, &id))
+	for (size_t i = 0; (at = mailbox_routes_get_recipient(b->routes, mailbox, i)); i++) {
+		if (!delivery_is_pending(b->m->delivery, at, &id))
 			continue;
 		to = *at;
 		if (v->refusal == MESSAGE_NONE) {
-			struct ring *lent = ring_of(&b->lent, &to, true);
+			struct key_set *lent = get_key_set(&b->lent, &to, true);
 
 			lent->held = lent->sent;
-			delivery_on_held(b->m->post, &to, &id, now(b));
+			delivery_on_held(b->m->delivery, &to, &id, now(b));
 		} else {
-			delivery_on_ack(b->m->post, &to, &(struct message_ack){id, MESSAGE_FULL}, now(b));
-			mailbox_routes_on_refused(b->detours, &to);
-			run(b);
+			delivery_on_ack(b->m->delivery, &to, &(struct message_ack){id, MESSAGE_FULL}, now(b));
+			mailbox_routes_on_refused(b->routes, &to);
+			apply_route_decisions(b);
 		}
 		return;
 	}
@@ -366,26 +366,26 @@ void forwarder_on_ack(struct box *b, const struct peer_id *keeper, const struct 
 
 /* ---- those of others, here ---- */
 
-static enum message_refusal is_done(msgdb_fn *on_kept, void *kept_arg)
+static enum message_refusal acknowledge_now(msgdb_fn *on_stored, void *stored_arg)
 {
 	static const struct msgdb_result fine;
 
-	on_kept(kept_arg, &fine);
+	on_stored(stored_arg, &fine);
 	return MESSAGE_NONE;
 }
 
 /* Whoever waits for the disk's word. */
-struct waiting {
-	struct box *b;
+struct pending_ack {
+	struct forwarder *b;
 	msgdb_fn *fn;
 	void *arg;
 	struct seal_key key; /* to be forgotten then */
 	bool has_key;
 };
 
-static struct waiting *waiting_new(struct box *b, msgdb_fn *fn, void *arg)
+static struct pending_ack *new_pending_ack(struct forwarder *b, msgdb_fn *fn, void *arg)
 {
-	struct waiting *w = xcalloc(1, sizeof(*w));
+	struct pending_ack *w = xcalloc(1, sizeof(*w));
 
 	w->b = b;
 	w->fn = fn;
@@ -395,7 +395,7 @@ static struct waiting *waiting_new(struct box *b, msgdb_fn *fn, void *arg)
 
 static void on_held(void *arg, int err, const struct message_id *id)
 {
-	struct waiting *w = arg;
+	struct pending_ack *w = arg;
 	const struct msgdb_result a = {.err = err};
 
 	(void)id;
@@ -403,27 +403,27 @@ static void on_held(void *arg, int err, const struct message_id *id)
 	free(w);
 }
 
-static enum message_refusal take_hold(void *arg, const struct message *m, msgdb_fn *on_kept, void *kept_arg)
+static enum message_refusal handle_hold(void *arg, const struct message *m, msgdb_fn *on_stored, void *stored_arg)
 {
 	struct message on = {.id = m->id, .topic = BYTES_LIT(SEALED_TOPIC)};
-	struct box *b = arg;
+	struct forwarder *b = arg;
 	int64_t life = m->expires_ms - messenger_unix_ms(b->m);
 
 	if (sealed_parse_hold(m->body, &on.to, &on.body) || !sealed_is_wrapped_id(&m->id))
 		return MESSAGE_INVALID;
-	if (b->m->o.limits.kept_bytes == 0 || peer_id_eq(&on.to, self_of(b)) || !core_is_member(b->m->o.core, &on.to))
+	if (b->m->o.limits.mailbox_bytes == 0 || peer_id_eq(&on.to, get_self(b)) || !core_is_member(b->m->o.core, &on.to))
 		return MESSAGE_DENIED;
 	if (life < MESSAGE_LIFE_MS_MIN)
 		return MESSAGE_EXPIRED;
 	if (messenger_send(b->m, &on, life < PREKEY_MAILBOX_MS ? life : PREKEY_MAILBOX_MS, false, on_held,
-		    waiting_new(b, on_kept, kept_arg)))
+		    new_pending_ack(b, on_stored, stored_arg)))
 		return MESSAGE_INVALID; /* cannot be: it is shorter than what it came in */
 	return MESSAGE_NONE;
 }
 
 static void on_opened(void *arg, const struct msgdb_result *a)
 {
-	struct waiting *w = arg;
+	struct pending_ack *w = arg;
 	struct msgdb_result outcome = *a;
 
 	/* Its predecessor is missing. The copy is discarded, and the sender delivers both in order when it connects. */
@@ -435,30 +435,30 @@ static void on_opened(void *arg, const struct msgdb_result *a)
 	free(w);
 }
 
-static enum message_refusal take_sealed(void *arg, const struct message *m, msgdb_fn *on_kept, void *kept_arg)
+static enum message_refusal handle_sealed(void *arg, const struct message *m, msgdb_fn *on_stored, void *stored_arg)
 {
 	struct buf raw = BUF_INIT;
-	struct box *b = arg;
+	struct forwarder *b = arg;
 	struct seal_key key;
 	bool has_key = sealed_get_key(m->body, &key);
 	const struct seal_secret *s = has_key ? secrets_find(b->secrets, &key) : NULL;
 	struct sealed_order order;
 	enum message_refusal refusal;
 	struct message inner;
-	struct waiting *w;
+	struct pending_ack *w;
 	int err;
 
 	if (b->is_loading || !secrets_are_loaded(b->secrets))
 		return MESSAGE_FULL; /* it comes again */
 	if (has_key && !s) /* it came before; or it can come from its sender alone */
-		return is_done(on_kept, kept_arg);
+		return acknowledge_now(on_stored, stored_arg);
 	err = sealed_message_open(&raw, m->body, s, b->m->o.identity, &order);
-	if (err || message_parse(buf_bytes(&raw), &inner) || !peer_id_eq(&inner.to, self_of(b))) {
+	if (err || message_parse(buf_bytes(&raw), &inner) || !peer_id_eq(&inner.to, get_self(b))) {
 		log_info("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("protocol", "mailbox"), kv_err("reason", err));
 		buf_deinit(&raw);
 		return MESSAGE_INVALID;
 	}
-	w = waiting_new(b, on_kept, kept_arg);
+	w = new_pending_ack(b, on_stored, stored_arg);
 	w->key = key;
 	w->has_key = has_key;
 	refusal = messenger_receive_unsealed(b->m, &inner, buf_bytes(&raw), &order, on_opened, w);
@@ -470,105 +470,105 @@ static enum message_refusal take_sealed(void *arg, const struct message *m, msgd
 	return refusal;
 }
 
-static enum message_refusal lend(struct box *b, const struct message *m, const struct peer_id *of, msgdb_fn *on_kept, void *kept_arg)
+static enum message_refusal lend_keys(struct forwarder *b, const struct message *m, const struct peer_id *of, msgdb_fn *on_stored, void *stored_arg)
 {
-	bool is_served = b->m->o.limits.kept_bytes > 0 && core_is_member(b->m->o.core, of);
+	bool is_served = b->m->o.limits.mailbox_bytes > 0 && core_is_member(b->m->o.core, of);
 	bool is_connected = is_served && messenger_can_reach(b->m, of);
-	struct ring *r = ring_of(&b->stock, of, is_connected);
+	struct key_set *r = get_key_set(&b->stock, of, is_connected);
 	struct seal_keys some = {.of = *of};
 
 	if (!r) {
 		forwarder_send_keys(b, &m->from, &some);
-		return is_done(on_kept, kept_arg);
+		return acknowledge_now(on_stored, stored_arg);
 	}
 	if (is_served && r->count < PREKEY_STOCK_LOW + PREKEY_LENT && !r->is_asked) {
 		r->is_asked = true;
 		r->asked_at = now(b);
-		ask_for_keys(b, of, of);
+		request_keys(b, of, of);
 	}
 	if (r->count == 0 && is_connected && mono_since_ms(now(b), r->asked_at) < RESTOCK_MS)
 		return MESSAGE_FULL; /* the sender repeats the request */
-	ring_take(r, PREKEY_LENT, &some);
+	remove_keys(r, PREKEY_LENT, &some);
 	some.has_fallback = r->has_fallback;
 	some.fallback = r->fallback;
 	forwarder_send_keys(b, &m->from, &some);
-	write_down(b, r, on_kept, kept_arg);
+	store_key_set(b, r, on_stored, stored_arg);
 	return MESSAGE_NONE;
 }
 
-static enum message_refusal take_keys(void *arg, const struct message *m, msgdb_fn *on_kept, void *kept_arg)
+static enum message_refusal handle_keys(void *arg, const struct message *m, msgdb_fn *on_stored, void *stored_arg)
 {
-	struct box *b = arg;
+	struct forwarder *b = arg;
 	struct seal_keys k;
-	struct ring *r;
+	struct key_set *r;
 
 	if (b->is_loading || !secrets_are_loaded(b->secrets))
 		return MESSAGE_FULL; /* it comes again */
 	if (seal_keys_parse(m->body, &k))
 		return MESSAGE_INVALID;
-	if (k.is_request && !peer_id_eq(&k.of, self_of(b)))
-		return lend(b, m, &k.of, on_kept, kept_arg);
+	if (k.is_request && !peer_id_eq(&k.of, get_self(b)))
+		return lend_keys(b, m, &k.of, on_stored, stored_arg);
 	if (k.is_request) {
 		if (!secrets_replenish(b->secrets, &m->from))
 			return MESSAGE_FULL; /* likewise */
 	} else if (peer_id_eq(&k.of, &m->from)) { /* we are its keeper */
-		if (b->m->o.limits.kept_bytes == 0)
+		if (b->m->o.limits.mailbox_bytes == 0)
 			return MESSAGE_DENIED;
-		r = ring_of(&b->stock, &k.of, true);
+		r = get_key_set(&b->stock, &k.of, true);
 		r->is_asked = false;
 		r->has_fallback = false; /* the member may have been downgraded */
 		if (k.replaces_stock)
 			r->count = 0;
-		ring_add(r, &k);
-		write_down(b, r, on_kept, kept_arg);
+		add_keys(r, &k);
+		store_key_set(b, r, on_stored, stored_arg);
 		return MESSAGE_NONE;
-	} else if ((r = ring_of(&b->lent, &k.of, false)) && peer_id_eq(&r->mailbox, &m->from)) { /* we asked for them */
-		ring_add(r, &k);
+	} else if ((r = get_key_set(&b->lent, &k.of, false)) && peer_id_eq(&r->mailbox, &m->from)) { /* we asked for them */
+		add_keys(r, &k);
 		r->is_exhausted = k.count == 0;
 		if (k.count > 0)
 			r->request_due = MONO_ZERO;
-		mailbox_routes_on_keys(b->detours, &k.of);
-		run(b);
+		mailbox_routes_on_keys(b->routes, &k.of);
+		apply_route_decisions(b);
 	}
-	return is_done(on_kept, kept_arg);
+	return acknowledge_now(on_stored, stored_arg);
 }
 
 /* ---- life ---- */
 
-void forwarder_maintain(struct box *b)
+void forwarder_maintain(struct forwarder *b)
 {
 	secrets_maintain(b->secrets);
 }
 
-static void on_stock(void *arg, const struct msgdb_result *a)
+static void on_stock_loaded(void *arg, const struct msgdb_result *a)
 {
-	struct box *b = arg;
+	struct forwarder *b = arg;
 
 	b->is_loading = false;
 	for (size_t i = 0; i < a->count; i++)
-		read_ring(b, a->rows[i].raw);
+		load_key_set(b, a->rows[i].raw);
 }
 
-struct box *forwarder_new(struct messenger *m)
+struct forwarder *forwarder_new(struct messenger *m)
 {
-	struct box *b = xcalloc(1, sizeof(*b));
+	struct forwarder *b = xcalloc(1, sizeof(*b));
 
 	b->m = m;
-	b->detours = mailbox_routes_new();
+	b->routes = mailbox_routes_new();
 	b->timer = TIMER(on_timer, b);
-	messenger_register_topic(m, SEALED_HOLD_TOPIC, take_hold, b);
-	messenger_register_topic(m, SEALED_TOPIC, take_sealed, b);
-	messenger_register_topic(m, SEALED_KEYS_TOPIC, take_keys, b);
+	messenger_register_topic(m, SEALED_HOLD_TOPIC, handle_hold, b);
+	messenger_register_topic(m, SEALED_TOPIC, handle_sealed, b);
+	messenger_register_topic(m, SEALED_KEYS_TOPIC, handle_keys, b);
 	b->secrets = secrets_new(m);
 	b->is_loading = msgdb_exists(m->msgdb);
 	if (b->is_loading)
-		msgdb_list_records(m->msgdb, MSGDB_RECORD_KEYS, on_stock, b);
+		msgdb_list_records(m->msgdb, MSGDB_RECORD_KEYS, on_stock_loaded, b);
 	return b;
 }
 
-static void rings_free(struct ring *r)
+static void free_key_sets(struct key_set *r)
 {
-	struct ring *at = r, *next;
+	struct key_set *at = r, *next;
 
 	HASH_CLEAR(hh, r); /* frees what is its own; they are still linked */
 	for (; at; at = next) {
@@ -577,12 +577,12 @@ static void rings_free(struct ring *r)
 	}
 }
 
-void forwarder_free(struct box *b)
+void forwarder_free(struct forwarder *b)
 {
 	loop_timer_stop(b->m->o.loop, &b->timer);
-	rings_free(b->stock);
-	rings_free(b->lent);
+	free_key_sets(b->stock);
+	free_key_sets(b->lent);
 	secrets_free(b->secrets);
-	mailbox_routes_free(b->detours);
+	mailbox_routes_free(b->routes);
 	free(b);
 }

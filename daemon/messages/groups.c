@@ -10,7 +10,7 @@
 
 #define LEFT_BYTES 8 /* in front of the signed list on the disk: who has left since */
 
-struct held {
+struct stored_group {
 	struct group_list group;
 	struct buf list; /* as its creator signed it */
 };
@@ -21,12 +21,12 @@ struct groups {
 	const struct core *core;
 	const struct contacts *contacts;
 	struct peer_id self;
-	struct held *all;
+	struct stored_group *all;
 	size_t count;
 	bool is_loaded;
 };
 
-static struct held *held_of(const struct groups *g, const struct message_id *id)
+static struct stored_group *find_group(const struct groups *g, const struct message_id *id)
 {
 	for (size_t i = 0; i < g->count; i++)
 		if (message_id_eq(&g->all[i].group.id, id))
@@ -66,7 +66,7 @@ static size_t find_named(const struct groups *g, struct bytes name, bool inside,
 int groups_find(const struct groups *g, struct bytes word, const struct group_list **ret)
 {
 	struct message_id id;
-	const struct held *h = message_id_parse(word, &id) == 0 ? held_of(g, &id) : NULL;
+	const struct stored_group *h = message_id_parse(word, &id) == 0 ? find_group(g, &id) : NULL;
 	size_t found = 0;
 
 	*ret = h ? &h->group : NULL;
@@ -79,7 +79,7 @@ int groups_find(const struct groups *g, struct bytes word, const struct group_li
 
 /* ---- the disk ---- */
 
-static void write_down(struct groups *g, const struct held *h, msgdb_fn *fn, void *arg)
+static void store_group(struct groups *g, const struct stored_group *h, msgdb_fn *fn, void *arg)
 {
 	struct buf record = BUF_INIT;
 
@@ -91,14 +91,14 @@ static void write_down(struct groups *g, const struct held *h, msgdb_fn *fn, voi
 }
 
 /* Puts `next` in the place of the one with its id, or behind the others. */
-static struct held *put(struct groups *g, const struct group_list *next, struct bytes list)
+static struct stored_group *set_group(struct groups *g, const struct group_list *next, struct bytes list)
 {
-	struct held *h = held_of(g, &next->id);
+	struct stored_group *h = find_group(g, &next->id);
 
 	if (!h) {
 		g->all = xrealloc(g->all, (g->count + 1) * sizeof(*g->all));
 		h = &g->all[g->count++];
-		*h = (struct held){0};
+		*h = (struct stored_group){0};
 	}
 	h->group = *next;
 	buf_reset(&h->list);
@@ -106,7 +106,7 @@ static struct held *put(struct groups *g, const struct group_list *next, struct 
 	return h;
 }
 
-static void forget(struct groups *g, struct held *h, msgdb_fn *fn, void *arg)
+static void delete_group(struct groups *g, struct stored_group *h, msgdb_fn *fn, void *arg)
 {
 	msgdb_put_record(messenger_db(g->messenger), MSGDB_RECORD_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), BYTES_NONE, fn, arg);
 	buf_deinit(&h->list);
@@ -126,7 +126,7 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 			continue; /* of a later version */
 		for (int k = 0; k < LEFT_BYTES; k++)
 			group.left |= (uint64_t)raw.at[k] << (8 * k);
-		(void)put(g, &group, bytes_from(raw, LEFT_BYTES));
+		(void)set_group(g, &group, bytes_from(raw, LEFT_BYTES));
 	}
 }
 
@@ -141,39 +141,39 @@ static void on_sent(void *arg, int err, const struct message_id *id)
 }
 
 /* What lies in the same queue to the disk as the record is kept with it, or lost with it. */
-static void tell(struct groups *g, const struct group_list *whom, const struct group_list *but, const struct message *what)
+static void notify_members(struct groups *g, const struct group_list *recipients, const struct group_list *except, const struct message *what)
 {
 	struct message m = *what;
 
 	m.topic = BYTES_LIT(GROUP_TOPIC);
-	for (size_t i = 0; i < whom->count; i++) {
-		if (!group_has(whom, &whom->members[i]) || peer_id_eq(&whom->members[i], &g->self) ||
-			(but && group_has(but, &whom->members[i])) ||
-			(m.body.len == 0 && !groups_can_reach(g, &whom->members[i])))
+	for (size_t i = 0; i < recipients->count; i++) {
+		if (!group_has(recipients, &recipients->members[i]) || peer_id_eq(&recipients->members[i], &g->self) ||
+			(except && group_has(except, &recipients->members[i])) ||
+			(m.body.len == 0 && !groups_can_reach(g, &recipients->members[i])))
 			continue;
-		m.to = whom->members[i];
+		m.to = recipients->members[i];
 		(void)messenger_send(g->messenger, &m, MESSAGE_LIFE_MS_MAX, false, on_sent, NULL); /* a list is a message in any case */
 	}
 }
 
 /* The next list of a group of ours: to all who are in it, and to those who were. */
-static void publish(struct groups *g, const struct group_list *was, struct group_list *next, msgdb_fn *fn, void *arg)
+static void publish_list(struct groups *g, const struct group_list *was, struct group_list *next, msgdb_fn *fn, void *arg)
 {
 	struct buf list = BUF_INIT;
 	struct message m = {0};
-	struct held *h;
+	struct stored_group *h;
 
 	next->number++;
 	group_encode(&list, next, g->identity);
 	m.body = buf_bytes(&list);
-	h = put(g, next, m.body);
+	h = set_group(g, next, m.body);
 	if (next->count)
-		write_down(g, h, fn, arg);
+		store_group(g, h, fn, arg);
 	else
-		forget(g, h, fn, arg);
-	tell(g, next, NULL, &m);
+		delete_group(g, h, fn, arg);
+	notify_members(g, next, NULL, &m);
 	if (was)
-		tell(g, was, next, &m);
+		notify_members(g, was, next, &m);
 	buf_deinit(&list);
 }
 
@@ -193,65 +193,65 @@ int groups_create(struct groups *g, const char *name, const struct peer_id *peer
 	(void)snprintf(group.name, sizeof(group.name), "%s", name);
 	messenger_new_id(g->messenger, &group.id);
 	*ret_id = group.id;
-	publish(g, NULL, &group, fn, arg);
+	publish_list(g, NULL, &group, fn, arg);
 	return 0;
 }
 
 int groups_change(struct groups *g, const struct message_id *id, const struct peer_id *peers, size_t count, bool is_add,
 	msgdb_fn *fn, void *arg)
 {
-	struct group_list was = held_of(g, id)->group, next = was;
+	struct group_list was = find_group(g, id)->group, next = was;
 	int err = peer_id_eq(&was.creator, &g->self) ? group_change(&next, peers, count, is_add) : P2P_ERR_DENIED;
 
 	if (!err && !group_has(&next, &g->self))
 		err = P2P_ERR_INVALID;
 	if (!err)
-		publish(g, &was, &next, fn, arg);
+		publish_list(g, &was, &next, fn, arg);
 	return err;
 }
 
 void groups_leave(struct groups *g, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
-	struct held *h = held_of(g, id);
+	struct stored_group *h = find_group(g, id);
 	struct group_list was = h->group, next = was;
 	const struct message m = {.has_group = true, .group = *id};
 
 	if (peer_id_eq(&was.creator, &g->self)) {
 		next.count = 0;
 		next.left = 0;
-		publish(g, &was, &next, fn, arg);
+		publish_list(g, &was, &next, fn, arg);
 		return;
 	}
-	forget(g, h, fn, arg);
-	tell(g, &was, NULL, &m);
+	delete_group(g, h, fn, arg);
+	notify_members(g, &was, NULL, &m);
 }
 
 /* ---- what the others tell ---- */
 
-static enum message_refusal is_known(msgdb_fn *on_kept, void *kept_arg)
+static enum message_refusal acknowledge_now(msgdb_fn *on_stored, void *stored_arg)
 {
 	static const struct msgdb_result as_before;
 
-	on_kept(kept_arg, &as_before);
+	on_stored(stored_arg, &as_before);
 	return MESSAGE_NONE;
 }
 
-static enum message_refusal take_leaving(struct groups *g, const struct message *m, msgdb_fn *on_kept, void *kept_arg)
+static enum message_refusal handle_leave(struct groups *g, const struct message *m, msgdb_fn *on_stored, void *stored_arg)
 {
-	struct held *h = m->has_group ? held_of(g, &m->group) : NULL;
+	struct stored_group *h = m->has_group ? find_group(g, &m->group) : NULL;
 	struct group_list was;
 
 	if (!h || !group_has(&h->group, &m->from))
-		return is_known(on_kept, kept_arg);
+		return acknowledge_now(on_stored, stored_arg);
 	was = h->group;
 	(void)group_leave(&h->group, &m->from); /* it is in there */
 	if (peer_id_eq(&was.creator, &g->self)) {
 		struct group_list next = h->group;
 
 		(void)group_change(&next, NULL, 0, true); /* nobody is added */
-		publish(g, &was, &next, on_kept, kept_arg);
+		publish_list(g, &was, &next, on_stored, stored_arg);
 	} else {
-		write_down(g, h, on_kept, kept_arg);
+		store_group(g, h, on_stored, stored_arg);
 	}
 	return MESSAGE_NONE;
 }
@@ -267,33 +267,33 @@ static bool accepts_from_contact(const struct groups *g, const struct peer_id *f
 		own += peer_id_eq(&g->all[i].group.creator, from);
 		outside += !is_in_cluster(g, &g->all[i].group.creator);
 	}
-	return held_of(g, &list->id) || (own < GROUPS_OF_CONTACT_MAX && outside < GROUPS_OF_CONTACTS_MAX);
+	return find_group(g, &list->id) || (own < GROUPS_OF_CONTACT_MAX && outside < GROUPS_OF_CONTACTS_MAX);
 }
 
-static enum message_refusal take(void *arg, const struct message *m, msgdb_fn *on_kept, void *kept_arg)
+static enum message_refusal handle_message(void *arg, const struct message *m, msgdb_fn *on_stored, void *stored_arg)
 {
 	struct groups *g = arg;
 	struct group_list next;
-	struct held *h;
+	struct stored_group *h;
 
 	if (!g->is_loaded)
 		return MESSAGE_FULL; /* it comes again */
 	if (m->body.len == 0)
-		return take_leaving(g, m, on_kept, kept_arg);
+		return handle_leave(g, m, on_stored, stored_arg);
 	if (group_parse(m->body, &next))
 		return MESSAGE_INVALID;
 	if (!is_in_cluster(g, &m->from) && !accepts_from_contact(g, &m->from, &next))
 		return MESSAGE_DENIED;
-	h = held_of(g, &next.id);
+	h = find_group(g, &next.id);
 	if (!group_is_newer(h ? &h->group : NULL, &next) || (!h && !group_has(&next, &g->self)))
-		return is_known(on_kept, kept_arg);
+		return acknowledge_now(on_stored, stored_arg);
 	if (!h && g->count == GROUPS_MAX)
 		return MESSAGE_DENIED;
-	h = put(g, &next, m->body);
+	h = set_group(g, &next, m->body);
 	if (group_has(&next, &g->self))
-		write_down(g, h, on_kept, kept_arg);
+		store_group(g, h, on_stored, stored_arg);
 	else
-		forget(g, h, on_kept, kept_arg);
+		delete_group(g, h, on_stored, stored_arg);
 	return MESSAGE_NONE;
 }
 
@@ -309,7 +309,7 @@ struct groups *groups_new(struct messenger *messenger, const struct key_pair *id
 	g->core = core;
 	g->contacts = contacts;
 	key_pair_peer_id(identity, &g->self);
-	messenger_register_topic(messenger, GROUP_TOPIC, take, g);
+	messenger_register_topic(messenger, GROUP_TOPIC, handle_message, g);
 	g->is_loaded = !msgdb_exists(messenger_db(messenger));
 	if (!g->is_loaded)
 		msgdb_list_records(messenger_db(messenger), MSGDB_RECORD_GROUP, on_loaded, g);

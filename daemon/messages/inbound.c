@@ -11,7 +11,7 @@
 #include "proto/messages/sealed_message.h"
 
 #define IDLE_MS       300000 /* a sender that says nothing for so long has forgotten its stream */
-#define STREAMS_EACH_MAX 4   /* of one connection; the next is refused */
+#define CONN_STREAMS_MAX 4   /* of one connection; the next is refused */
 #define OUT_BYTES_MAX (64 * 1024) /* answers that are not read; beyond: reset */
 
 /* A stream of somebody who sends. */
@@ -23,8 +23,8 @@ struct inbound {
 	struct frames in;
 	struct unsent out;
 	struct turn_end flush;
-	struct message_ack *verdicts; /* to be told at the end of the turn; MESSAGE_ACKS_MAX or NULL */
-	size_t verdict_count;
+	struct message_ack *acks; /* to be told at the end of the turn; MESSAGE_ACKS_MAX or NULL */
+	size_t ack_count;
 	struct list arrivals; /* struct arrival */
 	size_t arrival_count;
 };
@@ -55,11 +55,11 @@ static void inbound_free(struct inbound *i)
 	loop_turn_end_cancel(&i->flush);
 	frames_deinit(&i->in);
 	buf_deinit(&i->out.data);
-	free(i->verdicts);
+	free(i->acks);
 	free(i);
 }
 
-static void refuse(struct inbound *i, int err)
+static void reject_stream(struct inbound *i, int err)
 {
 	log_info("MESSAGE", "message_refused", kv_peer("peer_id", stream_peer(i->s)), kv_text("protocol", "message"),
 		kv_err("reason", err));
@@ -69,18 +69,18 @@ static void refuse(struct inbound *i, int err)
 
 /* ---- answers ---- */
 
-static void verdict(struct inbound *i, const struct message_id *id, enum message_refusal refusal)
+static void queue_ack(struct inbound *i, const struct message_id *id, enum message_refusal refusal)
 {
 	if (!i->s) {
-		delivery_on_ack(i->m->post, &i->peer, &(struct message_ack){*id, refusal}, loop_now(i->m->o.loop));
+		delivery_on_ack(i->m->delivery, &i->peer, &(struct message_ack){*id, refusal}, loop_now(i->m->o.loop));
 		messenger_schedule_delivery(i->m);
 		return;
 	}
-	if (!i->verdicts)
-		i->verdicts = xcalloc(MESSAGE_ACKS_MAX, sizeof(*i->verdicts));
+	if (!i->acks)
+		i->acks = xcalloc(MESSAGE_ACKS_MAX, sizeof(*i->acks));
 	/* As many as may be on their way. */
-	if (i->verdict_count < MESSAGE_ACKS_MAX)
-		i->verdicts[i->verdict_count++] = (struct message_ack){*id, refusal};
+	if (i->ack_count < MESSAGE_ACKS_MAX)
+		i->acks[i->ack_count++] = (struct message_ack){*id, refusal};
 	loop_at_turn_end(i->m->o.loop, &i->flush);
 }
 
@@ -89,32 +89,32 @@ static void flush(void *arg)
 	struct inbound *i = arg;
 	struct buf answer = BUF_INIT;
 
-	(void)message_encode_acks(&answer, i->verdicts, i->verdict_count); /* no more than fit */
-	free(i->verdicts);
-	i->verdicts = NULL;
-	i->verdict_count = 0;
+	(void)message_encode_acks(&answer, i->acks, i->ack_count); /* no more than fit */
+	free(i->acks);
+	i->acks = NULL;
+	i->ack_count = 0;
 	frames_put(&i->out.data, buf_bytes(&answer));
 	buf_deinit(&answer);
 	if (i->out.data.len - i->out.sent > OUT_BYTES_MAX)
-		refuse(i, P2P_ERR_FULL);
+		reject_stream(i, P2P_ERR_FULL);
 	else
 		unsent_flush(&i->out, i->s);
 }
 
-static void on_kept(void *arg, const struct msgdb_result *a)
+static void on_stored(void *arg, const struct msgdb_result *a)
 {
 	struct arrival *r = arg;
-	const struct messenger_event news = {.kind = MESSENGER_RECEIVED, .id = r->id, .peer = r->from, .topic = r->topic,
+	const struct messenger_event event = {.kind = MESSENGER_RECEIVED, .id = r->id, .peer = r->from, .topic = r->topic,
 		.in_reply_to = r->is_reply ? &r->in_reply_to : NULL};
 
-	r->m->arriving -= r->len;
+	r->m->arriving_bytes -= r->len;
 	if (r->i) {
 		list_remove(&r->node);
 		r->i->arrival_count--;
-		verdict(r->i, &r->id, a->err ? MESSAGE_FULL : MESSAGE_NONE);
+		queue_ack(r->i, &r->id, a->err ? MESSAGE_FULL : MESSAGE_NONE);
 	}
 	if (!a->err && a->is_new && !r->is_quiet)
-		r->m->o.on_news(r->m->o.arg, &news);
+		r->m->o.on_news(r->m->o.arg, &event);
 	if (r->then)
 		r->then(r->then_arg, a);
 	free(r);
@@ -131,14 +131,14 @@ struct receipt {
 static void on_receipt(void *arg, const struct msgdb_result *a)
 {
 	struct receipt *r = arg;
-	const struct messenger_event news = {.kind = MESSENGER_READ, .id = r->id, .peer = r->by};
+	const struct messenger_event event = {.kind = MESSENGER_READ, .id = r->id, .peer = r->by};
 
 	if (!a->err && a->is_new)
-		r->m->o.on_news(r->m->o.arg, &news);
+		r->m->o.on_news(r->m->o.arg, &event);
 	free(r);
 }
 
-static void take_receipt(struct messenger *m, const struct message *msg)
+static void apply_receipt(struct messenger *m, const struct message *msg)
 {
 	for (size_t at = 0; at < msg->read.len; at += sizeof(msg->id.at)) {
 		struct msgdb_mark mark = {.peer = msg->from, .is_out = true, .state = MSGDB_READ, .was_read = true,
@@ -162,11 +162,11 @@ static struct arrival *arrival_new(struct messenger *m, const struct message *ms
 	r->in_reply_to = msg->in_reply_to;
 	r->len = len;
 	(void)text_copy(r->topic, sizeof(r->topic), msg->topic);
-	m->arriving += len;
+	m->arriving_bytes += len;
 	return r;
 }
 
-static const struct messenger_topic *topic_of(const struct messenger *m, struct bytes name)
+static const struct messenger_topic *find_topic(const struct messenger *m, struct bytes name)
 {
 	const struct messenger_topic *t = m->topics;
 
@@ -185,21 +185,21 @@ void messenger_register_topic(struct messenger *m, const char *topic, messenger_
 	m->topics[i] = (struct messenger_topic){topic, take, arg};
 }
 
-static void put(struct messenger *m, const struct message *msg, struct bytes raw, const struct message_id *previous,
+static void store_message(struct messenger *m, const struct message *msg, struct bytes raw, const struct message_id *previous,
 	struct arrival *r)
 {
 	struct buf copy = BUF_INIT;
 
 	(void)buf_put(&copy, raw); /* no maximum; checked by whoever parsed it */
 	if (previous)
-		msgdb_put_after(m->msgdb, previous, msg, &copy, messenger_unix_ms(m), on_kept, r);
+		msgdb_put_after(m->msgdb, previous, msg, &copy, messenger_unix_ms(m), on_stored, r);
 	else
-		msgdb_put(m->msgdb, false, msg, &copy, messenger_unix_ms(m), false, on_kept, r);
+		msgdb_put(m->msgdb, false, msg, &copy, messenger_unix_ms(m), false, on_stored, r);
 }
 
-static void keep(struct inbound *i, const struct message *msg, struct bytes raw)
+static void accept_message(struct inbound *i, const struct message *msg, struct bytes raw)
 {
-	const struct messenger_topic *t = topic_of(i->m, msg->topic);
+	const struct messenger_topic *t = find_topic(i->m, msg->topic);
 	struct arrival *r = arrival_new(i->m, msg, raw.len);
 	enum message_refusal refusal;
 
@@ -208,25 +208,25 @@ static void keep(struct inbound *i, const struct message *msg, struct bytes raw)
 	i->arrival_count++;
 	messenger_schedule_maintenance(i->m);
 	if (!t) {
-		put(i->m, msg, raw, NULL, r);
+		store_message(i->m, msg, raw, NULL, r);
 		return;
 	}
 	r->is_quiet = true;
-	refusal = t->take(t->arg, msg, on_kept, r);
+	refusal = t->take(t->arg, msg, on_stored, r);
 	if (refusal == MESSAGE_NONE)
 		return;
 	list_remove(&r->node);
 	i->arrival_count--;
-	i->m->arriving -= raw.len;
+	i->m->arriving_bytes -= raw.len;
 	free(r);
-	verdict(i, &msg->id, refusal);
+	queue_ack(i, &msg->id, refusal);
 }
 
 enum message_refusal messenger_receive_unsealed(struct messenger *m, const struct message *msg, struct bytes raw,
 	const struct sealed_order *order, msgdb_fn *then, void *then_arg)
 {
 	static const struct msgdb_result fine;
-	const struct messenger_topic *t = topic_of(m, msg->topic);
+	const struct messenger_topic *t = find_topic(m, msg->topic);
 	struct arrival *r;
 
 	if (!core_is_member(m->o.core, &msg->from))
@@ -238,19 +238,19 @@ enum message_refusal messenger_receive_unsealed(struct messenger *m, const struc
 	if (t)
 		return t->take(t->arg, msg, then, then_arg);
 	if (msg->read.len) {
-		take_receipt(m, msg);
+		apply_receipt(m, msg);
 		then(then_arg, &fine);
 		return MESSAGE_NONE;
 	}
 	r = arrival_new(m, msg, raw.len);
 	r->then = then;
 	r->then_arg = then_arg;
-	put(m, msg, raw, order->expires_ms > messenger_unix_ms(m) ? &order->previous : NULL, r);
+	store_message(m, msg, raw, order->expires_ms > messenger_unix_ms(m) ? &order->previous : NULL, r);
 	return MESSAGE_NONE;
 }
 
 /* 0, or why the stream is of no use any more. */
-static int take(struct inbound *i, struct bytes raw)
+static int handle_frame(struct inbound *i, struct bytes raw)
 {
 	static const struct message_id none;
 	struct message msg;
@@ -259,23 +259,23 @@ static int take(struct inbound *i, struct bytes raw)
 	if (err && message_id_eq(&msg.id, &none))
 		return err;
 	if (err)
-		verdict(i, &msg.id, MESSAGE_INVALID);
+		queue_ack(i, &msg.id, MESSAGE_INVALID);
 	else if (!peer_id_eq(&msg.from, &i->peer) || !peer_id_eq(&msg.to, swarm_self(i->m->o.swarm)))
-		verdict(i, &msg.id, MESSAGE_DENIED);
-	else if (!core_is_member(i->m->o.core, &msg.from) && topic_of(i->m, msg.topic) &&
+		queue_ack(i, &msg.id, MESSAGE_DENIED);
+	else if (!core_is_member(i->m->o.core, &msg.from) && find_topic(i->m, msg.topic) &&
 		!bytes_eq(msg.topic, BYTES_LIT(GROUP_TOPIC)))
-		verdict(i, &msg.id, MESSAGE_DENIED);
+		queue_ack(i, &msg.id, MESSAGE_DENIED);
 	else if (msg.expires_ms <= messenger_unix_ms(i->m))
-		verdict(i, &msg.id, MESSAGE_EXPIRED);
+		queue_ack(i, &msg.id, MESSAGE_EXPIRED);
 	else if (msg.read.len) {
-		take_receipt(i->m, &msg);
-		verdict(i, &msg.id, MESSAGE_NONE);
-	} else if (i->arrival_count + i->verdict_count >= MESSENGER_ARRIVALS_MAX)
+		apply_receipt(i->m, &msg);
+		queue_ack(i, &msg.id, MESSAGE_NONE);
+	} else if (i->arrival_count + i->ack_count >= MESSENGER_ARRIVALS_MAX)
 		return P2P_ERR_FULL;
-	else if (i->m->arriving + raw.len > MESSENGER_BYTES_MAX)
-		verdict(i, &msg.id, MESSAGE_FULL);
+	else if (i->m->arriving_bytes + raw.len > MESSENGER_BYTES_MAX)
+		queue_ack(i, &msg.id, MESSAGE_FULL);
 	else
-		keep(i, &msg, raw);
+		accept_message(i, &msg, raw);
 	return 0;
 }
 
@@ -288,10 +288,10 @@ static void on_data(struct stream *s, struct bytes in)
 	int err;
 
 	frames_feed(&i->in, in);
-	while ((err = frames_next(&i->in, &frame)) == 0 && (err = take(i, frame)) == 0)
+	while ((err = frames_next(&i->in, &frame)) == 0 && (err = handle_frame(i, frame)) == 0)
 		;
 	if (err != P2P_ERR_AGAIN)
-		refuse(i, err);
+		reject_stream(i, err);
 	else
 		stream_set_deadline(s, mono_add_ms(loop_now(i->m->o.loop), IDLE_MS));
 }
@@ -337,7 +337,7 @@ bool messenger_accept_stream(void *arg, struct stream *s)
 
 	list_each(node, &m->inbounds)
 		others += stream_conn(list_entry(node, struct inbound, node)->s) == stream_conn(s);
-	if (others >= STREAMS_EACH_MAX)
+	if (others >= CONN_STREAMS_MAX)
 		return false;
 	i = inbound_new(m, stream_peer(s), s);
 	list_append(&m->inbounds, &i->node);
@@ -349,7 +349,7 @@ void messenger_receive_local(struct messenger *m, struct bytes raw)
 {
 	if (!m->own)
 		m->own = inbound_new(m, swarm_self(m->o.swarm), NULL);
-	(void)take(m->own, raw); /* we made it; when too many wait it is tried again */
+	(void)handle_frame(m->own, raw); /* we made it; when too many wait it is tried again */
 }
 
 void messenger_free_inbounds(struct messenger *m)

@@ -11,9 +11,9 @@
 #include "proto/messages/sealed_message.h"
 #include "proto/p2pos/protocols.h"
 
-#define MINUTE_MS   60000
-#define SOON_MS     3000   /* the first time */
-#define MADE_MS_MAX 300000 /* a message that was signed elsewhere is sent within this */
+#define MAINTENANCE_MS   60000
+#define FIRST_MAINTENANCE_MS     3000   /* the first time */
+#define SIGNED_AGE_MS_MAX 300000 /* a message that was signed elsewhere is sent within this */
 
 int64_t messenger_unix_ms(const struct messenger *m)
 {
@@ -40,25 +40,25 @@ struct fetch {
 static void on_fetched(void *arg, const struct msgdb_result *a)
 {
 	struct fetch *f = arg;
-	struct delivery_message msgdb[DELIVERY_BATCH_MAX];
+	struct delivery_message batch[DELIVERY_BATCH_MAX];
 	struct message msg;
 	size_t count = 0;
 
 	for (size_t i = 0; i < a->count; i++)
 		if (message_parse(a->rows[i].raw, &msg) == 0)
-			msgdb[count++] = (struct delivery_message){msg.id, a->rows[i].tries, a->rows[i].raw};
+			batch[count++] = (struct delivery_message){msg.id, a->rows[i].tries, a->rows[i].raw};
 	if (a->err)
-		delivery_on_fetch_failed(f->m->post, &f->peer, now(f->m));
+		delivery_on_fetch_failed(f->m->delivery, &f->peer, now(f->m));
 	else
-		delivery_on_fetched(f->m->post, &f->peer, msgdb, count, a->more, now(f->m));
+		delivery_on_fetched(f->m->delivery, &f->peer, batch, count, a->more, now(f->m));
 	messenger_schedule_delivery(f->m);
 	free(f);
 }
 
-static void fetch(struct messenger *m, const struct delivery_decision *x)
+static void fetch_batch(struct messenger *m, const struct delivery_decision *x)
 {
-	static const enum msgdb_query_kind whats[] = {[DELIVERY_SELECT_PENDING] = MSGDB_FIND_PENDING, [DELIVERY_SELECT_OWN] = MSGDB_FIND_OWN, [DELIVERY_SELECT_HELD] = MSGDB_FIND_HELD};
-	const struct msgdb_query q = {.what = whats[x->which], .peer = x->peer, .limit = x->limit, .now_ms = messenger_unix_ms(m)};
+	static const enum msgdb_query_kind kinds[] = {[DELIVERY_SELECT_PENDING] = MSGDB_FIND_PENDING, [DELIVERY_SELECT_OWN] = MSGDB_FIND_OWN, [DELIVERY_SELECT_HELD] = MSGDB_FIND_HELD};
+	const struct msgdb_query q = {.what = kinds[x->which], .peer = x->peer, .limit = x->limit, .now_ms = messenger_unix_ms(m)};
 	struct fetch *f = xcalloc(1, sizeof(*f));
 
 	f->m = m;
@@ -68,7 +68,7 @@ static void fetch(struct messenger *m, const struct delivery_decision *x)
 	msgdb_find(m->msgdb, &q, on_fetched, f);
 }
 
-static void mark(struct messenger *m, const struct delivery_decision *x, enum msgdb_state state)
+static void store_state(struct messenger *m, const struct delivery_decision *x, enum msgdb_state state)
 {
 	const struct msgdb_mark mark = {.id = x->id, .is_out = true, .state = state, .tries = x->tries, .why = x->why,
 		.now_ms = messenger_unix_ms(m)};
@@ -76,46 +76,46 @@ static void mark(struct messenger *m, const struct delivery_decision *x, enum ms
 	msgdb_mark(m->msgdb, &mark, NULL, NULL);
 }
 
-static void ended(struct messenger *m, const struct message_id *id, const struct peer_id *peer, enum message_refusal why)
+static void report_outcome(struct messenger *m, const struct message_id *id, const struct peer_id *peer, enum message_refusal why)
 {
-	const struct messenger_event news = {.kind = why ? MESSENGER_DEAD : MESSENGER_DELIVERED, .id = *id, .peer = *peer, .why = why};
+	const struct messenger_event event = {.kind = why ? MESSENGER_DEAD : MESSENGER_DELIVERED, .id = *id, .peer = *peer, .why = why};
 	char text[MESSAGE_ID_TEXT_SIZE];
 
 	summaries_compare_later(m->summaries, peer);
 	if (why)
 		log_info("MESSAGE", "message_dead", kv_text("id", message_id_text(id, text)), kv_peer("peer_id", peer),
 			kv_text("reason", message_refusal_name(why)));
-	m->o.on_news(m->o.arg, &news);
+	m->o.on_news(m->o.arg, &event);
 }
 
-static void pump(void *arg)
+static void apply_decisions(void *arg)
 {
 	struct messenger *m = arg;
 	struct delivery_decision x;
 
-	while (delivery_next(m->post, now(m), &x))
+	while (delivery_next(m->delivery, now(m), &x))
 		switch (x.what) {
 		case DELIVERY_SEND: messenger_transmit(m, &x.peer, x.raw, x.tries > 0); break;
-		case DELIVERY_FETCH: fetch(m, &x); break;
-		case DELIVERY_HELD: mark(m, &x, MSGDB_HELD); break;
-		case DELIVERY_TRIED: mark(m, &x, MSGDB_PENDING); break;
+		case DELIVERY_FETCH: fetch_batch(m, &x); break;
+		case DELIVERY_HELD: store_state(m, &x, MSGDB_HELD); break;
+		case DELIVERY_TRIED: store_state(m, &x, MSGDB_PENDING); break;
 		case DELIVERY_DONE:
-			mark(m, &x, MSGDB_DELIVERED);
-			ended(m, &x.id, &x.peer, MESSAGE_NONE);
+			store_state(m, &x, MSGDB_DELIVERED);
+			report_outcome(m, &x.id, &x.peer, MESSAGE_NONE);
 			break;
 		case DELIVERY_DEAD:
-			mark(m, &x, MSGDB_DEAD);
-			ended(m, &x.id, &x.peer, x.why);
+			store_state(m, &x, MSGDB_DEAD);
+			report_outcome(m, &x.id, &x.peer, x.why);
 			break;
 		}
-	loop_timer_set(m->o.loop, &m->timer, delivery_deadline(m->post));
+	loop_timer_set(m->o.loop, &m->timer, delivery_deadline(m->delivery));
 }
 
 static void on_timer(void *arg, mono_t at)
 {
 	struct messenger *m = arg;
 
-	delivery_tick(m->post, at);
+	delivery_tick(m->delivery, at);
 	messenger_schedule_delivery(m);
 }
 
@@ -126,7 +126,7 @@ struct sending {
 	struct message_id id;
 	struct peer_id to;
 	bool is_sealed;
-	messenger_stored_fn *on_kept;
+	messenger_stored_fn *on_stored;
 	void *arg;
 };
 
@@ -136,22 +136,22 @@ static void on_written(void *arg, const struct msgdb_result *a)
 	const struct delivery_message l = {.id = s->id, .raw = a->raw};
 
 	if (!a->err && s->is_sealed && !messenger_can_reach(s->m, &s->to)) { /* no other one is to keep it, too */
-		delivery_on_backlog(s->m->post, &s->to, now(s->m));
+		delivery_on_backlog(s->m->delivery, &s->to, now(s->m));
 	} else if (!a->err) {
-		delivery_on_stored(s->m->post, &s->to, &l, now(s->m));
-		forwarder_request_route(s->m->box, &s->to);
+		delivery_on_stored(s->m->delivery, &s->to, &l, now(s->m));
+		forwarder_request_route(s->m->forwarder, &s->to);
 	}
 	if (!a->err && !messenger_can_reach(s->m, &s->to))
 		s->m->o.on_waiting(s->m->o.arg, &s->to);
-	if (s->on_kept)
-		s->on_kept(s->arg, a->err, &s->id);
+	if (s->on_stored)
+		s->on_stored(s->arg, a->err, &s->id);
 	else if (a->err) /* its sender went on long ago */
-		ended(s->m, &s->id, &s->to, MESSAGE_NOT_KEPT);
+		report_outcome(s->m, &s->id, &s->to, MESSAGE_NOT_KEPT);
 	messenger_schedule_delivery(s->m);
 	free(s);
 }
 
-static void keep(struct messenger *m, const struct message *msg, struct buf *take_raw, bool is_lazy, messenger_stored_fn *on_kept, void *arg)
+static void store_outgoing(struct messenger *m, const struct message *msg, struct buf *take_raw, bool is_lazy, messenger_stored_fn *on_stored, void *arg)
 {
 	struct sending *s = xcalloc(1, sizeof(*s));
 
@@ -159,10 +159,10 @@ static void keep(struct messenger *m, const struct message *msg, struct buf *tak
 	s->id = msg->id;
 	s->to = msg->to;
 	s->is_sealed = sealed_is_wrapped_id(&msg->id);
-	s->on_kept = is_lazy ? NULL : on_kept;
+	s->on_stored = is_lazy ? NULL : on_stored;
 	s->arg = arg;
 	if (is_lazy)
-		on_kept(arg, 0, &s->id);
+		on_stored(arg, 0, &s->id);
 	msgdb_put(m->msgdb, true, msg, take_raw, messenger_unix_ms(m), is_lazy, on_written, s);
 	messenger_schedule_maintenance(m);
 }
@@ -172,7 +172,7 @@ void messenger_new_id(const struct messenger *m, struct message_id *ret)
 	message_id_make(ret, messenger_unix_ms(m), swarm_rng(m->o.swarm));
 }
 
-int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy, messenger_stored_fn *on_kept, void *arg)
+int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy, messenger_stored_fn *on_stored, void *arg)
 {
 	static const struct message_id none;
 	struct message msg = *what;
@@ -186,11 +186,11 @@ int messenger_send(struct messenger *m, const struct message *what, int64_t life
 		messenger_new_id(m, &msg.id);
 	err = message_encode(&raw, &msg);
 	if (!err)
-		keep(m, &msg, &raw, is_lazy, on_kept, arg);
+		store_outgoing(m, &msg, &raw, is_lazy, on_stored, arg);
 	return err;
 }
 
-int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stored_fn *on_kept, void *arg)
+int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stored_fn *on_stored, void *arg)
 {
 	struct buf raw = BUF_INIT;
 	struct message msg;
@@ -200,29 +200,29 @@ int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stor
 		return err;
 	if (!peer_id_eq(&msg.from, swarm_self(m->o.swarm)))
 		return P2P_ERR_MISMATCH;
-	if (llabs(msg.created_ms - messenger_unix_ms(m)) > MADE_MS_MAX)
+	if (llabs(msg.created_ms - messenger_unix_ms(m)) > SIGNED_AGE_MS_MAX)
 		return P2P_ERR_STALE;
 	(void)buf_put(&raw, made); /* no maximum; checked above */
-	keep(m, &msg, &raw, false, on_kept, arg);
+	store_outgoing(m, &msg, &raw, false, on_stored, arg);
 	return 0;
 }
 
 /* ---- reading, and another chance ---- */
 
-struct moving {
+struct state_change {
 	struct messenger *m;
 	msgdb_fn *fn;
 	void *arg;
 };
 
-static void on_receipt_kept(void *arg, int err, const struct message_id *id)
+static void on_receipt_stored(void *arg, int err, const struct message_id *id)
 {
 	(void)arg;
 	(void)err; /* a receipt is a courtesy */
 	(void)id;
 }
 
-static void tell_sender(struct messenger *m, const struct msgdb_result *a)
+static void send_receipt(struct messenger *m, const struct msgdb_result *a)
 {
 	struct message msg, receipt = {0};
 
@@ -230,15 +230,15 @@ static void tell_sender(struct messenger *m, const struct msgdb_result *a)
 		return;
 	receipt.to = msg.from;
 	receipt.read = bytes_of(msg.id.at, sizeof(msg.id.at));
-	(void)messenger_send(m, &receipt, MESSAGE_LIFE_MS_DEFAULT, true, on_receipt_kept, NULL);
+	(void)messenger_send(m, &receipt, MESSAGE_LIFE_MS_DEFAULT, true, on_receipt_stored, NULL);
 }
 
 static void on_read(void *arg, const struct msgdb_result *a)
 {
-	struct moving *r = arg;
+	struct state_change *r = arg;
 
 	if (!a->err && a->is_new)
-		tell_sender(r->m, a);
+		send_receipt(r->m, a);
 	r->fn(r->arg, a);
 	free(r);
 }
@@ -246,20 +246,20 @@ static void on_read(void *arg, const struct msgdb_result *a)
 void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
 	const struct msgdb_mark mark = {.id = *id, .state = MSGDB_READ, .was_read = true, .now_ms = messenger_unix_ms(m)};
-	struct moving *r = xcalloc(1, sizeof(*r));
+	struct state_change *r = xcalloc(1, sizeof(*r));
 
-	*r = (struct moving){m, fn, arg};
+	*r = (struct state_change){m, fn, arg};
 	msgdb_mark(m->msgdb, &mark, on_read, r);
 }
 
 static void on_retried(void *arg, const struct msgdb_result *a)
 {
-	struct moving *r = arg;
+	struct state_change *r = arg;
 	struct message msg;
 
 	if (!a->err && a->is_new && message_parse(a->rows[0].raw, &msg) == 0) {
-		delivery_on_backlog(r->m->post, &msg.to, now(r->m));
-		forwarder_request_route(r->m->box, &msg.to);
+		delivery_on_backlog(r->m->delivery, &msg.to, now(r->m));
+		forwarder_request_route(r->m->forwarder, &msg.to);
 		if (!messenger_can_reach(r->m, &msg.to))
 			r->m->o.on_waiting(r->m->o.arg, &msg.to);
 		messenger_schedule_delivery(r->m);
@@ -270,7 +270,7 @@ static void on_retried(void *arg, const struct msgdb_result *a)
 
 static void on_retry_found(void *arg, const struct msgdb_result *a)
 {
-	struct moving *r = arg;
+	struct state_change *r = arg;
 	struct msgdb_mark mark = {.is_out = true, .state = MSGDB_PENDING, .now_ms = messenger_unix_ms(r->m)};
 	struct msgdb_result refusal = {.err = a->err};
 	struct message msg;
@@ -292,63 +292,63 @@ static void on_retry_found(void *arg, const struct msgdb_result *a)
 void messenger_retry(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
 	const struct msgdb_query q = {.what = MSGDB_FIND_ONE, .id = *id, .has_id = true, .limit = 1};
-	struct moving *r = xcalloc(1, sizeof(*r));
+	struct state_change *r = xcalloc(1, sizeof(*r));
 
-	*r = (struct moving){m, fn, arg};
+	*r = (struct state_change){m, fn, arg};
 	msgdb_find(m->msgdb, &q, on_retry_found, r);
 }
 
 /* ---- time ---- */
 
-static void on_aged(void *arg, const struct msgdb_result *a)
+static void on_retention_done(void *arg, const struct msgdb_result *a)
 {
 	struct messenger *m = arg;
 	struct message msg;
 
 	for (size_t i = 0; i < a->count; i++)
 		if (message_parse(a->rows[i].raw, &msg) == 0)
-			ended(m, &msg.id, &msg.to, MESSAGE_EXPIRED);
+			report_outcome(m, &msg.id, &msg.to, MESSAGE_EXPIRED);
 	if (a->more && !a->err)
-		msgdb_run_retention(m->msgdb, messenger_unix_ms(m), on_aged, m);
+		msgdb_run_retention(m->msgdb, messenger_unix_ms(m), on_retention_done, m);
 }
 
-static void on_counted(void *arg, const struct msgdb_result *a);
+static void on_backlogs(void *arg, const struct msgdb_result *a);
 
-static void on_minute(void *arg, mono_t at)
+static void on_maintenance(void *arg, mono_t at)
 {
 	struct messenger *m = arg;
 
 	(void)at;
-	if (!m->is_counted)
-		msgdb_get_backlogs(m->msgdb, on_counted, m);
-	msgdb_run_retention(m->msgdb, messenger_unix_ms(m), on_aged, m);
-	forwarder_maintain(m->box);
+	if (!m->has_backlogs)
+		msgdb_get_backlogs(m->msgdb, on_backlogs, m);
+	msgdb_run_retention(m->msgdb, messenger_unix_ms(m), on_retention_done, m);
+	forwarder_maintain(m->forwarder);
 	messenger_schedule_maintenance(m);
 }
 
 void messenger_schedule_maintenance(struct messenger *m)
 {
-	if (!timer_is_armed(&m->minute))
-		loop_timer_in_ms(m->o.loop, &m->minute, m->is_looked_after ? MINUTE_MS : SOON_MS);
-	m->is_looked_after = true;
+	if (!timer_is_armed(&m->maintenance))
+		loop_timer_in_ms(m->o.loop, &m->maintenance, m->has_scheduled_maintenance ? MAINTENANCE_MS : FIRST_MAINTENANCE_MS);
+	m->has_scheduled_maintenance = true;
 }
 
 /* What was left by an earlier life. Where the disk gave no answer it is asked again. */
-static void on_counted(void *arg, const struct msgdb_result *a)
+static void on_backlogs(void *arg, const struct msgdb_result *a)
 {
 	struct messenger *m = arg;
 
-	m->is_counted = a->err == 0;
+	m->has_backlogs = a->err == 0;
 	for (size_t i = 0; i < a->backlog_count; i++)
 		if (a->backlogs[i].out) {
 			const struct msgdb_backlog *t = &a->backlogs[i];
 
 			if (t->held)
-				delivery_on_held_backlog(m->post, &t->peer, now(m));
+				delivery_on_held_backlog(m->delivery, &t->peer, now(m));
 			if (t->out > t->held)
-				delivery_on_backlog(m->post, &t->peer, now(m));
-			if (t->out > t->held + t->kept)
-				forwarder_request_route(m->box, &t->peer);
+				delivery_on_backlog(m->delivery, &t->peer, now(m));
+			if (t->out > t->held + t->for_others)
+				forwarder_request_route(m->forwarder, &t->peer);
 			m->o.on_waiting(m->o.arg, &t->peer);
 		}
 	messenger_schedule_delivery(m);
@@ -373,26 +373,26 @@ static void on_wake(void *arg)
 struct messenger *messenger_new(const struct messenger_opts *o)
 {
 	struct messenger *m = xcalloc(1, sizeof(*m));
-	const struct msgdb_opts msgdb = {.dir = o->dir, .limits = o->limits, .wake = wake_thread, .arg = m};
+	const struct msgdb_opts db_opts = {.dir = o->dir, .limits = o->limits, .wake = wake_thread, .arg = m};
 
 	if (wake_open(o->loop, on_wake, m, &m->wake)) {
 		free(m);
 		return NULL;
 	}
 	m->o = *o;
-	m->msgdb = msgdb_new(&msgdb);
-	m->post = delivery_new(swarm_rng(o->swarm));
-	delivery_set_reachable(m->post, swarm_self(o->swarm), true, loop_now(o->loop));
-	m->pump = (struct turn_end){.run = pump, .arg = m};
+	m->msgdb = msgdb_new(&db_opts);
+	m->delivery = delivery_new(swarm_rng(o->swarm));
+	delivery_set_reachable(m->delivery, swarm_self(o->swarm), true, loop_now(o->loop));
+	m->pump = (struct turn_end){.run = apply_decisions, .arg = m};
 	m->timer = TIMER(on_timer, m);
-	m->minute = TIMER(on_minute, m);
+	m->maintenance = TIMER(on_maintenance, m);
 	list_init(&m->inbounds);
 	(void)streams_serve(o->streams, PROTOCOL_MESSAGE, messenger_accept_stream, m);
-	m->box = forwarder_new(m);
+	m->forwarder = forwarder_new(m);
 	m->summaries = summaries_new(m);
-	m->is_counted = !msgdb_exists(m->msgdb);
-	if (!m->is_counted) {
-		msgdb_get_backlogs(m->msgdb, on_counted, m);
+	m->has_backlogs = !msgdb_exists(m->msgdb);
+	if (!m->has_backlogs) {
+		msgdb_get_backlogs(m->msgdb, on_backlogs, m);
 		messenger_schedule_maintenance(m);
 	}
 	return m;
@@ -407,11 +407,11 @@ void messenger_free(struct messenger *m)
 	messenger_free_outbounds(m);
 	messenger_free_inbounds(m);
 	loop_timer_stop(m->o.loop, &m->timer);
-	loop_timer_stop(m->o.loop, &m->minute);
+	loop_timer_stop(m->o.loop, &m->maintenance);
 	loop_turn_end_cancel(&m->pump);
 	summaries_free(m->summaries);
-	forwarder_free(m->box);
-	delivery_free(m->post);
+	forwarder_free(m->forwarder);
+	delivery_free(m->delivery);
 	wake_close(m->wake);
 	free(m);
 }

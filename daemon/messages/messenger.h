@@ -34,7 +34,7 @@ struct messenger_opts {
 	const char *dir;   /* the data directory */
 	struct msgdb_limits limits;
 	void *arg;
-	void (*on_news)(void *arg, const struct messenger_event *news);
+	void (*on_news)(void *arg, const struct messenger_event *event);
 	/* Something is kept for one that is not there. */
 	void (*on_waiting)(void *arg, const struct peer_id *to);
 };
@@ -44,9 +44,9 @@ struct messenger *messenger_new(const struct messenger_opts *o);
 /* Waits for the disk. Before streams_free(). NULL is fine. */
 void messenger_free(struct messenger *m);
 
-/* Messages of `topic` are no one's to read: `take` keeps what they say on the disk and has `on_kept` called by that,
+/* Messages of `topic` are no one's to read: `take` keeps what they say on the disk and has `on_stored` called by that,
  * once, so that it is confirmed then; or it says why not. */
-typedef enum message_refusal messenger_topic_fn(void *arg, const struct message *m, msgdb_fn *on_kept, void *kept_arg);
+typedef enum message_refusal messenger_topic_fn(void *arg, const struct message *m, msgdb_fn *on_stored, void *stored_arg);
 void messenger_register_topic(struct messenger *m, const char *topic, messenger_topic_fn *take, void *arg);
 
 /* Facts. */
@@ -59,15 +59,15 @@ int64_t messenger_unix_ms(const struct messenger *m);
 
 void messenger_new_id(const struct messenger *m, struct message_id *ret);
 
-/* Sends `what`; sender and times are filled in, and the id, unless it has one. `on_kept` is told once, when it is on our disk: 0,
+/* Sends `what`; sender and times are filled in, and the id, unless it has one. `on_stored` is told once, when it is on our disk: 0,
  * P2P_ERR_FULL, P2P_ERR_STORAGE. A lazy one is told at once with 0, and as MESSENGER_DEAD when that was not so.
- * P2P_ERR_INVALID, P2P_ERR_TOO_LARGE: `on_kept` is not called. */
+ * P2P_ERR_INVALID, P2P_ERR_TOO_LARGE: `on_stored` is not called. */
 typedef void messenger_stored_fn(void *arg, int err, const struct message_id *id);
-int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy, messenger_stored_fn *on_kept, void *arg);
+int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy, messenger_stored_fn *on_stored, void *arg);
 
 /* Sends one that was made elsewhere, because an admin signed it. As above; P2P_ERR_MISMATCH when it does not name this
  * node as its sender, P2P_ERR_STALE when it was not made just now. */
-int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stored_fn *on_kept, void *arg);
+int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stored_fn *on_stored, void *arg);
 
 /* A message that came in was read: written down, and told to a sender who asked for it. P2P_ERR_NOT_FOUND. */
 void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg);

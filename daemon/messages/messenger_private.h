@@ -26,17 +26,17 @@ struct messenger {
 	struct messenger_opts o;
 	struct msgdb *msgdb;
 	struct wake *wake;
-	struct delivery *post;
+	struct delivery *delivery;
 	struct turn_end pump;
-	struct timer timer, minute;
-	bool is_looked_after;
-	bool is_counted; /* what an earlier life left is known */
-	struct line *lines;   /* by peer: who takes messages, and our streams to them */
+	struct timer timer, maintenance;
+	bool has_scheduled_maintenance;
+	bool has_backlogs; /* what an earlier life left is known */
+	struct outbound *outbounds;   /* by peer: who takes messages, and our streams to them */
 	struct list inbounds; /* struct inbound: streams of others */
-	struct box *box;
+	struct forwarder *forwarder;
 	struct summaries *summaries;
 	struct inbound *own;  /* what this node sends to itself; NULL: nothing yet */
-	size_t arriving;      /* bytes that wait for our disk */
+	size_t arriving_bytes;      /* bytes that wait for our disk */
 	struct messenger_topic topics[TOPICS_MAX + 1];
 };
 
@@ -53,27 +53,27 @@ void messenger_schedule_delivery(struct messenger *m);
 void messenger_schedule_maintenance(struct messenger *m);
 
 /* outbound.c: sends to `peer`, opens a stream when need be. When that fails the rules are told that it is away.
- * `is_again`: it had no answer, so the stream is of no use. */
-void messenger_transmit(struct messenger *m, const struct peer_id *peer, struct bytes raw, bool is_again);
+ * `is_retry`: it had no answer, so the stream is of no use. */
+void messenger_transmit(struct messenger *m, const struct peer_id *peer, struct bytes raw, bool is_retry);
 void messenger_free_outbounds(struct messenger *m);
 /* Returns true if `peer` is connected and supports summaries. */
 bool messenger_can_compare(const struct messenger *m, const struct peer_id *peer);
 
 /* forwarder.c */
-struct box *forwarder_new(struct messenger *m);
-void forwarder_free(struct box *b);
+struct forwarder *forwarder_new(struct messenger *m);
+void forwarder_free(struct forwarder *b);
 /* Something waits for `to`, which cannot be reached. */
-void forwarder_request_route(struct box *b, const struct peer_id *to);
+void forwarder_request_route(struct forwarder *b, const struct peer_id *to);
 /* A peer can be sent to from now on, or not any more. */
-void forwarder_set_reachable(struct box *b, const struct peer_id *peer, bool is_there);
+void forwarder_set_reachable(struct forwarder *b, const struct peer_id *peer, bool is_reachable);
 /* Sends it to the one who keeps what is for `to`. */
-void forwarder_send(struct box *b, const struct peer_id *to, struct bytes raw);
+void forwarder_send(struct forwarder *b, const struct peer_id *to, struct bytes raw);
 /* What a peer says of one with a sealed_wrap_id(). */
-void forwarder_on_ack(struct box *b, const struct peer_id *keeper, const struct message_ack *v);
-void forwarder_maintain(struct box *b);
+void forwarder_on_ack(struct forwarder *b, const struct peer_id *mailbox, const struct message_ack *v);
+void forwarder_maintain(struct forwarder *b);
 /* Returns the number of connected mailbox nodes of `to`. */
-size_t forwarder_find_mailboxes(const struct box *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX]);
-void forwarder_send_keys(struct box *b, const struct peer_id *to, const struct seal_keys *keys);
+size_t forwarder_find_mailboxes(const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX]);
+void forwarder_send_keys(struct forwarder *b, const struct peer_id *to, const struct seal_keys *keys);
 
 /* prekey_secrets.c */
 struct secrets *secrets_new(struct messenger *m);

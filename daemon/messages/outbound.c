@@ -9,23 +9,23 @@
 #include "proto/p2pos/protocols.h"
 
 #define IDLE_MS      120000 /* a stream on which nothing goes is closed; the next message opens another */
-#define AGAIN_MS_MIN 100    /* after a stream that failed; four times as long after each further one */
-#define AGAIN_MS_MAX 60000
+#define RETRY_MS_MIN 100    /* after a stream that failed; four times as long after each further one */
+#define RETRY_MS_MAX 60000
 
 /* A connected peer that speaks the protocol. */
-struct line {
+struct outbound {
 	struct peer_id peer;
 	struct messenger *m;
-	bool is_there;      /* as the rules were told */
+	bool is_reachable;      /* as the rules were told */
 	bool has_summaries; /* it supports PROTOCOL_MESSAGE_SUMMARY */
 	struct stream *s;   /* NULL: none is open */
-	bool holds_back;    /* nothing is written before it agrees: a contact may not know us, and its "no" must be heard */
+	bool awaits_agreement;    /* nothing is written before it agrees: a contact may not know us, and its "no" must be heard */
 	mono_t opened;
 	struct unsent out;
 	struct frames in;
 	size_t unanswered;  /* on this stream */
 	unsigned failures;  /* in a row */
-	struct timer again; /* armed: not before that */
+	struct timer retry_timer; /* armed: not before that */
 	UT_hash_handle hh;
 };
 
@@ -44,15 +44,15 @@ void unsent_flush(struct unsent *u, struct stream *s)
 	u->sent = 0;
 }
 
-static struct line *find(const struct messenger *m, const struct peer_id *peer)
+static struct outbound *find_outbound(const struct messenger *m, const struct peer_id *peer)
 {
-	struct line *l;
+	struct outbound *l;
 
-	HASH_FIND(hh, m->lines, peer, sizeof(*peer), l);
+	HASH_FIND(hh, m->outbounds, peer, sizeof(*peer), l);
 	return l;
 }
 
-static void reset(struct line *l)
+static void reset_stream(struct outbound *l)
 {
 	if (l->s)
 		stream_reset(l->s);
@@ -63,65 +63,65 @@ static void reset(struct line *l)
 	frames_deinit(&l->in);
 }
 
-static bool is_ours(const struct messenger *m, const struct peer_id *peer)
+static bool is_member_or_contact(const struct messenger *m, const struct peer_id *peer)
 {
 	return core_is_member(m->o.core, peer) || core_conn_class(m->o.core, swarm_find(m->o.swarm, peer)) == CORE_CONTACT;
 }
 
 /* Tells the rules whether it can be sent to. */
-static void look(struct line *l)
+static void update_reachability(struct outbound *l)
 {
 	struct messenger *m = l->m;
-	bool is_there = is_ours(m, &l->peer) && swarm_find(m->o.swarm, &l->peer) && !timer_is_armed(&l->again);
+	bool is_reachable = is_member_or_contact(m, &l->peer) && swarm_find(m->o.swarm, &l->peer) && !timer_is_armed(&l->retry_timer);
 
-	if (is_there == l->is_there)
+	if (is_reachable == l->is_reachable)
 		return;
-	l->is_there = is_there;
-	if (!is_there)
-		reset(l);
-	delivery_set_reachable(m->post, &l->peer, is_there, loop_now(m->o.loop));
-	forwarder_set_reachable(m->box, &l->peer, is_there);
-	if (is_there)
+	l->is_reachable = is_reachable;
+	if (!is_reachable)
+		reset_stream(l);
+	delivery_set_reachable(m->delivery, &l->peer, is_reachable, loop_now(m->o.loop));
+	forwarder_set_reachable(m->forwarder, &l->peer, is_reachable);
+	if (is_reachable)
 		summaries_compare_now(m->summaries, &l->peer);
 	messenger_schedule_delivery(m);
 }
 
 /* What was on its way goes back into the store, and out again a little later. */
-static void fail(struct line *l, int err)
+static void handle_failure(struct outbound *l, int err)
 {
-	int64_t ms = AGAIN_MS_MIN;
+	int64_t ms = RETRY_MS_MIN;
 
 	log_debug("MESSAGE", "send_failed", kv_peer("peer_id", &l->peer), kv_err("reason", err));
-	for (unsigned i = 0; i < l->failures && ms < AGAIN_MS_MAX; i++)
+	for (unsigned i = 0; i < l->failures && ms < RETRY_MS_MAX; i++)
 		ms *= 4;
 	l->failures++;
-	loop_timer_in_ms(l->m->o.loop, &l->again, ms < AGAIN_MS_MAX ? ms : AGAIN_MS_MAX);
-	look(l);
+	loop_timer_in_ms(l->m->o.loop, &l->retry_timer, ms < RETRY_MS_MAX ? ms : RETRY_MS_MAX);
+	update_reachability(l);
 }
 
-static void on_again(void *arg, mono_t now)
+static void on_retry(void *arg, mono_t now)
 {
 	(void)now;
-	look(arg);
+	update_reachability(arg);
 }
 
 /* ---- a stream ---- */
 
 /* False when they make no sense. */
-static bool take_answers(struct line *l)
+static bool read_acks(struct outbound *l)
 {
-	struct message_ack verdicts[MESSAGE_ACKS_MAX];
+	struct message_ack acks[MESSAGE_ACKS_MAX];
 	struct bytes frame;
 	size_t count;
 	int err;
 
 	while ((err = frames_next(&l->in, &frame)) == 0) {
-		if (message_parse_acks(frame, verdicts, &count))
+		if (message_parse_acks(frame, acks, &count))
 			return false;
 		for (size_t i = 0; i < count; i++) {
-			delivery_on_ack(l->m->post, &l->peer, &verdicts[i], loop_now(l->m->o.loop));
-			if (sealed_is_wrapped_id(&verdicts[i].id))
-				forwarder_on_ack(l->m->box, &l->peer, &verdicts[i]);
+			delivery_on_ack(l->m->delivery, &l->peer, &acks[i], loop_now(l->m->o.loop));
+			if (sealed_is_wrapped_id(&acks[i].id))
+				forwarder_on_ack(l->m->forwarder, &l->peer, &acks[i]);
 		}
 		l->unanswered -= count < l->unanswered ? count : l->unanswered;
 		l->failures = 0;
@@ -131,11 +131,11 @@ static bool take_answers(struct line *l)
 
 static void on_data(struct stream *s, struct bytes in)
 {
-	struct line *l = stream_user(s);
+	struct outbound *l = stream_user(s);
 
 	frames_feed(&l->in, in);
-	if (!take_answers(l)) {
-		fail(l, P2P_ERR_PROTOCOL);
+	if (!read_acks(l)) {
+		handle_failure(l, P2P_ERR_PROTOCOL);
 		return;
 	}
 	stream_set_deadline(s, mono_add_ms(loop_now(l->m->o.loop), IDLE_MS));
@@ -144,35 +144,35 @@ static void on_data(struct stream *s, struct bytes in)
 
 static void on_room(struct stream *s)
 {
-	struct line *l = stream_user(s);
+	struct outbound *l = stream_user(s);
 
-	if (!l->holds_back)
+	if (!l->awaits_agreement)
 		unsent_flush(&l->out, s);
 }
 
 static void on_agreed(struct stream *s)
 {
-	struct line *l = stream_user(s);
+	struct outbound *l = stream_user(s);
 
-	l->holds_back = false;
+	l->awaits_agreement = false;
 	unsent_flush(&l->out, s);
 }
 
 static void on_gone(struct stream *s, int err)
 {
-	struct line *l = stream_user(s);
+	struct outbound *l = stream_user(s);
 	bool was_idle = l->unanswered == 0;
 
 	l->s = NULL;
-	reset(l);
+	reset_stream(l);
 	if (was_idle)
 		return;
 	if (err == P2P_ERR_UNSUPPORTED && !core_is_member(l->m->o.core, &l->peer)) { /* we are a stranger there */
-		delivery_on_denied(l->m->post, &l->peer, loop_now(l->m->o.loop));
+		delivery_on_denied(l->m->delivery, &l->peer, loop_now(l->m->o.loop));
 		messenger_schedule_delivery(l->m);
 		return;
 	}
-	fail(l, err);
+	handle_failure(l, err);
 }
 
 static void on_end(struct stream *s)
@@ -183,7 +183,7 @@ static void on_end(struct stream *s)
 static const struct stream_handler handler = {
 	.on_agreed = on_agreed, .on_data = on_data, .on_end = on_end, .on_room = on_room, .on_gone = on_gone};
 
-static int open_stream(struct line *l)
+static int open_stream(struct outbound *l)
 {
 	struct messenger *m = l->m;
 	mono_t now = loop_now(m->o.loop);
@@ -193,35 +193,35 @@ static int open_stream(struct line *l)
 	if (err)
 		l->s = NULL;
 	l->opened = now;
-	l->holds_back = !core_is_member(m->o.core, &l->peer);
+	l->awaits_agreement = !core_is_member(m->o.core, &l->peer);
 	frames_init(&l->in, MESSAGE_ACKS_BYTES_MAX);
 	return err;
 }
 
-void messenger_transmit(struct messenger *m, const struct peer_id *peer, struct bytes raw, bool is_again)
+void messenger_transmit(struct messenger *m, const struct peer_id *peer, struct bytes raw, bool is_retry)
 {
-	struct line *l = find(m, peer);
+	struct outbound *l = find_outbound(m, peer);
 	int err = 0;
 
 	if (peer_id_eq(peer, swarm_self(m->o.swarm))) {
 		messenger_receive_local(m, raw);
 		return;
 	}
-	if (!l || !l->is_there) {
-		forwarder_send(m->box, peer, raw);
+	if (!l || !l->is_reachable) {
+		forwarder_send(m->forwarder, peer, raw);
 		return;
 	}
-	if (is_again && l->s && mono_before(l->opened, loop_now(m->o.loop)))
-		reset(l);
+	if (is_retry && l->s && mono_before(l->opened, loop_now(m->o.loop)))
+		reset_stream(l);
 	if (!l->s)
 		err = open_stream(l);
 	if (err) {
-		fail(l, err);
+		handle_failure(l, err);
 		return;
 	}
 	frames_put(&l->out.data, raw);
 	l->unanswered++;
-	if (!l->holds_back)
+	if (!l->awaits_agreement)
 		unsent_flush(&l->out, l->s);
 }
 
@@ -230,7 +230,7 @@ void messenger_transmit(struct messenger *m, const struct peer_id *peer, struct 
 void messenger_on_identify(struct messenger *m, const struct identify_news *news)
 {
 	bool speaks = false, has_summaries = false;
-	struct line *l;
+	struct outbound *l;
 
 	for (size_t i = 0; i < news->protocol_count; i++) {
 		speaks |= bytes_eq(news->protocols[i], BYTES_LIT(PROTOCOL_MESSAGE));
@@ -238,71 +238,71 @@ void messenger_on_identify(struct messenger *m, const struct identify_news *news
 	}
 	if (news->err || !speaks)
 		return;
-	l = find(m, news->peer);
+	l = find_outbound(m, news->peer);
 	if (!l) {
 		l = xcalloc(1, sizeof(*l));
 		l->m = m;
 		l->peer = *news->peer;
-		l->again = TIMER(on_again, l);
-		HASH_ADD(hh, m->lines, peer, sizeof(l->peer), l);
+		l->retry_timer = TIMER(on_retry, l);
+		HASH_ADD(hh, m->outbounds, peer, sizeof(l->peer), l);
 	}
 	l->has_summaries = has_summaries;
-	if (l->is_there) /* a new connection can replace the old one without a gap, for example after a reboot */
+	if (l->is_reachable) /* a new connection can replace the old one without a gap, for example after a reboot */
 		summaries_compare_now(m->summaries, &l->peer);
-	look(l);
+	update_reachability(l);
 }
 
-static void line_free(struct line *l)
+static void free_outbound(struct outbound *l)
 {
-	reset(l);
-	loop_timer_stop(l->m->o.loop, &l->again);
-	HASH_DEL(l->m->lines, l);
+	reset_stream(l);
+	loop_timer_stop(l->m->o.loop, &l->retry_timer);
+	HASH_DEL(l->m->outbounds, l);
 	free(l);
 }
 
 void messenger_on_disconnect(struct messenger *m, const struct peer_id *peer)
 {
-	struct line *l = find(m, peer);
+	struct outbound *l = find_outbound(m, peer);
 
 	if (!l)
 		return;
-	look(l); /* a duplicate connection that was being closed may have hidden the one that stays */
+	update_reachability(l); /* a duplicate connection that was being closed may have hidden the one that stays */
 	if (!swarm_find(m->o.swarm, peer))
-		line_free(l);
+		free_outbound(l);
 }
 
 void messenger_on_decision(struct messenger *m, const struct core_decision *x)
 {
-	struct line *l, *next;
+	struct outbound *l, *next;
 
 	if (x->kind == CORE_MEMBERSHIP || x->kind == CORE_GRANT)
-		HASH_ITER(hh, m->lines, l, next)
-			look(l);
+		HASH_ITER(hh, m->outbounds, l, next)
+			update_reachability(l);
 }
 
 bool messenger_can_reach(const struct messenger *m, const struct peer_id *peer)
 {
-	const struct line *l = find(m, peer);
+	const struct outbound *l = find_outbound(m, peer);
 
-	return (l && l->is_there) || peer_id_eq(peer, swarm_self(m->o.swarm));
+	return (l && l->is_reachable) || peer_id_eq(peer, swarm_self(m->o.swarm));
 }
 
 bool messenger_can_compare(const struct messenger *m, const struct peer_id *peer)
 {
-	const struct line *l = find(m, peer);
+	const struct outbound *l = find_outbound(m, peer);
 
-	return l && l->is_there && l->has_summaries;
+	return l && l->is_reachable && l->has_summaries;
 }
 
 bool messenger_is_peer_full(const struct messenger *m, const struct peer_id *peer)
 {
-	return delivery_is_peer_full(m->post, peer);
+	return delivery_is_peer_full(m->delivery, peer);
 }
 
 void messenger_free_outbounds(struct messenger *m)
 {
-	struct line *l, *next;
+	struct outbound *l, *next;
 
-	HASH_ITER(hh, m->lines, l, next)
-		line_free(l);
+	HASH_ITER(hh, m->outbounds, l, next)
+		free_outbound(l);
 }

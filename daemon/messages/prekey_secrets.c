@@ -182,7 +182,7 @@ static void publish_keys(struct secrets *s, const struct peer_id *mailbox, struc
 	keys->of = *swarm_self(s->m->o.swarm);
 	keys->has_fallback = true;
 	seal_sign_fallback_key(s->m->o.identity, &s->fallback->pair.key, &keys->fallback);
-	forwarder_send_keys(s->m->box, mailbox, keys);
+	forwarder_send_keys(s->m->forwarder, mailbox, keys);
 	if (is_informed(s, mailbox))
 		return;
 	memmove(&s->informed[1], &s->informed[0], sizeof(s->informed) - sizeof(s->informed[0]));
@@ -245,7 +245,7 @@ static void on_generated(void *arg)
 static bool has_room_for_batch(const struct secrets *s, const struct peer_id *requester)
 {
 	struct peer_id mailboxes[MAILBOX_NODES_MAX];
-	size_t count = forwarder_find_mailboxes(s->m->box, swarm_self(s->m->o.swarm), mailboxes), limit = MEMBER_MAX;
+	size_t count = forwarder_find_mailboxes(s->m->forwarder, swarm_self(s->m->o.swarm), mailboxes), limit = MEMBER_MAX;
 
 	for (size_t i = 0; i < count; i++)
 		if (peer_id_eq(&mailboxes[i], requester))
@@ -279,7 +279,7 @@ void secrets_supply(struct secrets *s)
 	size_t count = 0;
 
 	if (s->is_active && secrets_are_loaded(s))
-		count = forwarder_find_mailboxes(s->m->box, swarm_self(s->m->o.swarm), mailboxes);
+		count = forwarder_find_mailboxes(s->m->forwarder, swarm_self(s->m->o.swarm), mailboxes);
 	for (size_t i = 0; i < count && !s->is_generating; i++)
 		if (count_one_time_keys(s, &mailboxes[i]) < PREKEY_STOCK_LOW && has_room_for_batch(s, &mailboxes[i]))
 			(void)secrets_replenish(s, &mailboxes[i]);

@@ -6,27 +6,27 @@
 #include "daemon/messages/files_private.h"
 #include "proto/base/mem.h"
 
-#define SHARES_MAX      8   /* files; the one that was told of least recently goes, and is given by us alone */
-#define SHARE_PEERS_MAX 255 /* receivers of one; nobody is sent to further ones */
+#define FILES_MAX      8   /* files; the one that was told of least recently goes, and is given by us alone */
+#define PEERS_MAX 255 /* receivers of one; nobody is sent to further ones */
 
-struct share {
+struct availability {
 	struct list node;
 	struct file_hash root;
-	struct peer_id peers[SHARE_PEERS_MAX];
+	struct peer_id peers[PEERS_MAX];
 	size_t peer_count;
 	uint8_t *by; /* by piece: 1 + who came to have it last, so that each gives it to few; 0: nobody */
 	uint32_t count;
 };
 
-static struct share *find(const struct files *f, const struct file_hash *root)
+static struct availability *find_file(const struct files *f, const struct file_hash *root)
 {
-	for (struct list *n = f->shares.next; n != &f->shares; n = n->next)
-		if (file_hash_eq(&list_entry(n, struct share, node)->root, root))
-			return list_entry(n, struct share, node);
+	for (struct list *n = f->availability.next; n != &f->availability; n = n->next)
+		if (file_hash_eq(&list_entry(n, struct availability, node)->root, root))
+			return list_entry(n, struct availability, node);
 	return NULL;
 }
 
-static void drop(struct files *f, struct share *s)
+static void delete_file(struct files *f, struct availability *s)
 {
 	list_remove(&s->node);
 	f->availability_count--;
@@ -34,24 +34,24 @@ static void drop(struct files *f, struct share *s)
 	free(s);
 }
 
-static struct share *make(struct files *f, const struct file_hash *root)
+static struct availability *add_file(struct files *f, const struct file_hash *root)
 {
-	struct share *s = xcalloc(1, sizeof(*s));
+	struct availability *s = xcalloc(1, sizeof(*s));
 
-	if (f->availability_count == SHARES_MAX)
-		drop(f, list_entry(list_first(&f->shares), struct share, node));
+	if (f->availability_count == FILES_MAX)
+		delete_file(f, list_entry(list_first(&f->availability), struct availability, node));
 	s->root = *root;
 	f->availability_count++;
 	return s;
 }
 
-static uint8_t number_of(struct share *s, const struct peer_id *peer)
+static uint8_t get_peer_number(struct availability *s, const struct peer_id *peer)
 {
 	size_t i = 0;
 
 	while (i < s->peer_count && !peer_id_eq(&s->peers[i], peer))
 		i++;
-	if (i == SHARE_PEERS_MAX)
+	if (i == PEERS_MAX)
 		return 0;
 	if (i == s->peer_count)
 		s->peers[s->peer_count++] = *peer;
@@ -60,29 +60,29 @@ static uint8_t number_of(struct share *s, const struct peer_id *peer)
 
 void referral_record(struct files *f, const struct file_request *w, const struct peer_id *from)
 {
-	struct share *s = w->has ? find(f, &w->root) : NULL;
+	struct availability *s = w->new_piece ? find_file(f, &w->root) : NULL;
 	uint8_t by;
 
-	if (!w->has || !core_is_member(f->o.core, from)) /* a contact learns of no members, nor they of it */
+	if (!w->new_piece || !core_is_member(f->o.core, from)) /* a contact learns of no members, nor they of it */
 		return;
 	if (s)
 		list_remove(&s->node);
 	else
-		s = make(f, &w->root);
-	list_append(&f->shares, &s->node);
-	if (w->has > s->count) { /* FILE_PIECES_MAX at most */
-		s->by = xrealloc(s->by, w->has);
-		memset(s->by + s->count, 0, w->has - s->count);
-		s->count = w->has;
+		s = add_file(f, &w->root);
+	list_append(&f->availability, &s->node);
+	if (w->new_piece > s->count) { /* FILE_PIECES_MAX at most */
+		s->by = xrealloc(s->by, w->new_piece);
+		memset(s->by + s->count, 0, w->new_piece - s->count);
+		s->count = w->new_piece;
 	}
-	by = number_of(s, from);
+	by = get_peer_number(s, from);
 	if (by)
-		s->by[w->has - 1] = by;
+		s->by[w->new_piece - 1] = by;
 }
 
 const struct peer_id *referral_find(const struct files *f, const struct file_request *w, const struct peer_id *asker)
 {
-	const struct share *s = w->number ? find(f, &w->root) : NULL;
+	const struct availability *s = w->number ? find_file(f, &w->root) : NULL;
 	const struct peer_id *peer = s && w->number <= s->count && s->by[w->number - 1] ? &s->peers[s->by[w->number - 1] - 1] : NULL;
 
 	return peer && !peer_id_eq(peer, asker) && core_is_member(f->o.core, asker) && files_find_member_conn(f, peer) ? peer : NULL;
@@ -90,6 +90,6 @@ const struct peer_id *referral_find(const struct files *f, const struct file_req
 
 void referrals_free(struct files *f)
 {
-	list_each(node, &f->shares)
-		drop(f, list_entry(node, struct share, node));
+	list_each(node, &f->availability)
+		delete_file(f, list_entry(node, struct availability, node));
 }

@@ -12,59 +12,59 @@
 #include "proto/base/mem.h"
 
 #define NEW_NAME ".new-" /* what a program has not finished yet */
-#define TIDY_MS  5000    /* after a message about a file was read, or given up */
+#define CLEANUP_MS  5000    /* after a message about a file was read, or given up */
 
-struct making {
+struct spool_job {
 	struct files *f;
 	char path[FILES_PATH_MAX], kept[FILES_PATH_MAX];
 	uint64_t size;
 	struct file_offer offer;
 	int fd, err;
-	files_created_fn *on_made;
-	files_spooled_fn *on_kept;
+	files_created_fn *on_created;
+	files_spooled_fn *on_spooled;
 	void *arg;
 };
 
-static void make_it(void *arg)
+static void create_file(void *arg)
 {
-	struct making *m = arg;
+	struct spool_job *m = arg;
 
 	m->err = file_disk_new(m->path, m->size, &m->fd);
 }
 
-static void on_made(void *arg)
+static void on_created(void *arg)
 {
-	struct making *m = arg;
+	struct spool_job *m = arg;
 
 	if (!files_finish_job(m->f) && m->fd >= 0) {
 		close(m->fd);
 		m->fd = -1;
 		m->err = P2P_ERR_CLOSED;
 	}
-	m->on_made(m->arg, m->err, m->fd, strrchr(m->path, '/') + 1);
+	m->on_created(m->arg, m->err, m->fd, strrchr(m->path, '/') + 1);
 	free(m);
 }
 
 void files_create(struct files *f, uint64_t size, files_created_fn *fn, void *arg)
 {
-	struct making *m = xcalloc(1, sizeof(*m));
+	struct spool_job *m = xcalloc(1, sizeof(*m));
 
-	char shelf[FILES_PATH_MAX];
+	char dir[FILES_PATH_MAX];
 
-	(void)snprintf(shelf, sizeof(shelf), "%s/" FILES_SPOOL_DIR, f->o.dir);
-	(void)files_make_dir(shelf); /* without it the next step fails */
-	f->has_shelf = true;
+	(void)snprintf(dir, sizeof(dir), "%s/" FILES_SPOOL_DIR, f->o.dir);
+	(void)files_make_dir(dir); /* without it the next step fails */
+	f->has_spool = true;
 	m->f = f;
 	m->size = size + file_pieces(size) * sizeof(struct file_hash);
-	m->on_made = fn;
+	m->on_created = fn;
 	m->arg = arg;
 	(void)snprintf(m->path, sizeof(m->path), "%s/" FILES_SPOOL_DIR "/" NEW_NAME "XXXXXX", f->o.dir);
-	files_start_job(f, make_it, on_made, m);
+	files_start_job(f, create_file, on_created, m);
 }
 
-static void keep_it(void *arg)
+static void finish_file(void *arg)
 {
-	struct making *m = arg;
+	struct spool_job *m = arg;
 
 	m->err = file_disk_finish_spooled(m->path, &m->offer);
 	if (!m->err) {
@@ -74,36 +74,36 @@ static void keep_it(void *arg)
 	}
 }
 
-static void on_kept(void *arg)
+static void on_spooled(void *arg)
 {
-	struct making *m = arg;
+	struct spool_job *m = arg;
 
 	if (!files_finish_job(m->f))
 		m->err = P2P_ERR_CLOSED;
 	else if (m->err)
 		m->f->offering--;
-	m->on_kept(m->arg, m->err, &m->offer);
+	m->on_spooled(m->arg, m->err, &m->offer);
 	free(m);
 }
 
 void files_spool(struct files *f, const char *name, files_spooled_fn *fn, void *arg)
 {
-	struct making *m = xcalloc(1, sizeof(*m));
+	struct spool_job *m = xcalloc(1, sizeof(*m));
 
 	f->offering++;
 	m->f = f;
-	m->on_kept = fn;
+	m->on_spooled = fn;
 	m->arg = arg;
 	/* One of files_create() alone. */
 	if (strncmp(name, NEW_NAME, strlen(NEW_NAME)) == 0 && !strchr(name, '/') && strlen(name) < 32)
 		(void)snprintf(m->path, sizeof(m->path), "%s/" FILES_SPOOL_DIR "/%s", f->o.dir, name);
-	files_start_job(f, keep_it, on_kept, m);
+	files_start_job(f, finish_file, on_spooled, m);
 }
 
 void files_end_offering(struct files *f)
 {
 	f->offering--;
-	loop_timer_in_ms(f->o.loop, &f->tidy, TIDY_MS);
+	loop_timer_in_ms(f->o.loop, &f->cleanup_timer, CLEANUP_MS);
 }
 
 /* ---- what nobody waits for any more goes ---- */
@@ -116,7 +116,7 @@ struct sweep {
 	int64_t before;
 };
 
-static void list_shelf(void *arg)
+static void list_spool(void *arg)
 {
 	struct sweep *w = arg;
 	char path[FILES_PATH_MAX];
@@ -145,7 +145,7 @@ static void sweep_free(struct sweep *w)
 
 static void sweep_next(struct sweep *w);
 
-static bool is_waited_for(const struct sweep *w, const struct msgdb_row *row)
+static bool is_open_offer(const struct sweep *w, const struct msgdb_row *row)
 {
 	struct message m;
 
@@ -164,7 +164,7 @@ static void on_offered(void *arg, const struct msgdb_result *a)
 		return;
 	}
 	for (size_t i = 0; i < a->count && !is_wanted; i++)
-		is_wanted = is_waited_for(w, &a->rows[i]);
+		is_wanted = is_open_offer(w, &a->rows[i]);
 	if (a->more && !is_wanted) {
 		w->before = a->last;
 		sweep_next(w);
@@ -189,13 +189,13 @@ static void sweep_next(struct sweep *w)
 	if (w->at == w->count) {
 		f->sweep = NULL;
 		/* Some end by their time alone. */
-		if (w->count && !timer_is_armed(&f->tidy))
-			loop_timer_in_ms(f->o.loop, &f->tidy, 100 * (int64_t)TIDY_MS);
+		if (w->count && !timer_is_armed(&f->cleanup_timer))
+			loop_timer_in_ms(f->o.loop, &f->cleanup_timer, 100 * (int64_t)CLEANUP_MS);
 		sweep_free(w);
 		return;
 	}
 	q.text = file_hash_text(&w->all[w->at], text);
-	f->errands++;
+	f->jobs++;
 	msgdb_find(messenger_db(f->o.messenger), &q, on_offered, w);
 }
 
@@ -209,44 +209,44 @@ static void on_listed(void *arg)
 		sweep_free(w);
 }
 
-static void sweep(struct files *f, bool is_first)
+static void start_sweep(struct files *f, bool is_first)
 {
 	if (f->sweep) { /* it may have passed what is to go now */
-		loop_timer_in_ms(f->o.loop, &f->tidy, TIDY_MS);
+		loop_timer_in_ms(f->o.loop, &f->cleanup_timer, CLEANUP_MS);
 		return;
 	}
 	f->sweep = xcalloc(1, sizeof(*f->sweep));
 	f->sweep->f = f;
 	f->sweep->is_first = is_first;
-	files_start_job(f, list_shelf, on_listed, f->sweep);
+	files_start_job(f, list_spool, on_listed, f->sweep);
 }
 
-static void on_tidy(void *arg, mono_t now)
+static void on_cleanup(void *arg, mono_t now)
 {
 	(void)now;
-	sweep(arg, false);
+	start_sweep(arg, false);
 }
 
 void spool_schedule_cleanup(struct files *f)
 {
-	if (f->has_shelf)
-		loop_timer_in_ms(f->o.loop, &f->tidy, TIDY_MS);
+	if (f->has_spool)
+		loop_timer_in_ms(f->o.loop, &f->cleanup_timer, CLEANUP_MS);
 }
 
 void spool_open(struct files *f)
 {
-	char shelf[FILES_PATH_MAX];
+	char dir[FILES_PATH_MAX];
 
-	f->tidy = TIMER(on_tidy, f);
-	(void)snprintf(shelf, sizeof(shelf), "%s/" FILES_SPOOL_DIR, f->o.dir);
-	f->has_shelf = access(shelf, F_OK) == 0;
-	if (f->has_shelf)
-		sweep(f, true);
+	f->cleanup_timer = TIMER(on_cleanup, f);
+	(void)snprintf(dir, sizeof(dir), "%s/" FILES_SPOOL_DIR, f->o.dir);
+	f->has_spool = access(dir, F_OK) == 0;
+	if (f->has_spool)
+		start_sweep(f, true);
 }
 
 /* ---- taken back ---- */
 
-struct taking_back {
+struct cancellation {
 	struct files *f;
 	struct buf body; /* of the offers */
 	int64_t before;
@@ -256,17 +256,17 @@ struct taking_back {
 	void *arg;
 };
 
-static void take_back(struct taking_back *t);
+static void find_offers_to_cancel(struct cancellation *t);
 
 /* One that its receiver does not have yet. */
-static void end_offer(struct taking_back *t, const struct msgdb_row *row, const struct message *m)
+static void cancel_offer(struct cancellation *t, const struct msgdb_row *row, const struct message *m)
 {
-	const bool is_there = row->state == MSGDB_DELIVERED; /* the offer */
-	const struct msgdb_mark mark = {.id = m->id, .is_out = true, .state = is_there ? MSGDB_READ : MSGDB_DEAD,
+	const bool is_delivered = row->state == MSGDB_DELIVERED; /* the offer */
+	const struct msgdb_mark mark = {.id = m->id, .is_out = true, .state = is_delivered ? MSGDB_READ : MSGDB_DEAD,
 		.why = MESSAGE_CANCELLED, .now_ms = files_unix_ms(t->f)};
 
 	msgdb_mark(messenger_db(t->f->o.messenger), &mark, NULL, NULL);
-	if (is_there)
+	if (is_delivered)
 		files_send_reason(t->f, &m->id, &m->to, "the sender cancelled it");
 	t->offers = xrealloc(t->offers, (t->count + 1) * sizeof(*t->offers));
 	t->offers[t->count++] = (struct files_offer){m->id, m->to};
@@ -274,17 +274,17 @@ static void end_offer(struct taking_back *t, const struct msgdb_row *row, const 
 
 static void on_rows(void *arg, const struct msgdb_result *a)
 {
-	struct taking_back *t = arg;
+	struct cancellation *t = arg;
 	bool is_open = files_finish_job(t->f);
 	struct message m;
 
 	for (size_t i = 0; i < a->count && is_open; i++)
 		if (a->rows[i].is_out && a->rows[i].state < MSGDB_READ && message_parse(a->rows[i].raw, &m) == 0 && !m.is_reply &&
 			bytes_eq(m.body, buf_bytes(&t->body)))
-			end_offer(t, &a->rows[i], &m);
+			cancel_offer(t, &a->rows[i], &m);
 	if (a->more && is_open) {
 		t->before = a->last;
-		take_back(t);
+		find_offers_to_cancel(t);
 		return;
 	}
 	if (is_open)
@@ -295,22 +295,22 @@ static void on_rows(void *arg, const struct msgdb_result *a)
 	free(t);
 }
 
-static void take_back(struct taking_back *t)
+static void find_offers_to_cancel(struct cancellation *t)
 {
 	const struct msgdb_query q = {.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC, .text = buf_cstr(&t->body), .before = t->before,
 		.limit = MSGDB_ROWS_MAX};
 
-	t->f->errands++;
+	t->f->jobs++;
 	msgdb_find(messenger_db(t->f->o.messenger), &q, on_rows, t);
 }
 
 void files_cancel(struct files *f, struct bytes offer, files_cancelled_fn *fn, void *arg)
 {
-	struct taking_back *t = xcalloc(1, sizeof(*t));
+	struct cancellation *t = xcalloc(1, sizeof(*t));
 
 	t->f = f;
 	(void)buf_put(&t->body, offer); /* no maximum; it was a message */
 	t->fn = fn;
 	t->arg = arg;
-	take_back(t);
+	find_offers_to_cancel(t);
 }

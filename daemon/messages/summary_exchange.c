@@ -88,22 +88,22 @@ static void on_applied(void *arg, const struct msgdb_result *a)
 
 	for (size_t i = 0; i < c->page->count && !a->err; i++) {
 		const struct summary_entry *e = &c->page->entries[i];
-		struct messenger_event news = {.kind = MESSENGER_DELIVERED, .id = e->id, .peer = c->peer};
+		struct messenger_event event = {.kind = MESSENGER_DELIVERED, .id = e->id, .peer = c->peer};
 
 		switch (e->action) {
 		case SUMMARY_SETTLE: break;
 		case SUMMARY_WAIT: c->is_unsettled = true; break;
 		case SUMMARY_RESEND:
-			delivery_on_backlog(m->post, &c->peer, loop_now(m->o.loop));
+			delivery_on_backlog(m->delivery, &c->peer, loop_now(m->o.loop));
 			messenger_schedule_delivery(m);
 			break;
 		case SUMMARY_MARK_DELIVERED:
 			c->must_repeat = true; /* it may have been read as well */
-			m->o.on_news(m->o.arg, &news);
+			m->o.on_news(m->o.arg, &event);
 			break;
 		case SUMMARY_MARK_READ:
-			news.kind = MESSENGER_READ;
-			m->o.on_news(m->o.arg, &news);
+			event.kind = MESSENGER_READ;
+			m->o.on_news(m->o.arg, &event);
 			break;
 		}
 	}

@@ -11,25 +11,25 @@
 #include "proto/base/err.h"
 
 #define IDLE_MS   60000 /* a fetcher that wants nothing for so long has gone on */
-#define WANTS_MAX 8     /* asked for at once; beyond: reset */
+#define REQUESTS_MAX 8     /* asked for at once; beyond: reset */
 #define HELD_MAX  32    /* pieces in memory, of all fetchers together; the next one waits for one to leave */
 
-struct taker {
+struct uploader {
 	struct list node;
 	struct files *f;
 	struct stream *s; /* NULL: it is gone, and an errand is still out */
 	struct frames in;
 	struct unsent out;
-	struct file_request wants[WANTS_MAX];
-	size_t want_count;
+	struct file_request requests[REQUESTS_MAX];
+	size_t request_count;
 	bool is_reading;
 	bool holds; /* a piece, until it has left */
-	uint64_t given, there;
-	mono_t told;
+	uint64_t sent_bytes, pieces_stored;
+	mono_t reported_at;
 	/* The errand's: */
-	struct file_request want;
+	struct file_request request;
 	char path[FILES_PATH_MAX];
-	struct piece_location place; /* without a path: it is kept for others here */
+	struct piece_location location; /* without a path: it is kept for others here */
 	int fd;                  /* of the one that is kept; -1: none */
 	struct file_hash open;   /* which one that is */
 	uint64_t size;
@@ -37,7 +37,7 @@ struct taker {
 	int err;
 };
 
-static void taker_free(struct taker *t)
+static void free_uploader(struct uploader *t)
 {
 	frames_deinit(&t->in);
 	buf_deinit(&t->out.data);
@@ -47,172 +47,172 @@ static void taker_free(struct taker *t)
 	free(t);
 }
 
-static void let_go(struct taker *t)
+static void release_piece(struct uploader *t)
 {
 	t->f->held -= t->holds;
 	t->holds = false;
 }
 
-static void leave(struct taker *t)
+static void close_uploader(struct uploader *t)
 {
 	if (!t->s)
 		return;
 	t->s = NULL;
-	let_go(t);
+	release_piece(t);
 	list_remove(&t->node);
-	t->f->taker_count--;
+	t->f->uploader_count--;
 	if (!t->is_reading)
-		taker_free(t);
+		free_uploader(t);
 }
 
 /* On another thread. */
 static void read_piece(void *arg)
 {
-	struct taker *t = arg;
+	struct uploader *t = arg;
 
-	if (t->place.path) {
-		t->err = file_disk_read_part(t->path, t->place.size, t->want.number, &t->place.hash, &t->data);
+	if (t->location.path) {
+		t->err = file_disk_read_part(t->path, t->location.size, t->request.number, &t->location.hash, &t->data);
 		return;
 	}
 	t->err = t->fd < 0 ? file_disk_open_spooled(t->path, &t->fd, &t->size) : 0;
-	if (!t->err && t->want.number > file_pieces(t->size))
+	if (!t->err && t->request.number > file_pieces(t->size))
 		t->err = P2P_ERR_NOT_FOUND;
 	if (!t->err)
-		t->err = file_disk_read(t->fd, t->size, t->want.number, false, buf_grow(&t->data, file_disk_len(t->size, t->want.number)));
+		t->err = file_disk_read(t->fd, t->size, t->request.number, false, buf_grow(&t->data, file_disk_len(t->size, t->request.number)));
 	if (t->err)
 		buf_reset(&t->data);
 }
 
-static void tell(struct taker *t, bool is_last)
+static void report_progress(struct uploader *t, bool is_last)
 {
-	const struct file_offer offer = {.root = t->want.root};
-	const struct files_event news = {.kind = FILES_UPLOADING, .peer = stream_peer(t->s), .offer = &offer, .bytes = t->given,
-		.there = t->there * FILE_PIECE_BYTES};
+	const struct file_offer offer = {.root = t->request.root};
+	const struct files_event event = {.kind = FILES_UPLOADING, .peer = stream_peer(t->s), .offer = &offer, .bytes = t->sent_bytes,
+		.total_bytes = t->pieces_stored * FILE_PIECE_BYTES};
 	mono_t now = loop_now(t->f->o.loop);
 
-	if (!is_last && !mono_reached(mono_add_ms(t->told, FILES_PROGRESS_MS), now))
+	if (!is_last && !mono_reached(mono_add_ms(t->reported_at, FILES_PROGRESS_MS), now))
 		return;
-	t->told = now;
-	t->f->o.on_news(t->f->o.arg, &news);
+	t->reported_at = now;
+	t->f->o.on_news(t->f->o.arg, &event);
 }
 
 /* As unsent_flush(), but the next piece wants the same memory again. */
-static void flush(struct taker *t)
+static void flush(struct uploader *t)
 {
 	t->out.sent += stream_write(t->s, bytes_from(buf_bytes(&t->out.data), t->out.sent));
 	if (t->out.sent < t->out.data.len)
 		return; /* on_room goes on */
 	buf_reset(&t->out.data);
 	t->out.sent = 0;
-	let_go(t);
-	if (t->want_count == 0)
+	release_piece(t);
+	if (t->request_count == 0)
 		buf_trim(&t->out.data, 4096);
 }
 
-static void answer(struct taker *t, const struct file_response *part)
+static void send_response(struct uploader *t, const struct file_response *part)
 {
 	struct buf frame = BUF_INIT;
 
 	file_response_encode(&frame, part);
 	frames_put(&t->out.data, buf_bytes(&frame));
 	buf_deinit(&frame);
-	tell(t, false);
+	report_progress(t, false);
 	flush(t);
 }
 
-static void serve(struct taker *t);
+static void serve_requests(struct uploader *t);
 static void serve_all(struct files *f);
 
 static void on_read(void *arg)
 {
-	struct taker *t = arg;
+	struct uploader *t = arg;
 
 	t->is_reading = false;
 	if (!files_finish_job(t->f) || !t->s) {
-		taker_free(t);
+		free_uploader(t);
 		return;
 	}
-	if (t->want.number != FILE_LIST)
-		t->given += t->data.len;
-	answer(t, &(struct file_response){.number = t->want.number, .is_gone = t->err != 0, .data = buf_bytes(&t->data)});
+	if (t->request.number != FILE_LIST)
+		t->sent_bytes += t->data.len;
+	send_response(t, &(struct file_response){.number = t->request.number, .is_gone = t->err != 0, .data = buf_bytes(&t->data)});
 	buf_reset(&t->data);
-	serve(t);
+	serve_requests(t);
 	serve_all(t->f);
 }
 
 /* Mostly it was written a moment ago, and need not come from the disk. */
-static bool read_hastily(struct taker *t)
+static bool send_from_cache(struct uploader *t)
 {
 	struct buf *out = &t->out.data;
-	const int fd = t->place.path ? t->place.fd : t->fd;
-	const uint64_t size = t->place.path ? t->place.size : t->size;
+	const int fd = t->location.path ? t->location.fd : t->fd;
+	const uint64_t size = t->location.path ? t->location.size : t->size;
 	const size_t had = out->len;
 	size_t len;
 
-	if (fd < 0 || t->want.number > file_pieces(size))
+	if (fd < 0 || t->request.number > file_pieces(size))
 		return false;
-	len = file_disk_len(size, t->want.number);
-	file_response_encode_header(out, t->want.number, len);
-	if (file_disk_read(fd, size, t->want.number, true, buf_grow(out, len))) { /* no maximum */
+	len = file_disk_len(size, t->request.number);
+	file_response_encode_header(out, t->request.number, len);
+	if (file_disk_read(fd, size, t->request.number, true, buf_grow(out, len))) { /* no maximum */
 		buf_truncate(out, had);
 		return false;
 	}
-	if (t->want.number != FILE_LIST)
-		t->given += len;
-	tell(t, false);
+	if (t->request.number != FILE_LIST)
+		t->sent_bytes += len;
+	report_progress(t, false);
 	flush(t);
 	return true;
 }
 
 /* Is there somebody else to ask? */
-static bool pass_on(struct taker *t, const struct file_request *w)
+static bool send_referral(struct uploader *t, const struct file_request *w)
 {
 	const struct peer_id *other = w->allows_referral ? referral_find(t->f, w, stream_peer(t->s)) : NULL;
 
 	if (other)
-		answer(t, &(struct file_response){.number = w->number, .ask = *other});
+		send_response(t, &(struct file_response){.number = w->number, .referral = *other});
 	return other != NULL;
 }
 
-static void on_shown(void *arg, const struct file_response *part)
+static void on_redeemed(void *arg, const struct file_response *part)
 {
-	struct taker *t = arg;
+	struct uploader *t = arg;
 
 	t->is_reading = false;
 	if (!t->s) {
-		taker_free(t);
+		free_uploader(t);
 		return;
 	}
-	answer(t, part);
-	serve(t);
+	send_response(t, part);
+	serve_requests(t);
 }
 
 /* One is read when the one before has left, so that a slow fetcher costs little. */
-static void serve(struct taker *t)
+static void serve_requests(struct uploader *t)
 {
-	while (!t->is_reading && t->want_count && t->out.data.len == t->out.sent && t->f->held < HELD_MAX) {
-		t->want = t->wants[0];
-		memmove(t->wants, t->wants + 1, --t->want_count * sizeof(t->wants[0]));
-		if (t->want.has_code) {
+	while (!t->is_reading && t->request_count && t->out.data.len == t->out.sent && t->f->held < HELD_MAX) {
+		t->request = t->requests[0];
+		memmove(t->requests, t->requests + 1, --t->request_count * sizeof(t->requests[0]));
+		if (t->request.has_code) {
 			t->is_reading = true;
-			codes_redeem(t->f, &t->want.root, stream_peer(t->s), on_shown, t);
+			codes_redeem(t->f, &t->request.root, stream_peer(t->s), on_redeemed, t);
 			continue;
 		}
-		if (pass_on(t, &t->want))
+		if (send_referral(t, &t->request))
 			continue;
 		t->holds = true;
 		t->f->held++;
-		t->place.path = NULL;
-		if (download_find_piece(t->f, &t->want, &t->place))
-			(void)snprintf(t->path, sizeof(t->path), "%s", t->place.path);
+		t->location.path = NULL;
+		if (download_find_piece(t->f, &t->request, &t->location))
+			(void)snprintf(t->path, sizeof(t->path), "%s", t->location.path);
 		else
-			files_spool_path(t->f, &t->want.root, t->path);
-		if (t->fd >= 0 && !file_hash_eq(&t->open, &t->want.root)) {
+			files_spool_path(t->f, &t->request.root, t->path);
+		if (t->fd >= 0 && !file_hash_eq(&t->open, &t->request.root)) {
 			close(t->fd);
 			t->fd = -1;
 		}
-		t->open = t->want.root;
-		if (read_hastily(t))
+		t->open = t->request.root;
+		if (send_from_cache(t))
 			continue;
 		t->is_reading = true;
 		files_start_job(t->f, read_piece, on_read, t);
@@ -222,61 +222,61 @@ static void serve(struct taker *t)
 /* Those that had to wait for others. */
 static void serve_all(struct files *f)
 {
-	list_each(node, &f->takers) {
-		struct taker *t = list_entry(node, struct taker, node);
+	list_each(node, &f->uploaders) {
+		struct uploader *t = list_entry(node, struct uploader, node);
 
 		if (f->held == HELD_MAX)
 			return;
-		if (t->want_count == 0 || t->is_reading || t->out.data.len != t->out.sent)
+		if (t->request_count == 0 || t->is_reading || t->out.data.len != t->out.sent)
 			continue;
 		list_remove(node); /* next time, others go first */
-		list_append(&f->takers, node);
-		serve(t);
+		list_append(&f->uploaders, node);
+		serve_requests(t);
 	}
 }
 
 /* That somebody else has a piece is said at once, also while others are on their way. */
-static void take_want(struct taker *t)
+static void queue_request(struct uploader *t)
 {
-	const struct file_request *w = &t->wants[t->want_count];
+	const struct file_request *w = &t->requests[t->request_count];
 
 	referral_record(t->f, w, stream_peer(t->s));
-	t->there = w->there ? w->there : t->there;
-	if (t->out.data.len - t->out.sent > 2 * FILE_PIECE_BYTES || !pass_on(t, w))
-		t->want_count++;
+	t->pieces_stored = w->pieces_stored ? w->pieces_stored : t->pieces_stored;
+	if (t->out.data.len - t->out.sent > 2 * FILE_PIECE_BYTES || !send_referral(t, w))
+		t->request_count++;
 }
 
 static void on_data(struct stream *s, struct bytes in)
 {
-	struct taker *t = stream_user(s);
+	struct uploader *t = stream_user(s);
 	struct files *f = t->f;
 	struct bytes frame;
 	int err;
 
 	frames_feed(&t->in, in);
 	while ((err = frames_next(&t->in, &frame)) == 0) {
-		err = t->want_count == WANTS_MAX ? P2P_ERR_FULL : file_request_parse(frame, &t->wants[t->want_count]);
+		err = t->request_count == REQUESTS_MAX ? P2P_ERR_FULL : file_request_parse(frame, &t->requests[t->request_count]);
 		if (err)
 			break;
-		take_want(t);
+		queue_request(t);
 	}
 	if (err != P2P_ERR_AGAIN) {
 		stream_reset(s);
-		leave(t);
+		close_uploader(t);
 		serve_all(f);
 		return;
 	}
 	stream_set_deadline(s, mono_add_ms(loop_now(t->f->o.loop), IDLE_MS));
-	serve(t);
+	serve_requests(t);
 }
 
 static void on_room(struct stream *s)
 {
-	struct taker *t = stream_user(s);
+	struct uploader *t = stream_user(s);
 
 	stream_set_deadline(s, mono_add_ms(loop_now(t->f->o.loop), IDLE_MS));
 	flush(t);
-	serve(t);
+	serve_requests(t);
 	serve_all(t->f);
 }
 
@@ -287,13 +287,13 @@ static void on_end(struct stream *s)
 
 static void on_gone(struct stream *s, int err)
 {
-	struct taker *t = stream_user(s);
+	struct uploader *t = stream_user(s);
 	struct files *f = t->f;
 
 	(void)err;
-	if (t->given || t->there)
-		tell(t, true);
-	leave(t);
+	if (t->sent_bytes || t->pieces_stored)
+		report_progress(t, true);
+	close_uploader(t);
 	serve_all(f);
 }
 
@@ -302,28 +302,28 @@ bool uploader_accept_stream(void *arg, struct stream *s)
 	static const struct stream_handler handler = {
 		.on_data = on_data, .on_end = on_end, .on_room = on_room, .on_gone = on_gone};
 	struct files *f = arg;
-	struct taker *t;
+	struct uploader *t;
 
-	if (f->taker_count >= FILES_STREAMS_MAX)
+	if (f->uploader_count >= FILES_STREAMS_MAX)
 		return false;
 	t = xcalloc(1, sizeof(*t));
 	t->f = f;
 	t->s = s;
 	t->fd = -1;
-	t->told = MONO_ZERO;
+	t->reported_at = MONO_ZERO;
 	frames_init(&t->in, FILE_REQUEST_MAX);
-	list_append(&f->takers, &t->node);
-	f->taker_count++;
+	list_append(&f->uploaders, &t->node);
+	f->uploader_count++;
 	stream_attach(s, &handler, t, mono_add_ms(loop_now(f->o.loop), IDLE_MS));
 	return true;
 }
 
 void uploaders_free(struct files *f)
 {
-	list_each(node, &f->takers) {
-		struct taker *t = list_entry(node, struct taker, node);
+	list_each(node, &f->uploaders) {
+		struct uploader *t = list_entry(node, struct uploader, node);
 
 		stream_reset(t->s);
-		leave(t);
+		close_uploader(t);
 	}
 }

@@ -14,40 +14,40 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ORIGINAL_DB_NAME "sqlite.db"
+#define GO_DB_NAME "sqlite.db"
 /* SQLite's byte range that whoever has a database open holds a lock on ("The Pending Byte" and on). */
 #define LOCK_START 0x40000000
 #define LOCK_BYTES 512
 
-static int fail(char *why, const char *what, const char *path)
+static int describe_error(char *why, const char *what, const char *path)
 {
 	(void)snprintf(why, STORE_WHY_SIZE, "%s %.300s: %s", what, path, strerror(errno));
 	return P2P_ERR_STORAGE;
 }
 
 /* The whole file `from`, if there is one, under the name `to`. */
-static int copy(const char *from, const char *to, char *why)
+static int copy_file(const char *from, const char *to, char *why)
 {
 	int in = open(from, O_RDONLY | O_CLOEXEC), out, err = 0;
 	struct stat st;
 	off_t at = 0;
 
 	if (in < 0)
-		return errno == ENOENT ? P2P_ERR_NOT_FOUND : fail(why, "cannot read", from);
+		return errno == ENOENT ? P2P_ERR_NOT_FOUND : describe_error(why, "cannot read", from);
 	(void)unlink(to); /* of a run that was cut short */
 	out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (out < 0 || fstat(in, &st) != 0)
-		err = fail(why, "cannot write", to);
+		err = describe_error(why, "cannot write", to);
 	while (!err && at < st.st_size) {
 		uint8_t chunk[65536];
 		ssize_t n = pread(in, chunk, sizeof(chunk), at);
 
 		if (n <= 0 || write(out, chunk, (size_t)n) != n)
-			err = fail(why, "cannot copy to", to);
+			err = describe_error(why, "cannot copy to", to);
 		at += n;
 	}
 	if (!err && fsync(out) != 0)
-		err = fail(why, "cannot write", to);
+		err = describe_error(why, "cannot write", to);
 	close(in);
 	if (out >= 0)
 		close(out);
@@ -75,7 +75,7 @@ static int copy_logs(const char *db, const char *ours, char *why)
 	for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]) && (!err || err == P2P_ERR_NOT_FOUND); i++) {
 		(void)snprintf(from, sizeof(from), "%s%s", db, ends[i]);
 		(void)snprintf(to, sizeof(to), "%s%s", ours, ends[i]);
-		err = copy(from, to, why);
+		err = copy_file(from, to, why);
 	}
 	return err == P2P_ERR_NOT_FOUND ? 0 : err;
 }
@@ -85,11 +85,11 @@ int store_import_go_db(const char *dir, const char *from, char why[STORE_WHY_SIZ
 	char db[PATH_MAX], part[PATH_MAX], ours[PATH_MAX];
 	int err;
 
-	if (snprintf(db, sizeof(db), "%s/" ORIGINAL_DB_NAME, from) >= (int)sizeof(db) ||
+	if (snprintf(db, sizeof(db), "%s/" GO_DB_NAME, from) >= (int)sizeof(db) ||
 		snprintf(ours, sizeof(ours), "%s/" STORE_DB_NAME, dir) >= (int)sizeof(ours) ||
 		snprintf(part, sizeof(part), "%s/" STORE_DB_NAME ".part", dir) >= (int)sizeof(part)) {
 		errno = ENAMETOOLONG;
-		return fail(why, "cannot use", from);
+		return describe_error(why, "cannot use", from);
 	}
 	if (access(ours, F_OK) == 0)
 		return 0; /* taken over already, or the node has lived since */
@@ -100,10 +100,10 @@ int store_import_go_db(const char *dir, const char *from, char why[STORE_WHY_SIZ
 	/* The name that counts comes last: what is cut short before is done anew. */
 	err = copy_logs(db, ours, why);
 	if (!err)
-		err = copy(db, part, why);
+		err = copy_file(db, part, why);
 	if (err)
 		return err == P2P_ERR_NOT_FOUND ? 0 : err; /* it has never run */
 	if (rename(part, ours) != 0)
-		return fail(why, "cannot write", ours);
-	return file_sync_dir(dir) == 0 ? 0 : fail(why, "cannot write", dir);
+		return describe_error(why, "cannot write", ours);
+	return file_sync_dir(dir) == 0 ? 0 : describe_error(why, "cannot write", dir);
 }

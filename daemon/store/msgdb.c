@@ -12,20 +12,20 @@
 #include "proto/base/text.h"
 
 #define STACK_BYTES (2 * 1024 * 1024) /* what is not used takes no memory */
-#define LATER_MAX   500               /* marks that wait for company; beyond, all are written */
+#define DEFERRED_MAX   500               /* marks that wait for company; beyond, all are written */
 
 struct msgdb {
 	struct msgdb_opts o;
 	char path[PATH_MAX];
 
-	uint64_t asked, told; /* the loop's: how many questions, and answers */
+	uint64_t submitted, dispatched; /* the loop's: how many questions, and answers */
 
 	struct job_queue jobs; /* its lock also protects the next five fields */
-	struct list later;     /* see waits_for_company() */
-	unsigned later_count;
-	mono_t later_since;
-	bool is_hurried;  /* something in the queue is waited for … */
-	bool wants_later; /* … and must find written what is in `later` */
+	struct list deferred;     /* see can_defer() */
+	unsigned deferred_count;
+	mono_t deferred_since;
+	bool is_urgent;  /* something in the queue is waited for … */
+	bool needs_deferred; /* … and must find written what is in `later` */
 
 	struct msgdb_conn db; /* the thread's alone */
 };
@@ -55,13 +55,13 @@ static void job_free(struct msgdb_job *j)
 
 /* Under load most of what is delivered is read a moment later. That it was delivered is therefore written with others
  * of its kind, within MSGDB_LAZY_MS, and costs next to nothing where it has been read by then. */
-static bool waits_for_company(const struct msgdb_job *j)
+static bool can_defer(const struct msgdb_job *j)
 {
 	return j->kind == MSGDB_JOB_MARK && !j->fn && j->mark.is_out && j->mark.state == MSGDB_DELIVERED;
 }
 
 /* A new message, and one that was read, come to the same before and after these marks: states go forward only. */
-static bool goes_ahead(const struct msgdb_job *j)
+static bool can_overtake_deferred(const struct msgdb_job *j)
 {
 	return j->kind == MSGDB_JOB_PUT || (j->kind == MSGDB_JOB_MARK && j->mark.state == MSGDB_READ);
 }
@@ -70,18 +70,18 @@ static bool goes_ahead(const struct msgdb_job *j)
 
 static bool must_write_all(const struct msgdb *s)
 {
-	return !s->is_hurried || s->wants_later || s->jobs.is_closing || s->later_count >= LATER_MAX ||
-	       mono_since_ms(clock_mono(), s->later_since) >= MSGDB_LAZY_MS;
+	return !s->is_urgent || s->needs_deferred || s->jobs.is_closing || s->deferred_count >= DEFERRED_MAX ||
+	       mono_since_ms(clock_mono(), s->deferred_since) >= MSGDB_LAZY_MS;
 }
 
 /* Sleeps until there is something to do; false at the end. */
-static bool take(struct msgdb *s, struct list *work)
+static bool wait_for_jobs(struct msgdb *s, struct list *work)
 {
 	bool is_over;
 
 	job_queue_lock(&s->jobs);
-	while (!s->is_hurried && !s->jobs.is_closing) {
-		bool is_idle = list_is_empty(&s->jobs.pending) && list_is_empty(&s->later);
+	while (!s->is_urgent && !s->jobs.is_closing) {
+		bool is_idle = list_is_empty(&s->jobs.pending) && list_is_empty(&s->deferred);
 		bool is_woken;
 
 		job_queue_unlock(&s->jobs);
@@ -94,24 +94,24 @@ static bool take(struct msgdb *s, struct list *work)
 		if (!is_woken)
 			break; /* long enough */
 	}
-	if (s->later_count > 0 && must_write_all(s)) {
-		job_list_move(&s->later, work);
-		s->later_count = 0;
+	if (s->deferred_count > 0 && must_write_all(s)) {
+		job_list_move(&s->deferred, work);
+		s->deferred_count = 0;
 	}
 	job_queue_take_all(&s->jobs, work);
-	s->is_hurried = false;
-	s->wants_later = false;
+	s->is_urgent = false;
+	s->needs_deferred = false;
 	is_over = s->jobs.is_closing && list_is_empty(work);
 	job_queue_unlock(&s->jobs);
 	return !is_over;
 }
 
-static void *run(void *arg)
+static void *run_thread(void *arg)
 {
 	struct msgdb *s = arg;
 	LIST_HEAD(work);
 
-	while (take(s, &work)) {
+	while (wait_for_jobs(s, &work)) {
 		msgdb_run_jobs(&s->db, s->path, &work);
 		job_queue_complete_all(&s->jobs, &work);
 	}
@@ -124,28 +124,28 @@ static void *run(void *arg)
 
 static void enqueue(struct msgdb *s, struct msgdb_job *take_j)
 {
-	bool must_ring;
+	bool must_wake;
 
-	s->asked++;
+	s->submitted++;
 	/* Without its thread, at the end too, nothing is written any more. */
-	if (s->jobs.is_closing || job_queue_start(&s->jobs, STACK_BYTES, run, s) != 0) {
-		take_j->answer.err = P2P_ERR_STORAGE;
+	if (s->jobs.is_closing || job_queue_start(&s->jobs, STACK_BYTES, run_thread, s) != 0) {
+		take_j->result.err = P2P_ERR_STORAGE;
 		job_queue_complete(&s->jobs, &take_j->node);
 		return;
 	}
 	job_queue_lock(&s->jobs);
-	must_ring = take_j->is_lazy ? list_is_empty(&s->jobs.pending) && list_is_empty(&s->later) : !s->is_hurried;
-	s->is_hurried |= !take_j->is_lazy;
-	if (waits_for_company(take_j)) {
-		if (s->later_count++ == 0)
-			s->later_since = clock_mono();
-		list_append(&s->later, &take_j->node);
+	must_wake = take_j->is_lazy ? list_is_empty(&s->jobs.pending) && list_is_empty(&s->deferred) : !s->is_urgent;
+	s->is_urgent |= !take_j->is_lazy;
+	if (can_defer(take_j)) {
+		if (s->deferred_count++ == 0)
+			s->deferred_since = clock_mono();
+		list_append(&s->deferred, &take_j->node);
 	} else {
-		s->wants_later |= !goes_ahead(take_j);
+		s->needs_deferred |= !can_overtake_deferred(take_j);
 		job_queue_push(&s->jobs, &take_j->node);
 	}
 	job_queue_unlock(&s->jobs);
-	if (must_ring)
+	if (must_wake)
 		job_queue_wake(&s->jobs);
 }
 
@@ -312,21 +312,21 @@ void msgdb_dispatch(struct msgdb *s)
 	while ((node = job_queue_pop_completed(&s->jobs))) {
 		struct msgdb_job *j = list_entry(node, struct msgdb_job, node);
 
-		s->told++;
+		s->dispatched++;
 		if (j->kind == MSGDB_JOB_PUT)
-			j->answer.raw = buf_bytes(&j->bytes);
+			j->result.raw = buf_bytes(&j->bytes);
 		if (j->fn)
-			j->fn(j->arg, &j->answer);
+			j->fn(j->arg, &j->result);
 		job_free(j);
 	}
 }
 
 void msgdb_wait_idle(struct msgdb *s)
 {
-	uint64_t until = s->asked; /* answers may ask more */
+	uint64_t until = s->submitted; /* answers may ask more */
 
 	msgdb_dispatch(s);
-	while (s->told < until && job_queue_await_completed(&s->jobs, MSGDB_WAIT_MS))
+	while (s->dispatched < until && job_queue_await_completed(&s->jobs, MSGDB_WAIT_MS))
 		msgdb_dispatch(s);
 }
 
@@ -342,7 +342,7 @@ struct msgdb *msgdb_new(const struct msgdb_opts *o)
 	s->o = *o;
 	(void)snprintf(s->path, sizeof(s->path), "%s/" MSGDB_FILE_NAME, o->dir);
 	(void)job_queue_init(&s->jobs, o->wake, o->arg); /* after a failure, enqueue() fails every job */
-	list_init(&s->later);
+	list_init(&s->deferred);
 	return s;
 }
 

@@ -52,7 +52,7 @@ struct msgdb_backlog {
 	struct peer_id peer;
 	size_t out, out_bytes; /* not delivered yet … */
 	size_t held;           /* … so many of them lie at another member */
-	size_t kept, kept_bytes; /* … and so many are what this node keeps for others */
+	size_t for_others, mailbox_bytes; /* … and so many are what this node keeps for others */
 	size_t in, in_bytes;   /* not read yet */
 };
 
@@ -75,7 +75,7 @@ struct msgdb_limits {
 	size_t count;       /* undelivered to one receiver, and unread of one sender … */
 	size_t bytes;       /* … and so many bytes of them */
 	size_t total_bytes; /* of all of them */
-	size_t kept_bytes;  /* for one receiver, in the name of others; 0: nothing is kept for them */
+	size_t mailbox_bytes;  /* for one receiver, in the name of others; 0: nothing is kept for them */
 };
 
 struct msgdb_opts {

@@ -12,8 +12,8 @@
 #define CACHE_KIB        2048
 #define PAGE_BYTES       8192
 #define CHECKPOINT_BYTES (16 * 1024 * 1024) /* the log is carried into the table beyond this */
-#define FORGET_ROWS      500  /* that are looked at in one transaction … */
-#define FORGET_ROWS_MAX  5000 /* … when room is needed */
+#define RETENTION_ROWS      500  /* that are looked at in one transaction … */
+#define RETENTION_ROWS_MAX  5000 /* … when room is needed */
 
 /* `topic` is "" where there is none. The indexes are: what goes out next; what is to be read; history with one
  * other side, and of one topic. */
@@ -74,8 +74,8 @@ void msgdb_close_conn(struct msgdb_conn *db)
 		sqlite3_finalize(db->statements[i]);
 		db->statements[i] = NULL;
 	}
-	HASH_ITER(hh, db->tallied, t, next) {
-		HASH_DEL(db->tallied, t);
+	HASH_ITER(hh, db->peers, t, next) {
+		HASH_DEL(db->peers, t);
 		free(t);
 	}
 	sqlite3_close(db->handle);
@@ -94,32 +94,32 @@ struct msgdb_backlog *msgdb_get_backlog(struct msgdb_conn *db, const struct peer
 {
 	struct msgdb_peer *t;
 
-	HASH_FIND(hh, db->tallied, peer, sizeof(*peer), t);
+	HASH_FIND(hh, db->peers, peer, sizeof(*peer), t);
 	if (!t) {
 		t = xcalloc(1, sizeof(*t));
 		t->t.peer = *peer;
-		HASH_ADD(hh, db->tallied, t.peer, sizeof(t->t.peer), t);
+		HASH_ADD(hh, db->peers, t.peer, sizeof(t->t.peer), t);
 	}
 	return &t->t;
 }
 
-static bool is_undone(bool is_out, int state)
+static bool is_in_backlog(bool is_out, int state)
 {
 	return is_out ? state < MSGDB_DELIVERED : state == MSGDB_DELIVERED;
 }
 
-void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool is_out, bool is_kept, int state, int64_t size, int sign)
+void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool is_out, bool is_for_others, int state, int64_t size, int sign)
 {
-	if (!is_undone(is_out, state))
+	if (!is_in_backlog(is_out, state))
 		return;
 	*(is_out ? &t->out : &t->in) += (size_t)sign;
 	*(is_out ? &t->out_bytes : &t->in_bytes) += (size_t)(sign * size);
 	t->held += is_out && state == MSGDB_HELD ? (size_t)sign : 0;
 	db->bytes += sign * size;
-	if (!is_out || !is_kept)
+	if (!is_out || !is_for_others)
 		return;
-	t->kept += (size_t)sign;
-	t->kept_bytes += (size_t)(sign * size);
+	t->for_others += (size_t)sign;
+	t->mailbox_bytes += (size_t)(sign * size);
 }
 
 struct peer_id msgdb_read_peer(sqlite3_stmt *row, int i)
@@ -131,7 +131,7 @@ struct peer_id msgdb_read_peer(sqlite3_stmt *row, int i)
 	return peer;
 }
 
-static int count_all(struct msgdb_conn *db)
+static int load_backlogs(struct msgdb_conn *db)
 {
 	static const struct {
 		bool is_out;
@@ -155,8 +155,8 @@ static int count_all(struct msgdb_conn *db)
 				struct msgdb_backlog *t = msgdb_get_backlog(db, &peer);
 
 				msgdb_update_backlog(db, t, parts[i].is_out, false, parts[i].state, sqlite3_column_int64(row, 1), 1);
-				t->kept += parts[i].state == MSGDB_READ;
-				t->kept_bytes += parts[i].state == MSGDB_READ ? (size_t)sqlite3_column_int64(row, 1) : 0;
+				t->for_others += parts[i].state == MSGDB_READ;
+				t->mailbox_bytes += parts[i].state == MSGDB_READ ? (size_t)sqlite3_column_int64(row, 1) : 0;
 			}
 		}
 		sqlite3_finalize(row);
@@ -164,7 +164,7 @@ static int count_all(struct msgdb_conn *db)
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-static int version_of(struct msgdb_conn *db, int *ret)
+static int read_version(struct msgdb_conn *db, int *ret)
 {
 	sqlite3_stmt *row;
 	int rc = sqlite3_prepare_v2(db->handle, "PRAGMA user_version", -1, &row, NULL);
@@ -176,7 +176,7 @@ static int version_of(struct msgdb_conn *db, int *ret)
 }
 
 /* Whole or not at all: who is interrupted begins again. */
-static int bring_up(struct msgdb_conn *db, int version)
+static int upgrade_schema(struct msgdb_conn *db, int version)
 {
 	int rc = exec(db, "BEGIN");
 
@@ -232,11 +232,11 @@ static int try_open(struct msgdb_conn *db, const char *path)
 	if (rc == SQLITE_OK)
 		rc = exec(db, settings);
 	if (rc == SQLITE_OK)
-		rc = version_of(db, &version);
+		rc = read_version(db, &version);
 	if (rc == SQLITE_OK && version > SCHEMA_VERSION)
 		rc = SQLITE_CANTOPEN; /* of a newer program: it stays as it is */
 	else if (rc == SQLITE_OK && version < SCHEMA_VERSION)
-		rc = bring_up(db, version);
+		rc = upgrade_schema(db, version);
 	if (rc == SQLITE_OK)
 		rc = exec(db, additions);
 	if (rc == SQLITE_OK)
@@ -250,7 +250,7 @@ static int try_open(struct msgdb_conn *db, const char *path)
 	db->is_synced = true;
 	db->has_spent_copies = true; /* earlier versions kept them as history */
 	db->must_erase = db->has_deleted_secret = has_crashed;
-	return rc == SQLITE_OK ? count_all(db) : rc;
+	return rc == SQLITE_OK ? load_backlogs(db) : rc;
 }
 
 /* A damaged one is moved aside, and a new one begun. */
@@ -275,7 +275,7 @@ static int open_db(struct msgdb_conn *db, const char *path)
 
 /* ---- rows ---- */
 
-static sqlite3_stmt *statement(struct msgdb_conn *db, enum msgdb_statement id)
+static sqlite3_stmt *get_statement(struct msgdb_conn *db, enum msgdb_statement id)
 {
 	sqlite3_stmt *st = db->statements[id];
 
@@ -312,22 +312,22 @@ static void bind_id(sqlite3_stmt *st, int i, const struct message_id *id)
 	(void)sqlite3_bind_blob(st, i, id->at, sizeof(id->at), SQLITE_STATIC);
 }
 
-static int drop(struct msgdb_conn *db, struct msgdb_job *j)
+static int delete_dead(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	sqlite3_stmt *st = statement(db, MSGDB_SQL_DELETE_DEAD);
+	sqlite3_stmt *st = get_statement(db, MSGDB_SQL_DELETE_DEAD);
 	int rc;
 
 	msgdb_clear_row_cache(db);
 	bind_id(st, 1, &j->mark.id);
 	rc = msgdb_execute(st);
-	j->answer.is_new = rc == SQLITE_OK && sqlite3_changes(db->handle) > 0;
-	j->answer.err = j->answer.is_new ? 0 : P2P_ERR_NOT_FOUND;
+	j->result.is_new = rc == SQLITE_OK && sqlite3_changes(db->handle) > 0;
+	j->result.err = j->result.is_new ? 0 : P2P_ERR_NOT_FOUND;
 	return rc;
 }
 
 static int unhold_messages(struct msgdb_conn *db, const struct msgdb_job *j)
 {
-	sqlite3_stmt *st = statement(db, MSGDB_SQL_UNHOLD);
+	sqlite3_stmt *st = get_statement(db, MSGDB_SQL_UNHOLD);
 
 	msgdb_clear_row_cache(db);
 	msgdb_get_backlog(db, &j->peer)->held = 0;
@@ -345,7 +345,7 @@ struct bytes msgdb_read_raw(sqlite3_stmt *row)
 void msgdb_add_row(struct msgdb_job *j, sqlite3_stmt *row)
 {
 	struct bytes raw = msgdb_read_raw(row);
-	struct msgdb_row *r = &j->rows[j->answer.count++];
+	struct msgdb_row *r = &j->rows[j->result.count++];
 
 	*r = (struct msgdb_row){.number = sqlite3_column_int64(row, 0), .is_out = sqlite3_column_int(row, 1) != 0,
 		.state = (enum msgdb_state)sqlite3_column_int(row, 2), .tries = (unsigned)sqlite3_column_int(row, 3),
@@ -364,14 +364,14 @@ void msgdb_finish_rows(struct msgdb_job *j)
 {
 	const uint8_t *at = j->bytes.data;
 
-	for (size_t i = 0; i < j->answer.count; i++) {
+	for (size_t i = 0; i < j->result.count; i++) {
 		j->rows[i].raw.at = at;
 		at += j->rows[i].raw.len;
 	}
-	j->answer.rows = j->rows;
+	j->result.rows = j->rows;
 }
 
-static bool is_left_out(const struct msgdb_query *q, int64_t number)
+static bool is_skipped(const struct msgdb_query *q, int64_t number)
 {
 	for (size_t i = 0; i < q->skip_count; i++)
 		if (q->skip[i] == number)
@@ -382,10 +382,10 @@ static bool is_left_out(const struct msgdb_query *q, int64_t number)
 /* False: one more is not wanted, or the answer cannot carry it. */
 static bool collect_one(struct msgdb_job *j, sqlite3_stmt *row, size_t limit)
 {
-	j->answer.more = j->answer.count == limit || (j->answer.count && j->bytes.len + msgdb_read_raw(row).len > MESSAGE_BYTES_MAX);
-	if (!j->answer.more)
+	j->result.more = j->result.count == limit || (j->result.count && j->bytes.len + msgdb_read_raw(row).len > MESSAGE_BYTES_MAX);
+	if (!j->result.more)
 		msgdb_add_row(j, row);
-	return !j->answer.more;
+	return !j->result.more;
 }
 
 int msgdb_collect_rows(struct msgdb_job *j, sqlite3_stmt *row, size_t limit)
@@ -400,10 +400,10 @@ int msgdb_collect_rows(struct msgdb_job *j, sqlite3_stmt *row, size_t limit)
 	return rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : rc;
 }
 
-static int unread(struct msgdb_conn *db, struct msgdb_job *j)
+static int find_unread(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	const struct msgdb_query *q = &j->query;
-	sqlite3_stmt *next = statement(db, MSGDB_SQL_UNREAD), *row = statement(db, MSGDB_SQL_ROW);
+	sqlite3_stmt *next = get_statement(db, MSGDB_SQL_UNREAD), *row = get_statement(db, MSGDB_SQL_ROW);
 	bool more = true;
 	int rc;
 
@@ -411,7 +411,7 @@ static int unread(struct msgdb_conn *db, struct msgdb_job *j)
 	(void)sqlite3_bind_text(next, 1, q->topic, -1, SQLITE_STATIC);
 	(void)sqlite3_bind_int64(next, 2, (int64_t)(q->limit + q->skip_count) + 1);
 	while (more && (rc = sqlite3_step(next)) == SQLITE_ROW) {
-		if (is_left_out(q, sqlite3_column_int64(next, 0)))
+		if (is_skipped(q, sqlite3_column_int64(next, 0)))
 			continue;
 		(void)sqlite3_bind_int64(row, 1, sqlite3_column_int64(next, 0));
 		rc = sqlite3_step(row);
@@ -423,7 +423,7 @@ static int unread(struct msgdb_conn *db, struct msgdb_job *j)
 	return rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : rc;
 }
 
-static int one(struct msgdb_conn *db, struct msgdb_job *j)
+static int find_one(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	sqlite3_stmt *row;
 	int rc = sqlite3_prepare_v2(db->handle,
@@ -439,11 +439,11 @@ static int one(struct msgdb_conn *db, struct msgdb_job *j)
 		(void)sqlite3_bind_int64(row, 1, j->query.before);
 	rc = msgdb_collect_rows(j, row, 1);
 	sqlite3_finalize(row);
-	j->answer.err = j->answer.count ? 0 : P2P_ERR_NOT_FOUND;
+	j->result.err = j->result.count ? 0 : P2P_ERR_NOT_FOUND;
 	return rc;
 }
 
-static int ask(struct msgdb_conn *db, struct msgdb_job *j)
+static int run_query(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	const struct msgdb_query *q = &j->query;
 	sqlite3_stmt *row;
@@ -452,39 +452,39 @@ static int ask(struct msgdb_conn *db, struct msgdb_job *j)
 	case MSGDB_FIND_PENDING:
 	case MSGDB_FIND_OWN:
 	case MSGDB_FIND_HELD:
-		row = statement(db, q->what == MSGDB_FIND_PENDING ? MSGDB_SQL_WAITING
+		row = get_statement(db, q->what == MSGDB_FIND_PENDING ? MSGDB_SQL_WAITING
 				   : q->what == MSGDB_FIND_OWN    ? MSGDB_SQL_OWN
 							       : MSGDB_SQL_HELD);
 		msgdb_bind_bytes(row, 1, peer_id_bytes(&q->peer));
 		(void)sqlite3_bind_int64(row, 2, q->now_ms);
 		(void)sqlite3_bind_int64(row, 3, (int64_t)q->limit + 1);
 		return msgdb_collect_rows(j, row, q->limit);
-	case MSGDB_FIND_UNREAD: return unread(db, j);
+	case MSGDB_FIND_UNREAD: return find_unread(db, j);
 	case MSGDB_FIND_HISTORY:
 	case MSGDB_FIND_DEAD: return msgdb_search(db, j);
 	case MSGDB_FIND_CONVERSATIONS: return msgdb_list_conversations(db, j);
-	case MSGDB_FIND_ONE: return one(db, j);
+	case MSGDB_FIND_ONE: return find_one(db, j);
 	}
 	return SQLITE_MISUSE;
 }
 
-static void count(struct msgdb_conn *db, struct msgdb_job *j)
+static void list_backlogs(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	struct msgdb_peer *t, *next;
 
-	j->backlogs = xcalloc(HASH_COUNT(db->tallied) + 1, sizeof(*j->backlogs));
-	HASH_ITER(hh, db->tallied, t, next)
+	j->backlogs = xcalloc(HASH_COUNT(db->peers) + 1, sizeof(*j->backlogs));
+	HASH_ITER(hh, db->peers, t, next)
 		if (t->t.out || t->t.in)
-			j->backlogs[j->answer.backlog_count++] = t->t;
-	j->answer.backlogs = j->backlogs;
+			j->backlogs[j->result.backlog_count++] = t->t;
+	j->result.backlogs = j->backlogs;
 }
 
 /* ---- records ---- */
 
-static int keep(struct msgdb_conn *db, struct msgdb_job *j)
+static int put_record(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	bool is_end = j->bytes.len == 0;
-	sqlite3_stmt *st = statement(db, is_end ? MSGDB_SQL_DELETE_RECORD : MSGDB_SQL_PUT_RECORD);
+	sqlite3_stmt *st = get_statement(db, is_end ? MSGDB_SQL_DELETE_RECORD : MSGDB_SQL_PUT_RECORD);
 	int rc;
 
 	(void)sqlite3_bind_int(st, 1, (int)j->of);
@@ -492,21 +492,21 @@ static int keep(struct msgdb_conn *db, struct msgdb_job *j)
 	if (!is_end)
 		msgdb_bind_bytes(st, 3, buf_bytes(&j->bytes));
 	rc = msgdb_execute(st);
-	j->answer.is_new = rc == SQLITE_OK && sqlite3_changes(db->handle) > 0;
+	j->result.is_new = rc == SQLITE_OK && sqlite3_changes(db->handle) > 0;
 	if (is_end && (j->of == MSGDB_RECORD_SECRET || j->of == MSGDB_RECORD_FALLBACK))
 		db->must_erase = db->has_deleted_secret = true;
 	return rc;
 }
 
-static int kept(struct msgdb_conn *db, struct msgdb_job *j)
+static int list_records(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	sqlite3_stmt *row = statement(db, MSGDB_SQL_LIST_RECORDS);
+	sqlite3_stmt *row = get_statement(db, MSGDB_SQL_LIST_RECORDS);
 	size_t room = 0;
 	int rc;
 
 	(void)sqlite3_bind_int(row, 1, (int)j->of);
 	while ((rc = sqlite3_step(row)) == SQLITE_ROW) {
-		if (j->answer.count == room) {
+		if (j->result.count == room) {
 			room = room ? 2 * room : 16;
 			j->rows = xrealloc(j->rows, room * sizeof(*j->rows));
 		}
@@ -520,7 +520,7 @@ static int kept(struct msgdb_conn *db, struct msgdb_job *j)
 /* ---- age ---- */
 
 /* Whether there is more in it than may wait. */
-static bool is_large(struct msgdb_conn *db, size_t bytes)
+static bool exceeds_size(struct msgdb_conn *db, size_t bytes)
 {
 	sqlite3_stmt *row;
 	bool ret = false;
@@ -538,14 +538,14 @@ static void bind_old_rows(sqlite3_stmt *st, int64_t now_ms, bool large)
 {
 	(void)sqlite3_bind_int64(st, 1, now_ms - (large ? 0 : MSGDB_HISTORY_MS));
 	(void)sqlite3_bind_int64(st, 2, now_ms - (large ? MSGDB_HISTORY_MS_MIN : MSGDB_HISTORY_MS));
-	(void)sqlite3_bind_int(st, 3, large ? FORGET_ROWS_MAX : FORGET_ROWS);
+	(void)sqlite3_bind_int(st, 3, large ? RETENTION_ROWS_MAX : RETENTION_ROWS);
 }
 
 /* Adds tombstones for the incoming messages that are about to be deleted, and deletes expired tombstones. The sender's
  * clock sets the expiry time, so a tombstone's lifetime is also limited by ours. */
 static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool large)
 {
-	sqlite3_stmt *st = statement(db, MSGDB_SQL_ADD_TOMBSTONES);
+	sqlite3_stmt *st = get_statement(db, MSGDB_SQL_ADD_TOMBSTONES);
 	int rc;
 
 	bind_old_rows(st, j->now_ms, large);
@@ -554,45 +554,45 @@ static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool la
 	rc = msgdb_execute(st);
 	if (rc != SQLITE_OK)
 		return rc;
-	st = statement(db, MSGDB_SQL_DELETE_TOMBSTONES);
+	st = get_statement(db, MSGDB_SQL_DELETE_TOMBSTONES);
 	(void)sqlite3_bind_int64(st, 1, j->now_ms);
-	(void)sqlite3_bind_int(st, 2, FORGET_ROWS_MAX);
+	(void)sqlite3_bind_int(st, 2, RETENTION_ROWS_MAX);
 	rc = msgdb_execute(st);
-	j->answer.more |= sqlite3_changes(db->handle) > 0;
-	return rc == SQLITE_OK ? msgdb_has_row(statement(db, MSGDB_SQL_ANY_TOMBSTONE), &db->has_tombstones) : rc;
+	j->result.more |= sqlite3_changes(db->handle) > 0;
+	return rc == SQLITE_OK ? msgdb_has_row(get_statement(db, MSGDB_SQL_ANY_TOMBSTONE), &db->has_tombstones) : rc;
 }
 
 /* The oldest first, a part at a time. */
-static int forget(struct msgdb_conn *db, struct msgdb_job *j)
+static int delete_old_rows(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	bool large = is_large(db, j->limits->total_bytes);
-	sqlite3_stmt *st = statement(db, MSGDB_SQL_DELETE_OLD);
+	bool large = exceeds_size(db, j->limits->total_bytes);
+	sqlite3_stmt *st = get_statement(db, MSGDB_SQL_DELETE_OLD);
 	int rc = update_tombstones(db, j, large);
 
 	if (rc != SQLITE_OK)
 		return rc;
 	bind_old_rows(st, j->now_ms, large);
 	rc = msgdb_execute(st);
-	j->answer.more |= sqlite3_changes(db->handle) > 0;
+	j->result.more |= sqlite3_changes(db->handle) > 0;
 	if (rc != SQLITE_OK)
 		return rc;
-	st = statement(db, MSGDB_SQL_DELETE_OLD_DEAD);
+	st = get_statement(db, MSGDB_SQL_DELETE_OLD_DEAD);
 	(void)sqlite3_bind_int(st, 1, MSGDB_DEAD_MAX);
 	(void)sqlite3_bind_int64(st, 2, j->now_ms);
 	rc = msgdb_execute(st);
-	j->answer.more |= sqlite3_changes(db->handle) > 0;
+	j->result.more |= sqlite3_changes(db->handle) > 0;
 	return rc;
 }
 
-static int age(struct msgdb_conn *db, struct msgdb_job *j)
+static int run_retention(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	sqlite3_stmt *st = statement(db, MSGDB_SQL_OVERDUE);
+	sqlite3_stmt *st = get_statement(db, MSGDB_SQL_OVERDUE);
 	int rc;
 
 	(void)sqlite3_bind_int64(st, 1, j->now_ms);
 	(void)sqlite3_bind_int(st, 2, MSGDB_ROWS_MAX + 1);
 	rc = msgdb_collect_rows(j, st, MSGDB_ROWS_MAX);
-	for (size_t i = 0; i < j->answer.count && rc == SQLITE_OK; i++) {
+	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++) {
 		struct msgdb_job gone = {.mark = {.is_out = true, .state = MSGDB_DEAD, .tries = j->rows[i].tries,
 						   .why = MESSAGE_EXPIRED, .now_ms = j->now_ms}};
 		struct message m;
@@ -607,7 +607,7 @@ static int age(struct msgdb_conn *db, struct msgdb_job *j)
 	if (rc == SQLITE_OK)
 		rc = msgdb_flush_rows(db);
 	msgdb_clear_row_cache(db);
-	return rc == SQLITE_OK ? forget(db, j) : rc;
+	return rc == SQLITE_OK ? delete_old_rows(db, j) : rc;
 }
 
 /* ---- a transaction ---- */
@@ -621,12 +621,12 @@ static int run_one(struct msgdb_conn *db, struct msgdb_job *j)
 	switch (j->kind) {
 	case MSGDB_JOB_PUT: return msgdb_put_row(db, j);
 	case MSGDB_JOB_MARK: return msgdb_mark_row(db, j);
-	case MSGDB_JOB_DELETE_DEAD: return drop(db, j);
-	case MSGDB_JOB_FIND: return ask(db, j);
-	case MSGDB_JOB_BACKLOGS: count(db, j); return SQLITE_OK;
-	case MSGDB_JOB_RETENTION: return age(db, j);
-	case MSGDB_JOB_PUT_RECORD: return keep(db, j);
-	case MSGDB_JOB_LIST_RECORDS: return kept(db, j);
+	case MSGDB_JOB_DELETE_DEAD: return delete_dead(db, j);
+	case MSGDB_JOB_FIND: return run_query(db, j);
+	case MSGDB_JOB_BACKLOGS: list_backlogs(db, j); return SQLITE_OK;
+	case MSGDB_JOB_RETENTION: return run_retention(db, j);
+	case MSGDB_JOB_PUT_RECORD: return put_record(db, j);
+	case MSGDB_JOB_LIST_RECORDS: return list_records(db, j);
 	case MSGDB_JOB_UNHOLD: return unhold_messages(db, j);
 	case MSGDB_JOB_UNSETTLED: return msgdb_find_unsettled(db, j);
 	case MSGDB_JOB_STATES: return msgdb_fill_states(db, j);
@@ -636,7 +636,7 @@ static int run_one(struct msgdb_conn *db, struct msgdb_job *j)
 }
 
 /* Waits for the disk only where somebody waits for us. */
-static int begin(struct msgdb_conn *db, const struct list *jobs)
+static int begin_transaction(struct msgdb_conn *db, const struct list *jobs)
 {
 	bool must_sync = false, writes = false;
 	int rc = SQLITE_OK;
@@ -651,12 +651,12 @@ static int begin(struct msgdb_conn *db, const struct list *jobs)
 		rc = exec(db, must_sync ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL");
 		db->is_synced = must_sync;
 	}
-	return rc == SQLITE_OK ? msgdb_execute(statement(db, MSGDB_SQL_BEGIN)) : rc;
+	return rc == SQLITE_OK ? msgdb_execute(get_statement(db, MSGDB_SQL_BEGIN)) : rc;
 }
 
 static int run_all(struct msgdb_conn *db, const struct list *jobs)
 {
-	int rc = begin(db, jobs);
+	int rc = begin_transaction(db, jobs);
 
 	list_each(node, jobs)
 		if (rc == SQLITE_OK)
@@ -665,7 +665,7 @@ static int run_all(struct msgdb_conn *db, const struct list *jobs)
 		rc = msgdb_flush_rows(db);
 	if (rc == SQLITE_OK)
 		rc = msgdb_delete_spent_copies(db);
-	return rc == SQLITE_OK ? msgdb_execute(statement(db, MSGDB_SQL_COMMIT)) : rc;
+	return rc == SQLITE_OK ? msgdb_execute(get_statement(db, MSGDB_SQL_COMMIT)) : rc;
 }
 
 void msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs)
@@ -689,6 +689,6 @@ void msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs)
 		free(j->backlogs);
 		j->rows = NULL;
 		j->backlogs = NULL;
-		j->answer = (struct msgdb_result){.err = (rc & 0xff) == SQLITE_FULL ? P2P_ERR_FULL : P2P_ERR_STORAGE};
+		j->result = (struct msgdb_result){.err = (rc & 0xff) == SQLITE_FULL ? P2P_ERR_FULL : P2P_ERR_STORAGE};
 	}
 }

@@ -45,7 +45,7 @@ struct msgdb_job {
 	struct msgdb_query query; /* its texts lie in `topic` and `text` */
 	int64_t *skip;              /* owned: the query's */
 	struct buf bytes; /* the message; of an answer those of its rows */
-	struct msgdb_result answer;
+	struct msgdb_result result;
 	struct msgdb_row *rows;       /* owned */
 	struct msgdb_backlog *backlogs; /* owned */
 };
@@ -139,12 +139,12 @@ struct msgdb_conn {
 	sqlite3 *handle; /* NULL: not open */
 	sqlite3_stmt *statements[MSGDB_STATEMENT_COUNT];
 	bool is_synced;  /* as the next commit will be */
-	struct msgdb_peer *tallied;
+	struct msgdb_peer *peers;
 	int64_t bytes;   /* of all that is not done with */
-	struct msgdb_job *fresh[MSGDB_PUT_ROWS]; /* not written yet … */
-	size_t fresh_count;
-	struct msgdb_pending_update moving;                /* … nor these */
-	struct msgdb_cached_row *known; /* owned: what was written lately */
+	struct msgdb_job *inserts[MSGDB_PUT_ROWS]; /* not written yet … */
+	size_t insert_count;
+	struct msgdb_pending_update update;                /* … nor these */
+	struct msgdb_cached_row *row_cache; /* owned: what was written lately */
 	bool has_tombstones;         /* if not, incoming messages need no lookup in that table */
 	bool has_spent_copies;       /* a mailbox copy was delivered or given up, and is not deleted yet */
 	bool has_deleted_secret;     /* since the last erasure */
@@ -169,8 +169,8 @@ int msgdb_execute(sqlite3_stmt *st);
 
 /* What is known of a peer; stays where it is until the database is closed. */
 struct msgdb_backlog *msgdb_get_backlog(struct msgdb_conn *db, const struct peer_id *peer);
-/* One message more or less in that state. `is_kept`: another member's, that this node keeps for its receiver. */
-void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool is_out, bool is_kept, int state, int64_t size, int sign);
+/* One message more or less in that state. `is_for_others`: another member's, that this node keeps for its receiver. */
+void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool is_out, bool is_for_others, int state, int64_t size, int sign);
 
 /* msgdb_rows.c: these may wait for others of their kind: msgdb_flush_rows() writes what waits, before anything else is
  * read or written. */

@@ -8,7 +8,7 @@
 #include "proto/base/err.h"
 
 #define REFUSED_MS 45000 /* longer than the longest backoff of a sender; later messages wait at most this long */
-#define KNOWN_MAX 32768 /* a power of two; one that has lost its place is read again */
+#define ROW_CACHE_MAX 32768 /* a power of two; one that has lost its place is read again */
 
 /* A row as it is, or will be when msgdb_flush_rows() has run. */
 struct msgdb_cached_row {
@@ -17,33 +17,33 @@ struct msgdb_cached_row {
 	struct msgdb_backlog *of;
 	uint32_t size;
 	uint8_t state;
-	bool is_out, is_kept, wants_receipt;
+	bool is_out, is_for_others, wants_receipt;
 };
 
 /* The last bytes are random, or those of one group's messages differ there. */
-static struct msgdb_cached_row *place_of(const struct msgdb_conn *db, const struct message_id *id)
+static struct msgdb_cached_row *get_cache_slot(const struct msgdb_conn *db, const struct message_id *id)
 {
 	const uint8_t *end = id->at + sizeof(id->at);
 
-	return &db->known[((size_t)end[-3] << 15 ^ (size_t)end[-2] << 7 ^ end[-1]) % KNOWN_MAX];
+	return &db->row_cache[((size_t)end[-3] << 15 ^ (size_t)end[-2] << 7 ^ end[-1]) % ROW_CACHE_MAX];
 }
 
-static struct msgdb_cached_row *known(const struct msgdb_conn *db, const struct msgdb_mark *m)
+static struct msgdb_cached_row *find_cached_row(const struct msgdb_conn *db, const struct msgdb_mark *m)
 {
-	struct msgdb_cached_row *k = db->known ? place_of(db, &m->id) : NULL;
+	struct msgdb_cached_row *k = db->row_cache ? get_cache_slot(db, &m->id) : NULL;
 
 	return k && k->number && k->is_out == m->is_out && message_id_eq(&k->id, &m->id) ? k : NULL;
 }
 
 void msgdb_clear_row_cache(struct msgdb_conn *db)
 {
-	free(db->known);
-	db->known = NULL;
+	free(db->row_cache);
+	db->row_cache = NULL;
 }
 
 /* ---- new ones ---- */
 
-static bool is_kept(const struct msgdb_job *j)
+static bool is_for_others(const struct msgdb_job *j)
 {
 	return strcmp(j->topic, SEALED_TOPIC) == 0;
 }
@@ -52,8 +52,8 @@ static bool has_room(const struct msgdb_conn *db, const struct msgdb_backlog *t,
 {
 	size_t count = j->mark.is_out ? t->out : t->in, bytes = j->mark.is_out ? t->out_bytes : t->in_bytes;
 
-	if (j->mark.is_out && is_kept(j) &&
-		(t->kept >= MSGDB_MAILBOX_MAX || t->kept_bytes + j->bytes.len > j->limits->kept_bytes))
+	if (j->mark.is_out && is_for_others(j) &&
+		(t->for_others >= MSGDB_MAILBOX_MAX || t->mailbox_bytes + j->bytes.len > j->limits->mailbox_bytes))
 		return false;
 	return count < j->limits->count && bytes + j->bytes.len <= j->limits->bytes &&
 	       (size_t)db->bytes + j->bytes.len <= j->limits->total_bytes;
@@ -64,12 +64,12 @@ static enum msgdb_state first_state(const struct msgdb_job *j)
 	return j->mark.is_out ? MSGDB_PENDING : MSGDB_DELIVERED;
 }
 
-static void tally_new(struct msgdb_conn *db, const struct msgdb_job *j, int sign)
+static void count_new_message(struct msgdb_conn *db, const struct msgdb_job *j, int sign)
 {
-	msgdb_update_backlog(db, msgdb_get_backlog(db, &j->peer), j->mark.is_out, is_kept(j), (int)first_state(j), (int64_t)j->bytes.len, sign);
+	msgdb_update_backlog(db, msgdb_get_backlog(db, &j->peer), j->mark.is_out, is_for_others(j), (int)first_state(j), (int64_t)j->bytes.len, sign);
 }
 
-static bool is_apart(const struct msgdb_job *j)
+static bool is_large(const struct msgdb_job *j)
 {
 	return j->bytes.len >= MSGDB_LARGE_BYTES;
 }
@@ -85,7 +85,7 @@ static void bind_new(sqlite3_stmt *st, int at, const struct msgdb_job *j)
 	(void)sqlite3_bind_int64(st, ++at, j->now_ms);
 	(void)sqlite3_bind_text(st, ++at, j->topic, -1, SQLITE_STATIC);
 	(void)sqlite3_bind_int64(st, ++at, (int64_t)j->bytes.len);
-	msgdb_bind_bytes(st, ++at, is_apart(j) ? BYTES_NONE : buf_bytes(&j->bytes));
+	msgdb_bind_bytes(st, ++at, is_large(j) ? BYTES_NONE : buf_bytes(&j->bytes));
 	if (j->has_group)
 		msgdb_bind_bytes(st, ++at, bytes_of(j->group.at, sizeof(j->group.at)));
 	else
@@ -93,17 +93,17 @@ static void bind_new(sqlite3_stmt *st, int at, const struct msgdb_job *j)
 }
 
 /* What belongs to a row that was written. */
-static int complete(struct msgdb_conn *db, struct msgdb_job *j, int64_t number)
+static int finish_insert(struct msgdb_conn *db, struct msgdb_job *j, int64_t number)
 {
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_PUT_BODY];
 
-	if (!db->known)
-		db->known = xcalloc(KNOWN_MAX, sizeof(*db->known));
-	*place_of(db, &j->mark.id) = (struct msgdb_cached_row){.id = j->mark.id, .number = number, .of = msgdb_get_backlog(db, &j->peer),
+	if (!db->row_cache)
+		db->row_cache = xcalloc(ROW_CACHE_MAX, sizeof(*db->row_cache));
+	*get_cache_slot(db, &j->mark.id) = (struct msgdb_cached_row){.id = j->mark.id, .number = number, .of = msgdb_get_backlog(db, &j->peer),
 		.size = (uint32_t)j->bytes.len, .state = (uint8_t)first_state(j), .is_out = j->mark.is_out,
-		.is_kept = is_kept(j), .wants_receipt = j->wants_receipt};
-	j->answer.is_new = true;
-	if (!is_apart(j))
+		.is_for_others = is_for_others(j), .wants_receipt = j->wants_receipt};
+	j->result.is_new = true;
+	if (!is_large(j))
 		return SQLITE_OK;
 	(void)sqlite3_bind_int64(st, 1, number);
 	msgdb_bind_bytes(st, 2, buf_bytes(&j->bytes));
@@ -118,9 +118,9 @@ static int put_one(struct msgdb_conn *db, struct msgdb_job *j)
 	bind_new(st, 0, j);
 	rc = msgdb_execute(st);
 	if (rc == SQLITE_OK && sqlite3_changes(db->handle) > 0)
-		return complete(db, j, sqlite3_last_insert_rowid(db->handle));
+		return finish_insert(db, j, sqlite3_last_insert_rowid(db->handle));
 	if (rc == SQLITE_OK)
-		tally_new(db, j, -1); /* it was here before */
+		count_new_message(db, j, -1); /* it was here before */
 	return rc;
 }
 
@@ -132,7 +132,7 @@ static int put_several(struct msgdb_conn *db, size_t *ret_count)
 	int rc;
 
 	for (size_t i = 0; i < MSGDB_PUT_ROWS; i++)
-		bind_new(st, (int)(i * MSGDB_PUT_COLUMNS), db->fresh[i]);
+		bind_new(st, (int)(i * MSGDB_PUT_COLUMNS), db->inserts[i]);
 	rc = msgdb_execute(st);
 	if (rc != SQLITE_OK && (rc & 0xff) != SQLITE_CONSTRAINT)
 		return rc;
@@ -140,20 +140,20 @@ static int put_several(struct msgdb_conn *db, size_t *ret_count)
 	last = sqlite3_last_insert_rowid(db->handle);
 	rc = SQLITE_OK;
 	for (size_t i = 0; i < *ret_count && rc == SQLITE_OK; i++)
-		rc = complete(db, db->fresh[i], last - (int64_t)(*ret_count - 1 - i));
+		rc = finish_insert(db, db->inserts[i], last - (int64_t)(*ret_count - 1 - i));
 	return rc;
 }
 
-static int put_fresh(struct msgdb_conn *db)
+static int flush_inserts(struct msgdb_conn *db)
 {
-	size_t count = db->fresh_count, i = 0;
+	size_t count = db->insert_count, i = 0;
 	int rc = SQLITE_OK;
 
-	db->fresh_count = 0;
+	db->insert_count = 0;
 	if (count == MSGDB_PUT_ROWS)
 		rc = put_several(db, &i);
 	for (; i < count && rc == SQLITE_OK; i++)
-		rc = put_one(db, db->fresh[i]);
+		rc = put_one(db, db->inserts[i]);
 	return rc;
 }
 
@@ -192,7 +192,7 @@ static int refuse_incoming(struct msgdb_conn *db, struct msgdb_peer *t, struct m
 
 	if (rc != SQLITE_OK || is_duplicate)
 		return rc;
-	j->answer.err = P2P_ERR_FULL;
+	j->result.err = P2P_ERR_FULL;
 	if (!would_overtake(t, j)) {
 		t->refused = j->mark.id;
 		t->refused_ms = j->now_ms;
@@ -211,66 +211,66 @@ int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j)
 	if (j->has_previous && !would_overtake(t, j)) /* otherwise its predecessor is about to come again */
 		rc = has_incoming(db, j, &j->previous, &has_previous);
 	if (rc != SQLITE_OK || !has_previous) {
-		j->answer.err = P2P_ERR_NOT_FOUND;
+		j->result.err = P2P_ERR_NOT_FOUND;
 		return rc;
 	}
 	if (!has_room(db, &t->t, j) || would_overtake(t, j)) {
-		j->answer.err = j->mark.is_out ? P2P_ERR_FULL : 0;
+		j->result.err = j->mark.is_out ? P2P_ERR_FULL : 0;
 		return j->mark.is_out ? SQLITE_OK : refuse_incoming(db, t, j);
 	}
 	if (!j->mark.is_out)
 		t->refused_ms = 0;
-	tally_new(db, j, 1);
-	db->fresh[db->fresh_count++] = j;
-	return db->fresh_count == MSGDB_PUT_ROWS ? put_fresh(db) : SQLITE_OK;
+	count_new_message(db, j, 1);
+	db->inserts[db->insert_count++] = j;
+	return db->insert_count == MSGDB_PUT_ROWS ? flush_inserts(db) : SQLITE_OK;
 }
 
 /* ---- those that move on ---- */
 
 /* Forward only; a dead one may begin again. */
-static bool may_move(int from, enum msgdb_state to)
+static bool is_valid_transition(int from, enum msgdb_state to)
 {
 	if (to == MSGDB_PENDING)
 		return from == MSGDB_PENDING || from == MSGDB_DEAD;
 	return to == MSGDB_DEAD ? from < MSGDB_DELIVERED : from < (int)to;
 }
 
-static int move_rows(struct msgdb_conn *db)
+static int flush_update(struct msgdb_conn *db)
 {
-	const struct msgdb_mark *m = &db->moving.as;
+	const struct msgdb_mark *m = &db->update.as;
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_SET_STATE];
 
-	if (!db->moving.first)
+	if (!db->update.first)
 		return SQLITE_OK;
-	(void)sqlite3_bind_int64(st, 1, db->moving.first);
-	(void)sqlite3_bind_int64(st, 2, db->moving.last);
+	(void)sqlite3_bind_int64(st, 1, db->update.first);
+	(void)sqlite3_bind_int64(st, 2, db->update.last);
 	(void)sqlite3_bind_int(st, 3, (int)m->state);
 	(void)sqlite3_bind_int(st, 4, (int)m->tries);
 	(void)sqlite3_bind_int(st, 5, (int)m->why);
 	(void)sqlite3_bind_int64(st, 6, m->now_ms);
 	(void)sqlite3_bind_int(st, 7, m->was_read);
-	db->moving.first = 0;
+	db->update.first = 0;
 	return msgdb_execute(st);
 }
 
 /* With those before it, when they are neighbours that move alike. */
-static int move(struct msgdb_conn *db, int64_t number, const struct msgdb_mark *m)
+static int queue_update(struct msgdb_conn *db, int64_t number, const struct msgdb_mark *m)
 {
-	const struct msgdb_mark *as = &db->moving.as;
+	const struct msgdb_mark *as = &db->update.as;
 	int rc = SQLITE_OK;
 
-	if (db->moving.first && number == db->moving.last + 1 && m->state == as->state && m->tries == as->tries && m->why == as->why &&
+	if (db->update.first && number == db->update.last + 1 && m->state == as->state && m->tries == as->tries && m->why == as->why &&
 		m->now_ms == as->now_ms && m->was_read == as->was_read) {
-		db->moving.last = number;
+		db->update.last = number;
 		return SQLITE_OK;
 	}
-	rc = move_rows(db);
-	db->moving = (struct msgdb_pending_update){number, number, *m};
+	rc = flush_update(db);
+	db->update = (struct msgdb_pending_update){number, number, *m};
 	return rc;
 }
 
 /* Reads a row, into the answer too. */
-static int find(struct msgdb_conn *db, struct msgdb_job *j, struct msgdb_cached_row *ret)
+static int read_row(struct msgdb_conn *db, struct msgdb_job *j, struct msgdb_cached_row *ret)
 {
 	int rc = msgdb_flush_rows(db);
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_FIND];
@@ -286,7 +286,7 @@ static int find(struct msgdb_conn *db, struct msgdb_job *j, struct msgdb_cached_
 		*ret = (struct msgdb_cached_row){.number = sqlite3_column_int64(st, 0), .of = msgdb_get_backlog(db, &peer),
 			.size = (uint32_t)sqlite3_column_int64(st, MSGDB_ROW_COLUMNS + 1),
 			.state = (uint8_t)sqlite3_column_int(st, 2), .is_out = j->mark.is_out,
-			.is_kept = strcmp((const char *)sqlite3_column_text(st, MSGDB_ROW_COLUMNS + 2), SEALED_TOPIC) == 0};
+			.is_for_others = strcmp((const char *)sqlite3_column_text(st, MSGDB_ROW_COLUMNS + 2), SEALED_TOPIC) == 0};
 		if (j->fn) {
 			j->rows = xcalloc(1, sizeof(*j->rows));
 			msgdb_add_row(j, st);
@@ -299,34 +299,34 @@ static int find(struct msgdb_conn *db, struct msgdb_job *j, struct msgdb_cached_
 
 int msgdb_mark_row(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	struct msgdb_cached_row *k = known(db, &j->mark), row = {0};
+	struct msgdb_cached_row *k = find_cached_row(db, &j->mark), row = {0};
 	int rc = SQLITE_OK;
 
 	if (k && (!j->fn || (j->mark.state == MSGDB_READ && !k->wants_receipt)))
 		row = *k;
 	else
-		rc = find(db, j, &row);
+		rc = read_row(db, j, &row);
 	if (rc != SQLITE_OK)
 		return rc;
 	if (!row.number || (!peer_id_is_none(&j->mark.peer) && !peer_id_eq(&j->mark.peer, &row.of->peer))) {
-		j->answer.err = P2P_ERR_NOT_FOUND;
+		j->result.err = P2P_ERR_NOT_FOUND;
 		return SQLITE_OK;
 	}
-	if (j->mark.only_from ? row.state != j->mark.only_from : !may_move(row.state, j->mark.state))
+	if (j->mark.only_from ? row.state != j->mark.only_from : !is_valid_transition(row.state, j->mark.state))
 		return SQLITE_OK; /* it is there, or beyond */
-	msgdb_update_backlog(db, row.of, row.is_out, row.is_kept, row.state, row.size, -1);
-	msgdb_update_backlog(db, row.of, row.is_out, row.is_kept, (int)j->mark.state, row.size, 1);
-	k = known(db, &j->mark); /* by now another one may have its place */
+	msgdb_update_backlog(db, row.of, row.is_out, row.is_for_others, row.state, row.size, -1);
+	msgdb_update_backlog(db, row.of, row.is_out, row.is_for_others, (int)j->mark.state, row.size, 1);
+	k = find_cached_row(db, &j->mark); /* by now another one may have its place */
 	if (k)
 		k->state = (uint8_t)j->mark.state;
-	db->has_spent_copies |= row.is_kept && j->mark.state >= MSGDB_DELIVERED;
-	j->answer.is_new = true;
-	return move(db, row.number, &j->mark);
+	db->has_spent_copies |= row.is_for_others && j->mark.state >= MSGDB_DELIVERED;
+	j->result.is_new = true;
+	return queue_update(db, row.number, &j->mark);
 }
 
 int msgdb_flush_rows(struct msgdb_conn *db)
 {
-	int rc = put_fresh(db);
+	int rc = flush_inserts(db);
 
-	return rc == SQLITE_OK ? move_rows(db) : rc;
+	return rc == SQLITE_OK ? flush_update(db) : rc;
 }

@@ -9,16 +9,16 @@
 #include "proto/messages/group.h"
 
 /* What daemons tell each other is shown to who asks for it by its name. */
-#define NOT_OF_DAEMONS                                                                                                 \
+#define NOT_CONTROL                                                                                                 \
 	"topic NOT IN ('" MSGDB_RECEIPT_TOPIC "','" GROUP_TOPIC "','" SEALED_TOPIC "','" SEALED_HOLD_TOPIC "','" SEALED_KEYS_TOPIC \
 	"','" FILE_STORED_TOPIC "')"
 
 /* What people write and send, and to which conversation it belongs. The index is made when somebody first asks for that:
  * where programs talk, it would only cost. */
-#define OF_PEOPLE "topic IN ('','" FILE_TOPIC "')"
-#define TALK "coalesce(grp,peer)"
-static const char talk_index[] =
-	"CREATE INDEX IF NOT EXISTS messages_said ON messages(" TALK ",number) WHERE " OF_PEOPLE;
+#define IS_CHAT "topic IN ('','" FILE_TOPIC "')"
+#define CONVERSATION "coalesce(grp,peer)"
+static const char conversation_index[] =
+	"CREATE INDEX IF NOT EXISTS messages_said ON messages(" CONVERSATION ",number) WHERE " IS_CHAT;
 
 typedef uint8_t block_t __attribute__((vector_size(16)));
 #define STRIDE (2 * sizeof(block_t))
@@ -84,7 +84,7 @@ static bool contains_text(struct bytes in, const char *text, size_t len)
 }
 
 /* Most messages do not match, and those are not parsed. */
-static bool contains(struct bytes raw, const char *text)
+static bool body_contains(struct bytes raw, const char *text)
 {
 	size_t len = strlen(text);
 	struct message m;
@@ -94,11 +94,11 @@ static bool contains(struct bytes raw, const char *text)
 }
 
 /* What the columns do not tell. */
-static bool fits(const struct msgdb_query *q, struct bytes raw)
+static bool matches_query(const struct msgdb_query *q, struct bytes raw)
 {
 	struct message m;
 
-	if (q->text && !contains(raw, q->text))
+	if (q->text && !body_contains(raw, q->text))
 		return false;
 	return !q->in_group || (message_parse(raw, &m) == 0 && m.has_group && message_id_eq(&m.group, &q->id));
 }
@@ -108,7 +108,7 @@ static int add_match(struct msgdb_job *j, sqlite3_stmt *row)
 {
 	int rc;
 
-	(void)sqlite3_bind_int64(row, 1, j->answer.last);
+	(void)sqlite3_bind_int64(row, 1, j->result.last);
 	rc = sqlite3_step(row);
 	if (rc == SQLITE_ROW)
 		msgdb_add_row(j, row);
@@ -127,18 +127,18 @@ static int prepare_search(struct msgdb_conn *db, const struct msgdb_query *q, st
 {
 	bool has_peer = !peer_id_is_none(&q->peer), is_one = q->is_conversation && (has_peer || q->in_group);
 	char text[600];
-	int rc = is_one ? sqlite3_exec(db->handle, talk_index, NULL, NULL, NULL) : SQLITE_OK;
+	int rc = is_one ? sqlite3_exec(db->handle, conversation_index, NULL, NULL, NULL) : SQLITE_OK;
 
 	(void)snprintf(text, sizeof(text), "SELECT number,raw,at FROM messages WHERE number<?1%s%s%s ORDER BY number DESC",
 		q->what == MSGDB_FIND_DEAD ? " AND state=4" : "",
-		is_one ? " AND " TALK "=?2 AND " OF_PEOPLE : has_peer ? " AND peer=?2" : "", q->topic ? " AND topic=?3" : "");
+		is_one ? " AND " CONVERSATION "=?2 AND " IS_CHAT : has_peer ? " AND peer=?2" : "", q->topic ? " AND topic=?3" : "");
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(db->handle, text, -1, &s->rows, NULL);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(db->handle, "SELECT number,raw FROM bodies WHERE number<=?1 ORDER BY number DESC", -1,
 			&s->bodies, NULL);
 	(void)snprintf(text, sizeof(text), "SELECT " MSGDB_ROW " FROM messages WHERE number=?1 AND %s",
-		q->is_conversation ? OF_PEOPLE : q->topic ? "1" : NOT_OF_DAEMONS);
+		q->is_conversation ? IS_CHAT : q->topic ? "1" : NOT_CONTROL);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(db->handle, text, -1, &s->match, NULL);
 	if (rc != SQLITE_OK)
@@ -185,16 +185,16 @@ static int scan_rows(const struct search *s, struct msgdb_job *j)
 	while ((rc = sqlite3_step(s->rows)) == SQLITE_ROW) {
 		struct bytes raw;
 
-		if (j->answer.count == q->limit || scanned++ == MSGDB_SCAN_MAX || j->bytes.len > MESSAGE_BYTES_MAX) {
-			j->answer.more = true;
+		if (j->result.count == q->limit || scanned++ == MSGDB_SCAN_MAX || j->bytes.len > MESSAGE_BYTES_MAX) {
+			j->result.more = true;
 			return SQLITE_OK;
 		}
-		j->answer.last = sqlite3_column_int64(s->rows, 0);
+		j->result.last = sqlite3_column_int64(s->rows, 0);
 		if (q->since_ms && sqlite3_column_int64(s->rows, 2) < q->since_ms)
 			continue; /* a message that arrived late can lie between newer ones */
 		raw = read_blob(s->rows, 1);
-		rc = raw.len ? SQLITE_OK : read_body(s->bodies, j->answer.last, &raw);
-		if (rc == SQLITE_OK && fits(q, raw))
+		rc = raw.len ? SQLITE_OK : read_body(s->bodies, j->result.last, &raw);
+		if (rc == SQLITE_OK && matches_query(q, raw))
 			rc = add_match(j, s->match);
 		if (rc != SQLITE_OK)
 			return rc;
@@ -222,14 +222,14 @@ int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j)
 int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	static const char newest[] =
-		"WITH RECURSIVE t(k) AS (SELECT min(" TALK ") FROM messages WHERE " OF_PEOPLE " UNION ALL "
-		"SELECT (SELECT min(" TALK ") FROM messages WHERE " OF_PEOPLE " AND " TALK ">t.k) FROM t WHERE t.k IS NOT NULL),"
-		"u(k,n) AS (SELECT " TALK ",count(*) FROM messages WHERE out=0 AND state=2 AND topic='' GROUP BY 1) "
-		"SELECT " MSGDB_ROW ",n FROM messages LEFT JOIN u ON u.k=" TALK " WHERE number<?1 AND number IN "
-		"(SELECT (SELECT max(number) FROM messages WHERE " TALK "=t.k AND " OF_PEOPLE ") FROM t) ORDER BY number DESC";
+		"WITH RECURSIVE t(k) AS (SELECT min(" CONVERSATION ") FROM messages WHERE " IS_CHAT " UNION ALL "
+		"SELECT (SELECT min(" CONVERSATION ") FROM messages WHERE " IS_CHAT " AND " CONVERSATION ">t.k) FROM t WHERE t.k IS NOT NULL),"
+		"u(k,n) AS (SELECT " CONVERSATION ",count(*) FROM messages WHERE out=0 AND state=2 AND topic='' GROUP BY 1) "
+		"SELECT " MSGDB_ROW ",n FROM messages LEFT JOIN u ON u.k=" CONVERSATION " WHERE number<?1 AND number IN "
+		"(SELECT (SELECT max(number) FROM messages WHERE " CONVERSATION "=t.k AND " IS_CHAT ") FROM t) ORDER BY number DESC";
 	const struct msgdb_query *q = &j->query;
 	sqlite3_stmt *row;
-	int rc = sqlite3_exec(db->handle, talk_index, NULL, NULL, NULL);
+	int rc = sqlite3_exec(db->handle, conversation_index, NULL, NULL, NULL);
 
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(db->handle, newest, -1, &row, NULL);
@@ -238,13 +238,13 @@ int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j)
 	(void)sqlite3_bind_int64(row, 1, q->before > 0 ? q->before : INT64_MAX);
 	j->rows = xcalloc(q->limit, sizeof(*j->rows));
 	while ((rc = sqlite3_step(row)) == SQLITE_ROW) {
-		if (j->answer.count == q->limit || j->bytes.len > MESSAGE_BYTES_MAX) {
-			j->answer.more = true;
+		if (j->result.count == q->limit || j->bytes.len > MESSAGE_BYTES_MAX) {
+			j->result.more = true;
 			break;
 		}
-		j->answer.last = sqlite3_column_int64(row, 0);
+		j->result.last = sqlite3_column_int64(row, 0);
 		msgdb_add_row(j, row);
-		j->rows[j->answer.count - 1].unread = (size_t)sqlite3_column_int64(row, MSGDB_ROW_COLUMNS);
+		j->rows[j->result.count - 1].unread = (size_t)sqlite3_column_int64(row, MSGDB_ROW_COLUMNS);
 	}
 	sqlite3_finalize(row);
 	msgdb_finish_rows(j);

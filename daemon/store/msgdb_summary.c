@@ -26,14 +26,14 @@ int msgdb_find_unsettled(struct msgdb_conn *db, struct msgdb_job *j)
 		const void *id = sqlite3_column_blob(row, 1);
 		bool is_comparable = sqlite3_column_int(row, 3) && summary_covers_topic(topic);
 
-		j->answer.last = sqlite3_column_int64(row, 0);
+		j->result.last = sqlite3_column_int64(row, 0);
 		if (is_comparable && (size_t)sqlite3_column_bytes(row, 1) == sizeof(struct message_id))
 			memcpy(&s->entries[s->count++].id, id, sizeof(struct message_id));
 		else
-			skipped[skipped_count++] = j->answer.last;
+			skipped[skipped_count++] = j->result.last;
 	}
 	(void)sqlite3_reset(row);
-	j->answer.more = rc == SQLITE_ROW;
+	j->result.more = rc == SQLITE_ROW;
 	rc = rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 	for (size_t i = 0; i < skipped_count && rc == SQLITE_OK; i++)
 		rc = settle_row(db, skipped[i]);

@@ -119,13 +119,13 @@ int contact_encode(struct buf *out, const struct contact *c)
 	return err;
 }
 
-static int take_time(uint64_t ms, int64_t *ret)
+static int parse_time(uint64_t ms, int64_t *ret)
 {
 	*ret = (int64_t)ms;
 	return ms > INT64_MAX / 2 ? P2P_ERR_INVALID : 0;
 }
 
-static int take_field(const struct pb_field *f, struct contact *c)
+static int parse_field(const struct pb_field *f, struct contact *c)
 {
 	if (f->wire == PB_BYTES)
 		switch (f->number) {
@@ -147,8 +147,8 @@ static int take_field(const struct pb_field *f, struct contact *c)
 			c->is_removed = f->value & FLAG_REMOVED;
 			c->is_verified = f->value & FLAG_VERIFIED;
 			return 0;
-		case FIELD_ADDED: return take_time(f->value, &c->added_ms);
-		case FIELD_SEEN: return take_time(f->value, &c->seen_ms);
+		case FIELD_ADDED: return parse_time(f->value, &c->added_ms);
+		case FIELD_SEEN: return parse_time(f->value, &c->seen_ms);
 		default: return 0;
 		}
 	return 0; /* fields of the future */
@@ -163,7 +163,7 @@ int contact_parse(struct bytes raw, struct contact *ret)
 
 	*ret = (struct contact){0};
 	while (!err && pb_next(&pb, &f))
-		err = take_field(&f, ret);
+		err = parse_field(&f, ret);
 	if (err || pb.err || ret->address.len == 0 || ret->address.at[0] != '/')
 		return P2P_ERR_INVALID;
 	return contact_address_parse(ret->address, &addr, &ret->peer) ? P2P_ERR_INVALID : 0;
@@ -171,21 +171,21 @@ int contact_parse(struct bytes raw, struct contact *ret)
 
 /* ---- looking for one ---- */
 
-static uint8_t lower(uint8_t c)
+static uint8_t to_lower(uint8_t c)
 {
 	return c >= 'A' && c <= 'Z' ? (uint8_t)(c + ('a' - 'A')) : c;
 }
 
-static bool has(struct bytes in, struct bytes text)
+static bool contains_text(struct bytes in, struct bytes text)
 {
-	const uint8_t first = text.len ? lower(text.at[0]) : 0;
+	const uint8_t first = text.len ? to_lower(text.at[0]) : 0;
 
 	for (size_t i = 0; i + text.len <= in.len; i++) {
 		size_t k = 1;
 
-		if (text.len && lower(in.at[i]) != first)
+		if (text.len && to_lower(in.at[i]) != first)
 			continue;
-		while (k < text.len && lower(in.at[i + k]) == lower(text.at[k]))
+		while (k < text.len && to_lower(in.at[i + k]) == to_lower(text.at[k]))
 			k++;
 		if (k >= text.len)
 			return true;
@@ -195,7 +195,7 @@ static bool has(struct bytes in, struct bytes text)
 
 bool contact_matches(const struct contact *c, struct bytes text)
 {
-	return has(c->name, text) || has(c->address, text) || has(c->notes, text);
+	return contains_text(c->name, text) || contains_text(c->address, text) || contains_text(c->notes, text);
 }
 
 /* ---- dialling ---- */

@@ -11,13 +11,13 @@
 #include <uthash.h>
 
 /* After each try, changed by a fifth (M-13). */
-static const int64_t patience_ms[DELIVERY_TRIES] = {2000, 4000, 8000, 16000, 30000};
+static const int64_t ack_timeout_ms[DELIVERY_TRIES] = {2000, 4000, 8000, 16000, 30000};
 
 /* A message on its way. */
-struct letter {
+struct entry {
 	struct list node; /* in lane.window, in the order of sending */
-	struct list turn; /* in post.to_send */
-	struct lane *lane;
+	struct list send_node; /* in post.to_send */
+	struct peer_queue *queue;
 	struct message_id id;
 	unsigned tries;
 	mono_t due; /* then it has no answer; NEVER until it was sent */
@@ -26,14 +26,14 @@ struct letter {
 };
 
 /* A receiver. */
-struct lane {
+struct peer_queue {
 	struct peer_id peer;
-	bool is_there;
-	bool by_detour;   /* … over another one */
-	bool is_new_detour; /* nothing was fetched for this mailbox node yet */
+	bool is_reachable;
+	bool via_mailbox;   /* … over another one */
+	bool is_new_mailbox; /* nothing was fetched for this mailbox node yet */
 	bool is_full;     /* the recipient itself refused a message for lack of room */
 	bool was_batch_refused; /* for lack of room, since the last fetch */
-	bool waits;       /* the store has more than the window */
+	bool has_backlog;       /* the store has more than the window */
 	bool has_held;    /* and such that somebody else has already */
 	bool is_fetching; /* it was asked for more … */
 	enum delivery_selection which; /* … of these … */
@@ -41,24 +41,24 @@ struct lane {
 	mono_t full_until; /* it had no room: not before this … */
 	int64_t full_ms;   /* … because it had none for so long; 0: it has */
 	size_t count;
-	struct list window; /* struct letter */
-	struct list hungry; /* in post.hungry */
+	struct list window; /* struct entry */
+	struct list to_fetch; /* in post.hungry */
 	UT_hash_handle hh;
 };
 
 /* What became of one. */
-struct end {
+struct result {
 	struct list node;
 	struct delivery_decision d;
 };
 
 struct delivery {
 	struct rng *rng;
-	struct lane *lanes;
-	struct list to_send; /* struct letter */
-	struct list ended;   /* struct end */
-	struct list hungry;  /* struct lane: a batch is to be fetched */
-	size_t letters, bytes, fetching;
+	struct peer_queue *queues;
+	struct list to_send; /* struct entry */
+	struct list results;   /* struct result */
+	struct list to_fetch;  /* struct peer_queue: a batch is to be fetched */
+	size_t messages, bytes, fetching;
 	mono_t due; /* no letter and no lane is due before */
 };
 
@@ -69,99 +69,99 @@ struct delivery *delivery_new(struct rng *rng)
 	p->rng = rng;
 	p->due = MONO_NEVER;
 	list_init(&p->to_send);
-	list_init(&p->ended);
-	list_init(&p->hungry);
+	list_init(&p->results);
+	list_init(&p->to_fetch);
 	return p;
 }
 
-static void letter_free(struct delivery *p, struct letter *l)
+static void free_entry(struct delivery *p, struct entry *l)
 {
 	list_remove(&l->node);
-	list_remove(&l->turn);
-	l->lane->count--;
-	p->letters--;
+	list_remove(&l->send_node);
+	l->queue->count--;
+	p->messages--;
 	p->bytes -= l->len;
 	free(l);
 }
 
-static void empty(struct delivery *p, struct lane *lane)
+static void clear_window(struct delivery *p, struct peer_queue *queue)
 {
-	list_each(node, &lane->window)
-		letter_free(p, list_entry(node, struct letter, node));
+	list_each(node, &queue->window)
+		free_entry(p, list_entry(node, struct entry, node));
 }
 
 /* Its window is empty. */
-static void lane_free(struct delivery *p, struct lane *lane)
+static void free_queue(struct delivery *p, struct peer_queue *queue)
 {
-	list_remove(&lane->hungry);
-	HASH_DEL(p->lanes, lane);
-	free(lane);
+	list_remove(&queue->to_fetch);
+	HASH_DEL(p->queues, queue);
+	free(queue);
 }
 
 void delivery_free(struct delivery *p)
 {
-	struct lane *lane, *next;
+	struct peer_queue *queue, *next;
 
 	if (!p)
 		return;
-	HASH_ITER(hh, p->lanes, lane, next) {
-		empty(p, lane);
-		lane_free(p, lane);
+	HASH_ITER(hh, p->queues, queue, next) {
+		clear_window(p, queue);
+		free_queue(p, queue);
 	}
-	list_each(node, &p->ended) {
+	list_each(node, &p->results) {
 		list_remove(node);
-		free(list_entry(node, struct end, node));
+		free(list_entry(node, struct result, node));
 	}
 	free(p);
 }
 
-static struct lane *lane_of(struct delivery *p, const struct peer_id *peer)
+static struct peer_queue *get_queue(struct delivery *p, const struct peer_id *peer)
 {
-	struct lane *lane;
+	struct peer_queue *queue;
 
-	HASH_FIND(hh, p->lanes, peer, sizeof(*peer), lane);
-	if (lane)
-		return lane;
-	lane = xcalloc(1, sizeof(*lane));
-	lane->peer = *peer;
-	lane->full_until = MONO_ZERO;
-	list_init(&lane->window);
-	HASH_ADD(hh, p->lanes, peer, sizeof(lane->peer), lane);
-	return lane;
+	HASH_FIND(hh, p->queues, peer, sizeof(*peer), queue);
+	if (queue)
+		return queue;
+	queue = xcalloc(1, sizeof(*queue));
+	queue->peer = *peer;
+	queue->full_until = MONO_ZERO;
+	list_init(&queue->window);
+	HASH_ADD(hh, p->queues, peer, sizeof(queue->peer), queue);
+	return queue;
 }
 
 /* Nothing is known of it that delivery_set_reachable() or delivery_on_stored() would not say again. */
-static void forget(struct delivery *p, struct lane *lane)
+static void free_queue_if_unused(struct delivery *p, struct peer_queue *queue)
 {
-	if (!lane->is_there && !lane->waits && !lane->has_held && !lane->is_fetching && lane->count == 0)
-		lane_free(p, lane);
+	if (!queue->is_reachable && !queue->has_backlog && !queue->has_held && !queue->is_fetching && queue->count == 0)
+		free_queue(p, queue);
 }
 
 /* Asks the store for the next ones once all before them are answered. */
-static void feed(struct delivery *p, struct lane *lane, mono_t now)
+static void schedule_fetch(struct delivery *p, struct peer_queue *queue, mono_t now)
 {
-	if (!lane->is_there || !lane->waits || lane->is_fetching || lane->count > 0 || list_is_linked(&lane->hungry))
+	if (!queue->is_reachable || !queue->has_backlog || queue->is_fetching || queue->count > 0 || list_is_linked(&queue->to_fetch))
 		return;
-	if (mono_reached(lane->full_until, now))
-		list_append(&p->hungry, &lane->hungry);
+	if (mono_reached(queue->full_until, now))
+		list_append(&p->to_fetch, &queue->to_fetch);
 	else
-		p->due = mono_min(p->due, lane->full_until);
+		p->due = mono_min(p->due, queue->full_until);
 }
 
-static void on_its_way(struct delivery *p, struct lane *lane, const struct delivery_message *from)
+static void add_to_window(struct delivery *p, struct peer_queue *queue, const struct delivery_message *from)
 {
-	struct letter *l = xcalloc(1, sizeof(*l) + from->raw.len);
+	struct entry *l = xcalloc(1, sizeof(*l) + from->raw.len);
 
-	l->lane = lane;
+	l->queue = queue;
 	l->id = from->id;
 	l->tries = from->tries < DELIVERY_TRIES ? from->tries : DELIVERY_TRIES - 1;
 	l->due = MONO_NEVER;
 	l->len = from->raw.len;
 	memcpy(l->raw, from->raw.at, from->raw.len);
-	list_append(&lane->window, &l->node);
-	list_append(&p->to_send, &l->turn);
-	lane->count++;
-	p->letters++;
+	list_append(&queue->window, &l->node);
+	list_append(&p->to_send, &l->send_node);
+	queue->count++;
+	p->messages++;
 	p->bytes += l->len;
 }
 
@@ -169,183 +169,183 @@ static void on_its_way(struct delivery *p, struct lane *lane, const struct deliv
 
 void delivery_on_stored(struct delivery *p, const struct peer_id *to, const struct delivery_message *l, mono_t now)
 {
-	struct lane *lane = lane_of(p, to);
-	bool has_window = lane->by_detour ? !lane->is_new_detour && lane->count == 0 : lane->count < DELIVERY_WINDOW_MAX;
+	struct peer_queue *queue = get_queue(p, to);
+	bool has_window = queue->via_mailbox ? !queue->is_new_mailbox && queue->count == 0 : queue->count < DELIVERY_WINDOW_MAX;
 
-	if (lane->is_there && !lane->waits && has_window && p->bytes + l->raw.len <= DELIVERY_BYTES_MAX) {
-		on_its_way(p, lane, l);
+	if (queue->is_reachable && !queue->has_backlog && has_window && p->bytes + l->raw.len <= DELIVERY_BYTES_MAX) {
+		add_to_window(p, queue, l);
 		return;
 	}
-	lane->waits = true;
-	feed(p, lane, now);
+	queue->has_backlog = true;
+	schedule_fetch(p, queue, now);
 }
 
 void delivery_on_backlog(struct delivery *p, const struct peer_id *to, mono_t now)
 {
-	struct lane *lane = lane_of(p, to);
+	struct peer_queue *queue = get_queue(p, to);
 
-	lane->waits = true;
-	feed(p, lane, now);
+	queue->has_backlog = true;
+	schedule_fetch(p, queue, now);
 }
 
-static void reach(struct delivery *p, struct lane *lane, bool is_there, bool by_detour, mono_t now)
+static void set_route(struct delivery *p, struct peer_queue *queue, bool is_reachable, bool via_mailbox, mono_t now)
 {
-	if (!is_there || lane->by_detour != by_detour) { /* what was on its way goes another way, or later */
-		lane->waits = lane->waits || lane->count > 0;
-		lane->full_until = MONO_ZERO;
-		lane->batch = 0;
-		lane->is_full = false;
-		lane->is_new_detour = by_detour;
-		lane->has_held |= lane->which == DELIVERY_SELECT_HELD; /* the last batch may be unconfirmed */
-		list_remove(&lane->hungry);
-		empty(p, lane);
+	if (!is_reachable || queue->via_mailbox != via_mailbox) { /* what was on its way goes another way, or later */
+		queue->has_backlog = queue->has_backlog || queue->count > 0;
+		queue->full_until = MONO_ZERO;
+		queue->batch = 0;
+		queue->is_full = false;
+		queue->is_new_mailbox = via_mailbox;
+		queue->has_held |= queue->which == DELIVERY_SELECT_HELD; /* the last batch may be unconfirmed */
+		list_remove(&queue->to_fetch);
+		clear_window(p, queue);
 	}
-	lane->is_there = is_there;
-	lane->by_detour = by_detour;
-	lane->waits |= lane->has_held && !by_detour;
-	feed(p, lane, now);
-	forget(p, lane);
+	queue->is_reachable = is_reachable;
+	queue->via_mailbox = via_mailbox;
+	queue->has_backlog |= queue->has_held && !via_mailbox;
+	schedule_fetch(p, queue, now);
+	free_queue_if_unused(p, queue);
 }
 
-void delivery_set_reachable(struct delivery *p, const struct peer_id *to, bool is_there, mono_t now)
+void delivery_set_reachable(struct delivery *p, const struct peer_id *to, bool is_reachable, mono_t now)
 {
-	struct lane *lane = lane_of(p, to);
+	struct peer_queue *queue = get_queue(p, to);
 
-	if (is_there || !lane->by_detour)
-		reach(p, lane, is_there, false, now);
+	if (is_reachable || !queue->via_mailbox)
+		set_route(p, queue, is_reachable, false, now);
 }
 
 void delivery_set_mailbox_route(struct delivery *p, const struct peer_id *to, bool is_open, mono_t now)
 {
-	struct lane *lane = lane_of(p, to);
+	struct peer_queue *queue = get_queue(p, to);
 
-	if (!lane->is_there || lane->by_detour)
-		reach(p, lane, is_open, is_open, now);
+	if (!queue->is_reachable || queue->via_mailbox)
+		set_route(p, queue, is_open, is_open, now);
 }
 
 void delivery_on_held_backlog(struct delivery *p, const struct peer_id *to, mono_t now)
 {
-	struct lane *lane = lane_of(p, to);
+	struct peer_queue *queue = get_queue(p, to);
 
-	lane->has_held = true;
-	lane->waits |= lane->is_there && !lane->by_detour;
-	feed(p, lane, now);
+	queue->has_held = true;
+	queue->has_backlog |= queue->is_reachable && !queue->via_mailbox;
+	schedule_fetch(p, queue, now);
 }
 
 void delivery_on_fetched(struct delivery *p, const struct peer_id *to, const struct delivery_message *l, size_t count, bool more, mono_t now)
 {
-	struct lane *lane = lane_of(p, to);
+	struct peer_queue *queue = get_queue(p, to);
 
-	assert(lane->is_fetching && lane->count == 0);
-	lane->is_fetching = false;
+	assert(queue->is_fetching && queue->count == 0);
+	queue->is_fetching = false;
 	p->fetching--;
-	lane->was_batch_refused = false;
-	if ((lane->which == DELIVERY_SELECT_OWN) != lane->by_detour || lane->is_new_detour) {
+	queue->was_batch_refused = false;
+	if ((queue->which == DELIVERY_SELECT_OWN) != queue->via_mailbox || queue->is_new_mailbox) {
 		count = 0; /* the route changed during the fetch, and other messages may come first now */
 		more = true;
-	} else if (lane->which == DELIVERY_SELECT_HELD) {
-		lane->has_held = more || !lane->is_there;
+	} else if (queue->which == DELIVERY_SELECT_HELD) {
+		queue->has_held = more || !queue->is_reachable;
 		more = true; /* behind them come those that nobody has */
 	}
-	if (lane->is_there) {
-		lane->waits = more;
+	if (queue->is_reachable) {
+		queue->has_backlog = more;
 		for (size_t i = 0; i < count; i++)
-			on_its_way(p, lane, &l[i]);
-		feed(p, lane, now);
+			add_to_window(p, queue, &l[i]);
+		schedule_fetch(p, queue, now);
 	}
-	forget(p, lane);
+	free_queue_if_unused(p, queue);
 }
 
-static void end(struct delivery *p, const struct letter *l, enum delivery_action what, enum message_refusal why)
+static void queue_result(struct delivery *p, const struct entry *l, enum delivery_action what, enum message_refusal why)
 {
-	struct end *e = xcalloc(1, sizeof(*e));
+	struct result *e = xcalloc(1, sizeof(*e));
 
-	e->d = (struct delivery_decision){.what = what, .peer = l->lane->peer, .id = l->id, .tries = l->tries, .why = why};
-	list_append(&p->ended, &e->node);
+	e->d = (struct delivery_decision){.what = what, .peer = l->queue->peer, .id = l->id, .tries = l->tries, .why = why};
+	list_append(&p->results, &e->node);
 }
 
 /* All that is on its way gets the same answer: that is one time. */
-static void no_room(struct delivery *p, struct lane *lane, mono_t now)
+static void back_off(struct delivery *p, struct peer_queue *queue, mono_t now)
 {
-	lane->waits = true;
-	lane->has_held |= lane->which == DELIVERY_SELECT_HELD;
-	lane->batch = 0;
-	if (!mono_reached(lane->full_until, now))
+	queue->has_backlog = true;
+	queue->has_held |= queue->which == DELIVERY_SELECT_HELD;
+	queue->batch = 0;
+	if (!mono_reached(queue->full_until, now))
 		return;
-	lane->full_ms = lane->full_ms ? 2 * lane->full_ms : DELIVERY_FULL_MS_MIN;
-	if (lane->full_ms > DELIVERY_FULL_MS_MAX)
-		lane->full_ms = DELIVERY_FULL_MS_MAX;
-	lane->full_until = mono_add_ms(now, rng_jitter(p->rng, lane->full_ms, 20));
+	queue->full_ms = queue->full_ms ? 2 * queue->full_ms : DELIVERY_FULL_MS_MIN;
+	if (queue->full_ms > DELIVERY_FULL_MS_MAX)
+		queue->full_ms = DELIVERY_FULL_MS_MAX;
+	queue->full_until = mono_add_ms(now, rng_jitter(p->rng, queue->full_ms, 20));
 }
 
 void delivery_on_fetch_failed(struct delivery *p, const struct peer_id *to, mono_t now)
 {
-	struct lane *lane = lane_of(p, to);
+	struct peer_queue *queue = get_queue(p, to);
 
-	assert(lane->is_fetching && lane->count == 0);
-	lane->is_fetching = false;
+	assert(queue->is_fetching && queue->count == 0);
+	queue->is_fetching = false;
 	p->fetching--;
-	no_room(p, lane, now);
-	feed(p, lane, now);
+	back_off(p, queue, now);
+	schedule_fetch(p, queue, now);
 }
 
 void delivery_on_held(struct delivery *p, const struct peer_id *to, const struct message_id *id, mono_t now)
 {
-	struct lane *lane = lane_of(p, to);
+	struct peer_queue *queue = get_queue(p, to);
 
-	list_each(node, &lane->window) {
-		struct letter *l = list_entry(node, struct letter, node);
+	list_each(node, &queue->window) {
+		struct entry *l = list_entry(node, struct entry, node);
 
 		if (!message_id_eq(&l->id, id))
 			continue;
-		lane->full_ms = 0;
-		lane->has_held = true;
-		end(p, l, DELIVERY_HELD, MESSAGE_NONE);
-		letter_free(p, l);
+		queue->full_ms = 0;
+		queue->has_held = true;
+		queue_result(p, l, DELIVERY_HELD, MESSAGE_NONE);
+		free_entry(p, l);
 		break;
 	}
-	feed(p, lane, now);
-	forget(p, lane);
+	schedule_fetch(p, queue, now);
+	free_queue_if_unused(p, queue);
 }
 
 void delivery_on_ack(struct delivery *p, const struct peer_id *from, const struct message_ack *v, mono_t now)
 {
-	struct lane *lane = lane_of(p, from);
+	struct peer_queue *queue = get_queue(p, from);
 
 	/* Answers come in the order of sending, so it is one of the first. */
-	list_each(node, &lane->window) {
-		struct letter *l = list_entry(node, struct letter, node);
+	list_each(node, &queue->window) {
+		struct entry *l = list_entry(node, struct entry, node);
 
 		if (!message_id_eq(&l->id, &v->id))
 			continue;
 		/* A control message needs no room, so it can be accepted behind one that was refused. */
-		lane->was_batch_refused |= v->refusal == MESSAGE_FULL;
-		lane->is_full = lane->was_batch_refused && !lane->by_detour;
+		queue->was_batch_refused |= v->refusal == MESSAGE_FULL;
+		queue->is_full = queue->was_batch_refused && !queue->via_mailbox;
 		if (v->refusal == MESSAGE_FULL) {
-			no_room(p, lane, now);
+			back_off(p, queue, now);
 		} else {
-			lane->full_ms = 0;
-			end(p, l, v->refusal ? DELIVERY_DEAD : DELIVERY_DONE, v->refusal);
+			queue->full_ms = 0;
+			queue_result(p, l, v->refusal ? DELIVERY_DEAD : DELIVERY_DONE, v->refusal);
 		}
-		letter_free(p, l);
+		free_entry(p, l);
 		break;
 	}
-	feed(p, lane, now);
-	forget(p, lane);
+	schedule_fetch(p, queue, now);
+	free_queue_if_unused(p, queue);
 }
 
 void delivery_on_denied(struct delivery *p, const struct peer_id *to, mono_t now)
 {
-	struct lane *lane = lane_of(p, to);
+	struct peer_queue *queue = get_queue(p, to);
 
-	list_each(node, &lane->window) {
-		struct letter *l = list_entry(node, struct letter, node);
+	list_each(node, &queue->window) {
+		struct entry *l = list_entry(node, struct entry, node);
 
-		end(p, l, DELIVERY_DEAD, MESSAGE_DENIED);
-		letter_free(p, l);
+		queue_result(p, l, DELIVERY_DEAD, MESSAGE_DENIED);
+		free_entry(p, l);
 	}
-	feed(p, lane, now);
-	forget(p, lane);
+	schedule_fetch(p, queue, now);
+	free_queue_if_unused(p, queue);
 }
 
 /* ---- time ---- */
@@ -355,66 +355,66 @@ mono_t delivery_deadline(const struct delivery *p)
 	return p->due;
 }
 
-static void overdue(struct delivery *p, struct letter *l, mono_t now)
+static void handle_timeout(struct delivery *p, struct entry *l, mono_t now)
 {
 	l->tries++;
 	l->due = MONO_NEVER;
-	l->lane->batch = 0;
-	if (l->tries == DELIVERY_TRIES && l->lane->by_detour) { /* that says nothing of its receiver */
-		struct lane *lane = l->lane;
+	l->queue->batch = 0;
+	if (l->tries == DELIVERY_TRIES && l->queue->via_mailbox) { /* that says nothing of its receiver */
+		struct peer_queue *queue = l->queue;
 
 		l->tries = 0;
-		end(p, l, DELIVERY_TRIED, MESSAGE_NONE);
-		letter_free(p, l);
-		no_room(p, lane, now);
+		queue_result(p, l, DELIVERY_TRIED, MESSAGE_NONE);
+		free_entry(p, l);
+		back_off(p, queue, now);
 		return;
 	}
 	if (l->tries == DELIVERY_TRIES) {
-		end(p, l, DELIVERY_DEAD, MESSAGE_NO_ANSWER);
-		letter_free(p, l);
+		queue_result(p, l, DELIVERY_DEAD, MESSAGE_NO_ANSWER);
+		free_entry(p, l);
 		return;
 	}
-	end(p, l, DELIVERY_TRIED, MESSAGE_NONE);
-	list_append(&p->to_send, &l->turn);
+	queue_result(p, l, DELIVERY_TRIED, MESSAGE_NONE);
+	list_append(&p->to_send, &l->send_node);
 }
 
 void delivery_tick(struct delivery *p, mono_t now)
 {
-	struct lane *lane, *next;
+	struct peer_queue *queue, *next;
 
 	if (!mono_reached(p->due, now))
 		return;
 	p->due = MONO_NEVER;
-	HASH_ITER(hh, p->lanes, lane, next) {
-		list_each(node, &lane->window) {
-			struct letter *l = list_entry(node, struct letter, node);
+	HASH_ITER(hh, p->queues, queue, next) {
+		list_each(node, &queue->window) {
+			struct entry *l = list_entry(node, struct entry, node);
 
 			if (mono_reached(l->due, now))
-				overdue(p, l, now);
+				handle_timeout(p, l, now);
 			else
 				p->due = mono_min(p->due, l->due);
 		}
-		feed(p, lane, now);
+		schedule_fetch(p, queue, now);
 	}
 }
 
 /* ---- decisions ---- */
 
-static void sent(struct delivery *p, struct letter *l, mono_t now)
+static void mark_sent(struct delivery *p, struct entry *l, mono_t now)
 {
-	list_remove(&l->turn);
-	l->due = mono_add_ms(now, rng_jitter(p->rng, patience_ms[l->tries], 20));
+	list_remove(&l->send_node);
+	l->due = mono_add_ms(now, rng_jitter(p->rng, ack_timeout_ms[l->tries], 20));
 	p->due = mono_min(p->due, l->due);
 }
 
 bool delivery_next(struct delivery *p, mono_t now, struct delivery_decision *ret)
 {
-	struct lane *lane;
+	struct peer_queue *queue;
 	struct list *first;
 
 	/* What ended comes first, so that the store does not give it again when it is asked for more. */
-	if ((first = list_first(&p->ended))) {
-		struct end *e = list_entry(first, struct end, node);
+	if ((first = list_first(&p->results))) {
+		struct result *e = list_entry(first, struct result, node);
 
 		*ret = e->d;
 		list_remove(first);
@@ -422,50 +422,50 @@ bool delivery_next(struct delivery *p, mono_t now, struct delivery_decision *ret
 		return true;
 	}
 	if ((first = list_first(&p->to_send))) {
-		struct letter *l = list_entry(first, struct letter, turn);
+		struct entry *l = list_entry(first, struct entry, send_node);
 
-		*ret = (struct delivery_decision){.what = DELIVERY_SEND, .peer = l->lane->peer, .id = l->id, .tries = l->tries,
+		*ret = (struct delivery_decision){.what = DELIVERY_SEND, .peer = l->queue->peer, .id = l->id, .tries = l->tries,
 			.raw = bytes_of(l->raw, l->len)};
-		sent(p, l, now);
+		mark_sent(p, l, now);
 		return true;
 	}
-	first = list_first(&p->hungry);
+	first = list_first(&p->to_fetch);
 	if (!first || p->bytes + (p->fetching + 1) * MESSAGE_BYTES_MAX > DELIVERY_BYTES_MAX)
 		return false;
 	list_remove(first);
-	lane = list_entry(first, struct lane, hungry);
-	lane->is_fetching = true;
-	lane->which = lane->by_detour ? DELIVERY_SELECT_OWN : lane->has_held ? DELIVERY_SELECT_HELD : DELIVERY_SELECT_PENDING;
-	lane->batch = !lane->batch ? DELIVERY_BATCH : 2 * lane->batch < DELIVERY_BATCH_MAX ? 2 * lane->batch : DELIVERY_BATCH_MAX;
-	*ret = (struct delivery_decision){.what = DELIVERY_FETCH, .which = lane->which, .peer = lane->peer,
-		.limit = lane->by_detour ? 1 : lane->batch, .must_unhold = lane->is_new_detour};
-	lane->is_new_detour = false;
+	queue = list_entry(first, struct peer_queue, to_fetch);
+	queue->is_fetching = true;
+	queue->which = queue->via_mailbox ? DELIVERY_SELECT_OWN : queue->has_held ? DELIVERY_SELECT_HELD : DELIVERY_SELECT_PENDING;
+	queue->batch = !queue->batch ? DELIVERY_BATCH : 2 * queue->batch < DELIVERY_BATCH_MAX ? 2 * queue->batch : DELIVERY_BATCH_MAX;
+	*ret = (struct delivery_decision){.what = DELIVERY_FETCH, .which = queue->which, .peer = queue->peer,
+		.limit = queue->via_mailbox ? 1 : queue->batch, .must_unhold = queue->is_new_mailbox};
+	queue->is_new_mailbox = false;
 	p->fetching++;
 	return true;
 }
 
 void delivery_get_stats(const struct delivery *p, struct delivery_stats *ret)
 {
-	*ret = (struct delivery_stats){p->letters, p->bytes};
+	*ret = (struct delivery_stats){p->messages, p->bytes};
 }
 
 bool delivery_is_peer_full(const struct delivery *p, const struct peer_id *to)
 {
-	const struct lane *lane;
+	const struct peer_queue *queue;
 
-	HASH_FIND(hh, p->lanes, to, sizeof(*to), lane);
-	return lane && lane->is_full && (lane->waits || lane->count > 0);
+	HASH_FIND(hh, p->queues, to, sizeof(*to), queue);
+	return queue && queue->is_full && (queue->has_backlog || queue->count > 0);
 }
 
 bool delivery_is_pending(const struct delivery *p, const struct peer_id *to, const struct message_id *id)
 {
-	const struct lane *lane;
+	const struct peer_queue *queue;
 
-	HASH_FIND(hh, p->lanes, to, sizeof(*to), lane);
-	if (!lane || !id)
-		return lane && (lane->waits || lane->count > 0);
-	for (const struct list *n = lane->window.next; n != &lane->window; n = n->next)
-		if (message_id_eq(&list_entry(n, struct letter, node)->id, id))
+	HASH_FIND(hh, p->queues, to, sizeof(*to), queue);
+	if (!queue || !id)
+		return queue && (queue->has_backlog || queue->count > 0);
+	for (const struct list *n = queue->window.next; n != &queue->window; n = n->next)
+		if (message_id_eq(&list_entry(n, struct entry, node)->id, id))
 			return true;
 	return false;
 }

@@ -48,7 +48,7 @@ void delivery_on_stored(struct delivery *p, const struct peer_id *to, const stru
 /* There are some for `to` in the store that delivery_on_stored() did not tell of. */
 void delivery_on_backlog(struct delivery *p, const struct peer_id *to, mono_t now);
 /* The receiver can be sent to from now on, or not any more. */
-void delivery_set_reachable(struct delivery *p, const struct peer_id *to, bool is_there, mono_t now);
+void delivery_set_reachable(struct delivery *p, const struct peer_id *to, bool is_reachable, mono_t now);
 /* Another member keeps what is for `to`, or not any more. */
 void delivery_set_mailbox_route(struct delivery *p, const struct peer_id *to, bool is_open, mono_t now);
 /* It has this one. */
@@ -105,7 +105,7 @@ bool delivery_is_peer_full(const struct delivery *p, const struct peer_id *to);
 
 /* What is on its way now. */
 struct delivery_stats {
-	size_t letters, bytes;
+	size_t messages, bytes;
 };
 void delivery_get_stats(const struct delivery *p, struct delivery_stats *ret);
 

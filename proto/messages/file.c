@@ -10,8 +10,8 @@
 #include "proto/messages/scan.h"
 #include "proto/multi/varint.h"
 
-enum { WANT_ROOT = 1, WANT_NUMBER, WANT_MAY_PASS_ON, WANT_HAS, WANT_THERE, WANT_CODE };
-enum { PART_NUMBER = 1, PART_DATA, PART_IS_GONE, PART_ASK, PART_IS_LATER };
+enum { REQUEST_ROOT = 1, REQUEST_NUMBER, REQUEST_ALLOWS_REFERRAL, REQUEST_NEW_PIECE, REQUEST_PIECE_COUNT, REQUEST_CODE };
+enum { RESPONSE_NUMBER = 1, RESPONSE_DATA, RESPONSE_IS_GONE, RESPONSE_REFERRAL, RESPONSE_IS_THROTTLED };
 
 uint32_t file_pieces(uint64_t size)
 {
@@ -93,7 +93,7 @@ int file_offer_print(struct buf *out, const struct file_offer *o)
 }
 
 /* The figures in front of a blank. */
-static int take_size(struct bytes *text, uint64_t *ret)
+static int parse_size(struct bytes *text, uint64_t *ret)
 {
 	size_t i = 0;
 
@@ -113,7 +113,7 @@ int file_offer_parse(struct bytes text, struct file_offer *ret)
 	if (text.len < hash + 1 || text.at[hash] != ' ' || file_hash_parse(bytes_head(text, hash), &ret->root))
 		return P2P_ERR_INVALID;
 	text = bytes_from(text, hash + 1);
-	if (take_size(&text, &ret->size) || !file_name_is_safe(text))
+	if (parse_size(&text, &ret->size) || !file_name_is_safe(text))
 		return P2P_ERR_INVALID;
 	(void)text_copy(ret->name, sizeof(ret->name), text); /* a safe one fits */
 	ret->attributes = (struct file_attributes){0};
@@ -229,27 +229,27 @@ int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct by
 
 void file_request_encode(struct buf *out, const struct file_request *w)
 {
-	(void)pb_put_bytes(out, w->has_code ? WANT_CODE : WANT_ROOT, bytes_of(w->root.at, sizeof(w->root.at))); /* no maximum, cannot fail */
-	(void)pb_put_uint(out, WANT_NUMBER, w->number);
+	(void)pb_put_bytes(out, w->has_code ? REQUEST_CODE : REQUEST_ROOT, bytes_of(w->root.at, sizeof(w->root.at))); /* no maximum, cannot fail */
+	(void)pb_put_uint(out, REQUEST_NUMBER, w->number);
 	if (w->allows_referral)
-		(void)pb_put_uint(out, WANT_MAY_PASS_ON, 1);
-	if (w->has)
-		(void)pb_put_uint(out, WANT_HAS, w->has);
-	if (w->there)
-		(void)pb_put_uint(out, WANT_THERE, w->there);
+		(void)pb_put_uint(out, REQUEST_ALLOWS_REFERRAL, 1);
+	if (w->new_piece)
+		(void)pb_put_uint(out, REQUEST_NEW_PIECE, w->new_piece);
+	if (w->pieces_stored)
+		(void)pb_put_uint(out, REQUEST_PIECE_COUNT, w->pieces_stored);
 }
 
 void file_response_encode(struct buf *out, const struct file_response *p)
 {
-	(void)pb_put_uint(out, PART_NUMBER, p->number); /* no maximum, cannot fail */
-	if (p->is_later)
-		(void)pb_put_uint(out, PART_IS_LATER, 1);
+	(void)pb_put_uint(out, RESPONSE_NUMBER, p->number); /* no maximum, cannot fail */
+	if (p->is_throttled)
+		(void)pb_put_uint(out, RESPONSE_IS_THROTTLED, 1);
 	if (p->is_gone)
-		(void)pb_put_uint(out, PART_IS_GONE, 1);
-	else if (p->ask.len)
-		(void)pb_put_bytes(out, PART_ASK, peer_id_bytes(&p->ask));
+		(void)pb_put_uint(out, RESPONSE_IS_GONE, 1);
+	else if (p->referral.len)
+		(void)pb_put_bytes(out, RESPONSE_REFERRAL, peer_id_bytes(&p->referral));
 	else
-		(void)pb_put_bytes(out, PART_DATA, p->data);
+		(void)pb_put_bytes(out, RESPONSE_DATA, p->data);
 }
 
 void file_response_encode_header(struct buf *out, uint32_t number, size_t len)
@@ -257,15 +257,15 @@ void file_response_encode_header(struct buf *out, uint32_t number, size_t len)
 	uint8_t raw[32];
 	struct buf head = BUF_INIT;
 
-	(void)pb_put_uint(&head, PART_NUMBER, number); /* no maximum, cannot fail */
-	(void)buf_put(&head, bytes_of(raw, varint_write(PART_DATA << 3 | PB_BYTES, raw)));
+	(void)pb_put_uint(&head, RESPONSE_NUMBER, number); /* no maximum, cannot fail */
+	(void)buf_put(&head, bytes_of(raw, varint_write(RESPONSE_DATA << 3 | PB_BYTES, raw)));
 	(void)buf_put(&head, bytes_of(raw, varint_write(len, raw)));
 	(void)varint_put(out, head.len + len);
 	(void)buf_put(out, buf_bytes(&head));
 	buf_deinit(&head);
 }
 
-static uint32_t number_of(const struct pb_field *f)
+static uint32_t read_piece_number(const struct pb_field *f)
 {
 	return f->value <= FILE_PIECES_MAX ? (uint32_t)f->value : UINT32_MAX;
 }
@@ -278,20 +278,20 @@ int file_request_parse(struct bytes raw, struct file_request *ret)
 
 	*ret = (struct file_request){0};
 	while (pb_next(&pb, &f))
-		if ((pb_is(&f, WANT_ROOT, PB_BYTES) || pb_is(&f, WANT_CODE, PB_BYTES)) && f.data.len == sizeof(ret->root.at)) {
+		if ((pb_is(&f, REQUEST_ROOT, PB_BYTES) || pb_is(&f, REQUEST_CODE, PB_BYTES)) && f.data.len == sizeof(ret->root.at)) {
 			memcpy(ret->root.at, f.data.at, f.data.len);
 			has_root = true;
-			ret->has_code = f.number == WANT_CODE;
-		} else if (pb_is(&f, WANT_NUMBER, PB_VARINT)) {
-			ret->number = number_of(&f);
-		} else if (pb_is(&f, WANT_MAY_PASS_ON, PB_VARINT)) {
+			ret->has_code = f.number == REQUEST_CODE;
+		} else if (pb_is(&f, REQUEST_NUMBER, PB_VARINT)) {
+			ret->number = read_piece_number(&f);
+		} else if (pb_is(&f, REQUEST_ALLOWS_REFERRAL, PB_VARINT)) {
 			ret->allows_referral = f.value != 0;
-		} else if (pb_is(&f, WANT_HAS, PB_VARINT)) {
-			ret->has = number_of(&f);
-		} else if (pb_is(&f, WANT_THERE, PB_VARINT)) {
-			ret->there = number_of(&f);
+		} else if (pb_is(&f, REQUEST_NEW_PIECE, PB_VARINT)) {
+			ret->new_piece = read_piece_number(&f);
+		} else if (pb_is(&f, REQUEST_PIECE_COUNT, PB_VARINT)) {
+			ret->pieces_stored = read_piece_number(&f);
 		}
-	if (pb.err || !has_root || ret->number == UINT32_MAX || ret->has == UINT32_MAX || ret->there == UINT32_MAX)
+	if (pb.err || !has_root || ret->number == UINT32_MAX || ret->new_piece == UINT32_MAX || ret->pieces_stored == UINT32_MAX)
 		return P2P_ERR_INVALID;
 	return 0;
 }
@@ -304,17 +304,17 @@ int file_response_parse(struct bytes raw, struct file_response *ret)
 
 	*ret = (struct file_response){0};
 	while (pb_next(&pb, &f))
-		if (pb_is(&f, PART_NUMBER, PB_VARINT))
-			ret->number = number_of(&f);
-		else if (pb_is(&f, PART_DATA, PB_BYTES))
+		if (pb_is(&f, RESPONSE_NUMBER, PB_VARINT))
+			ret->number = read_piece_number(&f);
+		else if (pb_is(&f, RESPONSE_DATA, PB_BYTES))
 			ret->data = f.data;
-		else if (pb_is(&f, PART_IS_GONE, PB_VARINT))
+		else if (pb_is(&f, RESPONSE_IS_GONE, PB_VARINT))
 			ret->is_gone = f.value != 0;
-		else if (pb_is(&f, PART_IS_LATER, PB_VARINT))
-			ret->is_later = f.value != 0;
-		else if (pb_is(&f, PART_ASK, PB_BYTES) && peer_id_from_bytes(f.data, &ret->ask))
+		else if (pb_is(&f, RESPONSE_IS_THROTTLED, PB_VARINT))
+			ret->is_throttled = f.value != 0;
+		else if (pb_is(&f, RESPONSE_REFERRAL, PB_BYTES) && peer_id_from_bytes(f.data, &ret->referral))
 			err = P2P_ERR_INVALID;
-	if (ret->ask.len) /* one or the other */
+	if (ret->referral.len) /* one or the other */
 		ret->data = BYTES_NONE;
 	return err || pb.err || ret->number == UINT32_MAX ? P2P_ERR_INVALID : 0;
 }

@@ -104,8 +104,8 @@ struct file_request {
 	struct file_hash root;
 	uint32_t number;
 	bool allows_referral; /* the answer may be another member that has it */
-	uint32_t has;     /* a piece that came since the last want, so that others can be passed on to the asker; 0: none */
-	uint32_t there;   /* how many pieces it has */
+	uint32_t new_piece;     /* a piece that came since the last want, so that others can be passed on to the asker; 0: none */
+	uint32_t pieces_stored;   /* how many pieces it has */
 };
 #define FILE_REQUEST_MAX 64
 
@@ -113,8 +113,8 @@ struct file_response {
 	uint32_t number;
 	bool is_gone;      /* that file is not here, or not any more */
 	struct bytes data; /* borrowed */
-	struct peer_id ask; /* instead of data: who has it */
-	bool is_later;      /* the asker tried too many codes */
+	struct peer_id referral; /* instead of data: who has it */
+	bool is_throttled;      /* the asker tried too many codes */
 };
 #define FILE_RESPONSE_MAX (FILE_PIECES_MAX * 32 + 64)
 

@@ -8,22 +8,22 @@
 #define LETTERS     25
 #define GROUP       5
 #define BITS        5                    /* of a letter */
-#define KNOWN_BYTES 14                   /* secret and node */
+#define DATA_BYTES 14                   /* secret and node */
 #define BYTES       16                   /* with the check: 13 of its 16 bits are written */
 #define LAST_MASK   ((uint8_t)(0xff << 3))
 
-static const char letters[] = "0123456789abcdefghjkmnpqrstvwxyz";
+static const char alphabet[] = "0123456789abcdefghjkmnpqrstvwxyz";
 
-static void put_check(uint8_t raw[BYTES])
+static void put_checksum(uint8_t raw[BYTES])
 {
 	struct file_hash h;
 
-	file_hash_piece(bytes_of(raw, KNOWN_BYTES), &h);
-	raw[KNOWN_BYTES] = h.at[0];
-	raw[KNOWN_BYTES + 1] = h.at[1] & LAST_MASK;
+	file_hash_piece(bytes_of(raw, DATA_BYTES), &h);
+	raw[DATA_BYTES] = h.at[0];
+	raw[DATA_BYTES + 1] = h.at[1] & LAST_MASK;
 }
 
-static uint16_t node_of(const struct peer_id *holder)
+static uint16_t hash_node(const struct peer_id *holder)
 {
 	struct file_hash h;
 
@@ -34,7 +34,7 @@ static uint16_t node_of(const struct peer_id *holder)
 void file_code_make(struct file_code *ret, const struct peer_id *holder, struct rng *rng)
 {
 	rng_fill(rng, ret->secret, sizeof(ret->secret));
-	ret->node = node_of(holder);
+	ret->node = hash_node(holder);
 }
 
 char *file_code_text(const struct file_code *c, char *to)
@@ -45,21 +45,21 @@ char *file_code_text(const struct file_code *c, char *to)
 	memcpy(raw, c->secret, sizeof(c->secret));
 	raw[12] = (uint8_t)(c->node >> 8);
 	raw[13] = (uint8_t)c->node;
-	put_check(raw);
+	put_checksum(raw);
 	for (int i = 0; i < LETTERS; i++) {
 		int bit = i * BITS;
 		unsigned two = (unsigned)raw[bit / 8] << 8 | raw[bit / 8 + 1];
 
 		if (i && i % GROUP == 0)
 			*at++ = '-';
-		*at++ = letters[two >> (16 - BITS - bit % 8) & 31];
+		*at++ = alphabet[two >> (16 - BITS - bit % 8) & 31];
 	}
 	*at = '\0';
 	return to;
 }
 
 /* The value of a letter as people write it, or -1. */
-static int value_of(char c)
+static int decode_character(char c)
 {
 	const char *at;
 
@@ -69,8 +69,8 @@ static int value_of(char c)
 		c = '0';
 	if (c == 'i' || c == 'l')
 		c = '1';
-	at = c ? strchr(letters, c) : NULL;
-	return at ? (int)(at - letters) : -1;
+	at = c ? strchr(alphabet, c) : NULL;
+	return at ? (int)(at - alphabet) : -1;
 }
 
 int file_code_parse(struct bytes text, struct file_code *ret)
@@ -79,7 +79,7 @@ int file_code_parse(struct bytes text, struct file_code *ret)
 	int count = 0;
 
 	for (size_t i = 0; i < text.len; i++) {
-		int value = value_of((char)text.at[i]), bit = count * BITS;
+		int value = decode_character((char)text.at[i]), bit = count * BITS;
 
 		if (text.at[i] == '-' || text.at[i] == ' ')
 			continue;
@@ -90,7 +90,7 @@ int file_code_parse(struct bytes text, struct file_code *ret)
 		raw[bit / 8 + 1] |= (uint8_t)value;
 	}
 	memcpy(check, raw, BYTES);
-	put_check(check);
+	put_checksum(check);
 	if (count != LETTERS || memcmp(check, raw, BYTES) != 0)
 		return P2P_ERR_INVALID;
 	memcpy(ret->secret, raw, sizeof(ret->secret));
@@ -100,7 +100,7 @@ int file_code_parse(struct bytes text, struct file_code *ret)
 
 bool file_code_matches_node(const struct file_code *c, const struct peer_id *holder)
 {
-	return c->node == node_of(holder);
+	return c->node == hash_node(holder);
 }
 
 void file_code_proof(const struct file_code *c, const struct peer_id *asker, const struct peer_id *holder, struct file_hash *ret)

@@ -5,7 +5,7 @@
 #include "proto/multi/varint.h"
 
 #define PREFIX_BYTES_MAX 4
-#define KEPT_BYTES       4096 /* an idle stream owns no more */
+#define IDLE_BYTES_MAX       4096 /* an idle stream owns no more */
 
 void frames_init(struct frames *f, size_t max)
 {
@@ -23,7 +23,7 @@ void frames_feed(struct frames *f, struct bytes in)
 }
 
 /* The length of the frame at the front of `in` and of its prefix. */
-static int measure(const struct frames *f, struct bytes in, size_t *ret_prefix, size_t *ret_len)
+static int read_length(const struct frames *f, struct bytes in, size_t *ret_prefix, size_t *ret_len)
 {
 	uint64_t len;
 	int err = in.len ? varint_read(in, PREFIX_BYTES_MAX, &len, ret_prefix) : P2P_ERR_AGAIN;
@@ -38,16 +38,16 @@ static int measure(const struct frames *f, struct bytes in, size_t *ret_prefix, 
 
 int frames_next(struct frames *f, struct bytes *ret)
 {
-	if (f->is_given) {
+	if (f->is_returned) {
 		buf_reset(&f->in);
-		buf_trim(&f->in, KEPT_BYTES);
-		f->is_given = false;
+		buf_trim(&f->in, IDLE_BYTES_MAX);
+		f->is_returned = false;
 	}
 	for (;;) {
 		bool is_fresh = f->in.len == 0; /* mostly it arrives in one piece, and is not copied */
 		struct bytes at = is_fresh ? f->left : buf_bytes(&f->in);
 		size_t prefix = 0, len = 0, more;
-		int err = measure(f, at, &prefix, &len);
+		int err = read_length(f, at, &prefix, &len);
 
 		if (err && err != P2P_ERR_AGAIN)
 			return err;
@@ -56,7 +56,7 @@ int frames_next(struct frames *f, struct bytes *ret)
 			if (is_fresh)
 				f->left = bytes_from(f->left, prefix + len);
 			else
-				f->is_given = true;
+				f->is_returned = true;
 			return 0;
 		}
 		if (f->left.len == 0)
@@ -73,12 +73,12 @@ bool frames_take(struct frames *f, struct buf *io)
 {
 	struct buf mine = *io;
 
-	if (!f->is_given)
+	if (!f->is_returned)
 		return false;
 	*io = f->in;
 	f->in = mine;
 	buf_reset(&f->in);
-	f->is_given = false;
+	f->is_returned = false;
 	return true;
 }
 

@@ -8,7 +8,7 @@
 struct frames {
 	size_t max;    /* of one */
 	struct buf in; /* what is not complete yet */
-	bool is_given; /* it is complete, and somebody looks at it */
+	bool is_returned; /* it is complete, and somebody looks at it */
 	struct bytes left; /* of what arrived last; borrowed */
 };
 

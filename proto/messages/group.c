@@ -7,7 +7,7 @@
 
 enum { FIELD_ID = 1, FIELD_CREATOR, FIELD_NAME, FIELD_NUMBER, FIELD_MEMBER, FIELD_SIGNATURE /* the last one */ };
 
-static size_t place(const struct group_list *g, const struct peer_id *peer)
+static size_t find_member(const struct group_list *g, const struct peer_id *peer)
 {
 	size_t i = 0;
 
@@ -18,7 +18,7 @@ static size_t place(const struct group_list *g, const struct peer_id *peer)
 
 bool group_has(const struct group_list *g, const struct peer_id *peer)
 {
-	size_t i = place(g, peer);
+	size_t i = find_member(g, peer);
 
 	return i < g->count && !(g->left >> i & 1);
 }
@@ -27,7 +27,7 @@ bool group_leave(struct group_list *g, const struct peer_id *peer)
 {
 	if (!group_has(g, peer))
 		return false;
-	g->left |= UINT64_C(1) << place(g, peer);
+	g->left |= UINT64_C(1) << find_member(g, peer);
 	return true;
 }
 
@@ -69,7 +69,7 @@ void group_encode(struct buf *out, const struct group_list *g, const struct key_
 	buf_deinit(&list);
 }
 
-static int take_member(struct group_list *g, struct bytes raw)
+static int parse_member(struct group_list *g, struct bytes raw)
 {
 	struct peer_id peer;
 
@@ -79,7 +79,7 @@ static int take_member(struct group_list *g, struct bytes raw)
 	return 0;
 }
 
-static int take_field(const struct pb_field *f, struct group_list *g, struct bytes *sig)
+static int parse_field(const struct pb_field *f, struct group_list *g, struct bytes *sig)
 {
 	if (f->number == FIELD_NUMBER && f->wire == PB_VARINT)
 		g->number = f->value;
@@ -93,7 +93,7 @@ static int take_field(const struct pb_field *f, struct group_list *g, struct byt
 		return 0;
 	case FIELD_CREATOR: return peer_id_from_bytes(f->data, &g->creator);
 	case FIELD_NAME: return message_topic_is_valid(f->data) && text_copy(g->name, sizeof(g->name), f->data) ? 0 : P2P_ERR_INVALID;
-	case FIELD_MEMBER: return take_member(g, f->data);
+	case FIELD_MEMBER: return parse_member(g, f->data);
 	case FIELD_SIGNATURE: *sig = f->data; return 0;
 	default: return 0; /* fields of the future */
 	}
@@ -111,7 +111,7 @@ int group_parse(struct bytes raw, struct group_list *ret)
 		if (sig.len) /* nothing may be added to what is signed */
 			return P2P_ERR_INVALID;
 		list = bytes_head(raw, at);
-		err = take_field(&f, ret, &sig);
+		err = parse_field(&f, ret, &sig);
 	}
 	if (err || pb.err || !ret->name[0] || !ret->number || peer_id_is_none(&ret->creator) ||
 		(ret->count && !group_has(ret, &ret->creator)))

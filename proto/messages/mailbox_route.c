@@ -10,26 +10,26 @@
 #define uthash_malloc(size) xmalloc(size)
 #include <uthash.h>
 
-enum state { RESTING, CHOOSING, ASKING, OPEN };
+enum state { WAITING, CHOOSING, AWAITING_KEYS, OPEN };
 
 /* A receiver that is away. */
-struct detour {
-	struct peer_id to, keeper;
+struct route {
+	struct peer_id to, mailbox;
 	enum state state;
-	unsigned turn; /* of the keeper, from 0 */
-	bool is_vain;  /* none took anything */
+	unsigned candidate; /* of the keeper, from 0 */
+	bool is_exhausted;  /* none took anything */
 	mono_t due;
 	UT_hash_handle hh;
 };
 
-struct told {
+struct queued_decision {
 	struct list node;
 	struct mailbox_route_decision x;
 };
 
 struct mailbox_routes {
-	struct detour *all;
-	struct list told; /* struct told */
+	struct route *all;
+	struct list decisions; /* struct queued_decision */
 	mono_t due;
 };
 
@@ -39,9 +39,9 @@ struct score {
 	uint8_t at[8];
 };
 
-static struct score score(const struct peer_id *to, const struct peer_id *keeper)
+static struct score compute_score(const struct peer_id *to, const struct peer_id *mailbox)
 {
-	struct bytes a = peer_id_bytes(to), b = peer_id_bytes(keeper);
+	struct bytes a = peer_id_bytes(to), b = peer_id_bytes(mailbox);
 	crypto_generichash_state h;
 	uint8_t hash[16];
 	struct score ret;
@@ -60,7 +60,7 @@ size_t mailbox_rank_nodes(const struct peer_id *to, const struct peer_id *member
 	size_t found = 0;
 
 	for (size_t i = 0; i < count; i++) {
-		struct score s = score(to, &members[i]);
+		struct score s = compute_score(to, &members[i]);
 		size_t at = found;
 
 		if (peer_id_eq(&members[i], to))
@@ -86,20 +86,20 @@ struct mailbox_routes *mailbox_routes_new(void)
 {
 	struct mailbox_routes *d = xcalloc(1, sizeof(*d));
 
-	list_init(&d->told);
+	list_init(&d->decisions);
 	d->due = MONO_NEVER;
 	return d;
 }
 
-static struct detour *find(const struct mailbox_routes *d, const struct peer_id *to)
+static struct route *find_route(const struct mailbox_routes *d, const struct peer_id *to)
 {
-	struct detour *x;
+	struct route *x;
 
 	HASH_FIND(hh, d->all, to, sizeof(*to), x);
 	return x;
 }
 
-static void drop(struct mailbox_routes *d, struct detour *x)
+static void delete_route(struct mailbox_routes *d, struct route *x)
 {
 	HASH_DEL(d->all, x);
 	free(x);
@@ -107,7 +107,7 @@ static void drop(struct mailbox_routes *d, struct detour *x)
 
 void mailbox_routes_free(struct mailbox_routes *d)
 {
-	struct detour *x, *next;
+	struct route *x, *next;
 
 	if (!d)
 		return;
@@ -117,22 +117,22 @@ void mailbox_routes_free(struct mailbox_routes *d)
 		next = x->hh.next;
 		free(x);
 	}
-	list_each(node, &d->told) {
+	list_each(node, &d->decisions) {
 		list_remove(node);
-		free(list_entry(node, struct told, node));
+		free(list_entry(node, struct queued_decision, node));
 	}
 	free(d);
 }
 
-static void tell(struct mailbox_routes *d, const struct detour *x, enum mailbox_route_action what)
+static void queue_decision(struct mailbox_routes *d, const struct route *x, enum mailbox_route_action what)
 {
-	struct told *t = xcalloc(1, sizeof(*t));
+	struct queued_decision *t = xcalloc(1, sizeof(*t));
 
-	t->x = (struct mailbox_route_decision){what, x->to, x->keeper};
-	list_append(&d->told, &t->node);
+	t->x = (struct mailbox_route_decision){what, x->to, x->mailbox};
+	list_append(&d->decisions, &t->node);
 }
 
-static void wait(struct mailbox_routes *d, struct detour *x, enum state state, int64_t ms, mono_t now)
+static void set_state_for(struct mailbox_routes *d, struct route *x, enum state state, int64_t ms, mono_t now)
 {
 	x->state = state;
 	x->due = mono_add_ms(now, ms);
@@ -141,119 +141,119 @@ static void wait(struct mailbox_routes *d, struct detour *x, enum state state, i
 
 void mailbox_routes_request(struct mailbox_routes *d, const struct peer_id *to, mono_t now)
 {
-	struct detour *x = find(d, to);
+	struct route *x = find_route(d, to);
 
 	if (x || HASH_COUNT(d->all) >= MAILBOX_ROUTES_MAX)
 		return;
 	x = xcalloc(1, sizeof(*x));
 	x->to = *to;
 	HASH_ADD(hh, d->all, to, sizeof(x->to), x);
-	wait(d, x, RESTING, MAILBOX_ROUTE_DELAY_MS, now);
+	set_state_for(d, x, WAITING, MAILBOX_ROUTE_DELAY_MS, now);
 }
 
-static void close_it(struct mailbox_routes *d, struct detour *x)
+static void close_route(struct mailbox_routes *d, struct route *x)
 {
 	if (x->state == OPEN)
-		tell(d, x, MAILBOX_ROUTE_CLOSE);
+		queue_decision(d, x, MAILBOX_ROUTE_CLOSE);
 	x->due = MONO_NEVER;
 }
 
 void mailbox_routes_on_recipient_up(struct mailbox_routes *d, const struct peer_id *to)
 {
-	struct detour *x = find(d, to);
+	struct route *x = find_route(d, to);
 
 	if (!x)
 		return;
-	close_it(d, x);
-	drop(d, x);
+	close_route(d, x);
+	delete_route(d, x);
 }
 
-void mailbox_routes_set_candidates(struct mailbox_routes *d, const struct peer_id *to, const struct peer_id *keepers, size_t count, mono_t now)
+void mailbox_routes_set_candidates(struct mailbox_routes *d, const struct peer_id *to, const struct peer_id *mailboxes, size_t count, mono_t now)
 {
-	struct detour *x = find(d, to);
+	struct route *x = find_route(d, to);
 
 	if (!x || x->state != CHOOSING)
 		return;
-	if (x->turn >= count) {
-		x->turn = 0;
-		x->is_vain = true;
-		wait(d, x, RESTING, MAILBOX_ROUTE_RETRY_MS, now);
+	if (x->candidate >= count) {
+		x->candidate = 0;
+		x->is_exhausted = true;
+		set_state_for(d, x, WAITING, MAILBOX_ROUTE_RETRY_MS, now);
 		return;
 	}
-	x->keeper = keepers[x->turn];
-	tell(d, x, MAILBOX_ROUTE_REQUEST_KEYS);
-	wait(d, x, ASKING, MAILBOX_ROUTE_KEYS_MS, now);
+	x->mailbox = mailboxes[x->candidate];
+	queue_decision(d, x, MAILBOX_ROUTE_REQUEST_KEYS);
+	set_state_for(d, x, AWAITING_KEYS, MAILBOX_ROUTE_KEYS_MS, now);
 }
 
-static void open_it(struct mailbox_routes *d, struct detour *x)
+static void open_route(struct mailbox_routes *d, struct route *x)
 {
 	x->state = OPEN;
 	x->due = MONO_NEVER;
-	tell(d, x, MAILBOX_ROUTE_OPEN);
+	queue_decision(d, x, MAILBOX_ROUTE_OPEN);
 }
 
 void mailbox_routes_on_keys(struct mailbox_routes *d, const struct peer_id *to)
 {
-	struct detour *x = find(d, to);
+	struct route *x = find_route(d, to);
 
-	if (x && x->state == ASKING)
-		open_it(d, x);
+	if (x && x->state == AWAITING_KEYS)
+		open_route(d, x);
 }
 
-static void choose(struct mailbox_routes *d, struct detour *x)
+static void start_choosing(struct mailbox_routes *d, struct route *x)
 {
 	x->state = CHOOSING;
 	x->due = MONO_NEVER;
-	x->is_vain = false;
-	tell(d, x, MAILBOX_ROUTE_CHOOSE);
+	x->is_exhausted = false;
+	queue_decision(d, x, MAILBOX_ROUTE_CHOOSE);
 }
 
-static void next_keeper(struct mailbox_routes *d, struct detour *x)
+static void try_next_mailbox(struct mailbox_routes *d, struct route *x)
 {
-	close_it(d, x);
-	x->turn++;
-	choose(d, x);
+	close_route(d, x);
+	x->candidate++;
+	start_choosing(d, x);
 }
 
 void mailbox_routes_on_refused(struct mailbox_routes *d, const struct peer_id *to)
 {
-	struct detour *x = find(d, to);
+	struct route *x = find_route(d, to);
 
 	if (x && x->state == OPEN)
-		next_keeper(d, x);
+		try_next_mailbox(d, x);
 }
 
 void mailbox_routes_on_node_up(struct mailbox_routes *d)
 {
-	struct detour *x, *next;
+	struct route *x, *next;
 
 	HASH_ITER(hh, d->all, x, next)
-		if (x->state == RESTING && x->is_vain)
-			choose(d, x);
+		if (x->state == WAITING && x->is_exhausted)
+			start_choosing(d, x);
 }
 
-void mailbox_routes_on_node_down(struct mailbox_routes *d, const struct peer_id *keeper)
+void mailbox_routes_on_node_down(struct mailbox_routes *d, const struct peer_id *mailbox)
 {
-	struct detour *x, *next;
+	struct route *x, *next;
 
 	HASH_ITER(hh, d->all, x, next)
-		if ((x->state == OPEN || x->state == ASKING) && peer_id_eq(&x->keeper, keeper)) {
-			close_it(d, x);
-			choose(d, x); /* whoever is the `turn`th of those who are left */
+		if ((x->state == OPEN || x->state == AWAITING_KEYS) && peer_id_eq(&x->mailbox, mailbox)) {
+			close_route(d, x);
+			start_choosing(d, x); /* whoever is the `turn`th of those who are left */
 		}
 }
 
 const struct peer_id *mailbox_routes_get_node(const struct mailbox_routes *d, const struct peer_id *to)
 {
-	const struct detour *x = find(d, to);
+	const struct route *x = find_route(d, to);
 
-	return x && x->state == OPEN ? &x->keeper : NULL;
+	return x && x->state == OPEN ? &x->mailbox : NULL;
 }
 
-const struct peer_id *mailbox_routes_get_recipient(const struct mailbox_routes *d, const struct peer_id *keeper, size_t i)
+const struct peer_id *mailbox_routes_get_recipient(const struct mailbox_routes *d, const struct peer_id *mailbox, size_t i)
 {
-	for (const struct detour *x = d->all; x; x = x->hh.next)
-		if (x->state == OPEN && peer_id_eq(&x->keeper, keeper) && i-- == 0)
+	for (const struct route *x = d->all; x; x = x->hh.next)
+		if (x->state == OPEN && peer_id_eq(&x->mailbox, mailbox) && i-- == 0)
 			return &x->to;
 	return NULL;
 }
@@ -267,7 +267,7 @@ mono_t mailbox_routes_deadline(const struct mailbox_routes *d)
 
 void mailbox_routes_tick(struct mailbox_routes *d, mono_t now)
 {
-	struct detour *x, *next;
+	struct route *x, *next;
 
 	if (!mono_reached(d->due, now))
 		return;
@@ -275,20 +275,20 @@ void mailbox_routes_tick(struct mailbox_routes *d, mono_t now)
 	HASH_ITER(hh, d->all, x, next)
 		if (!mono_reached(x->due, now))
 			d->due = mono_min(d->due, x->due);
-		else if (x->state == RESTING)
-			choose(d, x);
-		else if (x->state == ASKING)
-			open_it(d, x);
+		else if (x->state == WAITING)
+			start_choosing(d, x);
+		else if (x->state == AWAITING_KEYS)
+			open_route(d, x);
 }
 
 bool mailbox_routes_next(struct mailbox_routes *d, struct mailbox_route_decision *ret)
 {
-	struct list *first = list_first(&d->told);
+	struct list *first = list_first(&d->decisions);
 
 	if (!first)
 		return false;
-	*ret = list_entry(first, struct told, node)->x;
+	*ret = list_entry(first, struct queued_decision, node)->x;
 	list_remove(first);
-	free(list_entry(first, struct told, node));
+	free(list_entry(first, struct queued_decision, node));
 	return true;
 }

@@ -34,19 +34,19 @@ void mailbox_routes_request(struct mailbox_routes *d, const struct peer_id *to, 
 /* It can be reached. */
 void mailbox_routes_on_recipient_up(struct mailbox_routes *d, const struct peer_id *to);
 /* The answer to MAILBOX_ROUTE_CHOOSE: its keepers who can be reached. */
-void mailbox_routes_set_candidates(struct mailbox_routes *d, const struct peer_id *to, const struct peer_id *keepers, size_t count, mono_t now);
+void mailbox_routes_set_candidates(struct mailbox_routes *d, const struct peer_id *to, const struct peer_id *mailboxes, size_t count, mono_t now);
 /* There are keys to seal for it. */
 void mailbox_routes_on_keys(struct mailbox_routes *d, const struct peer_id *to);
 /* Its keeper does not take what is for it. */
 void mailbox_routes_on_refused(struct mailbox_routes *d, const struct peer_id *to);
 /* A member can be reached, and could keep something; or not any more. */
 void mailbox_routes_on_node_up(struct mailbox_routes *d);
-void mailbox_routes_on_node_down(struct mailbox_routes *d, const struct peer_id *keeper);
+void mailbox_routes_on_node_down(struct mailbox_routes *d, const struct peer_id *mailbox);
 
 /* Who keeps for `to` now; NULL: nobody. */
 const struct peer_id *mailbox_routes_get_node(const struct mailbox_routes *d, const struct peer_id *to);
 /* The `i`th receiver for whom `keeper` keeps; NULL past the end. */
-const struct peer_id *mailbox_routes_get_recipient(const struct mailbox_routes *d, const struct peer_id *keeper, size_t i);
+const struct peer_id *mailbox_routes_get_recipient(const struct mailbox_routes *d, const struct peer_id *mailbox, size_t i);
 
 mono_t mailbox_routes_deadline(const struct mailbox_routes *d);
 void mailbox_routes_tick(struct mailbox_routes *d, mono_t now);
@@ -59,7 +59,7 @@ enum mailbox_route_action {
 };
 struct mailbox_route_decision {
 	enum mailbox_route_action what;
-	struct peer_id to, keeper;
+	struct peer_id to, mailbox;
 };
 bool mailbox_routes_next(struct mailbox_routes *d, struct mailbox_route_decision *ret);
 

@@ -21,7 +21,7 @@ enum {
 };
 
 enum { SIGNATURE_PROOF = 1, SIGNATURE_SIG };
-enum { ANSWER_TAKEN = 1, ANSWER_REFUSED };
+enum { ACKS_STORED = 1, ACKS_REFUSED };
 enum { REFUSED_ID = 1, REFUSED_WHY };
 
 const char *message_refusal_name(enum message_refusal r)
@@ -71,7 +71,7 @@ char *message_id_text(const struct message_id *id, char *to)
 	return to;
 }
 
-static int digit_of(uint8_t c)
+static int parse_hex_digit(uint8_t c)
 {
 	if (c >= '0' && c <= '9')
 		return c - '0';
@@ -91,8 +91,8 @@ int message_id_parse(struct bytes text, struct message_id *ret)
 
 		if ((i == 4 || i == 6 || i == 8 || i == 10) && text.at[at++] != '-')
 			return P2P_ERR_INVALID;
-		high = digit_of(text.at[at]);
-		low = digit_of(text.at[at + 1]);
+		high = parse_hex_digit(text.at[at]);
+		low = parse_hex_digit(text.at[at + 1]);
 		if (high < 0 || low < 0)
 			return P2P_ERR_INVALID;
 		id.at[i] = (uint8_t)(high << 4 | low);
@@ -126,7 +126,7 @@ bool message_type_is_valid(struct bytes type)
 	return true;
 }
 
-static int check(const struct message *m)
+static int validate_message(const struct message *m)
 {
 	int64_t life = m->expires_ms - m->created_ms;
 
@@ -145,7 +145,7 @@ static int check(const struct message *m)
 int message_encode(struct buf *out, const struct message *m)
 {
 	size_t before = out->len;
-	int err = check(m);
+	int err = validate_message(m);
 
 	if (!err) /* in one piece; the rest is rarely longer */
 		err = buf_reserve(out, m->body.len + m->read.len + 256);
@@ -212,7 +212,7 @@ int message_verify(const struct message *m, struct admin_proof *ret_proof)
 	return signature_verify_as(&ret_proof->peer, "p2pos-message|", m->before_signature, m->sig);
 }
 
-static int take_signature(struct bytes raw, struct message *m)
+static int parse_signature(struct bytes raw, struct message *m)
 {
 	struct pb_reader pb = pb_begin(raw);
 	struct pb_field f;
@@ -226,7 +226,7 @@ static int take_signature(struct bytes raw, struct message *m)
 	return pb.err ? P2P_ERR_INVALID : 0;
 }
 
-static int take_id(struct bytes raw, struct message_id *ret)
+static int parse_id(struct bytes raw, struct message_id *ret)
 {
 	if (raw.len != sizeof(ret->at))
 		return P2P_ERR_INVALID;
@@ -234,7 +234,7 @@ static int take_id(struct bytes raw, struct message_id *ret)
 	return 0;
 }
 
-static int take_time(uint64_t ms, int64_t *ret)
+static int parse_time(uint64_t ms, int64_t *ret)
 {
 	if (ms > INT64_MAX / 2) /* so that differences do not overflow */
 		return P2P_ERR_INVALID;
@@ -242,28 +242,28 @@ static int take_time(uint64_t ms, int64_t *ret)
 	return 0;
 }
 
-static int take_field(const struct pb_field *f, struct message *m, bool *has_id)
+static int parse_field(const struct pb_field *f, struct message *m, bool *has_id)
 {
 	if (f->wire == PB_VARINT)
 		switch (f->number) {
-		case FIELD_CREATED: return take_time(f->value, &m->created_ms);
-		case FIELD_EXPIRES: return take_time(f->value, &m->expires_ms);
+		case FIELD_CREATED: return parse_time(f->value, &m->created_ms);
+		case FIELD_EXPIRES: return parse_time(f->value, &m->expires_ms);
 		case FIELD_WANTS_RECEIPT: m->wants_receipt = f->value != 0; return 0;
 		default: return 0;
 		}
 	if (f->wire != PB_BYTES)
 		return 0;
 	switch (f->number) {
-	case FIELD_ID: *has_id = true; return take_id(f->data, &m->id);
+	case FIELD_ID: *has_id = true; return parse_id(f->data, &m->id);
 	case FIELD_FROM: return peer_id_from_bytes(f->data, &m->from);
 	case FIELD_TO: return peer_id_from_bytes(f->data, &m->to);
-	case FIELD_GROUP: m->has_group = true; return take_id(f->data, &m->group);
+	case FIELD_GROUP: m->has_group = true; return parse_id(f->data, &m->group);
 	case FIELD_TOPIC: m->topic = f->data; return 0;
 	case FIELD_TYPE: m->type = f->data; return 0;
 	case FIELD_BODY: m->body = f->data; return 0;
-	case FIELD_REPLY: m->is_reply = true; return take_id(f->data, &m->in_reply_to);
+	case FIELD_REPLY: m->is_reply = true; return parse_id(f->data, &m->in_reply_to);
 	case FIELD_READ: m->read = f->data; return 0;
-	case FIELD_SIGNATURE: return take_signature(f->data, m);
+	case FIELD_SIGNATURE: return parse_signature(f->data, m);
 	default: return 0; /* fields of the future */
 	}
 }
@@ -280,45 +280,45 @@ int message_parse(struct bytes raw, struct message *ret)
 		if (ret->is_signed) /* nothing may be added to what an admin has signed */
 			return P2P_ERR_INVALID;
 		ret->before_signature = bytes_head(raw, at);
-		err = take_field(&f, ret, &has_id);
+		err = parse_field(&f, ret, &has_id);
 	}
 	if (!err && (pb.err || !has_id))
 		err = P2P_ERR_INVALID;
-	return err ? err : check(ret);
+	return err ? err : validate_message(ret);
 }
 
 /* ---- answers ---- */
 
-static int put_verdict(struct buf *out, const struct message_ack *v)
+static int encode_ack(struct buf *out, const struct message_ack *v)
 {
 	struct bytes id = bytes_of(v->id.at, sizeof(v->id.at));
 	struct buf inner = BUF_WITH_MAX(32);
 	int err;
 
 	if (v->refusal == MESSAGE_NONE)
-		return pb_put_bytes(out, ANSWER_TAKEN, id);
+		return pb_put_bytes(out, ACKS_STORED, id);
 	err = pb_put_bytes(&inner, REFUSED_ID, id);
 	if (!err)
 		err = pb_put_uint(&inner, REFUSED_WHY, v->refusal);
 	if (!err)
-		err = pb_put_bytes(out, ANSWER_REFUSED, buf_bytes(&inner));
+		err = pb_put_bytes(out, ACKS_REFUSED, buf_bytes(&inner));
 	buf_deinit(&inner);
 	return err;
 }
 
-int message_encode_acks(struct buf *out, const struct message_ack *verdicts, size_t count)
+int message_encode_acks(struct buf *out, const struct message_ack *acks, size_t count)
 {
 	size_t before = out->len;
 	int err = count > MESSAGE_ACKS_MAX ? P2P_ERR_TOO_LARGE : 0;
 
 	for (size_t i = 0; i < count && !err; i++)
-		err = put_verdict(out, &verdicts[i]);
+		err = encode_ack(out, &acks[i]);
 	if (err)
 		buf_truncate(out, before);
 	return err;
 }
 
-static int take_refused(struct bytes raw, struct message_ack *ret)
+static int parse_refusal(struct bytes raw, struct message_ack *ret)
 {
 	struct pb_reader pb = pb_begin(raw);
 	struct pb_field f;
@@ -327,7 +327,7 @@ static int take_refused(struct bytes raw, struct message_ack *ret)
 	ret->refusal = MESSAGE_INVALID;
 	while (pb_next(&pb, &f))
 		if (pb_is(&f, REFUSED_ID, PB_BYTES))
-			err = take_id(f.data, &ret->id);
+			err = parse_id(f.data, &ret->id);
 		else if (pb_is(&f, REFUSED_WHY, PB_VARINT) && f.value > 0 && f.value <= MESSAGE_DENIED)
 			ret->refusal = (enum message_refusal)f.value;
 	return pb.err ? P2P_ERR_INVALID : err;
@@ -343,12 +343,12 @@ int message_parse_acks(struct bytes raw, struct message_ack *ret, size_t *ret_co
 	while (!err && pb_next(&pb, &f)) {
 		struct message_ack *v = &ret[*ret_count];
 
-		if (!pb_is(&f, ANSWER_TAKEN, PB_BYTES) && !pb_is(&f, ANSWER_REFUSED, PB_BYTES))
+		if (!pb_is(&f, ACKS_STORED, PB_BYTES) && !pb_is(&f, ACKS_REFUSED, PB_BYTES))
 			continue;
 		if (*ret_count == MESSAGE_ACKS_MAX)
 			return P2P_ERR_TOO_LARGE;
 		v->refusal = MESSAGE_NONE;
-		err = f.number == ANSWER_TAKEN ? take_id(f.data, &v->id) : take_refused(f.data, v);
+		err = f.number == ACKS_STORED ? parse_id(f.data, &v->id) : parse_refusal(f.data, v);
 		++*ret_count;
 	}
 	return err ? err : pb.err ? P2P_ERR_INVALID : 0;

@@ -102,7 +102,7 @@ struct message_ack {
 #define MESSAGE_ACKS_BYTES_MAX (MESSAGE_ACKS_MAX * 24)
 
 /* Appends an answer. P2P_ERR_TOO_LARGE. */
-int message_encode_acks(struct buf *out, const struct message_ack *verdicts, size_t count);
+int message_encode_acks(struct buf *out, const struct message_ack *acks, size_t count);
 /* P2P_ERR_INVALID, P2P_ERR_TOO_LARGE. `ret` has MESSAGE_ACKS_MAX. */
 int message_parse_acks(struct bytes raw, struct message_ack *ret, size_t *ret_count);
 

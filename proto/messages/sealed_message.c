@@ -20,7 +20,7 @@ void seal_secret_generate(struct rng *rng, struct seal_secret *ret)
 
 /* ---- a message ---- */
 
-static int identity_key(const struct peer_id *peer, struct seal_key *ret)
+static int derive_identity_key(const struct peer_id *peer, struct seal_key *ret)
 {
 	struct bytes key;
 	int err = peer_id_ed25519(peer, &key);
@@ -33,37 +33,37 @@ static int identity_key(const struct peer_id *peer, struct seal_key *ret)
 int sealed_message_encode(struct buf *out, struct bytes message, const struct key_pair *sender, const struct peer_id *to,
 	const struct seal_key *key, const struct sealed_order *order)
 {
-	struct buf letter = BUF_INIT, box = BUF_INIT;
+	struct buf payload = BUF_INIT, box = BUF_INIT;
 	struct signature sig;
 	struct seal_key own;
-	int err = key ? 0 : identity_key(to, &own);
+	int err = key ? 0 : derive_identity_key(to, &own);
 
 	if (err)
 		return err;
 	signature_make_as(sender, "p2pos-sealed|", message, &sig);
-	(void)pb_put_bytes(&letter, PAYLOAD_MESSAGE, message); /* no maximum, cannot fail */
-	(void)pb_put_bytes(&letter, PAYLOAD_SIG, bytes_of(sig.at, sizeof(sig.at)));
+	(void)pb_put_bytes(&payload, PAYLOAD_MESSAGE, message); /* no maximum, cannot fail */
+	(void)pb_put_bytes(&payload, PAYLOAD_SIG, bytes_of(sig.at, sizeof(sig.at)));
 	if (order && order->expires_ms) {
-		(void)pb_put_bytes(&letter, PAYLOAD_PREVIOUS, bytes_of(order->previous.at, sizeof(order->previous.at)));
-		(void)pb_put_uint(&letter, PAYLOAD_PREVIOUS_EXPIRES, (uint64_t)order->expires_ms);
+		(void)pb_put_bytes(&payload, PAYLOAD_PREVIOUS, bytes_of(order->previous.at, sizeof(order->previous.at)));
+		(void)pb_put_uint(&payload, PAYLOAD_PREVIOUS_EXPIRES, (uint64_t)order->expires_ms);
 	}
-	if (letter.len + crypto_box_SEALBYTES + 128 > MESSAGE_BODY_MAX)
+	if (payload.len + crypto_box_SEALBYTES + 128 > MESSAGE_BODY_MAX)
 		err = P2P_ERR_TOO_LARGE;
 	if (!err)
-		err = buf_reserve(&box, letter.len + crypto_box_SEALBYTES);
-	if (!err && crypto_box_seal(box.data, letter.data, letter.len, key ? key->at : own.at) != 0)
+		err = buf_reserve(&box, payload.len + crypto_box_SEALBYTES);
+	if (!err && crypto_box_seal(box.data, payload.data, payload.len, key ? key->at : own.at) != 0)
 		err = P2P_ERR_CRYPTO;
 	if (!err && key)
 		err = pb_put_bytes(out, SEALED_KEY, bytes_of(key->at, sizeof(key->at)));
 	if (!err)
-		err = pb_put_bytes(out, SEALED_BOX, bytes_of(box.data, letter.len + crypto_box_SEALBYTES));
-	buf_deinit(&letter);
+		err = pb_put_bytes(out, SEALED_BOX, bytes_of(box.data, payload.len + crypto_box_SEALBYTES));
+	buf_deinit(&payload);
 	buf_deinit(&box);
 	return err;
 }
 
 /* Each field once, as it was written. */
-static int two_fields(struct bytes raw, unsigned first, struct bytes *ret_first, unsigned second, struct bytes *ret_second)
+static int read_two_fields(struct bytes raw, unsigned first, struct bytes *ret_first, unsigned second, struct bytes *ret_second)
 {
 	struct pb_reader pb = pb_begin(raw);
 	struct pb_field f;
@@ -81,17 +81,17 @@ bool sealed_get_key(struct bytes sealed, struct seal_key *ret)
 {
 	struct bytes key, box;
 
-	if (two_fields(sealed, SEALED_KEY, &key, SEALED_BOX, &box) || key.len != sizeof(ret->at))
+	if (read_two_fields(sealed, SEALED_KEY, &key, SEALED_BOX, &box) || key.len != sizeof(ret->at))
 		return false;
 	memcpy(ret->at, key.at, key.len);
 	return true;
 }
 
-static int unseal(struct buf *letter, struct bytes box, const struct seal_secret *secret, const struct key_pair *identity)
+static int unseal(struct buf *payload, struct bytes box, const struct seal_secret *secret, const struct key_pair *identity)
 {
 	struct seal_secret own;
 	struct key_public id;
-	int err = box.len > crypto_box_SEALBYTES ? buf_reserve(letter, box.len) : P2P_ERR_INVALID;
+	int err = box.len > crypto_box_SEALBYTES ? buf_reserve(payload, box.len) : P2P_ERR_INVALID;
 
 	if (err)
 		return P2P_ERR_INVALID;
@@ -102,16 +102,16 @@ static int unseal(struct buf *letter, struct bytes box, const struct seal_secret
 			return P2P_ERR_CRYPTO;
 		secret = &own;
 	}
-	if (crypto_box_seal_open(letter->data, box.at, box.len, secret->key.at, secret->secret) != 0)
+	if (crypto_box_seal_open(payload->data, box.at, box.len, secret->key.at, secret->secret) != 0)
 		err = P2P_ERR_CRYPTO;
 	sodium_memzero(&own, sizeof(own));
-	letter->len = err ? 0 : box.len - crypto_box_SEALBYTES;
+	payload->len = err ? 0 : box.len - crypto_box_SEALBYTES;
 	return err;
 }
 
-static struct sealed_order parse_order(struct bytes letter)
+static struct sealed_order parse_order(struct bytes payload)
 {
-	struct pb_reader pb = pb_begin(letter);
+	struct pb_reader pb = pb_begin(payload);
 	struct sealed_order order = {0};
 	bool has_previous = false;
 	struct pb_field f;
@@ -130,14 +130,14 @@ int sealed_message_open(struct buf *out, struct bytes sealed, const struct seal_
 	struct sealed_order *ret_order)
 {
 	struct bytes key, box, message, sig;
-	struct buf letter = BUF_INIT;
+	struct buf payload = BUF_INIT;
 	struct message m;
-	int err = two_fields(sealed, SEALED_KEY, &key, SEALED_BOX, &box);
+	int err = read_two_fields(sealed, SEALED_KEY, &key, SEALED_BOX, &box);
 
 	if (!err)
-		err = unseal(&letter, box, secret, identity);
+		err = unseal(&payload, box, secret, identity);
 	if (!err)
-		err = two_fields(buf_bytes(&letter), PAYLOAD_MESSAGE, &message, PAYLOAD_SIG, &sig);
+		err = read_two_fields(buf_bytes(&payload), PAYLOAD_MESSAGE, &message, PAYLOAD_SIG, &sig);
 	if (!err && message_parse(message, &m))
 		err = P2P_ERR_INVALID;
 	if (!err)
@@ -145,8 +145,8 @@ int sealed_message_open(struct buf *out, struct bytes sealed, const struct seal_
 	if (!err)
 		err = buf_put(out, message);
 	if (!err && ret_order)
-		*ret_order = parse_order(buf_bytes(&letter));
-	buf_deinit(&letter);
+		*ret_order = parse_order(buf_bytes(&payload));
+	buf_deinit(&payload);
 	return err;
 }
 
@@ -161,7 +161,7 @@ void sealed_encode_hold(struct buf *out, const struct peer_id *to, struct bytes 
 int sealed_parse_hold(struct bytes raw, struct peer_id *ret_to, struct bytes *ret)
 {
 	struct bytes to;
-	int err = two_fields(raw, HOLD_TO, &to, HOLD_SEALED, ret);
+	int err = read_two_fields(raw, HOLD_TO, &to, HOLD_SEALED, ret);
 
 	return err || ret->len == 0 || peer_id_from_bytes(to, ret_to) ? P2P_ERR_INVALID : 0;
 }
@@ -223,7 +223,7 @@ static int parse_offer(struct bytes raw, struct signed_prekey *ret)
 {
 	struct bytes key, sig;
 
-	if (two_fields(raw, OFFER_KEY, &key, OFFER_SIG, &sig) || key.len != sizeof(ret->key.at) ||
+	if (read_two_fields(raw, OFFER_KEY, &key, OFFER_SIG, &sig) || key.len != sizeof(ret->key.at) ||
 		sig.len != sizeof(ret->sig))
 		return P2P_ERR_INVALID;
 	memcpy(ret->key.at, key.at, key.len);
@@ -231,7 +231,7 @@ static int parse_offer(struct bytes raw, struct signed_prekey *ret)
 	return 0;
 }
 
-static int take_offer(struct bytes raw, struct seal_keys *k)
+static int parse_one_time_key(struct bytes raw, struct seal_keys *k)
 {
 	return k->count == SEALED_KEYS_MAX ? P2P_ERR_INVALID : parse_offer(raw, &k->keys[k->count++]);
 }
@@ -255,7 +255,7 @@ int seal_keys_parse(struct bytes raw, struct seal_keys *ret)
 		else if (pb_is(&f, KEYS_IS_REQUEST, PB_VARINT))
 			ret->is_request = f.value != 0;
 		else if (pb_is(&f, KEYS_OFFER, PB_BYTES))
-			err = take_offer(f.data, ret);
+			err = parse_one_time_key(f.data, ret);
 		else if (pb_is(&f, KEYS_FALLBACK, PB_BYTES))
 			err = parse_fallback(f.data, ret);
 		else if (pb_is(&f, KEYS_REPLACES_STOCK, PB_VARINT))

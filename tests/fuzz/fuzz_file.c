@@ -30,7 +30,7 @@ static void check_want(struct bytes in, struct buf *out)
 	file_request_encode(out, &w);
 	CHECK(out->len <= FILE_REQUEST_MAX);
 	CHECK(file_request_parse(buf_bytes(out), &again) == 0 && again.number == w.number && file_hash_eq(&again.root, &w.root));
-	CHECK(again.allows_referral == w.allows_referral && again.has == w.has && again.has_code == w.has_code && again.there == w.there);
+	CHECK(again.allows_referral == w.allows_referral && again.new_piece == w.new_piece && again.has_code == w.has_code && again.pieces_stored == w.pieces_stored);
 }
 
 static void check_part(struct bytes in, struct buf *out)
@@ -42,7 +42,7 @@ static void check_part(struct bytes in, struct buf *out)
 	CHECK(p.number <= FILE_PIECES_MAX);
 	file_response_encode(out, &p);
 	CHECK(file_response_parse(buf_bytes(out), &again) == 0 && again.number == p.number && again.is_gone == p.is_gone);
-	CHECK(p.is_gone || (bytes_eq(again.data, p.data) && peer_id_eq(&again.ask, &p.ask)));
+	CHECK(p.is_gone || (bytes_eq(again.data, p.data) && peer_id_eq(&again.referral, &p.referral)));
 }
 
 static void check_code(struct bytes in, struct buf *out)

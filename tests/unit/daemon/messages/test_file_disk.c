@@ -39,7 +39,7 @@ static int tear_down(void **state)
 	return system(line); /* NOLINT(cert-env33-c): our own directory */
 }
 
-static void what_is_kept_is_found_by_its_list(void **state)
+static void a_spooled_file_is_identified_by_its_hashes(void **state)
 {
 	char kept[128];
 	struct file_offer o = {0};
@@ -60,10 +60,10 @@ static void what_is_kept_is_found_by_its_list(void **state)
 	assert_true(file_hash_eq(&o.root, &root));
 	assert_ok(file_disk_open_spooled(kept, &fd, &size));
 	assert_int_equal(size, SIZE);
-	for (int is_hasty = 0; is_hasty < 2; is_hasty++) {
-		int err = file_disk_read(fd, size, 2, is_hasty, got);
+	for (int is_nonblocking = 0; is_nonblocking < 2; is_nonblocking++) {
+		int err = file_disk_read(fd, size, 2, is_nonblocking, got);
 
-		assert_true(!err || (is_hasty && err == P2P_ERR_AGAIN)); /* where the file system does not know how */
+		assert_true(!err || (is_nonblocking && err == P2P_ERR_AGAIN)); /* where the file system does not know how */
 		if (!err)
 			assert_memory_equal(got, data + FILE_PIECE_BYTES, 100);
 	}
@@ -77,7 +77,7 @@ static void what_is_kept_is_found_by_its_list(void **state)
 	assert_int_equal(file_disk_open_spooled("/nowhere/at/all", &fd, &size), P2P_ERR_NOT_FOUND);
 }
 
-static void only_what_is_right_is_taken_and_found_again(void **state)
+static void only_correct_pieces_are_written_and_recovered(void **state)
 {
 	bool there[2] = {false};
 	enum file_progress found;
@@ -96,7 +96,7 @@ static void only_what_is_right_is_taken_and_found_again(void **state)
 	close(fd);
 }
 
-static void a_part_is_given_only_as_it_came(void **state)
+static void a_modified_piece_is_not_served(void **state)
 {
 	struct buf out = BUF_INIT;
 	enum file_progress found;
@@ -118,7 +118,7 @@ static void a_part_is_given_only_as_it_came(void **state)
 	buf_deinit(&out);
 }
 
-static void no_file_is_written_over_and_none_lands_twice(void **state)
+static void no_file_is_overwritten_or_published_twice(void **state)
 {
 	const struct file_offer offer = {.name = "name"};
 	char landed[256], expected[256];
@@ -179,10 +179,10 @@ static void a_disk_is_never_filled(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(what_is_kept_is_found_by_its_list, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(only_what_is_right_is_taken_and_found_again, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(a_part_is_given_only_as_it_came, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(no_file_is_written_over_and_none_lands_twice, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_spooled_file_is_identified_by_its_hashes, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(only_correct_pieces_are_written_and_recovered, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_modified_piece_is_not_served, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(no_file_is_overwritten_or_published_twice, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_directory_is_unpacked_once, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_disk_is_never_filled, set_up, tear_down),
 	};

@@ -16,7 +16,7 @@
 
 static struct tempdir dir;
 static struct msgdb *msgdb;
-static int bell;
+static int wake_fd;
 static struct peer_id bob, eve;
 
 static struct msgdb_limits limits;
@@ -26,10 +26,10 @@ static void on_wake(void *arg)
 	uint64_t one = 1;
 
 	(void)arg;
-	(void)!write(bell, &one, sizeof(one));
+	(void)!write(wake_fd, &one, sizeof(one));
 }
 
-static void open_them(void)
+static void open_db(void)
 {
 	const struct msgdb_opts o = {.dir = dir.path, .limits = limits, .wake = on_wake};
 
@@ -40,11 +40,11 @@ static int set_up(void **state)
 {
 	(void)state;
 	tempdir_make(&dir);
-	bell = eventfd(0, EFD_CLOEXEC);
+	wake_fd = eventfd(0, EFD_CLOEXEC);
 	bob = person_id(0x12);
 	eve = person_id(0x13);
-	limits = (struct msgdb_limits){.count = COUNT_MAX, .bytes = 64 << 20, .total_bytes = 1 << 30, .kept_bytes = 3000};
-	open_them();
+	limits = (struct msgdb_limits){.count = COUNT_MAX, .bytes = 64 << 20, .total_bytes = 1 << 30, .mailbox_bytes = 3000};
+	open_db();
 	return 0;
 }
 
@@ -52,7 +52,7 @@ static int tear_down(void **state)
 {
 	(void)state;
 	msgdb_free(msgdb);
-	close(bell);
+	close(wake_fd);
 	tempdir_remove(&dir);
 	return 0;
 }
@@ -66,7 +66,7 @@ static struct {
 	int64_t last;
 	struct msgdb_row rows[60];
 	char bodies[60][16];
-	struct msgdb_backlog tally;
+	struct msgdb_backlog backlog;
 } answer;
 
 static void on_answer(void *arg, const struct msgdb_result *a)
@@ -82,7 +82,7 @@ static void on_answer(void *arg, const struct msgdb_result *a)
 	answer.last = a->last;
 	answer.backlog_count = a->backlog_count;
 	if (a->backlog_count)
-		answer.tally = a->backlogs[0];
+		answer.backlog = a->backlogs[0];
 	for (size_t i = 0; i < a->count && i < 60; i++) {
 		answer.rows[i] = a->rows[i];
 		assert_ok(message_parse(a->rows[i].raw, &m));
@@ -92,10 +92,10 @@ static void on_answer(void *arg, const struct msgdb_result *a)
 
 static void await(void)
 {
-	uint64_t rings;
+	uint64_t wakeups;
 
 	for (msgdb_dispatch(msgdb); !answer.is_here; msgdb_dispatch(msgdb))
-		assert_int_equal(read(bell, &rings, sizeof(rings)), sizeof(rings));
+		assert_int_equal(read(wake_fd, &wakeups, sizeof(wakeups)), sizeof(wakeups));
 	answer.is_here = false;
 }
 
@@ -140,7 +140,7 @@ static void ask(struct msgdb_query q)
 	assert_ok(answer.err);
 }
 
-static void nothing_is_there_before_the_first_message(void **state)
+static void the_first_message_creates_the_database(void **state)
 {
 	(void)state;
 	assert_false(msgdb_exists(msgdb));
@@ -149,13 +149,13 @@ static void nothing_is_there_before_the_first_message(void **state)
 	assert_true(msgdb_exists(msgdb));
 }
 
-static void what_waits_comes_oldest_first_and_survives(void **state)
+static void pending_messages_are_ordered_and_survive_a_restart(void **state)
 {
 	(void)state;
 	for (unsigned i = 1; i <= 60; i++)
 		assert_ok(put(i, true, i == 30 ? &eve : &bob, ""));
 	msgdb_free(msgdb);
-	open_them();
+	open_db();
 	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS});
 	assert_int_equal(answer.count, 50);
 	assert_true(answer.more);
@@ -172,7 +172,7 @@ static void what_waits_comes_oldest_first_and_survives(void **state)
 	assert_int_equal(answer.count, 2);
 }
 
-static void a_message_comes_in_once(void **state)
+static void a_duplicate_is_stored_once(void **state)
 {
 	(void)state;
 	assert_ok(put(1, false, &bob, "deploy"));
@@ -188,23 +188,23 @@ static void a_message_comes_in_once(void **state)
 	assert_int_equal(answer.count, 0);
 }
 
-static void those_in_hand_are_left_out(void **state)
+static void skipped_messages_are_not_returned(void **state)
 {
-	int64_t in_hand[2];
+	int64_t skipped[2];
 
 	(void)state;
 	for (uint8_t i = 1; i <= 4; i++)
 		assert_ok(put(i, false, &bob, "deploy"));
 	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "deploy"});
-	in_hand[0] = answer.rows[2].number;
-	in_hand[1] = answer.rows[0].number;
-	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "deploy", .limit = 1, .skip = in_hand, .skip_count = 2});
+	skipped[0] = answer.rows[2].number;
+	skipped[1] = answer.rows[0].number;
+	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "deploy", .limit = 1, .skip = skipped, .skip_count = 2});
 	assert_int_equal(answer.count, 1);
-	assert_int_equal(answer.rows[0].number, in_hand[1] + 1);
+	assert_int_equal(answer.rows[0].number, skipped[1] + 1);
 	assert_true(answer.more);
-	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "deploy", .limit = 2, .skip = in_hand, .skip_count = 2});
+	ask((struct msgdb_query){.what = MSGDB_FIND_UNREAD, .topic = "deploy", .limit = 2, .skip = skipped, .skip_count = 2});
 	assert_int_equal(answer.count, 2);
-	assert_int_equal(answer.rows[1].number, in_hand[0] + 1);
+	assert_int_equal(answer.rows[1].number, skipped[0] + 1);
 	assert_false(answer.more);
 }
 
@@ -228,7 +228,7 @@ static void states_go_forward_only(void **state)
 }
 
 /* A receipt counts only from whom the message went to. */
-static void a_mark_may_be_bound_to_the_other_side(void **state)
+static void a_mark_can_require_a_peer(void **state)
 {
 	const struct msgdb_mark m = {.id = id_of(1), .peer = eve, .is_out = true, .state = MSGDB_READ, .now_ms = NOW_MS};
 
@@ -250,15 +250,15 @@ static void counts_are_right_after_a_restart_too(void **state)
 		msgdb_get_backlogs(msgdb, on_answer, NULL);
 		await();
 		assert_int_equal(answer.backlog_count, 1);
-		assert_int_equal(answer.tally.out, 1);
-		assert_int_equal(answer.tally.in, 1);
-		assert_in_range(answer.tally.out_bytes, MSGDB_LARGE_BYTES + 90, MSGDB_LARGE_BYTES + 200);
+		assert_int_equal(answer.backlog.out, 1);
+		assert_int_equal(answer.backlog.in, 1);
+		assert_in_range(answer.backlog.out_bytes, MSGDB_LARGE_BYTES + 90, MSGDB_LARGE_BYTES + 200);
 		msgdb_free(msgdb);
-		open_them();
+		open_db();
 	}
 }
 
-#define CROWD 300
+#define MESSAGE_COUNT 300
 
 /* What is asked of one message among many others, and what has to be answered. */
 struct step {
@@ -298,10 +298,10 @@ static bool moves(int from, enum msgdb_state to)
 }
 
 /* All that comes together goes through few statements; it has to end as if it had come one by one. */
-static void many_at_once_are_as_one_by_one(void **state)
+static void batching_does_not_change_the_results(void **state)
 {
 	static struct step steps[3000];
-	int is[2][CROWD]; /* its state; -1: it is not there */
+	int is[2][MESSAGE_COUNT]; /* its state; -1: it is not there */
 	struct rng_seeded rng;
 	struct msgdb_backlog before;
 
@@ -312,7 +312,7 @@ static void many_at_once_are_as_one_by_one(void **state)
 	for (unsigned i = 0; i < 3000; i++) {
 		bool is_out = rng_below(&rng.rng, 2), is_put = rng_below(&rng.rng, 3) == 0;
 		/* Mostly neighbours, as in life. */
-		unsigned n = (unsigned)(i / 12 + rng_below(&rng.rng, 1 + i % 50)) % CROWD;
+		unsigned n = (unsigned)(i / 12 + rng_below(&rng.rng, 1 + i % 50)) % MESSAGE_COUNT;
 		const struct msgdb_mark m = {.id = id_of(n), .is_out = is_out, .state = (enum msgdb_state)rng_below(&rng.rng, MSGDB_DEAD + 1),
 			.tries = i % 3, .now_ms = NOW_MS + i / 100};
 		int *it = &is[is_out][n];
@@ -330,13 +330,13 @@ static void many_at_once_are_as_one_by_one(void **state)
 	msgdb_get_backlogs(msgdb, on_answer, NULL);
 	await();
 	assert_int_equal(steps_done, 3000);
-	before = answer.tally;
+	before = answer.backlog;
 	msgdb_free(msgdb);
-	open_them();
+	open_db();
 	msgdb_get_backlogs(msgdb, on_answer, NULL);
 	await();
-	assert_memory_equal(&answer.tally, &before, sizeof(before));
-	for (unsigned n = 0; n < CROWD; n++) {
+	assert_memory_equal(&answer.backlog, &before, sizeof(before));
+	for (unsigned n = 0; n < MESSAGE_COUNT; n++) {
 		int theirs = is[1][n] >= 0 ? is[1][n] : is[0][n]; /* the one that went out comes first */
 		char body[16];
 
@@ -351,7 +351,7 @@ static void many_at_once_are_as_one_by_one(void **state)
 	}
 }
 
-static void a_receiver_can_have_too_much(void **state)
+static void the_queue_of_a_recipient_is_limited(void **state)
 {
 	(void)state;
 	for (unsigned i = 0; i < COUNT_MAX; i++) {
@@ -425,7 +425,7 @@ static void search_finds_a_text_at_every_offset(void **state)
 	assert_int_equal(answer.count, 0);
 }
 
-static void what_people_write_stands_apart(void **state)
+static void conversations_exclude_messages_with_a_topic(void **state)
 {
 	(void)state;
 	assert_ok(put(1, true, &bob, ""));
@@ -476,7 +476,7 @@ static void a_group_is_a_conversation_of_its_own(void **state)
 	assert_string_equal(answer.bodies[0], "to all");
 }
 
-static void receipts_wait_and_are_no_history(void **state)
+static void receipts_are_queued_but_hidden_from_the_history(void **state)
 {
 	struct message m = {.id = id_of(1), .from = person_id(0x11), .to = bob, .created_ms = NOW_MS,
 		.expires_ms = NOW_MS + MESSAGE_LIFE_MS_MIN};
@@ -497,7 +497,7 @@ static void receipts_wait_and_are_no_history(void **state)
 	assert_int_equal(answer.count, 0);
 }
 
-static void old_age(void **state)
+static void retention_expires_and_deletes_messages(void **state)
 {
 	(void)state;
 	assert_ok(put(1, true, &bob, ""));
@@ -538,7 +538,7 @@ static void a_dead_command_is_known_until_it_expires(void **state)
 	assert_int_equal(sqlite3_exec(db, newer, NULL, NULL, NULL), SQLITE_OK);
 	sqlite3_close(db);
 	sqlite3_free(newer);
-	open_them();
+	open_db();
 	msgdb_run_retention(msgdb, NOW_MS + 3, on_answer, NULL);
 	await();
 	assert_ok(put(2, false, &bob, "deploy"));
@@ -549,14 +549,14 @@ static void a_dead_command_is_known_until_it_expires(void **state)
 	assert_true(answer.is_new);
 }
 
-static void what_another_one_has_still_waits(void **state)
+static void held_messages_count_as_undelivered(void **state)
 {
 	(void)state;
 	assert_ok(put(1, true, &bob, ""));
 	assert_ok(put(2, true, &bob, ""));
 	assert_ok(mark(1, true, MSGDB_HELD));
 	msgdb_free(msgdb);
-	open_them();
+	open_db();
 	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS});
 	assert_string_equal(answer.bodies[0], "body 2");
 	assert_int_equal(answer.count, 1);
@@ -564,20 +564,20 @@ static void what_another_one_has_still_waits(void **state)
 	assert_string_equal(answer.bodies[0], "body 1");
 	msgdb_get_backlogs(msgdb, on_answer, NULL);
 	await();
-	assert_int_equal(answer.tally.out, 2);
-	assert_int_equal(answer.tally.held, 1);
+	assert_int_equal(answer.backlog.out, 2);
+	assert_int_equal(answer.backlog.held, 1);
 	assert_ok(mark(1, true, MSGDB_DELIVERED));
 	msgdb_get_backlogs(msgdb, on_answer, NULL);
 	await();
-	assert_int_equal(answer.tally.out, 1);
-	assert_int_equal(answer.tally.held, 0);
+	assert_int_equal(answer.backlog.out, 1);
+	assert_int_equal(answer.backlog.held, 0);
 	assert_ok(mark(2, true, MSGDB_HELD));
 	msgdb_run_retention(msgdb, NOW_MS + MESSAGE_LIFE_MS_MIN + 10, on_answer, NULL);
 	await();
 	assert_int_equal(answer.count, 1); /* not delivered in time is dead, wherever it lies */
 }
 
-static void not_too_much_is_kept_for_others(void **state)
+static void the_mailbox_size_is_limited(void **state)
 {
 	unsigned n = 2;
 
@@ -589,7 +589,7 @@ static void not_too_much_is_kept_for_others(void **state)
 	assert_ok(put(100, true, &bob, "")); /* our own has room */
 	assert_ok(put(101, true, &eve, SEALED_TOPIC));
 	msgdb_free(msgdb);
-	open_them();
+	open_db();
 	assert_int_equal(put(102, true, &bob, SEALED_TOPIC), P2P_ERR_FULL);
 	ask((struct msgdb_query){.what = MSGDB_FIND_OWN, .peer = bob, .now_ms = NOW_MS});
 	assert_int_equal(answer.count, 1);
@@ -599,7 +599,7 @@ static void not_too_much_is_kept_for_others(void **state)
 }
 
 /* Large messages that lie in the file. */
-static int large_ones(void)
+static int count_large_messages(void)
 {
 	sqlite3_stmt *row;
 	sqlite3 *db;
@@ -615,7 +615,7 @@ static int large_ones(void)
 }
 
 /* More than may wait: what was delivered goes before its time, what came in is remembered. */
-static void history_has_a_size(void **state)
+static void a_large_database_shortens_the_history(void **state)
 {
 	(void)state;
 	for (unsigned i = 1; i <= 40; i++) {
@@ -628,18 +628,18 @@ static void history_has_a_size(void **state)
 	assert_int_equal(answer.count, 40);
 	msgdb_free(msgdb);
 	limits.total_bytes = 1;
-	open_them();
+	open_db();
 	msgdb_run_retention(msgdb, NOW_MS + 1, on_answer, NULL);
 	await();
 	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
 	assert_int_equal(answer.count, 20);
 	assert_string_equal(answer.bodies[0], "body 20");
-	assert_int_equal(large_ones(), 10);
+	assert_int_equal(count_large_messages(), 10);
 	msgdb_run_retention(msgdb, NOW_MS + MSGDB_HISTORY_MS_MIN + 1, on_answer, NULL);
 	await();
 	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
 	assert_int_equal(answer.count, 0);
-	assert_int_equal(large_ones(), 0);
+	assert_int_equal(count_large_messages(), 0);
 }
 
 /* Receives and reads message `n`. Returns false if it was recognised as a duplicate. */
@@ -673,7 +673,7 @@ static void a_deleted_command_is_a_duplicate_until_it_expires(void **state)
 	(void)state;
 	msgdb_free(msgdb);
 	limits.total_bytes = 1000; /* less than an empty database */
-	open_them();
+	open_db();
 	assert_true(receive_command(1, NOW_MS));
 	assert_true(receive_command(2, future_ms));
 	run_retention(deleted_ms);
@@ -681,7 +681,7 @@ static void a_deleted_command_is_a_duplicate_until_it_expires(void **state)
 	assert_int_equal(answer.count, 0);
 	assert_false(receive_command(1, NOW_MS));
 	msgdb_free(msgdb);
-	open_them();
+	open_db();
 	assert_false(receive_command(1, NOW_MS));
 	run_retention(NOW_MS + MESSAGE_LIFE_MS_MAX - 1);
 	assert_false(receive_command(1, NOW_MS));
@@ -693,19 +693,19 @@ static void a_deleted_command_is_a_duplicate_until_it_expires(void **state)
 	assert_true(receive_command(2, future_ms));
 }
 
-static char kept[64];
+static char records[64];
 
-static void on_kept(void *arg, const struct msgdb_result *a)
+static void on_records(void *arg, const struct msgdb_result *a)
 {
 	(void)arg;
 	answer.is_here = true;
-	kept[0] = '\0';
+	records[0] = '\0';
 	for (size_t i = 0; i < a->count; i++)
-		(void)snprintf(kept + strlen(kept), sizeof(kept) - strlen(kept), "%.*s;", (int)a->rows[i].raw.len,
+		(void)snprintf(records + strlen(records), sizeof(records) - strlen(records), "%.*s;", (int)a->rows[i].raw.len,
 			(const char *)a->rows[i].raw.at);
 }
 
-static bool keep(enum msgdb_record_kind kind, const char *key, const char *value)
+static bool put_record(enum msgdb_record_kind kind, const char *key, const char *value)
 {
 	msgdb_put_record(msgdb, kind, bytes_str(key), bytes_str(value), on_answer, NULL);
 	await();
@@ -713,31 +713,31 @@ static bool keep(enum msgdb_record_kind kind, const char *key, const char *value
 	return answer.is_new;
 }
 
-static const char *all_of(enum msgdb_record_kind kind)
+static const char *list_records(enum msgdb_record_kind kind)
 {
-	msgdb_list_records(msgdb, kind, on_kept, NULL);
+	msgdb_list_records(msgdb, kind, on_records, NULL);
 	await();
-	return kept;
+	return records;
 }
 
-static void records_last_and_have_one_value(void **state)
+static void records_persist_and_are_replaced_by_key(void **state)
 {
 	(void)state;
-	assert_true(keep(MSGDB_RECORD_GROUP, "b", "second"));
-	assert_true(keep(MSGDB_RECORD_GROUP, "a", "first"));
-	assert_true(keep(MSGDB_RECORD_CONTACT, "a", "of another kind"));
-	assert_true(keep(MSGDB_RECORD_GROUP, "b", "changed"));
+	assert_true(put_record(MSGDB_RECORD_GROUP, "b", "second"));
+	assert_true(put_record(MSGDB_RECORD_GROUP, "a", "first"));
+	assert_true(put_record(MSGDB_RECORD_CONTACT, "a", "of another kind"));
+	assert_true(put_record(MSGDB_RECORD_GROUP, "b", "changed"));
 	msgdb_free(msgdb);
-	open_them();
-	msgdb_list_records(msgdb, MSGDB_RECORD_GROUP, on_kept, NULL);
+	open_db();
+	msgdb_list_records(msgdb, MSGDB_RECORD_GROUP, on_records, NULL);
 	msgdb_wait_idle(msgdb); /* as a node that starts */
-	assert_string_equal(kept, "first;changed;");
+	assert_string_equal(records, "first;changed;");
 	answer.is_here = false;
 	msgdb_wait_idle(msgdb); /* nothing was asked: it does not wait */
-	assert_true(keep(MSGDB_RECORD_GROUP, "a", ""));
-	assert_false(keep(MSGDB_RECORD_GROUP, "a", ""));
-	assert_string_equal(all_of(MSGDB_RECORD_GROUP), "changed;");
-	assert_string_equal(all_of(MSGDB_RECORD_CONTACT), "of another kind;");
+	assert_true(put_record(MSGDB_RECORD_GROUP, "a", ""));
+	assert_false(put_record(MSGDB_RECORD_GROUP, "a", ""));
+	assert_string_equal(list_records(MSGDB_RECORD_GROUP), "changed;");
+	assert_string_equal(list_records(MSGDB_RECORD_CONTACT), "of another kind;");
 }
 
 static void a_damaged_file_is_moved_aside(void **state)
@@ -750,7 +750,7 @@ static void a_damaged_file_is_moved_aside(void **state)
 }
 
 /* As a program of version 1 made it, with a large message that waits. */
-static void one_of_an_earlier_program_opens_whole(void **state)
+static void a_version_1_database_is_upgraded(void **state)
 {
 	static const char earlier[] =
 		"CREATE TABLE messages(number INTEGER PRIMARY KEY,id BLOB NOT NULL,out INTEGER NOT NULL,peer BLOB NOT NULL,"
@@ -798,7 +798,7 @@ static void one_of_an_earlier_program_opens_whole(void **state)
 	assert_string_equal(answer.bodies[1], "from before");
 }
 
-static void one_of_a_newer_program_stays_as_it_is(void **state)
+static void a_newer_database_is_left_untouched(void **state)
 {
 	sqlite3 *db;
 
@@ -828,7 +828,7 @@ static void no_message_overtakes_one_that_did_not_fit(void **state)
 	(void)state;
 	msgdb_free(msgdb);
 	limits.count = 1;
-	open_them();
+	open_db();
 	assert_ok(put(1, false, &bob, ""));
 	assert_int_equal(put(2, false, &bob, ""), P2P_ERR_FULL);
 	assert_ok(put(1, false, &bob, "")); /* a duplicate needs no room */
@@ -876,33 +876,33 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
-		T(nothing_is_there_before_the_first_message),
-		T(what_waits_comes_oldest_first_and_survives),
-		T(a_message_comes_in_once),
-		T(those_in_hand_are_left_out),
+		T(the_first_message_creates_the_database),
+		T(pending_messages_are_ordered_and_survive_a_restart),
+		T(a_duplicate_is_stored_once),
+		T(skipped_messages_are_not_returned),
 		T(states_go_forward_only),
-		T(a_mark_may_be_bound_to_the_other_side),
+		T(a_mark_can_require_a_peer),
 		T(counts_are_right_after_a_restart_too),
-		T(many_at_once_are_as_one_by_one),
-		T(a_receiver_can_have_too_much),
+		T(batching_does_not_change_the_results),
+		T(the_queue_of_a_recipient_is_limited),
 		T(history_has_pages),
 		T(search_finds_a_text_at_every_offset),
-		T(what_people_write_stands_apart),
+		T(conversations_exclude_messages_with_a_topic),
 		T(a_group_is_a_conversation_of_its_own),
-		T(receipts_wait_and_are_no_history),
-		T(old_age),
+		T(receipts_are_queued_but_hidden_from_the_history),
+		T(retention_expires_and_deletes_messages),
 		T(a_dead_command_is_known_until_it_expires),
 		T(messages_leave_in_order_when_the_clock_steps_back),
 		T(no_message_overtakes_one_that_did_not_fit),
 		T(summaries_correct_and_settle_messages),
-		T(what_another_one_has_still_waits),
-		T(not_too_much_is_kept_for_others),
-		T(history_has_a_size),
+		T(held_messages_count_as_undelivered),
+		T(the_mailbox_size_is_limited),
+		T(a_large_database_shortens_the_history),
 		T(a_deleted_command_is_a_duplicate_until_it_expires),
-		T(records_last_and_have_one_value),
+		T(records_persist_and_are_replaced_by_key),
 		T(a_damaged_file_is_moved_aside),
-		T(one_of_an_earlier_program_opens_whole),
-		T(one_of_a_newer_program_stays_as_it_is),
+		T(a_version_1_database_is_upgraded),
+		T(a_newer_database_is_left_untouched),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

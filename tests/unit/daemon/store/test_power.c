@@ -28,34 +28,34 @@ enum note_kind { NOTE_WRITE, NOTE_TRUNCATE, NOTE_SYNC, NOTE_UNLINK, NOTE_SYNC_DI
 enum file { DATABASE, WAL, FLOOR, FILES, NO_FILE };
 static const char *const names[FILES] = {STORE_DB_NAME, STORE_DB_NAME "-wal", STORE_FLOOR_NAME};
 
-struct note {
+struct io_record {
 	enum note_kind kind;
 	enum file file;
 	uint64_t at, len; /* `at` is also the new length, or the number of the list */
 	uint8_t *data;
 	bool is_settled, is_named; /* see find_settled() */
 };
-static struct note *notes;
-static size_t note_count, note_room;
+static struct io_record *records;
+static size_t record_count, record_capacity;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* the store writes on a thread of its own */
-static enum { PASS, TAKE_NOTES, SPARE_THE_DISK } mode;
+static enum { PASS, RECORD, SKIP_SYNC } mode;
 
 /* ---- taking notes ---- */
 
-static void note(struct note n, const void *data)
+static void record_io(struct io_record n, const void *data)
 {
-	if (mode != TAKE_NOTES || (n.file == NO_FILE && n.kind < NOTE_SYNC_DIR))
+	if (mode != RECORD || (n.file == NO_FILE && n.kind < NOTE_SYNC_DIR))
 		return;
 	if (data) {
 		n.data = malloc(n.len);
 		memcpy(n.data, data, n.len);
 	}
 	pthread_mutex_lock(&mutex);
-	if (note_count == note_room) {
-		note_room = note_room ? 2 * note_room : 1024;
-		notes = realloc(notes, note_room * sizeof(*notes));
+	if (record_count == record_capacity) {
+		record_capacity = record_capacity ? 2 * record_capacity : 1024;
+		records = realloc(records, record_capacity * sizeof(*records));
 	}
-	notes[note_count++] = n;
+	records[record_count++] = n;
 	pthread_mutex_unlock(&mutex);
 }
 
@@ -74,7 +74,7 @@ static enum file file_of(int fd)
 	char link[64], path[PATH_MAX];
 	ssize_t len;
 
-	if (mode != TAKE_NOTES)
+	if (mode != RECORD)
 		return NO_FILE;
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 	len = readlink(link, path, sizeof(path) - 1);
@@ -88,7 +88,7 @@ ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
 	long done = syscall(SYS_pwrite64, fd, buf, n, offset);
 
 	if (done > 0)
-		note((struct note){.kind = NOTE_WRITE, .file = file_of(fd), .at = (uint64_t)offset, .len = (uint64_t)done}, buf);
+		record_io((struct io_record){.kind = NOTE_WRITE, .file = file_of(fd), .at = (uint64_t)offset, .len = (uint64_t)done}, buf);
 	return done;
 }
 
@@ -99,7 +99,7 @@ ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
 
 int ftruncate(int fd, off_t length)
 {
-	note((struct note){.kind = NOTE_TRUNCATE, .file = file_of(fd), .at = (uint64_t)length}, NULL);
+	record_io((struct io_record){.kind = NOTE_TRUNCATE, .file = file_of(fd), .at = (uint64_t)length}, NULL);
 	return (int)syscall(SYS_ftruncate, fd, length);
 }
 
@@ -112,8 +112,8 @@ int fdatasync(int fildes)
 {
 	struct stat st;
 
-	if (mode == TAKE_NOTES && fstat(fildes, &st) == 0)
-		note((struct note){.kind = S_ISDIR(st.st_mode) ? NOTE_SYNC_DIR : NOTE_SYNC, .file = file_of(fildes)}, NULL);
+	if (mode == RECORD && fstat(fildes, &st) == 0)
+		record_io((struct io_record){.kind = S_ISDIR(st.st_mode) ? NOTE_SYNC_DIR : NOTE_SYNC, .file = file_of(fildes)}, NULL);
 	return 0; /* the disk of this machine is not what is tested */
 }
 
@@ -124,15 +124,15 @@ int fsync(int fd)
 
 int unlink(const char *name)
 {
-	note((struct note){.kind = NOTE_UNLINK, .file = file_named(name)}, NULL);
+	record_io((struct io_record){.kind = NOTE_UNLINK, .file = file_named(name)}, NULL);
 	return (int)syscall(SYS_unlinkat, AT_FDCWD, name, 0);
 }
 
 /* ---- a life ---- */
 
-static void live(struct store_bench *b)
+static void run_workload(struct store_bench *b)
 {
-	mode = TAKE_NOTES;
+	mode = RECORD;
 	assert_ok(bench_open(b));
 	for (unsigned n = 1; n <= LISTS; n++) {
 		struct store_presence row = {
@@ -141,7 +141,7 @@ static void live(struct store_bench *b)
 		for (int i = 0; i < 20; i++)
 			store_put_presence(b->store, &row);
 		assert_ok(bench_snapshot(b, n, 1 + n * 7 % 90));
-		note((struct note){.kind = NOTE_ACKNOWLEDGED, .file = NO_FILE, .at = n}, NULL);
+		record_io((struct io_record){.kind = NOTE_ACKNOWLEDGED, .file = NO_FILE, .at = n}, NULL);
 		if (n % 10 == 0) { /* which empties the log of the database into it, and removes it */
 			bench_close(b);
 			assert_ok(bench_open(b));
@@ -176,7 +176,7 @@ static void put(struct disk_file *f, uint64_t at, const uint8_t *data, uint64_t 
 }
 
 /* Sector by sector; `percent` of them have arrived, a few of these by half. */
-static void put_some(struct disk_file *f, const struct note *n, struct rng *rng, unsigned percent)
+static void put_some(struct disk_file *f, const struct io_record *n, struct rng *rng, unsigned percent)
 {
 	for (uint64_t done = 0, len; done < n->len; done += len) {
 		len = SECTOR - (n->at + done) % SECTOR;
@@ -192,7 +192,7 @@ static void find_settled(size_t end)
 	bool file[FILES] = {false}, names_too = false;
 
 	for (size_t i = end; i-- > 0;) {
-		struct note *n = &notes[i];
+		struct io_record *n = &records[i];
 
 		if (n->kind == NOTE_SYNC_DIR)
 			names_too = true;
@@ -207,7 +207,7 @@ static void find_settled(size_t end)
 	}
 }
 
-static void put_note(struct disk_file *f, const struct note *n, struct rng *rng, unsigned percent)
+static void apply_record(struct disk_file *f, const struct io_record *n, struct rng *rng, unsigned percent)
 {
 	if (n->kind == NOTE_UNLINK) {
 		f->is_new = true;
@@ -247,10 +247,10 @@ static unsigned make_image(size_t end, struct rng *rng)
 	}
 	find_settled(end);
 	for (size_t i = 0; i < end; i++) {
-		if (notes[i].kind == NOTE_ACKNOWLEDGED)
-			acknowledged = (unsigned)notes[i].at;
-		else if (notes[i].file != NO_FILE && notes[i].kind != NOTE_SYNC)
-			put_note(&disk[notes[i].file], &notes[i], rng, percent);
+		if (records[i].kind == NOTE_ACKNOWLEDGED)
+			acknowledged = (unsigned)records[i].at;
+		else if (records[i].file != NO_FILE && records[i].kind != NOTE_SYNC)
+			apply_record(&disk[records[i].file], &records[i], rng, percent);
 	}
 	return acknowledged;
 }
@@ -296,15 +296,15 @@ static void nothing_acknowledged_is_lost_whatever_the_disk_kept(void **state)
 	(void)state;
 	rng_seed(&rng, seeds_first());
 	bench_make(&b);
-	live(&b);
-	mode = SPARE_THE_DISK;
+	run_workload(&b);
+	mode = SKIP_SYNC;
 	for (size_t i = 0; i < images; i++) {
-		size_t end = 1 + rng_below(&rng.rng, note_count);
+		size_t end = 1 + rng_below(&rng.rng, record_count);
 		unsigned acknowledged = make_image(end, &rng.rng);
 		char where[96];
 
 		sums[i] = write_image(&b);
-		snprintf(where, sizeof(where), "image %zu, cut behind %zu of %zu notes, list %u", i, end, note_count,
+		snprintf(where, sizeof(where), "image %zu, cut behind %zu of %zu notes, list %u", i, end, record_count,
 			acknowledged);
 		assert_that(bench_open(&b) == 0, where);
 		if (acknowledged) {
@@ -318,7 +318,7 @@ static void nothing_acknowledged_is_lost_whatever_the_disk_kept(void **state)
 	qsort(sums, images, sizeof(*sums), by_value);
 	for (size_t i = 0; i < images; i++)
 		distinct += i == 0 || sums[i] != sums[i - 1];
-	print_message("%zu images, %zu of them distinct, of %zu notes\n", images, distinct, note_count);
+	print_message("%zu images, %zu of them distinct, of %zu notes\n", images, distinct, record_count);
 	free(sums);
 	bench_remove(&b);
 }

@@ -32,37 +32,37 @@ static void offer(struct rng *rng, struct texts *t)
 	assert_ok(file_offer_print(&t->read, &w));
 }
 
-static void want(struct rng *rng, struct texts *t)
+static void request(struct rng *rng, struct texts *t)
 {
 	struct file_request v = {.has_code = coin(rng), .number = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .allows_referral = coin(rng),
-		.has = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .there = (uint32_t)rng_below(rng, FILE_PIECES_MAX)}, w;
+		.new_piece = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .pieces_stored = (uint32_t)rng_below(rng, FILE_PIECES_MAX)}, w;
 
 	rng_fill(rng, v.root.at, sizeof(v.root.at));
-	assert_filled(v, FIELD(has_code), FIELD(root), FIELD(number), FIELD(allows_referral), FIELD(has),
-		FIELD(there));
+	assert_filled(v, FIELD(has_code), FIELD(root), FIELD(number), FIELD(allows_referral), FIELD(new_piece),
+		FIELD(pieces_stored));
 	file_request_encode(&t->meant, &v);
 	assert_ok(file_request_parse(buf_bytes(&t->meant), &w));
-	assert_true(v.has_code == w.has_code && v.number == w.number && v.allows_referral == w.allows_referral && v.has == w.has &&
-		    v.there == w.there && file_hash_eq(&v.root, &w.root));
+	assert_true(v.has_code == w.has_code && v.number == w.number && v.allows_referral == w.allows_referral && v.new_piece == w.new_piece &&
+		    v.pieces_stored == w.pieces_stored && file_hash_eq(&v.root, &w.root));
 	file_request_encode(&t->read, &w);
 }
 
-static void part(struct rng *rng, struct texts *t)
+static void response(struct rng *rng, struct texts *t)
 {
-	struct file_response v = {.number = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .is_later = coin(rng)}, w;
+	struct file_response v = {.number = (uint32_t)rng_below(rng, FILE_PIECES_MAX), .is_throttled = coin(rng)}, w;
 	uint8_t data[300];
 
 	rng_fill(rng, data, sizeof(data));
 	if (coin(rng))
 		v.is_gone = true;
 	else if (coin(rng))
-		v.ask = any_peer(rng);
+		v.referral = any_peer(rng);
 	else
 		v.data = bytes_of(data, rng_below(rng, sizeof(data) + 1));
-	assert_filled(v, FIELD(number), FIELD(is_gone), FIELD(data), FIELD(ask), FIELD(is_later));
+	assert_filled(v, FIELD(number), FIELD(is_gone), FIELD(data), FIELD(referral), FIELD(is_throttled));
 	file_response_encode(&t->meant, &v);
 	assert_ok(file_response_parse(buf_bytes(&t->meant), &w));
-	assert_true(v.number == w.number && v.is_gone == w.is_gone && v.is_later == w.is_later && peer_id_eq(&v.ask, &w.ask));
+	assert_true(v.number == w.number && v.is_gone == w.is_gone && v.is_throttled == w.is_throttled && peer_id_eq(&v.referral, &w.referral));
 	assert_bytes(v.data, w.data);
 	file_response_encode(&t->read, &w);
 }
@@ -135,7 +135,7 @@ static void group(struct rng *rng, struct texts *t)
 	group_encode(&t->read, &w, &creator);
 }
 
-static void held_parcel(struct rng *rng, struct texts *t)
+static void hold_request(struct rng *rng, struct texts *t)
 {
 	struct peer_id to = any_peer(rng), to_read;
 	uint8_t sealed[300];
@@ -216,6 +216,6 @@ static void message(struct rng *rng, struct texts *t)
 	assert_ok(message_encode(&t->read, &w));
 }
 
-#define KINDS(X) X(message) X(offer) X(want) X(part) X(code) X(contact) X(group) X(held_parcel) X(keys_to_seal)
+#define KINDS(X) X(message) X(offer) X(request) X(response) X(code) X(contact) X(group) X(hold_request) X(keys_to_seal)
 
 BOTH_WAYS_TESTS(KINDS)

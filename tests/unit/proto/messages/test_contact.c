@@ -8,7 +8,7 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
 
-static void an_address_is_taken_in_both_forms(void **state)
+static void both_address_forms_are_parsed(void **state)
 {
 	struct peer_id bob = person_id(0x12), peer;
 	char id[PEER_ID_TEXT_SIZE], text[MADDR_TEXT_MAX + 1], typed[512];
@@ -57,7 +57,7 @@ static struct contact bob_at(char text[256])
 		.is_blocked = true, .is_verified = true, .added_ms = 1, .seen_ms = 1780000000000};
 }
 
-static void what_is_kept_comes_back(void **state)
+static void a_contact_survives_encoding(void **state)
 {
 	char text[256], long_notes[CONTACT_NOTES_MAX + 1];
 	struct contact c = bob_at(text), back;
@@ -153,7 +153,7 @@ static void the_backoff_doubles_up_to_its_limit(void **state)
 	assert_int_equal(contact_retry_ms(UINT32_MAX), CONTACT_RETRY_MS_MAX);
 }
 
-static void one_is_found_by_any_of_its_texts(void **state)
+static void search_matches_name_address_and_notes(void **state)
 {
 	char text[256];
 	struct contact c = bob_at(text);
@@ -181,7 +181,7 @@ static void a_fingerprint_is_the_same_everywhere(void **state)
 				   "pizza iceberg");
 }
 
-static void words_cannot_be_mistaken(void **state)
+static void fingerprint_words_are_distinct(void **state)
 {
 	(void)state;
 	for (int i = 0; i < 256; i++) {
@@ -196,15 +196,15 @@ static void words_cannot_be_mistaken(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(an_address_is_taken_in_both_forms),
-		cmocka_unit_test(what_is_kept_comes_back),
+		cmocka_unit_test(both_address_forms_are_parsed),
+		cmocka_unit_test(a_contact_survives_encoding),
 		cmocka_unit_test(a_peer_id_alone_is_an_address),
 		cmocka_unit_test(a_name_may_use_any_script_but_nothing_invisible),
 		cmocka_unit_test(new_addresses_replace_the_oldest_ones),
 		cmocka_unit_test(the_backoff_doubles_up_to_its_limit),
-		cmocka_unit_test(one_is_found_by_any_of_its_texts),
+		cmocka_unit_test(search_matches_name_address_and_notes),
 		cmocka_unit_test(a_fingerprint_is_the_same_everywhere),
-		cmocka_unit_test(words_cannot_be_mistaken),
+		cmocka_unit_test(fingerprint_words_are_distinct),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

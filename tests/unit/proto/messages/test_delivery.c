@@ -26,7 +26,7 @@ static int tear_down(void **state)
 	return 0;
 }
 
-static struct delivery_message letter(unsigned n)
+static struct delivery_message make_message(unsigned n)
 {
 	struct delivery_message l = {.raw = BYTES_LIT("hello")};
 
@@ -37,14 +37,14 @@ static struct delivery_message letter(unsigned n)
 
 static void stored(struct delivery *p, unsigned n)
 {
-	struct delivery_message l = letter(n);
+	struct delivery_message l = make_message(n);
 
 	delivery_on_stored(p, &bob, &l, now);
 }
 
 static void answered(struct delivery *p, unsigned n, enum message_refusal refusal)
 {
-	const struct message_ack v = {letter(n).id, refusal};
+	const struct message_ack v = {make_message(n).id, refusal};
 
 	delivery_on_ack(p, &bob, &v, now);
 }
@@ -71,11 +71,11 @@ static void fetched(struct delivery *p, unsigned from, unsigned count, bool more
 	struct delivery_message l[DELIVERY_BATCH];
 
 	for (unsigned i = 0; i < count; i++)
-		l[i] = letter(from + i);
+		l[i] = make_message(from + i);
 	delivery_on_fetched(p, &bob, l, count, more, now);
 }
 
-static void sends_at_once_to_who_is_there(void **state)
+static void sends_at_once_to_a_reachable_peer(void **state)
 {
 	delivery_set_reachable(*state, &bob, true, now);
 	stored(*state, 1);
@@ -86,7 +86,7 @@ static void sends_at_once_to_who_is_there(void **state)
 	assert_string_equal(decisions(*state), "done 1, dead 2");
 }
 
-static void keeps_nothing_in_memory_for_who_is_away(void **state)
+static void keeps_nothing_in_memory_for_an_offline_peer(void **state)
 {
 	struct delivery_stats f;
 
@@ -94,14 +94,14 @@ static void keeps_nothing_in_memory_for_who_is_away(void **state)
 		stored(*state, i);
 	assert_string_equal(decisions(*state), "");
 	delivery_get_stats(*state, &f);
-	assert_int_equal(f.letters, 0);
+	assert_int_equal(f.messages, 0);
 	delivery_set_reachable(*state, &eve, true, now);
 	assert_string_equal(decisions(*state), "");
 	delivery_set_reachable(*state, &bob, true, now);
 	assert_string_equal(decisions(*state), "fetch");
 }
 
-static void the_next_batch_follows_the_last_answer(void **state)
+static void the_next_batch_follows_the_last_ack(void **state)
 {
 	delivery_on_backlog(*state, &bob, now);
 	delivery_set_reachable(*state, &bob, true, now);
@@ -121,7 +121,7 @@ static void the_next_batch_follows_the_last_answer(void **state)
 	assert_string_equal(decisions(*state), "done 3, send 4");
 }
 
-static void who_answers_all_gets_more_at_once(void **state)
+static void the_batch_grows_while_all_are_acknowledged(void **state)
 {
 	const size_t limits[] = {50, 100, 200, 400, DELIVERY_BATCH_MAX, DELIVERY_BATCH_MAX, DELIVERY_BATCH};
 	struct delivery_decision d;
@@ -142,7 +142,7 @@ static void who_answers_all_gets_more_at_once(void **state)
 	}
 }
 
-static void five_tries_and_then_no_more(void **state)
+static void gives_up_after_five_tries(void **state)
 {
 	static const int64_t patience[DELIVERY_TRIES] = {2000, 4000, 8000, 16000, 30000};
 
@@ -163,7 +163,7 @@ static void five_tries_and_then_no_more(void **state)
 	assert_true(mono_is_never(delivery_deadline(*state)));
 }
 
-static void a_stranger_gets_nothing_through(void **state)
+static void a_denial_fails_all_messages_in_flight(void **state)
 {
 	delivery_set_reachable(*state, &bob, true, now);
 	stored(*state, 1);
@@ -177,9 +177,9 @@ static void a_stranger_gets_nothing_through(void **state)
 }
 
 /* A try that was remembered counts, also after a restart. */
-static void tries_go_on_where_they_were(void **state)
+static void stored_tries_are_counted(void **state)
 {
-	struct delivery_message l = letter(1);
+	struct delivery_message l = make_message(1);
 
 	l.tries = DELIVERY_TRIES - 1;
 	delivery_on_backlog(*state, &bob, now);
@@ -193,10 +193,10 @@ static void tries_go_on_where_they_were(void **state)
 }
 
 /* A later version may have tried more often. */
-static void more_tries_than_there_are_leave_one(void **state)
+static void too_many_stored_tries_leave_one(void **state)
 {
 	for (unsigned tries = DELIVERY_TRIES; tries < DELIVERY_TRIES + 3; tries++) {
-		struct delivery_message l = letter(tries);
+		struct delivery_message l = make_message(tries);
 
 		l.tries = tries;
 		delivery_on_backlog(*state, &bob, now);
@@ -211,7 +211,7 @@ static void more_tries_than_there_are_leave_one(void **state)
 	}
 }
 
-static void only_so_many_are_on_their_way(void **state)
+static void the_window_is_limited(void **state)
 {
 	struct delivery_decision d;
 	unsigned sent = 0;
@@ -224,7 +224,7 @@ static void only_so_many_are_on_their_way(void **state)
 	assert_int_equal(sent, DELIVERY_WINDOW_MAX);
 }
 
-static void whoever_goes_away_costs_no_try(void **state)
+static void a_disconnect_does_not_count_as_a_try(void **state)
 {
 	delivery_set_reachable(*state, &bob, true, now);
 	stored(*state, 1);
@@ -237,7 +237,7 @@ static void whoever_goes_away_costs_no_try(void **state)
 	assert_string_equal(decisions(*state), "fetch");
 }
 
-static void comes_and_goes_while_the_disk_is_asked(void **state)
+static void reachability_can_change_during_a_fetch(void **state)
 {
 	delivery_on_backlog(*state, &bob, now);
 	delivery_set_reachable(*state, &bob, true, now);
@@ -254,7 +254,7 @@ static void comes_and_goes_while_the_disk_is_asked(void **state)
 	assert_string_equal(decisions(*state), "send 1");
 }
 
-static void a_disk_that_does_not_answer_is_asked_again(void **state)
+static void a_failed_fetch_is_retried(void **state)
 {
 	delivery_on_backlog(*state, &bob, now);
 	delivery_set_reachable(*state, &bob, true, now);
@@ -268,7 +268,7 @@ static void a_disk_that_does_not_answer_is_asked_again(void **state)
 	assert_string_equal(decisions(*state), "send 1");
 }
 
-static void one_without_room_is_asked_less_and_less_often(void **state)
+static void a_full_recipient_causes_exponential_backoff(void **state)
 {
 	static const int64_t waits[] = {500, 1000, 2000, 4000, 8000, 16000, 30000, 30000};
 
@@ -298,7 +298,7 @@ static void one_without_room_is_asked_less_and_less_often(void **state)
 }
 
 /* What does not fit waits in the store, whoever it is for. */
-static void memory_has_an_end(void **state)
+static void memory_use_is_limited(void **state)
 {
 	static uint8_t large[MESSAGE_BODY_MAX];
 	struct delivery_message l = {.raw = bytes_of(large, sizeof(large))};
@@ -324,7 +324,7 @@ static void memory_has_an_end(void **state)
 }
 
 /* A batch is fetched as long as its first message fits, however long that is. */
-static void the_last_room_is_used(void **state)
+static void the_memory_limit_can_be_reached(void **state)
 {
 	static uint8_t large[MESSAGE_BYTES_MAX];
 	size_t left = DELIVERY_BYTES_MAX - MESSAGE_BYTES_MAX;
@@ -346,13 +346,13 @@ static void the_last_room_is_used(void **state)
 
 static void held(struct delivery *p, unsigned n)
 {
-	const struct message_id id = letter(n).id;
+	const struct message_id id = make_message(n).id;
 
 	delivery_on_held(p, &bob, &id, now);
 }
 
 /* What others keep goes to the receiver itself, too, when it is back, and first. */
-static void goes_a_detour_and_then_the_straight_way(void **state)
+static void held_messages_are_also_sent_directly(void **state)
 {
 	struct delivery *p = *state;
 	struct delivery_decision d;
@@ -394,7 +394,7 @@ static void fetches(struct delivery *p, enum delivery_selection which)
 }
 
 /* What somebody else keeps for a receiver is remembered while it is away, and asked for when it is there itself. */
-static void what_others_keep_is_asked_for_once_it_is_back(void **state)
+static void held_messages_are_fetched_when_the_recipient_returns(void **state)
 {
 	struct delivery *p = *state;
 
@@ -410,7 +410,7 @@ static void what_others_keep_is_asked_for_once_it_is_back(void **state)
 	fetches(p, DELIVERY_SELECT_HELD);
 }
 
-static void what_others_keep_goes_to_no_other_keeper(void **state)
+static void held_messages_are_not_fetched_for_a_mailbox(void **state)
 {
 	struct delivery *p = *state;
 
@@ -422,7 +422,7 @@ static void what_others_keep_goes_to_no_other_keeper(void **state)
 }
 
 /* Silence of a keeper says nothing of the receiver. */
-static void a_silent_keeper_kills_no_message(void **state)
+static void a_silent_mailbox_fails_no_message(void **state)
 {
 	struct delivery *p = *state;
 
@@ -449,9 +449,9 @@ static void a_silent_keeper_kills_no_message(void **state)
 	assert_true(delivery_is_pending(p, &bob, NULL));
 }
 
-static void knows_what_is_on_its_way(void **state)
+static void reports_pending_messages(void **state)
 {
-	const struct message_id first = letter(1).id, second = letter(2).id;
+	const struct message_id first = make_message(1).id, second = make_message(2).id;
 	struct delivery *p = *state;
 
 	assert_false(delivery_is_pending(p, &bob, NULL));
@@ -469,7 +469,7 @@ static void knows_what_is_on_its_way(void **state)
 	assert_false(delivery_is_pending(p, &eve, &first));
 }
 
-static void answers_about_nothing_do_no_harm(void **state)
+static void acks_for_unknown_messages_are_ignored(void **state)
 {
 	answered(*state, 9, MESSAGE_NONE);
 	delivery_set_reachable(*state, &bob, true, now);
@@ -531,29 +531,29 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
-		T(sends_at_once_to_who_is_there),
-		T(keeps_nothing_in_memory_for_who_is_away),
-		T(the_next_batch_follows_the_last_answer),
-		T(who_answers_all_gets_more_at_once),
-		T(five_tries_and_then_no_more),
+		T(sends_at_once_to_a_reachable_peer),
+		T(keeps_nothing_in_memory_for_an_offline_peer),
+		T(the_next_batch_follows_the_last_ack),
+		T(the_batch_grows_while_all_are_acknowledged),
+		T(gives_up_after_five_tries),
 		T(a_mailbox_node_gets_one_message_at_a_time_from_the_oldest),
 		T(held_messages_stay_first_until_they_are_confirmed),
-		T(a_stranger_gets_nothing_through),
-		T(tries_go_on_where_they_were),
-		T(more_tries_than_there_are_leave_one),
-		T(only_so_many_are_on_their_way),
-		T(whoever_goes_away_costs_no_try),
-		T(comes_and_goes_while_the_disk_is_asked),
-		T(a_disk_that_does_not_answer_is_asked_again),
-		T(one_without_room_is_asked_less_and_less_often),
-		T(memory_has_an_end),
-		T(the_last_room_is_used),
-		T(goes_a_detour_and_then_the_straight_way),
-		T(what_others_keep_is_asked_for_once_it_is_back),
-		T(what_others_keep_goes_to_no_other_keeper),
-		T(a_silent_keeper_kills_no_message),
-		T(knows_what_is_on_its_way),
-		T(answers_about_nothing_do_no_harm),
+		T(a_denial_fails_all_messages_in_flight),
+		T(stored_tries_are_counted),
+		T(too_many_stored_tries_leave_one),
+		T(the_window_is_limited),
+		T(a_disconnect_does_not_count_as_a_try),
+		T(reachability_can_change_during_a_fetch),
+		T(a_failed_fetch_is_retried),
+		T(a_full_recipient_causes_exponential_backoff),
+		T(memory_use_is_limited),
+		T(the_memory_limit_can_be_reached),
+		T(held_messages_are_also_sent_directly),
+		T(held_messages_are_fetched_when_the_recipient_returns),
+		T(held_messages_are_not_fetched_for_a_mailbox),
+		T(a_silent_mailbox_fails_no_message),
+		T(reports_pending_messages),
+		T(acks_for_unknown_messages_are_ignored),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,7 @@
 
 #define ROOT "0000000000000000000000000000000000000000000000000000000000000001"
 
-static void a_kept_file_tells_its_size(void **state)
+static void the_size_follows_from_the_spooled_size(void **state)
 {
 	static const uint64_t sizes[] = {0, 1, 31, 32, 33, FILE_PIECE_BYTES - 1, FILE_PIECE_BYTES, FILE_PIECE_BYTES + 1,
 		3 * FILE_PIECE_BYTES, FILE_BYTES_MAX - 1, FILE_BYTES_MAX};
@@ -27,7 +27,7 @@ static void a_kept_file_tells_its_size(void **state)
 	assert_int_equal(file_size_from_spooled(UINT64_MAX, &back), P2P_ERR_INVALID);
 }
 
-static void pieces_are_all_alike_but_the_last(void **state)
+static void only_the_last_piece_is_shorter(void **state)
 {
 	(void)state;
 	assert_int_equal(file_pieces(0), 0);
@@ -38,7 +38,7 @@ static void pieces_are_all_alike_but_the_last(void **state)
 }
 
 /* Calculated with Python's hashlib: blake2b(digest_size=32). */
-static void the_root_is_that_of_the_contract(void **state)
+static void the_root_hash_matches_the_specification(void **state)
 {
 	struct file_hash piece, root;
 	char text[FILE_HASH_TEXT_SIZE];
@@ -52,7 +52,7 @@ static void the_root_is_that_of_the_contract(void **state)
 	assert_string_equal(file_hash_text(&root, text), "81e47a19e6b29b0a65b9591762ce5143ed30d0261e5d24a3201752506b20f15c");
 }
 
-static void an_offer_says_what_was_said(void **state)
+static void an_offer_survives_encoding(void **state)
 {
 	struct file_offer o, back;
 	struct buf text = BUF_INIT;
@@ -68,7 +68,7 @@ static void an_offer_says_what_was_said(void **state)
 	buf_deinit(&text);
 }
 
-static void what_is_no_offer_is_refused(void **state)
+static void malformed_offers_are_rejected(void **state)
 {
 	static const char *const bad[] = {"", ROOT, ROOT " ", ROOT " 1", ROOT " 1 ", ROOT " x a", ROOT " -1 a", ROOT " 01 a",
 		ROOT " 99999999999999999999999 a", ROOT " 8589934593 a", ROOT "0 1 a", "g" ROOT " 1 a", ROOT " 1 ..", ROOT " 1 .a",
@@ -85,9 +85,9 @@ static void what_is_no_offer_is_refused(void **state)
 	assert_false(file_name_is_safe(bytes_of(name, FILE_NAME_MAX + 1)));
 }
 
-static void what_is_wanted_and_given_is_understood(void **state)
+static void requests_and_responses_survive_encoding(void **state)
 {
-	struct file_request w = {.number = FILE_PIECES_MAX, .allows_referral = true, .has = FILE_PIECES_MAX, .there = 3}, w2;
+	struct file_request w = {.number = FILE_PIECES_MAX, .allows_referral = true, .new_piece = FILE_PIECES_MAX, .pieces_stored = 3}, w2;
 	struct file_response p = {.number = 7, .data = BYTES_LIT("abc")}, p2;
 	struct buf raw = BUF_INIT, whole = BUF_INIT;
 
@@ -97,7 +97,7 @@ static void what_is_wanted_and_given_is_understood(void **state)
 	assert_true(raw.len <= FILE_REQUEST_MAX);
 	assert_ok(file_request_parse(buf_bytes(&raw), &w2));
 	assert_true(file_hash_eq(&w.root, &w2.root) && w2.number == w.number);
-	assert_true(w2.allows_referral && w2.has == w.has && w2.there == 3);
+	assert_true(w2.allows_referral && w2.new_piece == w.new_piece && w2.pieces_stored == 3);
 	assert_int_equal(file_request_parse(bytes_head(buf_bytes(&raw), 20), &w2), P2P_ERR_INVALID);
 	buf_reset(&raw);
 	file_response_encode(&raw, &p);
@@ -111,10 +111,10 @@ static void what_is_wanted_and_given_is_understood(void **state)
 	assert_bytes(buf_bytes(&raw), buf_bytes(&whole));
 	buf_deinit(&whole);
 	buf_reset(&raw);
-	assert_ok(peer_id_parse(BYTES_LIT("12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"), &p.ask));
+	assert_ok(peer_id_parse(BYTES_LIT("12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"), &p.referral));
 	file_response_encode(&raw, &p);
 	assert_ok(file_response_parse(buf_bytes(&raw), &p2));
-	assert_true(peer_id_eq(&p2.ask, &p.ask) && p2.data.len == 0);
+	assert_true(peer_id_eq(&p2.referral, &p.referral) && p2.data.len == 0);
 	buf_reset(&raw);
 	p.is_gone = true;
 	file_response_encode(&raw, &p);
@@ -132,12 +132,12 @@ static void what_is_wanted_and_given_is_understood(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_kept_file_tells_its_size),
-		cmocka_unit_test(pieces_are_all_alike_but_the_last),
-		cmocka_unit_test(the_root_is_that_of_the_contract),
-		cmocka_unit_test(an_offer_says_what_was_said),
-		cmocka_unit_test(what_is_no_offer_is_refused),
-		cmocka_unit_test(what_is_wanted_and_given_is_understood),
+		cmocka_unit_test(the_size_follows_from_the_spooled_size),
+		cmocka_unit_test(only_the_last_piece_is_shorter),
+		cmocka_unit_test(the_root_hash_matches_the_specification),
+		cmocka_unit_test(an_offer_survives_encoding),
+		cmocka_unit_test(malformed_offers_are_rejected),
+		cmocka_unit_test(requests_and_responses_survive_encoding),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,7 +10,7 @@
 #define ASKER  "12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"
 
 /* Calculated with Python: hashlib.blake2b(digest_size=32), and the bits in base 32. */
-static void a_code_is_that_of_the_contract(void **state)
+static void a_code_matches_the_specification(void **state)
 {
 	struct file_code c = {.node = 0x1234};
 	char text[FILE_CODE_TEXT_SIZE];
@@ -21,7 +21,7 @@ static void a_code_is_that_of_the_contract(void **state)
 	assert_string_equal(file_code_text(&c, text), "000g4-0r40m-30e20-9185h-4d5d2");
 }
 
-static void what_people_make_of_it_is_understood(void **state)
+static void variant_spellings_are_accepted(void **state)
 {
 	struct rng_seeded rng;
 	struct peer_id holder;
@@ -68,7 +68,7 @@ static void typing_errors_are_caught(void **state)
 	assert_int_equal(file_code_parse(BYTES_LIT("uuuuu-uuuuu-uuuuu-uuuuu-uuuuu"), &back), P2P_ERR_INVALID);
 }
 
-static void a_proof_is_for_two_nodes_alone(void **state)
+static void a_proof_is_bound_to_both_nodes(void **state)
 {
 	struct file_code c = {.secret = {1}}, other = {.secret = {2}};
 	struct file_hash one, two;
@@ -87,10 +87,10 @@ static void a_proof_is_for_two_nodes_alone(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_code_is_that_of_the_contract),
-		cmocka_unit_test(what_people_make_of_it_is_understood),
+		cmocka_unit_test(a_code_matches_the_specification),
+		cmocka_unit_test(variant_spellings_are_accepted),
 		cmocka_unit_test(typing_errors_are_caught),
-		cmocka_unit_test(a_proof_is_for_two_nodes_alone),
+		cmocka_unit_test(a_proof_is_bound_to_both_nodes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,7 +15,7 @@ static struct group_list sample(void)
 	return g;
 }
 
-static struct buf printed(const struct group_list *g, uint8_t signer)
+static struct buf encode_list(const struct group_list *g, uint8_t signer)
 {
 	struct key_pair key = person(signer);
 	struct buf raw = BUF_INIT;
@@ -24,10 +24,10 @@ static struct buf printed(const struct group_list *g, uint8_t signer)
 	return raw;
 }
 
-static void says_what_was_said(void **state)
+static void a_list_survives_encoding(void **state)
 {
 	struct group_list g = sample(), back;
-	struct buf raw = printed(&g, 1);
+	struct buf raw = encode_list(&g, 1);
 
 	(void)state;
 	assert_ok(group_parse(buf_bytes(&raw), &back));
@@ -39,19 +39,19 @@ static void says_what_was_said(void **state)
 	buf_deinit(&raw);
 }
 
-static void only_its_creator_writes_it(void **state)
+static void only_the_creator_can_sign_a_list(void **state)
 {
 	struct group_list g = sample(), back;
-	struct buf raw = printed(&g, 2);
+	struct buf raw = encode_list(&g, 2);
 
 	(void)state;
 	assert_int_equal(group_parse(buf_bytes(&raw), &back), P2P_ERR_SIGNATURE);
 	buf_deinit(&raw);
-	raw = printed(&g, 1);
+	raw = encode_list(&g, 1);
 	assert_ok(pb_put_uint(&raw, 4, 9)); /* a number behind the signature */
 	assert_int_equal(group_parse(buf_bytes(&raw), &back), P2P_ERR_INVALID);
 	buf_deinit(&raw);
-	raw = printed(&g, 1);
+	raw = encode_list(&g, 1);
 	for (size_t i = 0; i < raw.len; i++) {
 		raw.data[i] ^= 1;
 		assert_int_not_equal(group_parse(buf_bytes(&raw), &back), 0);
@@ -60,29 +60,29 @@ static void only_its_creator_writes_it(void **state)
 	buf_deinit(&raw);
 }
 
-static void what_makes_no_sense_is_refused(void **state)
+static void invalid_lists_are_rejected(void **state)
 {
 	struct group_list g = sample(), back;
 	struct buf raw;
 
 	(void)state;
 	g.members[2] = g.members[1]; /* twice */
-	raw = printed(&g, 1);
+	raw = encode_list(&g, 1);
 	assert_int_equal(group_parse(buf_bytes(&raw), &back), P2P_ERR_INVALID);
 	buf_deinit(&raw);
 	g = sample();
 	g.members[0] = person_id(7); /* its creator is not in it */
-	raw = printed(&g, 1);
+	raw = encode_list(&g, 1);
 	assert_int_equal(group_parse(buf_bytes(&raw), &back), P2P_ERR_INVALID);
 	buf_deinit(&raw);
 	g = sample();
 	g.count = 0; /* it has ended */
-	raw = printed(&g, 1);
+	raw = encode_list(&g, 1);
 	assert_ok(group_parse(buf_bytes(&raw), &back));
 	buf_deinit(&raw);
 }
 
-static void a_newer_one_of_the_same_creator_counts(void **state)
+static void only_a_newer_list_of_the_same_creator_replaces_it(void **state)
 {
 	struct group_list held = sample(), next = sample();
 
@@ -95,7 +95,7 @@ static void a_newer_one_of_the_same_creator_counts(void **state)
 	assert_false(group_is_newer(&held, &next));
 }
 
-static void who_left_makes_room(void **state)
+static void members_that_left_free_their_slots(void **state)
 {
 	struct group_list g = sample();
 	struct peer_id more[GROUP_MEMBERS_MAX];
@@ -119,11 +119,11 @@ static void who_left_makes_room(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(says_what_was_said),
-		cmocka_unit_test(only_its_creator_writes_it),
-		cmocka_unit_test(what_makes_no_sense_is_refused),
-		cmocka_unit_test(a_newer_one_of_the_same_creator_counts),
-		cmocka_unit_test(who_left_makes_room),
+		cmocka_unit_test(a_list_survives_encoding),
+		cmocka_unit_test(only_the_creator_can_sign_a_list),
+		cmocka_unit_test(invalid_lists_are_rejected),
+		cmocka_unit_test(only_a_newer_list_of_the_same_creator_replaces_it),
+		cmocka_unit_test(members_that_left_free_their_slots),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

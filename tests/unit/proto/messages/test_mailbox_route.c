@@ -6,14 +6,14 @@
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/people.h"
 
-static struct peer_id bob, keepers[3];
+static struct peer_id bob, mailboxes[3];
 static mono_t now;
 
 static int set_up(void **state)
 {
 	bob = person_id(0x12);
 	for (uint8_t i = 0; i < 3; i++)
-		keepers[i] = person_id((uint8_t)(0x20 + i));
+		mailboxes[i] = person_id((uint8_t)(0x20 + i));
 	now = t0;
 	*state = mailbox_routes_new();
 	return 0;
@@ -38,131 +38,131 @@ static const char *decisions(struct mailbox_routes *d, size_t reached)
 	while (mailbox_routes_next(d, &x)) {
 		int who = 0;
 
-		while (who < 3 && !peer_id_eq(&x.keeper, &keepers[who]))
+		while (who < 3 && !peer_id_eq(&x.mailbox, &mailboxes[who]))
 			who++;
 		len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%s", len ? ", " : "", words[x.what]);
 		if (x.what == MAILBOX_ROUTE_CHOOSE)
-			mailbox_routes_set_candidates(d, &x.to, keepers, reached, now);
+			mailbox_routes_set_candidates(d, &x.to, mailboxes, reached, now);
 		else
 			len += (size_t)snprintf(text + len, sizeof(text) - len, " %d", who);
 	}
 	return text;
 }
 
-static void later(int64_t ms)
+static void advance_clock(int64_t ms)
 {
 	now = mono_add_ms(now, ms);
 }
 
-static void one_that_stays_away_gets_a_keeper(void **state)
+static void an_offline_recipient_gets_a_mailbox(void **state)
 {
 	struct mailbox_routes *d = *state;
 
 	mailbox_routes_request(d, &bob, now);
 	assert_string_equal(decisions(d, 3), "");
-	later(MAILBOX_ROUTE_DELAY_MS);
+	advance_clock(MAILBOX_ROUTE_DELAY_MS);
 	assert_string_equal(decisions(d, 3), "choose, keys 0");
 	assert_null(mailbox_routes_get_node(d, &bob));
-	later(MAILBOX_ROUTE_KEYS_MS);
+	advance_clock(MAILBOX_ROUTE_KEYS_MS);
 	assert_string_equal(decisions(d, 3), "open 0");
-	assert_true(peer_id_eq(mailbox_routes_get_node(d, &bob), &keepers[0]));
-	assert_true(peer_id_eq(mailbox_routes_get_recipient(d, &keepers[0], 0), &bob));
-	assert_null(mailbox_routes_get_recipient(d, &keepers[0], 1));
-	assert_null(mailbox_routes_get_recipient(d, &keepers[1], 0));
+	assert_true(peer_id_eq(mailbox_routes_get_node(d, &bob), &mailboxes[0]));
+	assert_true(peer_id_eq(mailbox_routes_get_recipient(d, &mailboxes[0], 0), &bob));
+	assert_null(mailbox_routes_get_recipient(d, &mailboxes[0], 1));
+	assert_null(mailbox_routes_get_recipient(d, &mailboxes[1], 0));
 	mailbox_routes_on_recipient_up(d, &bob);
 	assert_string_equal(decisions(d, 3), "close 0");
 	assert_true(mono_is_never(mailbox_routes_deadline(d)));
 }
 
-static void one_that_restarts_needs_none(void **state)
+static void a_restarting_recipient_needs_no_mailbox(void **state)
 {
 	struct mailbox_routes *d = *state;
 
 	mailbox_routes_request(d, &bob, now);
-	later(MAILBOX_ROUTE_DELAY_MS - 1);
+	advance_clock(MAILBOX_ROUTE_DELAY_MS - 1);
 	mailbox_routes_on_recipient_up(d, &bob);
-	later(MAILBOX_ROUTE_DELAY_MS);
+	advance_clock(MAILBOX_ROUTE_DELAY_MS);
 	assert_string_equal(decisions(d, 3), "");
 }
 
-static void keys_that_come_are_not_waited_for(void **state)
+static void the_route_opens_when_keys_arrive(void **state)
 {
 	struct mailbox_routes *d = *state;
 
 	mailbox_routes_request(d, &bob, now);
-	later(MAILBOX_ROUTE_DELAY_MS);
+	advance_clock(MAILBOX_ROUTE_DELAY_MS);
 	assert_string_equal(decisions(d, 3), "choose, keys 0");
 	mailbox_routes_on_keys(d, &bob);
 	assert_string_equal(decisions(d, 3), "open 0");
 }
 
-static void who_refuses_or_goes_has_a_successor(void **state)
+static void a_failed_mailbox_is_replaced(void **state)
 {
 	struct mailbox_routes *d = *state;
 
 	mailbox_routes_request(d, &bob, now);
-	later(MAILBOX_ROUTE_DELAY_MS);
+	advance_clock(MAILBOX_ROUTE_DELAY_MS);
 	(void)decisions(d, 3);
 	mailbox_routes_on_keys(d, &bob);
 	(void)decisions(d, 3);
 	mailbox_routes_on_refused(d, &bob);
 	assert_string_equal(decisions(d, 3), "close 0, choose, keys 1");
-	mailbox_routes_on_node_down(d, &keepers[1]);
-	keepers[1] = keepers[2];
+	mailbox_routes_on_node_down(d, &mailboxes[1]);
+	mailboxes[1] = mailboxes[2];
 	assert_string_equal(decisions(d, 2), "choose, keys 1");
 	mailbox_routes_on_keys(d, &bob);
 	assert_string_equal(decisions(d, 2), "open 1");
 	mailbox_routes_on_refused(d, &bob);
 	assert_string_equal(decisions(d, 2), "close 1, choose"); /* nobody is left */
-	later(MAILBOX_ROUTE_RETRY_MS);
+	advance_clock(MAILBOX_ROUTE_RETRY_MS);
 	assert_string_equal(decisions(d, 2), "choose, keys 0");
 }
 
 /* Words of others come at any time, also about receivers that nothing waits for. */
-static void what_was_not_asked_changes_nothing(void **state)
+static void unexpected_events_are_ignored(void **state)
 {
 	struct peer_id eve = person_id(0x13);
 	struct mailbox_routes *d = *state;
 
-	mailbox_routes_set_candidates(d, &eve, keepers, 3, now);
+	mailbox_routes_set_candidates(d, &eve, mailboxes, 3, now);
 	mailbox_routes_on_keys(d, &eve);
 	mailbox_routes_on_refused(d, &eve);
 	mailbox_routes_on_recipient_up(d, &eve);
 	mailbox_routes_request(d, &bob, now);
-	mailbox_routes_set_candidates(d, &bob, keepers, 3, now);
+	mailbox_routes_set_candidates(d, &bob, mailboxes, 3, now);
 	mailbox_routes_on_keys(d, &bob);
 	mailbox_routes_on_refused(d, &bob);
-	mailbox_routes_on_node_down(d, &keepers[0]);
+	mailbox_routes_on_node_down(d, &mailboxes[0]);
 	mailbox_routes_on_node_up(d); /* it may be restarting */
 	assert_string_equal(decisions(d, 3), "");
-	later(MAILBOX_ROUTE_DELAY_MS);
+	advance_clock(MAILBOX_ROUTE_DELAY_MS);
 	assert_string_equal(decisions(d, 3), "choose, keys 0");
 	mailbox_routes_on_refused(d, &bob);
-	mailbox_routes_on_node_down(d, &keepers[1]);
+	mailbox_routes_on_node_down(d, &mailboxes[1]);
 	assert_string_equal(decisions(d, 3), "");
 	mailbox_routes_on_keys(d, &bob);
 	assert_string_equal(decisions(d, 3), "open 0");
 	mailbox_routes_on_keys(d, &bob);
-	mailbox_routes_set_candidates(d, &bob, keepers, 3, now);
-	mailbox_routes_on_node_down(d, &keepers[1]);
+	mailbox_routes_set_candidates(d, &bob, mailboxes, 3, now);
+	mailbox_routes_on_node_down(d, &mailboxes[1]);
 	mailbox_routes_on_node_up(d);
 	assert_string_equal(decisions(d, 3), "");
-	mailbox_routes_on_node_down(d, &keepers[0]);
+	mailbox_routes_on_node_down(d, &mailboxes[0]);
 	assert_string_equal(decisions(d, 3), "close 0, choose, keys 0");
 }
 
-static void whoever_comes_is_asked_when_nobody_was_there(void **state)
+static void a_new_connection_ends_the_backoff(void **state)
 {
 	struct mailbox_routes *d = *state;
 
 	mailbox_routes_request(d, &bob, now);
-	later(MAILBOX_ROUTE_DELAY_MS);
+	advance_clock(MAILBOX_ROUTE_DELAY_MS);
 	assert_string_equal(decisions(d, 0), "choose");
 	mailbox_routes_on_node_up(d);
 	assert_string_equal(decisions(d, 1), "choose, keys 0");
 }
 
-static void their_number_has_an_end(void **state)
+static void the_number_of_routes_is_limited(void **state)
 {
 	struct mailbox_routes *d = *state;
 	struct peer_id to = bob;
@@ -173,7 +173,7 @@ static void their_number_has_an_end(void **state)
 		key_peer_id(&k, &to);
 		mailbox_routes_request(d, &to, now);
 	}
-	later(MAILBOX_ROUTE_DELAY_MS);
+	advance_clock(MAILBOX_ROUTE_DELAY_MS);
 	mailbox_routes_tick(d, now);
 	for (unsigned i = 0; i < MAILBOX_ROUTES_MAX; i++) {
 		struct mailbox_route_decision x;
@@ -184,7 +184,7 @@ static void their_number_has_an_end(void **state)
 }
 
 /* Whoever has the same members finds the same keepers, and the work is spread. */
-static void keepers_are_the_same_for_all(void **state)
+static void all_members_rank_mailboxes_alike(void **state)
 {
 	struct peer_id members[40], turned[40], a[MAILBOX_NODES_MAX], b[MAILBOX_NODES_MAX];
 	unsigned work[40] = {0};
@@ -211,14 +211,14 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
-		T(one_that_stays_away_gets_a_keeper),
-		T(one_that_restarts_needs_none),
-		T(keys_that_come_are_not_waited_for),
-		T(who_refuses_or_goes_has_a_successor),
-		T(what_was_not_asked_changes_nothing),
-		T(whoever_comes_is_asked_when_nobody_was_there),
-		T(their_number_has_an_end),
-		T(keepers_are_the_same_for_all),
+		T(an_offline_recipient_gets_a_mailbox),
+		T(a_restarting_recipient_needs_no_mailbox),
+		T(the_route_opens_when_keys_arrive),
+		T(a_failed_mailbox_is_replaced),
+		T(unexpected_events_are_ignored),
+		T(a_new_connection_ends_the_backoff),
+		T(the_number_of_routes_is_limited),
+		T(all_members_rank_mailboxes_alike),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

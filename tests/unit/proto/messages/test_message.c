@@ -21,7 +21,7 @@ static struct message sample(void)
 	return m;
 }
 
-static void says_what_was_said(void **state)
+static void a_message_survives_encoding(void **state)
 {
 	struct message m = sample(), back;
 	struct buf raw = BUF_INIT;
@@ -92,7 +92,7 @@ static void refuses_what_is_out_of_range(void **state)
 	buf_deinit(&raw);
 }
 
-static void a_body_has_an_end(void **state)
+static void the_body_size_is_limited(void **state)
 {
 	static uint8_t large[MESSAGE_BODY_MAX + 1];
 	struct buf raw = BUF_INIT;
@@ -127,7 +127,7 @@ static void ids_sort_by_time_and_read_back(void **state)
 	assert_err(message_id_parse(BYTES_LIT("0197c5a46f217c3e9b0a5d1e8f3a2b4c"), &back), P2P_ERR_INVALID);
 }
 
-static void answers_say_what_became_of_each(void **state)
+static void acks_report_the_result_of_each_message(void **state)
 {
 	struct message_ack said[3] = {{.refusal = MESSAGE_NONE}, {.refusal = MESSAGE_FULL}, {.refusal = MESSAGE_DENIED}};
 	static struct message_ack back[MESSAGE_ACKS_MAX];
@@ -242,12 +242,12 @@ static void a_frame_that_is_too_long_is_refused_by_its_length(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(says_what_was_said),
+		cmocka_unit_test(a_message_survives_encoding),
 		cmocka_unit_test(reads_what_protobuf_wrote),
 		cmocka_unit_test(refuses_what_is_out_of_range),
-		cmocka_unit_test(a_body_has_an_end),
+		cmocka_unit_test(the_body_size_is_limited),
 		cmocka_unit_test(ids_sort_by_time_and_read_back),
-		cmocka_unit_test(answers_say_what_became_of_each),
+		cmocka_unit_test(acks_report_the_result_of_each_message),
 		cmocka_unit_test(a_signature_covers_all_and_nothing_follows_it),
 		cmocka_unit_test(frames_may_be_cut_anywhere),
 		cmocka_unit_test(a_frame_that_is_too_long_is_refused_by_its_length),

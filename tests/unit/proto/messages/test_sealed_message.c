@@ -22,7 +22,7 @@ static int set_up(void **state)
 	return 0;
 }
 
-static struct buf written(struct bytes body)
+static struct buf encode_message(struct bytes body)
 {
 	struct message m = {.from = person_id(0x11), .to = bob_id, .body = body, .created_ms = NOW_MS,
 		.expires_ms = NOW_MS + MESSAGE_LIFE_MS_DEFAULT};
@@ -59,9 +59,9 @@ static void opens_what_others_sealed(void **state)
 		buf_deinit(&hex[i]);
 }
 
-static void only_its_receiver_opens_it(void **state)
+static void only_the_recipient_can_open_it(void **state)
 {
-	struct buf raw = written(BYTES_LIT("psst")), sealed = BUF_INIT, out = BUF_INIT;
+	struct buf raw = encode_message(BYTES_LIT("psst")), sealed = BUF_INIT, out = BUF_INIT;
 	struct seal_secret one, other;
 
 	(void)state;
@@ -85,9 +85,9 @@ static void only_its_receiver_opens_it(void **state)
 	buf_deinit(&out);
 }
 
-static void nobody_writes_in_anothers_name(void **state)
+static void a_forged_sender_is_rejected(void **state)
 {
-	struct buf raw = written(BYTES_LIT("it was not me")), sealed = BUF_INIT, out = BUF_INIT;
+	struct buf raw = encode_message(BYTES_LIT("it was not me")), sealed = BUF_INIT, out = BUF_INIT;
 
 	(void)state;
 	assert_ok(sealed_message_encode(&sealed, buf_bytes(&raw), &bob, &bob_id, NULL, NULL)); /* signed by another one than `from` */
@@ -97,10 +97,10 @@ static void nobody_writes_in_anothers_name(void **state)
 	buf_deinit(&out);
 }
 
-static void what_no_message_can_carry_is_refused(void **state)
+static void an_oversized_message_is_rejected(void **state)
 {
 	static uint8_t body[MESSAGE_BODY_MAX];
-	struct buf raw = written(bytes_of(body, sizeof(body))), sealed = BUF_INIT;
+	struct buf raw = encode_message(bytes_of(body, sizeof(body))), sealed = BUF_INIT;
 
 	(void)state;
 	assert_int_equal(sealed_message_encode(&sealed, buf_bytes(&raw), &alice, &bob_id, NULL, NULL), P2P_ERR_TOO_LARGE);
@@ -109,7 +109,7 @@ static void what_no_message_can_carry_is_refused(void **state)
 	buf_deinit(&sealed);
 }
 
-static void keys_are_their_owners(void **state)
+static void keys_must_be_signed_by_their_owner(void **state)
 {
 	struct seal_keys k = {.of = bob_id, .count = 3}, back;
 	struct buf raw = BUF_INIT;
@@ -131,7 +131,7 @@ static void keys_are_their_owners(void **state)
 	buf_deinit(&raw);
 }
 
-static void ids_go_there_and_back(void **state)
+static void ids_can_be_wrapped_and_unwrapped(void **state)
 {
 	struct message_id id, on_its_way;
 
@@ -144,7 +144,7 @@ static void ids_go_there_and_back(void **state)
 	assert_true(message_id_eq(&on_its_way, &id));
 }
 
-static void a_fallback_key_is_no_one_time_key(void **state)
+static void a_fallback_key_cannot_pass_as_a_one_time_key(void **state)
 {
 	static struct seal_keys k, parsed;
 	struct buf raw = BUF_INIT;
@@ -170,12 +170,12 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(opens_what_others_sealed),
-		cmocka_unit_test(only_its_receiver_opens_it),
-		cmocka_unit_test(nobody_writes_in_anothers_name),
-		cmocka_unit_test(what_no_message_can_carry_is_refused),
-		cmocka_unit_test(keys_are_their_owners),
-		cmocka_unit_test(a_fallback_key_is_no_one_time_key),
-		cmocka_unit_test(ids_go_there_and_back),
+		cmocka_unit_test(only_the_recipient_can_open_it),
+		cmocka_unit_test(a_forged_sender_is_rejected),
+		cmocka_unit_test(an_oversized_message_is_rejected),
+		cmocka_unit_test(keys_must_be_signed_by_their_owner),
+		cmocka_unit_test(a_fallback_key_cannot_pass_as_a_one_time_key),
+		cmocka_unit_test(ids_can_be_wrapped_and_unwrapped),
 	};
 
 	return cmocka_run_group_tests(tests, set_up, NULL);
