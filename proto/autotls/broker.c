@@ -102,23 +102,23 @@ static void handle_error(struct broker *b, const struct https_response *a)
 	buf_deinit(&text);
 }
 
-void broker_handle_response(struct broker *b, const struct https_response *a)
+void broker_handle_response(struct broker *b, const struct https_response *response)
 {
 	bool was_body_sent = peer_auth_is_server_verified(&b->auth); /* if so, the request included the body */
 	int err;
 
-	if (a->why) {
-		fail(b, "the broker", a->why);
+	if (response->why) {
+		fail(b, "the broker", response->why);
 		return;
 	}
-	store_cookies(b, a->head);
-	err = peer_auth_handle_response(&b->auth, a->head);
+	store_cookies(b, response->head);
+	err = peer_auth_handle_response(&b->auth, response->head);
 	if (err == P2P_ERR_AGAIN)
 		return;
 	if (err)
 		fail(b, "peer ID authentication with the broker failed", err_text(err));
-	else if (a->head->status == 200 && was_body_sent)
+	else if (response->head->status == 200 && was_body_sent)
 		b->state = BROKER_DONE;
 	else
-		handle_error(b, a);
+		handle_error(b, response);
 }
