@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* drain.c: prepares the node for maintenance. A drained node hands over its leases and takes no new ones, and the
- * members expect its absence. The flag is part of the node's metadata (proto/p2pos/card.h), which carries it to the
+ * members expect its absence. The flag is part of the node's metadata (proto/p2pos/metadata.h), which carries it to the
  * members and across restarts. */
 #include "daemon/node_private.h"
 #include "proto/base/err.h"
