@@ -3,7 +3,7 @@
  * P-036).
  *
  * An inbound connection from outside is proof. Without one, the node asks members in other networks to dial back
- * (AutoNAT v2), and it does the same for them. The rules are in proto/libp2p/dialable.h and autonat_serve.h. */
+ * (AutoNAT v2), and it does the same for them. The rules are in proto/libp2p/dialable.h and autonat_server.h. */
 #ifndef P2POS_NAT_REACHABILITY_H
 #define P2POS_NAT_REACHABILITY_H
 
