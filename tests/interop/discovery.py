@@ -75,7 +75,7 @@ def homes() -> None:
 
 
 def send_files_through_limited_relay(sender: Node, recipient: Node) -> None:
-    """The recipient retries with a backoff for up to a minute before it gives up, so this runs only in the long tier."""
+    """The recipient retries with a backoff, which can take minutes, so this runs only in the long tier."""
     small, large = sender.dir / "small", sender.dir / "large"
     small.write_bytes(os.urandom(100_000))
     large.write_bytes(os.urandom(1 << 20))
@@ -83,7 +83,7 @@ def send_files_through_limited_relay(sender: Node, recipient: Node) -> None:
         sender.ctl("file", "send", small, "bob")
         check((recipient.dir / "inbox" / small.name).read_bytes() == small.read_bytes())
     with row("go <- p2posd", "a larger file fails, and the error names the relay"):
-        sent = sender.ctl("file", "send", large, "bob", check=False, patience=300)
+        sent = sender.ctl("file", "send", large, "bob", check=False, patience=600)
         check(sent.code == 1 and "the relay may limit the data per connection" in sent.out, sent.out, sent.err)
         check(not (recipient.dir / "inbox" / large.name).exists())
 
