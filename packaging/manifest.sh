@@ -1,10 +1,10 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# manifest.sh DIR [KEY…]: says what lies in DIR to the servers that update themselves (docs/updates.md), for 30 days
-# from now, and signs that with these keys. Again before they are over: a list that ended is taken for one that
-# somebody holds back.
+# manifest.sh DIR [KEY…]: writes the manifest that describes the release in DIR to p2pos-update (docs/updates.md), and
+# signs it with the keys. It is valid for 30 days. Run this again before then: servers reject an expired manifest,
+# because an attacker could be withholding a newer one.
 #
-# P2POSCTL: the program that signs (build/p2posctl). SINCE: the oldest version that may be updated to this one.
+# P2POSCTL is the program that signs (build/p2posctl). SINCE is the oldest version that may update to this one.
 set -eu
 
 die() {

@@ -1,13 +1,14 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# release.sh TARBALL DIR TRUST ARCHITECTURES [KEY…]: everything that is published, out of a tarball that `make dist`
-# made, into DIR, which is emptied first: the sources, Debian packages, RPMs, the programs for install.sh and for
-# servers that update themselves, sums, and the list that these keys sign.
+# release.sh TARBALL DIR TRUST ARCHITECTURES [KEY…]: builds everything that is published from a `make dist` tarball. DIR
+# is emptied and receives the sources, the Debian packages, the RPMs, the binary archives for install.sh and
+# p2pos-update, the checksums, and a manifest signed with the keys.
 #
-# TRUST: whom the servers trust that install this: a line `url https://…` and lines `key PUBLIC-KEY`; or "".
+# TRUST is the trust file for servers that install this release, with a line `url https://…` and lines `key PUBLIC-KEY`.
+# It may be "".
 #
-# Each architecture is compiled once, as build-deb.sh does it, and all its packages have the same programs. The time
-# in them is that of the version: the same tarball gives the same bytes.
+# Each architecture is compiled once, by build-deb.sh, and all its packages contain the same programs. Timestamps are
+# taken from the version, so the same tarball gives the same bytes.
 set -eu
 umask 022
 
@@ -34,7 +35,7 @@ export DEB_BUILD_OPTIONS="${DEB_BUILD_OPTIONS-nocheck}"
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 
-# The files of a Debian package, all below usr.
+# Extracts a Debian package, with all its files below usr.
 unpack() { # package, tree
   rm -rf "$2"
   dpkg-deb -x "$1" "$2"
@@ -44,7 +45,7 @@ unpack() { # package, tree
   fi
 }
 
-# As `make install PREFIX=/usr/local` would have it, with what the Debian package leaves out.
+# Builds the binary archive: the layout of `make install PREFIX=/usr/local`, including what the Debian package omits.
 programs() { # architecture, tree
   local_tree=$tmp/local
   rm -rf "$local_tree"
@@ -75,7 +76,7 @@ mkdir -p "$out"
 cp "$tarball" "$out/"
 tar -xf "$tarball" -C "$tmp"
 source=$tmp/p2pos-$version
-# One that runs here: it signs, and prints the pages of those that do not.
+# A p2posctl that runs on this host. It signs the manifest, and generates the manual pages for other architectures.
 P2POSCTL=$(realpath "${P2POSCTL:-$here/../build/p2posctl}")
 export P2POSCTL
 for architecture in $architectures; do

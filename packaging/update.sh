@@ -1,30 +1,30 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# p2pos-update: keeps the p2pos that install.sh put on this machine up to date (docs/updates.md).
+# p2pos-update: updates a p2pos that install.sh has installed (docs/updates.md).
 #
 #   p2pos-update status|check|apply|rollback [--force]
 #
-# Which bytes may run here, `p2posctl release verify` decides. They run on probation first: as the service, but out
-# of a directory of their own, by a unit in /run. Whatever ends that, a power cut too, leaves the version before
-# where it was, and its database (`p2pos-update data`, which the unit runs before each start). Only a version that
-# has come up takes its place, by its own install.sh.
+# `p2posctl release verify` decides which release may be installed. The new version first gets a trial run: it runs as
+# the service, but from its own directory and with a unit in /run. If the trial ends for any reason, including a power
+# cut, the previous version is still in place, and `p2pos-update data` restores its database before the next start. Only
+# a version that has started successfully is installed, by its own install.sh.
 #
-# Exit: 0, 1 (refused or failed), 64 usage, 65 a signature, a file or its time is wrong, 66 nothing to go back to,
-# 69 no answer, 75 not now, 77 not allowed.
+# Exit codes: 0 success, 1 refused or failed, 64 usage, 65 invalid signature, file or validity period, 66 no previous
+# version, 69 site unavailable, 75 try again later, 77 not permitted.
 set -eu
 
 PREFIX=$(cd "$(dirname "$0")/../.." && pwd)
 BIN=$PREFIX/bin
-NEXT=$PREFIX/libexec/p2pos-next # the version on probation
+NEXT=$PREFIX/libexec/p2pos-next # the version on trial
 TRUST=$PREFIX/share/p2pos/releases
 STATE=/var/lib/p2pos-update
 CONFIG=/etc/p2pos/config.json
 DATA=/var/lib/p2pos
-UNIT=/run/systemd/system/p2posd.service # goes before the one that is installed
+UNIT=/run/systemd/system/p2posd.service # overrides the installed unit
 PROBATION=${PROBATION:-60}              # seconds
 STARTS=3
 MANIFEST_MAX=16384
-USER_OF_CURL=p2pos-update
+CURL_USER=p2pos-update
 FORCE=no
 
 say() { printf '%s\n' "p2pos-update: $*" >&2; }
@@ -34,14 +34,14 @@ die() { # exit code, message
   say "$*"
   exit "$code"
 }
-# A line that is still there after a power cut.
+# Stores a value so that it survives a power cut.
 keep() { # name, line
   printf '%s\n' "$2" >"$STATE/$1.new"
   sync "$STATE/$1.new"
   mv "$STATE/$1.new" "$STATE/$1"
 }
 kept() { cat "$STATE/$1" 2>/dev/null || true; } # name
-ctl() { "$BIN/p2posctl" "$@" 9>&-; } # what it leaves running does not keep others out
+ctl() { "$BIN/p2posctl" "$@" 9>&-; } # its child processes must not inherit the lock
 setting() { ctl config get "$1" --file "$CONFIG" 2>/dev/null || true; }
 installed() { "$BIN/p2posd" --version | cut -d ' ' -f 2; }
 running() { ctl --timeout 2s --field node.version status 2>/dev/null || true; }
@@ -57,7 +57,7 @@ show() {
 }
 row() { printf '%-10s %s\n' "$1" "${2:--}"; }
 
-# ---- whether this is for us
+# ---- preconditions
 
 architecture() { dpkg --print-architecture 2>/dev/null || uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/'; }
 
@@ -77,7 +77,7 @@ check_machine() {
   flock -n 9 || die 75 "another update is in progress"
 }
 
-# ---- from the release site
+# ---- downloading from the release site
 
 # Only the updater needs curl, so it is installed on first use and not on every server.
 install_curl() {
@@ -101,13 +101,13 @@ find_site() {
   channel=$(setting update_channel)
   [ -n "$channel" ] || channel=stable
   command -v curl >/dev/null || install_curl
-  getent passwd "$USER_OF_CURL" >/dev/null ||
-    useradd --system --user-group --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin "$USER_OF_CURL"
+  getent passwd "$CURL_USER" >/dev/null ||
+    useradd --system --user-group --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin "$CURL_USER"
 }
 
-# What talks to strangers may do nothing here: it hands over bytes, and no more than were asked for.
-fetch() { # name, most bytes, file
-  { setpriv --reuid="$USER_OF_CURL" --regid="$USER_OF_CURL" --clear-groups --no-new-privs \
+# curl handles untrusted input, so it runs as an unprivileged user, and its output is limited to the expected size.
+fetch() { # name, size limit, file
+  { setpriv --reuid="$CURL_USER" --regid="$CURL_USER" --clear-groups --no-new-privs \
     curl -q --fail --silent --show-error --location --max-redirs 5 --proto =https --proto-redir =https \
     --connect-timeout 30 --speed-limit 1024 --speed-time "${SLOW:-30}" --max-time 600 -- "$url/$1" 2>"$STATE/curl" || true; } |
     head -c $(($2 + 1)) >"$3"
@@ -115,7 +115,7 @@ fetch() { # name, most bytes, file
   [ ! -s "$STATE/curl" ] || die 69 "$url/$1: $(head -n 1 "$STATE/curl")"
 }
 
-# The newest version for this machine into VERSION; empty when that is installed or was refused.
+# Sets VERSION to the newest version for this machine, or to "" if that is not newer than the installed one.
 check() {
   find_site
   fetch "p2pos-$channel.manifest" $MANIFEST_MAX "$STATE/manifest"
@@ -141,15 +141,15 @@ download() {
     die 65 "$url/$name does not match the checksum in the signed manifest"
 }
 
-# ---- from one version to another
+# ---- changing the version
 
-# One node at a time, and only where the others are enough.
+# Nodes restart one at a time, and only if the others keep quorum.
 may_restart() { # options of `can restart`
   [ "$FORCE" = no ] || return 0
   why=$(ctl can restart "$@" 2>&1) || die 75 "not now: ${why#no: }"
 }
 
-# Out of the file in $STATE/new, into a place where it can run.
+# Unpacks the archive in $STATE/new to $NEXT, and checks that its daemon runs on this machine.
 unpack() {
   [ -d /run/systemd/system ] || die 69 "cannot start $VERSION because systemd is not running: update with install.sh"
   rm -rf "$NEXT"
@@ -159,7 +159,7 @@ unpack() {
   [ "$why" = "p2posd $VERSION" ] || die 1 "$VERSION does not run on this machine: $why"
 }
 
-has_proved_itself() { # the state before
+has_started() { # the state before the update
   [ "$(running)" = "$VERSION" ] && systemctl -q is-active p2posd.service || return 1
   case $(state) in healthy | "$1") ;; *) return 1 ;; esac
 }
@@ -172,25 +172,26 @@ probation() {
   sed "s|$PREFIX/|@next@/|g; s|/usr/local/|@next@/|g; s|@next@|$NEXT|g" "$NEXT/lib/systemd/system/p2posd.service" >"$UNIT.new"
   mv "$UNIT.new" "$UNIT"
   systemctl daemon-reload
-  systemctl reset-failed p2posd.service # counts its starts anew
+  systemctl reset-failed p2posd.service # resets the restart counter
   systemctl restart --no-block p2posd.service
-  until has_proved_itself "$was"; do
+  until has_started "$was"; do
     starts=$(systemctl show -p NRestarts --value p2posd.service)
     [ "$(now)" -lt "$end" ] && [ "${starts:-0}" -lt $STARTS ] || return 1
     sleep 0.2
   done
 }
 
-# To the version that is installed, which nothing has touched.
-go_back() {
+# Returns to the installed version, whose files are unchanged.
+abort_trial() {
   rm -f "$UNIT"
   systemctl daemon-reload
   systemctl restart --no-block p2posd.service
   rm -rf "$NEXT"
 }
 
-# The files that are installed, as install.sh takes them; and whom they trust, which somebody may have added.
-keep_before() {
+# Archives the installed files in the format of install.sh. This includes the trust file, which an operator may have
+# added.
+archive_previous() {
   rm -rf "$STATE/before.new"
   mkdir "$STATE/before.new"
   { grep -v -e '/$' -e "^$PREFIX/share/p2pos/installed\$" "$PREFIX/share/p2pos/installed" && echo "$TRUST"; } | sort -u |
@@ -199,15 +200,15 @@ keep_before() {
   mv "$STATE/before.new" "$STATE/before"
 }
 
-# What has come up takes its place. Cut short, it is done again by the next run.
-install_for_good() {
+# Installs the version that has passed its trial. If this is interrupted, the next run repeats it.
+install_permanently() {
   (cd "$STATE/new" && sha256sum -- p2pos-* >SHA256SUMS)
   "$NEXT/libexec/p2pos/install.sh" --offline "$STATE/new" --method tarball --version "$VERSION" --prefix "$PREFIX" --no-start >&2 ||
     die 1 "$VERSION is running, but its installation is incomplete: the next update run resumes it"
   sync
   rm -f "$STATE/trying" "$UNIT"
   systemctl daemon-reload
-  if [ "$(running)" != "$VERSION" ]; then # the machine went down meanwhile
+  if [ "$(running)" != "$VERSION" ]; then # the machine rebooted in the meantime
     may_restart
     systemctl restart p2posd.service
   fi
@@ -215,34 +216,34 @@ install_for_good() {
   keep available ""
 }
 
-# What a run left that was killed.
+# Completes or rolls back an interrupted run.
 finish() {
   VERSION=$(kept installing)
   if [ -n "$VERSION" ]; then
     [ -x "$NEXT/libexec/p2pos/install.sh" ] || unpack
-    install_for_good
+    install_permanently
   elif [ -e "$UNIT" ]; then
     say "an earlier update was interrupted during its trial run: rolling back"
-    go_back
+    abort_trial
   fi
 }
 
 change() {
   unpack
-  # No longer, because voters that restart wait for the longest term before they vote anew. What takes more time than
-  # this is seen as an absent member.
+  # The hold is short, because a restarted voter waits for the longest term before it votes again. If the update takes
+  # longer, other nodes see this member as offline, which also keeps them from restarting.
   may_restart --hold 30s
-  trap 'go_back; exit 1' EXIT
+  trap 'abort_trial; exit 1' EXIT
   trap 'exit 1' INT TERM HUP
   if ! probation; then
     printf '%s\n' "$VERSION" >>"$STATE/refused"
     say "$VERSION did not come up within $PROBATION s or $STARTS starts: rolling back to $(installed)"
     exit 1
   fi
-  keep_before
+  archive_previous
   keep installing "$VERSION"
   trap - EXIT
-  install_for_good
+  install_permanently
   ctl lease release restart >/dev/null 2>&1 || true
   say "$VERSION is installed"
 }
@@ -269,14 +270,15 @@ rollback() {
   printf '%s\n' "$now" >>"$STATE/refused"
 }
 
-# ---- the database, before each start of the service
+# ---- restoring the database before each start of the service
 
-# The version on probation may have given it a form that the one before cannot read, and has then kept a copy.
+# The version on trial may have migrated the database to a schema that the previous one cannot read. It then kept a
+# copy.
 data() {
   [ -e "$STATE/trying" ] && [ ! -e "$UNIT" ] || return 0
   copy=$(find "$DATA" -maxdepth 1 -name 'p2pos.db.v*' ! -name '*.part' -newer "$STATE/trying" | head -n 1)
   if [ -n "$copy" ] && [ "$(kept trying)" != "$(installed)" ]; then
-    # The daemon could have put links there: nobody but its user follows them.
+    # The daemon could have placed symbolic links there, so only its own user may follow them.
     # shellcheck disable=SC2016 # for the other shell
     setpriv --reuid=p2pos --regid=p2pos --clear-groups sh -c 'rm -f "$1-wal" "$1-shm" && mv -T "$2" "$1"' sh "$DATA/p2pos.db" "$copy"
   fi

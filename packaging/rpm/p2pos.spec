@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The programs of the Debian package as an RPM (packaging/release.sh): `tree` has the files, `upstream` the version.
+# Repackages the Debian build as an RPM (packaging/release.sh). `tree` contains the files, and `upstream` is the
+# version.
 Name:           p2pos
 Version:        %{upstream}
 Release:        1
@@ -23,7 +24,7 @@ getent passwd p2pos >/dev/null || useradd --system --gid p2pos --home-dir /var/l
 
 %post
 [ ! -d /run/systemd/system ] || { systemd-tmpfiles --create p2pos.conf; systemctl daemon-reload; }
-# It waits for `p2posctl init` or `join`.
+# The service does not start until `p2posctl init` or `join` has run.
 [ "$1" -gt 1 ] || systemctl enable p2posd.service >/dev/null 2>&1 || :
 
 %preun
