@@ -11,7 +11,7 @@ export default defineConfig(
 			eqeqeq: 'error',
 			'@typescript-eslint/no-floating-promises': ['error', { allowForKnownSafeCalls: [{ from: 'package', name: ['test'], package: 'node:test' }] }],
 			'@typescript-eslint/restrict-template-expressions': ['error', { allowNumber: true }],
-			// Texts of peers are put in as text, and nothing else is.
+			// Text from peers must never be inserted as HTML.
 			'no-restricted-syntax': ['error', { selector: 'JSXAttribute[name.name="dangerouslySetInnerHTML"]', message: 'text stays text' }],
 			'no-restricted-properties': ['error', { property: 'innerHTML' }, { property: 'localStorage' }, { property: 'sessionStorage' }, { property: 'cookie' }],
 			'no-restricted-globals': ['error', 'localStorage', 'sessionStorage', 'indexedDB'],

@@ -9,7 +9,7 @@ const hash = (text: string): string => `'sha256-${createHash('sha256').update(te
 const inScript = (code: string): string => code.replaceAll('</script', '<\\/script').replaceAll('<!--', '<\\!--');
 const packageOf = (path: string): string | undefined => /.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0];
 
-/** js-libp2p and all that it needs, by itself: the local door does without. Names and spaces in it are shortened. */
+/** Builds js-libp2p and its dependencies as a separate, minified script. The local backend does not run it. */
 async function stack(): Promise<{ code: string; packages: string[] }> {
 	const made = await build({
 		absWorkingDir: import.meta.dirname, entryPoints: ['src/stack.ts'], bundle: true, write: false, format: 'iife', platform: 'browser', target: 'es2022',
@@ -18,7 +18,7 @@ async function stack(): Promise<{ code: string; packages: string[] }> {
 	return { code: made.outputFiles[0]?.text ?? '', packages: Object.keys(made.metafile.inputs).map((path) => `${import.meta.dirname}/${path}`) };
 }
 
-/** Their licenses want to be where they are, each text once. Packages that bring none are, by their own word, under the one that we use, too. */
+/** Collects the licenses of the bundled packages, each text once. A package without a license file must declare Apache-2.0. */
 function licenses(paths: string[]): string {
 	const holders = new Map<string, Set<string>>();
 	for (const dir of [...new Set(paths.map(packageOf))].sort()) {
@@ -32,7 +32,7 @@ function licenses(paths: string[]): string {
 	return [...holders].map(([text, of]) => `Contains ${[...of].join(', ')}.\n\n${text}`).join('\n\n').replaceAll('--', '- -');
 }
 
-/** Everything in one HTML file, which says by hashes what may run in it. What is ours stays a text that can be read. */
+/** Inlines everything into one HTML file, whose policy allows only these scripts, by hash. Our own code is not minified. */
 function oneFile(): Plugin {
 	return {
 		name: 'one-file',
@@ -58,7 +58,7 @@ function oneFile(): Plugin {
 				.replace(/\s*<(script type="module"|link rel="stylesheet")[^>]*>(<\/script>)?/g, '')
 				.replace('<head>', () => `<head>\n<meta http-equiv="Content-Security-Policy" content="${policy}">`)
 				.replace('</head>', () => `<style>${style}</style>\n</head>`)
-				// It runs while the browser still reads the rest, which is larger and wanted later.
+				// The application starts while the browser is still reading js-libp2p, which is larger and needed later.
 				.replace('</body>', () => `<script type="module" async>${script}</script>\n<script type="text/plain" id="stack">${remote}</script>\n</body>`)
 				.replace('</html>', () => `</html>\n<!--\n${licenses(packages)}\n-->`); // a browser looks for the charset near the beginning
 		},

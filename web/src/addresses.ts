@@ -1,24 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where a browser can reach a node, out of what bundles and DNS say (docs/p2pos.md, section 5; docs/websocket.md). Pure. */
+/** Pure functions that derive the addresses a browser can dial from bundles and DNS (docs/p2pos.md, section 5;
+ * docs/websocket.md). */
 import { keyOf } from './canon';
 
-const DEPTH_MAX = 4, RECORDS_MAX = 100; // as for a node
+const DEPTH_MAX = 4, RECORDS_MAX = 100; // the same limits as in p2posd
 export const DNS_DEFAULT = 'https://cloudflare-dns.com/dns-query';
 
 const HOST = /^(?!-)[A-Za-z0-9-]{1,63}(\.[A-Za-z0-9-]{1,63})*\.?$/;
 const PRIVATE = /^(0|10|127|169\.254|192\.168|172\.(1[6-9]|2\d|3[01])|100\.(6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\./;
 
-/** The name whose records are to be asked for; null for an address that has none, and for what is neither. */
+/** Returns the DNS name to look up, or null if the text is a literal address or invalid. */
 export function nameIn(text: string): string | null {
 	const name = /^\/dnsaddr\/([^/]+)/.exec(text)?.[1] ?? text;
 	return HOST.test(name) && !/^[\d.]+$/.test(name) ? name.replace(/\.$/, '') : null;
 }
 
 export const isSecured = (address: string): boolean => /\/(tls|wss)(\/|$)/.test(address);
-/** May a page that came by https not open it? */
+/** Whether the address is unencrypted and not local. A page served over HTTPS may not open such an address. */
 export const isPlain = (address: string): boolean => !isSecured(address) && !/^\/(ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/.test(address);
 
-/** For a node with a certificate of libp2p.direct: the name that AutoTLS gives it. */
+/** Returns the address under libp2p.direct that a node has if it uses AutoTLS. */
 function direct(ip: string, port: string, id: string): string[] {
 	const key = keyOf(id);
 	if (!key || PRIVATE.test(ip)) return [];
@@ -26,10 +27,12 @@ function direct(ip: string, port: string, id: string): string[] {
 	return [`/dns4/${ip.replaceAll('.', '-')}.k${cid}.libp2p.direct/tcp/${port === '4100' ? '4101' : port}/tls/ws`];
 }
 
-/** Is it where a connection over TCP came from, rather than where somebody listens? Systems take such ports from 32768 on. */
+/** Whether this looks like the source address of a TCP connection and not a listener. Ephemeral ports start at
+ * 32768. */
 export const isOutgoing = (address: string): boolean => Number(/\/tcp\/(\d+)$/.exec(address)?.[1] ?? 0) >= 32768;
 
-/** One address, as a page can dial it, the likeliest first: whoever listens on TCP takes WebSocket on the same port. Empty where no browser gets. */
+/** Converts an address to those that a browser can dial, most likely first, or to none. A TCP listener also accepts
+ * WebSocket on the same port. */
 export function dialable(address: string, isSecure: boolean): string[] {
 	const [where = '', id = ''] = address.trim().split('/p2p/'), tail = id && `/p2p/${id}`;
 	if (id.includes('/') || !/^\/(ip[46]|dns[46]?)\/[^/]+\/(tcp|udp)\/\d+/.test(where)) return [];
@@ -46,10 +49,10 @@ export function dialable(address: string, isSecure: boolean): string[] {
 	return (open.length ? open : all).map((a) => a + tail);
 }
 
-/** A name without records is that of a node's host. */
+/** A name without TXT records is treated as the host name of a node. */
 export const ofHost = (name: string, isSecure: boolean): string[] => dialable(`/dns/${name}/tcp/4100`, isSecure);
 
-/** All addresses behind a name. `lookup` gives the TXT records of one. */
+/** Resolves a name to all its addresses. `lookup` returns the TXT records of one name. */
 export async function addressesOf(name: string, lookup: (name: string) => Promise<string[]>): Promise<string[]> {
 	const found = new Set<string>(), asked = new Set<string>();
 	let records = 0;
@@ -73,7 +76,7 @@ export async function addressesOf(name: string, lookup: (name: string) => Promis
 
 const TXT = 16;
 
-/** The question for TXT records of a name, as it stands behind `?dns=`. */
+/** Encodes a TXT query for the `dns` parameter of the URL. */
 export function question(name: string): string {
 	const bytes = [0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0];
 	for (const label of name.split('.')) bytes.push(label.length, ...new TextEncoder().encode(label));
@@ -81,7 +84,7 @@ export function question(name: string): string {
 	return btoa(String.fromCharCode(...bytes)).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '');
 }
 
-/** The texts of an answer, each of one record, however many strings it is cut into. Throws for what is none. */
+/** Returns the text of each TXT record in a response, with its strings joined. Throws if the response is malformed. */
 export function texts(answer: Uint8Array): string[] {
 	const view = new DataView(answer.buffer, answer.byteOffset, answer.byteLength), found: string[] = [];
 	let at = 12;
@@ -94,7 +97,7 @@ export function texts(answer: Uint8Array): string[] {
 		at += 1;
 	};
 	const code = view.getUint8(3) & 15;
-	if (code !== 0 && code !== 3) throw new Error(`DNS error ${code}`); // 3: there is no such name
+	if (code !== 0 && code !== 3) throw new Error(`DNS error ${code}`); // 3 is NXDOMAIN
 	for (let n = view.getUint16(4); n; n--) {
 		skipName();
 		at += 4;

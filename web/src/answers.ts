@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a node answers, as far as the pages read it (proto/rpc/README.md has all of it). */
+/** The types of RPC results, limited to the fields that the pages use. proto/rpc/README.md has all fields. */
 
 import type { Document } from './signed';
 
@@ -8,7 +8,7 @@ export type Time = string;
 export type Params = Record<string, string | number | boolean | string[]>;
 export type State = 'unconfigured' | 'degraded' | 'healthy';
 
-export interface ListInfo {
+export interface SnapshotInfo {
 	issued_at: Time;
 	issuer_peer_id: Id;
 	members: number;
@@ -24,7 +24,7 @@ export interface Member {
 	rtt_ms: number | null;
 	transport: string | null;
 	address: string | null;
-	relay_peer_id?: Id | null; // it is reached through that one
+	relay_peer_id?: Id | null; // the relay through which it is connected
 	error: string | null;
 	version: string | null;
 	tags: Record<string, string>;
@@ -46,7 +46,7 @@ export interface Status {
 		members: number;
 		online: number;
 		quorum: number;
-		snapshot: ListInfo | null;
+		snapshot: SnapshotInfo | null;
 		admin_proof: { peer_id: Id; valid_to: Time; days_left: number } | null;
 	};
 	members: Member[];
@@ -192,13 +192,13 @@ export interface Plan {
 	warnings: { type: string; text: string }[];
 }
 
-export interface HeldList extends ListInfo {
+export interface StoredSnapshot extends SnapshotInfo {
 	accepted_at: Time;
 	current: boolean;
 }
 
-/** A message; in lists with the beginning of its body. */
-export interface Letter {
+/** A message. In lists, it has only the beginning of its body. */
+export interface Message {
 	id: string;
 	number: number;
 	direction: 'in' | 'out';
@@ -212,27 +212,27 @@ export interface Letter {
 	tries: number;
 	in_reply_to: string | null;
 	reason: string | null;
-	/** The one to all of which it went. */
+	/** The group to which it was sent. */
 	group: string | null;
-	/** null: it is no text. */
+	/** Null if the body is not text. */
 	preview: string | null;
 }
 
-export interface Letters {
-	messages: Letter[];
+export interface MessagePage {
+	messages: Message[];
 	next: number | null;
 }
 
-/** With a group, or with one other server. */
-export interface Talk {
+/** A conversation with a group or with one other server. */
+export interface Conversation {
 	peer_id: Id;
 	name?: string;
 	group: string | null;
 	unread: number;
-	last: Letter;
+	last: Message;
 }
 
-/** Somebody outside the cluster. */
+/** A peer outside the cluster with which this node exchanges messages. */
 export interface Contact {
 	peer_id: Id;
 	name: string | null;
@@ -248,8 +248,8 @@ export interface Group {
 	members: Id[];
 }
 
-/** An event of the control socket about messages and files, or `subscribed`: some may have been missed before. */
-export interface News {
+/** A message or file event from the control socket. After `subscribed`, earlier events may have been missed. */
+export interface MessagingEvent {
 	type: 'subscribed' | 'msg.received' | 'msg.delivered' | 'msg.read' | 'msg.dead' | 'file.progress' | 'file.done';
 	id?: string;
 	peer_id?: Id;
@@ -286,17 +286,17 @@ export interface Answers {
 	'lease.list': { leases: Lease[] };
 	'timeline.get': { events: Event[]; complete: boolean };
 	'member.pending': { pending: Pending[]; leaving: { peer_id: Id }[] };
-	'member.history': { snapshots: HeldList[]; lost: HeldList[] };
+	'member.history': { snapshots: StoredSnapshot[]; lost: StoredSnapshot[] };
 	'member.export': { snapshot: Document; hash: string };
 	'member.plan': Plan;
-	'msg.list': Letters;
-	'msg.talks': { talks: Talk[]; next: number | null };
+	'msg.list': MessagePage;
+	'msg.talks': { talks: Conversation[]; next: number | null };
 	'group.list': { groups: Group[] };
 	'group.create': { group: Group };
 	'group.add': { group: Group };
 	'group.remove': { group: Group };
 	'group.leave': { changed: boolean };
-	'msg.get': { message: Omit<Letter, 'preview'> & { type: string; body?: string; body_base64?: string; signed_by: Id | null } };
+	'msg.get': { message: Omit<Message, 'preview'> & { type: string; body?: string; body_base64?: string; signed_by: Id | null } };
 	'msg.queue': { peers: { peer_id: Id; reached: boolean; waiting: number }[] };
 	'msg.send': Sent;
 	'msg.read': { changed: boolean };
@@ -304,8 +304,8 @@ export interface Answers {
 	'msg.drop': { changed: boolean };
 	'file.new': { upload: string };
 	'file.send': Sent;
-	/** `offered` on an incoming one: somebody here has to accept it. */
-	'file.list': { messages: (Letter & { file: { state: 'offered' | 'waits' | 'moves' | 'there' | 'ended' } })[]; next: number | null };
+	/** An incoming file in the state `offered` waits to be accepted on this node. */
+	'file.list': { messages: (Message & { file: { state: 'offered' | 'waits' | 'moves' | 'there' | 'ended' } })[]; next: number | null };
 	'file.accept': { changed: boolean };
 	'file.cancel': { changed: boolean };
 	'contact.list': { contacts: Contact[]; next: number | null };

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The frame around every page: whose cluster it is, by whom it is seen, and where else to go. */
+/** The frame around every page: the cluster's name, the queried server and the navigation. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useEffect } from 'preact/hooks';
 import type { Status } from './answers';
-import { DoorContext, useAsk } from './ask';
+import { BackendContext, usePolling } from './polling';
 import { quote } from './commands';
 import { AdminsPage, RevokePage } from './pages/admins';
 import { ChangePage } from './pages/change';
@@ -16,22 +16,22 @@ import { MessagesPage } from './pages/messages';
 import { NewAdminPage } from './pages/new-admin';
 import { DismissPage, DrainPage, MovePage, PausePage, RejectPage } from './pages/operate';
 import { ServicePage } from './pages/services';
-import { TalkPage } from './pages/talk';
+import { ConversationPage } from './pages/conversation';
 import { RenewPage } from './pages/renew';
 import { WhyPage } from './pages/why';
-import { isGroup, useMail } from './mail';
-import { calls, learn, nameOf } from './names';
+import { isGroup, useMessaging } from './messaging';
+import { displayName, learn, nameOf } from './names';
 import { useRoute } from './route';
 import { faultText, useWords } from './words';
 import { usePolledWorkloads, WorkloadsContext } from './workloads';
 
-/** What shows the same. A change has its own command on the page. */
+/** The equivalent command for each view. A page that makes a change shows its own command. */
 const COMMANDS: Record<string, string> = {
 	'': 'p2posctl status', members: 'p2posctl member list', history: 'p2posctl member history', admins: 'p2posctl admin list', why: 'p2posctl explain', member: 'p2posctl explain ID',
 	service: 'p2posctl service show ID', messages: 'p2posctl msg list', group: 'p2posctl group list', talk: 'p2posctl msg list --with ID', 'group-talk': 'p2posctl msg list --group ID',
 };
 
-/** Under which entry of the navigation a page stands. */
+/** The navigation entry to which each page belongs. */
 const PARENTS: Record<string, string> = {
 	members: 'members', member: 'members', approve: 'members', remove: 'members', change: 'members', history: 'history', back: 'history',
 	invite: 'members', reject: 'members', drain: 'members', undrain: 'members',
@@ -54,7 +54,7 @@ function Page({ route, status }: { route: string[]; status: Status }): JSX.Eleme
 		case 'invite': return <InvitePage status={status} />;
 		case 'messages': return <MessagesPage status={status} text={id} />;
 		case 'group': return <GroupPage key={id} status={status} id={id} />;
-		case 'talk': return <TalkPage key={route.join()} status={status} id={id} at={Number(route[2] ?? 0) || 0} />;
+		case 'talk': return <ConversationPage key={route.join()} status={status} id={id} at={Number(route[2] ?? 0) || 0} />;
 		case 'history': return <HistoryPage status={status} />;
 		case 'admins': return <AdminsPage status={status} />;
 		case 'revoke': return <RevokePage key={id} id={id} status={status} />;
@@ -69,28 +69,28 @@ function Page({ route, status }: { route: string[]; status: Status }): JSX.Eleme
 	}
 }
 
-/** Of the tab: with what waits to be read. */
+/** Sets the title of the tab, with the number of unread messages. */
 function Title({ text }: { text: string }): null {
-	const count = useMail()?.talks.reduce((sum, t) => sum + t.unread, 0), title = count ? `(${count}) ${text}` : text;
+	const count = useMessaging()?.talks.reduce((sum, t) => sum + t.unread, 0), title = count ? `(${count}) ${text}` : text;
 	useEffect(() => { document.title = title; }, [title]);
 	return null;
 }
 
-/** What waits to be read, seen from any page. */
+/** The number of unread messages, shown on every page. */
 function Unread(): JSX.Element | null {
-	const count = useMail()?.talks.reduce((sum, t) => sum + t.unread, 0);
+	const count = useMessaging()?.talks.reduce((sum, t) => sum + t.unread, 0);
 	return count ? <b class="count">{count}</b> : null;
 }
 
-/** `tools`: what the door adds to the head of each page. */
-export function App({ turnLanguage, tools }: { turnLanguage: () => void; tools?: ComponentChildren }): JSX.Element {
+/** `tools` are the controls that the backend adds to the header. */
+export function App({ switchLanguage, tools }: { switchLanguage: () => void; tools?: ComponentChildren }): JSX.Element {
 	const w = useWords();
-	const door = useContext(DoorContext), seenFrom = door?.admin ? w.door.seenOver : w.seenFrom;
+	const backend = useContext(BackendContext), seenFrom = backend?.admin ? w.remote.seenOver : w.seenFrom;
 	const route = useRoute();
-	const { data: status, refused } = useAsk('node.status', 2000);
+	const { data: status, refused } = usePolling('node.status', 2000);
 	const workloads = usePolledWorkloads(status);
 	learn(status ? [status.node, ...status.members] : []);
-	const title = status ? `${status.cluster.id || calls(status.node)} · p2pos` : 'p2pos';
+	const title = status ? `${status.cluster.id || displayName(status.node)} · p2pos` : 'p2pos';
 	const [at = '', id = ''] = route, inGroup = at === 'talk' && isGroup(id);
 	const command = COMMANDS[inGroup ? 'group-talk' : at]?.replace('ID', () => quote(inGroup ? nameOf(id).slice(1) : at === 'service' ? id : id.slice(0, 20)));
 
@@ -99,18 +99,18 @@ export function App({ turnLanguage, tools }: { turnLanguage: () => void; tools?:
 			<Title text={title} />
 			<header>
 				<b>{status?.cluster.id ?? 'p2pos'}</b>
-				{status ? <span class="hide">{seenFrom(calls(status.node))}</span> : null}
-				{door?.isReadOnly ? <span class="badge">{w.ops.readOnly}</span> : null}
+				{status ? <span class="hide">{seenFrom(displayName(status.node))}</span> : null}
+				{backend?.isReadOnly ? <span class="badge">{w.ops.readOnly}</span> : null}
 				{tools}
-				<button type="button" class="language" lang={w.code === 'en' ? 'zh' : 'en'} onClick={turnLanguage}>{w.other}</button>
+				<button type="button" class="language" lang={w.code === 'en' ? 'zh' : 'en'} onClick={switchLanguage}>{w.other}</button>
 			</header>
 			<nav>
-				{(Object.keys(w.nav) as (keyof typeof w.nav)[]).filter((page) => page !== 'messages' || door?.mail).map((page) => (
+				{(Object.keys(w.nav) as (keyof typeof w.nav)[]).filter((page) => page !== 'messages' || backend?.messaging).map((page) => (
 					<a key={page} href={page === 'cluster' ? '#/' : `#/${page}`} aria-current={(PARENTS[at] ?? 'cluster') === page ? 'page' : undefined}>{w.nav[page]}{page === 'messages' ? <Unread /> : null}</a>
 				))}
 			</nav>
 			<main class={refused ? 'stale' : ''}>
-				{refused ? <p class="alert" role="alert">{refused.reason === 'gone' && !door?.isReadOnly ? w.gone : refused.reason === 'closed' ? (door?.isReadOnly ? w.ops.badToken : w.closed) : w.noAnswer(faultText(w, refused))}</p> : null}
+				{refused ? <p class="alert" role="alert">{refused.reason === 'gone' && !backend?.isReadOnly ? w.gone : refused.reason === 'closed' ? (backend?.isReadOnly ? w.ops.badToken : w.closed) : w.noAnswer(faultText(w, refused))}</p> : null}
 				{status && workloads ? <WorkloadsContext.Provider value={workloads}><Page route={route} status={status} /></WorkloadsContext.Provider>
 					: refused ? null : <p class="lead">{w.loading}</p>}
 			</main>

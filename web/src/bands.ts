@@ -1,73 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * When each member was there, out of the histories of all that told theirs. Whoever was seen by any other was there;
- * whoever was missed and seen by nobody was away, also if it ran meanwhile. Where no other knows, its own word counts, and
- * where there is none, there is a gap.
- */
+/** Computes each member's availability from the timelines of all nodes that responded. A member was online if any
+ * other node saw it. It was offline if a node marked it so and none saw it, even if its process was running. If no
+ * other node has data, its own timeline counts. If that has none either, there is a gap. */
 import type { Id, Member, Node } from './answers';
 
 export const DAY = 86400_000;
 
 export interface Span {
-	from: number; // ms since 1970, as `to`
+	from: number; // ms since 1970, like `to`
 	to: number;
 	up: boolean;
 }
 
-/** What one node knew of one member: its word from each moment on; null: nothing. */
-type Words = [at: number, up: boolean | null][];
+/** One node's observations of one member: the state from each time on, where null means unknown. */
+type Observations = [at: number, up: boolean | null][];
 
-/** The clock of the member is taken into account, and its own starts: it saw nothing while it did not run. */
-function told(node: Node, from: number, now: number): Map<Id, Words> {
-	const words = new Map<Id, Words>();
+/** Extracts a node's observations, corrected for its clock offset. It observed nothing while it was not running. */
+function extractObservations(node: Node, from: number, now: number): Map<Id, Observations> {
+	const observations = new Map<Id, Observations>();
 	const skew = node.clock_ahead_ms ?? 0;
 	const started = node.uptime_s === null ? from : now - node.uptime_s * 1000;
 	let last = from, began = from;
 
-	// What a first word says of the time before it holds since the node runs.
-	const say = (id: Id, at: number, up: boolean | null, before: boolean | null): void => {
-		const said = words.get(id) ?? [[from, null], [began, before]];
+	// The state that precedes a first observation is assumed to have lasted since the node started.
+	const record = (id: Id, at: number, up: boolean | null, before: boolean | null): void => {
+		const said = observations.get(id) ?? [[from, null], [began, before]];
 		said.push([at, up]);
-		words.set(id, said);
+		observations.set(id, said);
 	};
 	for (const e of node.events ?? []) {
 		const at = Date.parse(e.at) - skew;
 		if (e.kind === 'presence' && e.peer_id) {
 			if (e.what === 'started' && e.peer_id === node.peer_id) {
-				for (const id of words.keys()) if (id !== node.peer_id) say(id, last, null, null);
-				say(node.peer_id, at, true, null);
+				for (const id of observations.keys()) if (id !== node.peer_id) record(id, last, null, null);
+				record(node.peer_id, at, true, null);
 				began = at;
-			} else if (e.what === 'stopped' && e.peer_id === node.peer_id) say(e.peer_id, at, false, true);
-			else if (e.what === 'up') say(e.peer_id, at, true, null);
-			else if (e.what === 'down') say(e.peer_id, at, false, true);
+			} else if (e.what === 'stopped' && e.peer_id === node.peer_id) record(e.peer_id, at, false, true);
+			else if (e.what === 'up') record(e.peer_id, at, true, null);
+			else if (e.what === 'down') record(e.peer_id, at, false, true);
 		}
 		last = at;
 	}
-	// Of whom nothing was written down, nothing has changed.
+	// A member without events has not changed its state.
 	for (const id of [node.peer_id, ...Object.keys(node.links ?? {})])
-		if (!words.has(id)) words.set(id, [[from, null], [Math.max(from, started), true]]);
-	return words;
+		if (!observations.has(id)) observations.set(id, [[from, null], [Math.max(from, started), true]]);
+	return observations;
 }
 
-function wordAt(words: Words, at: number): boolean | null {
-	let word: boolean | null = null;
-	for (const [since, up] of words) if (since <= at) word = up;
-	return word;
+function stateAt(observations: Observations, at: number): boolean | null {
+	let state: boolean | null = null;
+	for (const [since, up] of observations) if (since <= at) state = up;
+	return state;
 }
 
-/** The spans of each member between `from` and `now`, in order, without those of which nothing is known. */
+/** Returns each member's spans between `from` and `now`, in order. Periods with an unknown state are omitted. */
 export function bands(nodes: Node[], from: number, now: number): Map<Id, Span[]> {
-	const all = nodes.filter((n) => n.events && !n.error).map((n) => ({ by: n.peer_id, words: told(n, from, now) }));
+	const all = nodes.filter((n) => n.events && !n.error).map((n) => ({ by: n.peer_id, observations: extractObservations(n, from, now) }));
 	const result = new Map<Id, Span[]>();
 
-	for (const id of new Set(all.flatMap(({ words }) => [...words.keys()]))) {
-		const own = all.find(({ by }) => by === id)?.words.get(id) ?? [];
-		const others = all.flatMap(({ by, words }) => (by === id ? [] : [words.get(id) ?? []]));
+	for (const id of new Set(all.flatMap(({ observations }) => [...observations.keys()]))) {
+		const own = all.find(({ by }) => by === id)?.observations.get(id) ?? [];
+		const others = all.flatMap(({ by, observations }) => (by === id ? [] : [observations.get(id) ?? []]));
 		const cuts = [...new Set([own, ...others].flat().map(([at]) => Math.min(now, Math.max(from, at))))].sort((a, b) => a - b);
 		const spans: Span[] = [];
 		cuts.forEach((at, i) => {
-			const to = cuts[i + 1] ?? now, words = others.map((w) => wordAt(w, at)), before = spans.at(-1);
-			const up = words.includes(true) ? true : words.includes(false) ? false : wordAt(own, at);
+			const to = cuts[i + 1] ?? now, observations = others.map((w) => stateAt(w, at)), before = spans.at(-1);
+			const up = observations.includes(true) ? true : observations.includes(false) ? false : stateAt(own, at);
 			if (to <= at || up === null) return;
 			if (before?.to === at && before.up === up) before.to = to;
 			else spans.push({ from: at, to, up });

@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * A change of the list that is not made yet. It stands in the address, so that going back takes it back:
- * "#/change/+ID/-ID" puts one in and one out, "#/back/HASH" makes the list that of an earlier one.
- */
+/** A planned membership change. It is encoded in the URL, so that the browser's Back button undoes it.
+ * "#/change/+ID/-ID" adds one member and removes another, and "#/back/HASH" rolls back to an earlier snapshot. */
 import type { Id, Plan, Status } from './answers';
 import { quote } from './commands';
 
 export interface Draft {
 	add: Id[];
 	remove: Id[];
-	/** The hash of the list whose members are wanted again. Then there is nothing else. */
+	/** The hash of the snapshot to roll back to. If it is set, `add` and `remove` are empty. */
 	back?: string;
 }
 export const NO_DRAFT: Draft = { add: [], remove: [] };
@@ -23,17 +21,17 @@ export function readDraft(route: string[]): Draft {
 	return { add: those('+'), remove: those('-') };
 }
 
-/** The address of a page with that draft. */
+/** Returns the URL of a page with this draft. */
 export const draftLink = (d: Draft, page = 'change'): string => ['#', page, ...d.add.map((id) => `+${id}`), ...d.remove.map((id) => `-${id}`)].join('/');
 export const isEmpty = (d: Draft): boolean => !d.back && !d.add.length && !d.remove.length;
 
-/** Puts a peer in or out, or takes that back when it is in the draft. */
+/** Adds the addition or removal of a peer to the draft, or undoes it if the draft already contains it. */
 export function toggled(d: Draft, what: 'add' | 'remove', id: Id): Draft {
 	const those = d[what];
 	return { ...d, [what]: those.includes(id) ? those.filter((x) => x !== id) : [...those, id] };
 }
 
-/** The members after it. `wanted` are those of the earlier list, when there is one. */
+/** Returns the members after the change. For a rollback, these are `wanted`, the members of the earlier snapshot. */
 export const applied = (members: Id[], d: Draft, wanted: Id[]): Id[] => (d.back ? wanted : [...new Set([...members, ...d.add])].filter((id) => !d.remove.includes(id)));
 
 export const majority = (members: number): number => (members ? Math.floor(members / 2) + 1 : 0);
@@ -48,7 +46,7 @@ export function difference(from: Id[], to: Id[]): Difference {
 }
 
 /** Does the page ask for a typed confirmation? */
-export const isGrave = (p: Plan): boolean => p.online.after < p.quorum.after || p.warnings.some((x) => x.type !== 'no_spare');
+export const needsConfirmation = (p: Plan): boolean => p.online.after < p.quorum.after || p.warnings.some((x) => x.type !== 'no_spare');
 
 /** Would p2posctl refuse the change without --force? */
 export function needsForce(p: Plan, status: Status): boolean {
@@ -56,11 +54,11 @@ export function needsForce(p: Plan, status: Status): boolean {
 	return status.node.state !== 'healthy' || p.warnings.some((x) => blocks(x.type));
 }
 
-/** Enough of an id to tell it from any other, as p2posctl prints it. */
+/** A prefix that is long enough to identify a peer, as p2posctl prints it. */
 const head = (id: Id): string => quote(id.slice(0, 20));
 const KEY = '--admin-key @admin.key';
 
-/** What does the same on a terminal. `asking` are those whom a node has seen knocking. */
+/** Returns the equivalent p2posctl command. `asking` are the peers with a pending join request. */
 export function commandFor(d: Draft, asking: Id[], force = false): string {
 	const flag = force ? ' --force' : '', add = d.add.map(quote);
 	if (d.back) return `p2posctl member rollback ${quote(d.back.slice(0, 12))} ${KEY}${flag}`;

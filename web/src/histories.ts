@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The last day as the members remember it. */
+/** The timelines of the last day, collected from the members. */
 import { useMemo } from 'preact/hooks';
 import type { Id, Node, Status } from './answers';
-import { useAsk } from './ask';
+import { usePolling } from './polling';
 import { bands, DAY, extendSpans, findAxisStart, type Span } from './bands';
 import { type ClusterEvent, mergeEvents } from './events';
 import { useWorkloads } from './workloads';
 
-/** Members that are all connected to each other and are all asked; of a larger cluster the node that is asked tells alone. */
+/** Up to this size, members form a full mesh and all are queried. In a larger cluster, only the queried node
+ * reports. */
 export const MESH_MAX = 128;
 const EVENTS_MAX = 1000; // per server, as the daemon allows
 
@@ -27,9 +28,9 @@ export function useHistory(status: Status): History {
 	const isLarge = status.members.length > MESH_MAX, now = Date.parse(status.generated_at), self = status.node.peer_id;
 	// Collecting all timelines is expensive, so it is repeated early only when something has visibly changed.
 	const turn = JSON.stringify([status.cluster.online, status.cluster.snapshot?.hash, leases.map((l) => l.holder), services.map((s) => [s.holder, s.paused])]);
-	const all = useAsk('status.nodes', 30_000, isLarge ? null : { links: true, since, limit: EVENTS_MAX }, turn).data?.nodes;
+	const all = usePolling('status.nodes', 30_000, isLarge ? null : { links: true, since, limit: EVENTS_MAX }, turn).data?.nodes;
 	// The own timeline arrives at once, even while status.nodes waits for an unresponsive member.
-	const own = useAsk('timeline.get', 5000, { since, limit: EVENTS_MAX }, turn).data?.events;
+	const own = usePolling('timeline.get', 5000, { since, limit: EVENTS_MAX }, turn).data?.events;
 
 	const { nodes, known } = useMemo(() => {
 		const links = Object.fromEntries(status.members.filter((m) => m.state === 'online').map((m) => [m.peer_id, m.rtt_ms]));

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The local door: `p2posctl web` serves this page and passes its questions on to the control socket. */
+/** The local backend: `p2posctl web` serves this page and forwards its requests to the control socket. */
 import type { Answers, Method, Params } from './answers';
-import { type Door, Refused } from './door';
-import { Mail, type Wire } from './mail';
+import { type Backend, Refused } from './backend';
+import { Messaging, type Wire } from './messaging';
 import { keep, kept } from './route';
 
 /** The token of the read-only address. It stays in the query, so that bookmarks and new tabs keep it. */
@@ -27,11 +27,9 @@ interface Reply<T> {
 	error?: { message: string; data?: { reason?: string } };
 }
 
-/**
- * By the secret behind '#', which opens once, or by the key that it gave. That key stays in the history entry of this
- * tab, so that the page can be loaded again; it opens nothing once the command has ended.
- */
-export async function openLocal(): Promise<Door> {
+/** Authenticates with the one-time secret after '#', or with the key that it was exchanged for. The key is stored in
+ * this tab's history entry, so that the page can be reloaded. It becomes invalid when `p2posctl web` exits. */
+export async function openLocal(): Promise<Backend> {
 	const secret = isReadOnly ? undefined : /^#([0-9a-f]{32})$/.exec(location.hash)?.[1];
 	if (secret) {
 		history.replaceState(null, '', '#/');
@@ -49,5 +47,5 @@ export async function openLocal(): Promise<Door> {
 		news: (last) => bring('/news', last === null ? '' : String(last)),
 		piece: (which, bytes) => bring(`/piece/${which}`, bytes),
 	};
-	return isReadOnly ? { ask: wire.ask, isReadOnly } : { ask: wire.ask, mail: new Mail(wire) };
+	return isReadOnly ? { ask: wire.ask, isReadOnly } : { ask: wire.ask, messaging: new Messaging(wire) };
 }

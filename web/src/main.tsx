@@ -3,17 +3,17 @@ import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { JSX } from 'preact';
 import { App } from './app';
-import { DoorContext } from './ask';
-import { type Door, Refused } from './door';
+import { BackendContext } from './polling';
+import { type Backend, Refused } from './backend';
 import { isLocal, isReadOnly, openLocal } from './local';
 import { keep, kept } from './route';
-import { SecondDoor } from './second';
+import { RemoteApp } from './remote-app';
 import './style.css';
 import { languages, WordsContext } from './words';
 
 function Start(): JSX.Element {
 	const [code, setCode] = useState(kept().language ?? (navigator.language.startsWith('zh') ? 'zh' : 'en'));
-	const [door, setDoor] = useState<Door | null>(null);
+	const [backend, setDoor] = useState<Backend | null>(null);
 	const [refused, setRefused] = useState<Refused | null>(null);
 	const words = languages[code] ?? languages.en;
 
@@ -29,7 +29,7 @@ function Start(): JSX.Element {
 	if (!words) return <></>;
 	return (
 		<WordsContext.Provider value={words}>
-			{!isLocal ? <SecondDoor turnLanguage={turn} /> : door ? <DoorContext.Provider value={door}><App turnLanguage={turn} /></DoorContext.Provider>
+			{!isLocal ? <RemoteApp switchLanguage={turn} /> : backend ? <BackendContext.Provider value={backend}><App switchLanguage={turn} /></BackendContext.Provider>
 				: <main><h1>p2pos</h1><p class="lead">{refused ? (refused.reason === 'gone' ? words.gone : isReadOnly ? words.ops.badToken : words.closed) : words.loading}</p></main>}
 		</WordsContext.Provider>
 	);

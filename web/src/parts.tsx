@@ -1,21 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Small pieces that several pages show. */
+/** Components that several pages share. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useRef, useState } from 'preact/hooks';
 import type { Id, Member } from './answers';
-import { DoorContext } from './ask';
+import { BackendContext } from './polling';
 import { chooseTicks, type Span } from './bands';
 import { hasPlaceholder } from './commands';
-import { calls, short } from './names';
+import { displayName, short } from './names';
 import { useWords } from './words';
 
-/** The name, and the id beside it, small. */
-export function Who({ of, link = true }: { of: { peer_id: Id; name?: string | null }; link?: boolean }): JSX.Element {
-	const name = <b>{calls(of)}</b>;
+/** A peer's name, followed by its abbreviated ID in small type. */
+export function PeerName({ of, link = true }: { of: { peer_id: Id; name?: string | null }; link?: boolean }): JSX.Element {
+	const name = <b>{displayName(of)}</b>;
 	return <>{link ? <a href={`#/member/${of.peer_id}`}>{name}</a> : name}{of.name ? <span class="id">{short(of.peer_id)}</span> : null}</>;
 }
 
-/** As `ref`: what somebody who came here goes on with. Not by touch, where a keyboard would cover the page. */
+/** A `ref` callback that focuses an element. It does nothing on touch screens, where the keyboard would cover the
+ * page. */
 export function focus(to: HTMLElement | null): void {
 	if (matchMedia('(pointer: fine)').matches) to?.focus({ preventScroll: true });
 }
@@ -32,7 +33,7 @@ interface ActionProps {
 
 /** A button that leads to a change. The read-only address shows none. */
 export function Action({ to, of, isSmall = false, isPrimary = false, children }: ActionProps): JSX.Element | null {
-	if (useContext(DoorContext)?.isReadOnly) return null;
+	if (useContext(BackendContext)?.isReadOnly) return null;
 	return <a class={`button${isSmall ? ' small' : ''}${isPrimary ? ' go' : ''}`} href={to.startsWith('#') ? to : `#/${to}`} aria-label={of && `${children} ${of}`}>{children}</a>;
 }
 
@@ -59,8 +60,8 @@ export function Command({ children }: { children: string }): JSX.Element {
 	);
 }
 
-/** What does the same on a terminal, or all there is where the page has no key for it. */
-export function ByHand({ isOnly = false, about = '', children }: { isOnly?: boolean; about?: string; children: ComponentChildren }): JSX.Element {
+/** Shows the equivalent command in its own section, or alone if the page has no key for the change. */
+export function EquivalentCommand({ isOnly = false, about = '', children }: { isOnly?: boolean; about?: string; children: ComponentChildren }): JSX.Element {
 	const w = useWords();
 	return isOnly ? <>{children}</> : <Section title={w.byHand} about={about}>{children}</Section>;
 }
@@ -79,7 +80,7 @@ export function Axis({ from, to }: { from: number; to: number }): JSX.Element {
 	);
 }
 
-/** A day in a row: there, away (a thin line), or nothing known. */
+/** The availability of a member over time: online, offline (a thin line) or unknown. */
 export function Band({ spans, from, to }: { spans: Span[]; from: number; to: number }): JSX.Element {
 	const w = useWords();
 	const gone = spans.filter((x) => !x.up);
@@ -90,7 +91,7 @@ export function Band({ spans, from, to }: { spans: Span[]; from: number; to: num
 			<title>{text}</title>
 			<rect class="base" y="7" width="1000" height="1" />
 			{spans.map((x) => {
-				// Even a moment away is to be seen.
+				// A minimum width keeps even a brief outage visible.
 				const width = Math.max(at(x.to) - at(x.from), 3), left = Math.min(at(x.from), 1000 - width);
 				return x.up ? <rect class="up" x={left} y="4" width={width} height="6" />
 					: <g key={x.from}><rect class="gap" x={left} width={width} height="14" /><rect class="down" x={left} y="6" width={width} height="2" /></g>;
@@ -99,7 +100,7 @@ export function Band({ spans, from, to }: { spans: Span[]; from: number; to: num
 	);
 }
 
-/** How a member is, in a word or two. */
+/** Returns a short label for a member's state. */
 export function seen(m: Member, now: number, w: ReturnType<typeof useWords>): string {
 	if (m.drained_at) return w.drained;
 	if (m.state === 'self') return w.thisOne;

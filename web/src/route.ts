@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Where in the application we are: "#/member/ID" is ['member', 'ID']. What has to outlive a reload lies in the tab's own
- * history entry, and nowhere else in the browser.
- */
+/** Routing: "#/member/ID" is the route ['member', 'ID']. State that must survive a reload is stored in the tab's
+ * history entry, and nowhere else in the browser. */
 import { useEffect, useState } from 'preact/hooks';
 
 interface Kept {
@@ -36,7 +34,7 @@ export function useRoute(): string[] {
 	const [route, setRoute] = useState(read);
 	useEffect(() => {
 		const follow = (): void => {
-			history.replaceState(kept(), ''); // a new entry begins without it
+			history.replaceState(kept(), ''); // a new history entry starts without state
 			setRoute(read());
 			scrollTo(0, 0);
 		};

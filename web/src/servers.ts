@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sorts and filters the member list. Pure. */
 import type { Member } from './answers';
-import { calls } from './names';
+import { displayName } from './names';
 
 const collator = new Intl.Collator('en', { numeric: true });
 
@@ -14,7 +14,7 @@ export const isMissed = (m: Member): boolean => m.state === 'offline' && !m.drai
 const urgency = (m: Member): number => (isMissed(m) ? 2 : m.drained_at || m.restarting ? 1 : 0);
 
 /** Offline servers first, then those in maintenance, then the others. */
-export const sortServers = (members: Member[]): Member[] => [...members].sort((a, b) => urgency(b) - urgency(a) || compareText(calls(a), calls(b)));
+export const sortServers = (members: Member[]): Member[] => [...members].sort((a, b) => urgency(b) - urgency(a) || compareText(displayName(a), displayName(b)));
 
 export const tagsOf = (m: Member): string[] => Object.entries(m.tags).map(([key, value]) => `${key}=${value}`);
 

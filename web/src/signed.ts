@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * What is signed: who may change the list of members, and the list (docs/p2pos.md, section 3.5 and 10). The same rules as
- * in proto/p2pos, for a page that believes no node and signs itself. Pure: times come in as arguments.
- */
+/** Signs and verifies admin proofs, bundles and snapshots (docs/p2pos.md, section 3.5 and 10). The rules are those
+ * of proto/p2pos, because the page trusts no node and signs by itself. The functions are pure: the time is an
+ * argument. */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js';
 import type { Id, Time } from './answers';
 import {
@@ -10,13 +9,13 @@ import {
 	timeText, unbase64, utf8,
 } from './canon';
 
-const MEMBERS_MAX = 16_384; // p2posd refuses a longer list
-const CLOCK_SLACK = 300n * SECOND; // so much may clocks differ
-const BEFORE_MAX = 15; // lists that a chain names beside the one before
+const MEMBERS_MAX = 16_384; // p2posd refuses a larger snapshot
+const CLOCK_SLACK = 300n * SECOND; // the allowed clock skew
+const BEFORE_MAX = 15; // ancestors that a chain names in addition to the predecessor
 export const BUNDLE_ADDRESSES_MAX = 8; // as in p2posctl; more are left out
 const BUNDLE = 'p2pos-admin://';
 
-/* ---- reading JSON that anybody may have written ---- */
+/* ---- reading untrusted JSON ---- */
 
 type Fields = Record<string, unknown>;
 const fieldsOf = (of: unknown): Fields | null => (typeof of === 'object' && of !== null && !Array.isArray(of) ? (of as Fields) : null);
@@ -26,9 +25,9 @@ const textOf = (of: Fields, name: string): string => {
 };
 const CLUSTER_ID = /^[A-Za-z0-9._-]{1,64}$/;
 
-/* ---- the proof that a peer is an admin ---- */
+/* ---- admin proofs ---- */
 
-/** The system key's word that this peer may sign lists, from then until then. Times are in canonical form. */
+/** The system key's statement that this peer may sign snapshots during a period. The times are in canonical form. */
 export interface Proof {
 	cluster_id: string;
 	peer_id: Id;
@@ -40,13 +39,13 @@ export interface Proof {
 
 const proofText = (p: Proof): string => [p.cluster_id, p.peer_id, p.role, p.valid_from, p.valid_to].join('|');
 
-/** Where within the period of the proof is that? */
+/** Returns whether `at` is before, within or after the validity period of the proof. */
 export function periodOf(p: Proof, at: Instant, slack = 0n): 'valid' | 'early' | 'expired' {
 	const from = instant(p.valid_from), to = instant(p.valid_to);
 	return from === null || at + slack < from ? 'early' : to === null || at - slack > to ? 'expired' : 'valid';
 }
 
-/** A proof for that cluster and that admin. Its signature is looked at by whoever knows the system key. */
+/** Parses a proof and checks that it is for this cluster and admin. The caller verifies the signature. */
 function readProof(of: unknown, cluster: string, admin: Id): Proof {
 	const o = fieldsOf(of);
 	if (!o) throw new Fault('proof_missing', 'The admin proof is missing.');
@@ -71,7 +70,7 @@ export function makeProof(cluster: string, admin: Id, from: Instant, to: Instant
 	return { ...p, sig: sign(proofText(p), system) };
 }
 
-/** The private half of the system key, out of its file. Wipe it behind the one operation that it is for. */
+/** Parses the system private key from its file. The caller must wipe it after the operation that needs it. */
 export function readSystemKey(text: string, system: Uint8Array): KeyPair {
 	const key = readKeyPair(text);
 	if (!key) throw new Fault('no_key', 'This is not a valid private key. Paste the content of system.key.');
@@ -80,29 +79,29 @@ export function readSystemKey(text: string, system: Uint8Array): KeyPair {
 	throw new Fault('system_other', 'This is not the system key of this cluster.');
 }
 
-/* ---- the bundle of an admin ---- */
+/* ---- admin bundles ---- */
 
 export interface Bundle {
 	cluster: string;
-	/** Where the cluster is: a multiaddr or a name; may be "". */
+	/** The address of the cluster: a multiaddr, a name or "". */
 	bootstrap: string;
 	/** Further members to try. */
 	addresses?: string[];
 	admin: Id;
 	key: KeyPair;
 	proof: Proof;
-	/** The system's public key. Old bundles lack it, and without it nothing can be verified. */
+	/** The system public key. Old bundles lack it, and nothing can be verified without it. */
 	system: Uint8Array | null;
 }
 
-/** A bundle under a passphrase, which sealed.ts opens. */
+/** A passphrase-protected bundle. sealed.ts decrypts it. */
 export interface Sealed {
 	salt: Uint8Array;
 	nonce: Uint8Array;
 	box: Uint8Array;
 }
 
-/** What stands in `p2pos-admin://…`, or in plain JSON. A Fault says in a sentence what is wrong. */
+/** Decodes `p2pos-admin://…` or plain JSON. Throws a Fault that describes the error. */
 function readToken(text: string): Fields {
 	const trimmed = text.trim();
 	const bytes = trimmed.startsWith(BUNDLE) ? unbase64(trimmed.slice(BUNDLE.length)) : trimmed.startsWith('{') ? utf8(trimmed) : null;
@@ -110,7 +109,7 @@ function readToken(text: string): Fields {
 	let o: Fields | null = null;
 	try {
 		o = fieldsOf(JSON.parse(new TextDecoder().decode(bytes)));
-	} catch { /* said below */ } finally {
+	} catch { /* reported below */ } finally {
 		bytes.fill(0);
 	}
 	if (!o) throw new Fault('bundle_cut', 'The bundle is incomplete or corrupt. Copy the whole bundle again.');
@@ -118,7 +117,7 @@ function readToken(text: string): Fields {
 }
 const tokenText = (json: string): string => BUNDLE + base64(utf8(json));
 
-/** Null for a bundle that no passphrase is needed for, or that is of another version. */
+/** Returns null for a bundle that needs no passphrase, or that has another version. */
 export function readSealed(text: string): Sealed | null {
 	const o = readToken(text);
 	if (o.v !== 2) return null;
@@ -128,7 +127,7 @@ export function readSealed(text: string): Sealed | null {
 }
 export const sealedText = (s: Sealed): string => tokenText(JSON.stringify({ v: 2, salt: base64(s.salt), nonce: base64(s.nonce), sealed: base64(s.box) }));
 
-/** One that is open. Wipe its key when it is not needed any more. */
+/** Parses an unencrypted bundle. The caller must wipe its key when it is no longer needed. */
 export function readBundle(text: string): Bundle {
 	const o = readToken(text);
 	if (typeof o.v === 'number' && o.v > 1) throw new Fault('bundle_version', 'The bundle has a newer format than this page supports.');
@@ -150,7 +149,7 @@ export function readBundle(text: string): Bundle {
 	}
 }
 
-/** Its plain JSON: what a passphrase seals. */
+/** The plain JSON of a bundle, which is what a passphrase encrypts. */
 export const bundleJson = (b: Bundle): string => JSON.stringify({
 	v: 1, cluster_id: b.cluster, bootstrap: b.bootstrap, admin_priv: keyPairText(b.key), admin_proof: b.proof,
 	...(b.system ? { system_pubkey: publicKeyText(b.system) } : {}),
@@ -158,9 +157,9 @@ export const bundleJson = (b: Bundle): string => JSON.stringify({
 });
 export const bundleText = (b: Bundle): string => tokenText(bundleJson(b));
 
-/* ---- what stands beside a list ---- */
+/* ---- the chain and the reset that accompany a snapshot ---- */
 
-/** The list that a list was made from, and the beginnings of the hashes of those before, in hex. */
+/** The hash of a snapshot's predecessor, and the hash prefixes of earlier ancestors, in hex. */
 export interface Chain {
 	prev: string;
 	before: string;
@@ -169,7 +168,7 @@ export interface Chain {
 
 const chainText = (cluster: string, hash: string, c: Chain): string => `p2pos/chain|${cluster}|${hash}|${c.prev}|${c.before}`;
 
-/** Null when it is none, or not the issuer's: the list is as good without. */
+/** Returns null if the chain is missing or not signed by the issuer. The snapshot is valid without it. */
 function readChain(of: unknown, cluster: string, hash: string, issuer: Uint8Array): Chain | null {
 	const o = fieldsOf(of);
 	if (!o) return null;
@@ -178,7 +177,7 @@ function readChain(of: unknown, cluster: string, hash: string, issuer: Uint8Arra
 	return isFormed && isSigned(chainText(cluster, hash, c), c.sig, issuer) ? c : null;
 }
 
-/** The system key's word that lists do not count: those named by `void`, and those of admins who are revoked. */
+/** The system key's statement that snapshots are void: those named in `void`, and those of revoked admins. */
 export interface Reset {
 	number: number;
 	from: Time;
@@ -187,7 +186,7 @@ export interface Reset {
 	sig: string;
 }
 
-/** As many digits to a string as p2posctl writes. */
+/** Splits hex digits into strings of the length that p2posctl writes. */
 const chunks = (digits: string): string[] => digits.match(/.{1,240}/g) ?? [];
 const resetText = (cluster: string, r: Reset): string => `p2pos/reset|${cluster}|${r.number}|${r.from}|${r.until}|${r.void.join('')}`;
 
@@ -202,10 +201,11 @@ function readReset(of: unknown, cluster: string, system: Uint8Array): Reset | nu
 	return r;
 }
 
-/** Marks among these digits: an admin's key follows, and the end of the hash of the list that stands. */
+/** Markers in `void`. REVOKED precedes an admin's key, and STANDING the second half of the hash of the snapshot that
+ * remains valid. */
 export const REVOKED = bytesToHex(utf8('revoked!')), STANDING = bytesToHex(utf8('standing'));
 
-/** What its digits say, 16 at a time. A mark without room for the rest is the hash of a list. */
+/** Decodes `void` in groups of 16 digits. A marker without room for its payload is read as a snapshot hash. */
 export function readVoid(r: Reset | null | undefined): { lists: string[]; revoked: Id[]; standing: string[] } {
 	const digits = r?.void.join('') ?? '', found = { lists: [] as string[], revoked: [] as Id[], standing: [] as string[] };
 	for (let at = 0; at < digits.length;) {
@@ -224,9 +224,9 @@ export function readVoid(r: Reset | null | undefined): { lists: string[]; revoke
 	return found;
 }
 
-/* ---- the list ---- */
+/* ---- snapshots ---- */
 
-/** As it travels. Order and spelling are those of p2posctl, so that both make the same text. */
+/** The wire format of a snapshot. The field order and spelling match p2posctl, so that both produce the same text. */
 export interface Document {
 	cluster_id: string;
 	issued_at: Time;
@@ -238,40 +238,41 @@ export interface Document {
 	chain?: Chain;
 }
 
-/** A list that was verified, or signed here. Nothing else makes one. */
-export interface List {
+/** A snapshot that has been verified, or signed by this page. No other code creates one. */
+export interface Snapshot {
 	document: Document;
 	at: Instant;
 	/** SHA-256 of its signed text, in hex. */
 	hash: string;
 }
 
-/** A peer id in the one spelling that new lists have; null when it is none. */
+/** Returns a peer ID in the canonical form that new snapshots use, or null if it is invalid. */
 export function canonical(id: string): Id | null {
 	const key = keyOf(id);
 	return key && idOf(key);
 }
 
-/** Those members of a list that a next one can have: without what names nobody, and each peer once. */
-export const peersOf = (list: List | null): Id[] => [...new Set(list?.document.members.map(canonical))].filter((id) => id !== null);
+/** Returns the members that a successor can contain: the valid peer IDs, each once. */
+export const peersOf = (list: Snapshot | null): Id[] => [...new Set(list?.document.members.map(canonical))].filter((id) => id !== null);
 
-const listText = (d: Document): string => [d.cluster_id, d.issued_at, d.issuer_peer_id, d.members.join(',')].join('|');
+const snapshotText = (d: Document): string => [d.cluster_id, d.issued_at, d.issuer_peer_id, d.members.join(',')].join('|');
 
-/** Does the system key say that this list does not count? */
-function isTakenBack(d: Document, at: Instant, hash: string): boolean {
+/** Whether the system key has declared this snapshot void. */
+function isVoid(d: Document, at: Instant, hash: string): boolean {
 	const { lists, revoked, standing } = readVoid(d.reset);
 	if (d.reset && (at < (instant(d.reset.from) ?? 0n) || lists.includes(hash.slice(0, 16)))) return true;
 	return revoked.includes(d.issuer_peer_id) && !standing.includes(hash.slice(32));
 }
 
-/** The one order of lists, which all nodes follow: is `a` in force where both are known? */
-export function prevails(a: List, b: List): boolean {
+/** The total order of snapshots that all nodes use: whether `a` wins when both are known. */
+export function prevails(a: Snapshot, b: Snapshot): boolean {
 	const resets = (a.document.reset?.number ?? 0) - (b.document.reset?.number ?? 0);
 	return resets ? resets > 0 : a.at !== b.at ? a.at > b.at : a.hash < b.hash;
 }
 
-/** Throws a Fault for a list that does not hold under the system key. Whether its proof still holds now is another question: periodOf(). */
-export function verifyList(of: unknown, cluster: string, system: Uint8Array, now: Instant): List {
+/** Throws a Fault unless the snapshot verifies under the system key. Use periodOf() to check whether its proof is
+ * still valid now. */
+export function verifySnapshot(of: unknown, cluster: string, system: Uint8Array, now: Instant): Snapshot {
 	const o = fieldsOf(of);
 	if (!o || !Array.isArray(o.members)) throw new Fault('malformed', 'The response of the node is not a valid snapshot.');
 	const at = instant(textOf(o, 'issued_at')), issuerKey = keyOf(textOf(o, 'issuer_peer_id'));
@@ -280,7 +281,7 @@ export function verifyList(of: unknown, cluster: string, system: Uint8Array, now
 	if (!issuerKey) throw new Fault('issuer_key', 'The snapshot has no valid issuer.');
 	const issuer = idOf(issuerKey);
 	if (!members.length || members.length > MEMBERS_MAX) throw new Fault('members_empty', `The snapshot has an invalid number of members: ${members.length}.`);
-	// The signed text could be read in two ways.
+	// These characters would make the signed text ambiguous.
 	if (members.some((m) => /[,|\x00-\x1f\x7f]/.test(m))) throw new Fault('member_invalid', 'The snapshot contains an invalid member.');
 	if (textOf(o, 'cluster_id') !== cluster) throw new Fault('cluster_mismatch', 'The snapshot is for another cluster.');
 	if (at > now + CLOCK_SLACK) throw new Fault('future', 'The snapshot is dated in the future. Check the clocks of this computer and of the signing host.');
@@ -290,17 +291,18 @@ export function verifyList(of: unknown, cluster: string, system: Uint8Array, now
 		admin_proof: readProof(o.admin_proof, cluster, issuer), sig: textOf(o, 'sig'),
 	};
 	if (periodOf(d.admin_proof, at) !== 'valid') throw new Fault('proof_window', 'The snapshot was signed outside the validity period of its admin proof.');
-	if (!isSigned(listText(d), d.sig, issuerKey)) throw new Fault('signature', 'The signature of the snapshot is invalid.');
+	if (!isSigned(snapshotText(d), d.sig, issuerKey)) throw new Fault('signature', 'The signature of the snapshot is invalid.');
 	checkProof(d.admin_proof, system);
-	const hash = sha256Hex(listText(d)), reset = readReset(o.reset, cluster, system), chain = readChain(o.chain, cluster, hash, issuerKey);
+	const hash = sha256Hex(snapshotText(d)), reset = readReset(o.reset, cluster, system), chain = readChain(o.chain, cluster, hash, issuerKey);
 	if (reset) d.reset = reset;
 	if (chain) d.chain = chain;
-	if (isTakenBack(d, at, hash)) throw new Fault('reset', 'The snapshot was invalidated with the system key.');
+	if (isVoid(d, at, hash)) throw new Fault('reset', 'The snapshot was invalidated with the system key.');
 	return { document: d, at, hash };
 }
 
-/** The next list after `base`, as `p2posctl member sign` makes it. Null for the first of a cluster. */
-export function signList(members: Id[], base: List | null, admin: { key: KeyPair; proof: Proof }, now: Instant): List {
+/** Signs the successor of `base`, as `p2posctl member sign` does. `base` is null for the first snapshot of a
+ * cluster. */
+export function signSnapshot(members: Id[], base: Snapshot | null, admin: { key: KeyPair; proof: Proof }, now: Instant): Snapshot {
 	const { key, proof } = admin, issuer = idOf(key.public), cluster = proof.cluster_id;
 	if (base && base.at > now + CLOCK_SLACK) throw new Fault('clock', 'The clock of this computer is behind: the current snapshot has a later issue time.');
 	const at = base && base.at >= now ? base.at + 1n : now;
@@ -313,8 +315,8 @@ export function signList(members: Id[], base: List | null, admin: { key: KeyPair
 	if (sorted.some((m) => canonical(m) !== m)) throw new Fault('member_invalid', 'A member is not a valid peer ID.');
 
 	const d: Document = { cluster_id: cluster, issued_at: timeText(at), issuer_peer_id: issuer, members: sorted, admin_proof: proof, sig: '' };
-	d.sig = sign(listText(d), key);
-	const hash = sha256Hex(listText(d)), last = base?.document.chain;
+	d.sig = sign(snapshotText(d), key);
+	const hash = sha256Hex(snapshotText(d)), last = base?.document.chain;
 	const before = last?.prev ? (last.prev.slice(0, 16) + last.before).slice(0, BEFORE_MAX * 16) : '';
 	const chain: Chain = { prev: base?.hash ?? '', before, sig: '' };
 	chain.sig = sign(chainText(cluster, hash, chain), key);
@@ -323,20 +325,21 @@ export function signList(members: Id[], base: List | null, admin: { key: KeyPair
 	return { document: d, at, hash };
 }
 
-/** Puts the system key's word beside a list that stands from then on. */
-export function signReset(list: List, say: { number: number; until: Instant; digits: string }, system: KeyPair): List {
+/** Attaches a reset, signed with the system key, to the snapshot that remains valid. */
+export function signReset(list: Snapshot, say: { number: number; until: Instant; digits: string }, system: KeyPair): Snapshot {
 	const { chain, ...d } = list.document;
 	const reset: Reset = { number: say.number, from: timeText(list.at), until: timeText(say.until), void: chunks(say.digits), sig: '' };
 	reset.sig = sign(resetText(d.cluster_id, reset), system);
 	return { ...list, document: { ...d, reset, ...(chain ? { chain } : {}) } };
 }
 
-/** What a node answered to a list that was pushed to it. Throws unless it has it on disk and in force: silence is no consent. */
+/** Checks the response to a push. Throws unless the node explicitly confirms that it has stored and applied the
+ * snapshot. */
 export function checkPushed(answer: string): void {
 	let o: Fields | null = null;
 	try {
 		o = fieldsOf(JSON.parse(answer));
-	} catch { /* said below */ }
+	} catch { /* reported below */ }
 	if (o?.applied === true) return;
 	const error = o ? textOf(o, 'error') : '';
 	throw error ? new Fault('refused', `The node rejected the snapshot: ${error}.`, error) : new Fault('not_applied', 'The node did not confirm that it applied the snapshot.');

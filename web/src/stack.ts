@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * js-libp2p as the Web Admin uses it: dials nodes, asks one question a stream. It stands in the page as a text of its own, with
- * the ciphers that it brings, and runs only where the page needs it (remote.ts), so that it costs the local door nothing.
- */
+/** The part of js-libp2p that the web UI uses: dialling nodes, and sending one request per stream. It is embedded in
+ * the page as separate text, together with the ciphers. Only remote.ts runs it, so it costs the local backend
+ * nothing. */
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import { identify } from '@libp2p/identify';
 import type { Connection } from '@libp2p/interface';
@@ -13,25 +12,26 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { seal, unseal } from './sealed';
 
-const ANSWER_BYTES_MAX = 8 * 1024 * 1024; // p2posd says at most half of it
+const ANSWER_BYTES_MAX = 8 * 1024 * 1024; // twice the largest response of p2posd
 
-/** A connection to a node that has proven who it is. */
+/** An authenticated connection to a node. */
 export interface Line {
 	peer: string;
-	/** `question` null: the protocol has none. Rejects with an error named UnsupportedProtocolError when the node does not speak it to us. */
+	/** `question` is null if the protocol has no request. Rejects with an error named UnsupportedProtocolError if
+	 * the node does not offer the protocol. */
 	ask(protocol: string, question: string | null, signal: AbortSignal): Promise<string>;
 	isOpen(): boolean;
 	close(): void;
 }
 
 export interface Peer {
-	/** `onOpen` is called when the WebSocket stands, and the node has yet to prove itself. */
+	/** `onOpen` is called when the WebSocket is open, before the node has authenticated. */
 	dial(address: string, onOpen: () => void, signal: AbortSignal): Promise<Line>;
 	stop(): void;
 }
 
 export interface Stack {
-	/** `onGone`: a connection has ended, in whatever way. */
+	/** `onGone` is called when a connection has closed, for any reason. */
 	start(seed: Uint8Array, onGone: (line: Line) => void): Promise<Peer>;
 	seal: typeof seal;
 	unseal: typeof unseal;
@@ -72,16 +72,16 @@ async function start(seed: Uint8Array, onGone: (line: Line) => void): Promise<Pe
 		connectionEncrypters: [noise()],
 		streamMuxers: [yamux()],
 		services: { identify: identify() },
-		// What may be dialled is decided before; names are looked up by the page, or by the browser itself.
+		// The caller decides what may be dialled. Names are resolved by the page or by the browser.
 		connectionGater: { denyDialMultiaddr: () => false },
-		// How long a dial may take is decided there, too.
+		// The caller also sets the dial timeout.
 		connectionManager: { reconnectRetries: 0, resolvers: {}, maxParallelDials: 32, dialTimeout: 60_000, addressDialTimeout: 60_000 },
 	});
 	return {
 		async dial(address, onOpen, signal) {
 			const onProgress = (e: { type: string }): void => { if (e.type === 'upgrader:encrypt-outbound-connection') onOpen(); };
 			const [where = address, expected] = address.split('/p2p/');
-			// Without its id in the address each dial is one of its own, also of two addresses of one node.
+			// Without the peer ID in the address, libp2p dials each address separately, even two of the same node.
 			const c = await node.dial(multiaddr(where), { signal, onProgress });
 			const line: Line = {
 				peer: c.remotePeer.toString(),

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Spans and moments as people say them. */
+/** Formats durations. */
 
 const UNITS = [['d', 86400], ['h', 3600], ['min', 60], ['s', 1]] as const;
 export type Unit = (typeof UNITS)[number][0];
 
-/** As exact as anybody wants it: 7800 s are [[2, 'h'], [10, 'min']], 130 s are [[2, 'min']]. */
+/** Splits a duration into at most two units: 7800 s is [[2, 'h'], [10, 'min']], and 130 s is [[2, 'min']]. */
 export function parts(ms: number): [number, Unit][] {
 	let rest = Math.max(0, Math.round(ms / 1000));
 	const found: [number, Unit][] = [];
@@ -17,7 +17,7 @@ export function parts(ms: number): [number, Unit][] {
 	return found;
 }
 
-/** Round trips with two digits that matter: 0.21, 8.1, 37, 171. */
+/** Formats a round-trip time with at least two significant digits: 0.21, 8.1, 37, 171. */
 export function ms(value: number): string {
 	return value >= 10 ? value.toFixed(0) : value >= 1 ? String(Number(value.toFixed(1))) : String(Number(value.toFixed(2)));
 }

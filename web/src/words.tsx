@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** All that the pages say, in each language. Commands and ids are the same in all of them. */
+/** All UI text, in each language. Commands and IDs are not translated. */
 import { type ComponentChildren, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import { Fault } from './canon';
 import { diagnosesZh, type DiagnosisWords } from './diagnosis-words';
-import { Refused } from './door';
-import { doorEn, doorZh } from './door-words';
+import { Refused } from './backend';
+import { remoteEn, remoteZh } from './remote-words';
 import { operationsEn, operationsZh } from './operation-words';
-import { talkEn, talkZh } from './talk-words';
+import { messagesEn, messagesZh } from './message-words';
 import { parts, type Unit } from './time';
 
 type Text = ComponentChildren;
@@ -85,7 +85,7 @@ const en = {
 	silent: 'no response',
 	free: 'free',
 	list: 'Membership snapshot',
-	listText: (members: number, age: string, admin: Text, days: number | null): Text =>
+	snapshotText: (members: number, age: string, admin: Text, days: number | null): Text =>
 		<>{members} member{s(members)}, signed {age} ago by admin {admin}{days === null ? '' : days < 0 ? ', whose proof has expired' : `, whose proof is valid for ${days} more day${s(days)}`}. </>,
 	listHeld: (same: number, told: number): string => told === 0 ? '' : same === told ? told === 1 ? 'This server has it.' : `All ${told} responding servers have this snapshot.`
 		: `${told - same} of the ${told} responding servers ${told - same === 1 ? 'has' : 'have'} a different snapshot.`,
@@ -132,7 +132,7 @@ const en = {
 			: `After the change, only ${online} of ${members} member${s(members)} will be online and quorum will be ${quorum}: the cluster loses quorum.`,
 	nowCol: 'Now',
 	thenCol: 'After',
-	/** By their type; in English the node's own words do. */
+	/** By warning type. English uses the node's own text. */
 	warnings: {} as Record<string, string>,
 	membersRow: 'Members',
 	neededRow: 'Quorum',
@@ -158,7 +158,7 @@ const en = {
 	hasIt: 'up to date',
 	hasAnother: 'has a different snapshot',
 	fetchesLater: 'not responding; it will fetch the snapshot when it reconnects',
-	/** By their reason; in English the fault's own sentence does. */
+	/** By reason. English uses the Fault's own message. */
 	faults: {} as Record<string, string>,
 
 	historyHead: (n: number, age: string): string => n === 1 ? `The only snapshot was signed ${age} ago.` : `The membership last changed ${age} ago.`,
@@ -250,8 +250,8 @@ const en = {
 	/** Null: the daemon's own sentences are shown. */
 	diagnoses: null as DiagnosisWords | null,
 	ops: operationsEn,
-	door: doorEn,
-	talk: talkEn,
+	remote: remoteEn,
+	talk: messagesEn,
 };
 export type Words = typeof en;
 
@@ -321,7 +321,7 @@ const zh: Words = {
 	silent: '无响应',
 	free: '空闲',
 	list: '成员快照',
-	listText: (members, age, admin, days) => <>{members} 个成员，{age}前由管理员 {admin} 签名{days === null ? '' : days < 0 ? '，其证明已过期' : `，其证明还有 ${days} 天有效`}。</>,
+	snapshotText: (members, age, admin, days) => <>{members} 个成员，{age}前由管理员 {admin} 签名{days === null ? '' : days < 0 ? '，其证明已过期' : `，其证明还有 ${days} 天有效`}。</>,
 	listHeld: (same, told) => told === 0 ? '' : same === told ? told === 1 ? '本服务器已有此快照。' : `${told} 台有响应的服务器均已有此快照。` : `${told} 台有响应的服务器中有 ${told - same} 台的快照不同。`,
 	events: '最近事件',
 	eventsBy: (node) => `由 ${node} 记录`,
@@ -503,11 +503,11 @@ const zh: Words = {
 	loading: '正在加载…',
 	diagnoses: diagnosesZh,
 	ops: operationsZh,
-	door: doorZh,
-	talk: talkZh,
+	remote: remoteZh,
+	talk: messagesZh,
 };
 
-/** Why something was not done. */
+/** Returns the text that describes an error. */
 export function faultText(w: Words, e: unknown): string {
 	const summary = e instanceof Refused && w.diagnoses?.errors[e.reason];
 	if (summary) return `${summary}（${e.message}）`;

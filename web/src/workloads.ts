@@ -3,7 +3,7 @@
 import { createContext } from 'preact';
 import { useContext, useMemo } from 'preact/hooks';
 import type { Status } from './answers';
-import { useAsk } from './ask';
+import { usePolling } from './polling';
 import { listLeases, sortServices, type Workloads } from './health';
 
 const POLL_MS = 2000;
@@ -13,7 +13,7 @@ export const useWorkloads = (): Workloads => useContext(WorkloadsContext);
 
 /** Null until both requests are answered, so that the page never shows "Healthy" too early. An older daemon refuses service.list. */
 export function usePolledWorkloads(status: Status | null): Workloads | null {
-	const services = useAsk('service.list', POLL_MS), leases = useAsk('lease.list', POLL_MS);
+	const services = usePolling('service.list', POLL_MS), leases = usePolling('lease.list', POLL_MS);
 	const isKnown = Boolean(services.data ?? services.refused) && Boolean(leases.data ?? leases.refused);
 	return useMemo(() => {
 		if (!status || !isKnown) return null;

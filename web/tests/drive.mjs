@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// A browser for a test in another language. Each line on standard input is the body of an async function
-// of `page`, `context` and `browser` (playwright-core), as a JSON string; what it returns is answered in one line, as {"ok":…}
-// or {"error":"…"}. The line `true` opens a new context and page, and `false` closes them. Ends with its input.
+// Drives a browser for the Python tests. Each line on standard input is a JSON string with the body of an async
+// function of `page`, `context` and `browser` (playwright-core). The result is printed on one line, as {"ok":…} or
+// {"error":"…"}. The line `true` opens a new context and page, and `false` closes them. Exits at the end of its input.
 import { readdirSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { chromium } from 'playwright-core';
@@ -15,7 +15,7 @@ const executablePath = process.env.CHROMIUM ?? process.env.PATH.split(':').flatM
 })[0];
 if (!executablePath) throw new Error('no chromium on PATH; CHROMIUM names another one');
 
-// It is to ask nobody but the page's own server.
+// The browser must contact only the servers of the test.
 const args = ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'];
 const browser = await chromium.launch({ executablePath, args });
 let context, page;

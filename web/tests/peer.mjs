@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A libp2p peer that is no p2posd, for the page to meet. Its one argument is JSON, {PROTOCOL:ANSWER}; where the question
-// names a method, {PROTOCOL:{METHOD:RESULT}}. It prints its address, and ends with its input.
+// A scripted libp2p peer for the page to connect to. Its argument is JSON: {PROTOCOL:ANSWER}, or
+// {PROTOCOL:{METHOD:RESULT}} if requests name a method. It prints its address, and exits at the end of its input.
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import { identify } from '@libp2p/identify';
 import { noise } from '@libp2p/noise';

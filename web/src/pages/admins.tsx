@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who may sign the list, until when, and how that begins and ends. */
+/** The admins: who may sign snapshots and until when, and the page that revokes one. */
 import type { JSX } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
 import { type AdminLine, adminsOf, createdAdmins, daysLeft } from '../admins';
 import type { Id, Status } from '../answers';
-import { DoorContext, useAsk } from '../ask';
+import { BackendContext, usePolling } from '../polling';
 import { type Instant, instant, now } from '../canon';
 import { quote } from '../commands';
-import type { Admin, Door } from '../door';
+import type { Admin, Backend } from '../backend';
 import { difference } from '../draft';
 import { useGuests } from '../guests';
 import { MESH_MAX } from '../histories';
-import { useDocuments, useHeld } from '../lists';
+import { useDocuments, useCurrentSnapshot } from '../snapshots';
 import { short } from '../names';
-import { Action, ByHand, Command } from '../parts';
-import { readList, revoke } from '../publish';
+import { Action, EquivalentCommand, Command } from '../parts';
+import { readSnapshot, revoke } from '../publish';
 import { planRevocation, type Revocation } from '../revoke';
-import { canonical, type List, peersOf } from '../signed';
+import { canonical, type Snapshot, peersOf } from '../signed';
 import { faultText, useWords } from '../words';
 import { People } from './effect';
 import { SaveBundle } from './renew';
@@ -24,7 +24,7 @@ import { SystemKey } from './system-key';
 
 /** The signers in the other members' timelines, which can reach further back than this server's snapshots. */
 function useEarlierSigners(status: Status): Id[] {
-	const nodes = useAsk('status.nodes', 60_000, status.members.length > MESH_MAX ? null : { limit: 1000 }).data?.nodes ?? [];
+	const nodes = usePolling('status.nodes', 60_000, status.members.length > MESH_MAX ? null : { limit: 1000 }).data?.nodes ?? [];
 	return nodes.flatMap((n) => n.events ?? []).flatMap((e) => (e.kind === 'snapshot' && e.issuer_peer_id ? canonical(e.issuer_peer_id) ?? [] : []));
 }
 
@@ -49,8 +49,8 @@ function RevokeById(): JSX.Element {
 
 export function AdminsPage({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
-	const door = useContext(DoorContext), me = door?.admin, connected = useGuests().filter((g) => g.admin_session).map((g) => g.peer_id), signers = useEarlierSigners(status);
-	const history = useAsk('member.history', 5000).data, lists = history && [...history.snapshots, ...history.lost], held = useHeld();
+	const backend = useContext(BackendContext), me = backend?.admin, connected = useGuests().filter((g) => g.admin_session).map((g) => g.peer_id), signers = useEarlierSigners(status);
+	const history = usePolling('member.history', 5000).data, lists = history && [...history.snapshots, ...history.lost], held = useCurrentSnapshot();
 	const admins = lists && held ? adminsOf(lists, held, [...me ? [me.id] : [], ...connected, ...createdAdmins.keys(), ...signers]) : [];
 	const documents = useDocuments(admins.flatMap((a) => a.lists[0]?.hash ?? []));
 	const at = Date.parse(status.generated_at), proof = status.cluster.admin_proof;
@@ -73,7 +73,7 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 				<tbody>{admins.map((a) => (
 					<tr key={a.id}>
 						<th scope="row" class="wrap"><code title={a.id}>{short(a.id)}</code>{a.id === me?.id ? <small>{w.you}</small> : connected.includes(a.id) ? <small>{w.ops.connected}</small> : null}
-							{createdAdmins.has(a.id) ? <small>{w.ops.createdHere}</small> : null}{a.isInForce ? <small>{w.signedThis}</small> : null}</th>
+							{createdAdmins.has(a.id) ? <small>{w.ops.createdHere}</small> : null}{a.isCurrent ? <small>{w.signedThis}</small> : null}</th>
 						<td>{until(a)}</td>
 						<td class="n soft hide">{a.lists.length}</td>
 						<td class="soft hide">{a.lists[0] ? w.ago(w.span(at - Date.parse(a.lists[0].issued_at))) : ''}</td>
@@ -82,19 +82,19 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 				))}</tbody>
 			</table>
 			<p class="buttons"><Action to="new-admin">{w.newAdmin}</Action><Action to="renew">{w.renew}</Action></p>
-			{door?.isReadOnly ? null : <RevokeById />}
+			{backend?.isReadOnly ? null : <RevokeById />}
 			{me?.addresses && me.addresses.saved.length < 2 && me.addresses.current().length > 1
 				? <SaveBundle admin={me} title={w.ops.updateBundle} lead={w.ops.fewAddresses} isPrimary={false} /> : null}
 		</>
 	);
 }
 
-/* ---- the end of an admin's word ---- */
+/* ---- revocation ---- */
 
 export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Element {
 	const w = useWords();
-	const door = useContext(DoorContext), admin = door?.admin;
-	const lists = useAsk('member.history', 5000).data?.snapshots, held = useHeld();
+	const backend = useContext(BackendContext), admin = backend?.admin;
+	const lists = usePolling('member.history', 5000).data?.snapshots, held = useCurrentSnapshot();
 	const [since, setSince] = useState('');
 	if (canonical(id) !== id) return <h1>{w.ops.badAdminId}</h1>;
 	if (!lists || !held) return <p class="lead">{w.loading}</p>;
@@ -108,32 +108,32 @@ export function RevokePage({ id, status }: { id: Id; status: Status }): JSX.Elem
 				<option value="">{w.fallNone}</option>
 				{line?.lists.map((l, i) => <option key={l.hash} value={l.issued_at}>{w.fallSince(i + 1, w.span(at - Date.parse(l.issued_at)))}</option>)}
 			</select></label></p>
-			{door && admin && admin.id !== id ? <RevokeHere key={since} {...{ id, door, admin, status }} since={instant(since)} /> : <p class="lead">{admin ? w.notYourself : w.typeSystem}</p>}
-			<ByHand isOnly={!admin || admin.id === id}><Command>{`p2posctl admin revoke ${quote(id)} --system-key @system.key${since && ` --since ${quote(since)}`}`}</Command></ByHand>
+			{backend && admin && admin.id !== id ? <RevokeHere key={since} {...{ id, backend, admin, status }} since={instant(since)} /> : <p class="lead">{admin ? w.notYourself : w.typeSystem}</p>}
+			<EquivalentCommand isOnly={!admin || admin.id === id}><Command>{`p2posctl admin revoke ${quote(id)} --system-key @system.key${since && ` --since ${quote(since)}`}`}</Command></EquivalentCommand>
 		</>
 	);
 }
 
-function RevokeHere({ id, since, door, admin, status }: { id: Id; since: Instant | null; door: Door; admin: Admin; status: Status }): JSX.Element {
+function RevokeHere({ id, since, backend, admin, status }: { id: Id; since: Instant | null; backend: Backend; admin: Admin; status: Status }): JSX.Element {
 	const w = useWords();
-	const [found, setFound] = useState<{ plan: Revocation; held: List; stands: List } | null>(null);
+	const [found, setFound] = useState<{ plan: Revocation; held: Snapshot; stands: Snapshot } | null>(null);
 	const [failed, setFailed] = useState<unknown>(null);
-	/** Read again when the list changes, and until it could be read. */
+	/** Reload when the snapshot changes, and keep retrying until the first load succeeds. */
 	const when = found ? status.cluster.snapshot?.hash : status.generated_at;
 	useEffect(() => {
 		const read = async (): Promise<void> => {
-			const held = await readList(door, admin), plan = planRevocation(id, since ?? now(), held, (await door.ask('member.history')).snapshots);
-			setFound({ plan, held, stands: await readList(door, admin, plan.stands.hash) });
+			const held = await readSnapshot(backend, admin), plan = planRevocation(id, since ?? now(), held, (await backend.ask('member.history')).snapshots);
+			setFound({ plan, held, stands: await readSnapshot(backend, admin, plan.stands.hash) });
 		};
 		read().catch(setFailed);
-	}, [door, admin, id, since, when]);
+	}, [backend, admin, id, since, when]);
 	if (!found) return failed ? <p class="alert" role="alert">{faultText(w, failed)}</p> : <p class="lead">{w.loading}</p>;
 	const { added, removed } = difference(peersOf(found.held), peersOf(found.stands));
 	return (
 		<>
-			{found.plan.hasHeirs ? <p class="alert">{w.heirs}</p> : null}
+			{found.plan.hasSuccessors ? <p class="alert">{w.heirs}</p> : null}
 			<dl><People of={added} label={w.joins} /><People of={removed} label={w.leaves} /></dl>
-			<SystemKey admin={admin} button={w.revokeNow} use={(system) => revoke(door, admin, id, found, system)} />
+			<SystemKey admin={admin} button={w.revokeNow} use={(system) => revoke(backend, admin, id, found, system)} />
 		</>
 	);
 }

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * A change before it is made: what it does and what becomes of the majority. Where an admin came in, it is signed and published here;
- * else the command that makes it is shown.
- */
+/** Previews a membership change and its effect on quorum. With an admin bundle, the page signs and publishes it.
+ * Otherwise it shows the command that does. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
 import type { Id, Params, Status } from '../answers';
-import { DoorContext, useAsk } from '../ask';
+import { BackendContext, usePolling } from '../polling';
 import { commandFor, type Draft, draftLink, isEmpty, needsForce, NO_DRAFT, readDraft, toggled } from '../draft';
 import { learn, nameOf, short } from '../names';
 import { Action, Command } from '../parts';
@@ -17,7 +15,7 @@ import { Signing } from './sign';
 
 const paramsOf = (d: Draft): Params => (d.back ? { rollback: d.back } : { ...(d.add.length ? { add: d.add } : {}), ...(d.remove.length ? { remove: d.remove } : {}) });
 
-/** The question that a draft is, and what is true when it is done. */
+/** Returns the confirmation question for a draft, and the message that is shown after the change. */
 function ask(w: Words, d: Draft, isFirst: boolean): { question: ComponentChildren; done: ComponentChildren } {
 	const [id = ''] = [...d.add, ...d.remove], who = <b>{nameOf(id)}</b>;
 	if (isFirst) return { question: w.ops.firstQuestion(d.add.length), done: w.ops.firstDone };
@@ -28,9 +26,9 @@ function ask(w: Words, d: Draft, isFirst: boolean): { question: ComponentChildre
 
 export function ChangePage({ route, status }: { route: string[]; status: Status }): JSX.Element {
 	const w = useWords();
-	const door = useContext(DoorContext), draft = readDraft(route);
-	const { data: plan, refused } = useAsk('member.plan', 2000, isEmpty(draft) ? null : paramsOf(draft));
-	const asking = useAsk('member.pending', 3000).data?.pending ?? [];
+	const backend = useContext(BackendContext), draft = readDraft(route);
+	const { data: plan, refused } = usePolling('member.plan', 2000, isEmpty(draft) ? null : paramsOf(draft));
+	const asking = usePolling('member.pending', 3000).data?.pending ?? [];
 	const [isFirst] = useState(status.cluster.snapshot === null), { question, done } = ask(w, draft, isFirst);
 	learn(asking);
 
@@ -38,7 +36,7 @@ export function ChangePage({ route, status }: { route: string[]; status: Status 
 	if (refused && !plan) return <><h1>{question}</h1><p class="lead">{w.cannot(faultText(w, refused))}</p></>;
 	if (!plan) return <p class="lead">{w.loading}</p>;
 	const command = <Command>{commandFor(draft, asking.map((p) => p.peer_id), needsForce(plan, status))}</Command>;
-	if (door?.admin) return <Signing door={door} admin={door.admin} {...{ draft, plan, status, question, done, command }} />;
+	if (backend?.admin) return <Signing backend={backend} admin={backend.admin} {...{ draft, plan, status, question, done, command }} />;
 	if (!plan.changed) return <h1>{done}</h1>;
 	return (
 		<>
@@ -50,17 +48,17 @@ export function ChangePage({ route, status }: { route: string[]; status: Status 
 	);
 }
 
-/** Where a change of one more peer is shown, on top of what is in the draft. */
+/** Returns a function that links to the draft with one more change. */
 export function useChangeLink(draft: Draft = NO_DRAFT): (what: 'add' | 'remove', id: Id) => string {
-	const signs = useContext(DoorContext)?.admin;
+	const signs = useContext(BackendContext)?.admin;
 	return (what, id) => (signs ? draftLink(toggled(draft, what, id)) : `#/${what === 'add' ? 'approve' : 'remove'}/${id}`);
 }
 
-/** Who asks for a change of the list. */
-export function Asking({ status, draft = NO_DRAFT }: { status: Status; draft?: Draft }): JSX.Element {
+/** Lists the pending requests to change the membership. */
+export function PendingRequests({ status, draft = NO_DRAFT }: { status: Status; draft?: Draft }): JSX.Element {
 	const w = useWords();
 	const linkTo = useChangeLink(draft);
-	const asked = useAsk('member.pending', 3000).data;
+	const asked = usePolling('member.pending', 3000).data;
 	const now = Date.parse(status.generated_at);
 	const news = asked?.pending.filter((p) => !draft.add.includes(p.peer_id)), leaving = asked?.leaving.filter((p) => !draft.remove.includes(p.peer_id));
 	learn(asked?.pending ?? []);

@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How is the cluster? The first line says it, the second one why; then everybody, and what they hold. */
+/** The overview: the verdict and its reason, then the members and the services and leases that they hold. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext } from 'preact/hooks';
 import type { Explanation, Id, Member, Node, Status } from '../answers';
-import { DoorContext, useAsk } from '../ask';
+import { BackendContext, usePolling } from '../polling';
 import { assessCluster, countTolerance, type Workloads } from '../health';
 import { type History, MESH_MAX, useHistory } from '../histories';
 import { type Link, matrix } from '../links';
-import { calls, short } from '../names';
-import { Axis, Band, Section, seen, Who } from '../parts';
+import { displayName, short } from '../names';
+import { Axis, Band, Section, seen, PeerName } from '../parts';
 import { compareText, isMissed, sortServers } from '../servers';
 import { ms } from '../time';
 import { useWords, type Words } from '../words';
 import { useWorkloads } from '../workloads';
-import { Asking, FirstSnapshot } from './change';
+import { PendingRequests, FirstSnapshot } from './change';
 import { Events } from './events';
 import { ServerFilter } from './filter';
 import { Services } from './services';
 
-const ROWS_AT_FIRST = 20; // members; trouble comes first, the others on demand
+const ROWS_AT_FIRST = 20; // members; problems come first, and the rest are shown on demand
 const SEARCH_FROM = 9; // members; fewer can be read at a glance
-const MATRIX_MAX = 32; // servers; a picture of more cannot be read
-const BESIDE_MAX = 8; // servers in a picture that has room beside the events
-const VOTES_MAX = 40; // strokes; beyond them the bar is one piece
+const MATRIX_MAX = 32; // servers; a larger matrix is unreadable
+const BESIDE_MAX = 8; // servers in a matrix that fits beside the events
+const VOTES_MAX = 40; // segments; with more members, the bar is continuous
 
 function tolerance(w: Words, status: Status): string {
 	const failures = countTolerance(status);
@@ -43,7 +43,7 @@ export function Headline({ status }: { status: Status }): JSX.Element {
 	}
 }
 
-/** Who is away and why, and how much more the majority bears. */
+/** Explains which members are offline and why, and how many more failures the cluster tolerates. */
 export function Why({ status, explain, link = true }: { status: Status; explain: Explanation | null; link?: boolean }): JSX.Element | null {
 	const w = useWords();
 	const missed = sortServers(status.members.filter(isMissed)), first = missed[0];
@@ -55,10 +55,10 @@ export function Why({ status, explain, link = true }: { status: Status; explain:
 	if (missed.length === 1 && first) {
 		const because = w.because[explain?.finding ?? ''];
 		const since = first.last_seen_at ? w.span(Date.parse(status.generated_at) - Date.parse(first.last_seen_at)) : null;
-		who = <>{w.away(<b>{calls(first)}</b>, since)}{because ? `${w.code === 'zh' ? '：' : ': '}${because}` : ''}{w.code === 'zh' ? '。' : '. '}</>;
+		who = <>{w.away(<b>{displayName(first)}</b>, since)}{because ? `${w.code === 'zh' ? '：' : ': '}${because}` : ''}{w.code === 'zh' ? '。' : '. '}</>;
 	} else if (missed.length) {
 		const named = missed.length === 2 ? missed : missed.slice(0, 3);
-		who = w.manyAway(named.map((m, i) => <>{i === 0 ? '' : i === named.length - 1 && missed.length === named.length ? w.and : ', '}<b>{calls(m)}</b></>), missed.length - named.length);
+		who = w.manyAway(named.map((m, i) => <>{i === 0 ? '' : i === named.length - 1 && missed.length === named.length ? w.and : ', '}<b>{displayName(m)}</b></>), missed.length - named.length);
 	}
 	const isTroubled = missed.length > 0 || status.alerts.length > 0 || level === 'critical' || level === 'none' || (explain?.findings.length ?? 0) > 0;
 	return (
@@ -94,7 +94,7 @@ function Row({ m, history, now }: { m: Member; history: History; now: number }):
 	const w = useWords();
 	return (
 		<tr class={isMissed(m) ? 'missed' : ''}>
-			<th scope="row"><Who of={m} /></th>
+			<th scope="row"><PeerName of={m} /></th>
 			<td class="wide"><Band spans={history.spans.get(m.peer_id) ?? []} from={history.from} to={now} /></td>
 			<td class="soft seen">{seen(m, now, w)}</td>
 			<td class="n hide">{m.rtt_ms === null || m.state !== 'online' ? '' : <>{ms(m.rtt_ms)} ms</>}</td>
@@ -131,7 +131,7 @@ function Cell({ link }: { link: Link }): JSX.Element {
 
 function Reach({ status, nodes }: { status: Status; nodes: Node[] | undefined }): JSX.Element {
 	const w = useWords();
-	const members = [...status.members].sort((a, b) => compareText(calls(a), calls(b)));
+	const members = [...status.members].sort((a, b) => compareText(displayName(a), displayName(b)));
 	const names = new Map(members.map((m) => [m.peer_id, m.name ?? `..${m.peer_id.slice(-6)}`]));
 	const m = matrix(nodes ?? [], members.map((x) => x.peer_id), MATRIX_MAX);
 	return (
@@ -152,24 +152,24 @@ function Reach({ status, nodes }: { status: Status; nodes: Node[] | undefined })
 
 function SignedList({ status, nodes }: { status: Status; nodes: Node[] | undefined }): JSX.Element | null {
 	const w = useWords();
-	const { snapshot: list, admin_proof: proof } = status.cluster, isAlone = useContext(DoorContext)?.others === 0 && status.members.length > 1;
+	const { snapshot: list, admin_proof: proof } = status.cluster, isAlone = useContext(BackendContext)?.others === 0 && status.members.length > 1;
 	if (!list) return null;
 	const told = (nodes ?? []).filter((n) => !n.error && n.snapshot);
 	const same = told.filter((n) => n.snapshot?.hash === list.hash).length;
 	return (
 		<Section title={w.list}>
 			<p class="lead">
-				{w.listText(list.members, w.span(Date.parse(status.generated_at) - Date.parse(list.issued_at)), <code>{short(list.issuer_peer_id)}</code>, proof?.days_left ?? null)}
+				{w.snapshotText(list.members, w.span(Date.parse(status.generated_at) - Date.parse(list.issued_at)), <code>{short(list.issuer_peer_id)}</code>, proof?.days_left ?? null)}
 				{w.listHeld(same, told.length)}
-				{isAlone ? w.door.compared(0) : null}
+				{isAlone ? w.remote.compared(0) : null}
 			</p>
 		</Section>
 	);
 }
 
 export function ClusterPage({ status }: { status: Status }): JSX.Element {
-	const explain = useAsk('node.explain', 3000).data, history = useHistory(status), size = status.members.length;
-	const links = useAsk('status.nodes', 5000, size <= MESH_MAX ? { links: true } : null);
+	const explain = usePolling('node.explain', 3000).data, history = useHistory(status), size = status.members.length;
+	const links = usePolling('status.nodes', 5000, size <= MESH_MAX ? { links: true } : null);
 
 	const newest = <Events events={history.events} sources={history.sources} status={status} limit={8} />;
 	const reach = size > 1 && size <= MESH_MAX && !(links.refused && !links.data) ? <Reach status={status} nodes={links.data?.nodes} /> : null;
@@ -180,7 +180,7 @@ export function ClusterPage({ status }: { status: Status }): JSX.Element {
 			<Why status={status} explain={explain} />
 			<Votes status={status} />
 			<Services status={status} />
-			<Asking status={status} />
+			<PendingRequests status={status} />
 			<Members status={status} history={history} />
 			<div class="two">
 				<div>{newest}</div>

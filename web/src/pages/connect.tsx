@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Each address that may lead to the cluster, how far it has come, or why it leads nowhere. */
+/** The connection page: each candidate address, with its progress or the reason why it failed. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { now } from '../canon';
@@ -25,24 +25,24 @@ export function ConnectPage({ remote }: { remote: Remote }): JSX.Element {
 	};
 	return (
 		<>
-			<h1>{remote.way ? w.door.isIn(nameOf(remote.way.line.peer)) : remote.isStuck ? w.door.nobody(cluster) : w.door.looking(cluster)}</h1>
-			<p class="lead">{remote.way ? <>{w.door.isInLead}{remote.others === null ? '' : w.door.compared(remote.others)}</> : remote.isStuck ? w.door.nobodyLead : w.door.lookingLead}</p>
-			{remote.way || periodOf(remote.admin.proof, now()) !== 'expired' ? null : <p class="alert">{w.door.proof} {w.door.ended(remote.admin.proof.valid_to.slice(0, 10))} <a href="#/renew">{w.renew}</a></p>}
+			<h1>{remote.session ? w.remote.isIn(nameOf(remote.session.line.peer)) : remote.isStuck ? w.remote.nobody(cluster) : w.remote.looking(cluster)}</h1>
+			<p class="lead">{remote.session ? <>{w.remote.isInLead}{remote.others === null ? '' : w.remote.compared(remote.others)}</> : remote.isStuck ? w.remote.nobodyLead : w.remote.lookingLead}</p>
+			{remote.session || periodOf(remote.admin.proof, now()) !== 'expired' ? null : <p class="alert">{w.remote.proof} {w.remote.ended(remote.admin.proof.valid_to.slice(0, 10))} <a href="#/renew">{w.renew}</a></p>}
 			<table class="candidates">
-				<thead><tr><th scope="col">{w.door.address}</th><th scope="col">{w.door.became}</th><th /></tr></thead>
+				<thead><tr><th scope="col">{w.remote.address}</th><th scope="col">{w.remote.became}</th><th /></tr></thead>
 				<tbody>
 					{remote.candidates.map((c) => (
 						<tr key={c.address} class={c.step === 'failed' ? 'missed' : ''}>
 							<th scope="row" class="wrap"><Place at={c.address} /></th>
-							<td class="wrap">{c.why ? w.door.why[c.why] : w.door.steps[c.step]}{c.detail ? <small>{c.detail}</small> : null}</td>
-							<td class="n">{c.step === 'spare' ? <button type="button" class="small" onClick={() => { remote.retry(c.address); }}>{w.door.askThis}</button> : null}</td>
+							<td class="wrap">{c.why ? w.remote.why[c.why] : w.remote.steps[c.step]}{c.detail ? <small>{c.detail}</small> : null}</td>
+							<td class="n">{c.step === 'spare' ? <button type="button" class="small" onClick={() => { remote.retry(c.address); }}>{w.remote.askThis}</button> : null}</td>
 						</tr>
 					))}
 				</tbody>
 			</table>
 			<form class="unlock" onSubmit={go}>
-				<label>{w.door.place}<input name="place" spellcheck={false} autocomplete="off" placeholder="/ip4/203.0.113.11/tcp/4100" value={place} onInput={(e) => { setPlace(e.currentTarget.value); }} /></label>
-				<p class="buttons"><button disabled={!!remote.way && !place.trim()}>{remote.way ?? place.trim() ? w.door.askThis : w.door.again}</button></p>
+				<label>{w.remote.place}<input name="place" spellcheck={false} autocomplete="off" placeholder="/ip4/203.0.113.11/tcp/4100" value={place} onInput={(e) => { setPlace(e.currentTarget.value); }} /></label>
+				<p class="buttons"><button disabled={!!remote.session && !place.trim()}>{remote.session ?? place.trim() ? w.remote.askThis : w.remote.again}</button></p>
 			</form>
 		</>
 	);

@@ -13,7 +13,7 @@ export function People({ of, label, leaveOut }: { of: Id[]; label: string; leave
 	})}</>;
 }
 
-/** What a change does, and what becomes of the majority. */
+/** Shows what a change does, and its effect on quorum. */
 export function Effect({ plan, leaveOut }: { plan: Plan; leaveOut?: (id: Id) => string | null }): JSX.Element {
 	const w = useWords();
 	const rows = [[w.membersRow, plan.members], [w.neededRow, plan.quorum], [w.upRow, { before: plan.online.now, after: plan.online.after }]] as const;

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A group: who is in it, made new or changed; and the way out of it. */
+/** Creates a group, changes its members, or leaves it. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Id, Status } from '../answers';
-import { useMail } from '../mail';
-import { calls, nameOf } from '../names';
+import { useMessaging } from '../messaging';
+import { displayName, nameOf } from '../names';
 import { focus } from '../parts';
 import { compareText } from '../servers';
 import { faultText, useWords } from '../words';
 
 export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Element {
-	const w = useWords(), mail = useMail(), group = mail?.groups.find((g) => g.id === id), self = status.node.peer_id;
+	const w = useWords(), messaging = useMessaging(), group = messaging?.groups.find((g) => g.id === id), self = status.node.peer_id;
 	const [name, setName] = useState(''), [chosen, setChosen] = useState<Id[] | null>(null), [isLeaving, setLeaving] = useState(false), [wrong, setWrong] = useState('');
-	const others = status.members.filter((m) => m.peer_id !== self).sort((a, b) => compareText(calls(a), calls(b)));
+	const others = status.members.filter((m) => m.peer_id !== self).sort((a, b) => compareText(displayName(a), displayName(b)));
 	const before = group?.members.filter((x) => x !== self) ?? [], members = chosen ?? before;
 	const isOurs = !group || group.creator === self;
-	if (!mail || (id && !group)) return <><h1>{w.nav.messages}</h1><p class="lead">{mail?.isKnown ? w.talk.noGroup : w.loading}</p></>;
+	if (!messaging || (id && !group)) return <><h1>{w.nav.messages}</h1><p class="lead">{messaging?.isKnown ? w.talk.noGroup : w.loading}</p></>;
 
 	const act = async (deed: () => Promise<string>): Promise<void> => {
 		try {
@@ -23,17 +23,17 @@ export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 		} catch (e) {
 			setWrong(faultText(w, e));
 		}
-		mail.refresh();
+		messaging.refresh();
 	};
 	const save = async (): Promise<string> => {
-		if (!group) return `#/talk/${(await mail.wire.ask('group.create', { name: name.trim(), to: members })).group.id}`;
+		if (!group) return `#/talk/${(await messaging.wire.ask('group.create', { name: name.trim(), to: members })).group.id}`;
 		const joins = members.filter((x) => !before.includes(x)), leaves = before.filter((x) => !members.includes(x));
-		if (joins.length) await mail.wire.ask('group.add', { group: id, to: joins });
-		if (leaves.length) await mail.wire.ask('group.remove', { group: id, to: leaves });
+		if (joins.length) await messaging.wire.ask('group.add', { group: id, to: joins });
+		if (leaves.length) await messaging.wire.ask('group.remove', { group: id, to: leaves });
 		return `#/talk/${id}`;
 	};
 	const leave = async (): Promise<string> => {
-		await mail.wire.ask('group.leave', { group: id });
+		await messaging.wire.ask('group.leave', { group: id });
 		return '#/messages';
 	};
 	return (
@@ -44,7 +44,7 @@ export function GroupPage({ status, id }: { status: Status; id: Id }): JSX.Eleme
 				placeholder="ops" value={name} onInput={(e) => { setName(e.currentTarget.value); }} /></p>}
 			<fieldset disabled={!isOurs}>{(isOurs ? others : others.filter((m) => members.includes(m.peer_id))).map((m) => (
 				<label key={m.peer_id}><input type="checkbox" checked={members.includes(m.peer_id)}
-					onChange={(e) => { setChosen(e.currentTarget.checked ? [...members, m.peer_id] : members.filter((x) => x !== m.peer_id)); }} /> {calls(m)}</label>
+					onChange={(e) => { setChosen(e.currentTarget.checked ? [...members, m.peer_id] : members.filter((x) => x !== m.peer_id)); }} /> {displayName(m)}</label>
 			))}</fieldset>
 			{wrong ? <p class="alert" role="alert">{wrong}</p> : null}
 			{isLeaving ? (

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The lists that were in force, what each of them changed, and the way back. */
+/** The membership history: the earlier snapshots, the changes of each, and rollback. */
 import { Fragment, type JSX } from 'preact';
-import type { HeldList, Id, Status } from '../answers';
-import { useAsk } from '../ask';
+import type { StoredSnapshot, Id, Status } from '../answers';
+import { usePolling } from '../polling';
 import { difference } from '../draft';
-import { useDocuments } from '../lists';
+import { useDocuments } from '../snapshots';
 import { nameOf, short } from '../names';
 import { Action, Section } from '../parts';
 import { useWords } from '../words';
 
-const COMPARED_MAX = 500; // members; larger lists are not fetched to be compared
+const COMPARED_MAX = 500; // members; larger snapshots are not fetched for comparison
 
-function Change({ list, before, lists }: { list: HeldList; before: HeldList | undefined; lists: ReturnType<typeof useDocuments> }): JSX.Element {
+function Change({ list, before, lists }: { list: StoredSnapshot; before: StoredSnapshot | undefined; lists: ReturnType<typeof useDocuments> }): JSX.Element {
 	const w = useWords();
 	const now = lists.get(list.hash), then = before && lists.get(before.hash);
 	if (!before) return <>{w.first}</>;
@@ -25,11 +25,11 @@ function Change({ list, before, lists }: { list: HeldList; before: HeldList | un
 
 export function HistoryPage({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
-	const history = useAsk('member.history', 5000).data;
+	const history = usePolling('member.history', 5000).data;
 	const lists = history?.snapshots ?? [], lost = history?.lost ?? [];
 	const documents = useDocuments(lists.filter((l) => l.members <= COMPARED_MAX).map((l) => l.hash));
 	const now = Date.parse(status.generated_at);
-	const age = (l: HeldList): string => w.span(now - Date.parse(l.issued_at));
+	const age = (l: StoredSnapshot): string => w.span(now - Date.parse(l.issued_at));
 	if (!history) return <p class="lead">{w.loading}</p>;
 	return (
 		<>

@@ -3,38 +3,38 @@
 import type { JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
 import type { Answers, Status } from '../answers';
-import { DoorContext, useAsk, useMayOperate } from '../ask';
+import { BackendContext, usePolling, useMayOperate } from '../polling';
 import { quote } from '../commands';
-import { ByHand, Command, Section } from '../parts';
+import { EquivalentCommand, Command, Section } from '../parts';
 import { faultText, useWords } from '../words';
-import { Asking } from './change';
+import { PendingRequests } from './change';
 
 const VALID_HOURS = [1, 24, 168];
 
 function Invitation({ made, status }: { made: Answers['invite.make']; status: Status }): JSX.Element {
 	const w = useWords();
-	const isRequested = useAsk('member.pending', 2000).data?.pending.some((p) => p.invitation === made.invite.id);
+	const isRequested = usePolling('member.pending', 2000).data?.pending.some((p) => p.invitation === made.invite.id);
 	return (
 		<>
 			<h1>{w.ops.invited}</h1>
 			<p class="lead">{w.ops.invitedLead(w.span(Date.parse(made.invite.until) - Date.parse(made.invite.made_at)))}</p>
 			<Command>{`sudo p2posctl join ${quote(made.join)}`}</Command>
 			<Command>sudo systemctl start p2posd</Command>
-			<Section title={w.ops.joinRequests}>{isRequested ? null : <p class="soft">{w.ops.awaitingRequest}</p>}<Asking status={status} /></Section>
+			<Section title={w.ops.joinRequests}>{isRequested ? null : <p class="soft">{w.ops.awaitingRequest}</p>}<PendingRequests status={status} /></Section>
 		</>
 	);
 }
 
 export function InvitePage({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
-	const door = useContext(DoorContext), mayOperate = useMayOperate();
+	const backend = useContext(BackendContext), mayOperate = useMayOperate();
 	const [hours, setHours] = useState(24), [typed, setTyped] = useState('');
 	const [made, setMade] = useState<Answers['invite.make'] | null>(null), [failure, setFailure] = useState<unknown>(null), [isBusy, setBusy] = useState(false);
 	const tags = typed.split(/[\s,]+/).filter(Boolean);
 	const create = (e: Event): void => {
 		e.preventDefault();
 		setBusy(true);
-		door?.ask('invite.make', { ttl_s: hours * 3600, tags: tags.join() }).then(setMade, setFailure).finally(() => { setBusy(false); });
+		backend?.ask('invite.make', { ttl_s: hours * 3600, tags: tags.join() }).then(setMade, setFailure).finally(() => { setBusy(false); });
 	};
 	if (made) return <Invitation made={made} status={status} />;
 	return (
@@ -49,7 +49,7 @@ export function InvitePage({ status }: { status: Status }): JSX.Element {
 				{mayOperate ? <p class="buttons"><button class="go" disabled={isBusy}>{w.ops.inviteNow}</button></p> : mayOperate === null ? null : <p class="lead">{w.ops.notPermitted}</p>}
 			</form>
 			{failure ? <p class="alert" role="alert">{faultText(w, failure)}</p> : null}
-			<ByHand about={w.ops.runAnywhere}><Command>{`p2posctl invite --ttl ${hours}h${tags.map((tag) => ` --tag ${quote(tag)}`).join('')}`}</Command></ByHand>
+			<EquivalentCommand about={w.ops.runAnywhere}><Command>{`p2posctl invite --ttl ${hours}h${tags.map((tag) => ` --tag ${quote(tag)}`).join('')}`}</Command></EquivalentCommand>
 		</>
 	);
 }

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who belongs to the cluster, and one of them. */
+/** The member list, and the page of one member. */
 import type { JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
 import type { Id, Member, Status } from '../answers';
-import { DoorContext, useAsk } from '../ask';
+import { BackendContext, usePolling } from '../polling';
 import { type Draft, draftLink, isEmpty, readDraft, toggled } from '../draft';
 import { useHistory } from '../histories';
-import { calls, nameOf, short } from '../names';
-import { Action, Axis, Band, Section, seen, Who } from '../parts';
+import { displayName, nameOf, short } from '../names';
+import { Action, Axis, Band, Section, seen, PeerName } from '../parts';
 import { endpoint, isMissed, tagsOf } from '../servers';
 import { canonical } from '../signed';
 import { ms } from '../time';
-import { named } from '../told';
+import { named } from '../daemon-text';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
-import { Asking, useChangeLink } from './change';
+import { PendingRequests, useChangeLink } from './change';
 import { listHeld } from './cluster';
 import { Events } from './events';
 import { ServerFilter } from './filter';
@@ -24,10 +24,10 @@ const ROWS_AT_FIRST = 100;
 function DrainButton({ m, isSmall = false }: { m: Member; isSmall?: boolean }): JSX.Element | null {
 	const w = useWords();
 	if (m.state === 'offline') return null;
-	return <Action to={`${m.drained_at ? 'undrain' : 'drain'}/${m.peer_id}`} of={calls(m)} isSmall={isSmall}>{m.drained_at ? w.ops.undrain : w.ops.drain}</Action>;
+	return <Action to={`${m.drained_at ? 'undrain' : 'drain'}/${m.peer_id}`} of={displayName(m)} isSmall={isSmall}>{m.drained_at ? w.ops.undrain : w.ops.drain}</Action>;
 }
 
-/** Lets somebody in who does not ask yet. */
+/** Adds a peer by its ID, without a join request. */
 function AddById({ draft }: { draft: Draft }): JSX.Element {
 	const w = useWords();
 	const [text, setText] = useState('');
@@ -50,17 +50,17 @@ function AddById({ draft }: { draft: Draft }): JSX.Element {
 
 export function MembersPage({ status, route }: { status: Status; route: string[] }): JSX.Element {
 	const w = useWords();
-	const door = useContext(DoorContext), admin = door?.admin, draft = readDraft(route), linkTo = useChangeLink(draft);
+	const backend = useContext(BackendContext), admin = backend?.admin, draft = readDraft(route), linkTo = useChangeLink(draft);
 	const now = Date.parse(status.generated_at);
 	return (
 		<>
 			<h1>{w.membersHead(status.cluster.members)}</h1>
-			{door?.isReadOnly ? null : <p class="lead">{admin ? w.membersSigned(short(admin.id)) : w.membersLead}</p>}
+			{backend?.isReadOnly ? null : <p class="lead">{admin ? w.membersSigned(short(admin.id)) : w.membersLead}</p>}
 			{status.node.state === 'unconfigured' ? null : <p class="buttons"><Action to="invite">{w.ops.addServer}</Action></p>}
 			{isEmpty(draft) ? null : (
 				<div class="ask"><span>{w.draft(draft.add.length + draft.remove.length)}</span><a class="button go" href={draftLink(draft)}>{w.showDraft}</a></div>
 			)}
-			<Asking status={status} draft={draft} />
+			<PendingRequests status={status} draft={draft} />
 			<ServerFilter members={status.members} pageSize={ROWS_AT_FIRST} searchFrom={2}>{(rows) => (
 				<table class="members">
 					<thead><tr>
@@ -69,13 +69,13 @@ export function MembersPage({ status, route }: { status: Status; route: string[]
 					</tr></thead>
 					<tbody>{rows.map((m) => (
 						<tr key={m.peer_id} class={isMissed(m) ? 'missed' : ''}>
-							<th scope="row"><Who of={m} /></th>
+							<th scope="row"><PeerName of={m} /></th>
 							<td class="soft seen">{seen(m, now, w)}</td>
 							<td class="soft hide">{m.version}</td>
 							<td class="soft hide">{m.relay_peer_id ? w.through(nameOf(m.relay_peer_id)) : endpoint(m.address)}</td>
 							<td class="soft wrap hide">{tagsOf(m).join(', ')}</td>
 							<td class="n"><span class="hide"><DrainButton m={m} isSmall /> </span>
-								{draft.remove.includes(m.peer_id) ? <span class="soft">{w.leaves}</span> : <Action to={linkTo('remove', m.peer_id)} of={calls(m)} isSmall>{w.remove}</Action>}</td>
+								{draft.remove.includes(m.peer_id) ? <span class="soft">{w.leaves}</span> : <Action to={linkTo('remove', m.peer_id)} of={displayName(m)} isSmall>{w.remove}</Action>}</td>
 						</tr>
 					))}</tbody>
 				</table>
@@ -89,12 +89,12 @@ export function MemberPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 	const w = useWords();
 	const linkTo = useChangeLink(), history = useHistory(status), held = listHeld(useWorkloads(), id);
 	const m = status.members.find((x) => x.peer_id === id);
-	const explain = useAsk('node.explain', 3000, { peer: id }).data?.peer;
+	const explain = usePolling('node.explain', 3000, { peer: id }).data?.peer;
 	const events = history.events.filter((e) => (e.kind === 'state' ? e.by[0] === id : e.peer_id === id || e.previous === id));
 	const to = Date.parse(status.generated_at), { from } = history;
 
 	if (!m) return <><h1>{w.isStranger(<b>{nameOf(id)}</b>)}</h1><p class="lead"><code>{id}</code></p></>;
-	const name = calls(m), say = m.drained_at ? w.isLetGo : m.state === 'self' ? w.isThis : m.state === 'online' ? w.isUp : w.isAway;
+	const name = displayName(m), say = m.drained_at ? w.isLetGo : m.state === 'self' ? w.isThis : m.state === 'online' ? w.isUp : w.isAway;
 	const facts = [
 		[w.id, <code>{m.peer_id}</code>],
 		[w.seen, seen(m, to, w)],

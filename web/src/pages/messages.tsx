@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Messages and files: with whom there is a conversation, what is under way, and what was given up. */
+/** The overview of messages and files: conversations, transfers in progress, and undeliverable messages. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Letter, Status } from '../answers';
-import { useAsk } from '../ask';
-import { type Mail, sideOf, useMail } from '../mail';
-import { calls, nameOf } from '../names';
+import type { Message, Status } from '../answers';
+import { usePolling } from '../polling';
+import { type Messaging, sideOf, useMessaging } from '../messaging';
+import { displayName, nameOf } from '../names';
 import { focus, Section } from '../parts';
-import { amount, around, FILE_TOPIC, linesOf, offerOf, plain } from '../talk';
+import { amount, around, FILE_TOPIC, linesOf, offerOf, plain } from '../conversation';
 import { compareText } from '../servers';
 import { faultText, useWords, type Words } from '../words';
-import { Gist, Standing } from './talk';
+import { Preview, DeliveryStatus } from './conversation';
 
 const ROWS_AT_FIRST = 20;
-const SEARCHES_MAX = 10; // one after the other, each over some thousand messages; then somebody has to want more
-const age = (status: Status, m: Letter, w: Words): string => w.span(Math.max(0, Date.parse(status.generated_at) - Date.parse(m.created_at)));
+const SEARCHES_MAX = 10; // consecutive search requests before the user must ask for more
+const age = (status: Status, m: Message, w: Words): string => w.span(Math.max(0, Date.parse(status.generated_at) - Date.parse(m.created_at)));
 
-/** Whatever is typed here is looked for in all messages, or in those with one server. */
+/** Searches all messages, or those exchanged with one server. */
 function Find({ text = '' }: { text?: string }): JSX.Element {
 	const w = useWords();
 	const [typed, setTyped] = useState(text);
@@ -32,19 +32,19 @@ function Find({ text = '' }: { text?: string }): JSX.Element {
 	);
 }
 
-function Found({ mail, text, status }: { mail: Mail; text: string; status: Status }): JSX.Element {
+function Found({ messaging, text, status }: { messaging: Messaging; text: string; status: Status }): JSX.Element {
 	const w = useWords();
-	const [found, setFound] = useState<{ letters: Letter[]; next: number | null } | null>(null);
-	const look = async (letters: Letter[], from: number): Promise<void> => {
+	const [found, setFound] = useState<{ letters: Message[]; next: number | null } | null>(null);
+	const scheduleRefresh = async (letters: Message[], from: number): Promise<void> => {
 		let next: number | null = from;
 		for (let i = 0, count = letters.length; i < SEARCHES_MAX && next !== null && letters.length === count; i++) {
-			const page: { messages: Letter[]; next: number | null } = await mail.wire.ask('msg.list', { talk: true, text, preview: 2000, before: next });
+			const page: { messages: Message[]; next: number | null } = await messaging.wire.ask('msg.list', { talk: true, text, preview: 2000, before: next });
 			letters = [...letters, ...page.messages];
 			next = page.next;
 		}
 		setFound({ letters, next });
 	};
-	useEffect(() => { void look([], 0).catch(() => undefined); }, [text]);
+	useEffect(() => { void scheduleRefresh([], 0).catch(() => undefined); }, [text]);
 	if (!found) return <p class="lead">{w.loading}</p>;
 	return (
 		<>
@@ -60,18 +60,18 @@ function Found({ mail, text, status }: { mail: Mail; text: string; status: Statu
 					);
 				})}</tbody></table>
 			) : <p class="soft">{w.talk.foundNone}</p>}
-			{found.next === null ? null : <button type="button" class="more" onClick={() => { void look(found.letters, found.next ?? 0).catch(() => undefined); }}>{w.talk.further}</button>}
+			{found.next === null ? null : <button type="button" class="more" onClick={() => { void scheduleRefresh(found.letters, found.next ?? 0).catch(() => undefined); }}>{w.talk.further}</button>}
 		</>
 	);
 }
 
-function Talks({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
+function Talks({ messaging, status }: { messaging: Messaging; status: Status }): JSX.Element {
 	const w = useWords();
 	const [all, setAll] = useState(false);
-	const spoke = new Set(mail.talks.map(sideOf));
-	const silent = [...mail.groups.map((g) => g.id), ...status.members.filter((m) => m.state !== 'self').map((m) => m.peer_id),
-		...mail.contacts.filter((x) => !x.blocked).map((x) => x.peer_id)].filter((id) => !spoke.has(id));
-	const rows = [...mail.talks.map((t) => ({ id: sideOf(t), unread: t.unread, last: t.last })), ...silent.sort((a, b) => compareText(nameOf(a), nameOf(b))).map((id) => ({ id, unread: 0, last: null }))];
+	const spoke = new Set(messaging.talks.map(sideOf));
+	const silent = [...messaging.groups.map((g) => g.id), ...status.members.filter((m) => m.state !== 'self').map((m) => m.peer_id),
+		...messaging.contacts.filter((x) => !x.blocked).map((x) => x.peer_id)].filter((id) => !spoke.has(id));
+	const rows = [...messaging.talks.map((t) => ({ id: sideOf(t), unread: t.unread, last: t.last })), ...silent.sort((a, b) => compareText(nameOf(a), nameOf(b))).map((id) => ({ id, unread: 0, last: null }))];
 	if (!rows.length) return <p class="soft">{w.talk.alone}</p>;
 	return (
 		<>
@@ -80,7 +80,7 @@ function Talks({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
 				<tbody>{rows.slice(0, all ? rows.length : ROWS_AT_FIRST).map((t) => (
 					<tr key={t.id} class={t.unread ? 'unread' : ''}>
 						<th scope="row"><a href={`#/talk/${t.id}`}>{nameOf(t.id)}</a></th>
-						<td class="gist">{t.unread ? <i>{w.talk.isNew(t.unread)}</i> : null}{t.last ? <Gist letter={t.last} /> : null}</td>
+						<td class="gist">{t.unread ? <i>{w.talk.isNew(t.unread)}</i> : null}{t.last ? <Preview letter={t.last} /> : null}</td>
 						<td class="n soft">{t.last ? age(status, t.last, w) : ''}</td>
 					</tr>
 				))}</tbody>
@@ -93,14 +93,14 @@ function Talks({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
 	);
 }
 
-function Files({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
+function Files({ messaging, status }: { messaging: Messaging; status: Status }): JSX.Element {
 	const w = useWords();
 	const [count, setCount] = useState(ROWS_AT_FIRST);
-	const page = useAsk('msg.list', 15_000, { topic: FILE_TOPIC, limit: Math.min(500, count * 2), preview: 500 }, mail.turn).data;
+	const page = usePolling('msg.list', 15_000, { topic: FILE_TOPIC, limit: Math.min(500, count * 2), preview: 500 }, messaging.turn).data;
 	const lines = page ? linesOf([...page.messages].reverse()).filter((x) => x.offer).reverse() : [];
 	if (!lines.length) return <></>;
 	return (
-		<Section title={w.talk.files} about={w.talk.filesAbout(calls(status.node))}>
+		<Section title={w.talk.files} about={w.talk.filesAbout(displayName(status.node))}>
 			<table class="letters files">
 				<thead><tr><th scope="col">{w.talk.fileCol}</th><th scope="col">{w.talk.stateCol}</th><th scope="col" class="n hide">{w.talk.sizeCol}</th><th scope="col" class="n">{w.talk.whenCol}</th></tr></thead>
 				<tbody>{lines.slice(0, count).map((line) => {
@@ -108,7 +108,7 @@ function Files({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
 					return (
 						<tr key={m.number}>
 							<th scope="row" class="wrap"><bdi>{line.offer?.name}</bdi> <small>{m.direction === 'out' ? w.talk.to(who) : w.talk.from(who)}</small></th>
-							<td class="wrap"><Standing line={line} status={status} /></td>
+							<td class="wrap"><DeliveryStatus line={line} status={status} /></td>
 							<td class="n hide">{amount(line.offer?.size ?? 0)}</td>
 							<td class="n soft">{age(status, m, w)}</td>
 						</tr>
@@ -120,35 +120,36 @@ function Files({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
 	);
 }
 
-/** Sends it once more. One whose time is over is written anew, and the old one goes when that is kept. */
-async function sendAgain(mail: Mail, m: Letter): Promise<void> {
+/** Retries a message. An expired one is sent as a new message, and the old one is deleted after the new one is
+ * stored. */
+async function sendAgain(messaging: Messaging, m: Message): Promise<void> {
 	if (m.direction === 'in' || Date.parse(m.expires_at) > Date.now()) { // a received one goes to its handler again
-		await mail.wire.ask('msg.retry', { ids: [m.id] });
+		await messaging.wire.ask('msg.retry', { ids: [m.id] });
 		return;
 	}
-	const { message: old } = await mail.wire.ask('msg.get', { id: String(m.number) });
+	const { message: old } = await messaging.wire.ask('msg.get', { id: String(m.number) });
 	const body = old.body_base64 === undefined ? { body: old.body ?? '' } : { body_base64: old.body_base64 };
-	const { failed } = await mail.wire.ask('msg.send', { to: [m.peer_id], type: old.type, receipt: true, ...body, ...(old.topic ? { topic: old.topic } : {}) });
+	const { failed } = await messaging.wire.ask('msg.send', { to: [m.peer_id], type: old.type, receipt: true, ...body, ...(old.topic ? { topic: old.topic } : {}) });
 	if (failed[0]) throw new Error(failed[0].reason);
-	await mail.wire.ask('msg.drop', { ids: [m.id] });
+	await messaging.wire.ask('msg.drop', { ids: [m.id] });
 }
 
-function Dead({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
+function Dead({ messaging, status }: { messaging: Messaging; status: Status }): JSX.Element {
 	const w = useWords();
 	const [limit, setLimit] = useState(ROWS_AT_FIRST), [asked, setAsked] = useState<{ id: string; isDrop: boolean } | null>(null), [wrong, setWrong] = useState('');
-	const page = useAsk('msg.list', 15_000, { dead: true, limit }, mail.turn).data;
+	const page = usePolling('msg.list', 15_000, { dead: true, limit }, messaging.turn).data;
 	if (!page?.messages.length) return <></>;
-	const act = async (m: Letter, isDrop: boolean): Promise<void> => {
+	const act = async (m: Message, isDrop: boolean): Promise<void> => {
 		setAsked(null);
 		setWrong('');
 		try {
-			await (isDrop ? mail.wire.ask('msg.drop', { ids: [m.id] }) : sendAgain(mail, m));
+			await (isDrop ? messaging.wire.ask('msg.drop', { ids: [m.id] }) : sendAgain(messaging, m));
 		} catch (e) {
 			setWrong(e instanceof Error ? w.talk.why[e.message] ?? e.message : String(e));
 		}
-		mail.refresh();
+		messaging.refresh();
 	};
-	const question = (m: Letter, isDrop: boolean): JSX.Element => (
+	const question = (m: Message, isDrop: boolean): JSX.Element => (
 		<div class="ask" role="alertdialog">
 			<span>{(isDrop ? w.talk.askDrop : w.talk.askAgain)(<b>{nameOf(m.peer_id)}</b>)}</span>
 			<button type="button" class="go" ref={focus} onClick={() => { void act(m, isDrop); }}>{isDrop ? w.talk.doDrop : w.talk.doAgain}</button>
@@ -163,7 +164,7 @@ function Dead({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
 					<th scope="row">{nameOf(m.peer_id)}</th>
 					<td class="wrap">
 						<div class="fate">
-							<span>{m.topic && !offerOf(m) ? <span class="soft">{m.topic} </span> : null}<Gist letter={{ ...m, direction: 'in' }} />
+							<span>{m.topic && !offerOf(m) ? <span class="soft">{m.topic} </span> : null}<Preview letter={{ ...m, direction: 'in' }} />
 								<small class="bad">{w.talk.gaveUp(w.talk.why[m.reason ?? ''] ?? m.reason ?? '', m.tries, age(status, m, w))}</small></span>
 							<span>
 								<button type="button" class="small" onClick={() => { setAsked({ id: m.id, isDrop: false }); }}>{w.talk.again}</button>{' '}
@@ -180,22 +181,22 @@ function Dead({ mail, status }: { mail: Mail; status: Status }): JSX.Element {
 }
 
 export function MessagesPage({ status, text }: { status: Status; text: string }): JSX.Element {
-	const w = useWords(), mail = useMail();
-	const queue = useAsk('msg.queue', 15_000, {}, mail?.turn).data?.peers.filter((p) => p.waiting && !p.reached) ?? [];
-	useEffect(() => { mail?.look(); }, [mail]); // groups and contacts come without news
-	if (!mail) return <></>;
-	if (mail.refused) return <><h1>{w.nav.messages}</h1><p class="lead">{mail.refused.reason === 'permission_denied' ? w.talk.notAllowed : faultText(w, mail.refused)}</p></>;
-	const fresh = mail.talks.filter((t) => t.unread), names = fresh.slice(0, 3).map((t) => nameOf(sideOf(t))).join(fresh.length === 2 ? w.and : ', ') + (fresh.length > 3 ? ' …' : '');
+	const w = useWords(), messaging = useMessaging();
+	const queue = usePolling('msg.queue', 15_000, {}, messaging?.turn).data?.peers.filter((p) => p.waiting && !p.reached) ?? [];
+	useEffect(() => { messaging?.scheduleRefresh(); }, [messaging]); // changes of groups and contacts produce no events
+	if (!messaging) return <></>;
+	if (messaging.refused) return <><h1>{w.nav.messages}</h1><p class="lead">{messaging.refused.reason === 'permission_denied' ? w.talk.notAllowed : faultText(w, messaging.refused)}</p></>;
+	const fresh = messaging.talks.filter((t) => t.unread), names = fresh.slice(0, 3).map((t) => nameOf(sideOf(t))).join(fresh.length === 2 ? w.and : ', ') + (fresh.length > 3 ? ' …' : '');
 	return (
 		<>
 			<h1>{fresh.length ? w.talk.unread(fresh.reduce((sum, t) => sum + t.unread, 0), names) : w.talk.allRead}</h1>
 			<p class="lead">{queue.length ? queue.slice(0, 5).map((p) => w.talk.waitFor(p.waiting, <b>{nameOf(p.peer_id)}</b>)) : w.talk.lead}</p>
 			<Find key={text} text={text} />
-			{text ? <Found mail={mail} text={text} status={status} /> : (
+			{text ? <Found messaging={messaging} text={text} status={status} /> : (
 				<>
-					<Talks mail={mail} status={status} />
-					<Dead mail={mail} status={status} />
-					<Files mail={mail} status={status} />
+					<Talks messaging={messaging} status={status} />
+					<Dead messaging={messaging} status={status} />
+					<Files messaging={messaging} status={status} />
 				</>
 			)}
 		</>

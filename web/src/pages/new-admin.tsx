@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A further admin: a key and a proof, in a bundle that is saved as a file. */
+/** Creates an admin: a key and a proof, saved as a bundle file. */
 import type { JSX, RefObject } from 'preact';
 import { useContext, useEffect, useRef, useState } from 'preact/hooks';
 import { createdAdmins } from '../admins';
 import type { Id, Status } from '../answers';
-import { DoorContext } from '../ask';
+import { BackendContext } from '../polling';
 import { idOf, newKeyPair, now, publicKeyText, SECOND } from '../canon';
 import { quote } from '../commands';
-import type { Admin } from '../door';
-import { ByHand, Command } from '../parts';
+import type { Admin } from '../backend';
+import { EquivalentCommand, Command } from '../parts';
 import { bundleFile } from '../remote';
 import { makeProof } from '../signed';
 import { useWords } from '../words';
@@ -16,9 +16,9 @@ import { SystemKey } from './system-key';
 
 export const YEAR = 365;
 const PROOF_SLACK = 300n * SECOND; // other clocks may be behind
-const PASSPHRASE_MIN = 8; // as p2posctl wants it
+const PASSPHRASE_MIN = 8; // as in p2posctl
 
-/** How long a proof is to hold. */
+/** Whether the text is a valid number of days for a proof. */
 export const isDays = (text: string): boolean => /^[1-9]\d{0,3}$/.test(text);
 export function Days({ days, setDays }: { days: string; setDays: (days: string) => void }): JSX.Element {
 	const w = useWords();
@@ -32,7 +32,7 @@ export function NewPassphrase({ input }: { input: RefObject<HTMLInputElement | n
 
 export function NewAdminPage({ status }: { status: Status }): JSX.Element {
 	const w = useWords();
-	const admin = useContext(DoorContext)?.admin;
+	const admin = useContext(BackendContext)?.admin;
 	const passphrase = useRef<HTMLInputElement>(null);
 	const [days, setDays] = useState(String(YEAR));
 	const [made, setMade] = useState<{ id: Id; file: string } | null>(null);
@@ -65,10 +65,10 @@ export function NewAdminPage({ status }: { status: Status }): JSX.Element {
 			<p class="lead">{w.newAdminLead}{admin ? null : <> {w.typeSystem}</>}</p>
 			{admin ? <Days {...{ days, setDays }} /> : null}
 			{admin && isDays(days) ? make(admin) : null}
-			<ByHand isOnly={!admin}>
+			<EquivalentCommand isOnly={!admin}>
 				<Command>{`p2posctl admin new --cluster ${quote(cluster)} --system-key @system.key --out alice`}</Command>
 				{admin ? <Command>{`p2posctl admin bundle --admin-key @alice/admin.key --system-pubkey ${publicKeyText(admin.system)}${admin.bootstrap ? ` --bootstrap ${quote(admin.bootstrap)}` : ''} --out alice.bundle`}</Command> : null}
-			</ByHand>
+			</EquivalentCommand>
 		</>
 	);
 }

@@ -3,11 +3,11 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useState } from 'preact/hooks';
 import type { Id, Method, Params, Status } from '../answers';
-import { DoorContext, useAsk, useMayOperate } from '../ask';
+import { BackendContext, usePolling, useMayOperate } from '../polling';
 import { quote } from '../commands';
 import { predictImpact, readyStandbys } from '../health';
-import { calls, learn, nameOf } from '../names';
-import { ByHand, Command } from '../parts';
+import { displayName, learn, nameOf } from '../names';
+import { EquivalentCommand, Command } from '../parts';
 import { compareText, endpoint } from '../servers';
 import { faultText, useWords } from '../words';
 import { useWorkloads } from '../workloads';
@@ -26,14 +26,14 @@ interface ConfirmProps {
 /** The button that performs an operation, if this page has the right to, and the command that does the same. */
 function Confirm({ label, method, params, server, command, status, onDone }: ConfirmProps): JSX.Element {
 	const w = useWords();
-	const door = useContext(DoorContext), mayOperate = useMayOperate();
+	const backend = useContext(BackendContext), mayOperate = useMayOperate();
 	const [isBusy, setBusy] = useState(false), [failure, setFailure] = useState<unknown>(null);
-	const target = server ?? status.node.peer_id, isPossible = mayOperate === true && (target === status.node.peer_id || door?.askAt !== undefined);
+	const target = server ?? status.node.peer_id, isPossible = mayOperate === true && (target === status.node.peer_id || backend?.askAt !== undefined);
 	const run = (): void => {
-		if (!door) return;
+		if (!backend) return;
 		setBusy(true);
 		setFailure(null);
-		(door.askAt?.(target, method, params) ?? door.ask(method, params)).then(onDone, setFailure).finally(() => { setBusy(false); });
+		(backend.askAt?.(target, method, params) ?? backend.ask(method, params)).then(onDone, setFailure).finally(() => { setBusy(false); });
 	};
 	if (mayOperate === null) return <p class="lead">{w.loading}</p>;
 	return (
@@ -41,7 +41,7 @@ function Confirm({ label, method, params, server, command, status, onDone }: Con
 			{isPossible ? <p class="buttons"><button type="button" class="go" disabled={isBusy} onClick={run}>{isBusy ? w.ops.working : label}</button><a class="button" href="#/">{w.ops.cancel}</a></p>
 				: <p class="lead spaced">{mayOperate ? w.ops.otherServer : w.ops.notPermitted}</p>}
 			{failure ? <p class="alert" role="alert">{faultText(w, failure)}</p> : null}
-			<ByHand about={server ? w.ops.runOn(nameOf(server)) : w.ops.runAnywhere}><Command>{command}</Command></ByHand>
+			<EquivalentCommand about={server ? w.ops.runOn(nameOf(server)) : w.ops.runAnywhere}><Command>{command}</Command></EquivalentCommand>
 		</>
 	);
 }
@@ -66,8 +66,8 @@ export function MovePage({ status, name, to }: { status: Status; name: string; t
 	const w = useWords();
 	const { services, leases } = useWorkloads(), service = services.find((s) => s.service === name), lease = leases.find((l) => l.name === name);
 	const holder = (service ?? lease)?.holder ?? null;
-	const standbys = service ? readyStandbys(service).sort((a, b) => b.priority - a.priority || compareText(calls(a), calls(b))).map((c) => c.peer_id) : lease?.standbys ?? [];
-	// The choice is fixed when the page opens, so that it does not change under the reader's hand.
+	const standbys = service ? readyStandbys(service).sort((a, b) => b.priority - a.priority || compareText(displayName(a), displayName(b))).map((c) => c.peer_id) : lease?.standbys ?? [];
+	// The choice is fixed when the page opens, so that it does not change while the user reads it.
 	const [from] = useState(holder), [target, setTarget] = useState(to || (standbys[0] ?? ''));
 	if (!service && !lease) return <Outcome>{w.ops.unknownService(name)}</Outcome>;
 	if (holder === target && service?.state !== 'starting') return <Outcome>{service?.state === 'failing' ? w.ops.problems.failing(name) : w.ops.runsOn(name, nameOf(target))}</Outcome>;
@@ -117,7 +117,7 @@ export function DrainPage({ status, id, verb }: { status: Status; id: Id; verb: 
 	const member = status.members.find((m) => m.peer_id === id), text = w.ops.draining[verb];
 	const held = predictImpact(useWorkloads(), [id]).map((x) => x.name);
 	if (!member) return <Outcome>{w.isStranger(nameOf(id))}</Outcome>;
-	const name = calls(member), { quorum } = status.cluster;
+	const name = displayName(member), { quorum } = status.cluster;
 	if (Boolean(member.drained_at) === (verb === 'drain')) return <Outcome lead={verb === 'drain' ? w.ops.stillHolds(held) : ''}>{text.done(name)}</Outcome>;
 	// Other drained servers may stop at any time, so they do not count.
 	const remaining = status.members.filter((m) => m.peer_id !== id && m.state !== 'offline' && !m.drained_at).length;
@@ -133,7 +133,7 @@ export function DrainPage({ status, id, verb }: { status: Status; id: Id; verb: 
 
 export function RejectPage({ status, id }: { status: Status; id: Id }): JSX.Element {
 	const w = useWords();
-	const pending = useAsk('member.pending', 2000).data?.pending, request = pending?.find((p) => p.peer_id === id);
+	const pending = usePolling('member.pending', 2000).data?.pending, request = pending?.find((p) => p.peer_id === id);
 	const [isDone, setDone] = useState(false);
 	learn(pending ?? []);
 	if (isDone) return <Outcome>{w.ops.rejected(nameOf(id))}</Outcome>;
@@ -142,7 +142,7 @@ export function RejectPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 	return (
 		<>
 			<h1>{w.ops.rejectQuestion(nameOf(id))}</h1>
-			<p class="lead">{w.ops.rejectEffect(calls(status.node))}</p>
+			<p class="lead">{w.ops.rejectEffect(displayName(status.node))}</p>
 			<dl><div><dt>{w.id}</dt><dd><code>{id}</code></dd></div>{request.address ? <div><dt>{w.address}</dt><dd>{endpoint(request.address)}</dd></div> : null}</dl>
 			<Confirm label={w.ops.rejectNow} method="member.reject" params={{ peer: id }} server={status.node.peer_id} status={status}
 				command={`p2posctl member reject ${quote(id)}`} onDone={() => { setDone(true); }} />

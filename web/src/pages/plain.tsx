@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a node tells that lacks /p2pos/ask/1.0.0: its list, which is verified, and who it takes for up, which is its word. */
+/** The status of a node without /p2pos/ask/1.0.0: its snapshot, which is verified, and the members that it reports
+ * online, which cannot be verified. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { short } from '../names';
@@ -23,17 +24,17 @@ export function PlainPage({ remote }: { remote: Remote }): JSX.Element {
 	const up = members.filter((id) => records.get(id)?.reachability === 'online').length;
 	return (
 		<>
-			<h1>{told.list ? w.door.plainHead(up, members.length) : w.door.plainNone}</h1>
-			<p class="lead">{w.door.plainLead}</p>
+			<h1>{told.list ? w.remote.plainHead(up, members.length) : w.remote.plainNone}</h1>
+			<p class="lead">{w.remote.plainLead}</p>
 			<table class="members">
-				<thead><tr><th scope="col">{w.server}</th><th scope="col">{w.seen}</th><th scope="col" class="hide">{w.door.seenBy}</th></tr></thead>
+				<thead><tr><th scope="col">{w.server}</th><th scope="col">{w.seen}</th><th scope="col" class="hide">{w.remote.seenBy}</th></tr></thead>
 				<tbody>
 					{members.map((id) => {
 						const r = records.get(id), isUp = r?.reachability === 'online', at = Date.parse(r?.last_seen_at ?? '');
 						return (
 							<tr key={id} class={isUp ? '' : 'missed'}>
 								<th scope="row"><b>{short(id)}</b></th>
-								<td class="seen">{isUp ? w.door.online : at > 0 ? w.awayFor(w.span(Math.max(0, Date.now() - at))) : w.never}</td>
+								<td class="seen">{isUp ? w.remote.online : at > 0 ? w.awayFor(w.span(Math.max(0, Date.now() - at))) : w.never}</td>
 								<td class="soft hide">{r?.observed_by ? short(r.observed_by) : ''}</td>
 							</tr>
 						);

@@ -1,41 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-/** An admin's proof gives way to one that lasts longer: the same key, signed for once more by the system key. Also when the old one has ended, and no server lets the page in. */
+/** Renews an admin proof: the system key signs a longer period for the same admin key. This also works after the
+ * proof has expired, when no server accepts the page. */
 import type { JSX } from 'preact';
 import { useContext, useRef, useState } from 'preact/hooks';
 import { daysLeft } from '../admins';
 import type { Status } from '../answers';
-import { DoorContext } from '../ask';
+import { BackendContext } from '../polling';
 import { instant, now, SECOND } from '../canon';
-import type { Admin, Door } from '../door';
-import { useHeld } from '../lists';
-import { ByHand, Command, Section } from '../parts';
-import { publish, readList } from '../publish';
+import type { Admin, Backend } from '../backend';
+import { useCurrentSnapshot } from '../snapshots';
+import { EquivalentCommand, Command, Section } from '../parts';
+import { publish, readSnapshot } from '../publish';
 import { makeProof, peersOf } from '../signed';
 import { faultText, useWords } from '../words';
 import { Days, isDays, NewPassphrase, YEAR } from './new-admin';
 import { SystemKey } from './system-key';
 
-/** `status` is null while no server is asked. */
+/** `status` is null while no server is connected. */
 export function RenewPage({ status }: { status: Status | null }): JSX.Element {
 	const w = useWords();
-	const door = useContext(DoorContext), admin = door?.admin;
+	const backend = useContext(BackendContext), admin = backend?.admin;
 	const [, redraw] = useState(0);
 	const until = admin?.proof.valid_to ?? status?.cluster.admin_proof?.valid_to;
 	if (!until) return <p class="lead">{w.loading}</p>;
 	return (
 		<>
 			<h1>{w.renewHead(daysLeft({ valid_to: until }, Date.now()), until.slice(0, 10))}</h1>
-			{door && admin?.isRenewed ? <Rest {...{ door, admin }} isIn={status !== null} /> : (
+			{backend && admin?.isRenewed ? <NextSteps {...{ backend, admin }} isIn={status !== null} /> : (
 				<>
 					<p class="lead">{w.renewLead}{admin ? null : <> {w.typeSystem}</>}</p>
 					{admin ? <Form admin={admin} done={() => { redraw((n) => n + 1); }} /> : null}
 				</>
 			)}
 			{admin?.isRenewed ? null : (
-				<ByHand isOnly={!admin}>
+				<EquivalentCommand isOnly={!admin}>
 					<Command>p2posctl admin proof renew @admin.proof --system-key @system.key --out admin.proof</Command>
 					<Command>{`p2posctl member rollback 0 --admin-key @admin.key${status && status.node.state !== 'healthy' ? ' --force' : ''}`}</Command>
-				</ByHand>
+				</EquivalentCommand>
 			)}
 		</>
 	);
@@ -57,10 +58,11 @@ function Form({ admin, done }: { admin: Admin; done: () => void }): JSX.Element 
 	);
 }
 
-/** What is left to do then: the bundle is saved with it, and the list in force has to carry it, or it keeps the end of the old one. */
-function Rest({ door, admin, isIn }: { door: Door; admin: Admin; isIn: boolean }): JSX.Element {
+/** The steps after a renewal: saving the bundle, and signing the snapshot again, because it still contains the old
+ * proof. */
+function NextSteps({ backend, admin, isIn }: { backend: Backend; admin: Admin; isIn: boolean }): JSX.Element {
 	const w = useWords();
-	const held = useHeld();
+	const held = useCurrentSnapshot();
 	const [busy, setBusy] = useState(false), [isSigned, setSigned] = useState(false), [failed, setFailed] = useState<unknown>(null);
 	const lacksIt = !isSigned && held?.issuer_peer_id === admin.id && held.admin_proof.sig !== admin.proof.sig;
 	const act = (what: () => Promise<void>) => (e: Event): void => {
@@ -70,8 +72,8 @@ function Rest({ door, admin, isIn }: { door: Door; admin: Admin; isIn: boolean }
 		what().catch(setFailed).finally(() => { setBusy(false); });
 	};
 	const sign = act(async () => {
-		const base = await readList(door, admin);
-		await publish(door, admin, base, peersOf(base));
+		const base = await readSnapshot(backend, admin);
+		await publish(backend, admin, base, peersOf(base));
 		setSigned(true);
 	});
 	return (
@@ -81,7 +83,7 @@ function Rest({ door, admin, isIn }: { door: Door; admin: Admin; isIn: boolean }
 					<p class="lead">{w.signAgainLead(held.admin_proof.valid_to.slice(0, 10))}</p>
 					<p class="buttons"><button type="button" class="go" disabled={busy} onClick={sign}>{busy ? w.publishing : w.signAgain}</button></p>
 				</>
-			) : isSigned ? <p class="lead">{w.signedAgain}</p> : isIn ? null : <p class="lead">{w.door.lookingLead}</p>}
+			) : isSigned ? <p class="lead">{w.signedAgain}</p> : isIn ? null : <p class="lead">{w.remote.lookingLead}</p>}
 			{failed ? <p class="alert" role="alert">{faultText(w, failed)}</p> : null}
 			<SaveBundle admin={admin} title={w.saveBundle} lead={w.saveAgain} isPrimary={!lacksIt} />
 		</>

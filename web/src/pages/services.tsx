@@ -3,7 +3,7 @@
 import type { JSX } from 'preact';
 import type { Candidate, Service, Status } from '../answers';
 import { findProblem, type LeaseRow, readyStandbys } from '../health';
-import { calls, nameOf } from '../names';
+import { displayName, nameOf } from '../names';
 import { Action, Section } from '../parts';
 import { compareText } from '../servers';
 import { useWords } from '../words';
@@ -25,7 +25,7 @@ function Controls({ s, isSmall }: { s: Service; isSmall: boolean }): JSX.Element
 
 function ServiceRow({ s, now }: { s: Service; now: number }): JSX.Element {
 	const w = useWords();
-	const standbys = readyStandbys(s).map(calls), [last] = s.failovers, problem = findProblem(s);
+	const standbys = readyStandbys(s).map(displayName), [last] = s.failovers, problem = findProblem(s);
 	return (
 		<tr>
 			<th scope="row" class="wrap"><a href={`#/service/${s.service}`}><b>{s.service}</b></a>{s.summary ? <small class="hide"><bdi>{s.summary}</bdi></small> : null}</th>
@@ -78,11 +78,11 @@ function CandidateRow({ s, c }: { s: Service; c: Candidate }): JSX.Element {
 	const isReady = readyStandbys(s).includes(c), level = !c.online || c.state === 'stuck' ? 'critical' : isReady || c.state === 'running' ? '' : 'warning';
 	return (
 		<tr>
-			<th scope="row"><a href={`#/member/${c.peer_id}`}><b>{calls(c)}</b></a></th>
-			<td class={`wrap ${level}`}>{c.online ? w.ops.candidateStates[c.state] ?? c.state : w.door.offline}{c.online && c.reason ? <small><bdi>{c.reason}</bdi></small> : null}</td>
+			<th scope="row"><a href={`#/member/${c.peer_id}`}><b>{displayName(c)}</b></a></th>
+			<td class={`wrap ${level}`}>{c.online ? w.ops.candidateStates[c.state] ?? c.state : w.remote.offline}{c.online && c.reason ? <small><bdi>{c.reason}</bdi></small> : null}</td>
 			<td class="n soft hide">{c.priority}</td>
 			<td class="soft wrap hide"><bdi>{s.definitions_differ ? c.summary : ''}</bdi></td>
-			<td class="n">{isReady && s.holder && !s.paused ? <Action to={`move/${s.service}/${c.peer_id}`} of={calls(c)} isSmall>{w.ops.moveHere}</Action> : null}</td>
+			<td class="n">{isReady && s.holder && !s.paused ? <Action to={`move/${s.service}/${c.peer_id}`} of={displayName(c)} isSmall>{w.ops.moveHere}</Action> : null}</td>
 		</tr>
 	);
 }
@@ -116,7 +116,7 @@ export function ServicePage({ status, name }: { status: Status; name: string }):
 	if (!s) return <h1>{w.ops.unknownService(name)}</h1>;
 	const problem = findProblem(s), isRunning = s.state === 'running' && s.holder;
 	const cause = w.diagnoses ? w.ops.vacancies[status.lease_status?.without_holder.find((v) => v.lease === name)?.reason_code ?? ''] : s.reason && w.ops.because(s.reason);
-	const candidates = [...s.candidates].sort((a, b) => Number(b.peer_id === s.holder) - Number(a.peer_id === s.holder) || compareText(calls(a), calls(b)));
+	const candidates = [...s.candidates].sort((a, b) => Number(b.peer_id === s.holder) - Number(a.peer_id === s.holder) || compareText(displayName(a), displayName(b)));
 	return (
 		<>
 			<h1><i class={s.level}>{w.ops.levels[s.state === 'no_holder' ? 'no_holder' : s.level]}</i> {isRunning ? w.ops.runsOn(name, s.holder_name ?? nameOf(isRunning)) : w.ops.problems[problem ?? 'other'](name)}</h1>

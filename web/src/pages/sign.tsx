@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A change that an admin signs in the page: on top of the list in force, verified, and never over what somebody else changed meanwhile. */
+/** Signs a change in the page. It builds on the verified current snapshot, and never overwrites a concurrent change. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Id, Plan, Status } from '../answers';
-import { useAsk } from '../ask';
-import type { Admin, Door } from '../door';
-import { applied, difference, type Difference, type Draft, draftLink, isGrave, majority, toggled } from '../draft';
-import { calls, nameOf, short } from '../names';
-import { ByHand } from '../parts';
-import { Overtaken, publish, readCurrent, readList } from '../publish';
-import { type List, peersOf } from '../signed';
+import { usePolling } from '../polling';
+import type { Admin, Backend } from '../backend';
+import { applied, difference, type Difference, type Draft, draftLink, needsConfirmation, majority, toggled } from '../draft';
+import { displayName, nameOf, short } from '../names';
+import { EquivalentCommand } from '../parts';
+import { ConcurrentChange, publish, readCurrent, readSnapshot } from '../publish';
+import { type Snapshot, peersOf } from '../signed';
 import { faultText, useWords } from '../words';
 import { Effect, People } from './effect';
 
 interface SigningProps {
-	door: Door;
+	backend: Backend;
 	admin: Admin;
 	draft: Draft;
 	plan: Plan;
@@ -24,25 +24,25 @@ interface SigningProps {
 	command: JSX.Element;
 }
 
-export function Signing({ door, admin, draft, plan, status, question, done, command }: SigningProps): JSX.Element {
+export function Signing({ backend, admin, draft, plan, status, question, done, command }: SigningProps): JSX.Element {
 	const w = useWords();
-	/** The list that the page began with, and the one in force: only what the system key vouches for is changed. */
-	const [lists, setLists] = useState<{ first: List | null; held: List | null; wanted: Id[] } | null>(null);
+	/** The snapshot at the time the page opened, and the current one. Both are verified with the system key. */
+	const [lists, setLists] = useState<{ first: Snapshot | null; held: Snapshot | null; wanted: Id[] } | null>(null);
 	const [failed, setFailed] = useState<unknown>(null);
 	const [busy, setBusy] = useState(false);
 	const [typed, setTyped] = useState('');
-	const [took, setTook] = useState<List | null>(null);
-	/** Read again when the list changes, and until it could be read. */
+	const [took, setTook] = useState<Snapshot | null>(null);
+	/** Reload when the snapshot changes, and keep retrying until the first load succeeds. */
 	const when = lists ? status.cluster.snapshot?.hash : status.generated_at;
 
 	useEffect(() => {
 		const read = async (): Promise<void> => {
-			const held = await readCurrent(door, admin), wanted = draft.back ? peersOf(await readList(door, admin, draft.back)) : [];
+			const held = await readCurrent(backend, admin), wanted = draft.back ? peersOf(await readSnapshot(backend, admin, draft.back)) : [];
 			setLists((was) => ({ first: was ? was.first : held, held, wanted }));
 			setFailed(null);
 		};
 		read().catch(setFailed);
-	}, [door, admin, when, draft.back]);
+	}, [backend, admin, when, draft.back]);
 
 	if (!lists) return failed ? <><h1>{question}</h1><p class="alert" role="alert">{faultText(w, failed)}</p></> : <p class="lead">{w.loading}</p>;
 	const { first, held, wanted } = lists, before = peersOf(held), after = applied(before, draft, wanted), own = difference(before, after);
@@ -51,29 +51,29 @@ export function Signing({ door, admin, draft, plan, status, question, done, comm
 		...plan, ...own, members: { before: size, after: after.length }, quorum: { before: majority(size), after: majority(after.length) },
 	};
 	const theirs = difference(peersOf(first), before);
-	if (!own.added.length && !own.removed.length) return <><h1>{done}</h1>{took ? <Taken list={took} status={status} /> : null}</>;
+	if (!own.added.length && !own.removed.length) return <><h1>{done}</h1>{took ? <Propagation list={took} status={status} /> : null}</>;
 
 	const go = async (e: Event): Promise<void> => {
 		e.preventDefault();
 		setBusy(true);
 		setFailed(null);
 		try {
-			const list = await publish(door, admin, held, after);
+			const list = await publish(backend, admin, held, after);
 			setTook(list);
 			setLists({ first: list, held: list, wanted });
 		} catch (e) {
-			if (e instanceof Overtaken) setLists({ first, held: e.by, wanted });
+			if (e instanceof ConcurrentChange) setLists({ first, held: e.by, wanted });
 			else setFailed(e);
 		}
 		setBusy(false);
 	};
 	const isOne = draft.add.length + draft.remove.length < 2;
 	const leaveOut = (id: Id): string | null => (isOne || draft.back ? null : draftLink(toggled(draft, draft.add.includes(id) ? 'add' : 'remove', id)));
-	const grave = isGrave(shown);
+	const grave = needsConfirmation(shown);
 	return (
 		<>
 			<h1>{question}</h1>
-			{!held || first?.hash === held.hash ? null : <Meanwhile theirs={theirs} by={held.document.issuer_peer_id} isBack={Boolean(draft.back)} />}
+			{!held || first?.hash === held.hash ? null : <ConcurrentChangeNotice theirs={theirs} by={held.document.issuer_peer_id} isBack={Boolean(draft.back)} />}
 			<Effect plan={shown} leaveOut={leaveOut} />
 			{own.added.length ? <p class="lead">{w.compare}</p> : null}
 			<form onSubmit={(e) => void go(e)}>
@@ -84,13 +84,13 @@ export function Signing({ door, admin, draft, plan, status, question, done, comm
 				</p>
 			</form>
 			{failed ? <p class="alert" role="alert">{faultText(w, failed)}</p> : null}
-			<ByHand>{command}</ByHand>
+			<EquivalentCommand>{command}</EquivalentCommand>
 		</>
 	);
 }
 
-/** Another admin was faster: what he changed. What the draft does is then shown on top of it. */
-function Meanwhile({ theirs, by, isBack }: { theirs: Difference; by: Id; isBack: boolean }): JSX.Element {
+/** Shows the concurrent change of another admin. The draft is then applied on top of it. */
+function ConcurrentChangeNotice({ theirs, by, isBack }: { theirs: Difference; by: Id; isBack: boolean }): JSX.Element {
 	const w = useWords();
 	return (
 		<div class="alert" role="alert">
@@ -100,10 +100,10 @@ function Meanwhile({ theirs, by, isBack }: { theirs: Difference; by: Id; isBack:
 	);
 }
 
-/** Each member's answer to a list that was published. */
-function Taken({ list, status }: { list: List; status: Status }): JSX.Element {
+/** Shows which members have the published snapshot. */
+function Propagation({ list, status }: { list: Snapshot; status: Status }): JSX.Element {
 	const w = useWords();
-	const nodes = useAsk('status.nodes', 1000).data?.nodes ?? [];
+	const nodes = usePolling('status.nodes', 1000).data?.nodes ?? [];
 	const answers = new Map(nodes.map((n) => [n.peer_id, n]));
 	const say = (id: Id): string => {
 		const n = answers.get(id);
@@ -111,7 +111,7 @@ function Taken({ list, status }: { list: List; status: Status }): JSX.Element {
 	};
 	return (
 		<>
-			<p class="lead">{w.readAgain(calls(status.node))}</p>
+			<p class="lead">{w.readAgain(displayName(status.node))}</p>
 			<table class="effect taken"><tbody>{peersOf(list).map((id) => <tr key={id}><th scope="row"><b>{nameOf(id)}</b></th><td class="soft">{say(id)}</td></tr>)}</tbody></table>
 			<p><a class="button" href="#/members">{w.nav.members}</a></p>
 		</>

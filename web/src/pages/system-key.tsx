@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The system key comes in for one operation, and is wiped behind it. */
+/** Asks for the system key for one operation, and wipes it afterwards. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { KeyPair } from '../canon';
-import type { Admin } from '../door';
+import type { Admin } from '../backend';
 import { readSystemKey } from '../signed';
 import { faultText, useWords } from '../words';
 
@@ -11,7 +11,7 @@ interface Props {
 	admin: Pick<Admin, 'system'>;
 	button: string;
 	use: (system: KeyPair) => Promise<void>;
-	/** What else is asked for. */
+	/** Additional form fields. */
 	children?: ComponentChildren;
 }
 

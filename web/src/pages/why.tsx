@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Why the state is what it is, and what to do, as the node explains it. */
+/** The node's explanation of its state, and the suggested fixes. */
 import type { JSX } from 'preact';
 import type { Explanation, Status } from '../answers';
-import { useAsk } from '../ask';
+import { usePolling } from '../polling';
 import type { DiagnosisWords } from '../diagnosis-words';
 import { findProblem } from '../health';
-import { calls } from '../names';
+import { displayName } from '../names';
 import { Command, Section } from '../parts';
-import { type Advice, advice, named } from '../told';
+import { type Advice, advice, named } from '../daemon-text';
 import { useWords } from '../words';
 import { useWorkloads } from '../workloads';
 import { Headline, Why } from './cluster';
@@ -27,9 +27,9 @@ function translateAdvice(d: DiagnosisWords, explain: Explanation, status: Status
 
 export function WhyPage({ status }: { status: Status }): JSX.Element {
 	const w = useWords(), d = w.diagnoses;
-	const explain = useAsk('node.explain', 2000).data, services = useWorkloads().services.filter((s) => s.level !== 'ok');
+	const explain = usePolling('node.explain', 2000).data, services = useWorkloads().services.filter((s) => s.level !== 'ok');
 	if (!explain) return <p class="lead">{w.loading}</p>;
-	// How much more it bears stands above.
+	// The failure tolerance is already shown above.
 	const original = explain.remedies.filter((line) => !TOLERANCE.test(line)).flatMap(advice), toDo = d ? translateAdvice(d, explain, status, original) : original;
 	const said = explain.lines.filter((line) => !explain.remedies.includes(line.trim()));
 	const alerts = [...new Set(status.alerts.map((a) => d?.alerts[a.type] ?? d?.findings[a.type]?.text ?? named(a.text)))];
@@ -48,8 +48,8 @@ export function WhyPage({ status }: { status: Status }): JSX.Element {
 				{toDo.length + services.length === 0 ? <p class="soft">{w.nothingToDo}</p> : null}
 			</Section>
 			{alerts.length ? <Section title={w.alerts}>{alerts.map((text) => <p key={text}>{text}</p>)}</Section> : null}
-			{d && explain.missing.length ? <Section title={d.offline}>{explain.missing.map((m) => <p key={m.peer_id}>{w.event.down(<b>{calls(m)}</b>, w.reasons[m.drained_at ? 'drained' : m.why] ?? '', null)}</p>)}</Section> : null}
-			{d ? <details class="original"><summary>{d.original}</summary>{report}</details> : <Section title={w.inFull} about={w.saidBy(calls(status.node))}>{report}</Section>}
+			{d && explain.missing.length ? <Section title={d.offline}>{explain.missing.map((m) => <p key={m.peer_id}>{w.event.down(<b>{displayName(m)}</b>, w.reasons[m.drained_at ? 'drained' : m.why] ?? '', null)}</p>)}</Section> : null}
+			{d ? <details class="original"><summary>{d.original}</summary>{report}</details> : <Section title={w.inFull} about={w.saidBy(displayName(status.node))}>{report}</Section>}
 		</>
 	);
 }

@@ -15,7 +15,7 @@ test('a browser dials WebSocket on the TCP port of a node', () => {
 		assert.deepEqual(dialable(no, false), [], no);
 });
 
-test('a page that came by https dials within TLS', () => {
+test('a page served over HTTPS dials TLS addresses', () => {
 	assert.deepEqual(dialable(`/ip4/203.0.113.11/tcp/4001/p2p/${ID}`, true), [`/dns4/203-0-113-11.${CID}.libp2p.direct/tcp/4001/tls/ws/p2p/${ID}`]);
 	assert.deepEqual(dialable('/ip4/203.0.113.11/tcp/4101/tls/sni/a.b.libp2p.direct/ws', true), ['/dns/a.b.libp2p.direct/tcp/4101/tls/ws']);
 	assert.deepEqual(dialable('/dns4/web1.example.org/tcp/443', true), ['/dns4/web1.example.org/tcp/443/tls/ws']);
@@ -25,18 +25,18 @@ test('a page that came by https dials within TLS', () => {
 	assert(isPlain(plain[0] ?? '') && !isPlain('/ip4/127.0.0.1/tcp/1/ws') && !isPlain('/dns4/a/tcp/1/wss') && !isPlain('/dns4/a/tcp/1/tls/sni/b/ws'));
 });
 
-test('where a connection came from is no place to dial', () => {
+test('the source address of a connection is not dialled', () => {
 	assert.ok(isOutgoing('/ip4/127.0.0.1/tcp/44646') && isOutgoing('/ip6/::1/tcp/32768'));
 	for (const no of ['/ip4/127.0.0.1/tcp/32767', '/ip4/127.0.0.1/udp/44646/quic-v1', '/ip4/127.0.0.1/tcp/44646/ws', '']) assert.ok(!isOutgoing(no), no);
 });
 
-test('a name is one, and an address is none', () => {
+test('names are distinguished from literal addresses', () => {
 	assert.equal(nameIn('example.org'), 'example.org');
 	assert.equal(nameIn('/dnsaddr/example.org./p2p/x'), 'example.org');
 	for (const no of ['', '203.0.113.11', '/ip4/1.2.3.4/tcp/1', 'a b', '-x.org', 'https://example.org']) assert.equal(nameIn(no), null, no);
 });
 
-test('records are followed, and not for ever', async () => {
+test('dnsaddr records are followed within limits', async () => {
 	const zone: Record<string, string[]> = {
 		'_dnsaddr.a.org': ['dnsaddr=/ip4/1.2.3.4/tcp/1', '/dnsaddr/b.org', 'dnsaddr=/dnsaddr/a.org', 'v=spf1'], '_dnsaddr.b.org': ['/ip4/1.2.3.5/tcp/1', 'dnsaddr=/ip4/1.2.3.4/tcp/1'],
 		'plain.org': ['dnsaddr=/ip4/1.2.3.6/tcp/1'],

@@ -3,17 +3,17 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { adminsOf, daysLeft } from '../../src/admins';
-import type { Answers, HeldList, Method } from '../../src/answers';
+import type { Answers, StoredSnapshot, Method } from '../../src/answers';
 import { Fault, idOf, keyOf, newKeyPair, now, SECOND } from '../../src/canon';
-import type { Admin, Door } from '../../src/door';
+import type { Admin, Backend } from '../../src/backend';
 import { applied, commandFor, difference, draftLink, isEmpty, majority, readDraft, toggled } from '../../src/draft';
-import { Overtaken, publish, readList } from '../../src/publish';
-import { type List, makeProof, signList } from '../../src/signed';
+import { ConcurrentChange, publish, readSnapshot } from '../../src/publish';
+import { type Snapshot, makeProof, signSnapshot } from '../../src/signed';
 import { languages } from '../../src/words';
 
 const [a = '', b = '', c = '', d = ''] = Array.from({ length: 4 }, () => idOf(newKeyPair().public)).sort();
 
-test('a draft stands in the address', () => {
+test('a draft is encoded in the URL', () => {
 	const draft = readDraft(['change', `+${a}`, `-${b}`, `+${a}`, 'nonsense']);
 	assert.deepEqual(draft, { add: [a], remove: [b] });
 	assert.equal(draftLink(draft, 'members'), `#/members/+${a}/-${b}`);
@@ -22,7 +22,7 @@ test('a draft stands in the address', () => {
 	assert(isEmpty(readDraft(['members'])) && !isEmpty(readDraft(['back', 'ff'])));
 });
 
-test('a draft says what is to change, not what the list shall be', () => {
+test('a draft describes changes, not the resulting membership', () => {
 	assert.deepEqual(applied([a, b], { add: [c, a], remove: [b, d] }, []), [a, c]);
 	assert.deepEqual(applied([a, b], { add: [], remove: [], back: 'ff' }, [c]), [c]);
 	assert.deepEqual(difference([a, b], [b, c]), { added: [c], removed: [a] });
@@ -38,47 +38,47 @@ test('each change has its command', () => {
 	assert.equal(commandFor({ add: [], remove: [], back: 'f'.repeat(64) }, []), `p2posctl member rollback ${'f'.repeat(12)} --admin-key @admin.key`);
 });
 
-/** A node that holds a list, and an admin at its door. */
-function cluster(): { door: Door; admin: Admin; held: () => List; others: (members: string[]) => List } {
+/** A fake node that has a snapshot, and an admin that is connected to it. */
+function cluster(): { backend: Backend; admin: Admin; held: () => Snapshot; others: (members: string[]) => Snapshot } {
 	const system = newKeyPair(), key = newKeyPair(), id = idOf(key.public);
 	const proof = makeProof('demo', id, now() - SECOND, now() + 3600n * SECOND, system);
-	const sign = (members: string[], base: List | null): List => signList(members, base, { key, proof }, now());
+	const sign = (members: string[], base: Snapshot | null): Snapshot => signSnapshot(members, base, { key, proof }, now());
 	let held = sign([a, b], null);
-	const push = (list: List): Promise<void> => {
+	const push = (list: Snapshot): Promise<void> => {
 		held = list;
 		return Promise.resolve();
 	};
 	return {
 		admin: { id, proof, system: system.public, sign, push, isRenewed: false, renew: () => undefined, file: () => Promise.resolve('') }, held: () => held, others: (members) => (held = sign(members, held)),
-		door: { ask: <M extends Method>() => Promise.resolve({ snapshot: held.document, hash: held.hash } as Answers[M]) },
+		backend: { ask: <M extends Method>() => Promise.resolve({ snapshot: held.document, hash: held.hash } as Answers[M]) },
 	};
 }
 
-test('a change is published on top of the list in force, and read again', async () => {
-	const { door, admin, held } = cluster(), base = await readList(door, admin), after = await publish(door, admin, base, [a, b, c]);
+test('a change is published on top of the current snapshot and read back', async () => {
+	const { backend, admin, held } = cluster(), base = await readSnapshot(backend, admin), after = await publish(backend, admin, base, [a, b, c]);
 	assert.deepEqual(after, held());
 	assert.deepEqual(after.document.members, [a, b, c]);
 	assert.equal(after.document.chain?.prev, base.hash);
 });
 
-test('what somebody else changed meanwhile is not overwritten', async () => {
-	const { door, admin, held, others } = cluster(), base = await readList(door, admin), theirs = others([a, b, d]);
-	await assert.rejects(publish(door, admin, base, [a, b, c]), (e) => e instanceof Overtaken && e.by.hash === theirs.hash);
+test('a concurrent change is not overwritten', async () => {
+	const { backend, admin, held, others } = cluster(), base = await readSnapshot(backend, admin), theirs = others([a, b, d]);
+	await assert.rejects(publish(backend, admin, base, [a, b, c]), (e) => e instanceof ConcurrentChange && e.by.hash === theirs.hash);
 	assert.equal(held(), theirs);
 });
 
-test('a node that said yes and holds another list is not believed', async () => {
-	const { door, admin } = cluster(), base = await readList(door, admin);
-	await assert.rejects(publish(door, { ...admin, push: () => Promise.resolve() }, base, [a, b, c]), (e) => e instanceof Fault && e.reason === 'lost');
-	await assert.rejects(readList(door, admin, 'f'.repeat(64)), (e) => e instanceof Fault && e.reason === 'mismatch');
-	await assert.rejects(readList(door, { ...admin, system: newKeyPair().public }), (e) => e instanceof Fault && e.reason === 'proof_signature');
+test('a node that confirms a push but has another snapshot is not trusted', async () => {
+	const { backend, admin } = cluster(), base = await readSnapshot(backend, admin);
+	await assert.rejects(publish(backend, { ...admin, push: () => Promise.resolve() }, base, [a, b, c]), (e) => e instanceof Fault && e.reason === 'lost');
+	await assert.rejects(readSnapshot(backend, admin, 'f'.repeat(64)), (e) => e instanceof Fault && e.reason === 'mismatch');
+	await assert.rejects(readSnapshot(backend, { ...admin, system: newKeyPair().public }), (e) => e instanceof Fault && e.reason === 'proof_signature');
 });
 
-test('who may sign is known from the lists that were signed', () => {
-	const list = (issuer_peer_id: string, hash: string): HeldList => ({ issued_at: '', issuer_peer_id, members: 1, hash, source: null, accepted_at: '', current: false });
+test('the admins are derived from the signed snapshots', () => {
+	const list = (issuer_peer_id: string, hash: string): StoredSnapshot => ({ issued_at: '', issuer_peer_id, members: 1, hash, source: null, accepted_at: '', current: false });
 	const { document } = cluster().held(), mark = Buffer.from('revoked!').toString('hex'), key = Buffer.from(keyOf(b) ?? []).toString('hex');
 	const held = { ...document, issuer_peer_id: a, reset: { number: 1, from: '', until: '', void: [mark + key], sig: '' } };
-	assert.deepEqual(adminsOf([list(b, '3'), list(a, '2'), list(a, '1')], held, [c]).map((x) => [x.id, x.lists.map((l) => l.hash).join(), x.isInForce, x.isRevoked]),
+	assert.deepEqual(adminsOf([list(b, '3'), list(a, '2'), list(a, '1')], held, [c]).map((x) => [x.id, x.lists.map((l) => l.hash).join(), x.isCurrent, x.isRevoked]),
 		[[a, '2,1', true, false], [c, '', false, false], [b, '3', false, true]]);
 	assert.deepEqual(['2026-03-01T00:00:00Z', '2026-03-01T23:59:59Z', '2026-03-03T00:00:01Z'].map((at) => daysLeft({ ...document.admin_proof, valid_to: '2026-03-03T00:00:00Z' }, Date.parse(at))), [2, 1, -1]);
 });

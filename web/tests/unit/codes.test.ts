@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { diagnosesZh as d } from '../../src/diagnosis-words';
-import { advice } from '../../src/told';
+import { advice } from '../../src/daemon-text';
 import { languages } from '../../src/words';
 
 const { en, zh } = languages;

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import type { HeldList } from '../../src/answers';
+import type { StoredSnapshot } from '../../src/answers';
 import { base64, Fault, idOf, instant, keyOf, type KeyPair, keyPairText, publicKeyText, readKeyPair, readPublicKey, timeText } from '../../src/canon';
 import { planRevocation, signRevocation } from '../../src/revoke';
-import { type Bundle, bundleText, checkPushed, type Document, type List, makeProof, peersOf, prevails, readBundle, readSealed, readSystemKey, readVoid, sealedText, signList, verifyList } from '../../src/signed';
+import { type Bundle, bundleText, checkPushed, type Document, type Snapshot, makeProof, peersOf, prevails, readBundle, readSealed, readSystemKey, readVoid, sealedText, signSnapshot, verifySnapshot } from '../../src/signed';
 import { seal, unseal } from '../../src/sealed';
 
 /** The same vectors as those of proto/p2pos: `#define GOLDEN_X "…" "…"`. */
@@ -22,10 +22,10 @@ const NOW = at('2026-03-01T00:00:00Z');
 const check = (text: string, change: (list: Record<string, unknown>) => void = () => undefined, now = NOW) => {
 	const list = JSON.parse(text) as Record<string, unknown>;
 	change(list);
-	return verifyList(list, 'prod', systemKey, now);
+	return verifySnapshot(list, 'prod', systemKey, now);
 };
 
-test('a time is signed in one form, whatever it was written in', () => {
+test('times are signed in canonical form', () => {
 	const forms = {
 		'2026-02-21T19:11:01.500+08:00': '2026-02-21T11:11:01.5Z', '2026-02-21t11:11:01.1234567899z': '2026-02-21T11:11:01.123456789Z',
 		'2026-02-20T23:30:00-00:45': '2026-02-21T00:15:00Z', '9999-12-31T23:59:59Z': '9999-12-31T23:59:59Z',
@@ -44,7 +44,7 @@ test('keys and ids are those of libp2p', () => {
 	assert.equal(publicKeyText(keyOf(golden('SYSTEM')) ?? admin.public), golden('SYSTEM_PUB'));
 	assert.equal(idOf(keyOf(golden('N1_CID')) ?? admin.public), golden('N1'));
 	for (const id of ['', 'not a peer', golden('N1').slice(1), `${golden('N1').slice(0, -1)}0`, 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPkdG']) assert.equal(keyOf(id), null, id);
-	// Its public half is another's: to sign with it would give the seed away.
+	// The public key does not match the seed. Signing with it would reveal the private key.
 	assert.equal(readKeyPair(base64(Uint8Array.of(8, 1, 18, 64, ...admin.seed, ...systemKey))), null);
 	assert.equal(readKeyPair(golden('SYSTEM_PUB')), null);
 });
@@ -59,7 +59,7 @@ test('a bundle is read as a token and as plain JSON, and written as it was', () 
 	assert.equal(readBundle(golden('BUNDLE_OLD')).system, null);
 });
 
-test('what is wrong with a bundle is said in a sentence', () => {
+test('each bundle error has a clear message', () => {
 	const plain = JSON.parse(atob(golden('BUNDLE').slice('p2pos-admin://'.length))) as Record<string, unknown> & { admin_proof: object };
 	const wrong: [string, string | Record<string, unknown>][] = [
 		['bundle_form', ''], ['bundle_form', golden('JOIN')], ['bundle_cut', golden('BUNDLE').slice(0, -40)], ['bundle_cut', '{"v":1'], ['bundle_version', '{"v":3}'],
@@ -83,7 +83,7 @@ test('a passphrase opens a bundle, and no other one does', async () => {
 		assert.throws(() => readSealed(JSON.stringify({ ...JSON.parse(atob(golden('BUNDLE_V2').slice('p2pos-admin://'.length))) as object, [part]: 'AAAA' })), fault('bundle_cut'), part);
 });
 
-test('a list is verified as nodes do it', () => {
+test('a snapshot is verified as nodes verify it', () => {
 	const list = check(golden('SNAPSHOT'));
 	assert.equal(list.hash, golden('HASH'));
 	assert.equal(JSON.stringify(list.document), golden('SNAPSHOT'));
@@ -93,7 +93,7 @@ test('a list is verified as nodes do it', () => {
 	assert.deepEqual(peersOf(odd), [golden('N1')]);
 });
 
-test('a list that does not hold is refused', () => {
+test('an invalid snapshot is refused', () => {
 	const refused: [string, (list: Record<string, unknown>) => void, bigint?][] = [
 		['signature', (l) => { (l.members as string[]).pop(); }], ['signature', (l) => { l.issued_at = '2026-02-21T11:11:01.509Z'; }], ['signature', (l) => { l.sig = ''; }],
 		['malformed', (l) => { l.members = 'all'; }], ['members_empty', (l) => { l.members = [' ']; }], ['member_invalid', (l) => { l.members = ['a,b']; }], ['member_invalid', (l) => { l.members = [7]; }],
@@ -102,80 +102,81 @@ test('a list that does not hold is refused', () => {
 		['proof_window', (l) => { l.issued_at = '2025-12-31T00:00:00Z'; }], ['future', () => undefined, at('2026-02-21T11:06:01Z')],
 	];
 	for (const [reason, change, now] of refused) assert.throws(() => check(golden('SNAPSHOT'), change, now), fault(reason), reason);
-	assert.throws(() => verifyList(JSON.parse(golden('SNAPSHOT')), 'prod', keyOf(golden('N1')) ?? systemKey, NOW), fault('proof_signature'));
-	assert.throws(() => verifyList(null, 'prod', systemKey, NOW), fault('malformed'));
+	assert.throws(() => verifySnapshot(JSON.parse(golden('SNAPSHOT')), 'prod', keyOf(golden('N1')) ?? systemKey, NOW), fault('proof_signature'));
+	assert.throws(() => verifySnapshot(null, 'prod', systemKey, NOW), fault('malformed'));
 });
 
-test('lists have the order that nodes give them', () => {
+test('snapshots are ordered as nodes order them', () => {
 	const list = check(golden('SNAPSHOT')), reset = { number: 1, from: '', until: '', void: [], sig: '' };
-	const after: List[] = [{ ...list, at: list.at + 1n, hash: 'f' }, { ...list, hash: '0' }, { ...list, at: 0n, document: { ...list.document, reset } }];
+	const after: Snapshot[] = [{ ...list, at: list.at + 1n, hash: 'f' }, { ...list, hash: '0' }, { ...list, at: 0n, document: { ...list.document, reset } }];
 	for (const other of after) assert.deepEqual([prevails(other, list), prevails(list, other), prevails(other, other)], [true, false, false]);
 });
 
-test('a chain that its issuer did not sign is dropped, and the list stays good', () => {
+test('a chain that the issuer did not sign is dropped, and the snapshot stays valid', () => {
 	const chain = JSON.parse(golden('CHAIN')) as { before: string };
 	assert.deepEqual(check(golden('SNAPSHOT'), (l) => { l.chain = chain; }).document.chain, chain);
 	for (const wrong of [{ ...chain, before: chain.before.slice(16) }, { ...chain, prev: '' }, 'chain', null])
 		assert.equal(check(golden('SNAPSHOT'), (l) => { l.chain = wrong; }).document.chain, undefined);
 });
 
-test('a list that is signed here is the one that p2posctl would sign', () => {
+test('the page signs the same snapshot as p2posctl', () => {
 	const admin: Bundle = readBundle(golden('BUNDLE')), members = ['N3', 'N1', 'N2', 'N1'].map(golden);
-	const first = signList(members, null, admin, at('2026-02-21T11:11:01.508Z'));
+	const first = signSnapshot(members, null, admin, at('2026-02-21T11:11:01.508Z'));
 	assert.equal(JSON.stringify(first.document), `${golden('SNAPSHOT').slice(0, -1)},"chain":${golden('CHAIN_FIRST')}}`);
 
 	const base = check(golden('SNAPSHOT'), (l) => { l.chain = JSON.parse(golden('CHAIN')); });
-	const next = signList(members.slice(1), base, admin, NOW);
-	assert.deepEqual(verifyList(JSON.parse(JSON.stringify(next.document)), 'prod', systemKey, NOW), next);
+	const next = signSnapshot(members.slice(1), base, admin, NOW);
+	assert.deepEqual(verifySnapshot(JSON.parse(JSON.stringify(next.document)), 'prod', systemKey, NOW), next);
 	assert.equal(next.document.chain?.prev, golden('HASH'));
 	assert.equal(next.document.chain.before, `${'0'.repeat(16)}b0b1b2b3b4b5b6b7c0c1c2c3c4c5c6c7`);
-	// Later than the one before, also where the clock is a little behind.
-	assert.equal(signList(members, base, admin, base.at - 1n).at, base.at + 1n);
+	// The issue time is later than the predecessor's, even if the clock is slightly behind.
+	assert.equal(signSnapshot(members, base, admin, base.at - 1n).at, base.at + 1n);
 });
 
-test('what no node would take is not signed', () => {
+test('a snapshot that every node would reject is not signed', () => {
 	const admin = readBundle(golden('BUNDLE')), members = [golden('N1')], base = check(golden('SNAPSHOT'));
-	assert.throws(() => signList([], base, admin, NOW), fault('members_empty'));
-	assert.throws(() => signList(['not a peer'], base, admin, NOW), fault('member_invalid'));
-	assert.throws(() => signList([golden('N1_CID')], base, admin, NOW), fault('member_invalid'));
-	assert.throws(() => signList(members, base, admin, base.at - 301_000_000_000n), fault('clock'));
-	assert.throws(() => signList(members, base, admin, at('2027-01-01T00:00:01Z')), fault('proof_expired'));
-	assert.throws(() => signList(members, null, admin, at('2025-01-01T00:00:00Z')), fault('proof_early'));
+	assert.throws(() => signSnapshot([], base, admin, NOW), fault('members_empty'));
+	assert.throws(() => signSnapshot(['not a peer'], base, admin, NOW), fault('member_invalid'));
+	assert.throws(() => signSnapshot([golden('N1_CID')], base, admin, NOW), fault('member_invalid'));
+	assert.throws(() => signSnapshot(members, base, admin, base.at - 301_000_000_000n), fault('clock'));
+	assert.throws(() => signSnapshot(members, base, admin, at('2027-01-01T00:00:01Z')), fault('proof_expired'));
+	assert.throws(() => signSnapshot(members, null, admin, at('2025-01-01T00:00:00Z')), fault('proof_early'));
 });
 
-test('an admin is revoked as p2posctl does it, and signs no list that counts', () => {
-	// Made with p2posctl: a list of his, the one that `admin revoke` put in its place, and the next one by `member remove`.
+test('revocation matches p2posctl and voids the snapshots of the revoked admin', () => {
+	// Created with p2posctl: a snapshot from the stolen key, its replacement from `admin revoke`, and a successor from
+	// `member remove`.
 	const v = JSON.parse(readFileSync('tests/unit/revoked.json', 'utf8')) as
-		Record<'system_pubkey' | 'system_priv' | 'thief' | 'admin_priv', string> & Record<'evil' | 'stands' | 'next', Document> & { history: HeldList[] };
+		Record<'system_pubkey' | 'system_priv' | 'thief' | 'admin_priv', string> & Record<'evil' | 'stands' | 'next', Document> & { history: StoredSnapshot[] };
 	const pub = readPublicKey(v.system_pubkey) ?? systemKey, key = readKeyPair(v.system_priv) ?? none, now = at(v.next.issued_at);
-	const check = (d: unknown): List => verifyList(d, 'demo', pub, now), { reset, ...before } = v.stands;
+	const check = (d: unknown): Snapshot => verifySnapshot(d, 'demo', pub, now), { reset, ...before } = v.stands;
 	const evil = check(v.evil), stands = check(v.stands), since = at(v.evil.issued_at);
 	const plan = planRevocation(v.thief, since, evil, v.history);
-	assert.deepEqual([plan.stands.hash, plan.falls.map((l) => l.hash), plan.hasHeirs], [stands.hash, [evil.hash], false]);
+	assert.deepEqual([plan.stands.hash, plan.falls.map((l) => l.hash), plan.hasSuccessors], [stands.hash, [evil.hash], false]);
 	assert.equal(JSON.stringify(signRevocation(v.thief, plan, check(before), evil, key).document), JSON.stringify(v.stands));
-	// His first list was replaced before, by one that has what he did.
-	assert.equal(planRevocation(v.thief, 0n, evil, v.history).hasHeirs, true);
+	// Another admin had already built on the first snapshot of the stolen key.
+	assert.equal(planRevocation(v.thief, 0n, evil, v.history).hasSuccessors, true);
 	assert.throws(() => planRevocation(v.thief, 0n, evil, v.history.slice(0, 1)), fault('none_left'));
-	assert.equal(planRevocation(v.thief, 0n, stands, v.history).falls.length, 0); // they fell already
+	assert.equal(planRevocation(v.thief, 0n, stands, v.history).falls.length, 0); // they are already void
 
 	assert.deepEqual([readVoid(reset).revoked, readVoid(reset).standing], [[v.thief], [stands.hash.slice(32)]]);
 	assert.throws(() => check({ ...v.evil, reset }), fault('reset'));
 	assert.throws(() => check({ ...v.next, reset: { ...reset, void: [] } }), fault('reset_signature'));
-	// Revoked without a time, what he signed last stands, and nothing else of his.
+	// Without a start time, the last snapshot of the revoked key remains valid, and all its others become void.
 	const late = signRevocation(v.thief, planRevocation(v.thief, now, evil, v.history), evil, evil, key);
 	assert.equal(check(late.document).hash, evil.hash);
 	const older = signRevocation(v.thief, { ...plan, falls: [] }, check(before), evil, key).document.reset;
 	assert.throws(() => check({ ...v.evil, reset: older }), fault('reset'));
 
 	const admin = { key: readKeyPair(v.admin_priv) ?? none, proof: v.next.admin_proof };
-	assert.equal(JSON.stringify(signList(v.next.members, stands, admin, now).document), JSON.stringify(v.next));
+	assert.equal(JSON.stringify(signSnapshot(v.next.members, stands, admin, now).document), JSON.stringify(v.next));
 	const his = { key: system, proof: makeProof('demo', idOf(system.public), at('2026-01-01T00:00:00Z'), at('2027-01-01T00:00:00Z'), system) };
 	const again = signRevocation(idOf(system.public), { ...plan, falls: [] }, stands, stands, key);
 	assert.deepEqual(readVoid(again.document.reset).revoked, [v.thief, idOf(system.public)]);
-	assert.throws(() => signList(v.next.members, again, his, now), fault('issuer_revoked'));
+	assert.throws(() => signSnapshot(v.next.members, again, his, now), fault('issuer_revoked'));
 });
 
-test('only who says that it took a list has it', () => {
+test('a push succeeds only if the node confirms it', () => {
 	checkPushed('{"applied":true,"result":"unchanged"}\n');
 	for (const answer of ['', '{}', 'null', '{"applied":"true"}', '{"applied":false}']) assert.throws(() => { checkPushed(answer); }, fault('not_applied'), answer);
 	assert.throws(() => { checkPushed('{"applied":false,"error":"stale issued_at"}'); }, (e) => fault('refused')(e) && (e as Fault).detail === 'stale issued_at');

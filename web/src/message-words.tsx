@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the pages of messages and files say. */
+/** The text of the message and file pages. */
 import type { ComponentChildren } from 'preact';
-import type { Fate } from './talk';
+import type { DeliveryState } from './conversation';
 
 type Text = ComponentChildren;
 const s = (n: number): string => (n === 1 ? '' : 's');
 
-export const talkEn = {
+export const messagesEn = {
 	unread: (n: number, from: Text): Text => <>{n} message{s(n)} from {from} {n === 1 ? 'is' : 'are'} unread.</>,
 	allRead: 'No unread messages.',
 	waitFor: (n: number, who: Text): Text => <>{n} message{s(n)} {n === 1 ? 'is' : 'are'} queued for {who}. </>,
@@ -66,9 +66,9 @@ export const talkEn = {
 	fate: {
 		waits: 'queued', held: 'queued', goes: 'sending', delivered: 'delivered', read: 'read', dead: 'failed', fetched: 'transferring', there: 'transferred',
 		comes: 'receiving', asks: 'offered', here: 'saved to the inbox', refused: 'refused', late: 'expired', new: '', seen: '',
-	} as Record<Fate, string>,
+	} as Record<DeliveryState, string>,
 	heldToo: 'Another server also stores it, so this server can go offline.',
-	/** By the word of the node. */
+	/** By the node's reason code. */
 	why: {
 		receiver_full: 'the recipient\'s queue is full', expired: 'it expired before it could be delivered', invalid: 'the recipient rejected it as invalid',
 		denied: 'the recipient does not accept it from this server', cancelled: 'the sender cancelled it', no_answer: 'the recipient was connected but did not respond',
@@ -102,9 +102,9 @@ export const talkEn = {
 	leave: 'Keep it',
 	more: 'Show earlier messages',
 };
-export type TalkWords = typeof talkEn;
+export type MessageWords = typeof messagesEn;
 
-export const talkZh: TalkWords = {
+export const messagesZh: MessageWords = {
 	unread: (n, from) => <>{from} 有 {n} 条未读消息。</>,
 	allRead: '没有未读消息。',
 	waitFor: (n, who) => <>{n} 条消息在这里等待 {who} 恢复在线。</>,

@@ -1,39 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Questions that are asked again and again while a page shows their answer. */
+/** Polls a request for as long as a page shows its result. */
 import { createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
 import type { Answers, Method, Params } from './answers';
-import { type Door, Refused } from './door';
+import { type Backend, Refused } from './backend';
 
-export const DoorContext = createContext<Door | null>(null);
+export const BackendContext = createContext<Backend | null>(null);
 
-export interface Asked<T> {
-	/** The last answer, also while there is no new one. */
+export interface Polled<T> {
+	/** The last result. It is kept when a later request fails. */
 	data: T | null;
-	/** Why the last question had none. */
+	/** The error of the last request, if it failed. */
 	refused: Refused | null;
 }
 
-const COST_SHARE = 10; // a node works for a page at most one part in so many of its time
+const COST_SHARE = 10; // pause for this many times the response time, to limit the load on the node
 const UNKNOWN_METHOD_MS = 60_000; // an older daemon learns a method only by an upgrade
-const REST_MAX_MS = 5000; // but one that waited for others is asked again as soon as that
+const REST_MAX_MS = 5000; // the limit of that pause, because a slow response may only have waited for other nodes
 
-/** Asks at once, when `turn` changes, and so long after each answer. Not while nobody looks, and not at all without `params`. */
-export function useAsk<M extends Method>(method: M, everyMs: number, params: Params | null = {}, turn: number | string = 0): Asked<Answers[M]> {
-	const door = useContext(DoorContext);
+/** Sends the request immediately, whenever `turn` changes, and `everyMs` after each response. Polling pauses while
+ * the tab is hidden, and is off if `params` is null. */
+export function usePolling<M extends Method>(method: M, everyMs: number, params: Params | null = {}, turn: number | string = 0): Polled<Answers[M]> {
+	const backend = useContext(BackendContext);
 	const question = JSON.stringify(params);
-	const [asked, setAsked] = useState<Asked<Answers[M]> & { question: string }>({ data: null, refused: null, question });
+	const [asked, setAsked] = useState<Polled<Answers[M]> & { question: string }>({ data: null, refused: null, question });
 
 	useEffect(() => {
 		let timer = 0, restMs = everyMs, ended = false, busy = false;
 		const isOver = (): boolean => ended;
 		const ask = async (): Promise<void> => {
-			if (busy || isOver() || !door || question === 'null') return;
+			if (busy || isOver() || !backend || question === 'null') return;
 			busy = true;
 			clearTimeout(timer);
 			const began = Date.now();
 			try {
-				const data = await door.ask(method, JSON.parse(question) as Params);
+				const data = await backend.ask(method, JSON.parse(question) as Params);
 				restMs = everyMs;
 				if (!isOver()) setAsked({ data, refused: null, question });
 			} catch (e) {
@@ -52,12 +53,12 @@ export function useAsk<M extends Method>(method: M, everyMs: number, params: Par
 			clearTimeout(timer);
 			document.removeEventListener('visibilitychange', look);
 		};
-	}, [door, method, question, everyMs, turn]);
+	}, [backend, method, question, everyMs, turn]);
 	return asked.question === question ? asked : { data: null, refused: null };
 }
 
 /** May this page move, pause, drain, invite and reject? Null until the node has answered. The server enforces it in any case. */
 export function useMayOperate(): boolean | null {
-	const isReadOnly = useContext(DoorContext)?.isReadOnly, hello = useAsk('rpc.hello', 10_000, isReadOnly ? null : {});
+	const isReadOnly = useContext(BackendContext)?.isReadOnly, hello = usePolling('rpc.hello', 10_000, isReadOnly ? null : {});
 	return isReadOnly ? false : hello.data ? hello.data.role === 'admin' : hello.refused ? false : null;
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sentences of the node, read for what stands in them. */
+/** Formats the daemon's messages for display. */
 import { nameOf } from './names';
 
 const ID = /(?:12D3KooW|Qm)[1-9A-HJ-NP-Za-km-z]{38,46}/g;
 
-/** Names in place of ids; "fra1-b (12D3KooW…)" says it once. */
+/** Replaces peer IDs with names. "fra1-b (12D3KooW…)" becomes "fra1-b". */
 export function named(text: string): string {
 	return text.replace(ID, nameOf).replace(/(\S+) \(\1\)/g, '$1');
 }
@@ -14,7 +14,7 @@ export interface Advice {
 	command: string | null;
 }
 
-/** "what for: COMMAND; what else: COMMAND", taken apart. */
+/** Splits a hint of the form "purpose: COMMAND; other purpose: COMMAND". */
 export function advice(line: string): Advice[] {
 	return line.trim().split('; ').map((part) => {
 		const found = /^(.*?):? ((?:sudo |p2posctl |systemctl |journalctl |timedatectl |chronyc |ip )\S.*)$/.exec(part);

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Letter } from '../../src/answers';
-import { amount, around, fateOf, fatesOf, type Held, isSafeName, isTooLong, isWhole, linesOf, offerOf, plain, withEarlier, withNewest, withNews } from '../../src/talk';
+import type { Message } from '../../src/answers';
+import { amount, around, deliveryStateOf, deliveryStatesOf, type Held, isSafeName, isTooLong, isWhole, linesOf, offerOf, plain, withEarlier, withNewest, withEvent } from '../../src/conversation';
 
 const T = Date.parse('2026-11-20T12:00:00Z'), ROOT = '0123456789abcdef'.repeat(4);
-const letter = (number: number, more: Partial<Letter> = {}): Letter => ({
+const letter = (number: number, more: Partial<Message> = {}): Message => ({
 	id: `0197c5a4-6f21-7c3e-9b0a-5d1e8f3a${String(number).padStart(4, '0')}`, number, direction: 'out', peer_id: 'web2', state: 'delivered', topic: null, created_at: new Date(T + number * 1000).toISOString(),
 	expires_at: new Date(T + 86_400_000).toISOString(), changed_at: new Date(T).toISOString(), size: 4, tries: 0, in_reply_to: null, reason: null, group: null, preview: 'text', ...more,
 });
-const file = (number: number, more: Partial<Letter> = {}): Letter => letter(number, { topic: 'p2pos.file', preview: `${ROOT} 5000000 a b.tar`, ...more });
-const page = (from: number, to: number, next: number | null): { messages: Letter[]; next: number | null } =>
+const file = (number: number, more: Partial<Message> = {}): Message => letter(number, { topic: 'p2pos.file', preview: `${ROOT} 5000000 a b.tar`, ...more });
+const page = (from: number, to: number, next: number | null): { messages: Message[]; next: number | null } =>
 	({ messages: Array.from({ length: from - to + 1 }, (_, i) => letter(from - i)), next });
 const numbers = (held: Held): string => `${held.letters.map((m) => m.number).join(' ')} | ${held.next}`;
 const none: Held = { letters: [], next: null };
 
-test('what would steer the text around it is shown, and lines stay', () => {
+test('control characters are escaped, and line breaks are kept', () => {
 	assert.equal(plain('a\u202eb\u0007\r\n\tc <b>你好</b>'), 'a<202E>b<07>\n\tc <b>你好</b>');
 });
 
@@ -29,27 +29,27 @@ test('pages are joined, and a gap is never hidden', () => {
 	assert.equal(numbers(withEarlier(withNewest(none, page(5, 4, 4)), page(4, 2, null))), '2 3 4 5 | null');
 });
 
-test('news moves one of ours on, and nobody else\'s', () => {
+test('an event updates only the sent message that it names', () => {
 	const own = letter(1, { state: 'pending' }), same = letter(1, { number: 2, direction: 'in' });
-	const held = withNews({ letters: [own, same], next: null }, { type: 'msg.dead', id: own.id, reason: 'expired' });
+	const held = withEvent({ letters: [own, same], next: null }, { type: 'msg.dead', id: own.id, reason: 'expired' });
 	assert.deepEqual(held.letters.map((m) => [m.state, m.reason]), [['dead', 'expired'], ['delivered', null]]);
-	assert.equal(withNews(held, { type: 'msg.received', id: own.id }), held);
+	assert.equal(withEvent(held, { type: 'msg.received', id: own.id }), held);
 });
 
-test('a file that is refused says why, in one line', () => {
+test('a refused file shows its reason on the same line', () => {
 	const offer = file(1), no = letter(2, { topic: 'p2pos.file', direction: 'in', in_reply_to: offer.id, preview: 'no room' });
 	assert.deepEqual(offerOf(offer), { root: ROOT, size: 5_000_000, name: 'a b.tar' });
 	const [line, ...rest] = linesOf([offer, no]);
 	assert.ok(line);
 	assert.equal(rest.length, 0);
 	assert.equal(line.refusal, 'no room');
-	assert.equal(fateOf(line, true, T), 'refused');
+	assert.equal(deliveryStateOf(line, true, T), 'refused');
 	assert.equal(linesOf([no]).length, 1);
 	assert.equal(offerOf(letter(3, { topic: 'p2pos.file', preview: 'nonsense' })), null);
 });
 
-test('how it stands', () => {
-	const fate = (m: Letter, isReached = true, now = T): string => fateOf({ letter: m, offer: offerOf(m), refusal: null }, isReached, now);
+test('each message and file has a displayed state', () => {
+	const fate = (m: Message, isReached = true, now = T): string => deliveryStateOf({ letter: m, offer: offerOf(m), refusal: null }, isReached, now);
 	assert.equal(fate(letter(1, { state: 'pending' })), 'goes');
 	assert.equal(fate(letter(1, { state: 'pending' }), false), 'waits');
 	assert.equal(fate(letter(1, { state: 'held' }), false), 'held');
@@ -60,16 +60,16 @@ test('how it stands', () => {
 	assert.equal(fate(letter(1, { state: 'dead' })), 'dead');
 });
 
-test('what went to a group stands there once', () => {
+test('a group message is shown once', () => {
 	const ours = ['a', 'b', 'c'].map((peer_id, i) => letter(i, { id: `0197c5a4-6f21-7c3e-9b0a-5d1e8f3a2b0${i}`, group: 'g', peer_id, state: i ? 'delivered' : 'pending' }));
 	const theirs = ['a', 'b'].map((peer_id, i) => letter(10 + i, { group: 'g', direction: 'in', peer_id }));
 	const lines = linesOf([...ours, ...theirs]), [first] = lines;
 	assert.deepEqual(lines.map((x) => [x.copies.length, x.turn]), [[3, true], [1, true], [1, true]]);
 	assert.ok(first);
-	assert.deepEqual(fatesOf(first, () => false, T).map(([fate, of]) => `${of.length} ${fate}`), ['2 delivered', '1 waits']);
+	assert.deepEqual(deliveryStatesOf(first, () => false, T).map(([fate, of]) => `${of.length} ${fate}`), ['2 delivered', '1 waits']);
 });
 
-test('small things', () => {
+test('the helper functions handle their edge cases', () => {
 	assert.deepEqual(['a b', '.a', 'a/b', '', 'a\n', 'ä'.repeat(100), 'ä'.repeat(101)].map(isSafeName), [true, false, false, false, false, true, false]);
 	assert.deepEqual([0, 999, 1000, 34_210_000, 8_589_934_592].map(amount), ['0 B', '999 B', '1.0 kB', '34.2 MB', '8.6 GB']);
 	assert.deepEqual([isTooLong('"'.repeat(131_071)), isTooLong('"'.repeat(131_072))], [false, true]);

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the pages of the second door say: Unlock, Connect, and that of a node which tells little. */
+/** The text of the remote backend's pages: unlocking, connecting, and the reduced status. */
 import type { ComponentChildren } from 'preact';
 import type { Step, Why } from './remote';
 
 type Text = ComponentChildren;
 
-export const doorEn = {
+export const remoteEn = {
 	unlockHead: 'Open a cluster with an admin bundle.',
 	unlockLead: 'The admin key stays in this page until you lock it or are inactive for 15 minutes. The page stores nothing, and contacts only your servers and DNS.',
 	bundle: 'Paste the bundle, or drop its file here',
@@ -73,9 +73,9 @@ export const doorEn = {
 	offline: 'offline',
 	seenBy: 'Seen by',
 };
-export type DoorWords = typeof doorEn;
+export type RemoteWords = typeof remoteEn;
 
-export const doorZh: DoorWords = {
+export const remoteZh: RemoteWords = {
 	unlockHead: '用管理员凭据包打开集群。',
 	unlockLead: '其中的密钥只留在本页面里，直到您锁定它，或 15 分钟没有操作。本页面不存储任何内容，只访问您的服务器和 DNS。',
 	bundle: '粘贴凭据包，或把文件拖到这里',

@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Pure: messages and files as a node tells of them, made into what people read. */
-import type { Id, Letter, Letters, News } from './answers';
+/** The conversation model: pure functions that turn the node's messages and files into displayed lines. */
+import type { Id, Message, MessagePage, MessagingEvent } from './answers';
 
 export const FILE_TOPIC = 'p2pos.file';
 export const PIECE_BYTES = 256 * 1024;
 export const FILE_BYTES_MAX = 32768 * PIECE_BYTES;
 const NAME_BYTES_MAX = 200; // of a file
-const TEXT_BYTES_MAX = 256 * 1024; // of a message, escaped: p2posctl web takes questions of 320 KiB
+const TEXT_BYTES_MAX = 256 * 1024; // of an escaped message; p2posctl web accepts requests of 320 KiB
 
 const bytesOf = (text: string): number => new TextEncoder().encode(text).length;
 
-/** What would steer the text around it stands there by its number, as p2posctl shows it. */
+/** Replaces control and bidirectional characters with their code points, as p2posctl does. */
 export function plain(text: string): string {
 	return text.replace(/\r\n/g, '\n').replace(/[\0-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g,
 		(c) => `<${c.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}>`);
 }
 
 export const isTooLong = (text: string): boolean => bytesOf(JSON.stringify(text)) > TEXT_BYTES_MAX;
-/** Whether the preview has all of it. */
-export const isWhole = (m: Letter): boolean => m.preview !== null && bytesOf(m.preview) >= m.size;
-/** The node refuses others, and would say so only when it has all of the file. */
+/** Whether the preview contains the whole message. */
+export const isWhole = (m: Message): boolean => m.preview !== null && bytesOf(m.preview) >= m.size;
+/** Checks a file name early. The node would refuse an invalid one only after the whole upload. */
 export const isSafeName = (name: string): boolean => /^[^./\0-\x1f\x7f][^/\0-\x1f\x7f]*$/.test(name) && bytesOf(name) <= NAME_BYTES_MAX;
 
-/** 34.2 MB, as `p2posctl file list` has it. */
+/** Formats a size like `p2posctl file list`, for example 34.2 MB. */
 export function amount(bytes: number): string {
 	const units = ['B', 'kB', 'MB', 'GB'];
 	let n = bytes, i = 0;
@@ -36,65 +36,65 @@ export interface Offer {
 	name: string;
 }
 
-/** The file that a message offers. */
-export function offerOf(m: Letter): Offer | null {
+/** Returns the file that a message offers, if any. */
+export function offerOf(m: Message): Offer | null {
 	const found = m.topic === FILE_TOPIC && !m.in_reply_to ? /^([0-9a-f]{64}) (\d{1,16}) (.+)$/s.exec(m.preview ?? '') : null;
 	return found?.[1] && found[3] ? { root: found[1], size: Number(found[2]), name: plain(found[3]).replaceAll('\n', '<0A>') } : null;
 }
 
-/** Part of a conversation, oldest first. */
+/** The loaded part of a conversation, oldest first. */
 export interface Held {
-	letters: Letter[];
-	/** Where those before it are asked for; null: there are none. */
+	letters: Message[];
+	/** The cursor for earlier messages, or null if there are none. */
 	next: number | null;
 }
 
-/** With its newest page. What is far behind that goes, so that no gap is hidden. */
-export function withNewest(held: Held, page: Letters): Held {
+/** Merges in the newest page. Older messages are dropped unless they overlap it, so that no gap is hidden. */
+export function withNewest(held: Held, page: MessagePage): Held {
 	const letters = [...page.messages].reverse(), first = letters[0], last = held.letters.at(-1);
 	const before = page.next !== null && first && last && last.number >= first.number ? held.letters.filter((m) => m.number < first.number) : [];
 	return { letters: [...before, ...letters], next: before.length ? held.next : page.next };
 }
 
-export function withEarlier(held: Held, page: Letters): Held {
+export function withEarlier(held: Held, page: MessagePage): Held {
 	const first = held.letters[0]?.number ?? Infinity;
 	return { letters: [...page.messages.filter((m) => m.number < first).reverse(), ...held.letters], next: page.next };
 }
 
-const STATES: Partial<Record<News['type'], Letter['state']>> = { 'msg.delivered': 'delivered', 'msg.read': 'read', 'msg.dead': 'dead' };
+const STATES: Partial<Record<MessagingEvent['type'], Message['state']>> = { 'msg.delivered': 'delivered', 'msg.read': 'read', 'msg.dead': 'dead' };
 
-/** What has become of one of ours. */
-export function withNews(held: Held, e: News): Held {
+/** Applies an event to the state of a sent message. */
+export function withEvent(held: Held, e: MessagingEvent): Held {
 	const state = STATES[e.type];
 	if (!state || !held.letters.some((m) => m.id === e.id)) return held;
 	return { ...held, letters: held.letters.map((m) => (m.id === e.id && m.direction === 'out' ? { ...m, state, reason: e.reason ?? null } : m)) };
 }
 
 export interface Line {
-	letter: Letter;
-	/** Of one of ours to a group: one for each receiver. */
-	copies: Letter[];
+	letter: Message;
+	/** For a message sent to a group, one copy per recipient. */
+	copies: Message[];
 	offer: Offer | null;
-	/** Why its receiver does not take the file. */
+	/** Why the recipient refused the file. */
 	refusal: string | null;
-	/** Of another day than the line above, or by somebody else. */
+	/** Whether the day, or the sender, differs from that of the previous line. */
 	day: boolean;
 	turn: boolean;
 }
 
 const dayOf = (time: string): string => new Date(time).toDateString();
 
-/** An answer that refuses a file belongs to the file, where that is in sight. */
-export function linesOf(letters: Letter[]): Line[] {
+/** Builds the displayed lines. A refusal is attached to its file offer if that offer is loaded. */
+export function linesOf(letters: Message[]): Line[] {
 	const offered = new Set(letters.filter(offerOf).map((m) => m.id));
 	const refusals = new Map(letters.filter((m) => m.topic === FILE_TOPIC && m.in_reply_to).map((m) => [m.in_reply_to, plain(m.preview ?? '')]));
-	const copies = new Map<string, Letter[]>();
+	const copies = new Map<string, Message[]>();
 	for (const m of letters) {
 		if (m.topic === FILE_TOPIC && m.in_reply_to && offered.has(m.in_reply_to)) continue;
-		const key = m.direction === 'in' ? String(m.number) : m.group ? m.id.slice(0, -2) : m.id; // to a group, ids differ in the last byte
+		const key = m.direction === 'in' ? String(m.number) : m.group ? m.id.slice(0, -2) : m.id; // the IDs of a group message differ in the last byte
 		copies.set(key, [...(copies.get(key) ?? []), m]);
 	}
-	let above: Letter | null = null;
+	let above: Message | null = null;
 	return [...copies.values()].flatMap((of) => {
 		const [letter] = of;
 		if (!letter) return [];
@@ -105,10 +105,11 @@ export function linesOf(letters: Letter[]): Line[] {
 	});
 }
 
-/** How it stands with a message or a file. `held`: another member keeps it for its receiver; `late`: nobody fetched the file in time. */
-export type Fate = 'waits' | 'held' | 'goes' | 'delivered' | 'read' | 'dead' | 'fetched' | 'there' | 'comes' | 'asks' | 'here' | 'refused' | 'late' | 'new' | 'seen';
+/** The displayed state of a message or file. `held`: a mailbox node stores it for the recipient. `late`: the offer
+ * expired before the file was fetched. */
+export type DeliveryState = 'waits' | 'held' | 'goes' | 'delivered' | 'read' | 'dead' | 'fetched' | 'there' | 'comes' | 'asks' | 'here' | 'refused' | 'late' | 'new' | 'seen';
 
-export function fateOf({ letter: m, offer, refusal }: Pick<Line, 'letter' | 'offer' | 'refusal'>, isReached: boolean, now: number): Fate {
+export function deliveryStateOf({ letter: m, offer, refusal }: Pick<Line, 'letter' | 'offer' | 'refusal'>, isReached: boolean, now: number): DeliveryState {
 	if (m.state === 'dead') return 'dead';
 	if (refusal !== null) return 'refused';
 	if (m.direction === 'in') return offer ? (m.state === 'read' ? 'here' : 'comes') : m.state === 'read' ? 'seen' : 'new';
@@ -117,15 +118,15 @@ export function fateOf({ letter: m, offer, refusal }: Pick<Line, 'letter' | 'off
 	return m.state === 'held' ? 'held' : isReached ? 'goes' : 'waits';
 }
 
-const FATES: Fate[] = ['read', 'there', 'delivered', 'fetched', 'goes', 'held', 'waits', 'late', 'refused', 'dead'];
+const DELIVERY_STATES: DeliveryState[] = ['read', 'there', 'delivered', 'fetched', 'goes', 'held', 'waits', 'late', 'refused', 'dead'];
 
-/** How it stands with each copy that went to a group, best first. */
-export function fatesOf(line: Line, isReached: (id: Id) => boolean, now: number): [Fate, Letter[]][] {
-	const all = line.copies.map((letter) => [fateOf({ ...line, letter }, isReached(letter.peer_id), now), letter] as const);
-	return FATES.map((fate): [Fate, Letter[]] => [fate, all.filter(([of]) => of === fate).map(([, m]) => m)]).filter(([, of]) => of.length);
+/** Groups the copies of a group message by state, best first. */
+export function deliveryStatesOf(line: Line, isReached: (id: Id) => boolean, now: number): [DeliveryState, Message[]][] {
+	const all = line.copies.map((letter) => [deliveryStateOf({ ...line, letter }, isReached(letter.peer_id), now), letter] as const);
+	return DELIVERY_STATES.map((fate): [DeliveryState, Message[]] => [fate, all.filter(([of]) => of === fate).map(([, m]) => m)]).filter(([, of]) => of.length);
 }
 
-/** The place of a text in another one, with some of what stands around it. */
+/** Finds `part` in `text`, and returns the context before it, the match, and the context after it. */
 export function around(text: string, part: string): [string, string, string] {
 	const at = text.toLowerCase().indexOf(part.toLowerCase());
 	if (at < 0) return [text.slice(0, 160), '', ''];

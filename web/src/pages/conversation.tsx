@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A conversation: what was written and sent, as the nodes have it on their disks, and what is written next. */
+/** A conversation: the messages and files that the node has stored, and the form for the next message. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Id, Letter, Status } from '../answers';
-import { DoorContext, useAsk } from '../ask';
-import { isGroup, type Mail, sideOf, type Upload, useMail, wordFor } from '../mail';
+import type { Id, Message, Status } from '../answers';
+import { BackendContext, usePolling } from '../polling';
+import { isGroup, type Messaging, sideOf, type Upload, useMessaging, selectorFor } from '../messaging';
 import { nameOf } from '../names';
 import { focus } from '../parts';
-import { amount, fateOf, fatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, withEarlier, withNewest, withNews } from '../talk';
+import { amount, deliveryStateOf, deliveryStatesOf, FILE_BYTES_MAX, type Held, isSafeName, isTooLong, isWhole, type Line, linesOf, offerOf, plain, withEarlier, withNewest, withEvent } from '../conversation';
 import { faultText, useWords, type Words } from '../words';
 
 const PAGE = { talk: true, limit: 50, preview: 2000 };
-const END_PX = 40; // from the end, and nearer counts as there
+const END_PX = 40; // a scroll position this close to the end counts as the end
 
-/** The beginning of a message, in a line. */
-export function Gist({ letter }: { letter: Letter }): JSX.Element {
+/** The beginning of a message, on one line. */
+export function Preview({ letter }: { letter: Message }): JSX.Element {
 	const w = useWords(), offer = offerOf(letter);
 	return (
 		<>{letter.direction === 'out' ? <span class="soft">{w.talk.you}</span> : null}
@@ -22,26 +22,26 @@ export function Gist({ letter }: { letter: Letter }): JSX.Element {
 	);
 }
 
-const isReached = (status: Status, id: Id, mail?: Mail | null): boolean =>
-	status.members.every((x) => x.peer_id !== id || x.state !== 'offline') && (mail?.contacts ?? []).every((x) => x.peer_id !== id || x.status === 'connected');
+const isReached = (status: Status, id: Id, messaging?: Messaging | null): boolean =>
+	status.members.every((x) => x.peer_id !== id || x.state !== 'offline') && (messaging?.contacts ?? []).every((x) => x.peer_id !== id || x.status === 'connected');
 
-/** To a group: how it stands with how many, and by name where one points. */
-function Standings({ line, status }: { line: Line; status: Status }): JSX.Element {
-	const w = useWords(), fates = fatesOf(line, (id) => isReached(status, id), Date.parse(status.generated_at));
+/** The state of a group message: a count per state, with the recipients' names in a tooltip. */
+function GroupDeliveryStatus({ line, status }: { line: Line; status: Status }): JSX.Element {
+	const w = useWords(), fates = deliveryStatesOf(line, (id) => isReached(status, id), Date.parse(status.generated_at));
 	const names = fates.map(([fate, of]) => `${w.talk.fate[fate]}: ${of.map((m) => nameOf(m.peer_id)).join(', ')}`);
 	return <span class={fates.at(-1)?.[0] === 'dead' ? 'bad' : 'soft'} title={names.join('\n')}>
 		{fates.map(([fate, of]) => (fates.length > 1 ? `${of.length} ` : '') + w.talk.fate[fate]).join(', ')}</span>;
 }
 
-/** How it stands with a message or a file, and how far a file is. */
-export function Standing({ line, status }: { line: Line; status: Status }): JSX.Element | null {
-	const w = useWords(), mail = useMail();
+/** The state of a message or file, and the progress of a transfer. */
+export function DeliveryStatus({ line, status }: { line: Line; status: Status }): JSX.Element | null {
+	const w = useWords(), messaging = useMessaging();
 	const { letter: m, offer } = line;
-	if (line.copies.length > 1) return <Standings line={line} status={status} />;
-	const fate = mail?.asking.has(m.id) ? 'asks' : fateOf(line, isReached(status, m.peer_id, mail), Date.parse(status.generated_at));
-	// Its bytes go before we hear that whom it is for is back.
+	if (line.copies.length > 1) return <GroupDeliveryStatus line={line} status={status} />;
+	const fate = messaging?.asking.has(m.id) ? 'asks' : deliveryStateOf(line, isReached(status, m.peer_id, messaging), Date.parse(status.generated_at));
+	// A transfer can begin before the page learns that the recipient is online again.
 	const isAway = ['waits', 'held'].includes(fate);
-	const bytes = offer && (isAway || ['goes', 'fetched', 'comes'].includes(fate)) ? mail?.bytes(m.direction, m.peer_id, offer.root, isAway) ?? null : null;
+	const bytes = offer && (isAway || ['goes', 'fetched', 'comes'].includes(fate)) ? messaging?.bytes(m.direction, m.peer_id, offer.root, isAway) ?? null : null;
 	if (offer && bytes !== null) return <Progress done={bytes} size={offer.size} />;
 	if (!w.talk.fate[fate]) return null;
 	const why = fate === 'dead' ? w.talk.why[m.reason ?? ''] ?? m.reason : line.refusal;
@@ -53,39 +53,39 @@ function Progress({ done, size }: { done: number; size: number }): JSX.Element {
 	return <span class="soft"><progress value={part} max="100" /> {part} %</span>;
 }
 
-/** What can still be said about a file: whether it is wanted, or that it is not to go any more. */
-function Say({ line }: { line: Line }): JSX.Element | null {
-	const w = useWords(), mail = useMail(), { letter: m, offer } = line;
-	const say = (method: 'file.accept' | 'file.cancel'): void => { void mail?.wire.ask(method, { id: m.id }).catch(() => undefined).then(() => { mail.refresh(); }); };
+/** The actions for a file: accept, decline or cancel. */
+function FileActions({ line }: { line: Line }): JSX.Element | null {
+	const w = useWords(), messaging = useMessaging(), { letter: m, offer } = line;
+	const say = (method: 'file.accept' | 'file.cancel'): void => { void messaging?.wire.ask(method, { id: m.id }).catch(() => undefined).then(() => { messaging.refresh(); }); };
 	if (!offer || line.refusal !== null || line.copies.every((x) => x.state === 'read' || x.state === 'dead')) return null;
 	return (
 		<>
-			{mail?.asking.has(m.id) ? <>{' '}<button type="button" class="small" onClick={() => { say('file.accept'); }}>{w.talk.accept}</button></> : null}{' '}
+			{messaging?.asking.has(m.id) ? <>{' '}<button type="button" class="small" onClick={() => { say('file.accept'); }}>{w.talk.accept}</button></> : null}{' '}
 			<button type="button" class="small" onClick={() => { say('file.cancel'); }}>{m.direction === 'in' ? w.talk.decline : w.talk.stop}</button>
 		</>
 	);
 }
 
-/** What goes from this browser to the node, which has it only when all of it is there. */
-function Uploads({ mail, to }: { mail: Mail; to: Id }): JSX.Element {
+/** The uploads from this browser. The node sends a file only after it has received all of it. */
+function Uploads({ messaging, to }: { messaging: Messaging; to: Id }): JSX.Element {
 	const w = useWords();
 	const fault = (u: Upload): string => w.talk.notSent(w.talk.why[u.fault?.reason ?? ''] ?? u.fault?.message ?? '');
 	return (
-		<>{mail.uploads.filter((u) => u.to === to).map((u) => (
+		<>{messaging.uploads.filter((u) => u.to === to).map((u) => (
 			<p class="upload" key={u.file}>
 				<span>{plain(u.file.name)}</span>
 				{u.fault ? <span class="bad">{fault(u)}</span> : <span class="soft"><Progress done={u.done} size={u.file.size} /> {w.talk.copying}</span>}
-				<button type="button" class="small" onClick={() => { mail.forget(u); }}>{u.fault ? w.talk.ok : w.talk.stop}</button>
+				<button type="button" class="small" onClick={() => { messaging.forget(u); }}>{u.fault ? w.talk.ok : w.talk.stop}</button>
 			</p>
 		))}</>
 	);
 }
 
-function Body({ letter }: { letter: Letter }): JSX.Element {
-	const w = useWords(), door = useContext(DoorContext);
+function Body({ letter }: { letter: Message }): JSX.Element {
+	const w = useWords(), backend = useContext(BackendContext);
 	const [whole, setWhole] = useState<string | null>(null);
 	if (letter.preview === null) return <i class="soft">{w.talk.noText(amount(letter.size))}</i>;
-	const show = (): void => { void door?.ask('msg.get', { id: String(letter.number) }).then(({ message }) => { setWhole(message.body ?? ''); }, () => undefined); };
+	const show = (): void => { void backend?.ask('msg.get', { id: String(letter.number) }).then(({ message }) => { setWhole(message.body ?? ''); }, () => undefined); };
 	return (
 		<>{plain(whole ?? letter.preview).trimEnd()}
 			{whole !== null || isWhole(letter) ? null : <> <button type="button" class="small" onClick={show}>{w.talk.whole(amount(letter.size))}</button></>}</>
@@ -98,7 +98,7 @@ function dayName(time: string, w: Words): string {
 		: day.toLocaleDateString(w.code, { weekday: 'short', day: 'numeric', month: 'long', year: 'numeric' });
 }
 
-function Lines({ letters, fresh, status }: { letters: Letter[]; fresh: number; status: Status }): JSX.Element {
+function Lines({ letters, fresh, status }: { letters: Message[]; fresh: number; status: Status }): JSX.Element {
 	const w = useWords();
 	return (
 		<ol>{linesOf(letters).map((line) => {
@@ -109,27 +109,27 @@ function Lines({ letters, fresh, status }: { letters: Letter[]; fresh: number; s
 					{line.day ? <h2>{dayName(m.created_at, w)}</h2> : null}
 					{line.turn ? <b>{m.direction === 'out' ? w.talk.you_ : nameOf(m.peer_id)}</b> : null}
 					<time dateTime={m.created_at} title={m.created_at}>{new Date(m.created_at).toLocaleTimeString(w.code, { hour: '2-digit', minute: '2-digit', hour12: false })}</time>
-					<bdi>{offer ? <><b>{offer.name}</b> <span class="soft">{amount(offer.size)}</span><Say line={line} /></> : <Body letter={m} />}</bdi>
-					<small><Standing line={line} status={status} /></small>
+					<bdi>{offer ? <><b>{offer.name}</b> <span class="soft">{amount(offer.size)}</span><FileActions line={line} /></> : <Body letter={m} />}</bdi>
+					<small><DeliveryStatus line={line} status={status} /></small>
 				</li>
 			);
 		})}</ol>
 	);
 }
 
-const isUnread = (m: Letter): boolean => m.direction === 'in' && m.state === 'delivered' && !m.topic;
+const isUnread = (m: Message): boolean => m.direction === 'in' && m.state === 'delivered' && !m.topic;
 
-/** What was typed and not sent stays while the page is open. */
+/** Unsent text is kept while the page is open. */
 const drafts = new Map<Id, string>();
 
-function Write({ id, mail }: { id: Id; mail: Mail }): JSX.Element {
+function Write({ id, messaging }: { id: Id; messaging: Messaging }): JSX.Element {
 	const w = useWords(), name = nameOf(id);
 	const [text, setText] = useState(drafts.get(id) ?? ''), [isBusy, setBusy] = useState(false), [wrong, setWrong] = useState('');
 	const type = (next: string): void => {
 		drafts.set(id, next);
 		setText(next);
 	};
-	/** It stays where it was typed until the node has it; what is typed meanwhile stays in any case. */
+	/** The text stays in the field until the node has stored it. Text that is typed meanwhile is always kept. */
 	const send = async (): Promise<void> => {
 		if (isBusy || !text.trim()) return;
 		if (isTooLong(text)) {
@@ -138,14 +138,14 @@ function Write({ id, mail }: { id: Id; mail: Mail }): JSX.Element {
 		}
 		setBusy(true);
 		try {
-			const { failed } = await mail.wire.ask('msg.send', { to: [wordFor(id)], body: text, receipt: true });
+			const { failed } = await messaging.wire.ask('msg.send', { to: [selectorFor(id)], body: text, receipt: true });
 			if (failed[0]) setWrong(w.talk.notSent(w.talk.why[failed[0].reason] ?? failed[0].reason));
 			else {
 				const now = drafts.get(id) ?? '';
 				type(now.startsWith(text) ? now.slice(text.length) : now);
 				setWrong('');
 			}
-			mail.refresh();
+			messaging.refresh();
 		} catch (e) {
 			setWrong(w.talk.notSent(faultText(w, e)));
 		}
@@ -154,17 +154,17 @@ function Write({ id, mail }: { id: Id; mail: Mail }): JSX.Element {
 	const sendFiles = (files: FileList | null | undefined): void => {
 		const all = [...(files ?? [])];
 		setWrong(all.some((f) => f.size > FILE_BYTES_MAX) ? w.talk.tooLarge : all.some((f) => !isSafeName(f.name)) ? w.talk.badName : '');
-		mail.send(all.filter((f) => f.size <= FILE_BYTES_MAX && isSafeName(f.name)), id);
+		messaging.send(all.filter((f) => f.size <= FILE_BYTES_MAX && isSafeName(f.name)), id);
 	};
 	return (
 		<form class="write" onSubmit={(e) => { e.preventDefault(); void send(); }} onDragOver={(e) => { e.preventDefault(); }}
 			onDrop={(e) => { e.preventDefault(); sendFiles(e.dataTransfer?.files); }}>
 			{wrong ? <p class="alert" role="alert">{wrong}</p> : null}
-			<Uploads mail={mail} to={id} />
+			<Uploads messaging={messaging} to={id} />
 			<textarea rows={1} ref={focus} aria-label={w.talk.write(name)} placeholder={w.talk.write(name)} title={w.talk.enter} value={text}
 				onInput={(e) => { type(e.currentTarget.value); }}
 				onKeyDown={(e) => {
-					if (e.key !== 'Enter' || e.shiftKey || e.isComposing) return; // while Chinese is typed, Enter chooses
+					if (e.key !== 'Enter' || e.shiftKey || e.isComposing) return; // with an input method, such as for Chinese, Enter selects a candidate
 					e.preventDefault();
 					void send();
 				}} />
@@ -174,13 +174,13 @@ function Write({ id, mail }: { id: Id; mail: Mail }): JSX.Element {
 	);
 }
 
-/** The other conversations, where there is room beside this one. */
-function Others({ mail, id }: { mail: Mail; id: Id }): JSX.Element {
+/** The other conversations, shown if the window is wide enough. */
+function OtherConversations({ messaging, id }: { messaging: Messaging; id: Id }): JSX.Element {
 	const w = useWords();
 	return (
-		<aside>{mail.talks.map((t) => (
+		<aside>{messaging.talks.map((t) => (
 			<a key={sideOf(t)} href={`#/talk/${sideOf(t)}`} aria-current={sideOf(t) === id ? 'page' : undefined}>
-				<b>{nameOf(sideOf(t))}</b>{t.unread && sideOf(t) !== id ? <i>{w.talk.isNew(t.unread)}</i> : null}<small><Gist letter={t.last} /></small>
+				<b>{nameOf(sideOf(t))}</b>{t.unread && sideOf(t) !== id ? <i>{w.talk.isNew(t.unread)}</i> : null}<small><Preview letter={t.last} /></small>
 			</a>
 		))}</aside>
 	);
@@ -189,18 +189,19 @@ function Others({ mail, id }: { mail: Mail; id: Id }): JSX.Element {
 function useVisible(): boolean {
 	const [isVisible, setVisible] = useState(!document.hidden);
 	useEffect(() => {
-		const look = (): void => { setVisible(!document.hidden); };
-		document.addEventListener('visibilitychange', look);
-		return () => { document.removeEventListener('visibilitychange', look); };
+		const scheduleRefresh = (): void => { setVisible(!document.hidden); };
+		document.addEventListener('visibilitychange', scheduleRefresh);
+		return () => { document.removeEventListener('visibilitychange', scheduleRefresh); };
 	}, []);
 	return isVisible;
 }
 
-/** A pane that stays at its end while that is looked at, and where it is when something comes in front. It knows what was before the reader's eyes. */
-function Pane({ letters, onTop, children }: { letters: Letter[]; onTop: () => void; children: (seen: string[], toEnd: () => void) => ComponentChildren }): JSX.Element {
+/** A scrolling pane. It follows new messages while it is scrolled to the end, keeps its position when earlier ones
+ * are loaded, and tracks which messages have been visible. */
+function Pane({ letters, onTop, children }: { letters: Message[]; onTop: () => void; children: (seen: string[], toEnd: () => void) => ComponentChildren }): JSX.Element {
 	const pane = useRef<HTMLDivElement>(null), was = useRef({ first: 0, end: 0 });
 	const [seen, setSeen] = useState<string[]>([]);
-	const look = (): void => {
+	const scheduleRefresh = (): void => {
 		const p = pane.current;
 		if (!p) return;
 		was.current.end = p.scrollHeight - p.scrollTop - p.clientHeight;
@@ -216,20 +217,20 @@ function Pane({ letters, onTop, children }: { letters: Letter[]; onTop: () => vo
 		else if (first !== was.current.first) p.scrollTop = p.scrollHeight - p.clientHeight - was.current.end;
 		else if (was.current.end < END_PX) toEnd();
 		was.current.first = first;
-		look();
+		scheduleRefresh();
 	}, [letters]);
-	return <div class="pane" ref={pane} tabIndex={0} role="log" onScroll={() => { look(); if ((pane.current?.scrollTop ?? 1) < 1) onTop(); }}>{children(seen, toEnd)}</div>;
+	return <div class="pane" ref={pane} tabIndex={0} role="log" onScroll={() => { scheduleRefresh(); if ((pane.current?.scrollTop ?? 1) < 1) onTop(); }}>{children(seen, toEnd)}</div>;
 }
 
-/** With whom it is, and what becomes of what is written now. */
-function Head({ id, mail, status }: { id: Id; mail: Mail; status: Status }): JSX.Element {
-	const w = useWords(), name = nameOf(id), m = status.members.find((x) => x.peer_id === id), group = mail.groups.find((g) => g.id === id);
+/** The header: the other side, and what happens to a message that is sent now. */
+function Head({ id, messaging, status }: { id: Id; messaging: Messaging; status: Status }): JSX.Element {
+	const w = useWords(), name = nameOf(id), m = status.members.find((x) => x.peer_id === id), group = messaging.groups.find((g) => g.id === id);
 	if (group) {
 		const others = group.members.filter((x) => x !== status.node.peer_id).map(nameOf).join(', ');
 		return <><h1>{name}</h1><p class="lead">{w.talk.groupOf(others)} <a href={`#/group/${id}`}>{w.talk.change}</a></p></>;
 	}
 	if (isGroup(id)) return <><h1>{name}</h1><p class="lead">{w.talk.noGroup}</p></>;
-	const contact = mail.contacts.find((x) => x.peer_id === id);
+	const contact = messaging.contacts.find((x) => x.peer_id === id);
 	if (!m && contact) {
 		const lead = contact.blocked ? w.talk.blocked : { connected: null, away: w.talk.contactAway, unknown: w.talk.contactUnknown }[contact.status];
 		return <><h1>{w.talk.isContact(name)}</h1>{lead ? <p class="lead">{lead}</p> : null}</>;
@@ -243,14 +244,14 @@ function Head({ id, mail, status }: { id: Id; mail: Mail; status: Status }): JSX
 	);
 }
 
-/** `at`: the number of a message that was found, and is to be seen. */
-export function TalkPage({ status, id, at }: { status: Status; id: Id; at: number }): JSX.Element {
-	const w = useWords(), mail = useMail(), isVisible = useVisible();
-	const group = mail?.groups.find((g) => g.id === id);
-	const isOpen = !!group || status.members.some((x) => x.peer_id === id) || !!mail?.contacts.some((x) => x.peer_id === id && !x.blocked);
-	// To a group each of ours is there once for each receiver.
+/** `at` is the number of a message that a search found, which must be visible. */
+export function ConversationPage({ status, id, at }: { status: Status; id: Id; at: number }): JSX.Element {
+	const w = useWords(), messaging = useMessaging(), isVisible = useVisible();
+	const group = messaging?.groups.find((g) => g.id === id);
+	const isOpen = !!group || status.members.some((x) => x.peer_id === id) || !!messaging?.contacts.some((x) => x.peer_id === id && !x.blocked);
+	// A message to a group is stored once per recipient.
 	const question = { ...PAGE, ...(isGroup(id) ? { group: id } : { peer: id }), limit: Math.min(500, 50 * Math.max(1, (group?.members.length ?? 2) - 1)) };
-	const { data, refused } = useAsk('msg.list', 10_000, { ...question, ...(at ? { before: at + 1 } : {}) }, mail?.turn);
+	const { data, refused } = usePolling('msg.list', 10_000, { ...question, ...(at ? { before: at + 1 } : {}) }, messaging?.turn);
 	const [held, setHeld] = useState<Held | null>(null), isAsking = useRef(false), fresh = useRef(0);
 	const unread = held?.letters.filter(isUnread).length ?? 0;
 
@@ -262,42 +263,42 @@ export function TalkPage({ status, id, at }: { status: Status; id: Id; at: numbe
 			return next;
 		});
 	}, [data]);
-	useEffect(() => mail?.watch((e) => { if (e) setHeld((was) => was && withNews(was, e)); }), [mail]);
+	useEffect(() => messaging?.watch((e) => { if (e) setHeld((was) => was && withEvent(was, e)); }), [messaging]);
 
 	const earlier = (): void => {
 		const before = held?.next ?? 0;
-		if (!mail || !before || isAsking.current) return;
+		if (!messaging || !before || isAsking.current) return;
 		isAsking.current = true;
-		void mail.wire.ask('msg.list', { ...question, before }).then((page) => { setHeld((was) => (was?.next === before ? withEarlier(was, page) : was)); }, () => undefined)
+		void messaging.wire.ask('msg.list', { ...question, before }).then((page) => { setHeld((was) => (was?.next === before ? withEarlier(was, page) : was)); }, () => undefined)
 			.finally(() => { isAsking.current = false; });
 	};
-	if (!mail) return <></>;
+	if (!messaging) return <></>;
 	return (
 		<div class="talk">
-			<Others mail={mail} id={id} />
+			<OtherConversations messaging={messaging} id={id} />
 			<section>
-				<Head id={id} mail={mail} status={status} />
+				<Head id={id} messaging={messaging} status={status} />
 				{held ? (
 					<Pane letters={held.letters} onTop={earlier}>{(seen, toEnd) => (
 						<>
 							{held.next === null ? null : <button type="button" class="small" onClick={earlier}>{w.talk.earlier}</button>}
 							{held.letters.length ? <Lines letters={held.letters} fresh={fresh.current} status={status} /> : <p class="soft">{w.talk.empty}</p>}
-							<Reading mail={mail} ids={isVisible ? seen : []} />
+							<MarkAsRead messaging={messaging} ids={isVisible ? seen : []} />
 							{at ? <a class="button small" href={`#/talk/${id}`}>{w.talk.newest}</a>
 								: unread > seen.length ? <button type="button" class="small below" onClick={toEnd}>{w.talk.isNew(unread - seen.length)}</button> : null}
 						</>
 					)}</Pane>
 				) : <p class="lead">{refused ? faultText(w, refused) : w.loading}</p>}
-				{at || !isOpen ? null : <Write key={id} id={id} mail={mail} />}
+				{at || !isOpen ? null : <Write key={id} id={id} messaging={messaging} />}
 			</section>
 		</div>
 	);
 }
 
-/** Whoever has these before his eyes has read them, and their sender is told. */
-function Reading({ mail, ids }: { mail: Mail; ids: string[] }): null {
+/** Marks these visible messages as read, which also notifies their sender. */
+function MarkAsRead({ messaging, ids }: { messaging: Messaging; ids: string[] }): null {
 	useEffect(() => {
-		if (ids.length) void mail.wire.ask('msg.read', { ids }).then(() => { mail.look(); }, () => undefined);
+		if (ids.length) void messaging.wire.ask('msg.read', { ids }).then(() => { messaging.scheduleRefresh(); }, () => undefined);
 	}, [ids.join()]);
 	return null;
 }

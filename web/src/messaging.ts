@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tracks the node's message and file events while the page is open, and uploads files to the node. */
+import { useContext, useEffect, useState } from 'preact/hooks';
+import type { Contact, Group, Id, MessagingEvent, Conversation } from './answers';
+import { BackendContext } from './polling';
+import { type Backend, Refused } from './backend';
+import { learn } from './names';
+import { FILE_TOPIC, PIECE_BYTES } from './conversation';
+
+const REST_MS = 250; // the minimum time between two refreshes
+const COST_SHARE = 10; // pause for this many times the response time, to limit the load on the node
+const PIECES_MAX = 3; // concurrent pieces of an upload; a browser opens six connections per host
+const RETRY_MS = 2000; // the retry delay after a failed request
+const POLL_MS = 15_000; // the refresh interval without events
+const RECENT_MS = 2000; // a transfer counts as active for this long after its last progress event
+
+/** The requests that only `p2posctl web` provides. */
+export interface Wire extends Pick<Backend, 'ask'> {
+	/** Waits for events after number `last`. The first call, with null, returns immediately. */
+	news(last: number | null): Promise<{ last: number; events: MessagingEvent[] }>;
+	piece(which: string, bytes: Blob): Promise<void>;
+}
+
+/** A file that the browser is uploading to the node. */
+export interface Upload {
+	file: File;
+	/** A peer ID or a group ID. */
+	to: Id;
+	done: number;
+	/** The error that stopped the upload. */
+	fault: Refused | null;
+}
+
+/** Only group IDs contain a hyphen. The control socket expects them with the prefix %. */
+export const isGroup = (id: Id): boolean => id.includes('-');
+export const selectorFor = (id: Id): string => (isGroup(id) ? `%${id}` : id);
+/** Returns the other side of a conversation: a server or a group. */
+export const sideOf = (t: Pick<Conversation, 'group' | 'peer_id'>): Id => t.group ?? t.peer_id;
+
+/** Messages with a topic are for programs, except for file offers. Events about sent messages have no topic. */
+const isForPeople = (e: MessagingEvent): boolean => e.type !== 'file.progress' && (!e.topic || e.topic === FILE_TOPIC);
+
+type Watcher = (news: MessagingEvent | null) => void;
+
+export class Messaging {
+	talks: Conversation[] = [];
+	groups: Group[] = [];
+	contacts: Contact[] = [];
+	/** The message IDs of the file offers that wait to be accepted on this node. */
+	asking = new Set<string>();
+	/** The error of the last refresh, if it failed. */
+	refused: Refused | null = null;
+	/** The first refresh has finished. */
+	isKnown = false;
+	/** Incremented on each refresh, which makes the pages request their messages again. */
+	turn = 0;
+	uploads: Upload[] = [];
+	readonly #progress = new Map<string, { bytes: number; at: number }>();
+	readonly #watchers = new Set<Watcher>();
+	#timer = 0;
+	#rest = REST_MS;
+	#isDirty = false; // something has changed since the last refresh began
+	#isSending = false;
+
+	constructor(readonly wire: Wire) {
+		void this.#listen();
+	}
+
+	/** Calls `watcher` with each event, and with null when any other state changes. Returns a function that
+	 * unsubscribes. */
+	watch(watcher: Watcher): () => void {
+		this.#watchers.add(watcher);
+		return () => { this.#watchers.delete(watcher); };
+	}
+
+	/** Returns the bytes of a file that have been transferred. Returns null if no progress was seen, or, with
+	 * `isLately`, none recently. */
+	bytes(direction: 'in' | 'out', peer: Id, root: string, isLately: boolean): number | null {
+		const coming = this.#progress.get(`${direction} ${peer} ${root}`);
+		return coming && (!isLately || Date.now() - coming.at < RECENT_MS) ? coming.bytes : null;
+	}
+
+	/** Refreshes immediately, after the user has changed something. */
+	refresh(): void {
+		void this.#reload();
+	}
+
+	/** Schedules a rate-limited refresh. */
+	scheduleRefresh(): void {
+		this.#isDirty = true;
+		if (this.#timer) return;
+		this.#timer = window.setTimeout(() => {
+			const began = Date.now();
+			void this.#reload().then(() => {
+				this.#timer = 0;
+				this.#rest = Math.min(Math.max(REST_MS, (Date.now() - began) * COST_SHARE), RETRY_MS);
+				if (this.#isDirty) this.scheduleRefresh();
+			});
+			this.#isDirty = false;
+		}, this.#rest);
+	}
+
+	send(files: Iterable<File>, to: Id): void {
+		this.uploads = [...this.uploads, ...[...files].map((file) => ({ file, to, done: 0, fault: null }))];
+		this.#notify(null);
+		void this.#sendAll();
+	}
+
+	/** Cancels an upload, or dismisses one that has failed. */
+	forget(upload: Upload): void {
+		this.uploads = this.uploads.filter((u) => u !== upload);
+		this.#notify(null);
+	}
+
+	#notify(news: MessagingEvent | null): void {
+		for (const watcher of [...this.#watchers]) watcher(news);
+	}
+
+	async #reload(): Promise<void> {
+		this.turn++;
+		this.#notify(null);
+		try {
+			const talks: Conversation[] = [];
+			for (let before: number | null = 0; before !== null; ) {
+				const page: { talks: Conversation[]; next: number | null } = await this.wire.ask('msg.talks', { before });
+				talks.push(...page.talks);
+				before = page.next;
+			}
+			this.groups = (await this.wire.ask('group.list')).groups;
+			this.contacts = (await this.wire.ask('contact.list')).contacts;
+			this.asking = new Set((await this.wire.ask('file.list', { limit: 200 })).messages.filter((m) => m.direction === 'in' && m.file.state === 'offered').map((m) => m.id));
+			this.talks = talks;
+			this.refused = null;
+			learn(talks.filter((t) => !t.group));
+			learn(this.contacts);
+			learn(this.groups.map((g) => ({ peer_id: g.id, name: `%${g.name}` })));
+		} catch (e) {
+			this.refused = e instanceof Refused ? e : new Refused('unknown', String(e));
+		}
+		this.isKnown = true;
+		this.#notify(null);
+	}
+
+	async #listen(): Promise<never> {
+		let last: number | null = null, looked = 0;
+		for (;;) {
+			try {
+				const { last: now, events }: Awaited<ReturnType<Wire['news']>> = await this.wire.news(last);
+				for (const e of events) this.#onEvent(e);
+				if (last === null || Date.now() - looked > POLL_MS || events.some(isForPeople)) {
+					looked = Date.now();
+					this.scheduleRefresh();
+				}
+				last = now;
+			} catch {
+				await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });
+			}
+		}
+	}
+
+	#onEvent(e: MessagingEvent): void {
+		if (e.type === 'file.progress') this.#progress.set(`${e.direction ?? ''} ${e.peer_id ?? ''} ${e.root ?? ''}`, { bytes: e.bytes ?? 0, at: Date.now() });
+		this.#notify(e);
+	}
+
+	/** Uploads one file at a time, because `p2posctl web` keeps only one open. */
+	async #sendAll(): Promise<void> {
+		if (this.#isSending) return;
+		this.#isSending = true;
+		for (let u; (u = this.uploads.find((x) => !x.fault)); ) {
+			try {
+				await this.#sendOne(u);
+				await this.#reload();
+				this.forget(u); // from here on, its message shows the progress
+			} catch (e) {
+				u.fault = e instanceof Refused ? e : new Refused('unknown', String(e));
+			}
+			this.scheduleRefresh();
+			this.#notify(null);
+		}
+		this.#isSending = false;
+	}
+
+	async #sendOne(u: Upload): Promise<void> {
+		const { upload } = await this.wire.ask('file.new', { size: u.file.size });
+		let next = 0, told = 0;
+		const bring = async (): Promise<void> => {
+			for (let i; (i = next++) * PIECE_BYTES < u.file.size && this.uploads.includes(u); ) {
+				const piece = u.file.slice(i * PIECE_BYTES, (i + 1) * PIECE_BYTES);
+				await this.wire.piece(`${upload}/${i}`, piece);
+				u.done += piece.size;
+				if (Date.now() - told < REST_MS) continue;
+				told = Date.now();
+				this.#notify(null);
+			}
+		};
+		await Promise.all(Array.from({ length: PIECES_MAX }, bring));
+		if (!this.uploads.includes(u)) return; // cancelled; `p2posctl web` discards the partial file after a while
+		const { failed } = await this.wire.ask('file.send', { upload, name: u.file.name, to: [selectorFor(u.to)] });
+		if (failed[0]) throw new Refused(failed[0].reason, failed[0].reason);
+	}
+}
+
+/** Returns null if the backend does not support messages. Renders the component again after each change. */
+export function useMessaging(): Messaging | null {
+	const messaging = useContext(BackendContext)?.messaging ?? null;
+	const [, redraw] = useState(0);
+	useEffect(() => messaging?.watch(() => { redraw((n) => n + 1); }), [messaging]);
+	return messaging;
+}
