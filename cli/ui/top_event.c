@@ -6,7 +6,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/top.h"
 #include "proto/base/rfc3339.h"
-#include "proto/cluster/causes.h"
+#include "proto/diagnose/causes.h"
 #include "proto/p2pos/short_id.h"
 #include "proto/service/report.h"
 

@@ -20,6 +20,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
+#include "proto/diagnose/explain.h"
 #include "proto/service/verdict.h"
 
 #define DAY_SEC 86400

@@ -7,7 +7,7 @@
 
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/cluster/findings.h"
+#include "proto/diagnose/findings.h"
 
 void around_note_starved(struct control *c)
 {

@@ -6,6 +6,7 @@
 #include "daemon/control/face.h"
 #include "daemon/control/server.h"
 #include "daemon/io/interfaces.h"
+#include "proto/diagnose/findings.h"
 
 /* `facts` points into the rest, which is therefore not copied. */
 struct around {

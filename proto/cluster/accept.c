@@ -342,7 +342,7 @@ static void blame(struct core *c, struct link *from, enum snapshot_reason reason
 static void note_refused(
 	struct core *c, const struct snapshot *s, enum snapshot_reason why, wall_t wall)
 {
-	c->refused = (struct refused){.why = why,
+	c->refused = (struct core_rejection){.why = why,
 		.at = wall,
 		.issued_at = s->issued_at,
 		.proof_from = s->proof.valid_from,

@@ -437,7 +437,7 @@ const char *core_name(const struct core *c, const struct peer_id *peer)
 	return p && p->card ? held_metadata_label(p->card) : NULL;
 }
 
-const char *card_called(const struct core *c, const struct peer_id *id, char *to)
+const char *core_display_name(const struct core *c, const struct peer_id *id, char *to)
 {
 	const struct peer *p = peer_find(c, id);
 	bool is_sure = p && p->card && held_metadata_label(p->card) && !held_metadata_is_contested(p->card);

@@ -395,6 +395,7 @@ struct core_state_change {
 	const struct peer_id *missing; /* members not online; at most CORE_MISSING_MAX of them */
 };
 #define CORE_MISSING_MAX 64
+#define CORE_REASON_SIZE 128 /* a longer reason is cut */
 
 struct core_membership {
 	const struct snapshot *snapshot; /* lives until the next CORE_MEMBERSHIP */
@@ -551,51 +552,5 @@ bool core_is_rejected(const struct core *c, const struct peer_id *peer);
 /* Other nodes that this one is or was connected to, or was told to look for by the
  * configuration or DNS: up to `max` of them into `ret`; returns how many. */
 size_t core_nodes_known(const struct core *c, struct peer_id *ret, size_t max);
-
-/* ---- explain ------------------------------------------------------------------------------ */
-
-/* Why things are as they are, in plain words, one sentence a line. `cause` is a fixed word for
- * scripts. The first of `lines` names the cause with its numbers, the others follow indented, those
- * about absent members among them. `notes` and `remedies` repeat, not indented, what is remarkable
- * besides absent members and what would change the state. Owned; explain_deinit(). */
-struct explain {
-	const char
-		*cause; /* static, e.g. "quorum", "too_few_online", "no_snapshot", "not_a_member" */
-	const char *finding; /* static: the word of the finding in the first line; NULL = none */
-	struct buf words; /* of all findings, the most telling first, one a line */
-	struct buf lines, notes, remedies;
-};
-void explain_deinit(struct explain *e);
-
-/* What only the owner can see. All zero: nothing is known of it. */
-struct core_alert {
-	const char *kind, *text; /* of a CORE_ALERT */
-	wall_t at;
-};
-struct core_network {
-	struct maddr_ip ip; /* an address of this machine */
-	uint8_t bits;       /* of it are the network's */
-};
-struct core_surroundings {
-	const struct core_network *networks; /* of this machine's interfaces */
-	size_t network_count;
-	size_t bootstrap_entries; /* of init_connections */
-	const char *dns_failed;   /* a name of them that gave no answer; NULL = none */
-	int dns_err;
-	const char *doh_fault;    /* what the last question over HTTPS came to; "" or NULL: nothing is wrong */
-	const char *dns_host; /* a name of them without a TXT record, taken for a host's; NULL = none */
-	bool is_disk_full;
-	wall_t starved_at;               /* out of descriptors then; WALL_ZERO = never */
-	const struct core_alert *alerts; /* newest first */
-	size_t alert_count;
-};
-
-/* About this node's state. The first line names the most telling finding (findings.h), if there is
- * one. `around` may be NULL. */
-void core_explain(const struct core *c, const struct core_surroundings *around, wall_t wall,
-	mono_t now, struct explain *ret);
-/* About one peer, member or not. */
-void core_explain_peer(const struct core *c, const struct peer_id *peer, wall_t wall, mono_t now,
-	struct explain *ret);
 
 #endif

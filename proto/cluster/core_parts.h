@@ -298,8 +298,6 @@ void cards_compare(struct core *c, struct link *l);       /* do we have the same
 wall_t card_drained_at(const struct peer *p);             /* WALL_ZERO: it is not drained */
 void cards_flush(struct core *c, mono_t now);             /* TIMER_CARDS */
 void cards_review(struct core *c, wall_t wall);           /* names may be free by now */
-/* For a sentence: the name, or the id where there is none to rely on. `to` has PEER_ID_TEXT_SIZE bytes. */
-const char *card_called(const struct core *c, const struct peer_id *id, char *to);
 void card_forget(struct core *c, struct peer *p, wall_t wall); /* it is a member no more */
 
 /* ---- spread.c ----------------------------------------------------------------------------- */
@@ -400,15 +398,6 @@ enum dial_failure peer_dial_failure(const struct peer *p, const struct addr **re
 void relays_note_address(struct core *c, const struct maddr *addr);
 /* Shortens the backoff of `a`, which has just failed, if this node is waiting for `p` as a relay. */
 void relays_limit_backoff(struct core *c, const struct peer *p, struct addr *a, mono_t now);
-
-struct relay_outage {
-	struct peer_id relay; /* one of the relays that are unreachable */
-	bool is_one_of_several;
-};
-/* Whether this node needs a relay to reach `p`, and is connected to none of the relays of `p`. */
-bool relays_find_member_outage(const struct core *c, const struct peer *p, struct relay_outage *ret);
-/* Whether this node needs a reservation, and is connected to none of the known relays. */
-bool relays_find_own_outage(const struct core *c, struct relay_outage *ret);
 
 /* ---- narrow paths (narrow.c) -------------------------------------------------------------- */
 

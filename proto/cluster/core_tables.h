@@ -8,6 +8,7 @@
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/core.h"
+#include "proto/cluster/inspect.h"
 #include "proto/cluster/timer.h"
 #include "proto/liveness/alive.h"
 #include "proto/liveness/challenges.h"
@@ -295,11 +296,7 @@ struct core {
 	struct snapshot_stamp said_stamp; /* … and which list that was */
 	struct buf lost_json; /* a list whose change was lost, for those who have not met it … */
 	mono_t lost_at;       /* … since then */
-	struct refused {
-		enum snapshot_reason why; /* SNAPSHOT_OK: none was */
-		wall_t at, issued_at, proof_from, proof_to;
-		char cluster_id[CLUSTER_ID_SIZE];
-	} refused;                 /* the last list that was not taken for what it says */
+	struct core_rejection refused; /* the last snapshot that was rejected because of its content */
 	wall_t guests_full_at;     /* a guest was turned away; WALL_ZERO = never */
 	struct place *mismatch_at; /* owned; where another peer answered than `mismatched` */
 	struct peer_id mismatched;
@@ -344,8 +341,8 @@ struct core {
 
 	/* state */
 	enum core_state state;
-	char reason[128];
-	char trigger[128]; /* what may have caused the next change */
+	char reason[CORE_REASON_SIZE];
+	char trigger[CORE_REASON_SIZE]; /* what may have caused the next change */
 	bool reason_is_removal, trigger_is_removal; /* the text describes the removal of this node */
 	wall_t state_since;
 	bool state_dirty, started;

@@ -49,7 +49,7 @@ static void add_lost(struct relay_outage *o, const struct peer_id *relay)
 		o->is_one_of_several = true;
 }
 
-bool relays_find_member_outage(const struct core *c, const struct peer *p, struct relay_outage *ret)
+static bool find_outage(const struct core *c, const struct peer *p, struct relay_outage *ret)
 {
 	struct relay_outage o = {.relay = PEER_ID_NONE};
 	struct maddr addr = place_get(p->seen_at);
@@ -76,7 +76,14 @@ bool relays_find_member_outage(const struct core *c, const struct peer *p, struc
 	return needs_relay;
 }
 
-bool relays_find_own_outage(const struct core *c, struct relay_outage *ret)
+bool core_find_relay_outage(const struct core *c, const struct peer_id *peer, struct relay_outage *ret)
+{
+	const struct peer *p = peer_find(c, peer);
+
+	return p && find_outage(c, p, ret);
+}
+
+bool core_find_own_relay_outage(const struct core *c, struct relay_outage *ret)
 {
 	struct relay_outage o = {.relay = PEER_ID_NONE};
 

@@ -17,4 +17,13 @@
  * publicly reachable. */
 void core_set_reservations(struct core *c, const struct peer_id *relays, size_t count, size_t wanted);
 
+struct relay_outage {
+	struct peer_id relay; /* one of the relays that are unreachable */
+	bool is_one_of_several;
+};
+/* Whether this node needs a relay to reach `peer`, and is connected to none of the relays of `peer`. */
+bool core_find_relay_outage(const struct core *c, const struct peer_id *peer, struct relay_outage *ret);
+/* Whether this node needs a reservation, and is connected to none of the known relays. */
+bool core_find_own_relay_outage(const struct core *c, struct relay_outage *ret);
+
 #endif

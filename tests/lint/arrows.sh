@@ -73,6 +73,7 @@ room() { # pattern, what it is, then the folders that may have it
   done < <(grep -nE "$pattern" -r proto config daemon cli --include='*.[ch]' 2>/dev/null | cut -d: -f1,2,3)
 }
 
+room '#include "proto/cluster/core_(parts|tables)\.h"' 'the private state of the core' proto/cluster/
 room '#include <uv\.h>' 'libuv' daemon/io/
 room '#include <miniupnpc/' 'miniupnpc' daemon/io/
 room '#include <ares(\.h|_)' 'c-ares' daemon/io/

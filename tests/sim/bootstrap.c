@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bootstrap.c: from nothing to a healthy cluster (features.md P-048 to P-050, P-190, P-193; R-18).
  */
+#include "proto/diagnose/explain.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* convergence.c: one list everywhere, whoever publishes where and whatever gets lost (features.md
  * P-061 to P-074, P-180 to P-183; reliability.md FM-20, FM-39, R-13, R-14). */
+#include "proto/diagnose/explain.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town.h"

@@ -28,8 +28,8 @@ function assertCovered(codes: string[], atLeast: number, ...tables: object[]): v
 }
 
 test('each finding and each cause of a bad state has a Chinese diagnosis', () => {
-	assertCovered(find(read('proto/cluster/causes.c'), /\.word = "(\w+)"/g), 30, d.findings);
-	const states = /void explain_unconfigured[^]*void say_finding/.exec(read('proto/cluster/explain.c'))?.[0] ?? '';
+	assertCovered(find(read('proto/diagnose/causes.c'), /\.word = "(\w+)"/g), 30, d.findings);
+	const states = /void explain_unconfigured[^]*void say_finding/.exec(read('proto/diagnose/explain.c'))?.[0] ?? '';
 	const causes = find(states, /->cause = "(\w+)"/g, /->cause = .*\? "(\w+)"/g, /->cause = .*: "(\w+)"/g);
 	assertCovered(causes.filter((code) => code !== 'quorum'), 6, d.causes, d.findings);
 });
@@ -57,7 +57,7 @@ test('each state of a candidate and each cause of a failover has text', () => {
 });
 
 test('each reason for being offline has text', () => {
-	for (const w of [en, zh]) assertCovered(find(read('proto/cluster/causes.c'), /^\t\t\{"(\w+)", "/gm), 8, w.reasons);
+	for (const w of [en, zh]) assertCovered(find(read('proto/diagnose/causes.c'), /^\t\t\{"(\w+)", "/gm), 8, w.reasons);
 });
 
 test('each RPC error has Chinese text', () => {
@@ -65,7 +65,7 @@ test('each RPC error has Chinese text', () => {
 });
 
 test('each command that a diagnosis suggests has a Chinese label', () => {
-	const fixes = find(read('proto/cluster/causes.c'), /\.fix = "((?:[^"\\]|\\.)*)"/g);
+	const fixes = find(read('proto/diagnose/causes.c'), /\.fix = "((?:[^"\\]|\\.)*)"/g);
 	const commands = fixes.flatMap(advice).flatMap((a) => a.command ?? []);
 	assert(commands.length > 20);
 	assert.deepEqual(commands.filter((command) => !Object.keys(d.commands).some((start) => command.includes(start))), []);

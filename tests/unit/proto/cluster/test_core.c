@@ -3,6 +3,7 @@
  * behave together is tested in tests/sim. */
 #include "proto/cluster/core.h"
 
+#include "proto/diagnose/explain.h"
 #include "proto/p2pos/exchange.h"
 #include "tests/lib/core_rig.h"
 #include "tests/lib/heap.h"

@@ -1,10 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* findings.h: what lies behind a node's state or threatens it, the most telling first (features.md
  * N-08). Pure: the core's tables and what the owner sees around them go in, sentences come out. */
-#ifndef P2POS_CLUSTER_FINDINGS_H
-#define P2POS_CLUSTER_FINDINGS_H
+#ifndef P2POS_DIAGNOSE_FINDINGS_H
+#define P2POS_DIAGNOSE_FINDINGS_H
 
 #include "proto/cluster/core.h"
+
+/* What only the owner can see. All zero: nothing is known of it. */
+struct core_alert {
+	const char *kind, *text; /* of a CORE_ALERT */
+	wall_t at;
+};
+struct core_network {
+	struct maddr_ip ip; /* an address of this machine */
+	uint8_t bits;       /* of it are the network's */
+};
+struct core_surroundings {
+	const struct core_network *networks; /* of this machine's interfaces */
+	size_t network_count;
+	size_t bootstrap_entries; /* of init_connections */
+	const char *dns_failed;   /* a name of them that gave no answer; NULL = none */
+	int dns_err;
+	const char *doh_fault;    /* what the last question over HTTPS came to; "" or NULL: nothing is wrong */
+	const char *dns_host; /* a name of them without a TXT record, taken for a host's; NULL = none */
+	bool is_disk_full;
+	wall_t starved_at;               /* out of descriptors then; WALL_ZERO = never */
+	const struct core_alert *alerts; /* newest first */
+	size_t alert_count;
+};
 
 #define FINDINGS_MAX      16  /* the least telling ones beyond are left out */
 #define FINDING_TEXT_SIZE 448 /* a longer sentence is cut */

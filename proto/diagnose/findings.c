@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* findings.c: what was seen of this node and of what others sent it. What follows from it, and in which
  * order it is told, is in causes.c. */
-#include "proto/cluster/findings_parts.h"
+#include "proto/diagnose/findings_parts.h"
 
 #include "proto/base/rfc3339.h"
 #include "proto/base/text.h"
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 #define REFUSAL_SEC  3600  /* a list that was refused is told of for so long */
 #define GUESTS_SEC   600   /* …and guests that were turned away */
@@ -15,17 +16,20 @@
 #define SKEW_MS_TOLD 2000
 #define BEGINS_MS    2000
 
-uint32_t findings_signs(const struct core *c, mono_t now)
+/* What was seen of this node: speaks for and against everything else. */
+static uint32_t findings_signs(const struct core *c, const struct core_view *v, const struct core_details *d,
+	mono_t now)
 {
-	uint32_t signs = c->configured ? SIGN_CONFIGURED : 0;
+	uint32_t signs = v->is_member ? SIGN_CONFIGURED : 0;
+	struct core_peer p;
 
-	if (mono_since_ms(now, c->born) < BEGINS_MS)
+	if (d->uptime_ms < BEGINS_MS)
 		signs |= SIGN_BEGINS;
-	if (probe_doubt(c, now))
+	if (v->self_doubt)
 		signs |= SIGN_DOUBTS;
-	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		if (p->link && !p->link->silent)
-			signs |= SIGN_CONNECTED;
+	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p))
+		if (p.conn.klass != CORE_REFUSED && !p.conn.is_silent)
+			return signs | SIGN_CONNECTED;
 	return signs;
 }
 
@@ -97,7 +101,7 @@ static void look_at_alerts(const struct core_view *v, const struct core_surround
 		name_alert(f, CAUSE_LIST_REFUSED, signs, refused);
 }
 
-static enum cause_id cause_of_refusal(const struct refused *r)
+static enum cause_id cause_of_refusal(const struct core_rejection *r)
 {
 	switch (r->why) {
 	case SNAPSHOT_CLUSTER_MISMATCH: return CAUSE_WRONG_CLUSTER_ID;
@@ -113,10 +117,10 @@ static enum cause_id cause_of_refusal(const struct refused *r)
 	}
 }
 
-static void look_at_refused(const struct core *c, const struct core_view *v, uint32_t signs,
+static void look_at_refused(const struct core_details *d, const struct core_view *v, uint32_t signs,
 	wall_t wall, struct findings *f)
 {
-	const struct refused *r = &c->refused;
+	const struct core_rejection *r = d->rejection;
 	enum cause_id id = cause_of_refusal(r);
 	char at[RFC3339_SIZE], here[RFC3339_SIZE];
 	wall_t when = id == CAUSE_SNAPSHOT_FROM_FUTURE ? r->issued_at
@@ -129,31 +133,31 @@ static void look_at_refused(const struct core *c, const struct core_view *v, uin
 	finding_name(f, id, signs,
 		&(struct cause_words){.s = id == CAUSE_WRONG_CLUSTER_ID ? r->cluster_id
 									: snapshot_reason_text(r->why),
-			.q = c->cluster_id,
+			.q = d->cluster_id,
 			.t = rfc3339_text(when, at),
 			.u = rfc3339_text((wall_t){wall.sec, 0}, here)});
 }
 
 /* ---- this node ---- */
 
-static void look_at_clock(const struct core *c, uint32_t signs, struct findings *f)
+static void look_at_clock(const struct core_view *v, uint32_t signs, struct findings *f)
 {
-	int64_t off = c->skew.own_ms < 0 ? -c->skew.own_ms : c->skew.own_ms;
+	int64_t off = v->skew_ms < 0 ? -v->skew_ms : v->skew_ms;
 	char text[32];
 
-	if (!c->skew.is_known || off <= SKEW_MS_TOLD)
+	if (!v->has_skew || off <= SKEW_MS_TOLD)
 		return;
 	(void)snprintf(text, sizeof(text), "%.1f", (double)off / 1000.0);
-	finding_name(f, c->skew.own_ms < 0 ? CAUSE_CLOCK_BEHIND : CAUSE_CLOCK_AHEAD, signs,
+	finding_name(f, v->skew_ms < 0 ? CAUSE_CLOCK_BEHIND : CAUSE_CLOCK_AHEAD, signs,
 		&(struct cause_words){.s = text});
 }
 
 static void look_at_proof(
-	const struct core *c, const struct core_view *v, uint32_t signs, struct findings *f)
+	const struct core_details *d, const struct core_view *v, uint32_t signs, struct findings *f)
 {
 	char at[RFC3339_SIZE];
 
-	if (!v->snapshot || !c->has_system)
+	if (!v->snapshot || !d->has_system_key)
 		return;
 	if (v->proof_now == ADMIN_PROOF_EXPIRED)
 		finding_name(f, CAUSE_PROOF_EXPIRED, signs,
@@ -163,8 +167,7 @@ static void look_at_proof(
 			&(struct cause_words){.t = rfc3339_text(v->snapshot->proof.valid_from, at)});
 }
 
-static void look_at_removal(
-	const struct core *c, const struct core_view *v, uint32_t signs, struct findings *f)
+static void look_at_removal(const struct core_view *v, uint32_t signs, struct findings *f)
 {
 	char self[PEER_ID_TEXT_SIZE], issuer[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
 
@@ -173,14 +176,14 @@ static void look_at_removal(
 	finding_name(f, CAUSE_REMOVED, signs,
 		&(struct cause_words){.t = rfc3339_text(v->snapshot->issued_at, at),
 			.q = peer_id_text(&v->snapshot->issuer, issuer),
-			.p = peer_id_text(&c->self, self)});
+			.p = peer_id_text(&v->self, self)});
 }
 
-static void look_at_guests(const struct core *c, uint32_t signs, wall_t wall, struct findings *f)
+static void look_at_guests(const struct core_details *d, uint32_t signs, wall_t wall, struct findings *f)
 {
-	if (!wall_is_zero(c->guests_full_at) &&
-		wall_diff_ms(wall, c->guests_full_at) <= GUESTS_SEC * 1000LL)
-		finding_name(f, CAUSE_GUESTS_FULL, signs, &(struct cause_words){.n = c->guests_max});
+	if (!wall_is_zero(d->guests_full_at) &&
+		wall_diff_ms(wall, d->guests_full_at) <= GUESTS_SEC * 1000LL)
+		finding_name(f, CAUSE_GUESTS_FULL, signs, &(struct cause_words){.n = d->guests_max});
 }
 
 /* ---- the way into a cluster ---- */
@@ -197,16 +200,15 @@ static void look_at_dns(const struct core_surroundings *a, uint32_t signs, struc
 	finding_name(f, CAUSE_DNS_FAILED, signs, &(struct cause_words){.a = a->dns_failed, .s = why});
 }
 
-static void look_at_mismatch(const struct core *c, uint32_t signs, wall_t wall, struct findings *f)
+static void look_at_mismatch(const struct core_details *d, uint32_t signs, wall_t wall, struct findings *f)
 {
 	char addr[MADDR_TEXT_MAX + 1], id[PEER_ID_TEXT_SIZE];
-	struct maddr m;
 
-	if (!c->mismatch_at || wall_diff_ms(wall, c->mismatched_at) > REFUSAL_SEC * 1000LL)
+	if (d->mismatch.addr.len == 0 || wall_diff_ms(wall, d->mismatch.at) > REFUSAL_SEC * 1000LL)
 		return;
-	m = place_get(c->mismatch_at);
 	finding_name(f, CAUSE_OTHER_PEER_ID, signs,
-		&(struct cause_words){.a = maddr_text(&m, addr), .p = peer_id_text(&c->mismatched, id)});
+		&(struct cause_words){.a = maddr_text(&d->mismatch.addr, addr),
+			.p = peer_id_text(&d->mismatch.expected, id)});
 }
 
 void findings_make(const struct core *c, const struct core_view *v,
@@ -214,22 +216,25 @@ void findings_make(const struct core *c, const struct core_view *v,
 {
 	const struct core_surroundings nothing = {.bootstrap_entries = 1, .starved_at = WALL_ZERO};
 	const struct core_surroundings *a = around ? around : &nothing;
-	uint32_t signs = findings_signs(c, now);
 	struct findings *f = ret;
+	struct core_details d;
+	uint32_t signs;
 
+	core_inspect(c, now, &d);
+	signs = findings_signs(c, v, &d, now);
 	f->count = 0;
-	f->self = core_name(c, &c->self) ? core_name(c, &c->self) : "this node";
+	f->self = core_name(c, &v->self) ? core_name(c, &v->self) : "this node";
 	look_at_machine(a, signs, wall, f);
-	look_at_removal(c, v, signs, f);
+	look_at_removal(v, signs, f);
 	look_at_alerts(v, a, signs, wall, f);
-	look_at_clock(c, signs, f);
-	look_at_refused(c, v, signs, wall, f);
-	look_at_proof(c, v, signs, f);
-	look_at_mismatch(c, signs, wall, f);
+	look_at_clock(v, signs, f);
+	look_at_refused(&d, v, signs, wall, f);
+	look_at_proof(&d, v, signs, f);
+	look_at_mismatch(&d, signs, wall, f);
 	look_at_dns(a, signs, f);
-	way_seeds(c, a, signs, now, f);
+	way_seeds(c, d.seeds, a, signs, now, f);
 	way_members(c, a, signs, now, f);
 	way_losses(c, signs, f);
 	way_udp(c, signs, f);
-	look_at_guests(c, signs, wall, f);
+	look_at_guests(&d, signs, wall, f);
 }

@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* findings_parts.h: what the files behind findings.h share. */
-#ifndef P2POS_CLUSTER_FINDINGS_PARTS_H
-#define P2POS_CLUSTER_FINDINGS_PARTS_H
+#ifndef P2POS_DIAGNOSE_FINDINGS_PARTS_H
+#define P2POS_DIAGNOSE_FINDINGS_PARTS_H
 
-#include "proto/cluster/causes.h"
-#include "proto/cluster/core_parts.h"
-#include "proto/cluster/findings.h"
-
-/* What was seen of this node: speaks for and against everything else. */
-uint32_t findings_signs(const struct core *c, mono_t now);
+#include "proto/base/err.h"
+#include "proto/cluster/inspect.h"
+#include "proto/diagnose/causes.h"
+#include "proto/diagnose/findings.h"
 
 /* Names a cause with its words, unless something speaks against it, or FINDINGS_MAX are named. */
 void finding_name(struct findings *f, enum cause_id id, uint32_t signs, const struct cause_words *w);
@@ -21,7 +19,7 @@ void way_losses(const struct core *c, uint32_t signs, struct findings *f);
 /* Members that are reached over TCP alone because no packet of theirs comes back over UDP. */
 void way_udp(const struct core *c, uint32_t signs, struct findings *f);
 /* Strangers and addresses without a name, of which a newcomer hopes that they let it in. */
-void way_seeds(const struct core *c, const struct core_surroundings *a, uint32_t signs, mono_t now,
-	struct findings *f);
+void way_seeds(const struct core *c, const struct addrs *seeds, const struct core_surroundings *a, uint32_t signs,
+	mono_t now, struct findings *f);
 
 #endif

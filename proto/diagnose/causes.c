@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/cluster/causes.h"
+#include "proto/diagnose/causes.h"
 
 #include <assert.h>
 #include <string.h>

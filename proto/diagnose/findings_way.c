@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* findings_way.c: what was seen on the way to others: how far dials come (failures.h), how conns ended, and
  * who else proves that they live. Each member has one cause, the strongest that remains (causes.h). */
-#include "proto/cluster/findings_parts.h"
+#include "proto/diagnose/findings_parts.h"
 
+#include "proto/cluster/relays.h"
 #include <stdio.h>
+#include <string.h>
 
 #define ENDS_TOLD   3     /* once or twice is a restart, or a machine that was switched off */
 #define LISTS_TOLD  2     /* lists in a row that got stuck */
@@ -63,26 +65,20 @@ static uint32_t signs_of_dials(
 	return signs;
 }
 
-static uint32_t signs_of_link(const struct core *c, const struct peer *p, mono_t now)
+static uint32_t signs_of_link(const struct core_peer *p)
 {
-	const struct link *l = p->link;
-	uint32_t signs = 0;
+	uint32_t signs = SIGN_LINKED;
 
-	if (!l)
-		return p->alive.loss == LOSS_SILENCE || p->alive.loss == LOSS_DEAF ? SIGN_SILENT : 0;
-	if (l->silent || (l->suspected && mono_since_ms(now, l->asked_at) >= SILENT_MS))
+	if (p->conn.klass == CORE_REFUSED)
+		return p->was_unresponsive ? SIGN_SILENT : 0;
+	if (p->conn.is_silent)
+		return SIGN_SILENT;
+	if (p->conn.unanswered_ms >= SILENT_MS)
 		signs |= SIGN_SILENT;
-	if (l->silent)
-		return signs;
-	signs |= SIGN_LINKED;
-	if (mono_since_ms(now, l->up) >= STEADY_MS)
+	if (p->conn.age_ms >= STEADY_MS)
 		signs |= SIGN_STEADY;
-	if (c->members.has_held && l->has_stamp) {
-		struct snapshot_stamp mine = snapshot_stamp(&c->members.held);
-
-		if (snapshot_stamp_cmp(&l->has, &mine) == 0)
-			signs |= SIGN_HAS_LIST;
-	}
+	if (p->conn.has_snapshot)
+		signs |= SIGN_HAS_LIST;
 	return signs;
 }
 
@@ -98,31 +94,31 @@ static uint32_t signs_of_ends(const struct failures *s, mono_t now)
 }
 
 /* A host in the same network needs no relay, so its own reply is the better evidence. */
-static bool lacks_relay(const struct core *c, const struct peer *p, uint32_t signs)
+static bool lacks_relay(const struct core *c, const struct core_peer *p, uint32_t signs)
 {
 	struct relay_outage outage;
 
 	if ((signs & SIGN_NEAR) && (signs & (SIGN_REFUSED | SIGN_STUCK)))
 		return false;
-	return relays_find_member_outage(c, p, &outage);
+	return core_find_relay_outage(c, p->id, &outage);
 }
 
 static uint32_t signs_of_peer(const struct core *c, const struct core_surroundings *a,
-	const struct peer *p, mono_t now, const struct addr **ret_addr)
+	const struct core_peer *p, mono_t now, const struct addr **ret_addr)
 {
-	uint32_t signs = signs_of_link(c, p, now) | signs_of_ends(&p->failures, now);
+	uint32_t signs = signs_of_link(p) | signs_of_ends(p->failures, now);
 
 	*ret_addr = NULL;
 	if (!(signs & SIGN_LINKED)) {
-		enum dial_failure reach = peer_dial_failure(p, ret_addr);
+		enum dial_failure reach = core_peer_dial_failure(c, p->id, ret_addr);
 
 		signs |= signs_of_dials(a, reach, *ret_addr, now);
 		if (lacks_relay(c, p, signs))
 			signs |= SIGN_NO_RELAY;
 	}
-	if (p->online && !(signs & SIGN_LINKED))
+	if (p->is_online && !(signs & SIGN_LINKED))
 		signs |= SIGN_LIVES;
-	if (alive_is_excused(&p->alive, now))
+	if (p->is_restarting)
 		signs |= SIGN_RESTARTS;
 	return signs;
 }
@@ -131,7 +127,8 @@ static uint32_t signs_of_peer(const struct core *c, const struct core_surroundin
 
 struct tally {
 	size_t count;
-	const struct peer *first; /* an example */
+	const struct peer_id *first; /* an example */
+	const struct failures *failures;
 	const struct addr *addr;
 };
 
@@ -140,13 +137,14 @@ static bool reaches_nobody(
 	const struct core *c, const struct core_surroundings *a, mono_t now, size_t *ret_others)
 {
 	const struct addr *addr;
+	struct core_peer p;
 	bool nobody = true;
 
 	*ret_others = 0;
-	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		if (p->is_member && !p->is_self) {
+	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p))
+		if (p.is_member && !p.is_self) {
 			++*ret_others;
-			nobody = nobody && (signs_of_peer(c, a, p, now, &addr) &
+			nobody = nobody && (signs_of_peer(c, a, &p, now, &addr) &
 						   (SIGN_NO_REPLY | SIGN_NO_ROUTE));
 		}
 	return nobody && *ret_others >= 2;
@@ -164,7 +162,7 @@ static void name_relay_outage(const struct core *c, enum cause_id id, const stru
 {
 	char relay[PEER_ID_TEXT_SIZE], text[FINDING_TEXT_SIZE];
 
-	w.q = card_called(c, &outage->relay, relay);
+	w.q = core_display_name(c, &outage->relay, relay);
 	cause_write(text, sizeof(text),
 		outage->is_one_of_several ? "all relays are unreachable, including %q"
 					  : "the only relay, %q, is unreachable", &w);
@@ -175,19 +173,19 @@ static void name_relay_outage(const struct core *c, enum cause_id id, const stru
 static void name_tally(const struct core *c, enum cause_id id, const struct tally *t, size_t others, mono_t now, struct findings *f)
 {
 	char peer[PEER_ID_TEXT_SIZE], addr[MADDR_TEXT_MAX + 1], within[32];
-	const struct failures *s = &t->first->failures;
+	const struct failures *s = t->failures;
 	struct maddr m = MADDR_NONE;
 	struct relay_outage outage;
 
-	if (id == CAUSE_RELAY_DOWN && relays_find_member_outage(c, t->first, &outage)) {
+	if (id == CAUSE_RELAY_DOWN && core_find_relay_outage(c, t->first, &outage)) {
 		name_relay_outage(c, id, &outage,
-			(struct cause_words){.p = card_called(c, &t->first->id, peer), .m = t->count - 1}, f);
+			(struct cause_words){.p = core_display_name(c, t->first, peer), .m = t->count - 1}, f);
 		return;
 	}
 	if (t->addr)
 		addr_copy(t->addr, &m);
 	finding_name(f, id, 0,
-		&(struct cause_words){.p = card_called(c, &t->first->id, peer),
+		&(struct cause_words){.p = core_display_name(c, t->first, peer),
 			.m = t->count - 1,
 			.a = maddr_text(&m, addr),
 			.n = s->crashes,
@@ -200,31 +198,32 @@ void way_members(const struct core *c, const struct core_surroundings *a, uint32
 {
 	struct tally tallies[CAUSE_COUNT] = {{0}};
 	struct relay_outage outage;
+	struct core_peer p;
 	size_t others;
 
 	if (!(signs & SIGN_CONFIGURED))
 		return;
 	if (reaches_nobody(c, a, now, &others))
 		signs |= SIGN_NOBODY;
-	for (const struct peer *p = c->peers; p; p = p->hh.next) {
+	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p)) {
 		const struct addr *addr;
 		struct tally *t;
 		enum cause_id id;
 
-		if (!p->is_member || p->is_self || !wall_is_zero(card_drained_at(p)))
+		if (!p.is_member || p.is_self || p.is_drained)
 			continue; /* who was drained is not missed */
 		id = cause_weigh(CAUSE_MEMBER_FIRST, CAUSE_MEMBER_LAST,
-			signs | signs_of_peer(c, a, p, now, &addr));
+			signs | signs_of_peer(c, a, &p, now, &addr));
 		if (id == CAUSE_NONE)
 			continue;
 		t = &tallies[id];
 		if (!t->count++)
-			*t = (struct tally){.count = 1, .first = p, .addr = addr};
+			*t = (struct tally){.count = 1, .first = p.id, .failures = p.failures, .addr = addr};
 	}
 	for (enum cause_id id = CAUSE_MEMBER_FIRST; id <= CAUSE_MEMBER_LAST; id++)
 		if (tallies[id].count)
 			name_tally(c, id, &tallies[id], others, now, f);
-	if (!tallies[CAUSE_RELAY_DOWN].count && !(signs & SIGN_BEGINS) && relays_find_own_outage(c, &outage))
+	if (!tallies[CAUSE_RELAY_DOWN].count && !(signs & SIGN_BEGINS) && core_find_own_relay_outage(c, &outage))
 		name_relay_outage(c, CAUSE_OWN_RELAY_DOWN, &outage, (struct cause_words){0}, f);
 }
 
@@ -233,16 +232,15 @@ void way_losses(const struct core *c, uint32_t signs, struct findings *f)
 	size_t links = 0, lossy = 0;
 	unsigned late = 0, pongs = 0;
 	char share[48];
+	struct core_conn l;
 
-	for (const struct list *n = c->by_heard.next; n != &c->by_heard; n = n->next) {
-		const struct link *l = list_entry(n, struct link, order);
-
+	for (bool more = core_member_conn_first(c, &l); more; more = core_member_conn_next(c, &l)) {
 		links++;
-		if (l->rtt.responses < PONGS_ENOUGH || LATE_SHARE * l->rtt.late < l->rtt.responses)
+		if (l.rtt->responses < PONGS_ENOUGH || LATE_SHARE * l.rtt->late < l.rtt->responses)
 			continue;
 		lossy++;
-		late += l->rtt.late;
-		pongs += l->rtt.responses;
+		late += l.rtt->late;
+		pongs += l.rtt->responses;
 	}
 	if (!lossy)
 		return;
@@ -253,12 +251,12 @@ void way_losses(const struct core *c, uint32_t signs, struct findings *f)
 /* That a peer is connected by TCP says nothing of UDP: it was dialled so, or it came so. Only a dial over
  * QUIC does that got no answer while the peer was there, from beginning to end. One that was refused got
  * an answer. */
-static bool is_deaf_to_udp(const struct link *l)
+static bool is_deaf_to_udp(const struct core_conn *l)
 {
-	wall_t since = wall_add_ns(l->up_wall, QUIC_DIAL_MS * NS_PER_MS);
+	wall_t since = wall_add_ns(l->up_since, QUIC_DIAL_MS * NS_PER_MS);
 
-	for (size_t i = 0; i < l->peer->addrs.count; i++) {
-		const struct addr *a = l->peer->addrs.list[i];
+	for (size_t i = 0; i < l->peer_addrs->count; i++) {
+		const struct addr *a = l->peer_addrs->list[i];
 		struct maddr m;
 
 		addr_copy(a, &m);
@@ -271,26 +269,24 @@ static bool is_deaf_to_udp(const struct link *l)
 void way_udp(const struct core *c, uint32_t signs, struct findings *f)
 {
 	size_t members = 0, deaf = 0, narrow = 0;
-	const struct peer *example = NULL;
+	const struct peer_id *example = NULL;
 	char peer[PEER_ID_TEXT_SIZE];
+	struct core_conn l;
 
-	for (const struct list *n = c->by_heard.next; n != &c->by_heard; n = n->next) {
-		const struct link *l = list_entry(n, struct link, order);
-		struct maddr remote = place_get(l->remote);
-
+	for (bool more = core_member_conn_first(c, &l); more; more = core_member_conn_next(c, &l)) {
 		members++;
-		if (maddr_kind(&remote) == MADDR_QUIC || !is_deaf_to_udp(l))
+		if (l.transport == MADDR_QUIC || !is_deaf_to_udp(&l))
 			continue;
-		if (narrow_is_suspected(l->peer) && maddr_kind(&remote) != MADDR_CIRCUIT) {
+		if (l.is_path_narrow && l.transport != MADDR_CIRCUIT) {
 			narrow++;
-			example = l->peer;
+			example = l.peer;
 		} else {
 			deaf++;
 		}
 	}
 	if (example)
 		finding_name(f, CAUSE_NARROW_PATH, signs,
-			&(struct cause_words){.p = card_called(c, &example->id, peer), .m = narrow - 1});
+			&(struct cause_words){.p = core_display_name(c, example, peer), .m = narrow - 1});
 	if (deaf)
 		finding_name(f, CAUSE_UDP_BLOCKED, signs, &(struct cause_words){.n = deaf, .o = members});
 }
@@ -303,11 +299,9 @@ struct entry {
 	enum dial_failure reach;
 };
 
-static void weigh_entry(const struct addrs *as, const struct peer *p, const struct core_surroundings *a,
+static void weigh_entry(enum dial_failure reach, const struct addr *addr, const struct core_surroundings *a,
 	uint32_t signs, mono_t now, struct entry *best)
 {
-	const struct addr *addr;
-	enum dial_failure reach = p ? peer_dial_failure(p, &addr) : failures_classify_dials(as, NULL, 0, &addr);
 	enum cause_id id = cause_weigh(
 		CAUSE_ENTRY_FIRST, CAUSE_ENTRY_LAST, signs | signs_of_dials(a, reach, addr, now));
 
@@ -315,20 +309,24 @@ static void weigh_entry(const struct addrs *as, const struct peer *p, const stru
 		*best = (struct entry){id, addr, reach};
 }
 
-void way_seeds(const struct core *c, const struct core_surroundings *a, uint32_t signs, mono_t now,
-	struct findings *f)
+void way_seeds(const struct core *c, const struct addrs *seeds, const struct core_surroundings *a, uint32_t signs,
+	mono_t now, struct findings *f)
 {
 	struct entry best = {.id = CAUSE_NONE};
 	char addr[MADDR_TEXT_MAX + 1];
-	size_t known = c->seeds.count;
+	size_t known = seeds->count;
+	const struct addr *failed;
+	enum dial_failure reach = failures_classify_dials(seeds, NULL, 0, &failed);
+	struct core_peer p;
 	struct maddr m;
 
-	weigh_entry(&c->seeds, NULL, a, signs, now, &best);
-	for (const struct peer *p = c->peers; p; p = p->hh.next) {
-		if (p->is_self)
+	weigh_entry(reach, failed, a, signs, now, &best);
+	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p)) {
+		if (p.is_self)
 			continue;
-		known += p->addrs.count;
-		weigh_entry(&p->addrs, p, a, signs, now, &best);
+		known += p.addrs->count;
+		reach = core_peer_dial_failure(c, p.id, &failed);
+		weigh_entry(reach, failed, a, signs, now, &best);
 	}
 	if (known == 0 && a->bootstrap_entries == 0)
 		finding_name(f, CAUSE_NO_BOOTSTRAP, signs, &(struct cause_words){0});

@@ -2,9 +2,9 @@
 /* From symptoms to causes: each symptom by itself, on one core driven by hand. The faults
  * themselves are made in tests/e2e/explain_score.py. */
 #include "proto/cluster/core_parts.h"
-#include "proto/cluster/findings.h"
 #include "proto/cluster/narrow.h"
 #include "proto/cluster/relays.h"
+#include "proto/diagnose/findings.h"
 
 #include "tests/lib/core_rig.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of causes: what speaks for one and against it decides, and each can be named at all. */
-#include "proto/cluster/causes.h"
+#include "proto/diagnose/causes.h"
 
 #include "tests/lib/p2ptest.h"
 

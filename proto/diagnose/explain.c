@@ -3,12 +3,16 @@
  *
  * The first line names the cause with its numbers; then each member that counts as offline, with
  * the last evidence of it and the last failed dial; then what would change it. */
-#include "proto/cluster/findings.h"
+#include "proto/diagnose/explain.h"
 
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
-#include "proto/cluster/causes.h"
-#include "proto/cluster/core_parts.h"
+#include "proto/cluster/inspect.h"
+#include "proto/diagnose/causes.h"
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #define EXPLAIN_BYTES_MAX   65536 /* more is cut at a line */
 #define EXPLAIN_MEMBERS_MAX 32    /* offline members told of one by one; the rest is a number */
@@ -124,28 +128,30 @@ static size_t say_offline_members(const struct core *c, wall_t wall, mono_t now,
 
 /* ---- unconfigured ---- */
 
-static void say_sources(const struct core *c, wall_t wall, struct explain *e)
+static void say_sources(const struct core *c, const struct addrs *seeds, wall_t wall, mono_t now,
+	struct explain *e)
 {
+	struct core_peer p;
 	size_t peers = 0;
 
-	for (const struct peer *p = c->peers; p; p = p->hh.next) {
-		const struct addr *failed = addrs_last_failure(&p->addrs);
+	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p)) {
+		const struct addr *failed = addrs_last_failure(p.addrs);
 		char id[PEER_ID_TEXT_SIZE], addr[MADDR_TEXT_MAX + 1], when[40];
 		struct maddr a;
 
-		if (p->is_self || (!p->link && !p->addrs.count) || ++peers > EXPLAIN_ADDRS_MAX)
+		if (p.is_self || (p.conn.klass == CORE_REFUSED && !p.addrs->count) || ++peers > EXPLAIN_ADDRS_MAX)
 			continue;
-		if (p->link)
-			NOTE(e, "connected to %s\n", card_called(c, &p->id, id));
-		if (p->link || !failed)
+		if (p.conn.klass != CORE_REFUSED)
+			NOTE(e, "connected to %s\n", core_display_name(c, p.id, id));
+		if (p.conn.klass != CORE_REFUSED || !failed)
 			continue;
 		addr_copy(failed, &a);
 		NOTE(e, "%s failed at %s %s: %s\n", maddr_text(&a, addr),
 			core_stage_name((enum core_stage)failed->stage),
 			ago(failed->tried, wall, when, sizeof(when)), err_text(failed->err));
 	}
-	for (size_t i = 0; i < c->seeds.count && i < EXPLAIN_ADDRS_MAX; i++) {
-		const struct addr *a = c->seeds.list[i];
+	for (size_t i = 0; i < seeds->count && i < EXPLAIN_ADDRS_MAX; i++) {
+		const struct addr *a = seeds->list[i];
 		char addr[MADDR_TEXT_MAX + 1], when[40];
 		struct maddr ma;
 
@@ -156,17 +162,19 @@ static void say_sources(const struct core *c, wall_t wall, struct explain *e)
 			core_stage_name((enum core_stage)a->stage),
 			ago(a->tried, wall, when, sizeof(when)), err_text(a->err));
 	}
-	if (peers == 0 && c->seeds.count == 0)
+	if (peers == 0 && seeds->count == 0)
 		ADVISE(e,
 			"no address of any other node is known; retry discovery: p2posctl bootstrap run\n");
 }
 
 static void explain_unconfigured(
-	const struct core *c, const struct core_view *v, wall_t wall, struct explain *e)
+	const struct core *c, const struct core_view *v, wall_t wall, mono_t now, struct explain *e)
 {
 	char id[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
+	struct core_details d;
 
-	if (!c->has_system && !c->insecure) {
+	core_inspect(c, now, &d);
+	if (!d.has_system_key && !d.accepts_any_issuer) {
 		e->cause = "no_system_pubkey";
 		HEAD(e, "system_pubkey is not set, so this node cannot verify membership snapshots\n");
 		ADVISE(e, "set it from the join string of any member: p2posctl join STRING\n");
@@ -183,23 +191,23 @@ static void explain_unconfigured(
 				rfc3339_text(v->floor.issued_at, at));
 		else
 			HEAD(e, "this node has no membership snapshot yet\n");
-		if (c->members.late)
+		if (d.has_unconfirmed_snapshot)
 			NOTE(e,
 				"a snapshot with an expired admin proof was received; it is accepted only if at "
 				"least 2 sources provide it\n");
-		say_sources(c, wall, e);
+		say_sources(c, d.seeds, wall, now, e);
 		ADVISE(e,
 			"to approve this node, run on a member: p2posctl member approve %s --admin-key @admin.key\n",
-			peer_id_text(&c->self, id));
+			peer_id_text(&v->self, id));
 		return;
 	}
 	e->cause = v->was_removed ? "removed" : "not_a_member";
 	HEAD(e, "the snapshot issued at %s has %zu members, and this node is not one of them\n",
 		rfc3339_text(v->snapshot->issued_at, at), v->members);
 	if (v->was_removed)
-		NOTE(e, "%s\n", c->reason);
+		NOTE(e, "%s\n", v->reason);
 	ADVISE(e, "to add this node, run on a member: p2posctl member add %s --admin-key @admin.key\n",
-		peer_id_text(&c->self, id));
+		peer_id_text(&v->self, id));
 }
 
 /* ---- configured ---- */
@@ -218,29 +226,29 @@ static void say_doubts(const struct core_view *v, wall_t wall, struct explain *e
 }
 
 /* "silence:12D3…" with the name of whom it is about. */
-static const char *reason_called(const struct core *c, char *to, size_t size)
+static const char *reason_called(const struct core *c, const struct core_view *v, char *to, size_t size)
 {
-	const char *colon = strrchr(c->reason, ':');
+	const char *colon = strrchr(v->reason, ':');
 	char id[PEER_ID_TEXT_SIZE];
 	struct peer_id about;
 
 	if (!colon || peer_id_parse(bytes_str(colon + 1), &about))
-		return c->reason;
-	(void)snprintf(to, size, "%.*s:%s", (int)(colon - c->reason), c->reason, card_called(c, &about, id));
+		return v->reason;
+	(void)snprintf(to, size, "%.*s:%s", (int)(colon - v->reason), v->reason, core_display_name(c, &about, id));
 	return to;
 }
 
 static void explain_configured(
 	const struct core *c, const struct core_view *v, wall_t wall, mono_t now, struct explain *e)
 {
-	char when[40], why[sizeof(c->reason)];
+	char when[40], why[CORE_REASON_SIZE];
 	size_t offline;
 
 	e->cause = v->state == CORE_HEALTHY ? "quorum" : "too_few_online";
 	if (e->lines.len == 0)
 		SAY(e, "%s: %zu of %zu members are online, quorum is %zu; last state change %s (%s)\n",
 			core_state_name(v->state), v->online, v->members, v->needed,
-			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, why, sizeof(why)));
+			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, v, why, sizeof(why)));
 	say_doubts(v, wall, e);
 	offline = say_offline_members(c, wall, now, e);
 	if (v->state == CORE_DEGRADED)
@@ -255,7 +263,7 @@ static void explain_configured(
 static void say_finding(const struct core *c, const struct core_view *v, const struct finding *f,
 	wall_t wall, struct explain *e)
 {
-	char when[40], why[sizeof(c->reason)];
+	char when[40], why[CORE_REASON_SIZE];
 
 	if (v->state == CORE_UNCONFIGURED)
 		SAY(e, "unconfigured: %s\n", f->text);
@@ -263,7 +271,7 @@ static void say_finding(const struct core *c, const struct core_view *v, const s
 		SAY(e,
 			"%s: %s; %zu of %zu members are online, quorum is %zu; last state change %s (%s)\n",
 			core_state_name(v->state), f->text, v->online, v->members, v->needed,
-			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, why, sizeof(why)));
+			ago(v->state_since, wall, when, sizeof(when)), reason_called(c, v, why, sizeof(why)));
 }
 
 void core_explain(const struct core *c, const struct core_surroundings *around, wall_t wall,
@@ -285,7 +293,7 @@ void core_explain(const struct core *c, const struct core_surroundings *around, 
 			ADVISE(ret, "%s\n", f->list[i].remedy);
 	}
 	if (v.state == CORE_UNCONFIGURED)
-		explain_unconfigured(c, &v, wall, ret);
+		explain_unconfigured(c, &v, wall, now, ret);
 	else
 		explain_configured(c, &v, wall, now, ret);
 	ret->finding = f->count ? f->list[0].cause : NULL;
@@ -360,7 +368,8 @@ static void explain_member(
 void core_explain_peer(const struct core *c, const struct peer_id *peer, wall_t wall, mono_t now,
 	struct explain *ret)
 {
-	const struct peer *p = peer_find(c, peer);
+	struct core_peer p;
+	bool is_known = core_peer_get(c, peer, now, &p);
 	struct join_request request;
 	struct core_member m;
 	const char *name = core_name(c, peer);
@@ -371,8 +380,8 @@ void core_explain_peer(const struct core *c, const struct peer_id *peer, wall_t 
 	(void)snprintf(called, sizeof(called), name ? "%s (%s)" : "%s", name ? name : id, id);
 	if (core_member_get(c, peer, wall, now, &m)) {
 		explain_member(&m, called, wall, ret);
-	} else if (p && p->link) {
-		ret->cause = core_class_name(p->link->klass);
+	} else if (is_known && p.conn.klass != CORE_REFUSED) {
+		ret->cause = core_class_name(p.conn.klass);
 		SAY(ret, "%s is not a member; it is connected as %s\n", id, ret->cause);
 	} else {
 		ret->cause = "not_a_member";
@@ -384,7 +393,7 @@ void core_explain_peer(const struct core *c, const struct peer_id *peer, wall_t 
 				"  it requested to join %u time%s; to approve it: p2posctl member approve %s "
 				"--admin-key @admin.key\n",
 				request.tries, request.tries == 1 ? "" : "s", id);
-	if (p && p->down_detail[0])
-		SAY(ret, "  its last connection ended with: %s\n", p->down_detail);
+	if (is_known && p.close_detail[0])
+		SAY(ret, "  its last connection ended with: %s\n", p.close_detail);
 	say_addrs(c, peer, wall, ret);
 }

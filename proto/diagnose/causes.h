@@ -7,8 +7,8 @@
  *
  * Texts are sentences without a full stop. In them %p and %q stand for peer ids or names, %a for an address, %s for
  * a text, %t and %u for times, %n and %o for numbers, and %m for "(and of … more)" where there are. */
-#ifndef P2POS_CLUSTER_CAUSES_H
-#define P2POS_CLUSTER_CAUSES_H
+#ifndef P2POS_DIAGNOSE_CAUSES_H
+#define P2POS_DIAGNOSE_CAUSES_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/cluster/inspect.h"
+
+#include "proto/cluster/core_parts.h"
+
+void core_inspect(const struct core *c, mono_t now, struct core_details *ret)
+{
+	*ret = (struct core_details){
+		.cluster_id = c->cluster_id,
+		.has_system_key = c->has_system,
+		.accepts_any_issuer = c->insecure,
+		.has_unconfirmed_snapshot = c->members.late != NULL,
+		.uptime_ms = mono_since_ms(now, c->born),
+		.seeds = &c->seeds,
+		.rejection = &c->refused,
+		.guests_max = c->guests_max,
+		.guests_full_at = c->guests_full_at,
+		.mismatch = {.addr = place_get(c->mismatch_at), .expected = c->mismatched, .at = c->mismatched_at},
+	};
+}
+
+/* ---- peers ---- */
+
+static bool has_current_snapshot(const struct core *c, const struct link *l)
+{
+	struct snapshot_stamp current;
+
+	if (!c->members.has_held || !l->has_stamp)
+		return false;
+	current = snapshot_stamp(&c->members.held);
+	return snapshot_stamp_cmp(&l->has, &current) == 0;
+}
+
+static bool view_peer(const struct core *c, const struct peer *p, mono_t now, struct core_peer *ret)
+{
+	const struct link *l;
+
+	if (!p)
+		return false;
+	*ret = (struct core_peer){
+		.id = &p->id,
+		.is_self = p->is_self,
+		.is_member = p->is_member,
+		.is_online = p->online,
+		.is_drained = !wall_is_zero(card_drained_at(p)),
+		.is_restarting = alive_is_excused(&p->alive, now),
+		.was_unresponsive = p->alive.loss == LOSS_SILENCE || p->alive.loss == LOSS_DEAF,
+		.close_detail = p->down_detail,
+		.addrs = &p->addrs,
+		.failures = &p->failures,
+		.conn.klass = CORE_REFUSED,
+		.next = p->hh.next,
+	};
+	l = p->link;
+	if (!l)
+		return true;
+	assert(l->klass != CORE_REFUSED);
+	ret->conn.klass = l->klass;
+	ret->conn.is_silent = l->silent;
+	ret->conn.has_snapshot = has_current_snapshot(c, l);
+	ret->conn.age_ms = mono_since_ms(now, l->up);
+	ret->conn.unanswered_ms = l->suspected ? mono_since_ms(now, l->asked_at) : 0;
+	return true;
+}
+
+bool core_peer_first(const struct core *c, mono_t now, struct core_peer *ret)
+{
+	return view_peer(c, c->peers, now, ret);
+}
+
+bool core_peer_next(const struct core *c, mono_t now, struct core_peer *peer)
+{
+	return view_peer(c, peer->next, now, peer);
+}
+
+bool core_peer_get(const struct core *c, const struct peer_id *id, mono_t now, struct core_peer *ret)
+{
+	return view_peer(c, peer_find(c, id), now, ret);
+}
+
+enum dial_failure core_peer_dial_failure(const struct core *c, const struct peer_id *id,
+	const struct addr **ret_example)
+{
+	const struct peer *p = peer_find(c, id);
+
+	assert(p);
+	return peer_dial_failure(p, ret_example);
+}
+
+/* ---- connections ---- */
+
+static bool view_conn(const struct core *c, const struct list *node, struct core_conn *ret)
+{
+	const struct link *l;
+	struct maddr remote;
+
+	if (node == &c->by_heard)
+		return false;
+	l = list_entry(node, struct link, order);
+	remote = place_get(l->remote);
+	*ret = (struct core_conn){
+		.peer = &l->peer->id,
+		.peer_addrs = &l->peer->addrs,
+		.transport = maddr_kind(&remote),
+		.up_since = l->up_wall,
+		.rtt = &l->rtt,
+		.is_path_narrow = narrow_is_suspected(l->peer),
+		.next = node->next,
+	};
+	return true;
+}
+
+bool core_member_conn_first(const struct core *c, struct core_conn *ret)
+{
+	return view_conn(c, c->by_heard.next, ret);
+}
+
+bool core_member_conn_next(const struct core *c, struct core_conn *conn)
+{
+	return view_conn(c, conn->next, conn);
+}
