@@ -52,7 +52,8 @@ static size_t count_conns(const struct node *n, const char *const *kind)
 /* Members and contacts belong to the core, even if they also are relays. */
 static bool is_stranger(const struct node *n, const struct peer_id *peer)
 {
-	return !core_is_member(n->core, peer) && (!n->contacts || contacts_get_status(n->contacts, peer) == CONTACTS_UNKNOWN);
+	return !core_is_member(n->core, peer) &&
+		(!n->contacts || contacts_get_status(n->contacts, peer) == CONTACTS_UNKNOWN);
 }
 
 /* ---- the configured servers ---- */

@@ -156,7 +156,8 @@ static size_t list_peer_addrs(void *arg, const struct peer_id *peer, struct madd
 
 static struct relay_terms get_limits(const struct config *c)
 {
-	return (struct relay_terms){.reservations = c->relay.reservations + c->relay.clients, .circuits = c->relay.circuits,
+	return (struct relay_terms){.reservations = c->relay.reservations + c->relay.clients,
+		.circuits = c->relay.circuits,
 		.circuit = {.duration_sec = c->relay.duration_ms / 1000, .bytes = (uint64_t)c->relay.data_kib * 1024},
 		.bytes_per_sec = (uint64_t)c->relay.rate_kib * 1024};
 }

@@ -220,7 +220,7 @@ struct answer *do_ASSIST_GET(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	struct peer_id peer = *swarm_self(n->swarm);
-	const struct peer_id nobody = PEER_ID_NONE;
+	const struct peer_id no_peer = PEER_ID_NONE;
 	json_t *params;
 	char text[PEER_ID_TEXT_SIZE];
 	struct answer *answer = call_text(c, "peer") ? call_peer(c, "peer", &peer) : NULL;
@@ -231,7 +231,7 @@ struct answer *do_ASSIST_GET(struct call *c)
 		return answer;
 	params = json_pack("{s:s}", "peer", peer_id_text(&peer, text));
 	answer = call_later(c, &t);
-	err = assist_start(n, &(struct assist_request){.params = params, .asker = &nobody}, on_answer, t);
+	err = assist_start(n, &(struct assist_request){.params = params, .asker = &no_peer}, on_answer, t);
 	json_decref(params);
 	if (err == P2P_ERR_FULL)
 		ticket_fail(t, RPC_ERR_BUSY, NULL);

@@ -31,7 +31,8 @@ static bool fail_ticket(struct ticket *t, const struct leases_decision *done)
 	case LEASES_VALUE_OK: return false;
 	case LEASES_VALUE_UNKNOWN:
 		ticket_fail_with(t, RPC_ERR_TIMEOUT, NULL, LIST_HINT,
-			"no quorum confirmed the new value of lease '%s'; it may or may not have been stored", done->name);
+			"no quorum confirmed the new value of lease '%s'; it may or may not have been stored",
+			done->name);
 		break;
 	case LEASES_VALUE_NOT_HOLDER:
 		ticket_fail_with(t, RPC_ERR_NOT_FOUND, NULL, LIST_HINT, NOT_HOLDER, done->name, " any more");

@@ -300,8 +300,8 @@ static void on_revived(void *arg, const struct msgdb_result *a)
 	free(r);
 }
 
-void revive_dead_letter(struct messenger *m, const struct message_id *id, enum msgdb_state state, message_action_fn *if_outgoing,
-	msgdb_fn *fn, void *arg)
+void revive_dead_letter(struct messenger *m, const struct message_id *id, enum msgdb_state state,
+	message_action_fn *if_outgoing, msgdb_fn *fn, void *arg)
 {
 	const struct msgdb_mark mark = {.id = *id, .only_from = MSGDB_DEAD, .state = state,
 		.now_ms = messenger_unix_ms(m)};

@@ -18,8 +18,9 @@ json_t *relay_json(const struct control_node *n)
 	for (size_t i = 0; relay_client_reservation_at(n->relay_client, i, &relay, NULL); i++)
 		json_array_append_new(places, json_pack("{s:o}", "peer_id", shape_peer(&relay)));
 	return json_pack("{s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:{s:I, s:I}}", "serves", s.is_open ? 1 : 0,
-		"reservations", (json_int_t)s.reservations, "reservations_max", (json_int_t)n->config->relay.reservations,
-		"circuits", (json_int_t)s.circuits, "refused", (json_int_t)s.refused_reservations + (json_int_t)s.refused_circuits, "cut",
-		(json_int_t)s.cut, "bytes", (json_int_t)s.bytes, "places", places, "holepunch", "ok",
-		(json_int_t)punches.ok, "failed", (json_int_t)punches.failed);
+		"reservations", (json_int_t)s.reservations, "reservations_max",
+		(json_int_t)n->config->relay.reservations, "circuits", (json_int_t)s.circuits, "refused",
+		(json_int_t)s.refused_reservations + (json_int_t)s.refused_circuits, "cut", (json_int_t)s.cut, "bytes",
+		(json_int_t)s.bytes, "places", places, "holepunch", "ok", (json_int_t)punches.ok, "failed",
+		(json_int_t)punches.failed);
 }
