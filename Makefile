@@ -163,7 +163,7 @@ asan-programs:
 
 # Of the unit tests and the simulator, and what they are linked with.
 mutants: $(filter $(addprefix $(BUILD)/tests/proto/,cluster/% diagnose/% lease/% liveness/% membership/% mesh/% \
-	messages/% p2pos/%),$(TEST_BIN)) $(SIM_BIN)
+	messages/% p2pos/% service/%),$(TEST_BIN)) $(SIM_BIN)
 	@nice python3 tests/mutants.py $(MUTANTS)
 mutants: MUTANT_SAN := -fsanitize=address,undefined -fno-sanitize-recover=all
 mutants: export COMPILE = $(CC) $(CFLAGS_) -O1 $(MUTANT_SAN)

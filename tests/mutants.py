@@ -41,7 +41,7 @@ DECIDE = {
     "time": ["cluster/clocks", "liveness/skew"],
     "floor": ["membership/members"],
     "safety": ["lease/change", "lease/drain", "membership/change_check", "membership/revocation",
-               "membership/snapshot_log", "membership/stop_check"],
+               "membership/snapshot_log", "membership/stop_check", "service/handover"],
     "leases": ["lease/candidate", "lease/holder", "lease/import", "lease/leases", "lease/proposer", "lease/rounds",
                "lease/table", "lease/voter", "lease/voters", "lease/want"],
     "messages": ["messages/mailbox_route", "messages/delivery"],
@@ -122,8 +122,8 @@ def tests_for(file: str, only_units: bool) -> list[str]:
     if "/messages/" in file:
         sims = ["tests/sim/messages"]
     units = letters if "/messages/" in file else rules if file.split("/")[1] in CLUSTER else words + rules
-    if file.startswith("proto/lease/"):
-        units = tests_of("tests/unit/proto/lease") + units
+    if file.startswith(("proto/lease/", "proto/service/")):
+        units = tests_of(f"tests/unit/{pathlib.Path(file).parent}") + units
     units.sort(key=lambda t: not t.split("/")[-1].startswith(f"test_{pathlib.Path(file).stem}"))
     return units + ([] if only_units else sims)
 

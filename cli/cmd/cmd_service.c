@@ -7,6 +7,7 @@
 #include "cli/rpc.h"
 #include "cli/ui/out.h"
 #include "cli/ui/wrap.h"
+#include "proto/service/handover.h"
 
 #define MOVE_MS 120000 /* default of --timeout for move: a stop, and the default --start-timeout */
 
@@ -238,34 +239,29 @@ int cmd_service_resume(struct cli *c)
 
 /* ---- for can restart and node drain ---- */
 
-static bool is_self(const json_t *service, const char *peer)
+static struct handover_facts read_handover_facts(const json_t *service)
 {
-	const json_t *candidate;
+	const json_t *candidates = json_object_get(service, "candidates"), *candidate;
+	const char *state = out_text(service, "state");
+	struct handover_facts facts = {.state = REGISTRY_STATE_RUNNING, /* for a state of a newer daemon */
+		.candidate_count = json_array_size(candidates),
+		.standby_count = (size_t)out_number(service, "standbys")};
 	size_t i;
 
-	json_array_foreach(json_object_get(service, "candidates"), i, candidate)
-		if (json_is_true(json_object_get(candidate, "self")))
-			return !peer || strcmp(peer, out_text(candidate, "peer_id")) == 0;
-	return false;
+	for (enum registry_state known = REGISTRY_STATE_NO_HOLDER; known <= REGISTRY_STATE_FAILING; known++)
+		if (strcmp(state, registry_state_name(known)) == 0)
+			facts.state = known;
+	json_array_foreach(candidates, i, candidate)
+		if (json_is_true(json_object_get(candidate, "self"))) {
+			facts.is_candidate = true;
+			facts.is_holder = strcmp(out_text(service, "holder"), out_text(candidate, "peer_id")) == 0;
+			break;
+		}
+	return facts;
 }
 
-/* A service with a single candidate can never be handed over, so waiting for it would be pointless. */
-static bool lacks_standby(const json_t *s)
-{
-	return is_self(s, out_text(s, "holder")) && out_number(s, "standbys") == 0 &&
-	       json_array_size(json_object_get(s, "candidates")) > 1;
-}
-
-static bool is_changing_holder(const json_t *s)
-{
-	const char *state = out_text(s, "state");
-
-	return is_self(s, NULL) && (strcmp(state, "starting") == 0 ||
-		(strcmp(state, "no_holder") == 0 && out_number(s, "standbys") > 0));
-}
-
-static bool find_service(struct cli *c, bool (*matches)(const json_t *s), const char *problem, char *reason,
-	size_t size)
+static bool find_service(struct cli *c, bool (*matches)(const struct handover_facts *facts), const char *problem,
+	char *reason, size_t size)
 {
 	const json_t *s;
 	char error[32];
@@ -275,21 +271,24 @@ static bool find_service(struct cli *c, bool (*matches)(const json_t *s), const 
 
 	if (rpc_try(c, "service.list", NULL, 0, &r, error))
 		return false; /* an older daemon has no services */
-	json_array_foreach(json_object_get(r, "services"), i, s)
-		if (!is_found && matches(s)) {
+	json_array_foreach(json_object_get(r, "services"), i, s) {
+		const struct handover_facts facts = read_handover_facts(s);
+
+		if (!is_found && matches(&facts)) {
 			(void)snprintf(reason, size, "service '%s' %s", out_text(s, "service"), problem);
 			is_found = true;
 		}
+	}
 	json_decref(r);
 	return is_found;
 }
 
 bool service_lacks_standby(struct cli *c, char *reason, size_t size)
 {
-	return find_service(c, lacks_standby, "runs on this node and has no ready standby", reason, size);
+	return find_service(c, handover_lacks_standby, "runs on this node and has no ready standby", reason, size);
 }
 
 bool service_is_changing_holder(struct cli *c, char *reason, size_t size)
 {
-	return find_service(c, is_changing_holder, "is not running on another node yet", reason, size);
+	return find_service(c, handover_is_pending, "is not running on another node yet", reason, size);
 }
