@@ -36,8 +36,8 @@ typedef void multicast_fn(void *arg, struct bytes packet);
 int multicast_open(struct loop *l, const struct multicast_link *link, const struct maddr_ip *group,
 	multicast_fn *on_packet, void *arg, struct multicast_socket **ret);
 /* The packet is dropped if the send buffer is full. */
-void multicast_send(struct multicast_socket *d, struct bytes packet);
+void multicast_send(struct multicast_socket *s, struct bytes packet);
 /* Accepts NULL. */
-void multicast_close(struct multicast_socket *d);
+void multicast_close(struct multicast_socket *s);
 
 #endif
