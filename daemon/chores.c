@@ -15,7 +15,7 @@
 #include "daemon/sys/metrics.h"
 #include "daemon/sys/metrics_named.h"
 #include "daemon/sys/notify.h"
-#include "proto/diagnose/story.h"
+#include "proto/diagnose/timeline_merge.h"
 
 #define MINUTE_MS             60000
 #define RETAIN_MINUTES        60
@@ -161,7 +161,7 @@ void chores_look_at_clock(struct node *n)
 	const bool is_first = n->chores.clock_ns == 0;
 	char text[32];
 	struct store_presence row = {.at = wall, .peer = n->key.id, .kind = STORE_CLOCK_JUMP, .rtt_ms = -1,
-		.reason = story_jump_text(by / 1000, text)};
+		.reason = timeline_format_jump(by / 1000, text)};
 
 	n->chores.clock_ns = now; /* one that is only slewed is followed */
 	if (is_first || (by < CLOCK_JUMP_NS && by > -CLOCK_JUMP_NS))

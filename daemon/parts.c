@@ -288,7 +288,7 @@ void node_build_cluster(struct node *n)
 	leases.values = buf_bytes(&n->start.lease_values);
 	leases.origin = find_lease_origin(n);
 	n->leases = lease_drive_new(&leases);
-	lease_drive_list(n->leases, core_snapshot(n->core));
+	lease_drive_set_membership(n->leases, core_snapshot(n->core));
 	wiring_services(n, &services);
 	n->services = service_drive_new(&services);
 	wiring_invites(n, &invites);

@@ -26,10 +26,10 @@ static void on_decision(void *arg, const struct core_decision *x)
 
 	if (x->kind == CORE_STATE || x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN || x->kind == CORE_MEMBERSHIP)
 		chores_look_at_clock(n);
-	lease_drive_hear(n->leases, x);
+	lease_drive_notify(n->leases, x);
 	if (x->kind == CORE_MEMBER_UP || x->kind == CORE_MEMBER_DOWN || x->kind == CORE_MEMBERSHIP || x->kind == CORE_MEMBER_DRAINED)
 		service_drive_notify_members(n->services);
-	invite_drive_hear(n->invites, x);
+	invite_drive_notify(n->invites, x);
 	if (n->messenger)
 		messenger_on_decision(n->messenger, x);
 	if (x->kind == CORE_FIND && n->dht && !n->is_stopping)
@@ -262,7 +262,7 @@ static void on_up(void *arg, const struct swarm_conn *c)
 {
 	struct node *n = arg;
 
-	lease_drive_met(n->leases, &c->peer);
+	lease_drive_note_conn(n->leases, &c->peer);
 	uplinks_note_up(n, c);
 	if (n->contacts)
 		contacts_on_connection_change(n->contacts, &c->peer);
@@ -292,7 +292,7 @@ static void on_identified(void *arg, const struct identify_news *news)
 {
 	struct node *n = arg;
 
-	invite_drive_met(n->invites, news);
+	invite_drive_note_identify(n->invites, news);
 	service_drive_notify_members(n->services);
 	/* A punch was let in as an answer: nobody else would be. */
 	if (!hole_puncher_made_conn(n->relays.punches, news->conn) && reach_on_identify(n->reach, news))
@@ -504,7 +504,7 @@ static void face_history(void *arg, const struct history_request *q, history_don
 {
 	struct node *n = arg;
 
-	drive_history(n->drive, q, on_done, done_arg);
+	drive_collect_history(n->drive, q, on_done, done_arg);
 }
 
 static bool face_seed_at(void *arg, size_t i, struct control_seed *ret)

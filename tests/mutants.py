@@ -36,7 +36,7 @@ PLANTED = ROOT / "tests" / "sim" / "planted"
 DECIDE = {
     "acceptance": ["cluster/accept", "mesh/sources", "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check"],
     "state": ["cluster/state"],
-    "evidence": ["liveness/alive", "cluster/beat", "cluster/probe", "cluster/pongs", "cluster/restart", "cluster/through",
+    "evidence": ["liveness/alive", "cluster/beat", "cluster/probe", "cluster/probe_response", "cluster/restart", "cluster/indirect",
                  "liveness/challenges", "liveness/local_health", "liveness/reporters", "liveness/rtt"],
     "time": ["cluster/clocks", "liveness/skew"],
     "floor": ["membership/members"],

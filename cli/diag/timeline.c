@@ -10,7 +10,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/rfc3339.h"
-#include "proto/diagnose/story.h"
+#include "proto/diagnose/timeline_merge.h"
 #include "proto/p2pos/json.h"
 
 #define RESPONSE_TIMEOUT_MS 12000 /* the daemon's own timeout is 8 s */
@@ -24,9 +24,9 @@ static int64_t read_us(const json_t *node, const char *key)
 	return fabs(ms) < 1e15 ? (int64_t)(ms * 1000) : 0;
 }
 
-static struct story_node parse_node(const json_t *node)
+static struct timeline_node parse_node(const json_t *node)
 {
-	struct story_node n = {.is_compared = json_is_number(json_object_get(node, "clock_ahead_ms")),
+	struct timeline_node n = {.is_compared = json_is_number(json_object_get(node, "clock_ahead_ms")),
 		.ahead_us = read_us(node, "clock_ahead_ms"),
 		.within_us = read_us(node, "clock_within_ms")};
 
@@ -45,21 +45,21 @@ static size_t count_events(const json_t *nodes)
 }
 
 /* Returns all events in chronological order. The caller owns the array. */
-static struct story_event *merge_events(const json_t *nodes, size_t *ret_count)
+static struct timeline_event *merge_events(const json_t *nodes, size_t *ret_count)
 {
-	struct story_node *sources = xcalloc(json_array_size(nodes), sizeof(*sources));
-	struct story_event *events = xcalloc(count_events(nodes), sizeof(*events));
+	struct timeline_node *sources = xcalloc(json_array_size(nodes), sizeof(*sources));
+	struct timeline_event *events = xcalloc(count_events(nodes), sizeof(*events));
 	const json_t *n, *e;
 	size_t i, k, count = 0;
 
 	json_array_foreach(nodes, i, n) {
 		sources[i] = parse_node(n);
 		json_array_foreach(json_object_get(n, "events"), k, e) {
-			events[count] = (struct story_event){.node = i, .item = e};
+			events[count] = (struct timeline_event){.node = i, .item = e};
 			count += history_event_read(e, &events[count].e) == 0;
 		}
 	}
-	story_tell(sources, json_array_size(nodes), events, count);
+	timeline_merge(sources, json_array_size(nodes), events, count);
 	free(sources);
 	*ret_count = count;
 	return events;
@@ -81,7 +81,7 @@ static json_t *serialize_node(const json_t *node)
 }
 
 /* The corrected time replaces `at`. The time on the recording node's own clock becomes `clock_at`. */
-static json_t *serialize_event(const struct story_event *e, const json_t *nodes)
+static json_t *serialize_event(const struct timeline_event *e, const json_t *nodes)
 {
 	json_t *o = json_pack(
 		"{s:o, s:o}", "at", serialize_time(e->at), "node", serialize_node(json_array_get(nodes, e->node)));
@@ -97,7 +97,7 @@ static json_t *serialize_event(const struct story_event *e, const json_t *nodes)
 }
 
 /* Returns the newest `limit` events between `since` and `until`. */
-static json_t *select_events(struct story_event *events, size_t count, const json_t *nodes, const json_t *params,
+static json_t *select_events(struct timeline_event *events, size_t count, const json_t *nodes, const json_t *params,
 	bool *ret_all)
 {
 	const size_t limit = (size_t)json_integer_value(json_object_get(params, "limit"));
@@ -114,7 +114,7 @@ static json_t *select_events(struct story_event *events, size_t count, const jso
 	*ret_all = count - first <= limit;
 	if (!*ret_all)
 		first = count - limit;
-	story_find_repeats(events + first, count - first);
+	timeline_find_repeats(events + first, count - first);
 	for (size_t i = first; i < count; i++) {
 		json_t *e = serialize_event(&events[i], nodes);
 
@@ -144,7 +144,7 @@ static void drop_shared_names(json_t *nodes)
 static json_t *build_result(json_t *nodes, const json_t *params)
 {
 	size_t count, i;
-	struct story_event *events = merge_events(nodes, &count);
+	struct timeline_event *events = merge_events(nodes, &count);
 	bool complete;
 	json_t *list, *n;
 

@@ -29,14 +29,14 @@ static json_t *shape_snapshot(const struct history_self *s)
 }
 
 /* Converts the time to this node's clock, like all times in the result. */
-static json_t *shape_since(const struct history_told *x)
+static json_t *shape_since(const struct history_report *x)
 {
 	return x->err || wall_is_zero(x->self.since) ? json_null()
 						     : shape_time(wall_add_ns(x->self.since, -x->ahead_ns));
 }
 
 /* Combines the member's own report with what this node knows about it. */
-static json_t *shape_node(const struct control_node *n, const struct history_told *x, const struct request *a)
+static json_t *shape_node(const struct control_node *n, const struct history_report *x, const struct request *a)
 {
 	struct core_member m = {.since = WALL_ZERO, .last_seen = WALL_ZERO};
 	bool is_self = peer_id_eq(&x->peer, swarm_self(n->swarm)), told = x->err == 0;
@@ -73,7 +73,7 @@ static json_t *shape_node(const struct control_node *n, const struct history_tol
 	return o;
 }
 
-static void on_reports(void *arg, int err, const struct history_told *told, size_t count)
+static void on_reports(void *arg, int err, const struct history_report *told, size_t count)
 {
 	struct request *a = arg;
 	struct ticket *t = a->t;

@@ -28,7 +28,7 @@ static json_t *shape_invite(const struct control_node *n, const struct invite *i
 /* Finds the invitation that the parameter names. Returns NULL, or the error response. */
 static struct answer *find_invite(struct call *c, const char *param, const struct invite **ret)
 {
-	const struct invites *table = invite_drive_book(call_node(c)->invites);
+	const struct invites *table = invite_drive_table(call_node(c)->invites);
 	const char *typed = call_text(c, param);
 	const struct invite *i, *found = NULL;
 	char id[INVITE_ID_SIZE];
@@ -55,7 +55,7 @@ struct answer *do_INVITE_LIST(struct call *c)
 	json_t *list = json_array();
 	const struct invite *i;
 
-	for (size_t at = 0; (i = invites_at(invite_drive_book(n->invites), at)); at++)
+	for (size_t at = 0; (i = invites_at(invite_drive_table(n->invites), at)); at++)
 		json_array_append_new(list, shape_invite(n, i));
 	return call_ok(c, json_pack("{s:o}", "invites", list));
 }
@@ -163,7 +163,7 @@ struct answer *do_INVITE_STATUS(struct call *c)
 	bool has_verdict;
 	size_t met = 0;
 
-	invite_drive_own(n->invites, &own);
+	invite_drive_poll_own(n->invites, &own);
 	has_verdict = own.id[0] && own.verdict != INVITES_VERDICT_COUNT;
 	for (uint64_t id = swarm_next(n->swarm, 0); id; id = swarm_next(n->swarm, id))
 		met += core_conn_class(n->core, id) != CORE_REFUSED;

@@ -403,7 +403,7 @@ static void add_invitation(const struct control_node *n, json_t *notes)
 	struct invite_own own;
 	char peer[PEER_ID_TEXT_SIZE];
 
-	invite_drive_own(n->invites, &own);
+	invite_drive_poll_own(n->invites, &own);
 	if (!own.id[0])
 		return;
 	if (own.verdict == INVITES_VERDICT_COUNT)

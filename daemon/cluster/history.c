@@ -11,27 +11,27 @@
 #include "proto/base/text.h"
 #include "proto/p2pos/protocols.h"
 
-#define ASKERS_MAX 64    /* members whose questions are counted; while all of them ask, others are refused */
+#define CLIENTS_MAX 64    /* members whose questions are counted; while all of them ask, others are refused */
 #define WINDOW_MS  10000 /* of which each may ask WINDOW_ASKS; further ones are refused */
-#define WINDOW_ASKS 64
+#define WINDOW_REQUESTS 64
 #define CLOCK_SLACK_NS (300 * NS_PER_SEC) /* its clock may have been set since; rather an event too many, because
                                            * who puts them in order cuts exactly */
 
-static const struct json_limits question_limits = HISTORY_REQUEST_LIMITS;
+static const struct json_limits request_limits = HISTORY_REQUEST_LIMITS;
 static const struct json_limits answer_limits = HISTORY_RESPONSE_LIMITS;
 
-struct asker {
+struct client {
 	struct peer_id peer;
 	mono_t since;
-	unsigned asks;
+	unsigned requests;
 };
 
 struct histories {
 	struct drive *d;
 	mono_t started;
-	struct asker askers[ASKERS_MAX];
-	struct list gathers; /* struct gather_history */
-	size_t gather_count;
+	struct client clients[CLIENTS_MAX];
+	struct list collections; /* struct gather_history */
+	size_t collection_count;
 	struct list served;  /* struct served: calls that wait for the database */
 };
 
@@ -155,7 +155,7 @@ struct served {
 	bool links;
 };
 
-static void answer(struct drive *d, struct ask_call *call, bool links, json_t *take_events, wall_t more)
+static void send_response(struct drive *d, struct ask_call *call, bool links, json_t *take_events, wall_t more)
 {
 	const struct history_response a = {.now = drive_wall(d), .self = self_of(d), .links = links ? links_of(d) : NULL,
 		.events = take_events, .more = more};
@@ -182,31 +182,31 @@ static void on_served_rows(void *arg, int err, const struct store_row *rows, siz
 			ask_refuse(s->call);
 		} else {
 			page = page_of(rows, count, s->limit, &more);
-			answer(s->d, s->call, s->links, page, more);
+			send_response(s->d, s->call, s->links, page, more);
 		}
 	}
 	free(s);
 }
 
-static bool may_ask(struct histories *h, const struct peer_id *peer, mono_t now)
+static bool is_within_rate(struct histories *h, const struct peer_id *peer, mono_t now)
 {
-	struct asker *a = NULL;
+	struct client *a = NULL;
 
-	for (size_t i = 0; i < ASKERS_MAX; i++) {
-		struct asker *x = &h->askers[i];
+	for (size_t i = 0; i < CLIENTS_MAX; i++) {
+		struct client *x = &h->clients[i];
 
 		if (peer_id_eq(&x->peer, peer)) {
 			a = x;
 			break;
 		}
-		if (x->asks == 0 || mono_since_ms(now, x->since) >= WINDOW_MS)
+		if (x->requests == 0 || mono_since_ms(now, x->since) >= WINDOW_MS)
 			a = x;
 	}
 	if (!a)
 		return false;
 	if (!peer_id_eq(&a->peer, peer) || mono_since_ms(now, a->since) >= WINDOW_MS)
-		*a = (struct asker){.peer = *peer, .since = now};
-	return a->asks++ < WINDOW_ASKS;
+		*a = (struct client){.peer = *peer, .since = now};
+	return a->requests++ < WINDOW_REQUESTS;
 }
 
 static void on_question(void *arg, struct ask_call *call, int err, struct bytes json)
@@ -217,7 +217,7 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 
 	if (!err)
 		err = history_request_parse(json, &q);
-	if (!err && !may_ask(d->histories, ask_call_peer(call), drive_now(d)))
+	if (!err && !is_within_rate(d->histories, ask_call_peer(call), drive_now(d)))
 		err = P2P_ERR_FULL;
 	if (err) {
 		log_info("NETWORK", "message_refused", kv_peer("peer_id", ask_call_peer(call)),
@@ -226,7 +226,7 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 		return;
 	}
 	if (!q.limit) {
-		answer(d, call, q.links, NULL, WALL_ZERO);
+		send_response(d, call, q.links, NULL, WALL_ZERO);
 		return;
 	}
 	s = xcalloc(1, sizeof(*s));
@@ -244,17 +244,17 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 
 /* ---- asking ---- */
 
-struct teller {
-	struct gather_history *g;
+struct source {
+	struct collection *g;
 	struct ask *ask;    /* under way */
 	uint64_t conn;
 	mono_t asked_at;
-	bool is_met;        /* it told of itself; only then its clock is known, by which it dates its events */
+	bool is_clock_known;        /* it told of itself; only then its clock is known, by which it dates its events */
 	wall_t since, until; /* of the next page, by its clock */
-	struct history_told told;
+	struct history_report report;
 };
 
-struct gather_history {
+struct collection {
 	struct list node;
 	struct drive *d; /* NULL: it is gone, and everybody was told */
 	struct history_request q;
@@ -263,21 +263,21 @@ struct gather_history {
 	size_t count, open;
 	bool waits_for_rows;
 	struct timer timer;
-	struct teller *tellers;
+	struct source *sources;
 };
 
-static void gather_free(struct gather_history *g)
+static void collection_free(struct collection *g)
 {
 	for (size_t i = 0; i < g->count; i++) {
-		json_decref(g->tellers[i].told.links);
-		json_decref(g->tellers[i].told.events);
+		json_decref(g->sources[i].report.links);
+		json_decref(g->sources[i].report.events);
 	}
-	free(g->tellers);
+	free(g->sources);
 	free(g);
 }
 
 /* Pages came newest first. */
-static void turn_round(json_t *events)
+static void reverse_events(json_t *events)
 {
 	size_t n = json_array_size(events);
 
@@ -289,45 +289,45 @@ static void turn_round(json_t *events)
 	}
 }
 
-static void gather_end(struct gather_history *g, int err)
+static void finish_collection(struct collection *g, int err)
 {
-	struct history_told *told = xcalloc(g->count, sizeof(*told));
+	struct history_report *report = xcalloc(g->count, sizeof(*report));
 
 	loop_timer_stop(g->d->o.loop, &g->timer);
 	list_remove(&g->node);
-	g->d->histories->gather_count--;
+	g->d->histories->collection_count--;
 	g->d = NULL;
 	for (size_t i = 0; i < g->count; i++) {
-		struct teller *t = &g->tellers[i];
+		struct source *t = &g->sources[i];
 
 		if (t->ask) {
 			ask_cancel(t->ask);
 			t->ask = NULL;
-			if (!t->told.events)
-				t->told.err = P2P_ERR_TIMEOUT;
+			if (!t->report.events)
+				t->report.err = P2P_ERR_TIMEOUT;
 		}
-		turn_round(t->told.events);
-		told[i] = t->told;
+		reverse_events(t->report.events);
+		report[i] = t->report;
 	}
-	g->on_done(g->arg, err, told, g->count);
-	free(told);
+	g->on_done(g->arg, err, report, g->count);
+	free(report);
 	if (!g->waits_for_rows)
-		gather_free(g);
+		collection_free(g);
 }
 
-static void one_less(struct gather_history *g)
+static void finish_source(struct collection *g)
 {
 	if (--g->open == 0)
-		gather_end(g, 0);
+		finish_collection(g, 0);
 }
 
-static void on_total(void *arg, mono_t now)
+static void on_timeout(void *arg, mono_t now)
 {
 	(void)now;
-	gather_end(arg, 0);
+	finish_collection(arg, 0);
 }
 
-static void ask_page(struct teller *t);
+static void request_page(struct source *t);
 
 static int64_t diff_ns(wall_t a, wall_t b)
 {
@@ -338,25 +338,25 @@ static int64_t diff_ns(wall_t a, wall_t b)
 }
 
 /* Its clock said `now` some time between question and answer. */
-static void compare_clocks(struct teller *t, wall_t now)
+static void compare_clocks(struct source *t, wall_t now)
 {
 	struct drive *d = t->g->d;
 	int64_t took = mono_since_ns(drive_now(d), t->asked_at);
 
-	if (t->told.events && took / 2 >= t->told.within_ns)
+	if (t->report.events && took / 2 >= t->report.within_ns)
 		return; /* an earlier page told better */
-	t->told.within_ns = took / 2;
-	t->told.ahead_ns = diff_ns(now, wall_add_ns(drive_wall(d), -took / 2));
+	t->report.within_ns = took / 2;
+	t->report.ahead_ns = diff_ns(now, wall_add_ns(drive_wall(d), -took / 2));
 }
 
-static wall_t by_its_clock(const struct teller *t, wall_t at, int64_t slack_ns)
+static wall_t to_peer_clock(const struct source *t, wall_t at, int64_t slack_ns)
 {
-	return wall_is_zero(at) ? at : wall_add_ns(at, t->told.ahead_ns + slack_ns);
+	return wall_is_zero(at) ? at : wall_add_ns(at, t->report.ahead_ns + slack_ns);
 }
 
 static void on_answer(void *arg, int err, struct bytes json)
 {
-	struct teller *t = arg;
+	struct source *t = arg;
 	struct history_response a;
 	size_t have;
 
@@ -364,50 +364,50 @@ static void on_answer(void *arg, int err, struct bytes json)
 	if (!err)
 		err = history_response_parse(json, &a);
 	if (err) {
-		if (!t->told.events)
-			t->told.err = err;
-		one_less(t->g);
+		if (!t->report.events)
+			t->report.err = err;
+		finish_source(t->g);
 		return;
 	}
 	compare_clocks(t, a.now);
-	t->told.self = a.self;
-	if (!t->told.links)
-		t->told.links = json_incref(a.links);
+	t->report.self = a.self;
+	if (!t->report.links)
+		t->report.links = json_incref(a.links);
 	json_decref(a.links);
-	if (!t->told.events)
-		t->told.events = json_array();
-	if (!t->is_met && t->g->q.limit) {
+	if (!t->report.events)
+		t->report.events = json_array();
+	if (!t->is_clock_known && t->g->q.limit) {
 		json_decref(a.events);
-		t->is_met = true;
-		t->since = by_its_clock(t, t->g->q.since, -CLOCK_SLACK_NS);
-		t->until = by_its_clock(t, t->g->q.until, CLOCK_SLACK_NS);
-		ask_page(t);
+		t->is_clock_known = true;
+		t->since = to_peer_clock(t, t->g->q.since, -CLOCK_SLACK_NS);
+		t->until = to_peer_clock(t, t->g->q.until, CLOCK_SLACK_NS);
+		request_page(t);
 		return;
 	}
-	json_array_extend(t->told.events, a.events);
+	json_array_extend(t->report.events, a.events);
 	json_decref(a.events);
-	have = json_array_size(t->told.events);
-	t->told.complete = wall_is_zero(a.more);
+	have = json_array_size(t->report.events);
+	t->report.complete = wall_is_zero(a.more);
 	/* One that says "more" for ever is not asked for ever. */
-	if (t->told.complete || have >= t->g->q.limit || (!wall_is_zero(t->until) && wall_cmp(a.more, t->until) >= 0)) {
-		one_less(t->g);
+	if (t->report.complete || have >= t->g->q.limit || (!wall_is_zero(t->until) && wall_cmp(a.more, t->until) >= 0)) {
+		finish_source(t->g);
 		return;
 	}
 	t->until = a.more;
-	ask_page(t);
+	request_page(t);
 }
 
-static void ask_page(struct teller *t)
+static void request_page(struct source *t)
 {
 	struct drive *d = t->g->d;
 	struct history_request q = t->g->q;
-	struct buf text = BUF_WITH_MAX(question_limits.bytes_max);
+	struct buf text = BUF_WITH_MAX(request_limits.bytes_max);
 	struct ask_opts o = {.conn = t->conn, .protocol = PROTOCOL_HISTORY, .answer_limits = &answer_limits,
 		.timeout_ms = HISTORY_TOTAL_MS, .on_done = on_answer, .arg = t};
 	int err;
 
-	q.limit = t->is_met ? q.limit - json_array_size(t->told.events) : 0;
-	q.links = q.links && !t->is_met;
+	q.limit = t->is_clock_known ? q.limit - json_array_size(t->report.events) : 0;
+	q.links = q.links && !t->is_clock_known;
 	q.since = t->since;
 	q.until = t->until;
 	(void)history_request_encode(&text, &q); /* always fits */
@@ -417,13 +417,13 @@ static void ask_page(struct teller *t)
 	buf_deinit(&text);
 	if (err) {
 		t->ask = NULL;
-		if (!t->told.events)
-			t->told.err = err;
-		one_less(t->g);
+		if (!t->report.events)
+			t->report.err = err;
+		finish_source(t->g);
 	}
 }
 
-static bool speaks(const struct drive *d, uint64_t conn)
+static bool supports_history(const struct drive *d, uint64_t conn)
 {
 	const char *p = NULL;
 
@@ -434,23 +434,23 @@ static bool speaks(const struct drive *d, uint64_t conn)
 }
 
 /* The version that identify told: "p2pos/20261120-0800". */
-static void take_agent(const struct drive *d, struct teller *t)
+static void copy_version(const struct drive *d, struct source *t)
 {
 	const char *agent = identify_agent(d->o.identify, t->conn);
 
-	(void)text_copy(t->told.self.version, sizeof(t->told.self.version),
+	(void)text_copy(t->report.self.version, sizeof(t->report.self.version),
 		bytes_str(strncmp(agent, "p2pos/", 6) == 0 ? agent + 6 : agent));
 }
 
 static void on_own_rows(void *arg, int err, const struct store_row *rows, size_t count)
 {
-	struct gather_history *g = arg;
-	struct history_told *own = &g->tellers[0].told;
+	struct collection *g = arg;
+	struct history_report *own = &g->sources[0].report;
 	wall_t more;
 
 	g->waits_for_rows = false;
 	if (!g->d) {
-		gather_free(g);
+		collection_free(g);
 		return;
 	}
 	own->err = err;
@@ -458,12 +458,12 @@ static void on_own_rows(void *arg, int err, const struct store_row *rows, size_t
 		own->events = page_of(rows, count, g->q.limit, &more);
 		own->complete = wall_is_zero(more) && count < STORE_QUERY_ROWS_MAX;
 	}
-	one_less(g);
+	finish_source(g);
 }
 
-static void ask_self(struct gather_history *g)
+static void query_self(struct collection *g)
 {
-	struct history_told *own = &g->tellers[0].told;
+	struct history_report *own = &g->sources[0].report;
 	struct history_request q = g->q;
 	int err;
 
@@ -472,36 +472,36 @@ static void ask_self(struct gather_history *g)
 	if (!g->q.limit) {
 		own->events = json_array();
 		own->complete = true;
-		one_less(g);
+		finish_source(g);
 		return;
 	}
 	g->waits_for_rows = true;
-	q.since = by_its_clock(&g->tellers[0], q.since, -CLOCK_SLACK_NS);
-	q.until = by_its_clock(&g->tellers[0], q.until, CLOCK_SLACK_NS);
+	q.since = to_peer_clock(&g->sources[0], q.since, -CLOCK_SLACK_NS);
+	q.until = to_peer_clock(&g->sources[0], q.until, CLOCK_SLACK_NS);
 	err = query_rows(g->d, &q, on_own_rows, g);
 	if (err) {
 		g->waits_for_rows = false;
 		own->err = err;
-		one_less(g);
+		finish_source(g);
 	}
 }
 
-static void ask_member(struct teller *t)
+static void query_member(struct source *t)
 {
 	struct drive *d = t->g->d;
 
 	if (t->conn)
-		take_agent(d, t);
-	if (t->conn && speaks(d, t->conn)) {
-		ask_page(t);
+		copy_version(d, t);
+	if (t->conn && supports_history(d, t->conn)) {
+		request_page(t);
 		return;
 	}
-	t->told.err = t->conn ? P2P_ERR_UNSUPPORTED : P2P_ERR_CLOSED;
-	one_less(t->g);
+	t->report.err = t->conn ? P2P_ERR_UNSUPPORTED : P2P_ERR_CLOSED;
+	finish_source(t->g);
 }
 
 /* This node first, whether or not it is a member. */
-static void list_members(struct gather_history *g)
+static void list_members(struct collection *g)
 {
 	struct drive *d = g->d;
 	struct core_view v;
@@ -509,14 +509,14 @@ static void list_members(struct gather_history *g)
 	size_t asked = 1;
 
 	core_view(d->o.core, drive_wall(d), drive_now(d), &v);
-	g->tellers = xcalloc(v.members + 1, sizeof(*g->tellers));
-	g->tellers[0].told.peer = v.self;
+	g->sources = xcalloc(v.members + 1, sizeof(*g->sources));
+	g->sources[0].report.peer = v.self;
 	g->count = 1;
 	for (size_t i = 0; core_member_at(d->o.core, i, drive_wall(d), drive_now(d), &m); i++) {
 		if (m.self || peer_id_is_none(&m.peer))
 			continue;
-		g->tellers[g->count].told.peer = m.peer;
-		g->tellers[g->count].conn = m.conn;
+		g->sources[g->count].report.peer = m.peer;
+		g->sources[g->count].conn = m.conn;
 		g->count++;
 		asked += m.conn != 0;
 	}
@@ -524,11 +524,11 @@ static void list_members(struct gather_history *g)
 		g->q.limit = HISTORY_EVENTS_MAX / asked;
 }
 
-void drive_history(struct drive *d, const struct history_request *q, history_done_fn *on_done, void *arg)
+void drive_collect_history(struct drive *d, const struct history_request *q, history_done_fn *on_done, void *arg)
 {
-	struct gather_history *g;
+	struct collection *g;
 
-	if (d->histories->gather_count >= HISTORY_ASKS_MAX) {
+	if (d->histories->collection_count >= HISTORY_COLLECTIONS_MAX) {
 		on_done(arg, P2P_ERR_FULL, NULL, 0);
 		return;
 	}
@@ -537,41 +537,41 @@ void drive_history(struct drive *d, const struct history_request *q, history_don
 	g->q = *q;
 	g->on_done = on_done;
 	g->arg = arg;
-	g->timer = TIMER(on_total, g);
-	list_append(&d->histories->gathers, &g->node);
-	d->histories->gather_count++;
+	g->timer = TIMER(on_timeout, g);
+	list_append(&d->histories->collections, &g->node);
+	d->histories->collection_count++;
 	list_members(g);
 	g->open = g->count + 1; /* one for us, until all are asked: a question may fail at once */
 	loop_timer_in_ms(d->o.loop, &g->timer, HISTORY_TOTAL_MS);
 	for (size_t i = 0; i < g->count; i++) {
-		g->tellers[i].g = g;
-		g->tellers[i].since = g->tellers[i].until = WALL_ZERO;
+		g->sources[i].g = g;
+		g->sources[i].since = g->sources[i].until = WALL_ZERO;
 	}
-	ask_self(g);
+	query_self(g);
 	for (size_t i = 1; i < g->count; i++)
-		ask_member(&g->tellers[i]);
-	one_less(g);
+		query_member(&g->sources[i]);
+	finish_source(g);
 }
 
 /* ---- life ---- */
 
 void history_serve(struct drive *d)
 {
-	const struct ask_service s = {.protocol = PROTOCOL_HISTORY, .limits = &question_limits,
+	const struct ask_service s = {.protocol = PROTOCOL_HISTORY, .limits = &request_limits,
 		.on_question = on_question, .arg = d};
 
 	d->histories = xcalloc(1, sizeof(*d->histories));
 	d->histories->d = d;
 	d->histories->started = drive_now(d);
-	list_init(&d->histories->gathers);
+	list_init(&d->histories->collections);
 	list_init(&d->histories->served);
 	(void)ask_serve(d->o.streams, &s);
 }
 
 void history_deinit(struct drive *d)
 {
-	list_each(node, &d->histories->gathers)
-		gather_end(list_entry(node, struct gather_history, node), P2P_ERR_CLOSED);
+	list_each(node, &d->histories->collections)
+		finish_collection(list_entry(node, struct collection, node), P2P_ERR_CLOSED);
 	list_each(node, &d->histories->served) {
 		struct served *s = list_entry(node, struct served, node);
 

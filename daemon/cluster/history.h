@@ -8,11 +8,11 @@
 #include "proto/p2pos/history.h"
 
 #define HISTORY_TOTAL_MS   8000 /* who has not told all by then is taken at what came, or as silent */
-#define HISTORY_ASKS_MAX   4    /* gatherings at once; the next is told P2P_ERR_FULL */
+#define HISTORY_COLLECTIONS_MAX   4    /* gatherings at once; the next is told P2P_ERR_FULL */
 #define HISTORY_EVENTS_MAX 8192 /* of one gathering, in equal shares; older ones are left out */
 
 /* One member, this node too. */
-struct history_told {
+struct history_report {
 	struct peer_id peer;
 	int err;          /* 0, or why it told nothing: P2P_ERR_CLOSED (not connected), P2P_ERR_UNSUPPORTED, … */
 	struct history_self self;   /* with an error: the version alone, where identify told it */
@@ -25,8 +25,8 @@ struct history_told {
 /* Asks all members, for the newest `q->limit` events of each; since and until are by our clock, and what
  * is up to five minutes beyond may come, too. `on_done` is called once, now or later;
  * what it is told is borrowed, this node first. */
-typedef void history_done_fn(void *arg, int err, const struct history_told *told, size_t count);
-void drive_history(struct drive *d, const struct history_request *q, history_done_fn *on_done, void *arg);
+typedef void history_done_fn(void *arg, int err, const struct history_report *told, size_t count);
+void drive_collect_history(struct drive *d, const struct history_request *q, history_done_fn *on_done, void *arg);
 
 /* A row of the database as an event; its texts are the row's and `hash`. */
 struct history_event history_of_row(const struct store_row *r, char hash[2 * SNAPSHOT_HASH_BYTES + 1]);

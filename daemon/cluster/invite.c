@@ -16,23 +16,23 @@
 
 #define ANSWER_MS     5000
 #define GUEST_BYTES   4096 /* one invitation and one knock; a guest that says more is not heard */
-#define SHOW_MS       3000 /* whoever waits for this node to be let in has members asked so often */
-#define FEW           4
+#define PRESENT_MS       3000 /* whoever waits for this node to be let in has members asked so often */
+#define FANOUT           4
 #define GUESTS_BURST  16   /* questions of all guests together, then one each … */
 #define GUESTS_MS     250  /* … of these; beyond: reset, and the newcomer comes again */
 
 struct invite_drive {
 	struct invite_opts o;
-	struct invites *book;
+	struct invites *table;
 	struct turn_end pump;
-	struct list asked; /* struct asked */
+	struct list requests; /* struct request */
 	struct bucket guests;
 	struct invite_own own;
-	mono_t own_shown; /* to all whom we know, because somebody asked */
+	mono_t presented_at; /* to all whom we know, because somebody asked */
 };
 
 /* What we said, while its answer is awaited. */
-struct asked {
+struct request {
 	struct list node;
 	struct invite_drive *d;
 	struct ask *ask;
@@ -59,7 +59,7 @@ static void wake(struct invite_drive *d)
 
 /* What a member said of our own invitation. That it is refused stays until the one who refused it says otherwise:
  * others may not know yet that it was revoked. */
-static void note_verdict(struct invite_drive *d, const struct asked *a, const struct admin_answer *answer)
+static void note_verdict(struct invite_drive *d, const struct request *a, const struct admin_answer *answer)
 {
 	enum invites_verdict v = answer->ok ? INVITES_TAKEN : invites_verdict_of(bytes_str(answer->error));
 	struct invite_own *own = &d->own;
@@ -77,7 +77,7 @@ static void note_verdict(struct invite_drive *d, const struct asked *a, const st
 
 static void on_answer(void *arg, int err, struct bytes json)
 {
-	struct asked *a = arg;
+	struct request *a = arg;
 	struct admin_answer answer;
 
 	if (!err && a->own[0] && admin_answer_parse(json, &answer) == 0)
@@ -86,24 +86,24 @@ static void on_answer(void *arg, int err, struct bytes json)
 	free(a);
 }
 
-static void say(struct invite_drive *d, const struct peer_id *to, uint64_t conn, struct bytes message, const char *own)
+static void send_request(struct invite_drive *d, const struct peer_id *to, uint64_t conn, struct bytes message, const char *own)
 {
 	static const struct json_limits limits = {1024, 8, 1024};
-	struct asked *a = xcalloc(1, sizeof(*a));
+	struct request *a = xcalloc(1, sizeof(*a));
 	const struct ask_opts o = {.conn = conn, .protocol = PROTOCOL_INVITE, .question = message,
 		.answer_limits = &limits, .timeout_ms = ANSWER_MS, .on_done = on_answer, .arg = a};
 
 	a->d = d;
 	a->to = *to;
 	(void)text_copy(a->own, sizeof(a->own), bytes_str(own));
-	list_append(&d->asked, &a->node);
+	list_append(&d->requests, &a->node);
 	if (ask_send(d->o.streams, &o, &a->ask)) {
 		list_remove(&a->node); /* it is told all of it when it comes back */
 		free(a);
 	}
 }
 
-static bool speaks(const struct invite_drive *d, uint64_t conn)
+static bool supports_invites(const struct invite_drive *d, uint64_t conn)
 {
 	const char *p = NULL;
 
@@ -113,45 +113,45 @@ static bool speaks(const struct invite_drive *d, uint64_t conn)
 	return false;
 }
 
-static bool is_told(struct invite_drive *d, uint64_t conn)
+static bool is_recipient(struct invite_drive *d, uint64_t conn)
 {
-	return core_conn_class(d->o.core, conn) == CORE_MEMBER && speaks(d, conn);
+	return core_conn_class(d->o.core, conn) == CORE_MEMBER && supports_invites(d, conn);
 }
 
 /* Members that we are connected to: all, or FEW of them by chance. */
-static void tell_members(struct invite_drive *d, const struct invite *i, enum invites_reach reach)
+static void send_to_members(struct invite_drive *d, const struct invite *i, enum invites_fanout reach)
 {
 	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
 	struct swarm_conn c;
 	uint32_t left = 0, wanted;
 
 	for (uint64_t id = swarm_next(d->o.swarm, 0); id; id = swarm_next(d->o.swarm, id))
-		left += is_told(d, id);
-	wanted = reach == INVITES_ALL || left < FEW ? left : FEW;
+		left += is_recipient(d, id);
+	wanted = reach == INVITES_ALL || left < FANOUT ? left : FANOUT;
 	if (invite_list_print(&text, &i, 1))
 		wanted = 0; /* cannot be: the book has a bound */
 	for (uint64_t id = swarm_next(d->o.swarm, 0); id && wanted; id = swarm_next(d->o.swarm, id)) {
-		if (!is_told(d, id) || rng_below(swarm_rng(d->o.swarm), left--) >= wanted)
+		if (!is_recipient(d, id) || rng_below(swarm_rng(d->o.swarm), left--) >= wanted)
 			continue;
 		wanted--;
 		if (swarm_get(d->o.swarm, id, &c) && c.is_up)
-			say(d, &c.peer, id, buf_bytes(&text), "");
+			send_request(d, &c.peer, id, buf_bytes(&text), "");
 	}
 	buf_deinit(&text);
 }
 
 /* All that we know, to a member that may have missed some of it. Nothing is a question: what do you know? A node
  * that was let in just now is told nothing by others before it has the list that says so. */
-static void tell_all(struct invite_drive *d, const struct peer_id *member, uint64_t conn)
+static void send_all(struct invite_drive *d, const struct peer_id *member, uint64_t conn)
 {
 	const struct invite *all[INVITES_MAX];
 	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
 	size_t count = 0;
 
-	while (count < INVITES_MAX && (all[count] = invites_at(d->book, count)))
+	while (count < INVITES_MAX && (all[count] = invites_at(d->table, count)))
 		count++;
 	if (invite_list_print(&text, all, count) == 0)
-		say(d, member, conn, buf_bytes(&text), "");
+		send_request(d, member, conn, buf_bytes(&text), "");
 	buf_deinit(&text);
 }
 
@@ -190,7 +190,7 @@ static void read_own(struct invite_drive *d, struct buf *ret)
 	buf_deinit(&path);
 }
 
-void invite_drive_own(struct invite_drive *d, struct invite_own *ret)
+void invite_drive_poll_own(struct invite_drive *d, struct invite_own *ret)
 {
 	struct buf text = BUF_WITH_MAX(GUEST_BYTES);
 	mono_t now = loop_now(d->o.loop);
@@ -198,16 +198,16 @@ void invite_drive_own(struct invite_drive *d, struct invite_own *ret)
 
 	read_own(d, &text);
 	*ret = d->own;
-	if (text.len && mono_since_ms(now, d->own_shown) >= SHOW_MS) {
-		d->own_shown = now;
+	if (text.len && mono_since_ms(now, d->presented_at) >= PRESENT_MS) {
+		d->presented_at = now;
 		for (uint64_t id = swarm_next(d->o.swarm, 0); id; id = swarm_next(d->o.swarm, id))
-			if (speaks(d, id) && swarm_get(d->o.swarm, id, &c) && c.is_up)
-				say(d, &c.peer, id, buf_bytes(&text), d->own.id);
+			if (supports_invites(d, id) && swarm_get(d->o.swarm, id, &c) && c.is_up)
+				send_request(d, &c.peer, id, buf_bytes(&text), d->own.id);
 	}
 	buf_deinit(&text);
 }
 
-static void show_own(struct invite_drive *d, const struct identify_news *news)
+static void present_own(struct invite_drive *d, const struct identify_news *news)
 {
 	struct buf text = BUF_WITH_MAX(GUEST_BYTES);
 	struct metadata own;
@@ -216,12 +216,12 @@ static void show_own(struct invite_drive *d, const struct identify_news *news)
 	if (!text.len && core_card(d->o.core, swarm_self(d->o.swarm), &own) && own.name.len)
 		(void)invite_name_print(&text, own.name); /* far below the limit */
 	if (text.len)
-		say(d, news->peer, news->conn, buf_bytes(&text), d->own.id);
+		send_request(d, news->peer, news->conn, buf_bytes(&text), d->own.id);
 	buf_deinit(&text);
 }
 
 /* It has served: this node was let in. */
-static void forget_own(struct invite_drive *d)
+static void remove_own(struct invite_drive *d)
 {
 	struct buf path = BUF_INIT;
 
@@ -231,19 +231,19 @@ static void forget_own(struct invite_drive *d)
 	d->own = (struct invite_own){.verdict = INVITES_VERDICT_COUNT};
 }
 
-void invite_drive_met(struct invite_drive *d, const struct identify_news *news)
+void invite_drive_note_identify(struct invite_drive *d, const struct identify_news *news)
 {
-	if (news->err || news->is_push || !speaks(d, news->conn))
+	if (news->err || news->is_push || !supports_invites(d, news->conn))
 		return;
 	if (!is_member(d))
-		show_own(d, news);
+		present_own(d, news);
 	else if (core_conn_class(d->o.core, news->conn) == CORE_MEMBER)
-		tell_all(d, news->peer, news->conn);
+		send_all(d, news->peer, news->conn);
 }
 
 /* ---- listening ---- */
 
-static enum invites_verdict hear_guest(
+static enum invites_verdict handle_guest(
 	struct invite_drive *d, const struct peer_id *guest, uint64_t conn, struct bytes json)
 {
 	enum invites_verdict v = INVITES_FORGED;
@@ -253,7 +253,7 @@ static enum invites_verdict hear_guest(
 	if (json.len > GUEST_BYTES || invite_list_parse(json, &l))
 		return v;
 	if (l.count == 1)
-		v = invites_knock(d->book, &l.at[0], guest, core_snapshot(d->o.core), wall(d));
+		v = invites_add_request(d->table, &l.at[0], guest, core_snapshot(d->o.core), wall(d));
 	if (l.count == 0 && invite_name_parse(json, name) == 0) {
 		core_knock_named(d->o.core, conn, bytes_str(name), wall(d));
 		v = INVITES_TAKEN;
@@ -262,7 +262,7 @@ static enum invites_verdict hear_guest(
 	return v;
 }
 
-static void hear_member(struct invite_drive *d, const struct peer_id *member, uint64_t conn, struct bytes json)
+static void handle_member(struct invite_drive *d, const struct peer_id *member, uint64_t conn, struct bytes json)
 {
 	struct invite_list l;
 	int err = invite_list_parse(json, &l);
@@ -273,9 +273,9 @@ static void hear_member(struct invite_drive *d, const struct peer_id *member, ui
 		return;
 	}
 	for (size_t i = 0; i < l.count && i < INVITES_MAX; i++)
-		invites_hear(d->book, &l.at[i], core_snapshot(d->o.core), wall(d));
-	if (l.count == 0 && invites_at(d->book, 0))
-		tell_all(d, member, conn);
+		invites_merge(d->table, &l.at[i], core_snapshot(d->o.core), wall(d));
+	if (l.count == 0 && invites_at(d->table, 0))
+		send_all(d, member, conn);
 	invite_list_deinit(&l);
 }
 
@@ -293,9 +293,9 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 		return;
 	}
 	if (from_member)
-		hear_member(d, ask_call_peer(call), ask_call_conn(call), json);
+		handle_member(d, ask_call_peer(call), ask_call_conn(call), json);
 	else
-		v = hear_guest(d, ask_call_peer(call), ask_call_conn(call), json);
+		v = handle_guest(d, ask_call_peer(call), ask_call_conn(call), json);
 	answer.ok = v == INVITES_TAKEN;
 	if (!answer.ok)
 		(void)text_copy(answer.error, sizeof(answer.error), bytes_str(invites_verdict_name(v)));
@@ -307,7 +307,7 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 
 /* ---- what follows ---- */
 
-static void keep(struct invite_drive *d, const struct invites_news *n)
+static void store_invite(struct invite_drive *d, const struct invites_action *n)
 {
 	struct buf text = BUF_INIT;
 
@@ -318,7 +318,7 @@ static void keep(struct invite_drive *d, const struct invites_news *n)
 	buf_deinit(&text);
 }
 
-static void welcome(struct invite_drive *d, const struct invites_news *n)
+static void report_newcomer(struct invite_drive *d, const struct invites_action *n)
 {
 	log_info("MEMBERSHIP", "join_pending", kv_peer("peer_id", &n->newcomer), kv_text("invitation", n->id),
 		kv_text("tags", n->invite->tags));
@@ -330,37 +330,37 @@ static void welcome(struct invite_drive *d, const struct invites_news *n)
 static void pump(void *arg)
 {
 	struct invite_drive *d = arg;
-	struct invites_news n;
+	struct invites_action n;
 
-	while (invites_next(d->book, wall(d), &n)) {
-		keep(d, &n);
-		if (!peer_id_is_none(&n.newcomer) && invites_of(d->book, &n.newcomer, NULL))
-			welcome(d, &n);
+	while (invites_next(d->table, wall(d), &n)) {
+		store_invite(d, &n);
+		if (!peer_id_is_none(&n.newcomer) && invites_of(d->table, &n.newcomer, NULL))
+			report_newcomer(d, &n);
 		if (n.tell != INVITES_NOBODY)
-			tell_members(d, n.invite, n.tell);
+			send_to_members(d, n.invite, n.tell);
 	}
 }
 
-void invite_drive_hear(struct invite_drive *d, const struct core_decision *x)
+void invite_drive_notify(struct invite_drive *d, const struct core_decision *x)
 {
-	if (x->kind == CORE_GRANT && x->klass == CORE_MEMBER && speaks(d, x->conn))
-		tell_all(d, &x->peer, x->conn);
+	if (x->kind == CORE_GRANT && x->klass == CORE_MEMBER && supports_invites(d, x->conn))
+		send_all(d, &x->peer, x->conn);
 	if (x->kind != CORE_MEMBERSHIP)
 		return;
-	invites_list(d->book, x->u.membership.snapshot, wall(d));
+	invites_set_membership(d->table, x->u.membership.snapshot, wall(d));
 	if (is_member(d))
-		forget_own(d);
+		remove_own(d);
 	wake(d);
 }
 
-const struct invites *invite_drive_book(const struct invite_drive *d)
+const struct invites *invite_drive_table(const struct invite_drive *d)
 {
-	return d->book;
+	return d->table;
 }
 
 int invite_drive_make(struct invite_drive *d, const struct invite *i)
 {
-	int err = invites_make(d->book, i, wall(d));
+	int err = invites_add(d->table, i, wall(d));
 
 	wake(d);
 	return err;
@@ -368,7 +368,7 @@ int invite_drive_make(struct invite_drive *d, const struct invite *i)
 
 bool invite_drive_revoke(struct invite_drive *d, const struct invite *i)
 {
-	bool changed = invites_revoke(d->book, i);
+	bool changed = invites_revoke(d->table, i);
 
 	wake(d);
 	return changed;
@@ -376,7 +376,7 @@ bool invite_drive_revoke(struct invite_drive *d, const struct invite *i)
 
 /* ---- life ---- */
 
-static void load(struct invite_drive *d, struct bytes kept)
+static void load_invites(struct invite_drive *d, struct bytes kept)
 {
 	struct invite_list l;
 
@@ -387,9 +387,9 @@ static void load(struct invite_drive *d, struct bytes kept)
 		return;
 	}
 	for (size_t i = 0; i < l.count; i++) {
-		invites_load(d->book, &l.at[i], wall(d));
+		invites_load(d->table, &l.at[i], wall(d));
 		for (size_t k = 0; k < l.at[i].knock_count; k++)
-			if (invites_of(d->book, &l.at[i].knocks[k].peer, NULL))
+			if (invites_of(d->table, &l.at[i].knocks[k].peer, NULL))
 				core_knock_heard(d->o.core, &l.at[i].knocks[k].peer, l.at[i].knocks[k].at);
 	}
 	invite_list_deinit(&l);
@@ -405,9 +405,9 @@ struct invite_drive *invite_drive_new(const struct invite_opts *o)
 	d->o = *o;
 	d->own.verdict = INVITES_VERDICT_COUNT;
 	d->pump = (struct turn_end){.run = pump, .arg = d};
-	list_init(&d->asked);
-	d->book = invites_new(o->cluster_id);
-	load(d, o->kept);
+	list_init(&d->requests);
+	d->table = invites_new(o->cluster_id);
+	load_invites(d, o->kept);
 	d->o.kept = BYTES_NONE;
 	(void)ask_serve(o->streams, &s);
 	return d;
@@ -418,13 +418,13 @@ void invite_drive_free(struct invite_drive *d)
 	if (!d)
 		return;
 	loop_turn_end_cancel(&d->pump);
-	list_each (node, &d->asked) {
-		struct asked *a = list_entry(node, struct asked, node);
+	list_each (node, &d->requests) {
+		struct request *a = list_entry(node, struct request, node);
 
 		list_remove(node);
 		ask_cancel(a->ask);
 		free(a);
 	}
-	invites_free(d->book);
+	invites_free(d->table);
 	free(d);
 }

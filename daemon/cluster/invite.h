@@ -38,13 +38,13 @@ struct invite_drive *invite_drive_new(const struct invite_opts *o);
 void invite_drive_free(struct invite_drive *d);
 
 /* Each decision of the core: another list. */
-void invite_drive_hear(struct invite_drive *d, const struct core_decision *x);
+void invite_drive_notify(struct invite_drive *d, const struct core_decision *x);
 /* A peer has said what it speaks. */
-void invite_drive_met(struct invite_drive *d, const struct identify_news *news);
+void invite_drive_note_identify(struct invite_drive *d, const struct identify_news *news);
 
 /* What is known; to be asked only. */
-const struct invites *invite_drive_book(const struct invite_drive *d);
-/* As invites_make() and invites_revoke(). */
+const struct invites *invite_drive_table(const struct invite_drive *d);
+/* As invites_add() and invites_revoke(). */
 int invite_drive_make(struct invite_drive *d, const struct invite *i);
 bool invite_drive_revoke(struct invite_drive *d, const struct invite *i);
 
@@ -55,6 +55,6 @@ struct invite_own {
 	struct peer_id by;            /* who said so */
 };
 /* As last heard; members are asked again, for the next time. */
-void invite_drive_own(struct invite_drive *d, struct invite_own *ret);
+void invite_drive_poll_own(struct invite_drive *d, struct invite_own *ret);
 
 #endif

@@ -397,22 +397,22 @@ static void on_timer(void *arg, mono_t at)
 
 /* ---- facts ---- */
 
-void lease_drive_list(struct lease_drive *d, const struct snapshot *held)
+void lease_drive_set_membership(struct lease_drive *d, const struct snapshot *held)
 {
 	leases_list(d->leases, held, wall(d), now(d));
 	wake(d);
 }
 
-void lease_drive_met(struct lease_drive *d, const struct peer_id *peer)
+void lease_drive_note_conn(struct lease_drive *d, const struct peer_id *peer)
 {
 	leases_met(d->leases, peer, wall(d), now(d));
 	wake(d);
 }
 
-void lease_drive_hear(struct lease_drive *d, const struct core_decision *x)
+void lease_drive_notify(struct lease_drive *d, const struct core_decision *x)
 {
 	if (x->kind == CORE_MEMBERSHIP) {
-		lease_drive_list(d, x->u.membership.snapshot);
+		lease_drive_set_membership(d, x->u.membership.snapshot);
 	} else if (x->kind == CORE_DUPLICATE) {
 		leases_set_duplicate(d->leases, &x->peer, x->u.is_duplicate, wall(d), now(d));
 		wake(d);

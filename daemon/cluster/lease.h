@@ -45,11 +45,11 @@ struct lease_drive *lease_drive_new(const struct lease_opts *o);
 void lease_drive_free(struct lease_drive *d);
 
 /* Reports a decision of the core. The driver needs new memberships, duplicate identities and changes of liveness. */
-void lease_drive_hear(struct lease_drive *d, const struct core_decision *x);
+void lease_drive_notify(struct lease_drive *d, const struct core_decision *x);
 /* Reports a new connection. */
-void lease_drive_met(struct lease_drive *d, const struct peer_id *peer);
+void lease_drive_note_conn(struct lease_drive *d, const struct peer_id *peer);
 /* Reports the membership that was loaded at start-up. */
-void lease_drive_list(struct lease_drive *d, const struct snapshot *held);
+void lease_drive_set_membership(struct lease_drive *d, const struct snapshot *held);
 
 /* These call the matching functions of leases.h with the current time. */
 void lease_drive_force(struct lease_drive *d);

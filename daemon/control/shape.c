@@ -258,7 +258,7 @@ json_t *shape_conn(const struct control_node *n, const struct swarm_conn *c)
 json_t *shape_knock(const struct control_node *n, const struct join_request *k)
 {
 	const char *name = NULL;
-	const struct invite *by = invites_of(invite_drive_book(n->invites), &k->peer, &name);
+	const struct invite *by = invites_of(invite_drive_table(n->invites), &k->peer, &name);
 	char id[INVITE_ID_SIZE];
 
 	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o}", "peer_id", shape_peer(&k->peer), "name",

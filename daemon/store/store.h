@@ -109,7 +109,7 @@ enum store_presence_kind {
 	STORE_LEASE_TAKEN, /* by this node; `reason` has the name */
 	STORE_LEASE_LOST,
 	STORE_LEASE_GIVEN,
-	STORE_CLOCK_JUMP, /* this node's clock was set; `reason` says by how much (story_jump_text()) */
+	STORE_CLOCK_JUMP, /* this node's clock was set; `reason` says by how much (timeline_format_jump()) */
 	STORE_LEASE_REFUSED,
 	STORE_DRAINED, /* by its operator; this node, too */
 	STORE_UNDRAINED,

@@ -98,7 +98,7 @@ static void commit(struct core *c, struct judged *j, mono_t now)
 		return;
 	}
 	if (m->waiting) {
-		chains_replaced(c, &j->s, &m->waiting->s, now);
+		lost_change_check(c, &j->s, &m->waiting->s, now);
 		answer_all(c, m->waiting, SNAPSHOT_STALE, snapshot_reason_text(SNAPSHOT_STALE));
 	}
 	m->waiting = j;
@@ -156,7 +156,7 @@ void core_stored(struct core *c, uint64_t token, bool ok, wall_t wall, mono_t no
 		j = members_commit(m, &old, wall);
 		drop_outdated(c);
 		apply_held(c, &old, wall, now);
-		chains_replaced(c, &m->held, &old, now);
+		lost_change_check(c, &m->held, &old, now);
 		snapshot_deinit(&m->before);
 		buf_deinit(&old.raw);
 		m->before = old;
@@ -392,7 +392,7 @@ static bool is_known(struct core *c, const struct snapshot *s, uint64_t token)
 			refuse(c, token, SNAPSHOT_RATE_LIMITED);
 		return true;
 	case MEMBERS_STALE:
-		if (members_conflict(m, s) || chains_is_lost(c, s))
+		if (members_conflict(m, s) || lost_change_is_new(c, s))
 			return false; /* it lost a tie, or its change: that has to be proven and told */
 		refuse(c, token, m->has_held && reset_refuses(&m->held.reset, &s->issuer, s->hash)
 					 ? SNAPSHOT_ISSUER_REVOKED
@@ -477,7 +477,7 @@ void accept_offer(struct core *c, struct snapshot *take_s, enum snapshot_source 
 	struct judged *j;
 	int64_t busy;
 
-	chains_learn(c, take_s, from, now);
+	lost_change_learn_chain(c, take_s, from, now);
 	if (is_known(c, take_s, token))
 		goto out;
 	if (source == SNAPSHOT_PULLED && m->late && snapshot_cmp(&m->late->s, take_s) == 0)
@@ -506,7 +506,7 @@ void accept_offer(struct core *c, struct snapshot *take_s, enum snapshot_source 
 		tell_conflict(c, take_s, rival);
 	if (members_place(m, &stamp) != MEMBERS_NEWER) {
 		if (m->has_held && !rival)
-			chains_tell(c, &m->held, take_s);
+			lost_change_report(c, &m->held, take_s);
 		refuse(c, token, SNAPSHOT_STALE);
 		goto out;
 	}

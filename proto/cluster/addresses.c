@@ -177,11 +177,11 @@ int core_record(struct core *c, struct bytes sealed, wall_t wall, mono_t now)
 	return err;
 }
 
-/* The record of one that is not to be dialled; seek_records() asks for it later. */
+/* The record of one that is not to be dialled; lookup_prefetch() asks for it later. */
 static bool can_wait(const struct core *c, struct bytes sealed, mono_t now)
 {
 	struct peer_id author;
-	const struct peer *p = core_is_gathering(c, now) && sealed_author(sealed, &author) ? peer_find(c, &author) : NULL;
+	const struct peer *p = core_is_forming(c, now) && sealed_author(sealed, &author) ? peer_find(c, &author) : NULL;
 
 	return p && !p->target && !p->link;
 }
@@ -204,7 +204,7 @@ int core_peers_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall,
 	for (size_t i = 0; i < records.count; i++)
 		if (!can_wait(c, peers_at(&records, i), now))
 			(void)record_learn(c, peers_at(&records, i), true, teller, now); /* each alone */
-	cards_in(c, l, &records, wall, now);
+	gossip_receive_metadata(c, l, &records, wall, now);
 	peers_deinit(&records);
 	core_settle(c, wall, now);
 	return 0;

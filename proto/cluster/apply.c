@@ -67,7 +67,7 @@ static void remove_members(struct core *c, const struct snapshot *old, struct di
 		c->stranger_count++;
 		buf_deinit(&p->record);
 		if (!p->is_self)
-			card_forget(c, p, wall);
+			gossip_forget_metadata(c, p, wall);
 		d->removed[d->removed_count++] = p->id;
 	}
 }
@@ -151,10 +151,10 @@ static void meet_members(struct core *c, mono_t now, wall_t wall)
 			continue;
 		beat_to(c, l, wall, now);
 		rumour_greet(c, l, now);
-		doubts_catch_up(c, l, now);
-		through_met(c, l, now);
-		seek_by(c, l, now);
-		cards_compare(c, l);
+		flood_request_all(c, l, now);
+		indirect_note_conn(c, l, now);
+		lookup_note_conn(c, l, now);
+		gossip_compare_metadata(c, l);
 	}
 }
 
@@ -165,7 +165,7 @@ static void greet_added(struct core *c, const struct diff *d)
 		const struct peer *p = peer_find(c, &d->added[i]);
 
 		if (p && p->link)
-			cards_compare(c, p->link);
+			gossip_compare_metadata(c, p->link);
 	}
 }
 
@@ -204,7 +204,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 	tell(c, &d);
 	tell_revoked(c, old);
 	mesh_plan_all(c, now);
-	rolls_soon(c, now);
+	anti_entropy_schedule(c, now);
 	spread_all(c, wall, now);
 	if (c->configured && was_configured)
 		greet_added(c, &d);
@@ -214,7 +214,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 	}
 	if (mesh_needs(c)) {
 		core_arm_by(c, TIMER_RESOLVE, mono_add_ms(now, 60000));
-		seek_soon(c, now);
+		lookup_schedule(c, now);
 	}
 	c->state_dirty = true;
 	sweep(c, &d);

@@ -10,7 +10,7 @@
 #define BEAT_PERCENT      10
 #define BEAT_REUSE_MS     1000 /* one this young need not be signed anew for a conn that comes up */
 #define REFUTE_MS         1000 /* suspicions of us are answered at most so often */
-#define REFUTE_SOON_MS    250  /* …where all wait for it (doubts.c) */
+#define REFUTE_SOON_MS    250  /* …where all wait for it (flood.c) */
 #define REFUTE_STARVED_MS 4000 /* …and there, while we are starved (probe.c) */
 #define REFUTE_TO_ALL_MAX 16   /* conns; with more, only who passed the suspicion on is answered */
 #define MARK_MS           60000
@@ -80,7 +80,7 @@ void beat_to(struct core *c, struct link *l, wall_t wall, mono_t now)
 void beat_refute(struct core *c, struct link *to, wall_t wall, mono_t now)
 {
 	bool is_mesh = core_is_mesh(c);
-	int64_t each_ms = is_mesh ? REFUTE_MS : probe_is_starved(c, now) ? REFUTE_STARVED_MS : REFUTE_SOON_MS;
+	int64_t each_ms = is_mesh ? REFUTE_MS : probe_is_overloaded(c, now) ? REFUTE_STARVED_MS : REFUTE_SOON_MS;
 
 	if (!c->configured)
 		return;
@@ -137,7 +137,7 @@ static void accept(struct core *c, struct peer *p, const struct heartbeat *h, st
 		note_direct(p, from, now);
 	core_recount(c, p, wall, now);
 	if (!p->online)
-		through_doubt(c, p, now); /* others reach it: so may we, through them */
+		indirect_start(c, p, now); /* others reach it: so may we, through them */
 	store_mark(c, p, wall, now);
 	rumour_beat(c, p, from, now);
 }
@@ -157,7 +157,7 @@ static void accept_overtaken(struct core *c, struct peer *p, const struct heartb
 /* Not one that may have waited: here, or beyond a full mesh at its signer, for a conn to come up (beat_to()). */
 static bool tells_time(const struct core *c, struct link *l, const struct heartbeat *h, wall_t wall, mono_t now)
 {
-	bool may_be_old = (!l->has_beaten && !core_is_mesh(c)) || probe_is_starved(c, now);
+	bool may_be_old = (!l->has_beaten && !core_is_mesh(c)) || probe_is_overloaded(c, now);
 	int64_t age_ms = wall_diff_ms(wall, h->ts);
 
 	l->has_beaten = true;
@@ -253,16 +253,16 @@ int core_digest_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 	for (size_t i = 0; i < d.count && !err; i++) {
 		struct peer *p = peer_find(c, &d.beats[i].peer);
 
-		l->digest_marks += doubts_mark(&d.beats[i], d.doubted);
+		l->digest_marks += flood_checksum(&d.beats[i], d.doubted);
 		if (!p || !p->is_member)
 			continue;
 		err = beat_passed_on(c, p, &d.beats[i], l, wall, now);
 		if (d.doubted && !err)
-			doubts_heard(c, p, d.beats[i].ts, l, &answer, wall, now);
+			flood_receive(c, p, d.beats[i].ts, l, &answer, wall, now);
 	}
 	if (d.doubted && d.count == 0 && d.skipped == 0)
-		doubts_tell_all(c, l, now);
-	doubts_answer(c, l, &answer);
+		flood_send_all(c, l, now);
+	flood_send_reply(c, l, &answer);
 	digest_deinit(&d);
 	core_settle(c, wall, now);
 	return err;

@@ -47,7 +47,7 @@ static void check_peers(const struct core *c)
 		assert(!p->link || p->link->peer == p);
 		assert(!p->rival || (p->link && p->rival != p->link && p->rival->peer == p));
 		assert(wall_cmp(p->direct_ts, p->beat_ts) <= 0);
-		assert(!p->tellers || p->tellers->received.count <= REPORTERS_MAX);
+		assert(!p->reports || p->reports->received.count <= REPORTERS_MAX);
 	}
 	assert(members == c->member_peers);
 	assert(online == c->online);

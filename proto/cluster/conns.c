@@ -90,10 +90,10 @@ static void part(
 	struct peer *p = l->peer;
 	bool stood = p->link == l, was_member = l->klass == CORE_MEMBER;
 	/* Over TCP a kernel tells everyone of an end; of silence all have to find out. */
-	bool untold = loss == LOSS_SILENCE || (l->ends_untold && loss == LOSS_REMOTE);
+	bool untold = loss == LOSS_SILENCE || (l->is_quic && loss == LOSS_REMOTE);
 
 	if (stood && loss != LOSS_NONE && !(p->rival && is_upgrade(l, p->rival))) {
-		signs_conn_over(c, p, l, loss, now);
+		peer_note_close(c, p, l, loss, now);
 		narrow_note_conn_end(c, l, loss, now);
 	}
 	link_detach(c, l);
@@ -110,7 +110,7 @@ static void part(
 		probe_ask(c, p->link, now); /* nobody did so far */
 		/* Of one that was not asked, silence says nothing: what counts is what came on it since. */
 		if (loss == LOSS_SILENCE) {
-			doubts_lose(c, p, loss, lost, lost, now);
+			flood_note_loss(c, p, loss, lost, lost, now);
 			core_recount(c, p, wall, now);
 		}
 		return;
@@ -123,12 +123,12 @@ static void part(
 	}
 	/* Whom we send away comes again soon; who goes by itself may be gone for good. */
 	join_requests_note_close(&c->joins, &p->id, loss != LOSS_OURS, wall);
-	doubts_lose(c, p, loss, lost, now, now);
+	flood_note_loss(c, p, loss, lost, now, now);
 	core_recount(c, p, wall, now);
 	mesh_lost(c, p, now);
 	if (loss == LOSS_REMOTE)
-		twins_sent_away(c, p, now);
-	through_doubt(c, p, now);
+		identity_note_close(c, p, now);
+	indirect_start(c, p, now);
 	/* Perhaps only our way to it is gone: then its own signature will come round. */
 	if (!was_member || !p->is_member)
 		return;
@@ -257,11 +257,11 @@ static void judge_rival(struct core *c, struct peer *p, wall_t wall, mono_t now)
 
 	if (fresh->is_clone)
 		return;
-	switch (twins_compare(c, p, now)) {
-	case TWINS_UNDECIDED: break;
-	case TWINS_SAME_PROCESS: settle(c, fresh, CLOSE_DUPLICATE, wall, now); break; /* no reason for a backoff */
-	case TWINS_OTHER_HOST: settle(c, fresh, CLOSE_SUPPLANTED, wall, now); break;
-	case TWINS_PROVEN: fresh->is_clone = true; break;
+	switch (identity_compare(c, p, now)) {
+	case IDENTITY_UNDECIDED: break;
+	case IDENTITY_SAME_PROCESS: settle(c, fresh, CLOSE_DUPLICATE, wall, now); break; /* no reason for a backoff */
+	case IDENTITY_OTHER_HOST: settle(c, fresh, CLOSE_SUPPLANTED, wall, now); break;
+	case IDENTITY_DUPLICATE: fresh->is_clone = true; break;
 	}
 }
 
@@ -411,7 +411,7 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 	assert(conn && !link_find(c, conn)); /* numbers are never used twice */
 	l = link_new(c, conn, p);
 	l->side = side;
-	l->ends_untold = maddr_kind(remote) == MADDR_QUIC;
+	l->is_quic = maddr_kind(remote) == MADDR_QUIC;
 	place_set(&l->remote, remote);
 	l->up = l->heard = now;
 	l->met = since;
@@ -428,7 +428,7 @@ enum core_class core_conn_up(struct core *c, uint64_t conn, const struct peer_id
 
 /* Without a goodbye the end of a relayed conn tells of its way, not of its peer: the relay went down, or lost the
  * other half. So the peer counts for as long as if it had fallen silent; meanwhile another way is sought, and it is
- * asked through others (through.c). */
+ * asked through others (indirect.c). */
 static bool only_the_way_is_gone(const struct link *l, enum alive_loss loss, enum close_reason reason)
 {
 	return loss != LOSS_OURS && is_relayed(l) && (reason == CLOSE_REMOTE_EOF || reason == CLOSE_TRANSPORT_FAILED);

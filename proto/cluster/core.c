@@ -44,11 +44,11 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	take_opts(c, opts);
 	list_init(&c->by_heard);
 	list_init(&c->others);
-	list_init(&c->untold);
+	list_init(&c->quic_links);
 	list_init(&c->dirty_links);
 	list_init(&c->dirty_peers);
 	list_init(&c->fresh_beats);
-	list_init(&c->rounds);
+	list_init(&c->flood_queue);
 	list_init(&c->pulls_wanted);
 	list_init(&c->pushes_wanted);
 	list_init(&c->news);
@@ -103,7 +103,7 @@ void core_configure(struct core *c, const struct core_opts *opts, wall_t wall, m
 	neighbours_choose(c);
 	gate_review(c, wall, now);
 	mesh_plan_all(c, now);
-	rolls_soon(c, now);
+	anti_entropy_schedule(c, now);
 	core_arm(c, TIMER_BEAT, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, 10)));
 	core_arm(c, TIMER_RESOLVE, now);
 	for (struct peer *p = c->peers; p; p = p->hh.next)
@@ -191,7 +191,7 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 		/* What was good enough to be stored is good enough now; those of former members go.
 		 */
 		(void)record_learn(c, m->records[i], false, MADDR_REACH_LOOPBACK, now);
-	cards_load(c, m->notes, m->note_count, wall, now);
+	gossip_load_metadata(c, m->notes, m->note_count, wall, now);
 	mesh_plan_all(c, now);
 	core_settle(c, wall, now);
 }
@@ -214,7 +214,7 @@ static bool is_overdue(const struct core *c, const struct peer *p, mono_t now)
 {
 	if (p->is_self || mono_since_ms(now, p->alive.carried) <= c->dead_ms)
 		return false;
-	return p->link ? probe_is_overdue(c, p->link, now) : core_is_mesh(c) || p->doubted;
+	return p->link ? probe_is_overdue(c, p->link, now) : core_is_mesh(c) || p->beat_suspected;
 }
 
 bool core_is_close(const struct core *c, mono_t now)
@@ -278,7 +278,7 @@ void core_recount(struct core *c, struct peer *p, wall_t wall, mono_t now)
 			peer_id_text(&p->id, id));
 		c->trigger_is_removal = false;
 		if (c->cut_off_at.ns == MONO_ZERO.ns || p->target) /* else nothing speaks against this one */
-			doubts_begin(c, p, now);
+			flood_suspect(c, p, now);
 	} else if (on && !p->is_self && !p->link) {
 		/* It is back, and others reach it: its addresses may be tried at once. */
 		addrs_wake(&p->addrs, now);
@@ -344,13 +344,13 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 	if (first && link_is_member(l)) {
 		beat_to(c, l, wall, now);
 		rumour_greet(c, l, now);
-		rolls_soon(c, now);
-		doubts_catch_up(c, l, now);
-		through_met(c, l, now);
-		seek_by(c, l, now);
+		anti_entropy_schedule(c, now);
+		flood_request_all(c, l, now);
+		indirect_note_conn(c, l, now);
+		lookup_note_conn(c, l, now);
 	}
 	if (met && l->side == CONN_DIALER)
-		cards_compare(c, l);
+		gossip_compare_metadata(c, l);
 	accept_review(c, false, wall, now);
 	core_settle(c, wall, now);
 }
@@ -498,7 +498,7 @@ static void review(struct core *c, wall_t wall, mono_t now)
 
 	core_arm(c, TIMER_REVIEW, mono_add_ms(now, REVIEW_MS));
 	clocks_review(c, wall, now);
-	cards_review(c, wall);
+	gossip_review_names(c, wall);
 	if (!c->members.has_held || !c->has_system)
 		return;
 	expired_now = snapshot_proof_now(&c->members.held, wall) == ADMIN_PROOF_EXPIRED;
@@ -533,24 +533,24 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_SYNC: spread_sync(c, now); break;
 	case TIMER_PULLS: spread_pulls(c, now); break;
 	case TIMER_RESOLVE: mesh_resolve(c, now); break;
-	case TIMER_PEERS: seek_again(c, now); break;
+	case TIMER_PEERS: lookup_timer(c, now); break;
 	case TIMER_SEEDS: mesh_seeds(c, now); break;
 	case TIMER_JOIN: accept_review(c, true, wall, now); break;
 	case TIMER_APPLY: accept_next(c, now); break;
 	case TIMER_WISH: rumour_wishes(c, now); break;
-	case TIMER_ROLL: rolls_timer(c, wall, now); break;
+	case TIMER_ANTI_ENTROPY: anti_entropy_timer(c, wall, now); break;
 	case TIMER_FLUSH: rumour_flush(c, now); break;
-	case TIMER_DOUBTS: doubts_timer(c, now); break;
+	case TIMER_FLOOD: flood_timer(c, now); break;
 	case TIMER_CUT_OFF: neighbours_review(c, wall, now); break;
-	case TIMER_CARDS: cards_flush(c, now); break;
+	case TIMER_METADATA: gossip_flush_metadata(c, now); break;
 	case TIMER_SPREAD: spread_to_members(c); break;
 	case TIMER_REVIEW: review(c, wall, now); break;
-	case TIMER_DUPLICATES: twins_expire(c, now); break;
+	case TIMER_DUPLICATES: identity_expire_marks(c, now); break;
 	case TIMER_LINK: ring_link(c, t->of, wall, now); break;
 	case TIMER_PONG: probe_pong_missing(c, t->of, wall, now); break;
 	case TIMER_DIAL: mesh_dial_timer(c, t->of, now); break;
 	case TIMER_EXPIRY: core_recount(c, t->of, wall, now); break;
-	case TIMER_ASK: through_timer(c, t->of, now); break;
+	case TIMER_INDIRECT: indirect_timer(c, t->of, now); break;
 	case TIMER_GLOBAL_COUNT: assert(false);
 	}
 }

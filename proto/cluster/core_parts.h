@@ -41,7 +41,7 @@ static inline bool link_is_member(const struct link *l)
 }
 
 /* Is it of a version that calls no roll, and waits for heartbeats to be passed on unasked? */
-static inline bool link_takes_digests_only(const struct link *l)
+static inline bool link_needs_digests(const struct link *l)
 {
 	return (l->speaks & (CORE_SPEAKS_DIGEST | CORE_SPEAKS_ROLL)) == CORE_SPEAKS_DIGEST;
 }
@@ -87,22 +87,22 @@ void gate_review(struct core *c, wall_t wall, mono_t now);
 void gate_arm(struct core *c, struct link *l);
 void gate_timer(struct core *c, struct link *l, wall_t wall, mono_t now);
 
-/* ---- twins.c ------------------------------------------------------------------------------ */
+/* ---- identity_conflict.c ------------------------------------------------------------------------------ */
 
-enum twins_verdict {
-	TWINS_UNDECIDED,    /* an answer or a heartbeat is still missing */
-	TWINS_SAME_PROCESS, /* one host, one instance id */
-	TWINS_OTHER_HOST,   /* two hosts, but no proof of two processes */
-	TWINS_PROVEN,
+enum identity_verdict {
+	IDENTITY_UNDECIDED,    /* an answer or a heartbeat is still missing */
+	IDENTITY_SAME_PROCESS, /* one host, one instance id */
+	IDENTITY_OTHER_HOST,   /* two hosts, but no proof of two processes */
+	IDENTITY_DUPLICATE,
 };
 /* Compares the two conns of `p`. A duplicate identity is marked and reported. */
-enum twins_verdict twins_compare(struct core *c, struct peer *p, mono_t now);
+enum identity_verdict identity_compare(struct core *c, struct peer *p, mono_t now);
 /* The member `from` has proof that two processes use the key of `p`, which may be this node. */
-void twins_reported(struct core *c, const struct peer *p, const struct peer *from, const struct maddr *where,
+void identity_note_report(struct core *c, const struct peer *p, const struct peer *from, const struct maddr *where,
 	mono_t now);
-void twins_expire(struct core *c, mono_t now); /* TIMER_DUPLICATES */
+void identity_expire_marks(struct core *c, mono_t now); /* TIMER_DUPLICATES */
 /* The last conn to it has ended: perhaps because it has another one with our peer id. */
-void twins_sent_away(struct core *c, struct peer *p, mono_t now);
+void identity_note_close(struct core *c, struct peer *p, mono_t now);
 
 /* ---- conns.c ------------------------------------------------------------------------------ */
 
@@ -124,13 +124,13 @@ void conn_rival_timer(struct core *c, struct link *fresh, wall_t wall, mono_t no
 
 /* ---- probe.c ------------------------------------------------------------------------------ */
 
-void probe_next(struct core *c, wall_t wall, mono_t now); /* TIMER_PROBE (turns.c) */
+void probe_next(struct core *c, wall_t wall, mono_t now); /* TIMER_PROBE (probe_schedule.c) */
 bool probe_may_ask(const struct core *c, const struct link *l); /* nothing is open there */
 /* Where there are enough members, each is asked by one other in a second, and poked by a few, without a word about
  * it. Whom we ask (`nth` 0) and poke, of `of` in all; NULL: nobody, or there are too few. */
 struct link *probe_in_turn(const struct core *c, size_t nth, size_t of, wall_t wall);
 /* Has this node to wait for a processor, again and again, in a cluster of more than a few? */
-bool probe_is_starved(const struct core *c, mono_t now);
+bool probe_is_overloaded(const struct core *c, mono_t now);
 bool probe_just_stalled(const struct core *c, mono_t now); /* and not everybody has been heard since */
 void probe_fell_silent(struct core *c, struct link *l, mono_t lost, mono_t ended, wall_t wall, mono_t now);
 void probe_first(struct core *c, struct link *l); /* it counts as soon as it answers, not before */
@@ -159,28 +159,28 @@ const char *probe_doubt(const struct core *c, mono_t now);
 size_t probe_witnesses(const struct core *c, const struct peer *p, mono_t now);
 size_t probe_witnesses_needed(const struct core *c);
 
-/* ---- pongs.c, which also has probe_pong(), probe_pong_missing(), probe_urged() and probe_is_unanswered() ---- */
+/* ---- probe_response.c, which also has probe_pong(), probe_pong_missing(), probe_urged() and probe_is_unanswered() ---- */
 
-void pongs_ask(struct core *c, struct link *l, mono_t now);
-void pongs_forget(struct core *c, struct link *l); /* it hears us, or is none of our business any more */
-bool pongs_are_overdue(const struct core *c, const struct link *l, mono_t now); /* if the majority depends on it */
+void response_request(struct core *c, struct link *l, mono_t now);
+void response_reset(struct core *c, struct link *l); /* it hears us, or is none of our business any more */
+bool response_is_overdue(const struct core *c, const struct link *l, mono_t now); /* if the majority depends on it */
 /* Others have a moment to bring the answer of one that does not hear us, but no more time in all than one that is silent. */
-mono_t pongs_excused_until(const struct core *c, const struct link *l, mono_t now);
+mono_t response_grace_until(const struct core *c, const struct link *l, mono_t now);
 
 /* ---- poke.c ------------------------------------------------------------------------------- */
 
 void poke_some(struct core *c, size_t pokes, wall_t wall);
 
-/* ---- through.c ---------------------------------------------------------------------------- */
+/* ---- indirect.c ---------------------------------------------------------------------------- */
 
 /* Something speaks against it, or for it: if it cannot be reached directly it is asked now. */
-void through_doubt(struct core *c, struct peer *p, mono_t now);
+void indirect_start(struct core *c, struct peer *p, mono_t now);
 /* It is still so, and there is no news of it: it is asked as often as one that answers. */
-void through_still_doubt(struct core *c, struct peer *p, mono_t now);
+void indirect_continue(struct core *c, struct peer *p, mono_t now);
 /* A member connected that may reach others. */
-void through_met(struct core *c, const struct link *l, mono_t now);
-void through_timer(struct core *c, struct peer *p, mono_t now); /* TIMER_ASK */
-void through_forget(struct core *c, struct peer *p);
+void indirect_note_conn(struct core *c, const struct link *l, mono_t now);
+void indirect_timer(struct core *c, struct peer *p, mono_t now); /* TIMER_INDIRECT */
+void indirect_stop(struct core *c, struct peer *p);
 
 /* Is everybody to be connected to everybody? Beyond mesh.full_limit each has some neighbours. */
 static inline bool core_is_mesh(const struct core *c)
@@ -190,7 +190,7 @@ static inline bool core_is_mesh(const struct core *c)
 
 /* Does a cluster beyond a full mesh come together, with many handshakes and signatures for everybody, or is this node
  * starved? What can wait does so then. */
-bool core_is_gathering(const struct core *c, mono_t now);
+bool core_is_forming(const struct core *c, mono_t now);
 
 /* ---- rumour.c: suspicions and relayed heartbeats ------------------------------------------- */
 
@@ -205,31 +205,31 @@ void rumour_beat(struct core *c, struct peer *about, const struct link *from, mo
 void rumour_flush(struct core *c, mono_t now);                 /* TIMER_FLUSH */
 void rumour_greet(struct core *c, struct link *l, mono_t now); /* ask a new one what it knows */
 
-/* ---- rolls.c: heartbeats of members that are no neighbours ---------------------------------- */
+/* ---- anti_entropy.c: heartbeats of members that are no neighbours ---------------------------------- */
 
-void rolls_timer(struct core *c, wall_t wall, mono_t now); /* TIMER_ROLL */
-void rolls_soon(struct core *c, mono_t now);  /* they may be wanted from now on, or there is a first one to ask */
-bool rolls_are_answered(const struct core *c, mono_t now);
+void anti_entropy_timer(struct core *c, wall_t wall, mono_t now); /* TIMER_ANTI_ENTROPY */
+void anti_entropy_schedule(struct core *c, mono_t now);  /* they may be wanted from now on, or there is a first one to ask */
+bool anti_entropy_is_working(const struct core *c, mono_t now);
 
-/* ---- doubts.c: who is missed where not everybody is connected to everybody ------------------- */
+/* ---- flood.c: who is missed where not everybody is connected to everybody ------------------- */
 
-void doubts_begin(struct core *c, struct peer *about, mono_t now); /* it does not answer us */
+void flood_suspect(struct core *c, struct peer *about, mono_t now); /* it does not answer us */
 /* alive_lose(); but where its heartbeats count, a conn that fails is only a reason to doubt the newest one. */
-void doubts_lose(struct core *c, struct peer *p, enum alive_loss loss, mono_t lost, mono_t ended, mono_t now);
-uint32_t doubts_mark(const struct heartbeat *h, bool doubted);
-void doubts_timer(struct core *c, mono_t now); /* TIMER_DOUBTS */
+void flood_note_loss(struct core *c, struct peer *p, enum alive_loss loss, mono_t lost, mono_t ended, mono_t now);
+uint32_t flood_checksum(const struct heartbeat *h, bool doubted);
+void flood_timer(struct core *c, mono_t now); /* TIMER_FLOOD */
 /* A newcomer that lacks many asks this neighbour for all signatures that it has … */
-void doubts_catch_up(struct core *c, const struct link *l, mono_t now);
+void flood_request_all(struct core *c, const struct link *l, mono_t now);
 /* …and is told. */
-void doubts_tell_all(struct core *c, const struct link *to, mono_t now);
+void flood_send_all(struct core *c, const struct link *to, mono_t now);
 /* It does not answer somebody, who knows nothing newer of it than what it signed at `ts`. What we have gets into `answer`,
- * which doubts_answer() sends. */
-void doubts_heard(struct core *c, struct peer *about, wall_t ts, struct link *from, struct buf *answer, wall_t wall, mono_t now);
-void doubts_answer(struct core *c, const struct link *to, struct buf *take_answer);
+ * which flood_send_reply() sends. */
+void flood_receive(struct core *c, struct peer *about, wall_t ts, struct link *from, struct buf *answer, wall_t wall, mono_t now);
+void flood_send_reply(struct core *c, const struct link *to, struct buf *take_answer);
 /* Asks for what did not come round: a few neighbours, and again in a third of the interval. */
-void doubts_refresh(struct core *c, mono_t now);
+void flood_refresh(struct core *c, mono_t now);
 /* A newer heartbeat came than the one that was doubted. */
-void doubts_answered(struct core *c, struct peer *about, mono_t now);
+void flood_note_refutation(struct core *c, struct peer *about, mono_t now);
 
 /* ---- beat.c ------------------------------------------------------------------------------- */
 
@@ -267,12 +267,12 @@ bool mesh_needs(const struct core *c);
 void mesh_reached(struct core *c, uint64_t dial, struct link *l, wall_t wall);
 void mesh_reached_self(struct core *c, uint64_t dial, wall_t wall, mono_t now);
 
-/* ---- seek.c: who knows where missing members are? ------------------------------------------ */
+/* ---- lookup.c: who knows where missing members are? ------------------------------------------ */
 
-void seek_soon(struct core *c, mono_t now);                /* one was lost */
-void seek_by(struct core *c, struct link *l, mono_t now); /* this one can be asked from now on */
-void seek_records(struct core *c, struct link *l, mono_t now); /* of members that are no neighbours, before they are needed */
-void seek_again(struct core *c, mono_t now);               /* TIMER_PEERS */
+void lookup_schedule(struct core *c, mono_t now);                /* one was lost */
+void lookup_note_conn(struct core *c, struct link *l, mono_t now); /* this one can be asked from now on */
+void lookup_prefetch(struct core *c, struct link *l, mono_t now); /* of members that are no neighbours, before they are needed */
+void lookup_timer(struct core *c, mono_t now);               /* TIMER_PEERS */
 
 /* ---- addresses.c -------------------------------------------------------------------------- */
 
@@ -287,18 +287,18 @@ int record_learn(
 /* Whose key an envelope begins with; not verified. */
 bool sealed_author(struct bytes sealed, struct peer_id *ret);
 
-/* ---- cards.c ------------------------------------------------------------------------------ */
+/* ---- metadata_gossip.c ------------------------------------------------------------------------------ */
 
 struct peers;
-void cards_load(
+void gossip_load_metadata(
 	struct core *c, const struct core_note *notes, size_t count, wall_t wall, mono_t now);
 /* The cards of a message that came from `l`. */
-void cards_in(struct core *c, struct link *l, const struct peers *m, wall_t wall, mono_t now);
-void cards_compare(struct core *c, struct link *l);       /* do we have the same as it? */
-wall_t card_drained_at(const struct peer *p);             /* WALL_ZERO: it is not drained */
-void cards_flush(struct core *c, mono_t now);             /* TIMER_CARDS */
-void cards_review(struct core *c, wall_t wall);           /* names may be free by now */
-void card_forget(struct core *c, struct peer *p, wall_t wall); /* it is a member no more */
+void gossip_receive_metadata(struct core *c, struct link *l, const struct peers *m, wall_t wall, mono_t now);
+void gossip_compare_metadata(struct core *c, struct link *l);       /* do we have the same as it? */
+wall_t peer_drained_at(const struct peer *p);             /* WALL_ZERO: it is not drained */
+void gossip_flush_metadata(struct core *c, mono_t now);             /* TIMER_METADATA */
+void gossip_review_names(struct core *c, wall_t wall);           /* names may be free by now */
+void gossip_forget_metadata(struct core *c, struct peer *p, wall_t wall); /* it is a member no more */
 
 /* ---- spread.c ----------------------------------------------------------------------------- */
 
@@ -339,18 +339,18 @@ void accept_next(struct core *c, mono_t now); /* TIMER_APPLY */
 void accept_verdict(struct core *c, uint64_t token, enum snapshot_reason reason, bool unchanged,
 	const char *error);
 
-/* ---- chains.c: who started from which list -------------------------------------------------- */
+/* ---- lost_change.c: who started from which list -------------------------------------------------- */
 
 /* `s` may be the list in force with the chain that ours came without. From members, or ourselves (NULL). */
-void chains_learn(struct core *c, struct snapshot *s, const struct link *from, mono_t now);
+void lost_change_learn_chain(struct core *c, struct snapshot *s, const struct link *from, mono_t now);
 /* Does the one in force seem to leave out what `s` changed, and was that not told yet? To be verified. */
-bool chains_is_lost(const struct core *c, const struct snapshot *s);
+bool lost_change_is_new(const struct core *c, const struct snapshot *s);
 /* Both are verified: says so if it is so, once. */
-void chains_tell(struct core *c, const struct snapshot *s, const struct snapshot *lost);
+void lost_change_report(struct core *c, const struct snapshot *s, const struct snapshot *lost);
 /* `s` takes the place of `old`, which was in force here or about to be. */
-void chains_replaced(struct core *c, const struct snapshot *s, const struct snapshot *old, mono_t now);
+void lost_change_check(struct core *c, const struct snapshot *s, const struct snapshot *old, mono_t now);
 /* A member is identified: it is shown what was lost lately. */
-void chains_met(struct core *c, struct link *l, mono_t now);
+void lost_change_forward(struct core *c, struct link *l, mono_t now);
 
 /* ---- apply.c: a list comes into force ------------------------------------------------------ */
 
@@ -383,12 +383,12 @@ static inline void core_arm_by(struct core *c, enum core_timer t, mono_t at)
 		timer_arm(&c->timers, &c->global[t], at);
 }
 
-/* ---- signs.c ------------------------------------------------------------------------------ */
+/* ---- peer_failures.c ------------------------------------------------------------------------------ */
 
 /* The peer's primary connection has ended. */
-void signs_conn_over(const struct core *c, struct peer *p, const struct link *l, enum alive_loss loss, mono_t now);
+void peer_note_close(const struct core *c, struct peer *p, const struct link *l, enum alive_loss loss, mono_t now);
 /* A dial to the peer has failed. */
-void signs_dial_over(struct peer *p, mono_t now);
+void peer_note_failed_dial(struct peer *p, mono_t now);
 /* failures_classify_dials() for the peer's addresses. */
 enum dial_failure peer_dial_failure(const struct peer *p, const struct addr **ret_example);
 

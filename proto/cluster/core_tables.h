@@ -37,18 +37,18 @@
 struct link;
 
 /* The suspicions about one member that were exchanged with others (rumour.c). */
-struct tellers {
+struct suspicion_reports {
 	struct reporters received; /* they confirm our own suspicion, and are sent the member's next heartbeats */
 	struct reporters sent;
 };
 
-/* A member that is asked through others (through.c). */
-struct asking {
+/* A member that is asked through others (indirect.c). */
+struct indirect_probing {
 	struct timer timer;
 	mono_t asked_at; /* the newest question; MONO_ZERO = none yet */
 	int64_t wait_ms; /* to the one after the next */
-	bool carrier;    /* somebody carried an answer: … */
-	struct peer_id by; /* … this one did last */
+	bool has_forwarder;    /* somebody carried an answer: … */
+	struct peer_id forwarder; /* … this one did last */
 	struct challenges challenges;
 };
 
@@ -65,8 +65,8 @@ struct peer {
 	uint8_t stalls;   /* connections in a row that stalled, up to NARROW_STALLS (narrow.h) */
 	bool is_relay;    /* it is known to have relayed for members (relays.h) */
 	bool was_member; /* in an earlier list of this run: is told of its removal when it knocks */
-	bool doubted;    /* its newest heartbeat is (doubts.c) */
-	bool doubted_warily; /* …and it was given dead_after to answer */
+	bool beat_suspected;    /* its newest heartbeat is (flood.c) */
+	bool has_long_timeout; /* …and it was given dead_after to answer */
 	bool outside;    /* it has another list, without us: that it is there proves nothing here */
 	uint64_t serial;     /* never used twice */
 	uint64_t list_generation; /* of the last list that named it */
@@ -89,10 +89,10 @@ struct peer {
 	mono_t marked_at;    /* last CORE_STORE_MARK; MONO_ZERO = never */
 
 	mono_t restart_at;       /* when it last announced a restart; MONO_ZERO = never */
-	struct tellers *tellers; /* owned, may be NULL */
-	struct asking *asking;   /* owned; NULL while it can be reached directly */
+	struct suspicion_reports *reports; /* owned, may be NULL */
+	struct indirect_probing *indirect;   /* owned; NULL while it can be reached directly */
 	mono_t wished_at;        /* when we last asked others about it */
-	mono_t doubted_at;       /* when `doubted` became true */
+	mono_t beat_suspected_at;       /* when `doubted` became true */
 	mono_t told_wide;        /* when many were told that it does not answer */
 	mono_t urged_at;         /* when we last passed a suspicion on to itself */
 
@@ -104,8 +104,8 @@ struct peer {
 	struct place *reached_at; /* owned; last address that a dial reached, may be NULL */
 	struct buf record;        /* its sealed peer record */
 	uint64_t record_seq;
-	struct held_metadata *card;   /* owned; may be NULL (cards.c) */
-	struct bucket card_rate;
+	struct held_metadata *metadata;   /* owned; may be NULL (metadata_gossip.c) */
+	struct bucket metadata_rate;
 	struct timer dial_timer, expiry;
 	struct list dirty; /* in core.dirty_peers */
 	struct list fresh; /* in core.fresh_beats or core.rounds */
@@ -146,10 +146,10 @@ struct link {
 	bool wins;       /* of two conns it stays, as soon as it is sure that the peer has it too */
 	bool leaving;    /* its peer was removed: gets the list that says so, and is closed */
 	bool is_spare;        /* dialled because the one that stood did not answer */
-	bool ends_untold;     /* over QUIC: no kernel says goodbye for a process that was killed */
-	bool answered_as_rival; /* it answered a ping that was sent after the peer's second conn came up (twins.c) */
+	bool is_quic;     /* over QUIC: no kernel says goodbye for a process that was killed */
+	bool answered_as_rival; /* it answered a ping that was sent after the peer's second conn came up (identity_conflict.c) */
 	bool is_clone;          /* proven; it stays open until its timer fires, so that it receives the report */
-	struct list untold;   /* in core.untold while it is a member's and ends so */
+	struct list quic_links;   /* in core.untold while it is a member's and ends so */
 	struct place *remote; /* owned */
 	wall_t up_wall;
 	mono_t up, heard;
@@ -172,7 +172,7 @@ struct link {
 	mono_t spare_from;     /* another way is sought since then; MONO_ZERO = no */
 	struct timer pong_timer;
 	struct rtt rtt;
-	uint32_t digest_marks; /* doubts_mark() of all in its last digest together: the same need not go back to it */
+	uint32_t digest_marks; /* flood_checksum() of all in its last digest together: the same need not go back to it */
 	wall_t pong_at;
 
 	/* membership (spread.c) */
@@ -187,16 +187,16 @@ struct link {
 	bool claimed;  /* a guest that showed a list with its name: looked at once */
 	struct bucket forged_rate; /* signatures that it sent and that failed */
 	struct bucket read_rate;   /* KiB of lists that it sent as a guest */
-	struct bucket suspect_rate, through_rate, roll_rate;
+	struct bucket suspect_rate, indirect_rate, sync_rate;
 
-	mono_t sought_at; /* when it was asked last where others are */
-	mono_t rolled_at; /* …and for newer heartbeats */
+	mono_t lookup_at; /* when it was asked last where others are */
+	mono_t synced_at; /* …and for newer heartbeats */
 
-	/* cards (cards.c) */
-	uint64_t card_told, card_known; /* our own by its number: sent last, and answered */
-	bool no_cards;    /* its version knows none */
-	bool cards_asked; /* the last message on PROTOCOL_PEERS was about them … */
-	bool cards_differ; /* … and its sender has others than we do */
+	/* cards (metadata_gossip.c) */
+	uint64_t metadata_sent, metadata_acked; /* our own by its number: sent last, and answered */
+	bool lacks_metadata;    /* its version knows none */
+	bool metadata_requested; /* the last message on PROTOCOL_PEERS was about them … */
+	bool metadata_differs; /* … and its sender has others than we do */
 
 	uint8_t wants;     /* enum link_want */
 	uint32_t instance; /* of the process at the other end; 0: its release has none */
@@ -229,11 +229,11 @@ enum core_timer {
 	TIMER_JOIN,    /* enough waited for sources */
 	TIMER_APPLY,   /* the issuer may be applied again */
 	TIMER_WISH,    /* ask about members out of reach */
-	TIMER_ROLL,    /* ask a neighbour for newer heartbeats */
+	TIMER_ANTI_ENTROPY,    /* ask a neighbour for newer heartbeats */
 	TIMER_FLUSH,   /* pass fresh ones on to those who do not ask */
-	TIMER_DOUBTS,  /* …and those that are doubted, and answers to that */
+	TIMER_FLOOD,  /* …and those that are doubted, and answers to that */
 	TIMER_CUT_OFF, /* a neighbour was lost: were nearly all? */
-	TIMER_CARDS,   /* tell of cards that changed */
+	TIMER_METADATA,   /* tell of cards that changed */
 	TIMER_SPREAD,  /* who has not said that it has the new list gets it */
 	TIMER_REVIEW,  /* look at periods of validity and clocks */
 	TIMER_DUPLICATES, /* the mark of a duplicate identity may have expired */
@@ -242,7 +242,7 @@ enum core_timer {
 	TIMER_PONG,   /* of one whose peer does not hear us */
 	TIMER_DIAL,   /* of one peer */
 	TIMER_EXPIRY, /* of one peer's evidence */
-	TIMER_ASK,    /* of one peer that is asked through others */
+	TIMER_INDIRECT,    /* of one peer that is asked through others */
 };
 
 struct core {
@@ -270,14 +270,14 @@ struct core {
 	uint64_t serials;
 	size_t stranger_count; /* peers that are no members */
 	size_t class_count[CORE_MEMBER + 1];
-	struct list untold; /* members' links whose end nobody tells, longest not poked first … */
-	size_t untold_count; /* … and how many they are */
+	struct list quic_links; /* members' links whose end nobody tells, longest not poked first … */
+	size_t quic_count; /* … and how many they are */
 	size_t accepted_open;
 	struct list by_heard; /* member links, longest unheard first */
 	struct list others;   /* all other links, longest unheard first */
 	struct list dirty_links, dirty_peers, fresh_beats;
-	struct list rounds; /* members whose heartbeats go to all soon … */
-	mono_t rounds_at;   /* … after those that went last */
+	struct list flood_queue; /* members whose heartbeats go to all soon … */
+	mono_t flooded_at;   /* … after those that went last */
 	struct sources sources;
 	struct bucket loose_rate; /* CORE_LOOSE_BURST */
 	struct join_requests joins;
@@ -311,12 +311,12 @@ struct core {
 	bool resolved_once;
 	int64_t peers_wait_ms;
 	size_t reservations, reservations_wanted; /* of this node, at relays */
-	size_t records_lacked; /* at the last seek_records() */
+	size_t records_lacked; /* at the last lookup_prefetch() */
 
 	/* cards */
 	struct names names;
-	uint64_t cards_sum; /* over all that are held */
-	struct bucket cards_rate, cards_wide_rate;
+	uint64_t metadata_sum; /* over all that are held */
+	struct bucket metadata_all_rate, metadata_broadcast_rate;
 
 	/* liveness */
 	size_t suspected;               /* member links that are */
@@ -325,9 +325,9 @@ struct core {
 	mono_t died_at;                 /* the last time that somebody was given up for silence */
 	mono_t round_at;                /* last round of probes for all */
 	bool round_was_wide;            /* …and it was for all */
-	struct bucket refute_rate, greet_rate, peers_rate, ask_rate, through_rate, spare_rate,
-		wide_rate, doubt_rate, doubt_all_rate, starved_rate,
-		catch_up_rate, tell_all_rate;
+	struct bucket refute_rate, greet_rate, peers_rate, ask_rate, indirect_rate, spare_rate,
+		wide_rate, flood_rate, flood_all_rate, starved_rate,
+		catch_up_rate, send_all_rate;
 	mono_t born;
 	mono_t grown; /* members were added last; MONO_ZERO = never */
 
@@ -335,7 +335,7 @@ struct core {
 	struct buf beat_json; /* our newest, printed */
 	mono_t beat_at;
 	mono_t neighbour_lost_at; /* beyond a full mesh; MONO_ZERO = never */
-	mono_t rolled_at; /* a neighbour with our list answered a roll call; MONO_ZERO = never */
+	mono_t synced_at; /* a neighbour with our list answered a roll call; MONO_ZERO = never */
 	struct skew skew;
 	bool clocks_off; /* ours, or that of an online member */
 

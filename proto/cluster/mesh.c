@@ -163,20 +163,20 @@ void mesh_plan_all(struct core *c, mono_t now)
 
 void mesh_lost(struct core *c, struct peer *p, mono_t now)
 {
-	int64_t wait = rng_jitter(c->rng, probe_is_starved(c, now) ? REDIAL_STARVED_MS : REDIAL_MS, 50);
+	int64_t wait = rng_jitter(c->rng, probe_is_overloaded(c, now) ? REDIAL_STARVED_MS : REDIAL_MS, 50);
 
 	if (peer_id_cmp(&c->self, &p->id) > 0)
 		wait += LATER_MS;
 	p->dial_from = mono_add_ms(now, wait);
 	mesh_plan(c, p, now);
-	seek_soon(c, now);
+	lookup_schedule(c, now);
 	if (mesh_needs(c))
 		core_arm_by(c, TIMER_RESOLVE, mono_add_ms(now, RESOLVE_MS));
 }
 
 static struct dial *free_dial(struct core *c, mono_t now)
 {
-	if (c->dial_count >= DIALS_STARVED && probe_is_starved(c, now))
+	if (c->dial_count >= DIALS_STARVED && probe_is_overloaded(c, now))
 		return NULL;
 	for (size_t i = 0; i < CORE_DIALS_MAX; i++)
 		if (!c->dials[i].id)
@@ -269,7 +269,7 @@ static bool can_wait(const struct core *c, const struct peer *p, mono_t now)
 	if (p->needed_at.ns != MONO_ZERO.ns && mono_since_ms(now, p->needed_at) < CORE_IDLE_MS)
 		return false;
 	return c->class_count[CORE_MEMBER] > 0 && c->class_count[CORE_MEMBER] + c->dial_count >= FIRST_LINKS &&
-	       core_is_gathering(c, now);
+	       core_is_forming(c, now);
 }
 
 void mesh_dial_timer(struct core *c, struct peer *p, mono_t now)
@@ -279,7 +279,7 @@ void mesh_dial_timer(struct core *c, struct peer *p, mono_t now)
 
 	if (!wanted && !spare && !mono_reached(upgrade_at(c, p), now))
 		return;
-	if ((!wanted && !spare && probe_is_starved(c, now)) || can_wait(c, p, now))
+	if ((!wanted && !spare && probe_is_overloaded(c, now)) || can_wait(c, p, now))
 		timer_arm(&c->timers, &p->dial_timer, mono_add_ms(now, rng_jitter(c->rng, PUT_OFF_MS, 100)));
 	else if (!d)
 		timer_arm(&c->timers, &p->dial_timer,
@@ -364,7 +364,7 @@ void mesh_reached(struct core *c, uint64_t dial, struct link *l, wall_t wall)
 	if (a)
 		addr_good(a, wall);
 	place_set(&p->reached_at, &remote);
-	if (l->ends_untold)
+	if (l->is_quic)
 		p->upgrades = 0;
 }
 
@@ -412,7 +412,7 @@ void core_dial_done(struct core *c, uint64_t dial, wall_t wall, mono_t now)
 		p->dialling--;
 		addrs_release(&p->addrs, number_of(c, d));
 		if (!d->reached && !p->link) {
-			signs_dial_over(p, now);
+			peer_note_failed_dial(p, now);
 			narrow_note_failed_dial(p);
 		}
 		if (!d->reached && mono_reached(addrs_free_at(&p->addrs), now))

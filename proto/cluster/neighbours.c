@@ -6,17 +6,17 @@
  * those of when the cluster was smaller, are ended by who dialled them, and that is no loss at either end.
  *
  * Neighbours are as good as drawn from all members. Who loses nearly all of them at once is cut off from nearly all others,
- * too, and nobody is left to tell it so (doubts.c): what was passed on to it until then counts no longer. */
+ * too, and nobody is left to tell it so (flood.c): what was passed on to it until then counts no longer. */
 #include "proto/cluster/core_parts.h"
 
 #include <sodium.h>
 
 #define CUT_OFF_LOST 3 /* neighbours lost lately for each one that is left */
-#define GATHER_MS    30000 /* who is missing for longer after a start, or after it was let in, is not about to come */
+#define FORMING_MS    30000 /* who is missing for longer after a start, or after it was let in, is not about to come */
 
 /* ---- who ---- */
 
-static uint64_t favour(const struct core *c, const struct peer *p)
+static uint64_t pair_score(const struct core *c, const struct peer *p)
 {
 	static const uint8_t key[crypto_shorthash_KEYBYTES] = "p2pos mesh rdv.";
 	bool first = peer_id_cmp(&c->self, &p->id) < 0;
@@ -30,7 +30,7 @@ static uint64_t favour(const struct core *c, const struct peer *p)
 }
 
 /* The value that exactly `degree` members reach. */
-static uint64_t favour_floor(const struct core *c)
+static uint64_t lowest_chosen_score(const struct core *c)
 {
 	uint64_t *best = xcalloc(c->degree, sizeof(*best)), least;
 	size_t n = 0;
@@ -42,7 +42,7 @@ static uint64_t favour_floor(const struct core *c)
 
 		if (!p->is_member || p->is_self)
 			continue;
-		v = favour(c, p);
+		v = pair_score(c, p);
 		if (n == c->degree && v <= best[n - 1])
 			continue;
 		i = n < c->degree ? n++ : n - 1;
@@ -58,12 +58,12 @@ static uint64_t favour_floor(const struct core *c)
 void neighbours_choose(struct core *c)
 {
 	bool full = !c->members.has_held || core_is_mesh(c);
-	uint64_t least = full ? 0 : favour_floor(c);
+	uint64_t least = full ? 0 : lowest_chosen_score(c);
 
 	c->target_count = c->target_linked = c->needed_count = 0;
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
 		bool is_other = c->configured && p->is_member && !p->is_self;
-		bool is_chosen = is_other && (full || favour(c, p) >= least);
+		bool is_chosen = is_other && (full || pair_score(c, p) >= least);
 
 		p->is_needed &= is_other && !is_chosen;
 		p->target = is_chosen || p->is_needed;
@@ -74,10 +74,10 @@ void neighbours_choose(struct core *c)
 	assert(c->target_linked <= c->target_count);
 }
 
-bool core_is_gathering(const struct core *c, mono_t now)
+bool core_is_forming(const struct core *c, mono_t now)
 {
-	return !core_is_mesh(c) && (probe_is_starved(c, now) || (8 * c->online < 7 * c->members.held.member_count &&
-		mono_since_ms(now, mono_max(c->born, c->grown)) < GATHER_MS));
+	return !core_is_mesh(c) && (probe_is_overloaded(c, now) || (8 * c->online < 7 * c->members.held.member_count &&
+		mono_since_ms(now, mono_max(c->born, c->grown)) < FORMING_MS));
 }
 
 void core_need(struct core *c, const struct peer_id *member, mono_t now)
@@ -97,7 +97,7 @@ void core_need(struct core *c, const struct peer_id *member, mono_t now)
 	c->target_linked += p->link != NULL;
 	p->dial_from = now;
 	mesh_plan(c, p, now);
-	seek_soon(c, now);
+	lookup_schedule(c, now);
 }
 
 bool core_is_on_call(const struct core *c, const struct peer_id *member)

@@ -124,7 +124,7 @@ static bool next_of_peer(struct peer *p, struct core_decision *ret)
 	else if (!p->is_member)
 		ret->why = "removed";
 	else
-		ret->why = wall_is_zero(card_drained_at(p)) ? alive_end_name(&p->alive) : "drained";
+		ret->why = wall_is_zero(peer_drained_at(p)) ? alive_end_name(&p->alive) : "drained";
 	return true;
 }
 

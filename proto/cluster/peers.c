@@ -89,10 +89,10 @@ void peer_free(struct core *c, struct peer *p)
 	HASH_DEL(c->peers, p);
 	addrs_deinit(&p->addrs);
 	buf_deinit(&p->record);
-	free(p->card);
+	free(p->metadata);
 	free(p->beat);
-	free(p->tellers);
-	through_forget(c, p);
+	free(p->reports);
+	indirect_stop(c, p);
 	free(p->seen_at);
 	free(p->reached_at);
 	free(p);
@@ -167,17 +167,17 @@ void link_set_class(struct core *c, struct link *l, enum core_class klass)
 		c->accepted_open--;
 	if (l->klass == CORE_MEMBER) {
 		probe_forget(c, l);
-		c->untold_count -= l->ends_untold;
-		list_remove(&l->untold);
+		c->quic_count -= l->is_quic;
+		list_remove(&l->quic_links);
 	}
 	list_remove(&l->order);
 	l->klass = klass;
 	if (klass == CORE_REFUSED)
 		return;
 	c->class_count[klass]++;
-	if (klass == CORE_MEMBER && l->ends_untold) {
-		c->untold_count++;
-		list_append(&c->untold, &l->untold);
+	if (klass == CORE_MEMBER && l->is_quic) {
+		c->quic_count++;
+		list_append(&c->quic_links, &l->quic_links);
 	}
 	if (klass == CORE_OPEN && l->side == CONN_LISTENER)
 		c->accepted_open++;

@@ -20,32 +20,32 @@
 
 static struct link *draw(const struct core *c, size_t among)
 {
-	struct list *node = list_first(&c->untold);
+	struct list *node = list_first(&c->quic_links);
 
-	assert(among > 0 && among <= c->untold_count);
+	assert(among > 0 && among <= c->quic_count);
 	for (size_t skip = rng_below(c->rng, among); skip > 0; skip--)
 		node = node->next;
-	return list_entry(node, struct link, untold);
+	return list_entry(node, struct link, quic_links);
 }
 
 void poke_some(struct core *c, size_t pokes, wall_t wall)
 {
 	size_t among;
 
-	if (!c->configured || c->untold_count == 0)
+	if (!c->configured || c->quic_count == 0)
 		return;
-	if (pokes > c->untold_count)
-		pokes = c->untold_count;
-	among = c->untold_count - pokes + 1; /* nobody twice in a turn */
+	if (pokes > c->quic_count)
+		pokes = c->quic_count;
+	among = c->quic_count - pokes + 1; /* nobody twice in a turn */
 	if (among > DRAW_MAX)
 		among = DRAW_MAX;
 	for (size_t i = 0; i < pokes; i++) {
 		struct link *l = probe_in_turn(c, i + 1, pokes + 1, wall);
 
-		if (!l || !l->ends_untold)
+		if (!l || !l->is_quic)
 			l = draw(c, among);
-		list_remove(&l->untold);
-		list_append(&c->untold, &l->untold);
+		list_remove(&l->quic_links);
+		list_append(&c->quic_links, &l->quic_links);
 		if (!(l->wants & WANT_PING)) /* which does as well */
 			link_want(c, l, WANT_POKE);
 	}

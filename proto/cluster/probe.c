@@ -8,7 +8,7 @@
  *
  *   soft   (what its round trips suggest, 500 ms to 1 s; on a calm line 300 ms, or half of that if others miss it)
  *          suspected: others are told, and itself (a second later where packets get lost); it is asked
- *          through others, too (through.c)
+ *          through others, too (indirect.c)
  *   1.1 s  (of silence on a calm line, 11/40 of dead_after; else 2 s, half of it, or what its round trips
  *          suggest) dead, if enough others told us the same within the last 2 s
  *   4 s    (dead_after) of silence, and no witness for as long since the question, or two thirds of it
@@ -23,7 +23,7 @@
  * a moment is left for its signature to come round. Whether it is online meanwhile is another matter:
  * only what it answers through others counts.
  *
- * One that is heard and does not answer is the matter of pongs.c.
+ * One that is heard and does not answer is the matter of probe_response.c.
  *
  * A node that has to wait for a processor again and again, in a cluster of more than 16, says and asks less: where many
  * share a machine each word makes others wait, and they would go on missing each other for ever. It is sure of a silence by
@@ -49,7 +49,7 @@
 #define STARVED_EACH_MS  1000  /* … one each */
 #define REPLACE_MS_MAX   30000 /* a silent conn is kept for so long while a new one is sought */
 
-bool probe_is_starved(const struct core *c, mono_t now)
+bool probe_is_overloaded(const struct core *c, mono_t now)
 {
 	return local_health_is_overloaded(&c->health, now) && c->members.held.member_count > CORE_FEW_MEMBERS;
 }
@@ -128,14 +128,14 @@ bool probe_is_broken(const struct core *c, const struct link *l, mono_t now)
 size_t probe_witnesses(const struct core *c, const struct peer *p, mono_t now)
 {
 	(void)c;
-	return p->tellers ? reporters_count_fresh(&p->tellers->received, now) : 0;
+	return p->reports ? reporters_count_fresh(&p->reports->received, now) : 0;
 }
 
 /* When it is dead if enough others say so. What they say shortens the wait, too: who told us first had waited for an
  * answer himself, but for nothing as long as we still heard it. */
 static mono_t agreed_at(const struct core *c, const struct link *l, mono_t now)
 {
-	const struct tellers *t = l->peer->tellers;
+	const struct suspicion_reports *t = l->peer->reports;
 	mono_t since = l->asked_at, reported = t ? reporters_fresh_since(&t->received, now) : MONO_NEVER;
 
 	if (!mono_is_never(reported))
@@ -166,7 +166,7 @@ static void calm(struct core *c, struct link *l)
 
 void probe_forget(struct core *c, struct link *l)
 {
-	pongs_forget(c, l);
+	response_reset(c, l);
 	calm(c, l);
 	timer_stop(&c->timers, &l->timer);
 }
@@ -208,7 +208,7 @@ void probe_ask(struct core *c, struct link *l, mono_t now)
 	l->asked = true;
 	l->asked_at = now;
 	l->told_at = MONO_ZERO;
-	pongs_ask(c, l, now);
+	response_request(c, l, now);
 	timer_arm(&c->timers, &l->timer, mono_add_ms(now, soft_ms(c, l, now)));
 	list_remove(&l->order);
 	list_append(&c->by_heard, &l->order);
@@ -218,11 +218,11 @@ void probe_ask(struct core *c, struct link *l, mono_t now)
 static void ask_round(struct core *c, mono_t now, int64_t heard_ms)
 {
 	size_t by_chance = are_many(c) && local_health_is_congested(&c->health, now) ? ROUND_LINKS_MAX / 4 : 1;
-	bool wide = c->suspected > by_chance && !probe_is_starved(c, now); /* perhaps they are heard, and do not hear us */
+	bool wide = c->suspected > by_chance && !probe_is_overloaded(c, now); /* perhaps they are heard, and do not hear us */
 	size_t left = c->class_count[CORE_MEMBER], n = wide ? left : ROUND_LINKS_MAX;
 
 	if (c->round_at.ns != MONO_ZERO.ns && c->round_was_wide >= wide &&
-		mono_since_ms(now, c->round_at) < (probe_is_starved(c, now) ? c->dead_ms : ROUND_AGAIN_MS))
+		mono_since_ms(now, c->round_at) < (probe_is_overloaded(c, now) ? c->dead_ms : ROUND_AGAIN_MS))
 		return;
 	c->round_at = now;
 	c->round_was_wide = wide;
@@ -259,7 +259,7 @@ static void stalled_again(struct core *c, int64_t ms)
 void probe_stalled(struct core *c, int64_t ms, mono_t now)
 {
 	local_health_note_stall(&c->health, now);
-	if (probe_is_starved(c, now)) /* what it has put off is still to be done afterwards */
+	if (probe_is_overloaded(c, now)) /* what it has put off is still to be done afterwards */
 		local_health_note_backlog(&c->health, now);
 	if (ms < 1000)
 		return;
@@ -299,10 +299,10 @@ void probe_fell_silent(struct core *c, struct link *l, mono_t lost, mono_t ended
 		return;
 	l->silent = true;
 	if (deaf)
-		alive_excuse(&l->peer->alive, pongs_excused_until(c, l, now));
-	doubts_lose(c, l->peer, deaf ? LOSS_DEAF : LOSS_SILENCE, lost, ended, now);
+		alive_excuse(&l->peer->alive, response_grace_until(c, l, now));
+	flood_note_loss(c, l->peer, deaf ? LOSS_DEAF : LOSS_SILENCE, lost, ended, now);
 	core_recount(c, l->peer, wall, now);
-	through_doubt(c, l->peer, now);
+	indirect_start(c, l->peer, now);
 	mesh_lost(c, l->peer, now);
 }
 
@@ -320,22 +320,22 @@ static void suspect(struct core *c, struct link *l, mono_t now)
 	if (!l->suspected) {
 		l->suspected = true;
 		c->suspected++;
-		pongs_ask(c, l, now); /* a datagram may have been lost */
+		response_request(c, l, now); /* a datagram may have been lost */
 	}
 	ask_round(c, now, ROUND_HEARD_MS);
 	if (probe_just_stalled(c, now) ||
-		(probe_is_starved(c, now) && !bucket_take(&c->starved_rate, STARVED_BURST, STARVED_EACH_MS, now)))
+		(probe_is_overloaded(c, now) && !bucket_take(&c->starved_rate, STARVED_BURST, STARVED_EACH_MS, now)))
 		return;
 	if (l->told_at.ns == MONO_ZERO.ns || mono_since_ms(now, l->told_at) >= TELL_AGAIN_MS) {
 		/* Where packets get lost a moment of silence is nothing to tell: what everybody then says and
 		 * asks about it gets in the way of the answers. */
 		if (!is_unsteady(c, l, now) || l->told_at.ns != MONO_ZERO.ns) {
 			rumour_ask(c, l->peer, is_calm(c, l, now), now);
-			if (!probe_is_starved(c, now) && !(are_many(c) && local_health_is_congested(&c->health, now))) /* others are no better */
+			if (!probe_is_overloaded(c, now) && !(are_many(c) && local_health_is_congested(&c->health, now))) /* others are no better */
 				mesh_spare(c, l->peer, now);
 		}
 		l->told_at = now;
-		through_doubt(c, l->peer, now);
+		indirect_start(c, l->peer, now);
 	}
 }
 
@@ -361,7 +361,7 @@ static mono_t close_limit(const struct core *c, const struct link *l)
 bool probe_is_overdue(const struct core *c, const struct link *l, mono_t now)
 {
 	return l->silent || (l->asked && mono_reached(close_limit(c, l), now)) ||
-	       pongs_are_overdue(c, l, now);
+	       response_is_overdue(c, l, now);
 }
 
 /* When a silent conn proves nothing any more. */
@@ -379,10 +379,10 @@ static mono_t proves_until(const struct core *c, const struct link *l, mono_t no
 }
 
 /* Beyond a full mesh few of those whom we tell are its neighbours. There the witness is a doubt that went round and was
- * not answered (doubts.c). */
+ * not answered (flood.c). */
 static mono_t doubt_ends_at(const struct core *c, const struct link *l)
 {
-	if (!l->peer->doubted || l->peer->alive.doubted.ns == MONO_ZERO.ns)
+	if (!l->peer->beat_suspected || l->peer->alive.doubted.ns == MONO_ZERO.ns)
 		return MONO_NEVER;
 	return mono_max(l->peer->alive.doubted, mono_add_ms(l->asked_at, c->dead_ms / 5));
 }
@@ -404,7 +404,7 @@ void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 		return;
 	if (!mono_reached(soft_at, now)) {
 		if (probe_is_late(l, now))
-			through_still_doubt(c, l->peer, now);
+			indirect_continue(c, l->peer, now);
 		timer_arm(&c->timers, &l->timer, sooner(soft_at, mono_add_ms(l->asked_at, SOFT_MS_MIN), now));
 		return;
 	}
@@ -414,8 +414,8 @@ void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 			mono_min(c->doubt_until, mono_add_ms(now, SOFT_MS_MIN)));
 		return;
 	}
-	if (!l->peer->asking)
-		through_doubt(c, l->peer, now); /* witnesses may have come since */
+	if (!l->peer->indirect)
+		indirect_start(c, l->peer, now); /* witnesses may have come since */
 	hard_at = proves_until(c, l, now);
 	if (has_signed)
 		dead_at = mono_min(mono_max(hard_at, mono_add_ms(signed_at, c->dead_ms)),
@@ -424,10 +424,10 @@ void probe_timer(struct core *c, struct link *l, wall_t wall, mono_t now)
 		dead_at = mono_max(hard_at, mono_add_ms(l->heard, c->dead_ms + GRACE_MS));
 	else
 		dead_at = hard_at;
-	if (probe_is_starved(c, now)) /* to connect again would cost far more */
+	if (probe_is_overloaded(c, now)) /* to connect again would cost far more */
 		dead_at = mono_max(dead_at, mono_add_ms(l->asked_at, 4 * c->dead_ms));
 	if (mono_reached(dead_at, now) ||
-		(!has_signed && !many_are_silent(c) && !probe_is_starved(c, now) && others_agree(c, l, now))) {
+		(!has_signed && !many_are_silent(c) && !probe_is_overloaded(c, now) && others_agree(c, l, now))) {
 		/* One that signs is alive, even if no other way to it was found in all that time.
 		 */
 		bool lives = has_signed && mono_since_ms(now, signed_at) < c->dead_ms;

@@ -3,11 +3,11 @@
  *
  * "X does not answer me" (suspect.h) is never believed: who hears it asks X itself, and passes the
  * word on to X, which answers a suspicion with a fresh heartbeat to everyone. A teller that cannot ask
- * X through others (through.c) is owed X's next heartbeats: they do not make X online for it, but they
+ * X through others (indirect.c) is owed X's next heartbeats: they do not make X online for it, but they
  * tell that X lives, and that its addresses are worth trying.
  *
- * In clusters above mesh.full_limit few of our neighbours are X's: there doubts go round instead (doubts.c), and each fresh
- * heartbeat goes on to a few members, once, unless they fetch it themselves (rolls.c). */
+ * In clusters above mesh.full_limit few of our neighbours are X's: there doubts go round instead (flood.c), and each fresh
+ * heartbeat goes on to a few members, once, unless they fetch it themselves (anti_entropy.c). */
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
@@ -47,16 +47,16 @@ void rumour_complain(struct core *c, const struct link *to)
 	send_suspect(c, to, to->peer);
 }
 
-static struct tellers *tellers_of(struct peer *p)
+static struct suspicion_reports *tellers_of(struct peer *p)
 {
-	if (!p->tellers)
-		p->tellers = xcalloc(1, sizeof(*p->tellers));
-	return p->tellers;
+	if (!p->reports)
+		p->reports = xcalloc(1, sizeof(*p->reports));
+	return p->reports;
 }
 
 static void told(struct peer *about, const struct link *to, mono_t now)
 {
-	struct tellers *t = tellers_of(about);
+	struct suspicion_reports *t = tellers_of(about);
 
 	(void)reporters_add(&t->sent, to->peer->serial, to->conn, 0, now); /* only to remember it */
 }
@@ -64,7 +64,7 @@ static void told(struct peer *about, const struct link *to, mono_t now)
 /* Who told us waits for others who say the same. */
 static void tell_back(struct core *c, struct peer *about, struct link *const *but, size_t but_count, mono_t now)
 {
-	const struct tellers *t = about->tellers;
+	const struct suspicion_reports *t = about->reports;
 
 	for (size_t i = 0; t && i < t->received.count; i++) {
 		const struct link *to = link_find(c, t->received.list[i].conn);
@@ -105,7 +105,7 @@ void rumour_ask(struct core *c, struct peer *about, bool is_sure, mono_t now)
 
 	if (wide) {
 		about->told_wide = now;
-		doubts_begin(c, about, now);
+		flood_suspect(c, about, now);
 	}
 	tell(c, about, wide ? TELL_END_TO : TELL_TO, wide, now);
 }
@@ -128,7 +128,7 @@ void rumour_wishes(struct core *c, mono_t now)
 	size_t left = WISHES_MAX;
 
 	core_arm(c, TIMER_WISH, mono_add_ms(now, rng_jitter(c->rng, c->beat_ms, WISH_PERCENT)));
-	doubts_refresh(c, now);
+	flood_refresh(c, now);
 	if (!c->configured || c->target_linked == c->target_count)
 		return;
 	for (struct peer *p = c->peers; p && left > 0; p = p->hh.next) {
@@ -185,7 +185,7 @@ static void urge(struct core *c, struct peer *about, mono_t now)
 
 static void doubted(struct core *c, struct peer *about, struct link *from, wall_t wall, mono_t now)
 {
-	struct tellers *t = tellers_of(about);
+	struct suspicion_reports *t = tellers_of(about);
 
 	(void)reporters_add(&t->received, from->peer->serial, from->conn, 0, now);
 	/* Who can ask through others has no use for a heartbeat from before it missed it. */
@@ -223,7 +223,7 @@ int core_suspect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wal
 	about = peer_find(c, &id);
 	if (twin.len) {
 		if (is_proven && about && (about->is_self || about->is_member))
-			twins_reported(c, about, l->peer, &twin, now);
+			identity_note_report(c, about, l->peer, &twin, now);
 	} else if (about && about->is_self) {
 		conn_complained(c, l, wall, now);
 		beat_refute(c, l, wall, now);
@@ -238,7 +238,7 @@ int core_suspect_in(struct core *c, uint64_t conn, struct bytes json, wall_t wal
 
 void rumour_beat(struct core *c, struct peer *about, const struct link *from, mono_t now)
 {
-	struct tellers *t = about->tellers;
+	struct suspicion_reports *t = about->reports;
 
 	for (size_t i = 0; t && i < t->received.count; i++) {
 		const struct link *to = link_find(c, t->received.list[i].conn);
@@ -247,9 +247,9 @@ void rumour_beat(struct core *c, struct peer *about, const struct link *from, mo
 			to != from && to->peer != about && !(to->speaks & CORE_SPEAKS_THROUGH))
 			rumour_beat_to(c, about, to);
 	}
-	if (about->doubted) {
-		about->doubted = false;
-		doubts_answered(c, about, now);
+	if (about->beat_suspected) {
+		about->beat_suspected = false;
+		flood_note_refutation(c, about, now);
 		return;
 	}
 	if (!core_is_mesh(c) && !list_is_linked(&about->fresh)) {
@@ -265,7 +265,7 @@ void rumour_flush(struct core *c, mono_t now)
 	struct buf json = BUF_INIT;
 
 	for (size_t i = 0; i < picked; i++)
-		if (link_takes_digests_only(to[i]))
+		if (link_needs_digests(to[i]))
 			to[n++] = to[i];
 	(void)digest_begin(&json);
 	list_each (node, &c->fresh_beats) {

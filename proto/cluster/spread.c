@@ -186,7 +186,7 @@ void spread_met(struct core *c, struct link *l, mono_t now)
 	begin_pushes(c);
 	if (l->klass != CORE_MEMBER && l->klass != CORE_OPEN)
 		return;
-	chains_met(c, l, now);
+	lost_change_forward(c, l, now);
 	if (l->side == CONN_DIALER || !c->members.has_held)
 		want_pull(c, l);
 	spread_pulls(c, now);
@@ -227,8 +227,8 @@ static void sync_with_some(struct core *c, bool whatever_they_say, mono_t now)
 	}
 	n = links_pick(c, from, most, CORE_SPEAKS_PULL, NULL);
 	if (n > 0) {
-		cards_compare(c, from[0]);
-		seek_records(c, from[n - 1], now);
+		gossip_compare_metadata(c, from[0]);
+		lookup_prefetch(c, from[n - 1], now);
 	}
 	/* While a second source is wanted, or one for a late list, only a list itself will do. */
 	ours = whatever_they_say || c->members.single_source || c->members.late ? 0 : mark(c);

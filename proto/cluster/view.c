@@ -79,7 +79,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 	ret->online = c->online;
 	count_by_others(c, now, ret);
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		ret->drained += p->is_member && !p->online && !wall_is_zero(card_drained_at(p));
+		ret->drained += p->is_member && !p->online && !wall_is_zero(peer_drained_at(p));
 	ret->needed = members_quorum(ret->members);
 	ret->proof_now = snapshot_proof_now(&m->held, wall);
 }
@@ -98,8 +98,8 @@ static void put_evidence(const struct core *c, const struct peer *p, wall_t wall
 	ret->since = p->changed_at;
 	ret->last_seen = a->kind == ALIVE_NEVER ? p->seen_before : wall_at(a->seen, wall, now);
 	ret->relayed = a->kind == ALIVE_RELAYED || a->kind == ALIVE_CARRIED;
-	if (ret->relayed && p->asking && p->asking->carrier)
-		ret->carrier = p->asking->by;
+	if (ret->relayed && p->indirect && p->indirect->has_forwarder)
+		ret->carrier = p->indirect->forwarder;
 	if (p->is_self) {
 		ret->why = "self";
 		ret->last_seen = wall;
@@ -171,7 +171,7 @@ static void fill(const struct core *c, const struct peer *p, wall_t wall, mono_t
 	ret->peer = p->id;
 	ret->self = p->is_self;
 	ret->online = p->online;
-	ret->drained_at = card_drained_at(p);
+	ret->drained_at = peer_drained_at(p);
 	put_evidence(c, p, wall, now, ret);
 	put_conn(c, p, now, ret);
 	put_dials(p, now, ret);

@@ -7,10 +7,10 @@
 #include "proto/base/text.h"
 
 /* Whoever is in the cluster, or connected with it, has found the way. */
-#define INSIDE  (SIGN_CONFIGURED | SIGN_CONNECTED)
-#define NO_WAY  (SIGN_NO_REPLY | SIGN_NO_ROUTE)
+#define INSIDE  (SYMPTOM_CONFIGURED | SYMPTOM_CONNECTED)
+#define NO_WAY  (SYMPTOM_NO_REPLY | SYMPTOM_NO_ROUTE)
 /* Says that small packets are lost too, or that nobody was there to take the large ones. */
-#define NO_HOLE (NO_WAY | SIGN_REFUSED | SIGN_STUCK | SIGN_ENDS | SIGN_HAS_LIST | SIGN_STEADY)
+#define NOT_MTU (NO_WAY | SYMPTOM_REFUSED | SYMPTOM_STUCK | SYMPTOM_CRASHES | SYMPTOM_HAS_SNAPSHOT | SYMPTOM_STEADY)
 
 /* Where a fix is applied. */
 #define ON_SELF  "on %i, "
@@ -27,7 +27,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.where = ON_SELF,
 		.fix = "raise LimitNOFILE= in the systemd unit, or lower limits.connections"},
 	[CAUSE_REMOVED] = {.word = "removed",
-		.against = SIGN_CONFIGURED,
+		.against = SYMPTOM_CONFIGURED,
 		.text = "an admin has removed this node: it is not in the snapshot issued at %t by %q",
 		.fix = "to add it back, run on a member: p2posctl member add %p --admin-key @admin.key"},
 	[CAUSE_IDENTITY_CONFLICT] = {.word = "identity_conflict",
@@ -49,13 +49,13 @@ static const struct cause causes[CAUSE_COUNT] = {
 	/* A list that this node has verified proves its own cluster id and system key: then it is the other
 	 * one who is wrong. */
 	[CAUSE_WRONG_CLUSTER_ID] = {.word = "wrong_cluster_id",
-		.against = SIGN_CONFIGURED,
+		.against = SYMPTOM_CONFIGURED,
 		.text = "other nodes offer a snapshot for cluster \"%s\", but this node's cluster_id is \"%q\"",
 		.where = ON_SELF,
 		.fix = "correct cluster_id in the configuration, or correct init_connections if it points to the "
 		       "wrong cluster"},
 	[CAUSE_WRONG_SYSTEM_KEY] = {.word = "wrong_system_key",
-		.against = SIGN_CONFIGURED,
+		.against = SYMPTOM_CONFIGURED,
 		.text = "the snapshot from other nodes fails verification with this node's system_pubkey: the key "
 			"belongs to another cluster, or the snapshot is forged",
 		.fix = "compare system_pubkey on %i and on a member: p2posctl config get system_pubkey"},
@@ -108,119 +108,119 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.where = ON_SELF,
 		.fix = "check dns.servers and /etc/resolv.conf, then test the lookup: p2posctl bootstrap resolve %a"},
 	[CAUSE_NO_BOOTSTRAP] = {.word = "no_bootstrap",
-		.against = INSIDE | SIGN_BEGINS,
+		.against = INSIDE | SYMPTOM_STARTING,
 		.text = "no bootstrap address is configured: init_connections is empty and no other node is known",
 		.where = ON_SELF,
 		.fix = "add the cluster's addresses from a join string: p2posctl join STRING; then reload: p2posctl "
 		       "node reload"},
 	[CAUSE_DNS_HOST] = {.word = "dns_host",
-		.signs = SIGN_FROM_HOST,
+		.symptoms = SYMPTOM_FROM_HOST,
 		.against = INSIDE,
 		.text = "%q has no TXT record with a node address, and connecting to the host itself at %a failed: %s",
 		.fix = "start p2posd on %q, or specify its port in init_connections on %i: "
 		       "{\"type\":\"multiaddr\",\"address\":\"/dns/%q/tcp/PORT\"}"},
 	/* A node that restarts is away for some seconds too; its record is right all the same. */
 	[CAUSE_STALE_DNS] = {.word = "stale_dns",
-		.signs = SIGN_FROM_DNS | SIGN_AGAIN,
+		.symptoms = SYMPTOM_FROM_DNS | SYMPTOM_REPEATED,
 		.against = INSIDE,
 		.text = "the TXT record in DNS seems to be stale: connecting to its address %a failed: %s",
 		.fix = "correct the record, or start the node that it points to"},
 	[CAUSE_ENTRY_FROZEN] = {.word = "frozen",
-		.signs = SIGN_STUCK,
+		.symptoms = SYMPTOM_STUCK,
 		.against = INSIDE,
 		.text = "p2posd does not respond at the bootstrap address %a, although the port accepts connections",
 		.fix = "start p2posd on the host at %a, or add another node to init_connections on %i"},
 	[CAUSE_ENTRY_DOWN] = {.word = "peer_down",
-		.signs = SIGN_REFUSED,
+		.symptoms = SYMPTOM_REFUSED,
 		.against = INSIDE,
 		.text = "p2posd does not respond at the bootstrap address %a: connection refused",
 		.fix = "start p2posd on the host at %a, or add another node to init_connections on %i"},
 	[CAUSE_ENTRY_FIREWALLED] = {.word = "firewalled",
-		.signs = SIGN_NO_REPLY | SIGN_AGAIN,
+		.symptoms = SYMPTOM_NO_REPLY | SYMPTOM_REPEATED,
 		.against = INSIDE,
 		.text = "no reply from the bootstrap address %a: a firewall drops TCP, or the host is down",
 		.where = ON_SELF,
 		.fix = "check that the host is up and the port is open: p2posctl peer trace %a"},
 	[CAUSE_ENTRY_AWAY] = {.word = "away",
-		.signs = SIGN_NO_ROUTE,
+		.symptoms = SYMPTOM_NO_ROUTE,
 		.against = INSIDE,
 		.text = "the host at the bootstrap address %a is unreachable",
 		.fix = "start p2posd on the host at %a, or add another node to init_connections on %i"},
 
 	[CAUSE_KEEPS_ENDING] = {.word = "keeps_ending",
-		.signs = SIGN_ENDS,
-		.against = SIGN_STEADY,
+		.symptoms = SYMPTOM_CRASHES,
+		.against = SYMPTOM_STEADY,
 		.text = "p2posd on %p%m keeps crashing: it exited %n times within %s without a clean shutdown",
 		.where = ON_PEER,
 		.fix = "check the log: journalctl -u p2posd -n 30"},
 	[CAUSE_MTU_HOLE] = {.word = "mtu_hole",
-		.signs = SIGN_LISTS_LOST,
-		.against = NO_HOLE,
+		.symptoms = SYMPTOM_SNAPSHOTS_LOST,
+		.against = NOT_MTU,
 		.text = "connections to %p%m stall as soon as the membership snapshot is sent: small packets arrive "
 			"but large packets are lost, which indicates an MTU black hole",
 		.where = ON_SELF,
 		.fix = "allow ICMP \"fragmentation needed\" along the path; otherwise lower the MTU of the "
 		       "interface: ip link set dev IF mtu 1280"},
 	[CAUSE_RELAY_DOWN] = {.word = "relay_down",
-		.signs = SIGN_NO_RELAY,
-		.against = SIGN_LINKED,
+		.symptoms = SYMPTOM_NO_RELAY,
+		.against = SYMPTOM_LINKED,
 		.text = "%s: %p%m is behind NAT and may still be running, but cannot be reached without a relay",
 		.fix = "bring %q back, or forward the p2posd port to another member so that it becomes a relay"},
 	[CAUSE_PATH_CUT] = {.word = "path_cut",
-		.signs = SIGN_LIVES | SIGN_NO_REPLY,
-		.against = SIGN_LINKED,
+		.symptoms = SYMPTOM_LIVES | SYMPTOM_NO_REPLY,
+		.against = SYMPTOM_LINKED,
 		.text = "the network path between this node and %p%m is broken in one or both directions: other "
 			"members confirm that it is alive, but its packets do not arrive here",
 		.fix = "compare the firewall rules and routes of %i and %p: p2posctl peer trace %a"},
 	[CAUSE_MOVED] = {.word = "moved",
-		.signs = SIGN_LIVES | SIGN_NO_ROUTE,
-		.against = SIGN_LINKED,
+		.symptoms = SYMPTOM_LIVES | SYMPTOM_NO_ROUTE,
+		.against = SYMPTOM_LINKED,
 		.text = "other members confirm that %p%m is alive, but %a is unreachable: its address has changed, "
 			"or this host lacks a route"},
 	[CAUSE_CUT_OFF] = {.word = "cut_off",
-		.signs = SIGN_NOBODY | SIGN_NO_ROUTE,
+		.symptoms = SYMPTOM_ISOLATED | SYMPTOM_NO_ROUTE,
 		.text = "this host cannot reach any of the %o other members: its network is down, or they are all "
 			"powered off",
 		.where = ON_SELF,
 		.fix = "check the cable, Wi-Fi and routes: p2posctl doctor"},
 	[CAUSE_SHUT_IN] = {.word = "firewalled",
-		.signs = SIGN_NOBODY | SIGN_NO_REPLY | SIGN_NEAR | SIGN_LONG,
+		.symptoms = SYMPTOM_ISOLATED | SYMPTOM_NO_REPLY | SYMPTOM_SAME_NETWORK | SYMPTOM_LONG,
 		.text = "no reply from any of the %o other members, although their hosts are up: a firewall drops "
 			"TCP, probably on this host",
 		.where = ON_SELF,
 		.fix = "open the p2posd port in the firewall; trace the connection: p2posctl peer trace %a"},
 	[CAUSE_FROZEN] = {.word = "frozen",
-		.signs = SIGN_STUCK,
-		.against = SIGN_LINKED | SIGN_RESTARTS,
+		.symptoms = SYMPTOM_STUCK,
+		.against = SYMPTOM_LINKED | SYMPTOM_RESTARTS,
 		.text = "%p%m is unresponsive: %a accepts connections, but p2posd does not respond (paused, swapping "
 			"or overloaded)",
 		.where = ON_PEER,
 		.fix = "check the load and memory: systemctl status p2posd"},
 	[CAUSE_PEER_DOWN] = {.word = "peer_down",
-		.signs = SIGN_REFUSED,
-		.against = SIGN_LINKED | SIGN_RESTARTS | SIGN_LIVES,
+		.symptoms = SYMPTOM_REFUSED,
+		.against = SYMPTOM_LINKED | SYMPTOM_RESTARTS | SYMPTOM_LIVES,
 		.text = "p2posd does not run on %p%m: it was stopped or killed, and the host refuses connections to %a",
 		.where = ON_PEER,
 		.fix = "start p2posd: systemctl start p2posd; find out why it exited: journalctl -u p2posd "
 		       "-n 30"},
 	[CAUSE_AWAY] = {.word = "away",
-		.signs = SIGN_NO_ROUTE,
-		.against = SIGN_LINKED,
+		.symptoms = SYMPTOM_NO_ROUTE,
+		.against = SYMPTOM_LINKED,
 		.text = "the host of %p%m is powered off, suspended or on another network: %a is unreachable"},
 	/* A machine that is off does not answer for its address either, and then the network says so. */
 	[CAUSE_FIREWALLED] = {.word = "firewalled",
-		.signs = SIGN_NO_REPLY | SIGN_NEAR | SIGN_LONG,
-		.against = SIGN_LINKED,
+		.symptoms = SYMPTOM_NO_REPLY | SYMPTOM_SAME_NETWORK | SYMPTOM_LONG,
+		.against = SYMPTOM_LINKED,
 		.text = "no reply from %p%m at %a, although the host is up: a firewall drops TCP",
 		.fix = "open the p2posd port in the firewall of %p; trace the connection from %i: p2posctl peer trace %a"},
 	[CAUSE_NO_REPLY] = {.word = "no_reply",
-		.signs = SIGN_NO_REPLY,
-		.against = SIGN_LINKED,
+		.symptoms = SYMPTOM_NO_REPLY,
+		.against = SYMPTOM_LINKED,
 		.text = "no reply from %p%m at %a: the host is down or disconnected, or a firewall drops TCP",
 		.fix = "if %p is up, trace the connection from %i: p2posctl peer trace %a"},
 	[CAUSE_SILENT] = {.word = "silent",
-		.signs = SIGN_SILENT,
-		.against = SIGN_DOUBTS | SIGN_RESTARTS,
+		.symptoms = SYMPTOM_SILENT,
+		.against = SYMPTOM_LOCAL_PROBLEM | SYMPTOM_RESTARTS,
 		.text = "%p%m has stopped responding, and the cause is not known yet"},
 
 	[CAUSE_CHANGE_LOST] = {.word = "change_lost",
@@ -234,7 +234,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.text = "the path to %p%m seems to drop large packets (MTU black hole): connections stalled "
 			"repeatedly and QUIC does not get through, so TCP with small segments is used"},
 	[CAUSE_PACKET_LOSS] = {.word = "packet_loss",
-		.against = SIGN_DOUBTS,
+		.against = SYMPTOM_LOCAL_PROBLEM,
 		.text = "packet loss on the path to %n of %o peers: %s probes were answered only after retransmission",
 		.where = ON_SELF,
 		.fix = "look for a faulty or saturated link; show the error counters: ip -s link"},
@@ -254,20 +254,20 @@ const struct cause *cause_get(enum cause_id id)
 	return &causes[id];
 }
 
-bool cause_stands(enum cause_id id, uint32_t signs)
+bool cause_applies(enum cause_id id, uint32_t symptoms)
 {
-	return (signs & causes[id].signs) == causes[id].signs && !(signs & causes[id].against);
+	return (symptoms & causes[id].symptoms) == causes[id].symptoms && !(symptoms & causes[id].against);
 }
 
-enum cause_id cause_weigh(enum cause_id first, enum cause_id last, uint32_t signs)
+enum cause_id cause_select(enum cause_id first, enum cause_id last, uint32_t symptoms)
 {
 	for (enum cause_id id = first; id <= last; id++)
-		if (cause_stands(id, signs))
+		if (cause_applies(id, symptoms))
 			return id;
 	return CAUSE_NONE;
 }
 
-static void put(struct buf *out, char letter, const struct cause_words *w)
+static void put_argument(struct buf *out, char letter, const struct cause_args *w)
 {
 	const char *text = NULL;
 
@@ -291,13 +291,13 @@ static void put(struct buf *out, char letter, const struct cause_words *w)
 		(void)buf_put_str(out, text);
 }
 
-void cause_write(char *to, size_t size, const char *text, const struct cause_words *w)
+void cause_format(char *to, size_t size, const char *text, const struct cause_args *w)
 {
 	struct buf out = BUF_WITH_MAX(4096);
 
 	for (const char *c = text; *c; c++) {
 		if (*c == '%' && c[1])
-			put(&out, *++c, w);
+			put_argument(&out, *++c, w);
 		else
 			(void)buf_put_u8(&out, (uint8_t)*c);
 	}

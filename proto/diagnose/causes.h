@@ -14,33 +14,33 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum sign {
+enum symptom {
 	/* of this node */
-	SIGN_CONFIGURED = 1 << 0, /* a list that it has verified names it */
-	SIGN_CONNECTED = 1 << 1,  /* somebody is connected */
-	SIGN_DOUBTS = 1 << 2,     /* it stood still a moment ago, or half of its conns are silent at once */
-	SIGN_BEGINS = 1 << 20,    /* it has just started: its first list may be on the way from its own disk */
-	SIGN_NOBODY = 1 << 3,     /* there are others, and no way to any of them */
+	SYMPTOM_CONFIGURED = 1 << 0, /* a list that it has verified names it */
+	SYMPTOM_CONNECTED = 1 << 1,  /* somebody is connected */
+	SYMPTOM_LOCAL_PROBLEM = 1 << 2,     /* it stood still a moment ago, or half of its conns are silent at once */
+	SYMPTOM_STARTING = 1 << 20,    /* it has just started: its first list may be on the way from its own disk */
+	SYMPTOM_ISOLATED = 1 << 3,     /* there are others, and no way to any of them */
 	/* of a member, or of an address where somebody should be */
-	SIGN_LINKED = 1 << 4,     /* a conn to it answers */
-	SIGN_STEADY = 1 << 5,     /* …and has done so for a while */
-	SIGN_LIVES = 1 << 6,      /* others prove that it lives */
-	SIGN_RESTARTS = 1 << 7,   /* it said that it restarts */
-	SIGN_SILENT = 1 << 8,     /* it does not answer on a conn that stands, or stood until a moment ago */
-	SIGN_NO_REPLY = 1 << 9,   /* dials: no packet comes back */
-	SIGN_NO_ROUTE = 1 << 10,  /* dials: the network says that there is no such machine */
-	SIGN_REFUSED = 1 << 11,   /* dials: the machine says that nobody listens */
-	SIGN_STUCK = 1 << 12,     /* dials: it connects, and nobody follows up */
-	SIGN_NEAR = 1 << 13,      /* it is in a network of this machine: if it were off, we would be told, sooner
+	SYMPTOM_LINKED = 1 << 4,     /* a conn to it answers */
+	SYMPTOM_STEADY = 1 << 5,     /* …and has done so for a while */
+	SYMPTOM_LIVES = 1 << 6,      /* others prove that it lives */
+	SYMPTOM_RESTARTS = 1 << 7,   /* it said that it restarts */
+	SYMPTOM_SILENT = 1 << 8,     /* it does not answer on a conn that stands, or stood until a moment ago */
+	SYMPTOM_NO_REPLY = 1 << 9,   /* dials: no packet comes back */
+	SYMPTOM_NO_ROUTE = 1 << 10,  /* dials: the network says that there is no such machine */
+	SYMPTOM_REFUSED = 1 << 11,   /* dials: the machine says that nobody listens */
+	SYMPTOM_STUCK = 1 << 12,     /* dials: it connects, and nobody follows up */
+	SYMPTOM_SAME_NETWORK = 1 << 13,      /* it is in a network of this machine: if it were off, we would be told, sooner
 				   * or later */
-	SIGN_ENDS = 1 << 14,      /* its process went without a goodbye, again and again */
-	SIGN_LISTS_LOST = 1 << 15, /* conns come up and fall silent with a list under way, again and again */
-	SIGN_HAS_LIST = 1 << 16,  /* the list arrived there */
-	SIGN_FROM_DNS = 1 << 17,  /* a record in DNS names the address */
-	SIGN_FROM_HOST = 1 << 21,  /* …or a name there without a record, as that of a host */
-	SIGN_AGAIN = 1 << 18,     /* dials failed several times in a row, */
-	SIGN_LONG = 1 << 19,      /* …and for a minute or more */
-	SIGN_NO_RELAY = 1 << 22,  /* it is behind NAT, and all of its relays are unreachable */
+	SYMPTOM_CRASHES = 1 << 14,      /* its process went without a goodbye, again and again */
+	SYMPTOM_SNAPSHOTS_LOST = 1 << 15, /* conns come up and fall silent with a list under way, again and again */
+	SYMPTOM_HAS_SNAPSHOT = 1 << 16,  /* the list arrived there */
+	SYMPTOM_FROM_DNS = 1 << 17,  /* a record in DNS names the address */
+	SYMPTOM_FROM_HOST = 1 << 21,  /* …or a name there without a record, as that of a host */
+	SYMPTOM_REPEATED = 1 << 18,     /* dials failed several times in a row, */
+	SYMPTOM_LONG = 1 << 19,      /* …and for a minute or more */
+	SYMPTOM_NO_RELAY = 1 << 22,  /* it is behind NAT, and all of its relays are unreachable */
 };
 
 /* In the order of telling: what makes the node unable to work, what it was told and had to refuse, what
@@ -104,7 +104,7 @@ enum cause_id {
 
 struct cause {
 	const char *word;       /* for scripts; several sentences may share one */
-	uint32_t signs, against; /* of enum sign */
+	uint32_t symptoms, against; /* of enum symptom */
 	const char *text;
 	const char *where;      /* precedes the fix; NULL if the fix names the server itself */
 	const char *fix;        /* what to do about it; NULL = nothing */
@@ -113,20 +113,20 @@ struct cause {
 const struct cause *cause_get(enum cause_id id);
 
 /* Does it remain, with these signs? */
-bool cause_stands(enum cause_id id, uint32_t signs);
+bool cause_applies(enum cause_id id, uint32_t symptoms);
 
 /* The strongest that remains of a range; CAUSE_NONE when nothing may be named. */
-enum cause_id cause_weigh(enum cause_id first, enum cause_id last, uint32_t signs);
+enum cause_id cause_select(enum cause_id first, enum cause_id last, uint32_t symptoms);
 
 /* What stands for the letters in a text; what is not there is left out. */
-struct cause_words {
+struct cause_args {
 	const char *i; /* the name of this node */
 	const char *p, *q, *a, *s, *t, *u;
 	size_t n, o;
 	size_t m; /* more than the one that is named */
 };
 /* Writes a text with its words; cut at `size`. */
-void cause_write(char *to, size_t size, const char *text, const struct cause_words *w);
+void cause_format(char *to, size_t size, const char *text, const struct cause_args *w);
 
 /* Why a member counts as offline, as a clause. An unknown code is returned as it is. */
 const char *cause_describe_loss(const char *why);

@@ -20,36 +20,36 @@
 static uint32_t findings_signs(const struct core *c, const struct core_view *v, const struct core_details *d,
 	mono_t now)
 {
-	uint32_t signs = v->is_member ? SIGN_CONFIGURED : 0;
+	uint32_t signs = v->is_member ? SYMPTOM_CONFIGURED : 0;
 	struct core_peer p;
 
 	if (d->uptime_ms < BEGINS_MS)
-		signs |= SIGN_BEGINS;
+		signs |= SYMPTOM_STARTING;
 	if (v->self_doubt)
-		signs |= SIGN_DOUBTS;
+		signs |= SYMPTOM_LOCAL_PROBLEM;
 	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p))
 		if (p.conn.klass != CORE_REFUSED && !p.conn.is_silent)
-			return signs | SIGN_CONNECTED;
+			return signs | SYMPTOM_CONNECTED;
 	return signs;
 }
 
-void finding_name(struct findings *f, enum cause_id id, uint32_t signs, const struct cause_words *w)
+void finding_name(struct findings *f, enum cause_id id, uint32_t signs, const struct cause_args *w)
 {
 	const struct cause *cause = cause_get(id);
-	struct cause_words named = *w;
+	struct cause_args named = *w;
 	struct finding *x;
 	size_t len;
 
-	if (f->count == FINDINGS_MAX || !cause_stands(id, signs | cause->signs))
+	if (f->count == FINDINGS_MAX || !cause_applies(id, signs | cause->symptoms))
 		return;
 	assert(f->count < FINDINGS_MAX);
 	x = &f->list[f->count++];
 	x->cause = cause->word;
-	cause_write(x->text, sizeof(x->text), cause->text, w);
+	cause_format(x->text, sizeof(x->text), cause->text, w);
 	named.i = f->self;
-	cause_write(x->remedy, sizeof(x->remedy), cause->where ? cause->where : "", &named);
+	cause_format(x->remedy, sizeof(x->remedy), cause->where ? cause->where : "", &named);
 	len = strlen(x->remedy);
-	cause_write(x->remedy + len, sizeof(x->remedy) - len, cause->fix ? cause->fix : "", &named);
+	cause_format(x->remedy + len, sizeof(x->remedy) - len, cause->fix ? cause->fix : "", &named);
 }
 
 /* ---- the machine ---- */
@@ -57,7 +57,7 @@ void finding_name(struct findings *f, enum cause_id id, uint32_t signs, const st
 static void look_at_machine(
 	const struct core_surroundings *a, uint32_t signs, wall_t wall, struct findings *f)
 {
-	const struct cause_words none = {0};
+	const struct cause_args none = {0};
 
 	if (a->is_disk_full)
 		finding_name(f, CAUSE_DISK_FULL, signs, &none);
@@ -81,7 +81,7 @@ static const struct core_alert *newest(
 static void name_alert(struct findings *f, enum cause_id id, uint32_t signs, const struct core_alert *x)
 {
 	if (x)
-		finding_name(f, id, signs, &(struct cause_words){.s = x->text});
+		finding_name(f, id, signs, &(struct cause_args){.s = x->text});
 }
 
 static void look_at_alerts(const struct core_view *v, const struct core_surroundings *a, uint32_t signs,
@@ -131,7 +131,7 @@ static void look_at_refused(const struct core_details *d, const struct core_view
 		wall_cmp(v->applied_at, r->at) > 0)
 		return;
 	finding_name(f, id, signs,
-		&(struct cause_words){.s = id == CAUSE_WRONG_CLUSTER_ID ? r->cluster_id
+		&(struct cause_args){.s = id == CAUSE_WRONG_CLUSTER_ID ? r->cluster_id
 									: snapshot_reason_text(r->why),
 			.q = d->cluster_id,
 			.t = rfc3339_text(when, at),
@@ -149,7 +149,7 @@ static void look_at_clock(const struct core_view *v, uint32_t signs, struct find
 		return;
 	(void)snprintf(text, sizeof(text), "%.1f", (double)off / 1000.0);
 	finding_name(f, v->skew_ms < 0 ? CAUSE_CLOCK_BEHIND : CAUSE_CLOCK_AHEAD, signs,
-		&(struct cause_words){.s = text});
+		&(struct cause_args){.s = text});
 }
 
 static void look_at_proof(
@@ -161,10 +161,10 @@ static void look_at_proof(
 		return;
 	if (v->proof_now == ADMIN_PROOF_EXPIRED)
 		finding_name(f, CAUSE_PROOF_EXPIRED, signs,
-			&(struct cause_words){.t = rfc3339_text(v->snapshot->proof.valid_to, at)});
+			&(struct cause_args){.t = rfc3339_text(v->snapshot->proof.valid_to, at)});
 	else if (v->proof_now == ADMIN_PROOF_NOT_YET_VALID)
 		finding_name(f, CAUSE_PROOF_NOT_YET_VALID, signs,
-			&(struct cause_words){.t = rfc3339_text(v->snapshot->proof.valid_from, at)});
+			&(struct cause_args){.t = rfc3339_text(v->snapshot->proof.valid_from, at)});
 }
 
 static void look_at_removal(const struct core_view *v, uint32_t signs, struct findings *f)
@@ -174,7 +174,7 @@ static void look_at_removal(const struct core_view *v, uint32_t signs, struct fi
 	if (!v->snapshot || !v->was_removed)
 		return;
 	finding_name(f, CAUSE_REMOVED, signs,
-		&(struct cause_words){.t = rfc3339_text(v->snapshot->issued_at, at),
+		&(struct cause_args){.t = rfc3339_text(v->snapshot->issued_at, at),
 			.q = peer_id_text(&v->snapshot->issuer, issuer),
 			.p = peer_id_text(&v->self, self)});
 }
@@ -183,7 +183,7 @@ static void look_at_guests(const struct core_details *d, uint32_t signs, wall_t 
 {
 	if (!wall_is_zero(d->guests_full_at) &&
 		wall_diff_ms(wall, d->guests_full_at) <= GUESTS_SEC * 1000LL)
-		finding_name(f, CAUSE_GUESTS_FULL, signs, &(struct cause_words){.n = d->guests_max});
+		finding_name(f, CAUSE_GUESTS_FULL, signs, &(struct cause_args){.n = d->guests_max});
 }
 
 /* ---- the way into a cluster ---- */
@@ -197,7 +197,7 @@ static void look_at_dns(const struct core_surroundings *a, uint32_t signs, struc
 		return;
 	(void)snprintf(why, sizeof(why), "%s%s%s", err_text(a->dns_err), has_fault ? "; over HTTPS: " : "",
 		has_fault ? a->doh_fault : "");
-	finding_name(f, CAUSE_DNS_FAILED, signs, &(struct cause_words){.a = a->dns_failed, .s = why});
+	finding_name(f, CAUSE_DNS_FAILED, signs, &(struct cause_args){.a = a->dns_failed, .s = why});
 }
 
 static void look_at_mismatch(const struct core_details *d, uint32_t signs, wall_t wall, struct findings *f)
@@ -207,7 +207,7 @@ static void look_at_mismatch(const struct core_details *d, uint32_t signs, wall_
 	if (d->mismatch.addr.len == 0 || wall_diff_ms(wall, d->mismatch.at) > REFUSAL_SEC * 1000LL)
 		return;
 	finding_name(f, CAUSE_OTHER_PEER_ID, signs,
-		&(struct cause_words){.a = maddr_text(&d->mismatch.addr, addr),
+		&(struct cause_args){.a = maddr_text(&d->mismatch.addr, addr),
 			.p = peer_id_text(&d->mismatch.expected, id)});
 }
 

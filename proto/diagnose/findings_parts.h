@@ -9,7 +9,7 @@
 #include "proto/diagnose/findings.h"
 
 /* Names a cause with its words, unless something speaks against it, or FINDINGS_MAX are named. */
-void finding_name(struct findings *f, enum cause_id id, uint32_t signs, const struct cause_words *w);
+void finding_name(struct findings *f, enum cause_id id, uint32_t signs, const struct cause_args *w);
 
 /* Members that are not reached, and why. */
 void way_members(const struct core *c, const struct core_surroundings *a, uint32_t signs, mono_t now,

@@ -44,10 +44,10 @@ static bool is_near(const struct core_surroundings *a, const struct maddr *m)
 static uint32_t signs_of_dials(
 	const struct core_surroundings *a, enum dial_failure reach, const struct addr *addr, mono_t now)
 {
-	static const uint32_t signs_of[] = {[DIAL_NO_REPLY] = SIGN_NO_REPLY,
-		[DIAL_NO_ROUTE] = SIGN_NO_ROUTE,
-		[DIAL_REFUSED] = SIGN_REFUSED,
-		[DIAL_STUCK] = SIGN_STUCK};
+	static const uint32_t signs_of[] = {[DIAL_NO_REPLY] = SYMPTOM_NO_REPLY,
+		[DIAL_NO_ROUTE] = SYMPTOM_NO_ROUTE,
+		[DIAL_REFUSED] = SYMPTOM_REFUSED,
+		[DIAL_STUCK] = SYMPTOM_STUCK};
 	uint32_t signs = signs_of[reach];
 	struct maddr m;
 
@@ -55,30 +55,30 @@ static uint32_t signs_of_dials(
 		return 0;
 	addr_copy(addr, &m);
 	if (is_near(a, &m))
-		signs |= SIGN_NEAR;
+		signs |= SYMPTOM_SAME_NETWORK;
 	if (addr->from == CORE_ADDR_DNS)
-		signs |= a->dns_host ? SIGN_FROM_HOST : SIGN_FROM_DNS;
+		signs |= a->dns_host ? SYMPTOM_FROM_HOST : SYMPTOM_FROM_DNS;
 	if (addr->failures >= AGAIN_TIMES && mono_since_ms(now, addr->failed_at) >= AGAIN_MS)
-		signs |= SIGN_AGAIN;
+		signs |= SYMPTOM_REPEATED;
 	if (addr->failures >= AGAIN_TIMES && mono_since_ms(now, addr->failed_at) >= LONG_MS)
-		signs |= SIGN_LONG;
+		signs |= SYMPTOM_LONG;
 	return signs;
 }
 
 static uint32_t signs_of_link(const struct core_peer *p)
 {
-	uint32_t signs = SIGN_LINKED;
+	uint32_t signs = SYMPTOM_LINKED;
 
 	if (p->conn.klass == CORE_REFUSED)
-		return p->was_unresponsive ? SIGN_SILENT : 0;
+		return p->was_unresponsive ? SYMPTOM_SILENT : 0;
 	if (p->conn.is_silent)
-		return SIGN_SILENT;
+		return SYMPTOM_SILENT;
 	if (p->conn.unanswered_ms >= SILENT_MS)
-		signs |= SIGN_SILENT;
+		signs |= SYMPTOM_SILENT;
 	if (p->conn.age_ms >= STEADY_MS)
-		signs |= SIGN_STEADY;
+		signs |= SYMPTOM_STEADY;
 	if (p->conn.has_snapshot)
-		signs |= SIGN_HAS_LIST;
+		signs |= SYMPTOM_HAS_SNAPSHOT;
 	return signs;
 }
 
@@ -87,9 +87,9 @@ static uint32_t signs_of_ends(const struct failures *s, mono_t now)
 	uint32_t signs = 0;
 
 	if (failures_recent_crashes(s, now) >= ENDS_TOLD)
-		signs |= SIGN_ENDS;
+		signs |= SYMPTOM_CRASHES;
 	if (s->lost_snapshots >= LISTS_TOLD)
-		signs |= SIGN_LISTS_LOST;
+		signs |= SYMPTOM_SNAPSHOTS_LOST;
 	return signs;
 }
 
@@ -98,7 +98,7 @@ static bool lacks_relay(const struct core *c, const struct core_peer *p, uint32_
 {
 	struct relay_outage outage;
 
-	if ((signs & SIGN_NEAR) && (signs & (SIGN_REFUSED | SIGN_STUCK)))
+	if ((signs & SYMPTOM_SAME_NETWORK) && (signs & (SYMPTOM_REFUSED | SYMPTOM_STUCK)))
 		return false;
 	return core_find_relay_outage(c, p->id, &outage);
 }
@@ -109,17 +109,17 @@ static uint32_t signs_of_peer(const struct core *c, const struct core_surroundin
 	uint32_t signs = signs_of_link(p) | signs_of_ends(p->failures, now);
 
 	*ret_addr = NULL;
-	if (!(signs & SIGN_LINKED)) {
+	if (!(signs & SYMPTOM_LINKED)) {
 		enum dial_failure reach = core_peer_dial_failure(c, p->id, ret_addr);
 
 		signs |= signs_of_dials(a, reach, *ret_addr, now);
 		if (lacks_relay(c, p, signs))
-			signs |= SIGN_NO_RELAY;
+			signs |= SYMPTOM_NO_RELAY;
 	}
-	if (p->is_online && !(signs & SIGN_LINKED))
-		signs |= SIGN_LIVES;
+	if (p->is_online && !(signs & SYMPTOM_LINKED))
+		signs |= SYMPTOM_LIVES;
 	if (p->is_restarting)
-		signs |= SIGN_RESTARTS;
+		signs |= SYMPTOM_RESTARTS;
 	return signs;
 }
 
@@ -145,7 +145,7 @@ static bool reaches_nobody(
 		if (p.is_member && !p.is_self) {
 			++*ret_others;
 			nobody = nobody && (signs_of_peer(c, a, &p, now, &addr) &
-						   (SIGN_NO_REPLY | SIGN_NO_ROUTE));
+						   (SYMPTOM_NO_REPLY | SYMPTOM_NO_ROUTE));
 		}
 	return nobody && *ret_others >= 2;
 }
@@ -158,12 +158,12 @@ static const char *span(uint32_t sec, char *to, size_t size)
 
 /* `w` has the words about the affected members. */
 static void name_relay_outage(const struct core *c, enum cause_id id, const struct relay_outage *outage,
-	struct cause_words w, struct findings *f)
+	struct cause_args w, struct findings *f)
 {
 	char relay[PEER_ID_TEXT_SIZE], text[FINDING_TEXT_SIZE];
 
 	w.q = core_display_name(c, &outage->relay, relay);
-	cause_write(text, sizeof(text),
+	cause_format(text, sizeof(text),
 		outage->is_one_of_several ? "all relays are unreachable, including %q"
 					  : "the only relay, %q, is unreachable", &w);
 	w.s = text;
@@ -179,13 +179,13 @@ static void name_tally(const struct core *c, enum cause_id id, const struct tall
 
 	if (id == CAUSE_RELAY_DOWN && core_find_relay_outage(c, t->first, &outage)) {
 		name_relay_outage(c, id, &outage,
-			(struct cause_words){.p = core_display_name(c, t->first, peer), .m = t->count - 1}, f);
+			(struct cause_args){.p = core_display_name(c, t->first, peer), .m = t->count - 1}, f);
 		return;
 	}
 	if (t->addr)
 		addr_copy(t->addr, &m);
 	finding_name(f, id, 0,
-		&(struct cause_words){.p = core_display_name(c, t->first, peer),
+		&(struct cause_args){.p = core_display_name(c, t->first, peer),
 			.m = t->count - 1,
 			.a = maddr_text(&m, addr),
 			.n = s->crashes,
@@ -201,10 +201,10 @@ void way_members(const struct core *c, const struct core_surroundings *a, uint32
 	struct core_peer p;
 	size_t others;
 
-	if (!(signs & SIGN_CONFIGURED))
+	if (!(signs & SYMPTOM_CONFIGURED))
 		return;
 	if (reaches_nobody(c, a, now, &others))
-		signs |= SIGN_NOBODY;
+		signs |= SYMPTOM_ISOLATED;
 	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p)) {
 		const struct addr *addr;
 		struct tally *t;
@@ -212,7 +212,7 @@ void way_members(const struct core *c, const struct core_surroundings *a, uint32
 
 		if (!p.is_member || p.is_self || p.is_drained)
 			continue; /* who was drained is not missed */
-		id = cause_weigh(CAUSE_MEMBER_FIRST, CAUSE_MEMBER_LAST,
+		id = cause_select(CAUSE_MEMBER_FIRST, CAUSE_MEMBER_LAST,
 			signs | signs_of_peer(c, a, &p, now, &addr));
 		if (id == CAUSE_NONE)
 			continue;
@@ -223,8 +223,8 @@ void way_members(const struct core *c, const struct core_surroundings *a, uint32
 	for (enum cause_id id = CAUSE_MEMBER_FIRST; id <= CAUSE_MEMBER_LAST; id++)
 		if (tallies[id].count)
 			name_tally(c, id, &tallies[id], others, now, f);
-	if (!tallies[CAUSE_RELAY_DOWN].count && !(signs & SIGN_BEGINS) && core_find_own_relay_outage(c, &outage))
-		name_relay_outage(c, CAUSE_OWN_RELAY_DOWN, &outage, (struct cause_words){0}, f);
+	if (!tallies[CAUSE_RELAY_DOWN].count && !(signs & SYMPTOM_STARTING) && core_find_own_relay_outage(c, &outage))
+		name_relay_outage(c, CAUSE_OWN_RELAY_DOWN, &outage, (struct cause_args){0}, f);
 }
 
 void way_losses(const struct core *c, uint32_t signs, struct findings *f)
@@ -245,7 +245,7 @@ void way_losses(const struct core *c, uint32_t signs, struct findings *f)
 	if (!lossy)
 		return;
 	(void)snprintf(share, sizeof(share), "%u of the last %u", late, pongs);
-	finding_name(f, CAUSE_PACKET_LOSS, signs, &(struct cause_words){.n = lossy, .o = links, .s = share});
+	finding_name(f, CAUSE_PACKET_LOSS, signs, &(struct cause_args){.n = lossy, .o = links, .s = share});
 }
 
 /* That a peer is connected by TCP says nothing of UDP: it was dialled so, or it came so. Only a dial over
@@ -286,9 +286,9 @@ void way_udp(const struct core *c, uint32_t signs, struct findings *f)
 	}
 	if (example)
 		finding_name(f, CAUSE_NARROW_PATH, signs,
-			&(struct cause_words){.p = core_display_name(c, example, peer), .m = narrow - 1});
+			&(struct cause_args){.p = core_display_name(c, example, peer), .m = narrow - 1});
 	if (deaf)
-		finding_name(f, CAUSE_UDP_BLOCKED, signs, &(struct cause_words){.n = deaf, .o = members});
+		finding_name(f, CAUSE_UDP_BLOCKED, signs, &(struct cause_args){.n = deaf, .o = members});
 }
 
 /* ---- addresses where a newcomer looks for the cluster ---- */
@@ -302,7 +302,7 @@ struct entry {
 static void weigh_entry(enum dial_failure reach, const struct addr *addr, const struct core_surroundings *a,
 	uint32_t signs, mono_t now, struct entry *best)
 {
-	enum cause_id id = cause_weigh(
+	enum cause_id id = cause_select(
 		CAUSE_ENTRY_FIRST, CAUSE_ENTRY_LAST, signs | signs_of_dials(a, reach, addr, now));
 
 	if (id < best->id)
@@ -329,12 +329,12 @@ void way_seeds(const struct core *c, const struct addrs *seeds, const struct cor
 		weigh_entry(reach, failed, a, signs, now, &best);
 	}
 	if (known == 0 && a->bootstrap_entries == 0)
-		finding_name(f, CAUSE_NO_BOOTSTRAP, signs, &(struct cause_words){0});
+		finding_name(f, CAUSE_NO_BOOTSTRAP, signs, &(struct cause_args){0});
 	if (best.id == CAUSE_NONE)
 		return;
 	addr_copy(best.addr, &m);
 	finding_name(f, best.id, signs,
-		&(struct cause_words){.a = maddr_text(&m, addr),
+		&(struct cause_args){.a = maddr_text(&m, addr),
 			.q = a->dns_host,
 			.s = best.reach == DIAL_REFUSED ? "connection refused"
 			     : best.reach == DIAL_STUCK ? "no response from p2posd"

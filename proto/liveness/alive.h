@@ -3,7 +3,7 @@
  *
  * Evidence is a handshake that took no longer than a second, bytes or a ping answer on an open
  * connection; or, where none stands, the member's signed answer to a fresh question of ours that another member carried
- * (through.c). A heartbeat that others hand on tells when it was seen last, no more; only in clusters
+ * (indirect.c). A heartbeat that others hand on tells when it was seen last, no more; only in clusters
  * that are too large for everybody to know everybody it counts for a while. Evidence that is not newer
  * than the last loss of the connection is void, and so is all that came on a connection that is over.
  * Nothing here moves back, or forward without an
@@ -69,7 +69,7 @@ void alive_lose(struct alive *a, enum alive_loss loss, mono_t at, mono_t now);
 /* What came on connections so far counts no longer, though none was lost. */
 void alive_part(struct alive *a);
 
-/* Others miss it: signatures that stand by now count until `until` alone (doubts.c). */
+/* Others miss it: signatures that stand by now count until `until` alone (flood.c). */
 void alive_doubt(struct alive *a, mono_t until);
 
 /* Its restart was announced: it is back by `until` (restart.c). Silence is not excused. */

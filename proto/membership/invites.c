@@ -11,8 +11,8 @@ struct entry {
 	struct invite invite;
 	char id[INVITE_ID_SIZE];
 	bool unsaved;
-	enum invites_reach untold;
-	size_t seen_knocks; /* of which invites_next() has told */
+	enum invites_fanout unsent;
+	size_t reported_requests; /* of which invites_next() has told */
 };
 
 struct invites {
@@ -103,7 +103,7 @@ enum invites_state invites_state(const struct invite *i, wall_t now)
 	return wall_cmp(now, i->until) > 0 ? INVITES_IS_EXPIRED : INVITES_OPEN;
 }
 
-static struct invite_request *knock_of(const struct invite *i, const struct peer_id *peer)
+static struct invite_request *find_request(const struct invite *i, const struct peer_id *peer)
 {
 	for (size_t k = 0; k < i->knock_count; k++)
 		if (peer_id_eq(&i->knocks[k].peer, peer))
@@ -114,7 +114,7 @@ static struct invite_request *knock_of(const struct invite *i, const struct peer
 const struct invite *invites_of(const struct invites *b, const struct peer_id *peer, const char **ret_name)
 {
 	for (size_t i = 0; i < b->count; i++) {
-		const struct invite_request *k = knock_of(&b->at[i].invite, peer);
+		const struct invite_request *k = find_request(&b->at[i].invite, peer);
 
 		if (!k || k->admitted || b->at[i].invite.revoked)
 			continue;
@@ -125,7 +125,7 @@ const struct invite *invites_of(const struct invites *b, const struct peer_id *p
 	return NULL;
 }
 
-static struct entry *find(struct invites *b, const struct key_public *key)
+static struct entry *find_entry(struct invites *b, const struct key_public *key)
 {
 	char id[INVITE_ID_SIZE];
 
@@ -138,7 +138,7 @@ static struct entry *find(struct invites *b, const struct key_public *key)
 
 /* ---- coming and going ---- */
 
-static void forget(struct invites *b, struct entry *e)
+static void remove_entry(struct invites *b, struct entry *e)
 {
 	if (b->gone_count < INVITES_MAX)
 		memcpy(b->gone[b->gone_count++], e->id, sizeof(e->id));
@@ -146,11 +146,11 @@ static void forget(struct invites *b, struct entry *e)
 	*e = b->at[--b->count];
 }
 
-static void forget_old(struct invites *b, wall_t now)
+static void remove_expired(struct invites *b, wall_t now)
 {
 	for (size_t i = b->count; i-- > 0;)
 		if (wall_cmp(now, wall_add_sec(b->at[i].invite.until, INVITES_KEPT_SEC)) > 0)
-			forget(b, &b->at[i]);
+			remove_entry(b, &b->at[i]);
 }
 
 /* Room for one more: the one that ended first goes. */
@@ -158,7 +158,7 @@ static bool make_room(struct invites *b, wall_t now)
 {
 	struct entry *first = NULL;
 
-	forget_old(b, now);
+	remove_expired(b, now);
 	if (b->count < INVITES_MAX)
 		return true;
 	for (size_t i = 0; i < b->count; i++)
@@ -166,12 +166,12 @@ static bool make_room(struct invites *b, wall_t now)
 			(!first || wall_cmp(b->at[i].invite.until, first->invite.until) < 0))
 			first = &b->at[i];
 	if (first)
-		forget(b, first);
+		remove_entry(b, first);
 	return first != NULL;
 }
 
 /* The statement alone; knocks come one by one. */
-static struct entry *add(struct invites *b, const struct invite *i, wall_t now)
+static struct entry *add_entry(struct invites *b, const struct invite *i, wall_t now)
 {
 	struct entry *e;
 
@@ -185,7 +185,7 @@ static struct entry *add(struct invites *b, const struct invite *i, wall_t now)
 	return e;
 }
 
-static size_t knocks_in_all(const struct invites *b)
+static size_t count_requests(const struct invites *b)
 {
 	size_t n = 0;
 
@@ -194,61 +194,61 @@ static size_t knocks_in_all(const struct invites *b)
 	return n;
 }
 
-static void changed(struct entry *e, enum invites_reach reach)
+static void mark_changed(struct entry *e, enum invites_fanout reach)
 {
 	e->unsaved = true;
-	if (e->untold < reach)
-		e->untold = reach;
+	if (e->unsent < reach)
+		e->unsent = reach;
 }
 
-static bool add_knock(struct invites *b, struct entry *e, const struct invite_request *k, enum invites_reach reach)
+static bool add_request(struct invites *b, struct entry *e, const struct invite_request *k, enum invites_fanout reach)
 {
 	struct invite *i = &e->invite;
 
-	if (i->knock_count >= i->uses + INVITES_EXTRA || knocks_in_all(b) >= INVITES_KNOCKS_MAX)
+	if (i->knock_count >= i->uses + INVITES_EXTRA || count_requests(b) >= INVITES_REQUESTS_MAX)
 		return false;
 	i->knocks = xrealloc(i->knocks, (i->knock_count + 1) * sizeof(*i->knocks));
 	i->knocks[i->knock_count++] = *k;
-	changed(e, reach);
+	mark_changed(e, reach);
 	return true;
 }
 
 void invites_load(struct invites *b, const struct invite *i, wall_t now)
 {
-	struct entry *e = strcmp(i->cluster_id, b->cluster_id) == 0 && !find(b, &i->key) ? add(b, i, now) : NULL;
+	struct entry *e = strcmp(i->cluster_id, b->cluster_id) == 0 && !find_entry(b, &i->key) ? add_entry(b, i, now) : NULL;
 
 	for (size_t k = 0; e && k < i->knock_count; k++)
-		(void)add_knock(b, e, &i->knocks[k], INVITES_NOBODY); /* it had room before */
+		(void)add_request(b, e, &i->knocks[k], INVITES_NOBODY); /* it had room before */
 	if (e) {
 		e->unsaved = false;
-		e->seen_knocks = e->invite.knock_count;
+		e->reported_requests = e->invite.knock_count;
 	}
 }
 
-int invites_make(struct invites *b, const struct invite *i, wall_t now)
+int invites_add(struct invites *b, const struct invite *i, wall_t now)
 {
-	struct entry *e = find(b, &i->key) ? NULL : add(b, i, now);
+	struct entry *e = find_entry(b, &i->key) ? NULL : add_entry(b, i, now);
 
 	if (!e)
 		return P2P_ERR_FULL;
-	changed(e, INVITES_ALL);
+	mark_changed(e, INVITES_ALL);
 	return 0;
 }
 
 bool invites_revoke(struct invites *b, const struct invite *i)
 {
-	struct entry *e = find(b, &i->key);
+	struct entry *e = find_entry(b, &i->key);
 
 	if (!e || e->invite.revoked)
 		return false;
 	e->invite.revoked = true;
-	changed(e, INVITES_ALL);
+	mark_changed(e, INVITES_ALL);
 	return true;
 }
 
-void invites_list(struct invites *b, const struct snapshot *held, wall_t now)
+void invites_set_membership(struct invites *b, const struct snapshot *held, wall_t now)
 {
-	forget_old(b, now);
+	remove_expired(b, now);
 	for (size_t n = 0; held && n < b->count; n++) {
 		struct entry *e = &b->at[n];
 
@@ -264,17 +264,17 @@ void invites_list(struct invites *b, const struct snapshot *held, wall_t now)
 /* ---- judging ---- */
 
 /* The entry for what somebody shows: the one that is there, or a new one if it proves itself. */
-static enum invites_verdict judge(
+static enum invites_verdict validate(
 	struct invites *b, const struct invite *i, const struct snapshot *held, wall_t now, struct entry **ret)
 {
-	*ret = find(b, &i->key);
+	*ret = find_entry(b, &i->key);
 	if (strcmp(i->cluster_id, b->cluster_id) != 0)
 		return INVITES_FOREIGN;
 	if (*ret)
 		return memcmp(&(*ret)->invite.key, &i->key, sizeof(i->key)) == 0 ? INVITES_TAKEN : INVITES_FORGED;
 	if (!held || !snapshot_has_member(held, &i->by) || invite_verify(i))
 		return INVITES_FORGED;
-	*ret = wall_cmp(now, wall_add_sec(i->until, INVITES_KEPT_SEC)) > 0 ? NULL : add(b, i, now);
+	*ret = wall_cmp(now, wall_add_sec(i->until, INVITES_KEPT_SEC)) > 0 ? NULL : add_entry(b, i, now);
 	if (!*ret)
 		return wall_cmp(now, i->until) > 0 ? INVITES_EXPIRED : INVITES_CROWDED;
 	(*ret)->invite.revoked = false;
@@ -287,13 +287,13 @@ static bool is_clock_off(const struct invite *i, const struct invite_request *k,
 	       wall_cmp(k->at, wall_add_sec(i->from, -INVITES_CLOCK_SEC)) < 0;
 }
 
-enum invites_verdict invites_knock(struct invites *b, const struct invite *i, const struct peer_id *guest,
+enum invites_verdict invites_add_request(struct invites *b, const struct invite *i, const struct peer_id *guest,
 	const struct snapshot *held, wall_t now)
 {
-	const struct invite_request *shown = knock_of(i, guest), *known;
+	const struct invite_request *shown = find_request(i, guest), *known;
 	struct invite_request fresh;
 	struct entry *e;
-	enum invites_verdict v = judge(b, i, held, now, &e);
+	enum invites_verdict v = validate(b, i, held, now, &e);
 
 	if (v != INVITES_TAKEN)
 		return v;
@@ -301,7 +301,7 @@ enum invites_verdict invites_knock(struct invites *b, const struct invite *i, co
 		return INVITES_FORGED;
 	if (e->invite.revoked)
 		return INVITES_REVOKED;
-	known = knock_of(&e->invite, guest);
+	known = find_request(&e->invite, guest);
 	if (known)
 		return known->admitted ? INVITES_USED_UP : INVITES_TAKEN;
 	if (invites_state(&e->invite, now) == INVITES_IS_USED_UP)
@@ -312,45 +312,45 @@ enum invites_verdict invites_knock(struct invites *b, const struct invite *i, co
 		return INVITES_EXPIRED;
 	fresh = *shown;
 	fresh.admitted = false;
-	return add_knock(b, e, &fresh, INVITES_ALL) ? INVITES_TAKEN : INVITES_CROWDED;
+	return add_request(b, e, &fresh, INVITES_ALL) ? INVITES_TAKEN : INVITES_CROWDED;
 }
 
-static void merge(struct invites *b, struct entry *e, const struct invite *i, const struct snapshot *held)
+static void merge_entry(struct invites *b, struct entry *e, const struct invite *i, const struct snapshot *held)
 {
 	if (i->revoked && !e->invite.revoked)
-		changed(e, INVITES_FEW);
+		mark_changed(e, INVITES_FEW);
 	else if (e->invite.revoked && !i->revoked)
-		e->untold = INVITES_ALL; /* the teller does not know, and others may not either */
+		e->unsent = INVITES_ALL; /* the teller does not know, and others may not either */
 	e->invite.revoked |= i->revoked;
 	for (size_t n = 0; n < i->knock_count; n++) {
-		struct invite_request k = i->knocks[n], *known = knock_of(&e->invite, &k.peer);
+		struct invite_request k = i->knocks[n], *known = find_request(&e->invite, &k.peer);
 
 		k.admitted |= snapshot_has_member(held, &k.peer);
 		if (known && k.admitted && !known->admitted)
 			known->admitted = e->unsaved = true;
 		else if (!known && invite_request_verify(&e->invite, &k) == 0)
-			(void)add_knock(b, e, &k, INVITES_FEW); /* without room it is left out, as said above */
+			(void)add_request(b, e, &k, INVITES_FEW); /* without room it is left out, as said above */
 	}
 }
 
-void invites_hear(struct invites *b, const struct invite *i, const struct snapshot *held, wall_t now)
+void invites_merge(struct invites *b, const struct invite *i, const struct snapshot *held, wall_t now)
 {
 	size_t before = b->count;
 	struct entry *e;
 
-	if (!held || judge(b, i, held, now, &e) != INVITES_TAKEN)
+	if (!held || validate(b, i, held, now, &e) != INVITES_TAKEN)
 		return;
 	if (b->count != before)
-		changed(e, INVITES_FEW);
-	merge(b, e, i, held);
+		mark_changed(e, INVITES_FEW);
+	merge_entry(b, e, i, held);
 }
 
 /* ---- what follows ---- */
 
-bool invites_next(struct invites *b, wall_t now, struct invites_news *ret)
+bool invites_next(struct invites *b, wall_t now, struct invites_action *ret)
 {
-	forget_old(b, now);
-	*ret = (struct invites_news){0};
+	remove_expired(b, now);
+	*ret = (struct invites_action){0};
 	if (b->gone_count) {
 		memcpy(ret->id, b->gone[--b->gone_count], sizeof(ret->id));
 		return true;
@@ -358,18 +358,18 @@ bool invites_next(struct invites *b, wall_t now, struct invites_news *ret)
 	for (size_t i = 0; i < b->count; i++) {
 		struct entry *e = &b->at[i];
 
-		if (!e->unsaved && !e->untold)
+		if (!e->unsaved && !e->unsent)
 			continue;
 		memcpy(ret->id, e->id, sizeof(ret->id));
 		ret->invite = &e->invite;
-		if (e->seen_knocks < e->invite.knock_count) {
-			ret->newcomer = e->invite.knocks[e->seen_knocks++].peer;
-			if (e->seen_knocks < e->invite.knock_count)
+		if (e->reported_requests < e->invite.knock_count) {
+			ret->newcomer = e->invite.knocks[e->reported_requests++].peer;
+			if (e->reported_requests < e->invite.knock_count)
 				return true; /* the rest next time, told with the last */
 		}
-		ret->tell = e->untold;
+		ret->tell = e->unsent;
 		e->unsaved = false;
-		e->untold = INVITES_NOBODY;
+		e->unsent = INVITES_NOBODY;
 		return true;
 	}
 	return false;

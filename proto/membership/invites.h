@@ -13,7 +13,7 @@
 #include "proto/p2pos/snapshot.h"
 
 #define INVITES_MAX        64        /* beyond it the one that ended first makes room; if none has, the next is refused */
-#define INVITES_KNOCKS_MAX 256       /* of all together; beyond it newcomers are refused */
+#define INVITES_REQUESTS_MAX 256       /* of all together; beyond it newcomers are refused */
 #define INVITES_EXTRA      4         /* who may ask beyond the uses, so that a stolen invitation is seen */
 #define INVITES_KEPT_SEC   (7 * 86400) /* after its end: who came in time can still be let in */
 #define INVITES_CLOCK_SEC  300       /* a newcomer's clock may be off by this much */
@@ -49,17 +49,17 @@ void invites_free(struct invites *b);
 void invites_load(struct invites *b, const struct invite *i, wall_t now);
 
 /* Another list is in force: who was let in has used its invitation, and who was put out invites nobody. */
-void invites_list(struct invites *b, const struct snapshot *held, wall_t now);
+void invites_set_membership(struct invites *b, const struct snapshot *held, wall_t now);
 
 /* `guest` shows its invitation, with its own knock. */
-enum invites_verdict invites_knock(struct invites *b, const struct invite *i, const struct peer_id *guest,
+enum invites_verdict invites_add_request(struct invites *b, const struct invite *i, const struct peer_id *guest,
 	const struct snapshot *held, wall_t now);
 
 /* A member tells what it knows. Whatever does not hold is left out. */
-void invites_hear(struct invites *b, const struct invite *i, const struct snapshot *held, wall_t now);
+void invites_merge(struct invites *b, const struct invite *i, const struct snapshot *held, wall_t now);
 
 /* One that this node signed just now. P2P_ERR_FULL. */
-int invites_make(struct invites *b, const struct invite *i, wall_t now);
+int invites_add(struct invites *b, const struct invite *i, wall_t now);
 
 /* False when it was revoked already. */
 bool invites_revoke(struct invites *b, const struct invite *i);
@@ -80,15 +80,15 @@ const char *invites_state_name(enum invites_state s); /* "open", "used_up", "exp
 
 /* Whoever learns something from a newcomer or its operator tells all members that it is connected to; whoever
  * hears it from a member a few of them, in case those are not connected to the first. */
-enum invites_reach { INVITES_NOBODY, INVITES_FEW, INVITES_ALL };
+enum invites_fanout { INVITES_NOBODY, INVITES_FEW, INVITES_ALL };
 
 /* What is to be done; false when nothing is. */
-struct invites_news {
+struct invites_action {
 	char id[INVITE_ID_SIZE];
 	const struct invite *invite; /* store it; NULL: forget the one with that id. Borrowed as above */
-	enum invites_reach tell;     /* and tell so many members */
+	enum invites_fanout tell;     /* and tell so many members */
 	struct peer_id newcomer;     /* who came by it just now; none if nobody did */
 };
-bool invites_next(struct invites *b, wall_t now, struct invites_news *ret);
+bool invites_next(struct invites *b, wall_t now, struct invites_action *ret);
 
 #endif

@@ -16,7 +16,7 @@ struct name_row {
 	UT_hash_handle hh;
 };
 
-static void fold(struct bytes name, char to[NODE_NAME_SIZE])
+static void fold_case(struct bytes name, char to[NODE_NAME_SIZE])
 {
 	assert(name.len < NODE_NAME_SIZE);
 	(void)text_copy(to, NODE_NAME_SIZE, name); /* it fits */
@@ -24,7 +24,7 @@ static void fold(struct bytes name, char to[NODE_NAME_SIZE])
 		*c = (char)tolower((unsigned char)*c);
 }
 
-static struct name_row *find(const struct names *n, const char *folded)
+static struct name_row *find_row(const struct names *n, const char *folded)
 {
 	struct name_row *row;
 
@@ -32,7 +32,7 @@ static struct name_row *find(const struct names *n, const char *folded)
 	return row;
 }
 
-static void drop(struct names *n, struct name_row *row)
+static void remove_row(struct names *n, struct name_row *row)
 {
 	HASH_DEL(n->rows, row);
 	free(row);
@@ -51,9 +51,9 @@ void names_deinit(struct names *n)
 	}
 }
 
-static void put(struct names *n, const struct name_owner *o)
+static void put_row(struct names *n, const struct name_owner *o)
 {
-	struct name_row *row = find(n, o->name);
+	struct name_row *row = find_row(n, o->name);
 
 	if (!row) {
 		row = xcalloc(1, sizeof(*row));
@@ -64,16 +64,16 @@ static void put(struct names *n, const struct name_owner *o)
 	row->o.left = o->left;
 }
 
-static bool is_over(const struct name_owner *o, wall_t wall)
+static bool is_expired(const struct name_owner *o, wall_t wall)
 {
 	return !wall_is_zero(o->left) && wall_diff_ms(wall, o->left) >= NAMES_KEPT_SEC * 1000;
 }
 
 bool names_load(struct names *n, const struct name_owner *o, wall_t wall)
 {
-	if (is_over(o, wall))
+	if (is_expired(o, wall))
 		return false;
-	put(n, o);
+	put_row(n, o);
 	return true;
 }
 
@@ -82,9 +82,9 @@ bool names_owner(const struct names *n, struct bytes name, wall_t wall, struct n
 	char folded[NODE_NAME_SIZE];
 	const struct name_row *row;
 
-	fold(name, folded);
-	row = find(n, folded);
-	if (!row || is_over(&row->o, wall))
+	fold_case(name, folded);
+	row = find_row(n, folded);
+	if (!row || is_expired(&row->o, wall))
 		return false;
 	*ret = row->o;
 	return true;
@@ -94,8 +94,8 @@ void names_accept(struct names *n, struct bytes name, const struct peer_id *peer
 	struct name_owner *ret_changed)
 {
 	*ret_changed = (struct name_owner){.peer = *peer, .left = WALL_ZERO};
-	fold(name, ret_changed->name);
-	put(n, ret_changed);
+	fold_case(name, ret_changed->name);
+	put_row(n, ret_changed);
 }
 
 bool names_claim(struct names *n, struct bytes name, const struct peer_id *peer, wall_t wall,
@@ -115,7 +115,7 @@ bool names_claim(struct names *n, struct bytes name, const struct peer_id *peer,
 }
 
 /* The one that he left first, when there are too many. */
-static void make_room(struct names *n, const struct peer_id *peer, struct name_owner *ret)
+static void evict_oldest(struct names *n, const struct peer_id *peer, struct name_owner *ret)
 {
 	struct name_row *first = NULL;
 	size_t past = 0;
@@ -131,10 +131,10 @@ static void make_room(struct names *n, const struct peer_id *peer, struct name_o
 		return;
 	*ret = first->o;
 	ret->peer = PEER_ID_NONE;
-	drop(n, first);
+	remove_row(n, first);
 }
 
-bool names_leave(struct names *n, struct bytes name, const struct peer_id *peer, wall_t wall,
+bool names_release(struct names *n, struct bytes name, const struct peer_id *peer, wall_t wall,
 	struct name_owner *ret_changed, struct name_owner *ret_forgotten)
 {
 	struct name_owner o;
@@ -143,8 +143,8 @@ bool names_leave(struct names *n, struct bytes name, const struct peer_id *peer,
 	if (!names_owner(n, name, wall, &o) || !peer_id_eq(&o.peer, peer) || !wall_is_zero(o.left))
 		return false;
 	o.left = wall;
-	put(n, &o);
+	put_row(n, &o);
 	*ret_changed = o;
-	make_room(n, peer, ret_forgotten);
+	evict_oldest(n, peer, ret_forgotten);
 	return true;
 }

@@ -42,7 +42,7 @@ bool names_claim(struct names *n, struct bytes name, const struct peer_id *peer,
 
 /* He does so no more. True with what has to be stored: the name, and in `ret_forgotten` one that made
  * room (or none). */
-bool names_leave(struct names *n, struct bytes name, const struct peer_id *peer, wall_t wall,
+bool names_release(struct names *n, struct bytes name, const struct peer_id *peer, wall_t wall,
 	struct name_owner *ret_changed, struct name_owner *ret_forgotten);
 
 /* It is his, whoever's it was. */

@@ -110,7 +110,7 @@ ROWS = {
         sim.partition.a_bridge_node_joins_two_halves
         sim.partition.in_a_ring_answers_come_by_way_of_one_neighbour
         sim.partition.random_partitions_always_heal
-        sim.mixed.healthy_is_true_and_never_missing"""),
+        sim.mixed.healthy_is_reported_exactly_with_quorum"""),
     20: row("30 % of packets are lost", """
         test_faults.Faults.test_thirty_percent_loss_and_nobody_is_declared_dead
         sim.convergence.with_a_third_of_packets_lost_it_takes_ten_seconds
@@ -182,7 +182,7 @@ ROWS = {
         unit.daemon.store.test_schema.a_newer_schema_is_refused_and_left_alone"""),
     38: row("two machines with one key", """
         test_advice_explain.Nodes.test_the_fix_for_a_duplicate_identity_works
-        unit.proto.cluster.test_twins.two_live_instances_are_proof_at_the_first_visit
+        unit.proto.cluster.test_identity_conflict.two_live_instances_are_proof_at_the_first_visit
         sim.flapping.after_any_storm_the_mesh_is_whole_again"""),
     39: row("two admins publish at once", """
         test_membership.Equivocation.test_two_admins_at_once_end_with_one_list

@@ -52,14 +52,14 @@ static void split_and_heal(uint64_t seed, unsigned plain_one)
 	town_free(t);
 }
 
-static void all_say_whose_change_was_lost(void **state)
+static void every_node_reports_the_lost_change(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(20); seed++)
 		split_and_heal(seed, MEMBERS);
 }
 
-static void also_beside_one_that_knows_no_chains(void **state)
+static void a_lost_change_is_reported_beside_a_node_without_chains(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(20); seed++)
@@ -69,8 +69,8 @@ static void also_beside_one_that_knows_no_chains(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(all_say_whose_change_was_lost),
-		cmocka_unit_test(also_beside_one_that_knows_no_chains),
+		cmocka_unit_test(every_node_reports_the_lost_change),
+		cmocka_unit_test(a_lost_change_is_reported_beside_a_node_without_chains),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

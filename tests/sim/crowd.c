@@ -8,8 +8,8 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/p2pos/digest.h"
-#include "proto/p2pos/member_list.h"
 #include "proto/p2pos/heartbeat_sync.h"
+#include "proto/p2pos/member_list.h"
 #include "tests/lib/cheap_keys.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
@@ -465,7 +465,7 @@ static void one_of_ten_thousand(void **state)
 	live(true);
 }
 
-static void among_versions_that_call_no_roll(void **state)
+static void among_releases_without_anti_entropy(void **state)
 {
 	(void)state;
 	live(false);
@@ -473,7 +473,7 @@ static void among_versions_that_call_no_roll(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(one_of_ten_thousand), cmocka_unit_test(among_versions_that_call_no_roll)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(one_of_ten_thousand), cmocka_unit_test(among_releases_without_anti_entropy)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

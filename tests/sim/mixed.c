@@ -446,7 +446,7 @@ static void run(uint64_t seed)
 	town_free(r.t);
 }
 
-static void healthy_is_true_and_never_missing(void **state)
+static void healthy_is_reported_exactly_with_quorum(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(SEEDS_IN_CI); seed++) {
@@ -457,7 +457,7 @@ static void healthy_is_true_and_never_missing(void **state)
 	print_all();
 }
 
-static void so_it_is_beyond_a_full_mesh(void **state)
+static void healthy_is_accurate_beyond_a_full_mesh(void **state)
 {
 	if (getenv("NODES") || getenv("SEED") || getenv("SEEDS"))
 		return;
@@ -470,8 +470,8 @@ static void so_it_is_beyond_a_full_mesh(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(healthy_is_true_and_never_missing),
-		cmocka_unit_test(so_it_is_beyond_a_full_mesh),
+		cmocka_unit_test(healthy_is_reported_exactly_with_quorum),
+		cmocka_unit_test(healthy_is_accurate_beyond_a_full_mesh),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -71,7 +71,7 @@ static void a_new_name_is_everywhere_in_two_seconds(void **state)
 	}
 }
 
-static void who_cannot_be_reached_is_told_by_others(void **state)
+static void metadata_reaches_a_member_indirectly(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 4});
 	struct called b = {.nodes = 5, .who = 1, .name = "fra1-b"};
@@ -85,7 +85,7 @@ static void who_cannot_be_reached_is_told_by_others(void **state)
 	town_free(t);
 }
 
-static void a_name_outlives_its_bearer_for_who_was_cut_off(void **state)
+static void a_partitioned_node_learns_the_name_of_an_offline_member(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 5});
 	struct called b = {.nodes = 5, .who = 1, .name = "fra1-b", .but = 1};
@@ -105,7 +105,7 @@ static void a_name_outlives_its_bearer_for_who_was_cut_off(void **state)
 	town_free(t);
 }
 
-static void the_first_keeps_a_name_on_every_node(void **state)
+static void the_first_owner_keeps_a_name_on_every_node(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 5, .members = 5, .seed = 6});
 	struct called thief = {.nodes = 5, .who = 4, .name = "n1?"};
@@ -127,7 +127,7 @@ static void the_first_keeps_a_name_on_every_node(void **state)
 	town_free(t);
 }
 
-static void who_was_put_out_leaves_his_name_behind_for_a_while(void **state)
+static void the_name_of_a_removed_member_stays_reserved(void **state)
 {
 	struct town *t = town_new(&(struct town_opts){.nodes = 4, .members = 4, .seed = 7});
 	struct called heir = {.nodes = 3, .who = 2, .name = "n3?"};
@@ -150,10 +150,10 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_new_name_is_everywhere_in_two_seconds),
-		cmocka_unit_test(who_cannot_be_reached_is_told_by_others),
-		cmocka_unit_test(a_name_outlives_its_bearer_for_who_was_cut_off),
-		cmocka_unit_test(the_first_keeps_a_name_on_every_node),
-		cmocka_unit_test(who_was_put_out_leaves_his_name_behind_for_a_while),
+		cmocka_unit_test(metadata_reaches_a_member_indirectly),
+		cmocka_unit_test(a_partitioned_node_learns_the_name_of_an_offline_member),
+		cmocka_unit_test(the_first_owner_keeps_a_name_on_every_node),
+		cmocka_unit_test(the_name_of_a_removed_member_stays_reserved),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -74,7 +74,7 @@ static void each_member_costs_a_node_some_hundred_bytes_in_half_a_minute(void **
 	town_free(t);
 }
 
-static void versions_that_call_no_roll_share_the_cluster(void **state)
+static void releases_without_anti_entropy_share_the_cluster(void **state)
 {
 	static const uint64_t older[] = {2, UINT64_C(0xaaaaaaaaaaaaaaaa), ~UINT64_C(6)};
 
@@ -88,7 +88,7 @@ static void versions_that_call_no_roll_share_the_cluster(void **state)
 	}
 }
 
-static void a_conn_to_who_is_no_neighbour_lasts_while_it_is_needed(void **state)
+static void a_connection_to_a_non_neighbour_lasts_while_it_is_needed(void **state)
 {
 	struct town *t = settled(seeds_first(), 0);
 	unsigned far = 2;
@@ -150,7 +150,7 @@ static void a_part_that_is_cut_off_knows_it_however_small(void **state)
 	}
 }
 
-static void nobody_is_missed_where_three_packets_in_ten_get_lost(void **state)
+static void no_false_deaths_at_30_percent_loss(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(1); seed++) {
@@ -167,10 +167,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_member_costs_a_node_some_hundred_bytes_in_half_a_minute),
-		cmocka_unit_test(versions_that_call_no_roll_share_the_cluster),
-		cmocka_unit_test(a_conn_to_who_is_no_neighbour_lasts_while_it_is_needed),
+		cmocka_unit_test(releases_without_anti_entropy_share_the_cluster),
+		cmocka_unit_test(a_connection_to_a_non_neighbour_lasts_while_it_is_needed),
 		cmocka_unit_test(a_part_that_is_cut_off_knows_it_however_small),
-		cmocka_unit_test(nobody_is_missed_where_three_packets_in_ten_get_lost),
+		cmocka_unit_test(no_false_deaths_at_30_percent_loss),
 	};
 	const char *many = getenv("NODES");
 

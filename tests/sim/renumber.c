@@ -147,7 +147,7 @@ static void loses_a_network(bool quic, int64_t mean_max, int64_t worst_max)
 	assert_in_range(worst, 1, worst_max);
 }
 
-static void a_second_network_carries_at_once(void **state)
+static void a_second_network_takes_over_at_once(void **state)
 {
 	(void)state;
 	loses_a_network(true, 1500, 2000);
@@ -167,7 +167,7 @@ static bool all_over_quic(struct town *t, void *of)
 }
 
 /* A configuration in the manner of the original names TCP addresses alone. */
-static void who_met_over_tcp_comes_to_use_quic(void **state)
+static void a_tcp_connection_is_upgraded_to_quic(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(20); seed++) {
@@ -197,8 +197,8 @@ int main(void)
 		cmocka_unit_test(two_of_three_machines_are_renumbered),
 		cmocka_unit_test(three_of_five_machines_are_renumbered),
 		cmocka_unit_test(one_plain_hub_is_enough_to_find_each_other),
-		cmocka_unit_test(a_second_network_carries_at_once),
-		cmocka_unit_test(who_met_over_tcp_comes_to_use_quic),
+		cmocka_unit_test(a_second_network_takes_over_at_once),
+		cmocka_unit_test(a_tcp_connection_is_upgraded_to_quic),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

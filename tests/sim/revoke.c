@@ -42,7 +42,7 @@ static void thief_is_refused(struct town *t)
 	snapshot_deinit(&s);
 }
 
-static void what_a_thief_signed_falls_on_both_sides_of_a_split_and_where_nobody_was(void **state)
+static void a_revocation_reaches_both_sides_of_a_partition_and_offline_nodes(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(15); seed++) {
@@ -78,7 +78,7 @@ static void what_a_thief_signed_falls_on_both_sides_of_a_split_and_where_nobody_
 }
 
 /* Who revokes cannot know of it; it is later than the list that stands there. */
-static void an_honest_change_behind_a_split_survives(void **state)
+static void an_honest_change_behind_a_partition_survives(void **state)
 {
 	(void)state;
 	for (uint64_t seed = seeds_first(); seed < seeds_end(15); seed++) {
@@ -111,8 +111,8 @@ static void an_honest_change_behind_a_split_survives(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(what_a_thief_signed_falls_on_both_sides_of_a_split_and_where_nobody_was),
-		cmocka_unit_test(an_honest_change_behind_a_split_survives),
+		cmocka_unit_test(a_revocation_reaches_both_sides_of_a_partition_and_offline_nodes),
+		cmocka_unit_test(an_honest_change_behind_a_partition_survives),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

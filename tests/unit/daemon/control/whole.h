@@ -110,7 +110,7 @@ static void whole_status_cluster(void *arg,
 static void whole_history(void *arg, const struct history_request *q, history_done_fn *on_done, void *done_arg)
 {
 	struct whole *w = arg;
-	const struct history_told told[] = {
+	const struct history_report told[] = {
 		{.peer = person_id(WHOLE_SELF), .complete = true, .events = q->limit ? json_array() : NULL,
 			.self = {.version = "1", .state = "healthy", .since = whole_wall(w), .hash = "00"}},
 		{.peer = person_id(WHOLE_GONE), .err = P2P_ERR_CLOSED},

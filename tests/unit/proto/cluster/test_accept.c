@@ -91,7 +91,7 @@ static bool single_source(const struct rig *r)
 
 /* ---- without a list ---- */
 
-static void the_newest_is_taken_once_all_have_answered(void **state)
+static void the_newest_snapshot_is_applied_once_all_sources_have_answered(void **state)
 {
 	struct snapshot old = snapshot_of("2026-06-01T12:00:00Z", 4), new = snapshot_of("2026-06-01T12:30:00Z", 5);
 	struct rig r;
@@ -120,7 +120,7 @@ static void the_newest_is_taken_once_all_have_answered(void **state)
 	rig_end(&r);
 }
 
-static void two_that_say_the_same_are_more_than_one(void **state)
+static void two_agreeing_sources_are_not_a_single_source(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:00:00Z", 5);
 	struct rig r;
@@ -137,7 +137,7 @@ static void two_that_say_the_same_are_more_than_one(void **state)
 	rig_end(&r);
 }
 
-static void what_the_operator_hands_in_waits_for_nobody(void **state)
+static void a_local_snapshot_is_applied_without_waiting(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:00:00Z", 5);
 	struct rig r;
@@ -155,7 +155,7 @@ static void what_the_operator_hands_in_waits_for_nobody(void **state)
 	rig_end(&r);
 }
 
-static void three_lists_are_enough(void **state)
+static void three_snapshots_end_the_wait(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:00:00Z", 5);
 	struct rig r;
@@ -173,7 +173,7 @@ static void three_lists_are_enough(void **state)
 	rig_end(&r);
 }
 
-static void answers_without_a_list_are_no_lists(void **state)
+static void responses_without_a_snapshot_do_not_count(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:00:00Z", 5);
 	struct rig r;
@@ -191,7 +191,7 @@ static void answers_without_a_list_are_no_lists(void **state)
 	rig_end(&r);
 }
 
-static void who_does_not_answer_is_waited_for_ten_seconds(void **state)
+static void a_silent_source_is_awaited_for_ten_seconds(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:00:00Z", 5);
 	struct rig r;
@@ -214,7 +214,7 @@ static void who_does_not_answer_is_waited_for_ten_seconds(void **state)
 	rig_end(&r);
 }
 
-static void who_has_just_come_may_have_a_newer_one(void **state)
+static void a_new_connection_may_have_a_newer_snapshot(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:00:00Z", 5);
 	struct rig r;
@@ -274,7 +274,7 @@ static size_t joined_late(unsigned asked, const struct snapshot *one, const stru
 	return count;
 }
 
-static void an_ended_proof_needs_all_sources_to_agree(void **state)
+static void an_expired_proof_needs_all_sources_to_agree(void **state)
 {
 	struct snapshot late = expired_of("2026-06-01T12:30:00Z", 4), other = expired_of("2026-06-01T12:20:00Z", 5),
 			live = snapshot_of("2026-06-01T12:10:00Z", 6);
@@ -313,7 +313,7 @@ static unsigned confirmations(unsigned members, unsigned connected)
 	return is_taken ? n : 0;
 }
 
-static void more_than_half_of_the_connected_confirm_a_late_one(void **state)
+static void a_majority_of_connected_members_confirms_a_late_snapshot(void **state)
 {
 	(void)state;
 	assert_int_equal(confirmations(2, 1), 1);
@@ -324,7 +324,7 @@ static void more_than_half_of_the_connected_confirm_a_late_one(void **state)
 	assert_int_equal(confirmations(5, 4), 3);
 }
 
-static void a_newer_late_one_takes_the_place_of_an_older(void **state)
+static void a_newer_late_snapshot_replaces_an_older_one(void **state)
 {
 	struct snapshot old = expired_of("2026-06-01T12:20:00Z", 4), new = expired_of("2026-06-01T12:30:00Z", 6);
 	struct rig r;
@@ -356,7 +356,7 @@ static void a_newer_late_one_takes_the_place_of_an_older(void **state)
 	rig_end(&r);
 }
 
-static void a_late_one_that_is_handed_in_is_refused(void **state)
+static void a_local_snapshot_with_an_expired_proof_is_rejected(void **state)
 {
 	struct snapshot late = expired_of("2026-06-01T12:30:00Z", 4);
 	struct rig r;
@@ -374,7 +374,7 @@ static void a_late_one_that_is_handed_in_is_refused(void **state)
 
 /* ---- who sent it ---- */
 
-static void only_forgeries_are_blamed_on_who_sent_them(void **state)
+static void only_forgeries_count_against_the_sender(void **state)
 {
 	struct snapshot early = snapshot_of("2026-06-01T14:00:00Z", 4), forged = snapshot_of("2026-06-01T12:30:00Z", 4);
 	struct buf json = BUF_INIT;
@@ -404,7 +404,7 @@ static void only_forgeries_are_blamed_on_who_sent_them(void **state)
 	rig_end(&r);
 }
 
-static void a_guest_cannot_have_us_read_for_ever(void **state)
+static void snapshots_from_a_guest_are_rate_limited(void **state)
 {
 	struct buf large = BUF_INIT; /* no list, which is seen at its end alone */
 	struct rig r;
@@ -432,7 +432,7 @@ static void a_guest_cannot_have_us_read_for_ever(void **state)
 	rig_end(&r);
 }
 
-static void what_was_asked_for_costs_nobody_a_place(void **state)
+static void pulled_snapshots_do_not_count_against_the_sender(void **state)
 {
 	struct rig r;
 
@@ -457,7 +457,7 @@ static void what_was_asked_for_costs_nobody_a_place(void **state)
 	rig_end(&r);
 }
 
-static void who_brings_a_list_of_its_own_is_an_admin(void **state)
+static void the_issuer_of_a_pushed_snapshot_is_an_admin(void **state)
 {
 	struct snapshot s = issued_by(STRANGER, "2027-01-01T00:00:00Z", "2026-06-01T12:30:00Z", 4);
 	struct rig r;
@@ -476,7 +476,7 @@ static void who_brings_a_list_of_its_own_is_an_admin(void **state)
 
 /* ---- on the way to the disk ---- */
 
-static void while_one_is_stored_the_newest_other_waits(void **state)
+static void only_the_newest_snapshot_waits_during_a_write(void **state)
 {
 	struct snapshot s[3];
 	struct rig r;
@@ -515,7 +515,7 @@ static void while_one_is_stored_the_newest_other_waits(void **state)
 	rig_end(&r);
 }
 
-static void one_that_is_on_its_way_is_known_in_any_spelling(void **state)
+static void a_pending_snapshot_is_recognized_in_any_encoding(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:30:00Z", 4);
 	struct buf spaced = BUF_INIT;
@@ -537,7 +537,7 @@ static void one_that_is_on_its_way_is_known_in_any_spelling(void **state)
 	rig_end(&r);
 }
 
-static void an_issuer_changes_the_list_once_a_second(void **state)
+static void an_issuer_is_limited_to_one_change_per_second(void **state)
 {
 	struct rig r;
 	size_t now_held = 0;
@@ -564,7 +564,7 @@ static void an_issuer_changes_the_list_once_a_second(void **state)
 	rig_end(&r);
 }
 
-static void a_list_that_is_overtaken_is_forgotten(void **state)
+static void a_superseded_snapshot_is_dropped(void **state)
 {
 	struct snapshot late = expired_of("2026-06-01T12:30:00Z", 4), live = snapshot_of("2026-06-01T12:40:00Z", 5);
 	struct rig r;
@@ -611,7 +611,7 @@ static void a_list_that_is_overtaken_is_forgotten(void **state)
 	rig_end(&r);
 }
 
-static void two_for_one_instant_are_evidence_whichever_comes_first(void **state)
+static void equivocation_is_detected_in_either_order(void **state)
 {
 	struct snapshot a = snapshot_of("2026-06-01T12:30:00Z", 4), b = snapshot_of("2026-06-01T12:30:00Z", 5);
 	size_t winner = snapshot_cmp(&a, &b) > 0 ? 4 : 5;
@@ -640,7 +640,7 @@ static void two_for_one_instant_are_evidence_whichever_comes_first(void **state)
 	snapshot_deinit(&b);
 }
 
-static void askers_beyond_the_table_may_come_again(void **state)
+static void senders_beyond_the_limit_can_retry(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:30:00Z", 4);
 	struct rig r;
@@ -657,7 +657,7 @@ static void askers_beyond_the_table_may_come_again(void **state)
 	rig_end(&r);
 }
 
-static void a_list_from_the_future_is_told_of(void **state)
+static void a_snapshot_from_the_future_is_reported(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T13:05:01Z", 4), near = snapshot_of("2026-06-01T13:05:00Z", 4);
 	struct rig r;
@@ -676,7 +676,7 @@ static void a_list_from_the_future_is_told_of(void **state)
 
 /* Our clock is an hour slow: the list that leaves us out cannot come into force, but who holds it is none
  * of ours. */
-static void who_holds_a_list_without_us_does_not_count(void **state)
+static void a_member_whose_snapshot_excludes_us_is_not_online(void **state)
 {
 	struct key_pair admin = person(GOLDEN_ADMIN_SEED);
 	struct admin_proof proof = proof_for("prod", GOLDEN_ADMIN_SEED, GOLDEN_SYSTEM_SEED,
@@ -714,29 +714,29 @@ static void who_holds_a_list_without_us_does_not_count(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_newest_is_taken_once_all_have_answered),
-		cmocka_unit_test(two_that_say_the_same_are_more_than_one),
-		cmocka_unit_test(what_the_operator_hands_in_waits_for_nobody),
-		cmocka_unit_test(three_lists_are_enough),
-		cmocka_unit_test(answers_without_a_list_are_no_lists),
-		cmocka_unit_test(who_does_not_answer_is_waited_for_ten_seconds),
-		cmocka_unit_test(who_has_just_come_may_have_a_newer_one),
-		cmocka_unit_test(an_ended_proof_needs_all_sources_to_agree),
-		cmocka_unit_test(more_than_half_of_the_connected_confirm_a_late_one),
-		cmocka_unit_test(a_newer_late_one_takes_the_place_of_an_older),
-		cmocka_unit_test(a_late_one_that_is_handed_in_is_refused),
-		cmocka_unit_test(only_forgeries_are_blamed_on_who_sent_them),
-		cmocka_unit_test(a_guest_cannot_have_us_read_for_ever),
-		cmocka_unit_test(what_was_asked_for_costs_nobody_a_place),
-		cmocka_unit_test(who_brings_a_list_of_its_own_is_an_admin),
-		cmocka_unit_test(while_one_is_stored_the_newest_other_waits),
-		cmocka_unit_test(one_that_is_on_its_way_is_known_in_any_spelling),
-		cmocka_unit_test(an_issuer_changes_the_list_once_a_second),
-		cmocka_unit_test(a_list_that_is_overtaken_is_forgotten),
-		cmocka_unit_test(two_for_one_instant_are_evidence_whichever_comes_first),
-		cmocka_unit_test(askers_beyond_the_table_may_come_again),
-		cmocka_unit_test(a_list_from_the_future_is_told_of),
-		cmocka_unit_test(who_holds_a_list_without_us_does_not_count),
+		cmocka_unit_test(the_newest_snapshot_is_applied_once_all_sources_have_answered),
+		cmocka_unit_test(two_agreeing_sources_are_not_a_single_source),
+		cmocka_unit_test(a_local_snapshot_is_applied_without_waiting),
+		cmocka_unit_test(three_snapshots_end_the_wait),
+		cmocka_unit_test(responses_without_a_snapshot_do_not_count),
+		cmocka_unit_test(a_silent_source_is_awaited_for_ten_seconds),
+		cmocka_unit_test(a_new_connection_may_have_a_newer_snapshot),
+		cmocka_unit_test(an_expired_proof_needs_all_sources_to_agree),
+		cmocka_unit_test(a_majority_of_connected_members_confirms_a_late_snapshot),
+		cmocka_unit_test(a_newer_late_snapshot_replaces_an_older_one),
+		cmocka_unit_test(a_local_snapshot_with_an_expired_proof_is_rejected),
+		cmocka_unit_test(only_forgeries_count_against_the_sender),
+		cmocka_unit_test(snapshots_from_a_guest_are_rate_limited),
+		cmocka_unit_test(pulled_snapshots_do_not_count_against_the_sender),
+		cmocka_unit_test(the_issuer_of_a_pushed_snapshot_is_an_admin),
+		cmocka_unit_test(only_the_newest_snapshot_waits_during_a_write),
+		cmocka_unit_test(a_pending_snapshot_is_recognized_in_any_encoding),
+		cmocka_unit_test(an_issuer_is_limited_to_one_change_per_second),
+		cmocka_unit_test(a_superseded_snapshot_is_dropped),
+		cmocka_unit_test(equivocation_is_detected_in_either_order),
+		cmocka_unit_test(senders_beyond_the_limit_can_retry),
+		cmocka_unit_test(a_snapshot_from_the_future_is_reported),
+		cmocka_unit_test(a_member_whose_snapshot_excludes_us_is_not_online),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,7 +16,7 @@ static wall_t greets(struct rig *r, uint64_t conn, uint8_t who)
 	return h.ts;
 }
 
-static void each_that_comes_hears_of_the_last_second(void **state)
+static void a_new_connection_gets_a_heartbeat_from_the_last_second(void **state)
 {
 	wall_t first, second, third;
 	struct rig r;
@@ -37,7 +37,7 @@ static void each_that_comes_hears_of_the_last_second(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(each_that_comes_hears_of_the_last_second),
+		cmocka_unit_test(a_new_connection_gets_a_heartbeat_from_the_last_second),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

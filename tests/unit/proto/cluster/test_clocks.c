@@ -46,7 +46,7 @@ static unsigned blamed(struct rig *r)
 	return who;
 }
 
-static void the_one_wrong_clock_is_blamed_and_no_other(void **state)
+static void only_the_wrong_clock_is_reported(void **state)
 {
 	static const struct {
 		unsigned members, blamed;
@@ -82,7 +82,7 @@ static void the_one_wrong_clock_is_blamed_and_no_other(void **state)
 	}
 }
 
-static void a_clock_that_was_set_right_is_blamed_no_longer(void **state)
+static void a_corrected_clock_is_no_longer_reported(void **state)
 {
 	struct core_view v;
 	struct buf b = BUF_INIT;
@@ -100,7 +100,7 @@ static void a_clock_that_was_set_right_is_blamed_no_longer(void **state)
 	rig_end(&r);
 }
 
-static void the_words_say_how_far_and_which_way(void **state)
+static void the_alert_states_size_and_direction(void **state)
 {
 	static const struct {
 		unsigned members;
@@ -134,7 +134,7 @@ static int64_t learn(struct peer *p, int64_t ms, int64_t late_ms)
 	return 995 * NS_PER_SEC - p->clock.offset_ns;
 }
 
-static void the_quickest_heartbeat_tells_best(void **state)
+static void the_fastest_heartbeat_sets_the_offset(void **state)
 {
 	struct peer p = {0};
 
@@ -150,7 +150,7 @@ static void the_quickest_heartbeat_tells_best(void **state)
 }
 
 /* Of 400 members, whose clocks are right, some are enough to tell. */
-static void our_time_goes_back_only_behind_what_nobody_took(void **state)
+static void timestamps_fall_back_only_behind_rejected_ones(void **state)
 {
 	static const struct {
 		int64_t clock, signs; /* seconds ahead */
@@ -177,7 +177,7 @@ static void our_time_goes_back_only_behind_what_nobody_took(void **state)
 		assert_int_equal(clocks_next_ts(&c, wall_add_sec(right, rows[i].clock), (mono_t){0}).sec - right.sec, rows[i].signs);
 }
 
-static void the_first_that_is_heard_may_be_the_wrong_one(void **state)
+static void the_first_known_offset_is_not_trusted(void **state)
 {
 	static const int64_t ahead[] = {60};
 	struct core_view v;
@@ -193,7 +193,7 @@ static void the_first_that_is_heard_may_be_the_wrong_one(void **state)
 	rig_end(&r);
 }
 
-static void alone_nobody_knows(void **state)
+static void a_single_node_has_no_skew(void **state)
 {
 	struct core_view v;
 	struct rig r;
@@ -209,13 +209,13 @@ static void alone_nobody_knows(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_one_wrong_clock_is_blamed_and_no_other),
-		cmocka_unit_test(a_clock_that_was_set_right_is_blamed_no_longer),
-		cmocka_unit_test(the_words_say_how_far_and_which_way),
-		cmocka_unit_test(the_quickest_heartbeat_tells_best),
-		cmocka_unit_test(our_time_goes_back_only_behind_what_nobody_took),
-		cmocka_unit_test(the_first_that_is_heard_may_be_the_wrong_one),
-		cmocka_unit_test(alone_nobody_knows),
+		cmocka_unit_test(only_the_wrong_clock_is_reported),
+		cmocka_unit_test(a_corrected_clock_is_no_longer_reported),
+		cmocka_unit_test(the_alert_states_size_and_direction),
+		cmocka_unit_test(the_fastest_heartbeat_sets_the_offset),
+		cmocka_unit_test(timestamps_fall_back_only_behind_rejected_ones),
+		cmocka_unit_test(the_first_known_offset_is_not_trusted),
+		cmocka_unit_test(a_single_node_has_no_skew),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

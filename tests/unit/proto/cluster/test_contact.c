@@ -10,7 +10,7 @@ static enum core_class contact_up(struct rig *r, uint64_t conn, uint8_t who)
 	return rig_up(r, conn, who);
 }
 
-static void they_stay_as_long_as_they_answer(void **state)
+static void contacts_stay_connected_while_they_respond(void **state)
 {
 	struct core_view before, after;
 	struct join_request k;
@@ -39,7 +39,7 @@ static void they_stay_as_long_as_they_answer(void **state)
 	rig_end(&r);
 }
 
-static void a_guest_becomes_one_and_a_member_is_none(void **state)
+static void a_guest_can_become_a_contact_but_a_member_cannot(void **state)
 {
 	struct peer_id stranger = person_id(STRANGER), friend = person_id(FRIEND);
 	struct rig r;
@@ -66,7 +66,7 @@ static void a_guest_becomes_one_and_a_member_is_none(void **state)
 	rig_end(&r);
 }
 
-static void one_that_becomes_a_member_comes_anew(void **state)
+static void a_contact_that_becomes_a_member_reconnects(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:30:00Z", 4);
 	struct rig r;
@@ -83,7 +83,7 @@ static void one_that_becomes_a_member_comes_anew(void **state)
 	snapshot_deinit(&s);
 }
 
-static void the_one_that_is_there_for_longest_makes_room(void **state)
+static void the_oldest_contact_is_evicted(void **state)
 {
 	const struct core_opts more = {.cluster_id = "prod",
 		.heartbeat_interval_ms = 30000,
@@ -121,7 +121,7 @@ static void the_one_that_is_there_for_longest_makes_room(void **state)
 }
 
 /* Each leaves its addresses behind; the next one has to find room all the same. */
-static void thousands_come_one_after_the_other(void **state)
+static void thousands_of_contacts_connect_in_sequence(void **state)
 {
 	struct peer_id id = person_id(STRANGER);
 	struct maddr a, theirs;
@@ -150,11 +150,11 @@ static void thousands_come_one_after_the_other(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(they_stay_as_long_as_they_answer),
-		cmocka_unit_test(a_guest_becomes_one_and_a_member_is_none),
-		cmocka_unit_test(one_that_becomes_a_member_comes_anew),
-		cmocka_unit_test(thousands_come_one_after_the_other),
-		cmocka_unit_test(the_one_that_is_there_for_longest_makes_room),
+		cmocka_unit_test(contacts_stay_connected_while_they_respond),
+		cmocka_unit_test(a_guest_can_become_a_contact_but_a_member_cannot),
+		cmocka_unit_test(a_contact_that_becomes_a_member_reconnects),
+		cmocka_unit_test(thousands_of_contacts_connect_in_sequence),
+		cmocka_unit_test(the_oldest_contact_is_evicted),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

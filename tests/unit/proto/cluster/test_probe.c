@@ -71,7 +71,7 @@ static void fall_silent(struct silence *s)
 	rig_end(&r);
 }
 
-static void a_silent_member_is_suspected_and_given_up_in_time(void **state)
+static void a_silent_member_is_suspected_and_declared_dead_in_time(void **state)
 {
 	static const struct {
 		struct silence s;
@@ -108,7 +108,7 @@ static void a_silent_member_is_suspected_and_given_up_in_time(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_silent_member_is_suspected_and_given_up_in_time),
+		cmocka_unit_test(a_silent_member_is_suspected_and_declared_dead_in_time),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -59,7 +59,7 @@ static void round_trips_are_smoothed_as_tcp_does(void **state)
 	rig_end(&r);
 }
 
-static void only_what_was_sent_again_is_late(void **state)
+static void only_retransmitted_responses_are_late(void **state)
 {
 	static const struct {
 		bool is_quic;
@@ -81,7 +81,7 @@ static void only_what_was_sent_again_is_late(void **state)
 
 	(void)state;
 	meet(&r, 3);
-	link_find(r.c, 2)->ends_untold = false;
+	link_find(r.c, 2)->is_quic = false;
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct link *l = link_find(r.c, rows[i].is_quic ? 1 : 2);
 
@@ -92,11 +92,11 @@ static void only_what_was_sent_again_is_late(void **state)
 		assert_int_equal(l->rtt.late, rows[i].late);
 		l->asked = false;
 	}
-	link_find(r.c, 2)->ends_untold = true;
+	link_find(r.c, 2)->is_quic = true;
 	rig_end(&r);
 }
 
-static void a_moment_of_silence_is_told_at_once_on_good_lines_alone(void **state)
+static void a_short_silence_is_reported_only_on_good_paths(void **state)
 {
 	static const struct {
 		uint8_t late;
@@ -136,7 +136,7 @@ static void a_moment_of_silence_is_told_at_once_on_good_lines_alone(void **state
 
 /* ---- doubts about ourselves ---- */
 
-static void half_of_the_conns_silent_is_our_own_fault(void **state)
+static void half_of_the_connections_silent_indicates_a_local_fault(void **state)
 {
 	static const struct {
 		unsigned members;
@@ -156,7 +156,7 @@ static void half_of_the_conns_silent_is_our_own_fault(void **state)
 	}
 }
 
-static void after_a_stall_everybody_is_heard_first(void **state)
+static void after_a_stall_all_members_are_probed_first(void **state)
 {
 	struct rig r;
 
@@ -190,7 +190,7 @@ static void after_a_stall_everybody_is_heard_first(void **state)
 
 /* ---- what a conn is worth ---- */
 
-static void a_conn_that_carries_nothing_is_not_shown(void **state)
+static void a_broken_connection_is_not_shown(void **state)
 {
 	static const struct {
 		bool silent, suspected;
@@ -219,7 +219,7 @@ static void a_conn_that_carries_nothing_is_not_shown(void **state)
 	rig_end(&r);
 }
 
-static void witnesses_count_for_two_seconds(void **state)
+static void confirmations_count_for_two_seconds(void **state)
 {
 	struct reporters *t;
 	struct peer *p;
@@ -230,8 +230,8 @@ static void witnesses_count_for_two_seconds(void **state)
 	later(&r, 10000);
 	p = link_find(r.c, 1)->peer;
 	assert_int_equal(probe_witnesses(r.c, p, r.now), 0);
-	p->tellers = xcalloc(1, sizeof(*p->tellers));
-	t = &p->tellers->received;
+	p->reports = xcalloc(1, sizeof(*p->reports));
+	t = &p->reports->received;
 	t->count = 2;
 	t->list[0].at = ago(&r, 2000);
 	t->list[1].at = ago(&r, 2001);
@@ -266,7 +266,7 @@ static void set(struct rig *r, struct link *l, const struct question *q)
 	l->rtt.min_response_ns = MS;
 }
 
-static void a_conn_is_overdue_by_silence_or_for_want_of_an_answer(void **state)
+static void silence_or_a_missing_response_makes_a_connection_overdue(void **state)
 {
 	static const struct question rows[] = {
 		{.silent = true, .overdue = true},
@@ -308,7 +308,7 @@ static void a_conn_is_overdue_by_silence_or_for_want_of_an_answer(void **state)
 	rig_end(&r);
 }
 
-static void after_a_late_answer_the_next_question_follows_at_once(void **state)
+static void a_delayed_response_triggers_the_next_probe(void **state)
 {
 	struct link *l;
 	struct rig r;
@@ -351,7 +351,7 @@ static void a_missing_answer_is_noticed_at_its_limit(void **state)
 	rig_end(&r);
 }
 
-static void who_was_put_out_makes_no_majority(void **state)
+static void a_removed_member_does_not_count_for_quorum(void **state)
 {
 	struct rig r;
 
@@ -365,7 +365,7 @@ static void who_was_put_out_makes_no_majority(void **state)
 	rig_end(&r);
 }
 
-static void one_that_is_heard_and_hears_nothing_is_given_up_if_it_matters(void **state)
+static void a_one_way_connection_is_lost_if_quorum_depends_on_it(void **state)
 {
 	static const struct {
 		unsigned members, connected; /* the others besides conn 1 answer */
@@ -410,7 +410,7 @@ static void one_that_is_heard_and_hears_nothing_is_given_up_if_it_matters(void *
 	}
 }
 
-static void who_was_heard_of_lately_is_deaf(void **state)
+static void recent_data_without_responses_is_an_asymmetric_partition(void **state)
 {
 	(void)state;
 	for (int64_t heard_ms = DEAD_MS / 2 - 1; heard_ms <= DEAD_MS / 2; heard_ms++) {
@@ -427,7 +427,7 @@ static void who_was_heard_of_lately_is_deaf(void **state)
 	}
 }
 
-static void complaints_count_over_quic_and_of_the_conn_that_stands(void **state)
+static void complaints_count_only_on_the_primary_quic_connection(void **state)
 {
 	struct link *l;
 	struct rig r;
@@ -435,10 +435,10 @@ static void complaints_count_over_quic_and_of_the_conn_that_stands(void **state)
 	(void)state;
 	meet(&r, 3);
 	l = link_find(r.c, 1);
-	l->ends_untold = false;
+	l->is_quic = false;
 	probe_urged(r.c, l, r.now);
 	assert_int_equal(l->urged_at.ns, MONO_ZERO.ns);
-	l->ends_untold = true;
+	l->is_quic = true;
 	l->peer->link = NULL;
 	probe_urged(r.c, l, r.now);
 	assert_int_equal(l->urged_at.ns, MONO_ZERO.ns);
@@ -450,7 +450,7 @@ static void complaints_count_over_quic_and_of_the_conn_that_stands(void **state)
 
 /* ---- whom to ask ---- */
 
-static void the_first_open_question_is_remembered(void **state)
+static void the_first_unanswered_probe_is_remembered(void **state)
 {
 	struct link *l;
 	mono_t first;
@@ -487,7 +487,7 @@ static unsigned asked(struct rig *r, uint64_t *ret_last)
 	return n;
 }
 
-static void all_are_asked_once_a_second_when_one_is_doubted(void **state)
+static void a_suspicion_triggers_at_most_one_probe_round_per_second(void **state)
 {
 	uint64_t last;
 	struct link *l;
@@ -526,7 +526,7 @@ static void all_are_asked_once_a_second_when_one_is_doubted(void **state)
 	rig_end(&r);
 }
 
-static void of_few_the_one_unheard_for_longest_is_asked(void **state)
+static void a_small_cluster_probes_the_quietest_member(void **state)
 {
 	(void)state;
 	for (unsigned members = 4; members <= 5; members++) {
@@ -547,7 +547,7 @@ static void of_few_the_one_unheard_for_longest_is_asked(void **state)
 	}
 }
 
-static void few_that_may_end_untold_are_asked_more_often(void **state)
+static void a_small_quic_cluster_probes_more_often(void **state)
 {
 	static const struct {
 		unsigned members;
@@ -573,7 +573,7 @@ static void few_that_may_end_untold_are_asked_more_often(void **state)
 	}
 }
 
-static void of_five_each_has_its_fifth_of_the_second(void **state)
+static void five_members_probe_in_separate_phases(void **state)
 {
 	struct rig r;
 
@@ -587,7 +587,7 @@ static void of_five_each_has_its_fifth_of_the_second(void **state)
 	rig_end(&r);
 }
 
-static void on_a_slow_line_a_question_leaves_each_second(void **state)
+static void a_slow_path_is_probed_every_second(void **state)
 {
 	static const int64_t answers_ms[] = {0, 2500}; /* none; each after so long */
 
@@ -623,7 +623,7 @@ static void on_a_slow_line_a_question_leaves_each_second(void **state)
 }
 
 /* Of five, one is missed and one has been silent for longer than it may if it matters. Then a living one is put out. */
-static void a_new_list_ends_the_time_that_a_silent_one_was_given(void **state)
+static void a_new_snapshot_ends_the_grace_of_a_silent_member(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:30:00Z", 4);
 	struct rig r;
@@ -676,7 +676,7 @@ static int64_t closed_after(unsigned members, int64_t died_ms, size_t also_silen
 	return ms;
 }
 
-static void who_alone_is_silent_gets_a_little_longer(void **state)
+static void an_unconfirmed_suspicion_has_a_longer_timeout(void **state)
 {
 	(void)state;
 	assert_int_equal(closed_after(5, 0, 0, false), DEAD_MS + 2000); /* its signature may come round */
@@ -688,7 +688,7 @@ static void who_alone_is_silent_gets_a_little_longer(void **state)
 	assert_int_equal(closed_after(2, 0, 0, true), DEAD_MS * 7 / 8); /* the majority depends on it */
 }
 
-static void who_signs_lives_until_its_signature_is_old(void **state)
+static void a_member_is_alive_until_its_signature_expires(void **state)
 {
 	struct link *l;
 	struct peer *p;
@@ -715,7 +715,7 @@ static void who_signs_lives_until_its_signature_is_old(void **state)
 	rig_end(&r);
 }
 
-static void who_got_more_time_is_looked_at_often(void **state)
+static void an_extended_timeout_is_rechecked_often(void **state)
 {
 	static const struct {
 		int64_t heard_ms, next_ms;
@@ -746,29 +746,29 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(round_trips_are_smoothed_as_tcp_does),
-		cmocka_unit_test(only_what_was_sent_again_is_late),
-		cmocka_unit_test(a_moment_of_silence_is_told_at_once_on_good_lines_alone),
-		cmocka_unit_test(half_of_the_conns_silent_is_our_own_fault),
-		cmocka_unit_test(after_a_stall_everybody_is_heard_first),
-		cmocka_unit_test(a_conn_that_carries_nothing_is_not_shown),
-		cmocka_unit_test(witnesses_count_for_two_seconds),
-		cmocka_unit_test(a_conn_is_overdue_by_silence_or_for_want_of_an_answer),
-		cmocka_unit_test(after_a_late_answer_the_next_question_follows_at_once),
+		cmocka_unit_test(only_retransmitted_responses_are_late),
+		cmocka_unit_test(a_short_silence_is_reported_only_on_good_paths),
+		cmocka_unit_test(half_of_the_connections_silent_indicates_a_local_fault),
+		cmocka_unit_test(after_a_stall_all_members_are_probed_first),
+		cmocka_unit_test(a_broken_connection_is_not_shown),
+		cmocka_unit_test(confirmations_count_for_two_seconds),
+		cmocka_unit_test(silence_or_a_missing_response_makes_a_connection_overdue),
+		cmocka_unit_test(a_delayed_response_triggers_the_next_probe),
 		cmocka_unit_test(a_missing_answer_is_noticed_at_its_limit),
-		cmocka_unit_test(who_was_put_out_makes_no_majority),
-		cmocka_unit_test(one_that_is_heard_and_hears_nothing_is_given_up_if_it_matters),
-		cmocka_unit_test(who_was_heard_of_lately_is_deaf),
-		cmocka_unit_test(complaints_count_over_quic_and_of_the_conn_that_stands),
-		cmocka_unit_test(the_first_open_question_is_remembered),
-		cmocka_unit_test(all_are_asked_once_a_second_when_one_is_doubted),
-		cmocka_unit_test(of_few_the_one_unheard_for_longest_is_asked),
-		cmocka_unit_test(few_that_may_end_untold_are_asked_more_often),
-		cmocka_unit_test(a_new_list_ends_the_time_that_a_silent_one_was_given),
-		cmocka_unit_test(of_five_each_has_its_fifth_of_the_second),
-		cmocka_unit_test(on_a_slow_line_a_question_leaves_each_second),
-		cmocka_unit_test(who_alone_is_silent_gets_a_little_longer),
-		cmocka_unit_test(who_signs_lives_until_its_signature_is_old),
-		cmocka_unit_test(who_got_more_time_is_looked_at_often),
+		cmocka_unit_test(a_removed_member_does_not_count_for_quorum),
+		cmocka_unit_test(a_one_way_connection_is_lost_if_quorum_depends_on_it),
+		cmocka_unit_test(recent_data_without_responses_is_an_asymmetric_partition),
+		cmocka_unit_test(complaints_count_only_on_the_primary_quic_connection),
+		cmocka_unit_test(the_first_unanswered_probe_is_remembered),
+		cmocka_unit_test(a_suspicion_triggers_at_most_one_probe_round_per_second),
+		cmocka_unit_test(a_small_cluster_probes_the_quietest_member),
+		cmocka_unit_test(a_small_quic_cluster_probes_more_often),
+		cmocka_unit_test(a_new_snapshot_ends_the_grace_of_a_silent_member),
+		cmocka_unit_test(five_members_probe_in_separate_phases),
+		cmocka_unit_test(a_slow_path_is_probed_every_second),
+		cmocka_unit_test(an_unconfirmed_suspicion_has_a_longer_timeout),
+		cmocka_unit_test(a_member_is_alive_until_its_signature_expires),
+		cmocka_unit_test(an_extended_timeout_is_rechecked_often),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,7 +14,7 @@ static struct core_member member(struct rig *r, uint8_t who)
 	return m;
 }
 
-static void a_direct_conn_takes_the_place_of_a_relayed_one(void **state)
+static void a_direct_connection_replaces_a_relayed_one(void **state)
 {
 	static const int64_t ages_ms[] = {10, 60000};
 
@@ -54,7 +54,7 @@ static void a_relayed_one_does_not_replace_a_direct_one_that_answers(void **stat
 }
 
 /* Nobody is called dead because a third one went down: its silence counts, from when it was heard last. */
-static void the_end_of_a_relay_is_not_that_of_the_member(void **state)
+static void a_relay_failure_is_not_a_member_failure(void **state)
 {
 	static const struct {
 		const char *from, *detail;
@@ -91,9 +91,9 @@ static void the_end_of_a_relay_is_not_that_of_the_member(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_direct_conn_takes_the_place_of_a_relayed_one),
+		cmocka_unit_test(a_direct_connection_replaces_a_relayed_one),
 		cmocka_unit_test(a_relayed_one_does_not_replace_a_direct_one_that_answers),
-		cmocka_unit_test(the_end_of_a_relay_is_not_that_of_the_member),
+		cmocka_unit_test(a_relay_failure_is_not_a_member_failure),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

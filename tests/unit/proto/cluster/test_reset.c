@@ -41,7 +41,7 @@ static void stuck(struct rig *r)
 	assert_int_equal(core_snapshot(r->c)->member_count, 3);
 }
 
-static void the_list_that_comes_with_a_reset_replaces_one_that_is_ahead(void **state)
+static void a_snapshot_with_a_reset_replaces_a_future_one(void **state)
 {
 	struct core_view v;
 	struct rig r;
@@ -65,7 +65,7 @@ static void the_list_that_comes_with_a_reset_replaces_one_that_is_ahead(void **s
 }
 
 /* Who recovered had never seen the list that is ahead, so it is not named; it is not of today all the same. */
-static void one_that_is_ahead_gives_way_unnamed(void **state)
+static void a_future_snapshot_is_replaced_without_being_named(void **state)
 {
 	const struct reset none = {0};
 	struct key_pair system = person(GOLDEN_SYSTEM_SEED);
@@ -82,7 +82,7 @@ static void one_that_is_ahead_gives_way_unnamed(void **state)
 	rig_end(&r);
 }
 
-static void a_reset_of_somebody_else_moves_nothing(void **state)
+static void a_foreign_reset_has_no_effect(void **state)
 {
 	struct key_pair stranger = person(STRANGER);
 	struct reset forged = reset;
@@ -103,7 +103,7 @@ static void a_reset_of_somebody_else_moves_nothing(void **state)
 }
 
 /* Tools and nodes that know nothing of resets leave it out. */
-static void a_list_without_it_is_taken_from_its_issuer_or_when_its_time_has_come(void **state)
+static void a_snapshot_without_the_reset_needs_its_issuer_or_a_later_date(void **state)
 {
 	struct snapshot next = snapshot_of("2026-06-01T13:00:10Z", 5), later = snapshot_of("2026-06-01T14:00:01Z", 6),
 			bare = snapshot_of("2026-06-01T13:00:00Z", 4), another = snapshot_of(AHEAD, 7);
@@ -136,7 +136,7 @@ static void a_list_without_it_is_taken_from_its_issuer_or_when_its_time_has_come
 	rig_end(&r);
 }
 
-static void the_operator_hands_in_lists_without_it(void **state)
+static void a_local_snapshot_needs_no_reset(void **state)
 {
 	struct snapshot next = snapshot_of("2026-06-01T13:00:10Z", 5), old = snapshot_of("2026-06-01T12:59:59Z", 6);
 	struct rig r;
@@ -153,7 +153,7 @@ static void the_operator_hands_in_lists_without_it(void **state)
 	rig_end(&r);
 }
 
-static void a_member_that_was_away_gets_it_when_it_is_back(void **state)
+static void an_offline_member_gets_the_reset_on_reconnect(void **state)
 {
 	struct buf json = BUF_INIT;
 	struct rig r;
@@ -178,12 +178,12 @@ int main(void)
 {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, make, drop)
 	const struct CMUnitTest tests[] = {
-		CASE(the_list_that_comes_with_a_reset_replaces_one_that_is_ahead),
-		CASE(one_that_is_ahead_gives_way_unnamed),
-		CASE(a_reset_of_somebody_else_moves_nothing),
-		CASE(a_list_without_it_is_taken_from_its_issuer_or_when_its_time_has_come),
-		CASE(the_operator_hands_in_lists_without_it),
-		CASE(a_member_that_was_away_gets_it_when_it_is_back),
+		CASE(a_snapshot_with_a_reset_replaces_a_future_one),
+		CASE(a_future_snapshot_is_replaced_without_being_named),
+		CASE(a_foreign_reset_has_no_effect),
+		CASE(a_snapshot_without_the_reset_needs_its_issuer_or_a_later_date),
+		CASE(a_local_snapshot_needs_no_reset),
+		CASE(an_offline_member_gets_the_reset_on_reconnect),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -26,7 +26,7 @@ static size_t online(const struct rig *r)
 	return v.online;
 }
 
-static void an_end_that_was_announced_is_none_for_as_long(void **state)
+static void an_announced_restart_has_a_grace_period(void **state)
 {
 	struct rig r;
 
@@ -43,7 +43,7 @@ static void an_end_that_was_announced_is_none_for_as_long(void **state)
 	rig_end(&r);
 }
 
-static void it_is_believed_once_a_minute(void **state)
+static void one_restart_notice_per_minute_is_accepted(void **state)
 {
 	struct rig r;
 
@@ -63,7 +63,7 @@ static void it_is_believed_once_a_minute(void **state)
 	rig_end(&r);
 }
 
-static void only_members_say_it_and_only_to_members(void **state)
+static void restart_notices_pass_only_between_members(void **state)
 {
 	struct rig r;
 
@@ -85,7 +85,7 @@ static void only_members_say_it_and_only_to_members(void **state)
 	rig_end(&r);
 }
 
-static void members_that_understand_it_are_told(void **state)
+static void a_restart_is_announced_to_members_that_support_it(void **state)
 {
 	struct rig r;
 
@@ -105,7 +105,7 @@ static void members_that_understand_it_are_told(void **state)
 }
 
 /* Whom it saw a moment before its own restart proves nothing after it. */
-static void a_node_begins_with_itself_alone(void **state)
+static void a_restarted_node_counts_only_itself(void **state)
 {
 	struct snapshot s = snapshot_of("2026-06-01T12:00:00Z", 3);
 	struct core_stored_mark marks[] = {{.peer = person_id(FRIEND), .heartbeat_ts = WALL_ZERO},
@@ -126,11 +126,11 @@ static void a_node_begins_with_itself_alone(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(an_end_that_was_announced_is_none_for_as_long),
-		cmocka_unit_test(it_is_believed_once_a_minute),
-		cmocka_unit_test(only_members_say_it_and_only_to_members),
-		cmocka_unit_test(members_that_understand_it_are_told),
-		cmocka_unit_test(a_node_begins_with_itself_alone),
+		cmocka_unit_test(an_announced_restart_has_a_grace_period),
+		cmocka_unit_test(one_restart_notice_per_minute_is_accepted),
+		cmocka_unit_test(restart_notices_pass_only_between_members),
+		cmocka_unit_test(a_restart_is_announced_to_members_that_support_it),
+		cmocka_unit_test(a_restarted_node_counts_only_itself),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

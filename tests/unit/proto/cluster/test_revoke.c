@@ -41,7 +41,7 @@ static void hold(struct rig *r, const struct snapshot *s)
 	rig_look(r);
 }
 
-static void what_the_thief_signed_falls_and_he_signs_no_more(void **state)
+static void a_revoked_key_loses_its_snapshots_and_cannot_sign(void **state)
 {
 	struct rig r;
 
@@ -79,7 +79,7 @@ static int show_proof(struct rig *r, uint64_t conn, struct buf *answer)
 	return err;
 }
 
-static void his_proof_opens_no_session_and_keeps_none(void **state)
+static void a_revoked_proof_neither_opens_nor_keeps_a_session(void **state)
 {
 	struct key_pair other = person(0x33);
 	struct admin_proof proof = proof_for("prod", 0x33, GOLDEN_SYSTEM_SEED, "2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
@@ -111,7 +111,7 @@ static void his_proof_opens_no_session_and_keeps_none(void **state)
 	rig_end(&r);
 }
 
-static void who_has_shown_his_proof_needs_no_list_of_his_own(void **state)
+static void a_proven_admin_need_not_be_the_issuer(void **state)
 {
 	struct admin_proof proof = proof_for("prod", 0x33, GOLDEN_SYSTEM_SEED, "2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
 	struct key_pair other = person(0x33);
@@ -139,7 +139,7 @@ static void who_has_shown_his_proof_needs_no_list_of_his_own(void **state)
 }
 
 /* A version that knew no revocations took it. Without any list the node would be worse off. */
-static void one_that_is_held_already_stays_until_the_next(void **state)
+static void a_stored_revoked_snapshot_stays_until_the_next(void **state)
 {
 	struct rig r;
 
@@ -155,10 +155,10 @@ int main(void)
 {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, make, drop)
 	const struct CMUnitTest tests[] = {
-		CASE(what_the_thief_signed_falls_and_he_signs_no_more),
-		CASE(his_proof_opens_no_session_and_keeps_none),
-		CASE(who_has_shown_his_proof_needs_no_list_of_his_own),
-		CASE(one_that_is_held_already_stays_until_the_next),
+		CASE(a_revoked_key_loses_its_snapshots_and_cannot_sign),
+		CASE(a_revoked_proof_neither_opens_nor_keeps_a_session),
+		CASE(a_proven_admin_need_not_be_the_issuer),
+		CASE(a_stored_revoked_snapshot_stays_until_the_next),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -46,7 +46,7 @@ static enum invites_verdict comes(struct invites *b, const struct invite *by, ui
 	enum invites_verdict v;
 
 	assert_ok(invite_request_sign(&i, &id, now, &secret));
-	v = invites_knock(b, &i, &id, &held, now);
+	v = invites_add_request(b, &i, &id, &held, now);
 	invite_deinit(&i);
 	return v;
 }
@@ -54,7 +54,7 @@ static enum invites_verdict comes(struct invites *b, const struct invite *by, ui
 /* Everything that follows; how often members are told. */
 static unsigned told(struct invites *b)
 {
-	struct invites_news n;
+	struct invites_action n;
 	unsigned count = 0;
 
 	while (invites_next(b, now, &n))
@@ -66,14 +66,14 @@ static void let_in(struct invites *b, unsigned members)
 {
 	snapshot_deinit(&held);
 	held = snapshot_of("2026-06-01T12:01:00Z", members);
-	invites_list(b, &held, now);
+	invites_set_membership(b, &held, now);
 }
 
 static void any_member_knows_a_newcomer_by_its_invitation(void **state)
 {
 	struct peer_id newcomer = person_id(0x13), other = person_id(0x14);
 	struct invite i = made(0x11, 0x31, 1);
-	struct invites_news n;
+	struct invites_action n;
 
 	assert_int_equal(comes(*state, &i, 0x13), INVITES_TAKEN);
 	assert_non_null(invites_of(*state, &newcomer, NULL));
@@ -85,15 +85,15 @@ static void any_member_knows_a_newcomer_by_its_invitation(void **state)
 	assert_false(invites_next(*state, now, &n));
 }
 
-static void what_another_one_showed_is_of_no_use(void **state)
+static void a_request_of_another_peer_cannot_be_replayed(void **state)
 {
 	struct peer_id thief = person_id(0x14), newcomer = person_id(0x13);
 	struct invite i = made(0x11, 0x31, 1);
 
 	assert_ok(invite_request_sign(&i, &newcomer, now, &secret));
-	assert_int_equal(invites_knock(*state, &i, &thief, &held, now), INVITES_FORGED);
+	assert_int_equal(invites_add_request(*state, &i, &thief, &held, now), INVITES_FORGED);
 	i.knocks[0].peer = thief;
-	assert_int_equal(invites_knock(*state, &i, &thief, &held, now), INVITES_FORGED);
+	assert_int_equal(invites_add_request(*state, &i, &thief, &held, now), INVITES_FORGED);
 	assert_null(invites_of(*state, &thief, NULL));
 	invite_deinit(&i);
 }
@@ -113,11 +113,11 @@ static void only_members_invite_and_only_to_their_cluster(void **state)
 	assert_null(invites_at(*state, 0));
 }
 
-static void it_ends(void **state)
+static void an_invitation_expires(void **state)
 {
 	struct invite i = made(0x11, 0x31, 2);
 	struct peer_id newcomer = person_id(0x13);
-	struct invites_news n;
+	struct invites_action n;
 
 	assert_int_equal(comes(*state, &i, 0x13), INVITES_TAKEN);
 	now = i.until;
@@ -136,7 +136,7 @@ static void it_ends(void **state)
 	assert_int_equal(comes(*state, &i, 0x13), INVITES_EXPIRED);
 }
 
-static void whoever_is_let_in_uses_it_up_for_good(void **state)
+static void an_approved_request_consumes_a_use_permanently(void **state)
 {
 	struct invite i = made(0x11, 0x31, 1);
 	struct peer_id newcomer = person_id(0x13);
@@ -152,7 +152,7 @@ static void whoever_is_let_in_uses_it_up_for_good(void **state)
 	assert_int_equal(comes(*state, &i, 0x13), INVITES_USED_UP);
 }
 
-static void a_stolen_one_is_seen_and_does_not_crowd_out(void **state)
+static void a_stolen_invitation_is_visible_and_displaces_no_request(void **state)
 {
 	struct invite i = made(0x11, 0x31, 1);
 
@@ -162,15 +162,15 @@ static void a_stolen_one_is_seen_and_does_not_crowd_out(void **state)
 	assert_int_equal(invites_at(*state, 0)->knock_count, 1 + INVITES_EXTRA);
 }
 
-static void a_member_has_room_for_so_many_newcomers_and_no_more(void **state)
+static void the_number_of_requests_is_limited(void **state)
 {
-	for (unsigned n = 0; n <= INVITES_KNOCKS_MAX; n++) {
+	for (unsigned n = 0; n <= INVITES_REQUESTS_MAX; n++) {
 		uint8_t which = (uint8_t)(n / INVITE_USES_MAX);
 		struct invite i = made(0x11, (uint8_t)(0x31 + which), INVITE_USES_MAX);
 
 		secret = person((uint8_t)(0x31 + which));
 		assert_int_equal(comes(*state, &i, (uint8_t)(0x40 + n % INVITE_USES_MAX)),
-			n < INVITES_KNOCKS_MAX ? INVITES_TAKEN : INVITES_CROWDED);
+			n < INVITES_REQUESTS_MAX ? INVITES_TAKEN : INVITES_CROWDED);
 	}
 }
 
@@ -186,13 +186,13 @@ static void a_clock_that_is_off_is_named(void **state)
 				      : wall_add_sec(now, INVITES_CLOCK_SEC + off);
 
 		assert_ok(invite_request_sign(&x, &id, said, &secret));
-		assert_int_equal(invites_knock(*state, &x, &id, &held, now),
+		assert_int_equal(invites_add_request(*state, &x, &id, &held, now),
 			off == -2 || off == 1 ? INVITES_CLOCK : INVITES_TAKEN);
 		invite_deinit(&x);
 	}
 }
 
-static void a_member_that_was_put_out_invites_nobody(void **state)
+static void invitations_of_a_removed_member_are_invalid(void **state)
 {
 	struct invite i = made(0x12, 0x31, 1);
 
@@ -205,16 +205,16 @@ static void a_member_that_was_put_out_invites_nobody(void **state)
 static void tell(struct invites *from, struct invites *to)
 {
 	for (size_t i = 0; invites_at(from, i); i++)
-		invites_hear(to, invites_at(from, i), &held, now);
+		invites_merge(to, invites_at(from, i), &held, now);
 }
 
-static void members_tell_each_other_what_they_know(void **state)
+static void members_exchange_their_invitations(void **state)
 {
 	struct invites *other = invites_new("prod");
 	struct invite i = made(0x11, 0x31, 1);
 	struct peer_id newcomer = person_id(0x13);
 
-	assert_ok(invites_make(*state, &i, now));
+	assert_ok(invites_add(*state, &i, now));
 	assert_int_equal(comes(other, &i, 0x13), INVITES_TAKEN);
 	assert_true(invites_revoke(*state, &i));
 	assert_false(invites_revoke(*state, &i));
@@ -232,47 +232,47 @@ static void members_tell_each_other_what_they_know(void **state)
 	invites_free(other);
 }
 
-static void members_cannot_make_others_up(void **state)
+static void members_cannot_forge_requests(void **state)
 {
 	struct invite i = made(0x13, 0x31, 1);
 	struct peer_id id = person_id(0x14);
-	struct invites_news n;
+	struct invites_action n;
 
-	invites_hear(*state, &i, &held, now); /* no member made it */
+	invites_merge(*state, &i, &held, now); /* no member made it */
 	assert_null(invites_at(*state, 0));
 	i = made(0x11, 0x31, 1);
 	assert_ok(invite_request_sign(&i, &id, now, &secret));
 	i.knocks[0].peer = person_id(0x15);
-	invites_hear(*state, &i, &held, now);
+	invites_merge(*state, &i, &held, now);
 	assert_int_equal(invites_at(*state, 0)->knock_count, 0);
 	assert_true(invites_next(*state, now, &n));
 	assert_int_equal(n.tell, INVITES_FEW); /* who said it has told all others */
 	invite_deinit(&i);
 }
 
-static void a_full_book_forgets_what_is_over_and_nothing_else(void **state)
+static void a_full_table_evicts_only_expired_invitations(void **state)
 {
 	struct invite i, last = {0};
 
 	for (uint8_t n = 0; n < INVITES_MAX; n++) {
 		i = made(0x11, (uint8_t)(0x40 + n), 1);
-		assert_ok(invites_make(*state, &i, now));
+		assert_ok(invites_add(*state, &i, now));
 	}
 	last = made(0x11, 0x31, 1);
-	assert_err(invites_make(*state, &last, now), P2P_ERR_FULL);
+	assert_err(invites_add(*state, &last, now), P2P_ERR_FULL);
 	assert_int_equal(comes(*state, &last, 0x13), INVITES_CROWDED);
 	assert_true(invites_revoke(*state, &i));
-	assert_ok(invites_make(*state, &last, now));
+	assert_ok(invites_add(*state, &last, now));
 	assert_null(invites_at(*state, INVITES_MAX));
 	assert_false(invites_revoke(*state, &i));
 }
 
-static void what_was_stored_is_known_again_in_silence(void **state)
+static void loading_an_invitation_causes_no_action(void **state)
 {
 	struct invites *again = invites_new("prod");
 	struct invite i = made(0x11, 0x31, 1);
 	struct peer_id newcomer = person_id(0x13);
-	struct invites_news n;
+	struct invites_action n;
 
 	assert_int_equal(comes(*state, &i, 0x13), INVITES_TAKEN);
 	invites_load(again, invites_at(*state, 0), now);
@@ -281,7 +281,7 @@ static void what_was_stored_is_known_again_in_silence(void **state)
 	invites_free(again);
 }
 
-static void every_verdict_has_its_word(void **state)
+static void every_verdict_has_a_name(void **state)
 {
 	(void)state;
 	for (unsigned v = 0; v < INVITES_VERDICT_COUNT; v++)
@@ -296,19 +296,19 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(any_member_knows_a_newcomer_by_its_invitation),
-		CASE(what_another_one_showed_is_of_no_use),
+		CASE(a_request_of_another_peer_cannot_be_replayed),
 		CASE(only_members_invite_and_only_to_their_cluster),
-		CASE(it_ends),
-		CASE(whoever_is_let_in_uses_it_up_for_good),
-		CASE(a_stolen_one_is_seen_and_does_not_crowd_out),
-		CASE(a_member_has_room_for_so_many_newcomers_and_no_more),
+		CASE(an_invitation_expires),
+		CASE(an_approved_request_consumes_a_use_permanently),
+		CASE(a_stolen_invitation_is_visible_and_displaces_no_request),
+		CASE(the_number_of_requests_is_limited),
 		CASE(a_clock_that_is_off_is_named),
-		CASE(a_member_that_was_put_out_invites_nobody),
-		CASE(members_tell_each_other_what_they_know),
-		CASE(members_cannot_make_others_up),
-		CASE(a_full_book_forgets_what_is_over_and_nothing_else),
-		CASE(what_was_stored_is_known_again_in_silence),
-		CASE(every_verdict_has_its_word),
+		CASE(invitations_of_a_removed_member_are_invalid),
+		CASE(members_exchange_their_invitations),
+		CASE(members_cannot_forge_requests),
+		CASE(a_full_table_evicts_only_expired_invitations),
+		CASE(loading_an_invitation_causes_no_action),
+		CASE(every_verdict_has_a_name),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

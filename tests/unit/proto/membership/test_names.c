@@ -17,7 +17,7 @@ static struct peer_id peer(uint8_t n)
 	return id;
 }
 
-static void the_first_has_it_until_he_has_left_it_for_30_days(void **state)
+static void the_first_owner_keeps_a_name_for_30_days_after_releasing_it(void **state)
 {
 	struct peer_id a = peer(1), b = peer(2);
 	struct name_owner o, other;
@@ -31,15 +31,15 @@ static void the_first_has_it_until_he_has_left_it_for_30_days(void **state)
 	assert_string_equal(o.name, ""); /* nothing to store */
 	assert_false(names_claim(&n, BYTES_LIT("WEB1"), &b, day, &o));
 	assert_false(names_claim(&n, WEB, &b, wall_add_sec(day, 2 * NAMES_KEPT_SEC), &o));
-	assert_false(names_leave(&n, WEB, &b, day, &o, &other));
-	assert_true(names_leave(&n, WEB, &a, day, &o, &other));
+	assert_false(names_release(&n, WEB, &b, day, &o, &other));
+	assert_true(names_release(&n, WEB, &a, day, &o, &other));
 	assert_false(names_claim(&n, WEB, &b, wall_add_sec(day, NAMES_KEPT_SEC - 1), &o));
 	assert_true(names_claim(&n, WEB, &b, wall_add_sec(day, NAMES_KEPT_SEC), &o));
 	assert_true(peer_id_eq(&o.peer, &b));
 	names_deinit(&n);
 }
 
-static void who_comes_back_to_it_has_it_again(void **state)
+static void the_owner_can_reclaim_a_released_name(void **state)
 {
 	struct peer_id a = peer(1), b = peer(2);
 	struct name_owner o, other;
@@ -47,14 +47,14 @@ static void who_comes_back_to_it_has_it_again(void **state)
 
 	(void)state;
 	assert_true(names_claim(&n, WEB, &a, day, &o));
-	assert_true(names_leave(&n, WEB, &a, day, &o, &other));
+	assert_true(names_release(&n, WEB, &a, day, &o, &other));
 	assert_true(names_claim(&n, WEB, &a, day, &o));
 	assert_true(wall_is_zero(o.left) && peer_id_eq(&o.peer, &a));
 	assert_false(names_claim(&n, WEB, &b, wall_add_sec(day, NAMES_KEPT_SEC), &o));
 	names_deinit(&n);
 }
 
-static void an_accepted_one_is_the_new_ones(void **state)
+static void an_accepted_name_changes_its_owner(void **state)
 {
 	struct peer_id a = peer(1), b = peer(2);
 	struct names n = {0};
@@ -69,7 +69,7 @@ static void an_accepted_one_is_the_new_ones(void **state)
 	names_deinit(&n);
 }
 
-static void who_renames_himself_all_day_keeps_few(void **state)
+static void a_peer_keeps_a_limited_number_of_former_names(void **state)
 {
 	struct peer_id a = peer(1), b = peer(2);
 	struct name_owner o, forgotten;
@@ -78,11 +78,11 @@ static void who_renames_himself_all_day_keeps_few(void **state)
 
 	(void)state;
 	assert_true(names_claim(&n, WEB, &b, day, &o));
-	assert_true(names_leave(&n, WEB, &b, day, &o, &forgotten));
+	assert_true(names_release(&n, WEB, &b, day, &o, &forgotten));
 	for (int i = 0; i <= NAMES_PAST_MAX; i++) {
 		(void)snprintf(name, sizeof(name), "n%d", i);
 		assert_true(names_claim(&n, bytes_str(name), &a, day, &o));
-		assert_true(names_leave(&n, bytes_str(name), &a, wall_add_sec(day, i), &o, &forgotten));
+		assert_true(names_release(&n, bytes_str(name), &a, wall_add_sec(day, i), &o, &forgotten));
 		assert_string_equal(forgotten.name, i < NAMES_PAST_MAX ? "" : "n0");
 	}
 	assert_true(peer_id_is_none(&forgotten.peer));
@@ -92,7 +92,7 @@ static void who_renames_himself_all_day_keeps_few(void **state)
 	names_deinit(&n);
 }
 
-static void what_was_stored_counts_until_it_is_over(void **state)
+static void a_stored_name_counts_until_it_expires(void **state)
 {
 	struct name_owner o = {.name = "web1", .peer = peer(1), .left = day}, got;
 	struct names n = {0};
@@ -108,11 +108,11 @@ static void what_was_stored_counts_until_it_is_over(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_first_has_it_until_he_has_left_it_for_30_days),
-		cmocka_unit_test(who_comes_back_to_it_has_it_again),
-		cmocka_unit_test(an_accepted_one_is_the_new_ones),
-		cmocka_unit_test(who_renames_himself_all_day_keeps_few),
-		cmocka_unit_test(what_was_stored_counts_until_it_is_over),
+		cmocka_unit_test(the_first_owner_keeps_a_name_for_30_days_after_releasing_it),
+		cmocka_unit_test(the_owner_can_reclaim_a_released_name),
+		cmocka_unit_test(an_accepted_name_changes_its_owner),
+		cmocka_unit_test(a_peer_keeps_a_limited_number_of_former_names),
+		cmocka_unit_test(a_stored_name_counts_until_it_expires),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -48,7 +48,7 @@ static void lists_end(struct lists *l)
 	snapshot_deinit(&l->bob);
 }
 
-static void who_held_the_one_that_lost_says_so_and_shows_it(void **state)
+static void a_node_that_applied_a_lost_change_reports_and_forwards_it(void **state)
 {
 	struct lists l = lists();
 	struct rig r;
@@ -71,7 +71,7 @@ static void who_held_the_one_that_lost_says_so_and_shows_it(void **state)
 	lists_end(&l);
 }
 
-static void who_meets_it_later_says_so_once(void **state)
+static void a_lost_change_received_later_is_reported_once(void **state)
 {
 	struct lists l = lists();
 	struct snapshot forged = l.ann;
@@ -97,7 +97,7 @@ static void who_meets_it_later_says_so_once(void **state)
 	lists_end(&l);
 }
 
-static void nothing_is_lost_when_both_wanted_the_same(void **state)
+static void identical_changes_are_not_lost(void **state)
 {
 	struct lists l = lists();
 	struct snapshot same = made_from(&l.base, "2026-06-01T12:33:00Z", 4), next = made_from(&l.ann, "2026-06-01T12:34:00Z", 2);
@@ -122,7 +122,7 @@ static void nothing_is_lost_when_both_wanted_the_same(void **state)
 	lists_end(&l);
 }
 
-static void a_list_keeps_the_chain_that_it_is_met_with(void **state)
+static void a_snapshot_adopts_a_chain_received_later(void **state)
 {
 	struct snapshot poor = snapshot_of("2026-06-01T12:30:00Z", 3), rich = made_from(NULL, "2026-06-01T12:30:00Z", 3);
 	struct snapshot forged = rich;
@@ -157,10 +157,10 @@ static void a_list_keeps_the_chain_that_it_is_met_with(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(who_held_the_one_that_lost_says_so_and_shows_it),
-		cmocka_unit_test(who_meets_it_later_says_so_once),
-		cmocka_unit_test(nothing_is_lost_when_both_wanted_the_same),
-		cmocka_unit_test(a_list_keeps_the_chain_that_it_is_met_with),
+		cmocka_unit_test(a_node_that_applied_a_lost_change_reports_and_forwards_it),
+		cmocka_unit_test(a_lost_change_received_later_is_reported_once),
+		cmocka_unit_test(identical_changes_are_not_lost),
+		cmocka_unit_test(a_snapshot_adopts_a_chain_received_later),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/diagnose/story.h"
+#include "proto/diagnose/timeline_merge.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +18,7 @@
 
 /* An event in its node's order. */
 struct line {
-	struct story_event *ev;
+	struct timeline_event *ev;
 	size_t run;
 	int64_t us;   /* corrected */
 	int64_t within_us;
@@ -34,8 +34,8 @@ struct run {
 	bool is_newest;
 };
 
-struct story {
-	const struct story_node *nodes;
+struct merge {
+	const struct timeline_node *nodes;
 	struct line *lines; /* by node, then as written */
 	struct run *runs;   /* by node, oldest first */
 	size_t count, run_count;
@@ -63,7 +63,7 @@ static bool is_presence(const struct line *l, const char *what)
 	return l->ev->e.kind == HISTORY_PRESENCE && is_same(l->ev->e.what, what);
 }
 
-const char *story_jump_text(int64_t us, char *to)
+const char *timeline_format_jump(int64_t us, char *to)
 {
 	(void)snprintf(to, 32, "%+.3f s", (double)us / US_PER_SEC);
 	return to;
@@ -92,7 +92,7 @@ static bool led_to(const struct line *p, const struct line *s)
 	return is_presence(p, "up") && is_same(e->reason, "quorum");
 }
 
-static void put_causes_first(struct story *s, size_t first, size_t end)
+static void put_causes_first(struct merge *s, size_t first, size_t end)
 {
 	for (size_t i = first; i < end; i++) {
 		struct line state = s->lines[i];
@@ -120,7 +120,7 @@ static int by_era(const void *a, const void *b)
 }
 
 /* The numbered line that was dated nearest to this one. */
-static const struct line *neighbour(const struct story *s, size_t first, size_t end, const struct line *of)
+static const struct line *nearest_numbered(const struct merge *s, size_t first, size_t end, const struct line *of)
 {
 	const struct line *best = of;
 	int64_t nearest = INT64_MAX;
@@ -138,7 +138,7 @@ static const struct line *neighbour(const struct story *s, size_t first, size_t 
 
 /* A clock that was set back says the same times twice. Which is meant, the numbers of lines tell, and what
  * has none is of the same time as its neighbour. */
-static void part_eras(struct story *s, size_t first, size_t end)
+static void split_eras(struct merge *s, size_t first, size_t end)
 {
 	size_t jumps = 0;
 
@@ -153,25 +153,25 @@ static void part_eras(struct story *s, size_t first, size_t end)
 	}
 	for (size_t i = first; i < end && jumps; i++)
 		if (!s->lines[i].ev->e.seq)
-			s->lines[i].era = neighbour(s, first, end, &s->lines[i])->era;
+			s->lines[i].era = nearest_numbered(s, first, end, &s->lines[i])->era;
 	if (jumps)
 		qsort(&s->lines[first], end - first, sizeof(*s->lines), by_era);
 }
 
 /* From the newest event back, because it is now that the clocks were compared. */
-static void date_lines(struct story *s, size_t first, size_t end)
+static void correct_times(struct merge *s, size_t first, size_t end)
 {
-	const struct story_node *n = &s->nodes[s->lines[first].ev->node];
+	const struct timeline_node *n = &s->nodes[s->lines[first].ev->node];
 	int64_t behind = -n->ahead_us;
 
 	for (size_t i = end; i-- > first;) {
 		s->lines[i].us = us_of(s->lines[i].ev->e.at) + behind;
-		s->lines[i].within_us = n->is_compared ? n->within_us : STORY_GUESS_US;
+		s->lines[i].within_us = n->is_compared ? n->within_us : TIMELINE_ASSUMED_ERROR_US;
 		behind += jump_of(&s->lines[i]);
 	}
 }
 
-static void add_runs(struct story *s, size_t first, size_t end)
+static void add_runs(struct merge *s, size_t first, size_t end)
 {
 	const size_t node = s->lines[first].ev->node;
 
@@ -193,15 +193,15 @@ static int by_node(const void *a, const void *b)
 	return (x->ev > y->ev) - (x->ev < y->ev);
 }
 
-static void line_up(struct story *s)
+static void sort_by_node(struct merge *s)
 {
 	qsort(s->lines, s->count, sizeof(*s->lines), by_node);
 	for (size_t first = 0, end; first < s->count; first = end) {
 		end = first + 1;
 		while (end < s->count && s->lines[end].ev->node == s->lines[first].ev->node)
 			end++;
-		part_eras(s, first, end);
-		date_lines(s, first, end);
+		split_eras(s, first, end);
+		correct_times(s, first, end);
 		put_causes_first(s, first, end);
 		add_runs(s, first, end);
 	}
@@ -209,12 +209,12 @@ static void line_up(struct story *s)
 
 /* ---- what led to what ---- */
 
-static int64_t doubt(const struct line *a, const struct line *b)
+static int64_t uncertainty_us(const struct line *a, const struct line *b)
 {
 	return a->within_us + b->within_us;
 }
 
-static bool is_list(const struct line *l, bool published)
+static bool is_snapshot(const struct line *l, bool published)
 {
 	const struct history_event *e = &l->ev->e;
 
@@ -223,14 +223,14 @@ static bool is_list(const struct line *l, bool published)
 }
 
 /* Could `c`, of another node, have led to `e`? */
-static bool could_lead(const struct story *s, const struct line *c, const struct line *e)
+static bool could_cause(const struct merge *s, const struct line *c, const struct line *e)
 {
 	const struct peer_id *who = &s->nodes[c->ev->node].id;
 
 	if (c->ev->node == e->ev->node)
 		return false;
-	if (is_list(e, false))
-		return is_list(c, true) && is_same(c->ev->e.hash, e->ev->e.hash);
+	if (is_snapshot(e, false))
+		return is_snapshot(c, true) && is_same(c->ev->e.hash, e->ev->e.hash);
 	if (is_presence(e, "down"))
 		return is_presence(c, "stopped") && peer_id_eq(who, &e->ev->e.peer) &&
 		       is_same(e->ev->e.reason, "remote_close");
@@ -244,22 +244,22 @@ static bool could_lead(const struct story *s, const struct line *c, const struct
 
 static bool is_cause(const struct line *l)
 {
-	return is_list(l, true) || is_presence(l, "stopped") || is_presence(l, "started") ||
+	return is_snapshot(l, true) || is_presence(l, "stopped") || is_presence(l, "started") ||
 	       is_presence(l, "lease_lost") || is_presence(l, "lease_given");
 }
 
 /* A list is known by its hash, whenever it came. Of all else the last one before it is meant, or one that is
  * later by no more than the clocks may be wrong. */
-static bool is_better(const struct story *s, const struct line *c, const struct line *e, size_t than)
+static bool is_better(const struct merge *s, const struct line *c, const struct line *e, size_t than)
 {
 	int64_t before = e->us - c->us;
 
-	if (is_list(e, false))
+	if (is_snapshot(e, false))
 		return than == NONE;
-	return before <= LINKED_US && before >= -doubt(c, e) && (than == NONE || c->us > s->lines[than].us);
+	return before <= LINKED_US && before >= -uncertainty_us(c, e) && (than == NONE || c->us > s->lines[than].us);
 }
 
-static void find_causes(struct story *s)
+static void find_causes(struct merge *s)
 {
 	size_t *causes = xcalloc(s->count + 1, sizeof(*causes)), n = 0;
 
@@ -271,7 +271,7 @@ static void find_causes(struct story *s)
 
 		e->cause = NONE;
 		for (size_t k = 0; k < n; k++)
-			if (could_lead(s, &s->lines[causes[k]], e) &&
+			if (could_cause(s, &s->lines[causes[k]], e) &&
 				is_better(s, &s->lines[causes[k]], e, e->cause))
 				e->cause = causes[k];
 	}
@@ -281,13 +281,13 @@ static void find_causes(struct story *s)
 /* ---- clocks that nobody compared ---- */
 
 /* How freely its clock may be thought to have been another one: not at all since it was compared. */
-static unsigned freedom(const struct story *s, const struct run *r)
+static unsigned adjustability(const struct merge *s, const struct run *r)
 {
 	return !s->nodes[r->node].is_compared ? 2 : r->is_newest ? 0 : 1;
 }
 
 /* A node's clock went on before the run, too; and after it, where nobody compared it. */
-static void move_run(struct story *s, size_t run, int64_t us)
+static void shift_run(struct merge *s, size_t run, int64_t us)
 {
 	const size_t node = s->runs[run].node;
 	const bool all = !s->nodes[node].is_compared;
@@ -299,28 +299,28 @@ static void move_run(struct story *s, size_t run, int64_t us)
 			continue;
 		for (size_t i = x->first; i < x->end; i++) {
 			s->lines[i].us += us;
-			if (s->lines[i].within_us < STORY_GUESS_US)
-				s->lines[i].within_us = STORY_GUESS_US;
+			if (s->lines[i].within_us < TIMELINE_ASSUMED_ERROR_US)
+				s->lines[i].within_us = TIMELINE_ASSUMED_ERROR_US;
 		}
 	}
 }
 
 /* Moves whole runs so that no list is taken before it was published. */
-static void settle_clocks(struct story *s)
+static void reconcile_clocks(struct merge *s)
 {
 	for (size_t round = 0, moved = 1; moved && round < s->run_count; round++) {
 		moved = 0;
 		for (size_t i = 0; i < s->count; i++) {
 			const struct line *e = &s->lines[i], *c = e->cause == NONE ? e : &s->lines[e->cause];
 			int64_t early = c->us - e->us;
-			unsigned free_c = freedom(s, &s->runs[c->run]), free_e = freedom(s, &s->runs[e->run]);
+			unsigned free_c = adjustability(s, &s->runs[c->run]), free_e = adjustability(s, &s->runs[e->run]);
 
-			if (early <= doubt(c, e) || !(free_c | free_e))
+			if (early <= uncertainty_us(c, e) || !(free_c | free_e))
 				continue;
 			if (free_e >= free_c)
-				move_run(s, e->run, early);
+				shift_run(s, e->run, early);
 			else
-				move_run(s, c->run, -early);
+				shift_run(s, c->run, -early);
 			moved = 1;
 		}
 	}
@@ -329,7 +329,7 @@ static void settle_clocks(struct story *s)
 /* ---- one order ---- */
 
 /* What follows is at the same instant at the earliest, and behind it there. */
-static bool follow(struct line *l, const struct line *before, size_t step)
+static bool place_after(struct line *l, const struct line *before, size_t step)
 {
 	if (l->us > before->us || (l->us == before->us && l->rank >= before->rank + step))
 		return false;
@@ -339,7 +339,7 @@ static bool follow(struct line *l, const struct line *before, size_t step)
 }
 
 /* Within what the clocks leave open, effects come after their causes and each node's events in its order. */
-static void settle_order(struct story *s)
+static void enforce_order(struct merge *s)
 {
 	bool moved = true;
 
@@ -349,10 +349,10 @@ static void settle_order(struct story *s)
 			struct line *l = &s->lines[i];
 			const struct line *c = l->cause == NONE ? NULL : &s->lines[l->cause];
 
-			if (c && c->us - l->us <= doubt(c, l))
-				moved |= follow(l, c, 1);
+			if (c && c->us - l->us <= uncertainty_us(c, l))
+				moved |= place_after(l, c, 1);
 			if (i > 0 && s->lines[i - 1].run == l->run && s->lines[i - 1].us - l->us <= TOGETHER_US)
-				moved |= follow(l, &s->lines[i - 1], 0);
+				moved |= place_after(l, &s->lines[i - 1], 0);
 		}
 	}
 }
@@ -368,10 +368,10 @@ static int by_time(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-static void write_down(struct story *s, struct story_event *events)
+static void write_result(struct merge *s, struct timeline_event *events)
 {
 	struct line **order = xcalloc(s->count, sizeof(struct line *));
-	struct story_event *told = xcalloc(s->count, sizeof(*told));
+	struct timeline_event *sorted = xcalloc(s->count, sizeof(*sorted));
 
 	for (size_t i = 0; i < s->count; i++)
 		order[i] = &s->lines[i];
@@ -379,21 +379,21 @@ static void write_down(struct story *s, struct story_event *events)
 	for (size_t i = 0; i < s->count; i++) {
 		const struct line *l = order[i], *above = i > 0 ? order[i - 1] : NULL;
 
-		told[i] = *l->ev;
-		told[i].at = wall_of(l->us);
-		told[i].within_us = l->within_us;
-		told[i].is_unsure = above && above->ev->node != l->ev->node &&
+		sorted[i] = *l->ev;
+		sorted[i].at = wall_of(l->us);
+		sorted[i].within_us = l->within_us;
+		sorted[i].is_unsure = above && above->ev->node != l->ev->node &&
 				    (l->cause == NONE || &s->lines[l->cause] != above) &&
-				    l->us - above->us < doubt(above, l);
+				    l->us - above->us < uncertainty_us(above, l);
 	}
-	memcpy(events, told, s->count * sizeof(*told));
-	free(told);
+	memcpy(events, sorted, s->count * sizeof(*sorted));
+	free(sorted);
 	free(order);
 }
 
-void story_tell(const struct story_node *nodes, size_t node_count, struct story_event *events, size_t count)
+void timeline_merge(const struct timeline_node *nodes, size_t node_count, struct timeline_event *events, size_t count)
 {
-	struct story s = {.nodes = nodes, .count = count};
+	struct merge s = {.nodes = nodes, .count = count};
 
 	if (count == 0 || node_count == 0)
 		return;
@@ -401,12 +401,12 @@ void story_tell(const struct story_node *nodes, size_t node_count, struct story_
 	s.runs = xcalloc(count, sizeof(*s.runs));
 	for (size_t i = 0; i < count; i++)
 		s.lines[i].ev = &events[i];
-	line_up(&s);
+	sort_by_node(&s);
 	find_causes(&s);
-	settle_clocks(&s);
+	reconcile_clocks(&s);
 	find_causes(&s); /* again: with better clocks more can be told */
-	settle_order(&s);
-	write_down(&s, events);
+	enforce_order(&s);
+	write_result(&s, events);
 	free(s.lines);
 	free(s.runs);
 }
@@ -444,9 +444,9 @@ static bool is_reversal(const struct history_event *a, const struct history_even
 							 (is_same(a->what, "down") && is_same(b->what, "up")));
 }
 
-static size_t find_first(const struct story_event *events, size_t at)
+static size_t find_first(const struct timeline_event *events, size_t at)
 {
-	const struct story_event *e = &events[at];
+	const struct timeline_event *e = &events[at];
 	size_t first = at;
 
 	for (size_t i = at; i-- > 0;) {
@@ -465,7 +465,7 @@ static size_t find_first(const struct story_event *events, size_t at)
 	return first;
 }
 
-void story_find_repeats(struct story_event *events, size_t count)
+void timeline_find_repeats(struct timeline_event *events, size_t count)
 {
 	for (size_t i = 0; i < count; i++)
 		events[i].first = find_first(events, i);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* turns.c: who is asked for a sign of life next, and when (what follows from it is in probe.c). */
+/* probe_schedule.c: who is asked for a sign of life next, and when (what follows from it is in probe.c). */
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
@@ -13,7 +13,7 @@
 /* Where all are asked within seconds it is the one that was not heard of for longest. Of many it is any
  * that was not heard of in this turn: a heartbeat comes to all at once, and all would come to its sender
  * last. Answers how many there are to choose from, and number `skip` of them. */
-static size_t unheard(const struct core *c, mono_t now, size_t skip, struct link **ret)
+static size_t pick_quiet(const struct core *c, mono_t now, size_t skip, struct link **ret)
 {
 	bool any = c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS;
 	size_t n = 0;
@@ -32,9 +32,9 @@ static size_t unheard(const struct core *c, mono_t now, size_t skip, struct link
 }
 
 /* Are there enough that once a second will do, if all keep to an order? */
-static bool takes_turns(const struct core *c)
+static bool uses_rotation(const struct core *c)
 {
-	return c->configured && (c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS || c->untold_count > FEW_LINKS);
+	return c->configured && (c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS || c->quic_count > FEW_LINKS);
 }
 
 /* The next but so many in the list, and that grows by one with each second of a clock that all have. Where a clock is
@@ -45,7 +45,7 @@ struct link *probe_in_turn(const struct core *c, size_t nth, size_t of, wall_t w
 	const struct peer *p;
 	size_t others, step;
 
-	if (!takes_turns(c))
+	if (!uses_rotation(c))
 		return NULL;
 	others = s->member_count - 1;
 	step = 1 + ((size_t)(wall.sec % (int64_t)others) + nth * others / of) % others;
@@ -53,7 +53,7 @@ struct link *probe_in_turn(const struct core *c, size_t nth, size_t of, wall_t w
 	return p && link_is_member(p->link) ? p->link : NULL;
 }
 
-static void ask_one(struct core *c, wall_t wall, mono_t now)
+static void probe_one(struct core *c, wall_t wall, mono_t now)
 {
 	struct link *l = probe_in_turn(c, 0, 1, wall);
 	size_t n;
@@ -62,9 +62,9 @@ static void ask_one(struct core *c, wall_t wall, mono_t now)
 		probe_ask(c, l, now);
 		return;
 	}
-	n = unheard(c, now, 0, &l);
+	n = pick_quiet(c, now, 0, &l);
 	if (n > 1)
-		(void)unheard(c, now, rng_below(c->rng, n), &l);
+		(void)pick_quiet(c, now, rng_below(c->rng, n), &l);
 	if (n > 0)
 		probe_ask(c, l, now);
 }
@@ -84,12 +84,12 @@ static int64_t phase_ns(const struct core *c)
 
 void probe_next(struct core *c, wall_t wall, mono_t now)
 {
-	int64_t turn_ms = c->untold_count == 0 ? PROBE_MS : c->untold_count == FEW_LINKS ? PROBE_FEW_MS : PROBE_FEWEST_MS;
+	int64_t turn_ms = c->quic_count == 0 ? PROBE_MS : c->quic_count == FEW_LINKS ? PROBE_FEW_MS : PROBE_FEWEST_MS;
 
-	if (takes_turns(c)) /* once in each second, at a moment of our own */
+	if (uses_rotation(c)) /* once in each second, at a moment of our own */
 		core_arm(c, TIMER_PROBE, mono_add_ns(now, NS_PER_SEC + phase_ns(c) - wall.nsec));
 	else
 		core_arm(c, TIMER_PROBE, mono_add_ms(now, rng_jitter(c->rng, turn_ms, 10)));
-	ask_one(c, wall, now);
+	probe_one(c, wall, now);
 	poke_some(c, POKES, wall);
 }

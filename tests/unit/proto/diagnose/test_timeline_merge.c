@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "proto/diagnose/story.h"
+#include "proto/diagnose/timeline_merge.h"
 
 #include <string.h>
 
@@ -11,8 +11,8 @@
 
 /* What several nodes wrote down; times in milliseconds of their own clocks. */
 struct tale {
-	struct story_node nodes[3];
-	struct story_event events[EVENTS];
+	struct timeline_node nodes[3];
+	struct timeline_event events[EVENTS];
 	size_t count;
 };
 
@@ -20,14 +20,14 @@ static void begin(struct tale *t)
 {
 	memset(t, 0, sizeof(*t));
 	for (uint8_t i = 0; i < 3; i++)
-		t->nodes[i] = (struct story_node){.id = person_id(i), .is_compared = true, .within_us = 1000};
+		t->nodes[i] = (struct timeline_node){.id = person_id(i), .is_compared = true, .within_us = 1000};
 }
 
 static struct history_event *wrote(struct tale *t, size_t node, int64_t ms, const char *item)
 {
-	struct story_event *x = &t->events[t->count++];
+	struct timeline_event *x = &t->events[t->count++];
 
-	*x = (struct story_event){.node = node, .item = item};
+	*x = (struct timeline_event){.node = node, .item = item};
 	x->e.at = wall_add_ns(at("2026-02-21T02:00:00Z"), ms * NS_PER_MS);
 	x->e.rtt_ms = -1;
 	return &x->e;
@@ -67,7 +67,7 @@ static void assert_told(struct tale *t, const char *order)
 {
 	char got[512] = "";
 
-	story_tell(t->nodes, 3, t->events, t->count);
+	timeline_merge(t->nodes, 3, t->events, t->count);
 	for (size_t i = 0; i < t->count; i++)
 		snprintf(got + strlen(got), sizeof(got) - strlen(got), "%s%s%s", i ? " " : "",
 			t->events[i].is_unsure ? "~" : "", (const char *)t->events[i].item);
@@ -110,7 +110,7 @@ static void the_state_follows_what_led_to_it(void **state)
 	assert_told(&t, "up down degraded healthy up");
 }
 
-static void who_stops_is_lost_afterwards(void **state)
+static void a_stop_precedes_the_loss_of_the_member(void **state)
 {
 	struct tale t;
 
@@ -139,7 +139,7 @@ static void what_only_looks_like_a_cause_moves_nothing(void **state)
 	assert_int_equal(told_ms(&t, 0), 1000);
 }
 
-static void a_list_tells_of_a_clock_that_nobody_compared(void **state)
+static void a_snapshot_corrects_an_unmeasured_clock(void **state)
 {
 	struct tale t;
 
@@ -153,10 +153,10 @@ static void a_list_tells_of_a_clock_that_nobody_compared(void **state)
 	presence(&t, 1, 14000, "stopped", 1, "");
 	assert_told(&t, "started ~local push ~up stopped");
 	assert_int_equal(told_ms(&t, 4), 104000);
-	assert_int_equal(t.events[4].within_us, STORY_GUESS_US);
+	assert_int_equal(t.events[4].within_us, TIMELINE_ASSUMED_ERROR_US);
 }
 
-static void before_a_start_a_clock_may_have_been_another(void **state)
+static void a_clock_may_differ_before_a_restart(void **state)
 {
 	struct tale t;
 
@@ -178,8 +178,8 @@ static void a_clock_that_was_set_is_followed_back(void **state)
 
 	(void)state;
 	begin(&t);
-	assert_string_equal(story_jump_text(60 * SEC, ahead), "+60.000 s");
-	assert_string_equal(story_jump_text(-SEC / 2, back), "-0.500 s");
+	assert_string_equal(timeline_format_jump(60 * SEC, ahead), "+60.000 s");
+	assert_string_equal(timeline_format_jump(-SEC / 2, back), "-0.500 s");
 	presence(&t, 0, 12000, "up", 2, "handshake");
 	presence(&t, 1, -49000, "down", 2, "silence"); /* at 11,000 */
 	presence(&t, 1, 13000, "clock_jump", 1, ahead);
@@ -201,7 +201,7 @@ static void a_clock_that_was_set_is_followed_back(void **state)
 	assert_int_equal(told_ms(&t, 3), 13400);
 }
 
-static void only_the_same_thing_is_a_cause(void **state)
+static void a_cause_must_have_the_same_subject(void **state)
 {
 	struct tale t;
 
@@ -221,7 +221,7 @@ static void only_the_same_thing_is_a_cause(void **state)
 	assert_told(&t, "lease_taken ~lease_lost up ~started push ~local down ~stopped");
 }
 
-static void of_several_causes_the_last_one_before_is_meant(void **state)
+static void the_latest_preceding_cause_is_chosen(void **state)
 {
 	struct tale t;
 
@@ -257,7 +257,7 @@ static void what_is_written_together_stays_together(void **state)
 	assert_int_equal(told_ms(&t, 12), 1003);
 }
 
-static void of_two_clocks_that_nobody_compared_the_later_event_moves(void **state)
+static void with_two_unmeasured_clocks_the_effect_moves(void **state)
 {
 	struct tale t;
 
@@ -278,7 +278,7 @@ static void of_two_clocks_that_nobody_compared_the_later_event_moves(void **stat
 	assert_int_equal(wall_cmp(t.events[0].at, at("1970-01-01T00:00:00.25Z")), 0);
 }
 
-static void nonsense_harms_nobody(void **state)
+static void invalid_events_are_tolerated(void **state)
 {
 	struct tale t;
 
@@ -292,18 +292,18 @@ static void nonsense_harms_nobody(void **state)
 	t.events[1].e.at = WALL_ZERO;
 	state_became(&t, 1, 0, "degraded", NULL);
 	list(&t, 2, 0, "push");
-	story_tell(t.nodes, 3, t.events, t.count);
+	timeline_merge(t.nodes, 3, t.events, t.count);
 	for (size_t i = 0; i < t.count; i++)
 		assert_true(t.events[i].at.sec >= 0 && t.events[i].at.sec <= at("9999-12-31T23:59:59Z").sec);
-	story_tell(t.nodes, 3, t.events, 0);
+	timeline_merge(t.nodes, 3, t.events, 0);
 }
 
 static void assert_firsts(struct tale *t, const char *wanted)
 {
 	char firsts[EVENTS + 1] = "";
 
-	story_tell(t->nodes, 3, t->events, t->count);
-	story_find_repeats(t->events, t->count);
+	timeline_merge(t->nodes, 3, t->events, t->count);
+	timeline_find_repeats(t->events, t->count);
 	for (size_t i = 0; i < t->count; i++)
 		firsts[i] = (char)('0' + t->events[i].first);
 	assert_string_equal(firsts, wanted);
@@ -357,16 +357,16 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_clock_that_is_ahead_is_corrected),
 		cmocka_unit_test(the_state_follows_what_led_to_it),
-		cmocka_unit_test(who_stops_is_lost_afterwards),
+		cmocka_unit_test(a_stop_precedes_the_loss_of_the_member),
 		cmocka_unit_test(what_only_looks_like_a_cause_moves_nothing),
-		cmocka_unit_test(a_list_tells_of_a_clock_that_nobody_compared),
-		cmocka_unit_test(before_a_start_a_clock_may_have_been_another),
+		cmocka_unit_test(a_snapshot_corrects_an_unmeasured_clock),
+		cmocka_unit_test(a_clock_may_differ_before_a_restart),
 		cmocka_unit_test(a_clock_that_was_set_is_followed_back),
-		cmocka_unit_test(only_the_same_thing_is_a_cause),
-		cmocka_unit_test(of_several_causes_the_last_one_before_is_meant),
+		cmocka_unit_test(a_cause_must_have_the_same_subject),
+		cmocka_unit_test(the_latest_preceding_cause_is_chosen),
 		cmocka_unit_test(what_is_written_together_stays_together),
-		cmocka_unit_test(of_two_clocks_that_nobody_compared_the_later_event_moves),
-		cmocka_unit_test(nonsense_harms_nobody),
+		cmocka_unit_test(with_two_unmeasured_clocks_the_effect_moves),
+		cmocka_unit_test(invalid_events_are_tolerated),
 		cmocka_unit_test(records_of_one_event_point_to_the_first),
 		cmocka_unit_test(a_failover_is_identified_by_its_name_and_token),
 		cmocka_unit_test(a_second_loss_is_another_event),

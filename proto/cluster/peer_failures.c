@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* signs.c: records closed connections and failed dials in a peer's failure history (proto/mesh/failures.h). */
+/* peer_failures.c: records closed connections and failed dials in a peer's failure history (proto/mesh/failures.h). */
 #include "proto/cluster/core_parts.h"
 
 #define LARGE_SNAPSHOT_BYTES 1100 /* a smaller snapshot fits into a packet that passes every path */
@@ -19,14 +19,14 @@ static bool lost_snapshot(const struct core *c, const struct link *l, enum alive
 	return ended_late && l->side == CONN_LISTENER && !l->has_stamp && l->peer->failures.lost_snapshots > 0;
 }
 
-void signs_conn_over(const struct core *c, struct peer *p, const struct link *l, enum alive_loss loss, mono_t now)
+void peer_note_close(const struct core *c, struct peer *p, const struct link *l, enum alive_loss loss, mono_t now)
 {
 	if (loss != LOSS_OURS)
 		failures_note_close(&p->failures, p->down_reason, loss == LOSS_SILENCE, lost_snapshot(c, l, loss, now),
 			now);
 }
 
-void signs_dial_over(struct peer *p, mono_t now)
+void peer_note_failed_dial(struct peer *p, mono_t now)
 {
 	const struct addr *example;
 

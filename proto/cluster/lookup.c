@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* seek.c: members that are not where they were: whoever is there is asked, again and again, until
+/* lookup.c: members that are not where they were: whoever is there is asked, again and again, until
  * each is found or has gone (docs/p2pos.md; R-36, R-38).
  *
  * An address that is known need not be one that works. So a member counts as lost when every address
@@ -12,8 +12,8 @@
 #define WAIT_MS        1000
 #define WAIT_MS_LARGE  30000
 #define WAIT_MS_MAX    600000
-#define IN_VAIN_ONE_IN 10
-#define ASKED_AT_ONCE  2
+#define RETRY_ONE_IN 10
+#define FANOUT  2
 #define BURST          8     /* losses and conns in a row that make it quick again … */
 #define EACH_MS        10000 /* … then one in this time: somebody may come and go for ever */
 #define PORTS_MAX      4     /* tried at the IP of a hint */
@@ -30,7 +30,7 @@ static bool is_lost(const struct peer *p)
 	return is_missing(p) && !addrs_has_hope(&p->addrs);
 }
 
-static bool is_one(const struct core *c, bool (*what)(const struct peer *p))
+static bool any_peer(const struct core *c, bool (*what)(const struct peer *p))
 {
 	for (const struct peer *p = c->configured ? c->peers : NULL; p; p = p->hh.next)
 		if (what(p))
@@ -38,7 +38,7 @@ static bool is_one(const struct core *c, bool (*what)(const struct peer *p))
 	return false;
 }
 
-void seek_soon(struct core *c, mono_t now)
+void lookup_schedule(struct core *c, mono_t now)
 {
 	const struct timer *t = &c->global[TIMER_PEERS];
 	int64_t wait;
@@ -53,48 +53,48 @@ void seek_soon(struct core *c, mono_t now)
 
 /* Have records been asked for in vain for so long that dearer ways are taken? Of many neighbours one is hardly missed, and
  * where all start at once the records of all are late. */
-static bool has_asked_in_vain(const struct core *c, mono_t now)
+static bool should_escalate(const struct core *c, mono_t now)
 {
-	bool can_wait = (!core_is_mesh(c) || probe_is_starved(c, now)) && c->class_count[CORE_MEMBER] > 0;
+	bool can_wait = (!core_is_mesh(c) || probe_is_overloaded(c, now)) && c->class_count[CORE_MEMBER] > 0;
 
 	return c->peers_wait_ms > (can_wait ? WAIT_MS_LARGE : WAIT_MS);
 }
 
-static void ask(struct core *c, struct link *l, mono_t now)
+static void query_member(struct core *c, struct link *l, mono_t now)
 {
-	l->sought_at = now;
+	l->lookup_at = now;
 	if (l->speaks & CORE_SPEAKS_PEERS)
 		link_want(c, l, WANT_PEERS);
 	/* A record is better than a rumour, and less to read. */
 	if ((l->speaks & CORE_SPEAKS_STATUS) &&
-		(!(l->speaks & CORE_SPEAKS_PEERS) || has_asked_in_vain(c, now)))
+		(!(l->speaks & CORE_SPEAKS_PEERS) || should_escalate(c, now)))
 		link_want(c, l, WANT_STATUS);
 }
 
-void seek_by(struct core *c, struct link *l, mono_t now)
+void lookup_note_conn(struct core *c, struct link *l, mono_t now)
 {
-	if (!is_one(c, is_missing))
+	if (!any_peer(c, is_missing))
 		return;
-	if (is_one(c, is_lost) && bucket_take(&c->peers_rate, BURST, EACH_MS, now))
-		ask(c, l, now);
-	seek_soon(c, now);
+	if (any_peer(c, is_lost) && bucket_take(&c->peers_rate, BURST, EACH_MS, now))
+		query_member(c, l, now);
+	lookup_schedule(c, now);
 }
 
-void seek_records(struct core *c, struct link *l, mono_t now)
+void lookup_prefetch(struct core *c, struct link *l, mono_t now)
 {
 	size_t lacked = 0;
 
-	if (core_is_mesh(c) || core_is_gathering(c, now) || !(l->speaks & CORE_SPEAKS_PEERS))
+	if (core_is_mesh(c) || core_is_forming(c, now) || !(l->speaks & CORE_SPEAKS_PEERS))
 		return;
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		lacked += p->online && !p->is_self && p->record.len == 0;
 	/* Some may have none: when asking has not helped it is done less often. */
-	if (lacked > 0 && (lacked != c->records_lacked || rng_below(c->rng, IN_VAIN_ONE_IN) == 0))
+	if (lacked > 0 && (lacked != c->records_lacked || rng_below(c->rng, RETRY_ONE_IN) == 0))
 		link_want(c, l, WANT_PEERS);
 	c->records_lacked = lacked;
 }
 
-static struct link *longest_not_asked(const struct core *c, mono_t now)
+static struct link *pick_member(const struct core *c, mono_t now)
 {
 	struct link *best = NULL;
 
@@ -103,21 +103,21 @@ static struct link *longest_not_asked(const struct core *c, mono_t now)
 
 		if (!(l->speaks & (CORE_SPEAKS_PEERS | CORE_SPEAKS_STATUS)) || l->peer->link != l)
 			continue;
-		if (!best || mono_before(l->sought_at, best->sought_at))
+		if (!best || mono_before(l->lookup_at, best->lookup_at))
 			best = l;
 	}
-	return best && mono_before(best->sought_at, now) ? best : NULL;
+	return best && mono_before(best->lookup_at, now) ? best : NULL;
 }
 
 /* Two each time, in turn. */
-static void look_further(struct core *c)
+static void request_dht_lookups(struct core *c)
 {
 	size_t lost = 0, told = 0, skip;
 
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		lost += is_lost(p);
-	skip = lost > ASKED_AT_ONCE ? rng_below(c->rng, lost - ASKED_AT_ONCE + 1) : 0;
-	for (const struct peer *p = c->peers; p && told < ASKED_AT_ONCE; p = p->hh.next) {
+	skip = lost > FANOUT ? rng_below(c->rng, lost - FANOUT + 1) : 0;
+	for (const struct peer *p = c->peers; p && told < FANOUT; p = p->hh.next) {
 		if (!is_lost(p) || skip-- > 0)
 			continue;
 		skip = 0;
@@ -126,19 +126,19 @@ static void look_further(struct core *c)
 	}
 }
 
-void seek_again(struct core *c, mono_t now)
+void lookup_timer(struct core *c, mono_t now)
 {
 	struct link *l;
 
-	if (!is_one(c, is_missing)) {
+	if (!any_peer(c, is_missing)) {
 		c->peers_wait_ms = 0;
 		return;
 	}
-	for (unsigned i = 0; i < ASKED_AT_ONCE && is_one(c, is_lost); i++)
-		if ((l = longest_not_asked(c, now)))
-			ask(c, l, now);
-	if (has_asked_in_vain(c, now))
-		look_further(c);
+	for (unsigned i = 0; i < FANOUT && any_peer(c, is_lost); i++)
+		if ((l = pick_member(c, now)))
+			query_member(c, l, now);
+	if (should_escalate(c, now))
+		request_dht_lookups(c);
 	c->peers_wait_ms = c->peers_wait_ms * 2 < WAIT_MS_MAX ? c->peers_wait_ms * 2 : WAIT_MS_MAX;
 	core_arm(c, TIMER_PEERS, mono_add_ms(now, rng_jitter(c->rng, c->peers_wait_ms, 25)));
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cards.c: what members say of themselves: taken in, passed on, and whose the names in them are
+/* metadata_gossip.c: what members say of themselves: taken in, passed on, and whose the names in them are
  * (docs/p2pos.md, cards).
  *
  * A card that changed goes to everybody who is connected at once, and each who hears it for the first
@@ -11,12 +11,12 @@
 #include "proto/p2pos/peers.h"
 #include <stdio.h>
 
-#define GATHER_MS      200 /* changes that come together travel together */
-#define PUT_OFF_MS     10000 /* others' cards wait while a large cluster comes together */
-#define PASS_TO        4   /* members that are told of a card of somebody else; where nobody is connected
+#define BATCH_MS      200 /* changes that come together travel together */
+#define DEFER_MS     10000 /* others' cards wait while a large cluster comes together */
+#define FANOUT        4   /* members that are told of a card of somebody else; where nobody is connected
 			    * to everybody, all neighbours are, … */
-#define WIDE_BURST     8   /* … of so many cards at once, … */
-#define WIDE_EACH_MS   4000 /* … then of one in that time */
+#define BROADCAST_BURST     8   /* … of so many cards at once, … */
+#define BROADCAST_EACH_MS   4000 /* … then of one in that time */
 #define ALL_BURST      4   /* answers with all cards … */
 #define ALL_EACH_MS    1000 /* … then one each second: at a start everybody lacks everything */
 #define CHANGE_BURST   32   /* new cards taken of one member … */
@@ -36,7 +36,7 @@ static struct news *store_note(struct core *c, const char *kind, const char *of,
 	return n;
 }
 
-static void store_card(struct core *c, const struct peer *p, struct bytes sealed)
+static void store_record(struct core *c, const struct peer *p, struct bytes sealed)
 {
 	char id[PEER_ID_TEXT_SIZE];
 
@@ -77,7 +77,7 @@ static void load_owner(struct core *c, const char *name, struct bytes value, wal
 
 /* ---- names ---- */
 
-static void tell_conflict(struct core *c, const struct peer *p, struct bytes name, wall_t wall)
+static void report_name_conflict(struct core *c, const struct peer *p, struct bytes name, wall_t wall)
 {
 	struct name_owner o;
 	struct news *n;
@@ -91,44 +91,44 @@ static void tell_conflict(struct core *c, const struct peer *p, struct bytes nam
 	n->d.text = buf_cstr(&n->bytes);
 }
 
-static void claim(struct core *c, struct peer *p, struct bytes name, bool is_news, wall_t wall)
+static void claim_name(struct core *c, struct peer *p, struct bytes name, bool is_new, wall_t wall)
 {
 	struct name_owner changed;
-	bool is_his = names_claim(&c->names, name, &p->id, wall, &changed);
+	bool is_owner = names_claim(&c->names, name, &p->id, wall, &changed);
 
-	if (is_his)
+	if (is_owner)
 		store_owner(c, &changed);
-	else if (is_news)
-		tell_conflict(c, p, name, wall);
-	held_metadata_set_name(p->card, name, !is_his);
+	else if (is_new)
+		report_name_conflict(c, p, name, wall);
+	held_metadata_set_name(p->metadata, name, !is_owner);
 }
 
-static void leave(struct core *c, const struct peer *p, wall_t wall)
+static void release_name(struct core *c, const struct peer *p, wall_t wall)
 {
-	struct bytes name = held_metadata_name(p->card);
+	struct bytes name = held_metadata_name(p->metadata);
 	struct name_owner changed, forgotten;
 
-	if (!name.len || !names_leave(&c->names, name, &p->id, wall, &changed, &forgotten))
+	if (!name.len || !names_release(&c->names, name, &p->id, wall, &changed, &forgotten))
 		return;
 	store_owner(c, &changed);
 	store_owner(c, &forgotten);
 }
 
 /* Evaluates again whether `p` owns the name that it uses. */
-static void claim_again(struct core *c, struct peer *p, wall_t wall)
+static void reclaim_name(struct core *c, struct peer *p, wall_t wall)
 {
-	struct bytes name = held_metadata_name(p->card);
+	struct bytes name = held_metadata_name(p->metadata);
 	char copy[NODE_NAME_SIZE];
 
 	(void)snprintf(copy, sizeof(copy), "%.*s", (int)name.len, (const char *)name.at);
-	claim(c, p, bytes_str(copy), false, wall);
+	claim_name(c, p, bytes_str(copy), false, wall);
 }
 
-void cards_review(struct core *c, wall_t wall)
+void gossip_review_names(struct core *c, wall_t wall)
 {
 	for (struct peer *p = c->peers; p; p = p->hh.next)
-		if (p->card && held_metadata_is_contested(p->card))
-			claim_again(c, p, wall);
+		if (p->metadata && held_metadata_is_contested(p->metadata))
+			reclaim_name(c, p, wall);
 }
 
 int core_accept_name(struct core *c, struct bytes name, const struct peer_id *peer, wall_t wall)
@@ -136,72 +136,72 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 	struct peer *p = peer_find(c, peer);
 	struct name_owner changed;
 
-	if (!p || !p->card || !name.len || !metadata_name_eq(held_metadata_name(p->card), name))
+	if (!p || !p->metadata || !name.len || !metadata_name_eq(held_metadata_name(p->metadata), name))
 		return P2P_ERR_NOT_FOUND;
 	names_accept(&c->names, name, &p->id, &changed);
 	store_owner(c, &changed);
 	for (struct peer *o = c->peers; o; o = o->hh.next)
-		if (o->card && metadata_name_eq(held_metadata_name(o->card), name))
-			claim_again(c, o, wall);
+		if (o->metadata && metadata_name_eq(held_metadata_name(o->metadata), name))
+			reclaim_name(c, o, wall);
 	return 0;
 }
 
 /* ---- taking them in ---- */
 
-static void put_card(struct core *c, struct peer *p, struct bytes sealed, const struct metadata *card,
-	bool is_news, wall_t wall)
+static void replace_record(struct core *c, struct peer *p, struct bytes sealed, const struct metadata *card,
+	bool is_new, wall_t wall)
 {
-	struct held_metadata *h = held_metadata_new(sealed, card), *old = p->card;
+	struct held_metadata *h = held_metadata_new(sealed, card), *old = p->metadata;
 	bool renamed = !old || !bytes_eq(held_metadata_name(old), card->name);
 
-	if (is_news && wall_cmp(held_metadata_drained_at(old), held_metadata_drained_at(h)) != 0) {
+	if (is_new && wall_cmp(held_metadata_drained_at(old), held_metadata_drained_at(h)) != 0) {
 		struct news *n = news_add(c, CORE_MEMBER_DRAINED);
 
 		n->d.peer = p->id;
 		n->d.u.is_drained = card->drained_sec != 0;
 		n->d.why = card->drained_sec ? "drained" : "undrained";
 	}
-	c->cards_sum += held_metadata_checksum(h) - held_metadata_checksum(old);
+	c->metadata_sum += held_metadata_checksum(h) - held_metadata_checksum(old);
 	if (old && renamed)
-		leave(c, p, wall);
+		release_name(c, p, wall);
 	if (old && !renamed)
 		held_metadata_set_name(h, held_metadata_name(old), held_metadata_is_contested(old));
-	p->card = h;
+	p->metadata = h;
 	free(old);
 	if (renamed && card->name.len)
-		claim(c, p, card->name, is_news, wall);
+		claim_name(c, p, card->name, is_new, wall);
 }
 
-void card_forget(struct core *c, struct peer *p, wall_t wall)
+void gossip_forget_metadata(struct core *c, struct peer *p, wall_t wall)
 {
-	if (!p->card)
+	if (!p->metadata)
 		return;
-	leave(c, p, wall);
-	c->cards_sum -= held_metadata_checksum(p->card);
-	store_card(c, p, BYTES_NONE);
-	free(p->card);
-	p->card = NULL;
+	release_name(c, p, wall);
+	c->metadata_sum -= held_metadata_checksum(p->metadata);
+	store_record(c, p, BYTES_NONE);
+	free(p->metadata);
+	p->metadata = NULL;
 }
 
-static void tell_soon(struct core *c, struct peer *p, mono_t now)
+static void schedule_send(struct core *c, struct peer *p, mono_t now)
 {
-	held_metadata_set_unsent(p->card, true);
-	core_arm_by(c, TIMER_CARDS, mono_add_ms(now, GATHER_MS));
+	held_metadata_set_unsent(p->metadata, true);
+	core_arm_by(c, TIMER_METADATA, mono_add_ms(now, BATCH_MS));
 }
 
-static void seal_own(struct core *c, const struct metadata *own, wall_t wall, mono_t now)
+static void sign_own(struct core *c, const struct metadata *own, wall_t wall, mono_t now)
 {
 	struct buf sealed = BUF_INIT;
 
 	if (metadata_seal(&sealed, c->identity, own) == 0) { /* checked texts fit */
-		put_card(c, c->me, buf_bytes(&sealed), own, true, wall);
-		store_card(c, c->me, buf_bytes(&sealed));
-		tell_soon(c, c->me, now);
+		replace_record(c, c->me, buf_bytes(&sealed), own, true, wall);
+		store_record(c, c->me, buf_bytes(&sealed));
+		schedule_send(c, c->me, now);
 	}
 	buf_deinit(&sealed);
 }
 
-static bool says_the_same(const struct metadata *a, const struct metadata *b)
+static bool has_same_content(const struct metadata *a, const struct metadata *b)
 {
 	bool same = bytes_eq(a->name, b->name) && bytes_eq(a->version, b->version) &&
 		    a->drained_sec == b->drained_sec && a->leaves == b->leaves &&
@@ -217,23 +217,23 @@ void core_describe(struct core *c, const struct metadata *what, wall_t wall, mon
 {
 	struct metadata own = *what, old = {0};
 
-	if (c->me->card)
-		held_metadata_read(c->me->card, &old);
-	if (c->me->card && says_the_same(&own, &old))
+	if (c->me->metadata)
+		held_metadata_read(c->me->metadata, &old);
+	if (c->me->metadata && has_same_content(&own, &old))
 		return;
 	own.peer = c->self;
 	/* The clock lets it grow also where the database was lost. */
 	own.seq = wall.sec > 0 ? (uint64_t)wall_to_ms(wall) : 1;
 	if (own.seq <= old.seq)
 		own.seq = old.seq + 1;
-	seal_own(c, &own, wall, now);
+	sign_own(c, &own, wall, now);
 	core_settle(c, wall, now);
 }
 
 /* Somebody has a newer one of ours than we do: of a run that we do not remember. What we say now counts. */
-static void outdo(struct core *c, uint64_t seq, wall_t wall, mono_t now)
+static void supersede_own(struct core *c, uint64_t seq, wall_t wall, mono_t now)
 {
-	struct held_metadata *h = c->me->card;
+	struct held_metadata *h = c->me->metadata;
 	struct buf copy = BUF_INIT;
 	struct metadata own;
 
@@ -242,7 +242,7 @@ static void outdo(struct core *c, uint64_t seq, wall_t wall, mono_t now)
 	(void)buf_put(&copy, held_metadata_sealed(h)); /* no maximum */
 	metadata_read(buf_bytes(&copy), &own);
 	own.seq = seq + 1;
-	seal_own(c, &own, wall, now);
+	sign_own(c, &own, wall, now);
 	buf_deinit(&copy);
 }
 
@@ -254,10 +254,10 @@ static bool is_held(const struct core *c, struct bytes sealed)
 	if (!sealed_author(sealed, &author))
 		return false;
 	p = peer_find(c, &author);
-	return p && p->card && bytes_eq(held_metadata_sealed(p->card), sealed);
+	return p && p->metadata && bytes_eq(held_metadata_sealed(p->metadata), sealed);
 }
 
-static int learn(struct core *c, struct bytes sealed, bool is_news, wall_t wall, mono_t now)
+static int accept_record(struct core *c, struct bytes sealed, bool is_new, wall_t wall, mono_t now)
 {
 	struct metadata card;
 	struct peer *p;
@@ -269,116 +269,116 @@ static int learn(struct core *c, struct bytes sealed, bool is_news, wall_t wall,
 	if (err)
 		return err;
 	p = peer_find(c, &card.peer);
-	if (p && p->is_self && is_news) {
-		outdo(c, card.seq, wall, now);
+	if (p && p->is_self && is_new) {
+		supersede_own(c, card.seq, wall, now);
 		return 0;
 	}
 	if (!p || (!p->is_member && !p->is_self))
 		return P2P_ERR_REFUSED;
-	if (!held_metadata_is_replaced_by(p->card, &card, sealed))
+	if (!held_metadata_is_replaced_by(p->metadata, &card, sealed))
 		return P2P_ERR_STALE;
-	if (is_news && !bucket_take(&p->card_rate, CHANGE_BURST, CHANGE_EACH_MS, now))
+	if (is_new && !bucket_take(&p->metadata_rate, CHANGE_BURST, CHANGE_EACH_MS, now))
 		return P2P_ERR_FULL;
-	put_card(c, p, sealed, &card, is_news, wall);
-	if (is_news) {
-		store_card(c, p, sealed);
-		tell_soon(c, p, now);
+	replace_record(c, p, sealed, &card, is_new, wall);
+	if (is_new) {
+		store_record(c, p, sealed);
+		schedule_send(c, p, now);
 	}
 	return 0;
 }
 
-void cards_load(struct core *c, const struct core_note *notes, size_t count, wall_t wall, mono_t now)
+void gossip_load_metadata(struct core *c, const struct core_note *notes, size_t count, wall_t wall, mono_t now)
 {
 	for (size_t i = 0; i < count; i++)
 		if (strncmp(notes[i].key, "name:", 5) == 0)
 			load_owner(c, notes[i].key + 5, notes[i].value, wall);
 	for (size_t i = 0; i < count; i++)
-		if (strncmp(notes[i].key, "card:", 5) == 0 && learn(c, notes[i].value, false, wall, now))
+		if (strncmp(notes[i].key, "card:", 5) == 0 && accept_record(c, notes[i].value, false, wall, now))
 			store_note(c, "card", notes[i].key + 5, BYTES_NONE); /* of a former member, or odd */
 }
 
 /* ---- telling others ---- */
 
-static bool can_hear(const struct link *l)
+static bool accepts_metadata(const struct link *l)
 {
-	return link_is_member(l) && l->speaks & CORE_SPEAKS_PEERS && !l->no_cards;
+	return link_is_member(l) && l->speaks & CORE_SPEAKS_PEERS && !l->lacks_metadata;
 }
 
-static void tell(struct core *c, struct link *l, const struct buf *json, bool has_own)
+static void send_metadata(struct core *c, struct link *l, const struct buf *json, bool has_own)
 {
-	if (!can_hear(l))
+	if (!accepts_metadata(l))
 		return;
 	(void)buf_put(&news_link(c, CORE_TELL_CARDS, l, NULL)->bytes, buf_bytes(json));
 	if (has_own)
-		l->card_told = held_metadata_seq(c->me->card);
+		l->metadata_sent = held_metadata_seq(c->me->metadata);
 }
 
-static bool goes_wide(struct core *c, size_t cards, mono_t now)
+static bool may_broadcast(struct core *c, size_t cards, mono_t now)
 {
-	return !core_is_mesh(c) && cards > 0 && cards <= WIDE_BURST &&
-	       bucket_take_many(&c->cards_wide_rate, (unsigned)cards, WIDE_BURST, WIDE_EACH_MS, now);
+	return !core_is_mesh(c) && cards > 0 && cards <= BROADCAST_BURST &&
+	       bucket_take_many(&c->metadata_broadcast_rate, (unsigned)cards, BROADCAST_BURST, BROADCAST_EACH_MS, now);
 }
 
-void cards_flush(struct core *c, mono_t now)
+void gossip_flush_metadata(struct core *c, mono_t now)
 {
 	struct buf json = BUF_WITH_MAX(PEERS_BYTES_MAX);
-	bool own = c->me->card && held_metadata_is_unsent(c->me->card);
-	struct link *to[PASS_TO];
+	bool own = c->me->metadata && held_metadata_is_unsent(c->me->metadata);
+	struct link *to[FANOUT];
 	size_t n, count = 0;
 
-	if (!own && core_is_gathering(c, now)) {
-		core_arm(c, TIMER_CARDS, mono_add_ms(now, rng_jitter(c->rng, PUT_OFF_MS, 50)));
+	if (!own && core_is_forming(c, now)) {
+		core_arm(c, TIMER_METADATA, mono_add_ms(now, rng_jitter(c->rng, DEFER_MS, 50)));
 		return;
 	}
 	(void)peers_begin_cards(&json); /* fits */
 	for (struct peer *p = c->peers; p; p = p->hh.next) {
-		if (!p->card || !held_metadata_is_unsent(p->card))
+		if (!p->metadata || !held_metadata_is_unsent(p->metadata))
 			continue;
-		if (peers_add(&json, held_metadata_sealed(p->card)) == P2P_ERR_FULL) {
-			core_arm_by(c, TIMER_CARDS, mono_add_ms(now, GATHER_MS));
+		if (peers_add(&json, held_metadata_sealed(p->metadata)) == P2P_ERR_FULL) {
+			core_arm_by(c, TIMER_METADATA, mono_add_ms(now, BATCH_MS));
 			break;
 		}
-		held_metadata_set_unsent(p->card, false);
+		held_metadata_set_unsent(p->metadata, false);
 		count++;
 	}
-	(void)peers_end_cards(&json, c->cards_sum); /* peers_add() leaves room for it */
-	if (c->configured && (own || goes_wide(c, count, now))) {
+	(void)peers_end_cards(&json, c->metadata_sum); /* peers_add() leaves room for it */
+	if (c->configured && (own || may_broadcast(c, count, now))) {
 		list_each (node, &c->by_heard)
-			tell(c, list_entry(node, struct link, order), &json, true);
+			send_metadata(c, list_entry(node, struct link, order), &json, true);
 	} else if (c->configured) {
-		n = links_pick(c, to, PASS_TO, CORE_SPEAKS_PEERS, NULL);
+		n = links_pick(c, to, FANOUT, CORE_SPEAKS_PEERS, NULL);
 		while (n > 0)
-			tell(c, to[--n], &json, false);
+			send_metadata(c, to[--n], &json, false);
 	}
 	buf_deinit(&json);
 }
 
-void cards_compare(struct core *c, struct link *l)
+void gossip_compare_metadata(struct core *c, struct link *l)
 {
 	struct buf json = BUF_WITH_MAX(PEERS_BYTES_MAX);
 
-	if (!c->configured || !c->me->card || !can_hear(l))
+	if (!c->configured || !c->me->metadata || !accepts_metadata(l))
 		return;
 	(void)peers_begin_cards(&json); /* there is room for one */
-	(void)peers_add(&json, held_metadata_sealed(c->me->card));
-	(void)peers_end_cards(&json, c->cards_sum);
-	tell(c, l, &json, true);
+	(void)peers_add(&json, held_metadata_sealed(c->me->metadata));
+	(void)peers_end_cards(&json, c->metadata_sum);
+	send_metadata(c, l, &json, true);
 	buf_deinit(&json);
 }
 
-void cards_in(struct core *c, struct link *l, const struct peers *m, wall_t wall, mono_t now)
+void gossip_receive_metadata(struct core *c, struct link *l, const struct peers *m, wall_t wall, mono_t now)
 {
 	for (size_t i = 0; i < m->card_count; i++)
-		(void)learn(c, peers_at(m, m->count + i), true, wall, now); /* each alone */
-	l->cards_asked = m->about_cards;
-	l->cards_differ = m->about_cards && m->held != c->cards_sum;
+		(void)accept_record(c, peers_at(m, m->count + i), true, wall, now); /* each alone */
+	l->metadata_requested = m->about_cards;
+	l->metadata_differs = m->about_cards && m->held != c->metadata_sum;
 }
 
 /* As many as fit, from anywhere on, so that who asks again gets others. */
 static void add_all(const struct core *c, struct buf *out)
 {
 	for (const struct peer *first = peer_any(c), *p = first; p; p = peer_after(c, p, first))
-		if (p->card && (p->is_member || p->is_self) && peers_add(out, held_metadata_sealed(p->card)) == P2P_ERR_FULL)
+		if (p->metadata && (p->is_member || p->is_self) && peers_add(out, held_metadata_sealed(p->metadata)) == P2P_ERR_FULL)
 			return;
 }
 
@@ -386,14 +386,14 @@ bool core_cards_answer(struct core *c, uint64_t conn, struct buf *out, mono_t no
 {
 	struct link *l = link_find(c, conn);
 
-	if (!l || !l->cards_asked)
+	if (!l || !l->metadata_requested)
 		return false;
 	(void)peers_begin_cards(out); /* `out` is empty, and has room for one */
-	if (l->cards_differ && !core_is_gathering(c, now) && bucket_take(&c->cards_rate, ALL_BURST, ALL_EACH_MS, now))
+	if (l->metadata_differs && !core_is_forming(c, now) && bucket_take(&c->metadata_all_rate, ALL_BURST, ALL_EACH_MS, now))
 		add_all(c, out);
-	else if (l->cards_differ && c->me->card)
-		(void)peers_add(out, held_metadata_sealed(c->me->card));
-	(void)peers_end_cards(out, c->cards_sum);
+	else if (l->metadata_differs && c->me->metadata)
+		(void)peers_add(out, held_metadata_sealed(c->me->metadata));
+	(void)peers_end_cards(out, c->metadata_sum);
 	return true;
 }
 
@@ -403,8 +403,8 @@ void core_cards_told(struct core *c, uint64_t conn, struct bytes json, wall_t wa
 
 	if (core_peers_in(c, conn, json, wall, now) || !l)
 		return;
-	l->no_cards = !l->cards_asked;
-	l->card_known = l->card_told;
+	l->lacks_metadata = !l->metadata_requested;
+	l->metadata_acked = l->metadata_sent;
 }
 
 size_t core_card_known(const struct core *c, size_t *ret_members)
@@ -415,17 +415,17 @@ size_t core_card_known(const struct core *c, size_t *ret_members)
 	list_each (node, &c->by_heard) {
 		const struct link *l = list_entry(node, struct link, order);
 
-		if (!can_hear(l) || !c->me->card)
+		if (!accepts_metadata(l) || !c->me->metadata)
 			continue;
 		++*ret_members;
-		known += l->card_known == held_metadata_seq(c->me->card);
+		known += l->metadata_acked == held_metadata_seq(c->me->metadata);
 	}
 	return known;
 }
 
-wall_t card_drained_at(const struct peer *p)
+wall_t peer_drained_at(const struct peer *p)
 {
-	return held_metadata_drained_at(p->card);
+	return held_metadata_drained_at(p->metadata);
 }
 
 /* ---- questions ---- */
@@ -434,30 +434,30 @@ const char *core_name(const struct core *c, const struct peer_id *peer)
 {
 	const struct peer *p = peer_find(c, peer);
 
-	return p && p->card ? held_metadata_label(p->card) : NULL;
+	return p && p->metadata ? held_metadata_label(p->metadata) : NULL;
 }
 
 const char *core_display_name(const struct core *c, const struct peer_id *id, char *to)
 {
 	const struct peer *p = peer_find(c, id);
-	bool is_sure = p && p->card && held_metadata_label(p->card) && !held_metadata_is_contested(p->card);
+	bool has_name = p && p->metadata && held_metadata_label(p->metadata) && !held_metadata_is_contested(p->metadata);
 
-	return is_sure ? held_metadata_label(p->card) : peer_id_text(id, to);
+	return has_name ? held_metadata_label(p->metadata) : peer_id_text(id, to);
 }
 
 bool core_card(const struct core *c, const struct peer_id *peer, struct metadata *ret)
 {
 	const struct peer *p = peer_find(c, peer);
 
-	if (!p || !p->card)
+	if (!p || !p->metadata)
 		return false;
-	held_metadata_read(p->card, ret);
+	held_metadata_read(p->metadata, ret);
 	return true;
 }
 
 struct bytes core_own_card(const struct core *c)
 {
-	return c->me->card ? held_metadata_sealed(c->me->card) : BYTES_NONE;
+	return c->me->metadata ? held_metadata_sealed(c->me->metadata) : BYTES_NONE;
 }
 
 size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, size_t max)
@@ -465,7 +465,7 @@ size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, 
 	size_t n = 0;
 
 	for (const struct peer *p = c->peers; p && n < max; p = p->hh.next)
-		if (p->card && (p->is_member || p->is_self) && name.len && metadata_name_eq(held_metadata_name(p->card), name))
+		if (p->metadata && (p->is_member || p->is_self) && name.len && metadata_name_eq(held_metadata_name(p->metadata), name))
 			ret[n++] = p->id;
 	return n;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rolls.c: how heartbeats get to those who have no conn to their signer (clusters above mesh.full_limit; features.md
+/* anti_entropy.c: how heartbeats get to those who have no conn to their signer (clusters above mesh.full_limit; features.md
  * N-04).
  *
  * Every second or two a node tells one neighbour, each in turn, how new its heartbeat of every member is, and gets those
@@ -8,7 +8,7 @@
  * at 16,384 after 13, well before the one before it has ceased to count.
  *
  * Neighbours of a version that calls no roll are sent heartbeats unasked (rumour.c), and asked for those that are overdue
- * (doubts.c). */
+ * (flood.c). */
 #include "proto/cluster/core_parts.h"
 
 #include "proto/p2pos/heartbeat_sync.h"
@@ -18,34 +18,34 @@
 #define FEW_NEIGHBOURS 8   /* … or below so many neighbours */
 #define STEPS          8   /* of heartbeat_sync_stamp() in the time of one heartbeat */
 #define AGAIN_MS       100 /* after an answer that was full, and while none has come */
-#define ASKED_BURST    8   /* questions taken of one neighbour at once; further ones are refused, but for four in a round */
+#define REQUEST_BURST    8   /* questions taken of one neighbour at once; further ones are refused, but for four in a round */
 
-bool rolls_are_answered(const struct core *c, mono_t now)
+bool anti_entropy_is_working(const struct core *c, mono_t now)
 {
-	return c->rolled_at.ns != MONO_ZERO.ns && mono_since_ms(now, c->rolled_at) < c->beat_ms / 3;
+	return c->synced_at.ns != MONO_ZERO.ns && mono_since_ms(now, c->synced_at) < c->beat_ms / 3;
 }
 
-static struct peer *peer_at(const struct core *c, size_t place)
+static struct peer *peer_at(const struct core *c, size_t index)
 {
 	const struct snapshot *s = &c->members.held;
 
-	return place < s->member_count ? peer_find(c, &s->members[place].peer) : NULL;
+	return index < s->member_count ? peer_find(c, &s->members[index].peer) : NULL;
 }
 
-static bool is_our_list(const struct core *c, const struct heartbeat_sync *r)
+static bool has_same_snapshot(const struct core *c, const struct heartbeat_sync *r)
 {
 	return memcmp(r->list, c->members.held.hash, sizeof(r->list)) == 0;
 }
 
 /* A heartbeat that is in doubt is not passed on as a good one. */
-static bool has_good_beat(const struct peer *p)
+static bool has_trusted_beat(const struct peer *p)
 {
-	return p->is_member && p->beat && p->online && !p->doubted;
+	return p->is_member && p->beat && p->online && !p->beat_suspected;
 }
 
 /* ---- asking ---- */
 
-static struct link *whose_turn(const struct core *c)
+static struct link *pick_neighbour(const struct core *c)
 {
 	struct link *best = NULL;
 
@@ -53,19 +53,19 @@ static struct link *whose_turn(const struct core *c)
 		struct link *l = list_entry(node, struct link, order);
 
 		if ((l->speaks & CORE_SPEAKS_ROLL) && l->peer->link == l && !l->silent && !l->suspected &&
-			(!best || mono_before(l->rolled_at, best->rolled_at)))
+			(!best || mono_before(l->synced_at, best->synced_at)))
 			best = l;
 	}
 	return best;
 }
 
 /* The times of one whose clock was ahead stand nearly still for a while (clocks.c): its next one is no step further. */
-static bool stands_still(const struct core *c, const struct peer *p, wall_t wall, mono_t now)
+static bool has_stalled_timestamps(const struct core *c, const struct peer *p, wall_t wall, mono_t now)
 {
 	return mono_since_ms(now, p->alive.signed_at) > c->beat_ms && wall_diff_ms(wall, p->beat->ts) < c->beat_ms * 3 / 4;
 }
 
-static void ask(struct core *c, struct link *l, wall_t wall, mono_t now)
+static void send_request(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	struct heartbeat_sync r = {.step_ms = (c->beat_ms + STEPS - 1) / STEPS};
 	uint8_t *have = buf_grow(&r.bytes, c->members.held.member_count); /* no maximum */
@@ -73,34 +73,34 @@ static void ask(struct core *c, struct link *l, wall_t wall, mono_t now)
 	memcpy(r.list, c->members.held.hash, sizeof(r.list));
 	memset(have, HEARTBEAT_SYNC_NONE, r.bytes.len);
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		if (has_good_beat(p) && !stands_still(c, p, wall, now))
+		if (has_trusted_beat(p) && !has_stalled_timestamps(c, p, wall, now))
 			have[p->listed_at] = heartbeat_sync_stamp(p->beat->ts, r.step_ms);
 	(void)heartbeat_sync_encode(&news_link(c, CORE_CALL_ROLL, l, NULL)->bytes, &r);
 	heartbeat_sync_deinit(&r);
-	l->rolled_at = now;
+	l->synced_at = now;
 	probe_ask(c, l, now); /* which goes in the same packet */
 }
 
-void rolls_timer(struct core *c, wall_t wall, mono_t now)
+void anti_entropy_timer(struct core *c, wall_t wall, mono_t now)
 {
 	bool is_far = c->members.held.member_count > MANY_MEMBERS || c->class_count[CORE_MEMBER] < FEW_NEIGHBOURS;
-	struct link *l = whose_turn(c);
+	struct link *l = pick_neighbour(c);
 
 	if (!c->configured || core_is_mesh(c))
 		return;
-	core_arm(c, TIMER_ROLL, mono_add_ms(now, rng_jitter(c->rng, 1 + c->beat_ms / (is_far ? 2 * ROUNDS : ROUNDS), 10)));
+	core_arm(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, rng_jitter(c->rng, 1 + c->beat_ms / (is_far ? 2 * ROUNDS : ROUNDS), 10)));
 	if (l)
-		ask(c, l, wall, now);
+		send_request(c, l, wall, now);
 }
 
-void rolls_soon(struct core *c, mono_t now)
+void anti_entropy_schedule(struct core *c, mono_t now)
 {
-	if (c->configured && !core_is_mesh(c) && (!timer_is_armed(&c->global[TIMER_ROLL]) ||
-		(!rolls_are_answered(c, now) && !probe_is_starved(c, now))))
-		core_arm_by(c, TIMER_ROLL, mono_add_ms(now, AGAIN_MS));
+	if (c->configured && !core_is_mesh(c) && (!timer_is_armed(&c->global[TIMER_ANTI_ENTROPY]) ||
+		(!anti_entropy_is_working(c, now) && !probe_is_overloaded(c, now))))
+		core_arm_by(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, AGAIN_MS));
 }
 
-static int take(struct core *c, struct link *from, const struct heartbeat_sync *r, wall_t wall, mono_t now)
+static int apply_response(struct core *c, struct link *from, const struct heartbeat_sync *r, wall_t wall, mono_t now)
 {
 	struct heartbeat h = {0};
 	int err = 0;
@@ -128,12 +128,12 @@ int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 		return err;
 	if (r.step_ms) {
 		err = P2P_ERR_INVALID;
-	} else if (is_our_list(c, &r)) {
-		err = take(c, l, &r, wall, now);
-		c->rolled_at = now;
+	} else if (has_same_snapshot(c, &r)) {
+		err = apply_response(c, l, &r, wall, now);
+		c->synced_at = now;
 	}
 	if (c->online > online && heartbeat_sync_count(&r) == HEARTBEAT_SYNC_ENTRIES_MAX)
-		core_arm_by(c, TIMER_ROLL, mono_add_ms(now, AGAIN_MS));
+		core_arm_by(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, AGAIN_MS));
 	heartbeat_sync_deinit(&r);
 	core_settle(c, wall, now);
 	return err;
@@ -141,35 +141,35 @@ int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 
 /* ---- answering ---- */
 
-static void add_newer(const struct core *c, const struct peer *asker, const struct heartbeat_sync *asked, struct heartbeat_sync *to)
+static void add_newer(const struct core *c, const struct peer *requester, const struct heartbeat_sync *request, struct heartbeat_sync *to)
 {
 	for (const struct peer *first = peer_any(c), *p = first; p && heartbeat_sync_count(to) < HEARTBEAT_SYNC_ENTRIES_MAX; p = peer_after(c, p, first))
-		if (has_good_beat(p) && p != asker &&
-			heartbeat_sync_is_newer(heartbeat_sync_stamp(p->beat->ts, asked->step_ms), asked->bytes.data[p->listed_at]))
+		if (has_trusted_beat(p) && p != requester &&
+			heartbeat_sync_is_newer(heartbeat_sync_stamp(p->beat->ts, request->step_ms), request->bytes.data[p->listed_at]))
 			heartbeat_sync_add(to, p->listed_at, p->beat);
 }
 
 int core_roll_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, mono_t now)
 {
 	struct link *l = link_find(c, conn);
-	struct heartbeat_sync asked, told = {0};
+	struct heartbeat_sync request, told = {0};
 	int err;
 
 	if (!link_is_member(l) || !c->configured)
 		return P2P_ERR_DENIED;
-	if (!bucket_take(&l->roll_rate, ASKED_BURST, 1 + c->beat_ms / (4 * ROUNDS), now))
+	if (!bucket_take(&l->sync_rate, REQUEST_BURST, 1 + c->beat_ms / (4 * ROUNDS), now))
 		return P2P_ERR_FULL;
-	err = heartbeat_sync_parse(json, &asked);
+	err = heartbeat_sync_parse(json, &request);
 	if (err)
 		return err;
 	memcpy(told.list, c->members.held.hash, sizeof(told.list));
-	if (!asked.step_ms || (is_our_list(c, &asked) && asked.bytes.len != c->members.held.member_count))
+	if (!request.step_ms || (has_same_snapshot(c, &request) && request.bytes.len != c->members.held.member_count))
 		err = P2P_ERR_INVALID;
-	else if (is_our_list(c, &asked))
-		add_newer(c, l->peer, &asked, &told);
+	else if (has_same_snapshot(c, &request))
+		add_newer(c, l->peer, &request, &told);
 	if (!err)
 		err = heartbeat_sync_encode(answer, &told);
-	heartbeat_sync_deinit(&asked);
+	heartbeat_sync_deinit(&request);
 	heartbeat_sync_deinit(&told);
 	return err;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pongs.c: what answers tell of a line, and a member that is heard but does not answer (its silence: probe.c).
+/* probe_response.c: what answers tell of a line, and a member that is heard but does not answer (its silence: probe.c).
  *
  * One way to a member may be cut while the other is whole. Over QUIC it is heard then, and only it can
  * notice: it tells us that we do not answer. If it does not answer us either within 3 s of that (three
@@ -12,10 +12,10 @@
 #include "proto/cluster/core_parts.h"
 
 #define QUICK_MS         200 /* a round trip */
-#define AGAIN_MS_MIN     500 /* a peer takes four questions a second, and ends the conn of who asks more */
-#define URGED_MS         1500 /* who still does not hear us says so every second */
+#define RETRY_MS_MIN     500 /* a peer takes four questions a second, and ends the conn of who asks more */
+#define COMPLAINT_MS         1500 /* who still does not hear us says so every second */
 
-void pongs_forget(struct core *c, struct link *l)
+void response_reset(struct core *c, struct link *l)
 {
 	l->urged_at = l->pinged = MONO_ZERO;
 	timer_stop(&c->timers, &l->pong_timer);
@@ -24,7 +24,7 @@ void pongs_forget(struct core *c, struct link *l)
 }
 
 /* Did the last answer take far longer than others did, or than a line does? Then what is heard may be as old. */
-static bool was_late(const struct core *c, const struct link *l)
+static bool was_delayed(const struct core *c, const struct link *l)
 {
 	return rtt_last_was_delayed(&l->rtt, c->dead_ms);
 }
@@ -38,7 +38,7 @@ static mono_t pong_soft_at(const struct core *c, const struct link *l)
 /* Where the majority depends on it, no conn counts for longer without a pong, whatever is heard on it. */
 static mono_t pong_limit(const struct core *c, const struct link *l)
 {
-	if (was_late(c, l))
+	if (was_delayed(c, l))
 		return mono_add_ms(l->met, c->dead_ms * 11 / 10);
 	return mono_max(mono_add_ms(l->pinged, rtt_timeout_ms(&l->rtt, c->dead_ms * 5 / 8, c->dead_ms)),
 		mono_add_ms(l->met, c->dead_ms * 7 / 8));
@@ -50,28 +50,28 @@ bool probe_is_unanswered(const struct core *c, const struct link *l, mono_t now)
 {
 	if (l->pinged.ns == MONO_ZERO.ns)
 		return false;
-	if ((was_late(c, l) || mono_since_ms(now, l->pinged) >= c->dead_ms) && mono_reached(pong_limit(c, l), now))
+	if ((was_delayed(c, l) || mono_since_ms(now, l->pinged) >= c->dead_ms) && mono_reached(pong_limit(c, l), now))
 		return true;
 	return !rtt_is_lossy(&l->rtt) && l->rtt.smoothed_ns < QUICK_MS * NS_PER_MS && mono_reached(pong_soft_at(c, l), now);
 }
 
-static mono_t urge_limit(const struct core *c, const struct link *l)
+static mono_t complaint_limit(const struct core *c, const struct link *l)
 {
 	return mono_add_ms(l->urged_at, c->dead_ms * 3 / 4);
 }
 
-static void ping(struct core *c, struct link *l, mono_t now)
+static void send_ping(struct core *c, struct link *l, mono_t now)
 {
 	link_want(c, l, WANT_PING);
 	l->pinged_last = now;
 }
 
 /* One that has no answer is followed by others for half of dead_after. */
-static mono_t ask_again_at(const struct core *c, const struct link *l)
+static mono_t retry_at(const struct core *c, const struct link *l)
 {
 	if (l->pinged.ns == MONO_ZERO.ns || mono_since_ms(l->pinged_last, l->pinged) > c->dead_ms / 3)
 		return MONO_NEVER;
-	return mono_add_ms(l->pinged_last, c->dead_ms / 4 > AGAIN_MS_MIN ? c->dead_ms / 4 : AGAIN_MS_MIN);
+	return mono_add_ms(l->pinged_last, c->dead_ms / 4 > RETRY_MS_MIN ? c->dead_ms / 4 : RETRY_MS_MIN);
 }
 
 static void await_pong(struct core *c, struct link *l, mono_t now)
@@ -84,10 +84,10 @@ static void await_pong(struct core *c, struct link *l, mono_t now)
 			next = mono_add_ms(now, CORE_CLOSE_LOOK_MS);
 		if (!mono_reached(pong_soft_at(c, l), now))
 			next = mono_min(next, pong_soft_at(c, l));
-		next = mono_min(next, mono_max(ask_again_at(c, l), now));
+		next = mono_min(next, mono_max(retry_at(c, l), now));
 	}
 	if (l->urged_at.ns != MONO_ZERO.ns)
-		next = mono_min(next, urge_limit(c, l));
+		next = mono_min(next, complaint_limit(c, l));
 	timer_arm(&c->timers, &l->pong_timer, next);
 }
 
@@ -95,51 +95,51 @@ void probe_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mon
 {
 	/* An answer proves nothing later than its question. */
 	if (rtt_ns < c->dead_ms * NS_PER_MS)
-		pongs_forget(c, l);
+		response_reset(c, l);
 	l->met = mono_max(l->met, mono_add_ns(now, rtt_ns > 0 ? -rtt_ns : 0));
 	l->pong_at = wall;
 	if (l->asked) /* else it answers somebody else's question, as that of two rivals */
 		local_health_note_response(&c->health,
-			rtt_add_response(&l->rtt, mono_since_ns(now, l->asked_at), rtt_ns, l->ends_untold), now);
+			rtt_add_response(&l->rtt, mono_since_ns(now, l->asked_at), rtt_ns, l->is_quic), now);
 	if (rtt_ns < 0)
 		return;
 	rtt_add_sample(&l->rtt, rtt_ns);
-	if (was_late(c, l) && l->pinged.ns == MONO_ZERO.ns && c->configured && link_is_member(l) &&
+	if (was_delayed(c, l) && l->pinged.ns == MONO_ZERO.ns && c->configured && link_is_member(l) &&
 		l->peer->link == l) {
 		if (!mono_before(l->met, l->pinged_last)) /* else the next one is under way */
-			ping(c, l, now);
+			send_ping(c, l, now);
 		l->pinged = l->pinged_last;
 		await_pong(c, l, now);
 	}
 }
 
-void pongs_ask(struct core *c, struct link *l, mono_t now)
+void response_request(struct core *c, struct link *l, mono_t now)
 {
-	ping(c, l, now);
+	send_ping(c, l, now);
 	if (l->pinged.ns == MONO_ZERO.ns) {
 		l->pinged = now;
 		await_pong(c, l, now);
 	}
 }
 
-bool pongs_are_overdue(const struct core *c, const struct link *l, mono_t now)
+bool response_is_overdue(const struct core *c, const struct link *l, mono_t now)
 {
 	return probe_is_unanswered(c, l, now) && mono_reached(pong_limit(c, l), now);
 }
 
-mono_t pongs_excused_until(const struct core *c, const struct link *l, mono_t now)
+mono_t response_grace_until(const struct core *c, const struct link *l, mono_t now)
 {
 	mono_t until = mono_add_ms(now, c->dead_ms / 10);
 
 	if (!probe_is_unanswered(c, l, now))
 		return until;
-	return mono_min(until, was_late(c, l) && core_is_close(c, now) ? pong_limit(c, l) : mono_add_ms(l->pinged, c->dead_ms));
+	return mono_min(until, was_delayed(c, l) && core_is_close(c, now) ? pong_limit(c, l) : mono_add_ms(l->pinged, c->dead_ms));
 }
 
 void probe_urged(struct core *c, struct link *l, mono_t now)
 {
 	/* Over TCP a peer that gets no acknowledgements says no more either, and falls silent here. */
-	if (!l->ends_untold || !link_is_member(l) || l->peer->link != l)
+	if (!l->is_quic || !link_is_member(l) || l->peer->link != l)
 		return;
 	l->urged_again_at = now;
 	if (l->urged_at.ns != MONO_ZERO.ns)
@@ -154,19 +154,19 @@ void probe_urged(struct core *c, struct link *l, mono_t now)
  * lost.) */
 void probe_pong_missing(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
-	bool complains = l->urged_at.ns != MONO_ZERO.ns && mono_reached(urge_limit(c, l), now);
+	bool complains = l->urged_at.ns != MONO_ZERO.ns && mono_reached(complaint_limit(c, l), now);
 
-	if (mono_reached(ask_again_at(c, l), now)) {
+	if (mono_reached(retry_at(c, l), now)) {
 		l->pinged_last = now;
-		if (!probe_is_starved(c, now))
+		if (!probe_is_overloaded(c, now))
 			link_want(c, l, WANT_PING);
 	}
-	if (complains && mono_since_ms(now, l->urged_again_at) > URGED_MS) {
+	if (complains && mono_since_ms(now, l->urged_again_at) > COMPLAINT_MS) {
 		l->urged_at = MONO_ZERO;
 		complains = false;
 	}
-	if (!complains && (probe_just_stalled(c, now) || !pongs_are_overdue(c, l, now) || !core_is_close(c, now))) {
-		through_still_doubt(c, l->peer, now);
+	if (!complains && (probe_just_stalled(c, now) || !response_is_overdue(c, l, now) || !core_is_close(c, now))) {
+		indirect_continue(c, l->peer, now);
 		await_pong(c, l, now);
 		return;
 	}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* chains.c: a change that was lost because two admins started from one list (features.md N-02).
+/* lost_change.c: a change that was lost because two admins started from one list (features.md N-02).
  *
  * The later list prevails, and every node ends with it. Those that had the other one in force see from the
  * chains of both that it was left out, say so, keep it, and show it once to the members around, who
@@ -10,10 +10,10 @@
 #include "proto/p2pos/draft.h"
 #include <stdio.h>
 
-#define SHOWN_MS        600000 /* so long members that come back are shown it, too */
-#define SHOWN_BYTES_MAX 65536 /* a larger list (of 1,200 members) is told of only where it was in force */
+#define FORWARD_MS        600000 /* so long members that come back are shown it, too */
+#define FORWARD_BYTES_MAX 65536 /* a larger list (of 1,200 members) is told of only where it was in force */
 
-void chains_learn(struct core *c, struct snapshot *s, const struct link *from, mono_t now)
+void lost_change_learn_chain(struct core *c, struct snapshot *s, const struct link *from, mono_t now)
 {
 	struct snapshot *held = &c->members.held;
 	struct news *n;
@@ -25,10 +25,10 @@ void chains_learn(struct core *c, struct snapshot *s, const struct link *from, m
 		return;
 	n = news_add(c, CORE_STORE_SNAPSHOT);
 	n->d.u.store = (struct core_store){.snapshot = held, .source = c->members.held_source};
-	chains_replaced(c, held, &c->members.before, now); /* what it came over could not be seen until then */
+	lost_change_check(c, held, &c->members.before, now); /* what it came over could not be seen until then */
 }
 
-bool chains_is_lost(const struct core *c, const struct snapshot *s)
+bool lost_change_is_new(const struct core *c, const struct snapshot *s)
 {
 	const struct members *m = &c->members;
 
@@ -46,7 +46,7 @@ static const struct snapshot *base_of(const struct core *c, const struct snapsho
 
 /* What exactly, when that is known. False: nothing, both admins wanted the same. Without the base nobody
  * can say whom the lost list put out, so then only those count whom it has and the other has not. */
-static bool describe(const struct core *c, const struct snapshot *s, const struct snapshot *lost, char *to,
+static bool describe_change(const struct core *c, const struct snapshot *s, const struct snapshot *lost, char *to,
 	size_t size)
 {
 	const struct snapshot *base = base_of(c, lost);
@@ -71,13 +71,13 @@ static bool describe(const struct core *c, const struct snapshot *s, const struc
 	return all > 0;
 }
 
-void chains_tell(struct core *c, const struct snapshot *s, const struct snapshot *lost)
+void lost_change_report(struct core *c, const struct snapshot *s, const struct snapshot *lost)
 {
 	char at[RFC3339_SIZE], issuer[PEER_ID_TEXT_SIZE], what[96];
 	struct news *n;
 
 	if (!snapshot_left_out(s, lost) || !members_conflict_is_new(&c->members, lost->hash) ||
-		!describe(c, s, lost, what, sizeof(what)))
+		!describe_change(c, s, lost, what, sizeof(what)))
 		return;
 	n = news_add(c, CORE_CHANGE_LOST);
 	n->d.peer = lost->issuer;
@@ -87,23 +87,23 @@ void chains_tell(struct core *c, const struct snapshot *s, const struct snapshot
 		peer_id_text(&lost->issuer, issuer), rfc3339_text((wall_t){lost->issued_at.sec, 0}, at), what);
 }
 
-void chains_replaced(struct core *c, const struct snapshot *s, const struct snapshot *old, mono_t now)
+void lost_change_check(struct core *c, const struct snapshot *s, const struct snapshot *old, mono_t now)
 {
 	if (!old->member_count || !snapshot_left_out(s, old) || members_conflict_is_told(&c->members, old->hash))
 		return;
-	chains_tell(c, s, old);
+	lost_change_report(c, s, old);
 	buf_reset(&c->lost_json);
 	(void)snapshot_print(&c->lost_json, old); /* no maximum */
-	if (c->lost_json.len > SHOWN_BYTES_MAX)
+	if (c->lost_json.len > FORWARD_BYTES_MAX)
 		buf_deinit(&c->lost_json);
 	c->lost_at = now;
 	list_each (node, &c->by_heard)
-		chains_met(c, list_entry(node, struct link, order), now);
+		lost_change_forward(c, list_entry(node, struct link, order), now);
 }
 
-void chains_met(struct core *c, struct link *l, mono_t now)
+void lost_change_forward(struct core *c, struct link *l, mono_t now)
 {
-	if (c->lost_json.len && mono_since_ms(now, c->lost_at) < SHOWN_MS && link_is_member(l) &&
+	if (c->lost_json.len && mono_since_ms(now, c->lost_at) < FORWARD_MS && link_is_member(l) &&
 		(l->speaks & CORE_SPEAKS_PUSH))
 		link_want(c, l, WANT_LOST);
 }

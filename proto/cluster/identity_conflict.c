@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* twins.c: detects a duplicate identity, that is, two running processes with one key (FM-38; R-17).
+/* identity_conflict.c: detects a duplicate identity, that is, two running processes with one key (FM-38; R-17).
  *
  * Every process names a random instance id in its heartbeats. A clone shows up as a second connection of a peer, but
  * so does a single process after an outage. The proof is that the two connections name different instance ids, and
@@ -37,7 +37,7 @@ static struct duplicate *mark_peer(struct core *c, const struct peer_id *id, mon
 	return d;
 }
 
-void twins_expire(struct core *c, mono_t now)
+void identity_expire_marks(struct core *c, mono_t now)
 {
 	struct peer_id id;
 
@@ -79,26 +79,26 @@ static void report_duplicate(struct core *c, const struct peer *p, bool is_prove
 	}
 }
 
-enum twins_verdict twins_compare(struct core *c, struct peer *p, mono_t now)
+enum identity_verdict identity_compare(struct core *c, struct peer *p, mono_t now)
 {
 	const struct link *old = p->link, *fresh = p->rival;
 	struct maddr one = place_get(old->remote), other = place_get(fresh->remote);
 
 	if (!old->answered_as_rival || !fresh->answered_as_rival || !old->has_instance || !fresh->has_instance)
-		return TWINS_UNDECIDED;
+		return IDENTITY_UNDECIDED;
 	if (old->instance != fresh->instance) {
 		report_duplicate(c, p, true, now);
-		return TWINS_PROVEN;
+		return IDENTITY_DUPLICATE;
 	}
 	if (maddr_is_same_host(&one, &other))
-		return TWINS_SAME_PROCESS;
+		return IDENTITY_SAME_PROCESS;
 	if (!old->instance && maddr_kind(&one) != MADDR_CIRCUIT && maddr_kind(&other) != MADDR_CIRCUIT &&
 		duplicate_hints_note_sighting(&p->duplicate_hints, now))
 		report_duplicate(c, p, false, now);
-	return TWINS_OTHER_HOST;
+	return IDENTITY_OTHER_HOST;
 }
 
-void twins_reported(struct core *c, const struct peer *p, const struct peer *from, const struct maddr *where,
+void identity_note_report(struct core *c, const struct peer *p, const struct peer *from, const struct maddr *where,
 	mono_t now)
 {
 	char text[MADDR_TEXT_MAX + 1], id[PEER_ID_TEXT_SIZE], reporter[PEER_ID_TEXT_SIZE];
@@ -115,7 +115,7 @@ void twins_reported(struct core *c, const struct peer *p, const struct peer *fro
 			peer_id_text(&p->id, id), peer_id_text(&from->id, reporter), maddr_text(where, text));
 }
 
-void twins_sent_away(struct core *c, struct peer *p, mono_t now)
+void identity_note_close(struct core *c, struct peer *p, mono_t now)
 {
 	if (p->down_reason != CLOSE_REMOTE_SUPPLANTED)
 		return;

@@ -128,7 +128,7 @@ static void a_heartbeat_counts_for_a_minute_from_its_own_time_however_often_it_c
 	assert_false(counts(FAR));
 }
 
-static void nobody_counts_by_another_ones_signature_or_another_list(void **state)
+static void a_foreign_signature_or_snapshot_is_no_evidence(void **state)
 {
 	(void)state;
 	assert_err(tell(place_of(FAR), beat_of(FRIEND, r.wall), true), P2P_ERR_SIGNATURE);
@@ -138,7 +138,7 @@ static void nobody_counts_by_another_ones_signature_or_another_list(void **state
 	assert_false(counts(FAR));
 }
 
-static void one_that_is_dated_ahead_does_not_count_unless_our_clock_is_behind(void **state)
+static void a_future_heartbeat_counts_only_if_our_clock_is_behind(void **state)
 {
 	(void)state;
 	assert_ok(tell(place_of(FAR), beat_of(FAR, wall_add_sec(r.wall, 11)), true));
@@ -161,7 +161,7 @@ static void one_that_is_dated_ahead_does_not_count_unless_our_clock_is_behind(vo
 	assert_true(counts(FAR + 1));
 }
 
-static void who_asks_gets_what_is_newer_and_not_in_doubt(void **state)
+static void the_response_has_newer_heartbeats_that_are_not_suspected(void **state)
 {
 	(void)state;
 	assert_ok(tell(place_of(FAR), beat_of(FAR, r.wall), true));
@@ -176,7 +176,7 @@ static void who_asks_gets_what_is_newer_and_not_in_doubt(void **state)
 	assert_err(ask(HEARTBEAT_SYNC_NONE, MEMBERS, true), P2P_ERR_FULL);
 }
 
-static void an_old_doubt_is_answered_only_while_its_member_counts(void **state)
+static void an_old_suspicion_is_refuted_only_for_an_online_member(void **state)
 {
 	struct heartbeat old = beat_of(FAR, wall_add_sec(r.wall, -1)), last = beat_of(FAR, r.wall);
 
@@ -196,7 +196,7 @@ static void an_old_doubt_is_answered_only_while_its_member_counts(void **state)
 	assert_int_equal(r.said[CORE_SEND_DIGEST], 0);
 }
 
-static void a_conn_that_fails_is_a_doubt_and_a_killed_process_is_gone(void **state)
+static void a_failed_connection_is_a_suspicion_and_a_killed_process_is_dead(void **state)
 {
 	(void)state;
 	(void)rig_up(&r, 3, FAR);
@@ -227,7 +227,7 @@ static unsigned answer_goes_to(uint8_t who)
 	return r.said[CORE_SEND_DIGEST];
 }
 
-static void after_doubts_in_vain_answers_go_to_few_for_half_a_minute(void **state)
+static void false_suspicions_reduce_the_fanout_for_half_a_minute(void **state)
 {
 	(void)state;
 	for (uint8_t conn = 3; conn <= NEIGHBOURS_MAX; conn++)
@@ -245,7 +245,7 @@ static void after_doubts_in_vain_answers_go_to_few_for_half_a_minute(void **stat
 }
 
 /* It may have been signed long before the conn came up. */
-static void the_first_heartbeat_on_a_conn_tells_of_no_slow_clock(void **state)
+static void the_first_heartbeat_on_a_connection_shows_no_slow_clock(void **state)
 {
 	(void)state;
 	for (unsigned nth = 0; nth < 2; nth++) {
@@ -263,13 +263,13 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_heartbeat_counts_for_a_minute_from_its_own_time_however_often_it_comes),
-		TEST(nobody_counts_by_another_ones_signature_or_another_list),
-		TEST(one_that_is_dated_ahead_does_not_count_unless_our_clock_is_behind),
-		TEST(who_asks_gets_what_is_newer_and_not_in_doubt),
-		TEST(an_old_doubt_is_answered_only_while_its_member_counts),
-		TEST(a_conn_that_fails_is_a_doubt_and_a_killed_process_is_gone),
-		TEST(after_doubts_in_vain_answers_go_to_few_for_half_a_minute),
-		TEST(the_first_heartbeat_on_a_conn_tells_of_no_slow_clock),
+		TEST(a_foreign_signature_or_snapshot_is_no_evidence),
+		TEST(a_future_heartbeat_counts_only_if_our_clock_is_behind),
+		TEST(the_response_has_newer_heartbeats_that_are_not_suspected),
+		TEST(an_old_suspicion_is_refuted_only_for_an_online_member),
+		TEST(a_failed_connection_is_a_suspicion_and_a_killed_process_is_dead),
+		TEST(false_suspicions_reduce_the_fanout_for_half_a_minute),
+		TEST(the_first_heartbeat_on_a_connection_shows_no_slow_clock),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
