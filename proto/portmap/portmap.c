@@ -276,7 +276,7 @@ bool portmap_finish_upnp(
 			port->outside = (struct maddr_ip){0};
 			port->next = mono_add_ms(now, PORTMAP_BACKOFF_MS_MAX);
 		} else {
-			has_changed |= !is_same_ip(&port->outside, ip);
+			has_changed |= !is_same_ip(&port->outside, ip) || port->outside.port != a.outside;
 			store_mapping(port, &a, ip, now);
 		}
 	}

@@ -344,7 +344,7 @@ static void a_new_external_address_is_noticed_at_the_next_nat_pmp_renewal(void *
 static void a_new_external_address_is_reported_under_upnp(void **state)
 {
 	struct router b = {.is_mute = true, .speaks_upnp = true};
-	const struct portmap_upnp_port given = {.inside = 4100, .outside = 4100};
+	struct portmap_upnp_port given = {.inside = 4100, .outside = 4100};
 	struct maddr_ip outside = {.family = 4, .ip = {45, 9, 1, 1}};
 
 	(void)state;
@@ -352,6 +352,8 @@ static void a_new_external_address_is_reported_under_upnp(void **state)
 	run(&b, 20000);
 	assert_false(portmap_finish_upnp(&b.p, &outside, &given, 1, b.now));
 	outside.ip[3] = 2;
+	assert_true(portmap_finish_upnp(&b.p, &outside, &given, 1, b.now));
+	given.outside++;
 	assert_true(portmap_finish_upnp(&b.p, &outside, &given, 1, b.now));
 }
 
