@@ -110,15 +110,7 @@ def main():
         return run_all([p.stem for p in sorted(HERE.glob("test_*.py")) if p.stem not in APART])
     if names == ["--main"]:
         return run_all(MAIN)
-    loader = unittest.TestLoader()
-    suite = unittest.TestSuite()
-    for path in sorted(HERE.glob("test_*.py")):
-        if names and not any(n.split(".")[0] in (path.stem, path.stem[5:]) for n in names):
-            continue
-        suite.addTests(loader.loadTestsFromName(path.stem))
-    wanted = [n for n in names if "." in n]
-    if wanted:
-        suite = unittest.TestSuite(loader.loadTestsFromNames(wanted))
+    suite = unittest.TestLoader().loadTestsFromNames([n if n.startswith("test_") else f"test_{n}" for n in names])
     runner = unittest.TextTestRunner(stream=sys.stdout, resultclass=Lines, verbosity=0)
     result = runner.run(suite)
     bad = len(result.failures) + len(result.errors)
