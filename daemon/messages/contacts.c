@@ -12,7 +12,7 @@
 #define uthash_malloc(size) xmalloc(size)
 #include <uthash.h>
 
-#define SEEN_MS       60000 /* how exactly it is written down when somebody was seen */
+#define SEEN_MS       60000 /* the precision with which `seen_ms` is stored */
 #define DIAL_ADDRS    (1 + CONTACT_LEARNED_MAX + CONTACTS_HINTS_MAX)
 #define STABLE_MS     90000 /* a connection that lasts so long ends the backoff; a mere guest is closed earlier */
 
@@ -21,11 +21,11 @@ struct entry {
 	struct contact c; /* borrows from `raw` */
 	struct buf raw;
 	char name[NODE_NAME_SIZE];
-	struct dial *dial; /* NULL: none is under way */
+	struct dial *dial; /* NULL unless a dial is in progress */
 	unsigned failures; /* in a row */
-	int err;           /* of the last one */
-	mono_t next_dial_at;      /* not dialled before */
-	int64_t stored_seen_ms;   /* `seen_ms` as the disk has it */
+	int err;           /* of the last dial */
+	mono_t next_dial_at;      /* the end of the backoff */
+	int64_t stored_seen_ms;   /* the value of `seen_ms` on disk */
 	mono_t dialled_at, up_at; /* MONO_ZERO: never; not connected */
 	struct maddr *hints;      /* owned, CONTACTS_HINTS_MAX; NULL before the first one */
 	size_t hint_count;        /* ever received */
@@ -43,7 +43,7 @@ struct contacts {
 	size_t watched_count;
 	struct timer timer;
 	bool is_stopping;
-	bool is_querying; /* what waits */
+	bool is_querying; /* a query for the backlogs is outstanding */
 };
 
 static int64_t unix_ms(const struct contacts *c)
@@ -70,7 +70,7 @@ static int compare_entries(const struct entry *a, const struct entry *b)
 	return by_name ? by_name : peer_id_cmp(&a->c.peer, &b->c.peer);
 }
 
-/* Where it stands, or belongs. */
+/* Returns the index that `e` has, or would have, in `ordered`. */
 static size_t find_position(const struct contacts *c, const struct entry *e)
 {
 	size_t from = 0, to = c->count;
@@ -171,7 +171,7 @@ static void entry_free(struct entry *e)
 	free(e);
 }
 
-/* What is in `take_raw` parses. */
+/* Creates or replaces an entry. `take_raw` must hold a valid record. */
 static struct entry *set_entry(struct contacts *c, struct buf *take_raw)
 {
 	struct contact what;
@@ -197,7 +197,7 @@ static struct entry *set_entry(struct contacts *c, struct buf *take_raw)
 	return e;
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 enum contact_status contacts_get_status(const struct contacts *c, const struct peer_id *peer)
 {
@@ -221,7 +221,7 @@ const struct contact *contacts_find_by_name(const struct contacts *c, struct byt
 	if (!contact_name_is_valid(name))
 		return NULL;
 	(void)text_copy(like.name, sizeof(like.name), name);
-	at = find_position(c, &like); /* no id comes before all others */
+	at = find_position(c, &like); /* an empty peer ID sorts before all others */
 	return at < c->count && strcasecmp(c->ordered[at]->name, like.name) == 0 ? &c->ordered[at]->c : NULL;
 }
 
@@ -268,11 +268,12 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 		buf_deinit(&raw);
 		return err;
 	}
-	/* In this order: power that fails in between leaves two of one name, and on_loaded() knows which one counts. */
+	/* The order matters. A power failure in between leaves two contacts with one name, which on_loaded()
+	 * resolves. */
 	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what->peer), buf_bytes(&raw), fn, arg);
 	if (!peer_id_eq(before, &what->peer))
 		contacts_drop(c, before, NULL, NULL);
-	e = set_entry(c, &raw); /* `what` may have borrowed from either, and is not looked at any more */
+	e = set_entry(c, &raw); /* `what` may have borrowed from either entry, so it is invalid now */
 	end_dial(e); /* the address may be new */
 	if (is_active(e)) {
 		watch(c, e);
@@ -289,7 +290,7 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 
 void contacts_drop(struct contacts *c, const struct peer_id *peer, msgdb_fn *fn, void *arg)
 {
-	struct peer_id gone = *peer; /* it may be the entry's own */
+	struct peer_id gone = *peer; /* `peer` may point into the entry */
 	struct entry *e = find_entry(c, peer);
 
 	msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&gone), BYTES_NONE, fn, arg);
@@ -301,7 +302,7 @@ void contacts_drop(struct contacts *c, const struct peer_id *peer, msgdb_fn *fn,
 	c->o.on_changed(c->o.arg, &gone);
 }
 
-/* Small news: lost without harm. */
+/* Losing this write is harmless. */
 static void store_seen_time(struct contacts *c, struct entry *e)
 {
 	struct contact what = e->c;
@@ -344,7 +345,7 @@ void contacts_learn(struct contacts *c, const struct identify_news *news)
 	buf_deinit(&learned);
 }
 
-/* ---- the way to them ---- */
+/* ---- dialling ---- */
 
 static void on_backlogs(void *arg, const struct msgdb_result *a);
 
@@ -404,7 +405,7 @@ static void dial(struct contacts *c, struct entry *e)
 		.on_done = on_dialled, .arg = e};
 	size_t learned_count = contact_learned(&e->c, learned);
 
-	(void)contact_address_parse(e->c.address, &typed, &req.expected); /* as it was kept */
+	(void)contact_address_parse(e->c.address, &typed, &req.expected); /* it was validated when it was stored */
 	req.addr_count = add_address(c, addrs, 0, &typed);
 	for (size_t i = 0; i < learned_count; i++)
 		req.addr_count = add_address(c, addrs, req.addr_count, &learned[i]);
@@ -413,12 +414,12 @@ static void dial(struct contacts *c, struct entry *e)
 	e->dialled_at = loop_now(c->o.loop);
 	e->next_dial_at = mono_add_ms(e->dialled_at, rng_jitter(swarm_rng(c->o.swarm), contact_retry_ms(e->failures++), 20));
 	if (dialer_dial(c->o.dialer, &req, &e->dial))
-		e->dial = NULL; /* too many dials are under way: later */
+		e->dial = NULL; /* too many dials are in progress; it is retried later */
 	else
 		c->dialling++;
 }
 
-/* Returns when to look at this contact again. The end of any dial causes a look, too. */
+/* Returns the time at which to check this contact again. The end of any dial also causes a check. */
 static mono_t dial_if_due(struct contacts *c, struct entry *e, mono_t now)
 {
 	if (!e || e->dial || !is_active(e) || swarm_find(c->o.swarm, &e->c.peer) ||
@@ -484,7 +485,7 @@ void contacts_on_demand(struct contacts *c, const struct peer_id *peer)
 
 	if (!e || e->dial || e->c.is_removed || e->c.is_blocked || swarm_find(c->o.swarm, peer))
 		return;
-	/* Somebody is at it: what was in vain for long gets another chance, but not with each message. */
+	/* A user is active, so a long backoff is shortened. The minimum keeps each message from causing a dial. */
 	soon = e->failures ? mono_add_ms(loop_now(c->o.loop), CONTACTS_REDIAL_MS_MIN) : loop_now(c->o.loop);
 	e->next_dial_at = mono_min(e->next_dial_at, soon);
 	schedule_check(c, e->next_dial_at);
@@ -520,7 +521,7 @@ void contacts_on_connection_change(struct contacts *c, const struct peer_id *pee
 	schedule_check(c, mono_max(e->next_dial_at, loop_now(c->o.loop)));
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_loaded(void *arg, const struct msgdb_result *a)
 {
@@ -531,7 +532,7 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 	for (size_t i = 0; i < a->count; i++) {
 		struct buf raw = BUF_INIT;
 
-		if (contact_parse(a->rows[i].raw, &what) || find_entry(c, &what.peer)) /* somebody was quicker */
+		if (contact_parse(a->rows[i].raw, &what) || find_entry(c, &what.peer)) /* added while loading */
 			continue;
 		like = contacts_find_by_name(c, what.name);
 		if (like && like->added_ms > what.added_ms)
@@ -542,7 +543,7 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 		watch(c, set_entry(c, &raw));
 	}
 	c->o.on_loaded(c->o.arg);
-	/* Some were quicker than the disk. */
+	/* Some contacts connected before the records were loaded. */
 	for (size_t i = 0; i < c->count; i++)
 		if (swarm_find(c->o.swarm, &c->ordered[i]->c.peer))
 			c->o.on_changed(c->o.arg, &c->ordered[i]->c.peer);

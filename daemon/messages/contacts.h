@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* contacts.h: the contacts of this node (proto/messages/contact.h): all of them in memory, each on the disk in
- * messages.db, and a way to those for whom something waits.
+/* contacts.h: the contacts of this node (proto/messages/contact.h). All of them are kept in memory and stored in
+ * messages.db.
  *
  * The node stays connected to the most recently active contacts, so that it knows whether they are online. Any other
  * contact is dialled while messages wait for it. Failed dials are repeated with the backoff of contact_retry_ms(). */
@@ -12,7 +12,7 @@
 #include "proto/cluster/core.h"
 #include "proto/messages/contact.h"
 
-#define CONTACTS_MAX          10000 /* removed ones whose name is kept among them; then P2P_ERR_FULL */
+#define CONTACTS_MAX          10000 /* including removed ones that keep their name; then P2P_ERR_FULL */
 #define CONTACTS_DIALS_MAX    4     /* at once, to leave the dialer room for members; others wait for their turn */
 #define CONTACTS_WATCHED_MAX  64    /* kept connected; the least recently active one is replaced */
 #define CONTACTS_HINTS_MAX    4     /* unverified addresses of one contact; the oldest is replaced */
@@ -21,51 +21,56 @@
 struct contacts;
 
 struct contacts_opts {
-	struct loop *loop; /* all borrowed; all outlive it, but letters, of which nothing is asked at the end */
+	/* All pointers are borrowed and must outlive the contacts, except `msgdb`, which contacts_free() does not
+	 * use. */
+	struct loop *loop;
 	struct swarm *swarm;
 	struct dialer *dialer;
 	const struct core *core;
 	struct msgdb *msgdb;
 	void *arg;
-	/* What contacts_get_status() says of `peer` has changed. */
+	/* Called when the result of contacts_get_status() for `peer` has changed. */
 	void (*on_changed)(void *arg, const struct peer_id *peer);
 	/* The stored contacts have been read. */
 	void (*on_loaded)(void *arg);
-	/* It was dialled in vain: somebody else may know where it is. */
+	/* Called when a dial has failed, so that discovery can look for another address. */
 	void (*on_lost)(void *arg, const struct peer_id *peer);
 };
 
 struct contacts *contacts_new(const struct contacts_opts *o);
 /* Ends the running dials and starts no more, because the node is shutting down. */
 void contacts_stop(struct contacts *c);
-/* After msgdb_free(). NULL is fine. */
+/* Call it after msgdb_free(). Accepts NULL. */
 void contacts_free(struct contacts *c);
 
 enum contact_status { CONTACTS_UNKNOWN, CONTACTS_KNOWN, CONTACTS_BLOCKED };
 enum contact_status contacts_get_status(const struct contacts *c, const struct peer_id *peer);
 
-/* Each is borrowed until a contact is changed; NULL: there is none. Removed ones are found, too. */
+/* These return NULL if there is no such contact, and also find removed ones. The result is valid until a contact
+ * changes. */
 const struct contact *contacts_get(const struct contacts *c, const struct peer_id *peer);
 const struct contact *contacts_find_by_name(const struct contacts *c, struct bytes name);
-/* By name, then those without one; NULL past the end. */
+/* Iterates in the order of names, with unnamed contacts last. Returns NULL past the end. */
 const struct contact *contacts_at(const struct contacts *c, size_t i);
-/* As text, for people; NULL for strangers and those without one. */
+/* Returns the name, or NULL if the peer is not a contact or has no name. */
 const char *contacts_name(const struct contacts *c, const struct peer_id *peer);
-/* Why it was not reached last; 0: it was, or nobody has tried. */
+/* Returns the error of the last dial, or 0 if it succeeded or there was none. */
 int contacts_error(const struct contacts *c, const struct peer_id *peer);
 
-/* Does the node try to stay connected to it? Only then does a missing connection mean that it is offline. */
+/* Returns true if the node tries to stay connected to `peer`. Only then does a missing connection mean that the
+ * contact is offline. */
 bool contacts_is_watched(const struct contacts *c, const struct peer_id *peer);
-/* Is there a contact that is neither blocked nor removed? */
+/* Returns true if there is a contact that is neither blocked nor removed. */
 bool contacts_has_any(const struct contacts *c);
 
-/* Keeps it, in the place of what was there of its key and of `before`, which may be the same. P2P_ERR_FULL,
- * P2P_ERR_INVALID; else `fn` is told when it is on the disk. */
+/* Stores a contact, replacing the one with its peer ID and the one with the ID `before`, which may be the same.
+ * Returns P2P_ERR_FULL or P2P_ERR_INVALID, or returns 0 and calls `fn` when it is on disk. */
 int contacts_put(struct contacts *c, const struct contact *what, const struct peer_id *before, msgdb_fn *fn, void *arg);
-/* Forgets it. */
+/* Deletes a contact. */
 void contacts_drop(struct contacts *c, const struct peer_id *peer, msgdb_fn *fn, void *arg);
 
-/* Facts: a message waits for it, or its answer came; its connection is there, or gone. */
+/* Report that a message waits for `peer`, that a message was exchanged with it, or that its connection has opened or
+ * closed. */
 void contacts_on_demand(struct contacts *c, const struct peer_id *peer);
 void contacts_on_activity(struct contacts *c, const struct peer_id *peer);
 void contacts_on_connection_change(struct contacts *c, const struct peer_id *peer);

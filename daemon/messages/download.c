@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* download.c: a file that comes: its pieces are checked and written until all are there. What a restart finds of it is
- * checked, and only the rest asked for. Others who want it, too, get here what is there already. */
+/* download.c: verifies and writes the pieces of an incoming file, and publishes it in the inbox when it is complete.
+ *
+ * After a restart, the part file is verified and only the missing pieces are requested. Other recipients of the same
+ * file can fetch the pieces that are already stored. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -9,13 +11,13 @@
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 
-#define RETRY_MS_MIN 500    /* after a stream that failed; four times as long after each further one */
+#define RETRY_MS_MIN 500    /* the backoff after a stream fails; it quadruples with each failure */
 #define RETRY_MS_MAX 60000
-#define FAILURES_MAX 8      /* in a row, with its sender connected: it is given up */
-#define FINISHED_MAX   4      /* that others may still have pieces of; the oldest goes */
-#define FINISHED_MS    600000 /* and no longer than this */
+#define FAILURES_MAX 8      /* in a row while the sender is connected; then the download fails */
+#define FINISHED_MAX   4      /* finished downloads that still serve pieces; the oldest is dropped */
+#define FINISHED_MS    600000 /* how long a finished download serves pieces */
 
-/* A piece on its way to the disk. */
+/* A piece that is being written to disk. */
 struct piece_write {
 	struct piece_write *next;
 	uint32_t piece;
@@ -30,7 +32,7 @@ static bool is_directory(const struct download *c)
 	return c->offer.attributes.kind == FILE_DIRECTORY;
 }
 
-/* ---- its end ---- */
+/* ---- closing ---- */
 
 static void free_writes(struct piece_write **list)
 {
@@ -67,7 +69,7 @@ void download_close(struct download *c)
 		download_free(c);
 }
 
-/* First in each errand's return. False: there is nothing to go on with. */
+/* Every job callback must call this first. Returns false if the download has been closed; `c` may then be invalid. */
 static bool finish_job(struct download *c)
 {
 	bool is_open = files_finish_job(c->f);
@@ -100,7 +102,7 @@ static void refuse_for_disk_error(struct download *c, int err)
 			: "the recipient cannot write it to disk");
 }
 
-/* ---- complete ---- */
+/* ---- completion ---- */
 
 static void free_finished(struct download *c)
 {
@@ -116,7 +118,7 @@ static void on_finished_expired(void *arg, mono_t now)
 	free_finished(arg);
 }
 
-/* It is done with, but others may want pieces of it. */
+/* Keeps a finished download for a while, so that other recipients can fetch its pieces. */
 static void keep_as_source(struct download *c)
 {
 	struct files *f = c->f;
@@ -139,7 +141,8 @@ static void on_confirmed(void *arg, const struct msgdb_result *a)
 	struct download *c = arg;
 	struct files *f = c->f;
 
-	(void)a; /* an error of the disk: it is found again, with its name, and confirmed then */
+	/* After a database error, the offer stays unread. The published file is found again and confirmed then. */
+	(void)a;
 	if (!finish_job(c))
 		return;
 	(void)unlink(c->part);
@@ -148,12 +151,12 @@ static void on_confirmed(void *arg, const struct msgdb_result *a)
 	files_clear_accepted(f, &c->id);
 	if (c->has_hashes && !is_directory(c))
 		keep_as_source(c);
-	else /* it had landed before a restart, or its pieces are gone with the archive */
+	else /* it was published before a restart, or its pieces are gone with the archive */
 		download_close(c);
 	files_process_offers(f);
 }
 
-/* The sender is told when that is written down. */
+/* Marks the offer as read. The receipt goes to the sender once that is on disk. */
 static void confirm_offer(struct download *c)
 {
 	c->is_busy = true;
@@ -245,7 +248,8 @@ void download_retry_later(struct download *c, int err)
 	loop_timer_in_ms(c->f->o.loop, &c->timer, ms < RETRY_MS_MAX ? ms : RETRY_MS_MAX);
 }
 
-/* All that came while the disk was busy goes at once: where processors are busy, each way to another thread costs. */
+/* Writes all pieces that arrived while the disk was busy in one job, because each thread switch is costly on a busy
+ * host. */
 static void write_batch(void *arg)
 {
 	struct download *c = arg;
@@ -271,8 +275,8 @@ static void report_progress(struct download *c)
 	c->f->o.on_news(c->f->o.arg, &event);
 }
 
-/* From a sender whose bytes arrive as they were sent, more of them would be no better; it has the right ones where others have
- * not. 0, or why nothing will come of the file. */
+/* Returns 0, or the error that ends the download. A wrong piece from another recipient is requested again from the
+ * sender. A wrong piece from the sender is final, because the transport does not corrupt data. */
 static int handle_write_result(struct download *c, const struct piece_write *w)
 {
 	if (w->err != P2P_ERR_MISMATCH || peer_id_eq(&w->from, download_sender(c)))
@@ -338,7 +342,7 @@ void download_write_piece(struct source *x, uint32_t piece, struct bytes data)
 	w->data = data;
 	if (!frames_take(&x->in, &w->owner)) {
 		buf_reset(&w->owner);
-		(void)buf_put(&w->owner, data); /* no maximum; its length is right */
+		(void)buf_put(&w->owner, data); /* no maximum; the length has been checked */
 		w->data = buf_bytes(&w->owner);
 	}
 	c->pieces[piece].state = PIECE_WRITING;
@@ -387,7 +391,7 @@ bool download_set_hashes(struct download *c, struct bytes data)
 	return c->has_hashes;
 }
 
-/* ---- from this node to itself, as with @all ---- */
+/* ---- files from this node to itself, as with @all ---- */
 
 static void copy_from_spool(void *arg)
 {
@@ -411,7 +415,7 @@ static void on_copied(void *arg)
 		start_job(c, publish_file, on_published);
 }
 
-/* ---- what is next ---- */
+/* ---- scheduling ---- */
 
 void download_continue(struct download *c)
 {
@@ -434,7 +438,7 @@ static void on_retry(void *arg, mono_t now)
 	download_continue(arg);
 }
 
-/* ---- its beginning ---- */
+/* ---- starting and finding downloads ---- */
 
 static void open_part_file(void *arg)
 {
@@ -538,7 +542,7 @@ static const struct download *find_with_piece(const struct list *in, const struc
 
 bool download_find_piece(const struct files *f, const struct file_request *w, struct piece_location *ret)
 {
-	uint32_t piece = w->number - 1; /* the list is its sender's to give */
+	uint32_t piece = w->number - 1; /* FILE_LIST matches nothing: only the sender serves it */
 	const struct download *c = find_with_piece(&f->downloads, &w->root, piece);
 
 	if (!c)

@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* download_sources.c: who gives the pieces of a file that comes. All questions go to its sender first, who answers with the piece,
- * or with another receiver that has it: so ten receivers cost the sender little more than one. What another one does not give
- * is the sender's to give. */
+/* download_sources.c: requests the pieces of an incoming file.
+ *
+ * Every request goes to the sender first, which responds with the piece or with a referral to another recipient that
+ * has it. Ten recipients therefore cost the sender little more than one. If a referral fails, the sender serves the
+ * piece. */
 #include "daemon/messages/download.h"
 #include "proto/base/err.h"
 #include "proto/base/rng.h"
 #include "proto/p2pos/protocols.h"
 
 #define SENDER_TIMEOUT_MS 30000
-#define PEER_TIMEOUT_MS  10000 /* of others: then the sender is asked */
-#define RUN_PIECES  8     /* receivers begin anywhere, so that each has what others miss; a disk that turns likes rows */
+#define PEER_TIMEOUT_MS  10000 /* for other recipients; then the sender is asked */
+/* Pieces are requested in runs of this length, which suits rotating disks. Each run starts at a random piece, so
+ * that recipients have different pieces to share. */
+#define RUN_PIECES  8
 
 static bool is_sender(const struct source *x)
 {
@@ -54,7 +58,7 @@ void source_exclude(struct download *c, const struct peer_id *peer)
 		}
 }
 
-/* Another one is not asked again, its sender a little later. */
+/* The sender is retried after a backoff. Any other source is excluded. */
 static void handle_source_failure(struct source *x, int err)
 {
 	struct download *c = x->c;
@@ -68,7 +72,7 @@ static void handle_source_failure(struct source *x, int err)
 	download_continue(c);
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static void send_request(struct source *x, const struct file_request *w)
 {
@@ -101,7 +105,8 @@ static void request_piece(struct source *x, uint32_t i)
 
 static int source_open(struct source *x);
 
-/* The one of `peer`; else one that nobody uses, or that has nothing to do. NULL: there is none, or it is not asked again. */
+/* Returns the source for `peer`, reusing a free or idle slot. Returns NULL if there is no slot or `peer` is
+ * excluded. */
 static struct source *get_source(struct download *c, const struct peer_id *peer)
 {
 	struct source *idle = NULL;
@@ -123,7 +128,7 @@ static struct source *get_source(struct download *c, const struct peer_id *peer)
 	return idle;
 }
 
-/* Its sender says that `peer` has it. */
+/* Requests piece `i` from `peer`, to which the sender has referred us. */
 static void follow_referral(struct download *c, uint32_t i, const struct peer_id *peer)
 {
 	struct source *x = get_source(c, peer);
@@ -134,9 +139,10 @@ static void follow_referral(struct download *c, uint32_t i, const struct peer_id
 		request_piece(x, i);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-/* P2P_ERR_CLOSED: all of the file is refused, and nothing is left of it. Another error: `x` is of no use. */
+/* Returns P2P_ERR_CLOSED if the file was refused and the download is freed. Any other error means that `x` has
+ * failed. */
 static int handle_response(struct source *x, const struct file_response *p)
 {
 	struct download *c = x->c;
@@ -219,7 +225,7 @@ static void on_gone(struct stream *s, int err)
 	if (x->pending)
 		handle_source_failure(x, err);
 	else
-		source_close(x); /* it had nothing to do for long */
+		source_close(x); /* an idle stream was closed */
 }
 
 static int source_open(struct source *x)
@@ -227,7 +233,7 @@ static int source_open(struct source *x)
 	static const struct stream_handler handler = {
 		.on_data = on_data, .on_end = on_end, .on_room = on_room, .on_gone = on_gone};
 	struct files *f = x->c->f;
-	/* Who may offer a file gives it, too; others are members. */
+	/* The sender may be a contact. Other sources must be members. */
 	uint64_t conn = is_sender(x) ? swarm_find(f->o.swarm, &x->peer) : files_find_member_conn(f, &x->peer);
 	int err = conn ? stream_open(f->o.streams, conn, PROTOCOL_FILE, &handler, x, MONO_NEVER, &x->s) : P2P_ERR_CLOSED;
 	struct swarm_conn info;
@@ -240,7 +246,7 @@ static int source_open(struct source *x)
 	return err;
 }
 
-/* ---- what is next ---- */
+/* ---- scheduling ---- */
 
 static bool pick_piece(struct download *c, uint32_t *ret)
 {
@@ -263,7 +269,8 @@ void sources_request_pieces(struct download *c)
 	while (c->has_hashes ? pick_piece(c, &i) : !c->has_requested_hashes) {
 		int err = 0;
 
-		if (!swarm_find(f->o.swarm, &sender->peer)) { /* others take its place; it goes on where it was when its sender is back */
+		/* Free the slot for another offer. The download resumes when its sender returns. */
+		if (!swarm_find(f->o.swarm, &sender->peer)) {
 			download_close(c);
 			files_process_offers(f);
 			return;

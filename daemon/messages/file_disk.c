@@ -13,7 +13,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define FREE_SHARE 10   /* of a disk, one part in so many stays free */
+#define FREE_SHARE 10   /* a tenth of the disk stays free */
 
 int file_disk_error(void)
 {
@@ -62,7 +62,7 @@ int file_disk_check_room(int fd, uint64_t size)
 	return 0;
 }
 
-/* ---- kept for others ---- */
+/* ---- spooled files ---- */
 
 int file_disk_new(char *path, uint64_t size, int *ret_fd)
 {
@@ -103,7 +103,7 @@ int file_disk_finish_spooled(const char *path, struct file_offer *ret)
 	count = file_pieces(size);
 	list = xcalloc(count + 1, sizeof(*list));
 	err = file_disk_read_at(fd, list->at, count * sizeof(*list), size);
-	if (!err && fsync(fd) != 0) /* a message will say that it is here */
+	if (!err && fsync(fd) != 0) /* it must be durable before it is offered */
 		err = P2P_ERR_IO;
 	ret->size = size;
 	file_hash_list(size, list, count, &ret->root);
@@ -128,11 +128,11 @@ int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_nonblocking, 
 	at = (struct iovec){to, file_disk_len(size, number)};
 	if (!is_nonblocking)
 		return file_disk_read_at(fd, to, at.iov_len, from);
-	/* Some file systems do not know the flag. */
+	/* Some file systems do not support RWF_NOWAIT, so every failure means "try the blocking read". */
 	return preadv2(fd, &at, 1, (off_t)from, RWF_NOWAIT) == (ssize_t)at.iov_len ? 0 : P2P_ERR_AGAIN;
 }
 
-/* ---- arriving ---- */
+/* ---- incoming files ---- */
 
 int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_progress *ret)
 {
@@ -178,7 +178,8 @@ int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *r
 int file_disk_read_part(const char *path, uint64_t size, uint32_t number, const struct file_hash *hash, struct buf *out)
 {
 	size_t len = file_piece_len(size, number - 1), had = out->len;
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK), err = fd < 0 ? file_disk_error() : 0; /* whatever lies there now */
+	/* The path may have been replaced, for example by a FIFO or a symbolic link. */
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK), err = fd < 0 ? file_disk_error() : 0;
 	struct file_hash got;
 
 	if (!err)

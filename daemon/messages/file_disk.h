@@ -1,40 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* file_disk.h: files that come and go, on the disk. All of it may take its time: for another thread (daemon/io/thread_pool.h). */
+/* file_disk.h: disk I/O for file transfers. These functions can block, so they run on the thread pool
+ * (daemon/io/thread_pool.h) unless stated otherwise. */
 #ifndef P2POS_MESSAGES_FILE_DISK_H
 #define P2POS_MESSAGES_FILE_DISK_H
 
 #include "proto/messages/file.h"
 
-/* ---- one that is kept for others, its list behind it ---- */
+/* ---- spooled files: the content, followed by the hash list ---- */
 
-/* Makes an empty one for `size` bytes: its descriptor, and its path in `path`, which ends with XXXXXX. */
+/* Creates an empty file after checking that `size` bytes fit. `path` is a template that ends in XXXXXX. */
 int file_disk_new(char *path, uint64_t size, int *ret_fd);
-/* Its size and root, when its list is right. P2P_ERR_INVALID, P2P_ERR_NOT_FOUND, P2P_ERR_IO. */
+/* Syncs a spooled file, and computes its size and root hash from its hash list. Returns 0, P2P_ERR_INVALID,
+ * P2P_ERR_NOT_FOUND or P2P_ERR_IO. */
 int file_disk_finish_spooled(const char *path, struct file_offer *ret);
-/* Opens one. P2P_ERR_NOT_FOUND, P2P_ERR_INVALID. */
+/* Opens a spooled file and gets the size of its content. Can return P2P_ERR_NOT_FOUND or P2P_ERR_INVALID. */
 int file_disk_open_spooled(const char *path, int *ret_fd, uint64_t *ret_size);
-/* How long the piece is, or FILE_LIST. */
+/* Returns the length of piece `number`, or of the hash list for FILE_LIST. */
 size_t file_disk_len(uint64_t size, uint32_t number);
-/* Writes it to `to`. P2P_ERR_NOT_FOUND when there is none, or the file is deleted. With `is_nonblocking` it reads from memory alone, for
- * the loop's thread: P2P_ERR_AGAIN when the disk has to be asked. */
+/* Reads a piece or the hash list into `to`. Returns P2P_ERR_NOT_FOUND if there is no such piece or the file is
+ * deleted. With `is_nonblocking`, which is safe on the event loop, it returns P2P_ERR_AGAIN unless the data is
+ * cached. */
 int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_nonblocking, uint8_t *to);
 
-/* ---- one that arrives ---- */
+/* ---- incoming files ---- */
 
 enum file_progress {
 	FILE_NOT_STARTED,
-	FILE_PARTIAL,  /* some of its pieces may be there */
-	FILE_PUBLISHED, /* it was complete, and has its name already */
+	FILE_PARTIAL,  /* some pieces may be stored */
+	FILE_PUBLISHED, /* it is complete and already has its final name */
 };
-/* Opens what is there of it, or makes room. P2P_ERR_FULL: less than a tenth of the disk would stay free. */
+/* Opens or creates the part file. Returns P2P_ERR_FULL if less than a tenth of the disk would stay free. */
 int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_progress *ret);
-/* Which pieces are there. */
+/* Hashes every piece, to find those that are already stored. */
 int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *ret_stored);
-/* Appends a piece, counted from 1, of one that is there in part, or that has landed. P2P_ERR_MISMATCH: somebody changed it. */
+/* Appends piece `number`, from 1, of a partial or published file. Returns P2P_ERR_MISMATCH if it has been modified. */
 int file_disk_read_part(const char *path, uint64_t size, uint32_t number, const struct file_hash *hash, struct buf *out);
-/* P2P_ERR_MISMATCH: it is another one. */
+/* Verifies and writes a piece. Returns P2P_ERR_MISMATCH if it does not match `hash`. */
 int file_disk_put(int fd, uint32_t piece, struct bytes data, const struct file_hash *hash);
-/* All of it, from one that is kept for others. */
+/* Copies the whole content of the spooled file `kept` to `fd`. */
 int file_disk_copy(const char *kept, int fd, uint64_t size);
 /* Gives the complete file at `path` its attributes and its name in the same directory, or "NAME.2" if that is taken.
  * It keeps its old name too, so that a call after a restart finds the name instead of storing a second copy.

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* files.c: what others offer: who may, and how much; then one after the other. */
+/* files.c: decides about incoming offers, applies the quotas, and starts downloads in the order of the offers. */
 #include "daemon/messages/files.h"
 
 #include <errno.h>
@@ -63,9 +63,9 @@ uint64_t files_find_member_conn(const struct files *f, const struct peer_id *pee
 	return core_is_member(f->o.core, peer) ? swarm_find(f->o.swarm, peer) : 0;
 }
 
-/* ---- the end of an offer ---- */
+/* ---- ending offers ---- */
 
-/* Nobody has to look at it any more, and the other side is not told that it was read. */
+/* Marks a message as finished, without sending a read receipt. */
 static void close_message(struct files *f, const struct message_id *id, bool is_out, const struct peer_id *peer)
 {
 	const struct msgdb_mark mark = {.id = *id, .peer = *peer, .is_out = is_out, .state = MSGDB_READ, .now_ms = files_unix_ms(f)};
@@ -76,7 +76,7 @@ static void close_message(struct files *f, const struct message_id *id, bool is_
 static void on_reason_stored(void *arg, int err, const struct message_id *id)
 {
 	(void)arg;
-	(void)err; /* without it, the other side only sees that nothing comes */
+	(void)err; /* the peer then only sees that the transfer does not proceed */
 	(void)id;
 }
 
@@ -99,7 +99,7 @@ static size_t find_accepted(const struct files *f, const struct message_id *id)
 static void on_record_deleted(void *arg, const struct msgdb_result *a)
 {
 	(void)arg;
-	(void)a; /* it would be forgotten after the next start */
+	(void)a; /* a leftover record is harmless */
 }
 
 void files_clear_accepted(struct files *f, const struct message_id *id)
@@ -129,7 +129,7 @@ struct ending {
 	struct message_id id;
 };
 
-/* That sender has made no such offer, or it is over. */
+/* `is_new` is false if that sender has made no such offer, or if it had already ended. */
 static void on_offer_ended(void *arg, const struct msgdb_result *a)
 {
 	struct ending *o = arg;
@@ -139,12 +139,12 @@ static void on_offer_ended(void *arg, const struct msgdb_result *a)
 		(void)download_cancel(o->f, &o->id);
 		files_clear_accepted(o->f, &o->id);
 		files_part_path(o->f, &o->id, part);
-		(void)unlink(part); /* of an earlier try */
+		(void)unlink(part); /* left by an earlier attempt */
 	}
 	free(o);
 }
 
-/* Nothing comes of an offer any more. */
+/* Closes an incoming offer, cancels its download and deletes its part file. */
 static void end_offer(struct files *f, const struct message_id *id, const struct peer_id *from)
 {
 	const struct msgdb_mark mark = {.id = *id, .peer = *from, .state = MSGDB_READ, .now_ms = files_unix_ms(f)};
@@ -161,7 +161,7 @@ void files_decline(struct files *f, const struct message_id *id, const struct pe
 	files_refuse(f, id, from, offer, "the recipient declined it");
 }
 
-/* The other side says why nothing comes of an offer: of one of ours, or of its own. */
+/* Handles a reply with which the peer refuses an offer of this node, or cancels one of its own. */
 static void handle_reply(struct files *f, const struct message *m)
 {
 	close_message(f, &m->id, false, &m->from);
@@ -172,7 +172,7 @@ static void handle_reply(struct files *f, const struct message *m)
 
 /* ---- offers ---- */
 
-/* What a member has offered that is not here yet. */
+/* The unfinished offers of one sender. */
 struct sender_usage {
 	struct peer_id from;
 	size_t count;
@@ -211,7 +211,7 @@ static void process_offer(struct offer_scan *l, const struct message *m)
 	if (m->is_reply)
 		handle_reply(f, m);
 	else if (m->expires_ms <= files_unix_ms(f) && !download_exists(f, &m->id))
-		end_offer(f, &m->id, &m->from); /* its sender keeps it no longer */
+		end_offer(f, &m->id, &m->from); /* the sender has deleted the file */
 	else if (is_bad)
 		files_refuse(f, &m->id, &m->from, &offer, "its name or size is not allowed");
 	else if (!reserve_quota(l, &m->from, offer.size) && !is_accepted && !download_exists(f, &m->id))
@@ -223,7 +223,7 @@ static void process_offer(struct offer_scan *l, const struct message *m)
 	else if (f->accept == FILE_ACCEPT_MEMBERS && !is_accepted && !core_is_member(f->o.core, &m->from))
 		files_refuse(f, &m->id, &m->from, &offer, "the recipient accepts files only from cluster members");
 	else if ((f->accept == FILE_ACCEPT_ASK && !is_accepted) || f->download_count >= FILES_DOWNLOADS_MAX)
-		return; /* its time comes */
+		return; /* a later scan starts it */
 	else if (!swarm_find(f->o.swarm, &m->from) && !is_ours)
 		f->o.on_wanted(f->o.arg, &m->from);
 	else if (files_make_dir(f->inbox))
@@ -263,7 +263,7 @@ void files_process_offers(struct files *f)
 	msgdb_find(messenger_db(f->o.messenger), &q, on_offers, f);
 }
 
-/* ---- people decide ---- */
+/* ---- decisions of the user ---- */
 
 int files_accept(struct files *f, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
@@ -302,7 +302,7 @@ enum files_stage files_stage(const struct files *f, const struct message_id *id,
 	return f->accept == FILE_ACCEPT_ASK && find_accepted(f, id) == f->accepted_count ? FILES_NEEDS_APPROVAL : FILES_QUEUED;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void files_configure(struct files *f, enum file_accept accept, const char *inbox)
 {
@@ -351,7 +351,7 @@ struct files *files_new(const struct files_opts *o)
 	list_init(&f->uploaders);
 	codes_open(f);
 	(void)streams_serve(o->streams, PROTOCOL_FILE, uploader_accept_stream, f);
-	if (msgdb_exists(messenger_db(o->messenger))) { /* it answers in order: this before the first offers */
+	if (msgdb_exists(messenger_db(o->messenger))) { /* in order, so this precedes the first offers */
 		f->jobs++;
 		msgdb_list_records(messenger_db(o->messenger), MSGDB_RECORD_FILE, on_accepted, f);
 	}

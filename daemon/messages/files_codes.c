@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* files_codes.c: files that wait for whoever was told a code. Who shows that he knows one gets an ordinary offer. */
+/* files_codes.c: download codes (proto/messages/file_code.h). A member that proves that it knows a code gets an
+ * ordinary offer. */
 #include <sodium.h>
 #include <stdlib.h>
 
@@ -10,9 +11,9 @@
 #include "proto/p2pos/protocols.h"
 
 #define REQUEST_MS      10000
-#define GUESSES_MAX 10    /* wrong codes of one member within GUESS_MS; then it has to wait */
+#define GUESSES_MAX 10    /* wrong codes from one member within GUESS_MS; then it is throttled */
 #define GUESS_MS    60000
-#define GUESSERS_MAX 64   /* members that are remembered for it; while there are more, all have to wait */
+#define GUESSERS_MAX 64   /* members with recent wrong codes; while the table is full, all others are throttled */
 
 struct code {
 	struct list node;
@@ -34,7 +35,7 @@ struct codes {
 	struct list claims; /* struct claim */
 };
 
-/* ---- here ---- */
+/* ---- codes of this node ---- */
 
 static void on_stored(void *arg, const struct msgdb_result *a)
 {
@@ -98,7 +99,7 @@ int files_code_new(struct files *f, const struct file_offer *offer, int64_t life
 	store_attributes(f, &c.code, file_attributes_print(&offer->attributes, type));
 	(void)buf_put(&value, bytes_of(c.code.secret, sizeof(c.code.secret)));
 	(void)buf_printf(&value, "%lld ", (long long)c.expires_ms);
-	(void)file_offer_print(&value, offer); /* its name was looked at */
+	(void)file_offer_print(&value, offer); /* the name has been validated */
 	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(c.code.secret, sizeof(c.code.secret)), buf_bytes(&value), fn, arg);
 	buf_deinit(&value);
 	*ret = c.code;
@@ -154,9 +155,9 @@ bool codes_refer_to(const struct files *f, const struct file_hash *root)
 	return false;
 }
 
-/* ---- somebody shows that he knows one ---- */
+/* ---- redeeming a code ---- */
 
-/* His place in the list; NULL: there is none. */
+/* Returns the entry of `peer` or a new one, or NULL if the table is full. */
 static struct guesser *get_guesser(struct files *f, const struct peer_id *peer)
 {
 	mono_t now = loop_now(f->o.loop);
@@ -236,23 +237,23 @@ void codes_redeem(struct files *f, const struct file_hash *proof, const struct p
 	s->f = f;
 	s->fn = fn;
 	s->arg = arg;
-	(void)file_offer_print(&s->text, &c->offer); /* no maximum, and its name was looked at */
+	(void)file_offer_print(&s->text, &c->offer); /* no maximum, and the name has been validated */
 	m.body = buf_bytes(&s->text);
 	m.type = file_attributes_print(&c->offer.attributes, type);
 	f->jobs++;
-	if (messenger_send(f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_offered, s)) /* cannot be: it is a small one */
+	if (messenger_send(f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_offered, s)) /* impossible */
 		on_offered(s, P2P_ERR_INVALID, NULL);
 }
 
-/* ---- we know one ---- */
+/* ---- claiming a file from another member ---- */
 
 struct claim {
 	struct list node;
 	struct files *f;
 	struct file_code code;
-	size_t next; /* of the members, to be asked */
-	bool is_holder_offline; /* one that may have it is */
-	struct peer_id peer; /* that is asked */
+	size_t next; /* the index of the next member to try */
+	bool is_holder_offline; /* a member that may have issued the code is unreachable */
+	struct peer_id peer; /* the member that is being asked */
 	struct stream *s;
 	struct frames in;
 	struct unsent out;
@@ -276,7 +277,7 @@ static void finish_claim(struct claim *c, int err, const struct message_id *id, 
 	struct files *f = c->f;
 
 	end_claim(c, err, id, offer);
-	files_process_offers(f); /* offers of that member had to wait, the one for the code, too */
+	files_process_offers(f); /* offers from that member were postponed during the claim */
 }
 
 static void try_next_member(struct claim *c);
@@ -321,7 +322,7 @@ static void on_gone(struct stream *s, int err)
 {
 	struct claim *c = stream_user(s);
 
-	(void)err; /* it went away, or is of an earlier version and knows no codes */
+	(void)err; /* it disconnected, or runs a release without codes */
 	c->s = NULL;
 	c->is_holder_offline = true;
 	try_next_member(c);
@@ -348,7 +349,7 @@ static bool send_claim(struct claim *c, uint64_t conn)
 	return true;
 }
 
-/* Mostly there is one member whose code it may be. */
+/* The code contains only 16 bits of its issuer's hash, so several members can match, although usually only one does. */
 static void try_next_member(struct claim *c)
 {
 	const struct snapshot *s = core_snapshot(c->f->o.core);
@@ -390,7 +391,7 @@ bool codes_is_claiming(const struct files *f, const struct peer_id *peer)
 	return false;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void codes_open(struct files *f)
 {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* forwarder.c: messages for members that are away lie at others, sealed, until they are back: ours there, theirs here.
+/* forwarder.c: store-and-forward for offline members. It has three roles: the sender, which seals a message and
+ * gives it to a mailbox node; the mailbox node; and the recipient, which opens it.
  *
- * A member gives each of its keepers a stock of keys that are used once (sealed_message.h). Who writes to it while it is away asks the
- * keeper for some. */
+ * A member gives each of its mailbox nodes a stock of one-time keys (sealed_message.h). A sender requests some of
+ * them from the mailbox node while the member is offline. */
 #include <stdlib.h>
 
 #include "daemon/messages/messenger_private.h"
@@ -13,7 +14,7 @@
 #define STOCK_MAX (2 * SEALED_KEYS_MAX) /* keys of one member here; beyond this the oldest are dropped */
 #define RESTOCK_MS 5000 /* a request for keys waits this long for a connected member to send a new batch */
 
-/* Keys of another member. */
+/* The prekeys of another member. */
 struct key_set {
 	struct peer_id of;
 	size_t count;
@@ -21,7 +22,7 @@ struct key_set {
 	bool has_fallback;
 	struct signed_prekey fallback;
 	/* In `stock` only. */
-	bool is_asked; /* for more */
+	bool is_asked; /* a new batch has been requested from the member */
 	mono_t asked_at;
 	/* In `lent` only. */
 	struct peer_id mailbox; /* the node that is asked for keys; no other may respond */
@@ -35,10 +36,10 @@ struct forwarder {
 	struct messenger *m;
 	struct mailbox_routes *routes;
 	struct timer timer;
-	struct key_set *stock; /* of those whose keeper this node is; on the disk, too */
-	struct key_set *lent;  /* of those to whom this node writes while they are away */
+	struct key_set *stock; /* of members for which this node is a mailbox node; also on disk */
+	struct key_set *lent;  /* of offline members to which this node sends messages */
 	struct secrets *secrets;
-	bool is_loading; /* the stock */
+	bool is_loading; /* `stock` is being read from disk */
 };
 
 static mono_t now(const struct forwarder *b)
@@ -51,7 +52,7 @@ static const struct peer_id *get_self(const struct forwarder *b)
 	return swarm_self(b->m->o.swarm);
 }
 
-/* ---- rings of keys ---- */
+/* ---- key sets ---- */
 
 static struct key_set *get_key_set(struct key_set **sets, const struct peer_id *of, bool make)
 {
@@ -104,7 +105,7 @@ static void remove_keys(struct key_set *r, size_t count, struct seal_keys *ret)
 		ret->keys[ret->count++] = r->keys[--r->count];
 }
 
-/* In messages of at most SEALED_KEYS_MAX each, one behind the other, each behind its length. */
+/* The record is a sequence of frames, each with at most SEALED_KEYS_MAX keys. */
 static void store_key_set(struct forwarder *b, const struct key_set *r, msgdb_fn *fn, void *arg)
 {
 	struct buf record = BUF_INIT, one = BUF_INIT;
@@ -137,7 +138,7 @@ static void load_key_set(struct forwarder *b, struct bytes record)
 	frames_deinit(&f);
 }
 
-/* ---- what is said ---- */
+/* ---- key requests ---- */
 
 static void on_sent(void *arg, int err, const struct message_id *id)
 {
@@ -153,7 +154,7 @@ void forwarder_send_keys(struct forwarder *b, const struct peer_id *to, const st
 
 	seal_keys_encode(&body, keys);
 	m.body = buf_bytes(&body);
-	(void)messenger_send(b->m, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_sent, NULL); /* it is a message in any case */
+	(void)messenger_send(b->m, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_sent, NULL); /* the message is always valid */
 	buf_deinit(&body);
 }
 
@@ -199,7 +200,7 @@ static void switch_mailbox(struct forwarder *b, const struct peer_id *to, const 
 		mailbox_routes_on_keys(b->routes, to);
 }
 
-/* ---- who keeps ---- */
+/* ---- routes ---- */
 
 static size_t move_to_front(const struct peer_id *first, struct peer_id ret[MAILBOX_NODES_MAX], size_t count)
 {
@@ -214,7 +215,8 @@ static size_t move_to_front(const struct peer_id *first, struct peer_id ret[MAIL
 	return count;
 }
 
-/* Those whom we reach. Who lives where we do not reach it has a carrier, the one keeper of whom we know that he does. */
+/* If `to` is online but reachable only through another member, that member comes first, because it is the only one
+ * that is known to reach `to`. */
 size_t forwarder_find_mailboxes(const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX])
 {
 	const struct snapshot *list = core_snapshot(b->m->o.core);
@@ -287,7 +289,7 @@ void forwarder_set_reachable(struct forwarder *b, const struct peer_id *peer, bo
 	apply_route_decisions(b);
 }
 
-/* ---- ours, at others ---- */
+/* ---- the sender ---- */
 
 /* Returns P2P_ERR_AGAIN while keys are on their way, or an error of sealed_message_encode(). */
 static int seal_message(struct forwarder *b, struct key_set *lent, struct bytes raw, struct buf *out)
@@ -318,7 +320,7 @@ void forwarder_send(struct forwarder *b, const struct peer_id *to, struct bytes 
 	int err = mailbox && lent ? message_parse(raw, &m) : P2P_ERR_CLOSED;
 
 	if (err)
-		return; /* the rules are told, or will be */
+		return; /* `delivery` learns of the closed route separately */
 	err = m.expires_ms - h.created_ms < MESSAGE_LIFE_MS_MIN ? P2P_ERR_STALE : seal_message(b, lent, raw, &sealed);
 	request_keys_if_low(b, lent, mailbox);
 	/* The recipient can look up only the messages that it stores. */
@@ -364,7 +366,7 @@ void forwarder_on_ack(struct forwarder *b, const struct peer_id *mailbox, const 
 	}
 }
 
-/* ---- those of others, here ---- */
+/* ---- the mailbox node and the recipient ---- */
 
 static enum message_refusal acknowledge_now(msgdb_fn *on_stored, void *stored_arg)
 {
@@ -374,12 +376,12 @@ static enum message_refusal acknowledge_now(msgdb_fn *on_stored, void *stored_ar
 	return MESSAGE_NONE;
 }
 
-/* Whoever waits for the disk's word. */
+/* An acknowledgement that waits for a disk write. */
 struct pending_ack {
 	struct forwarder *b;
 	msgdb_fn *fn;
 	void *arg;
-	struct seal_key key; /* to be forgotten then */
+	struct seal_key key; /* the one-time key to delete after the write */
 	bool has_key;
 };
 
@@ -417,7 +419,7 @@ static enum message_refusal handle_hold(void *arg, const struct message *m, msgd
 		return MESSAGE_EXPIRED;
 	if (messenger_send(b->m, &on, life < PREKEY_MAILBOX_MS ? life : PREKEY_MAILBOX_MS, false, on_held,
 		    new_pending_ack(b, on_stored, stored_arg)))
-		return MESSAGE_INVALID; /* cannot be: it is shorter than what it came in */
+		return MESSAGE_INVALID; /* impossible: it is shorter than the message that carried it */
 	return MESSAGE_NONE;
 }
 
@@ -449,8 +451,8 @@ static enum message_refusal handle_sealed(void *arg, const struct message *m, ms
 	int err;
 
 	if (b->is_loading || !secrets_are_loaded(b->secrets))
-		return MESSAGE_FULL; /* it comes again */
-	if (has_key && !s) /* it came before; or it can come from its sender alone */
+		return MESSAGE_FULL; /* the peer retries */
+	if (has_key && !s) /* a duplicate, or only its sender can deliver it now */
 		return acknowledge_now(on_stored, stored_arg);
 	err = sealed_message_open(&raw, m->body, s, b->m->o.identity, &order);
 	if (err || message_parse(buf_bytes(&raw), &inner) || !peer_id_eq(&inner.to, get_self(b))) {
@@ -503,15 +505,15 @@ static enum message_refusal handle_keys(void *arg, const struct message *m, msgd
 	struct key_set *r;
 
 	if (b->is_loading || !secrets_are_loaded(b->secrets))
-		return MESSAGE_FULL; /* it comes again */
+		return MESSAGE_FULL; /* the peer retries */
 	if (seal_keys_parse(m->body, &k))
 		return MESSAGE_INVALID;
 	if (k.is_request && !peer_id_eq(&k.of, get_self(b)))
 		return lend_keys(b, m, &k.of, on_stored, stored_arg);
 	if (k.is_request) {
 		if (!secrets_replenish(b->secrets, &m->from))
-			return MESSAGE_FULL; /* likewise */
-	} else if (peer_id_eq(&k.of, &m->from)) { /* we are its keeper */
+			return MESSAGE_FULL; /* the peer retries */
+	} else if (peer_id_eq(&k.of, &m->from)) { /* this node is a mailbox node of the sender */
 		if (b->m->o.limits.mailbox_bytes == 0)
 			return MESSAGE_DENIED;
 		r = get_key_set(&b->stock, &k.of, true);
@@ -522,7 +524,7 @@ static enum message_refusal handle_keys(void *arg, const struct message *m, msgd
 		add_keys(r, &k);
 		store_key_set(b, r, on_stored, stored_arg);
 		return MESSAGE_NONE;
-	} else if ((r = get_key_set(&b->lent, &k.of, false)) && peer_id_eq(&r->mailbox, &m->from)) { /* we asked for them */
+	} else if ((r = get_key_set(&b->lent, &k.of, false)) && peer_id_eq(&r->mailbox, &m->from)) { /* requested */
 		add_keys(r, &k);
 		r->is_exhausted = k.count == 0;
 		if (k.count > 0)
@@ -533,7 +535,7 @@ static enum message_refusal handle_keys(void *arg, const struct message *m, msgd
 	return acknowledge_now(on_stored, stored_arg);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void forwarder_maintain(struct forwarder *b)
 {
@@ -570,7 +572,7 @@ static void free_key_sets(struct key_set *r)
 {
 	struct key_set *at = r, *next;
 
-	HASH_CLEAR(hh, r); /* frees what is its own; they are still linked */
+	HASH_CLEAR(hh, r); /* frees only the table; the items stay linked */
 	for (; at; at = next) {
 		next = at->hh.next;
 		free(at);

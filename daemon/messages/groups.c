@@ -8,7 +8,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define LEFT_BYTES 8 /* in front of the signed list on the disk: who has left since */
+#define LEFT_BYTES 8 /* the bit mask `left`, which precedes the signed list on disk */
 
 struct stored_group {
 	struct group_list group;
@@ -77,7 +77,7 @@ int groups_find(const struct groups *g, struct bytes word, const struct group_li
 	return found > 1 ? P2P_ERR_EXISTS : *ret ? 0 : P2P_ERR_NOT_FOUND;
 }
 
-/* ---- the disk ---- */
+/* ---- storage ---- */
 
 static void store_group(struct groups *g, const struct stored_group *h, msgdb_fn *fn, void *arg)
 {
@@ -90,7 +90,7 @@ static void store_group(struct groups *g, const struct stored_group *h, msgdb_fn
 	buf_deinit(&record);
 }
 
-/* Puts `next` in the place of the one with its id, or behind the others. */
+/* Replaces the group with the ID of `next`, or appends it. */
 static struct stored_group *set_group(struct groups *g, const struct group_list *next, struct bytes list)
 {
 	struct stored_group *h = find_group(g, &next->id);
@@ -123,24 +123,24 @@ static void on_loaded(void *arg, const struct msgdb_result *a)
 		struct bytes raw = a->rows[i].raw;
 
 		if (raw.len < LEFT_BYTES || group_parse(bytes_from(raw, LEFT_BYTES), &group))
-			continue; /* of a later version */
+			continue; /* written by a later version */
 		for (int k = 0; k < LEFT_BYTES; k++)
 			group.left |= (uint64_t)raw.at[k] << (8 * k);
 		(void)set_group(g, &group, bytes_from(raw, LEFT_BYTES));
 	}
 }
 
-/* ---- what the others are told ---- */
+/* ---- outgoing changes ---- */
 
 static void on_sent(void *arg, int err, const struct message_id *id)
 {
 	(void)arg;
 	(void)id;
-	if (err) /* the next change tells them all the same */
+	if (err) /* the next change carries the whole list again */
 		log_warn("MESSAGE", "group_not_told", kv_err("reason", err));
 }
 
-/* What lies in the same queue to the disk as the record is kept with it, or lost with it. */
+/* The messages are queued for the disk together with the record, so they are stored or lost with it. */
 static void notify_members(struct groups *g, const struct group_list *recipients, const struct group_list *except, const struct message *what)
 {
 	struct message m = *what;
@@ -152,11 +152,12 @@ static void notify_members(struct groups *g, const struct group_list *recipients
 			(m.body.len == 0 && !groups_can_reach(g, &recipients->members[i])))
 			continue;
 		m.to = recipients->members[i];
-		(void)messenger_send(g->messenger, &m, MESSAGE_LIFE_MS_MAX, false, on_sent, NULL); /* a list is a message in any case */
+		/* The message is always valid. */
+		(void)messenger_send(g->messenger, &m, MESSAGE_LIFE_MS_MAX, false, on_sent, NULL);
 	}
 }
 
-/* The next list of a group of ours: to all who are in it, and to those who were. */
+/* Signs the next list of a group that this node created, and sends it to the new and the former members. */
 static void publish_list(struct groups *g, const struct group_list *was, struct group_list *next, msgdb_fn *fn, void *arg)
 {
 	struct buf list = BUF_INIT;
@@ -226,7 +227,7 @@ void groups_leave(struct groups *g, const struct message_id *id, msgdb_fn *fn, v
 	notify_members(g, &was, NULL, &m);
 }
 
-/* ---- what the others tell ---- */
+/* ---- incoming changes ---- */
 
 static enum message_refusal acknowledge_now(msgdb_fn *on_stored, void *stored_arg)
 {
@@ -244,11 +245,11 @@ static enum message_refusal handle_leave(struct groups *g, const struct message 
 	if (!h || !group_has(&h->group, &m->from))
 		return acknowledge_now(on_stored, stored_arg);
 	was = h->group;
-	(void)group_leave(&h->group, &m->from); /* it is in there */
+	(void)group_leave(&h->group, &m->from); /* it is a member */
 	if (peer_id_eq(&was.creator, &g->self)) {
 		struct group_list next = h->group;
 
-		(void)group_change(&next, NULL, 0, true); /* nobody is added */
+		(void)group_change(&next, NULL, 0, true); /* only drops those that left */
 		publish_list(g, &was, &next, on_stored, stored_arg);
 	} else {
 		store_group(g, h, on_stored, stored_arg);
@@ -277,7 +278,7 @@ static enum message_refusal handle_message(void *arg, const struct message *m, m
 	struct stored_group *h;
 
 	if (!g->is_loaded)
-		return MESSAGE_FULL; /* it comes again */
+		return MESSAGE_FULL; /* the peer retries */
 	if (m->body.len == 0)
 		return handle_leave(g, m, on_stored, stored_arg);
 	if (group_parse(m->body, &next))
@@ -297,7 +298,7 @@ static enum message_refusal handle_message(void *arg, const struct message *m, m
 	return MESSAGE_NONE;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct groups *groups_new(struct messenger *messenger, const struct key_pair *identity, const struct core *core,
 	const struct contacts *contacts)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* groups.h: the groups of which this node is a member: their lists on the disk, and what the others are told of them
- * (proto/messages/group.h). */
+/* groups.h: the groups to which this node belongs (proto/messages/group.h). It stores their lists, and sends changes
+ * to the other members. */
 #ifndef P2POS_MESSAGES_GROUPS_H
 #define P2POS_MESSAGES_GROUPS_H
 
@@ -8,36 +8,37 @@
 #include "daemon/messages/messenger.h"
 #include "proto/messages/group.h"
 
-#define GROUPS_MAX 256 /* on one node; another one is refused */
+#define GROUPS_MAX 256 /* further groups are refused */
 #define GROUPS_OF_CONTACT_MAX  16  /* created by one contact; another one is refused */
 #define GROUPS_OF_CONTACTS_MAX 128 /* created by all non-members; likewise */
 
 struct groups;
 
-/* Both are borrowed. */
+/* All arguments are borrowed. */
 struct groups *groups_new(struct messenger *messenger, const struct key_pair *identity, const struct core *core,
 	const struct contacts *contacts);
-/* Is `peer` this node, a member, or a contact that is not blocked? */
+/* Returns true if `peer` is this node, a member, or a contact that is not blocked. */
 bool groups_can_reach(const struct groups *g, const struct peer_id *peer);
-/* After messenger_free(): its last answers are for this. NULL is fine. */
+/* Call it after messenger_free(), whose last callbacks use it. Accepts NULL. */
 void groups_free(struct groups *g);
 
-/* NULL past the end. Good until the loop goes on, as all that is returned here. */
+/* Returns NULL past the end. Lists returned by this module are valid until control returns to the event loop. */
 const struct group_list *groups_at(const struct groups *g, size_t i);
-/* By its id, or by a name that one alone has. P2P_ERR_NOT_FOUND, P2P_ERR_EXISTS (several have it). */
+/* Finds a group by its ID or name. Returns 0, P2P_ERR_NOT_FOUND, or P2P_ERR_EXISTS if the name is ambiguous. */
 int groups_find(const struct groups *g, struct bytes word, const struct group_list **ret);
 
-/* `fn` is told when it is on our disk; the others hear of it as soon as each can be reached. Errors: `fn` is not called. */
+/* The functions below call `fn` when the change is on disk, unless they return an error. The other members learn of
+ * the change as soon as they are reachable. */
 
-/* Makes one of this node and `peers`; `ret_id` is its id. P2P_ERR_FULL: too many members, or groups; P2P_ERR_EXISTS: there
- * is one of that name; P2P_ERR_BUSY: the disk has not said yet which there are. */
+/* Creates a group of this node and `peers`. Returns P2P_ERR_FULL if there are too many members or groups,
+ * P2P_ERR_EXISTS if the name is taken, or P2P_ERR_BUSY while the stored groups are being loaded. */
 int groups_create(struct groups *g, const char *name, const struct peer_id *peers, size_t count, struct message_id *ret_id,
 	msgdb_fn *fn, void *arg);
-/* Its creator adds `peers`, or takes them out. P2P_ERR_FULL; P2P_ERR_DENIED: this node did not make it;
- * P2P_ERR_INVALID: it cannot take itself out. */
+/* Adds or removes `peers`. Returns P2P_ERR_FULL, P2P_ERR_DENIED if this node is not the creator, or P2P_ERR_INVALID
+ * if the creator would be removed. */
 int groups_change(struct groups *g, const struct message_id *id, const struct peer_id *peers, size_t count, bool is_add,
 	msgdb_fn *fn, void *arg);
-/* This node leaves it; one without its creator has ended. */
+/* Leaves a group. If this node is the creator, the group is dissolved. */
 void groups_leave(struct groups *g, const struct message_id *id, msgdb_fn *fn, void *arg);
 
 #endif

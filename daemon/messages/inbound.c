@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* inbound.c: messages of others: judged, written down, and only then confirmed. */
+/* inbound.c: validates incoming messages, stores them, and acknowledges each only when it is on disk. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -10,38 +10,38 @@
 #include "proto/messages/group.h"
 #include "proto/messages/sealed_message.h"
 
-#define IDLE_MS       300000 /* a sender that says nothing for so long has forgotten its stream */
-#define CONN_STREAMS_MAX 4   /* of one connection; the next is refused */
-#define OUT_BYTES_MAX (64 * 1024) /* answers that are not read; beyond: reset */
+#define IDLE_MS       300000 /* an idle stream is closed after this */
+#define CONN_STREAMS_MAX 4   /* per connection; further streams are refused */
+#define OUT_BYTES_MAX (64 * 1024) /* of acknowledgements that the peer has not read; then it is reset */
 
-/* A stream of somebody who sends. */
+/* A stream on which a peer sends messages. */
 struct inbound {
 	struct list node;
 	struct messenger *m;
 	struct peer_id peer;
-	struct stream *s; /* NULL: it is this node itself */
+	struct stream *s; /* NULL for messages from this node to itself */
 	struct frames in;
 	struct unsent out;
 	struct turn_end flush;
-	struct message_ack *acks; /* to be told at the end of the turn; MESSAGE_ACKS_MAX or NULL */
+	struct message_ack *acks; /* sent at the end of the loop iteration; MESSAGE_ACKS_MAX entries, or NULL */
 	size_t ack_count;
 	struct list arrivals; /* struct arrival */
 	size_t arrival_count;
 };
 
-/* A message on its way to our disk. */
+/* A message that is being written to disk. */
 struct arrival {
 	struct list node;
 	struct messenger *m;
-	struct inbound *i; /* NULL: nobody waits for the answer any more */
+	struct inbound *i; /* NULL if no stream waits for the acknowledgement */
 	struct message_id id;
 	struct peer_id from;
 	char topic[MESSAGE_TOPIC_MAX + 1];
 	bool is_reply;
 	struct message_id in_reply_to;
 	size_t len;
-	bool is_quiet;    /* for the daemon alone */
-	msgdb_fn *then; /* whoever unsealed it is told, too; or NULL */
+	bool is_quiet;    /* a control message, which causes no event */
+	msgdb_fn *then; /* the callback for a message from a mailbox node, or NULL */
 	void *then_arg;
 };
 
@@ -67,7 +67,7 @@ static void reject_stream(struct inbound *i, int err)
 	inbound_free(i);
 }
 
-/* ---- answers ---- */
+/* ---- acknowledgements ---- */
 
 static void queue_ack(struct inbound *i, const struct message_id *id, enum message_refusal refusal)
 {
@@ -78,7 +78,7 @@ static void queue_ack(struct inbound *i, const struct message_id *id, enum messa
 	}
 	if (!i->acks)
 		i->acks = xcalloc(MESSAGE_ACKS_MAX, sizeof(*i->acks));
-	/* As many as may be on their way. */
+	/* The array has room for a sender's whole window. */
 	if (i->ack_count < MESSAGE_ACKS_MAX)
 		i->acks[i->ack_count++] = (struct message_ack){*id, refusal};
 	loop_at_turn_end(i->m->o.loop, &i->flush);
@@ -89,7 +89,7 @@ static void flush(void *arg)
 	struct inbound *i = arg;
 	struct buf answer = BUF_INIT;
 
-	(void)message_encode_acks(&answer, i->acks, i->ack_count); /* no more than fit */
+	(void)message_encode_acks(&answer, i->acks, i->ack_count); /* the count is within the limit */
 	free(i->acks);
 	i->acks = NULL;
 	i->ack_count = 0;
@@ -190,7 +190,7 @@ static void store_message(struct messenger *m, const struct message *msg, struct
 {
 	struct buf copy = BUF_INIT;
 
-	(void)buf_put(&copy, raw); /* no maximum; checked by whoever parsed it */
+	(void)buf_put(&copy, raw); /* no maximum; the parser has checked the length */
 	if (previous)
 		msgdb_put_after(m->msgdb, previous, msg, &copy, messenger_unix_ms(m), on_stored, r);
 	else
@@ -233,7 +233,7 @@ enum message_refusal messenger_receive_unsealed(struct messenger *m, const struc
 		return MESSAGE_DENIED;
 	if (msg->expires_ms <= messenger_unix_ms(m))
 		return MESSAGE_EXPIRED;
-	if (bytes_eq(msg->topic, BYTES_LIT(SEALED_TOPIC))) /* one in another, and so on, would be endless */
+	if (bytes_eq(msg->topic, BYTES_LIT(SEALED_TOPIC))) /* sealed messages must not be nested */
 		return MESSAGE_INVALID;
 	if (t)
 		return t->take(t->arg, msg, then, then_arg);
@@ -249,7 +249,7 @@ enum message_refusal messenger_receive_unsealed(struct messenger *m, const struc
 	return MESSAGE_NONE;
 }
 
-/* 0, or why the stream is of no use any more. */
+/* Returns 0, or an error that ends the stream. */
 static int handle_frame(struct inbound *i, struct bytes raw)
 {
 	static const struct message_id none;
@@ -279,7 +279,7 @@ static int handle_frame(struct inbound *i, struct bytes raw)
 	return 0;
 }
 
-/* ---- a stream ---- */
+/* ---- the stream ---- */
 
 static void on_data(struct stream *s, struct bytes in)
 {
@@ -349,7 +349,7 @@ void messenger_receive_local(struct messenger *m, struct bytes raw)
 {
 	if (!m->own)
 		m->own = inbound_new(m, swarm_self(m->o.swarm), NULL);
-	(void)handle_frame(m->own, raw); /* we made it; when too many wait it is tried again */
+	(void)handle_frame(m->own, raw); /* it is valid; if too many wait, it is sent again */
 }
 
 void messenger_free_inbounds(struct messenger *m)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* messenger.c: what the rules decide is carried out; what the disk says is told to them. */
+/* messenger.c: executes the decisions of proto/messages/delivery.h, and passes the database's results back to it. */
 #include "daemon/messages/messenger.h"
 
 #include <stdlib.h>
@@ -12,8 +12,8 @@
 #include "proto/p2pos/protocols.h"
 
 #define MAINTENANCE_MS   60000
-#define FIRST_MAINTENANCE_MS     3000   /* the first time */
-#define SIGNED_AGE_MS_MAX 300000 /* a message that was signed elsewhere is sent within this */
+#define FIRST_MAINTENANCE_MS     3000
+#define SIGNED_AGE_MS_MAX 300000 /* the largest accepted age of a message that an admin has signed */
 
 int64_t messenger_unix_ms(const struct messenger *m)
 {
@@ -135,7 +135,7 @@ static void on_written(void *arg, const struct msgdb_result *a)
 	struct sending *s = arg;
 	const struct delivery_message l = {.id = s->id, .raw = a->raw};
 
-	if (!a->err && s->is_sealed && !messenger_can_reach(s->m, &s->to)) { /* no other one is to keep it, too */
+	if (!a->err && s->is_sealed && !messenger_can_reach(s->m, &s->to)) { /* a mailbox copy is not forwarded again */
 		delivery_on_backlog(s->m->delivery, &s->to, now(s->m));
 	} else if (!a->err) {
 		delivery_on_stored(s->m->delivery, &s->to, &l, now(s->m));
@@ -145,7 +145,7 @@ static void on_written(void *arg, const struct msgdb_result *a)
 		s->m->o.on_waiting(s->m->o.arg, &s->to);
 	if (s->on_stored)
 		s->on_stored(s->arg, a->err, &s->id);
-	else if (a->err) /* its sender went on long ago */
+	else if (a->err) /* a lazy send has already reported success */
 		report_outcome(s->m, &s->id, &s->to, MESSAGE_NOT_KEPT);
 	messenger_schedule_delivery(s->m);
 	free(s);
@@ -207,7 +207,7 @@ int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stor
 	return 0;
 }
 
-/* ---- reading, and another chance ---- */
+/* ---- reading and retrying ---- */
 
 struct state_change {
 	struct messenger *m;
@@ -218,7 +218,7 @@ struct state_change {
 static void on_receipt_stored(void *arg, int err, const struct message_id *id)
 {
 	(void)arg;
-	(void)err; /* a receipt is a courtesy */
+	(void)err; /* receipts are best effort */
 	(void)id;
 }
 
@@ -298,7 +298,7 @@ void messenger_retry(struct messenger *m, const struct message_id *id, msgdb_fn 
 	msgdb_find(m->msgdb, &q, on_retry_found, r);
 }
 
-/* ---- time ---- */
+/* ---- maintenance ---- */
 
 static void on_retention_done(void *arg, const struct msgdb_result *a)
 {
@@ -333,7 +333,7 @@ void messenger_schedule_maintenance(struct messenger *m)
 	m->has_scheduled_maintenance = true;
 }
 
-/* What was left by an earlier life. Where the disk gave no answer it is asked again. */
+/* Resumes the backlog from before the start. If the query failed, the next maintenance repeats it. */
 static void on_backlogs(void *arg, const struct msgdb_result *a)
 {
 	struct messenger *m = arg;
@@ -354,7 +354,7 @@ static void on_backlogs(void *arg, const struct msgdb_result *a)
 	messenger_schedule_delivery(m);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void wake_thread(void *arg)
 {
@@ -402,7 +402,7 @@ void messenger_free(struct messenger *m)
 {
 	if (!m)
 		return;
-	/* Answers that are still due find everything in place, and what they then ask goes nowhere. */
+	/* The database goes first, because its last callbacks use everything else. Requests that they make fail. */
 	msgdb_free(m->msgdb);
 	messenger_free_outbounds(m);
 	messenger_free_inbounds(m);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* messenger_private.h: what messenger.c (rules and disk), outbound.c and inbound.c (the two ends of a stream) share. */
+/* messenger_private.h: the state of the messenger, and the functions that its files call in each other. */
 #ifndef P2POS_MESSAGES_MESSENGER_PRIVATE_H
 #define P2POS_MESSAGES_MESSENGER_PRIVATE_H
 
@@ -17,7 +17,7 @@
 #define TOPICS_MAX 8
 
 struct messenger_topic {
-	const char *name; /* NULL behind the last */
+	const char *name; /* NULL ends the table */
 	messenger_topic_fn *take;
 	void *arg;
 };
@@ -30,30 +30,30 @@ struct messenger {
 	struct turn_end pump;
 	struct timer timer, maintenance;
 	bool has_scheduled_maintenance;
-	bool has_backlogs; /* what an earlier life left is known */
-	struct outbound *outbounds;   /* by peer: who takes messages, and our streams to them */
-	struct list inbounds; /* struct inbound: streams of others */
+	bool has_backlogs; /* the backlog from before the start has been loaded */
+	struct outbound *outbounds;   /* by peer: connected peers that support messages */
+	struct list inbounds; /* struct inbound: streams that peers have opened */
 	struct forwarder *forwarder;
 	struct summaries *summaries;
-	struct inbound *own;  /* what this node sends to itself; NULL: nothing yet */
-	size_t arriving_bytes;      /* bytes that wait for our disk */
+	struct inbound *own;  /* for messages from this node to itself; NULL until the first */
+	size_t arriving_bytes;      /* of incoming messages that wait for the disk */
 	struct messenger_topic topics[TOPICS_MAX + 1];
 };
 
-/* What a stream did not take yet. */
+/* Bytes that a stream has not accepted yet. */
 struct unsent {
 	struct buf data;
 	size_t sent;
 };
 void unsent_flush(struct unsent *u, struct stream *s);
 
-/* The rules have something to say. */
+/* Executes the decisions of `delivery` at the end of this loop iteration. */
 void messenger_schedule_delivery(struct messenger *m);
-/* There is something to look after from now on. */
+/* Starts the periodic maintenance, which a node does not need before it uses messages. */
 void messenger_schedule_maintenance(struct messenger *m);
 
-/* outbound.c: sends to `peer`, opens a stream when need be. When that fails the rules are told that it is away.
- * `is_retry`: it had no answer, so the stream is of no use. */
+/* outbound.c. Sends `raw` to `peer`, and opens a stream if necessary. A failure makes the peer unreachable for a
+ * while. `is_retry` means that the last attempt got no acknowledgement, so the old stream is replaced. */
 void messenger_transmit(struct messenger *m, const struct peer_id *peer, struct bytes raw, bool is_retry);
 void messenger_free_outbounds(struct messenger *m);
 /* Returns true if `peer` is connected and supports summaries. */
@@ -62,13 +62,13 @@ bool messenger_can_compare(const struct messenger *m, const struct peer_id *peer
 /* forwarder.c */
 struct forwarder *forwarder_new(struct messenger *m);
 void forwarder_free(struct forwarder *b);
-/* Something waits for `to`, which cannot be reached. */
+/* Looks for a mailbox node, if `to` is an unreachable member. */
 void forwarder_request_route(struct forwarder *b, const struct peer_id *to);
-/* A peer can be sent to from now on, or not any more. */
+/* Reports whether `peer` is reachable. */
 void forwarder_set_reachable(struct forwarder *b, const struct peer_id *peer, bool is_reachable);
-/* Sends it to the one who keeps what is for `to`. */
+/* Seals a message and sends it to the current mailbox node of `to`. */
 void forwarder_send(struct forwarder *b, const struct peer_id *to, struct bytes raw);
-/* What a peer says of one with a sealed_wrap_id(). */
+/* Handles the acknowledgement of a message whose ID is from sealed_wrap_id(). */
 void forwarder_on_ack(struct forwarder *b, const struct peer_id *mailbox, const struct message_ack *v);
 void forwarder_maintain(struct forwarder *b);
 /* Returns the number of connected mailbox nodes of `to`. */
@@ -97,12 +97,12 @@ void summaries_compare_now(struct summaries *s, const struct peer_id *peer);
 void summaries_compare_later(struct summaries *s, const struct peer_id *peer);
 
 /* inbound.c */
-/* One that came sealed, over another member; its sender is who it says. `then` is called once, unless it is refused.
- * It gets P2P_ERR_NOT_FOUND if the predecessor that `order` names has not arrived. */
+/* Accepts a message that came through a mailbox node and whose sender has been verified. `then` is called once,
+ * unless the message is refused. It gets P2P_ERR_NOT_FOUND if the predecessor that `order` names has not arrived. */
 enum message_refusal messenger_receive_unsealed(struct messenger *m, const struct message *msg, struct bytes raw,
 	const struct sealed_order *order, msgdb_fn *then, void *then_arg);
 bool messenger_accept_stream(void *arg, struct stream *s);
-void messenger_receive_local(struct messenger *m, struct bytes raw); /* it is for this node itself */
+void messenger_receive_local(struct messenger *m, struct bytes raw); /* a message from this node to itself */
 void messenger_free_inbounds(struct messenger *m);
 
 #endif

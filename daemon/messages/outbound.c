@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* outbound.c: who takes messages, and our streams to them. */
+/* outbound.c: tracks which peers accept messages, and owns the outgoing stream to each. */
 #include <stdlib.h>
 
 #include "daemon/messages/messenger_private.h"
@@ -8,32 +8,34 @@
 #include "proto/messages/sealed_message.h"
 #include "proto/p2pos/protocols.h"
 
-#define IDLE_MS      120000 /* a stream on which nothing goes is closed; the next message opens another */
-#define RETRY_MS_MIN 100    /* after a stream that failed; four times as long after each further one */
+#define IDLE_MS      120000 /* an idle stream is closed; the next message opens another */
+#define RETRY_MS_MIN 100    /* the backoff after a stream fails; it quadruples with each failure */
 #define RETRY_MS_MAX 60000
 
-/* A connected peer that speaks the protocol. */
+/* A connected peer that supports the message protocol. */
 struct outbound {
 	struct peer_id peer;
 	struct messenger *m;
-	bool is_reachable;      /* as the rules were told */
+	bool is_reachable;      /* as last reported to `delivery` */
 	bool has_summaries; /* it supports PROTOCOL_MESSAGE_SUMMARY */
 	struct stream *s;   /* NULL: none is open */
-	bool awaits_agreement;    /* nothing is written before it agrees: a contact may not know us, and its "no" must be heard */
+	/* Nothing is written until the peer accepts the protocol. A contact may not know this node, and its refusal
+	 * must be received. */
+	bool awaits_agreement;
 	mono_t opened;
 	struct unsent out;
 	struct frames in;
-	size_t unanswered;  /* on this stream */
+	size_t unanswered;  /* messages on this stream without an acknowledgement */
 	unsigned failures;  /* in a row */
-	struct timer retry_timer; /* armed: not before that */
+	struct timer retry_timer; /* armed during the backoff */
 	UT_hash_handle hh;
 };
 
 void unsent_flush(struct unsent *u, struct stream *s)
 {
 	u->sent += stream_write(s, bytes_from(buf_bytes(&u->data), u->sent));
-	if (u->sent < u->data.len) { /* on_room goes on */
-		if (u->sent > u->data.len / 2) { /* what has gone does not pile up while more comes */
+	if (u->sent < u->data.len) { /* on_room() continues */
+		if (u->sent > u->data.len / 2) { /* so that sent bytes do not accumulate */
 			buf_drop(&u->data, u->sent);
 			u->sent = 0;
 		}
@@ -68,7 +70,7 @@ static bool is_member_or_contact(const struct messenger *m, const struct peer_id
 	return core_is_member(m->o.core, peer) || core_conn_class(m->o.core, swarm_find(m->o.swarm, peer)) == CORE_CONTACT;
 }
 
-/* Tells the rules whether it can be sent to. */
+/* Reports a change of reachability to `delivery` and the forwarder. */
 static void update_reachability(struct outbound *l)
 {
 	struct messenger *m = l->m;
@@ -86,7 +88,7 @@ static void update_reachability(struct outbound *l)
 	messenger_schedule_delivery(m);
 }
 
-/* What was on its way goes back into the store, and out again a little later. */
+/* Makes the peer unreachable for a backoff period. The messages in flight are fetched and sent again after it. */
 static void handle_failure(struct outbound *l, int err)
 {
 	int64_t ms = RETRY_MS_MIN;
@@ -105,9 +107,9 @@ static void on_retry(void *arg, mono_t now)
 	update_reachability(arg);
 }
 
-/* ---- a stream ---- */
+/* ---- the stream ---- */
 
-/* False when they make no sense. */
+/* Returns false if the input is malformed. */
 static bool read_acks(struct outbound *l)
 {
 	struct message_ack acks[MESSAGE_ACKS_MAX];
@@ -167,7 +169,7 @@ static void on_gone(struct stream *s, int err)
 	reset_stream(l);
 	if (was_idle)
 		return;
-	if (err == P2P_ERR_UNSUPPORTED && !core_is_member(l->m->o.core, &l->peer)) { /* we are a stranger there */
+	if (err == P2P_ERR_UNSUPPORTED && !core_is_member(l->m->o.core, &l->peer)) { /* we are not its contact */
 		delivery_on_denied(l->m->delivery, &l->peer, loop_now(l->m->o.loop));
 		messenger_schedule_delivery(l->m);
 		return;
@@ -177,7 +179,7 @@ static void on_gone(struct stream *s, int err)
 
 static void on_end(struct stream *s)
 {
-	stream_end(s); /* it takes no more; on_gone follows */
+	stream_end(s); /* the peer accepts no more; on_gone() follows */
 }
 
 static const struct stream_handler handler = {
@@ -225,7 +227,7 @@ void messenger_transmit(struct messenger *m, const struct peer_id *peer, struct 
 		unsent_flush(&l->out, l->s);
 }
 
-/* ---- who is there ---- */
+/* ---- peer events ---- */
 
 void messenger_on_identify(struct messenger *m, const struct identify_news *news)
 {

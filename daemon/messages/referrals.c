@@ -1,20 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* referrals.c: who has which pieces of the files that are fetched from here, as they say themselves. Who lies sends others
- * to a place where they find nothing: they come back, and ask there no more. */
+/* referrals.c: records which recipient has which pieces of the files that this node serves.
+ *
+ * The recipients report this themselves. A false report only wastes a request: the referred client returns to the
+ * sender and does not use that source again. */
 #include <stdlib.h>
 
 #include "daemon/messages/files_private.h"
 #include "proto/base/mem.h"
 
-#define FILES_MAX      8   /* files; the one that was told of least recently goes, and is given by us alone */
-#define PEERS_MAX 255 /* receivers of one; nobody is sent to further ones */
+#define FILES_MAX      8   /* the least recently reported file is dropped, and gets no referrals */
+#define PEERS_MAX 255 /* per file; further recipients are never named in a referral */
 
 struct availability {
 	struct list node;
 	struct file_hash root;
 	struct peer_id peers[PEERS_MAX];
 	size_t peer_count;
-	uint8_t *by; /* by piece: 1 + who came to have it last, so that each gives it to few; 0: nobody */
+	uint8_t *by; /* Per piece: 1 + the index of the peer that reported it last, which spreads the load; 0: none */
 	uint32_t count;
 };
 
@@ -63,7 +65,7 @@ void referral_record(struct files *f, const struct file_request *w, const struct
 	struct availability *s = w->new_piece ? find_file(f, &w->root) : NULL;
 	uint8_t by;
 
-	if (!w->new_piece || !core_is_member(f->o.core, from)) /* a contact learns of no members, nor they of it */
+	if (!w->new_piece || !core_is_member(f->o.core, from)) /* contacts and members are not referred to each other */
 		return;
 	if (s)
 		list_remove(&s->node);

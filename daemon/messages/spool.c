@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* spool.c: what is offered here: it is made by a program, kept once for all receivers, and goes when nobody waits for
- * it any more. */
+/* spool.c: the directory of files that this node offers. A client writes the file, one copy serves all recipients,
+ * and the copy is deleted when no offer or code refers to it. */
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,8 +11,8 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define NEW_NAME ".new-" /* what a program has not finished yet */
-#define CLEANUP_MS  5000    /* after a message about a file was read, or given up */
+#define NEW_NAME ".new-" /* the prefix of a file that a client is still writing */
+#define CLEANUP_MS  5000    /* after an offer was read or became dead */
 
 struct spool_job {
 	struct files *f;
@@ -52,7 +52,7 @@ void files_create(struct files *f, uint64_t size, files_created_fn *fn, void *ar
 	char dir[FILES_PATH_MAX];
 
 	(void)snprintf(dir, sizeof(dir), "%s/" FILES_SPOOL_DIR, f->o.dir);
-	(void)files_make_dir(dir); /* without it the next step fails */
+	(void)files_make_dir(dir); /* if this fails, so does the next step */
 	f->has_spool = true;
 	m->f = f;
 	m->size = size + file_pieces(size) * sizeof(struct file_hash);
@@ -94,7 +94,7 @@ void files_spool(struct files *f, const char *name, files_spooled_fn *fn, void *
 	m->f = f;
 	m->on_spooled = fn;
 	m->arg = arg;
-	/* One of files_create() alone. */
+	/* Only a name from files_create() is accepted. Any other leaves the path empty, and the job fails. */
 	if (strncmp(name, NEW_NAME, strlen(NEW_NAME)) == 0 && !strchr(name, '/') && strlen(name) < 32)
 		(void)snprintf(m->path, sizeof(m->path), "%s/" FILES_SPOOL_DIR "/%s", f->o.dir, name);
 	files_start_job(f, finish_file, on_spooled, m);
@@ -106,12 +106,12 @@ void files_end_offering(struct files *f)
 	loop_timer_in_ms(f->o.loop, &f->cleanup_timer, CLEANUP_MS);
 }
 
-/* ---- what nobody waits for any more goes ---- */
+/* ---- cleanup ---- */
 
 struct sweep {
 	struct files *f;
-	bool is_first;         /* of this process: nobody is writing one yet */
-	struct file_hash *all; /* on the shelf */
+	bool is_first;         /* the first since the start, so no client is writing a file */
+	struct file_hash *all; /* the files in the spool */
 	size_t count, at;
 	int64_t before;
 };
@@ -170,7 +170,7 @@ static void on_offered(void *arg, const struct msgdb_result *a)
 		sweep_next(w);
 		return;
 	}
-	/* One that is being offered again just now has no message yet. */
+	/* A file that is being offered again has no message in the database yet. */
 	if (!is_wanted && !w->f->offering && !codes_refer_to(w->f, &w->all[w->at])) {
 		files_spool_path(w->f, &w->all[w->at], path);
 		(void)unlink(path);
@@ -188,7 +188,7 @@ static void sweep_next(struct sweep *w)
 
 	if (w->at == w->count) {
 		f->sweep = NULL;
-		/* Some end by their time alone. */
+		/* Expiry causes no event, so the remaining files are checked periodically. */
 		if (w->count && !timer_is_armed(&f->cleanup_timer))
 			loop_timer_in_ms(f->o.loop, &f->cleanup_timer, 100 * (int64_t)CLEANUP_MS);
 		sweep_free(w);
@@ -211,7 +211,7 @@ static void on_listed(void *arg)
 
 static void start_sweep(struct files *f, bool is_first)
 {
-	if (f->sweep) { /* it may have passed what is to go now */
+	if (f->sweep) { /* it may already have passed the file that is now unused */
 		loop_timer_in_ms(f->o.loop, &f->cleanup_timer, CLEANUP_MS);
 		return;
 	}
@@ -244,7 +244,7 @@ void spool_open(struct files *f)
 		start_sweep(f, true);
 }
 
-/* ---- taken back ---- */
+/* ---- cancellation ---- */
 
 struct cancellation {
 	struct files *f;
@@ -258,10 +258,10 @@ struct cancellation {
 
 static void find_offers_to_cancel(struct cancellation *t);
 
-/* One that its receiver does not have yet. */
+/* Cancels an offer whose file the recipient does not have yet. */
 static void cancel_offer(struct cancellation *t, const struct msgdb_row *row, const struct message *m)
 {
-	const bool is_delivered = row->state == MSGDB_DELIVERED; /* the offer */
+	const bool is_delivered = row->state == MSGDB_DELIVERED; /* the offer, not the file */
 	const struct msgdb_mark mark = {.id = m->id, .is_out = true, .state = is_delivered ? MSGDB_READ : MSGDB_DEAD,
 		.why = MESSAGE_CANCELLED, .now_ms = files_unix_ms(t->f)};
 
@@ -309,7 +309,7 @@ void files_cancel(struct files *f, struct bytes offer, files_cancelled_fn *fn, v
 	struct cancellation *t = xcalloc(1, sizeof(*t));
 
 	t->f = f;
-	(void)buf_put(&t->body, offer); /* no maximum; it was a message */
+	(void)buf_put(&t->body, offer); /* no maximum; it is the body of a message */
 	t->fn = fn;
 	t->arg = arg;
 	find_offers_to_cancel(t);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* uploader.c: members fetch what was offered to them, or what came here and they want, too. The root of a file is all that it
- * takes: who knows it was told. */
+/* uploader.c: serves the pieces of spooled files, and of files that this node has downloaded.
+ *
+ * The root hash is the only credential for a file, because a peer can learn it only from an offer. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,28 +11,28 @@
 #include "daemon/messages/messenger_private.h"
 #include "proto/base/err.h"
 
-#define IDLE_MS   60000 /* a fetcher that wants nothing for so long has gone on */
-#define REQUESTS_MAX 8     /* asked for at once; beyond: reset */
-#define HELD_MAX  32    /* pieces in memory, of all fetchers together; the next one waits for one to leave */
+#define IDLE_MS   60000 /* an idle stream is closed after this */
+#define REQUESTS_MAX 8     /* outstanding on one stream; beyond this it is reset */
+#define HELD_MAX  32    /* pieces in memory for all streams; further requests wait */
 
 struct uploader {
 	struct list node;
 	struct files *f;
-	struct stream *s; /* NULL: it is gone, and an errand is still out */
+	struct stream *s; /* NULL if it is closed while a job is outstanding */
 	struct frames in;
 	struct unsent out;
 	struct file_request requests[REQUESTS_MAX];
 	size_t request_count;
 	bool is_reading;
-	bool holds; /* a piece, until it has left */
+	bool holds; /* it counts towards HELD_MAX until the piece is sent */
 	uint64_t sent_bytes, pieces_stored;
 	mono_t reported_at;
-	/* The errand's: */
+	/* The read job uses the fields below. */
 	struct file_request request;
 	char path[FILES_PATH_MAX];
-	struct piece_location location; /* without a path: it is kept for others here */
-	int fd;                  /* of the one that is kept; -1: none */
-	struct file_hash open;   /* which one that is */
+	struct piece_location location; /* no path: the file is in the spool */
+	int fd;                  /* of the spooled file; -1: none */
+	struct file_hash open;   /* the root hash of that file */
 	uint64_t size;
 	struct buf data;
 	int err;
@@ -65,7 +66,7 @@ static void close_uploader(struct uploader *t)
 		free_uploader(t);
 }
 
-/* On another thread. */
+/* Runs on the thread pool. */
 static void read_piece(void *arg)
 {
 	struct uploader *t = arg;
@@ -96,12 +97,12 @@ static void report_progress(struct uploader *t, bool is_last)
 	t->f->o.on_news(t->f->o.arg, &event);
 }
 
-/* As unsent_flush(), but the next piece wants the same memory again. */
+/* Like unsent_flush(), but keeps the buffer for the next piece. */
 static void flush(struct uploader *t)
 {
 	t->out.sent += stream_write(t->s, bytes_from(buf_bytes(&t->out.data), t->out.sent));
 	if (t->out.sent < t->out.data.len)
-		return; /* on_room goes on */
+		return; /* on_room() continues */
 	buf_reset(&t->out.data);
 	t->out.sent = 0;
 	release_piece(t);
@@ -140,7 +141,7 @@ static void on_read(void *arg)
 	serve_all(t->f);
 }
 
-/* Mostly it was written a moment ago, and need not come from the disk. */
+/* A piece was usually written a moment ago and is in the page cache. Returns false if a blocking read is needed. */
 static bool send_from_cache(struct uploader *t)
 {
 	struct buf *out = &t->out.data;
@@ -164,7 +165,7 @@ static bool send_from_cache(struct uploader *t)
 	return true;
 }
 
-/* Is there somebody else to ask? */
+/* Sends a referral if another recipient has the piece. Returns true if it did. */
 static bool send_referral(struct uploader *t, const struct file_request *w)
 {
 	const struct peer_id *other = w->allows_referral ? referral_find(t->f, w, stream_peer(t->s)) : NULL;
@@ -187,7 +188,7 @@ static void on_redeemed(void *arg, const struct file_response *part)
 	serve_requests(t);
 }
 
-/* One is read when the one before has left, so that a slow fetcher costs little. */
+/* The next piece is read only when the previous one is sent, so a slow client holds little memory. */
 static void serve_requests(struct uploader *t)
 {
 	while (!t->is_reading && t->request_count && t->out.data.len == t->out.sent && t->f->held < HELD_MAX) {
@@ -219,7 +220,7 @@ static void serve_requests(struct uploader *t)
 	}
 }
 
-/* Those that had to wait for others. */
+/* Serves the streams that had to wait because of HELD_MAX. */
 static void serve_all(struct files *f)
 {
 	list_each(node, &f->uploaders) {
@@ -229,13 +230,13 @@ static void serve_all(struct files *f)
 			return;
 		if (t->request_count == 0 || t->is_reading || t->out.data.len != t->out.sent)
 			continue;
-		list_remove(node); /* next time, others go first */
+		list_remove(node); /* round-robin */
 		list_append(&f->uploaders, node);
 		serve_requests(t);
 	}
 }
 
-/* That somebody else has a piece is said at once, also while others are on their way. */
+/* A referral is sent at once, even if earlier requests are still waiting. */
 static void queue_request(struct uploader *t)
 {
 	const struct file_request *w = &t->requests[t->request_count];
@@ -282,7 +283,7 @@ static void on_room(struct stream *s)
 
 static void on_end(struct stream *s)
 {
-	stream_end(s); /* it has all it wanted; on_gone follows */
+	stream_end(s); /* the client is finished; on_gone() follows */
 }
 
 static void on_gone(struct stream *s, int err)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* go_import.c: the database of a node of the original becomes ours, and stays there as it is.
+/* go_import.c: imports the database of a node of the Go implementation, and leaves the source unchanged.
  *
- * What the other program left may still lie in the write-ahead log alone, so that is copied, too, and SQLite
- * plays it back here; the shared-memory file is of no use to anybody else. */
+ * Committed data may exist only in the write-ahead log, so the log is copied too and SQLite replays it here. The
+ * shared-memory file is not needed. */
 #include "daemon/store/parts.h"
 
 #include "config/file.h"
@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #define GO_DB_NAME "sqlite.db"
-/* SQLite's byte range that whoever has a database open holds a lock on ("The Pending Byte" and on). */
+/* Every process that has a SQLite database open holds a lock in this byte range, which starts at the "pending byte". */
 #define LOCK_START 0x40000000
 #define LOCK_BYTES 512
 
@@ -25,7 +25,7 @@ static int describe_error(char *why, const char *what, const char *path)
 	return P2P_ERR_STORAGE;
 }
 
-/* The whole file `from`, if there is one, under the name `to`. */
+/* Copies `from` to `to`. Returns P2P_ERR_NOT_FOUND if `from` does not exist. */
 static int copy_file(const char *from, const char *to, char *why)
 {
 	int in = open(from, O_RDONLY | O_CLOEXEC), out, err = 0;
@@ -34,7 +34,7 @@ static int copy_file(const char *from, const char *to, char *why)
 
 	if (in < 0)
 		return errno == ENOENT ? P2P_ERR_NOT_FOUND : describe_error(why, "cannot read", from);
-	(void)unlink(to); /* of a run that was cut short */
+	(void)unlink(to); /* left by an interrupted import */
 	out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (out < 0 || fstat(in, &st) != 0)
 		err = describe_error(why, "cannot write", to);
@@ -65,7 +65,7 @@ static bool is_in_use(const char *path)
 	return is;
 }
 
-/* What a stop, or a crash, left beside the database belongs to it under its new name, too. */
+/* Copies the write-ahead log and the rollback journal that a stop or crash may have left beside the database. */
 static int copy_logs(const char *db, const char *ours, char *why)
 {
 	static const char *const ends[] = {"-wal", "-journal"};
@@ -92,17 +92,17 @@ int store_import_go_db(const char *dir, const char *from, char why[STORE_WHY_SIZ
 		return describe_error(why, "cannot use", from);
 	}
 	if (access(ours, F_OK) == 0)
-		return 0; /* taken over already, or the node has lived since */
+		return 0; /* already imported, or this node has its own database */
 	if (is_in_use(db)) {
 		(void)snprintf(why, STORE_WHY_SIZE, "%.300s is in use: stop that node first", db);
 		return P2P_ERR_BUSY;
 	}
-	/* The name that counts comes last: what is cut short before is done anew. */
+	/* The database gets its final name last, so an interrupted import starts again. */
 	err = copy_logs(db, ours, why);
 	if (!err)
 		err = copy_file(db, part, why);
 	if (err)
-		return err == P2P_ERR_NOT_FOUND ? 0 : err; /* it has never run */
+		return err == P2P_ERR_NOT_FOUND ? 0 : err; /* the Go node has never run */
 	if (rename(part, ours) != 0)
 		return describe_error(why, "cannot write", ours);
 	return file_sync_dir(dir) == 0 ? 0 : describe_error(why, "cannot write", dir);

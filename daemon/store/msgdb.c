@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msgdb.c: the queue between the loop and the thread that writes. */
+/* msgdb.c: queues requests from the event loop for the database thread, and decides when they are written. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,23 +11,23 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 
-#define STACK_BYTES (2 * 1024 * 1024) /* what is not used takes no memory */
-#define DEFERRED_MAX   500               /* marks that wait for company; beyond, all are written */
+#define STACK_BYTES (2 * 1024 * 1024) /* untouched stack pages use no memory */
+#define DEFERRED_MAX   500               /* deferred marks; at this number they are all written */
 
 struct msgdb {
 	struct msgdb_opts o;
 	char path[PATH_MAX];
 
-	uint64_t submitted, dispatched; /* the loop's: how many questions, and answers */
+	uint64_t submitted, dispatched; /* counts of jobs; event loop only */
 
 	struct job_queue jobs; /* its lock also protects the next five fields */
 	struct list deferred;     /* see can_defer() */
 	unsigned deferred_count;
 	mono_t deferred_since;
-	bool is_urgent;  /* something in the queue is waited for … */
-	bool needs_deferred; /* … and must find written what is in `later` */
+	bool is_urgent;  /* a queued job must not be delayed */
+	bool needs_deferred; /* a queued job must see the effect of the deferred ones */
 
-	struct msgdb_conn db; /* the thread's alone */
+	struct msgdb_conn db; /* database thread only */
 };
 
 const char *msgdb_state_name(enum msgdb_state s)
@@ -53,20 +53,20 @@ static void job_free(struct msgdb_job *j)
 	free(j);
 }
 
-/* Under load most of what is delivered is read a moment later. That it was delivered is therefore written with others
- * of its kind, within MSGDB_LAZY_MS, and costs next to nothing where it has been read by then. */
+/* Under load, most messages are read a moment after their delivery. The mark "delivered" is therefore deferred by up
+ * to MSGDB_LAZY_MS, and costs almost nothing if the message has been read by then. */
 static bool can_defer(const struct msgdb_job *j)
 {
 	return j->kind == MSGDB_JOB_MARK && !j->fn && j->mark.is_out && j->mark.state == MSGDB_DELIVERED;
 }
 
-/* A new message, and one that was read, come to the same before and after these marks: states go forward only. */
+/* These jobs have the same result before and after a deferred mark, because states only move forward. */
 static bool can_overtake_deferred(const struct msgdb_job *j)
 {
 	return j->kind == MSGDB_JOB_PUT || (j->kind == MSGDB_JOB_MARK && j->mark.state == MSGDB_READ);
 }
 
-/* ---- the thread ---- */
+/* ---- the database thread ---- */
 
 static bool must_write_all(const struct msgdb *s)
 {
@@ -74,7 +74,7 @@ static bool must_write_all(const struct msgdb *s)
 	       mono_since_ms(clock_mono(), s->deferred_since) >= MSGDB_LAZY_MS;
 }
 
-/* Sleeps until there is something to do; false at the end. */
+/* Sleeps until there are jobs, and moves them to `work`. Returns false when the thread must exit. */
 static bool wait_for_jobs(struct msgdb *s, struct list *work)
 {
 	bool is_over;
@@ -92,7 +92,7 @@ static bool wait_for_jobs(struct msgdb *s, struct list *work)
 		}
 		job_queue_lock(&s->jobs);
 		if (!is_woken)
-			break; /* long enough */
+			break; /* the delay for lazy jobs is over */
 	}
 	if (s->deferred_count > 0 && must_write_all(s)) {
 		job_list_move(&s->deferred, work);
@@ -120,14 +120,14 @@ static void *run_thread(void *arg)
 	return NULL;
 }
 
-/* ---- the loop's side ---- */
+/* ---- the event loop's side ---- */
 
 static void enqueue(struct msgdb *s, struct msgdb_job *take_j)
 {
 	bool must_wake;
 
 	s->submitted++;
-	/* Without its thread, at the end too, nothing is written any more. */
+	/* Without the thread, and during shutdown, every job fails. */
 	if (s->jobs.is_closing || job_queue_start(&s->jobs, STACK_BYTES, run_thread, s) != 0) {
 		take_j->result.err = P2P_ERR_STORAGE;
 		job_queue_complete(&s->jobs, &take_j->node);
@@ -323,7 +323,7 @@ void msgdb_dispatch(struct msgdb *s)
 
 void msgdb_wait_idle(struct msgdb *s)
 {
-	uint64_t until = s->submitted; /* answers may ask more */
+	uint64_t until = s->submitted; /* callbacks may submit further jobs */
 
 	msgdb_dispatch(s);
 	while (s->dispatched < until && job_queue_await_completed(&s->jobs, MSGDB_WAIT_MS))

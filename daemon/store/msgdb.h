@@ -1,34 +1,37 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msgdb.h: the messages of this node on its disk (messages.h of proto/, docs/messages.md).
+/* msgdb.h: the message database of this node (docs/guides/messages.md).
  *
- * A database of its own, `messages.db`, with a thread of its own, so that the cluster's truth never waits for
- * messages. Neither is there before the first message. All that has come together while the disk was busy goes into
- * the next transaction; an answer comes after it: what is answered with 0 survives power loss.
+ * `messages.db` is separate from the cluster database and has its own thread, so cluster state never waits for
+ * messages. Neither the file nor the thread exists before the first message. Requests that accumulate while the disk
+ * is busy share the next transaction. Callbacks run after the commit, so a write that reports success survives a
+ * power failure.
  *
- * All functions are the loop's; answers come in the order of the questions, inside msgdb_dispatch(). */
+ * Call all functions on the event loop. Callbacks run inside msgdb_dispatch(), in the order of the requests. */
 #ifndef P2POS_STORE_MSGDB_H
 #define P2POS_STORE_MSGDB_H
 
 #include "proto/messages/message.h"
 #include "proto/messages/summary.h"
 
-#define MSGDB_MAILBOX_MAX  1000                  /* for one receiver, in the name of others */
-#define MSGDB_LAZY_MS   1000                  /* what nobody waits for is written within this */
-#define MSGDB_WAIT_MS 2000                  /* a slow disk keeps no node from its cluster for longer */
-#define MSGDB_HISTORY_MS   (30 * INT64_C(86400000)) /* what is done with stays so long, as history … */
-#define MSGDB_HISTORY_MS_MIN  (7 * INT64_C(86400000))  /* … or, when the database outgrows `total_bytes`, so long what came in, so that
-                                                    * it does not come in again; what went out goes then */
-#define MSGDB_DEAD_MAX  10000 /* the newest of those that were given up */
-#define MSGDB_ROWS_MAX  500                   /* one answer has */
-#define MSGDB_SCAN_MAX  5000                  /* one search looks at so many; `before` goes on from there */
+#define MSGDB_MAILBOX_MAX  1000                  /* mailbox copies stored for one recipient */
+#define MSGDB_LAZY_MS   1000                  /* a write without a callback is delayed by at most this */
+#define MSGDB_WAIT_MS 2000                  /* a slow disk delays the start of the node by at most this */
+#define MSGDB_HISTORY_MS   (30 * INT64_C(86400000)) /* finished messages stay in the history for this long */
+/* If the database exceeds `total_bytes`, finished outgoing messages are deleted at once, and incoming ones after
+ * this time. An incoming message that has not expired leaves a tombstone with its ID, which still detects a
+ * duplicate. A tombstone is deleted when the message expires, and after MESSAGE_LIFE_MS_MAX at the latest. */
+#define MSGDB_HISTORY_MS_MIN  (7 * INT64_C(86400000))
+#define MSGDB_DEAD_MAX  10000 /* older dead letters are deleted */
+#define MSGDB_ROWS_MAX  500                   /* in one result */
+#define MSGDB_SCAN_MAX  5000                  /* rows scanned per query; `before` continues the search */
 #define MSGDB_TEXT_MAX  255                   /* bytes of a search text */
 
 struct msgdb;
 
-/* In this order, never back. */
+/* A message moves only forward through these states, unless it is retried (see struct msgdb_mark). */
 enum msgdb_state {
 	MSGDB_PENDING,
-	MSGDB_HELD, /* another member has it, and gives it to the receiver when that one is back */
+	MSGDB_HELD, /* a mailbox node has a copy and delivers it when the recipient returns */
 	MSGDB_DELIVERED,
 	MSGDB_READ,
 	MSGDB_DEAD,
@@ -36,67 +39,67 @@ enum msgdb_state {
 const char *msgdb_state_name(enum msgdb_state s);
 
 struct msgdb_row {
-	int64_t number; /* grows in the order in which they came to this node */
+	int64_t number; /* increases in the order in which this node stored the messages */
 	bool is_out;
 	enum msgdb_state state;
 	unsigned tries;
-	enum message_refusal why; /* of a dead one */
+	enum message_refusal why; /* for MSGDB_DEAD */
 	int64_t changed_ms;
 	int64_t delivered_ms, read_ms; /* when this node learned of it; 0: not yet */
-	size_t unread; /* of MSGDB_FIND_CONVERSATIONS: in that conversation */
+	size_t unread; /* for MSGDB_FIND_CONVERSATIONS: the unread messages in that conversation */
 	struct bytes raw;
 };
 
-/* What waits, by the other side. */
+/* The unfinished messages of one peer. */
 struct msgdb_backlog {
 	struct peer_id peer;
-	size_t out, out_bytes; /* not delivered yet … */
-	size_t held;           /* … so many of them lie at another member */
-	size_t for_others, mailbox_bytes; /* … and so many are what this node keeps for others */
-	size_t in, in_bytes;   /* not read yet */
+	size_t out, out_bytes; /* undelivered */
+	size_t held;           /* the part of `out` that a mailbox node holds */
+	size_t for_others, mailbox_bytes; /* the part of `out` that this node stores as a mailbox node */
+	size_t in, in_bytes;   /* unread */
 };
 
-/* All is borrowed for the call. */
+/* All pointers are borrowed for the duration of the callback. */
 struct msgdb_result {
-	int err; /* P2P_ERR_FULL: over a limit, or the disk; P2P_ERR_STORAGE; P2P_ERR_NOT_FOUND */
-	bool is_new; /* false: that message was here before */
-	struct bytes raw; /* of a new one */
+	int err; /* 0, P2P_ERR_FULL (a limit or the disk), P2P_ERR_STORAGE or P2P_ERR_NOT_FOUND */
+	bool is_new; /* false if nothing changed, for example for a duplicate */
+	struct bytes raw; /* for msgdb_put(): the encoded message */
 	const struct msgdb_row *rows;
 	size_t count;
-	bool more;   /* there are others behind these */
-	int64_t last; /* the number to go on from */
+	bool more;   /* further rows follow these */
+	int64_t last; /* the number at which the next query continues */
 	const struct msgdb_backlog *backlogs;
 	size_t backlog_count;
 };
 typedef void msgdb_fn(void *arg, const struct msgdb_result *a);
 
-/* Beyond, a new one is refused: P2P_ERR_FULL. */
+/* A new message that would exceed a limit fails with P2P_ERR_FULL. */
 struct msgdb_limits {
-	size_t count;       /* undelivered to one receiver, and unread of one sender … */
-	size_t bytes;       /* … and so many bytes of them */
-	size_t total_bytes; /* of all of them */
-	size_t mailbox_bytes;  /* for one receiver, in the name of others; 0: nothing is kept for them */
+	size_t count;       /* of undelivered messages to one recipient, and of unread ones from one sender */
+	size_t bytes;       /* the same limit in bytes */
+	size_t total_bytes; /* of all undelivered and unread messages */
+	size_t mailbox_bytes;  /* of mailbox copies for one recipient; 0 disables the mailbox */
 };
 
 struct msgdb_opts {
 	const char *dir;          /* the data directory */
 	struct msgdb_limits limits;
-	void (*wake)(void *arg);  /* on the thread: msgdb_dispatch() has something to do */
+	void (*wake)(void *arg);  /* called on the database thread when msgdb_dispatch() has work */
 	void *arg;
 };
 
 struct msgdb *msgdb_new(const struct msgdb_opts *o);
-/* Ends the thread after all that waits is written. Answers still due come from inside. */
+/* Writes all queued requests and stops the thread. Outstanding callbacks run inside this call. */
 void msgdb_free(struct msgdb *s);
 void msgdb_dispatch(struct msgdb *s);
-/* Waits until all that was asked so far is answered, for MSGDB_WAIT_MS at most: at the start, before the loop turns, so
- * that nobody finds a node that does not know yet what it keeps. */
+/* Blocks until all earlier requests are complete, or until none has completed for MSGDB_WAIT_MS. It is called at
+ * startup, before the event loop runs, so that no client sees the node before its stored state is loaded. */
 void msgdb_wait_idle(struct msgdb *s);
 
-/* Whether there is a database already, so that something may wait in it. */
+/* Returns true if the database file exists, and so may contain unfinished messages. */
 bool msgdb_exists(const struct msgdb *s);
 
-/* Keeps a message that goes out or came in; the answer has its bytes. `is_lazy`: within MSGDB_LAZY_MS is soon enough. */
+/* Stores an outgoing or incoming message. With `is_lazy`, the write may be delayed by MSGDB_LAZY_MS. */
 void msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms, bool is_lazy,
 	msgdb_fn *fn, void *arg);
 
@@ -108,7 +111,7 @@ void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const s
 void msgdb_unhold(struct msgdb *s, const struct peer_id *peer);
 
 /* The three steps of a comparison (proto/messages/summary.h). `summary` must not be touched until `fn` is called.
- * The sender lists the unsettled messages with numbers above `after`; `last` and `more` of the answer lead to the next
+ * The sender lists the unsettled messages with numbers above `after`; `last` and `more` of the result lead to the next
  * page. The recipient fills in their states. The sender applies the states, and each entry then names the action. */
 void msgdb_list_unsettled(struct msgdb *s, const struct peer_id *to, int64_t after, struct summary *summary,
 	msgdb_fn *fn, void *arg);
@@ -117,12 +120,14 @@ void msgdb_get_states(struct msgdb *s, const struct peer_id *from, struct summar
 void msgdb_apply_summary(struct msgdb *s, const struct peer_id *to, struct summary *summary, int64_t now_ms,
 	msgdb_fn *fn, void *arg);
 
-/* Moves it on; the answer has its row as it was, which may be missing when one was read whose sender asked for no receipt. Without `fn` it is written within MSGDB_LAZY_MS: what is lost with the power is found out again. */
+/* Changes the state of a message. The result has the row as it was before; the row may be omitted if the message is
+ * marked as read and its sender requested no receipt. Without `fn`, the write may be delayed by MSGDB_LAZY_MS. A
+ * power failure can then lose it, and the protocol establishes the state again. */
 struct msgdb_mark {
 	struct message_id id;
-	struct peer_id peer; /* the other side must be this one; none: whoever it is */
+	struct peer_id peer; /* if set, the message must be to or from this peer */
 	bool is_out;
-	enum msgdb_state state; /* MSGDB_PENDING: only `tries` changes, or a dead one gets another chance */
+	enum msgdb_state state; /* MSGDB_PENDING updates `tries`, or queues a dead message again */
 	enum msgdb_state only_from; /* if set, the message moves from this state alone, and may move back */
 	unsigned tries;
 	enum message_refusal why;
@@ -131,57 +136,58 @@ struct msgdb_mark {
 };
 void msgdb_mark(struct msgdb *s, const struct msgdb_mark *m, msgdb_fn *fn, void *arg);
 
-/* Forgets a dead one. P2P_ERR_NOT_FOUND. */
+/* Deletes a dead outgoing message. The result is P2P_ERR_NOT_FOUND if there is none. */
 void msgdb_delete_dead(struct msgdb *s, const struct message_id *id, msgdb_fn *fn, void *arg);
 
 enum msgdb_query_kind {
-	MSGDB_FIND_PENDING, /* to `peer`, oldest first, MESSAGE_BYTES_MAX at most */
-	MSGDB_FIND_OWN,     /* likewise, without what is kept for others */
-	MSGDB_FIND_HELD,    /* likewise, those that another member has */
-	MSGDB_FIND_UNREAD,  /* of `topic` ("": of none), oldest first */
+	MSGDB_FIND_PENDING, /* to `peer`, oldest first, up to MESSAGE_BYTES_MAX in total */
+	MSGDB_FIND_OWN,     /* likewise, without mailbox copies */
+	MSGDB_FIND_HELD,    /* likewise, the messages that a mailbox node holds */
+	MSGDB_FIND_UNREAD,  /* with `topic` ("" for no topic), oldest first */
 	MSGDB_FIND_HISTORY, /* newest first, from `before` on */
 	MSGDB_FIND_DEAD,    /* likewise */
-	MSGDB_FIND_CONVERSATIONS,   /* the newest of each conversation of people: with a group, or another side */
+	MSGDB_FIND_CONVERSATIONS,   /* the newest message of each conversation with a peer or a group */
 	MSGDB_FIND_ONE,     /* by `id`, or by `before` as its number */
 };
 struct msgdb_query {
 	enum msgdb_query_kind what;
 	struct peer_id peer;  /* none: all */
 	const char *topic;    /* NULL: all */
-	bool is_conversation;         /* of people alone: messages without a topic, and files; with `peer` none that went to a group */
+	bool is_conversation;         /* only files and messages without a topic; with `peer`, no group messages */
 	const char *text;     /* in the body; NULL: any */
 	struct message_id id;
 	bool has_id;
-	bool in_group;        /* `id` is that of the group to which they went */
+	bool in_group;        /* `id` is the ID of the group to which they were sent */
 	int64_t before;       /* 0: from the newest */
-	int64_t since_ms;     /* made since then; 0: ever */
+	int64_t since_ms;     /* created at or after this time; 0: any */
 	int64_t now_ms;
 	size_t limit;         /* 1 to MSGDB_ROWS_MAX */
-	const int64_t *skip;  /* MSGDB_FIND_UNREAD: numbers of those that are left out */
+	const int64_t *skip;  /* for MSGDB_FIND_UNREAD: the numbers of the messages to omit */
 	size_t skip_count;
 };
 void msgdb_find(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void *arg);
 
-/* What else belongs to messages and has to last: small records of one kind each, by a key of theirs. */
+/* The database also stores small records, each identified by a kind and a key. The values below are stored on disk. */
 enum msgdb_record_kind {
 	MSGDB_RECORD_GROUP = 1,
 	MSGDB_RECORD_CONTACT,
-	MSGDB_RECORD_SECRET, /* of a key that others seal with */
-	MSGDB_RECORD_FILE,   /* an offer that somebody here has accepted, or a code for one of ours */
-	MSGDB_RECORD_KEYS,   /* of another member, for those who write to it while it is away */
+	MSGDB_RECORD_SECRET, /* the secret of a one-time prekey of this node */
+	MSGDB_RECORD_FILE,   /* an offer that a user has accepted, or a download code of this node */
+	MSGDB_RECORD_KEYS,   /* prekeys of another member, for which this node is a mailbox node */
 	MSGDB_RECORD_FALLBACK = 16, /* the secret of a fallback key of this node */
 };
 #define MSGDB_KEY_MAX 64
-/* Writes one over what its key had; without a value it goes: `is_new` says whether there was one. */
+/* Creates or replaces a record. An empty `value` deletes it, and `is_new` then says whether it existed. */
 void msgdb_put_record(struct msgdb *s, enum msgdb_record_kind kind, struct bytes key, struct bytes value, msgdb_fn *fn, void *arg);
-/* All of a kind, by key: the rows have `raw` alone. Who keeps them has the bound of how many. */
+/* Lists all records of a kind, ordered by key. Only `raw` is set in the rows. The caller that writes the records
+ * must limit their number. */
 void msgdb_list_records(struct msgdb *s, enum msgdb_record_kind kind, msgdb_fn *fn, void *arg);
 
-/* What waits for whom. */
+/* Lists the backlog of every peer that has one. */
 void msgdb_get_backlogs(struct msgdb *s, msgdb_fn *fn, void *arg);
 
-/* Gives up what was not delivered in time (the rows of the answer), and forgets a part of what is too old. More is
- * left when the answer says so. */
+/* Marks expired undelivered messages as dead and returns their rows, and deletes a batch of old history. Call it
+ * again if the result has `more` set. */
 void msgdb_run_retention(struct msgdb *s, int64_t now_ms, msgdb_fn *fn, void *arg);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msgdb_jobs.c: the table of messages. Runs on its thread. */
+/* msgdb_jobs.c: opens the message database and runs jobs in transactions, on the database thread. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,12 +11,12 @@
 #define SCHEMA_VERSION   2
 #define CACHE_KIB        2048
 #define PAGE_BYTES       8192
-#define CHECKPOINT_BYTES (16 * 1024 * 1024) /* the log is carried into the table beyond this */
-#define RETENTION_ROWS      500  /* that are looked at in one transaction … */
-#define RETENTION_ROWS_MAX  5000 /* … when room is needed */
+#define CHECKPOINT_BYTES (16 * 1024 * 1024) /* the write-ahead log is checkpointed at this size */
+#define RETENTION_ROWS      500  /* examined for deletion in one transaction */
+#define RETENTION_ROWS_MAX  5000 /* the same, if the database exceeds its size limit */
 
-/* `topic` is "" where there is none. The indexes are: what goes out next; what is to be read; history with one
- * other side, and of one topic. */
+/* `topic` is "" for a message without a topic. The indexes serve duplicate detection, unread messages, the history
+ * of one peer or topic, and dead letters. */
 static const char schema[] =
 	"CREATE TABLE messages(number INTEGER PRIMARY KEY,id BLOB NOT NULL,out INTEGER NOT NULL,peer BLOB NOT NULL,"
 	"state INTEGER NOT NULL,at INTEGER NOT NULL,expires INTEGER NOT NULL,tries INTEGER NOT NULL DEFAULT 0,"
@@ -28,13 +28,13 @@ static const char schema[] =
 	"CREATE INDEX messages_by_topic ON messages(topic,number) WHERE topic<>'';"
 	"CREATE INDEX messages_dead ON messages(number) WHERE state=4;";
 
-/* A program of version 1 would find its large messages empty. */
+/* This needs a new schema version, because a version 1 program would read large messages as empty. */
 static const char version_2[] =
 	"CREATE TABLE bodies(number INTEGER PRIMARY KEY,raw BLOB NOT NULL);"
 	"CREATE TRIGGER messages_gone AFTER DELETE ON messages BEGIN DELETE FROM bodies WHERE number=old.number;END;"
 	"PRAGMA user_version=2;";
 
-/* Came later, and an earlier program does not mind it. */
+/* These additions need no new schema version, because earlier releases ignore them. */
 static const char additions[] =
 	"CREATE TABLE IF NOT EXISTS records(kind INTEGER NOT NULL,key BLOB NOT NULL,value BLOB NOT NULL,"
 	"PRIMARY KEY(kind,key)) WITHOUT ROWID;"
@@ -140,7 +140,7 @@ static int load_backlogs(struct msgdb_conn *db)
 	} parts[] = {{true, MSGDB_PENDING, "SELECT peer,size FROM messages WHERE out=1 AND state=0"},
 		{true, MSGDB_HELD, "SELECT peer,size FROM messages WHERE out=1 AND state=1"},
 		{false, MSGDB_DELIVERED, "SELECT peer,size FROM messages WHERE out=0 AND state=2"},
-		{true, MSGDB_READ /* counted already, but not as kept */,
+		{true, MSGDB_READ /* adds only to `for_others` */,
 			"SELECT peer,size FROM messages WHERE topic='" SEALED_TOPIC "' AND out=1 AND state=0"}};
 	int rc = SQLITE_DONE;
 
@@ -175,7 +175,7 @@ static int read_version(struct msgdb_conn *db, int *ret)
 	return rc == SQLITE_ROW ? SQLITE_OK : rc;
 }
 
-/* Whole or not at all: who is interrupted begins again. */
+/* The upgrade is one transaction, so an interrupted one starts again. */
 static int upgrade_schema(struct msgdb_conn *db, int version)
 {
 	int rc = exec(db, "BEGIN");
@@ -187,7 +187,7 @@ static int upgrade_schema(struct msgdb_conn *db, int version)
 	return rc == SQLITE_OK ? exec(db, "COMMIT") : rc;
 }
 
-/* The group to which a message went: this, too, came later. */
+/* Adds the column with a message's group. Earlier releases ignore it. */
 static int add_groups(struct msgdb_conn *db)
 {
 	sqlite3_stmt *row = NULL;
@@ -234,7 +234,7 @@ static int try_open(struct msgdb_conn *db, const char *path)
 	if (rc == SQLITE_OK)
 		rc = read_version(db, &version);
 	if (rc == SQLITE_OK && version > SCHEMA_VERSION)
-		rc = SQLITE_CANTOPEN; /* of a newer program: it stays as it is */
+		rc = SQLITE_CANTOPEN; /* written by a newer release; leave it untouched */
 	else if (rc == SQLITE_OK && version < SCHEMA_VERSION)
 		rc = upgrade_schema(db, version);
 	if (rc == SQLITE_OK)
@@ -253,7 +253,7 @@ static int try_open(struct msgdb_conn *db, const char *path)
 	return rc == SQLITE_OK ? load_backlogs(db) : rc;
 }
 
-/* A damaged one is moved aside, and a new one begun. */
+/* A corrupt database is renamed, and an empty one is created. */
 static int open_db(struct msgdb_conn *db, const char *path)
 {
 	char aside[PATH_MAX + 16];
@@ -279,7 +279,7 @@ static sqlite3_stmt *get_statement(struct msgdb_conn *db, enum msgdb_statement i
 {
 	sqlite3_stmt *st = db->statements[id];
 
-	(void)sqlite3_reset(st); /* its error was told when it ran */
+	(void)sqlite3_reset(st); /* any error was reported when it ran */
 	return st;
 }
 
@@ -335,7 +335,7 @@ static int unhold_messages(struct msgdb_conn *db, const struct msgdb_job *j)
 	return msgdb_execute(st);
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 struct bytes msgdb_read_raw(sqlite3_stmt *row)
 {
@@ -350,7 +350,7 @@ void msgdb_add_row(struct msgdb_job *j, sqlite3_stmt *row)
 	*r = (struct msgdb_row){.number = sqlite3_column_int64(row, 0), .is_out = sqlite3_column_int(row, 1) != 0,
 		.state = (enum msgdb_state)sqlite3_column_int(row, 2), .tries = (unsigned)sqlite3_column_int(row, 3),
 		.why = (enum message_refusal)sqlite3_column_int(row, 4), .changed_ms = sqlite3_column_int64(row, 5),
-		.raw = bytes_of(NULL, raw.len)}; /* placed when the buffer has stopped moving */
+		.raw = bytes_of(NULL, raw.len)}; /* set by msgdb_finish_rows(); the buffer may still move */
 	r->delivered_ms = sqlite3_column_int64(row, 7);
 	r->read_ms = sqlite3_column_int64(row, 8);
 	if (r->state == MSGDB_DELIVERED && !r->delivered_ms)
@@ -379,7 +379,7 @@ static bool is_skipped(const struct msgdb_query *q, int64_t number)
 	return false;
 }
 
-/* False: one more is not wanted, or the answer cannot carry it. */
+/* Returns false if the row would exceed `limit` or the size limit of a result. */
 static bool collect_one(struct msgdb_job *j, sqlite3_stmt *row, size_t limit)
 {
 	j->result.more = j->result.count == limit || (j->result.count && j->bytes.len + msgdb_read_raw(row).len > MESSAGE_BYTES_MAX);
@@ -517,9 +517,9 @@ static int list_records(struct msgdb_conn *db, struct msgdb_job *j)
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-/* ---- age ---- */
+/* ---- retention ---- */
 
-/* Whether there is more in it than may wait. */
+/* Returns true if the used pages of the database exceed `bytes`. */
 static bool exceeds_size(struct msgdb_conn *db, size_t bytes)
 {
 	sqlite3_stmt *row;
@@ -562,7 +562,7 @@ static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool la
 	return rc == SQLITE_OK ? msgdb_has_row(get_statement(db, MSGDB_SQL_ANY_TOMBSTONE), &db->has_tombstones) : rc;
 }
 
-/* The oldest first, a part at a time. */
+/* Deletes one batch of the oldest history, and one of the surplus dead letters. */
 static int delete_old_rows(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	bool large = exceeds_size(db, j->limits->total_bytes);
@@ -610,7 +610,7 @@ static int run_retention(struct msgdb_conn *db, struct msgdb_job *j)
 	return rc == SQLITE_OK ? delete_old_rows(db, j) : rc;
 }
 
-/* ---- a transaction ---- */
+/* ---- transactions ---- */
 
 static int run_one(struct msgdb_conn *db, struct msgdb_job *j)
 {
@@ -635,7 +635,7 @@ static int run_one(struct msgdb_conn *db, struct msgdb_job *j)
 	return SQLITE_MISUSE;
 }
 
-/* Waits for the disk only where somebody waits for us. */
+/* The commit is synchronous only if a write in the transaction has a callback. */
 static int begin_transaction(struct msgdb_conn *db, const struct list *jobs)
 {
 	bool must_sync = false, writes = false;
@@ -678,7 +678,7 @@ void msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs)
 		msgdb_erase(db, false);
 		return;
 	}
-	/* Nothing of it happened. What was counted meanwhile is counted again when it is opened again. */
+	/* All jobs fail. The backlogs in memory are now wrong, so the connection is closed; reopening recounts them. */
 	if (db->handle)
 		(void)exec(db, "ROLLBACK");
 	msgdb_close_conn(db);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msgdb_private.h: what msgdb.c (the queue and its thread) and msgdb_jobs.c (the tables) share. */
+/* msgdb_private.h: the jobs, SQL statements and connection state that the msgdb*.c files share. */
 #ifndef P2POS_STORE_MSGDB_PRIVATE_H
 #define P2POS_STORE_MSGDB_PRIVATE_H
 
@@ -16,7 +16,8 @@
 
 #define MSGDB_FILE_NAME "messages.db"
 #define MSGDB_BUSY_MS 5000
-#define MSGDB_RECEIPT_TOPIC "p2pos.read" /* the topic under which receipts are kept: they wait as messages do, and are no history */
+/* Read receipts are stored under this topic. They are queued like messages, but hidden from the history. */
+#define MSGDB_RECEIPT_TOPIC "p2pos.read"
 
 enum msgdb_job_kind { MSGDB_JOB_PUT, MSGDB_JOB_MARK, MSGDB_JOB_DELETE_DEAD, MSGDB_JOB_FIND, MSGDB_JOB_BACKLOGS, MSGDB_JOB_RETENTION, MSGDB_JOB_PUT_RECORD, MSGDB_JOB_LIST_RECORDS,
 	MSGDB_JOB_UNHOLD, MSGDB_JOB_UNSETTLED, MSGDB_JOB_STATES, MSGDB_JOB_APPLY_SUMMARY };
@@ -28,12 +29,12 @@ struct msgdb_job {
 	msgdb_fn *fn; /* may be NULL */
 	void *arg;
 	int64_t now_ms;
-	struct msgdb_mark mark; /* of a new one, too: its id and direction */
-	struct peer_id peer;      /* of a new one: the other side */
+	struct msgdb_mark mark; /* for MSGDB_JOB_PUT, only its ID and direction */
+	struct peer_id peer;      /* the sender or recipient */
 	char topic[MESSAGE_TOPIC_MAX + 1];
 	char text[MSGDB_TEXT_MAX + 1];
 	int64_t created_ms, expires_ms;
-	const struct msgdb_limits *limits; /* of a new one */
+	const struct msgdb_limits *limits; /* for MSGDB_JOB_PUT and MSGDB_JOB_RETENTION */
 	bool has_group, wants_receipt;
 	struct message_id group;
 	bool has_previous;
@@ -42,9 +43,9 @@ struct msgdb_job {
 	enum msgdb_record_kind of;     /* of a record */
 	uint8_t key[MSGDB_KEY_MAX];
 	size_t key_len;
-	struct msgdb_query query; /* its texts lie in `topic` and `text` */
-	int64_t *skip;              /* owned: the query's */
-	struct buf bytes; /* the message; of an answer those of its rows */
+	struct msgdb_query query; /* its strings point into `topic` and `text` */
+	int64_t *skip;              /* owned; `query.skip` points to it */
+	struct buf bytes; /* the message or record to store, or the bytes of the result's rows */
 	struct msgdb_result result;
 	struct msgdb_row *rows;       /* owned */
 	struct msgdb_backlog *backlogs; /* owned */
@@ -58,8 +59,8 @@ struct msgdb_peer {
 	UT_hash_handle hh;
 };
 
-/* A message of this size lies in a table of its own: what becomes of it changes several times, and each time a row is written
- * again with all that lies beside it. */
+/* A message of at least this size is stored in the table `bodies`. Its state changes several times, and each change
+ * would otherwise rewrite the whole message. */
 #define MSGDB_LARGE_BYTES 512
 #define MSGDB_RAW "CASE length(raw) WHEN 0 THEN (SELECT b.raw FROM bodies b WHERE b.number=messages.number) ELSE raw END"
 #define MSGDB_ROW "number,out,state,tries,why,changed," MSGDB_RAW ",delivered,read"
@@ -79,7 +80,7 @@ struct msgdb_peer {
 	X(BEGIN, "BEGIN")                                                                                              \
 	X(COMMIT, "COMMIT")                                                                                            \
 	X(PUT, "INSERT " MSGDB_PUT_INTO MSGDB_PUT_ROW " ON CONFLICT(id,out) DO NOTHING")                                     \
-	/* Of what fails nothing is taken back but the whole transaction: so there is no journal for the statement. */ \
+	/* OR FAIL needs no statement journal, because only whole transactions are rolled back. */                     \
 	X(PUT_SEVERAL, "INSERT OR FAIL " MSGDB_PUT_INTO MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW \
 		       "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW)                                    \
 	X(PUT_BODY, "INSERT INTO bodies(number,raw) VALUES(?1,?2)")                                                   \
@@ -102,7 +103,7 @@ struct msgdb_peer {
 	       "AND expires>?2 AND topic<>'" SEALED_TOPIC "' ORDER BY number LIMIT ?3")                                \
 	X(HELD, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=1 AND peer=?1 "                            \
 		"AND expires>?2 ORDER BY number LIMIT ?3")                                                             \
-	/* Without the messages themselves: those that somebody has in hand need not be read. */                       \
+	/* Only the numbers, so that the bodies of skipped messages are not read. */                                   \
 	X(UNREAD, "SELECT number FROM messages WHERE out=0 AND state=2 AND topic=?1 ORDER BY number LIMIT ?2")         \
 	X(ROW, "SELECT " MSGDB_ROW " FROM messages WHERE number=?1")                                                 \
 	X(OVERDUE, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 "                                     \
@@ -128,23 +129,23 @@ enum msgdb_statement {
 	MSGDB_STATEMENT_COUNT
 };
 
-/* Neighbours that all get the same state. */
+/* A range of consecutive rows that all get the same state. */
 struct msgdb_pending_update {
 	int64_t first, last; /* 0: none */
 	struct msgdb_mark as;
 };
 
-/* The thread's alone. */
+/* Only the database thread uses this. */
 struct msgdb_conn {
 	sqlite3 *handle; /* NULL: not open */
 	sqlite3_stmt *statements[MSGDB_STATEMENT_COUNT];
-	bool is_synced;  /* as the next commit will be */
+	bool is_synced;  /* the next commit waits for the disk */
 	struct msgdb_peer *peers;
-	int64_t bytes;   /* of all that is not done with */
-	struct msgdb_job *inserts[MSGDB_PUT_ROWS]; /* not written yet … */
+	int64_t bytes;   /* of all undelivered and unread messages */
+	struct msgdb_job *inserts[MSGDB_PUT_ROWS]; /* buffered until msgdb_flush_rows() */
 	size_t insert_count;
-	struct msgdb_pending_update update;                /* … nor these */
-	struct msgdb_cached_row *row_cache; /* owned: what was written lately */
+	struct msgdb_pending_update update;                /* likewise */
+	struct msgdb_cached_row *row_cache; /* owned; recently inserted rows */
 	bool has_tombstones;         /* if not, incoming messages need no lookup in that table */
 	bool has_spent_copies;       /* a mailbox copy was delivered or given up, and is not deleted yet */
 	bool has_deleted_secret;     /* since the last erasure */
@@ -152,13 +153,14 @@ struct msgdb_conn {
 	mono_t erased_at;
 };
 
-/* Carries out `jobs` (struct msgdb_job) in one transaction and writes their answers. */
+/* Runs `jobs` (struct msgdb_job) in one transaction and fills in their results. */
 void msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs);
-/* Its rows on their way into an answer: the bytes of one; it is added; all of them are placed when there are no more. */
+/* These build a result from MSGDB_ROW columns. msgdb_finish_rows() sets the `raw` pointers after the last row is
+ * added. */
 struct bytes msgdb_read_raw(sqlite3_stmt *row);
 void msgdb_add_row(struct msgdb_job *j, sqlite3_stmt *row);
 void msgdb_finish_rows(struct msgdb_job *j);
-/* As many as are wanted and one answer may carry. */
+/* Adds rows until `limit` or the size limit of a result is reached. */
 int msgdb_collect_rows(struct msgdb_job *j, sqlite3_stmt *row, size_t limit);
 struct peer_id msgdb_read_peer(sqlite3_stmt *row, int i);
 void msgdb_bind_bytes(sqlite3_stmt *st, int i, struct bytes b);
@@ -167,17 +169,16 @@ int msgdb_has_row(sqlite3_stmt *st, bool *ret);
 /* Runs a statement that has no rows. */
 int msgdb_execute(sqlite3_stmt *st);
 
-/* What is known of a peer; stays where it is until the database is closed. */
+/* Returns the backlog of a peer. The pointer is valid until the connection is closed. */
 struct msgdb_backlog *msgdb_get_backlog(struct msgdb_conn *db, const struct peer_id *peer);
-/* One message more or less in that state. `is_for_others`: another member's, that this node keeps for its receiver. */
+/* Adds (`sign` 1) or subtracts (-1) one message in `state`. `is_for_others` is true for a mailbox copy. */
 void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool is_out, bool is_for_others, int state, int64_t size, int sign);
 
-/* msgdb_rows.c: these may wait for others of their kind: msgdb_flush_rows() writes what waits, before anything else is
- * read or written. */
+/* msgdb_rows.c. Inserts and updates are buffered. Call msgdb_flush_rows() before any other read or write. */
 int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_mark_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_flush_rows(struct msgdb_conn *db);
-/* Rows went, or are let go of. */
+/* Frees the cache. It must be called whenever rows are deleted or changed by other statements. */
 void msgdb_clear_row_cache(struct msgdb_conn *db);
 
 /* msgdb_summary.c */
@@ -193,7 +194,7 @@ void msgdb_erase(struct msgdb_conn *db, bool is_idle);
 int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j);
 
-/* What is cached goes back. */
+/* Frees cached memory and completes a pending erasure, when the thread is idle. */
 void msgdb_release_caches(struct msgdb_conn *db);
 void msgdb_close_conn(struct msgdb_conn *db);
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msgdb_rows.c: new messages, and messages that move on, of which there are thousands a second. Each statement costs
- * about as much as a row; so several rows share one, and what was written lately is not looked up again. */
+/* msgdb_rows.c: inserts messages and changes their states, thousands of times per second.
+ *
+ * Running a statement costs about as much as writing a row. So several rows share one statement, and recently
+ * inserted rows are cached instead of being read again. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,19 +10,19 @@
 #include "proto/base/err.h"
 
 #define REFUSED_MS 45000 /* longer than the longest backoff of a sender; later messages wait at most this long */
-#define ROW_CACHE_MAX 32768 /* a power of two; one that has lost its place is read again */
+#define ROW_CACHE_MAX 32768 /* a power of two; an evicted row is read from the database */
 
-/* A row as it is, or will be when msgdb_flush_rows() has run. */
+/* A row as it will be after msgdb_flush_rows(). */
 struct msgdb_cached_row {
 	struct message_id id;
-	int64_t number; /* 0: nothing is here */
+	int64_t number; /* 0: the slot is empty */
 	struct msgdb_backlog *of;
 	uint32_t size;
 	uint8_t state;
 	bool is_out, is_for_others, wants_receipt;
 };
 
-/* The last bytes are random, or those of one group's messages differ there. */
+/* The last bytes of an ID are random, and also differ between the messages of one group. */
 static struct msgdb_cached_row *get_cache_slot(const struct msgdb_conn *db, const struct message_id *id)
 {
 	const uint8_t *end = id->at + sizeof(id->at);
@@ -41,7 +43,7 @@ void msgdb_clear_row_cache(struct msgdb_conn *db)
 	db->row_cache = NULL;
 }
 
-/* ---- new ones ---- */
+/* ---- inserts ---- */
 
 static bool is_for_others(const struct msgdb_job *j)
 {
@@ -92,7 +94,7 @@ static void bind_new(sqlite3_stmt *st, int at, const struct msgdb_job *j)
 		(void)sqlite3_bind_null(st, ++at);
 }
 
-/* What belongs to a row that was written. */
+/* Caches an inserted row, and stores the body of a large message. */
 static int finish_insert(struct msgdb_conn *db, struct msgdb_job *j, int64_t number)
 {
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_PUT_BODY];
@@ -120,11 +122,11 @@ static int put_one(struct msgdb_conn *db, struct msgdb_job *j)
 	if (rc == SQLITE_OK && sqlite3_changes(db->handle) > 0)
 		return finish_insert(db, j, sqlite3_last_insert_rowid(db->handle));
 	if (rc == SQLITE_OK)
-		count_new_message(db, j, -1); /* it was here before */
+		count_new_message(db, j, -1); /* a duplicate */
 	return rc;
 }
 
-/* As many as the statement has rows, up to the first that was here before. */
+/* Inserts MSGDB_PUT_ROWS rows with one statement, which stops at the first duplicate. */
 static int put_several(struct msgdb_conn *db, size_t *ret_count)
 {
 	sqlite3_stmt *st = db->statements[MSGDB_SQL_PUT_SEVERAL];
@@ -225,9 +227,9 @@ int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j)
 	return db->insert_count == MSGDB_PUT_ROWS ? flush_inserts(db) : SQLITE_OK;
 }
 
-/* ---- those that move on ---- */
+/* ---- state changes ---- */
 
-/* Forward only; a dead one may begin again. */
+/* States move only forward, but a dead message can become pending again. */
 static bool is_valid_transition(int from, enum msgdb_state to)
 {
 	if (to == MSGDB_PENDING)
@@ -253,7 +255,7 @@ static int flush_update(struct msgdb_conn *db)
 	return msgdb_execute(st);
 }
 
-/* With those before it, when they are neighbours that move alike. */
+/* Extends the pending update if this row is the next one and gets the same values. */
 static int queue_update(struct msgdb_conn *db, int64_t number, const struct msgdb_mark *m)
 {
 	const struct msgdb_mark *as = &db->update.as;
@@ -269,7 +271,7 @@ static int queue_update(struct msgdb_conn *db, int64_t number, const struct msgd
 	return rc;
 }
 
-/* Reads a row, into the answer too. */
+/* Reads a row, and adds it to the result if the job has a callback. */
 static int read_row(struct msgdb_conn *db, struct msgdb_job *j, struct msgdb_cached_row *ret)
 {
 	int rc = msgdb_flush_rows(db);
@@ -313,10 +315,10 @@ int msgdb_mark_row(struct msgdb_conn *db, struct msgdb_job *j)
 		return SQLITE_OK;
 	}
 	if (j->mark.only_from ? row.state != j->mark.only_from : !is_valid_transition(row.state, j->mark.state))
-		return SQLITE_OK; /* it is there, or beyond */
+		return SQLITE_OK; /* it is already in that state or a later one */
 	msgdb_update_backlog(db, row.of, row.is_out, row.is_for_others, row.state, row.size, -1);
 	msgdb_update_backlog(db, row.of, row.is_out, row.is_for_others, (int)j->mark.state, row.size, 1);
-	k = find_cached_row(db, &j->mark); /* by now another one may have its place */
+	k = find_cached_row(db, &j->mark); /* a flush may have evicted it meanwhile */
 	if (k)
 		k->state = (uint8_t)j->mark.state;
 	db->has_spent_copies |= row.is_for_others && j->mark.state >= MSGDB_DELIVERED;

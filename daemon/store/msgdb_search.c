@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* msgdb_search.c: what came and went, as people look for it. Runs on the thread of msgdb_jobs.c. */
+/* msgdb_search.c: searches the history and lists conversations, on the database thread. */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -8,13 +8,13 @@
 #include "proto/messages/file.h"
 #include "proto/messages/group.h"
 
-/* What daemons tell each other is shown to who asks for it by its name. */
+/* Control messages between daemons are listed only if the query names their topic. */
 #define NOT_CONTROL                                                                                                 \
 	"topic NOT IN ('" MSGDB_RECEIPT_TOPIC "','" GROUP_TOPIC "','" SEALED_TOPIC "','" SEALED_HOLD_TOPIC "','" SEALED_KEYS_TOPIC \
 	"','" FILE_STORED_TOPIC "')"
 
-/* What people write and send, and to which conversation it belongs. The index is made when somebody first asks for that:
- * where programs talk, it would only cost. */
+/* Chat messages and file offers, and the conversation to which they belong. The index is created by the first query
+ * that needs it, so nodes that exchange only commands do not pay for it. */
 #define IS_CHAT "topic IN ('','" FILE_TOPIC "')"
 #define CONVERSATION "coalesce(grp,peer)"
 static const char conversation_index[] =
@@ -93,7 +93,7 @@ static bool body_contains(struct bytes raw, const char *text)
 	       (contains_text(raw, text, len) && message_parse(raw, &m) == 0 && contains_text(m.body, text, len));
 }
 
-/* What the columns do not tell. */
+/* Applies the conditions that SQL cannot check. */
 static bool matches_query(const struct msgdb_query *q, struct bytes raw)
 {
 	struct message m;
@@ -103,7 +103,7 @@ static bool matches_query(const struct msgdb_query *q, struct bytes raw)
 	return !q->in_group || (message_parse(raw, &m) == 0 && m.has_group && message_id_eq(&m.group, &q->id));
 }
 
-/* Adds the row with the number `answer.last`, unless its topic is not wanted. The scan reads only three columns. */
+/* Adds the row with the number `result.last`, unless its topic is excluded. The scan reads only three columns. */
 static int add_match(struct msgdb_job *j, sqlite3_stmt *row)
 {
 	int rc;
@@ -202,7 +202,7 @@ static int scan_rows(const struct search *s, struct msgdb_job *j)
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-/* Newest first. A search for a text or a group looks at MSGDB_SCAN_MAX and says where it stopped. */
+/* Returns matches newest first. It scans at most MSGDB_SCAN_MAX rows, and reports where it stopped. */
 int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	struct search s = {0};
@@ -218,7 +218,7 @@ int msgdb_search(struct msgdb_conn *db, struct msgdb_job *j)
 	return rc;
 }
 
-/* By the indexes alone, but for one row of each conversation. */
+/* Uses only indexes, except for one row per conversation. */
 int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	static const char newest[] =

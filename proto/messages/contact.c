@@ -15,7 +15,7 @@ enum { FIELD_NAME = 1, FIELD_ADDRESS, FIELD_NOTES, FIELD_FLAGS, FIELD_ADDED, FIE
 enum { LEARNED_ADDRESS = 1 };
 enum { FLAG_BLOCKED = 1, FLAG_REMOVED = 2, FLAG_VERIFIED = 4 };
 
-/* ---- what may be typed ---- */
+/* ---- user input ---- */
 
 int contact_address_parse(struct bytes typed, struct maddr *ret, struct peer_id *ret_peer)
 {
@@ -90,7 +90,7 @@ bool contact_notes_are_valid(struct bytes notes)
 	return notes.len <= CONTACT_NOTES_MAX && text_is_utf8(notes) && !(notes.len && memchr(notes.at, '\0', notes.len));
 }
 
-/* ---- as it is kept ---- */
+/* ---- the stored record ---- */
 
 int contact_encode(struct buf *out, const struct contact *c)
 {
@@ -151,7 +151,7 @@ static int parse_field(const struct pb_field *f, struct contact *c)
 		case FIELD_SEEN: return parse_time(f->value, &c->seen_ms);
 		default: return 0;
 		}
-	return 0; /* fields of the future */
+	return 0; /* fields of later versions are ignored */
 }
 
 int contact_parse(struct bytes raw, struct contact *ret)
@@ -169,7 +169,7 @@ int contact_parse(struct bytes raw, struct contact *ret)
 	return contact_address_parse(ret->address, &addr, &ret->peer) ? P2P_ERR_INVALID : 0;
 }
 
-/* ---- looking for one ---- */
+/* ---- search ---- */
 
 static uint8_t to_lower(uint8_t c)
 {

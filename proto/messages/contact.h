@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* contact.h: somebody outside the cluster with whom this node exchanges messages (docs/messages.md). Pure: what may be
- * typed, how it is kept, and what two people compare to know that nobody is between them. */
+/* contact.h: a node outside the cluster with which this node exchanges messages (docs/guides/contacts.md). Pure.
+ *
+ * This module validates user input, encodes the stored record, and computes the fingerprint that two people compare
+ * to rule out a man in the middle. */
 #ifndef P2POS_MESSAGES_CONTACT_H
 #define P2POS_MESSAGES_CONTACT_H
 
@@ -8,40 +10,41 @@
 #include "proto/p2pos/metadata.h"
 
 #define CONTACT_NOTES_MAX 1000
-#define CONTACT_BYTES_MAX 4096 /* of a kept one */
+#define CONTACT_BYTES_MAX 4096 /* of the stored record */
 #define CONTACT_LEARNED_MAX       8    /* remembered addresses; the oldest is dropped */
 #define CONTACT_LEARNED_BYTES_MAX 1536 /* likewise, of their encoding */
 #define CONTACT_RETRY_MS_MIN      1000
 #define CONTACT_RETRY_MS_MAX      900000
 
-/* Texts are borrowed. */
+/* All byte strings are borrowed. */
 struct contact {
 	struct peer_id peer;
-	struct bytes name;    /* as contact_name_is_valid() has it; none: it has an id alone */
-	struct bytes address; /* where it is dialled, with /p2p/ID at its end; /p2p/ID alone if none was given */
+	struct bytes name;    /* see contact_name_is_valid(); may be empty */
+	struct bytes address; /* the dial address, ending in /p2p/ID; only /p2p/ID if none was given */
 	struct bytes learned; /* addresses from authenticated connections, encoded by contact_learn() */
-	struct bytes notes;   /* of the people here */
+	struct bytes notes;   /* free text from local users */
 	bool is_blocked;
-	bool is_removed;      /* no contact any more, but its name still belongs to its key */
-	bool is_verified;     /* somebody has compared the fingerprints */
+	bool is_removed;      /* no longer a contact, but its name stays bound to its key */
+	bool is_verified;     /* a user has compared the fingerprints */
 	int64_t added_ms, seen_ms; /* since 1970; 0: never */
 };
 
-/* "/ip4/192.0.2.7/tcp/4100/p2p/12D3…" or "12D3…@/ip4/192.0.2.7/tcp/4100". `ret` is without the id, and empty
- * for "12D3…" or "/p2p/12D3…". P2P_ERR_INVALID;
- * P2P_ERR_NOT_FOUND: it names nobody; P2P_ERR_UNSUPPORTED: nothing can dial it (maddr_fault() says why). */
+/* Parses "/ip4/192.0.2.7/tcp/4100/p2p/12D3…" or "12D3…@/ip4/192.0.2.7/tcp/4100". `ret` is the address without the
+ * peer ID, and is empty for "12D3…" or "/p2p/12D3…". Returns 0, P2P_ERR_INVALID, P2P_ERR_NOT_FOUND if there is no
+ * peer ID, or P2P_ERR_UNSUPPORTED if the address cannot be dialled (maddr_fault() says why). */
 int contact_address_parse(struct bytes typed, struct maddr *ret, struct peer_id *ret_peer);
 
-/* A node name, or the same with letters of any script, in less than NODE_NAME_SIZE bytes of UTF-8. */
+/* A valid name follows the rules for node names, but may use letters of any script. It has fewer than NODE_NAME_SIZE
+ * bytes of UTF-8. */
 bool contact_name_is_valid(struct bytes name);
 bool contact_notes_are_valid(struct bytes notes);
 
-/* Appends it as it is kept. P2P_ERR_INVALID, P2P_ERR_TOO_LARGE. */
+/* Appends the stored record. Returns 0, P2P_ERR_INVALID or P2P_ERR_TOO_LARGE. */
 int contact_encode(struct buf *out, const struct contact *c);
-/* P2P_ERR_INVALID. `ret` borrows from `raw`. */
+/* Returns 0 or P2P_ERR_INVALID. `ret` borrows from `raw`. */
 int contact_parse(struct bytes raw, struct contact *ret);
 
-/* Is `text` in its name, address or notes? Upper and lower case are one in ASCII. */
+/* Returns true if the name, address or notes contain `text`, ignoring the case of ASCII letters. */
 bool contact_matches(const struct contact *c, struct bytes text);
 
 /* ---- dialling ---- */
@@ -61,7 +64,7 @@ int64_t contact_retry_ms(unsigned failures);
 
 extern const char *const contact_words[256];
 
-/* Of a key, the same wherever it is shown. `groups` and `words` have the sizes above. */
+/* Writes the fingerprint of `peer`, which is the same on every node. `groups` and `words` have the sizes above. */
 void contact_fingerprint(const struct peer_id *peer, char *groups, char *words);
 
 #endif

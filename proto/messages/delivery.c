@@ -10,43 +10,43 @@
 #define uthash_malloc(size) xmalloc(size)
 #include <uthash.h>
 
-/* After each try, changed by a fifth (M-13). */
+/* The time to wait for an acknowledgement after each try, with 20% jitter (M-13). */
 static const int64_t ack_timeout_ms[DELIVERY_TRIES] = {2000, 4000, 8000, 16000, 30000};
 
-/* A message on its way. */
+/* A message in flight. */
 struct entry {
-	struct list node; /* in lane.window, in the order of sending */
-	struct list send_node; /* in post.to_send */
+	struct list node; /* in peer_queue.window, in the order of sending */
+	struct list send_node; /* in delivery.to_send */
 	struct peer_queue *queue;
 	struct message_id id;
 	unsigned tries;
-	mono_t due; /* then it has no answer; NEVER until it was sent */
+	mono_t due; /* when the acknowledgement is overdue; MONO_NEVER until it is sent */
 	size_t len;
 	uint8_t raw[];
 };
 
-/* A receiver. */
+/* The state of one recipient. */
 struct peer_queue {
 	struct peer_id peer;
 	bool is_reachable;
-	bool via_mailbox;   /* … over another one */
+	bool via_mailbox;   /* it is reachable only through a mailbox node */
 	bool is_new_mailbox; /* nothing was fetched for this mailbox node yet */
 	bool is_full;     /* the recipient itself refused a message for lack of room */
 	bool was_batch_refused; /* for lack of room, since the last fetch */
-	bool has_backlog;       /* the store has more than the window */
-	bool has_held;    /* and such that somebody else has already */
-	bool is_fetching; /* it was asked for more … */
-	enum delivery_selection which; /* … of these … */
-	size_t batch;          /* … so many; 0: DELIVERY_BATCH */
-	mono_t full_until; /* it had no room: not before this … */
-	int64_t full_ms;   /* … because it had none for so long; 0: it has */
+	bool has_backlog;       /* the database has messages that are not in the window */
+	bool has_held;    /* the database has messages that a mailbox node holds */
+	bool is_fetching; /* a fetch is outstanding */
+	enum delivery_selection which; /* the selection of the last fetch */
+	size_t batch;          /* the size of the last fetch; 0: start at DELIVERY_BATCH */
+	mono_t full_until; /* the end of the backoff */
+	int64_t full_ms;   /* the length of the backoff; 0: none */
 	size_t count;
 	struct list window; /* struct entry */
-	struct list to_fetch; /* in post.hungry */
+	struct list to_fetch; /* in delivery.to_fetch */
 	UT_hash_handle hh;
 };
 
-/* What became of one. */
+/* A change of state that the caller has not collected yet. */
 struct result {
 	struct list node;
 	struct delivery_decision d;
@@ -57,9 +57,9 @@ struct delivery {
 	struct peer_queue *queues;
 	struct list to_send; /* struct entry */
 	struct list results;   /* struct result */
-	struct list to_fetch;  /* struct peer_queue: a batch is to be fetched */
+	struct list to_fetch;  /* struct peer_queue that needs its next batch */
 	size_t messages, bytes, fetching;
-	mono_t due; /* no letter and no lane is due before */
+	mono_t due; /* no entry or queue is due before this */
 };
 
 struct delivery *delivery_new(struct rng *rng)
@@ -90,7 +90,7 @@ static void clear_window(struct delivery *p, struct peer_queue *queue)
 		free_entry(p, list_entry(node, struct entry, node));
 }
 
-/* Its window is empty. */
+/* The window must be empty. */
 static void free_queue(struct delivery *p, struct peer_queue *queue)
 {
 	list_remove(&queue->to_fetch);
@@ -130,14 +130,14 @@ static struct peer_queue *get_queue(struct delivery *p, const struct peer_id *pe
 	return queue;
 }
 
-/* Nothing is known of it that delivery_set_reachable() or delivery_on_stored() would not say again. */
+/* Frees a queue without state. The next event for its recipient creates it again. */
 static void free_queue_if_unused(struct delivery *p, struct peer_queue *queue)
 {
 	if (!queue->is_reachable && !queue->has_backlog && !queue->has_held && !queue->is_fetching && queue->count == 0)
 		free_queue(p, queue);
 }
 
-/* Asks the store for the next ones once all before them are answered. */
+/* Schedules the next fetch once the window is empty and the backoff has ended. */
 static void schedule_fetch(struct delivery *p, struct peer_queue *queue, mono_t now)
 {
 	if (!queue->is_reachable || !queue->has_backlog || queue->is_fetching || queue->count > 0 || list_is_linked(&queue->to_fetch))
@@ -165,7 +165,7 @@ static void add_to_window(struct delivery *p, struct peer_queue *queue, const st
 	p->bytes += l->len;
 }
 
-/* ---- facts ---- */
+/* ---- events ---- */
 
 void delivery_on_stored(struct delivery *p, const struct peer_id *to, const struct delivery_message *l, mono_t now)
 {
@@ -190,7 +190,7 @@ void delivery_on_backlog(struct delivery *p, const struct peer_id *to, mono_t no
 
 static void set_route(struct delivery *p, struct peer_queue *queue, bool is_reachable, bool via_mailbox, mono_t now)
 {
-	if (!is_reachable || queue->via_mailbox != via_mailbox) { /* what was on its way goes another way, or later */
+	if (!is_reachable || queue->via_mailbox != via_mailbox) { /* messages in flight are fetched again later */
 		queue->has_backlog = queue->has_backlog || queue->count > 0;
 		queue->full_until = MONO_ZERO;
 		queue->batch = 0;
@@ -245,7 +245,7 @@ void delivery_on_fetched(struct delivery *p, const struct peer_id *to, const str
 		more = true;
 	} else if (queue->which == DELIVERY_SELECT_HELD) {
 		queue->has_held = more || !queue->is_reachable;
-		more = true; /* behind them come those that nobody has */
+		more = true; /* the pending messages follow the held ones */
 	}
 	if (queue->is_reachable) {
 		queue->has_backlog = more;
@@ -264,7 +264,7 @@ static void queue_result(struct delivery *p, const struct entry *l, enum deliver
 	list_append(&p->results, &e->node);
 }
 
-/* All that is on its way gets the same answer: that is one time. */
+/* A full recipient refuses every message in flight, and all those refusals count as one for the backoff. */
 static void back_off(struct delivery *p, struct peer_queue *queue, mono_t now)
 {
 	queue->has_backlog = true;
@@ -312,7 +312,7 @@ void delivery_on_ack(struct delivery *p, const struct peer_id *from, const struc
 {
 	struct peer_queue *queue = get_queue(p, from);
 
-	/* Answers come in the order of sending, so it is one of the first. */
+	/* Acknowledgements arrive in the order of sending, so the search ends early. */
 	list_each(node, &queue->window) {
 		struct entry *l = list_entry(node, struct entry, node);
 
@@ -360,7 +360,7 @@ static void handle_timeout(struct delivery *p, struct entry *l, mono_t now)
 	l->tries++;
 	l->due = MONO_NEVER;
 	l->queue->batch = 0;
-	if (l->tries == DELIVERY_TRIES && l->queue->via_mailbox) { /* that says nothing of its receiver */
+	if (l->tries == DELIVERY_TRIES && l->queue->via_mailbox) { /* a silent mailbox node must not fail it */
 		struct peer_queue *queue = l->queue;
 
 		l->tries = 0;
@@ -412,7 +412,7 @@ bool delivery_next(struct delivery *p, mono_t now, struct delivery_decision *ret
 	struct peer_queue *queue;
 	struct list *first;
 
-	/* What ended comes first, so that the store does not give it again when it is asked for more. */
+	/* Results come first, so that the database is updated before the next fetch could return the same messages. */
 	if ((first = list_first(&p->results))) {
 		struct result *e = list_entry(first, struct result, node);
 

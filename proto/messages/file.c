@@ -92,7 +92,7 @@ int file_offer_print(struct buf *out, const struct file_offer *o)
 	return buf_printf(out, "%s %llu %s", file_hash_text(&o->root, root), (unsigned long long)o->size, o->name);
 }
 
-/* The figures in front of a blank. */
+/* Parses the digits before a space. */
 static int parse_size(struct bytes *text, uint64_t *ret)
 {
 	size_t i = 0;
@@ -115,7 +115,7 @@ int file_offer_parse(struct bytes text, struct file_offer *ret)
 	text = bytes_from(text, hash + 1);
 	if (parse_size(&text, &ret->size) || !file_name_is_safe(text))
 		return P2P_ERR_INVALID;
-	(void)text_copy(ret->name, sizeof(ret->name), text); /* a safe one fits */
+	(void)text_copy(ret->name, sizeof(ret->name), text); /* a safe name always fits */
 	ret->attributes = (struct file_attributes){0};
 	return 0;
 }
@@ -225,7 +225,7 @@ int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct by
 	return 0;
 }
 
-/* ---- on a stream ---- */
+/* ---- requests and responses ---- */
 
 void file_request_encode(struct buf *out, const struct file_request *w)
 {
@@ -314,7 +314,7 @@ int file_response_parse(struct bytes raw, struct file_response *ret)
 			ret->is_throttled = f.value != 0;
 		else if (pb_is(&f, RESPONSE_REFERRAL, PB_BYTES) && peer_id_from_bytes(f.data, &ret->referral))
 			err = P2P_ERR_INVALID;
-	if (ret->referral.len) /* one or the other */
+	if (ret->referral.len) /* a response has either a referral or data */
 		ret->data = BYTES_NONE;
 	return err || pb.err || ret->number == UINT32_MAX ? P2P_ERR_INVALID : 0;
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* file.h: a file on its way between nodes: what a message offers, and the pieces that its receiver then asks for
- * (docs/files.proto).
+/* file.h: the file transfer protocol: the offer in a message, and the requests for pieces that follow it
+ * (docs/internals/files.proto).
  *
- * A piece can be checked by itself: the offer has the hash of the list of the hashes of all pieces. Whoever keeps a file
- * for others keeps that list behind its bytes, so that one file on the disk is all there is to know. */
+ * Each piece can be verified on its own, because the offer contains the root hash: the hash of the list of all piece
+ * hashes. The sender appends that list to its spooled copy of the file, so the copy needs no other metadata. */
 #ifndef P2POS_MESSAGES_FILE_H
 #define P2POS_MESSAGES_FILE_H
 
@@ -11,9 +11,9 @@
 #include "proto/messages/message.h"
 #include "proto/multi/peer_id.h"
 
-#define FILE_TOPIC       "p2pos.file" /* of messages that offer one, and of what its receiver has against it */
+#define FILE_TOPIC       "p2pos.file" /* of offers, and of the replies that refuse or cancel them */
 #define FILE_PIECE_BYTES (256 * 1024)
-#define FILE_PIECES_MAX  32768 /* so that the list fits into one answer */
+#define FILE_PIECES_MAX  32768 /* so that the hash list fits into one response */
 #define FILE_BYTES_MAX   ((uint64_t)FILE_PIECES_MAX * FILE_PIECE_BYTES) /* 8 GiB */
 #define FILE_NAME_MAX    200
 #define FILE_OFFER_MAX   320
@@ -45,29 +45,30 @@ struct file_offer {
 	struct file_attributes attributes;
 };
 
-/* How many pieces a file has, and how long one is. */
+/* Return the number of pieces of a file, and the length of one piece. */
 uint32_t file_pieces(uint64_t size);
 size_t file_piece_len(uint64_t size, uint32_t piece);
-/* The size of the file that is kept in `kept` bytes, its list included. P2P_ERR_INVALID. */
+/* Computes the size of a file from the size `kept` of its spooled copy, which includes the hash list. Returns 0 or
+ * P2P_ERR_INVALID. */
 int file_size_from_spooled(uint64_t kept, uint64_t *ret);
 
 void file_hash_piece(struct bytes piece, struct file_hash *ret);
-/* Of the list: `count` hashes. */
+/* Computes the root hash from the `count` piece hashes. */
 void file_hash_list(uint64_t size, const struct file_hash *list, size_t count, struct file_hash *ret);
 
 static inline bool file_hash_eq(const struct file_hash *a, const struct file_hash *b)
 {
 	return memcmp(a->at, b->at, sizeof(a->at)) == 0;
 }
-/* In hex; `to` has FILE_HASH_TEXT_SIZE bytes. Returns `to`. */
+/* Writes the hash in hex to `to`, which has FILE_HASH_TEXT_SIZE bytes. Returns `to`. */
 char *file_hash_text(const struct file_hash *h, char *to);
 int file_hash_parse(struct bytes text, struct file_hash *ret);
 
-/* One that means the same in every directory: no '/', no control characters, no '.' in front, at most FILE_NAME_MAX
- * bytes of UTF-8. */
+/* A safe name cannot refer to another directory or be hidden. It has no '/', no control characters and no leading
+ * '.', and is at most FILE_NAME_MAX bytes of UTF-8. */
 bool file_name_is_safe(struct bytes name);
 
-/* The body of the message: "ROOT SIZE NAME". P2P_ERR_INVALID. */
+/* The body of an offer is "ROOT SIZE NAME". Both functions return 0 or P2P_ERR_INVALID. */
 int file_offer_print(struct buf *out, const struct file_offer *o);
 int file_offer_parse(struct bytes text, struct file_offer *ret);
 
@@ -95,35 +96,35 @@ char *file_copy_name(const char *name, unsigned number, char to[FILE_STORED_MAX 
 void file_stored_print(struct buf *out, const struct message_id *offer, const char *name);
 int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct bytes *ret_name);
 
-/* ---- on a stream, each behind its length ---- */
+/* ---- requests and responses, as frames on a stream ---- */
 
-#define FILE_LIST 0 /* instead of a piece, which count from 1: the list */
+#define FILE_LIST 0 /* the number that requests the hash list; pieces count from 1 */
 
 struct file_request {
-	bool has_code;         /* `root` is the proof of a code (file_code.h): the file is to be offered to the asker */
+	bool has_code;         /* `root` is the proof of a code (file_code.h), and the client wants an offer */
 	struct file_hash root;
 	uint32_t number;
-	bool allows_referral; /* the answer may be another member that has it */
-	uint32_t new_piece;     /* a piece that came since the last want, so that others can be passed on to the asker; 0: none */
-	uint32_t pieces_stored;   /* how many pieces it has */
+	bool allows_referral; /* the response may name another member that has the piece */
+	uint32_t new_piece;     /* a piece received since the last request, for referrals to the client; 0: none */
+	uint32_t pieces_stored;   /* the number of pieces that the client has */
 };
 #define FILE_REQUEST_MAX 64
 
 struct file_response {
 	uint32_t number;
-	bool is_gone;      /* that file is not here, or not any more */
+	bool is_gone;      /* the server does not have the file */
 	struct bytes data; /* borrowed */
-	struct peer_id referral; /* instead of data: who has it */
-	bool is_throttled;      /* the asker tried too many codes */
+	struct peer_id referral; /* instead of data: a member that has the piece */
+	bool is_throttled;      /* the client has tried too many wrong codes */
 };
 #define FILE_RESPONSE_MAX (FILE_PIECES_MAX * 32 + 64)
 
-/* Each appends it. */
+/* These append the encoded form. */
 void file_request_encode(struct buf *out, const struct file_request *w);
 void file_response_encode(struct buf *out, const struct file_response *p);
-/* All that stands in front of `len` bytes of data on the stream, so that they need not be copied into a part. */
+/* Appends the bytes that precede `len` bytes of data on the stream, so that the data need not be copied. */
 void file_response_encode_header(struct buf *out, uint32_t number, size_t len);
-/* P2P_ERR_INVALID. */
+/* These return 0 or P2P_ERR_INVALID. */
 int file_request_parse(struct bytes raw, struct file_request *ret);
 int file_response_parse(struct bytes raw, struct file_response *ret);
 

@@ -7,9 +7,9 @@
 
 #define LETTERS     25
 #define GROUP       5
-#define BITS        5                    /* of a letter */
+#define BITS        5                    /* per character */
 #define DATA_BYTES 14                   /* secret and node */
-#define BYTES       16                   /* with the check: 13 of its 16 bits are written */
+#define BYTES       16                   /* with the checksum, of whose 16 bits 13 are written */
 #define LAST_MASK   ((uint8_t)(0xff << 3))
 
 static const char alphabet[] = "0123456789abcdefghjkmnpqrstvwxyz";
@@ -58,7 +58,7 @@ char *file_code_text(const struct file_code *c, char *to)
 	return to;
 }
 
-/* The value of a letter as people write it, or -1. */
+/* Returns the value of a character or of its accepted variants, or -1. */
 static int decode_character(char c)
 {
 	const char *at;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fingerprint_words.c: a word for each byte, to be read aloud and told apart on a bad line: no two begin alike, none becomes another
- * by two letters. Neither a word nor its place may ever change: both sides of a call have to say the same. */
+/* fingerprint_words.c: one word for each byte value, for reading a fingerprint aloud over a bad line. No two words
+ * begin alike, and any two differ in more than two letters. The words and their order must never change, because the
+ * two parties may run different versions. */
 #include "proto/messages/contact.h"
 
 const char *const contact_words[256] = {

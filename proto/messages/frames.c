@@ -5,7 +5,7 @@
 #include "proto/multi/varint.h"
 
 #define PREFIX_BYTES_MAX 4
-#define IDLE_BYTES_MAX       4096 /* an idle stream owns no more */
+#define IDLE_BYTES_MAX       4096 /* the buffer of an idle stream is trimmed to this size */
 
 void frames_init(struct frames *f, size_t max)
 {
@@ -22,7 +22,7 @@ void frames_feed(struct frames *f, struct bytes in)
 	f->left = in;
 }
 
-/* The length of the frame at the front of `in` and of its prefix. */
+/* Reads the lengths of the first frame in `in` and of its prefix. */
 static int read_length(const struct frames *f, struct bytes in, size_t *ret_prefix, size_t *ret_len)
 {
 	uint64_t len;
@@ -44,7 +44,7 @@ int frames_next(struct frames *f, struct bytes *ret)
 		f->is_returned = false;
 	}
 	for (;;) {
-		bool is_fresh = f->in.len == 0; /* mostly it arrives in one piece, and is not copied */
+		bool is_fresh = f->in.len == 0; /* a frame that arrives whole is not copied */
 		struct bytes at = is_fresh ? f->left : buf_bytes(&f->in);
 		size_t prefix = 0, len = 0, more;
 		int err = read_length(f, at, &prefix, &len);

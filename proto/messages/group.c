@@ -5,7 +5,7 @@
 #include "proto/base/text.h"
 #include "proto/keys/pb.h"
 
-enum { FIELD_ID = 1, FIELD_CREATOR, FIELD_NAME, FIELD_NUMBER, FIELD_MEMBER, FIELD_SIGNATURE /* the last one */ };
+enum { FIELD_ID = 1, FIELD_CREATOR, FIELD_NAME, FIELD_NUMBER, FIELD_MEMBER, FIELD_SIGNATURE /* must be last */ };
 
 static size_t find_member(const struct group_list *g, const struct peer_id *peer)
 {
@@ -37,7 +37,7 @@ int group_change(struct group_list *g, const struct peer_id *peers, size_t count
 
 	for (size_t i = 0; i < count && !is_add; i++)
 		(void)group_leave(g, &peers[i]);
-	for (size_t i = 0; i < g->count; i++) /* those who left make room */
+	for (size_t i = 0; i < g->count; i++) /* members that have left free their slots */
 		if (!(g->left >> i & 1))
 			g->members[kept++] = g->members[i];
 	g->count = kept;
@@ -95,7 +95,7 @@ static int parse_field(const struct pb_field *f, struct group_list *g, struct by
 	case FIELD_NAME: return message_topic_is_valid(f->data) && text_copy(g->name, sizeof(g->name), f->data) ? 0 : P2P_ERR_INVALID;
 	case FIELD_MEMBER: return parse_member(g, f->data);
 	case FIELD_SIGNATURE: *sig = f->data; return 0;
-	default: return 0; /* fields of the future */
+	default: return 0; /* fields of later versions are ignored */
 	}
 }
 

@@ -12,12 +12,12 @@
 
 enum state { WAITING, CHOOSING, AWAITING_KEYS, OPEN };
 
-/* A receiver that is away. */
+/* The route to one offline recipient. */
 struct route {
 	struct peer_id to, mailbox;
 	enum state state;
-	unsigned candidate; /* of the keeper, from 0 */
-	bool is_exhausted;  /* none took anything */
+	unsigned candidate; /* the index of the current mailbox node */
+	bool is_exhausted;  /* no candidate has accepted messages */
 	mono_t due;
 	UT_hash_handle hh;
 };
@@ -33,7 +33,7 @@ struct mailbox_routes {
 	mono_t due;
 };
 
-/* ---- who keeps ---- */
+/* ---- ranking ---- */
 
 struct score {
 	uint8_t at[8];
@@ -80,7 +80,7 @@ size_t mailbox_rank_nodes(const struct peer_id *to, const struct peer_id *member
 	return found;
 }
 
-/* ---- facts ---- */
+/* ---- events ---- */
 
 struct mailbox_routes *mailbox_routes_new(void)
 {
@@ -112,7 +112,7 @@ void mailbox_routes_free(struct mailbox_routes *d)
 	if (!d)
 		return;
 	x = d->all;
-	HASH_CLEAR(hh, d->all); /* frees what is its own; they are still linked */
+	HASH_CLEAR(hh, d->all); /* frees only the table; the items stay linked */
 	for (; x; x = next) {
 		next = x->hh.next;
 		free(x);
@@ -239,7 +239,7 @@ void mailbox_routes_on_node_down(struct mailbox_routes *d, const struct peer_id 
 	HASH_ITER(hh, d->all, x, next)
 		if ((x->state == OPEN || x->state == AWAITING_KEYS) && peer_id_eq(&x->mailbox, mailbox)) {
 			close_route(d, x);
-			start_choosing(d, x); /* whoever is the `turn`th of those who are left */
+			start_choosing(d, x); /* the same index now selects the next of the remaining nodes */
 		}
 }
 

@@ -17,7 +17,7 @@ enum {
 	FIELD_REPLY,
 	FIELD_WANTS_RECEIPT,
 	FIELD_READ,
-	FIELD_SIGNATURE, /* the last one */
+	FIELD_SIGNATURE, /* must be the last field */
 };
 
 enum { SIGNATURE_PROOF = 1, SIGNATURE_SIG };
@@ -147,7 +147,7 @@ int message_encode(struct buf *out, const struct message *m)
 	size_t before = out->len;
 	int err = validate_message(m);
 
-	if (!err) /* in one piece; the rest is rarely longer */
+	if (!err) /* one allocation; the other fields rarely exceed 256 bytes */
 		err = buf_reserve(out, m->body.len + m->read.len + 256);
 #define PUT(field, data)                                                                                               \
 	if (!err)                                                                                                      \
@@ -264,7 +264,7 @@ static int parse_field(const struct pb_field *f, struct message *m, bool *has_id
 	case FIELD_REPLY: m->is_reply = true; return parse_id(f->data, &m->in_reply_to);
 	case FIELD_READ: m->read = f->data; return 0;
 	case FIELD_SIGNATURE: return parse_signature(f->data, m);
-	default: return 0; /* fields of the future */
+	default: return 0; /* fields of later versions are ignored */
 	}
 }
 
@@ -287,7 +287,7 @@ int message_parse(struct bytes raw, struct message *ret)
 	return err ? err : validate_message(ret);
 }
 
-/* ---- answers ---- */
+/* ---- acknowledgements ---- */
 
 static int encode_ack(struct buf *out, const struct message_ack *v)
 {

@@ -18,7 +18,7 @@ void seal_secret_generate(struct rng *rng, struct seal_secret *ret)
 	(void)crypto_scalarmult_base(ret->key.at, ret->secret); /* cannot fail */
 }
 
-/* ---- a message ---- */
+/* ---- sealing and opening ---- */
 
 static int derive_identity_key(const struct peer_id *peer, struct seal_key *ret)
 {
@@ -62,7 +62,7 @@ int sealed_message_encode(struct buf *out, struct bytes message, const struct ke
 	return err;
 }
 
-/* Each field once, as it was written. */
+/* Reads two byte fields. A missing field is empty, and of a repeated field the last value counts. */
 static int read_two_fields(struct bytes raw, unsigned first, struct bytes *ret_first, unsigned second, struct bytes *ret_second)
 {
 	struct pb_reader pb = pb_begin(raw);
@@ -150,7 +150,7 @@ int sealed_message_open(struct buf *out, struct bytes sealed, const struct seal_
 	return err;
 }
 
-/* ---- what a keeper is told ---- */
+/* ---- messages to and from a mailbox node ---- */
 
 void sealed_encode_hold(struct buf *out, const struct peer_id *to, struct bytes sealed)
 {

@@ -57,7 +57,7 @@ static int tear_down(void **state)
 	return 0;
 }
 
-/* The answer to the last question, as far as tests look at it. */
+/* The result of the last request. */
 static struct {
 	bool is_here;
 	int err;
@@ -106,7 +106,7 @@ static struct message_id id_of(unsigned n)
 	return id;
 }
 
-/* Message `n` to or from `peer`, made `n` ms after NOW_MS; every second one is large. */
+/* Stores message `n` to or from `peer`, created `n` ms after NOW_MS. Odd messages are large. */
 static int put(unsigned n, bool is_out, const struct peer_id *peer, const char *topic)
 {
 	struct message m = {.id = id_of(n), .from = is_out ? person_id(0x11) : *peer, .to = is_out ? *peer : person_id(0x11),
@@ -167,7 +167,7 @@ static void pending_messages_are_ordered_and_survive_a_restart(void **state)
 	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS});
 	assert_int_equal(answer.count, 5);
 	assert_false(answer.more);
-	/* Nobody sends what is too old. */
+	/* Expired messages are not returned. */
 	ask((struct msgdb_query){.what = MSGDB_FIND_PENDING, .peer = bob, .now_ms = NOW_MS + MESSAGE_LIFE_MS_MIN + 58});
 	assert_int_equal(answer.count, 2);
 }
@@ -222,12 +222,12 @@ static void states_go_forward_only(void **state)
 	assert_false(answer.is_new);
 	assert_ok(put(2, true, &bob, ""));
 	assert_ok(mark(2, true, MSGDB_DEAD));
-	assert_ok(mark(2, true, MSGDB_PENDING)); /* another chance */
+	assert_ok(mark(2, true, MSGDB_PENDING)); /* a retry */
 	assert_true(answer.is_new);
 	assert_int_equal(mark(3, true, MSGDB_DELIVERED), P2P_ERR_NOT_FOUND);
 }
 
-/* A receipt counts only from whom the message went to. */
+/* A receipt counts only if it comes from the message's recipient. */
 static void a_mark_can_require_a_peer(void **state)
 {
 	const struct msgdb_mark m = {.id = id_of(1), .peer = eve, .is_out = true, .state = MSGDB_READ, .now_ms = NOW_MS};
@@ -260,7 +260,7 @@ static void counts_are_right_after_a_restart_too(void **state)
 
 #define MESSAGE_COUNT 300
 
-/* What is asked of one message among many others, and what has to be answered. */
+/* The expected result of one request in a batch. */
 struct step {
 	int err;
 	bool is_new;
@@ -297,11 +297,11 @@ static bool moves(int from, enum msgdb_state to)
 	return to == MSGDB_DEAD ? from < MSGDB_DELIVERED : from < (int)to;
 }
 
-/* All that comes together goes through few statements; it has to end as if it had come one by one. */
+/* Batched requests share statements. The results must be those of running them one by one. */
 static void batching_does_not_change_the_results(void **state)
 {
 	static struct step steps[3000];
-	int is[2][MESSAGE_COUNT]; /* its state; -1: it is not there */
+	int is[2][MESSAGE_COUNT]; /* the expected state; -1: not stored */
 	struct rng_seeded rng;
 	struct msgdb_backlog before;
 
@@ -311,7 +311,7 @@ static void batching_does_not_change_the_results(void **state)
 	steps_done = 0;
 	for (unsigned i = 0; i < 3000; i++) {
 		bool is_out = rng_below(&rng.rng, 2), is_put = rng_below(&rng.rng, 3) == 0;
-		/* Mostly neighbours, as in life. */
+		/* Mostly consecutive messages, as in real traffic. */
 		unsigned n = (unsigned)(i / 12 + rng_below(&rng.rng, 1 + i % 50)) % MESSAGE_COUNT;
 		const struct msgdb_mark m = {.id = id_of(n), .is_out = is_out, .state = (enum msgdb_state)rng_below(&rng.rng, MSGDB_DEAD + 1),
 			.tries = i % 3, .now_ms = NOW_MS + i / 100};
@@ -337,7 +337,7 @@ static void batching_does_not_change_the_results(void **state)
 	await();
 	assert_memory_equal(&answer.backlog, &before, sizeof(before));
 	for (unsigned n = 0; n < MESSAGE_COUNT; n++) {
-		int theirs = is[1][n] >= 0 ? is[1][n] : is[0][n]; /* the one that went out comes first */
+		int theirs = is[1][n] >= 0 ? is[1][n] : is[0][n]; /* the outgoing one is returned first */
 		char body[16];
 
 		msgdb_find(msgdb, &(struct msgdb_query){.what = MSGDB_FIND_ONE, .id = id_of(n), .has_id = true, .limit = 1}, on_answer, NULL);
@@ -511,7 +511,7 @@ static void retention_expires_and_deletes_messages(void **state)
 	assert_int_equal(answer.rows[0].why, MESSAGE_EXPIRED);
 	ask((struct msgdb_query){.what = MSGDB_FIND_DEAD});
 	assert_int_equal(answer.count, 1);
-	/* A month later history goes; what nobody has read stays. */
+	/* The history is deleted after a month, but unread messages stay. */
 	msgdb_run_retention(msgdb, NOW_MS + 2 * MSGDB_HISTORY_MS, on_answer, NULL);
 	await();
 	ask((struct msgdb_query){.what = MSGDB_FIND_HISTORY});
@@ -574,7 +574,7 @@ static void held_messages_count_as_undelivered(void **state)
 	assert_ok(mark(2, true, MSGDB_HELD));
 	msgdb_run_retention(msgdb, NOW_MS + MESSAGE_LIFE_MS_MIN + 10, on_answer, NULL);
 	await();
-	assert_int_equal(answer.count, 1); /* not delivered in time is dead, wherever it lies */
+	assert_int_equal(answer.count, 1); /* a held message expires too */
 }
 
 static void the_mailbox_size_is_limited(void **state)
@@ -586,7 +586,7 @@ static void the_mailbox_size_is_limited(void **state)
 		n += 2;
 	assert_int_equal(answer.err, P2P_ERR_FULL);
 	assert_in_range(n, 20, 60); /* of 3000 bytes */
-	assert_ok(put(100, true, &bob, "")); /* our own has room */
+	assert_ok(put(100, true, &bob, "")); /* this node's own messages are not affected */
 	assert_ok(put(101, true, &eve, SEALED_TOPIC));
 	msgdb_free(msgdb);
 	open_db();
@@ -598,7 +598,7 @@ static void the_mailbox_size_is_limited(void **state)
 	assert_ok(put(102, true, &bob, SEALED_TOPIC));
 }
 
-/* Large messages that lie in the file. */
+/* Counts the rows of the table `bodies`. */
 static int count_large_messages(void)
 {
 	sqlite3_stmt *row;
@@ -614,7 +614,7 @@ static int count_large_messages(void)
 	return count;
 }
 
-/* More than may wait: what was delivered goes before its time, what came in is remembered. */
+/* Beyond `total_bytes`, delivered messages are deleted at once and received ones after MSGDB_HISTORY_MS_MIN. */
 static void a_large_database_shortens_the_history(void **state)
 {
 	(void)state;
@@ -730,10 +730,10 @@ static void records_persist_and_are_replaced_by_key(void **state)
 	msgdb_free(msgdb);
 	open_db();
 	msgdb_list_records(msgdb, MSGDB_RECORD_GROUP, on_records, NULL);
-	msgdb_wait_idle(msgdb); /* as a node that starts */
+	msgdb_wait_idle(msgdb); /* as at startup */
 	assert_string_equal(records, "first;changed;");
 	answer.is_here = false;
-	msgdb_wait_idle(msgdb); /* nothing was asked: it does not wait */
+	msgdb_wait_idle(msgdb); /* returns at once, because nothing is outstanding */
 	assert_true(put_record(MSGDB_RECORD_GROUP, "a", ""));
 	assert_false(put_record(MSGDB_RECORD_GROUP, "a", ""));
 	assert_string_equal(list_records(MSGDB_RECORD_GROUP), "changed;");
@@ -749,7 +749,7 @@ static void a_damaged_file_is_moved_aside(void **state)
 	assert_int_equal(access(tempdir_path(&dir, MSGDB_FILE_NAME ".damaged"), F_OK), 0);
 }
 
-/* As a program of version 1 made it, with a large message that waits. */
+/* Builds a version 1 database with a large pending message. */
 static void a_version_1_database_is_upgraded(void **state)
 {
 	static const char earlier[] =

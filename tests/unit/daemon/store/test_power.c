@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A power cut at any moment, and whatever the disk had kept by then (R-11, R-50; FM-02, FM-08).
+/* Simulates a power failure at any moment (R-11, R-50; FM-02, FM-08).
  *
- * A store lives its life while each call that changes a file is noted. Then images of the disk are made of the
- * notes: a moment is chosen; what was synced before it is there; of what was not, any sector may be, in any of its
- * versions, or half; a file that is new, or gone, may be so or not until its directory was synced. Each image is
- * opened as a start does. IMAGES=100000 for more of them, SEED=n for others. */
+ * The test runs a workload and records every call that changes a file. It then builds disk images for random
+ * moments. Data that was synced before that moment is present. Any other sector may be missing, torn, or in any of
+ * its versions, and a file creation or deletion may be missing until its directory was synced. Each image is opened
+ * as at startup. Set IMAGES=100000 for more images, and SEED=n for different ones. */
 #include "daemon/store/parts.h"
 
 #include "proto/base/rng.h"
@@ -31,7 +31,7 @@ static const char *const names[FILES] = {STORE_DB_NAME, STORE_DB_NAME "-wal", ST
 struct io_record {
 	enum note_kind kind;
 	enum file file;
-	uint64_t at, len; /* `at` is also the new length, or the number of the list */
+	uint64_t at, len; /* `at` is also the new length, or the number of the snapshot */
 	uint8_t *data;
 	bool is_settled, is_named; /* see find_settled() */
 };
@@ -40,7 +40,7 @@ static size_t record_count, record_capacity;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* the store writes on a thread of its own */
 static enum { PASS, RECORD, SKIP_SYNC } mode;
 
-/* ---- taking notes ---- */
+/* ---- recording ---- */
 
 static void record_io(struct io_record n, const void *data)
 {
@@ -82,7 +82,7 @@ static enum file file_of(int fd)
 	return file_named(path);
 }
 
-/* These take the place of libc's, for SQLite as well. */
+/* These replace the functions of libc, also for SQLite. */
 ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
 {
 	long done = syscall(SYS_pwrite64, fd, buf, n, offset);
@@ -128,7 +128,7 @@ int unlink(const char *name)
 	return (int)syscall(SYS_unlinkat, AT_FDCWD, name, 0);
 }
 
-/* ---- a life ---- */
+/* ---- the workload ---- */
 
 static void run_workload(struct store_bench *b)
 {
@@ -142,7 +142,7 @@ static void run_workload(struct store_bench *b)
 			store_put_presence(b->store, &row);
 		assert_ok(bench_snapshot(b, n, 1 + n * 7 % 90));
 		record_io((struct io_record){.kind = NOTE_ACKNOWLEDGED, .file = NO_FILE, .at = n}, NULL);
-		if (n % 10 == 0) { /* which empties the log of the database into it, and removes it */
+		if (n % 10 == 0) { /* this checkpoints and removes the log */
 			bench_close(b);
 			assert_ok(bench_open(b));
 		}
@@ -151,14 +151,14 @@ static void run_workload(struct store_bench *b)
 	bench_close(b);
 }
 
-/* ---- an image ---- */
+/* ---- disk images ---- */
 
 struct disk_file {
 	uint8_t data[FILE_MAX];
 	uint64_t len;
 	bool exists;
 	bool is_new;  /* the next write begins a file under a name that was free */
-	bool is_lost; /* its name never arrived: what is written is nowhere, or the one before it is still there */
+	bool is_lost; /* its directory entry was lost: its writes vanish, or the previous file remains */
 };
 static struct disk_file disk[FILES];
 
@@ -175,7 +175,7 @@ static void put(struct disk_file *f, uint64_t at, const uint8_t *data, uint64_t 
 	f->len = at + len > f->len ? at + len : f->len;
 }
 
-/* Sector by sector; `percent` of them have arrived, a few of these by half. */
+/* Applies `percent` of the sectors of a write, and tears a few of them. */
 static void put_some(struct disk_file *f, const struct io_record *n, struct rng *rng, unsigned percent)
 {
 	for (uint64_t done = 0, len; done < n->len; done += len) {
@@ -186,7 +186,7 @@ static void put_some(struct disk_file *f, const struct io_record *n, struct rng 
 	}
 }
 
-/* Which of the first `end` notes are on the disk for sure: the file, or for names its directory, was synced later. */
+/* Marks those of the first `end` records that are durable, because the file or its directory was synced later. */
 static void find_settled(size_t end)
 {
 	bool file[FILES] = {false}, names_too = false;
@@ -203,7 +203,7 @@ static void find_settled(size_t end)
 		if (n->kind == NOTE_SYNC)
 			file[n->file] = true;
 		else if (n->kind == NOTE_UNLINK)
-			file[n->file] = false; /* a sync behind this is of another file */
+			file[n->file] = false; /* a later sync belongs to another file */
 	}
 }
 
@@ -235,7 +235,7 @@ static void apply_record(struct disk_file *f, const struct io_record *n, struct 
 	}
 }
 
-/* What is there after a power cut behind the first `end` notes; the newest list that was acknowledged. */
+/* Builds the image after the first `end` records. Returns the newest snapshot that was acknowledged. */
 static unsigned make_image(size_t end, struct rng *rng)
 {
 	static const unsigned shares[] = {0, 10, 50, 90, 100};
@@ -255,7 +255,7 @@ static unsigned make_image(size_t end, struct rng *rng)
 	return acknowledged;
 }
 
-/* Writes it where `b` opens; a sum of it. */
+/* Writes the image to the directory of `b`, and returns its checksum. */
 static uint64_t write_image(const struct store_bench *b)
 {
 	uint64_t sum = 14695981039346656037u;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whatever the messages of people and files can say reads as it was meant. How: tests/lib/both_ways.h. */
+/* Round-trip tests for the formats of messages and files. tests/lib/both_ways.h describes the method. */
 #include <stdio.h>
 
 #include "proto/messages/contact.h"

@@ -49,7 +49,7 @@ static void answered(struct delivery *p, unsigned n, enum message_refusal refusa
 	delivery_on_ack(p, &bob, &v, now);
 }
 
-/* All decisions that are due, as "send 1, fetch, done 1": what a test expects of them. */
+/* Returns all due decisions as text, such as "send 1, fetch, done 1". */
 static const char *decisions(struct delivery *p)
 {
 	static const char *const words[] = {"send", "fetch", "held", "tried", "done", "dead"};
@@ -112,7 +112,7 @@ static void the_next_batch_follows_the_last_ack(void **state)
 	assert_string_equal(decisions(*state), "done 1");
 	answered(*state, 2, MESSAGE_NONE);
 	assert_string_equal(decisions(*state), "done 2, fetch");
-	/* What is stored meanwhile keeps its turn. */
+	/* A message that is stored meanwhile does not overtake the backlog. */
 	stored(*state, 3);
 	fetched(*state, 3, 1, false);
 	assert_string_equal(decisions(*state), "send 3");
@@ -134,7 +134,7 @@ static void the_batch_grows_while_all_are_acknowledged(void **state)
 		fetched(*state, i, 1, true);
 		(void)decisions(*state);
 		answered(*state, i, i == 5 ? MESSAGE_FULL : MESSAGE_NONE);
-		if (i == 5) { /* no room: it begins anew */
+		if (i == 5) { /* a refusal resets the batch size */
 			now = mono_add_ms(now, DELIVERY_FULL_MS_MAX);
 			delivery_tick(*state, now);
 		}
@@ -173,10 +173,10 @@ static void a_denial_fails_all_messages_in_flight(void **state)
 	delivery_on_denied(*state, &bob, now);
 	assert_string_equal(decisions(*state), "dead 1, dead 2, fetch");
 	fetched(*state, 3, 1, false);
-	assert_string_equal(decisions(*state), "send 3"); /* it may have changed its mind */
+	assert_string_equal(decisions(*state), "send 3"); /* the peer may accept messages now */
 }
 
-/* A try that was remembered counts, also after a restart. */
+/* Stored tries count after a restart too. */
 static void stored_tries_are_counted(void **state)
 {
 	struct delivery_message l = make_message(1);
@@ -289,7 +289,7 @@ static void a_full_recipient_causes_exponential_backoff(void **state)
 		fetched(*state, 1, 2, false);
 		assert_string_equal(decisions(*state), "send 1, send 2");
 	}
-	/* One that it takes, and it is as if it never had been full. */
+	/* One accepted message resets the backoff. */
 	answered(*state, 1, MESSAGE_NONE);
 	answered(*state, 2, MESSAGE_FULL);
 	now = mono_add_ms(now, 601);
@@ -297,7 +297,7 @@ static void a_full_recipient_causes_exponential_backoff(void **state)
 	assert_string_equal(decisions(*state), "done 1, fetch");
 }
 
-/* What does not fit waits in the store, whoever it is for. */
+/* Messages beyond the memory limit stay in the database, for every recipient. */
 static void memory_use_is_limited(void **state)
 {
 	static uint8_t large[MESSAGE_BODY_MAX];
@@ -351,7 +351,7 @@ static void held(struct delivery *p, unsigned n)
 	delivery_on_held(p, &bob, &id, now);
 }
 
-/* What others keep goes to the receiver itself, too, when it is back, and first. */
+/* Held messages are also sent directly, and first, when the recipient returns. */
 static void held_messages_are_also_sent_directly(void **state)
 {
 	struct delivery *p = *state;
@@ -374,7 +374,7 @@ static void held_messages_are_also_sent_directly(void **state)
 	fetched(p, 1, 1, false);
 	assert_string_equal(decisions(p), "send 1");
 	answered(p, 1, MESSAGE_NONE);
-	assert_true(delivery_next(p, now, &d)); /* the end of the first */
+	assert_true(delivery_next(p, now, &d)); /* the result of the first message */
 	assert_int_equal(d.what, DELIVERY_DONE);
 	assert_true(delivery_next(p, now, &d));
 	assert_int_equal(d.which, DELIVERY_SELECT_PENDING);
@@ -382,7 +382,7 @@ static void held_messages_are_also_sent_directly(void **state)
 	assert_string_equal(decisions(p), "send 2");
 }
 
-/* Which messages it asks the store for, and nothing besides. */
+/* Asserts that the only decision is a fetch of `which`. */
 static void fetches(struct delivery *p, enum delivery_selection which)
 {
 	struct delivery_decision d;
@@ -393,7 +393,7 @@ static void fetches(struct delivery *p, enum delivery_selection which)
 	assert_false(delivery_next(p, now, &d));
 }
 
-/* What somebody else keeps for a receiver is remembered while it is away, and asked for when it is there itself. */
+/* Held messages are remembered while the recipient is offline, and fetched when it returns. */
 static void held_messages_are_fetched_when_the_recipient_returns(void **state)
 {
 	struct delivery *p = *state;
@@ -421,7 +421,7 @@ static void held_messages_are_not_fetched_for_a_mailbox(void **state)
 	fetches(p, DELIVERY_SELECT_HELD);
 }
 
-/* Silence of a keeper says nothing of the receiver. */
+/* A silent mailbox node says nothing about the recipient. */
 static void a_silent_mailbox_fails_no_message(void **state)
 {
 	struct delivery *p = *state;

@@ -20,7 +20,7 @@ static void the_size_follows_from_the_spooled_size(void **state)
 		assert_ok(file_size_from_spooled(sizes[i] + file_pieces(sizes[i]) * sizeof(struct file_hash), &back));
 		assert_int_equal(back, sizes[i]);
 	}
-	/* A list and nothing that it could be of; more than there may be. */
+	/* A hash list without content, and a size beyond the limit. */
 	assert_int_equal(file_size_from_spooled(sizeof(struct file_hash), &back), P2P_ERR_INVALID);
 	assert_int_equal(file_size_from_spooled(7, &back), P2P_ERR_INVALID);
 	assert_int_equal(file_size_from_spooled(UINT64_MAX / 2, &back), P2P_ERR_INVALID);

@@ -42,7 +42,7 @@ static void variant_spellings_are_accepted(void **state)
 	}
 }
 
-/* Each letter that is another one, and each two that changed places. */
+/* Tries every substitution of one character, and every transposition of two. */
 static void typing_errors_are_caught(void **state)
 {
 	struct file_code c = {.secret = {9, 8, 7, 6, 5, 4, 3, 2, 1, 0, 255, 77}, .node = 99}, back;

@@ -25,7 +25,7 @@ static int tear_down(void **state)
 	return 0;
 }
 
-/* "choose, open 1": all that is due; `reached` keepers are there when it asks. */
+/* Returns all due decisions as text, such as "choose, open 1". `reached` mailbox nodes are reachable. */
 static const char *decisions(struct mailbox_routes *d, size_t reached)
 {
 	static const char *const words[] = {"choose", "keys", "open", "close"};
@@ -113,12 +113,12 @@ static void a_failed_mailbox_is_replaced(void **state)
 	mailbox_routes_on_keys(d, &bob);
 	assert_string_equal(decisions(d, 2), "open 1");
 	mailbox_routes_on_refused(d, &bob);
-	assert_string_equal(decisions(d, 2), "close 1, choose"); /* nobody is left */
+	assert_string_equal(decisions(d, 2), "close 1, choose"); /* no candidate is left */
 	advance_clock(MAILBOX_ROUTE_RETRY_MS);
 	assert_string_equal(decisions(d, 2), "choose, keys 0");
 }
 
-/* Words of others come at any time, also about receivers that nothing waits for. */
+/* Events can arrive at any time, also for recipients without a route. */
 static void unexpected_events_are_ignored(void **state)
 {
 	struct peer_id eve = person_id(0x13);
@@ -183,7 +183,7 @@ static void the_number_of_routes_is_limited(void **state)
 	assert_string_equal(decisions(d, 0), "");
 }
 
-/* Whoever has the same members finds the same keepers, and the work is spread. */
+/* The same membership gives the same mailbox nodes, and the load is spread. */
 static void all_members_rank_mailboxes_alike(void **state)
 {
 	struct peer_id members[40], turned[40], a[MAILBOX_NODES_MAX], b[MAILBOX_NODES_MAX];

@@ -150,7 +150,7 @@ static void acks_report_the_result_of_each_message(void **state)
 						"12140a10020202020202020202020202020202021001")));
 	assert_bytes(buf_bytes(&raw), buf_bytes(&theirs));
 	buf_deinit(&theirs);
-	/* A reason of the future: it is refused, whatever that means. */
+	/* An unknown reason still counts as a refusal. */
 	raw.data[raw.len - 1] = 99;
 	assert_ok(message_parse_acks(buf_bytes(&raw), back, &count));
 	assert_int_equal(back[1].refusal, MESSAGE_INVALID);
@@ -177,13 +177,13 @@ static void a_signature_covers_all_and_nothing_follows_it(void **state)
 	assert_ok(message_parse(buf_bytes(&raw), &back));
 	assert_ok(message_verify(&back, &said));
 	assert_true(peer_id_eq(&said.peer, &proof.peer));
-	raw.data[body] ^= 1; /* a letter of its text */
+	raw.data[body] ^= 1; /* one byte of the body */
 	assert_ok(message_parse(buf_bytes(&raw), &back));
 	assert_err(message_verify(&back, &said), P2P_ERR_SIGNATURE);
 	raw.data[body] ^= 1;
 	assert_ok(pb_put_bytes(&raw, 7, BYTES_LIT("another body")));
 	assert_err(message_parse(buf_bytes(&raw), &back), P2P_ERR_INVALID);
-	/* With somebody else's proof. */
+	/* With the proof of another key. */
 	buf_reset(&raw);
 	assert_ok(message_encode(&raw, &m));
 	assert_ok(message_sign(&raw, &other, &proof));

@@ -74,7 +74,7 @@ static void only_the_recipient_can_open_it(void **state)
 	assert_ok(sealed_message_open(&out, buf_bytes(&sealed), &one, &bob, NULL));
 	assert_bytes(buf_bytes(&out), buf_bytes(&raw));
 	buf_reset(&out);
-	/* Nobody on the way changes anything; a wrong key in front only opens nothing. */
+	/* Any modification is detected. A wrong key ID only makes the decryption fail. */
 	for (size_t i = 2 + sizeof(one.key.at); i < sealed.len; i++) {
 		sealed.data[i] ^= 1;
 		assert_int_not_equal(sealed_message_open(&out, buf_bytes(&sealed), &one, &bob, NULL), 0);
@@ -90,7 +90,8 @@ static void a_forged_sender_is_rejected(void **state)
 	struct buf raw = encode_message(BYTES_LIT("it was not me")), sealed = BUF_INIT, out = BUF_INIT;
 
 	(void)state;
-	assert_ok(sealed_message_encode(&sealed, buf_bytes(&raw), &bob, &bob_id, NULL, NULL)); /* signed by another one than `from` */
+	/* Not signed by `from`. */
+	assert_ok(sealed_message_encode(&sealed, buf_bytes(&raw), &bob, &bob_id, NULL, NULL));
 	assert_int_equal(sealed_message_open(&out, buf_bytes(&sealed), NULL, &bob, NULL), P2P_ERR_SIGNATURE);
 	buf_deinit(&raw);
 	buf_deinit(&sealed);
