@@ -12,8 +12,6 @@
 #define CACHE_KIB        2048
 #define PAGE_BYTES       8192
 #define CHECKPOINT_BYTES (16 * 1024 * 1024) /* the write-ahead log is checkpointed at this size */
-#define RETENTION_ROWS      500  /* examined for deletion in one transaction */
-#define RETENTION_ROWS_MAX  5000 /* the same, if the database exceeds its size limit */
 
 /* `topic` is "" for a message without a topic. The indexes serve duplicate detection, unread messages, the history
  * of one peer or topic, and dead letters. */
@@ -275,7 +273,7 @@ static int open_db(struct msgdb_conn *db, const char *path)
 
 /* ---- rows ---- */
 
-static sqlite3_stmt *get_statement(struct msgdb_conn *db, enum msgdb_statement id)
+sqlite3_stmt *msgdb_get_statement(struct msgdb_conn *db, enum msgdb_statement id)
 {
 	sqlite3_stmt *st = db->statements[id];
 
@@ -314,7 +312,7 @@ static void bind_id(sqlite3_stmt *st, int i, const struct message_id *id)
 
 static int delete_dead(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	sqlite3_stmt *st = get_statement(db, MSGDB_SQL_DELETE_DEAD);
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_DELETE_DEAD);
 	int rc;
 
 	msgdb_clear_row_cache(db);
@@ -327,7 +325,7 @@ static int delete_dead(struct msgdb_conn *db, struct msgdb_job *j)
 
 static int unhold_messages(struct msgdb_conn *db, const struct msgdb_job *j)
 {
-	sqlite3_stmt *st = get_statement(db, MSGDB_SQL_UNHOLD);
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_UNHOLD);
 
 	msgdb_clear_row_cache(db);
 	msgdb_get_backlog(db, &j->peer)->held = 0;
@@ -403,7 +401,7 @@ int msgdb_collect_rows(struct msgdb_job *j, sqlite3_stmt *row, size_t limit)
 static int find_unread(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	const struct msgdb_query *q = &j->query;
-	sqlite3_stmt *next = get_statement(db, MSGDB_SQL_UNREAD), *row = get_statement(db, MSGDB_SQL_ROW);
+	sqlite3_stmt *next = msgdb_get_statement(db, MSGDB_SQL_UNREAD), *row = msgdb_get_statement(db, MSGDB_SQL_ROW);
 	bool more = true;
 	int rc;
 
@@ -452,7 +450,7 @@ static int run_query(struct msgdb_conn *db, struct msgdb_job *j)
 	case MSGDB_FIND_PENDING:
 	case MSGDB_FIND_OWN:
 	case MSGDB_FIND_HELD:
-		row = get_statement(db, q->what == MSGDB_FIND_PENDING ? MSGDB_SQL_WAITING
+		row = msgdb_get_statement(db, q->what == MSGDB_FIND_PENDING ? MSGDB_SQL_WAITING
 				   : q->what == MSGDB_FIND_OWN    ? MSGDB_SQL_OWN
 							       : MSGDB_SQL_HELD);
 		msgdb_bind_bytes(row, 1, peer_id_bytes(&q->peer));
@@ -484,7 +482,7 @@ static void list_backlogs(struct msgdb_conn *db, struct msgdb_job *j)
 static int put_record(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	bool is_end = j->bytes.len == 0;
-	sqlite3_stmt *st = get_statement(db, is_end ? MSGDB_SQL_DELETE_RECORD : MSGDB_SQL_PUT_RECORD);
+	sqlite3_stmt *st = msgdb_get_statement(db, is_end ? MSGDB_SQL_DELETE_RECORD : MSGDB_SQL_PUT_RECORD);
 	int rc;
 
 	(void)sqlite3_bind_int(st, 1, (int)j->of);
@@ -500,7 +498,7 @@ static int put_record(struct msgdb_conn *db, struct msgdb_job *j)
 
 static int list_records(struct msgdb_conn *db, struct msgdb_job *j)
 {
-	sqlite3_stmt *row = get_statement(db, MSGDB_SQL_LIST_RECORDS);
+	sqlite3_stmt *row = msgdb_get_statement(db, MSGDB_SQL_LIST_RECORDS);
 	size_t room = 0;
 	int rc;
 
@@ -517,99 +515,6 @@ static int list_records(struct msgdb_conn *db, struct msgdb_job *j)
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-/* ---- retention ---- */
-
-/* Returns true if the used pages of the database exceed `bytes`. */
-static bool exceeds_size(struct msgdb_conn *db, size_t bytes)
-{
-	sqlite3_stmt *row;
-	bool ret = false;
-
-	if (sqlite3_prepare_v2(db->handle,
-		    "SELECT (page_count-freelist_count)*page_size FROM pragma_page_count,pragma_freelist_count,pragma_page_size", -1, &row,
-		    NULL) == SQLITE_OK)
-		ret = sqlite3_step(row) == SQLITE_ROW && sqlite3_column_int64(row, 0) > (int64_t)bytes;
-	sqlite3_finalize(row);
-	return ret;
-}
-
-/* Binds the parameters of MSGDB_OLD_ROWS. */
-static void bind_old_rows(sqlite3_stmt *st, int64_t now_ms, bool large)
-{
-	(void)sqlite3_bind_int64(st, 1, now_ms - (large ? 0 : MSGDB_HISTORY_MS));
-	(void)sqlite3_bind_int64(st, 2, now_ms - (large ? MSGDB_HISTORY_MS_MIN : MSGDB_HISTORY_MS));
-	(void)sqlite3_bind_int(st, 3, large ? RETENTION_ROWS_MAX : RETENTION_ROWS);
-}
-
-/* Adds tombstones for the incoming messages that are about to be deleted, and deletes expired tombstones. The sender's
- * clock sets the expiry time, so a tombstone's lifetime is also limited by ours. */
-static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool large)
-{
-	sqlite3_stmt *st = get_statement(db, MSGDB_SQL_ADD_TOMBSTONES);
-	int rc;
-
-	bind_old_rows(st, j->now_ms, large);
-	(void)sqlite3_bind_int64(st, 4, j->now_ms);
-	(void)sqlite3_bind_int64(st, 5, j->now_ms + MESSAGE_LIFE_MS_MAX);
-	rc = msgdb_execute(st);
-	if (rc != SQLITE_OK)
-		return rc;
-	st = get_statement(db, MSGDB_SQL_DELETE_TOMBSTONES);
-	(void)sqlite3_bind_int64(st, 1, j->now_ms);
-	(void)sqlite3_bind_int(st, 2, RETENTION_ROWS_MAX);
-	rc = msgdb_execute(st);
-	j->result.more |= sqlite3_changes(db->handle) > 0;
-	return rc == SQLITE_OK ? msgdb_has_row(get_statement(db, MSGDB_SQL_ANY_TOMBSTONE), &db->has_tombstones) : rc;
-}
-
-/* Deletes one batch of the oldest history, and one of the surplus dead letters. */
-static int delete_old_rows(struct msgdb_conn *db, struct msgdb_job *j)
-{
-	bool large = exceeds_size(db, j->limits->total_bytes);
-	sqlite3_stmt *st = get_statement(db, MSGDB_SQL_DELETE_OLD);
-	int rc = update_tombstones(db, j, large);
-
-	if (rc != SQLITE_OK)
-		return rc;
-	bind_old_rows(st, j->now_ms, large);
-	rc = msgdb_execute(st);
-	j->result.more |= sqlite3_changes(db->handle) > 0;
-	if (rc != SQLITE_OK)
-		return rc;
-	st = get_statement(db, MSGDB_SQL_DELETE_OLD_DEAD);
-	(void)sqlite3_bind_int(st, 1, MSGDB_DEAD_MAX);
-	(void)sqlite3_bind_int64(st, 2, j->now_ms);
-	rc = msgdb_execute(st);
-	j->result.more |= sqlite3_changes(db->handle) > 0;
-	return rc;
-}
-
-static int run_retention(struct msgdb_conn *db, struct msgdb_job *j)
-{
-	sqlite3_stmt *st = get_statement(db, MSGDB_SQL_OVERDUE);
-	int rc;
-
-	(void)sqlite3_bind_int64(st, 1, j->now_ms);
-	(void)sqlite3_bind_int(st, 2, MSGDB_ROWS_MAX + 1);
-	rc = msgdb_collect_rows(j, st, MSGDB_ROWS_MAX);
-	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++) {
-		struct msgdb_job gone = {.mark = {.is_out = true, .state = MSGDB_DEAD, .tries = j->rows[i].tries,
-						   .why = MESSAGE_EXPIRED, .now_ms = j->now_ms}};
-		struct message m;
-
-		j->rows[i].state = MSGDB_DEAD;
-		j->rows[i].why = MESSAGE_EXPIRED;
-		if (message_parse(j->rows[i].raw, &m) == 0) {
-			gone.mark.id = m.id;
-			rc = msgdb_mark_row(db, &gone);
-		}
-	}
-	if (rc == SQLITE_OK)
-		rc = msgdb_flush_rows(db);
-	msgdb_clear_row_cache(db);
-	return rc == SQLITE_OK ? delete_old_rows(db, j) : rc;
-}
-
 /* ---- transactions ---- */
 
 static int run_one(struct msgdb_conn *db, struct msgdb_job *j)
@@ -624,7 +529,7 @@ static int run_one(struct msgdb_conn *db, struct msgdb_job *j)
 	case MSGDB_JOB_DELETE_DEAD: return delete_dead(db, j);
 	case MSGDB_JOB_FIND: return run_query(db, j);
 	case MSGDB_JOB_BACKLOGS: list_backlogs(db, j); return SQLITE_OK;
-	case MSGDB_JOB_RETENTION: return run_retention(db, j);
+	case MSGDB_JOB_RETENTION: return msgdb_apply_retention(db, j);
 	case MSGDB_JOB_PUT_RECORD: return put_record(db, j);
 	case MSGDB_JOB_LIST_RECORDS: return list_records(db, j);
 	case MSGDB_JOB_UNHOLD: return unhold_messages(db, j);
@@ -651,7 +556,7 @@ static int begin_transaction(struct msgdb_conn *db, const struct list *jobs)
 		rc = exec(db, must_sync ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL");
 		db->is_synced = must_sync;
 	}
-	return rc == SQLITE_OK ? msgdb_execute(get_statement(db, MSGDB_SQL_BEGIN)) : rc;
+	return rc == SQLITE_OK ? msgdb_execute(msgdb_get_statement(db, MSGDB_SQL_BEGIN)) : rc;
 }
 
 static int run_all(struct msgdb_conn *db, const struct list *jobs)
@@ -665,7 +570,7 @@ static int run_all(struct msgdb_conn *db, const struct list *jobs)
 		rc = msgdb_flush_rows(db);
 	if (rc == SQLITE_OK)
 		rc = msgdb_delete_spent_copies(db);
-	return rc == SQLITE_OK ? msgdb_execute(get_statement(db, MSGDB_SQL_COMMIT)) : rc;
+	return rc == SQLITE_OK ? msgdb_execute(msgdb_get_statement(db, MSGDB_SQL_COMMIT)) : rc;
 }
 
 void msgdb_run_jobs(struct msgdb_conn *db, const char *path, struct list *jobs)

@@ -164,6 +164,8 @@ void msgdb_finish_rows(struct msgdb_job *j);
 int msgdb_collect_rows(struct msgdb_job *j, sqlite3_stmt *row, size_t limit);
 struct peer_id msgdb_read_peer(sqlite3_stmt *row, int i);
 void msgdb_bind_bytes(sqlite3_stmt *st, int i, struct bytes b);
+/* Returns a prepared statement that has been reset. */
+sqlite3_stmt *msgdb_get_statement(struct msgdb_conn *db, enum msgdb_statement id);
 /* Runs a query and reports whether it has a row. */
 int msgdb_has_row(sqlite3_stmt *st, bool *ret);
 /* Runs a statement that has no rows. */
@@ -180,6 +182,9 @@ int msgdb_mark_row(struct msgdb_conn *db, struct msgdb_job *j);
 int msgdb_flush_rows(struct msgdb_conn *db);
 /* Frees the cache. It must be called whenever rows are deleted or changed by other statements. */
 void msgdb_clear_row_cache(struct msgdb_conn *db);
+
+/* msgdb_retention.c */
+int msgdb_apply_retention(struct msgdb_conn *db, struct msgdb_job *j);
 
 /* msgdb_summary.c */
 int msgdb_find_unsettled(struct msgdb_conn *db, struct msgdb_job *j);

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* msgdb_retention.c: expires undelivered messages and deletes old history, on the database thread. */
+#include "daemon/store/msgdb_private.h"
+
+#define RETENTION_ROWS      500  /* examined for deletion in one transaction */
+#define RETENTION_ROWS_MAX  5000 /* the same, if the database exceeds its size limit */
+
+/* Returns true if the used pages of the database exceed `bytes`. */
+static bool exceeds_size(struct msgdb_conn *db, size_t bytes)
+{
+	sqlite3_stmt *row;
+	bool ret = false;
+
+	if (sqlite3_prepare_v2(db->handle,
+		    "SELECT (page_count-freelist_count)*page_size FROM pragma_page_count,pragma_freelist_count,pragma_page_size", -1, &row,
+		    NULL) == SQLITE_OK)
+		ret = sqlite3_step(row) == SQLITE_ROW && sqlite3_column_int64(row, 0) > (int64_t)bytes;
+	sqlite3_finalize(row);
+	return ret;
+}
+
+/* Binds the parameters of MSGDB_OLD_ROWS. */
+static void bind_old_rows(sqlite3_stmt *st, int64_t now_ms, bool large)
+{
+	(void)sqlite3_bind_int64(st, 1, now_ms - (large ? 0 : MSGDB_HISTORY_MS));
+	(void)sqlite3_bind_int64(st, 2, now_ms - (large ? MSGDB_HISTORY_MS_MIN : MSGDB_HISTORY_MS));
+	(void)sqlite3_bind_int(st, 3, large ? RETENTION_ROWS_MAX : RETENTION_ROWS);
+}
+
+/* Adds tombstones for the incoming messages that are about to be deleted, and deletes expired tombstones. The sender's
+ * clock sets the expiry time, so a tombstone's lifetime is also limited by ours. */
+static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool large)
+{
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_ADD_TOMBSTONES);
+	int rc;
+
+	bind_old_rows(st, j->now_ms, large);
+	(void)sqlite3_bind_int64(st, 4, j->now_ms);
+	(void)sqlite3_bind_int64(st, 5, j->now_ms + MESSAGE_LIFE_MS_MAX);
+	rc = msgdb_execute(st);
+	if (rc != SQLITE_OK)
+		return rc;
+	st = msgdb_get_statement(db, MSGDB_SQL_DELETE_TOMBSTONES);
+	(void)sqlite3_bind_int64(st, 1, j->now_ms);
+	(void)sqlite3_bind_int(st, 2, RETENTION_ROWS_MAX);
+	rc = msgdb_execute(st);
+	j->result.more |= sqlite3_changes(db->handle) > 0;
+	return rc == SQLITE_OK ? msgdb_has_row(msgdb_get_statement(db, MSGDB_SQL_ANY_TOMBSTONE), &db->has_tombstones) : rc;
+}
+
+/* Deletes one batch of the oldest history, and one of the surplus dead letters. */
+static int delete_old_rows(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	bool large = exceeds_size(db, j->limits->total_bytes);
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_DELETE_OLD);
+	int rc = update_tombstones(db, j, large);
+
+	if (rc != SQLITE_OK)
+		return rc;
+	bind_old_rows(st, j->now_ms, large);
+	rc = msgdb_execute(st);
+	j->result.more |= sqlite3_changes(db->handle) > 0;
+	if (rc != SQLITE_OK)
+		return rc;
+	st = msgdb_get_statement(db, MSGDB_SQL_DELETE_OLD_DEAD);
+	(void)sqlite3_bind_int(st, 1, MSGDB_DEAD_MAX);
+	(void)sqlite3_bind_int64(st, 2, j->now_ms);
+	rc = msgdb_execute(st);
+	j->result.more |= sqlite3_changes(db->handle) > 0;
+	return rc;
+}
+
+int msgdb_apply_retention(struct msgdb_conn *db, struct msgdb_job *j)
+{
+	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_OVERDUE);
+	int rc;
+
+	(void)sqlite3_bind_int64(st, 1, j->now_ms);
+	(void)sqlite3_bind_int(st, 2, MSGDB_ROWS_MAX + 1);
+	rc = msgdb_collect_rows(j, st, MSGDB_ROWS_MAX);
+	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++) {
+		struct msgdb_job gone = {.mark = {.is_out = true, .state = MSGDB_DEAD, .tries = j->rows[i].tries,
+						   .why = MESSAGE_EXPIRED, .now_ms = j->now_ms}};
+		struct message m;
+
+		j->rows[i].state = MSGDB_DEAD;
+		j->rows[i].why = MESSAGE_EXPIRED;
+		if (message_parse(j->rows[i].raw, &m) == 0) {
+			gone.mark.id = m.id;
+			rc = msgdb_mark_row(db, &gone);
+		}
+	}
+	if (rc == SQLITE_OK)
+		rc = msgdb_flush_rows(db);
+	msgdb_clear_row_cache(db);
+	return rc == SQLITE_OK ? delete_old_rows(db, j) : rc;
+}
