@@ -12,18 +12,18 @@
 #define uthash_malloc(size) xmalloc(size)
 #include <uthash.h>
 
-#define SEEN_MS       60000 /* the precision with which `seen_ms` is stored */
-#define DIAL_ADDRS    (1 + CONTACT_LEARNED_MAX + CONTACTS_HINTS_MAX)
-#define STABLE_MS     90000 /* a connection that lasts so long ends the backoff; a mere guest is closed earlier */
+#define SEEN_MS    60000 /* the precision with which `seen_ms` is stored */
+#define DIAL_ADDRS (1 + CONTACT_LEARNED_MAX + CONTACTS_HINTS_MAX)
+#define STABLE_MS  90000 /* a connection that lasts so long ends the backoff; a mere guest is closed earlier */
 
 struct entry {
 	struct contacts *owner;
 	struct contact c; /* borrows from `raw` */
 	struct buf raw;
 	char name[NODE_NAME_SIZE];
-	struct dial *dial; /* NULL unless a dial is in progress */
-	unsigned failures; /* in a row */
-	int err;           /* of the last dial */
+	struct dial *dial;        /* NULL unless a dial is in progress */
+	unsigned failures;        /* in a row */
+	int err;                  /* of the last dial */
 	mono_t next_dial_at;      /* the end of the backoff */
 	int64_t stored_seen_ms;   /* the value of `seen_ms` on disk */
 	mono_t dialled_at, up_at; /* MONO_ZERO: never; not connected */
@@ -274,7 +274,7 @@ int contacts_put(struct contacts *c, const struct contact *what, const struct pe
 	if (!peer_id_eq(before, &what->peer))
 		contacts_drop(c, before, NULL, NULL);
 	e = set_entry(c, &raw); /* `what` may have borrowed from either entry, so it is invalid now */
-	end_dial(e); /* the address may be new */
+	end_dial(e);            /* the address may be new */
 	if (is_active(e)) {
 		watch(c, e);
 	} else {
@@ -337,7 +337,8 @@ void contacts_learn(struct contacts *c, const struct identify_news *news)
 	contact_learn(&learned, &what, fresh, count);
 	what.learned = buf_bytes(&learned);
 	if (!bytes_eq(what.learned, e->c.learned) && contact_encode(&raw, &what) == 0) {
-		msgdb_put_record(c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
+		msgdb_put_record(
+			c->o.msgdb, MSGDB_RECORD_CONTACT, peer_id_bytes(&what.peer), buf_bytes(&raw), NULL, NULL);
 		(void)set_entry(c, &raw);
 	} else {
 		buf_deinit(&raw);
@@ -388,7 +389,7 @@ static size_t add_address(const struct contacts *c, struct maddr *addrs, size_t 
 
 	/* Of two simultaneous connections, a relay may close the one that is about to make a reservation. */
 	if (!a->len || (maddr_split_circuit(a, NULL, &relay) && !swarm_find(c->o.swarm, &relay) &&
-		dialer_is_dialling(c->o.dialer, &relay)))
+			       dialer_is_dialling(c->o.dialer, &relay)))
 		return count;
 	for (size_t i = 0; i < count; i++)
 		if (maddr_eq(&addrs[i], a))
@@ -401,8 +402,8 @@ static size_t add_address(const struct contacts *c, struct maddr *addrs, size_t 
 static void dial(struct contacts *c, struct entry *e)
 {
 	struct maddr addrs[DIAL_ADDRS], learned[CONTACT_LEARNED_MAX], typed;
-	struct dial_request req = {.addrs = addrs, .relay_id = DIAL_ID_UPLINK, .may_reuse = true,
-		.on_done = on_dialled, .arg = e};
+	struct dial_request req = {
+		.addrs = addrs, .relay_id = DIAL_ID_UPLINK, .may_reuse = true, .on_done = on_dialled, .arg = e};
 	size_t learned_count = contact_learned(&e->c, learned);
 
 	(void)contact_address_parse(e->c.address, &typed, &req.expected); /* it was validated when it was stored */
@@ -412,7 +413,8 @@ static void dial(struct contacts *c, struct entry *e)
 	for (size_t i = 0; i < e->hint_count && i < CONTACTS_HINTS_MAX; i++)
 		req.addr_count = add_address(c, addrs, req.addr_count, &e->hints[i]);
 	e->dialled_at = loop_now(c->o.loop);
-	e->next_dial_at = mono_add_ms(e->dialled_at, rng_jitter(swarm_rng(c->o.swarm), contact_retry_ms(e->failures++), 20));
+	e->next_dial_at =
+		mono_add_ms(e->dialled_at, rng_jitter(swarm_rng(c->o.swarm), contact_retry_ms(e->failures++), 20));
 	if (dialer_dial(c->o.dialer, &req, &e->dial))
 		e->dial = NULL; /* too many dials are in progress; it is retried later */
 	else

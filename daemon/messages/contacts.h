@@ -12,10 +12,10 @@
 #include "proto/cluster/core.h"
 #include "proto/messages/contact.h"
 
-#define CONTACTS_MAX          10000 /* including removed ones that keep their name; then P2P_ERR_FULL */
-#define CONTACTS_DIALS_MAX    4     /* at once, to leave the dialer room for members; others wait for their turn */
-#define CONTACTS_WATCHED_MAX  64    /* kept connected; the least recently active one is replaced */
-#define CONTACTS_HINTS_MAX    4     /* unverified addresses of one contact; the oldest is replaced */
+#define CONTACTS_MAX           10000 /* including removed ones that keep their name; then P2P_ERR_FULL */
+#define CONTACTS_DIALS_MAX     4     /* at once, to leave the dialer room for members; others wait for their turn */
+#define CONTACTS_WATCHED_MAX   64    /* kept connected; the least recently active one is replaced */
+#define CONTACTS_HINTS_MAX     4     /* unverified addresses of one contact; the oldest is replaced */
 #define CONTACTS_REDIAL_MS_MIN 5000  /* a new message shortens a longer backoff to this */
 
 struct contacts;

@@ -11,11 +11,11 @@
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
 
-#define RETRY_MS_MIN 500    /* the backoff after a stream fails; it quadruples with each failure */
+#define RETRY_MS_MIN 500 /* the backoff after a stream fails; it quadruples with each failure */
 #define RETRY_MS_MAX 60000
 #define FAILURES_MAX 8      /* in a row while the sender is connected; then the download fails */
-#define FINISHED_MAX   4      /* finished downloads that still serve pieces; the oldest is dropped */
-#define FINISHED_MS    600000 /* how long a finished download serves pieces */
+#define FINISHED_MAX 4      /* finished downloads that still serve pieces; the oldest is dropped */
+#define FINISHED_MS  600000 /* how long a finished download serves pieces */
 
 /* A piece that is being written to disk. */
 struct piece_write {
@@ -95,11 +95,11 @@ void download_refuse(struct download *c, const char *why)
 
 static void refuse_for_disk_error(struct download *c, int err)
 {
-	download_refuse(c, err == P2P_ERR_FULL ? "not enough disk space: 10% of the recipient's disk must stay free"
-		: err == P2P_ERR_EXISTS  ? "the recipient's inbox holds too many files with this name"
-		: err == P2P_ERR_INVALID && is_directory(c)
-			? "the directory contains an entry that is not allowed"
-			: "the recipient cannot write it to disk");
+	download_refuse(c, err == P2P_ERR_FULL     ? "not enough disk space: 10% of the recipient's disk must stay free"
+			   : err == P2P_ERR_EXISTS ? "the recipient's inbox holds too many files with this name"
+			   : err == P2P_ERR_INVALID && is_directory(c)
+				   ? "the directory contains an entry that is not allowed"
+				   : "the recipient cannot write it to disk");
 }
 
 /* ---- completion ---- */
@@ -200,7 +200,11 @@ static void publish_file(void *arg)
 static void on_published(void *arg)
 {
 	struct download *c = arg;
-	struct files_event event = {.kind = FILES_RECEIVED, .id = &c->id, .peer = download_sender(c), .offer = &c->offer, .bytes = c->offer.size,
+	struct files_event event = {.kind = FILES_RECEIVED,
+		.id = &c->id,
+		.peer = download_sender(c),
+		.offer = &c->offer,
+		.bytes = c->offer.size,
 		.path = c->final_path};
 
 	if (!finish_job(c))
@@ -236,9 +240,10 @@ void download_retry_later(struct download *c, int err)
 	if (c->failures == FAILURES_MAX) {
 		/* A download resumes only at a piece boundary. A relay that allows less than one piece per
 		 * connection (go-libp2p allows 128 KiB by default) therefore interrupts every attempt. */
-		download_refuse(c, c->sources[0].is_relayed
-			? "the download failed repeatedly on a relayed connection; the relay may limit the data per connection"
-			: "the download failed");
+		download_refuse(c,
+			c->sources[0].is_relayed
+				? "the download failed repeatedly on a relayed connection; the relay may limit the data per connection"
+				: "the download failed");
 		return;
 	}
 	source_close(&c->sources[0]);
@@ -265,7 +270,10 @@ static uint64_t count_stored_bytes(const struct download *c)
 
 static void report_progress(struct download *c)
 {
-	const struct files_event event = {.kind = FILES_DOWNLOADING, .id = &c->id, .peer = download_sender(c), .offer = &c->offer,
+	const struct files_event event = {.kind = FILES_DOWNLOADING,
+		.id = &c->id,
+		.peer = download_sender(c),
+		.offer = &c->offer,
 		.bytes = count_stored_bytes(c)};
 	mono_t now = loop_now(c->f->o.loop);
 
@@ -462,7 +470,8 @@ static void on_open(void *arg)
 		download_continue(c);
 }
 
-void download_start(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
+void download_start(
+	struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
 {
 	struct download *c = xcalloc(1, sizeof(*c));
 

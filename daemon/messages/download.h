@@ -8,7 +8,7 @@
 #include "daemon/messages/files_private.h"
 #include "daemon/messages/messenger_private.h"
 
-#define DOWNLOAD_WINDOW     5  /* pieces being requested or written; this limits the memory use */
+#define DOWNLOAD_WINDOW      5  /* pieces being requested or written; this limits the memory use */
 #define DOWNLOAD_SOURCES_MAX 12 /* including the sender; beyond this, referrals are not followed */
 
 enum piece_state { PIECE_MISSING, PIECE_REQUESTED, PIECE_WRITING, PIECE_STORED };
@@ -26,8 +26,8 @@ struct source {
 	struct stream *s; /* NULL: none is open */
 	struct frames in;
 	struct unsent out;
-	size_t pending;     /* requests without a response */
-	bool is_excluded;      /* it failed a request and is not used again */
+	size_t pending;   /* requests without a response */
+	bool is_excluded; /* it failed a request and is not used again */
 	bool is_relayed;  /* the last stream was opened on a relayed connection */
 };
 
@@ -41,22 +41,22 @@ struct download {
 	enum file_progress found;
 	uint32_t count, pieces_stored;
 	uint32_t next, run_length; /* the next piece to request, and the number of pieces picked */
-	uint32_t new_piece;           /* the latest stored piece, from 1; the next request reports it to the sender */
+	uint32_t new_piece;        /* the latest stored piece, from 1; the next request reports it to the sender */
 	struct file_hash *list;
 	struct piece *pieces;
 	struct piece_write *batch, *waiting, *spare; /* being written, queued for writing, and free for reuse */
-	bool *checked;  /* the result of check_stored_pieces() */
+	bool *checked;                               /* the result of check_stored_pieces() */
 	bool has_hashes, has_requested_hashes;
 	bool is_busy;   /* a job is working on the whole file */
-	bool is_closed;   /* the last job frees this struct */
+	bool is_closed; /* the last job frees this struct */
 	size_t jobs, in_flight;
 	struct source sources[DOWNLOAD_SOURCES_MAX]; /* the first is the sender */
-	unsigned failures;  /* in a row */
+	unsigned failures;                           /* in a row */
 	struct timer timer; /* the retry backoff or, once the file is published, the time to free this struct */
 	mono_t reported_at;
 	char final_path[FILES_PATH_MAX];
-	bool is_published;              /* other recipients can still fetch its pieces */
-	int err; /* the result of the job on the whole file */
+	bool is_published; /* other recipients can still fetch its pieces */
+	int err;           /* the result of the job on the whole file */
 };
 
 static inline const struct peer_id *download_sender(const struct download *c)

@@ -10,10 +10,10 @@
 #include "proto/p2pos/protocols.h"
 
 #define SENDER_TIMEOUT_MS 30000
-#define PEER_TIMEOUT_MS  10000 /* for other recipients; then the sender is asked */
+#define PEER_TIMEOUT_MS   10000 /* for other recipients; then the sender is asked */
 /* Pieces are requested in runs of this length, which suits rotating disks. Each run starts at a random piece, so
  * that recipients have different pieces to share. */
-#define RUN_PIECES  8
+#define RUN_PIECES 8
 
 static bool is_sender(const struct source *x)
 {
@@ -82,7 +82,8 @@ static void send_request(struct source *x, const struct file_request *w)
 	frames_put(&x->out.data, buf_bytes(&frame));
 	buf_deinit(&frame);
 	if (x->pending++ == 0)
-		stream_set_deadline(x->s, mono_add_ms(loop_now(x->c->f->o.loop), is_sender(x) ? SENDER_TIMEOUT_MS : PEER_TIMEOUT_MS));
+		stream_set_deadline(x->s,
+			mono_add_ms(loop_now(x->c->f->o.loop), is_sender(x) ? SENDER_TIMEOUT_MS : PEER_TIMEOUT_MS));
 	unsent_flush(&x->out, x->s);
 }
 
@@ -165,7 +166,8 @@ static int handle_response(struct source *x, const struct file_response *p)
 	}
 	if (i >= c->count || c->pieces[i].state != PIECE_REQUESTED || &c->sources[c->pieces[i].by] != x)
 		return P2P_ERR_PROTOCOL;
-	if (p->referral.len ? !is_sender(x) || c->pieces[i].needs_sender : p->data.len != file_piece_len(c->offer.size, i))
+	if (p->referral.len ? !is_sender(x) || c->pieces[i].needs_sender
+			    : p->data.len != file_piece_len(c->offer.size, i))
 		return P2P_ERR_PROTOCOL;
 	x->pending--;
 	if (p->referral.len) {
@@ -200,8 +202,9 @@ static void on_data(struct stream *s, struct bytes in)
 		handle_source_failure(x, err);
 		return;
 	}
-	stream_set_deadline(s,
-		x->pending ? mono_add_ms(loop_now(c->f->o.loop), is_sender(x) ? SENDER_TIMEOUT_MS : PEER_TIMEOUT_MS) : MONO_NEVER);
+	stream_set_deadline(
+		s, x->pending ? mono_add_ms(loop_now(c->f->o.loop), is_sender(x) ? SENDER_TIMEOUT_MS : PEER_TIMEOUT_MS)
+			      : MONO_NEVER);
 	download_continue(c);
 }
 
@@ -235,7 +238,8 @@ static int source_open(struct source *x)
 	struct files *f = x->c->f;
 	/* The sender may be a contact. Other sources must be members. */
 	uint64_t conn = is_sender(x) ? swarm_find(f->o.swarm, &x->peer) : files_find_member_conn(f, &x->peer);
-	int err = conn ? stream_open(f->o.streams, conn, PROTOCOL_FILE, &handler, x, MONO_NEVER, &x->s) : P2P_ERR_CLOSED;
+	int err =
+		conn ? stream_open(f->o.streams, conn, PROTOCOL_FILE, &handler, x, MONO_NEVER, &x->s) : P2P_ERR_CLOSED;
 	struct swarm_conn info;
 
 	if (swarm_get(f->o.swarm, conn, &info))

@@ -13,7 +13,7 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define FREE_SHARE 10   /* a tenth of the disk stays free */
+#define FREE_SHARE 10 /* a tenth of the disk stays free */
 
 int file_disk_error(void)
 {
@@ -183,7 +183,8 @@ int file_disk_read_part(const char *path, uint64_t size, uint32_t number, const 
 	struct file_hash got;
 
 	if (!err)
-		err = file_disk_read_at(fd, buf_grow(out, len), len, (uint64_t)(number - 1) * FILE_PIECE_BYTES); /* no maximum */
+		err = file_disk_read_at(
+			fd, buf_grow(out, len), len, (uint64_t)(number - 1) * FILE_PIECE_BYTES); /* no maximum */
 	if (!err) {
 		file_hash_piece(bytes_from(buf_bytes(out), had), &got);
 		err = file_hash_eq(&got, hash) ? 0 : P2P_ERR_MISMATCH;

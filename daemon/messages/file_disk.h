@@ -26,7 +26,7 @@ int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_nonblocking, 
 
 enum file_progress {
 	FILE_NOT_STARTED,
-	FILE_PARTIAL,  /* some pieces may be stored */
+	FILE_PARTIAL,   /* some pieces may be stored */
 	FILE_PUBLISHED, /* it is complete and already has its final name */
 };
 /* Opens or creates the part file. Returns P2P_ERR_FULL if less than a tenth of the disk would stay free. */
@@ -34,7 +34,8 @@ int file_disk_open(const char *path, uint64_t size, int *ret_fd, enum file_progr
 /* Hashes every piece, to find those that are already stored. */
 int file_disk_check(int fd, uint64_t size, const struct file_hash *list, bool *ret_stored);
 /* Appends piece `number`, from 1, of a partial or published file. Returns P2P_ERR_MISMATCH if it has been modified. */
-int file_disk_read_part(const char *path, uint64_t size, uint32_t number, const struct file_hash *hash, struct buf *out);
+int file_disk_read_part(
+	const char *path, uint64_t size, uint32_t number, const struct file_hash *hash, struct buf *out);
 /* Verifies and writes a piece. Returns P2P_ERR_MISMATCH if it does not match `hash`. */
 int file_disk_put(int fd, uint32_t piece, struct bytes data, const struct file_hash *hash);
 /* Copies the whole content of the spooled file `kept` to `fd`. */
@@ -46,8 +47,8 @@ int file_disk_publish(int fd, const char *path, const struct file_offer *offer, 
 
 /* ---- directories (file_unpack.c) ---- */
 
-/* Like file_disk_publish(), for an archive: the directory appears complete or not at all. P2P_ERR_INVALID if the archive
- * is malformed or has an entry that is not allowed. */
+/* Like file_disk_publish(), for an archive: the directory appears complete or not at all. P2P_ERR_INVALID if the
+ * archive is malformed or has an entry that is not allowed. */
 int file_disk_unpack(int fd, const char *path, const struct file_offer *offer, char *ret_path, size_t room);
 /* Removes what file_disk_unpack() keeps beside `path` for a restart. */
 void file_disk_unpack_clean(const char *path);

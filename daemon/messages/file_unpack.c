@@ -63,8 +63,8 @@ typedef int visit_fn(struct unpacking *u, const struct archive_entry *e, uint64_
 
 static int create_entry(struct unpacking *u, const struct archive_entry *e, uint64_t content_at)
 {
-	const struct file_attributes a = {.kind = e->kind, .has_mtime = true,
-		.mtime_ns = (uint64_t)e->mtime * 1000000000};
+	const struct file_attributes a = {
+		.kind = e->kind, .has_mtime = true, .mtime_ns = (uint64_t)e->mtime * 1000000000};
 	int fd, err = file_disk_check_room(u->root, e->size);
 
 	if (err)

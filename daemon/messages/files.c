@@ -68,7 +68,8 @@ uint64_t files_find_member_conn(const struct files *f, const struct peer_id *pee
 /* Marks a message as finished, without sending a read receipt. */
 static void close_message(struct files *f, const struct message_id *id, bool is_out, const struct peer_id *peer)
 {
-	const struct msgdb_mark mark = {.id = *id, .peer = *peer, .is_out = is_out, .state = MSGDB_READ, .now_ms = files_unix_ms(f)};
+	const struct msgdb_mark mark = {
+		.id = *id, .peer = *peer, .is_out = is_out, .state = MSGDB_READ, .now_ms = files_unix_ms(f)};
 
 	msgdb_mark(messenger_db(f->o.messenger), &mark, NULL, NULL);
 }
@@ -82,7 +83,11 @@ static void on_reason_stored(void *arg, int err, const struct message_id *id)
 
 void files_send_reason(struct files *f, const struct message_id *id, const struct peer_id *to, const char *why)
 {
-	const struct message m = {.to = *to, .topic = BYTES_LIT(FILE_TOPIC), .body = bytes_str(why), .is_reply = true, .in_reply_to = *id};
+	const struct message m = {.to = *to,
+		.topic = BYTES_LIT(FILE_TOPIC),
+		.body = bytes_str(why),
+		.is_reply = true,
+		.in_reply_to = *id};
 
 	(void)messenger_send(f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, true, on_reason_stored, NULL);
 }
@@ -109,15 +114,17 @@ void files_clear_accepted(struct files *f, const struct message_id *id)
 	if (i == f->accepted_count)
 		return;
 	f->accepted[i] = f->accepted[--f->accepted_count];
-	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(id->at, sizeof(id->at)), BYTES_NONE, on_record_deleted, NULL);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(id->at, sizeof(id->at)), BYTES_NONE,
+		on_record_deleted, NULL);
 }
 
-void files_refuse(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer,
-	const char *why)
+void files_refuse(struct files *f, const struct message_id *id, const struct peer_id *from,
+	const struct file_offer *offer, const char *why)
 {
 	const struct files_event event = {.kind = FILES_REFUSED, .id = id, .peer = from, .offer = offer, .why = why};
 
-	log_info("MESSAGE", "file_refused", kv_peer("peer_id", from), kv_text("name", offer->name), kv_text("reason", why));
+	log_info("MESSAGE", "file_refused", kv_peer("peer_id", from), kv_text("name", offer->name),
+		kv_text("reason", why));
 	close_message(f, id, false, from);
 	files_clear_accepted(f, id);
 	files_send_reason(f, id, from, why);
@@ -155,7 +162,8 @@ static void end_offer(struct files *f, const struct message_id *id, const struct
 	msgdb_mark(messenger_db(f->o.messenger), &mark, on_offer_ended, o);
 }
 
-void files_decline(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
+void files_decline(
+	struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
 {
 	end_offer(f, id, from);
 	files_refuse(f, id, from, offer, "the recipient declined it");
@@ -273,7 +281,8 @@ int files_accept(struct files *f, const struct message_id *id, msgdb_fn *fn, voi
 		f->accepted = xrealloc(f->accepted, (f->accepted_count + 1) * sizeof(*f->accepted));
 		f->accepted[f->accepted_count++] = *id;
 	}
-	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(id->at, sizeof(id->at)), bytes_of(id->at, sizeof(id->at)), fn, arg);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(id->at, sizeof(id->at)),
+		bytes_of(id->at, sizeof(id->at)), fn, arg);
 	files_process_offers(f);
 	return 0;
 }
@@ -299,7 +308,8 @@ enum files_stage files_stage(const struct files *f, const struct message_id *id,
 		*ret_stored = download_get_progress(f, id);
 		return FILES_ACTIVE;
 	}
-	return f->accept == FILE_ACCEPT_ASK && find_accepted(f, id) == f->accepted_count ? FILES_NEEDS_APPROVAL : FILES_QUEUED;
+	return f->accept == FILE_ACCEPT_ASK && find_accepted(f, id) == f->accepted_count ? FILES_NEEDS_APPROVAL
+											 : FILES_QUEUED;
 }
 
 /* ---- lifecycle ---- */
@@ -307,7 +317,8 @@ enum files_stage files_stage(const struct files *f, const struct message_id *id,
 void files_configure(struct files *f, enum file_accept accept, const char *inbox)
 {
 	f->accept = accept;
-	(void)snprintf(f->inbox, sizeof(f->inbox), "%s%s%s", *inbox == '/' ? "" : f->o.dir, *inbox == '/' ? "" : "/", inbox);
+	(void)snprintf(
+		f->inbox, sizeof(f->inbox), "%s%s%s", *inbox == '/' ? "" : f->o.dir, *inbox == '/' ? "" : "/", inbox);
 	if (msgdb_exists(messenger_db(f->o.messenger)))
 		files_process_offers(f);
 }

@@ -13,20 +13,20 @@
 #include "daemon/messages/messenger.h"
 #include "proto/messages/file_code.h"
 
-#define FILES_DOWNLOADS_MAX   4   /* at once; further offers wait, and the oldest MSGDB_ROWS_MAX are examined */
-#define FILES_OFFERS_MAX   100 /* unfinished offers from one sender; the next one is refused */
-#define FILES_OFFERED_MAX  (UINT64_C(64) << 30) /* the same limit in bytes */
-#define FILES_ACCEPTED_MAX 500 /* unfinished offers that a user has accepted; then P2P_ERR_FULL */
-#define FILES_CODES_MAX    100 /* valid download codes; then P2P_ERR_FULL */
-#define FILES_STREAMS_MAX  256 /* uploads; a further client retries later */
+#define FILES_DOWNLOADS_MAX 4   /* at once; further offers wait, and the oldest MSGDB_ROWS_MAX are examined */
+#define FILES_OFFERS_MAX    100 /* unfinished offers from one sender; the next one is refused */
+#define FILES_OFFERED_MAX   (UINT64_C(64) << 30) /* the same limit in bytes */
+#define FILES_ACCEPTED_MAX  500                  /* unfinished offers that a user has accepted; then P2P_ERR_FULL */
+#define FILES_CODES_MAX     100                  /* valid download codes; then P2P_ERR_FULL */
+#define FILES_STREAMS_MAX   256                  /* uploads; a further client retries later */
 
 struct files;
 
 enum files_event_kind {
 	FILES_UPLOADING,   /* `bytes` have been sent to `peer` */
-	FILES_DOWNLOADING,  /* `bytes` have been received */
-	FILES_RECEIVED,  /* the file is complete and stored as `path` */
-	FILES_REFUSED, /* for the reason `why`, which is also sent to the sender */
+	FILES_DOWNLOADING, /* `bytes` have been received */
+	FILES_RECEIVED,    /* the file is complete and stored as `path` */
+	FILES_REFUSED,     /* for the reason `why`, which is also sent to the sender */
 };
 struct files_event {
 	enum files_event_kind kind;
@@ -87,24 +87,27 @@ void files_cancel(struct files *f, struct bytes offer, files_cancelled_fn *fn, v
 
 /* Creates a code with which any member can fetch a spooled file. The code is valid once `fn` reports that it is on
  * disk. Returns P2P_ERR_FULL, without calling `fn`, if there are FILES_CODES_MAX codes. */
-int files_code_new(struct files *f, const struct file_offer *offer, int64_t life_ms, struct file_code *ret, msgdb_fn *fn, void *arg);
+int files_code_new(struct files *f, const struct file_offer *offer, int64_t life_ms, struct file_code *ret,
+	msgdb_fn *fn, void *arg);
 /* Revokes a code. Returns false if it is unknown. */
 bool files_code_drop(struct files *f, const struct file_code *code);
 /* Asks the member that issued `code` to offer the file to this node. `fn` is called once, possibly before this
  * returns. Its errors include P2P_ERR_NOT_FOUND, P2P_ERR_UNREACHABLE (the member is offline), P2P_ERR_EXISTS (it is
  * this node) and P2P_ERR_BUSY (too many wrong codes). */
-typedef void files_claimed_fn(void *arg, int err, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
+typedef void files_claimed_fn(
+	void *arg, int err, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
 void files_claim(struct files *f, const struct file_code *code, files_claimed_fn *fn, void *arg);
 
-/* Accept or decline an incoming offer. Accepting overrides file.accept, and lasts until the sender is reachable; it
+/* Accept or decline an incoming offer. Accepting overrides file.accept, even if the sender returns only later; it
  * returns P2P_ERR_FULL without calling `fn`. Declining notifies the sender. */
 int files_accept(struct files *f, const struct message_id *id, msgdb_fn *fn, void *arg);
-void files_decline(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
+void files_decline(
+	struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
 
 /* The stage of an incoming offer that is neither complete nor refused. */
 enum files_stage {
-	FILES_NEEDS_APPROVAL,  /* a user must accept it */
-	FILES_QUEUED, /* it waits for its sender or for a free download slot */
+	FILES_NEEDS_APPROVAL, /* a user must accept it */
+	FILES_QUEUED,         /* it waits for its sender or for a free download slot */
 	FILES_ACTIVE,
 };
 enum files_stage files_stage(const struct files *f, const struct message_id *id, uint64_t *ret_stored);

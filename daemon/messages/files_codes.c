@@ -10,10 +10,10 @@
 #include "proto/base/err.h"
 #include "proto/p2pos/protocols.h"
 
-#define REQUEST_MS      10000
-#define GUESSES_MAX 10    /* wrong codes from one member within GUESS_MS; then it is throttled */
-#define GUESS_MS    60000
-#define GUESSERS_MAX 64   /* members with recent wrong codes; while the table is full, all others are throttled */
+#define REQUEST_MS   10000
+#define GUESSES_MAX  10 /* wrong codes from one member within GUESS_MS; then it is throttled */
+#define GUESS_MS     60000
+#define GUESSERS_MAX 64 /* members with recent wrong codes; while the table is full, all others are throttled */
 
 struct code {
 	struct list node;
@@ -52,15 +52,17 @@ static void store_attributes(struct files *f, const struct file_code *code, stru
 	(void)buf_put(&value, bytes_of(code->secret, sizeof(code->secret)));
 	(void)buf_put_u8(&value, ' ');
 	(void)buf_put(&value, type);
-	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_head(buf_bytes(&value), sizeof(code->secret) + 1),
-		type.len ? buf_bytes(&value) : BYTES_NONE, on_stored, NULL);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE,
+		bytes_head(buf_bytes(&value), sizeof(code->secret) + 1), type.len ? buf_bytes(&value) : BYTES_NONE,
+		on_stored, NULL);
 	buf_deinit(&value);
 }
 
 static void delete_code(struct files *f, struct code *c)
 {
 	store_attributes(f, &c->code, BYTES_NONE);
-	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(c->code.secret, sizeof(c->code.secret)), BYTES_NONE, on_stored, NULL);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE,
+		bytes_of(c->code.secret, sizeof(c->code.secret)), BYTES_NONE, on_stored, NULL);
 	list_remove(&c->node);
 	f->codes->count--;
 	free(c);
@@ -85,7 +87,8 @@ static void add_code(struct files *f, const struct code *what)
 	f->codes->count++;
 }
 
-int files_code_new(struct files *f, const struct file_offer *offer, int64_t life_ms, struct file_code *ret, msgdb_fn *fn, void *arg)
+int files_code_new(struct files *f, const struct file_offer *offer, int64_t life_ms, struct file_code *ret,
+	msgdb_fn *fn, void *arg)
 {
 	struct code c = {.offer = *offer, .expires_ms = files_unix_ms(f) + life_ms};
 	struct buf value = BUF_INIT;
@@ -100,7 +103,8 @@ int files_code_new(struct files *f, const struct file_offer *offer, int64_t life
 	(void)buf_put(&value, bytes_of(c.code.secret, sizeof(c.code.secret)));
 	(void)buf_printf(&value, "%lld ", (long long)c.expires_ms);
 	(void)file_offer_print(&value, offer); /* the name has been validated */
-	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE, bytes_of(c.code.secret, sizeof(c.code.secret)), buf_bytes(&value), fn, arg);
+	msgdb_put_record(messenger_db(f->o.messenger), MSGDB_RECORD_FILE,
+		bytes_of(c.code.secret, sizeof(c.code.secret)), buf_bytes(&value), fn, arg);
 	buf_deinit(&value);
 	*ret = c.code;
 	return 0;
@@ -177,7 +181,8 @@ static struct guesser *get_guesser(struct files *f, const struct peer_id *peer)
 	return empty;
 }
 
-static const struct code *find_by_proof(const struct files *f, const struct file_hash *proof, const struct peer_id *asker)
+static const struct code *find_by_proof(
+	const struct files *f, const struct file_hash *proof, const struct peer_id *asker)
 {
 	struct file_hash right;
 
@@ -215,7 +220,8 @@ static void on_offered(void *arg, int err, const struct message_id *id)
 	free(s);
 }
 
-void codes_redeem(struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_redeemed_fn *fn, void *arg)
+void codes_redeem(
+	struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_redeemed_fn *fn, void *arg)
 {
 	struct guesser *g = get_guesser(f, asker);
 	const struct code *c = g && g->wrong < GUESSES_MAX ? find_by_proof(f, proof, asker) : NULL;
@@ -251,9 +257,9 @@ struct claim {
 	struct list node;
 	struct files *f;
 	struct file_code code;
-	size_t next; /* the index of the next member to try */
+	size_t next;            /* the index of the next member to try */
 	bool is_holder_offline; /* a member that may have issued the code is unreachable */
-	struct peer_id peer; /* the member that is being asked */
+	struct peer_id peer;    /* the member that is being asked */
 	struct stream *s;
 	struct frames in;
 	struct unsent out;
@@ -301,7 +307,8 @@ static void on_data(struct stream *s, struct bytes in)
 		finish_claim(c, P2P_ERR_PROTOCOL, NULL, NULL);
 	} else if (part.is_throttled) {
 		finish_claim(c, P2P_ERR_BUSY, NULL, NULL);
-	} else if (part.is_gone || part.data.len < sizeof(id.at) || file_offer_parse(bytes_from(part.data, sizeof(id.at)), &offer)) {
+	} else if (part.is_gone || part.data.len < sizeof(id.at) ||
+		   file_offer_parse(bytes_from(part.data, sizeof(id.at)), &offer)) {
 		stream_reset(s);
 		c->s = NULL;
 		try_next_member(c);
@@ -335,7 +342,8 @@ static bool send_claim(struct claim *c, uint64_t conn)
 	struct file_request w = {.has_code = true};
 	struct buf frame = BUF_INIT;
 
-	if (stream_open(f->o.streams, conn, PROTOCOL_FILE, &handler, c, mono_add_ms(loop_now(f->o.loop), REQUEST_MS), &c->s)) {
+	if (stream_open(f->o.streams, conn, PROTOCOL_FILE, &handler, c, mono_add_ms(loop_now(f->o.loop), REQUEST_MS),
+		    &c->s)) {
 		c->s = NULL;
 		return false;
 	}

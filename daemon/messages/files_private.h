@@ -8,26 +8,26 @@
 #include "daemon/messages/files.h"
 #include "proto/base/list.h"
 
-#define FILES_SPOOL_DIR    "files"
-#define FILES_PROGRESS_MS  200 /* the minimum interval between progress events */
-#define FILES_PATH_MAX (PATH_MAX + 300)
+#define FILES_SPOOL_DIR   "files"
+#define FILES_PROGRESS_MS 200 /* the minimum interval between progress events */
+#define FILES_PATH_MAX    (PATH_MAX + 300)
 
 struct files {
 	struct files_opts o;
 	struct list downloads; /* struct download */
 	size_t download_count;
-	struct list finished;  /* struct download: complete, but still serving pieces to other recipients */
+	struct list finished; /* struct download: complete, but still serving pieces to other recipients */
 	size_t finished_count;
 	struct codes *codes;
-	struct list availability;  /* struct availability */
+	struct list availability; /* struct availability */
 	size_t availability_count;
-	struct list uploaders;  /* struct uploader */
+	struct list uploaders; /* struct uploader */
 	size_t uploader_count, held;
 	enum file_accept accept;
 	char inbox[PATH_MAX];
 	struct message_id *accepted; /* offers that a user has accepted, regardless of `accept` */
 	size_t accepted_count;
-	size_t jobs;      /* outstanding; after files_free(), the last one frees this struct */
+	size_t jobs; /* outstanding; after files_free(), the last one frees this struct */
 	bool is_closed;
 	bool is_querying, must_query_again; /* a query for offers is outstanding; another must follow it */
 	bool has_spool;
@@ -57,11 +57,12 @@ void files_send_reason(struct files *f, const struct message_id *id, const struc
 /* Deletes the record that a user has accepted the offer `id`, once it is complete or has failed. */
 void files_clear_accepted(struct files *f, const struct message_id *id);
 /* Refuses an offer, and sends the reason to its sender. */
-void files_refuse(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer,
-	const char *why);
+void files_refuse(struct files *f, const struct message_id *id, const struct peer_id *from,
+	const struct file_offer *offer, const char *why);
 
 /* download.c */
-void download_start(struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
+void download_start(
+	struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
 bool download_exists(const struct files *f, const struct message_id *id);
 uint64_t download_get_progress(const struct files *f, const struct message_id *id);
 /* Cancels a download without notifying the sender. Returns false if there is none. */
@@ -97,7 +98,8 @@ bool codes_refer_to(const struct files *f, const struct file_hash *root);
 bool codes_is_claiming(const struct files *f, const struct peer_id *peer);
 /* Offers the file to `asker` if `proof` matches a code. `fn` gets the response, possibly before this returns. */
 typedef void codes_redeemed_fn(void *arg, const struct file_response *answer);
-void codes_redeem(struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_redeemed_fn *fn, void *arg);
+void codes_redeem(
+	struct files *f, const struct file_hash *proof, const struct peer_id *asker, codes_redeemed_fn *fn, void *arg);
 
 /* uploader.c */
 bool uploader_accept_stream(void *arg, struct stream *s);

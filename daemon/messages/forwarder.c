@@ -11,7 +11,7 @@
 #include "proto/base/err.h"
 #include "proto/messages/prekeys.h"
 
-#define STOCK_MAX (2 * SEALED_KEYS_MAX) /* keys of one member here; beyond this the oldest are dropped */
+#define STOCK_MAX  (2 * SEALED_KEYS_MAX) /* keys of one member here; beyond this the oldest are dropped */
 #define RESTOCK_MS 5000 /* a request for keys waits this long for a connected member to send a new batch */
 
 /* The prekeys of another member. */
@@ -26,7 +26,7 @@ struct key_set {
 	mono_t asked_at;
 	/* In `lent` only. */
 	struct peer_id mailbox; /* the node that is asked for keys; no other may respond */
-	bool is_exhausted; /* as in struct prekey_supply */
+	bool is_exhausted;      /* as in struct prekey_supply */
 	mono_t request_due;
 	struct sealed_order sent, held; /* the last message that the current mailbox node was sent, and has stored */
 	UT_hash_handle hh;
@@ -167,8 +167,10 @@ static void request_keys(struct forwarder *b, const struct peer_id *whom, const 
 
 static struct prekey_supply get_supply(const struct key_set *lent)
 {
-	return (struct prekey_supply){.count = lent->count, .has_fallback = lent->has_fallback,
-		.is_exhausted = lent->is_exhausted, .request_due = lent->request_due};
+	return (struct prekey_supply){.count = lent->count,
+		.has_fallback = lent->has_fallback,
+		.is_exhausted = lent->is_exhausted,
+		.request_due = lent->request_due};
 }
 
 static void request_keys_if_low(struct forwarder *b, struct key_set *lent, const struct peer_id *mailbox)
@@ -217,7 +219,8 @@ static size_t move_to_front(const struct peer_id *first, struct peer_id ret[MAIL
 
 /* If `to` is online but reachable only through another member, that member comes first, because it is the only one
  * that is known to reach `to`. */
-size_t forwarder_find_mailboxes(const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX])
+size_t forwarder_find_mailboxes(
+	const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX])
 {
 	const struct snapshot *list = core_snapshot(b->m->o.core);
 	size_t count = list ? list->member_count : 0, found, reached = 0;
@@ -228,7 +231,8 @@ size_t forwarder_find_mailboxes(const struct forwarder *b, const struct peer_id 
 		members[i] = list->members[i].peer;
 	found = core_is_member(b->m->o.core, to) ? mailbox_rank_nodes(to, members, count, ret) : 0;
 	free(members);
-	if (found && core_member_get(b->m->o.core, to, loop_wall(b->m->o.loop), now(b), &m) && m.online && messenger_can_reach(b->m, &m.carrier))
+	if (found && core_member_get(b->m->o.core, to, loop_wall(b->m->o.loop), now(b), &m) && m.online &&
+		messenger_can_reach(b->m, &m.carrier))
 		found = move_to_front(&m.carrier, ret, found);
 	for (size_t i = 0; i < found; i++)
 		if (!peer_id_eq(&ret[i], get_self(b)) && messenger_can_reach(b->m, &ret[i]))
@@ -316,7 +320,9 @@ void forwarder_send(struct forwarder *b, const struct peer_id *to, struct bytes 
 	const struct peer_id *mailbox = mailbox_routes_get_node(b->routes, to);
 	struct buf sealed = BUF_INIT, body = BUF_INIT, held = BUF_INIT;
 	struct key_set *lent = get_key_set(&b->lent, to, false);
-	struct message m, h = {.topic = BYTES_LIT(SEALED_HOLD_TOPIC), .from = *get_self(b), .created_ms = messenger_unix_ms(b->m)};
+	struct message m, h = {.topic = BYTES_LIT(SEALED_HOLD_TOPIC),
+				  .from = *get_self(b),
+				  .created_ms = messenger_unix_ms(b->m)};
 	int err = mailbox && lent ? message_parse(raw, &m) : P2P_ERR_CLOSED;
 
 	if (err)
@@ -324,7 +330,8 @@ void forwarder_send(struct forwarder *b, const struct peer_id *to, struct bytes 
 	err = m.expires_ms - h.created_ms < MESSAGE_LIFE_MS_MIN ? P2P_ERR_STALE : seal_message(b, lent, raw, &sealed);
 	request_keys_if_low(b, lent, mailbox);
 	/* The recipient can look up only the messages that it stores. */
-	lent->sent = !m.read.len && summary_covers_topic(m.topic) ? (struct sealed_order){m.id, m.expires_ms} : lent->held;
+	lent->sent =
+		!m.read.len && summary_covers_topic(m.topic) ? (struct sealed_order){m.id, m.expires_ms} : lent->held;
 	if (!err) {
 		sealed_encode_hold(&body, to, buf_bytes(&sealed));
 		h.id = sealed_wrap_id(m.id);
@@ -413,7 +420,8 @@ static enum message_refusal handle_hold(void *arg, const struct message *m, msgd
 
 	if (sealed_parse_hold(m->body, &on.to, &on.body) || !sealed_is_wrapped_id(&m->id))
 		return MESSAGE_INVALID;
-	if (b->m->o.limits.mailbox_bytes == 0 || peer_id_eq(&on.to, get_self(b)) || !core_is_member(b->m->o.core, &on.to))
+	if (b->m->o.limits.mailbox_bytes == 0 || peer_id_eq(&on.to, get_self(b)) ||
+		!core_is_member(b->m->o.core, &on.to))
 		return MESSAGE_DENIED;
 	if (life < MESSAGE_LIFE_MS_MIN)
 		return MESSAGE_EXPIRED;
@@ -452,11 +460,12 @@ static enum message_refusal handle_sealed(void *arg, const struct message *m, ms
 
 	if (b->is_loading || !secrets_are_loaded(b->secrets))
 		return MESSAGE_FULL; /* the peer retries */
-	if (has_key && !s) /* a duplicate, or only its sender can deliver it now */
+	if (has_key && !s)           /* a duplicate, or only its sender can deliver it now */
 		return acknowledge_now(on_stored, stored_arg);
 	err = sealed_message_open(&raw, m->body, s, b->m->o.identity, &order);
 	if (err || message_parse(buf_bytes(&raw), &inner) || !peer_id_eq(&inner.to, get_self(b))) {
-		log_info("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("protocol", "mailbox"), kv_err("reason", err));
+		log_info("MESSAGE", "message_refused", kv_peer("peer_id", &m->from), kv_text("protocol", "mailbox"),
+			kv_err("reason", err));
 		buf_deinit(&raw);
 		return MESSAGE_INVALID;
 	}
@@ -472,7 +481,8 @@ static enum message_refusal handle_sealed(void *arg, const struct message *m, ms
 	return refusal;
 }
 
-static enum message_refusal lend_keys(struct forwarder *b, const struct message *m, const struct peer_id *of, msgdb_fn *on_stored, void *stored_arg)
+static enum message_refusal lend_keys(
+	struct forwarder *b, const struct message *m, const struct peer_id *of, msgdb_fn *on_stored, void *stored_arg)
 {
 	bool is_served = b->m->o.limits.mailbox_bytes > 0 && core_is_member(b->m->o.core, of);
 	bool is_connected = is_served && messenger_can_reach(b->m, of);
@@ -512,7 +522,7 @@ static enum message_refusal handle_keys(void *arg, const struct message *m, msgd
 		return lend_keys(b, m, &k.of, on_stored, stored_arg);
 	if (k.is_request) {
 		if (!secrets_replenish(b->secrets, &m->from))
-			return MESSAGE_FULL; /* the peer retries */
+			return MESSAGE_FULL;      /* the peer retries */
 	} else if (peer_id_eq(&k.of, &m->from)) { /* this node is a mailbox node of the sender */
 		if (b->m->o.limits.mailbox_bytes == 0)
 			return MESSAGE_DENIED;

@@ -86,7 +86,8 @@ static void store_group(struct groups *g, const struct stored_group *h, msgdb_fn
 	for (int i = 0; i < LEFT_BYTES; i++)
 		(void)buf_put_u8(&record, (uint8_t)(h->group.left >> (8 * i))); /* no maximum, cannot fail */
 	(void)buf_put(&record, buf_bytes(&h->list));
-	msgdb_put_record(messenger_db(g->messenger), MSGDB_RECORD_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), buf_bytes(&record), fn, arg);
+	msgdb_put_record(messenger_db(g->messenger), MSGDB_RECORD_GROUP,
+		bytes_of(h->group.id.at, sizeof(h->group.id.at)), buf_bytes(&record), fn, arg);
 	buf_deinit(&record);
 }
 
@@ -108,7 +109,8 @@ static struct stored_group *set_group(struct groups *g, const struct group_list 
 
 static void delete_group(struct groups *g, struct stored_group *h, msgdb_fn *fn, void *arg)
 {
-	msgdb_put_record(messenger_db(g->messenger), MSGDB_RECORD_GROUP, bytes_of(h->group.id.at, sizeof(h->group.id.at)), BYTES_NONE, fn, arg);
+	msgdb_put_record(messenger_db(g->messenger), MSGDB_RECORD_GROUP,
+		bytes_of(h->group.id.at, sizeof(h->group.id.at)), BYTES_NONE, fn, arg);
 	buf_deinit(&h->list);
 	*h = g->all[--g->count];
 }
@@ -141,7 +143,8 @@ static void on_sent(void *arg, int err, const struct message_id *id)
 }
 
 /* The messages are queued for the disk together with the record, so they are stored or lost with it. */
-static void notify_members(struct groups *g, const struct group_list *recipients, const struct group_list *except, const struct message *what)
+static void notify_members(struct groups *g, const struct group_list *recipients, const struct group_list *except,
+	const struct message *what)
 {
 	struct message m = *what;
 
@@ -158,7 +161,8 @@ static void notify_members(struct groups *g, const struct group_list *recipients
 }
 
 /* Signs the next list of a group that this node created, and sends it to the new and the former members. */
-static void publish_list(struct groups *g, const struct group_list *was, struct group_list *next, msgdb_fn *fn, void *arg)
+static void publish_list(
+	struct groups *g, const struct group_list *was, struct group_list *next, msgdb_fn *fn, void *arg)
 {
 	struct buf list = BUF_INIT;
 	struct message m = {0};
@@ -178,8 +182,8 @@ static void publish_list(struct groups *g, const struct group_list *was, struct 
 	buf_deinit(&list);
 }
 
-int groups_create(struct groups *g, const char *name, const struct peer_id *peers, size_t count, struct message_id *ret_id,
-	msgdb_fn *fn, void *arg)
+int groups_create(struct groups *g, const char *name, const struct peer_id *peers, size_t count,
+	struct message_id *ret_id, msgdb_fn *fn, void *arg)
 {
 	struct group_list group = {.creator = g->self, .count = 1, .members = {g->self}};
 	const struct group_list *other;
@@ -237,7 +241,8 @@ static enum message_refusal acknowledge_now(msgdb_fn *on_stored, void *stored_ar
 	return MESSAGE_NONE;
 }
 
-static enum message_refusal handle_leave(struct groups *g, const struct message *m, msgdb_fn *on_stored, void *stored_arg)
+static enum message_refusal handle_leave(
+	struct groups *g, const struct message *m, msgdb_fn *on_stored, void *stored_arg)
 {
 	struct stored_group *h = m->has_group ? find_group(g, &m->group) : NULL;
 	struct group_list was;

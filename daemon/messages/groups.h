@@ -8,7 +8,7 @@
 #include "daemon/messages/messenger.h"
 #include "proto/messages/group.h"
 
-#define GROUPS_MAX 256 /* further groups are refused */
+#define GROUPS_MAX             256 /* further groups are refused */
 #define GROUPS_OF_CONTACT_MAX  16  /* created by one contact; another one is refused */
 #define GROUPS_OF_CONTACTS_MAX 128 /* created by all non-members; likewise */
 
@@ -32,8 +32,8 @@ int groups_find(const struct groups *g, struct bytes word, const struct group_li
 
 /* Creates a group of this node and `peers`. Returns P2P_ERR_FULL if there are too many members or groups,
  * P2P_ERR_EXISTS if the name is taken, or P2P_ERR_BUSY while the stored groups are being loaded. */
-int groups_create(struct groups *g, const char *name, const struct peer_id *peers, size_t count, struct message_id *ret_id,
-	msgdb_fn *fn, void *arg);
+int groups_create(struct groups *g, const char *name, const struct peer_id *peers, size_t count,
+	struct message_id *ret_id, msgdb_fn *fn, void *arg);
 /* Adds or removes `peers`. Returns P2P_ERR_FULL, P2P_ERR_DENIED if this node is not the creator, or P2P_ERR_INVALID
  * if the creator would be removed. */
 int groups_change(struct groups *g, const struct message_id *id, const struct peer_id *peers, size_t count, bool is_add,

@@ -10,9 +10,9 @@
 #include "proto/messages/group.h"
 #include "proto/messages/sealed_message.h"
 
-#define IDLE_MS       300000 /* an idle stream is closed after this */
-#define CONN_STREAMS_MAX 4   /* per connection; further streams are refused */
-#define OUT_BYTES_MAX (64 * 1024) /* of acknowledgements that the peer has not read; then it is reset */
+#define IDLE_MS          300000      /* an idle stream is closed after this */
+#define CONN_STREAMS_MAX 4           /* per connection; further streams are refused */
+#define OUT_BYTES_MAX    (64 * 1024) /* of acknowledgements that the peer has not read; then it is reset */
 
 /* A stream on which a peer sends messages. */
 struct inbound {
@@ -40,7 +40,7 @@ struct arrival {
 	bool is_reply;
 	struct message_id in_reply_to;
 	size_t len;
-	bool is_quiet;    /* a control message, which causes no event */
+	bool is_quiet;  /* a control message, which causes no event */
 	msgdb_fn *then; /* the callback for a message from a mailbox node, or NULL */
 	void *then_arg;
 };
@@ -104,7 +104,10 @@ static void flush(void *arg)
 static void on_stored(void *arg, const struct msgdb_result *a)
 {
 	struct arrival *r = arg;
-	const struct messenger_event event = {.kind = MESSENGER_RECEIVED, .id = r->id, .peer = r->from, .topic = r->topic,
+	const struct messenger_event event = {.kind = MESSENGER_RECEIVED,
+		.id = r->id,
+		.peer = r->from,
+		.topic = r->topic,
 		.in_reply_to = r->is_reply ? &r->in_reply_to : NULL};
 
 	r->m->arriving_bytes -= r->len;
@@ -141,7 +144,10 @@ static void on_receipt(void *arg, const struct msgdb_result *a)
 static void apply_receipt(struct messenger *m, const struct message *msg)
 {
 	for (size_t at = 0; at < msg->read.len; at += sizeof(msg->id.at)) {
-		struct msgdb_mark mark = {.peer = msg->from, .is_out = true, .state = MSGDB_READ, .was_read = true,
+		struct msgdb_mark mark = {.peer = msg->from,
+			.is_out = true,
+			.state = MSGDB_READ,
+			.was_read = true,
 			.now_ms = messenger_unix_ms(m)};
 		struct receipt *r = xcalloc(1, sizeof(*r));
 
@@ -185,8 +191,8 @@ void messenger_register_topic(struct messenger *m, const char *topic, messenger_
 	m->topics[i] = (struct messenger_topic){topic, take, arg};
 }
 
-static void store_message(struct messenger *m, const struct message *msg, struct bytes raw, const struct message_id *previous,
-	struct arrival *r)
+static void store_message(struct messenger *m, const struct message *msg, struct bytes raw,
+	const struct message_id *previous, struct arrival *r)
 {
 	struct buf copy = BUF_INIT;
 
@@ -263,7 +269,7 @@ static int handle_frame(struct inbound *i, struct bytes raw)
 	else if (!peer_id_eq(&msg.from, &i->peer) || !peer_id_eq(&msg.to, swarm_self(i->m->o.swarm)))
 		queue_ack(i, &msg.id, MESSAGE_DENIED);
 	else if (!core_is_member(i->m->o.core, &msg.from) && find_topic(i->m, msg.topic) &&
-		!bytes_eq(msg.topic, BYTES_LIT(GROUP_TOPIC)))
+		 !bytes_eq(msg.topic, BYTES_LIT(GROUP_TOPIC)))
 		queue_ack(i, &msg.id, MESSAGE_DENIED);
 	else if (msg.expires_ms <= messenger_unix_ms(i->m))
 		queue_ack(i, &msg.id, MESSAGE_EXPIRED);

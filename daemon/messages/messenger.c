@@ -11,9 +11,9 @@
 #include "proto/messages/sealed_message.h"
 #include "proto/p2pos/protocols.h"
 
-#define MAINTENANCE_MS   60000
-#define FIRST_MAINTENANCE_MS     3000
-#define SIGNED_AGE_MS_MAX 300000 /* the largest accepted age of a message that an admin has signed */
+#define MAINTENANCE_MS       60000
+#define FIRST_MAINTENANCE_MS 3000
+#define SIGNED_AGE_MS_MAX    300000 /* the largest accepted age of a message that an admin has signed */
 
 int64_t messenger_unix_ms(const struct messenger *m)
 {
@@ -57,8 +57,11 @@ static void on_fetched(void *arg, const struct msgdb_result *a)
 
 static void fetch_batch(struct messenger *m, const struct delivery_decision *x)
 {
-	static const enum msgdb_query_kind kinds[] = {[DELIVERY_SELECT_PENDING] = MSGDB_FIND_PENDING, [DELIVERY_SELECT_OWN] = MSGDB_FIND_OWN, [DELIVERY_SELECT_HELD] = MSGDB_FIND_HELD};
-	const struct msgdb_query q = {.what = kinds[x->which], .peer = x->peer, .limit = x->limit, .now_ms = messenger_unix_ms(m)};
+	static const enum msgdb_query_kind kinds[] = {[DELIVERY_SELECT_PENDING] = MSGDB_FIND_PENDING,
+		[DELIVERY_SELECT_OWN] = MSGDB_FIND_OWN,
+		[DELIVERY_SELECT_HELD] = MSGDB_FIND_HELD};
+	const struct msgdb_query q = {
+		.what = kinds[x->which], .peer = x->peer, .limit = x->limit, .now_ms = messenger_unix_ms(m)};
 	struct fetch *f = xcalloc(1, sizeof(*f));
 
 	f->m = m;
@@ -70,15 +73,21 @@ static void fetch_batch(struct messenger *m, const struct delivery_decision *x)
 
 static void store_state(struct messenger *m, const struct delivery_decision *x, enum msgdb_state state)
 {
-	const struct msgdb_mark mark = {.id = x->id, .is_out = true, .state = state, .tries = x->tries, .why = x->why,
+	const struct msgdb_mark mark = {.id = x->id,
+		.is_out = true,
+		.state = state,
+		.tries = x->tries,
+		.why = x->why,
 		.now_ms = messenger_unix_ms(m)};
 
 	msgdb_mark(m->msgdb, &mark, NULL, NULL);
 }
 
-static void report_outcome(struct messenger *m, const struct message_id *id, const struct peer_id *peer, enum message_refusal why)
+static void report_outcome(
+	struct messenger *m, const struct message_id *id, const struct peer_id *peer, enum message_refusal why)
 {
-	const struct messenger_event event = {.kind = why ? MESSENGER_DEAD : MESSENGER_DELIVERED, .id = *id, .peer = *peer, .why = why};
+	const struct messenger_event event = {
+		.kind = why ? MESSENGER_DEAD : MESSENGER_DELIVERED, .id = *id, .peer = *peer, .why = why};
 	char text[MESSAGE_ID_TEXT_SIZE];
 
 	summaries_compare_later(m->summaries, peer);
@@ -151,7 +160,8 @@ static void on_written(void *arg, const struct msgdb_result *a)
 	free(s);
 }
 
-static void store_outgoing(struct messenger *m, const struct message *msg, struct buf *take_raw, bool is_lazy, messenger_stored_fn *on_stored, void *arg)
+static void store_outgoing(struct messenger *m, const struct message *msg, struct buf *take_raw, bool is_lazy,
+	messenger_stored_fn *on_stored, void *arg)
 {
 	struct sending *s = xcalloc(1, sizeof(*s));
 
@@ -172,7 +182,8 @@ void messenger_new_id(const struct messenger *m, struct message_id *ret)
 	message_id_make(ret, messenger_unix_ms(m), swarm_rng(m->o.swarm));
 }
 
-int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy, messenger_stored_fn *on_stored, void *arg)
+int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy,
+	messenger_stored_fn *on_stored, void *arg)
 {
 	static const struct message_id none;
 	struct message msg = *what;
@@ -245,7 +256,8 @@ static void on_read(void *arg, const struct msgdb_result *a)
 
 void messenger_mark_read(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
-	const struct msgdb_mark mark = {.id = *id, .state = MSGDB_READ, .was_read = true, .now_ms = messenger_unix_ms(m)};
+	const struct msgdb_mark mark = {
+		.id = *id, .state = MSGDB_READ, .was_read = true, .now_ms = messenger_unix_ms(m)};
 	struct state_change *r = xcalloc(1, sizeof(*r));
 
 	*r = (struct state_change){m, fn, arg};
@@ -329,7 +341,8 @@ static void on_maintenance(void *arg, mono_t at)
 void messenger_schedule_maintenance(struct messenger *m)
 {
 	if (!timer_is_armed(&m->maintenance))
-		loop_timer_in_ms(m->o.loop, &m->maintenance, m->has_scheduled_maintenance ? MAINTENANCE_MS : FIRST_MAINTENANCE_MS);
+		loop_timer_in_ms(m->o.loop, &m->maintenance,
+			m->has_scheduled_maintenance ? MAINTENANCE_MS : FIRST_MAINTENANCE_MS);
 	m->has_scheduled_maintenance = true;
 }
 

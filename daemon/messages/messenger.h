@@ -21,10 +21,10 @@ enum messenger_event_kind { MESSENGER_RECEIVED, MESSENGER_DELIVERED, MESSENGER_R
 struct messenger_event {
 	enum messenger_event_kind kind;
 	struct message_id id;
-	struct peer_id peer;          /* the sender or recipient */
-	const char *topic;            /* for MESSENGER_RECEIVED ("" if it has none); else NULL */
+	struct peer_id peer;                  /* the sender or recipient */
+	const char *topic;                    /* for MESSENGER_RECEIVED ("" if it has none); else NULL */
 	const struct message_id *in_reply_to; /* for a received reply; else NULL */
-	enum message_refusal why;     /* for MESSENGER_DEAD */
+	enum message_refusal why;             /* for MESSENGER_DEAD */
 };
 
 struct messenger_opts {
@@ -33,7 +33,7 @@ struct messenger_opts {
 	struct streams *streams;
 	const struct core *core;
 	const struct key_pair *identity;
-	const char *dir;   /* the data directory */
+	const char *dir; /* the data directory */
 	struct msgdb_limits limits;
 	void *arg;
 	void (*on_news)(void *arg, const struct messenger_event *event);
@@ -49,7 +49,8 @@ void messenger_free(struct messenger *m);
 /* Registers the handler of a control topic, whose messages are not offered to readers. The handler either returns a
  * refusal, or returns MESSAGE_NONE and arranges one call of `on_stored` when the message's effect is on disk. That
  * call acknowledges the message. */
-typedef enum message_refusal messenger_topic_fn(void *arg, const struct message *m, msgdb_fn *on_stored, void *stored_arg);
+typedef enum message_refusal messenger_topic_fn(
+	void *arg, const struct message *m, msgdb_fn *on_stored, void *stored_arg);
 void messenger_register_topic(struct messenger *m, const char *topic, messenger_topic_fn *take, void *arg);
 
 /* Events from the cluster and the swarm. */
@@ -67,7 +68,8 @@ void messenger_new_id(const struct messenger *m, struct message_id *ret);
  * with 0, and a later failure is reported as MESSENGER_DEAD. Returns 0, or P2P_ERR_INVALID or P2P_ERR_TOO_LARGE
  * without calling `on_stored`. */
 typedef void messenger_stored_fn(void *arg, int err, const struct message_id *id);
-int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy, messenger_stored_fn *on_stored, void *arg);
+int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy,
+	messenger_stored_fn *on_stored, void *arg);
 
 /* Like messenger_send(), for an encoded message that an admin has signed. It also returns P2P_ERR_MISMATCH if this
  * node is not the sender, and P2P_ERR_STALE if the message was not created within five minutes of now. */

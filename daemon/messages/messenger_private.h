@@ -30,13 +30,13 @@ struct messenger {
 	struct turn_end pump;
 	struct timer timer, maintenance;
 	bool has_scheduled_maintenance;
-	bool has_backlogs; /* the backlog from before the start has been loaded */
-	struct outbound *outbounds;   /* by peer: connected peers that support messages */
-	struct list inbounds; /* struct inbound: streams that peers have opened */
+	bool has_backlogs;          /* the backlog from before the start has been loaded */
+	struct outbound *outbounds; /* by peer: connected peers that support messages */
+	struct list inbounds;       /* struct inbound: streams that peers have opened */
 	struct forwarder *forwarder;
 	struct summaries *summaries;
-	struct inbound *own;  /* for messages from this node to itself; NULL until the first */
-	size_t arriving_bytes;      /* of incoming messages that wait for the disk */
+	struct inbound *own;   /* for messages from this node to itself; NULL until the first */
+	size_t arriving_bytes; /* of incoming messages that wait for the disk */
 	struct messenger_topic topics[TOPICS_MAX + 1];
 };
 
@@ -72,7 +72,8 @@ void forwarder_send(struct forwarder *b, const struct peer_id *to, struct bytes 
 void forwarder_on_ack(struct forwarder *b, const struct peer_id *mailbox, const struct message_ack *v);
 void forwarder_maintain(struct forwarder *b);
 /* Returns the number of connected mailbox nodes of `to`. */
-size_t forwarder_find_mailboxes(const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX]);
+size_t forwarder_find_mailboxes(
+	const struct forwarder *b, const struct peer_id *to, struct peer_id ret[MAILBOX_NODES_MAX]);
 void forwarder_send_keys(struct forwarder *b, const struct peer_id *to, const struct seal_keys *keys);
 
 /* prekey_secrets.c */

@@ -16,7 +16,7 @@
 struct outbound {
 	struct peer_id peer;
 	struct messenger *m;
-	bool is_reachable;      /* as last reported to `delivery` */
+	bool is_reachable;  /* as last reported to `delivery` */
 	bool has_summaries; /* it supports PROTOCOL_MESSAGE_SUMMARY */
 	struct stream *s;   /* NULL: none is open */
 	/* Nothing is written until the peer accepts the protocol. A contact may not know this node, and its refusal
@@ -25,8 +25,8 @@ struct outbound {
 	mono_t opened;
 	struct unsent out;
 	struct frames in;
-	size_t unanswered;  /* messages on this stream without an acknowledgement */
-	unsigned failures;  /* in a row */
+	size_t unanswered;        /* messages on this stream without an acknowledgement */
+	unsigned failures;        /* in a row */
 	struct timer retry_timer; /* armed during the backoff */
 	UT_hash_handle hh;
 };
@@ -34,7 +34,7 @@ struct outbound {
 void unsent_flush(struct unsent *u, struct stream *s)
 {
 	u->sent += stream_write(s, bytes_from(buf_bytes(&u->data), u->sent));
-	if (u->sent < u->data.len) { /* on_room() continues */
+	if (u->sent < u->data.len) {             /* on_room() continues */
 		if (u->sent > u->data.len / 2) { /* so that sent bytes do not accumulate */
 			buf_drop(&u->data, u->sent);
 			u->sent = 0;
@@ -67,14 +67,16 @@ static void reset_stream(struct outbound *l)
 
 static bool is_member_or_contact(const struct messenger *m, const struct peer_id *peer)
 {
-	return core_is_member(m->o.core, peer) || core_conn_class(m->o.core, swarm_find(m->o.swarm, peer)) == CORE_CONTACT;
+	return core_is_member(m->o.core, peer) ||
+	       core_conn_class(m->o.core, swarm_find(m->o.swarm, peer)) == CORE_CONTACT;
 }
 
 /* Reports a change of reachability to `delivery` and the forwarder. */
 static void update_reachability(struct outbound *l)
 {
 	struct messenger *m = l->m;
-	bool is_reachable = is_member_or_contact(m, &l->peer) && swarm_find(m->o.swarm, &l->peer) && !timer_is_armed(&l->retry_timer);
+	bool is_reachable = is_member_or_contact(m, &l->peer) && swarm_find(m->o.swarm, &l->peer) &&
+			    !timer_is_armed(&l->retry_timer);
 
 	if (is_reachable == l->is_reachable)
 		return;

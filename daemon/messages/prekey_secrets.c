@@ -14,8 +14,8 @@
 #define EXPIRED_MAX 500  /* keys deleted per maintenance; the rest follow a minute later */
 #define TIME_BYTES  8
 
-/* On disk: the pair, `since_ms` in little-endian order, and then the peer ID of the mailbox node (MSGDB_RECORD_SECRET) or one
- * byte that is 1 for a retired key (MSGDB_RECORD_FALLBACK). */
+/* On disk: the pair, `since_ms` in little-endian order, and then the peer ID of the mailbox node (MSGDB_RECORD_SECRET)
+ * or one byte that is 1 for a retired key (MSGDB_RECORD_FALLBACK). */
 struct secret {
 	struct seal_secret pair;
 	enum prekey_kind kind;
@@ -27,13 +27,13 @@ struct secret {
 struct secrets {
 	struct messenger *m;
 	struct secret *all;
-	struct secret *fallback; /* the current one, or NULL */
+	struct secret *fallback;                    /* the current one, or NULL */
 	struct peer_id informed[MAILBOX_NODES_MAX]; /* the mailbox nodes that have got it since this process started */
-	unsigned loading;        /* outstanding database queries */
-	bool has_failed;         /* the keys could not be loaded; the next maintenance tries again */
-	bool is_active;          /* this node uses messages, so it publishes keys */
+	unsigned loading;                           /* outstanding database queries */
+	bool has_failed;                            /* the keys could not be loaded; the next maintenance tries again */
+	bool is_active;                             /* this node uses messages, so it publishes keys */
 	bool is_generating;
-	bool is_closed;          /* on_generated() frees this struct */
+	bool is_closed; /* on_generated() frees this struct */
 };
 
 /* ---- storage ---- */
@@ -229,8 +229,10 @@ static void on_generated(void *arg)
 		/* Older keys would stay in the stock below these, and be handed out after they have expired here. */
 		b->keys.replaces_stock = true;
 		for (size_t i = 0; i < SEALED_KEYS_MAX; i++) {
-			struct secret k = {.pair = b->pairs[i], .kind = PREKEY_KIND_ONE_TIME,
-				.since_ms = messenger_unix_ms(s->m), .mailbox = b->mailbox};
+			struct secret k = {.pair = b->pairs[i],
+				.kind = PREKEY_KIND_ONE_TIME,
+				.since_ms = messenger_unix_ms(s->m),
+				.mailbox = b->mailbox};
 
 			store_secret(s, add_secret(s, &k));
 			sodium_memzero(&k, sizeof(k));
@@ -245,7 +247,8 @@ static void on_generated(void *arg)
 static bool has_room_for_batch(const struct secrets *s, const struct peer_id *requester)
 {
 	struct peer_id mailboxes[MAILBOX_NODES_MAX];
-	size_t count = forwarder_find_mailboxes(s->m->forwarder, swarm_self(s->m->o.swarm), mailboxes), limit = MEMBER_MAX;
+	size_t count = forwarder_find_mailboxes(s->m->forwarder, swarm_self(s->m->o.swarm), mailboxes),
+	       limit = MEMBER_MAX;
 
 	for (size_t i = 0; i < count; i++)
 		if (peer_id_eq(&mailboxes[i], requester))

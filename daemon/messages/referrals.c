@@ -8,7 +8,7 @@
 #include "daemon/messages/files_private.h"
 #include "proto/base/mem.h"
 
-#define FILES_MAX      8   /* the least recently reported file is dropped, and gets no referrals */
+#define FILES_MAX 8   /* the least recently reported file is dropped, and gets no referrals */
 #define PEERS_MAX 255 /* per file; further recipients are never named in a referral */
 
 struct availability {
@@ -85,9 +85,12 @@ void referral_record(struct files *f, const struct file_request *w, const struct
 const struct peer_id *referral_find(const struct files *f, const struct file_request *w, const struct peer_id *asker)
 {
 	const struct availability *s = w->number ? find_file(f, &w->root) : NULL;
-	const struct peer_id *peer = s && w->number <= s->count && s->by[w->number - 1] ? &s->peers[s->by[w->number - 1] - 1] : NULL;
+	const struct peer_id *peer =
+		s && w->number <= s->count && s->by[w->number - 1] ? &s->peers[s->by[w->number - 1] - 1] : NULL;
 
-	return peer && !peer_id_eq(peer, asker) && core_is_member(f->o.core, asker) && files_find_member_conn(f, peer) ? peer : NULL;
+	return peer && !peer_id_eq(peer, asker) && core_is_member(f->o.core, asker) && files_find_member_conn(f, peer)
+		       ? peer
+		       : NULL;
 }
 
 void referrals_free(struct files *f)

@@ -11,8 +11,8 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
-#define NEW_NAME ".new-" /* the prefix of a file that a client is still writing */
-#define CLEANUP_MS  5000    /* after an offer was read or became dead */
+#define NEW_NAME   ".new-" /* the prefix of a file that a client is still writing */
+#define CLEANUP_MS 5000    /* after an offer was read or became dead */
 
 struct spool_job {
 	struct files *f;
@@ -184,7 +184,8 @@ static void sweep_next(struct sweep *w)
 {
 	struct files *f = w->f;
 	char text[FILE_HASH_TEXT_SIZE];
-	struct msgdb_query q = {.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC, .before = w->before, .limit = MSGDB_ROWS_MAX};
+	struct msgdb_query q = {
+		.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC, .before = w->before, .limit = MSGDB_ROWS_MAX};
 
 	if (w->at == w->count) {
 		f->sweep = NULL;
@@ -262,8 +263,11 @@ static void find_offers_to_cancel(struct cancellation *t);
 static void cancel_offer(struct cancellation *t, const struct msgdb_row *row, const struct message *m)
 {
 	const bool is_delivered = row->state == MSGDB_DELIVERED; /* the offer, not the file */
-	const struct msgdb_mark mark = {.id = m->id, .is_out = true, .state = is_delivered ? MSGDB_READ : MSGDB_DEAD,
-		.why = MESSAGE_CANCELLED, .now_ms = files_unix_ms(t->f)};
+	const struct msgdb_mark mark = {.id = m->id,
+		.is_out = true,
+		.state = is_delivered ? MSGDB_READ : MSGDB_DEAD,
+		.why = MESSAGE_CANCELLED,
+		.now_ms = files_unix_ms(t->f)};
 
 	msgdb_mark(messenger_db(t->f->o.messenger), &mark, NULL, NULL);
 	if (is_delivered)
@@ -279,8 +283,8 @@ static void on_rows(void *arg, const struct msgdb_result *a)
 	struct message m;
 
 	for (size_t i = 0; i < a->count && is_open; i++)
-		if (a->rows[i].is_out && a->rows[i].state < MSGDB_READ && message_parse(a->rows[i].raw, &m) == 0 && !m.is_reply &&
-			bytes_eq(m.body, buf_bytes(&t->body)))
+		if (a->rows[i].is_out && a->rows[i].state < MSGDB_READ && message_parse(a->rows[i].raw, &m) == 0 &&
+			!m.is_reply && bytes_eq(m.body, buf_bytes(&t->body)))
 			cancel_offer(t, &a->rows[i], &m);
 	if (a->more && is_open) {
 		t->before = a->last;
@@ -297,7 +301,10 @@ static void on_rows(void *arg, const struct msgdb_result *a)
 
 static void find_offers_to_cancel(struct cancellation *t)
 {
-	const struct msgdb_query q = {.what = MSGDB_FIND_HISTORY, .topic = FILE_TOPIC, .text = buf_cstr(&t->body), .before = t->before,
+	const struct msgdb_query q = {.what = MSGDB_FIND_HISTORY,
+		.topic = FILE_TOPIC,
+		.text = buf_cstr(&t->body),
+		.before = t->before,
 		.limit = MSGDB_ROWS_MAX};
 
 	t->f->jobs++;

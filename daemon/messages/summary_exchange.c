@@ -20,8 +20,8 @@ struct comparison {
 	struct ask *request;  /* NULL unless one is in flight */
 	int64_t cursor;       /* the number of the last message of the page */
 	bool has_next_page;
-	bool is_unsettled;    /* another comparison is needed after the interval */
-	bool must_repeat;     /* another comparison is needed at once */
+	bool is_unsettled; /* another comparison is needed after the interval */
+	bool must_repeat;  /* another comparison is needed at once */
 	UT_hash_handle hh;
 };
 
@@ -128,8 +128,12 @@ static void on_listed(void *arg, const struct msgdb_result *a)
 {
 	struct comparison *c = arg;
 	struct messenger *m = c->owner->m;
-	struct ask_opts opts = {.conn = swarm_find(m->o.swarm, &c->peer), .protocol = PROTOCOL_MESSAGE_SUMMARY,
-		.answer_limits = &summary_limits, .timeout_ms = ASK_ANSWER_MS, .on_done = on_response, .arg = c};
+	struct ask_opts opts = {.conn = swarm_find(m->o.swarm, &c->peer),
+		.protocol = PROTOCOL_MESSAGE_SUMMARY,
+		.answer_limits = &summary_limits,
+		.timeout_ms = ASK_ANSWER_MS,
+		.on_done = on_response,
+		.arg = c};
 	struct buf request = BUF_INIT;
 	int err;
 

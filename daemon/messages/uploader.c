@@ -11,9 +11,9 @@
 #include "daemon/messages/messenger_private.h"
 #include "proto/base/err.h"
 
-#define IDLE_MS   60000 /* an idle stream is closed after this */
+#define IDLE_MS      60000 /* an idle stream is closed after this */
 #define REQUESTS_MAX 8     /* outstanding on one stream; beyond this it is reset */
-#define HELD_MAX  32    /* pieces in memory for all streams; further requests wait */
+#define HELD_MAX     32    /* pieces in memory for all streams; further requests wait */
 
 struct uploader {
 	struct list node;
@@ -31,8 +31,8 @@ struct uploader {
 	struct file_request request;
 	char path[FILES_PATH_MAX];
 	struct piece_location location; /* no path: the file is in the spool */
-	int fd;                  /* of the spooled file; -1: none */
-	struct file_hash open;   /* the root hash of that file */
+	int fd;                         /* of the spooled file; -1: none */
+	struct file_hash open;          /* the root hash of that file */
 	uint64_t size;
 	struct buf data;
 	int err;
@@ -79,7 +79,8 @@ static void read_piece(void *arg)
 	if (!t->err && t->request.number > file_pieces(t->size))
 		t->err = P2P_ERR_NOT_FOUND;
 	if (!t->err)
-		t->err = file_disk_read(t->fd, t->size, t->request.number, false, buf_grow(&t->data, file_disk_len(t->size, t->request.number)));
+		t->err = file_disk_read(t->fd, t->size, t->request.number, false,
+			buf_grow(&t->data, file_disk_len(t->size, t->request.number)));
 	if (t->err)
 		buf_reset(&t->data);
 }
@@ -87,7 +88,10 @@ static void read_piece(void *arg)
 static void report_progress(struct uploader *t, bool is_last)
 {
 	const struct file_offer offer = {.root = t->request.root};
-	const struct files_event event = {.kind = FILES_UPLOADING, .peer = stream_peer(t->s), .offer = &offer, .bytes = t->sent_bytes,
+	const struct files_event event = {.kind = FILES_UPLOADING,
+		.peer = stream_peer(t->s),
+		.offer = &offer,
+		.bytes = t->sent_bytes,
 		.total_bytes = t->pieces_stored * FILE_PIECE_BYTES};
 	mono_t now = loop_now(t->f->o.loop);
 
@@ -135,7 +139,8 @@ static void on_read(void *arg)
 	}
 	if (t->request.number != FILE_LIST)
 		t->sent_bytes += t->data.len;
-	send_response(t, &(struct file_response){.number = t->request.number, .is_gone = t->err != 0, .data = buf_bytes(&t->data)});
+	send_response(t, &(struct file_response){
+				 .number = t->request.number, .is_gone = t->err != 0, .data = buf_bytes(&t->data)});
 	buf_reset(&t->data);
 	serve_requests(t);
 	serve_all(t->f);
@@ -256,7 +261,8 @@ static void on_data(struct stream *s, struct bytes in)
 
 	frames_feed(&t->in, in);
 	while ((err = frames_next(&t->in, &frame)) == 0) {
-		err = t->request_count == REQUESTS_MAX ? P2P_ERR_FULL : file_request_parse(frame, &t->requests[t->request_count]);
+		err = t->request_count == REQUESTS_MAX ? P2P_ERR_FULL
+						       : file_request_parse(frame, &t->requests[t->request_count]);
 		if (err)
 			break;
 		queue_request(t);

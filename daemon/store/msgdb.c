@@ -11,8 +11,8 @@
 #include "proto/base/err.h"
 #include "proto/base/text.h"
 
-#define STACK_BYTES (2 * 1024 * 1024) /* untouched stack pages use no memory */
-#define DEFERRED_MAX   500               /* deferred marks; at this number they are all written */
+#define STACK_BYTES  (2 * 1024 * 1024) /* untouched stack pages use no memory */
+#define DEFERRED_MAX 500               /* deferred marks; at this number they are all written */
 
 struct msgdb {
 	struct msgdb_opts o;
@@ -21,10 +21,10 @@ struct msgdb {
 	uint64_t submitted, dispatched; /* counts of jobs; event loop only */
 
 	struct job_queue jobs; /* its lock also protects the next five fields */
-	struct list deferred;     /* see can_defer() */
+	struct list deferred;  /* see can_defer() */
 	unsigned deferred_count;
 	mono_t deferred_since;
-	bool is_urgent;  /* a queued job must not be delayed */
+	bool is_urgent;      /* a queued job must not be delayed */
 	bool needs_deferred; /* a queued job must see the effect of the deferred ones */
 
 	struct msgdb_conn db; /* database thread only */
@@ -186,8 +186,8 @@ void msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf
 	enqueue_message(s, j, is_out, m, take_raw, now_ms);
 }
 
-void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const struct message *m,
-	struct buf *take_raw, int64_t now_ms, msgdb_fn *fn, void *arg)
+void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const struct message *m, struct buf *take_raw,
+	int64_t now_ms, msgdb_fn *fn, void *arg)
 {
 	struct msgdb_job *j = job_new(MSGDB_JOB_PUT, fn, arg);
 
@@ -196,8 +196,8 @@ void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const s
 	enqueue_message(s, j, false, m, take_raw, now_ms);
 }
 
-static struct msgdb_job *new_peer_job(enum msgdb_job_kind kind, const struct peer_id *peer, struct summary *summary,
-	msgdb_fn *fn, void *arg)
+static struct msgdb_job *new_peer_job(
+	enum msgdb_job_kind kind, const struct peer_id *peer, struct summary *summary, msgdb_fn *fn, void *arg)
 {
 	struct msgdb_job *j = job_new(kind, fn, arg);
 
@@ -211,8 +211,8 @@ void msgdb_unhold(struct msgdb *s, const struct peer_id *peer)
 	enqueue(s, new_peer_job(MSGDB_JOB_UNHOLD, peer, NULL, NULL, NULL));
 }
 
-void msgdb_list_unsettled(struct msgdb *s, const struct peer_id *to, int64_t after, struct summary *summary,
-	msgdb_fn *fn, void *arg)
+void msgdb_list_unsettled(
+	struct msgdb *s, const struct peer_id *to, int64_t after, struct summary *summary, msgdb_fn *fn, void *arg)
 {
 	struct msgdb_job *j = new_peer_job(MSGDB_JOB_UNSETTLED, to, summary, fn, arg);
 
@@ -220,14 +220,13 @@ void msgdb_list_unsettled(struct msgdb *s, const struct peer_id *to, int64_t aft
 	enqueue(s, j);
 }
 
-void msgdb_get_states(struct msgdb *s, const struct peer_id *from, struct summary *summary, msgdb_fn *fn,
-	void *arg)
+void msgdb_get_states(struct msgdb *s, const struct peer_id *from, struct summary *summary, msgdb_fn *fn, void *arg)
 {
 	enqueue(s, new_peer_job(MSGDB_JOB_STATES, from, summary, fn, arg));
 }
 
-void msgdb_apply_summary(struct msgdb *s, const struct peer_id *to, struct summary *summary, int64_t now_ms,
-	msgdb_fn *fn, void *arg)
+void msgdb_apply_summary(
+	struct msgdb *s, const struct peer_id *to, struct summary *summary, int64_t now_ms, msgdb_fn *fn, void *arg)
 {
 	struct msgdb_job *j = new_peer_job(MSGDB_JOB_APPLY_SUMMARY, to, summary, fn, arg);
 
@@ -271,7 +270,8 @@ void msgdb_find(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void
 	enqueue(s, j);
 }
 
-void msgdb_put_record(struct msgdb *s, enum msgdb_record_kind kind, struct bytes key, struct bytes value, msgdb_fn *fn, void *arg)
+void msgdb_put_record(
+	struct msgdb *s, enum msgdb_record_kind kind, struct bytes key, struct bytes value, msgdb_fn *fn, void *arg)
 {
 	struct msgdb_job *j = job_new(MSGDB_JOB_PUT_RECORD, fn, arg);
 

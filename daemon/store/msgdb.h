@@ -13,18 +13,18 @@
 #include "proto/messages/message.h"
 #include "proto/messages/summary.h"
 
-#define MSGDB_MAILBOX_MAX  1000                  /* mailbox copies stored for one recipient */
-#define MSGDB_LAZY_MS   1000                  /* a write without a callback is delayed by at most this */
-#define MSGDB_WAIT_MS 2000                  /* a slow disk delays the start of the node by at most this */
-#define MSGDB_HISTORY_MS   (30 * INT64_C(86400000)) /* finished messages stay in the history for this long */
+#define MSGDB_MAILBOX_MAX 1000                     /* mailbox copies stored for one recipient */
+#define MSGDB_LAZY_MS     1000                     /* a write without a callback is delayed by at most this */
+#define MSGDB_WAIT_MS     2000                     /* a slow disk delays the start of the node by at most this */
+#define MSGDB_HISTORY_MS  (30 * INT64_C(86400000)) /* finished messages stay in the history for this long */
 /* If the database exceeds `total_bytes`, finished outgoing messages are deleted at once, and incoming ones after
  * this time. An incoming message that has not expired leaves a tombstone with its ID, which still detects a
  * duplicate. A tombstone is deleted when the message expires, and after MESSAGE_LIFE_MS_MAX at the latest. */
-#define MSGDB_HISTORY_MS_MIN  (7 * INT64_C(86400000))
-#define MSGDB_DEAD_MAX  10000 /* older dead letters are deleted */
-#define MSGDB_ROWS_MAX  500                   /* in one result */
-#define MSGDB_SCAN_MAX  5000                  /* rows scanned per query; `before` continues the search */
-#define MSGDB_TEXT_MAX  255                   /* bytes of a search text */
+#define MSGDB_HISTORY_MS_MIN (7 * INT64_C(86400000))
+#define MSGDB_DEAD_MAX       10000 /* older dead letters are deleted */
+#define MSGDB_ROWS_MAX       500   /* in one result */
+#define MSGDB_SCAN_MAX       5000  /* rows scanned per query; `before` continues the search */
+#define MSGDB_TEXT_MAX       255   /* bytes of a search text */
 
 struct msgdb;
 
@@ -46,27 +46,27 @@ struct msgdb_row {
 	enum message_refusal why; /* for MSGDB_DEAD */
 	int64_t changed_ms;
 	int64_t delivered_ms, read_ms; /* when this node learned of it; 0: not yet */
-	size_t unread; /* for MSGDB_FIND_CONVERSATIONS: the unread messages in that conversation */
+	size_t unread;                 /* for MSGDB_FIND_CONVERSATIONS: the unread messages in that conversation */
 	struct bytes raw;
 };
 
 /* The unfinished messages of one peer. */
 struct msgdb_backlog {
 	struct peer_id peer;
-	size_t out, out_bytes; /* undelivered */
-	size_t held;           /* the part of `out` that a mailbox node holds */
+	size_t out, out_bytes;            /* undelivered */
+	size_t held;                      /* the part of `out` that a mailbox node holds */
 	size_t for_others, mailbox_bytes; /* the part of `out` that this node stores as a mailbox node */
-	size_t in, in_bytes;   /* unread */
+	size_t in, in_bytes;              /* unread */
 };
 
 /* All pointers are borrowed for the duration of the callback. */
 struct msgdb_result {
-	int err; /* 0, P2P_ERR_FULL (a limit or the disk), P2P_ERR_STORAGE or P2P_ERR_NOT_FOUND */
-	bool is_new; /* false if nothing changed, for example for a duplicate */
+	int err;          /* 0, P2P_ERR_FULL (a limit or the disk), P2P_ERR_STORAGE or P2P_ERR_NOT_FOUND */
+	bool is_new;      /* false if nothing changed, for example for a duplicate */
 	struct bytes raw; /* for msgdb_put(): the encoded message */
 	const struct msgdb_row *rows;
 	size_t count;
-	bool more;   /* further rows follow these */
+	bool more;    /* further rows follow these */
 	int64_t last; /* the number at which the next query continues */
 	const struct msgdb_backlog *backlogs;
 	size_t backlog_count;
@@ -75,16 +75,16 @@ typedef void msgdb_fn(void *arg, const struct msgdb_result *a);
 
 /* A new message that would exceed a limit fails with P2P_ERR_FULL. */
 struct msgdb_limits {
-	size_t count;       /* of undelivered messages to one recipient, and of unread ones from one sender */
-	size_t bytes;       /* the same limit in bytes */
-	size_t total_bytes; /* of all undelivered and unread messages */
-	size_t mailbox_bytes;  /* of mailbox copies for one recipient; 0 disables the mailbox */
+	size_t count;         /* of undelivered messages to one recipient, and of unread ones from one sender */
+	size_t bytes;         /* the same limit in bytes */
+	size_t total_bytes;   /* of all undelivered and unread messages */
+	size_t mailbox_bytes; /* of mailbox copies for one recipient; 0 disables the mailbox */
 };
 
 struct msgdb_opts {
-	const char *dir;          /* the data directory */
+	const char *dir; /* the data directory */
 	struct msgdb_limits limits;
-	void (*wake)(void *arg);  /* called on the database thread when msgdb_dispatch() has work */
+	void (*wake)(void *arg); /* called on the database thread when msgdb_dispatch() has work */
 	void *arg;
 };
 
@@ -100,12 +100,12 @@ void msgdb_wait_idle(struct msgdb *s);
 bool msgdb_exists(const struct msgdb *s);
 
 /* Stores an outgoing or incoming message. With `is_lazy`, the write may be delayed by MSGDB_LAZY_MS. */
-void msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms, bool is_lazy,
-	msgdb_fn *fn, void *arg);
+void msgdb_put(struct msgdb *s, bool is_out, const struct message *m, struct buf *take_raw, int64_t now_ms,
+	bool is_lazy, msgdb_fn *fn, void *arg);
 
 /* Stores an incoming message only if the incoming message `previous` is stored already; P2P_ERR_NOT_FOUND otherwise. */
-void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const struct message *m,
-	struct buf *take_raw, int64_t now_ms, msgdb_fn *fn, void *arg);
+void msgdb_put_after(struct msgdb *s, const struct message_id *previous, const struct message *m, struct buf *take_raw,
+	int64_t now_ms, msgdb_fn *fn, void *arg);
 
 /* Makes all held messages to `peer` pending again. */
 void msgdb_unhold(struct msgdb *s, const struct peer_id *peer);
@@ -113,12 +113,11 @@ void msgdb_unhold(struct msgdb *s, const struct peer_id *peer);
 /* The three steps of a comparison (proto/messages/summary.h). `summary` must not be touched until `fn` is called.
  * The sender lists the unsettled messages with numbers above `after`; `last` and `more` of the result lead to the next
  * page. The recipient fills in their states. The sender applies the states, and each entry then names the action. */
-void msgdb_list_unsettled(struct msgdb *s, const struct peer_id *to, int64_t after, struct summary *summary,
-	msgdb_fn *fn, void *arg);
-void msgdb_get_states(struct msgdb *s, const struct peer_id *from, struct summary *summary, msgdb_fn *fn,
-	void *arg);
-void msgdb_apply_summary(struct msgdb *s, const struct peer_id *to, struct summary *summary, int64_t now_ms,
-	msgdb_fn *fn, void *arg);
+void msgdb_list_unsettled(
+	struct msgdb *s, const struct peer_id *to, int64_t after, struct summary *summary, msgdb_fn *fn, void *arg);
+void msgdb_get_states(struct msgdb *s, const struct peer_id *from, struct summary *summary, msgdb_fn *fn, void *arg);
+void msgdb_apply_summary(
+	struct msgdb *s, const struct peer_id *to, struct summary *summary, int64_t now_ms, msgdb_fn *fn, void *arg);
 
 /* Changes the state of a message. The result has the row as it was before; the row may be omitted if the message is
  * marked as read and its sender requested no receipt. Without `fn`, the write may be delayed by MSGDB_LAZY_MS. A
@@ -127,7 +126,7 @@ struct msgdb_mark {
 	struct message_id id;
 	struct peer_id peer; /* if set, the message must be to or from this peer */
 	bool is_out;
-	enum msgdb_state state; /* MSGDB_PENDING updates `tries`, or queues a dead message again */
+	enum msgdb_state state;     /* MSGDB_PENDING updates `tries`, or queues a dead message again */
 	enum msgdb_state only_from; /* if set, the message moves from this state alone, and may move back */
 	unsigned tries;
 	enum message_refusal why;
@@ -140,29 +139,29 @@ void msgdb_mark(struct msgdb *s, const struct msgdb_mark *m, msgdb_fn *fn, void 
 void msgdb_delete_dead(struct msgdb *s, const struct message_id *id, msgdb_fn *fn, void *arg);
 
 enum msgdb_query_kind {
-	MSGDB_FIND_PENDING, /* to `peer`, oldest first, up to MESSAGE_BYTES_MAX in total */
-	MSGDB_FIND_OWN,     /* likewise, without mailbox copies */
-	MSGDB_FIND_HELD,    /* likewise, the messages that a mailbox node holds */
-	MSGDB_FIND_UNREAD,  /* with `topic` ("" for no topic), oldest first */
-	MSGDB_FIND_HISTORY, /* newest first, from `before` on */
-	MSGDB_FIND_DEAD,    /* likewise */
-	MSGDB_FIND_CONVERSATIONS,   /* the newest message of each conversation with a peer or a group */
-	MSGDB_FIND_ONE,     /* by `id`, or by `before` as its number */
+	MSGDB_FIND_PENDING,       /* to `peer`, oldest first, up to MESSAGE_BYTES_MAX in total */
+	MSGDB_FIND_OWN,           /* likewise, without mailbox copies */
+	MSGDB_FIND_HELD,          /* likewise, the messages that a mailbox node holds */
+	MSGDB_FIND_UNREAD,        /* with `topic` ("" for no topic), oldest first */
+	MSGDB_FIND_HISTORY,       /* newest first, from `before` on */
+	MSGDB_FIND_DEAD,          /* likewise */
+	MSGDB_FIND_CONVERSATIONS, /* the newest message of each conversation with a peer or a group */
+	MSGDB_FIND_ONE,           /* by `id`, or by `before` as its number */
 };
 struct msgdb_query {
 	enum msgdb_query_kind what;
 	struct peer_id peer;  /* none: all */
 	const char *topic;    /* NULL: all */
-	bool is_conversation;         /* only files and messages without a topic; with `peer`, no group messages */
+	bool is_conversation; /* only files and messages without a topic; with `peer`, no group messages */
 	const char *text;     /* in the body; NULL: any */
 	struct message_id id;
 	bool has_id;
-	bool in_group;        /* `id` is the ID of the group to which they were sent */
-	int64_t before;       /* 0: from the newest */
-	int64_t since_ms;     /* created at or after this time; 0: any */
+	bool in_group;    /* `id` is the ID of the group to which they were sent */
+	int64_t before;   /* 0: from the newest */
+	int64_t since_ms; /* created at or after this time; 0: any */
 	int64_t now_ms;
-	size_t limit;         /* 1 to MSGDB_ROWS_MAX */
-	const int64_t *skip;  /* for MSGDB_FIND_UNREAD: the numbers of the messages to omit */
+	size_t limit;        /* 1 to MSGDB_ROWS_MAX */
+	const int64_t *skip; /* for MSGDB_FIND_UNREAD: the numbers of the messages to omit */
 	size_t skip_count;
 };
 void msgdb_find(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void *arg);
@@ -171,14 +170,15 @@ void msgdb_find(struct msgdb *s, const struct msgdb_query *q, msgdb_fn *fn, void
 enum msgdb_record_kind {
 	MSGDB_RECORD_GROUP = 1,
 	MSGDB_RECORD_CONTACT,
-	MSGDB_RECORD_SECRET, /* the secret of a one-time prekey of this node */
-	MSGDB_RECORD_FILE,   /* an offer that a user has accepted, or a download code of this node */
-	MSGDB_RECORD_KEYS,   /* prekeys of another member, for which this node is a mailbox node */
+	MSGDB_RECORD_SECRET,        /* the secret of a one-time prekey of this node */
+	MSGDB_RECORD_FILE,          /* an offer that a user has accepted, or a download code of this node */
+	MSGDB_RECORD_KEYS,          /* prekeys of another member, for which this node is a mailbox node */
 	MSGDB_RECORD_FALLBACK = 16, /* the secret of a fallback key of this node */
 };
 #define MSGDB_KEY_MAX 64
 /* Creates or replaces a record. An empty `value` deletes it, and `is_new` then says whether it existed. */
-void msgdb_put_record(struct msgdb *s, enum msgdb_record_kind kind, struct bytes key, struct bytes value, msgdb_fn *fn, void *arg);
+void msgdb_put_record(
+	struct msgdb *s, enum msgdb_record_kind kind, struct bytes key, struct bytes value, msgdb_fn *fn, void *arg);
 /* Lists all records of a kind, ordered by key. Only `raw` is set in the rows. The caller that writes the records
  * must limit their number. */
 void msgdb_list_records(struct msgdb *s, enum msgdb_record_kind kind, msgdb_fn *fn, void *arg);

@@ -106,7 +106,8 @@ static bool is_in_backlog(bool is_out, int state)
 	return is_out ? state < MSGDB_DELIVERED : state == MSGDB_DELIVERED;
 }
 
-void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool is_out, bool is_for_others, int state, int64_t size, int sign)
+void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool is_out, bool is_for_others, int state,
+	int64_t size, int sign)
 {
 	if (!is_in_backlog(is_out, state))
 		return;
@@ -152,9 +153,11 @@ static int load_backlogs(struct msgdb_conn *db)
 				struct peer_id peer = msgdb_read_peer(row, 0);
 				struct msgdb_backlog *t = msgdb_get_backlog(db, &peer);
 
-				msgdb_update_backlog(db, t, parts[i].is_out, false, parts[i].state, sqlite3_column_int64(row, 1), 1);
+				msgdb_update_backlog(
+					db, t, parts[i].is_out, false, parts[i].state, sqlite3_column_int64(row, 1), 1);
 				t->for_others += parts[i].state == MSGDB_READ;
-				t->mailbox_bytes += parts[i].state == MSGDB_READ ? (size_t)sqlite3_column_int64(row, 1) : 0;
+				t->mailbox_bytes +=
+					parts[i].state == MSGDB_READ ? (size_t)sqlite3_column_int64(row, 1) : 0;
 			}
 		}
 		sqlite3_finalize(row);
@@ -219,7 +222,8 @@ static int try_open(struct msgdb_conn *db, const char *path)
 	char settings[256];
 	bool has_crashed = has_log(path);
 	int version = 0;
-	int rc = sqlite3_open_v2(path, &db->handle, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
+	int rc = sqlite3_open_v2(
+		path, &db->handle, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
 
 	(void)snprintf(settings, sizeof(settings),
 		"PRAGMA page_size=%d;PRAGMA journal_mode=WAL;PRAGMA cache_size=-%d;PRAGMA wal_autocheckpoint=%d;PRAGMA journal_size_limit=%d;"
@@ -345,9 +349,12 @@ void msgdb_add_row(struct msgdb_job *j, sqlite3_stmt *row)
 	struct bytes raw = msgdb_read_raw(row);
 	struct msgdb_row *r = &j->rows[j->result.count++];
 
-	*r = (struct msgdb_row){.number = sqlite3_column_int64(row, 0), .is_out = sqlite3_column_int(row, 1) != 0,
-		.state = (enum msgdb_state)sqlite3_column_int(row, 2), .tries = (unsigned)sqlite3_column_int(row, 3),
-		.why = (enum message_refusal)sqlite3_column_int(row, 4), .changed_ms = sqlite3_column_int64(row, 5),
+	*r = (struct msgdb_row){.number = sqlite3_column_int64(row, 0),
+		.is_out = sqlite3_column_int(row, 1) != 0,
+		.state = (enum msgdb_state)sqlite3_column_int(row, 2),
+		.tries = (unsigned)sqlite3_column_int(row, 3),
+		.why = (enum message_refusal)sqlite3_column_int(row, 4),
+		.changed_ms = sqlite3_column_int64(row, 5),
 		.raw = bytes_of(NULL, raw.len)}; /* set by msgdb_finish_rows(); the buffer may still move */
 	r->delivered_ms = sqlite3_column_int64(row, 7);
 	r->read_ms = sqlite3_column_int64(row, 8);
@@ -380,7 +387,8 @@ static bool is_skipped(const struct msgdb_query *q, int64_t number)
 /* Returns false if the row would exceed `limit` or the size limit of a result. */
 static bool collect_one(struct msgdb_job *j, sqlite3_stmt *row, size_t limit)
 {
-	j->result.more = j->result.count == limit || (j->result.count && j->bytes.len + msgdb_read_raw(row).len > MESSAGE_BYTES_MAX);
+	j->result.more = j->result.count == limit ||
+			 (j->result.count && j->bytes.len + msgdb_read_raw(row).len > MESSAGE_BYTES_MAX);
 	if (!j->result.more)
 		msgdb_add_row(j, row);
 	return !j->result.more;
@@ -451,8 +459,8 @@ static int run_query(struct msgdb_conn *db, struct msgdb_job *j)
 	case MSGDB_FIND_OWN:
 	case MSGDB_FIND_HELD:
 		row = msgdb_get_statement(db, q->what == MSGDB_FIND_PENDING ? MSGDB_SQL_WAITING
-				   : q->what == MSGDB_FIND_OWN    ? MSGDB_SQL_OWN
-							       : MSGDB_SQL_HELD);
+					      : q->what == MSGDB_FIND_OWN   ? MSGDB_SQL_OWN
+									    : MSGDB_SQL_HELD);
 		msgdb_bind_bytes(row, 1, peer_id_bytes(&q->peer));
 		(void)sqlite3_bind_int64(row, 2, q->now_ms);
 		(void)sqlite3_bind_int64(row, 3, (int64_t)q->limit + 1);
@@ -549,8 +557,10 @@ static int begin_transaction(struct msgdb_conn *db, const struct list *jobs)
 	list_each(node, jobs) {
 		const struct msgdb_job *j = list_entry(node, struct msgdb_job, node);
 
-		must_sync |= j->fn && (j->kind == MSGDB_JOB_PUT || j->kind == MSGDB_JOB_MARK || j->kind == MSGDB_JOB_PUT_RECORD);
-		writes |= j->kind != MSGDB_JOB_FIND && j->kind != MSGDB_JOB_BACKLOGS && j->kind != MSGDB_JOB_LIST_RECORDS;
+		must_sync |= j->fn &&
+			     (j->kind == MSGDB_JOB_PUT || j->kind == MSGDB_JOB_MARK || j->kind == MSGDB_JOB_PUT_RECORD);
+		writes |=
+			j->kind != MSGDB_JOB_FIND && j->kind != MSGDB_JOB_BACKLOGS && j->kind != MSGDB_JOB_LIST_RECORDS;
 	}
 	if (writes && must_sync != db->is_synced) {
 		rc = exec(db, must_sync ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL");

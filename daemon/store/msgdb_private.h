@@ -15,12 +15,24 @@
 #include <uthash.h>
 
 #define MSGDB_FILE_NAME "messages.db"
-#define MSGDB_BUSY_MS 5000
+#define MSGDB_BUSY_MS   5000
 /* Read receipts are stored under this topic. They are queued like messages, but hidden from the history. */
 #define MSGDB_RECEIPT_TOPIC "p2pos.read"
 
-enum msgdb_job_kind { MSGDB_JOB_PUT, MSGDB_JOB_MARK, MSGDB_JOB_DELETE_DEAD, MSGDB_JOB_FIND, MSGDB_JOB_BACKLOGS, MSGDB_JOB_RETENTION, MSGDB_JOB_PUT_RECORD, MSGDB_JOB_LIST_RECORDS,
-	MSGDB_JOB_UNHOLD, MSGDB_JOB_UNSETTLED, MSGDB_JOB_STATES, MSGDB_JOB_APPLY_SUMMARY };
+enum msgdb_job_kind {
+	MSGDB_JOB_PUT,
+	MSGDB_JOB_MARK,
+	MSGDB_JOB_DELETE_DEAD,
+	MSGDB_JOB_FIND,
+	MSGDB_JOB_BACKLOGS,
+	MSGDB_JOB_RETENTION,
+	MSGDB_JOB_PUT_RECORD,
+	MSGDB_JOB_LIST_RECORDS,
+	MSGDB_JOB_UNHOLD,
+	MSGDB_JOB_UNSETTLED,
+	MSGDB_JOB_STATES,
+	MSGDB_JOB_APPLY_SUMMARY
+};
 
 struct msgdb_job {
 	struct list node;
@@ -30,7 +42,7 @@ struct msgdb_job {
 	void *arg;
 	int64_t now_ms;
 	struct msgdb_mark mark; /* for MSGDB_JOB_PUT, only its ID and direction */
-	struct peer_id peer;      /* the sender or recipient */
+	struct peer_id peer;    /* the sender or recipient */
 	char topic[MESSAGE_TOPIC_MAX + 1];
 	char text[MSGDB_TEXT_MAX + 1];
 	int64_t created_ms, expires_ms;
@@ -40,14 +52,14 @@ struct msgdb_job {
 	bool has_previous;
 	struct message_id previous; /* of msgdb_put_after() */
 	struct summary *summary;    /* borrowed */
-	enum msgdb_record_kind of;     /* of a record */
+	enum msgdb_record_kind of;  /* of a record */
 	uint8_t key[MSGDB_KEY_MAX];
 	size_t key_len;
 	struct msgdb_query query; /* its strings point into `topic` and `text` */
-	int64_t *skip;              /* owned; `query.skip` points to it */
-	struct buf bytes; /* the message or record to store, or the bytes of the result's rows */
+	int64_t *skip;            /* owned; `query.skip` points to it */
+	struct buf bytes;         /* the message or record to store, or the bytes of the result's rows */
 	struct msgdb_result result;
-	struct msgdb_row *rows;       /* owned */
+	struct msgdb_row *rows;         /* owned */
 	struct msgdb_backlog *backlogs; /* owned */
 };
 
@@ -62,71 +74,74 @@ struct msgdb_peer {
 /* A message of at least this size is stored in the table `bodies`. Its state changes several times, and each change
  * would otherwise rewrite the whole message. */
 #define MSGDB_LARGE_BYTES 512
-#define MSGDB_RAW "CASE length(raw) WHEN 0 THEN (SELECT b.raw FROM bodies b WHERE b.number=messages.number) ELSE raw END"
-#define MSGDB_ROW "number,out,state,tries,why,changed," MSGDB_RAW ",delivered,read"
-#define MSGDB_ROW_COLUMNS 9
+#define MSGDB_RAW                                                                                                      \
+	"CASE length(raw) WHEN 0 THEN (SELECT b.raw FROM bodies b WHERE b.number=messages.number) ELSE raw END"
+#define MSGDB_ROW            "number,out,state,tries,why,changed," MSGDB_RAW ",delivered,read"
+#define MSGDB_ROW_COLUMNS    9
 #define MSGDB_UNSETTLED_ROWS "out=1 AND (state=2 OR state=4) AND settled IS NULL"
 /* The finished messages among the ?3 oldest that last changed before ?1 (outgoing) or ?2 (incoming). */
-#define MSGDB_OLD_ROWS                                                                                               \
+#define MSGDB_OLD_ROWS                                                                                                 \
 	"number IN (SELECT number FROM (SELECT number,out,state,changed FROM messages ORDER BY number LIMIT ?3) "      \
 	"WHERE changed<CASE out WHEN 1 THEN ?1 ELSE ?2 END AND (state>2 OR (out=1 AND state=2)))"
 
 #define MSGDB_PUT_ROWS    8 /* of one statement */
 #define MSGDB_PUT_COLUMNS 11
 #define MSGDB_PUT_INTO    "INTO messages(id,out,peer,state,at,expires,changed,topic,size,raw,grp) VALUES"
-#define MSGDB_PUT_ROW	    "(?,?,?,?,?,?,?,?,?,?,?)"
+#define MSGDB_PUT_ROW     "(?,?,?,?,?,?,?,?,?,?,?)"
 
-#define MSGDB_STATEMENTS(X)                                                                                          \
+#define MSGDB_STATEMENTS(X)                                                                                            \
 	X(BEGIN, "BEGIN")                                                                                              \
 	X(COMMIT, "COMMIT")                                                                                            \
-	X(PUT, "INSERT " MSGDB_PUT_INTO MSGDB_PUT_ROW " ON CONFLICT(id,out) DO NOTHING")                                     \
+	X(PUT, "INSERT " MSGDB_PUT_INTO MSGDB_PUT_ROW " ON CONFLICT(id,out) DO NOTHING")                               \
 	/* OR FAIL needs no statement journal, because only whole transactions are rolled back. */                     \
-	X(PUT_SEVERAL, "INSERT OR FAIL " MSGDB_PUT_INTO MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW \
-		       "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW)                                    \
-	X(PUT_BODY, "INSERT INTO bodies(number,raw) VALUES(?1,?2)")                                                   \
-	X(FIND, "SELECT " MSGDB_ROW ",peer,size,topic FROM messages WHERE id=?1 AND out=?2")                         \
+	X(PUT_SEVERAL, "INSERT OR FAIL " MSGDB_PUT_INTO MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW              \
+		       "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW "," MSGDB_PUT_ROW)      \
+	X(PUT_BODY, "INSERT INTO bodies(number,raw) VALUES(?1,?2)")                                                    \
+	X(FIND, "SELECT " MSGDB_ROW ",peer,size,topic FROM messages WHERE id=?1 AND out=?2")                           \
 	/* The time of delivery is in `changed` until the message moves on; only then is it copied. */                 \
-	X(SET_STATE, "UPDATE OR FAIL messages SET state=?3,tries=?4,why=?5,changed=?6,settled=NULL,"                        \
-		"read=CASE WHEN ?7 THEN ?6 END,delivered=CASE WHEN ?3<2 THEN NULL ELSE coalesce(delivered,"            \
-		"CASE WHEN state=2 THEN changed WHEN ?3=3 THEN ?6 END) END WHERE number BETWEEN ?1 AND ?2")            \
+	X(SET_STATE, "UPDATE OR FAIL messages SET state=?3,tries=?4,why=?5,changed=?6,settled=NULL,"                   \
+		     "read=CASE WHEN ?7 THEN ?6 END,delivered=CASE WHEN ?3<2 THEN NULL ELSE coalesce(delivered,"       \
+		     "CASE WHEN state=2 THEN changed WHEN ?3=3 THEN ?6 END) END WHERE number BETWEEN ?1 AND ?2")       \
 	X(UNHOLD, "UPDATE messages SET state=0 WHERE out=1 AND state=1 AND peer=?1")                                   \
 	/* Of the dead messages, only those that expired or got no answer can have arrived. */                         \
 	X(UNSETTLED, "SELECT number,id,topic,state=2 OR why IN (2,5) FROM messages INDEXED BY messages_unsettled "     \
-		     "WHERE " MSGDB_UNSETTLED_ROWS " AND peer=?1 AND number>?2 ORDER BY number")                     \
+		     "WHERE " MSGDB_UNSETTLED_ROWS " AND peer=?1 AND number>?2 ORDER BY number")                       \
 	X(STATE, "SELECT number,state,read IS NOT NULL,at,expires FROM messages WHERE id=?1 AND out=?2 AND peer=?3")   \
 	X(SETTLE, "UPDATE messages SET settled=1 WHERE number=?1")                                                     \
 	X(DELETE_COPIES, "DELETE FROM messages WHERE topic='" SEALED_TOPIC "' AND topic<>'' AND out=1 AND state>1")    \
-	X(DELETE_DEAD, "DELETE FROM messages WHERE id=?1 AND out=1 AND state=4")                                              \
-	X(WAITING, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1 "                         \
+	X(DELETE_DEAD, "DELETE FROM messages WHERE id=?1 AND out=1 AND state=4")                                       \
+	X(WAITING, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1 "                           \
 		   "AND expires>?2 ORDER BY number LIMIT ?3")                                                          \
-	X(OWN, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1 "                             \
+	X(OWN, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 AND peer=?1 "                               \
 	       "AND expires>?2 AND topic<>'" SEALED_TOPIC "' ORDER BY number LIMIT ?3")                                \
-	X(HELD, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=1 AND peer=?1 "                            \
+	X(HELD, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=1 AND peer=?1 "                              \
 		"AND expires>?2 ORDER BY number LIMIT ?3")                                                             \
 	/* Only the numbers, so that the bodies of skipped messages are not read. */                                   \
 	X(UNREAD, "SELECT number FROM messages WHERE out=0 AND state=2 AND topic=?1 ORDER BY number LIMIT ?2")         \
-	X(ROW, "SELECT " MSGDB_ROW " FROM messages WHERE number=?1")                                                 \
-	X(OVERDUE, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 "                                     \
-		   "AND expires<=?1 UNION ALL SELECT " MSGDB_ROW " FROM messages WHERE out=1 "                       \
+	X(ROW, "SELECT " MSGDB_ROW " FROM messages WHERE number=?1")                                                   \
+	X(OVERDUE, "SELECT " MSGDB_ROW " FROM messages WHERE out=1 AND state=0 "                                       \
+		   "AND expires<=?1 UNION ALL SELECT " MSGDB_ROW " FROM messages WHERE out=1 "                         \
 		   "AND state=1 AND expires<=?1 LIMIT ?2")                                                             \
-	X(PUT_RECORD, "INSERT INTO records(kind,key,value) VALUES(?1,?2,?3) ON CONFLICT(kind,key) DO UPDATE SET value=?3")  \
-	X(DELETE_RECORD, "DELETE FROM records WHERE kind=?1 AND key=?2")                                                     \
-	X(LIST_RECORDS, "SELECT 0,0,0,0,0,0,value,0,0 FROM records WHERE kind=?1 ORDER BY key")                               \
-	X(DELETE_OLD, "DELETE FROM messages WHERE " MSGDB_OLD_ROWS)                                                      \
+	X(PUT_RECORD,                                                                                                  \
+		"INSERT INTO records(kind,key,value) VALUES(?1,?2,?3) ON CONFLICT(kind,key) DO UPDATE SET value=?3")   \
+	X(DELETE_RECORD, "DELETE FROM records WHERE kind=?1 AND key=?2")                                               \
+	X(LIST_RECORDS, "SELECT 0,0,0,0,0,0,value,0,0 FROM records WHERE kind=?1 ORDER BY key")                        \
+	X(DELETE_OLD, "DELETE FROM messages WHERE " MSGDB_OLD_ROWS)                                                    \
 	/* Until an incoming message expires, only its row or its tombstone prevents a replay. */                      \
 	X(ADD_TOMBSTONES, "INSERT OR REPLACE INTO tombstones(id,expires) SELECT id,min(expires,?5) FROM messages "     \
-			  "WHERE " MSGDB_OLD_ROWS " AND out=0 AND expires>?4")                                       \
+			  "WHERE " MSGDB_OLD_ROWS " AND out=0 AND expires>?4")                                         \
 	X(FIND_TOMBSTONE, "SELECT 1 FROM tombstones WHERE id=?1")                                                      \
 	X(ANY_TOMBSTONE, "SELECT 1 FROM tombstones LIMIT 1")                                                           \
-	X(DELETE_TOMBSTONES, "DELETE FROM tombstones WHERE id IN (SELECT id FROM tombstones WHERE expires<=?1 LIMIT ?2)") \
-	X(DELETE_OLD_DEAD, "DELETE FROM messages WHERE number IN (SELECT number FROM messages WHERE state=4 "              \
-		       "AND (out=1 OR expires<=?2) ORDER BY number DESC LIMIT 500 OFFSET ?1)")
+	X(DELETE_TOMBSTONES,                                                                                           \
+		"DELETE FROM tombstones WHERE id IN (SELECT id FROM tombstones WHERE expires<=?1 LIMIT ?2)")           \
+	X(DELETE_OLD_DEAD, "DELETE FROM messages WHERE number IN (SELECT number FROM messages WHERE state=4 "          \
+			   "AND (out=1 OR expires<=?2) ORDER BY number DESC LIMIT 500 OFFSET ?1)")
 
 enum msgdb_statement {
 #define X(id, sql) MSGDB_SQL_##id,
 	MSGDB_STATEMENTS(X)
 #undef X
-	MSGDB_STATEMENT_COUNT
+		MSGDB_STATEMENT_COUNT
 };
 
 /* A range of consecutive rows that all get the same state. */
@@ -139,17 +154,17 @@ struct msgdb_pending_update {
 struct msgdb_conn {
 	sqlite3 *handle; /* NULL: not open */
 	sqlite3_stmt *statements[MSGDB_STATEMENT_COUNT];
-	bool is_synced;  /* the next commit waits for the disk */
+	bool is_synced; /* the next commit waits for the disk */
 	struct msgdb_peer *peers;
-	int64_t bytes;   /* of all undelivered and unread messages */
+	int64_t bytes;                             /* of all undelivered and unread messages */
 	struct msgdb_job *inserts[MSGDB_PUT_ROWS]; /* buffered until msgdb_flush_rows() */
 	size_t insert_count;
-	struct msgdb_pending_update update;                /* likewise */
+	struct msgdb_pending_update update; /* likewise */
 	struct msgdb_cached_row *row_cache; /* owned; recently inserted rows */
-	bool has_tombstones;         /* if not, incoming messages need no lookup in that table */
-	bool has_spent_copies;       /* a mailbox copy was delivered or given up, and is not deleted yet */
-	bool has_deleted_secret;     /* since the last erasure */
-	bool must_erase;             /* deleted copies or secrets may remain in the files */
+	bool has_tombstones;                /* if not, incoming messages need no lookup in that table */
+	bool has_spent_copies;              /* a mailbox copy was delivered or given up, and is not deleted yet */
+	bool has_deleted_secret;            /* since the last erasure */
+	bool must_erase;                    /* deleted copies or secrets may remain in the files */
 	mono_t erased_at;
 };
 
@@ -174,7 +189,8 @@ int msgdb_execute(sqlite3_stmt *st);
 /* Returns the backlog of a peer. The pointer is valid until the connection is closed. */
 struct msgdb_backlog *msgdb_get_backlog(struct msgdb_conn *db, const struct peer_id *peer);
 /* Adds (`sign` 1) or subtracts (-1) one message in `state`. `is_for_others` is true for a mailbox copy. */
-void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool is_out, bool is_for_others, int state, int64_t size, int sign);
+void msgdb_update_backlog(struct msgdb_conn *db, struct msgdb_backlog *t, bool is_out, bool is_for_others, int state,
+	int64_t size, int sign);
 
 /* msgdb_rows.c. Inserts and updates are buffered. Call msgdb_flush_rows() before any other read or write. */
 int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j);

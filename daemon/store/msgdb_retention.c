@@ -2,8 +2,8 @@
 /* msgdb_retention.c: expires undelivered messages and deletes old history, on the database thread. */
 #include "daemon/store/msgdb_private.h"
 
-#define RETENTION_ROWS      500  /* examined for deletion in one transaction */
-#define RETENTION_ROWS_MAX  5000 /* the same, if the database exceeds its size limit */
+#define RETENTION_ROWS     500  /* examined for deletion in one transaction */
+#define RETENTION_ROWS_MAX 5000 /* the same, if the database exceeds its size limit */
 
 /* Returns true if the used pages of the database exceed `bytes`. */
 static bool exceeds_size(struct msgdb_conn *db, size_t bytes)
@@ -12,8 +12,8 @@ static bool exceeds_size(struct msgdb_conn *db, size_t bytes)
 	bool ret = false;
 
 	if (sqlite3_prepare_v2(db->handle,
-		    "SELECT (page_count-freelist_count)*page_size FROM pragma_page_count,pragma_freelist_count,pragma_page_size", -1, &row,
-		    NULL) == SQLITE_OK)
+		    "SELECT (page_count-freelist_count)*page_size FROM pragma_page_count,pragma_freelist_count,pragma_page_size",
+		    -1, &row, NULL) == SQLITE_OK)
 		ret = sqlite3_step(row) == SQLITE_ROW && sqlite3_column_int64(row, 0) > (int64_t)bytes;
 	sqlite3_finalize(row);
 	return ret;
@@ -45,7 +45,8 @@ static int update_tombstones(struct msgdb_conn *db, struct msgdb_job *j, bool la
 	(void)sqlite3_bind_int(st, 2, RETENTION_ROWS_MAX);
 	rc = msgdb_execute(st);
 	j->result.more |= sqlite3_changes(db->handle) > 0;
-	return rc == SQLITE_OK ? msgdb_has_row(msgdb_get_statement(db, MSGDB_SQL_ANY_TOMBSTONE), &db->has_tombstones) : rc;
+	return rc == SQLITE_OK ? msgdb_has_row(msgdb_get_statement(db, MSGDB_SQL_ANY_TOMBSTONE), &db->has_tombstones)
+			       : rc;
 }
 
 /* Deletes one batch of the oldest history, and one of the surplus dead letters. */
@@ -79,8 +80,11 @@ int msgdb_apply_retention(struct msgdb_conn *db, struct msgdb_job *j)
 	(void)sqlite3_bind_int(st, 2, MSGDB_ROWS_MAX + 1);
 	rc = msgdb_collect_rows(j, st, MSGDB_ROWS_MAX);
 	for (size_t i = 0; i < j->result.count && rc == SQLITE_OK; i++) {
-		struct msgdb_job gone = {.mark = {.is_out = true, .state = MSGDB_DEAD, .tries = j->rows[i].tries,
-						   .why = MESSAGE_EXPIRED, .now_ms = j->now_ms}};
+		struct msgdb_job gone = {.mark = {.is_out = true,
+						 .state = MSGDB_DEAD,
+						 .tries = j->rows[i].tries,
+						 .why = MESSAGE_EXPIRED,
+						 .now_ms = j->now_ms}};
 		struct message m;
 
 		j->rows[i].state = MSGDB_DEAD;

@@ -9,7 +9,7 @@
 #include "daemon/store/msgdb_private.h"
 #include "proto/base/err.h"
 
-#define REFUSED_MS 45000 /* longer than the longest backoff of a sender; later messages wait at most this long */
+#define REFUSED_MS    45000 /* longer than the longest backoff of a sender; later messages wait at most this long */
 #define ROW_CACHE_MAX 32768 /* a power of two; an evicted row is read from the database */
 
 /* A row as it will be after msgdb_flush_rows(). */
@@ -68,7 +68,8 @@ static enum msgdb_state first_state(const struct msgdb_job *j)
 
 static void count_new_message(struct msgdb_conn *db, const struct msgdb_job *j, int sign)
 {
-	msgdb_update_backlog(db, msgdb_get_backlog(db, &j->peer), j->mark.is_out, is_for_others(j), (int)first_state(j), (int64_t)j->bytes.len, sign);
+	msgdb_update_backlog(db, msgdb_get_backlog(db, &j->peer), j->mark.is_out, is_for_others(j), (int)first_state(j),
+		(int64_t)j->bytes.len, sign);
 }
 
 static bool is_large(const struct msgdb_job *j)
@@ -101,9 +102,14 @@ static int finish_insert(struct msgdb_conn *db, struct msgdb_job *j, int64_t num
 
 	if (!db->row_cache)
 		db->row_cache = xcalloc(ROW_CACHE_MAX, sizeof(*db->row_cache));
-	*get_cache_slot(db, &j->mark.id) = (struct msgdb_cached_row){.id = j->mark.id, .number = number, .of = msgdb_get_backlog(db, &j->peer),
-		.size = (uint32_t)j->bytes.len, .state = (uint8_t)first_state(j), .is_out = j->mark.is_out,
-		.is_for_others = is_for_others(j), .wants_receipt = j->wants_receipt};
+	*get_cache_slot(db, &j->mark.id) = (struct msgdb_cached_row){.id = j->mark.id,
+		.number = number,
+		.of = msgdb_get_backlog(db, &j->peer),
+		.size = (uint32_t)j->bytes.len,
+		.state = (uint8_t)first_state(j),
+		.is_out = j->mark.is_out,
+		.is_for_others = is_for_others(j),
+		.wants_receipt = j->wants_receipt};
 	j->result.is_new = true;
 	if (!is_large(j))
 		return SQLITE_OK;
@@ -209,7 +215,7 @@ int msgdb_put_row(struct msgdb_conn *db, struct msgdb_job *j)
 	int rc = !j->mark.is_out && db->has_tombstones ? has_tombstone(db, &j->mark.id, &is_replay) : SQLITE_OK;
 
 	if (rc != SQLITE_OK || is_replay)
-		return rc; /* acknowledged like any other duplicate */
+		return rc;                            /* acknowledged like any other duplicate */
 	if (j->has_previous && !would_overtake(t, j)) /* otherwise its predecessor is about to come again */
 		rc = has_incoming(db, j, &j->previous, &has_previous);
 	if (rc != SQLITE_OK || !has_previous) {
@@ -261,8 +267,8 @@ static int queue_update(struct msgdb_conn *db, int64_t number, const struct msgd
 	const struct msgdb_mark *as = &db->update.as;
 	int rc = SQLITE_OK;
 
-	if (db->update.first && number == db->update.last + 1 && m->state == as->state && m->tries == as->tries && m->why == as->why &&
-		m->now_ms == as->now_ms && m->was_read == as->was_read) {
+	if (db->update.first && number == db->update.last + 1 && m->state == as->state && m->tries == as->tries &&
+		m->why == as->why && m->now_ms == as->now_ms && m->was_read == as->was_read) {
 		db->update.last = number;
 		return SQLITE_OK;
 	}
@@ -285,10 +291,13 @@ static int read_row(struct msgdb_conn *db, struct msgdb_job *j, struct msgdb_cac
 	rc = sqlite3_step(st);
 	if (rc == SQLITE_ROW) {
 		peer = msgdb_read_peer(st, MSGDB_ROW_COLUMNS);
-		*ret = (struct msgdb_cached_row){.number = sqlite3_column_int64(st, 0), .of = msgdb_get_backlog(db, &peer),
+		*ret = (struct msgdb_cached_row){.number = sqlite3_column_int64(st, 0),
+			.of = msgdb_get_backlog(db, &peer),
 			.size = (uint32_t)sqlite3_column_int64(st, MSGDB_ROW_COLUMNS + 1),
-			.state = (uint8_t)sqlite3_column_int(st, 2), .is_out = j->mark.is_out,
-			.is_for_others = strcmp((const char *)sqlite3_column_text(st, MSGDB_ROW_COLUMNS + 2), SEALED_TOPIC) == 0};
+			.state = (uint8_t)sqlite3_column_int(st, 2),
+			.is_out = j->mark.is_out,
+			.is_for_others = strcmp((const char *)sqlite3_column_text(st, MSGDB_ROW_COLUMNS + 2),
+						 SEALED_TOPIC) == 0};
 		if (j->fn) {
 			j->rows = xcalloc(1, sizeof(*j->rows));
 			msgdb_add_row(j, st);

@@ -9,13 +9,13 @@
 #include "proto/messages/group.h"
 
 /* Control messages between daemons are listed only if the query names their topic. */
-#define NOT_CONTROL                                                                                                 \
-	"topic NOT IN ('" MSGDB_RECEIPT_TOPIC "','" GROUP_TOPIC "','" SEALED_TOPIC "','" SEALED_HOLD_TOPIC "','" SEALED_KEYS_TOPIC \
-	"','" FILE_STORED_TOPIC "')"
+#define NOT_CONTROL                                                                                                    \
+	"topic NOT IN ('" MSGDB_RECEIPT_TOPIC "','" GROUP_TOPIC "','" SEALED_TOPIC "','" SEALED_HOLD_TOPIC             \
+	"','" SEALED_KEYS_TOPIC "','" FILE_STORED_TOPIC "')"
 
 /* Chat messages and file offers, and the conversation to which they belong. The index is created by the first query
  * that needs it, so nodes that exchange only commands do not pay for it. */
-#define IS_CHAT "topic IN ('','" FILE_TOPIC "')"
+#define IS_CHAT      "topic IN ('','" FILE_TOPIC "')"
 #define CONVERSATION "coalesce(grp,peer)"
 static const char conversation_index[] =
 	"CREATE INDEX IF NOT EXISTS messages_said ON messages(" CONVERSATION ",number) WHERE " IS_CHAT;
@@ -38,7 +38,8 @@ static inline block_t load_folded(const uint8_t *at)
 static bool matches_at_any(const uint8_t *at, size_t positions, const char *text, size_t len)
 {
 	for (size_t i = 0; i < positions; i++)
-		if ((at[i] | CASE_BIT) == ((uint8_t)text[0] | CASE_BIT) && strncasecmp((const char *)at + i, text, len) == 0)
+		if ((at[i] | CASE_BIT) == ((uint8_t)text[0] | CASE_BIT) &&
+			strncasecmp((const char *)at + i, text, len) == 0)
 			return true;
 	return false;
 }
@@ -129,16 +130,22 @@ static int prepare_search(struct msgdb_conn *db, const struct msgdb_query *q, st
 	char text[600];
 	int rc = is_one ? sqlite3_exec(db->handle, conversation_index, NULL, NULL, NULL) : SQLITE_OK;
 
-	(void)snprintf(text, sizeof(text), "SELECT number,raw,at FROM messages WHERE number<?1%s%s%s ORDER BY number DESC",
+	(void)snprintf(text, sizeof(text),
+		"SELECT number,raw,at FROM messages WHERE number<?1%s%s%s ORDER BY number DESC",
 		q->what == MSGDB_FIND_DEAD ? " AND state=4" : "",
-		is_one ? " AND " CONVERSATION "=?2 AND " IS_CHAT : has_peer ? " AND peer=?2" : "", q->topic ? " AND topic=?3" : "");
+		is_one     ? " AND " CONVERSATION "=?2 AND " IS_CHAT
+		: has_peer ? " AND peer=?2"
+			   : "",
+		q->topic ? " AND topic=?3" : "");
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(db->handle, text, -1, &s->rows, NULL);
 	if (rc == SQLITE_OK)
-		rc = sqlite3_prepare_v2(db->handle, "SELECT number,raw FROM bodies WHERE number<=?1 ORDER BY number DESC", -1,
-			&s->bodies, NULL);
+		rc = sqlite3_prepare_v2(db->handle,
+			"SELECT number,raw FROM bodies WHERE number<=?1 ORDER BY number DESC", -1, &s->bodies, NULL);
 	(void)snprintf(text, sizeof(text), "SELECT " MSGDB_ROW " FROM messages WHERE number=?1 AND %s",
-		q->is_conversation ? IS_CHAT : q->topic ? "1" : NOT_CONTROL);
+		q->is_conversation ? IS_CHAT
+		: q->topic         ? "1"
+				   : NOT_CONTROL);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(db->handle, text, -1, &s->match, NULL);
 	if (rc != SQLITE_OK)
@@ -223,10 +230,14 @@ int msgdb_list_conversations(struct msgdb_conn *db, struct msgdb_job *j)
 {
 	static const char newest[] =
 		"WITH RECURSIVE t(k) AS (SELECT min(" CONVERSATION ") FROM messages WHERE " IS_CHAT " UNION ALL "
-		"SELECT (SELECT min(" CONVERSATION ") FROM messages WHERE " IS_CHAT " AND " CONVERSATION ">t.k) FROM t WHERE t.k IS NOT NULL),"
-		"u(k,n) AS (SELECT " CONVERSATION ",count(*) FROM messages WHERE out=0 AND state=2 AND topic='' GROUP BY 1) "
-		"SELECT " MSGDB_ROW ",n FROM messages LEFT JOIN u ON u.k=" CONVERSATION " WHERE number<?1 AND number IN "
-		"(SELECT (SELECT max(number) FROM messages WHERE " CONVERSATION "=t.k AND " IS_CHAT ") FROM t) ORDER BY number DESC";
+		"SELECT (SELECT min(" CONVERSATION ") FROM messages WHERE " IS_CHAT " AND " CONVERSATION
+		">t.k) FROM t WHERE t.k IS NOT NULL),"
+		"u(k,n) AS (SELECT " CONVERSATION
+		",count(*) FROM messages WHERE out=0 AND state=2 AND topic='' GROUP BY 1) "
+		"SELECT " MSGDB_ROW ",n FROM messages LEFT JOIN u ON u.k=" CONVERSATION
+		" WHERE number<?1 AND number IN "
+		"(SELECT (SELECT max(number) FROM messages WHERE " CONVERSATION "=t.k AND " IS_CHAT
+		") FROM t) ORDER BY number DESC";
 	const struct msgdb_query *q = &j->query;
 	sqlite3_stmt *row;
 	int rc = sqlite3_exec(db->handle, conversation_index, NULL, NULL, NULL);

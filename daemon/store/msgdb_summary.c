@@ -90,8 +90,12 @@ static int read_wants_receipt(struct msgdb_conn *db, int64_t number, bool *ret)
 static int correct_state(struct msgdb_conn *db, const struct msgdb_job *j, const struct message_id *id,
 	enum msgdb_state from, enum msgdb_state state)
 {
-	struct msgdb_job correction = {.mark = {.id = *id, .is_out = true, .state = state, .only_from = from,
-		.was_read = state == MSGDB_READ, .now_ms = j->now_ms}};
+	struct msgdb_job correction = {.mark = {.id = *id,
+					       .is_out = true,
+					       .state = state,
+					       .only_from = from,
+					       .was_read = state == MSGDB_READ,
+					       .now_ms = j->now_ms}};
 	int rc = msgdb_mark_row(db, &correction);
 
 	return rc == SQLITE_OK ? msgdb_flush_rows(db) : rc;

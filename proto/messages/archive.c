@@ -5,8 +5,16 @@
 #include "proto/base/text.h"
 
 /* Offsets in a tar header. */
-enum { AT_MODE = 100, AT_UID = 108, AT_GID = 116, AT_SIZE = 124, AT_MTIME = 136, AT_SUM = 148, AT_TYPE = 156,
-	AT_MAGIC = 257 };
+enum {
+	AT_MODE = 100,
+	AT_UID = 108,
+	AT_GID = 116,
+	AT_SIZE = 124,
+	AT_MTIME = 136,
+	AT_SUM = 148,
+	AT_TYPE = 156,
+	AT_MAGIC = 257
+};
 enum { TYPE_FILE = '0', TYPE_DIRECTORY = '5', TYPE_LONG_NAME = 'L' };
 
 #define NAME_BYTES    100 /* a longer path precedes its header as an entry of TYPE_LONG_NAME */

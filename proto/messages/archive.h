@@ -12,10 +12,10 @@
 
 #include "proto/messages/file.h"
 
-#define ARCHIVE_BLOCK       512
-#define ARCHIVE_END_BYTES   1024
-#define ARCHIVE_HEADER_MAX  2048                  /* with a long path */
-#define ARCHIVE_MTIME_MAX   INT64_C(077777777777) /* in the year 2242 */
+#define ARCHIVE_BLOCK      512
+#define ARCHIVE_END_BYTES  1024
+#define ARCHIVE_HEADER_MAX 2048                  /* with a long path */
+#define ARCHIVE_MTIME_MAX  INT64_C(077777777777) /* in the year 2242 */
 /* A directory beyond one of these limits is refused by the sender and by the recipient. */
 #define ARCHIVE_PATH_MAX    1023
 #define ARCHIVE_DEPTH_MAX   32

@@ -10,8 +10,16 @@
 #include "proto/keys/pb.h"
 
 /* A name beyond ASCII has its own field, because earlier releases reject the whole record for such a FIELD_NAME. */
-enum { FIELD_NAME = 1, FIELD_ADDRESS, FIELD_NOTES, FIELD_FLAGS, FIELD_ADDED, FIELD_SEEN,
-	FIELD_WIDE_NAME, FIELD_LEARNED };
+enum {
+	FIELD_NAME = 1,
+	FIELD_ADDRESS,
+	FIELD_NOTES,
+	FIELD_FLAGS,
+	FIELD_ADDED,
+	FIELD_SEEN,
+	FIELD_WIDE_NAME,
+	FIELD_LEARNED
+};
 enum { LEARNED_ADDRESS = 1 };
 enum { FLAG_BLOCKED = 1, FLAG_REMOVED = 2, FLAG_VERIFIED = 4 };
 
@@ -46,7 +54,9 @@ int contact_address_parse(struct bytes typed, struct maddr *ret, struct peer_id 
 		return P2P_ERR_NOT_FOUND;
 	if (ret->len == 0)
 		return 0;
-	return maddr_kind(ret) == MADDR_OTHER || maddr_kind(ret) == MADDR_DNSADDR || maddr_fault(ret) ? P2P_ERR_UNSUPPORTED : 0;
+	return maddr_kind(ret) == MADDR_OTHER || maddr_kind(ret) == MADDR_DNSADDR || maddr_fault(ret)
+		       ? P2P_ERR_UNSUPPORTED
+		       : 0;
 }
 
 /* Controls, spaces, punctuation and invisible characters would make names that look alike or disturb a terminal. The
@@ -87,7 +97,8 @@ bool contact_name_is_valid(struct bytes name)
 
 bool contact_notes_are_valid(struct bytes notes)
 {
-	return notes.len <= CONTACT_NOTES_MAX && text_is_utf8(notes) && !(notes.len && memchr(notes.at, '\0', notes.len));
+	return notes.len <= CONTACT_NOTES_MAX && text_is_utf8(notes) &&
+	       !(notes.len && memchr(notes.at, '\0', notes.len));
 }
 
 /* ---- the stored record ---- */
@@ -130,9 +141,7 @@ static int parse_field(const struct pb_field *f, struct contact *c)
 	if (f->wire == PB_BYTES)
 		switch (f->number) {
 		case FIELD_NAME: c->name = f->data; return metadata_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
-		case FIELD_WIDE_NAME:
-			c->name = f->data;
-			return contact_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
+		case FIELD_WIDE_NAME: c->name = f->data; return contact_name_is_valid(f->data) ? 0 : P2P_ERR_INVALID;
 		case FIELD_LEARNED:
 			c->learned = f->data;
 			return f->data.len > CONTACT_LEARNED_BYTES_MAX ? P2P_ERR_INVALID : 0;

@@ -9,8 +9,8 @@
 #include "proto/multi/maddr.h"
 #include "proto/p2pos/metadata.h"
 
-#define CONTACT_NOTES_MAX 1000
-#define CONTACT_BYTES_MAX 4096 /* of the stored record */
+#define CONTACT_NOTES_MAX         1000
+#define CONTACT_BYTES_MAX         4096 /* of the stored record */
 #define CONTACT_LEARNED_MAX       8    /* remembered addresses; the oldest is dropped */
 #define CONTACT_LEARNED_BYTES_MAX 1536 /* likewise, of their encoding */
 #define CONTACT_RETRY_MS_MIN      1000
@@ -24,8 +24,8 @@ struct contact {
 	struct bytes learned; /* addresses from authenticated connections, encoded by contact_learn() */
 	struct bytes notes;   /* free text from local users */
 	bool is_blocked;
-	bool is_removed;      /* no longer a contact, but its name stays bound to its key */
-	bool is_verified;     /* a user has compared the fingerprints */
+	bool is_removed;           /* no longer a contact, but its name stays bound to its key */
+	bool is_verified;          /* a user has compared the fingerprints */
 	int64_t added_ms, seen_ms; /* since 1970; 0: never */
 };
 
@@ -59,8 +59,8 @@ int64_t contact_retry_ms(unsigned failures);
 /* ---- fingerprints ---- */
 
 #define CONTACT_FINGERPRINT_BYTES 16
-#define CONTACT_GROUPS_SIZE 40  /* "3f0a 91c4 …": eight groups, and a NUL */
-#define CONTACT_WORDS_SIZE  144 /* sixteen words, and a NUL */
+#define CONTACT_GROUPS_SIZE       40  /* "3f0a 91c4 …": eight groups, and a NUL */
+#define CONTACT_WORDS_SIZE        144 /* sixteen words, and a NUL */
 
 extern const char *const contact_words[256];
 

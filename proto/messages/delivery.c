@@ -15,7 +15,7 @@ static const int64_t ack_timeout_ms[DELIVERY_TRIES] = {2000, 4000, 8000, 16000, 
 
 /* A message in flight. */
 struct entry {
-	struct list node; /* in peer_queue.window, in the order of sending */
+	struct list node;      /* in peer_queue.window, in the order of sending */
 	struct list send_node; /* in delivery.to_send */
 	struct peer_queue *queue;
 	struct message_id id;
@@ -29,19 +29,19 @@ struct entry {
 struct peer_queue {
 	struct peer_id peer;
 	bool is_reachable;
-	bool via_mailbox;   /* it is reachable only through a mailbox node */
-	bool is_new_mailbox; /* nothing was fetched for this mailbox node yet */
-	bool is_full;     /* the recipient itself refused a message for lack of room */
-	bool was_batch_refused; /* for lack of room, since the last fetch */
-	bool has_backlog;       /* the database has messages that are not in the window */
-	bool has_held;    /* the database has messages that a mailbox node holds */
-	bool is_fetching; /* a fetch is outstanding */
+	bool via_mailbox;              /* it is reachable only through a mailbox node */
+	bool is_new_mailbox;           /* nothing was fetched for this mailbox node yet */
+	bool is_full;                  /* the recipient itself refused a message for lack of room */
+	bool was_batch_refused;        /* for lack of room, since the last fetch */
+	bool has_backlog;              /* the database has messages that are not in the window */
+	bool has_held;                 /* the database has messages that a mailbox node holds */
+	bool is_fetching;              /* a fetch is outstanding */
 	enum delivery_selection which; /* the selection of the last fetch */
-	size_t batch;          /* the size of the last fetch; 0: start at DELIVERY_BATCH */
-	mono_t full_until; /* the end of the backoff */
-	int64_t full_ms;   /* the length of the backoff; 0: none */
+	size_t batch;                  /* the size of the last fetch; 0: start at DELIVERY_BATCH */
+	mono_t full_until;             /* the end of the backoff */
+	int64_t full_ms;               /* the length of the backoff; 0: none */
 	size_t count;
-	struct list window; /* struct entry */
+	struct list window;   /* struct entry */
 	struct list to_fetch; /* in delivery.to_fetch */
 	UT_hash_handle hh;
 };
@@ -55,9 +55,9 @@ struct result {
 struct delivery {
 	struct rng *rng;
 	struct peer_queue *queues;
-	struct list to_send; /* struct entry */
-	struct list results;   /* struct result */
-	struct list to_fetch;  /* struct peer_queue that needs its next batch */
+	struct list to_send;  /* struct entry */
+	struct list results;  /* struct result */
+	struct list to_fetch; /* struct peer_queue that needs its next batch */
 	size_t messages, bytes, fetching;
 	mono_t due; /* no entry or queue is due before this */
 };
@@ -140,7 +140,8 @@ static void free_queue_if_unused(struct delivery *p, struct peer_queue *queue)
 /* Schedules the next fetch once the window is empty and the backoff has ended. */
 static void schedule_fetch(struct delivery *p, struct peer_queue *queue, mono_t now)
 {
-	if (!queue->is_reachable || !queue->has_backlog || queue->is_fetching || queue->count > 0 || list_is_linked(&queue->to_fetch))
+	if (!queue->is_reachable || !queue->has_backlog || queue->is_fetching || queue->count > 0 ||
+		list_is_linked(&queue->to_fetch))
 		return;
 	if (mono_reached(queue->full_until, now))
 		list_append(&p->to_fetch, &queue->to_fetch);
@@ -170,7 +171,8 @@ static void add_to_window(struct delivery *p, struct peer_queue *queue, const st
 void delivery_on_stored(struct delivery *p, const struct peer_id *to, const struct delivery_message *l, mono_t now)
 {
 	struct peer_queue *queue = get_queue(p, to);
-	bool has_window = queue->via_mailbox ? !queue->is_new_mailbox && queue->count == 0 : queue->count < DELIVERY_WINDOW_MAX;
+	bool has_window =
+		queue->via_mailbox ? !queue->is_new_mailbox && queue->count == 0 : queue->count < DELIVERY_WINDOW_MAX;
 
 	if (queue->is_reachable && !queue->has_backlog && has_window && p->bytes + l->raw.len <= DELIVERY_BYTES_MAX) {
 		add_to_window(p, queue, l);
@@ -232,7 +234,8 @@ void delivery_on_held_backlog(struct delivery *p, const struct peer_id *to, mono
 	schedule_fetch(p, queue, now);
 }
 
-void delivery_on_fetched(struct delivery *p, const struct peer_id *to, const struct delivery_message *l, size_t count, bool more, mono_t now)
+void delivery_on_fetched(struct delivery *p, const struct peer_id *to, const struct delivery_message *l, size_t count,
+	bool more, mono_t now)
 {
 	struct peer_queue *queue = get_queue(p, to);
 
@@ -260,7 +263,8 @@ static void queue_result(struct delivery *p, const struct entry *l, enum deliver
 {
 	struct result *e = xcalloc(1, sizeof(*e));
 
-	e->d = (struct delivery_decision){.what = what, .peer = l->queue->peer, .id = l->id, .tries = l->tries, .why = why};
+	e->d = (struct delivery_decision){
+		.what = what, .peer = l->queue->peer, .id = l->id, .tries = l->tries, .why = why};
 	list_append(&p->results, &e->node);
 }
 
@@ -424,7 +428,10 @@ bool delivery_next(struct delivery *p, mono_t now, struct delivery_decision *ret
 	if ((first = list_first(&p->to_send))) {
 		struct entry *l = list_entry(first, struct entry, send_node);
 
-		*ret = (struct delivery_decision){.what = DELIVERY_SEND, .peer = l->queue->peer, .id = l->id, .tries = l->tries,
+		*ret = (struct delivery_decision){.what = DELIVERY_SEND,
+			.peer = l->queue->peer,
+			.id = l->id,
+			.tries = l->tries,
 			.raw = bytes_of(l->raw, l->len)};
 		mark_sent(p, l, now);
 		return true;
@@ -435,10 +442,17 @@ bool delivery_next(struct delivery *p, mono_t now, struct delivery_decision *ret
 	list_remove(first);
 	queue = list_entry(first, struct peer_queue, to_fetch);
 	queue->is_fetching = true;
-	queue->which = queue->via_mailbox ? DELIVERY_SELECT_OWN : queue->has_held ? DELIVERY_SELECT_HELD : DELIVERY_SELECT_PENDING;
-	queue->batch = !queue->batch ? DELIVERY_BATCH : 2 * queue->batch < DELIVERY_BATCH_MAX ? 2 * queue->batch : DELIVERY_BATCH_MAX;
-	*ret = (struct delivery_decision){.what = DELIVERY_FETCH, .which = queue->which, .peer = queue->peer,
-		.limit = queue->via_mailbox ? 1 : queue->batch, .must_unhold = queue->is_new_mailbox};
+	queue->which = queue->via_mailbox ? DELIVERY_SELECT_OWN
+		       : queue->has_held  ? DELIVERY_SELECT_HELD
+					  : DELIVERY_SELECT_PENDING;
+	queue->batch = !queue->batch                           ? DELIVERY_BATCH
+		       : 2 * queue->batch < DELIVERY_BATCH_MAX ? 2 * queue->batch
+							       : DELIVERY_BATCH_MAX;
+	*ret = (struct delivery_decision){.what = DELIVERY_FETCH,
+		.which = queue->which,
+		.peer = queue->peer,
+		.limit = queue->via_mailbox ? 1 : queue->batch,
+		.must_unhold = queue->is_new_mailbox};
 	queue->is_new_mailbox = false;
 	p->fetching++;
 	return true;

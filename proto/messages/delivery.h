@@ -56,7 +56,8 @@ void delivery_on_held(struct delivery *p, const struct peer_id *to, const struct
 /* Reports that the database has held messages for `to` from before this process started. */
 void delivery_on_held_backlog(struct delivery *p, const struct peer_id *to, mono_t now);
 /* Completes a DELIVERY_FETCH. `more` is true if further messages follow these in the database. */
-void delivery_on_fetched(struct delivery *p, const struct peer_id *to, const struct delivery_message *l, size_t count, bool more, mono_t now);
+void delivery_on_fetched(struct delivery *p, const struct peer_id *to, const struct delivery_message *l, size_t count,
+	bool more, mono_t now);
 /* Reports that a DELIVERY_FETCH failed. It is retried with the same backoff as a full recipient. */
 void delivery_on_fetch_failed(struct delivery *p, const struct peer_id *to, mono_t now);
 void delivery_on_ack(struct delivery *p, const struct peer_id *from, const struct message_ack *v, mono_t now);
@@ -78,15 +79,15 @@ enum delivery_action {
 
 enum delivery_selection {
 	DELIVERY_SELECT_PENDING,
-	DELIVERY_SELECT_OWN,  /* pending, without the copies that this node stores for others */
+	DELIVERY_SELECT_OWN, /* pending, without the copies that this node stores for others */
 	DELIVERY_SELECT_HELD,
 };
 
 struct delivery_decision {
 	enum delivery_action what;
 	enum delivery_selection which; /* for DELIVERY_FETCH */
-	size_t limit;          /* for DELIVERY_FETCH; at most DELIVERY_BATCH_MAX */
-	bool must_unhold;      /* for DELIVERY_FETCH: the mailbox node is new, so held messages become pending first */
+	size_t limit;                  /* for DELIVERY_FETCH; at most DELIVERY_BATCH_MAX */
+	bool must_unhold; /* for DELIVERY_FETCH: the mailbox node is new, so held messages become pending first */
 	struct peer_id peer;
 	struct message_id id;
 	unsigned tries;

@@ -10,7 +10,14 @@
 #include "proto/messages/scan.h"
 #include "proto/multi/varint.h"
 
-enum { REQUEST_ROOT = 1, REQUEST_NUMBER, REQUEST_ALLOWS_REFERRAL, REQUEST_NEW_PIECE, REQUEST_PIECE_COUNT, REQUEST_CODE };
+enum {
+	REQUEST_ROOT = 1,
+	REQUEST_NUMBER,
+	REQUEST_ALLOWS_REFERRAL,
+	REQUEST_NEW_PIECE,
+	REQUEST_PIECE_COUNT,
+	REQUEST_CODE
+};
 enum { RESPONSE_NUMBER = 1, RESPONSE_DATA, RESPONSE_IS_GONE, RESPONSE_REFERRAL, RESPONSE_IS_THROTTLED };
 
 uint32_t file_pieces(uint64_t size)
@@ -229,7 +236,8 @@ int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct by
 
 void file_request_encode(struct buf *out, const struct file_request *w)
 {
-	(void)pb_put_bytes(out, w->has_code ? REQUEST_CODE : REQUEST_ROOT, bytes_of(w->root.at, sizeof(w->root.at))); /* no maximum, cannot fail */
+	(void)pb_put_bytes(out, w->has_code ? REQUEST_CODE : REQUEST_ROOT,
+		bytes_of(w->root.at, sizeof(w->root.at))); /* no maximum, cannot fail */
 	(void)pb_put_uint(out, REQUEST_NUMBER, w->number);
 	if (w->allows_referral)
 		(void)pb_put_uint(out, REQUEST_ALLOWS_REFERRAL, 1);
@@ -278,7 +286,8 @@ int file_request_parse(struct bytes raw, struct file_request *ret)
 
 	*ret = (struct file_request){0};
 	while (pb_next(&pb, &f))
-		if ((pb_is(&f, REQUEST_ROOT, PB_BYTES) || pb_is(&f, REQUEST_CODE, PB_BYTES)) && f.data.len == sizeof(ret->root.at)) {
+		if ((pb_is(&f, REQUEST_ROOT, PB_BYTES) || pb_is(&f, REQUEST_CODE, PB_BYTES)) &&
+			f.data.len == sizeof(ret->root.at)) {
 			memcpy(ret->root.at, f.data.at, f.data.len);
 			has_root = true;
 			ret->has_code = f.number == REQUEST_CODE;
@@ -291,7 +300,8 @@ int file_request_parse(struct bytes raw, struct file_request *ret)
 		} else if (pb_is(&f, REQUEST_PIECE_COUNT, PB_VARINT)) {
 			ret->pieces_stored = read_piece_number(&f);
 		}
-	if (pb.err || !has_root || ret->number == UINT32_MAX || ret->new_piece == UINT32_MAX || ret->pieces_stored == UINT32_MAX)
+	if (pb.err || !has_root || ret->number == UINT32_MAX || ret->new_piece == UINT32_MAX ||
+		ret->pieces_stored == UINT32_MAX)
 		return P2P_ERR_INVALID;
 	return 0;
 }

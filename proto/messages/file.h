@@ -11,16 +11,16 @@
 #include "proto/messages/message.h"
 #include "proto/multi/peer_id.h"
 
-#define FILE_TOPIC       "p2pos.file" /* of offers, and of the replies that refuse or cancel them */
-#define FILE_PIECE_BYTES (256 * 1024)
-#define FILE_PIECES_MAX  32768 /* so that the hash list fits into one response */
-#define FILE_BYTES_MAX   ((uint64_t)FILE_PIECES_MAX * FILE_PIECE_BYTES) /* 8 GiB */
-#define FILE_NAME_MAX    200
-#define FILE_OFFER_MAX   320
-#define FILE_COPIES_MAX  1000           /* NAME, NAME.2, ... in one inbox; the next file of that name is refused */
-#define FILE_STORED_MAX  (FILE_NAME_MAX + 5) /* a name with such a suffix */
-#define FILE_STORED_TOPIC   "p2pos.stored" /* of the message that tells the sender the stored name */
-#define FILE_ARCHIVE_SUFFIX ".tar"         /* a directory is offered under its name with this suffix (archive.h) */
+#define FILE_TOPIC          "p2pos.file" /* of offers, and of the replies that refuse or cancel them */
+#define FILE_PIECE_BYTES    (256 * 1024)
+#define FILE_PIECES_MAX     32768 /* so that the hash list fits into one response */
+#define FILE_BYTES_MAX      ((uint64_t)FILE_PIECES_MAX * FILE_PIECE_BYTES) /* 8 GiB */
+#define FILE_NAME_MAX       200
+#define FILE_OFFER_MAX      320
+#define FILE_COPIES_MAX     1000 /* NAME, NAME.2, ... in one inbox; the next file of that name is refused */
+#define FILE_STORED_MAX     (FILE_NAME_MAX + 5) /* a name with such a suffix */
+#define FILE_STORED_TOPIC   "p2pos.stored"      /* of the message that tells the sender the stored name */
+#define FILE_ARCHIVE_SUFFIX ".tar"              /* a directory is offered under its name with this suffix (archive.h) */
 
 struct file_hash {
 	uint8_t at[32]; /* BLAKE2b */
@@ -101,21 +101,21 @@ int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct by
 #define FILE_LIST 0 /* the number that requests the hash list; pieces count from 1 */
 
 struct file_request {
-	bool has_code;         /* `root` is the proof of a code (file_code.h), and the client wants an offer */
+	bool has_code; /* `root` is the proof of a code (file_code.h), and the client wants an offer */
 	struct file_hash root;
 	uint32_t number;
-	bool allows_referral; /* the response may name another member that has the piece */
+	bool allows_referral;   /* the response may name another member that has the piece */
 	uint32_t new_piece;     /* a piece received since the last request, for referrals to the client; 0: none */
-	uint32_t pieces_stored;   /* the number of pieces that the client has */
+	uint32_t pieces_stored; /* the number of pieces that the client has */
 };
 #define FILE_REQUEST_MAX 64
 
 struct file_response {
 	uint32_t number;
-	bool is_gone;      /* the server does not have the file */
-	struct bytes data; /* borrowed */
+	bool is_gone;            /* the server does not have the file */
+	struct bytes data;       /* borrowed */
 	struct peer_id referral; /* instead of data: a member that has the piece */
-	bool is_throttled;      /* the client has tried too many wrong codes */
+	bool is_throttled;       /* the client has tried too many wrong codes */
 };
 #define FILE_RESPONSE_MAX (FILE_PIECES_MAX * 32 + 64)
 

@@ -5,12 +5,12 @@
 
 #include "proto/base/err.h"
 
-#define LETTERS     25
-#define GROUP       5
-#define BITS        5                    /* per character */
-#define DATA_BYTES 14                   /* secret and node */
-#define BYTES       16                   /* with the checksum, of whose 16 bits 13 are written */
-#define LAST_MASK   ((uint8_t)(0xff << 3))
+#define LETTERS    25
+#define GROUP      5
+#define BITS       5  /* per character */
+#define DATA_BYTES 14 /* secret and node */
+#define BYTES      16 /* with the checksum, of whose 16 bits 13 are written */
+#define LAST_MASK  ((uint8_t)(0xff << 3))
 
 static const char alphabet[] = "0123456789abcdefghjkmnpqrstvwxyz";
 
@@ -103,7 +103,8 @@ bool file_code_matches_node(const struct file_code *c, const struct peer_id *hol
 	return c->node == hash_node(holder);
 }
 
-void file_code_proof(const struct file_code *c, const struct peer_id *asker, const struct peer_id *holder, struct file_hash *ret)
+void file_code_proof(
+	const struct file_code *c, const struct peer_id *asker, const struct peer_id *holder, struct file_hash *ret)
 {
 	static const char domain[] = "p2pos/file-code";
 	crypto_generichash_state h;

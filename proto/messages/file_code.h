@@ -27,6 +27,7 @@ int file_code_parse(struct bytes text, struct file_code *ret);
 bool file_code_matches_node(const struct file_code *c, const struct peer_id *holder);
 /* Computes the proof that `asker` sends to `holder` instead of the secret. It is useless for any other pair of
  * nodes. */
-void file_code_proof(const struct file_code *c, const struct peer_id *asker, const struct peer_id *holder, struct file_hash *ret);
+void file_code_proof(
+	const struct file_code *c, const struct peer_id *asker, const struct peer_id *holder, struct file_hash *ret);
 
 #endif

@@ -5,7 +5,7 @@
 #include "proto/multi/varint.h"
 
 #define PREFIX_BYTES_MAX 4
-#define IDLE_BYTES_MAX       4096 /* the buffer of an idle stream is trimmed to this size */
+#define IDLE_BYTES_MAX   4096 /* the buffer of an idle stream is trimmed to this size */
 
 void frames_init(struct frames *f, size_t max)
 {

@@ -6,9 +6,9 @@
 #include "proto/base/buf.h"
 
 struct frames {
-	size_t max;    /* the maximum length of a frame */
-	struct buf in; /* the frame that is being assembled */
-	bool is_returned; /* `in` is complete and was returned to the caller */
+	size_t max;        /* the maximum length of a frame */
+	struct buf in;     /* the frame that is being assembled */
+	bool is_returned;  /* `in` is complete and was returned to the caller */
 	struct bytes left; /* the unprocessed rest of the last input; borrowed */
 };
 

@@ -92,7 +92,10 @@ static int parse_field(const struct pb_field *f, struct group_list *g, struct by
 		memcpy(g->id.at, f->data.at, f->data.len);
 		return 0;
 	case FIELD_CREATOR: return peer_id_from_bytes(f->data, &g->creator);
-	case FIELD_NAME: return message_topic_is_valid(f->data) && text_copy(g->name, sizeof(g->name), f->data) ? 0 : P2P_ERR_INVALID;
+	case FIELD_NAME:
+		return message_topic_is_valid(f->data) && text_copy(g->name, sizeof(g->name), f->data)
+			       ? 0
+			       : P2P_ERR_INVALID;
 	case FIELD_MEMBER: return parse_member(g, f->data);
 	case FIELD_SIGNATURE: *sig = f->data; return 0;
 	default: return 0; /* fields of later versions are ignored */

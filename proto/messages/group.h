@@ -16,11 +16,11 @@
 struct group_list {
 	struct message_id id; /* generated like a message ID */
 	struct peer_id creator;
-	char name[GROUP_NAME_MAX + 1]; /* with the same syntax as a topic */
-	uint64_t number;               /* increases with each list */
-	size_t count;                  /* 0: the group is dissolved */
+	char name[GROUP_NAME_MAX + 1];             /* with the same syntax as a topic */
+	uint64_t number;                           /* increases with each list */
+	size_t count;                              /* 0: the group is dissolved */
 	struct peer_id members[GROUP_MEMBERS_MAX]; /* without duplicates; includes the creator */
-	uint64_t left;                 /* bit i is set if members[i] has left since the list was signed */
+	uint64_t left;                             /* bit i is set if members[i] has left since the list was signed */
 };
 
 /* Returns true if `peer` is in the list and has not left. */

@@ -54,7 +54,8 @@ static struct score compute_score(const struct peer_id *to, const struct peer_id
 	return ret;
 }
 
-size_t mailbox_rank_nodes(const struct peer_id *to, const struct peer_id *members, size_t count, struct peer_id ret[MAILBOX_NODES_MAX])
+size_t mailbox_rank_nodes(
+	const struct peer_id *to, const struct peer_id *members, size_t count, struct peer_id ret[MAILBOX_NODES_MAX])
 {
 	struct score best[MAILBOX_NODES_MAX];
 	size_t found = 0;
@@ -168,7 +169,8 @@ void mailbox_routes_on_recipient_up(struct mailbox_routes *d, const struct peer_
 	delete_route(d, x);
 }
 
-void mailbox_routes_set_candidates(struct mailbox_routes *d, const struct peer_id *to, const struct peer_id *mailboxes, size_t count, mono_t now)
+void mailbox_routes_set_candidates(
+	struct mailbox_routes *d, const struct peer_id *to, const struct peer_id *mailboxes, size_t count, mono_t now)
 {
 	struct route *x = find_route(d, to);
 
@@ -250,7 +252,8 @@ const struct peer_id *mailbox_routes_get_node(const struct mailbox_routes *d, co
 	return x && x->state == OPEN ? &x->mailbox : NULL;
 }
 
-const struct peer_id *mailbox_routes_get_recipient(const struct mailbox_routes *d, const struct peer_id *mailbox, size_t i)
+const struct peer_id *mailbox_routes_get_recipient(
+	const struct mailbox_routes *d, const struct peer_id *mailbox, size_t i)
 {
 	for (const struct route *x = d->all; x; x = x->hh.next)
 		if (x->state == OPEN && peer_id_eq(&x->mailbox, mailbox) && i-- == 0)

@@ -16,15 +16,16 @@
 #include "proto/base/clock.h"
 #include "proto/multi/peer_id.h"
 
-#define MAILBOX_NODES_MAX 3       /* per recipient; these nodes have its prekeys */
-#define MAILBOX_ROUTE_DELAY_MS    2000    /* the recipient may only be restarting */
-#define MAILBOX_ROUTE_KEYS_MS     2000
-#define MAILBOX_ROUTE_RETRY_MS    600000
-#define MAILBOX_ROUTES_MAX        1024    /* messages for further offline recipients stay with the sender */
+#define MAILBOX_NODES_MAX      3    /* per recipient; these nodes have its prekeys */
+#define MAILBOX_ROUTE_DELAY_MS 2000 /* the recipient may only be restarting */
+#define MAILBOX_ROUTE_KEYS_MS  2000
+#define MAILBOX_ROUTE_RETRY_MS 600000
+#define MAILBOX_ROUTES_MAX     1024 /* messages for further offline recipients stay with the sender */
 
 /* Ranks the mailbox nodes of `to` among `members` by rendezvous hashing, best first, and returns their number. All
  * nodes with the same membership get the same result. */
-size_t mailbox_rank_nodes(const struct peer_id *to, const struct peer_id *members, size_t count, struct peer_id ret[MAILBOX_NODES_MAX]);
+size_t mailbox_rank_nodes(
+	const struct peer_id *to, const struct peer_id *members, size_t count, struct peer_id ret[MAILBOX_NODES_MAX]);
 
 struct mailbox_routes;
 
@@ -36,7 +37,8 @@ void mailbox_routes_request(struct mailbox_routes *d, const struct peer_id *to, 
 /* Reports that `to` is reachable, which ends its route. */
 void mailbox_routes_on_recipient_up(struct mailbox_routes *d, const struct peer_id *to);
 /* Completes MAILBOX_ROUTE_CHOOSE with the reachable mailbox nodes of `to`. */
-void mailbox_routes_set_candidates(struct mailbox_routes *d, const struct peer_id *to, const struct peer_id *mailboxes, size_t count, mono_t now);
+void mailbox_routes_set_candidates(
+	struct mailbox_routes *d, const struct peer_id *to, const struct peer_id *mailboxes, size_t count, mono_t now);
 /* Reports that prekeys of `to` are available. */
 void mailbox_routes_on_keys(struct mailbox_routes *d, const struct peer_id *to);
 /* Reports that the current mailbox node refused a message for `to`. */
@@ -48,16 +50,17 @@ void mailbox_routes_on_node_down(struct mailbox_routes *d, const struct peer_id 
 /* Returns the mailbox node of the open route to `to`, or NULL. */
 const struct peer_id *mailbox_routes_get_node(const struct mailbox_routes *d, const struct peer_id *to);
 /* Returns the `i`th recipient whose open route uses `mailbox`, or NULL past the end. */
-const struct peer_id *mailbox_routes_get_recipient(const struct mailbox_routes *d, const struct peer_id *mailbox, size_t i);
+const struct peer_id *mailbox_routes_get_recipient(
+	const struct mailbox_routes *d, const struct peer_id *mailbox, size_t i);
 
 mono_t mailbox_routes_deadline(const struct mailbox_routes *d);
 void mailbox_routes_tick(struct mailbox_routes *d, mono_t now);
 
 enum mailbox_route_action {
-	MAILBOX_ROUTE_CHOOSE, /* find candidates for `to`, then call mailbox_routes_set_candidates() */
-	MAILBOX_ROUTE_REQUEST_KEYS,   /* request prekeys of `to` from `mailbox` */
-	MAILBOX_ROUTE_OPEN,   /* send the messages for `to` to `mailbox` */
-	MAILBOX_ROUTE_CLOSE,  /* stop sending them there */
+	MAILBOX_ROUTE_CHOOSE,       /* find candidates for `to`, then call mailbox_routes_set_candidates() */
+	MAILBOX_ROUTE_REQUEST_KEYS, /* request prekeys of `to` from `mailbox` */
+	MAILBOX_ROUTE_OPEN,         /* send the messages for `to` to `mailbox` */
+	MAILBOX_ROUTE_CLOSE,        /* stop sending them there */
 };
 struct mailbox_route_decision {
 	enum mailbox_route_action what;

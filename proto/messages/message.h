@@ -36,7 +36,7 @@ struct message {
 	struct bytes type;  /* a media type; empty: MESSAGE_TYPE_DEFAULT */
 	struct bytes body;
 	int64_t created_ms, expires_ms; /* since 1970 */
-	bool has_group; /* it was sent to all members of a group (group.h) */
+	bool has_group;                 /* it was sent to all members of a group (group.h) */
 	struct message_id group;
 	bool is_reply;
 	struct message_id in_reply_to;
@@ -81,7 +81,7 @@ int message_parse(struct bytes raw, struct message *ret);
 	X(DENIED, 4, "denied", "the recipient does not accept it from this node")                                      \
 	/* The following reasons are local and never sent. */                                                          \
 	X(NO_ANSWER, 5, "no_answer", "the recipient was connected but did not respond")                                \
-	X(NOT_KEPT, 6, "not_kept", "it could not be stored: the queue or the disk is full")             \
+	X(NOT_KEPT, 6, "not_kept", "it could not be stored: the queue or the disk is full")                            \
 	X(CANCELLED, 7, "cancelled", "the sender cancelled it")                                                        \
 	X(HANDLER_FAILED, 20, "handler_failed", "its handler failed in every attempt")
 
@@ -99,7 +99,7 @@ struct message_ack {
 	enum message_refusal refusal; /* MESSAGE_NONE: stored on disk; an unknown number becomes MESSAGE_INVALID */
 };
 
-#define MESSAGE_ACKS_MAX     1000 /* in one frame */
+#define MESSAGE_ACKS_MAX       1000 /* in one frame */
 #define MESSAGE_ACKS_BYTES_MAX (MESSAGE_ACKS_MAX * 24)
 
 /* Appends the encoded acknowledgements. Returns 0 or P2P_ERR_TOO_LARGE. */

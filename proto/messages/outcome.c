@@ -52,13 +52,14 @@ int outcome_parse(struct bytes body, struct outcome *ret)
 	return 0;
 }
 
-bool outcome_make_message(const struct message *command, const struct outcome *o, struct buf *body,
-	struct message *ret)
+bool outcome_make_message(const struct message *command, const struct outcome *o, struct buf *body, struct message *ret)
 {
 	const bool is_dead_letter = o->state == OUTCOME_FAILED && o->attempt > 0;
 
 	if (o->state == OUTCOME_OK && o->output.len) {
-		*ret = (struct message){.to = command->from, .body = o->output, .is_reply = true,
+		*ret = (struct message){.to = command->from,
+			.body = o->output,
+			.is_reply = true,
 			.in_reply_to = command->id,
 			.type = command->wants_receipt ? BYTES_LIT(OUTCOME_REPLY_TYPE) : BYTES_NONE};
 		return true;
@@ -84,8 +85,8 @@ bool command_file_init(struct command_file *f, const struct message *command)
 {
 	struct bytes name = text_trim(command->body), type = command->type;
 
-	*f = (struct command_file){.sender = command->from,
-		.by_hash = bytes_eq(command->type, BYTES_LIT(OUTCOME_FILE_TYPE))};
+	*f = (struct command_file){
+		.sender = command->from, .by_hash = bytes_eq(command->type, BYTES_LIT(OUTCOME_FILE_TYPE))};
 	f->is_pinned = scan_text(&type, OUTCOME_PIN_TYPE) && file_hash_parse(type, &f->pin) == 0;
 	if (f->by_hash)
 		return file_offer_parse(command->body, &f->offer) == 0;
@@ -140,8 +141,10 @@ enum command_file_result command_file_result(const struct command_file *f)
 
 const char *command_file_state(const struct command_file *f)
 {
-	static const char *const names[] = {[COMMAND_FILE_UNKNOWN] = "unknown", [COMMAND_FILE_AMBIGUOUS] = "ambiguous",
-		[COMMAND_FILE_PENDING] = "pending", [COMMAND_FILE_DONE] = "done"};
+	static const char *const names[] = {[COMMAND_FILE_UNKNOWN] = "unknown",
+		[COMMAND_FILE_AMBIGUOUS] = "ambiguous",
+		[COMMAND_FILE_PENDING] = "pending",
+		[COMMAND_FILE_DONE] = "done"};
 
 	return names[command_file_result(f)];
 }

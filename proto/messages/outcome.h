@@ -25,8 +25,8 @@ enum outcome_state { OUTCOME_OK, OUTCOME_RETRYING, OUTCOME_FAILED };
 struct outcome {
 	struct message_id id; /* of the command */
 	enum outcome_state state;
-	unsigned exit_code; /* 0 to 255; 0 exactly if the state is OUTCOME_OK */
-	unsigned attempt;   /* from 1; 0 if the command was rejected before its first attempt */
+	unsigned exit_code;  /* 0 to 255; 0 exactly if the state is OUTCOME_OK */
+	unsigned attempt;    /* from 1; 0 if the command was rejected before its first attempt */
 	struct bytes output; /* borrowed */
 };
 
@@ -41,8 +41,8 @@ int outcome_parse(struct bytes body, struct outcome *ret);
 /* Makes the message that tells the sender of `command` about `o`; it borrows from `o` and `body`. Returns false if
  * none is due. Output and final failures are always sent. Everything else is sent only if the sender asked for a
  * receipt, so commands that no client waits for cause no traffic. */
-bool outcome_make_message(const struct message *command, const struct outcome *o, struct buf *body,
-	struct message *ret);
+bool outcome_make_message(
+	const struct message *command, const struct outcome *o, struct buf *body, struct message *ret);
 
 /* The delay after failed attempt number `attempt`: 1 s, doubling up to 1 minute. */
 int64_t outcome_backoff_ms(unsigned attempt);
@@ -57,9 +57,9 @@ struct command_file {
 	bool by_hash;
 	bool is_found;
 	bool is_ambiguous;
-	struct file_offer offer;   /* the one found; until then, what the command says */
+	struct file_offer offer; /* the one found; until then, what the command says */
 	struct peer_id offered_by;
-	bool is_pending;           /* the offer is from the command's sender, and its file has not arrived yet */
+	bool is_pending; /* the offer is from the command's sender, and its file has not arrived yet */
 	/* Private. */
 	struct peer_id sender;
 	bool is_earlier, is_pinned;

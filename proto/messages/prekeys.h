@@ -11,15 +11,15 @@
 
 #include "proto/base/clock.h"
 
-#define PREKEY_DAY_MS        INT64_C(86400000)
-#define PREKEY_MAILBOX_MS    (7 * PREKEY_DAY_MS)  /* a mailbox node keeps a message for this long */
-#define PREKEY_UNUSED_MS     (37 * PREKEY_DAY_MS) /* an unused one-time key is deleted at this age */
-#define PREKEY_ROTATE_MS     PREKEY_DAY_MS        /* the fallback key is replaced at this age */
-#define PREKEY_RETIRED_MS    (PREKEY_MAILBOX_MS + PREKEY_DAY_MS) /* a replaced fallback key is deleted after this */
-#define PREKEY_STOCK_LOW     20    /* a mailbox node with fewer one-time keys of a member gets another batch */
-#define PREKEY_LENT          8     /* one-time keys that a sender gets per request */
-#define PREKEY_LENT_LOW      4     /* a sender with this many or fewer requests more */
-#define PREKEY_REQUEST_MS    30000 /* an unanswered or fruitless request is repeated after this */
+#define PREKEY_DAY_MS     INT64_C(86400000)
+#define PREKEY_MAILBOX_MS (7 * PREKEY_DAY_MS)                 /* a mailbox node keeps a message for this long */
+#define PREKEY_UNUSED_MS  (37 * PREKEY_DAY_MS)                /* an unused one-time key is deleted at this age */
+#define PREKEY_ROTATE_MS  PREKEY_DAY_MS                       /* the fallback key is replaced at this age */
+#define PREKEY_RETIRED_MS (PREKEY_MAILBOX_MS + PREKEY_DAY_MS) /* a replaced fallback key is deleted after this */
+#define PREKEY_STOCK_LOW  20    /* a mailbox node with fewer one-time keys of a member gets another batch */
+#define PREKEY_LENT       8     /* one-time keys that a sender gets per request */
+#define PREKEY_LENT_LOW   4     /* a sender with this many or fewer requests more */
+#define PREKEY_REQUEST_MS 30000 /* an unanswered or fruitless request is repeated after this */
 
 /* The keys that a sender has for one recipient. */
 struct prekey_supply {

@@ -30,8 +30,8 @@ static int derive_identity_key(const struct peer_id *peer, struct seal_key *ret)
 	return err;
 }
 
-int sealed_message_encode(struct buf *out, struct bytes message, const struct key_pair *sender, const struct peer_id *to,
-	const struct seal_key *key, const struct sealed_order *order)
+int sealed_message_encode(struct buf *out, struct bytes message, const struct key_pair *sender,
+	const struct peer_id *to, const struct seal_key *key, const struct sealed_order *order)
 {
 	struct buf payload = BUF_INIT, box = BUF_INIT;
 	struct signature sig;
@@ -44,7 +44,8 @@ int sealed_message_encode(struct buf *out, struct bytes message, const struct ke
 	(void)pb_put_bytes(&payload, PAYLOAD_MESSAGE, message); /* no maximum, cannot fail */
 	(void)pb_put_bytes(&payload, PAYLOAD_SIG, bytes_of(sig.at, sizeof(sig.at)));
 	if (order && order->expires_ms) {
-		(void)pb_put_bytes(&payload, PAYLOAD_PREVIOUS, bytes_of(order->previous.at, sizeof(order->previous.at)));
+		(void)pb_put_bytes(
+			&payload, PAYLOAD_PREVIOUS, bytes_of(order->previous.at, sizeof(order->previous.at)));
 		(void)pb_put_uint(&payload, PAYLOAD_PREVIOUS_EXPIRES, (uint64_t)order->expires_ms);
 	}
 	if (payload.len + crypto_box_SEALBYTES + 128 > MESSAGE_BODY_MAX)
@@ -63,7 +64,8 @@ int sealed_message_encode(struct buf *out, struct bytes message, const struct ke
 }
 
 /* Reads two byte fields. A missing field is empty, and of a repeated field the last value counts. */
-static int read_two_fields(struct bytes raw, unsigned first, struct bytes *ret_first, unsigned second, struct bytes *ret_second)
+static int read_two_fields(
+	struct bytes raw, unsigned first, struct bytes *ret_first, unsigned second, struct bytes *ret_second)
 {
 	struct pb_reader pb = pb_begin(raw);
 	struct pb_field f;
@@ -87,7 +89,8 @@ bool sealed_get_key(struct bytes sealed, struct seal_key *ret)
 	return true;
 }
 
-static int unseal(struct buf *payload, struct bytes box, const struct seal_secret *secret, const struct key_pair *identity)
+static int unseal(
+	struct buf *payload, struct bytes box, const struct seal_secret *secret, const struct key_pair *identity)
 {
 	struct seal_secret own;
 	struct key_public id;
@@ -126,8 +129,8 @@ static struct sealed_order parse_order(struct bytes payload)
 	return has_previous ? order : (struct sealed_order){0};
 }
 
-int sealed_message_open(struct buf *out, struct bytes sealed, const struct seal_secret *secret, const struct key_pair *identity,
-	struct sealed_order *ret_order)
+int sealed_message_open(struct buf *out, struct bytes sealed, const struct seal_secret *secret,
+	const struct key_pair *identity, struct sealed_order *ret_order)
 {
 	struct bytes key, box, message, sig;
 	struct buf payload = BUF_INIT;
@@ -170,8 +173,8 @@ int sealed_parse_hold(struct bytes raw, struct peer_id *ret_to, struct bytes *re
 #define ONE_TIME_LABEL "p2pos-key|"
 #define FALLBACK_LABEL "p2pos-fallback-key|"
 
-static void sign_key(const struct key_pair *owner, const char *label, const struct seal_key *key,
-	struct signed_prekey *ret)
+static void sign_key(
+	const struct key_pair *owner, const char *label, const struct seal_key *key, struct signed_prekey *ret)
 {
 	struct signature sig;
 
@@ -182,8 +185,8 @@ static void sign_key(const struct key_pair *owner, const char *label, const stru
 
 static int verify_key(const struct peer_id *owner, const char *label, const struct signed_prekey *offer)
 {
-	return signature_verify_as(owner, label, bytes_of(offer->key.at, sizeof(offer->key.at)),
-		bytes_of(offer->sig, sizeof(offer->sig)));
+	return signature_verify_as(
+		owner, label, bytes_of(offer->key.at, sizeof(offer->key.at)), bytes_of(offer->sig, sizeof(offer->sig)));
 }
 
 void seal_sign_one_time_key(const struct key_pair *owner, const struct seal_key *key, struct signed_prekey *ret)

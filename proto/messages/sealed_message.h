@@ -50,15 +50,15 @@ struct sealed_order {
 /* Appends `message` (the output of message_encode()), sealed for `key`, or for the identity key of `to` if `key` is
  * NULL. Returns P2P_ERR_UNSUPPORTED if that peer ID contains no usable key, or P2P_ERR_TOO_LARGE if the result would
  * not fit into the body of a message. */
-int sealed_message_encode(struct buf *out, struct bytes message, const struct key_pair *sender, const struct peer_id *to,
-	const struct seal_key *key, const struct sealed_order *order /* may be NULL */);
+int sealed_message_encode(struct buf *out, struct bytes message, const struct key_pair *sender,
+	const struct peer_id *to, const struct seal_key *key, const struct sealed_order *order /* may be NULL */);
 /* Gets the key for which a message is sealed. Returns false if it is the identity key or the input is malformed. */
 bool sealed_get_key(struct bytes sealed, struct seal_key *ret);
 /* Decrypts a message, verifies that its sender has signed it, and appends it. `secret` belongs to the result of
  * sealed_get_key(), or is NULL for the identity key. Returns 0, P2P_ERR_INVALID, P2P_ERR_CRYPTO or
  * P2P_ERR_SIGNATURE. */
-int sealed_message_open(struct buf *out, struct bytes sealed, const struct seal_secret *secret, const struct key_pair *identity,
-	struct sealed_order *ret_order /* may be NULL */);
+int sealed_message_open(struct buf *out, struct bytes sealed, const struct seal_secret *secret,
+	const struct key_pair *identity, struct sealed_order *ret_order /* may be NULL */);
 
 /* ---- messages to and from a mailbox node ---- */
 

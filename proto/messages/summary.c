@@ -10,8 +10,10 @@
 const struct json_limits summary_limits = {
 	.bytes_max = 32768, .values_max = 2 * (size_t)SUMMARY_IDS_MAX, .string_max = 256};
 
-static const char *const state_names[] = {
-	[SUMMARY_MISSING] = "missing", [SUMMARY_STORED] = "stored", [SUMMARY_READ] = "read", [SUMMARY_CLOSED] = "closed"};
+static const char *const state_names[] = {[SUMMARY_MISSING] = "missing",
+	[SUMMARY_STORED] = "stored",
+	[SUMMARY_READ] = "read",
+	[SUMMARY_CLOSED] = "closed"};
 
 enum summary_action summary_decide(const struct summary_record *sent, enum summary_state remote, int64_t now_ms)
 {

@@ -14,7 +14,7 @@
 #define SUMMARY_INTERVAL_MS 30000 /* between comparisons, while a message is unsettled */
 /* A recipient remembers a message for at least 7 days. An older message that it does not know may have been read and
  * forgotten, so it is never sent again. One day is left as a margin for clock differences. */
-#define SUMMARY_WINDOW_MS   (6 * INT64_C(86400000))
+#define SUMMARY_WINDOW_MS (6 * INT64_C(86400000))
 
 /* The state of a message at its recipient. */
 enum summary_state {
