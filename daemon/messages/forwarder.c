@@ -9,18 +9,15 @@
 #include "daemon/messages/messenger_private.h"
 #include "daemon/sys/log.h"
 #include "proto/base/err.h"
+#include "proto/messages/prekey_stock.h"
 #include "proto/messages/prekeys.h"
 
-#define STOCK_MAX  (2 * SEALED_KEYS_MAX) /* keys of one member here; beyond this the oldest are dropped */
 #define RESTOCK_MS 5000 /* a request for keys waits this long for a connected member to send a new batch */
 
 /* The prekeys of another member. */
 struct key_set {
 	struct peer_id of;
-	size_t count;
-	struct signed_prekey keys[STOCK_MAX];
-	bool has_fallback;
-	struct signed_prekey fallback;
+	struct prekey_stock keys;
 	/* In `stock` only. */
 	bool is_asked; /* a new batch has been requested from the member */
 	mono_t asked_at;
@@ -75,52 +72,12 @@ static void delete_key_set(struct key_set **sets, struct key_set *r)
 	free(r);
 }
 
-static bool has_key_in_set(const struct key_set *r, const struct seal_key *key)
-{
-	for (size_t i = 0; i < r->count; i++)
-		if (memcmp(&r->keys[i].key, key, sizeof(*key)) == 0)
-			return true;
-	return false;
-}
-
-/* A message with keys can arrive twice, but each key must be handed out once. */
-static void add_keys(struct key_set *r, const struct seal_keys *keys)
-{
-	for (size_t i = 0; i < keys->count; i++) {
-		if (has_key_in_set(r, &keys->keys[i].key))
-			continue;
-		if (r->count == STOCK_MAX)
-			memmove(&r->keys[0], &r->keys[1], --r->count * sizeof(r->keys[0]));
-		r->keys[r->count++] = keys->keys[i];
-	}
-	if (keys->has_fallback) {
-		r->has_fallback = true;
-		r->fallback = keys->fallback;
-	}
-}
-
-static void remove_keys(struct key_set *r, size_t count, struct seal_keys *ret)
-{
-	while (r && r->count && ret->count < count)
-		ret->keys[ret->count++] = r->keys[--r->count];
-}
-
-/* The record is a sequence of frames, each with at most SEALED_KEYS_MAX keys. */
 static void store_key_set(struct forwarder *b, const struct key_set *r, msgdb_fn *fn, void *arg)
 {
-	struct buf record = BUF_INIT, one = BUF_INIT;
-	struct seal_keys k = {.of = r->of, .has_fallback = r->has_fallback, .fallback = r->fallback};
-	size_t at = 0;
+	struct buf record = BUF_INIT;
 
-	do {
-		for (k.count = 0; k.count < SEALED_KEYS_MAX && at < r->count; k.count++)
-			k.keys[k.count] = r->keys[at++];
-		buf_reset(&one);
-		seal_keys_encode(&one, &k);
-		frames_put(&record, buf_bytes(&one));
-	} while (at < r->count);
+	prekey_stock_encode(&record, &r->keys, &r->of);
 	msgdb_put_record(b->m->msgdb, MSGDB_RECORD_KEYS, peer_id_bytes(&r->of), buf_bytes(&record), fn, arg);
-	buf_deinit(&one);
 	buf_deinit(&record);
 }
 
@@ -134,7 +91,7 @@ static void load_key_set(struct forwarder *b, struct bytes record)
 	frames_feed(&f, record);
 	while (frames_next(&f, &one) == 0)
 		if (seal_keys_parse(one, &k) == 0)
-			add_keys(get_key_set(&b->stock, &k.of, true), &k);
+			prekey_stock_add(&get_key_set(&b->stock, &k.of, true)->keys, &k);
 	frames_deinit(&f);
 }
 
@@ -167,8 +124,8 @@ static void request_keys(struct forwarder *b, const struct peer_id *whom, const 
 
 static struct prekey_supply get_supply(const struct key_set *lent)
 {
-	return (struct prekey_supply){.count = lent->count,
-		.has_fallback = lent->has_fallback,
+	return (struct prekey_supply){.count = lent->keys.count,
+		.has_fallback = lent->keys.has_fallback,
 		.is_exhausted = lent->is_exhausted,
 		.request_due = lent->request_due};
 }
@@ -193,29 +150,16 @@ static void switch_mailbox(struct forwarder *b, const struct peer_id *to, const 
 	lent->is_exhausted = false;
 	lent->request_due = MONO_ZERO;
 	lent->sent = lent->held = (struct sealed_order){0};
-	if (!lent->has_fallback && stock && stock->has_fallback) {
-		lent->has_fallback = true;
-		lent->fallback = stock->fallback;
+	if (!lent->keys.has_fallback && stock && stock->keys.has_fallback) {
+		lent->keys.has_fallback = true;
+		lent->keys.fallback = stock->keys.fallback;
 	}
 	request_keys_if_low(b, lent, mailbox);
-	if (lent->count > 0)
+	if (lent->keys.count > 0)
 		mailbox_routes_on_keys(b->routes, to);
 }
 
 /* ---- routes ---- */
-
-static size_t move_to_front(const struct peer_id *first, struct peer_id ret[MAILBOX_NODES_MAX], size_t count)
-{
-	size_t at = 0;
-
-	while (at < count && !peer_id_eq(&ret[at], first))
-		at++;
-	count += at == count && count < MAILBOX_NODES_MAX;
-	for (at = at < count ? at : count - 1; at > 0; at--)
-		ret[at] = ret[at - 1];
-	ret[0] = *first;
-	return count;
-}
 
 /* If `to` is online but reachable only through another member, that member comes first, because it is the only one
  * that is known to reach `to`. */
@@ -233,7 +177,7 @@ size_t forwarder_find_mailboxes(
 	free(members);
 	if (found && core_member_get(b->m->o.core, to, loop_wall(b->m->o.loop), now(b), &m) && m.online &&
 		messenger_can_reach(b->m, &m.carrier))
-		found = move_to_front(&m.carrier, ret, found);
+		found = mailbox_prefer_node(&m.carrier, ret, found);
 	for (size_t i = 0; i < found; i++)
 		if (!peer_id_eq(&ret[i], get_self(b)) && messenger_can_reach(b->m, &ret[i]))
 			ret[reached++] = ret[i];
@@ -305,13 +249,13 @@ static int seal_message(struct forwarder *b, struct key_set *lent, struct bytes 
 
 	switch (choice) {
 	case PREKEY_WAIT: return P2P_ERR_AGAIN;
-	case PREKEY_ONE_TIME: key = &lent->keys[lent->count - 1].key; break;
-	case PREKEY_FALLBACK: key = &lent->fallback.key; break;
+	case PREKEY_ONE_TIME: key = &lent->keys.keys[lent->keys.count - 1].key; break;
+	case PREKEY_FALLBACK: key = &lent->keys.fallback.key; break;
 	case PREKEY_IDENTITY: break;
 	}
 	err = sealed_message_encode(out, raw, b->m->o.identity, &lent->of, key, &lent->held);
 	if (!err && choice == PREKEY_ONE_TIME)
-		lent->count--;
+		lent->keys.count--;
 	return err;
 }
 
@@ -493,16 +437,14 @@ static enum message_refusal lend_keys(
 		forwarder_send_keys(b, &m->from, &some);
 		return acknowledge_now(on_stored, stored_arg);
 	}
-	if (is_served && r->count < PREKEY_STOCK_LOW + PREKEY_LENT && !r->is_asked) {
+	if (is_served && r->keys.count < PREKEY_STOCK_LOW + PREKEY_LENT && !r->is_asked) {
 		r->is_asked = true;
 		r->asked_at = now(b);
 		request_keys(b, of, of);
 	}
-	if (r->count == 0 && is_connected && mono_since_ms(now(b), r->asked_at) < RESTOCK_MS)
+	if (r->keys.count == 0 && is_connected && mono_since_ms(now(b), r->asked_at) < RESTOCK_MS)
 		return MESSAGE_FULL; /* the sender repeats the request */
-	remove_keys(r, PREKEY_LENT, &some);
-	some.has_fallback = r->has_fallback;
-	some.fallback = r->fallback;
+	prekey_stock_lend(&r->keys, &some);
 	forwarder_send_keys(b, &m->from, &some);
 	store_key_set(b, r, on_stored, stored_arg);
 	return MESSAGE_NONE;
@@ -528,14 +470,11 @@ static enum message_refusal handle_keys(void *arg, const struct message *m, msgd
 			return MESSAGE_DENIED;
 		r = get_key_set(&b->stock, &k.of, true);
 		r->is_asked = false;
-		r->has_fallback = false; /* the member may have been downgraded */
-		if (k.replaces_stock)
-			r->count = 0;
-		add_keys(r, &k);
+		prekey_stock_update(&r->keys, &k);
 		store_key_set(b, r, on_stored, stored_arg);
 		return MESSAGE_NONE;
 	} else if ((r = get_key_set(&b->lent, &k.of, false)) && peer_id_eq(&r->mailbox, &m->from)) { /* requested */
-		add_keys(r, &k);
+		prekey_stock_add(&r->keys, &k);
 		r->is_exhausted = k.count == 0;
 		if (k.count > 0)
 			r->request_due = MONO_ZERO;

@@ -81,6 +81,19 @@ size_t mailbox_rank_nodes(
 	return found;
 }
 
+size_t mailbox_prefer_node(const struct peer_id *first, struct peer_id nodes[MAILBOX_NODES_MAX], size_t count)
+{
+	size_t at = 0;
+
+	while (at < count && !peer_id_eq(&nodes[at], first))
+		at++;
+	count += at == count && count < MAILBOX_NODES_MAX;
+	for (at = at < count ? at : count - 1; at > 0; at--)
+		nodes[at] = nodes[at - 1];
+	nodes[0] = *first;
+	return count;
+}
+
 /* ---- events ---- */
 
 struct mailbox_routes *mailbox_routes_new(void)

@@ -27,6 +27,10 @@
 size_t mailbox_rank_nodes(
 	const struct peer_id *to, const struct peer_id *members, size_t count, struct peer_id ret[MAILBOX_NODES_MAX]);
 
+/* Moves or inserts `first` at the front of the `count` ranked `nodes`, and returns their new number. If the list is
+ * full, an insertion drops the last node. */
+size_t mailbox_prefer_node(const struct peer_id *first, struct peer_id nodes[MAILBOX_NODES_MAX], size_t count);
+
 struct mailbox_routes;
 
 struct mailbox_routes *mailbox_routes_new(void);

@@ -207,6 +207,20 @@ static void all_members_rank_mailboxes_alike(void **state)
 	assert_int_equal(mailbox_rank_nodes(&members[0], members, 2, a), 1);
 }
 
+static void a_preferred_node_comes_first(void **state)
+{
+	const struct peer_id a = person_id(1), b = person_id(2), c = person_id(3), d = person_id(4);
+	struct peer_id nodes[MAILBOX_NODES_MAX] = {a, b};
+
+	(void)state;
+	assert_int_equal(mailbox_prefer_node(&b, nodes, 2), 2);
+	assert_true(peer_id_eq(&nodes[0], &b) && peer_id_eq(&nodes[1], &a));
+	assert_int_equal(mailbox_prefer_node(&c, nodes, 2), 3);
+	assert_true(peer_id_eq(&nodes[0], &c) && peer_id_eq(&nodes[1], &b) && peer_id_eq(&nodes[2], &a));
+	assert_int_equal(mailbox_prefer_node(&d, nodes, 3), 3);
+	assert_true(peer_id_eq(&nodes[0], &d) && peer_id_eq(&nodes[1], &c) && peer_id_eq(&nodes[2], &b));
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -219,6 +233,7 @@ int main(void)
 		T(a_new_connection_ends_the_backoff),
 		T(the_number_of_routes_is_limited),
 		T(all_members_rank_mailboxes_alike),
+		T(a_preferred_node_comes_first),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
