@@ -48,7 +48,7 @@ struct files_opts {
 	enum file_accept accept;
 	const char *inbox; /* copied */
 	void *arg;
-	void (*on_news)(void *arg, const struct files_event *news);
+	void (*on_news)(void *arg, const struct files_event *event);
 	/* Called when a download needs a connection to `from`. */
 	void (*on_wanted)(void *arg, const struct peer_id *from);
 };
@@ -65,7 +65,7 @@ void files_configure(struct files *f, enum file_accept accept, const char *inbox
 const char *files_inbox(const struct files *f);
 
 /* Events from the messenger and the swarm. */
-void files_on_message_event(struct files *f, const struct messenger_event *news);
+void files_on_message_event(struct files *f, const struct messenger_event *event);
 void files_on_connect(struct files *f, const struct peer_id *peer);
 
 /* Creates a spool file, which a client fills with `size` bytes and their hash list. `name` is for files_spool(). */
