@@ -3,6 +3,7 @@
  * own, and no series waits for a reason that nobody gives. Run from the root of the tree. */
 #include "daemon/sys/metrics_parts.h"
 #include "daemon/sys/metrics_words.h"
+#include "proto/mesh/close_reason.h"
 
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/sources.h"
@@ -111,6 +112,9 @@ static void each_reason_of_a_connection_has_a_series(void **state)
 	(void)state;
 	for (size_t i = 0; i < COUNT(givers); i++)
 		sources_each(givers[i].folder, look_for_giver, (void *)(uintptr_t)&givers[i]);
+#define X(id, name) note("proto/mesh/close_reason.h", name);
+	CLOSE_REASONS(X)
+#undef X
 	assert_int_equal(missing, 0);
 	assert_true(found_count > 30);
 }
