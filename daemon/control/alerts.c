@@ -87,7 +87,7 @@ static void add_standing(json_t *list, const struct core_view *view, wall_t now)
 			WALL_ZERO);
 	if (view->self_doubt)
 		add(list, "self_doubt",
-			view->self_doubt_why && strcmp(view->self_doubt_why, "stalled") == 0
+			view->just_stalled
 				? "this node recently stalled, so it temporarily does not declare members dead"
 				: "many connections stopped responding at once: the problem may be on this node",
 			WALL_ZERO);

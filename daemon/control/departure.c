@@ -43,7 +43,7 @@ static bool stays_during_restart(const struct core_member *m)
 {
 	const struct stop_member member = {.is_self = m->self,
 		.is_online = m->online,
-		.is_restarting = m->why && strcmp(m->why, "restarting") == 0,
+		.is_restarting = m->is_restarting,
 		.is_drained = !wall_is_zero(m->drained_at)};
 
 	return stop_classify_member(&member) == STOP_MEMBER_STAYS;

@@ -182,7 +182,7 @@ json_t *shape_member(const struct control_node *n, const struct core_member *m)
 	return json_pack("{s:o, s:o, s:s, s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "peer_id", member_id(m), "name",
 		m->self ? shape_text(n->name) : json_null(), "state", member_state(m), "drained_at",
 		shape_time(m->drained_at), "restarting",
-		m->online && m->why && strcmp(m->why, "restarting") == 0 ? 1 : 0,
+		m->is_restarting ? 1 : 0,
 		"last_seen_at", shape_time(m->last_seen), "rtt_ms",
 		m->has_rtt ? shape_ms(m->rtt_ns) : json_null(), "transport",
 		connected ? shape_text(conn.transport) : json_null(), "address",

@@ -454,6 +454,7 @@ struct core_view {
 	enum admin_proof_reason proof_now; /* of the snapshot in force, at this moment */
 	bool self_doubt;                   /* accuses nobody at the moment (N-09) */
 	const char *self_doubt_why;        /* "stalled", "many_links_silent"; NULL = none */
+	bool just_stalled;                 /* the reason is "stalled" */
 	bool has_skew;                     /* against the median of the peers (N-15) */
 	bool clocks_off;                   /* ours, or that of a member that is online */
 	int64_t skew_ms;                   /* positive: this node's clock is ahead */
@@ -486,6 +487,7 @@ struct core_member {
 	const char *text;    /* as the snapshot spells it; borrowed */
 	struct peer_id peer; /* none: no peer ID, can never be online (P-067) */
 	bool self, online;
+	bool is_restarting; /* online only because it announced a restart */
 	const char *why;  /* the newest evidence or what ended it: "handshake", "heartbeat",
 			   * "carried", "bytes", "remote_close", "silence", "never", … */
 	wall_t since;     /* online or offline since; WALL_ZERO = before this start, never */

@@ -51,6 +51,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.single_source = m->single_source,
 		.self_doubt = doubt != NULL,
 		.self_doubt_why = doubt,
+		.just_stalled = probe_just_stalled(c, now),
 		.has_skew = c->skew.is_known,
 		.clocks_off = c->clocks_off,
 		.duplicates = c->duplicates.count,
@@ -105,6 +106,7 @@ static void put_evidence(const struct core *c, const struct peer *p, wall_t wall
 		ret->last_seen = wall;
 	} else if (p->online && alive_is_excused(a, now)) {
 		ret->why = "restarting";
+		ret->is_restarting = true;
 	} else if (!p->online && !wall_is_zero(ret->drained_at)) {
 		ret->why = "drained";
 	} else if (p->online || a->kind == ALIVE_NEVER) {

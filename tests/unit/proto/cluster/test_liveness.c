@@ -628,6 +628,7 @@ static void a_member_that_announced_its_restart_is_not_missed(void **state)
 	assert_true(core_member_get(r.c, &friend, r.wall, r.now, &m));
 	assert_true(m.online && m.conn == 0);
 	assert_string_equal(m.why, "restarting");
+	assert_true(m.is_restarting);
 	rig_pass(&r, 3999); /* never longer than net.dead_after */
 	rig_look(&r);
 	assert_int_equal(r.said[CORE_MEMBER_DOWN], 0);
