@@ -28,6 +28,7 @@ static const struct giver givers[] = {
 	{"proto/noise", "*why = ", false},
 	{"proto/noise", "ret_why = ", false},
 	{"proto/noise", "static const char *why_", true},
+	{"proto/tls", " die(", false},
 	{"proto/tls", " end_session(", false},
 	{"proto/tls", "die_loudly(", false},
 	{"proto/tls", "ret_why = ", false},
