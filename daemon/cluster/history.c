@@ -11,11 +11,10 @@
 #include "proto/base/text.h"
 #include "proto/p2pos/protocols.h"
 
-#define CLIENTS_MAX 64    /* members whose questions are counted; while all of them ask, others are refused */
-#define WINDOW_MS  10000 /* of which each may ask WINDOW_ASKS; further ones are refused */
+#define CLIENTS_MAX     64 /* members whose requests are counted; while all are active, others are refused */
+#define WINDOW_MS       10000              /* each may send WINDOW_REQUESTS in this time; further ones are refused */
 #define WINDOW_REQUESTS 64
-#define CLOCK_SLACK_NS (300 * NS_PER_SEC) /* its clock may have been set since; rather an event too many, because
-                                           * who puts them in order cuts exactly */
+#define CLOCK_SLACK_NS  (300 * NS_PER_SEC) /* a clock may have been set since; the reader filters exactly */
 
 static const struct json_limits request_limits = HISTORY_REQUEST_LIMITS;
 static const struct json_limits answer_limits = HISTORY_RESPONSE_LIMITS;
@@ -30,7 +29,7 @@ struct histories {
 	struct drive *d;
 	mono_t started;
 	struct client clients[CLIENTS_MAX];
-	struct list collections; /* struct gather_history */
+	struct list collections; /* struct collection */
 	size_t collection_count;
 	struct list served;  /* struct served: calls that wait for the database */
 };
@@ -92,7 +91,7 @@ static struct history_self self_of(struct drive *d)
 	return s;
 }
 
-/* The members to which this node is connected itself. */
+/* The members to which this node is directly connected. */
 static json_t *links_of(struct drive *d)
 {
 	json_t *links = json_object();
@@ -109,7 +108,7 @@ static json_t *links_of(struct drive *d)
 	return links;
 }
 
-/* One row more than asked for tells whether anything is left. */
+/* Requests one extra row, which shows whether more are left. */
 static int query_rows(struct drive *d, const struct history_request *q, store_rows_fn *fn, void *arg)
 {
 	const struct store_query query = {.states = true, .presence = true, .snapshots = true, .since = q->since,
@@ -119,8 +118,8 @@ static int query_rows(struct drive *d, const struct history_request *q, store_ro
 	return store_query(d->o.store, &query, fn, arg);
 }
 
-/* The newest `limit` rows, newest first. A page ends between two instants, so that the next one can begin
- * with `ret_more`; rows of one single instant that fill a page are an end of their own. */
+/* Returns the newest `limit` rows, newest first. A page ends between two timestamps, so that the next one can begin at
+ * `ret_more`. If the rows of one timestamp fill a whole page, the rest of them is skipped. */
 static json_t *page_of(const struct store_row *rows, size_t count, size_t limit, wall_t *ret_more)
 {
 	char hash[2 * SNAPSHOT_HASH_BYTES + 1];
@@ -145,11 +144,11 @@ static json_t *page_of(const struct store_row *rows, size_t count, size_t limit,
 	return list;
 }
 
-/* ---- telling ---- */
+/* ---- server ---- */
 
 struct served {
 	struct list node;
-	struct drive *d; /* NULL: the drive is gone, and so is the call */
+	struct drive *d; /* NULL after the driver, and with it the call, has been freed */
 	struct ask_call *call;
 	size_t limit;
 	bool links;
@@ -157,8 +156,11 @@ struct served {
 
 static void send_response(struct drive *d, struct ask_call *call, bool links, json_t *take_events, wall_t more)
 {
-	const struct history_response a = {.now = drive_wall(d), .self = self_of(d), .links = links ? links_of(d) : NULL,
-		.events = take_events, .more = more};
+	const struct history_response a = {.now = drive_wall(d),
+		.self = self_of(d),
+		.links = links ? links_of(d) : NULL,
+		.events = take_events,
+		.more = more};
 	struct buf out = BUF_WITH_MAX(answer_limits.bytes_max);
 
 	if (history_response_encode(&out, &a))
@@ -242,21 +244,21 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 	}
 }
 
-/* ---- asking ---- */
+/* ---- client ---- */
 
 struct source {
 	struct collection *g;
-	struct ask *ask;    /* under way */
+	struct ask *ask;    /* the request in progress */
 	uint64_t conn;
 	mono_t asked_at;
-	bool is_clock_known;        /* it told of itself; only then its clock is known, by which it dates its events */
+	bool is_clock_known;        /* its first response has arrived; time ranges need its clock offset */
 	wall_t since, until; /* of the next page, by its clock */
 	struct history_report report;
 };
 
 struct collection {
 	struct list node;
-	struct drive *d; /* NULL: it is gone, and everybody was told */
+	struct drive *d; /* NULL after `on_done` has been called */
 	struct history_request q;
 	history_done_fn *on_done;
 	void *arg;
@@ -276,7 +278,7 @@ static void collection_free(struct collection *g)
 	free(g);
 }
 
-/* Pages came newest first. */
+/* Pages arrive newest first. */
 static void reverse_events(json_t *events)
 {
 	size_t n = json_array_size(events);
@@ -337,14 +339,14 @@ static int64_t diff_ns(wall_t a, wall_t b)
 	return (sec > most ? most : sec < -most ? -most : sec) * NS_PER_SEC + a.nsec - b.nsec;
 }
 
-/* Its clock said `now` some time between question and answer. */
+/* The member read `now` from its clock at some time between the request and the response. */
 static void compare_clocks(struct source *t, wall_t now)
 {
 	struct drive *d = t->g->d;
 	int64_t took = mono_since_ns(drive_now(d), t->asked_at);
 
 	if (t->report.events && took / 2 >= t->report.within_ns)
-		return; /* an earlier page told better */
+		return; /* an earlier page gave a better estimate */
 	t->report.within_ns = took / 2;
 	t->report.ahead_ns = diff_ns(now, wall_add_ns(drive_wall(d), -took / 2));
 }
@@ -388,8 +390,9 @@ static void on_answer(void *arg, int err, struct bytes json)
 	json_decref(a.events);
 	have = json_array_size(t->report.events);
 	t->report.complete = wall_is_zero(a.more);
-	/* One that says "more" for ever is not asked for ever. */
-	if (t->report.complete || have >= t->g->q.limit || (!wall_is_zero(t->until) && wall_cmp(a.more, t->until) >= 0)) {
+	/* A member that always reports more events must not cause endless requests. */
+	if (t->report.complete || have >= t->g->q.limit ||
+		(!wall_is_zero(t->until) && wall_cmp(a.more, t->until) >= 0)) {
 		finish_source(t->g);
 		return;
 	}
@@ -433,7 +436,7 @@ static bool supports_history(const struct drive *d, uint64_t conn)
 	return false;
 }
 
-/* The version that identify told: "p2pos/20261120-0800". */
+/* Copies the version from the agent string of identify, such as "p2pos/20261120-0800". */
 static void copy_version(const struct drive *d, struct source *t)
 {
 	const char *agent = identify_agent(d->o.identify, t->conn);
@@ -541,7 +544,7 @@ void drive_collect_history(struct drive *d, const struct history_request *q, his
 	list_append(&d->histories->collections, &g->node);
 	d->histories->collection_count++;
 	list_members(g);
-	g->open = g->count + 1; /* one for us, until all are asked: a question may fail at once */
+	g->open = g->count + 1; /* the extra one lasts until all are sent; a request may fail at once */
 	loop_timer_in_ms(d->o.loop, &g->timer, HISTORY_TOTAL_MS);
 	for (size_t i = 0; i < g->count; i++) {
 		g->sources[i].g = g;
@@ -553,7 +556,7 @@ void drive_collect_history(struct drive *d, const struct history_request *q, his
 	finish_source(g);
 }
 
-/* ---- life ---- */
+/* ---- life cycle ---- */
 
 void history_serve(struct drive *d)
 {

@@ -14,12 +14,12 @@
 #include "proto/p2pos/exchange.h"
 #include "proto/p2pos/protocols.h"
 
-#define ANSWER_MS     5000
-#define GUEST_BYTES   4096 /* one invitation and one knock; a guest that says more is not heard */
-#define PRESENT_MS       3000 /* whoever waits for this node to be let in has members asked so often */
-#define FANOUT           4
-#define GUESTS_BURST  16   /* questions of all guests together, then one each … */
-#define GUESTS_MS     250  /* … of these; beyond: reset, and the newcomer comes again */
+#define ANSWER_MS    5000
+#define GUEST_BYTES  4096 /* one invitation with one request; a larger message from a guest is rejected */
+#define PRESENT_MS   3000 /* the minimum interval between two presentations by invite_drive_poll_own() */
+#define FANOUT       4
+#define GUESTS_BURST 16   /* rate limit for all guests together; a refused node retries */
+#define GUESTS_MS    250
 
 struct invite_drive {
 	struct invite_opts o;
@@ -28,16 +28,16 @@ struct invite_drive {
 	struct list requests; /* struct request */
 	struct bucket guests;
 	struct invite_own own;
-	mono_t presented_at; /* to all whom we know, because somebody asked */
+	mono_t presented_at; /* when invite_drive_poll_own() last presented it */
 };
 
-/* What we said, while its answer is awaited. */
+/* A request that waits for its response. */
 struct request {
 	struct list node;
 	struct invite_drive *d;
 	struct ask *ask;
 	struct peer_id to;
-	char own[INVITE_ID_SIZE]; /* our own invitation was shown; "" = news for a member */
+	char own[INVITE_ID_SIZE]; /* the id of this node's invitation; "" for an update to a member */
 };
 
 static wall_t wall(const struct invite_drive *d)
@@ -55,10 +55,10 @@ static void wake(struct invite_drive *d)
 	loop_at_turn_end(d->o.loop, &d->pump);
 }
 
-/* ---- speaking ---- */
+/* ---- sending ---- */
 
-/* What a member said of our own invitation. That it is refused stays until the one who refused it says otherwise:
- * others may not know yet that it was revoked. */
+/* Records a member's verdict on this node's invitation. A rejection stands until the same member accepts it, because
+ * others may not know of a revocation yet. */
 static void note_verdict(struct invite_drive *d, const struct request *a, const struct admin_answer *answer)
 {
 	enum invites_verdict v = answer->ok ? INVITES_TAKEN : invites_verdict_of(bytes_str(answer->error));
@@ -86,7 +86,8 @@ static void on_answer(void *arg, int err, struct bytes json)
 	free(a);
 }
 
-static void send_request(struct invite_drive *d, const struct peer_id *to, uint64_t conn, struct bytes message, const char *own)
+static void send_request(
+	struct invite_drive *d, const struct peer_id *to, uint64_t conn, struct bytes message, const char *own)
 {
 	static const struct json_limits limits = {1024, 8, 1024};
 	struct request *a = xcalloc(1, sizeof(*a));
@@ -98,7 +99,7 @@ static void send_request(struct invite_drive *d, const struct peer_id *to, uint6
 	(void)text_copy(a->own, sizeof(a->own), bytes_str(own));
 	list_append(&d->requests, &a->node);
 	if (ask_send(d->o.streams, &o, &a->ask)) {
-		list_remove(&a->node); /* it is told all of it when it comes back */
+		list_remove(&a->node); /* a member receives everything when it reconnects */
 		free(a);
 	}
 }
@@ -118,7 +119,7 @@ static bool is_recipient(struct invite_drive *d, uint64_t conn)
 	return core_conn_class(d->o.core, conn) == CORE_MEMBER && supports_invites(d, conn);
 }
 
-/* Members that we are connected to: all, or FEW of them by chance. */
+/* Sends the invitation to all connected members, or to FANOUT random ones. */
 static void send_to_members(struct invite_drive *d, const struct invite *i, enum invites_fanout reach)
 {
 	struct buf text = BUF_WITH_MAX(INVITES_BYTES_MAX);
@@ -129,7 +130,7 @@ static void send_to_members(struct invite_drive *d, const struct invite *i, enum
 		left += is_recipient(d, id);
 	wanted = reach == INVITES_ALL || left < FANOUT ? left : FANOUT;
 	if (invite_list_print(&text, &i, 1))
-		wanted = 0; /* cannot be: the book has a bound */
+		wanted = 0; /* impossible, because the table is limited */
 	for (uint64_t id = swarm_next(d->o.swarm, 0); id && wanted; id = swarm_next(d->o.swarm, id)) {
 		if (!is_recipient(d, id) || rng_below(swarm_rng(d->o.swarm), left--) >= wanted)
 			continue;
@@ -140,8 +141,8 @@ static void send_to_members(struct invite_drive *d, const struct invite *i, enum
 	buf_deinit(&text);
 }
 
-/* All that we know, to a member that may have missed some of it. Nothing is a question: what do you know? A node
- * that was let in just now is told nothing by others before it has the list that says so. */
+/* Sends all invitations to a member that may have missed some. An empty list requests the member's invitations. A node
+ * that has just been added needs that, because others send it nothing before it has the new snapshot. */
 static void send_all(struct invite_drive *d, const struct peer_id *member, uint64_t conn)
 {
 	const struct invite *all[INVITES_MAX];
@@ -155,9 +156,9 @@ static void send_all(struct invite_drive *d, const struct peer_id *member, uint6
 	buf_deinit(&text);
 }
 
-/* ---- this node as a newcomer ---- */
+/* ---- this node's own invitation ---- */
 
-/* The message, with the name that people know this machine by. */
+/* Encodes the join request, with this node's name. */
 static void put_own(struct invite_drive *d, struct invite *i, struct buf *out)
 {
 	const struct invite *list = i;
@@ -165,10 +166,10 @@ static void put_own(struct invite_drive *d, struct invite *i, struct buf *out)
 
 	if (i->knock_count == 1 && core_card(d->o.core, swarm_self(d->o.swarm), &own))
 		(void)text_copy(i->knocks[0].name, sizeof(i->knocks[0].name), own.name); /* the same size */
-	(void)invite_list_print(out, &list, 1); /* small enough, or it was not read */
+	(void)invite_list_print(out, &list, 1); /* a larger file would not have been read */
 }
 
-/* Read again each time: `p2posctl join` may have brought another one. Appends the message. */
+/* Appends the join request. The file is read each time, because `p2posctl join` may have replaced it. */
 static void read_own(struct invite_drive *d, struct buf *ret)
 {
 	struct buf path = BUF_INIT, file = BUF_WITH_MAX(GUEST_BYTES / 2);
@@ -220,13 +221,13 @@ static void present_own(struct invite_drive *d, const struct identify_news *news
 	buf_deinit(&text);
 }
 
-/* It has served: this node was let in. */
+/* Deletes the invitation after this node has become a member. */
 static void remove_own(struct invite_drive *d)
 {
 	struct buf path = BUF_INIT;
 
 	(void)buf_printf(&path, "%s/" INVITE_FILE, d->o.dir);
-	(void)unlink(buf_cstr(&path)); /* mostly there is none */
+	(void)unlink(buf_cstr(&path)); /* usually there is none */
 	buf_deinit(&path);
 	d->own = (struct invite_own){.verdict = INVITES_VERDICT_COUNT};
 }
@@ -241,7 +242,7 @@ void invite_drive_note_identify(struct invite_drive *d, const struct identify_ne
 		send_all(d, news->peer, news->conn);
 }
 
-/* ---- listening ---- */
+/* ---- receiving ---- */
 
 static enum invites_verdict handle_guest(
 	struct invite_drive *d, const struct peer_id *guest, uint64_t conn, struct bytes json)
@@ -287,7 +288,7 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 	struct admin_answer answer = {0};
 	struct buf text = BUF_INIT;
 
-	(void)err; /* none is forgiven */
+	(void)err; /* this service accepts no errors, so it is always 0 */
 	if (!is_member(d) || (!from_member && !bucket_take(&d->guests, GUESTS_BURST, GUESTS_MS, loop_now(d->o.loop)))) {
 		ask_refuse(call);
 		return;
@@ -305,7 +306,7 @@ static void on_question(void *arg, struct ask_call *call, int err, struct bytes 
 	wake(d);
 }
 
-/* ---- what follows ---- */
+/* ---- actions ---- */
 
 static void store_invite(struct invite_drive *d, const struct invites_action *n)
 {
@@ -374,7 +375,7 @@ bool invite_drive_revoke(struct invite_drive *d, const struct invite *i)
 	return changed;
 }
 
-/* ---- life ---- */
+/* ---- life cycle ---- */
 
 static void load_invites(struct invite_drive *d, struct bytes kept)
 {

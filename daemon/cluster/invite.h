@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* invite.h: invitations on real time (features.md N-07): newcomers show theirs, members tell each other. What
- * counts is decided in proto/membership/invites.h.
+/* invite.h: the driver of proto/membership/invites.h (features.md N-07). Joining nodes present their invitations, and
+ * members exchange what they know about them.
  *
- * A node that is in no list yet has a file from `p2posctl join`, its own knock, and shows it to whoever it meets. */
+ * A node that is not a member yet has a file from `p2posctl join` with its invitation and its join request. It presents
+ * that to every peer to which it connects. */
 #ifndef P2POS_CLUSTER_INVITE_H
 #define P2POS_CLUSTER_INVITE_H
 
@@ -18,7 +19,7 @@
 struct invite_drive;
 
 struct invite_opts {
-	struct loop *loop; /* all borrowed; all outlive the drive */
+	struct loop *loop; /* all borrowed; all outlive the driver */
 	struct core *core;
 	struct swarm *swarm;
 	struct streams *streams;
@@ -28,33 +29,33 @@ struct invite_opts {
 	const char *dir;   /* the data directory */
 	struct bytes kept; /* of store_start; borrowed for the call */
 	void *arg;
-	/* Somebody asks to be let in by an invitation. */
+	/* A peer has asked to join with an invitation. */
 	void (*on_newcomer)(void *arg, const struct peer_id *peer);
 };
 
 /* Serves /p2pos/invite/1.0.0. */
 struct invite_drive *invite_drive_new(const struct invite_opts *o);
-/* Before streams_free(). NULL is fine. */
+/* Call it before streams_free(). Accepts NULL. */
 void invite_drive_free(struct invite_drive *d);
 
-/* Each decision of the core: another list. */
+/* Reports a decision of the core. The driver needs new memberships and new members' connections. */
 void invite_drive_notify(struct invite_drive *d, const struct core_decision *x);
-/* A peer has said what it speaks. */
+/* Reports the result of identify. */
 void invite_drive_note_identify(struct invite_drive *d, const struct identify_news *news);
 
-/* What is known; to be asked only. */
+/* The known invitations, for reading. */
 const struct invites *invite_drive_table(const struct invite_drive *d);
-/* As invites_add() and invites_revoke(). */
+/* These call invites_add() and invites_revoke() with the current time. */
 int invite_drive_make(struct invite_drive *d, const struct invite *i);
 bool invite_drive_revoke(struct invite_drive *d, const struct invite *i);
 
-/* By what this node itself asks to be let in. */
+/* The invitation with which this node asks to join. */
 struct invite_own {
-	char id[INVITE_ID_SIZE];      /* "" = by none */
+	char id[INVITE_ID_SIZE];      /* "" = none */
 	enum invites_verdict verdict; /* INVITES_VERDICT_COUNT: no member has answered yet */
-	struct peer_id by;            /* who said so */
+	struct peer_id by;            /* the member that gave the verdict */
 };
-/* As last heard; members are asked again, for the next time. */
+/* Returns the last verdict, and presents the invitation again so that the next call has a fresh one. */
 void invite_drive_poll_own(struct invite_drive *d, struct invite_own *ret);
 
 #endif

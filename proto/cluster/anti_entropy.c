@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* anti_entropy.c: how heartbeats get to those who have no conn to their signer (clusters above mesh.full_limit; features.md
- * N-04).
+/* anti_entropy.c: distributes heartbeats to nodes that are not connected to their signer, in clusters that are larger
+ * than mesh.full_limit (features.md N-04).
  *
- * Every second or two a node tells one neighbour, each in turn, how new its heartbeat of every member is, and gets those
- * that are newer there. So each heartbeat comes to each node once, and what was lost on the way, or missed while the node
- * was down, comes with the next answer. Those who have it double with each round: it is at 200 members after 7 rounds,
- * at 16,384 after 13, well before the one before it has ceased to count.
+ * Every one or two seconds, a node sends the age of each member's heartbeat to one neighbour, in round-robin order, and
+ * receives the heartbeats that are newer there. Each heartbeat therefore reaches each node once. One that was lost, or
+ * missed while the node was down, arrives with the next response. The number of nodes that have a heartbeat doubles in
+ * each round: 200 members take 7 rounds and 16,384 take 13, well before the previous heartbeat expires.
  *
- * Neighbours of a version that calls no roll are sent heartbeats unasked (rumour.c), and asked for those that are overdue
- * (flood.c). */
+ * Neighbours whose release lacks this exchange are sent heartbeats without a request (rumour.c), and are asked for
+ * overdue ones (flood.c). */
 #include "proto/cluster/core_parts.h"
 
 #include "proto/p2pos/heartbeat_sync.h"
 
-#define ROUNDS         15  /* in the time of one heartbeat; twice as many where the ways are long: … */
-#define MANY_MEMBERS   512 /* … above so many members, … */
-#define FEW_NEIGHBOURS 8   /* … or below so many neighbours */
-#define STEPS          8   /* of heartbeat_sync_stamp() in the time of one heartbeat */
-#define AGAIN_MS       100 /* after an answer that was full, and while none has come */
-#define REQUEST_BURST    8   /* questions taken of one neighbour at once; further ones are refused, but for four in a round */
+#define ROUNDS         15  /* per heartbeat interval; doubled if paths through the cluster are long */
+#define MANY_MEMBERS   512 /* paths are long above this number of members */
+#define FEW_NEIGHBOURS 8   /* or below this number of neighbours */
+#define STEPS          8   /* the resolution of heartbeat_sync_stamp(), per heartbeat interval */
+#define AGAIN_MS       100 /* the delay after a full response, and while there has been no response */
+#define REQUEST_BURST  8   /* requests of one neighbour; beyond it, four per round, and the rest is refused */
 
 bool anti_entropy_is_working(const struct core *c, mono_t now)
 {
@@ -37,13 +37,13 @@ static bool has_same_snapshot(const struct core *c, const struct heartbeat_sync 
 	return memcmp(r->list, c->members.held.hash, sizeof(r->list)) == 0;
 }
 
-/* A heartbeat that is in doubt is not passed on as a good one. */
+/* A suspected heartbeat is not forwarded as evidence. */
 static bool has_trusted_beat(const struct peer *p)
 {
 	return p->is_member && p->beat && p->online && !p->beat_suspected;
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
 static struct link *pick_neighbour(const struct core *c)
 {
@@ -59,10 +59,12 @@ static struct link *pick_neighbour(const struct core *c)
 	return best;
 }
 
-/* The times of one whose clock was ahead stand nearly still for a while (clocks.c): its next one is no step further. */
+/* After a member's clock has been ahead, its timestamps barely advance for a while (skew.c). Its next heartbeat would
+ * fall into the same step, and would not be recognized as newer. */
 static bool has_stalled_timestamps(const struct core *c, const struct peer *p, wall_t wall, mono_t now)
 {
-	return mono_since_ms(now, p->alive.signed_at) > c->beat_ms && wall_diff_ms(wall, p->beat->ts) < c->beat_ms * 3 / 4;
+	return mono_since_ms(now, p->alive.signed_at) > c->beat_ms &&
+	       wall_diff_ms(wall, p->beat->ts) < c->beat_ms * 3 / 4;
 }
 
 static void send_request(struct core *c, struct link *l, wall_t wall, mono_t now)
@@ -78,7 +80,7 @@ static void send_request(struct core *c, struct link *l, wall_t wall, mono_t now
 	(void)heartbeat_sync_encode(&news_link(c, CORE_CALL_ROLL, l, NULL)->bytes, &r);
 	heartbeat_sync_deinit(&r);
 	l->synced_at = now;
-	probe_ask(c, l, now); /* which goes in the same packet */
+	probe_ask(c, l, now); /* the probe shares the packet */
 }
 
 void anti_entropy_timer(struct core *c, wall_t wall, mono_t now)
@@ -88,7 +90,8 @@ void anti_entropy_timer(struct core *c, wall_t wall, mono_t now)
 
 	if (!c->configured || core_is_mesh(c))
 		return;
-	core_arm(c, TIMER_ANTI_ENTROPY, mono_add_ms(now, rng_jitter(c->rng, 1 + c->beat_ms / (is_far ? 2 * ROUNDS : ROUNDS), 10)));
+	core_arm(c, TIMER_ANTI_ENTROPY,
+		mono_add_ms(now, rng_jitter(c->rng, 1 + c->beat_ms / (is_far ? 2 * ROUNDS : ROUNDS), 10)));
 	if (l)
 		send_request(c, l, wall, now);
 }
@@ -139,13 +142,16 @@ int core_roll_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall
 	return err;
 }
 
-/* ---- answering ---- */
+/* ---- responses ---- */
 
-static void add_newer(const struct core *c, const struct peer *requester, const struct heartbeat_sync *request, struct heartbeat_sync *to)
+static void add_newer(const struct core *c, const struct peer *requester, const struct heartbeat_sync *request,
+	struct heartbeat_sync *to)
 {
-	for (const struct peer *first = peer_any(c), *p = first; p && heartbeat_sync_count(to) < HEARTBEAT_SYNC_ENTRIES_MAX; p = peer_after(c, p, first))
+	for (const struct peer *first = peer_any(c), *p = first;
+		p && heartbeat_sync_count(to) < HEARTBEAT_SYNC_ENTRIES_MAX; p = peer_after(c, p, first))
 		if (has_trusted_beat(p) && p != requester &&
-			heartbeat_sync_is_newer(heartbeat_sync_stamp(p->beat->ts, request->step_ms), request->bytes.data[p->listed_at]))
+			heartbeat_sync_is_newer(
+				heartbeat_sync_stamp(p->beat->ts, request->step_ms), request->bytes.data[p->listed_at]))
 			heartbeat_sync_add(to, p->listed_at, p->beat);
 }
 

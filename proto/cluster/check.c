@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* check.c: what holds in a core between two facts, whatever they were. The program never asks; tests
- * and the simulator do, all the time. */
+/* check.c: asserts the invariants that hold between any two events. The tests and the simulator call it constantly; the
+ * daemon does not. */
 #include "proto/cluster/core_parts.h"
 #include "proto/cluster/state.h"
 
@@ -11,7 +11,7 @@ static int order(const struct judged *j, const struct snapshot_stamp *than)
 	return snapshot_stamp_cmp(&s, than);
 }
 
-/* Lists on their way are above the one in force, and each further one above those before it. */
+/* Pending snapshots are newer than the current one, and each is newer than those ahead of it in the queue. */
 static void check_members(const struct members *m)
 {
 	struct snapshot_stamp held = m->has_held ? snapshot_stamp(&m->held) : (struct snapshot_stamp){0};
@@ -19,7 +19,7 @@ static void check_members(const struct members *m)
 	struct snapshot_stamp storing = m->storing ? snapshot_stamp(&m->storing->s) : held;
 
 	assert(m->has_held == (m->held.member_count > 0));
-	/* The floor may be that of a list that was lost, and only then does it stand alone. */
+	/* The floor differs from the current snapshot only if that snapshot was lost. */
 	assert(snapshot_stamp_cmp(&m->floor, &held) >= 0);
 	assert(!m->has_held || snapshot_stamp_cmp(&m->floor, &held) == 0);
 	assert(!m->storing || order(m->storing, &m->floor) >= 0);
@@ -64,7 +64,7 @@ static void check_link(const struct link *l)
 	assert(list_is_linked(&l->order) == !l->closing);
 	assert(!l->closing || (!l->pulling && !l->pushing && !l->wants));
 	assert(l->klass != CORE_MEMBER || l->peer->is_member);
-	/* In a queue as long as it waits for its turn, and in one only. */
+	/* A connection is queued exactly while a transfer waits, and is in one queue only. */
 	assert(!(l->pull_wanted && l->push_wanted));
 	assert(list_is_linked(&l->transfer) == (l->pull_wanted || l->push_wanted));
 	assert(!l->suspected || l->asked);

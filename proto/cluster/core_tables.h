@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* core_tables.h: what a core knows: the tables of peers and conns, and who owns what. Included by core_parts.h alone. */
+/* core_tables.h: the private state of the core: the tables of peers and connections, and who owns what. Only
+ * core_parts.h includes it. */
 #ifndef P2POS_CLUSTER_CORE_TABLES_H
 #define P2POS_CLUSTER_CORE_TABLES_H
 
@@ -31,7 +32,7 @@
 #define uthash_malloc(size) xmalloc(size)
 #include <uthash.h>
 
-/* What only a node speaks: no admin's browser, no p2posctl. */
+/* The protocols that only a node supports, unlike a browser or p2posctl. */
 #define CORE_SPEAKS_NODE (CORE_SPEAKS_PULL | CORE_SPEAKS_PUSH | CORE_SPEAKS_HEARTBEAT)
 
 struct link;
@@ -42,95 +43,95 @@ struct suspicion_reports {
 	struct reporters sent;
 };
 
-/* A member that is asked through others (indirect.c). */
+/* The indirect probes to one member (indirect.c). */
 struct indirect_probing {
 	struct timer timer;
-	mono_t asked_at; /* the newest question; MONO_ZERO = none yet */
-	int64_t wait_ms; /* to the one after the next */
-	bool has_forwarder;    /* somebody carried an answer: … */
-	struct peer_id forwarder; /* … this one did last */
+	mono_t asked_at;          /* the last probe; MONO_ZERO = none yet */
+	int64_t wait_ms;          /* the interval after the next probe */
+	bool has_forwarder;       /* a response has been forwarded */
+	struct peer_id forwarder; /* the member that forwarded the last one */
 	struct challenges challenges;
 };
 
 struct peer {
-	struct peer_id id; /* key of core.peers; padded with zeros, so hashed whole */
+	struct peer_id id; /* the key of core.peers; padded with zeros, so it is hashed whole */
 	bool is_member, is_self;
-	bool is_contact; /* of people here (core_contact()) */
-	bool online;      /* counted in k */
-	bool told_online; /* what the owner was last told */
-	bool target;      /* the mesh wants a conn to it */
-	bool is_needed;   /* …for no other reason than core_need() */
-	uint8_t dialling; /* dials under way */
-	uint8_t upgrades; /* tries of QUIC beside a conn over TCP, since one over QUIC stood */
-	uint8_t stalls;   /* connections in a row that stalled, up to NARROW_STALLS (narrow.h) */
-	bool is_relay;    /* it is known to have relayed for members (relays.h) */
-	bool was_member; /* in an earlier list of this run: is told of its removal when it knocks */
-	bool beat_suspected;    /* its newest heartbeat is (flood.c) */
-	bool has_long_timeout; /* …and it was given dead_after to answer */
-	bool outside;    /* it has another list, without us: that it is there proves nothing here */
-	uint64_t serial;     /* never used twice */
-	uint64_t list_generation; /* of the last list that named it */
-	size_t listed_at;         /* where that list names it first */
+	bool is_contact;          /* see core_contact() */
+	bool online;              /* counted in core.online */
+	bool told_online;         /* the state that was last reported to the driver */
+	bool target;              /* the mesh needs a connection to it */
+	bool is_needed;           /* it is a target only because of core_need() */
+	uint8_t dialling;         /* dials in progress */
+	uint8_t upgrades;         /* attempts to replace TCP by QUIC since the last QUIC connection */
+	uint8_t stalls;           /* connections in a row that stalled, up to NARROW_STALLS (narrow.h) */
+	bool is_relay;            /* it is known to have relayed for members (relays.h) */
+	bool was_member;          /* it was a member during this run, so it is told of its removal when it connects */
+	bool beat_suspected;      /* its newest heartbeat was flooded as suspected (flood.c) */
+	bool has_long_timeout;    /* it has dead_after to refute that suspicion */
+	bool outside;             /* its snapshot excludes this node, so its traffic is no evidence */
+	uint64_t serial;          /* never used twice */
+	uint64_t list_generation; /* of the last snapshot that listed it */
+	size_t listed_at;         /* its first index in that snapshot */
 
-	struct link *link;  /* the conn that stands for it */
-	struct link *rival; /* a second one, until it is settled */
+	struct link *link;  /* its primary connection */
+	struct link *rival; /* a second connection, until one of the two is closed */
 
 	struct alive alive;
-	wall_t seen_before;     /* newest evidence of an earlier run; WALL_ZERO = none */
-	wall_t changed_at;      /* online or offline since */
+	wall_t seen_before; /* the newest evidence from an earlier run; WALL_ZERO = none */
+	wall_t changed_at;  /* when `online` last changed */
 	struct failures failures;
 	struct duplicate_hints duplicate_hints;
 	enum close_reason down_reason; /* why its last connection ended */
-	char down_detail[64];          /* the same as text, for display only */
-	wall_t beat_ts;         /* of the last heartbeat accepted (own: sent, of those that others could take); WALL_ZERO = none */
-	wall_t direct_ts;       /* of the last one that came from itself; never above beat_ts */
-	struct heartbeat *beat; /* owned; the newest accepted one, to be passed on; may be NULL */
+	char down_detail[64];   /* the same as text, for display only */
+	wall_t beat_ts;         /* of the last accepted heartbeat (own: the last acceptable one); WALL_ZERO = none */
+	wall_t direct_ts;       /* of the last one that came directly; never above beat_ts */
+	struct heartbeat *beat; /* owned; the newest accepted heartbeat, for forwarding; may be NULL */
 	struct peer_clock clock;
-	mono_t marked_at;    /* last CORE_STORE_MARK; MONO_ZERO = never */
+	mono_t marked_at; /* last CORE_STORE_MARK; MONO_ZERO = never */
 
-	mono_t restart_at;       /* when it last announced a restart; MONO_ZERO = never */
+	mono_t restart_at;                 /* when it last announced a restart; MONO_ZERO = never */
 	struct suspicion_reports *reports; /* owned, may be NULL */
-	struct indirect_probing *indirect;   /* owned; NULL while it can be reached directly */
-	mono_t wished_at;        /* when we last asked others about it */
-	mono_t beat_suspected_at;       /* when `doubted` became true */
-	mono_t told_wide;        /* when many were told that it does not answer */
-	mono_t urged_at;         /* when we last passed a suspicion on to itself */
+	struct indirect_probing *indirect; /* owned; NULL while it can be reached directly */
+	mono_t wished_at;                  /* when a suspicion about it was last sent */
+	mono_t beat_suspected_at;          /* when `beat_suspected` became true */
+	mono_t told_wide;                  /* when a suspicion about it was last sent to many members */
+	mono_t urged_at;                   /* when a suspicion was last forwarded to the member itself */
 
 	struct addrs addrs;
-	mono_t upgraded_at;       /* the last such try */
+	mono_t upgraded_at;       /* the last attempt to replace TCP by QUIC */
 	mono_t needed_at;         /* the last core_need() */
-	mono_t dial_from;         /* not dialled before, whatever its addresses say */
+	mono_t dial_from;         /* the earliest next dial, whatever the backoff of its addresses */
 	struct place *seen_at;    /* owned; last remote address, may be NULL */
 	struct place *reached_at; /* owned; last address that a dial reached, may be NULL */
 	struct buf record;        /* its sealed peer record */
 	uint64_t record_seq;
-	struct held_metadata *metadata;   /* owned; may be NULL (metadata_gossip.c) */
+	struct held_metadata *metadata; /* owned; may be NULL (metadata_gossip.c) */
 	struct bucket metadata_rate;
 	struct timer dial_timer, expiry;
 	struct list dirty; /* in core.dirty_peers */
-	struct list fresh; /* in core.fresh_beats or core.rounds */
+	struct list fresh; /* in core.fresh_beats or core.flood_queue */
 	UT_hash_handle hh;
 };
 
-/* An address in as many bytes as it needs: there are two of every member. */
+/* An address without unused bytes, because two are stored for every member. */
 struct place {
 	uint16_t len;
 	uint8_t at[];
 };
 
-/* Copies into `*at`, whose old place is freed. */
+/* Replaces `*at` with a copy of `a`, and frees the old value. */
 void place_set(struct place **at, const struct maddr *a);
 /* MADDR_NONE for NULL. */
 struct maddr place_get(const struct place *p);
 
-enum link_want { /* decisions that a conn waits for; each at most once */
+enum link_want { /* the pending decisions for a connection; each at most once */
 	WANT_PING = 1 << 0,
 	WANT_BEAT = 1 << 1,
 	WANT_URGE = 1 << 2, /* send it the suspicion about itself */
 	WANT_PEERS = 1 << 3,
 	WANT_POKE = 1 << 4,
 	WANT_STATUS = 1 << 5,
-	WANT_LOST = 1 << 6, /* show it the list that was replaced unseen */
+	WANT_LOST = 1 << 6, /* send it the snapshot whose change was lost */
 };
 _Static_assert(WANT_LOST <= UINT8_MAX, "the last of them fits into link.wants");
 
@@ -139,69 +140,69 @@ struct link {
 	struct peer *peer; /* NULL once it is closing */
 	enum core_class klass;
 	enum conn_side side;
-	unsigned speaks; /* CORE_SPEAKS_… of identify */
-	unsigned lacks;  /* …that it did not take after all */
-	bool closing;    /* CORE_CLOSE was said; waits for core_conn_down() */
-	bool identified; /* core_protocols() was told */
-	bool wins;       /* of two conns it stays, as soon as it is sure that the peer has it too */
-	bool leaving;    /* its peer was removed: gets the list that says so, and is closed */
-	bool is_spare;        /* dialled because the one that stood did not answer */
-	bool is_quic;     /* over QUIC: no kernel says goodbye for a process that was killed */
-	bool answered_as_rival; /* it answered a ping that was sent after the peer's second conn came up (identity_conflict.c) */
+	unsigned speaks;        /* CORE_SPEAKS_… of identify */
+	unsigned lacks;         /* those that it refused although identify lists them */
+	bool closing;           /* CORE_CLOSE was issued; it waits for core_conn_down() */
+	bool identified;        /* core_protocols() was called */
+	bool wins;              /* it replaces the other connection once the peer is known to have it too */
+	bool leaving;           /* its peer was removed; it is closed after the new snapshot is sent */
+	bool is_spare;          /* dialled as a backup, because the primary connection did not respond */
+	bool is_quic;           /* no kernel closes a QUIC connection for a killed process */
+	bool answered_as_rival; /* it answered a ping sent after the second connection came up */
 	bool is_clone;          /* proven; it stays open until its timer fires, so that it receives the report */
-	struct list quic_links;   /* in core.untold while it is a member's and ends so */
-	struct place *remote; /* owned */
+	struct list quic_links; /* in core.quic_links while it is a QUIC connection to a member */
+	struct place *remote;   /* owned */
 	wall_t up_wall;
 	mono_t up, heard;
-	wall_t proven_until;   /* it has shown an admin proof that ends then; WALL_ZERO = none */
+	wall_t proven_until; /* the expiry of the admin proof that it has shown; WALL_ZERO = none */
 
 	/* liveness (probe.c) */
-	bool asked;      /* a probe is unanswered */
-	bool suspected;  /* …for longer than its patience */
-	bool silent;     /* …for so long that a replacement is sought */
-	bool one_way;    /* so long has it said that it does not hear us that one is sought */
-	bool has_beaten; /* a heartbeat of its own came on it */
-	bool has_instance; /* a heartbeat came on it, valid or not, so `instance` is known */
-	mono_t asked_at; /* of the first unanswered one */
-	mono_t told_at;  /* when we last told others */
-	mono_t met;      /* when it surely heard us last: at the question of the newest pong */
-	mono_t pinged;   /* the first question since that has no pong; MONO_ZERO = none */
-	mono_t pinged_last; /* the newest question */
-	mono_t urged_at; /* it said that it does not hear us, and no pong has come since; ZERO = no */
-	mono_t urged_again_at; /* …and said so last */
-	mono_t spare_from;     /* another way is sought since then; MONO_ZERO = no */
+	bool asked;            /* a probe is unanswered */
+	bool suspected;        /* the probe has exceeded the soft timeout */
+	bool silent;           /* the connection no longer counts, and a replacement is dialled */
+	bool one_way;          /* it delivers data, but does not count until it answers a probe */
+	bool has_beaten;       /* the peer's own heartbeat has arrived on it */
+	bool has_instance;     /* a heartbeat came on it, valid or not, so `instance` is known */
+	mono_t asked_at;       /* the time of the first unanswered probe */
+	mono_t told_at;        /* when the suspicion was last reported to others */
+	mono_t met;            /* when the last answered ping was sent */
+	mono_t pinged;         /* the first ping since then without a response; MONO_ZERO = none */
+	mono_t pinged_last;    /* the last ping */
+	mono_t urged_at;       /* its first complaint about missing responses since its last one; MONO_ZERO = none */
+	mono_t urged_again_at; /* its last complaint */
+	mono_t spare_from;     /* since when a backup connection is dialled; MONO_ZERO = it is not */
 	struct timer pong_timer;
 	struct rtt rtt;
-	uint32_t digest_marks; /* flood_checksum() of all in its last digest together: the same need not go back to it */
+	uint32_t digest_marks; /* the sum of flood_checksum() over its last digest, which is not sent back */
 	wall_t pong_at;
 
 	/* membership (spread.c) */
 	struct snapshot_stamp has;     /* if has_stamp: newest snapshot that it is known to hold */
-	struct snapshot_stamp offered; /* pushed to it already */
+	struct snapshot_stamp offered; /* already pushed to it */
 	bool has_stamp;
 	bool pull_wanted, pulling, pull_done;
 	bool push_wanted, pushing;
-	uint32_t says_list; /* heartbeat_list_mark() of what it holds, by its own last word; 0 = none */
-	bool list_cut; /* one that was sent or asked for did not arrive whole */
-	bool shuns; /* a member that tells us no list: does it take us for none? */
-	bool claimed;  /* a guest that showed a list with its name: looked at once */
-	struct bucket forged_rate; /* signatures that it sent and that failed */
-	struct bucket read_rate;   /* KiB of lists that it sent as a guest */
+	uint32_t says_list;        /* heartbeat_list_mark() in its last heartbeat; 0 = none */
+	bool list_cut;             /* a snapshot transfer was interrupted */
+	bool shuns;                /* a member that returns no snapshot; it may not count this node as a member */
+	bool claimed;              /* a guest that has shown a snapshot that lists it; checked only once */
+	struct bucket forged_rate; /* invalid signatures that it sent */
+	struct bucket read_rate;   /* KiB of snapshots that it sent as a guest */
 	struct bucket suspect_rate, indirect_rate, sync_rate;
 
-	mono_t lookup_at; /* when it was asked last where others are */
-	mono_t synced_at; /* …and for newer heartbeats */
+	mono_t lookup_at; /* when it was last asked for addresses */
+	mono_t synced_at; /* when it was last asked for newer heartbeats */
 
-	/* cards (metadata_gossip.c) */
-	uint64_t metadata_sent, metadata_acked; /* our own by its number: sent last, and answered */
-	bool lacks_metadata;    /* its version knows none */
-	bool metadata_requested; /* the last message on PROTOCOL_PEERS was about them … */
-	bool metadata_differs; /* … and its sender has others than we do */
+	/* metadata (metadata_gossip.c) */
+	uint64_t metadata_sent, metadata_acked; /* sequence numbers of this node's record */
+	bool lacks_metadata;                    /* its release does not support metadata */
+	bool metadata_requested;                /* its last message on PROTOCOL_PEERS was about metadata */
+	bool metadata_differs;                  /* the checksum in that message differs from ours */
 
 	uint8_t wants;     /* enum link_want */
 	uint32_t instance; /* of the process at the other end; 0: its release has none */
 	struct timer timer;
-	struct list order;    /* in core.by_heard while a member, core.guests while a guest, … */
+	struct list order;    /* in core.by_heard for a member, otherwise in core.others */
 	struct list dirty;    /* in core.dirty_links */
 	struct list transfer; /* in core.pulls_wanted or core.pushes_wanted */
 	UT_hash_handle hh;
@@ -211,42 +212,42 @@ struct dial {
 	uint64_t id;       /* 0 = free slot */
 	struct peer *peer; /* NULL = a bootstrap address without ID */
 	struct maddr seed; /* that address */
-	bool reached;      /* a conn came of it */
-	bool is_spare;     /* beside a conn that did not answer */
+	bool reached;      /* it has produced a connection */
+	bool is_spare;     /* a backup for a connection that does not respond */
 };
 
 struct news;
 
 enum core_timer {
-	TIMER_PROBE,   /* one more member to probe, some to poke */
-	TIMER_BEAT,    /* heartbeat to all */
-	TIMER_REFUTE,  /* somebody doubts us */
-	TIMER_SYNC,    /* pull from a few */
-	TIMER_PULLS,   /* the bucket has a pull for us */
-	TIMER_RESOLVE, /* ask the bootstrap entries */
-	TIMER_PEERS,   /* ask once more for addresses of members */
-	TIMER_SEEDS,   /* dial a bootstrap address without ID */
-	TIMER_JOIN,    /* enough waited for sources */
-	TIMER_APPLY,   /* the issuer may be applied again */
-	TIMER_WISH,    /* ask about members out of reach */
-	TIMER_ANTI_ENTROPY,    /* ask a neighbour for newer heartbeats */
-	TIMER_FLUSH,   /* pass fresh ones on to those who do not ask */
-	TIMER_FLOOD,  /* …and those that are doubted, and answers to that */
-	TIMER_CUT_OFF, /* a neighbour was lost: were nearly all? */
-	TIMER_METADATA,   /* tell of cards that changed */
-	TIMER_SPREAD,  /* who has not said that it has the new list gets it */
-	TIMER_REVIEW,  /* look at periods of validity and clocks */
-	TIMER_DUPLICATES, /* the mark of a duplicate identity may have expired */
+	TIMER_PROBE,        /* probe one member, and send port probes */
+	TIMER_BEAT,         /* send a heartbeat to all members */
+	TIMER_REFUTE,       /* refute a suspicion about this node */
+	TIMER_SYNC,         /* pull the snapshot from a few members */
+	TIMER_PULLS,        /* the rate limit allows the next pull */
+	TIMER_RESOLVE,      /* resolve the bootstrap entries */
+	TIMER_PEERS,        /* look up the addresses of lost members */
+	TIMER_SEEDS,        /* dial a bootstrap address without ID */
+	TIMER_JOIN,         /* stop waiting for further sources of the first snapshot */
+	TIMER_APPLY,        /* the issuer's rate limit allows the next snapshot */
+	TIMER_WISH,         /* ask about unreachable members */
+	TIMER_ANTI_ENTROPY, /* ask a neighbour for newer heartbeats */
+	TIMER_FLUSH,        /* forward new heartbeats to neighbours without anti-entropy */
+	TIMER_FLOOD,        /* flood suspicions and refutations */
+	TIMER_CUT_OFF,      /* check whether this node is isolated */
+	TIMER_METADATA,     /* send changed metadata */
+	TIMER_SPREAD,       /* push the new snapshot to members that lack it */
+	TIMER_REVIEW,       /* check expiry dates and clocks */
+	TIMER_DUPLICATES,   /* the mark of a duplicate identity may have expired */
 	TIMER_GLOBAL_COUNT,
-	TIMER_LINK,   /* of one conn */
-	TIMER_PONG,   /* of one whose peer does not hear us */
-	TIMER_DIAL,   /* of one peer */
-	TIMER_EXPIRY, /* of one peer's evidence */
-	TIMER_INDIRECT,    /* of one peer that is asked through others */
+	TIMER_LINK,     /* of one connection */
+	TIMER_PONG,     /* of one connection that waits for a response */
+	TIMER_DIAL,     /* of one peer */
+	TIMER_EXPIRY,   /* of one peer's evidence */
+	TIMER_INDIRECT, /* of one peer that is probed indirectly */
 };
 
 struct core {
-	/* as told */
+	/* configuration */
 	const struct key_pair *identity;
 	struct rng *rng;
 	struct peer_id self;
@@ -268,16 +269,16 @@ struct core {
 	struct link *links;
 	struct peer *me; /* our own entry */
 	uint64_t serials;
-	size_t stranger_count; /* peers that are no members */
+	size_t stranger_count; /* peers that are not members */
 	size_t class_count[CORE_MEMBER + 1];
-	struct list quic_links; /* members' links whose end nobody tells, longest not poked first … */
-	size_t quic_count; /* … and how many they are */
+	struct list quic_links; /* QUIC connections to members, in the order of their next port probe */
+	size_t quic_count;      /* the length of that list */
 	size_t accepted_open;
-	struct list by_heard; /* member links, longest unheard first */
-	struct list others;   /* all other links, longest unheard first */
+	struct list by_heard; /* connections to members, the quietest first */
+	struct list others;   /* all other connections, the quietest first */
 	struct list dirty_links, dirty_peers, fresh_beats;
-	struct list flood_queue; /* members whose heartbeats go to all soon … */
-	mono_t flooded_at;   /* … after those that went last */
+	struct list flood_queue; /* members whose heartbeats are about to be flooded */
+	mono_t flooded_at;       /* when the last batch was flooded */
 	struct sources sources;
 	struct bucket loose_rate; /* CORE_LOOSE_BURST */
 	struct join_requests joins;
@@ -285,76 +286,76 @@ struct core {
 
 	/* membership */
 	struct members members;
-	bool configured; /* we are in the list in force */
+	bool configured; /* the current snapshot lists this node */
 	uint64_t list_generation;
 	size_t member_peers;  /* entries of `peers` that are members */
-	size_t online;        /* k, with ourselves when configured */
-	size_t pulls, pushes; /* under way */
+	size_t online;        /* online members, including this node if it is one */
+	size_t pulls, pushes; /* in progress */
 	struct list pulls_wanted, pushes_wanted;
 	struct bucket pull_rate;
-	uint32_t said_list; /* heartbeat_list_mark() in our newest heartbeat … */
-	struct snapshot_stamp said_stamp; /* … and which list that was */
-	struct buf lost_json; /* a list whose change was lost, for those who have not met it … */
-	mono_t lost_at;       /* … since then */
-	struct core_rejection refused; /* the last snapshot that was rejected because of its content */
-	wall_t guests_full_at;     /* a guest was turned away; WALL_ZERO = never */
-	struct place *mismatch_at; /* owned; where another peer answered than `mismatched` */
+	uint32_t said_list;               /* heartbeat_list_mark() in this node's newest heartbeat */
+	struct snapshot_stamp said_stamp; /* the snapshot of that mark */
+	struct buf lost_json;             /* a snapshot whose change was lost, for forwarding */
+	mono_t lost_at;                   /* when that was detected */
+	struct core_rejection refused;    /* the last snapshot that was rejected because of its content */
+	wall_t guests_full_at;            /* when a guest was last refused; WALL_ZERO = never */
+	struct place *mismatch_at;        /* owned; the address at which another peer than `mismatched` answered */
 	struct peer_id mismatched;
 	wall_t mismatched_at;
 
 	/* mesh */
 	struct dial dials[CORE_DIALS_MAX];
 	size_t dial_count, target_count, target_linked, needed_count;
-	mono_t cut_off_at; /* nearly all neighbours are lost since then; MONO_ZERO = no */
+	mono_t cut_off_at; /* since when nearly all neighbours are lost; MONO_ZERO = they are not */
 	uint64_t dial_ids;
 	struct addrs seeds;
 	bool resolved_once;
 	int64_t peers_wait_ms;
 	size_t reservations, reservations_wanted; /* of this node, at relays */
-	size_t records_lacked; /* at the last lookup_prefetch() */
+	size_t records_lacked;                    /* at the last lookup_prefetch() */
 
-	/* cards */
+	/* metadata */
 	struct names names;
-	uint64_t metadata_sum; /* over all that are held */
+	uint64_t metadata_sum; /* the sum of the checksums of all stored records */
 	struct bucket metadata_all_rate, metadata_broadcast_rate;
 
 	/* liveness */
-	size_t suspected;               /* member links that are */
+	size_t suspected;               /* the number of suspected connections to members */
 	mono_t doubt_from, doubt_until; /* after a stall (N-09) */
 	struct local_health health;
-	mono_t died_at;                 /* the last time that somebody was given up for silence */
-	mono_t round_at;                /* last round of probes for all */
-	bool round_was_wide;            /* …and it was for all */
+	mono_t died_at;      /* when a member was last declared dead for silence */
+	mono_t round_at;     /* the last round of extra probes */
+	bool round_was_wide; /* that round included all members */
 	struct bucket refute_rate, greet_rate, peers_rate, ask_rate, indirect_rate, spare_rate,
 		wide_rate, flood_rate, flood_all_rate, starved_rate,
 		catch_up_rate, send_all_rate;
 	mono_t born;
-	mono_t grown; /* members were added last; MONO_ZERO = never */
+	mono_t grown; /* when members were last added; MONO_ZERO = never */
 
 	/* heartbeats */
-	struct buf beat_json; /* our newest, printed */
+	struct buf beat_json; /* this node's newest heartbeat, encoded */
 	mono_t beat_at;
 	mono_t neighbour_lost_at; /* beyond a full mesh; MONO_ZERO = never */
-	mono_t synced_at; /* a neighbour with our list answered a roll call; MONO_ZERO = never */
+	mono_t synced_at;         /* the last anti-entropy response for the same snapshot; MONO_ZERO = never */
 	struct skew skew;
 	bool clocks_off; /* ours, or that of an online member */
 
 	/* state */
 	enum core_state state;
 	char reason[CORE_REASON_SIZE];
-	char trigger[CORE_REASON_SIZE]; /* what may have caused the next change */
+	char trigger[CORE_REASON_SIZE];             /* what may have caused the next change */
 	bool reason_is_removal, trigger_is_removal; /* the text describes the removal of this node */
 	wall_t state_since;
 	bool state_dirty, started;
-	bool proof_expired;    /* of the list in force, when it was looked at last */
+	bool proof_expired;    /* of the current snapshot, at the last review */
 	int proof_warned_days; /* the smallest warning given: 30, 7, 1 days before (P-078) */
 
 	/* decisions */
 	struct list news; /* of struct news */
 	size_t news_count;
 	uint64_t news_dropped;
-	struct news *told;  /* the one that the owner looks at; freed with the next */
-	struct buf scratch; /* bytes of a decision that is made on the spot */
+	struct news *told;  /* the decision that the driver is processing; freed with the next */
+	struct buf scratch; /* the bytes of a decision that is built on demand */
 };
 
 #endif

@@ -1,39 +1,39 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* flood.c: how everybody learns that a member is gone where not everybody is connected to it (clusters above
- * mesh.full_limit).
+/* flood.c: floods suspicions through clusters that are larger than mesh.full_limit.
  *
- * There a member counts by signatures that others pass on, each for up to a minute. So when a neighbour misses it, the
- * newest signature that it has of that member goes from node to node as doubted. Nobody takes that for true: the member
- * hears of it from its other neighbours and signs anew, which goes round the same way. For whom nothing newer arrives in
- * time, the old signature counts no longer.
+ * In such a cluster a member counts as online because of heartbeats that others forward, each for up to a minute. When
+ * a neighbour suspects the member, it floods the member's newest heartbeat, marked as suspected. No node takes that as
+ * proof. The member learns of it from its other neighbours and refutes it with a new heartbeat, which is flooded too.
+ * On a node that receives no newer heartbeat in time, the old one stops counting.
  *
- * Who comes new, or was away, knows nobody's signature but its neighbours', and would count the others only as they sign,
- * within half a minute. Where no roll is called (anti_entropy.c) it asks a few neighbours for all that they have.
+ * A node that has just started or reconnected has only its neighbours' heartbeats, and would need half a minute to
+ * collect the others. If its neighbours lack anti-entropy (anti_entropy.c), it asks a few of them for all their
+ * heartbeats.
  *
- * So nobody can talk a living member dead, nor keep a dead one alive. Each signature is doubted once, so what a liar sets
- * off is bounded by how often its victim signs. */
+ * A lying member can therefore neither have a live member declared dead nor keep a dead one online. Each heartbeat is
+ * suspected at most once, so the traffic that a liar causes is limited by how often its victim signs. */
 #include "proto/cluster/core_parts.h"
 
 #include "proto/p2pos/digest.h"
 
-#define REFUTE_MS    1000  /* to the member and back, from node to node */
-#define BATCH_MS     50    /* what comes so close together goes in one message */
-#define BATCH_BUSY_MS 200  /* …while core_is_forming() */
-#define REFRESH_MS   600000 /* also of one that counts no longer: perhaps it is missed here alone */
-#define REFRESH_FROM 3     /* neighbours that are asked for what did not come round */
-#define CATCH_UP_MS  10000 /* at first so many are also asked for all that they have, then one each */
-#define SEND_ALL_BURST 16 /* such questions are answered at once, further ones … */
-#define SEND_ALL_MS  250   /* … one each: an answer has up to DIGEST_BYTES_MAX */
-#define BURST        256   /* doubts and answers that go to all neighbours at once; further ones, as when a line between two
-			    * halves of a large cluster breaks, … */
-#define EACH_MS      100   /* … one each, and the others … */
-#define FANOUT          6     /* … to so many, as do answers to wary doubts; that leaves out one in four hundred */
-#define AGAIN_MS     30000 /* every member can be doubted once in this; of further ones the signatures count for their minute */
+#define REFUTE_MS      1000   /* the time for a suspicion to reach its member, and for the refutation to return */
+#define BATCH_MS       50     /* entries within this time share one message */
+#define BATCH_BUSY_MS  200    /* the same while core_is_forming() */
+#define REFRESH_MS     600000 /* an overdue heartbeat is requested for this long; only this node may lack it */
+#define REFRESH_FROM   3      /* the number of neighbours that are asked for overdue heartbeats */
+#define CATCH_UP_MS    10000  /* one request for all heartbeats in this time, after a burst of REFRESH_FROM */
+#define SEND_ALL_BURST 16     /* rate limit for answering them; a response has up to DIGEST_BYTES_MAX */
+#define SEND_ALL_MS    250
+#define BURST          256    /* rate limit for entries that go to all neighbours; a partition exceeds it */
+#define EACH_MS        100
+#define FANOUT         6      /* recipients of other entries; this misses one node in 400 */
+#define AGAIN_MS       30000  /* rate limit: one suspicion per member; beyond it, heartbeats expire normally */
 
-/* Where many doubts are answered, members are slow rather than gone, and each further doubt makes them slower. */
+/* If many suspicions are refuted, members are slow rather than dead, and each further suspicion slows them more. */
 static bool is_cautious(const struct core *c, mono_t now)
 {
-	return core_is_forming(c, now) || local_health_is_congested(&c->health, now) || local_health_is_mistaken(&c->health, now);
+	return core_is_forming(c, now) || local_health_is_congested(&c->health, now) ||
+	       local_health_is_mistaken(&c->health, now);
 }
 
 static void send_digest(struct core *c, const struct link *to, const struct buf *json)
@@ -45,11 +45,11 @@ uint32_t flood_checksum(const struct heartbeat *h, bool doubted)
 {
 	uint32_t mark;
 
-	memcpy(&mark, h->sig.at, sizeof(mark)); /* a signature is as good as a hash */
+	memcpy(&mark, h->sig.at, sizeof(mark)); /* the signature serves as a hash */
 	return mark + doubted;
 }
 
-/* The newest heartbeats of those in `rounds` who are doubted, or who have answered. */
+/* Sends the newest heartbeats of the queued members: either of the suspected ones, or of those that have refuted. */
 static void send_batch(struct core *c, bool doubted, mono_t now)
 {
 	struct buf json = BUF_INIT;
@@ -66,14 +66,14 @@ static void send_batch(struct core *c, bool doubted, mono_t now)
 		if (p->beat_suspected != doubted)
 			continue;
 		if (p->beat && digest_add(&json, p->beat, c->members.held.member_count))
-			break; /* what is too much comes next time */
+			break; /* the rest goes in the next message */
 		count += p->beat != NULL;
 		is_urgent |= !p->has_long_timeout;
 		marks += p->beat ? flood_checksum(p->beat, doubted) : 0;
 		list_remove(node);
 	}
 	(void)(doubted ? digest_end_doubted : digest_end)(&json);
-	/* An answer that has seconds to come round is fetched by the few who are left out (anti_entropy.c). */
+	/* A refutation with a long timeout is not urgent. The few nodes that miss it fetch it by anti-entropy. */
 	to_all = is_urgent && count > 0 && count <= BURST && !core_is_forming(c, now) &&
 		 bucket_take_many(&c->flood_all_rate, count, BURST, EACH_MS, now);
 	if (count > 0 && !to_all)
@@ -106,7 +106,7 @@ static void enqueue(struct core *c, struct peer *about, mono_t now)
 		mono_max(now, mono_add_ms(c->flooded_at, core_is_forming(c, now) ? BATCH_BUSY_MS : BATCH_MS)));
 }
 
-/* False when it went round already. */
+/* Returns false if the heartbeat is already suspected, or if the rate limit is exceeded. */
 static bool flood_suspicion(struct core *c, struct peer *about, mono_t now)
 {
 	unsigned members = (unsigned)c->members.held.member_count, most = members > BURST ? members : BURST;
@@ -115,7 +115,7 @@ static bool flood_suspicion(struct core *c, struct peer *about, mono_t now)
 		return false;
 	about->beat_suspected = true;
 	about->beat_suspected_at = now;
-	/* Where all are slow the answer is, too; but nobody is taken for healthy by that. */
+	/* In a slow cluster the refutation is slow too. The longer timeout never applies if quorum depends on it. */
 	about->has_long_timeout = is_cautious(c, now) && !core_is_close(c, now);
 	alive_doubt(&about->alive, mono_add_ms(now, about->has_long_timeout ? c->dead_ms : REFUTE_MS));
 	enqueue(c, about, now);
@@ -124,11 +124,12 @@ static bool flood_suspicion(struct core *c, struct peer *about, mono_t now)
 
 void flood_request_all(struct core *c, const struct link *l, mono_t now)
 {
-	bool is_new = mono_since_ms(now, mono_max(c->born, c->grown)) < 2 * c->beat_ms; /* then all have signed */
+	/* Within two intervals, every member has sent a new heartbeat. */
+	bool is_new = mono_since_ms(now, mono_max(c->born, c->grown)) < 2 * c->beat_ms;
 	struct buf json = BUF_INIT;
 
 	if (core_is_mesh(c) || !c->configured || !is_new || !link_needs_digests(l) ||
-		c->online * 8 >= c->members.held.member_count * 7 || /* of so few the signatures come soon */
+		c->online * 8 >= c->members.held.member_count * 7 || /* with so few missing, waiting is enough */
 		!bucket_take(&c->catch_up_rate, REFRESH_FROM, CATCH_UP_MS, now))
 		return;
 	(void)digest_begin(&json); /* no maximum */
@@ -146,7 +147,7 @@ void flood_send_all(struct core *c, const struct link *to, mono_t now)
 	(void)digest_begin(&json); /* no maximum */
 	for (const struct peer *first = peer_any(c), *p = first; p; p = peer_after(c, p, first))
 		if (p->beat && p->online)
-			(void)digest_add(&json, p->beat, c->members.held.member_count); /* what fits */
+			(void)digest_add(&json, p->beat, c->members.held.member_count); /* as many as fit */
 	(void)digest_end(&json);
 	send_digest(c, to, &json);
 	buf_deinit(&json);
@@ -168,7 +169,7 @@ void flood_refresh(struct core *c, mono_t now)
 		if (p->beat && !p->is_self && p->is_member && !link_is_member(p->link) &&
 			mono_since_ms(now, p->alive.signed_at) > c->beat_ms * 6 / 5 &&
 			mono_since_ms(now, p->alive.signed_at) < REFRESH_MS &&
-			!digest_add(&json, p->beat, c->members.held.member_count)) /* what is too much comes next time */
+			!digest_add(&json, p->beat, c->members.held.member_count)) /* the rest follows next time */
 			n++;
 	(void)digest_end_doubted(&json);
 	left = n > 0 ? links_pick(c, to, REFRESH_FROM, CORE_SPEAKS_DIGEST, NULL) : 0;
@@ -181,10 +182,10 @@ void flood_refresh(struct core *c, mono_t now)
 
 void flood_suspect(struct core *c, struct peer *about, mono_t now)
 {
-	/* Who is wary accuses nobody while a conn stands, unless the majority depends on it. */
+	/* A cautious node does not suspect a connected member, unless quorum depends on it. */
 	if (!core_is_mesh(c) && about->is_member && about->beat &&
 		(!about->link || !is_cautious(c, now) || (c->state == CORE_HEALTHY && core_is_close(c, now))))
-		(void)flood_suspicion(c, about, now); /* once is enough */
+		(void)flood_suspicion(c, about, now); /* it may be suspected already */
 }
 
 void flood_note_loss(struct core *c, struct peer *p, enum alive_loss loss, mono_t lost, mono_t ended, mono_t now)
@@ -203,25 +204,26 @@ void flood_note_loss(struct core *c, struct peer *p, enum alive_loss loss, mono_
 	alive_lose(&p->alive, loss, lost, ended);
 }
 
-void flood_receive(struct core *c, struct peer *about, wall_t ts, struct link *from, struct buf *answer, wall_t wall, mono_t now)
+void flood_receive(
+	struct core *c, struct peer *about, wall_t ts, struct link *from, struct buf *answer, wall_t wall, mono_t now)
 {
 	if (core_is_mesh(c))
 		return;
 	if (about->is_self) {
-		if (wall_cmp(ts, about->beat_ts) >= 0) /* else the answer is under way */
+		if (wall_cmp(ts, about->beat_ts) >= 0) /* otherwise the refutation is in transit */
 			beat_refute(c, from, wall, now);
 		return;
 	}
-	if (about->beat && wall_cmp(ts, about->beat->ts) < 0) { /* it has answered */
-		if (!about->online) /* and is gone since */
+	if (about->beat && wall_cmp(ts, about->beat->ts) < 0) { /* it has already refuted */
+		if (!about->online) /* but has failed since */
 			return;
 		if (!answer->len)
 			(void)digest_begin(answer); /* no maximum */
-		(void)digest_add(answer, about->beat, c->members.held.member_count); /* no more than were asked about */
+		(void)digest_add(answer, about->beat, c->members.held.member_count); /* no larger than the request */
 		return;
 	}
 	if (!about->beat)
-		return; /* it does not count here */
+		return; /* it is not online on this node */
 	if (!flood_suspicion(c, about, now))
 		return;
 	core_recount(c, about, wall, now);

@@ -1,43 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* indirect.c: a member that cannot be reached directly is asked through others (docs/p2pos.md 3.7).
+/* indirect.c: probes a member through other members when it cannot be reached directly (docs/p2pos.md 3.7).
  *
- * From the moment at which a member gives cause for doubt, and for as long as no connection carries
- * anything to it, it is asked a fresh question about once a second, by way of one or two members. Its
- * answer proves that it lived after the question was made, so it counts for net.dead_after from there:
- * some four questions have their chance, and who is gone is missed as soon as over a connection of our
- * own. Who does not answer is asked less and less often, until there is news of it. (Beyond a full mesh few of our
- * neighbours could carry a question, and its heartbeats count instead: anti_entropy.c.)
+ * This is the indirect probe of SWIM, except that the response is signed. From the first suspicion until a connection
+ * works again, the member is sent a new challenge about once per second, through one or two forwarders. A response
+ * counts for net.dead_after from the time of the challenge. About four challenges therefore get a chance, and a dead
+ * member is detected as quickly as over a direct connection. A member that does not respond is probed with exponential
+ * backoff, until there is a new reason to expect a response. Beyond a full mesh, few neighbours could forward a
+ * challenge, so heartbeats count instead (anti_entropy.c).
  *
- * Who carries needs no memory: a question about another goes on to that one, an answer for another goes
- * on likewise, and neither goes on twice. What comes faster than the bounds below is dropped, and the
- * asker tries its luck with another carrier. */
+ * A forwarder keeps no state. It passes a challenge to its target and a response to its requester, and neither is
+ * forwarded twice. Messages beyond the rate limits are dropped, and the requester tries another forwarder. */
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
 
 #include "proto/p2pos/indirect_probe.h"
 
-#define INTERVAL_MS       900 /* from question to question, while it answers */
-#define INTERVAL_MS_MIN      250 /* two in a row are never closer, whatever news there is */
-#define CONNECT_GRACE_MS       400 /* who just came may connect by itself, and need not be asked */
-#define JOIN_GRACE_MS       5000 /* …and who was just added to the list even less */
-#define FORWARDERS      2
-#define PROBES_BURST    64 /* questions of ours, about all; further ones wait … */
-#define PROBES_EACH_MS  16 /* … so long each */
-#define OVERLOAD_BURST      4   /* the same of a node that is starved (probe.c): at once … */
-#define OVERLOAD_EACH_MS   500 /* … then one each */
-#define LINK_BURST    128 /* messages taken of one member at once, further ones … */
-#define LINK_EACH_MS  8   /* … one each; beyond, they are dropped */
-#define TOTAL_BURST   512 /* the same for all together */
-#define TOTAL_EACH_MS 2
+#define INTERVAL_MS      900  /* between two probes, while the member responds */
+#define INTERVAL_MS_MIN  250  /* the minimum, whatever triggers the probe */
+#define CONNECT_GRACE_MS 400  /* after a new connection, other members may still connect by themselves */
+#define JOIN_GRACE_MS    5000 /* the same for a member that has just been added */
+#define FORWARDERS       2
+#define PROBES_BURST     64   /* rate limit for all probes of this node; further ones wait */
+#define PROBES_EACH_MS   16
+#define OVERLOAD_BURST   4    /* the same while this node is overloaded */
+#define OVERLOAD_EACH_MS 500
+#define LINK_BURST       128  /* rate limit for messages from one member; further ones are dropped */
+#define LINK_EACH_MS     8
+#define TOTAL_BURST      512  /* the same for all members together */
+#define TOTAL_EACH_MS    2
 
-/* Were everybody to ask a slow member of a large cluster at once, it would only become slower: there it has longer
- * to answer by itself. But not from who is about to give it up, and would ask then. */
+/* In a large cluster, indirect probes from all nodes would make a slow member slower, so it gets more time to respond
+ * directly. That does not apply if this node is about to declare it dead. */
 static bool has_grace(const struct core *c, const struct link *l, mono_t now)
 {
 	int64_t ms = c->dead_ms * 5 / 8;
 
-	if (!local_health_is_congested(&c->health, now) && probe_witnesses(c, l->peer, now) >= probe_witnesses_needed(c))
+	if (!local_health_is_congested(&c->health, now) &&
+		probe_witnesses(c, l->peer, now) >= probe_witnesses_needed(c))
 		return false;
 	return c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS && mono_since_ms(now, l->heard) < ms &&
 	       (l->pinged.ns == MONO_ZERO.ns || mono_since_ms(now, l->pinged) < ms);
@@ -73,7 +73,7 @@ static bool can_forward(const struct link *l, const struct peer *about)
 	return link_is_member(l) && (l->speaks & CORE_SPEAKS_THROUGH) && !l->silent && l->peer != about;
 }
 
-/* Whoever carried the last answer, and others. */
+/* Picks random forwarders, and includes the one that delivered the last response. */
 static size_t pick_forwarders(struct core *c, const struct peer *about, struct link *ret[FORWARDERS])
 {
 	const struct peer *last = about->indirect->has_forwarder ? peer_find(c, &about->indirect->forwarder) : NULL;
@@ -157,10 +157,11 @@ void indirect_start(struct core *c, struct peer *p, mono_t now)
 void indirect_continue(struct core *c, struct peer *p, mono_t now)
 {
 	if (is_out_of_reach(c, p, now))
-		schedule_probe(c, p, p->indirect ? mono_max(now, mono_add_ms(p->indirect->asked_at, INTERVAL_MS)) : now);
+		schedule_probe(
+			c, p, p->indirect ? mono_max(now, mono_add_ms(p->indirect->asked_at, INTERVAL_MS)) : now);
 }
 
-/* Who was just added to the list connects to everybody by itself. */
+/* A member that has just been added connects to all others by itself. */
 static mono_t expected_until(const struct core *c, const struct peer *p)
 {
 	bool is_known = p->alive.kind != ALIVE_NEVER || !wall_is_zero(p->seen_before);
@@ -177,9 +178,9 @@ void indirect_note_conn(struct core *c, const struct link *l, mono_t now)
 			schedule_probe(c, p, mono_max(mono_add_ms(now, CONNECT_GRACE_MS), expected_until(c, p)));
 }
 
-/* ---- what others ask and answer ---- */
+/* ---- received messages ---- */
 
-/* Who does not reach it either says nothing: the asker counts answers alone. */
+/* A forwarder that cannot reach the target sends no error, because only responses count. */
 static int forward_message(struct core *c, const struct peer_id *to, const struct indirect_probe *what)
 {
 	const struct peer *p = peer_find(c, to);
@@ -207,7 +208,7 @@ static int accept_response(
 	int err;
 
 	if (!challenge)
-		return 0; /* it came by another way already, or too late */
+		return 0; /* it has already arrived through another forwarder, or is too late */
 	err = indirect_probe_verify(response, c->cluster_id);
 	if (err)
 		return err;

@@ -1,24 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lookup.c: members that are not where they were: whoever is there is asked, again and again, until
- * each is found or has gone (docs/p2pos.md; R-36, R-38).
+/* lookup.c: asks other members for the addresses of a member that cannot be reached, until it is found or removed
+ * (docs/p2pos.md; R-36, R-38).
  *
- * An address that is known need not be one that works. So a member counts as lost when every address
- * of it has failed or is being tried without an answer; then two others are asked each time, those
- * that were not asked for longest first, after 1 s, 2 s, 4 s … up to ten minutes. They tell signed
- * records, and in their status where they last saw it: the latter is all that nodes of the original
- * know. */
+ * A known address may no longer work. A member therefore counts as lost when each of its addresses has failed or is
+ * being dialled without a response. Each round then queries the two members that were queried least recently, with a
+ * backoff from 1 s to ten minutes. They return signed peer records, and their status shows where they last saw the
+ * member. The Go implementation provides only the status. */
 #include "proto/cluster/core_parts.h"
 
-#define WAIT_MS        1000
-#define WAIT_MS_LARGE  30000
-#define WAIT_MS_MAX    600000
-#define RETRY_ONE_IN 10
-#define FANOUT  2
-#define BURST          8     /* losses and conns in a row that make it quick again … */
-#define EACH_MS        10000 /* … then one in this time: somebody may come and go for ever */
-#define PORTS_MAX      4     /* tried at the IP of a hint */
-#define PORT_DEFAULT   4100
-#define PORT_OUTGOING  32768 /* from there on systems take the ports of outgoing connections */
+#define WAIT_MS       1000
+#define WAIT_MS_LARGE 30000
+#define WAIT_MS_MAX   600000
+#define RETRY_ONE_IN  10
+#define FANOUT        2
+#define BURST         8      /* rate limit for resetting the backoff, because a member may flap forever */
+#define EACH_MS       10000
+#define PORTS_MAX     4      /* ports that are tried at the IP address of a hint */
+#define PORT_DEFAULT  4100
+#define PORT_OUTGOING 32768  /* the start of the ephemeral port range */
 
 static bool is_missing(const struct peer *p)
 {
@@ -44,15 +43,15 @@ void lookup_schedule(struct core *c, mono_t now)
 	int64_t wait;
 
 	if (timer_is_armed(t) && mono_before(t->at, mono_add_ms(now, WAIT_MS)))
-		return; /* it is soon */
+		return; /* already scheduled */
 	wait = bucket_take(&c->peers_rate, BURST, EACH_MS, now) ? WAIT_MS : EACH_MS;
 	if (c->peers_wait_ms == 0 || c->peers_wait_ms > wait)
 		c->peers_wait_ms = wait;
 	core_arm_by(c, TIMER_PEERS, mono_add_ms(now, rng_jitter(c->rng, wait, 25)));
 }
 
-/* Have records been asked for in vain for so long that dearer ways are taken? Of many neighbours one is hardly missed, and
- * where all start at once the records of all are late. */
+/* Whether peer records have failed for long enough to justify more expensive lookups. A large cluster waits longer: one
+ * missing neighbour matters little, and all records are late when all nodes start at once. */
 static bool should_escalate(const struct core *c, mono_t now)
 {
 	bool can_wait = (!core_is_mesh(c) || probe_is_overloaded(c, now)) && c->class_count[CORE_MEMBER] > 0;
@@ -65,7 +64,7 @@ static void query_member(struct core *c, struct link *l, mono_t now)
 	l->lookup_at = now;
 	if (l->speaks & CORE_SPEAKS_PEERS)
 		link_want(c, l, WANT_PEERS);
-	/* A record is better than a rumour, and less to read. */
+	/* A signed record is more reliable than a status entry, and smaller. */
 	if ((l->speaks & CORE_SPEAKS_STATUS) &&
 		(!(l->speaks & CORE_SPEAKS_PEERS) || should_escalate(c, now)))
 		link_want(c, l, WANT_STATUS);
@@ -88,7 +87,7 @@ void lookup_prefetch(struct core *c, struct link *l, mono_t now)
 		return;
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
 		lacked += p->online && !p->is_self && p->record.len == 0;
-	/* Some may have none: when asking has not helped it is done less often. */
+	/* Some members may have no record, so a request that did not help is repeated less often. */
 	if (lacked > 0 && (lacked != c->records_lacked || rng_below(c->rng, RETRY_ONE_IN) == 0))
 		link_want(c, l, WANT_PEERS);
 	c->records_lacked = lacked;
@@ -109,7 +108,7 @@ static struct link *pick_member(const struct core *c, mono_t now)
 	return best && mono_before(best->lookup_at, now) ? best : NULL;
 }
 
-/* Two each time, in turn. */
+/* Requests DHT lookups for up to FANOUT lost members, from a random position. */
 static void request_dht_lookups(struct core *c)
 {
 	size_t lost = 0, told = 0, skip;
@@ -171,7 +170,7 @@ static void note_ports(struct ports *ports, const struct peer *p)
 	}
 }
 
-/* Where it listened so far; of one that nobody here has met, where the others do. */
+/* The ports on which the member has listened. If none is known, the default port and those of the other members. */
 static void ports_of(const struct core *c, const struct peer *p, struct ports *ret)
 {
 	*ret = (struct ports){0};

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lost_change.c: a change that was lost because two admins started from one list (features.md N-02).
+/* lost_change.c: detects a membership change that was lost because two admins started from the same snapshot
+ * (features.md N-02).
  *
- * The later list prevails, and every node ends with it. Those that had the other one in force see from the
- * chains of both that it was left out, say so, keep it, and show it once to the members around, who
- * may never have met it. */
+ * The later snapshot wins on every node. A node that had applied the other one sees from the two chains that its change
+ * was left out. It reports the loss, keeps the lost snapshot, and forwards it once to each connected member, which may
+ * never have seen it. */
 #include "proto/cluster/core_parts.h"
 
 #include "proto/base/rfc3339.h"
 #include "proto/p2pos/draft.h"
 #include <stdio.h>
 
-#define FORWARD_MS        600000 /* so long members that come back are shown it, too */
-#define FORWARD_BYTES_MAX 65536 /* a larger list (of 1,200 members) is told of only where it was in force */
+#define FORWARD_MS        600000 /* for this long, it is also forwarded to members that reconnect */
+#define FORWARD_BYTES_MAX 65536  /* a larger snapshot (1,200 members) is reported only where it was applied */
 
 void lost_change_learn_chain(struct core *c, struct snapshot *s, const struct link *from, mono_t now)
 {
@@ -25,7 +26,7 @@ void lost_change_learn_chain(struct core *c, struct snapshot *s, const struct li
 		return;
 	n = news_add(c, CORE_STORE_SNAPSHOT);
 	n->d.u.store = (struct core_store){.snapshot = held, .source = c->members.held_source};
-	lost_change_check(c, held, &c->members.before, now); /* what it came over could not be seen until then */
+	lost_change_check(c, held, &c->members.before, now); /* impossible without the chain */
 }
 
 bool lost_change_is_new(const struct core *c, const struct snapshot *s)
@@ -35,7 +36,7 @@ bool lost_change_is_new(const struct core *c, const struct snapshot *s)
 	return m->has_held && snapshot_left_out(&m->held, s) && !members_conflict_is_told(m, s->hash);
 }
 
-/* The list that `lost` was made from, if it was in force here just before. */
+/* The snapshot from which `lost` was derived, if that was this node's previous one. */
 static const struct snapshot *base_of(const struct core *c, const struct snapshot *lost)
 {
 	const struct snapshot *before = &c->members.before;
@@ -44,8 +45,8 @@ static const struct snapshot *base_of(const struct core *c, const struct snapsho
 													  : NULL;
 }
 
-/* What exactly, when that is known. False: nothing, both admins wanted the same. Without the base nobody
- * can say whom the lost list put out, so then only those count whom it has and the other has not. */
+/* Describes the lost change, if it is known. Returns false if nothing was lost because both admins made the same
+ * change. Without the base snapshot, removals are unknown, so only the members that `lost` has and `s` lacks count. */
 static bool describe_change(const struct core *c, const struct snapshot *s, const struct snapshot *lost, char *to,
 	size_t size)
 {

@@ -1,28 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* metadata_gossip.c: what members say of themselves: taken in, passed on, and whose the names in them are
- * (docs/p2pos.md, cards).
+/* metadata_gossip.c: receives, stores and gossips the metadata of members, and tracks who owns the names in it
+ * (docs/p2pos.md 3.9). On the wire and in the database, a metadata record is called a card.
  *
- * A card that changed goes to everybody who is connected at once, and each who hears it for the first
- * time tells others, so that it reaches those whom its author does not reach. What is lost on
- * the way is found when two compare the sums of what they have: at each new connection, and with one
- * member each half minute. */
+ * A node sends its changed record to all connected members. Each node that receives a new record forwards it, so that
+ * it reaches members to which its author is not connected. Lost records are found by comparing checksums: on each new
+ * connection, and with one member every half minute. */
 #include "proto/cluster/core_parts.h"
 
 #include "proto/p2pos/peers.h"
 #include <stdio.h>
 
-#define BATCH_MS      200 /* changes that come together travel together */
-#define DEFER_MS     10000 /* others' cards wait while a large cluster comes together */
-#define FANOUT        4   /* members that are told of a card of somebody else; where nobody is connected
-			    * to everybody, all neighbours are, … */
-#define BROADCAST_BURST     8   /* … of so many cards at once, … */
-#define BROADCAST_EACH_MS   4000 /* … then of one in that time */
-#define ALL_BURST      4   /* answers with all cards … */
-#define ALL_EACH_MS    1000 /* … then one each second: at a start everybody lacks everything */
-#define CHANGE_BURST   32   /* new cards taken of one member … */
-#define CHANGE_EACH_MS 5000 /* … then one in that time; the newest comes with the next comparison */
+#define BATCH_MS          200   /* changes within this time share one message */
+#define DEFER_MS          10000 /* the records of others wait while a large cluster is forming */
+#define FANOUT            4     /* the number of members to which another member's record is forwarded */
+#define BROADCAST_BURST   8     /* beyond a full mesh: rate limit for forwarding to all neighbours instead */
+#define BROADCAST_EACH_MS 4000
+#define ALL_BURST         4     /* rate limit for responses with all records, which all nodes need at start */
+#define ALL_EACH_MS       1000
+#define CHANGE_BURST      32    /* rate limit for new records of one member; a comparison catches up later */
+#define CHANGE_EACH_MS    5000
 
-/* ---- what is remembered: "card:ID" has the card, "name:NAME" whose it is ---- */
+/* ---- storage: "card:ID" holds a record, "name:NAME" the owner of a name ---- */
 
 static struct news *store_note(struct core *c, const char *kind, const char *of, struct bytes value)
 {
@@ -146,7 +144,7 @@ int core_accept_name(struct core *c, struct bytes name, const struct peer_id *pe
 	return 0;
 }
 
-/* ---- taking them in ---- */
+/* ---- receiving ---- */
 
 static void replace_record(struct core *c, struct peer *p, struct bytes sealed, const struct metadata *card,
 	bool is_new, wall_t wall)
@@ -193,7 +191,7 @@ static void sign_own(struct core *c, const struct metadata *own, wall_t wall, mo
 {
 	struct buf sealed = BUF_INIT;
 
-	if (metadata_seal(&sealed, c->identity, own) == 0) { /* checked texts fit */
+	if (metadata_seal(&sealed, c->identity, own) == 0) { /* validated texts fit */
 		replace_record(c, c->me, buf_bytes(&sealed), own, true, wall);
 		store_record(c, c->me, buf_bytes(&sealed));
 		schedule_send(c, c->me, now);
@@ -222,7 +220,7 @@ void core_describe(struct core *c, const struct metadata *what, wall_t wall, mon
 	if (c->me->metadata && has_same_content(&own, &old))
 		return;
 	own.peer = c->self;
-	/* The clock lets it grow also where the database was lost. */
+	/* The clock keeps the sequence number growing even if the database was lost. */
 	own.seq = wall.sec > 0 ? (uint64_t)wall_to_ms(wall) : 1;
 	if (own.seq <= old.seq)
 		own.seq = old.seq + 1;
@@ -230,7 +228,8 @@ void core_describe(struct core *c, const struct metadata *what, wall_t wall, mon
 	core_settle(c, wall, now);
 }
 
-/* Somebody has a newer one of ours than we do: of a run that we do not remember. What we say now counts. */
+/* Another node holds a newer record of this node, from a run that this node does not remember. The current content is
+ * signed again with a higher sequence number. */
 static void supersede_own(struct core *c, uint64_t seq, wall_t wall, mono_t now)
 {
 	struct held_metadata *h = c->me->metadata;
@@ -294,10 +293,10 @@ void gossip_load_metadata(struct core *c, const struct core_note *notes, size_t 
 			load_owner(c, notes[i].key + 5, notes[i].value, wall);
 	for (size_t i = 0; i < count; i++)
 		if (strncmp(notes[i].key, "card:", 5) == 0 && accept_record(c, notes[i].value, false, wall, now))
-			store_note(c, "card", notes[i].key + 5, BYTES_NONE); /* of a former member, or odd */
+			store_note(c, "card", notes[i].key + 5, BYTES_NONE); /* of a former member, or invalid */
 }
 
-/* ---- telling others ---- */
+/* ---- sending ---- */
 
 static bool accepts_metadata(const struct link *l)
 {
@@ -369,16 +368,17 @@ void gossip_compare_metadata(struct core *c, struct link *l)
 void gossip_receive_metadata(struct core *c, struct link *l, const struct peers *m, wall_t wall, mono_t now)
 {
 	for (size_t i = 0; i < m->card_count; i++)
-		(void)accept_record(c, peers_at(m, m->count + i), true, wall, now); /* each alone */
+		(void)accept_record(c, peers_at(m, m->count + i), true, wall, now); /* independently */
 	l->metadata_requested = m->about_cards;
 	l->metadata_differs = m->about_cards && m->held != c->metadata_sum;
 }
 
-/* As many as fit, from anywhere on, so that who asks again gets others. */
+/* Adds as many records as fit, from a random position, so that a repeated request gets different ones. */
 static void add_all(const struct core *c, struct buf *out)
 {
 	for (const struct peer *first = peer_any(c), *p = first; p; p = peer_after(c, p, first))
-		if (p->metadata && (p->is_member || p->is_self) && peers_add(out, held_metadata_sealed(p->metadata)) == P2P_ERR_FULL)
+		if (p->metadata && (p->is_member || p->is_self) &&
+			peers_add(out, held_metadata_sealed(p->metadata)) == P2P_ERR_FULL)
 			return;
 }
 
@@ -389,7 +389,8 @@ bool core_cards_answer(struct core *c, uint64_t conn, struct buf *out, mono_t no
 	if (!l || !l->metadata_requested)
 		return false;
 	(void)peers_begin_cards(out); /* `out` is empty, and has room for one */
-	if (l->metadata_differs && !core_is_forming(c, now) && bucket_take(&c->metadata_all_rate, ALL_BURST, ALL_EACH_MS, now))
+	if (l->metadata_differs && !core_is_forming(c, now) &&
+		bucket_take(&c->metadata_all_rate, ALL_BURST, ALL_EACH_MS, now))
 		add_all(c, out);
 	else if (l->metadata_differs && c->me->metadata)
 		(void)peers_add(out, held_metadata_sealed(c->me->metadata));
@@ -428,7 +429,7 @@ wall_t peer_drained_at(const struct peer *p)
 	return held_metadata_drained_at(p->metadata);
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 const char *core_name(const struct core *c, const struct peer_id *peer)
 {
@@ -440,7 +441,8 @@ const char *core_name(const struct core *c, const struct peer_id *peer)
 const char *core_display_name(const struct core *c, const struct peer_id *id, char *to)
 {
 	const struct peer *p = peer_find(c, id);
-	bool has_name = p && p->metadata && held_metadata_label(p->metadata) && !held_metadata_is_contested(p->metadata);
+	bool has_name =
+		p && p->metadata && held_metadata_label(p->metadata) && !held_metadata_is_contested(p->metadata);
 
 	return has_name ? held_metadata_label(p->metadata) : peer_id_text(id, to);
 }
@@ -465,7 +467,8 @@ size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, 
 	size_t n = 0;
 
 	for (const struct peer *p = c->peers; p && n < max; p = p->hh.next)
-		if (p->metadata && (p->is_member || p->is_self) && name.len && metadata_name_eq(held_metadata_name(p->metadata), name))
+		if (p->metadata && (p->is_member || p->is_self) && name.len &&
+			metadata_name_eq(held_metadata_name(p->metadata), name))
 			ret[n++] = p->id;
 	return n;
 }

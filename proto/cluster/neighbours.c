@@ -1,20 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* neighbours.c: to which members a node wants a conn (p2pos.md section 5).
+/* neighbours.c: chooses the members to which this node keeps a connection (p2pos.md section 5).
  *
- * To all, or beyond mesh.full_limit members to the mesh.degree of them that a hash of both IDs favours: both ends compute the
- * same, so the choices meet. Beside them to whom it has something to say. Other conns, as the one by which it joined and
- * those of when the cluster was smaller, are ended by who dialled them, and that is no loss at either end.
+ * Up to mesh.full_limit members, it connects to all. Beyond that, it chooses mesh.degree members by rendezvous hashing
+ * of both peer ids. Both ends compute the same hash, so their choices mostly agree. It also connects to members for
+ * which it has a request. Other connections, such as the one through which it joined or those from a smaller cluster,
+ * are closed by the side that dialled them. Neither end counts that as a loss.
  *
- * Neighbours are as good as drawn from all members. Who loses nearly all of them at once is cut off from nearly all others,
- * too, and nobody is left to tell it so (flood.c): what was passed on to it until then counts no longer. */
+ * The neighbours are effectively a random sample. A node that loses nearly all of them at once is cut off from nearly
+ * all members, and no flooded suspicion (flood.c) can reach it. It then stops counting the heartbeats that were
+ * forwarded to it before. */
 #include "proto/cluster/core_parts.h"
 
 #include <sodium.h>
 
-#define CUT_OFF_LOST 3 /* neighbours lost lately for each one that is left */
-#define FORMING_MS    30000 /* who is missing for longer after a start, or after it was let in, is not about to come */
+#define CUT_OFF_LOST 3     /* recently lost neighbours for each remaining one */
+#define FORMING_MS   30000 /* after a start or an addition, missing members are expected for this long */
 
-/* ---- who ---- */
+/* ---- selection ---- */
 
 static uint64_t pair_score(const struct core *c, const struct peer *p)
 {
@@ -29,7 +31,7 @@ static uint64_t pair_score(const struct core *c, const struct peer *p)
 	return v;
 }
 
-/* The value that exactly `degree` members reach. */
+/* The score that exactly `degree` members reach. */
 static uint64_t lowest_chosen_score(const struct core *c)
 {
 	uint64_t *best = xcalloc(c->degree, sizeof(*best)), least;
@@ -88,7 +90,7 @@ void core_need(struct core *c, const struct peer_id *member, mono_t now)
 		return;
 	p->needed_at = now;
 	if (p->target && !p->link)
-		mesh_plan(c, p, now); /* its dial may have been put off */
+		mesh_plan(c, p, now); /* its dial may have been postponed */
 	if (p->target || c->needed_count >= c->conns_max / 4 * 3)
 		return;
 	p->target = p->is_needed = true;
@@ -120,15 +122,16 @@ void core_conn_idle(struct core *c, uint64_t conn, wall_t wall, mono_t now)
 		c->target_count--;
 		c->target_linked--;
 	}
-	/* Where the chosen ones cannot be reached the others hold the cluster together. Older versions would take the end for a
-	 * death. */
-	if (p->target || l->side != CONN_DIALER || 4 * c->target_linked < 3 * c->target_count || !(l->speaks & CORE_SPEAKS_ROLL))
+	/* If the chosen neighbours are unreachable, the other connections hold the cluster together. Older releases
+	 * would take the close for a failure. */
+	if (p->target || l->side != CONN_DIALER || 4 * c->target_linked < 3 * c->target_count ||
+		!(l->speaks & CORE_SPEAKS_ROLL))
 		return;
 	conn_give_up(c, l, CLOSE_IDLE, LOSS_NONE, now, wall, now);
 	core_settle(c, wall, now);
 }
 
-/* ---- cut off ---- */
+/* ---- isolation ---- */
 
 bool neighbours_are_overdue(const struct core *c, mono_t now)
 {
@@ -148,9 +151,9 @@ void neighbours_review(struct core *c, wall_t wall, mono_t now)
 		if (link_is_member(p->link) && !p->link->silent)
 			left++;
 		else if (p->is_member && p->alive.loss != LOSS_NONE && !mono_before(p->alive.ended, p->alive.signed_at))
-			lost += mono_since_ms(now, p->alive.ended) <= 2 * c->beat_ms; /* so long older signatures count */
+			lost += mono_since_ms(now, p->alive.ended) <= 2 * c->beat_ms; /* the lifetime of a heartbeat */
 	}
-	/* New conns to others who are cut off do not end it. */
+	/* New connections to other isolated nodes do not end the isolation. */
 	is_cut_off = lost > 0 && (was_cut_off ? CUT_OFF_LOST * lost > left : lost >= CUT_OFF_LOST * left);
 	if (is_cut_off)
 		core_arm(c, TIMER_CUT_OFF, mono_add_ms(now, CORE_CLOSE_LOOK_MS));

@@ -1,19 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* probe_response.c: what answers tell of a line, and a member that is heard but does not answer (its silence: probe.c).
+/* probe_response.c: processes the responses to probes, and detects a member that sends data but does not respond.
+ * probe.c handles complete silence.
  *
- * One way to a member may be cut while the other is whole. Over QUIC it is heard then, and only it can
- * notice: it tells us that we do not answer. If it does not answer us either within 3 s of that (three
- * quarters of dead_after), whatever else of it arrives, the conn does not count here too.
+ * In an asymmetric partition over QUIC, this node still receives data, and only the other member can notice the fault.
+ * It complains that this node does not respond. If it does not respond to this node either within 3 s (three quarters
+ * of dead_after), the connection stops counting, whatever else arrives on it.
  *
- * A kernel sends again what was lost, also for a process that stands still by then. So what is heard may be
- * old, and only an answer tells how old. After one that was late the next question follows at once. Where the
- * majority depends on it, the conn counts for 4.4 s from the question that was answered, whatever is heard.
- * As the line may have become slow, nobody waits for one answer to ask again: a question leaves each second. */
+ * A kernel retransmits lost data even for a process that has stalled since. Received data may therefore be old, and
+ * only a response shows how old. A delayed response is followed by the next probe immediately. If quorum depends on the
+ * connection, it counts for 4.4 s from the last probe that was answered, whatever else arrives. The path may have
+ * become slow, so a probe is sent every second without waiting for the previous response. */
 #include "proto/cluster/core_parts.h"
 
-#define QUICK_MS         200 /* a round trip */
-#define RETRY_MS_MIN     500 /* a peer takes four questions a second, and ends the conn of who asks more */
-#define COMPLAINT_MS         1500 /* who still does not hear us says so every second */
+#define QUICK_MS     200  /* below this round-trip time, a missing response is significant early */
+#define RETRY_MS_MIN 500  /* a peer accepts four pings per second, and closes the connection beyond that */
+#define COMPLAINT_MS 1500 /* a member that still gets no response complains every second */
 
 void response_reset(struct core *c, struct link *l)
 {
@@ -23,19 +24,18 @@ void response_reset(struct core *c, struct link *l)
 		l->one_way = l->silent = false;
 }
 
-/* Did the last answer take far longer than others did, or than a line does? Then what is heard may be as old. */
 static bool was_delayed(const struct core *c, const struct link *l)
 {
 	return rtt_last_was_delayed(&l->rtt, c->dead_ms);
 }
 
-/* When a pong is late enough to ask through others. */
+/* When a missing response justifies an indirect probe. */
 static mono_t pong_soft_at(const struct core *c, const struct link *l)
 {
 	return mono_add_ms(l->pinged, rtt_timeout_ms(&l->rtt, c->dead_ms / 4, c->dead_ms));
 }
 
-/* Where the majority depends on it, no conn counts for longer without a pong, whatever is heard on it. */
+/* If quorum depends on it, a connection without a response stops counting at this time, whatever else arrives. */
 static mono_t pong_limit(const struct core *c, const struct link *l)
 {
 	if (was_delayed(c, l))
@@ -44,15 +44,16 @@ static mono_t pong_limit(const struct core *c, const struct link *l)
 		mono_add_ms(l->met, c->dead_ms * 7 / 8));
 }
 
-/* On a line that is slow or loses packets a pong is late now and then; there, what is heard has to do for as long
- * as a silent one is given. */
+/* On a slow or lossy path, some responses are late. Received data then suffices for as long as a silent member is
+ * given. */
 bool probe_is_unanswered(const struct core *c, const struct link *l, mono_t now)
 {
 	if (l->pinged.ns == MONO_ZERO.ns)
 		return false;
 	if ((was_delayed(c, l) || mono_since_ms(now, l->pinged) >= c->dead_ms) && mono_reached(pong_limit(c, l), now))
 		return true;
-	return !rtt_is_lossy(&l->rtt) && l->rtt.smoothed_ns < QUICK_MS * NS_PER_MS && mono_reached(pong_soft_at(c, l), now);
+	return !rtt_is_lossy(&l->rtt) && l->rtt.smoothed_ns < QUICK_MS * NS_PER_MS &&
+	       mono_reached(pong_soft_at(c, l), now);
 }
 
 static mono_t complaint_limit(const struct core *c, const struct link *l)
@@ -66,7 +67,7 @@ static void send_ping(struct core *c, struct link *l, mono_t now)
 	l->pinged_last = now;
 }
 
-/* One that has no answer is followed by others for half of dead_after. */
+/* An unanswered probe is repeated for half of dead_after. */
 static mono_t retry_at(const struct core *c, const struct link *l)
 {
 	if (l->pinged.ns == MONO_ZERO.ns || mono_since_ms(l->pinged_last, l->pinged) > c->dead_ms / 3)
@@ -93,12 +94,12 @@ static void await_pong(struct core *c, struct link *l, mono_t now)
 
 void probe_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mono_t now)
 {
-	/* An answer proves nothing later than its question. */
+	/* A response only proves that the member was alive after the probe was sent. */
 	if (rtt_ns < c->dead_ms * NS_PER_MS)
 		response_reset(c, l);
 	l->met = mono_max(l->met, mono_add_ns(now, rtt_ns > 0 ? -rtt_ns : 0));
 	l->pong_at = wall;
-	if (l->asked) /* else it answers somebody else's question, as that of two rivals */
+	if (l->asked) /* otherwise it answers another ping, such as one that compares two connections */
 		local_health_note_response(&c->health,
 			rtt_add_response(&l->rtt, mono_since_ns(now, l->asked_at), rtt_ns, l->is_quic), now);
 	if (rtt_ns < 0)
@@ -106,7 +107,7 @@ void probe_pong(struct core *c, struct link *l, int64_t rtt_ns, wall_t wall, mon
 	rtt_add_sample(&l->rtt, rtt_ns);
 	if (was_delayed(c, l) && l->pinged.ns == MONO_ZERO.ns && c->configured && link_is_member(l) &&
 		l->peer->link == l) {
-		if (!mono_before(l->met, l->pinged_last)) /* else the next one is under way */
+		if (!mono_before(l->met, l->pinged_last)) /* otherwise the next probe is in transit */
 			send_ping(c, l, now);
 		l->pinged = l->pinged_last;
 		await_pong(c, l, now);
@@ -133,12 +134,13 @@ mono_t response_grace_until(const struct core *c, const struct link *l, mono_t n
 
 	if (!probe_is_unanswered(c, l, now))
 		return until;
-	return mono_min(until, was_delayed(c, l) && core_is_close(c, now) ? pong_limit(c, l) : mono_add_ms(l->pinged, c->dead_ms));
+	return mono_min(until,
+		was_delayed(c, l) && core_is_close(c, now) ? pong_limit(c, l) : mono_add_ms(l->pinged, c->dead_ms));
 }
 
 void probe_urged(struct core *c, struct link *l, mono_t now)
 {
-	/* Over TCP a peer that gets no acknowledgements says no more either, and falls silent here. */
+	/* Over TCP, a peer that receives no acknowledgements stops sending, which is detected as silence. */
 	if (!l->is_quic || !link_is_member(l) || l->peer->link != l)
 		return;
 	l->urged_again_at = now;
@@ -149,9 +151,9 @@ void probe_urged(struct core *c, struct link *l, mono_t now)
 	await_pong(c, l, now);
 }
 
-/* It may be heard, and does not hear us: an answer to a question of ours would have come long ago, and it
- * goes on saying so, or the majority depends on it. (Of one that fell quiet about it some answer was only
- * lost.) */
+/* Decides whether the connection works in one direction only. That requires an overdue response, and either that the
+ * member keeps complaining or that quorum depends on it. If the complaints have stopped, only a single response was
+ * lost. */
 void probe_pong_missing(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	bool complains = l->urged_at.ns != MONO_ZERO.ns && mono_reached(complaint_limit(c, l), now);

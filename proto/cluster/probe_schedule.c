@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* probe_schedule.c: who is asked for a sign of life next, and when (what follows from it is in probe.c). */
+/* probe_schedule.c: chooses which member to probe next, and when. probe.c handles the outcome. */
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
 
-#define PROBE_MS         1000 /* give or take a tenth, so that nodes do not march in step */
-#define PROBE_FEW_MS     500  /* the same over QUIC with three others, who would leave each other alone for too long … */
-#define PROBE_FEWEST_MS  400  /* … and with one or two */
-#define POKES            3    /* in each of these turns */
-#define FEW_LINKS        3
+#define PROBE_MS        1000 /* with 10 % jitter, so that nodes do not synchronize */
+#define PROBE_FEW_MS    500  /* with three QUIC connections, where a member would be probed too rarely */
+#define PROBE_FEWEST_MS 400  /* with one or two QUIC connections */
+#define POKES           3    /* port probes per interval */
+#define FEW_LINKS       3
 
-/* Where all are asked within seconds it is the one that was not heard of for longest. Of many it is any
- * that was not heard of in this turn: a heartbeat comes to all at once, and all would come to its sender
- * last. Answers how many there are to choose from, and number `skip` of them. */
+/* Returns the number of candidates for a probe, and the one at index `skip`. In a small cluster, the only candidate is
+ * the member that has been quiet for the longest time. In a large one, every member that was quiet during this interval
+ * is a candidate. Otherwise all nodes would choose in the same order, because a heartbeat reaches all of them at
+ * once. */
 static size_t pick_quiet(const struct core *c, mono_t now, size_t skip, struct link **ret)
 {
 	bool any = c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS;
@@ -31,14 +32,14 @@ static size_t pick_quiet(const struct core *c, mono_t now, size_t skip, struct l
 	return n;
 }
 
-/* Are there enough that once a second will do, if all keep to an order? */
+/* Whether there are enough members for one probe per second to suffice, provided that all nodes follow one rotation. */
 static bool uses_rotation(const struct core *c)
 {
 	return c->configured && (c->class_count[CORE_MEMBER] > CORE_FEW_MEMBERS || c->quic_count > FEW_LINKS);
 }
 
-/* The next but so many in the list, and that grows by one with each second of a clock that all have. Where a clock is
- * wrong, two may come to the same one. */
+/* The target is a number of positions after this node in the snapshot. That number grows by one with each second of the
+ * wall clock, which all nodes share. If a clock is wrong, two nodes may probe the same member. */
 struct link *probe_in_turn(const struct core *c, size_t nth, size_t of, wall_t wall)
 {
 	const struct snapshot *s = &c->members.held;
@@ -69,8 +70,9 @@ static void probe_one(struct core *c, wall_t wall, mono_t now)
 		probe_ask(c, l, now);
 }
 
-/* Of few each has its share of the second. Of many those who come to one member stand evenly apart in the list, and any
- * moment is as good: the end of an ID is as if drawn. */
+/* The offset of this node's probe within the second. In a small cluster, the members divide the second evenly. In a
+ * large one, the nodes that probe one member are evenly spaced in the snapshot and any offset will do, so the end of
+ * the peer id serves as a random number. */
 static int64_t phase_ns(const struct core *c)
 {
 	uint32_t end;
@@ -86,7 +88,7 @@ void probe_next(struct core *c, wall_t wall, mono_t now)
 {
 	int64_t turn_ms = c->quic_count == 0 ? PROBE_MS : c->quic_count == FEW_LINKS ? PROBE_FEW_MS : PROBE_FEWEST_MS;
 
-	if (uses_rotation(c)) /* once in each second, at a moment of our own */
+	if (uses_rotation(c)) /* once per second, at this node's own offset */
 		core_arm(c, TIMER_PROBE, mono_add_ns(now, NS_PER_SEC + phase_ns(c) - wall.nsec));
 	else
 		core_arm(c, TIMER_PROBE, mono_add_ms(now, rng_jitter(c->rng, turn_ms, 10)));

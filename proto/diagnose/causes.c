@@ -6,10 +6,10 @@
 
 #include "proto/base/text.h"
 
-/* Whoever is in the cluster, or connected with it, has found the way. */
-#define INSIDE  (SYMPTOM_CONFIGURED | SYMPTOM_CONNECTED)
-#define NO_WAY  (SYMPTOM_NO_REPLY | SYMPTOM_NO_ROUTE)
-/* Says that small packets are lost too, or that nobody was there to take the large ones. */
+/* A node that is a member, or has a connection, has found the cluster. */
+#define INSIDE (SYMPTOM_CONFIGURED | SYMPTOM_CONNECTED)
+#define NO_WAY (SYMPTOM_NO_REPLY | SYMPTOM_NO_ROUTE)
+/* These show that small packets are lost too, or that no process was there to receive the large ones. */
 #define NOT_MTU (NO_WAY | SYMPTOM_REFUSED | SYMPTOM_STUCK | SYMPTOM_CRASHES | SYMPTOM_HAS_SNAPSHOT | SYMPTOM_STEADY)
 
 /* Where a fix is applied. */
@@ -46,8 +46,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.where = ON_SELF,
 		.fix = "enable time synchronisation: timedatectl set-ntp true; check the offset: chronyc tracking"},
 
-	/* A list that this node has verified proves its own cluster id and system key: then it is the other
-	 * one who is wrong. */
+	/* A verified snapshot proves this node's cluster id and system key, so the other side must be wrong. */
 	[CAUSE_WRONG_CLUSTER_ID] = {.word = "wrong_cluster_id",
 		.against = SYMPTOM_CONFIGURED,
 		.text = "other nodes offer a snapshot for cluster \"%s\", but this node's cluster_id is \"%q\"",
@@ -119,7 +118,7 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.text = "%q has no TXT record with a node address, and connecting to the host itself at %a failed: %s",
 		.fix = "start p2posd on %q, or specify its port in init_connections on %i: "
 		       "{\"type\":\"multiaddr\",\"address\":\"/dns/%q/tcp/PORT\"}"},
-	/* A node that restarts is away for some seconds too; its record is right all the same. */
+	/* A restarting node is also unreachable for some seconds, although its DNS record is correct. */
 	[CAUSE_STALE_DNS] = {.word = "stale_dns",
 		.symptoms = SYMPTOM_FROM_DNS | SYMPTOM_REPEATED,
 		.against = INSIDE,
@@ -207,12 +206,13 @@ static const struct cause causes[CAUSE_COUNT] = {
 		.symptoms = SYMPTOM_NO_ROUTE,
 		.against = SYMPTOM_LINKED,
 		.text = "the host of %p%m is powered off, suspended or on another network: %a is unreachable"},
-	/* A machine that is off does not answer for its address either, and then the network says so. */
+	/* A powered-off host does not answer ARP or neighbour discovery either, and the network reports that. */
 	[CAUSE_FIREWALLED] = {.word = "firewalled",
 		.symptoms = SYMPTOM_NO_REPLY | SYMPTOM_SAME_NETWORK | SYMPTOM_LONG,
 		.against = SYMPTOM_LINKED,
 		.text = "no reply from %p%m at %a, although the host is up: a firewall drops TCP",
-		.fix = "open the p2posd port in the firewall of %p; trace the connection from %i: p2posctl peer trace %a"},
+		.fix = "open the p2posd port in the firewall of %p; trace the connection from %i: p2posctl peer trace "
+		       "%a"},
 	[CAUSE_NO_REPLY] = {.word = "no_reply",
 		.symptoms = SYMPTOM_NO_REPLY,
 		.against = SYMPTOM_LINKED,

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* causes.h: everything that can be the matter, and the one place that decides between it.
+/* causes.h: the table of all possible causes of a problem, and the rule that selects among them.
  *
- * A *sign* is something that was seen, never a conclusion. Each cause states which signs speak for it
- * (all of them must be there) and which against it (one is enough to drop it). Of causes that compete
- * for the same trouble, the first in the table that remains is named; where none remains, nothing is.
+ * A *symptom* is an observation, never a conclusion. Each cause lists the symptoms that it requires (all must be
+ * present) and those that exclude it (one is enough). Among causes that compete for the same problem, the first one in
+ * the table that applies is reported. If none applies, nothing is reported.
  *
- * Texts are sentences without a full stop. In them %p and %q stand for peer ids or names, %a for an address, %s for
- * a text, %t and %u for times, %n and %o for numbers, and %m for "(and of … more)" where there are. */
+ * Texts are sentences without a full stop. In them, %p and %q stand for peer ids or names, %a for an address, %s for a
+ * text, %t and %u for times, %n and %o for numbers, and %m for the number of further members, if there are any. */
 #ifndef P2POS_DIAGNOSE_CAUSES_H
 #define P2POS_DIAGNOSE_CAUSES_H
 
@@ -16,35 +16,34 @@
 
 enum symptom {
 	/* of this node */
-	SYMPTOM_CONFIGURED = 1 << 0, /* a list that it has verified names it */
-	SYMPTOM_CONNECTED = 1 << 1,  /* somebody is connected */
-	SYMPTOM_LOCAL_PROBLEM = 1 << 2,     /* it stood still a moment ago, or half of its conns are silent at once */
-	SYMPTOM_STARTING = 1 << 20,    /* it has just started: its first list may be on the way from its own disk */
-	SYMPTOM_ISOLATED = 1 << 3,     /* there are others, and no way to any of them */
-	/* of a member, or of an address where somebody should be */
-	SYMPTOM_LINKED = 1 << 4,     /* a conn to it answers */
-	SYMPTOM_STEADY = 1 << 5,     /* …and has done so for a while */
-	SYMPTOM_LIVES = 1 << 6,      /* others prove that it lives */
-	SYMPTOM_RESTARTS = 1 << 7,   /* it said that it restarts */
-	SYMPTOM_SILENT = 1 << 8,     /* it does not answer on a conn that stands, or stood until a moment ago */
-	SYMPTOM_NO_REPLY = 1 << 9,   /* dials: no packet comes back */
-	SYMPTOM_NO_ROUTE = 1 << 10,  /* dials: the network says that there is no such machine */
-	SYMPTOM_REFUSED = 1 << 11,   /* dials: the machine says that nobody listens */
-	SYMPTOM_STUCK = 1 << 12,     /* dials: it connects, and nobody follows up */
-	SYMPTOM_SAME_NETWORK = 1 << 13,      /* it is in a network of this machine: if it were off, we would be told, sooner
-				   * or later */
-	SYMPTOM_CRASHES = 1 << 14,      /* its process went without a goodbye, again and again */
-	SYMPTOM_SNAPSHOTS_LOST = 1 << 15, /* conns come up and fall silent with a list under way, again and again */
-	SYMPTOM_HAS_SNAPSHOT = 1 << 16,  /* the list arrived there */
-	SYMPTOM_FROM_DNS = 1 << 17,  /* a record in DNS names the address */
-	SYMPTOM_FROM_HOST = 1 << 21,  /* …or a name there without a record, as that of a host */
-	SYMPTOM_REPEATED = 1 << 18,     /* dials failed several times in a row, */
-	SYMPTOM_LONG = 1 << 19,      /* …and for a minute or more */
-	SYMPTOM_NO_RELAY = 1 << 22,  /* it is behind NAT, and all of its relays are unreachable */
+	SYMPTOM_CONFIGURED = 1 << 0,    /* a verified snapshot lists it */
+	SYMPTOM_CONNECTED = 1 << 1,     /* at least one peer is connected */
+	SYMPTOM_LOCAL_PROBLEM = 1 << 2, /* it has just stalled, or half of its connections are silent */
+	SYMPTOM_STARTING = 1 << 20,     /* it has just started, and may still be loading its snapshot */
+	SYMPTOM_ISOLATED = 1 << 3,      /* none of the other members is reachable */
+	/* of a member, or of a bootstrap address */
+	SYMPTOM_LINKED = 1 << 4,          /* a connection to it responds */
+	SYMPTOM_STEADY = 1 << 5,          /* that connection has existed for a while */
+	SYMPTOM_LIVES = 1 << 6,           /* there is indirect evidence that it is alive */
+	SYMPTOM_RESTARTS = 1 << 7,        /* it has announced a restart */
+	SYMPTOM_SILENT = 1 << 8,          /* it does not respond on its current or last connection */
+	SYMPTOM_NO_REPLY = 1 << 9,        /* dials: no packet comes back */
+	SYMPTOM_NO_ROUTE = 1 << 10,       /* dials: the network reports that the host is unreachable */
+	SYMPTOM_REFUSED = 1 << 11,        /* dials: the host reports that the port is closed */
+	SYMPTOM_STUCK = 1 << 12,          /* dials: TCP connects, but the process does not respond */
+	SYMPTOM_SAME_NETWORK = 1 << 13,   /* it is on a local network, where a powered-off host is reported */
+	SYMPTOM_CRASHES = 1 << 14,        /* its process has crashed repeatedly */
+	SYMPTOM_SNAPSHOTS_LOST = 1 << 15, /* connections have stalled repeatedly during a snapshot transfer */
+	SYMPTOM_HAS_SNAPSHOT = 1 << 16,   /* it holds the current snapshot */
+	SYMPTOM_FROM_DNS = 1 << 17,       /* the address comes from a DNS TXT record */
+	SYMPTOM_FROM_HOST = 1 << 21,      /* the address comes from a host name without a TXT record */
+	SYMPTOM_REPEATED = 1 << 18,       /* several consecutive dials have failed */
+	SYMPTOM_LONG = 1 << 19,           /* they have failed for a minute or more */
+	SYMPTOM_NO_RELAY = 1 << 22,       /* it is behind NAT, and all of its relays are unreachable */
 };
 
-/* In the order of telling: what makes the node unable to work, what it was told and had to refuse, what
- * is wrong with itself, then with the way to others, then with others, at last what only costs speed. */
+/* In the order of reporting: what stops the node from working, what it had to reject, faults of the node itself, faults
+ * of the network, faults of other members, and finally what only costs performance. */
 enum cause_id {
 	CAUSE_DISK_FULL,
 	CAUSE_NO_DESCRIPTORS,
@@ -63,11 +62,11 @@ enum cause_id {
 	CAUSE_LIST_REFUSED,
 	CAUSE_PROOF_EXPIRED,
 	CAUSE_PROOF_NOT_YET_VALID,
-	/* no way into a cluster */
+	/* the node cannot join a cluster */
 	CAUSE_OTHER_PEER_ID,
 	CAUSE_DNS_FAILED,
 	CAUSE_NO_BOOTSTRAP,
-	CAUSE_ENTRY_FIRST, /* of these one is told */
+	CAUSE_ENTRY_FIRST, /* at most one of these is reported */
 	CAUSE_DNS_HOST = CAUSE_ENTRY_FIRST,
 	CAUSE_STALE_DNS,
 	CAUSE_ENTRY_FROZEN,
@@ -75,7 +74,7 @@ enum cause_id {
 	CAUSE_ENTRY_FIREWALLED,
 	CAUSE_ENTRY_AWAY,
 	CAUSE_ENTRY_LAST = CAUSE_ENTRY_AWAY,
-	/* of these one for each member */
+	/* at most one of these for each member */
 	CAUSE_MEMBER_FIRST,
 	CAUSE_KEEPS_ENDING = CAUSE_MEMBER_FIRST,
 	CAUSE_MTU_HOLE,
@@ -91,7 +90,7 @@ enum cause_id {
 	CAUSE_NO_REPLY,
 	CAUSE_SILENT,
 	CAUSE_MEMBER_LAST = CAUSE_SILENT,
-	/* of what works */
+	/* problems of a working cluster */
 	CAUSE_CHANGE_LOST,
 	CAUSE_OWN_RELAY_DOWN,
 	CAUSE_NARROW_PATH,
@@ -103,29 +102,29 @@ enum cause_id {
 };
 
 struct cause {
-	const char *word;       /* for scripts; several sentences may share one */
-	uint32_t symptoms, against; /* of enum symptom */
+	const char *word;           /* the code for scripts; several causes may share one */
+	uint32_t symptoms, against; /* required and excluding bits of enum symptom */
 	const char *text;
-	const char *where;      /* precedes the fix; NULL if the fix names the server itself */
-	const char *fix;        /* what to do about it; NULL = nothing */
+	const char *where; /* precedes the fix; NULL if the fix names the server itself */
+	const char *fix;   /* what to do about it; NULL = nothing */
 };
 
 const struct cause *cause_get(enum cause_id id);
 
-/* Does it remain, with these signs? */
+/* Whether the cause applies, given these symptoms. */
 bool cause_applies(enum cause_id id, uint32_t symptoms);
 
-/* The strongest that remains of a range; CAUSE_NONE when nothing may be named. */
+/* Returns the first cause in the range that applies, or CAUSE_NONE. */
 enum cause_id cause_select(enum cause_id first, enum cause_id last, uint32_t symptoms);
 
-/* What stands for the letters in a text; what is not there is left out. */
+/* The values of the placeholders in a text. Missing ones are left out. */
 struct cause_args {
 	const char *i; /* the name of this node */
 	const char *p, *q, *a, *s, *t, *u;
 	size_t n, o;
-	size_t m; /* more than the one that is named */
+	size_t m; /* the number of members besides the one that is named */
 };
-/* Writes a text with its words; cut at `size`. */
+/* Formats a text with its arguments. The result is truncated to `size`. */
 void cause_format(char *to, size_t size, const char *text, const struct cause_args *w);
 
 /* Why a member counts as offline, as a clause. An unknown code is returned as it is. */

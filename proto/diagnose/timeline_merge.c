@@ -11,23 +11,23 @@
 #define US_PER_SEC     1000000
 #define US_MAX         (INT64_C(253402300799) * US_PER_SEC) /* the end of the year 9999 */
 #define NONE           SIZE_MAX
-#define TOGETHER_US    20000      /* a change of state is written a moment before the member that led to it */
+#define TOGETHER_US    20000 /* a state change is recorded just before the member event that caused it */
 #define TOGETHER_LINES 8
-#define LINKED_US      2000000    /* an effect that comes later than that is not asked for its cause */
-#define ROUNDS_MAX     64         /* a longer chain of causes within one instant stays as it is */
+#define LINKED_US      2000000                              /* an effect follows its cause within this time */
+#define ROUNDS_MAX     64 /* a longer chain of causes within one instant is left unsorted */
 
-/* An event in its node's order. */
+/* An event, in the order of its node. */
 struct line {
 	struct timeline_event *ev;
 	size_t run;
 	int64_t us;   /* corrected */
 	int64_t within_us;
-	size_t era;   /* how often its clock had been set by then */
-	size_t cause; /* the line that led to it; NONE: not known */
-	size_t rank;  /* among those of one instant */
+	size_t era;   /* the number of clock steps before it */
+	size_t cause; /* the line that caused it; NONE if unknown */
+	size_t rank;  /* its order among the events of one instant */
 };
 
-/* From one start of a node to the next: its clock may have been set while nobody looked. */
+/* The events from one start of a node to the next. The clock may have been set between two runs without a record. */
 struct run {
 	size_t node;
 	size_t first, end; /* lines */
@@ -36,7 +36,7 @@ struct run {
 
 struct merge {
 	const struct timeline_node *nodes;
-	struct line *lines; /* by node, then as written */
+	struct line *lines; /* by node, then in the order of recording */
 	struct run *runs;   /* by node, oldest first */
 	size_t count, run_count;
 };
@@ -46,7 +46,7 @@ static int64_t us_of(wall_t t)
 	return t.sec * US_PER_SEC + t.nsec / 1000;
 }
 
-/* What no clock says that is to be believed becomes the nearest time that can be written. */
+/* A time outside the representable range is clamped. */
 static wall_t wall_of(int64_t us)
 {
 	us = us < 0 ? 0 : us > US_MAX ? US_MAX : us;
@@ -77,9 +77,9 @@ static int64_t jump_of(const struct line *l)
 	return s > -most && s < most ? (int64_t)(s * US_PER_SEC) : 0;
 }
 
-/* ---- one node after the other ---- */
+/* ---- the events of each node ---- */
 
-/* Is `p` what led to the change of state `s`? Both are written at once, the state first. */
+/* Whether `p` caused the state change `s`. Both are recorded together, the state change first. */
 static bool led_to(const struct line *p, const struct line *s)
 {
 	const struct history_event *e = &s->ev->e;
@@ -119,7 +119,7 @@ static int by_era(const void *a, const void *b)
 	return (x->ev > y->ev) - (x->ev < y->ev);
 }
 
-/* The numbered line that was dated nearest to this one. */
+/* The line with a sequence number whose time is nearest to that of `of`. */
 static const struct line *nearest_numbered(const struct merge *s, size_t first, size_t end, const struct line *of)
 {
 	const struct line *best = of;
@@ -136,8 +136,8 @@ static const struct line *nearest_numbered(const struct merge *s, size_t first, 
 	return best;
 }
 
-/* A clock that was set back says the same times twice. Which is meant, the numbers of lines tell, and what
- * has none is of the same time as its neighbour. */
+/* A clock that was set back repeats timestamps. The sequence numbers show to which era a line belongs. A line without a
+ * number joins the era of the nearest numbered line. */
 static void split_eras(struct merge *s, size_t first, size_t end)
 {
 	size_t jumps = 0;
@@ -158,7 +158,7 @@ static void split_eras(struct merge *s, size_t first, size_t end)
 		qsort(&s->lines[first], end - first, sizeof(*s->lines), by_era);
 }
 
-/* From the newest event back, because it is now that the clocks were compared. */
+/* Works backwards from the newest event, because the clocks were compared at the present time. */
 static void correct_times(struct merge *s, size_t first, size_t end)
 {
 	const struct timeline_node *n = &s->nodes[s->lines[first].ev->node];
@@ -207,7 +207,7 @@ static void sort_by_node(struct merge *s)
 	}
 }
 
-/* ---- what led to what ---- */
+/* ---- causality ---- */
 
 static int64_t uncertainty_us(const struct line *a, const struct line *b)
 {
@@ -222,7 +222,7 @@ static bool is_snapshot(const struct line *l, bool published)
 	       is_same(e->source, "local") == published && !is_same(e->source, "stored");
 }
 
-/* Could `c`, of another node, have led to `e`? */
+/* Whether `c`, an event of another node, could have caused `e`. */
 static bool could_cause(const struct merge *s, const struct line *c, const struct line *e)
 {
 	const struct peer_id *who = &s->nodes[c->ev->node].id;
@@ -248,8 +248,8 @@ static bool is_cause(const struct line *l)
 	       is_presence(l, "lease_lost") || is_presence(l, "lease_given");
 }
 
-/* A list is known by its hash, whenever it came. Of all else the last one before it is meant, or one that is
- * later by no more than the clocks may be wrong. */
+/* A snapshot is identified by its hash, whatever its time. For other events, the cause is the latest candidate before
+ * the effect, or after it by no more than the uncertainty of the clocks. */
 static bool is_better(const struct merge *s, const struct line *c, const struct line *e, size_t than)
 {
 	int64_t before = e->us - c->us;
@@ -278,15 +278,15 @@ static void find_causes(struct merge *s)
 	free(causes);
 }
 
-/* ---- clocks that nobody compared ---- */
+/* ---- clocks that were not compared ---- */
 
-/* How freely its clock may be thought to have been another one: not at all since it was compared. */
+/* How freely the times of a run may be shifted: 0 for the current run of a node whose clock was compared. */
 static unsigned adjustability(const struct merge *s, const struct run *r)
 {
 	return !s->nodes[r->node].is_compared ? 2 : r->is_newest ? 0 : 1;
 }
 
-/* A node's clock went on before the run, too; and after it, where nobody compared it. */
+/* Shifts a run together with the node's earlier runs. If the clock was never compared, the later runs shift too. */
 static void shift_run(struct merge *s, size_t run, int64_t us)
 {
 	const size_t node = s->runs[run].node;
@@ -305,7 +305,7 @@ static void shift_run(struct merge *s, size_t run, int64_t us)
 	}
 }
 
-/* Moves whole runs so that no list is taken before it was published. */
+/* Shifts whole runs so that no snapshot is applied before it was published. */
 static void reconcile_clocks(struct merge *s)
 {
 	for (size_t round = 0, moved = 1; moved && round < s->run_count; round++) {
@@ -313,7 +313,8 @@ static void reconcile_clocks(struct merge *s)
 		for (size_t i = 0; i < s->count; i++) {
 			const struct line *e = &s->lines[i], *c = e->cause == NONE ? e : &s->lines[e->cause];
 			int64_t early = c->us - e->us;
-			unsigned free_c = adjustability(s, &s->runs[c->run]), free_e = adjustability(s, &s->runs[e->run]);
+			unsigned free_c = adjustability(s, &s->runs[c->run]),
+				 free_e = adjustability(s, &s->runs[e->run]);
 
 			if (early <= uncertainty_us(c, e) || !(free_c | free_e))
 				continue;
@@ -326,9 +327,9 @@ static void reconcile_clocks(struct merge *s)
 	}
 }
 
-/* ---- one order ---- */
+/* ---- the final order ---- */
 
-/* What follows is at the same instant at the earliest, and behind it there. */
+/* Moves `l` to the instant of `before` at the earliest, and after it within that instant. Returns whether it moved. */
 static bool place_after(struct line *l, const struct line *before, size_t step)
 {
 	if (l->us > before->us || (l->us == before->us && l->rank >= before->rank + step))
@@ -338,7 +339,7 @@ static bool place_after(struct line *l, const struct line *before, size_t step)
 	return true;
 }
 
-/* Within what the clocks leave open, effects come after their causes and each node's events in its order. */
+/* Within the uncertainty of the clocks, places effects after their causes and keeps each node's own order. */
 static void enforce_order(struct merge *s)
 {
 	bool moved = true;
@@ -404,7 +405,7 @@ void timeline_merge(const struct timeline_node *nodes, size_t node_count, struct
 	sort_by_node(&s);
 	find_causes(&s);
 	reconcile_clocks(&s);
-	find_causes(&s); /* again: with better clocks more can be told */
+	find_causes(&s); /* the corrected clocks may reveal more causes */
 	enforce_order(&s);
 	write_result(&s, events);
 	free(s.lines);
@@ -433,7 +434,8 @@ static bool has_same_subject(const struct history_event *a, const struct history
 		return is_same(a->hash, b->hash);
 	if (key)
 		return key == measure_change_key(b) && memcmp(a->reason, b->reason, key) == 0;
-	/* What a node records about itself, such as a start or a lease, has itself as the peer and so matches no other. */
+	/* What a node records about itself, such as a start or a lease, has itself as the peer and so matches no other.
+	 */
 	return peer_id_eq(&a->peer, &b->peer);
 }
 

@@ -16,7 +16,8 @@ void challenges_add(struct challenges *c, struct rng *rng, mono_t now, uint8_t r
 struct challenge *challenges_find(struct challenges *c, const uint8_t nonce[CHALLENGE_NONCE_BYTES])
 {
 	for (size_t i = 0; i < CHALLENGES_MAX; i++)
-		if (c->ring[i].sent_at.ns != MONO_ZERO.ns && memcmp(c->ring[i].nonce, nonce, CHALLENGE_NONCE_BYTES) == 0)
+		if (c->ring[i].sent_at.ns != MONO_ZERO.ns &&
+			memcmp(c->ring[i].nonce, nonce, CHALLENGE_NONCE_BYTES) == 0)
 			return &c->ring[i];
 	return NULL;
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* held_metadata.h: the stored metadata of one member: its signed record (proto/p2pos/metadata.h) and the name to display.
+/* held_metadata.h: the stored metadata of one member: its signed record (proto/p2pos/metadata.h) and the name to
+ * display.
  *
- * The record is kept as it was signed, so that it can be forwarded. Whether the member owns the name in it is decided by
- * names.h. */
+ * The record is kept as it was signed, so that it can be forwarded. names.h decides whether the member owns the name in
+ * it. */
 #ifndef P2POS_MEMBERSHIP_HELD_METADATA_H
 #define P2POS_MEMBERSHIP_HELD_METADATA_H
 
@@ -11,8 +12,8 @@
 
 struct held_metadata;
 
-/* Copies `sealed`, which has been verified and decoded into `parsed`. The result has no name until held_metadata_set_name() is
- * called. It is released with free(). */
+/* Copies `sealed`, which has been verified and decoded into `parsed`. The result has no name until
+ * held_metadata_set_name() is called. It is released with free(). */
 struct held_metadata *held_metadata_new(struct bytes sealed, const struct metadata *parsed);
 
 /* The results of these two are borrowed from `m`. */

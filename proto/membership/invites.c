@@ -12,18 +12,18 @@ struct entry {
 	char id[INVITE_ID_SIZE];
 	bool unsaved;
 	enum invites_fanout unsent;
-	size_t reported_requests; /* of which invites_next() has told */
+	size_t reported_requests; /* the requests that invites_next() has returned */
 };
 
 struct invites {
 	char cluster_id[CLUSTER_ID_SIZE];
 	size_t count;
 	struct entry at[INVITES_MAX];
-	size_t gone_count; /* forgotten ones whose rows are still there */
+	size_t gone_count; /* removed invitations that are still in the database */
 	char gone[INVITES_MAX][INVITE_ID_SIZE];
 };
 
-/* ---- words ---- */
+/* ---- names ---- */
 
 static const struct {
 	const char *name, *text;
@@ -63,7 +63,7 @@ const char *invites_state_name(enum invites_state s)
 	return "unknown";
 }
 
-/* ---- what is known ---- */
+/* ---- queries ---- */
 
 struct invites *invites_new(const char *cluster_id)
 {
@@ -136,7 +136,7 @@ static struct entry *find_entry(struct invites *b, const struct key_public *key)
 	return NULL;
 }
 
-/* ---- coming and going ---- */
+/* ---- adding and removing ---- */
 
 static void remove_entry(struct invites *b, struct entry *e)
 {
@@ -153,7 +153,7 @@ static void remove_expired(struct invites *b, wall_t now)
 			remove_entry(b, &b->at[i]);
 }
 
-/* Room for one more: the one that ended first goes. */
+/* Makes room for one more invitation by evicting the one that expired first. */
 static bool make_room(struct invites *b, wall_t now)
 {
 	struct entry *first = NULL;
@@ -170,7 +170,7 @@ static bool make_room(struct invites *b, wall_t now)
 	return first != NULL;
 }
 
-/* The statement alone; knocks come one by one. */
+/* Adds the invitation without its requests, which are added one by one. */
 static struct entry *add_entry(struct invites *b, const struct invite *i, wall_t now)
 {
 	struct entry *e;
@@ -215,10 +215,11 @@ static bool add_request(struct invites *b, struct entry *e, const struct invite_
 
 void invites_load(struct invites *b, const struct invite *i, wall_t now)
 {
-	struct entry *e = strcmp(i->cluster_id, b->cluster_id) == 0 && !find_entry(b, &i->key) ? add_entry(b, i, now) : NULL;
+	struct entry *e =
+		strcmp(i->cluster_id, b->cluster_id) == 0 && !find_entry(b, &i->key) ? add_entry(b, i, now) : NULL;
 
 	for (size_t k = 0; e && k < i->knock_count; k++)
-		(void)add_request(b, e, &i->knocks[k], INVITES_NOBODY); /* it had room before */
+		(void)add_request(b, e, &i->knocks[k], INVITES_NOBODY); /* it fitted when it was stored */
 	if (e) {
 		e->unsaved = false;
 		e->reported_requests = e->invite.knock_count;
@@ -252,7 +253,7 @@ void invites_set_membership(struct invites *b, const struct snapshot *held, wall
 	for (size_t n = 0; held && n < b->count; n++) {
 		struct entry *e = &b->at[n];
 
-		/* All members see that by themselves: nothing to tell. */
+		/* Every member sees this in the snapshot, so nothing is sent. */
 		for (size_t k = 0; k < e->invite.knock_count; k++)
 			if (!e->invite.knocks[k].admitted && snapshot_has_member(held, &e->invite.knocks[k].peer))
 				e->invite.knocks[k].admitted = e->unsaved = true;
@@ -261,9 +262,9 @@ void invites_set_membership(struct invites *b, const struct snapshot *held, wall
 	}
 }
 
-/* ---- judging ---- */
+/* ---- validation ---- */
 
-/* The entry for what somebody shows: the one that is there, or a new one if it proves itself. */
+/* Finds the entry of a presented invitation, or creates one if the invitation is valid. */
 static enum invites_verdict validate(
 	struct invites *b, const struct invite *i, const struct snapshot *held, wall_t now, struct entry **ret)
 {
@@ -320,7 +321,7 @@ static void merge_entry(struct invites *b, struct entry *e, const struct invite 
 	if (i->revoked && !e->invite.revoked)
 		mark_changed(e, INVITES_FEW);
 	else if (e->invite.revoked && !i->revoked)
-		e->unsent = INVITES_ALL; /* the teller does not know, and others may not either */
+		e->unsent = INVITES_ALL; /* the sender does not know, and others may not either */
 	e->invite.revoked |= i->revoked;
 	for (size_t n = 0; n < i->knock_count; n++) {
 		struct invite_request k = i->knocks[n], *known = find_request(&e->invite, &k.peer);
@@ -329,7 +330,7 @@ static void merge_entry(struct invites *b, struct entry *e, const struct invite 
 		if (known && k.admitted && !known->admitted)
 			known->admitted = e->unsaved = true;
 		else if (!known && invite_request_verify(&e->invite, &k) == 0)
-			(void)add_request(b, e, &k, INVITES_FEW); /* without room it is left out, as said above */
+			(void)add_request(b, e, &k, INVITES_FEW); /* it is dropped if the table is full */
 	}
 }
 
@@ -345,7 +346,7 @@ void invites_merge(struct invites *b, const struct invite *i, const struct snaps
 	merge_entry(b, e, i, held);
 }
 
-/* ---- what follows ---- */
+/* ---- actions ---- */
 
 bool invites_next(struct invites *b, wall_t now, struct invites_action *ret)
 {
@@ -365,7 +366,7 @@ bool invites_next(struct invites *b, wall_t now, struct invites_action *ret)
 		if (e->reported_requests < e->invite.knock_count) {
 			ret->newcomer = e->invite.knocks[e->reported_requests++].peer;
 			if (e->reported_requests < e->invite.knock_count)
-				return true; /* the rest next time, told with the last */
+				return true; /* the rest follows in the next call; the last one sends */
 		}
 		ret->tell = e->unsent;
 		e->unsaved = false;

@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* invites.h: the invitations that a member knows, and who came by them (features.md N-07). Pure.
+/* invites.h: the invitations that a member knows, and the join requests that use them (features.md N-07).
  *
- * An invitation proves itself, so members need not agree on anything beforehand: the one that meets a newcomer
- * judges it and tells the others, and what they know only grows. Of revocations and of uses a member knows what it
- * was told; whoever knows more tells it as soon as it hears of the invitation.
+ * An invitation is self-certifying, so members need no prior agreement. The member that a joining node contacts
+ * validates the invitation and forwards it to the others. A member's knowledge of uses and revocations only grows. A
+ * member that knows more than the sender of an invitation sends its own version immediately.
  *
- * Facts go in with the list in force; invites_next() says what is to be stored and told to the members. */
+ * Events are passed in together with the current snapshot. invites_next() returns what to store and what to send. */
 #ifndef P2POS_MEMBERSHIP_INVITES_H
 #define P2POS_MEMBERSHIP_INVITES_H
 
 #include "proto/p2pos/invite.h"
 #include "proto/p2pos/snapshot.h"
 
-#define INVITES_MAX        64        /* beyond it the one that ended first makes room; if none has, the next is refused */
-#define INVITES_REQUESTS_MAX 256       /* of all together; beyond it newcomers are refused */
-#define INVITES_EXTRA      4         /* who may ask beyond the uses, so that a stolen invitation is seen */
-#define INVITES_KEPT_SEC   (7 * 86400) /* after its end: who came in time can still be let in */
-#define INVITES_CLOCK_SEC  300       /* a newcomer's clock may be off by this much */
+#define INVITES_MAX          64          /* beyond it, the first expired one is evicted, or the new one is refused */
+#define INVITES_REQUESTS_MAX 256         /* for all invitations together; further requests are refused */
+#define INVITES_EXTRA        4           /* requests beyond the allowed uses, which reveal a stolen invitation */
+#define INVITES_KEPT_SEC     (7 * 86400) /* after expiry, so that earlier requests can still be approved */
+#define INVITES_CLOCK_SEC    300         /* the allowed clock error of a joining node */
 
-/* What a newcomer is told. */
+/* The response to a joining node. */
 #define INVITES_VERDICTS(X)                                                                                            \
 	X(TAKEN, "taken", "the invitation is valid, and the join request awaits approval by an admin")                \
 	X(EXPIRED, "expired", "the invitation has expired")                                                           \
@@ -37,7 +37,7 @@ enum invites_verdict {
 };
 const char *invites_verdict_name(enum invites_verdict v);
 const char *invites_verdict_text(enum invites_verdict v);
-/* INVITES_VERDICT_COUNT for a word that is none. */
+/* Returns INVITES_VERDICT_COUNT for an unknown name. */
 enum invites_verdict invites_verdict_of(struct bytes name);
 
 struct invites;
@@ -45,49 +45,50 @@ struct invites;
 struct invites *invites_new(const char *cluster_id);
 void invites_free(struct invites *b);
 
-/* One that was stored; not to be stored again. */
+/* Restores a stored invitation. It is not stored again. */
 void invites_load(struct invites *b, const struct invite *i, wall_t now);
 
-/* Another list is in force: who was let in has used its invitation, and who was put out invites nobody. */
+/* Reports a new snapshot. An added member has used its invitation, and the invitations of a removed member become
+ * invalid. */
 void invites_set_membership(struct invites *b, const struct snapshot *held, wall_t now);
 
-/* `guest` shows its invitation, with its own knock. */
+/* `guest` presents its invitation, which contains its own join request. */
 enum invites_verdict invites_add_request(struct invites *b, const struct invite *i, const struct peer_id *guest,
 	const struct snapshot *held, wall_t now);
 
-/* A member tells what it knows. Whatever does not hold is left out. */
+/* Merges what another member knows about an invitation. Invalid parts are ignored. */
 void invites_merge(struct invites *b, const struct invite *i, const struct snapshot *held, wall_t now);
 
-/* One that this node signed just now. P2P_ERR_FULL. */
+/* Adds an invitation that this node has just signed. Returns 0 or P2P_ERR_FULL. */
 int invites_add(struct invites *b, const struct invite *i, wall_t now);
 
-/* False when it was revoked already. */
+/* Returns false if it was already revoked. */
 bool invites_revoke(struct invites *b, const struct invite *i);
 
-/* The i-th, in no order; NULL past the end. Borrowed until the next call that takes a non-const book. */
+/* Returns invitation `i`, in no particular order, or NULL past the end. It is borrowed until the table changes. */
 const struct invite *invites_at(const struct invites *b, size_t i);
 
-/* By whose invitation does `peer` ask? NULL: by none, by one that was revoked, or it was let in. `ret_name` (may be
- * NULL) is what it calls itself, "" = nothing. */
+/* Returns the invitation with which `peer` asks to join. Returns NULL if there is none, if it was revoked, or if the
+ * peer has been added. `ret_name` may be NULL; it receives the name that the peer states, or "". */
 const struct invite *invites_of(const struct invites *b, const struct peer_id *peer, const char **ret_name);
 
-/* How many came in by it. */
+/* The number of members that have joined with it. */
 unsigned invites_used(const struct invite *i);
 
 enum invites_state { INVITES_OPEN, INVITES_IS_USED_UP, INVITES_IS_EXPIRED, INVITES_IS_REVOKED };
 enum invites_state invites_state(const struct invite *i, wall_t now);
 const char *invites_state_name(enum invites_state s); /* "open", "used_up", "expired", "revoked" */
 
-/* Whoever learns something from a newcomer or its operator tells all members that it is connected to; whoever
- * hears it from a member a few of them, in case those are not connected to the first. */
+/* A change that comes from a joining node or an operator is sent to all connected members. One that comes from a member
+ * is forwarded to a few, in case they are not connected to that member. */
 enum invites_fanout { INVITES_NOBODY, INVITES_FEW, INVITES_ALL };
 
-/* What is to be done; false when nothing is. */
+/* The next action. invites_next() returns false if there is none. */
 struct invites_action {
 	char id[INVITE_ID_SIZE];
-	const struct invite *invite; /* store it; NULL: forget the one with that id. Borrowed as above */
-	enum invites_fanout tell;     /* and tell so many members */
-	struct peer_id newcomer;     /* who came by it just now; none if nobody did */
+	const struct invite *invite; /* to store; NULL: delete the one with this id. Borrowed as above */
+	enum invites_fanout tell;     /* to how many members it is sent */
+	struct peer_id newcomer;     /* the peer that has just presented it, or none */
 };
 bool invites_next(struct invites *b, wall_t now, struct invites_action *ret);
 

@@ -114,7 +114,7 @@ bool names_claim(struct names *n, struct bytes name, const struct peer_id *peer,
 	return true;
 }
 
-/* The one that he left first, when there are too many. */
+/* Evicts the name that the peer released first, if it has too many former names. */
 static void evict_oldest(struct names *n, const struct peer_id *peer, struct name_owner *ret)
 {
 	struct name_row *first = NULL;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* names.h: whose a name is (docs/p2pos.md, cards).
+/* names.h: the ownership of node names (docs/p2pos.md 3.9).
  *
- * Anybody can call himself anything, so a name belongs to the first who bore it, and stays his for
- * 30 days after he stopped: a machine that comes up as "db1" where another one was "db1" last week
- * is not obeyed in its place until somebody says so. Upper and lower case are one, as in host names. */
+ * A node can claim any name. A name therefore belongs to the first peer that used it, and stays reserved for 30 days
+ * after that peer stops using it. A new host that calls itself "db1" does not take the place of last week's "db1" until
+ * an operator accepts it. Names are case-insensitive, like host names. */
 #ifndef P2POS_MEMBERSHIP_NAMES_H
 #define P2POS_MEMBERSHIP_NAMES_H
 
@@ -11,41 +11,41 @@
 #include "proto/p2pos/metadata.h"
 
 #define NAMES_KEPT_SEC (30 * INT64_C(86400))
-#define NAMES_PAST_MAX 8 /* names that a peer bears no more; the one left first is forgotten */
+#define NAMES_PAST_MAX 8 /* former names of one peer; beyond it, the one released first is forgotten */
 
 struct name_row;
 
-/* All zero: none. */
+/* Zero is empty. */
 struct names {
 	struct name_row *rows;
 };
 
-/* Whose a name is, as it is stored. */
+/* The owner of a name, as it is stored. */
 struct name_owner {
 	char name[NODE_NAME_SIZE]; /* in lower case */
-	struct peer_id peer;       /* none: it is nobody's any more */
-	wall_t left;               /* when he stopped bearing it; WALL_ZERO = he does */
+	struct peer_id peer;       /* none: the name has no owner any more */
+	wall_t left;               /* when the peer stopped using it; WALL_ZERO = it still does */
 };
 
 void names_deinit(struct names *n);
 
-/* Puts back what was stored; false: that is over, and may be forgotten. */
+/* Restores a stored entry. Returns false if it has expired and can be deleted. */
 bool names_load(struct names *n, const struct name_owner *o, wall_t wall);
 
-/* False: it is nobody's. */
+/* Returns false if the name has no owner. */
 bool names_owner(const struct names *n, struct bytes name, wall_t wall, struct name_owner *ret);
 
-/* `peer` bears it from now on. False when it is another's. True: it is his, and `ret_changed` (may be
- * none) says what has to be stored. */
+/* Records that `peer` uses the name. Returns false if another peer owns it. Otherwise `ret_changed` is the entry to
+ * store, or is empty if nothing has changed. */
 bool names_claim(struct names *n, struct bytes name, const struct peer_id *peer, wall_t wall,
 	struct name_owner *ret_changed);
 
-/* He does so no more. True with what has to be stored: the name, and in `ret_forgotten` one that made
- * room (or none). */
+/* Records that `peer` no longer uses the name. Returns true if there is something to store: the entry in `ret_changed`,
+ * and in `ret_forgotten` an evicted one, which may be empty. */
 bool names_release(struct names *n, struct bytes name, const struct peer_id *peer, wall_t wall,
 	struct name_owner *ret_changed, struct name_owner *ret_forgotten);
 
-/* It is his, whoever's it was. */
+/* Assigns the name to `peer`, replacing any previous owner. */
 void names_accept(struct names *n, struct bytes name, const struct peer_id *peer,
 	struct name_owner *ret_changed);
 

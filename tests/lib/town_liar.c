@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* town_liar.c: members that lie (reliability.md TA-4, G-34).
  *
- * A liar is in the list, and runs the same core as all. But lists reach it only now and then, what it gives to
- * whoever asks is an old one, and to every fourth message of its own it adds a lie: what it ever heard, as it was or
- * with a character changed; suspicions of members that live; heartbeats and notices that it signed in others' names; a
- * list that it signed itself; addresses where nobody is. */
+ * A liar is a member and runs the normal core. It receives snapshots only occasionally, answers pulls with an old one,
+ * and adds a lie to every fourth message. The lies are: replayed messages, unchanged or with one character changed;
+ * suspicions of live members; heartbeats and notices that it signed in the names of others; a snapshot that it signed
+ * itself; and addresses at which nothing listens. */
 #include "proto/base/mem.h"
 #include "proto/p2pos/digest.h"
 #include "proto/p2pos/restart.h"

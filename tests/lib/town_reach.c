@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* town_reach.c: `healthy` is true (reliability.md 3.4, invariant 4).
+/* town_reach.c: checks that no node is wrongly `healthy` (reliability.md 3.4, invariant 4).
  *
- * From what the network lets through, and from who runs, follows who reaches whom, directly or through
- * a third; and from that the instant at which each node must have stopped saying `healthy`. It moves
- * only when the network, a process or a list changes, so that it can be looked at after every event. */
+ * The state of the network and of the processes determines which nodes reach each other, directly or through a third.
+ * That gives the time by which each node must have left `healthy`. The time changes only with the network, a process or
+ * a snapshot, so it can be checked after every event. */
 #include "proto/base/mem.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/town_parts.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* chains.c: two admins change one list while the network is split (features.md N-02). Every node ends with the
- * later list, and every node says whose change was lost. */
+/* chains.c: two admins change the same snapshot during a partition (features.md N-02). Every node ends with the later
+ * snapshot and reports whose change was lost. */
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town.h"

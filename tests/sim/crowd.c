@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* crowd.c: one node of ten thousand. Its core is whole; the others are what it would hear of them: neighbours that
- * answer, and heartbeats that come round by them: when it calls the roll, or from older versions late, twice or not at all.
- * (Whole clusters of so many do not fit
- * into memory; growth.c runs a thousand.) `MEMBERS=16000 build/sim/crowd` takes so many. */
+/* crowd.c: one real core in a cluster of 10,000. The other members are simulated only as far as this node sees them:
+ * neighbours respond, and deliver heartbeats by anti-entropy or, as older releases do, late, twice or never. A whole
+ * cluster of this size does not fit into memory; growth.c runs 1,000 nodes. `MEMBERS=16000 build/sim/crowd` sets the
+ * size. */
 #include "proto/cluster/core.h"
 
 #include "proto/base/err.h"

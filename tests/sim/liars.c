@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* liars.c: a member that lies changes nobody else's state (reliability.md TA-4, G-34).
+/* liars.c: a lying member cannot change the state of other nodes (reliability.md TA-4, G-34).
  *
- * In a cluster where nothing else happens for an hour one member, or two of nine, tells whatever it can think of
- * (town_liar.c). Who does not lie stays healthy, holds the list and misses nobody; when a member dies it is gone, and
- * stays so. LIES=1000000 goes on until so many were told. */
+ * In an otherwise quiet cluster, one member, or two of nine, sends every kind of lie (town_liar.c) for an hour. The
+ * honest nodes stay healthy, keep the snapshot and see all members online. A member that dies goes offline and stays
+ * offline. LIES=1000000 continues until that many lies were sent. */
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* messages.c: an hour of five nodes that write to each other while a twentieth of all frames is lost, each node is cut
- * off a tenth of the time, and processes die and begin anew: every message that was promised to its sender arrives once,
- * or is dead with a reason, straight or over another node that kept it. And a broken rule is noticed. */
+/* messages.c: five nodes exchange messages for an hour. 5 % of all frames are lost, each node is partitioned 10 % of
+ * the time, and processes crash and restart. Every accepted message arrives exactly once, directly or by
+ * store-and-forward, or fails with a reason. Seeded bugs are detected. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mixed.c: everything that may happen to a cluster, one thing upon the other (docs/reliability.md 3.4).
+/* mixed.c: all faults combined (docs/reliability.md 3.4).
  *
- * Machines lose each other in one direction or both, lose packets, sleep, lose power, move to other addresses and
- * have their clocks set; processes are killed and restart; disks refuse a write, tear, are lost or come back from an
- * older copy; members are removed and taken in again, by two admins at one instant; an admin's key is stolen and
- * revoked; a member lies (town_liar.c). After every event the town looks whether anybody says `healthy` who must not
- * (town_reach.c). The reverse is looked at here: when nothing happened for CALM_MS, whoever reaches a majority says
- * `healthy`, and when all is mended all hold one list.
+ * Hosts are partitioned in one or both directions, lose packets, suspend, lose power, change addresses and have their
+ * clocks set. Processes are killed and restarted. Disks fail or tear a write, are lost, or are restored from an older
+ * copy. Members are removed and added again, by two admins at the same instant. An admin key is stolen and revoked, and
+ * a member lies (town_liar.c). After every event, the simulator checks that no node is wrongly `healthy`
+ * (town_reach.c). This file checks the converse: after CALM_MS without a fault, every node that reaches a quorum is
+ * `healthy`, and after all repairs every node holds the same snapshot.
  *
- * SEEDS=1000 runs so many of them, SEEDS=5000-5999 those; SEED=n replays one, and tells what is done to it. NODES=1000
- * makes them larger: splits and loss are for all of them, other blows for the first 60. From SPARSE_FROM nodes on they
- * work as those beyond a full mesh do. */
+ * SEEDS=1000 runs that many seeds, and SEEDS=5000-5999 a range. SEED=n replays one seed and prints its faults.
+ * NODES=1000 enlarges the cluster: partitions and loss affect all nodes, other faults the first 60. From SPARSE_FROM
+ * nodes on, the cluster runs without a full mesh. */
 #include "proto/base/rfc3339.h"
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* names.c: a changed card reaches everybody within 2 s, whom its author does not reach too, and who was
- * cut off hears of it afterwards, also of one who has gone since (features.md M-01, M-03). */
+/* names.c: changed metadata reaches every member within 2 s, including those to which its author is not connected. A
+ * partitioned node receives it afterwards, even if the author has gone offline (features.md M-01, M-03). */
 #include <stdio.h>
 
 #include "tests/lib/p2ptest.h"

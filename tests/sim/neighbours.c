@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* neighbours.c: clusters beyond a full mesh: what heartbeats cost there, who is connected to whom, and what a node knows
- * when the network breaks (features.md N-04). Sixty members with twelve neighbours each; NODES=200 for more, with 24. */
+/* neighbours.c: clusters without a full mesh: the cost of heartbeats, the choice of connections, and partitions
+ * (features.md N-04). The default is 60 members with 12 neighbours each; NODES=200 runs more, with 24. */
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* revoke.c: an admin's key is stolen, and the system key ends its word (features.md P-078; R-16). Admin 0 is
- * robbed; admin 1 is honest. */
+/* revoke.c: the system key revokes a stolen admin key (features.md P-078; R-16). The key of admin 0 is stolen, and
+ * admin 1 is honest. */
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Judging lists that come from several sources, late, at once or too fast (docs/reliability.md, R-11, R-13,
- * R-14, R-18): one core at 13:00, and what others give it. */
+/* Validation of snapshots that come from several sources, late, concurrently or too fast (docs/reliability.md, R-11,
+ * R-13, R-14, R-18). Each test has one core, whose clock shows 13:00. */
 #include "proto/membership/members.h"
 #include "proto/p2pos/exchange.h"
 #include "tests/lib/core_rig.h"

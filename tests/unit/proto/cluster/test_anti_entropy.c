@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One node of 130, and two neighbours whose roll calls, answers and doubts are written by hand. */
+/* One node of 130, with two neighbours whose anti-entropy messages and suspicions are written by hand. */
 #include "proto/base/err.h"
 #include "proto/p2pos/digest.h"
 #include "proto/p2pos/heartbeat_sync.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whose clock is wrong: seen from one node, whose heartbeats from others are written by hand. */
+/* Clock skew, as seen by one node that receives hand-written heartbeats. */
 #include <stdio.h>
 
 #include "proto/cluster/core_parts.h"

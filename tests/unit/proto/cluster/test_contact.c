@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Contacts at the gate: a class of their own that proves nothing and has a bound. */
+/* Admission of contacts: a separate, limited class whose traffic is no evidence of liveness. */
 #include "tests/lib/core_rig.h"
 
 static enum core_class contact_up(struct rig *r, uint64_t conn, uint8_t who)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Two admins change one list: whoever held the one that lost, and whoever meets it, says so once; and a
- * list keeps the chain that it is met with. */
+/* Two admins change the same snapshot. Each node that applied or receives the losing one reports it once. A snapshot
+ * adopts a chain that arrives later. */
 #include "proto/p2pos/exchange.h"
 #include "tests/lib/core_rig.h"
 

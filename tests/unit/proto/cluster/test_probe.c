@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When a member that fell silent is asked, suspected and given up, to the millisecond: one core, whose
- * other members answer everything. */
+/* The exact times at which a silent member is probed, suspected and declared dead. All other members respond. */
 #include "proto/p2pos/suspect.h"
 #include "tests/lib/core_rig.h"
 

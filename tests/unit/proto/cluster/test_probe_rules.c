@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rules of probe.c one by one, each at its very edge: the core's own tables are set by hand, and one
- * question is asked of them. How they play together is in test_probe.c and in the simulator. */
+/* The boundary cases of each rule in probe.c. The tests set the core's private tables directly. test_probe.c and the
+ * simulator test how the rules interact. */
 #include "proto/cluster/core_parts.h"
 #include "tests/lib/core_rig.h"
 

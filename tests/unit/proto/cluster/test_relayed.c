@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Conns through a relay: they prove as much as others do, and give way to those that need none. */
+/* Relayed connections count as evidence like direct ones, and are replaced by direct ones. */
 #include "tests/lib/core_rig.h"
 
 #define RELAYED "/ip4/8.8.8.8/udp/4100/quic-v1/p2p/12D3KooWRCHuBDEvm3RrgrPbnFitkuLGkTZtbWjbgaUoLnM35Bvg/p2p-circuit"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A cluster goes on after a list was signed while a clock was ahead (R-11): one core that holds such a
- * list, at 13:00, and what others bring. */
+/* Recovery after a snapshot was signed while a clock was ahead (R-11). Each test has one core that holds such a
+ * snapshot, and whose clock shows 13:00. */
 #include "proto/p2pos/exchange.h"
 #include "tests/lib/core_rig.h"
 

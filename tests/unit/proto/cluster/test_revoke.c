@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The key of the golden admin is stolen, and the system key ends its word (R-16): one core that holds what the
- * thief signed, at 13:00, and what others bring. */
+/* The system key revokes the stolen key of the golden admin (R-16). Each test has one core that holds a snapshot signed
+ * with that key, and whose clock shows 13:00. */
 #include "proto/p2pos/exchange.h"
 #include "tests/lib/core_rig.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The table of causes: what speaks for one and against it decides, and each can be named at all. */
+/* The table of causes: the symptoms decide, and every cause can be selected. */
 #include "proto/diagnose/causes.h"
 
 #include "tests/lib/p2ptest.h"
