@@ -38,7 +38,7 @@ struct once {
 
 static int64_t wall_ms(void)
 {
-	return wall_diff_ms(cli_now(), WALL_ZERO);
+	return wall_to_ms(cli_now());
 }
 
 /* ---- the stored value ---- */

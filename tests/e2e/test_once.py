@@ -5,7 +5,9 @@ import re
 import shutil
 import signal
 import subprocess
+import time
 import unittest
+from datetime import datetime
 from typing import Any
 
 from advice import Desk, runs
@@ -61,6 +63,7 @@ class Once(unittest.TestCase):
         job = self.listed()
         self.assertEqual((job["outcome"], job["exit_code"], job["node"]), ("succeeded", 0, runner.peer_id))
         self.assertTrue(job["node_name"].endswith(runner.name))
+        self.assertLess(abs(datetime.fromisoformat(job["started"]).timestamp() - time.time()), 86400, job)
 
         self.assertEqual(self.finish(self.start(late, "--key", "another"))[0], [0])
         self.assertEqual(len(self.runners()), 2)
