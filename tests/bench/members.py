@@ -109,7 +109,7 @@ def idle(nodes: list[Node]) -> dict[str, float]:
     before = look()
     time.sleep(IDLE_S)
     took, cpu, out = (now - then for now, then in zip(look(), before, strict=True))
-    return {"idle: processor time, ms/s": cpu / took, "idle: sent, B/s": out / took,
+    return {"idle: CPU time, ms/s": cpu / took, "idle: sent, B/s": out / took,
             "idle: resident memory, MB": statistics.mean(memory_mb(n.proc.pid)[0] for n in nodes)}
 
 

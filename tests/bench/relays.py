@@ -64,7 +64,7 @@ class Circuit:
 def main(wanted: list[str]) -> int:
     use_release()
     if missing("go"):
-        print(f"{missing('go')}, or tests/interop/run --bench was not run: nobody to carry for")
+        print(f"{missing('go')}, or tests/interop/run --bench was not run: the endpoints are missing")
         return 1
     relays = ["p2posd", "go"] + ([] if missing("rust") else ["rust"])
     print("| through the relay of | " + " | ".join(relays) + " |")

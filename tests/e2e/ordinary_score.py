@@ -162,7 +162,7 @@ def new_node_waits_for_approval(w: Observer) -> None:
     new.join(c.join_string)
     w.of(*c)
     new.start()
-    wait_until("it knocks", lambda: c[0].json("member", "pending")["pending"])
+    wait_until("it has requested to join", lambda: c[0].json("member", "pending")["pending"])
     w.is_over.wait(QUIET_S)
     c.approve(new.peer_id)
     c.wait_full()
@@ -439,7 +439,7 @@ def one_of_two_records_is_old(w: Observer) -> None:
     new.configure(dns={"servers": [server.address]})
     w.of(*c)
     new.start()
-    wait_until("it knocks", lambda: first.json("member", "pending")["pending"])
+    wait_until("it has requested to join", lambda: first.json("member", "pending")["pending"])
     w.is_over.wait(QUIET_S)
     c.approve(new.peer_id)
     c.wait_full()
@@ -457,7 +457,7 @@ def neighbour_of_another_cluster(w: Observer) -> None:
     (others[0].dir / "first-snapshot.json").unlink()  # without a snapshot, it looks for its cluster
     w.of(*c)
     others[0].start()
-    wait_until("it knocks", lambda: c[0].json("member", "pending")["pending"])
+    wait_until("it has requested to join", lambda: c[0].json("member", "pending")["pending"])
     w.expect_quiet()
 
 

@@ -49,7 +49,7 @@ def main() -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
     server = http.server.ThreadingHTTPServer(("127.0.0.1", int(port)), Handler)
-    server.handle_error = lambda *_: None  # type: ignore[method-assign] # whoever had enough hangs up
+    server.handle_error = lambda *_: None  # type: ignore[method-assign] # a client may disconnect early
     server.socket = context.wrap_socket(server.socket, server_side=True)
     print("open", flush=True)
     server.serve_forever()

@@ -84,9 +84,9 @@ class EntryPoint(unittest.TestCase):
             if a.port == 4100:
                 raise Failed("the default port was given away")
             fix = '{"type":"multiaddr","address":"/dns/node1.test/tcp/PORT"}'
-            wait_until("the cure", lambda: fix in b.ctl("explain").out)
+            wait_until("explain prints the fix", lambda: fix in b.ctl("explain").out)
             b.ctl("config", "set", "init_connections", f"[{fix.replace('PORT', str(a.port))}]")
-            wait_until("it knocks", lambda: a.json("member", "pending")["pending"])
+            wait_until("it has requested to join", lambda: a.json("member", "pending")["pending"])
 
 
 if __name__ == "__main__":

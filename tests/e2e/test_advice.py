@@ -84,7 +84,7 @@ class Joining(unittest.TestCase):
         a = Desk(n, place=n.dir).follow(join)[0]
         n.peer_id = json.loads(Desk(n).type("p2posctl key show-id @$NODE/node.key --json").out)["peer_id"]
         n.start()
-        wait_until("it knocks", lambda: n.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
+        wait_until("it has requested to join", lambda: n.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
         return n, a
 
     @runs(ADD_SERVER, START_AND_APPROVE, PENDING, APPROVE, "approve it on a member: p2posctl member approve ID --admin-key @admin.key",
@@ -138,7 +138,7 @@ class Joining(unittest.TestCase):
             n = c.add()
             n.join(c.join_string)
             n.start()
-            wait_until("it knocks", lambda: c[0].json("member", "pending")["pending"])
+            wait_until("it has requested to join", lambda: c[0].json("member", "pending")["pending"])
             there = Desk(n, admin=c[0].dir / "admin")
             why = there.follow(said("          %s; for details: p2posctl explain\n", there.type("p2posctl status")))[0].out
             self.assertIn(f"on a member: p2posctl member approve {n.peer_id}", why)  # the hint must not suggest creating a cluster
@@ -175,7 +175,7 @@ class Joining(unittest.TestCase):
             n = c.add()
             n.join(c.join_string)
             n.start()
-            wait_until("it knocks", lambda: c[0].json("member", "pending")["pending"])
+            wait_until("it has requested to join", lambda: c[0].json("member", "pending")["pending"])
             plan = Desk(c[0]).type(f"p2posctl member approve {n.peer_id} --dry-run").out
             self.assertIn("online now 2 of 2: healthy after the change", plan)
             n.kill()

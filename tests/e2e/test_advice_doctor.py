@@ -65,7 +65,7 @@ class Doctor(Formed):
             with self.subTest(row.text):
                 desk.heed(row)
         # A node that dialled all its connections itself has no evidence that its port is open.
-        printed = wait_until("nobody came in", lambda: [said(FIREWALL, a) for a in [
+        printed = wait_until("a node has had no inbound connection", lambda: [said(FIREWALL, a) for a in [
             n.ctl("doctor", "--first-node", check=False) for n in self.cluster] if "firewall in front of" in a.out])[0]
         for n, other in ((self.node, self.other), (self.other, self.node)):
             n.ctl("peer", "trace", other.addr)

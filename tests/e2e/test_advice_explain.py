@@ -37,7 +37,7 @@ def wait_for_hint(node: Node, text: str, *of: str) -> str:
 
 def wait_until_fixed(node: Node, printed: str) -> None:
     """Waits until `explain` no longer prints the hint."""
-    wait_until("nothing is to be cured", lambda: printed not in node.ctl("explain", check=False).out)
+    wait_until("the hint is gone", lambda: printed not in node.ctl("explain", check=False).out)
     heeded(printed)
 
 
@@ -50,7 +50,7 @@ def restart(node: Node, **config: object) -> None:
 
 
 def wait_for_join_request(first: Node, node: Node) -> None:
-    wait_until("it knocks", lambda: node.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
+    wait_until("it has requested to join", lambda: node.peer_id in [p["peer_id"] for p in first.json("member", "pending")["pending"]])
 
 
 OPEN_THERE = "open the p2posd port in the firewall of %p; trace the connection from %i: p2posctl peer trace %a"

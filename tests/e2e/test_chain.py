@@ -235,7 +235,7 @@ class Leases(Formed):
             before = held(n)
             first = subprocess.Popen([BUILD / "p2posctl", "--socket", n.socket, "member", "remove", x, "--yes",
                                       "--admin-key", self.cluster.admin_key])
-            wait_until("it is in force here", lambda: held(n) != before)
+            wait_until("this node has applied it", lambda: held(n) != before)
             again = f"p2posctl member add {z} --admin-key @admin.key --yes"
             printed = said("wait until most members have it, then run this again; to proceed anyway: --force",
                            desk.type(again, check=False))

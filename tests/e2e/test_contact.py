@@ -146,7 +146,7 @@ class Contacts(unittest.TestCase):
         self.add_each_other()
         b.ctl("msg", "send", "alice", "first", "--wait", "delivered")
         a.ctl("contact", "block", "bob")
-        wait_until("it is put out", lambda: b.json("peer", "list")["peers"] == [])
+        wait_until("it is disconnected", lambda: b.json("peer", "list")["peers"] == [])
         b.ctl("msg", "send", "alice", "second")
         a.wait_log('blocked')
         self.assertEqual(len(a.json("msg", "list")["messages"]), 1)

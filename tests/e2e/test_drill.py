@@ -328,7 +328,7 @@ class Drill(unittest.TestCase):
         old.ctl("member", "set", "-", "--admin-key", cluster.admin_key, "--yes", "--force", stdin="\n".join(n.peer_id for n in cluster))
         cluster.wait_all("healthy")
         cluster.wait_mesh()
-        print(f"        meanwhile {sum(work.done.values())} works of admins ({work.failed} in vain): "
+        print(f"        meanwhile {sum(work.done.values())} admin operations ({work.failed} failed): "
               f"{', '.join(f'{n} {word}' for word, n in sorted(work.done.items()))}; "
               f"all members again, connected and healthy after {time.monotonic() - began:.1f} s")
 

@@ -45,7 +45,7 @@ def crowd(node: Node) -> Iterator[dict[str, int]]:
     argv = [sys.executable, os.path.join(os.path.dirname(__file__), "flood.py"), node.host, str(node.port), str(DATAGRAMS)]
     stats: dict[str, int] = {}
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as p:
-        wait_until("the strangers have their places", lambda: read_limits(node)["unproven"]["used"] >= 40)
+        wait_until("the flood holds its connections", lambda: read_limits(node)["unproven"]["used"] >= 40)
         yield stats
         stats.update(json.loads(p.communicate()[0]))
 

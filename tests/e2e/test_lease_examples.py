@@ -141,7 +141,7 @@ class VirtualIp(unittest.TestCase):
 
             def answers() -> bool:
                 return run(["python3", "-c", PROBE], netns=client, check=False).code == 0
-            wait_until("somebody has the address", answers)
+            wait_until("a host has the address", answers)
             first = owners()
             self.assertEqual(len(first), 1)
             cut = net.names.index(first[0])

@@ -96,7 +96,7 @@ class Messages(unittest.TestCase):
         began = b.dir / "began"
         first = self.watch(b, "--topic", "hand", "--exec", f"touch {began}; exec sleep 1000")
         a.ctl("msg", "send", b.peer_id, "whose?", "--topic", "hand")
-        wait_until("it is in somebody's hands", began.exists)
+        wait_until("the handler has started", began.exists)
         first.kill()
         self.assertEqual(b.json("msg", "watch", "--topic", "hand", "--once")["body"], "whose?")
 

@@ -113,7 +113,7 @@ class BehindNat(unittest.TestCase):
 
         # The death of a relayed member is detected like any other.
         inside[other_symmetric].kill()
-        wait_until("it is missed", lambda: inside[symmetric].members()[inside[other_symmetric].peer_id] == "offline")
+        wait_until("it is seen offline", lambda: inside[symmetric].members()[inside[other_symmetric].peer_id] == "offline")
         inside[other_symmetric].start()
         c.wait_full()
 

@@ -208,7 +208,7 @@ class Terminal(Formed):
         applicant = self.cluster.add()
         applicant.join(self.cluster.join_string)
         applicant.start()
-        wait_until("it knocks", lambda: self.node.json("member", "pending")["pending"])
+        wait_until("it has requested to join", lambda: self.node.json("member", "pending")["pending"])
         self.cluster.wait_mesh(self.cluster.nodes[:3])
         gone = self.cluster[2]
         listener = subprocess.Popen([P2POSCTL, "--socket", self.node.socket, "events", "--filter", "type=member", "--filter",
@@ -218,7 +218,7 @@ class Terminal(Formed):
                                           if x["name"] == "control_clients" and x["used"] > 1])
         gone.kill()
         self.assertIn(gone.peer_id, listener.communicate(timeout=60)[0].decode())
-        wait_until("it is missed", lambda: "offline" in self.node.members().values())
+        wait_until("it is seen offline", lambda: "offline" in self.node.members().values())
         ctl_argv = (P2POSCTL, "--socket", str(self.node.socket))
         for words in ("status", "member list", "member pending", "member history", "peer list", "rpc list",
                       "debug memory", "debug timers", "debug streams", f"peer trace {self.cluster[1].addr}"):

@@ -103,7 +103,7 @@ class Timeline(unittest.TestCase):
         self.net.split([0, 2], [1])
         try:
             skewed.wait_state("degraded")
-            wait_until("it is missed", lambda: first.members()[skewed.peer_id] == "offline")
+            wait_until("it is seen offline", lambda: first.members()[skewed.peer_id] == "offline")
             files = [node.dir / "cut.tar.gz" for node in (first, skewed)]
             for node, path in zip((first, skewed), files):
                 path.unlink(missing_ok=True)
@@ -143,13 +143,13 @@ class Timeline(unittest.TestCase):
         self.net.split([0, 1], [2])
         other.wait_state("degraded")
         for node in first, skewed:
-            wait_until("it is missed", lambda n=node: n.members()[other.peer_id] == "offline")
+            wait_until("it is seen offline", lambda n=node: n.members()[other.peer_id] == "offline")
         self.net.heal()
         self.settle()
         self.clock.set(-60)
         skewed.stop()
         for node in first, other:
-            wait_until("it is missed", lambda n=node: n.members()[skewed.peer_id] == "offline")
+            wait_until("it is seen offline", lambda n=node: n.members()[skewed.peer_id] == "offline")
         skewed.start()
         self.settle()
         return began
@@ -213,7 +213,7 @@ class Timeline(unittest.TestCase):
         first, skewed, _ = self.cluster
         skewed.freeze()
         try:
-            wait_until("it is missed", lambda: first.members()[skewed.peer_id] == "offline")
+            wait_until("it is seen offline", lambda: first.members()[skewed.peer_id] == "offline")
             silent = self.nodes(first)[skewed.peer_id]
             self.assertEqual((silent["state"], silent["seen"]), (None, "offline"))
             self.assertTrue(silent["error"] and silent["last_seen_at"] and silent["version"], silent)

@@ -30,7 +30,7 @@ NEW, NEWER = (f"2099{month}01-0000{CURRENT[13:]}" for month in ("01", "02"))
 CHANNEL = "develop" if CURRENT.endswith("-dev") else "stable"
 SITE = "https://127.0.0.1:4443"
 SYSTEMCTL = """#!/bin/bash
-# The unit that is in force: its user, its steps before the start, new starts when it fails.
+# Runs the effective unit: its user, its ExecStartPre, and restarts after a failure.
 run=/run/service
 unit=/run/systemd/system/p2posd.service
 [ -e $unit ] || unit=/usr/local/lib/systemd/system/p2posd.service
@@ -48,7 +48,7 @@ serve() {
 stop() {
   [ ! -e $run/pid ] || kill -9 "$(cat $run/pid)" 2>/dev/null
   [ ! -e $run/main ] || kill "$(cat $run/main)" 2>/dev/null
-  while [ -e "/proc/$(cat $run/main 2>/dev/null || echo none)/exe" ]; do sleep 0.02; done # nobody buries it here
+  while [ -e "/proc/$(cat $run/main 2>/dev/null || echo none)/exe" ]; do sleep 0.02; done # no process reaps it here
   rm -f $run/pid $run/main
 }
 mkdir -p $run

@@ -81,7 +81,7 @@ class Links(unittest.TestCase):
             run(["ip", "link", "set", "eth0", "down"], netns=net.names[2])
             c[2].wait_state("degraded")
             for n in c.nodes[:2]:
-                wait_until("it is missed", lambda n=n: n.members()[c[2].peer_id] == "offline")
+                wait_until("it is seen offline", lambda n=n: n.members()[c[2].peer_id] == "offline")
                 self.assertEqual(n.state, "healthy")
             run(["ip", "link", "set", "eth0", "up"], netns=net.names[2])
             c.wait_full()

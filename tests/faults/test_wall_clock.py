@@ -78,7 +78,7 @@ class Sleep(unittest.TestCase):
             c.wait_mesh()
             sleeper.freeze()
             for n in c.nodes[:2]:
-                wait_until("it is missed", lambda n=n: n.members()[sleeper.peer_id] == "offline")
+                wait_until("it is seen offline", lambda n=n: n.members()[sleeper.peer_id] == "offline")
             clocks.set(slept_s=7200)
             sleeper.thaw()
             began = time.monotonic()

@@ -39,7 +39,7 @@ class ImpairedLinks(unittest.TestCase):
         c[0].json("member", "add", strangers(count)[-1], "--admin-key", c.admin_key, "--yes", "--force")
         for n in c:
             wait_until(f"{n.name} has the change", lambda n=n: len(n.members()) == count + 1, SPREAD_S)
-        print(f"        {impairment}: nobody called dead in {DURATION_S} s; a change everywhere after {time.monotonic() - began:.1f} s; "
+        print(f"        {impairment}: no false deaths in {DURATION_S} s; a change everywhere after {time.monotonic() - began:.1f} s; "
               f"frames: {dict(wire.carried)}")
 
     def test_a_cluster_tolerates_reordering_duplication_and_corruption(self) -> None:
