@@ -6,7 +6,7 @@ import sqlite3
 import unittest
 
 from browser import Browser, Served
-from p2pos import P2POSCTL, Cluster, Node, wait_until
+from p2pos import P2POSCTL, Cluster, Node, strangers, wait_until
 from terminal import Terminal
 from test_web import form
 
@@ -146,6 +146,17 @@ class Messages(unittest.TestCase):
             alice.ctl("msg", "send", "demo", "and to you")
             b.sees(".pane li", "and to you")
             first.ctl("contact", "remove", "alice", "--purge")
+
+    def test_a_contact_of_unknown_status_is_not_shown_as_online(self) -> None:
+        """A real node reports this status only with more than 64 contacts, so the test replaces the contact list."""
+        b, peer = self.browser, strangers(1)[0]
+        b.js("""await context.route('**/call', (route) => (route.request().postDataJSON().method === 'contact.list'
+            ? route.fulfill({ json: { result: { contacts: [{ peer_id, name: 'carol', status: 'unknown', blocked: false }], next: null } } })
+            : route.continue()))""", peer_id=peer)
+        b.js("await page.click('nav a:has-text(\"Messages\")'); await page.click('th >> text=carol')")
+        b.sees(".lead", "It is not known whether the contact is online.")
+        b.js("await page.click('.language')")
+        b.sees(".lead", "尚不清楚该联系人是否在线。")
 
     def test_markup_from_a_peer_stays_text(self) -> None:
         b, other = self.browser, self.cluster[1]
