@@ -202,6 +202,7 @@ def ordinary_restarts(w: Observer) -> None:
         w.is_over.wait(1)
         n.start()
         c.wait_full()
+    c.wait_mesh()
     w.expect_quiet()
 
 
@@ -216,6 +217,7 @@ def upgrade_one_by_one(w: Observer) -> None:
         n.stop()
         n.start()
         c.wait_full()
+    c.wait_mesh()
     w.expect_quiet()
 
 
@@ -289,6 +291,7 @@ def cable_pulled_twice(w: Observer) -> None:
         w.is_over.wait(7)
         plug(net, 2)
         c.wait_full()
+    c.wait_mesh()
     w.expect_quiet()
 
 
@@ -305,6 +308,7 @@ def laptop_asleep(w: Observer) -> None:
     w.of(c[2])
     c[2].thaw()
     c.wait_full()
+    c.wait_mesh()
     w.expect_quiet()
 
 
@@ -320,6 +324,7 @@ def rolling_reboot(w: Observer) -> None:
         plug(net, i)
         n.start()
         c.wait_full()
+    c.wait_mesh()
     w.expect_quiet()
 
 
@@ -354,6 +359,7 @@ def two_interfaces(w: Observer) -> None:
         c[2].stop()
         c[2].start()
         c.wait_full()
+    c.wait_mesh()
     w.expect_quiet()
 
 
