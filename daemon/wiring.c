@@ -432,6 +432,8 @@ static bool face_wss(void *arg, struct control_wss *ret)
 {
 	const struct node *n = arg;
 
+	if (!n->wss) /* it is freed before the control socket closes */
+		return false;
 	*ret = (struct control_wss){wss_cert(n->wss), wss_error(n->wss)};
 	return wss_is_enabled(n->wss);
 }
