@@ -53,13 +53,14 @@ stop() {
 }
 mkdir -p $run
 case "$*" in
+  *NRestarts*) cat $run/restarts ;; # first, because the next pattern matches this query too
   *restart*p2posd* | *start*p2posd*)
     stop
+    echo 0 >$run/restarts
     install -d -o p2pos -g p2pos /run/p2pos
     serve </dev/null >/dev/null 2>&1 9>&- 3>&- &
     echo $! >$run/pid ;;
   *is-active*) p2posctl --timeout 2s rpc call rpc.hello >/dev/null 2>&1 ;;
-  *NRestarts*) cat $run/restarts ;;
   stop*) stop ;;
 esac
 """
