@@ -268,7 +268,7 @@ class Files(Base):
         stats = [(b.dir / "inbox" / name).stat() for name in ("tool", "data")]
         self.assertEqual([(s.st_mode & 0o7777, s.st_mtime_ns) for s in stats], [(0o700, PAST_NS), (0o600, PAST_NS)])
 
-    def test_standard_input(self) -> None:
+    def test_standard_input_is_sent_as_a_file(self) -> None:
         a, b, _ = self.cluster
         data = os.urandom(600_000)
         argv = [P2POSCTL, "--socket", a.socket, "file", "send", "-", b.peer_id]
