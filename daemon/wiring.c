@@ -98,7 +98,7 @@ static bool expects(void *arg, const struct swarm_conn *c, struct swarm_grant *r
 	return reach_admit_dial_back(n->reach, c, ret_grant) || uplinks_expects(n, c, ret_grant);
 }
 
-/* With relay.via, the cluster's relays let their clients call this node, too (relays.c, may_call). That must open it
+/* With relay.via, the cluster's relays let their clients call this node, too (wiring_relay.c). That must open it
  * to its contacts only, on every relay. A node that asks to join can ask the cluster's relay, which is a member. */
 static bool refuses_stranger(void *arg, const struct swarm_conn *c)
 {

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# manifest.sh DIR [KEY…]: writes the manifest that describes the release in DIR to p2pos-update (docs/updates.md), and
+# manifest.sh DIR [KEY…]: writes the manifest that describes the release in DIR to p2pos-update (updates.md), and
 # signs it with the keys. It is valid for 30 days. Run this again before then: servers reject an expired manifest,
 # because an attacker could be withholding a newer one.
 #

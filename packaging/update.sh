@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# p2pos-update: updates a p2pos that install.sh has installed (docs/updates.md).
+# p2pos-update: updates a p2pos that install.sh has installed (docs/guides/updates.md).
 #
 #   p2pos-update status|check|apply|rollback [--force]
 #

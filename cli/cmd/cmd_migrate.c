@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* migrate: converts the directory of a node of the Go implementation into a p2posd node (docs/migrate.md).
+/* migrate: converts the directory of a node of the Go implementation into a p2posd node (docs/guides/migrate.md).
  *
  * It imports the identity, the configuration and the database, and does not modify that directory. The Go
  * implementation stores only the member ids and no snapshot. The snapshot is therefore fetched from a running member,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* member recover: a snapshot that was signed with a clock set ahead blocks all later snapshots until its date. This
- * command voids such snapshots with the system key (docs/reliability.md, R-11), and signs the same members again with
+ * command voids such snapshots with the system key (reliability.md, R-11), and signs the same members again with
  * the current time. */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* mdns.h: discovers peers on the local network with multicast DNS. It contains the packet codec and the send schedule
- * (docs/p2pos.md section 5).
+ * (docs/internals/p2pos.md section 5).
  *
  * Packets are not authenticated. An address is only a hint, and the handshake verifies the peer. Responses go only to
  * the multicast group, so an attacker cannot reflect them to a third party. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* chain.h: the signed ancestry of a snapshot (docs/p2pos.md section 3.5, features.md N-02).
+/* chain.h: the signed ancestry of a snapshot (docs/internals/p2pos.md section 3.5, features.md N-02).
  *
  * Snapshots are ordered only by their issue time. If two are derived from the same snapshot, the later one silently
  * reverts the other's change. The chain makes this detectable. It is the snapshot's JSON member "chain":

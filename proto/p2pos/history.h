@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* history.h: the exchange in which a member reports its state and its timeline (docs/p2pos.md section 3.7).
+/* history.h: the exchange in which a member reports its state and its timeline (docs/internals/p2pos.md section 3.7).
  *
  *   Request:  {"since","until","limit","links"}
  *   Response: {"now","self":{…},"links":{ID:MS},"events":[EVENT…],"more"}

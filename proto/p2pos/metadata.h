@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* metadata.h: the metadata that a node publishes to its cluster: its name, tags and version. The wire protocol calls
- * such a record a card (docs/p2pos.md).
+ * such a record a card (docs/internals/p2pos.md).
  *
  * The record is a libp2p signed envelope with its own domain and payload type, so it cannot be mistaken for a peer
  * record. The protobuf payload is forwarded exactly as it was signed, so fields that this version does not know still

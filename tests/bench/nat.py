@@ -8,7 +8,7 @@ the caller is connected to the relay, and the clock starts when the caller is to
 only after four peers have reported the same observed address, so it gets four such peers, and time to ask them, in
 advance. p2posd has only the relay. A pair without a direct connection after GIVE_UP_S counts as relayed.
 
-Prints the medians of five rounds (or P2POS_ROUNDS) as a table for docs/performance.md. Needs the Go peer from
+Prints the medians of five rounds (or P2POS_ROUNDS) as a table for docs/internals/performance.md. Needs the Go peer from
 `tests/interop/run --bench`.
 """
 import contextlib

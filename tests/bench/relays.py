@@ -8,7 +8,7 @@ The endpoints are go-libp2p peers that speak the p2pos protocols, so p2posd give
 other two relays are configured without limits. The endpoints encrypt end to end and use most of the CPU. MiB/s
 therefore shows how well the relay keeps up with them, and CPU-s/GB what the relay itself costs.
 
-The relays take turns. Prints the medians of five rounds (or P2POS_ROUNDS) as a table for docs/performance.md. Needs
+The relays take turns. Prints the medians of five rounds (or P2POS_ROUNDS) as a table for performance.md. Needs
 the peers from `tests/interop/run --bench`. All traffic is on loopback.
 """
 import contextlib

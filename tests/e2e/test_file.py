@@ -23,7 +23,7 @@ def inbox(node: Node) -> dict[str, bytes]:
 
 
 def root(data: bytes) -> str:
-    """Computes the root hash of a file as docs/files.proto specifies."""
+    """Computes the root hash of a file as docs/internals/files.proto specifies."""
     pieces = b"".join(hashlib.blake2b(data[i:i + PIECE], digest_size=32).digest() for i in range(0, len(data), PIECE))
     return hashlib.blake2b(len(data).to_bytes(8, "little") + pieces, digest_size=32).hexdigest()
 
@@ -500,7 +500,7 @@ def read_anonymous_memory(node: Node) -> int:
 
 class Deploy(unittest.TestCase):
     def test_a_release_is_sent_and_installed_on_every_node(self) -> None:
-        """The example in docs/messages.md: a file, then a command signed by an admin, then each node's reply."""
+        """The example in docs/guides/messages.md: a file, then a command signed by an admin, then each node's reply."""
         with Cluster(3) as cluster:
             cluster.form()
             a, *others = cluster

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Migrates nodes from the Go implementation, and runs the next steps exactly as `migrate` prints them.
 
-docs/migrate.md describes the whole procedure, and test_docs.py runs its commands.
+docs/guides/migrate.md describes the whole procedure, and test_docs.py runs its commands.
 """
 import os
 import pathlib

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The fault matrix: maps each row of docs/reliability.md 3.2 to the tests that cover it.
+"""The fault matrix: maps each row of docs/internals/reliability.md 3.2 to the tests that cover it.
 
 `test_x.Class.test` is a test of real processes, in this folder or in tests/e2e. `unit.FOLDERS.test_x.name` and
 `sim.x.name` are C tests, and `bats.file.words_of_the_name` is a test in tests/bats. README.md lists the faults that

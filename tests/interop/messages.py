@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""p2posd exchanges messages with an independent client that was written from docs/messages.proto alone."""
+"""p2posd exchanges messages with an independent client that was written from docs/internals/messages.proto alone."""
 import uuid
 
 from js_rows import JS, P2POSD, scene

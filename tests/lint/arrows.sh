@@ -80,7 +80,7 @@ room '#include <ares(\.h|_)' 'c-ares' daemon/io/
 room '#include <sqlite3\.h>' 'SQLite' daemon/store/
 room '#include <ngtcp2' 'ngtcp2' proto/quic/
 room '#include <gnutls' 'GnuTLS' proto/tls/ proto/quic/
-room '#include <curl/' 'libcurl' cli/updater/
+room '#include <curl/' 'libcurl'
 room '#include <zlib' 'zlib' cli/local/tar.c
 room '#include <libsmartcols' 'libsmartcols' cli/ui/out_text.c
 room '#include <systemd/' 'libsystemd' daemon/sys/ cli/service/

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* growth.c: what a node costs as its cluster grows, over QUIC (docs/performance.md section 3).
+/* growth.c: what a node costs as its cluster grows, over QUIC (docs/internals/performance.md section 3).
  *
  * `growth 16 32 64` prints a line of JSON for each of these sizes, which tests/bench/growth.py plots and
  * judges. Without a size it is a test of the laws over a few small ones. */

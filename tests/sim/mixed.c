@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mixed.c: all faults combined (docs/reliability.md 3.4).
+/* mixed.c: all faults combined (docs/internals/reliability.md 3.4).
  *
  * Hosts are partitioned in one or both directions, lose packets, suspend, lose power, change addresses and have their
  * clocks set. Processes are killed and restarted. Disks fail or tear a write, are lost, or are restored from an older

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* renumber.c: several running hosts change their addresses at once and find each other again. So do members whose only
- * common neighbour runs the Go implementation (docs/p2pos.md). */
+ * common neighbour runs the Go implementation (docs/internals/p2pos.md). */
 #include "tests/lib/p2ptest.h"
 #include "tests/lib/seeds.h"
 #include "tests/lib/town.h"

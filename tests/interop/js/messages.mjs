@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A messaging client that was written from docs/messages.proto alone.
+// A messaging client that was written from docs/internals/messages.proto alone.
 import protobuf from 'protobufjs'
 import { peerIdFromString } from '@libp2p/peer-id'
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Validation of snapshots that come from several sources, late, concurrently or too fast (docs/reliability.md, R-11,
+/* Validation of snapshots that come from several sources, late, concurrently or too fast (reliability.md, R-11,
  * R-13, R-14, R-18). Each test has one core, whose clock shows 13:00. */
 #include "proto/membership/members.h"
 #include "proto/p2pos/exchange.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The grace period of a member that announces a restart (docs/features.md, N-11). */
+/* The grace period of a member that announces a restart (docs/internals/features.md, N-11). */
 #include "proto/base/err.h"
 #include "proto/p2pos/restart.h"
 #include "tests/lib/core_rig.h"

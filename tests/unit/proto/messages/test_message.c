@@ -42,7 +42,7 @@ static void a_message_survives_encoding(void **state)
 	buf_deinit(&raw);
 }
 
-/* Made from docs/messages.proto by protobuf's own encoder (Python). */
+/* Made from docs/internals/messages.proto by protobuf's own encoder (Python). */
 static void reads_what_protobuf_wrote(void **state)
 {
 	struct buf raw = BUF_INIT, ours = BUF_INIT;
