@@ -316,29 +316,6 @@ static void forget_failed_attempt(json_t *m)
 		(void)json_object_del(m, keys[i]);
 }
 
-static void handle_reply(struct delivery *s, json_t *m, const char *id)
-{
-	struct buf body = BUF_INIT;
-	char reason[32];
-	json_t *r = NULL, *read = NULL;
-
-	if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", id), 0, &r, reason))
-		return;
-	forget_failed_attempt(m);
-	if (strcmp(out_text(json_object_get(r, "message"), "type"), OUTCOME_REPLY_TYPE) == 0)
-		json_object_update_new(m, json_pack("{s:s, s:i}", "outcome", "ok", "exit_code", 0));
-	if (msg_body(json_object_get(r, "message"), &body) == 0 && text_is_utf8(buf_bytes(&body)))
-		json_object_set_new(m, "answer", json_stringn(buf_cstr(&body), body.len));
-	else
-		json_object_set_new(m, "answer", json_string("(no text)"));
-	json_object_set_new(m, "answer_id", json_string(id));
-	/* The reply is part of this command's result, so it counts as read. */
-	if (rpc_try(s->c, "msg.read", json_pack("{s:[s]}", "ids", id), 0, &read, reason) == 0)
-		json_decref(read);
-	json_decref(r);
-	buf_deinit(&body);
-}
-
 /* Output may be binary, or cut within a character. It is then escaped. */
 static json_t *output_to_json(struct bytes output)
 {
@@ -352,6 +329,29 @@ static json_t *output_to_json(struct bytes output)
 	value = json_stringn(buf_cstr(&text), text.len);
 	buf_deinit(&text);
 	return value ? value : json_string("(no text)");
+}
+
+static void handle_reply(struct delivery *s, json_t *m, const char *id)
+{
+	struct buf body = BUF_INIT;
+	char reason[32];
+	json_t *r = NULL, *read = NULL;
+
+	if (rpc_try(s->c, "msg.get", json_pack("{s:s}", "id", id), 0, &r, reason))
+		return;
+	forget_failed_attempt(m);
+	if (strcmp(out_text(json_object_get(r, "message"), "type"), OUTCOME_REPLY_TYPE) == 0)
+		json_object_update_new(m, json_pack("{s:s, s:i}", "outcome", "ok", "exit_code", 0));
+	if (msg_body(json_object_get(r, "message"), &body) == 0)
+		json_object_set_new(m, "answer", output_to_json(buf_bytes(&body)));
+	else
+		json_object_set_new(m, "answer", json_string("(no text)"));
+	json_object_set_new(m, "answer_id", json_string(id));
+	/* The reply is part of this command's result, so it counts as read. */
+	if (rpc_try(s->c, "msg.read", json_pack("{s:[s]}", "ids", id), 0, &read, reason) == 0)
+		json_decref(read);
+	json_decref(r);
+	buf_deinit(&body);
 }
 
 static void handle_report(struct delivery *s, const json_t *e)

@@ -70,6 +70,11 @@ class Commands(Base):
         self.assertIn(": ok (exit code 0, no output)\n", text)
         self.assertIn(": FAILED: exit code 3 after 1 attempt: out\ndisk is full\n", text)
 
+    def test_output_that_is_not_utf8_is_escaped(self) -> None:
+        _, b, _ = self.cluster
+        self.watch(b, "latin", r"printf 'line1\ncaf\351\n'")
+        self.assertEqual(self.command("latin", b.peer_id, "x")[0]["answer"], "line1\ncaf<E9>\n")
+
     def test_a_dead_letter_frees_its_topic_and_can_be_retried_or_dropped(self) -> None:
         a, b, _ = self.cluster
         log, fixed = b.dir / "attempts", b.dir / "fixed"
