@@ -139,6 +139,19 @@ static int start_attempt(struct job *j)
 	}
 }
 
+/* Replaces the end of a full buffer with a notice. It is part of the text, so senders of every release show it. */
+static void mark_truncated(struct buf *out)
+{
+	static const char notice[] = "\n[output truncated: the limit is 1 MiB]\n";
+	size_t len = out->len - strlen(notice);
+
+	_Static_assert(MESSAGE_BODY_MAX == 1048576, "the notice names the limit");
+	for (int i = 0; i < 3 && (out->data[len] & 0xc0) == 0x80; i++)
+		len--; /* do not split a UTF-8 character */
+	buf_truncate(out, len);
+	(void)buf_put_str(out, notice);
+}
+
 /* Returns the handler's exit status, or -1 if it could not be started. */
 static int run_attempt(struct job *j, struct handler_output *output)
 {
@@ -170,6 +183,8 @@ static int run_attempt(struct job *j, struct handler_output *output)
 	(void)setenv("P2POS_MSG_FILE_NAME", json_is_object(file) ? out_text(file, "name") : "", 1);
 	(void)setenv("P2POS_MSG_FILE_ERROR", problem ? problem : "", 1);
 	status = handler_run(&o, output);
+	if (output->is_cut)
+		mark_truncated(&output->out);
 	if (output->has_timed_out) {
 		const bool ends_line = !output->errors.len || output->errors.data[output->errors.len - 1] == '\n';
 

@@ -84,8 +84,11 @@ static void collect_output(struct pollfd p[WATCHED], struct handler_output *outp
 	uint8_t chunk[CHUNK_BYTES];
 	struct bytes text = read_pipe(&p[OUTPUT], chunk);
 
-	if (text.len && !output->is_cut)
-		output->is_cut = buf_put(&output->out, text) != 0;
+	if (output->out.max && text.len > output->out.max - output->out.len) {
+		text = bytes_head(text, output->out.max - output->out.len);
+		output->is_cut = true;
+	}
+	(void)buf_put(&output->out, text);
 	text = read_pipe(&p[ERRORS], chunk);
 	copy_to_stderr(text);
 	(void)buf_put(&output->errors, text);

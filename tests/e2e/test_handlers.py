@@ -75,6 +75,15 @@ class Commands(Base):
         self.watch(b, "latin", r"printf 'line1\ncaf\351\n'")
         self.assertEqual(self.command("latin", b.peer_id, "x")[0]["answer"], "line1\ncaf<E9>\n")
 
+    def test_the_sender_sees_that_output_was_truncated(self) -> None:
+        _, b, _ = self.cluster
+        limit, notice = 1024 ** 2, "\n[output truncated: the limit is 1 MiB]\n"
+        self.watch(b, "long", "read -r size code; yes € | tr -d '\\n' | head -c $((size - 1)); echo; exit $code", "--attempts", "1")
+        whole, cut = (self.command("long", b.peer_id, f"{size} 0")[0]["answer"] for size in (limit, limit + 1))
+        self.assertEqual((len(whole.encode()), whole[-2:]), (limit, "€\n"))
+        self.assertEqual((cut.count("€"), cut.lstrip("€")), ((limit - len(notice)) // 3, notice))
+        self.assertIn(notice, self.command("long", b.peer_id, f"{limit + 1} 3", code=1)[0]["answer"][-200:])
+
     def test_a_dead_letter_frees_its_topic_and_can_be_retried_or_dropped(self) -> None:
         a, b, _ = self.cluster
         log, fixed = b.dir / "attempts", b.dir / "fixed"
