@@ -52,6 +52,8 @@ static void finish_recipient(struct transfer *s, json_t *m, const char *state, c
 	s->outstanding--;
 	json_object_set_new(m, "state", json_string(state));
 	json_object_set_new(m, "reason", reason ? json_string(reason) : json_null());
+	if (strcmp(state, "read") == 0) /* progress events are rate-limited, so the last one may be outdated */
+		json_object_set_new(m, "bytes", json_integer((json_int_t)s->size));
 	if (s->c->json || s->c->quiet || s->c->field)
 		return;
 	progress_clear(&s->progress);

@@ -46,7 +46,7 @@ class Files(unittest.TestCase):
         for name, size in (("empty", 0), ("one piece", PIECE), ("more", 9 * PIECE + 1)):
             path = self.make(name, size)
             told = a.json("file", "send", path, b.peer_id, c.peer_id)
-            self.assertEqual([m["state"] for m in told["messages"]], ["read", "read"])
+            self.assertEqual([(m["state"], m.get("bytes")) for m in told["messages"]], [("read", size)] * 2)
             for node in (b, c):
                 self.assertEqual(inbox(node)[name], path.read_bytes())
         self.assertEqual(a.ctl("file", "list").out.count(" there "), 6)
