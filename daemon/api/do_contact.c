@@ -161,16 +161,28 @@ static struct change *change_new(const struct peer_id *peer, json_t *take_result
 	return x;
 }
 
+/* Addresses are learned from identify, which may have run on this connection before the peer became a contact. */
+static void request_addresses(const struct control_node *n, const struct peer_id *peer)
+{
+	const uint64_t conn = swarm_find(n->swarm, peer);
+
+	if (conn && contacts_get_status(n->contacts, peer) == CONTACTS_KNOWN)
+		(void)identify_ask(n->identify, conn); /* a request that is already running serves as well */
+}
+
 /* Stores the contact in place of `before`, which is usually the same peer. */
 static struct answer *store_contact(
 	struct call *c, const struct contact *what, const struct peer_id *before, json_t *take_result)
 {
 	struct change *x = change_new(&what->peer, take_result);
 	struct answer *later = call_later(c, &x->ticket);
+	const struct peer_id peer = what->peer; /* contacts_put() may invalidate `what` */
 	int err = contacts_put(call_node(c)->contacts, what, before, on_stored, x);
 
-	if (!err)
+	if (!err) {
+		request_addresses(call_node(c), &peer);
 		return later;
+	}
 	if (err == P2P_ERR_FULL)
 		ticket_fail_with(x->ticket, RPC_ERR_QUEUE_FULL, NULL,
 			"remove a contact first: p2posctl contact remove NAME --purge",

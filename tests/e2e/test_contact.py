@@ -161,7 +161,9 @@ class Contacts(unittest.TestCase):
         self.assertEqual([(m["state"], m["reason"]) for m in told["messages"]], [("dead", "denied")])
         self.assertEqual(self.b.json("msg", "list")["messages"], [])
         self.assertEqual(self.b.json("member", "pending")["pending"], [])  # sending a message is not a join request
-        self.b.ctl("contact", "add", self.a.addr)
+        # The peer is added by its ID while it is connected, and its address is still learned.
+        self.b.ctl("contact", "add", self.a.peer_id)
+        wait_until("its address is learned", lambda: self.b.json("contact", "show", self.a.peer_id)["contact"]["learned_addresses"])
         self.b.stop()
         self.b.start()
         wait_until("they are connected as contacts", lambda: self.b.json("contact", "list")["contacts"][0]["status"] == "connected")
