@@ -180,17 +180,23 @@ static void print_changed(struct cli *c, json_t *r)
 	puts(json_is_true(json_object_get(r, "changed")) ? "done" : "nothing to change");
 }
 
-static int change_messages(struct cli *c, const char *method, int from)
+static void print_dead_changed(struct cli *c, json_t *r)
+{
+	(void)c;
+	puts(json_is_true(json_object_get(r, "changed")) ? "done" : "nothing to change: the message is not a dead letter");
+}
+
+static int change_messages(struct cli *c, const char *method, int from, void (*print)(struct cli *c, json_t *r))
 {
 	json_t *r;
 	int code = rpc_call(c, method, json_pack("{s:o}", "ids", list_arguments(c, from)), 0, &r);
 
-	return code ? code : out_result(c, r, CLI_OK, print_changed);
+	return code ? code : out_result(c, r, CLI_OK, print);
 }
 
 int cmd_msg_read(struct cli *c)
 {
-	return change_messages(c, "msg.read", 0);
+	return change_messages(c, "msg.read", 0, print_changed);
 }
 
 /* Prints every dead letter in full, as one JSON document per line. */
@@ -236,7 +242,7 @@ int cmd_msg_dead(struct cli *c)
 		return out_fail(c, CLI_USAGE,
 			"list the undeliverable messages: p2posctl msg dead; show the usage: p2posctl msg dead --help",
 			"unknown action '%s'", verb);
-	return change_messages(c, strcmp(verb, "retry") == 0 ? "msg.retry" : "msg.drop", 1);
+	return change_messages(c, strcmp(verb, "retry") == 0 ? "msg.retry" : "msg.drop", 1, print_dead_changed);
 }
 
 static void print_queue(struct cli *c, json_t *r)

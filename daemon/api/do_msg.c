@@ -514,12 +514,25 @@ struct each_call {
 	message_action_fn *action;
 	size_t open;
 	bool changed;
+	bool is_for_dead_letters; /* the action reports any other message as P2P_ERR_NOT_FOUND, or does nothing */
+	bool has_unknown;         /* a message was looked up and does not exist */
 	int err;
 };
 
 static void retry_any(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
 {
 	revive_dead_letter(m, id, MSGDB_DELIVERED, messenger_retry, fn, arg);
+}
+
+static void drop_one(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
+{
+	msgdb_delete_dead(messenger_db(m), id, fn, arg);
+}
+
+/* A received message stays in the history, so that a second copy is still recognized as a duplicate. */
+static void drop_any(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
+{
+	revive_dead_letter(m, id, MSGDB_READ, drop_one, fn, arg);
 }
 
 static void each_done(struct each_call *e)
@@ -530,7 +543,9 @@ static void each_done(struct each_call *e)
 		message_clients_wake(e->box);
 	if (e->err == P2P_ERR_NOT_FOUND)
 		ticket_fail_with(e->ticket, RPC_ERR_NOT_FOUND, json_pack("{s:b}", "changed", e->changed),
-			"list the messages: p2posctl msg list", "message not found on this node");
+			"list the messages: p2posctl msg list", "%s",
+			e->is_for_dead_letters && !e->has_unknown ? "the message is not a dead letter"
+								  : "message not found on this node");
 	else if (e->err == P2P_ERR_STALE)
 		ticket_fail_with(e->ticket, RPC_ERR_UNSUPPORTED, json_pack("{s:b}", "changed", e->changed),
 			"send its contents as a new message",
@@ -566,6 +581,7 @@ static void on_found(void *arg, const struct msgdb_result *a)
 	struct each_one *one = arg;
 	struct message m;
 
+	one->call->has_unknown |= a->err == P2P_ERR_NOT_FOUND;
 	if (a->err || message_parse(a->rows[0].raw, &m)) {
 		on_action_done(one, a);
 		return;
@@ -593,6 +609,7 @@ struct answer *call_for_each_message(struct call *c, message_action_fn *action)
 	e->messenger = call_node(c)->messenger;
 	e->box = call_client(c)->control->message_clients;
 	e->action = action;
+	e->is_for_dead_letters = action == retry_any || action == drop_any;
 	e->open = json_array_size(ids) + 1;
 	answer = call_later(c, &e->ticket);
 	json_array_foreach(ids, i, id) {
@@ -601,7 +618,7 @@ struct answer *call_for_each_message(struct call *c, message_action_fn *action)
 		(void)parse_message_ref(json_string_value(id), &q); /* validated above */
 		one->call = e;
 		one->id = q.id;
-		if (q.has_id)
+		if (q.has_id && !e->is_for_dead_letters)
 			action(e->messenger, &one->id, on_action_done, one);
 		else
 			msgdb_find(messenger_db(e->messenger), &q, on_found, one);
@@ -613,17 +630,6 @@ struct answer *call_for_each_message(struct call *c, message_action_fn *action)
 struct answer *do_MSG_RETRY(struct call *c)
 {
 	return call_for_each_message(c, retry_any);
-}
-
-static void drop_one(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
-{
-	msgdb_delete_dead(messenger_db(m), id, fn, arg);
-}
-
-/* A received message stays in the history, so that a second copy is still recognized as a duplicate. */
-static void drop_any(struct messenger *m, const struct message_id *id, msgdb_fn *fn, void *arg)
-{
-	revive_dead_letter(m, id, MSGDB_READ, drop_one, fn, arg);
 }
 
 struct answer *do_MSG_DROP(struct call *c)

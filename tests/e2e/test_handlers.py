@@ -99,6 +99,11 @@ class Commands(Base):
         b.ctl("msg", "dead", "retry", sent["id"])
         wait_until("it has run again", lambda: log.read_text().split()[-1] == "bad1")
         self.assertEqual(self.dead(b, "stuck"), [])
+        for node, verb, code in ((a, "retry", 0), (a, "drop", 1), (b, "retry", 1), (b, "drop", 1)):
+            answer = node.ctl("msg", "dead", verb, sent["id"], check=False)
+            self.assertEqual(answer.code, code)
+            self.assertIn("the message is not a dead letter", answer.out + answer.err)
+        self.assertIn("message not found", self.cluster[2].ctl("msg", "dead", "retry", sent["id"], check=False).err)
 
     def test_a_handler_that_hangs_is_stopped_with_its_children_and_reported(self) -> None:
         _, b, _ = self.cluster
