@@ -173,19 +173,30 @@ static void on_name_queued(void *arg, int err, const struct message_id *id)
 		confirm_offer(arg);
 }
 
-/* The name is queued before the receipt, so a sender that waits for the receipt has the name by then. */
+static void on_name_recorded(void *arg, const struct msgdb_result *a)
+{
+	on_name_queued(arg, a->err, NULL);
+}
+
+/* The name is queued before the receipt, so a sender that waits for the receipt has the name by then. A sender of an
+ * earlier release would never read the report, so it is then only recorded, for file.list on this node. */
 static void report_name(struct download *c)
 {
 	struct message m = {.to = *download_sender(c), .topic = BYTES_LIT(FILE_STORED_TOPIC)};
 	struct buf body = BUF_INIT;
+	int err;
 
 	file_stored_print(&body, &c->id, strrchr(c->final_path, '/') + 1);
 	m.body = buf_bytes(&body);
 	c->is_busy = true;
 	c->jobs++;
 	c->f->jobs++;
-	if (messenger_send(c->f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_name_queued, c))
-		on_name_queued(c, P2P_ERR_INVALID, NULL);
+	if (c->offer.attributes.is_known)
+		err = messenger_send(c->f->o.messenger, &m, MESSAGE_LIFE_MS_DEFAULT, false, on_name_queued, c);
+	else
+		err = messenger_record_unsent(c->f->o.messenger, &m, on_name_recorded, c);
+	if (err)
+		on_name_queued(c, err, NULL);
 	buf_deinit(&body);
 }
 
@@ -217,10 +228,7 @@ static void on_published(void *arg)
 	log_info("MESSAGE", "file_landed", kv_peer("peer_id", download_sender(c)), kv_text("path", c->final_path),
 		kv_int("bytes", (int64_t)c->offer.size));
 	c->f->o.on_news(c->f->o.arg, &event);
-	if (c->offer.attributes.is_known)
-		report_name(c);
-	else
-		confirm_offer(c);
+	report_name(c);
 }
 
 static void start_job(struct download *c, void (*work)(void *arg), void (*done)(void *arg))

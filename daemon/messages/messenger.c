@@ -201,6 +201,27 @@ int messenger_send(struct messenger *m, const struct message *what, int64_t life
 	return err;
 }
 
+int messenger_record_unsent(struct messenger *m, const struct message *what, msgdb_fn *fn, void *arg)
+{
+	struct msgdb_mark mark = {.is_out = true, .state = MSGDB_READ, .now_ms = messenger_unix_ms(m)};
+	struct message msg = *what;
+	struct buf raw = BUF_INIT;
+	int err;
+
+	messenger_new_id(m, &mark.id);
+	msg.id = mark.id;
+	msg.from = *swarm_self(m->o.swarm);
+	msg.created_ms = mark.now_ms;
+	msg.expires_ms = msg.created_ms + MESSAGE_LIFE_MS_DEFAULT;
+	err = message_encode(&raw, &msg);
+	if (err)
+		return err;
+	/* The database runs requests in order, so no fetch for delivery can come between these two. */
+	msgdb_put(m->msgdb, true, &msg, &raw, mark.now_ms, true, NULL, NULL);
+	msgdb_mark(m->msgdb, &mark, fn, arg);
+	return 0;
+}
+
 int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stored_fn *on_stored, void *arg)
 {
 	struct buf raw = BUF_INIT;

@@ -71,6 +71,10 @@ typedef void messenger_stored_fn(void *arg, int err, const struct message_id *id
 int messenger_send(struct messenger *m, const struct message *what, int64_t life_ms, bool is_lazy,
 	messenger_stored_fn *on_stored, void *arg);
 
+/* Adds an outgoing message to the history as already read, so that it is never sent. Returns an error of
+ * message_encode(), or returns 0 and calls `fn` later. */
+int messenger_record_unsent(struct messenger *m, const struct message *what, msgdb_fn *fn, void *arg);
+
 /* Like messenger_send(), for an encoded message that an admin has signed. It also returns P2P_ERR_MISMATCH if this
  * node is not the sender, and P2P_ERR_STALE if the message was not created within five minutes of now. */
 int messenger_send_signed(struct messenger *m, struct bytes made, messenger_stored_fn *on_stored, void *arg);

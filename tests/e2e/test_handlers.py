@@ -287,6 +287,14 @@ class Files(Base):
         stats = [(b.dir / "inbox" / name).stat() for name in ("tool", "data")]
         self.assertEqual([(s.st_mode & 0o7777, s.st_mtime_ns) for s in stats], [(0o700, PAST_NS), (0o600, PAST_NS)])
 
+    def test_the_recipient_lists_the_stored_name_for_a_sender_of_an_earlier_release(self) -> None:
+        a, b, _ = self.cluster
+        for data, stored in ((b"first", "pkg"), (b"second", "pkg.2")):
+            a.ctl("file", "send", self.write("pkg", data), "--code")  # so that the node serves these bytes
+            # An offer of an earlier release has no type.
+            a.ctl("msg", "send", b.peer_id, f"{root(data)} {len(data)} pkg", "--topic", "p2pos.file", "--wait", "read")
+            self.assertEqual([n.json("file", "list")["messages"][0]["file"]["stored_as"] for n in (a, b)], [None, stored])
+
     def test_standard_input_is_sent_as_a_file(self) -> None:
         a, b, _ = self.cluster
         data = os.urandom(600_000)
