@@ -377,7 +377,7 @@ static const char *describe_state(const json_t *m, const json_t *file, struct bu
 static void print_list(struct cli *c, json_t *r)
 {
 	const char *const headings[] = {"NO", "?AGE", "|DIR", "^NODE", "STATE", "SIZE", "NAME|FILE",
-		c->tty ? NULL : OUT_LAST, NULL};
+		c->tty ? NULL : OUT_LAST "NODE_NAME", NULL};
 	const json_t *list = json_object_get(r, "messages"), *m;
 	struct buf name = BUF_INIT, state = BUF_INIT;
 	struct out_table *t;

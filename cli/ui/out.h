@@ -55,7 +55,7 @@ const char *out_peer(const struct cli *c, const char *peer_id, char *to);
  *
  * In a table the first column is out_first() and the last one, with the heading OUT_LAST, out_last(). On a
  * terminal that is the name, and the id where there is room for it; elsewhere the id comes first and the
- * name last, so that columns stay where programs look for them. */
+ * name last, so that columns stay where programs look for them. A text after OUT_LAST replaces the heading NAME. */
 #define OUT_WHO_SIZE 160
 #define OUT_LAST     "?@"
 const char *out_who(const struct cli *c, const json_t *o, const char *key, char *to);

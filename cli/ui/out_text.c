@@ -215,12 +215,19 @@ static bool is_optional(const char *heading)
 	return heading[0] == '?';
 }
 
+static bool is_last(const char *heading)
+{
+	return strncmp(heading, OUT_LAST, strlen(OUT_LAST)) == 0;
+}
+
 static const char *heading_of(const struct out_table *t, size_t column, char to[HEADING_SIZE])
 {
 	const char *h = t->headings[column], *other = strchr(h, '|');
 
-	if (strcmp(h, OUT_LAST) == 0)
-		return t->fits ? "PEER ID" : "NAME";
+	if (is_last(h) && t->fits)
+		return "PEER ID";
+	if (is_last(h))
+		return h[strlen(OUT_LAST)] ? h + strlen(OUT_LAST) : "NAME";
 	if (other && t->fits)
 		return other + 1;
 	h += strspn(h, "?^");
@@ -392,7 +399,7 @@ static void hide_last(struct out_table *t)
 {
 	struct libscols_iter *i = scols_new_iter(SCOLS_ITER_FORWARD);
 	struct libscols_line *line;
-	bool is_empty = strcmp(t->headings[t->columns - 1], OUT_LAST) == 0;
+	bool is_empty = is_last(t->headings[t->columns - 1]);
 
 	while (i && scols_table_next_line(t->table, i, &line) == 0)
 		is_empty &= strcmp(scols_cell_get_data(scols_line_get_cell(line, t->columns - 1)), "-") == 0;

@@ -73,7 +73,7 @@ class Tables(Formed):
         self.assertEqual({heading.index("FILE")}, {first.index("отчёт"), *(len(x) - len(x.lstrip()) for x in rest)})
         self.assertTrue(rest[-1].endswith("<202E>.txt"), rest)
         self.assertEqual(other.json("file", "list")["messages"][0]["file"]["name"], name)
-        self.assertRegex(other.ctl("file", "list").out, r" web1\n\Z")
+        self.assertRegex(other.ctl("file", "list").out, r"(?s) SIZE +NAME +NODE_NAME\n.* web1\n\Z")
 
     def test_the_column_of_names_has_one_heading(self) -> None:
         stranger = self.cluster.add()
