@@ -175,13 +175,14 @@ planted: export COMPILE = $(CC) $(CFLAGS_)
 planted: export LINK = $(LDFLAGS_) $(SIM_WRAP) -Wl,--start-group $(BUILD)/libtest.a $(BUILD)/libproto.a -Wl,--end-group $(TEST_LIBS)
 .PHONY: mutants planted
 
-# Preloaded into nodes by tests/e2e/test_durability.py; never under the sanitizers.
 build/linearizable: $(wildcard tests/linearizable/*)
 	$(Q)cd tests/linearizable && go build -buildvcs=false -o $(abspath $@) .
 
+# Preloaded into nodes by the end-to-end tests; never built with sanitizers. Parallel tests may build it at the same
+# time, so it is renamed into place and nobody loads a partial file.
 $(BUILD)/libfault.so: tests/e2e/fault.c tests/e2e/fault_watchdog.c
 	@mkdir -p $(@D)
-	$(Q)$(CC) -std=gnu11 -D_GNU_SOURCE -O2 -g $(WARN) -fPIC -shared -o $@ $^
+	$(Q)$(CC) -std=gnu11 -D_GNU_SOURCE -O2 -g $(WARN) -fPIC -shared -o $@.$$$$ $^ && mv $@.$$$$ $@
 
 $(BUILD)/libnomem.so: tests/faults/nomem.c
 	@mkdir -p $(@D)
