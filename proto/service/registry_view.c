@@ -328,7 +328,8 @@ void registry_set_lease(struct registry *r, const char *name, const struct regis
 		s->renewed_at = now;
 	s->lease = *lease;
 	s->lease_until = until;
-	s->unsure_until = mono_add_ms(now, lease->unsure_ms);
+	/* Not `now` for a node that is sure, because a reader's clock value may be slightly older. */
+	s->unsure_until = lease->unsure_ms > 0 ? mono_add_ms(now, lease->unsure_ms) : MONO_ZERO;
 	s->has_changed |= has_changed;
 	if (has_changed)
 		registry_track(r, s, now);

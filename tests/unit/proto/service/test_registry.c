@@ -279,6 +279,20 @@ static void only_the_lease_makes_a_report_running(void **state)
 	assert_int_equal(nodes[2].events[REGISTRY_NO_HOLDER], 1);
 }
 
+/* The daemon reads the lease from the precise clock, and describes the service at the start of its loop turn. */
+static void only_a_node_that_has_just_started_is_unsure_of_a_vacancy(void **state)
+{
+	mono_t later;
+
+	(void)state;
+	start_service();
+	later = mono_add_ms(now, 1);
+	registry_set_lease(nodes[2].r, "web", &(struct registry_lease){.token = 10, .unsure_ms = 1000}, later);
+	assert_int_equal(view_at(2).level, REGISTRY_LEVEL_WARNING);
+	registry_set_lease(nodes[2].r, "web", &(struct registry_lease){.token = 10}, later);
+	assert_int_equal(view_at(2).level, REGISTRY_LEVEL_CRITICAL);
+}
+
 static void a_holder_behind_a_third_member_raises_no_alarm_until_it_dies(void **state)
 {
 	(void)state;
@@ -506,6 +520,7 @@ int main(void)
 		TEST(reports_cross_a_chain_of_lossy_links),
 		TEST(a_restarted_node_waits_for_its_supervisor),
 		TEST(only_the_lease_makes_a_report_running),
+		TEST(only_a_node_that_has_just_started_is_unsure_of_a_vacancy),
 		TEST(a_holder_behind_a_third_member_raises_no_alarm_until_it_dies),
 		TEST(a_silent_holder_counts_as_offline_before_it_is_declared_dead),
 		TEST(a_holder_whose_daemon_answers_has_lost_the_lease),
