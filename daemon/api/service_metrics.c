@@ -32,17 +32,31 @@ static void measure_service(const struct control_node *n, const struct registry_
 		metric_named(NAMED_SERVICE_GAP, v->name, (double)v->failovers[0].gap_ms / 1000);
 }
 
+/* Only a voter hears of the holder of a lease that it does not want, and only while it is in touch with the others. */
+static bool hears_of_holders(const struct control_node *n)
+{
+	const struct lease_monitor *m = lease_drive_monitor(n->leases);
+	struct peer_id voter;
+
+	for (size_t i = 0; leases_voter_at(m->o.leases, i, &voter); i++)
+		if (peer_id_eq(&voter, swarm_self(n->swarm)))
+			return m->problems.outage == LEASE_OUTAGE_NONE;
+	return false;
+}
+
 /* From this node's own copy. It may have missed a run, so the alert rules take the newest of all nodes. */
-static void measure_job(const struct value_record *r)
+static void measure_job(const struct control_node *n, const struct value_record *r)
 {
 	const size_t prefix = strlen(LEASE_JOB_PREFIX);
+	struct leases_view lease;
 	struct job_summary s;
 	struct job_runs runs;
 
 	if (strncmp(r->name, LEASE_JOB_PREFIX, prefix) != 0 ||
 		!job_runs_parse(bytes_of(r->value.text, r->value.len), &runs) || runs.count == 0)
 		return;
-	s = job_summarize(&runs);
+	(void)lease_drive_get(n->leases, r->name, &lease);
+	s = job_summarize(&runs, hears_of_holders(n) ? &lease.holder : NULL);
 	metric_named(NAMED_JOB_SUCCEEDED, r->name + prefix, (double)s.succeeded_ms / 1000);
 	metric_named(NAMED_JOB_FAILED, r->name + prefix, (double)s.failed_ms / 1000);
 	if (s.longest_gap_ms > 0)
@@ -66,6 +80,6 @@ void service_metrics_measure(const struct control_node *n)
 		memcpy(name, lease.name, sizeof(name)))
 		measure_lease(n, &lease);
 	for (size_t i = 0; (value = lease_drive_value_at(n->leases, i)); i++)
-		measure_job(value);
+		measure_job(n, value);
 	lease_drive_refresh_values(n->leases, LEASE_JOB_PREFIX); /* or a forgotten job could alert for ever */
 }

@@ -147,8 +147,18 @@ void job_end(struct job_run *run, int exit_code, int64_t duration_ms)
 	run->failures += exit_code != 0;
 }
 
-struct job_summary job_summarize(const struct job_runs *runs)
+/* The holder executes one run at a time. Its older runs without a result were abandoned. */
+static const struct job_run *find_active_run(const struct job_runs *runs, const struct peer_id *holder)
 {
+	for (size_t i = 0; holder && i < runs->count; i++)
+		if (runs->at[i].state == JOB_STARTED && peer_id_eq(&runs->at[i].node, holder))
+			return &runs->at[i];
+	return NULL;
+}
+
+struct job_summary job_summarize(const struct job_runs *runs, const struct peer_id *holder)
+{
+	const struct job_run *active = find_active_run(runs, holder);
 	struct job_summary s = {0};
 	bool is_scheduled = runs->count >= 3;
 
@@ -157,7 +167,7 @@ struct job_summary job_summarize(const struct job_runs *runs)
 
 		if (r->state == JOB_ENDED && r->exit_code == 0)
 			s.succeeded_ms = r->started_ms;
-		else if (r->state != JOB_STARTED)
+		else if (r->state != JOB_STARTED || (holder && r != active))
 			s.failed_ms = r->started_ms;
 		if (i + 1 < runs->count && r->started_ms - r[1].started_ms > s.longest_gap_ms)
 			s.longest_gap_ms = r->started_ms - r[1].started_ms;

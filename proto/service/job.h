@@ -69,6 +69,8 @@ struct job_summary {
 	int64_t succeeded_ms, failed_ms; /* the start of the last run with that outcome */
 	int64_t longest_gap_ms;          /* between two starts; 0 with fewer than three runs, or with keys */
 };
-struct job_summary job_summarize(const struct job_runs *runs);
+/* A started run counts as failed unless its node is `holder`, the holder of the job's lease (PEER_ID_NONE: it is free).
+ * If the caller cannot know the holder, it passes NULL, and started runs do not count. */
+struct job_summary job_summarize(const struct job_runs *runs, const struct peer_id *holder);
 
 #endif

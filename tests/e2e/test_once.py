@@ -91,6 +91,17 @@ class Once(unittest.TestCase):
         self.assertEqual(self.finish(*self.interrupt(signal.SIGKILL, "--within", "1h"))[0], [-9, 0, 0])
         self.assertEqual(len(set(self.runners())), 2)
 
+    def test_a_run_without_a_result_is_a_failure_in_the_metrics(self):
+        def failed(node: Node) -> bool:
+            found = re.search(rf'last_failure_timestamp_seconds{{name="{self.job}"}} (\S+)', node.rpc("metrics.get")["text"])
+            return bool(found and float(found[1]))
+
+        runner = self.start(self.cluster[0], "--key", "a", then="exec sleep 1000")
+        wait_until("the job runs", self.runners)
+        self.assertFalse(failed(self.cluster[0]))
+        runner.terminate()
+        wait_until("another node counts the run as failed", lambda: any(map(failed, self.cluster[1:])))
+
     def test_at_most_once_reports_an_unknown_outcome(self):
         codes, texts = self.finish(*self.interrupt(signal.SIGTERM, "--key", "a", "--at-most-once"))
         self.assertEqual(codes, [75, 1, 1], "a stopped command has not succeeded, although it exits with 0")

@@ -113,15 +113,42 @@ static void the_summary_has_the_last_outcomes_and_the_longest_gap(void **state)
 	for (size_t k = 0; k < 4; k++) {
 		int64_t at = NIGHT + 24 * HOUR * days[k];
 
-		assert_int_equal(job_summarize(&runs).longest_gap_ms > 0, k == 3);
+		assert_int_equal(job_summarize(&runs, NULL).longest_gap_ms > 0, k == 3);
 		(void)invoke(within_an_hour(at), at, codes[k]);
 	}
-	s = job_summarize(&runs);
+	s = job_summarize(&runs, NULL);
 	assert_int_equal(s.succeeded_ms, NIGHT + 96 * HOUR);
 	assert_int_equal(s.failed_ms, NIGHT + 24 * HOUR);
 	assert_int_equal(s.longest_gap_ms, 72 * HOUR);
 	(void)invoke(with_key(1), NIGHT + 200 * HOUR, 0);
-	assert_int_equal(job_summarize(&runs).longest_gap_ms, 0);
+	assert_int_equal(job_summarize(&runs, NULL).longest_gap_ms, 0);
+}
+
+static void a_started_run_has_failed_once_its_node_has_lost_the_lease(void **state)
+{
+	const struct peer_id runner = person_id(1), other = person_id(2);
+
+	(void)state;
+	(void)invoke(with_key(1), NIGHT, -1);
+	assert_int_equal(job_summarize(&runs, &runner).failed_ms, 0);
+	assert_int_equal(job_summarize(&runs, NULL).failed_ms, 0);
+	assert_int_equal(job_summarize(&runs, &other).failed_ms, NIGHT);
+	assert_int_equal(job_summarize(&runs, &PEER_ID_NONE).failed_ms, NIGHT);
+	(void)invoke(with_key(2), NIGHT + HOUR, -1);
+	assert_int_equal(job_summarize(&runs, &runner).failed_ms, NIGHT);
+}
+
+/* A node that has missed the result sees a started run and a free lease. The alert compares the two times. */
+static void an_outdated_copy_shows_no_failure_after_the_success(void **state)
+{
+	int64_t failed_ms;
+
+	(void)state;
+	(void)invoke(with_key(1), NIGHT, -1);
+	failed_ms = job_summarize(&runs, &PEER_ID_NONE).failed_ms;
+	job_end(&runs.at[0], 0, 0);
+	assert_int_equal(job_summarize(&runs, &PEER_ID_NONE).failed_ms, 0);
+	assert_true(failed_ms <= job_summarize(&runs, &PEER_ID_NONE).succeeded_ms);
 }
 
 static void other_text_is_refused(void **state)
@@ -149,6 +176,8 @@ int main(void)
 		TEST(failures_use_up_the_retries_and_deaths_do_not),
 		TEST(at_most_once_does_not_repeat_an_abandoned_run),
 		TEST(the_summary_has_the_last_outcomes_and_the_longest_gap),
+		TEST(a_started_run_has_failed_once_its_node_has_lost_the_lease),
+		TEST(an_outdated_copy_shows_no_failure_after_the_success),
 		TEST(other_text_is_refused),
 	};
 
