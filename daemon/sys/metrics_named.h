@@ -23,7 +23,7 @@
 	X(SERVICE_GAP, "p2pos_service_last_failover_gap_seconds", GAUGE, "service",                \
 		"How long the service did not run during its last failover")                       \
 	X(JOB_SUCCEEDED, "p2pos_job_last_success_timestamp_seconds", GAUGE, "name",                \
-		"Start of the job's last run that succeeded; 0 if there is none")                  \
+		"End of the job's last run that succeeded; 0 if there is none")                    \
 	X(JOB_FAILED, "p2pos_job_last_failure_timestamp_seconds", GAUGE, "name",                   \
 		"Start of its last run that failed or has an unknown outcome; 0 if there is none") \
 	X(JOB_GAP, "p2pos_job_longest_interval_seconds", GAUGE, "name",                            \

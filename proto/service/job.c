@@ -166,7 +166,7 @@ struct job_summary job_summarize(const struct job_runs *runs, const struct peer_
 		const struct job_run *r = &runs->at[i];
 
 		if (r->state == JOB_ENDED && r->exit_code == 0)
-			s.succeeded_ms = r->started_ms;
+			s.succeeded_ms = r->started_ms + r->duration_ms;
 		else if (r->state != JOB_STARTED || (holder && r != active))
 			s.failed_ms = r->started_ms;
 		if (i + 1 < runs->count && r->started_ms - r[1].started_ms > s.longest_gap_ms)

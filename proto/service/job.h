@@ -66,8 +66,10 @@ void job_end(struct job_run *run, int exit_code, int64_t duration_ms);
 
 /* For monitoring. A time is 0 if there is no such run. */
 struct job_summary {
-	int64_t succeeded_ms, failed_ms; /* the start of the last run with that outcome */
-	int64_t longest_gap_ms;          /* between two starts; 0 with fewer than three runs, or with keys */
+	int64_t succeeded_ms; /* the end of the last successful run; too early if that run was retried */
+	/* The start of the last failed run, so that an outdated copy never dates its failure after its success. */
+	int64_t failed_ms;
+	int64_t longest_gap_ms; /* between two starts; 0 with fewer than three runs, or with keys */
 };
 /* A started run counts as failed unless its node is `holder`, the holder of the job's lease (PEER_ID_NONE: it is free).
  * If the caller cannot know the holder, it passes NULL, and started runs do not count. */

@@ -117,7 +117,7 @@ static void the_summary_has_the_last_outcomes_and_the_longest_gap(void **state)
 		(void)invoke(within_an_hour(at), at, codes[k]);
 	}
 	s = job_summarize(&runs, NULL);
-	assert_int_equal(s.succeeded_ms, NIGHT + 96 * HOUR);
+	assert_int_equal(s.succeeded_ms, NIGHT + 96 * HOUR + runs.at[1].duration_ms);
 	assert_int_equal(s.failed_ms, NIGHT + 24 * HOUR);
 	assert_int_equal(s.longest_gap_ms, 72 * HOUR);
 	(void)invoke(with_key(1), NIGHT + 200 * HOUR, 0);
