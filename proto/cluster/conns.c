@@ -56,6 +56,7 @@ static void promote(struct core *c, struct link *l)
 
 	assert(!p->link);
 	p->link = l;
+	addrs_clear_recent_failures(&p->addrs);
 	if (p->rival == l)
 		p->rival = NULL;
 	if (p->target)

@@ -390,7 +390,7 @@ void peer_note_close(const struct core *c, struct peer *p, const struct link *l,
 /* A dial to the peer has failed. */
 void peer_note_failed_dial(struct peer *p, mono_t now);
 /* failures_classify_dials() for the peer's addresses. */
-enum dial_failure peer_dial_failure(const struct peer *p, const struct addr **ret_example);
+enum dial_failure peer_dial_failure(const struct peer *p, enum dial_scope scope, const struct addr **ret_example);
 
 /* ---- relays (relays.c) -------------------------------------------------------------------- */
 

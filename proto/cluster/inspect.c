@@ -45,6 +45,7 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 		.is_drained = !wall_is_zero(peer_drained_at(p)),
 		.is_restarting = alive_is_excused(&p->alive, now),
 		.was_unresponsive = p->alive.loss == LOSS_SILENCE || p->alive.loss == LOSS_DEAF,
+		.heard_at = p->alive.direct,
 		.close_detail = p->down_detail,
 		.addrs = &p->addrs,
 		.failures = &p->failures,
@@ -84,7 +85,7 @@ enum dial_failure core_peer_dial_failure(const struct core *c, const struct peer
 	const struct peer *p = peer_find(c, id);
 
 	assert(p);
-	return peer_dial_failure(p, ret_example);
+	return peer_dial_failure(p, DIALS_RECENT, ret_example);
 }
 
 /* ---- connections ---- */

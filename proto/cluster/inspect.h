@@ -41,6 +41,7 @@ struct core_peer {
 	bool is_self, is_member, is_online, is_drained;
 	bool is_restarting;
 	bool was_unresponsive;    /* it was last lost because it did not respond to probes */
+	mono_t heard_at;          /* when it was last heard on a connection of its own; MONO_ZERO = never */
 	const char *close_detail; /* the reason code of its last closed connection; "" if there is none */
 	const struct addrs *addrs;
 	const struct failures *failures;
@@ -61,7 +62,7 @@ bool core_peer_next(const struct core *c, mono_t now, struct core_peer *peer);
 /* Returns false if the peer is unknown. */
 bool core_peer_get(const struct core *c, const struct peer_id *id, mono_t now, struct core_peer *ret);
 
-/* failures_classify_dials() for the addresses of a peer from one of the views above. */
+/* failures_classify_dials() for the recent dials to a peer from one of the views above. */
 enum dial_failure core_peer_dial_failure(const struct core *c, const struct peer_id *id,
 	const struct addr **ret_example);
 

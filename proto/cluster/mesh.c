@@ -398,6 +398,8 @@ void core_dial_failed(struct core *c, uint64_t dial, const struct maddr *addr, i
 		addr_failed(a, err, stage, c->rng, wall, now);
 	if (err != P2P_ERR_MISMATCH && d->peer)
 		relays_limit_backoff(c, d->peer, a, now);
+	if (d->peer && d->peer->link && !d->peer->link->silent && !d->peer->link->suspected)
+		addrs_clear_recent_failures(&d->peer->addrs); /* the dial only looked for a better path */
 }
 
 void core_dial_done(struct core *c, uint64_t dial, wall_t wall, mono_t now)

@@ -44,7 +44,7 @@ void narrow_note_conn_end(const struct core *c, const struct link *l, enum alive
 void narrow_note_failed_dial(struct peer *p)
 {
 	const struct addr *a;
-	enum dial_failure reach = peer_dial_failure(p, &a);
+	enum dial_failure reach = peer_dial_failure(p, DIALS_ALL, &a);
 
 	/* Small packets are lost too. A refusal is different: the peer restarts, and the path stays the same. */
 	if (reach == DIAL_NO_REPLY || reach == DIAL_NO_ROUTE)
@@ -62,5 +62,5 @@ bool core_needs_small_segments(const struct core *c, const struct peer_id *peer)
 	if (p->stalls + (p->link && p->link->silent) >= NARROW_STALLS)
 		return true;
 	/* On a very narrow path, the security handshake already stalls. */
-	return peer_dial_failure(p, &a) == DIAL_STUCK;
+	return peer_dial_failure(p, DIALS_ALL, &a) == DIAL_STUCK;
 }

@@ -31,12 +31,12 @@ void peer_note_failed_dial(struct peer *p, mono_t now)
 	const struct addr *example;
 
 	if (!p->link) /* otherwise the dial only looked for a better path */
-		failures_note_dial(&p->failures, peer_dial_failure(p, &example), now);
+		failures_note_dial(&p->failures, peer_dial_failure(p, DIALS_RECENT, &example), now);
 }
 
-enum dial_failure peer_dial_failure(const struct peer *p, const struct addr **ret_example)
+enum dial_failure peer_dial_failure(const struct peer *p, enum dial_scope scope, const struct addr **ret_example)
 {
 	const struct maddr seen[] = {place_get(p->seen_at), place_get(p->reached_at)};
 
-	return failures_classify_dials(&p->addrs, seen, sizeof(seen) / sizeof(seen[0]), ret_example);
+	return failures_classify_dials(&p->addrs, scope, seen, sizeof(seen) / sizeof(seen[0]), ret_example);
 }

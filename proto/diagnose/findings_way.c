@@ -41,14 +41,16 @@ static bool is_near(const struct core_surroundings *a, const struct maddr *m)
 	return false;
 }
 
-static uint32_t signs_of_dials(
-	const struct core_surroundings *a, enum dial_failure reach, const struct addr *addr, mono_t now)
+/* A series of failures is counted from `heard_at` at the earliest, because an inbound connection does not end it. */
+static uint32_t signs_of_dials(const struct core_surroundings *a, enum dial_failure reach, const struct addr *addr,
+	mono_t heard_at, mono_t now)
 {
 	static const uint32_t signs_of[] = {[DIAL_NO_REPLY] = SYMPTOM_NO_REPLY,
 		[DIAL_NO_ROUTE] = SYMPTOM_NO_ROUTE,
 		[DIAL_REFUSED] = SYMPTOM_REFUSED,
 		[DIAL_STUCK] = SYMPTOM_STUCK};
 	uint32_t signs = signs_of[reach];
+	int64_t failing_ms;
 	struct maddr m;
 
 	if (!addr)
@@ -58,9 +60,10 @@ static uint32_t signs_of_dials(
 		signs |= SYMPTOM_SAME_NETWORK;
 	if (addr->from == CORE_ADDR_DNS)
 		signs |= a->dns_host ? SYMPTOM_FROM_HOST : SYMPTOM_FROM_DNS;
-	if (addr->failures >= AGAIN_TIMES && mono_since_ms(now, addr->failed_at) >= AGAIN_MS)
+	failing_ms = mono_since_ms(now, mono_max(addr->failed_at, heard_at));
+	if (addr->recent_failures >= AGAIN_TIMES && failing_ms >= AGAIN_MS)
 		signs |= SYMPTOM_REPEATED;
-	if (addr->failures >= AGAIN_TIMES && mono_since_ms(now, addr->failed_at) >= LONG_MS)
+	if (addr->recent_failures >= AGAIN_TIMES && failing_ms >= LONG_MS)
 		signs |= SYMPTOM_LONG;
 	return signs;
 }
@@ -112,7 +115,7 @@ static uint32_t signs_of_peer(const struct core *c, const struct core_surroundin
 	if (!(signs & SYMPTOM_LINKED)) {
 		enum dial_failure reach = core_peer_dial_failure(c, p->id, ret_addr);
 
-		signs |= signs_of_dials(a, reach, *ret_addr, now);
+		signs |= signs_of_dials(a, reach, *ret_addr, p->heard_at, now);
 		if (lacks_relay(c, p, signs))
 			signs |= SYMPTOM_NO_RELAY;
 	}
@@ -299,11 +302,11 @@ struct entry {
 	enum dial_failure reach;
 };
 
-static void weigh_entry(enum dial_failure reach, const struct addr *addr, const struct core_surroundings *a,
-	uint32_t signs, mono_t now, struct entry *best)
+static void weigh_entry(enum dial_failure reach, const struct addr *addr, mono_t heard_at,
+	const struct core_surroundings *a, uint32_t signs, mono_t now, struct entry *best)
 {
 	enum cause_id id = cause_select(
-		CAUSE_ENTRY_FIRST, CAUSE_ENTRY_LAST, signs | signs_of_dials(a, reach, addr, now));
+		CAUSE_ENTRY_FIRST, CAUSE_ENTRY_LAST, signs | signs_of_dials(a, reach, addr, heard_at, now));
 
 	if (id < best->id)
 		*best = (struct entry){id, addr, reach};
@@ -316,17 +319,17 @@ void way_seeds(const struct core *c, const struct addrs *seeds, const struct cor
 	char addr[MADDR_TEXT_MAX + 1];
 	size_t known = seeds->count;
 	const struct addr *failed;
-	enum dial_failure reach = failures_classify_dials(seeds, NULL, 0, &failed);
+	enum dial_failure reach = failures_classify_dials(seeds, DIALS_ALL, NULL, 0, &failed);
 	struct core_peer p;
 	struct maddr m;
 
-	weigh_entry(reach, failed, a, signs, now, &best);
+	weigh_entry(reach, failed, MONO_ZERO, a, signs, now, &best);
 	for (bool more = core_peer_first(c, now, &p); more; more = core_peer_next(c, now, &p)) {
 		if (p.is_self)
 			continue;
 		known += p.addrs->count;
 		reach = core_peer_dial_failure(c, p.id, &failed);
-		weigh_entry(reach, failed, a, signs, now, &best);
+		weigh_entry(reach, failed, p.heard_at, a, signs, now, &best);
 	}
 	if (known == 0 && a->bootstrap_entries == 0)
 		finding_name(f, CAUSE_NO_BOOTSTRAP, signs, &(struct cause_args){0});

@@ -246,6 +246,8 @@ void addr_failed(
 		a->failed_at = now;
 	if (a->failures < UINT16_MAX)
 		a->failures++;
+	if (a->recent_failures < UINT8_MAX)
+		a->recent_failures++;
 	rest = mono_since_ms(now, a->failed_at) / ADDR_REST_SHARE;
 	if (rest > ADDR_REST_MS_MAX)
 		rest = ADDR_REST_MS_MAX;
@@ -263,6 +265,7 @@ void addr_failed(
 void addr_good(struct addr *a, wall_t wall)
 {
 	a->failures = 0;
+	a->recent_failures = 0;
 	a->err = 0;
 	a->failed_at = MONO_ZERO;
 	a->tried = wall;
@@ -287,6 +290,12 @@ void addrs_wake(struct addrs *as, mono_t now)
 
 		a->free_at = mono_min(a->free_at, soon);
 	}
+}
+
+void addrs_clear_recent_failures(struct addrs *as)
+{
+	for (size_t i = 0; i < as->count; i++)
+		as->list[i]->recent_failures = 0;
 }
 
 const struct addr *addrs_last_failure(const struct addrs *as)

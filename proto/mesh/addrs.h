@@ -27,6 +27,7 @@ struct addr {
 	uint8_t stage;     /* enum core_stage of that */
 	uint8_t from;      /* enum core_addr_from */
 	uint8_t busy;      /* number of the dial under way that has it; 0 = none */
+	uint8_t recent_failures; /* those of `failures` since the peer was last connected; only for the diagnosis */
 	uint16_t len;
 	uint8_t at[];
 };
@@ -72,6 +73,9 @@ void addrs_release(struct addrs *as, uint8_t dial);
 /* Something authentic was heard of the peer: addresses that rest may be tried as soon as their
  * shortest rest is over. */
 void addrs_wake(struct addrs *as, mono_t now);
+
+/* The peer is connected, so the failures so far say nothing about its next outage. Does not affect the backoff. */
+void addrs_clear_recent_failures(struct addrs *as);
 
 /* The order in which they would be tried; i < count. */
 const struct addr *addrs_best(const struct addrs *as, size_t i);

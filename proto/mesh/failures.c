@@ -46,8 +46,8 @@ static bool is_on_seen_host(const struct addr *a, const struct maddr *seen, size
 	return false;
 }
 
-enum dial_failure failures_classify_dials(const struct addrs *as, const struct maddr *seen, size_t seen_count,
-	const struct addr **ret_example)
+enum dial_failure failures_classify_dials(const struct addrs *as, enum dial_scope scope, const struct maddr *seen,
+	size_t seen_count, const struct addr **ret_example)
 {
 	enum dial_failure best = DIAL_UNKNOWN;
 	bool best_is_seen = false;
@@ -58,7 +58,7 @@ enum dial_failure failures_classify_dials(const struct addrs *as, const struct m
 		enum dial_failure outcome = classify_address(a);
 		bool is_seen;
 
-		if (outcome == DIAL_UNKNOWN)
+		if (outcome == DIAL_UNKNOWN || (scope == DIALS_RECENT && a->recent_failures == 0))
 			continue;
 		is_seen = is_on_seen_host(a, seen, seen_count);
 		if (is_seen < best_is_seen || (is_seen == best_is_seen && outcome <= best))

@@ -18,11 +18,16 @@ enum dial_failure {
 	DIAL_STUCK,    /* TCP connected, but the process did not respond */
 };
 
+enum dial_scope {
+	DIALS_ALL,
+	DIALS_RECENT, /* only those that failed since the peer was last connected */
+};
+
 /* Summarizes the failed addresses in `as`. `seen` lists addresses at which the peer has been connected. Failures on
  * those hosts take precedence, because other addresses may lead elsewhere, such as to a local container bridge.
  * Otherwise the dial that got furthest counts. `*ret_example` is NULL for DIAL_UNKNOWN. */
-enum dial_failure failures_classify_dials(const struct addrs *as, const struct maddr *seen, size_t seen_count,
-	const struct addr **ret_example);
+enum dial_failure failures_classify_dials(const struct addrs *as, enum dial_scope scope, const struct maddr *seen,
+	size_t seen_count, const struct addr **ret_example);
 
 /* The recent failures of one peer. Zero is empty. Other modules may read the fields. */
 struct failures {

@@ -108,6 +108,41 @@ static void over_quic_a_silent_process_looks_like_a_silent_machine(void **state)
 	rig_end(&p.r);
 }
 
+/* THIRD restarts and connects by itself, so no dial succeeds. Much later its cable is pulled. */
+static void failures_from_before_the_last_connection_are_ignored(void **state)
+{
+	const char *addr = "/ip4/10.0.0.13/tcp/4100";
+	struct core_network lan = {.ip = {.family = 4, .ip = {10}}, .bits = 24};
+	struct peer_id id = person_id(THIRD);
+	struct patient p;
+	struct addr *a;
+
+	(void)state;
+	begin(&p, 3);
+	p.around.networks = &lan;
+	p.around.network_count = 1;
+	for (int i = 0; i < 3; i++)
+		dial_fails(&p.r, THIRD, addr, P2P_ERR_REFUSED, CORE_AT_CONNECT);
+	assert_string_equal(first(&p), "peer_down");
+	a = peer_find(p.r.c, &id)->addrs.list[0];
+	up(&p, 2, THIRD);
+	for (int i = 0; i < 610; i++) {
+		rig_pass(&p.r, 100);
+		core_heard(p.r.c, 2, p.r.wall, p.r.now);
+	}
+	core_conn_down(p.r.c, 2, CORE_DOWN_OURS, "silence", p.r.wall, p.r.now);
+	assert_string_not_equal(first(&p), "peer_down");
+	for (int i = 0; i < 3; i++) {
+		dial_fails(&p.r, THIRD, addr, P2P_ERR_TIMEOUT, CORE_AT_CONNECT);
+		assert_string_equal(first(&p), "no_reply");
+		a->free_at = p.r.now;
+	}
+	assert_int_equal(a->failures, 6); /* the backoff still counts all of them */
+	rig_pass(&p.r, 60000);
+	assert_string_equal(first(&p), "firewalled");
+	rig_end(&p.r);
+}
+
 /* THIRD falls silent on a new conn, with a list on its way there or not; FRIEND lives all the time. */
 static void falls_silent(struct patient *p, uint64_t conn, bool with_list)
 {
@@ -481,6 +516,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(how_far_a_dial_comes_tells_why_it_failed),
+		cmocka_unit_test(failures_from_before_the_last_connection_are_ignored),
 		cmocka_unit_test(over_quic_a_silent_process_looks_like_a_silent_machine),
 		cmocka_unit_test(lists_that_get_stuck_again_and_again_are_an_mtu_hole),
 		cmocka_unit_test(silence_alone_is_no_mtu_hole),
