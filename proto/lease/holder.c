@@ -5,6 +5,7 @@
 #define PROVEN_MS        60000 /* work that ends earlier than this after an eviction counts as failed */
 #define FIRST_PAUSE_MS   10000 /* the preference is suspended for so long after a failure; doubles each time */
 #define LONGEST_PAUSE_MS 3600000
+#define NEAR_LOSS_MS     250 /* see is_about_to_be_lost() */
 
 /* ---- the preference ---- */
 
@@ -107,12 +108,24 @@ void holder_tick(struct leases *l, struct want *w, mono_t now)
 		holder_ask_to_go(l, w, first ? &first->peer : &PEER_ID_NONE);
 }
 
+/* A client stops its work slightly before the margin begins, so it can release a lease that no quorum renews before
+ * holder_tick() reports the loss. A lease that is renewed on time stays over a tenth of its term from the margin. */
+static bool is_about_to_be_lost(const struct want *w, mono_t now)
+{
+	int64_t near_ms = min_ms(want_term_ms(w) / 10, NEAR_LOSS_MS);
+
+	return w->state == WANT_HELD && mono_reached(w->until, mono_add_ms(now, w->how.margin_ms + near_ms));
+}
+
 void holder_leave(struct leases *l, struct want *w, const struct peer_id *next, mono_t now)
 {
 	const struct waiter *first = voter_first_waiter(table_find(l, w->name), &l->self, now);
 	struct peer_id successor = next ? *next : first ? first->peer : PEER_ID_NONE;
-	struct leases_decision *d = want_report(l, w, LEASES_GIVEN);
+	struct leases_decision *d;
 
+	if (is_about_to_be_lost(w, now))
+		want_report(l, w, LEASES_LOST)->token = w->token;
+	d = want_report(l, w, LEASES_GIVEN);
 	d->token = w->token;
 	d->peer = successor;
 	update_backoff(&l->wants, w, now);

@@ -22,7 +22,7 @@ static int64_t ms;
 /* What it said last. */
 static struct lease_ask ask[VOTERS + 1]; /* to each */
 static uint64_t id[VOTERS + 1];          /* 0: answered, or none */
-static unsigned asks, syncs;             /* in all */
+static unsigned asks, syncs, losses;     /* in all */
 static struct leases_decision news;      /* of those that are for people */
 
 static mono_t now(void)
@@ -64,6 +64,7 @@ static void hear(void)
 			syncs++;
 		} else if (d.kind >= LEASES_TAKEN) {
 			news = d;
+			losses += d.kind == LEASES_LOST;
 		}
 	}
 }
@@ -668,6 +669,27 @@ static void who_leaves_gives_back_what_it_has(void **state)
 	assert_true(ask[1].what == LEASE_GIVE && ask[1].token == 1);
 }
 
+/* No renewal is answered. A client stops its work a little before the daemon would tell it to. */
+static void a_release_just_before_the_margin_is_also_a_loss(void **state)
+{
+	static const struct {
+		int64_t early_ms;
+		unsigned losses;
+	} rows[] = {{1000, 0}, {50, 1}, {-50, 1}};
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		held();
+		losses = 0;
+		pass(COUNTS - MARGIN - rows[i].early_ms);
+		assert_ok(leases_leave(node, "db", NULL, wall(), now()));
+		hear();
+		assert_int_equal(losses, rows[i].losses);
+		assert_int_equal(news.kind, LEASES_GIVEN);
+		(void)tear_down(state);
+		(void)set_up(state);
+	}
+}
+
 static void it_goes_to_who_still_waits(void **state)
 {
 	static const struct {
@@ -775,6 +797,7 @@ int main(void)
 		TEST(who_refuses_a_holder_is_asked_again_when_it_may_agree),
 		TEST(offered_it_takes_at_once_what_it_waits_for),
 		TEST(who_leaves_gives_back_what_it_has),
+		TEST(a_release_just_before_the_margin_is_also_a_loss),
 		TEST(it_goes_to_who_still_waits),
 		TEST(a_drained_node_takes_nothing_and_ends_what_it_holds),
 		TEST(another_list_is_fetched_from_who_has_it),
