@@ -161,8 +161,11 @@ static const char *name_recorder(const struct top *t, const json_t *e, char *to)
 	return node ? top_name(node, to) : "this node";
 }
 
+/* The gap of a service includes its start on the new holder, during which the lease has a holder. */
 static void put_move(const struct top *t, const json_t *e, const char *from, const char *to, struct buf *out)
 {
+	bool is_service = json_object_get(e, "service") || strcmp(out_text(e, "what"), "service_moved") == 0;
+	const char *kind = is_service ? "of downtime" : "without a holder";
 	const json_t *gap = json_object_get(e, "gap_ms");
 	char old[TOP_ID_SIZE], new[TOP_ID_SIZE];
 	enum report_cause cause;
@@ -176,9 +179,9 @@ static void put_move(const struct top *t, const json_t *e, const char *from, con
 	else if (strcmp(out_text(e, "cause"), "expired") == 0)
 		(void)buf_printf(out, ": it expired on %s", from);
 	if (json_is_integer(gap) && json_integer_value(gap) < 100)
-		(void)buf_printf(out, ", %lld ms without a holder", out_number(e, "gap_ms"));
+		(void)buf_printf(out, ", %lld ms %s", out_number(e, "gap_ms"), kind);
 	else if (json_is_integer(gap))
-		(void)buf_printf(out, ", %.1f s without a holder", json_number_value(gap) / 1000);
+		(void)buf_printf(out, ", %.1f s %s", json_number_value(gap) / 1000, kind);
 }
 
 /* A change of a service, or of the holder of a lease. The history and live events name its fields differently. */

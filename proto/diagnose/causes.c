@@ -310,7 +310,7 @@ const char *cause_describe_loss(const char *why)
 	static const struct {
 		const char *word, *text;
 	} texts[] = {
-		{"remote_close", "it closed the connection"},
+		{"remote_close", "the connection was lost"},
 		{"our_close", "this node closed the connection"},
 		{"conn_error", "the connection failed"},
 		{"silence", "it did not answer probes"},

@@ -547,7 +547,8 @@ void policy_yield_lease(struct policy *p, enum report_cause cause)
 {
 	if (has_work(p))
 		begin_stop(p, cause, NULL,
-			cause == REPORT_CAUSE_DRAINED ? "this node is being drained" : "an operator moves the service");
+			cause == REPORT_CAUSE_DRAINED ? "this node is being drained or shut down"
+						      : "an operator moves the service");
 	p->successor[0] = '\0';
 }
 

@@ -36,7 +36,7 @@ enum report_state {
 #define REPORT_CAUSES(X)                                                                                               \
 	X(NONE, "unknown", "gave up the service")                                                                      \
 	X(MOVED, "moved", "handed over at an operator's request")                                                      \
-	X(DRAINED, "drained", "was drained")                                                                           \
+	X(DRAINED, "drained", "was drained or shut down")                                                              \
 	X(CHECK_FAILED, "check_failed", "failed its health check")                                                     \
 	X(RESOURCE_FAILED, "resource_failed", "had a failed resource")                                                 \
 	X(FAILBACK, "failback", "handed back to a node with a higher priority")                                        \

@@ -182,7 +182,7 @@ class Services(unittest.TestCase):
             first.kill()
             holder.close()
             wait_service((second, witness), "db", state="running", holder=second.peer_id)
-            moved = r"db moved from web1 to web2: web1 went offline, [\d.]+ m?s without a holder"
+            moved = r"db moved from web1 to web2: web1 went offline, [\d.]+ m?s of downtime"
             screen.wait(r"(?s)demo  at risk .*\ndb +running +web2 +none .*db moved from web1 to web2")
             self.assertRegex(unwrap(show(witness, "timeline")), moved)
             merged = show(witness, "timeline", "--cluster")

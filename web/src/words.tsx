@@ -238,7 +238,7 @@ const en = {
 		},
 	},
 	reasons: {
-		remote_close: ': it closed the connection', conn_error: ': the connection failed', silence: ': it did not respond',
+		remote_close: ': the connection was lost', conn_error: ': the connection failed', silence: ': it did not respond',
 		our_close: ': the connection to it was closed', out_of_reach: ': no member can reach it', restarting: ': it is restarting',
 		no_member_there: ': it has a different membership', heartbeat_expired: ': its heartbeats stopped', never: ': it has not been seen yet', drained: ': it was drained',
 	} as Record<string, string>,
@@ -492,7 +492,7 @@ const zh: Words = {
 		state: { healthy: (who) => <>{who} 已达到法定人数</>, degraded: (who) => <>{who} 不足法定人数</>, unconfigured: (who) => <>{who} 已退出集群</> },
 	},
 	reasons: {
-		remote_close: '：对方关闭了连接', conn_error: '：连接失败', silence: '：无响应', our_close: '：与它的连接被关闭',
+		remote_close: '：连接已断开', conn_error: '：连接失败', silence: '：无响应', our_close: '：与它的连接被关闭',
 		out_of_reach: '：所有成员都无法访问它', restarting: '：正在重启',
 		no_member_there: '：它的成员快照不同', heartbeat_expired: '：心跳已中断', never: '：尚未见到它', drained: '：已被排空',
 	},

@@ -28,7 +28,7 @@ function describeEvent(w: Words, e: ClusterEvent, sources: number): ComponentChi
 		case 'lease_given': return w.event.given(by, code);
 		case 'service_started':
 		case 'service_moved':
-		case 'lease_moved': return w.ops.failover(subject, previous, nameOf(e.peer_id ?? ''), w.ops.causes[e.cause ?? '']?.(previous ?? '') ?? '', typeof e.gap_ms === 'number' ? w.ops.gap(e.gap_ms) : '');
+		case 'lease_moved': return w.ops.failover(subject, previous, nameOf(e.peer_id ?? ''), w.ops.causes[e.cause ?? '']?.(previous ?? '') ?? '', typeof e.gap_ms === 'number' ? w.ops.gap(e.gap_ms) : '', e.what !== 'lease_moved');
 		case 'service_no_holder':
 		case 'lease_no_holder': return w.ops.lostHolder(subject);
 		case 'service_paused': return w.ops.wasPaused(subject);

@@ -93,7 +93,7 @@ function Failovers({ s, now }: { s: Service; now: number }): JSX.Element {
 	return (
 		<table class="failovers">
 			<thead><tr>
-				<th scope="col">{w.ops.when}</th><th scope="col">{w.ops.fromTo}</th><th scope="col" class="n">{w.ops.withoutHolder}</th><th scope="col" class="n hide">{w.ops.token}</th>
+				<th scope="col">{w.ops.when}</th><th scope="col">{w.ops.fromTo}</th><th scope="col" class="n">{w.ops.downtime}</th><th scope="col" class="n hide">{w.ops.token}</th>
 			</tr></thead>
 			<tbody>{s.failovers.map((f) => {
 				const from = f.from ? f.from_name ?? nameOf(f.from) : '–';

@@ -398,8 +398,12 @@ static void a_failover_is_a_sentence_live_and_in_the_history(void **state)
 	top_take_event(&t, parse("{\"type\":\"service\",\"action\":\"changed\",\"service\":\"db\"}"));
 	top_take_event(&t, parse("{\"type\":\"service\",\"action\":\"moved\",\"service\":\"db\",\"from\":\"" WEB2
 				 "\",\"to\":\"" WEB3 "\",\"cause\":\"drained\",\"gap_ms\":12}"));
-	assert_contains(render(100, 24), " db moved from web1 to web2: web1 went offline, 0.9 s without a holder\n");
-	assert_contains(render(100, 24), " db moved from web2 to web3: web2 was drained, 12 ms without a holder\n");
+	assert_contains(render(100, 24), " db moved from web1 to web2: web1 went offline, 0.9 s of downtime\n");
+	assert_contains(render(100, 24),
+		" db moved from web2 to web3: web2 was drained or shut down, 12 ms of downtime\n");
+	top_take_event(&t, parse("{\"type\":\"lease\",\"action\":\"moved\",\"lease\":\"ip\",\"from\":\"" WEB2
+				 "\",\"peer_id\":\"" WEB3 "\",\"cause\":\"released\",\"gap_ms\":12}"));
+	assert_contains(render(100, 24), " ip moved from web2 to web3: web2 released it, 12 ms without a holder\n");
 	assert_lacks(render(100, 24), "changed");
 	top_take_event(&t, parse("{\"type\":\"lease\",\"action\":\"moved\",\"lease\":\"ip\",\"from\":\"" WEB2
 				 "\",\"peer_id\":\"" WEB3 "\",\"cause\":\"expired\"}"));
