@@ -404,6 +404,7 @@ class Services(unittest.TestCase):
         b.sees("h1", "Healthy. The service is running. Tolerates 1 more failure.")
         b.sees(".services tr", markup)
         first.kill()
+        self.addCleanup(self.cluster.wait_full)  # an offline candidate counts as stopped only until its node is back
         self.addCleanup(first.start)
         b.sees("h1", "At risk. db has no ready standby.")
         b.sees(".events li", "db moved from fra1-b to ams1-a: fra1-b went offline")
