@@ -137,7 +137,10 @@ class KillSweep(unittest.TestCase):
                 total = life.faults.seen
                 self.assertGreater(total, 3)
                 cut = acknowledged = 0
-                for at in sweep(total):
+                # Background writes share the count, so a later offer may need more calls than the first one did.
+                for at in [*sweep(total), *range(total + 2, 8 * total)]:
+                    if at > total + 1 and acknowledged:
+                        break
                     life.faults.order(act, calls, at)
                     said = life.offer()
                     acknowledged += said
