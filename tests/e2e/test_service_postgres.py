@@ -44,6 +44,11 @@ class Postgres(unittest.TestCase):
     def wait_down(self, copy: Copy) -> None:
         wait_until(f"{copy.node.name} has no server", lambda: not list(list_processes_in(copy.dir)), pause=0.1)
 
+    def wait_promoted(self, copy: Copy, timeline: int) -> None:
+        """The service runs as soon as PostgreSQL accepts writes, which is before the promotion has returned."""
+        self.site.wait_state(copy, "running")
+        wait_until(f"{copy.node.name} is promoted", lambda: f"is the primary, on timeline {timeline}" in copy.log())
+
     def stall(self, primary: Copy, *standbys: Copy) -> None:
         """The standbys stay connected and receive nothing more."""
         for standby in standbys:
@@ -118,7 +123,7 @@ class Postgres(unittest.TestCase):
         b.stop_service()
         b.run_program("pg_ctl", "stop", "-s", "-D", b.dir)
         a.start_service(*OPTIONS)
-        self.site.wait_state(a, "running")
+        self.wait_promoted(a, 2)
         self.assertEqual(a.query("select count(*) from log"), ["30000"])
         a.stop_service(signal.SIGTERM)
         self.assertTrue(self.site.read_record(b)["stopped"])
@@ -128,7 +133,7 @@ class Postgres(unittest.TestCase):
         refused = ctl("service", "postgres", "force", b.dir, "--no-input", check=False)
         self.assertIn("would be lost on every server; confirm with --yes", refused.err)
         ctl("service", "postgres", "force", b.dir, "--yes")
-        self.site.wait_state(b, "running")
+        self.wait_promoted(b, 3)
         b.query("insert into log values (1)")
         self.assertFalse((self.site.base / f"{b.node.name}.p2pos" / "force").exists())
         self.assertEqual(self.site.read_record(b)["timeline"], 3)
