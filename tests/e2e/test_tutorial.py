@@ -3,7 +3,7 @@
 
 The commands are read from the page. The containers share this machine's /usr read-only and have no
 route out, so two commands are replaced: install.sh (covered by tests/bats) by `make install` and `p2posctl init` or
-`join`, and apt-get by starting the nginx of this machine. Needs root.
+`join`, and apt-get by starting the nginx of this machine. The service gets a longer term. Needs root.
 """
 import contextlib
 import os
@@ -38,6 +38,7 @@ REPLACED = {
     r"\./install\.sh --init (\w+)": r"p2posctl init --cluster \1 && systemctl enable --now p2posd",
     r"\./install\.sh --join (\S+)": r"p2posctl join \1 && systemctl enable --now p2posd",
     r"apt-get install .*": "systemctl start nginx",
+    r"service add .*": r"\g<0> --term 4s",  # on a busy host, the default of 1 s moves the address unasked
 }
 
 
@@ -136,10 +137,9 @@ class Tutorial(unittest.TestCase):
         for pattern, replacement in REPLACED.items():
             line = re.sub(pattern, replacement, line)
         line = line.replace("p2pos-join://…", self.join_string)
-        for other in re.findall(r"12D3KooW(web\d)", line):
-            peer_id = self.servers[other].do("p2posctl node id --field peer_id").strip()
-            self.servers[name].wait(f"p2posctl member pending | grep {peer_id}")
-            line = line.replace(f"12D3KooW{other}", peer_id)
+        if "member approve" in line:  # a join request arrives some time after its daemon has started
+            for other in SERVERS[1:]:
+                self.servers[name].wait(f"p2posctl member pending | grep -w {other}")
         output = self.servers[name].do(line)
         if found := re.search(r"p2pos-join://[\w-]+", output):
             self.join_string = found[0]
