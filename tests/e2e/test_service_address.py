@@ -22,6 +22,7 @@ from collections.abc import Iterable
 from advice import heeded, runs
 from namespaces import Prober, mac_of, open_socket
 from p2pos import P2POSCTL, PATIENCE, Cluster, Net, run, wait_until
+from test_lease_voters import wait_voters
 
 Process = subprocess.Popen[bytes]
 
@@ -357,6 +358,11 @@ class ThreeServers(Site):
 
     SERVERS = 3
 
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        wait_voters(*cls.cluster)  # until then, the quorum may depend on the first server
+
     def start_pair(self, *options: str) -> Process:
         """Returns the supervisor of the holder, server 0. On a busy host a short lease may move before the fault."""
         first = self.supervise(0, *BOTH, *options, "--priority", "1", "--failback", "1s")
@@ -386,7 +392,9 @@ class ThreeServers(Site):
         self.start_pair(*LONG_TERM)
         for address in (V4, V6):
             wait_until("the standby reaches the holder", lambda a=address: self.accepts_traffic(a, self.net.names[1]))
-        self.cluster[0].rpc("service.move", service=self.service)
+        holder = self.cluster[0]
+        wait_until("the holder knows the standby", lambda: holder.rpc("service.get", service=self.service)["standbys"])
+        holder.rpc("service.move", service=self.service, peer=self.cluster[1].peer_id)
         self.assertEqual((self.configured(0), self.configured(1)), ([], [V4, V6]))
         self.wait_served(1)
         for address in (V4, V6):
