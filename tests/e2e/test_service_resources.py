@@ -152,7 +152,7 @@ class Checks(Case):
         self.start("--ready", f". {mode}", "--check-timeout", "1s", "--", "sleep", "600")
         self.wait_log("timed out after 1 s")
         self.wait("the detached process has run", (self.tmp / "ran").exists)
-        self.supervisor.kill()
+        self.end(self.supervisor)
         run(["flock", lock, "true"])
         self.start("--ready", "yes", "--check-timeout", "1m", "--", "sleep", "600")
         self.wait_log("printed more than 1 MiB")
@@ -308,7 +308,7 @@ class Watchdog(Case):
         self.supervisor.send_signal(signal.SIGSTOP)
         self.assert_reset_precedes(rival())
 
-        self.supervisor.kill()
+        self.end(self.supervisor)
         requests = self.device.read_text()
         self.start(*options)
         self.wait_log("armed by another program, or by a supervisor that was killed")
