@@ -25,6 +25,7 @@ class Registry(unittest.TestCase):
             c.form()
             a, b, witness = c.nodes
             wait_voters(*c.nodes)
+            c.wait_mesh()  # a candidate's address is that of a direct connection
             with Line(witness) as events, Candidate(a, definition="x", details={"port": "5432"}):
                 wait_service(c, state="running", holder=a.peer_id, level="warning", standbys=0)
                 events.ask("events.subscribe", types=["service"])
