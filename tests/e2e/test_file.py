@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import os
 import pathlib
 import subprocess
@@ -28,6 +29,16 @@ def root(data: bytes) -> str:
     return hashlib.blake2b(len(data).to_bytes(8, "little") + pieces, digest_size=32).hexdigest()
 
 
+def wait_identified(nodes: typing.Iterable[Node]) -> None:
+    """Waits until the nodes have identified each other. Before that, `file send` and `file accept` report the other
+    node as offline and do not wait for the transfer.
+    """
+    for node, peer in itertools.permutations(nodes, 2):
+        with Line(node) as line:
+            wait_until(f"{node.name} has identified {peer.name}", lambda line=line, peer=peer: line.ask(
+                "peer.get", peer=peer.peer_id).get("result", {}).get("peer", {}).get("protocols"))
+
+
 class Files(unittest.TestCase):
     cluster: Cluster
 
@@ -35,6 +46,7 @@ class Files(unittest.TestCase):
         self.cluster = Cluster(3).__enter__()
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.cluster.form()
+        wait_identified(self.cluster)
 
     def make(self, name: str, size: int) -> pathlib.Path:
         path = self.cluster.dir / name
@@ -135,6 +147,7 @@ class Files(unittest.TestCase):
         """An earlier recipient keeps the file for another node, and its copy is corrupted."""
         with Cluster(4) as cluster:
             cluster.form()
+            wait_identified(cluster)
             a, b, c, offline = cluster
             path = self.make("passed on", 30 * PIECE)
             data = path.read_bytes()
@@ -146,7 +159,7 @@ class Files(unittest.TestCase):
                 f.write(b"bad" * (len(data) // 3))
             b.start()
             # A recipient is redirected to that node only if both the sender and the recipient are connected to it.
-            cluster.wait_mesh([a, b, c])
+            wait_identified([a, b, c])
             a.ctl("file", "send", path, c.peer_id)
             self.assertEqual(inbox(c), {"passed on": data})
             self.assertEqual(c.log().count("action=file_piece_wrong"), 1, c.log())
@@ -196,6 +209,9 @@ class Accepting(Formed):
 
     SIZE = 3
 
+    def setUp(self) -> None:
+        wait_identified(n for n in self.cluster if n.running)
+
     def offer(self, name: str, size: int = PIECE + 9) -> bytes:
         """Offers a new file from the first node to the last, without waiting. Returns its content."""
         path = self.cluster.dir / name
@@ -223,7 +239,7 @@ class Accepting(Formed):
         self.assertIn("not accepted yet", self.other.ctl("file", "list").out)
         self.other.stop()
         self.other.start()
-        self.cluster.wait_mesh()
+        wait_identified(self.cluster)
         wait_until("it is offered still", lambda: self.state(self.other, "asked") == "offered")
         self.assertNotIn("asked", inbox(self.other))
         place = self.cluster.dir / "place"
@@ -420,7 +436,7 @@ class ManyRecipients(unittest.TestCase):
         self.cluster = Cluster(11).__enter__()
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.cluster.form()
-        self.cluster.wait_mesh()
+        wait_identified(self.cluster)
         self.path = self.cluster.dir / "release"
         self.path.write_bytes(os.urandom(24 * 1024 * 1024 + 5))
 

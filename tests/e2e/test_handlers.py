@@ -16,7 +16,7 @@ import threading
 import unittest
 
 from p2pos import P2POSCTL, ROOT, Cluster, Line, Node, ctl, wait_until
-from test_file import root
+from test_file import root, wait_identified
 
 PAST_NS = 1_577_836_800_123_456_789
 
@@ -33,6 +33,7 @@ class Base(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.cluster = cls.enterClassContext(Cluster(3))
         cls.cluster.form()
+        wait_identified(cls.cluster)
 
     def watch(self, node: Node, topic: str, command: str, *more: str, prefix: str = "") -> subprocess.Popen[bytes]:
         p = subprocess.Popen(["sh", "-c", f'{prefix} exec "$@"', "sh", P2POSCTL, "--socket", node.socket, "msg", "watch",  # noqa: S603
@@ -252,7 +253,7 @@ class Files(Base):
         a.stop()
         for node in self.cluster:
             node.start()
-        self.cluster.wait_mesh()
+        wait_identified(self.cluster)
         self.watch(b, "deploy", str(self.cluster.dir / "deploy"), "--attempts", "1")
         self.command("deploy", b.peer_id, "lost.tar.gz", "--admin-key", self.cluster.admin_key, code=1)
         a.ctl("file", "send", self.release(b"mended"), b.peer_id, "--name", "lost.tar.gz")
@@ -317,7 +318,7 @@ class Files(Base):
             self.assertEqual({".", *tar.getnames()}, set(describe(top)))
         b.stop()
         b.start()
-        self.cluster.wait_mesh()
+        wait_identified(self.cluster)
         self.assertEqual(describe(pathlib.Path(c.json("file", "get", code, c.dir)["path"])), describe(top))
         self.assertFalse((c.dir / "inbox/tree").exists())
         (top / "link").symlink_to("bin")
