@@ -301,12 +301,17 @@ class Accepting(Formed):
 
     def test_running_transfers_can_be_cancelled_by_either_side(self) -> None:
         """First the sender cancels, then the recipient."""
-        for ends, name in ((self.node, "back"), (self.other, "away")):
+        for ends, paused, name in ((self.node, self.other, "back"), (self.other, self.node, "away")):
+            wait_identified([ends, paused])
             with Line(self.other) as line:
                 line.ask("events.subscribe", types=["file.progress"])
-                self.offer(name, 256 << 20)  # the transfer takes longer than running p2posctl
+                self.offer(name, 256 << 20)
                 self.assertLess(line.read()["params"]["bytes"], 256 << 20)
-            ends.ctl("file", "cancel", self.listed(ends, name)["id"])
+            paused.freeze()  # so that the transfer cannot finish while p2posctl runs
+            try:
+                ends.ctl("file", "cancel", self.listed(ends, name)["id"])
+            finally:
+                paused.thaw()
             for node in (self.node, self.other):
                 wait_until("both know", lambda node=node, name=name: self.state(node, name) == "ended")
             place = self.other.dir / "inbox"
