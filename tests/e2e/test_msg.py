@@ -80,7 +80,8 @@ class Messages(unittest.TestCase):
         told = a.json("msg", "send", b.peer_id, c.peer_id, "free:", "--topic", "disk", "--wait", "reply")
         self.assertEqual({m["peer_id"]: m["answer"] for m in told["messages"]},
                          {n.peer_id: f"free: {n.port} for {a.peer_id}\n" for n in (b, c)})
-        self.assertEqual(a.json("msg", "queue")["peers"], [])
+        # The node may be publishing its keys at this moment.
+        wait_until("no reply is left unread", lambda: a.json("msg", "queue")["peers"] == [])
 
     def test_a_failed_handler_gets_the_message_again(self) -> None:
         a, b, _ = self.cluster
@@ -230,6 +231,7 @@ class Messages(unittest.TestCase):
         b.ctl("msg", "send", c.peer_id, "hello", "--topic", "first")
         wait_until("c has keys of b", lambda: any(m["size"] > 1000 and m["direction"] == "out" for m in listed(b, "--topic", "p2pos.keys")
                                                   if m["state"] == "delivered" and m["peer_id"] == c.peer_id))
+        wait_until("c holds no copy from an earlier test", lambda: not listed(c, "--topic", "p2pos.sealed"))
         b.stop()
         before = secrets()
         a.ctl("msg", "send", b.peer_id, "while you were away", "--topic", "secret")
