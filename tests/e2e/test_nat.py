@@ -89,6 +89,8 @@ class BehindNat(unittest.TestCase):
         site.settle((port, symmetric), direct=False)
         site.settle((symmetric, other_symmetric), direct=False)
         c.wait_all("healthy")
+        wait_until("each has a reservation at both relays", lambda: all(len(n.status()["relay"]["places"]) == RELAYS for n in inside))
+        wait_until("the hole punch is counted", lambda: inside[port].status()["relay"]["holepunch"]["ok"] >= 1)
         shown = next(m for m in inside[symmetric].status()["members"] if m["peer_id"] == inside[other_symmetric].peer_id)
         self.assertEqual((shown["state"], shown["transport"]), ("online", "relay"))
         self.assertIn(shown["relay_peer_id"], [n.peer_id for n in c.nodes[:RELAYS]])
@@ -96,7 +98,6 @@ class BehindNat(unittest.TestCase):
         relay = inside[symmetric].status()["relay"]
         self.assertFalse(relay["serves"])
         self.assertEqual({p["peer_id"] for p in relay["places"]}, {n.peer_id for n in c.nodes[:RELAYS]})
-        self.assertGreaterEqual(inside[port].status()["relay"]["holepunch"]["ok"], 1)
         carried = [n.status()["relay"] for n in c.nodes[:RELAYS]]
         self.assertTrue(all(r["serves"] and r["reservations"] == 4 for r in carried), carried)
 
