@@ -7,6 +7,7 @@ import os
 import re
 import select
 import socket
+import subprocess
 import threading
 import time
 import unittest
@@ -153,8 +154,8 @@ class Events(WithApi):
         self.assertEqual(next(lost)["sse"]["event"], "gap")
 
     def test_h04_an_idle_stream_carries_pings(self):
-        sources = {mode: self.api.send(f"/events?mode={mode}&type=lease") for mode in ("sse", "stream", "binary")}
         began = time.monotonic()
+        sources = {mode: self.api.send(f"/events?mode={mode}&type=lease") for mode in ("sse", "stream", "binary")}
         self.assertEqual(sources["stream"].readline(), b"\n")
         self.assertGreaterEqual(time.monotonic() - began, 4.5)
         self.assertEqual(sources["binary"].read(4), bytes(4))
@@ -228,8 +229,13 @@ class Assist(unittest.TestCase):
             def ask(**wishes: object) -> Reply:
                 return api.ask("/api/p2p/assist", "POST", json.dumps(wishes).encode())
 
-            a = ask(peer=other.peer_id, reality=True, fec={"k": 3}, mood="curious")
-            self.assertEqual(a.status, 200, a.body)
+            def probe_both_paths() -> Reply | None:
+                """A path is omitted if its pings take more than 200 ms, or if its address is not known yet."""
+                reply = ask(peer=other.peer_id, reality=True, fec={"k": 3}, mood="curious")
+                self.assertEqual(reply.status, 200, reply.body)
+                return reply if len(reply.json["paths"]) >= 2 else None
+
+            a = wait_until("both paths respond in time", probe_both_paths)
             paths = a.json["paths"]
             self.assertEqual([p["priority"] for p in paths], list(range(1, len(paths) + 1)))
             self.assertEqual({p["transport"] for p in paths}, {"quic-v1", "tcp"})
@@ -467,8 +473,9 @@ class Access(WithApi):
         self.assertIn(b" 421 ", idle[0].recv(100))
         while not select.select([idle[1]], [], [], 0.2)[0]:
             idle[1].sendall(b"G")  # sending single bytes does not extend the deadline
-        for s in idle[1:3]:
-            self.assertEqual(s.recv(1), b"")
+        with contextlib.suppress(ConnectionResetError):  # closing with an unread byte resets the connection
+            self.assertEqual(idle[1].recv(1), b"")
+        self.assertEqual(idle[2].recv(1), b"")
         for s in idle:
             s.close()
 
@@ -510,9 +517,11 @@ class Exposed(unittest.TestCase):
             self.assertEqual(curl("https://node.example:4103/events?mode=x", "--resolve", f"node.example:4103:{host}", "-H",
                                   "Host: other.example").out, "421")
             self.assertEqual(curl(f"http://{host}:4103/events").out, "000")
-            read = run(["curl", "-sN", "-m", "2", "--cacert", authority.path, f"https://{host}:4103/events?mode=sse&token={token}"],
-                       netns=n.netns, check=False)
-            self.assertIn(":ready", read.out)
+            with subprocess.Popen(["ip", "netns", "exec", n.netns, "curl", "-sN", "-m", str(PATIENCE), "--cacert", authority.path,  # noqa: S603
+                                   f"https://{host}:4103/events?mode=sse&token={token}"], stdout=subprocess.PIPE) as reader:
+                first = reader.stdout.readline()
+                reader.kill()
+            self.assertEqual(first, b":ready\n")
 
 
 if __name__ == "__main__":
