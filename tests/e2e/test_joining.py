@@ -41,6 +41,7 @@ class Requests(unittest.TestCase):
         self.assertIn(other.peer_id, c[0].ctl("member", "reject", other.peer_id[:20]).out)
         self.assertIn(f"web2 is {real.peer_id}", approve(c, "web2").err)
         real.wait_state("healthy")
+        wait_until("its name is known", lambda: c[0].json("member", "show", real.peer_id)["member"]["name"] == "web2")
         ask_to_join(c, "web2")
         self.assertEqual(approve(c, "web2").code, 64, "a member already has this name")
         self.assertEqual(set(c[0].members()), {c[0].peer_id, real.peer_id})
