@@ -63,6 +63,8 @@ def scene(c, draw, go):
     c.approve(*[n.peer_id for n in c.nodes[1:]])
     c.wait_mesh()
     first.ctl("member", "add", go.peer_id, "--admin-key", f"@{first.admin_key}", "--yes")
+    for node in c:
+        wait_until(f"{node.name} knows the new member", lambda n=node: go.peer_id in n.members())
     go.do("member", cluster_id="demo", system_pubkey=first.config["system_pubkey"], sync_ms=500, heartbeat_ms=1000,
           timeout_ms=30000)
 

@@ -23,6 +23,16 @@ def direct(peer: Peer, node: Node) -> bool:
     return any(c["peer_id"] == node.peer_id and not c["relayed"] for c in peer.do("connections")["connections"])
 
 
+def wait_for_relays(c: Cluster, peer: Peer) -> None:
+    """Waits until every node knows the peer as a member, and those behind NAT have a reservation at each server."""
+    c.wait_mesh()
+    servers = {n.peer_id for n in c.nodes[:SERVERS]}
+    for node in c:
+        wait_until(f"{node.name} knows the new member", lambda n=node: peer.peer_id in n.members())
+    for node in c.nodes[SERVERS:]:
+        wait_until(f"{node.name} has its reservations", lambda n=node: servers <= {p["peer_id"] for p in n.status()["relay"]["places"]})
+
+
 @chapter
 def relay() -> None:
     why = missing("go") or (os.geteuid() and "it needs root")
@@ -39,7 +49,7 @@ def relay() -> None:
             c.add(host="0.0.0.0", netns=name)
         c.form()
         c[0].ctl("member", "add", go.peer_id, third.peer_id, "--admin-key", c.admin_key, "--yes")
-        c.wait_mesh()
+        wait_for_relays(c, go)
         go_rows(w, c, go, third)
     if missing("rust"):
         skip("rust <-> p2posd", WHAT, missing("rust"))
@@ -52,7 +62,7 @@ def relay() -> None:
             c.add(host="0.0.0.0", netns=name)
         c.form()
         c[0].ctl("member", "add", rust.peer_id, "--admin-key", c.admin_key, "--yes")
-        c.wait_mesh()
+        wait_for_relays(c, rust)
         rust_rows(c, rust)
 
 
@@ -75,7 +85,7 @@ def rust_rows(c: Cluster, rust: Peer) -> None:
     with row("p2posd -> rust", "rust is dialled through a relay and punches a hole"):
         caller.ctl("peer", "connect", f"{server.addr}/p2p-circuit/p2p/{rust.peer_id}")
         wait_until("they are connected directly", lambda: transport_to(caller, rust) not in (None, "relay"))
-        check(direct(rust, caller))
+        wait_until("rust has the direct connection too", lambda: direct(rust, caller))
 
 
 def go_rows(w: World, c: Cluster, go: Peer, third: Peer) -> None:
@@ -114,7 +124,7 @@ def go_rows(w: World, c: Cluster, go: Peer, third: Peer) -> None:
                 if not attempts_left:
                     raise
                 caller.ctl("peer", "disconnect", go.peer_id, check=False)
-        check(direct(go, caller))
+        wait_until("go has the direct connection too", lambda: direct(go, caller))
     with row("p2posd -> go -> p2posd", "p2posd is dialled through its reservation at go"):
         third.do("relay")
         third.do("dial", addr=server.addr)
