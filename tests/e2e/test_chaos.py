@@ -16,7 +16,7 @@ from chaos_actions import Faults, Operations, expose
 from chaos_judge import Judge
 from chaos_site import MEMBERS, TERMS, Site
 from p2pos import BUILD, Cluster, Net, find_sanitizer_report
-from test_lease_voters import record
+from test_lease_voters import record, wait_voters
 
 SECONDS = float(os.environ.get("CHAOS_S", "0"))
 OLDER = os.environ.get("P2POS_OLDER")
@@ -162,6 +162,8 @@ class Chaos(unittest.TestCase):
         site.wait_held()
         if OLDER:
             driver.upgrade()
+        else:
+            wait_voters(*(m.node for m in site.members))
         only = set(filter(None, os.environ.get("CHAOS_ONLY", "").split(",")))
         self.assertLessEqual(only, {*SMALL_FAULTS, *OPERATIONS, *LARGE_FAULTS, *LARGE_OPERATIONS}, "CHAOS_ONLY")
         while True:

@@ -9,7 +9,7 @@ import unittest
 from advice import Desk, runs
 from nat import SYMMETRIC, World
 from p2pos import Cluster, Node, wait_until
-from test_lease import Run, leases
+from test_lease import Run, leases, wait_settled
 
 SIZE = 5
 REBOOT_S = 0.5
@@ -32,6 +32,9 @@ class Drain(unittest.TestCase):
     @classmethod
     def tearDownClass(cls) -> None:
         cls.cluster.__exit__(None, None, None)
+
+    def setUp(self) -> None:
+        wait_settled(self.cluster)  # an earlier test may have restarted nodes
 
     def run_lease(self, node: Node, lease: str) -> Run:
         run = Run(node, lease)

@@ -87,13 +87,20 @@ def leases(node: Node) -> dict[str, Any]:
     return {lease["lease"]: lease for lease in node.json("lease", "list")["leases"]}
 
 
+def wait_settled(cluster: Cluster) -> None:
+    """Waits until all nodes are connected directly and are voters. Before that, a fault can block the voter change."""
+    cluster.wait_mesh()
+    for node in cluster:
+        wait_until(f"{node.name} is a voter", lambda n=node: n.rpc("lease.list")["lease_status"]["phase"] == "agreed")
+
+
 class Leases(unittest.TestCase):
     cluster: Cluster
 
     @classmethod
     def setUpClass(cls) -> None:
         cls.cluster = Cluster(3)
-        cls.cluster.form()
+        wait_settled(cls.cluster.form())
 
     @classmethod
     def tearDownClass(cls) -> None:
@@ -203,6 +210,7 @@ class Leases(unittest.TestCase):
             node.stop()
             node.start()
             self.cluster.wait_full()
+            self.cluster.wait_mesh()
             self.assertTrue(holder.runs)
         time.sleep(TERM_S)  # every promise made before the restarts has then expired
         # A voter that restarted without a record of its promise waits one term, and then votes at the next request.
@@ -262,7 +270,7 @@ class Leases(unittest.TestCase):
 class Faults(unittest.TestCase):
     def test_a_lease_fails_over_and_is_lost_without_quorum(self) -> None:
         with Cluster(3) as cluster:
-            cluster.form()
+            wait_settled(cluster.form())
             a, b, c = cluster
             first, second = Run(a, "db"), None
             first.wait_held()
@@ -284,7 +292,7 @@ class Faults(unittest.TestCase):
 
     def test_a_suspended_holder_stops_its_command_on_resume(self) -> None:
         with Cluster(3) as cluster:
-            cluster.form()
+            wait_settled(cluster.form())
             a, b, _ = cluster
             first = Run(a, "db")
             first.wait_held()

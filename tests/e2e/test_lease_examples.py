@@ -13,6 +13,7 @@ import time
 import unittest
 
 from p2pos import P2POSCTL, PATIENCE, ROOT, Cluster, Net, Node, run, wait_until
+from test_lease import wait_settled
 
 EXAMPLES = pathlib.Path(ROOT) / "packaging" / "examples"
 ADDRESS = "10.98.7.7"
@@ -129,7 +130,7 @@ class VirtualIp(unittest.TestCase):
 
     def test_at_most_one_host_has_the_address_during_a_partition(self) -> None:
         with Net(4) as net, Cluster(3, hosts=net.hosts[:3], netns=net.names[:3]) as cluster:
-            cluster.form()
+            wait_settled(cluster.form())
             client = net.names[3]
             run(["ip", "addr", "add", f"{ADDRESS[:-1]}1/24", "dev", "eth0"], netns=client)
             script = str(EXAMPLES / "moving-address.sh")
@@ -175,7 +176,7 @@ class Postgres(unittest.TestCase):
 
     def test_a_standby_is_promoted_when_the_primary_is_gone(self) -> None:
         with Cluster(3) as cluster:
-            cluster.form()
+            wait_settled(cluster.form())
             base = cluster.dir / "pg"
             base.mkdir()
             cluster.dir.chmod(0o755)

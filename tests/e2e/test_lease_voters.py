@@ -56,6 +56,7 @@ class Voters(unittest.TestCase):
         with Cluster(3) as c:
             c.form()
             first, holder, dead = c.nodes
+            wait_voters(*c.nodes)
             with holding(holder) as run:
                 dead.kill()
                 new = c.add()
@@ -71,6 +72,7 @@ class Voters(unittest.TestCase):
                 first.json("member", "rollback", "0", "--admin-key", f"@{c.dir}/second/admin.key", "--yes")
                 old_admin = ctl("key", "show-id", c.admin_key, "--field", "peer_id").out.strip()
                 first.json("admin", "revoke", old_admin, "--system-key", f"@{admin}/system.key", "--yes")
+                c.wait_mesh([holder, new])
                 first.stop()  # from here on the new member's vote is needed
                 self.assert_renewed(run)
             with holding(new):
