@@ -9,7 +9,7 @@ import unittest
 from advice import Desk, runs
 from nat import SYMMETRIC, World
 from p2pos import Cluster, Node, wait_until
-from test_lease import Run, leases, wait_settled
+from test_lease import Run, leases, wait_settled, wait_shown
 
 SIZE = 5
 REBOOT_S = 0.5
@@ -122,7 +122,8 @@ class Drain(unittest.TestCase):
         a, b, c = self.cluster[:3]
         self.run_lease(a, "planned").wait_held()
         self.run_lease(b, "planned")
-        wait_until("b waits", lambda: all(leases(n).get("planned", {}).get("waiting") == [b.peer_id] for n in (a, c)))
+        for node in a, c:
+            wait_shown(node, "planned", a, b)
 
         def warnings(removed: Node) -> list[str]:
             plan = c.rpc("member.plan", remove=[removed.peer_id])

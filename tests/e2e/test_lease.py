@@ -87,6 +87,14 @@ def leases(node: Node) -> dict[str, Any]:
     return {lease["lease"]: lease for lease in node.json("lease", "list")["leases"]}
 
 
+def wait_shown(node: Node, lease: str, holder: Node, *waiting: Node) -> Any:
+    """Waits until `node` shows this holder and these waiting nodes. A voter learns of a grant after the holder does."""
+    def find() -> Any:
+        view = leases(node).get(lease)
+        return view and (view["holder"], view["waiting"]) == (holder.peer_id, [n.peer_id for n in waiting]) and view
+    return wait_until(f"{node.name} shows that {holder.name} holds '{lease}'", find)
+
+
 def wait_settled(cluster: Cluster) -> None:
     """Waits until all nodes are connected directly and are voters. Before that, a fault can block the voter change."""
     cluster.wait_mesh()
@@ -111,12 +119,12 @@ class Leases(unittest.TestCase):
         first = Run(a, "hop")
         first.wait_held()
         second = Run(b, "hop")
-        wait_until("the other one waits", lambda: leases(c)["hop"]["waiting"] == [b.peer_id])
-        self.assertEqual(leases(c)["hop"]["holder"], a.peer_id)
+        wait_shown(c, "hop", a, b)
         self.assertEqual([n.ctl("health", "--lease", "hop", check=False).code for n in (a, b, c)], [0, 1, 1])
         self.assertEqual(first.end(), 128 + signal.SIGTERM)
         second.wait_held()
         self.assertGreater(int(second.began[0][1]), int(first.began[0][1]))
+        wait_shown(c, "hop", b)
         c.ctl("lease", "release", "hop")
         self.assertEqual(second.end(0), 128 + signal.SIGTERM)
 
@@ -124,6 +132,7 @@ class Leases(unittest.TestCase):
         a, b, _ = self.cluster
         first = Run(a, "tell")
         first.wait_held()
+        wait_shown(b, "tell", a)
         line = Line(b)
         line.ask("events.subscribe", types=["lease"])
         second = Run(b, "tell")
@@ -149,7 +158,7 @@ class Leases(unittest.TestCase):
         refused = c.ctl("--json", "lease", "transfer", "move", b.peer_id, check=False)
         self.assertEqual((refused.code, refused.json["error"]["reason"]), (1, "not_found"))
         second = Run(b, "move")
-        wait_until("b waits", lambda: leases(c)["move"]["waiting"] == [b.peer_id])
+        wait_shown(c, "move", a, b)
         c.ctl("lease", "transfer", "move", b.peer_id)
         second.wait_held()
         first.end(0)
@@ -204,7 +213,7 @@ class Leases(unittest.TestCase):
         a, b, c = self.cluster
         holder = Run(a, "keep")
         holder.wait_held()
-        token = leases(b)["keep"]["token"]
+        token = wait_shown(b, "keep", a)["token"]
         for node in (b, c, a, b, c):  # restart the holder both after and before its voters
             node.ctl("rpc", "call", "node.restarting")  # as the systemd unit does
             node.stop()
@@ -252,9 +261,11 @@ class Leases(unittest.TestCase):
         self.assertEqual(a.ctl("can", "restart").code, 0)
         self.assertEqual(a.ctl("can", "remove", c.peer_id).code, 0)
         # Only one of two concurrent requests is granted.
-        self.assertTrue(a.json("can", "restart", "--hold", "5s")["can"])
+        self.assertTrue(a.json("can", "restart", "--hold", "10s")["can"])
+        wait_shown(b, "restart", a)
         refused = b.ctl("--json", "can", "upgrade", "--hold", "5s", check=False)
         self.assertEqual((refused.code, refused.json["can"]), (1, False))
+        a.ctl("lease", "release", "restart")
         c.kill()
         wait_until("one less", lambda: a.json("member", "list")["online"] == 2)
         refused = a.ctl("--json", "can", "restart", check=False)
@@ -275,7 +286,7 @@ class Faults(unittest.TestCase):
             first, second = Run(a, "db"), None
             first.wait_held()
             second = Run(b, "db")
-            wait_until("b waits", lambda: leases(c)["db"]["waiting"] == [b.peer_id])
+            wait_shown(c, "db", a, b)
             a.kill()
             while not second.runs:
                 self.assertFalse(first.runs and second.runs)

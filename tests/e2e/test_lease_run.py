@@ -14,7 +14,7 @@ import unittest
 from typing import Any
 
 from p2pos import P2POSCTL, PATIENCE, Cluster, Line, Node, wait_until
-from test_lease import Run, leases
+from test_lease import Run, leases, wait_shown
 
 DEAF = "trap '' TERM; echo >{ready}; sleep 1000"
 # A server that a script starts in its own session. Neither a group signal nor the script's death reaches it.
@@ -140,14 +140,17 @@ class LeaseRun(unittest.TestCase):
 
     def test_release_kills_a_command_that_ignores_sigterm_and_names_the_successor(self) -> None:
         run, _ = self.hold("deaf", DEAF, "--stop-margin", "100ms")
-        self.wait_behind("deaf")
+        successor = self.wait_behind("deaf")
         moved = self.b.json("lease", "transfer", "deaf", self.b.peer_id)
         self.assertEqual((moved["asked"], moved["released"], moved["holder"]), (True, True, self.b.peer_id))
         self.assertEqual(run.end(0), 128 + signal.SIGKILL)
+        successor.wait_held()  # a client that is asked to release before its command starts would queue again
+        wait_shown(self.a, "deaf", self.b)
         self.assertIn("released, no new holder", self.a.ctl("lease", "release", "deaf").out)
 
     def test_release_fails_while_the_command_is_still_stopping(self) -> None:
         run, _ = self.hold("slow", DEAF, "--stop-margin", "0", "--stop-timeout", "1h")
+        wait_shown(self.b, "slow", self.a)
         answer = self.b.ctl("lease", "release", "slow", "--timeout", "1s", check=False)
         self.assertEqual(answer.code, 75)
         self.assertIn("still holds lease 'slow'", answer.err)
