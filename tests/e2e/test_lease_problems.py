@@ -60,10 +60,11 @@ class Problems(unittest.TestCase):
             candidate, witness, *lost = c.nodes
             wait_voters(*c.nodes)
             self.assertEqual((lease_status(witness)["used"], doctor(witness), gauges(witness)), (False, [], ["1", "0"]))
+            line = self.enterContext(Line(witness))
+            line.ask("events.subscribe", types=["lease"])
             for node in lost:
                 node.kill()
-            with wanting(candidate), Line(witness) as line:
-                line.ask("events.subscribe", types=["lease"])
+            with wanting(candidate):
                 events = read_events(line, "vacant", "unavailable")
                 self.assertEqual((events["vacant"]["lease"], events["unavailable"]["reason_code"]), ("db", "no_quorum"))
                 for node in candidate, witness:

@@ -184,7 +184,7 @@ class LeaseRun(unittest.TestCase):
         self.a.wait_log("action=lease_work_killed lease=both")
 
     def test_a_stopped_holder_loses_the_lease_and_its_work_ends_first(self) -> None:
-        run, server = self.hold("frozen", DETACHED, "--term", "5s")
+        run, server = self.hold("frozen", DETACHED, "--term", "5s", "--stop-margin", "500ms")
         self.need_cgroup("frozen")
         successor = self.wait_behind("frozen", "--term", "5s")
         helper = helper_of(run)

@@ -75,7 +75,7 @@ class Commands(unittest.TestCase):
 
     def test_a_command_under_a_short_term_outlives_many_terms_and_is_stopped_without_a_quorum(self):
         node, *others = self.cluster
-        run = Run(node, "short", "--term", "3s")
+        run = Run(node, "short", "--term", "4s", "--stop-margin", "300ms")
         try:
             run.wait_held()
             last, renewals = [0], []

@@ -26,9 +26,9 @@ class Once(unittest.TestCase):
         self.job = self._testMethodName[5:45]
         self.log = self.cluster.dir / self.job
 
-    def start(self, node: Node, *options: str, then: str = "true") -> subprocess.Popen[str]:
-        argv = [P2POSCTL, "--socket", node.socket, "once", self.job, "--term", "5s", *options, "--", "sh", "-c",
-                f"echo {node.name} >>{self.log}; {then}"]
+    def start(self, node: Node, *options: str, before: str = "true", then: str = "true") -> subprocess.Popen[str]:
+        argv = [P2POSCTL, "--socket", node.socket, "once", self.job, *options, "--", "sh", "-c",
+                f"{before}; echo {node.name} >>{self.log}; {then}"]
         proc = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.addCleanup(proc.communicate)
         self.addCleanup(proc.kill)
@@ -48,7 +48,7 @@ class Once(unittest.TestCase):
     def interrupt(self, sig: int, *options: str) -> tuple[subprocess.Popen[str], ...]:
         """The first node is interrupted while it runs the job. Returns all three invocations."""
         first, *others = self.cluster
-        runner = self.start(first, *options, then="trap 'exit 0' TERM; sleep 1000 & wait")
+        runner = self.start(first, *options, before="trap 'exit 0' TERM", then="sleep 1000 & wait")
         wait_until("the job runs", self.runners)
         waiting = [self.start(node, *options) for node in others]
         wait_until("it is listed as running", lambda: (self.listed() or {}).get("outcome") == "running")
@@ -88,7 +88,8 @@ class Once(unittest.TestCase):
         self.assertTrue(0 < failed < succeeded)
 
     def test_another_node_takes_over_from_a_dead_runner(self):
-        self.assertEqual(self.finish(*self.interrupt(signal.SIGKILL, "--within", "1h"))[0], [-9, 0, 0])
+        options = "--within", "1h", "--term", "5s", "--stop-margin", "500ms"
+        self.assertEqual(self.finish(*self.interrupt(signal.SIGKILL, *options))[0], [-9, 0, 0])
         self.assertEqual(len(set(self.runners())), 2)
 
     def test_a_run_without_a_result_is_a_failure_in_the_metrics(self):
