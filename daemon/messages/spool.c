@@ -253,6 +253,7 @@ struct cancellation {
 	int64_t before;
 	struct files_offer *offers;
 	size_t count;
+	bool has_held_offer; /* a mailbox node will still deliver it */
 	files_cancelled_fn *fn;
 	void *arg;
 };
@@ -270,7 +271,8 @@ static void cancel_offer(struct cancellation *t, const struct msgdb_row *row, co
 		.now_ms = files_unix_ms(t->f)};
 
 	msgdb_mark(messenger_db(t->f->o.messenger), &mark, NULL, NULL);
-	if (is_delivered)
+	t->has_held_offer |= row->state == MSGDB_HELD;
+	if (is_delivered || row->state == MSGDB_HELD)
 		files_send_reason(t->f, &m->id, &m->to, "the sender cancelled it");
 	t->offers = xrealloc(t->offers, (t->count + 1) * sizeof(*t->offers));
 	t->offers[t->count++] = (struct files_offer){m->id, m->to};
@@ -291,7 +293,10 @@ static void on_rows(void *arg, const struct msgdb_result *a)
 		find_offers_to_cancel(t);
 		return;
 	}
-	if (is_open)
+	/* A held offer reaches the recipient before the cancellation does, so the file must be gone by then. */
+	if (is_open && t->has_held_offer)
+		start_sweep(t->f, false);
+	else if (is_open)
 		spool_schedule_cleanup(t->f);
 	t->fn(t->arg, is_open ? a->err : P2P_ERR_CLOSED, t->offers, t->count);
 	buf_deinit(&t->body);

@@ -279,7 +279,7 @@ class Accepting(Formed):
             self.fails(1, "file", what, str(m["number"] if what == "accept" else self.listed(self.node, "unwanted")["number"]), reason="not_found")
 
     def test_an_offer_can_be_cancelled(self) -> None:
-        """One recipient has not accepted the offer, and the other is offline."""
+        """One recipient has not accepted the offer. The other is offline, and a mailbox node holds its offer."""
         self.ask("ask")
         offline = self.cluster[1]
         offline.stop()
@@ -287,17 +287,18 @@ class Accepting(Formed):
         path.write_bytes(os.urandom(3 * PIECE))
         self.node.ctl("file", "send", path, self.other.peer_id, offline.peer_id, "--no-wait")
         wait_until("it is offered", lambda: self.state(self.other, "mistake") == "offered")
-        wait_until("the sender knows", lambda: {m["file"]["state"] for m in self.node.json("file", "list")["messages"]
-                                                if m["file"]["name"] == "mistake"} == {"offered", "waits"})
+        wait_until("the sender knows", lambda: {m["state"] for m in self.node.json("file", "list")["messages"]
+                                                if m["file"]["name"] == "mistake"} == {"delivered", "held"})
         told = self.node.json("file", "cancel", self.listed(self.node, "mistake")["id"])
         self.assertEqual({p["peer_id"] for p in told["peers"]}, {self.other.peer_id, offline.peer_id})
         wait_until("it is told", lambda: self.state(self.other, "mistake") == "ended")
         self.assertEqual(self.listed(self.other, "mistake")["file"]["reason"], "the sender cancelled it")
         self.assertEqual(self.node.ctl("file", "list").out.count("the sender cancelled it"), 2)
+        wait_until("nothing is kept for it", lambda: root(path.read_bytes()) not in [p.name for p in (self.node.dir / "files").iterdir()])
         offline.start()
         self.cluster.wait_full()
-        self.assertIsNone(self.listed(offline, "mistake"))
-        wait_until("nothing is kept for it", lambda: root(path.read_bytes()) not in [p.name for p in (self.node.dir / "files").iterdir()])
+        wait_until("the other is told", lambda: self.state(offline, "mistake") == "ended")
+        self.assertFalse((offline.dir / "inbox" / "mistake").exists())
 
     def test_running_transfers_can_be_cancelled_by_either_side(self) -> None:
         """First the sender cancels, then the recipient."""
