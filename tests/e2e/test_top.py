@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The live view (`p2posctl top`): its content, its keys, and how it restores the terminal."""
+import os
 import signal
 import time
 import unittest
@@ -30,10 +31,10 @@ class Top(unittest.TestCase):
         a, _, c = self.cluster
         screen = top(a)
         screen.wait("demo  healthy  3 of 3 servers online, need 2")
-        # A measured round-trip time and the first bar of its plot.
-        screen.wait(r"online +\d+ s +[\d.]+ ms +▁ +(quic|tcp) +127\.0\.0\.1:\d+")
+        # A measured round-trip time and its plot, whose bars depend on the earlier samples.
+        screen.wait(r"online +\d+ s +[\d.]+ ms +[▁-█][▁-█ ]* (quic|tcp) +127\.0\.0\.1:\d+")
         c.kill()
-        seen = screen.wait("offline: .* for [0-9]+ s")
+        seen = screen.wait("offline: .* for [0-9]+ s(.*\n)+.*NODE ")
         self.assertLess(seen.index("offline: "), seen.index("NODE "))
         screen.wait("demo  at risk  2 of 3 servers online, need 2")
         screen.wait(r"OFFLINE +\d+ s +- +[▁-█x ]*x ")
@@ -111,6 +112,8 @@ class Top(unittest.TestCase):
         screen.wait("demo  healthy")
         screen.press("\x1a")
         wait_until("the terminal is given back", lambda: screen.read(0) and screen.page == "main" and screen.has_cursor)
+        # It stops itself after it has restored the terminal. An earlier SIGCONT would be lost.
+        wait_until("it has stopped", lambda: os.waitid(os.P_PID, screen.proc.pid, os.WSTOPPED | os.WNOHANG))
         screen.proc.send_signal(signal.SIGCONT)
         wait_until("it is there again", lambda: screen.read(0) and screen.page == "own")
         screen.wait("demo  healthy")
@@ -149,7 +152,7 @@ class Top(unittest.TestCase):
             screen.press("q")
             self.assertEqual(screen.end(), 0)
         screen = top(node, env={"LANG": "C"})
-        screen.wait(r"online +\d+ s +[\d.]+ ms +_ +(quic|tcp)")
+        screen.wait(r"online +\d+ s +[\d.]+ ms +[-_.:=+*#][-_.:=+*# ]* (quic|tcp)")
         screen.press("q")
         self.assertEqual(screen.end(), 0)
 
