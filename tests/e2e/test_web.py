@@ -329,14 +329,13 @@ class Page(unittest.TestCase):
         self.assertNotIn(self.web.address.partition("#")[2], b.js("return page.url()"))
         b.js("await page.reload()")
         b.sees("h1", "Healthy.")
-        b.js("await page.click('nav a >> nth=1'); await page.reload()")
+        b.js("await page.click('nav a >> nth=1')")
+        b.sees("h1", "The cluster has 3 members.")  # the key is now stored in the new history entry
+        b.js("await page.reload()")
         b.sees("h1", "The cluster has 3 members.")
-        other = b.js("const second = await context.newPage(); await second.goto(address); await second.waitForSelector('h1 + p');"
-                     "const text = await second.innerText('main'); await second.close(); return text", address=self.web.address)
-        self.assertIn("one-time link has already been used", other)
-        bare = b.js("const second = await context.newPage(); await second.goto(address); const text = await second.innerText('main');"
-                    "await second.close(); return text", address=self.web.address.partition("#")[0])
-        self.assertIn("one-time link has already been used", bare)  # the page does not ask for a bundle
+        for address in self.web.address, self.web.address.partition("#")[0]:  # without the secret, it does not ask for a bundle
+            b.js("const second = await context.newPage(); await second.goto(address);"
+                 "await second.locator('main', { hasText: 'one-time link has already been used' }).waitFor(); await second.close()", address=address)
         self.assertEqual(b.js("return page.evaluate(async () => [document.cookie, localStorage.length, sessionStorage.length,"
                               "(await indexedDB.databases()).length, (await caches.keys()).length])"), ["", 0, 0, 0, 0])
         self.assertEqual(b.js("return context.cookies()"), [])
@@ -348,7 +347,7 @@ class Page(unittest.TestCase):
         b.sees("h1", "Healthy.")
         b.js("await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
         b.sees("h1", "健康。 全部 3 个成员在线，法定人数为 2。")
-        self.assertEqual(b.js("return page.getAttribute('html', 'lang')"), "zh")
+        b.sees("html[lang=zh]", "健康。")
         b.js("for (let i = 0; i < 2; i++) await page.keyboard.press('Tab'); await page.keyboard.press('Enter')")
         b.sees("h1", "集群共有 3 个成员。")
 
@@ -374,6 +373,7 @@ class Services(unittest.TestCase):
 
     def setUp(self) -> None:
         self.cluster.wait_full()
+        self.cluster.wait_mesh()
         self.browser = self.enterContext(Browser())
         self.browser.js("globalThis.wrong = []; page.on('console', (m) => wrong.push(m.text())); page.on('pageerror', (e) => wrong.push(e.message))")
 

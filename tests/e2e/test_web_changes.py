@@ -6,7 +6,7 @@ import tempfile
 import unittest
 
 from advice import Desk
-from p2pos import strangers
+from p2pos import strangers, wait_until
 from test_web_remote import WithStaticPage, bundle
 
 
@@ -58,7 +58,7 @@ class Changes(WithStaticPage):
         b.sees("dt", "To add")
         b.js("if (await page.locator('.number').count()) await page.fill('.number', '3')")
         self.publish("The membership was rolled back.")
-        self.assertEqual(set(second.members()), {n.peer_id for n in self.cluster})
+        wait_until("the rollback has reached fra1-b", lambda: set(second.members()) == {n.peer_id for n in self.cluster})
 
     def test_the_concurrent_change_of_another_admin_is_not_overwritten(self) -> None:
         b, first, (one, two) = self.browser, self.cluster[0], strangers(2)

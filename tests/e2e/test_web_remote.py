@@ -101,6 +101,7 @@ class WithStaticPage(unittest.TestCase):
 
     def setUp(self) -> None:
         self.cluster.wait_full()
+        self.cluster.wait_mesh()  # the page learns only the addresses that its server is connected to
         self.host = self.enterContext(Host(demo=[f"dnsaddr={self.cluster[-1].addr}"]))
         self.browser = self.enterContext(Browser())
         self.browser.js("globalThis.asked = []; globalThis.wrong = [];"
