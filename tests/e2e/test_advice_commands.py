@@ -16,7 +16,10 @@ UNKNOWN_IDS = strangers(4)
 SIGN = "p2posctl member sign draft.json"
 SIGN_NEW = f"p2posctl member plan > draft.json && {SIGN} --admin-key @admin.key"  # signs the current membership again
 MANUAL = "p2posctl help --man errors"
-PAUSE = "pid=$(tr -dc 0-9 <$NODE/p2pos.lock); kill -STOP $pid; (sleep 2; kill -CONT $pid) >/dev/null 2>&1 &"  # pauses the daemon for two seconds
+# Pauses the daemon until the command that follows has exited, or for two seconds if the command allows a minute.
+PAUSE = ("paused() { pid=$(tr -dc 0-9 <$NODE/p2pos.lock); kill -STOP $pid; "
+         "case $* in *1m) (sleep 2; kill -CONT $pid) >/dev/null 2>&1 & ;; esac; "
+         '"$@"; code=$?; kill -CONT $pid; return $code; }; paused')
 
 # A fake control socket that answers every request with a fixed line or an empty result, or closes the connection.
 ODD = """

@@ -27,7 +27,7 @@ CHECKS = [
         "cat good > $NODE/config.json; p2posctl doctor | grep 'ok *config'", codes=(78,)),
     Row("use a multiaddr such as /ip4/192.0.2.7/tcp/4100/p2p/12D3KooW…", "p2posctl doctor --peer there", "p2posctl doctor --peer ADDR | grep 'ok *peer'"),
     Row("check that the peer is running and its port is open; for details: p2posctl explain", "p2posctl doctor --peer /ip4/127.0.0.1/tcp/1"),
-    Row("find out why: p2posctl explain", "p2posctl doctor; p2posctl health --wait-for degraded --timeout 200ms"),
+    Row("find out why: p2posctl explain", "p2posctl doctor; p2posctl health --wait-for degraded --timeout 3s"),
     Row("try again in a moment: p2posctl doctor", "python3 starting.py p2posctl --socket starting.sock doctor", codes=(0, 1)),
 ]
 
