@@ -277,6 +277,11 @@ STAGES: dict[tuple[str, str], Callable[[Site], None]] = {
     ("troubleshooting.md", "Reconstruct an incident"): one_was_restarted,
     ("witness.md", "Add the witness"): two_members,
 }
+# The events that happen while a reader types the next command. Maps a page and a command to a server and a condition.
+PRECONDITIONS = {
+    ("operations.md", "sudo p2posctl peer ping fra1-b --count 1"): ("web1", "p2posctl --json member show fra1-b | grep -q '\"role\":\"db\"'"),
+    ("witness.md", "sudo systemctl stop p2posd"): ("web2", "p2posctl peer list | grep -q web3"),
+}
 
 
 class Docs(unittest.TestCase):
@@ -290,6 +295,8 @@ class Docs(unittest.TestCase):
             for command in section.commands:
                 if command.line.removeprefix("sudo ").startswith(tuple(ELSEWHERE)):
                     continue
+                if precondition := PRECONDITIONS.get((section.page, command.line)):
+                    site.wait(*precondition)
                 fails = any(line.startswith("p2posctl: ") for line in command.answer)
                 answer = site.type(command.server, as_reader_types(command), fails)
                 self.assertIsNone(missing(command.answer, answer), f"{command.server}$ {command.line}\n{answer}")
