@@ -211,6 +211,7 @@ class Leases(Formed):
                 db.execute("DELETE FROM meta WHERE key='lease_voters'")
             n.start()
         wait_until("all are online", lambda: all(list(n.members().values()).count("online") == cls.SIZE - 1 for n in cls.cluster))
+        cls.cluster.wait_mesh()  # each change must reach all four nodes before the next one is accepted
 
     @runs("change fewer members at a time; to proceed anyway: --force",
           "wait until most members have it, then run this again; to proceed anyway: --force")

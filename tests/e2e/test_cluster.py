@@ -119,6 +119,7 @@ class Cluster3(unittest.TestCase):
     def test_the_first_admin_node_may_be_down_for_good(self):
         with Cluster(3) as c:
             c.form()
+            c.wait_mesh()  # the others learn each other's addresses from the first node
             c[0].kill()
             c[1].kill()
             c[1].start()
@@ -166,6 +167,7 @@ class Cluster5(unittest.TestCase):
     def test_a_change_reaches_everybody_and_each_tells_it_once(self):
         with Cluster(5) as c:
             c.form()
+            c.wait_mesh()  # a snapshot is pushed only over direct connections
             a = c[3].json("member", "remove", c[4].peer_id, "--admin-key", c.admin_key, "--yes")
             self.assertEqual(sorted(p["peer_id"] for p in a["pushed"] if p["applied"]),
                              sorted(c[i].peer_id for i in (0, 1, 2)))
