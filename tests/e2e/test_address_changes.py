@@ -54,9 +54,10 @@ class EntryPoint(unittest.TestCase):
             b.join(made["join"])
             b.configure(init_connections=[{"type": "multiaddr", "address": a.addr}])
             b.start()
+            # Checked before the approval, because members replace a TCP connection as soon as it is 6 s old.
+            self.assertEqual(wait_until("they are connected", lambda: link(b, a))["transport"], "tcp")
             c.approve(b.peer_id)
             c.wait_full()
-            self.assertEqual(link(b, a)["transport"], "tcp")
             for n, other in ((a, b), (b, a)):
                 wait_until("QUIC", lambda n=n, other=other: link(n, other).get("transport") == "quic-v1")
             for n in c:
