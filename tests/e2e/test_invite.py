@@ -25,8 +25,12 @@ UNREACHABLE = "see which addresses were tried and why they failed: p2posctl expl
 
 
 def find_request(member: Node, newcomer: Node) -> dict[str, Any]:
-    """Returns the new node's join request on a member, or {} if there is none."""
-    return next((p for p in member.json("member", "pending")["pending"] if p["peer_id"] == newcomer.peer_id), {})
+    """Returns the new node's join request on a member, or {} if there is none with an invitation.
+
+    A node is listed as soon as it connects, and presents its invitation afterwards.
+    """
+    return next((p for p in member.json("member", "pending")["pending"]
+                 if p["peer_id"] == newcomer.peer_id and p["invitation"]), {})
 
 
 class Invitations(unittest.TestCase):
@@ -113,6 +117,8 @@ class Invitations(unittest.TestCase):
         self.assertEqual(ctl("join", join[:-7], "--data-dir", n.dir, check=False).code, 65)
 
         join, revoked = self.invite()
+        wait_until("the second member has both invitations",
+                   lambda: {over, revoked} <= {i["id"] for i in second.json("invite", "list")["invites"]})
         second.ctl("invite", "revoke", revoked[:6])  # any member can revoke it
         self.assertEqual(second.json("invite", "revoke", revoked)["changed"], False)
         self.assert_refused(self.join_and_wait(self.newcomer(join), join), 65, "revoked")
