@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import datetime
 import pathlib
+import re
 import sqlite3
 import struct
 import tarfile
@@ -195,7 +196,8 @@ class Timeline(unittest.TestCase):
         # The output fits a terminal of 80 columns.
         screen = Terminal([P2POSCTL, "--socket", first.socket, "timeline", "--cluster", "--since", began], height=100)
         self.assertEqual(screen.end(), 0)
-        self.assertIn("its clock is 90.0 s ahead", screen.text)
+        shown = re.findall(r"its clock is (\d+\.\d) s ahead", screen.text)
+        self.assertEqual([round(float(seconds)) for seconds in shown], [AHEAD_S], screen.text)
         self.assertEqual(len(first.json("timeline", "--cluster", "--limit", "3")["events"]), 3)
         # Support bundles give the same timeline without a daemon.
         files = [node.dir / "bundle.tar.gz" for node in self.cluster]
@@ -237,6 +239,9 @@ class Timeline(unittest.TestCase):
 
     def test_too_frequent_requests_are_refused(self) -> None:
         first, skewed, _ = self.cluster
+        # Requests are counted in windows of 10 s. Without a restart, the window of an earlier test could end in this one.
+        skewed.stop()
+        skewed.start()
         self.settle()
         with Line(first) as line:
             errors = [n["error"] for _ in range(80) for n in line.ask("status.nodes")["result"]["nodes"]
