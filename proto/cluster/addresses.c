@@ -109,16 +109,6 @@ static void take_record(struct core *c, struct peer *p, const struct peer_record
 	mesh_plan(c, p, now);
 }
 
-/* An envelope begins with its author's key (multiformats.md section 8); one that does not is looked
- * at in full. */
-bool sealed_author(struct bytes sealed, struct peer_id *ret)
-{
-	struct bytes key = bytes_head(bytes_from(sealed, 2), KEY_PUBLIC_PB_BYTES);
-
-	return key.len == KEY_PUBLIC_PB_BYTES && sealed.at[1] == KEY_PUBLIC_PB_BYTES &&
-	       peer_id_from_key(key, ret) == 0;
-}
-
 /* Is it our own, the one that we have, or one that would be older? In a mesh everyone tells everyone the same ones, and to
  * verify them each time would cost more than anything else here. */
 static bool is_no_news(const struct core *c, struct bytes sealed)
@@ -127,7 +117,7 @@ static bool is_no_news(const struct core *c, struct bytes sealed)
 	struct peer_id author;
 	const struct peer *p;
 
-	if (!sealed_author(sealed, &author))
+	if (!peers_envelope_author(sealed, &author))
 		return false;
 	p = peer_find(c, &author);
 	if (!p || (!p->is_self && p->record.len == 0))
@@ -181,7 +171,8 @@ int core_record(struct core *c, struct bytes sealed, wall_t wall, mono_t now)
 static bool can_wait(const struct core *c, struct bytes sealed, mono_t now)
 {
 	struct peer_id author;
-	const struct peer *p = core_is_forming(c, now) && sealed_author(sealed, &author) ? peer_find(c, &author) : NULL;
+	const struct peer *p =
+		core_is_forming(c, now) && peers_envelope_author(sealed, &author) ? peer_find(c, &author) : NULL;
 
 	return p && !p->target && !p->link;
 }
@@ -204,7 +195,8 @@ int core_peers_in(struct core *c, uint64_t conn, struct bytes json, wall_t wall,
 	for (size_t i = 0; i < records.count; i++)
 		if (!can_wait(c, peers_at(&records, i), now))
 			(void)record_learn(c, peers_at(&records, i), true, teller, now); /* each alone */
-	gossip_receive_metadata(c, l, &records, wall, now);
+	gossip_receive(&c->gossip, &l->gossip, &records, wall, now);
+	news_from_membership(c);
 	peers_deinit(&records);
 	core_settle(c, wall, now);
 	return 0;

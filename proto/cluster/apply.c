@@ -47,6 +47,7 @@ static void add_members(struct core *c, struct diff *d)
 			continue;
 		assert(c->stranger_count > 0);
 		p->is_member = true;
+		gossip_add_member(&c->gossip, &p->id);
 		p->outside = false;
 		c->stranger_count--;
 		d->added[d->added_count++] = p->id;
@@ -66,10 +67,10 @@ static void remove_members(struct core *c, const struct snapshot *old, struct di
 		p->wished_at = MONO_ZERO;
 		c->stranger_count++;
 		buf_deinit(&p->record);
-		if (!p->is_self)
-			gossip_forget_metadata(c, p, wall);
+		gossip_remove_member(&c->gossip, &p->id, wall);
 		d->removed[d->removed_count++] = p->id;
 	}
+	news_from_membership(c);
 }
 
 /* Who is no member asks nobody for a sign of life: conns of that time may have been dead for long. */
@@ -154,7 +155,7 @@ static void meet_members(struct core *c, mono_t now, wall_t wall)
 		flood_request_all(c, l, now);
 		indirect_note_conn(c, l, now);
 		lookup_note_conn(c, l, now);
-		gossip_compare_metadata(c, l);
+		metadata_compare(c, l);
 	}
 }
 
@@ -165,7 +166,7 @@ static void greet_added(struct core *c, const struct diff *d)
 		const struct peer *p = peer_find(c, &d->added[i]);
 
 		if (p && p->link)
-			gossip_compare_metadata(c, p->link);
+			metadata_compare(c, p->link);
 	}
 }
 

@@ -97,6 +97,8 @@ void core_check(const struct core *c)
 		.online = c->online};
 
 	check_members(&c->members);
+	gossip_check(&c->gossip);
+	assert(membership_events_is_empty(&c->events));
 	check_peers(c);
 	check_links(c);
 	assert(c->dial_count <= CORE_DIALS_MAX && c->joins.count <= JOIN_REQUESTS_MAX);

@@ -55,6 +55,8 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	for (unsigned i = 0; i < TIMER_GLOBAL_COUNT; i++)
 		c->global[i] = (struct timer){.kind = i};
 	c->members.applied_at = WALL_ZERO;
+	membership_events_init(&c->events);
+	gossip_init(&c->gossip, c->identity, c->rng, &c->events);
 	c->me = peer_get(c, &c->self);
 	c->me->is_self = true;
 	c->born = now;
@@ -82,7 +84,8 @@ void core_free(struct core *c)
 	timers_deinit(&c->timers);
 	members_deinit(&c->members);
 	sources_deinit(&c->sources);
-	names_deinit(&c->names);
+	gossip_deinit(&c->gossip);
+	membership_events_deinit(&c->events);
 	addrs_deinit(&c->seeds);
 	free(c->mismatch_at);
 	duplicates_deinit(&c->duplicates);
@@ -191,7 +194,7 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 		/* What was good enough to be stored is good enough now; those of former members go.
 		 */
 		(void)record_learn(c, m->records[i], false, MADDR_REACH_LOOPBACK, now);
-	gossip_load_metadata(c, m->notes, m->note_count, wall, now);
+	metadata_load(c, m->notes, m->note_count, wall, now);
 	mesh_plan_all(c, now);
 	core_settle(c, wall, now);
 }
@@ -350,7 +353,7 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 		lookup_note_conn(c, l, now);
 	}
 	if (met && l->side == CONN_DIALER)
-		gossip_compare_metadata(c, l);
+		metadata_compare(c, l);
 	accept_review(c, false, wall, now);
 	core_settle(c, wall, now);
 }
@@ -498,7 +501,8 @@ static void review(struct core *c, wall_t wall, mono_t now)
 
 	core_arm(c, TIMER_REVIEW, mono_add_ms(now, REVIEW_MS));
 	clocks_review(c, wall, now);
-	gossip_review_names(c, wall);
+	gossip_review_names(&c->gossip, wall);
+	news_from_membership(c);
 	if (!c->members.has_held || !c->has_system)
 		return;
 	expired_now = snapshot_proof_now(&c->members.held, wall) == ADMIN_PROOF_EXPIRED;
@@ -542,7 +546,7 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_FLUSH: rumour_flush(c, now); break;
 	case TIMER_FLOOD: flood_timer(c, now); break;
 	case TIMER_CUT_OFF: neighbours_review(c, wall, now); break;
-	case TIMER_METADATA: gossip_flush_metadata(c, now); break;
+	case TIMER_METADATA: metadata_flush(c, now); break;
 	case TIMER_SPREAD: spread_to_members(c); break;
 	case TIMER_REVIEW: review(c, wall, now); break;
 	case TIMER_DUPLICATES: identity_expire_marks(c, now); break;

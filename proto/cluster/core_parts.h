@@ -58,7 +58,7 @@ struct news {
 	struct buf bytes;               /* behind d.json, d.text, d.u.state.reason */
 	struct peer_id *ids, *more_ids; /* owned, behind the lists of peers */
 	struct core_dial *dial;
-	char *key; /* owned, behind the text of a note */
+	struct buf key; /* behind the text of a note */
 };
 
 /* Appends one; the caller fills in the rest at once. Alerts may be dropped (NULL). */
@@ -67,6 +67,8 @@ struct news *news_link(
 	struct core *c, enum core_decision_kind kind, const struct link *l, const char *why);
 void news_alert(struct core *c, const char *kind, const struct peer_id *peer, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
+/* Translates the events of proto/membership into decisions and timers. Call it after each call that can emit one. */
+void news_from_membership(struct core *c);
 void news_free_all(struct core *c);
 
 /* ---- gate.c ------------------------------------------------------------------------------- */
@@ -284,21 +286,12 @@ void address_learn(struct peer *p, const struct maddr *given, enum core_addr_fro
 int record_learn(
 	struct core *c, struct bytes sealed, bool store, enum maddr_reach teller, mono_t now);
 
-/* Whose key an envelope begins with; not verified. */
-bool sealed_author(struct bytes sealed, struct peer_id *ret);
+/* ---- metadata.c --------------------------------------------------------------------------- */
 
-/* ---- metadata_gossip.c ------------------------------------------------------------------------------ */
-
-struct peers;
-void gossip_load_metadata(
-	struct core *c, const struct core_note *notes, size_t count, wall_t wall, mono_t now);
-/* The cards of a message that came from `l`. */
-void gossip_receive_metadata(struct core *c, struct link *l, const struct peers *m, wall_t wall, mono_t now);
-void gossip_compare_metadata(struct core *c, struct link *l);       /* do we have the same as it? */
-wall_t peer_drained_at(const struct peer *p);             /* WALL_ZERO: it is not drained */
-void gossip_flush_metadata(struct core *c, mono_t now);             /* TIMER_METADATA */
-void gossip_review_names(struct core *c, wall_t wall);           /* names may be free by now */
-void gossip_forget_metadata(struct core *c, struct peer *p, wall_t wall); /* it is a member no more */
+void metadata_load(struct core *c, const struct core_note *notes, size_t count, wall_t wall, mono_t now);
+void metadata_compare(struct core *c, struct link *l);              /* sends the checksum of all records */
+void metadata_flush(struct core *c, mono_t now);                    /* TIMER_METADATA */
+wall_t peer_drained_at(const struct core *c, const struct peer *p); /* WALL_ZERO: it is not drained */
 
 /* ---- spread.c ----------------------------------------------------------------------------- */
 

@@ -17,10 +17,9 @@
 #include "proto/liveness/reporters.h"
 #include "proto/liveness/rtt.h"
 #include "proto/liveness/skew.h"
-#include "proto/membership/held_metadata.h"
 #include "proto/membership/join_requests.h"
 #include "proto/membership/members.h"
-#include "proto/membership/names.h"
+#include "proto/membership/metadata_gossip.h"
 #include "proto/mesh/addrs.h"
 #include "proto/mesh/duplicates.h"
 #include "proto/mesh/failures.h"
@@ -105,8 +104,6 @@ struct peer {
 	struct place *reached_at; /* owned; last address that a dial reached, may be NULL */
 	struct buf record;        /* its sealed peer record */
 	uint64_t record_seq;
-	struct held_metadata *metadata; /* owned; may be NULL (metadata_gossip.c) */
-	struct bucket metadata_rate;
 	struct timer dial_timer, expiry;
 	struct list dirty; /* in core.dirty_peers */
 	struct list fresh; /* in core.fresh_beats or core.flood_queue */
@@ -193,11 +190,7 @@ struct link {
 	mono_t lookup_at; /* when it was last asked for addresses */
 	mono_t synced_at; /* when it was last asked for newer heartbeats */
 
-	/* metadata (metadata_gossip.c) */
-	uint64_t metadata_sent, metadata_acked; /* sequence numbers of this node's record */
-	bool lacks_metadata;                    /* its release does not support metadata */
-	bool metadata_requested;                /* its last message on PROTOCOL_PEERS was about metadata */
-	bool metadata_differs;                  /* the checksum in that message differs from ours */
+	struct gossip_conn gossip;
 
 	uint8_t wants;     /* enum link_want */
 	uint32_t instance; /* of the process at the other end; 0: its release has none */
@@ -285,7 +278,9 @@ struct core {
 	struct duplicates duplicates;
 
 	/* membership */
+	struct membership_events events;
 	struct members members;
+	struct gossip gossip;
 	bool configured; /* the current snapshot lists this node */
 	uint64_t list_generation;
 	size_t member_peers;  /* entries of `peers` that are members */
@@ -313,11 +308,6 @@ struct core {
 	int64_t peers_wait_ms;
 	size_t reservations, reservations_wanted; /* of this node, at relays */
 	size_t records_lacked;                    /* at the last lookup_prefetch() */
-
-	/* metadata */
-	struct names names;
-	uint64_t metadata_sum; /* the sum of the checksums of all stored records */
-	struct bucket metadata_all_rate, metadata_broadcast_rate;
 
 	/* liveness */
 	size_t suspected;               /* the number of suspected connections to members */

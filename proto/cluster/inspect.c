@@ -42,7 +42,7 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 		.is_self = p->is_self,
 		.is_member = p->is_member,
 		.is_online = p->online,
-		.is_drained = !wall_is_zero(peer_drained_at(p)),
+		.is_drained = !wall_is_zero(peer_drained_at(c, p)),
 		.is_restarting = alive_is_excused(&p->alive, now),
 		.was_unresponsive = p->alive.loss == LOSS_SILENCE || p->alive.loss == LOSS_DEAF,
 		.heard_at = p->alive.direct,

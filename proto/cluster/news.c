@@ -56,6 +56,65 @@ void news_alert(struct core *c, const char *kind, const struct peer_id *peer, co
 	n->d.text = buf_cstr(&n->bytes);
 }
 
+/* ---- the events of proto/membership ---- */
+
+static enum core_timer translate_timer(enum membership_timer t)
+{
+	switch (t) {
+	case MEMBERSHIP_TIMER_METADATA: return TIMER_METADATA;
+	}
+	assert(false);
+	return TIMER_GLOBAL_COUNT;
+}
+
+/* Appends a decision that takes over the common fields of the event. */
+static struct news *add_from_event(struct core *c, enum core_decision_kind kind, struct membership_event *e)
+{
+	struct news *n = news_add(c, kind);
+
+	assert(n); /* only alerts are dropped */
+	n->d.peer = e->peer;
+	buf_swap(&n->bytes, &e->data);
+	buf_swap(&n->key, &e->key);
+	return n;
+}
+
+static void translate_event(struct core *c, struct membership_event *e)
+{
+	struct news *n;
+
+	switch (e->kind) {
+	case MEMBERSHIP_SET_TIMER: core_arm(c, translate_timer(e->u.timer.which), e->u.timer.at); break;
+	case MEMBERSHIP_ADVANCE_TIMER: core_arm_by(c, translate_timer(e->u.timer.which), e->u.timer.at); break;
+	case MEMBERSHIP_STORE_NOTE:
+		n = add_from_event(c, CORE_STORE_NOTE, e);
+		n->d.text = buf_cstr(&n->key);
+		break;
+	case MEMBERSHIP_DRAINED:
+		n = add_from_event(c, CORE_MEMBER_DRAINED, e);
+		n->d.u.is_drained = e->u.is_drained;
+		n->d.why = e->u.is_drained ? "drained" : "undrained";
+		break;
+	case MEMBERSHIP_NAME_CONFLICT:
+		n = add_from_event(c, CORE_NAME_CONFLICT, e);
+		n->d.u.old = e->u.owner;
+		n->d.text = buf_cstr(&n->bytes);
+		break;
+	}
+}
+
+void news_from_membership(struct core *c)
+{
+	struct membership_event *e;
+
+	while ((e = membership_events_next(&c->events))) {
+		translate_event(c, e);
+		membership_event_free(e);
+	}
+}
+
+/* ---- handing out decisions ---- */
+
 static void news_free(struct news *n)
 {
 	if (!n)
@@ -64,7 +123,7 @@ static void news_free(struct news *n)
 	free(n->ids);
 	free(n->more_ids);
 	free(n->dial);
-	free(n->key);
+	buf_deinit(&n->key);
 	free(n);
 }
 
@@ -111,7 +170,7 @@ static bool next_of_link(struct core *c, struct link *l, struct core_decision *r
 	return false;
 }
 
-static bool next_of_peer(struct peer *p, struct core_decision *ret)
+static bool next_of_peer(const struct core *c, struct peer *p, struct core_decision *ret)
 {
 	list_remove(&p->dirty);
 	if (p->online == p->told_online)
@@ -124,7 +183,7 @@ static bool next_of_peer(struct peer *p, struct core_decision *ret)
 	else if (!p->is_member)
 		ret->why = "removed";
 	else
-		ret->why = wall_is_zero(peer_drained_at(p)) ? alive_end_name(&p->alive) : "drained";
+		ret->why = wall_is_zero(peer_drained_at(c, p)) ? alive_end_name(&p->alive) : "drained";
 	return true;
 }
 
@@ -149,7 +208,7 @@ bool core_next(struct core *c, struct core_decision *ret)
 		if (next_of_link(c, list_entry(node, struct link, dirty), ret))
 			return true;
 	while ((node = list_first(&c->dirty_peers)))
-		if (next_of_peer(list_entry(node, struct peer, dirty), ret))
+		if (next_of_peer(c, list_entry(node, struct peer, dirty), ret))
 			return true;
 	return false;
 }

@@ -54,6 +54,7 @@ struct peer *peer_get(struct core *c, const struct peer_id *id)
 	p->dial_timer = (struct timer){.kind = TIMER_DIAL, .of = p};
 	p->expiry = (struct timer){.kind = TIMER_EXPIRY, .of = p};
 	HASH_ADD(hh, c->peers, id, sizeof(p->id), p);
+	gossip_add_peer(&c->gossip, id);
 	c->stranger_count++;
 	return p;
 }
@@ -89,7 +90,7 @@ void peer_free(struct core *c, struct peer *p)
 	HASH_DEL(c->peers, p);
 	addrs_deinit(&p->addrs);
 	buf_deinit(&p->record);
-	free(p->metadata);
+	gossip_remove_peer(&c->gossip, &p->id);
 	free(p->beat);
 	free(p->reports);
 	indirect_stop(c, p);

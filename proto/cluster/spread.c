@@ -227,7 +227,7 @@ static void sync_with_some(struct core *c, bool whatever_they_say, mono_t now)
 	}
 	n = links_pick(c, from, most, CORE_SPEAKS_PULL, NULL);
 	if (n > 0) {
-		gossip_compare_metadata(c, from[0]);
+		metadata_compare(c, from[0]);
 		lookup_prefetch(c, from[n - 1], now);
 	}
 	/* While a second source is wanted, or one for a late list, only a list itself will do. */

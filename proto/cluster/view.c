@@ -80,7 +80,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 	ret->online = c->online;
 	count_by_others(c, now, ret);
 	for (const struct peer *p = c->peers; p; p = p->hh.next)
-		ret->drained += p->is_member && !p->online && !wall_is_zero(peer_drained_at(p));
+		ret->drained += p->is_member && !p->online && !wall_is_zero(peer_drained_at(c, p));
 	ret->needed = members_quorum(ret->members);
 	ret->proof_now = snapshot_proof_now(&m->held, wall);
 }
@@ -173,7 +173,7 @@ static void fill(const struct core *c, const struct peer *p, wall_t wall, mono_t
 	ret->peer = p->id;
 	ret->self = p->is_self;
 	ret->online = p->online;
-	ret->drained_at = peer_drained_at(p);
+	ret->drained_at = peer_drained_at(c, p);
 	put_evidence(c, p, wall, now, ret);
 	put_conn(c, p, now, ret);
 	put_dials(p, now, ret);

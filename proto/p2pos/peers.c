@@ -115,3 +115,13 @@ struct bytes peers_at(const struct peers *p, size_t i)
 	assert(i < p->count + p->card_count && from <= p->ends[i]);
 	return bytes_of(p->bytes.data + from, p->ends[i] - from);
 }
+
+/* An envelope begins with its author's key (multiformats.md section 8); one that does not is looked
+ * at in full. */
+bool peers_envelope_author(struct bytes sealed, struct peer_id *ret)
+{
+	struct bytes key = bytes_head(bytes_from(sealed, 2), KEY_PUBLIC_PB_BYTES);
+
+	return key.len == KEY_PUBLIC_PB_BYTES && sealed.at[1] == KEY_PUBLIC_PB_BYTES &&
+	       peer_id_from_key(key, ret) == 0;
+}

@@ -50,4 +50,7 @@ int peers_parse(struct bytes json, struct peers *ret);
 /* Envelope `i` < count + card_count, borrowed. */
 struct bytes peers_at(const struct peers *p, size_t i);
 
+/* The peer whose key an envelope begins with, without verifying it. Returns false if it begins with no key. */
+bool peers_envelope_author(struct bytes sealed, struct peer_id *ret);
+
 #endif

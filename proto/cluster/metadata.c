@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* metadata.c: connects proto/membership/metadata_gossip.h to the connections and to the API of the core. */
+#include "proto/cluster/core_parts.h"
+
+static bool accepts_metadata(const struct link *l)
+{
+	return link_is_member(l) && l->speaks & CORE_SPEAKS_PEERS && gossip_is_supported(&l->gossip);
+}
+
+static void send_metadata(struct core *c, struct link *l, const struct buf *json, bool has_own)
+{
+	if (!accepts_metadata(l))
+		return;
+	(void)buf_put(&news_link(c, CORE_TELL_CARDS, l, NULL)->bytes, buf_bytes(json));
+	if (has_own)
+		gossip_note_sent(&c->gossip, &l->gossip);
+}
+
+void metadata_flush(struct core *c, mono_t now)
+{
+	struct buf json = BUF_WITH_MAX(PEERS_BYTES_MAX);
+	enum gossip_audience audience = gossip_flush(&c->gossip, core_is_mesh(c), core_is_forming(c, now), &json, now);
+	struct link *to[GOSSIP_FANOUT];
+
+	news_from_membership(c);
+	switch (audience) {
+	case GOSSIP_TO_NONE: break;
+	case GOSSIP_TO_SOME:
+		for (size_t n = links_pick(c, to, GOSSIP_FANOUT, CORE_SPEAKS_PEERS, NULL); n > 0; n--)
+			send_metadata(c, to[n - 1], &json, false);
+		break;
+	case GOSSIP_TO_ALL:
+		list_each (node, &c->by_heard)
+			send_metadata(c, list_entry(node, struct link, order), &json, true);
+		break;
+	}
+	buf_deinit(&json);
+}
+
+void metadata_compare(struct core *c, struct link *l)
+{
+	struct buf json = BUF_WITH_MAX(PEERS_BYTES_MAX);
+
+	if (accepts_metadata(l) && gossip_encode_comparison(&c->gossip, &json))
+		send_metadata(c, l, &json, true);
+	buf_deinit(&json);
+}
+
+void metadata_load(struct core *c, const struct core_note *notes, size_t count, wall_t wall, mono_t now)
+{
+	for (size_t i = 0; i < count; i++)
+		gossip_load_name(&c->gossip, notes[i].key, notes[i].value, wall);
+	for (size_t i = 0; i < count; i++)
+		gossip_load_record(&c->gossip, notes[i].key, notes[i].value, wall, now);
+	news_from_membership(c);
+}
+
+void core_describe(struct core *c, const struct metadata *what, wall_t wall, mono_t now)
+{
+	if (!gossip_publish(&c->gossip, what, wall, now))
+		return;
+	news_from_membership(c);
+	core_settle(c, wall, now);
+}
+
+int core_accept_name(struct core *c, struct bytes name, const struct peer_id *peer, wall_t wall)
+{
+	int err = gossip_accept_name(&c->gossip, name, peer, wall);
+
+	news_from_membership(c);
+	return err;
+}
+
+bool core_cards_answer(struct core *c, uint64_t conn, struct buf *out, mono_t now)
+{
+	const struct link *l = link_find(c, conn);
+
+	return l && gossip_encode_response(&c->gossip, &l->gossip, core_is_forming(c, now), out, now);
+}
+
+void core_cards_told(struct core *c, uint64_t conn, struct bytes json, wall_t wall, mono_t now)
+{
+	struct link *l = link_find(c, conn);
+
+	if (core_peers_in(c, conn, json, wall, now) == 0 && l)
+		gossip_note_response(&l->gossip);
+}
+
+/* ---- queries ---- */
+
+size_t core_card_known(const struct core *c, size_t *ret_members)
+{
+	size_t known = 0;
+
+	*ret_members = 0;
+	if (!gossip_find(&c->gossip, &c->self))
+		return 0;
+	list_each (node, &c->by_heard) {
+		const struct link *l = list_entry(node, struct link, order);
+
+		if (!accepts_metadata(l))
+			continue;
+		++*ret_members;
+		known += gossip_is_acknowledged(&c->gossip, &l->gossip);
+	}
+	return known;
+}
+
+wall_t peer_drained_at(const struct core *c, const struct peer *p)
+{
+	return held_metadata_drained_at(gossip_find(&c->gossip, &p->id));
+}
+
+const char *core_name(const struct core *c, const struct peer_id *peer)
+{
+	return gossip_find_label(&c->gossip, peer);
+}
+
+const char *core_display_name(const struct core *c, const struct peer_id *id, char *to)
+{
+	const struct held_metadata *h = gossip_find(&c->gossip, id);
+	bool has_name = h && held_metadata_label(h) && !held_metadata_is_contested(h);
+
+	return has_name ? held_metadata_label(h) : peer_id_text(id, to);
+}
+
+bool core_card(const struct core *c, const struct peer_id *peer, struct metadata *ret)
+{
+	const struct held_metadata *h = gossip_find(&c->gossip, peer);
+
+	if (!h)
+		return false;
+	held_metadata_read(h, ret);
+	return true;
+}
+
+struct bytes core_own_card(const struct core *c)
+{
+	const struct held_metadata *h = gossip_find(&c->gossip, &c->self);
+
+	return h ? held_metadata_sealed(h) : BYTES_NONE;
+}
+
+size_t core_named(const struct core *c, struct bytes name, struct peer_id *ret, size_t max)
+{
+	return gossip_find_named(&c->gossip, name, ret, max);
+}
+
+bool core_name_owner(const struct core *c, struct bytes name, wall_t wall, struct peer_id *ret)
+{
+	return gossip_find_owner(&c->gossip, name, wall, ret);
+}

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* events.h: the output of the membership protocol.
+ *
+ * The protocol modules of this folder do not send, store or keep time. They append events to a queue, which their owner
+ * empties after each call. They share one queue so that the order of their events is defined. The queue needs no limit,
+ * because it holds only the results of one call. */
+#ifndef P2POS_MEMBERSHIP_EVENTS_H
+#define P2POS_MEMBERSHIP_EVENTS_H
+
+#include "proto/base/buf.h"
+#include "proto/base/clock.h"
+#include "proto/base/list.h"
+#include "proto/multi/peer_id.h"
+
+enum membership_timer {
+	MEMBERSHIP_TIMER_METADATA, /* call gossip_flush() */
+};
+
+enum membership_event_kind {
+	MEMBERSHIP_SET_TIMER,     /* u.timer: arm or move the timer */
+	MEMBERSHIP_ADVANCE_TIMER, /* u.timer: the same, unless it would fire earlier anyway */
+
+	/* Metadata */
+	MEMBERSHIP_STORE_NOTE,    /* store `data` under `key`, or delete the key if it is empty; peer, for a record */
+	MEMBERSHIP_DRAINED,       /* peer; u.is_drained has changed */
+	MEMBERSHIP_NAME_CONFLICT, /* peer uses the name in `data`, which u.owner owns */
+};
+
+/* The comment on each kind names the fields that it uses. The others are zero. */
+struct membership_event {
+	struct list node;
+	enum membership_event_kind kind;
+	struct peer_id peer;
+	struct buf key, data; /* the owner may take these over with buf_swap() */
+	union {
+		struct {
+			enum membership_timer which;
+			mono_t at;
+		} timer;
+		bool is_drained;
+		struct peer_id owner;
+	} u;
+};
+
+struct membership_events {
+	struct list queue;
+};
+
+void membership_events_init(struct membership_events *q);
+void membership_events_deinit(struct membership_events *q);
+bool membership_events_is_empty(const struct membership_events *q);
+
+/* Removes the oldest event, which the caller frees. Returns NULL if there is none. */
+struct membership_event *membership_events_next(struct membership_events *q);
+void membership_event_free(struct membership_event *e);
+
+/* The remaining functions are for the modules that produce events. */
+
+/* Appends an event, whose other fields the caller fills in. `peer` may be NULL. */
+struct membership_event *membership_emit(
+	struct membership_events *q, enum membership_event_kind kind, const struct peer_id *peer);
+void membership_set_timer(struct membership_events *q, enum membership_timer which, mono_t at);
+void membership_advance_timer(struct membership_events *q, enum membership_timer which, mono_t at);
+
+#endif

@@ -1,0 +1,515 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/membership/metadata_gossip.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+
+#define uthash_malloc(size) xmalloc(size)
+#include <uthash.h>
+
+#define BATCH_MS          200   /* changes within this time share one message */
+#define DEFER_MS          10000 /* the records of others wait while a large cluster is forming */
+#define BROADCAST_BURST   8     /* beyond a full mesh: rate limit for forwarding to all neighbours instead */
+#define BROADCAST_EACH_MS 4000
+#define ALL_BURST         4     /* rate limit for responses with all records, which all nodes need at start */
+#define ALL_EACH_MS       1000
+#define CHANGE_BURST      32    /* rate limit for new records of one member; a comparison catches up later */
+#define CHANGE_EACH_MS    5000
+
+struct gossip_peer {
+	struct peer_id id; /* the key; padded with zeros, so it is hashed whole */
+	bool is_member;
+	struct held_metadata *metadata; /* owned; may be NULL */
+	struct bucket change_rate;
+	UT_hash_handle hh;
+};
+
+static struct gossip_peer *find_peer(const struct gossip *g, const struct peer_id *id)
+{
+	struct gossip_peer *p = NULL;
+
+	HASH_FIND(hh, g->peers, id, sizeof(*id), p);
+	return p;
+}
+
+void gossip_add_peer(struct gossip *g, const struct peer_id *id)
+{
+	struct gossip_peer *p;
+
+	if (find_peer(g, id))
+		return;
+	p = xcalloc(1, sizeof(*p));
+	p->id = *id;
+	HASH_ADD(hh, g->peers, id, sizeof(p->id), p);
+}
+
+void gossip_remove_peer(struct gossip *g, const struct peer_id *id)
+{
+	struct gossip_peer *p = find_peer(g, id);
+
+	assert(p);
+	if (p == g->self)
+		return;
+	g->checksum -= held_metadata_checksum(p->metadata);
+	HASH_DEL(g->peers, p);
+	free(p->metadata);
+	free(p);
+}
+
+void gossip_init(struct gossip *g, const struct key_pair *identity, struct rng *rng, struct membership_events *events)
+{
+	struct peer_id self;
+
+	*g = (struct gossip){.identity = identity, .rng = rng, .events = events};
+	key_pair_peer_id(identity, &self);
+	gossip_add_peer(g, &self);
+	g->self = g->peers;
+}
+
+void gossip_deinit(struct gossip *g)
+{
+	struct gossip_peer *p = g->peers, *next;
+
+	HASH_CLEAR(hh, g->peers);
+	for (; p; p = next) {
+		next = p->hh.next;
+		free(p->metadata);
+		free(p);
+	}
+	names_deinit(&g->names);
+	*g = (struct gossip){0};
+}
+
+void gossip_check(const struct gossip *g)
+{
+	uint64_t checksum = 0;
+
+	for (const struct gossip_peer *p = g->peers; p; p = p->hh.next) {
+		assert(!p->metadata || p->is_member || p == g->self);
+		checksum += held_metadata_checksum(p->metadata);
+	}
+	assert(checksum == g->checksum);
+}
+
+/* ---- storage: "card:ID" holds a record, "name:NAME" the owner of a name ---- */
+
+static struct membership_event *store_note(struct gossip *g, const char *kind, const char *of, struct bytes value)
+{
+	struct membership_event *e = membership_emit(g->events, MEMBERSHIP_STORE_NOTE, NULL);
+
+	(void)buf_printf(&e->key, "%s:%s", kind, of); /* no maximum */
+	(void)buf_put(&e->data, value);
+	return e;
+}
+
+static void store_record(struct gossip *g, const struct gossip_peer *p, struct bytes sealed)
+{
+	char id[PEER_ID_TEXT_SIZE];
+
+	store_note(g, "card", peer_id_text(&p->id, id), sealed)->peer = p->id;
+}
+
+static void store_owner(struct gossip *g, const struct name_owner *o)
+{
+	char text[PEER_ID_TEXT_SIZE + 24] = "", id[PEER_ID_TEXT_SIZE];
+
+	if (!o->name[0])
+		return;
+	if (!peer_id_is_none(&o->peer))
+		(void)snprintf(text, sizeof(text), "%s %lld", peer_id_text(&o->peer, id),
+			wall_is_zero(o->left) ? 0LL : (long long)o->left.sec);
+	store_note(g, "name", o->name, bytes_str(text));
+}
+
+static void load_owner(struct gossip *g, const char *name, struct bytes value, wall_t wall)
+{
+	const uint8_t *gap = memchr(value.at, ' ', value.len);
+	struct name_owner o = {.left = WALL_ZERO};
+	char digits[24];
+	long long left;
+
+	(void)snprintf(o.name, sizeof(o.name), "%s", name);
+	if (gap && peer_id_parse(bytes_head(value, (size_t)(gap - value.at)), &o.peer) == 0) {
+		(void)snprintf(digits, sizeof(digits), "%.*s", (int)(value.at + value.len - gap - 1),
+			(const char *)gap + 1);
+		left = strtoll(digits, NULL, 10);
+		if (left > 0)
+			o.left = (wall_t){left, 0};
+		if (names_load(&g->names, &o, wall))
+			return;
+	}
+	store_note(g, "name", name, BYTES_NONE);
+}
+
+/* ---- names ---- */
+
+static void report_name_conflict(struct gossip *g, const struct gossip_peer *p, struct bytes name, wall_t wall)
+{
+	struct name_owner o;
+	struct membership_event *e;
+
+	if (!names_owner(&g->names, name, wall, &o))
+		return;
+	e = membership_emit(g->events, MEMBERSHIP_NAME_CONFLICT, &p->id);
+	e->u.owner = o.peer;
+	(void)buf_put(&e->data, name); /* no maximum */
+}
+
+static void claim_name(struct gossip *g, struct gossip_peer *p, struct bytes name, bool is_new, wall_t wall)
+{
+	struct name_owner changed;
+	bool is_owner = names_claim(&g->names, name, &p->id, wall, &changed);
+
+	if (is_owner)
+		store_owner(g, &changed);
+	else if (is_new)
+		report_name_conflict(g, p, name, wall);
+	held_metadata_set_name(p->metadata, name, !is_owner);
+}
+
+static void release_name(struct gossip *g, const struct gossip_peer *p, wall_t wall)
+{
+	struct bytes name = held_metadata_name(p->metadata);
+	struct name_owner changed, forgotten;
+
+	if (!name.len || !names_release(&g->names, name, &p->id, wall, &changed, &forgotten))
+		return;
+	store_owner(g, &changed);
+	store_owner(g, &forgotten);
+}
+
+/* Evaluates again whether `p` owns the name that it uses. */
+static void reclaim_name(struct gossip *g, struct gossip_peer *p, wall_t wall)
+{
+	struct bytes name = held_metadata_name(p->metadata);
+	char copy[NODE_NAME_SIZE];
+
+	(void)snprintf(copy, sizeof(copy), "%.*s", (int)name.len, (const char *)name.at);
+	claim_name(g, p, bytes_str(copy), false, wall);
+}
+
+void gossip_review_names(struct gossip *g, wall_t wall)
+{
+	for (struct gossip_peer *p = g->peers; p; p = p->hh.next)
+		if (p->metadata && held_metadata_is_contested(p->metadata))
+			reclaim_name(g, p, wall);
+}
+
+int gossip_accept_name(struct gossip *g, struct bytes name, const struct peer_id *peer, wall_t wall)
+{
+	struct gossip_peer *p = find_peer(g, peer);
+	struct name_owner changed;
+
+	if (!p || !p->metadata || !name.len || !metadata_name_eq(held_metadata_name(p->metadata), name))
+		return P2P_ERR_NOT_FOUND;
+	names_accept(&g->names, name, &p->id, &changed);
+	store_owner(g, &changed);
+	for (struct gossip_peer *o = g->peers; o; o = o->hh.next)
+		if (o->metadata && metadata_name_eq(held_metadata_name(o->metadata), name))
+			reclaim_name(g, o, wall);
+	return 0;
+}
+
+/* ---- receiving ---- */
+
+static void replace_record(struct gossip *g, struct gossip_peer *p, struct bytes sealed, const struct metadata *card,
+	bool is_new, wall_t wall)
+{
+	struct held_metadata *h = held_metadata_new(sealed, card), *old = p->metadata;
+	bool renamed = !old || !bytes_eq(held_metadata_name(old), card->name);
+
+	if (is_new && wall_cmp(held_metadata_drained_at(old), held_metadata_drained_at(h)) != 0)
+		membership_emit(g->events, MEMBERSHIP_DRAINED, &p->id)->u.is_drained = card->drained_sec != 0;
+	g->checksum += held_metadata_checksum(h) - held_metadata_checksum(old);
+	if (old && renamed)
+		release_name(g, p, wall);
+	if (old && !renamed)
+		held_metadata_set_name(h, held_metadata_name(old), held_metadata_is_contested(old));
+	p->metadata = h;
+	free(old);
+	if (renamed && card->name.len)
+		claim_name(g, p, card->name, is_new, wall);
+}
+
+void gossip_add_member(struct gossip *g, const struct peer_id *id)
+{
+	struct gossip_peer *p = find_peer(g, id);
+
+	assert(p && !p->is_member);
+	p->is_member = true;
+}
+
+void gossip_remove_member(struct gossip *g, const struct peer_id *id, wall_t wall)
+{
+	struct gossip_peer *p = find_peer(g, id);
+
+	assert(p && p->is_member);
+	p->is_member = false;
+	if (p == g->self || !p->metadata)
+		return;
+	release_name(g, p, wall);
+	g->checksum -= held_metadata_checksum(p->metadata);
+	store_record(g, p, BYTES_NONE);
+	free(p->metadata);
+	p->metadata = NULL;
+}
+
+static void schedule_send(struct gossip *g, struct gossip_peer *p, mono_t now)
+{
+	held_metadata_set_unsent(p->metadata, true);
+	membership_advance_timer(g->events, MEMBERSHIP_TIMER_METADATA, mono_add_ms(now, BATCH_MS));
+}
+
+static void sign_own(struct gossip *g, const struct metadata *own, wall_t wall, mono_t now)
+{
+	struct buf sealed = BUF_INIT;
+
+	if (metadata_seal(&sealed, g->identity, own) == 0) { /* validated texts fit */
+		replace_record(g, g->self, buf_bytes(&sealed), own, true, wall);
+		store_record(g, g->self, buf_bytes(&sealed));
+		schedule_send(g, g->self, now);
+	}
+	buf_deinit(&sealed);
+}
+
+static bool has_same_content(const struct metadata *a, const struct metadata *b)
+{
+	bool same = bytes_eq(a->name, b->name) && bytes_eq(a->version, b->version) &&
+		    a->drained_sec == b->drained_sec && a->leaves == b->leaves &&
+		    a->tag_count == b->tag_count;
+
+	for (size_t i = 0; same && i < a->tag_count; i++)
+		same = bytes_eq(a->tags[i].key, b->tags[i].key) &&
+		       bytes_eq(a->tags[i].value, b->tags[i].value);
+	return same;
+}
+
+bool gossip_publish(struct gossip *g, const struct metadata *what, wall_t wall, mono_t now)
+{
+	struct metadata own = *what, old = {0};
+
+	if (g->self->metadata)
+		held_metadata_read(g->self->metadata, &old);
+	if (g->self->metadata && has_same_content(&own, &old))
+		return false;
+	own.peer = g->self->id;
+	/* The clock keeps the sequence number growing even if the database was lost. */
+	own.seq = wall.sec > 0 ? (uint64_t)wall_to_ms(wall) : 1;
+	if (own.seq <= old.seq)
+		own.seq = old.seq + 1;
+	sign_own(g, &own, wall, now);
+	return true;
+}
+
+/* Another node holds a newer record of this node, from a run that this node does not remember. The current content is
+ * signed again with a higher sequence number. */
+static void supersede_own(struct gossip *g, uint64_t seq, wall_t wall, mono_t now)
+{
+	struct held_metadata *h = g->self->metadata;
+	struct buf copy = BUF_INIT;
+	struct metadata own;
+
+	if (!h || seq < held_metadata_seq(h) || seq == UINT64_MAX)
+		return;
+	(void)buf_put(&copy, held_metadata_sealed(h)); /* no maximum */
+	metadata_read(buf_bytes(&copy), &own);
+	own.seq = seq + 1;
+	sign_own(g, &own, wall, now);
+	buf_deinit(&copy);
+}
+
+static bool is_held(const struct gossip *g, struct bytes sealed)
+{
+	struct peer_id author;
+	const struct gossip_peer *p;
+
+	if (!peers_envelope_author(sealed, &author))
+		return false;
+	p = find_peer(g, &author);
+	return p && p->metadata && bytes_eq(held_metadata_sealed(p->metadata), sealed);
+}
+
+static int accept_record(struct gossip *g, struct bytes sealed, bool is_new, wall_t wall, mono_t now)
+{
+	struct metadata card;
+	struct gossip_peer *p;
+	int err;
+
+	if (is_held(g, sealed))
+		return P2P_ERR_STALE;
+	err = metadata_open(sealed, &card);
+	if (err)
+		return err;
+	p = find_peer(g, &card.peer);
+	if (p == g->self && is_new) {
+		supersede_own(g, card.seq, wall, now);
+		return 0;
+	}
+	if (!p || (!p->is_member && p != g->self))
+		return P2P_ERR_REFUSED;
+	if (!held_metadata_is_replaced_by(p->metadata, &card, sealed))
+		return P2P_ERR_STALE;
+	if (is_new && !bucket_take(&p->change_rate, CHANGE_BURST, CHANGE_EACH_MS, now))
+		return P2P_ERR_FULL;
+	replace_record(g, p, sealed, &card, is_new, wall);
+	if (is_new) {
+		store_record(g, p, sealed);
+		schedule_send(g, p, now);
+	}
+	return 0;
+}
+
+void gossip_receive(struct gossip *g, struct gossip_conn *conn, const struct peers *m, wall_t wall, mono_t now)
+{
+	for (size_t i = 0; i < m->card_count; i++)
+		(void)accept_record(g, peers_at(m, m->count + i), true, wall, now); /* independently */
+	conn->is_request = m->about_cards;
+	conn->differs = m->about_cards && m->held != g->checksum;
+}
+
+void gossip_load_name(struct gossip *g, const char *key, struct bytes value, wall_t wall)
+{
+	if (strncmp(key, "name:", 5) == 0)
+		load_owner(g, key + 5, value, wall);
+}
+
+void gossip_load_record(struct gossip *g, const char *key, struct bytes value, wall_t wall, mono_t now)
+{
+	if (strncmp(key, "card:", 5) == 0 && accept_record(g, value, false, wall, now))
+		store_note(g, "card", key + 5, BYTES_NONE); /* of a former member, or invalid */
+}
+
+/* ---- sending ---- */
+
+static bool may_broadcast(struct gossip *g, size_t cards, mono_t now)
+{
+	return cards > 0 && cards <= BROADCAST_BURST &&
+	       bucket_take_many(&g->broadcast_rate, (unsigned)cards, BROADCAST_BURST, BROADCAST_EACH_MS, now);
+}
+
+enum gossip_audience gossip_flush(struct gossip *g, bool is_mesh, bool is_forming, struct buf *out, mono_t now)
+{
+	bool own = g->self->metadata && held_metadata_is_unsent(g->self->metadata);
+	size_t count = 0;
+
+	if (!own && is_forming) {
+		membership_set_timer(
+			g->events, MEMBERSHIP_TIMER_METADATA, mono_add_ms(now, rng_jitter(g->rng, DEFER_MS, 50)));
+		return GOSSIP_TO_NONE;
+	}
+	(void)peers_begin_cards(out); /* fits */
+	for (struct gossip_peer *p = g->peers; p; p = p->hh.next) {
+		if (!p->metadata || !held_metadata_is_unsent(p->metadata))
+			continue;
+		if (peers_add(out, held_metadata_sealed(p->metadata)) == P2P_ERR_FULL) {
+			membership_advance_timer(g->events, MEMBERSHIP_TIMER_METADATA, mono_add_ms(now, BATCH_MS));
+			break;
+		}
+		held_metadata_set_unsent(p->metadata, false);
+		count++;
+	}
+	(void)peers_end_cards(out, g->checksum); /* peers_add() leaves room for it */
+	if (!g->self->is_member)
+		return GOSSIP_TO_NONE;
+	return own || (!is_mesh && may_broadcast(g, count, now)) ? GOSSIP_TO_ALL : GOSSIP_TO_SOME;
+}
+
+bool gossip_encode_comparison(const struct gossip *g, struct buf *out)
+{
+	if (!g->self->is_member || !g->self->metadata)
+		return false;
+	(void)peers_begin_cards(out); /* there is room for one */
+	(void)peers_add(out, held_metadata_sealed(g->self->metadata));
+	(void)peers_end_cards(out, g->checksum);
+	return true;
+}
+
+void gossip_note_sent(const struct gossip *g, struct gossip_conn *conn)
+{
+	if (g->self->metadata)
+		conn->sent = held_metadata_seq(g->self->metadata);
+}
+
+void gossip_note_response(struct gossip_conn *conn)
+{
+	conn->is_unsupported = !conn->is_request;
+	conn->acked = conn->sent;
+}
+
+/* Adds as many records as fit, from a random position, so that a repeated request gets different ones. */
+static void add_all(const struct gossip *g, struct buf *out)
+{
+	const struct gossip_peer *p = g->peers;
+	size_t count = HASH_COUNT(g->peers);
+
+	assert(p);
+	for (size_t skip = rng_below(g->rng, count); skip > 0; skip--)
+		p = p->hh.next;
+	for (; count > 0; count--, p = p->hh.next ? p->hh.next : g->peers)
+		if (p->metadata && peers_add(out, held_metadata_sealed(p->metadata)) == P2P_ERR_FULL)
+			return;
+}
+
+bool gossip_encode_response(struct gossip *g, const struct gossip_conn *conn, bool is_forming, struct buf *out,
+	mono_t now)
+{
+	if (!conn->is_request)
+		return false;
+	(void)peers_begin_cards(out); /* `out` is empty, and has room for one */
+	if (conn->differs && !is_forming && bucket_take(&g->all_rate, ALL_BURST, ALL_EACH_MS, now))
+		add_all(g, out);
+	else if (conn->differs && g->self->metadata)
+		(void)peers_add(out, held_metadata_sealed(g->self->metadata));
+	(void)peers_end_cards(out, g->checksum);
+	return true;
+}
+
+/* ---- queries ---- */
+
+bool gossip_is_supported(const struct gossip_conn *conn)
+{
+	return !conn->is_unsupported;
+}
+
+bool gossip_is_acknowledged(const struct gossip *g, const struct gossip_conn *conn)
+{
+	return g->self->metadata && conn->acked == held_metadata_seq(g->self->metadata);
+}
+
+const struct held_metadata *gossip_find(const struct gossip *g, const struct peer_id *id)
+{
+	const struct gossip_peer *p = find_peer(g, id);
+
+	return p ? p->metadata : NULL;
+}
+
+const char *gossip_find_label(const struct gossip *g, const struct peer_id *id)
+{
+	const struct held_metadata *h = gossip_find(g, id);
+
+	return h ? held_metadata_label(h) : NULL;
+}
+
+size_t gossip_find_named(const struct gossip *g, struct bytes name, struct peer_id *ret, size_t max)
+{
+	size_t n = 0;
+
+	for (const struct gossip_peer *p = g->peers; p && n < max; p = p->hh.next)
+		if (p->metadata && name.len && metadata_name_eq(held_metadata_name(p->metadata), name))
+			ret[n++] = p->id;
+	return n;
+}
+
+bool gossip_find_owner(const struct gossip *g, struct bytes name, wall_t wall, struct peer_id *ret)
+{
+	struct name_owner o;
+
+	if (!metadata_name_is_valid(name) || !names_owner(&g->names, name, wall, &o))
+		return false;
+	*ret = o.peer;
+	return true;
+}

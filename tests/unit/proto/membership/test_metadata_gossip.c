@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/membership/metadata_gossip.h"
+
+#include "tests/lib/p2ptest.h"
+#include "tests/lib/people.h"
+
+#define MEMBERS 3
+
+static const wall_t noon = {1780315200, 0};
+
+struct node {
+	struct key_pair key;
+	struct peer_id id;
+	struct rng_seeded rng;
+	struct membership_events events;
+	struct gossip g;
+	struct gossip_conn conn;
+};
+
+/* Starts a node that knows persons 1 to MEMBERS as members, and the next one as a non-member. */
+static void start_node(struct node *n, uint8_t who)
+{
+	*n = (struct node){.key = person(who), .id = person_id(who)};
+	rng_seed(&n->rng, who);
+	membership_events_init(&n->events);
+	gossip_init(&n->g, &n->key, &n->rng.rng, &n->events);
+	for (uint8_t i = 1; i <= MEMBERS + 1; i++) {
+		struct peer_id id = person_id(i);
+
+		gossip_add_peer(&n->g, &id);
+		if (i <= MEMBERS)
+			gossip_add_member(&n->g, &id);
+	}
+}
+
+static void stop_node(struct node *n)
+{
+	gossip_check(&n->g);
+	gossip_deinit(&n->g);
+	membership_events_deinit(&n->events);
+}
+
+/* Empties the queue, and returns the number of events of one kind. */
+static unsigned count_events(struct node *n, enum membership_event_kind kind)
+{
+	struct membership_event *e;
+	unsigned count = 0;
+
+	while ((e = membership_events_next(&n->events))) {
+		count += e->kind == kind;
+		membership_event_free(e);
+	}
+	return count;
+}
+
+static bool publish(struct node *n, const char *name)
+{
+	return gossip_publish(&n->g, &(struct metadata){.name = bytes_str(name)}, noon, t0);
+}
+
+/* Returns the number of records in the message. */
+static size_t deliver(struct node *to, struct buf *take_json)
+{
+	struct peers m = {0};
+	size_t count;
+
+	assert_ok(peers_parse(buf_bytes(take_json), &m));
+	gossip_receive(&to->g, &to->conn, &m, noon, t0);
+	count = m.card_count;
+	peers_deinit(&m);
+	buf_deinit(take_json);
+	return count;
+}
+
+static enum gossip_audience flush(struct node *n, bool is_mesh, bool is_forming, struct node *to)
+{
+	struct buf json = BUF_INIT;
+	enum gossip_audience audience = gossip_flush(&n->g, is_mesh, is_forming, &json, t0);
+
+	if (json.len)
+		(void)deliver(to, &json);
+	return audience;
+}
+
+/* Returns the number of records in the response. */
+static size_t compare(struct node *from, struct node *to)
+{
+	struct buf json = BUF_INIT;
+	size_t count;
+
+	assert_true(gossip_encode_comparison(&from->g, &json));
+	gossip_note_sent(&from->g, &from->conn);
+	(void)deliver(to, &json);
+	assert_true(gossip_encode_response(&to->g, &to->conn, false, &json, t0));
+	count = deliver(from, &json);
+	gossip_note_response(&from->conn);
+	return count;
+}
+
+static void a_record_goes_to_all_from_its_author_and_to_some_from_others(void **state)
+{
+	struct node a, b, c;
+
+	(void)state;
+	start_node(&a, 1);
+	start_node(&b, 2);
+	start_node(&c, 3);
+	assert_true(publish(&a, "db1"));
+	assert_int_equal(count_events(&a, MEMBERSHIP_ADVANCE_TIMER), 1);
+	assert_false(publish(&a, "db1"));
+	assert_int_equal(flush(&a, true, true, &b), GOSSIP_TO_ALL);
+	assert_int_equal(count_events(&b, MEMBERSHIP_STORE_NOTE), 2); /* the record and the name */
+	assert_int_equal(flush(&b, false, true, &c), GOSSIP_TO_NONE); /* deferred while the cluster is forming */
+	assert_int_equal(count_events(&b, MEMBERSHIP_SET_TIMER), 1);
+	assert_int_equal(flush(&b, true, false, &c), GOSSIP_TO_SOME);
+	assert_string_equal(gossip_find_label(&c.g, &a.id), "db1");
+	assert_int_equal(flush(&c, false, false, &b), GOSSIP_TO_ALL); /* beyond a full mesh */
+	assert_int_equal(count_events(&b, MEMBERSHIP_STORE_NOTE), 0);
+	stop_node(&a);
+	stop_node(&b);
+	stop_node(&c);
+}
+
+static void a_comparison_transfers_records_only_while_the_checksums_differ(void **state)
+{
+	struct node a, b;
+
+	(void)state;
+	start_node(&a, 1);
+	start_node(&b, 2);
+	assert_true(publish(&a, "db1") && publish(&b, "db2"));
+	assert_false(gossip_is_acknowledged(&a.g, &a.conn));
+	assert_int_equal(compare(&a, &b), 2);
+	assert_string_equal(gossip_find_label(&a.g, &b.id), "db2");
+	assert_true(gossip_is_acknowledged(&a.g, &a.conn) && gossip_is_supported(&a.conn));
+	assert_int_equal(compare(&a, &b), 0);
+	assert_true(publish(&a, "db3"));
+	assert_false(gossip_is_acknowledged(&a.g, &a.conn));
+	gossip_receive(&a.g, &a.conn, &(struct peers){0}, noon, t0); /* the response of an older release */
+	gossip_note_response(&a.conn);
+	assert_false(gossip_is_supported(&a.conn));
+	stop_node(&a);
+	stop_node(&b);
+}
+
+static void only_members_have_records(void **state)
+{
+	struct node a, b, outsider;
+	struct peer_id owner;
+
+	(void)state;
+	start_node(&a, 1);
+	start_node(&b, 2);
+	start_node(&outsider, MEMBERS + 1);
+	assert_true(publish(&outsider, "web") && publish(&b, "db2"));
+	assert_int_equal(flush(&outsider, true, false, &a), GOSSIP_TO_NONE);
+	assert_null(gossip_find(&a.g, &outsider.id));
+	(void)flush(&b, true, false, &a);
+	gossip_remove_member(&a.g, &b.id, noon);
+	gossip_remove_member(&b.g, &b.id, noon);
+	assert_null(gossip_find(&a.g, &b.id));
+	assert_non_null(gossip_find(&b.g, &b.id));
+	assert_true(gossip_find_owner(&a.g, BYTES_LIT("db2"), noon, &owner)); /* it stays reserved */
+	assert_true(peer_id_eq(&owner, &b.id));
+	stop_node(&a);
+	stop_node(&b);
+	stop_node(&outsider);
+}
+
+static void a_name_is_contested_until_the_operator_assigns_it(void **state)
+{
+	struct peer_id named[MEMBERS];
+	struct node a, b;
+
+	(void)state;
+	start_node(&a, 1);
+	start_node(&b, 2);
+	assert_true(publish(&a, "db") && publish(&b, "db"));
+	(void)flush(&b, true, false, &a);
+	assert_int_equal(count_events(&a, MEMBERSHIP_NAME_CONFLICT), 1);
+	assert_string_equal(gossip_find_label(&a.g, &b.id), "db?");
+	assert_int_equal(gossip_find_named(&a.g, BYTES_LIT("DB"), named, MEMBERS), 2);
+	assert_err(gossip_accept_name(&a.g, BYTES_LIT("web"), &b.id, noon), P2P_ERR_NOT_FOUND);
+	assert_ok(gossip_accept_name(&a.g, BYTES_LIT("db"), &b.id, noon));
+	assert_string_equal(gossip_find_label(&a.g, &b.id), "db");
+	assert_string_equal(gossip_find_label(&a.g, &a.id), "db?");
+	stop_node(&a);
+	stop_node(&b);
+}
+
+static void stored_notes_restore_records_and_names(void **state)
+{
+	struct membership_event *e;
+	struct node before, after;
+
+	(void)state;
+	start_node(&before, 1);
+	start_node(&after, 1);
+	assert_true(publish(&before, "db1"));
+	while ((e = membership_events_next(&before.events))) {
+		gossip_load_name(&after.g, buf_cstr(&e->key), buf_bytes(&e->data), noon);
+		gossip_load_record(&after.g, buf_cstr(&e->key), buf_bytes(&e->data), noon, t0);
+		membership_event_free(e);
+	}
+	assert_true(membership_events_is_empty(&after.events));
+	assert_false(publish(&after, "db1"));
+	gossip_load_record(&after.g, "card:x", BYTES_LIT("invalid"), noon, t0);
+	assert_int_equal(count_events(&after, MEMBERSHIP_STORE_NOTE), 1); /* it is deleted */
+	stop_node(&before);
+	stop_node(&after);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_record_goes_to_all_from_its_author_and_to_some_from_others),
+		cmocka_unit_test(a_comparison_transfers_records_only_while_the_checksums_differ),
+		cmocka_unit_test(only_members_have_records),
+		cmocka_unit_test(a_name_is_contested_until_the_operator_assigns_it),
+		cmocka_unit_test(stored_notes_restore_records_and_names),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
