@@ -34,7 +34,8 @@ OBJECT, PROGRAM = BUILD / f"mutant-{os.getpid()}.o", BUILD / f"mutant-{os.getpid
 SAME = ROOT / "tests" / "mutants.same"
 PLANTED = ROOT / "tests" / "sim" / "planted"
 DECIDE = {
-    "acceptance": ["cluster/accept", "mesh/sources", "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check"],
+    "acceptance": ["cluster/accept", "membership/verify_limits", "mesh/sources", "p2pos/admin_proof",
+                   "p2pos/reset", "p2pos/snapshot_check"],
     "state": ["cluster/state"],
     "evidence": ["liveness/alive", "cluster/beat", "cluster/probe", "cluster/probe_response", "cluster/restart", "cluster/indirect",
                  "liveness/challenges", "liveness/local_health", "liveness/reporters", "liveness/rtt"],

@@ -17,6 +17,7 @@
 #include "proto/http/http1.h"
 #include "proto/keys/peer_record.h"
 #include "proto/membership/members.h"
+#include "proto/membership/verify_limits.h"
 #include "proto/mesh/addrs.h"
 #include "proto/mesh/sources.h"
 #include "proto/multi/dnsaddr.h"
@@ -41,14 +42,14 @@ static const struct {
 	{"R-13", "first_list_ms", MEMBERS_JOIN_MS, "partial results are used"},
 	{"R-14", "lists_of_issuer", MEMBERS_APPLY_BURST, "the newest is deferred"},
 	{"R-14", "next_list_ms", MEMBERS_APPLY_MS, "the newest is deferred"},
-	{"R-14", "signatures_of_source", SOURCES_CHECK_BURST, "asked to retry later"},
-	{"R-14", "next_signature_ms", SOURCES_CHECK_MS, "asked to retry later"},
-	{"R-14", "signatures_of_all", SOURCES_CHECKS_BURST, "asked to retry later"},
-	{"R-14", "next_of_all_ms", SOURCES_CHECKS_MS, "asked to retry later"},
-	{"R-14", "forged_of_connection", MEMBERS_FORGED_BURST, "asked to retry later"},
-	{"R-14", "next_forged_ms", MEMBERS_FORGED_MS, "asked to retry later"},
-	{"R-14", "read_of_guest_kib", MEMBERS_READ_KIB, "asked to retry later"},
-	{"R-14", "next_kib_ms", MEMBERS_READ_MS, "asked to retry later"},
+	{"R-14", "signatures_of_source", VERIFY_SOURCE_BURST, "asked to retry later"},
+	{"R-14", "next_signature_ms", VERIFY_SOURCE_MS, "asked to retry later"},
+	{"R-14", "signatures_of_all", VERIFY_ALL_BURST, "asked to retry later"},
+	{"R-14", "next_of_all_ms", VERIFY_ALL_MS, "asked to retry later"},
+	{"R-14", "forged_of_connection", VERIFY_FORGED_BURST, "asked to retry later"},
+	{"R-14", "next_forged_ms", VERIFY_FORGED_MS, "asked to retry later"},
+	{"R-14", "read_of_guest_kib", VERIFY_READ_KIB, "asked to retry later"},
+	{"R-14", "next_kib_ms", VERIFY_READ_MS, "asked to retry later"},
 	{"R-15", "heartbeat_off_s", HEARTBEAT_WINDOW_SEC, "ignored"},
 	{"R-16", "revoked_admins", RESET_REVOKED_MAX, "further ones refused"},
 	{"R-17", "older_twin_ms", CORE_RIVAL_MS, "the new connection is kept"},

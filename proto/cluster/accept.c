@@ -305,27 +305,16 @@ static bool keep(struct judged **slot, struct judged *j)
 static int64_t busy_ms(struct core *c, const struct link *from, mono_t now)
 {
 	struct maddr remote = place_get(from->remote);
-	mono_t at = bucket_ready(&from->forged_rate, MEMBERS_FORGED_BURST, MEMBERS_FORGED_MS);
 
-	return mono_before(now, at) ? mono_since_ms(at, now) + 1
-				    : sources_check(&c->sources, &remote, now);
+	return verify_take_check(&c->verify, &from->verify, &remote, now);
 }
 
 /* Lists of guests cost time before anything is known of them. 0, or the milliseconds after which to come again. */
 static int64_t unread_ms(struct link *from, size_t bytes, mono_t now)
 {
-	unsigned kib = 1 + (unsigned)(bytes / 1024);
-
-	if (!from || (from->klass != CORE_GUEST && from->klass != CORE_CONTACT) || kib > MEMBERS_READ_KIB ||
-		bucket_take_many(&from->read_rate, kib, MEMBERS_READ_KIB, MEMBERS_READ_MS, now))
+	if (!from || (from->klass != CORE_GUEST && from->klass != CORE_CONTACT))
 		return 0;
-	return mono_since_ms(bucket_has(&from->read_rate, kib, MEMBERS_READ_KIB, MEMBERS_READ_MS), now) + 1;
-}
-
-/* A signature that fails costs whoever sent it, and nobody else behind the same address. */
-static void note_forged(struct link *from, mono_t now)
-{
-	(void)bucket_take(&from->forged_rate, MEMBERS_FORGED_BURST, MEMBERS_FORGED_MS, now); /* may be empty */
+	return verify_take_read(&from->verify, bytes, now);
 }
 
 static void blame(struct core *c, struct link *from, enum snapshot_reason reason, mono_t now)
@@ -333,7 +322,7 @@ static void blame(struct core *c, struct link *from, enum snapshot_reason reason
 	if (!from || (reason != SNAPSHOT_SIGNATURE && reason != SNAPSHOT_PROOF_SIGNATURE &&
 			     reason != SNAPSHOT_RESET))
 		return;
-	note_forged(from, now);
+	verify_note_forged(&from->verify, now);
 	news_alert(c, "bad_signature", &from->peer->id, "the peer sent a snapshot that failed verification: %s",
 		snapshot_reason_text(reason));
 }
@@ -500,7 +489,7 @@ void accept_offer(struct core *c, struct snapshot *take_s, enum snapshot_source 
 		goto out;
 	}
 	if (!snapshot_check_chain(take_s) && from)
-		note_forged(from, now);
+		verify_note_forged(&from->verify, now);
 	rival = members_conflict(m, take_s);
 	if (rival)
 		tell_conflict(c, take_s, rival);
@@ -612,7 +601,7 @@ int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *
 	} else if (!err) {
 		err = check_proof(c, &proof, &l->peer->id, wall, &reason);
 		if (reason == ADMIN_PROOF_SIGNATURE)
-			note_forged(l, now);
+			verify_note_forged(&l->verify, now);
 	}
 	if (!err && !gate_admin(c, l, now))
 		err = P2P_ERR_FULL;

@@ -83,6 +83,7 @@ void core_free(struct core *c)
 	news_free_all(c);
 	timers_deinit(&c->timers);
 	members_deinit(&c->members);
+	verify_limits_deinit(&c->verify);
 	sources_deinit(&c->sources);
 	gossip_deinit(&c->gossip);
 	membership_events_deinit(&c->events);

@@ -20,6 +20,7 @@
 #include "proto/membership/join_requests.h"
 #include "proto/membership/members.h"
 #include "proto/membership/metadata_gossip.h"
+#include "proto/membership/verify_limits.h"
 #include "proto/mesh/addrs.h"
 #include "proto/mesh/duplicates.h"
 #include "proto/mesh/failures.h"
@@ -183,8 +184,7 @@ struct link {
 	bool list_cut;             /* a snapshot transfer was interrupted */
 	bool shuns;                /* a member that returns no snapshot; it may not count this node as a member */
 	bool claimed;              /* a guest that has shown a snapshot that lists it; checked only once */
-	struct bucket forged_rate; /* invalid signatures that it sent */
-	struct bucket read_rate;   /* KiB of snapshots that it sent as a guest */
+	struct verify_conn verify;
 	struct bucket suspect_rate, indirect_rate, sync_rate;
 
 	mono_t lookup_at; /* when it was last asked for addresses */
@@ -280,6 +280,7 @@ struct core {
 	/* membership */
 	struct membership_events events;
 	struct members members;
+	struct verify_limits verify;
 	struct gossip gossip;
 	bool configured; /* the current snapshot lists this node */
 	uint64_t list_generation;

@@ -20,10 +20,6 @@
 #define MEMBERS_CONFLICTS_MAX 16 /* losers already told about; the oldest makes room */
 #define MEMBERS_APPLY_BURST   5  /* lists of one issuer at once, then one in each … */
 #define MEMBERS_APPLY_MS      1000 /* … of these; in between the newest waits */
-#define MEMBERS_FORGED_BURST  10 /* signatures of one conn that failed; then it is busy for it, one each … */
-#define MEMBERS_FORGED_MS     5000 /* … of these, so that it leaves its neighbours their share */
-#define MEMBERS_READ_KIB      1100 /* of lists that one guest has read here at once, then a KiB in each … */
-#define MEMBERS_READ_MS       50   /* … of these; the largest list takes 20 ms to read */
 #define MEMBERS_JOIN_FROM     3  /* sources that are asked at once while no list is held */
 #define MEMBERS_JOIN_MS       10000 /* patience with slow ones; then what came counts */
 

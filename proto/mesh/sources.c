@@ -8,7 +8,6 @@
 void sources_deinit(struct sources *s)
 {
 	free(s->known);
-	free(s->checked);
 	*s = (struct sources){0};
 }
 
@@ -88,52 +87,4 @@ bool sources_is_known(const struct sources *s, const struct maddr_ip *ip, wall_t
 	const struct source_known *k = find_known(s, ip);
 
 	return k && (k->fixed || wall_cmp(wall, wall_add_sec(k->seen, SOURCES_KNOWN_SEC)) <= 0);
-}
-
-/* The addresses that one host or site may choose from freely count as one. */
-static struct source_checked source_of(const struct maddr *a)
-{
-	struct source_checked of = {0}; /* all that have no IP address are one too */
-	struct maddr_ip ip;
-
-	if (maddr_to_ip(a, &ip))
-		return of;
-	of.family = ip.family;
-	memcpy(of.ip, ip.ip, ip.family == 6 ? SOURCES_IP6_BYTES : sizeof(of.ip));
-	return of;
-}
-
-static struct source_checked *get_checked(struct sources *s, const struct maddr *a)
-{
-	struct source_checked of = source_of(a), *fullest;
-
-	if (!s->checked)
-		s->checked = xcalloc(SOURCES_CHECKED_MAX, sizeof(*s->checked));
-	fullest = &s->checked[0];
-	for (size_t i = 0; i < SOURCES_CHECKED_MAX; i++) {
-		struct source_checked *one = &s->checked[i];
-
-		if (one->family == of.family && memcmp(one->ip, of.ip, sizeof(of.ip)) == 0)
-			return one;
-		if (mono_before(one->rate.full_at, fullest->rate.full_at))
-			fullest = one;
-	}
-	*fullest = of;
-	return fullest;
-}
-
-int64_t sources_check(struct sources *s, const struct maddr *a, mono_t now)
-{
-	struct source_checked *of = get_checked(s, a);
-	mono_t at = mono_max(bucket_ready(&of->rate, SOURCES_CHECK_BURST, SOURCES_CHECK_MS),
-		bucket_ready(&s->checks, SOURCES_CHECKS_BURST, SOURCES_CHECKS_MS));
-	bool taken;
-
-	if (mono_before(now, at))
-		return mono_since_ms(at, now) + 1;
-	taken = bucket_take(&of->rate, SOURCES_CHECK_BURST, SOURCES_CHECK_MS, now) &&
-		bucket_take(&s->checks, SOURCES_CHECKS_BURST, SOURCES_CHECKS_MS, now);
-	assert(taken);
-	(void)taken; /* without asserts */
-	return 0;
 }
