@@ -16,7 +16,6 @@
 #define JOIN_ANSWERS_ENOUGH 3
 
 #define STORE_FAILED "not stored: the database failed"
-#define BUSY         "busy, try again in %lld s"
 
 void accept_verdict(struct core *c, uint64_t token, enum snapshot_reason reason, bool unchanged,
 	const char *error)
@@ -48,7 +47,7 @@ static void refuse_busy(struct core *c, uint64_t token, int64_t ms)
 	if (!token)
 		return;
 	n = news_add(c, CORE_VERDICT);
-	(void)buf_printf(&n->bytes, BUSY, (long long)(ms + 999) / 1000); /* no maximum */
+	(void)buf_printf(&n->bytes, VERIFY_BUSY_TEXT, (long long)(ms + 999) / 1000); /* no maximum */
 	n->d.u.verdict = (struct core_verdict){
 		.token = token, .reason = SNAPSHOT_RATE_LIMITED, .error = buf_cstr(&n->bytes)};
 	n->d.why = snapshot_reason_name(SNAPSHOT_RATE_LIMITED);
@@ -201,13 +200,15 @@ static struct sources_count count_sources(
 	struct sources_count n = {.open = c->dial_count};
 
 	for (const struct link *l = c->links; l; l = l->hh.next) {
+		struct spread_status t = spread_status(&l->spread);
+
 		if (l->closing)
 			continue;
-		n.open += l->pulling || l->pull_wanted ||
+		n.open += t.is_pulling || t.is_pull_queued ||
 			  (!l->identified && mono_since_ms(now, l->up) < MEMBERS_JOIN_MS);
-		n.answered += l->pull_done;
-		n.with_list += l->pull_done && l->has_stamp;
-		n.agreeing += l->has_stamp && snapshot_stamp_cmp(&l->has, s) == 0;
+		n.answered += t.has_answered_pull;
+		n.with_list += t.has_answered_pull && t.has;
+		n.agreeing += t.has && snapshot_stamp_cmp(t.has, s) == 0;
 	}
 	return n;
 }
@@ -265,9 +266,9 @@ static void review_late(struct core *c, mono_t now)
 		return;
 	s = snapshot_stamp(&j->s);
 	for (const struct list *n = c->by_heard.next; n != &c->by_heard; n = n->next) {
-		const struct link *l = list_entry(n, struct link, order);
+		struct spread_status t = spread_status(&list_entry(n, struct link, order)->spread);
 
-		agreeing += l->has_stamp && snapshot_stamp_cmp(&l->has, &s) == 0;
+		agreeing += t.has && snapshot_stamp_cmp(t.has, &s) == 0;
 	}
 	if (2 * agreeing <= connected || agreeing < least)
 		return;
@@ -460,6 +461,7 @@ void accept_offer(struct core *c, struct snapshot *take_s, enum snapshot_source 
 	struct link *from, uint64_t token, wall_t wall, mono_t now)
 {
 	struct members *m = &c->members;
+	const struct membership_conn conn = from ? describe_link(from) : (struct membership_conn){0};
 	const struct snapshot *rival;
 	struct snapshot_stamp stamp = snapshot_stamp(take_s);
 	enum snapshot_reason reason;
@@ -476,16 +478,18 @@ void accept_offer(struct core *c, struct snapshot *take_s, enum snapshot_source 
 	busy = source == SNAPSHOT_PUSHED && from ? busy_ms(c, from, now) : 0;
 	if (busy) {
 		refuse_busy(c, token, busy);
-		if (link_is_member(from))
-			spread_ask(c, from, now); /* at our own pace instead */
+		if (link_is_member(from)) { /* at our own pace instead */
+			spread_queue_pull(&c->spread, &conn);
+			snapshots_start_pulls(c, now);
+		}
 		goto out;
 	}
 	if (check(c, take_s, source, from, wall, now, &reason)) {
 		refuse(c, token, reason);
 		if (source == SNAPSHOT_PULLED && from)
 			accept_pull_refused(c, from, reason);
-		if (from)
-			spread_left_out(c, from, take_s, wall, now);
+		if (from && spread_left_out(&c->spread, &conn, take_s))
+			mark_excluding(c, from, wall, now);
 		goto out;
 	}
 	if (!snapshot_check_chain(take_s) && from)
@@ -514,6 +518,37 @@ out:
 	*take_s = (struct snapshot){0};
 }
 
+static void knows(struct core *c, struct link *l, const struct snapshot_stamp *stamp)
+{
+	struct membership_conn conn = describe_link(l);
+
+	spread_knows(&c->spread, &conn, stamp);
+	news_from_membership(c);
+}
+
+/* A guest showed an old list: was it a member? Then it is owed the one in force. */
+static void claim(struct core *c, struct link *l, const struct snapshot *s, wall_t wall)
+{
+	struct snapshot_rules rules = {.cluster_id = c->cluster_id,
+		.system = c->has_system ? &c->system : NULL,
+		.insecure_accept_any_issuer = c->insecure,
+		.source = SNAPSHOT_STORED,
+		.now = wall};
+	enum snapshot_reason reason;
+	struct membership_conn conn;
+
+	if (l->klass != CORE_GUEST || l->peer->was_member || l->claimed || !c->members.has_held ||
+		snapshot_cmp(s, &c->members.held) >= 0 || !snapshot_has_member(s, &l->peer->id))
+		return;
+	l->claimed = true; /* a guest may cost us one look at signatures */
+	if (snapshot_check(s, &rules, &reason))
+		return;
+	l->peer->was_member = true;
+	conn = describe_link(l);
+	spread_offer(&c->spread, &conn);
+	news_from_membership(c);
+}
+
 /* In a mesh everyone pushes a new list to everyone: after the first time its text is enough to
  * know it by. The snapshot in force or on its way to the disk that has just this text, or NULL. */
 static const struct snapshot *by_text(const struct members *m, struct bytes json)
@@ -539,7 +574,7 @@ void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source sourc
 	if (known) {
 		stamp = snapshot_stamp(known);
 		if (from)
-			spread_knows(c, from, &stamp, now);
+			knows(c, from, &stamp);
 		(void)is_known(c, known, token); /* it is */
 		core_settle(c, wall, now);
 		return;
@@ -558,62 +593,58 @@ void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source sourc
 	accept_reset(c, &s, source, from);
 	stamp = snapshot_stamp(&s);
 	if (from) {
-		spread_knows(c, from, &stamp, now);
-		spread_claim(c, from, &s, wall);
+		knows(c, from, &stamp);
+		claim(c, from, &s, wall);
 	}
 	accept_offer(c, &s, source, from, token, wall, now);
 	accept_review(c, false, wall, now);
 	core_settle(c, wall, now);
 }
 
-/* ---- admin sessions ---- */
-
-static int check_proof(const struct core *c, const struct admin_proof *proof, const struct peer_id *peer, wall_t wall,
-	enum admin_proof_reason *ret_reason)
+/* Nearly every answer carries the list that is in force here, as its text shows: a megabyte need
+ * not be parsed to see that. Who hides our text in another place only says that it has it. */
+static bool is_ours(const struct core *c, struct bytes json)
 {
-	const struct admin_proof_rules rules = {.cluster_id = c->cluster_id, .peer = peer,
-		.system = c->has_system ? &c->system : NULL, .at = wall, .slack_sec = ADMIN_PROOF_SLACK_SEC};
-	int err = admin_proof_check(proof, &rules, ret_reason);
+	const struct buf *raw = &c->members.held.raw;
 
-	if (err || !members_is_revoked(&c->members, peer))
-		return err;
-	*ret_reason = ADMIN_PROOF_REVOKED;
-	return P2P_ERR_REFUSED;
+	return c->members.has_held && raw->len > 0 && json.len >= raw->len &&
+	       memmem(json.at, json.len, raw->data, raw->len) != NULL;
 }
 
-int core_check_proof(const struct core *c, const struct admin_proof *proof, wall_t wall, enum admin_proof_reason *ret_reason)
+/* A second source agrees with what only one had said. */
+static void confirm(struct core *c, const struct link *l)
 {
-	return check_proof(c, proof, &proof->peer, wall, ret_reason);
+	if (!c->members.single_source || peer_id_eq(&l->peer->id, &c->members.held_from))
+		return;
+	c->members.single_source = false;
+	c->state_dirty = true;
 }
 
-int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, wall_t wall,
-	mono_t now)
+void accept_pulled(struct core *c, struct link *l, struct bytes json, wall_t wall, mono_t now)
 {
-	struct link *l = link_find(c, conn);
-	enum admin_proof_reason reason = ADMIN_PROOF_OK;
-	struct admin_answer a = {0};
-	struct admin_proof proof;
-	int err = l ? admin_request_parse(json, &proof) : P2P_ERR_CLOSED;
-	int64_t busy = err ? 0 : busy_ms(c, l, now);
+	struct pull_answer a = {0};
+	struct snapshot_stamp stamp;
+	enum snapshot_reason reason;
 
-	if (busy) {
-		err = P2P_ERR_FULL;
-	} else if (!err) {
-		err = check_proof(c, &proof, &l->peer->id, wall, &reason);
-		if (reason == ADMIN_PROOF_SIGNATURE)
-			verify_note_forged(&l->verify, now);
+	if (is_ours(c, json)) {
+		stamp = snapshot_stamp(&c->members.held);
+		knows(c, l, &stamp);
+		confirm(c, l);
+		return;
 	}
-	if (!err && !gate_admin(c, l, now))
-		err = P2P_ERR_FULL;
-	if (!err)
-		l->proven_until = proof.valid_to;
-	a.ok = !err;
-	if (busy)
-		(void)snprintf(a.error, sizeof(a.error), BUSY, (long long)(busy + 999) / 1000);
-	else if (err)
-		(void)snprintf(a.error, sizeof(a.error), "%s",
-			reason == ADMIN_PROOF_OK ? err_text(err) : admin_proof_reason_text(reason));
-	core_settle(c, wall, now);
-	(void)admin_answer_print(answer, &a); /* cut short only by the owner's own limit */
-	return err;
+	if (pull_answer_parse(json, &a, &reason)) {
+		accept_pull_refused(c, l, reason);
+		return;
+	}
+	if (!a.has_snapshot) {
+		pull_answer_deinit(&a);
+		return;
+	}
+	accept_reset(c, &a.snapshot, SNAPSHOT_PULLED, l);
+	stamp = snapshot_stamp(&a.snapshot);
+	knows(c, l, &stamp);
+	if (c->members.has_held && snapshot_cmp(&a.snapshot, &c->members.held) == 0)
+		confirm(c, l);
+	accept_offer(c, &a.snapshot, SNAPSHOT_PULLED, l, 0, wall, now);
+	pull_answer_deinit(&a);
 }

@@ -206,7 +206,7 @@ void apply_held(struct core *c, const struct snapshot *old, wall_t wall, mono_t 
 	tell_revoked(c, old);
 	mesh_plan_all(c, now);
 	anti_entropy_schedule(c, now);
-	spread_all(c, wall, now);
+	snapshots_announce(c, wall, now);
 	if (c->configured && was_configured)
 		greet_added(c, &d);
 	if (c->configured && !was_configured) {

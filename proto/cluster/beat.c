@@ -38,7 +38,7 @@ static void renew(struct core *c, wall_t wall, mono_t now)
 	struct heartbeat h;
 
 	heartbeat_sign(&h, c->cluster_id, clocks_next_ts(c, wall, now), c->identity);
-	h.list = spread_say(c);
+	h.list = spread_say(&c->spread);
 	h.instance = c->instance;
 	buf_reset(&c->beat_json);
 	(void)heartbeat_print(&c->beat_json, &h); /* no maximum, cannot fail */
@@ -204,14 +204,13 @@ enum heartbeat_reason core_heartbeat_in(
 	if (heartbeat_check(&h, &rules, &reason)) {
 		/* Whatever its clock says, it sends one to those alone whom it takes for members. */
 		if (reason == HEARTBEAT_TIMESTAMP && link_is_member(l)) {
-			spread_welcomed(c, l, wall, now);
+			snapshots_note_included(c, l, wall, now);
 			core_settle(c, wall, now);
 		}
 		return reason;
 	}
-	spread_said(c, l, h.list, now);
-	if (l->shuns || p->outside)
-		spread_welcomed(c, l, wall, now);
+	snapshots_note_mark(c, l, h.list);
+	snapshots_note_included(c, l, wall, now);
 	if (overtaken)
 		accept_overtaken(c, p, &h, l, wall, now);
 	else

@@ -59,14 +59,13 @@ static void check_peers(const struct core *c)
 
 static void check_link(const struct link *l)
 {
+	struct spread_status transfers = spread_status(&l->spread);
+
 	assert(l->closing == !l->peer);
 	assert(l->closing == (l->klass == CORE_REFUSED));
 	assert(list_is_linked(&l->order) == !l->closing);
-	assert(!l->closing || (!l->pulling && !l->pushing && !l->wants));
+	assert(!l->closing || (!transfers.is_pulling && !transfers.is_pushing && !l->wants));
 	assert(l->klass != CORE_MEMBER || l->peer->is_member);
-	/* A connection is queued exactly while a transfer waits, and is in one queue only. */
-	assert(!(l->pull_wanted && l->push_wanted));
-	assert(list_is_linked(&l->transfer) == (l->pull_wanted || l->push_wanted));
 	assert(!l->suspected || l->asked);
 	assert(l->wants == 0 || list_is_linked(&l->dirty));
 	assert(l->rtt.late <= l->rtt.responses && l->rtt.responses <= RTT_WINDOW);
@@ -79,13 +78,13 @@ static void check_links(const struct core *c)
 	for (const struct link *l = c->links; l; l = l->hh.next) {
 		check_link(l);
 		classes[l->klass]++;
-		pulls += l->pulling;
-		pushes += l->pushing;
+		pulls += spread_status(&l->spread).is_pulling;
+		pushes += spread_status(&l->spread).is_pushing;
 		suspected += l->suspected;
 	}
 	for (unsigned k = CORE_GUEST; k <= CORE_MEMBER; k++)
 		assert(classes[k] == c->class_count[k]);
-	assert(pulls == c->pulls && pushes == c->pushes && pushes <= CORE_PUSHES_MAX);
+	spread_check(&c->spread, pulls, pushes);
 	assert(suspected == c->suspected);
 }
 

@@ -49,13 +49,12 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	list_init(&c->dirty_peers);
 	list_init(&c->fresh_beats);
 	list_init(&c->flood_queue);
-	list_init(&c->pulls_wanted);
-	list_init(&c->pushes_wanted);
 	list_init(&c->news);
 	for (unsigned i = 0; i < TIMER_GLOBAL_COUNT; i++)
 		c->global[i] = (struct timer){.kind = i};
 	c->members.applied_at = WALL_ZERO;
 	membership_events_init(&c->events);
+	spread_init(&c->spread, &c->members, &c->self, c->rng, &c->events);
 	gossip_init(&c->gossip, c->identity, c->rng, &c->events);
 	c->me = peer_get(c, &c->self);
 	c->me->is_self = true;
@@ -344,7 +343,7 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 		(l->klass == CORE_GUEST || (l->klass == CORE_CONTACT && l->side == CONN_LISTENER)))
 		conn_knock(c, l, wall);
 	if (first || !(speaks & CORE_SPEAKS_PULL))
-		spread_met(c, l, now);
+		snapshots_note_conn(c, l, now);
 	if (first && link_is_member(l)) {
 		beat_to(c, l, wall, now);
 		rumour_greet(c, l, now);
@@ -535,8 +534,8 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_PROBE: probe_next(c, wall, now); break;
 	case TIMER_BEAT: beat_to_all(c, wall, now); break;
 	case TIMER_REFUTE: beat_to_all(c, wall, now); break;
-	case TIMER_SYNC: spread_sync(c, now); break;
-	case TIMER_PULLS: spread_pulls(c, now); break;
+	case TIMER_SYNC: snapshots_sync(c, false, now); break;
+	case TIMER_PULLS: snapshots_start_pulls(c, now); break;
 	case TIMER_RESOLVE: mesh_resolve(c, now); break;
 	case TIMER_PEERS: lookup_timer(c, now); break;
 	case TIMER_SEEDS: mesh_seeds(c, now); break;
@@ -548,7 +547,7 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_FLOOD: flood_timer(c, now); break;
 	case TIMER_CUT_OFF: neighbours_review(c, wall, now); break;
 	case TIMER_METADATA: metadata_flush(c, now); break;
-	case TIMER_SPREAD: spread_to_members(c); break;
+	case TIMER_SPREAD: snapshots_offer_to_members(c); break;
 	case TIMER_REVIEW: review(c, wall, now); break;
 	case TIMER_DUPLICATES: identity_expire_marks(c, now); break;
 	case TIMER_LINK: ring_link(c, t->of, wall, now); break;

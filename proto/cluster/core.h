@@ -29,7 +29,6 @@
 
 #define CORE_DIAL_ADDRS_MAX 8     /* of one dial */
 #define CORE_DIALS_MAX      64    /* under way at once; further peers wait for their turn */
-#define CORE_PUSHES_MAX     16    /* under way at once; further peers wait for their turn (P-070) */
 #define CORE_SEEDS_MAX      128   /* bootstrap addresses without /p2p; further ones are dropped */
 #define CORE_STRANGERS_MAX  1024  /* non-members with addresses; one that is not connected makes room */
 #define CORE_ADMINS_MAX     8     /* admin sessions; the next stays a guest */

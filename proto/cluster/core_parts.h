@@ -293,28 +293,20 @@ void metadata_compare(struct core *c, struct link *l);              /* sends the
 void metadata_flush(struct core *c, mono_t now);                    /* TIMER_METADATA */
 wall_t peer_drained_at(const struct core *c, const struct peer *p); /* WALL_ZERO: it is not drained */
 
-/* ---- spread.c ----------------------------------------------------------------------------- */
+/* ---- snapshots.c -------------------------------------------------------------------------- */
 
-void spread_sync(struct core *c, mono_t now);                /* TIMER_SYNC */
-/* The mark of the list in force, for a heartbeat that is sent to all now; 0 = none. */
-uint32_t spread_say(struct core *c);
-/* A heartbeat of its own said that it holds that one (0: nothing). */
-void spread_said(struct core *c, struct link *l, uint32_t list, mono_t now);
-void spread_pulls(struct core *c, mono_t now);               /* TIMER_PULLS */
-void spread_met(struct core *c, struct link *l, mono_t now); /* a conn is identified */
-void spread_all(struct core *c, wall_t wall, mono_t now);    /* a new list is in force */
-void spread_to_members(struct core *c);                      /* TIMER_SPREAD */
-void spread_forget(struct core *c, struct link *l);
-void spread_knows(struct core *c, struct link *l, const struct snapshot_stamp *s, mono_t now);
-void spread_pull_from(struct core *c, struct link *l, mono_t now);
-/* It treats us as a member after all. */
-void spread_welcomed(struct core *c, struct link *l, wall_t wall, mono_t now);
-/* It holds a list that cannot be taken here, as when our clock is wrong: if we are not in it, it takes us
- * for no member. */
-void spread_left_out(struct core *c, struct link *l, const struct snapshot *s, wall_t wall, mono_t now);
-/* A guest showed an old list: was it a member? Then it is owed the one in force. */
-void spread_claim(struct core *c, struct link *l, const struct snapshot *s, wall_t wall);
-void spread_ask(struct core *c, struct link *l, mono_t now); /* the same, when its turn comes */
+struct membership_conn describe_link(struct link *l);
+void mark_excluding(struct core *c, struct link *l, wall_t wall, mono_t now);
+/* The peer's protocols are known. */
+void snapshots_note_conn(struct core *c, struct link *l, mono_t now);
+/* The peer's heartbeat carried this mark of its snapshot; 0 = none. */
+void snapshots_note_mark(struct core *c, struct link *l, uint32_t mark);
+/* The peer has shown that it counts this node as a member. */
+void snapshots_note_included(struct core *c, struct link *l, wall_t wall, mono_t now);
+void snapshots_announce(struct core *c, wall_t wall, mono_t now); /* a new snapshot has been applied */
+void snapshots_offer_to_members(struct core *c);                  /* TIMER_SPREAD */
+void snapshots_start_pulls(struct core *c, mono_t now);           /* TIMER_PULLS */
+void snapshots_sync(struct core *c, bool force, mono_t now);      /* TIMER_SYNC; see spread_sync_with() */
 
 /* ---- accept.c: judging snapshots ----------------------------------------------------------- */
 
@@ -327,6 +319,7 @@ void accept_reset(const struct core *c, struct snapshot *s, enum snapshot_source
 	const struct link *from);
 void accept_offer(struct core *c, struct snapshot *take_s, enum snapshot_source source,
 	struct link *from, uint64_t token, wall_t wall, mono_t now);
+void accept_pulled(struct core *c, struct link *l, struct bytes json, wall_t wall, mono_t now);
 void accept_review(struct core *c, bool time_is_up, wall_t wall, mono_t now);
 void accept_next(struct core *c, mono_t now); /* TIMER_APPLY */
 void accept_verdict(struct core *c, uint64_t token, enum snapshot_reason reason, bool unchanged,

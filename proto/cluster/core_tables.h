@@ -20,6 +20,7 @@
 #include "proto/membership/join_requests.h"
 #include "proto/membership/members.h"
 #include "proto/membership/metadata_gossip.h"
+#include "proto/membership/spread.h"
 #include "proto/membership/verify_limits.h"
 #include "proto/mesh/addrs.h"
 #include "proto/mesh/duplicates.h"
@@ -174,30 +175,22 @@ struct link {
 	uint32_t digest_marks; /* the sum of flood_checksum() over its last digest, which is not sent back */
 	wall_t pong_at;
 
-	/* membership (spread.c) */
-	struct snapshot_stamp has;     /* if has_stamp: newest snapshot that it is known to hold */
-	struct snapshot_stamp offered; /* already pushed to it */
-	bool has_stamp;
-	bool pull_wanted, pulling, pull_done;
-	bool push_wanted, pushing;
-	uint32_t says_list;        /* heartbeat_list_mark() in its last heartbeat; 0 = none */
-	bool list_cut;             /* a snapshot transfer was interrupted */
-	bool shuns;                /* a member that returns no snapshot; it may not count this node as a member */
-	bool claimed;              /* a guest that has shown a snapshot that lists it; checked only once */
+	/* the state that proto/membership keeps for it */
+	struct spread_conn spread;
 	struct verify_conn verify;
+	struct gossip_conn gossip;
+	bool claimed; /* a guest that has shown a snapshot that lists it; checked only once */
+
 	struct bucket suspect_rate, indirect_rate, sync_rate;
 
 	mono_t lookup_at; /* when it was last asked for addresses */
 	mono_t synced_at; /* when it was last asked for newer heartbeats */
-
-	struct gossip_conn gossip;
 
 	uint8_t wants;     /* enum link_want */
 	uint32_t instance; /* of the process at the other end; 0: its release has none */
 	struct timer timer;
 	struct list order;    /* in core.by_heard for a member, otherwise in core.others */
 	struct list dirty;    /* in core.dirty_links */
-	struct list transfer; /* in core.pulls_wanted or core.pushes_wanted */
 	UT_hash_handle hh;
 };
 
@@ -280,17 +273,13 @@ struct core {
 	/* membership */
 	struct membership_events events;
 	struct members members;
+	struct spread spread;
 	struct verify_limits verify;
 	struct gossip gossip;
 	bool configured; /* the current snapshot lists this node */
 	uint64_t list_generation;
 	size_t member_peers;  /* entries of `peers` that are members */
 	size_t online;        /* online members, including this node if it is one */
-	size_t pulls, pushes; /* in progress */
-	struct list pulls_wanted, pushes_wanted;
-	struct bucket pull_rate;
-	uint32_t said_list;               /* heartbeat_list_mark() in this node's newest heartbeat */
-	struct snapshot_stamp said_stamp; /* the snapshot of that mark */
 	struct buf lost_json;             /* a snapshot whose change was lost, for forwarding */
 	mono_t lost_at;                   /* when that was detected */
 	struct core_rejection refused;    /* the last snapshot that was rejected because of its content */

@@ -4,6 +4,9 @@
 #include "proto/cluster/core_parts.h"
 
 #include <assert.h>
+#include <stdio.h>
+
+#include "proto/p2pos/exchange.h"
 
 #define LEAVE_MS 800 /* for the list that removes a member to reach it before it is closed */
 
@@ -234,4 +237,57 @@ void gate_review(struct core *c, wall_t wall, mono_t now)
 	}
 	free(conns);
 	forget_knocks(c, NULL);
+}
+
+/* ---- admin sessions ---- */
+
+static int check_proof(const struct core *c, const struct admin_proof *proof, const struct peer_id *peer, wall_t wall,
+	enum admin_proof_reason *ret_reason)
+{
+	const struct admin_proof_rules rules = {.cluster_id = c->cluster_id, .peer = peer,
+		.system = c->has_system ? &c->system : NULL, .at = wall, .slack_sec = ADMIN_PROOF_SLACK_SEC};
+	int err = admin_proof_check(proof, &rules, ret_reason);
+
+	if (err || !members_is_revoked(&c->members, peer))
+		return err;
+	*ret_reason = ADMIN_PROOF_REVOKED;
+	return P2P_ERR_REFUSED;
+}
+
+int core_check_proof(const struct core *c, const struct admin_proof *proof, wall_t wall, enum admin_proof_reason *ret_reason)
+{
+	return check_proof(c, proof, &proof->peer, wall, ret_reason);
+}
+
+int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, wall_t wall,
+	mono_t now)
+{
+	struct link *l = link_find(c, conn);
+	enum admin_proof_reason reason = ADMIN_PROOF_OK;
+	struct admin_answer a = {0};
+	struct admin_proof proof;
+	struct maddr remote = place_get(l ? l->remote : NULL);
+	int err = l ? admin_request_parse(json, &proof) : P2P_ERR_CLOSED;
+	int64_t busy = err ? 0 : verify_take_check(&c->verify, &l->verify, &remote, now);
+
+	if (busy) {
+		err = P2P_ERR_FULL;
+	} else if (!err) {
+		err = check_proof(c, &proof, &l->peer->id, wall, &reason);
+		if (reason == ADMIN_PROOF_SIGNATURE)
+			verify_note_forged(&l->verify, now);
+	}
+	if (!err && !gate_admin(c, l, now))
+		err = P2P_ERR_FULL;
+	if (!err)
+		l->proven_until = proof.valid_to;
+	a.ok = !err;
+	if (busy)
+		(void)snprintf(a.error, sizeof(a.error), VERIFY_BUSY_TEXT, (long long)(busy + 999) / 1000);
+	else if (err)
+		(void)snprintf(a.error, sizeof(a.error), "%s",
+			reason == ADMIN_PROOF_OK ? err_text(err) : admin_proof_reason_text(reason));
+	core_settle(c, wall, now);
+	(void)admin_answer_print(answer, &a); /* cut short only by the owner's own limit */
+	return err;
 }

@@ -21,16 +21,6 @@ void core_inspect(const struct core *c, mono_t now, struct core_details *ret)
 
 /* ---- peers ---- */
 
-static bool has_current_snapshot(const struct core *c, const struct link *l)
-{
-	struct snapshot_stamp current;
-
-	if (!c->members.has_held || !l->has_stamp)
-		return false;
-	current = snapshot_stamp(&c->members.held);
-	return snapshot_stamp_cmp(&l->has, &current) == 0;
-}
-
 static bool view_peer(const struct core *c, const struct peer *p, mono_t now, struct core_peer *ret)
 {
 	const struct link *l;
@@ -58,7 +48,7 @@ static bool view_peer(const struct core *c, const struct peer *p, mono_t now, st
 	assert(l->klass != CORE_REFUSED);
 	ret->conn.klass = l->klass;
 	ret->conn.is_silent = l->silent;
-	ret->conn.has_snapshot = has_current_snapshot(c, l);
+	ret->conn.has_snapshot = spread_has_current(&c->spread, &l->spread);
 	ret->conn.age_ms = mono_since_ms(now, l->up);
 	ret->conn.unanswered_ms = l->suspected ? mono_since_ms(now, l->asked_at) : 0;
 	return true;

@@ -30,6 +30,7 @@ struct news *news_link(
 {
 	struct news *n = news_add(c, kind);
 
+	assert(l);
 	assert(n); /* alerts alone are dropped */
 	n->d.conn = l->conn;
 	n->d.why = why;
@@ -61,6 +62,9 @@ void news_alert(struct core *c, const char *kind, const struct peer_id *peer, co
 static enum core_timer translate_timer(enum membership_timer t)
 {
 	switch (t) {
+	case MEMBERSHIP_TIMER_SYNC: return TIMER_SYNC;
+	case MEMBERSHIP_TIMER_PULLS: return TIMER_PULLS;
+	case MEMBERSHIP_TIMER_SPREAD: return TIMER_SPREAD;
 	case MEMBERSHIP_TIMER_METADATA: return TIMER_METADATA;
 	}
 	assert(false);
@@ -81,11 +85,16 @@ static struct news *add_from_event(struct core *c, enum core_decision_kind kind,
 
 static void translate_event(struct core *c, struct membership_event *e)
 {
+	struct link *l = link_find(c, e->conn);
 	struct news *n;
 
+	assert(l || !e->conn); /* events are translated before a connection can be closed */
 	switch (e->kind) {
 	case MEMBERSHIP_SET_TIMER: core_arm(c, translate_timer(e->u.timer.which), e->u.timer.at); break;
 	case MEMBERSHIP_ADVANCE_TIMER: core_arm_by(c, translate_timer(e->u.timer.which), e->u.timer.at); break;
+	case MEMBERSHIP_PULL: (void)news_link(c, CORE_PULL, l, NULL); break;
+	case MEMBERSHIP_PUSH: (void)news_link(c, CORE_PUSH, l, NULL); break;
+	case MEMBERSHIP_PUSH_FAILED: (void)news_link(c, CORE_PUSH_FAILED, l, e->code); break;
 	case MEMBERSHIP_STORE_NOTE:
 		n = add_from_event(c, CORE_STORE_NOTE, e);
 		n->d.text = buf_cstr(&n->key);

@@ -11,12 +11,13 @@
 static bool lost_snapshot(const struct core *c, const struct link *l, enum alive_loss loss, mono_t now)
 {
 	bool ended_late = loss == LOSS_REMOTE && mono_since_ms(now, l->up) >= c->dead_ms * 3 / 4;
+	struct spread_status transfers = spread_status(&l->spread);
 
 	if (c->members.held.raw.len < LARGE_SNAPSHOT_BYTES)
 		return false;
-	if (l->list_cut || l->pushing || l->pulling)
+	if (transfers.was_interrupted || transfers.is_pushing || transfers.is_pulling)
 		return loss == LOSS_SILENCE || ended_late;
-	return ended_late && l->side == CONN_LISTENER && !l->has_stamp && l->peer->failures.lost_snapshots > 0;
+	return ended_late && l->side == CONN_LISTENER && !transfers.has && l->peer->failures.lost_snapshots > 0;
 }
 
 void peer_note_close(const struct core *c, struct peer *p, const struct link *l, enum alive_loss loss, mono_t now)

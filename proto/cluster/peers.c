@@ -198,7 +198,8 @@ void link_detach(struct core *c, struct link *l)
 {
 	struct peer *p = l->peer;
 
-	spread_forget(c, l);
+	spread_forget(&c->spread, &l->spread);
+	news_from_membership(c);
 	link_set_class(c, l, CORE_REFUSED);
 	timer_stop(&c->timers, &l->timer);
 	list_remove(&l->dirty);

@@ -66,7 +66,7 @@ void core_view(const struct core *c, wall_t wall, mono_t now, struct core_view *
 		.conns_open = c->class_count[CORE_OPEN],
 		.conns_contact = c->class_count[CORE_CONTACT],
 		.pending = c->joins.count,
-		.pulls = c->pulls,
+		.pulls = spread_count_pulls(&c->spread),
 		.dials = c->dial_count,
 		.strangers = c->stranger_count,
 		.sources = c->sources.known_count,
@@ -135,10 +135,8 @@ static void put_conn(
 	ret->conn = l->conn;
 	ret->side = l->side;
 	ret->connected_since = l->up_wall;
-	if (c->members.has_held && l->has_stamp) {
-		struct snapshot_stamp mine = snapshot_stamp(&c->members.held);
-
-		ret->has_snapshot = snapshot_stamp_cmp(&l->has, &mine) == 0;
+	if (c->members.has_held && spread_status(&l->spread).has) {
+		ret->has_snapshot = spread_has_current(&c->spread, &l->spread);
 		ret->has_other = !ret->has_snapshot;
 	}
 }

@@ -13,12 +13,20 @@
 #include "proto/multi/peer_id.h"
 
 enum membership_timer {
+	MEMBERSHIP_TIMER_SYNC,     /* call spread_begin_sync() */
+	MEMBERSHIP_TIMER_PULLS,    /* call spread_pulls() */
+	MEMBERSHIP_TIMER_SPREAD,   /* call spread_offer() for each connected member */
 	MEMBERSHIP_TIMER_METADATA, /* call gossip_flush() */
 };
 
 enum membership_event_kind {
 	MEMBERSHIP_SET_TIMER,     /* u.timer: arm or move the timer */
 	MEMBERSHIP_ADVANCE_TIMER, /* u.timer: the same, unless it would fire earlier anyway */
+
+	/* Propagation */
+	MEMBERSHIP_PULL,        /* conn: request the peer's snapshot, then call spread_pull_done() */
+	MEMBERSHIP_PUSH,        /* conn: send the current snapshot, then call spread_push_done() */
+	MEMBERSHIP_PUSH_FAILED, /* conn, code */
 
 	/* Metadata */
 	MEMBERSHIP_STORE_NOTE,    /* store `data` under `key`, or delete the key if it is empty; peer, for a record */
@@ -30,7 +38,9 @@ enum membership_event_kind {
 struct membership_event {
 	struct list node;
 	enum membership_event_kind kind;
+	uint64_t conn;
 	struct peer_id peer;
+	const char *code;     /* a static reason code */
 	struct buf key, data; /* the owner may take these over with buf_swap() */
 	union {
 		struct {

@@ -18,6 +18,8 @@
 #define VERIFY_READ_KIB     1100 /* snapshot text parsed for one guest; the largest snapshot takes 20 ms */
 #define VERIFY_READ_MS      50   /* */
 
+#define VERIFY_BUSY_TEXT "busy, try again in %lld s"
+
 struct verify_source;
 
 /* The fields of both structs are private. Zero is the initial state. */

@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* snapshots.c: connects the snapshot protocol of proto/membership to the connections and to the API of the core.
+ *
+ * Each function describes the connections involved, calls the protocol, and translates its events (news.c). The effects
+ * on other modules are here too: a member that excludes this node stops counting as online. */
+#include "proto/cluster/core_parts.h"
+
+#include "proto/p2pos/exchange.h"
+
+/* A node that is not a member sends no probes, and TCP keeps a dead connection for a quarter of an hour. So a pull that
+ * times out closes the connection if it has been silent for this many times dead_after. */
+#define SILENT_DEAD_AFTERS 4
+
+static enum membership_role role_of(const struct link *l)
+{
+	switch (l->klass) {
+	case CORE_GUEST: return MEMBERSHIP_ROLE_GUEST;
+	case CORE_CONTACT: return MEMBERSHIP_ROLE_CONTACT;
+	case CORE_ADMIN: return MEMBERSHIP_ROLE_ADMIN;
+	case CORE_OPEN: return MEMBERSHIP_ROLE_OPEN;
+	case CORE_MEMBER: return MEMBERSHIP_ROLE_MEMBER;
+	case CORE_REFUSED: break;
+	}
+	assert(false); /* a closing connection takes no part in the protocol */
+	return MEMBERSHIP_ROLE_GUEST;
+}
+
+struct membership_conn describe_link(struct link *l)
+{
+	return (struct membership_conn){.id = l->conn,
+		.peer = &l->peer->id,
+		.role = role_of(l),
+		.is_dialer = l->side == CONN_DIALER,
+		.speaks_pull = l->speaks & CORE_SPEAKS_PULL,
+		.speaks_push = l->speaks & CORE_SPEAKS_PUSH,
+		.is_leaving = l->leaving,
+		.was_member = l->peer->was_member,
+		.spread = &l->spread};
+}
+
+/* ---- members that exclude this node ---- */
+
+void mark_excluding(struct core *c, struct link *l, wall_t wall, mono_t now)
+{
+	if (l->peer->outside || !link_is_member(l))
+		return;
+	l->peer->outside = true;
+	alive_lose(&l->peer->alive, LOSS_OUTSIDE, now, now);
+	alive_part(&l->peer->alive); /* otherwise it would get a member's grace period when it closes the connection */
+	core_recount(c, l->peer, wall, now);
+}
+
+void snapshots_note_included(struct core *c, struct link *l, wall_t wall, mono_t now)
+{
+	spread_welcomed(&l->spread);
+	if (!l->peer->outside)
+		return;
+	l->peer->outside = false;
+	alive_note(&l->peer->alive, ALIVE_BYTES, now);
+	core_recount(c, l->peer, wall, now);
+}
+
+/* ---- connections ---- */
+
+void snapshots_note_conn(struct core *c, struct link *l, mono_t now)
+{
+	struct membership_conn conn = describe_link(l);
+
+	spread_met(&c->spread, &conn, now);
+	news_from_membership(c);
+	lost_change_forward(c, l, now);
+}
+
+void snapshots_note_mark(struct core *c, struct link *l, uint32_t mark)
+{
+	struct membership_conn conn = describe_link(l);
+
+	spread_said(&c->spread, &conn, mark);
+	news_from_membership(c);
+}
+
+/* ---- pushing ---- */
+
+static void offer_to_all(struct core *c, struct list *links)
+{
+	list_each (node, links) {
+		struct membership_conn conn = describe_link(list_entry(node, struct link, order));
+
+		spread_offer(&c->spread, &conn);
+	}
+	news_from_membership(c);
+}
+
+void snapshots_offer_to_members(struct core *c)
+{
+	offer_to_all(c, &c->by_heard);
+}
+
+void snapshots_announce(struct core *c, wall_t wall, mono_t now)
+{
+	offer_to_all(c, &c->others);
+	if (!spread_should_defer(&c->spread)) {
+		snapshots_offer_to_members(c);
+		return;
+	}
+	beat_to_all(c, wall, now);
+	spread_defer(&c->spread, now);
+	news_from_membership(c);
+}
+
+void core_push_done(struct core *c, uint64_t conn, struct bytes json, int err, wall_t wall, mono_t now)
+{
+	struct link *l = link_find(c, conn);
+	enum spread_push_result result;
+	struct membership_conn to;
+	bool may_exclude_us;
+
+	if (!l || !spread_status(&l->spread).is_pushing)
+		return;
+	if (err == P2P_ERR_UNSUPPORTED)
+		l->speaks &= ~CORE_SPEAKS_PUSH;
+	may_exclude_us = spread_status(&l->spread).may_exclude_us;
+	to = describe_link(l);
+	result = spread_push_done(&c->spread, &to, json, err);
+	news_from_membership(c);
+	switch (result) {
+	case SPREAD_PUSH_APPLIED:
+		if (may_exclude_us)
+			l->speaks |= CORE_SPEAKS_PULL; /* it had refused that protocol to a non-member */
+		snapshots_note_included(c, l, wall, now);
+		break;
+	case SPREAD_PUSH_REFUSED:
+		if (may_exclude_us)
+			mark_excluding(c, l, wall, now);
+		break;
+	case SPREAD_PUSH_FAILED: break;
+	}
+	if (l->leaving)
+		timer_arm(&c->timers, &l->timer, now); /* the connection was kept only for this push */
+	snapshots_start_pulls(c, now);
+	core_settle(c, wall, now);
+}
+
+/* ---- pulling ---- */
+
+void snapshots_start_pulls(struct core *c, mono_t now)
+{
+	spread_pulls(&c->spread, now);
+	news_from_membership(c);
+}
+
+/* Until a snapshot lists this node, all connected peers are asked (P-050). */
+static void pull_from_all(struct core *c, mono_t now)
+{
+	list_each (node, &c->others) {
+		struct membership_conn conn = describe_link(list_entry(node, struct link, order));
+
+		spread_queue_pull(&c->spread, &conn);
+	}
+	snapshots_start_pulls(c, now);
+}
+
+void snapshots_sync(struct core *c, bool force, mono_t now)
+{
+	size_t count = spread_begin_sync(&c->spread, now);
+	struct membership_conn conns[SPREAD_SYNC_MAX];
+	struct link *from[SPREAD_SYNC_MAX];
+
+	news_from_membership(c);
+	if (!c->configured) {
+		pull_from_all(c, now);
+		return;
+	}
+	count = links_pick(c, from, count, CORE_SPEAKS_PULL, NULL);
+	if (count == 0)
+		return;
+	metadata_compare(c, from[0]);
+	lookup_prefetch(c, from[count - 1], now);
+	for (size_t i = 0; i < count; i++)
+		conns[i] = describe_link(from[i]);
+	spread_sync_with(&c->spread, conns, count, force);
+	news_from_membership(c);
+}
+
+void core_sync_now(struct core *c, wall_t wall, mono_t now)
+{
+	snapshots_sync(c, true, now);
+	core_settle(c, wall, now);
+}
+
+void core_pull_done(struct core *c, uint64_t conn, struct bytes json, int err, wall_t wall, mono_t now)
+{
+	struct link *l = link_find(c, conn);
+	struct membership_conn from;
+	bool excludes_us;
+
+	if (!l || !spread_status(&l->spread).is_pulling)
+		return;
+	if (err == P2P_ERR_UNSUPPORTED)
+		l->speaks &= ~CORE_SPEAKS_PULL;
+	from = describe_link(l);
+	excludes_us = spread_pull_done(&c->spread, &from, err, now);
+	if (!err)
+		accept_pulled(c, l, json, wall, now);
+	news_from_membership(c);
+	if (excludes_us)
+		mark_excluding(c, l, wall, now);
+	if (err == P2P_ERR_TIMEOUT && !c->configured && mono_since_ms(now, l->heard) >= SILENT_DEAD_AFTERS * c->dead_ms)
+		conn_give_up(c, l, CLOSE_SILENCE, LOSS_SILENCE, l->heard, wall, now);
+	snapshots_start_pulls(c, now);
+	accept_review(c, false, wall, now);
+	core_settle(c, wall, now);
+}
+
+int core_pull_print(const struct core *c, struct buf *out)
+{
+	if (!c->members.has_held)
+		return pull_answer_print(out, NULL, PULL_ERR_NOT_INITIALIZED);
+	return pull_answer_print(out, &c->members.held, NULL);
+}
