@@ -97,7 +97,8 @@ static void commit(struct core *c, struct judged *j, mono_t now)
 		return;
 	}
 	if (m->waiting) {
-		lost_change_check(c, &j->s, &m->waiting->s, now);
+		lost_change_check(&c->lost, &j->s, &m->waiting->s, now);
+		news_from_membership(c);
 		answer_all(c, m->waiting, SNAPSHOT_STALE, snapshot_reason_text(SNAPSHOT_STALE));
 	}
 	m->waiting = j;
@@ -155,7 +156,8 @@ void core_stored(struct core *c, uint64_t token, bool ok, wall_t wall, mono_t no
 		j = members_commit(m, &old, wall);
 		drop_outdated(c);
 		apply_held(c, &old, wall, now);
-		lost_change_check(c, &m->held, &old, now);
+		lost_change_check(&c->lost, &m->held, &old, now);
+		news_from_membership(c);
 		snapshot_deinit(&m->before);
 		buf_deinit(&old.raw);
 		m->before = old;
@@ -382,7 +384,7 @@ static bool is_known(struct core *c, const struct snapshot *s, uint64_t token)
 			refuse(c, token, SNAPSHOT_RATE_LIMITED);
 		return true;
 	case MEMBERS_STALE:
-		if (members_conflict(m, s) || lost_change_is_new(c, s))
+		if (members_conflict(m, s) || lost_change_is_new(&c->lost, s))
 			return false; /* it lost a tie, or its change: that has to be proven and told */
 		refuse(c, token, m->has_held && reset_refuses(&m->held.reset, &s->issuer, s->hash)
 					 ? SNAPSHOT_ISSUER_REVOKED
@@ -468,7 +470,9 @@ void accept_offer(struct core *c, struct snapshot *take_s, enum snapshot_source 
 	struct judged *j;
 	int64_t busy;
 
-	lost_change_learn_chain(c, take_s, from, now);
+	if (!from || link_is_member(from))
+		lost_change_learn_chain(&c->lost, take_s, now);
+	news_from_membership(c);
 	if (is_known(c, take_s, token))
 		goto out;
 	if (source == SNAPSHOT_PULLED && m->late && snapshot_cmp(&m->late->s, take_s) == 0)
@@ -499,7 +503,8 @@ void accept_offer(struct core *c, struct snapshot *take_s, enum snapshot_source 
 		tell_conflict(c, take_s, rival);
 	if (members_place(m, &stamp) != MEMBERS_NEWER) {
 		if (m->has_held && !rival)
-			lost_change_report(c, &m->held, take_s);
+			lost_change_report(&c->lost, &m->held, take_s);
+		news_from_membership(c);
 		refuse(c, token, SNAPSHOT_STALE);
 		goto out;
 	}

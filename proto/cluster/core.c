@@ -56,6 +56,7 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	membership_events_init(&c->events);
 	spread_init(&c->spread, &c->members, &c->self, c->rng, &c->events);
 	gossip_init(&c->gossip, c->identity, c->rng, &c->events);
+	lost_change_init(&c->lost, &c->members, &c->gossip, &c->events);
 	c->me = peer_get(c, &c->self);
 	c->me->is_self = true;
 	c->born = now;
@@ -82,6 +83,7 @@ void core_free(struct core *c)
 	news_free_all(c);
 	timers_deinit(&c->timers);
 	members_deinit(&c->members);
+	lost_change_deinit(&c->lost);
 	verify_limits_deinit(&c->verify);
 	sources_deinit(&c->sources);
 	gossip_deinit(&c->gossip);
@@ -91,7 +93,6 @@ void core_free(struct core *c)
 	duplicates_deinit(&c->duplicates);
 	join_requests_deinit(&c->joins);
 	buf_deinit(&c->beat_json);
-	buf_deinit(&c->lost_json);
 	buf_deinit(&c->scratch);
 	free(c);
 }

@@ -299,6 +299,8 @@ struct membership_conn describe_link(struct link *l);
 void mark_excluding(struct core *c, struct link *l, wall_t wall, mono_t now);
 /* The peer's protocols are known. */
 void snapshots_note_conn(struct core *c, struct link *l, mono_t now);
+/* Sends the snapshot whose change was lost, if the peer is a member. */
+void snapshots_forward_lost(struct core *c, struct link *l);
 /* The peer's heartbeat carried this mark of its snapshot; 0 = none. */
 void snapshots_note_mark(struct core *c, struct link *l, uint32_t mark);
 /* The peer has shown that it counts this node as a member. */
@@ -324,19 +326,6 @@ void accept_review(struct core *c, bool time_is_up, wall_t wall, mono_t now);
 void accept_next(struct core *c, mono_t now); /* TIMER_APPLY */
 void accept_verdict(struct core *c, uint64_t token, enum snapshot_reason reason, bool unchanged,
 	const char *error);
-
-/* ---- lost_change.c: who started from which list -------------------------------------------------- */
-
-/* `s` may be the list in force with the chain that ours came without. From members, or ourselves (NULL). */
-void lost_change_learn_chain(struct core *c, struct snapshot *s, const struct link *from, mono_t now);
-/* Does the one in force seem to leave out what `s` changed, and was that not told yet? To be verified. */
-bool lost_change_is_new(const struct core *c, const struct snapshot *s);
-/* Both are verified: says so if it is so, once. */
-void lost_change_report(struct core *c, const struct snapshot *s, const struct snapshot *lost);
-/* `s` takes the place of `old`, which was in force here or about to be. */
-void lost_change_check(struct core *c, const struct snapshot *s, const struct snapshot *old, mono_t now);
-/* A member is identified: it is shown what was lost lately. */
-void lost_change_forward(struct core *c, struct link *l, mono_t now);
 
 /* ---- apply.c: a list comes into force ------------------------------------------------------ */
 

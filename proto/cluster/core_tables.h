@@ -18,6 +18,7 @@
 #include "proto/liveness/rtt.h"
 #include "proto/liveness/skew.h"
 #include "proto/membership/join_requests.h"
+#include "proto/membership/lost_change.h"
 #include "proto/membership/members.h"
 #include "proto/membership/metadata_gossip.h"
 #include "proto/membership/spread.h"
@@ -274,14 +275,13 @@ struct core {
 	struct membership_events events;
 	struct members members;
 	struct spread spread;
+	struct lost_change lost;
 	struct verify_limits verify;
 	struct gossip gossip;
 	bool configured; /* the current snapshot lists this node */
 	uint64_t list_generation;
 	size_t member_peers;  /* entries of `peers` that are members */
 	size_t online;        /* online members, including this node if it is one */
-	struct buf lost_json;             /* a snapshot whose change was lost, for forwarding */
-	mono_t lost_at;                   /* when that was detected */
 	struct core_rejection refused;    /* the last snapshot that was rejected because of its content */
 	wall_t guests_full_at;            /* when a guest was last refused; WALL_ZERO = never */
 	struct place *mismatch_at;        /* owned; the address at which another peer than `mismatched` answered */

@@ -92,6 +92,16 @@ static void translate_event(struct core *c, struct membership_event *e)
 	switch (e->kind) {
 	case MEMBERSHIP_SET_TIMER: core_arm(c, translate_timer(e->u.timer.which), e->u.timer.at); break;
 	case MEMBERSHIP_ADVANCE_TIMER: core_arm_by(c, translate_timer(e->u.timer.which), e->u.timer.at); break;
+	case MEMBERSHIP_ALERT: news_alert(c, e->code, &e->peer, "%s", buf_cstr(&e->data)); break;
+	case MEMBERSHIP_STORE_SNAPSHOT:
+		add_from_event(c, CORE_STORE_SNAPSHOT, e)->d.u.store = (struct core_store){
+			.token = e->u.store.token, .snapshot = e->u.store.snapshot, .source = e->u.store.source};
+		break;
+	case MEMBERSHIP_CHANGE_LOST: (void)add_from_event(c, CORE_CHANGE_LOST, e); break;
+	case MEMBERSHIP_FORWARD_LOST:
+		list_each (node, &c->by_heard)
+			snapshots_forward_lost(c, list_entry(node, struct link, order));
+		break;
 	case MEMBERSHIP_PULL: (void)news_link(c, CORE_PULL, l, NULL); break;
 	case MEMBERSHIP_PUSH: (void)news_link(c, CORE_PUSH, l, NULL); break;
 	case MEMBERSHIP_PUSH_FAILED: (void)news_link(c, CORE_PUSH_FAILED, l, e->code); break;
@@ -173,7 +183,7 @@ static bool next_of_link(struct core *c, struct link *l, struct core_decision *r
 	case WANT_POKE: ret->kind = CORE_POKE; return true;
 	case WANT_LOST:
 		ret->kind = CORE_SEND_LOST;
-		ret->json = buf_bytes(&c->lost_json);
+		ret->json = lost_change_json(&c->lost);
 		return true;
 	}
 	return false;

@@ -68,7 +68,14 @@ void snapshots_note_conn(struct core *c, struct link *l, mono_t now)
 
 	spread_met(&c->spread, &conn, now);
 	news_from_membership(c);
-	lost_change_forward(c, l, now);
+	if (lost_change_is_recent(&c->lost, now))
+		snapshots_forward_lost(c, l);
+}
+
+void snapshots_forward_lost(struct core *c, struct link *l)
+{
+	if (link_is_member(l) && (l->speaks & CORE_SPEAKS_PUSH))
+		link_want(c, l, WANT_LOST);
 }
 
 void snapshots_note_mark(struct core *c, struct link *l, uint32_t mark)

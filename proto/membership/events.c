@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/membership/events.h"
 
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
+
+#define ALERT_SIZE 512 /* a longer sentence is truncated */
 
 void membership_events_init(struct membership_events *q)
 {
@@ -49,6 +53,19 @@ struct membership_event *membership_emit(
 		e->peer = *peer;
 	list_append(&q->queue, &e->node);
 	return e;
+}
+
+void membership_alert(struct membership_events *q, const char *code, const struct peer_id *peer, const char *fmt, ...)
+{
+	struct membership_event *e = membership_emit(q, MEMBERSHIP_ALERT, peer);
+	char text[ALERT_SIZE];
+	va_list ap;
+
+	va_start(ap, fmt);
+	(void)vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	e->code = code;
+	(void)buf_put_str(&e->data, text); /* no maximum */
 }
 
 static void emit_timer(

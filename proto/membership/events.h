@@ -10,7 +10,7 @@
 #include "proto/base/buf.h"
 #include "proto/base/clock.h"
 #include "proto/base/list.h"
-#include "proto/multi/peer_id.h"
+#include "proto/p2pos/snapshot.h"
 
 enum membership_timer {
 	MEMBERSHIP_TIMER_SYNC,     /* call spread_begin_sync() */
@@ -22,6 +22,12 @@ enum membership_timer {
 enum membership_event_kind {
 	MEMBERSHIP_SET_TIMER,     /* u.timer: arm or move the timer */
 	MEMBERSHIP_ADVANCE_TIMER, /* u.timer: the same, unless it would fire earlier anyway */
+	MEMBERSHIP_ALERT,         /* code, and a sentence in `data`; peer, if it concerns one */
+
+	/* Snapshots */
+	MEMBERSHIP_STORE_SNAPSHOT, /* u.store; peer sent it */
+	MEMBERSHIP_CHANGE_LOST,    /* peer issued the snapshot in `data`, whose change was lost */
+	MEMBERSHIP_FORWARD_LOST,   /* send lost_change_json() to all connected members */
 
 	/* Propagation */
 	MEMBERSHIP_PULL,        /* conn: request the peer's snapshot, then call spread_pull_done() */
@@ -33,6 +39,8 @@ enum membership_event_kind {
 	MEMBERSHIP_DRAINED,       /* peer; u.is_drained has changed */
 	MEMBERSHIP_NAME_CONFLICT, /* peer uses the name in `data`, which u.owner owns */
 };
+
+#define MEMBERSHIP_EVENT_KINDS (MEMBERSHIP_NAME_CONFLICT + 1)
 
 /* The comment on each kind names the fields that it uses. The others are zero. */
 struct membership_event {
@@ -47,6 +55,11 @@ struct membership_event {
 			enum membership_timer which;
 			mono_t at;
 		} timer;
+		struct {
+			uint64_t token; /* 0: it is current already, and only its text has changed */
+			const struct snapshot *snapshot; /* borrowed until it has been stored */
+			enum snapshot_source source;
+		} store;
 		bool is_drained;
 		struct peer_id owner;
 	} u;
@@ -69,6 +82,8 @@ void membership_event_free(struct membership_event *e);
 /* Appends an event, whose other fields the caller fills in. `peer` may be NULL. */
 struct membership_event *membership_emit(
 	struct membership_events *q, enum membership_event_kind kind, const struct peer_id *peer);
+void membership_alert(struct membership_events *q, const char *code, const struct peer_id *peer, const char *fmt, ...)
+	__attribute__((format(printf, 4, 5)));
 void membership_set_timer(struct membership_events *q, enum membership_timer which, mono_t at);
 void membership_advance_timer(struct membership_events *q, enum membership_timer which, mono_t at);
 
