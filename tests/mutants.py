@@ -4,7 +4,7 @@ then the simulator, and lists the changes that nobody noticed: each is a case th
 
     make mutants                                                      8 of each module
     make mutants MUTANTS="--seed 7 --count 20 leases"                 others, of one; the same seed chooses the same
-    make mutants MUTANTS="--all --unit proto/cluster/accept.c"        all of one file, without the simulator
+    make mutants MUTANTS="--all --unit proto/membership/accept.c"     all of one file, without the simulator
     make mutants MUTANTS="--all --own safety"                         each file against its own unit test only
     make planted                                                      the broken rules of tests/sim/planted instead:
                                                                       each must be found by tests/sim/mixed.c
@@ -34,8 +34,9 @@ OBJECT, PROGRAM = BUILD / f"mutant-{os.getpid()}.o", BUILD / f"mutant-{os.getpid
 SAME = ROOT / "tests" / "mutants.same"
 PLANTED = ROOT / "tests" / "sim" / "planted"
 DECIDE = {
-    "acceptance": ["cluster/accept", "membership/verify_limits", "mesh/sources", "p2pos/admin_proof",
-                   "p2pos/reset", "p2pos/snapshot_check"],
+    "acceptance": ["membership/accept", "membership/agreement", "membership/verify_limits", "mesh/sources",
+                   "p2pos/admin_proof", "p2pos/reset", "p2pos/snapshot_check"],
+    "propagation": ["cluster/snapshots", "membership/lost_change", "membership/metadata_gossip", "membership/spread"],
     "state": ["cluster/state"],
     "evidence": ["liveness/alive", "cluster/beat", "cluster/probe", "cluster/probe_response", "cluster/restart", "cluster/indirect",
                  "liveness/challenges", "liveness/local_health", "liveness/reporters", "liveness/rtt"],

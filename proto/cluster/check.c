@@ -4,33 +4,6 @@
 #include "proto/cluster/core_parts.h"
 #include "proto/cluster/state.h"
 
-static int order(const struct judged *j, const struct snapshot_stamp *than)
-{
-	struct snapshot_stamp s = snapshot_stamp(&j->s);
-
-	return snapshot_stamp_cmp(&s, than);
-}
-
-/* Pending snapshots are newer than the current one, and each is newer than those ahead of it in the queue. */
-static void check_members(const struct members *m)
-{
-	struct snapshot_stamp held = m->has_held ? snapshot_stamp(&m->held) : (struct snapshot_stamp){0};
-	const struct judged *way[] = {m->join, m->late, m->waiting, m->storing};
-	struct snapshot_stamp storing = m->storing ? snapshot_stamp(&m->storing->s) : held;
-
-	assert(m->has_held == (m->held.member_count > 0));
-	/* The floor differs from the current snapshot only if that snapshot was lost. */
-	assert(snapshot_stamp_cmp(&m->floor, &held) >= 0);
-	assert(!m->has_held || snapshot_stamp_cmp(&m->floor, &held) == 0);
-	assert(!m->storing || order(m->storing, &m->floor) >= 0);
-	assert(!m->waiting || order(m->waiting, &storing) > 0);
-	assert(!m->join || !m->has_held);
-	assert(!m->late || order(m->late, &held) > 0);
-	assert(m->issuer_count <= MEMBERS_ISSUERS_MAX);
-	for (size_t i = 0; i < 4; i++)
-		assert(!way[i] || (way[i]->token_count <= MEMBERS_TOKENS_MAX && way[i]->s.member_count > 0));
-}
-
 static void check_peers(const struct core *c)
 {
 	size_t members = 0, online = 0, strangers = 0, targets = 0, linked = 0;
@@ -95,7 +68,7 @@ void core_check(const struct core *c)
 		.members = c->members.held.member_count,
 		.online = c->online};
 
-	check_members(&c->members);
+	accept_check(&c->accept);
 	gossip_check(&c->gossip);
 	assert(membership_events_is_empty(&c->events));
 	check_peers(c);

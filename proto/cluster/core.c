@@ -23,9 +23,28 @@ static void take_opts(struct core *c, const struct core_opts *o)
 	c->conns_max = o->connections_max;
 	assert(c->beat_ms > 0 && c->timeout_ms > 0);
 	c->insecure = o->insecure_accept_any_issuer;
+	accept_allow_any_issuer(&c->accept, c->insecure);
 	c->admin_count = 0;
 	for (size_t i = 0; i < o->admin_peer_count && i < CORE_ADMINS_MAX; i++)
 		c->admins[c->admin_count++] = o->admin_peers[i];
+}
+
+static void init_membership(struct core *c)
+{
+	const struct accept_opts accept = {.cluster_id = c->cluster_id,
+		.system = c->has_system ? &c->system : NULL,
+		.members = &c->members,
+		.spread = &c->spread,
+		.lost = &c->lost,
+		.verify = &c->verify,
+		.events = &c->events};
+
+	c->members.applied_at = WALL_ZERO;
+	membership_events_init(&c->events);
+	gossip_init(&c->gossip, c->identity, c->rng, &c->events);
+	spread_init(&c->spread, &c->members, &c->self, c->rng, &c->events);
+	lost_change_init(&c->lost, &c->members, &c->gossip, &c->events);
+	accept_init(&c->accept, &accept);
 }
 
 struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
@@ -41,6 +60,7 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 		c->has_system = true;
 		c->system = *opts->system;
 	}
+	init_membership(c);
 	take_opts(c, opts);
 	list_init(&c->by_heard);
 	list_init(&c->others);
@@ -52,11 +72,6 @@ struct core *core_new(const struct core_opts *opts, wall_t wall, mono_t now)
 	list_init(&c->news);
 	for (unsigned i = 0; i < TIMER_GLOBAL_COUNT; i++)
 		c->global[i] = (struct timer){.kind = i};
-	c->members.applied_at = WALL_ZERO;
-	membership_events_init(&c->events);
-	spread_init(&c->spread, &c->members, &c->self, c->rng, &c->events);
-	gossip_init(&c->gossip, c->identity, c->rng, &c->events);
-	lost_change_init(&c->lost, &c->members, &c->gossip, &c->events);
 	c->me = peer_get(c, &c->self);
 	c->me->is_self = true;
 	c->born = now;
@@ -117,44 +132,6 @@ void core_configure(struct core *c, const struct core_opts *opts, wall_t wall, m
 
 /* ---- what is remembered ---- */
 
-static void load_snapshot(struct core *c, struct bytes json, wall_t wall)
-{
-	struct members *m = &c->members;
-	struct snapshot_rules rules = {.cluster_id = c->cluster_id,
-		.system = c->has_system ? &c->system : NULL,
-		.insecure_accept_any_issuer = c->insecure,
-		.source = SNAPSHOT_STORED,
-		.now = wall};
-	enum snapshot_reason reason;
-	struct snapshot s = {0};
-	struct snapshot_stamp stamp;
-
-	if (snapshot_parse(json, &s, &reason) ||
-		/* Taken by a version that knew no revocations: in force until a newer one comes. */
-		(snapshot_check(&s, &rules, &reason) && reason != SNAPSHOT_ISSUER_REVOKED)) {
-		news_alert(c, "stored_snapshot_refused", NULL,
-			"the stored membership snapshot was rejected: %s", snapshot_reason_text(reason));
-		snapshot_deinit(&s);
-		return;
-	}
-	(void)snapshot_check_chain(&s); /* one that does not hold is gone */
-	stamp = snapshot_stamp(&s);
-	if (snapshot_stamp_cmp(&stamp, &m->floor) < 0) {
-		news_alert(c, "stored_snapshot_refused", NULL,
-			"the stored membership snapshot is older than one that this node has already applied");
-		snapshot_deinit(&s);
-		return;
-	}
-	m->held = s;
-	m->has_held = true;
-	m->held_source = SNAPSHOT_STORED;
-	if (reason == SNAPSHOT_ISSUER_REVOKED)
-		news_alert(c, "admin_revoked", &m->held.issuer,
-			"the current snapshot was signed by a revoked admin: it stays in effect until another admin "
-			"signs a new one");
-	members_raise_floor(m, &stamp);
-}
-
 static void load_mark(
 	struct core *c, const struct core_stored_mark *k, const struct core_memory *m, mono_t now)
 {
@@ -183,10 +160,8 @@ void core_load(struct core *c, const struct core_memory *m, wall_t wall, mono_t 
 {
 	struct snapshot none = {0};
 
-	assert(!c->members.has_held); /* it is the first fact */
-	members_raise_floor(&c->members, &m->floor);
-	if (m->snapshot.len > 0)
-		load_snapshot(c, m->snapshot, wall);
+	accept_load(&c->accept, &m->floor, m->snapshot, wall);
+	news_from_membership(c);
 	if (c->members.has_held)
 		apply_held(c, &none, wall, now);
 	for (size_t i = 0; i < m->mark_count; i++)
@@ -355,7 +330,7 @@ void core_protocols(struct core *c, uint64_t conn, unsigned speaks, wall_t wall,
 	}
 	if (met && l->side == CONN_DIALER)
 		metadata_compare(c, l);
-	accept_review(c, false, wall, now);
+	snapshots_review(c, false, now);
 	core_settle(c, wall, now);
 }
 
@@ -540,8 +515,8 @@ static void ring(struct core *c, struct timer *t, wall_t wall, mono_t now)
 	case TIMER_RESOLVE: mesh_resolve(c, now); break;
 	case TIMER_PEERS: lookup_timer(c, now); break;
 	case TIMER_SEEDS: mesh_seeds(c, now); break;
-	case TIMER_JOIN: accept_review(c, true, wall, now); break;
-	case TIMER_APPLY: accept_next(c, now); break;
+	case TIMER_JOIN: snapshots_review(c, true, now); break;
+	case TIMER_APPLY: snapshots_store_next(c, now); break;
 	case TIMER_WISH: rumour_wishes(c, now); break;
 	case TIMER_ANTI_ENTROPY: anti_entropy_timer(c, wall, now); break;
 	case TIMER_FLUSH: rumour_flush(c, now); break;

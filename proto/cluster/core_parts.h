@@ -295,8 +295,6 @@ wall_t peer_drained_at(const struct core *c, const struct peer *p); /* WALL_ZERO
 
 /* ---- snapshots.c -------------------------------------------------------------------------- */
 
-struct membership_conn describe_link(struct link *l);
-void mark_excluding(struct core *c, struct link *l, wall_t wall, mono_t now);
 /* The peer's protocols are known. */
 void snapshots_note_conn(struct core *c, struct link *l, mono_t now);
 /* Sends the snapshot whose change was lost, if the peer is a member. */
@@ -305,27 +303,13 @@ void snapshots_forward_lost(struct core *c, struct link *l);
 void snapshots_note_mark(struct core *c, struct link *l, uint32_t mark);
 /* The peer has shown that it counts this node as a member. */
 void snapshots_note_included(struct core *c, struct link *l, wall_t wall, mono_t now);
+/* Lets a snapshot that waits for further sources proceed. `time_is_up` is set for TIMER_JOIN. */
+void snapshots_review(struct core *c, bool time_is_up, mono_t now);
+void snapshots_store_next(struct core *c, mono_t now);            /* TIMER_APPLY */
 void snapshots_announce(struct core *c, wall_t wall, mono_t now); /* a new snapshot has been applied */
 void snapshots_offer_to_members(struct core *c);                  /* TIMER_SPREAD */
 void snapshots_start_pulls(struct core *c, mono_t now);           /* TIMER_PULLS */
 void snapshots_sync(struct core *c, bool force, mono_t now);      /* TIMER_SYNC; see spread_sync_with() */
-
-/* ---- accept.c: judging snapshots ----------------------------------------------------------- */
-
-/* Tells that what a peer gave when it was asked is no snapshot that may be taken. */
-void accept_pull_refused(struct core *c, const struct link *from, enum snapshot_reason reason);
-/* Who signs and who passes on may not know of resets: puts the one in force beside a list that comes
- * without, where it cannot be one of those that were ahead. Its issuer would not hand in an old one;
- * from others it must be dated later than all that the reset is about. */
-void accept_reset(const struct core *c, struct snapshot *s, enum snapshot_source source,
-	const struct link *from);
-void accept_offer(struct core *c, struct snapshot *take_s, enum snapshot_source source,
-	struct link *from, uint64_t token, wall_t wall, mono_t now);
-void accept_pulled(struct core *c, struct link *l, struct bytes json, wall_t wall, mono_t now);
-void accept_review(struct core *c, bool time_is_up, wall_t wall, mono_t now);
-void accept_next(struct core *c, mono_t now); /* TIMER_APPLY */
-void accept_verdict(struct core *c, uint64_t token, enum snapshot_reason reason, bool unchanged,
-	const char *error);
 
 /* ---- apply.c: a list comes into force ------------------------------------------------------ */
 

@@ -17,6 +17,7 @@
 #include "proto/liveness/reporters.h"
 #include "proto/liveness/rtt.h"
 #include "proto/liveness/skew.h"
+#include "proto/membership/accept.h"
 #include "proto/membership/join_requests.h"
 #include "proto/membership/lost_change.h"
 #include "proto/membership/members.h"
@@ -180,7 +181,6 @@ struct link {
 	struct spread_conn spread;
 	struct verify_conn verify;
 	struct gossip_conn gossip;
-	bool claimed; /* a guest that has shown a snapshot that lists it; checked only once */
 
 	struct bucket suspect_rate, indirect_rate, sync_rate;
 
@@ -274,6 +274,7 @@ struct core {
 	/* membership */
 	struct membership_events events;
 	struct members members;
+	struct accept accept;
 	struct spread spread;
 	struct lost_change lost;
 	struct verify_limits verify;
@@ -282,7 +283,6 @@ struct core {
 	uint64_t list_generation;
 	size_t member_peers;  /* entries of `peers` that are members */
 	size_t online;        /* online members, including this node if it is one */
-	struct core_rejection refused;    /* the last snapshot that was rejected because of its content */
 	wall_t guests_full_at;            /* when a guest was last refused; WALL_ZERO = never */
 	struct place *mismatch_at;        /* owned; the address at which another peer than `mismatched` answered */
 	struct peer_id mismatched;

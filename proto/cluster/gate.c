@@ -241,22 +241,10 @@ void gate_review(struct core *c, wall_t wall, mono_t now)
 
 /* ---- admin sessions ---- */
 
-static int check_proof(const struct core *c, const struct admin_proof *proof, const struct peer_id *peer, wall_t wall,
+int core_check_proof(const struct core *c, const struct admin_proof *proof, wall_t wall,
 	enum admin_proof_reason *ret_reason)
 {
-	const struct admin_proof_rules rules = {.cluster_id = c->cluster_id, .peer = peer,
-		.system = c->has_system ? &c->system : NULL, .at = wall, .slack_sec = ADMIN_PROOF_SLACK_SEC};
-	int err = admin_proof_check(proof, &rules, ret_reason);
-
-	if (err || !members_is_revoked(&c->members, peer))
-		return err;
-	*ret_reason = ADMIN_PROOF_REVOKED;
-	return P2P_ERR_REFUSED;
-}
-
-int core_check_proof(const struct core *c, const struct admin_proof *proof, wall_t wall, enum admin_proof_reason *ret_reason)
-{
-	return check_proof(c, proof, &proof->peer, wall, ret_reason);
+	return accept_check_proof(&c->accept, proof, &proof->peer, wall, ret_reason);
 }
 
 int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *answer, wall_t wall,
@@ -273,7 +261,7 @@ int core_admin_in(struct core *c, uint64_t conn, struct bytes json, struct buf *
 	if (busy) {
 		err = P2P_ERR_FULL;
 	} else if (!err) {
-		err = check_proof(c, &proof, &l->peer->id, wall, &reason);
+		err = accept_check_proof(&c->accept, &proof, &l->peer->id, wall, &reason);
 		if (reason == ADMIN_PROOF_SIGNATURE)
 			verify_note_forged(&l->verify, now);
 	}

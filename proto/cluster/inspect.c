@@ -12,7 +12,7 @@ void core_inspect(const struct core *c, mono_t now, struct core_details *ret)
 		.has_unconfirmed_snapshot = c->members.late != NULL,
 		.uptime_ms = mono_since_ms(now, c->born),
 		.seeds = &c->seeds,
-		.rejection = &c->refused,
+		.rejection = accept_last_rejection(&c->accept),
 		.guests_max = c->guests_max,
 		.guests_full_at = c->guests_full_at,
 		.mismatch = {.addr = place_get(c->mismatch_at), .expected = c->mismatched, .at = c->mismatched_at},

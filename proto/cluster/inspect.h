@@ -8,14 +8,8 @@
 
 #include "proto/cluster/core.h"
 #include "proto/liveness/rtt.h"
+#include "proto/membership/accept.h"
 #include "proto/mesh/failures.h"
-
-/* A snapshot that was rejected because of its content. */
-struct core_rejection {
-	enum snapshot_reason why; /* SNAPSHOT_OK: none was rejected */
-	wall_t at, issued_at, proof_from, proof_to;
-	char cluster_id[CLUSTER_ID_SIZE];
-};
 
 /* This node. */
 struct core_details {
@@ -24,7 +18,7 @@ struct core_details {
 	bool has_unconfirmed_snapshot; /* its admin proof has expired, so it waits for a second source */
 	int64_t uptime_ms;
 	const struct addrs *seeds;              /* bootstrap addresses without a peer id */
-	const struct core_rejection *rejection; /* the last one */
+	const struct accept_rejection *rejection; /* the last one */
 	unsigned guests_max;
 	wall_t guests_full_at; /* when a guest was last refused; WALL_ZERO = never */
 	struct {

@@ -62,6 +62,8 @@ void news_alert(struct core *c, const char *kind, const struct peer_id *peer, co
 static enum core_timer translate_timer(enum membership_timer t)
 {
 	switch (t) {
+	case MEMBERSHIP_TIMER_JOIN: return TIMER_JOIN;
+	case MEMBERSHIP_TIMER_APPLY: return TIMER_APPLY;
 	case MEMBERSHIP_TIMER_SYNC: return TIMER_SYNC;
 	case MEMBERSHIP_TIMER_PULLS: return TIMER_PULLS;
 	case MEMBERSHIP_TIMER_SPREAD: return TIMER_SPREAD;
@@ -83,6 +85,19 @@ static struct news *add_from_event(struct core *c, enum core_decision_kind kind,
 	return n;
 }
 
+static void add_verdict(struct core *c, struct membership_event *e)
+{
+	const struct membership_verdict *v = &e->u.verdict;
+	struct news *n = add_from_event(c, CORE_VERDICT, e);
+
+	n->d.u.verdict = (struct core_verdict){.token = v->token,
+		.applied = v->applied,
+		.unchanged = v->unchanged,
+		.reason = v->reason,
+		.error = v->error ? v->error : buf_cstr(&n->bytes)};
+	n->d.why = snapshot_reason_name(v->reason);
+}
+
 static void translate_event(struct core *c, struct membership_event *e)
 {
 	struct link *l = link_find(c, e->conn);
@@ -97,6 +112,17 @@ static void translate_event(struct core *c, struct membership_event *e)
 		add_from_event(c, CORE_STORE_SNAPSHOT, e)->d.u.store = (struct core_store){
 			.token = e->u.store.token, .snapshot = e->u.store.snapshot, .source = e->u.store.source};
 		break;
+	case MEMBERSHIP_VERDICT: add_verdict(c, e); break;
+	case MEMBERSHIP_PULL_REFUSED:
+		news_link(c, CORE_PULL_REFUSED, l, snapshot_reason_name(e->u.reason))->d.u.reason = e->u.reason;
+		break;
+	case MEMBERSHIP_CONFIRMED: c->state_dirty = true; break;
+	case MEMBERSHIP_SENDER_IS_ADMIN: (void)gate_admin(c, l, e->u.since); break; /* if there is room for a session */
+	case MEMBERSHIP_SENDER_WAS_MEMBER:
+		assert(l);
+		l->peer->was_member = true;
+		break;
+	case MEMBERSHIP_EQUIVOCATION: (void)add_from_event(c, CORE_EQUIVOCATION, e); break;
 	case MEMBERSHIP_CHANGE_LOST: (void)add_from_event(c, CORE_CHANGE_LOST, e); break;
 	case MEMBERSHIP_FORWARD_LOST:
 		list_each (node, &c->by_heard)

@@ -25,22 +25,25 @@ static enum membership_role role_of(const struct link *l)
 	return MEMBERSHIP_ROLE_GUEST;
 }
 
-struct membership_conn describe_link(struct link *l)
+static struct membership_conn describe_link(struct link *l)
 {
 	return (struct membership_conn){.id = l->conn,
 		.peer = &l->peer->id,
 		.role = role_of(l),
+		.up = l->up,
 		.is_dialer = l->side == CONN_DIALER,
+		.is_identified = l->identified,
 		.speaks_pull = l->speaks & CORE_SPEAKS_PULL,
 		.speaks_push = l->speaks & CORE_SPEAKS_PUSH,
 		.is_leaving = l->leaving,
 		.was_member = l->peer->was_member,
-		.spread = &l->spread};
+		.spread = &l->spread,
+		.verify = &l->verify};
 }
 
 /* ---- members that exclude this node ---- */
 
-void mark_excluding(struct core *c, struct link *l, wall_t wall, mono_t now)
+static void mark_excluding(struct core *c, struct link *l, wall_t wall, mono_t now)
 {
 	if (l->peer->outside || !link_is_member(l))
 		return;
@@ -84,6 +87,70 @@ void snapshots_note_mark(struct core *c, struct link *l, uint32_t mark)
 
 	spread_said(&c->spread, &conn, mark);
 	news_from_membership(c);
+}
+
+/* ---- receiving and applying ---- */
+
+void snapshots_review(struct core *c, bool time_is_up, mono_t now)
+{
+	/* Without a snapshot, the table keeps only peers that have a connection or an address, and this node. */
+	struct snapshot_sources sources = {.dials = c->dial_count, .known = c->seeds.count + HASH_COUNT(c->peers) - 1};
+	struct membership_conn *conns;
+
+	if (!accept_needs_sources(&c->accept))
+		return;
+	sources.conns = conns = xcalloc(HASH_COUNT(c->links) + 1, sizeof(*conns));
+	for (struct link *l = c->links; l; l = l->hh.next)
+		if (!l->closing)
+			conns[sources.count++] = describe_link(l);
+	accept_review(&c->accept, &sources, time_is_up, now);
+	free(conns);
+	news_from_membership(c);
+}
+
+void core_snapshot_in(struct core *c, uint64_t token, enum snapshot_source source, uint64_t conn, struct bytes json,
+	wall_t wall, mono_t now)
+{
+	struct link *l = conn ? link_find(c, conn) : NULL;
+	struct membership_conn from;
+	enum accept_result result;
+	struct maddr remote;
+
+	if (l) {
+		remote = place_get(l->remote);
+		from = describe_link(l);
+		from.remote = &remote;
+	}
+	result = accept_pushed(&c->accept, token, source, l ? &from : NULL, json, wall, now);
+	news_from_membership(c);
+	if (l && result == ACCEPT_EXCLUDES_US)
+		mark_excluding(c, l, wall, now);
+	if (result != ACCEPT_UNREAD)
+		snapshots_review(c, false, now);
+	core_settle(c, wall, now);
+}
+
+void snapshots_store_next(struct core *c, mono_t now)
+{
+	accept_next(&c->accept, now);
+	news_from_membership(c);
+}
+
+void core_stored(struct core *c, uint64_t token, bool ok, wall_t wall, mono_t now)
+{
+	if (!accept_is_storing(&c->accept, token))
+		return;
+	if (ok) {
+		const struct snapshot *old = accept_stored(&c->accept, wall);
+
+		news_from_membership(c);
+		apply_held(c, old, wall, now);
+		accept_applied(&c->accept, now);
+	} else {
+		accept_store_failed(&c->accept, now);
+	}
+	news_from_membership(c);
+	core_settle(c, wall, now);
 }
 
 /* ---- pushing ---- */
@@ -207,15 +274,15 @@ void core_pull_done(struct core *c, uint64_t conn, struct bytes json, int err, w
 		l->speaks &= ~CORE_SPEAKS_PULL;
 	from = describe_link(l);
 	excludes_us = spread_pull_done(&c->spread, &from, err, now);
-	if (!err)
-		accept_pulled(c, l, json, wall, now);
+	if (!err && accept_pulled(&c->accept, &from, json, wall, now) == ACCEPT_EXCLUDES_US)
+		excludes_us = true;
 	news_from_membership(c);
 	if (excludes_us)
 		mark_excluding(c, l, wall, now);
 	if (err == P2P_ERR_TIMEOUT && !c->configured && mono_since_ms(now, l->heard) >= SILENT_DEAD_AFTERS * c->dead_ms)
 		conn_give_up(c, l, CLOSE_SILENCE, LOSS_SILENCE, l->heard, wall, now);
 	snapshots_start_pulls(c, now);
-	accept_review(c, false, wall, now);
+	snapshots_review(c, false, now);
 	core_settle(c, wall, now);
 }
 

@@ -101,7 +101,7 @@ static void look_at_alerts(const struct core_view *v, const struct core_surround
 		name_alert(f, CAUSE_LIST_REFUSED, signs, refused);
 }
 
-static enum cause_id cause_of_refusal(const struct core_rejection *r)
+static enum cause_id cause_of_refusal(const struct accept_rejection *r)
 {
 	switch (r->why) {
 	case SNAPSHOT_CLUSTER_MISMATCH: return CAUSE_WRONG_CLUSTER_ID;
@@ -120,7 +120,7 @@ static enum cause_id cause_of_refusal(const struct core_rejection *r)
 static void look_at_refused(const struct core_details *d, const struct core_view *v, uint32_t signs,
 	wall_t wall, struct findings *f)
 {
-	const struct core_rejection *r = d->rejection;
+	const struct accept_rejection *r = d->rejection;
 	enum cause_id id = cause_of_refusal(r);
 	char at[RFC3339_SIZE], here[RFC3339_SIZE];
 	wall_t when = id == CAUSE_SNAPSHOT_FROM_FUTURE ? r->issued_at

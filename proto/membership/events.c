@@ -55,6 +55,16 @@ struct membership_event *membership_emit(
 	return e;
 }
 
+struct membership_event *membership_emit_on(
+	struct membership_events *q, enum membership_event_kind kind, uint64_t conn)
+{
+	struct membership_event *e = membership_emit(q, kind, NULL);
+
+	assert(conn);
+	e->conn = conn;
+	return e;
+}
+
 void membership_alert(struct membership_events *q, const char *code, const struct peer_id *peer, const char *fmt, ...)
 {
 	struct membership_event *e = membership_emit(q, MEMBERSHIP_ALERT, peer);

@@ -13,6 +13,8 @@
 #include "proto/p2pos/snapshot.h"
 
 enum membership_timer {
+	MEMBERSHIP_TIMER_JOIN,     /* call accept_review() */
+	MEMBERSHIP_TIMER_APPLY,    /* call accept_next() */
 	MEMBERSHIP_TIMER_SYNC,     /* call spread_begin_sync() */
 	MEMBERSHIP_TIMER_PULLS,    /* call spread_pulls() */
 	MEMBERSHIP_TIMER_SPREAD,   /* call spread_offer() for each connected member */
@@ -25,9 +27,15 @@ enum membership_event_kind {
 	MEMBERSHIP_ALERT,         /* code, and a sentence in `data`; peer, if it concerns one */
 
 	/* Snapshots */
-	MEMBERSHIP_STORE_SNAPSHOT, /* u.store; peer sent it */
-	MEMBERSHIP_CHANGE_LOST,    /* peer issued the snapshot in `data`, whose change was lost */
-	MEMBERSHIP_FORWARD_LOST,   /* send lost_change_json() to all connected members */
+	MEMBERSHIP_STORE_SNAPSHOT,    /* u.store; peer sent it. Call accept_stored() or accept_store_failed() */
+	MEMBERSHIP_VERDICT,           /* u.verdict: the answer to accept_pushed() */
+	MEMBERSHIP_PULL_REFUSED,      /* conn, u.reason: the response to a pull was rejected */
+	MEMBERSHIP_CONFIRMED,         /* a second source has confirmed the first snapshot */
+	MEMBERSHIP_SENDER_IS_ADMIN,   /* conn, u.since: the peer has pushed a valid new snapshot that it signed */
+	MEMBERSHIP_SENDER_WAS_MEMBER, /* conn: the guest has shown a valid old snapshot that lists it */
+	MEMBERSHIP_EQUIVOCATION,      /* peer issued the loser of two snapshots with one time; `data` is the evidence */
+	MEMBERSHIP_CHANGE_LOST,       /* peer issued the snapshot in `data`, whose change was lost */
+	MEMBERSHIP_FORWARD_LOST,      /* send lost_change_json() to all connected members */
 
 	/* Propagation */
 	MEMBERSHIP_PULL,        /* conn: request the peer's snapshot, then call spread_pull_done() */
@@ -41,6 +49,14 @@ enum membership_event_kind {
 };
 
 #define MEMBERSHIP_EVENT_KINDS (MEMBERSHIP_NAME_CONFLICT + 1)
+
+struct membership_verdict {
+	uint64_t token;
+	bool applied;                /* the snapshot is current and stored */
+	bool unchanged;              /* it was current before this request */
+	enum snapshot_reason reason; /* SNAPSHOT_OK if it was applied, or if only the database failed */
+	const char *error;           /* static; NULL if it was applied, or if the event has the text in `data` */
+};
 
 /* The comment on each kind names the fields that it uses. The others are zero. */
 struct membership_event {
@@ -60,6 +76,9 @@ struct membership_event {
 			const struct snapshot *snapshot; /* borrowed until it has been stored */
 			enum snapshot_source source;
 		} store;
+		struct membership_verdict verdict;
+		enum snapshot_reason reason;
+		mono_t since;
 		bool is_drained;
 		struct peer_id owner;
 	} u;
@@ -82,6 +101,9 @@ void membership_event_free(struct membership_event *e);
 /* Appends an event, whose other fields the caller fills in. `peer` may be NULL. */
 struct membership_event *membership_emit(
 	struct membership_events *q, enum membership_event_kind kind, const struct peer_id *peer);
+/* The same for an event about a connection. */
+struct membership_event *membership_emit_on(
+	struct membership_events *q, enum membership_event_kind kind, uint64_t conn);
 void membership_alert(struct membership_events *q, const char *code, const struct peer_id *peer, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
 void membership_set_timer(struct membership_events *q, enum membership_timer which, mono_t at);

@@ -56,6 +56,26 @@ static int order(const struct snapshot_stamp *s, const struct judged *j)
 	return snapshot_stamp_cmp(s, &other);
 }
 
+/* Pending snapshots are newer than the current one, and each is newer than those ahead of it in the queue. */
+void members_check(const struct members *m)
+{
+	struct snapshot_stamp held = m->has_held ? snapshot_stamp(&m->held) : (struct snapshot_stamp){0};
+	const struct judged *way[] = {m->join, m->late, m->waiting, m->storing};
+	struct snapshot_stamp storing = m->storing ? snapshot_stamp(&m->storing->s) : held;
+
+	assert(m->has_held == (m->held.member_count > 0));
+	/* The floor differs from the current snapshot only if that snapshot was lost. */
+	assert(snapshot_stamp_cmp(&m->floor, &held) >= 0);
+	assert(!m->has_held || snapshot_stamp_cmp(&m->floor, &held) == 0);
+	assert(!m->storing || order(&m->floor, m->storing) <= 0);
+	assert(!m->waiting || order(&storing, m->waiting) < 0);
+	assert(!m->join || !m->has_held);
+	assert(!m->late || order(&held, m->late) < 0);
+	assert(m->issuer_count <= MEMBERS_ISSUERS_MAX);
+	for (size_t i = 0; i < 4; i++)
+		assert(!way[i] || (way[i]->token_count <= MEMBERS_TOKENS_MAX && way[i]->s.member_count > 0));
+}
+
 enum members_place members_place(const struct members *m, const struct snapshot_stamp *s)
 {
 	struct snapshot_stamp held;

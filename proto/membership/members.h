@@ -55,6 +55,8 @@ struct members {
 };
 
 void members_deinit(struct members *m);
+/* Asserts the invariants; for tests. */
+void members_check(const struct members *m);
 
 struct judged *judged_new(struct snapshot *take_s, enum snapshot_source source,
 	const struct peer_id *from, uint64_t token);

@@ -84,7 +84,7 @@ static bool begin_pull(struct spread *s, struct spread_conn *l)
 	l->pull_wanted = false;
 	l->pulling = true;
 	s->pulls++;
-	membership_emit(s->events, MEMBERSHIP_PULL, NULL)->conn = l->id;
+	(void)membership_emit_on(s->events, MEMBERSHIP_PULL, l->id);
 	return true;
 }
 
@@ -139,7 +139,7 @@ static void begin_pushes(struct spread *s)
 		l->pushing = true;
 		l->offered = mine;
 		s->pushes++;
-		membership_emit(s->events, MEMBERSHIP_PUSH, NULL)->conn = l->id;
+		(void)membership_emit_on(s->events, MEMBERSHIP_PUSH, l->id);
 	}
 }
 
@@ -295,10 +295,7 @@ bool spread_pull_done(struct spread *s, const struct membership_conn *l, int err
 
 static void report_failed_push(struct spread *s, const struct membership_conn *l, const char *code)
 {
-	struct membership_event *e = membership_emit(s->events, MEMBERSHIP_PUSH_FAILED, NULL);
-
-	e->conn = l->id;
-	e->code = code;
+	membership_emit_on(s->events, MEMBERSHIP_PUSH_FAILED, l->id)->code = code;
 }
 
 enum spread_push_result spread_push_done(struct spread *s, const struct membership_conn *l, struct bytes json, int err)

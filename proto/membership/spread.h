@@ -50,7 +50,7 @@ struct spread_conn {
 /* The pointers are borrowed and outlive `s`, which owns no memory. */
 void spread_init(struct spread *s, const struct members *members, const struct peer_id *self, struct rng *rng,
 	struct membership_events *events);
-/* Asserts the invariants, given the transfers in progress that the owner has counted with spread_status(); for tests. */
+/* Asserts the invariants; for tests. The owner counts the transfers in progress with spread_status(). */
 void spread_check(const struct spread *s, size_t pulls, size_t pushes);
 
 /* ---- connections ---- */

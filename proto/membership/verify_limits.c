@@ -86,6 +86,14 @@ int64_t verify_take_read(struct verify_conn *conn, size_t bytes, mono_t now)
 	return mono_since_ms(bucket_has(&conn->read, kib, VERIFY_READ_KIB, VERIFY_READ_MS), now) + 1;
 }
 
+bool verify_take_claim(struct verify_conn *conn)
+{
+	bool is_first = !conn->has_claimed;
+
+	conn->has_claimed = true;
+	return is_first;
+}
+
 void verify_note_forged(struct verify_conn *conn, mono_t now)
 {
 	(void)bucket_take(&conn->forged, VERIFY_FORGED_BURST, VERIFY_FORGED_MS, now); /* may be empty */

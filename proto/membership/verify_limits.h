@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* verify_limits.h: limits the CPU time that peers can make this node spend on snapshots and admin proofs before it knows
- * that they are genuine (rule R-14). Beyond a limit, the sender is asked to retry later. */
+/* verify_limits.h: limits the CPU time that peers can make this node spend on snapshots and admin proofs before it
+ * knows that they are genuine (rule R-14). Beyond a limit, the sender is asked to retry later. */
 #ifndef P2POS_MEMBERSHIP_VERIFY_LIMITS_H
 #define P2POS_MEMBERSHIP_VERIFY_LIMITS_H
 
@@ -31,6 +31,7 @@ struct verify_limits {
 /* The owner stores this with each connection. */
 struct verify_conn {
 	struct bucket forged, read;
+	bool has_claimed;
 };
 
 void verify_limits_deinit(struct verify_limits *v);
@@ -39,6 +40,9 @@ void verify_limits_deinit(struct verify_limits *v);
 int64_t verify_take_check(
 	struct verify_limits *v, const struct verify_conn *conn, const struct maddr *remote, mono_t now);
 int64_t verify_take_read(struct verify_conn *conn, size_t bytes, mono_t now);
+
+/* Whether a guest's claim to be a former member may be verified. That is allowed once for each connection. */
+bool verify_take_claim(struct verify_conn *conn);
 
 /* An invalid signature counts against its connection, and not against other peers behind the same address. */
 void verify_note_forged(struct verify_conn *conn, mono_t now);

@@ -43,7 +43,7 @@ struct admin_proof {
 	X(EXPIRED, "expired", "the proof has expired")                                             \
 	X(NO_SYSTEM_PUBKEY, "no_system_pubkey", "no system_pubkey to verify the proof with")       \
 	X(SIGNATURE, "signature", "the proof is not signed by the system key")                     \
-	/* Given by proto/cluster, which knows the list in force. */                               \
+	/* Given by proto/membership, which knows the list in force. */                            \
 	X(REVOKED, "revoked", "the admin has been revoked")
 
 enum admin_proof_reason {

@@ -8,7 +8,7 @@
  *
  * Parsing checks the grammar; snapshot_check() holds a parsed one against the rules of one node
  * and names the rule that it breaks. Whether it is newer than the one held, and what to do with
- * a good one whose proof has expired meanwhile (R-13), is decided by proto/cluster. */
+ * a good one whose proof has expired meanwhile (R-13), is decided by proto/membership. */
 #ifndef P2POS_P2POS_SNAPSHOT_H
 #define P2POS_P2POS_SNAPSHOT_H
 
@@ -82,7 +82,7 @@ struct snapshot {
 	X(PROOF_SIGNATURE, "proof_signature", "admin_proof signature is invalid")                  \
 	X(RESET, "reset", "it is not of the reset that it comes with")                             \
 	X(ISSUER_REVOKED, "issuer_revoked", "the issuer has been revoked")                         \
-	/* Given by proto/cluster, which knows what is held and from whom. */                      \
+	/* Given by proto/membership, which knows what is held and from whom. */                   \
 	X(STALE, "stale", "stale issued_at")                                                       \
 	X(UNCONFIRMED, "unconfirmed", "its proof has expired and too few members confirm it")      \
 	X(RATE_LIMITED, "rate_limited", "busy, try again in a minute")

@@ -1,0 +1,627 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* accept.c: judging snapshots (p2pos.md 3.5; R-11, R-13, R-14, R-18; features.md P-057 to P-068).
+ *
+ * The way of a snapshot is in members.h. Here is decided at each fork: is it newer, may it cost a
+ * signature check, does it verify, does its proof still live or do enough others confirm it, may
+ * its issuer change the list again already. */
+#include "proto/membership/accept.h"
+
+#include "proto/base/err.h"
+#include "proto/base/rfc3339.h"
+#include "proto/base/text.h"
+#include "proto/membership/lost_change.h"
+#include "proto/membership/spread.h"
+#include "proto/membership/verify_limits.h"
+#include "proto/p2pos/evidence.h"
+#include "proto/p2pos/exchange.h"
+
+#define STORE_FAILED "not stored: the database failed"
+
+void accept_init(struct accept *a, const struct accept_opts *opts)
+{
+	*a = (struct accept){.o = *opts};
+}
+
+void accept_allow_any_issuer(struct accept *a, bool allow)
+{
+	a->allows_any_issuer = allow;
+}
+
+void accept_check(const struct accept *a)
+{
+	members_check(a->o.members);
+	assert(!a->stored && a->replaced.member_count == 0);
+}
+
+static int verify(const struct accept *a, const struct snapshot *s, enum snapshot_source source, wall_t wall,
+	enum snapshot_reason *ret_reason)
+{
+	struct snapshot_rules rules = {.cluster_id = a->o.cluster_id,
+		.system = a->o.system,
+		.insecure_accept_any_issuer = a->allows_any_issuer,
+		.source = source,
+		.now = wall};
+
+	return snapshot_check(s, &rules, ret_reason);
+}
+
+/* ---- verdicts ---- */
+
+static void accept_verdict(struct accept *a, uint64_t token, enum snapshot_reason reason, bool unchanged,
+	const char *error)
+{
+	if (token)
+		membership_emit(a->o.events, MEMBERSHIP_VERDICT, NULL)->u.verdict = (struct membership_verdict){
+			.token = token, .applied = !error, .unchanged = unchanged, .reason = reason, .error = error};
+}
+
+static void refuse(struct accept *a, uint64_t token, enum snapshot_reason reason)
+{
+	accept_verdict(a, token, reason, false, snapshot_reason_text(reason));
+}
+
+/* Past the bound of R-14: who sent it may come again, and is told when. */
+static void refuse_busy(struct accept *a, uint64_t token, int64_t ms)
+{
+	struct membership_event *e;
+
+	assert(ms > 0);
+	if (!token)
+		return;
+	e = membership_emit(a->o.events, MEMBERSHIP_VERDICT, NULL);
+	e->u.verdict = (struct membership_verdict){.token = token, .reason = SNAPSHOT_RATE_LIMITED};
+	(void)buf_printf(&e->data, VERIFY_BUSY_TEXT, (long long)(ms + 999) / 1000); /* no maximum */
+}
+
+static void accept_pull_refused(struct accept *a, const struct membership_conn *from, enum snapshot_reason reason)
+{
+	membership_emit_on(a->o.events, MEMBERSHIP_PULL_REFUSED, from->id)->u.reason = reason;
+}
+
+/* Answers everyone who asked about it, and forgets it. */
+static void answer_all(
+	struct accept *a, struct judged *j, enum snapshot_reason reason, const char *error)
+{
+	for (size_t i = 0; j && i < j->token_count; i++)
+		accept_verdict(a, j->tokens[i], reason, i > 0 && !error, error);
+	judged_free(j);
+}
+
+/* ---- into force ---- */
+
+static void begin_store(struct accept *a, struct judged *j)
+{
+	struct members *m = a->o.members;
+	struct snapshot_stamp stamp = snapshot_stamp(&j->s);
+	struct membership_event *e;
+
+	assert(!m->storing);
+	/* Whatever way it took: nothing gets to the disk that is not above all before it. */
+	assert(members_place(m, &stamp) == MEMBERS_NEWER);
+	m->storing = j;
+	e = membership_emit(a->o.events, MEMBERSHIP_STORE_SNAPSHOT, &j->from);
+	e->u.store.token = ++m->store_token;
+	e->u.store.snapshot = &j->s;
+	e->u.store.source = j->source;
+}
+
+/* Accepted: to the disk now, or as soon as the disk and the issuer's rate allow. */
+static void commit(struct accept *a, struct judged *j, mono_t now)
+{
+	struct members *m = a->o.members;
+
+	if (!m->storing && !m->waiting && members_may_apply(m, &j->s.issuer, now)) {
+		begin_store(a, j);
+		return;
+	}
+	if (m->waiting) {
+		lost_change_check(a->o.lost, &j->s, &m->waiting->s, now);
+		answer_all(a, m->waiting, SNAPSHOT_STALE, snapshot_reason_text(SNAPSHOT_STALE));
+	}
+	m->waiting = j;
+	membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_APPLY, mono_max(now, members_apply_at(m, &j->s.issuer)));
+}
+
+void accept_next(struct accept *a, mono_t now)
+{
+	struct members *m = a->o.members;
+	struct judged *j = m->waiting;
+
+	if (!j || m->storing)
+		return;
+	if (!members_may_apply(m, &j->s.issuer, now)) {
+		membership_set_timer(a->o.events, MEMBERSHIP_TIMER_APPLY, members_apply_at(m, &j->s.issuer));
+		return;
+	}
+	m->waiting = NULL;
+	begin_store(a, j);
+}
+
+/* A list is in force: what was gathered while there was none, or is not above it, has no business any
+ * more. */
+static void drop_outdated(struct accept *a)
+{
+	struct members *m = a->o.members;
+	struct snapshot_stamp late = {0};
+
+	assert(m->has_held);
+	answer_all(a, m->join, SNAPSHOT_STALE, snapshot_reason_text(SNAPSHOT_STALE));
+	m->join = NULL;
+	if (m->late)
+		late = snapshot_stamp(&m->late->s);
+	if (!m->late || members_place(m, &late) == MEMBERS_NEWER)
+		return;
+	answer_all(a, m->late, SNAPSHOT_STALE, snapshot_reason_text(SNAPSHOT_STALE));
+	m->late = NULL;
+}
+
+bool accept_is_storing(const struct accept *a, uint64_t token)
+{
+	return a->o.members->storing && token == a->o.members->store_token;
+}
+
+void accept_store_failed(struct accept *a, mono_t now)
+{
+	struct judged *j = a->o.members->storing;
+
+	assert(j);
+	a->o.members->storing = NULL;
+	membership_alert(a->o.events, "storage_failed", NULL,
+		"a new membership snapshot could not be stored and was not applied");
+	answer_all(a, j, SNAPSHOT_OK, STORE_FAILED);
+	accept_next(a, now);
+}
+
+const struct snapshot *accept_stored(struct accept *a, wall_t wall)
+{
+	assert(!a->stored);
+	a->stored = members_commit(a->o.members, &a->replaced, wall);
+	drop_outdated(a);
+	return &a->replaced;
+}
+
+void accept_applied(struct accept *a, mono_t now)
+{
+	struct members *m = a->o.members;
+
+	assert(a->stored);
+	lost_change_check(a->o.lost, &m->held, &a->replaced, now);
+	snapshot_deinit(&m->before);
+	buf_deinit(&a->replaced.raw);
+	m->before = a->replaced;
+	a->replaced = (struct snapshot){0};
+	answer_all(a, a->stored, SNAPSHOT_OK, NULL);
+	a->stored = NULL;
+	accept_next(a, now);
+}
+
+void accept_load(struct accept *a, const struct snapshot_stamp *floor, struct bytes json, wall_t wall)
+{
+	struct members *m = a->o.members;
+	enum snapshot_reason reason;
+	struct snapshot s = {0};
+	struct snapshot_stamp stamp;
+
+	assert(!m->has_held);
+	members_raise_floor(m, floor);
+	if (json.len == 0)
+		return;
+	if (snapshot_parse(json, &s, &reason) ||
+		/* Taken by a version that knew no revocations: in force until a newer one comes. */
+		(verify(a, &s, SNAPSHOT_STORED, wall, &reason) && reason != SNAPSHOT_ISSUER_REVOKED)) {
+		membership_alert(a->o.events, "stored_snapshot_refused", NULL,
+			"the stored membership snapshot was rejected: %s", snapshot_reason_text(reason));
+		snapshot_deinit(&s);
+		return;
+	}
+	(void)snapshot_check_chain(&s); /* one that does not hold is gone */
+	stamp = snapshot_stamp(&s);
+	if (snapshot_stamp_cmp(&stamp, &m->floor) < 0) {
+		membership_alert(a->o.events, "stored_snapshot_refused", NULL,
+			"the stored membership snapshot is older than one that this node has already applied");
+		snapshot_deinit(&s);
+		return;
+	}
+	m->held = s;
+	m->has_held = true;
+	m->held_source = SNAPSHOT_STORED;
+	if (reason == SNAPSHOT_ISSUER_REVOKED)
+		membership_alert(a->o.events, "admin_revoked", &m->held.issuer,
+			"the current snapshot was signed by a revoked admin: it stays in effect until another admin "
+			"signs a new one");
+	members_raise_floor(m, &stamp);
+}
+
+/* ---- two for one instant ---- */
+
+static void tell_conflict(struct accept *a, const struct snapshot *one, const struct snapshot *other)
+{
+	const struct snapshot *loser = snapshot_cmp(one, other) < 0 ? one : other;
+	char id[PEER_ID_TEXT_SIZE], at[RFC3339_SIZE];
+	struct membership_event *e;
+
+	if (!members_conflict_is_new(a->o.members, loser->hash))
+		return;
+	e = membership_emit(a->o.events, MEMBERSHIP_EQUIVOCATION, &loser->issuer);
+	if (evidence_print(&e->data, one, other))
+		buf_reset(&e->data); /* two lists of a megabyte each: the alert has to do */
+	membership_alert(a->o.events, "equivocation", &loser->issuer,
+		"two valid snapshots have the same issue time %s, one of them signed by %s; all nodes choose the same "
+		"one",
+		rfc3339_text(loser->issued_at, at), peer_id_text(&loser->issuer, id));
+}
+
+/* ---- while others are asked ---- */
+
+bool accept_needs_sources(const struct accept *a)
+{
+	const struct members *m = a->o.members;
+
+	return !m->storing && !m->waiting && (m->late || (m->join && !m->has_held));
+}
+
+void accept_review(struct accept *a, const struct snapshot_sources *sources, bool time_is_up, mono_t now)
+{
+	struct judged *j;
+
+	assert(accept_needs_sources(a));
+	j = agreement_take(a->o.members, sources, time_is_up, now);
+	if (j)
+		commit(a, j, now);
+}
+
+/* Keeps the newer of the two in the slot. They were pulled: nobody waits for a verdict. */
+static bool keep(struct judged **slot, struct judged *j)
+{
+	assert(j->token_count == 0 && (!*slot || snapshot_cmp(&(*slot)->s, &j->s) != 0));
+	if (*slot && snapshot_cmp(&(*slot)->s, &j->s) > 0) {
+		judged_free(j);
+		return false;
+	}
+	judged_free(*slot);
+	*slot = j;
+	return true;
+}
+
+/* ---- one arrives ---- */
+
+static bool is_member(const struct membership_conn *l)
+{
+	return l && l->role == MEMBERSHIP_ROLE_MEMBER;
+}
+
+/* Lists of guests cost time before anything is known of them. 0, or the milliseconds after which to come again. */
+static int64_t unread_ms(const struct membership_conn *from, size_t bytes, mono_t now)
+{
+	if (!from || (from->role != MEMBERSHIP_ROLE_GUEST && from->role != MEMBERSHIP_ROLE_CONTACT))
+		return 0;
+	return verify_take_read(from->verify, bytes, now);
+}
+
+static void blame(struct accept *a, const struct membership_conn *from, enum snapshot_reason reason, mono_t now)
+{
+	if (!from || (reason != SNAPSHOT_SIGNATURE && reason != SNAPSHOT_PROOF_SIGNATURE &&
+			     reason != SNAPSHOT_RESET))
+		return;
+	verify_note_forged(from->verify, now);
+	membership_alert(a->o.events, "bad_signature", from->peer,
+		"the peer sent a snapshot that failed verification: %s", snapshot_reason_text(reason));
+}
+
+/* For the explanation: why others' lists are of no use here. */
+static void note_refused(
+	struct accept *a, const struct snapshot *s, enum snapshot_reason why, wall_t wall)
+{
+	a->refused = (struct accept_rejection){.why = why,
+		.at = wall,
+		.issued_at = s->issued_at,
+		.proof_from = s->proof.valid_from,
+		.proof_to = s->proof.valid_to};
+	(void)text_copy(
+		a->refused.cluster_id, sizeof(a->refused.cluster_id), bytes_str(s->cluster_id));
+}
+
+static int check(struct accept *a, const struct snapshot *s, enum snapshot_source source,
+	const struct membership_conn *from, wall_t wall, mono_t now, enum snapshot_reason *ret_reason)
+{
+	int err = verify(a, s, source, wall, ret_reason);
+
+	if (!err)
+		return 0;
+	note_refused(a, s, *ret_reason, wall);
+	blame(a, from, *ret_reason, now);
+	if (*ret_reason == SNAPSHOT_FUTURE) {
+		char at[RFC3339_SIZE];
+
+		membership_alert(a->o.events, "snapshot_from_future", &s->issuer,
+			"a snapshot is dated %s, more than 5 minutes ahead of this node's clock",
+			rfc3339_text(s->issued_at, at));
+	}
+	return err;
+}
+
+/* True when it was dealt with without looking at its signatures. */
+static bool is_known(struct accept *a, const struct snapshot *s, uint64_t token)
+{
+	struct members *m = a->o.members;
+	struct snapshot_stamp stamp = snapshot_stamp(s);
+
+	switch (members_place(m, &stamp)) {
+	case MEMBERS_IS_HELD: accept_verdict(a, token, SNAPSHOT_OK, true, NULL); return true;
+	case MEMBERS_IS_STORING:
+		if (!judged_add_token(m->storing, token))
+			refuse(a, token, SNAPSHOT_RATE_LIMITED);
+		return true;
+	case MEMBERS_IS_WAITING:
+		if (!judged_add_token(m->waiting, token))
+			refuse(a, token, SNAPSHOT_RATE_LIMITED);
+		return true;
+	case MEMBERS_STALE:
+		if (members_conflict(m, s) || lost_change_is_new(a->o.lost, s))
+			return false; /* it lost a tie, or its change: that has to be proven and told */
+		refuse(a, token, m->has_held && reset_refuses(&m->held.reset, &s->issuer, s->hash)
+					 ? SNAPSHOT_ISSUER_REVOKED
+					 : SNAPSHOT_STALE);
+		return true;
+	case MEMBERS_NEWER: break;
+	}
+	return false;
+}
+
+/* Who signs and who passes on may not know of resets: puts the one in force beside a list that comes
+ * without, where it cannot be one of those that were ahead. Its issuer would not hand in an old one;
+ * from others it must be dated later than all that the reset is about. */
+static void accept_reset(const struct accept *a, struct snapshot *s, enum snapshot_source source,
+	const struct membership_conn *from)
+{
+	const struct members *m = a->o.members;
+	const struct snapshot *newest = m->storing ? &m->storing->s : &m->held;
+	const struct reset *r = &newest->reset;
+	bool by_issuer = source == SNAPSHOT_LOCAL ||
+		(source == SNAPSHOT_PUSHED && from && peer_id_eq(from->peer, &s->issuer));
+
+	if (s->reset.number || !r->number || wall_cmp(s->issued_at, r->from) < 0 ||
+		reset_is_void(r, s->hash) || reset_refuses(r, &s->issuer, s->hash))
+		return;
+	if (by_issuer || wall_cmp(s->issued_at, r->until) > 0 ||
+		memcmp(s->hash, newest->hash, sizeof(s->hash)) == 0)
+		(void)snapshot_put_reset(s, r); /* without room for it, it is an old one */
+}
+
+static bool is_late(const struct accept *a, const struct snapshot *s, wall_t wall)
+{
+	return a->o.system && snapshot_proof_now(s, wall) != ADMIN_PROOF_OK;
+}
+
+/* Verified and pulled: straight on, or to be confirmed by others first. */
+static void take_pulled(struct accept *a, struct judged *j, wall_t wall, mono_t now)
+{
+	struct members *m = a->o.members;
+	bool late = is_late(a, &j->s, wall);
+
+	if (!late && m->has_held) {
+		commit(a, j, now);
+		return;
+	}
+	if (!keep(late ? &m->late : &m->join, j))
+		return;
+	if (!m->has_held) {
+		membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_JOIN, mono_add_ms(now, MEMBERS_JOIN_MS));
+		return;
+	}
+	/* Who else has it? */
+	membership_advance_timer(a->o.events, MEMBERSHIP_TIMER_SYNC, now);
+}
+
+/* Was the reset beside `s` made without knowledge of the list in force, which is of the same count and later,
+ * by a date that has come? Then that goes on, and the reset stands beside it. */
+static void keep_held(const struct accept *a, struct snapshot *s, wall_t wall)
+{
+	const struct snapshot *held = &a->o.members->held;
+	const struct reset *r = &s->reset;
+	struct snapshot same;
+
+	if (!a->o.members->has_held || r->number <= held->reset.number || reset_is_void(r, held->hash) ||
+		reset_refuses(r, &held->issuer, held->hash) || wall_cmp(held->issued_at, r->until) <= 0 ||
+		wall_cmp(held->issued_at, s->issued_at) <= 0 ||
+		wall_cmp(held->issued_at, wall_add_sec(wall, SNAPSHOT_FUTURE_SEC)) > 0 ||
+		is_late(a, held, wall) || snapshot_parse(buf_bytes(&held->raw), &same, NULL))
+		return;
+	if (snapshot_put_reset(&same, r)) { /* no room for it */
+		snapshot_deinit(&same);
+		return;
+	}
+	snapshot_deinit(s);
+	*s = same;
+}
+
+static enum accept_result accept_offer(struct accept *a, struct snapshot *take_s, enum snapshot_source source,
+	const struct membership_conn *from, uint64_t token, wall_t wall, mono_t now)
+{
+	struct members *m = a->o.members;
+	enum accept_result result = ACCEPT_READ;
+	const struct snapshot *rival;
+	struct snapshot_stamp stamp = snapshot_stamp(take_s);
+	enum snapshot_reason reason;
+	struct judged *j;
+	int64_t busy;
+
+	if (!from || is_member(from))
+		lost_change_learn_chain(a->o.lost, take_s, now);
+	if (is_known(a, take_s, token))
+		goto out;
+	if (source == SNAPSHOT_PULLED && m->late && snapshot_cmp(&m->late->s, take_s) == 0)
+		goto out; /* one more that has it; accept_review() counts */
+	if (source == SNAPSHOT_PULLED && m->join && snapshot_cmp(&m->join->s, take_s) == 0)
+		goto out;
+	busy = source == SNAPSHOT_PUSHED && from ? verify_take_check(a->o.verify, from->verify, from->remote, now) : 0;
+	if (busy) {
+		refuse_busy(a, token, busy);
+		if (is_member(from)) { /* at our own pace instead */
+			spread_queue_pull(a->o.spread, from);
+			spread_pulls(a->o.spread, now);
+		}
+		goto out;
+	}
+	if (check(a, take_s, source, from, wall, now, &reason)) {
+		refuse(a, token, reason);
+		if (source == SNAPSHOT_PULLED && from)
+			accept_pull_refused(a, from, reason);
+		if (from && spread_left_out(a->o.spread, from, take_s))
+			result = ACCEPT_EXCLUDES_US;
+		goto out;
+	}
+	if (!snapshot_check_chain(take_s) && from)
+		verify_note_forged(from->verify, now);
+	rival = members_conflict(m, take_s);
+	if (rival)
+		tell_conflict(a, take_s, rival);
+	if (members_place(m, &stamp) != MEMBERS_NEWER) {
+		if (m->has_held && !rival)
+			lost_change_report(a->o.lost, &m->held, take_s);
+		refuse(a, token, SNAPSHOT_STALE);
+		goto out;
+	}
+	if (source == SNAPSHOT_PUSHED && from && peer_id_eq(from->peer, &take_s->issuer))
+		membership_emit_on(a->o.events, MEMBERSHIP_SENDER_IS_ADMIN, from->id)->u.since = now;
+	keep_held(a, take_s, wall);
+	j = judged_new(take_s, source, from ? from->peer : NULL, token);
+	if (source == SNAPSHOT_PULLED) {
+		take_pulled(a, j, wall, now);
+	} else {
+		m->single_source = false;
+		commit(a, j, now);
+	}
+out:
+	snapshot_deinit(take_s);
+	*take_s = (struct snapshot){0};
+	return result;
+}
+
+/* A guest showed an old list: was it a member? Then it is owed the one in force. */
+static void claim(struct accept *a, const struct membership_conn *from, const struct snapshot *s, wall_t wall)
+{
+	const struct members *m = a->o.members;
+	struct membership_conn former = *from;
+
+	if (from->role != MEMBERSHIP_ROLE_GUEST || from->was_member || !m->has_held || snapshot_cmp(s, &m->held) >= 0 ||
+		!snapshot_has_member(s, from->peer) || !verify_take_claim(from->verify) ||
+		verify(a, s, SNAPSHOT_STORED, wall, NULL))
+		return;
+	(void)membership_emit_on(a->o.events, MEMBERSHIP_SENDER_WAS_MEMBER, from->id);
+	former.was_member = true;
+	spread_offer(a->o.spread, &former);
+}
+
+static void note_sender_has(struct accept *a, const struct membership_conn *from, const struct snapshot *s)
+{
+	struct snapshot_stamp stamp = snapshot_stamp(s);
+
+	if (from)
+		spread_knows(a->o.spread, from, &stamp);
+}
+
+/* In a mesh everyone pushes a new list to everyone: after the first time its text is enough to
+ * know it by. The snapshot in force or on its way to the disk that has just this text, or NULL. */
+static const struct snapshot *by_text(const struct members *m, struct bytes json)
+{
+	json = text_trim(json);
+	if (m->has_held && bytes_eq(json, text_trim(buf_bytes(&m->held.raw))))
+		return &m->held;
+	if (m->storing && bytes_eq(json, text_trim(buf_bytes(&m->storing->s.raw))))
+		return &m->storing->s;
+	return NULL;
+}
+
+enum accept_result accept_pushed(struct accept *a, uint64_t token, enum snapshot_source source,
+	const struct membership_conn *from, struct bytes json, wall_t wall, mono_t now)
+{
+	const struct snapshot *known = by_text(a->o.members, json);
+	struct snapshot s = {0};
+	enum snapshot_reason reason;
+	int64_t busy;
+
+	assert(!from || from->remote);
+	if (known) {
+		note_sender_has(a, from, known);
+		(void)is_known(a, known, token); /* it is */
+		return ACCEPT_UNREAD;
+	}
+	busy = unread_ms(from, json.len, now);
+	if (busy) {
+		refuse_busy(a, token, busy);
+		return ACCEPT_UNREAD;
+	}
+	if (snapshot_parse(json, &s, &reason)) {
+		refuse(a, token, reason);
+		return ACCEPT_UNREAD;
+	}
+	accept_reset(a, &s, source, from);
+	note_sender_has(a, from, &s);
+	if (from)
+		claim(a, from, &s, wall);
+	return accept_offer(a, &s, source, from, token, wall, now);
+}
+
+/* Nearly every answer carries the list that is in force here, as its text shows: a megabyte need
+ * not be parsed to see that. Who hides our text in another place only says that it has it. */
+static bool is_ours(const struct accept *a, struct bytes json)
+{
+	const struct buf *raw = &a->o.members->held.raw;
+
+	return a->o.members->has_held && raw->len > 0 && json.len >= raw->len &&
+	       memmem(json.at, json.len, raw->data, raw->len) != NULL;
+}
+
+/* A second source agrees with what only one had said. */
+static void confirm(struct accept *a, const struct membership_conn *l)
+{
+	if (!a->o.members->single_source || peer_id_eq(l->peer, &a->o.members->held_from))
+		return;
+	a->o.members->single_source = false;
+	(void)membership_emit(a->o.events, MEMBERSHIP_CONFIRMED, NULL);
+}
+
+enum accept_result accept_pulled(
+	struct accept *a, const struct membership_conn *from, struct bytes json, wall_t wall, mono_t now)
+{
+	const struct members *m = a->o.members;
+	enum accept_result result = ACCEPT_UNREAD;
+	struct pull_answer answer = {0};
+	enum snapshot_reason reason;
+
+	if (is_ours(a, json)) {
+		note_sender_has(a, from, &m->held);
+		confirm(a, from);
+	} else if (pull_answer_parse(json, &answer, &reason)) {
+		accept_pull_refused(a, from, reason);
+	} else if (answer.has_snapshot) {
+		accept_reset(a, &answer.snapshot, SNAPSHOT_PULLED, from);
+		note_sender_has(a, from, &answer.snapshot);
+		if (m->has_held && snapshot_cmp(&answer.snapshot, &m->held) == 0)
+			confirm(a, from);
+		result = accept_offer(a, &answer.snapshot, SNAPSHOT_PULLED, from, 0, wall, now);
+	}
+	pull_answer_deinit(&answer);
+	return result;
+}
+
+/* ---- queries ---- */
+
+int accept_check_proof(const struct accept *a, const struct admin_proof *proof, const struct peer_id *peer, wall_t wall,
+	enum admin_proof_reason *ret_reason)
+{
+	const struct admin_proof_rules rules = {.cluster_id = a->o.cluster_id, .peer = peer,
+		.system = a->o.system, .at = wall, .slack_sec = ADMIN_PROOF_SLACK_SEC};
+	int err = admin_proof_check(proof, &rules, ret_reason);
+
+	if (err || !members_is_revoked(a->o.members, peer))
+		return err;
+	*ret_reason = ADMIN_PROOF_REVOKED;
+	return P2P_ERR_REFUSED;
+}
+
+const struct accept_rejection *accept_last_rejection(const struct accept *a)
+{
+	return &a->refused;
+}

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "proto/membership/agreement.h"
+
+#include "proto/membership/spread.h"
+
+#define SOURCES_WANTED      2 /* independent sources of one snapshot */
+#define JOIN_ANSWERS_ENOUGH 3 /* with this many snapshots, a joining node does not wait for further responses */
+
+struct tally {
+	size_t with_snapshot; /* connections that have answered a pull and hold any snapshot */
+	size_t agreeing;      /* connections that hold this one */
+	size_t open;          /* dials and connections from which a response is still expected */
+	size_t members, members_agreeing;
+};
+
+static struct tally count_sources(const struct snapshot_sources *from, const struct judged *j, mono_t now)
+{
+	struct snapshot_stamp s = snapshot_stamp(&j->s);
+	struct tally n = {.open = from->dials};
+
+	for (size_t i = 0; i < from->count; i++) {
+		const struct membership_conn *l = &from->conns[i];
+		struct spread_status t = spread_status(l->spread);
+		bool agrees = t.has && snapshot_stamp_cmp(t.has, &s) == 0;
+		bool is_member = l->role == MEMBERSHIP_ROLE_MEMBER;
+
+		n.open += t.is_pulling || t.is_pull_queued ||
+			  (!l->is_identified && mono_since_ms(now, l->up) < MEMBERS_JOIN_MS);
+		n.with_snapshot += t.has_answered_pull && t.has;
+		n.agreeing += agrees;
+		n.members += is_member;
+		n.members_agreeing += is_member && agrees;
+	}
+	return n;
+}
+
+static struct judged *take_from(struct judged **slot)
+{
+	struct judged *j = *slot;
+
+	*slot = NULL;
+	return j;
+}
+
+static bool may_join_with_late(const struct members *m, const struct snapshot_sources *from, mono_t now)
+{
+	struct tally n = count_sources(from, m->late, now);
+
+	return n.agreeing == n.with_snapshot && n.agreeing >= (from->known < SOURCES_WANTED ? 1 : SOURCES_WANTED) &&
+	       (!m->join || snapshot_cmp(&m->late->s, &m->join->s) > 0);
+}
+
+static struct judged *take_first(struct members *m, const struct snapshot_sources *from, bool time_is_up, mono_t now)
+{
+	struct judged **best = m->late && time_is_up && may_join_with_late(m, from, now) ? &m->late : &m->join;
+	struct tally n;
+
+	if (!*best)
+		return NULL;
+	n = count_sources(from, *best, now);
+	if (!time_is_up && n.open > 0 && n.with_snapshot < JOIN_ANSWERS_ENOUGH)
+		return NULL;
+	m->single_source = n.agreeing < SOURCES_WANTED;
+	return take_from(best);
+}
+
+static struct judged *take_late(struct members *m, const struct snapshot_sources *from, mono_t now)
+{
+	size_t least = m->held.member_count <= 2 ? 1 : SOURCES_WANTED;
+	struct tally n;
+
+	if (!m->late)
+		return NULL;
+	n = count_sources(from, m->late, now);
+	if (2 * n.members_agreeing <= n.members || n.members_agreeing < least)
+		return NULL;
+	return take_from(&m->late);
+}
+
+struct judged *agreement_take(struct members *m, const struct snapshot_sources *from, bool time_is_up, mono_t now)
+{
+	return m->has_held ? take_late(m, from, now) : take_first(m, from, time_is_up, now);
+}
